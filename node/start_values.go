@@ -66,7 +66,9 @@ func (v *startValues) isEdited(name string) bool {
 	return was && (!is || before != now)
 }
 
-func (n *Node) dir() wal.Dir { return wal.Dir{Path: n.config.DataDir, FS: n.program.Disk} }
+func (n *Node) dir() wal.Dir {
+	return wal.Dir{Path: n.config.DataDir, FS: n.program.Disk, VolumeBytes: n.config.VolumeBytes}
+}
 
 func (n *Node) readStartValues() (v *startValues, err error) {
 	v = &startValues{settings: n.config.ClusterSettings(), now: lastStart{Given: map[string]string{}}}

@@ -1,97 +1,125 @@
 package replica
 
 import (
+	"math"
 	"time"
 
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
-// The older snapshot and the oldest changes of the feed are deleted before writes are refused: when
-// the free space falls below MinFreeBytes and a quarter (changesFraction) more.
-const changesFraction = 4
+// The node measures its disk. All decisions follow from machine.DiskAccount.
 
-// watchDisk checks the free space every second, so that writes are refused before the log has no
-// room.
+const (
+	// The time between two measurements.
+	minDiskPause = 10 * time.Millisecond
+	maxDiskPause = time.Second
+	// The oldest changes of the feed are deleted when writes have less room than a quarter of MinFreeBytes.
+	changesFraction = 4
+)
+
+// watchDisk measures the disk every second, and more often if somebody asks for it.
 func (n *Node) watchDisk() {
-	ticker := time.NewTicker(time.Second)
+	ticker := time.NewTicker(maxDiskPause)
 	defer ticker.Stop()
 	for {
-		free, err := n.makeRoom()
+		report, err := n.measureDisk()
+		if err == nil {
+			report, err = n.makeRoom(report)
+		}
 		if err != nil {
 			n.fence(err)
 			return
 		}
-		n.config.values.Files.SetReserve(n.wantedFreeBytes() - n.config.MinFreeBytes/2)
+		n.config.values.Files.SetReserve(uint64(report.LogReserveBytes()))
 		n.checkValueFiles()
-		n.post(diskEvent{free, n.config.DataDir.BallastBytes()})
+		n.post(diskEvent(report))
+		if !n.sleep(minDiskPause) {
+			return
+		}
 		select {
 		case <-n.quit:
-			return
+		case <-n.diskDue:
 		case <-ticker.C:
 		}
 	}
 }
 
-// wantedFreeBytes includes the next thin snapshot, because deleted values leave the disk only after it.
-func (n *Node) wantedFreeBytes() uint64 {
-	if f := n.newest.Load(); f != nil && f.isThin {
-		return n.config.MinFreeBytes + uint64(f.bytes)
+func (n *Node) measureDiskSoon() {
+	select {
+	case n.diskDue <- struct{}{}:
+	default:
 	}
-	return n.config.MinFreeBytes
 }
 
-// comfortableFreeBytes is the free space below which the node deletes what it does not need.
-func (n *Node) comfortableFreeBytes() uint64 {
-	return n.wantedFreeBytes() + n.config.MinFreeBytes/changesFraction
-}
-
-// makeRoom deletes what the node does not need if space is short. It returns the free space.
-func (n *Node) makeRoom() (uint64, error) {
-	dir, wanted := n.config.DataDir, n.comfortableFreeBytes()
+// measureDisk reads the free space last. So files that grow meanwhile make it rather too low than too high.
+func (n *Node) measureDisk() (r machine.DiskReport, err error) {
+	dir, values := n.config.DataDir, n.config.values.Files.Stats()
+	r.IsCleaning = n.compactTo.Load() > 0 || n.cleanings.Load() > 0
+	r.WriteSeq, r.SpilledBytes = n.wroteSeq.Load(), values.WrittenBytes
+	r.MinFreeBytes = int64(n.config.MinFreeBytes)
+	r.LogBytes, r.ValueBytes, r.WritingBytes = n.wal.Stats().Bytes, values.FileBytes, n.writingBytes.Load()
+	if f := n.newest.Load(); f != nil {
+		r.SnapshotBytes = f.bytes
+	}
+	if n.noRoom.Load() { // the free space does not show a quota
+		return r, nil
+	}
+	r.BallastBytes = int64(dir.BallastBytes())
 	free, err := dir.FreeBytes()
-	if err != nil || free >= wanted && !n.noRoom.Load() {
-		return free, err
-	}
-	if err := dir.RemoveOldSnapshots(n.newestSnapshot(), 1); err != nil && !wal.IsTransient(err) {
-		return 0, err
-	}
-	if free, err = dir.FreeBytes(); err == nil && n.config.Changes != nil && free < wanted {
-		n.config.Changes.MakeRoom(int64(wanted - free))
-	}
-	return free, err
+	r.FreeBytes = int64(min(free, math.MaxInt64/4))
+	return r, err
 }
 
-// MakeDiskRoom reports whether another file may take so many bytes now, without getting writes refused. It deletes
-// the older snapshot if that is necessary.
+// accountWith returns the account for a measurement that the machine has not got yet.
+func (n *Node) accountWith(r machine.DiskReport) *machine.DiskAccount {
+	a, recent := r.DiskAccount, &n.Recent().Disk
+	a.DataBytes, a.ColdBytes, a.NextSnapshotBytes = recent.DataBytes, recent.ColdBytes, recent.NextSnapshotBytes
+	return &a
+}
+
+// makeRoom deletes what the node does not need if room is short. It returns the measurement after that.
+func (n *Node) makeRoom(r machine.DiskReport) (_ machine.DiskReport, err error) {
+	a := n.accountWith(r)
+	comfortBytes := a.MinFreeBytes / changesFraction
+	if a.RoomBytes() >= comfortBytes+a.LogBytes+a.SnapshotBytes { // the older snapshot causes no early one
+		return r, nil
+	}
+	if err := n.config.DataDir.RemoveOldSnapshots(n.newestSnapshot(), 1); err != nil && !wal.IsTransient(err) {
+		return r, err
+	}
+	if r, err = n.measureDisk(); err != nil || n.config.Changes == nil || r.IsCleaning {
+		return r, err
+	}
+	if lacking := comfortBytes - n.accountWith(r).RoomBytes(); lacking > 0 {
+		n.config.Changes.MakeRoom(lacking)
+	}
+	return r, nil
+}
+
+// MakeDiskRoom reports whether another file may take so many bytes now. It may use the room of the next snapshot, see
+// SnapshotReserveBytes. MakeDiskRoom deletes the older snapshot if that is necessary.
 func (n *Node) MakeDiskRoom(bytes int64) bool {
-	dir := n.config.DataDir
+	dir, minFree := n.config.DataDir, n.config.MinFreeBytes
 	fits := func() bool {
 		free, err := dir.FreeBytes()
-		return err == nil && free >= n.comfortableFreeBytes()+uint64(bytes)
+		return err == nil && free >= minFree+minFree/changesFraction+uint64(bytes)
 	}
 	return fits() || dir.RemoveOldSnapshots(n.newestSnapshot(), 1) == nil && fits()
 }
 
-// SnapshotReserveBytes estimates how much more of the disk the node takes until its next snapshot has cut the log.
-// That snapshot is due when the log is as long as a snapshot.
-// It needs the result of Node.Status.
-func (s *Status) SnapshotReserveBytes() int64 {
-	snapshotBytes := max(s.Store.MemoryBytes-s.Store.ColdBytes, s.Store.PinnedBytes)
-	return snapshotBytes + max(0, snapshotBytes-int64(s.WAL.Bytes))
-}
+// SnapshotReserveBytes returns the room that is reserved for snapshots. Writes stop if another file takes it.
+func (s *Status) SnapshotReserveBytes() int64 { return s.Disk.WantedBytes() - s.Disk.MinFreeBytes }
 
-// diskSeen passes the free space to the machine, and logs when it becomes low or sufficient.
-func (n *Node) diskSeen(free, ballast uint64) {
-	if n.noRoom.Load() { // the free space does not show a quota
-		free = 0
-	}
-	n.disk.Store(free)
+// diskSeen passes a measurement to the machine, and logs when the disk becomes full or has room again.
+func (n *Node) diskSeen(r machine.DiskReport) {
+	n.disk.Store(uint64(r.FreeBytes))
 	m := n.machine
-	m.BallastBytes = ballast
 	wasFull := m.DiskFull()
-	m.Disk(free, n.wantedFreeBytes())
+	m.Disk(r)
+	a := m.DiskAccount()
 	figures := []any{
-		"event", "disk", "dir", n.config.DataDir.Path, "free_bytes", free, "wanted_bytes", n.wantedFreeBytes(),
+		"event", "disk", "dir", n.config.DataDir.Path, "free_bytes", r.FreeBytes, "wanted_bytes", a.WantedBytes(),
 	}
 	switch {
 	case m.DiskFull() == wasFull:

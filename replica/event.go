@@ -70,7 +70,7 @@ type (
 	copiedEvent         struct{ entry *machine.EntryCopy }
 	victimsEvent        []byte // the entry
 	accessesEvent       []byte // the report
-	diskEvent           struct{ freeBytes, ballastBytes uint64 }
+	diskEvent           machine.DiskReport
 
 	fetchedEvent struct {
 		fetch   raft.Fetch
@@ -107,7 +107,7 @@ func (snapshotWantedEvent) handle(n *Node) { n.machine.RequestSnapshot() }
 func (e statusEvent) handle(n *Node)       { e <- n.status() }
 func (e raiseEvent) handle(n *Node)        { n.machine.Raise(machine.Problem(e)) }
 func (e resolveEvent) handle(n *Node)      { n.machine.Resolve(string(e)) }
-func (e diskEvent) handle(n *Node)         { n.diskSeen(e.freeBytes, e.ballastBytes) }
+func (e diskEvent) handle(n *Node)         { n.diskSeen(machine.DiskReport(e)) }
 func (e fetchedEvent) handle(n *Node)      { n.machine.Core.Fetched(e.fetch, e.entries) }
 func (e snapshotDoneEvent) handle(n *Node) { n.machine.SnapshotDone(e.run, e.meta, e.ok) }
 func (e snapshotSentEvent) handle(n *Node) { n.machine.SnapshotSent(e.To, e.Run, e.ok) }

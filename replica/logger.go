@@ -35,20 +35,35 @@ func (n *Node) runLogger() {
 		}
 		n.noRoom.Store(false)
 		clear(batch)
-		// If the index has changed, awaitRoom has done the work, or the next round does it.
-		if compactTo == 0 || !n.compactTo.CompareAndSwap(compactTo, 0) {
+		if compactTo == 0 {
 			continue
 		}
-		if err := n.wal.Detach(compactTo); err != nil {
+		if err := n.cutLog(compactTo); err != nil {
 			n.fence(err)
 			return
 		}
-		n.wg.Go(func() {
-			if err := n.wal.RemoveDetached(); err != nil {
-				n.fence(err)
-			}
-		})
 	}
+}
+
+// cutLog deletes the segments up to an index, in another goroutine.
+func (n *Node) cutLog(index uint64) error {
+	n.cleanings.Add(1)
+	defer n.cleanings.Add(-1)
+	// If the index has changed, awaitRoom has done the work, or the next round does it.
+	if !n.compactTo.CompareAndSwap(index, 0) {
+		return nil
+	}
+	if err := n.wal.Detach(index); err != nil {
+		return err
+	}
+	n.cleanings.Add(1)
+	n.wg.Go(func() {
+		defer n.cleanings.Add(-1)
+		if err := n.wal.RemoveDetached(); err != nil {
+			n.fence(err)
+		}
+	})
+	return nil
 }
 
 // awaitRoom is called while the disk has no room for the next frame. The node then behaves as with
@@ -59,7 +74,7 @@ func (n *Node) awaitRoom() bool {
 		return n.wal.Compact(index) == nil
 	}
 	if !n.noRoom.Swap(true) {
-		n.post(diskEvent{})
+		n.measureDiskSoon()
 	}
 	if time.Since(n.roomWanted) > time.Minute {
 		n.roomWanted = time.Now()
@@ -95,6 +110,7 @@ func (n *Node) writeLog(batch []raft.Write) error {
 	if st.Entries > 0 {
 		n.metrics.Raft.BatchEntries.Observe(float64(st.Entries))
 	}
+	n.wroteSeq.Store(batch[len(batch)-1].Seq)
 	n.post(n.wroteEvents.of(wroteEvent(batch[len(batch)-1].Seq)))
 	return nil
 }

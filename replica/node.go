@@ -180,9 +180,12 @@ type Node struct {
 	memoryIsFull     atomic.Bool
 	viewsHeldSince   atomic.Int64  // see ViewsHeldSince
 	disk             atomic.Uint64 // free bytes
+	diskDue          chan struct{} // see measureDiskSoon
+	wroteSeq         atomic.Uint64 // the newest write that is in the log
+	writingBytes     atomic.Int64  // of the snapshot that is being written
 	noRoom           atomic.Bool   // the logger waits for room
 	installed        atomic.Uint64 // newest entry of the last snapshot that the leader has sent
-	cleanings        atomic.Int64  // snapshots and cleanings of the value files that run
+	cleanings        atomic.Int64  // snapshots that run, and the deletions that follow them
 	scrubbedMs       atomic.Int64  // Unix time at which the last scrub of the memory ended; 0 = none
 
 	wg      sync.WaitGroup
@@ -266,6 +269,7 @@ func newNode(c Config, log *wal.Log) *Node {
 		writes:        newQueue[raft.Write](),
 		applies:       newQueue[machine.ApplyItem](),
 		quit:          make(chan struct{}),
+		diskDue:       make(chan struct{}, 1),
 		dead:          make(chan struct{}),
 		began:         time.Now(),
 		roundTrips:    map[raft.NodeID]*roundTrip{},

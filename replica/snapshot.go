@@ -36,6 +36,7 @@ func (n *Node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store
 		defer n.cleanings.Add(-1)
 		began := time.Now()
 		file, err := n.writeSnapshot(w, meta, dropped)
+		n.writingBytes.Store(0)
 		if !errors.Is(err, errSnapshotDropped) {
 			n.metrics.Snapshot.Observe(metrics.SnapshotCreate, time.Since(began).Seconds(), err)
 		}
@@ -89,6 +90,7 @@ func (n *Node) writeSnapshot(
 			w.Abort()
 			return wal.SnapshotFile{}, err
 		}
+		n.writingBytes.Add(w.pieceBytes())
 	}
 	n.fanout.keep() // the next start may begin with this snapshot
 	return w.Commit()

@@ -47,6 +47,14 @@ func (w *SnapshotWriter) newState() *fsm.Snapshot {
 	return w.view.Snapshot()
 }
 
+// omittedBytes is about what a value takes in a thin snapshot.
+const omittedBytes = 8
+
+// pieceBytes returns about what the newest piece takes in the file.
+func (w *SnapshotWriter) pieceBytes() int64 {
+	return int64(len(w.piece) + omittedBytes*len(w.state.Omitted()))
+}
+
 // errDoesNotFit: a snapshot was not begun.
 var errDoesNotFit = fmt.Errorf("replica: the snapshot would take the space that the log needs: %w", syscall.ENOSPC)
 
@@ -67,7 +75,8 @@ func (w *SnapshotWriter) Create(meta raft.SnapshotMeta, random, newest, minFree 
 }
 
 func (w *SnapshotWriter) checkRoom(newest, minFree uint64) error {
-	estimate := max(w.view.MemoryBytes()-w.view.ColdBytes(), w.view.PinnedBytes()) + w.view.LongEntryBytes()
+	estimate := machine.EstimateSnapshot(w.view.MemoryBytes(), w.view.ColdBytes(), w.view.PinnedBytes())
+	estimate += w.view.LongEntryBytes()
 	free, err := w.dir.FreeBytes()
 	if err != nil || free >= minFree+2*uint64(estimate) {
 		return err
@@ -78,11 +87,13 @@ func (w *SnapshotWriter) checkRoom(newest, minFree uint64) error {
 	if free, err = w.dir.FreeBytes(); err != nil {
 		return err
 	}
+	if free >= minFree/2+uint64(estimate) { // the usual case, because this room is reserved
+		return nil
+	}
 	free += w.dir.BallastBytes()
 	// A small snapshot must be possible on a very full disk, because it frees the log.
-	room := int64(free - min(2*machine.ClosedBytes(minFree), free/2))
+	room := int64(free - min(2*uint64(machine.ClosedBytes(int64(minFree))), free/2))
 	// An estimate that is too high would keep the log forever. So count the bytes.
-	const omittedBytes = 8
 	for state, last := w.newState(), false; !last; {
 		if w.piece, last, err = state.Next(w.piece[:0], snapshotPieceBytes); err != nil {
 			return err
@@ -123,9 +134,9 @@ func (w *SnapshotWriter) Commit() (file wal.SnapshotFile, err error) {
 }
 
 // Clean frees the values that the committed snapshot does not need, see wal.ValueFiles.Clean.
-func (w *SnapshotWriter) Clean(isStopped func() bool) error {
+func (w *SnapshotWriter) Clean(keptBytes int64, isStopped func() bool) error {
 	if !w.isThin {
 		return nil
 	}
-	return w.values.Clean(w.file, w.next, isStopped)
+	return w.values.Clean(w.file, w.next, keptBytes, isStopped)
 }

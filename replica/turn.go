@@ -230,6 +230,9 @@ func (n *Node) afterTurn(ticks int) {
 				"event", "leader", "missing", n.missing())
 		}
 	}
+	if n.machine.NeedsDiskReport() {
+		n.measureDiskSoon()
+	}
 	n.actOnHashes()
 	n.wakeWaiters()
 	n.wakeAckWaiters()

@@ -19,6 +19,8 @@ const (
 	shortHeapPercent = 95
 	// The cache keeps at least 1/minCacheDivisor of the heap, and begins with that.
 	minCacheDivisor = 32
+	// measuredValueBytes of new values cause a measurement of the disk. A short entry can spill many.
+	measuredValueBytes = 256 << 10
 	// fitInterval is the time between two looks at the heap, while there are value files.
 	fitInterval = 50 * time.Millisecond
 )
@@ -58,6 +60,7 @@ func (c *Config) closeValues() {
 // runValues writes the values that the applier has spilled, and fits the cache into the heap.
 func (n *Node) runValues() {
 	files, seenGC := n.config.values.Files, uint64(0)
+	var measuredBytes int64
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -68,8 +71,14 @@ func (n *Node) runValues() {
 		case <-n.config.valuesDue:
 		case <-timer.C:
 		}
-		if err := files.Flush(); err != nil && !wal.IsFull(err) {
+		if err := files.Flush(); wal.IsFull(err) {
+			n.releaseBallast()
+		} else if err != nil {
 			n.fence(err)
+		}
+		if written := files.Stats().WrittenBytes; written-measuredBytes >= measuredValueBytes {
+			measuredBytes = written
+			n.measureDiskSoon()
 		}
 		if n.config.SpillsAll {
 			continue
@@ -126,7 +135,8 @@ func (n *Node) cleanValues(w *SnapshotWriter) {
 	n.cleanings.Add(1)
 	n.wg.Go(func() {
 		defer n.cleanings.Add(-1)
-		if err := w.Clean(func() bool { return isClosed(n.quit) }); err != nil {
+		keptBytes := n.Recent().Disk.KeptGarbageBytes()
+		if err := w.Clean(keptBytes, func() bool { return isClosed(n.quit) }); err != nil {
 			n.fence(err)
 		}
 	})

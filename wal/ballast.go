@@ -9,8 +9,10 @@ import (
 )
 
 // ReserveBytes is the free space that must remain after a snapshot is received, and in addition
-// to the ballast when the ballast is created.
+// to the ballast when the ballast is created. It is less on a small volume.
 const ReserveBytes = 32 << 20
+
+func (d Dir) reserveBytes() uint64 { return uint64(d.scaled(ReserveBytes)) }
 
 // ReleaseBallast deletes the ballast file to free its space. Call it if the disk is too full
 // for the snapshot that would allow a compaction. Append calls it by itself. The next Compact
@@ -45,7 +47,7 @@ func (d Dir) layBallast(size int64) error {
 	if err != nil {
 		return err
 	}
-	if free < uint64(size)+ReserveBytes {
+	if free < uint64(size)+d.reserveBytes() {
 		return nil
 	}
 	f, err := d.FS.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, filePerm)

@@ -20,6 +20,23 @@ const (
 type Dir struct {
 	Path string
 	FS   FS
+	// VolumeBytes is the size of the file system; 0: it is large. On a small one, files and reserves are smaller.
+	VolumeBytes int64
+}
+
+const (
+	// largeVolumeBytes is the size from which files and reserves have their usual sizes.
+	largeVolumeBytes = 1280 << 20
+	// maxShrinking keeps them from becoming tiny.
+	maxShrinking = 64
+)
+
+// scaled returns the size on this volume of something that takes usualBytes on a large one.
+func (d Dir) scaled(usualBytes int64) int64 {
+	if d.VolumeBytes == 0 || d.VolumeBytes >= largeVolumeBytes {
+		return usualBytes
+	}
+	return max(usualBytes*d.VolumeBytes/largeVolumeBytes, usualBytes/maxShrinking)
 }
 
 // FreeBytes returns how many bytes can still be written to the file system of d.

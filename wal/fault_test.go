@@ -208,7 +208,7 @@ func failEveryOperation(t *testing.T, prepared files, found []state, run func(*p
 					}
 					return fault.err
 				}
-				l.dir = Dir{dir.Path, watchedFS{OS(), before}}
+				l.dir = Dir{Path: dir.Path, FS: watchedFS{OS(), before}}
 				err := run(l)
 				if where == "" {
 					if err != nil {

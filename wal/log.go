@@ -23,7 +23,7 @@ const (
 
 // Options of a Log. The zero value is the default.
 type Options struct {
-	// SegmentBytes is the size at which a segment is full; 0: 8 MB.
+	// SegmentBytes is the size at which a segment is full; 0: 8 MB, or less on a small volume.
 	SegmentBytes int
 	// FrameBytes is the maximum size of a frame with several entries, without its hard state.
 	// It also determines the size of the frame buffer; 0: 4 MB.
@@ -40,15 +40,15 @@ type Options struct {
 	// Accept is called by Open when it has read the log, and before it changes any file. An error ends
 	// Open. Accept may call only Entries of the log. Optional.
 	Accept func(log *Log, snapshot *SnapshotFile) error
-	// BallastBytes is the size of the ballast file; 0: 16 MB, negative: no ballast.
+	// BallastBytes is the size of the ballast file; 0: 16 MB, or less on a small volume; negative: no ballast.
 	BallastBytes int64
 }
 
-func (o Options) withDefaults() (Options, error) {
-	o.SegmentBytes = cmp.Or(o.SegmentBytes, defaultSegmentBytes)
+func (o Options) withDefaults(d Dir) (Options, error) {
+	o.SegmentBytes = cmp.Or(o.SegmentBytes, int(d.scaled(defaultSegmentBytes)))
 	o.FrameBytes = cmp.Or(o.FrameBytes, defaultFrameBytes)
 	o.CacheBytes = cmp.Or(o.CacheBytes, raft.DefaultCacheBytes)
-	o.BallastBytes = max(cmp.Or(o.BallastBytes, defaultBallastBytes), 0)
+	o.BallastBytes = max(cmp.Or(o.BallastBytes, d.scaled(defaultBallastBytes)), 0)
 	if o.SegmentBytes < minSegmentBytes || o.SegmentBytes > maxSegmentBytes {
 		return o, fmt.Errorf("wal: segments of %d bytes: allowed are %d to %d",
 			o.SegmentBytes, minSegmentBytes, maxSegmentBytes)
@@ -138,7 +138,7 @@ func (l *Log) publish() {
 // it finds other damage, it changes nothing and returns a *CorruptError. Other errors are
 // ErrLocked, ErrIdentity and those of the file system.
 func Open(d Dir, id Identity, o Options) (*Log, Recovered, error) {
-	o, err := o.withDefaults()
+	o, err := o.withDefaults(d)
 	if err != nil {
 		return nil, Recovered{}, err
 	}

@@ -45,7 +45,7 @@ func (d Dir) inspect() (Identity, Recovered, error) {
 	if _, waits, err := d.stagedSnapshot(id); err != nil || waits {
 		return id, Recovered{}, cmp.Or(err, errUnfinished)
 	}
-	o, _ := Options{}.withDefaults()
+	o, _ := Options{}.withDefaults(Dir{})
 	l := &Log{dir: d, o: o, seed: frameSeed(id.Incarnation)}
 	s, rec, _, err := l.read(id)
 	if err != nil {

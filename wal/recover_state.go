@@ -26,7 +26,9 @@ func (d Dir) RecoverFrom(
 	return d.recover(seen, clusterID, Recovery{Config: config})
 }
 
-func (d Dir) staging(clusterID string) Dir { return Dir{d.path("recover-" + clusterID), d.FS} }
+func (d Dir) staging(clusterID string) Dir {
+	return Dir{Path: d.path("recover-" + clusterID), FS: d.FS}
+}
 
 // stagedSnapshot returns the snapshot of RecoverFrom, if it still waits.
 func (d Dir) stagedSnapshot(id Identity) (SnapshotFile, bool, error) {

@@ -195,7 +195,7 @@ func TestEveryOperationOfARecoveryFails(t *testing.T) {
 			for nth := 1; ; nth++ {
 				prepared.write(t, dir)
 				n := 0
-				watched := Dir{dir.Path, watchedFS{noRoom{OS()}, func(op, path string) error {
+				watched := Dir{Path: dir.Path, FS: watchedFS{noRoom{OS()}, func(op, path string) error {
 					n++
 					if n == nth || n > nth && fault.more {
 						return fault.err

@@ -22,7 +22,7 @@ func createWithState(dir Dir, index uint64) error {
 
 // dyingAt returns the directory of a process that ends before its nth operation.
 func dyingAt(dir Dir, nth int) Dir {
-	return Dir{dir.Path, watchedFS{OS(), func(op, _ string) error {
+	return Dir{Path: dir.Path, FS: watchedFS{OS(), func(op, _ string) error {
 		nth--
 		if nth > 0 {
 			return nil

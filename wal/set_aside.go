@@ -61,14 +61,15 @@ func (d Dir) FinishSetAside() error {
 
 // moveDataTo begins with the identity. So no version opens a directory that has lost a part of its files.
 func (d Dir) moveDataTo(name string) error {
-	to := Dir{d.path(name + unfinishedSuffix), d.FS}
+	to := Dir{Path: d.path(name + unfinishedSuffix), FS: d.FS}
 	for _, file := range []string{identityName, highWaterName, runsName, ResetUserName, accessesName} {
 		if err := move(d, to, file); err != nil {
 			return err
 		}
 	}
 	for _, directory := range []string{segmentsName, snapshotsName, valuesName, tornName, divergedName, ChangesName} {
-		if err := moveOwnFiles(Dir{d.path(directory), d.FS}, Dir{to.path(directory), d.FS}); err != nil {
+		from := Dir{Path: d.path(directory), FS: d.FS}
+		if err := moveOwnFiles(from, Dir{Path: to.path(directory), FS: d.FS}); err != nil {
 			return err
 		}
 	}

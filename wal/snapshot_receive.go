@@ -27,6 +27,8 @@ type SnapshotReceiver struct {
 	random uint64
 	offset int64 // of the next byte to receive
 	dirty  int64
+
+	reserveBytes uint64 // must stay free
 }
 
 // ReceiveSnapshot begins or continues to receive the snapshot file snapshotID, which has size
@@ -60,7 +62,8 @@ func (d Dir) ReceiveSnapshot(
 			Size: size,
 			fs:   d.FS,
 		},
-		random: random,
+		random:       random,
+		reserveBytes: d.reserveBytes(),
 	}
 	if file, err := d.statSnapshot(r.file.Path); err == nil && file.Size == size {
 		r.offset = size
@@ -114,7 +117,8 @@ func (r *SnapshotReceiver) openPartial(d Dir) (err error) {
 // fits returns an error if the disk has not enough space for the bytes after the first have
 // ones.
 func (r *SnapshotReceiver) fits(free uint64, have int64) error {
-	if missing := uint64(r.file.Size - have); missing > math.MaxUint64-ReserveBytes || free < missing+ReserveBytes {
+	missing := uint64(r.file.Size - have)
+	if missing > math.MaxUint64-ReserveBytes || free < missing+r.reserveBytes {
 		return fmt.Errorf("%w: snapshot %s needs %d bytes more, %d are free", ErrNoSpace, r.file.ID, missing, free)
 	}
 	return nil

@@ -72,7 +72,7 @@ func TestReceiveSnapshot(t *testing.T) {
 	}
 	// The same snapshot is sent again. It exists already, but its name may not be durable yet.
 	synced := false
-	again := Dir{dir.Path, watchedFS{OS(), func(op, path string) error {
+	again := Dir{Path: dir.Path, FS: watchedFS{OS(), func(op, path string) error {
 		synced = synced || op == "syncdir" && path == dir.path(snapshotsName)
 		return nil
 	}}}
@@ -151,7 +151,7 @@ func TestLargeSnapshotsAreSyncedOnTheWay(t *testing.T) {
 		t.Errorf("received with %d fsyncs, want 3 (%v)", syncs, err)
 	}
 	fail = unix.EIO
-	r, _ = mustReceive(t, Dir{newDir(t).Path, dir.FS}, f)
+	r, _ = mustReceive(t, Dir{Path: newDir(t).Path, FS: dir.FS}, f)
 	if err := r.Append(raw[:snapshotSyncBytes], 0); !errors.Is(err, fail) {
 		t.Errorf("Append: %v, want %v", err, fail)
 	}

@@ -181,8 +181,8 @@ func (v *ValueFiles) Flush() error {
 	return err
 }
 
-// SetReserve makes Append refuse values while the disk has less free space. The log and the next snapshot need it:
-// without these, no value could ever be freed.
+// SetReserve makes Append refuse values while the disk has less free space. The log needs the rest.
+// Values that are refused stay in memory, so the owner must have stopped all writes before.
 func (v *ValueFiles) SetReserve(bytes uint64) {
 	v.mu.Lock()
 	v.reserveBytes = bytes

@@ -18,10 +18,9 @@ import (
 // them new offsets, it would have to rewrite most pages of the keyspace, and to wait for another snapshot.
 
 const (
-	// Clean compacts the emptiest files until all files take at most cleanedPercent of the needed values.
-	cleanedPercent = 160
-	// tightPercent replaces it while the free space is less than tightReserves times the reserve.
-	tightPercent, tightReserves = 105, 4
+	// Clean compacts the emptiest files until the garbage is what the caller allows, but within these percentages of
+	// the needed values.
+	minGarbagePercent, maxGarbagePercent = 5, 60
 	// smallFileDivisor: neighbours that are below this part of a full file are merged.
 	smallFileDivisor = 8
 	// One pass over the snapshot finds passValues to compact, or one for each passSnapshotBytes if that is more. This
@@ -54,9 +53,9 @@ type cleaning struct {
 var errStopped = errors.New("wal: the cleaning was stopped")
 
 // Clean deletes and compacts files. snapshot must be durable and thin, and next is what Next returned when its state
-// was taken. Clean ends early if isStopped returns true, if the snapshot is replaced, or if the disk has no room for a
-// compacted file. Any error is final.
-func (v *ValueFiles) Clean(snapshot SnapshotFile, next uint64, isStopped func() bool) error {
+// was taken. keptBytes of garbage may stay. Clean ends early if isStopped returns true, or if the snapshot is replaced.
+// It leaves the files for whose compaction the disk has no room. Any error is final.
+func (v *ValueFiles) Clean(snapshot SnapshotFile, next uint64, keptBytes int64, isStopped func() bool) error {
 	v.cleaning.Lock()
 	defer v.cleaning.Unlock()
 	if snapshot.Meta.Index < v.cleanedIndex { // values that it names are gone
@@ -64,7 +63,7 @@ func (v *ValueFiles) Clean(snapshot SnapshotFile, next uint64, isStopped func() 
 	}
 	v.cleanedIndex = snapshot.Meta.Index
 	c := &cleaning{ValueFiles: v, snapshot: snapshot, isStopped: isStopped}
-	err := c.deleteEmpty(next)
+	err := c.deleteEmpty(next, keptBytes)
 	for err == nil && len(c.uses) > 0 {
 		err = c.compactNext()
 	}
@@ -75,7 +74,7 @@ func (v *ValueFiles) Clean(snapshot SnapshotFile, next uint64, isStopped func() 
 }
 
 // deleteEmpty counts what each file is needed for, and chooses those to compact.
-func (c *cleaning) deleteEmpty(next uint64) error {
+func (c *cleaning) deleteEmpty(next uint64, keptBytes int64) error {
 	c.mu.Lock()
 	if c.active != nil && c.active.end <= next {
 		c.active = nil
@@ -99,18 +98,8 @@ func (c *cleaning) deleteEmpty(next uint64) error {
 	})
 	c.uses = slices.DeleteFunc(c.uses, func(u fileUse) bool { return u.values == 0 })
 	c.closeRetired()
-	choose(c.uses, fileBytes, c.wantedPercent())
+	choose(c.uses, fileBytes, keptBytes)
 	return err
-}
-
-func (c *cleaning) wantedPercent() int64 {
-	free, err := c.dir.FreeBytes() // compact returns the error
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err == nil && free < tightReserves*c.reserveBytes {
-		return tightPercent
-	}
-	return cleanedPercent
 }
 
 // eachValue visits the values of the snapshot that are in the range of some files.
@@ -130,13 +119,16 @@ func (c *cleaning) eachValue(uses []fileUse, visit func(i int, e Extent)) error 
 	})
 }
 
-func choose(uses []fileUse, fileBytes, wantedPercent int64) {
-	var excess int64
+func choose(uses []fileUse, fileBytes, keptBytes int64) {
+	var bytes, liveBytes int64
 	emptiest := make([]*fileUse, len(uses))
 	for i := range uses {
-		excess += uses[i].size - uses[i].liveBytes*wantedPercent/100
+		bytes += uses[i].size
+		liveBytes += uses[i].liveBytes
 		emptiest[i] = &uses[i]
 	}
+	keptBytes = min(max(keptBytes, liveBytes*minGarbagePercent/100), liveBytes*maxGarbagePercent/100)
+	excess := bytes - liveBytes - keptBytes
 	share := func(u *fileUse) float64 { return float64(u.liveBytes) / float64(u.size) }
 	slices.SortStableFunc(emptiest, func(a, b *fileUse) int { return cmp.Compare(share(a), share(b)) })
 	for ; excess > 0 && len(emptiest) > 0; emptiest = emptiest[1:] {
@@ -194,7 +186,7 @@ func (c *cleaning) compact(sources []fileUse, extents [][]Extent) error {
 	if !isThere(c.files.files) {
 		return errStopped // by RemoveAll
 	}
-	need := uint64(ReserveBytes)
+	need := uint64(c.dir.scaled(defaultSegmentBytes)) // for the log
 	for _, u := range sources {
 		need += uint64(u.liveBytes)
 	}

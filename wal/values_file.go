@@ -64,7 +64,7 @@ func (v *ValueFiles) path(name string) string {
 
 // OpenValues opens the value files of a directory that the caller has locked. It changes nothing.
 func (d Dir) OpenValues(o ValueOptions) (*ValueFiles, error) {
-	o.MinFileBytes = cmp.Or(o.MinFileBytes, defaultMinValueFileBytes)
+	o.MinFileBytes = cmp.Or(o.MinFileBytes, d.scaled(defaultMinValueFileBytes))
 	if o.Due == nil {
 		o.Due = func() {}
 	}

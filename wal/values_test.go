@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -33,7 +34,7 @@ func newValuesScene(t *testing.T, files FS) *valuesScene {
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	s := &valuesScene{t: t, rng: rand.New(rand.NewPCG(seed, 0))}
-	s.open(Dir{t.TempDir(), files})
+	s.open(Dir{Path: t.TempDir(), FS: files})
 	return s
 }
 
@@ -78,7 +79,7 @@ func (s *valuesScene) snapshot() (SnapshotFile, error) {
 func (s *valuesScene) clean() {
 	file, err := s.snapshot()
 	s.check(err)
-	s.check(s.Clean(file, s.Next(), func() bool { return false }))
+	s.check(s.Clean(file, s.Next(), math.MaxInt64, func() bool { return false }))
 }
 
 // load is the start of a node.
@@ -126,7 +127,7 @@ func TestCleaningKeepsWhatIsNeededAndBoundsTheRest(t *testing.T) {
 		s.check(err)
 		next, ofSnapshot, liveBytes := s.Next(), slices.Clone(s.live), int64(0)
 		s.add(s.rng.IntN(2) * 30) // no snapshot names these
-		s.check(s.Clean(file, next, func() bool { return false }))
+		s.check(s.Clean(file, next, math.MaxInt64, func() bool { return false }))
 		s.wantValues(view, ofView)
 		s.wantValues(s.Hold(), s.live)
 		if s.rng.IntN(3) == 0 {
@@ -160,7 +161,7 @@ func TestAnOlderSnapshotCleansNothing(t *testing.T) {
 		s.add(1000)
 		s.check(s.Flush())
 	}
-	s.check(s.Clean(older, next, func() bool { return false }))
+	s.check(s.Clean(older, next, math.MaxInt64, func() bool { return false }))
 	s.wantValues(s.Hold(), s.live)
 }
 

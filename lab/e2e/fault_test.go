@@ -232,7 +232,7 @@ func TestFullDiskRefusesWrites(t *testing.T) {
 	}
 	log := n.logText()
 	for _, want := range []string{
-		"the disk is almost full: writes are refused", `"free_bytes":`, `"wanted_bytes":1073741824000000`,
+		"the disk is almost full: writes are refused", `"free_bytes":`, `"wanted_bytes":1073741824`,
 		"less than min-free-bytes, 1024000000 MB: writes may be refused", // the greeting
 	} {
 		if strings.Count(log, want) != 1 {

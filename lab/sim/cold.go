@@ -2,6 +2,7 @@ package sim
 
 import (
 	"errors"
+	"math"
 
 	"redoubt/fsm"
 	"redoubt/replica"
@@ -89,7 +90,7 @@ func (n *node) cleanSoon(w *replica.SnapshotWriter) {
 	n.afterDisk(n.exponential(20*n.w.plan.Knobs.DiskUs), func() {
 		files := n.values.Files
 		before := files.Stats()
-		if n.onDisk(func() error { return w.Clean(func() bool { return false }) }) {
+		if n.onDisk(func() error { return w.Clean(math.MaxInt64, func() bool { return false }) }) {
 			n.w.Marks.ValuesCompacted.reachIf(files.Stats().CompactedBytes > before.CompactedBytes)
 			n.w.Marks.ValuesFreed.reachIf(files.Stats().FreedBytes > before.FreedBytes)
 		}

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -128,11 +129,17 @@ func (n *node) watchDisk() {
 		n.stopped(err)
 		return
 	}
-	n.values.Files.SetReserve(minFreeBytes / 2)
 	n.w.Marks.DiskFullRefuses.reachIf(free < minFreeBytes)
 	isFull := func(m *node) bool { return m.disk.capacity > 0 && m.disk.capacity-m.disk.used < minFreeBytes }
 	n.w.Marks.DiskFullMajority.reachIf(n.w.count(isFull) > len(n.w.nodes)/2)
-	n.post(func(m *machine.Machine) { m.Disk(free, minFreeBytes) })
+	values := n.values.Files.Stats()
+	report := machine.DiskReport{WriteSeq: math.MaxUint64, SpilledBytes: values.WrittenBytes}
+	report.DiskAccount = machine.DiskAccount{
+		MinFreeBytes: minFreeBytes, FreeBytes: int64(free),
+		LogBytes: n.log.Stats().Bytes, SnapshotBytes: n.snapshotBytes, ValueBytes: values.FileBytes,
+	}
+	n.values.Files.SetReserve(uint64(report.LogReserveBytes()))
+	n.post(func(m *machine.Machine) { m.Disk(report) })
 	if n.up() {
 		n.w.oracle.bounded(n)
 		n.after(1_000_000, n.watchDisk)

@@ -119,10 +119,7 @@ var verbs = []verb{
 		return s.changeMembers(s.node(a[0]), strings.Fields(a[1]), a[2])
 	}},
 	{syntax: "snapshot NODE", meaning: "make this node write a snapshot", run: done(func(s *scene, a []string) {
-		s.node(a[0]).post(func(m *machine.Machine) { // as when the disk is full; the disk has space again immediately
-			m.Disk(0, minFreeBytes)
-			m.Disk(1<<40, minFreeBytes)
-		})
+		s.node(a[0]).post((*machine.Machine).RequestSnapshot)
 	})},
 	{syntax: "alter NODES", meaning: "its state changes with the next write that another node has received", run: eachNode(func(_ *scene, n *node) { n.alterState() })},
 	{syntax: "timer NODE runs out", meaning: "its election timeout expires now", run: done(func(s *scene, a []string) {

@@ -86,6 +86,7 @@ type Applied struct {
 	MemoryBytes int64
 	// For these, see fsm.Store and fsm.Settings.
 	PinnedBytes      int64
+	ColdBytes        int64
 	MaxPinnedBytes   int64
 	HasColdValues    bool
 	MemoryIsFull     bool
@@ -270,6 +271,7 @@ func (a *Applier) state() Applied {
 		Import:           a.store.Import(),
 		MemoryBytes:      a.store.MemoryBytes(),
 		PinnedBytes:      a.store.PinnedBytes(),
+		ColdBytes:        a.store.ColdBytes(),
 		MaxPinnedBytes:   a.store.MaxPinnedBytes(),
 		HasColdValues:    a.store.HasColdValues(),
 		MemoryIsFull:     a.store.MemoryIsFull(),

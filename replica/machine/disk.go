@@ -1,43 +1,273 @@
 package machine
 
-import "redoubt/fsm"
+import (
+	"errors"
+	"math"
 
-// ClosedBytes returns the space that a follower keeps for votes and small entries. With less, it
-// refuses writes of the leader too. This limit is low because such a follower falls behind and cannot
-// serve clients.
-func ClosedBytes(minFree uint64) uint64 { return min(minFree/16, 8<<20) }
+	"redoubt/fsm"
+	"redoubt/raft"
+)
 
-// roomyFraction: the disk has room again when an eighth more than the wanted space is free.
-// Otherwise writes would stop and continue every second.
-const roomyFraction = 8
+// The rules of a member for its DiskAccount:
+//   - A snapshot is due when it would free more room than writes have left.
+//   - A write needs room. If a snapshot will bring that, the write waits.
+//   - Otherwise the disk is full. A leader then transfers its leadership, or refuses writes if no majority has room.
+//   - Deletions and the entries of a leader need no room. They wait only for a snapshot that they would crowd out.
 
-// shrunkFraction is the part of the data that must be deleted on a full disk before a snapshot is worth its time.
-const shrunkFraction = 16
+const (
+	// writeCopies: a write takes room in the log, and in the next snapshot or a value file.
+	writeCopies = 2
+	// roomyFraction: a full disk takes writes again when they have an eighth of min-free-bytes. Otherwise they would
+	// stop and continue every second.
+	roomyFraction = 8
+	// freeingMs is how long a file system may take to show the room of deleted files.
+	freeingMs = 1000
+	// retrySnapshotMs is the pause after a snapshot that has failed although it should fit.
+	retrySnapshotMs = 5000
+	// maxDeletionBytes keeps one entry from taking the rest of a disk.
+	maxDeletionBytes = 1 << 20
+)
 
-// Disk records the free space and the wanted free space. A leader with too little transfers its
-// leadership, or refuses writes if no majority has room. A snapshot is made so that the log can be
-// cut, and another one before the log takes the rest of the space, or when it frees deleted data.
-func (m *Machine) Disk(free, minFree uint64) {
-	full := free < minFree || m.diskFull && free-minFree < minFree/roomyFraction
-	usable := free + m.BallastBytes // the log deletes the ballast when it needs the space
-	closed := usable < ClosedBytes(minFree)
-	used := m.memory.data.used
-	hasShrunk := used+min(used/shrunkFraction, minFree/2) < m.snapshot.dataBytes
-	if full && (!m.diskFull || hasShrunk || !closed && uint64(m.snapshot.bytesSince) > usable/2) {
-		m.snapshot.wanted = true
-	}
-	m.diskFull, m.diskClosed = full, closed
-	m.Core.SetLowDisk(m.diskFull)
+// DiskReport is one measurement of the disk.
+type DiskReport struct {
+	DiskAccount
+	WriteSeq     uint64 // the newest write of the log that the figures include
+	SpilledBytes int64  // written to the value files since the start of the process
+	IsCleaning   bool   // files are being deleted or compacted after a snapshot
 }
 
-// maxDeletionBytes keeps one entry from taking the rest of a disk.
-const maxDeletionBytes = 1 << 20
+// diskState has what the machine knows about its disk.
+type diskState struct {
+	report     DiskReport
+	isMeasured bool
+	hasDelayed bool // the newest write had to wait for room
 
-// takesDeletion reports whether this leader appends an entry although the disks are almost full. Otherwise nobody
-// could get rid of the data that fill them.
+	// What the log has got, and the report does not include.
+	unmeasured      []loggedWrite
+	unmeasuredBytes int64 // their sum
+	appendedBytes   int64 // in this turn
+
+	coldBytes   int64
+	handedBytes int64 // of all entries that the applier got
+
+	// A cycle is a snapshot and the deletions that follow it.
+	begun, ended  diskMark // the beginning of the newest cycle, and of the newest one that has ended well
+	isInCycle     bool
+	freeingEndsMs int64
+}
+
+type loggedWrite struct {
+	seq   uint64
+	bytes int64
+}
+
+// diskMark has the figures at the beginning of a snapshot.
+type diskMark struct {
+	account      DiskAccount
+	handedBytes  int64
+	spilledBytes int64
+	garbageBytes int64 // that the cleaning may leave
+}
+
+// DiskAccount returns the newest measurement, with the writes since then and the present size of the data.
+func (m *Machine) DiskAccount() DiskAccount {
+	d := &m.disk
+	a := d.report.DiskAccount
+	logged := d.unmeasuredBytes + d.appendedBytes
+	a.FreeBytes -= writeCopies * logged
+	a.LogBytes += logged
+	a.DataBytes, a.ColdBytes = int64(m.memory.data.used), d.coldBytes
+	a.NextSnapshotBytes = EstimateSnapshot(a.DataBytes, a.ColdBytes, int64(m.memory.pinned.used))
+	return a
+}
+
+// Disk takes a measurement.
+func (m *Machine) Disk(report DiskReport) {
+	d := &m.disk
+	d.report, d.isMeasured = report, true
+	for len(d.unmeasured) > 0 && d.unmeasured[0].seq <= report.WriteSeq {
+		d.unmeasuredBytes -= d.unmeasured[0].bytes
+		d.unmeasured = d.unmeasured[1:]
+	}
+	if d.isInCycle && !m.snapshot.running && !report.IsCleaning && m.fx.Compact == 0 {
+		m.endCycle()
+	}
+	a := m.DiskAccount()
+	if a.RoomBytes() < 0 && !d.isInCycle && m.dropKeptLog() {
+		d.freeingEndsMs = m.upMs() + freeingMs
+	}
+	full := a.RoomBytes() < 0 && !m.expectsRoom(&a, 0)
+	if m.diskFull {
+		full = a.RoomBytes() < a.MinFreeBytes/roomyFraction
+	}
+	if full && !m.diskFull {
+		m.snapshot.wanted = true
+	}
+	m.diskFull, m.diskClosed = full, report.isClosed()
+	m.Core.SetLowDisk(m.diskFull)
+	m.prepareCleaning(&a)
+}
+
+// DiskFull reports whether the disk has no room for writes, and no snapshot will change that.
+func (m *Machine) DiskFull() bool { return m.diskFull }
+
+// NeedsDiskReport reports whether the newest measurement is too old for the next decisions.
+func (m *Machine) NeedsDiskReport() bool {
+	d, a := &m.disk, m.DiskAccount()
+	isWaiting := a.RoomBytes() < 0 && !m.diskFull
+	return isWaiting || d.isInCycle || d.unmeasuredBytes > max(0, a.RoomBytes()/16)
+}
+
+// logged records a write that goes to the log.
+func (d *diskState) logged(w *raft.Write) {
+	d.appendedBytes = 0
+	if len(w.Entries) == 0 || !d.isMeasured {
+		return
+	}
+	var bytes int64
+	for i := range w.Entries {
+		bytes += loggedBytes(w.Entries[i].Data)
+	}
+	d.unmeasured = append(d.unmeasured, loggedWrite{w.Seq, bytes})
+	d.unmeasuredBytes += bytes
+}
+
+func loggedBytes(entry []byte) int64 { return int64(len(entry)) + entryOverheadBytes }
+
+// recovered assumes the worst about the garbage of the process before.
+func (d *diskState) recovered(store *fsm.Store) {
+	d.ended = diskMark{account: DiskAccount{DataBytes: store.MemoryBytes()}, garbageBytes: math.MaxInt64}
+}
+
+func (m *Machine) beginCycle() {
+	d, a := &m.disk, m.DiskAccount()
+	d.begun = diskMark{a, d.handedBytes, d.report.SpilledBytes, a.KeptGarbageBytes()}
+	d.isInCycle = true
+}
+
+func (m *Machine) endCycle() {
+	d, a := &m.disk, m.DiskAccount()
+	d.isInCycle = false
+	if m.snapshot.failed {
+		return
+	}
+	if a.RoomBytes()+m.freeableBytes(&a) >= 0 {
+		d.freeingEndsMs = m.upMs() + freeingMs
+	}
+	d.ended = d.begun
+}
+
+// freeableBytes estimates how much more room there is after a cycle. It counts what has happened since the last one,
+// so a wrong estimate costs only one snapshot.
+func (m *Machine) freeableBytes(a *DiskAccount) int64 {
+	d := &m.disk
+	log := d.handedBytes - d.ended.handedBytes
+	replaced := d.report.SpilledBytes - d.ended.spilledBytes + d.ended.account.DataBytes - a.DataBytes
+	return log + max(0, replaced) + m.keptTooMuchBytes(a)
+}
+
+// keptTooMuchBytes returns the garbage that the last cleaning could leave, because the disk had more room then.
+func (m *Machine) keptTooMuchBytes(a *DiskAccount) int64 {
+	return max(0, min(a.garbageBytes(), m.disk.ended.garbageBytes)-a.KeptGarbageBytes())
+}
+
+// prepareCleaning appends an empty entry if the disk needs a cleaning, and the newest snapshot has all entries.
+func (m *Machine) prepareCleaning(a *DiskAccount) {
+	isDue := a.RoomBytes() < 0 && m.keptTooMuchBytes(a) > a.worthBytes() && !m.disk.isInCycle
+	if isDue && m.Leads() && !m.diskClosed && m.Core.Status().LastIndex == m.snapshot.meta.Index {
+		_, _ = m.append(fsm.AppendEntry(nil, nil)) // the next measurement tries again
+	}
+}
+
+// diskNeedsSnapshot reports whether a snapshot is due because of the room.
+func (m *Machine) diskNeedsSnapshot() bool {
+	d, a := &m.disk, m.DiskAccount()
+	switch {
+	case !d.isMeasured || d.isInCycle:
+		return false
+	case m.freeableBytes(&a) <= max(a.RoomBytes(), a.worthBytes()):
+		return false
+	case !m.snapshot.failed:
+		return true
+	case a.spareBytes() > d.begun.account.spareBytes()+a.worthBytes():
+		return true
+	}
+	return a.spareBytes() >= 0 && m.upMs()-m.snapshot.madeMs >= retrySnapshotMs
+}
+
+// expectsRoom reports whether writes will soon have a room of so many bytes.
+func (m *Machine) expectsRoom(a *DiskAccount, bytes int64) bool {
+	d, freeable := &m.disk, m.freeableBytes(a)
+	if m.upMs() < d.freeingEndsMs {
+		return true
+	}
+	isComing := d.isInCycle || freeable > a.worthBytes() && a.spareBytes() >= 0
+	return isComing && !m.snapshot.failed && a.RoomBytes()+freeable+d.unmeasuredBytes*writeCopies >= bytes
+}
+
+// errAwaitsRoom means that a write can be proposed again soon.
+var errAwaitsRoom = errors.New("machine: the write waits for room on the disk")
+
+// roomFor returns nil if this leader may append a client's write now. After raft.ErrNoRoom it must refuse the write.
+func (m *Machine) roomFor(entry []byte) error {
+	err := m.Core.Room()
+	if err == nil && m.disk.isMeasured {
+		err = m.ownRoomFor(entry)
+	}
+	isShort := errors.Is(err, raft.ErrNoRoom) || errors.Is(err, errAwaitsRoom)
+	if !isShort || !m.takesDeletion(entry) {
+		return err
+	}
+	if m.protectsSnapshot() {
+		return errAwaitsRoom
+	}
+	return nil
+}
+
+func (m *Machine) ownRoomFor(entry []byte) error {
+	a := m.DiskAccount()
+	// A long entry may take a part of min-free-bytes.
+	needed := max(0, writeCopies*loggedBytes(entry)-a.MinFreeBytes/2)
+	switch {
+	case a.RoomBytes() >= needed+m.withheldBytes(&a):
+		return nil
+	case a.RoomBytes() < 0 || m.snapshot.running: // a later measurement decides
+		return errAwaitsRoom
+	case !m.expectsRoom(&a, needed):
+		return raft.ErrNoRoom
+	}
+	if !m.disk.isInCycle && m.freeableBytes(&a) > a.worthBytes() {
+		m.snapshot.wanted = true
+	}
+	return errAwaitsRoom
+}
+
+// withheldBytes returns the room that writes must leave while a snapshot runs. This snapshot does not free what they
+// take. So they get only half of the room that there will be, and the next one can run beside writes too. They get
+// it step by step, so they wait often and briefly.
+func (m *Machine) withheldBytes(a *DiskAccount) int64 {
+	if !m.snapshot.running {
+		return 0
+	}
+	begun := &m.disk.begun.account
+	allowed := min(begun.RoomBytes(), (begun.roomAfterSnapshotBytes()+begun.garbageBytes())/2)
+	written := min(1, float64(a.WritingBytes)/float64(begun.NextSnapshotBytes+1))
+	return max(0, begun.RoomBytes()-int64(float64(allowed)*(1+3*written)/4))
+}
+
+// takesDeletion reports whether this leader appends an entry although the disks are short. Otherwise nobody could
+// get rid of the data that fill them.
 func (m *Machine) takesDeletion(entry []byte) bool {
 	return !m.diskClosed && len(entry) <= maxDeletionBytes && fsm.OnlyDeletes(entry, m.limits.Databases)
 }
 
-// DiskFull reports whether the disk has less free space than wanted.
-func (m *Machine) DiskFull() bool { return m.diskFull }
+// protectsSnapshot reports whether the log must not grow now, because the running cycle needs the rest of the disk.
+func (m *Machine) protectsSnapshot() bool {
+	d := &m.disk
+	if !d.isMeasured || !d.isInCycle {
+		return false
+	}
+	a := m.DiskAccount()
+	mayFit := d.begun.account.spareBytes() >= -a.lastBytes() || a.WritingBytes > 0
+	return mayFit && a.spareBytes() < 0
+}

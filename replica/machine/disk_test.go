@@ -6,9 +6,13 @@ import (
 	"redoubt/resp"
 )
 
+func reportOf(freeBytes, minFreeBytes int64) DiskReport {
+	return DiskReport{DiskAccount: DiskAccount{FreeBytes: freeBytes, MinFreeBytes: minFreeBytes}}
+}
+
 func TestFollowerForwardsWritesWhileItsLogHasRoom(t *testing.T) {
 	for _, test := range []struct {
-		free, ballast, minFree uint64
+		free, ballast, minFree int64
 		reply                  string
 	}{
 		{100 << 20, 0, 100 << 30, ""},
@@ -17,8 +21,9 @@ func TestFollowerForwardsWritesWhileItsLogHasRoom(t *testing.T) {
 	} {
 		f, b := newTimedFollower(), batchOf("SET k 1")
 		f.run(100)
-		f.BallastBytes = test.ballast
-		f.Disk(test.free, test.minFree)
+		report := reportOf(test.free, test.minFree)
+		report.BallastBytes = test.ballast
+		f.Disk(report)
 		f.Submit(b)
 		f.run(10)
 		if string(b.Reply) != test.reply || b.proposed != (test.reply == "") || f.Ready() {
@@ -29,7 +34,7 @@ func TestFollowerForwardsWritesWhileItsLogHasRoom(t *testing.T) {
 
 func TestOnlyDeletionsGoOnWhileTheDiskIsAlmostFull(t *testing.T) {
 	for _, test := range []struct {
-		free    uint64
+		free    int64
 		lines   []string
 		isTaken bool
 	}{
@@ -40,7 +45,7 @@ func TestOnlyDeletionsGoOnWhileTheDiskIsAlmostFull(t *testing.T) {
 		{1 << 20, []string{"DEL k"}, false},
 	} {
 		n, b := newAlone(t), batchOf(test.lines...)
-		n.Disk(test.free, 128<<20)
+		n.Disk(reportOf(test.free, 128<<20))
 		n.Submit(b)
 		n.Flush()
 		if b.proposed != test.isTaken || (b.refused == resp.ErrMisconf) == test.isTaken {
@@ -53,7 +58,7 @@ func TestWritesAreRefusedWhileTheLogWaitsForRoom(t *testing.T) {
 	n, b := newAlone(t), batchOf("SET k 2")
 	n.Submit(batchOf("SET k 1"))
 	n.Flush() // this write never ends
-	n.Disk(0, 1<<20)
+	n.Disk(reportOf(0, 1<<20))
 	n.Submit(b)
 	n.Flush()
 	if string(b.Reply) != "-"+resp.ErrMisconf+"\r\n" {

@@ -16,8 +16,9 @@
 //	rejoin.go      a copy that lacks nothing takes the place of its original
 //	readiness.go   whether the node answers clients in time
 //	timing.go      timeouts that adapt to a slow machine
+//	disk.go        when a write has room on the disk; disk_account.go has the figures
 //
-// The other files each watch one thing: clock, disk, memory limit, command level, import-mode.
+// The other files each watch one thing: clock, memory limit, command level, import-mode.
 //
 // # One outcome for each batch
 //

@@ -66,7 +66,6 @@ type Machine struct {
 	UpMicros int64
 
 	SnapshotFileBytes int64  // size of the newest snapshot's file
-	BallastBytes      uint64 // size of the reserve file
 	DurableFrames     uint64 // number of the newest frame of the log that survives a power failure
 	HearsChanges      bool   // clients wait for changes outside the state, such as in XREAD
 
@@ -114,13 +113,14 @@ type Machine struct {
 	requestID uint64
 
 	snapshot   snapshotState
+	disk       diskState
 	memory     memoryLimits
 	eviction   eviction
 	levels     levels
 	waiters    waiters
 	timing     timing
 	problems   Problems
-	diskFull   bool // little free space: this node should not be the leader
+	diskFull   bool // no room for writes: this node should not be the leader
 	diskClosed bool // almost no free space: this node also refuses writes from the leader
 	fx         Effects
 	flushed    Effects // result of the last Flush; its memory is reused
@@ -244,13 +244,17 @@ func (m *Machine) Leads() bool {
 	return leader == m.Core.ID()
 }
 
-// appendWrite appends a client's write, if the disks have room. A deletion needs only room for the log.
+// appendWrite appends a client's write, if the disks have room.
 func (m *Machine) appendWrite(entry []byte) error {
-	err := m.Core.Room()
-	if err != nil && !(errors.Is(err, raft.ErrNoRoom) && m.takesDeletion(entry)) {
+	err := m.roomFor(entry)
+	m.disk.hasDelayed = errors.Is(err, errAwaitsRoom)
+	if err != nil {
 		return err
 	}
 	_, err = m.append(entry)
+	if err == nil {
+		m.disk.appendedBytes += loggedBytes(entry)
+	}
 	return err
 }
 
@@ -294,7 +298,7 @@ func (m *Machine) Receive(msg peer.Message) {
 			msg.Index = max(msg.Index, m.clockIndex(msg.NeedsClock))
 		}
 	case raft.MsgAppend:
-		if m.diskClosed && slices.ContainsFunc(msg.Entries, isWrite) {
+		if (m.diskClosed || m.protectsSnapshot()) && slices.ContainsFunc(msg.Entries, isWrite) {
 			return // treat it as lost; the leader sends it again
 		}
 	}
@@ -343,6 +347,7 @@ func (m *Machine) IdleTicks() int {
 func (m *Machine) Recovered(store *fsm.Store, entries []raft.Entry) {
 	m.levels.inForce = store.Level()
 	m.memory.data.inForce, m.memory.pinned.inForce = uint64(store.MaxMemoryOfNodes()), uint64(store.MaxPinnedBytes())
+	m.disk.recovered(store)
 	m.appliedImport(store.Import())
 	m.reachedTime(store.Index(), store.Date())
 	m.loggedTime(entries)
@@ -378,6 +383,7 @@ func (m *Machine) AppliedTo(a Applied) {
 	m.reachedTime(a.DateIndex, a.DateMs)
 	m.continueExpiry(&a)
 	m.memory.applied(&a)
+	m.disk.coldBytes = a.ColdBytes
 	m.eviction.isDue, m.eviction.unmergedBytes = a.NeedsVictims, 0
 	m.askForVictims()
 	m.Core.Applied(a.Index)
@@ -412,6 +418,7 @@ func (m *Machine) Flush() Effects {
 	out := m.Core.Flush()
 	if out.Write != nil {
 		m.fx.Writes = append(m.fx.Writes, *out.Write)
+		m.disk.logged(out.Write)
 		m.loggedTime(out.Write.Entries)
 		m.lookAhead(out.Write)
 	}
@@ -513,6 +520,7 @@ func (m *Machine) handOver(committed []raft.Entry) {
 		m.fx.Apply = append(m.fx.Apply, item)
 		m.handed = e.Index
 		m.snapshot.bytesSince += len(e.Data) + entryOverheadBytes
+		m.disk.handedBytes += loggedBytes(e.Data)
 		if isWrite(e) {
 			m.snapshot.writes++
 		}
@@ -537,6 +545,9 @@ func (m *Machine) retryOlderTerms(term uint64) {
 // expire answers each batch whose timeout has ended.
 func (m *Machine) expire() {
 	notExecuted, unknown := m.timeoutTexts()
+	if m.Leads() && m.disk.hasDelayed && !m.diskHangs() {
+		m.waiting = failLate(m.waiting, m.expiredMs(), resp.ErrAwaitsRoom)
+	}
 	m.waiting = failLate(m.waiting, m.expiredMs(), notExecuted)
 	for _, seq := range sortedKeys(m.pending) {
 		if b := m.pending[seq]; m.expiredMs() >= b.deadlineMs {

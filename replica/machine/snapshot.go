@@ -21,12 +21,11 @@ type snapshotState struct {
 	madeMs     int64             // upMs of the newest attempt; negative if it was before this process began
 	run        uint64            // number of the newest attempt
 	running    bool
-	wanted     bool   // a snapshot was requested
-	failed     bool   // the newest attempt failed
-	bytesSince int    // bytes of the entries applied since the last snapshot began
-	dataBytes  uint64 // of the state when the last snapshot began
-	writes     int    // applied entries with writes that no snapshot has
-	covered    int    // how many of them the running snapshot has
+	wanted     bool // a snapshot was requested
+	failed     bool // the newest attempt failed
+	bytesSince int  // bytes of the entries applied since the last snapshot began
+	writes     int  // applied entries with writes that no snapshot has
+	covered    int  // how many of them the running snapshot has
 	// receiving has the index of the snapshot that a follower receives or has received, until the
 	// follower has caught up.
 	receiving map[raft.NodeID]uint64
@@ -52,11 +51,11 @@ func (m *Machine) snapshotIfDue() {
 		return
 	}
 	old := m.limits.SnapshotAgeMs > 0 && m.upMs()-s.madeMs >= m.limits.SnapshotAgeMs
-	if !s.wanted && !old && s.bytesSince <= m.dueBytes() {
+	if !s.wanted && !old && s.bytesSince <= m.dueBytes() && !m.diskNeedsSnapshot() {
 		return
 	}
 	s.running, s.wanted, s.bytesSince, s.covered = true, false, 0, s.writes
-	s.dataBytes = m.memory.data.used
+	m.beginCycle()
 	s.run++
 	meta := raft.SnapshotMeta{Index: m.handed, Term: m.handedTerm, Config: m.Core.ConfigAt(m.handed)}
 	m.fx.Apply = append(m.fx.Apply, BeginSnapshot{meta, s.run})
@@ -127,6 +126,18 @@ func (m *Machine) compactLog() {
 	}
 }
 
+// dropKeptLog deletes what compactLog has kept for followers, because the disk is short. It reports whether there
+// was anything. These followers get a snapshot.
+func (m *Machine) dropKeptLog() bool {
+	snap := m.snapshot.meta
+	first := m.Core.Status().FirstIndex
+	if first > snap.Index || snap.Index == 0 {
+		return false
+	}
+	m.fx.Compact = max(m.fx.Compact, m.Core.Compact(snap, snap.Index))
+	return m.Core.Status().FirstIndex > first
+}
+
 // install replaces the state by a snapshot of the leader. The snapshot may contain entries of this
 // node's clients. Nobody can tell, so these clients get -UNCERTAIN.
 func (m *Machine) install(meta raft.SnapshotMeta) {
@@ -135,6 +146,7 @@ func (m *Machine) install(meta raft.SnapshotMeta) {
 	}
 	clear(m.pending)
 	m.handed, m.handedTerm = meta.Index, meta.Term
+	m.beginCycle()
 	s := &m.snapshot
 	s.run++
 	s.running, s.meta, s.madeMs, s.bytesSince, s.writes = false, meta, m.upMs(), 0, 0

@@ -18,7 +18,8 @@ type Status struct {
 	LogAheadMs      int64  // how far log time is ahead of this node's clock
 	ClockOffsetMs   int64  // how far this node's clock is ahead of the cluster's
 	Timeouts        Timeouts
-	DiskFull        bool          // little free space: this node should not be the leader
+	DiskFull        bool // no room for writes: this node should not be the leader
+	Disk            DiskAccount
 	Pending         int           // batches with writes that have no answer yet
 	Ready           bool          // answers clients now, see Machine.Ready
 	CaughtUp        bool          // linearizable reads end in time
@@ -43,6 +44,7 @@ func (m *Machine) Status() Status {
 		ClockOffsetMs:   m.clockOffsetMs(),
 		Timeouts:        m.Timeouts(),
 		DiskFull:        m.diskFull,
+		Disk:            m.DiskAccount(),
 		Pending:         m.pendingWrites(),
 		Ready:           m.Ready(),
 		CaughtUp:        m.caughtUp(),

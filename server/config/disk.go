@@ -29,6 +29,7 @@ func (s *Settings) FitVolume() {
 		path = parent // the directory does not exist yet
 	}
 	volumeBytes := int64(st.Blocks) * int64(st.Bsize)
+	s.VolumeBytes = volumeBytes
 	if fitting := volumeBytes / minFreeFraction; fitting < s.MinFreeBytes && !s.Given("min-free-bytes") {
 		s.MinFreeBytes, s.origins["min-free-bytes"] = fitting, originDerived
 	}

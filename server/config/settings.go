@@ -69,9 +69,9 @@ type Settings struct {
 	MaxMemoryBytes   int64         `name:"maxmemory" group:"Storage" placeholder:"BYTES" default:"0" shown:"a third of the volume" live:"" help:"Limit for the data on this node, in memory and on the disk together; 0 = no limit and no eviction, but writes are refused when the keys fill the memory. The lowest value of all members is the limit of the cluster, until CONFIG SET sets another one for the cluster. Above the limit, writes that may need memory are refused, or keys are evicted: see docs/OPERATIONS.md#memory."`
 	Databases        int           `name:"databases" placeholder:"N" min:"1" max:"1024" default:"16" help:"Number of databases for SELECT. It must be the same on every node, and it can never change."`
 	ProcessBytes     int64         `name:"max-process-memory" placeholder:"BYTES" default:"0" shown:"that of the container or machine" help:"Use no more memory than this. Values that do not fit stay on the disk: see docs/OPERATIONS.md#memory."`
-	SnapshotBytes    int64         `name:"snapshot-bytes" placeholder:"BYTES" min:"64kb" default:"64mb" help:"Take a snapshot when the log since the last one is larger than this and larger than that snapshot."`
+	SnapshotBytes    int64         `name:"snapshot-bytes" placeholder:"BYTES" min:"64kb" default:"64mb" help:"Take a snapshot when the log since the last one is larger than this and larger than that snapshot, or earlier if the disk is short."`
 	SnapshotInterval time.Duration `name:"snapshot-interval" placeholder:"DURATION" max:"720h" default:"1h" help:"Also take a snapshot when the last one is this old and there were writes since; 0s = never."`
-	MinFreeBytes     int64         `name:"min-free-bytes" placeholder:"BYTES" default:"128mb" shown:"128mb, or a tenth of a smaller disk" help:"A leader with less free disk space than this transfers leadership. If no majority of the members has this much, the cluster refuses writes. Reads and deletions continue."`
+	MinFreeBytes     int64         `name:"min-free-bytes" placeholder:"BYTES" default:"128mb" shown:"128mb, or a tenth of a smaller disk" help:"A node keeps this much of its disk free, besides the room for its next snapshot. A leader that cannot do so transfers leadership. If no majority of the members can, the cluster refuses writes. Reads and deletions continue."`
 	ChangesRetention Retention     `name:"changes-retention" placeholder:"BYTES|DURATION" default:"0" help:"How many changes of keys this node keeps for the feed of changes (docs/HTTP.md#changes): a size such as 1gb, or a time such as 24h; 0 = none. Each node has its own feed."`
 
 	MaxClients         int          `name:"maxclients" group:"Clients" placeholder:"N" min:"1" max:"4294967295" default:"10000" live:"" help:"Maximum number of clients. More are refused, but operators have reserved places: see docs/OPERATIONS.md#connections."`
@@ -128,6 +128,8 @@ type Derived struct {
 	MaxConnections int
 	// HeapBytes is the memory that the node may use; 0 = no limit. It follows from the machine, or from ProcessBytes.
 	HeapBytes int64
+	// VolumeBytes is the size of the file system of DataDir at the start; 0 = unknown.
+	VolumeBytes int64
 	// DefaultMemoryBytes is the part of that on which the limits of clients are based.
 	DefaultMemoryBytes int64
 	// PlaceTimeout is how long a connection above MaxClients may wait before its first command.

@@ -1,0 +1,82 @@
+package machine
+
+// DiskAccount says what takes the room of a node's volume, and what must stay free. All figures are in bytes.
+//
+// Only a snapshot frees room: it cuts the log, and says which values are garbage. But it needs room first. So that
+// room is reserved, and writes get only the rest:
+//
+//	| others | snapshot | log | values | room for writes | next snapshot | min-free-bytes |
+//	                                   |<-------------------- free -------------------->|
+type DiskAccount struct {
+	MinFreeBytes int64
+
+	// The node measures these.
+	FreeBytes     int64
+	BallastBytes  int64 // the log deletes this file when it needs the room
+	LogBytes      int64
+	SnapshotBytes int64 // of the newest snapshot
+	WritingBytes  int64 // of the snapshot that is being written
+	ValueBytes    int64 // of the value files, with their garbage
+
+	// The machine takes these from the state.
+	DataBytes         int64
+	ColdBytes         int64 // the part of the data that is in the value files
+	NextSnapshotBytes int64 // see EstimateSnapshot
+}
+
+// EstimateSnapshot returns the size of the snapshot of a state. It is rather too high than too low.
+func EstimateSnapshot(dataBytes, coldBytes, pinnedBytes int64) int64 {
+	return max(dataBytes-coldBytes, min(pinnedBytes, dataBytes))
+}
+
+// ClosedBytes returns the space that a node keeps for votes and small entries. With less, it refuses all writes,
+// also those of the leader. This limit is low because such a follower falls behind and cannot serve clients.
+func ClosedBytes(minFreeBytes int64) int64 { return min(minFreeBytes/16, 8<<20) }
+
+// WantedBytes returns the free space below which writes stop.
+func (a *DiskAccount) WantedBytes() int64 { return a.FreeBytes - a.RoomBytes() }
+
+// RoomBytes returns how much writes may still take. It is negative if the reserve is not complete.
+func (a *DiskAccount) RoomBytes() int64 {
+	now := a.FreeBytes + min(a.WritingBytes, a.NextSnapshotBytes) - a.NextSnapshotBytes - a.MinFreeBytes
+	return min(now, a.roomAfterSnapshotBytes()) // that is less if the data have grown faster than their log
+}
+
+// roomAfterSnapshotBytes returns the room when the next snapshot has replaced the newest one and the log.
+func (a *DiskAccount) roomAfterSnapshotBytes() int64 {
+	free := a.FreeBytes + a.WritingBytes + a.SnapshotBytes + a.LogBytes - a.NextSnapshotBytes
+	return free - a.NextSnapshotBytes - a.MinFreeBytes
+}
+
+func (a *DiskAccount) usableBytes() int64 { return a.FreeBytes + a.BallastBytes }
+
+func (a *DiskAccount) isClosed() bool { return a.usableBytes() < ClosedBytes(a.MinFreeBytes) }
+
+// LogReserveBytes returns the free space that values must leave. The node has refused all entries before.
+func (a *DiskAccount) LogReserveBytes() int64 {
+	return max(0, ClosedBytes(a.MinFreeBytes)/2-a.BallastBytes)
+}
+
+// spareBytes returns how much the log can take before the next snapshot does not fit at all. Deletions and the
+// entries of a leader may go so far.
+func (a *DiskAccount) spareBytes() int64 {
+	return a.usableBytes() - max(0, a.NextSnapshotBytes-a.WritingBytes) - a.lastBytes()
+}
+
+// lastBytes is the end of the free space. A snapshot leaves half of it, see replica.SnapshotWriter.
+func (a *DiskAccount) lastBytes() int64 { return 4 * ClosedBytes(a.MinFreeBytes) }
+
+// worthBytes returns how much a snapshot must free to be worth its time.
+func (a *DiskAccount) worthBytes() int64 {
+	least := ClosedBytes(a.MinFreeBytes) // about a segment of the log
+	if a.spareBytes() < 0 {
+		return least
+	}
+	return max(least, min(a.DataBytes/16, a.MinFreeBytes/2))
+}
+
+func (a *DiskAccount) garbageBytes() int64 { return max(0, a.ValueBytes-a.ColdBytes) }
+
+// KeptGarbageBytes returns how much garbage a cleaning of the value files may leave: a third of the room that there
+// would be without any. The more it leaves, the less it must copy.
+func (a *DiskAccount) KeptGarbageBytes() int64 { return max(0, a.RoomBytes()+a.garbageBytes()) / 3 }
