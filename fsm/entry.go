@@ -382,32 +382,34 @@ func checkCommands(entry []byte, databases int) error {
 	}
 }
 
-// OnlyDeletes reports whether all commands of an entry delete keys or their elements.
-func OnlyDeletes(entry []byte, databases int) bool {
+// EntryFrees returns the least Spec.Frees of the writes of an entry, also of those in a transaction.
+func EntryFrees(entry []byte, databases int) command.Freeing {
 	_, commands, err := DecodeEntry(entry, databases)
-	return err == nil && len(commands) > 0 && onlyDelete(commands)
-}
-
-func onlyDelete(commands []Command) bool {
-	return !slices.ContainsFunc(commands, func(c Command) bool {
-		switch {
-		case c.Exec != nil:
-			return !onlyDelete(c.Exec.Commands)
-		case c.Class() != command.Write:
-			return false
-		}
-		return c.Spec == nil || !deletes(c.Spec)
-	})
-}
-
-func deletes(spec *command.Spec) bool {
-	switch spec.Name {
-	case "del", "unlink", "getdel", "flushdb", "flushall", "hdel", "lpop", "rpop", "lmpop", "lrem", "ltrim",
-		"spop", "srem", "xdel", "xtrim", "zpopmin", "zpopmax", "zmpop",
-		"zrem", "zremrangebylex", "zremrangebyrank", "zremrangebyscore":
-		return true
+	if err != nil || len(commands) == 0 {
+		return command.Never
 	}
-	return false
+	return leastFreeing(commands)
+}
+
+func leastFreeing(commands []Command) command.Freeing {
+	least := command.AtOnce
+	for i := range commands {
+		least = min(least, commands[i].frees())
+	}
+	return least
+}
+
+func (c *Command) frees() command.Freeing {
+	switch {
+	case c.Exec != nil:
+		return leastFreeing(c.Exec.Commands)
+	case c.Gone != nil || c.Class() != command.Write:
+		return command.AtOnce
+	}
+	if inner, _ := c.Spec.Inner(c.Args); inner != nil {
+		return min(inner.Frees, command.Later) // the state keeps its reply for a while
+	}
+	return c.Spec.Frees
 }
 
 // DecodeEntry returns the commands of an entry and its time. The commands refer to the memory

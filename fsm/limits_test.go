@@ -99,20 +99,25 @@ func transactionOf(times int, lines ...string) Command {
 	return Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat(commandsOf(lines...), times)}}
 }
 
-// Such entries are accepted while the disks are almost full.
-func TestOnlyDeletes(t *testing.T) {
+// Such entries are accepted while the disks are full.
+func TestEntryFrees(t *testing.T) {
 	for name, tt := range map[string]struct {
 		commands []Command
-		want     bool
+		want     command.Freeing
 	}{
-		"deletions":                    {commandsOf("DEL a", "LPOP b"), true},
-		"a transaction that reads too": {[]Command{transactionOf(1, "GET a", "DEL a")}, true},
-		"a write":                      {commandsOf("SET a 1"), false},
-		"a write beside a deletion":    {commandsOf("DEL a", "SET b 1"), false},
-		"a write in a transaction":     {[]Command{transactionOf(1, "DEL a", "SET b 1")}, false},
-		"a script":                     {commandsOf("EVAL return 0"), false},
+		"deletions":                    {commandsOf("DEL a", "LPOP b"), command.AtOnce},
+		"a transaction that reads too": {[]Command{transactionOf(1, "GET a", "DEL a")}, command.AtOnce},
+		"a lower limit":                {commandsOf("REDOUBT SET maxmemory 1mb"), command.AtOnce},
+		"a blocked client is gone":     {[]Command{{Gone: &Gone{Since: 1, Boot: 1}}}, command.AtOnce},
+		"a consumer":                   {commandsOf("LMOVE a b LEFT LEFT", "DEL c"), command.Later},
+		"a deletion that runs once":    {commandsOf("REDOUBT ONCE id DEL a"), command.Later},
+		"a write that runs once":       {commandsOf("REDOUBT ONCE id SET a 1"), command.Never},
+		"a write":                      {commandsOf("SET a 1"), command.Never},
+		"a write beside a deletion":    {commandsOf("DEL a", "SET b 1"), command.Never},
+		"a write in a transaction":     {[]Command{transactionOf(1, "DEL a", "SET b 1")}, command.Never},
+		"a script":                     {commandsOf("EVAL return 0"), command.Never},
 	} {
-		if got := OnlyDeletes(AppendEntry(nil, tt.commands), DefaultDatabases); got != tt.want {
+		if got := EntryFrees(AppendEntry(nil, tt.commands), DefaultDatabases); got != tt.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

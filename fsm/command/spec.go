@@ -116,6 +116,8 @@ type Spec struct {
 	// Trims marks commands that remove a part of one collection. They run to their end whatever the limits
 	// are, so that a collection of any size can shrink. The mark belongs to the command level.
 	Trims bool
+	// Frees marks the writes that a leader takes although the disks are full. It changes no result.
+	Frees Freeing
 	// ServedForGood marks blocking commands whose effect is not undone if their client is gone.
 	ServedForGood bool
 	// HasScript marks commands whose first argument is the source of a script.
@@ -145,6 +147,18 @@ type Spec struct {
 	// an option, and an option may be repeated.
 	findsKeys func(args [][]byte) []Key
 }
+
+// Freeing says how a write helps to get rid of data. A higher value helps more.
+type Freeing uint8
+
+const (
+	// Never is also for scripts: nobody knows what one does before it is in the log.
+	Never Freeing = iota
+	// Later: the command adds next to nothing, and a deletion follows. It consumes a queue, or sets an expiry.
+	Later
+	// AtOnce: the command only deletes, or changes a setting such as maxmemory.
+	AtOnce
+)
 
 // Channels says which arguments of a command are channels.
 type Channels uint8

@@ -4,7 +4,7 @@ package command
 // machine, so that all nodes have the same users.
 var aclCommand = container("acl", "6.0.0", "Contains the commands on users and their permissions.", []*Spec{
 	{
-		Name: "deluser", Arity: -3, Class: Write, Flags: adminFlags, Tips: allNodesSucceeded,
+		Name: "deluser", Arity: -3, Class: Write, Flags: adminFlags, Tips: allNodesSucceeded, Frees: AtOnce,
 		Since: "6.0.0", Complexity: "O(N), N being the number of users", Syntax: "username ...",
 		Summary: "Deletes users and closes their connections, on all nodes.",
 	},

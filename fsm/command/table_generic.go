@@ -17,6 +17,7 @@ var genericCommands = []*Spec{
 	},
 	{
 		Name: "del", Arity: -2, Class: Write, Flags: FlagWrite, KeySpecs: keysEvery(1, "RM delete"), NoTouch: true,
+		Frees: AtOnce,
 		Since: "1.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
 		Tips:    sumOverShards,
 		Summary: "Deletes keys.",
@@ -77,6 +78,7 @@ var genericCommands = []*Spec{
 	},
 	{
 		Name: "unlink", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: keysEvery(1, "RM delete"),
+		Frees:   AtOnce,
 		NoTouch: true,
 		Since:   "4.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
 		Tips:    sumOverShards,
@@ -107,11 +109,13 @@ var genericCommands = []*Spec{
 
 	{
 		Name: "expire", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
+		Frees: Later,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key seconds:integer" + expireSyntax,
 		Summary: "Sets the time to live of a key in seconds.",
 	},
 	{
 		Name: "expireat", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
+		Frees: Later,
 		Since: "1.2.0", Complexity: "O(1)", Syntax: "key unix-time-seconds:unix-time" + expireSyntax,
 		Summary: "Sets the Unix time in seconds at which a key expires.",
 	},
@@ -122,11 +126,13 @@ var genericCommands = []*Spec{
 	},
 	{
 		Name: "pexpire", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
+		Frees: Later,
 		Since: "2.6.0", Complexity: "O(1)", Syntax: "key milliseconds:integer" + expireSyntax,
 		Summary: "Sets the time to live of a key in milliseconds.",
 	},
 	{
 		Name: "pexpireat", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
+		Frees: Later,
 		Since: "2.6.0", Complexity: "O(1)", Syntax: "key unix-time-milliseconds:unix-time" + expireSyntax,
 		Summary: "Sets the Unix time in milliseconds at which a key expires.",
 	},

@@ -58,6 +58,7 @@ var hashCommands = []*Spec{
 
 	{
 		Name: "hdel", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"),
+		Frees: AtOnce,
 		Since: "2.0.0", Complexity: "O(N), N being the number of fields", Syntax: "key field ...",
 		Summary: "Deletes fields of a hash. Deletes the hash with its last field.",
 	},
@@ -97,6 +98,7 @@ const (
 func fieldExpiryWrite(name, time, summary string) *Spec {
 	return &Spec{
 		Name: name, Arity: -6, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW update"),
+		Frees: Later,
 		Since: "7.4.0", Complexity: eachField, Syntax: "key " + time + expireSyntax + fieldWords, Summary: summary,
 	}
 }
@@ -133,11 +135,13 @@ var hashExpiryCommands = []*Spec{
 
 	{
 		Name: "hgetdel", Arity: -5, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
+		Frees: AtOnce,
 		Since: "8.0.0", Complexity: eachField, Syntax: "key" + fieldWords,
 		Summary: "Returns the values of fields and removes them.",
 	},
 	{
 		Name: "hgetex", Arity: -5, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access update"),
+		Frees: Later,
 		Since: "8.0.0", Complexity: eachField, Syntax: "key [" + expiryWords + " | PERSIST]" + fieldWords,
 		Summary: "Returns the values of fields and changes their expiry.",
 	},

@@ -28,13 +28,14 @@ var listCommands = []*Spec{
 	// The commands that wait for an element.
 	{
 		Name: "blmove", Arity: 6, Class: Write, Flags: FlagWrite | FlagDenyOOM | FlagBlocking, KeySpecs: moveKeys(),
+		Frees:         Later,
 		ServedForGood: true,
 		Since:         "6.2.0", Complexity: "O(1)",
 		Syntax:  "source:key destination:key <LEFT | RIGHT> <LEFT | RIGHT> timeout:double",
 		Summary: "Like LMOVE, but waits for an element if there is none.",
 	},
 	{
-		Name: "blmpop", Arity: -5, Class: Write, Flags: FlagWrite | FlagBlocking,
+		Name: "blmpop", Arity: -5, Class: Write, Flags: FlagWrite | FlagBlocking, Frees: AtOnce,
 		KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 2, Counted: true, Step: 1}},
 		Since:    "7.0.0", Complexity: "O(N+M), N being the number of keys and M the number of elements returned",
 		Syntax:  "timeout:double numkeys:integer key ... <LEFT | RIGHT> [COUNT count:integer]",
@@ -42,18 +43,20 @@ var listCommands = []*Spec{
 	},
 	{
 		Name: "blpop", Arity: -3, Class: Write, Flags: FlagWrite | FlagBlocking, KeySpecs: keysBeforeTimeout(),
+		Frees: AtOnce,
 		Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ... timeout:double",
 		Summary: "Removes the first element of the first list that exists and returns it. " +
 			"Waits for one if there is none.",
 	},
 	{
 		Name: "brpop", Arity: -3, Class: Write, Flags: FlagWrite | FlagBlocking, KeySpecs: keysBeforeTimeout(),
+		Frees: AtOnce,
 		Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ... timeout:double",
 		Summary: "Removes the last element of the first list that exists and returns it. " +
 			"Waits for one if there is none.",
 	},
 	{
-		Name: "brpoplpush", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM | FlagBlocking,
+		Name: "brpoplpush", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM | FlagBlocking, Frees: Later,
 		KeySpecs: moveKeys(), ServedForGood: true,
 		Since: "2.2.0", Complexity: "O(1)", Syntax: "source:key destination:key timeout:double",
 		DeprecatedSince: "6.2.0", ReplacedBy: "`BLMOVE` with the `RIGHT` and `LEFT` arguments",
@@ -67,12 +70,12 @@ var listCommands = []*Spec{
 		Summary: "Inserts an element before or after another one.",
 	},
 	{
-		Name: "lmove", Arity: 5, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: moveKeys(),
+		Name: "lmove", Arity: 5, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: moveKeys(), Frees: Later,
 		Since: "6.2.0", Complexity: "O(1)", Syntax: "source:key destination:key <LEFT | RIGHT> <LEFT | RIGHT>",
 		Summary: "Moves an element from one end of a list to an end of another list and returns it.",
 	},
 	{
-		Name: "lmpop", Arity: -4, Class: Write, Flags: FlagWrite,
+		Name: "lmpop", Arity: -4, Class: Write, Flags: FlagWrite, Frees: AtOnce,
 		KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 1, Counted: true, Step: 1}},
 		Since:    "7.0.0", Complexity: "O(N+M), N being the number of keys and M the number of elements returned",
 		Syntax:  "numkeys:integer key ... <LEFT | RIGHT> [COUNT count:integer]",
@@ -80,6 +83,7 @@ var listCommands = []*Spec{
 	},
 	{
 		Name: "lpop", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
+		Frees: AtOnce,
 		Since: "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count:integer]",
 		Summary: "Removes the first elements of a list and returns them.",
 	},
@@ -95,6 +99,7 @@ var listCommands = []*Spec{
 	},
 	{
 		Name: "lrem", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
+		Frees:      AtOnce,
 		Since:      "1.0.0",
 		Complexity: "O(N+M*log(N)), N being the length of the list and M the number of removed elements",
 		Syntax:     "key count:integer element", Summary: "Removes elements that are equal to the given one.",
@@ -107,17 +112,19 @@ var listCommands = []*Spec{
 	},
 	{
 		Name: "ltrim", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
+		Frees: AtOnce,
 		Since: "1.0.0", Complexity: "O(N), N being the number of removed elements",
 		Syntax:  "key start:integer stop:integer",
 		Summary: "Removes all elements outside of a range.",
 	},
 	{
 		Name: "rpop", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
+		Frees: AtOnce,
 		Since: "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count:integer]",
 		Summary: "Removes the last elements of a list and returns them.",
 	},
 	{
-		Name: "rpoplpush", Arity: 3, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: moveKeys(),
+		Name: "rpoplpush", Arity: 3, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: moveKeys(), Frees: Later,
 		Since: "1.2.0", Complexity: "O(1)", Syntax: "source:key destination:key",
 		DeprecatedSince: "6.2.0", ReplacedBy: "`LMOVE` with the `RIGHT` and `LEFT` arguments",
 		Summary: "Moves the last element of a list to the beginning of another list and returns it.",

@@ -31,6 +31,7 @@ var redoubtSubcommands = []*Spec{
 	},
 	{
 		Name: "set", Arity: -4, Class: Write, Flags: FlagWrite | FlagAdmin | FlagNoScript, LoggedFor: "config|set",
+		Frees:     AtOnce,
 		StandsFor: func([][]byte) []string { return []string{"config|set"} },
 		Since:     "redoubt 0.1.0", Complexity: "O(N), N being the number of settings", Syntax: "<parameter value> ...",
 		Summary: "Changes settings of the cluster, which apply to all nodes. " +
@@ -100,11 +101,13 @@ var redoubtSubcommands = []*Spec{
 	},
 	{
 		Name: "extend", Arity: 5, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: keyAt(2, "RW access update"),
+		Frees: Later,
 		Since: "redoubt 0.1.0", Complexity: "O(1)", Syntax: "key owner milliseconds",
 		Summary: "Sets the remaining time of a lock, if the owner has it. The fencing token stays the same.",
 	},
 	{
 		Name: "unlock", Arity: 4, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: keyAt(2, "RW access delete"),
+		Frees: AtOnce,
 		Since: "redoubt 0.1.0", Complexity: "O(1)", Syntax: "key owner",
 		Summary: "Releases a lock, if the owner has it.",
 	},

@@ -70,7 +70,7 @@ var scriptCommand = container("script", "2.6.0", "Contains the commands on store
 		Summary: "Returns which scripts are stored.",
 	},
 	{
-		Name: "flush", Arity: -2, Class: Write, Flags: FlagNoScript, Syntax: "[ASYNC | SYNC]",
+		Name: "flush", Arity: -2, Class: Write, Flags: FlagNoScript, Syntax: "[ASYNC | SYNC]", Frees: AtOnce,
 		Since: "2.6.0", Complexity: "O(N), N being the number of scripts",
 		Tips:    allNodesSucceeded,
 		Summary: "Deletes all scripts, on all nodes.",
@@ -94,7 +94,7 @@ const changesFunctions = FlagWrite | FlagNoScript
 
 var functionCommand = container("function", "7.0.0", "Contains the commands on libraries of functions.", []*Spec{
 	{
-		Name: "delete", Arity: 3, Class: Write, Flags: changesFunctions, Syntax: "library-name",
+		Name: "delete", Arity: 3, Class: Write, Flags: changesFunctions, Syntax: "library-name", Frees: AtOnce,
 		Since: "7.0.0", Complexity: "O(N), N being the number of functions", Tips: allShardsSucceeded,
 		Summary: "Deletes a library with its functions.",
 	},
@@ -104,7 +104,7 @@ var functionCommand = container("function", "7.0.0", "Contains the commands on l
 		Summary: "Returns all libraries in Redis's own format, for FUNCTION RESTORE.",
 	},
 	{
-		Name: "flush", Arity: -2, Class: Write, Flags: changesFunctions, Syntax: "[ASYNC | SYNC]",
+		Name: "flush", Arity: -2, Class: Write, Flags: changesFunctions, Syntax: "[ASYNC | SYNC]", Frees: AtOnce,
 		Since: "7.0.0", Complexity: "O(N), N being the number of functions", Tips: allShardsSucceeded,
 		Summary: "Deletes all libraries.",
 	},

@@ -57,7 +57,7 @@ var setCommands = []*Spec{
 		Summary: "Adds members to a set. Creates the set if necessary.",
 	},
 	{
-		Name: "smove", Arity: 4, Class: Write, Flags: FlagWrite | FlagFast,
+		Name: "smove", Arity: 4, Class: Write, Flags: FlagWrite | FlagFast, Frees: Later,
 		KeySpecs: slices.Concat(keyAt(1, "RW access delete"), keyAt(2, "RW insert")),
 		Since:    "1.0.0", Complexity: "O(log(N)), N being the size of the larger set",
 		Syntax:  "source:key destination:key member",
@@ -65,6 +65,7 @@ var setCommands = []*Spec{
 	},
 	{
 		Name: "spop", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
+		Frees:      AtOnce,
 		Since:      "1.0.0",
 		Complexity: "O(M*log(N)), M being the number of members asked for and N the size of the set",
 		Syntax:     "key [count:integer]",
@@ -73,6 +74,7 @@ var setCommands = []*Spec{
 	},
 	{
 		Name: "srem", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"),
+		Frees: AtOnce,
 		Since: "1.0.0", Complexity: "O(log(N)) for each member, N being the size of the set", Syntax: "key member ...",
 		Summary: "Removes members from a set.",
 	},

@@ -25,11 +25,13 @@ var streamCommands = []*Spec{
 	},
 	{
 		Name: "xdel", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"),
+		Frees: AtOnce,
 		Since: "5.0.0", Complexity: "O(log N) for each entry", Syntax: "key id ...",
 		Summary: "Removes entries from a stream and returns their number.",
 	},
 	{
 		Name: "xdelex", Arity: -5, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), Level: 3,
+		Frees: AtOnce,
 		Since: "8.2.0", Complexity: ofDeleting,
 		Syntax: "key " + referenceSyntax + " " + idsSyntax,
 		Summary: "Removes entries from a stream. With DELREF they are also no longer pending. " +
@@ -70,6 +72,7 @@ var streamCommands = []*Spec{
 	},
 	{
 		Name: "xtrim", Arity: -4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
+		Frees: AtOnce,
 		Since: "5.0.0", Complexity: "O(M log N), M being the number of entries removed" + ofTrimmingForRefs,
 		Syntax: "key <" + trimWords + " " + referenceSyntax + ">", Tips: varyingOutput,
 		Summary: "Removes the oldest entries of a stream and returns their number. " +
@@ -79,11 +82,13 @@ var streamCommands = []*Spec{
 
 	{
 		Name: "xack", Arity: -4, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
+		Frees: Later,
 		Since: "5.0.0", Complexity: "O(log N) for each entry", Syntax: "key group id ...",
 		Summary: "Acknowledges entries that a consumer has processed, and returns how many of them were pending.",
 	},
 	{
 		Name: "xackdel", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update delete"),
+		Frees: AtOnce,
 		Level: 3,
 		Since: "8.2.0", Complexity: ofDeleting,
 		Syntax:  "key group " + referenceSyntax + " " + idsSyntax,
@@ -91,12 +96,14 @@ var streamCommands = []*Spec{
 	},
 	{
 		Name: "xautoclaim", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"),
+		Frees: Later,
 		Since: "6.2.0", Complexity: "O(log N + M), M being the number of entries looked at",
 		Syntax: "key group consumer min-idle-time start [COUNT count:integer] [JUSTID]", Tips: varyingOutput,
 		Summary: "Assigns entries that have been pending for a long time to another consumer.",
 	},
 	{
 		Name: "xclaim", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
+		Frees: Later,
 		Since: "5.0.0", Complexity: "O(log N) for each entry",
 		Syntax: "key group consumer min-idle-time id ... " +
 			"[IDLE ms:integer] [TIME unix-time-milliseconds:unix-time] [RETRYCOUNT count:integer] [FORCE] [JUSTID] " +
@@ -113,7 +120,7 @@ var streamCommands = []*Spec{
 		Summary: "Lists pending entries and their consumers.",
 	},
 	{
-		Name: "xreadgroup", Arity: -7, Class: Write, Flags: FlagWrite | FlagBlocking,
+		Name: "xreadgroup", Arity: -7, Class: Write, Flags: FlagWrite | FlagBlocking, Frees: Later,
 		KeySpecs:  []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 4, Last: -1, Step: 1, Limit: 2}},
 		findsKeys: optionKeys(1, xreadValues), ServedForGood: true,
 		Since: "5.0.0", Complexity: "O(M log N) for each stream, M being the number of entries returned; " +
@@ -142,19 +149,19 @@ var xgroupCommand = container("xgroup", "5.0.0", "Contains the commands that man
 		Summary: "Creates a consumer in a group.",
 	},
 	{
-		Name: "delconsumer", Arity: 5, Class: Write, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"),
+		Name: "delconsumer", Arity: 5, Class: Write, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"), Frees: AtOnce,
 		Since: "5.0.0", Complexity: "O(M log N), M being the number of its pending entries",
 		Syntax:  "key group consumer",
 		Summary: "Deletes a consumer, and returns the number of its pending entries.",
 	},
 	{
-		Name: "destroy", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"),
+		Name: "destroy", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"), Frees: AtOnce,
 		Since: "5.0.0", Complexity: "O(M log N), M being the number of pending entries", Syntax: "key group",
 		Summary: "Deletes a consumer group.",
 	},
 	helpCommand("5.0.0"),
 	{
-		Name: "setid", Arity: -5, Class: Write, Flags: FlagWrite, KeySpecs: keyAt(2, "RW update"),
+		Name: "setid", Arity: -5, Class: Write, Flags: FlagWrite, KeySpecs: keyAt(2, "RW update"), Frees: Later,
 		Since: "5.0.0", Complexity: "O(log N)", Syntax: "key group <id | $> [ENTRIESREAD entries-read:integer]",
 		Summary: "Sets the id after which a group reads.",
 	},

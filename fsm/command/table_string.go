@@ -63,7 +63,7 @@ var stringCommands = []*Spec{
 		Differences: ofAnyLength,
 	},
 	{
-		Name: "delex", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast,
+		Name: "delex", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, Frees: AtOnce,
 		KeySpecs: oneKey("RW delete variable_flags"), keyFlags: delExKeyFlags, Level: 3,
 		Since: "8.4.0", Complexity: "O(N), N being the length of the string that is compared",
 		Syntax:  "key [" + conditionSyntax + "]",
@@ -71,16 +71,19 @@ var stringCommands = []*Spec{
 	},
 	{
 		Name: "delifeq", Arity: 3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RM delete"), Level: 3,
+		Frees: AtOnce,
 		Since: "9.0.0", Complexity: "O(N), N being the length of the value", Syntax: "key value",
 		Summary: "Deletes a key if its string is equal to a value. This is a command of Valkey; Redis has DELEX.",
 	},
 	{
 		Name: "getdel", Arity: 2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
+		Frees: AtOnce,
 		Since: "6.2.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the string at a key and deletes the key.",
 	},
 	{
 		Name: "getex", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access update"),
+		Frees: Later,
 		Since: "6.2.0", Complexity: "O(1)", Syntax: "key [" + expiryWords + " | PERSIST]",
 		Summary: "Returns the string at a key and sets or removes its expiration.",
 	},

@@ -121,3 +121,21 @@ func TestCategoriesAndFlagsHaveNames(t *testing.T) {
 		t.Error("a category was found that does not exist")
 	}
 }
+
+// Redis takes a write without FlagDenyOOM when its memory is full. A full disk takes it too, unless it is named here.
+func TestWritesThatFreeRoomAreMarked(t *testing.T) {
+	freeNothing := strings.Fields(`eval evalsha fcall script|load publish spublish move rename renamenx swapdb persist
+		acl|setuser redoubt|users redoubt|import`)
+	freeDespiteFlag := strings.Fields("lmove blmove rpoplpush brpoplpush hexpire hexpireat hpexpire hpexpireat")
+	for _, container := range Table() {
+		for _, s := range append([]*Spec{container}, container.Subcommands...) {
+			frees := s.Class == Write && s.Flags&FlagDenyOOM == 0 && !slices.Contains(freeNothing, s.Name)
+			if frees = frees || slices.Contains(freeDespiteFlag, s.Name); frees != (s.Frees != Never) {
+				t.Errorf("%s: Frees is %d", s.Name, s.Frees)
+			}
+			if s.Flags&FlagDenyOOM != 0 && s.Frees == AtOnce {
+				t.Errorf("%s: it may add data, so it does not free room at once", s.Name)
+			}
+		}
+	}
+}

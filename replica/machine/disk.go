@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/raft"
 )
 
@@ -12,7 +13,8 @@ import (
 //   - A snapshot is due when it would free more room than writes have left.
 //   - A write needs room. If a snapshot will bring that, the write waits.
 //   - Otherwise the disk is full. A leader then transfers its leadership, or refuses writes if no majority has room.
-//   - Deletions and the entries of a leader need no room. They wait only for a snapshot that they would crowd out.
+//   - Writes that free room, and the entries of a leader, need none. They only wait for a snapshot that they would
+//     crowd out.
 
 const (
 	// writeCopies: a write takes room in the log, and in the next snapshot or a value file.
@@ -215,7 +217,7 @@ func (m *Machine) roomFor(entry []byte) error {
 		err = m.ownRoomFor(entry)
 	}
 	isShort := errors.Is(err, raft.ErrNoRoom) || errors.Is(err, errAwaitsRoom)
-	if !isShort || !m.takesDeletion(entry) {
+	if !isShort || !m.takesWithoutRoom(entry) {
 		return err
 	}
 	if m.protectsSnapshot() {
@@ -255,10 +257,18 @@ func (m *Machine) withheldBytes(a *DiskAccount) int64 {
 	return max(0, begun.RoomBytes()-int64(float64(allowed)*(1+3*written)/4))
 }
 
-// takesDeletion reports whether this leader appends an entry although the disks are short. Otherwise nobody could
-// get rid of the data that fill them.
-func (m *Machine) takesDeletion(entry []byte) bool {
-	return !m.diskClosed && len(entry) <= maxDeletionBytes && fsm.OnlyDeletes(entry, m.limits.Databases)
+// takesWithoutRoom reports whether this leader appends an entry although the disks are short. Otherwise nobody could
+// get rid of the data that fill them. The last bytes are only for deletions, because consumers can go on without end.
+func (m *Machine) takesWithoutRoom(entry []byte) bool {
+	if m.diskClosed || len(entry) > maxDeletionBytes {
+		return false
+	}
+	a := m.DiskAccount()
+	needed := command.Later
+	if a.usableBytes() < a.lastBytes() {
+		needed = command.AtOnce
+	}
+	return fsm.EntryFrees(entry, m.limits.Databases) >= needed
 }
 
 // protectsSnapshot reports whether the log must not grow now, because the running cycle needs the rest of the disk.

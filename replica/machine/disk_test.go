@@ -32,7 +32,7 @@ func TestFollowerForwardsWritesWhileItsLogHasRoom(t *testing.T) {
 	}
 }
 
-func TestOnlyDeletionsGoOnWhileTheDiskIsAlmostFull(t *testing.T) {
+func TestOnlyWritesThatFreeRoomGoOnWhileTheDiskIsAlmostFull(t *testing.T) {
 	for _, test := range []struct {
 		free    int64
 		lines   []string
@@ -42,6 +42,9 @@ func TestOnlyDeletionsGoOnWhileTheDiskIsAlmostFull(t *testing.T) {
 		{20 << 20, []string{"GET k", "XTRIM s MAXLEN 0", "FLUSHALL"}, true},
 		{20 << 20, []string{"DEL k", "SET k 1"}, false},
 		{20 << 20, []string{"LMOVE a b LEFT LEFT"}, false},
+		{40 << 20, []string{"LMOVE a b LEFT LEFT", "XACK s g 1-1", "EXPIRE k 1"}, true},
+		{40 << 20, []string{"SET k 1"}, false},
+		{20 << 20, []string{"REDOUBT SET maxmemory 1mb maxmemory-policy allkeys-lru"}, true},
 		{1 << 20, []string{"DEL k"}, false},
 	} {
 		n, b := newAlone(t), batchOf(test.lines...)
