@@ -130,7 +130,8 @@ func TestWritesThatFreeRoomAreMarked(t *testing.T) {
 	for _, container := range Table() {
 		for _, s := range append([]*Spec{container}, container.Subcommands...) {
 			frees := s.Class == Write && s.Flags&FlagDenyOOM == 0 && !slices.Contains(freeNothing, s.Name)
-			if frees = frees || slices.Contains(freeDespiteFlag, s.Name); frees != (s.Frees != Never) {
+			frees = frees || slices.Contains(freeDespiteFlag, s.Name)
+			if frees != (s.Frees != Never) {
 				t.Errorf("%s: Frees is %d", s.Name, s.Frees)
 			}
 			if s.Flags&FlagDenyOOM != 0 && s.Frees == AtOnce {
