@@ -105,7 +105,7 @@ type fencingReader struct {
 
 func (r fencingReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
-	if err != nil && err != io.EOF {
+	if err != nil && err != io.EOF && !errors.Is(err, wal.ErrReaderEnded) {
 		r.node.fence(err)
 	}
 	return n, err

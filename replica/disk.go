@@ -59,6 +59,7 @@ func (n *Node) measureDisk() (r machine.DiskReport, err error) {
 	r.WriteSeq, r.SpilledBytes = n.wroteSeq.Load(), values.WrittenBytes
 	r.MinFreeBytes = int64(n.config.MinFreeBytes)
 	r.LogBytes, r.ValueBytes, r.WritingBytes = n.wal.Stats().Bytes, values.FileBytes, n.writingBytes.Load()
+	r.HeldBytes = n.config.values.Files.HeldBytes()
 	if f := n.newest.Load(); f != nil {
 		r.SnapshotBytes = f.bytes
 	}
@@ -130,6 +131,13 @@ func (n *Node) diskSeen(r machine.DiskReport) {
 	default:
 		n.log.Warn("the disk is almost full: writes are refused until there is room", figures...)
 	}
+}
+
+// endReaders carries out Effects.EndReaders.
+func (n *Node) endReaders() {
+	n.log.Warn("the disk is short: a backup or the transfer of a snapshot is ended, because it holds deleted files",
+		"event", "disk", "held_bytes", n.machine.DiskAccount().HeldBytes)
+	n.wg.Go(n.config.values.Files.EndReaders)
 }
 
 // saveRuns carries out Effects.SaveRuns. It does not use the logger, so that no client waits for it.

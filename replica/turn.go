@@ -161,6 +161,9 @@ func (n *Node) perform(fx machine.Effects) {
 	if fx.SaveRuns != nil {
 		n.saveRuns(fx.SaveRuns)
 	}
+	if fx.EndReaders {
+		n.endReaders()
+	}
 	if fx.Compact > 0 {
 		n.compactTo.Store(fx.Compact)
 		n.writes.wake()

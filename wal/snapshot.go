@@ -43,6 +43,7 @@ type SnapshotFile struct {
 	IsThin bool
 	fs     FS
 	values *ValueSet // not nil: the file at Path is thin, and is read with these values
+	lease  *lease    // see SnapshotToSend
 }
 
 // snapshotID returns the id of a snapshot. Ids sort by index and term, and the random part

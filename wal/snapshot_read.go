@@ -69,10 +69,17 @@ type RawSnapshot interface {
 // OpenRaw opens the file itself, for example to send it.
 func (f SnapshotFile) OpenRaw() (RawSnapshot, error) {
 	file, err := f.fs.OpenFile(f.Path, os.O_RDONLY, 0)
-	if err == nil && f.values != nil {
-		return &expansion{thin: file, path: f.Path, values: f.values}, nil
+	if err != nil {
+		return nil, wrapSnapshot(err)
 	}
-	return file, wrapSnapshot(err)
+	var raw RawSnapshot = file
+	if f.values != nil {
+		raw = &expansion{thin: file, path: f.Path, values: f.values}
+	}
+	if f.lease != nil {
+		return f.lease.adopt(raw)
+	}
+	return raw, nil
 }
 
 // Check reads the whole file. If it is damaged, the error is a *CorruptError.

@@ -173,28 +173,6 @@ func (v *ValueFiles) StateOf(payload io.Reader) io.Reader {
 	})
 }
 
-// SnapshotToSend is Dir.LatestSnapshot for another node. If that is thin, the result is a file that exists only while
-// it is read: it has the values, too. The caller must call release when it needs the file no more.
-func (v *ValueFiles) SnapshotToSend() (file SnapshotFile, exists bool, release func(), err error) {
-	for {
-		file, exists, err = v.dir.LatestSnapshot()
-		if !file.IsThin {
-			return file, exists, func() {}, err
-		}
-		set := v.Hold()
-		newest, _, err := v.dir.LatestSnapshot()
-		if err == nil && newest.Path == file.Path { // so no later snapshot has cleaned the files before Hold
-			if file, err = file.expanded(set); err == nil {
-				return file, true, set.Release, nil
-			}
-		}
-		set.Release()
-		if err != nil {
-			return SnapshotFile{}, false, func() {}, err
-		}
-	}
-}
-
 func (f SnapshotFile) expanded(values *ValueSet) (SnapshotFile, error) {
 	var valueBytes int64
 	payload, err := f.stateBytes(func(e Extent) error {

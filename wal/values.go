@@ -74,6 +74,8 @@ type ValueFiles struct {
 	err     error
 	stats   ValueStats
 
+	leases []*lease
+
 	reserveBytes uint64
 	isTight      bool // Flush has found less free space than that
 

@@ -99,7 +99,21 @@ func (c *cleaning) deleteEmpty(next uint64, keptBytes int64) error {
 	c.uses = slices.DeleteFunc(c.uses, func(u fileUse) bool { return u.values == 0 })
 	c.closeRetired()
 	choose(c.uses, fileBytes, keptBytes)
+	c.leaveLeased()
 	return err
+}
+
+// leaveLeased takes back the choice of the files that readers hold.
+func (c *cleaning) leaveLeased() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range c.uses {
+		u := &c.uses[i]
+		u.leftGarbageBytes = 0
+		if u.isChosen && c.isLeased(u.valueFile) {
+			u.isChosen, u.leftGarbageBytes = false, u.size-u.liveBytes
+		}
+	}
 }
 
 // eachValue visits the values of the snapshot that are in the range of some files.

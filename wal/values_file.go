@@ -30,6 +30,8 @@ type valueFile struct {
 	size       int64
 	sets       int  // that have the file
 	isUnused   bool // it is from an earlier process, and the loaded snapshot has not named it
+	// leftGarbageBytes would have been freed by a compaction, but a reader held the file.
+	leftGarbageBytes int64
 }
 
 func appendedName(first uint64) string       { return fmt.Sprintf("%016x", first) }

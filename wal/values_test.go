@@ -200,6 +200,38 @@ func TestSentSnapshotHasItsValues(t *testing.T) {
 	}
 }
 
+func TestReaderOfASnapshotIsCountedAndCanBeEnded(t *testing.T) {
+	for _, keptValues := range []int{0, 400} { // the files are deleted, or would be compacted
+		s := newValuesScene(t, unsynced{OS()})
+		s.add(4000)
+		s.clean()
+		file, _, release, err := s.SnapshotToSend()
+		s.check(err)
+		raw, err := file.OpenRaw()
+		s.check(err)
+		s.EndReaders() // it holds nothing yet
+		_, err = raw.Read(make([]byte, 100))
+		s.check(err)
+
+		before := s.Stats()
+		s.live = s.live[:keptValues]
+		s.clean()
+		if held, now := s.HeldBytes(), s.Stats(); held < before.FileBytes/2 || now.CompactedBytes > before.CompactedBytes {
+			t.Errorf("the reader holds %d bytes; before %+v, now %+v", held, before, now)
+		}
+		s.EndReaders()
+		if _, err := io.ReadAll(raw); !errors.Is(err, ErrReaderEnded) || !IsTransient(file.Check()) {
+			t.Errorf("after its end, the reader gets %v, and its check %v", err, file.Check())
+		}
+		s.clean()
+		if held, now := s.HeldBytes(), s.Stats(); held > 0 || now.FileBytes > before.FileBytes/4 {
+			t.Errorf("after its end, %d bytes are held: %+v", held, now)
+		}
+		s.check(raw.Close())
+		release()
+	}
+}
+
 func TestDamagedValueFilesAreRefused(t *testing.T) {
 	flip := func(path string, at int) error {
 		b, _ := os.ReadFile(path)

@@ -12,7 +12,9 @@ import (
 // The rules of a member for its DiskAccount:
 //   - A snapshot is due when it would free more room than writes have left.
 //   - A write needs room. If a snapshot will bring that, the write waits.
-//   - Otherwise the disk is full. A leader then transfers its leadership, or refuses writes if no majority has room.
+//   - Otherwise slow readers and followers lose what is kept for them.
+//   - If that does not help, the disk is full. A leader then transfers its leadership, or refuses writes if no
+//     majority has room.
 //   - Writes that free room, and the entries of a leader, need none. They only wait for a snapshot that they would
 //     crowd out.
 
@@ -95,8 +97,8 @@ func (m *Machine) Disk(report DiskReport) {
 		m.endCycle()
 	}
 	a := m.DiskAccount()
-	if a.RoomBytes() < 0 && !d.isInCycle && m.dropKeptLog() {
-		d.freeingEndsMs = m.upMs() + freeingMs
+	if !d.isInCycle {
+		m.takeRoomBack(&a)
 	}
 	full := a.RoomBytes() < 0 && !m.expectsRoom(&a, 0)
 	if m.diskFull {
@@ -108,6 +110,19 @@ func (m *Machine) Disk(report DiskReport) {
 	m.diskFull, m.diskClosed = full, report.isClosed()
 	m.Core.SetLowDisk(m.diskFull)
 	m.prepareCleaning(&a)
+}
+
+// takeRoomBack frees what is kept for slow readers and followers, before writes suffer from it.
+func (m *Machine) takeRoomBack(a *DiskAccount) {
+	d := &m.disk
+	if a.HeldBytes > 0 && a.RoomBytes()+m.freeableBytes(a) < a.MinFreeBytes/2 {
+		m.fx.EndReaders = true
+		d.ended.garbageBytes = math.MaxInt64 // the cleaning has left their files alone
+		d.freeingEndsMs = m.upMs() + freeingMs
+	}
+	if a.RoomBytes() < 0 && m.dropKeptLog() {
+		d.freeingEndsMs = m.upMs() + freeingMs
+	}
 }
 
 // DiskFull reports whether the disk has no room for writes, and no snapshot will change that.

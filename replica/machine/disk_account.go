@@ -17,6 +17,7 @@ type DiskAccount struct {
 	SnapshotBytes int64 // of the newest snapshot
 	WritingBytes  int64 // of the snapshot that is being written
 	ValueBytes    int64 // of the value files, with their garbage
+	HeldBytes     int64 // that would be free without slow readers of a snapshot
 
 	// The machine takes these from the state.
 	DataBytes         int64

@@ -68,3 +68,22 @@ func TestWritesAreRefusedWhileTheLogWaitsForRoom(t *testing.T) {
 		t.Errorf("SET replied %q", b.Reply)
 	}
 }
+
+func TestSlowReadersEndBeforeWritesAreRefused(t *testing.T) {
+	for _, test := range []struct {
+		free, held      int64
+		isEnded, isFull bool
+	}{
+		{200, 500, false, false},
+		{120, 500, true, false},
+		{50, 500, true, false},
+		{50, 0, false, true},
+	} {
+		n, report := newAlone(t), reportOf(test.free<<20, 100<<20)
+		report.HeldBytes = test.held << 20
+		n.Disk(report)
+		if isEnded := n.Flush().EndReaders; isEnded != test.isEnded || n.DiskFull() != test.isFull {
+			t.Errorf("%+v: ended %v, full %v", test, isEnded, n.DiskFull())
+		}
+	}
+}

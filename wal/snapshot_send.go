@@ -1,0 +1,172 @@
+package wal
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+)
+
+// A backup or another node may read a snapshot for hours. Its file and its values take room until then, also after
+// they were deleted. So each such reader has a lease, which is counted and can be ended.
+
+// ErrReaderEnded is the error of a reader after EndReaders. IsTransient is true for it.
+var ErrReaderEnded = fmt.Errorf("wal: the snapshot was read too slowly, and writes need its room: %w", unix.ENOSPC)
+
+// lease has what one reader of a snapshot holds.
+type lease struct {
+	owner   *ValueFiles
+	path    string
+	bytes   int64     // of the snapshot's own file
+	values  *ValueSet // nil if the snapshot is not thin
+	isEnded atomic.Bool
+
+	mu    sync.Mutex
+	files []*leasedFile
+}
+
+// SnapshotToSend is Dir.LatestSnapshot for another node. If that is thin, the result is a file that exists only while
+// it is read: it has the values, too. The caller must call release when it needs the file no more.
+func (v *ValueFiles) SnapshotToSend() (file SnapshotFile, exists bool, release func(), err error) {
+	for {
+		file, exists, err = v.dir.LatestSnapshot()
+		if err != nil || !exists {
+			return file, exists, func() {}, err
+		}
+		file.lease = v.newLease(&file)
+		release = file.lease.end
+		if !file.IsThin {
+			return file, true, release, nil
+		}
+		newest, _, err := v.dir.LatestSnapshot()
+		if err == nil && newest.Path == file.Path { // so no later snapshot has cleaned the files before the lease
+			if file, err = file.expanded(file.lease.values); err == nil {
+				return file, true, release, nil
+			}
+		}
+		release()
+		if err != nil {
+			return SnapshotFile{}, false, func() {}, err
+		}
+	}
+}
+
+func (v *ValueFiles) newLease(file *SnapshotFile) *lease {
+	l := &lease{owner: v, path: file.Path, bytes: file.Size}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if file.IsThin {
+		v.set.holders++
+		l.values = v.set
+	}
+	v.leases = append(v.leases, l)
+	return l
+}
+
+// isLeased reports whether a reader holds a file. To compact it would take room, and free none.
+func (v *ValueFiles) isLeased(f *valueFile) bool {
+	return slices.ContainsFunc(v.leases, func(l *lease) bool {
+		return l.values != nil && slices.Contains(l.values.files, f)
+	})
+}
+
+func (v *ValueFiles) currentLeases() []*lease {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return slices.Clone(v.leases)
+}
+
+// HeldBytes returns the room that the slowest reader of a snapshot keeps from being freed.
+func (v *ValueFiles) HeldBytes() (bytes int64) {
+	for _, l := range v.currentLeases() {
+		bytes = max(bytes, l.heldBytes())
+	}
+	return bytes
+}
+
+// EndReaders ends the readers that keep room from being freed. Their next read fails with ErrReaderEnded.
+func (v *ValueFiles) EndReaders() {
+	for _, l := range v.currentLeases() {
+		if l.heldBytes() > 0 {
+			l.end()
+		}
+	}
+	v.closeRetired()
+}
+
+func (l *lease) heldBytes() (bytes int64) {
+	v := l.owner
+	if _, _, err := v.dir.FS.Stat(l.path); err != nil {
+		bytes = l.bytes
+	}
+	if l.values == nil {
+		return bytes
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, f := range l.values.files {
+		if i := v.set.find(f.first); i >= 0 && v.set.files[i] == f {
+			bytes += f.leftGarbageBytes
+		} else {
+			bytes += f.size
+		}
+	}
+	return bytes
+}
+
+// end may be called more than once, and beside a read.
+func (l *lease) end() {
+	if l.isEnded.Swap(true) {
+		return
+	}
+	l.mu.Lock()
+	files := l.files
+	l.mu.Unlock()
+	for _, f := range files {
+		f.Close() // it was only read
+	}
+	v := l.owner
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.leases = slices.DeleteFunc(v.leases, func(other *lease) bool { return other == l })
+	if l.values != nil {
+		l.values.release()
+	}
+}
+
+// adopt returns a file that the end of the lease closes.
+func (l *lease) adopt(raw RawSnapshot) (RawSnapshot, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.isEnded.Load() {
+		raw.Close()
+		return nil, ErrReaderEnded
+	}
+	f := &leasedFile{raw: raw, lease: l, close: sync.OnceValue(raw.Close)}
+	l.files = append(l.files, f)
+	return f, nil
+}
+
+// leasedFile hides the errors of files that the end of its lease has closed. They would look like a broken disk.
+type leasedFile struct {
+	raw   RawSnapshot
+	lease *lease
+	close func() error
+}
+
+func (f *leasedFile) Read(p []byte) (int, error) { return f.checked(f.raw.Read(p)) }
+
+func (f *leasedFile) ReadAt(p []byte, offset int64) (int, error) {
+	return f.checked(f.raw.ReadAt(p, offset))
+}
+
+func (f *leasedFile) Close() error { return f.close() }
+
+func (f *leasedFile) checked(n int, err error) (int, error) {
+	if f.lease.isEnded.Load() {
+		return 0, ErrReaderEnded
+	}
+	return n, err
+}
