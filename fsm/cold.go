@@ -25,13 +25,11 @@ type (
 // ErrNoRoom means that the Values have no room for a snapshot that is being loaded.
 var ErrNoRoom = keyspace.ErrNoRoom
 
-// BudgetFor returns how a node uses its memory, of which the pinned data may take half; 0: it has no limit.
-//
-// All data stay in their pages while they take a third of the memory. They may need twice as much during a snapshot,
-// and their estimate may be a quarter too low.
+// BudgetFor returns how a node uses its heap, of which the pinned data may take half; 0: it has no limit. The pool is
+// as large as the most pinned data with their buffer. So other data need no more memory than these.
 func BudgetFor(maxPinnedBytes int64) Budget {
-	memoryBytes := 2 * maxPinnedBytes
-	return Budget{StartBytes: memoryBytes / 3, BufferBytes: memoryBytes / 16, CommandBytes: memoryBytes / 8}
+	heapBytes := 2 * maxPinnedBytes
+	return Budget{PoolBytes: maxPinnedBytes + heapBytes/16, BufferBytes: heapBytes / 16, CommandBytes: heapBytes / 8}
 }
 
 // useValues gives the keyspace the Values of the node.
@@ -143,16 +141,25 @@ type coldMeter struct {
 	pinnedLimitBytes int64 // Settings.MaxPinnedBytes; 0: there are no limits
 	// The command leaves about rewrittenBytes of garbage in the value files. Only a snapshot frees that.
 	rewrittenBytes, maxRewrittenBytes int64
+	countsPasses                      bool // see levelSortedRemovals
 }
 
+// leastHeapBytes is the memory of that node. The limits belong to the command level, so they do not use its Budget.
+func (c *coldMeter) leastHeapBytes() int64 { return 2 * c.pinnedLimitBytes }
+
+// mayBeCold reports whether the data take more than a third of the heap. Release 0.2.0 spills from there on.
 func (m *meter) mayBeCold() bool {
-	return m.cold.pinnedLimitBytes > 0 && m.space.Bytes() > BudgetFor(m.cold.pinnedLimitBytes).StartBytes
+	return m.cold.pinnedLimitBytes > 0 && m.space.Bytes() > m.cold.leastHeapBytes()/3
 }
 
 // CountRewrite implements keyspace.Meter. A value stays in memory during a command if it is small enough.
-func (m *meter) CountRewrite(partsBytes, valueBytes int64) {
-	if valueBytes > BudgetFor(m.cold.pinnedLimitBytes).CommandBytes {
-		m.rewrite(partsBytes)
+func (m *meter) CountRewrite(r keyspace.Rewrite) {
+	switch {
+	case r.ValueBytes <= m.cold.leastHeapBytes()/8:
+	case m.cold.countsPasses:
+		m.rewrite(r.MostBytes)
+	default:
+		m.rewrite(r.PartsBytes)
 	}
 }
 

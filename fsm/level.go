@@ -37,6 +37,7 @@ const (
 
 	levelBoundedFieldExpiry = 5 // a write removes only the expired fields that it names
 	levelEvictionNeedsLimit = 5 // nothing is evicted with maxmemory 0
+	levelSortedRemovals     = 5 // the removal of a range of a sorted set counts what it really writes
 	levelShortCursors       = 5 // they have 31 bits
 	levelNewerPayloads      = 5 // RESTORE takes payloads of any version
 	// The gate acl.LevelEndsRequirePass is in the package that uses it.

@@ -109,6 +109,7 @@ func (s *executor) newMeter() meter {
 		if pinned := s.settings.MaxPinnedBytes(); pinned > 0 {
 			m.maxPinnedBytes, m.maxCommandBytes = pinned+spare/2, limit+spare
 			m.cold = coldMeter{pinnedLimitBytes: pinned, maxRewrittenBytes: s.settings.dataCapacityBytes()}
+			m.cold.countsPasses = s.level >= levelSortedRemovals
 		}
 		// A node closes a client with a longer reply.
 		m.maxPartBytes = max(limit, s.settings.leastSpareBytes())

@@ -621,13 +621,13 @@ func (n *busyNode) work(t *testing.T, c *traffic) {
 // changeMemory lets values collect in the pages, and later spills them in the middle of the commands that use them.
 func (n *busyNode) changeMemory(rng *rand.Rand) {
 	use := func(b Budget) { n.space.UseValues(n.config.Values, b) }
-	use(pickOf(rng, Budget{}, Budget{StartBytes: 1, BufferBytes: 1 << 40}))
+	use(pickOf(rng, Budget{}, Budget{PoolBytes: 1, BufferBytes: 1 << 40}))
 	n.Spill() // it only notes whether the budget is passed
 	switch r := rng.IntN(20); {
 	case r < 5:
 		use(n.config.Budget)
 	case r == 5:
-		use(pickOf(rng, n.config.Budget, Budget{StartBytes: 1}))
+		use(pickOf(rng, n.config.Budget, Budget{PoolBytes: 1}))
 		n.Spill()
 	}
 }

@@ -17,7 +17,6 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/syntax"
-	"redoubt/internal/heap"
 	"redoubt/resp"
 )
 
@@ -353,7 +352,7 @@ func TestDiff(t *testing.T) {
 var allCold = flag.Bool("cold", false, "the stores of the tests spill all values")
 
 func withColdValues(c Config) Config {
-	c.Values, c.Budget = &keyspace.MemoryValues{}, Budget{StartBytes: 1, SpillsAll: true}
+	c.Values, c.Budget = &keyspace.MemoryValues{}, Budget{PoolBytes: 1, SpillsAll: true}
 	return c
 }
 
@@ -440,6 +439,9 @@ func TestReadThatMayNotWaitIsPostponed(t *testing.T) {
 func TestOneCommandLeavesLessGarbageThanTheDiskHolds(t *testing.T) {
 	const members = 30_000 // 12 MB with the index
 	remove := func(last string) []string { return []string{"ZREMRANGEBYRANK", "z", "0", last} }
+	removeEach := func(members string) []string {
+		return []string{"EVAL", "for i = 1, ARGV[1] do redis.call('zpopmin', 'z') end", "0", members}
+	}
 	touch := func(times string) []string {
 		return []string{"EVAL", "for i = 1, ARGV[1] do redis.call('expire', 'k', i + 9) end", "0", times}
 	}
@@ -449,9 +451,10 @@ func TestOneCommandLeavesLessGarbageThanTheDiskHolds(t *testing.T) {
 		isRefused   bool
 	}{
 		{8, remove("3000"), false},
-		{8, remove("10000"), true},
+		{8, remove("10000"), false}, // in one pass through the index
+		{8, removeEach("10000"), true},
 		{8, remove("-100"), false}, // the index of the rest is new
-		{100, remove("10000"), false},
+		{100, removeEach("10000"), false},
 		{8, touch("1000"), false},
 		{8, touch("3000"), true},
 		{100, touch("3000"), false},
@@ -527,11 +530,6 @@ func (v *valuesElsewhere) Read(a Address, _ bool) ([]byte, error) { return v.Cac
 
 // The pinned data may take half of the heap. So the estimate must not be much too low for any shape.
 func TestPinnedBytesAreNearTheHeap(t *testing.T) {
-	liveBytes := func() int64 {
-		runtime.GC()
-		bytes, _ := heap.Live()
-		return bytes
-	}
 	itemsPerKey := []int{1, 4000, 4, 70}
 	if testing.Short() {
 		itemsPerKey = itemsPerKey[:2]
@@ -545,7 +543,7 @@ func TestPinnedBytesAreNearTheHeap(t *testing.T) {
 		for _, length := range []int{8, 80, 150, 500, 900, 1500} {
 			for _, perKey := range itemsPerKey {
 				values.all = values.all[:0]
-				s := newest(Config{Values: values, Budget: Budget{StartBytes: 1}})
+				s := newest(Config{Values: values, Budget: Budget{PoolBytes: 1}})
 				for i := range 4000 {
 					words := strings.Fields(line)
 					for at, word := range words {

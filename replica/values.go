@@ -31,7 +31,7 @@ func (c *Config) openValues() (err error) {
 	options := cold.Options{CacheBytes: c.HeapBytes / minCacheDivisor, Go: func(read func()) { go read() }}
 	c.Store.Budget = cold.Budget(c.HeapBytes)
 	if c.SpillsAll {
-		c.Store.Budget = fsm.Budget{StartBytes: 1, BufferBytes: 256 << 10, SpillsAll: true}
+		c.Store.Budget = fsm.Budget{PoolBytes: 1, BufferBytes: 256 << 10, SpillsAll: true}
 		options.CacheBytes, options.SegmentBytes, options.Files.MinFileBytes = 4<<10, 1<<10, 64<<10
 	}
 	options.Files.Due = func() {

@@ -217,7 +217,8 @@ func (l *leaf) freshTotals(d *disk, i int) totals {
 
 // fresh returns a collection whose sums are computed from the content.
 func (it *Items) fresh(d *disk) *Items {
-	f := &Items{tree: tree{it.root, it.root.contentTotals(d)}, form: it.form, members: it.members, order: it.order}
+	f := &Items{tree: tree{root: it.root}, form: it.form, members: it.members, order: it.order}
+	f.totals = it.root.contentTotals(d)
 	if d != nil || it.totals.cold == 0 {
 		f.space = &Space{generations: generations{disk: d}}
 		f.order = f.links(0, it.root.count)

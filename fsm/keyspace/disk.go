@@ -65,21 +65,20 @@ type disk struct {
 	space  *Space
 	values Values // nil: nothing is cold
 	budget Budget
+	account
 
 	mayNotWait bool
 	missing    []Address // see Space.FetchMissing
 	isScan     bool      // values are read once, so the cache must not take them
 	waits      int       // see Space.Waits
 	failure    error
-
-	isSpilling bool  // the content is larger than budget.StartBytes
-	grownBytes int64 // that changes have brought into memory since the last Spill
-	// stubbedBytes is the length of the new strings that got a stub at once since then.
-	stubbedBytes int
 }
 
 // UseValues lets the Space spill values. It must have no cold value of other Values.
-func (s *Space) UseValues(v Values, b Budget) { s.disk.values, s.disk.budget = v, b }
+func (s *Space) UseValues(v Values, b Budget) {
+	s.disk.values, s.disk.budget = v, b
+	s.openAccount()
+}
 
 // SetMayWait(false) makes reads panic with a Miss where they would wait for the disk. No key may change meanwhile.
 func (s *Space) SetMayWait(may bool) { s.disk.mayNotWait = !may }

@@ -41,8 +41,8 @@
 //
 // # Cold values
 //
-// A Space with Values can be larger than memory (disk.go). Spill moves values out of it (spill.go), and leaves stubs
-// (stub.go). All methods read what they need, so a caller notices nothing but the wait. Peek and the walks over keys
+// A Space with Values can be larger than memory (disk.go). It keeps a budget (pool.go): it moves values out
+// (spill.go), and leaves stubs (stub.go). All methods read what they need, so a caller notices nothing but the wait. Peek and the walks over keys
 // read nothing.
 //
 // # Counts and digests

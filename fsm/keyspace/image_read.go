@@ -2,7 +2,6 @@ package keyspace
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -43,7 +42,8 @@ func (s *Space) Load(r *bufio.Reader, isThin bool) (err error) {
 			return fmt.Errorf("keyspace: page %d: %w", pages, err)
 		}
 		if done {
-			s.hand, s.disk.grownBytes = hand{}, 0
+			s.hand = hand{}
+			s.openAccount()
 			return nil
 		}
 	}
@@ -62,14 +62,13 @@ type reader struct {
 
 	db       int // -1 before the first database
 	database builder
-	// Estimates of what was read: all of it, and what was in memory after the last spill.
-	totalBytes, newBytes int64
 }
 
 // builder appends leaves to a tree.
 type builder struct {
-	tree  *tree
-	check checker
+	tree    *tree
+	check   checker
+	lastKey []byte // the memory of check.key
 }
 
 func (in *reader) next() (done bool, err error) {
@@ -86,7 +85,7 @@ func (in *reader) next() (done bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		in.db, in.database = int(db), builder{&in.space.databases[db], checker{space: in.space}}
+		in.db, in.database = int(db), builder{tree: &in.space.databases[db], check: checker{space: in.space}}
 		return false, nil
 	case imagePage:
 		if in.db < 0 {
@@ -144,7 +143,6 @@ func (in *reader) page(b *builder) error {
 func (in *reader) records(c *child, check *checker) error {
 	if in.isThin { // it comes from this node, and its writer has checked it
 		check.totals = c.storedTotals()
-		in.totalBytes += check.totals.cold
 		return nil
 	}
 	if err := in.stubs(&c.leaf, check); err != nil {
@@ -174,54 +172,43 @@ func (in *reader) pageBytes() (leaf, error) {
 		return l, err
 	}
 	_, err := io.ReadFull(in.r, l.page[len(l.page)-records:])
-	in.count(index + records)
 	return l, err
 }
 
-func (in *reader) count(bytes int) {
-	in.totalBytes += int64(bytes)
-	in.newBytes += int64(bytes)
-}
-
-// spills reports whether the Space will be above its budget.
-func (in *reader) spills() bool {
-	d := in.space.disk
-	if in.isStub || d.budget.StartBytes == 0 || in.totalBytes <= d.budget.StartBytes {
-		return false
-	}
-	d.isSpilling = true
-	return true
-}
-
-// appendLeaf adds a leaf that b.check has counted. If the Space will be above its budget, it spills all that was read.
+// appendLeaf adds a leaf that b.check has counted. The values of a page count like the changes of an entry.
 func (in *reader) appendLeaf(b *builder, c *child) error {
-	s, d := in.space, in.space.disk
+	s := in.space
 	b.tree.appendLeaf(&s.generations, c)
 	b.tree.totals.add(b.check.totals)
+	if !in.isStub {
+		in.makeRoom(b)
+	}
 	b.check.totals = totals{}
-	if !in.spills() {
-		return nil
-	}
-	if in.newBytes < minReliefBytes && !d.budget.SpillsAll {
-		return nil
-	}
-	b.check.key = bytes.Clone(b.check.key) // its page may change
-	in.database.check.key = bytes.Clone(in.database.check.key)
-	p := unlimitedSpiller(s)
-	for p.database() && s.hand.db < in.db {
-		s.hand = hand{db: s.hand.db + 1}
-	}
-	if b != &in.database {
-		p.items(b.tree, &s.generations, 0)
-	}
-	in.newBytes = 0
 	return nil
+}
+
+func (in *reader) makeRoom(b *builder) {
+	s := in.space
+	b.check.key = append(b.lastKey[:0], b.check.key...) // its page may change
+	b.lastKey = b.check.key
+	if !b.tree.isDatabase {
+		s.take(b.check.totals.bytes - b.check.totals.cold)
+		b.tree.makeRoom(&s.generations)
+		return
+	}
+	if excess := s.openAccount(); excess > 0 { // unlike in Spill, the hand never goes back
+		p := spiller{space: s, leftBytes: excess, within: s.hand.within}
+		for p.database() && s.hand.db < in.db {
+			s.hand = hand{db: s.hand.db + 1}
+		}
+		s.hand.within = p.within
+		s.openAccount()
+	}
 }
 
 // coldBytes reads the bytes of an address, and moves them to the Values of the Space. A thin image has none.
 func (in *reader) coldBytes(a Address, check func(b []byte) error) (offset uint64, err error) {
 	d := in.space.disk
-	in.totalBytes += int64(a.Length)
 	switch {
 	case in.isStub || a.Length == 0 || a.Offset == 0:
 		return 0, errors.New("a value cannot be cold here")
@@ -308,20 +295,11 @@ func (in *reader) large(isItem bool) (large, error) {
 	case !f.kind.isType() || f.kind != String && isItem || f != formOf(f.kind, f.ordering):
 		return large{}, fmt.Errorf("unknown kind %d of a value", head)
 	case f.kind != String:
-		if big.items, err = in.items(f); err == nil {
-			in.spillRest(big.items)
-		}
+		big.items, err = in.items(f)
 		return big, err
 	}
 	big.text, err = in.text()
 	return big, err
-}
-
-// spillRest spills a collection before its page is complete, because that may have many.
-func (in *reader) spillRest(it *Items) {
-	if it.totals.bytes > MaxWholeBytes && in.spills() {
-		unlimitedSpiller(in.space).collection(it)
-	}
 }
 
 // text reads a long string.
@@ -333,9 +311,8 @@ func (in *reader) text() (*Text, error) {
 		t.stale = append(t.stale, len(t.blocks))
 		t.blocks = append(t.blocks, block{made: in.space.current})
 		err = in.block(t, len(t.blocks)-1)
-		isDue := len(t.blocks)%(minReliefBytes/blockBytes) == 0 || t.length == int(length)
-		if err == nil && isDue && length > blockBytes && in.spills() {
-			unlimitedSpiller(in.space).blocks(t)
+		if err == nil && !in.isStub {
+			t.makeRoom(&in.space.generations)
 		}
 	}
 	return t, err
@@ -349,7 +326,7 @@ func (in *reader) block(t *Text, i int) error {
 		return err
 	case form != imageColdBlock:
 		b.data = make([]byte, t.blockLength(i))
-		in.count(len(b.data))
+		t.grown(&in.space.generations, len(b.data))
 		_, err = io.ReadFull(in.r, b.data)
 		return err
 	}
@@ -389,7 +366,7 @@ func (in *reader) items(f form) (*Items, error) {
 
 // pages reads the pages of a collection or of its index into t. It returns the part that follows them.
 func (in *reader) pages(t *tree, f form) (end byte, err error) {
-	b := builder{t, checker{space: in.space, of: f}}
+	b := builder{tree: t, check: checker{space: in.space, of: f}}
 	for err == nil {
 		end, err = in.r.ReadByte()
 		switch {

@@ -189,7 +189,6 @@ func (it *Items) putIn(t *tree, place uint32, r *Record) {
 	it.saveItem(t, place, r.Key, &old)
 	g := it.generations()
 	t.putAt(g, to, found, place, canonical(g, r))
-	it.relieve(t)
 }
 
 // removeFrom is the opposite of putIn. The record must exist.
@@ -201,7 +200,6 @@ func (it *Items) removeFrom(t *tree, place uint32, key []byte) {
 	}
 	it.saveItem(t, place, key, &old)
 	t.removeAt(it.generations(), to)
-	it.relieve(t)
 }
 
 // SoonestMs returns the earliest expiry of all items; math.MaxInt64: no item expires.
@@ -269,7 +267,6 @@ func (it *Items) Remove(key []byte) bool {
 	it.countRewrite(1)
 	it.saveItem(&it.tree, place, key, &old)
 	it.removeAt(it.generations(), to)
-	it.relieve(&it.tree)
 	return true
 }
 
@@ -298,7 +295,8 @@ func (it *Items) RemoveBetween(from, to int) {
 	it.space.count(changeSteps+to-from, 0)
 	if it.kind == SortedSet { // each member is also removed from the index
 		it.space.count((to-from)*changeSteps, 0)
-		it.countRewrite(min(to-from, it.Len()-(to-from))) // see unindex
+		changes := min(to-from, it.Len()-(to-from)) // see unindex
+		it.countPasses(changes, it.passesFor(to-from))
 		it.Between(from, to, func(*Record) bool { return true })
 	}
 	it.saveBetween(it.undoOfRemoval(), from, to)
@@ -328,7 +326,7 @@ func (it *Items) RemoveEach(positions []int) {
 	it.saveEach(positions)
 	from, to := positions[0], positions[len(positions)-1]+1
 	it.order -= it.links(from, to)
-	it.removeEach(it.generations(), positions, func() { it.relieve(&it.tree) })
+	it.removeEach(it.generations(), positions)
 	it.order += it.links(from, to-len(positions))
 }
 

@@ -13,7 +13,6 @@ import (
 func (it *Items) Insert(position int, r *Record) {
 	it.space.countWrite(r.size())
 	it.insertAt(position, r)
-	it.relieve(&it.tree)
 }
 
 func (it *Items) insertAt(position int, r *Record) {
@@ -33,7 +32,6 @@ func (it *Items) Replace(position int, r *Record) {
 	g := it.generations()
 	it.replace(g, position, canonical(g, r))
 	it.order += it.links(position, position+1)
-	it.relieve(&it.tree)
 }
 
 // The digest of a list must depend on the order of its elements, but LPUSH must not read the

@@ -9,9 +9,16 @@ package keyspace
 // Count may panic to end the work. It is never called in the middle of a change of a tree.
 type Meter interface {
 	Count(steps, bytes int)
-	// CountRewrite counts parts of a large value that may be anywhere in it. If they are cold, a change writes them
-	// to Values again as a whole.
-	CountRewrite(partsBytes, valueBytes int64)
+	CountRewrite(Rewrite)
+}
+
+// Rewrite describes a change of parts of a large value that may be anywhere in it. If they are cold, the change writes
+// them to Values again as a whole.
+type Rewrite struct {
+	ValueBytes int64
+	PartsBytes int64 // if each item is in a part of its own
+	// MostBytes is what the change writes at most. It is less than PartsBytes if the change sorts its items.
+	MostBytes int64
 }
 
 // SetMeter makes m count from now on; nil: nothing is counted. A clone has no meter.
@@ -40,14 +47,20 @@ func (s *Space) countWrite(bytes int) {
 }
 
 // countRewrite counts changes of items at any places. A stream changes only at its ends.
-func (it *Items) countRewrite(changes int) {
-	valueBytes := it.totals.bytes
+func (it *Items) countRewrite(changes int) { it.countPasses(changes, int64(changes)) }
+
+// countPasses is countRewrite for changes that are made in some passes through one tree.
+func (it *Items) countPasses(changes int, passes int64) {
+	m := it.space.meter
+	if m == nil || it.kind == Stream {
+		return
+	}
+	r := Rewrite{ValueBytes: it.totals.bytes, PartsBytes: int64(changes) * maxPage}
+	r.MostBytes = min(r.PartsBytes, passes*it.totals.bytes)
 	if it.kind == SortedSet { // it has an index
-		valueBytes *= 2
+		r.ValueBytes *= 2
 	}
-	if m := it.space.meter; m != nil && it.kind != Stream {
-		m.CountRewrite(int64(changes)*maxPage, valueBytes)
-	}
+	m.CountRewrite(r)
 }
 
 // counting returns visit with a count for each item.

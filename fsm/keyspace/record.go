@@ -111,6 +111,14 @@ func (l *large) note(r *Record) {
 	}
 }
 
+// made returns the generation of the value.
+func (l *large) made() uint64 {
+	if l.items != nil {
+		return l.items.made
+	}
+	return l.text.made
+}
+
 // isGap reports whether the record was removed.
 func (l large) isGap() bool { return l.text == nil && l.items == nil }
 

@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"cmp"
 	"slices"
 
 	"redoubt/internal/bigbytes"
@@ -68,7 +69,7 @@ func (s *Space) Keep(p *Savepoint) {
 		j.cut(p)
 	} else {
 		j.size += p.outer.size
-		if j.isFull() {
+		if s.isJournalFull() {
 			s.saveAll()
 		}
 	}
@@ -89,14 +90,24 @@ func (s *Space) RollBack(p *Savepoint) {
 	}
 	for _, old := range slices.Backward(keys) {
 		before := s.databases[old.db].totals.digest
-		s.databases[old.db].restore(&s.generations, uint32(old.place), &old.record)
+		s.restoreKey(&old)
 		s.wrote(old.db, old.place, before)
 	}
 	j.cut(p)
 	j.epoch++
 }
 
-// restore puts a record, or removes its key if it is a missing record.
+func (s *Space) restoreKey(old *oldKey) {
+	t, r := &s.databases[old.db], &old.record
+	to, _, found := t.search(nil, uint32(old.place), r.Key)
+	if r.Exists() {
+		s.write(old.db, to, found, old.place, r)
+	} else if found {
+		t.removeAt(&s.generations, to)
+	}
+}
+
+// restore puts an item, or removes its key if it is a missing record.
 func (t *tree) restore(g *generations, place uint32, r *Record) {
 	if r.Exists() {
 		t.put(g, place, r)
@@ -129,14 +140,16 @@ func truncate[T any](saved []T, n int) []T {
 	return saved[:n]
 }
 
-func (j *journal) isFull() bool { return j.size > maxJournalBytes }
+func (s *Space) isJournalFull() bool {
+	return s.journal.size > min(maxJournalBytes, cmp.Or(int(2*s.disk.budget.CommandBytes), maxJournalBytes))
+}
 
 // saveKey saves a key that is about to change. old is its encoded record in l, or nil if it is
 // missing. next is its new record.
 func (s *Space) saveKey(db int, place Place, key []byte, l *leaf, old []byte, next *Record) {
 	switch j := &s.journal; {
 	case !j.isOpen || j.isCovered:
-	case j.isFull():
+	case s.isJournalFull():
 		s.saveAll()
 	default:
 		j.keys = append(j.keys, oldKey{})

@@ -38,7 +38,6 @@ func (old *oldValue) restore(s *Space) {
 	case restoreBytes:
 		r.Long.write(&s.generations, old.position, r.Short)
 		r.Long.truncate(&s.generations, old.length)
-		s.relieveText(r.Long)
 		return
 	case restoreItems:
 		it.tree, it.form, it.members = r.Items.tree, r.Items.form, r.Items.members
@@ -71,7 +70,7 @@ func (it *Items) mustSave(n int) bool {
 	if j.isCovered && !it.space.frozen(it.made) { // it is newer than the clone, so RollBack drops it
 		return false
 	}
-	if n < maxSavedAtOnce && !j.isFull() {
+	if n < maxSavedAtOnce && !it.space.isJournalFull() {
 		return true
 	}
 	it.save(restoreItems).record.Items = it.clone(it.space)
@@ -91,7 +90,7 @@ func (it *Items) save(undo undoKind) *oldValue {
 
 // keeps counts a value that the journal refers to. If it gets a stub, only the journal keeps it in memory.
 func (j *journal) keeps(d *disk, valueBytes int) {
-	if d.isSpilling && valueBytes <= MaxWholeBytes {
+	if (d.isSpilling || d.hasNoRoom()) && valueBytes <= MaxWholeBytes {
 		j.size += valueBytes
 	}
 }

@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -159,11 +160,42 @@ func (it *Items) unindex(from, to int) {
 		it.members = nil
 		return
 	}
+	for from < to {
+		from += it.unindexInOnePass(from, to)
+	}
+}
+
+const (
+	// passBytes is the memory for the members of one pass through the index. Each takes placedBytes besides its length.
+	passBytes   = 4 << 20
+	placedBytes = 32
+)
+
+// passesFor estimates how many passes unindex needs for n members.
+func (it *Items) passesFor(n int) int64 {
+	return 1 + int64(n)*(placedBytes+it.totals.bytes/int64(max(1, it.Len())))/passBytes
+}
+
+// unindexInOnePass removes the first members of a range, and returns their number. It goes in the order of the index.
+// So it writes a cold leaf once, and not once for each member.
+func (it *Items) unindexInOnePass(from, to int) int {
+	type placed struct {
+		place  uint32
+		member []byte
+	}
+	var all []placed
+	leftBytes := passBytes
 	it.between(it.space.disk, from, to, func(r *Record) bool {
 		_, member := ScoreOf(r)
-		it.removeFrom(it.members, it.space.itemPlace(member), member)
-		return true
+		all = append(all, placed{it.space.itemPlace(member), slices.Clone(member)})
+		leftBytes -= placedBytes + len(member)
+		return leftBytes > 0
 	})
+	slices.SortFunc(all, func(a, b placed) int { return cmp.Compare(a.place, b.place) })
+	for _, m := range all {
+		it.removeFrom(it.members, m.place, m.member)
+	}
+	return len(all)
 }
 
 // walkMembers is Walk for sorted sets. Scores change, so only the places in members are

@@ -23,7 +23,7 @@ type Space struct {
 func New(databases int, secret Secret) *Space {
 	s := &Space{databases: make([]tree, databases), secret: secret}
 	for db := range s.databases {
-		s.databases[db] = newTree()
+		s.databases[db] = newDatabase()
 	}
 	s.current, s.changes, s.disk = firstGeneration, new(int64), &disk{space: s}
 	return s
@@ -122,16 +122,9 @@ func (s *Space) Put(db int, place Place, r *Record) {
 		old = l.page.record(to.record)
 	}
 	s.saveKey(db, place, r.Key, l, old, r)
-	var key []byte
-	if s.disk.needsRelief() {
-		key = append([]byte{}, r.Key...) // it may point into the replaced record
-	}
 	before := s.databases[db].totals.digest
-	s.databases[db].putAt(&s.generations, to, found, uint32(place), s.toStore(r))
+	s.write(db, to, found, place, s.toStore(r))
 	s.wrote(db, place, before)
-	if key != nil {
-		s.relieve(db, place, key)
-	}
 }
 
 // shrunk returns a collection without what only a larger one has: an index, cold parts and a large page.
@@ -139,7 +132,7 @@ func (s *Space) Put(db int, place Place, r *Record) {
 func (s *Space) shrunk(r *Record) *Record {
 	it := r.Items
 	switch {
-	case it.totals.cold > 0 && s.disk.isStubSized(it) && !it.needsIndex():
+	case it.totals.cold > 0 && s.disk.isStubSized(&it.tree) && !it.needsIndex():
 		it = it.inMemory(s)
 	case it.hasOversizedPage():
 		it = it.inMemory(s)
@@ -200,7 +193,7 @@ func (s *Space) Remove(db int, place Place, key []byte) {
 // Flush removes all keys of a database. The garbage collector frees the memory later.
 func (s *Space) Flush(db int) {
 	s.saveAll()
-	s.databases[db] = newTree()
+	s.databases[db] = newDatabase()
 }
 
 // Swap exchanges two databases.

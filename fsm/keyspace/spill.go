@@ -2,23 +2,8 @@ package keyspace
 
 import (
 	"encoding/binary"
-	"math"
 	"slices"
 )
-
-// Budget says when values leave the memory of a Space. It is private to a node.
-type Budget struct {
-	// StartBytes: while the content takes no more than this, nothing is spilled. 0: nothing ever is.
-	StartBytes int64
-	// BufferBytes is the memory that values may keep after that. These are the ones that were written last, so many
-	// changes of one value cause one write. The cache of Values has those that are read.
-	BufferBytes int64
-	// CommandBytes is how much more one command may bring into memory before it spills.
-	CommandBytes int64
-	// SpillsAll is for tests. It also spills values that are too short to gain anything, and each write spills its own.
-	// BufferBytes then only lets the search for other values rest.
-	SpillsAll bool
-}
 
 // hand is the position from which Spill goes on, like the hand of the clock algorithm. Writes move keys past it,
 // which does no harm.
@@ -32,39 +17,6 @@ type hand struct {
 	hasSpilled bool // in this round; what writes spill by themselves does not count
 }
 
-// PinnedBytes estimates what cannot leave the memory: keys, stubs and short values. It depends only on the content.
-// Many small hashes with fields that expire make it larger than Bytes.
-func (s *Space) PinnedBytes() (n int64) {
-	for db := range s.databases {
-		n += s.databases[db].totals.pinned + s.databases[db].totals.overhead
-	}
-	return n
-}
-
-// ColdBytes estimates the part of Bytes that is not in the memory of this Space.
-func (s *Space) ColdBytes() (n int64) {
-	for db := range s.databases {
-		n += s.databases[db].totals.cold
-	}
-	return n
-}
-
-// excessBytes returns how much more than its budget the Space has in memory.
-func (s *Space) excessBytes() int64 {
-	d, bytes := s.disk, int64(0)
-	for db := range s.databases {
-		bytes += s.databases[db].totals.bytes + s.databases[db].totals.overhead
-	}
-	d.isSpilling = d.budget.StartBytes > 0 && bytes > d.budget.StartBytes
-	if !d.isSpilling {
-		return 0
-	}
-	if d.budget.SpillsAll {
-		return bytes
-	}
-	return bytes - s.ColdBytes() - s.PinnedBytes() - d.budget.BufferBytes
-}
-
 const (
 	// spillStepBytes is the work of Spill besides keeping up with the writes: less than a millisecond.
 	spillStepBytes = 128 << 10
@@ -72,30 +24,29 @@ const (
 	leafWorkBytes = 128
 )
 
-// Spill moves some values to Values if the Space is above its budget. It spills twice as much as the changes since the
-// last call have brought into memory, so it keeps up with any rate of writes. It reports whether it should be called
-// again soon. No savepoint may be open.
+// Spill moves some values to Values if the Space is above its budget. It spills up to three times as much as the
+// changes since the last call have brought into memory, so it keeps up with any rate of writes. It reports whether it
+// should be called again soon. No savepoint may be open.
 func (s *Space) Spill() (hasMore bool) {
 	d, h := s.disk, &s.hand
 	grown := d.grownBytes
-	d.grownBytes, d.stubbedBytes = 0, 0
-	excess := s.excessBytes()
+	excess := s.openAccount()
 	h.restBytes = max(0, min(h.restBytes, excess+d.budget.BufferBytes/8))
 	mayRest := !d.budget.SpillsAll || d.budget.BufferBytes > 0
 	if excess <= 0 || excess <= h.restBytes && mayRest {
 		return false
 	}
-	p := spiller{space: s, leftBytes: spillStepBytes + 2*max(0, grown), within: h.within}
+	p := spiller{space: s, leftBytes: spillStepBytes + min(excess, 3*max(0, grown)), within: h.within}
 	isAtEnd := p.toEnd()
 	h.within, h.hasSpilled = p.within, h.hasSpilled || p.hasSpilled
+	excess = s.openAccount()
 	if isAtEnd {
 		if !h.hasSpilled {
-			h.restBytes = s.excessBytes() + d.budget.BufferBytes/8
+			h.restBytes = excess + d.budget.BufferBytes/8
 		}
 		h.db, h.position, h.within, h.hasSpilled = 0, 0, 0, false
 	}
-	d.grownBytes = 0
-	return !p.isFull && s.excessBytes() > h.restBytes
+	return !p.isFull && excess > h.restBytes
 }
 
 // spiller spills until it has done some work.
@@ -106,8 +57,6 @@ type spiller struct {
 	isFull     bool // Values has no room
 	hasSpilled bool
 }
-
-func unlimitedSpiller(s *Space) *spiller { return &spiller{space: s, leftBytes: math.MaxInt64} }
 
 func (p *spiller) isDone() bool { return p.leftBytes <= 0 || p.isFull }
 
@@ -129,7 +78,7 @@ func (p *spiller) database() bool {
 		if p.isDone() {
 			return false
 		}
-		h.position = p.records(t, &s.generations, h.position)
+		h.position = p.records(t, &s.generations, h.position, t.root.count)
 	}
 	return true
 }
@@ -143,11 +92,11 @@ func (p *spiller) append(b []byte) (Address, bool) {
 	return a, ok
 }
 
-// records spills the values of a leaf, from a position in the tree on. It returns the position of the first record
-// that it has not finished.
-func (p *spiller) records(t *tree, g *generations, position int) int {
-	c, i := t.childAt(position)
-	from, end, hasChanged := position, position-i+c.count, false
+// records spills the values at positions from ≤ i < to of a tree, as far as they are in one leaf. It returns the
+// position of the first record that it has not finished.
+func (p *spiller) records(t *tree, g *generations, from, to int) int {
+	c, i := t.childAt(from)
+	position, end, hasChanged := from, min(to, from-i+c.count), false
 	for ; position < end && !p.isDone(); position, i = position+1, i+1 {
 		if i == c.count { // the leaf was split
 			c, i = t.childAt(position)
@@ -160,7 +109,7 @@ func (p *spiller) records(t *tree, g *generations, position int) int {
 			hasMore = !p.parts(&r, g)
 		}
 		if r.isStub || r.isLarge() {
-			t.change(&writer{g: g, totals: &t.totals, position: position, existing: true}, place, &r)
+			t.putRecord(&writer{g: g, totals: &t.totals, position: position, existing: true}, place, &r)
 			c, i = t.childAt(position)
 			hasChanged = true
 		}
@@ -168,8 +117,11 @@ func (p *spiller) records(t *tree, g *generations, position int) int {
 			break
 		}
 	}
-	if hasChanged {
-		t.editLeaf(g, from, func(c *child) { c.leaf = c.excerpt(g, 0, c.count, 0) })
+	for at := from; hasChanged && at < max(position, from+1); { // the leaf may have become two
+		c, i = t.childAt(at)
+		next := at - i + c.count
+		t.editLeaf(g, at, func(c *child) { c.leaf = c.excerpt(g, 0, c.count, 0) })
+		at = next
 	}
 	return position
 }
@@ -250,10 +202,15 @@ func (s *Space) toStore(r *Record) *Record {
 func (p *spiller) parts(r *Record, g *generations) (isFinished bool) {
 	r.Key = slices.Clone(r.Key)
 	if r.Items != nil {
-		return p.collection(p.space.EditItems(r, r.Kind))
+		stored := r.Items
+		it := p.space.EditItems(r, r.Kind)
+		if it != stored {
+			it.savedIn = 0 // the journal knows nothing of this copy
+		}
+		return p.collection(it)
 	}
 	r.Long = r.Long.writable(g)
-	return p.blocks(r.Long)
+	return p.blocks(r.Long, g)
 }
 
 func (p *spiller) collection(it *Items) (isFinished bool) {
@@ -268,7 +225,7 @@ func (p *spiller) collection(it *Items) (isFinished bool) {
 	return isFinished
 }
 
-func (p *spiller) blocks(t *Text) (isFinished bool) {
+func (p *spiller) blocks(t *Text, g *generations) (isFinished bool) {
 	t.digest()
 	for i := range t.blocks {
 		b := &t.blocks[i]
@@ -282,9 +239,11 @@ func (p *spiller) blocks(t *Text) (isFinished bool) {
 		if !ok {
 			return false
 		}
+		if !t.isShared(g, b) {
+			t.grown(g, -a.Length)
+		}
 		b.data, b.offset = nil, a.Offset
 		t.coldBytes += a.Length
-		p.space.disk.grownBytes -= int64(a.Length)
 	}
 	return true
 }
@@ -297,7 +256,7 @@ func (p *spiller) items(t *tree, g *generations, from int) (end int, isFinished 
 		}
 		c, i := t.childAt(position)
 		if !c.isPlain() {
-			position = p.records(t, g, position)
+			position = p.records(t, g, position, t.root.count)
 			continue
 		}
 		position += c.count - i
@@ -305,9 +264,9 @@ func (p *spiller) items(t *tree, g *generations, from int) (end int, isFinished 
 		if a, ok := p.append(compact); ok {
 			cold := newColdLeaf(c, a, compact)
 			_, _, sums := cold.coldSums()
+			g.free(c.made, sums.cold)
 			t.editLeaf(g, position-1, func(c *child) { c.leaf = cold })
 			t.totals.cold += sums.cold
-			p.space.disk.grownBytes -= sums.cold
 		}
 	}
 	return 0, !p.isFull
@@ -361,41 +320,4 @@ func (l *leaf) isPlain() bool {
 		}
 	}
 	return true
-}
-
-// One command can bring much more into memory than it writes: each small change of a cold collection brings a whole
-// leaf. So a long command does not wait for Spill.
-
-// minReliefBytes is the least growth after which a command spills.
-const minReliefBytes = 1 << 20
-
-func (d *disk) needsRelief() bool {
-	return d.isSpilling && d.grownBytes > max(d.budget.CommandBytes, minReliefBytes) || d.budget.SpillsAll
-}
-
-// relieve is called after a change of t, which is it.tree or it.members.
-func (it *Items) relieve(t *tree) {
-	if d := it.space.disk; d.needsRelief() && !d.isStubSized(it) {
-		unlimitedSpiller(it.space).items(t, it.generations(), 0)
-	}
-}
-
-// relieveText is called after a change of t.
-func (s *Space) relieveText(t *Text) {
-	if t.length > blockBytes && s.disk.needsRelief() {
-		unlimitedSpiller(s).blocks(t)
-	}
-}
-
-// relieve is called after a write of a key.
-func (s *Space) relieve(db int, place Place, key []byte) {
-	t := &s.databases[db]
-	to, l, _ := t.search(nil, uint32(place), key)
-	if p := unlimitedSpiller(s); p.wantsRecord(l, to.record) {
-		if r := p.record(l, to.record); r.isStub {
-			t.putAt(&s.generations, to, true, uint32(place), &r)
-			position, _ := t.rank(nil, uint32(place), r.Key)
-			t.editLeaf(&s.generations, position, func(c *child) { c.leaf = c.excerpt(&s.generations, 0, c.count, 0) })
-		}
-	}
 }

@@ -48,7 +48,7 @@ func (v *testValues) Prefetch(addresses []Address) func() {
 
 func (v *testValues) Hold() Values { return v }
 
-var spillsAll = Budget{StartBytes: 1, SpillsAll: true}
+var spillsAll = Budget{PoolBytes: 1, SpillsAll: true}
 
 func spilling(b Budget) (*Space, *testValues) {
 	s, v := New(2, Secret{1, 2}), &testValues{}
@@ -107,13 +107,11 @@ type sumMeter struct{ steps, bytes int }
 
 func (m *sumMeter) Count(steps, bytes int) { m.steps, m.bytes = m.steps+steps, m.bytes+bytes }
 
-func (m *sumMeter) CountRewrite(partsBytes, valueBytes int64) {
-	m.bytes += int(partsBytes + valueBytes)
-}
+func (m *sumMeter) CountRewrite(r Rewrite) { m.bytes += int(r.ValueBytes + r.PartsBytes + r.MostBytes) }
 
 // Two Spaces get the same changes. One of them spills, has no room at times, and is loaded from its images.
 func TestNothingDependsOnWhatIsCold(t *testing.T) {
-	budgets := []Budget{spillsAll, {StartBytes: 1}, {StartBytes: 50_000, BufferBytes: 10_000}}
+	budgets := []Budget{spillsAll, {PoolBytes: 1}, {PoolBytes: 50_000, BufferBytes: 10_000}}
 	for seed := range uint64(24) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			faults, budget := rand.New(rand.NewPCG(seed, 2)), budgets[seed%3]
@@ -237,7 +235,7 @@ var shapes = map[string]func(s *Space){
 func eachShape(t *testing.T, test func(t *testing.T, s *Space, v *testValues)) {
 	for name, fill := range shapes {
 		t.Run(name, func(t *testing.T) {
-			s, v := spilling(Budget{StartBytes: 1})
+			s, v := spilling(Budget{PoolBytes: 1})
 			fill(s)
 			spillFully(s)
 			v.reads = 0
@@ -248,7 +246,7 @@ func eachShape(t *testing.T, test func(t *testing.T, s *Space, v *testValues)) {
 
 // heapOf adds up the memory of a tree, without what the allocator adds.
 func heapOf(c *child) (n int) {
-	const childBytes, largeBytes, textBytes, itemsBytes = 68, 104, 88, 200
+	const textBytes, itemsBytes = 88, 200
 	if c.node != nil {
 		for i := range c.node.children {
 			n += childBytes + heapOf(&c.node.children[i])
@@ -281,8 +279,8 @@ func TestAnImageIsSpilledWhileItIsLoaded(t *testing.T) {
 	for name, fill := range shapes {
 		whole := New(2, Secret{1, 2})
 		fill(whole)
-		s := loaded(t, whole, Budget{StartBytes: 100_000}, false)
-		if heap := int64(heapOf(&s.databases[0].root)); heap > s.PinnedBytes()+minReliefBytes*3/2 || s.ColdBytes() == 0 {
+		s := loaded(t, whole, Budget{PoolBytes: 100_000}, false)
+		if heap := int64(heapOf(&s.databases[0].root)); heap > s.PinnedBytes()+defaultCommandBytes*3/2 || s.ColdBytes() == 0 {
 			t.Errorf("%s: %d of %d bytes are in memory", name, heap, s.Bytes())
 		}
 		contentOfSpace(t, s)
@@ -369,7 +367,7 @@ func TestAReadThatMayNotWaitNamesWhatItLacks(t *testing.T) {
 }
 
 func TestOneLongChangeStaysWithinTheBudget(t *testing.T) {
-	s, _ := spilling(Budget{StartBytes: 1})
+	s, _ := spilling(Budget{PoolBytes: 1})
 	putItems(s, "k0", Hash, 40_000, 200)
 	spillFully(s)
 	var r Record
@@ -378,7 +376,7 @@ func TestOneLongChangeStaysWithinTheBudget(t *testing.T) {
 	for i := range 8000 {
 		it.Remove(fmt.Appendf([]byte{1}, "%015d", i))
 	}
-	if heap := heapOf(&it.root); heap > 2*minReliefBytes {
+	if heap := heapOf(&it.root); heap > 2*defaultCommandBytes {
 		t.Errorf("%d bytes are in memory", heap)
 	}
 }
@@ -391,7 +389,7 @@ func TestColdBytesAreNeitherChangedNorKept(t *testing.T) {
 		"a copy":        func(s *Space, r *Record) { *r = s.Copy(r) },
 		"a longer text": func(s *Space, r *Record) { s.Write(r, 2*blockBytes, []byte("w")) },
 	} {
-		s, v := spilling(Budget{StartBytes: 1})
+		s, v := spilling(Budget{PoolBytes: 1})
 		putKey(s, "k", Record{Kind: String, Short: value})
 		spillFully(s)
 		v.isFull = true // the result stays in memory
@@ -427,14 +425,14 @@ func TestAThinImageNoticesADamagedKey(t *testing.T) {
 
 func TestManyChangesOfALongStringStayWithinTheBudget(t *testing.T) {
 	const blocks = 1000
-	s, _ := spilling(Budget{StartBytes: 1})
+	s, _ := spilling(Budget{PoolBytes: 1})
 	putKey(s, "k", Record{Kind: String, Short: bytes.Repeat([]byte("v"), blocks*blockBytes)})
 	spillFully(s)
 	var r Record
 	s.Find(0, []byte("k"), &r)
 	for i := range 2 * blocks {
 		s.Write(&r, i*blockBytes, []byte("w"))
-		if inMemory := r.Long.length - r.Long.coldBytes; inMemory > 2*minReliefBytes {
+		if inMemory := r.Long.length - r.Long.coldBytes; inMemory > 2*defaultCommandBytes {
 			t.Fatalf("%d bytes are in memory after %d writes", inMemory, i)
 		}
 	}
@@ -442,7 +440,7 @@ func TestManyChangesOfALongStringStayWithinTheBudget(t *testing.T) {
 
 func TestLeavesWithALongItemCountAsPinned(t *testing.T) {
 	for _, every := range []int{2, 20, 2000} {
-		s, _ := spilling(Budget{StartBytes: 1})
+		s, _ := spilling(Budget{PoolBytes: 1})
 		var r Record
 		it := s.EditItems(&r, List)
 		for i := range 50_000 {
@@ -472,7 +470,7 @@ func TestTheSmallestHashWithAnExpiryCountsAsPinned(t *testing.T) {
 }
 
 func TestAKeyThatOneEntrySetsAgainAndAgainLeavesLittleGarbage(t *testing.T) {
-	s, v := spilling(Budget{StartBytes: 1, BufferBytes: 1 << 20})
+	s, v := spilling(Budget{PoolBytes: 1, BufferBytes: 1 << 20})
 	value := bytes.Repeat([]byte("v"), 16_000)
 	putKey(s, "k", Record{Kind: String, Short: value})
 	spillFully(s)
@@ -526,9 +524,9 @@ func TestLargeValuesOfOnePageAreSpilledWhileTheyAreLoaded(t *testing.T) {
 		whole := New(2, Secret{1, 2})
 		fill(whole)
 		image, _, _ := NewImage(whole).Next(nil, 1<<30)
-		s, v := spilling(Budget{StartBytes: 100_000})
+		s, v := spilling(Budget{PoolBytes: 100_000})
 		w := &lagWatcher{Reader: bytes.NewReader(image), values: v}
-		if err := s.Load(bufio.NewReader(w), false); err != nil || w.mostBytes > 2*minReliefBytes {
+		if err := s.Load(bufio.NewReader(w), false); err != nil || w.mostBytes > 2*defaultCommandBytes {
 			t.Errorf("%s: %v; up to %d bytes were in memory", name, err, w.mostBytes)
 		}
 		contentOfSpace(t, s)
@@ -536,7 +534,7 @@ func TestLargeValuesOfOnePageAreSpilledWhileTheyAreLoaded(t *testing.T) {
 }
 
 func TestTheJournalCountsTheColdValuesThatItKeeps(t *testing.T) {
-	s, _ := spilling(Budget{StartBytes: 1})
+	s, _ := spilling(Budget{PoolBytes: 1})
 	stringKeys(3000, 12_000)(s)
 	spillFully(s)
 	savepointOf(s)
@@ -556,7 +554,7 @@ func TestKeysThatBeginAlikeAreFoundInColdLeaves(t *testing.T) {
 	for _, shared := range []int{0, 20, 21, 24, 25, 85, 86, 900} {
 		for _, tail := range []int{0, 100} {
 			member := func(i int) []byte { return fmt.Appendf(nil, "%*s%03d%*s", shared, "", i, tail, "") }
-			s, _ := spilling(Budget{StartBytes: 1, SpillsAll: true})
+			s, _ := spilling(Budget{PoolBytes: 1, SpillsAll: true})
 			it := s.EditItems(new(Record), SortedSet)
 			for i := 0; i < members; i += 2 {
 				it.SetScore(member(i*7%members), 1)
@@ -573,7 +571,7 @@ func TestKeysThatBeginAlikeAreFoundInColdLeaves(t *testing.T) {
 // A round over many keys takes several steps. Writes between them, whose values get their stubs at once, must not keep
 // the hand from its rest. Otherwise each write would pay for a search that finds nothing.
 func TestTheHandRestsWhileWritesSpillThemselves(t *testing.T) {
-	s, _ := spilling(Budget{StartBytes: 1, BufferBytes: 256 << 10, SpillsAll: true})
+	s, _ := spilling(Budget{PoolBytes: 1, BufferBytes: 256 << 10, SpillsAll: true})
 	stringKeys(100_000, 8)(s)
 	const writes = 2000
 	searches := 0

@@ -106,8 +106,8 @@ func (l *large) fitsStub() bool {
 
 // isStubSized reports whether a collection is so small that its parts must not be cold. It could not get a stub then,
 // and would take much more memory than PinnedBytes says.
-func (d *disk) isStubSized(it *Items) bool {
-	return it.totals.bytes <= maxStubItemsBytes && !d.budget.SpillsAll
+func (d *disk) isStubSized(t *tree) bool {
+	return t.totals.bytes <= maxStubItemsBytes && !d.budget.SpillsAll
 }
 
 // hasOversizedPage reports whether a hash that never leaves the memory has a page that is mostly unused.
@@ -128,7 +128,7 @@ func (it *Items) inMemory(s *Space) *Items {
 		}
 		g, place := &s.generations, l.page.place(at)
 		if it.hasPlaces() {
-			to, _, _ := c.search(nil, place, r.Key)
+			to, _, _ := c.search(s.disk, place, r.Key)
 			c.putAt(g, to, false, place, canonical(g, &r))
 		} else {
 			c.insert(g, i, canonical(g, &r))
@@ -269,14 +269,11 @@ func (d *disk) leaf(c *child) *leaf {
 
 // thaw brings the leaf of c back into the tree, because it will change.
 func (w *writer) thaw(c *child) {
-	if !c.isCold() {
-		return
-	}
 	d, a := w.g.disk, stubOf(c.page.record(0)).address()
 	_, _, t := c.coldSums()
 	c.leaf = d.leaf(c).excerpt(w.g, 0, c.count, 0)
 	w.totals.cold -= t.cold
-	d.grownBytes += t.cold
+	w.g.take(t.cold)
 	d.values.Forget(a)
 }
 

@@ -55,10 +55,10 @@ func (t *Text) blockData(d *disk, i int) []byte {
 	return data
 }
 
-// grown counts new memory in disk.grownBytes. A Text of one block counts with its record, see leaf.grownBy.
+// grown counts new memory in the account. A Text of one block counts with its record, see leaf.grownBy.
 func (t *Text) grown(g *generations, bytes int) {
 	if t.length > blockBytes {
-		g.disk.grownBytes += int64(bytes)
+		g.take(int64(bytes))
 	}
 }
 
@@ -186,6 +186,7 @@ func (t *Text) write(g *generations, at int, b []byte) {
 	for len(b) > 0 {
 		n := copy(t.writableBlock(g, at/blockBytes)[at%blockBytes:], b)
 		at, b = at+n, b[n:]
+		t.makeRoom(g)
 	}
 }
 
@@ -229,6 +230,7 @@ func (t *Text) writableBlock(g *generations, i int) []byte {
 		t.grown(g, len(b.data))
 	case t.isShared(g, b):
 		b.data, b.made = slices.Clone(b.data), g.current
+		t.grown(g, len(b.data))
 	}
 	t.sum -= b.hash
 	b.hash = 0

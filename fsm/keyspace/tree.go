@@ -6,8 +6,9 @@ import "slices"
 // computes the place from the key. A clone copies only the root. Everything below the root is
 // copied before it changes.
 type tree struct {
-	root   child
-	totals totals
+	root       child
+	totals     totals
+	isDatabase bool // otherwise it belongs to a collection
 }
 
 // The methods that take a *disk read cold leaves and values with it. For a database it may be nil, see disk.decode.
@@ -40,6 +41,8 @@ const (
 )
 
 func newTree() tree { return tree{root: child{soonest: never}} }
+
+func newDatabase() tree { return tree{root: child{soonest: never}, isDatabase: true} }
 
 // seek returns the position of the child that contains the key, or to which it must be added.
 func (n *node) seek(d *disk, place uint32, key []byte) int {

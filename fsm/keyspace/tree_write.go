@@ -27,6 +27,12 @@ func (t *tree) replace(g *generations, position int, r *Record) {
 }
 
 func (t *tree) change(w *writer, place uint32, r *Record) {
+	t.putRecord(w, place, r)
+	t.makeRoom(w.g)
+}
+
+// putRecord is writer.put for the root.
+func (t *tree) putRecord(w *writer, place uint32, r *Record) {
 	*w.g.changes++
 	if right := w.put(&t.root, place, r); right != nil {
 		t.growRoot(w.g, right)
@@ -93,6 +99,7 @@ const errNoRecord = "keyspace: the record to remove does not exist"
 // removeAt removes the record at the end of a route.
 func (t *tree) removeAt(g *generations, to route) {
 	t.removeUpTo(&writer{g: g, totals: &t.totals, position: byKey, route: to, existing: true}, 1)
+	t.makeRoom(g)
 }
 
 // removeBetween removes the records at positions from ≤ i < to. It drops whole pages and nodes at once.
@@ -106,14 +113,15 @@ func (t *tree) removeBetween(g *generations, from, to int) {
 	if sumsRest {
 		t.totals = t.root.storedTotals()
 	}
+	t.makeRoom(g)
 }
 
-// removeEach removes the records at ascending positions, page by page. It calls afterPage after each.
-func (t *tree) removeEach(g *generations, positions []int, afterPage func()) {
+// removeEach removes the records at ascending positions, page by page.
+func (t *tree) removeEach(g *generations, positions []int) {
 	for n := len(positions); n > 0; {
 		w := writer{g: g, totals: &t.totals, position: positions[n-1], existing: true, each: positions[:n]}
 		n -= t.removeUpTo(&w, 1)
-		afterPage()
+		t.makeRoom(g)
 	}
 }
 
@@ -207,7 +215,7 @@ func (w *writer) put(c *child, place uint32, r *Record) (right *child) {
 
 // putLeaf is put for a leaf.
 func (w *writer) putLeaf(c *child, place uint32, r *Record) (right *child) {
-	w.thaw(c)
+	w.beginLeaf(c)
 	i, replace := w.record(), w.existing
 	if replace {
 		old := c.page.record(i)
@@ -229,7 +237,16 @@ func (w *writer) putLeaf(c *child, place uint32, r *Record) (right *child) {
 	return right
 }
 
-// grownBy returns what an encoded record with the totals t adds to disk.grownBytes.
+// beginLeaf is called before a change of a leaf.
+func (w *writer) beginLeaf(c *child) {
+	if c.isCold() {
+		w.thaw(c)
+	} else if w.g.frozen(c.made) { // the change copies it
+		w.g.take(int64(len(c.page) + largeBytes*len(c.larges())))
+	}
+}
+
+// grownBy returns what an encoded record with the totals t counts in the account.
 // A large value counts its parts itself.
 func (l *leaf) grownBy(b []byte, t totals) int64 {
 	if t.bytes > MaxWholeBytes && holdsLarge(b) {
@@ -244,7 +261,11 @@ func (l *leaf) grownBy(b []byte, t totals) int64 {
 func (w *writer) subtract(c *child, b []byte) {
 	t := c.totalsOf(b)
 	w.totals.subtract(t)
-	w.g.disk.grownBytes -= c.grownBy(b, t)
+	made := w.g.current // of the page, which the change has copied if that was necessary
+	if holdsLarge(b) {
+		made = c.largeOf(b, layoutOf(b)).made()
+	}
+	w.g.free(made, c.grownBy(b, t))
 	if isStub(b) {
 		w.g.disk.values.Forget(stubOf(b).address())
 	}
@@ -294,7 +315,7 @@ func (w *writer) write(c *child, i int, replace bool, place uint32, r *Record) {
 	c.leaf.put(i, replace, place, r)
 	t := c.totalsOf(c.page.record(i))
 	w.totals.add(t)
-	w.g.disk.grownBytes += c.grownBy(c.page.record(i), t)
+	w.g.take(c.grownBy(c.page.record(i), t))
 	c.correct(old, c.expiryOf(c.page.record(i)))
 }
 
@@ -348,7 +369,7 @@ func (w *writer) removeEachInLeaf(c *child) (removed int) {
 
 // removeLeaf is remove for a leaf.
 func (w *writer) removeLeaf(c *child, most int) (removed int) {
-	w.thaw(c)
+	w.beginLeaf(c)
 	from := w.record()
 	to, soonest := min(from+most, c.count), int64(never)
 	for i := from; i < to; i++ {
@@ -372,6 +393,7 @@ func (w *writer) removeLeaf(c *child, most int) (removed int) {
 func (w *writer) writableNode(c *child) *node {
 	if w.g.frozen(c.node.made) {
 		c.node = newNode(w.g, c.node.from, c.node.children)
+		w.g.take(int64(childBytes * len(c.node.children)))
 	}
 	c.node.isSpilled = false
 	return c.node

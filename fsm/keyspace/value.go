@@ -79,7 +79,7 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 		hashed := min(length, blockBytes) / 8 // hashing is faster than copying
 		s.meter.Count((len(b)+hashed+grown/tableShare)/stepBytes, recordBytes+max(grown, len(b)))
 		if grown == 0 {
-			s.meter.CountRewrite(blockBytes, int64(length))
+			s.meter.CountRewrite(Rewrite{ValueBytes: int64(length), PartsBytes: blockBytes, MostBytes: blockBytes})
 		}
 	}
 	if r.Long == nil {
@@ -90,7 +90,6 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 	}
 	r.Long.write(&s.generations, at, b)
 	r.disk = s.disk
-	s.relieveText(r.Long)
 }
 
 // Copy returns a record with the content of r, for another key. Long values are shared until

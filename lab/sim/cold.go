@@ -26,8 +26,8 @@ func (n *node) openValues() (v *coldValues, err error) {
 	v = &coldValues{fetching: map[*machine.Batch]bool{}}
 	var options cold.Options
 	if n.w.plan.Cold {
-		all := fsm.Budget{StartBytes: 1, SpillsAll: true}
-		v.budget = pick(n.rng, fsm.Budget{}, all, all, all, fsm.Budget{StartBytes: 1000, BufferBytes: 500})
+		all := fsm.Budget{PoolBytes: 1, SpillsAll: true}
+		v.budget = pick(n.rng, fsm.Budget{}, all, all, all, fsm.Budget{PoolBytes: 1000, BufferBytes: 500})
 		options.CacheBytes, options.SegmentBytes = pick[int64](n.rng, 0, 500, 50_000), pick(n.rng, 1, 200)
 		options.Files = wal.ValueOptions{MinFileBytes: pick[int64](n.rng, 30, 300, 3000), Due: n.flushSoon}
 	}

@@ -1,0 +1,137 @@
+package keyspace
+
+import "cmp"
+
+// A Space keeps its memory within a Budget in two ways. Its callers know nothing of either.
+//
+//   - Between entries, Spill moves values out until the content fits into its share of the pool.
+//   - Within an entry, each place that allocates counts its bytes. When the entry has used up its room, a change
+//     spills what it has changed. Trees do that in makeRoom, strings in Text.makeRoom, and keys in Space.write. An undo
+//     uses the same three.
+//
+// A change spills only its own value, because the command may be in the middle of reading any other.
+
+// Budget says when values leave the memory of a Space. It is private to a node.
+type Budget struct {
+	// PoolBytes is the memory for keys and values. Content that fits is not spilled. 0: there is no limit.
+	PoolBytes int64
+	// BufferBytes is the memory that values keep however large the content is. So many changes of one value cause
+	// one write.
+	BufferBytes int64
+	// CommandBytes is how far one entry may pass these two. 0: by defaultCommandBytes.
+	CommandBytes int64
+	// SpillsAll is for tests. It also spills values that are too short to gain anything, and each write spills its own.
+	// BufferBytes then only lets the search for other values rest.
+	SpillsAll bool
+}
+
+const defaultCommandBytes = 1 << 20
+
+func (b *Budget) commandBytes() int64 { return cmp.Or(b.CommandBytes, defaultCommandBytes) }
+
+// account counts the memory of the current entry.
+type account struct {
+	isSpilling bool  // the content was larger than the pool when the entry began
+	freeBytes  int64 // of the pool at that time
+	grownBytes int64 // that the entry has allocated, less what it has freed
+	// stubbedBytes is the length of the new strings that got a stub at once.
+	stubbedBytes int
+}
+
+// The memory of a child of a node, and of an element of leaf.large.
+const childBytes, largeBytes = 68, 104
+
+// take counts new memory.
+func (g *generations) take(bytes int64) { g.disk.grownBytes += bytes }
+
+// free counts memory that the Space no longer needs. It stays in use if a clone has it.
+func (g *generations) free(made uint64, bytes int64) {
+	if !g.frozen(made) {
+		g.disk.grownBytes -= bytes
+	}
+}
+
+// hasNoRoom reports whether a change must spill.
+func (d *disk) hasNoRoom() bool {
+	b := &d.budget
+	return b.PoolBytes > 0 && d.grownBytes > d.freeBytes+b.commandBytes() || b.SpillsAll
+}
+
+// openAccount begins the count for the next entry. It returns how much more than its budget the Space has in memory.
+func (s *Space) openAccount() (excessBytes int64) {
+	excessBytes, isSpilling := s.excessBytes()
+	s.disk.account = account{isSpilling: isSpilling, freeBytes: max(0, -excessBytes)}
+	return excessBytes
+}
+
+// excessBytes is negative if the pool has room. isSpilling: the content is larger than the pool.
+//
+// For each byte by which the content passes the pool, its values get one byte less of it. So the cost of a write rises
+// slowly. The cache of Values gets that memory, and knows better which values are hot.
+func (s *Space) excessBytes() (n int64, isSpilling bool) {
+	b := &s.disk.budget
+	var all totals
+	for db := range s.databases {
+		all.add(s.databases[db].totals)
+	}
+	beyondBytes := all.bytes + all.overhead - b.PoolBytes
+	switch {
+	case b.PoolBytes == 0:
+		return 0, false
+	case beyondBytes <= 0:
+		return beyondBytes - all.cold, false
+	case b.SpillsAll:
+		return all.bytes + all.overhead, true
+	}
+	allowedBytes := max(b.BufferBytes, b.PoolBytes-all.pinned-all.overhead-beyondBytes)
+	return all.bytes - all.cold - all.pinned - allowedBytes, true
+}
+
+// PinnedBytes estimates what cannot leave the memory: keys, stubs and short values. It depends only on the content.
+// Many small hashes with fields that expire make it larger than Bytes.
+func (s *Space) PinnedBytes() (n int64) {
+	for db := range s.databases {
+		n += s.databases[db].totals.pinned + s.databases[db].totals.overhead
+	}
+	return n
+}
+
+// ColdBytes estimates the part of Bytes that is not in the memory of this Space.
+func (s *Space) ColdBytes() (n int64) {
+	for db := range s.databases {
+		n += s.databases[db].totals.cold
+	}
+	return n
+}
+
+// spillerOfChange returns a spiller that makes room for many more changes.
+func spillerOfChange(d *disk) *spiller {
+	return &spiller{space: d.space, leftBytes: d.budget.commandBytes() / 2}
+}
+
+// makeRoom is called after each change of a tree. A small collection waits until its key is written, and gets a stub.
+func (t *tree) makeRoom(g *generations) {
+	if d := g.disk; d.hasNoRoom() && !t.isDatabase && !d.isStubSized(t) {
+		spillerOfChange(d).items(t, g, 0)
+	}
+}
+
+// makeRoom is called after each change of a Text. One of a single block waits for its key, too.
+func (t *Text) makeRoom(g *generations) {
+	if g.disk.hasNoRoom() && t.length > blockBytes {
+		spillerOfChange(g.disk).blocks(t, g)
+	}
+}
+
+// write stores the record of a key, which a search has found or not.
+func (s *Space) write(db int, to route, found bool, place Place, r *Record) {
+	t, g := &s.databases[db], &s.generations
+	if !s.disk.hasNoRoom() {
+		t.putAt(g, to, found, uint32(place), r)
+		return
+	}
+	key := append([]byte{}, r.Key...) // it may point into the replaced record
+	t.putAt(g, to, found, uint32(place), r)
+	position, _ := t.rank(nil, uint32(place), key)
+	spillerOfChange(s.disk).records(t, g, position, position+1)
+}

@@ -1,0 +1,221 @@
+package fsm
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"redoubt/fsm/command"
+	"redoubt/fsm/syntax"
+	"redoubt/internal/heap"
+)
+
+// coldShape is a state with about 2 MB of values. Its keys are k1, k2 and so on.
+type coldShape struct {
+	name        string
+	group       string // of its commands
+	keys, items int
+	// fill is Lua for item i of the key k. It may use r for redis.call, and v(n) for a text of n bytes.
+	fill string
+	// lines are commands that the generator does not find. K is a key, # an item, and V is v(200) for that item.
+	lines string
+}
+
+const (
+	onLists   = "LSET K # V,LINSERT K BEFORE V V,LPOP K 20,RPOP K 20,LTRIM K 20 -1,LREM K 1 V,LMOVE K K LEFT RIGHT"
+	onHashes  = "HSET K # V,HDEL K #,HEXPIRE K 99 FIELDS 1 #,HPERSIST K FIELDS 1 #,HGETDEL K FIELDS 1 #"
+	onSets    = "SREM K V,SPOP K 3,SMOVE K K V"
+	onZsets   = "ZINCRBY K # V,ZREM K V,ZPOPMIN K 3,ZREMRANGEBYRANK K # #,ZREMRANGEBYSCORE K -inf #"
+	onStreams = "XDEL K #,XACK K g #,XCLAIM K g other 0 #,XTRIM K MINID #"
+
+	addEntry = "r('xadd',k,i,'f',v(200)) redis.pcall('xgroup','create',k,'g',0) r('xreadgroup','group','g','c','streams',k,'>')"
+)
+
+var coldShapes = []coldShape{
+	{"short strings", "string", 2000, 1, "r('set',k,v(900))", ""},
+	{"strings of a block", "string", 300, 1, "r('set',k,v(8000))", "SETBIT K # 1"},
+	{"strings of a few blocks", "string", 50, 1, "r('set',k,v(50000))", "SETRANGE K #0000 V"},
+	{"a long string", "string", 1, 200, "r('append',k,v(10000))", "SETRANGE K #0000 V,SETBIT K #00000 1"},
+	{"small lists", "list", 400, 25, "r('rpush',k,v(200))", onLists},
+	{"lists", "list", 150, 70, "r('rpush',k,v(200))", onLists},
+	{"a list", "list", 1, 10_000, "r('rpush',k,v(200))", "LSET K # V,LPOP K 20"},
+	{"a list of long elements", "list", 1, 1000, "r('rpush',k,v(2000))", "LSET K # V"},
+	{"small hashes with expiries", "hash", 400, 25, "r('hsetex',k,'ex',999,'fields',1,i,v(200))", onHashes},
+	{"listed hashes", "hash", 150, 200, "r('hset',k,i,v(60))", onHashes + ",HSET K # x"},
+	{"a hash", "hash", 1, 10_000, "r('hset',k,i,v(200))", onHashes},
+	{"sets", "set", 150, 70, "r('sadd',k,v(200))", onSets},
+	{"a set", "set", 1, 10_000, "r('sadd',k,v(200))", onSets},
+	{"small sorted sets with an index", "sorted-set", 250, 70, "r('zadd',k,i,v(36))", onZsets},
+	{"a sorted set", "sorted-set", 1, 5000, "r('zadd',k,i,v(200))", onZsets},
+	{"streams", "stream", 150, 60, addEntry, onStreams},
+	{"a stream", "stream", 1, 8000, addEntry, onStreams},
+}
+
+// The budget is far below the values of each shape.
+var smallBudget = Budget{PoolBytes: 1, CommandBytes: 64 << 10}
+
+// TestOneEntryStaysWithinThePool repeats each write in one transaction, at random places of each shape. It compares the
+// real heap with the bound, during the transaction and during its undo.
+func TestOneEntryStaysWithinThePool(t *testing.T) {
+	values := &watchedValues{valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 256<<20)}}
+	for _, sh := range coldShapes {
+		values.all = values.all[:0]
+		config := Config{Values: values, Budget: smallBudget}
+		image, filledBytes := sh.thinImage(t, config), len(values.all)
+		for name, transaction := range sh.transactions() {
+			for _, hasView := range []bool{false, true} {
+				values.all = values.all[:filledBytes]
+				s, err := RestoreThin(bytes.NewReader(image), config)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if hasView {
+					values.view = s.View()
+				}
+				if grown, bound := values.growthOf(s, &transaction); grown > bound {
+					t.Errorf("%s on %s, view %t: the heap grows by %d KB, and may by %d",
+						name, sh.name, hasView, grown>>10, bound>>10)
+				}
+			}
+		}
+	}
+}
+
+// growthOf executes a command and undoes it. It returns how much the heap has grown at most, and the bound for that.
+func (v *watchedValues) growthOf(s *Store, c *Command) (grownBytes, boundBytes int64) {
+	s.index++
+	s.resetMeters()
+	reply := make([]byte, 0, 4<<20)
+	hash, baseBytes := s.Hash(), liveBytes()
+	v.mostBytes, v.isOn = 0, true
+	var before savepoint
+	s.save(&before)
+	reply = s.executeLogged(c, &seeds{}, reply)
+	v.measure()
+	pinnedBytes := s.PinnedBytes()
+	s.rollBack(&before)
+	v.measure()
+	v.isOn, v.view = false, nil
+	runtime.KeepAlive(reply)
+	if s.Hash() != hash {
+		panic("the undo has not restored the state")
+	}
+	// Pinned data cannot leave, and the journal may keep a second copy of them.
+	return v.mostBytes - baseBytes, 8*smallBudget.CommandBytes + 2*max(pinnedBytes, s.PinnedBytes())
+}
+
+func liveBytes() int64 {
+	runtime.GC()
+	bytes, _ := heap.Live()
+	return bytes
+}
+
+// watchedValues measure the heap while values come in. Like files, they return new memory.
+type watchedValues struct {
+	valuesElsewhere
+	isOn                 bool
+	view                 *Store // keeps the old pages
+	readBytes, mostBytes int64
+}
+
+func (v *watchedValues) measure() { v.readBytes, v.mostBytes = 0, max(v.mostBytes, liveBytes()) }
+
+func (v *watchedValues) Cached(a Address) []byte {
+	if v.readBytes += int64(a.Length); v.isOn && v.readBytes > 4<<20 {
+		v.measure()
+	}
+	return slices.Clone(v.valuesElsewhere.Cached(a))
+}
+
+func (v *watchedValues) Hold() Values { return v }
+
+// thinImage returns a snapshot whose values are in those of config.
+func (sh *coldShape) thinImage(t *testing.T, config Config) []byte {
+	const script = `local r=redis.call for key=1,%d do for i=1,%d do
+		local k,v='k'..key,function(n) return ('v'):rep(n-#tostring(i))..i end %s end end`
+	whole := newest(Config{})
+	if reply := applyAlone(whole, commandIn(0, "EVAL", fmt.Sprintf(script, sh.keys, sh.items, sh.fill), "0")); reply[0] == '-' {
+		t.Fatal(sh.name, reply)
+	}
+	s, err := Restore(bytes.NewReader(snapshotOf(whole)), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for s.Spill() {
+	}
+	return finish(s.ThinSnapshot(), nil)
+}
+
+// transactions returns one for each line of the shape, and for each write of its group and of all keys.
+func (sh *coldShape) transactions() map[string]Command {
+	random := rand.New(rand.NewPCG(1, 1))
+	key := func() string { return fmt.Sprint("k", 1+random.IntN(sh.keys)) }
+	all := map[string]Command{}
+	add := func(name string, next func() [][]byte) {
+		exec := &Exec{}
+		for range 600 {
+			args := next()
+			if spec, text := command.Resolve(args); text == "" && spec.Class == command.Write {
+				exec.Commands = append(exec.Commands, Command{Proto: 2, Spec: spec, Args: args})
+			}
+		}
+		if len(exec.Commands) > 0 {
+			all[name] = Command{Proto: 2, Exec: exec}
+		}
+	}
+	for line := range strings.SplitSeq(sh.lines+",EXPIRE K 99,RENAME K K", ",") {
+		add(line, func() (args [][]byte) {
+			item := strconv.Itoa(1 + random.IntN(sh.items))
+			for word := range strings.SplitSeq(line, " ") {
+				word = cmp.Or(map[string]string{"K": key(), "V": strings.Repeat("v", 200-len(item)) + item}[word], word)
+				args = append(args, []byte(strings.ReplaceAll(word, "#", item)))
+			}
+			return args
+		})
+	}
+	g := syntax.NewGenerator(random, syntax.Config{
+		Forms: command.Forms(), Keys: []string{"K"}, Databases: 2,
+		Value:      func() string { return strings.Repeat("w", 200) },
+		DurationMs: func() int64 { return 9000 },
+		MomentMs:   func() int64 { return 9000 },
+	})
+	for _, form := range command.Forms() {
+		if testing.Short() || form.Group != sh.group && form.Group != "generic" {
+			continue
+		}
+		add(form.Name, func() [][]byte {
+			args := g.Make(&form)
+			for i := range args {
+				if string(args[i]) == "K" {
+					args[i] = []byte(key())
+				}
+			}
+			return args
+		})
+	}
+	return all
+}
+
+// A job that trims a sorted set would fail for ever if it had failed once, because its range only grows.
+func TestRemovalOfARangeWritesTheIndexOnce(t *testing.T) {
+	const heapBytes, members = 4 << 20, 20_000
+	for level, isRefused := range map[uint64]bool{LowestLevel: true, HighestLevel: false} {
+		values := &valuesElsewhere{}
+		s := storeAt(level, Config{Values: values, Budget: smallBudget})
+		applyAlone(s, commandIn(0, "EVAL", "for i=1,ARGV[1] do redis.call('zadd','z',i,('%036d'):format(i)) end", "0", fmt.Sprint(members)))
+		for s.Spill() {
+		}
+		s.settings[maxPinned], s.settings[maxMemory] = heapBytes/2, uint64(2*s.space.Bytes())
+		before := len(values.all)
+		reply := applyAlone(s, commandIn(0, "ZREMRANGEBYSCORE", "z", "0", fmt.Sprint(members/4)))
+		if written := len(values.all) - before; strings.HasPrefix(reply, "-") != isRefused || int64(written) > s.space.Bytes() {
+			t.Errorf("level %d: %q, and %d bytes are written for %d", level, reply, written, s.space.Bytes())
+		}
+	}
+}
