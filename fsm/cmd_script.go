@@ -91,7 +91,9 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	s, m, reads := c.store, c.store.compiler.machine(), c.spec.Class == command.Read
 	c.refuseIf(reads && flags&(script.NoWrites|script.Unflagged) == 0, resp.ErrScriptWrites)
 	isOutOfMemory := flags&(script.AllowOOM|script.NoWrites) == 0 && s.MemoryIsFull()
-	c.refuseIf(isOutOfMemory && flags&script.Unflagged == 0, resp.ErrOOM)
+	if isOutOfMemory && flags&script.Unflagged == 0 {
+		c.refuse(s.memoryRefusal())
+	}
 	c.count(runSteps)
 	most, steps := max(0, int64(s.settings[scriptMaxSteps])-s.budget.stepsTaken), s.meter.steps
 	limits := script.Limits{
@@ -235,7 +237,7 @@ func (h *scriptHost) resolve(args [][]byte) (spec *command.Spec, errText string)
 	case h.readsOnly && spec.Class == command.Write:
 		return nil, resp.ErrReadOnlyWrite
 	case h.isOutOfMemory && spec.Flags&command.FlagDenyOOM != 0 && h.call.store.space.Changes() == h.changesBefore:
-		return nil, resp.ErrOOM
+		return nil, h.call.store.memoryRefusal()
 	case spec.Group == "stream" && MayWait(spec, args):
 		return nil, resp.BlocksInScript(args[0])
 	}

@@ -191,6 +191,20 @@ func TestScriptsWithoutMemory(t *testing.T) {
 	s.expect(t, "default", `EVAL "#!lua flags=allow-oom\n`+set, "OK")
 }
 
+// A script can store the error, so level 4 keeps its text.
+func TestRefusalInAScriptNamesItsLimitFromLevel5(t *testing.T) {
+	for level, want := range map[uint64]string{4: resp.ErrOOM, 5: resp.ErrOOMByPinned} {
+		s := newest(Config{})
+		s.level = level
+		s.Apply(s.Index()+1, MaxPinnedEntry(s.PinnedBytes()+1), nil)
+		executeLine(s, "SET a 1")
+		reply, _ := executeLine(s, "EVAL return(redis.pcall('set','b','x').err) 0")
+		if !strings.HasSuffix(reply, "\n"+want+"\r\n") {
+			t.Errorf("level %d: %q", level, reply)
+		}
+	}
+}
+
 // evictAsLeader lets the first node name victims until there is room, and applies these entries on all nodes.
 func evictAsLeader(nodes ...*Store) {
 	for leader := nodes[0]; leader.NeedsVictims(); {

@@ -131,7 +131,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	s.stopwatch.begins(c)
 	if s.isFarAboveLimit() && s.deniesMemoryTo(c) {
 		s.stopwatch.ended(c)
-		return resp.AppendError(dst, resp.ErrOOM)
+		return resp.AppendError(dst, s.memoryRefusal())
 	}
 	s.budget.begin()
 	out, errText := s.withinLimits(&s.meters.writes, c, func() []byte {

@@ -39,6 +39,7 @@ const (
 	levelEvictionNeedsLimit = 5 // nothing is evicted with maxmemory 0
 	levelSortedRemovals     = 5 // the removal of a range of a sorted set counts what it really writes
 	levelShortCursors       = 5 // they have 31 bits
+	levelRefusalNamesLimit  = 5 // OOM says if the limit for pinned data has caused it
 	levelNewerPayloads      = 5 // RESTORE takes payloads of any version
 	// The gate acl.LevelEndsRequirePass is in the package that uses it.
 )

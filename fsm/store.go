@@ -581,6 +581,7 @@ type Stats struct {
 	Expires     int             // keys with an expiry
 	MemoryBytes int64           // see Store.MemoryBytes
 	PinnedBytes int64           // see Store.PinnedBytes
+	Fullness    Fullness
 	Settings    Settings
 	Import      ImportStats
 	Scripts     int    // that EVALSHA can find
@@ -623,6 +624,7 @@ func (s *Store) Stats() Stats {
 		KeyspaceMisses: s.observer.misses,
 		Commands:       s.observer.commands,
 		MemoryBytes:    s.MemoryBytes(),
+		Fullness:       s.Fullness(),
 
 		PinnedBytes:      s.PinnedBytes(),
 		ColdBytes:        s.space.ColdBytes(),

@@ -200,7 +200,7 @@ func (n *Node) fitMaxMemory(ctx context.Context, wanted map[string]string) error
 	if wanted[maxMemory] == "" {
 		return nil
 	}
-	if n.config.Given(maxMemory) && own != 0 && n.handle.MemoryBytes() > own {
+	if n.config.Given(maxMemory) && own != 0 && n.handle.Fullness().UsedBytes > own {
 		wanted[maxMemory] = fmt.Sprint(own) // the limit of the nodes never drops below the data
 		if !hasPolicy && limit != own {
 			wanted[evictionPolicy], _ = fsm.DefaultSetting(evictionPolicy)

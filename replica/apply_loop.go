@@ -21,7 +21,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 	n.loadAccesses(store)
 	a = machine.NewApplier(store, rec.Snapshot, n.machine.Boot(), machine.ApplierHooks{
 		Applied: func(a machine.Applied) {
-			n.recordMemory(a.MemoryBytes, a.MemoryIsFull)
+			n.recordMemory(a.Fullness)
 			n.recordViews(a.HoldsViews)
 			n.hasColdValues.Store(a.HasColdValues)
 			n.leastHeapBytes.Store(2 * a.MaxPinnedBytes)
@@ -29,7 +29,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 		},
 		Answered: func(b *machine.Batch) {
 			// The next command of this client must already see the new memory use.
-			n.recordMemory(a.Store().MemoryBytes(), a.Store().MemoryIsFull())
+			n.recordMemory(a.Store().Fullness())
 			waited := duration(b.Committed - b.Began)
 			n.metrics.Raft.CommitSeconds.Observe(waited.Seconds())
 			n.config.Latency(EventCommit, waited)
@@ -75,11 +75,13 @@ func (n *Node) runBeside(read func() machine.ApplyItem) {
 }
 
 // recordMemory records the memory use of the keyspace. Only the applier calls it.
-func (n *Node) recordMemory(bytes int64, isFull bool) {
-	n.memory.Store(bytes)
-	n.memoryIsFull.Store(isFull)
-	if bytes > n.memoryPeak.Load() {
-		n.memoryPeak.Store(bytes)
+func (n *Node) recordMemory(f fsm.Fullness) {
+	n.memory.Store(f.UsedBytes)
+	n.memoryLimit.Store(f.LimitBytes)
+	n.limitIsByPinned.Store(f.IsByPinned)
+	n.memoryIsFull.Store(f.IsFull)
+	if f.UsedBytes > n.memoryPeak.Load() {
+		n.memoryPeak.Store(f.UsedBytes)
 	}
 }
 

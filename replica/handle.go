@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/machine"
 	"redoubt/resp"
@@ -84,12 +85,12 @@ func (h *Handle) History() string {
 	return ""
 }
 
-// MemoryBytes returns the memory use of the keyspace.
-func (h *Handle) MemoryBytes() int64 {
+// Fullness says how full the keyspace is, see Node.Fullness.
+func (h *Handle) Fullness() fsm.Fullness {
 	if n := h.node.Load(); n != nil {
-		return n.MemoryBytes()
+		return n.Fullness()
 	}
-	return 0
+	return fsm.Fullness{}
 }
 
 // MemoryIsFull reports whether commands that need memory should be refused.

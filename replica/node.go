@@ -174,6 +174,8 @@ type Node struct {
 	recent           atomic.Pointer[Status]
 	memory           atomic.Int64
 	memoryPeak       atomic.Int64
+	memoryLimit      atomic.Int64
+	limitIsByPinned  atomic.Bool
 	leastHeapBytes   atomic.Int64
 	restrictsClients atomic.Bool // a client without a password may not do everything
 	showsFailure     atomic.Bool // see commandFailed
@@ -228,7 +230,7 @@ func open(c Config, l *loading) (_ *Node, err error) {
 	n.savedHead.Store(new(HeadOf(rec.Snapshot.Index, store)))
 	n.recovered = rec.HardState.Commit
 	n.applierState.Store(&machine.Applied{Index: rec.Snapshot.Index, Hash: store.Hash(), Stats: store.Stats()})
-	n.recordMemory(store.MemoryBytes(), store.MemoryIsFull())
+	n.recordMemory(store.Fullness())
 	if n.machine, err = n.newMachine(&rec, store); err != nil {
 		return nil, errors.Join(err, log.Close())
 	}

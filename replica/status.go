@@ -108,8 +108,13 @@ func (n *Node) Recent() *Status { return n.recent.Load() }
 // History returns the history id of the state, see fsm.Store.History.
 func (n *Node) History() string { return n.history.Load().(string) }
 
-// MemoryBytes returns the memory use of the keyspace.
-func (n *Node) MemoryBytes() int64 { return n.memory.Load() }
+// Fullness includes every write that was answered. It does not wait for the applier.
+func (n *Node) Fullness() fsm.Fullness {
+	return fsm.Fullness{
+		UsedBytes: n.memory.Load(), LimitBytes: n.memoryLimit.Load(),
+		IsByPinned: n.limitIsByPinned.Load(), IsFull: n.memoryIsFull.Load(),
+	}
+}
 
 // MemoryIsFull reports whether commands that need memory should be refused.
 func (n *Node) MemoryIsFull() bool { return n.memoryIsFull.Load() }

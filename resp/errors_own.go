@@ -115,6 +115,10 @@ func MigrateIncomplete(cause string) string {
 	return "ERR The target has got some keys, and this server may still have them. The next step has failed: " + cause
 }
 
+// ErrOOMByPinned is ErrOOM when the limit for pinned data binds. Clients know that error by its beginning.
+const ErrOOMByPinned = ErrOOM + " Keys and short values fill the memory (maxmemory_pinned in INFO), so a higher " +
+	"maxmemory does not help: delete keys, or give all members more memory."
+
 // ErrLoginThrottled is the reply to a login that did not get its turn. It does not say whether the
 // password is right.
 const ErrLoginThrottled = "ERR too many wrong passwords from this address, try again later"

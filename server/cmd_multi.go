@@ -90,7 +90,7 @@ func (c *conn) enqueue(cmd *servedCommand, args [][]byte) {
 		c.reject(cmd, resp.UnknownCommand(args))
 		return
 	case c.isMemoryFull():
-		c.reject(cmd, resp.ErrOOM)
+		c.reject(cmd, c.server.node.Fullness().Refusal())
 		return
 	}
 	size := queuedOverheadBytes
@@ -158,7 +158,7 @@ func (c *conn) exec(cmd *servedCommand) {
 		c.addError(cmd, resp.ErrExecWithoutMulti)
 		return
 	case t.flags&command.FlagDenyOOM != 0 && c.isMemoryFull():
-		c.reject(cmd, resp.ErrOOM)
+		c.reject(cmd, c.server.node.Fullness().Refusal())
 		return
 	}
 	c.discard()

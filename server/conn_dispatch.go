@@ -190,7 +190,7 @@ func (c *conn) run(args [][]byte) {
 	case c.multi != nil && !cmd.immediate:
 		c.enqueue(cmd, args)
 	case c.oom && fsm.NeedsMemory(spec, args) && c.isMemoryFull():
-		c.reject(cmd, resp.ErrOOM)
+		c.reject(cmd, c.server.node.Fullness().Refusal())
 	case fsm.MayWait(spec, args):
 		c.runBlocking(cmd, args)
 	case spec.Class != command.Session:

@@ -3,11 +3,13 @@ package server
 import (
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"redoubt/internal/await"
+	"redoubt/replica"
 	"redoubt/resp"
 	"redoubt/server/config"
 	"redoubt/server/stats"
@@ -261,6 +263,42 @@ func TestMaxmemoryAppliesToAllNodes(t *testing.T) {
 	clients[0].want(t, "SET other v", "+OK\r\n")
 	clients[0].want(t, "CONFIG SET maxmemory auto", "+OK\r\n")
 	shows(1 << 30)
+}
+
+// Tools for Redis divide used_memory by maxmemory.
+func TestEachAnswerShowsTheLimitThatBinds(t *testing.T) {
+	t.Parallel()
+	const heapBytes = 2 << 20
+	for setting, refusal := range map[string]string{
+		"500000": resp.ErrOOM, "1000000000": resp.ErrOOMByPinned, "0": resp.ErrOOMByPinned,
+	} {
+		in := startNodes(t, 1, nil, func(c *replica.Config) { c.HeapBytes = heapBytes })[0]
+		w := dial(t, "tcp", in.addr)
+		w.want(t, "CONFIG SET maxmemory "+setting, "+OK\r\n")
+		awaitField(t, w, "INFO memory", fmt.Sprintf("maxmemory_pinned:%d\r\n", heapBytes/2))
+		fill := `EVAL "for i = 1, 500 do redis.call('set', ARGV[1] .. i, string.rep('v', 100)) end" 0 `
+		reply := ""
+		for i := 0; !strings.HasPrefix(reply, "-"); i++ {
+			reply = w.do(t, fmt.Sprint(fill, i, ":"))
+		}
+		if !strings.HasPrefix(reply, "-"+refusal+" script:") {
+			t.Errorf("maxmemory %s: a script gets %q", setting, reply)
+		}
+		w.want(t, "SET k v", "-"+refusal+"\r\n")
+		awaitField(t, w, "CONFIG GET maxmemory", "\r\n"+setting+"\r\n")
+
+		info, _ := infoFields(t, connect(t, in.addr), "memory")
+		used, _ := strconv.Atoi(info["used_memory"])
+		limit, _ := strconv.Atoi(info["maxmemory"])
+		if used < limit || used > limit*5/4 || info["maxmemory_setting"] != setting {
+			t.Fatalf("maxmemory %s: INFO shows %d of %d, and the setting %q", setting, used, limit, info["maxmemory_setting"])
+		}
+		awaitField(t, w, "REDOUBT STATUS", fmt.Sprintf(`"memory_max_bytes":%d`, limit))
+		advice := w.do(t, "MEMORY DOCTOR")
+		if !strings.Contains(advice, "The data takes") || strings.Contains(advice, "Keys") != (refusal != resp.ErrOOM) {
+			t.Errorf("maxmemory %s: the advice is %q", setting, advice)
+		}
+	}
 }
 
 // A worker that sends each command with an id must be able to empty the queue that fills the memory.

@@ -119,7 +119,7 @@ func (s *Server) Execute(ctx context.Context, b *machine.Batch) error {
 	case s.isStarting():
 		refused = resp.ErrLoading
 	case flags&command.FlagDenyOOM != 0 && s.node.MemoryIsFull():
-		refused = resp.ErrOOM
+		refused = s.node.Fullness().Refusal()
 	}
 	if refused != "" {
 		for range b.Commands {

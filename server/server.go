@@ -37,7 +37,7 @@ type Node interface {
 	Confirm(machine.Consistency) error
 	Status() replica.Status
 	Recent() *replica.Status
-	MemoryBytes() int64
+	Fullness() fsm.Fullness
 	MemoryIsFull() bool
 	TakeSnapshot(context.Context) error
 	ReadSnapshot(ctx context.Context, read func(replica.StateHead, io.Reader)) error

@@ -36,16 +36,16 @@ func (s *Server) Stats() stats.Clients {
 func (s *Server) Figures() *stats.Figures {
 	node := s.node.Status()
 	return &stats.Figures{
-		Node:        node,
-		Saves:       s.saveFigures(&node),
-		Clients:     s.Stats(),
-		Tracking:    s.tracking,
-		MemoryBytes: s.node.MemoryBytes(),
-		Version:     s.version,
-		RunID:       s.runID,
-		ConfigFile:  s.settings.load().ConfigFile,
-		Started:     s.started,
-		Port:        s.port(),
+		Node:       node,
+		Saves:      s.saveFigures(&node),
+		Clients:    s.Stats(),
+		Tracking:   s.tracking,
+		Fullness:   s.node.Fullness(),
+		Version:    s.version,
+		RunID:      s.runID,
+		ConfigFile: s.settings.load().ConfigFile,
+		Started:    s.started,
+		Port:       s.port(),
 	}
 }
 

@@ -51,7 +51,7 @@ func (s *Server) StatusPage() *status.Page {
 		Keys:             st.Store.Keys,
 		MemoryUsedBytes:  st.Store.MemoryBytes,
 		MemoryColdBytes:  st.Store.ColdBytes,
-		MemoryMaxBytes:   st.Store.Settings.MaxMemoryBytes(),
+		MemoryMaxBytes:   st.Store.Fullness.LimitBytes,
 		ImportMode:       st.Store.Import.IsOn,
 		ConnectedClients: counts.Connected,
 		CommandsTotal:    counts.Commands(),

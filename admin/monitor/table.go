@@ -31,6 +31,10 @@ func WriteTable(w io.Writer, s *Snapshot) error {
 	}
 	_, summary := s.Verdict()
 	if f := s.Leading(); f != nil {
+		if f.MemoryMaxBytes > 0 && f.MemoryUsedBytes > f.MemoryMaxBytes/2 {
+			notes = append(notes, fmt.Sprintf("the data take %d %% of their limit of %s",
+				100*f.MemoryUsedBytes/f.MemoryMaxBytes, humanize.Bytes(f.MemoryMaxBytes)))
+		}
 		if f.ImportMode {
 			notes = append(notes, "import-mode is on: no key expires or is evicted")
 		}

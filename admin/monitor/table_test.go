@@ -43,6 +43,15 @@ func TestTableShowsValuesOnTheDisk(t *testing.T) {
 	}
 }
 
+func TestTableShowsDataNearTheirLimit(t *testing.T) {
+	s := monitortest.Three().Snapshot()
+	s.Leading().MemoryUsedBytes, s.Leading().MemoryMaxBytes = 15<<30, 20<<30
+	var b strings.Builder
+	if err := monitor.WriteTable(&b, &s); err != nil || !strings.Contains(b.String(), "take 75 % of their limit of 20G") {
+		t.Errorf("%v, and the table is\n%s", err, &b)
+	}
+}
+
 func TestTableShowsImportMode(t *testing.T) {
 	s := monitortest.Three().Snapshot()
 	s.Leading().ImportMode = true

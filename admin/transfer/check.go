@@ -140,7 +140,7 @@ func (t *target) check(rights string) error {
 		return refuse("%s is a replica: name its master", t.addr)
 	case t.usesImportMode && number(t.info["raft_command_level"]) < fsm.LowestLevel:
 		return refuse("%s is not a cluster of this version of redoubt: check --addr, or upgrade all nodes", t.addr)
-	case t.isStandby && number(t.info["maxmemory"]) > 0 && policy != "noeviction":
+	case t.isStandby && t.info.maxMemoryBytes() > 0 && policy != "noeviction":
 		return refuse("%s would evict keys that the cluster has: set its maxmemory-policy to noeviction, which is %s",
 			t.addr, policy)
 	}
@@ -178,7 +178,7 @@ func (t *target) checkRoom(s *snapshot) error {
 	if !now.isRedoubt() { // Redis stores numbers in fewer bytes
 		least = min(least, s.file.Size())
 	}
-	if limit := number(now["maxmemory"]); err == nil && limit > 0 && least > limit {
+	if limit := now.maxMemoryBytes(); err == nil && limit > 0 && least > limit {
 		return refuse("the data needs more than %s, but maxmemory of %s is %s: give the target more memory",
 			megabytes(least), t.addr, megabytes(limit))
 	}

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,6 +22,10 @@ func parseInfo(text string) info {
 }
 
 func (i info) isRedoubt() bool { return i["redoubt_version"] != "" }
+
+// maxMemoryBytes returns the setting, 0 for no limit. The field maxmemory of redoubt may be lower, but only for data
+// like those that it has now.
+func (i info) maxMemoryBytes() int64 { return number(cmp.Or(i["maxmemory_setting"], i["maxmemory"])) }
 
 // history returns the id of the data of a redoubt cluster. It is "" for a Redis.
 func (i info) history() string { return i["raft_history_id"] }

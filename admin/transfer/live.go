@@ -128,7 +128,7 @@ func (r *live) check() error {
 			return err
 		}
 	}
-	used, limit := number(from.info["used_memory_dataset"]), number(to.info["maxmemory"])
+	used, limit := number(from.info["used_memory_dataset"]), to.info.maxMemoryBytes()
 	if limit > 0 && used > limit && len(r.Match) == 0 {
 		r.say("The source uses %s, and maxmemory of the target is only %s.", megabytes(used), megabytes(limit))
 	}

@@ -184,18 +184,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'the dataset uses {{ $value | humanizePercentage }} of maxmemory on {{ $labels.instance }}'
+          summary: 'the dataset uses {{ $value | humanizePercentage }} of its limit on {{ $labels.instance }}'
           description: 'At the limit, writes that may need memory get the error OOM, or keys are evicted; see maxmemory-policy.'
           runbook: docs/PROBLEMS.md#redoubtmemoryalmostfull
-
-      - alert: RedoubtKeysAlmostFillMemory
-        expr: redoubt_memory_pinned_bytes / (redoubt_memory_pinned_max_bytes > 0) > 0.9
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: 'keys and short values use {{ $value | humanizePercentage }} of their memory on {{ $labels.instance }}'
-          description: 'At the limit, writes that may need memory get the error OOM, or keys are evicted, however much room the disk has.'
-          runbook: docs/PROBLEMS.md#redoubtkeysalmostfillmemory
 
       - alert: RedoubtClientsAlmostFull
         expr: redoubt_connected_clients / redoubt_max_clients > 0.9

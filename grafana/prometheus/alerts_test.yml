@@ -363,27 +363,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: redoubt, instance: n1}
             exp_annotations:
-              summary: 'the dataset uses 95% of maxmemory on n1'
+              summary: 'the dataset uses 95% of its limit on n1'
               description: 'At the limit, writes that may need memory get the error OOM, or keys are evicted; see maxmemory-policy.'
               runbook: docs/PROBLEMS.md#redoubtmemoryalmostfull
-
-  - name: 'keys, with and without a limit'
-    interval: 1m
-    input_series:
-      - {series: 'redoubt_memory_pinned_bytes{job="redoubt",instance="n1"}', values: '500x5 950x15'}
-      - {series: 'redoubt_memory_pinned_max_bytes{job="redoubt",instance="n1"}', values: '1000x20'}
-      - {series: 'redoubt_memory_pinned_bytes{job="redoubt",instance="n2"}', values: '950x20'}
-      - {series: 'redoubt_memory_pinned_max_bytes{job="redoubt",instance="n2"}', values: '0x20'}
-    alert_rule_test:
-      - {eval_time: 5m, alertname: RedoubtKeysAlmostFillMemory}
-      - eval_time: 15m
-        alertname: RedoubtKeysAlmostFillMemory
-        exp_alerts:
-          - exp_labels: {severity: warning, job: redoubt, instance: n1}
-            exp_annotations:
-              summary: 'keys and short values use 95% of their memory on n1'
-              description: 'At the limit, writes that may need memory get the error OOM, or keys are evicted, however much room the disk has.'
-              runbook: docs/PROBLEMS.md#redoubtkeysalmostfillmemory
 
   - name: 'clients'
     interval: 1m

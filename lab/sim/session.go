@@ -219,8 +219,8 @@ func (f *frontEnd) Recent() *replica.Status {
 	return &replica.Status{Status: machine.Status{Status: m.Core.Status(), InDoubt: m.InDoubt(), Level: level}}
 }
 
-// MemoryBytes implements server.Node.
-func (f *frontEnd) MemoryBytes() int64 { return f.current.node.applier.Store().MemoryBytes() }
+// Fullness implements server.Node.
+func (f *frontEnd) Fullness() fsm.Fullness { return f.current.node.applier.Store().Fullness() }
 
 // MemoryIsFull implements server.Node. The oracle for sessions does not know which commands a full
 // node refuses, so the data may grow beyond the limit.

@@ -89,7 +89,7 @@ type Applied struct {
 	ColdBytes        int64
 	MaxPinnedBytes   int64
 	HasColdValues    bool
-	MemoryIsFull     bool
+	Fullness         fsm.Fullness
 	NeedsVictims     bool
 	HoldsViews       bool
 	MaxMemoryOfNodes int64
@@ -274,7 +274,7 @@ func (a *Applier) state() Applied {
 		ColdBytes:        a.store.ColdBytes(),
 		MaxPinnedBytes:   a.store.MaxPinnedBytes(),
 		HasColdValues:    a.store.HasColdValues(),
-		MemoryIsFull:     a.store.MemoryIsFull(),
+		Fullness:         a.store.Fullness(),
 		NeedsVictims:     a.store.NeedsVictims(),
 		HoldsViews:       a.store.HoldsViews(),
 		MaxMemoryOfNodes: a.store.MaxMemoryOfNodes(),

@@ -38,7 +38,7 @@ const memoryReportMs = 60_000
 func (l *memoryLimits) applied(a *Applied) {
 	l.data = memoryLimit{uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)}
 	l.pinned = memoryLimit{uint64(a.MaxPinnedBytes), uint64(a.PinnedBytes)}
-	l.hasColdValues, l.isFull = a.HasColdValues, a.MemoryIsFull
+	l.hasColdValues, l.isFull = a.HasColdValues, a.Fullness.IsFull
 }
 
 // takesEntry reports whether all members have the memory for the entry of b.

@@ -3,6 +3,7 @@ package stats
 import (
 	"time"
 
+	"redoubt/fsm"
 	"redoubt/replica"
 	"redoubt/server/pubsub"
 )
@@ -23,10 +24,10 @@ type Clients struct {
 // Figures describe a node at one moment.
 type Figures struct {
 	Clients
-	Node        replica.Status
-	Saves       Saves
-	Tracking    *pubsub.Tracking
-	MemoryBytes int64 // of the data; newer than the value in Node
+	Node     replica.Status
+	Saves    Saves
+	Tracking *pubsub.Tracking
+	Fullness fsm.Fullness // newer than the value in Node
 
 	Version, RunID string
 	ConfigFile     string

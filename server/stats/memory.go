@@ -12,7 +12,7 @@ import (
 
 // memoryFigures describes how the node uses its memory, in bytes.
 type memoryFigures struct {
-	used, peak, limit uint64 // for data; maxmemory is the limit
+	used, peak, limit uint64 // for data; the limit is the one that binds
 	allocated, heap   uint64 // of the Go runtime: in use, and in total
 	active            uint64 // allocated, and the gaps between the objects
 	resident          uint64 // of the whole process
@@ -26,9 +26,9 @@ func (f *Figures) memory() memoryFigures {
 		{Name: "/memory/classes/heap/unused:bytes"}}
 	metrics.Read(heap)
 	m := memoryFigures{
-		used:      uint64(f.MemoryBytes),
-		peak:      uint64(max(f.MemoryBytes, f.Node.MemoryPeakBytes)),
-		limit:     uint64(f.Node.Store.Settings.MaxMemoryBytes()),
+		used:      uint64(f.Fullness.UsedBytes),
+		peak:      uint64(max(f.Fullness.UsedBytes, f.Node.MemoryPeakBytes)),
+		limit:     uint64(f.Fullness.LimitBytes),
 		allocated: heap[0].Value.Uint64(),
 		heap:      heap[1].Value.Uint64(),
 		resident:  residentBytes(),
@@ -58,6 +58,7 @@ func infoMemory(p *page) {
 	p.field("mem_fragmentation_bytes", m.beyond)
 	p.bytes("maxmemory", m.limit)
 	p.field("maxmemory_policy", store.Settings.MaxMemoryPolicy())
+	p.bytes("maxmemory_setting", uint64(store.Settings.MaxMemoryBytes()))
 	p.bytes("used_memory_pinned", uint64(store.PinnedBytes))
 	p.bytes("maxmemory_pinned", uint64(store.Settings.MaxPinnedBytes()))
 	p.bytes("used_memory_cold", uint64(store.ColdBytes))
@@ -124,6 +125,10 @@ func (f *Figures) MemoryDoctor() resp.Text {
 		fmt.Fprintf(&advice,
 			"The data takes %s of %s (maxmemory). Beyond it writes are refused or keys evicted: see maxmemory-policy.\n",
 			humanBytes(m.used), humanBytes(m.limit))
+		if f.Fullness.IsByPinned {
+			advice.WriteString("Keys and short values set this limit, because they cannot leave the memory. " +
+				"A higher maxmemory does not help: delete keys, or give all members more memory.\n")
+		}
 	}
 	if m.ratio > 2 && m.beyond > 256<<20 {
 		fmt.Fprintf(&advice,

@@ -145,7 +145,8 @@ func (t *table) keyspace(s *fsm.Stats) {
 		expiring.Add(float64(d.Expires), "db"+strconv.Itoa(d.DB))
 	}
 	one(t, "redoubt_memory_used_bytes", "Estimated bytes of the data: used_memory.", s.MemoryBytes)
-	one(t, "redoubt_memory_max_bytes", "Configured memory limit, 0 for none.", s.Settings.MaxMemoryBytes())
+	one(t, "redoubt_memory_max_bytes", "The limit of the data that binds: maxmemory in INFO. 0 for none.",
+		s.Fullness.LimitBytes)
 	one(t, "redoubt_memory_pinned_bytes", "The part of the data that must stay in memory: keys and short values.",
 		s.PinnedBytes)
 	one(t, "redoubt_memory_pinned_max_bytes", "The limit of the cluster for that part, 0 for none.",

@@ -51,7 +51,7 @@ type Page struct {
 	Keys            int   `json:"keys"`
 	MemoryUsedBytes int64 `json:"memory_used_bytes"`
 	MemoryColdBytes int64 `json:"memory_cold_bytes"` // the part of the data that this node has on its disk
-	MemoryMaxBytes  int64 `json:"memory_max_bytes"`  // 0 = no limit
+	MemoryMaxBytes  int64 `json:"memory_max_bytes"`  // the limit that binds; 0 = none
 	// ImportMode: no key expires or is evicted.
 	ImportMode bool `json:"import_mode,omitempty"`
 

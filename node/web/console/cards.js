@@ -10,12 +10,18 @@ const rows = [
   ['p50 · p99', m => `${latency(m.status.latency_p50_us)} · ${latency(m.status.latency_p99_us)}`],
   ['applied', m => count(m.status.applied_index)],
   ['keys', m => `${count(m.status.keys)} · ${bytes(m.status.memory_used_bytes)}`],
+  ['full', fullnessText],
   ['not in memory', m => bytes(m.status.memory_cold_bytes ?? 0)],
   ['log', m => bytes(m.status.wal_bytes)],
   ['snapshot', snapshotText],
   ['disk free', m => bytes(m.status.disk_free_bytes)],
   ['up', m => duration(m.status.uptime_seconds)],
 ];
+
+function fullnessText(m) {
+  const {memory_used_bytes: used, memory_max_bytes: limit} = m.status;
+  return limit ? `${Math.floor(100 * used / limit)} % of ${bytes(limit)}` : 'no limit';
+}
 
 function snapshotText(m) {
   if (m.status.snapshot_running) return 'in progress';
