@@ -372,6 +372,8 @@ func (*brokenDisk) Cached(Address) []byte              { return nil }
 func (*brokenDisk) IsCached(Address) bool              { return false }
 func (*brokenDisk) Read(Address, bool) ([]byte, error) { return nil, errBroken }
 
+func (*brokenDisk) ReadMany([]Address, int) ([][]byte, error) { return nil, errBroken }
+
 // onBrokenDisk returns a store with the cold keys k and other.
 func onBrokenDisk() *Store {
 	c := withColdValues(Config{})
@@ -524,6 +526,13 @@ func (v *valuesElsewhere) Append(b []byte) (Address, bool) {
 
 func (v *valuesElsewhere) Cached(a Address) []byte {
 	return v.all[int(a.Offset)-a.Length : a.Offset : a.Offset]
+}
+
+func (v *valuesElsewhere) ReadMany(addresses []Address, _ int) (parts [][]byte, err error) {
+	for _, a := range addresses {
+		parts = append(parts, v.Cached(a))
+	}
+	return parts, nil
 }
 
 func (v *valuesElsewhere) Read(a Address, _ bool) ([]byte, error) { return v.Cached(a), nil }

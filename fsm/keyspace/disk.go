@@ -20,6 +20,9 @@ type Values interface {
 	Append(b []byte) (a Address, ok bool)
 	// Read returns the bytes at an address. It may wait for a disk. Without keeps, no cache takes them.
 	Read(a Address, keeps bool) ([]byte, error)
+	// ReadMany is Read for the next parts of a walk that has passed some bytes. A cache takes only the beginning of a
+	// long walk.
+	ReadMany(addresses []Address, passedBytes int) ([][]byte, error)
 	// Cached returns the bytes if that needs no wait, and otherwise nil. It counts as a use.
 	Cached(a Address) []byte
 	// IsCached is Cached without a use.
@@ -182,6 +185,14 @@ func (m *MemoryValues) Append(b []byte) (Address, bool) {
 // Cached implements Values.
 func (m *MemoryValues) Cached(a Address) []byte {
 	return m.all[a.Offset-1]
+}
+
+// ReadMany implements Values.
+func (m *MemoryValues) ReadMany(addresses []Address, _ int) (parts [][]byte, err error) {
+	for _, a := range addresses {
+		parts = append(parts, m.Cached(a))
+	}
+	return parts, nil
 }
 
 var errDigest = errors.New("its bytes do not match their digest")

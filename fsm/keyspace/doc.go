@@ -43,7 +43,7 @@
 //
 // A Space with Values can be larger than memory (disk.go). It keeps a budget (pool.go): it moves values out
 // (spill.go), and leaves stubs (stub.go). All methods read what they need, so a caller notices nothing but the wait. Peek and the walks over keys
-// read nothing.
+// read nothing. A walk through a value reads many parts at once (read_ahead.go).
 //
 // # Counts and digests
 //

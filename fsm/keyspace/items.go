@@ -287,7 +287,7 @@ func (it *Items) Between(from, to int, visit func(r *Record) bool) {
 // Backwards is like Between, but begins with the last item.
 func (it *Items) Backwards(from, to int, visit func(r *Record) bool) {
 	it.open()
-	it.root.backwards(it.space.disk, from, to, it.space.counting(visit))
+	it.backwards(it.space.disk, from, to, it.space.counting(visit))
 }
 
 // RemoveBetween removes the items at positions from ≤ i < to.

@@ -49,7 +49,7 @@ func (it *Items) packed(d *disk) (b []byte, ok bool) {
 
 // packedFromCold is a slower form of packed that reads cold values.
 func (it *Items) packedFromCold(d *disk) (b []byte, ok bool) {
-	ok = it.root.between(d, 0, it.root.count, func(r *Record) bool {
+	ok = it.between(d, 0, it.root.count, func(r *Record) bool {
 		b = append(b, appendRecord(nil, r, 0)[1:]...)
 		return len(b) <= maxInline && !r.isLarge()
 	})

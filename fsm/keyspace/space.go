@@ -326,7 +326,7 @@ func (s *Space) Walk(db int, from Place, visit func(Place, *Record) bool) {
 // WalkExpiring is Walk for the keys that have an expiry. It skips the pages in which nothing ever expires. So
 // it may miss a key whose expiry is the highest time.
 func (s *Space) WalkExpiring(db int, from Place, visit func(Place, *Record) bool) {
-	s.databases[db].root.walk(nil, uint32(from), true, func(place uint32, r *Record) bool {
+	s.databases[db].walkExpiring(uint32(from), func(place uint32, r *Record) bool {
 		return r.ExpireAt == 0 || visit(Place(place), r)
 	})
 }

@@ -15,6 +15,7 @@ import (
 type testValues struct {
 	MemoryValues
 	reads          int
+	readBytes      int // without those from the cache
 	isFull, isSlow bool
 	err            error
 	fetched        []Address
@@ -39,7 +40,17 @@ func (v *testValues) Cached(a Address) []byte {
 
 func (v *testValues) Read(a Address, _ bool) ([]byte, error) {
 	v.reads++
+	v.readBytes += a.Length
 	return v.MemoryValues.Cached(a), v.err
+}
+
+func (v *testValues) ReadMany(addresses []Address, passedBytes int) ([][]byte, error) {
+	v.reads++
+	for _, a := range addresses {
+		v.readBytes += a.Length
+	}
+	parts, _ := v.MemoryValues.ReadMany(addresses, passedBytes)
+	return parts, v.err
 }
 
 func (v *testValues) Prefetch(addresses []Address) func() {
@@ -238,7 +249,7 @@ func eachShape(t *testing.T, test func(t *testing.T, s *Space, v *testValues)) {
 			s, v := spilling(Budget{PoolBytes: 1})
 			fill(s)
 			spillFully(s)
-			v.reads = 0
+			v.reads, v.readBytes = 0, 0
 			test(t, s, v)
 		})
 	}

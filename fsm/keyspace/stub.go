@@ -154,11 +154,15 @@ func (d *disk) load(r *Record) {
 	case d == nil:
 		r.Short, r.isStub = nil, false
 	default:
-		if a := stub(r.Short).address(); d.space.fill(r, d.read(a)) != nil {
-			d.damaged(a)
-		}
-		r.disk = d
+		d.fillChecked(r, d.read(stub(r.Short).address()))
 	}
+}
+
+func (d *disk) fillChecked(r *Record, b []byte) {
+	if a := stub(r.Short).address(); d.space.fill(r, b) != nil {
+		d.damaged(a)
+	}
+	r.disk = d
 }
 
 // fill replaces the stub of r by its cold bytes, and checks them.
@@ -260,7 +264,10 @@ func (d *disk) leaf(c *child) *leaf {
 		return &c.leaf
 	}
 	s := stubOf(c.page.record(0))
-	p := d.read(s.address())
+	return d.checkedLeaf(s, d.read(s.address()))
+}
+
+func (d *disk) checkedLeaf(s stub, p page) *leaf {
 	if xxhash.Sum64(p) != s.digest() {
 		d.damaged(s.address())
 	}

@@ -48,8 +48,11 @@ func (t *Text) blockData(d *disk, i int) []byte {
 	if b.isZeros() {
 		return zeros[:]
 	}
-	data := d.read(t.address(i))
-	if blockHash(data, i) != b.hash {
+	return t.checkedBlock(d, i, d.read(t.address(i)))
+}
+
+func (t *Text) checkedBlock(d *disk, i int, data []byte) []byte {
+	if blockHash(data, i) != t.blocks[i].hash {
 		d.damaged(t.address(i))
 	}
 	return data
@@ -137,24 +140,17 @@ func blockHash(data []byte, i int) uint64 {
 // chunks implements Record.Chunks.
 func (t *Text) chunks(d *disk, from, to int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		for i := from / blockBytes; t.coldBytes > 0 && d.mayNotWait && i*blockBytes < to; i++ {
-			if t.blocks[i].offset != 0 && len(d.missing) < maxMissingBlocks {
-				d.note(t.address(i))
-			}
-		}
+		ahead := readAhead{disk: d}
 		for from < to {
 			i, at := from/blockBytes, from%blockBytes
 			n := min(blockBytes-at, to-from)
-			if !yield(t.blockData(d, i)[at : at+n : at+n]) {
+			if !yield(ahead.block(t, i, to)[at : at+n : at+n]) {
 				return
 			}
 			from += n
 		}
 	}
 }
-
-// maxMissingBlocks bounds what a Miss in a Text fetches.
-const maxMissingBlocks = 64
 
 var zeros [blockBytes]byte
 

@@ -210,12 +210,14 @@ func (f *finger) reach(place uint32, key []byte) bool {
 	return true
 }
 
-// between calls visit for the records at positions from ≤ i < to, until visit returns false.
-func (t *tree) between(d *disk, from, to int, visit func(r *Record) bool) {
-	t.root.between(d, from, to, visit)
+// between calls visit for the records at positions from ≤ i < to, until visit returns false. It returns the
+// result of the last call.
+func (t *tree) between(d *disk, from, to int, visit func(r *Record) bool) bool {
+	w := t.walker(d, from, to, 1)
+	return t.root.between(&w, from, to, visit)
 }
 
-func (c *child) between(d *disk, from, to int, visit func(r *Record) bool) bool {
+func (c *child) between(w *walker, from, to int, visit func(r *Record) bool) bool {
 	if from >= to {
 		return true
 	}
@@ -223,7 +225,7 @@ func (c *child) between(d *disk, from, to int, visit func(r *Record) bool) bool 
 		for i, at := c.at(from); from < to; i, at = i+1, 0 {
 			k := &c.node.children[i]
 			n := min(to-from, k.count-at)
-			if !k.between(d, at, at+n, visit) {
+			if !k.between(w, at, at+n, visit) {
 				return false
 			}
 			from += n
@@ -231,9 +233,9 @@ func (c *child) between(d *disk, from, to int, visit func(r *Record) bool) bool 
 		return true
 	}
 	var r Record
-	l := d.leaf(c)
+	l := w.leaf(c)
 	for i := from; i < to; i++ {
-		d.decode(l, i, &r)
+		w.decode(l, i, &r)
 		if !visit(&r) {
 			return false
 		}
@@ -242,7 +244,12 @@ func (c *child) between(d *disk, from, to int, visit func(r *Record) bool) bool 
 }
 
 // backwards is like between, but begins with the last record.
-func (c *child) backwards(d *disk, from, to int, visit func(r *Record) bool) bool {
+func (t *tree) backwards(d *disk, from, to int, visit func(r *Record) bool) {
+	w := t.walker(d, to-1, from-1, -1)
+	t.root.backwards(&w, from, to, visit)
+}
+
+func (c *child) backwards(w *walker, from, to int, visit func(r *Record) bool) bool {
 	if from >= to {
 		return true
 	}
@@ -250,7 +257,7 @@ func (c *child) backwards(d *disk, from, to int, visit func(r *Record) bool) boo
 		i, last := c.at(to - 1)
 		for end := last + 1; ; end = c.node.children[i].count {
 			n := min(to-from, end)
-			if !c.node.children[i].backwards(d, end-n, end, visit) {
+			if !c.node.children[i].backwards(w, end-n, end, visit) {
 				return false
 			}
 			to -= n
@@ -261,9 +268,9 @@ func (c *child) backwards(d *disk, from, to int, visit func(r *Record) bool) boo
 		}
 	}
 	var r Record
-	l := d.leaf(c)
+	l := w.leaf(c)
 	for i := to - 1; i >= from; i-- {
-		d.decode(l, i, &r)
+		w.decode(l, i, &r)
 		if !visit(&r) {
 			return false
 		}
@@ -273,28 +280,37 @@ func (c *child) backwards(d *disk, from, to int, visit func(r *Record) bool) boo
 
 // walk calls visit for the records whose place is at least from, until visit returns false.
 func (t *tree) walk(d *disk, from uint32, visit func(place uint32, r *Record) bool) {
-	t.root.walk(d, from, false, visit)
+	w := t.walker(d, 0, t.root.count, 1)
+	t.root.walk(&w, from, false, visit)
 }
 
-func (c *child) walk(d *disk, from uint32, needsExpiry bool, visit func(uint32, *Record) bool) bool {
+// walkExpiring is walk for a database. It passes the leaves in which nothing expires.
+func (t *tree) walkExpiring(from uint32, visit func(place uint32, r *Record) bool) {
+	t.root.walk(&walker{}, from, true, visit)
+}
+
+func (c *child) walk(w *walker, from uint32, needsExpiry bool, visit func(uint32, *Record) bool) bool {
 	if needsExpiry && c.soonest == never {
 		return true
 	}
 	if c.node != nil {
 		for i := range c.node.children {
 			if i+1 < len(c.node.from) && c.node.from[i+1] < from {
+				w.position += c.node.children[i].count
 				continue
 			}
-			if !c.node.children[i].walk(d, from, needsExpiry, visit) {
+			if !c.node.children[i].walk(w, from, needsExpiry, visit) {
 				return false
 			}
 		}
 		return true
 	}
 	var r Record
-	l := d.leaf(c)
-	for i := l.page.seek(from); i < c.count; i++ {
-		d.decode(l, i, &r)
+	l := w.leaf(c)
+	first := l.page.seek(from)
+	w.position += first
+	for i := first; i < c.count; i++ {
+		w.decode(l, i, &r)
 		if !visit(l.page.place(i), &r) {
 			return false
 		}

@@ -143,6 +143,12 @@ func (c *cache) dropOldest() {
 	}
 }
 
+func (c *cache) limit() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.maxBytes
+}
+
 // setLimit returns when the cache is within the limit. Others can use it meanwhile.
 func (c *cache) setLimit(maxBytes int64) {
 	for isOver := true; isOver; {

@@ -157,6 +157,32 @@ func (v values) Read(a fsm.Address, keeps bool) ([]byte, error) {
 	return v.store.read(files, a)
 }
 
+// walkShare: one walk may fill the cache divided by this. So it leaves the hot values there.
+const walkShare = 8
+
+func (v values) ReadMany(addresses []fsm.Address, passedBytes int) ([][]byte, error) {
+	s, began := v.store, time.Now()
+	extents := make([]wal.Extent, len(addresses))
+	for i, a := range addresses {
+		extents[i] = wal.Extent(a)
+	}
+	files := v.files()
+	defer files.Release()
+	parts, err := files.ReadMany(extents)
+	s.misses.Add(uint64(len(addresses)))
+	s.options.Missed(time.Since(began))
+	if err != nil {
+		s.Failed(err)
+		return nil, err
+	}
+	roomBytes := s.cache.limit()/walkShare - int64(passedBytes)
+	for i := 0; i < len(parts) && roomBytes > 0; i++ {
+		s.cache.put(addresses[i].Offset, parts[i], 1)
+		roomBytes -= int64(len(parts[i]))
+	}
+	return parts, nil
+}
+
 func (v values) ReadAhead(a fsm.Address) {
 	if !v.IsCached(a) {
 		files := v.files()

@@ -102,6 +102,31 @@ func TestAViewOutlastsItsFiles(t *testing.T) {
 	}
 }
 
+func TestALongWalkLeavesTheHotValuesInTheCache(t *testing.T) {
+	const cacheBytes, partsPerRead = 1 << 20, 100
+	s, err := Open(wal.Dir{Path: t.TempDir(), FS: wal.OS()}, Options{CacheBytes: cacheBytes, SegmentBytes: 16 << 10})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Files.Close()
+	v := s.Values()
+	var all []fsm.Address
+	for i := range uint64(6000) {
+		e, _ := s.Files.Append(valueAt(i))
+		all = append(all, fsm.Address(e))
+	}
+	hot, walked := all[:500], all[500:]
+	v.Prefetch(hot)()
+	for i := 0; i < len(walked); i += partsPerRead {
+		if _, err := v.ReadMany(walked[i:i+partsPerRead], i*walked[0].Length); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !v.IsCached(hot[0]) || !v.IsCached(walked[0]) {
+		t.Errorf("cached: a hot value %t, the beginning of the walk %t", v.IsCached(hot[0]), v.IsCached(walked[0]))
+	}
+}
+
 func TestScratchLeavesNoFile(t *testing.T) {
 	dir, c := t.TempDir(), fsm.Config{}
 	defer Scratch(dir, 1<<20, &c)()
