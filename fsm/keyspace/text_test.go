@@ -48,3 +48,11 @@ func TestTextsShareBlocks(t *testing.T) {
 		}
 	}
 }
+
+// LREM and LPOS compare each element of a list.
+func TestComparingAShortStringAllocatesNothing(t *testing.T) {
+	r, other := Record{Kind: String, Short: []byte("a")}, []byte("b")
+	if n := testing.AllocsPerRun(10, func() { r.Equals(other) }); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+}

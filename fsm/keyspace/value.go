@@ -43,9 +43,11 @@ func (r *Record) Equals(b []byte) bool {
 	if r.Long == nil {
 		return bytes.Equal(r.Short, b)
 	}
-	if r.Long.length != len(b) {
-		return false
-	}
+	return r.Long.length == len(b) && r.beginsWith(b)
+}
+
+// beginsWith is a function of its own, because its loop makes the whole function allocate.
+func (r *Record) beginsWith(b []byte) bool {
 	for chunk := range r.Chunks(0, len(b)) {
 		if !bytes.Equal(chunk, b[:len(chunk)]) {
 			return false
