@@ -106,7 +106,7 @@ func (s *Store) noteCommand(c *Command) {
 	}
 }
 
-// needsValue is false for a command that uses only call.peek and call.editKey.
+// needsValue is false for a command that uses only call.peek, call.measureString and call.editKey.
 func (c *Command) needsValue() bool {
 	if c.Spec == nil || c.Settled != nil || len(c.Spec.KeySpecs) == 0 {
 		return false
@@ -115,7 +115,7 @@ func (c *Command) needsValue() bool {
 	case "set":
 		return slices.ContainsFunc(c.Args[3:], isOptionWithValue)
 	case "setnx", "setex", "psetex", "mset", "msetnx", "msetex", "restore", "del", "unlink",
-		"exists", "touch", "type", "ttl", "pttl", "expiretime", "pexpiretime", "watch", "memory|usage":
+		"exists", "touch", "type", "ttl", "pttl", "expiretime", "pexpiretime", "watch", "memory|usage", "strlen":
 		return false
 	}
 	return true

@@ -402,7 +402,7 @@ func TestCommandsThatReadNoValue(t *testing.T) {
 		"SET k w", "SET k w NX", "SET k w XX KEEPTTL", "SETNX k w", "SETEX k 1 w", "PSETEX k 1 w", "MSET k w", "MSETNX k w",
 		"MSETEX 1 k w", "RESTORE k 0 x", "DEL k", "UNLINK k", "EXISTS k", "TOUCH k", "TYPE k", "TTL k", "PTTL k",
 		"EXPIRETIME k", "PEXPIRETIME k", "WATCH k", "MEMORY USAGE k", "SCAN 0 TYPE string", "KEYS *", "RANDOMKEY",
-		"FLUSHALL", "SWAPDB 0 1", "REDOUBT SET maxmemory 1 maxmemory-policy allkeys-random",
+		"STRLEN k", "FLUSHALL", "SWAPDB 0 1", "REDOUBT SET maxmemory 1 maxmemory-policy allkeys-random",
 	} {
 		s := onBrokenDisk()
 		s.NoteBatch([]Command{commandIn(0, strings.Fields(line)...)})

@@ -41,10 +41,7 @@ func mget(c *call) {
 	}
 }
 
-func strLen(c *call) {
-	r := c.lookupString(c.args[1])
-	c.int(int64(r.Len()))
-}
+func strLen(c *call) { c.int(c.measureString(c.args[1])) }
 
 func set(c *call) {
 	key, value, opts := c.args[1], c.args[2], c.stringOptions(c.from(3), setOptions)

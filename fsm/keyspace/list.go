@@ -48,7 +48,9 @@ func (it *Items) links(from, to int) (order uint64) {
 		return 0
 	}
 	last := it.hashAt(from - 1)
-	it.between(it.space.disk, from, to, func(r *Record) bool {
+	w := it.walker(it.space.disk, from, to, 1)
+	w.keepsLargeStubs = true
+	it.root.between(&w, from, to, func(r *Record) bool {
 		hash := elementHash(r)
 		order, last = order+link(last, hash), hash
 		return true
@@ -64,11 +66,19 @@ func (it *Items) hashAt(i int) uint64 {
 	if i < 0 || i >= it.root.count {
 		return 0
 	}
-	_, r := it.at(it.space.disk, i)
+	_, r := it.storedAt(it.space.disk, i)
+	if r.isStub && !stub(r.Short).isLarge() {
+		it.space.disk.load(&r)
+	}
 	return elementHash(&r)
 }
 
+// elementHash also takes a long element with a stub. So removing that, or changing its neighbour, does not read it.
 func elementHash(r *Record) uint64 {
+	if r.isStub {
+		t := r.textOfStub()
+		return t.sum + uint64(t.length)
+	}
 	if r.Long != nil {
 		return r.Long.sum + uint64(r.Long.length)
 	}

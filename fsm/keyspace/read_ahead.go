@@ -86,6 +86,8 @@ type walker struct {
 	position int  // of the next record
 	end      int  // the first position that the walk does not reach
 	step     int  // 1, or −1 for a walk backwards
+	// keepsLargeStubs: the visitor gets a large record with its stub, and its value is not read.
+	keepsLargeStubs bool
 }
 
 func (t *tree) walker(d *disk, first, end, step int) walker {
@@ -104,13 +106,16 @@ func (w *walker) leaf(c *child) *leaf {
 // decode is disk.decode for the next record.
 func (w *walker) decode(l *leaf, i int, r *Record) {
 	l.decode(l.page.record(i), r)
-	if r.isStub && w.disk != nil {
-		w.disk.fillChecked(r, w.read(stub(r.Short).address()))
-	} else if r.isStub || r.Long != nil {
+	switch {
+	case r.Long != nil, r.isStub && w.disk == nil:
 		w.disk.load(r)
+	case r.isStub && w.needs(r.Short):
+		w.disk.fillChecked(r, w.read(stub(r.Short).address()))
 	}
 	w.position += w.step
 }
+
+func (w *walker) needs(s stub) bool { return !w.keepsLargeStubs || !s.isLarge() }
 
 func (w *walker) read(a Address) []byte {
 	if w.lacks(a) {
@@ -138,7 +143,7 @@ func (w *walker) coldParts(maxBytes int) (addresses []Address) {
 				continue
 			}
 			b := c.page.record(i)
-			if isStub(b) {
+			if isStub(b) && w.needs(stubOf(b)) {
 				add(stubOf(b))
 			} else {
 				bytes += layoutOf(b).size

@@ -152,3 +152,58 @@ func TestAWalkServesNoBadPartThatItHasReadAhead(t *testing.T) {
 		}
 	}
 }
+
+func TestChangesOfAListReadNoLongElement(t *testing.T) {
+	short := &Record{Kind: String, Short: []byte("new")}
+	for name, change := range map[string]func(it *Items){
+		"one is removed":   func(it *Items) { it.RemoveBetween(0, 1) },
+		"few are removed":  func(it *Items) { it.RemoveBetween(10, 100) },
+		"most are removed": func(it *Items) { it.RemoveBetween(0, 300) },
+		"some are picked":  func(it *Items) { it.RemoveEach([]int{3, 200, 399}) },
+		"one is inserted":  func(it *Items) { it.Insert(7, short) },
+		"one is replaced":  func(it *Items) { it.Replace(7, short) },
+	} {
+		plain := New(2, Secret{1, 2})
+		cold, v := spilling(Budget{PoolBytes: 1})
+		var contents [2][2]string
+		for i, s := range []*Space{plain, cold} {
+			var r Record
+			it := s.EditItems(&r, List)
+			for n := range 400 {
+				value := make([]byte, maxInline+1+n*37) // some have only zeros
+				value[n] = byte(n % 5)
+				it.Insert(n, &Record{Kind: String, Short: value})
+			}
+			putKey(s, "k", r)
+			spillFully(s)
+			v.reads = 0
+			p := savepointOf(s)
+			s.Find(0, []byte("k"), &r)
+			change(s.EditItems(&r, List))
+			putKey(s, "k", r)
+			if v.reads > 0 {
+				t.Errorf("%s: %d reads", name, v.reads)
+			}
+			contents[i][0] = contentOfSpace(t, s)
+			s.RollBack(&p)
+			contents[i][1] = contentOfSpace(t, s)
+		}
+		if contents[0] != contents[1] {
+			t.Errorf("%s: the content and its undo are %s, want %s", name, contents[1], contents[0])
+		}
+	}
+}
+
+func TestMeasureReadsNoString(t *testing.T) {
+	eachShape(t, func(t *testing.T, s *Space, v *testValues) {
+		var r Record
+		bytes := s.Measure(0, []byte("k0"), &r)
+		if r.Kind == String && v.reads > 0 {
+			t.Errorf("%d reads", v.reads)
+		}
+		s.Find(0, []byte("k0"), &r)
+		if bytes != r.ValueBytes() {
+			t.Errorf("%d bytes, want %d", bytes, r.ValueBytes())
+		}
+	})
+}

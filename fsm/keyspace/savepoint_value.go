@@ -144,7 +144,7 @@ func (it *Items) undoOfRemoval() undoKind {
 func (it *Items) saveAt(undo undoKind, position, undoAt int) {
 	old := it.save(undo)
 	old.position = undoAt
-	old.place, old.record = it.at(it.space.disk, position)
+	old.place, old.record = it.storedAt(it.space.disk, position)
 	it.space.journal.own(&old.record, old.record.Key)
 }
 

@@ -73,6 +73,22 @@ func (s *Space) Peek(db int, key []byte, r *Record) (_ Place, found bool) {
 	return s.find(nil, db, key, r)
 }
 
+// Measure is Find for a caller that needs only Record.ValueBytes, which it returns. A cold string is not read, and r
+// has no value then.
+func (s *Space) Measure(db int, key []byte, r *Record) (valueBytes int64) {
+	_, found := s.databases[db].locate(nil, uint32(s.PlaceIn(db, key)), key, r)
+	if !found {
+		return 0
+	}
+	if r.isStub && r.Kind == String {
+		valueBytes = int64(stub(r.Short).address().Length)
+		r.Short, r.isStub = nil, false
+		return valueBytes
+	}
+	s.disk.load(r)
+	return r.ValueBytes()
+}
+
 func (s *Space) find(d *disk, db int, key []byte, r *Record) (_ Place, found bool) {
 	if l := s.hinted(db, key); l != nil {
 		d.decode(l, s.hint.record, r)

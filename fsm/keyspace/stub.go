@@ -186,6 +186,16 @@ func (s *Space) fill(r *Record, b []byte) (err error) {
 	return nil
 }
 
+// textOfStub returns the length and the sum of a long string with a stub, but no block. The digest of a record is the
+// sum of its Text plus a number that does not depend on the bytes, see largeTotals.
+func (r *Record) textOfStub() *Text {
+	s, blank := stub(r.Short), *r
+	t := &Text{length: s.address().Length}
+	blank.Short, blank.Long, blank.isStub = nil, t, false
+	t.sum = s.digest() - blank.totals().digest
+	return t
+}
+
 // totals returns the totals of a canonical record with a short key.
 func (r *Record) totals() totals {
 	if r.isLarge() {

@@ -116,6 +116,12 @@ func (t *tree) at(d *disk, position int) (place uint32, r Record) {
 	return l.page.place(i), r
 }
 
+// storedAt is at, but the record may have a stub.
+func (t *tree) storedAt(d *disk, position int) (place uint32, r Record) {
+	l, i := t.leafAt(d, position)
+	return l.page.place(i), l.recordAt(i)
+}
+
 // keyAt returns the key of the record at a position.
 func (t *tree) keyAt(d *disk, position int) []byte {
 	l, i := t.leafAt(d, position)
