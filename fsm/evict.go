@@ -120,9 +120,21 @@ func MaxMemoryEntry(bytes int64) []byte { return limitEntry(maxMemoryOfNodes, by
 // MaxPinnedEntry returns the log entry that sets what MaxPinnedBytes returns.
 func MaxPinnedEntry(bytes int64) []byte { return limitEntry(maxPinned, bytes) }
 
-func limitEntry(setting int, bytes int64) []byte {
-	name, value := []byte(settingRows[setting].name), strconv.AppendInt(nil, bytes, 10)
-	args := [][]byte{[]byte("REDOUBT"), []byte("SET"), name, value}
+// MaxMemoryOfDisksEntry is MaxMemoryEntry for a majority whose disks are short. If Store.EvictsForDisks is true, the
+// limit may be below the data.
+func MaxMemoryOfDisksEntry(bytes int64) []byte {
+	return limitEntry(maxMemoryOfNodes, bytes, []byte("DISKS"))
+}
+
+// EvictsForDisks reports whether short disks may lower the limit to less than the data, so that keys are evicted.
+func (s *executor) EvictsForDisks() bool {
+	isAutomatic := int64(s.settings[maxMemory]) == automatic && s.settings[importMode] == 0
+	return s.level >= levelLimitFollowsDisks && isAutomatic && s.settings.policy().order != evictsNothing
+}
+
+func limitEntry(setting int, bytes int64, options ...[]byte) []byte {
+	args := append([][]byte{[]byte("REDOUBT"), []byte("SET")}, options...)
+	args = append(args, []byte(settingRows[setting].name), strconv.AppendInt(nil, bytes, 10))
 	return AppendEntry(nil, []Command{{User: acl.Node, Proto: 2, Spec: command.LookupArgs(args), Args: args}})
 }
 

@@ -150,6 +150,31 @@ func TestMaxMemory(t *testing.T) {
 	want(5000)
 }
 
+func TestOnlyShortDisksLowerTheLimitBelowTheDataOfACache(t *testing.T) {
+	for _, test := range []struct {
+		level    uint64
+		settings string
+		entry    []byte
+		isTaken  bool
+	}{
+		{levelLimitFollowsDisks, "maxmemory-policy allkeys-random", MaxMemoryOfDisksEntry(1), true},
+		{levelLimitFollowsDisks, "maxmemory-policy allkeys-random", MaxMemoryEntry(1), false},
+		{levelLimitFollowsDisks, "maxmemory-policy noeviction", MaxMemoryOfDisksEntry(1), false},
+		{levelLimitFollowsDisks, "maxmemory-policy allkeys-random maxmemory 1gb", MaxMemoryOfDisksEntry(1), false},
+		{levelLimitFollowsDisks - 1, "maxmemory-policy allkeys-random", MaxMemoryOfDisksEntry(1), false},
+	} {
+		s := New(Config{})
+		if err := s.RaiseLevel(test.level); err != nil {
+			t.Fatal(err)
+		}
+		s.Apply(1, entryOf(1, 1, commandsOf("SET k v", "REDOUBT SET "+test.settings)...), nil)
+		s.Apply(2, test.entry, nil)
+		if isTaken := s.MaxMemoryOfNodes() == 1; isTaken != test.isTaken || isTaken != (s.Stats().Keys == 0) {
+			t.Errorf("%+v: the limit is %d, with %d keys", test, s.MaxMemoryOfNodes(), s.Stats().Keys)
+		}
+	}
+}
+
 func BenchmarkEvict(b *testing.B) {
 	for _, policy := range policyNames()[1:] {
 		b.Run(policy, func(b *testing.B) {

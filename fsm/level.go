@@ -38,6 +38,7 @@ const (
 	levelBoundedFieldExpiry = 5 // a write removes only the expired fields that it names
 	levelEvictionNeedsLimit = 5 // nothing is evicted with maxmemory 0
 	levelSortedRemovals     = 5 // the removal of a range of a sorted set counts what it really writes
+	levelLimitFollowsDisks  = 5 // short disks may lower maxmemory to less than the data of a cache
 	levelShortCursors       = 5 // they have 31 bits
 	levelRefusalNamesLimit  = 5 // OOM says if the limit for pinned data has caused it
 	levelNewerPayloads      = 5 // RESTORE takes payloads of any version

@@ -218,6 +218,7 @@ func DefaultSetting(name string) (text string, ok bool) {
 func setSettings(c *call) {
 	pairs, changed, defaults := c.from(2), c.store.settings, newestDefaults()
 	isFirst := c.user == acl.Node && pairs.option("INIT", 0)
+	isOfDisks := c.user == acl.Node && c.level() >= levelLimitFollowsDisks && pairs.option("DISKS", 0)
 	seen := map[string]bool{} // a name and its alias may both be present, as in the reply of CONFIG GET *
 	c.refuseIf(len(pairs)%2 != 0, resp.ErrSyntax)
 	for len(pairs) > 0 {
@@ -239,7 +240,8 @@ func setSettings(c *call) {
 		}
 		seen[name], pairs = true, pairs[2:]
 	}
-	if c.user == acl.Node && c.store.level >= levelLimitStaysAboveData {
+	mayEvict := isOfDisks && c.store.EvictsForDisks()
+	if c.user == acl.Node && c.store.level >= levelLimitStaysAboveData && !mayEvict {
 		c.store.keepAboveData(&changed, maxMemoryOfNodes, c.store.MemoryBytes())
 		c.store.keepAboveData(&changed, maxPinned, c.store.PinnedBytes())
 	}

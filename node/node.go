@@ -250,7 +250,7 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 		MinFreeBytes: uint64(c.MinFreeBytes), NoSync: !c.Fsync, NoBallast: n.noBallast,
 		Store:     fsm.Config{Databases: c.Databases},
 		HeapBytes: c.HeapBytes, NeededHeap: n.program.NeededHeap, CollectHeap: n.program.CollectHeap,
-		MaxMemoryBytes: c.MaxMemoryBytes, SpillsAll: n.program.SpillsAll,
+		MaxMemoryBytes: c.MaxMemoryBytes, FollowsDisk: c.FollowsDisk, SpillsAll: n.program.SpillsAll,
 
 		Listener: n.server, Latency: n.server.NoteLatency, NewLeader: n.server.NewLeader,
 		ServeRPC: n.server.ServeRPC, Changes: n.changes, Turned: n.program.Turned,

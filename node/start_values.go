@@ -191,7 +191,10 @@ func (n *Node) settingsToTake(v *startValues) map[string]string {
 // limit, and not by an old policy under a lower limit.
 func (n *Node) fitMaxMemory(ctx context.Context, wanted map[string]string) error {
 	own, store := n.config.MaxMemoryBytes, n.handle.Status().Store
-	isHighEnough := func(limit int64) bool { return limit == 0 || own != 0 && limit >= own }
+	isHighEnough := func(limit int64) bool {
+		now := min(own, n.handle.Status().MaxDataBytes) // less if the disk is short
+		return limit == 0 || now != 0 && limit >= now
+	}
 	limit := store.Settings.MaxMemoryBytes()
 	policy, hasPolicy := wanted[evictionPolicy]
 	if hasPolicy && !store.Settings.Has(evictionPolicy, policy) && !isHighEnough(limit) {

@@ -59,6 +59,7 @@ func (n *Node) measureDisk() (r machine.DiskReport, err error) {
 	r.WriteSeq, r.SpilledBytes = n.wroteSeq.Load(), values.WrittenBytes
 	r.MinFreeBytes = int64(n.config.MinFreeBytes)
 	r.LogBytes, r.ValueBytes, r.WritingBytes = n.wal.Stats().Bytes, values.FileBytes, n.writingBytes.Load()
+	r.AllSnapshotsBytes = dir.SnapshotsBytes()
 	r.HeldBytes = n.config.values.Files.HeldBytes()
 	if f := n.newest.Load(); f != nil {
 		r.SnapshotBytes = f.bytes

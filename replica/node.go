@@ -62,6 +62,7 @@ type Config struct {
 
 	// What the node can hold. All are optional.
 	MaxMemoryBytes int64 // of data; 0 = no limit
+	FollowsDisk    bool  // MaxMemoryBytes changes with the room on the disk
 	HeapBytes      int64 // the memory of the process; 0 = no limit, and no value leaves it
 	// NeededHeap returns the memory that the newest collection of garbage has left in use, and its number.
 	NeededHeap func() (bytes int64, gc uint64)
@@ -310,6 +311,7 @@ func (n *Node) newMachine(rec *wal.Recovered, store *fsm.Store) (*machine.Machin
 		Tick:           machine.Micros(c.Tick.Microseconds()),
 		MaxElection:    machine.Micros(c.MaxElectionTimeout.Microseconds()),
 		MaxMemoryBytes: uint64(c.MaxMemoryBytes),
+		FollowsDisk:    c.FollowsDisk,
 		MaxPinnedBytes: uint64(cold.MaxPinnedBytes(c.HeapBytes)),
 		LongEntryBytes: c.LongEntryBytes,
 		PieceBytes:     c.PieceBytes,

@@ -20,7 +20,7 @@ const (
 	ErrPiecesDropped  = "TRYAGAIN The long command was interrupted for too long; the command was not executed"
 	ErrDiverged       = "CLUSTERDOWN The states of the nodes have diverged and none has a majority: an operator must choose a node; the command was not executed"
 	ErrMisconf        = "MISCONF The disk is almost full: writes are refused and reads go on until space is freed; the command was not executed"
-	ErrAwaitsRoom     = "TRYAGAIN The disk is short, and a snapshot has not freed room yet; the command was not executed"
+	ErrAwaitsRoom     = "TRYAGAIN The disk is short, and no snapshot has freed room yet; the command was not executed"
 	ErrMisconfHere    = "MISCONF The disk of this node is full: other nodes may accept writes; the command was not executed"
 	ErrNoChanges      = "ERR This node keeps no changes: they are switched on with changes-retention"
 	ErrMigrateRefused = "IOERR error or timeout writing to target instance" // Redis builds this text from parts

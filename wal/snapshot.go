@@ -262,6 +262,16 @@ func (d Dir) statSnapshot(path string) (SnapshotFile, error) {
 	return SnapshotFile{Path: path, ID: id, Meta: h.meta, Size: size, IsThin: h.isThin, fs: d.FS}, nil
 }
 
+// SnapshotsBytes returns the size of all snapshot files, also of unfinished ones. Files that it cannot read count as 0.
+func (d Dir) SnapshotsBytes() (bytes int64) {
+	names, _ := d.FS.ReadDir(d.path(snapshotsName))
+	for _, name := range names {
+		size, _, _ := d.FS.Stat(d.path(snapshotsName, name))
+		bytes += size
+	}
+	return bytes
+}
+
 // RemoveOldSnapshots removes the snapshots up to index upTo, except the newest keep of them (at
 // least one), and unfinished snapshots that are not being received. Newer ones stay, because
 // they may be about to be loaded. A snapshot that is being read stays readable.

@@ -43,6 +43,7 @@ func shareWithFiles(c *config.Settings, memoryBytes int64) (dataBytes int64) {
 func fitData(c *config.Settings, dataBytes int64, log *slog.Logger) {
 	c.SnapshotBytes = min(c.SnapshotBytes, dataBytes)
 	c.MaxMemoryBytes = min(c.MaxMemoryBytes, dataBytes)
+	c.FollowsDisk = false // the room that tmpfs shows is not there
 	log.Warn("the data directory is on tmpfs, so its files count as memory. The container holds at most "+
 		humanize.Bytes(dataBytes)+" of data, and a higher maxmemory is lowered: "+
 		"give it a volume on a disk, or more memory", "event", "config", "maxmemory", c.MaxMemoryBytes)

@@ -91,6 +91,7 @@ type Applied struct {
 	HasColdValues    bool
 	Fullness         fsm.Fullness
 	NeedsVictims     bool
+	EvictsForDisks   bool
 	HoldsViews       bool
 	MaxMemoryOfNodes int64
 	checkpoints      checkpoints
@@ -275,6 +276,7 @@ func (a *Applier) state() Applied {
 		MaxPinnedBytes:   a.store.MaxPinnedBytes(),
 		HasColdValues:    a.store.HasColdValues(),
 		Fullness:         a.store.Fullness(),
+		EvictsForDisks:   a.store.EvictsForDisks(),
 		NeedsVictims:     a.store.NeedsVictims(),
 		HoldsViews:       a.store.HoldsViews(),
 		MaxMemoryOfNodes: a.store.MaxMemoryOfNodes(),

@@ -51,6 +51,8 @@ type diskState struct {
 	unmeasuredBytes int64 // their sum
 	appendedBytes   int64 // in this turn
 
+	limit diskLimit
+
 	coldBytes   int64
 	handedBytes int64 // of all entries that the applier got
 
@@ -75,12 +77,16 @@ type diskMark struct {
 
 // DiskAccount returns the newest measurement, with the writes since then and the present size of the data.
 func (m *Machine) DiskAccount() DiskAccount {
-	d := &m.disk
-	a := d.report.DiskAccount
+	d, a := &m.disk, m.measuredAccount()
 	logged := d.unmeasuredBytes + d.appendedBytes
 	a.FreeBytes -= writeCopies * logged
 	a.LogBytes += logged
-	a.DataBytes, a.ColdBytes = int64(m.memory.data.used), d.coldBytes
+	return a
+}
+
+func (m *Machine) measuredAccount() DiskAccount {
+	a := m.disk.report.DiskAccount
+	a.DataBytes, a.ColdBytes = int64(m.memory.data.used), m.disk.coldBytes
 	a.NextSnapshotBytes = EstimateSnapshot(a.DataBytes, a.ColdBytes, int64(m.memory.pinned.used))
 	return a
 }
@@ -96,6 +102,7 @@ func (m *Machine) Disk(report DiskReport) {
 	if d.isInCycle && !m.snapshot.running && !report.IsCleaning && m.fx.Compact == 0 {
 		m.endCycle()
 	}
+	m.followDisk()
 	a := m.DiskAccount()
 	if !d.isInCycle {
 		m.takeRoomBack(&a)

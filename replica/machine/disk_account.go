@@ -11,13 +11,14 @@ type DiskAccount struct {
 	MinFreeBytes int64
 
 	// The node measures these.
-	FreeBytes     int64
-	BallastBytes  int64 // the log deletes this file when it needs the room
-	LogBytes      int64
-	SnapshotBytes int64 // of the newest snapshot
-	WritingBytes  int64 // of the snapshot that is being written
-	ValueBytes    int64 // of the value files, with their garbage
-	HeldBytes     int64 // that would be free without slow readers of a snapshot
+	FreeBytes         int64
+	BallastBytes      int64 // the log deletes this file when it needs the room
+	LogBytes          int64
+	SnapshotBytes     int64 // of the newest snapshot
+	WritingBytes      int64 // of the snapshot that is being written
+	AllSnapshotsBytes int64 // of these two, the older one, and one that is being received
+	ValueBytes        int64 // of the value files, with their garbage
+	HeldBytes         int64 // that would be free without slow readers of a snapshot
 
 	// The machine takes these from the state.
 	DataBytes         int64

@@ -49,6 +49,7 @@ type Limits struct {
 	// What the node can hold, see memory.go; 0 = no limit.
 	MaxMemoryBytes uint64 // of data
 	MaxPinnedBytes uint64
+	FollowsDisk    bool // MaxMemoryBytes is only the first value, see disk_limit.go
 
 	LongEntryBytes, PieceBytes int // a longer entry is sent in pieces of this size; 0 = the defaults
 }
@@ -467,7 +468,7 @@ type heldMessage struct {
 func (m *Machine) send(msg *peer.Message, after uint64) {
 	msg.MaxMemory, msg.Level, msg.Waiting = m.limits.MaxMemoryBytes, m.limits.HighestLevel, m.waitingBoot()
 	if isFollowerReply(msg.Type) {
-		msg.MaxPinned = m.limits.MaxPinnedBytes
+		msg.MaxPinned, msg.MaxOnDisk = m.limits.MaxPinnedBytes, m.disk.limit.bytes
 	}
 	msg.ClockMs = uint64(max(1, m.clockMs()))
 	msg.Unready = m.unreadyFor(msg.Type)

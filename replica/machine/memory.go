@@ -3,6 +3,7 @@ package machine
 import (
 	"cmp"
 	"fmt"
+	"math"
 
 	"redoubt/fsm"
 	"redoubt/raft"
@@ -17,6 +18,7 @@ type memoryLimits struct {
 	pinned        memoryLimit // for the part that must stay in memory
 	hasColdValues bool
 	isFull        bool
+	evicts        bool // see fsm.Store.EvictsForDisks
 
 	// Only used by the leader.
 	heard byMember[memoryReport]
@@ -29,6 +31,7 @@ type memoryLimit struct{ inForce, used uint64 }
 
 type memoryReport struct {
 	data, pinned uint64
+	disk         uint64 // see disk_limit.go
 	upMs         int64
 }
 
@@ -39,6 +42,7 @@ func (l *memoryLimits) applied(a *Applied) {
 	l.data = memoryLimit{uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)}
 	l.pinned = memoryLimit{uint64(a.MaxPinnedBytes), uint64(a.PinnedBytes)}
 	l.hasColdValues, l.isFull = a.HasColdValues, a.Fullness.IsFull
+	l.evicts = a.EvictsForDisks
 }
 
 // takesEntry reports whether all members have the memory for the entry of b.
@@ -93,7 +97,14 @@ func (m *Machine) tickMemory() {
 		data, pinned = m.lowered(l.data, data, report.data), m.lowered(l.pinned, pinned, report.pinned)
 	}
 	m.writeLimit(l.pinned, pinned, fsm.MaxPinnedEntry) // first, because the limit of the data relies on it
-	m.writeLimit(l.data, data, fsm.MaxMemoryEntry)
+	switch ofDisks := m.limitOfDisks(); {
+	case ofDisks >= cmp.Or(data, math.MaxUint64):
+		m.writeLimit(l.data, data, fsm.MaxMemoryEntry)
+	case l.evicts:
+		m.writeLimit(l.data, ofDisks, fsm.MaxMemoryOfDisksEntry)
+	default:
+		m.writeLimit(l.data, m.lowered(l.data, data, ofDisks), fsm.MaxMemoryEntry)
+	}
 }
 
 // lowered returns the least limit so far, after that of one more member.
@@ -101,8 +112,11 @@ func (m *Machine) lowered(l memoryLimit, least, limit uint64) uint64 {
 	if m.tooSmall(l, limit) {
 		limit = l.inForce
 	}
-	return min(cmp.Or(least, limit), cmp.Or(limit, least))
+	return lower(least, limit)
 }
+
+// lower returns the lower of two limits, for which 0 means none.
+func lower(a, b uint64) uint64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 func (m *Machine) writeLimit(l memoryLimit, least uint64, entry func(bytes int64) []byte) {
 	if least == l.inForce {
@@ -116,11 +130,11 @@ func (m *Machine) writeLimit(l memoryLimit, least uint64, entry func(bytes int64
 // memoryOf returns the limits of a member. Before its first report, these are the limits in the state.
 func (m *Machine) memoryOf(id raft.NodeID) memoryReport {
 	if id == m.Core.ID() {
-		return memoryReport{m.limits.MaxMemoryBytes, m.limits.MaxPinnedBytes, m.upMs()}
+		return memoryReport{m.limits.MaxMemoryBytes, m.limits.MaxPinnedBytes, m.disk.limit.bytes, m.upMs()}
 	}
 	report, known := m.memory.heard.find(id)
 	if !known {
-		report = memoryReport{m.memory.data.inForce, m.memory.pinned.inForce, m.upMs()}
+		report = memoryReport{m.memory.data.inForce, m.memory.pinned.inForce, 0, m.upMs()}
 		m.memory.heard.set(id, report)
 	}
 	if m.upMs()-report.upMs > memoryReportMs {
@@ -132,7 +146,8 @@ func (m *Machine) memoryOf(id raft.NodeID) memoryReport {
 // heardMaxMemory records the limits that a member reports.
 func (m *Machine) heardMaxMemory(msg *peer.Message) {
 	if isFollowerReply(msg.Type) {
-		m.memory.heard.set(msg.From, memoryReport{cmp.Or(msg.MaxData, msg.MaxMemory), msg.MaxPinned, m.upMs()})
+		data := cmp.Or(msg.MaxData, msg.MaxMemory)
+		m.memory.heard.set(msg.From, memoryReport{data, msg.MaxPinned, msg.MaxOnDisk, m.upMs()})
 	}
 }
 

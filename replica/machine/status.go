@@ -20,6 +20,7 @@ type Status struct {
 	Timeouts        Timeouts
 	DiskFull        bool // no room for writes: this node should not be the leader
 	Disk            DiskAccount
+	MaxDataBytes    int64         // that this node can hold now; 0 = no limit
 	Pending         int           // batches with writes that have no answer yet
 	Ready           bool          // answers clients now, see Machine.Ready
 	CaughtUp        bool          // linearizable reads end in time
@@ -45,6 +46,7 @@ func (m *Machine) Status() Status {
 		Timeouts:        m.Timeouts(),
 		DiskFull:        m.diskFull,
 		Disk:            m.DiskAccount(),
+		MaxDataBytes:    int64(m.maxDataBytes()),
 		Pending:         m.pendingWrites(),
 		Ready:           m.Ready(),
 		CaughtUp:        m.caughtUp(),

@@ -18,6 +18,8 @@ type Message struct {
 	// MaxData replaces MaxMemory unless it is 0. Only release 0.2.0 sends it. MaxPinned is the part of the data that
 	// From can hold in its memory; 0: no limit.
 	MaxData, MaxPinned uint64
+	// MaxOnDisk is how many bytes of data fit into the room that others have left on the disk of From; 0: no limit.
+	MaxOnDisk uint64
 	// Unready: in a heartbeat, bit i is set if member i of the configuration is not ready. In the
 	// reply of a follower, it is 1 if From is behind, and 2 if From is not ready for another reason.
 	Unready uint64

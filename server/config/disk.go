@@ -34,7 +34,7 @@ func (s *Settings) FitVolume() {
 		s.MinFreeBytes, s.origins["min-free-bytes"] = fitting, originDerived
 	}
 	if s.HeapBytes > 0 && volumeBytes > 0 && s.Derives("maxmemory") {
-		s.MaxMemoryBytes = volumeBytes / dataFraction
+		s.MaxMemoryBytes, s.FollowsDisk = volumeBytes/dataFraction, true
 	}
 }
 

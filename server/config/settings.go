@@ -66,7 +66,7 @@ type Settings struct {
 	CommandTimeout     time.Duration `name:"command-timeout" placeholder:"DURATION" min:"10ms" max:"1h" default:"2s" help:"A command without a result after this time gets an error reply that says whether it may still be executed. Choose less than the read timeout of the clients (often 3 s), because clients repeat commands that get no reply."`
 	ShutdownTimeout    time.Duration `name:"shutdown-timeout" placeholder:"DURATION" max:"1h" default:"10s" seconds:"" live:"" help:"Maximum time between SIGTERM and exit. The node uses it to transfer leadership and to finish running commands."`
 
-	MaxMemoryBytes   int64         `name:"maxmemory" group:"Storage" placeholder:"BYTES" default:"0" shown:"a third of the volume" live:"" help:"Limit for the data on this node, in memory and on the disk together; 0 = no limit and no eviction, but writes are refused when the keys fill the memory. The lowest value of all members is the limit of the cluster, until CONFIG SET sets another one for the cluster. Above the limit, writes that may need memory are refused, or keys are evicted: see docs/OPERATIONS.md#memory."`
+	MaxMemoryBytes   int64         `name:"maxmemory" group:"Storage" placeholder:"BYTES" default:"0" shown:"a third of the volume, or less if others fill it" live:"" help:"Limit for the data on this node, in memory and on the disk together; 0 = no limit and no eviction, but writes are refused when the keys fill the memory. The lowest value of all members is the limit of the cluster, until CONFIG SET sets another one for the cluster. Above the limit, writes that may need memory are refused, or keys are evicted: see docs/OPERATIONS.md#memory."`
 	Databases        int           `name:"databases" placeholder:"N" min:"1" max:"1024" default:"16" help:"Number of databases for SELECT. It must be the same on every node, and it can never change."`
 	ProcessBytes     int64         `name:"max-process-memory" placeholder:"BYTES" default:"0" shown:"that of the container or machine" help:"Use no more memory than this. Values that do not fit stay on the disk: see docs/OPERATIONS.md#memory."`
 	SnapshotBytes    int64         `name:"snapshot-bytes" placeholder:"BYTES" min:"64kb" default:"64mb" help:"Take a snapshot when the log since the last one is larger than this and larger than that snapshot, or earlier if the disk is short."`
@@ -130,6 +130,8 @@ type Derived struct {
 	HeapBytes int64
 	// VolumeBytes is the size of the file system of DataDir at the start; 0 = unknown.
 	VolumeBytes int64
+	// FollowsDisk says that MaxMemoryBytes comes from the volume, and so changes with the room on it.
+	FollowsDisk bool
 	// DefaultMemoryBytes is the part of that on which the limits of clients are based.
 	DefaultMemoryBytes int64
 	// PlaceTimeout is how long a connection above MaxClients may wait before its first command.

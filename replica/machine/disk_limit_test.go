@@ -1,0 +1,89 @@
+package machine
+
+import (
+	"testing"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica/peer"
+)
+
+func TestOwnLimitFollowsLastingChangesOfTheDisk(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}})
+	m.limits.MaxMemoryBytes, m.limits.FollowsDisk = 400, true
+	for _, step := range []struct {
+		why                   string
+		free, log, forMs      int64
+		want, wantOfTheVolume uint64
+	}{
+		{"an empty volume", 1200, 0, 0, 400, 400},
+		{"own files", 600, 600, 9000, 400, 400},
+		{"others for a moment", 300, 0, 1000, 400, 400},
+		{"they have left", 1200, 0, 0, 400, 400},
+		{"others stay", 650, 0, 2000, 200, 400},
+		{"a small change", 630, 0, 9000, 200, 400},
+		{"nothing is left", 0, 0, 2000, 15, 400},
+		{"a larger volume", 3000, 0, 2000, 1000, 1000},
+	} {
+		report := reportOf(step.free, 120)
+		report.LogBytes = step.log
+		for end := m.upMs() + step.forMs; m.upMs() <= end; m.UpMicros += 500_000 {
+			m.Disk(report)
+		}
+		if m.maxDataBytes() != step.want || m.limits.MaxMemoryBytes != step.wantOfTheVolume {
+			t.Errorf("%+v: %d and %d", step, m.maxDataBytes(), m.limits.MaxMemoryBytes)
+		}
+	}
+}
+
+func TestLimitFallsUntilTheNextSnapshotFits(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}})
+	m.limits.MaxMemoryBytes, m.limits.FollowsDisk = 1000, true
+	m.memory.data.used, m.snapshot.failed = 1000, true
+	report := reportOf(280, 320)
+	report.LogBytes, report.AllSnapshotsBytes = 1700, 1000
+	for ; m.upMs() < 3*steadyMs; m.UpMicros += 500_000 {
+		m.Disk(report)
+	}
+	m.memory.data.used = m.maxDataBytes()
+	if a := m.DiskAccount(); a.spareBytes() < 0 || a.DataBytes < 100 {
+		t.Errorf("with data at the limit: %+v", a)
+	}
+}
+
+func TestOnlyShortDisksOfAMajorityLowerTheLimit(t *testing.T) {
+	for name, test := range map[string]struct {
+		own, n2, n3 uint64
+		used        uint64
+		evicts      bool
+		want        []byte
+	}{
+		"the leader is short":     {10, 2000, 2000, 900, true, nil},
+		"a follower is short":     {2000, 950, 2000, 100, false, nil},
+		"an older version":        {10, 0, 0, 900, true, nil},
+		"a cache":                 {2000, 10, 500, 900, true, fsm.MaxMemoryOfDisksEntry(500)},
+		"data that must stay":     {2000, 10, 500, 900, false, nil},
+		"data that are still few": {500, 10, 2000, 100, false, fsm.MaxMemoryEntry(500)},
+	} {
+		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+		lead(t, m)
+		_, term := m.Core.Leader()
+		for id, limit := range map[raft.NodeID]uint64{"n2": test.n2, "n3": test.n3} {
+			reply := raft.Message{Type: raft.MsgHeartbeatReply}
+			deliver(m, id, term, peer.Message{Message: reply, MaxMemory: 1000, MaxOnDisk: limit})
+		}
+		m.limits.MaxMemoryBytes, m.disk.limit.bytes = 1000, test.own
+		m.applied, m.memory.data, m.memory.evicts = 1000, memoryLimit{1000, test.used}, test.evicts
+		m.tickMemory()
+		var got []byte
+		for _, w := range rest(m).Writes {
+			for _, e := range w.Entries {
+				got = e.Data
+				fsm.Stamp(got, 0, 0)
+			}
+		}
+		if string(got) != string(test.want) {
+			t.Errorf("%s: the entry is %q, want %q", name, got, test.want)
+		}
+	}
+}
