@@ -149,8 +149,7 @@ type snapshotFile struct {
 	index uint64
 	bytes int64
 	at    time.Time // when it was made or received
-
-	isThin bool
+	path  string
 }
 
 // noteSnapshot records the newest snapshot file. It is safe for concurrent use, and files may come
@@ -160,7 +159,7 @@ func (n *Node) noteSnapshot(f *wal.SnapshotFile) {
 	if err != nil {
 		return // a newer file has replaced it
 	}
-	now := &snapshotFile{f.Meta.Index, f.Size, info.ModTime(), f.IsThin}
+	now := &snapshotFile{f.Meta.Index, f.Size, info.ModTime(), f.Path}
 	for {
 		old := n.newest.Load()
 		if old != nil && old.index > now.index || n.newest.CompareAndSwap(old, now) {

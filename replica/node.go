@@ -341,6 +341,7 @@ func (n *Node) start(rec *wal.Recovered, store *fsm.Store) {
 	n.wg.Go(n.runApplier)
 	n.wg.Go(n.runLogger)
 	n.wg.Go(n.watchDisk)
+	n.wg.Go(n.watchFiles)
 	n.wg.Go(n.runScrubber)
 	n.wg.Go(n.run)
 }

@@ -104,8 +104,9 @@ type Log struct {
 
 	err error // the first disk error, wrapping ErrPoisoned; or ErrClosed
 
-	statsMu sync.Mutex
-	stats   Stats
+	statsMu   sync.Mutex
+	firstSeqs []uint64 // of the segments
+	stats     Stats
 }
 
 // Stats contains the current figures of a log.
@@ -131,7 +132,10 @@ func (l *Log) publish() {
 	}
 	l.statsMu.Lock()
 	defer l.statsMu.Unlock()
-	l.stats = st
+	l.stats, l.firstSeqs = st, l.firstSeqs[:0]
+	for _, s := range l.segments {
+		l.firstSeqs = append(l.firstSeqs, s.first)
+	}
 }
 
 // Open locks the data directory d and recovers its log. It repairs the effects of a crash. If
