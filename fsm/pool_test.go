@@ -127,7 +127,8 @@ type watchedValues struct {
 func (v *watchedValues) measure() { v.readBytes, v.mostBytes = 0, max(v.mostBytes, liveBytes()) }
 
 func (v *watchedValues) Cached(a Address) []byte {
-	if v.readBytes += int64(a.Length); v.isOn && v.readBytes > 4<<20 {
+	v.readBytes += int64(a.Length)
+	if v.isOn && v.readBytes > 4<<20 {
 		v.measure()
 	}
 	return slices.Clone(v.valuesElsewhere.Cached(a))
@@ -216,6 +217,23 @@ func TestRemovalOfARangeWritesTheIndexOnce(t *testing.T) {
 		reply := applyAlone(s, commandIn(0, "ZREMRANGEBYSCORE", "z", "0", fmt.Sprint(members/4)))
 		if written := len(values.all) - before; strings.HasPrefix(reply, "-") != isRefused || int64(written) > s.space.Bytes() {
 			t.Errorf("level %d: %q, and %d bytes are written for %d", level, reply, written, s.space.Bytes())
+		}
+	}
+}
+
+// Keys cannot leave the memory, so the undo must not need a second copy of them.
+func TestAChangeOfAllKeysNeedsNoSecondCopy(t *testing.T) {
+	const keys = 30_000
+	values := &watchedValues{valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 16<<20)}}
+	s := newest(Config{Values: values, Budget: smallBudget})
+	each := func(command string) *Command {
+		return new(commandIn(0, "EVAL", fmt.Sprintf("for i=1,%d do redis.call(%s) end", keys, command), "0"))
+	}
+	applyAlone(s, *each("'set',i,('v'):rep(100)"))
+	s.Spill()
+	for _, command := range []string{"'set',i,('w'):rep(100)", "'del',i"} {
+		if grown, _ := values.growthOf(s, each(command)); grown > s.PinnedBytes()/4 {
+			t.Errorf("%s: the heap grows by %d KB, and the keys take %d", command, grown>>10, s.PinnedBytes()>>10)
 		}
 	}
 }

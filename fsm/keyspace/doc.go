@@ -37,13 +37,13 @@
 // # Savepoints
 //
 // Savepoint and RollBack undo changes. The Space saves each record before it changes
-// (savepoint.go).
+// (savepoint.go). Many saved keys go to the disk (savepoint_cold.go).
 //
 // # Cold values
 //
 // A Space with Values can be larger than memory (disk.go). It keeps a budget (pool.go): it moves values out
-// (spill.go), and leaves stubs (stub.go). All methods read what they need, so a caller notices nothing but the wait. Peek and the walks over keys
-// read nothing. A walk through a value reads many parts at once (read_ahead.go).
+// (spill.go), and leaves stubs (stub.go). All methods read what they need, so a caller notices nothing but the wait.
+// Peek and the walks over keys read nothing. A walk through a value reads many parts at once (read_ahead.go).
 //
 // # Counts and digests
 //

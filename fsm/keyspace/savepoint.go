@@ -32,6 +32,7 @@ type oldKey struct {
 	db     int
 	place  Place
 	record Record
+	block  *keyBlock // not nil: many keys, in place of the other fields
 }
 
 // oldSpace is a clone, and the number of keys that were saved before it was made.
@@ -89,9 +90,11 @@ func (s *Space) RollBack(p *Savepoint) {
 		old.restore(s)
 	}
 	for _, old := range slices.Backward(keys) {
-		before := s.databases[old.db].totals.digest
-		s.restoreKey(&old)
-		s.wrote(old.db, old.place, before)
+		if old.block != nil {
+			s.restoreBlock(old.block)
+		} else {
+			s.restoreKey(&old)
+		}
 	}
 	j.cut(p)
 	j.epoch++
@@ -99,12 +102,14 @@ func (s *Space) RollBack(p *Savepoint) {
 
 func (s *Space) restoreKey(old *oldKey) {
 	t, r := &s.databases[old.db], &old.record
+	before := t.totals.digest
 	to, _, found := t.search(nil, uint32(old.place), r.Key)
 	if r.Exists() {
 		s.write(old.db, to, found, old.place, r)
 	} else if found {
 		t.removeAt(&s.generations, to)
 	}
+	s.wrote(old.db, old.place, before)
 }
 
 // restore puts an item, or removes its key if it is a missing record.
@@ -140,8 +145,10 @@ func truncate[T any](saved []T, n int) []T {
 	return saved[:n]
 }
 
-func (s *Space) isJournalFull() bool {
-	return s.journal.size > min(maxJournalBytes, cmp.Or(int(2*s.disk.budget.CommandBytes), maxJournalBytes))
+func (s *Space) isJournalFull() bool { return s.journal.size > s.journalLimitBytes() }
+
+func (s *Space) journalLimitBytes() int {
+	return min(maxJournalBytes, cmp.Or(int(2*s.disk.budget.CommandBytes), maxJournalBytes))
 }
 
 // saveKey saves a key that is about to change. old is its encoded record in l, or nil if it is
@@ -151,6 +158,8 @@ func (s *Space) saveKey(db int, place Place, key []byte, l *leaf, old []byte, ne
 	case !j.isOpen || j.isCovered:
 	case s.isJournalFull():
 		s.saveAll()
+	case s.savesInBlocks(key, old):
+		s.saveInBlock(db, place, key, old)
 	default:
 		j.keys = append(j.keys, oldKey{})
 		saved := &j.keys[len(j.keys)-1]
