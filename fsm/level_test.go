@@ -195,6 +195,7 @@ func TestGoldenLog(t *testing.T) {
 			t.Fatalf("the state after entry %s is not that of 0.2.0: a command before it has changed its effect", line)
 		}
 	}
+	needsValuesInPages(t) // a snapshot keeps the form of cold values
 	if !bytes.Equal(snapshotOf(s), unpackFile(t, goldenSnapshot)) {
 		t.Error("a snapshot of the same state has other bytes than in 0.2.0")
 	}
