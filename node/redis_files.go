@@ -104,8 +104,8 @@ func (n *Node) errOfEarlyStop() error {
 	if !n.areRedisFilesBehind || !c.AsRedis || !c.HasNoPeers || !c.SavesAtStop() && !c.WritesAOF() {
 		return nil
 	}
-	return errors.New("the node has all its data, but a Redis in this directory would get older ones, because the node " +
-		"was still loading. To change back to Redis, start the node, wait until it answers PING, and stop it")
+	return errors.New("the node has all its data, but a Redis in this directory would get older ones, " +
+		"because the node was still loading. To change back, start the node, wait until it answers PING, and stop it")
 }
 
 // showChangedFiles shows a problem while somebody else has written a file of Redis. It returns when ctx ends.

@@ -50,7 +50,8 @@ func (n *Node) noteRequirePass(password string) {
 		err = n.dir().SaveLastStart(saved)
 	}
 	if err != nil {
-		n.program.Log.Warn("a start with the new requirepass may remove the stored users", "event", "config", "err", err)
+		n.program.Log.Warn("a start with the new requirepass may remove the stored users",
+			"event", "config", "err", err)
 	}
 }
 

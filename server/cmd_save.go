@@ -237,7 +237,8 @@ func (s *Server) SaveAtStop() (complete []RedisFile, err error) {
 	var errs []error
 	for _, file := range files {
 		err := s.redisFiles.Write(context.Background(), file)
-		if errs = append(errs, err); err == nil && waitErr == nil {
+		errs = append(errs, err)
+		if err == nil && waitErr == nil {
 			complete = append(complete, file)
 		}
 	}

@@ -190,8 +190,8 @@ func (v *Volume) DataSets() (all []DataSet) {
 		}
 		written, _ := s.dataTimes(v.dir)
 		all = append(all, DataSet{
-			Written: written,
-			Name:    s.name, Paths: s.paths, IsAOF: s.isAOF, IsChosen: s.name == v.chosen.name, IsImported: s.isImported,
+			Name: s.name, Paths: s.paths, IsAOF: s.isAOF, Written: written,
+			IsChosen: s.name == v.chosen.name, IsImported: s.isImported,
 			Dialect: h.dialect, Version: h.version, History: h.history, Position: uint64(h.position),
 		})
 	}

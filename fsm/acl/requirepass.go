@@ -85,7 +85,8 @@ func (u *User) putFirst(hashes [][sha256.Size]byte) {
 // isAboutRequirePass reports whether applyRequirePass handles this modifier, which is in lower case.
 func (e *editor) isAboutRequirePass(u *User, word string) bool {
 	name, _, _ := strings.Cut(word, "=")
-	return e.level >= LevelEndsRequirePass && u.Name == DefaultUser && (word == TakeRequirePass || name == EndRequirePass)
+	isKnown := e.level >= LevelEndsRequirePass && u.Name == DefaultUser
+	return isKnown && (word == TakeRequirePass || name == EndRequirePass)
 }
 
 func (u *User) applyRequirePass(word string) (why string) {

@@ -77,7 +77,8 @@ func (d *Dir) Open() (mustImport bool, err error) {
 		case d.record.knows(s) && !isEmptied:
 		case isHandedOver && sets[0].IsChosen:
 			return true, nil
-		// The node does not know its history before it has loaded its data. After a stop, no client was there to export.
+		// The node does not know its history before it has loaded its data.
+		// After a stop, no client was there to export.
 		case d.stop != nil || !d.record.isExport(s, s.History):
 			return false, d.refuseStart(s)
 		}
@@ -95,7 +96,8 @@ func (d *Dir) adviceToImport() string {
 
 func (d *Dir) checkWantedImport(sets []dataSet) error {
 	if len(sets) == 0 {
-		return fmt.Errorf("%s asks for an import, but the directory has no file of Redis: remove it", d.path(wal.ImportName))
+		return fmt.Errorf("%s asks for an import, but the directory has no file of Redis: remove it",
+			d.path(wal.ImportName))
 	}
 	if d.record == nil {
 		d.record = &record{} // so Import sets the data aside
@@ -177,7 +179,7 @@ func (d *Dir) Import(volume *transfer.Volume, position uint64) error {
 		d.config.Log.Warn("the data in the files of Redis replace the node's. Its older data are set aside: "+
 			"delete them when you no longer need them", "event", "import", "kept", d.path(name))
 		if d.stop == nil {
-			d.config.Log.Warn("the last stop was not clean, so the node has only the users and the password of this start",
+			d.config.Log.Warn("the last stop was not clean, so the node has only the users of this start",
 				"event", "import")
 		}
 	}

@@ -201,7 +201,7 @@ func allWays() []way {
 
 // changesConnection reports whether later commands need another connection.
 func changesConnection(s *command.Spec) bool {
-	return slices.Contains([]string{"subscribe", "psubscribe", "ssubscribe", "monitor", "reset", "quit", "multi", "exec", "discard", "watch"}, s.Name)
+	return slices.Contains([]string{"subscribe", "psubscribe", "ssubscribe", "monitor", "reset", "quit", "multi", "exec", "discard", "watch", "psync", "sync"}, s.Name)
 }
 
 // try sends all requests in one way.
@@ -240,10 +240,15 @@ func (u *oracle) pipeline(t *testing.T, w way, at place, requests []request) {
 			reply := ""
 			for range len(w.before) + 1 + len(w.after) {
 				v, err := c.Receive()
-				if err != nil {
+				if err != nil && r.spec.Name == "sync" { // its file begins with empty lines, which are no reply
+					break
+				} else if err != nil {
 					t.Fatalf("%s %s: %v", w.prefix, r.line, err)
 				}
 				reply += errorsOf(v)
+			}
+			if strings.HasSuffix(r.spec.Name, "sync") && strings.HasPrefix(reply, resp.ErrNoPermChanges) {
+				reply = "" // the command was allowed, but its file has all keys
 			}
 			isDenied := strings.Contains(reply, "NOPERM") || strings.Contains(reply, "ACL failure in script")
 			isRefused := reply != "" && !w.can(r.spec) || strings.HasPrefix(reply, "MOVED") || strings.HasPrefix(reply, resp.ErrNotAllowedInMulti)

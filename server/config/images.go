@@ -97,7 +97,8 @@ func dragonfly() image {
 		{"DFLY_dbnum", sets("databases")},
 		{"DFLY_cache_mode", chooses("maxmemory-policy", "allkeys-lru", "noeviction")},
 	}}
-	for _, name := range strings.Fields("requirepass aclfile bind port unixsocket dir dbfilename maxmemory maxclients") {
+	const sameNames = "requirepass aclfile bind port unixsocket dir dbfilename maxmemory maxclients"
+	for name := range strings.FieldsSeq(sameNames) {
 		i.variables = append(i.variables, variable{i.flagPrefix + name, sets(name)})
 	}
 	for _, name := range strings.Fields(`DEV_ENV logtostderr alsologtostderr minloglevel version_check hz
