@@ -14,7 +14,8 @@ const (
 	// The time between two measurements.
 	minDiskPause = 10 * time.Millisecond
 	maxDiskPause = time.Second
-	// The oldest changes of the feed are deleted when writes have less room than a quarter of MinFreeBytes.
+	// The oldest changes of the feed are deleted when writes have less room than a quarter of MinFreeBytes, or an
+	// eighth of the next snapshot. With less, snapshots would follow each other without a pause.
 	changesFraction = 4
 )
 
@@ -60,6 +61,9 @@ func (n *Node) measureDisk() (r machine.DiskReport, err error) {
 	r.MinFreeBytes = int64(n.config.MinFreeBytes)
 	r.LogBytes, r.ValueBytes, r.WritingBytes = n.wal.Stats().Bytes, values.FileBytes, n.writingBytes.Load()
 	r.AllSnapshotsBytes = dir.SnapshotsBytes()
+	if feed := n.config.Changes; feed != nil {
+		r.FeedBytes = feed.Stats().Bytes
+	}
 	r.HeldBytes = n.config.values.Files.HeldBytes()
 	if f := n.newest.Load(); f != nil {
 		r.SnapshotBytes = f.bytes
@@ -83,7 +87,7 @@ func (n *Node) accountWith(r machine.DiskReport) *machine.DiskAccount {
 // makeRoom deletes what the node does not need if room is short. It returns the measurement after that.
 func (n *Node) makeRoom(r machine.DiskReport) (_ machine.DiskReport, err error) {
 	a := n.accountWith(r)
-	comfortBytes := a.MinFreeBytes / changesFraction
+	comfortBytes := max(a.MinFreeBytes, a.NextSnapshotBytes/2) / changesFraction
 	if a.RoomBytes() >= comfortBytes+a.LogBytes+a.SnapshotBytes { // the older snapshot causes no early one
 		return r, nil
 	}
@@ -93,10 +97,12 @@ func (n *Node) makeRoom(r machine.DiskReport) (_ machine.DiskReport, err error) 
 	if r, err = n.measureDisk(); err != nil || n.config.Changes == nil || r.IsCleaning {
 		return r, err
 	}
-	if lacking := comfortBytes - n.accountWith(r).RoomBytes(); lacking > 0 {
-		n.config.Changes.MakeRoom(lacking)
+	lackingBytes := comfortBytes - n.accountWith(r).RoomBytes()
+	if lackingBytes <= 0 {
+		return r, nil
 	}
-	return r, nil
+	n.config.Changes.MakeRoom(lackingBytes)
+	return n.measureDisk()
 }
 
 // MakeDiskRoom reports whether another file may take so many bytes now. It may use the room of the next snapshot, see

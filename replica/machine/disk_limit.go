@@ -24,7 +24,7 @@ const (
 
 // ownBytes returns what the node could use of its volume, if it had no files yet.
 func (a *DiskAccount) ownBytes() int64 {
-	return a.usableBytes() + a.LogBytes + a.AllSnapshotsBytes + a.ValueBytes + a.HeldBytes
+	return a.usableBytes() + a.LogBytes + a.AllSnapshotsBytes + a.ValueBytes + a.HeldBytes + a.FeedBytes
 }
 
 // fixedBytes is min-free-bytes, the ballast, and the segments that always stay.

@@ -13,7 +13,7 @@ func TestOwnLimitFollowsLastingChangesOfTheDisk(t *testing.T) {
 	m.limits.MaxMemoryBytes, m.limits.FollowsDisk = 400, true
 	for _, step := range []struct {
 		why                   string
-		free, log, forMs      int64
+		free, files, forMs    int64
 		want, wantOfTheVolume uint64
 	}{
 		{"an empty volume", 1200, 0, 0, 400, 400},
@@ -26,7 +26,8 @@ func TestOwnLimitFollowsLastingChangesOfTheDisk(t *testing.T) {
 		{"a larger volume", 3000, 0, 2000, 1000, 1000},
 	} {
 		report := reportOf(step.free, 120)
-		report.LogBytes = step.log
+		report.LogBytes, report.AllSnapshotsBytes = step.files/5, step.files/5
+		report.ValueBytes, report.HeldBytes, report.FeedBytes = step.files/5, step.files/5, step.files/5
 		for end := m.upMs() + step.forMs; m.upMs() <= end; m.UpMicros += 500_000 {
 			m.Disk(report)
 		}
