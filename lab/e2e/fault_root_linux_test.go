@@ -270,6 +270,8 @@ func TestNoRoomForTheRDBFile(t *testing.T) {
 	before := readFile(t, filepath.Join(dir, "dump.rdb"))
 	free := c.nodes[0].fill(t, 30<<20)
 	s.want(s.addr(), "SAVE", "no room", "INFO persistence", "rdb_last_bgsave_status:err", "SET other v", "OK")
+	free()
+	free = c.nodes[0].fill(t, 18<<20) // at a stop, the file may take the room of the next snapshot
 	if code := u.end(syscall.SIGTERM); code != exitError || !strings.Contains(readFile(t, u.output), "may get older") {
 		t.Errorf("exit code %d", code)
 	}
