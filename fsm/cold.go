@@ -43,6 +43,10 @@ func (s *Store) useValues() {
 // returns true.
 func (s *Store) Spill() (hasMore bool) { return s.space.Spill() }
 
+// GiveWay moves about so many bytes of values out of the memory, and reports whether there were any. Call it only
+// between entries.
+func (s *Store) GiveWay(bytes int64) bool { return s.space.GiveWay(bytes) }
+
 // PinnedBytes estimates what must stay in memory. It is the same on all nodes.
 func (s *state) PinnedBytes() int64 { return emptyBytes + s.space.PinnedBytes() }
 

@@ -16,7 +16,7 @@ import (
 //
 //   - No entry is longer than a twelfth of the least heap of all members, see Machine.Submit.
 //   - Clients with long requests wait for each other when memory is short, see package server.
-//   - Before each copy, the node frees garbage and cached values (MakeRoom).
+//   - Before each copy, the node frees garbage and cached values, and then spills values (MakeRoom).
 //   - A long request, message, change or entry of the log files waits until earlier ones have left room (allocate).
 
 const (
@@ -28,20 +28,46 @@ const (
 	maxRoomWait = 2 * time.Second
 )
 
-// MakeRoom prepares the heap for an allocation, and reports whether that fits. It may take as long as two
-// collections of garbage.
-func (n *Node) MakeRoom(bytes int) (fits bool) { return n.config.makeRoom(bytes) }
-
-func (c *Config) makeRoom(bytes int) (fits bool) {
-	if bytes < MinRoomBytes || c.CollectHeap == nil {
+// MakeRoom prepares the heap for an allocation, and reports whether that fits. It may take as long as some
+// collections of garbage, and a round of the applier.
+func (n *Node) MakeRoom(bytes int) (fits bool) {
+	if n.config.makeRoom(bytes) {
 		return true
+	}
+	for began := time.Now(); !n.applying.TryLock(); {
+		if time.Since(began) > fitInterval || !n.sleep(time.Millisecond) {
+			return false
+		}
+	}
+	defer n.applies.wake() // others have left their items to the holder of the lock
+	defer n.applying.Unlock()
+	return n.spillFor(bytes)
+}
+
+// spillFor is MakeRoom for the holder of n.applying.
+func (n *Node) spillFor(bytes int) (fits bool) {
+	c := &n.config
+	lackingBytes := c.lackingBytes(bytes)
+	if lackingBytes > 0 && n.Err() == nil && !isClosed(n.quit) && n.applier.Store().GiveWay(lackingBytes) {
+		lackingBytes = c.lackingBytes(bytes)
+	}
+	return lackingBytes <= c.HeapBytes/overdraftDivisor
+}
+
+// makeRoom is MakeRoom in the middle of a command, when no value can be spilled.
+func (c *Config) makeRoom(bytes int) (fits bool) { return c.lackingBytes(bytes) <= c.HeapBytes/overdraftDivisor }
+
+// lackingBytes frees garbage and cached values for an allocation, and returns what it still lacks.
+func (c *Config) lackingBytes(bytes int) int64 {
+	if bytes < MinRoomBytes || c.CollectHeap == nil {
+		return 0
 	}
 	lackingBytes := c.CollectHeap(int64(bytes))
 	if cachedBytes := c.values.Stats().CacheBytes; lackingBytes > 0 && cachedBytes > c.HeapBytes/minCacheDivisor {
 		c.values.SetCacheBytes(max(c.HeapBytes/minCacheDivisor, cachedBytes-lackingBytes))
 		lackingBytes = c.CollectHeap(int64(bytes))
 	}
-	return lackingBytes <= c.HeapBytes/overdraftDivisor
+	return lackingBytes
 }
 
 // purpose says what memory is for. A node needs the lower purposes to finish the work of the higher ones. The value is
@@ -142,7 +168,7 @@ func (n *Node) makeRoomForValues(items []machine.ApplyItem) {
 	if n.config.Changes != nil {
 		bytes *= 2
 	}
-	n.MakeRoom(bytes)
+	n.spillFor(bytes)
 }
 
 // LeastHeapBytes returns the least heap of all members, or 0 if that is not known.

@@ -330,6 +330,8 @@ func (n *Node) start(rec *wal.Recovered, store *fsm.Store) {
 	n.turns.Lock() // until everything has started
 	defer n.turns.Unlock()
 	c := n.config
+	n.applying.Lock() // a long message may ask the applier for room
+	defer n.applying.Unlock()
 	n.connect()
 	n.clock = clock{last: time.Now(), idle: 1, timer: time.NewTimer(c.Tick)}
 	if c.Changes != nil {

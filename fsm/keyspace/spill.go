@@ -49,6 +49,24 @@ func (s *Space) Spill() (hasMore bool) {
 	return !p.isFull && excess > h.restBytes
 }
 
+// GiveWay spills about so many bytes although they fit into the budget, because the node needs their memory. It reports
+// whether it has spilled any. No savepoint may be open.
+func (s *Space) GiveWay(bytes int64) bool {
+	spillableBytes := s.Bytes() - s.ColdBytes() - s.PinnedBytes()
+	if s.disk.budget.PoolBytes == 0 || spillableBytes <= 0 {
+		return false
+	}
+	h := &s.hand
+	p := spiller{space: s, leftBytes: min(bytes, 2*spillableBytes), within: h.within}
+	if p.toEnd() {
+		h.db, h.position, p.within = 0, 0, 0
+		p.toEnd()
+	}
+	h.within = p.within
+	s.openAccount()
+	return p.hasSpilled
+}
+
 // spiller spills until it has done some work.
 type spiller struct {
 	space      *Space

@@ -616,3 +616,31 @@ func TestARecordThatShrinksAndGainsAFieldKeepsItsKey(t *testing.T) {
 		}
 	}
 }
+
+func TestValuesThatFitGiveWayOnlyOnRequest(t *testing.T) {
+	for name, fill := range shapes {
+		s, _ := spilling(Budget{PoolBytes: 1 << 30})
+		fill(s)
+		spillFully(s)
+		if s.ColdBytes() > 0 {
+			t.Errorf("%s: %d bytes are cold", name, s.ColdBytes())
+		}
+		wantedBytes := s.Bytes() / 4
+		if !s.GiveWay(wantedBytes) || s.ColdBytes() < wantedBytes/2 || s.ColdBytes() > 2*wantedBytes {
+			t.Errorf("%s: %d bytes are cold, want about %d", name, s.ColdBytes(), wantedBytes)
+		}
+	}
+}
+
+// Each further byte of content moves at most two out of the memory.
+func TestThePoolHasNoCliff(t *testing.T) {
+	const poolBytes = 4 << 20
+	for _, fields := range []int{15_000, 18_000, 24_000} {
+		s, _ := spilling(Budget{PoolBytes: poolBytes})
+		putItems(s, "k", Hash, fields, 200)
+		spillFully(s)
+		if most := 2*max(0, s.Bytes()-poolBytes) + defaultCommandBytes; s.ColdBytes() > most {
+			t.Errorf("%d of %d bytes are cold, want at most %d", s.ColdBytes(), s.Bytes(), most)
+		}
+	}
+}
