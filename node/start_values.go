@@ -213,8 +213,10 @@ func (n *Node) fitMaxMemory(ctx context.Context, wanted map[string]string) error
 		return nil
 	}
 	return await.Done(ctx, "the limit of this start", func() (bool, error) { // the leader writes it at its next tick
-		settings := n.handle.Status().Store.Settings
-		return isHighEnough(settings.MaxMemoryOfNodes()), nil
+		store := n.handle.Status().Store
+		ofNodes := store.Settings.MaxMemoryOfNodes()
+		mustFall := n.config.Given(maxMemory) && store.MemoryBytes <= own && (ofNodes == 0 || ofNodes > own)
+		return isHighEnough(ofNodes) && !mustFall, nil
 	})
 }
 
