@@ -55,7 +55,9 @@ func (n *Node) spillFor(bytes int) (fits bool) {
 }
 
 // makeRoom is MakeRoom in the middle of a command, when no value can be spilled.
-func (c *Config) makeRoom(bytes int) (fits bool) { return c.lackingBytes(bytes) <= c.HeapBytes/overdraftDivisor }
+func (c *Config) makeRoom(bytes int) (fits bool) {
+	return c.lackingBytes(bytes) <= c.HeapBytes/overdraftDivisor
+}
 
 // lackingBytes frees garbage and cached values for an allocation, and returns what it still lacks.
 func (c *Config) lackingBytes(bytes int) int64 {

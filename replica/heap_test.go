@@ -7,18 +7,22 @@ import (
 	"testing/synctest"
 	"time"
 
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
 // nodeWithHeap returns a node that does not run. Its heap has room for freeBytes, and for what the cache gives back.
 func nodeWithHeap(t *testing.T, cachedBytes int, freeBytes *int64) *Node {
-	n := &Node{quit: make(chan struct{})}
+	n := &Node{quit: make(chan struct{}), applies: newQueue[machine.ApplyItem]()}
 	c := &n.config
 	c.HeapBytes, c.DataDir = 100<<20, wal.Dir{Path: t.TempDir(), FS: wal.OS()}
 	if err := c.openValues(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.closeValues)
+	n.applier = machine.NewApplier(fsm.New(c.Store), raft.SnapshotMeta{}, 1, machine.ApplierHooks{})
 	c.values.SetCacheBytes(c.HeapBytes)
 	value := bytes.Repeat([]byte("v"), 8<<10)
 	for range cachedBytes / len(value) {

@@ -71,7 +71,8 @@ func (j *journal) openBlock() *keyBlock {
 func (s *Space) restoreBlock(b *keyBlock) {
 	rest := b.bytes
 	if rest == nil {
-		if rest = s.disk.read(b.address); xxhash.Sum64(rest) != b.hash {
+		rest = s.disk.read(b.address)
+		if xxhash.Sum64(rest) != b.hash {
 			s.disk.damaged(b.address)
 		}
 	}
