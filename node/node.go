@@ -117,7 +117,7 @@ func (n *Node) build(ctx context.Context) context.Context {
 	}
 	n.program.Disk = wal.WithRetry(n.program.Disk, n.noteShortage)
 	n.redis = newRedisFiles(n)
-	n.areRedisFilesBehind = n.redis.IsBehind()
+	n.areRedisFilesBehind = n.config.AsRedis && n.config.HasNoPeers && n.redis.IsBehind()
 	n.server = server.New(server.Config{
 		Node: n.handle, Settings: n.settings, Metrics: n.metrics.Server, Log: log,
 		Shutdown: func() { n.cancel(nil) }, Version: Version, Changes: n.changes, RedisFiles: n.redis,

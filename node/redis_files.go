@@ -101,7 +101,7 @@ func (n *Node) noteStop(complete []server.RedisFile) {
 // errOfEarlyStop returns the result of a stop while the node loads. Exit code 0 would promise that Redis has all data.
 func (n *Node) errOfEarlyStop() error {
 	c := n.config
-	if !n.areRedisFilesBehind || !c.AsRedis || !c.HasNoPeers || !c.SavesAtStop() && !c.WritesAOF() {
+	if !n.areRedisFilesBehind || !c.SavesAtStop() && !c.WritesAOF() {
 		return nil
 	}
 	return errors.New("the node has all its data, but a Redis in this directory would get older ones, " +
