@@ -25,11 +25,13 @@ type (
 // ErrNoRoom means that the Values have no room for a snapshot that is being loaded.
 var ErrNoRoom = keyspace.ErrNoRoom
 
-// BudgetFor returns how a node uses its heap, of which the pinned data may take half; 0: it has no limit. The pool is
-// as large as the most pinned data with their buffer. So other data need no more memory than these.
+// BudgetFor returns how a node uses its heap, of which the pinned data may take half; 0: it has no limit.
+//
+// The pool is a third of the heap. Its pages cannot give way in the middle of a command, as the cache can. And the
+// limits of commands let one SORT, or the copies of a long request, take the rest.
 func BudgetFor(maxPinnedBytes int64) Budget {
 	heapBytes := 2 * maxPinnedBytes
-	return Budget{PoolBytes: maxPinnedBytes + heapBytes/16, BufferBytes: heapBytes / 16, CommandBytes: heapBytes / 8}
+	return Budget{PoolBytes: heapBytes / 3, BufferBytes: heapBytes / 16, CommandBytes: heapBytes / 8}
 }
 
 // useValues gives the keyspace the Values of the node.
@@ -151,7 +153,7 @@ type coldMeter struct {
 // leastHeapBytes is the memory of that node. The limits belong to the command level, so they do not use its Budget.
 func (c *coldMeter) leastHeapBytes() int64 { return 2 * c.pinnedLimitBytes }
 
-// mayBeCold reports whether the data take more than a third of the heap. Release 0.2.0 spills from there on.
+// mayBeCold reports whether the data take more than a third of the heap.
 func (m *meter) mayBeCold() bool {
 	return m.cold.pinnedLimitBytes > 0 && m.space.Bytes() > m.cold.leastHeapBytes()/3
 }

@@ -24,8 +24,7 @@ const keyHeadBytes = 6
 // savesInBlocks reports whether a key goes into a keyBlock. old is as for saveKey.
 func (s *Space) savesInBlocks(key, old []byte) bool {
 	d := s.disk
-	isLarge := d.budget.PoolBytes > 0 && d.freeBytes <= d.budget.PoolBytes*2/5 // a second copy would not fit
-	isDue := isLarge && s.journal.size > s.journalLimitBytes()/4 || d.budget.SpillsAll
+	isDue := d.isSpilling && s.journal.size > s.journalLimitBytes()/4 || d.budget.SpillsAll
 	return isDue && len(key) <= maxInline && (old == nil || !holdsLarge(old))
 }
 
