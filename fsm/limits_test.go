@@ -40,12 +40,6 @@ func newLimited(t *testing.T, shapeName string) *limited {
 	return l
 }
 
-// atLevel returns l, with both nodes at a lower level.
-func (l *limited) atLevel(level uint64) *limited {
-	l.origin.level, l.other.level = level, level
-	return l
-}
-
 func (l *limited) set(setting int, value uint64) {
 	l.origin.settings[setting], l.other.settings[setting] = value, value
 }
