@@ -191,6 +191,7 @@ func contentOf(s *Store) (all []string) {
 			if r.ExpireAt != 0 && r.ExpireAt <= s.now+1_000_000 {
 				return true
 			}
+			s.space.Find(db, r.Key, r) // a walk reads no cold value
 			payload := c.payload(r)
 			value := fmt.Sprintf("%.300q", payload)
 			if r.Kind == keyspace.Stream {

@@ -89,9 +89,11 @@ func TestOneEntryStaysWithinThePool(t *testing.T) {
 
 // growthOf executes a command and undoes it. It returns how much the heap has grown at most, and the bound for that.
 func (v *watchedValues) growthOf(s *Store, c *Command) (grownBytes, boundBytes int64) {
+	const replyBytes = 4 << 20 // a longer reply, or many more steps, end the command with an undo
 	s.index++
 	s.resetMeters()
-	reply := make([]byte, 0, 4<<20)
+	s.meters.writes.steps, s.meters.writes.replyBytes = 300_000, replyBytes/2
+	reply := make([]byte, 0, replyBytes)
 	hash, baseBytes := s.Hash(), liveBytes()
 	v.mostBytes, v.isOn = 0, true
 	var before savepoint
