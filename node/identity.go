@@ -13,6 +13,7 @@ import (
 	"redoubt/wal"
 )
 
+// errDatabases is a wal.ErrIdentity: the directory has another number of databases than the settings.
 var errDatabases = fmt.Errorf("%w", wal.ErrIdentity)
 
 // ownIdentity returns the identity in the data directory, if there is one.

@@ -44,7 +44,7 @@ func (n *Node) MakeRoom(bytes int) (fits bool) {
 	return n.spillFor(bytes)
 }
 
-// spillFor is MakeRoom for the holder of n.applying.
+// spillFor makes room for an allocation, and spills values if that is necessary. The caller holds n.applying.
 func (n *Node) spillFor(bytes int) (fits bool) {
 	c := &n.config
 	lackingBytes := c.lackingBytes(bytes)

@@ -225,7 +225,7 @@ func shutdown(c *conn, args [][]byte, dst []byte) []byte {
 // can take the port and load older files meanwhile. No write of a client is executed afterwards. It returns the
 // files that have all data.
 func (s *Server) SaveAtStop() (complete []RedisFile, err error) {
-	files := s.FilesAtStop()
+	files := s.filesAtStop()
 	if len(files) == 0 {
 		return nil, nil
 	}
@@ -248,8 +248,8 @@ func (s *Server) SaveAtStop() (complete []RedisFile, err error) {
 	return complete, s.saves.stopErr
 }
 
-// FilesAtStop returns the files that a clean stop writes. It begins with the one that Redis would load.
-func (s *Server) FilesAtStop() (files []RedisFile) {
+// filesAtStop returns the files that a clean stop writes. It begins with the one that Redis would load.
+func (s *Server) filesAtStop() (files []RedisFile) {
 	if s.writes(AOFFile) {
 		files = append(files, AOFFile)
 	}

@@ -2,12 +2,12 @@ package keyspace
 
 import "cmp"
 
-// A Space keeps its memory within a Budget in two ways. Its callers know nothing of either.
+// A Space keeps its memory within a Budget in two ways. Its callers need not do anything for that.
 //
 //   - Between entries, Spill moves values out until the content fits into its share of the pool.
 //   - Within an entry, each place that allocates counts its bytes. When the entry has used up its room, a change
 //     spills what it has changed. Trees do that in makeRoom, strings in Text.makeRoom, and keys in Space.write. An undo
-//     uses the same three.
+//     goes through the same functions.
 //
 // A change spills only its own value, because the command may be in the middle of reading any other.
 
@@ -109,14 +109,16 @@ func spillerOfChange(d *disk) *spiller {
 	return &spiller{space: d.space, leftBytes: d.budget.commandBytes() / 2}
 }
 
-// makeRoom is called after each change of a tree. A small collection waits until its key is written, and gets a stub.
+// makeRoom spills leaves of a collection if the entry has no room left. It is called after each change of a tree.
+// It skips a small collection, because Space.write spills that as a whole.
 func (t *tree) makeRoom(g *generations) {
 	if d := g.disk; d.hasNoRoom() && !t.isDatabase && !d.isStubSized(t) {
 		spillerOfChange(d).items(t, g, 0)
 	}
 }
 
-// makeRoom is called after each change of a Text. One of a single block waits for its key, too.
+// makeRoom spills blocks of a Text if the entry has no room left. It is called after each change of the Text.
+// It skips a Text of one block, because Space.write spills that as a whole.
 func (t *Text) makeRoom(g *generations) {
 	if g.disk.hasNoRoom() && t.length > blockBytes {
 		spillerOfChange(g.disk).blocks(t, g)

@@ -78,7 +78,7 @@ func (d *Dir) Open() (mustImport bool, err error) {
 		case isHandedOver && sets[0].IsChosen:
 			return true, nil
 		// The node does not know its history before it has loaded its data.
-		// After a stop, no client was there to export.
+		// An export that is new after a clean stop is a backup that somebody has put there.
 		case d.stop != nil || !d.record.isExport(s, s.History):
 			return false, d.refuseStart(s)
 		}
@@ -100,7 +100,7 @@ func (d *Dir) checkWantedImport(sets []dataSet) error {
 			d.path(wal.ImportName))
 	}
 	if d.record == nil {
-		d.record = &record{} // so Import sets the data aside
+		d.record = &record{} // Import sets the node's data aside only if there is a record
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (d *Dir) keepUnknown(sets []dataSet) {
 	}
 }
 
-// lastStop returns nil if the log was written after the stop that a record describes. r may be nil.
+// lastStop returns the clean stop that r describes. It returns nil if the node has run since then, or if r is nil.
 func (d *Dir) lastStop(r *record) (*Stop, error) {
 	if r == nil || r.Stop == nil {
 		return nil, nil
@@ -146,7 +146,7 @@ func (d *Dir) IsBehind() bool {
 	return hasData && !stop.hasHandedOver(d.usesAOF())
 }
 
-// Users returns those that the node had at its last stop, or nil if that was not clean. It is called before Import.
+// Users returns the ACL users of the node's last stop, or nil if that stop was not clean. Call it before Import.
 func (d *Dir) Users() []byte {
 	var interrupted record // of an import that has set the data aside
 	if d.record == nil && d.config.Own.LoadRedisRecord(&interrupted) == nil {
