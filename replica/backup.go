@@ -10,6 +10,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/machine"
+	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -105,7 +106,7 @@ type fencingReader struct {
 
 func (r fencingReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
-	if err != nil && err != io.EOF && !errors.Is(err, wal.ErrReaderEnded) {
+	if err != nil && err != io.EOF && !errors.Is(err, valuefile.ErrReaderEnded) {
 		r.node.fence(err)
 	}
 	return n, err

@@ -8,6 +8,7 @@ import (
 	"redoubt/raft"
 	"redoubt/replica/cold"
 	"redoubt/replica/machine"
+	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -19,7 +20,7 @@ const keepSnapshots = 2
 // there are value files. After Create, call Commit or Abort.
 type SnapshotWriter struct {
 	dir    wal.Dir
-	values *wal.ValueFiles
+	values *valuefile.Files
 	isThin bool
 	next   uint64 // the offset of the first value that is newer than the view
 
@@ -112,7 +113,7 @@ func (w *SnapshotWriter) WritePiece(maxBytes int) (last bool, err error) {
 		_, err = w.writer.Write(w.piece)
 	}
 	for omitted := w.state.Omitted(); len(omitted) > 0 && err == nil; omitted = omitted[1:] {
-		err = w.writer.(*wal.ThinWriter).Omit(wal.Extent(omitted[0]))
+		err = w.writer.(*valuefile.ThinWriter).Omit(valuefile.Extent(omitted[0]))
 	}
 	return last, err
 }
@@ -133,7 +134,7 @@ func (w *SnapshotWriter) Commit() (file wal.SnapshotFile, err error) {
 	return w.file, w.dir.RemoveOldSnapshots(w.file.Meta.Index, keep)
 }
 
-// Clean frees the values that the committed snapshot does not need, see wal.ValueFiles.Clean.
+// Clean frees the values that the committed snapshot does not need, see valuefile.Files.Clean.
 func (w *SnapshotWriter) Clean(keptBytes int64, isStopped func() bool) error {
 	if !w.isThin {
 		return nil

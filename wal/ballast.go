@@ -12,7 +12,7 @@ import (
 // to the ballast when the ballast is created. It is less on a small volume.
 const ReserveBytes = 32 << 20
 
-func (d Dir) reserveBytes() uint64 { return uint64(d.scaled(ReserveBytes)) }
+func (d Dir) reserveBytes() uint64 { return uint64(d.Scaled(ReserveBytes)) }
 
 // ReleaseBallast deletes the ballast file to free its space. Call it if the disk is too full
 // for the snapshot that would allow a compaction. Append calls it by itself. The next Compact

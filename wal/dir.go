@@ -16,6 +16,9 @@ const (
 	filePerm fs.FileMode = 0o600
 )
 
+// ValuesName is the directory of package valuefile.
+const ValuesName = "values"
+
 // Dir is a data directory.
 type Dir struct {
 	Path string
@@ -31,13 +34,16 @@ const (
 	maxShrinking = 64
 )
 
-// scaled returns the size on this volume of something that takes usualBytes on a large one.
-func (d Dir) scaled(usualBytes int64) int64 {
+// Scaled returns the size on this volume of something that takes usualBytes on a large one.
+func (d Dir) Scaled(usualBytes int64) int64 {
 	if d.VolumeBytes == 0 || d.VolumeBytes >= largeVolumeBytes {
 		return usualBytes
 	}
 	return max(usualBytes*d.VolumeBytes/largeVolumeBytes, usualBytes/maxShrinking)
 }
+
+// SegmentBytes returns the usual size of a segment of the log.
+func (d Dir) SegmentBytes() int64 { return d.Scaled(defaultSegmentBytes) }
 
 // FreeBytes returns how many bytes can still be written to the file system of d.
 func (d Dir) FreeBytes() (uint64, error) {
@@ -58,13 +64,13 @@ func (d Dir) lock(path string) (io.Closer, error) {
 	return held, err
 }
 
-// makeDir creates the directory and its missing parents and makes them durable.
-func makeDir(f FS, path string) error {
+// MakeDir creates the directory and its missing parents and makes them durable.
+func MakeDir(f FS, path string) error {
 	path = filepath.Clean(path)
 	parent := filepath.Dir(path)
 	err := f.Mkdir(path, dirPerm)
 	if errors.Is(err, fs.ErrNotExist) && parent != path {
-		if err := makeDir(f, parent); err != nil {
+		if err := MakeDir(f, parent); err != nil {
 			return err
 		}
 		err = f.Mkdir(path, dirPerm)
@@ -92,8 +98,8 @@ func syncParents(f FS, path string) error {
 	return nil
 }
 
-// listDir returns the names in a directory, and none if it does not exist.
-func listDir(f FS, path string) ([]string, error) {
+// ListDir returns the names in a directory, and none if it does not exist.
+func ListDir(f FS, path string) ([]string, error) {
 	names, err := f.ReadDir(path)
 	return names, ignoreMissing(err)
 }

@@ -38,7 +38,7 @@ func ParseDiverged(name string) (s DivergedState, ok bool) {
 
 // Diverged lists the saved states, the oldest first.
 func (d Dir) Diverged() (states []DivergedState, err error) {
-	names, err := listDir(d.FS, d.path(divergedName))
+	names, err := ListDir(d.FS, d.path(divergedName))
 	for _, name := range names {
 		if s, ok := ParseDiverged(name); ok {
 			states = append(states, s)
@@ -56,14 +56,14 @@ func (d Dir) SaveDiverged(s DivergedState, write func(io.Writer) error) (string,
 	if err != nil || slices.Contains(saved, s) {
 		return path, err
 	}
-	if err := makeDir(d.FS, d.path(divergedName)); err != nil {
+	if err := MakeDir(d.FS, d.path(divergedName)); err != nil {
 		return "", err
 	}
 	f, err := d.FS.OpenFile(temp, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, filePerm)
 	if err != nil {
 		return "", err
 	}
-	if err = write(&syncedFile{File: f}); err == nil {
+	if err = write(&SyncedFile{File: f}); err == nil {
 		err = f.Sync()
 	}
 	if err != nil {

@@ -22,7 +22,7 @@
 //	wal/<seq>       segments, named after their first frame, 20 digits
 //	snap/<id>.snap  snapshots, id = index-term-random
 //	snap/<id>.recv  a snapshot that is being received; a restart keeps it
-//	values/<range>  values that are not in memory, named after their offsets
+//	values/<range>  values that are not in memory (package valuefile)
 //	torn/*.torn     copies of unfinished frames that were cut off; at most 8 of 16 MB
 //	diverged/       states that differed from those of other nodes, as snapshot files; at most 3
 //	changes/        the feed of package changes, if there is one
@@ -95,7 +95,7 @@
 //
 //	bytes  field
 //	8      "RDBTSNAP"
-//	4      version 1, or 2 for a thin snapshot (snapshot_thin.go)
+//	4      version 1, or 2 for a thin snapshot (package valuefile)
 //	4      length n of the configuration
 //	8      random part of the id
 //	8, 8   index, term
@@ -107,18 +107,6 @@
 //	8, 8   number of chunks, bytes of the payload
 //	4      checksum of the header again: proves that header and trailer belong together
 //	4      checksum of the trailer up to here
-//
-// # Value files
-//
-// All values that a directory has ever stored lie one after the other in a space of offsets. Each is followed by a
-// checksum of 4 bytes, which starts with its offset. A file has a range of this space:
-//
-//	values/<first>        all bytes from the offset first on; a process never continues the file of another
-//	values/<first>-<end>  a compacted file: the values that were still needed, and an index (values_file.go)
-//
-// Only the newest snapshot needs values. They and the names of their files are durable before it is renamed. A file is
-// deleted only when a durable snapshot needs nothing of it, or when a compacted file with its range is durable. So a
-// crash may leave too many files, but never too few. The next start deletes them.
 //
 // # Write rules, and the state after a crash
 //

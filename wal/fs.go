@@ -45,9 +45,9 @@ type extender interface {
 	extend(from, to int64) error
 }
 
-// readAheader is a File that can begin to read bytes which will be needed soon.
-type readAheader interface {
-	readAhead(offset, length int64)
+// ReadAheader is a File that can begin to read bytes which will be needed soon.
+type ReadAheader interface {
+	ReadAhead(offset, length int64)
 }
 
 // reserver is a File that can allocate blocks without writing them.

@@ -166,7 +166,7 @@ func (d Dir) create(id Identity, fill func(Identity) error) error {
 	if err := id.validate(); err != nil {
 		return err
 	}
-	if err := makeDir(d.FS, d.Path); err != nil {
+	if err := MakeDir(d.FS, d.Path); err != nil {
 		return wrap(err)
 	}
 	if err := syncParents(d.FS, d.Path); err != nil {

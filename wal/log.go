@@ -45,10 +45,10 @@ type Options struct {
 }
 
 func (o Options) withDefaults(d Dir) (Options, error) {
-	o.SegmentBytes = cmp.Or(o.SegmentBytes, int(d.scaled(defaultSegmentBytes)))
+	o.SegmentBytes = cmp.Or(o.SegmentBytes, int(d.SegmentBytes()))
 	o.FrameBytes = cmp.Or(o.FrameBytes, defaultFrameBytes)
 	o.CacheBytes = cmp.Or(o.CacheBytes, raft.DefaultCacheBytes)
-	o.BallastBytes = max(cmp.Or(o.BallastBytes, d.scaled(defaultBallastBytes)), 0)
+	o.BallastBytes = max(cmp.Or(o.BallastBytes, d.Scaled(defaultBallastBytes)), 0)
 	if o.SegmentBytes < minSegmentBytes || o.SegmentBytes > maxSegmentBytes {
 		return o, fmt.Errorf("wal: segments of %d bytes: allowed are %d to %d",
 			o.SegmentBytes, minSegmentBytes, maxSegmentBytes)

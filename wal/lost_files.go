@@ -3,7 +3,6 @@ package wal
 import (
 	"errors"
 	"io/fs"
-	"slices"
 )
 
 // A node goes on with files that are open, also if somebody has deleted them. But its next start needs their names.
@@ -18,27 +17,11 @@ func (l *Log) LostFile() string {
 		paths = append(paths, l.dir.path(segmentsName, segment{first: first}.name()))
 	}
 	l.statsMu.Unlock()
-	return l.dir.firstMissing(paths)
+	return l.dir.LostFile(paths...)
 }
 
-// LostFile returns the path of a value file that no longer exists, or "".
-func (v *ValueFiles) LostFile() string {
-	var paths []string
-	v.mu.Lock()
-	for _, f := range v.set.files {
-		isUnwritten := slices.ContainsFunc(v.pending, func(b *valueBuffer) bool { return b.offset == f.first })
-		if !isUnwritten {
-			paths = append(paths, v.path(f.name))
-		}
-	}
-	v.mu.Unlock()
-	return v.dir.firstMissing(paths)
-}
-
-// LostFile returns path if that file no longer exists; otherwise "".
-func (d Dir) LostFile(path string) string { return d.firstMissing([]string{path}) }
-
-func (d Dir) firstMissing(paths []string) string {
+// LostFile returns the first of the paths whose file no longer exists, or "".
+func (d Dir) LostFile(paths ...string) string {
 	for _, path := range paths {
 		if _, _, err := d.FS.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			return path

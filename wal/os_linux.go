@@ -35,6 +35,7 @@ func (f osFile) extend(from, to int64) error {
 	return err
 }
 
-func (f osFile) readAhead(offset, length int64) {
+// ReadAhead implements ReadAheader.
+func (f osFile) ReadAhead(offset, length int64) {
 	_ = unix.Fadvise(int(f.Fd()), offset, length, unix.FADV_WILLNEED) // the read reports errors
 }

@@ -19,7 +19,7 @@ func (l *Log) repair(s *scan, rec *Recovered) error {
 	rec.Clean = s.clean
 	snaps := l.dir.path(snapshotsName)
 	for _, dir := range []string{s.dir, snaps} {
-		if err := l.dir.withBallast(func() error { return makeDir(l.dir.FS, dir) }); err != nil {
+		if err := l.dir.withBallast(func() error { return MakeDir(l.dir.FS, dir) }); err != nil {
 			return err
 		}
 	}
@@ -58,7 +58,7 @@ func (l *Log) rewriteTail(s *scan) error {
 func (l *Log) keepTorn(s *scan) (string, error) {
 	f, dir := l.dir.FS, l.dir.path(tornName)
 	path := filepath.Join(dir, fmt.Sprintf("%s-%012d.torn", s.segments.tail().name(), s.torn.offset))
-	err := makeDir(f, dir)
+	err := MakeDir(f, dir)
 	if err == nil {
 		err = writeFile(f, path, s.torn.bytes[:min(len(s.torn.bytes), maxTornBytes)])
 	}

@@ -10,7 +10,7 @@ import (
 // CreateFrom is CreateWithState for an empty directory. If d contains anything besides lost+found, the
 // error is ErrNotEmpty.
 func (d Dir) CreateFrom(id Identity, meta raft.SnapshotMeta, write func(io.Writer) error) error {
-	names, err := listDir(d.FS, d.Path)
+	names, err := ListDir(d.FS, d.Path)
 	if err != nil {
 		return wrap(err)
 	}

@@ -75,7 +75,7 @@ func TestCreatedStateIsNeverReplaced(t *testing.T) {
 // The data directory may be the home directory of a user.
 func TestFilesOfAUserAreLeftAlone(t *testing.T) {
 	dir := dataDir(fastDir(t))
-	others := []string{"snap/firefox/profile", "snap/notes", "snap/mail.recv", "wal/notes", "values/notes.tmp", "torn/notes"}
+	others := []string{"snap/firefox/profile", "snap/notes", "snap/mail.recv", "wal/notes", "torn/notes"}
 	for i := range maxTornFiles {
 		others = append(others, fmt.Sprint("torn/notes", i))
 	}
@@ -96,10 +96,6 @@ func TestFilesOfAUserAreLeftAlone(t *testing.T) {
 		t.Fatalf("the snapshots are %q: %v", names, err)
 	}
 	must(dir.removeOvertaken(9))
-	values, err := dir.OpenValues(ValueOptions{})
-	must(err)
-	defer values.Close()
-	must(values.RemoveUnused())
 	must(dir.removeOldTorn())
 	for _, name := range others {
 		_, err := os.Stat(dir.path(name))

@@ -182,7 +182,7 @@ func (s *scan) end(path string, data []byte, reason string, following uint64) er
 // list returns the numbers of the first frames of all segments. It returns none if the
 // directory does not exist, and ignores files with other names.
 func (s *scan) list() ([]uint64, error) {
-	names, err := listDir(s.fs, s.dir)
+	names, err := ListDir(s.fs, s.dir)
 	if err != nil {
 		return nil, wrap(err)
 	}

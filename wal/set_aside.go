@@ -39,7 +39,7 @@ func (d Dir) SetAside(name string) error {
 		return err
 	}
 	defer held.Close()
-	if err := makeDir(d.FS, d.path(name+unfinishedSuffix)); err != nil {
+	if err := MakeDir(d.FS, d.path(name+unfinishedSuffix)); err != nil {
 		return wrap(err)
 	}
 	return wrap(d.moveDataTo(name))
@@ -47,7 +47,7 @@ func (d Dir) SetAside(name string) error {
 
 // FinishSetAside continues a SetAside that a crash has interrupted, if there is one.
 func (d Dir) FinishSetAside() error {
-	names, err := listDir(d.FS, d.Path)
+	names, err := ListDir(d.FS, d.Path)
 	if err != nil {
 		return wrap(err)
 	}
@@ -67,7 +67,7 @@ func (d Dir) moveDataTo(name string) error {
 			return err
 		}
 	}
-	for _, directory := range []string{segmentsName, snapshotsName, valuesName, tornName, divergedName, ChangesName} {
+	for _, directory := range []string{segmentsName, snapshotsName, ValuesName, tornName, divergedName, ChangesName} {
 		from := Dir{Path: d.path(directory), FS: d.FS}
 		if err := moveOwnFiles(from, Dir{Path: to.path(directory), FS: d.FS}); err != nil {
 			return err
@@ -91,7 +91,7 @@ func moveOwnFiles(from, to Dir) error {
 	if err != nil {
 		return ignoreMissing(err)
 	}
-	if err := makeDir(to.FS, to.Path); err != nil {
+	if err := MakeDir(to.FS, to.Path); err != nil {
 		return err
 	}
 	own := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !numberedName.MatchString(name) })

@@ -17,6 +17,7 @@ import (
 const (
 	snapshotMagic        = "RDBTSNAP"
 	snapshotVersion      = 1
+	thinSnapshotVersion  = 2
 	snapshotFixedBytes   = 40 // header before the configuration
 	snapshotTrailerBytes = 32
 	chunkHeaderBytes     = 8
@@ -39,11 +40,11 @@ type SnapshotFile struct {
 	ID   string // unique in the cluster; the file name without suffix
 	Meta raft.SnapshotMeta
 	Size int64 // of the file
-	// IsThin: the payload needs the value files, see ValueFiles.StateOf.
+	// IsThin: the payload needs the value files, see package valuefile.
 	IsThin bool
 	fs     FS
-	values *ValueSet // not nil: the file at Path is thin, and is read with these values
-	lease  *lease    // see SnapshotToSend
+	// Filter, if not nil, gets each opened file, and returns what is read in its place.
+	Filter func(RawSnapshot) (RawSnapshot, error)
 }
 
 // snapshotID returns the id of a snapshot. Ids sort by index and term, and the random part
@@ -65,7 +66,7 @@ func parseSnapshotID(id string) (index, term, random uint64, ok bool) {
 // It is not safe for concurrent use.
 type SnapshotWriter struct {
 	*SnapshotEncoder
-	f    syncedFile
+	f    SyncedFile
 	file SnapshotFile
 }
 
@@ -75,9 +76,17 @@ func (d Dir) CreateSnapshot(meta raft.SnapshotMeta, random uint64) (*SnapshotWri
 	return d.createSnapshot(meta, random, snapshotVersion)
 }
 
+// CreateThinSnapshot is CreateSnapshot for a payload that needs the value files.
+func (d Dir) CreateThinSnapshot(meta raft.SnapshotMeta, random uint64) (*SnapshotWriter, error) {
+	return d.createSnapshot(meta, random, thinSnapshotVersion)
+}
+
+// SyncSnapshots makes the names of the snapshots durable.
+func (d Dir) SyncSnapshots() error { return ignoreMissing(d.FS.SyncDir(d.path(snapshotsName))) }
+
 func (d Dir) createSnapshot(meta raft.SnapshotMeta, random uint64, version uint32) (*SnapshotWriter, error) {
 	snaps := d.path(snapshotsName)
-	if err := makeDir(d.FS, snaps); err != nil {
+	if err := MakeDir(d.FS, snaps); err != nil {
 		return nil, wrapSnapshot(err)
 	}
 	id := snapshotID(meta.Index, meta.Term, random)
@@ -86,7 +95,7 @@ func (d Dir) createSnapshot(meta raft.SnapshotMeta, random uint64, version uint3
 	if err != nil {
 		return nil, wrapSnapshot(err)
 	}
-	w := &SnapshotWriter{f: syncedFile{File: f}, file: SnapshotFile{Path: path, ID: id, Meta: meta, fs: d.FS}}
+	w := &SnapshotWriter{f: SyncedFile{File: f}, file: SnapshotFile{Path: path, ID: id, Meta: meta, fs: d.FS}}
 	w.file.IsThin = version == thinSnapshotVersion
 	if w.SnapshotEncoder, err = encodeSnapshot(&w.f, version, meta, random); err != nil {
 		w.Abort()
@@ -108,13 +117,16 @@ func (d Dir) WriteSnapshot(meta raft.SnapshotMeta, random uint64, write func(io.
 	return w.Commit()
 }
 
-// syncedFile is a file that is synced from time to time while it is written.
-type syncedFile struct {
+// SyncedFile is a file that is synced from time to time while it is written.
+type SyncedFile struct {
 	File
 	size, dirty int64 // bytes written, and those since the last fsync
 }
 
-func (f *syncedFile) Write(b []byte) (int, error) {
+// Size returns the number of written bytes.
+func (f *SyncedFile) Size() int64 { return f.size }
+
+func (f *SyncedFile) Write(b []byte) (int, error) {
 	n, err := f.File.Write(b)
 	f.size += int64(n)
 	f.dirty += int64(n)
@@ -203,7 +215,7 @@ func (d Dir) Snapshot(index, term uint64) (SnapshotFile, bool, error) {
 
 // listSnapshots returns the names of all complete snapshots in ascending order.
 func (d Dir) listSnapshots() ([]string, error) {
-	files, err := listDir(d.FS, d.path(snapshotsName))
+	files, err := ListDir(d.FS, d.path(snapshotsName))
 	if err != nil {
 		return nil, wrap(err)
 	}

@@ -182,3 +182,10 @@ func decodeSnapshotTrailer(b []byte) (t snapshotTrailer, reason string) {
 		headerSum: le.Uint32(b[24:]),
 	}, ""
 }
+
+// SnapshotSize returns the size of the file for a payload.
+func SnapshotSize(meta raft.SnapshotMeta, payloadBytes int64) int64 {
+	chunks := (payloadBytes + snapshotChunkBytes - 1) / snapshotChunkBytes
+	header := appendSnapshotHeader(nil, snapshotVersion, 0, meta)
+	return int64(len(header)) + chunks*chunkHeaderBytes + payloadBytes + snapshotTrailerBytes
+}

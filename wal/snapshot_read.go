@@ -44,6 +44,9 @@ func (f SnapshotFile) Open() (*SnapshotReader, error) {
 // Meta says of which entry the snapshot is.
 func (r *SnapshotReader) Meta() raft.SnapshotMeta { return r.header.meta }
 
+// Random returns the random part of the id of the snapshot.
+func (r *SnapshotReader) Random() uint64 { return r.header.random }
+
 // ReadSnapshot reads a snapshot from r, which it never closes. Errors name it as path.
 func ReadSnapshot(r io.Reader, path string) (*SnapshotReader, error) {
 	h, err := readSnapshotHeader(r, path)
@@ -72,14 +75,10 @@ func (f SnapshotFile) OpenRaw() (RawSnapshot, error) {
 	if err != nil {
 		return nil, wrapSnapshot(err)
 	}
-	var raw RawSnapshot = file
-	if f.values != nil {
-		raw = &expansion{thin: file, path: f.Path, values: f.values}
+	if f.Filter != nil {
+		return f.Filter(file)
 	}
-	if f.lease != nil {
-		return f.lease.adopt(raw)
-	}
-	return raw, nil
+	return file, nil
 }
 
 // Check reads the whole file. If it is damaged, the error is a *CorruptError.

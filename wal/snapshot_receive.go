@@ -50,7 +50,7 @@ func (d Dir) ReceiveSnapshot(
 		return nil, 0, fmt.Errorf("wal: snapshot of %d bytes", size)
 	}
 	snaps := d.path(snapshotsName)
-	if err := makeDir(d.FS, snaps); err != nil {
+	if err := MakeDir(d.FS, snaps); err != nil {
 		return nil, 0, wrapSnapshot(err)
 	}
 	r = &SnapshotReceiver{

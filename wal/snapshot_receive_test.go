@@ -182,7 +182,7 @@ func TestReceiveResumes(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := newDir(t)
 			path := dir.path(snapshotsName, f.ID+receivedSuffix)
-			if err := errors.Join(makeDir(dir.FS, filepath.Dir(path)), os.WriteFile(path, tt.have(), filePerm)); err != nil {
+			if err := errors.Join(MakeDir(dir.FS, filepath.Dir(path)), os.WriteFile(path, tt.have(), filePerm)); err != nil {
 				t.Fatal(err)
 			}
 			l, _ := mustOpen(t, dir, small) // a restart keeps the stored bytes

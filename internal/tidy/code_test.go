@@ -42,7 +42,7 @@ var layers = strings.Fields(`
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
 	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/hll fsm
 
-	replica/changes replica/cold replica/peer replica/machine replica
+	replica/changes replica/valuefile replica/cold replica/peer replica/machine replica
 
 	server/netpoll server/config server/pubsub server/stats server/status server
 

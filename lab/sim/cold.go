@@ -8,6 +8,7 @@ import (
 	"redoubt/replica"
 	"redoubt/replica/cold"
 	"redoubt/replica/machine"
+	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -29,7 +30,7 @@ func (n *node) openValues() (v *coldValues, err error) {
 		all := fsm.Budget{PoolBytes: 1, SpillsAll: true}
 		v.budget = pick(n.rng, fsm.Budget{}, all, all, all, fsm.Budget{PoolBytes: 1000, BufferBytes: 500})
 		options.CacheBytes, options.SegmentBytes = pick[int64](n.rng, 0, 500, 50_000), pick(n.rng, 1, 200)
-		options.Files = wal.ValueOptions{MinFileBytes: pick[int64](n.rng, 30, 300, 3000), Due: n.flushSoon}
+		options.Files = valuefile.Options{MinFileBytes: pick[int64](n.rng, 30, 300, 3000), Due: n.flushSoon}
 	}
 	if v.Store, err = cold.Open(n.dir, options); err == nil {
 		v.Failed = func(err error) {

@@ -1,4 +1,4 @@
-// Package cold keeps the values that a keyspace has spilled. It puts a cache before the value files of package wal,
+// Package cold keeps the values that a keyspace has spilled. It puts a cache before the files of package valuefile,
 // and implements fsm.Values with both.
 //
 //	store.go  reads, prefetches and errors

@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
 // Options are all optional.
 type Options struct {
-	Files        wal.ValueOptions
+	Files        valuefile.Options
 	CacheBytes   int64 // until SetCacheBytes
 	SegmentBytes int   // of the cache
 	// Go runs a read beside its caller. nil: one read comes after the other.
@@ -29,7 +30,7 @@ const maxParallelReads = 32
 
 // Store has the cold values of one node. It is safe for concurrent use.
 type Store struct {
-	Files *wal.ValueFiles
+	Files *valuefile.Files
 	// Failed is called for each read that has failed or is damaged, before the reader gets the error. Set it before
 	// other goroutines use the Store.
 	Failed func(error)
@@ -44,7 +45,7 @@ type Store struct {
 
 // Open opens the value files of a data directory that the caller has locked.
 func Open(dir wal.Dir, o Options) (*Store, error) {
-	files, err := dir.OpenValues(o.Files)
+	files, err := valuefile.Open(dir, o.Files)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +73,7 @@ func MaxPinnedBytes(heapBytes int64) int64 { return heapBytes / 2 }
 // The default directory is $TMPDIR or else /var/tmp, because /tmp is often in memory.
 func Scratch(directory string, heapBytes int64, c *fsm.Config) (release func()) {
 	dir := wal.Dir{Path: cmp.Or(directory, os.Getenv("TMPDIR"), "/var/tmp"), FS: wal.OS()}
-	files := wal.ValueOptions{ScratchName: ".redoubt-" + rand.Text() + "-"}
+	files := valuefile.Options{ScratchName: ".redoubt-" + rand.Text() + "-"}
 	s, _ := Open(dir, Options{Files: files, CacheBytes: heapBytes / 8}) // it reads nothing
 	c.Values, c.Budget = s.Values(), Budget(heapBytes)
 	return s.Files.Close
@@ -81,7 +82,7 @@ func Scratch(directory string, heapBytes int64, c *fsm.Config) (release func()) 
 // SetCacheBytes returns when the cache is within a new limit.
 func (s *Store) SetCacheBytes(maxBytes int64) { s.cache.setLimit(maxBytes) }
 
-// Clear deletes all values, see wal.ValueFiles.RemoveAll.
+// Clear deletes all values, see valuefile.Files.RemoveAll.
 func (s *Store) Clear() error {
 	s.cache.clear()
 	return s.Files.RemoveAll()
@@ -95,14 +96,14 @@ func (s *Store) EndScans() { s.hasEndedScans.Store(true) }
 
 // Stats are figures since the start of the process.
 type Stats struct {
-	wal.ValueStats
+	valuefile.Stats
 	CacheBytes   int64
 	Hits, Misses uint64 // of commands in the cache
 }
 
 // Stats returns the current figures.
 func (s *Store) Stats() Stats {
-	stats := Stats{ValueStats: s.Files.Stats(), Misses: s.misses.Load()}
+	stats := Stats{Stats: s.Files.Stats(), Misses: s.misses.Load()}
 	s.cache.mu.Lock()
 	defer s.cache.mu.Unlock()
 	stats.CacheBytes, stats.Hits = s.cache.bytes(), s.cache.hits
@@ -115,10 +116,10 @@ func (s *Store) Values() fsm.Values { return values{store: s} }
 // values implements fsm.Values.
 type values struct {
 	store *Store
-	held  *wal.ValueSet // nil: the current files
+	held  *valuefile.Set // nil: the current files
 }
 
-func (v values) files() *wal.ValueSet {
+func (v values) files() *valuefile.Set {
 	if v.held != nil {
 		return v.held.Hold()
 	}
@@ -162,9 +163,9 @@ const walkShare = 8
 
 func (v values) ReadMany(addresses []fsm.Address, passedBytes int) ([][]byte, error) {
 	s, began := v.store, time.Now()
-	extents := make([]wal.Extent, len(addresses))
+	extents := make([]valuefile.Extent, len(addresses))
 	for i, a := range addresses {
-		extents[i] = wal.Extent(a)
+		extents[i] = valuefile.Extent(a)
 	}
 	files := v.files()
 	defer files.Release()
@@ -187,12 +188,12 @@ func (v values) ReadAhead(a fsm.Address) {
 	if !v.IsCached(a) {
 		files := v.files()
 		defer files.Release()
-		files.ReadAhead(wal.Extent(a))
+		files.ReadAhead(valuefile.Extent(a))
 	}
 }
 
-func (s *Store) read(files *wal.ValueSet, a fsm.Address) ([]byte, error) {
-	b, err := files.Read(wal.Extent(a))
+func (s *Store) read(files *valuefile.Set, a fsm.Address) ([]byte, error) {
+	b, err := files.Read(valuefile.Extent(a))
 	if err != nil {
 		s.Failed(err)
 	}
@@ -200,7 +201,7 @@ func (s *Store) read(files *wal.ValueSet, a fsm.Address) ([]byte, error) {
 }
 
 // fetch reads a value into the cache.
-func (s *Store) fetch(files *wal.ValueSet, a fsm.Address, uses byte) ([]byte, error) {
+func (s *Store) fetch(files *valuefile.Set, a fsm.Address, uses byte) ([]byte, error) {
 	began := time.Now()
 	b, err := s.read(files, a)
 	if err == nil {
@@ -232,7 +233,7 @@ func (v values) Prefetch(addresses []fsm.Address) (wait func()) {
 func (v values) Damaged(a fsm.Address) error {
 	files := v.files()
 	defer files.Release()
-	err := files.Damaged(wal.Extent(a), "the value, or its copy in memory, does not match the digest of its key")
+	err := files.Damaged(valuefile.Extent(a), "the value, or its copy in memory, does not match the digest of its key")
 	v.store.Failed(err)
 	return err
 }

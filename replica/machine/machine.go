@@ -22,7 +22,7 @@ type Effects struct {
 	Fetch      []raft.Fetch // entries to read from the log files
 	Copy       []*EntryCopy
 	Compact    uint64    // entries up to here may be deleted from the log
-	EndReaders bool      // see wal.ValueFiles.EndReaders
+	EndReaders bool      // see valuefile.Files.EndReaders
 	SaveRuns   *wal.Runs // save this and call RunsSaved; nil = nothing
 }
 

@@ -1,4 +1,4 @@
-package wal
+package valuefile
 
 import (
 	"cmp"
@@ -12,20 +12,22 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"redoubt/wal"
 )
 
 // valueFile has values with offsets from first to before end. The ranges of files do not overlap.
 type valueFile struct {
 	name string
-	file File // nil until its first write
+	file wal.File // nil until its first write
 	// An appended file has all offsets of its range. A compacted one has runs of values: run i begins at the offset
 	// starts[i], and at positions[i] in the file. The last position is the end of the values.
 	starts    []uint64
 	positions []uint32
 
-	isDirty bool // guarded by ValueFiles.writing
+	isDirty bool // guarded by Files.writing
 
-	// Guarded by ValueFiles.mu.
+	// Guarded by Files.mu.
 	first, end uint64
 	size       int64
 	sets       int  // that have the file
@@ -53,24 +55,24 @@ func (f *valueFile) position(e Extent) (at int64, ok bool) {
 	return int64(f.positions[i]) + int64(within), within+e.stored() <= uint64(f.positions[i+1]-f.positions[i])
 }
 
-func (v *ValueFiles) folder() string {
+func (v *Files) folder() string {
 	if v.options.ScratchName != "" {
 		return v.dir.Path
 	}
-	return v.dir.path(valuesName)
+	return filepath.Join(v.dir.Path, wal.ValuesName)
 }
 
-func (v *ValueFiles) path(name string) string {
+func (v *Files) path(name string) string {
 	return filepath.Join(v.folder(), v.options.ScratchName+name)
 }
 
-// OpenValues opens the value files of a directory that the caller has locked. It changes nothing.
-func (d Dir) OpenValues(o ValueOptions) (*ValueFiles, error) {
-	o.MinFileBytes = cmp.Or(o.MinFileBytes, d.scaled(defaultMinValueFileBytes))
+// Open opens the value files of a directory that the caller has locked. It changes nothing.
+func Open(d wal.Dir, o Options) (*Files, error) {
+	o.MinFileBytes = cmp.Or(o.MinFileBytes, d.Scaled(defaultMinValueFileBytes))
 	if o.Due == nil {
 		o.Due = func() {}
 	}
-	v := &ValueFiles{dir: d, options: o, next: 1}
+	v := &Files{dir: d, options: o, next: 1}
 	files, err := v.listFiles()
 	for i := 0; i < len(files) && err == nil; i++ {
 		err = v.open(files[i])
@@ -84,11 +86,11 @@ func (d Dir) OpenValues(o ValueOptions) (*ValueFiles, error) {
 }
 
 // listFiles returns the files in order. A crash after a compaction leaves its sources, which it leaves out.
-func (v *ValueFiles) listFiles() (files []*valueFile, err error) {
+func (v *Files) listFiles() (files []*valueFile, err error) {
 	if v.options.ScratchName != "" {
 		return nil, nil
 	}
-	names, err := listDir(v.dir.FS, v.folder())
+	names, err := wal.ListDir(v.dir.FS, v.folder())
 	if err != nil {
 		return nil, wrapValues(err)
 	}
@@ -120,7 +122,7 @@ func (v *ValueFiles) listFiles() (files []*valueFile, err error) {
 }
 
 // statFile returns nil for a file of somebody else. If it was a value file, the snapshot misses that.
-func (v *ValueFiles) statFile(name string) (f *valueFile, err error) {
+func (v *Files) statFile(name string) (f *valueFile, err error) {
 	f = &valueFile{name: name, isUnused: true}
 	if f.size, _, err = v.dir.FS.Stat(v.path(name)); err != nil {
 		return nil, wrapValues(err)
@@ -157,7 +159,7 @@ func (f *valueFile) appendIndex(b []byte) []byte {
 	return le.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-func (v *ValueFiles) open(f *valueFile) (err error) {
+func (v *Files) open(f *valueFile) (err error) {
 	le, path := binary.LittleEndian, v.path(f.name)
 	if f.file, err = v.dir.FS.OpenFile(path, os.O_RDONLY, 0); err != nil {
 		f.file = nil
@@ -195,17 +197,17 @@ func (v *ValueFiles) open(f *valueFile) (err error) {
 
 // RemoveUnused deletes the files of earlier processes that the loaded snapshot has not named. That must be the newest
 // snapshot. If it is not thin, RemoveUnused may come before the load.
-func (v *ValueFiles) RemoveUnused() error {
+func (v *Files) RemoveUnused() error {
 	defer v.closeRetired()
 	return v.remove(func(f *valueFile) bool { return f.isUnused })
 }
 
 // RemoveAll deletes all files, because the newest snapshot is not thin and replaces the state.
-func (v *ValueFiles) RemoveAll() error {
+func (v *Files) RemoveAll() error {
 	v.writing.Lock()
 	err := v.flush(true) // older views may still read these values
 	v.writing.Unlock()
-	if err != nil && !IsFull(err) {
+	if err != nil && !wal.IsFull(err) {
 		return err
 	}
 	err = v.remove(func(*valueFile) bool { return true })
@@ -215,14 +217,14 @@ func (v *ValueFiles) RemoveAll() error {
 }
 
 // remove deletes the files for which isDead is true, unless values still wait for them. It calls isDead under mu.
-func (v *ValueFiles) remove(isDead func(*valueFile) bool) error {
+func (v *Files) remove(isDead func(*valueFile) bool) error {
 	v.writing.Lock()
 	defer v.writing.Unlock()
 	return v.replace(isDead, nil)
 }
 
 // replace is remove, and adds a file if that is not nil. The caller holds v.writing.
-func (v *ValueFiles) replace(isDead func(*valueFile) bool, added *valueFile) error {
+func (v *Files) replace(isDead func(*valueFile) bool, added *valueFile) error {
 	v.mu.Lock()
 	names, before := v.leftovers, v.stats.FileBytes
 	files := slices.DeleteFunc(slices.Clone(v.set.files), func(f *valueFile) bool {
@@ -247,7 +249,7 @@ func (v *ValueFiles) replace(isDead func(*valueFile) bool, added *valueFile) err
 		return nil
 	}
 	// What makes the files unnecessary must be durable first. An earlier process may have ended before its sync.
-	err := errors.Join(ignoreMissing(v.dir.FS.SyncDir(v.dir.path(snapshotsName))), v.dir.FS.SyncDir(v.folder()))
+	err := errors.Join(v.dir.SyncSnapshots(), v.dir.FS.SyncDir(v.folder()))
 	for i := 0; i < len(names) && err == nil; i++ {
 		err = v.dir.FS.Remove(v.path(names[i]))
 	}
@@ -258,4 +260,18 @@ func (v *ValueFiles) replace(isDead func(*valueFile) bool, added *valueFile) err
 		return v.poison(err)
 	}
 	return nil
+}
+
+// LostFile returns the path of a value file that no longer exists, or "". See wal.Dir.LostFile.
+func (v *Files) LostFile() string {
+	var paths []string
+	v.mu.Lock()
+	for _, f := range v.set.files {
+		isUnwritten := slices.ContainsFunc(v.pending, func(b *valueBuffer) bool { return b.offset == f.first })
+		if !isUnwritten {
+			paths = append(paths, v.path(f.name))
+		}
+	}
+	v.mu.Unlock()
+	return v.dir.LostFile(paths...)
 }

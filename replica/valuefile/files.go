@@ -1,4 +1,4 @@
-package wal
+package valuefile
 
 import (
 	"cmp"
@@ -10,6 +10,8 @@ import (
 	"os"
 	"slices"
 	"sync"
+
+	"redoubt/wal"
 )
 
 // Extent is a value in the value files. Its offset never changes, also not when its file is compacted.
@@ -19,7 +21,8 @@ type Extent struct {
 }
 
 const (
-	valuesName = "values"
+	tempSuffix = ".tmp"
+	filePerm   = 0o600
 	// valueSumBytes is the checksum after each value. It covers the offset, too.
 	valueSumBytes = 4
 
@@ -37,12 +40,14 @@ const (
 // stored returns the number of bytes that a value takes in its file.
 func (e Extent) stored() uint64 { return uint64(e.Length) + valueSumBytes }
 
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 func valueSum(offset uint64, value []byte) uint32 {
 	return crc32.Update(uint32(offset^offset>>32), castagnoli, value)
 }
 
-// ValueOptions are all optional.
-type ValueOptions struct {
+// Options are all optional.
+type Options struct {
 	MinFileBytes int64
 	// Due is called when Flush has something to do. It must not block.
 	Due func()
@@ -51,10 +56,10 @@ type ValueOptions struct {
 	ScratchName string
 }
 
-// ValueFiles keep the values that are not in memory. All methods are safe for concurrent use.
-type ValueFiles struct {
-	dir     Dir
-	options ValueOptions
+// Files keep the values that are not in memory. All methods are safe for concurrent use.
+type Files struct {
+	dir     wal.Dir
+	options Options
 
 	cleaning     sync.Mutex // held by Clean
 	cleanedIndex uint64     // of its newest snapshot
@@ -65,14 +70,14 @@ type ValueFiles struct {
 	hasNewNames   bool
 
 	mu      sync.Mutex
-	set     *ValueSet
+	set     *Set
 	active  *valueFile     // gets new values; nil: the next one begins a file
 	next    uint64         // offset of the next value
 	pending []*valueBuffer // not written yet, in order
 	spare   [][]byte       // empty memory for buffers
 	isFull  bool           // the last write has found no room
 	err     error
-	stats   ValueStats
+	stats   Stats
 
 	leases []*lease
 
@@ -80,12 +85,12 @@ type ValueFiles struct {
 	isTight      bool // Flush has found less free space than that
 
 	// retired are files that nobody reads any more. Flush closes them: to free their blocks takes long.
-	retired   []File
+	retired   []wal.File
 	leftovers []string // names that the last process has not deleted
 }
 
-// ValueStats are figures since the start of the process.
-type ValueStats struct {
+// Stats are figures since the start of the process.
+type Stats struct {
 	Files          int
 	FileBytes      int64 // with values that are no longer needed
 	WrittenBytes   int64 // of new values
@@ -102,7 +107,7 @@ type valueBuffer struct {
 }
 
 // Append stores a copy of a value. It is durable after Sync. ok is false while the disk is full, and after an error.
-func (v *ValueFiles) Append(value []byte) (e Extent, ok bool) {
+func (v *Files) Append(value []byte) (e Extent, ok bool) {
 	if v.isBehind() {
 		_ = v.Flush() // v.err or v.isFull has the result
 	}
@@ -121,19 +126,19 @@ func (v *ValueFiles) Append(value []byte) (e Extent, ok bool) {
 	return e, true
 }
 
-func (v *ValueFiles) isBehind() bool {
+func (v *Files) isBehind() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return len(v.pending) > maxPendingBytes/valueBufferBytes && !v.isFull
 }
 
 // fileBytes returns the size at which a file is full.
-func (v *ValueFiles) fileBytes() int64 {
+func (v *Files) fileBytes() int64 {
 	return min(max(v.stats.FileBytes/valueFileShare, v.options.MinFileBytes), maxValueFileBytes)
 }
 
 // bufferFor returns a buffer with room for n bytes at the next offset.
-func (v *ValueFiles) bufferFor(n int) *valueBuffer {
+func (v *Files) bufferFor(n int) *valueBuffer {
 	if v.active == nil || v.active.size >= v.fileBytes() {
 		v.active = &valueFile{first: v.next, end: v.next, name: appendedName(v.next)}
 		v.useFiles(append(slices.Clone(v.set.files), v.active))
@@ -157,14 +162,14 @@ func (v *ValueFiles) bufferFor(n int) *valueBuffer {
 }
 
 // Next returns the offset of the next value.
-func (v *ValueFiles) Next() uint64 {
+func (v *Files) Next() uint64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.next
 }
 
 // Stats returns the current figures.
-func (v *ValueFiles) Stats() ValueStats {
+func (v *Files) Stats() Stats {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	s := v.stats
@@ -174,7 +179,7 @@ func (v *ValueFiles) Stats() ValueStats {
 
 // Flush writes the buffers that are full. On a full disk it may be called again: the bytes stay in memory, and no sync
 // has failed. Any other error is final, as in the log.
-func (v *ValueFiles) Flush() error {
+func (v *Files) Flush() error {
 	v.closeRetired()
 	v.writing.Lock()
 	defer v.writing.Unlock()
@@ -185,21 +190,21 @@ func (v *ValueFiles) Flush() error {
 
 // SetReserve makes Append refuse values while the disk has less free space. The log needs the rest.
 // Values that are refused stay in memory, so the owner must have stopped all writes before.
-func (v *ValueFiles) SetReserve(bytes uint64) {
+func (v *Files) SetReserve(bytes uint64) {
 	v.mu.Lock()
 	v.reserveBytes = bytes
 	v.mu.Unlock()
 	v.checkReserve()
 }
 
-func (v *ValueFiles) checkReserve() {
+func (v *Files) checkReserve() {
 	free, err := v.dir.FreeBytes() // the owner watches the disk, and gets the same error
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.isTight = err == nil && free < v.reserveBytes
 }
 
-func (v *ValueFiles) closeRetired() {
+func (v *Files) closeRetired() {
 	v.mu.Lock()
 	retired := v.retired
 	v.retired = nil
@@ -210,7 +215,7 @@ func (v *ValueFiles) closeRetired() {
 }
 
 // Sync makes all values durable. Errors are as for Flush.
-func (v *ValueFiles) Sync() error {
+func (v *Files) Sync() error {
 	v.writing.Lock()
 	defer v.writing.Unlock()
 	if err := v.flush(true); err != nil {
@@ -219,7 +224,7 @@ func (v *ValueFiles) Sync() error {
 	return v.syncFiles()
 }
 
-func (v *ValueFiles) flush(all bool) error {
+func (v *Files) flush(all bool) error {
 	v.mu.Lock()
 	due, err := slices.Clone(v.pending), v.err
 	if last := len(due) - 1; last >= 0 && (all || v.isFull) {
@@ -237,7 +242,7 @@ func (v *ValueFiles) flush(all bool) error {
 }
 
 // write writes the oldest buffer.
-func (v *ValueFiles) write(b *valueBuffer) error {
+func (v *Files) write(b *valueBuffer) error {
 	var err error
 	f := b.file
 	if f.file == nil {
@@ -247,7 +252,7 @@ func (v *ValueFiles) write(b *valueBuffer) error {
 		f.isDirty = true
 		_, err = f.file.WriteAt(b.bytes, int64(b.offset-f.first))
 	}
-	if err != nil && !IsFull(err) {
+	if err != nil && !wal.IsFull(err) {
 		return v.poison(err)
 	}
 	v.mu.Lock()
@@ -263,8 +268,8 @@ func (v *ValueFiles) write(b *valueBuffer) error {
 	return wrapValues(err)
 }
 
-func (v *ValueFiles) create(f *valueFile) error {
-	if err := makeDir(v.dir.FS, v.folder()); err != nil {
+func (v *Files) create(f *valueFile) error {
+	if err := wal.MakeDir(v.dir.FS, v.folder()); err != nil {
 		return err
 	}
 	file, err := v.dir.FS.OpenFile(v.path(f.name), os.O_CREATE|os.O_EXCL|os.O_RDWR, filePerm)
@@ -278,7 +283,7 @@ func (v *ValueFiles) create(f *valueFile) error {
 	return nil
 }
 
-func (v *ValueFiles) syncFiles() error {
+func (v *Files) syncFiles() error {
 	set := v.Hold()
 	defer set.Release()
 	for _, f := range set.files {
@@ -299,39 +304,48 @@ func (v *ValueFiles) syncFiles() error {
 	return nil
 }
 
-func (v *ValueFiles) poison(err error) error {
+func (v *Files) poison(err error) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if IsTransient(err) { // nobody must take a failed sync for a full disk, and try again
+	if wal.IsTransient(err) { // nobody must take a failed sync for a full disk, and try again
 		err = errors.New(err.Error())
 	}
-	v.err = cmp.Or(v.err, fmt.Errorf("%w: values: %w", ErrPoisoned, err))
+	v.err = cmp.Or(v.err, fmt.Errorf("%w: values: %w", wal.ErrPoisoned, err))
 	return v.err
 }
 
-func wrapValues(err error) error { return wrapAs("wal: values", err) }
+func wrapValues(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("wal: values: %w", err)
+}
 
-// Close closes the files that no ValueSet holds. It writes nothing: only a snapshot makes values matter.
-func (v *ValueFiles) Close() {
+func corrupt(file string, offset int64, format string, args ...any) error {
+	return &wal.CorruptError{File: file, Offset: offset, Reason: fmt.Sprintf(format, args...)}
+}
+
+// Close closes the files that no Set holds. It writes nothing: only a snapshot makes values matter.
+func (v *Files) Close() {
 	defer v.closeRetired()
 	v.writing.Lock()
 	defer v.writing.Unlock()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.err, v.active = cmp.Or(v.err, ErrClosed), nil
+	v.err, v.active = cmp.Or(v.err, wal.ErrClosed), nil
 	v.useFiles(nil)
 }
 
-// ValueSet is the files of one moment. They stay readable while it is held, also if they are deleted.
-type ValueSet struct {
-	owner   *ValueFiles
+// Set is the files of one moment. They stay readable while it is held, also if they are deleted.
+type Set struct {
+	owner   *Files
 	files   []*valueFile // ascending
 	firsts  []uint64     // of files
 	holders int
 }
 
-func newValueSet(owner *ValueFiles, files []*valueFile) *ValueSet {
-	s := &ValueSet{owner: owner, files: files, holders: 1}
+func newValueSet(owner *Files, files []*valueFile) *Set {
+	s := &Set{owner: owner, files: files, holders: 1}
 	for _, f := range files {
 		s.firsts = append(s.firsts, f.first)
 	}
@@ -339,7 +353,7 @@ func newValueSet(owner *ValueFiles, files []*valueFile) *ValueSet {
 }
 
 // useFiles replaces the current set. The caller holds v.mu.
-func (v *ValueFiles) useFiles(files []*valueFile) {
+func (v *Files) useFiles(files []*valueFile) {
 	old := v.set
 	v.set, v.stats.FileBytes = newValueSet(v, files), 0
 	for _, f := range files {
@@ -352,7 +366,7 @@ func (v *ValueFiles) useFiles(files []*valueFile) {
 }
 
 // Hold returns the current files. They have all values that were appended so far and are still needed.
-func (v *ValueFiles) Hold() *ValueSet {
+func (v *Files) Hold() *Set {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.set.holders++
@@ -360,7 +374,7 @@ func (v *ValueFiles) Hold() *ValueSet {
 }
 
 // Hold needs one more Release.
-func (s *ValueSet) Hold() *ValueSet {
+func (s *Set) Hold() *Set {
 	s.owner.mu.Lock()
 	defer s.owner.mu.Unlock()
 	s.holders++
@@ -368,13 +382,13 @@ func (s *ValueSet) Hold() *ValueSet {
 }
 
 // Release must be called once for each Hold.
-func (s *ValueSet) Release() {
+func (s *Set) Release() {
 	s.owner.mu.Lock()
 	defer s.owner.mu.Unlock()
 	s.release()
 }
 
-func (s *ValueSet) release() {
+func (s *Set) release() {
 	s.holders--
 	if s.holders > 0 {
 		return
@@ -389,7 +403,7 @@ func (s *ValueSet) release() {
 }
 
 // find returns the position of the file whose range may have an offset, or -1.
-func (s *ValueSet) find(offset uint64) int {
+func (s *Set) find(offset uint64) int {
 	return lastAtMost(s.firsts, offset)
 }
 
@@ -407,7 +421,7 @@ func lastAtMost(numbers []uint64, n uint64) int {
 }
 
 // locate returns the position of the file of a value, and where the value is in that. The caller holds mu.
-func (s *ValueSet) locate(e Extent) (i int, at int64, err error) {
+func (s *Set) locate(e Extent) (i int, at int64, err error) {
 	v := s.owner
 	i = s.find(e.Offset)
 	if i < 0 {
@@ -421,8 +435,8 @@ func (s *ValueSet) locate(e Extent) (i int, at int64, err error) {
 	return i, at, nil
 }
 
-// Read returns a value in new memory. If it is damaged, the error is a *CorruptError.
-func (s *ValueSet) Read(e Extent) ([]byte, error) {
+// Read returns a value in new memory. If it is damaged, the error is a *wal.CorruptError.
+func (s *Set) Read(e Extent) ([]byte, error) {
 	v, b := s.owner, make([]byte, e.stored())
 	v.mu.Lock()
 	i, at, err := s.locate(e)
@@ -447,7 +461,7 @@ func (s *ValueSet) Read(e Extent) ([]byte, error) {
 
 // ReadAhead lets the disk work on a value that Read will need. Values in the order of their keys are scattered over
 // the files, and an SSD reads many of them in the time of one.
-func (s *ValueSet) ReadAhead(e Extent) {
+func (s *Set) ReadAhead(e Extent) {
 	v := s.owner
 	v.mu.Lock()
 	i, at, err := s.locate(e)
@@ -456,12 +470,12 @@ func (s *ValueSet) ReadAhead(e Extent) {
 	if err != nil || !isWritten {
 		return
 	}
-	if f, ok := s.files[i].file.(readAheader); ok {
-		f.readAhead(at, int64(e.stored()))
+	if f, ok := s.files[i].file.(wal.ReadAheader); ok {
+		f.ReadAhead(at, int64(e.stored()))
 	}
 }
 
-func (v *ValueFiles) copyPending(e Extent, dst []byte) bool {
+func (v *Files) copyPending(e Extent, dst []byte) bool {
 	for _, b := range v.pending {
 		if e.Offset >= b.offset && e.Offset+e.stored() <= b.offset+uint64(len(b.bytes)) {
 			copy(dst, b.bytes[e.Offset-b.offset:])
@@ -471,8 +485,8 @@ func (v *ValueFiles) copyPending(e Extent, dst []byte) bool {
 	return false
 }
 
-// Damaged returns the *CorruptError for a value that the caller has found to be wrong.
-func (s *ValueSet) Damaged(e Extent, reason string) error {
+// Damaged returns the *wal.CorruptError for a value that the caller has found to be wrong.
+func (s *Set) Damaged(e Extent, reason string) error {
 	s.owner.mu.Lock()
 	defer s.owner.mu.Unlock()
 	i, at, err := s.locate(e)

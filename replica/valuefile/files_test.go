@@ -1,4 +1,4 @@
-package wal
+package valuefile
 
 import (
 	"bytes"
@@ -17,11 +17,12 @@ import (
 	"testing"
 
 	"redoubt/raft"
+	"redoubt/wal"
 )
 
 // valuesScene has value files, and the values that a state needs.
 type valuesScene struct {
-	*ValueFiles
+	*Files
 	t     *testing.T
 	rng   *rand.Rand
 	live  []Extent
@@ -30,11 +31,11 @@ type valuesScene struct {
 
 const testFileBytes = 4000
 
-func newValuesScene(t *testing.T, files FS) *valuesScene {
+func newValuesScene(t *testing.T, files wal.FS) *valuesScene {
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	s := &valuesScene{t: t, rng: rand.New(rand.NewPCG(seed, 0))}
-	s.open(Dir{Path: t.TempDir(), FS: files})
+	s.open(wal.Dir{Path: t.TempDir(), FS: files})
 	return s
 }
 
@@ -45,9 +46,9 @@ func (s *valuesScene) check(err error) {
 	}
 }
 
-func (s *valuesScene) open(d Dir) {
+func (s *valuesScene) open(d wal.Dir) {
 	var err error
-	s.ValueFiles, err = d.OpenValues(ValueOptions{MinFileBytes: testFileBytes})
+	s.Files, err = Open(d, Options{MinFileBytes: testFileBytes})
 	s.check(err)
 	s.t.Cleanup(s.Close)
 }
@@ -65,7 +66,7 @@ func (s *valuesScene) add(n int) {
 	}
 }
 
-func (s *valuesScene) snapshot() (SnapshotFile, error) {
+func (s *valuesScene) snapshot() (wal.SnapshotFile, error) {
 	s.index++
 	w, err := s.CreateSnapshot(raft.SnapshotMeta{Index: s.index, Term: 1}, 0)
 	s.check(err)
@@ -97,7 +98,7 @@ func (s *valuesScene) load() error {
 	return s.RemoveUnused()
 }
 
-func (s *valuesScene) wantValues(set *ValueSet, extents []Extent) {
+func (s *valuesScene) wantValues(set *Set, extents []Extent) {
 	s.t.Helper()
 	defer set.Release()
 	for _, e := range extents {
@@ -118,7 +119,7 @@ func (s *valuesScene) onDisk() (paths []string, size int64) {
 }
 
 func TestCleaningKeepsWhatIsNeededAndBoundsTheRest(t *testing.T) {
-	s := newValuesScene(t, unsynced{OS()})
+	s := newValuesScene(t, unsynced{wal.OS()})
 	for range 40 {
 		s.add(s.rng.IntN(200))
 		view, ofView := s.Hold(), slices.Clone(s.live)
@@ -150,7 +151,7 @@ func TestCleaningKeepsWhatIsNeededAndBoundsTheRest(t *testing.T) {
 
 // The older snapshot names values that are gone. Its cleaning would need them, to merge files that are small by now.
 func TestAnOlderSnapshotCleansNothing(t *testing.T) {
-	s := newValuesScene(t, unsynced{OS()})
+	s := newValuesScene(t, unsynced{wal.OS()})
 	s.add(300)
 	older, err := s.snapshot()
 	s.check(err)
@@ -166,14 +167,14 @@ func TestAnOlderSnapshotCleansNothing(t *testing.T) {
 }
 
 func TestSentSnapshotHasItsValues(t *testing.T) {
-	s := newValuesScene(t, unsynced{OS()})
+	s := newValuesScene(t, unsynced{wal.OS()})
 	s.add(4000)
 	var state, want bytes.Buffer
 	for _, e := range s.live {
 		fmt.Fprintf(&state, "%d%s", e.Offset, contentOf(e))
 	}
 	s.clean()
-	encoder, _ := EncodeSnapshot(&want, raft.SnapshotMeta{Index: 1, Term: 1}, 0)
+	encoder, _ := wal.EncodeSnapshot(&want, raft.SnapshotMeta{Index: 1, Term: 1}, 0)
 	encoder.Write(state.Bytes())
 	s.check(encoder.End())
 
@@ -202,7 +203,7 @@ func TestSentSnapshotHasItsValues(t *testing.T) {
 
 func TestReaderOfASnapshotIsCountedAndCanBeEnded(t *testing.T) {
 	for _, keptValues := range []int{0, 400} { // the files are deleted, or would be compacted
-		s := newValuesScene(t, unsynced{OS()})
+		s := newValuesScene(t, unsynced{wal.OS()})
 		s.add(4000)
 		s.clean()
 		file, _, release, err := s.SnapshotToSend()
@@ -220,7 +221,7 @@ func TestReaderOfASnapshotIsCountedAndCanBeEnded(t *testing.T) {
 			t.Errorf("the reader holds %d bytes; before %+v, now %+v", held, before, now)
 		}
 		s.EndReaders()
-		if _, err := io.ReadAll(raw); !errors.Is(err, ErrReaderEnded) || !IsTransient(file.Check()) {
+		if _, err := io.ReadAll(raw); !errors.Is(err, ErrReaderEnded) || !wal.IsTransient(file.Check()) {
 			t.Errorf("after its end, the reader gets %v, and its check %v", err, file.Check())
 		}
 		s.clean()
@@ -246,14 +247,14 @@ func TestDamagedValueFilesAreRefused(t *testing.T) {
 		"it is renamed":  func(path string) error { return os.Rename(path, path+"~") },
 	} {
 		for _, kept := range []int{300, 100} { // with 100, the files are compacted
-			s := newValuesScene(t, unsynced{OS()})
+			s := newValuesScene(t, unsynced{wal.OS()})
 			s.add(300)
 			s.live = s.live[:kept]
 			s.clean()
 			paths, _ := s.onDisk()
 			path := paths[max(0, slices.IndexFunc(paths, func(p string) bool { return strings.Contains(filepath.Base(p), "-") }))]
 			s.check(damage(path))
-			v, err := s.dir.OpenValues(ValueOptions{})
+			v, err := Open(s.dir, Options{})
 			if err == nil {
 				t.Cleanup(v.Close)
 			}
@@ -262,7 +263,7 @@ func TestDamagedValueFilesAreRefused(t *testing.T) {
 				_, err = set.Read(s.live[i])
 				set.Release()
 			}
-			if !errors.As(err, new(*CorruptError)) {
+			if !errors.As(err, new(*wal.CorruptError)) {
 				t.Errorf("%s, %d values: %v", name, kept, err)
 			}
 		}
@@ -270,22 +271,22 @@ func TestDamagedValueFilesAreRefused(t *testing.T) {
 }
 
 func TestAStartNoticesAMissingValueFile(t *testing.T) {
-	s := newValuesScene(t, unsynced{OS()})
+	s := newValuesScene(t, unsynced{wal.OS()})
 	s.add(300)
 	s.clean()
 	paths, _ := s.onDisk()
 	s.check(os.Remove(paths[3]))
-	if err := s.load(); !errors.As(err, new(*CorruptError)) {
+	if err := s.load(); !errors.As(err, new(*wal.CorruptError)) {
 		t.Error(err)
 	}
 }
 
 // unsynced makes the tests quick. The simulator checks what a power cut leaves.
-type unsynced struct{ FS }
+type unsynced struct{ wal.FS }
 
-type unsyncedFile struct{ File }
+type unsyncedFile struct{ wal.File }
 
-func (u unsynced) OpenFile(path string, flag int, perm fs.FileMode) (File, error) {
+func (u unsynced) OpenFile(path string, flag int, perm fs.FileMode) (wal.File, error) {
 	f, err := u.FS.OpenFile(path, flag, perm)
 	return unsyncedFile{f}, err
 }
@@ -295,16 +296,16 @@ func (unsyncedFile) Datasync() error  { return nil }
 
 // failingValues fails the writes or the syncs of value files.
 type failingValues struct {
-	FS
+	wal.FS
 	write, sync *error
 }
 
 type failingValueFile struct {
-	File
+	wal.File
 	failingValues
 }
 
-func (v failingValues) OpenFile(path string, flag int, perm fs.FileMode) (File, error) {
+func (v failingValues) OpenFile(path string, flag int, perm fs.FileMode) (wal.File, error) {
 	f, err := v.FS.OpenFile(path, flag, perm)
 	return failingValueFile{f, v}, err
 }
@@ -323,9 +324,9 @@ func TestOnlyAWriteToAFullDiskIsRepeated(t *testing.T) {
 		write, sync error
 		isFinal     bool
 	}{{write: syscall.ENOSPC}, {write: syscall.EIO, isFinal: true}, {sync: syscall.ENOSPC, isFinal: true}} {
-		s := newValuesScene(t, failingValues{unsynced{OS()}, &test.write, &test.sync})
+		s := newValuesScene(t, failingValues{unsynced{wal.OS()}, &test.write, &test.sync})
 		s.add(100)
-		if _, err := s.snapshot(); err == nil || IsTransient(err) == test.isFinal {
+		if _, err := s.snapshot(); err == nil || wal.IsTransient(err) == test.isFinal {
 			t.Fatalf("%+v: the snapshot: %v", test, err)
 		}
 		if _, ok := s.Append([]byte("x")); ok {
@@ -333,7 +334,7 @@ func TestOnlyAWriteToAFullDiskIsRepeated(t *testing.T) {
 		}
 		s.wantValues(s.Hold(), s.live)
 		test.write, test.sync = nil, nil
-		if _, err := s.snapshot(); errors.Is(err, ErrPoisoned) != test.isFinal {
+		if _, err := s.snapshot(); errors.Is(err, wal.ErrPoisoned) != test.isFinal {
 			t.Errorf("the next snapshot: %v", err)
 		}
 		s.wantValues(s.Hold(), s.live)
@@ -341,7 +342,7 @@ func TestOnlyAWriteToAFullDiskIsRepeated(t *testing.T) {
 }
 
 func TestValuesLeaveTheReserveFree(t *testing.T) {
-	s := newValuesScene(t, OS())
+	s := newValuesScene(t, wal.OS())
 	s.SetReserve(1 << 62)
 	if _, ok := s.Append([]byte("value")); ok {
 		t.Error("a value takes the reserve")
@@ -352,7 +353,7 @@ func TestValuesLeaveTheReserveFree(t *testing.T) {
 
 // freedByRemoval is full until a file is removed.
 type freedByRemoval struct {
-	FS
+	wal.FS
 	freeBytes uint64
 }
 
@@ -365,7 +366,7 @@ func (f *freedByRemoval) Remove(name string) error {
 
 // A follower removes its values, and appends those of a snapshot at once.
 func TestRemovedValuesMakeRoomAtOnce(t *testing.T) {
-	s := newValuesScene(t, &freedByRemoval{FS: OS()})
+	s := newValuesScene(t, &freedByRemoval{FS: wal.OS()})
 	s.add(1)
 	s.SetReserve(1 << 20)
 	if err := s.RemoveAll(); err != nil {
@@ -377,20 +378,22 @@ func TestRemovedValuesMakeRoomAtOnce(t *testing.T) {
 }
 
 func TestOtherFilesAmongTheValuesAreLeftAlone(t *testing.T) {
-	s := newValuesScene(t, OS())
+	s := newValuesScene(t, wal.OS())
 	s.add(1)
 	s.check(s.Sync())
-	other := s.path(".nfs001")
-	s.check(os.WriteFile(other, nil, filePerm))
-	s.open(s.dir)
-	s.check(s.RemoveUnused())
-	_, err := os.Stat(other)
-	s.check(err)
+	for _, name := range []string{".nfs001", "notes.tmp"} {
+		other := s.path(name)
+		s.check(os.WriteFile(other, nil, filePerm))
+		s.open(s.dir)
+		s.check(s.RemoveUnused())
+		_, err := os.Stat(other)
+		s.check(err)
+	}
 }
 
 // These bytes are frozen, see docs/dev/FORMATS.md.
 func TestGoldenValues(t *testing.T) {
-	s := newValuesScene(t, unsynced{OS()})
+	s := newValuesScene(t, unsynced{wal.OS()})
 	for _, length := range []int{2, 60, 3} {
 		e, _ := s.Append(contentOf(Extent{s.Next(), length}))
 		s.live = append(s.live, e)

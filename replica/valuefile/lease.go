@@ -1,59 +1,61 @@
-package wal
+package valuefile
 
 import (
 	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
-	"golang.org/x/sys/unix"
+	"redoubt/wal"
 )
 
 // A backup or another node may read a snapshot for hours. Its file and its values take room until then, also after
 // they were deleted. So each such reader has a lease, which is counted and can be ended.
 
-// ErrReaderEnded is the error of a reader after EndReaders. IsTransient is true for it.
-var ErrReaderEnded = fmt.Errorf("wal: the snapshot was read too slowly, and writes need its room: %w", unix.ENOSPC)
+// ErrReaderEnded is the error of a reader after EndReaders. wal.IsTransient is true for it.
+var ErrReaderEnded = fmt.Errorf("wal: the snapshot was read too slowly, and writes need its room: %w", syscall.ENOSPC)
 
 // lease has what one reader of a snapshot holds.
 type lease struct {
-	owner   *ValueFiles
+	owner   *Files
 	path    string
-	bytes   int64     // of the snapshot's own file
-	values  *ValueSet // nil if the snapshot is not thin
+	bytes   int64 // of the snapshot's own file
+	values  *Set  // nil if the snapshot is not thin
 	isEnded atomic.Bool
 
 	mu    sync.Mutex
 	files []*leasedFile
 }
 
-// SnapshotToSend is Dir.LatestSnapshot for another node. If that is thin, the result is a file that exists only while
+// SnapshotToSend is wal.Dir.LatestSnapshot for another node. If that is thin, the result is a file that exists only while
 // it is read: it has the values, too. The caller must call release when it needs the file no more.
-func (v *ValueFiles) SnapshotToSend() (file SnapshotFile, exists bool, release func(), err error) {
+func (v *Files) SnapshotToSend() (file wal.SnapshotFile, exists bool, release func(), err error) {
 	for {
 		file, exists, err = v.dir.LatestSnapshot()
 		if err != nil || !exists {
 			return file, exists, func() {}, err
 		}
-		file.lease = v.newLease(&file)
-		release = file.lease.end
+		l := v.newLease(&file)
+		file.Filter, release = l.adopt, l.end
 		if !file.IsThin {
 			return file, true, release, nil
 		}
 		newest, _, err := v.dir.LatestSnapshot()
 		if err == nil && newest.Path == file.Path { // so no later snapshot has cleaned the files before the lease
-			if file, err = file.expanded(file.lease.values); err == nil {
+			if file.Size, err = expandedSize(file); err == nil {
+				file.IsThin, file.Filter = false, l.expand
 				return file, true, release, nil
 			}
 		}
 		release()
 		if err != nil {
-			return SnapshotFile{}, false, func() {}, err
+			return wal.SnapshotFile{}, false, func() {}, err
 		}
 	}
 }
 
-func (v *ValueFiles) newLease(file *SnapshotFile) *lease {
+func (v *Files) newLease(file *wal.SnapshotFile) *lease {
 	l := &lease{owner: v, path: file.Path, bytes: file.Size}
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -66,20 +68,20 @@ func (v *ValueFiles) newLease(file *SnapshotFile) *lease {
 }
 
 // isLeased reports whether a reader holds a file. To compact it would take room, and free none.
-func (v *ValueFiles) isLeased(f *valueFile) bool {
+func (v *Files) isLeased(f *valueFile) bool {
 	return slices.ContainsFunc(v.leases, func(l *lease) bool {
 		return l.values != nil && slices.Contains(l.values.files, f)
 	})
 }
 
-func (v *ValueFiles) currentLeases() []*lease {
+func (v *Files) currentLeases() []*lease {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return slices.Clone(v.leases)
 }
 
 // HeldBytes returns the room that the slowest reader of a snapshot keeps from being freed.
-func (v *ValueFiles) HeldBytes() (bytes int64) {
+func (v *Files) HeldBytes() (bytes int64) {
 	for _, l := range v.currentLeases() {
 		bytes = max(bytes, l.heldBytes())
 	}
@@ -87,7 +89,7 @@ func (v *ValueFiles) HeldBytes() (bytes int64) {
 }
 
 // EndReaders ends the readers that keep room from being freed. Their next read fails with ErrReaderEnded.
-func (v *ValueFiles) EndReaders() {
+func (v *Files) EndReaders() {
 	for _, l := range v.currentLeases() {
 		if l.heldBytes() > 0 {
 			l.end()
@@ -136,8 +138,13 @@ func (l *lease) end() {
 	}
 }
 
+// expand is adopt for a thin snapshot, which is read with its values.
+func (l *lease) expand(thin wal.RawSnapshot) (wal.RawSnapshot, error) {
+	return l.adopt(&expansion{thin: thin, path: l.path, values: l.values})
+}
+
 // adopt returns a file that the end of the lease closes.
-func (l *lease) adopt(raw RawSnapshot) (RawSnapshot, error) {
+func (l *lease) adopt(raw wal.RawSnapshot) (wal.RawSnapshot, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.isEnded.Load() {
@@ -151,7 +158,7 @@ func (l *lease) adopt(raw RawSnapshot) (RawSnapshot, error) {
 
 // leasedFile hides the errors of files that the end of its lease has closed. They would look like a broken disk.
 type leasedFile struct {
-	raw   RawSnapshot
+	raw   wal.RawSnapshot
 	lease *lease
 	close func() error
 }

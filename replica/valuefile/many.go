@@ -1,10 +1,12 @@
-package wal
+package valuefile
 
 import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
+
+	"redoubt/wal"
 )
 
 // maxSkippedBytes is the largest gap between two values of one read. A disk reads whole pages anyway.
@@ -18,12 +20,12 @@ type valuePlace struct {
 }
 
 // ReadMany is Read for several values. It reads neighbours at once, and lets the disk work on the others side by side.
-func (s *ValueSet) ReadMany(extents []Extent) ([][]byte, error) {
+func (s *Set) ReadMany(extents []Extent) ([][]byte, error) {
 	runs := runsOf(s.writtenPlaces(extents))
 	for i := 1; i < len(runs); i++ {
 		first, last := runs[i][0], runs[i][len(runs[i])-1]
-		if f, ok := s.files[first.file].file.(readAheader); ok {
-			f.readAhead(first.at, last.end-first.at)
+		if f, ok := s.files[first.file].file.(wal.ReadAheader); ok {
+			f.ReadAhead(first.at, last.end-first.at)
 		}
 	}
 	values := make([][]byte, len(extents))
@@ -44,7 +46,7 @@ func (s *ValueSet) ReadMany(extents []Extent) ([][]byte, error) {
 }
 
 // writtenPlaces returns the places of those values that are in the files, in the order of the files.
-func (s *ValueSet) writtenPlaces(extents []Extent) []valuePlace {
+func (s *Set) writtenPlaces(extents []Extent) []valuePlace {
 	v, places := s.owner, make([]valuePlace, 0, len(extents))
 	v.mu.Lock()
 	for index, e := range extents {
@@ -72,7 +74,7 @@ func runsOf(places []valuePlace) (runs [][]valuePlace) {
 }
 
 // readRun sets the values that one read gets intact. Each has its own memory, so that none keeps all the others.
-func (s *ValueSet) readRun(run []valuePlace, extents []Extent, values [][]byte) {
+func (s *Set) readRun(run []valuePlace, extents []Extent, values [][]byte) {
 	first := run[0]
 	b := make([]byte, run[len(run)-1].end-first.at)
 	if n, _ := s.files[first.file].file.ReadAt(b, first.at); n < len(b) {

@@ -1,4 +1,4 @@
-package wal
+package valuefile
 
 import (
 	"bufio"
@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"redoubt/raft"
+	"redoubt/wal"
 )
 
 // A thin snapshot leaves out the values that are in the value files. Its payload consists of parts, which each begin
@@ -19,18 +20,16 @@ import (
 // It is only of use in its own directory. Other nodes get it with the values in their places, as a snapshot of
 // version 1.
 
-const thinSnapshotVersion = 2
-
 // ThinWriter writes one thin snapshot. Call Commit or Abort at the end.
 type ThinWriter struct {
-	*SnapshotWriter
-	values *ValueFiles
+	*wal.SnapshotWriter
+	values *Files
 	head   [2 * binary.MaxVarintLen64]byte // of a part
 }
 
-// CreateSnapshot is Dir.CreateSnapshot for a thin one.
-func (v *ValueFiles) CreateSnapshot(meta raft.SnapshotMeta, random uint64) (*ThinWriter, error) {
-	w, err := v.dir.createSnapshot(meta, random, thinSnapshotVersion)
+// CreateSnapshot is wal.Dir.CreateSnapshot for a thin one.
+func (v *Files) CreateSnapshot(meta raft.SnapshotMeta, random uint64) (*ThinWriter, error) {
+	w, err := v.dir.CreateThinSnapshot(meta, random)
 	return &ThinWriter{SnapshotWriter: w, values: v}, err
 }
 
@@ -48,10 +47,10 @@ func (w *ThinWriter) Omit(e Extent) error {
 }
 
 // Commit makes the values durable, and then the snapshot.
-func (w *ThinWriter) Commit() (SnapshotFile, error) {
+func (w *ThinWriter) Commit() (wal.SnapshotFile, error) {
 	if err := w.values.Sync(); err != nil {
 		w.Abort()
-		return SnapshotFile{}, err
+		return wal.SnapshotFile{}, err
 	}
 	return w.SnapshotWriter.Commit()
 }
@@ -144,13 +143,13 @@ func withinPart(err error) error {
 }
 
 // eachOmitted visits the values that a thin snapshot leaves out, until visit fails.
-func (f SnapshotFile) eachOmitted(visit func(Extent) error) error {
-	_, err := f.stateBytes(visit)
+func eachOmitted(f wal.SnapshotFile, visit func(Extent) error) error {
+	_, err := stateBytes(f, visit)
 	return err
 }
 
 // stateBytes is eachOmitted, and also returns the number of bytes that are not left out.
-func (f SnapshotFile) stateBytes(visit func(Extent) error) (int64, error) {
+func stateBytes(f wal.SnapshotFile, visit func(Extent) error) (int64, error) {
 	r, err := f.Open()
 	if err != nil {
 		return 0, err
@@ -160,8 +159,8 @@ func (f SnapshotFile) stateBytes(visit func(Extent) error) (int64, error) {
 }
 
 // StateOf returns the state in the payload of a thin snapshot, without its values. If a file lacks one of them, Read
-// returns a *CorruptError.
-func (v *ValueFiles) StateOf(payload io.Reader) io.Reader {
+// returns a *wal.CorruptError.
+func (v *Files) StateOf(payload io.Reader) io.Reader {
 	return newThinReader(payload, func(e Extent) ([]byte, error) {
 		v.mu.Lock()
 		defer v.mu.Unlock()
@@ -173,29 +172,25 @@ func (v *ValueFiles) StateOf(payload io.Reader) io.Reader {
 	})
 }
 
-func (f SnapshotFile) expanded(values *ValueSet) (SnapshotFile, error) {
+// expandedSize returns the size of a thin snapshot with its values.
+func expandedSize(f wal.SnapshotFile) (int64, error) {
 	var valueBytes int64
-	payload, err := f.stateBytes(func(e Extent) error {
+	payload, err := stateBytes(f, func(e Extent) error {
 		valueBytes += int64(e.Length)
 		return nil
 	})
-	payload += valueBytes
-	chunks := (payload + snapshotChunkBytes - 1) / snapshotChunkBytes
-	header := appendSnapshotHeader(nil, snapshotVersion, 0, f.Meta)
-	f.Size = int64(len(header)) + chunks*chunkHeaderBytes + payload + snapshotTrailerBytes
-	f.IsThin, f.values = false, values
-	return f, err
+	return wal.SnapshotSize(f.Meta, payload+valueBytes), err
 }
 
 // expansion makes the bytes of an expanded snapshot. They are the same each time, so a transfer can continue. To go
 // back, it begins again.
 type expansion struct {
-	thin   RawSnapshot
+	thin   wal.RawSnapshot
 	path   string
-	values *ValueSet
+	values *Set
 
 	state   io.Reader // nil: not begun
-	encoder *SnapshotEncoder
+	encoder *wal.SnapshotEncoder
 	made    bytes.Buffer // from offset on
 	offset  int64
 	isAtEnd bool
@@ -229,11 +224,11 @@ func (x *expansion) ReadAt(p []byte, offset int64) (n int, err error) {
 func (x *expansion) begin() error {
 	x.state, x.offset, x.isAtEnd = nil, 0, false
 	x.made.Reset()
-	r, err := ReadSnapshot(io.NewSectionReader(x.thin, 0, 1<<62), x.path)
+	r, err := wal.ReadSnapshot(io.NewSectionReader(x.thin, 0, 1<<62), x.path)
 	if err != nil {
 		return err
 	}
-	if x.encoder, err = EncodeSnapshot(&x.made, r.header.meta, r.header.random); err == nil {
+	if x.encoder, err = wal.EncodeSnapshot(&x.made, r.Meta(), r.Random()); err == nil {
 		state := newThinReader(r, x.values.Read)
 		x.state, state.announce = state, x.values.ReadAhead
 	}
@@ -244,7 +239,7 @@ func (x *expansion) makeMore() error {
 	if x.isAtEnd {
 		return io.EOF
 	}
-	_, err := io.CopyN(x.encoder, x.state, snapshotChunkBytes)
+	_, err := io.CopyN(x.encoder, x.state, valueBufferBytes)
 	x.isAtEnd = errors.Is(err, io.EOF)
 	if x.isAtEnd {
 		return x.encoder.End()

@@ -1,4 +1,4 @@
-package wal
+package valuefile
 
 import (
 	"bytes"
@@ -6,20 +6,22 @@ import (
 	"io/fs"
 	"os"
 	"testing"
+
+	"redoubt/wal"
 )
 
 // readCounter counts the calls of ReadAt.
 type readCounter struct {
-	FS
+	wal.FS
 	reads int
 }
 
 type countedFile struct {
-	File
+	wal.File
 	counter *readCounter
 }
 
-func (c *readCounter) OpenFile(path string, flag int, perm fs.FileMode) (File, error) {
+func (c *readCounter) OpenFile(path string, flag int, perm fs.FileMode) (wal.File, error) {
 	f, err := c.FS.OpenFile(path, flag, perm)
 	if err != nil {
 		return nil, err
@@ -34,7 +36,7 @@ func (f countedFile) ReadAt(b []byte, at int64) (int, error) {
 
 // Some of the values are in files that were cleaned, and some are not written yet.
 func TestReadManyReadsNeighboursAtOnce(t *testing.T) {
-	counter := &readCounter{FS: OS()}
+	counter := &readCounter{FS: wal.OS()}
 	s := newValuesScene(t, counter)
 	s.add(300)
 	s.live = s.live[:100]
@@ -65,7 +67,7 @@ func TestReadManyRefusesDamage(t *testing.T) {
 		},
 		"a short file": func(b []byte) []byte { return b[:len(b)/2] },
 	} {
-		s := newValuesScene(t, OS())
+		s := newValuesScene(t, wal.OS())
 		s.add(100)
 		s.clean()
 		set := s.Hold()
@@ -73,7 +75,7 @@ func TestReadManyRefusesDamage(t *testing.T) {
 		b, err := os.ReadFile(path)
 		s.check(err)
 		s.check(os.WriteFile(path, damage(b), 0o600))
-		if _, err := set.ReadMany(s.live); !errors.As(err, new(*CorruptError)) {
+		if _, err := set.ReadMany(s.live); !errors.As(err, new(*wal.CorruptError)) {
 			t.Errorf("%s: %v", name, err)
 		}
 		set.Release()

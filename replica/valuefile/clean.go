@@ -1,4 +1,4 @@
-package wal
+package valuefile
 
 import (
 	"bufio"
@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"os"
 	"slices"
+
+	"redoubt/wal"
 )
 
 // Nobody counts references to values. A thin snapshot names all values that its state needs. Later states need only
 // some of these, and values that were appended after it began. So each snapshot says what is garbage. Older states
-// hold a ValueSet.
+// hold a Set.
 //
 // A compacted file keeps the offsets of its values. So cleaning changes neither the state nor a snapshot. If it gave
 // them new offsets, it would have to rewrite most pages of the keyspace, and to wait for another snapshot.
@@ -29,7 +31,7 @@ const (
 )
 
 // NeedsCleaning reports whether a snapshot is due, because the files take much more than the data that they are for.
-func (v *ValueFiles) NeedsCleaning(dataBytes int64) bool {
+func (v *Files) NeedsCleaning(dataBytes int64) bool {
 	return v.Stats().FileBytes > 2*dataBytes+2*v.options.MinFileBytes
 }
 
@@ -43,9 +45,9 @@ type fileUse struct {
 
 // cleaning is one run of Clean.
 type cleaning struct {
-	*ValueFiles
-	snapshot  SnapshotFile
-	files     *ValueSet
+	*Files
+	snapshot  wal.SnapshotFile
+	files     *Set
 	uses      []fileUse // of the first files of the set
 	isStopped func() bool
 }
@@ -55,19 +57,19 @@ var errStopped = errors.New("wal: the cleaning was stopped")
 // Clean deletes and compacts files. snapshot must be durable and thin, and next is what Next returned when its state
 // was taken. keptBytes of garbage may stay. Clean ends early if isStopped returns true, or if the snapshot is replaced.
 // It leaves the files for whose compaction the disk has no room. Any error is final.
-func (v *ValueFiles) Clean(snapshot SnapshotFile, next uint64, keptBytes int64, isStopped func() bool) error {
+func (v *Files) Clean(snapshot wal.SnapshotFile, next uint64, keptBytes int64, isStopped func() bool) error {
 	v.cleaning.Lock()
 	defer v.cleaning.Unlock()
 	if snapshot.Meta.Index < v.cleanedIndex { // values that it names are gone
 		return nil
 	}
 	v.cleanedIndex = snapshot.Meta.Index
-	c := &cleaning{ValueFiles: v, snapshot: snapshot, isStopped: isStopped}
+	c := &cleaning{Files: v, snapshot: snapshot, isStopped: isStopped}
 	err := c.deleteEmpty(next, keptBytes)
 	for err == nil && len(c.uses) > 0 {
 		err = c.compactNext()
 	}
-	if errors.Is(err, errStopped) || IsTransient(err) {
+	if errors.Is(err, errStopped) || wal.IsTransient(err) {
 		return nil
 	}
 	return err
@@ -122,7 +124,7 @@ func (c *cleaning) eachValue(uses []fileUse, visit func(i int, e Extent)) error 
 	for _, u := range uses {
 		firsts = append(firsts, u.first)
 	}
-	return c.snapshot.eachOmitted(func(e Extent) error {
+	return eachOmitted(c.snapshot, func(e Extent) error {
 		if i := lastAtMost(firsts, e.Offset); i >= 0 && e.Offset < uses[i].end {
 			visit(i, e)
 		}
@@ -200,7 +202,7 @@ func (c *cleaning) compact(sources []fileUse, extents [][]Extent) error {
 	if !isThere(c.files.files) {
 		return errStopped // by RemoveAll
 	}
-	need := uint64(c.dir.scaled(defaultSegmentBytes)) // for the log
+	need := uint64(c.dir.SegmentBytes()) // for the log
 	for _, u := range sources {
 		need += uint64(u.liveBytes)
 	}
@@ -237,7 +239,7 @@ func (c *cleaning) compact(sources []fileUse, extents [][]Extent) error {
 
 // copyValues writes a compacted file, and makes its content durable.
 func (c *cleaning) copyValues(f *valueFile, extents [][]Extent) error {
-	out := &syncedFile{File: f.file}
+	out := &wal.SyncedFile{File: f.file}
 	w, next := bufio.NewWriterSize(out, valueBufferBytes), uint64(0)
 	for _, ofFile := range extents {
 		slices.SortFunc(ofFile, func(a, b Extent) int { return cmp.Compare(a.Offset, b.Offset) })
@@ -262,7 +264,7 @@ func (c *cleaning) copyValues(f *valueFile, extents [][]Extent) error {
 	if err := cmp.Or(w.Flush(), out.Sync()); err != nil {
 		return fmt.Errorf("wal: %s: %w", c.path(f.name), err)
 	}
-	f.size = out.size
+	f.size = out.Size()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stats.CompactedBytes += f.size

@@ -1,0 +1,21 @@
+// Package valuefile stores the values that are not in memory, in the data directory of package wal.
+//
+//	files.go      appends and reads
+//	many.go       reads of several values at once
+//	directory.go  names and formats of the files, and their removal
+//	clean.go      the compaction
+//	thin.go       snapshots that leave the values out
+//	lease.go      readers that keep files from being freed
+//
+// # Value files
+//
+// All values that a directory has ever stored lie one after the other in a space of offsets. Each is followed by a
+// checksum of 4 bytes, which starts with its offset. A file has a range of this space:
+//
+//	values/<first>        all bytes from the offset first on; a process never continues the file of another
+//	values/<first>-<end>  a compacted file: the values that were still needed, and an index (directory.go)
+//
+// Only the newest snapshot needs values. They and the names of their files are durable before it is renamed. A file is
+// deleted only when a durable snapshot needs nothing of it, or when a compacted file with its range is durable. So a
+// crash may leave too many files, but never too few. The next start deletes them.
+package valuefile
