@@ -236,13 +236,17 @@ func (h *scriptHost) resolve(args [][]byte) (spec *command.Spec, errText string)
 		return nil, resp.ErrNotInScript
 	case h.readsOnly && spec.Class == command.Write:
 		return nil, resp.ErrReadOnlyWrite
-	case h.isOutOfMemory && spec.Flags&command.FlagDenyOOM != 0 && h.call.store.space.Changes() == h.changesBefore:
+	case h.isOutOfMemory && spec.Flags&command.FlagDenyOOM != 0 && !h.hasChanged():
 		return nil, h.call.store.memoryRefusal()
+	case h.call.store.entry.isDiskFull && spec.Class == command.Write && spec.Frees == command.Never && !h.hasChanged():
+		return nil, resp.ErrMisconf
 	case spec.Group == "stream" && MayWait(spec, args):
 		return nil, resp.BlocksInScript(args[0])
 	}
 	return spec, ""
 }
+
+func (h *scriptHost) hasChanged() bool { return h.call.store.space.Changes() != h.changesBefore }
 
 // scriptsMayCall reports whether resolve and answer accept the command.
 func scriptsMayCall(s *command.Spec) bool {

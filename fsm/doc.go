@@ -99,6 +99,7 @@
 //	                entry (long_entry.go)
 //	7  victims      until the end: database n, place n, version n; the only content of its
 //	                entry (evict.go)
+//	8  full disk    nothing; only before all commands (see ForFullDisk)
 //
 // The commands of an entry are writes. Only a transaction may also contain reads.
 //

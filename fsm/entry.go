@@ -27,13 +27,14 @@ const (
 )
 
 const (
-	tagCommand = 1
-	tagExec    = 2
-	tagLiteral = 3 // only within tagExec
-	tagWaiting = 4 // before a tagCommand
-	tagGone    = 5
-	tagPiece   = 6 // alone in its entry
-	tagVictims = 7 // the same
+	tagCommand  = 1
+	tagExec     = 2
+	tagLiteral  = 3 // only within tagExec
+	tagWaiting  = 4 // before a tagCommand
+	tagGone     = 5
+	tagPiece    = 6 // alone in its entry
+	tagVictims  = 7 // the same
+	tagFullDisk = 8 // before all commands of its entry
 )
 
 // Origin identifies the pending batch from which a node made an entry. Boot is the number of
@@ -218,12 +219,13 @@ var (
 // memory of the entry. After an error, all that it reads is zero.
 type entryReader struct {
 	wire.Decoder
-	timeMs    int64
-	seed      uint64
-	origin    Origin
-	cause     error // why it has failed; nil: the entry is too short
-	databases int
-	args      [][]byte // of the commands since the last forget
+	timeMs     int64
+	seed       uint64
+	origin     Origin
+	isDiskFull bool  // see ForFullDisk
+	cause      error // why it has failed; nil: the entry is too short
+	databases  int
+	args       [][]byte // of the commands since the last forget
 }
 
 func (r *entryReader) reset(entry []byte, databases int) error {
@@ -240,6 +242,7 @@ func (r *entryReader) reset(entry []byte, databases int) error {
 	if !HasCommands(entry) {
 		r.Rest = nil
 	}
+	r.Rest, r.isDiskFull = bytes.CutPrefix(r.Rest, []byte{tagFullDisk})
 	r.databases = databases
 	return nil
 }
@@ -402,14 +405,33 @@ func leastFreeing(commands []Command) command.Freeing {
 func (c *Command) frees() command.Freeing {
 	switch {
 	case c.Exec != nil:
-		return leastFreeing(c.Exec.Commands)
+		return surely(leastFreeing(c.Exec.Commands))
 	case c.Gone != nil || c.Class() != command.Write:
 		return command.AtOnce
 	}
 	if inner, _ := c.Spec.Inner(c.Args); inner != nil {
-		return min(inner.Frees, command.Later) // the state keeps its reply for a while
+		return min(surely(inner.Frees), command.Later) // the state keeps its reply for a while
 	}
 	return c.Spec.Frees
+}
+
+// surely is for commands within another one. If a script were refused there, a transaction would be half done, and
+// REDOUBT ONCE would store the refusal.
+func surely(f command.Freeing) command.Freeing {
+	if f == command.Perhaps {
+		return command.Never
+	}
+	return f
+}
+
+// ForFullDisk returns a copy of an entry that tells all nodes that the disks are full. The first change of each of its
+// scripts must then be a deletion, or consume a queue. Redis has such a rule for a full memory. ok is false if the level
+// has no such entries.
+func ForFullDisk(entry []byte, level uint64) (marked []byte, ok bool) {
+	if level < levelScriptsOnFullDisk {
+		return nil, false
+	}
+	return slices.Concat(entry[:headerLength], []byte{tagFullDisk}, entry[headerLength:]), true
 }
 
 // DecodeEntry returns the commands of an entry and its time. The commands refer to the memory

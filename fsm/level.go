@@ -42,6 +42,7 @@ const (
 	levelShortCursors       = 5 // they have 31 bits
 	levelRefusalNamesLimit  = 5 // OOM says if the limit for pinned data has caused it
 	levelNewerPayloads      = 5 // RESTORE takes payloads of any version
+	levelScriptsOnFullDisk  = 5 // see ForFullDisk
 	// The gate acl.LevelEndsRequirePass is in the package that uses it.
 )
 

@@ -109,7 +109,9 @@ func TestEntryFrees(t *testing.T) {
 		"a write":                      {commandsOf("SET a 1"), command.Never},
 		"a write beside a deletion":    {commandsOf("DEL a", "SET b 1"), command.Never},
 		"a write in a transaction":     {[]Command{transactionOf(1, "DEL a", "SET b 1")}, command.Never},
-		"a script":                     {commandsOf("EVAL return 0"), command.Never},
+		"a script":                     {commandsOf("EVAL return 0"), command.Perhaps},
+		"a script in a transaction":    {[]Command{transactionOf(1, "DEL a", "EVAL return 0")}, command.Never},
+		"a script that runs once":      {commandsOf("REDOUBT ONCE id EVAL return 0"), command.Never},
 	} {
 		if got := EntryFrees(AppendEntry(nil, tt.commands), DefaultDatabases); got != tt.want {
 			t.Errorf("%s: %v", name, got)

@@ -116,7 +116,8 @@ type Spec struct {
 	// Trims marks commands that remove a part of one collection. They run to their end whatever the limits
 	// are, so that a collection of any size can shrink. The mark belongs to the command level.
 	Trims bool
-	// Frees marks the writes that a leader takes although the disks are full. It changes no result.
+	// Frees marks the writes that a leader takes although the disks are full. Scripts can see whether it is Never, so
+	// that belongs to the command level.
 	Frees Freeing
 	// ServedForGood marks blocking commands whose effect is not undone if their client is gone.
 	ServedForGood bool
@@ -152,8 +153,10 @@ type Spec struct {
 type Freeing uint8
 
 const (
-	// Never is also for scripts: nobody knows what one does before it is in the log.
+	// Never: the command may add data.
 	Never Freeing = iota
+	// Perhaps is for scripts: nobody knows what one does before it is in the log. See fsm.ForFullDisk.
+	Perhaps
 	// Later: the command adds next to nothing, and a deletion follows. It consumes a queue, or sets an expiry.
 	Later
 	// AtOnce: the command only deletes, or changes a setting such as maxmemory.

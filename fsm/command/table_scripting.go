@@ -18,6 +18,7 @@ const (
 var scriptingCommands = []*Spec{
 	{
 		Name: "eval", Arity: -3, Class: Write, Flags: scriptFlags, KeySpecs: scriptedKeys("RW access update"),
+		Frees:     Perhaps,
 		HasScript: true,
 		Since:     "2.6.0", Complexity: ofTheScript, Syntax: "script numkeys:integer [key ...] [arg ...]",
 		Summary: "Runs a Lua script on the server.", Differences: boundedWork,
@@ -33,6 +34,7 @@ var scriptingCommands = []*Spec{
 	},
 	{
 		Name: "evalsha", Arity: -3, Class: Write, Flags: scriptFlags, KeySpecs: scriptedKeys("RW access update"),
+		Frees: Perhaps,
 		Since: "2.6.0", Complexity: ofTheScript, Syntax: "sha1 numkeys:integer [key ...] [arg ...]",
 		Summary: "Runs a Lua script that EVAL or SCRIPT LOAD has stored.",
 	},
@@ -44,6 +46,7 @@ var scriptingCommands = []*Spec{
 	},
 	{
 		Name: "fcall", Arity: -3, Class: Write, Flags: scriptFlags, KeySpecs: scriptedKeys("RW access update"),
+		Frees: Perhaps,
 		Since: "7.0.0", Complexity: "That of the function", Syntax: "function numkeys:integer [key ...] [arg ...]",
 		Summary: "Calls a function of a library.", Differences: boundedWork,
 	},
@@ -84,6 +87,7 @@ var scriptCommand = container("script", "2.6.0", "Contains the commands on store
 	},
 	{
 		Name: "load", Arity: 3, Class: Write, Flags: FlagNoScript | FlagStale, Syntax: "script",
+		Frees: Perhaps,
 		Since: "2.6.0", Complexity: "O(N), N being the length of the script",
 		Tips:    allNodesSucceeded,
 		Summary: "Stores a script for EVALSHA, on all nodes.",

@@ -152,6 +152,44 @@ func TestSmallDiskIsNotFull(t *testing.T) {
 	}
 }
 
+// The workers of job queues use scripts.
+func TestScriptsConsumeOnAlmostFullDisks(t *testing.T) {
+	t.Parallel()
+	const (
+		produce = "redis.call('DEL', 'missing') redis.call('RPUSH', 'waiting', redis.call('INCR', 'id'))"
+		consume = "local id = redis.call('RPOPLPUSH', 'waiting', 'active') redis.call('SET', 'lock', id) return id"
+	)
+	c := newCluster(t, 3, "--min-free-bytes", "16mb")
+	c.onSmallDisks("size=64m")
+	c.startAtHighestLevel(c.nodes...)
+	for _, n := range c.nodes {
+		must(t, dialRedis(t, n.Addr), "EVAL", produce, "0")
+	}
+	for _, n := range c.nodes {
+		n.fill(t, 8<<20)
+		c.await("a full disk", func() bool { return strings.Contains(n.logText(), "the disk is almost full") })
+	}
+	for _, n := range c.nodes {
+		client := dialRedis(t, n.Addr)
+		c.await("a refusal", func() bool {
+			_, err := client.Call("SET", "k", "v")
+			return resp.ErrorCode(err) == "MISCONF"
+		})
+		if _, err := client.Call("EVAL", produce, "0"); resp.ErrorCode(err) != "MISCONF" {
+			t.Errorf("a producer at %s: %v", n.ID, err)
+		}
+		must(t, client, "EVALSHA", must(t, client, "SCRIPT", "LOAD", consume).Str, "0")
+	}
+	c.killAll()
+	for _, n := range c.nodes {
+		check(t, os.Remove(filepath.Join(n.DataDir, "filler")))
+	}
+	c.startAll() // the replay has the same results, although the disks have room now
+	c.awaitEqualState()
+	c.wantGet(c.nodes[0], "id", "3")
+	c.wantGet(c.nodes[0], "lock", "1")
+}
+
 // Keys also expire on a disk that is almost full.
 func TestExpiryOnAnAlmostFullDisk(t *testing.T) {
 	t.Parallel()

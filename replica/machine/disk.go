@@ -232,20 +232,29 @@ func (m *Machine) expectsRoom(a *DiskAccount, bytes int64) bool {
 // errAwaitsRoom means that a write can be proposed again soon.
 var errAwaitsRoom = errors.New("machine: the write waits for room on the disk")
 
-// roomFor returns nil if this leader may append a client's write now. After raft.ErrNoRoom it must refuse the write.
-func (m *Machine) roomFor(entry []byte) error {
+// roomFor returns the entry that this leader may append for a client's write now. After raft.ErrNoRoom it must refuse
+// the write.
+func (m *Machine) roomFor(entry []byte) ([]byte, error) {
 	err := m.Core.Room()
 	if err == nil && m.disk.isMeasured {
 		err = m.ownRoomFor(entry)
 	}
-	isShort := errors.Is(err, raft.ErrNoRoom) || errors.Is(err, errAwaitsRoom)
-	if !isShort || !m.takesWithoutRoom(entry) {
-		return err
+	isFull := errors.Is(err, raft.ErrNoRoom)
+	if !isFull && !errors.Is(err, errAwaitsRoom) {
+		return entry, err
 	}
-	if m.protectsSnapshot() {
-		return errAwaitsRoom
+	frees := m.freesWithoutRoom(entry)
+	isTaken := frees >= command.Later
+	if frees == command.Perhaps && isFull { // otherwise the script can wait for room, and do all that it wants
+		entry, isTaken = fsm.ForFullDisk(entry, m.logLevel())
 	}
-	return nil
+	switch {
+	case !isTaken:
+		return nil, err
+	case m.protectsSnapshot():
+		return nil, errAwaitsRoom
+	}
+	return entry, nil
 }
 
 func (m *Machine) ownRoomFor(entry []byte) error {
@@ -279,18 +288,17 @@ func (m *Machine) withheldBytes(a *DiskAccount) int64 {
 	return max(0, begun.RoomBytes()-int64(float64(allowed)*(1+3*written)/4))
 }
 
-// takesWithoutRoom reports whether this leader appends an entry although the disks are short. Otherwise nobody could
-// get rid of the data that fill them. The last bytes are only for deletions, because consumers can go on without end.
-func (m *Machine) takesWithoutRoom(entry []byte) bool {
+// freesWithoutRoom is fsm.EntryFrees, or Never if the disk is too short even for that. The last bytes are only for
+// deletions, because consumers can go on without end.
+func (m *Machine) freesWithoutRoom(entry []byte) command.Freeing {
 	if m.diskClosed || len(entry) > maxDeletionBytes {
-		return false
+		return command.Never
 	}
-	a := m.DiskAccount()
-	needed := command.Later
-	if a.usableBytes() < a.lastBytes() {
-		needed = command.AtOnce
+	a, frees := m.DiskAccount(), fsm.EntryFrees(entry, m.limits.Databases)
+	if frees < command.AtOnce && a.usableBytes() < a.lastBytes() {
+		return command.Never
 	}
-	return fsm.EntryFrees(entry, m.limits.Databases) >= needed
+	return frees
 }
 
 // protectsSnapshot reports whether the log must not grow now, because the running cycle needs the rest of the disk.
