@@ -140,9 +140,12 @@ func (n *Node) diskSeen(r machine.DiskReport) {
 	}
 }
 
+// LeaseView is for a view that may last long. The node calls stop if writes need the room of the files that it holds.
+func (n *Node) LeaseView(stop func()) (release func()) { return n.config.values.Files.LeaseView(stop) }
+
 // endReaders carries out Effects.EndReaders.
 func (n *Node) endReaders() {
-	n.log.Warn("the disk is short: a backup or the transfer of a snapshot is ended, because it holds deleted files",
+	n.log.Warn("the disk is short: a backup, export, save or transfer is ended, because it holds deleted files",
 		"event", "disk", "held_bytes", n.machine.DiskAccount().HeldBytes)
 	n.wg.Go(n.config.values.Files.EndReaders)
 }

@@ -152,6 +152,9 @@ func (h *Handle) MakeDiskRoom(bytes int64) bool {
 	return n != nil && n.MakeDiskRoom(bytes)
 }
 
+// LeaseView is Node.LeaseView. The caller has a view, so the node is open.
+func (h *Handle) LeaseView(stop func()) (release func()) { return h.node.Load().LeaseView(stop) }
+
 // HasLargeState is Node.HasLargeState.
 func (h *Handle) HasLargeState() bool {
 	n := h.node.Load()

@@ -210,7 +210,7 @@ func redoubtBackup(c *conn, args [][]byte, dst []byte) []byte {
 // mark as in SYNC.
 func (c *conn) backupState(dst []byte, args [][]byte, reads machine.Consistency) []byte {
 	s := c.server
-	fromView := s.viewSource(reads,
+	fromView := c.viewSource(reads,
 		func(b *machine.Batch, state *fsm.Store) string { return s.stateLine(replica.HeadOf(b.Index, state)) },
 		func(b *machine.Batch, state *fsm.Store, w io.Writer) error { return replica.WriteState(w, b, state) })
 	if reads == machine.ReadsLocal || !s.node.HasLargeState() { // a local state is wanted as it is in memory

@@ -173,18 +173,22 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 	if c.replica.knowsEOF {
 		framing = withMark
 	}
-	return c.sendFile(dst, args, c.server.viewSource(machine.ReadsAsConfigured, head, write), framing)
+	return c.sendFile(dst, args, c.viewSource(machine.ReadsAsConfigured, head, write), framing)
 }
 
 // fileSource calls send once, unless it returns an error, which is a resp.ErrorReply.
 type fileSource func(send func(head string, write func(io.Writer) error)) error
 
-// viewSource makes a file from one state of the data. The file ends early if its view takes the last memory.
-func (s *Server) viewSource(reads machine.Consistency,
+// viewSource makes a file from one state of the data. The file ends early if its view takes the last memory, or
+// the last room on the disk.
+func (c *conn) viewSource(reads machine.Consistency,
 	head func(*machine.Batch, *fsm.Store) string,
 	write func(*machine.Batch, *fsm.Store, io.Writer) error) fileSource {
 	return func(send func(string, func(io.Writer) error)) error {
+		s := c.server
 		_, err := s.view(reads, func(b *machine.Batch, state *fsm.Store) {
+			release := s.node.LeaseView(c.kill)
+			defer release()
 			send(head(b, state), func(w io.Writer) error { return write(b, state, viewWriter{w, s}) })
 		})
 		return err

@@ -162,13 +162,21 @@ func (s *Server) saveFigures(node *replica.Status) stats.Saves {
 	return figures
 }
 
+var errShortOfDisk = errors.New("writes need the room of the old values that it holds on the disk")
+
 // WriteRDB writes one state that has all confirmed writes as an RDB file, and returns its index.
 func (s *Server) WriteRDB(ctx context.Context, dialect rdb.Dialect, w io.Writer) (index uint64, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	var writeErr error
 	_, err = s.view(machine.ReadsLinearizable, func(_ *machine.Batch, state *fsm.Store) {
+		if !s.stopping.Load() { // the last save matters more than writes
+			release := s.node.LeaseView(func() { cancel(errShortOfDisk) })
+			defer release()
+		}
 		index = state.Index()
 		writeErr = state.WriteRDB(fsm.RDBOptions{Dialect: dialect}, func(piece []byte) error {
-			if err := ctx.Err(); err != nil {
+			if err := context.Cause(ctx); err != nil {
 				return err
 			}
 			_, err := viewWriter{w, s}.Write(piece)

@@ -41,6 +41,7 @@ type Node interface {
 	MemoryIsFull() bool
 	TakeSnapshot(context.Context) error
 	ReadSnapshot(ctx context.Context, read func(replica.StateHead, io.Reader)) error
+	LeaseView(stop func()) (release func())
 	HasLargeState() bool
 	IsShortOfMemory() bool
 	MakeRoom(bytes int) (fits bool)

@@ -152,6 +152,27 @@ func TestSmallDiskIsNotFull(t *testing.T) {
 	}
 }
 
+// An export holds the value files of its state, also after they are deleted.
+func TestAStalledExportEndsBeforeWritesAreRefused(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, "--max-process-memory", "128mb", "--maxmemory", "100mb", "--command-timeout", "1m")
+	c.onSmallDisks("size=160m")
+	c.startAtHighestLevel(c.nodes...)
+	n, value := c.nodes[0], strings.Repeat("v", 16_000)
+	writer, export := dialRedis(t, n.Addr), dialRedis(t, n.Addr)
+	set := func(i int) ([]string, string) { return []string{"SET", strconv.Itoa(i % 5000), value}, "OK" }
+	pipelined(t, writer, 5000, set)
+	must(t, export, "REPLCONF", "capa", "eof")
+	export.Send("SYNC")
+	check(t, export.Flush())
+	_, err := export.ReceiveLine()
+	check(t, err)
+	pipelined(t, writer, 10_000, set)
+	if !strings.Contains(n.logText(), "because it holds deleted files") {
+		t.Error("the export was not ended")
+	}
+}
+
 // The workers of job queues use scripts.
 func TestScriptsConsumeOnAlmostFullDisks(t *testing.T) {
 	t.Parallel()

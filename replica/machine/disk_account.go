@@ -19,7 +19,7 @@ type DiskAccount struct {
 	AllSnapshotsBytes int64 // of these two, the older one, and one that is being received
 	ValueBytes        int64 // of the value files, with their garbage
 	FeedBytes         int64 // of the feed of changes, which gives way to the data
-	HeldBytes         int64 // that would be free without slow readers of a snapshot
+	HeldBytes         int64 // that would be free without slow readers of a snapshot or a view
 
 	// The machine takes these from the state.
 	DataBytes         int64

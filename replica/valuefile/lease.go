@@ -16,12 +16,13 @@ import (
 // ErrReaderEnded is the error of a reader after EndReaders. wal.IsTransient is true for it.
 var ErrReaderEnded = fmt.Errorf("wal: the snapshot was read too slowly, and writes need its room: %w", syscall.ENOSPC)
 
-// lease has what one reader of a snapshot holds.
+// lease has what one reader of a snapshot or a view holds.
 type lease struct {
 	owner   *Files
-	path    string
-	bytes   int64 // of the snapshot's own file
-	values  *Set  // nil if the snapshot is not thin
+	path    string // "" for a view
+	bytes   int64  // of the snapshot's own file
+	values  *Set   // nil if the snapshot is not thin
+	stop    func() // ends the reader of a view; nil for a snapshot
 	isEnded atomic.Bool
 
 	mu    sync.Mutex
@@ -67,6 +68,16 @@ func (v *Files) newLease(file *wal.SnapshotFile) *lease {
 	return l
 }
 
+// LeaseView counts the current files as held until release, because a view holds them. EndReaders calls stop, which
+// must make that view end soon.
+func (v *Files) LeaseView(stop func()) (release func()) {
+	l := &lease{owner: v, values: v.Hold(), stop: stop}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.leases = append(v.leases, l)
+	return l.end
+}
+
 // isLeased reports whether a reader holds a file. To compact it would take room, and free none.
 func (v *Files) isLeased(f *valueFile) bool {
 	return slices.ContainsFunc(v.leases, func(l *lease) bool {
@@ -80,7 +91,7 @@ func (v *Files) currentLeases() []*lease {
 	return slices.Clone(v.leases)
 }
 
-// HeldBytes returns the room that the slowest reader of a snapshot keeps from being freed.
+// HeldBytes returns the room that the slowest reader keeps from being freed.
 func (v *Files) HeldBytes() (bytes int64) {
 	for _, l := range v.currentLeases() {
 		bytes = max(bytes, l.heldBytes())
@@ -91,8 +102,12 @@ func (v *Files) HeldBytes() (bytes int64) {
 // EndReaders ends the readers that keep room from being freed. Their next read fails with ErrReaderEnded.
 func (v *Files) EndReaders() {
 	for _, l := range v.currentLeases() {
-		if l.heldBytes() > 0 {
-			l.end()
+		if l.heldBytes() == 0 {
+			continue
+		}
+		l.end()
+		if l.stop != nil {
+			l.stop()
 		}
 	}
 	v.closeRetired()
@@ -100,7 +115,7 @@ func (v *Files) EndReaders() {
 
 func (l *lease) heldBytes() (bytes int64) {
 	v := l.owner
-	if _, _, err := v.dir.FS.Stat(l.path); err != nil {
+	if v.dir.LostFile(l.path) != "" {
 		bytes = l.bytes
 	}
 	if l.values == nil {
