@@ -1,0 +1,227 @@
+package e2e
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"redoubt/resp"
+)
+
+var allCells = flag.Bool("all-cells", false, "TestFullNode runs all its combinations, which takes hours")
+
+// onExt4 gives every node a volume of its own. Unlike a tmpfs, it takes no memory of the node, and frees blocks late.
+func (c *testCluster) onExt4(megabytes int64) {
+	c.t.Helper()
+	for _, n := range c.nodes {
+		image := filepath.Join(c.t.TempDir(), "volume")
+		check(c.t, os.MkdirAll(n.DataDir, 0o700))
+		for _, line := range [][]string{
+			{"mkfs.ext4", "-q", "-m", "0", image, fmt.Sprint(megabytes, "M")}, // no reserve for root
+			{"mount", "-o", "loop", image, n.DataDir},
+		} {
+			if output, err := exec.Command(line[0], line[1:]...).CombinedOutput(); err != nil {
+				c.t.Skipf("%s: %v: %s", line[0], err, output)
+			}
+		}
+		c.t.Cleanup(func() {
+			n.Kill()
+			check(c.t, syscall.Unmount(n.DataDir, syscall.MNT_DETACH))
+		})
+	}
+}
+
+// itemType says how to write one item of a key. The same commands overwrite it.
+type itemType struct {
+	name        string
+	itemsPerKey int
+	commands    []string // ITEM is the number of the item, LONG the same in 900 bytes, and NEW differs each time
+}
+
+var itemTypes = []itemType{
+	{"string", 1, []string{"SET KEY LONG"}},
+	{"hash", 100, []string{"HSET KEY ITEM LONG version NEW"}},
+	{"list", 100, []string{"RPUSH KEY LONG", "LTRIM KEY -100 -1"}},
+	{"set", 100, []string{"SREM KEY LONG", "SADD KEY LONG"}},
+	{"zset", 100, []string{"ZADD KEY NEW LONG"}},
+	{"stream", 100, []string{"XADD KEY MAXLEN 100 * field LONG"}},
+}
+
+// A node with default settings is filled, overwritten and killed. The kernel never kills it, and its disk never sticks.
+func TestFullNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make nightly runs it")
+	}
+	sizes := []struct{ memoryMB, volumeMB int64 }{{128, 4096}, {128, 1024}, {512, 4096}, {512, 256}, {128, 256}, {512, 1024}}
+	for s, size := range sizes {
+		for i, items := range itemTypes {
+			for p, policy := range []string{"noeviction", "allkeys-lru"} {
+				// The selection has each size once, and each type with both policies.
+				isSelected := s == i && p == i%2 || size == sizes[4] && p != i%2
+				if !isSelected && !*allCells {
+					continue
+				}
+				t.Run(fmt.Sprintf("%d MB on %d MB, %s, %s", size.memoryMB, size.volumeMB, items.name, policy), func(t *testing.T) {
+					c := newCluster(t, 1, "--maxmemory-policy", policy)
+					c.inCgroups(size.memoryMB)
+					c.onExt4(size.volumeMB)
+					c.startAtHighestLevel(c.nodes...)
+					f := fullNode{itemType: items, t: t, cluster: c, client: dialRedis(t, c.nodes[0].Addr)}
+					f.run()
+				})
+			}
+		}
+	}
+}
+
+// fullNode is the only client of a node.
+type fullNode struct {
+	itemType
+	t       *testing.T
+	cluster *testCluster
+	client  *resp.Client
+
+	first, end int            // the items that were written and not deleted
+	errors     map[string]int // the number of replies with each code
+	longest    time.Duration  // that a batch has needed
+}
+
+// batchItems is a multiple of each itemsPerKey.
+const batchItems = 500
+
+func (f *fullNode) run() {
+	f.errors = map[string]int{}
+	f.fill()
+	f.t.Logf("full with %d items, %d MB", f.end, memoryField(f.t, f.cluster.nodes[0], "used_memory")>>20)
+	for range 5 {
+		f.overwrite()
+	}
+	f.fill()
+	f.deleteOldest((f.end - f.first) / 10)
+	deleted := time.Now()
+	f.cluster.await("room after the deletion", func() bool { return f.write(f.newItems()[:1]) })
+	f.t.Logf("writes are accepted %v after the deletion; the longest batch took %v; errors: %v",
+		time.Since(deleted), f.longest, f.errors)
+	f.restart()
+}
+
+// fill adds items until the node refuses one, or evicts.
+func (f *fullNode) fill() {
+	evicted := func() string {
+		_, rest, _ := strings.Cut(must(f.t, f.client, "INFO", "stats").Str, "\nevicted_keys:")
+		return strings.Fields(rest)[0]
+	}
+	for before := evicted(); f.write(f.newItems()) && evicted() == before; {
+	}
+}
+
+func (f *fullNode) newItems() (items []int) {
+	for range batchItems {
+		items = append(items, f.end)
+		f.end++
+	}
+	return items
+}
+
+// overwrite writes as many random items as there are, and kills the node once on the way.
+func (f *fullNode) overwrite() {
+	batches := (f.end - f.first) / batchItems
+	killed := rand.IntN(batches)
+	for batch := range batches {
+		items := make([]int, batchItems)
+		for i := range items {
+			items[i] = f.first + rand.IntN(f.end-f.first)
+		}
+		if batch == killed {
+			f.send(f.commands, items)
+			f.restart()
+		}
+		if !f.write(items) { // above its limit, Redis refuses to overwrite too
+			f.deleteOldest(batchItems)
+		}
+	}
+}
+
+func (f *fullNode) deleteOldest(count int) {
+	for end := f.first + count; f.first < end; f.first += batchItems {
+		var items []int
+		for i := 0; i < batchItems; i += f.itemsPerKey {
+			items = append(items, f.first+i)
+		}
+		if !f.execute([]string{"DEL KEY"}, items) {
+			f.t.Fatal("a deletion is refused")
+		}
+	}
+}
+
+func (f *fullNode) restart() {
+	f.cluster.wantAllRunning()
+	f.cluster.killAll()
+	f.cluster.startAll()
+	f.client = dialRedis(f.t, f.cluster.nodes[0].Addr)
+}
+
+func (f *fullNode) write(items []int) bool { return f.execute(f.commands, items) }
+
+// execute returns false if the data are at their limit. It repeats the batch after other errors, which must not last.
+func (f *fullNode) execute(commands []string, items []int) (fits bool) {
+	began := time.Now()
+	f.cluster.await("the end of the errors", func() bool {
+		f.send(commands, items)
+		fits = true
+		isDone := true
+		for range len(commands) * len(items) {
+			code := f.receiveCode()
+			fits = fits && code != "OOM"
+			isDone = isDone && (code == "" || code == "OOM")
+		}
+		return isDone
+	})
+	f.longest = max(f.longest, time.Since(began))
+	return fits
+}
+
+func (f *fullNode) send(commands []string, items []int) {
+	for _, item := range items {
+		words := map[string]string{
+			"KEY": fmt.Sprint("key:", item/f.itemsPerKey), "ITEM": strconv.Itoa(item),
+			"LONG": fmt.Sprintf("%-900d", item), "NEW": strconv.Itoa(1e6 + rand.IntN(1e6)),
+		}
+		for _, command := range commands {
+			args := strings.Fields(command)
+			for i, arg := range args {
+				args[i] = cmp.Or(words[arg], arg)
+			}
+			f.client.Send(args...)
+		}
+	}
+	_ = f.client.Flush() // the next Receive fails too
+}
+
+// receiveCode returns the code of the next reply if that is an error; otherwise "".
+func (f *fullNode) receiveCode() string {
+	reply, err := f.client.Receive()
+	if err != nil {
+		f.t.Log(err)
+		f.cluster.awaitExit(f.cluster.nodes[0])
+		f.cluster.wantAllRunning()
+	}
+	code := resp.ErrorCode(reply.Err())
+	if code == "" {
+		return ""
+	}
+	if f.errors[code] == 0 && code != "OOM" {
+		f.t.Log(reply.Err())
+	}
+	f.errors[code]++
+	return code
+}
