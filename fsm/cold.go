@@ -45,6 +45,9 @@ func (s *Store) useValues() {
 // returns true.
 func (s *Store) Spill() (hasMore bool) { return s.space.Spill() }
 
+// CannotSpill reports whether the Values have refused the newest Spill, and the memory has no room for another entry.
+func (s *Store) CannotSpill() bool { return s.space.CannotSpill() }
+
 // GiveWay moves about so many bytes of values out of the memory, and reports whether there were any. Call it only
 // between entries.
 func (s *Store) GiveWay(bytes int64) bool { return s.space.GiveWay(bytes) }

@@ -56,6 +56,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 		Victims:  func(entry []byte) { n.post(victimsEvent(entry)) },
 		Accesses: func(report []byte) { n.post(accessesEvent(report)) },
 
+		LacksRoom:  func() bool { return n.lacksRoom(a) },
 		IsStopping: func() bool { return isClosed(n.quit) },
 
 		Start:  n.startSnapshot,
@@ -151,6 +152,7 @@ func (n *Node) applyRound() {
 		}
 		return
 	}
+	n.notePause()
 	n.fanout.reached(n.applier.Index())
 	n.metrics.Raft.ApplySeconds.Observe(time.Since(began).Seconds())
 }

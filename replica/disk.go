@@ -125,6 +125,10 @@ func (n *Node) diskSeen(r machine.DiskReport) {
 	m := n.machine
 	wasFull := m.DiskFull()
 	m.Disk(r)
+	n.protectsSnapshot.Store(m.ProtectsSnapshot())
+	if n.isApplierPaused.Load() {
+		n.applies.push(machine.Spill{}) // it tries the value files again
+	}
 	a := m.DiskAccount()
 	figures := []any{
 		"event", "disk", "dir", n.config.DataDir.Path, "free_bytes", r.FreeBytes, "wanted_bytes", a.WantedBytes(),
@@ -138,6 +142,23 @@ func (n *Node) diskSeen(r machine.DiskReport) {
 	default:
 		n.log.Warn("the disk is almost full: writes are refused until there is room", figures...)
 	}
+}
+
+// lacksRoom is ApplierHooks.LacksRoom.
+func (n *Node) lacksRoom(a *machine.Applier) bool {
+	store := a.Store()
+	isShort := store.CannotSpill() || n.protectsSnapshot.Load() && store.HasColdValues()
+	return isShort && a.Index() > n.newestSnapshot()
+}
+
+// notePause is called after each round of the applier.
+func (n *Node) notePause() {
+	n.isApplierPaused.Store(n.applier.IsPaused())
+	isStuck := n.applier.IsPaused() && n.applier.Store().CannotSpill()
+	if isStuck && !n.wasApplierStuck {
+		n.log.Warn("memory and disk are full: the node applies no writes until the disk has room", "event", "disk")
+	}
+	n.wasApplierStuck = isStuck
 }
 
 // LeaseView is for a view that may last long. The node calls stop if writes need the room of the files that it holds.

@@ -186,6 +186,9 @@ type Node struct {
 	diskDue          chan struct{} // see measureDiskSoon
 	wroteSeq         atomic.Uint64 // the newest write that is in the log
 	writingBytes     atomic.Int64  // of the snapshot that is being written
+	protectsSnapshot atomic.Bool   // see machine.Machine.ProtectsSnapshot
+	isApplierPaused  atomic.Bool
+	wasApplierStuck  bool          // guarded by applying
 	noRoom           atomic.Bool   // the logger waits for room
 	installed        atomic.Uint64 // newest entry of the last snapshot that the leader has sent
 	cleanings        atomic.Int64  // snapshots that run, and the deletions that follow them

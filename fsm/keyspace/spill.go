@@ -13,8 +13,9 @@ type hand struct {
 	// leaves in each step, if the collection changes there: each XADD changes the head of its stream.
 	within int
 	// restBytes is the excess that a whole round has left, because nothing more could be spilled.
-	restBytes  int64
-	hasSpilled bool // in this round; what writes spill by themselves does not count
+	restBytes   int64
+	hasSpilled  bool // in this round; what writes spill by themselves does not count
+	cannotSpill bool
 }
 
 const (
@@ -34,6 +35,7 @@ func (s *Space) Spill() (hasMore bool) {
 	h.restBytes = max(0, min(h.restBytes, excess+d.budget.BufferBytes/8))
 	mayRest := !d.budget.SpillsAll || d.budget.BufferBytes > 0
 	if excess <= 0 || excess <= h.restBytes && mayRest {
+		h.cannotSpill = false
 		return false
 	}
 	p := spiller{space: s, leftBytes: spillStepBytes + min(excess, 3*max(0, grown)), within: h.within}
@@ -46,8 +48,13 @@ func (s *Space) Spill() (hasMore bool) {
 		}
 		h.db, h.position, h.within, h.hasSpilled = 0, 0, 0, false
 	}
+	isRefused := p.isFull || h.cannotSpill && !p.hasSpilled // a step may find nothing to spill
+	h.cannotSpill = isRefused && excess > h.restBytes+d.budget.commandBytes()
 	return !p.isFull && excess > h.restBytes
 }
+
+// CannotSpill reports whether Values has refused the newest Spill, and the excess is more than one entry may cause.
+func (s *Space) CannotSpill() bool { return s.hand.cannotSpill }
 
 // GiveWay spills about so many bytes although they fit into the budget, because the node needs their memory. It reports
 // whether it has spilled any. No savepoint may be open.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -224,4 +225,76 @@ func (f *fullNode) receiveCode() string {
 	}
 	f.errors[code]++
 	return code
+}
+
+// changeLeaves is a short command that changes many pages of a long list. Its argument selects them.
+const changeLeaves = "for i = 1, 300 do redis.call('LSET', 'list', (ARGV[1] * 300 + i) * 7919 % 300000, ARGV[2]) end"
+
+// nodeWithColdList returns a node of 128 MB with such a list, which has 300,000 elements.
+func nodeWithColdList(t *testing.T, volumeMB int64, element string) (*testCluster, *resp.Client) {
+	if testing.Short() {
+		t.Skip("make nightly runs it")
+	}
+	c := newCluster(t, 1, "--command-timeout", "2m")
+	c.inCgroups(128)
+	c.onExt4(volumeMB)
+	c.startAtHighestLevel(c.nodes...)
+	client := dialRedis(t, c.nodes[0].Addr)
+	for range 300 {
+		must(t, client, append([]string{"RPUSH", "list"}, slices.Repeat([]string{element}, 1000)...)...)
+	}
+	must(t, client, "SAVE")
+	return c, client
+}
+
+// All these commands are in the log before the first has taken room. Together they write twice the volume.
+func TestShortCommandsLeaveRoomForTheSnapshot(t *testing.T) {
+	element := strings.Repeat("e", 200)
+	c, client := nodeWithColdList(t, 256, element)
+	writers := make([]*resp.Client, 500)
+	for i := range writers {
+		writers[i] = dialRedis(t, c.nodes[0].Addr)
+		writers[i].Send("EVAL", changeLeaves, "0", strconv.Itoa(i), element)
+	}
+	check(t, c.nodes[0].Pause())
+	for _, w := range writers {
+		check(t, w.Flush())
+	}
+	check(t, c.nodes[0].Continue())
+	for _, w := range writers {
+		_, err := w.Receive()
+		check(t, err)
+	}
+	must(t, client, "SAVE")
+	c.set("k", "v")
+}
+
+func TestAReplayWaitsForRoom(t *testing.T) {
+	element := strings.Repeat("e", 500)
+	c, client := nodeWithColdList(t, 2048, element)
+	n := c.nodes[0]
+	saved, err := filepath.Glob(filepath.Join(n.DataDir, "values", "*"))
+	check(t, err)
+	for i := range 150 {
+		must(t, client, "EVAL", changeLeaves, "0", strconv.Itoa(i), element)
+	}
+	must(t, client, "SET", "k", "last")
+	c.killAll()
+	all, err := filepath.Glob(filepath.Join(n.DataDir, "values", "*"))
+	check(t, err)
+	for _, path := range all[len(saved):] { // a start deletes them, and then another program may take their room
+		check(t, os.Remove(path))
+	}
+	filler, err := os.Create(filepath.Join(n.DataDir, "filler"))
+	check(t, err)
+	defer filler.Close()
+	var volume syscall.Statfs_t
+	check(t, syscall.Statfs(n.DataDir, &volume))
+	check(t, syscall.Fallocate(int(filler.Fd()), 0, 0, int64(volume.Bavail)*volume.Bsize-1<<20))
+
+	c.start(n)
+	check(t, n.Await(patience(t), "to pause", func() bool { return strings.Contains(n.logText(), "applies no writes") }))
+	check(t, filler.Truncate(0))
+	c.awaitReady(n)
+	c.wantGet(n, "k", "last")
 }

@@ -35,6 +35,8 @@ type Applier struct {
 	waiting     map[uint64]func(*Served) // Batch.Wake of blocking commands that wait, by Waiting.Since
 	unanswered  []uint64                 // see Applied
 
+	paused []ApplyItem // see disk_pause.go
+
 	nextReportMs int64 // of accesses
 
 	mustSpill, isSpillQueued bool
@@ -69,6 +71,9 @@ type ApplierHooks struct {
 	// Victims and Accesses must pass their results to Machine.Evict and Machine.ReportAccesses.
 	Victims  func(entry []byte)
 	Accesses func(report []byte)
+	// LacksRoom reports whether the next write must wait for the disk. It must be false while the newest snapshot has
+	// all applied entries, because another one would free nothing. It may be nil.
+	LacksRoom func() bool
 	// IsStopping reports whether the node stops. Long commands ask it often, in any goroutine. It may be nil.
 	IsStopping func() bool
 }
@@ -167,7 +172,12 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 	defer a.catch(&err)
 	a.store.SetUptime(a.UpMs)
 	moved := false
+	items = a.resume(items)
 	for i, item := range items {
+		if a.mustWait(items[i:]) {
+			a.paused = append(a.paused, item)
+			continue
+		}
 		a.fetchForEntries(items, i)
 		a.prefetchEntries(items, i)
 		switch it := item.(type) {
@@ -203,9 +213,7 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 			st.Stats = a.store.Stats()
 			it <- st
 		case BeginSnapshot:
-			a.DropSnapshot()
-			a.snapshot = a.store.View()
-			a.hooks.Start(it.Run, it.Meta, a.snapshot)
+			a.beginSnapshot(it)
 		case InstallSnapshot:
 			moved, err = true, a.install(it.Meta)
 		}

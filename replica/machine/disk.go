@@ -251,7 +251,7 @@ func (m *Machine) roomFor(entry []byte) ([]byte, error) {
 	switch {
 	case !isTaken:
 		return nil, err
-	case m.protectsSnapshot():
+	case m.ProtectsSnapshot():
 		return nil, errAwaitsRoom
 	}
 	return entry, nil
@@ -301,13 +301,14 @@ func (m *Machine) freesWithoutRoom(entry []byte) command.Freeing {
 	return frees
 }
 
-// protectsSnapshot reports whether the log must not grow now, because the running cycle needs the rest of the disk.
-func (m *Machine) protectsSnapshot() bool {
+// ProtectsSnapshot reports whether the log and the values must not grow now, because the running cycle needs the rest
+// of the disk. That includes a margin, because the measurement lags, and the cleaning needs room too.
+func (m *Machine) ProtectsSnapshot() bool {
 	d := &m.disk
 	if !d.isMeasured || !d.isInCycle {
 		return false
 	}
 	a := m.DiskAccount()
 	mayFit := d.begun.account.spareBytes() >= -a.lastBytes() || a.WritingBytes > 0
-	return mayFit && a.spareBytes() < 0
+	return mayFit && a.spareBytes() < max(0, min(d.begun.account.spareBytes(), a.MinFreeBytes)/2)
 }

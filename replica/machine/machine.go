@@ -300,7 +300,7 @@ func (m *Machine) Receive(msg peer.Message) {
 			msg.Index = max(msg.Index, m.clockIndex(msg.NeedsClock))
 		}
 	case raft.MsgAppend:
-		if (m.diskClosed || m.protectsSnapshot()) && slices.ContainsFunc(msg.Entries, isWrite) {
+		if (m.diskClosed || m.ProtectsSnapshot()) && slices.ContainsFunc(msg.Entries, isWrite) {
 			return // treat it as lost; the leader sends it again
 		}
 	}

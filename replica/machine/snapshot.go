@@ -20,6 +20,7 @@ type snapshotState struct {
 	meta       raft.SnapshotMeta // the newest durable snapshot
 	madeMs     int64             // upMs of the newest attempt; negative if it was before this process began
 	run        uint64            // number of the newest attempt
+	askedIndex uint64            // for which it was begun; a paused applier takes an earlier state
 	running    bool
 	wanted     bool // a snapshot was requested
 	failed     bool // the newest attempt failed
@@ -57,6 +58,7 @@ func (m *Machine) snapshotIfDue() {
 	s.running, s.wanted, s.bytesSince, s.covered = true, false, 0, s.writes
 	m.beginCycle()
 	s.run++
+	s.askedIndex = m.handed
 	meta := raft.SnapshotMeta{Index: m.handed, Term: m.handedTerm, Config: m.Core.ConfigAt(m.handed)}
 	m.fx.Apply = append(m.fx.Apply, BeginSnapshot{meta, s.run})
 }
@@ -93,6 +95,9 @@ func (m *Machine) SnapshotDone(run uint64, meta raft.SnapshotMeta, ok bool) {
 	s.madeMs = m.upMs()
 	if !ok {
 		return
+	}
+	if meta.Index < s.askedIndex {
+		s.wanted, s.covered = true, 0
 	}
 	s.writes -= s.covered
 	s.meta = meta
