@@ -250,6 +250,7 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 		MinFreeBytes: uint64(c.MinFreeBytes), NoSync: !c.Fsync, NoBallast: n.noBallast,
 		Store:     fsm.Config{Databases: c.Databases},
 		HeapBytes: c.HeapBytes, NeededHeap: n.program.NeededHeap, CollectHeap: n.program.CollectHeap,
+		Dumps:          n.redis.dumps,
 		MaxMemoryBytes: c.MaxMemoryBytes, FollowsDisk: c.FollowsDisk, SpillsAll: n.program.SpillsAll,
 
 		Listener: n.server, Latency: n.server.NoteLatency, NewLeader: n.server.NewLeader,

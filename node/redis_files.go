@@ -45,6 +45,22 @@ func (f redisFiles) Write(ctx context.Context, file server.RedisFile) error {
 	return f.WriteRDB(ctx, stateSource{f.node})
 }
 
+// dumps is replica.Config.Dumps. Its first call may come before the members are known.
+func (f redisFiles) dumps() (d machine.Dumps) {
+	c := f.node.settings.Current()
+	if !c.AsRedis || len(f.node.handle.Recent().Config.Members) > 1 {
+		return d
+	}
+	if c.SavesAtStop() {
+		d.Count++
+	}
+	if c.WritesAOF() {
+		d.Count++
+	}
+	d.Bytes, d.WritingBytes = f.WrittenBytes()
+	return d
+}
+
 // stateSource is the redisdir.Source of an open node.
 type stateSource struct{ node *Node }
 

@@ -64,6 +64,9 @@ func (n *Node) measureDisk() (r machine.DiskReport, err error) {
 	if feed := n.config.Changes; feed != nil {
 		r.FeedBytes = feed.Stats().Bytes
 	}
+	if n.config.Dumps != nil {
+		r.Dumps = n.config.Dumps()
+	}
 	r.HeldBytes = n.config.values.Files.HeldBytes()
 	if f := n.newest.Load(); f != nil {
 		r.SnapshotBytes = f.bytes

@@ -64,6 +64,8 @@ type Config struct {
 	MaxMemoryBytes int64 // of data; 0 = no limit
 	FollowsDisk    bool  // MaxMemoryBytes changes with the room on the disk
 	HeapBytes      int64 // the memory of the process; 0 = no limit, and no value leaves it
+	// Dumps measures the files of Redis that the node writes into its directory.
+	Dumps func() machine.Dumps
 	// NeededHeap returns the memory that the newest collection of garbage has left in use, and its number.
 	NeededHeap func() (bytes int64, gc uint64)
 	// CollectHeap collects garbage if an allocation does not fit into the heap. It returns the bytes that are still missing.

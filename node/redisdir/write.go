@@ -42,6 +42,15 @@ func (d *Dir) WriteAOF(ctx context.Context, from Source) error {
 	return d.write(ctx, from, d.config.Files.AppendFilename, true)
 }
 
+// WrittenBytes returns the size of the files of WriteRDB and WriteAOF, and that of an unfinished one.
+func (d *Dir) WrittenBytes() (finished, unfinished int64) {
+	size := func(name string) int64 {
+		bytes, _, _ := d.config.Own.FS.Stat(d.path(name)) // 0 if it is missing
+		return bytes
+	}
+	return size(d.config.Files.DBFilename) + size(d.config.Files.AppendFilename), size(tempName)
+}
+
 // RemoveUnfinished removes the file that a crash has left. The node must hold the lock of its directory.
 func (d *Dir) RemoveUnfinished() {
 	d.writing.Lock()

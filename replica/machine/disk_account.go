@@ -20,11 +20,19 @@ type DiskAccount struct {
 	ValueBytes        int64 // of the value files, with their garbage
 	FeedBytes         int64 // of the feed of changes, which gives way to the data
 	HeldBytes         int64 // that would be free without slow readers of a snapshot or a view
+	Dumps             Dumps
 
 	// The machine takes these from the state.
 	DataBytes         int64
 	ColdBytes         int64 // the part of the data that is in the value files
 	NextSnapshotBytes int64 // see EstimateSnapshot
+}
+
+// Dumps are the files that a node in the place of Redis writes at its stop. Each has all data.
+type Dumps struct {
+	Count        int64 // also of those that do not exist yet
+	Bytes        int64
+	WritingBytes int64 // of the file that will replace one
 }
 
 // EstimateSnapshot returns the size of the snapshot of a state. It is rather too high than too low.

@@ -22,9 +22,14 @@ const (
 	steadyMs       = 2000
 )
 
-// ownBytes returns what the node could use of its volume, if it had no files yet.
+// ownBytes returns what the node could use of its volume, if it had no files yet. It leaves out the room for the
+// dumps of full data. So the limit does not fall when they are written.
 func (a *DiskAccount) ownBytes() int64 {
-	return a.usableBytes() + a.LogBytes + a.AllSnapshotsBytes + a.ValueBytes + a.HeldBytes + a.FeedBytes
+	d := &a.Dumps
+	bytes := a.usableBytes() + a.LogBytes + a.AllSnapshotsBytes + a.ValueBytes + a.HeldBytes + a.FeedBytes
+	bytes += d.Bytes + d.WritingBytes
+	dumpBytes := (bytes - a.fixedBytes()) / (5 + 2*d.Count) * 2 // as much as a snapshot, see dataLimit
+	return bytes - max(d.Bytes, d.Count*dumpBytes)
 }
 
 // fixedBytes is min-free-bytes, the ballast, and the segments that always stay.

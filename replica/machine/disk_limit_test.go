@@ -37,6 +37,22 @@ func TestOwnLimitFollowsLastingChangesOfTheDisk(t *testing.T) {
 	}
 }
 
+func TestLimitLeavesRoomForDumps(t *testing.T) {
+	for dumps, want := range map[Dumps]int64{
+		{}:                     630,
+		{Count: 1}:             450,
+		{Count: 1, Bytes: 450}: 450,
+		{Count: 1, Bytes: 450, WritingBytes: 400}: 450,
+		{Count: 2, Bytes: 350}:                    350,
+		{Count: 1, Bytes: 1000}:                   230, // the data were larger once
+	} {
+		a := DiskAccount{FreeBytes: 1700 - dumps.Bytes - dumps.WritingBytes, MinFreeBytes: 100, Dumps: dumps}
+		if got := a.dataLimit(a.ownBytes()); got != want {
+			t.Errorf("%+v: %d, want %d", dumps, got, want)
+		}
+	}
+}
+
 func TestLimitFallsUntilTheNextSnapshotFits(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}})
 	m.limits.MaxMemoryBytes, m.limits.FollowsDisk = 1000, true
