@@ -45,6 +45,7 @@ var pubsubCommands = []*Spec{
 func publishCommand(name, channel, since string, keys []KeySpec) *Spec {
 	return &Spec{
 		Name: name, Arity: 3, Class: Write, Flags: FlagPubSub | FlagLoading | FlagStale | FlagFast, KeySpecs: keys,
+		Frees:    Later, // it adds no data, and the workers of queues report with it
 		Channels: OneChannel,
 		Since:    since, Complexity: "O(N), N being the number of patterns that begin like the channel",
 		Syntax:  channel + " message",

@@ -124,8 +124,7 @@ func TestCategoriesAndFlagsHaveNames(t *testing.T) {
 
 // Redis takes a write without FlagDenyOOM when its memory is full. A full disk takes it too, unless it is named here.
 func TestWritesThatFreeRoomAreMarked(t *testing.T) {
-	freeNothing := strings.Fields(`publish spublish move rename renamenx swapdb persist
-		acl|setuser redoubt|users redoubt|import`)
+	freeNothing := strings.Fields("move rename renamenx swapdb persist acl|setuser redoubt|users redoubt|import")
 	freeDespiteFlag := strings.Fields("lmove blmove rpoplpush brpoplpush hexpire hexpireat hpexpire hpexpireat")
 	for _, container := range Table() {
 		for _, s := range append([]*Spec{container}, container.Subcommands...) {
