@@ -220,6 +220,9 @@ func TestReaderOfASnapshotIsCountedAndCanBeEnded(t *testing.T) {
 		if held, now := s.HeldBytes(), s.Stats(); held < before.FileBytes/2 || now.CompactedBytes > before.CompactedBytes {
 			t.Errorf("the reader holds %d bytes; before %+v, now %+v", held, before, now)
 		}
+		if s.NeedsCleaning(before.FileBytes / 8) {
+			t.Error("the garbage of the reader makes another snapshot due")
+		}
 		s.EndReaders()
 		if _, err := io.ReadAll(raw); !errors.Is(err, ErrReaderEnded) || !wal.IsTransient(file.Check()) {
 			t.Errorf("after its end, the reader gets %v, and its check %v", err, file.Check())
