@@ -225,6 +225,9 @@ func (m *Machine) expectsRoom(a *DiskAccount, bytes int64) bool {
 	if m.upMs() < d.freeingEndsMs {
 		return true
 	}
+	if d.isInCycle { // for a moment, the new snapshot is complete and the old one is still there
+		freeable += max(0, a.AllSnapshotsBytes-a.SnapshotBytes-a.WritingBytes)
+	}
 	isComing := d.isInCycle || freeable > a.worthBytes() && a.spareBytes() >= 0
 	return isComing && !m.snapshot.failed && a.RoomBytes()+freeable+d.unmeasuredBytes*writeCopies >= bytes
 }

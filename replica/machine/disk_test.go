@@ -87,3 +87,14 @@ func TestSlowReadersEndBeforeWritesAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestAReplacedSnapshotDoesNotMakeTheDiskFull(t *testing.T) {
+	n, report := newAlone(t), reportOf(50<<20, 100<<20)
+	n.RequestSnapshot()
+	n.Flush()
+	report.SnapshotBytes, report.AllSnapshotsBytes = 70<<20, 140<<20
+	n.Disk(report)
+	if n.DiskFull() {
+		t.Errorf("the disk is full: %+v", n.DiskAccount())
+	}
+}
