@@ -3,6 +3,8 @@ package machine
 import (
 	"testing"
 
+	"redoubt/fsm"
+	"redoubt/raft"
 	"redoubt/resp"
 )
 
@@ -96,5 +98,33 @@ func TestAReplacedSnapshotDoesNotMakeTheDiskFull(t *testing.T) {
 	n.Disk(report)
 	if n.DiskFull() {
 		t.Errorf("the disk is full: %+v", n.DiskAccount())
+	}
+}
+
+func TestASnapshotPassesPausedEntries(t *testing.T) {
+	n, lacksRoom := newAlone(t), true
+	n.want("SET k 1", "+OK\r\n")
+	applied := n.applier.Index()
+	var begun []BeginSnapshot
+	hooks := &n.applier.hooks
+	hooks.LacksRoom, hooks.Drop = func() bool { return lacksRoom }, func() {}
+	hooks.Start = func(run uint64, meta raft.SnapshotMeta, _ *fsm.Store) {
+		begun = append(begun, BeginSnapshot{meta, run})
+	}
+	write, read := batchOf("SET k 2"), batchOf("GET k")
+	for _, b := range []*Batch{write, read} {
+		n.Submit(b)
+		n.rest()
+	}
+	n.RequestSnapshot()
+	n.rest()
+	if write.Answered() || read.Answered() || len(begun) != 1 || begun[0].Meta.Index != applied {
+		t.Fatalf("in the pause after entry %d: replies %q and %q, snapshots %+v", applied, write.Reply, read.Reply, begun)
+	}
+	lacksRoom = false
+	n.SnapshotDone(begun[0].Run, begun[0].Meta, true)
+	n.rest()
+	if string(read.Reply) != "$1\r\n2\r\n" || len(begun) != 2 || begun[1].Meta.Index != n.applier.Index() {
+		t.Errorf("after the pause: reply %q, snapshots %+v", read.Reply, begun)
 	}
 }
