@@ -59,7 +59,7 @@ func (n *Node) measureDisk() (r machine.DiskReport, err error) {
 	r.IsCleaning = n.compactTo.Load() > 0 || n.cleanings.Load() > 0
 	r.WriteSeq, r.SpilledBytes = n.wroteSeq.Load(), values.WrittenBytes
 	r.MinFreeBytes = int64(n.config.MinFreeBytes)
-	r.LogBytes, r.ValueBytes, r.WritingBytes = n.wal.Stats().Bytes, values.FileBytes, n.writingBytes.Load()
+	r.LogBytes, r.WritingBytes = n.wal.Stats().Bytes, n.writingBytes.Load()
 	r.AllSnapshotsBytes = dir.SnapshotsBytes()
 	if feed := n.config.Changes; feed != nil {
 		r.FeedBytes = feed.Stats().Bytes
@@ -67,7 +67,7 @@ func (n *Node) measureDisk() (r machine.DiskReport, err error) {
 	if n.config.Dumps != nil {
 		r.Dumps = n.config.Dumps()
 	}
-	r.HeldBytes = n.config.values.Files.HeldBytes()
+	r.ValueBytes, r.HeldBytes = n.config.values.Files.UnheldBytes(), n.config.values.Files.HeldBytes()
 	if f := n.newest.Load(); f != nil {
 		r.SnapshotBytes = f.bytes
 	}

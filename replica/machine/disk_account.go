@@ -17,7 +17,7 @@ type DiskAccount struct {
 	SnapshotBytes     int64 // of the newest snapshot
 	WritingBytes      int64 // of the snapshot that is being written
 	AllSnapshotsBytes int64 // of these two, the older one, and one that is being received
-	ValueBytes        int64 // of the value files, with their garbage
+	ValueBytes        int64 // of the value files, with the garbage that no reader holds
 	FeedBytes         int64 // of the feed of changes, which gives way to the data
 	HeldBytes         int64 // that would be free without slow readers of a snapshot or a view
 	Dumps             Dumps

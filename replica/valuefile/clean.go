@@ -33,15 +33,7 @@ const (
 // NeedsCleaning reports whether a snapshot is due, because the files take much more than the data that they are for.
 // Garbage that a reader holds does not count, because no snapshot would free it.
 func (v *Files) NeedsCleaning(dataBytes int64) bool {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	bytes := v.stats.FileBytes
-	for _, f := range v.set.files {
-		if f.leftGarbageBytes > 0 && v.isLeased(f) {
-			bytes -= f.leftGarbageBytes
-		}
-	}
-	return bytes > 2*dataBytes+2*v.options.MinFileBytes
+	return v.UnheldBytes() > 2*dataBytes+2*v.options.MinFileBytes
 }
 
 // fileUse says how much of a file a snapshot needs.

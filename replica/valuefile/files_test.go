@@ -220,6 +220,9 @@ func TestReaderOfASnapshotIsCountedAndCanBeEnded(t *testing.T) {
 		if held, now := s.HeldBytes(), s.Stats(); held < before.FileBytes/2 || now.CompactedBytes > before.CompactedBytes {
 			t.Errorf("the reader holds %d bytes; before %+v, now %+v", held, before, now)
 		}
+		if counted := s.UnheldBytes() + s.HeldBytes(); counted > before.FileBytes*11/10 { // with the old snapshot
+			t.Errorf("%d bytes are counted for files of %d", counted, before.FileBytes)
+		}
 		if s.NeedsCleaning(before.FileBytes / 8) {
 			t.Error("the garbage of the reader makes another snapshot due")
 		}

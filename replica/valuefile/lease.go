@@ -99,6 +99,19 @@ func (v *Files) HeldBytes() (bytes int64) {
 	return bytes
 }
 
+// UnheldBytes returns the size of the files, without the garbage that HeldBytes counts.
+func (v *Files) UnheldBytes() int64 {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	bytes := v.stats.FileBytes
+	for _, f := range v.set.files {
+		if f.leftGarbageBytes > 0 && v.isLeased(f) {
+			bytes -= f.leftGarbageBytes
+		}
+	}
+	return bytes
+}
+
 // EndReaders ends the readers that keep room from being freed. Their next read fails with ErrReaderEnded.
 func (v *Files) EndReaders() {
 	for _, l := range v.currentLeases() {
