@@ -17,6 +17,7 @@
 //	readiness.go   whether the node answers clients in time
 //	timing.go      timeouts that adapt to a slow machine
 //	disk.go        when a write has room on the disk; disk_account.go has the figures
+//	disk_pause.go  when the applier waits for room
 //
 // The other files each watch one thing: clock, memory limit, command level, import-mode.
 //
