@@ -4,13 +4,16 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"unsafe"
 
+	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/syntax"
 	"redoubt/internal/heap"
@@ -28,7 +31,7 @@ type coldShape struct {
 }
 
 const (
-	onLists   = "LSET K # V,LINSERT K BEFORE V V,LPOP K 20,RPOP K 20,LTRIM K 20 -1,LREM K 1 V,LMOVE K K LEFT RIGHT"
+	onLists   = "LPOP K,LSET K # V,LINSERT K BEFORE V V,LPOP K 20,RPOP K 20,LTRIM K 20 -1,LREM K 1 V,LMOVE K K LEFT RIGHT"
 	onHashes  = "HSET K # V,HDEL K #,HEXPIRE K 99 FIELDS 1 #,HPERSIST K FIELDS 1 #,HGETDEL K FIELDS 1 #"
 	onSets    = "SREM K V,SPOP K 3,SMOVE K K V"
 	onZsets   = "ZINCRBY K # V,ZREM K V,ZPOPMIN K 3,ZREMRANGEBYRANK K # #,ZREMRANGEBYSCORE K -inf #"
@@ -60,56 +63,134 @@ var coldShapes = []coldShape{
 // The budget is far below the values of each shape.
 var smallBudget = Budget{PoolBytes: 1, CommandBytes: 64 << 10}
 
+// poolCases are the circumstances of an entry. Each returns how much the heap has grown, and the bound for that.
+var poolCases = []struct {
+	name string
+	run  func(v *watchedValues, s *Store, c *Command) (grownBytes, boundBytes int64)
+}{
+	{"undone", (*watchedValues).growthOf},
+	{"with a view", (*watchedValues).growthWithView},
+	{"with the feed", (*watchedValues).growthWithFeed},
+	{"replayed", (*watchedValues).growthOfReplay},
+	{"after a full disk", (*watchedValues).growthAfterFullDisk},
+}
+
 // TestOneEntryStaysWithinThePool repeats each write in one transaction, at random places of each shape. It compares the
-// real heap with the bound, during the transaction and during its undo.
+// real heap with the bound, during the transaction and during its undo. In the short form, the last cases take turns.
 func TestOneEntryStaysWithinThePool(t *testing.T) {
-	values := &watchedValues{valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 256<<20)}}
+	values := &watchedValues{t: t, valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 256<<20)}}
+	turn := 0
 	for _, sh := range coldShapes {
 		values.all = values.all[:0]
 		config := Config{Values: values, Budget: smallBudget}
-		image, filledBytes := sh.thinImage(t, config), len(values.all)
-		for name, transaction := range sh.transactions() {
-			for _, hasView := range []bool{false, true} {
-				values.all = values.all[:filledBytes]
+		image, filledBytes, transactions := sh.thinImage(t, config), len(values.all), sh.transactions()
+		for _, name := range slices.Sorted(maps.Keys(transactions)) {
+			turn++
+			for i, c := range poolCases {
+				if testing.Short() && i >= 2 && i != 2+turn%3 {
+					continue
+				}
+				values.all, values.name = values.all[:filledBytes], fmt.Sprintf("%s on %s, %s", name, sh.name, c.name)
 				s, err := RestoreThin(bytes.NewReader(image), config)
 				if err != nil {
 					t.Fatal(err)
 				}
-				if hasView {
-					values.view = s.View()
-				}
-				if grown, bound := values.growthOf(s, &transaction); grown > bound {
-					t.Errorf("%s on %s, view %t: the heap grows by %d KB, and may by %d",
-						name, sh.name, hasView, grown>>10, bound>>10)
+				if grown, bound := c.run(values, s, new(transactions[name])); grown > bound {
+					t.Errorf("%s: the heap grows by %d KB, and may by %d", values.name, grown>>10, bound>>10)
 				}
 			}
 		}
 	}
 }
 
-// growthOf executes a command and undoes it. It returns how much the heap has grown at most, and the bound for that.
-func (v *watchedValues) growthOf(s *Store, c *Command) (grownBytes, boundBytes int64) {
-	const replyBytes = 4 << 20 // a longer reply, or many more steps, end the command with an undo
+// A longer reply, or more steps, end a command with an undo.
+const poolReplyBytes, poolSteps = 2 << 20, 300_000
+
+// executeAndUndo calls between after the command.
+func (v *watchedValues) executeAndUndo(s *Store, c *Command, between func()) {
 	s.index++
 	s.resetMeters()
-	s.meters.writes.steps, s.meters.writes.replyBytes = 300_000, replyBytes/2
-	reply := make([]byte, 0, replyBytes)
-	hash, baseBytes := s.Hash(), liveBytes()
-	v.mostBytes, v.isOn = 0, true
+	s.meters.writes.steps, s.meters.writes.replyBytes = poolSteps, poolReplyBytes
+	hash := s.Hash()
 	var before savepoint
 	s.save(&before)
-	reply = s.executeLogged(c, &seeds{}, reply)
-	v.measure()
-	pinnedBytes := s.PinnedBytes()
+	s.executeLogged(c, &seeds{}, v.reply)
+	between()
 	s.rollBack(&before)
-	v.measure()
-	v.isOn, v.view = false, nil
-	runtime.KeepAlive(reply)
 	if s.Hash() != hash {
-		panic("the undo has not restored the state")
+		v.t.Errorf("%s: the undo has not restored the state", v.name)
 	}
+}
+
+// watch returns how much the heap grows at most during work, and the bound for that.
+func (v *watchedValues) watch(s *Store, work func()) (grownBytes, boundBytes int64) {
+	v.reply = slices.Grow(v.reply, 2*poolReplyBytes)
+	v.store, v.readBytes, v.mostBytes, v.mostPinnedBytes = s, 0, 0, s.PinnedBytes()
+	baseBytes := liveBytes()
+	work()
+	v.measure()
+	v.store = nil
+	runtime.KeepAlive(work) // and so its command
 	// Pinned data cannot leave, and the journal may keep a second copy of them.
-	return v.mostBytes - baseBytes, 8*smallBudget.CommandBytes + 2*max(pinnedBytes, s.PinnedBytes())
+	return v.mostBytes - baseBytes, 8*smallBudget.CommandBytes + 2*v.mostPinnedBytes
+}
+
+func (v *watchedValues) growthOf(s *Store, c *Command) (grownBytes, boundBytes int64) {
+	return v.watch(s, func() { v.executeAndUndo(s, c, v.measure) })
+}
+
+func (v *watchedValues) growthWithView(s *Store, c *Command) (grownBytes, boundBytes int64) {
+	defer runtime.KeepAlive(s.View())
+	return v.growthOf(s, c)
+}
+
+// The reports have a limit of their own. They may take what they have counted for it, in buffers that double.
+func (v *watchedValues) growthWithFeed(s *Store, c *Command) (grownBytes, boundBytes int64) {
+	s.Listen(idleFeed{})
+	s.beginReports()
+	grownBytes, boundBytes = v.growthOf(s, c)
+	left := &s.meters.writes.reports
+	return grownBytes, boundBytes + 2*(s.newMeter().reports.bytes+left.long.bytes-left.bytes)
+}
+
+type idleFeed struct{ Listener }
+
+func (idleFeed) HearsChanges() bool      { return true }
+func (idleFeed) UsersChanged(*acl.Users) {}
+
+// The second entry finds what the first has left. A decoded entry has a limit of its own.
+func (v *watchedValues) growthOfReplay(s *Store, c *Command) (grownBytes, boundBytes int64) {
+	entry := entryOf(1, 1, *c)
+	s.settings[commandMaxSteps], s.settings[scriptMaxSteps], s.maxReplyBytes = poolSteps, 0, poolReplyBytes
+	grownBytes, boundBytes = v.watch(s, func() {
+		for range 2 {
+			s.Replay(s.index+1, entry, v.reply)
+			v.measure()
+			s.Spill()
+		}
+	})
+	for _, queued := range c.Exec.Commands {
+		boundBytes += int64(unsafe.Sizeof(queued)) + ArgumentBytes*int64(len(queued.Args))
+	}
+	return grownBytes, boundBytes
+}
+
+// The disk gets full in the middle of the command. The result must be the same, and the memory must return afterwards.
+func (v *watchedValues) growthAfterFullDisk(s *Store, c *Command) (grownBytes, boundBytes int64) {
+	return v.watch(s, func() {
+		var want uint64
+		v.executeAndUndo(s, c, func() { want = s.Hash() })
+		v.maxBytes = len(v.all) + 100<<10
+		v.executeAndUndo(s, c, func() {
+			if err := s.space.Check(); err != nil || s.Hash() != want {
+				v.t.Errorf("%s: the result differs; %v", v.name, err)
+			}
+		})
+		s.Spill()
+		v.maxBytes = 0
+		for s.Spill() {
+		}
+	})
 }
 
 func liveBytes() int64 {
@@ -121,16 +202,30 @@ func liveBytes() int64 {
 // watchedValues measure the heap while values come in. Like files, they return new memory.
 type watchedValues struct {
 	valuesElsewhere
-	isOn                 bool
-	view                 *Store // keeps the old pages
-	readBytes, mostBytes int64
+	t        *testing.T
+	name     string // of the case
+	store    *Store // nil: nothing is measured
+	reply    []byte
+	maxBytes int // of the disk; 0: it has no limit
+
+	readBytes, mostBytes, mostPinnedBytes int64
 }
 
-func (v *watchedValues) measure() { v.readBytes, v.mostBytes = 0, max(v.mostBytes, liveBytes()) }
+func (v *watchedValues) measure() {
+	v.readBytes, v.mostBytes = 0, max(v.mostBytes, liveBytes())
+	v.mostPinnedBytes = max(v.mostPinnedBytes, v.store.PinnedBytes())
+}
+
+func (v *watchedValues) Append(b []byte) (Address, bool) {
+	if v.maxBytes > 0 && len(v.all) > v.maxBytes {
+		return Address{}, false
+	}
+	return v.valuesElsewhere.Append(b)
+}
 
 func (v *watchedValues) Cached(a Address) []byte {
 	v.readBytes += int64(a.Length)
-	if v.isOn && v.readBytes > 4<<20 {
+	if v.store != nil && v.maxBytes == 0 && v.readBytes > 4<<20 {
 		v.measure()
 	}
 	return slices.Clone(v.valuesElsewhere.Cached(a))
@@ -226,7 +321,7 @@ func TestRemovalOfARangeWritesTheIndexOnce(t *testing.T) {
 // Keys cannot leave the memory, so the undo must not need a second copy of them.
 func TestAChangeOfAllKeysNeedsNoSecondCopy(t *testing.T) {
 	const keys = 30_000
-	values := &watchedValues{valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 16<<20)}}
+	values := &watchedValues{t: t, valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 16<<20)}}
 	s := newest(Config{Values: values, Budget: smallBudget})
 	each := func(command string) *Command {
 		return new(commandIn(0, "EVAL", fmt.Sprintf("for i=1,%d do redis.call(%s) end", keys, command), "0"))

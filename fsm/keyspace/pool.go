@@ -34,6 +34,8 @@ type account struct {
 	isSpilling bool  // the content was larger than the pool when the entry began
 	freeBytes  int64 // of the pool at that time
 	grownBytes int64 // that the entry has allocated, less what it has freed
+	// settledBytes is grownBytes after the last change of a key.
+	settledBytes int64
 	// stubbedBytes is the length of the new strings that got a stub at once.
 	stubbedBytes int
 }
@@ -128,12 +130,29 @@ func (t *Text) makeRoom(g *generations) {
 // write stores the record of a key, which a search has found or not.
 func (s *Space) write(db int, to route, found bool, place Place, r *Record) {
 	t, g := &s.databases[db], &s.generations
-	if !s.disk.hasNoRoom() {
+	beforeBytes := t.totals.memoryBytes()
+	if s.disk.hasNoRoom() {
+		key := append([]byte{}, r.Key...) // it may point into the replaced record
 		t.putAt(g, to, found, uint32(place), r)
-		return
+		position, _ := t.rank(nil, uint32(place), key)
+		spillerOfChange(s.disk).records(t, g, position, position+1)
+	} else {
+		t.putAt(g, to, found, uint32(place), r)
 	}
-	key := append([]byte{}, r.Key...) // it may point into the replaced record
-	t.putAt(g, to, found, uint32(place), r)
-	position, _ := t.rank(nil, uint32(place), key)
-	spillerOfChange(s.disk).records(t, g, position, position+1)
+	s.disk.settle(t.totals.memoryBytes() - beforeBytes)
+}
+
+// erase removes the record of a key.
+func (s *Space) erase(db int, to route) {
+	t := &s.databases[db]
+	beforeBytes := t.totals.memoryBytes()
+	t.removeAt(&s.generations, to)
+	s.disk.settle(t.totals.memoryBytes() - beforeBytes)
+}
+
+// settle makes the change of a key count at least what its database has gained. A value that comes from a stub was
+// never counted, so the removal of its items must free nothing. A larger value has counted its parts itself.
+func (a *account) settle(gainedBytes int64) {
+	a.grownBytes = max(a.grownBytes, a.settledBytes+min(gainedBytes, maxStubLength))
+	a.settledBytes = a.grownBytes
 }

@@ -298,6 +298,9 @@ type totals struct {
 	cold int64
 }
 
+// memoryBytes estimates what is in memory now.
+func (t *totals) memoryBytes() int64 { return t.bytes + t.overhead - t.cold }
+
 func (t totals) withoutCold() totals {
 	t.cold = 0
 	return t

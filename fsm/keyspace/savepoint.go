@@ -107,7 +107,7 @@ func (s *Space) restoreKey(old *oldKey) {
 	if r.Exists() {
 		s.write(old.db, to, found, old.place, r)
 	} else if found {
-		t.removeAt(&s.generations, to)
+		s.erase(old.db, to)
 	}
 	s.wrote(old.db, old.place, before)
 }

@@ -202,7 +202,7 @@ func (s *Space) Remove(db int, place Place, key []byte) {
 	}
 	s.saveKey(db, place, key, l, l.page.record(to.record), &Record{})
 	before := s.databases[db].totals.digest
-	s.databases[db].removeAt(&s.generations, to)
+	s.erase(db, to)
 	s.wrote(db, place, before)
 }
 
