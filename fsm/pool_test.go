@@ -78,7 +78,7 @@ var poolCases = []struct {
 // TestOneEntryStaysWithinThePool repeats each write in one transaction, at random places of each shape. It compares the
 // real heap with the bound, during the transaction and during its undo. In the short form, the last cases take turns.
 func TestOneEntryStaysWithinThePool(t *testing.T) {
-	values := &watchedValues{t: t, valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 256<<20)}}
+	values := &watchedValues{t: t, steps: 300_000, valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 256<<20)}}
 	turn := 0
 	for _, sh := range coldShapes {
 		values.all = values.all[:0]
@@ -87,7 +87,7 @@ func TestOneEntryStaysWithinThePool(t *testing.T) {
 		for _, name := range slices.Sorted(maps.Keys(transactions)) {
 			turn++
 			for i, c := range poolCases {
-				if testing.Short() && i >= 2 && i != 2+turn%3 {
+				if testing.Short() && i >= 2 && i != 2+turn%7 {
 					continue
 				}
 				values.all, values.name = values.all[:filledBytes], fmt.Sprintf("%s on %s, %s", name, sh.name, c.name)
@@ -103,18 +103,18 @@ func TestOneEntryStaysWithinThePool(t *testing.T) {
 	}
 }
 
-// A longer reply, or more steps, end a command with an undo.
-const poolReplyBytes, poolSteps = 2 << 20, 300_000
+// A longer reply ends a command with an undo.
+const poolReplyBytes = 2 << 20
 
 // executeAndUndo calls between after the command.
 func (v *watchedValues) executeAndUndo(s *Store, c *Command, between func()) {
 	s.index++
 	s.resetMeters()
-	s.meters.writes.steps, s.meters.writes.replyBytes = poolSteps, poolReplyBytes
+	s.meters.writes.steps, s.meters.writes.replyBytes = v.steps, poolReplyBytes
 	hash := s.Hash()
 	var before savepoint
 	s.save(&before)
-	s.executeLogged(c, &seeds{}, v.reply)
+	v.reply = s.executeLogged(c, &seeds{}, v.reply[:0])
 	between()
 	s.rollBack(&before)
 	if s.Hash() != hash {
@@ -122,26 +122,30 @@ func (v *watchedValues) executeAndUndo(s *Store, c *Command, between func()) {
 	}
 }
 
+// slackBytes is for what does not grow with the data, such as the buffers of a walk.
+const slackBytes = 128 << 10
+
 // watch returns how much the heap grows at most during work, and the bound for that.
 func (v *watchedValues) watch(s *Store, work func()) (grownBytes, boundBytes int64) {
-	v.reply = slices.Grow(v.reply, 2*poolReplyBytes)
+	v.reply = slices.Grow(v.reply[:0], 2*poolReplyBytes)
 	v.store, v.readBytes, v.mostBytes, v.mostPinnedBytes = s, 0, 0, s.PinnedBytes()
-	baseBytes := liveBytes()
+	baseBytes, pinnedBytes := liveBytes(), s.PinnedBytes()
 	work()
 	v.measure()
 	v.store = nil
 	runtime.KeepAlive(work) // and so its command
-	// Pinned data cannot leave, and the journal may keep a second copy of them.
-	return v.mostBytes - baseBytes, 8*smallBudget.CommandBytes + 2*v.mostPinnedBytes
+	return v.mostBytes - baseBytes, 4*s.config.Budget.CommandBytes + v.mostPinnedBytes - pinnedBytes + slackBytes
 }
 
 func (v *watchedValues) growthOf(s *Store, c *Command) (grownBytes, boundBytes int64) {
 	return v.watch(s, func() { v.executeAndUndo(s, c, v.measure) })
 }
 
+// A view keeps its own copy of the pinned data.
 func (v *watchedValues) growthWithView(s *Store, c *Command) (grownBytes, boundBytes int64) {
 	defer runtime.KeepAlive(s.View())
-	return v.growthOf(s, c)
+	grownBytes, boundBytes = v.growthOf(s, c)
+	return grownBytes, boundBytes + s.PinnedBytes()
 }
 
 // The reports have a limit of their own. They may take what they have counted for it, in buffers that double.
@@ -161,7 +165,7 @@ func (idleFeed) UsersChanged(*acl.Users) {}
 // The second entry finds what the first has left. A decoded entry has a limit of its own.
 func (v *watchedValues) growthOfReplay(s *Store, c *Command) (grownBytes, boundBytes int64) {
 	entry := entryOf(1, 1, *c)
-	s.settings[commandMaxSteps], s.settings[scriptMaxSteps], s.maxReplyBytes = poolSteps, 0, poolReplyBytes
+	s.settings[commandMaxSteps], s.settings[scriptMaxSteps], s.maxReplyBytes = uint64(v.steps), 0, poolReplyBytes
 	grownBytes, boundBytes = v.watch(s, func() {
 		for range 2 {
 			s.Replay(s.index+1, entry, v.reply)
@@ -206,7 +210,8 @@ type watchedValues struct {
 	name     string // of the case
 	store    *Store // nil: nothing is measured
 	reply    []byte
-	maxBytes int // of the disk; 0: it has no limit
+	steps    int64 // that a command may take
+	maxBytes int   // of the disk; 0: it has no limit
 
 	readBytes, mostBytes, mostPinnedBytes int64
 }
@@ -318,19 +323,51 @@ func TestRemovalOfARangeWritesTheIndexOnce(t *testing.T) {
 	}
 }
 
-// Keys cannot leave the memory, so the undo must not need a second copy of them.
+// Pinned data cannot leave the memory, so the undo must not need a second copy of them.
 func TestAChangeOfAllKeysNeedsNoSecondCopy(t *testing.T) {
-	const keys = 30_000
-	values := &watchedValues{t: t, valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 16<<20)}}
-	s := newest(Config{Values: values, Budget: smallBudget})
-	each := func(command string) *Command {
-		return new(commandIn(0, "EVAL", fmt.Sprintf("for i=1,%d do redis.call(%s) end", keys, command), "0"))
+	const (
+		keys    = "for i=1,30000 do r('set',i,v(40)) end "
+		list    = "for i=1,30000 do r('rpush','k',v(900)) end "
+		setList = "for i=0,29000,4 do r('lset','k',i,v(900)) end "
+		strings = "for i=1,1000 do r('set','s'..i,v(1100)) end "
+	)
+	values := &watchedValues{t: t, steps: 1e9, valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 256<<20)}}
+	script := func(text string) Command {
+		return commandIn(0, "EVAL", "local r,v=redis.call,function(n) return ('v'):rep(n) end "+text, "0")
 	}
-	applyAlone(s, *each("'set',i,('v'):rep(100)"))
-	s.Spill()
-	for _, command := range []string{"'set',i,('w'):rep(100)", "'del',i"} {
-		if grown, _ := values.growthOf(s, each(command)); grown > s.PinnedBytes()/4 {
-			t.Errorf("%s: the heap grows by %d KB, and the keys take %d", command, grown>>10, s.PinnedBytes()>>10)
+	for _, tt := range []struct {
+		name, fill, change string
+		scripts            int
+		isInMemory         bool // the values fill the pool
+	}{
+		{"new values", keys, keys, 1, false},
+		{"removals", keys, "for i=1,30000 do r('del',i) end", 1, false},
+		{"a swap", keys, "r('swapdb',1,2) " + keys, 1, false},
+		{"a flush", keys, "r('flushdb') " + keys, 1, false},
+		{"long values", keys + strings, strings + keys, 1, true},
+		{"values that grow", strings, "for i=1,1000 do r('append','s'..i,v(9000)) end", 1, true},
+		{"long fields", keys, "for i=1,300 do r('hset','h',1,v(20000)) end " + keys, 2, false},
+		{"a list", list, setList, 1, false},
+		{"a trimmed list", list, "r('ltrim','k',200,-1) " + setList, 1, false},
+		{"a replaced list", list, "r('del','k') " + list, 1, false},
+		{"a renamed list", list, "r('rename','k','l') r('rename','l','k') " + setList, 1, false},
+		{"many trims", list, "r('ltrim','k',130,-1)", 200, false},
+	} {
+		values.all, values.name = values.all[:0], tt.name
+		s := newest(Config{Values: values, Budget: smallBudget})
+		if tt.isInMemory {
+			s.space.UseValues(values, Budget{})
+		}
+		applyAlone(s, script(tt.fill))
+		if tt.isInMemory {
+			s.space.UseValues(values, Budget{PoolBytes: s.MemoryBytes(), CommandBytes: smallBudget.CommandBytes})
+		}
+		for s.Spill() {
+		}
+		c := Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{script(tt.change)}, tt.scripts)}}
+		grown, bound := values.growthOf(s, &c)
+		if grown > bound || bytes.Contains(values.reply, []byte("ERR")) {
+			t.Errorf("%s: %.80q; the heap grows by %d KB, and may by %d", tt.name, values.reply, grown>>10, bound>>10)
 		}
 	}
 }

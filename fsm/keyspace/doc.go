@@ -37,7 +37,7 @@
 // # Savepoints
 //
 // Savepoint and RollBack undo changes. The Space saves each record before it changes
-// (savepoint.go). Many saved keys go to the disk (savepoint_cold.go).
+// (savepoint.go). Many saved changes go to the disk (savepoint_cold.go).
 //
 // # Cold values
 //

@@ -2,7 +2,7 @@ package keyspace
 
 import "slices"
 
-// generations tells which pages may be changed in place. Each clone ends a generation. A page
+// generations tells which pages may be changed in place. Each clone and each savepoint ends a generation. A page
 // that was created in the generation of a clone in use, or earlier, may belong to that clone.
 // It is frozen: a write must copy it first.
 type generations struct {

@@ -196,6 +196,9 @@ func (in *reader) makeRoom(b *builder) {
 		b.tree.makeRoom(&s.generations)
 		return
 	}
+	if in.db < 0 { // the journal brings back a database that was in memory
+		return
+	}
 	if excess := s.openAccount(); excess > 0 { // unlike in Spill, the hand never goes back
 		p := spiller{space: s, leftBytes: excess, within: s.hand.within}
 		for p.database() && s.hand.db < in.db {

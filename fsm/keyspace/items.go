@@ -31,8 +31,7 @@ type Items struct {
 	members *tree
 	// order is a hash of the order of a list or of EncodingListed, see list.go.
 	order uint64
-	// savedIn is the epoch of the journal in which the collection was created or saved as a whole.
-	// Its changes in this epoch need not be saved.
+	// savedIn is the generation in which the journal has last saved the collection as a whole.
 	savedIn uint64
 }
 
@@ -55,9 +54,7 @@ func (s *Space) EditItems(r *Record, kind Kind) *Items {
 	switch it := r.Items; {
 	case it == nil:
 		r.Kind = kind
-		it = &Items{
-			tree: newTree(), form: formOf(kind, r.Encoding), space: s, made: s.current, savedIn: s.journal.epoch,
-		}
+		it = &Items{tree: newTree(), form: formOf(kind, r.Encoding), space: s, made: s.current}
 		if len(r.Short) > 0 {
 			const spare = 64 // room for items to be added
 			it.root.leaf = leaf{page: s.unpack(it.form, r.Short, spare), made: s.current}
@@ -70,13 +67,9 @@ func (s *Space) EditItems(r *Record, kind Kind) *Items {
 		}
 		r.Short, r.Items = nil, it
 	case s.frozen(it.made):
-		own := *it
-		own.space, own.made, own.savedIn = s, s.current, s.journal.epoch
-		if it.members != nil {
-			members := *it.members
-			own.members = &members
-		}
-		r.Items = &own
+		r.Items = it.copied(s)
+	case s.editsCopy(r):
+		r.Items = it.clone(s)
 	}
 	return r.Items
 }
@@ -370,6 +363,10 @@ func (it *Items) Walk(from uint32, visit func(place uint32, r *Record) bool) {
 // copies a page first.
 func (it *Items) clone(s *Space) *Items {
 	it.shared = s.next()
+	return it.copied(s)
+}
+
+func (it *Items) copied(s *Space) *Items {
 	c := *it
 	c.space, c.made = s, s.current
 	if it.members != nil {

@@ -10,6 +10,11 @@ import "cmp"
 //     goes through the same functions.
 //
 // A change spills only its own value, because the command may be in the middle of reading any other.
+//
+// So an entry and its undo pass the pool by the growth of the pinned data, and by at most four times
+// Budget.CommandBytes: one for changed values, one for the journal of a transaction, one for that of its current script,
+// and one for the slices of the journal. A large value that the entry changes and then removes stays until the entry ends.
+// There is no bound while Values has no room.
 
 // Budget says when values leave the memory of a Space. It is private to a node.
 type Budget struct {
@@ -29,11 +34,20 @@ const defaultCommandBytes = 1 << 20
 
 func (b *Budget) commandBytes() int64 { return cmp.Or(b.CommandBytes, defaultCommandBytes) }
 
+// journalBytes is the memory that the journal of a savepoint may always take.
+func (b *Budget) journalBytes() int64 {
+	if b.SpillsAll {
+		return 2 * savedBytes
+	}
+	return cmp.Or(b.CommandBytes, maxJournalBytes)
+}
+
 // account counts the memory of the current entry.
 type account struct {
-	isSpilling bool  // the content was larger than the pool when the entry began
-	freeBytes  int64 // of the pool at that time
-	grownBytes int64 // that the entry has allocated, less what it has freed
+	isSpilling  bool  // the content was larger than the pool when the entry began
+	freeBytes   int64 // of the pool at that time
+	grownBytes  int64 // that the entry has allocated, less what it has freed
+	pinnedBytes int64 // by which the pinned data have grown; no spill can make up for them
 	// settledBytes is grownBytes after the last change of a key.
 	settledBytes int64
 	// stubbedBytes is the length of the new strings that got a stub at once.
@@ -56,7 +70,30 @@ func (g *generations) free(made uint64, bytes int64) {
 // hasNoRoom reports whether a change must spill.
 func (d *disk) hasNoRoom() bool {
 	b := &d.budget
-	return b.PoolBytes > 0 && d.grownBytes > d.freeBytes+b.commandBytes() || b.SpillsAll
+	return b.PoolBytes > 0 && d.grownBytes-max(0, d.pinnedBytes) > d.freeBytes+b.commandBytes() || b.SpillsAll
+}
+
+// roomBytes returns what is free in the pool. It is negative if the entry has taken more.
+func (a *account) roomBytes() int64 { return a.freeBytes - a.grownBytes }
+
+// hasRoomForClone reports whether the pool has room for reserveClone, and for a copy of each page.
+func (d *disk) hasRoomForClone() bool {
+	usedBytes := d.budget.PoolBytes - d.roomBytes()
+	return d.budget.PoolBytes == 0 || !d.isSpilling && d.roomBytes() >= 2*usedBytes
+}
+
+// reserveClone keeps new values from taking the room for the copies of keys.
+func (d *disk) reserveClone() {
+	if d.budget.PoolBytes > 0 && d.hasRoomForClone() {
+		d.freeBytes -= d.budget.PoolBytes - d.roomBytes()
+	}
+}
+
+// hasRoomForJournal takes the fields of a span. The journal needs twice its size while its slices grow. What it holds
+// was in memory before, so that matters only as far as spills cannot keep the entry within its room.
+func (d *disk) hasRoomForJournal(size, heldBytes int64) bool {
+	lackingBytes := max(0, -d.roomBytes()-d.budget.commandBytes())
+	return size+min(heldBytes, lackingBytes) <= d.budget.journalBytes()+max(0, d.roomBytes())/2
 }
 
 // openAccount begins the count for the next entry. It returns how much more than its budget the Space has in memory.
@@ -130,7 +167,7 @@ func (t *Text) makeRoom(g *generations) {
 // write stores the record of a key, which a search has found or not.
 func (s *Space) write(db int, to route, found bool, place Place, r *Record) {
 	t, g := &s.databases[db], &s.generations
-	beforeBytes := t.totals.memoryBytes()
+	before := t.totals
 	if s.disk.hasNoRoom() {
 		key := append([]byte{}, r.Key...) // it may point into the replaced record
 		t.putAt(g, to, found, uint32(place), r)
@@ -139,20 +176,22 @@ func (s *Space) write(db int, to route, found bool, place Place, r *Record) {
 	} else {
 		t.putAt(g, to, found, uint32(place), r)
 	}
-	s.disk.settle(t.totals.memoryBytes() - beforeBytes)
+	s.disk.settle(&before, &t.totals)
 }
 
 // erase removes the record of a key.
 func (s *Space) erase(db int, to route) {
 	t := &s.databases[db]
-	beforeBytes := t.totals.memoryBytes()
+	before := t.totals
 	t.removeAt(&s.generations, to)
-	s.disk.settle(t.totals.memoryBytes() - beforeBytes)
+	s.disk.settle(&before, &t.totals)
 }
 
 // settle makes the change of a key count at least what its database has gained. A value that comes from a stub was
 // never counted, so the removal of its items must free nothing. A larger value has counted its parts itself.
-func (a *account) settle(gainedBytes int64) {
+func (a *account) settle(before, after *totals) {
+	a.pinnedBytes += after.pinned + after.overhead - before.pinned - before.overhead
+	gainedBytes := after.memoryBytes() - before.memoryBytes()
 	a.grownBytes = max(a.grownBytes, a.settledBytes+min(gainedBytes, maxStubLength))
 	a.settledBytes = a.grownBytes
 }

@@ -1,7 +1,6 @@
 package keyspace
 
 import (
-	"cmp"
 	"slices"
 
 	"redoubt/internal/bigbytes"
@@ -10,29 +9,39 @@ import (
 // journal records how to undo the changes since the oldest open savepoint. Every command runs under
 // a savepoint, so it must be cheap: the journal saves single records. A clone would be simpler, but
 // then each change would copy a page and the nodes above it. The journal takes a clone only for
-// very many changes, and if a whole database changes.
+// very many changes, and only if there is room for that. Otherwise it goes to Values (savepoint_cold.go).
 type journal struct {
 	keys   []oldKey
 	values []oldValue
 	clones []oldSpace
 	bytes  []byte // the newest block of the memory for saved keys and short values
 	span
-	epoch uint64 // changes with every savepoint, see Items.savedIn
+	refs         []any // the values that runs refer to
+	refPositions map[any]int
 }
 
 // span describes the changes since the newest open savepoint.
 type span struct {
-	isOpen    bool
-	size      int  // the memory that the journal keeps for them
-	isCovered bool // a clone makes it unnecessary to save more keys
+	isOpen     bool
+	isCovered  bool // a clone makes it unnecessary to save more keys
+	hasSpilled bool
+	isRefused  bool // Values had no room for the journal
+	// epoch is a generation. RollBack drops or replaces a value that was made or saved as a whole in a later one. So
+	// the changes of that value need not be saved.
+	epoch                uint64
+	firstKey, firstValue int   // the positions from which spillJournal goes on
+	size                 int64 // the memory that the journal takes for the changes
+	heldBytes            int64 // of large values and databases that it keeps; the account has not freed them
 }
 
-// oldKey is a key before a change. Its record may be a missing one.
+// oldKey undoes one change of the databases: a flush, a swap, or else the change of a key.
 type oldKey struct {
-	db     int
-	place  Place
-	record Record
-	block  *keyBlock // not nil: many keys, in place of the other fields
+	db, otherDB int // they differ only for a swap
+	flushed     *tree
+	place       Place
+	isDropped   bool   // only the journal has the large value of the record
+	record      Record // it may be a missing one
+	run         *run   // not nil: many changes, in place of the other fields
 }
 
 // oldSpace is a clone, and the number of keys that were saved before it was made.
@@ -43,13 +52,14 @@ type oldSpace struct {
 
 const (
 	maxJournalBytes = 16 << 20
-	savedBytes      = 128     // about the size of an oldKey or oldValue
+	savedBytes      = 160     // about the size of an oldKey or oldValue
 	maxIdleSaved    = 1 << 10 // bounds the memory that is kept for the next savepoint
 )
 
 // Savepoint is a content of a Space to which RollBack can return.
 type Savepoint struct {
 	keys, values, clones, bytes int
+	epoch                       uint64
 	outer                       span
 }
 
@@ -59,8 +69,8 @@ type Savepoint struct {
 func (s *Space) Savepoint(p *Savepoint) {
 	j := &s.journal
 	p.keys, p.values, p.clones, p.bytes, p.outer = len(j.keys), len(j.values), len(j.clones), len(j.bytes), j.span
-	j.span = span{isOpen: true}
-	j.epoch++
+	p.epoch = s.next()
+	j.span = span{isOpen: true, epoch: p.epoch, firstKey: p.keys, firstValue: p.values}
 }
 
 // Keep ends the newest savepoint and keeps the changes. An outer savepoint can still undo them.
@@ -68,12 +78,26 @@ func (s *Space) Keep(p *Savepoint) {
 	j := &s.journal
 	if !p.outer.isOpen || p.outer.isCovered {
 		j.cut(p)
-	} else {
-		j.size += p.outer.size
-		if s.isJournalFull() {
-			s.saveAll()
-		}
+		return
 	}
+	if j.epoch == p.epoch && !j.isCovered && !j.hasSpilled {
+		j.returnToEpoch(p)
+	}
+	j.firstKey, j.firstValue = p.outer.firstKey, p.outer.firstValue
+	j.size, j.heldBytes = j.size+p.outer.size, j.heldBytes+p.outer.heldBytes
+	j.hasSpilled = j.hasSpilled || p.outer.hasSpilled
+	if p.outer.size > 0 && s.fitJournal() { // a single script ends here
+		s.saveAll()
+	}
+}
+
+// returnToEpoch forgets the changes since p that the outer savepoint would not have saved. Otherwise a transaction of
+// many scripts would keep each state of a value.
+func (j *journal) returnToEpoch(p *Savepoint) {
+	j.epoch = p.outer.epoch
+	keys := slices.DeleteFunc(j.keys[p.keys:], func(old oldKey) bool { return old.record.made() > j.epoch })
+	values := slices.DeleteFunc(j.values[p.values:], func(old oldValue) bool { return old.since > j.epoch })
+	j.keys, j.values = j.keys[:p.keys+len(keys)], j.values[:p.values+len(values)]
 }
 
 // RollBack restores the content of a savepoint, also if a change of a value is incomplete. It ends
@@ -85,19 +109,23 @@ func (s *Space) RollBack(p *Savepoint) {
 		first := j.clones[p.clones]
 		s.databases, keys = first.databases, j.keys[p.keys:first.keys]
 	}
+	j.isOpen = false
 	// Values come first, because a page stores the totals of a value when its key is written.
-	for _, old := range slices.Backward(j.values[p.values:]) {
-		old.restore(s)
-	}
-	for _, old := range slices.Backward(keys) {
-		if old.block != nil {
-			s.restoreBlock(old.block)
-		} else {
-			s.restoreKey(&old)
-		}
-	}
+	restoreAll(s, j.values[p.values:])
+	restoreAll(s, keys)
 	j.cut(p)
-	j.epoch++
+	j.epoch = s.next()
+}
+
+func (old *oldKey) restore(s *Space) {
+	switch {
+	case old.flushed != nil:
+		s.databases[old.db] = *old.flushed
+	case old.db != old.otherDB:
+		s.Swap(old.db, old.otherDB)
+	default:
+		s.restoreKey(old)
+	}
 }
 
 func (s *Space) restoreKey(old *oldKey) {
@@ -124,8 +152,11 @@ func (t *tree) restore(g *generations, place uint32, r *Record) {
 // cut forgets what was saved since p.
 func (j *journal) cut(p *Savepoint) {
 	j.span = p.outer
-	if len(j.keys)+len(j.values)+len(j.clones) == 0 {
+	if len(j.keys)+len(j.values)+len(j.clones)+len(j.refs) == 0 {
 		return
+	}
+	if !j.isOpen {
+		j.refs, j.refPositions = nil, nil
 	}
 	for _, clone := range j.clones[p.clones:] {
 		clone.Release()
@@ -145,35 +176,89 @@ func truncate[T any](saved []T, n int) []T {
 	return saved[:n]
 }
 
-func (s *Space) isJournalFull() bool { return s.journal.size > s.journalLimitBytes() }
+// fitJournal keeps the journal within the budget. It reports whether the caller should take a clone, and not save more
+// single changes.
+func (s *Space) fitJournal() (needsClone bool) {
+	j, d := &s.journal, s.disk
+	if j.size+j.heldBytes <= min(maxJournalBytes, d.budget.journalBytes()) {
+		return false
+	}
+	if j.isCovered || j.isRefused || d.hasRoomForClone() {
+		return true
+	}
+	if !d.hasRoomForJournal(j.size, j.heldBytes) {
+		s.spillJournal()
+	}
+	return j.isRefused
+}
 
-func (s *Space) journalLimitBytes() int {
-	return min(maxJournalBytes, cmp.Or(int(2*s.disk.budget.CommandBytes), maxJournalBytes))
+// mustSave reports whether the caller must add an oldKey before it changes a database.
+func (s *Space) mustSave() bool {
+	j := &s.journal
+	if j.isOpen && s.fitJournal() {
+		s.saveAll()
+	}
+	return j.isOpen && !j.isCovered
 }
 
 // saveKey saves a key that is about to change. old is its encoded record in l, or nil if it is
 // missing. next is its new record.
 func (s *Space) saveKey(db int, place Place, key []byte, l *leaf, old []byte, next *Record) {
-	switch j := &s.journal; {
-	case !j.isOpen || j.isCovered:
-	case s.isJournalFull():
-		s.saveAll()
-	case s.savesInBlocks(key, old):
-		s.saveInBlock(db, place, key, old)
-	default:
-		j.keys = append(j.keys, oldKey{})
-		saved := &j.keys[len(j.keys)-1]
-		saved.db, saved.place = db, place
-		r := &saved.record
-		if old != nil {
-			l.decode(old, r)
+	j := &s.journal
+	j.takeBack(next)
+	if !s.mustSave() {
+		return
+	}
+	var big *large
+	if old != nil && holdsLarge(old) {
+		big = l.largeOf(old, layoutOf(old))
+		if big.made() > j.epoch { // the key was saved when it got this value
+			return
 		}
-		j.own(r, key)
-		if r.Items != nil && r.Items != next.Items { // only the journal keeps it in memory now
-			j.size += int(r.Items.totals.bytes)
-		} else if r.Long != nil && r.Long == next.Long { // the key still has it
-			j.size -= r.Len()
-		}
+	}
+	j.keys = append(j.keys, oldKey{})
+	saved := &j.keys[len(j.keys)-1]
+	saved.db, saved.otherDB, saved.place = db, db, place
+	r := &saved.record
+	if old != nil {
+		l.decode(old, r)
+	}
+	j.own(r, key)
+	if big == nil || s.frozen(big.made()) {
+		return
+	}
+	saved.isDropped = r.largeValue() != next.largeValue() || big.fitsStub() && s.disk.hasNoRoom()
+	if saved.isDropped {
+		j.hold(r)
+	}
+}
+
+// takeBack notices a value that moves to another key.
+func (j *journal) takeBack(r *Record) {
+	if len(j.keys) == j.firstKey {
+		return
+	}
+	last := &j.keys[len(j.keys)-1]
+	if last.isDropped && last.record.largeValue() == r.largeValue() && !r.takesLittleMemory() {
+		last.isDropped = false
+		j.heldBytes -= min(j.heldBytes, r.largeMemoryBytes())
+	}
+}
+
+// hold counts the large value of r, which only the journal keeps. The account frees a small one with its record.
+func (j *journal) hold(r *Record) {
+	if r.takesLittleMemory() {
+		j.size += r.largeMemoryBytes()
+	} else {
+		j.heldBytes += r.largeMemoryBytes()
+	}
+}
+
+// saveDatabases saves a flush or a swap.
+func (s *Space) saveDatabases(old oldKey, heldBytes int64) {
+	if j := &s.journal; s.mustSave() {
+		j.keys = append(j.keys, old)
+		j.size, j.heldBytes = j.size+2*savedBytes, j.heldBytes+heldBytes
 	}
 }
 
@@ -181,6 +266,7 @@ func (s *Space) saveKey(db int, place Place, key []byte, l *leaf, old []byte, ne
 func (s *Space) saveAll() {
 	if j := &s.journal; j.isOpen && !j.isCovered {
 		j.clones, j.isCovered = append(j.clones, oldSpace{s.Clone(), len(j.keys)}), true
+		s.disk.reserveClone()
 	}
 }
 
@@ -190,5 +276,41 @@ func (j *journal) own(r *Record, key []byte) {
 	start := len(j.bytes)
 	j.bytes = append(append(j.bytes, key...), r.Short...)
 	r.Key, r.Short = j.bytes[start:start+len(key)], j.bytes[start+len(key):]
-	j.size += savedBytes + r.size()
+	j.size += int64(savedBytes + len(key) + len(r.Short))
+}
+
+// largeValue returns Long, Items or nil.
+func (r *Record) largeValue() any {
+	switch {
+	case r.Long != nil:
+		return r.Long
+	case r.Items != nil:
+		return r.Items
+	}
+	return nil
+}
+
+// made returns the generation of the large value, or 0.
+func (r *Record) made() uint64 {
+	if big := (large{text: r.Long, items: r.Items}); !big.isGap() {
+		return big.made()
+	}
+	return 0
+}
+
+// takesLittleMemory is true at least for each value that can get a stub.
+func (r *Record) takesLittleMemory() bool { return r.largeMemoryBytes() <= maxStubLength }
+
+// largeMemoryBytes estimates what the large value has in memory now.
+func (r *Record) largeMemoryBytes() int64 {
+	switch it := r.Items; {
+	case r.Long != nil:
+		return emptyTextBytes + r.Long.bytes() - int64(r.Long.coldBytes)
+	case it == nil:
+		return 0
+	case it.members == nil:
+		return emptyItemsBytes + it.totals.memoryBytes()
+	default:
+		return emptyItemsBytes + it.totals.memoryBytes() + it.members.totals.memoryBytes()
+	}
 }

@@ -1,88 +1,308 @@
 package keyspace
 
 import (
+	"bufio"
 	"encoding/binary"
+	"io"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
 )
 
-// A journal that is full takes a clone, and then each change copies a page of keys. These pages cannot be spilled. So
-// in a large Space, one script that changes all keys would need twice the memory. There the journal writes saved keys
-// to Values instead. That is possible for each record that its page has as a whole, also for one with a stub.
+// After a clone, each change copies pages and nodes, and most of these cannot be spilled. So a Space that has no room
+// for a second copy spills its journal instead. The format is never stored: these bytes are garbage after the entry.
+//
+// A value that only the journal has is written as a thin image. Any other stays in memory, and is written as its
+// position in journal.refs. So is each value that has changed in place, because its undo needs that very object.
 
-// keyBlock has saved keys, the oldest first. Each is a database 2, a place 4, and an encoded record.
-type keyBlock struct {
-	epoch   uint64 // of the journal; a block belongs to one savepoint
-	bytes   []byte // nil: they are at the address
+// run is a part of a journal in Values: a stream of oldKeys or of oldValues, the newest first.
+type run struct {
+	count  int
+	blocks []runBlock
+}
+
+type runBlock struct {
 	address Address
 	hash    uint64
 }
 
-const keyHeadBytes = 6
+// The forms of the value of a record in a run.
+const (
+	savedShort = iota
+	savedStub
+	savedRef
+	savedText
+	savedItems
+)
 
-// savesInBlocks reports whether a key goes into a keyBlock. old is as for saveKey.
-func (s *Space) savesInBlocks(key, old []byte) bool {
-	d := s.disk
-	isDue := d.isSpilling && s.journal.size > s.journalLimitBytes()/4 || d.budget.SpillsAll
-	return isDue && len(key) <= maxInline && (old == nil || !holdsLarge(old))
+// spillJournal moves the changes since the newest savepoint to Values.
+func (s *Space) spillJournal() {
+	j, w := &s.journal, &runWriter{space: s}
+	j.values = spillRuns(w, j.values, j.firstValue) // they come first, because they say what has changed in place
+	j.keys = spillRuns(w, j.keys, j.firstKey)
+	j.hasSpilled, j.isRefused = true, w.isFull
+	if !w.isFull {
+		j.firstKey, j.firstValue, j.size, j.heldBytes = len(j.keys), len(j.values), 0, 0
+		j.bytes = nil
+	}
 }
 
-func (s *Space) saveInBlock(db int, place Place, key, old []byte) {
-	j := &s.journal
-	b := j.openBlock()
-	before := len(b.bytes)
-	b.bytes = binary.LittleEndian.AppendUint16(b.bytes, uint16(db))
-	b.bytes = binary.LittleEndian.AppendUint32(b.bytes, uint32(place))
-	if old == nil {
-		b.bytes = appendRecord(b.bytes, &Record{Key: key}, 0)
+// change is an oldKey or an oldValue.
+type change[T any] interface {
+	*T
+	spilled() **run
+	writeTo(w *runWriter)
+	readFrom(in *runReader)
+	restore(s *Space)
+}
+
+// spillRuns replaces the changes from a position on by runs, as far as there is room.
+func spillRuns[T any, P change[T]](w *runWriter, all []T, from int) []T {
+	for ; from < len(all) && !w.isFull; from++ {
+		to := from
+		for to < len(all) && *P(&all[to]).spilled() == nil {
+			to++
+		}
+		if to == from { // an inner savepoint has left this run
+			continue
+		}
+		w.run = &run{count: to - from}
+		for i := to - 1; i >= from && !w.isFull; i-- {
+			P(&all[i]).writeTo(w)
+			w.flush(blockBytes)
+		}
+		w.flush(1)
+		if !w.isFull {
+			all = slices.Replace(all, from, to, *new(T))
+			*P(&all[from]).spilled() = w.run
+		}
+	}
+	return all
+}
+
+// restoreAll undoes changes, the newest first.
+func restoreAll[T any, P change[T]](s *Space, all []T) {
+	for i := range slices.Backward(all) {
+		old := P(&all[i])
+		r := *old.spilled()
+		if r == nil {
+			old.restore(s)
+			continue
+		}
+		stream := bufio.NewReader(&runStream{disk: s.disk, blocks: r.blocks})
+		in := &runReader{reader{r: stream, space: s, db: -1, isThin: true}}
+		for range r.count {
+			old.readFrom(in)
+			old.restore(s)
+			clear(all[i : i+1])
+		}
+	}
+}
+
+func (old *oldKey) spilled() **run   { return &old.run }
+func (old *oldValue) spilled() **run { return &old.run }
+
+func (old *oldKey) writeTo(w *runWriter) {
+	w.numbers(uint64(old.db), uint64(old.otherDB), uint64(old.place))
+	w.record(&old.record, old.isDropped)
+	w.tree(old.flushed)
+}
+
+func (old *oldKey) readFrom(in *runReader) {
+	old.db, old.otherDB, old.place = int(in.number()), int(in.number()), Place(in.number())
+	in.record(&old.record)
+	old.flushed = in.tree(form{})
+}
+
+func (old *oldValue) writeTo(w *runWriter) {
+	w.numbers(uint64(old.undo), uint64(old.place), uint64(old.position), uint64(old.length), old.order)
+	w.flag(old.hadIndex)
+	w.ref(old.items)
+	w.record(&old.record, old.undo != restoreBytes)
+}
+
+func (old *oldValue) readFrom(in *runReader) {
+	old.undo, old.place = undoKind(in.number()), uint32(in.number())
+	old.position, old.length, old.order = int(in.number()), int(in.number()), in.number()
+	old.hadIndex = in.flag()
+	old.items = in.ref().(*Items)
+	if old.undo == restoreItems { // the image needs their memory
+		old.items.tree, old.items.members = newTree(), nil
+	}
+	in.record(&old.record)
+}
+
+type runWriter struct {
+	space  *Space
+	run    *run
+	buffer []byte
+	isFull bool // Values has no room
+}
+
+// flush moves the buffer to Values if it has at least minBytes.
+func (w *runWriter) flush(minBytes int) {
+	if len(w.buffer) < minBytes || w.isFull {
+		return
+	}
+	values := w.space.disk.values
+	for b := range slices.Chunk(w.buffer, maxStubLength) {
+		a, ok := values.Append(b)
+		if !ok {
+			w.isFull = true
+			return
+		}
+		values.Forget(a)
+		w.run.blocks = append(w.run.blocks, runBlock{a, xxhash.Sum64(b)})
+	}
+	w.buffer = w.buffer[:0]
+}
+
+func (w *runWriter) numbers(all ...uint64) {
+	for _, n := range all {
+		w.buffer = binary.AppendUvarint(w.buffer, n)
+	}
+}
+
+func (w *runWriter) flag(isSet bool) {
+	if isSet {
+		w.numbers(1)
 	} else {
-		b.bytes = append(b.bytes, old[:layoutOf(old).size]...)
+		w.numbers(0)
 	}
-	j.size += len(b.bytes) - before
-	if len(b.bytes) < blockBytes && !s.disk.budget.SpillsAll {
-		return
-	}
-	a, ok := s.disk.values.Append(b.bytes)
-	if !ok {
-		b.epoch = 0 // it stays in memory, and the next key begins another
-		return
-	}
-	s.disk.values.Forget(a)
-	j.size -= len(b.bytes)
-	b.bytes, b.address, b.hash = nil, a, xxhash.Sum64(b.bytes)
 }
 
-// openBlock returns the block at the end of the journal.
-func (j *journal) openBlock() *keyBlock {
-	if n := len(j.keys); n > 0 {
-		if b := j.keys[n-1].block; b != nil && b.epoch == j.epoch && b.bytes != nil {
-			return b
-		}
-	}
-	b := &keyBlock{epoch: j.epoch}
-	j.keys = append(j.keys, oldKey{block: b})
-	j.size += savedBytes
-	return b
+func (w *runWriter) bytes(b []byte) {
+	w.numbers(uint64(len(b)))
+	w.buffer = append(w.buffer, b...)
 }
 
-// restoreBlock restores the keys of a block, the newest first.
-func (s *Space) restoreBlock(b *keyBlock) {
-	rest := b.bytes
-	if rest == nil {
-		rest = s.disk.read(b.address)
-		if xxhash.Sum64(rest) != b.hash {
-			s.disk.damaged(b.address)
+func (w *runWriter) ref(value any) {
+	j := &w.space.journal
+	if j.refs == nil {
+		j.refPositions = map[any]int{}
+	}
+	position, found := j.refPositions[value]
+	if !found {
+		position = len(j.refs)
+		j.refs, j.refPositions[value] = append(j.refs, value), position
+	}
+	w.numbers(uint64(position))
+}
+
+func (w *runWriter) record(r *Record, isDropped bool) {
+	w.numbers(uint64(r.Kind), uint64(r.Encoding), r.Version, uint64(r.ExpireAt))
+	w.bytes(r.Key)
+	w.bytes(r.Short)
+	value := r.largeValue()
+	_, hasRef := w.space.journal.refPositions[value]
+	switch {
+	case r.isStub:
+		w.numbers(savedStub)
+	case value == nil:
+		w.numbers(savedShort)
+	case hasRef || !isDropped:
+		w.numbers(savedRef)
+		w.ref(value)
+		if isDropped { // the account may have taken it for free
+			w.space.take(min(r.largeMemoryBytes(), maxStubLength))
+		}
+	case r.Long != nil:
+		w.numbers(savedText)
+		w.image(task{large: &large{text: r.Long}})
+	default:
+		w.numbers(savedItems, uint64(r.Items.kind), uint64(r.Items.ordering), r.Items.order)
+		w.tree(&r.Items.tree)
+		w.tree(r.Items.members)
+	}
+}
+
+// tree also takes nil.
+func (w *runWriter) tree(t *tree) {
+	w.flag(t != nil)
+	if t == nil {
+		return
+	}
+	if t.root.count > 0 {
+		w.image(task{tree: &t.root, items: true})
+	}
+	w.numbers(imageItemsEnd)
+}
+
+func (w *runWriter) image(of task) {
+	m := Image{space: w.space, todo: []task{of}, ended: true, isThin: true}
+	for last := false; !last && !w.isFull; {
+		w.buffer, last, _ = m.Next(w.buffer, maxPage) // it checks nothing and reads nothing
+		w.flush(blockBytes)
+	}
+}
+
+// runStream reads and checks the blocks of a run.
+type runStream struct {
+	disk   *disk
+	blocks []runBlock
+	rest   []byte
+}
+
+func (r *runStream) Read(p []byte) (int, error) {
+	if len(r.rest) == 0 {
+		if len(r.blocks) == 0 {
+			return 0, io.EOF
+		}
+		b := r.blocks[0]
+		r.rest, r.blocks = r.disk.read(b.address), r.blocks[1:]
+		if xxhash.Sum64(r.rest) != b.hash {
+			r.disk.damaged(b.address)
 		}
 	}
-	var keys []oldKey
-	for len(rest) > 0 {
-		old := oldKey{db: int(binary.LittleEndian.Uint16(rest)), place: Place(binary.LittleEndian.Uint32(rest[2:]))}
-		encoded := rest[keyHeadBytes:]
-		new(leaf).decode(encoded, &old.record)
-		keys, rest = append(keys, old), encoded[layoutOf(encoded).size:]
+	n := copy(p, r.rest)
+	r.rest = r.rest[n:]
+	return n, nil
+}
+
+// runReader is the opposite of runWriter.
+type runReader struct{ reader }
+
+// must is for bytes that have passed their check, so an error is a bug.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic("keyspace: the journal cannot be decoded: " + err.Error())
 	}
-	for _, old := range slices.Backward(keys) {
-		s.restoreKey(&old)
+	return value
+}
+
+func (in *runReader) number() uint64 { return must(binary.ReadUvarint(in.r)) }
+func (in *runReader) flag() bool     { return in.number() == 1 }
+func (in *runReader) bytes() []byte  { return must(readBytes(in.r, in.number())) }
+func (in *runReader) ref() any       { return in.space.journal.refs[in.number()] }
+
+func (in *runReader) record(r *Record) {
+	r.Kind, r.Encoding = Kind(in.number()), Encoding(in.number())
+	r.Version, r.ExpireAt = in.number(), int64(in.number())
+	r.Key, r.Short = in.bytes(), in.bytes()
+	switch in.number() {
+	case savedStub:
+		r.isStub = true
+	case savedRef:
+		value := in.ref()
+		r.Long, _ = value.(*Text)
+		r.Items, _ = value.(*Items)
+	case savedText:
+		r.Long = must(in.large(true)).text
+	case savedItems:
+		f := form{Kind(in.number()), Encoding(in.number())}
+		r.Items = &Items{form: f, space: in.space, made: in.space.current, order: in.number()}
+		r.Items.tree = *in.tree(f)
+		r.Items.members = in.tree(form{kind: Hash})
 	}
+}
+
+// tree reads a database if f is zero.
+func (in *runReader) tree(f form) *tree {
+	if !in.flag() {
+		return nil
+	}
+	t := newTree()
+	t.isDatabase = f.kind == Missing
+	must(in.pages(&t, f))
+	return &t
 }

@@ -190,7 +190,7 @@ func TestTheJournalTakesTheMemoryThatItCounts(t *testing.T) {
 	before := liveBytes()
 	savepointOf(s)
 	write(s)
-	if taken := liveBytes() - before; taken > s.journal.size*3/2 {
+	if taken := liveBytes() - before; int64(taken) > s.journal.size*3/2 {
 		t.Errorf("the journal takes %d bytes, and counts %d", taken, s.journal.size)
 	}
 }

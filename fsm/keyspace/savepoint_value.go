@@ -3,8 +3,6 @@ package keyspace
 import (
 	"fmt"
 	"slices"
-
-	"redoubt/internal/bigbytes"
 )
 
 // oldValue undoes one change of a collection or a long string. These change in place, so it is not
@@ -18,6 +16,8 @@ type oldValue struct {
 	length   int    // of the string
 	items    *Items
 	record   Record
+	since    uint64 // the generation in which the value was made, or last saved as a whole
+	run      *run   // as in oldKey
 }
 
 type undoKind uint8
@@ -64,35 +64,42 @@ const maxSavedAtOnce = 128
 // mustSave reports whether the caller must save n items before it changes them.
 func (it *Items) mustSave(n int) bool {
 	j := &it.space.journal
-	if !j.isOpen || it.savedIn == j.epoch {
+	if !j.isOpen {
+		return false
+	}
+	needsClone := it.space.fitJournal() // it may have to spill an earlier clone of this collection
+	if it.since() > j.epoch {
 		return false
 	}
 	if j.isCovered && !it.space.frozen(it.made) { // it is newer than the clone, so RollBack drops it
 		return false
 	}
-	if n < maxSavedAtOnce && !it.space.isJournalFull() {
+	if n < maxSavedAtOnce && !needsClone {
 		return true
 	}
-	it.save(restoreItems).record.Items = it.clone(it.space)
-	it.savedIn = j.epoch
-	j.size += int(it.totals.bytes) + maxChildren*savedBytes // the changes copy pages and nodes
+	saved := &it.save(restoreItems).record
+	saved.Items = it.clone(it.space)
+	it.savedIn = it.space.current
+	j.size += savedBytes + emptyItemsBytes
+	j.hold(saved)
 	return false
 }
 
+func (it *Items) since() uint64 { return max(it.made, it.savedIn) }
+
 func (it *Items) save(undo undoKind) *oldValue {
 	j := &it.space.journal
-	if len(j.values) == 0 || j.values[len(j.values)-1].items != it {
-		j.keeps(it.space.disk, int(it.totals.bytes))
-	}
-	j.values = append(j.values, oldValue{undo: undo, items: it, order: it.order, hadIndex: it.members != nil})
+	hadIndex := it.members != nil
+	j.values = append(j.values, oldValue{undo: undo, items: it, order: it.order, hadIndex: hadIndex, since: it.since()})
 	return &j.values[len(j.values)-1]
 }
 
-// keeps counts a value that the journal refers to. If it gets a stub, only the journal keeps it in memory.
-func (j *journal) keeps(d *disk, valueBytes int) {
-	if (d.isSpilling || d.hasNoRoom()) && valueBytes <= MaxWholeBytes {
-		j.size += valueBytes
-	}
+// editsCopy reports whether a change should leave the large value of r as it is, so that the journal can spill it.
+// After a change in place, the journal would keep it in memory although its key gets a stub.
+func (s *Space) editsCopy(r *Record) bool {
+	j := &s.journal
+	isTight := j.hasSpilled || s.disk.hasNoRoom()
+	return isTight && j.isOpen && !j.isCovered && r.made() <= j.epoch && r.takesLittleMemory()
 }
 
 // saveItem saves the record of a key in t, which is it.tree or it.members. old is missing for a new key.
@@ -106,6 +113,7 @@ func (it *Items) saveItem(t *tree, place uint32, key []byte, old *Record) {
 		saved.undo = restoreMember
 	}
 	it.space.journal.own(&saved.record, key)
+	it.space.journal.hold(old)
 }
 
 // saveBetween saves the items at positions from ≤ i < to.
@@ -146,6 +154,7 @@ func (it *Items) saveAt(undo undoKind, position, undoAt int) {
 	old.position = undoAt
 	old.place, old.record = it.storedAt(it.space.disk, position)
 	it.space.journal.own(&old.record, old.record.Key)
+	it.space.journal.hold(&old.record)
 }
 
 // checkRange panics before a change begins. A panic in the middle of it could not be undone.
@@ -156,22 +165,26 @@ func (it *Items) checkRange(from, to int) {
 }
 
 // saveBytes saves n bytes of a string from offset at on, and its length.
-func (j *journal) saveBytes(d *disk, t *Text, at, n int) {
-	if !j.isOpen || j.isCovered {
+func (s *Space) saveBytes(t *Text, at, n int) {
+	j := &s.journal
+	if !j.isOpen || j.isCovered || t.made > j.epoch {
 		return
 	}
+	save := func(position int, b []byte) {
+		s.fitJournal()
+		old := oldValue{undo: restoreBytes, position: position, length: t.length, since: t.made}
+		old.record = Record{Long: t, Short: b}
+		j.own(&old.record, nil)
+		j.values = append(j.values, old)
+	}
 	at, end := min(at, t.length), min(at+n, t.length)
-	j.bytes = bigbytes.NextBlock(j.bytes, end-at)
-	start := len(j.bytes)
-	for chunk := range t.chunks(d, at, end) {
-		j.bytes = append(j.bytes, chunk...)
+	if at == end {
+		save(at, nil)
 	}
-	if len(j.values) == 0 || j.values[len(j.values)-1].record.Long != t {
-		j.keeps(d, t.length)
+	for chunk := range t.chunks(s.disk, at, end) {
+		save(at, chunk)
+		at += len(chunk)
 	}
-	old := Record{Long: t, Short: j.bytes[start:]}
-	j.values = append(j.values, oldValue{undo: restoreBytes, position: at, length: t.length, record: old})
-	j.size += savedBytes + len(j.bytes) - start
 }
 
 // truncate shortens the Text to n bytes.

@@ -208,13 +208,17 @@ func (s *Space) Remove(db int, place Place, key []byte) {
 
 // Flush removes all keys of a database. The garbage collector frees the memory later.
 func (s *Space) Flush(db int) {
-	s.saveAll()
+	old := s.databases[db]
+	s.saveDatabases(oldKey{db: db, otherDB: db, flushed: &old}, old.totals.memoryBytes())
 	s.databases[db] = newDatabase()
 }
 
 // Swap exchanges two databases.
 func (s *Space) Swap(a, b int) {
-	s.saveAll()
+	if a == b {
+		return
+	}
+	s.saveDatabases(oldKey{db: a, otherDB: b}, 0)
 	s.databases[a], s.databases[b] = s.databases[b], s.databases[a]
 }
 

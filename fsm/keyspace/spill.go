@@ -227,12 +227,10 @@ func (s *Space) toStore(r *Record) *Record {
 func (p *spiller) parts(r *Record, g *generations) (isFinished bool) {
 	r.Key = slices.Clone(r.Key)
 	if r.Items != nil {
-		stored := r.Items
-		it := p.space.EditItems(r, r.Kind)
-		if it != stored {
-			it.savedIn = 0 // the journal knows nothing of this copy
+		if p.space.frozen(r.Items.made) {
+			r.Items = r.Items.copied(p.space)
 		}
-		return p.collection(it)
+		return p.collection(r.Items)
 	}
 	r.Long = r.Long.writable(g)
 	return p.blocks(r.Long, g)

@@ -122,10 +122,10 @@ func (m *sumMeter) CountRewrite(r Rewrite) { m.bytes += int(r.ValueBytes + r.Par
 
 // Two Spaces get the same changes. One of them spills, has no room at times, and is loaded from its images.
 func TestNothingDependsOnWhatIsCold(t *testing.T) {
-	budgets := []Budget{spillsAll, {PoolBytes: 1}, {PoolBytes: 50_000, BufferBytes: 10_000}}
-	for seed := range uint64(24) {
+	budgets := []Budget{spillsAll, {PoolBytes: 1}, {PoolBytes: 50_000, BufferBytes: 10_000}, {PoolBytes: 200_000, CommandBytes: 3000}}
+	for seed := range uint64(32) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			faults, budget := rand.New(rand.NewPCG(seed, 2)), budgets[seed%3]
+			faults, budget := rand.New(rand.NewPCG(seed, 2)), budgets[seed%4]
 			plain := changer{New(2, Secret{1, 2}), rand.New(rand.NewPCG(seed, 1))}
 			cold := changer{nil, rand.New(rand.NewPCG(seed, 1))}
 			cold.Space, _ = spilling(budget)
@@ -151,7 +151,7 @@ func TestNothingDependsOnWhatIsCold(t *testing.T) {
 					clean(t, cold.Space)
 				}
 				if faults.IntN(5) == 0 {
-					cold.Space = loaded(t, cold.Space, budgets[faults.IntN(3)], faults.IntN(2) == 0)
+					cold.Space = loaded(t, cold.Space, budgets[faults.IntN(4)], faults.IntN(2) == 0)
 				}
 				if want, got := contentOfSpace(t, plain.Space), contentOfSpace(t, cold.Space); got != want {
 					t.Fatalf("the content is %s, want %s", got, want)

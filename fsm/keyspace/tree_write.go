@@ -122,6 +122,7 @@ func (t *tree) removeEach(g *generations, positions []int) {
 		w := writer{g: g, totals: &t.totals, position: positions[n-1], existing: true, each: positions[:n]}
 		n -= t.removeUpTo(&w, 1)
 		t.makeRoom(g)
+		g.disk.space.fitJournal() // it may have a clone of this tree
 	}
 }
 
@@ -217,15 +218,17 @@ func (w *writer) put(c *child, place uint32, r *Record) (right *child) {
 func (w *writer) putLeaf(c *child, place uint32, r *Record) (right *child) {
 	w.beginLeaf(c)
 	i, replace := w.record(), w.existing
+	size, fitsOver := encodedSize(r), false
 	if replace {
 		old := c.page.record(i)
+		fitsOver = r.fitsOver(old, layoutOf(old), size)
 		if r.isStub && isStub(old) {
 			w.g.disk.values.Inherit(stub(r.Short).address(), stubOf(old).address())
 		}
 		w.subtract(c, old)
 	}
-	need := encodedSize(r) + entryOf(w.hasPlaces())
-	if n := c.page.count(); n > 1 && c.live()+need > maxPage && c.page.free() < need {
+	need := size + entryOf(w.hasPlaces())
+	if n := c.page.count(); n > 1 && !fitsOver && c.live()+need > maxPage && c.page.free() < need {
 		right = w.split(c, i, replace)
 		n = c.page.count()
 		if n > 0 && i >= n {

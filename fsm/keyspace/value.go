@@ -88,7 +88,10 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 		r.Short, r.Long = nil, newText(&s.generations, r.Short)
 	} else {
 		r.Long = r.Long.writable(&s.generations)
-		s.journal.saveBytes(s.disk, r.Long, at, len(b))
+		if s.editsCopy(r) {
+			r.Long = r.Long.clone(&s.generations)
+		}
+		s.saveBytes(r.Long, at, len(b))
 	}
 	r.Long.write(&s.generations, at, b)
 	r.disk = s.disk
