@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha1"
 	"encoding/hex"
 	"math"
@@ -753,6 +754,7 @@ type compiler struct {
 	programBytes int                                   // length of their text
 	libraries    map[string]*compiled[*script.Library] // by their name
 	libraryBytes int64
+	borrowed     map[string]*compiled[*script.Program] // the programs of another compiler, for a dry run
 }
 
 const (
@@ -793,7 +795,7 @@ func (c *compiler) reset() { *c = compiler{} }
 
 // program returns a compiled script. The text of the error is a reply.
 func (c *compiler) program(id []byte, text *keyspace.Record) (*script.Program, error) {
-	if kept := c.programs[string(id)]; kept.isOf(text) {
+	if kept := cmp.Or(c.programs[string(id)], c.borrowed[string(id)]); kept.isOf(text) {
 		return kept.result, nil
 	}
 	body := bytes.Clone(text.Bytes())

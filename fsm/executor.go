@@ -45,6 +45,7 @@ type executor struct {
 	stopwatch *Stopwatch // nil: no measurement
 
 	poll, pollScript func() // see Store.OnPoll; they may be nil
+	beforeLogged     func() // see Store.dryRunIfDue
 
 	compiler compiler
 	// readScripts is observer.readScripts during a read of this node, and nil during a logged command.
@@ -304,6 +305,9 @@ func (s *executor) perform(c *Command, seeds *seeds, logged bool, base int, dst 
 
 // run is execute for a single command. If it has a waiter, a blocking command may wait.
 func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base int, dst []byte) []byte {
+	if logged {
+		s.beforeLogged()
+	}
 	s.observer.begins(c)
 	k := &s.call // set field by field: a literal would be built elsewhere and copied
 	k.store, k.now, k.index = s, s.now, s.index

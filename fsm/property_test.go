@@ -635,6 +635,14 @@ func (n *busyNode) changeMemory(rng *rand.Rand) {
 // apply applies an entry as the node of its client, and returns the replies of the writes.
 func (n *busyNode) apply(entry []byte, batch []Command) (replies []byte) {
 	n.Time(&Stopwatch{NowNs: func() int64 { return 0 }, Scripts: map[int][]ScriptedCommand{}})
+	commands := uint64(0)
+	n.beforeLogged = func() {
+		n.dryRunIfDue()
+		commands++
+		if commands == 1+n.Index()%4 { // also if all values are in memory
+			n.dryRun(MaxReadSteps)
+		}
+	}
 	rest := n.ApplyBatch(n.Index()+1, entry, batch, nil)
 	for _, c := range batch {
 		switch {
@@ -655,8 +663,8 @@ func (n *busyNode) apply(entry []byte, batch []Command) (replies []byte) {
 }
 
 // What only one node does or knows does not change what a log entry does. One store only applies
-// the entries. One also serves reads, views and listeners, spills values, and restarts. One replays the log as a
-// restore does. With the same flags, all processors print the same sum.
+// the entries. One also serves reads, views and listeners, spills values, makes dry runs, and restarts. One replays
+// the log as a restore does. With the same flags, all processors print the same sum.
 func TestSameLogSameState(t *testing.T) {
 	seed, commands, sum := *sameSeed, 0, uint64(0)
 	if seed == 0 {
@@ -673,7 +681,9 @@ func compareStores(t *testing.T, seed uint64) (commands int, sum uint64) {
 	c := newTraffic(seed)
 	quiet, replay, busy := newest(propertyConfig), newest(propertyConfig), &busyNode{Store: newest(propertyConfig)}
 	if seed%2 == 0 {
-		busy.Store = newest(withColdValues(propertyConfig))
+		config := withColdValues(propertyConfig)
+		config.Values = newSlowDisk()
+		busy.Store = newest(config)
 	}
 	changesMemory, changes := seed%4 == 0, &tally{}
 	if changesMemory {

@@ -46,6 +46,7 @@ type Store struct {
 	settledViews  int         // that were not released yet, see Settled
 	reportedUsers *acl.Users  // the listener knows them
 	scrubbing     int         // position in spaces, see NextScrub
+	dryRuns       dryRuns
 
 	// Memory that every entry reuses.
 	block          [blockCommands]Command // decoded commands that are executed next
@@ -73,6 +74,7 @@ func newStore(c Config, st state, readScripts *keyspace.Space) *Store {
 		observer: &observer{state: &s.state, readScripts: readScripts},
 	}
 	s.observer.accesses, s.readAccesses = &access.Table{}, s.observer.updatedAccesses
+	s.beforeLogged = s.dryRunIfDue
 	return s
 }
 
@@ -255,12 +257,14 @@ func (d *Settled) Release() {
 func (s *Store) beginEntry(index uint64, entry []byte) (executed []byte) {
 	s.beginReports()
 	executed = s.begin(index, entry)
+	s.dryRuns.entry = executed
 	s.resetReads()
 	s.report(nil)
 	return executed
 }
 
 func (s *Store) endEntry(entry []byte) {
+	s.endDryRuns()
 	s.end()
 	s.report(nil)
 	s.endReports()
@@ -541,6 +545,7 @@ func (s *Store) keepScriptsOf(batch []Command) {
 // View returns a Store with the current state. It takes the same short time for any size. Use
 // it for ReadBatch and Snapshot in another goroutine, and call EndView at the end.
 func (s *Store) View() *Store {
+	s.space.DropForecast()
 	v := newStore(s.config, s.clone(), s.observer.readScripts.Clone())
 	v.maxReplyBytes, v.observer.onFailure = s.maxReplyBytes, s.observer.onFailure
 	return v

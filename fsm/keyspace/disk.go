@@ -75,6 +75,11 @@ type disk struct {
 	isScan     bool      // values are read once, so the cache must not take them
 	waits      int       // see Space.Waits
 	failure    error
+
+	isDry       bool // see Space.DryRun
+	maxDryBytes int64
+	forecast    forecast
+	coldReads   ColdReads
 }
 
 // UseValues lets the Space spill values. It must have no cold value of other Values.
@@ -93,21 +98,30 @@ func (s *Space) Waits() int { return s.disk.waits }
 func (s *Space) ReadFailure() error { return s.disk.failure }
 
 // NoteKey adds the value of a key to FetchMissing, if a read of it would wait.
-func (s *Space) NoteKey(db int, key []byte) {
+func (s *Space) NoteKey(db int, key []byte) (isNoted bool) {
 	to, l, found := s.search(db, s.PlaceIn(db, key), key)
 	if !found {
-		return
+		return false
 	}
-	if b := l.page.record(to.record); isStub(b) {
-		s.disk.note(stubOf(b).address())
-	}
+	b := l.page.record(to.record)
+	return isStub(b) && s.disk.note(stubOf(b).address())
 }
 
 // maxMissing bounds the reads that one prefetch begins.
 const maxMissing = 256
 
-func (d *disk) note(a Address) {
-	if len(d.missing) < maxMissing && !slices.Contains(d.missing, a) && !d.values.IsCached(a) {
+func (d *disk) note(a Address) (isNoted bool) {
+	if len(d.missing) >= maxMissing || d.values.IsCached(a) {
+		return false
+	}
+	d.lack(a)
+	return true
+}
+
+func (d *disk) lack(a Address) {
+	if d.isDry {
+		d.forecast.add(a)
+	} else if !slices.Contains(d.missing, a) {
 		d.missing = append(d.missing, a)
 	}
 }
@@ -129,16 +143,20 @@ func (s *Space) FetchMissing() (wait func()) {
 func (d *disk) read(a Address) []byte {
 	if !d.isScan {
 		if b := d.values.Cached(a); b != nil {
+			d.countForeseen(a)
 			return b
 		}
 	}
 	if d.mayNotWait {
-		if !slices.Contains(d.missing, a) {
-			d.missing = append(d.missing, a)
-		}
+		d.lack(a)
 		panic(Miss{})
 	}
 	d.waits++
+	if part := d.forecast.take(a); part != nil {
+		d.values.Prefetch(part)()
+	} else {
+		d.coldReads.Unforeseen++
+	}
 	b, err := d.values.Read(a, !d.isScan)
 	if err != nil {
 		d.fail(err)

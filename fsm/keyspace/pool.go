@@ -58,7 +58,12 @@ type account struct {
 const childBytes, largeBytes = 68, 104
 
 // take counts new memory.
-func (g *generations) take(bytes int64) { g.disk.grownBytes += bytes }
+func (g *generations) take(bytes int64) {
+	g.disk.grownBytes += bytes
+	if g.disk.isDry && g.disk.space.IsDryRunFull() {
+		panic(Miss{})
+	}
+}
 
 // free counts memory that the Space no longer needs. It stays in use if a clone has it.
 func (g *generations) free(made uint64, bytes int64) {

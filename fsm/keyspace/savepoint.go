@@ -70,7 +70,7 @@ func (s *Space) Savepoint(p *Savepoint) {
 	j := &s.journal
 	p.keys, p.values, p.clones, p.bytes, p.outer = len(j.keys), len(j.values), len(j.clones), len(j.bytes), j.span
 	p.epoch = s.next()
-	j.span = span{isOpen: true, epoch: p.epoch, firstKey: p.keys, firstValue: p.values}
+	j.span = span{isOpen: !s.disk.isDry, epoch: p.epoch, firstKey: p.keys, firstValue: p.values}
 }
 
 // Keep ends the newest savepoint and keeps the changes. An outer savepoint can still undo them.

@@ -64,6 +64,9 @@ func (s *Space) Get(db int, place Place, key []byte, r *Record) bool {
 
 // Find is Get for a caller that does not know the place. It returns the place, too.
 func (s *Space) Find(db int, key []byte, r *Record) (_ Place, found bool) {
+	if s.disk.isDry && s.NoteKey(db, key) {
+		return s.Place(key), false
+	}
 	return s.find(s.disk, db, key, r)
 }
 

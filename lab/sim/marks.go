@@ -173,6 +173,7 @@ type Marks struct {
 	VictimsOfFormerLeader       Mark `is:"such an entry is applied when its leader has been replaced"`
 	ValueRead                   Mark `is:"a command needs a value from the disk"`
 	ReadOvertaken               Mark `is:"entries are applied while a read waits for its values"`
+	DryRun                      Mark `is:"a node makes a dry run in the middle of an entry"`
 	ValueReadFailed             Mark `is:"a value cannot be read"`
 	ValueDamaged                Mark `is:"a damaged value is found"`
 	ValuesFindNoRoom            Mark `is:"the disk is too full for values"`

@@ -19,7 +19,7 @@ type Options struct {
 	Files        valuefile.Options
 	CacheBytes   int64 // until SetCacheBytes
 	SegmentBytes int   // of the cache
-	// Go runs a read beside its caller. nil: one read comes after the other.
+	// Go runs a read beside its caller. nil: only the operating system reads side by side.
 	Go func(read func())
 	// Missed gets the duration of each read for a command. Any goroutine may call it.
 	Missed func(took time.Duration)
@@ -48,9 +48,6 @@ func Open(dir wal.Dir, o Options) (*Store, error) {
 	files, err := valuefile.Open(dir, o.Files)
 	if err != nil {
 		return nil, err
-	}
-	if o.Go == nil {
-		o.Go = func(read func()) { read() }
 	}
 	if o.Missed == nil {
 		o.Missed = func(time.Duration) {}
@@ -214,10 +211,17 @@ func (s *Store) fetch(files *valuefile.Set, a fsm.Address, uses byte) ([]byte, e
 
 func (v values) Prefetch(addresses []fsm.Address) (wait func()) {
 	s, reads := v.store, new(sync.WaitGroup)
+	start := s.options.Go
+	if start == nil {
+		start = func(read func()) { read() }
+		for _, a := range addresses {
+			v.ReadAhead(a)
+		}
+	}
 	reads.Add(len(addresses))
 	for _, a := range addresses {
 		files := v.files()
-		s.options.Go(func() {
+		start(func() {
 			defer reads.Done()
 			defer files.Release()
 			s.readers <- struct{}{}

@@ -40,6 +40,7 @@ type Applier struct {
 	nextReportMs int64 // of accesses
 
 	mustSpill, isSpillQueued bool
+	next                     []ApplyItem // the rest of the round
 
 	checkpoints   checkpoints
 	compared      int
@@ -136,6 +137,7 @@ func (a *Applier) use(store *fsm.Store) {
 	a.store = store
 	store.OnFailure(a.hooks.Failed)
 	store.OnKill(a.killScript)
+	store.OnDryRun(a.nextEntries)
 	store.OnPoll(func(bool) {
 		if a.hooks.IsStopping() {
 			panic(fsm.Interruption(resp.ErrStopping))
@@ -178,6 +180,7 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 			a.paused = append(a.paused, item)
 			continue
 		}
+		a.next = items[i+1:]
 		a.fetchForEntries(items, i)
 		a.prefetchEntries(items, i)
 		switch it := item.(type) {
@@ -241,7 +244,13 @@ func (a *Applier) catch(err *error) {
 // Replay applies entries for which no client waits. It calls no hook but Failed and History.
 func (a *Applier) Replay(entries ...raft.Entry) (err error) {
 	defer a.catch(&err)
+	a.next = nil
 	for _, e := range entries {
+		a.next = append(a.next, &ApplyEntry{Entry: e})
+	}
+	defer func() { a.next = nil }()
+	for _, e := range entries {
+		a.next = a.next[1:]
 		if err := a.entry(e, nil); err != nil {
 			return err
 		}

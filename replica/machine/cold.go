@@ -14,7 +14,8 @@ import (
 //   - The other nodes fetch them when the entry enters their log, so while the majority answers.
 //   - What a round of entries still lacks is fetched at once, and not one value after the other.
 //
-// It still waits for keys that a script has not declared, and for the inner parts of collections.
+// It still waits for keys that a script has not declared, and for the inner parts of collections. Then the store
+// makes a dry run of the rest of the round, so that one wait fetches many of them.
 
 const (
 	// maxFetches is how often a batch of reads steps aside. After that it becomes a long read, which may wait.
@@ -100,6 +101,16 @@ func (a *Applier) fetchForEntries(items []ApplyItem, i int) {
 	}
 	if wait := a.store.FetchMissing(); wait != nil {
 		wait()
+	}
+}
+
+// nextEntries yields the entries of the round after the current one.
+func (a *Applier) nextEntries(yield func(index uint64, entry []byte) bool) {
+	for _, item := range a.next {
+		it, ok := item.(*ApplyEntry)
+		if ok && it.Entry.Type == raft.EntryCommand && !yield(it.Entry.Index, it.Entry.Data) {
+			return
+		}
 	}
 }
 

@@ -1,0 +1,135 @@
+package fsm
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+
+	"redoubt/fsm/keyspace"
+)
+
+// slowDisk has a cache for the 1,000 values that it has read last.
+type slowDisk struct {
+	keyspace.MemoryValues
+	reads  int
+	readAt map[Address]int
+}
+
+func (d *slowDisk) IsCached(a Address) bool { return d.readAt[a] > max(0, d.reads-1000) }
+func (d *slowDisk) Forget(a Address)        { delete(d.readAt, a) }
+
+func (d *slowDisk) Cached(a Address) []byte {
+	if !d.IsCached(a) {
+		return nil
+	}
+	return d.MemoryValues.Cached(a)
+}
+
+func (d *slowDisk) Read(a Address, _ bool) ([]byte, error) {
+	d.Prefetch([]Address{a})
+	return d.Cached(a), nil
+}
+
+func (d *slowDisk) Prefetch(addresses []Address) func() {
+	for _, a := range addresses {
+		if !d.IsCached(a) {
+			d.reads++
+			d.readAt[a] = d.reads
+		}
+	}
+	return func() {}
+}
+
+func newSlowDisk() *slowDisk { return &slowDisk{readAt: map[Address]int{}} }
+
+func evalOf(script string) Command { return commandIn(0, "EVAL", "local r = redis.call "+script, "0") }
+
+// onSlowDisk returns a store that has spilled what a script has written.
+func onSlowDisk(fill string) (*Store, *slowDisk) {
+	disk := newSlowDisk()
+	s := newest(Config{Values: disk, Budget: Budget{PoolBytes: 1, CommandBytes: 64 << 20}})
+	s.Apply(1, entryOf(1, 1, evalOf(fill)), nil)
+	for s.Spill() {
+	}
+	return s, disk
+}
+
+const fillJobs = "for i=1,5000 do r('hset','job'..i,'next',i+1,'data',('x'):rep(1500)) r('rpush','wait',i) end"
+
+func TestColdValuesAreReadSideBySide(t *testing.T) {
+	pipeline := func(format string) (batch []Command) {
+		for i := range 400 {
+			batch = append(batch, commandIn(0, strings.Fields(fmt.Sprintf(format, i*47+1))...))
+		}
+		return batch
+	}
+	const fillHash = "for i=1,20000 do r('hset','h',i,('x'):rep(100)) end"
+	for _, test := range []struct {
+		name, fill string
+		batch      []Command
+	}{
+		{"a script that needs more than the cache", fillJobs, []Command{evalOf(
+			"for _,id in ipairs(r('lrange','wait',0,-1)) do local n = r('hmget','job'..id,'next')[1] r('del','job'..id) end")}},
+		{"scripts that take one job each", fillJobs, pipeline("EVAL redis.call('hset','job'..redis.call('lpop','wait'),1,1) 0 %d")},
+		{"a script that changes pages", fillHash, []Command{evalOf("for i=1,400 do r('hset','h',i,1) end")}},
+		{"HSET", fillHash, pipeline("HSET h %d v")},
+		{"a transaction", fillHash, []Command{{Proto: 2, Exec: &Exec{Commands: pipeline("HDEL h %d")}}}},
+		{"ZADD", "for i=1,20000 do r('zadd','z',i,('%060d'):format(i)) end", pipeline("ZADD z %d0 %060[1]d")},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s, disk := onSlowDisk(test.fill)
+			inMemory := newest(Config{Values: newSlowDisk()})
+			inMemory.Apply(1, entryOf(1, 1, evalOf(test.fill)), nil)
+			entry := entryOf(2, 2, test.batch...)
+			got, want := s.Apply(2, entry, nil), inMemory.Apply(2, entry, nil)
+			if string(got) != string(want) || s.Hash() != inMemory.Hash() || s.observer.counters != inMemory.observer.counters {
+				t.Errorf("the stores differ; replies %.100q, in memory %.100q", got, want)
+			}
+			if waits := s.space.Waits(); waits*20 > disk.reads || disk.reads < 200 || disk.reads > 5100 {
+				t.Errorf("%d waits for %d reads", waits, disk.reads)
+			}
+			if n := inMemory.DryRuns(); n > 0 {
+				t.Errorf("%d dry runs with all data in memory", n)
+			}
+		})
+	}
+}
+
+// Each job names the next one, and the script never ends if one is missing.
+func TestUselessDryRunsAreRare(t *testing.T) {
+	s, _ := onSlowDisk(fillJobs)
+	reply := s.Apply(2, entryOf(2, 2, evalOf("local id = 1 repeat id = r('hget','job'..id,'next') or id until id == '200' return id")), nil)
+	if string(reply) != "$3\r\n200\r\n" || s.DryRuns() > 3 {
+		t.Errorf("reply %q after %d dry runs", reply, s.DryRuns())
+	}
+}
+
+func TestADryRunCopiesFewPages(t *testing.T) {
+	s, _ := onSlowDisk("for i=1,40000 do r('set',i,('x'):rep(100)) end")
+	s.settings[maxPinned] = 8 << 20
+	words := []string{"DEL"}
+	for i := range 3000 {
+		words = append(words, fmt.Sprint(i))
+	}
+	s.dryRuns.entry, s.share = entryOf(2, 2, commandIn(0, words...)), share{}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	s.dryRun(shareSteps)
+	runtime.ReadMemStats(&after)
+	if bytes := int64(after.TotalAlloc - before.TotalAlloc); bytes > 2*s.maxAttemptBytes() {
+		t.Errorf("the dry run allocates %d bytes", bytes)
+	}
+}
+
+// After a snapshot, the files may lack a value that the dry run has expected in vain.
+func TestAViewEndsTheForecast(t *testing.T) {
+	s, _ := onSlowDisk(fillJobs)
+	s.OnDryRun(func(yield func(uint64, []byte) bool) { yield(3, entryOf(3, 3, evalOf("r('hlen','job3')"))) })
+	s.Apply(2, entryOf(2, 2, evalOf("r('hlen','job1') r('del','job1')")), nil)
+	before := s.space.ForecastLen()
+	s.EndView(s.View())
+	if after := s.space.ForecastLen(); before != 1 || after != 0 {
+		t.Errorf("the forecast has %d addresses, and %d after a view", before, after)
+	}
+}
