@@ -34,8 +34,11 @@ func BudgetFor(maxPinnedBytes int64) Budget {
 	return Budget{PoolBytes: heapBytes / 3, BufferBytes: heapBytes / 16, CommandBytes: heapBytes / 8}
 }
 
-// useValues gives the keyspace the Values of the node.
+// useValues gives the keyspace the Values of the node, and the rules of the level.
 func (s *Store) useValues() {
+	if s.level >= levelLessIsPinned {
+		s.space.PinLess()
+	}
 	if s.config.Values != nil {
 		s.space.UseValues(s.config.Values, s.config.Budget)
 	}

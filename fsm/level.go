@@ -43,6 +43,7 @@ const (
 	levelRefusalNamesLimit  = 5 // OOM says if the limit for pinned data has caused it
 	levelNewerPayloads      = 5 // RESTORE takes payloads of any version
 	levelScriptsOnFullDisk  = 5 // see ForFullDisk
+	levelLessIsPinned       = 5 // see keyspace.Space.PinLess
 	// The gate acl.LevelEndsRequirePass is in the package that uses it.
 )
 

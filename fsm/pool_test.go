@@ -56,6 +56,7 @@ var coldShapes = []coldShape{
 	{"a set", "set", 1, 10_000, "r('sadd',k,v(200))", onSets},
 	{"small sorted sets with an index", "sorted-set", 250, 70, "r('zadd',k,i,v(36))", onZsets},
 	{"a sorted set", "sorted-set", 1, 5000, "r('zadd',k,i,v(200))", onZsets},
+	{"a sorted set of jobs", "sorted-set", 1, 1000, "r('zadd',k,i,v(1200))", onZsets},
 	{"streams", "stream", 150, 60, addEntry, onStreams},
 	{"a stream", "stream", 1, 8000, addEntry, onStreams},
 }

@@ -69,6 +69,7 @@ type disk struct {
 	values Values // nil: nothing is cold
 	budget Budget
 	account
+	pinsLess bool // see Space.PinLess
 
 	mayNotWait bool
 	missing    []Address // see Space.FetchMissing

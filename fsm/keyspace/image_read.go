@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-
-	"github.com/cespare/xxhash/v2"
 )
 
 // Read returns the Space of an image. databases and secret must be those of the Space that the
@@ -57,7 +55,7 @@ type reader struct {
 	}
 	space  *Space
 	isThin bool
-	// isStub: the image is that of one collection with a stub, whose digest the caller checks. Nothing in it is cold.
+	// isStub: the image is that of one collection or leaf with a stub, whose digest the caller checks. Nothing in it is cold.
 	isStub bool
 
 	db       int // -1 before the first database
@@ -107,36 +105,43 @@ func (in *reader) next() (done bool, err error) {
 
 // page reads and checks a page and the large values of its records.
 func (in *reader) page(b *builder) error {
-	l, err := in.pageBytes()
+	c, err := in.leaf(b.check.of.kind != Missing)
 	if err != nil {
 		return err
 	}
-	larges, err := binary.ReadUvarint(in.r)
-	if err != nil {
-		return err
-	}
-	if larges > uint64(l.page.count()) {
-		return fmt.Errorf("%d large records of %d", larges, l.page.count())
-	}
-	for range larges {
-		big, err := in.large(b.check.of.kind != Missing)
-		if err != nil {
-			return err
-		}
-		l.appendLarge(big)
-	}
-	if err := l.check(); err != nil {
-		return err
-	}
-	c := child{leaf: l}
-	if larges > 0 {
-		c.noteLarge()
-	}
-	c.sum()
 	if err := in.records(&c, &b.check); err != nil {
 		return err
 	}
 	return in.appendLeaf(b, &c)
+}
+
+// leaf is the part of page that needs no tree.
+func (in *reader) leaf(hasItems bool) (c child, err error) {
+	if c.leaf, err = in.pageBytes(); err != nil {
+		return c, err
+	}
+	larges, err := binary.ReadUvarint(in.r)
+	if err != nil {
+		return c, err
+	}
+	if larges > uint64(c.page.count()) {
+		return c, fmt.Errorf("%d large records of %d", larges, c.page.count())
+	}
+	for range larges {
+		big, err := in.large(hasItems)
+		if err != nil {
+			return c, err
+		}
+		c.appendLarge(big)
+	}
+	if err := c.check(); err != nil {
+		return c, err
+	}
+	if larges > 0 {
+		c.noteLarge()
+	}
+	c.sum()
+	return c, nil
 }
 
 // records checks and counts the records of a leaf, and reads their cold bytes.
@@ -263,11 +268,14 @@ func (in *reader) coldPage(b *builder) error {
 	c, s := child{leaf: l}, stubOf(l.page.record(0))
 	c.sum()
 	offset, err := in.coldBytes(s.address(), func(p []byte) error {
-		items := leaf{page: p, made: firstGeneration}
-		if err := items.check(); err != nil || xxhash.Sum64(p) != s.digest() || !items.isPlain() {
-			return cmp.Or(err, errDigest)
+		items, err := in.space.decodeLeaf(s, p)
+		if err == nil {
+			err = items.check()
 		}
-		return b.check.coldItems(&c, &items)
+		if err != nil || items.isPlain() == s.isLarge() {
+			return cmp.Or(err, errColdLeaf)
+		}
+		return b.check.coldItems(&c, items)
 	})
 	if err == nil && in.isThin {
 		err = b.check.leaf(&c)

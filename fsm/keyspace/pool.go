@@ -55,7 +55,7 @@ type account struct {
 }
 
 // The memory of a child of a node, and of an element of leaf.large.
-const childBytes, largeBytes = 68, 104
+const childBytes, largeBytes = 68, 136
 
 // take counts new memory.
 func (g *generations) take(bytes int64) {
@@ -127,17 +127,29 @@ func (s *Space) excessBytes() (n int64, isSpilling bool) {
 	case b.SpillsAll:
 		return all.bytes + all.overhead, true
 	}
-	allowedBytes := max(b.BufferBytes, b.PoolBytes-all.pinned-all.overhead-beyondBytes)
-	return all.bytes - all.cold - all.pinned - allowedBytes, true
+	allowedBytes := max(s.disk.pinnedOf(&all)+b.BufferBytes, b.PoolBytes-beyondBytes)
+	return all.memoryBytes() - allowedBytes, true
 }
 
 // PinnedBytes estimates what cannot leave the memory: keys, stubs and short values. It depends only on the content.
 // Many small hashes with fields that expire make it larger than Bytes.
 func (s *Space) PinnedBytes() (n int64) {
 	for db := range s.databases {
-		n += s.databases[db].totals.pinned + s.databases[db].totals.overhead
+		n += s.disk.pinnedOf(&s.databases[db].totals)
 	}
 	return n
+}
+
+// PinLess lets long keys of items leave the memory from now on. That lowers PinnedBytes, and
+// redoubt 0.2.0 cannot read the images. So all nodes must call it at the same entry.
+func (s *Space) PinLess() { s.disk.pinsLess, s.hand = true, hand{} }
+
+// pinnedOf returns PinnedBytes for the totals of keys.
+func (d *disk) pinnedOf(t *totals) int64 {
+	if d.pinsLess {
+		return t.pinned + t.overhead - t.longKeys
+	}
+	return t.pinned + t.overhead
 }
 
 // ColdBytes estimates the part of Bytes that is not in the memory of this Space.
@@ -194,9 +206,9 @@ func (s *Space) erase(db int, to route) {
 
 // settle makes the change of a key count at least what its database has gained. A value that comes from a stub was
 // never counted, so the removal of its items must free nothing. A larger value has counted its parts itself.
-func (a *account) settle(before, after *totals) {
-	a.pinnedBytes += after.pinned + after.overhead - before.pinned - before.overhead
+func (d *disk) settle(before, after *totals) {
+	d.pinnedBytes += d.pinnedOf(after) - d.pinnedOf(before)
 	gainedBytes := after.memoryBytes() - before.memoryBytes()
-	a.grownBytes = max(a.grownBytes, a.settledBytes+min(gainedBytes, maxStubLength))
-	a.settledBytes = a.grownBytes
+	d.grownBytes = max(d.grownBytes, d.settledBytes+min(gainedBytes, maxStubLength))
+	d.settledBytes = d.grownBytes
 }

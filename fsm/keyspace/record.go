@@ -141,6 +141,9 @@ const (
 	headLock = byte(String) | byte(EncodingLock)<<3
 )
 
+// isKey reports whether an encoded record belongs to a database. Items have no version.
+func isKey(b []byte) bool { return b[0]&headVersion != 0 }
+
 // layout contains the offsets of the parts of an encoded record. It has only four fields,
 // because Go passes larger structs in memory instead of registers.
 type layout struct {
@@ -293,6 +296,8 @@ type totals struct {
 	resident int64
 	// overhead stays in memory besides pinned. bytes lacks it, because level 4 has frozen that estimate.
 	overhead int64
+	// longKeys is the part of resident, or in a database of pinned, that Space.PinLess frees (long_keys.go).
+	longKeys int64
 	// cold is the part of bytes that is not in memory. In a collection, it is at least 1 for each cold thing. In a
 	// database it is only an estimate, because a change that is rolled back may have moved parts of a large value.
 	cold int64
@@ -317,6 +322,7 @@ func (t *totals) add(o totals) {
 	t.pinned += o.pinned
 	t.resident += o.resident
 	t.overhead += o.overhead
+	t.longKeys += o.longKeys
 	t.cold += o.cold
 }
 
@@ -328,6 +334,7 @@ func (t *totals) subtract(o totals) {
 	t.pinned -= o.pinned
 	t.resident -= o.resident
 	t.overhead -= o.overhead
+	t.longKeys -= o.longKeys
 	t.cold -= o.cold
 }
 
@@ -383,10 +390,15 @@ func largeTotals(b []byte, l *large) totals {
 		t.bytes += l.text.bytes()
 		t.digest += l.text.digest()
 	}
-	t.pinned, t.cold = l.pinnedBytes(b), l.coldBytes()
+	t.pinned, t.cold = l.pinnedBytes(b, 0), l.coldBytes()
 	t.resident = maxPage
 	if l.key != nil {
 		t.resident += t.pinned
+	}
+	if l.items != nil && l.items.totals.longKeys > 0 {
+		t.longKeys = t.pinned - l.pinnedBytes(b, l.items.totals.longKeys)
+	} else if l.fitsColdLeaf() && !isKey(b) {
+		t.longKeys = t.resident
 	}
 	if l.items != nil && !l.fitsStub() {
 		t.overhead = emptyItemsBytes
@@ -408,8 +420,8 @@ const minColdItemsBytes = 5 * minColdBytes
 // MaxPinnedFactor bounds Space.PinnedBytes divided by Space.Bytes.
 const MaxPinnedFactor = 16
 
-// pinnedBytes returns totals.pinned. b is as for largeTotals.
-func (l *large) pinnedBytes(b []byte) int64 {
+// pinnedBytes returns totals.pinned. b is as for largeTotals. freedBytes of totals.resident do not count.
+func (l *large) pinnedBytes(b []byte, freedBytes int64) int64 {
 	if l.fitsStub() {
 		return layoutOf(b).pinnedBytes(minColdBytes)
 	}
@@ -422,7 +434,7 @@ func (l *large) pinnedBytes(b []byte) int64 {
 		return own + t.bytes
 	}
 	smallItems := max(0, int64(l.items.Len())-t.resident/maxPage)
-	items := min(t.bytes, t.pinned+smallItems*coldItemBytes, t.resident+t.bytes/coldLeafShare)
+	items := min(t.bytes, t.pinned+smallItems*coldItemBytes, t.resident-freedBytes+t.bytes/coldLeafShare)
 	if l.items.needsIndex() {
 		items *= 2
 	}

@@ -65,7 +65,9 @@ func (c changer) editItem(it *Items) {
 	if c.rng.IntN(1000) == 0 {
 		c.journal.size += maxJournalBytes
 	}
-	name, adds := fmt.Appendf(nil, "%030d", c.rng.IntN(300)), c.rng.IntN(4) > 0 || it.Len() == 0
+	n := c.rng.IntN(300)
+	length := max(30, map[int]int{0: 1200, 1: 1200, 2: 3000}[n%40], map[int]int{7: 16_000}[n])
+	name, adds := fmt.Appendf(nil, "%0*d", length, n), c.rng.IntN(4) > 0 || it.Len() == 0
 	switch {
 	case it.kind == List && adds:
 		it.Insert(c.rng.IntN(it.Len()+1), &Record{Kind: String, Short: c.text()})

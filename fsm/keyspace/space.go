@@ -32,6 +32,7 @@ func New(databases int, secret Secret) *Space {
 // Empty returns a Space with empty databases and another secret. It takes over the Values of s.
 func (s *Space) Empty(secret Secret) *Space {
 	e := New(len(s.databases), secret)
+	e.disk.pinsLess = s.disk.pinsLess
 	e.UseValues(s.disk.values, s.disk.budget)
 	return e
 }
@@ -231,7 +232,7 @@ func (s *Space) Clone() *Space {
 	held := s.hold()
 	c := &Space{databases: slices.Clone(s.databases), secret: s.secret, origin: s}
 	c.current, c.newest, c.clones, c.changes = s.current, held, []uint64{held}, new(int64)
-	c.disk = &disk{space: c}
+	c.disk = &disk{space: c, pinsLess: s.disk.pinsLess}
 	if s.disk.values != nil {
 		c.disk.values = s.disk.values.Hold()
 	}

@@ -3,6 +3,8 @@ package keyspace
 import (
 	"encoding/binary"
 	"slices"
+
+	"github.com/cespare/xxhash/v2"
 )
 
 // hand is the position from which Spill goes on, like the hand of the clock algorithm. Writes move keys past it,
@@ -278,21 +280,32 @@ func (p *spiller) items(t *tree, g *generations, from int) (end int, isFinished 
 			return position, false
 		}
 		c, i := t.childAt(position)
-		if !c.isPlain() {
+		switch hasLongKeys := p.wantsLongKeys(&c.leaf); {
+		case hasLongKeys && !c.canBeCold():
+			t.splitLeaf(g, position-i+c.middle())
+		case hasLongKeys || c.isPlain():
+			position += c.count - i
+			p.leaf(t, g, c, position-1)
+		default:
 			position = p.records(t, g, position, t.root.count)
-			continue
-		}
-		position += c.count - i
-		compact := c.compactPage()
-		if a, ok := p.append(compact); ok {
-			cold := newColdLeaf(c, a, compact)
-			_, _, sums := cold.coldSums()
-			g.free(c.made, sums.cold)
-			t.editLeaf(g, position-1, func(c *child) { c.leaf = cold })
-			t.totals.cold += sums.cold
 		}
 	}
 	return 0, !p.isFull
+}
+
+// leaf makes c cold, which has the record at a position of t.
+func (p *spiller) leaf(t *tree, g *generations, c *child, position int) {
+	b, flags := p.space.coldBytesOf(c)
+	a, ok := p.append(b)
+	if !ok {
+		return
+	}
+	before := c.storedTotals()
+	cold := newColdLeaf(c, before, appendStubHead(nil, a, flags, xxhash.Sum64(b)))
+	_, _, sums := cold.coldSums()
+	g.free(c.made, sums.cold-before.cold)
+	t.editLeaf(g, position, func(c *child) { c.leaf = cold })
+	t.totals.cold += sums.cold - before.cold
 }
 
 func (p *spiller) wantsTree(t *tree) bool {
@@ -309,7 +322,7 @@ func (c *child) nextToSpill(p *spiller, from int) (position int, ok bool) {
 	if c.node == nil {
 		return from, !c.isCold() && p.wantsLeaf(c, from)
 	}
-	if c.node.isSpilled {
+	if c.node.isSpilled && c.node.pinsLess == p.space.disk.pinsLess {
 		return 0, false
 	}
 	for i := range c.node.children {
@@ -319,13 +332,16 @@ func (c *child) nextToSpill(p *spiller, from int) (position int, ok bool) {
 		}
 		position += k.count
 	}
-	c.node.isSpilled = from == 0
+	c.node.isSpilled, c.node.pinsLess = from == 0, p.space.disk.pinsLess
 	return 0, false
 }
 
 func (p *spiller) wantsLeaf(c *child, from int) bool {
 	if c.isPlain() {
 		return c.live() >= 4*minColdBytes || p.space.disk.budget.SpillsAll
+	}
+	if p.wantsLongKeys(&c.leaf) {
+		return true
 	}
 	for i := from; i < c.count; i++ {
 		if p.wantsRecord(&c.leaf, i) {

@@ -63,6 +63,7 @@ var spillsAll = Budget{PoolBytes: 1, SpillsAll: true}
 
 func spilling(b Budget) (*Space, *testValues) {
 	s, v := New(2, Secret{1, 2}), &testValues{}
+	s.PinLess()
 	s.UseValues(v, b)
 	return s, v
 }
@@ -78,6 +79,7 @@ func spillFully(s *Space) {
 func loaded(t *testing.T, s *Space, b Budget, isThin bool) *Space {
 	t.Helper()
 	next, _ := spilling(b)
+	next.disk.pinsLess = s.disk.pinsLess
 	m := NewImage(s)
 	if isThin {
 		m.MakeThin()
@@ -129,7 +131,12 @@ func TestNothingDependsOnWhatIsCold(t *testing.T) {
 			plain := changer{New(2, Secret{1, 2}), rand.New(rand.NewPCG(seed, 1))}
 			cold := changer{nil, rand.New(rand.NewPCG(seed, 1))}
 			cold.Space, _ = spilling(budget)
-			for range 25 {
+			cold.disk.pinsLess = false
+			for round := range uint64(25) {
+				if round == seed/2 {
+					plain.PinLess()
+					cold.PinLess()
+				}
 				clone, before := cold.Clone(), contentOfSpace(t, cold.Space)
 				if faults.IntN(2) == 0 {
 					clone.Release()
@@ -238,6 +245,8 @@ var shapes = map[string]func(s *Space){
 		}
 	},
 	"a sorted set of long members": collections(1, SortedSet, 4000, 500),
+	"a sorted set of jobs":         collections(1, SortedSet, 2000, 1200),
+	"a sorted set of long jobs":    collections(1, SortedSet, 300, 8000),
 	"a stream":                     collections(1, Stream, 20_000, 80),
 	"a hash":                       collections(1, Hash, 20_000, 80),
 	"a sorted set":                 collections(1, SortedSet, 20_000, 30),
@@ -289,6 +298,7 @@ func TestOnlyThePinnedBytesStayInMemory(t *testing.T) {
 func TestAnImageIsSpilledWhileItIsLoaded(t *testing.T) {
 	for name, fill := range shapes {
 		whole := New(2, Secret{1, 2})
+		whole.PinLess()
 		fill(whole)
 		s := loaded(t, whole, Budget{PoolBytes: 100_000}, false)
 		if heap := int64(heapOf(&s.databases[0].root)); heap > s.PinnedBytes()+defaultCommandBytes*3/2 || s.ColdBytes() == 0 {
@@ -466,6 +476,32 @@ func TestLeavesWithALongItemCountAsPinned(t *testing.T) {
 		if heap, pinned := int64(heapOf(&s.databases[0].root)), s.PinnedBytes(); heap > pinned*3/2 || heap < pinned/3 {
 			t.Errorf("one long item in %d: %d bytes are in memory, and %d are pinned", every, heap, pinned)
 		}
+	}
+}
+
+// The hand has passed these leaves before, and has spilled the values of their fields.
+func TestLongFieldsLeaveOnlyAfterPinLess(t *testing.T) {
+	s := New(2, Secret{1, 2})
+	s.UseValues(&testValues{}, Budget{PoolBytes: 1})
+	var r Record
+	for i := range 3000 {
+		field := fmt.Appendf(nil, "%*d", []int{900, 1200, 3000}[i%3], i)
+		s.EditItems(&r, Hash).Put(&Record{Kind: String, Key: field, Short: field[:i%3*100]})
+	}
+	putKey(s, "k", r)
+	spillFully(s)
+	want := contentOfSpace(t, s)
+	if heap := int64(heapOf(&s.databases[0].root)); min(heap, s.PinnedBytes()) < s.Bytes()*3/4 {
+		t.Errorf("before: %d bytes are in memory; %d of %d are pinned", heap, s.PinnedBytes(), s.Bytes())
+	}
+	s.PinLess()
+	spillFully(s)
+	clean(t, s)
+	if heap := int64(heapOf(&s.databases[0].root)); heap > s.PinnedBytes() || s.PinnedBytes() > s.Bytes()/12 {
+		t.Errorf("after: %d bytes are in memory; %d of %d are pinned", heap, s.PinnedBytes(), s.Bytes())
+	}
+	if got := contentOfSpace(t, loaded(t, s, Budget{}, false)); got != want {
+		t.Errorf("the content is %s, want %s", got, want)
 	}
 }
 

@@ -212,9 +212,9 @@ func (r *Record) totals() totals {
 // item, so a search passes the leaf without a read. Its value begins like a stub:
 //
 //	8  Address.Offset
-//	2  Address.Length
-//	8  hash of the cold bytes, which are a page without free space and without large records
-//	n  count, soonest and the totals, as unsigned varints
+//	2  Address.Length; bit 15 is set if the leaf has long keys (long_keys.go)
+//	8  hash of the cold bytes, which otherwise are a page without free space and without large records
+//	n  count, soonest and the totals, as unsigned varints; totals.longKeys only with bit 15
 //
 // Its generation is 0, which no other leaf with a page has.
 func (l *leaf) isCold() bool { return l.made == 0 && l.page != nil }
@@ -240,15 +240,17 @@ func (c *child) compareFirst(d *disk, place uint32, key []byte) int {
 	return first.compare(0, place, key)
 }
 
-// newColdLeaf returns the leaf that replaces c, whose page is at an address.
-func newColdLeaf(c *child, a Address, p page) leaf {
-	t := c.storedTotals()
-	value := appendStubHead(nil, a, 0, xxhash.Sum64(p))
+// newColdLeaf returns the leaf that replaces c, which has the totals t. value is from appendStubHead.
+func newColdLeaf(c *child, t totals, value []byte) leaf {
 	for _, n := range [...]int64{
 		int64(c.count), never - c.soonest, t.bytes, int64(t.digest), t.expires, int64(t.expirySum), t.pinned,
 	} {
 		value = binary.AppendUvarint(value, uint64(n))
 	}
+	if stub(value).isLarge() {
+		value = binary.AppendUvarint(value, uint64(t.longKeys))
+	}
+	p := c.page
 	r := Record{Kind: coldLeaf, Key: coldKey(c.key(0)), Short: value}
 	l := leaf{page: newPage(pageHead + p.entry() + encodedSize(&r))}
 	l.page.begin(p.hasPlaces())
@@ -258,10 +260,15 @@ func newColdLeaf(c *child, a Address, p page) leaf {
 
 // coldSums returns what a cold leaf says about its items.
 func (l *leaf) coldSums() (count int, soonest int64, t totals) {
-	d := wire.Decoder{Rest: stubOf(l.page.record(0))[stubHeadBytes:]}
+	s := stubOf(l.page.record(0))
+	d := wire.Decoder{Rest: s[stubHeadBytes:]}
 	count, soonest = int(d.Uvarint()), never-int64(d.Uvarint())
 	t = totals{bytes: int64(d.Uvarint()), digest: d.Uvarint(), expires: int64(d.Uvarint()), expirySum: d.Uvarint()}
 	t.pinned, t.cold = int64(d.Uvarint()), max(1, t.bytes-t.bytes/coldLeafShare)
+	if s.isLarge() {
+		t.longKeys = int64(d.Uvarint())
+		t.resident = t.longKeys
+	}
 	return count, soonest, t
 }
 
@@ -277,11 +284,23 @@ func (d *disk) leaf(c *child) *leaf {
 	return d.checkedLeaf(s, d.read(s.address()))
 }
 
-func (d *disk) checkedLeaf(s stub, p page) *leaf {
-	if xxhash.Sum64(p) != s.digest() {
+func (d *disk) checkedLeaf(s stub, b []byte) *leaf {
+	l, err := d.space.decodeLeaf(s, b)
+	if err != nil {
 		d.damaged(s.address())
 	}
-	return &leaf{page: p, made: firstGeneration}
+	return l
+}
+
+// decodeLeaf is the opposite of coldBytesOf.
+func (s *Space) decodeLeaf(of stub, b []byte) (*leaf, error) {
+	switch {
+	case xxhash.Sum64(b) != of.digest():
+		return nil, errDigest
+	case of.isLarge():
+		return s.leafWithLongKeys(b)
+	}
+	return &leaf{page: b, made: firstGeneration}, nil
 }
 
 // thaw brings the leaf of c back into the tree, because it will change.

@@ -39,6 +39,11 @@ func (t *tree) putRecord(w *writer, place uint32, r *Record) {
 	}
 }
 
+// splitLeaf makes the record at a position the first one of a new leaf. Its leaf must be in memory.
+func (t *tree) splitLeaf(g *generations, position int) {
+	t.putRecord(&writer{g: g, position: position, existing: true}, 0, nil)
+}
+
 // growRoot adds a level above the root and its new neighbour.
 func (t *tree) growRoot(g *generations, right *child) {
 	n := &node{made: g.current, from: []uint32{0, right.begin()}, children: []child{t.root, *right}}
@@ -214,10 +219,13 @@ func (w *writer) put(c *child, place uint32, r *Record) (right *child) {
 	return right
 }
 
-// putLeaf is put for a leaf.
+// putLeaf is put for a leaf. r is nil for splitLeaf.
 func (w *writer) putLeaf(c *child, place uint32, r *Record) (right *child) {
 	w.beginLeaf(c)
 	i, replace := w.record(), w.existing
+	if r == nil {
+		return w.splitAt(c, i)
+	}
 	size, fitsOver := encodedSize(r), false
 	if replace {
 		old := c.page.record(i)
@@ -289,7 +297,11 @@ func (w *writer) split(c *child, at int, replace bool) *child {
 		}
 		cut = min(cut, n-1)
 	}
-	right := &child{leaf: c.excerpt(w.g, cut, n, 0)}
+	return w.splitAt(c, cut)
+}
+
+func (w *writer) splitAt(c *child, cut int) *child {
+	right := &child{leaf: c.excerpt(w.g, cut, c.page.count(), 0)}
 	c.leaf = c.excerpt(w.g, 0, cut, 0)
 	right.sum()
 	c.sum()
