@@ -15,6 +15,7 @@ import (
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
+	"redoubt/fsm/keyspace"
 	"redoubt/fsm/syntax"
 	"redoubt/internal/heap"
 )
@@ -320,6 +321,35 @@ func TestRemovalOfARangeWritesTheIndexOnce(t *testing.T) {
 		reply := applyAlone(s, commandIn(0, "ZREMRANGEBYSCORE", "z", "0", fmt.Sprint(members/4)))
 		if written := len(values.all) - before; strings.HasPrefix(reply, "-") != isRefused || int64(written) > s.space.Bytes() {
 			t.Errorf("level %d: %q, and %d bytes are written for %d", level, reply, written, s.space.Bytes())
+		}
+	}
+}
+
+func TestLessIsPinnedFromItsLevelOn(t *testing.T) {
+	for command, oldBytes := range map[string]int64{
+		"'zadd','z',i,('j'):rep(1200)..i": 2_572_319,
+		"'set',i,('v'):rep(100)":          133_893,
+	} {
+		s := storeAt(LowestLevel, Config{Values: &keyspace.MemoryValues{}, Budget: smallBudget})
+		applyAlone(s, commandIn(0, "EVAL", "for i=1,1000 do redis.call("+command+") end", "0"))
+		for s.Spill() {
+		}
+		if pinned := s.space.PinnedBytes(); pinned != oldBytes || s.ColdBytes() > 0 {
+			t.Errorf("%s, before: %d bytes are pinned, and %d are cold", command, pinned, s.ColdBytes())
+		}
+		if err := s.RaiseLevel(levelLessIsPinned); err != nil {
+			t.Fatal(err)
+		}
+		for s.Spill() {
+		}
+		restored, err := Restore(bytes.NewReader(snapshotOf(s)), Config{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, each := range []*Store{s, s.View(), restored} {
+			if pinned := each.space.PinnedBytes(); pinned > oldBytes/2 || each.ColdBytes() < oldBytes/2 {
+				t.Errorf("%s, after: %d bytes are pinned, and %d are cold", command, pinned, each.ColdBytes())
+			}
 		}
 	}
 }

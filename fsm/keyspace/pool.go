@@ -45,6 +45,7 @@ func (b *Budget) journalBytes() int64 {
 // account counts the memory of the current entry.
 type account struct {
 	isSpilling  bool  // the content was larger than the pool when the entry began
+	spillsShort bool  // the short values did not fit into it, see minShortBytes
 	freeBytes   int64 // of the pool at that time
 	grownBytes  int64 // that the entry has allocated, less what it has freed
 	pinnedBytes int64 // by which the pinned data have grown; no spill can make up for them
@@ -103,21 +104,34 @@ func (d *disk) hasRoomForJournal(size, heldBytes int64) bool {
 
 // openAccount begins the count for the next entry. It returns how much more than its budget the Space has in memory.
 func (s *Space) openAccount() (excessBytes int64) {
-	excessBytes, isSpilling := s.excessBytes()
-	s.disk.account = account{isSpilling: isSpilling, freeBytes: max(0, -excessBytes)}
+	d, all := s.disk, s.allTotals()
+	excessBytes, isSpilling := d.excessBytes(&all)
+	d.account = account{isSpilling: isSpilling, freeBytes: max(0, -excessBytes)}
+	d.spillsShort = isSpilling && d.pinsLess && d.bytesWithShortValues(&all) > d.budget.PoolBytes
 	return excessBytes
+}
+
+func (s *Space) allTotals() (all totals) {
+	for db := range s.databases {
+		all.add(s.databases[db].totals)
+	}
+	return all
+}
+
+// bytesWithShortValues returns the least memory with which no short value has to leave.
+func (d *disk) bytesWithShortValues(all *totals) int64 {
+	if d.pinsLess {
+		return d.pinnedOf(all) + all.shortValues + d.budget.BufferBytes
+	}
+	return d.pinnedOf(all) + d.budget.BufferBytes
 }
 
 // excessBytes is negative if the pool has room. isSpilling: the content is larger than the pool.
 //
 // For each byte by which the content passes the pool, its values get one byte less of it. So the cost of a write rises
 // slowly. The cache of Values gets that memory, and knows better which values are hot.
-func (s *Space) excessBytes() (n int64, isSpilling bool) {
-	b := &s.disk.budget
-	var all totals
-	for db := range s.databases {
-		all.add(s.databases[db].totals)
-	}
+func (d *disk) excessBytes(all *totals) (n int64, isSpilling bool) {
+	b := &d.budget
 	beyondBytes := all.bytes + all.overhead - b.PoolBytes
 	switch {
 	case b.PoolBytes == 0:
@@ -127,7 +141,8 @@ func (s *Space) excessBytes() (n int64, isSpilling bool) {
 	case b.SpillsAll:
 		return all.bytes + all.overhead, true
 	}
-	allowedBytes := max(s.disk.pinnedOf(&all)+b.BufferBytes, b.PoolBytes-beyondBytes)
+	allowedBytes := max(d.pinnedOf(all)+b.BufferBytes, b.PoolBytes-beyondBytes)
+	allowedBytes = max(allowedBytes, min(b.PoolBytes, d.bytesWithShortValues(all)))
 	return all.memoryBytes() - allowedBytes, true
 }
 
@@ -140,14 +155,14 @@ func (s *Space) PinnedBytes() (n int64) {
 	return n
 }
 
-// PinLess lets long keys of items leave the memory from now on. That lowers PinnedBytes, and
-// redoubt 0.2.0 cannot read the images. So all nodes must call it at the same entry.
+// PinLess lets long keys of items and short values of keys leave the memory from now on. That lowers PinnedBytes,
+// and redoubt 0.2.0 cannot read the images. So all nodes must call it at the same entry.
 func (s *Space) PinLess() { s.disk.pinsLess, s.hand = true, hand{} }
 
 // pinnedOf returns PinnedBytes for the totals of keys.
 func (d *disk) pinnedOf(t *totals) int64 {
 	if d.pinsLess {
-		return t.pinned + t.overhead - t.longKeys
+		return t.pinned + t.overhead - t.longKeys - t.shortValues
 	}
 	return t.pinned + t.overhead
 }

@@ -298,6 +298,8 @@ type totals struct {
 	overhead int64
 	// longKeys is the part of resident, or in a database of pinned, that Space.PinLess frees (long_keys.go).
 	longKeys int64
+	// shortValues is the other part of pinned that Space.PinLess frees, see minShortBytes.
+	shortValues int64
 	// cold is the part of bytes that is not in memory. In a collection, it is at least 1 for each cold thing. In a
 	// database it is only an estimate, because a change that is rolled back may have moved parts of a large value.
 	cold int64
@@ -323,6 +325,7 @@ func (t *totals) add(o totals) {
 	t.resident += o.resident
 	t.overhead += o.overhead
 	t.longKeys += o.longKeys
+	t.shortValues += o.shortValues
 	t.cold += o.cold
 }
 
@@ -335,6 +338,7 @@ func (t *totals) subtract(o totals) {
 	t.resident -= o.resident
 	t.overhead -= o.overhead
 	t.longKeys -= o.longKeys
+	t.shortValues -= o.shortValues
 	t.cold -= o.cold
 }
 
@@ -361,6 +365,9 @@ func smallTotals(b []byte, at layout) totals {
 	t := expiryTotals(b)
 	t.bytes, t.digest = memoryOf(len(b)), xxhash.Sum64(b)
 	t.pinned = at.pinnedBytes(at.size - at.value)
+	if isShortValue(b, at.size-at.value) {
+		t.shortValues = t.pinned - at.pinnedBytes(stubBytes)
+	}
 	return t
 }
 

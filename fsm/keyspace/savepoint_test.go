@@ -18,7 +18,7 @@ type changer struct {
 }
 
 func (c changer) text() []byte {
-	return bytes.Repeat([]byte{byte(c.rng.IntN(3))}, []int{1, 20, 20, 20, 300, 1200}[c.rng.IntN(6)])
+	return bytes.Repeat([]byte{byte(c.rng.IntN(3))}, []int{1, 20, 20, 70, 300, 1200}[c.rng.IntN(6)])
 }
 
 // edit changes the value of a key. The change is incomplete until put is called.
@@ -52,7 +52,7 @@ func (c changer) edit() (put func()) {
 		}
 	}
 	return func() {
-		r.Key = key
+		r.Key, r.Version = key, 1
 		if r.Items == nil || r.Items.Len() > 0 {
 			c.Put(db, c.Place(key), &r)
 		} else if existed {

@@ -41,6 +41,7 @@ func (s *Space) Spill() (hasMore bool) {
 		return false
 	}
 	p := spiller{space: s, leftBytes: spillStepBytes + min(excess, 3*max(0, grown)), within: h.within}
+	p.sparesShort = !d.spillsShort
 	isAtEnd := p.toEnd()
 	h.within, h.hasSpilled = p.within, h.hasSpilled || p.hasSpilled
 	excess = s.openAccount()
@@ -67,6 +68,7 @@ func (s *Space) GiveWay(bytes int64) bool {
 	}
 	h := &s.hand
 	p := spiller{space: s, leftBytes: min(bytes, 2*spillableBytes), within: h.within}
+	p.sparesShort = spillableBytes-s.allTotals().shortValues >= bytes
 	if p.toEnd() {
 		h.db, h.position, p.within = 0, 0, 0
 		p.toEnd()
@@ -78,11 +80,12 @@ func (s *Space) GiveWay(bytes int64) bool {
 
 // spiller spills until it has done some work.
 type spiller struct {
-	space      *Space
-	leftBytes  int64
-	within     int  // as in hand; the next collection takes it
-	isFull     bool // Values has no room
-	hasSpilled bool
+	space       *Space
+	leftBytes   int64
+	within      int  // as in hand; the next collection takes it
+	sparesShort bool // see minShortBytes
+	isFull      bool // Values has no room
+	hasSpilled  bool
 }
 
 func (p *spiller) isDone() bool { return p.leftBytes <= 0 || p.isFull }
@@ -158,7 +161,9 @@ func (p *spiller) wantsRecord(l *leaf, i int) bool {
 	b := l.page.record(i)
 	at := layoutOf(b)
 	if b[0]&headLarge == 0 {
-		return at.size-at.value >= minColdBytes || at.size > at.value && p.space.disk.budget.SpillsAll
+		d, valueBytes := p.space.disk, at.size-at.value
+		wantsShort := d.pinsLess && !p.sparesShort && isShortValue(b, valueBytes)
+		return valueBytes >= minColdBytes || wantsShort || valueBytes > 0 && d.budget.SpillsAll
 	}
 	if isStub(b) {
 		return false
@@ -210,8 +215,12 @@ const maxStubbedBytes = 2 << 20
 // toStore returns the form in which Put stores r. While the Space spills, a new string gets a stub at once. In its page
 // it would make that grow and shrink again, which takes three times as long as the rest of a SET.
 func (s *Space) toStore(r *Record) *Record {
-	isNewString := r.Kind == String && len(r.Short) >= minColdBytes && len(r.Short) <= blockBytes
-	if d := s.disk; d.isSpilling && isNewString && len(r.Key) <= maxInline && d.stubbedBytes < maxStubbedBytes {
+	d, minBytes := s.disk, minColdBytes
+	if d.spillsShort && d.freeBytes <= spillStepBytes { // the hand leaves so much free in a full pool
+		minBytes = minShortBytes
+	}
+	isNewString := r.Kind == String && len(r.Short) >= minBytes && len(r.Short) <= blockBytes
+	if d.isSpilling && isNewString && len(r.Key) <= maxInline && d.stubbedBytes < maxStubbedBytes {
 		d.stubbedBytes += len(r.Short)
 		stubbed := *r
 		if len(r.Short) > maxInline {

@@ -505,6 +505,34 @@ func TestLongFieldsLeaveOnlyAfterPinLess(t *testing.T) {
 	}
 }
 
+func TestShortValuesLeaveOnlyIfTheyMust(t *testing.T) {
+	const keys, shortBytes = 20_000, 100
+	for _, tt := range []struct {
+		poolBytes        int64
+		pinsLess         bool
+		minCold, maxCold int
+	}{{1, false, 0, 0}, {1, true, keys, keys}, {2 << 20, true, keys / 4, keys / 2}, {3 << 20, true, 0, 0}} {
+		s, v := spilling(Budget{PoolBytes: tt.poolBytes})
+		s.disk.pinsLess = tt.pinsLess
+		for i := range keys {
+			putKey(s, fmt.Sprint("k", i), Record{Kind: String, Short: make([]byte, shortBytes)})
+			if i%10 == 0 {
+				putKey(s, fmt.Sprint("long", i), Record{Kind: String, Short: make([]byte, 900)})
+			}
+			s.Spill()
+		}
+		spillFully(s)
+		cold := len(slices.DeleteFunc(v.all, func(b []byte) bool { return len(b) != shortBytes }))
+		heap := int64(heapOf(&s.databases[0].root))
+		if cold < tt.minCold || cold > tt.maxCold || heap > max(tt.poolBytes, s.PinnedBytes())*5/4 {
+			t.Errorf("%+v: %d are cold, and %d bytes are in memory", tt, cold, heap)
+		}
+		if (s.PinnedBytes() < keys*shortBytes) != tt.pinsLess {
+			t.Errorf("%+v: %d bytes are pinned", tt, s.PinnedBytes())
+		}
+	}
+}
+
 func TestTheSmallestHashWithAnExpiryCountsAsPinned(t *testing.T) {
 	s := New(1, Secret{1, 2})
 	var r Record

@@ -37,6 +37,9 @@ const (
 	MaxWholeBytes = blockBytes
 	// minColdBytes is the shortest value for which a stub pays.
 	minColdBytes = 128
+	// From minShortBytes on, a stub frees some memory, but the cache would need more for the value. So such a value
+	// leaves only if the pool has no other way.
+	minShortBytes = 48
 	// maxStubItemsBytes is the largest collection that is cold as a whole. Each use must decode all of it.
 	maxStubItemsBytes = 8 << 10
 )
@@ -82,9 +85,16 @@ func stubTotals(b []byte, at layout) totals {
 	t.pinned = at.pinnedBytes(s.address().Length)
 	if s.isLarge() {
 		t.pinned, t.resident = at.pinnedBytes(minColdBytes), maxPage
+	} else if isShortValue(b, s.address().Length) {
+		t.shortValues = t.pinned - at.pinnedBytes(stubBytes)
 	}
-	t.cold = max(1, t.bytes-t.pinned)
+	t.cold = max(1, t.bytes-t.pinned+t.shortValues)
 	return t
+}
+
+// isShortValue reports whether an encoded record with a value of this length counts in totals.shortValues.
+func isShortValue(b []byte, valueBytes int) bool {
+	return minShortBytes <= valueBytes && valueBytes < minColdBytes && isKey(b)
 }
 
 // pinnedBytes returns totals.pinned for an encoded record whose value has this length and can get a stub.
