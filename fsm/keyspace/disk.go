@@ -81,6 +81,10 @@ type disk struct {
 	maxDryBytes int64
 	forecast    forecast
 	coldReads   ColdReads
+
+	// The last cold leaf with long keys that was read. One ZADD needs it four times.
+	decoded   *leaf
+	decodedAt Address
 }
 
 // UseValues lets the Space spill values. It must have no cold value of other Values.

@@ -295,9 +295,15 @@ func (d *disk) leaf(c *child) *leaf {
 }
 
 func (d *disk) checkedLeaf(s stub, b []byte) *leaf {
+	if d.decodedAt == s.address() && !d.isScan {
+		return d.decoded
+	}
 	l, err := d.space.decodeLeaf(s, b)
 	if err != nil {
 		d.damaged(s.address())
+	}
+	if s.isLarge() {
+		d.decoded, d.decodedAt = l, s.address()
 	}
 	return l
 }
@@ -318,6 +324,7 @@ func (w *writer) thaw(c *child) {
 	d, a := w.g.disk, stubOf(c.page.record(0)).address()
 	_, _, t := c.coldSums()
 	c.leaf = d.leaf(c).excerpt(w.g, 0, c.count, 0)
+	d.decoded, d.decodedAt = nil, Address{} // the tree owns its large records now
 	w.totals.cold -= t.cold
 	w.g.take(t.cold)
 	d.values.Forget(a)
