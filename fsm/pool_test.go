@@ -73,6 +73,7 @@ var poolCases = []struct {
 	{"undone", (*watchedValues).growthOf},
 	{"with a view", (*watchedValues).growthWithView},
 	{"with the feed", (*watchedValues).growthWithFeed},
+	{"after a scrub", (*watchedValues).growthAfterScrub},
 	{"replayed", (*watchedValues).growthOfReplay},
 	{"after a full disk", (*watchedValues).growthAfterFullDisk},
 }
@@ -89,7 +90,7 @@ func TestOneEntryStaysWithinThePool(t *testing.T) {
 		for _, name := range slices.Sorted(maps.Keys(transactions)) {
 			turn++
 			for i, c := range poolCases {
-				if testing.Short() && i >= 2 && i != 2+turn%7 {
+				if testing.Short() && i >= 2 && i != 2+turn%9 {
 					continue
 				}
 				values.all, values.name = values.all[:filledBytes], fmt.Sprintf("%s on %s, %s", name, sh.name, c.name)
@@ -148,6 +149,13 @@ func (v *watchedValues) growthWithView(s *Store, c *Command) (grownBytes, boundB
 	defer runtime.KeepAlive(s.View())
 	grownBytes, boundBytes = v.growthOf(s, c)
 	return grownBytes, boundBytes + s.PinnedBytes()
+}
+
+func (v *watchedValues) growthAfterScrub(s *Store, c *Command) (grownBytes, boundBytes int64) {
+	view := s.View()
+	defer s.EndView(view)
+	view.LetGo()
+	return v.growthOf(s, c)
 }
 
 // The reports have a limit of their own. They may take what they have counted for it, in buffers that double.
@@ -397,6 +405,10 @@ func TestAChangeOfAllKeysNeedsNoSecondCopy(t *testing.T) {
 		}
 		c := Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{script(tt.change)}, tt.scripts)}}
 		grown, bound := values.growthOf(s, &c)
+		if tt.fill == keys {
+			again, _ := values.growthAfterScrub(s, &c)
+			grown = max(grown, again)
+		}
 		if grown > bound || bytes.Contains(values.reply, []byte("ERR")) {
 			t.Errorf("%s: %.80q; the heap grows by %d KB, and may by %d", tt.name, values.reply, grown>>10, bound>>10)
 		}

@@ -224,7 +224,7 @@ func (s *Space) saveKey(db int, place Place, key []byte, l *leaf, old []byte, ne
 		l.decode(old, r)
 	}
 	j.own(r, key)
-	if big == nil || s.frozen(big.made()) {
+	if big == nil || s.frozen(big.made()) && !r.takesLittleMemory() { // the new value may share most of its pages
 		return
 	}
 	saved.isDropped = r.largeValue() != next.largeValue() || big.fitsStub() && s.disk.hasNoRoom()

@@ -248,6 +248,7 @@ func (r *runStream) Read(p []byte) (int, error) {
 		if len(r.blocks) == 0 {
 			return 0, io.EOF
 		}
+		defer r.disk.scanning()()
 		b := r.blocks[0]
 		r.rest, r.blocks = r.disk.read(b.address), r.blocks[1:]
 		if xxhash.Sum64(r.rest) != b.hash {

@@ -239,6 +239,9 @@ func (s *Space) Clone() *Space {
 	return c
 }
 
+// LetGo frees the pages that only this clone has. Afterwards it can only be released.
+func (s *Space) LetGo() { s.databases = nil }
+
 // Release ends the use of a clone. The original Space must not be in use at the same time.
 func (s *Space) Release() {
 	s.origin.release(s.clones[0])

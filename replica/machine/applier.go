@@ -399,6 +399,7 @@ func (a *Applier) scrub(s Scrub) {
 	}
 	a.hooks.Beside(func() ApplyItem {
 		s.Run(run)
+		view.LetGo()
 		return EndView{view}
 	})
 }
