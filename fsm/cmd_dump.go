@@ -30,9 +30,15 @@ func dump(c *call) {
 	c.bulk(w.Payload())
 }
 
+// payloadFrameBytes is more than the type, the length, the version and the checksum of a payload.
+const payloadFrameBytes = 32
+
 // payload returns a value in Redis's serialization format.
 func (c *call) payload(r *keyspace.Record) []byte {
+	size := int(min(r.ValueBytes(), MaxReplyBytes)) + payloadFrameBytes
+	c.store.room.take(size)
 	var w rdb.Writer
+	w.Grow(size)
 	c.dumpValue(&w, r)
 	return w.Payload()
 }
@@ -164,7 +170,7 @@ func restore(c *call) {
 
 // openPayload takes what an import takes. For a type that it does not know, the version decides the error.
 func (c *call) openPayload(payload []byte) (v *rdb.Value, ok bool) {
-	maxBytes := min(c.store.maxBulkBytes, c.store.meter.room())
+	maxBytes := min(c.store.maxBulkBytes, c.store.meter.allowedBytes())
 	if c.level() >= levelNewerPayloads {
 		if v, ok = rdb.OpenAnyVersion(payload, maxBytes); ok {
 			return v, true

@@ -97,12 +97,13 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	}
 	c.count(runSteps)
 	most, steps := max(0, int64(s.settings[scriptMaxSteps])-s.budget.stepsTaken), s.meter.steps
+	variableBytes, reservedBytes := s.scriptVariableBytes()
 	limits := script.Limits{
 		Instructions: max(0, min(most, steps)) * stepInstructions,
-		MemoryBytes:  s.settings.scriptMemoryBytes(),
+		MemoryBytes:  variableBytes,
 		Surcharges:   true,
 		Poll:         s.pollScript,
-		MakeRoom:     s.makeRoom,
+		MakeRoom:     s.room.takeFunc,
 	}
 	if steps < most { // an attempt, see ReadLimits
 		limits.MemoryBytes = lowerLimit(limits.MemoryBytes, s.meter.maxAttemptBytes)
@@ -111,7 +112,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	h := &s.host
 	*h = scriptHost{
 		call: c, db: c.db, readsOnly: reads || flags&script.NoWrites != 0, isOutOfMemory: isOutOfMemory,
-		bytesBefore: s.space.Bytes(), changesBefore: s.space.Changes(), reply: h.reply,
+		bytesBefore: s.space.Bytes(), changesBefore: s.space.Changes(), reservedBytes: reservedBytes, reply: h.reply,
 	}
 	var before savepoint
 	if !reads {
@@ -151,6 +152,7 @@ type scriptHost struct {
 	isOutOfMemory bool  // the first write must not need memory
 	bytesBefore   int64 // of the keyspace
 	changesBefore int64 // of the keyspace
+	reservedBytes int64 // for its variables
 	longestBytes  int   // of the strings that it has written into; the zeros of a bitmap take no memory
 	reportBytes   int   // of its messages
 	isFull        bool  // the script has added too much data
@@ -197,7 +199,7 @@ func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
 		return left + 1
 	}
 	added := s.space.Bytes() - h.bytesBefore + int64(h.reportBytes-h.longestBytes)
-	if added > s.settings.scriptMemoryBytes() {
+	if added > s.scriptMemoryBytes() {
 		h.isFull = true
 		return left + 1
 	}
@@ -212,13 +214,14 @@ func (h *scriptHost) runMetered(c *Command) bool {
 	*m = *s.meter.meter
 	m.poll, m.repliesAreFree = s.pollScript, false
 	m.isLocal = false // an Interruption ends the whole script
-	m.onlyCounts, m.replyBytes, m.longReply = false, s.settings.scriptMemoryBytes(), longest{}
+	m.onlyCounts, m.replyBytes, m.longReply = false, s.scriptMemoryBytes(), longest{}
+	m.scriptBytes = h.reservedBytes
 	errText := s.metered(m, func() { h.reply = h.call.nested(c, h.reply) })
 	if errText == resp.ErrCommandFailed {
 		panic(overLimit(errText)) // the script must not continue
 	}
 	s.meter.steps, s.meter.freeBytes, s.meter.reports = m.steps, m.freeBytes, m.reports
-	s.meter.cold = m.cold
+	s.meter.rewrittenBytes = m.rewrittenBytes
 	if errText != "" {
 		*h.call, h.isFull = outer, errText != resp.ErrTooManySteps
 	}

@@ -25,15 +25,6 @@ type (
 // ErrNoRoom means that the Values have no room for a snapshot that is being loaded.
 var ErrNoRoom = keyspace.ErrNoRoom
 
-// BudgetFor returns how a node uses its heap, of which the pinned data may take half; 0: it has no limit.
-//
-// The pool is a third of the heap. Its pages cannot give way in the middle of a command, as the cache can. And the
-// limits of commands let one SORT, or the copies of a long request, take the rest.
-func BudgetFor(maxPinnedBytes int64) Budget {
-	heapBytes := 2 * maxPinnedBytes
-	return Budget{PoolBytes: heapBytes / 3, BufferBytes: heapBytes / 16, CommandBytes: heapBytes / 8}
-}
-
 // useValues gives the keyspace the Values of the node, and the rules of the level.
 func (s *Store) useValues() {
 	if s.level >= levelLessIsPinned {
@@ -51,7 +42,7 @@ func (s *Store) Spill() (hasMore bool) { return s.space.Spill() }
 // CannotSpill reports whether the Values have refused the newest Spill, and the memory has no room for another entry.
 func (s *Store) CannotSpill() bool { return s.space.CannotSpill() }
 
-// GiveWay moves about so many bytes of values out of the memory, and reports whether there were any. Call it only
+// GiveWay moves about so many bytes of values out of the memory, and reports whether there were so many. Call it only
 // between entries.
 func (s *Store) GiveWay(bytes int64) bool { return s.space.GiveWay(bytes) }
 
@@ -147,53 +138,38 @@ func (s *Store) DropKeys() { s.space = s.space.Empty(s.secret) }
 // lacked. It returns nil if nothing is missing. Any goroutine may call wait.
 func (s *Store) FetchMissing() (wait func()) { return s.space.FetchMissing() }
 
-// coldMeter has the limits of a command that apply only while values may be cold. They model the node with the least
-// memory, and depend only on the log.
-type coldMeter struct {
-	pinnedLimitBytes int64 // Settings.MaxPinnedBytes; 0: there are no limits
-	// The command leaves about rewrittenBytes of garbage in the value files. Only a snapshot frees that.
-	rewrittenBytes, maxRewrittenBytes int64
-	countsPasses                      bool // see levelSortedRemovals
-}
+// The following counts model the node with the least memory, and depend only on the log.
 
-// leastHeapBytes is the memory of that node. The limits belong to the command level, so they do not use its Budget.
-func (c *coldMeter) leastHeapBytes() int64 { return 2 * c.pinnedLimitBytes }
-
-// mayBeCold reports whether the data take more than a third of the heap.
+// mayBeCold reports whether the data are so large that values must leave the memory while a large command runs.
 func (m *meter) mayBeCold() bool {
-	return m.cold.pinnedLimitBytes > 0 && m.space.Bytes() > m.cold.leastHeapBytes()/3
+	return m.keyBytes > 0 && m.state.space.Bytes() > 2*m.keyBytes/3
 }
 
 // CountRewrite implements keyspace.Meter. A value stays in memory during a command if it is small enough.
 func (m *meter) CountRewrite(r keyspace.Rewrite) {
 	switch {
-	case r.ValueBytes <= m.cold.leastHeapBytes()/8:
-	case m.cold.countsPasses:
+	case m.keyBytes == 0 || r.ValueBytes <= m.keyBytes/4:
+	case m.state.level >= levelSortedRemovals:
 		m.rewrite(r.MostBytes)
 	default:
 		m.rewrite(r.PartsBytes)
 	}
 }
 
+// rewrite counts output that becomes garbage in the value files. Only a snapshot frees that, and none can be taken
+// within an entry.
 func (m *meter) rewrite(bytes int64) {
-	c := &m.cold
-	c.rewrittenBytes += bytes
-	if c.rewrittenBytes > c.maxRewrittenBytes && c.maxRewrittenBytes > 0 && m.mayBeCold() {
+	m.rewrittenBytes += bytes
+	if m.rewrittenBytes > m.maxRewrittenBytes && m.maxRewrittenBytes > 0 && m.mayBeCold() {
 		panic(overLimit(resp.ErrTooManyRewrites))
-	}
-}
-
-// checkPinned ends the command if the pinned data are far above their limit.
-func (m *meter) checkPinned() {
-	if m.maxPinnedBytes > 0 && m.space.PinnedBytes() > m.maxPinnedBytes {
-		panic(overLimit(resp.ErrTooMuchMemory))
 	}
 }
 
 // hold counts a value that the command may use until its end. That takes memory if the value was cold.
 func (c *call) hold(bytes int64) {
-	c.heldBytes += bytes
-	if m := c.store.meter; c.heldBytes > m.cold.pinnedLimitBytes/2 && m.mayBeCold() {
-		panic(overLimit(resp.ErrTooMuchMemory))
-	}
+	c.holdAtLevel4(bytes)
+	m := c.store.meter
+	m.heldBytes += bytes
+	m.checkMemory()
+	m.room.take(int(bytes))
 }

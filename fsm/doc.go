@@ -28,7 +28,9 @@
 //	cold.go        values that are not in memory
 //	level.go       command levels
 //	settings.go    the settings of the cluster
-//	limits.go      the limits of steps and memory
+//	plan.go        the shares of the heap
+//	limits.go      the limits of steps, memory and output; limits_level4.go has those of the last release
+//	room.go        how a command gets memory that values are using
 //	expire.go      expiry
 //	evict.go       eviction, and the accesses that LRU and LFU need
 //	evict_saved.go the accesses across a restart or an import

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"iter"
 	"slices"
 
@@ -104,7 +103,11 @@ type dryRunner struct {
 func (s *Store) newDryRunner(maxSteps int64) *dryRunner {
 	own := newStore(Config{MaxBulkBytes: s.maxBulkBytes}, s.state, keyspace.New(1, s.secret))
 	own.OnFailure(func(Failure) {}) // a Miss can leave a value half changed
-	r := &dryRunner{executor: &own.executor, leftSteps: maxSteps, maxBytes: cmp.Or(s.maxAttemptBytes(), minBoundBytes)}
+	r := &dryRunner{executor: &own.executor, leftSteps: maxSteps, maxBytes: minBoundBytes}
+	if s.settings.MaxPinnedBytes() > 0 {
+		r.maxBytes = s.plan().MaxDryRunBytes()
+	}
+	r.room = newRoom(s.room.makeRoom, false)
 	r.waiters, r.compiler = &waiters{}, s.dryRuns.compiler
 	r.compiler.borrowed = s.compiler.programs
 	r.settings[scriptMaxMemory] = uint64(r.maxBytes)
@@ -141,7 +144,10 @@ func (r *dryRunner) applyCommand(c *Command, logged *seeds) {
 	m.steps, m.maxBytes, m.freeBytes, m.replyBytes = min(m.steps, r.leftSteps), 0, r.maxBytes, r.maxBytes
 	m.longReply = longest{}
 	before := m.progress() + r.compiler.steps()
-	r.metered(&m, func() { r.reply = r.execute(c, logged, true, 0, r.reply[:0]) })
+	r.room.beginAttempt(true)
+	if r.metered(&m, func() { r.reply = r.execute(c, logged, true, 0, r.reply[:0]) }) == errNoRoom {
+		r.leftSteps = 0
+	}
 	r.leftSteps -= max(0, m.progress()+r.compiler.steps()-before)
 }
 

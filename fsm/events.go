@@ -87,6 +87,9 @@ func (s *Store) beginReports() {
 	o.hearsChanges, o.change.Number = o.listener != nil && o.listener.HearsChanges(), -1
 }
 
+// listenerCopies is how often a listener may copy the reports.
+const listenerCopies = 2
+
 // report passes to the listener what has happened since the last call. For replies see
 // observer.deliver.
 func (s *Store) report(replies []byte) []byte {
@@ -101,6 +104,7 @@ func (s *Store) report(replies []byte) []byte {
 	if o.reports.mark() == (reportsMark{}) {
 		return replies
 	}
+	s.prepareRoom(listenerCopies * o.reports.bytes)
 	return o.deliver(replies, !s.isReplaying)
 }
 
@@ -126,12 +130,8 @@ func (c *call) outcome(name string, args ...any) {
 }
 
 // extendOutcome appends a copy of a word to the plain command of the last outcome.
-// That command has as many copies as an entry, so it has the same limit.
 func (c *call) extendOutcome(word []byte) {
-	c.outcomeBytes += int64(len(word) + ArgumentBytes)
-	if c.outcomeBytes > MaxEntryBytes(c.store.meter.cold.pinnedLimitBytes) {
-		panic(overLimit(resp.ErrTooManyChanges))
-	}
+	c.store.meter.heldBytes += int64(len(word) + ArgumentBytes)
 	c.countOutcome(wordBytes(word))
 	c.store.observer.extendOutcome(word)
 }
@@ -203,7 +203,9 @@ func (c *call) changed(db int, event string, key []byte) {
 // listens. The reports wait until the command has ended, because it may be undone.
 type observer struct {
 	state *state
+	room  *room
 	counters
+	earlierCounters counters // before the current write
 	accessLog
 	onFailure func(Failure) // see Store.OnFailure
 	// readScripts are the scripts of EVAL_RO, which cannot store them in the state.
@@ -222,6 +224,9 @@ type counters struct{ hits, misses, commands uint64 }
 
 func (o *observer) hit()  { o.hits++ }
 func (o *observer) miss() { o.misses++ }
+
+func (o *observer) saveCounters()    { o.earlierCounters = o.counters }
+func (o *observer) restoreCounters() { o.counters, o.effect = o.earlierCounters, nil }
 
 // begins is called before each command.
 func (o *observer) begins(c *Command) {
@@ -262,6 +267,7 @@ func (o *observer) outcome(name string, args ...any) {
 // extendOutcome appends a copy of a word to the command of the last outcome.
 func (o *observer) extendOutcome(word []byte) {
 	if o.wantsChanges() {
+		o.room.take(len(word) + ArgumentBytes)
 		o.plain.text = bigbytes.NextBlock(o.plain.text, len(word))
 		o.plain.add(string(word))
 		o.effect = o.plain.words
@@ -276,11 +282,12 @@ func (o *observer) computeOutcome(compute func(c *call)) {
 		return
 	}
 	beside := &executor{state: *o.state, maxReplyBytes: MaxReplyBytes, meter: unmetered(), observer: o}
+	beside.room = o.room
 	beside.space = o.state.space.Unmetered()
 	defer func() {
 		switch cause := recover().(type) {
 		case nil:
-		case ReadError:
+		case ReadError, noRoom:
 			panic(cause)
 		default:
 			o.reports.areLost = true
@@ -321,6 +328,7 @@ func (o *observer) published(kind reportKind, channelAndText [][]byte, replyEnd 
 // record adds a report. reportMeter bounds their memory.
 func (o *observer) record(kind reportKind, number int, event string, key []byte, words [][]byte) {
 	if o.listener != nil && !o.reports.areLost {
+		o.room.take(len(key) + bytesOf(words))
 		o.reports.add(kind, number, event, key, words)
 	}
 }

@@ -369,7 +369,11 @@ const (
 // has added. So after the limit was lowered, the right keys go.
 func (s *executor) waitsForVictims() bool {
 	overshoot := max(s.limitBytes()/overshootDivisor, minOvershootBytes)
-	return s.settings.policy().isByAge() && (s.excessBytes() <= overshoot || s.space.Bytes() <= s.share.dataBytes)
+	isNear := s.excessBytes() <= overshoot
+	if keyBytes := s.settings.MaxPinnedBytes(); s.followsPlan() {
+		isNear = isNear && s.PinnedBytes() <= keyBytes+keyOvershootBytes(keyBytes)/2
+	}
+	return s.settings.policy().isByAge() && (isNear || s.space.Bytes() <= s.share.dataBytes)
 }
 
 // lackingBytes returns how much victims must free so that 1/divisor of the limit is free. It returns 0 if

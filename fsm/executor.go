@@ -20,9 +20,8 @@ type executor struct {
 	// handlers is handlerByNumber. Go does not allow that handlers refer to the variable that lists them.
 	handlers []handler
 
-	maxBulkBytes  int                  // DefaultMaxBulkBytes, except in tests
-	makeRoom      func(bytes int) bool // see Config
-	maxReplyBytes int                  // MaxReplyBytes, except in tests
+	maxBulkBytes  int // DefaultMaxBulkBytes, except in tests
+	maxReplyBytes int // MaxReplyBytes, except in tests
 
 	// These fields describe the current entry or command.
 	entry      entryReader
@@ -43,6 +42,8 @@ type executor struct {
 	// The executor writes to these, and gets nothing back.
 	observer  *observer
 	stopwatch *Stopwatch // nil: no measurement
+
+	room *room // decides only how often a command runs
 
 	poll, pollScript func() // see Store.OnPoll; they may be nil
 	beforeLogged     func() // see Store.dryRunIfDue
@@ -80,7 +81,9 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	s.resetMeters()
 	s.expireFirst(entry)
 	s.isExpiryBehind = s.space.SoonestMs() < s.now
-	s.forgetRequests(s.requestsBound())
+	if s.requests.Len(0) > 0 {
+		s.forgetRequests(s.requestsBound())
+	}
 	s.waiters.noteDue(s.now)
 	s.serveFreed()
 	s.dropAbandoned()
@@ -130,17 +133,12 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	s.renewLimits()
 	before := s.meters.taken()
 	s.stopwatch.begins(c)
-	if s.isFarAboveLimit() && s.deniesMemoryTo(c) {
+	s.share.isFarAboveLimit = s.isFarAboveLimit()
+	if s.share.isFarAboveLimit && s.deniesMemoryTo(c) {
 		s.stopwatch.ended(c)
 		return resp.AppendError(dst, s.memoryRefusal())
 	}
-	s.budget.begin()
-	out, errText := s.withinLimits(&s.meters.writes, c, func() []byte {
-		s.beginImportStep()
-		out := s.execute(c, seeds, true, len(dst), dst)
-		s.endImportStep()
-		return out
-	})
+	out, errText := s.executeWithRoom(c, seeds, dst)
 	if errText == resp.ErrCommandFailed {
 		errText, s.share.hasFailed = resp.ErrWriteFailed, true
 	}
@@ -152,6 +150,26 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	s.serveWaiters(seeds)
 	s.share.add(before, s.meters.taken(), scriptSteps)
 	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes
+	return out
+}
+
+// executeWrite is one attempt of executeLogged.
+//
+// As in Redis, a full node takes commands such as EXPIRE and HGETEX, although they make keys larger. Far above the limit
+// of the keys, it takes them only if they do not.
+func (s *executor) executeWrite(c *Command, seeds *seeds, dst []byte) []byte {
+	mayNotGrow := s.share.isFarAboveLimit && s.followsPlan() && s.MemoryIsFull() &&
+		c.Waiting == nil && c.frees() != command.AtOnce
+	var maxPinnedBytes int64
+	if mayNotGrow {
+		maxPinnedBytes = max(s.meter.maxPinnedBytes, s.space.PinnedBytes())
+	}
+	s.beginImportStep()
+	out := s.execute(c, seeds, true, len(dst), dst)
+	s.endImportStep()
+	if mayNotGrow && s.space.PinnedBytes() > maxPinnedBytes {
+		panic(overLimit(s.memoryRefusal()))
+	}
 	return out
 }
 
@@ -206,6 +224,8 @@ type share struct {
 	// hasFailed: a command has met a bug. Other nodes may not meet it, so this one cannot know which of the
 	// later writes they execute. It executes none, and calls them uncertain.
 	hasFailed bool
+
+	isFarAboveLimit bool // before the current command
 }
 
 // usage is an amount of work, and of replies and reports.
@@ -293,7 +313,7 @@ func (s *executor) execute(c *Command, seeds *seeds, logged bool, base int, dst 
 // perform is execute for a single command. The caller has checked that the user may run it.
 func (s *executor) perform(c *Command, seeds *seeds, logged bool, base int, dst []byte) []byte {
 	start, before := len(dst), s.meter.progress()
-	s.meter.commandBytes = 0 // what earlier commands of a transaction have kept is data now
+	s.meter.beginCommand()
 	if c.Waiting != nil {
 		dst = s.executeWaiting(c, seeds, logged, base, dst)
 	} else {
@@ -313,7 +333,7 @@ func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base in
 	k.store, k.now, k.index = s, s.now, s.index
 	k.user, k.db, k.proto, k.spec, k.args, k.watched = c.User, c.DB, c.Proto, c.Spec, c.Args, c.Watched
 	k.waiter, k.logged, k.hasOutcome, k.requirePass = w, logged, false, c.RequirePass
-	k.heldBytes, k.outcomeBytes = 0, 0
+	k.level4 = level4Counts{}
 	k.seeds.last, k.version, k.base, k.out = seeds.next(), 0, base, dst
 	if s.meter.isOn {
 		k.countArguments()

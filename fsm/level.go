@@ -44,6 +44,7 @@ const (
 	levelNewerPayloads      = 5 // RESTORE takes payloads of any version
 	levelScriptsOnFullDisk  = 5 // see ForFullDisk
 	levelLessIsPinned       = 5 // see keyspace.Space.PinLess
+	levelMemoryPlan         = 5 // the limits of commands follow from a MemoryPlan
 	// The gate acl.LevelEndsRequirePass is in the package that uses it.
 )
 

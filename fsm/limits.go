@@ -40,9 +40,17 @@ const (
 	longReadFactor = 10
 )
 
-// capacityBytes returns the memory that every node has for the data of commands and replies, or 0 if that is not known.
-func (s *Settings) capacityBytes() int64 {
-	return lowerLimit(s.dataCapacityBytes(), s.MaxPinnedBytes()/2)
+// clientBytes returns the memory that every node has for replies, or 0 if that is not known.
+func (s *state) clientBytes() int64 {
+	if l := s.level4Limits(); l > 0 {
+		return l.clientBytes()
+	}
+	return s.settings.leastPlan().MaxClientBytes()
+}
+
+// capacityBytes is clientBytes, or less if the nodes have a low maxmemory.
+func (s *state) capacityBytes() int64 {
+	return lowerLimit(s.settings.dataCapacityBytes(), s.clientBytes())
 }
 
 // dataCapacityBytes returns how much data every node can hold, or 0 if that is not known.
@@ -53,34 +61,47 @@ func (s *Settings) dataCapacityBytes() int64 {
 // ArgumentBytes is what a decoded argument counts besides its content.
 const ArgumentBytes = 40
 
-// MaxEntryBytes returns the limit for an entry, including ArgumentBytes for each argument. A node may hold eight copies
-// of it at once. So it may have a twelfth of the least heap. maxPinnedBytes is half of that heap; 0: there is no limit.
-func MaxEntryBytes(maxPinnedBytes int64) int64 {
-	if maxPinnedBytes == 0 {
-		return math.MaxInt64
-	}
-	return max(maxPinnedBytes/6, minBoundBytes)
+// leastSpareBytes returns minSpareBytes, or less for nodes with little memory for their clients.
+func leastSpareBytes(clientBytes int64) int64 {
+	return max(lowerLimit(minSpareBytes, clientBytes), minBoundBytes)
 }
 
-// leastSpareBytes returns minSpareBytes, or a quarter of the least heap if that is less.
-func (s *Settings) leastSpareBytes() int64 {
-	return max(lowerLimit(minSpareBytes, s.MaxPinnedBytes()/2), minBoundBytes)
-}
+// scriptMemoryBytes returns script-max-memory. With auto it is half of maxmemory, from 64 to 512 MB, but at most half
+// of the memory for clients.
+func (s *state) scriptMemoryBytes() int64 { return s.settings.scriptMemoryBytes(s.clientBytes()) }
 
-// scriptMemoryBytes returns script-max-memory. With auto it is half of the capacity, from 64 to 512 MB. A script
-// may need three times as much for a moment, so it gets at most an eighth of the least heap.
-func (s *Settings) scriptMemoryBytes() int64 {
+func (s *Settings) scriptMemoryBytes(clientBytes int64) int64 {
 	if bytes := int64(s[scriptMaxMemory]); bytes != automatic {
 		return bytes
 	}
-	bytes := min(max(cmp.Or(s.capacityBytes(), math.MaxInt64)/2, minSpareBytes), DefaultMaxBulkBytes)
-	return max(lowerLimit(bytes, s.MaxPinnedBytes()/4), minBoundBytes)
+	bytes := min(max(cmp.Or(s.dataCapacityBytes(), math.MaxInt64)/2, minSpareBytes), DefaultMaxBulkBytes)
+	return max(lowerLimit(bytes, clientBytes/2), minBoundBytes)
 }
 
-// bound returns a limit for memory that does not count as data. It is at most a part of the
-// capacity, so that all bounds together fit into a small node.
+// scriptVariableBytes returns the limit for the variables of a script, and what it takes from the memory of its command.
+func (s *state) scriptVariableBytes() (limitBytes, reservedBytes int64) {
+	limitBytes = s.scriptMemoryBytes()
+	if !s.followsPlan() {
+		return limitBytes, 0
+	}
+	reservedBytes = min(limitBytes, s.plan().MaxScriptBytes())
+	if int64(s.settings[scriptMaxMemory]) == automatic {
+		limitBytes = reservedBytes
+	}
+	return limitBytes, reservedBytes
+}
+
+// keptBytes returns the memory that commands have left behind, and that does not count as data.
+func (s *state) keptBytes() int64 {
+	return int64(s.waiters.bytes) + s.code.Bytes() + s.requests.Bytes()
+}
+
+// bound returns the limit for one part of keptBytes. Without a plan it is a part of the capacity.
 func (s *state) bound(maxBytes, divisor int64) int64 {
-	capacity := s.settings.capacityBytes()
+	if s.followsPlan() {
+		return min(maxBytes, s.plan().MaxKeptBytes())
+	}
+	capacity := s.capacityBytes()
 	if capacity == 0 {
 		return maxBytes
 	}
@@ -95,35 +116,41 @@ func (s *state) librariesBound() int64 { return s.bound(maxLibraryBytes, 4) }
 // newMeter returns a meter with the limits of one entry. They depend only on settings in the log.
 func (s *executor) newMeter() meter {
 	m := meter{
-		isOn: true, poll: s.poll, makeRoom: s.makeRoom, space: s.space, freeBytes: entryFreeBytes, maxBytes: math.MaxInt64,
-		replyBytes: int64(s.maxReplyBytes),
-		steps:      int64(max(s.settings[commandMaxSteps], 2*s.settings[scriptMaxSteps])), maxPartBytes: math.MaxInt64,
+		isOn: true, poll: s.poll, room: s.room, state: &s.state, maxBytes: math.MaxInt64, maxPartBytes: math.MaxInt64,
 	}
+	m.steps = int64(max(s.settings[commandMaxSteps], 2*s.settings[scriptMaxSteps]))
+	m.freeBytes, m.replyBytes = entryFreeBytes, int64(s.maxReplyBytes)
 	if s.settings.hasLimit() {
-		limit := s.settings.capacityBytes()
-		spare := max(limit/2, s.settings.leastSpareBytes())
-		m.replyBytes = min(m.replyBytes, spare)
-		if s.settings.MaxMemoryBytes() > 0 {
-			m.maxBytes = s.settings.dataCapacityBytes() + spare
-		}
-		if pinned := s.settings.MaxPinnedBytes(); pinned > 0 {
-			m.maxPinnedBytes, m.maxCommandBytes = pinned+spare/2, limit+spare
-			m.cold = coldMeter{pinnedLimitBytes: pinned, maxRewrittenBytes: s.settings.dataCapacityBytes()}
-			m.cold.countsPasses = s.level >= levelSortedRemovals
-		}
-		// A node closes a client with a longer reply.
-		m.maxPartBytes = max(limit, s.settings.leastSpareBytes())
-		m.longReply.maxBytes = min(m.maxPartBytes+replyHeadBytes, int64(s.maxReplyBytes)) - m.replyBytes
+		s.limitMemory(&m)
 	}
 	m.reports = reportMeter{
-		isOn: true, bytes: m.replyBytes + min(s.settings.scriptMemoryBytes(), math.MaxInt64/2),
+		isOn: true, bytes: m.replyBytes + min(s.scriptMemoryBytes(), math.MaxInt64/2),
 		long: longest{maxBytes: int64(s.maxReplyBytes)},
 	}
 	return m
 }
 
+func (s *executor) limitMemory(m *meter) {
+	dataBytes, clientBytes := s.settings.dataCapacityBytes(), s.clientBytes()
+	capacity, leastSpare := lowerLimit(dataBytes, clientBytes), leastSpareBytes(clientBytes)
+	spare := max(capacity/2, leastSpare)
+	m.replyBytes = min(m.replyBytes, spare)
+	if s.settings.MaxMemoryBytes() > 0 {
+		m.maxBytes = dataBytes + spare
+	}
+	// A node closes a client with a longer reply.
+	m.maxPartBytes = max(capacity, leastSpare)
+	m.longReply.maxBytes = min(m.maxPartBytes+replyHeadBytes, int64(s.maxReplyBytes)) - m.replyBytes
+	m.keyBytes, m.maxRewrittenBytes = s.settings.MaxPinnedBytes(), dataBytes
+	if l := s.level4Limits(); l > 0 {
+		m.limitAsLevel4(l, capacity, spare)
+	} else if s.followsPlan() {
+		m.followsPlan, m.maxPinnedBytes = true, m.keyBytes+keyOvershootBytes(m.keyBytes)
+	}
+}
+
 // noMeter returns a meter without limits.
-func noMeter() meter { return meter{steps: math.MaxInt64} }
+func noMeter() meter { return meter{meterCounts: meterCounts{steps: math.MaxInt64}} }
 
 // resetMeters gives a new entry its limits.
 func (s *executor) resetMeters() {
@@ -137,7 +164,7 @@ func (s *executor) resetMeters() {
 func (s *executor) metered(m *meter, work func()) (errText string) {
 	outer, within := s.meter, s.within
 	s.meter = currentMeter{m}
-	s.meter.commandBytes = 0
+	s.meter.beginCommand()
 	s.space.SetMeter(&s.meter)
 	defer func() {
 		s.meter, s.within = outer, within
@@ -147,6 +174,12 @@ func (s *executor) metered(m *meter, work func()) (errText string) {
 			errText = string(p)
 		case keyspace.Miss:
 			m.steps, errText = -1, resp.ErrTooManySteps // it ends an attempt in the same way, see readPart
+		case noRoom:
+			if outer.isOn { // only a whole command runs again
+				panic(p)
+			}
+			errText, s.host.call, s.host.reply = errNoRoom, nil, nil
+			s.compiler.reset()
 		case ReadError: // to go on would make this node differ
 			errText = s.interrupt(m, p, resp.ErrStopping)
 		case Interruption:
@@ -217,30 +250,51 @@ func (s *executor) withinLimits(m *meter, c *Command, execute func() []byte) (ou
 // Invariant: the counts of logged commands depend only on the log. They belong to the command
 // level. The meter is off only for work that no client has asked for, such as expiry.
 type meter struct {
+	meterCounts
 	isOn           bool
-	isLocal        bool                 // it counts a read that only this node executes
-	repliesAreFree bool                 // see ReadLimits
-	onlyCounts     bool                 // the current command runs to its end, see Spec.Trims
-	poll           func()               // see executor.poll
-	makeRoom       func(bytes int) bool // see Config
+	isLocal        bool   // it counts a read that only this node executes
+	repliesAreFree bool   // see ReadLimits
+	onlyCounts     bool   // the current command runs to its end, see Spec.Trims
+	followsPlan    bool   // see checkMemory
+	poll           func() // see executor.poll
+	room           *room
+	state          *state
 
-	steps      int64 // that may still be taken
-	lentSteps  int64 // the sum of all lendSteps
-	replyBytes int64 // that may still be replied
-	longReply  longest
-	reports    reportMeter
+	maxBytes          int64 // for the data and commandBytes together
+	maxPartBytes      int64 // for one allocation, so that no value is longer than a reply
+	maxAttemptBytes   int64 // for one allocation, see ReadLimits.Steps; 0: no limit
+	keyBytes          int64 // Settings.MaxPinnedBytes
+	maxPinnedBytes    int64 // keyBytes, and what commands may add to that; 0: no limit
+	maxRewrittenBytes int64
+	level4            level4Meter
+}
 
-	space    *keyspace.Space
-	maxBytes int64 // for the data and commandBytes together
-	// The same for the pinned part of the data, and for commandBytes alone. 0: there is no limit.
-	maxPinnedBytes, maxCommandBytes int64
-	cold                            coldMeter
+// meterCounts are the numbers of a meter that a command changes: its steps, its memory and its output.
+type meterCounts struct {
+	steps     int64 // that may still be taken
+	lentSteps int64 // the sum of all lendSteps
 
-	maxAttemptBytes int64 // for one allocation, see ReadLimits.Steps; 0: no limit
+	commandBytes int64 // that the current command has allocated
+	heldBytes    int64 // of the values that it has read, see call.hold
+	scriptBytes  int64 // for the variables of the script that has called it
+	freeBytes    int64 // that commands may still take before maxBytes applies
 
-	maxPartBytes int64 // for one allocation, so that no value is longer than a reply
-	commandBytes int64 // the memory that the current command has taken
-	freeBytes    int64 // the memory that commands may still take before maxBytes applies
+	replyBytes     int64 // that may still be replied
+	repliedBytes   int64
+	longReply      longest
+	reports        reportMeter
+	rewrittenBytes int64 // see meter.rewrite
+}
+
+// beginCommand is called for each command of a transaction too. What the earlier ones have kept is data now.
+func (c *meterCounts) beginCommand() { c.commandBytes, c.heldBytes = 0, 0 }
+
+// replyCopies: the buffer of a reply is copied when it grows.
+const replyCopies = 2
+
+// memoryBytes returns all memory of the command. The output of a transaction or script stays until its end.
+func (c *meterCounts) memoryBytes() int64 {
+	return c.commandBytes + c.heldBytes + replyCopies*c.repliedBytes + c.reports.reportedBytes
 }
 
 // longest is the longest value of replies or reports. It does not count for their limit. So a command
@@ -281,8 +335,11 @@ func (m *meter) Count(steps, bytes int) {
 	}
 	before := m.steps
 	m.steps -= int64(steps)
-	if uint64(before^m.steps) >= pollSteps && m.poll != nil {
-		m.poll()
+	if uint64(before^m.steps) >= pollSteps {
+		m.room.ask()
+		if m.poll != nil {
+			m.poll()
+		}
 	}
 	if m.steps < 0 && !m.onlyCounts {
 		panic(overLimit(resp.ErrTooManySteps))
@@ -293,7 +350,7 @@ func (m *meter) Count(steps, bytes int) {
 }
 
 func (m *meter) take(bytes int) {
-	if int64(bytes) > m.freeBytes && bytes > m.room() {
+	if int64(bytes) > m.freeBytes && bytes > m.allowedBytes() {
 		panic(overLimit(resp.ErrTooMuchMemory))
 	}
 	m.freeBytes -= int64(bytes)
@@ -301,45 +358,52 @@ func (m *meter) take(bytes int) {
 	m.announce(bytes)
 }
 
-// maxAttemptBytes returns a sixteenth of the least heap, or 0 if that is not known.
-func (s *state) maxAttemptBytes() int64 {
-	if pinned := s.settings.MaxPinnedBytes(); pinned > 0 {
-		return max(pinned/8, longBytes)
+// checkMemory ends a command that has more memory than the plan gives it.
+func (m *meter) checkMemory() {
+	if m.memoryBytes() > entryFreeBytes && m.followsPlan && !m.onlyCounts && m.plannedBytes() < 0 {
+		panic(overLimit(resp.ErrTooMuchMemory))
 	}
-	return 0
 }
 
-// longBytes is the least allocation that a command announces.
+// plannedBytes returns how much more memory the plan has for the command.
+func (m *meter) plannedBytes() int64 {
+	maxBytes := m.state.plan().MaxCommandBytes()
+	keptBytes := min(m.state.keptBytes(), maxBytes/2) // there may be more from a time with fewer keys
+	return maxBytes - keptBytes - m.scriptBytes - m.memoryBytes()
+}
+
+// longBytes is the least buffer of a reply whose growth is planned.
 const longBytes = 1 << 20
 
-// announce is called before an allocation. A full heap fails only local reads: a logged command must have the same
-// result on all nodes.
+// announce is called before an allocation.
 func (m *meter) announce(bytes int) {
-	switch {
-	case bytes < longBytes:
-	case m.maxAttemptBytes > 0 && int64(bytes) > m.maxAttemptBytes:
+	if m.maxAttemptBytes > 0 && int64(bytes) > m.maxAttemptBytes {
 		m.steps = -1
 		panic(overLimit(resp.ErrTooManySteps))
-	case m.makeRoom != nil && !m.makeRoom(bytes) && m.isLocal:
-		panic(overLimit(resp.ErrNoMemoryForRead))
 	}
+	m.room.take(bytes)
 }
 
-// room returns how much more memory the current command may take.
-func (m *meter) room() int {
+// allowedBytes returns how much more memory the current command may take.
+func (m *meter) allowedBytes() int {
 	if !m.isOn {
 		return math.MaxInt
 	}
-	return int(min(max(0, m.freeBytes, m.spareBytes()-m.commandBytes), m.maxPartBytes, math.MaxInt))
+	return int(min(max(0, m.freeBytes, m.spareBytes()), m.maxPartBytes, math.MaxInt))
 }
 
-// spareBytes returns the memory that the limits leave besides the data.
+// spareBytes returns the memory that the limits leave besides the data and the command.
 func (m *meter) spareBytes() int64 {
-	spare := m.maxBytes - m.space.Bytes()
-	if m.maxPinnedBytes > 0 {
-		return min(spare, m.maxPinnedBytes-m.space.PinnedBytes(), m.maxCommandBytes)
+	spare := m.maxBytes - m.state.space.Bytes() - m.commandBytes
+	switch {
+	case m.level4.limits > 0:
+		return min(spare, m.spareBytesAtLevel4()-m.commandBytes)
+	case !m.followsPlan:
+		return spare
+	case m.state.space.PinnedBytes() > m.maxPinnedBytes:
+		return 0
 	}
-	return spare
+	return min(spare, m.plannedBytes())
 }
 
 // progress returns a number that grows with the work. It counts lent steps as taken.
@@ -352,17 +416,20 @@ type reserve struct{ steps, replyBytes, reportBytes, memoryBytes int64 }
 // by default the replies of all clients may take no more than the whole.
 func (s *executor) newReserve() reserve {
 	m := s.meter
-	r := reserve{m.steps / 8, m.replyBytes / 8, m.reports.bytes / 8, int64(m.room() / 8)}
+	r := reserve{m.steps / 8, m.replyBytes / 8, m.reports.bytes / 8, int64(m.allowedBytes() / 8)}
 	if s.settings.hasLimit() {
-		r.replyBytes = max(r.replyBytes, m.replyBytes-s.settings.capacityBytes()/8)
+		r.replyBytes = max(r.replyBytes, m.replyBytes-s.capacityBytes()/8)
 	}
 	return r
 }
 
 // keeps reports whether the reserve is still there after a reply of this length.
 func (m *meter) keeps(r reserve, replyBytes int) bool {
+	if m.followsPlan && m.plannedBytes()-replyCopies*int64(replyBytes) < r.memoryBytes {
+		return false
+	}
 	return m.steps >= r.steps && m.replyBytes-int64(replyBytes) >= r.replyBytes &&
-		m.reports.bytes >= r.reportBytes && int64(m.room()) >= r.memoryBytes
+		m.reports.bytes >= r.reportBytes && int64(m.allowedBytes()) >= r.memoryBytes
 }
 
 // isUsedUp reports whether a command has passed the limit of steps, of replies or of reports.
@@ -424,11 +491,15 @@ func (c *call) countReply(length int) {
 // the limit for replies, the server would close a client whose write was executed.
 func (c *call) growReply(need int) {
 	if 2*need < longBytes {
+		c.store.meter.room.take(need)
 		return
 	}
 	m, leftBytes := c.store.meter, int64(c.store.maxReplyBytes-(need-c.base))
 	if m.isOn && m.replyBytes >= 0 {
 		leftBytes = min(leftBytes, m.replyBytes)
+	}
+	if m.followsPlan && !m.onlyCounts {
+		leftBytes = min(leftBytes, m.plannedBytes()/replyCopies)
 	}
 	capacity := bigbytes.Capacity(c.out, need, int(leftBytes))
 	m.announce(capacity)
@@ -448,6 +519,8 @@ func (m *meter) reply(length int) {
 		if m.replyBytes < 0 && !m.onlyCounts {
 			panic(overLimit(resp.ErrReplyTooLong))
 		}
+		m.repliedBytes += int64(length + frameBytes)
+		m.checkMemory()
 		if !m.repliesAreFree {
 			m.Count(2*length/copiedBytes, 0)
 		}
@@ -487,25 +560,29 @@ func (c *call) lendSteps(steps int) (takeBack func()) {
 // Expiry and eviction are not counted, because no client could get the error. Their reports have only
 // the names of what they remove.
 type reportMeter struct {
-	isOn  bool
-	bytes int64 // that may still be reported
-	long  longest
+	isOn          bool
+	bytes         int64 // that may still be reported
+	reportedBytes int64
+	long          longest
 }
 
-func (m *reportMeter) count(bytes int64) {
-	if !m.isOn {
+func (m *meter) report(bytes int64) {
+	r := &m.reports
+	if !r.isOn {
 		return
 	}
-	m.bytes += m.long.grow(bytes) - bytes
-	if m.bytes < 0 {
+	r.bytes += r.long.grow(bytes) - bytes
+	if r.bytes < 0 {
 		panic(overLimit(resp.ErrTooManyChanges))
 	}
+	r.reportedBytes += bytes
+	m.checkMemory()
 }
 
 // countOutcome counts a plain command, or a part of it, before it is built.
 func (c *call) countOutcome(bytes int64) {
 	c.hasOutcome = true
-	c.store.meter.reports.count(bytes)
+	c.store.meter.report(bytes)
 }
 
 // countChange counts a report and its notifications. Without an outcome, the first report of a command
@@ -516,7 +593,7 @@ func (c *call) countChange(key []byte) {
 		c.countOutcome(wordBytes(c.args...))
 	}
 	reports := 1 + countPresent(c.store.notifies(classKeyspace), c.store.notifies(classKeyevent))
-	c.store.meter.reports.count(int64(reports) * (headBytes + wordBytes(key)))
+	c.store.meter.report(int64(reports) * (headBytes + wordBytes(key)))
 }
 
 // countValue counts the plain command of outcomeValue. The feed must be able to reply with it. Only a

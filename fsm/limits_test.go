@@ -620,7 +620,7 @@ func TestHigherDefaultsReplaceOnlyOldDefaults(t *testing.T) {
 	}
 	for capacity, scriptBytes := range map[uint64]int64{0: 512 << 20, 1 << 20: 64 << 20, 400 << 20: 200 << 20, 1 << 40: 512 << 20} {
 		s.settings[maxMemoryOfNodes] = capacity
-		if got := s.settings.scriptMemoryBytes(); got != scriptBytes {
+		if got := s.scriptMemoryBytes(); got != scriptBytes {
 			t.Errorf("with %d bytes for data, a script has %d, want %d", capacity, got, scriptBytes)
 		}
 	}

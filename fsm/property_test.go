@@ -643,6 +643,9 @@ func (n *busyNode) apply(entry []byte, batch []Command) (replies []byte) {
 			n.dryRun(MaxReadSteps)
 		}
 	}
+	rng := rand.New(rand.NewPCG(n.Index(), 0))
+	n.room.makeRoom = func(int, bool) bool { return n.readScripts != nil || rng.IntN(8) > 0 } // writes run again
+	n.room.stepBytes = 0
 	rest := n.ApplyBatch(n.Index()+1, entry, batch, nil)
 	for _, c := range batch {
 		switch {

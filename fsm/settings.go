@@ -144,7 +144,7 @@ func (s *Settings) text(i int) string {
 	case form == classes:
 		return eventClasses(s[i]).String()
 	case i == scriptMaxMemory:
-		return strconv.FormatInt(s.scriptMemoryBytes(), 10)
+		return strconv.FormatInt(s.scriptMemoryBytes(s.leastPlan().MaxClientBytes()), 10)
 	case i == maxMemory:
 		return strconv.FormatInt(s.MaxMemoryBytes(), 10)
 	case settingWords[form] != nil:

@@ -477,7 +477,7 @@ func TestOneCommandLeavesLessGarbageThanTheDiskHolds(t *testing.T) {
 	}
 }
 
-func TestOneCommandHoldsFewerValuesThanTheMemoryHas(t *testing.T) {
+func TestOneCommandAtLevel4HoldsFewerValuesThanTheMemoryHas(t *testing.T) {
 	const keys, mb = 600, 1 << 20 // 9 MB of strings, and as much in a list
 	var names []string
 	for i := range keys {
@@ -498,7 +498,7 @@ func TestOneCommandHoldsFewerValuesThanTheMemoryHas(t *testing.T) {
 		{8 * mb, strings.Fields("GEOSEARCH places FROMLONLAT 0 0 BYRADIUS 1 km"), true},
 		{8 * mb, strings.Fields("GEOSEARCH places FROMLONLAT 0 0 BYRADIUS 1 km COUNT 10"), false},
 	} {
-		s := newest(Config{})
+		s := storeAt(4, Config{})
 		for _, name := range names {
 			push := append([]string{"RPUSH", "list"}, slices.Repeat([]string{strings.Repeat("e", 900)}, 17)...)
 			s.Apply(s.Index()+1, entryOf(1, 1, commandIn(0, "SET", name, strings.Repeat("v", 15_000)), commandIn(0, push...)), nil)
@@ -584,9 +584,17 @@ func TestPinnedBytesAreNearTheHeap(t *testing.T) {
 
 // storeWithHeap has a string of some megabytes under the key k, and members with this heap.
 func storeWithHeap(c Config, heapMB int64, valueMB int) *Store {
-	s := newest(c)
+	return storeWithKeyLimit(newest(c), PlanMemory(heapMB<<20).KeyBytes, valueMB)
+}
+
+// level4WithHeap is storeWithHeap for members of 0.2.0.
+func level4WithHeap(heapMB int64, valueMB int) *Store {
+	return storeWithKeyLimit(storeAt(4, Config{}), heapMB<<20/2, valueMB)
+}
+
+func storeWithKeyLimit(s *Store, keyBytes int64, valueMB int) *Store {
 	s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "k", strings.Repeat("v", valueMB<<20))), nil)
-	s.Apply(2, MaxPinnedEntry(heapMB<<20/2), nil)
+	s.Apply(2, MaxPinnedEntry(keyBytes), nil)
 	s.Apply(3, MaxMemoryEntry(1<<30), nil)
 	s.Apply(4, entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "script-max-memory", "auto")), nil)
 	return s
@@ -602,15 +610,17 @@ func TestLimitsOfCommandsFollowASmallHeap(t *testing.T) {
 		{[]string{"EVAL", "return #string.rep('x', 9e6)", "0"}, false},
 		{[]string{"EVAL", "return #string.rep('x', 11e6)", "0"}, true},
 	} {
-		if reply, _ := executeWords(storeWithHeap(Config{}, 80, 21), test.args); (reply[0] == '-') != test.isRefused {
-			t.Errorf("%q: %.100q", test.args, reply)
+		for _, s := range []*Store{storeWithHeap(Config{}, 80, 21), level4WithHeap(80, 21)} {
+			if reply, _ := executeWords(s, test.args); (reply[0] == '-') != test.isRefused {
+				t.Errorf("%q at level %d: %.100q", test.args, s.level, reply)
+			}
 		}
 	}
 }
 
-func TestSPOPTakesNoMoreThanAnSREMCouldName(t *testing.T) {
+func TestSPOPAtLevel4TakesNoMoreThanAnSREMCouldName(t *testing.T) {
 	for heapMB, isRefused := range map[int64]bool{80: true, 160: false} {
-		s := storeWithHeap(Config{}, heapMB, 0)
+		s := level4WithHeap(heapMB, 0)
 		for i := range 101 {
 			executeWords(s, []string{"SADD", "set", fmt.Sprintf("%100000d", i)})
 		}
@@ -621,8 +631,12 @@ func TestSPOPTakesNoMoreThanAnSREMCouldName(t *testing.T) {
 }
 
 func TestHGETEXStopsFarAboveTheLimitForPinnedData(t *testing.T) {
+	testHGETEXStops(t, storeWithHeap(Config{}, 20, 0))
+	testHGETEXStops(t, level4WithHeap(16, 0))
+}
+
+func testHGETEXStops(t *testing.T, s *Store) {
 	const keys = 30_000
-	s := storeWithHeap(Config{}, 16, 0)
 	for _, line := range []string{"HSET %d f v", "HGETEX %d EX 9999 FIELDS 1 f"} {
 		for i := range keys {
 			executeWords(s, strings.Fields(fmt.Sprintf(line, i)))
@@ -678,7 +692,7 @@ func TestOnlyReadsFailWithoutRoom(t *testing.T) {
 		{[]string{"EVAL", "return #string.rep('x', 3e6)", "0"}, false},
 	} {
 		asked := 0
-		s := storeWithHeap(Config{MakeRoom: func(int) bool { asked++; return false }}, 800, 3)
+		s := storeWithHeap(Config{MakeRoom: func(int, bool) bool { asked++; return false }}, 800, 3)
 		asked = 0
 		reply, _ := executeWords(s, test.args)
 		if strings.HasPrefix(string(reply), "-"+resp.ErrNoMemoryForRead) != test.isRefused || asked == 0 {

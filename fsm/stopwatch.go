@@ -1,6 +1,9 @@
 package fsm
 
 import (
+	"maps"
+	"slices"
+
 	"redoubt/fsm/command"
 )
 
@@ -21,6 +24,7 @@ type Stopwatch struct {
 	lookedNs int64         // the last time that was read from the clock
 	timed    int           // the number of commands executed at that time
 	done     int           // the number of commands executed now
+	began    int           // done before the newest command or transaction
 	execEnd  int           // done at the end of the newest transaction
 
 	scriptedBytes int // the memory of Scripts
@@ -116,9 +120,23 @@ func (w *Stopwatch) executed(wasQuick bool) {
 
 // begins is called before a command or transaction.
 func (w *Stopwatch) begins(c *Command) {
-	if w != nil && c.Exec != nil {
+	if w == nil {
+		return
+	}
+	w.began = w.done
+	if c.Exec != nil {
 		w.execEnd = w.done + len(c.Exec.Commands)
 	}
+}
+
+// repeats is called before another attempt of the newest command or transaction.
+func (w *Stopwatch) repeats() {
+	if w == nil {
+		return
+	}
+	w.done, w.timed = w.began, min(w.timed, w.began)
+	w.slow = slices.DeleteFunc(w.slow, func(c slowCommand) bool { return c.number >= w.began })
+	maps.DeleteFunc(w.Scripts, func(number int, _ []ScriptedCommand) bool { return number >= w.began })
 }
 
 // ended is called for a command or transaction that has failed or passed a limit.

@@ -23,9 +23,9 @@ type Config struct {
 	ClusterID    string // only for History
 	Values       Values // optional: takes the values that do not fit into the Budget
 	Budget       Budget
-	// MakeRoom is called before a command allocates much memory at once. If that does not fit, a read gets an error,
-	// and a write goes on. Views call it too. Optional.
-	MakeRoom func(bytes int) (fits bool)
+	// MakeRoom is called before commands allocate memory, see room.go. With isNeeded they do so whatever it returns.
+	// Views call it too. Optional.
+	MakeRoom func(bytes int, isNeeded bool) (fits bool)
 }
 
 // Redis's defaults.
@@ -41,6 +41,7 @@ type Store struct {
 	config        Config
 	reads         meter       // of the commands that only this node executes
 	isReplaying   bool        // nobody reads the replies
+	wantedBytes   int64       // see WantedBytes
 	postponed     int         // see Postponed
 	onKill        func() bool // see OnKill
 	settledViews  int         // that were not released yet, see Settled
@@ -70,9 +71,11 @@ func newStore(c Config, st state, readScripts *keyspace.Space) *Store {
 	s := &Store{config: c}
 	s.executor = executor{
 		state: st, handlers: handlerByNumber,
-		makeRoom: c.MakeRoom, maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, meter: unmetered(),
+		room:         newRoom(c.MakeRoom, c.Budget.SpillsAll),
+		maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, meter: unmetered(),
 		observer: &observer{state: &s.state, readScripts: readScripts},
 	}
+	s.observer.room = s.room
 	s.observer.accesses, s.readAccesses = &access.Table{}, s.observer.updatedAccesses
 	s.beforeLogged = s.dryRunIfDue
 	return s
@@ -144,6 +147,9 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 // Postponed returns how many commands at the end of the newest batch have no replies yet. The caller must
 // execute them next, as a new batch. The first ones may be Settled. No node has executed the others.
 func (s *Store) Postponed() int { return s.postponed }
+
+// WantedBytes returns the memory that GiveWay should free, if the newest ReadPart has found no room. Otherwise it is 0.
+func (s *Store) WantedBytes() int64 { return s.wantedBytes }
 
 // splitAfterWrites divides a batch after its last write. The reads of tail can be postponed if they take long.
 func splitAfterWrites(batch []Command) (head, tail []Command) {
@@ -240,9 +246,9 @@ func (s *Store) readSettled(c *Command, own *localReads, dst []byte) []byte {
 	}
 	read := *c
 	read.Settled = nil
-	v.reads, v.stopwatch, v.pollScript = s.reads, s.stopwatch, s.pollScript
+	v.reads, v.room, v.stopwatch, v.pollScript = s.reads, s.room, s.stopwatch, s.pollScript
 	dst = v.readOwn(&read, own, dst)
-	s.reads = v.reads
+	s.reads, s.wantedBytes, v.wantedBytes = v.reads, v.wantedBytes, 0
 	return dst
 }
 
@@ -276,7 +282,8 @@ func (s *Store) endEntry(entry []byte) {
 
 func (s *Store) resetReads() {
 	s.reads = s.newMeter()
-	s.reads.freeBytes, s.reads.isLocal = s.settings.leastSpareBytes(), true
+	s.reads.freeBytes, s.reads.isLocal = leastSpareBytes(s.clientBytes()), true
+	s.reads.followsPlan = false // a read may take what this node has free
 }
 
 // readOwn appends the reply of a read to dst. The work and the reply concern only this node.
@@ -287,10 +294,15 @@ func (s *Store) readOwn(c *Command, own *localReads, dst []byte) (out []byte) {
 	s.observer.beginOwn(c)
 	s.stopwatch.begins(c)
 	s.readScripts, s.killScript = s.observer.readScripts, s.onKill
+	s.room.beginAttempt(true)
 	errText := s.metered(&s.reads, func() { out = s.execute(c, &own.seeds, false, own.base, dst) })
+	s.room.endAttempt()
 	s.readScripts, s.killScript = nil, nil
-	if errText == "" {
+	switch errText {
+	case "":
 		return out
+	case errNoRoom: // it ends an attempt like too many steps
+		s.wantedBytes, s.reads.steps, errText = s.room.wantedBytes(), -1, resp.ErrNoMemoryForRead
 	}
 	s.stopwatch.ended(c)
 	return resp.AppendError(dst, errText)
@@ -415,7 +427,7 @@ const MaxReadSteps = 10_000
 // ReadLimits are the limits of ReadPart.
 type ReadLimits struct {
 	// Steps is the limit of an attempt. If the commands need more, all of them are Postponed. The same
-	// happens if one allocation exceeds a sixteenth of the least heap, because several attempts may run at once. With
+	// happens if one allocation exceeds MemoryPlan.MaxQuickReadBytes, or finds no room. With
 	// AllSteps, each command has the limit of the cluster, and gets an error beyond it.
 	Steps int64
 	// ReplyBytes: longer replies omit strings. 0 means MaxReplyBytes, which is also the highest value.
@@ -424,6 +436,8 @@ type ReadLimits struct {
 	RepliesAreFree bool
 	// MayNotWait: a cold value that is not in the cache ends the attempt, like too many steps. See FetchMissing.
 	MayNotWait bool
+	// NeedsRoom: with AllSteps, a lack of memory ends the attempt too, and causes no error. See WantedBytes.
+	NeedsRoom bool
 }
 
 // AllSteps is a value of ReadLimits.Steps.
@@ -457,7 +471,7 @@ func (s *Store) ReadBatch(batch []Command, seed uint64, dst []byte) []byte {
 func (s *Store) readPart(batch []Command, own *localReads, limits ReadLimits, dst []byte) []byte {
 	attempt := readAttempt{counters: s.observer.counters}
 	start, steps := len(dst), int64(0)
-	s.wait, s.postponed = nil, len(batch)
+	s.wait, s.postponed, s.wantedBytes = nil, len(batch), 0
 	s.limitReads(limits)
 	if limits.MayNotWait {
 		s.space.SetMayWait(false)
@@ -478,7 +492,7 @@ func (s *Store) readPart(batch []Command, own *localReads, limits ReadLimits, ds
 			dst = s.readOwn(c, own, dst)
 			steps += s.reads.progress() - before
 			switch {
-			case limits.Steps == AllSteps:
+			case limits.Steps == AllSteps && (s.wantedBytes == 0 || !limits.NeedsRoom):
 				s.limitReads(limits)
 			case s.reads.steps < 0:
 				s.undoReads(&attempt, batch)
@@ -498,9 +512,12 @@ func (s *Store) limitReads(limits ReadLimits) {
 	s.resetReads()
 	s.reads.steps *= longReadFactor
 	s.reads.replyBytes, s.reads.repliesAreFree = math.MaxInt64/2, limits.RepliesAreFree
-	if limits.Steps != AllSteps {
-		s.reads.steps = limits.Steps
-		s.reads.maxAttemptBytes = s.maxAttemptBytes()
+	if limits.Steps == AllSteps {
+		return
+	}
+	s.reads.steps = limits.Steps
+	if s.settings.MaxPinnedBytes() > 0 {
+		s.reads.maxAttemptBytes = s.settings.leastPlan().MaxQuickReadBytes()
 	}
 }
 

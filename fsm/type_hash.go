@@ -391,8 +391,7 @@ func hgetex(c *call) {
 	e := c.editItems(c.args[1], keyspace.Hash)
 	at, names := c.hgetexArguments(c.from(2))
 	if e.existed && at != sameExpiry && at > c.store.expiryCutoff() && e.Items.SoonestMs() == math.MaxInt64 {
-		// As in Redis, a full node takes HGETEX. But the first expiry makes a small hash ten times as large.
-		c.store.meter.checkPinned()
+		c.limitHGETEXAtLevel4()
 	}
 	changed := make([][]byte, 0, len(names))
 	c.array(len(names))

@@ -70,7 +70,7 @@ func (n *Node) importVolume(ctx context.Context, volume *transfer.Volume, dir wa
 
 // capacity lets an AOF pass the limits for a while, as far as the machine has memory for that.
 func capacity(c *config.Settings) transfer.Capacity {
-	pinned := cold.MaxPinnedBytes(c.HeapBytes)
+	pinned := fsm.PlanMemory(c.HeapBytes).KeyBytes
 	policy := c.ClusterSettings()["maxmemory-policy"]
 	if !c.Given("maxmemory") || c.MaxMemoryBytes == 0 { // without a limit of the user, Redis evicts nothing
 		policy = ""

@@ -21,6 +21,7 @@ import (
 	"redoubt/replica"
 	"redoubt/replica/changes"
 	"redoubt/replica/machine"
+	"redoubt/replica/memory"
 	"redoubt/server"
 	"redoubt/server/config"
 	"redoubt/server/stats"
@@ -37,10 +38,9 @@ type Program struct {
 
 	Reload <-chan os.Signal    // optional: asks the node to read its certificates again
 	Turned func(now time.Time) // optional, see replica.Config
-	// NeededHeap and CollectHeap are optional, see replica.Config. They are for a process that has only this node.
-	NeededHeap  func() (bytes int64, gc uint64)
-	CollectHeap func(bytes int64) (lackingBytes int64)
-	Pprof       http.Handler // optional: serves /debug/pprof/
+	// Runtime is optional. It is for a process that has only this node.
+	Runtime memory.Runtime
+	Pprof   http.Handler // optional: serves /debug/pprof/
 	// SpillsAll is for tests, see replica.Config.
 	SpillsAll bool
 	// Started is optional. A single node calls it when it is ready, and any other when it has loaded its data.
@@ -63,6 +63,7 @@ type Node struct {
 	metrics  *metrics.Metrics
 	changes  *changes.Feed // nil: off
 	handle   *replica.Handle
+	heap     *memory.Heap
 	server   *server.Server
 	redis    redisFiles
 
@@ -109,10 +110,11 @@ func (n *Node) build(ctx context.Context) context.Context {
 	n.registry = prometheus.NewRegistry()
 	n.metrics = metrics.New(n.registry)
 	n.handle = replica.NewHandle(c.Self.ID)
+	n.heap = memory.NewHeap(c.HeapBytes, n.program.Runtime)
 	if c.ChangesRetention != (config.Retention{}) {
 		n.changes = changes.New(changes.Config{
 			Dir: filepath.Join(c.DataDir, wal.ChangesName), Retention: changes.Retention(c.ChangesRetention),
-			Log: log, Short: n.noteShortage, HeapBytes: c.HeapBytes, Allocate: n.handle.AllocateChange,
+			Log: log, Short: n.noteShortage, Heap: n.heap,
 		})
 	}
 	n.program.Disk = wal.WithRetry(n.program.Disk, n.noteShortage)
@@ -121,7 +123,7 @@ func (n *Node) build(ctx context.Context) context.Context {
 	n.server = server.New(server.Config{
 		Node: n.handle, Settings: n.settings, Metrics: n.metrics.Server, Log: log,
 		Shutdown: func() { n.cancel(nil) }, Version: Version, Changes: n.changes, RedisFiles: n.redis,
-		NewRequirePass: n.noteRequirePass,
+		NewRequirePass: n.noteRequirePass, Heap: n.heap,
 	})
 	stats.Register(n.registry, n.figures)
 	return ctx
@@ -248,8 +250,8 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 
 		SnapshotBytes: int(c.SnapshotBytes), SnapshotInterval: c.SnapshotInterval,
 		MinFreeBytes: uint64(c.MinFreeBytes), NoSync: !c.Fsync, NoBallast: n.noBallast,
-		Store:     fsm.Config{Databases: c.Databases},
-		HeapBytes: c.HeapBytes, NeededHeap: n.program.NeededHeap, CollectHeap: n.program.CollectHeap,
+		Store:          fsm.Config{Databases: c.Databases},
+		Heap:           n.heap,
 		Dumps:          n.redis.dumps,
 		MaxMemoryBytes: c.MaxMemoryBytes, FollowsDisk: c.FollowsDisk, SpillsAll: n.program.SpillsAll,
 

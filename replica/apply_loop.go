@@ -24,7 +24,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 			n.recordMemory(a.Fullness)
 			n.recordViews(a.HoldsViews)
 			n.hasColdValues.Store(a.HasColdValues)
-			n.leastHeapBytes.Store(2 * a.MaxPinnedBytes)
+			n.config.Heap.NoteKeys(a.MaxPinnedBytes, a.PinnedBytes)
 			n.post(n.appliedEvents.of(appliedEvent(a)))
 		},
 		Answered: func(b *machine.Batch) {
@@ -145,7 +145,6 @@ func (n *Node) applyRound() {
 	n.roundBegan.Store(max(1, began.Sub(n.began).Microseconds()))
 	defer n.roundBegan.Store(0)
 	items := n.applies.take()
-	n.makeRoomForValues(items)
 	if err := n.applier.Round(items); err != nil {
 		if !errors.Is(err, machine.ErrInterrupted) {
 			n.fence(err)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"sync"
 
 	"redoubt/fsm"
 	"redoubt/raft"
@@ -27,7 +28,7 @@ func (n *Node) Committed(after, upTo uint64) ([]raft.Entry, error) {
 		// committed.
 		return nil, ErrCut
 	}
-	entries, err := n.wal.EntriesIn(after, n.allocateEntries)
+	entries, err := n.wal.EntriesIn(after, n.config.Heap.Allocate)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +74,8 @@ func HeadOf(index uint64, state *fsm.Store) StateHead {
 
 // HasLargeState reports whether a view that lasts could take too much memory: it keeps each page that changes.
 func (n *Node) HasLargeState() bool {
-	return n.config.HeapBytes > 0 && n.memory.Load() > n.config.HeapBytes/4 || n.config.SpillsAll
+	poolBytes := n.config.Heap.Plan().Budget().PoolBytes
+	return poolBytes > 0 && 2*n.memory.Load() > poolBytes || n.config.SpillsAll
 }
 
 var errNewerSnapshot = errors.New("replica: the snapshot was replaced")
@@ -112,12 +114,16 @@ func (r fencingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// IsShortOfMemory reports whether the heap is almost full, although the cache has given way. Views should end then.
-func (n *Node) IsShortOfMemory() bool {
-	c := &n.config
-	if c.NeededHeap == nil || c.HeapBytes == 0 {
-		return false
+// LeaseView is for a view that may last long. The node calls stop if writes need the memory or the files that it holds.
+func (n *Node) LeaseView(stop func()) (release func()) {
+	releaseFiles := n.config.values.Files.LeaseView(stop)
+	releasePages := n.config.Heap.OnExhausted(sync.OnceFunc(func() {
+		n.log.Warn("an export was ended, because the data that changed meanwhile took the last memory: "+
+			"use redoubt backup, or give the node more memory", "event", "memory")
+		stop()
+	}))
+	return func() {
+		releaseFiles()
+		releasePages()
 	}
-	neededBytes, _ := c.NeededHeap()
-	return neededBytes > c.HeapBytes/100*shortHeapPercent && c.values.Stats().CacheBytes < c.HeapBytes/minCacheDivisor*2
 }

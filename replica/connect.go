@@ -94,7 +94,7 @@ func (n *Node) peerConfig() peer.Config {
 		Service:       c.PeerService,
 		Passwords:     c.Passwords,
 		RecoveredFrom: recoveredFrom,
-		Allocate:      n.allocateMessage,
+		Allocate:      n.config.Heap.Allocate,
 		Handler: peer.Handler{
 			Message:  func(m peer.Message) { n.post(n.messageEvents.of(messageEvent(m))) },
 			LinkDown: func(id raft.NodeID) { n.post(linkDownEvent(id)) },

@@ -164,9 +164,6 @@ func (n *Node) notePause() {
 	n.wasApplierStuck = isStuck
 }
 
-// LeaseView is for a view that may last long. The node calls stop if writes need the room of the files that it holds.
-func (n *Node) LeaseView(stop func()) (release func()) { return n.config.values.Files.LeaseView(stop) }
-
 // endReaders carries out Effects.EndReaders.
 func (n *Node) endReaders() {
 	n.log.Warn("the disk is short: a backup, export, save or transfer is ended, because it holds deleted files",

@@ -13,7 +13,7 @@
 //	            the order in which it gets them. The event loops of clients may run it, too
 //	            (apply_loop.go).
 //	  snapshot  writes a view of the keyspace to a file.
-//	  values    writes the values that the applier has spilled, and sizes their cache (package cold).
+//	  values    writes the values that the applier has spilled (package cold).
 //	  scrubber  checks the memory slowly, part by part.
 //	  fetch     reads old entries from the log files.
 //	  feed      writes the changes of keys for programs that follow them (package changes).

@@ -15,7 +15,7 @@ const fetchPause = 100 * time.Millisecond
 // meanwhile.
 func (n *Node) fetch(f raft.Fetch) {
 	n.wg.Go(func() {
-		entries, err := n.wal.EntriesIn(f.After, n.allocateEntries)
+		entries, err := n.wal.EntriesIn(f.After, n.config.Heap.Allocate)
 		answer := func() { n.post(fetchedEvent{f, entries}) }
 		switch {
 		case err == nil:
@@ -32,7 +32,7 @@ func (n *Node) fetch(f raft.Fetch) {
 // copyEntry copies a long entry outside the turn.
 func (n *Node) copyEntry(c *machine.EntryCopy) {
 	n.wg.Go(func() {
-		n.MakeRoom(c.Bytes())
+		n.config.Heap.AwaitRoom(c.Bytes())
 		c.Run()
 		n.post(copiedEvent{c})
 	})

@@ -161,39 +161,6 @@ func (h *Handle) HasLargeState() bool {
 	return n != nil && n.HasLargeState()
 }
 
-// IsShortOfMemory is Node.IsShortOfMemory.
-func (h *Handle) IsShortOfMemory() bool {
-	n := h.node.Load()
-	return n != nil && n.IsShortOfMemory()
-}
-
-// MakeRoom is Node.MakeRoom.
-func (h *Handle) MakeRoom(bytes int) (fits bool) {
-	n := h.node.Load()
-	return n == nil || n.MakeRoom(bytes)
-}
-
-// Allocate is Node.Allocate.
-func (h *Handle) Allocate(bytes int) []byte { return h.allocate(bytes, forRequest) }
-
-// AllocateChange returns memory for a reader of the feed. It may wait for room.
-func (h *Handle) AllocateChange(bytes int) []byte { return h.allocate(bytes, forChange) }
-
-func (h *Handle) allocate(bytes int, p purpose) []byte {
-	if n := h.node.Load(); n != nil {
-		return n.allocate(bytes, p)
-	}
-	return make([]byte, bytes)
-}
-
-// LeastHeapBytes is Node.LeastHeapBytes.
-func (h *Handle) LeastHeapBytes() int64 {
-	if n := h.node.Load(); n != nil {
-		return n.LeastHeapBytes()
-	}
-	return 0
-}
-
 // ReadSnapshot reads a new snapshot, see Node.ReadSnapshot.
 func (h *Handle) ReadSnapshot(ctx context.Context, read func(StateHead, io.Reader)) error {
 	if n := h.node.Load(); n != nil {

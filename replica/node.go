@@ -19,6 +19,7 @@ import (
 	"redoubt/replica/changes"
 	"redoubt/replica/cold"
 	"redoubt/replica/machine"
+	"redoubt/replica/memory"
 	"redoubt/replica/peer"
 	"redoubt/resp"
 	"redoubt/wal"
@@ -61,15 +62,11 @@ type Config struct {
 	LongEntryBytes, PieceBytes int // optional, see Limits
 
 	// What the node can hold. All are optional.
-	MaxMemoryBytes int64 // of data; 0 = no limit
-	FollowsDisk    bool  // MaxMemoryBytes changes with the room on the disk
-	HeapBytes      int64 // the memory of the process; 0 = no limit, and no value leaves it
+	MaxMemoryBytes int64        // of data; 0 = no limit
+	FollowsDisk    bool         // MaxMemoryBytes changes with the room on the disk
+	Heap           *memory.Heap // nil: the memory has no limit, and no value leaves it
 	// Dumps measures the files of Redis that the node writes into its directory.
 	Dumps func() machine.Dumps
-	// NeededHeap returns the memory that the newest collection of garbage has left in use, and its number.
-	NeededHeap func() (bytes int64, gc uint64)
-	// CollectHeap collects garbage if an allocation does not fit into the heap. It returns the bytes that are still missing.
-	CollectHeap func(bytes int64) (lackingBytes int64)
 	// SpillsAll is for tests: nearly all values are on the disk, in small files behind a small cache.
 	SpillsAll bool
 
@@ -123,19 +120,18 @@ type Node struct {
 	log     *slog.Logger
 	metrics *metrics.Metrics
 
-	turns       sync.Mutex       // held during a turn, see turn.go
-	machine     *machine.Machine // used only in a turn
-	allocations allocations      // see heap.go
-	wal         *wal.Log         // used by the logger
-	inbox       *queue[event]
-	writes      *queue[raft.Write]
-	applies     *queue[machine.ApplyItem]
-	transport   *peer.Transport
-	applying    sync.Mutex       // held during a round of the applier, see apply_loop.go
-	applier     *machine.Applier // used only in such a round
-	fanout      fanout           // used by the applier
-	waiters     []waiter         // used only in a turn
-	dropped     chan struct{}    // closed to cancel the running snapshot; used by the applier
+	turns     sync.Mutex       // held during a turn, see turn.go
+	machine   *machine.Machine // used only in a turn
+	wal       *wal.Log         // used by the logger
+	inbox     *queue[event]
+	writes    *queue[raft.Write]
+	applies   *queue[machine.ApplyItem]
+	transport *peer.Transport
+	applying  sync.Mutex       // held during a round of the applier, see apply_loop.go
+	applier   *machine.Applier // used only in such a round
+	fanout    fanout           // used by the applier
+	waiters   []waiter         // used only in a turn
+	dropped   chan struct{}    // closed to cancel the running snapshot; used by the applier
 
 	messageEvents pool[messageEvent]
 	wroteEvents   pool[wroteEvent]
@@ -179,7 +175,6 @@ type Node struct {
 	memoryPeak       atomic.Int64
 	memoryLimit      atomic.Int64
 	limitIsByPinned  atomic.Bool
-	leastHeapBytes   atomic.Int64
 	restrictsClients atomic.Bool // a client without a password may not do everything
 	showsFailure     atomic.Bool // see commandFailed
 	memoryIsFull     atomic.Bool
@@ -255,6 +250,7 @@ func open(c Config, l *loading) (_ *Node, err error) {
 func (c *Config) setDefaults() {
 	c.CacheBytes = cmp.Or(c.CacheBytes, raft.DefaultCacheBytes)
 	c.Store.ClusterID = c.Identity.ClusterID
+	c.Heap = cmp.Or(c.Heap, memory.NewHeap(0, nil))
 	if c.Latency == nil {
 		c.Latency = func(string, time.Duration) {}
 	}
@@ -298,10 +294,11 @@ func (n *Node) newMachine(rec *wal.Recovered, store *fsm.Store) (*machine.Machin
 		return nil, err
 	}
 	rng := newRand(c.Seed)
+	uncommittedBytes := min(maxUncommittedBytes, cmp.Or(c.Heap.Plan().MaxClientBytes(), maxUncommittedBytes))
 	core := raft.New(raft.Config{
 		ID: c.Identity.NodeID, Incarnation: c.Identity.Incarnation,
 		ElectionTicks: c.ElectionTicks, HeartbeatTicks: c.HeartbeatTicks,
-		MaxAppendBytes: maxAppendBytes, MaxInflightBytes: maxInflightBytes, MaxUncommittedBytes: maxUncommittedBytes,
+		MaxAppendBytes: maxAppendBytes, MaxInflightBytes: maxInflightBytes, MaxUncommittedBytes: int(uncommittedBytes),
 		CacheBytes: c.CacheBytes, DiskStallTicks: diskStallTicks, Rand: newRand(rng.Uint64()),
 		PromiseMicros: uint64(c.promise()), MaxPromiseMicros: uint64(machine.MaxPromise),
 	}, rec.State)
@@ -317,7 +314,7 @@ func (n *Node) newMachine(rec *wal.Recovered, store *fsm.Store) (*machine.Machin
 		MaxElection:    machine.Micros(c.MaxElectionTimeout.Microseconds()),
 		MaxMemoryBytes: uint64(c.MaxMemoryBytes),
 		FollowsDisk:    c.FollowsDisk,
-		MaxPinnedBytes: uint64(cold.MaxPinnedBytes(c.HeapBytes)),
+		MaxPinnedBytes: uint64(c.Heap.Plan().KeyBytes),
 		LongEntryBytes: c.LongEntryBytes,
 		PieceBytes:     c.PieceBytes,
 	})
@@ -335,8 +332,6 @@ func (n *Node) start(rec *wal.Recovered, store *fsm.Store) {
 	n.turns.Lock() // until everything has started
 	defer n.turns.Unlock()
 	c := n.config
-	n.applying.Lock() // a long message may ask the applier for room
-	defer n.applying.Unlock()
 	n.connect()
 	n.clock = clock{last: time.Now(), idle: 1, timer: time.NewTimer(c.Tick)}
 	if c.Changes != nil {

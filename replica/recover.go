@@ -10,6 +10,7 @@ import (
 	"redoubt/internal/heap"
 	"redoubt/raft"
 	"redoubt/replica/machine"
+	"redoubt/replica/memory"
 	"redoubt/wal"
 )
 
@@ -29,7 +30,7 @@ func Recover(
 	if err != nil {
 		return id, err
 	}
-	c := Config{DataDir: dir, Store: fsm.Config{Databases: id.Databases}, HeapBytes: heap.LimitBytes()}
+	c := Config{DataDir: dir, Store: fsm.Config{Databases: id.Databases}, Heap: memory.NewHeap(heap.LimitBytes(), nil)}
 	defer c.closeValues()
 	store, err := c.applyLog(log, &rec)
 	if err := errors.Join(err, log.Close()); err != nil {
@@ -41,7 +42,7 @@ func Recover(
 // refuseOldLevel returns an fsm.ErrOldLevel if the start of a node would. It changes no data. Other errors
 // are left to the recovery.
 func refuseOldLevel(dir wal.Dir, id wal.Identity) error {
-	c := Config{DataDir: dir, Store: fsm.Config{Databases: id.Databases}, HeapBytes: heap.LimitBytes()}
+	c := Config{DataDir: dir, Store: fsm.Config{Databases: id.Databases}, Heap: memory.NewHeap(heap.LimitBytes(), nil)}
 	defer c.closeValues()
 	options := c.logOptions()
 	options.Accept = func(log *wal.Log, snapshot *wal.SnapshotFile) (err error) {

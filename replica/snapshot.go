@@ -78,6 +78,8 @@ func (n *Node) releaseBallast() bool {
 func (n *Node) writeSnapshot(
 	w *SnapshotWriter, meta raft.SnapshotMeta, dropped <-chan struct{},
 ) (wal.SnapshotFile, error) {
+	letGo := n.config.Heap.BeginSnapshot()
+	defer letGo()
 	if err := w.Create(meta, rand.Uint64(), n.newestSnapshot(), n.config.MinFreeBytes); err != nil {
 		return wal.SnapshotFile{}, err
 	}
@@ -91,7 +93,9 @@ func (n *Node) writeSnapshot(
 			return wal.SnapshotFile{}, err
 		}
 		n.writingBytes.Add(w.pieceBytes())
+		n.config.Heap.SnapshotWrote(w.pieceBytes())
 	}
+	letGo()
 	n.fanout.keep() // the next start may begin with this snapshot
 	return w.Commit()
 }

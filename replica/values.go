@@ -11,25 +11,16 @@ import (
 )
 
 const (
-	// usedHeapPercent is the part of the heap that the cache fills up. The rest is for garbage.
-	usedHeapPercent = 92
-	// burstBytes stay free in a small heap, up to 2/5 of it. Replies can take them before the cache has given way.
-	burstBytes = 96 << 20
-	// Above shortHeapPercent, the garbage collector runs nearly all the time.
-	shortHeapPercent = 95
-	// The cache keeps at least 1/minCacheDivisor of the heap, and begins with that.
-	minCacheDivisor = 32
 	// measuredValueBytes of new values cause a measurement of the disk. A short entry can spill many.
 	measuredValueBytes = 256 << 10
-	// fitInterval is the time between two looks at the heap, while there are value files.
-	fitInterval = 50 * time.Millisecond
+	// flushInterval is the time between two attempts to write values, while there are value files.
+	flushInterval = 50 * time.Millisecond
 )
 
 // openValues gives c.Store the value files of the directory, which must be locked.
 func (c *Config) openValues() (err error) {
 	due := make(chan struct{}, 1)
-	options := cold.Options{CacheBytes: c.HeapBytes / minCacheDivisor, Go: func(read func()) { go read() }}
-	c.Store.Budget = cold.Budget(c.HeapBytes)
+	options := cold.Options{CacheBytes: c.Heap.Plan().MinCacheBytes(), Go: func(read func()) { go read() }}
 	if c.SpillsAll {
 		c.Store.Budget = fsm.Budget{PoolBytes: 1, BufferBytes: 256 << 10, SpillsAll: true}
 		options.CacheBytes, options.SegmentBytes, options.Files.MinFileBytes = 4<<10, 1<<10, 64<<10
@@ -47,7 +38,9 @@ func (c *Config) openValues() (err error) {
 		return err
 	}
 	c.valuesDue, c.Store.Values = due, c.values.Values()
-	c.Store.MakeRoom = c.makeRoom
+	if !c.SpillsAll {
+		c.Store.Budget, c.Store.MakeRoom = c.Heap.UseCache(c.values), c.Heap.MakeRoom
+	}
 	return nil
 }
 
@@ -57,9 +50,11 @@ func (c *Config) closeValues() {
 	}
 }
 
-// runValues writes the values that the applier has spilled, and fits the cache into the heap.
+// runValues writes the values that the applier has spilled.
 func (n *Node) runValues() {
-	files, seenGC := n.config.values.Files, uint64(0)
+	stopWatching := n.config.Heap.Watch(func() { n.applies.push(machine.Spill{}) })
+	defer stopWatching()
+	files := n.config.values.Files
 	var measuredBytes int64
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -85,30 +80,10 @@ func (n *Node) runValues() {
 		}
 		if files.Stats().Files == 0 {
 			n.config.values.SetCacheBytes(0)
-			seenGC = 0
 			continue
 		}
-		n.fitCache(&seenGC)
-		timer.Reset(fitInterval)
+		timer.Reset(flushInterval)
 	}
-}
-
-// fitCache gives the cache what nothing else needs. A snapshot or a slow client may need much, and nobody counts
-// all of that. So the garbage collector measures it.
-func (n *Node) fitCache(seenGC *uint64) {
-	c := &n.config
-	if c.NeededHeap == nil {
-		c.values.SetCacheBytes(c.HeapBytes / 4)
-		return
-	}
-	neededBytes, gc := c.NeededHeap()
-	if gc == *seenGC {
-		return
-	}
-	*seenGC = gc
-	otherBytes := neededBytes - c.values.Stats().CacheBytes
-	usedBytes := min(c.HeapBytes/100*usedHeapPercent, max(c.HeapBytes-burstBytes, c.HeapBytes/5*3))
-	c.values.SetCacheBytes(max(c.HeapBytes/minCacheDivisor, usedBytes-otherBytes))
 }
 
 // maxPrefetchDelay is the age of a round of the applier after which no batch waits for it. The timeout of a batch

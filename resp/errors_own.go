@@ -42,7 +42,7 @@ const (
 	ErrTooManyRewrites   = "ERR The command would write more than maxmemory to the disk, because the data is larger than the memory: divide it" + notExecutedTail
 	ErrTooManyChanges    = "ERR The changes of the command or its pipeline need too much memory" + notExecutedTail
 	ErrTooMuchMemory     = "OOM The command needs much more memory than maxmemory allows" + notExecutedTail
-	ErrTooLongForNodes   = "OOM The command is longer than a twelfth of the heap of the smallest node: divide it, or give the nodes more memory" + notExecutedTail
+	ErrTooLongForNodes   = "OOM The command is too long for the memory of the smallest node: divide it, or give the nodes more memory" + notExecutedTail
 	ErrNoMemoryForRead   = "OOM The node has no memory for this read at the moment: try again, or read less at once" + notExecutedTail
 	ErrPipelineOverLimit = "TRYAGAIN An earlier command of the pipeline has passed a limit" + notExecutedTail
 

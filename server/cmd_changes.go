@@ -46,7 +46,8 @@ func redoubtChanges(c *conn, args [][]byte, dst []byte) []byte {
 	if err := c.server.CheckPosition(q.after, q.history); err != nil {
 		return c.appendNoChanges(dst, err)
 	}
-	r := feed.Read(q.after, q.filter)
+	r, release := c.server.ReadChanges(q.after, q.filter, c.dead)
+	defer release()
 	var page changesPage
 	if q.blocks {
 		withError := c.blockOn(q.blockMs, func(ctx context.Context) bool {

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -189,26 +188,10 @@ func (c *conn) viewSource(reads machine.Consistency,
 		_, err := s.view(reads, func(b *machine.Batch, state *fsm.Store) {
 			release := s.node.LeaseView(c.kill)
 			defer release()
-			send(head(b, state), func(w io.Writer) error { return write(b, state, viewWriter{w, s}) })
+			send(head(b, state), func(w io.Writer) error { return write(b, state, w) })
 		})
 		return err
 	}
-}
-
-type viewWriter struct {
-	io.Writer
-	server *Server
-}
-
-var errShortOfMemory = errors.New("the node is short of memory")
-
-func (w viewWriter) Write(piece []byte) (int, error) {
-	if w.server.node.IsShortOfMemory() {
-		w.server.log.Warn("an export was ended, because the data that changed meanwhile took the last memory: "+
-			"use redoubt backup, or give the node more memory", "event", "memory")
-		return 0, errShortOfMemory
-	}
-	return w.Writer.Write(piece)
 }
 
 // framing sends a file so that the client finds its end. After an error, the client can see that a part is missing.

@@ -162,7 +162,7 @@ func (s *Server) saveFigures(node *replica.Status) stats.Saves {
 	return figures
 }
 
-var errShortOfDisk = errors.New("writes need the room of the old values that it holds on the disk")
+var errShortOfRoom = errors.New("writes need the room of the old values that it holds, in memory or on the disk")
 
 // WriteRDB writes one state that has all confirmed writes as an RDB file, and returns its index.
 func (s *Server) WriteRDB(ctx context.Context, dialect rdb.Dialect, w io.Writer) (index uint64, err error) {
@@ -171,7 +171,7 @@ func (s *Server) WriteRDB(ctx context.Context, dialect rdb.Dialect, w io.Writer)
 	var writeErr error
 	_, err = s.view(machine.ReadsLinearizable, func(_ *machine.Batch, state *fsm.Store) {
 		if !s.stopping.Load() { // the last save matters more than writes
-			release := s.node.LeaseView(func() { cancel(errShortOfDisk) })
+			release := s.node.LeaseView(func() { cancel(errShortOfRoom) })
 			defer release()
 		}
 		index = state.Index()
@@ -179,7 +179,7 @@ func (s *Server) WriteRDB(ctx context.Context, dialect rdb.Dialect, w io.Writer)
 			if err := context.Cause(ctx); err != nil {
 				return err
 			}
-			_, err := viewWriter{w, s}.Write(piece)
+			_, err := w.Write(piece)
 			return err
 		})
 	})

@@ -72,7 +72,7 @@ func newConn(s *Server, socket netpoll.Conn) *conn {
 	c.batch.Wake, c.batch.IsAbandoned = c.wake, c.isDead
 	c.buffers, c.outbox = c.newBuffers(), newOutbox(c)
 	c.guard = resp.NewGuard(requests{c}, resp.UnauthenticatedLimits())
-	c.guard.Allocate = c.allocate
+	c.guard.Allocate, c.permit = c.allocate, s.inFlight.Permit()
 	c.reader = resp.NewReader(c.guard)
 	c.reader.UsePool(&s.requests)
 	if c.tlsConn() == nil && !s.NeedsPassword() {
@@ -154,7 +154,7 @@ const discardFor = 50 * time.Millisecond
 func (c *conn) close() {
 	c.enter(ended)
 	c.endWriting() // after a panic
-	c.endLongRequest()
+	c.permit.Release()
 	c.publishPhase()
 	c.endTracking()
 	c.unsubscribeAll()

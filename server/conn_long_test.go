@@ -27,7 +27,7 @@ func TestLongRequestsWaitForEachOther(t *testing.T) {
 	}
 	for _, commands := range [][][]string{{{"SET", "k", value}}, append(transaction, []string{"EXEC"})} {
 		in, request := start(t, withClientMemory(24<<20)), pipelineOf(commands...)
-		in.permitTime = await.Patience
+		in.inFlight.TurnTime = await.Patience
 		var running sync.WaitGroup
 		for range 10 {
 			w := dial(t, "tcp", in.addr)
@@ -51,7 +51,7 @@ func TestPermitOfASlowClientExpires(t *testing.T) {
 	slow := dial(t, "tcp", in.addr)
 	slow.exchange(t, request[:len(request)-1], 0)
 	awaitStats(t, in, "the request is in the buffer", func(st stats.Clients) bool { return st.ClientMemoryBytes >= 7<<20 })
-	await.Until(t, "the permit is free", func() bool { return len(in.permits) == 0 })
+	await.Until(t, "the permit is free", in.inFlight.IsTurnFree)
 	replies := dial(t, "tcp", in.addr).exchange(t, request, 1) + slow.exchange(t, request[len(request)-1:], 1)
 	if replies != "+OK\r\n+OK\r\n" {
 		t.Errorf("the replies are %q", replies)

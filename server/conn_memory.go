@@ -42,7 +42,7 @@ func (v *values) clientMemoryBytes() int64 {
 		return v.ClientMemory.Bytes
 	}
 	whole := cmp.Or(v.MaxMemoryBytes, v.DefaultMemoryBytes)
-	if v.HeapBytes > 0 && whole > v.HeapBytes/2 { // most of these data would be on the disk
+	if v.HeapBytes > 0 && whole > v.DefaultMemoryBytes {
 		whole = v.DefaultMemoryBytes
 	}
 	if whole == 0 {
@@ -180,8 +180,13 @@ func (s *Server) usedClientMemory() int64 { return s.buffers.bytes.Load() + s.tr
 
 // limitClientMemory closes the clients that hold the most until the others are within the
 // limit. Their memory becomes free when their goroutines end. The caller must not hold the lock of an outbox.
-func (s *Server) limitClientMemory() {
-	limit, m := s.settings.load().clientMemoryBytes(), &s.buffers
+func (s *Server) limitClientMemory() { s.closeClientsAbove(s.settings.load().clientMemoryBytes()) }
+
+// letGoOfMemory is called when the heap is exhausted. The clients keep their share of it.
+func (s *Server) letGoOfMemory() { s.closeClientsAbove(s.heap.InFlightBytes()) }
+
+func (s *Server) closeClientsAbove(limit int64) {
+	m := &s.buffers
 	if limit == 0 || s.usedClientMemory() <= limit {
 		return
 	}
@@ -196,7 +201,7 @@ func (s *Server) limitClientMemory() {
 			continue
 		}
 		if bytes := m.evict(b); bytes > 0 {
-			s.log.Warn("client closed: the buffers of all clients are larger than maxmemory-clients",
+			s.log.Warn("client closed: the buffers of all clients are larger than maxmemory-clients, or than the free memory",
 				"event", "client_memory", "client", b.client, "bytes", bytes, "all_bytes", used, "limit_bytes", limit)
 			b.close()
 		}

@@ -8,8 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/replica"
+	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/config"
 	"redoubt/server/stats"
@@ -272,10 +274,10 @@ func TestEachAnswerShowsTheLimitThatBinds(t *testing.T) {
 	for setting, refusal := range map[string]string{
 		"500000": resp.ErrOOM, "1000000000": resp.ErrOOMByPinned, "0": resp.ErrOOMByPinned,
 	} {
-		in := startNodes(t, 1, nil, func(c *replica.Config) { c.HeapBytes = heapBytes })[0]
+		in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(heapBytes, nil) })[0]
 		w := dial(t, "tcp", in.addr)
 		w.want(t, "CONFIG SET maxmemory "+setting, "+OK\r\n")
-		awaitField(t, w, "INFO memory", fmt.Sprintf("maxmemory_pinned:%d\r\n", heapBytes/2))
+		awaitField(t, w, "INFO memory", fmt.Sprintf("maxmemory_pinned:%d\r\n", fsm.PlanMemory(heapBytes).KeyBytes))
 		fill := `EVAL "for i = 1, 500 do redis.call('set', ARGV[1] .. i, string.rep('v', 100)) end" 0 `
 		reply := ""
 		for i := 0; !strings.HasPrefix(reply, "-"); i++ {

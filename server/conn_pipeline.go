@@ -99,7 +99,7 @@ func (c *conn) endPipeline(last [][]byte) {
 	c.reserved.Idle()
 	c.beginIdle()
 	if c.multi == nil {
-		c.endLongRequest()
+		c.permit.Release()
 	}
 }
 
@@ -142,6 +142,9 @@ func (c *conn) nextPart() bool {
 	b.Reply = b.Reply[:0]
 	c.checkOutput(0)
 	if len(c.out) > maxIdleBytes {
+		if b.IsNextSettled() { // its views keep old pages while the client reads
+			defer c.server.heap.OnExhausted(c.kill)()
+		}
 		// The next part may be as long as this one, and a buffer is free only when all of it is written.
 		c.writeUntil(max(c.maxOutput/2-2*len(c.out), 1))
 	}
@@ -184,8 +187,8 @@ func (c *conn) execute() bool {
 	}
 	b := c.batch
 	b.MaxReplyBytes, b.Stopwatch, b.Reads = c.maxOutput, c.timed(), c.consistency()
-	if c.longRequest.hasBegun && c.multi == nil {
-		c.keepPermit()
+	if c.permit.IsHeld() && c.multi == nil {
+		c.permit.Extend()
 		c.awaitsLongEntry.Store(true)
 		defer c.awaitsLongEntry.Store(false)
 	}

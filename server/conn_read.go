@@ -11,6 +11,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/metrics"
 	"redoubt/replica/machine"
+	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/config"
 	"redoubt/server/netpoll"
@@ -20,9 +21,9 @@ import (
 type input struct {
 	guard         *resp.Guard
 	reader        *resp.Reader
-	framed        *values     // the limits that the guard uses; nil = those before AUTH
-	answeredBytes int64       // bytes of all earlier pipelines
-	longRequest   longRequest // conn_long.go
+	framed        *values       // the limits that the guard uses; nil = those before AUTH
+	answeredBytes int64         // bytes of all earlier pipelines
+	permit        memory.Permit // conn_long.go
 }
 
 // readPipeline waits for commands. It returns none after it has given the buffers back, so that the connection can

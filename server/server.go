@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -22,6 +23,7 @@ import (
 	"redoubt/replica"
 	"redoubt/replica/changes"
 	"redoubt/replica/machine"
+	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/netpoll"
 	"redoubt/server/pubsub"
@@ -43,10 +45,6 @@ type Node interface {
 	ReadSnapshot(ctx context.Context, read func(replica.StateHead, io.Reader)) error
 	LeaseView(stop func()) (release func())
 	HasLargeState() bool
-	IsShortOfMemory() bool
-	MakeRoom(bytes int) (fits bool)
-	Allocate(bytes int) []byte
-	LeastHeapBytes() int64
 	ChangeMembers(context.Context, raft.MemberChange) error
 	TransferTo(ctx context.Context, to raft.NodeID) error
 	AwaitAcked(ctx context.Context, index uint64, others int) int
@@ -57,7 +55,7 @@ type Node interface {
 	StopIfDamaged(error)
 }
 
-// Config has the dependencies of a Server. Shutdown, Changes, RedisFiles, NewRequirePass and Now are optional.
+// Config has the dependencies of a Server. Shutdown, Heap, Changes, RedisFiles, NewRequirePass and Now are optional.
 type Config struct {
 	Node     Node
 	Settings *Settings
@@ -65,6 +63,7 @@ type Config struct {
 	Log      *slog.Logger
 	Version  string // redoubt_version in INFO
 	Changes  *changes.Feed
+	Heap     *memory.Heap
 	// RedisFiles is for a node in the place of a Redis.
 	RedisFiles RedisFiles
 	// NewRequirePass is called when CONFIG SET has changed that setting. It may wait for the disk.
@@ -114,8 +113,8 @@ type Server struct {
 
 	timedWaiters atomic.Int64 // number of blocked clients that time alone can serve, see cmd_pause.go
 
-	permits    chan struct{} // has an element while a long request has the permit, see conn_long.go
-	permitTime time.Duration
+	heap     *memory.Heap
+	inFlight *memory.Semaphore // see conn_long.go
 
 	slots       slots
 	throttle    *loginThrottle
@@ -157,13 +156,13 @@ func New(c Config) *Server {
 		newRequirePass: c.NewRequirePass,
 		started:        time.Now(),
 		stallTime:      netpoll.StallTime,
-		permits:        make(chan struct{}, 1), permitTime: permitTime,
-		ended:     make(chan struct{}),
-		runID:     newRunID(),
-		throttle:  newLoginThrottle(),
-		conns:     map[int64]*conn{},
-		listeners: map[net.Listener]bool{},
-		buffers:   clientMemory{held: map[*Buffers]holding{}},
+		heap:           cmp.Or(c.Heap, memory.NewHeap(0, nil)),
+		ended:          make(chan struct{}),
+		runID:          newRunID(),
+		throttle:       newLoginThrottle(),
+		conns:          map[int64]*conn{},
+		listeners:      map[net.Listener]bool{},
+		buffers:        clientMemory{held: map[*Buffers]holding{}},
 	}
 	s.firstID = firstClientID()
 	s.nextID = s.firstID
@@ -186,6 +185,8 @@ func New(c Config) *Server {
 		MaxKeys:  func() int { return s.settings.load().TrackingMaxKeys },
 		MaxBytes: func() int64 { return s.settings.load().clientMemoryBytes() / trackingPart },
 	})
+	s.inFlight = memory.NewSemaphore(s.inFlightBytes)
+	s.heap.OnExhausted(s.letGoOfMemory)
 	s.stats = stats.NewCounters(c.Metrics)
 	s.commands = newCommands(s.stats)
 	return s

@@ -19,7 +19,7 @@ func (v *values) limits() resp.Limits {
 	}
 	l.MaxCommandBytes = v.MaxQueryBytes
 	if v.HeapBytes > 0 { // the list of the arguments is allocated before maxmemory-clients counts it
-		l.MaxArgs = int(min(int64(l.MaxArgs), v.HeapBytes/8/fsm.ArgumentBytes))
+		l.MaxArgs = int(min(int64(l.MaxArgs), fsm.PlanMemory(v.HeapBytes).MaxArguments()))
 	}
 	return l
 }

@@ -125,8 +125,10 @@ func (t *target) check(rights string) error {
 	if n := number(values["client-query-buffer-limit"]); n > 0 {
 		t.limits.transactionBytes = int(n) / 8 * 7
 	}
-	entryBytes := fsm.MaxEntryBytes(number(t.info["maxmemory_pinned"])) // small nodes take less
-	t.limits.transactionBytes = int(min(int64(t.limits.transactionBytes), entryBytes/8*7))
+	if keyBytes := number(t.info["maxmemory_pinned"]); keyBytes > 0 { // small nodes take less
+		entryBytes := fsm.PlanForKeys(keyBytes).MaxEntryBytes()
+		t.limits.transactionBytes = int(min(int64(t.limits.transactionBytes), entryBytes/8*7))
+	}
 	policy := t.info["maxmemory_policy"]
 	switch {
 	case !t.info.isAtLeast(7, 0):

@@ -130,7 +130,7 @@ func runNode(ctx context.Context, c *config.Settings, program node.Program, stdo
 	go sysmon.Run(ctx)
 	go tuning.PaceGC(ctx)
 
-	program.Revision, program.NeededHeap, program.CollectHeap = revision(), heap.Needed, heap.Collect
+	program.Revision, program.Runtime = revision(), heap.Runtime{}
 	program.Greeting, program.Log, program.LinesDropped = greeting, log, logOutput.dropped.Load
 	program.Reload, program.Turned = hangUps, sysmon.Turned
 	program.Started = func() { reportStart(c, greeting, log) }

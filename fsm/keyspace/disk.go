@@ -68,6 +68,7 @@ type disk struct {
 	space  *Space
 	values Values // nil: nothing is cold
 	budget Budget
+	pool   poolUse
 	account
 	pinsLess bool // see Space.PinLess
 

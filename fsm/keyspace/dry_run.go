@@ -15,6 +15,7 @@ func (s *Space) DryRun(maxBytes int64, work func()) {
 	d.finishForecast()
 	s.databases, s.meter, s.journal, s.hint, s.changes = slices.Clone(databases), nil, journal{}, nil, new(int64)
 	s.disk = &disk{space: s, values: dryValues{d.values}, mayNotWait: true, isDry: true, maxDryBytes: maxBytes}
+	s.disk.pinsLess = d.pinsLess
 	defer func() {
 		d.forecast = s.disk.forecast
 		s.databases, s.meter, s.journal, s.hint, s.scrub, s.changes, s.disk = databases, meter, saved, hint, scrub, changes, d

@@ -204,6 +204,7 @@ func (in *reader) makeRoom(b *builder) {
 	if in.db < 0 { // the journal brings back a database that was in memory
 		return
 	}
+	s.take(maxPage)
 	if excess := s.openAccount(); excess > 0 { // unlike in Spill, the hand never goes back
 		p := spiller{space: s, leftBytes: excess, within: s.hand.within}
 		for p.database() && s.hand.db < in.db {

@@ -20,6 +20,10 @@ import "cmp"
 type Budget struct {
 	// PoolBytes is the memory for keys and values. Content that fits is not spilled. 0: there is no limit.
 	PoolBytes int64
+	// Pool lets PoolBytes follow the memory of the node. It gets the present memory of the content, and what the Space
+	// has allocated since the last call, also for copies. It returns the new PoolBytes. It may wait if newBytes is not 0.
+	// Optional.
+	Pool func(usedBytes, newBytes int64) (poolBytes int64)
 	// BufferBytes is the memory that values keep however large the content is. So many changes of one value cause
 	// one write.
 	BufferBytes int64
@@ -60,11 +64,35 @@ const childBytes, largeBytes = 68, 136
 
 // take counts new memory.
 func (g *generations) take(bytes int64) {
-	g.disk.grownBytes += bytes
-	if g.disk.isDry && g.disk.space.IsDryRunFull() {
+	d := g.disk
+	d.grownBytes += bytes
+	if d.isDry && d.space.IsDryRunFull() {
 		panic(Miss{})
 	}
+	d.pool.newBytes += max(0, bytes)
+	if d.pool.newBytes >= reportedBytes && d.budget.Pool != nil {
+		d.resizePool(d.pool.usedBytes+d.grownBytes, d.pool.newBytes)
+		d.pool.newBytes = 0
+	}
 }
+
+// poolUse is what Budget.Pool gets to know.
+type poolUse struct {
+	usedBytes int64 // at the beginning of the entry
+	newBytes  int64
+}
+
+// reportedBytes is how much a Space allocates between two calls of Budget.Pool.
+const reportedBytes = 256 << 10
+
+// resizePool never gives the entry more room, because its command may need what GiveWay has freed.
+func (d *disk) resizePool(usedBytes, newBytes int64) {
+	d.budget.PoolBytes = max(1, d.budget.Pool(usedBytes, newBytes))
+	d.freeBytes = min(d.freeBytes, d.unusedBytes())
+}
+
+// unusedBytes returns the part of the pool that the content has left to the cache of Values.
+func (d *disk) unusedBytes() int64 { return max(0, d.budget.PoolBytes-d.pool.usedBytes) }
 
 // free counts memory that the Space no longer needs. It stays in use if a clone has it.
 func (g *generations) free(made uint64, bytes int64) {
@@ -105,8 +133,12 @@ func (d *disk) hasRoomForJournal(size, heldBytes int64) bool {
 // openAccount begins the count for the next entry. It returns how much more than its budget the Space has in memory.
 func (s *Space) openAccount() (excessBytes int64) {
 	d, all := s.disk, s.allTotals()
+	d.pool.usedBytes = all.memoryBytes()
+	if d.budget.Pool != nil {
+		d.resizePool(d.pool.usedBytes, 0)
+	}
 	excessBytes, isSpilling := d.excessBytes(&all)
-	d.account = account{isSpilling: isSpilling, freeBytes: max(0, -excessBytes)}
+	d.account = account{isSpilling: isSpilling, freeBytes: max(d.unusedBytes()/2, -excessBytes)}
 	d.spillsShort = isSpilling && d.pinsLess && d.bytesWithShortValues(&all) > d.budget.PoolBytes
 	return excessBytes
 }
@@ -126,6 +158,9 @@ func (d *disk) bytesWithShortValues(all *totals) int64 {
 	return d.pinnedOf(all) + d.budget.BufferBytes
 }
 
+// bufferShare: changed values keep this part of what the keys leave of the pool.
+const bufferShare = 16
+
 // excessBytes is negative if the pool has room. isSpilling: the content is larger than the pool.
 //
 // For each byte by which the content passes the pool, its values get one byte less of it. So the cost of a write rises
@@ -141,7 +176,8 @@ func (d *disk) excessBytes(all *totals) (n int64, isSpilling bool) {
 	case b.SpillsAll:
 		return all.bytes + all.overhead, true
 	}
-	allowedBytes := max(d.pinnedOf(all)+b.BufferBytes, b.PoolBytes-beyondBytes)
+	bufferBytes := max(b.BufferBytes, (b.PoolBytes-d.pinnedOf(all))/bufferShare)
+	allowedBytes := max(d.pinnedOf(all)+bufferBytes, b.PoolBytes-beyondBytes)
 	allowedBytes = max(allowedBytes, min(b.PoolBytes, d.bytesWithShortValues(all)))
 	return all.memoryBytes() - allowedBytes, true
 }

@@ -59,11 +59,11 @@ func (s *Space) Spill() (hasMore bool) {
 // CannotSpill reports whether Values has refused the newest Spill, and the excess is more than one entry may cause.
 func (s *Space) CannotSpill() bool { return s.hand.cannotSpill }
 
-// GiveWay spills about so many bytes although they fit into the budget, because the node needs their memory. It reports
-// whether it has spilled any. No savepoint may be open.
+// GiveWay spills about so many bytes although they fit into the budget, because the node needs their memory. The rest
+// of the entry does not take that memory back. GiveWay reports whether there were so many. No savepoint may be open.
 func (s *Space) GiveWay(bytes int64) bool {
 	spillableBytes := s.Bytes() - s.ColdBytes() - s.PinnedBytes()
-	if s.disk.budget.PoolBytes == 0 || spillableBytes <= 0 {
+	if s.disk.budget.PoolBytes == 0 {
 		return false
 	}
 	h := &s.hand
@@ -75,7 +75,8 @@ func (s *Space) GiveWay(bytes int64) bool {
 	}
 	h.within = p.within
 	s.openAccount()
-	return p.hasSpilled
+	s.disk.freeBytes = 0
+	return p.hasSpilled && bytes < spillableBytes
 }
 
 // spiller spills until it has done some work.

@@ -1,3 +1,2 @@
-// Package heap reads the limit and the size of the heap from the Go runtime, and collects garbage before a long
-// allocation. It changes no setting.
+// Package heap reads the limit and the size of the heap from the Go runtime. It changes no setting.
 package heap

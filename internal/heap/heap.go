@@ -22,40 +22,36 @@ func Live() (bytes int64, gc uint64) {
 	return int64(samples[0].Value.Uint64()), samples[1].Value.Uint64()
 }
 
-const classes = "/memory/classes/"
-
-// Needed is Live plus all that counts against the limit and that no collection frees: gaps between objects, stacks and
-// the tables of the runtime.
-func Needed() (bytes int64, gc uint64) {
-	samples := [...]metrics.Sample{
-		{Name: classes + "total:bytes"},
-		{Name: classes + "heap/objects:bytes"}, {Name: classes + "heap/free:bytes"}, {Name: classes + "heap/released:bytes"},
-	}
-	metrics.Read(samples[:])
-	bytes, gc = Live()
-	bytes += int64(samples[0].Value.Uint64())
-	for _, s := range samples[1:] {
-		bytes -= int64(s.Value.Uint64())
-	}
-	return bytes, gc
+// Usage is the memory that counts against the limit.
+type Usage struct {
+	UsedBytes int64 // now, with garbage
+	// NeededBytes is what the newest collection has left, and what none frees: gaps between objects, stacks and the
+	// tables of the runtime.
+	NeededBytes int64
+	Cycle       uint64 // the number of that collection
 }
 
-// Collect runs the garbage collector if an allocation of this size would exceed the memory limit. It returns how many
-// bytes are still missing. The runtime itself collects only after an allocation, which is too late for a long one.
-func Collect(bytes int64) (lackingBytes int64) {
-	if lacking(bytes) == 0 {
-		return 0
-	}
-	runtime.GC()
-	return lacking(bytes)
-}
+// Runtime is the Go runtime of this process.
+type Runtime struct{}
 
-func lacking(bytes int64) int64 {
+// Usage takes about a microsecond.
+func (Runtime) Usage() Usage {
+	const classes = "/memory/classes/"
 	samples := [...]metrics.Sample{
-		{Name: "/gc/gomemlimit:bytes"},
 		{Name: classes + "total:bytes"}, {Name: classes + "heap/free:bytes"}, {Name: classes + "heap/released:bytes"},
+		{Name: classes + "heap/objects:bytes"},
 	}
 	metrics.Read(samples[:])
-	usedBytes := samples[1].Value.Uint64() - samples[2].Value.Uint64() - samples[3].Value.Uint64()
-	return max(0, int64(usedBytes)+bytes-int64(samples[0].Value.Uint64()))
+	bytes := func(i int) int64 { return int64(samples[i].Value.Uint64()) }
+	usedBytes := bytes(0) - bytes(1) - bytes(2)
+	liveBytes, cycle := Live()
+	return Usage{UsedBytes: usedBytes, NeededBytes: usedBytes - bytes(3) + liveBytes, Cycle: cycle}
+}
+
+// Collect returns when the present garbage is free.
+func (Runtime) Collect() { runtime.GC() }
+
+// AfterCollection calls f once after the next collection. So an idle process needs no timer. f must not block.
+func (Runtime) AfterCollection(f func()) {
+	runtime.AddCleanup(new(*byte), func(f func()) { f() }, f)
 }

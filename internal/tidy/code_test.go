@@ -42,7 +42,7 @@ var layers = strings.Fields(`
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
 	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/hll fsm
 
-	replica/changes replica/valuefile replica/cold replica/peer replica/machine replica
+	replica/memory replica/changes replica/valuefile replica/cold replica/peer replica/machine replica
 
 	server/netpoll server/config server/pubsub server/stats server/status server
 
@@ -101,7 +101,7 @@ var allowedInPure = strings.Fields(`bufio bytes cmp crypto/sha1 crypto/sha256 cr
 
 // mayStartGoroutines lists the directories that may contain go statements.
 var mayStartGoroutines = strings.Fields(`
-	replica replica/peer server server/netpoll server/pubsub admin/client node node/nodetest
+	replica replica/memory replica/peer server server/netpoll server/pubsub admin/client node node/nodetest
 	lab/sim/sweep lab/cluster bench cmd/redoubt`)
 
 // mayBeLong lists functions that may be longer than the limit, with the reason.

@@ -205,7 +205,7 @@ func TestASetWithLongMembersFitsIntoLittleMemory(t *testing.T) {
 		must(t, client, add...)
 	}
 	must(t, client, "SPOP", "set", "10000")
-	if _, err := client.Call("SPOP", "set", "30000"); err != resp.ErrorReply(resp.ErrTooManyChanges) {
+	if _, err := client.Call("SPOP", "set", "30000"); err != resp.ErrorReply(resp.ErrTooMuchMemory) {
 		t.Errorf("SPOP of a quarter of the heap: %v", err)
 	}
 	c.killAll()

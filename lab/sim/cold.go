@@ -19,6 +19,7 @@ import (
 type coldValues struct {
 	*cold.Store
 	budget   fsm.Budget
+	asks     int                     // for room, since the heap was full
 	failure  error                   // of a read
 	fetching map[*machine.Batch]bool // reads that have stepped aside
 }
@@ -46,7 +47,20 @@ func (n *node) openValues() (v *coldValues, err error) {
 func (n *node) configWith(v *coldValues) fsm.Config {
 	c := n.storeConfig()
 	c.Values, c.Budget = v.Values(), v.budget
+	c.MakeRoom = func(int, bool) bool { return n.hasRoom(v) }
 	return c
+}
+
+// hasRoom lets the heap be full now and then. It is so seldom that the next attempt of a read finds room.
+func (n *node) hasRoom(v *coldValues) bool {
+	const minAsks = 200
+	v.asks++
+	if v.asks < minAsks || n.rng.IntN(minAsks) > 0 {
+		return true
+	}
+	v.asks = 0
+	n.w.Marks.CommandFindsNoRoom.reach()
+	return false
 }
 
 // afterRead passes the result of ApplierHooks.Beside back. Values take as long as any other use of the disk, so entries

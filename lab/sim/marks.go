@@ -176,6 +176,7 @@ type Marks struct {
 	DryRun                      Mark `is:"a node makes a dry run in the middle of an entry"`
 	ValueReadFailed             Mark `is:"a value cannot be read"`
 	ValueDamaged                Mark `is:"a damaged value is found"`
+	CommandFindsNoRoom          Mark `is:"a command runs again because the heap is full"`
 	ValuesFindNoRoom            Mark `is:"the disk is too full for values"`
 	ThinSnapshotLoaded          Mark `is:"a node starts from a snapshot that leaves out values"`
 	ValuesFreed                 Mark `is:"a value file is deleted"`

@@ -13,6 +13,7 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
+	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/internal/heap"
 	"redoubt/internal/humanize"
@@ -38,6 +39,10 @@ func Fit(c *config.Settings, log *slog.Logger) error {
 	}
 	LimitMemory(c.ProcessBytes, log)
 	c.FitHeap(heap.LimitBytes())
+	if c.HeapBytes > 0 && c.HeapBytes < fsm.MinNodeBytes/10*9 {
+		log.Warn("a node needs "+humanize.Bytes(fsm.MinNodeBytes)+" of memory: with less, heavy load can get it killed",
+			"event", "memory")
+	}
 	c.FitVolume()
 	if dataBytes > 0 {
 		fitData(c, dataBytes, log)

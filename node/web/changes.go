@@ -58,7 +58,8 @@ func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) *problem {
 	if err := s.config.Server.CheckPosition(q.after, q.history); err != nil {
 		return feedProblem(err, s.config.Server.PositionHistory())
 	}
-	reader := s.config.Changes.Read(q.after, q.filter)
+	reader, release := s.config.Server.ReadChanges(q.after, q.filter, r.Context().Done())
+	defer release()
 	found, _, err := reader.Next() // an error can still be the whole response
 	if err != nil {
 		return feedProblem(err, s.config.Server.PositionHistory())
@@ -70,6 +71,7 @@ func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) *problem {
 	st.buffers = s.buffersOf(w, r)
 	for wantsMore := true; wantsMore && err == nil && s.config.Server.MayReadChanges(user, q.filter.Databases) == nil; {
 		wantsMore = st.add(found)
+		release()
 		if err = st.send(); err == nil && wantsMore {
 			found, err = s.nextChanges(r.Context(), reader, st)
 		}

@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/bigbytes"
+	"redoubt/replica/memory"
 	"redoubt/wal"
 )
 
@@ -17,11 +20,9 @@ type Config struct {
 	Dir       string // used by the feed only
 	Retention Retention
 	Log       *slog.Logger
-	HeapBytes int64 // the memory of the node; 0: it has no limit
+	Heap      *memory.Heap // optional
 	// Short is optional. The feed calls it before it waits for a descriptor, as wal.WithRetry does.
 	Short func(error)
-	// Allocate returns the memory into which a reader reads, like make. It may block. Optional.
-	Allocate func(bytes int) []byte
 }
 
 // Retention limits the size and the age of a feed. Zero means no limit. The feed deletes whole files
@@ -37,11 +38,8 @@ const (
 	// memory and copies all of it for each further frame.
 	segmentBytes, minSegmentBytes = 256 << 10, 64 << 10
 	segmentsKept                  = 16
-	// maxWaitingBytes may wait for the disk, or 1/heapDivisor of a small heap. Above this, the applier waits too.
-	maxWaitingBytes, heapDivisor = 64 << 20, 16
-	// The changes of one entry may take 1/entryDivisor of the heap, besides the longest. More of them become a gap.
-	// Otherwise the kernel would kill the node, and again at each start.
-	entryDivisor, minEntryBytes = 8, 8 << 20
+	// maxWaitingBytes may wait for the disk, or less on a small node. Above this, the applier waits too.
+	maxWaitingBytes = 64 << 20
 	// gatherPause is the time between two small frames. One write per log entry would cost too
 	// much.
 	gatherPause = 20 * time.Millisecond
@@ -106,9 +104,7 @@ type sealed struct {
 
 // New returns a feed. Open must be called next.
 func New(c Config) *Feed {
-	if c.Allocate == nil {
-		c.Allocate = func(bytes int) []byte { return make([]byte, bytes) }
-	}
+	c.Heap = cmp.Or(c.Heap, memory.NewHeap(0, nil))
 	f := &Feed{
 		config: c, segmentBytes: segmentBytes, maxWaiting: maxWaitingBytes, retryPause: retryPause,
 		maxEntryBytes: math.MaxInt,
@@ -117,9 +113,9 @@ func New(c Config) *Feed {
 	if c.Retention.Bytes > 0 {
 		f.segmentBytes = int(max(min(segmentBytes, c.Retention.Bytes/segmentsKept), minSegmentBytes))
 	}
-	if c.HeapBytes > 0 {
-		f.maxWaiting = int(min(maxWaitingBytes, c.HeapBytes/heapDivisor))
-		f.maxEntryBytes = int(min(max(minEntryBytes, c.HeapBytes/entryDivisor), math.MaxInt))
+	if plan := c.Heap.Plan(); plan.HeapBytes > 0 {
+		f.maxWaiting = int(min(maxWaitingBytes, plan.InFlightBytes/2))
+		f.maxEntryBytes = int(min(plan.MaxChangesBytes(), math.MaxInt))
 	}
 	f.frameBytes = f.segmentBytes
 	f.moved.L = &f.mu
@@ -218,7 +214,7 @@ func (f *Feed) Changed(c *fsm.Change) {
 	if c.Index != g.newest {
 		g.olderBytes, g.olderChanges, g.longestBytes = len(g.frame), g.changes, 0
 	}
-	if len(g.frame)-g.olderBytes-g.longestBytes > f.maxEntryBytes {
+	if len(g.frame)-g.olderBytes-g.longestBytes > f.maxEntryBytes || !f.growFor(c) {
 		f.config.Log.Warn("the feed drops the changes of one command, because they need too much memory",
 			"event", "changes", "index", c.Index, "limit_bytes", f.maxEntryBytes)
 		f.dropEntry(c.Index)
@@ -229,6 +225,23 @@ func (f *Feed) Changed(c *fsm.Change) {
 	g.longestBytes = max(g.longestBytes, len(g.frame)-before)
 	g.changes++
 	g.newest = c.Index
+}
+
+// growFor makes room in a long frame for a change. It returns false if the node has no memory for that. A gap is better
+// than a node that the kernel kills, and again at each start.
+func (f *Feed) growFor(c *fsm.Change) bool {
+	g, heap := &f.growing, f.config.Heap
+	need := len(g.frame) + maxEncodedBytes(c)
+	if need <= cap(g.frame) || need < longFrameBytes {
+		return true
+	}
+	capacity := max(need, cap(g.frame)/4*5)
+	isNeeded := int64(need) <= heap.Plan().CommandBytes
+	if !heap.MakeRoom(capacity, isNeeded) && !isNeeded {
+		return false
+	}
+	g.frame = bigbytes.WithCapacity(g.frame, capacity)
+	return true
 }
 
 // Reached is called when all changes up to index were added.

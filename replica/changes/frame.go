@@ -51,6 +51,16 @@ func appendChange(dst []byte, c *fsm.Change) []byte {
 	return dst
 }
 
+// maxEncodedBytes bounds what appendChange appends.
+func maxEncodedBytes(c *fsm.Change) int {
+	const numbers = 8
+	n := numbers*binary.MaxVarintLen64 + len(c.Event) + len(c.Key)
+	for _, arg := range c.Command {
+		n += binary.MaxVarintLen32 + len(arg)
+	}
+	return n
+}
+
 // sealFrame completes a frame.
 func sealFrame(frame []byte, h header) {
 	binary.LittleEndian.PutUint64(frame[8:], h.after)

@@ -16,6 +16,9 @@ import (
 // own files, so it never delays the writer. It has a file only during Next, because thousands of
 // readers may wait.
 type Reader struct {
+	// Allocate returns the memory into which the reader reads. The caller may replace it by a function that waits.
+	Allocate func(bytes int) []byte
+
 	feed   *Feed
 	filter Filter
 	at     Position
@@ -42,7 +45,7 @@ func (f *Feed) Now() Position {
 
 // Read returns a reader for the changes after a position.
 func (f *Feed) Read(after Position, filter Filter) *Reader {
-	return &Reader{feed: f, filter: filter, at: after}
+	return &Reader{Allocate: f.config.Heap.Allocate, feed: f, filter: filter, at: after}
 }
 
 // At returns the position up to which the reader has read. Another reader, also on another node,
@@ -238,7 +241,7 @@ func (r *Reader) nextFrame(s *segment) (frame, error) {
 // read returns n bytes of the file, which has end bytes. They are never overwritten.
 func (r *Reader) read(at, n, end int64) ([]byte, error) {
 	if at < r.windowAt || at+n > r.windowAt+int64(len(r.window)) {
-		window := r.feed.config.Allocate(int(max(n, min(windowBytes, end-at))))
+		window := r.Allocate(int(max(n, min(windowBytes, end-at))))
 		if _, err := r.file.ReadAt(window, at); err != nil {
 			return nil, err
 		}

@@ -58,12 +58,6 @@ func Open(dir wal.Dir, o Options) (*Store, error) {
 	return s, nil
 }
 
-// Budget returns how a keyspace uses a heap of some size; 0: no limit.
-func Budget(heapBytes int64) fsm.Budget { return fsm.BudgetFor(MaxPinnedBytes(heapBytes)) }
-
-// MaxPinnedBytes returns how much of a heap the keys may take. During a snapshot the cache gives them more.
-func MaxPinnedBytes(heapBytes int64) int64 { return heapBytes / 2 }
-
 // Scratch lets a program hold a state that is larger than its heap. It sets the Values and the Budget of c. The files
 // are in a directory, but have no names. They end with release, or when c is garbage.
 //
@@ -71,9 +65,17 @@ func MaxPinnedBytes(heapBytes int64) int64 { return heapBytes / 2 }
 func Scratch(directory string, heapBytes int64, c *fsm.Config) (release func()) {
 	dir := wal.Dir{Path: cmp.Or(directory, os.Getenv("TMPDIR"), "/var/tmp"), FS: wal.OS()}
 	files := valuefile.Options{ScratchName: ".redoubt-" + rand.Text() + "-"}
-	s, _ := Open(dir, Options{Files: files, CacheBytes: heapBytes / 8}) // it reads nothing
-	c.Values, c.Budget = s.Values(), Budget(heapBytes)
+	plan := fsm.PlanMemory(heapBytes)
+	s, _ := Open(dir, Options{Files: files, CacheBytes: plan.InFlightBytes}) // it reads nothing
+	c.Values, c.Budget = s.Values(), plan.Budget()
 	return s.Files.Close
+}
+
+// CacheBytes returns the memory of the cache.
+func (s *Store) CacheBytes() int64 {
+	s.cache.mu.Lock()
+	defer s.cache.mu.Unlock()
+	return s.cache.bytes()
 }
 
 // SetCacheBytes returns when the cache is within a new limit.

@@ -23,6 +23,8 @@ type lane struct {
 	queue  []*Batch // that have not started
 	isBusy bool
 	kill   chan struct{} // ends the script of the read that runs; nil if it has none
+
+	hasNoMoreRoom bool // no more values can give way to the next read
 }
 
 // endRead reports that a lane is free.
@@ -87,6 +89,7 @@ func (a *Applier) readView(b *Batch) {
 	b.Index, b.Term, b.Members = a.index, a.term, a.members
 	a.hooks.Beside(func() ApplyItem {
 		b.View(view)
+		view.LetGo()
 		b.finish()
 		return EndView{view}
 	})
@@ -107,7 +110,7 @@ func (a *Applier) nextLongRead(l *lane) {
 	view, seed := a.store.ViewFor(b.Commands), a.seed
 	l.queue[0] = nil
 	l.queue, l.isBusy = l.queue[1:], true
-	limits := fsm.ReadLimits{Steps: fsm.AllSteps}
+	limits := fsm.ReadLimits{Steps: fsm.AllSteps, NeedsRoom: !l.hasNoMoreRoom}
 	if l == &a.fast {
 		limits = fsm.ReadLimits{Steps: fastLaneSteps, RepliesAreFree: true}
 	} else if slices.ContainsFunc(b.Commands, func(c fsm.Command) bool { return c.RunsScripts() }) {
@@ -120,6 +123,7 @@ func (a *Applier) nextLongRead(l *lane) {
 		if end.settled, ok = b.read(view, seed, limits); !ok {
 			end.tooLong = b
 		}
+		view.LetGo()
 		return end
 	})
 }
@@ -150,9 +154,14 @@ func (a *Applier) killScript() bool {
 func (a *Applier) endRead(end *endRead) {
 	a.store.EndView(end.view)
 	release(end.settled)
-	end.lane.isBusy, end.lane.kill = false, nil
-	if end.tooLong != nil {
+	end.lane.isBusy, end.lane.kill, end.lane.hasNoMoreRoom = false, nil, false
+	switch {
+	case end.tooLong == nil:
+	case end.lane == &a.fast:
 		a.enter(&a.slow, end.tooLong)
+	default: // It has found no room. Pages can give way only now, because its view had them.
+		a.slow.hasNoMoreRoom = !a.store.GiveWay(end.view.WantedBytes())
+		a.slow.queue = slices.Insert(a.slow.queue, 0, end.tooLong)
 	}
 	a.nextLongRead(end.lane)
 }

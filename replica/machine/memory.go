@@ -47,7 +47,10 @@ func (l *memoryLimits) applied(a *Applied) {
 
 // takesEntry reports whether all members have the memory for the entry of b.
 func (l *memoryLimits) takesEntry(b *Batch) bool {
-	maxBytes := fsm.MaxEntryBytes(int64(l.pinned.inForce))
+	if l.pinned.inForce == 0 {
+		return true
+	}
+	maxBytes := fsm.PlanForKeys(int64(l.pinned.inForce)).WithKeys(int64(l.pinned.used)).MaxEntryBytes()
 	if int64(len(b.entry)) < maxBytes/(fsm.ArgumentBytes+1) { // an argument takes a byte at least
 		return true
 	}

@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"redoubt/fsm"
 	"redoubt/wal"
 )
 
@@ -38,12 +39,9 @@ func (s *Settings) FitVolume() {
 	}
 }
 
-// heapFraction: a quarter of the heap is the measure for the limits of clients.
-const heapFraction = 4
-
 // FitHeap derives the defaults that follow from the memory of the node; 0: it has no limit. FitVolume comes after it.
 func (s *Settings) FitHeap(heapBytes int64) {
-	s.HeapBytes, s.DefaultMemoryBytes = heapBytes, heapBytes/heapFraction
+	s.HeapBytes, s.DefaultMemoryBytes = heapBytes, fsm.PlanMemory(heapBytes).MaxClientBytes()
 	if s.Derives("maxmemory") {
 		s.MaxMemoryBytes = s.DefaultMemoryBytes
 	}

@@ -16,7 +16,7 @@ type Machine struct {
 	instructions int64 // that may be executed until the next poll
 	reserve      int64 // the rest of the limit
 	poll         func()
-	makeRoom     func(bytes int) bool
+	makeRoom     func(bytes int)
 	surcharges   bool
 	memory       memory
 	lastID       uint64
@@ -35,8 +35,8 @@ type Limits struct {
 	Surcharges   bool // see Machine.Surcharge
 	// Poll is called every few milliseconds, and may panic. It may be nil.
 	Poll func()
-	// MakeRoom is called before a long allocation. The run goes on whatever it returns. It may be nil.
-	MakeRoom func(bytes int) (fits bool)
+	// MakeRoom gets the length of new memory before it is allocated. Like Poll, it may panic or be nil.
+	MakeRoom func(bytes int)
 }
 
 // Phase is the phase in which an object is created. tostring shows the numbers of objects.

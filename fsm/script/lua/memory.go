@@ -13,6 +13,8 @@ type memory struct {
 	mark    uint32
 	queue   []Value
 	strings map[unsafe.Pointer]struct{}
+
+	unannounced int // see Limits.MakeRoom
 }
 
 const (
@@ -35,13 +37,15 @@ func (m *Machine) Alloc(n int) {
 	if u.fresh > u.trigger {
 		m.countMemory(int64(n))
 	}
-	if n >= longBytes && m.makeRoom != nil {
+	u.unannounced += n
+	if u.unannounced >= announcedBytes && m.makeRoom != nil {
+		n, u.unannounced = u.unannounced, 0
 		m.makeRoom(n)
 	}
 }
 
-// longBytes is the least allocation for Limits.MakeRoom.
-const longBytes = 1 << 20
+// announcedBytes is the least sum of allocations for Limits.MakeRoom.
+const announcedBytes = 4 << 10
 
 // MemoryBytes estimates the memory that the run uses, including recent garbage.
 func (m *Machine) MemoryBytes() int64 { return m.memory.limit - m.memory.trigger + m.memory.fresh }

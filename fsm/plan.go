@@ -1,0 +1,133 @@
+package fsm
+
+// MemoryPlan divides the heap of a node. All that follows from the size of the heap stands in this file.
+//
+// The shares are what each part can have when all parts need theirs at once, and their sum is HeapBytes. Values use
+// whatever the others do not need at the moment, and give it back, see package replica/memory.
+//
+// The limits of commands follow from the plan of the smallest member. So a change here needs a new command level.
+type MemoryPlan struct {
+	HeapBytes int64 // 0: there is no limit, and all shares are 0
+
+	KeyBytes      int64 // keys and all else that cannot leave the memory, see Store.PinnedBytes
+	OverheadBytes int64 // of the keys: gaps in pages and between them, and the table for LRU and LFU
+	CommandBytes  int64 // one command, and what commands leave behind: blocked clients, scripts and ids
+	InFlightBytes int64 // requests, entries and replies
+	ValueBytes    int64 // changed values and the cache
+	RuntimeBytes  int64 // the program, its fixed buffers, and garbage
+}
+
+const (
+	// MinNodeBytes is the least memory of a process for which the plan holds.
+	MinNodeBytes = 128 << 20
+
+	// The shares, in parts. A part is a sixteenth of a large heap.
+	keyParts, overheadParts, commandParts, inFlightParts, valueParts = 8, 3, 2, 1, 1
+
+	plannedParts = keyParts + overheadParts + commandParts + inFlightParts + valueParts
+	// The runtime gets the last part. In a small heap it gets minRuntimeBytes, up to a quarter.
+	minRuntimeBytes = 28 << 20
+	// minPartBytes keeps the limits of commands usable in a heap that is far too small.
+	minPartBytes = 4 << 20
+)
+
+// PlanMemory returns the plan for a heap whose keys are at their limit.
+func PlanMemory(heapBytes int64) MemoryPlan {
+	plannedBytes := heapBytes - min(minRuntimeBytes, heapBytes/4)
+	return newPlan(heapBytes, min(heapBytes/2, plannedBytes/plannedParts*keyParts))
+}
+
+// PlanForKeys returns the plan with these KeyBytes. The log has only this number, see Settings.MaxPinnedBytes.
+func PlanForKeys(keyBytes int64) MemoryPlan {
+	plannedBytes := keyBytes / keyParts * plannedParts
+	return newPlan(max(2*keyBytes, plannedBytes+min(minRuntimeBytes, plannedBytes/3)), keyBytes)
+}
+
+func newPlan(heapBytes, keyBytes int64) MemoryPlan {
+	part := keyBytes / keyParts
+	return MemoryPlan{
+		HeapBytes:     heapBytes,
+		KeyBytes:      keyBytes,
+		OverheadBytes: overheadParts * part,
+		CommandBytes:  commandParts * part,
+		InFlightBytes: inFlightParts * part,
+		ValueBytes:    valueParts * part,
+		RuntimeBytes:  heapBytes - keyBytes - (plannedParts-keyParts)*part,
+	}
+}
+
+// WithKeys returns the plan while the keys take pinnedBytes. Commands and bytes in flight get what the keys leave.
+// Keys that pass their limit take up to one part of these two.
+func (p MemoryPlan) WithKeys(pinnedBytes int64) MemoryPlan {
+	unusedBytes := max(p.KeyBytes-pinnedBytes, -p.partBytes())
+	overheadBytes := unusedBytes / keyParts * overheadParts
+	p.KeyBytes -= unusedBytes
+	p.CommandBytes += unusedBytes
+	p.OverheadBytes -= overheadBytes
+	p.InFlightBytes += overheadBytes
+	return p
+}
+
+func (p MemoryPlan) partBytes() int64 { return p.ValueBytes / valueParts }
+
+// addedBytes is what a part lacks to minPartBytes.
+func (p MemoryPlan) addedBytes() int64 { return max(0, minPartBytes-p.partBytes()) }
+
+// The following limits divide the shares.
+
+// keyOvershootBytes is how far the keys may pass their limit, because eviction and refusals come a moment late.
+func keyOvershootBytes(keyBytes int64) int64 { return max(keyBytes/keyParts, minPartBytes) }
+
+// MaxCommandBytes limits the sum of what one command or transaction computes, replies and reports.
+func (p MemoryPlan) MaxCommandBytes() int64 { return p.CommandBytes + commandParts*p.addedBytes() }
+
+// MaxKeptBytes limits each of these: blocked clients, scripts and functions, and the ids of REDOUBT ONCE. So together
+// they leave half of CommandBytes.
+func (p MemoryPlan) MaxKeptBytes() int64 { return p.MaxCommandBytes() / 6 }
+
+// MaxScriptBytes limits the variables of a script. They may need three times as much for a moment.
+func (p MemoryPlan) MaxScriptBytes() int64 { return p.MaxCommandBytes() / 3 }
+
+// MaxEntryBytes limits a write, with ArgumentBytes for each argument. It becomes values and reports. The log and the
+// messages may have a few more entries of this length.
+func (p MemoryPlan) MaxEntryBytes() int64 {
+	return min(p.MaxCommandBytes()/2, p.InFlightBytes+p.addedBytes(), max(p.HeapBytes/12, 2*minPartBytes))
+}
+
+// MaxClientBytes is the default of maxmemory-clients, and so the longest reply. It is about InFlightBytes without keys.
+// Clients can have more than InFlightBytes only while nobody else needs that memory.
+func (p MemoryPlan) MaxClientBytes() int64 { return p.HeapBytes / 4 }
+
+// MaxArguments limits those of one command.
+func (p MemoryPlan) MaxArguments() int64 { return p.MaxClientBytes() / 2 / ArgumentBytes }
+
+// MaxChangesBytes limits what the feed takes of one entry, besides the longest change. It makes a copy of them.
+func (p MemoryPlan) MaxChangesBytes() int64 { return max(p.MaxClientBytes()/2, 2*minPartBytes) }
+
+// MaxQuickReadBytes limits a read that runs beside others, see ReadLimits.Steps.
+func (p MemoryPlan) MaxQuickReadBytes() int64 { return max(p.partBytes(), longBytes) }
+
+// MaxDryRunBytes limits each of the four things that a dry run allocates.
+func (p MemoryPlan) MaxDryRunBytes() int64 { return p.MaxCommandBytes() / 8 }
+
+// GarbageBytes is what values leave free, so that the collector does not run all the time.
+func (p MemoryPlan) GarbageBytes() int64 { return max(p.partBytes(), p.RuntimeBytes*2/5) }
+
+// MinCacheBytes is the quarter of ValueBytes that Budget leaves.
+func (p MemoryPlan) MinCacheBytes() int64 { return p.ValueBytes / 4 }
+
+// Budget returns the budget of a keyspace. Its pool is the share of the keys, until Budget.Pool measures the heap.
+func (p MemoryPlan) Budget() Budget {
+	return Budget{PoolBytes: p.KeyBytes, BufferBytes: p.ValueBytes / 4, CommandBytes: p.ValueBytes / 2}
+}
+
+// leastPlan returns the plan of the member with the least memory.
+func (s *Settings) leastPlan() MemoryPlan { return PlanForKeys(s.MaxPinnedBytes()) }
+
+// plan returns the plan of that member for the present keys.
+func (s *state) plan() MemoryPlan { return s.settings.leastPlan().WithKeys(s.space.PinnedBytes()) }
+
+// followsPlan reports whether the limits of commands follow from plan. Otherwise see limits_level4.go.
+func (s *state) followsPlan() bool {
+	return s.level >= levelMemoryPlan && s.settings.MaxPinnedBytes() > 0
+}

@@ -1,0 +1,122 @@
+package fsm
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"redoubt/resp"
+)
+
+func TestSharesAddUpToTheHeap(t *testing.T) {
+	for heapBytes := int64(MinNodeBytes / 10 * 9); heapBytes < 1<<40; heapBytes += heapBytes/7 + 1 {
+		full := PlanMemory(heapBytes)
+		if ofLog := PlanForKeys(full.KeyBytes); ofLog.HeapBytes > heapBytes || ofLog.HeapBytes < heapBytes-16 {
+			t.Errorf("the log turns a heap of %d bytes into %d", heapBytes, ofLog.HeapBytes)
+		}
+		for pinnedBytes := int64(0); pinnedBytes < heapBytes; pinnedBytes += heapBytes / 20 {
+			p, sum := full.WithKeys(pinnedBytes), int64(0)
+			for _, share := range []int64{
+				p.KeyBytes, p.OverheadBytes, p.CommandBytes, p.InFlightBytes, p.ValueBytes, p.RuntimeBytes,
+			} {
+				sum += max(0, share)
+			}
+			budget := p.Budget()
+			for rule, holds := range map[string]bool{
+				"the shares add up":          sum == heapBytes,
+				"a command fits its share":   p.MaxCommandBytes() == p.CommandBytes,
+				"a script has room to work":  3*p.MaxKeptBytes()+p.MaxScriptBytes() < p.CommandBytes,
+				"an entry fits its share":    p.MaxEntryBytes() <= p.InFlightBytes,
+				"the values fit their share": budget.BufferBytes+budget.CommandBytes+p.MinCacheBytes() <= p.ValueBytes,
+				"the garbage fits its share": p.GarbageBytes() <= p.RuntimeBytes,
+			} {
+				if !holds {
+					t.Fatalf("not true: %s, in %+v", rule, p)
+				}
+			}
+		}
+	}
+}
+
+// Otherwise each full cache would be too small after an upgrade.
+func TestKeysOfALargeNodeHaveHalfOfItsHeap(t *testing.T) {
+	for _, heapBytes := range []int64{512 << 20 / 10 * 9, 1<<30 + 7, 1 << 40} {
+		if keyBytes := PlanMemory(heapBytes).KeyBytes; keyBytes != heapBytes/2 {
+			t.Errorf("%d of %d bytes", keyBytes, heapBytes)
+		}
+	}
+}
+
+// Each of these commands takes 12 MB or more, in its own way. They share one limit, which follows the keys.
+func TestCommandsGetTheMemoryThatTheKeysLeave(t *testing.T) {
+	const fill = `local r, v = redis.call, ('v'):rep(900)
+		for i = ARGV[1], ARGV[1] + 999 do r('rpush', 'list', v) r('sadd', 'set', v .. i) r('set', i, v) end`
+	filled, names := newest(Config{}), ""
+	for first := 0; first < 14_000; first += 1000 {
+		executeWords(filled, []string{"EVAL", fill, "0", fmt.Sprint(first)})
+	}
+	for i := range 14_000 {
+		names += fmt.Sprint(" ", i)
+	}
+	for _, args := range [][]string{
+		strings.Fields("LPOP list 7000"),
+		strings.Fields("SPOP set 4500"),
+		strings.Fields("SORT list ALPHA LIMIT 13000 1 STORE result"),
+		strings.Fields("COPY list list DB 1"),
+		strings.Fields("BITOP OR result" + names),
+		{"EVAL", "return #string.rep('x', 4e6)", "0"},
+		{"EVAL", "for i = 1, 9 do redis.call('publish', 'c', string.rep('x', 1e6)) end", "0"},
+	} {
+		for unusedBytes, isRefused := range map[int64]bool{1 << 20: true, 32 << 20: false} {
+			s := fork(filled)
+			s.settings[maxPinned] = uint64(s.PinnedBytes() + unusedBytes)
+			s.settings[scriptMaxMemory] = uint64(1<<64 + automatic)
+			before := s.space.Digest()
+			reply, _ := executeWords(s, args)
+			if reply[0] == '-' != isRefused || isRefused && s.space.Digest() != before {
+				t.Errorf("%.60s with %d unused bytes: %.100q", strings.Join(args, " "), unusedBytes, reply)
+			}
+		}
+	}
+}
+
+func TestAWriteRunsAgainUntilValuesHaveGivenWay(t *testing.T) {
+	for _, line := range []string{"SORT list ALPHA STORE result", "LPOP list 2000", "EVAL return#('x'):rep(2e6) 0"} {
+		const neededBytes = 3 << 20
+		var s *Store
+		isShort, hasOverdrawn := false, false
+		s = newest(Config{Values: &valuesElsewhere{}, Budget: Budget{PoolBytes: 1 << 30}, MakeRoom: func(int, bool) bool {
+			fits := !isShort || s.ColdBytes() >= neededBytes
+			hasOverdrawn = hasOverdrawn || !fits && !s.room.mayEnd
+			return fits
+		}})
+		roomy := newest(Config{})
+		for _, each := range []*Store{s, roomy} {
+			const fill = "for i = 1, 20000 do redis.call('set', i, ARGV[1]) end " +
+				"for i = 1, 3000 do redis.call('rpush', 'list', ARGV[1] .. i) end"
+			executeWords(each, []string{"EVAL", fill, "0", strings.Repeat("v", 900)})
+		}
+		isShort = true
+		reply, _ := executeWords(s, strings.Fields(line))
+		want, _ := executeWords(roomy, strings.Fields(line))
+		if reply != want || s.Hash() != roomy.Hash() || s.Stats().Commands != roomy.Stats().Commands {
+			t.Errorf("%s has another result: %.100q", line, reply)
+		}
+		if hasOverdrawn || s.ColdBytes() < neededBytes || s.ColdBytes() > s.MemoryBytes()*2/3 {
+			t.Errorf("%s: overdrawn %t, %d of %d bytes are cold", line, hasOverdrawn, s.ColdBytes(), s.MemoryBytes())
+		}
+	}
+}
+
+func TestAReadSaysHowMuchRoomItWants(t *testing.T) {
+	s := storeWithHeap(Config{MakeRoom: func(int, bool) bool { return false }}, 800, 3)
+	for _, c := range commandsOf("GET k", "EVAL_RO return#redis.call('get','k') 0", "EVAL_RO return#('x'):rep(3e6) 0") {
+		reply := s.ReadPart([]Command{c}, 1, ReadLimits{Steps: AllSteps, NeedsRoom: true}, nil)
+		if len(reply) > 0 || s.Postponed() != 1 || s.WantedBytes() < 3e6 {
+			t.Errorf("%q: %.50q, it wants %d bytes", c.Args, reply, s.WantedBytes())
+		}
+		if reply := s.ReadBatch([]Command{c}, 1, nil); string(reply) != "-"+resp.ErrNoMemoryForRead+"\r\n" {
+			t.Errorf("%q in its last attempt: %.50q", c.Args, reply)
+		}
+	}
+}

@@ -1,0 +1,99 @@
+package fsm
+
+// The limits say what a command may take on every node. This file gets that memory on this node, whose values use all
+// that is free.
+//
+// The cache can give way at any time. Pages cannot, because the command may be reading any of them. So a command that
+// finds no room is undone, pages are spilled, and the command runs again. Its last attempt goes on in any case.
+//
+// Invariant: no result of a logged command depends on the number of its attempts.
+
+// askStepBytes is how much memory commands take before they ask for room.
+const askStepBytes = 256 << 10
+
+// room asks the node for the memory of commands. A nil room asks for nothing.
+type room struct {
+	makeRoom     func(bytes int, isNeeded bool) (fits bool) // see Config
+	takeFunc     func(bytes int)                            // take, so that a script needs no allocation for it
+	stepBytes    int
+	unaskedBytes int
+	askedBytes   int64 // in this attempt
+	mayEnd       bool  // the attempt ends with noRoom if there is none
+}
+
+// noRoom is the panic that ends an attempt.
+type noRoom struct{}
+
+// errNoRoom stands for noRoom among the texts of errors. No client gets it.
+const errNoRoom = "no room"
+
+// newRoom returns a room. With asksAlways, which is for tests, each allocation asks.
+func newRoom(makeRoom func(bytes int, isNeeded bool) bool, asksAlways bool) *room {
+	r := &room{makeRoom: makeRoom}
+	r.takeFunc = r.take
+	if !asksAlways {
+		r.stepBytes = askStepBytes
+	}
+	return r
+}
+
+// take is called before an allocation.
+func (r *room) take(bytes int) {
+	if r == nil {
+		return
+	}
+	r.unaskedBytes += bytes
+	if r.unaskedBytes >= r.stepBytes {
+		r.ask()
+	}
+}
+
+// ask also finds memory that nobody has counted, because the node measures its heap.
+func (r *room) ask() {
+	if r == nil || r.makeRoom == nil {
+		return
+	}
+	bytes := r.unaskedBytes
+	r.unaskedBytes = 0
+	r.askedBytes += int64(bytes)
+	if !r.makeRoom(bytes, !r.mayEnd) && r.mayEnd {
+		r.mayEnd = false
+		panic(noRoom{})
+	}
+}
+
+func (r *room) beginAttempt(mayEnd bool) { r.askedBytes, r.mayEnd = 0, mayEnd }
+func (r *room) endAttempt()              { r.mayEnd = false }
+
+// wantedBytes returns the memory to free after noRoom. It doubles, so all attempts cost about twice the last one.
+func (r *room) wantedBytes() int64 { return 2 * max(r.askedBytes, askStepBytes) }
+
+// executeWithRoom executes a logged command within its limits, as withinLimits does.
+func (s *executor) executeWithRoom(c *Command, seeds *seeds, dst []byte) (out []byte, errText string) {
+	m := &s.meters.writes
+	unused, firstSeeds, arguments := m.meterCounts, *seeds, s.share.arguments
+	s.observer.saveCounters()
+	for wantedBytes, mayEnd := int64(0), c.Gone == nil; ; {
+		s.budget.begin()
+		s.room.beginAttempt(mayEnd)
+		out, errText = s.withinLimits(m, c, func() []byte { return s.executeWrite(c, seeds, dst) })
+		s.room.endAttempt()
+		if errText != errNoRoom {
+			return out, errText
+		}
+		m.meterCounts, *seeds, s.share.arguments = unused, firstSeeds, arguments
+		s.call = call{} // it has the reply of the attempt
+		s.observer.restoreCounters()
+		s.stopwatch.repeats()
+		wantedBytes = max(2*wantedBytes, s.room.wantedBytes())
+		mayEnd = s.space.GiveWay(wantedBytes)
+	}
+}
+
+// prepareRoom makes room for an allocation between two commands.
+func (s *executor) prepareRoom(bytes int) {
+	if makeRoom := s.room.makeRoom; bytes >= askStepBytes && makeRoom != nil && !makeRoom(bytes, false) {
+		s.space.GiveWay(int64(bytes))
+		makeRoom(bytes, false)
+	}
+}

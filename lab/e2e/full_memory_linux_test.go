@@ -1,0 +1,130 @@
+package e2e
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"redoubt/internal/await"
+	"redoubt/resp"
+)
+
+// fullMemory is a way to fill a node of 128 MB.
+type fullMemory struct {
+	name string
+	fill string // Lua for one i
+	most int    // the number of i, unless the node is full before
+}
+
+var fullMemories = []fullMemory{
+	{"keys at their limit", "redis.call('set', ('key:%040d'):format(i), ('v'):rep(30))", 1e7},
+	{"values that just fit", "redis.call('set', ('key:%040d'):format(i), ('v'):rep(900))", 50_000},
+	{"a full cache", "redis.call('set', ('key:%040d'):format(i), ('v'):rep(900))", 250_000},
+}
+
+// heavyLoad is sent by several clients at once. The node may refuse it, or close clients.
+type heavyLoad struct {
+	name     string
+	clients  int
+	isSlow   bool // the clients read no reply, and stay until the next load has ended
+	commands [][]string
+}
+
+func heavyLoads() []heavyLoad {
+	one := func(args ...string) [][]string { return [][]string{args} }
+	transaction := func(times int, args ...string) [][]string {
+		return slices.Concat(one("MULTI"), slices.Repeat(one(args...), times), one("EXEC"))
+	}
+	const eachKey = "for i = 1, redis.call('dbsize') do redis.call('%s', ('key:%%040d'):format(i)%s) end "
+	expire, persist := fmt.Sprintf(eachKey, "expire", ", 9999"), fmt.Sprintf(eachKey, "persist", "")
+	return []heavyLoad{
+		{"long requests", 20, false, one("SET", "long", strings.Repeat("v", 4<<20))},
+		{"many requests", 400, false, one("SET", "other", strings.Repeat("v", 200<<10))},
+		{"many arguments", 8, false, one(append([]string{"DEL"}, slices.Repeat([]string{"a"}, 300_000)...)...)},
+		{"long transactions", 8, false, transaction(50_000, "DEL", "a")},
+		{"many replies", 400, false, one("GET", "medium")},
+		{"many replies to writes", 400, false, one("GETEX", "medium", "PERSIST")},
+		{"long replies", 8, false, append(one("KEYS", "*"), transaction(50, "GETEX", "medium", "PERSIST")...)},
+		{"slow readers", 30, true, one("LRANGE", "list", "0", "9000")},
+		{"intermediate results", 3, false, append(one("SORT", "list", "ALPHA", "STORE", "sorted"), one("DEL", "sorted")...)},
+		{"variables", 2, false, slices.Concat(
+			one("EVAL_RO", "local t = {} for i = 1, 1e9 do t[i] = {i} end", "0"),
+			one("EVAL", "local t = {} for i = 1, 1e9 do t['k' .. i] = i end", "0"))},
+		{"messages", 1, false, one("EVAL", "for i = 1, 1e9 do redis.call('publish', 'c', ('m'):rep(900)) end", "0")},
+		{"all keys change beside a snapshot", 1, false, append(one("BGSAVE"), one("EVAL", expire+persist, "0")...)},
+		{"a slow export", 1, true, one("SYNC")},
+		{"all keys change and are restored", 1, false, one("EVAL", expire+"string.rep('x', 1e9)", "0")},
+	}
+}
+
+func (l *heavyLoad) send(t *testing.T, addr string) (end func()) {
+	var clients []*resp.Client
+	for range l.clients {
+		c, err := resp.Dial(addr, 4*await.Patience)
+		check(t, err)
+		clients = append(clients, c)
+	}
+	var running sync.WaitGroup
+	for _, c := range clients {
+		running.Go(func() {
+			for _, args := range l.commands {
+				c.Send(args...)
+			}
+			err := c.Flush()
+			for i := 0; i < len(l.commands) && err == nil && !l.isSlow; i++ {
+				_, err = c.Receive()
+			}
+		})
+	}
+	running.Wait()
+	return func() {
+		for _, c := range clients {
+			c.Close()
+		}
+	}
+}
+
+func (m *fullMemory) fillNode(t *testing.T, c *resp.Client) {
+	must(t, c, "SET", "medium", strings.Repeat("v", 500<<10))
+	pipelined(t, c, 15_000, func(i int) ([]string, string) { return []string{"RPUSH", "list", fmt.Sprintf("%900d", i)}, "" })
+	script := "for i = ARGV[1] + 1, ARGV[1] + 1000 do " + m.fill + " end"
+	for first := 0; first < m.most; first += 1000 {
+		_, err := c.Call("EVAL", script, "0", strconv.Itoa(first))
+		if resp.ErrorCode(err) == "OOM" {
+			must(t, c, "CONFIG", "SET", "maxmemory-policy", "allkeys-lru") // so that it takes the writes of the loads
+			must(t, c, "TOUCH", "medium", "list")
+			return
+		}
+		check(t, err)
+	}
+}
+
+// Whatever fills the memory and whatever clients send, the kernel never has to kill the node, also not in the replay.
+func TestFullMemorySurvivesEachLoad(t *testing.T) {
+	for i, memory := range fullMemories {
+		if testing.Short() && i >= 2 {
+			break
+		}
+		t.Run(memory.name, func(t *testing.T) {
+			c, client := smallNode(t)
+			memory.fillNode(t, client)
+			endEarlier := func() {}
+			for _, load := range heavyLoads() {
+				t.Log(load.name)
+				end := load.send(t, c.nodes[0].Addr)
+				endEarlier()
+				endEarlier = end
+				must(t, client, "DEL", "long", "other")
+				c.wantAllRunning()
+			}
+			endEarlier()
+			must(t, client, "SET", "last", "write")
+			c.killAll()
+			c.startAll()
+			wantReply(t, dialRedis(t, c.nodes[0].Addr), "STRLEN last", "5")
+		})
+	}
+}

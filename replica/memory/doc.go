@@ -1,0 +1,18 @@
+// Package memory keeps a node within its heap.
+//
+//	heap.go       the size of the pool, and the one place that makes room
+//	semaphore.go  bytes in flight
+//
+// fsm.MemoryPlan gives each part of a node a share. Most parts use little of theirs most of the time. So the pool gets
+// all that is free: it has the pages of the keyspace, and the cache of cold values has what they leave of it.
+//
+// The Heap does not add up estimates. After each garbage collection it reads what is really in use, with the gaps
+// between objects and with all that nobody counts. When others need memory, it gets that in this order:
+//
+//  1. The cache drops values.
+//  2. While a snapshot runs, writes wait for it. It frees the pages that they have copied.
+//  3. The keyspace spills values. A command that cannot wait for that is undone and runs again (fsm/room.go).
+//  4. Exports end, and the largest clients beyond their share are closed.
+//
+// None of this changes the result of a logged command.
+package memory

@@ -1,0 +1,325 @@
+package memory
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/internal/heap"
+)
+
+// Runtime measures the heap of a process that has only one node. See heap.Runtime.
+type Runtime interface {
+	Usage() heap.Usage
+	Collect()
+	AfterCollection(f func())
+}
+
+// Cache has the cold values that are in memory.
+type Cache interface {
+	CacheBytes() int64
+	SetCacheBytes(maxBytes int64)
+}
+
+const (
+	// LongBytes is the shortest allocation that waits for room.
+	LongBytes = 512 << 10
+	// maxWait is less than the time after which the sender closes a link that takes no data.
+	maxWait   = 2 * time.Second
+	waitPause = 25 * time.Millisecond
+	// holderGrace lets quick clients read their replies before any is closed.
+	holderGrace = 250 * time.Millisecond
+
+	// While memory is short, a snapshot must write snapshotPace bytes for each byte that the keyspace allocates.
+	snapshotPace  = 16
+	snapshotPause = time.Millisecond
+)
+
+// Heap gives out the memory of one node. All methods are safe for concurrent use.
+type Heap struct {
+	plan    fsm.MemoryPlan
+	runtime Runtime // nil: the pool keeps its first size, and all allocations fit
+
+	pageBytes    atomic.Int64 // of the keyspace
+	maxPageBytes atomic.Int64
+	wantedBytes  atomic.Int64 // of the allocation that waits
+
+	snapshots     atomic.Int64 // that run
+	snapshotBytes atomic.Int64 // that all of them have written
+
+	isOverdrawn atomic.Bool // the applier has waited in vain, a moment ago
+
+	keyBytes, pinnedBytes atomic.Int64 // see NoteKeys
+
+	mu            sync.Mutex
+	cache         Cache // nil before UseCache
+	poolBytes     int64
+	newBytes      int64  // that the keyspace has allocated since the newest collection
+	cycle         uint64 // the number of that collection
+	snapshotCycle uint64 // the newest one that may have seen the pages of a snapshot
+	spill         func() // nil: the node does not run
+	holders       map[*func()]bool
+}
+
+// NewHeap returns the Heap of a node with so many bytes; 0: there is no limit. runtime may be nil.
+func NewHeap(heapBytes int64, runtime Runtime) *Heap {
+	h := &Heap{plan: fsm.PlanMemory(heapBytes), holders: map[*func()]bool{}}
+	if heapBytes > 0 {
+		h.runtime = runtime
+	}
+	h.poolBytes = h.plan.Budget().PoolBytes
+	h.maxPageBytes.Store(h.poolBytes)
+	return h
+}
+
+// Plan returns the plan of this node.
+func (h *Heap) Plan() fsm.MemoryPlan { return h.plan }
+
+// NoteKeys records the limit of the keys in the cluster, and what they take.
+func (h *Heap) NoteKeys(keyBytes, pinnedBytes int64) {
+	h.keyBytes.Store(keyBytes)
+	h.pinnedBytes.Store(pinnedBytes)
+}
+
+// LeastInFlightBytes returns the present share of bytes in flight on the smallest member, or 0 if that is not known.
+func (h *Heap) LeastInFlightBytes() int64 {
+	return fsm.PlanForKeys(h.keyBytes.Load()).WithKeys(h.pinnedBytes.Load()).InFlightBytes
+}
+
+// InFlightBytes returns that share on this node.
+func (h *Heap) InFlightBytes() int64 { return h.plan.WithKeys(h.pinnedBytes.Load()).InFlightBytes }
+
+// UseCache returns the budget of the keyspace that shares the pool with a cache.
+func (h *Heap) UseCache(c Cache) fsm.Budget {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.cache = c
+	budget := h.plan.Budget()
+	if h.plan.HeapBytes > 0 {
+		budget.Pool = h.pool
+	}
+	return budget
+}
+
+// Watch follows the garbage collections until stop is called. spill must make the applier call Spill soon, and must
+// not block.
+func (h *Heap) Watch(spill func()) (stop func()) {
+	h.setSpill(spill)
+	if h.runtime != nil {
+		h.runtime.AfterCollection(func() { go h.collected() })
+	}
+	return func() { h.setSpill(nil) }
+}
+
+func (h *Heap) setSpill(spill func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.spill = spill
+}
+
+func (h *Heap) collected() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.spill != nil {
+		h.runtime.AfterCollection(func() { go h.collected() })
+		h.measure(0)
+	}
+}
+
+// OnExhausted makes the Heap call letGo when the pool has given way in vain, each time in a new goroutine.
+func (h *Heap) OnExhausted(letGo func()) (cancel func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.holders[&letGo] = true
+	return func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		delete(h.holders, &letGo)
+	}
+}
+
+// pool implements fsm.Budget.Pool.
+func (h *Heap) pool(pageBytes, newBytes int64) int64 {
+	h.pageBytes.Store(pageBytes)
+	if newBytes > 0 {
+		h.mu.Lock()
+		h.newBytes += newBytes
+		h.mu.Unlock()
+		h.awaitSnapshot(newBytes, 0)
+		h.MakeRoom(0, true)
+	}
+	return h.maxPageBytes.Load() - h.wantedBytes.Load()
+}
+
+// MakeRoom implements fsm.Config.MakeRoom. It prepares the heap for an allocation of a command, and reports whether
+// that fits.
+func (h *Heap) MakeRoom(bytes int, isNeeded bool) (fits bool) {
+	switch {
+	case h.tryAllocate(bytes, func() {}):
+		return true
+	case h.awaitSnapshot(int64(bytes), int64(bytes)) && h.tryAllocate(bytes, func() {}):
+		return true
+	case !isNeeded || h.isOverdrawn.Load():
+		return false
+	case h.await(bytes, func() {}):
+		return true
+	}
+	h.isOverdrawn.Store(true) // only the end of the command can help
+	time.AfterFunc(2*maxWait, func() { h.isOverdrawn.Store(false) })
+	return false
+}
+
+// Allocate is make for bytes in flight. It may wait for the applier, but not for ever: this very allocation may be
+// needed to commit earlier entries.
+func (h *Heap) Allocate(bytes int) (b []byte) {
+	allocate := func() { b = make([]byte, bytes) }
+	if bytes < LongBytes || !h.tryAllocate(bytes, allocate) && !h.await(bytes, allocate) {
+		allocate()
+	}
+	return b
+}
+
+// AwaitRoom is Allocate for a caller that allocates by itself.
+func (h *Heap) AwaitRoom(bytes int) {
+	if !h.tryAllocate(bytes, func() {}) {
+		h.await(bytes, func() {})
+	}
+}
+
+// await repeats tryAllocate while values are spilled, replies leave, and holders let go.
+func (h *Heap) await(bytes int, allocate func()) (fits bool) {
+	h.wantedBytes.Add(int64(bytes))
+	defer h.wantedBytes.Add(-int64(bytes))
+	for began := time.Now(); !fits && time.Since(began) < maxWait; {
+		if !h.askOthers(time.Since(began) >= holderGrace) {
+			return false
+		}
+		time.Sleep(waitPause)
+		fits = h.tryAllocate(bytes, allocate)
+	}
+	return fits
+}
+
+func (h *Heap) askOthers(isExhausted bool) (isRunning bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.wakeOthers(isExhausted)
+	return h.spill != nil
+}
+
+// wakeOthers asks the applier to spill, and the holders to let go if the heap is exhausted.
+func (h *Heap) wakeOthers(isExhausted bool) {
+	if h.spill != nil {
+		h.spill()
+	}
+	if isExhausted {
+		for letGo := range h.holders {
+			go (*letGo)()
+		}
+	}
+}
+
+// tryAllocate holds the lock during the allocation. Otherwise several would count on the same room.
+func (h *Heap) tryAllocate(bytes int, allocate func()) (fits bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	fits = h.makeRoom(int64(bytes))
+	if fits {
+		allocate()
+	}
+	return fits
+}
+
+// makeRoom is the only place that waits for a garbage collection. The runtime begins one only after an allocation, and
+// what the cache has dropped is free only then. That is too late for an allocation that passes the limit.
+func (h *Heap) makeRoom(bytes int64) (fits bool) {
+	if h.measure(0)+bytes <= h.plan.HeapBytes+h.plan.GarbageBytes()/4 || h.runtime == nil {
+		return true
+	}
+	h.fitCache(bytes)
+	for {
+		h.runtime.Collect()
+		cachedBytes := h.cacheBytes()
+		if h.measure(bytes) <= h.plan.HeapBytes {
+			return true
+		}
+		if h.cacheBytes() >= cachedBytes {
+			return false
+		}
+	}
+}
+
+// measure returns the size of the heap with its garbage and an allocation. After a collection it gives the pool a
+// new size.
+func (h *Heap) measure(bytes int64) (usedBytes int64) {
+	var usage heap.Usage
+	if h.runtime != nil {
+		usage = h.runtime.Usage()
+	}
+	if h.snapshots.Load() > 0 {
+		h.snapshotCycle = usage.Cycle + 1
+	}
+	if usage.Cycle != h.cycle {
+		h.cycle, h.newBytes = usage.Cycle, 0
+		h.resize(h.plan.HeapBytes - h.plan.GarbageBytes() - usage.NeededBytes)
+	}
+	h.fitCache(bytes)
+	return usage.UsedBytes + bytes
+}
+
+func (h *Heap) resize(freeBytes int64) {
+	h.poolBytes = h.pageBytes.Load() + h.cacheBytes() + freeBytes
+	isExhausted := h.spareBytes() < -h.plan.GarbageBytes()
+	if h.cycle > h.snapshotCycle || isExhausted { // no spill frees a page that a snapshot still needs
+		h.maxPageBytes.Store(h.poolBytes - h.plan.MinCacheBytes())
+	}
+	if h.spareBytes() < 0 {
+		h.wakeOthers(isExhausted)
+	}
+}
+
+// spareBytes returns the part of the pool that the cache can give.
+func (h *Heap) spareBytes() int64 { return h.poolBytes - h.pageBytes.Load() - h.plan.MinCacheBytes() }
+
+func (h *Heap) cacheBytes() int64 {
+	if h.cache == nil {
+		return 0
+	}
+	return h.cache.CacheBytes()
+}
+
+// fitCache gives the cache what the pages and an allocation leave of the pool.
+func (h *Heap) fitCache(bytes int64) {
+	if h.cache != nil {
+		h.cache.SetCacheBytes(h.plan.MinCacheBytes() + max(0, h.spareBytes()-max(bytes, h.wantedBytes.Load())))
+	}
+}
+
+// BeginSnapshot is called when a snapshot has taken its view. It must call SnapshotWrote for each piece, and end when
+// it holds no more pages. It must not wait for the applier meanwhile.
+func (h *Heap) BeginSnapshot() (end func()) {
+	h.snapshots.Add(1)
+	return sync.OnceFunc(func() { h.snapshots.Add(-1) })
+}
+
+// SnapshotWrote counts a piece of a snapshot.
+func (h *Heap) SnapshotWrote(bytes int64) { h.snapshotBytes.Add(bytes) }
+
+// awaitSnapshot lets a snapshot make up for takenBytes, while the pool has no room for wantedBytes. Each wait is short,
+// so writes slow down and do not stop.
+func (h *Heap) awaitSnapshot(takenBytes, wantedBytes int64) (hasWaited bool) {
+	until := h.snapshotBytes.Load() + snapshotPace*takenBytes
+	for h.snapshots.Load() > 0 && h.snapshotBytes.Load() < until && h.lacks(wantedBytes) {
+		time.Sleep(snapshotPause)
+		hasWaited = true
+	}
+	return hasWaited
+}
+
+func (h *Heap) lacks(bytes int64) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.measure(0)
+	return h.runtime != nil && h.spareBytes() < h.newBytes+bytes
+}

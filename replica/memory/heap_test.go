@@ -1,0 +1,215 @@
+package memory
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/internal/heap"
+)
+
+const mb = 1 << 20
+
+// process is the model of a node with a heap of 1,600 MB, of which 100 are for garbage. Its cache is always full.
+type process struct {
+	*Heap
+	budget fsm.Budget
+
+	mu                            sync.Mutex
+	pages, cached, other, garbage int64
+	usage                         heap.Usage
+}
+
+func newProcess(pagesMB, otherMB int64) *process {
+	p := &process{pages: pagesMB * mb}
+	p.Heap = NewHeap(1600*mb, p)
+	p.budget = p.UseCache(p)
+	p.budget.Pool(p.pages, 0)
+	p.Watch(func() {})
+	p.setOther(otherMB)
+	return p
+}
+
+// setOther changes the memory that nobody counts. A collection follows.
+func (p *process) setOther(megabytes int64) {
+	p.mu.Lock()
+	p.other = megabytes * mb
+	p.mu.Unlock()
+	p.Collect()
+	p.collected()
+}
+
+// spill does what the applier would.
+func (p *process) spill() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	spilled := max(0, p.pages-p.budget.Pool(p.pages, 0))
+	p.pages, p.garbage = p.pages-spilled, p.garbage+spilled
+	p.budget.Pool(p.pages, 0)
+}
+
+func (p *process) AfterCollection(func()) {}
+
+func (p *process) Collect() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.garbage, p.usage.NeededBytes = 0, p.pages+p.cached+p.other
+	p.usage.Cycle++
+}
+
+func (p *process) Usage() heap.Usage {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.usage.UsedBytes = p.pages + p.cached + p.other + p.garbage
+	return p.usage
+}
+
+func (p *process) CacheBytes() int64 { return p.cached }
+
+func (p *process) SetCacheBytes(maxBytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.garbage = max(0, p.garbage+p.cached-maxBytes)
+	p.cached = maxBytes
+}
+
+func TestPoolGetsWhatOthersLeave(t *testing.T) {
+	p := newProcess(1000, 0)
+	for _, step := range []struct{ otherMB, pagesMB, cachedMB int64 }{
+		{100, 1000, 400},
+		{450, 1000, 50}, // the cache gives way first
+		{700, 775, 25},
+		{100, 775, 625},
+	} {
+		p.setOther(step.otherMB)
+		p.spill()
+		if p.pages != step.pagesMB*mb || p.cached != step.cachedMB*mb {
+			t.Errorf("%+v: the pages have %d MB, and the cache %d", step, p.pages/mb, p.cached/mb)
+		}
+	}
+}
+
+func TestOnlyAnAllocationBeyondTheLimitWaitsForACollection(t *testing.T) {
+	for _, test := range []struct {
+		megabytes      int
+		collects, fits bool
+	}{
+		{100, false, true},
+		{400, true, true},
+		{600, true, false},
+	} {
+		p := newProcess(1000, 100)
+		before := p.Usage().Cycle
+		if fits := p.MakeRoom(test.megabytes*mb, false); fits != test.fits || p.Usage().Cycle > before != test.collects {
+			t.Errorf("%+v: fits is %t after %d collections", test, fits, p.Usage().Cycle-before)
+		}
+	}
+}
+
+func TestAllocationWaitsUntilValuesAreSpilled(t *testing.T) {
+	for _, spills := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			p, began := newProcess(1400, 50), time.Now()
+			if spills {
+				p.Watch(func() { go p.spill() })
+			}
+			p.AwaitRoom(300 * mb)
+			if waited := time.Since(began); waited == 0 || waited < maxWait != spills || p.MakeRoom(300*mb, false) != spills {
+				t.Errorf("spills is %t: it waits %v", spills, waited)
+			}
+		})
+	}
+}
+
+func TestWritesWaitForASnapshotOnlyWhileMemoryIsShort(t *testing.T) {
+	for copiedMB, waits := range map[int64]bool{100: false, 500: true} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newProcess(1000, 0)
+			defer p.BeginSnapshot()()
+			p.setOther(copiedMB)
+			poolBytes := make(chan int64, 1)
+			go func() { poolBytes <- p.budget.Pool(1000*mb, mb) }()
+			synctest.Wait()
+			if len(poolBytes) == 0 != waits {
+				t.Errorf("with %d MB of copies, waits is not %t", copiedMB, waits)
+			}
+			p.SnapshotWrote(snapshotPace * mb)
+			if got := <-poolBytes; got < 1000*mb {
+				t.Errorf("data that fit are spilled: the pool has %d MB", got/mb)
+			}
+		})
+	}
+}
+
+func TestHoldersLetGoLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, calls := newProcess(1000, 0), new(atomic.Int64)
+		p.OnExhausted(func() { calls.Add(1) })
+		p.OnExhausted(func() { t.Error("a holder is called after its end") })()
+		for _, step := range []struct{ otherMB, calls int64 }{{400, 0}, {550, 0}, {600, 1}} {
+			p.setOther(step.otherMB)
+			synctest.Wait()
+			if calls.Load() != step.calls {
+				t.Errorf("%+v: %d calls", step, calls.Load())
+			}
+		}
+	})
+}
+
+func TestACommandThatCannotEndGetsTheMemoryOfHolders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, began := newProcess(1000, 450), time.Now()
+		p.OnExhausted(func() { p.setOther(0) })
+		if p.MakeRoom(300*mb, false) || !p.MakeRoom(300*mb, true) || time.Since(began) < holderGrace {
+			t.Errorf("after %v the others have %d MB", time.Since(began), p.other/mb)
+		}
+	})
+}
+
+func TestAHeapThatStaysTooFullDoesNotStopTheApplier(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, began := newProcess(1700, 0), time.Now()
+		for range 100 {
+			p.MakeRoom(mb, true)
+		}
+		if waited := time.Since(began); waited != maxWait {
+			t.Errorf("it waits %v", waited)
+		}
+	})
+}
+
+func TestSemaphore(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		clients int
+		bytes   int
+		takes   time.Duration // each client, until it releases its permit
+		waits   time.Duration // the last one
+	}{
+		{"clients within the capacity do not wait", 10, 10, time.Minute, 0},
+		{"one client passes the capacity", 11, 10, time.Minute, 0},
+		{"others get their turns, however many they are", 101, 500, time.Second / 10, 10 * time.Second},
+		{"the turn of a slow client expires", 2, 500, time.Minute, time.Second},
+		{"many slow clients stop nobody for long", 100, 500, time.Minute, maxStall},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, began := NewSemaphore(func() int64 { return 100 }), time.Now()
+			var clients sync.WaitGroup
+			for range test.clients {
+				clients.Go(func() {
+					permit := s.Permit()
+					permit.Acquire(test.bytes, nil)
+					<-time.After(test.takes)
+					permit.Release()
+				})
+			}
+			clients.Wait()
+			if waited := time.Since(began) - test.takes; waited != test.waits || s.usedBytes.Load() != 0 {
+				t.Errorf("%s: the last one waits %v, and %d bytes stay", test.name, waited, s.usedBytes.Load())
+			}
+		})
+	}
+}
