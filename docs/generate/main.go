@@ -10,7 +10,7 @@ import (
 // pages are the functions that make the pages, by file.
 var pages = map[string]func() ([]byte, error){
 	"../COMMANDS.md":   commandsPage,
-	"../OPERATIONS.md": written("../OPERATIONS.md"),
+	"../OPERATIONS.md": written("../OPERATIONS.md", table{"plan", planTable}),
 	"../PROBLEMS.md":   written("../PROBLEMS.md"),
 	"../SETTINGS.md": written("../SETTINGS.md", table{"settings", settingsTable},
 		table{"parameters", parametersTable}, table{"metrics", metricsTable}),
