@@ -118,7 +118,10 @@ func (p MemoryPlan) MinCacheBytes() int64 { return p.ValueBytes / 4 }
 
 // Budget returns the budget of a keyspace. Its pool is the share of the keys, until Budget.Pool measures the heap.
 func (p MemoryPlan) Budget() Budget {
-	return Budget{PoolBytes: p.KeyBytes, BufferBytes: p.ValueBytes / 4, CommandBytes: p.ValueBytes / 2}
+	return Budget{
+		PoolBytes: p.KeyBytes, SlopeBytes: p.HeapBytes - p.RuntimeBytes - p.ValueBytes,
+		BufferBytes: p.ValueBytes / 4, CommandBytes: p.ValueBytes / 2,
+	}
 }
 
 // leastPlan returns the plan of the member with the least memory.

@@ -24,6 +24,9 @@ type Budget struct {
 	// has allocated since the last call, also for copies. It returns the new PoolBytes. It may wait if newBytes is not 0.
 	// Optional.
 	Pool func(usedBytes, newBytes int64) (poolBytes int64)
+	// SlopeBytes is the size of the content from which on its pages leave a part of the pool to the cache of Values.
+	// 0: PoolBytes. It must not follow the pool: a spill leaves gaps in the heap, which would cause more spills.
+	SlopeBytes int64
 	// BufferBytes is the memory that values keep however large the content is. So many changes of one value cause
 	// one write.
 	BufferBytes int64
@@ -49,6 +52,7 @@ func (b *Budget) journalBytes() int64 {
 // account counts the memory of the current entry.
 type account struct {
 	isSpilling  bool  // the content was larger than the pool when the entry began
+	isFull      bool  // the pages had all that the budget gives them
 	spillsShort bool  // the short values did not fit into it, see minShortBytes
 	freeBytes   int64 // of the pool at that time
 	grownBytes  int64 // that the entry has allocated, less what it has freed
@@ -139,6 +143,7 @@ func (s *Space) openAccount() (excessBytes int64) {
 	}
 	excessBytes, isSpilling := d.excessBytes(&all)
 	d.account = account{isSpilling: isSpilling, freeBytes: max(d.unusedBytes()/2, -excessBytes)}
+	d.isFull = isSpilling && excessBytes > -2*spillStepBytes // the hand leaves so much free
 	d.spillsShort = isSpilling && d.pinsLess && d.bytesWithShortValues(&all) > d.budget.PoolBytes
 	return excessBytes
 }
@@ -163,7 +168,7 @@ const bufferShare = 16
 
 // excessBytes is negative if the pool has room. isSpilling: the content is larger than the pool.
 //
-// For each byte by which the content passes the pool, its values get one byte less of it. So the cost of a write rises
+// For each byte by which the content passes SlopeBytes, its values get one byte less. So the cost of a write rises
 // slowly. The cache of Values gets that memory, and knows better which values are hot.
 func (d *disk) excessBytes(all *totals) (n int64, isSpilling bool) {
 	b := &d.budget
@@ -177,7 +182,8 @@ func (d *disk) excessBytes(all *totals) (n int64, isSpilling bool) {
 		return all.bytes + all.overhead, true
 	}
 	bufferBytes := max(b.BufferBytes, (b.PoolBytes-d.pinnedOf(all))/bufferShare)
-	allowedBytes := max(d.pinnedOf(all)+bufferBytes, b.PoolBytes-beyondBytes)
+	onSlopeBytes := 2*max(b.SlopeBytes, b.PoolBytes) - all.bytes - all.overhead
+	allowedBytes := max(d.pinnedOf(all)+bufferBytes, min(b.PoolBytes, onSlopeBytes))
 	allowedBytes = max(allowedBytes, min(b.PoolBytes, d.bytesWithShortValues(all)))
 	return all.memoryBytes() - allowedBytes, true
 }

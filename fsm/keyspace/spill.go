@@ -213,15 +213,15 @@ func (p *spiller) giveStub(r *Record, t totals) {
 // maxStubbedBytes bounds the new strings of one entry that get a stub at once. A script may set a key again and again.
 const maxStubbedBytes = 2 << 20
 
-// toStore returns the form in which Put stores r. While the Space spills, a new string gets a stub at once. In its page
+// toStore returns the form in which Put stores r. While the pages are full, a new string gets a stub at once. In its page
 // it would make that grow and shrink again, which takes three times as long as the rest of a SET.
 func (s *Space) toStore(r *Record) *Record {
 	d, minBytes := s.disk, minColdBytes
-	if d.spillsShort && d.freeBytes <= spillStepBytes { // the hand leaves so much free in a full pool
+	if d.spillsShort {
 		minBytes = minShortBytes
 	}
 	isNewString := r.Kind == String && len(r.Short) >= minBytes && len(r.Short) <= blockBytes
-	if d.isSpilling && isNewString && len(r.Key) <= maxInline && d.stubbedBytes < maxStubbedBytes {
+	if d.isFull && isNewString && len(r.Key) <= maxInline && d.stubbedBytes < maxStubbedBytes {
 		d.stubbedBytes += len(r.Short)
 		stubbed := *r
 		if len(r.Short) > maxInline {

@@ -28,6 +28,7 @@ type Usage struct {
 	// NeededBytes is what the newest collection has left, and what none frees: gaps between objects, stacks and the
 	// tables of the runtime.
 	NeededBytes int64
+	GapBytes    int64  // between objects; only objects of the same size can use them
 	Cycle       uint64 // the number of that collection
 }
 
@@ -39,13 +40,13 @@ func (Runtime) Usage() Usage {
 	const classes = "/memory/classes/"
 	samples := [...]metrics.Sample{
 		{Name: classes + "total:bytes"}, {Name: classes + "heap/free:bytes"}, {Name: classes + "heap/released:bytes"},
-		{Name: classes + "heap/objects:bytes"},
+		{Name: classes + "heap/objects:bytes"}, {Name: classes + "heap/unused:bytes"},
 	}
 	metrics.Read(samples[:])
 	bytes := func(i int) int64 { return int64(samples[i].Value.Uint64()) }
 	usedBytes := bytes(0) - bytes(1) - bytes(2)
 	liveBytes, cycle := Live()
-	return Usage{UsedBytes: usedBytes, NeededBytes: usedBytes - bytes(3) + liveBytes, Cycle: cycle}
+	return Usage{UsedBytes: usedBytes, NeededBytes: usedBytes - bytes(3) + liveBytes, GapBytes: bytes(4), Cycle: cycle}
 }
 
 // Collect returns when the present garbage is free.

@@ -31,6 +31,9 @@ const (
 	// holderGrace lets quick clients read their replies before any is closed.
 	holderGrace = 250 * time.Millisecond
 
+	// pagesPerGarbage is as in tuning.PaceGC.
+	pagesPerGarbage = 8
+
 	// While memory is short, a snapshot must write snapshotPace bytes for each byte that the keyspace allocates.
 	snapshotPace  = 16
 	snapshotPause = time.Millisecond
@@ -55,6 +58,7 @@ type Heap struct {
 	mu            sync.Mutex
 	cache         Cache // nil before UseCache
 	poolBytes     int64
+	gapBytes      int64  // that new pages can use besides the pool, about
 	newBytes      int64  // that the keyspace has allocated since the newest collection
 	cycle         uint64 // the number of that collection
 	snapshotCycle uint64 // the newest one that may have seen the pages of a snapshot
@@ -261,7 +265,7 @@ func (h *Heap) measure(bytes int64) (usedBytes int64) {
 		h.snapshotCycle = usage.Cycle + 1
 	}
 	if usage.Cycle != h.cycle {
-		h.cycle, h.newBytes = usage.Cycle, 0
+		h.cycle, h.newBytes, h.gapBytes = usage.Cycle, 0, usage.GapBytes/2
 		h.resize(h.plan.HeapBytes - h.plan.GarbageBytes() - usage.NeededBytes)
 	}
 	h.fitCache(bytes)
@@ -272,11 +276,20 @@ func (h *Heap) resize(freeBytes int64) {
 	h.poolBytes = h.pageBytes.Load() + h.cacheBytes() + freeBytes
 	isExhausted := h.spareBytes() < -h.plan.GarbageBytes()
 	if h.cycle > h.snapshotCycle || isExhausted { // no spill frees a page that a snapshot still needs
-		h.maxPageBytes.Store(h.poolBytes - h.plan.MinCacheBytes())
+		h.maxPageBytes.Store(h.poolBytes - h.plan.MinCacheBytes() - h.headroomBytes())
 	}
 	if h.spareBytes() < 0 {
 		h.wakeOthers(isExhausted)
 	}
+}
+
+// headroomBytes returns what the pool leaves for garbage besides the plan, because a collection takes time for each
+// page. But as long as nothing is cold, more collections cost less than a spill. Then the gaps count as headroom.
+func (h *Heap) headroomBytes() int64 {
+	if h.cacheBytes() == 0 {
+		return -min(h.gapBytes, h.plan.GarbageBytes()/2)
+	}
+	return min(h.pageBytes.Load()/pagesPerGarbage, h.plan.GarbageBytes())
 }
 
 // spareBytes returns the part of the pool that the cache can give.
@@ -292,7 +305,8 @@ func (h *Heap) cacheBytes() int64 {
 // fitCache gives the cache what the pages and an allocation leave of the pool.
 func (h *Heap) fitCache(bytes int64) {
 	if h.cache != nil {
-		h.cache.SetCacheBytes(h.plan.MinCacheBytes() + max(0, h.spareBytes()-max(bytes, h.wantedBytes.Load())))
+		leftBytes := max(bytes, h.wantedBytes.Load(), h.headroomBytes())
+		h.cache.SetCacheBytes(h.plan.MinCacheBytes() + max(0, h.spareBytes()-leftBytes))
 	}
 }
 
@@ -317,9 +331,12 @@ func (h *Heap) awaitSnapshot(takenBytes, wantedBytes int64) (hasWaited bool) {
 	return hasWaited
 }
 
+// lacks leaves a margin, because copies go on while writes slow down.
 func (h *Heap) lacks(bytes int64) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.measure(0)
-	return h.runtime != nil && h.spareBytes() < h.newBytes+bytes
+	spareBytes := h.spareBytes()
+	spareBytes = min(spareBytes, spareBytes+h.gapBytes-h.newBytes-h.plan.GarbageBytes())
+	return h.runtime != nil && spareBytes < bytes
 }

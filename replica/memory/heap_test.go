@@ -13,7 +13,7 @@ import (
 
 const mb = 1 << 20
 
-// process is the model of a node with a heap of 1,600 MB, of which 100 are for garbage. Its cache is always full.
+// process is the model of a node with a heap of 1,600 MB, of which 100 to 200 are for garbage. Its cache is always full.
 type process struct {
 	*Heap
 	budget fsm.Budget
@@ -79,10 +79,10 @@ func (p *process) SetCacheBytes(maxBytes int64) {
 func TestPoolGetsWhatOthersLeave(t *testing.T) {
 	p := newProcess(1000, 0)
 	for _, step := range []struct{ otherMB, pagesMB, cachedMB int64 }{
-		{100, 1000, 400},
-		{450, 1000, 50}, // the cache gives way first
-		{700, 775, 25},
-		{100, 775, 625},
+		{100, 1000, 300},
+		{350, 1000, 50}, // the cache gives way first
+		{500, 875, 25},
+		{100, 875, 425},
 	} {
 		p.setOther(step.otherMB)
 		p.spill()
@@ -112,7 +112,7 @@ func TestOnlyAnAllocationBeyondTheLimitWaitsForACollection(t *testing.T) {
 func TestAllocationWaitsUntilValuesAreSpilled(t *testing.T) {
 	for _, spills := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			p, began := newProcess(1400, 50), time.Now()
+			p, began := newProcess(1300, 50), time.Now()
 			if spills {
 				p.Watch(func() { go p.spill() })
 			}
