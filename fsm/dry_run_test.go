@@ -117,7 +117,7 @@ func TestADryRunCopiesFewPages(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	s.dryRun(shareSteps)
 	runtime.ReadMemStats(&after)
-	if bytes := int64(after.TotalAlloc - before.TotalAlloc); bytes > 2*s.maxAttemptBytes() {
+	if bytes := int64(after.TotalAlloc - before.TotalAlloc); bytes > 2*s.plan().MaxDryRunBytes() {
 		t.Errorf("the dry run allocates %d bytes", bytes)
 	}
 }
