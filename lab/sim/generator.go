@@ -28,6 +28,7 @@ type generator struct {
 	watchShare       float64
 	bigShare         float64 // of values; the largest has 1 MiB
 	pastShare        float64 // of deadlines that are already over
+	isCold           bool    // many values have the lengths that only Space.PinLess moves to the disk
 
 	// Of the pipeline that is being created.
 	author *author
@@ -154,6 +155,8 @@ func (g *generator) value() string {
 	if g.rng.Float64() < g.bigShare {
 		size := int(math.Exp2(10 + 10*g.rng.Float64()))
 		v += strings.Repeat("-", size-len(v))
+	} else if g.isCold && g.bigShare > 0 && g.author.values%2 == 0 {
+		v += strings.Repeat("-", []int{60, 1100, 1100}[g.author.values%3])
 	}
 	return v
 }

@@ -92,6 +92,7 @@ func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 	var generator *generator
 	if !p.Registers && !p.Queues {
 		generator = newGenerator(p.stream(streamClient, 0, 1))
+		generator.isCold = p.Cold
 	}
 	for _, cp := range p.Clients {
 		c := &client{w: w, index: cp.Index, rng: p.stream(streamClient, cp.Index+1, 0)}
