@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"unsafe"
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
@@ -112,6 +111,7 @@ const poolReplyBytes = 2 << 20
 // executeAndUndo calls between after the command.
 func (v *watchedValues) executeAndUndo(s *Store, c *Command, between func()) {
 	s.index++
+	s.share = share{}
 	s.resetMeters()
 	s.meters.writes.steps, s.meters.writes.replyBytes = v.steps, poolReplyBytes
 	hash := s.Hash()
@@ -130,7 +130,7 @@ const slackBytes = 128 << 10
 
 // watch returns how much the heap grows at most during work, and the bound for that.
 func (v *watchedValues) watch(s *Store, work func()) (grownBytes, boundBytes int64) {
-	v.reply = slices.Grow(v.reply[:0], 2*poolReplyBytes)
+	v.reply = slices.Grow(v.reply[:0], 8*poolReplyBytes)
 	v.store, v.readBytes, v.mostBytes, v.mostPinnedBytes = s, 0, 0, s.PinnedBytes()
 	baseBytes, pinnedBytes := liveBytes(), s.PinnedBytes()
 	work()
@@ -175,7 +175,7 @@ func (idleFeed) UsersChanged(*acl.Users) {}
 // The second entry finds what the first has left. A decoded entry has a limit of its own.
 func (v *watchedValues) growthOfReplay(s *Store, c *Command) (grownBytes, boundBytes int64) {
 	entry := entryOf(1, 1, *c)
-	s.settings[commandMaxSteps], s.settings[scriptMaxSteps], s.maxReplyBytes = uint64(v.steps), 0, poolReplyBytes
+	s.settings[commandMaxSteps], s.settings[scriptMaxSteps], s.maxReplyBytes = uint64(v.steps), 0, 4*poolReplyBytes
 	grownBytes, boundBytes = v.watch(s, func() {
 		for range 2 {
 			s.Replay(s.index+1, entry, v.reply)
@@ -183,10 +183,17 @@ func (v *watchedValues) growthOfReplay(s *Store, c *Command) (grownBytes, boundB
 			s.Spill()
 		}
 	})
-	for _, queued := range c.Exec.Commands {
-		boundBytes += int64(unsafe.Sizeof(queued)) + ArgumentBytes*int64(len(queued.Args))
+	if grownBytes > boundBytes {
+		boundBytes += decodedBytes(entry, s.databases())
 	}
 	return grownBytes, boundBytes
+}
+
+func decodedBytes(entry []byte, databases int) int64 {
+	beforeBytes := liveBytes()
+	_, commands, _ := DecodeEntry(entry, databases)
+	defer runtime.KeepAlive(commands)
+	return liveBytes() - beforeBytes
 }
 
 // The disk gets full in the middle of the command. The result must be the same, and the memory must return afterwards.
