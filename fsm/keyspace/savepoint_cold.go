@@ -26,9 +26,11 @@ type runBlock struct {
 	hash    uint64
 }
 
-// The forms of the value of a record in a run.
+// savedForm says how a run has the value of a record.
+type savedForm = uint64
+
 const (
-	savedShort = iota
+	savedShort savedForm = iota
 	savedStub
 	savedRef
 	savedText
