@@ -68,12 +68,14 @@ func (n *node) apply() {
 	for i := range items {
 		store := n.applier.Store()
 		limit := store.MaxMemoryOfNodes()
+		n.values.mayBeFull = mayFindNoRoom(items[i])
 		if fetched, ok := items[i].(machine.FetchedRead); ok {
 			delete(n.values.fetching, fetched.Batch)
 		}
 		if !n.onDisk(func() error { return cmp.Or(n.applier.Round(n.altered(items[i:i+1])), n.values.failure) }) {
 			return
 		}
+		n.values.mayBeFull = false // the oracle reads the store too
 		n.w.oracle.limited(n, store, limit)
 		n.w.oracle.applied(n, items[i])
 	}

@@ -3,8 +3,10 @@ package sim
 import (
 	"errors"
 	"math"
+	"slices"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/replica"
 	"redoubt/replica/cold"
 	"redoubt/replica/machine"
@@ -18,10 +20,10 @@ import (
 // coldValues are the value files of a process.
 type coldValues struct {
 	*cold.Store
-	budget   fsm.Budget
-	asks     int                     // for room, since the heap was full
-	failure  error                   // of a read
-	fetching map[*machine.Batch]bool // reads that have stepped aside
+	budget    fsm.Budget
+	mayBeFull bool                    // the heap
+	failure   error                   // of a read
+	fetching  map[*machine.Batch]bool // reads that have stepped aside
 }
 
 func (n *node) openValues() (v *coldValues, err error) {
@@ -51,16 +53,21 @@ func (n *node) configWith(v *coldValues) fsm.Config {
 	return c
 }
 
-// hasRoom lets the heap be full now and then. It is so seldom that the next attempt of a read finds room.
+// hasRoom lets the heap be full now and then, once for an item. So the next attempt of a read finds room.
 func (n *node) hasRoom(v *coldValues) bool {
-	const minAsks = 200
-	v.asks++
-	if v.asks < minAsks || n.rng.IntN(minAsks) > 0 {
+	if !v.mayBeFull || n.rng.IntN(20) > 0 {
 		return true
 	}
-	v.asks = 0
+	v.mayBeFull = false
 	n.w.Marks.CommandFindsNoRoom.reach()
 	return false
+}
+
+// mayFindNoRoom is false for an entry with reads of this node. They would be postponed, and those of the reference not.
+func mayFindNoRoom(item machine.ApplyItem) bool {
+	e, isEntry := item.(*machine.ApplyEntry)
+	isRead := func(c fsm.Command) bool { return c.Class() != command.Write }
+	return !isEntry || e.Batch == nil || !slices.ContainsFunc(e.Batch.Commands, isRead)
 }
 
 // afterRead passes the result of ApplierHooks.Beside back. Values take as long as any other use of the disk, so entries
