@@ -9,8 +9,8 @@ import (
 )
 
 // Nobody can tell from an entry which keys a script will use, or which pages of a collection. So after a command has
-// waited for the disk, the Store makes a dry run of the work that is left. That only finds addresses, which the keyspace
-// then reads side by side. Processors do the same ("runahead execution", Mutlu and others 2003).
+// waited for the disk, the Store makes a dry run of the work that is left. That only finds addresses, which the
+// keyspace then reads side by side. Processors do the same ("runahead execution", Mutlu and others 2003).
 //
 // A script or a transaction that is half done begins again in the dry run. Its result is a guess anyway.
 //

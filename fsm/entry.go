@@ -425,8 +425,8 @@ func surely(f command.Freeing) command.Freeing {
 }
 
 // ForFullDisk returns a copy of an entry that tells all nodes that the disks are full. The first change of each of its
-// scripts must then be a deletion, or consume a queue. Redis has such a rule for a full memory. ok is false if the level
-// has no such entries.
+// scripts must then be a deletion, or consume a queue. Redis has such a rule for a full memory. ok is false if the
+// level has no such entries.
 func ForFullDisk(entry []byte, level uint64) (marked []byte, ok bool) {
 	if level < levelScriptsOnFullDisk {
 		return nil, false

@@ -155,8 +155,8 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 
 // executeWrite is one attempt of executeLogged.
 //
-// As in Redis, a full node takes commands such as EXPIRE and HGETEX, although they make keys larger. Far above the limit
-// of the keys, it takes them only if they do not.
+// As in Redis, a full node takes commands such as EXPIRE and HGETEX, although they make keys larger. Far above the
+// limit of the keys, it takes them only if they do not.
 func (s *executor) executeWrite(c *Command, seeds *seeds, dst []byte) []byte {
 	mayNotGrow := s.share.isFarAboveLimit && s.followsPlan() && s.MemoryIsFull() &&
 		c.Waiting == nil && c.frees() != command.AtOnce

@@ -78,7 +78,8 @@ func (s *Settings) scriptMemoryBytes(clientBytes int64) int64 {
 	return max(lowerLimit(bytes, clientBytes/2), minBoundBytes)
 }
 
-// scriptVariableBytes returns the limit for the variables of a script, and what it takes from the memory of its command.
+// scriptVariableBytes returns the limit for the variables of a script, and what it takes from the memory of its
+// command.
 func (s *state) scriptVariableBytes() (limitBytes, reservedBytes int64) {
 	limitBytes = s.scriptMemoryBytes()
 	if !s.followsPlan() {

@@ -98,6 +98,12 @@ func (p MemoryPlan) MaxEntryBytes() int64 {
 // Clients can have more than InFlightBytes only while nobody else needs that memory.
 func (p MemoryPlan) MaxClientBytes() int64 { return p.HeapBytes / 4 }
 
+// ConnectionBytes is about the memory of an idle connection.
+const ConnectionBytes = 8 << 10
+
+// MaxClients limits the default of maxclients. The sockets also need memory in the kernel, which is not in the heap.
+func (p MemoryPlan) MaxClients() int64 { return p.MaxClientBytes() / ConnectionBytes }
+
 // MaxArguments limits those of one command.
 func (p MemoryPlan) MaxArguments() int64 { return p.MaxClientBytes() / 2 / ArgumentBytes }
 

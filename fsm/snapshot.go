@@ -183,8 +183,8 @@ func readStart(in io.Reader) (start snapshotStart, err error) {
 // ErrDamaged means that the memory of this node has changed by itself. The node must stop.
 var ErrDamaged = keyspace.ErrDamaged
 
-// LetGo is for the goroutine that has finished reading a View. Otherwise the View would keep all old pages during a long
-// entry, because EndView waits for that.
+// LetGo is for the goroutine that has finished reading a View. Otherwise the View would keep all old pages during a
+// long entry, because EndView waits for that.
 func (s *Store) LetGo() { s.space.LetGo() }
 
 // NextScrub returns the next part of the slow check of the memory, with about maxBytes. view must be a new

@@ -75,6 +75,7 @@ redoubt_rejected_connections_total{reason="auth"} 0
 redoubt_rejected_connections_total{reason="http"} 0
 redoubt_rejected_connections_total{reason="idle"} 0
 redoubt_rejected_connections_total{reason="max_clients"} 1
+redoubt_rejected_connections_total{reason="memory"} 0
 redoubt_rejected_connections_total{reason="open_files"} 0
 redoubt_rejected_connections_total{reason="tls"} 0
 `

@@ -14,6 +14,7 @@ const (
 	RejectedTLS        = "tls"         // no TLS, or no valid certificate
 	RejectedIdle       = "idle"        // it had no login, or was an idle operator, and a newer one needed its place
 	RejectedHTTP       = "http"        // the limit of HTTP connections was reached
+	RejectedMemory     = "memory"      // the heap was exhausted
 	RejectedOpenFiles  = "open_files"  // the node needed the descriptor for a file
 )
 
@@ -30,7 +31,8 @@ type Server struct {
 func newServer(b *builder) *Server {
 	s := &Server{
 		rejected: b.counterVec("redoubt_rejected_connections_total", "Refused client connections.",
-			"reason", RejectedMaxClients, RejectedAuth, RejectedTLS, RejectedIdle, RejectedHTTP, RejectedOpenFiles),
+			"reason", RejectedMaxClients, RejectedAuth, RejectedTLS, RejectedIdle, RejectedHTTP, RejectedOpenFiles,
+			RejectedMemory),
 		FailedLogins: b.counter("redoubt_failed_logins_total",
 			"Wrong passwords and tokens, and logins that did not get their turn."),
 		errors: b.counterVec("redoubt_errors_total",

@@ -250,7 +250,6 @@ func open(c Config, l *loading) (_ *Node, err error) {
 func (c *Config) setDefaults() {
 	c.CacheBytes = cmp.Or(c.CacheBytes, raft.DefaultCacheBytes)
 	c.Store.ClusterID = c.Identity.ClusterID
-	c.Heap = cmp.Or(c.Heap, memory.NewHeap(0, nil))
 	if c.Latency == nil {
 		c.Latency = func(string, time.Duration) {}
 	}

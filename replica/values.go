@@ -1,12 +1,14 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"redoubt/fsm"
 	"redoubt/replica/cold"
 	"redoubt/replica/machine"
+	"redoubt/replica/memory"
 	"redoubt/wal"
 )
 
@@ -19,6 +21,7 @@ const (
 
 // openValues gives c.Store the value files of the directory, which must be locked.
 func (c *Config) openValues() (err error) {
+	c.Heap = cmp.Or(c.Heap, memory.NewHeap(0, nil))
 	due := make(chan struct{}, 1)
 	options := cold.Options{CacheBytes: c.Heap.Plan().MinCacheBytes(), Go: func(read func()) { go read() }}
 	if c.SpillsAll {

@@ -199,20 +199,22 @@ func (c *conn) leaveSlots() {
 // freedFiles is how many connections one call of CannotOpen closes.
 const freedFiles = 8
 
-// CannotOpen reports that the node waits for a file. If descriptors are short, it closes some
-// connections: those without a login first, then the newest ones.
+// CannotOpen reports that the node waits for a file. If descriptors are short, it closes some connections.
 func (s *Server) CannotOpen(err error, outOfFiles bool) {
 	s.warnRateLimited("a file cannot be opened now: the node waits and tries again", "event", "shortage", "err", err)
-	if !outOfFiles {
-		return
+	if outOfFiles {
+		s.closeConnections(freedFiles, metrics.RejectedOpenFiles)
 	}
-	n := freedFiles
+}
+
+// closeConnections closes those without a login first, then the newest ones.
+func (s *Server) closeConnections(n int, reason string) {
 	for n > 0 && s.slots.clients.CloseOldest() {
 		n--
 	}
 	open := s.connections()
 	for _, c := range open[max(len(open)-n, 0):] {
-		s.Refused(metrics.RejectedOpenFiles, c.addrs.Remote)
+		s.Refused(reason, c.addrs.Remote)
 		c.kill()
 	}
 }
@@ -231,6 +233,8 @@ func (s *Server) Refused(reason string, client net.Addr) {
 		text = "HTTP client closed or refused: the limit of HTTP connections is reached"
 	case metrics.RejectedOpenFiles:
 		text = "client closed: the limit of open files (ulimit -n) is reached"
+	case metrics.RejectedMemory:
+		text = "client closed: the node has no memory for so many connections"
 	default:
 		return
 	}

@@ -10,6 +10,7 @@ import (
 	"unsafe"
 
 	"redoubt/fsm"
+	"redoubt/metrics"
 )
 
 // The memory of clients is counted as it is in the heap:
@@ -182,8 +183,22 @@ func (s *Server) usedClientMemory() int64 { return s.buffers.bytes.Load() + s.tr
 // limit. Their memory becomes free when their goroutines end. The caller must not hold the lock of an outbox.
 func (s *Server) limitClientMemory() { s.closeClientsAbove(s.settings.load().clientMemoryBytes()) }
 
-// letGoOfMemory is called when the heap is exhausted. The clients keep their share of it.
-func (s *Server) letGoOfMemory() { s.closeClientsAbove(s.heap.InFlightBytes()) }
+// letGoOfMemory is called when the heap is exhausted. The buffers of clients keep their share of it, and so do the
+// connections themselves. Only some of those are closed at a time, because that may be enough.
+func (s *Server) letGoOfMemory() {
+	const closedPart = 4
+	shareBytes := s.heap.InFlightBytes()
+	if s.usedClientMemory() > shareBytes {
+		s.closeClientsAbove(shareBytes)
+		return
+	}
+	if excess := len(s.connections()) - int(shareBytes/fsm.ConnectionBytes); excess >= closedPart {
+		s.closeConnections(excess/closedPart, metrics.RejectedMemory)
+	}
+}
+
+// OnExhausted is memory.Heap.OnExhausted.
+func (s *Server) OnExhausted(letGo func()) (cancel func()) { return s.heap.OnExhausted(letGo) }
 
 func (s *Server) closeClientsAbove(limit int64) {
 	m := &s.buffers
@@ -201,7 +216,7 @@ func (s *Server) closeClientsAbove(limit int64) {
 			continue
 		}
 		if bytes := m.evict(b); bytes > 0 {
-			s.log.Warn("client closed: the buffers of all clients are larger than maxmemory-clients, or than the free memory",
+			s.log.Warn("client closed: the buffers of all clients are larger than maxmemory-clients or the free memory",
 				"event", "client_memory", "client", b.client, "bytes", bytes, "all_bytes", used, "limit_bytes", limit)
 			b.close()
 		}

@@ -5,12 +5,13 @@ import "slices"
 // DryRun calls work, and then drops all its changes. It may be called under a savepoint, but not within a change.
 //
 // work never waits for the disk. Find takes a key for missing if its value is not cached, and all other reads panic
-// with a Miss. So do changes beyond maxBytes of memory. Savepoints undo nothing. The Space keeps the addresses that work
-// has lacked, as its forecast.
+// with a Miss. So do changes beyond maxBytes of memory. Savepoints undo nothing. The Space keeps the addresses that
+// work has lacked, as its forecast.
 //
 // work gets no Clone, because a collection refers to its Space, and so to the meter and the journal.
 func (s *Space) DryRun(maxBytes int64, work func()) {
-	databases, meter, saved, hint, scrub, changes, d := s.databases, s.meter, s.journal, s.hint, s.scrub, s.changes, s.disk
+	databases, meter, saved, hint := s.databases, s.meter, s.journal, s.hint
+	scrub, changes, d := s.scrub, s.changes, s.disk
 	held := s.hold()
 	d.finishForecast()
 	s.databases, s.meter, s.journal, s.hint, s.changes = slices.Clone(databases), nil, journal{}, nil, new(int64)
@@ -18,7 +19,8 @@ func (s *Space) DryRun(maxBytes int64, work func()) {
 	s.disk.pinsLess = d.pinsLess
 	defer func() {
 		d.forecast = s.disk.forecast
-		s.databases, s.meter, s.journal, s.hint, s.scrub, s.changes, s.disk = databases, meter, saved, hint, scrub, changes, d
+		s.databases, s.meter, s.journal, s.hint = databases, meter, saved, hint
+		s.scrub, s.changes, s.disk = scrub, changes, d
 		s.release(held)
 	}()
 	work()

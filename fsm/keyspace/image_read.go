@@ -55,7 +55,8 @@ type reader struct {
 	}
 	space  *Space
 	isThin bool
-	// isStub: the image is that of one collection or leaf with a stub, whose digest the caller checks. Nothing in it is cold.
+	// isStub: the image is that of one collection or leaf with a stub, whose digest the caller checks. Nothing in it is
+	// cold.
 	isStub bool
 
 	db       int // -1 before the first database

@@ -12,17 +12,17 @@ import "cmp"
 // A change spills only its own value, because the command may be in the middle of reading any other.
 //
 // So an entry and its undo pass the pool by the growth of the pinned data, and by at most four times
-// Budget.CommandBytes: one for changed values, one for the journal of a transaction, one for that of its current script,
-// and one for the slices of the journal. A large value that the entry changes and then removes stays until the entry ends.
-// There is no bound while Values has no room.
+// Budget.CommandBytes: one for changed values, one for the journal of a transaction, one for that of its current
+// script, and one for the slices of the journal. A large value that the entry changes and then removes stays until the
+// entry ends. There is no bound while Values has no room.
 
 // Budget says when values leave the memory of a Space. It is private to a node.
 type Budget struct {
 	// PoolBytes is the memory for keys and values. Content that fits is not spilled. 0: there is no limit.
 	PoolBytes int64
 	// Pool lets PoolBytes follow the memory of the node. It gets the present memory of the content, and what the Space
-	// has allocated since the last call, also for copies. It returns the new PoolBytes. It may wait if newBytes is not 0.
-	// Optional.
+	// has allocated since the last call, also for copies. It returns the new PoolBytes. It may wait if newBytes is not
+	// 0. Optional.
 	Pool func(usedBytes, newBytes int64) (poolBytes int64)
 	// SlopeBytes is the size of the content from which on its pages leave a part of the pool to the cache of Values.
 	// 0: PoolBytes. It must not follow the pool: a spill leaves gaps in the heap, which would cause more spills.

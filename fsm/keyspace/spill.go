@@ -213,8 +213,8 @@ func (p *spiller) giveStub(r *Record, t totals) {
 // maxStubbedBytes bounds the new strings of one entry that get a stub at once. A script may set a key again and again.
 const maxStubbedBytes = 2 << 20
 
-// toStore returns the form in which Put stores r. While the pages are full, a new string gets a stub at once. In its page
-// it would make that grow and shrink again, which takes three times as long as the rest of a SET.
+// toStore returns the form in which Put stores r. While the pages are full, a new string gets a stub at once. In its
+// page it would make that grow and shrink again, which takes three times as long as the rest of a SET.
 func (s *Space) toStore(r *Record) *Record {
 	d, minBytes := s.disk, minColdBytes
 	if d.spillsShort {

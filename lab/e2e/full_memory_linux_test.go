@@ -48,6 +48,7 @@ func heavyLoads() []heavyLoad {
 		{"many replies", 400, false, one("GET", "medium")},
 		{"many replies to writes", 400, false, one("GETEX", "medium", "PERSIST")},
 		{"long replies", 8, false, append(one("KEYS", "*"), transaction(50, "GETEX", "medium", "PERSIST")...)},
+		{"many connections", 3500, true, one("BLPOP", "nothing", "0")},
 		{"slow readers", 30, true, one("LRANGE", "list", "0", "9000")},
 		{"intermediate results", 3, false, append(one("SORT", "list", "ALPHA", "STORE", "sorted"), one("DEL", "sorted")...)},
 		{"variables", 2, false, slices.Concat(
@@ -105,7 +106,7 @@ func (m *fullMemory) fillNode(t *testing.T, c *resp.Client) {
 // Whatever fills the memory and whatever clients send, the kernel never has to kill the node, also not in the replay.
 func TestFullMemorySurvivesEachLoad(t *testing.T) {
 	for i, memory := range fullMemories {
-		if testing.Short() && i >= 2 {
+		if testing.Short() && i > 0 {
 			break
 		}
 		t.Run(memory.name, func(t *testing.T) {

@@ -39,15 +39,27 @@ func Fit(c *config.Settings, log *slog.Logger) error {
 	}
 	LimitMemory(c.ProcessBytes, log)
 	c.FitHeap(heap.LimitBytes())
-	if c.HeapBytes > 0 && c.HeapBytes < fsm.MinNodeBytes/10*9 {
-		log.Warn("a node needs "+humanize.Bytes(fsm.MinNodeBytes)+" of memory: with less, heavy load can get it killed",
-			"event", "memory")
-	}
+	fitPlan(c, log)
 	c.FitVolume()
 	if dataBytes > 0 {
 		fitData(c, dataBytes, log)
 	}
 	return nil
+}
+
+// fitPlan lowers the default of maxclients on a small node.
+func fitPlan(c *config.Settings, log *slog.Logger) {
+	if c.HeapBytes == 0 {
+		return
+	}
+	if c.HeapBytes < fsm.MinNodeBytes/10*9 {
+		log.Warn("a node needs "+humanize.Bytes(fsm.MinNodeBytes)+" of memory: with less, heavy load can get it killed",
+			"event", "memory")
+	}
+	if most := fsm.PlanMemory(c.HeapBytes).MaxClients(); most < int64(c.MaxClients) && !c.Given("maxclients") {
+		log.Info("maxclients lowered because of the memory", "event", "config", "maxclients", most)
+		c.MaxClients = int(most)
+	}
 }
 
 // maxEventLoops limits the default. All loops share one applier. Eight are enough to keep it busy.

@@ -55,6 +55,18 @@ func (s *Server) connState(nc net.Conn, state http.ConnState) {
 	}
 }
 
+// closeUnsafe closes the connections that serve no admitted request. An unfinished header can take ten times its
+// length.
+func (s *Server) closeUnsafe() {
+	open := 0
+	for range s.conns.Range {
+		open++
+	}
+	for open > MaxConns-maxAuthorized && s.slots.CloseOldest() { // the newest ones may be probes
+		open--
+	}
+}
+
 // keepOpen protects the connection until the request is answered.
 func (s *Server) keepOpen(r *http.Request) *problem {
 	c, ok := r.Context().Value(connectionKey{}).(*connection)

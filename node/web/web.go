@@ -77,6 +77,7 @@ func New(c Config) *Server {
 func (s *Server) Serve(l net.Listener) error {
 	addr, ok := l.Addr().(*net.TCPAddr)
 	s.loopback.Store(ok && addr.IP.IsLoopback())
+	defer s.config.Server.OnExhausted(s.closeUnsafe)()
 	return s.http.Serve(l)
 }
 

@@ -7,8 +7,8 @@ import (
 )
 
 // A short entry can spill thousands of pages, and nobody can refuse an entry that is in the log. So the applier pauses
-// between two entries while the disk has no room for them, see ApplierHooks.LacksRoom. Otherwise their values would take
-// the room of the next snapshot, or pile up in memory.
+// between two entries while the disk has no room for them, see ApplierHooks.LacksRoom. Otherwise their values would
+// take the room of the next snapshot, or pile up in memory.
 //
 // Only a snapshot frees room. So it does not wait behind the paused entries, but takes the state before them.
 

@@ -83,19 +83,21 @@ func TestSmallLeaderKeepsTheLimit(t *testing.T) {
 func TestNoEntryIsTooLongForTheSmallestMember(t *testing.T) {
 	const mb = 1 << 20
 	for _, test := range []struct {
-		maxPinnedBytes        uint64
-		valueBytes, arguments int
-		isRefused             bool
+		heapBytes, pinnedBytes int64
+		valueBytes, arguments  int
+		isRefused              bool
 	}{
-		{0, 11 * mb, 0, false},
-		{60 * mb, 9 * mb, 0, false},
-		{60 * mb, 10 * mb, 0, true},
-		{60 * mb, 1, 240_000, false},
-		{60 * mb, 1, 260_000, true},
-		{1 * mb, 7 * mb, 0, false},
+		{0, 0, 11 * mb, 0, false},
+		{120 * mb, 0, 9 * mb, 0, false},
+		{120 * mb, 0, 10 * mb, 0, true},
+		{120 * mb, 0, 1, 240_000, false},
+		{120 * mb, 0, 1, 260_000, true},
+		{120 * mb, 49 * mb, 6 * mb, 0, false},
+		{120 * mb, 49 * mb, 7 * mb, 0, true},
+		{2 * mb, 0, 4 * mb, 0, false},
 	} {
 		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
-		m.memory.pinned.inForce = test.maxPinnedBytes
+		m.memory.pinned = memoryLimit{uint64(fsm.PlanMemory(test.heapBytes).KeyBytes), uint64(test.pinnedBytes)}
 		b := batchOf("RPUSH k " + strings.Repeat("v", test.valueBytes) + strings.Repeat(" a", test.arguments))
 		m.Submit(b)
 		if isRefused := b.Answered() && b.refused == resp.ErrTooLongForNodes; isRefused != test.isRefused {

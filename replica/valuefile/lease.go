@@ -29,8 +29,8 @@ type lease struct {
 	files []*leasedFile
 }
 
-// SnapshotToSend is wal.Dir.LatestSnapshot for another node. If that is thin, the result is a file that exists only while
-// it is read: it has the values, too. The caller must call release when it needs the file no more.
+// SnapshotToSend is wal.Dir.LatestSnapshot for another node. If that is thin, the result is a file that exists only
+// while it is read: it has the values, too. The caller must call release when it needs the file no more.
 func (v *Files) SnapshotToSend() (file wal.SnapshotFile, exists bool, release func(), err error) {
 	for {
 		file, exists, err = v.dir.LatestSnapshot()
