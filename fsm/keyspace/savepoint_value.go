@@ -56,6 +56,10 @@ func (old *oldValue) restore(s *Space) {
 	if !old.hadIndex {
 		it.members = nil
 	}
+	// tree.makeRoom leaves a small collection to the write of its key, but that comes only after all values.
+	if d := s.disk; d.hasNoRoom() && d.isStubSized(&it.tree) && !(&large{items: it}).fitsStub() {
+		spillerOfChange(d).collection(it)
+	}
 }
 
 // maxSavedAtOnce is the number of items from which on a clone of their collection is cheaper.
