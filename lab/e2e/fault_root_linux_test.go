@@ -155,10 +155,10 @@ func TestSmallDiskIsNotFull(t *testing.T) {
 // An export holds the value files of its state, also after they are deleted.
 func TestAStalledExportEndsBeforeWritesAreRefused(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, "--max-process-memory", "128mb", "--maxmemory", "100mb", "--command-timeout", "1m")
-	c.onSmallDisks("size=160m")
+	c := newCluster(t, 1, "--max-process-memory", "128mb", "--maxmemory", "200mb", "--command-timeout", "1m")
+	c.onSmallDisks("size=320m")
 	c.startAtHighestLevel(c.nodes...)
-	n, value := c.nodes[0], strings.Repeat("v", 16_000)
+	n, value := c.nodes[0], strings.Repeat("v", 32_000)
 	writer, export := dialRedis(t, n.Addr), dialRedis(t, n.Addr)
 	set := func(i int) ([]string, string) { return []string{"SET", strconv.Itoa(i % 5000), value}, "OK" }
 	pipelined(t, writer, 5000, set)

@@ -247,10 +247,10 @@ func nodeWithColdList(t *testing.T, volumeMB int64, element string) (*testCluste
 	return c, client
 }
 
-// All these commands are in the log before the first has taken room. Together they write twice the volume.
+// All these commands are in the log before the first has taken room. Together they write more than the volume.
 func TestShortCommandsLeaveRoomForTheSnapshot(t *testing.T) {
-	element := strings.Repeat("e", 200)
-	c, client := nodeWithColdList(t, 256, element)
+	element := strings.Repeat("e", 400)
+	c, client := nodeWithColdList(t, 448, element)
 	writers := make([]*resp.Client, 500)
 	for i := range writers {
 		writers[i] = dialRedis(t, c.nodes[0].Addr)
