@@ -195,6 +195,7 @@ func (l *leaf) excerpt(g *generations, from, to, spare int) leaf {
 	}
 	next := leaf{page: newPage(size), made: g.current}
 	next.appendFrom(l, from, to)
+	g.leaveGarbage(int64(size + 2*largeBytes*len(next.larges())))
 	return next
 }
 
@@ -251,6 +252,7 @@ func (l *leaf) resize(g *generations, need int) {
 		l.large = &own
 	}
 	l.made = g.current
+	g.leaveGarbage(int64(len(old) + largeBytes*len(l.larges())))
 }
 
 // live returns the size of the leaf without free space and dead bytes.

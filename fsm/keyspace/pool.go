@@ -24,6 +24,8 @@ type Budget struct {
 	// has allocated since the last call, also for copies. It returns the new PoolBytes. It may wait if newBytes is not
 	// 0. Optional.
 	Pool func(usedBytes, newBytes int64) (poolBytes int64)
+	// WantsDefrag reports whether a pass of defrag.go should begin. Optional.
+	WantsDefrag func() bool
 	// SlopeBytes is the size of the content from which on its pages leave a part of the pool to the cache of Values.
 	// 0: PoolBytes. It must not follow the pool: a spill leaves gaps in the heap, which would cause more spills.
 	SlopeBytes int64
@@ -74,16 +76,26 @@ func (g *generations) take(bytes int64) {
 		panic(Miss{})
 	}
 	d.pool.newBytes += max(0, bytes)
-	if d.pool.newBytes >= reportedBytes && d.budget.Pool != nil {
-		d.resizePool(d.pool.usedBytes+d.grownBytes, d.pool.newBytes)
-		d.pool.newBytes = 0
+	d.reportIfDue()
+}
+
+// leaveGarbage counts new memory that replaces other memory. Near its limit, the node must collect that in time.
+func (g *generations) leaveGarbage(bytes int64) {
+	g.disk.pool.garbageBytes += bytes
+	g.disk.reportIfDue()
+}
+
+func (d *disk) reportIfDue() {
+	if p := &d.pool; d.budget.Pool != nil && (p.newBytes >= reportedBytes || p.garbageBytes >= 4*reportedBytes) {
+		d.resizePool(p.usedBytes+d.grownBytes, max(1, p.newBytes))
+		p.newBytes, p.garbageBytes = 0, 0
 	}
 }
 
 // poolUse is what Budget.Pool gets to know.
 type poolUse struct {
-	usedBytes int64 // at the beginning of the entry
-	newBytes  int64
+	usedBytes              int64 // at the beginning of the entry
+	newBytes, garbageBytes int64
 }
 
 // reportedBytes is how much a Space allocates between two calls of Budget.Pool.

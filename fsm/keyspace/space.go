@@ -17,6 +17,7 @@ type Space struct {
 	hint    *Hint // see UseHint
 	scrub   scrub
 	hand    hand
+	defrag  defrag
 }
 
 // New returns a Space with empty databases.

@@ -31,8 +31,13 @@ const (
 // changes since the last call have brought into memory, so it keeps up with any rate of writes. It reports whether it
 // should be called again soon. No savepoint may be open.
 func (s *Space) Spill() (hasMore bool) {
+	grownBytes := max(0, s.disk.grownBytes)
+	isDefragmenting := s.defragment(spillStepBytes + 3*grownBytes)
+	return s.spillExcess(grownBytes) || isDefragmenting
+}
+
+func (s *Space) spillExcess(grownBytes int64) (hasMore bool) {
 	d, h := s.disk, &s.hand
-	grown := d.grownBytes
 	excess := s.openAccount()
 	h.restBytes = max(0, min(h.restBytes, excess+d.budget.BufferBytes/8))
 	mayRest := !d.budget.SpillsAll || d.budget.BufferBytes > 0
@@ -40,7 +45,7 @@ func (s *Space) Spill() (hasMore bool) {
 		h.cannotSpill = false
 		return false
 	}
-	p := spiller{space: s, leftBytes: spillStepBytes + min(excess, 3*max(0, grown)), within: h.within}
+	p := spiller{space: s, leftBytes: spillStepBytes + min(excess, 3*grownBytes), within: h.within}
 	p.sparesShort = !d.spillsShort
 	isAtEnd := p.toEnd()
 	h.within, h.hasSpilled = p.within, h.hasSpilled || p.hasSpilled
@@ -118,6 +123,7 @@ func (p *spiller) database() bool {
 func (p *spiller) append(b []byte) (Address, bool) {
 	a, ok := p.space.disk.values.Append(b)
 	p.leftBytes -= int64(len(b))
+	p.space.leaveGarbage(int64(2 * len(b))) // the cache and a file get a copy each
 	p.isFull = !ok
 	p.hasSpilled = p.hasSpilled || ok
 	return a, ok

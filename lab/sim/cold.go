@@ -32,6 +32,7 @@ func (n *node) openValues() (v *coldValues, err error) {
 	if n.w.plan.Cold {
 		all := fsm.Budget{PoolBytes: 1, SpillsAll: true}
 		v.budget = pick(n.rng, fsm.Budget{}, all, all, all, fsm.Budget{PoolBytes: 1000, BufferBytes: 500})
+		v.budget.WantsDefrag = func() bool { return n.rng.IntN(20) == 0 }
 		options.CacheBytes, options.SegmentBytes = pick[int64](n.rng, 0, 500, 50_000), pick(n.rng, 1, 200)
 		options.Files = valuefile.Options{MinFileBytes: pick[int64](n.rng, 30, 300, 3000), Due: n.flushSoon}
 	}

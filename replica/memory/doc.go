@@ -1,6 +1,7 @@
 // Package memory keeps a node within its heap.
 //
 //	heap.go       the size of the pool, and the one place that makes room
+//	gaps.go       when the keyspace defragments itself
 //	semaphore.go  bytes in flight
 //
 // fsm.MemoryPlan gives each part of a node a share. Most parts use little of theirs most of the time. So the pool gets

@@ -53,6 +53,8 @@ type Heap struct {
 
 	isOverdrawn atomic.Bool // the applier has waited in vain, a moment ago
 
+	gaps gapWatch
+
 	keyBytes, pinnedBytes atomic.Int64 // see NoteKeys
 
 	mu            sync.Mutex
@@ -101,7 +103,7 @@ func (h *Heap) UseCache(c Cache) fsm.Budget {
 	h.cache = c
 	budget := h.plan.Budget()
 	if h.plan.HeapBytes > 0 {
-		budget.Pool = h.pool
+		budget.Pool, budget.WantsDefrag = h.pool, h.gaps.wantsDefrag
 	}
 	return budget
 }
@@ -266,6 +268,7 @@ func (h *Heap) measure(bytes int64) (usedBytes int64) {
 	}
 	if usage.Cycle != h.cycle {
 		h.cycle, h.newBytes, h.gapBytes = usage.Cycle, 0, usage.GapBytes/2
+		h.gaps.note(usage, h.plan.HeapBytes)
 		h.resize(h.plan.HeapBytes - h.plan.GarbageBytes() - usage.NeededBytes)
 	}
 	h.fitCache(bytes)

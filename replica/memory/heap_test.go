@@ -181,6 +181,28 @@ func TestAHeapThatStaysTooFullDoesNotStopTheApplier(t *testing.T) {
 	})
 }
 
+func TestOnlyGapsThatLastAndGrowCauseADefragmentation(t *testing.T) {
+	var w gapWatch
+	for _, step := range []struct {
+		neededMB, gapMB, collections int64
+		isDue                        bool
+	}{
+		{100, 30, 3, false},
+		{100, 10, 9, false},
+		{50, 30, 9, false},
+		{100, 30, 1, true},
+		{100, 30, 9, false}, // it has not helped
+		{100, 41, 4, true},
+	} {
+		for range step.collections {
+			w.note(heap.Usage{NeededBytes: step.neededMB * mb, GapBytes: step.gapMB * mb}, 120*mb)
+		}
+		if w.wantsDefrag() != step.isDue {
+			t.Errorf("%+v", step)
+		}
+	}
+}
+
 func TestSemaphore(t *testing.T) {
 	for _, test := range []struct {
 		name    string

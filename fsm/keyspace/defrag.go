@@ -1,0 +1,113 @@
+package keyspace
+
+import (
+	"bytes"
+	"slices"
+)
+
+// Go's allocator has a class of spans for each size, and moves no object. When most objects of one size go, the few
+// others keep all these spans. So a Space defragments itself when its node asks for that: it copies each of its objects
+// once. The copies fill a few spans, and the others become free. No content changes, and no generation.
+
+// defrag is the position of a pass, like hand.
+type defrag struct {
+	isRunning    bool
+	db, position int
+	within       int // in the collection of that key: its items, and then its index
+	leftBytes    int64
+}
+
+// defragment goes on with a pass, and reports whether it should be called again soon. It changes nodes in place, so
+// it waits until there is no clone. No savepoint may be open.
+func (s *Space) defragment(bytes int64) (hasMore bool) {
+	d := &s.defrag
+	if isWanted := s.disk.budget.WantsDefrag; !d.isRunning && isWanted != nil && isWanted() {
+		*d = defrag{isRunning: true}
+	}
+	if !d.isRunning || len(s.clones) > 0 {
+		return false
+	}
+	for d.leftBytes = bytes; d.leftBytes > 0 && d.db < len(s.databases); {
+		before := d.leftBytes
+		d.nextKey(&s.databases[d.db])
+		s.leaveGarbage(before - d.leftBytes)
+	}
+	d.isRunning = d.db < len(s.databases)
+	return d.isRunning
+}
+
+// nextKey copies the leaf of the next key, or one leaf of its collection.
+func (d *defrag) nextKey(t *tree) {
+	if d.position >= t.root.count {
+		d.db, d.position, d.within = d.db+1, 0, 0
+		return
+	}
+	if d.within == 0 {
+		d.copyPath(t, d.position)
+	}
+	c, i := t.childAt(d.position)
+	if c.large == nil {
+		d.position, d.within = d.position+c.count-i, 0
+		return
+	}
+	switch it := c.recordAt(i).Items; {
+	case it != nil && d.within < it.Len():
+		d.within += d.copyPath(&it.tree, d.within)
+	case it != nil && it.members != nil && d.within < 2*it.Len():
+		d.within += d.copyPath(it.members, d.within-it.Len())
+	default:
+		d.position, d.within = d.position+1, 0
+	}
+}
+
+// copyPath copies the nodes and the leaf that begin at a position. It returns the distance to the next leaf.
+func (d *defrag) copyPath(t *tree, position int) int {
+	c := &t.root
+	for c.node != nil {
+		if position == 0 {
+			c.node = new(*c.node)
+			c.node.from, c.node.children = slices.Clone(c.node.from), slices.Clone(c.node.children)
+			d.leftBytes -= int64(childBytes * len(c.node.children))
+		}
+		i, within := c.at(position)
+		c, position = &c.node.children[i], within
+	}
+	if position == 0 {
+		d.copyLeaf(&c.leaf)
+	}
+	return c.count - position
+}
+
+func (d *defrag) copyLeaf(l *leaf) {
+	l.page = d.copyOf(l.page)
+	if l.large == nil {
+		return
+	}
+	l.large = new(slices.Clone(*l.large))
+	for i := range *l.large {
+		big := &(*l.large)[i]
+		big.key = d.copyOf(big.key)
+		switch {
+		case big.items != nil:
+			big.items = new(*big.items)
+		case big.text != nil:
+			big.text = d.copyText(big.text)
+		}
+	}
+}
+
+// copyText copies only the last block, because each of the others fills a span.
+func (d *defrag) copyText(t *Text) *Text {
+	c := *t
+	c.blocks = slices.Clone(t.blocks)
+	if last := len(c.blocks) - 1; last >= 0 {
+		c.blocks[last].data = d.copyOf(c.blocks[last].data)
+	}
+	d.leftBytes -= int64(coldBlockBytes * len(c.blocks))
+	return &c
+}
+
+func (d *defrag) copyOf(b []byte) []byte {
+	d.leftBytes -= int64(len(b) + leafWorkBytes)
+	return bytes.Clone(b)
+}
