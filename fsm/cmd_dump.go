@@ -111,7 +111,7 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 			})
 		})
 		g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
-			group.Pending = append(group.Pending, rdb.Pending{
+			group.Pending = collect(c, group.Pending, rdb.Pending{
 				ID: rdb.StreamID(p.id), Consumer: positions[string(p.consumer)],
 				DeliveredMs: c.store.dateOf(p.deliveredMs), Deliveries: p.deliveries,
 			})

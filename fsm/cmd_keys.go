@@ -329,7 +329,7 @@ func scan(c *call) {
 	}, func(r *keyspace.Record) {
 		if !r.Expired(c.store.expiryCutoff()) && options.takes(c, r) {
 			c.countMemory(sliceHeaderBytes)
-			found = append(found, r.Key)
+			found = collect(c, found, r.Key)
 		}
 	})
 	c.array(2)
@@ -427,7 +427,7 @@ func getKeysInSlot(c *call) {
 	c.walkSlot(int(slot), func(key []byte) bool {
 		if int64(len(found)) < count {
 			c.countMemory(sliceHeaderBytes)
-			found = append(found, key)
+			found = collect(c, found, key)
 		}
 		return int64(len(found)) < count
 	})

@@ -64,7 +64,7 @@ func (c *call) runScript(id []byte, text *keyspace.Record, keys, args [][]byte) 
 	s.prepares(id, int64(text.Len()), 0)
 	c.needSteps()
 	c.countPreparation(text.Len())
-	p, err := s.compiler.program(id, text)
+	p, err := s.compiler.program(c, id, text)
 	c.refuseOn(err)
 	if c.version != 0 {
 		s.noteScript(id, text)
@@ -215,7 +215,7 @@ func (h *scriptHost) runMetered(c *Command) bool {
 	m.poll, m.repliesAreFree = s.pollScript, false
 	m.isLocal = false // an Interruption ends the whole script
 	m.onlyCounts, m.replyBytes, m.longReply = false, s.scriptMemoryBytes(), longest{}
-	m.scriptBytes = h.reservedBytes
+	m.scriptBytes = h.reservedBytes + m.heldBytes
 	errText := s.metered(m, func() { h.reply = h.call.nested(c, h.reply) })
 	if errText == resp.ErrCommandFailed {
 		panic(overLimit(errText)) // the script must not continue
@@ -369,7 +369,7 @@ func scriptLoad(c *call) {
 	id := scriptID(body)
 	s.prepares(id, int64(len(body)), 0)
 	c.needSteps()
-	_, err := s.compiler.program(id, &keyspace.Record{Short: body})
+	_, err := s.compiler.program(c, id, &keyspace.Record{Short: body})
 	c.refuseOn(err)
 	s.putCode(scriptCode, id, body, 0)
 	if !s.limitCode() {
@@ -755,6 +755,7 @@ type compiler struct {
 	lua          *script.Machine
 	programs     map[string]*compiled[*script.Program] // by their SHA1 in hex
 	programBytes int                                   // length of their text
+	memoryBytes  int64                                 // of the programs
 	libraries    map[string]*compiled[*script.Library] // by their name
 	libraryBytes int64
 	borrowed     map[string]*compiled[*script.Program] // the programs of another compiler, for a dry run
@@ -796,24 +797,31 @@ func (c *compiler) machine() *script.Machine {
 // reset forgets everything. After a panic, the state of the machine is unknown.
 func (c *compiler) reset() { *c = compiler{} }
 
-// program returns a compiled script. The text of the error is a reply.
-func (c *compiler) program(id []byte, text *keyspace.Record) (*script.Program, error) {
+// program returns a compiled script, and counts its memory for a call. The text of the error is a reply.
+func (c *compiler) program(user *call, id []byte, text *keyspace.Record) (*script.Program, error) {
 	if kept := cmp.Or(c.programs[string(id)], c.borrowed[string(id)]); kept.isOf(text) {
+		user.store.meter.hold(kept.result.MemoryBytes)
 		return kept.result, nil
 	}
 	body := bytes.Clone(text.Bytes())
-	p, err := c.machine().Compile(string(id), body)
+	p, err := c.machine().CompileWithin(string(id), body, user.allocate)
 	if err != nil {
 		return nil, err
 	}
 	size := max(len(body), minProgramBytes)
-	c.programBytes += size
-	if c.programBytes > maxProgramBytes {
-		clear(c.programs)
-		c.programBytes = size
+	memoryBytes := int64(2*size + p.MemoryBytes)
+	if c.programBytes+size > maxProgramBytes || c.memoryBytes+memoryBytes > user.store.compiledBound() {
+		c.forgetPrograms()
 	}
+	c.programBytes += size
+	c.memoryBytes += memoryBytes
 	c.programs[string(id)] = &compiled[*script.Program]{result: p, text: body}
 	return p, nil
+}
+
+func (c *compiler) forgetPrograms() {
+	clear(c.programs)
+	c.programBytes, c.memoryBytes = 0, 0
 }
 
 // library returns a loaded library. The text of the error is a reply.

@@ -168,8 +168,5 @@ func (m *meter) rewrite(bytes int64) {
 // hold counts a value that the command may use until its end. That takes memory if the value was cold.
 func (c *call) hold(bytes int64) {
 	c.holdAtLevel4(bytes)
-	m := c.store.meter
-	m.heldBytes += bytes
-	m.checkMemory()
-	m.room.take(int(bytes))
+	c.allocate(int(bytes))
 }

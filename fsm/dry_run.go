@@ -87,8 +87,8 @@ func (s *Store) dryRun(maxSteps int64) int64 {
 		s.requests.DryRun(r.maxBytes, func() { s.space.DryRun(r.maxBytes, work) })
 	})
 	d.compiler = r.compiler
-	clear(d.compiler.programs)
-	d.compiler.programBytes, d.compiler.borrowed = 0, nil
+	d.compiler.forgetPrograms()
+	d.compiler.borrowed = nil
 	return maxSteps - r.leftSteps
 }
 
@@ -108,6 +108,7 @@ func (s *Store) newDryRunner(maxSteps int64) *dryRunner {
 		r.maxBytes = s.plan().MaxDryRunBytes()
 	}
 	r.room = newRoom(s.room.makeRoom, false)
+	r.entry.makeRoom = r.room.fits
 	r.waiters, r.compiler = &waiters{}, s.dryRuns.compiler
 	r.compiler.borrowed = s.compiler.programs
 	r.settings[scriptMaxMemory] = uint64(r.maxBytes)
@@ -148,6 +149,7 @@ func (r *dryRunner) applyCommand(c *Command, logged *seeds) {
 	if r.metered(&m, func() { r.reply = r.execute(c, logged, true, 0, r.reply[:0]) }) == errNoRoom {
 		r.leftSteps = 0
 	}
+	r.room.endAttempt()
 	r.leftSteps -= max(0, m.progress()+r.compiler.steps()-before)
 }
 

@@ -226,6 +226,8 @@ type entryReader struct {
 	cause      error // why it has failed; nil: the entry is too short
 	databases  int
 	args       [][]byte // of the commands since the last forget
+	// makeRoom is called before a long list is allocated. If it returns false, the reader fails. It may be nil.
+	makeRoom func(bytes int) bool
 }
 
 func (r *entryReader) reset(entry []byte, databases int) error {
@@ -246,6 +248,9 @@ func (r *entryReader) reset(entry []byte, databases int) error {
 	r.databases = databases
 	return nil
 }
+
+// maxSharedArgs bounds the arguments of a transaction that share one slice.
+const maxSharedArgs = 512
 
 // maxIdleArgs bounds the memory that forget keeps.
 const maxIdleArgs = 64 << 10
@@ -312,9 +317,26 @@ func (r *entryReader) transaction(c *Command) {
 	for n := r.count(1 + 1 + 8); n > 0 && !r.Failed; n-- {
 		c.Exec.Watches = append(c.Exec.Watches, Watch{DB: r.database(), Key: r.Sized(), Version: r.uint64()})
 	}
-	for n := r.count(2); n > 0 && !r.Failed; n-- {
+	const leastCommandBytes = 8 // a damaged number must not take much more memory than a true one
+	n := r.count(2)
+	if r.hasRoom(n * QueuedBytes) {
+		c.Exec.Commands = slices.Grow(c.Exec.Commands, min(n, len(r.Rest)/leastCommandBytes))
+	}
+	for ; n > 0 && !r.Failed; n-- {
+		if len(r.args) > maxSharedArgs { // append would copy them, and the commands would keep each copy
+			r.args = make([][]byte, 0, maxSharedArgs+maxSharedArgs/8)
+		}
 		c.Exec.Commands = append(c.Exec.Commands, r.queued())
 	}
+}
+
+// QueuedBytes is about the memory of a decoded command of a transaction.
+const QueuedBytes = 200
+
+var errEntryNoRoom = errors.New("no memory to decode it")
+
+func (r *entryReader) hasRoom(bytes int) bool {
+	return !r.failIf(bytes >= askStepBytes && r.makeRoom != nil && !r.makeRoom(bytes), errEntryNoRoom)
 }
 
 func (r *entryReader) queued() (c Command) {
@@ -356,7 +378,11 @@ func (r *entryReader) count(minBytes int) int {
 
 // strings decodes the format of appendStrings, and appends the strings to list.
 func (r *entryReader) strings(list [][]byte) [][]byte {
-	for n := r.count(1); n > 0 && !r.Failed; n-- {
+	n := r.count(1)
+	if r.hasRoom(n * sliceHeaderBytes) {
+		list = slices.Grow(list, n)
+	}
+	for ; n > 0 && !r.Failed; n-- {
 		list = append(list, r.Sized())
 	}
 	return list

@@ -104,7 +104,7 @@ func (s *Store) report(replies []byte) []byte {
 	if o.reports.mark() == (reportsMark{}) {
 		return replies
 	}
-	s.prepareRoom(listenerCopies * o.reports.bytes)
+	s.prepareRoom(listenerCopies*o.reports.bytes, false)
 	return o.deliver(replies, !s.isReplaying)
 }
 
@@ -131,7 +131,7 @@ func (c *call) outcome(name string, args ...any) {
 
 // extendOutcome appends a copy of a word to the plain command of the last outcome.
 func (c *call) extendOutcome(word []byte) {
-	c.store.meter.heldBytes += int64(len(word) + ArgumentBytes)
+	c.store.meter.hold(len(word) + ArgumentBytes)
 	c.countOutcome(wordBytes(word))
 	c.store.observer.extendOutcome(word)
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"math"
+	"unsafe"
 
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
@@ -107,6 +108,14 @@ func (s *state) bound(maxBytes, divisor int64) int64 {
 		return maxBytes
 	}
 	return min(maxBytes, max(capacity/divisor, minBoundBytes))
+}
+
+// compiledBound limits the programs that stay compiled. A command that finds no room drops them.
+func (s *state) compiledBound() int64 {
+	if s.settings.MaxPinnedBytes() == 0 {
+		return math.MaxInt64
+	}
+	return s.plan().MaxScriptBytes()
 }
 
 func (s *state) waitersBound() int64   { return s.bound(maxWaitersBytes, 2) }
@@ -457,6 +466,35 @@ func (c *call) countBytes(n int) { c.count(n / copiedBytes) }
 
 // countMemory counts memory that the command is about to allocate and fill.
 func (c *call) countMemory(bytes int) { c.store.meter.Count(2*bytes/copiedBytes, bytes) }
+
+// allocate counts memory that the command keeps until its end, and asks for room. Unlike countMemory it counts only
+// for the plan, so it changes nothing at level 4.
+func (c *call) allocate(bytes int) {
+	c.store.meter.hold(bytes)
+	c.store.meter.room.take(bytes)
+}
+
+func (m *meter) hold(bytes int) {
+	m.heldBytes += int64(bytes)
+	m.checkMemory()
+}
+
+// collect is append for a list that grows with the data. It counts the growth, and not the sizes of Go's allocator.
+func collect[T any](c *call, list []T, item T) []T {
+	if len(list) == cap(list) {
+		capacity, itemBytes := len(list)+max(len(list)/2, 8), int(unsafe.Sizeof(item))
+		c.store.meter.hold((capacity - len(list)) * collectedBytes)
+		c.store.meter.room.take(capacity * itemBytes)
+		list = append(make([]T, 0, capacity), list...)
+	}
+	return append(list, item)
+}
+
+// collectedBytes is the count for an item of collect. The size of a type may differ between versions.
+const collectedBytes = 24
+
+// openedBytes is about the memory for each key that a command has open.
+const openedBytes = 256
 
 // sliceHeaderBytes is the memory of a slice without its content.
 const sliceHeaderBytes = 24

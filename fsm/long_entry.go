@@ -98,7 +98,7 @@ func (s *executor) takePiece(p Piece) (whole []byte, errText string) {
 		return e.data, ""
 	}
 	if cap(e.data) < e.total { // one allocation, so that no piece copies all earlier ones
-		s.prepareRoom(e.total)
+		s.prepareRoom(e.total, true)
 		e.data = bigbytes.Append(make([]byte, 0, e.total), e.data)
 	}
 	_, _ = e.Write(p.Data) // it never fails

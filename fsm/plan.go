@@ -94,6 +94,9 @@ func (p MemoryPlan) MaxEntryBytes() int64 {
 	return min(p.MaxCommandBytes()/2, p.InFlightBytes+p.addedBytes(), max(p.HeapBytes/12, 2*minPartBytes))
 }
 
+// MaxQueuedCommands limits those of a transaction. The node of the client has them twice.
+func (p MemoryPlan) MaxQueuedCommands() int64 { return p.MaxCommandBytes() / (2 * QueuedBytes) }
+
 // MaxClientBytes is the default of maxmemory-clients, and so the longest reply. It is about InFlightBytes without keys.
 // Clients can have more than InFlightBytes only while nobody else needs that memory.
 func (p MemoryPlan) MaxClientBytes() int64 { return p.HeapBytes / 4 }

@@ -64,7 +64,9 @@ func TestCommandsGetTheMemoryThatTheKeysLeave(t *testing.T) {
 		strings.Fields("SORT list ALPHA LIMIT 13000 1 STORE result"),
 		strings.Fields("COPY list list DB 1"),
 		strings.Fields("BITOP OR result" + names),
+		strings.Fields("SINTERSTORE result" + strings.Repeat(" none", 50_000)),
 		{"EVAL", "return #string.rep('x', 4e6)", "0"},
+		{"EVAL", "local a " + strings.Repeat("a = function() end ", 10_000), "0"},
 		{"EVAL", "for i = 1, 9 do redis.call('publish', 'c', string.rep('x', 1e6)) end", "0"},
 	} {
 		for unusedBytes, isRefused := range map[int64]bool{1 << 20: true, 32 << 20: false} {
@@ -117,6 +119,53 @@ func TestAReadSaysHowMuchRoomItWants(t *testing.T) {
 		}
 		if reply := s.ReadBatch([]Command{c}, 1, nil); string(reply) != "-"+resp.ErrNoMemoryForRead+"\r\n" {
 			t.Errorf("%q in its last attempt: %.50q", c.Args, reply)
+		}
+	}
+}
+
+func TestAScriptCountsTheSameIfItIsCompiledAlready(t *testing.T) {
+	s := storeWithHeap(Config{}, 115, 0)
+	var counted []int64
+	for range 2 {
+		executeWords(s, []string{"EVAL", "local a " + strings.Repeat("a = function() end ", 100), "0"})
+		counted = append(counted, s.meters.writes.memoryBytes())
+	}
+	if counted[0] != counted[1] || counted[0] < 100<<10 {
+		t.Errorf("it counts %d bytes", counted)
+	}
+}
+
+func TestCompiledScriptsStayWithinThePlan(t *testing.T) {
+	s := storeWithHeap(Config{}, 64, 0)
+	before := liveBytes()
+	for i := range 200 {
+		executeWords(s, []string{"EVAL", fmt.Sprint("local a = ", i, strings.Repeat(" a=a+a+a+a+a+a+a+a+a", 1000)), "0"})
+	}
+	if taken := liveBytes() - before; taken > s.compiledBound()+s.codeBound() {
+		t.Errorf("they take %d bytes", taken)
+	}
+}
+
+func TestLREMRemovesManyElementsInParts(t *testing.T) {
+	const matches = 3 * removedAtOnce
+	for _, count := range []int{0, removedAtOnce, 2*removedAtOnce + 1, -removedAtOnce, -2*removedAtOnce - 1, -matches - 1} {
+		s, all, kept := newest(Config{}), []string{"RPUSH", "all"}, []string{"RPUSH", "kept"}
+		for i := range matches {
+			all = append(all, "x")
+			if count > 0 && i >= count || count < 0 && i < matches+count {
+				kept = append(kept, "x")
+			}
+			if i%3 == 1 {
+				all, kept = append(all, fmt.Sprint(i)), append(kept, fmt.Sprint(i))
+			}
+		}
+		executeWords(s, all)
+		executeWords(s, kept)
+		reply, _ := executeWords(s, []string{"LREM", "all", fmt.Sprint(count), "x"})
+		got, _ := executeWords(s, strings.Fields("LRANGE all 0 -1"))
+		want, _ := executeWords(s, strings.Fields("LRANGE kept 0 -1"))
+		if got != want || reply != fmt.Sprintf(":%d\r\n", len(all)-len(kept)) {
+			t.Errorf("with the count %d: %q", count, reply)
 		}
 	}
 }

@@ -90,10 +90,22 @@ func (s *executor) executeWithRoom(c *Command, seeds *seeds, dst []byte) (out []
 	}
 }
 
+// fits reports whether an allocation that is not needed has room.
+func (r *room) fits(bytes int) bool { return r.makeRoom == nil || r.makeRoom(bytes, false) }
+
 // prepareRoom makes room for an allocation between two commands.
-func (s *executor) prepareRoom(bytes int) {
-	if makeRoom := s.room.makeRoom; bytes >= askStepBytes && makeRoom != nil && !makeRoom(bytes, false) {
+func (s *executor) prepareRoom(bytes int, isNeeded bool) {
+	if bytes >= askStepBytes && !s.room.fits(bytes) {
 		s.space.GiveWay(int64(bytes))
-		makeRoom(bytes, false)
+		s.room.makeRoom(bytes, isNeeded)
 	}
+}
+
+// resetReaders drops the memory of the readers of entries. The one for prefetches gives up without room.
+func (s *Store) resetReaders() {
+	s.prefetchReader = entryReader{makeRoom: s.room.fits}
+	s.entry = entryReader{makeRoom: func(bytes int) bool {
+		s.prepareRoom(bytes, true)
+		return true
+	}}
 }

@@ -78,6 +78,7 @@ func newStore(c Config, st state, readScripts *keyspace.Space) *Store {
 	s.observer.room = s.room
 	s.observer.accesses, s.readAccesses = &access.Table{}, s.observer.updatedAccesses
 	s.beforeLogged = s.dryRunIfDue
+	s.resetReaders()
 	return s
 }
 
@@ -275,8 +276,9 @@ func (s *Store) endEntry(entry []byte) {
 	s.report(nil)
 	s.endReports()
 	if bigbytes.IsLong(entry) { // the memory that entries reuse would keep it, perhaps for long
-		s.entry, s.call, s.block, s.prefetcher = entryReader{}, call{}, [blockCommands]Command{}, keyspace.Prefetcher{}
-		s.observer.effect, s.prefetchReader = nil, entryReader{}
+		s.call, s.block, s.prefetcher = call{}, [blockCommands]Command{}, keyspace.Prefetcher{}
+		s.observer.effect = nil
+		s.resetReaders()
 	}
 }
 

@@ -197,7 +197,8 @@ func bitOp(c *call) {
 	longest := 0
 	for _, key := range c.args[3:] {
 		r := c.lookupString(key)
-		sources = append(sources, r)
+		c.store.meter.hold(openedBytes)
+		sources = collect(c, sources, r)
 		longest = max(longest, r.Len())
 	}
 	c.countBytes(max(len(sources), 2) * (longest + combinedBytes))

@@ -234,18 +234,33 @@ func lrem(c *call) {
 	if count < 0 {
 		dir, count = backwards, -count
 	}
-	var found []int
-	c.search(e.Items, c.args[3], 0, e.Items.Len(), dir, func(at int) bool {
-		found = append(found, at)
-		return int64(len(found)) != count
-	})
-	if dir == backwards {
-		slices.Reverse(found)
+	removed := 0
+	for from, to := 0, e.Items.Len(); from < to; {
+		var found []int
+		c.search(e.Items, c.args[3], from, to, dir, func(at int) bool {
+			found = append(found, at)
+			return int64(removed+len(found)) != count && len(found) < removedAtOnce
+		})
+		if dir == backwards {
+			slices.Reverse(found)
+		}
+		e.Items.RemoveEach(found)
+		removed += len(found)
+		switch {
+		case int64(removed) == count || len(found) < removedAtOnce:
+			from = to
+		case dir == backwards:
+			to = found[0]
+		default:
+			from, to = found[len(found)-1]+1-len(found), e.Items.Len()
+		}
 	}
-	e.Items.RemoveEach(found)
-	e.doneIf(len(found) > 0, "lrem")
-	c.int(int64(len(found)))
+	e.doneIf(removed > 0, "lrem")
+	c.int(int64(removed))
 }
+
+// removedAtOnce bounds the memory of LREM, which has no limit.
+const removedAtOnce = 4096
 
 func lpos(c *call) {
 	o := c.parseLposOptions(c.args[3:])
@@ -263,11 +278,12 @@ func lpos(c *call) {
 		rank--
 		if rank <= 0 {
 			c.countMemory(8)
-			found = append(found, at)
+			found = collect(c, found, at)
 		}
 		return rank > 0 || o.count == 0 || int64(len(found)) < o.count
 	})
 	if o.isCounted {
+		c.allocate(replyCopies * len(c.digits) * len(found)) // call.int counts nothing
 		c.array(len(found))
 	} else if len(found) == 0 {
 		c.null()

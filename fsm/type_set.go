@@ -149,6 +149,7 @@ func (c *call) combined(keys [][]byte, combine setOperation) (result keyspace.Re
 
 // lookupSets is lookupItems for several sets.
 func (c *call) lookupSets(keys [][]byte) []keyspace.Items {
+	c.allocate(len(keys) * openedBytes)
 	sets := make([]keyspace.Items, len(keys))
 	for i, key := range keys {
 		sets[i] = c.lookupItems(key, keyspace.Set)

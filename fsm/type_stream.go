@@ -760,7 +760,7 @@ func (c *call) trimReferenced(e *edit, s *stream, t *trimOptions) (removed int, 
 		if !d.release(id) {
 			kept++
 		} else {
-			ids, positions = append(ids, id), append(positions, s.entriesAt+i)
+			ids, positions = collect(c, ids, id), collect(c, positions, s.entriesAt+i)
 			if kept > 0 {
 				gap = ids
 			}
@@ -914,6 +914,7 @@ func xread(c *call) {
 		awaited[i] = AwaitedEntry{key, after}
 		if next, ok := after.next(); ok {
 			if from, to := s.between(next, maxStreamID); from < to {
+				c.allocate(2 * openedBytes)
 				ranges = append(ranges, streamRange{key, s, from, c.upTo(from, to, o.count)})
 			}
 		}

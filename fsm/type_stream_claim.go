@@ -157,7 +157,7 @@ func xautoclaim(c *call) {
 		}
 		attempts--
 		if isOld || !s.has(p.id) {
-			candidates = append(candidates, p.id)
+			candidates = collect(c, candidates, p.id)
 			count--
 		}
 		return true
@@ -241,7 +241,7 @@ func (c *call) buildIndex(g *streamGroup) {
 	var needed []delivery
 	need := func(d delivery) {
 		c.countMemory(deliveryBytes)
-		needed = append(needed, d)
+		needed = collect(c, needed, d)
 	}
 	g.findGap(need)
 	slices.SortFunc(needed, delivery.compare)

@@ -223,9 +223,9 @@ func (g *streamGroup) firstPendingFrom(low streamID) streamID {
 }
 
 // pendingIDs returns the ids of the first count entries that pendingFrom visits; 0 means all.
-func (g *streamGroup) pendingIDs(low streamID, consumer []byte, count int64) (ids []streamID) {
+func (g *streamGroup) pendingIDs(c *call, low streamID, consumer []byte, count int64) (ids []streamID) {
 	g.pendingFrom(low, consumer, func(p pendingEntry) bool {
-		ids = append(ids, p.id)
+		ids = collect(c, ids, p.id)
 		return int64(len(ids)) != count
 	})
 	return ids
@@ -243,10 +243,11 @@ func (c *call) acknowledgeAll(g *streamGroup, consumer []byte) int {
 			return yield(idOf(owned).append(key[:len(key)-idBytes]))
 		})
 	}
+	c.allocate((to - from) * collectedBytes) // for the positions
 	var indexed []delivery
 	g.s.items.RemoveSorted(keys, func(pending *keyspace.Record) {
 		if g.hasIndex {
-			indexed = append(indexed, deliveryOf(pending))
+			indexed = collect(c, indexed, deliveryOf(pending))
 		}
 	})
 	g.unindex(indexed)
@@ -552,6 +553,7 @@ type groupRead struct {
 func xreadgroup(c *call) {
 	o := c.xreadOptions(true)
 	o.reserve = c.store.newReserve()
+	c.allocate(len(o.keys) * openedBytes)
 	reads := make([]groupRead, 0, len(o.keys))
 	for i, key := range o.keys {
 		g, ok := c.lookupStream(key).group(o.group)
@@ -698,7 +700,7 @@ func (c *call) entriesThatFit(o *xreadOptions, n int, reply func(i int)) (replie
 // consumerHistory replies the pending entries of a consumer. That counts as a delivery, unless the
 // entry was deleted.
 func (c *call) consumerHistory(e *edit, g *streamGroup, o *xreadOptions, from streamID) {
-	ids := g.pendingIDs(from, o.consumer, o.count)
+	ids := g.pendingIDs(c, from, o.consumer, o.count)
 	c.entriesThatFit(o, len(ids), func(i int) {
 		id := ids[i]
 		if !c.entryOf(g.s, id) {
@@ -748,7 +750,7 @@ func xpending(c *call) {
 		}
 		if minIdleMs <= 0 || c.now-p.deliveredMs >= minIdleMs {
 			c.countMemory(p.bytes())
-			found = append(found, p)
+			found = collect(c, found, p)
 		}
 		c.count(1)
 		return true
@@ -932,7 +934,7 @@ func (c *call) firstPending(g *streamGroup, consumer []byte, count int64) {
 	var first []pendingEntry
 	g.pendingFrom(streamID{}, consumer, func(p pendingEntry) bool {
 		c.countMemory(p.bytes())
-		first = append(first, p)
+		first = collect(c, first, p)
 		return count == 0 || int64(len(first)) < count
 	})
 	c.array(len(first))

@@ -808,7 +808,8 @@ func (c *call) parseCombination(args arguments, allowed combinationOptions) (o z
 	for range n {
 		r := c.lookup(args.next())
 		c.refuseIf(r.Exists() && r.Kind != keyspace.SortedSet && r.Kind != keyspace.Set, resp.ErrWrongType)
-		o.inputs = append(o.inputs, scoredSet{c.store.space.Items(&r), r.Kind, 1})
+		c.store.meter.hold(2 * openedBytes)
+		o.inputs = collect(c, o.inputs, scoredSet{c.store.space.Items(&r), r.Kind, 1})
 	}
 	for _, word := range args { // it may be a weight
 		c.countNumber(word)

@@ -177,7 +177,11 @@ func (c *conn) exec(cmd *servedCommand) {
 			return
 		}
 	}
-	c.makeRoom(t.argBytes)
+	c.makeRoom(t.argBytes + fsm.QueuedBytes*len(t.queue))
+	if c.buffers.IsClosed() { // to make that room
+		c.enter(closing)
+		return
+	}
 	c.batch.Long = cmp.Or(t.long, c.batch.Long)
 	c.add(cmd, fsm.Command{Proto: c.proto, Exec: &fsm.Exec{Watches: w.keys, Commands: c.transactionCommands(t)}})
 	if t.sessions && c.execute() {

@@ -53,23 +53,35 @@ func New(limits Limits) *Machine { return &Machine{limits: limits} }
 type Program struct {
 	// Flags are the flags that its first line declares.
 	Flags Flags
-	sha   string
-	code  *lua.Program
+	// MemoryBytes is about the most that the code takes. It depends only on the text.
+	MemoryBytes int
+	sha         string
+	code        *lua.Program
 }
 
 // Compile compiles the script with this SHA1. The text of the error is meant for the client.
 func (m *Machine) Compile(sha string, body []byte) (*Program, error) {
+	return m.CompileWithin(sha, body, func(int) {})
+}
+
+// CompileWithin is Compile, and passes the parts of Program.MemoryBytes to allocate. That may panic.
+func (m *Machine) CompileWithin(sha string, body []byte, allocate func(bytes int)) (*Program, error) {
 	flags, source, errText := scriptFlags(body)
 	if errText != "" {
 		return nil, errors.New(errText)
 	}
 	e := m.environment()
-	e.lua.Start(lua.Run, compileLimits)
+	limits, memoryBytes := compileLimits, 0
+	limits.MakeRoom = func(bytes int) {
+		memoryBytes += bytes
+		allocate(bytes)
+	}
+	e.lua.Start(lua.Run, limits)
 	code, err := e.lua.Compile("@user_script", string(source))
 	if err != nil {
 		return nil, errors.New(resp.ScriptSyntax(err.Error()))
 	}
-	return &Program{Flags: flags, sha: sha, code: code}, nil
+	return &Program{Flags: flags, MemoryBytes: memoryBytes, sha: sha, code: code}, nil
 }
 
 // environment returns the environment of scripts.

@@ -44,7 +44,7 @@ func heavyLoads() []heavyLoad {
 		{"long requests", 20, false, one("SET", "long", strings.Repeat("v", 4<<20))},
 		{"many requests", 400, false, one("SET", "other", strings.Repeat("v", 200<<10))},
 		{"many arguments", 8, false, one(append([]string{"DEL"}, slices.Repeat([]string{"a"}, 300_000)...)...)},
-		{"long transactions", 8, false, transaction(50_000, "DEL", "a")},
+		{"long transactions", 8, false, append(transaction(25_000, "DEL", "a"), transaction(100_000, "DEL", "a")...)},
 		{"many replies", 400, false, one("GET", "medium")},
 		{"many replies to writes", 400, false, one("GETEX", "medium", "PERSIST")},
 		{"long replies", 8, false, append(one("KEYS", "*"), transaction(50, "GETEX", "medium", "PERSIST")...)},

@@ -50,22 +50,29 @@ func (l *memoryLimits) takesEntry(b *Batch) bool {
 	if l.pinned.inForce == 0 {
 		return true
 	}
-	maxBytes := fsm.PlanForKeys(int64(l.pinned.inForce)).WithKeys(int64(l.pinned.used)).MaxEntryBytes()
-	if int64(len(b.entry)) < maxBytes/(fsm.ArgumentBytes+1) { // an argument takes a byte at least
+	plan := fsm.PlanForKeys(int64(l.pinned.inForce)).WithKeys(int64(l.pinned.used))
+	maxBytes := plan.MaxEntryBytes()
+	if int64(len(b.entry)) < maxBytes/fsm.QueuedBytes { // a command or an argument takes a byte at least
 		return true
 	}
-	bytes := len(b.entry) + fsm.ArgumentBytes*countArguments(b.Commands)
+	commands, arguments := countCommands(b.Commands)
+	if int64(commands) > plan.MaxQueuedCommands() {
+		return false
+	}
+	bytes := len(b.entry) + fsm.ArgumentBytes*arguments
 	return int64(bytes) <= maxBytes
 }
 
-func countArguments(commands []fsm.Command) (n int) {
-	for i := range commands {
-		n += len(commands[i].Args)
-		if exec := commands[i].Exec; exec != nil {
-			n += countArguments(exec.Commands)
+// countCommands includes those of transactions.
+func countCommands(batch []fsm.Command) (commands, arguments int) {
+	for i := range batch {
+		commands, arguments = commands+1, arguments+len(batch[i].Args)
+		if exec := batch[i].Exec; exec != nil {
+			queued, theirArguments := countCommands(exec.Commands)
+			commands, arguments = commands+queued, arguments+theirArguments
 		}
 	}
-	return n
+	return commands, arguments
 }
 
 // tooSmall reports whether a member's limit would lower the cluster's limit to less than the data
