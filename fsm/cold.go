@@ -151,7 +151,7 @@ func (m *meter) CountRewrite(r keyspace.Rewrite) {
 	case m.keyBytes == 0 || r.ValueBytes <= m.keyBytes/4:
 	case m.state.level >= levelSortedRemovals:
 		m.rewrite(r.MostBytes)
-	default:
+	case r.PartsBytes >= r.MostBytes: // level 4 knows no other kind
 		m.rewrite(r.PartsBytes)
 	}
 }
@@ -160,8 +160,12 @@ func (m *meter) CountRewrite(r keyspace.Rewrite) {
 // within an entry.
 func (m *meter) rewrite(bytes int64) {
 	m.rewrittenBytes += bytes
-	if m.rewrittenBytes > m.maxRewrittenBytes && m.maxRewrittenBytes > 0 && m.mayBeCold() {
+	switch {
+	case m.rewrittenBytes <= m.maxRewrittenBytes || m.maxRewrittenBytes == 0 || !m.mayBeCold():
+	case m.level4.limits > 0:
 		panic(overLimit(resp.ErrTooManyRewrites))
+	default:
+		panic(overLimit(resp.ErrNoRoomForRewrites))
 	}
 }
 

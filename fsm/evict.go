@@ -120,6 +120,15 @@ func MaxMemoryEntry(bytes int64) []byte { return limitEntry(maxMemoryOfNodes, by
 // MaxPinnedEntry returns the log entry that sets what MaxPinnedBytes returns.
 func MaxPinnedEntry(bytes int64) []byte { return limitEntry(maxPinned, bytes) }
 
+// MaxRewriteEntry returns the log entry that sets what MaxRewriteBytes returns.
+func MaxRewriteEntry(bytes int64) []byte { return limitEntry(maxRewrite, bytes) }
+
+// MaxRewriteBytes returns how much of the cold values one command may write again; 0: as much as maxmemory. The leader
+// lets it follow the room on its disk. matters is false while no command can reach it.
+func (s *executor) MaxRewriteBytes() (bytes int64, matters bool) {
+	return int64(s.settings[maxRewrite]), s.followsPlan() && s.space.Bytes() > s.settings.MaxPinnedBytes()/2
+}
+
 // MaxMemoryOfDisksEntry is MaxMemoryEntry for a majority whose disks are short. If Store.EvictsForDisks is true, the
 // limit may be below the data.
 func MaxMemoryOfDisksEntry(bytes int64) []byte {

@@ -151,7 +151,7 @@ func (s *executor) limitMemory(m *meter) {
 	// A node closes a client with a longer reply.
 	m.maxPartBytes = max(capacity, leastSpare)
 	m.longReply.maxBytes = min(m.maxPartBytes+replyHeadBytes, int64(s.maxReplyBytes)) - m.replyBytes
-	m.keyBytes, m.maxRewrittenBytes = s.settings.MaxPinnedBytes(), dataBytes
+	m.keyBytes, m.maxRewrittenBytes = s.settings.MaxPinnedBytes(), lowerLimit(dataBytes, int64(s.settings[maxRewrite]))
 	if l := s.level4Limits(); l > 0 {
 		m.limitAsLevel4(l, capacity, spare)
 	} else if s.followsPlan() {

@@ -154,12 +154,27 @@ func (n *Node) lacksRoom(a *machine.Applier) bool {
 	return isShort && a.Index() > n.newestSnapshot()
 }
 
+const stuckText = "memory and disk are full: the node applies no writes until the disk has room"
+
+// awaitDisk stops the applier in the middle of an entry, where the kernel would otherwise kill the node. The leader
+// prevents that for its own disk, but this one may be fuller. The node still votes.
+func (n *Node) awaitDisk() (hasWaited bool) {
+	files := n.config.values.Files
+	if !files.IsFull() {
+		return false
+	}
+	n.log.Warn(stuckText, "event", "disk")
+	for files.IsFull() && !n.config.Heap.MakeRoom(0, false) && n.sleep(maxDiskPause) {
+	}
+	return true
+}
+
 // notePause is called after each round of the applier.
 func (n *Node) notePause() {
 	n.isApplierPaused.Store(n.applier.IsPaused())
 	isStuck := n.applier.IsPaused() && n.applier.Store().CannotSpill()
 	if isStuck && !n.wasApplierStuck {
-		n.log.Warn("memory and disk are full: the node applies no writes until the disk has room", "event", "disk")
+		n.log.Warn(stuckText, "event", "disk")
 	}
 	n.wasApplierStuck = isStuck
 }

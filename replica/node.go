@@ -338,6 +338,7 @@ func (n *Node) start(rec *wal.Recovered, store *fsm.Store) {
 	}
 	n.applier = n.newApplier(rec, store)
 	c.values.Failed = n.fence
+	c.Heap.OnOverdraft(n.awaitDisk)
 	n.wg.Go(n.runValues)
 	n.wg.Go(n.runApplier)
 	n.wg.Go(n.runLogger)

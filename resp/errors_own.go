@@ -40,6 +40,7 @@ const (
 	ErrTooManySteps      = "ERR The command or its pipeline needs more steps than command-max-steps allows" + notExecutedTail
 	ErrReplyTooLong      = "ERR The replies of the command or its pipeline need too much memory" + notExecutedTail
 	ErrTooManyRewrites   = "ERR The command would write more than maxmemory to the disk, because the data is larger than the memory: divide it" + notExecutedTail
+	ErrNoRoomForRewrites = "ERR The command would write more to the disk than one command may: divide it" + notExecutedTail
 	ErrTooManyChanges    = "ERR The changes of the command or its pipeline need too much memory" + notExecutedTail
 	ErrTooMuchMemory     = "OOM The command needs much more memory than maxmemory allows" + notExecutedTail
 	ErrTooLongForNodes   = "OOM The command is too long for the memory of the smallest node: divide it, or give the nodes more memory" + notExecutedTail
@@ -132,6 +133,7 @@ var limitErrors = [...]struct{ prefix, setting string }{
 	{ErrReplyTooLong, "maxmemory"},
 	{ErrTooManyChanges, "maxmemory"},
 	{ErrTooManyRewrites, "maxmemory"},
+	{ErrNoRoomForRewrites, "command-max-rewrite"},
 	{ErrTooMuchMemory, "maxmemory"},
 	{ErrTooLongForNodes, "max-process-memory"},
 	{ErrNoMemoryForRead, "max-process-memory"},

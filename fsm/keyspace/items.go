@@ -316,6 +316,7 @@ func (it *Items) RemoveEach(positions []int) {
 		return
 	}
 	it.space.count(len(positions)*(changeSteps+1), 0)
+	it.countThinning(positions)
 	it.saveEach(positions)
 	from, to := positions[0], positions[len(positions)-1]+1
 	it.order -= it.links(from, to)

@@ -63,6 +63,20 @@ func (it *Items) countPasses(changes int, passes int64) {
 	m.CountRewrite(r)
 }
 
+// countThinning counts the items that stay between removed ones. Level 4 does not, so there are no PartsBytes.
+func (it *Items) countThinning(positions []int) {
+	m := it.space.meter
+	if m == nil || it.kind == Stream {
+		return
+	}
+	kept := positions[len(positions)-1] + 1 - positions[0] - len(positions)
+	if kept == 0 {
+		return
+	}
+	keptBytes := int64(kept) * (it.totals.bytes / int64(it.Len())) * 2 // they may be the longer ones
+	m.CountRewrite(Rewrite{ValueBytes: it.totals.bytes, MostBytes: min(keptBytes, int64(len(positions))*maxPage)})
+}
+
 // counting returns visit with a count for each item.
 func (s *Space) counting(visit func(r *Record) bool) func(r *Record) bool {
 	return func(r *Record) bool {

@@ -14,7 +14,7 @@ import "cmp"
 // So an entry and its undo pass the pool by the growth of the pinned data, and by at most four times
 // Budget.CommandBytes: one for changed values, one for the journal of a transaction, one for that of its current
 // script, and one for the slices of the journal. A large value that the entry changes and then removes stays until the
-// entry ends. There is no bound while Values has no room.
+// entry ends. While Values has no room, only Budget.Pool can stop an entry.
 
 // Budget says when values leave the memory of a Space. It is private to a node.
 type Budget struct {
@@ -59,6 +59,9 @@ type account struct {
 	freeBytes   int64 // of the pool at that time
 	grownBytes  int64 // that the entry has allocated, less what it has freed
 	pinnedBytes int64 // by which the pinned data have grown; no spill can make up for them
+	lackedBytes int64 // by which the content was above the pool at that time
+	// isOverdrawn: by the measurement of the node, the entry has taken much more than it has counted.
+	isOverdrawn bool
 	// settledBytes is grownBytes after the last change of a key.
 	settledBytes int64
 	// stubbedBytes is the length of the new strings that got a stub at once.
@@ -87,8 +90,9 @@ func (g *generations) leaveGarbage(bytes int64) {
 
 func (d *disk) reportIfDue() {
 	if p := &d.pool; d.budget.Pool != nil && (p.newBytes >= reportedBytes || p.garbageBytes >= 4*reportedBytes) {
-		d.resizePool(p.usedBytes+d.grownBytes, max(1, p.newBytes))
+		d.resizePool(d.usedBytes(), max(1, p.newBytes))
 		p.newBytes, p.garbageBytes = 0, 0
+		d.isOverdrawn = d.usedBytes()-d.budget.PoolBytes > d.lackedBytes+2*d.budget.commandBytes()
 	}
 }
 
@@ -104,8 +108,10 @@ const reportedBytes = 256 << 10
 // resizePool never gives the entry more room, because its command may need what GiveWay has freed.
 func (d *disk) resizePool(usedBytes, newBytes int64) {
 	d.budget.PoolBytes = max(1, d.budget.Pool(usedBytes, newBytes))
-	d.freeBytes = min(d.freeBytes, d.unusedBytes())
+	d.freeBytes = min(d.freeBytes, d.unusedBytes()/2)
 }
+
+func (d *disk) usedBytes() int64 { return d.pool.usedBytes + d.grownBytes }
 
 // unusedBytes returns the part of the pool that the content has left to the cache of Values.
 func (d *disk) unusedBytes() int64 { return max(0, d.budget.PoolBytes-d.pool.usedBytes) }
@@ -120,6 +126,9 @@ func (g *generations) free(made uint64, bytes int64) {
 // hasNoRoom reports whether a change must spill.
 func (d *disk) hasNoRoom() bool {
 	b := &d.budget
+	if d.isOverdrawn {
+		return true
+	}
 	return b.PoolBytes > 0 && d.grownBytes-max(0, d.pinnedBytes) > d.freeBytes+b.commandBytes() || b.SpillsAll
 }
 
@@ -128,14 +137,13 @@ func (a *account) roomBytes() int64 { return a.freeBytes - a.grownBytes }
 
 // hasRoomForClone reports whether the pool has room for reserveClone, and for a copy of each page.
 func (d *disk) hasRoomForClone() bool {
-	usedBytes := d.budget.PoolBytes - d.roomBytes()
-	return d.budget.PoolBytes == 0 || !d.isSpilling && d.roomBytes() >= 2*usedBytes
+	return d.budget.PoolBytes == 0 || !d.isSpilling && d.roomBytes() >= 2*d.usedBytes()
 }
 
 // reserveClone keeps new values from taking the room for the copies of keys.
 func (d *disk) reserveClone() {
 	if d.budget.PoolBytes > 0 && d.hasRoomForClone() {
-		d.freeBytes -= d.budget.PoolBytes - d.roomBytes()
+		d.freeBytes -= d.usedBytes()
 	}
 }
 
@@ -154,7 +162,10 @@ func (s *Space) openAccount() (excessBytes int64) {
 		d.resizePool(d.pool.usedBytes, 0)
 	}
 	excessBytes, isSpilling := d.excessBytes(&all)
-	d.account = account{isSpilling: isSpilling, freeBytes: max(d.unusedBytes()/2, -excessBytes)}
+	d.account = account{isSpilling: isSpilling, freeBytes: max(0, -excessBytes)}
+	if d.budget.Pool != nil { // the count is an estimate, and no change can spill the earlier ones
+		d.freeBytes, d.lackedBytes = d.unusedBytes()/2, max(0, d.pool.usedBytes-d.budget.PoolBytes)
+	}
 	d.isFull = isSpilling && excessBytes > -2*spillStepBytes // the hand leaves so much free
 	d.spillsShort = isSpilling && d.pinsLess && d.bytesWithShortValues(&all) > d.budget.PoolBytes
 	return excessBytes

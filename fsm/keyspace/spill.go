@@ -71,6 +71,8 @@ func (s *Space) GiveWay(bytes int64) bool {
 	if s.disk.budget.PoolBytes == 0 {
 		return false
 	}
+	s.openAccount()
+	bytes += 2 * s.disk.lackedBytes
 	h := &s.hand
 	p := spiller{space: s, leftBytes: min(bytes, 2*spillableBytes), within: h.within}
 	p.sparesShort = spillableBytes-s.allTotals().shortValues >= bytes
@@ -123,7 +125,9 @@ func (p *spiller) database() bool {
 func (p *spiller) append(b []byte) (Address, bool) {
 	a, ok := p.space.disk.values.Append(b)
 	p.leftBytes -= int64(len(b))
-	p.space.leaveGarbage(int64(2 * len(b))) // the cache and a file get a copy each
+	if ok { // the cache and a file get a copy each
+		p.space.leaveGarbage(int64(2 * len(b)))
+	}
 	p.isFull = !ok
 	p.hasSpilled = p.hasSpilled || ok
 	return a, ok

@@ -298,3 +298,22 @@ func TestAReplayWaitsForRoom(t *testing.T) {
 	c.awaitReady(n)
 	c.wantGet(n, "k", "last")
 }
+
+// The applier cannot pause in the middle of this command, and it would write more than is free.
+func TestOneCommandLeavesRoomOnAShortDisk(t *testing.T) {
+	element := strings.Repeat("e", 500)
+	c, client := nodeWithColdList(t, 600, element)
+	c.nodes[0].fill(t, 100<<20)
+	c.await("a limit for the short disk", func() bool {
+		limit, _ := strconv.Atoi(must(t, client, "CONFIG", "GET", "command-max-rewrite").Array[1].Str)
+		return limit > 0 && limit < 50<<20
+	})
+	const changeAll = "for i = 0, 299999, 7 do redis.call('LSET', 'list', i, 'x') end"
+	if _, err := client.Call("EVAL", changeAll, "0"); resp.ErrorCode(err) != "ERR" {
+		t.Errorf("a change of all pages: %v", err)
+	}
+	c.killAll()
+	c.startAll()
+	must(t, dialRedis(t, c.nodes[0].Addr), "DEL", "list")
+	c.set("k", "v")
+}

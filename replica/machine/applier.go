@@ -94,6 +94,8 @@ type Applied struct {
 	PinnedBytes      int64
 	ColdBytes        int64
 	MaxPinnedBytes   int64
+	MaxRewriteBytes  int64
+	LimitsRewrites   bool
 	HasColdValues    bool
 	Fullness         fsm.Fullness
 	NeedsVictims     bool
@@ -300,6 +302,7 @@ func (a *Applier) state() Applied {
 		WaitingNodes:     a.store.WaitingNodes(nil),
 		Unanswered:       a.unanswered,
 	}
+	st.MaxRewriteBytes, st.LimitsRewrites = a.store.MaxRewriteBytes()
 	if ms, ok := a.store.NextExpiry(); ok {
 		st.ExpiryMs = max(1, ms-st.AheadMs)
 	}

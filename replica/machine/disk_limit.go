@@ -115,3 +115,16 @@ func (m *Machine) limitOfDisks() uint64 {
 	}
 	return math.MaxUint64
 }
+
+// minRewriteBytes lets deletions of usual sizes pass on any disk.
+const minRewriteBytes = 1 << 20
+
+// rewriteLimit returns how much of the cold values one command may write again. The applier cannot pause within an
+// entry, so the disk must have room for the command and its undo. The limit in force stays while it is about right.
+func (a *DiskAccount) rewriteLimit(inForce uint64) uint64 {
+	most := uint64(max(a.spareBytes()/2, 0))
+	if inForce > 0 && most/2 <= inForce && inForce <= most {
+		return inForce
+	}
+	return max(most/4*3, minRewriteBytes)
+}

@@ -14,11 +14,13 @@ import (
 // smallest limit counts. Each follower reports its limits to the leader. The leader writes the smallest ones into the
 // log (see fsm.Settings).
 type memoryLimits struct {
-	data          memoryLimit // for all data, wherever they lie
-	pinned        memoryLimit // for the part that must stay in memory
-	hasColdValues bool
-	isFull        bool
-	evicts        bool // see fsm.Store.EvictsForDisks
+	data           memoryLimit // for all data, wherever they lie
+	pinned         memoryLimit // for the part that must stay in memory
+	rewrite        memoryLimit // for one command, see rewriteLimit
+	limitsRewrites bool
+	hasColdValues  bool
+	isFull         bool
+	evicts         bool // see fsm.Store.EvictsForDisks
 
 	// Only used by the leader.
 	heard byMember[memoryReport]
@@ -43,6 +45,7 @@ func (l *memoryLimits) applied(a *Applied) {
 	l.pinned = memoryLimit{uint64(a.MaxPinnedBytes), uint64(a.PinnedBytes)}
 	l.hasColdValues, l.isFull = a.HasColdValues, a.Fullness.IsFull
 	l.evicts = a.EvictsForDisks
+	l.rewrite.inForce, l.limitsRewrites = uint64(a.MaxRewriteBytes), a.LimitsRewrites
 }
 
 // takesEntry reports whether all members have the memory for the entry of b.
@@ -107,6 +110,9 @@ func (m *Machine) tickMemory() {
 		data, pinned = m.lowered(l.data, data, report.data), m.lowered(l.pinned, pinned, report.pinned)
 	}
 	m.writeLimit(l.pinned, pinned, fsm.MaxPinnedEntry) // first, because the limit of the data relies on it
+	if a := m.DiskAccount(); l.limitsRewrites && m.disk.isMeasured && !m.diskClosed {
+		m.writeLimit(l.rewrite, a.rewriteLimit(l.rewrite.inForce), fsm.MaxRewriteEntry)
+	}
 	switch ofDisks := m.limitOfDisks(); {
 	case ofDisks >= cmp.Or(data, math.MaxUint64):
 		m.writeLimit(l.data, data, fsm.MaxMemoryEntry)

@@ -53,7 +53,12 @@ type Heap struct {
 
 	isOverdrawn atomic.Bool // the applier has waited in vain, a moment ago
 
-	gaps gapWatch
+	// isThrashing: so little is free that the collector runs all the time. A second attempt costs less. Only one
+	// command learns that for each collection, because the figure is old after its spill.
+	isThrashing atomic.Bool
+
+	gaps      gapWatch
+	awaitDisk func() bool
 
 	keyBytes, pinnedBytes atomic.Int64 // see NoteKeys
 
@@ -71,6 +76,7 @@ type Heap struct {
 // NewHeap returns the Heap of a node with so many bytes; 0: there is no limit. runtime may be nil.
 func NewHeap(heapBytes int64, runtime Runtime) *Heap {
 	h := &Heap{plan: fsm.PlanMemory(heapBytes), holders: map[*func()]bool{}}
+	h.awaitDisk = func() bool { return false }
 	if heapBytes > 0 {
 		h.runtime = runtime
 	}
@@ -163,10 +169,12 @@ func (h *Heap) pool(pageBytes, newBytes int64) int64 {
 func (h *Heap) MakeRoom(bytes int, isNeeded bool) (fits bool) {
 	switch {
 	case h.tryAllocate(bytes, func() {}):
-		return true
+		return isNeeded || !h.isThrashing.Load() || !h.isThrashing.Swap(false)
 	case h.awaitSnapshot(int64(bytes), int64(bytes)) && h.tryAllocate(bytes, func() {}):
 		return true
-	case !isNeeded || h.isOverdrawn.Load():
+	case !isNeeded:
+		return false
+	case h.awaitDisk() || h.isOverdrawn.Load():
 		return false
 	case h.await(bytes, func() {}):
 		return true
@@ -175,6 +183,10 @@ func (h *Heap) MakeRoom(bytes int, isNeeded bool) (fits bool) {
 	time.AfterFunc(2*maxWait, func() { h.isOverdrawn.Store(false) })
 	return false
 }
+
+// OnOverdraft makes the applier call await before it passes the limit of the heap. That should wait while the disk
+// takes no values, and report whether it has waited. Call OnOverdraft before the applier runs.
+func (h *Heap) OnOverdraft(await func() bool) { h.awaitDisk = await }
 
 // Allocate is make for bytes in flight. It may wait for the applier, but not for ever: this very allocation may be
 // needed to commit earlier entries.
@@ -281,6 +293,7 @@ func (h *Heap) resize(freeBytes int64) {
 	if h.cycle > h.snapshotCycle || isExhausted { // no spill frees a page that a snapshot still needs
 		h.maxPageBytes.Store(h.poolBytes - h.plan.MinCacheBytes() - h.headroomBytes())
 	}
+	h.isThrashing.Store(h.spareBytes() < -h.plan.GarbageBytes()*2/3)
 	if h.spareBytes() < 0 {
 		h.wakeOthers(isExhausted)
 	}

@@ -126,6 +126,13 @@ func (v *Files) Append(value []byte) (e Extent, ok bool) {
 	return e, true
 }
 
+// IsFull reports whether Append refuses values until the disk has room.
+func (v *Files) IsFull() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return (v.isFull || v.isTight) && v.err == nil
+}
+
 func (v *Files) isBehind() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
