@@ -291,6 +291,7 @@ type meterCounts struct {
 
 	replyBytes     int64 // that may still be replied
 	repliedBytes   int64
+	longestBytes   int64 // of the replied values; it counts once, so a full node can pop all that it has taken
 	longReply      longest
 	reports        reportMeter
 	rewrittenBytes int64 // see meter.rewrite
@@ -304,7 +305,8 @@ const replyCopies = 2
 
 // memoryBytes returns all memory of the command. The output of a transaction or script stays until its end.
 func (c *meterCounts) memoryBytes() int64 {
-	return c.commandBytes + c.heldBytes + replyCopies*c.repliedBytes + c.reports.reportedBytes
+	replyBytes := replyCopies*c.repliedBytes - c.longestBytes
+	return c.commandBytes + c.heldBytes + replyBytes + c.reports.reportedBytes
 }
 
 // longest is the longest value of replies or reports. It does not count for their limit. So a command
@@ -559,6 +561,7 @@ func (m *meter) reply(length int) {
 			panic(overLimit(resp.ErrReplyTooLong))
 		}
 		m.repliedBytes += int64(length + frameBytes)
+		m.longestBytes = max(m.longestBytes, int64(length))
 		m.checkMemory()
 		if !m.repliesAreFree {
 			m.Count(2*length/copiedBytes, 0)

@@ -169,3 +169,11 @@ func TestLREMRemovesManyElementsInParts(t *testing.T) {
 		}
 	}
 }
+
+func TestAFullNodePopsTheLongestValueThatItHasTaken(t *testing.T) {
+	s := storeWithHeap(Config{}, 64, 7)
+	s.settings[maxPinned] = uint64(s.PinnedBytes())
+	if reply, _ := executeWords(s, []string{"GETDEL", "k"}); reply[0] == '-' {
+		t.Error(reply)
+	}
+}

@@ -242,7 +242,7 @@ func (s *Space) ColdBytes() (n int64) {
 
 // spillerOfChange returns a spiller that makes room for many more changes.
 func spillerOfChange(d *disk) *spiller {
-	return &spiller{space: d.space, leftBytes: d.budget.commandBytes() / 2}
+	return &spiller{space: d.space, leftBytes: d.budget.commandBytes() / 2, sparesFrozen: !d.budget.SpillsAll}
 }
 
 // makeRoom spills leaves of a collection if the entry has no room left. It is called after each change of a tree.

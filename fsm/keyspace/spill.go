@@ -94,6 +94,16 @@ type spiller struct {
 	sparesShort bool // see minShortBytes
 	isFull      bool // Values has no room
 	hasSpilled  bool
+	// sparesFrozen: it passes the leaves of collections that a clone has. Their spill would take memory and free none.
+	sparesFrozen bool
+	hasSpared    bool
+}
+
+// spares reports whether the spiller passes a leaf or a node of this generation.
+func (p *spiller) spares(made uint64) bool {
+	spares := p.sparesFrozen && p.space.frozen(made)
+	p.hasSpared = p.hasSpared || spares
+	return spares
 }
 
 func (p *spiller) isDone() bool { return p.leftBytes <= 0 || p.isFull }
@@ -340,9 +350,9 @@ func (c *child) nextToSpill(p *spiller, from int) (position int, ok bool) {
 		return 0, false
 	}
 	if c.node == nil {
-		return from, !c.isCold() && p.wantsLeaf(c, from)
+		return from, !c.isCold() && !p.spares(c.made) && p.wantsLeaf(c, from)
 	}
-	if c.node.isSpilled && c.node.pinsLess == p.space.disk.pinsLess {
+	if c.node.isSpilled && c.node.pinsLess == p.space.disk.pinsLess || p.spares(c.node.made) {
 		return 0, false
 	}
 	for i := range c.node.children {
@@ -352,7 +362,7 @@ func (c *child) nextToSpill(p *spiller, from int) (position int, ok bool) {
 		}
 		position += k.count
 	}
-	c.node.isSpilled, c.node.pinsLess = from == 0, p.space.disk.pinsLess
+	c.node.isSpilled, c.node.pinsLess = from == 0 && !p.hasSpared, p.space.disk.pinsLess
 	return 0, false
 }
 
