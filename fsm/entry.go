@@ -320,7 +320,7 @@ func (r *entryReader) transaction(c *Command) {
 	const leastCommandBytes = 8 // a damaged number must not take much more memory than a true one
 	n := r.count(2)
 	if r.hasRoom(n * QueuedBytes) {
-		c.Exec.Commands = slices.Grow(c.Exec.Commands, min(n, len(r.Rest)/leastCommandBytes))
+		c.Exec.Commands = grow(c.Exec.Commands, min(n, len(r.Rest)/leastCommandBytes))
 	}
 	for ; n > 0 && !r.Failed; n-- {
 		if len(r.args) > maxSharedArgs { // append would copy them, and the commands would keep each copy
@@ -376,11 +376,19 @@ func (r *entryReader) count(minBytes int) int {
 	return int(n)
 }
 
+// grow returns list with room for n more elements. It uses make, which Go can interrupt while it clears the memory.
+func grow[T any](list []T, n int) []T {
+	if len(list)+n <= cap(list) {
+		return list
+	}
+	return append(make([]T, 0, max(len(list)+n, 2*len(list))), list...)
+}
+
 // strings decodes the format of appendStrings, and appends the strings to list.
 func (r *entryReader) strings(list [][]byte) [][]byte {
 	n := r.count(1)
 	if r.hasRoom(n * sliceHeaderBytes) {
-		list = slices.Grow(list, n)
+		list = grow(list, n)
 	}
 	for ; n > 0 && !r.Failed; n-- {
 		list = append(list, r.Sized())

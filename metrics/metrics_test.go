@@ -42,7 +42,7 @@ func TestKnownLabelValuesStartAtZero(t *testing.T) {
 	reg := prometheus.NewPedanticRegistry()
 	New(reg)
 	for name, want := range map[string]int{
-		"redoubt_rejected_connections_total":       6,
+		"redoubt_rejected_connections_total":       7,
 		"redoubt_forwarded_commands_total":         2,
 		"redoubt_raft_proposals_failed_total":      6,
 		"redoubt_raft_snapshots_total":             8,

@@ -109,7 +109,8 @@ func TestLimitOfRewritesFollowsTheRoom(t *testing.T) {
 	var limit uint64
 	for _, step := range []struct{ freeMB, limitMB int64 }{{800, 300}, {700, 300}, {1000, 300}, {400, 150}, {0, 1}, {80, 30}} {
 		a := DiskAccount{FreeBytes: step.freeMB << 20}
-		if limit = a.rewriteLimit(limit); int64(limit) != step.limitMB<<20 {
+		limit = a.rewriteLimit(limit)
+		if int64(limit) != step.limitMB<<20 {
 			t.Errorf("%+v: %d bytes", step, limit)
 		}
 	}
