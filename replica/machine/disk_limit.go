@@ -120,7 +120,8 @@ func (m *Machine) limitOfDisks() uint64 {
 const minRewriteBytes = 1 << 20
 
 // rewriteLimit returns how much of the cold values one command may write again. The applier cannot pause within an
-// entry, so the disk must have room for the command and its undo. The limit in force stays while it is about right.
+// entry, so the disk must have room for the command and its undo. The current limit stays if it is between half
+// of the safe maximum and that maximum.
 func (a *DiskAccount) rewriteLimit(inForce uint64) uint64 {
 	most := uint64(max(a.spareBytes()/2, 0))
 	if inForce > 0 && most/2 <= inForce && inForce <= most {
