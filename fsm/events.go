@@ -63,6 +63,15 @@ type Change struct {
 	Command [][]byte
 }
 
+// Bytes returns the length of the key and the command.
+func (c *Change) Bytes() int {
+	bytes := len(c.Key)
+	for _, arg := range c.Command {
+		bytes += len(arg)
+	}
+	return bytes
+}
+
 // Listen sets the listener for all later messages and changes; nil means none.
 func (s *Store) Listen(l Listener) {
 	s.observer.listener, s.reportedUsers = l, nil

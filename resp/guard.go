@@ -18,6 +18,9 @@ import (
 type Guard struct {
 	// Allocate returns the memory for a buffer above maxIdleBytes, like make. It may block, and may be nil.
 	Allocate func(bytes int) []byte
+	// Reserve is told the size of a request or pipeline, as far as it is known, before more memory is allocated for
+	// it. It may block, and may be nil.
+	Reserve func(bytes, commands, arguments int)
 
 	src    io.Reader
 	limits Limits
@@ -27,6 +30,7 @@ type Guard struct {
 	block      []byte // the memory that ends with buf, if there is padding before buf
 	start, end int
 	reach      int   // end after the last read
+	lastReach  int   // the same for the last read that got bytes
 	usualBytes int   // size of the buffer before release
 	takenBytes int   // memory of the newest batch
 	readErr    error // came with the last bytes; returned after they are used up
@@ -45,6 +49,8 @@ type span struct{ offset, length int }
 
 const (
 	minBufferBytes = 4 << 10
+	// smallBufferBytes is enough for a usual command.
+	smallBufferBytes = 768
 	// maxIdleBytes is the largest buffer that is kept between commands.
 	maxIdleBytes = 64 << 10
 )
@@ -67,15 +73,20 @@ func (g *Guard) Buffered() int { return g.end - g.start }
 // BufferBytes returns the size of the buffer.
 func (g *Guard) BufferBytes() int { return len(g.buf) }
 
-// release gives back a large buffer that is nearly empty. The next read may wait for long, so it gets room for
-// one byte. After that the buffer has its usual size again, so that a pipeline is not read in many parts.
+// release gives back a buffer that is mostly empty. A client with short commands keeps room for one of them. Others get
+// room for one byte, because the next read may wait for long. After that the buffer has its usual size again, so that a
+// pipeline is not read in many parts.
 func (g *Guard) release() {
 	rest := g.buf[g.start:g.end]
-	if len(g.buf) <= minBufferBytes || len(rest) >= minBufferBytes {
+	size := len(rest) + 1
+	if g.lastReach < smallBufferBytes {
+		size = smallBufferBytes
+	}
+	if g.buf != nil && size > len(g.buf)/2 {
 		return
 	}
-	g.usualBytes = min(len(g.buf), maxIdleBytes)
-	g.buf, g.block = make([]byte, len(rest)+1), nil
+	g.usualBytes = min(max(len(g.buf), g.usualBytes, minBufferBytes), maxIdleBytes)
+	g.buf, g.block = make([]byte, size), nil
 	g.start, g.end, g.reach = 0, copy(g.buf, rest), 0
 }
 
@@ -94,6 +105,9 @@ func (g *Guard) fill() error {
 	n, err := g.src.Read(g.buf[g.end:])
 	g.end += n
 	g.reach = g.end
+	if n > 0 {
+		g.lastReach = g.end
+	}
 	g.bytesRead.Add(int64(n))
 	if n == 0 && err != nil {
 		return g.atEnd(err)
@@ -138,17 +152,26 @@ func (g *Guard) resize() {
 	case g.end == size:
 		size, padding = g.grown()
 	case g.reach == size && size < maxIdleBytes:
-		size *= 2
+		size = min(2*size, maxIdleBytes)
 	case g.end == 0 && size > minBufferBytes && g.reach < size/4:
 		size = max(min(size/2, maxIdleBytes), minBufferBytes)
 	default:
 		return
+	}
+	if g.end > 0 {
+		g.reserve(max(size/2, g.pos+g.bulk), 0, g.args)
 	}
 	block := g.allocate(padding + size)
 	bigbytes.Copy(block[padding:], g.buf[:g.end])
 	g.buf, g.block = block[padding:], nil
 	if padding > 0 {
 		g.block = block
+	}
+}
+
+func (g *Guard) reserve(bytes, commands, arguments int) {
+	if g.Reserve != nil {
+		g.Reserve(bytes, commands, arguments)
 	}
 }
 
@@ -171,7 +194,7 @@ func (g *Guard) grown() (size, padding int) {
 	case g.limits.Unauthenticated: // anybody can repeat this, and so keep the garbage collector busy
 		return 2 * size, 0
 	case size < maxIdleBytes && need > 0:
-		return maxIdleBytes, 0
+		return min(max(need, 2*size), maxIdleBytes), 0
 	case need <= size+size/2:
 		return 2 * size, 0
 	case need > 3*size:

@@ -92,6 +92,7 @@ func (r *Reader) take() [][][]byte {
 	// command again, which happens at most once per command.
 	r.guard.rewind()
 	first, last := r.commands[0], r.commands[len(r.commands)-1]
+	r.guard.reserve(r.guard.start-first.start, len(r.commands), last.spansEnd)
 	var m memory
 	r.lent = r.pool.get(r.guard.start-first.start, last.spansEnd)
 	if r.lent != nil {

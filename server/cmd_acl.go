@@ -22,7 +22,7 @@ func aclHandlers() []row {
 		{name: "acl|cat", handle: aclCat, local: true},
 		{name: "acl|genpass", handle: aclGenPass, local: true},
 		{name: "acl|load", handle: aclLoad, barrier: true},
-		{name: "acl|log", handle: replying(aclLog), barrier: true},
+		{name: "acl|log", handle: replying(aclLog), barrier: true, report: true},
 		{name: "acl|save", handle: aclSave, barrier: true},
 		{name: "acl|whoami", handle: aclWhoAmI, local: true},
 	}

@@ -19,7 +19,7 @@ import (
 
 func adminHandlers() []row {
 	return []row{
-		{name: "config|get", handle: configGet, barrier: true},
+		{name: "config|get", handle: configGet, barrier: true, report: true},
 		{name: "config|set", handle: configSet, barrier: true},
 		{name: "config|resetstat", handle: configResetStat, barrier: true},
 		{name: "config|rewrite", handle: configRewrite},
@@ -154,13 +154,13 @@ func configRewrite(c *conn, _ [][]byte, dst []byte) []byte {
 // commandHandlers are the subcommands of COMMAND. They use the command table.
 func commandHandlers() []row {
 	return []row{
-		{name: "command", handle: commandReply, local: true},
+		{name: "command", handle: commandReply, local: true, report: true},
 		{name: "command|count", handle: commandReply, local: true},
-		{name: "command|docs", handle: commandReply, local: true, operator: true}, // redis-cli sends it first
+		{name: "command|docs", handle: commandReply, local: true, operator: true, report: true}, // redis-cli sends it first
 		{name: "command|getkeys", handle: commandReply, local: true},
 		{name: "command|getkeysandflags", handle: commandReply, local: true},
-		{name: "command|info", handle: commandReply, local: true},
-		{name: "command|list", handle: commandReply, local: true},
+		{name: "command|info", handle: commandReply, local: true, report: true},
+		{name: "command|list", handle: commandReply, local: true, report: true},
 	}
 }
 

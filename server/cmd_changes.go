@@ -46,8 +46,8 @@ func redoubtChanges(c *conn, args [][]byte, dst []byte) []byte {
 	if err := c.server.CheckPosition(q.after, q.history); err != nil {
 		return c.appendNoChanges(dst, err)
 	}
-	r, release := c.server.ReadChanges(q.after, q.filter, c.dead)
-	defer release()
+	r := c.server.ReadChanges(q.after, q.filter)
+	defer r.Free()
 	var page changesPage
 	if q.blocks {
 		withError := c.blockOn(q.blockMs, func(ctx context.Context) bool {
@@ -141,7 +141,7 @@ func readChanges(ctx context.Context, r *changes.Reader, q *changesRequest) (p c
 		}
 		p.next = r.At()
 		for i := range found {
-			bytes += sizeOf(&found[i])
+			bytes += found[i].Bytes()
 			if bytes > maxChangesBytes && len(p.found) > 0 {
 				p.next = changes.PositionOf(&p.found[len(p.found)-1]) // the longest value needs a reply of its own
 				return p
@@ -157,14 +157,6 @@ func readChanges(ctx context.Context, r *changes.Reader, q *changesRequest) (p c
 		}
 	}
 	return p
-}
-
-func sizeOf(c *fsm.Change) int {
-	n := len(c.Key)
-	for _, arg := range c.Command {
-		n += len(arg)
-	}
-	return n
 }
 
 func (p *changesPage) append(dst []byte, proto int, history string) []byte {

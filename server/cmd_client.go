@@ -13,7 +13,7 @@ func clientHandlers() []row {
 		{name: "client|getname", handle: clientGetName, quick: true, local: true},
 		{name: "client|setname", handle: clientSetName, quick: true, local: true, greeting: true},
 		{name: "client|setinfo", handle: clientSetInfo, quick: true, local: true, greeting: true},
-		{name: "client|list", handle: clientList, barrier: true},
+		{name: "client|list", handle: clientList, barrier: true, report: true},
 		{name: "client|info", handle: clientInfo, barrier: true, local: true},
 		{name: "client|kill", handle: clientKill, barrier: true},
 		{name: "client|reply", handle: clientReply, barrier: true, quick: true, local: true},

@@ -12,12 +12,12 @@ import (
 
 func infoHandlers() []row {
 	return []row{
-		{name: "info", handle: replying(info), barrier: true, local: true, operator: true},
+		{name: "info", handle: replying(info), barrier: true, local: true, operator: true, report: true},
 		{name: "lastsave", handle: ofFigures((*stats.Figures).LastSave), barrier: true, local: true},
 		{name: "role", handle: ofFigures(func(f *stats.Figures) []any { return stats.Role(&f.Node) }), barrier: true, local: true},
 		{name: "latency|doctor", handle: replying(latencyDoctor), barrier: true, local: true},
 		{name: "latency|graph", handle: replying(latencyGraph), barrier: true, local: true},
-		{name: "latency|histogram", handle: replying(latencyHistogram), barrier: true, local: true},
+		{name: "latency|histogram", handle: replying(latencyHistogram), barrier: true, local: true, report: true},
 		{name: "latency|history", handle: replying(latencyHistory), barrier: true, local: true},
 		{name: "latency|latest", handle: replying(latencyLatest), barrier: true, local: true},
 		{name: "latency|reset", handle: replying(latencyReset), barrier: true},
@@ -25,7 +25,7 @@ func infoHandlers() []row {
 		{name: "memory|malloc-stats", handle: replying(memoryMallocStats), local: true},
 		{name: "memory|purge", handle: memoryPurge},
 		{name: "memory|stats", handle: ofFigures((*stats.Figures).MemoryStats), barrier: true, local: true},
-		{name: "slowlog|get", handle: replying(slowlogGet), barrier: true},
+		{name: "slowlog|get", handle: replying(slowlogGet), barrier: true, report: true},
 		{name: "slowlog|len", handle: replying(slowlogLen), barrier: true, local: true},
 		{name: "slowlog|reset", handle: slowlogReset, barrier: true},
 	}

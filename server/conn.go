@@ -23,6 +23,7 @@ type conn struct {
 
 	server  *Server
 	socket  netpoll.Conn
+	resume  func()   // ends a wait for a permit; nil outside an event loop
 	outbox  *outbox  // conn_write.go
 	buffers *Buffers // counts its memory, see conn_memory.go
 	shared
@@ -70,11 +71,17 @@ func newConn(s *Server, socket netpoll.Conn) *conn {
 	c.options, c.waitsSince = defaultOptions(), c.began
 	c.pipeline = pipeline{since: c.began, batch: machine.NewBatch(), lit: newLiterals()}
 	c.batch.Wake, c.batch.IsAbandoned = c.wake, c.isDead
+	if waiter, ok := socket.(*netpoll.PolledConn); ok {
+		c.batch.Waiter, c.resume = waiter, waiter.Resume
+	}
 	c.buffers, c.outbox = c.newBuffers(), newOutbox(c)
 	c.guard = resp.NewGuard(requests{c}, resp.UnauthenticatedLimits())
-	c.guard.Allocate, c.permit = c.allocate, s.inFlight.Permit()
+	c.guard.Allocate, c.guard.Reserve = c.allocate, c.reserve
 	c.reader = resp.NewReader(c.guard)
 	c.reader.UsePool(&s.requests)
+	if s.isCrowded() {
+		c.reader.Release()
+	}
 	if c.tlsConn() == nil && !s.NeedsPassword() {
 		c.noteOpenLogin()
 		c.access = loggedIn
@@ -125,6 +132,9 @@ func (c *conn) serveCommands() (rests bool) {
 			c.readFailed(err)
 			return false
 		}
+		if c.isDead() { // while it waited for a permit
+			return false
+		}
 		if len(commands) == 0 {
 			continue
 		}
@@ -138,6 +148,7 @@ func (c *conn) serveCommands() (rests bool) {
 		}
 		c.flush()
 		c.endPipeline(commands[len(commands)-1])
+		c.endAdmission(len(commands))
 	}
 	return false
 }
@@ -171,6 +182,9 @@ func (c *conn) kill() {
 	c.kills.Do(func() {
 		close(c.dead)
 		c.socket.Close()
+		if c.resume != nil {
+			c.resume()
+		}
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/replica/machine"
+	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/stats"
 )
@@ -38,6 +39,8 @@ type row struct {
 	subscribed bool
 	// quick: the handler is short and never waits, so it may run in an event loop.
 	quick bool
+	// report: the reply can be long, although the request is short. Only a few are built at a time.
+	report bool
 	// local: the command only concerns its connection, or shows the status. It works without a leader.
 	local bool
 	// listens: the command asks for messages. These come from the log, in order with the changes of users.
@@ -51,6 +54,16 @@ type row struct {
 
 // call calls the handler.
 func (cmd *servedCommand) call(c *conn, args [][]byte, dst []byte) []byte {
+	if cmd.report {
+		var permit memory.Permit
+		defer permit.Release()
+		c.acquire(&permit, c.server.admission.reports, reportBytes)
+		c.awaitHeap()
+		c.server.heap.Allocated(reportBytes)
+		if c.isDead() {
+			return resp.AppendNull(dst, c.proto) // nobody gets it
+		}
+	}
 	if !cmd.quick {
 		c.socket.Detach()
 	}

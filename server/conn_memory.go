@@ -11,6 +11,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/metrics"
+	"redoubt/replica/memory"
 )
 
 // The memory of clients is counted as it is in the heap:
@@ -28,9 +29,10 @@ const (
 	// trackingPart: the keys of CLIENT TRACKING may take this part of the limit.
 	trackingPart = 4
 	// A connection keeps its empty buffers for keepBuffersFor, so that a busy one need not allocate them for each
-	// pipeline. It keeps none if all clients together need more than sparePart of the limit.
-	keepBuffersFor = time.Second
-	sparePart      = 8
+	// pipeline. It keeps less than leastBufferBytes if all clients together need more than sparePart of the limit.
+	leastBufferBytes = 2 << 10
+	keepBuffersFor   = time.Second
+	sparePart        = 8
 )
 
 // minSharedBytes is the smallest maxmemory for which the percentage counts. An operator who sets
@@ -58,6 +60,7 @@ func (v *values) clientMemoryBytes() int64 {
 
 // clientMemory adds up the buffers of all clients.
 type clientMemory struct {
+	heap     *memory.Heap
 	bytes    atomic.Int64
 	evicting sync.Mutex // held while clients are closed
 
@@ -77,6 +80,9 @@ func (h holding) sum() int64 { return h.own + h.queued }
 func (m *clientMemory) add(bytes int) {
 	if bytes != 0 {
 		m.bytes.Add(int64(bytes))
+	}
+	if bytes > 0 {
+		m.heap.Allocated(bytes)
 	}
 }
 
@@ -110,6 +116,7 @@ func (b *Buffers) Hold(bytes int) {
 	b.counted = n
 	b.update(func(h *holding) { h.own = n })
 	if n > before {
+		b.server.heap.Allocated(int(n - before))
 		b.server.limitClientMemory()
 	}
 }
@@ -197,9 +204,6 @@ func (s *Server) letGoOfMemory() {
 	}
 }
 
-// OnExhausted is memory.Heap.OnExhausted.
-func (s *Server) OnExhausted(letGo func()) (cancel func()) { return s.heap.OnExhausted(letGo) }
-
 func (s *Server) closeClientsAbove(limit int64) {
 	m := &s.buffers
 	if limit == 0 || s.usedClientMemory() <= limit {
@@ -254,15 +258,19 @@ func (s *session) memoryBytes() int {
 // beginIdle is called when all replies are written or in the outbox, and the connection may wait for long.
 func (c *conn) beginIdle() {
 	c.shrink()
-	if c.bufferBytes() >= smallClientBytes {
-		limit := c.server.settings.load().clientMemoryBytes()
-		if limit > 0 && c.server.usedClientMemory() > limit/sparePart {
-			c.releaseBuffers()
-		} else if c.keepsUntil.IsZero() {
-			c.keepsUntil = c.since.Add(keepBuffersFor)
-		}
+	switch bytes := c.bufferBytes(); {
+	case bytes >= leastBufferBytes && c.server.isCrowded():
+		c.releaseBuffers()
+	case bytes >= smallClientBytes && c.keepsUntil.IsZero():
+		c.keepsUntil = c.since.Add(keepBuffersFor)
 	}
 	c.countMemory()
+}
+
+// isCrowded reports whether connections must give their empty buffers back at once.
+func (s *Server) isCrowded() bool {
+	limit := s.settings.load().clientMemoryBytes()
+	return limit > 0 && s.usedClientMemory()+s.heap.Sockets()*smallClientBytes > limit/sparePart
 }
 
 // releaseBuffers gives back the buffers of an idle connection.

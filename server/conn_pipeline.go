@@ -98,9 +98,6 @@ func (c *conn) endPipeline(last [][]byte) {
 	c.write()
 	c.reserved.Idle()
 	c.beginIdle()
-	if c.multi == nil {
-		c.permit.Release()
-	}
 }
 
 // flush executes the batch and queues its replies.
@@ -187,8 +184,11 @@ func (c *conn) execute() bool {
 	}
 	b := c.batch
 	b.MaxReplyBytes, b.Stopwatch, b.Reads = c.maxOutput, c.timed(), c.consistency()
-	if c.permit.IsHeld() && c.multi == nil {
-		c.permit.Extend()
+	if c.permit.IsRequested() {
+		c.permit.SetBusy(true)
+		defer c.permit.SetBusy(false)
+	}
+	if c.permit.IsOf(c.server.admission.long) && c.multi == nil {
 		c.awaitsLongEntry.Store(true)
 		defer c.awaitsLongEntry.Store(false)
 	}

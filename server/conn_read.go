@@ -23,7 +23,7 @@ type input struct {
 	reader        *resp.Reader
 	framed        *values       // the limits that the guard uses; nil = those before AUTH
 	answeredBytes int64         // bytes of all earlier pipelines
-	permit        memory.Permit // conn_long.go
+	permit        memory.Permit // conn_admission.go
 }
 
 // readPipeline waits for commands. It returns none after it has given the buffers back, so that the connection can
@@ -77,6 +77,7 @@ func (c *conn) refuseTooLong(text string) error {
 	c.reject(nil, text)
 	c.replies.endCommand()
 	c.endPipeline(nil)
+	c.endAdmission(1)
 	return nil
 }
 
@@ -127,7 +128,6 @@ func (r requests) Read(p []byte) (int, error) {
 	if c.phase.waits() {
 		return c.read(p, c.until) // park handles the errors
 	}
-	c.awaitPermit()
 	for !c.server.isClosing() && !c.isRevoked() {
 		until := c.readDeadline()
 		n, err := c.read(p, until)
@@ -146,6 +146,9 @@ func (c *conn) read(p []byte, until time.Time) (int, error) {
 	c.server.stats.NetInput.Add(n)
 	c.followLimits() // the limits may have changed meanwhile
 	c.countMemory()
+	if n > 0 {
+		c.awaitHeap()
+	}
 	return n, err
 }
 

@@ -48,6 +48,7 @@ const (
 // beginWait enters a phase that waits.
 func (c *conn) beginWait(p phase) {
 	c.write()
+	c.permit.Release()
 	c.enter(p)
 	c.beginIdle()
 	c.publish(nil)

@@ -54,7 +54,7 @@
 // passwords. [config.Settings] has the other limits. After most errors the connection stays open. It is closed if
 // the client stops reading its replies (conn_progress.go), or if one batch exceeds client-output-buffer-limit. A
 // subscriber that is too slow is disconnected, so it never misses a message without noticing. conn_memory.go
-// counts what all clients hold.
+// counts what all clients hold, and conn_admission.go lets requests wait for memory.
 //
 // # Differences from Redis
 //

@@ -113,8 +113,8 @@ type Server struct {
 
 	timedWaiters atomic.Int64 // number of blocked clients that time alone can serve, see cmd_pause.go
 
-	heap     *memory.Heap
-	inFlight *memory.Semaphore // see conn_long.go
+	heap      *memory.Heap
+	admission admission // conn_admission.go
 
 	slots       slots
 	throttle    *loginThrottle
@@ -185,7 +185,7 @@ func New(c Config) *Server {
 		MaxKeys:  func() int { return s.settings.load().TrackingMaxKeys },
 		MaxBytes: func() int64 { return s.settings.load().clientMemoryBytes() / trackingPart },
 	})
-	s.inFlight = memory.NewSemaphore(s.inFlightBytes)
+	s.admission, s.buffers.heap = s.newAdmission(), s.heap
 	s.heap.OnExhausted(s.letGoOfMemory)
 	s.stats = stats.NewCounters(c.Metrics)
 	s.commands = newCommands(s.stats)
@@ -221,6 +221,7 @@ func (s *Server) serveAll(l net.Listener, forCluster bool) error {
 		nc, err := l.Accept()
 		if err == nil {
 			delay = 0
+			s.heap.Admit(fsm.ConnectionBytes, s.closing)
 			s.accept(nc, forCluster)
 			continue
 		}
@@ -288,7 +289,7 @@ func (s *Server) accept(nc net.Conn, forCluster bool) {
 	}
 	if polled := s.adopt(nc); polled != nil {
 		if c := s.admit(polled); c != nil {
-			c.forCluster, c.batch.Waiter = forCluster, polled
+			c.forCluster = forCluster
 			polled.Start(c.serve)
 		}
 	} else if c := s.admit(netpoll.NewBlockingConn(nc)); c != nil {
@@ -325,6 +326,7 @@ func (s *Server) register(c *conn) bool {
 	c.id = s.nextID
 	s.nextID++
 	s.conns[c.id] = c
+	s.heap.AddSockets(1)
 	s.work.Add(1)
 	return true
 }
@@ -332,6 +334,7 @@ func (s *Server) register(c *conn) bool {
 func (s *Server) unregister(c *conn) {
 	defer s.work.Done()
 	c.leaveSlots()
+	s.heap.AddSockets(-1)
 	c.buffers.Hold(0)
 	c.outbox.close()
 	s.mu.Lock()
@@ -384,7 +387,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // startLoops starts the event loops. Without them each connection gets a goroutine. The caller holds s.mu.
 func (s *Server) startLoops() {
 	for range s.settings.load().EventLoops {
-		l, err := netpoll.NewLoop(s.node.Work, s.stallTime)
+		l, err := netpoll.NewLoop(s.node.Work, s.stallTime, s.heap)
 		if err != nil {
 			if !errors.Is(err, errors.ErrUnsupported) {
 				s.log.Warn("fewer event loops than event-loops says",

@@ -1,12 +1,18 @@
 package e2e
 
 import (
+	"bufio"
+	"cmp"
 	"fmt"
+	"io"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"redoubt/internal/await"
 	"redoubt/resp"
@@ -126,6 +132,110 @@ func TestFullMemorySurvivesEachLoad(t *testing.T) {
 			c.killAll()
 			c.startAll()
 			wantReply(t, dialRedis(t, c.nodes[0].Addr), "STRLEN last", "5")
+		})
+	}
+}
+
+// crowd is sent by many clients at once. Each request is harmless, but together they are larger than the node.
+type crowd struct {
+	name    string
+	clients int
+	request string
+	replies int      // that each client must get; 0: it reads nothing, and may be closed
+	trigger []string // is sent by another client afterwards
+}
+
+func crowds() []crowd {
+	set := func(bytes int) string {
+		return fmt.Sprintf("*3\r\n$3\r\nSET\r\n$5\r\nother\r\n$%d\r\n%s\r\n", bytes, strings.Repeat("v", bytes))
+	}
+	http := func(line, rest string) string { return line + " HTTP/1.1\r\nHost: localhost\r\n" + rest }
+	var lines strings.Builder
+	for i := range 5000 {
+		fmt.Fprintf(&lines, "A%d: b\r\n", i)
+	}
+	change := func(bytes int) []string { return []string{"SET", "other", strings.Repeat("\x01", bytes)} }
+	return []crowd{
+		{"values of a few KB", 1000, strings.Repeat(set(7000), 3), 3, nil},
+		{"pipelines", 1000, strings.Repeat("*2\r\n$4\r\nINCR\r\n$1\r\na\r\n", 300), 300, nil},
+		{"longer values", 400, set(200 << 10), 1, nil},
+		{"reports", 400, "COMMAND DOCS\r\nCLIENT LIST\r\n", 0, nil},
+		{"readers of the feed", 1000, "REDOUBT CHANGES AFTER $ BLOCK 0\r\n", 0, change(400 << 10)},
+		{"halves of requests", 3000, set(30 << 10)[:20<<10], 0, nil},
+		{"HTTP metrics", 400, http("GET /metrics", "\r\n"), 0, nil},
+		{"HTTP values", 60, http("PUT /v1/keys/other", "Content-Length: 2000000\r\n\r\n") + strings.Repeat("v", 2e6), 0, nil},
+		{"HTTP readers of the feed", 8, http("GET /v1/changes", "\r\n"), 0, change(3 << 20)},
+		{"HTTP replies", 200, http("GET /v1/keys/other", "\r\n"), 0, nil},
+		{"HTTP pages", 100, http("GET /v1/value?key=other", "\r\n"), 0, nil},
+		{"HTTP headers", 500, http("GET /livez", lines.String()), 0, nil},
+	}
+}
+
+// send returns when all requests are sent, and the wanted replies have come.
+func (c *crowd) send(t *testing.T, addr string) (clients []net.Conn) {
+	for range c.clients {
+		client, err := net.Dial("tcp", addr)
+		check(t, err)
+		check(t, client.SetDeadline(time.Now().Add(4*await.Patience)))
+		clients = append(clients, client)
+	}
+	var running sync.WaitGroup
+	var failures atomic.Int64
+	request := []byte(c.request)
+	for _, client := range clients {
+		running.Go(func() {
+			_, _ = client.Write(request) // the read fails too
+			replies := bufio.NewReader(client)
+			for range c.replies {
+				reply, err := resp.ReadValue(replies)
+				if err = cmp.Or(err, reply.Err()); err != nil && failures.Add(1) == 1 {
+					t.Errorf("%s: %v", c.name, err)
+				}
+			}
+		})
+	}
+	running.Wait()
+	return clients
+}
+
+// awaitFirstBytes gives the node the time to answer or to close all clients.
+func awaitFirstBytes(clients []net.Conn) {
+	deadline := time.Now().Add(3 * time.Second) // some requests never get an answer
+	for _, client := range clients {
+		_ = client.SetReadDeadline(deadline)
+		_, _ = io.ReadFull(client, make([]byte, 1))
+	}
+}
+
+func TestFullMemorySurvivesEachCrowd(t *testing.T) {
+	for i, memory := range fullMemories {
+		if testing.Short() && i > 0 {
+			break
+		}
+		t.Run(memory.name, func(t *testing.T) {
+			c, client := smallNode(t)
+			memory.fillNode(t, client)
+			for _, crowd := range crowds() {
+				t.Log(crowd.name)
+				addr := c.nodes[0].Addr
+				if strings.HasPrefix(crowd.name, "HTTP") {
+					addr = c.nodes[0].HTTPAddr
+				}
+				clients := crowd.send(t, addr)
+				if crowd.trigger != nil {
+					awaitFirstBytes(clients)
+					_, _ = dialRedis(t, c.nodes[0].Addr).Call(crowd.trigger...) // it may be closed too
+				}
+				if crowd.replies == 0 {
+					awaitFirstBytes(clients)
+				}
+				must(t, client, "SET", "last", crowd.name)
+				for _, client := range clients {
+					client.Close()
+				}
+				c.await("the end of the crowd", func() bool { return strings.Count(must(t, client, "CLIENT", "LIST").Str, "\n") < 10 })
+				c.wantAllRunning()
+			}
 		})
 	}
 }

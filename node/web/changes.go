@@ -58,8 +58,8 @@ func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) *problem {
 	if err := s.config.Server.CheckPosition(q.after, q.history); err != nil {
 		return feedProblem(err, s.config.Server.PositionHistory())
 	}
-	reader, release := s.config.Server.ReadChanges(q.after, q.filter, r.Context().Done())
-	defer release()
+	reader := s.config.Server.ReadChanges(q.after, q.filter)
+	defer reader.Free()
 	found, _, err := reader.Next() // an error can still be the whole response
 	if err != nil {
 		return feedProblem(err, s.config.Server.PositionHistory())
@@ -71,7 +71,7 @@ func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) *problem {
 	st.buffers = s.buffersOf(w, r)
 	for wantsMore := true; wantsMore && err == nil && s.config.Server.MayReadChanges(user, q.filter.Databases) == nil; {
 		wantsMore = st.add(found)
-		release()
+		reader.Free()
 		if err = st.send(); err == nil && wantsMore {
 			found, err = s.nextChanges(r.Context(), reader, st)
 		}

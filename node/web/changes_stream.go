@@ -1,10 +1,13 @@
 package web
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"unicode/utf8"
 
 	"redoubt/fsm"
@@ -25,17 +28,7 @@ func (s *Server) newChangeStream(w http.ResponseWriter, q *changesRequest) *chan
 	}
 	history := func() string { return cmp.Or(q.history, s.config.Server.PositionHistory()) }
 	w.Header().Set("Redoubt-Position", q.after.In(history()))
-	return &changeStream{newStream(w, contentType, bodyTimeout), q, history}
-}
-
-// changeLine is a change in JSON.
-type changeLine struct {
-	Position string `json:"position"`
-	TimeMs   int64  `json:"time_ms"`
-	DB       int    `json:"db"`
-	Event    string `json:"event"`
-	Key      any    `json:"key"`     // null: the change is about the whole database
-	Command  []any  `json:"command"` // null: the command of the previous change also made this one
+	return &changeStream{stream: newStream(w, contentType, bodyTimeout), request: q, history: history}
 }
 
 // jsonText returns a string, or an object with the bytes if they are not valid UTF-8.
@@ -51,24 +44,70 @@ func jsonText(b []byte) any {
 	}{b}
 }
 
-// add adds changes. It returns false if the reader has as many as it requested.
+// add adds changes. It returns false if the reader has as many as it requested, or has left.
 func (st *changeStream) add(found []fsm.Change) bool {
 	for i := range found {
-		c := &found[i]
-		line := changeLine{
-			Position: changes.PositionOf(c).In(st.history()), TimeMs: c.TimeMs,
-			DB: c.DB, Event: c.Event, Key: jsonText(c.Key),
-		}
-		for _, arg := range c.Command {
-			line.Command = append(line.Command, jsonText(arg))
-		}
-		st.addLine("id: "+line.Position, line)
+		st.addChange(&found[i])
 		st.request.count--
-		if st.request.count == 0 {
+		if st.request.count == 0 || st.err != nil {
 			return false
 		}
 	}
 	return true
+}
+
+// addChange sends a long line in pieces, because JSON can be six times as long as a value. The key is null if the change
+// is about the whole database. The command is null if that of the previous change also made this one.
+func (st *changeStream) addChange(c *fsm.Change) {
+	st.sourceBytes = c.Bytes()
+	defer func() { st.sourceBytes = 0 }()
+	position := changes.PositionOf(c).In(st.history())
+	st.beginLine("id: " + position)
+	fmt.Fprintf(st, `{"position":%s,"time_ms":%d,"db":%d,"event":%s,"key":`,
+		toJSON(position), c.TimeMs, c.DB, toJSON(c.Event))
+	st.addText(c.Key)
+	st.WriteString(`,"command":`)
+	separator, end := "[", "null}"
+	for _, arg := range c.Command {
+		st.WriteString(separator)
+		st.addText(arg)
+		separator, end = ",", "]}"
+	}
+	st.WriteString(end)
+	st.endLine()
+}
+
+// addText adds the JSON of jsonText(b).
+func (st *changeStream) addText(b []byte) {
+	switch {
+	case b == nil:
+		st.WriteString("null")
+	case utf8.Valid(b):
+		st.WriteByte('"')
+		for len(b) > 0 {
+			n := min(len(b), pieceBytes)
+			for n < len(b) && !utf8.RuneStart(b[n]) {
+				n++
+			}
+			quoted := toJSON(string(b[:n]))
+			st.addPiece(quoted[1 : len(quoted)-1])
+			b = b[n:]
+		}
+		st.WriteByte('"')
+	default:
+		st.WriteString(`{"base64":"`)
+		for piece := range slices.Chunk(b, 3*pieceBytes) { // so only the last one has padding
+			st.addPiece(base64.StdEncoding.AppendEncode(nil, piece))
+		}
+		st.WriteString(`"}`)
+	}
+}
+
+func (st *changeStream) addPiece(text []byte) {
+	st.Write(text)
+	if st.Len() >= pieceBytes {
+		_ = st.send() // add sees the error
+	}
 }
 
 // addProgress adds a position from which the reader can continue.
@@ -82,15 +121,30 @@ func (st *changeStream) addProgress(at changes.Position) {
 
 // addLine adds a line of JSON. field is the other line of its Server-Sent Event.
 func (st *changeStream) addLine(field string, line any) {
+	st.beginLine(field)
+	st.Write(toJSON(line))
+	st.endLine()
+}
+
+func (st *changeStream) beginLine(field string) {
 	if st.request.events {
 		st.WriteString(field + "\ndata: ")
 	}
-	e := json.NewEncoder(st)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(line); err != nil {
-		panic(fmt.Sprintf("web: a change cannot be encoded as JSON: %v", err))
-	}
+}
+
+func (st *changeStream) endLine() {
+	st.WriteByte('\n')
 	if st.request.events {
 		st.WriteByte('\n')
 	}
+}
+
+func toJSON(value any) []byte {
+	var text bytes.Buffer
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(value); err != nil {
+		panic(fmt.Sprintf("web: a change cannot be encoded as JSON: %v", err))
+	}
+	return bytes.TrimSpace(text.Bytes())
 }

@@ -3,6 +3,7 @@ package web
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -170,4 +171,16 @@ func TestReadersOfChangesAreBounded(t *testing.T) {
 	p, _ := startWithChanges(t, options{})
 	p.changeReaders.Store(maxChangeReaders)
 	p.run([]step{{request: "GET /v1/changes", code: 503, want: "~too many readers"}})
+}
+
+func TestLongChangesAreTheSameInPieces(t *testing.T) {
+	t.Parallel()
+	p, feed := startWithChanges(t, options{})
+	addSet(feed, 1000, 0, "old", "1")
+	lines := p.follow(p.serve() + "/v1/changes")
+	for i, unit := range []string{"", "v", "€", "\x01\" ", "\xff12345"} {
+		value := strings.Repeat(unit, 100_001)
+		addSet(feed, uint64(1001+i), 0, "k", value)
+		wantLines(t, lines, changeJSON(1001+i, 0, `"k"`, encoded(json.Marshal(jsonText([]byte(value))))))
+	}
 }

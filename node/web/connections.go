@@ -1,9 +1,11 @@
 package web
 
 import (
+	"bytes"
 	"context"
 	"net"
 	"net/http"
+	"sync/atomic"
 
 	"redoubt/internal/connlimit"
 	"redoubt/internal/tlsconf"
@@ -19,49 +21,122 @@ const (
 	// maxAuthorized limits the admitted requests that run at the same time. The other places are for
 	// probes.
 	maxAuthorized = MaxConns - 32
+
+	// connectionBytes is about the memory of a connection, and lineBytes that of a line of a header besides its text.
+	connectionBytes = 32 << 10
+	lineBytes       = 128
+	// Anybody can send a header. So only maxLargeHeaders may take more than smallHeaderBytes before their
+	// requests are admitted.
+	smallHeaderBytes = 16 << 10
+	maxLargeHeaders  = 8
 )
 
 // connection is the state of one connection. Its requests have it in their context.
 type connection struct {
-	slot *connlimit.Slot
-	from net.Addr
-	end  context.CancelFunc
+	net.Conn
+	server *Server
+	slot   *connlimit.Slot
+	end    context.CancelFunc
+	ended  <-chan struct{}
+
+	hasHeader   atomic.Bool // of the present request
+	headerBytes int
+	largeHeader *connlimit.Slot
 }
 
 type connectionKey struct{}
 
+type listener struct {
+	net.Listener
+	server *Server
+}
+
+func (l listener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	l.server.config.Server.Heap().Admit(connectionBytes, nil)
+	return &connection{Conn: nc, server: l.server}, nil
+}
+
+// Read counts the memory that net/http will need for a header.
+func (c *connection) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n == 0 || len(p) == 1 || c.hasHeader.Load() { // net/http reads one byte beside a handler
+		return n, err
+	}
+	header, _, _ := bytes.Cut(p[:n], []byte("\r\n\r\n"))
+	newBytes := len(header) + lineBytes*bytes.Count(header, []byte("\n"))
+	c.headerBytes += newBytes
+	if c.headerBytes > smallHeaderBytes && c.largeHeader == nil {
+		c.largeHeader = c.server.largeHeaders.Enter(maxLargeHeaders, c.displace)
+	}
+	c.server.config.Server.Heap().Admit(newBytes, c.ended)
+	return n, err
+}
+
+// CloseWrite lets net/http deliver a response to a client that still sends.
+func (c *connection) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return nil
+}
+
+// displace closes a connection whose place another one needs.
+func (c *connection) displace() {
+	c.server.config.Server.Refused(metrics.RejectedHTTP, c.RemoteAddr())
+	c.end()
+	_ = tlsconf.Socket(c.Conn).Close()
+}
+
+// displaced returns a channel that is closed when the server closes the connection of a request.
+func displaced(r *http.Request) <-chan struct{} {
+	if c, ok := r.Context().Value(connectionKey{}).(*connection); ok {
+		return c.ended
+	}
+	return nil
+}
+
+// endHeader is called when a request reaches its handler.
+func endHeader(r *http.Request) {
+	if c, ok := r.Context().Value(connectionKey{}).(*connection); ok {
+		c.hasHeader.Store(true)
+	}
+}
+
 // open gives a new connection a place.
 func (s *Server) open(ctx context.Context, nc net.Conn) context.Context {
-	c := &connection{from: nc.RemoteAddr()}
+	c := nc.(*connection)
 	ctx, c.end = context.WithCancel(ctx)
-	c.slot = s.slots.Enter(MaxConns, func() {
-		s.config.Server.Refused(metrics.RejectedHTTP, c.from)
-		c.end()
-		_ = tlsconf.Socket(nc).Close()
-	})
-	s.conns.Store(nc, c)
+	c.ended = ctx.Done()
+	c.slot = s.slots.Enter(MaxConns, c.displace)
+	s.openConns.Add(1)
 	return context.WithValue(ctx, connectionKey{}, c)
 }
 
 func (s *Server) connState(nc net.Conn, state http.ConnState) {
-	stored, _ := s.conns.Load(nc)
-	switch c := stored.(*connection); state {
-	case http.StateActive, http.StateIdle:
+	c := nc.(*connection)
+	switch state {
+	case http.StateActive:
 		c.slot.Idle()
+	case http.StateIdle:
+		c.slot.Idle()
+		c.largeHeader.Leave()
+		c.largeHeader, c.headerBytes = nil, 0
+		c.hasHeader.Store(false)
 	case http.StateClosed, http.StateHijacked:
-		s.conns.Delete(nc)
+		s.openConns.Add(-1)
 		c.slot.Leave()
+		c.largeHeader.Leave()
 		c.end()
 	}
 }
 
-// closeUnsafe closes the connections that serve no admitted request. An unfinished header can take ten times its
-// length.
+// closeUnsafe closes the connections that serve no admitted request, when the heap is exhausted.
 func (s *Server) closeUnsafe() {
-	open := 0
-	for range s.conns.Range {
-		open++
-	}
+	open := s.openConns.Load()
 	for open > MaxConns-maxAuthorized && s.slots.CloseOldest() { // the newest ones may be probes
 		open--
 	}
@@ -70,9 +145,13 @@ func (s *Server) closeUnsafe() {
 // keepOpen protects the connection until the request is answered.
 func (s *Server) keepOpen(r *http.Request) *problem {
 	c, ok := r.Context().Value(connectionKey{}).(*connection)
-	if !ok || c.slot.Keep(maxAuthorized) {
+	if !ok {
 		return nil
 	}
-	s.config.Server.Refused(metrics.RejectedHTTP, c.from)
+	if c.slot.Keep(maxAuthorized) {
+		c.largeHeader.Leave()
+		return nil
+	}
+	s.config.Server.Refused(metrics.RejectedHTTP, c.RemoteAddr())
 	return unavailable("TOOMANY", "this port serves at most %d requests at the same time", maxAuthorized)
 }

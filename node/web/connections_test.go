@@ -144,3 +144,23 @@ func TestGuessesAreSlow(t *testing.T) {
 		t.Errorf("another address is answered with %d", code)
 	}
 }
+
+func TestFewLargeHeadersAreKeptWithoutALogin(t *testing.T) {
+	t.Parallel()
+	const clients = 3 * maxLargeHeaders
+	p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }})
+	send, lines := p.connector(), strings.Repeat("A: b\r\n", 200)
+	var admitted []net.Conn
+	for i := range clients {
+		admitted = append(admitted, send(strings.Replace(slowPut, "Host", lines+"Host", 1)))
+		await.Until(t, "the request is admitted", func() bool { return p.slots.Kept() == i+1 })
+	}
+	for range clients {
+		send("GET /livez HTTP/1.1\r\n" + lines)
+	}
+	await.Until(t, "the others are closed", func() bool {
+		return p.clients.Stats().Rejected.SinceReset() == clients-maxLargeHeaders
+	})
+	io.WriteString(admitted[0], "v")
+	wantStatus(t, admitted[0], http.StatusCreated)
+}

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"strings"
 
@@ -81,7 +82,9 @@ func (s *Server) serveEdit(w http.ResponseWriter, r *http.Request) *problem {
 	if p != nil {
 		return p
 	}
-	e, p := readEdit(w, r)
+	body := s.bodyOf(w, r, maxEditBytes)
+	defer body.release()
+	e, p := readEdit(body)
 	if p != nil {
 		return p
 	}
@@ -107,9 +110,9 @@ func (s *Server) serveEdit(w http.ResponseWriter, r *http.Request) *problem {
 	return nil
 }
 
-func readEdit(w http.ResponseWriter, r *http.Request) (*edit, *problem) {
+func readEdit(body io.Reader) (*edit, *problem) {
 	var e edit
-	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxEditBytes))
+	d := json.NewDecoder(body)
 	d.DisallowUnknownFields()
 	err := d.Decode(&e)
 	if _, isLong := errors.AsType[*http.MaxBytesError](err); isLong {

@@ -11,7 +11,8 @@ import (
 
 // addHealth adds the paths for monitoring tools.
 func (s *Server) addHealth(mux *http.ServeMux) {
-	mux.Handle("GET /metrics", promhttp.HandlerFor(s.config.Gatherer, promhttp.HandlerOpts{EnableOpenMetrics: true}))
+	metrics := promhttp.HandlerFor(s.config.Gatherer, promhttp.HandlerOpts{EnableOpenMetrics: true})
+	mux.Handle("GET /metrics", s.report(metrics))
 	// Alive only means that this handler runs. A supervisor must not kill the process because of a
 	// problem with peers or the disk. Those are reported by /readyz.
 	mux.HandleFunc("GET /healthz", alive)

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"strconv"
 	"time"
@@ -63,8 +62,6 @@ func (s *Server) serveKey(w http.ResponseWriter, r *http.Request, escapedKey str
 		return p
 	}
 	allow(w, time.Now().Add(bodyTimeout))
-	q.value = s.buffersOf(w, r)
-	defer q.value.Hold(0)
 	return serve(w, r, q)
 }
 
@@ -86,17 +83,21 @@ func (s *Server) getKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *
 	var version []fsm.Watch
 	expiry := q.command("PEXPIRETIME")
 	expiry.User = acl.Node
-	replies, p := s.execute(w, r, q, q.watch(&version), q.command("GET"), expiry)
+	b := machine.NewBatch()
+	b.Commands = []fsm.Command{q.watch(&version), q.command("GET"), expiry}
+	if p := s.submit(w, r, q, b); p != nil {
+		return p
+	}
+	buffers := s.buffersOf(w, r)
+	buffers.Hold(cap(b.Reply))
+	defer buffers.Hold(0)
+	_, rest, _ := resp.CutReply(b.Reply)
+	reply, rest, _ := resp.CutReply(rest)
+	value, p := valueOf(reply)
 	if p != nil {
 		return p
 	}
-	value, expireAtMs := replies[1], replies[2].Int
-	if err := value.Err(); err != nil {
-		return fromError(err)
-	}
-	if value.Null {
-		return noSuchKey()
-	}
+	expireAtMs := decode(rest, 1)[0].Int
 	h := w.Header()
 	h.Set("ETag", etagOf(version))
 	h.Set("Cache-Control", "no-cache") // a cache must check whether the value is still valid
@@ -111,10 +112,20 @@ func (s *Server) getKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *
 	}
 	// A browser must not display a stored value as a page, or run it.
 	h.Set("Content-Type", "application/octet-stream")
-	h.Set("Content-Length", strconv.Itoa(len(value.Str)))
-	q.value.Hold(len(value.Str))
-	io.WriteString(w, value.Str) // net/http omits the body for HEAD
+	h.Set("Content-Length", strconv.Itoa(len(value)))
+	w.Write(value) // net/http omits the body for HEAD
 	return nil
+}
+
+// valueOf returns the value in a reply to GET. It makes no copy, because the value may be long.
+func valueOf(reply []byte) ([]byte, *problem) {
+	if _, rest, _ := bytes.Cut(reply, []byte("\r\n")); len(rest) > 0 {
+		return bytes.TrimSuffix(rest, []byte("\r\n")), nil
+	}
+	if err := decode(reply, 1)[0].Err(); err != nil {
+		return nil, fromError(err)
+	}
+	return nil, noSuchKey()
 }
 
 func (s *Server) putKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *problem {
@@ -122,15 +133,16 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *
 	if r.ContentLength > int64(limit) {
 		return tooLarge(limit)
 	}
-	var body bytes.Buffer
-	_, err := body.ReadFrom(&countingBody{Reader: http.MaxBytesReader(w, r.Body, int64(limit)), buffers: q.value})
+	body := s.bodyOf(w, r, int64(limit))
+	defer body.release()
+	value, err := body.readAll()
 	if _, isLong := errors.AsType[*http.MaxBytesError](err); isLong {
 		return tooLarge(limit)
 	} else if err != nil {
 		return badRequest("the body could not be read: %v", err)
 	}
 	var before, after []fsm.Watch
-	replies, p := s.execute(w, r, q, q.watch(&before), q.guarded(q.set(body.Bytes())), q.watch(&after))
+	replies, p := s.execute(w, r, q, q.watch(&before), q.guarded(q.set(value)), q.watch(&after))
 	if p != nil {
 		return p
 	}

@@ -15,7 +15,6 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/replica/machine"
 	"redoubt/resp"
-	"redoubt/server"
 )
 
 // keyRequest is a parsed request for a key, without the body.
@@ -25,8 +24,7 @@ type keyRequest struct {
 	db     int
 	method string
 	reads  machine.Consistency
-	value  *server.Buffers // counts the memory of the value
-	ttl    string          // options of SET: "PX 1500", "KEEPTTL" or ""
+	ttl    string // options of SET: "PX 1500", "KEEPTTL" or ""
 
 	// Conditions; at most one of the first three for a write.
 	mustNotExist bool     // If-None-Match: *

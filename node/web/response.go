@@ -43,6 +43,9 @@ type stream struct {
 	w       http.ResponseWriter
 	timeout time.Duration
 	buffers *server.Buffers // optional: counts the text while it is sent
+
+	sourceBytes int   // the memory from which more text will be made
+	err         error // of the first send that has failed; nothing is sent after it
 }
 
 func newStream(w http.ResponseWriter, contentType string, timeout time.Duration) *stream {
@@ -53,8 +56,16 @@ func newStream(w http.ResponseWriter, contentType string, timeout time.Duration)
 }
 
 func (st *stream) send() error {
+	if st.err == nil {
+		st.err = st.write()
+	}
+	st.Buffer = bytes.Buffer{} // releases a large buffer
+	return st.err
+}
+
+func (st *stream) write() error {
 	if st.buffers != nil {
-		st.buffers.Hold(st.Len())
+		st.buffers.Hold(st.Len() + st.sourceBytes)
 		defer st.buffers.Hold(0)
 	}
 	rc := http.NewResponseController(st.w)
@@ -69,7 +80,6 @@ func (st *stream) send() error {
 			return err
 		}
 		if st.Len() == 0 {
-			st.Buffer = bytes.Buffer{} // releases a large buffer
 			return rc.Flush()
 		}
 	}

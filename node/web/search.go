@@ -42,7 +42,7 @@ func (s *Server) serveSearch(w http.ResponseWriter, r *http.Request) *problem {
 		return p
 	}
 	page := searchPage{Keys: []foundKey{}, Databases: s.config.Server.Settings().Databases}
-	p = s.withView(w, r, q, func(v *view) *problem {
+	text, p := s.withView(w, r, q, &page, func(v *view) *problem {
 		page.Total = v.number(v.commandOf("DBSIZE"))
 		if page.Total != nil {
 			page.InUse = s.databasesInUse(v)
@@ -50,7 +50,7 @@ func (s *Server) serveSearch(w http.ResponseWriter, r *http.Request) *problem {
 		return v.search(&page, cmp.Or(query["match"], "*"), cmp.Or(query["cursor"], "0"))
 	})
 	if p == nil {
-		s.writePage(w, r, page)
+		s.writePage(w, r, text)
 	}
 	return p
 }

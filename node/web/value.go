@@ -76,7 +76,7 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request) *problem {
 	}
 	var version []fsm.Watch
 	page := valuePage{Items: []item{}}
-	p = s.withView(w, r, q, func(v *view) *problem {
+	text, p := s.withView(w, r, q, &page, func(v *view) *problem {
 		kind, p := v.read(maxItemSteps, q.command("TYPE"))
 		if p != nil {
 			return p
@@ -108,7 +108,7 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request) *problem {
 	if q.unchanged(version) {
 		w.WriteHeader(http.StatusNotModified)
 	} else {
-		s.writePage(w, r, page)
+		s.writePage(w, r, text)
 	}
 	return nil
 }

@@ -70,16 +70,17 @@ type view struct {
 	shownBytes int
 }
 
-// withView calls read with the current state.
+// withView lets read fill a page from the current state, and returns the page as JSON.
 func (s *Server) withView(
-	w http.ResponseWriter, r *http.Request, q *keyRequest, read func(*view) *problem,
-) (p *problem) {
+	w http.ResponseWriter, r *http.Request, q *keyRequest, page any, read func(*view) *problem,
+) (text string, p *problem) {
 	select {
 	case s.views <- struct{}{}:
 		defer func() { <-s.views }()
 	case <-r.Context().Done():
-		return unavailable("TOOMANY", "too many pages are read at the same time")
+		return "", unavailable("TOOMANY", "too many pages are read at the same time")
 	}
+	s.config.Server.Heap().Admit(pageBytes, displaced(r))
 	var failure any
 	b := machine.NewBatch()
 	b.Commands = []fsm.Command{q.command("TYPE")}
@@ -89,7 +90,7 @@ func (s *Server) withView(
 		p = read(&view{keyRequest: q, store: store})
 	}
 	if refused := s.submit(w, r, q, b); refused != nil {
-		return refused
+		return "", refused
 	}
 	if failure != nil {
 		panic(failure)
@@ -97,12 +98,11 @@ func (s *Server) withView(
 	if len(b.Reply) > 0 {
 		p = fromError(decode(b.Reply, 1)[0].Err())
 	}
-	return p
+	return encoded(json.Marshal(page)), p
 }
 
 // writePage sends a page. It counts as a client buffer.
-func (s *Server) writePage(w http.ResponseWriter, r *http.Request, page any) {
-	text := encoded(json.Marshal(page))
+func (s *Server) writePage(w http.ResponseWriter, r *http.Request, text string) {
 	buffers := s.buffersOf(w, r)
 	buffers.Hold(len(text))
 	defer buffers.Hold(0)

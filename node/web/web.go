@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/http"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,12 +33,13 @@ type Config struct {
 
 // Server is the HTTP port of one node.
 type Server struct {
-	config  Config
-	hub     *hub
-	cluster *cluster
-	http    *http.Server
-	slots   connlimit.Pool
-	conns   sync.Map // net.Conn → *connection
+	config       Config
+	hub          *hub
+	cluster      *cluster
+	http         *http.Server
+	slots        connlimit.Pool
+	largeHeaders connlimit.Pool
+	openConns    atomic.Int64
 
 	views         chan struct{} // has an element for each request that reads a view
 	changeReaders atomic.Int64
@@ -58,6 +58,7 @@ func New(c Config) *Server {
 		config: c, hub: newHub(), cluster: newCluster(c),
 		slots: connlimit.Pool{Grace: connlimit.Grace}, progressEvery: progressEvery,
 	}
+	s.largeHeaders.Grace = connlimit.Grace
 	s.views = make(chan struct{}, maxViews)
 	s.http = &http.Server{
 		Handler:           s.handler(),
@@ -77,8 +78,8 @@ func New(c Config) *Server {
 func (s *Server) Serve(l net.Listener) error {
 	addr, ok := l.Addr().(*net.TCPAddr)
 	s.loopback.Store(ok && addr.IP.IsLoopback())
-	defer s.config.Server.OnExhausted(s.closeUnsafe)()
-	return s.http.Serve(l)
+	defer s.config.Server.Heap().OnExhausted(s.closeUnsafe)()
+	return s.http.Serve(listener{l, s})
 }
 
 // Close closes all connections.
@@ -96,6 +97,7 @@ func (s *Server) handler() http.Handler {
 	mux.Handle("GET /events", handler(s.serveEvents))
 	mux.Handle("POST /v1/actions/{action}", handler(s.serveAction))
 	return handler(func(w http.ResponseWriter, r *http.Request) *problem {
+		endHeader(r)
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
 		if s.loopback.Load() && !s.knownHost(r.Host) {

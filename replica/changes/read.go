@@ -13,20 +13,21 @@ import (
 )
 
 // Reader reads the changes after a position, in order. Only one goroutine may use it. It opens its
-// own files, so it never delays the writer. It has a file only during Next, because thousands of
+// own files, so it never delays the writer. It has a file only during one read, because thousands of
 // readers may wait.
 type Reader struct {
 	// Allocate returns the memory into which the reader reads. The caller may replace it by a function that waits.
 	Allocate func(bytes int) []byte
+	// Free is called when the reader has dropped that memory, because it waits for changes.
+	Free func()
 
 	feed   *Feed
 	filter Filter
 	at     Position
 
 	// Where the next frame is.
-	segment  uint64   // number of the segment, 0 = search by position
-	opening  int      // Feed.opening when the segment was found
-	file     *os.File // nil = not open
+	segment  uint64 // number of the segment, 0 = search by position
+	opening  int    // Feed.opening when the segment was found
 	offset   int64
 	window   []byte // the newest bytes read from the file, from windowAt on
 	windowAt int64
@@ -45,35 +46,39 @@ func (f *Feed) Now() Position {
 
 // Read returns a reader for the changes after a position.
 func (f *Feed) Read(after Position, filter Filter) *Reader {
-	return &Reader{Allocate: f.config.Heap.Allocate, feed: f, filter: filter, at: after}
+	return &Reader{Allocate: f.config.Heap.Allocate, Free: func() {}, feed: f, filter: filter, at: after}
 }
 
 // At returns the position up to which the reader has read. Another reader, also on another node,
 // can continue there.
 func (r *Reader) At() Position { return r.at }
 
-// openFile waits during a shortage. An error would be a gap, and the consumer would skip changes.
-func (r *Reader) openFile(s *segment) (err error) {
-	f := r.feed
+// readAt reads from the reader's segment. It waits during a shortage of files. An error would be a gap, and the
+// consumer would skip changes.
+func (r *Reader) readAt(b []byte, at int64) error {
+	f, path := r.feed, segmentPath(r.feed.config.Dir, r.segment)
 	f.reading <- struct{}{}
-	for {
-		if r.file, err = os.Open(segmentPath(f.config.Dir, s.number)); err == nil {
-			return nil
-		}
-		if !f.isShort(err) {
-			<-f.reading
-			return err
-		}
+	defer func() { <-f.reading }()
+	file, err := os.Open(path)
+	for err != nil && f.isShort(err) {
 		time.Sleep(shortagePause)
+		file, err = os.Open(path)
 	}
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if r.isOutdated() {
+		return fs.ErrNotExist // another file may have this name now
+	}
+	_, err = file.ReadAt(b, at)
+	return err
 }
 
-func (r *Reader) closeFile() {
-	if r.file != nil {
-		r.file.Close()
-		r.file = nil
-		<-r.feed.reading
-	}
+func (r *Reader) isOutdated() bool {
+	r.feed.mu.Lock()
+	defer r.feed.mu.Unlock()
+	return r.opening != r.feed.opening
 }
 
 // dropLongWindow frees a long frame, because the reader may now wait for a long time.
@@ -96,6 +101,8 @@ func (r *Reader) Await(ctx context.Context) error {
 		if isMore {
 			return nil
 		}
+		r.window = nil
+		r.Free()
 		select {
 		case <-news:
 		case <-ctx.Done():
@@ -108,7 +115,6 @@ func (r *Reader) Await(ctx context.Context) error {
 // none. They belong to the caller. isMore is false if there was nothing to read. The error is a
 // *GapError. If Next is called again, it returns the same error.
 func (r *Reader) Next() (found []fsm.Change, isMore bool, err error) {
-	defer r.closeFile()
 	defer r.dropLongWindow()
 	for tries := 1; ; tries++ {
 		s, end, err := r.place()
@@ -116,9 +122,6 @@ func (r *Reader) Next() (found []fsm.Change, isMore bool, err error) {
 			return nil, false, err
 		}
 		f, err := r.nextFrame(&s)
-		if errors.Is(err, fs.ErrNotExist) && tries < 3 {
-			continue // the oldest file was deleted at this moment
-		}
 		if errors.Is(err, errEnd) {
 			return nil, false, r.gap(end)
 		}
@@ -127,6 +130,9 @@ func (r *Reader) Next() (found []fsm.Change, isMore bool, err error) {
 		}
 		if err == nil {
 			found, err = r.readFrom(&s, f)
+		}
+		if errors.Is(err, fs.ErrNotExist) && tries < 3 {
+			continue // the oldest file was deleted at this moment
 		}
 		if err != nil {
 			r.feed.config.Log.Error("the feed of changes cannot be read", "event", "changes",
@@ -192,10 +198,9 @@ func (r *Reader) place() (s segment, end uint64, err error) {
 	return segments[n-1], end, nil
 }
 
-// goTo opens a segment, unless it is already open.
+// goTo moves the reader to a segment, unless it is there.
 func (r *Reader) goTo(s *segment, opening int) {
 	if r.segment != s.number || r.opening != opening {
-		r.closeFile()
 		r.segment, r.opening, r.offset, r.window = s.number, opening, s.offsetOf(r.complete()), nil
 	}
 }
@@ -211,11 +216,6 @@ type frame struct {
 
 // nextFrame finds the next frame of the segment with new changes.
 func (r *Reader) nextFrame(s *segment) (frame, error) {
-	if r.file == nil {
-		if err := r.openFile(s); err != nil {
-			return frame{}, err
-		}
-	}
 	for r.offset < s.bytes {
 		begin, err := r.read(r.offset, min(binary.MaxVarintLen64+headerBytes, s.bytes-r.offset), s.bytes)
 		if err != nil {
@@ -241,8 +241,9 @@ func (r *Reader) nextFrame(s *segment) (frame, error) {
 // read returns n bytes of the file, which has end bytes. They are never overwritten.
 func (r *Reader) read(at, n, end int64) ([]byte, error) {
 	if at < r.windowAt || at+n > r.windowAt+int64(len(r.window)) {
+		r.window = nil // Allocate may wait
 		window := r.Allocate(int(max(n, min(windowBytes, end-at))))
-		if _, err := r.file.ReadAt(window, at); err != nil {
+		if err := r.readAt(window, at); err != nil {
 			return nil, err
 		}
 		r.window, r.windowAt = window, at

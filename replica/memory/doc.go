@@ -1,8 +1,9 @@
 // Package memory keeps a node within its heap.
 //
-//	heap.go       the size of the pool, and the one place that makes room
-//	gaps.go       when the keyspace defragments itself
-//	semaphore.go  bytes in flight
+//	heap.go          the size of the pool, and the one place that makes room
+//	gaps.go          when the keyspace defragments itself
+//	semaphore.go     bytes in flight
+//	backpressure.go  no new input while the heap is over its limit
 //
 // fsm.MemoryPlan gives each part of a node a share. Most parts use little of theirs most of the time. So the pool gets
 // all that is free: it has the pages of the keyspace, and the cache of cold values has what they leave of it.

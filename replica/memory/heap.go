@@ -51,7 +51,8 @@ type Heap struct {
 	snapshots     atomic.Int64 // that run
 	snapshotBytes atomic.Int64 // that all of them have written
 
-	isOverdrawn atomic.Bool // the applier has waited in vain, a moment ago
+	backpressure
+	isOverdrawn atomic.Bool // see overdraw
 
 	// isThrashing: so little is free that the collector runs all the time. A second attempt costs less. Only one
 	// command learns that for each collection, because the figure is old after its spill.
@@ -179,8 +180,7 @@ func (h *Heap) MakeRoom(bytes int, isNeeded bool) (fits bool) {
 	case h.await(bytes, func() {}):
 		return true
 	}
-	h.isOverdrawn.Store(true) // only the end of the command can help
-	time.AfterFunc(2*maxWait, func() { h.isOverdrawn.Store(false) })
+	h.overdraw()
 	return false
 }
 
@@ -273,7 +273,7 @@ func (h *Heap) makeRoom(bytes int64) (fits bool) {
 func (h *Heap) measure(bytes int64) (usedBytes int64) {
 	var usage heap.Usage
 	if h.runtime != nil {
-		usage = h.runtime.Usage()
+		usage = h.usage()
 	}
 	if h.snapshots.Load() > 0 {
 		h.snapshotCycle = usage.Cycle + 1
@@ -295,7 +295,10 @@ func (h *Heap) resize(freeBytes int64) {
 	}
 	h.isThrashing.Store(h.spareBytes() < -h.plan.GarbageBytes()*2/3)
 	if h.spareBytes() < 0 {
-		h.wakeOthers(isExhausted)
+		h.wakeOthers(false)
+	}
+	if isExhausted && !h.isOverdrawn.Load() {
+		h.beginShortage()
 	}
 }
 

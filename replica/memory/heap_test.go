@@ -147,11 +147,11 @@ func TestWritesWaitForASnapshotOnlyWhileMemoryIsShort(t *testing.T) {
 func TestHoldersLetGoLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, calls := newProcess(1000, 0), new(atomic.Int64)
-		p.OnExhausted(func() { calls.Add(1) })
+		p.OnExhausted(func() { calls.Add(1); p.setOther(0) })
 		p.OnExhausted(func() { t.Error("a holder is called after its end") })()
 		for _, step := range []struct{ otherMB, calls int64 }{{400, 0}, {550, 0}, {600, 1}} {
 			p.setOther(step.otherMB)
-			synctest.Wait()
+			p.Admit(0, nil)
 			if calls.Load() != step.calls {
 				t.Errorf("%+v: %d calls", step, calls.Load())
 			}
@@ -203,34 +203,30 @@ func TestOnlyGapsThatLastAndGrowCauseADefragmentation(t *testing.T) {
 	}
 }
 
-func TestSemaphore(t *testing.T) {
+func TestAShortageHoldsClientsBack(t *testing.T) {
 	for _, test := range []struct {
-		name    string
-		clients int
-		bytes   int
-		takes   time.Duration // each client, until it releases its permit
-		waits   time.Duration // the last one
+		name               string
+		garbageMB, otherMB int64
+		spills             bool
+		waits              time.Duration
 	}{
-		{"clients within the capacity do not wait", 10, 10, time.Minute, 0},
-		{"one client passes the capacity", 11, 10, time.Minute, 0},
-		{"others get their turns, however many they are", 101, 500, time.Second / 10, 10 * time.Second},
-		{"the turn of a slow client expires", 2, 500, time.Minute, time.Second},
-		{"many slow clients stop nobody for long", 100, 500, time.Minute, maxStall},
+		{"garbage", 900, 0, false, 0},
+		{"values that can leave", 0, 700, true, waitPause},
+		{"nothing helps", 0, 700, false, maxWait},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, began := NewSemaphore(func() int64 { return 100 }), time.Now()
-			var clients sync.WaitGroup
-			for range test.clients {
-				clients.Go(func() {
-					permit := s.Permit()
-					permit.Acquire(test.bytes, nil)
-					<-time.After(test.takes)
-					permit.Release()
-				})
+			p, began := newProcess(1000, 0), time.Now()
+			if test.spills {
+				p.Watch(func() { go p.spill() })
 			}
-			clients.Wait()
-			if waited := time.Since(began) - test.takes; waited != test.waits || s.usedBytes.Load() != 0 {
-				t.Errorf("%s: the last one waits %v, and %d bytes stay", test.name, waited, s.usedBytes.Load())
+			p.garbage, p.other = test.garbageMB*mb, test.otherMB*mb // no collection has seen them
+			for range 10_000 {
+				p.Admit(1000, nil)
+				synctest.Wait()
+			}
+			fits := p.Usage().UsedBytes <= p.plan.HeapBytes
+			if waited := time.Since(began); waited != test.waits || fits != (waited < maxWait) {
+				t.Errorf("%s: clients wait %v, and the heap has %d MB", test.name, waited, p.Usage().UsedBytes/mb)
 			}
 		})
 	}

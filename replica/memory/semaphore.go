@@ -1,109 +1,209 @@
 package memory
 
 import (
+	"container/list"
+	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// Semaphore limits the bytes in flight of long requests, and of readers of the feed. It only delays.
+// Semaphore limits bytes in flight. It only delays, and serves its clients in order.
 //
 // Nobody knows the length of a request before it has arrived. If all requests waited for each other in their middle,
-// none would end. So one at a time may pass the capacity: it has the turn. A slow client must not stop the others, so
-// a turn expires. maxmemory-clients then limits what such clients hold.
+// none would end. So a permit may grow whenever the others are within the capacity. That is always true for the one
+// that grew last.
+//
+// A slow client must not stop the others. So a permit is a lease, which runs while somebody waits. After its end the
+// client goes on without a permit, and maxmemory-clients limits what it holds.
 type Semaphore struct {
-	// TurnTime is how long a client has the turn. Set it before the first use.
-	TurnTime time.Duration
+	// LeaseTime must not change after the first use.
+	LeaseTime time.Duration
 
+	heap          *Heap
 	capacityBytes func() int64 // 0: there is no limit
-	usedBytes     atomic.Int64
-	turn          chan struct{} // has an element while somebody has the turn
-	endedTurns    atomic.Uint64 // that have not expired
+
+	mu        sync.Mutex
+	usedBytes int64
+	holders   map[*Permit]struct{}
+	waiters   list.List // of *Permit
+	isTicking bool
+	stalled   time.Duration // how long clients have waited since the last Release
 }
 
-// maxStall is the time without progress after which nobody waits any more.
-const maxStall = 5 * time.Second
+const (
+	leaseTicks = 4
+	// maxStall is the time after which nobody waits for slow clients any more.
+	maxStall = 5 * time.Second
+)
 
 // NewSemaphore returns a Semaphore whose capacity may change.
-func NewSemaphore(capacityBytes func() int64) *Semaphore {
-	return &Semaphore{TurnTime: time.Second, capacityBytes: capacityBytes, turn: make(chan struct{}, 1)}
+func (h *Heap) NewSemaphore(leaseTime time.Duration, capacityBytes func() int64) *Semaphore {
+	return &Semaphore{LeaseTime: leaseTime, heap: h, capacityBytes: capacityBytes, holders: map[*Permit]struct{}{}}
 }
 
-// IsTurnFree reports whether nobody has the turn.
-func (s *Semaphore) IsTurnFree() bool { return len(s.turn) == 0 }
-
-// Permit has the bytes of one client. Only one goroutine at a time may use it.
+// Permit has the bytes of one client at one Semaphore. The zero value has none. Only one goroutine at a time may use it.
 type Permit struct {
 	semaphore *Semaphore
-	bytes     int64
-	hasWaited bool
-	turn      *time.Timer // gives the turn back; nil if the client has got none
+	isBusy    atomic.Bool
+
+	// Guarded by semaphore.mu:
+	bytes, wantedBytes int64
+	place              *list.Element // among the waiters, or nil
+	wake               func()
+	ageTicks           int
+	isExpired          bool
 }
 
-// Permit returns a permit for no bytes.
-func (s *Semaphore) Permit() Permit { return Permit{semaphore: s} }
+// IsRequested reports whether the permit was requested, and not released since.
+func (p *Permit) IsRequested() bool { return p.semaphore != nil }
 
-// IsHeld reports whether the permit has any bytes.
-func (p *Permit) IsHeld() bool { return p.bytes > 0 }
+// IsOf is IsRequested for one semaphore.
+func (p *Permit) IsOf(s *Semaphore) bool { return p.semaphore == s }
 
-// TryAcquire raises the permit to so many bytes, and reports whether that was possible without a wait.
-func (p *Permit) TryAcquire(bytes int) bool {
-	s, moreBytes := p.semaphore, int64(bytes)-p.bytes
-	if moreBytes <= 0 {
+// Request raises the permit to so many bytes of s, and reports whether the client may go on. If not, the client must
+// repeat the request after a call of wake, or release the permit. wake must not block.
+func (p *Permit) Request(s *Semaphore, bytes int, wake func()) (isGranted bool) {
+	if p.semaphore != s {
+		p.Release()
+		p.semaphore = s
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p.wantedBytes, p.wake = int64(bytes), wake
+	hasBegun := p.bytes > 0
+	switch {
+	case p.place != nil, p.isExpired, p.wantedBytes <= p.bytes:
+	case s.hasRoomFor(p) && (hasBegun || s.waiters.Len() == 0):
+		s.grant(p)
+	case hasBegun: // its end frees memory
+		p.place = s.waiters.PushFront(p)
+	default:
+		p.place = s.waiters.PushBack(p)
+	}
+	s.tickLater()
+	return p.place == nil
+}
+
+// Acquire is Request for a goroutine that may block. It returns false if canceled was closed first.
+func (p *Permit) Acquire(s *Semaphore, bytes int, canceled <-chan struct{}) (isGranted bool) {
+	if p.Request(s, bytes, func() {}) {
 		return true
 	}
-	usedBytes, capacityBytes := s.usedBytes.Add(moreBytes), s.capacityBytes()
-	if capacityBytes > 0 && usedBytes > capacityBytes && !p.hasWaited {
-		s.usedBytes.Add(-moreBytes)
+	granted := make(chan struct{})
+	if p.Request(s, bytes, func() { close(granted) }) {
+		return true
+	}
+	select {
+	case <-granted:
+		return true
+	case <-canceled:
+		p.Release()
 		return false
 	}
-	p.bytes += moreBytes
-	return true
 }
 
-// Acquire is TryAcquire, but waits for the turn. It also returns when canceled is closed.
-func (p *Permit) Acquire(bytes int, canceled <-chan struct{}) {
-	if !p.TryAcquire(bytes) {
-		p.awaitTurn(canceled)
-		p.hasWaited = true
-		p.TryAcquire(bytes)
-	}
-}
-
-func (p *Permit) awaitTurn(canceled <-chan struct{}) {
-	s := p.semaphore
-	for {
-		endedTurns := s.endedTurns.Load()
-		select {
-		case s.turn <- struct{}{}:
-			p.turn = time.AfterFunc(s.TurnTime, func() { <-s.turn })
-			return
-		case <-canceled:
-			return
-		case <-time.After(maxStall):
-		}
-		if s.endedTurns.Load() == endedTurns {
-			return
-		}
-	}
-}
-
-// Extend is called when the request is complete. From now on, only the nodes can be slow.
-func (p *Permit) Extend() {
-	if p.turn != nil && p.turn.Stop() {
-		p.turn.Reset(maxStall)
-	}
-}
+// SetBusy stops the lease while the client waits for the node. More requests would not make a slow node faster.
+func (p *Permit) SetBusy(isBusy bool) { p.isBusy.Store(isBusy) }
 
 // Release gives all bytes back. The permit can be used again.
 func (p *Permit) Release() {
 	s := p.semaphore
-	if !p.IsHeld() {
+	if s == nil {
 		return
 	}
-	s.usedBytes.Add(-p.bytes)
-	if p.turn != nil && p.turn.Stop() {
-		s.endedTurns.Add(1)
-		<-s.turn
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p.bytes > 0 {
+		s.stalled = 0
 	}
-	*p = s.Permit()
+	if p.place != nil {
+		s.waiters.Remove(p.place)
+	}
+	s.revoke(p)
+	*p = Permit{}
+	s.grantWaiters()
+}
+
+func (s *Semaphore) hasRoomFor(p *Permit) bool {
+	capacityBytes := s.capacityBytes()
+	return capacityBytes == 0 || s.usedBytes-p.bytes <= capacityBytes
+}
+
+func (s *Semaphore) grant(p *Permit) {
+	s.usedBytes += p.wantedBytes - p.bytes
+	p.bytes = p.wantedBytes
+	s.holders[p] = struct{}{}
+}
+
+func (s *Semaphore) revoke(p *Permit) {
+	s.usedBytes -= p.bytes
+	p.bytes, p.isExpired = 0, true
+	delete(s.holders, p)
+}
+
+func (s *Semaphore) firstWaiter() *Permit { return s.waiters.Front().Value.(*Permit) }
+
+func (s *Semaphore) endWait(p *Permit) {
+	s.waiters.Remove(p.place)
+	p.place = nil
+	p.wake()
+}
+
+func (s *Semaphore) grantWaiters() {
+	for s.waiters.Len() > 0 {
+		p := s.firstWaiter()
+		if !s.hasRoomFor(p) {
+			return
+		}
+		s.grant(p)
+		s.endWait(p)
+	}
+}
+
+// tickLater needs no timer and no clock while nobody waits.
+func (s *Semaphore) tickLater() {
+	if s.waiters.Len() > 0 && !s.isTicking {
+		s.isTicking = true
+		time.AfterFunc(s.LeaseTime/leaseTicks, s.tick)
+	}
+}
+
+// tick ends leases.
+func (s *Semaphore) tick() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.isTicking = false
+	defer s.tickLater()
+	if s.heap.Shortage() != nil { // the holders wait for the node
+		return
+	}
+	s.stalled += s.LeaseTime / leaseTicks
+	running, expired := s.ageHolders()
+	for expired > 0 && s.stalled >= maxStall && s.waiters.Len() > 0 {
+		s.revoke(s.firstWaiter())
+		s.endWait(s.firstWaiter())
+	}
+	if running == 0 && s.waiters.Len() > 0 { // all holders wait, because the capacity has fallen
+		s.grant(s.firstWaiter())
+		s.endWait(s.firstWaiter())
+	}
+	s.grantWaiters()
+}
+
+// ageHolders counts the holders that do not wait here.
+func (s *Semaphore) ageHolders() (running, expired int) {
+	for p := range s.holders {
+		if p.place != nil {
+			continue
+		}
+		running++
+		if !p.isBusy.Load() {
+			p.ageTicks++
+		}
+		if p.ageTicks >= leaseTicks {
+			s.revoke(p)
+			expired++
+		}
+	}
+	return running, expired
 }

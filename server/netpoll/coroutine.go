@@ -36,9 +36,15 @@ func (l *Loop) takeCoroutine(s *PolledConn) *coroutine {
 	return c
 }
 
-// releaseCoroutine keeps a coroutine whose owner has returned. The caller holds l.mu.
+// releaseCoroutine keeps a coroutine whose owner has returned, if it may be needed soon. Its stack has grown, so a crowd
+// that leaves would otherwise take more memory than before. The caller holds l.mu.
 func (l *Loop) releaseCoroutine(c *coroutine) {
+	isNeeded := c.socket.rests && l.heap.Shortage() == nil
 	c.socket = nil
+	if !isNeeded && len(l.spare) >= maxIdleCoroutines {
+		c.stop()
+		return
+	}
 	l.spare = append(l.spare, c)
 	if l.closed {
 		l.stopSpare(0)

@@ -24,4 +24,5 @@
 //     runner. The old one stays with the owner until that waits again. A watchdog does the same for any step
 //     that takes too long, such as a long script.
 //  4. Nobody uses a descriptor after it is closed, because it may then belong to another client.
+//  5. During a shortage of memory, only owners in Await and those of ended connections run.
 package netpoll

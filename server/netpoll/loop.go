@@ -18,6 +18,7 @@ type Loop struct {
 	poller *poller
 	work   func()
 	stall  time.Duration
+	heap   Heap
 
 	mu      sync.Mutex
 	sockets map[int]*PolledConn      // by descriptor
@@ -28,6 +29,7 @@ type Loop struct {
 	asleep  bool // the runner waits in the kernel, and nobody has woken it yet
 	closed  bool
 	spare   []*coroutine
+	isShort bool // a goroutine waits for the end of a shortage
 
 	// A step is one call of work, or one run of a connection. The runner can be replaced only in a step.
 	runner  uint64 // number of the goroutine that runs the loop
@@ -42,6 +44,16 @@ type Loop struct {
 	yields    bool // the runner should let Go's scheduler run
 }
 
+// Heap is the memory from which a Loop takes its stacks. Its methods must not block. See memory.Heap.
+type Heap interface {
+	Allocated(bytes int)
+	// Shortage returns nil, or a channel that is closed when connections may read again.
+	Shortage() (ended <-chan struct{})
+}
+
+// A step may get a stack, or make one grow. The loop reports that for several steps at once.
+const stepBytes, reportSteps = 4 << 10, 128
+
 // StallTime is the usual argument of NewLoop. Each check wakes a thread, so a shorter time costs CPU.
 const StallTime = 5 * time.Millisecond
 
@@ -49,12 +61,13 @@ const StallTime = 5 * time.Millisecond
 // checks the loop at intervals of stall. If one step lasts from one check to the next, another goroutine
 // continues the loop. So work may be called concurrently. Only Linux has loops; elsewhere the error is
 // errors.ErrUnsupported.
-func NewLoop(work func(), stall time.Duration) (*Loop, error) {
+func NewLoop(work func(), stall time.Duration, heap Heap) (*Loop, error) {
 	p, err := newPoller()
 	if err != nil {
 		return nil, fmt.Errorf("netpoll: event loop: %w", err)
 	}
-	l := &Loop{poller: p, work: work, stall: stall, sockets: map[int]*PolledConn{}, owners: map[*PolledConn]struct{}{}}
+	l := &Loop{poller: p, work: work, stall: stall, heap: heap}
+	l.sockets, l.owners = map[int]*PolledConn{}, map[*PolledConn]struct{}{}
 	l.watchdog = time.AfterFunc(time.Hour, l.watch)
 	l.watchdog.Stop()
 	go l.run(l.runner)
@@ -188,6 +201,10 @@ func (l *Loop) continueReady(runner uint64) bool {
 		s := l.ready[l.first]
 		l.ready[l.first] = nil
 		l.first++
+		if ended := l.heap.Shortage(); ended != nil && s.wouldRead() {
+			l.postpone(s, ended)
+			continue
+		}
 		if s.coroutine == nil {
 			s.coroutine = l.takeCoroutine(s)
 		}
@@ -201,6 +218,24 @@ func (l *Loop) continueReady(runner uint64) bool {
 		}
 	}
 	return true
+}
+
+// postpone lets a connection wait for the end of a shortage. If it rests, it gets no stack until then.
+func (l *Loop) postpone(s *PolledConn, ended <-chan struct{}) {
+	s.events &^= resumed
+	s.awaited = resumed | s.endings()
+	if l.isShort {
+		return
+	}
+	l.isShort = true
+	l.stopSpare(maxIdleCoroutines)
+	go func() {
+		<-ended
+		l.mu.Lock()
+		l.isShort = false
+		l.mu.Unlock()
+		l.ResumeAll()
+	}()
 }
 
 // doWork calls work if necessary. It returns false if the runner was replaced.
@@ -217,6 +252,9 @@ func (l *Loop) doWork(runner uint64) bool {
 // beginStep unlocks l.mu.
 func (l *Loop) beginStep(s *PolledConn) {
 	l.steps++
+	if l.steps%reportSteps == 0 {
+		l.heap.Allocated(reportSteps * stepBytes)
+	}
 	l.inStep, l.current = true, s
 	if !l.isWatched {
 		l.setWatchdog()

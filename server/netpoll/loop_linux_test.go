@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -282,4 +283,57 @@ func TestClosedConnNeverUsesItsDescriptor(t *testing.T) {
 		t.Errorf("the second Close has closed another socket: %v", err)
 	}
 	wantEcho(t, client)
+}
+
+func TestDuringAShortageOnlyStepsThatFreeMemoryRun(t *testing.T) {
+	steps := make(chan string, 4)
+	l := newLoop(t, func() { steps <- "work" }, never)
+	waiting, _ := adopt(t, l)
+	waiting.Start(func() {
+		waiting.Await()
+		steps <- "reply"
+	})
+	receive(t, "the batch", steps)
+	heap, ended := l.heap.(*fakeHeap), make(chan struct{})
+	heap.shortage.Store(&ended)
+	reading, _ := adopt(t, l)
+	leaving, _ := adopt(t, l)
+	reading.Start(func() { steps <- "read" })
+	leaving.Start(func() { steps <- "close" })
+	for _, step := range []struct {
+		cause func()
+		want  string
+	}{
+		{waiting.Resume, "reply"},
+		{leaving.Close, "close"},
+		{func() { close(*heap.shortage.Swap(nil)) }, "read"},
+	} {
+		step.cause()
+		if got := receive(t, step.want, steps); got != step.want {
+			t.Errorf("the step is %q, want %q", got, step.want)
+		}
+	}
+}
+
+func TestACrowdThatLeavesKeepsFewStacks(t *testing.T) {
+	l := newLoop(t, func() {}, never)
+	var waiting sync.WaitGroup
+	for range 3 * maxIdleCoroutines {
+		s, _ := adopt(t, l)
+		waiting.Add(1)
+		s.Start(func() {
+			waiting.Done()
+			s.Await()
+		})
+	}
+	waiting.Wait()
+	l.ResumeAll()
+	await.Until(t, "the end of the owners and of most stacks", func() bool {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return len(l.owners) == 0 && len(l.spare) == maxIdleCoroutines
+	})
+	if l.heap.(*fakeHeap).bytes.Load() == 0 {
+		t.Error("the heap has not heard of the stacks")
+	}
 }

@@ -3,6 +3,7 @@ package netpoll
 import (
 	"errors"
 	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,7 +38,7 @@ const never = time.Hour
 
 func newLoop(t *testing.T, work func(), stall time.Duration) *Loop {
 	t.Helper()
-	l, err := NewLoop(work, stall)
+	l, err := NewLoop(work, stall, &fakeHeap{})
 	if errors.Is(err, errors.ErrUnsupported) {
 		t.Skip(err)
 	} else if err != nil {
@@ -82,4 +83,18 @@ func send(t *testing.T, client net.Conn, text string) {
 	if _, err := client.Write([]byte(text)); err != nil {
 		t.Error(err)
 	}
+}
+
+type fakeHeap struct {
+	shortage atomic.Pointer[chan struct{}]
+	bytes    atomic.Int64
+}
+
+func (h *fakeHeap) Allocated(bytes int) { h.bytes.Add(int64(bytes)) }
+
+func (h *fakeHeap) Shortage() <-chan struct{} {
+	if ended := h.shortage.Load(); ended != nil {
+		return *ended
+	}
+	return nil
 }

@@ -19,6 +19,7 @@ type PolledConn struct {
 	// These belong to the owner while it runs, and otherwise to the runner.
 	coroutine *coroutine // nil while the owner rests
 	hasRead   bool       // in this step
+	awaits    bool       // it is in Await
 	rests     bool       // Rest has returned true in this step
 	hasRested bool       // it did so in an earlier step, and no Read has followed
 	until     time.Time  // when timer ends
@@ -109,6 +110,18 @@ func (s *PolledConn) settle(awaited events) {
 	s.note(0)
 }
 
+// wouldRead reports whether the next step of a ready owner takes new input. Other steps free memory. The caller holds
+// loop.mu.
+func (s *PolledConn) wouldRead() bool { return !s.awaits && s.events&s.endings() == 0 }
+
+// endings returns the events after which the owner frees more memory than it takes.
+func (s *PolledConn) endings() events {
+	if s.coroutine == nil {
+		return closed // commands may come before the end of the input
+	}
+	return closed | unusualInput
+}
+
 // Addrs implements Conn.
 func (s *PolledConn) Addrs() Addrs { return s.ends }
 
@@ -192,7 +205,9 @@ func (s *PolledConn) Detach() {
 // Await makes the loop call its work, and returns after Resume. It may also return earlier. Only the owner
 // may call it.
 func (s *PolledConn) Await() {
+	s.awaits = true
 	s.coroutine.yield(resumed)
+	s.awaits = false
 	s.take(resumed)
 }
 

@@ -1,9 +1,11 @@
 package server
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"redoubt/internal/await"
@@ -27,7 +29,7 @@ func TestLongRequestsWaitForEachOther(t *testing.T) {
 	}
 	for _, commands := range [][][]string{{{"SET", "k", value}}, append(transaction, []string{"EXEC"})} {
 		in, request := start(t, withClientMemory(24<<20)), pipelineOf(commands...)
-		in.inFlight.TurnTime = await.Patience
+		in.admission.long.LeaseTime = await.Patience
 		var running sync.WaitGroup
 		for range 10 {
 			w := dial(t, "tcp", in.addr)
@@ -51,7 +53,6 @@ func TestPermitOfASlowClientExpires(t *testing.T) {
 	slow := dial(t, "tcp", in.addr)
 	slow.exchange(t, request[:len(request)-1], 0)
 	awaitStats(t, in, "the request is in the buffer", func(st stats.Clients) bool { return st.ClientMemoryBytes >= 7<<20 })
-	await.Until(t, "the permit is free", in.inFlight.IsTurnFree)
 	replies := dial(t, "tcp", in.addr).exchange(t, request, 1) + slow.exchange(t, request[len(request)-1:], 1)
 	if replies != "+OK\r\n+OK\r\n" {
 		t.Errorf("the replies are %q", replies)
@@ -101,5 +102,45 @@ func TestSmallNodeTakesFewerArguments(t *testing.T) {
 	}
 	if got := dial(t, "tcp", in.addr).exchange(t, exists(100_001), 1); !strings.Contains(got, "invalid multibulk length") {
 		t.Errorf("above the limit the reply is %q", got)
+	}
+}
+
+// slowWrites executes INCR only after its gate was closed.
+type slowWrites struct {
+	Node
+	gate     chan struct{}
+	commands *atomic.Int64 // that wait
+}
+
+func (n slowWrites) Execute(b *machine.Batch) error {
+	if spec := b.Commands[0].Spec; spec != nil && spec.Name == "incr" {
+		n.commands.Add(int64(len(b.Commands)))
+		<-n.gate
+	}
+	return n.Node.Execute(b)
+}
+
+func TestACrowdOfPipelinesWaitsAndSmallRequestsPass(t *testing.T) {
+	t.Parallel()
+	const clients, commands = 200, 150
+	gate, waiting := make(chan struct{}), new(atomic.Int64)
+	in := startNodes(t, 1, func(v *config.Settings) { withClientMemory(64 << 20)(v); v.EventLoops = 0 },
+		func(*replica.Config) {}, func(n Node) Node { return slowWrites{n, gate, waiting} })[0]
+	in.admission.short = in.heap.NewSemaphore(await.Patience, func() int64 { return 1 })
+	request := bytes.Repeat(pipelineOf([]string{"INCR", "a"}), commands)
+	var crowd []*wire
+	for range clients {
+		crowd = append(crowd, dial(t, "tcp", in.addr))
+		crowd[len(crowd)-1].exchange(t, request, 0)
+	}
+	await.Until(t, "a pipeline is executed", func() bool { return waiting.Load() > 0 })
+	other := dial(t, "tcp", in.addr)
+	other.do(t, "INFO")
+	if got := other.do(t, "GET a"); got != "$-1\r\n" || waiting.Load() > commands {
+		t.Errorf("GET gives %q, and the node has got %d commands", got, waiting.Load())
+	}
+	close(gate)
+	for _, w := range crowd {
+		w.exchange(t, nil, commands)
 	}
 }

@@ -1,0 +1,101 @@
+package memory
+
+import (
+	"sync/atomic"
+	"time"
+
+	"redoubt/internal/heap"
+)
+
+// Clients allocate in many places and in small pieces. A burst of them fills the heap faster than a collection can
+// show it. So they report about how much they allocate, and the Heap looks at its real size after each LongBytes. If
+// it is over its limit, a shortage begins: the node takes no new input until there is room. Meanwhile commands end,
+// replies leave, values are spilled, and at last the largest holders are closed.
+
+// reliefBytes is the room with which a shortage ends, so that the next one does not follow at once.
+const reliefBytes = 4 << 20
+
+// socketBytes is what the kernel charges to the container for an idle socket.
+const socketBytes = 2 << 10
+
+type backpressure struct {
+	sockets        atomic.Int64
+	uncheckedBytes atomic.Int64
+	shortage       atomic.Pointer[chan struct{}] // nil: there is none
+}
+
+// AddSockets changes the number of open connections.
+func (h *Heap) AddSockets(n int64) { h.sockets.Add(n) }
+
+// Sockets returns that number.
+func (h *Heap) Sockets() int64 { return h.sockets.Load() }
+
+// usage counts the sockets as a part of the heap.
+func (h *Heap) usage() heap.Usage {
+	usage, kernelBytes := h.runtime.Usage(), h.Sockets()*socketBytes
+	usage.UsedBytes += kernelBytes
+	usage.NeededBytes += kernelBytes
+	return usage
+}
+
+// Allocated reports memory of a client. An estimate is enough. It does not block.
+func (h *Heap) Allocated(bytes int) {
+	if h.runtime == nil || h.uncheckedBytes.Add(int64(bytes)) < LongBytes {
+		return
+	}
+	h.uncheckedBytes.Store(0)
+	if h.usage().UsedBytes > h.plan.HeapBytes {
+		h.beginShortage()
+	}
+}
+
+// Shortage returns nil if the node takes new input. Otherwise the channel is closed when it does so again, at the
+// latest after about maxWait.
+func (h *Heap) Shortage() (ended <-chan struct{}) {
+	if shortage := h.shortage.Load(); shortage != nil {
+		return *shortage
+	}
+	return nil
+}
+
+// Admit waits until there is no shortage, or until canceled is closed. Then it calls Allocated. So the first callers
+// after a shortage can begin the next one, which holds the others back.
+func (h *Heap) Admit(bytes int, canceled <-chan struct{}) {
+	for ended := h.Shortage(); ended != nil; ended = h.Shortage() {
+		select {
+		case <-ended:
+		case <-canceled:
+			return
+		}
+	}
+	h.Allocated(bytes)
+}
+
+func (h *Heap) beginShortage() {
+	ended := make(chan struct{})
+	if !h.shortage.CompareAndSwap(nil, &ended) {
+		return
+	}
+	go func() {
+		h.relieve()
+		h.shortage.Store(nil)
+		close(ended)
+	}()
+}
+
+func (h *Heap) relieve() {
+	switch {
+	case h.tryAllocate(reliefBytes, func() {}):
+	case h.isOverdrawn.Load():
+		h.askOthers(true)
+	case !h.await(reliefBytes, func() {}):
+		h.overdraw()
+	}
+}
+
+// overdraw is called after a wait in vain. For a while nobody waits again: perhaps only the end of a command can help,
+// or a command that deletes.
+func (h *Heap) overdraw() {
+	h.isOverdrawn.Store(true)
+	time.AfterFunc(2*maxWait, func() { h.isOverdrawn.Store(false) })
+}

@@ -1,0 +1,85 @@
+package memory
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestSemaphore(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		clients int
+		bytes   int
+		takes   time.Duration // each client, until it releases its permit
+		isBusy  bool
+		waits   time.Duration // the last one
+	}{
+		{"clients within the capacity do not wait", 10, 10, time.Minute, false, 0},
+		{"one client passes the capacity", 11, 10, time.Minute, false, 0},
+		{"others get their turns, however many they are", 101, 500, time.Second / 10, false, 10 * time.Second},
+		{"the lease of a slow client expires", 2, 500, time.Minute, false, time.Second},
+		{"many slow clients stop nobody for long", 100, 500, time.Minute, false, maxStall},
+		{"a slow node gets no more requests", 3, 500, time.Minute, true, 2 * time.Minute},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, began := NewHeap(0, nil).NewSemaphore(time.Second, func() int64 { return 100 }), time.Now()
+			var clients sync.WaitGroup
+			for range test.clients {
+				clients.Go(func() {
+					var permit Permit
+					permit.Acquire(s, test.bytes, nil)
+					permit.SetBusy(test.isBusy)
+					<-time.After(test.takes)
+					permit.Release()
+				})
+			}
+			clients.Wait()
+			if waited := time.Since(began) - test.takes; waited != test.waits || s.usedBytes != 0 {
+				t.Errorf("%s: the last one waits %v, and %d bytes stay", test.name, waited, s.usedBytes)
+			}
+		})
+	}
+}
+
+// No lease ends here, so a deadlock would last.
+func TestPermitsThatGrowStayWithinTheCapacityAndEnd(t *testing.T) {
+	const steps, maxStepBytes, capacityBytes = 5, 40, 300
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		s := NewHeap(0, nil).NewSemaphore(time.Second, func() int64 {
+			return capacityBytes >> (time.Since(began) / time.Second % 4)
+		})
+		var clients sync.WaitGroup
+		var heldBytes atomic.Int64
+		for i := range uint64(300) {
+			clients.Go(func() {
+				var permit Permit
+				random, bytes := rand.New(rand.NewPCG(seed, i)), 0
+				patience, cancel := context.WithTimeout(t.Context(), time.Hour)
+				defer cancel()
+				for range steps {
+					moreBytes := 1 + random.IntN(maxStepBytes)
+					bytes += moreBytes
+					if !permit.Acquire(s, bytes, patience.Done()) {
+						t.Error("a client waits for ever")
+					}
+					permit.SetBusy(true)
+					if held := heldBytes.Add(int64(moreBytes)); held > capacityBytes+2*steps*maxStepBytes {
+						t.Errorf("the clients hold %d bytes", held)
+					}
+					<-time.After(time.Duration(random.IntN(50)) * time.Millisecond)
+				}
+				heldBytes.Add(-int64(bytes))
+				permit.Release()
+			})
+		}
+		clients.Wait()
+	})
+}

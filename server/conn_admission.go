@@ -1,0 +1,171 @@
+package server
+
+import (
+	"cmp"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/replica/changes"
+	"redoubt/replica/memory"
+)
+
+// Redis works for one client at a time. This server works for all at once, and their requests together could fill its
+// memory and that of the other nodes. So a request needs a permit before it gets memory. While it waits, TCP holds its
+// bytes back. A small request needs none, so PING and GET pass a crowd of writers that wait for a slow disk.
+//
+// Permits limit what the node frees by its own work. conn_memory.go limits what only a client can free. Behind both
+// stands the measured heap: during a shortage no connection reads (replica/memory/backpressure.go).
+
+const (
+	// inFlightCopies: a buffer grows to three times its content, and is then copied into an entry or a reply.
+	inFlightCopies = 4
+	// These are bytes of memory, with all copies.
+	smallRequestBytes = 4 << 10
+	longRequestBytes  = 1 << 20
+	reportBytes       = 2 << 20 // a guess, because the length is known only afterwards
+	minShortBytes     = 2 << 20 // the least capacity for short requests
+
+	shortLease = 500 * time.Millisecond
+	longLease  = time.Second
+)
+
+// admission has a semaphore for each kind of work, so that quick work does not queue behind slow work.
+type admission struct {
+	short, long *memory.Semaphore // requests
+	changes     *memory.Semaphore // readers of the feed
+	reports     *memory.Semaphore // see row.report
+}
+
+func (s *Server) newAdmission() admission {
+	half := func() int64 {
+		if bytes := s.inFlightBytes(); bytes > 0 {
+			return max(bytes/2, minShortBytes)
+		}
+		return 0
+	}
+	return admission{
+		short:   s.heap.NewSemaphore(shortLease, half),
+		long:    s.heap.NewSemaphore(longLease, s.inFlightBytes),
+		changes: s.heap.NewSemaphore(longLease, half),
+		reports: s.heap.NewSemaphore(longLease, half),
+	}
+}
+
+// inFlightBytes considers the smallest member, because that gets all entries.
+func (s *Server) inFlightBytes() int64 {
+	own, least := s.settings.load().clientMemoryBytes(), s.heap.LeastInFlightBytes()
+	return min(cmp.Or(own, least), cmp.Or(least, own))
+}
+
+// semaphoreFor returns where a permit must grow to so many bytes.
+func (a *admission) semaphoreFor(p *memory.Permit, bytes int) *memory.Semaphore {
+	if bytes >= longRequestBytes || p.IsOf(a.long) {
+		return a.long
+	}
+	return a.short
+}
+
+// reserve implements resp.Guard.Reserve. A client without a login gets little memory, and must not delay others.
+func (c *conn) reserve(requestBytes, commands, arguments int) {
+	bytes := inFlightCopies*requestBytes + fsm.QueuedBytes*commands + fsm.ArgumentBytes*arguments
+	if c.multi != nil {
+		bytes += inFlightCopies * c.multi.memoryBytes()
+	}
+	if bytes > smallRequestBytes && c.isLoggedIn() && !c.phase.waits() {
+		c.acquire(&c.permit, c.server.admission.semaphoreFor(&c.permit, bytes), bytes)
+	}
+	if commands > 0 { // so the arguments have arrived
+		c.makeRoom(fsm.ArgumentBytes * arguments)
+	}
+}
+
+// acquire returns when the connection has the permit, or is dead. Thousands may wait, so it needs no new goroutine.
+func (c *conn) acquire(p *memory.Permit, s *memory.Semaphore, bytes int) {
+	if c.batch.Waiter == nil {
+		p.Acquire(s, bytes, c.dead)
+		return
+	}
+	for !p.Request(s, bytes, c.resume) && !c.isDead() {
+		c.batch.Waiter.Await()
+	}
+}
+
+// endAdmission is called after a pipeline. A request that has begun keeps its permit, or it would hold its memory at
+// the end of the queue.
+func (c *conn) endAdmission(commands int) {
+	isTransaction := c.multi != nil && c.permit.IsOf(c.server.admission.long)
+	if !isTransaction && (commands < maxBatchCommands || c.guard.Buffered() == 0) {
+		c.permit.Release()
+	}
+}
+
+// awaitHeap returns when the heap has no shortage. An event loop rarely lets a connection get here during one.
+func (c *conn) awaitHeap() {
+	if c.server.heap.Shortage() != nil {
+		c.socket.Detach()
+		c.server.heap.Admit(0, c.dead)
+	}
+}
+
+// allocate returns a buffer for a request.
+func (c *conn) allocate(bytes int) []byte {
+	if bytes >= memory.LongBytes {
+		c.socket.Detach()
+	}
+	return c.server.heap.Allocate(bytes)
+}
+
+// makeRoom prepares the heap for a copy of a request.
+func (c *conn) makeRoom(bytes int) {
+	if bytes >= memory.LongBytes {
+		c.socket.Detach()
+		c.server.heap.AwaitRoom(bytes)
+	}
+}
+
+// Heap returns the heap of the node, for other protocols.
+func (s *Server) Heap() *memory.Heap { return s.heap }
+
+// AdmitValue waits until a client of another protocol may send a value of this length, or until canceled is
+// closed. The caller must release the permit.
+func (s *Server) AdmitValue(p *memory.Permit, valueBytes int, canceled <-chan struct{}) {
+	bytes := inFlightCopies * valueBytes
+	if bytes <= smallRequestBytes {
+		return
+	}
+	p.Acquire(s.admission.semaphoreFor(p, bytes), bytes, canceled)
+	s.heap.Admit(bytes, canceled)
+}
+
+// AdmitReport is AdmitValue for a report, see row.report.
+func (s *Server) AdmitReport(p *memory.Permit, canceled <-chan struct{}) (isGranted bool) {
+	isGranted = p.Acquire(s.admission.reports, reportBytes, canceled)
+	s.heap.Admit(reportBytes, canceled)
+	return isGranted
+}
+
+// ReadChanges returns a reader of the feed that waits for permits. It does so also if its client has left, or a crowd
+// that leaves would read all at once. Call its Free each time that its changes have become a reply.
+func (s *Server) ReadChanges(after changes.Position, filter changes.Filter) *changes.Reader {
+	var (
+		permit    memory.Permit
+		heldBytes int
+	)
+	r := s.changes.Read(after, filter)
+	r.Allocate = func(bytes int) []byte {
+		heldBytes = min(heldBytes, maxChangesBytes) + bytes
+		permit.Acquire(s.admission.changes, inFlightCopies*heldBytes, s.closing)
+		permit.SetBusy(true)
+		defer permit.SetBusy(false)
+		s.heap.Admit(inFlightCopies*bytes, s.closing)
+		if bytes >= memory.LongBytes {
+			s.heap.AwaitRoom(2 * bytes)
+		}
+		return make([]byte, bytes)
+	}
+	r.Free = func() {
+		heldBytes = 0
+		permit.Release()
+	}
+	return r
+}
