@@ -208,7 +208,7 @@ func (v *watchedValues) growthAfterFullDisk(s *Store, c *Command) (grownBytes, b
 			}
 		})
 		s.Spill()
-		v.maxBytes = 0
+		v.maxBytes, v.readBytes = 0, 0 // the first read of a spill must not measure what the full disk has left
 		for s.Spill() {
 		}
 	})

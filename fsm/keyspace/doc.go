@@ -44,6 +44,7 @@
 // A Space with Values can be larger than memory (disk.go). It keeps a budget (pool.go): it moves values out
 // (spill.go), and leaves stubs (stub.go). All methods read what they need, so a caller notices nothing but the wait.
 // Peek and the walks over keys read nothing. A walk through a value reads many parts at once (read_ahead.go).
+// The spiller also joins the leaves that changes have thinned out (compact.go).
 // Gaps in the heap close when the Space copies its objects (defrag.go).
 // A dry run finds the addresses that changes will need (dry_run.go).
 //

@@ -226,6 +226,9 @@ func (l *leaf) appendFrom(o *leaf, from, to int) {
 	}
 	p.setCount(n)
 	p.setUsed(used)
+	if l.large != nil {
+		*l.large = fitted(*l.large, 0)
+	}
 }
 
 // resize gives the leaf a new page without dead bytes and with room for need more bytes.
@@ -235,7 +238,7 @@ func (l *leaf) resize(g *generations, need int) {
 		*l = leaf{page: newPage(pageHead + need), made: g.current}
 		return
 	}
-	if l.page.dead() > 0 {
+	if l.page.dead() > 0 || slices.ContainsFunc(l.larges(), large.isGap) {
 		*l = l.excerpt(g, 0, l.page.count(), spare)
 		return
 	}
@@ -253,6 +256,22 @@ func (l *leaf) resize(g *generations, need int) {
 	}
 	l.made = g.current
 	g.leaveGarbage(int64(len(old) + largeBytes*len(l.larges())))
+}
+
+// compact resizes a leaf if a quarter of its memory is unused, and reports whether it did.
+func (l *leaf) compact(g *generations) bool {
+	deadBytes, larges := l.page.dead(), l.larges()
+	for i := range larges {
+		if larges[i].isGap() {
+			deadBytes += largeBytes
+		}
+	}
+	allBytes := len(l.page) + largeBytes*len(larges)
+	isSparse := deadBytes > allBytes/8 && deadBytes+l.page.free() > allBytes/4 // a new page has free space, too
+	if isSparse {
+		l.resize(g, 0)
+	}
+	return isSparse
 }
 
 // live returns the size of the leaf without free space and dead bytes.

@@ -160,7 +160,7 @@ func (p *spiller) records(t *tree, g *generations, from, to int) int {
 			hasMore = !p.parts(&r, g)
 		}
 		if r.isStub || r.isLarge() {
-			t.putRecord(&writer{g: g, totals: &t.totals, position: position, existing: true}, place, &r)
+			t.putRecord(spillWriter(t, g, position), place, &r)
 			c, i = t.childAt(position)
 			hasChanged = true
 		}
@@ -177,6 +177,10 @@ func (p *spiller) records(t *tree, g *generations, from, to int) int {
 	return position
 }
 
+func spillWriter(t *tree, g *generations, position int) *writer {
+	return &writer{g: g, totals: &t.totals, position: position, existing: true, isSpill: true}
+}
+
 // wantsRecord reports whether a record has something to spill.
 func (p *spiller) wantsRecord(l *leaf, i int) bool {
 	b := l.page.record(i)
@@ -190,17 +194,22 @@ func (p *spiller) wantsRecord(l *leaf, i int) bool {
 		return false
 	}
 	big := l.largeOf(b, at)
-	if big.isWhole() {
+	if p.wantsWhole(big) {
 		return true
 	}
 	if it := big.items; it != nil {
+		if it.totals.bytes < minColdItemsBytes && !p.space.disk.budget.SpillsAll {
+			return false
+		}
 		return p.within > 0 || p.wantsTree(&it.tree) || it.members != nil && p.wantsTree(it.members)
 	}
 	return slices.ContainsFunc(big.text.blocks, p.wantsBlock)
 }
 
-// isWhole reports whether a large value gets a stub. If parts of it are cold already, it does not.
-func (l *large) isWhole() bool { return l.fitsStub() && l.coldBytes() == 0 }
+// wantsWhole reports whether a large value gets a stub. With SpillsAll, small values keep their cold parts.
+func (p *spiller) wantsWhole(l *large) bool {
+	return l.fitsStub() && (l.coldBytes() == 0 || !p.space.disk.budget.SpillsAll)
+}
 
 func (p *spiller) wantsBlock(b block) bool {
 	return len(b.data) >= minColdBytes || b.data != nil && p.space.disk.budget.SpillsAll
@@ -209,7 +218,7 @@ func (p *spiller) wantsBlock(b block) bool {
 // record returns record i with a stub. It returns it unchanged if only its parts can be cold, or if there is no room.
 func (p *spiller) record(l *leaf, i int) Record {
 	b, r := l.page.record(i), l.recordAt(i)
-	if !r.isLarge() || l.largeOf(b, layoutOf(b)).isWhole() {
+	if !r.isLarge() || p.wantsWhole(l.largeOf(b, layoutOf(b))) {
 		p.giveStub(&r, l.totalsOf(b))
 	}
 	return r
@@ -217,12 +226,16 @@ func (p *spiller) record(l *leaf, i int) Record {
 
 // giveStub replaces the value of r, which has the totals t, unless there is no room.
 func (p *spiller) giveStub(r *Record, t totals) {
+	r.disk = p.space.disk
 	value, flags := r.Bytes(), uint16(0)
 	if r.isLarge() {
 		flags = stubIsLarge
 	}
-	if r.Items != nil {
-		value = r.Items.image(p.space)
+	if it := r.Items; it != nil {
+		if it.totals.cold > 0 {
+			it = it.inMemory(p.space)
+		}
+		value = it.image(p.space)
 	}
 	if a, ok := p.append(value); ok {
 		s := appendStubHead(make([]byte, 0, stubBytes), a, flags, t.digest)
@@ -311,6 +324,11 @@ func (p *spiller) items(t *tree, g *generations, from int) (end int, isFinished 
 		}
 		c, i := t.childAt(position)
 		switch hasLongKeys := p.wantsLongKeys(&c.leaf); {
+		case p.wantsJoin(t.parentAt(position)):
+			p.join(t, g, position)
+		case p.wantsUnstub(&c.leaf):
+			position -= i
+			p.unstub(t, g, c, position)
 		case hasLongKeys && !c.canBeCold():
 			t.splitLeaf(g, position-i+c.middle())
 		case hasLongKeys || c.isPlain():
@@ -331,7 +349,7 @@ func (p *spiller) leaf(t *tree, g *generations, c *child, position int) {
 		return
 	}
 	before := c.storedTotals()
-	cold := newColdLeaf(c, before, appendStubHead(nil, a, flags, xxhash.Sum64(b)))
+	cold := g.disk.newColdLeaf(c, before, appendStubHead(nil, a, flags, xxhash.Sum64(b)))
 	_, _, sums := cold.coldSums()
 	g.free(c.made, sums.cold-before.cold)
 	t.editLeaf(g, position, func(c *child) { c.leaf = cold })
@@ -352,7 +370,8 @@ func (c *child) nextToSpill(p *spiller, from int) (position int, ok bool) {
 	if c.node == nil {
 		return from, !c.isCold() && !p.spares(c.made) && p.wantsLeaf(c, from)
 	}
-	if c.node.isSpilled && c.node.pinsLess == p.space.disk.pinsLess || p.spares(c.node.made) {
+	isSpilled := c.node.isSpilled && c.node.pinsLess == p.space.disk.pinsLess && (c.node.isJoined || !p.joins())
+	if isSpilled || p.spares(c.node.made) {
 		return 0, false
 	}
 	for i := range c.node.children {
@@ -360,17 +379,20 @@ func (c *child) nextToSpill(p *spiller, from int) (position int, ok bool) {
 		if within, ok := k.nextToSpill(p, max(0, from-position)); ok {
 			return position + within, true
 		}
+		if from < position+k.count && p.wantsJoin(c.node, i) {
+			return max(from, position), true
+		}
 		position += k.count
 	}
-	c.node.isSpilled, c.node.pinsLess = from == 0 && !p.hasSpared, p.space.disk.pinsLess
+	c.node.isSpilled, c.node.pinsLess, c.node.isJoined = from == 0 && !p.hasSpared, p.space.disk.pinsLess, p.joins()
 	return 0, false
 }
 
 func (p *spiller) wantsLeaf(c *child, from int) bool {
 	if c.isPlain() {
-		return c.live() >= 4*minColdBytes || p.space.disk.budget.SpillsAll
+		return c.live() >= minColdBytes || p.space.disk.budget.SpillsAll
 	}
-	if p.wantsLongKeys(&c.leaf) {
+	if p.wantsLongKeys(&c.leaf) || p.wantsUnstub(&c.leaf) {
 		return true
 	}
 	for i := from; i < c.count; i++ {

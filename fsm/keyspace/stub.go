@@ -232,12 +232,16 @@ func (l *leaf) isCold() bool { return l.made == 0 && l.page != nil }
 // A cold leaf keeps only a prefix of a long key. Otherwise a third of a set with long members would stay in memory.
 const maxColdKeyBytes, coldPrefixBytes = 96, 32
 
-func coldKey(key []byte) []byte {
-	if len(key) > maxColdKeyBytes {
-		return key[:coldPrefixBytes]
+func (d *disk) coldKey(c *child) []byte {
+	key := c.key(0)
+	placeDecides := d.pinsLess && c.page.place(0) != c.page.place(c.count-1) // so a search seldom needs the key
+	if len(key) > maxColdKeyBytes || placeDecides {
+		return coldPrefix(key)
 	}
 	return key
 }
+
+func coldPrefix(key []byte) []byte { return key[:min(len(key), coldPrefixBytes)] }
 
 // compareFirst is leaf.compare for the first record below c. It reads a cold leaf only if its prefix cannot decide.
 func (c *child) compareFirst(d *disk, place uint32, key []byte) int {
@@ -251,7 +255,7 @@ func (c *child) compareFirst(d *disk, place uint32, key []byte) int {
 }
 
 // newColdLeaf returns the leaf that replaces c, which has the totals t. value is from appendStubHead.
-func newColdLeaf(c *child, t totals, value []byte) leaf {
+func (d *disk) newColdLeaf(c *child, t totals, value []byte) leaf {
 	for _, n := range [...]int64{
 		int64(c.count), never - c.soonest, t.bytes, int64(t.digest), t.expires, int64(t.expirySum), t.pinned,
 	} {
@@ -261,7 +265,7 @@ func newColdLeaf(c *child, t totals, value []byte) leaf {
 		value = binary.AppendUvarint(value, uint64(t.longKeys))
 	}
 	p := c.page
-	r := Record{Kind: coldLeaf, Key: coldKey(c.key(0)), Short: value}
+	r := Record{Kind: coldLeaf, Key: d.coldKey(c), Short: value}
 	l := leaf{page: newPage(pageHead + p.entry() + encodedSize(&r))}
 	l.page.begin(p.hasPlaces())
 	l.put(0, false, p.place(0), &r)

@@ -33,6 +33,7 @@ type node struct {
 	// a frozen node.
 	isSpilled bool
 	pinsLess  bool // disk.pinsLess when isSpilled was set
+	isJoined  bool // spiller.joins at that time
 }
 
 const (

@@ -37,6 +37,7 @@ func (t *tree) putRecord(w *writer, place uint32, r *Record) {
 	if right := w.put(&t.root, place, r); right != nil {
 		t.growRoot(w.g, right)
 	}
+	t.shrinkRoot()
 }
 
 // splitLeaf makes the record at a position the first one of a new leaf. Its leaf must be in memory.
@@ -74,7 +75,7 @@ func (c *child) appendLeaf(g *generations, l *child) (right *child) {
 			n = &node{made: g.current, from: []uint32{0}, children: []child{*right}}
 			return &child{node: n, count: l.count, soonest: l.soonest}
 		}
-		n.from, n.children = append(n.from, right.begin()), append(n.children, *right)
+		n.insert(len(n.children), right)
 	}
 	c.count, c.soonest = c.count+l.count, min(c.soonest, l.soonest)
 	return nil
@@ -94,8 +95,10 @@ func (w *writer) editLeaf(c *child, edit func(c *child)) {
 	n := w.writableNode(c)
 	i := w.child(c)
 	w.editLeaf(&n.children[i], edit)
-	if k := &n.children[i]; k.isSmall() || k.node == nil && k.live() < maxPage/2 {
+	if k := &n.children[i]; k.node != nil {
 		w.join(n, i)
+	} else if i > 0 && k.live() < maxPage/2 && k.fitsWith(&n.children[i-1]) { // the next leaf may yet get cold
+		w.merge(n, i-1)
 	}
 }
 
@@ -158,6 +161,9 @@ type writer struct {
 	existing bool  // the change concerns the record there; otherwise a record is inserted before it
 	each     []int // see removeEach; position began as the last of them
 	sumsRest bool  // the caller computes the totals afterwards
+	isSpill  bool  // the caller compacts the leaf afterwards
+	// hasCompacted: put has given the leaf a smaller page.
+	hasCompacted bool
 }
 
 const byKey = -1
@@ -202,18 +208,19 @@ func (w *writer) put(c *child, place uint32, r *Record) (right *child) {
 	if right == nil {
 		c.count += k.count - count
 		c.correct(soonest, k.soonest)
+		if w.hasCompacted {
+			w.join(n, i)
+		}
 		return nil
 	}
-	n.from = slices.Insert(n.from, i+1, right.begin())
-	n.children = slices.Insert(n.children, i+1, *right)
+	n.insert(i+1, right)
 	if len(n.children) <= maxChildren {
 		c.sum()
 		return nil
 	}
 	half := len(n.children) / 2
 	right = &child{node: newNode(w.g, n.from[half:], n.children[half:])}
-	clear(n.children[half:]) // so that the garbage collector can free them
-	n.from, n.children = n.from[:half], n.children[:half]
+	n.drop(half, len(n.children))
 	right.sum()
 	c.sum()
 	return right
@@ -332,6 +339,7 @@ func (w *writer) write(c *child, i int, replace bool, place uint32, r *Record) {
 	w.totals.add(t)
 	w.g.take(c.grownBy(c.page.record(i), t))
 	c.correct(old, c.expiryOf(c.page.record(i)))
+	w.hasCompacted = replace && !w.isSpill && c.compact(w.g)
 }
 
 // remove removes a record below c and some of those after it, at most most records in total. With
@@ -353,9 +361,7 @@ func (w *writer) remove(c *child, most int) (removed int) {
 	removed = w.remove(k, most)
 	c.count -= removed
 	c.correct(soonest, k.soonest)
-	if k.isSmall() {
-		w.join(n, i)
-	}
+	w.join(n, i)
 	return removed
 }
 
@@ -398,9 +404,7 @@ func (w *writer) removeLeaf(c *child, most int) (removed int) {
 	c.leaf.remove(from, to)
 	c.count -= to - from
 	c.correct(soonest, never)
-	if c.page.dead() > len(c.page)/2 {
-		c.resize(w.g, 0)
-	}
+	c.compact(w.g)
 	return to - from
 }
 
@@ -425,41 +429,60 @@ func (c *child) isSmall() bool {
 	return c.live() < minPage
 }
 
-// join removes child i of n if it is empty. Otherwise it joins the child with a neighbour if
+// join removes child i of n if it is empty. Otherwise it joins a small child with a neighbour if
 // both fit into one.
 func (w *writer) join(n *node, i int) {
-	if n.children[i].count == 0 {
+	switch k := &n.children[i]; {
+	case k.count == 0:
 		n.drop(i, i+1)
-		return
+	case !k.isSmall():
+	case i > 0 && k.fitsWith(&n.children[i-1]):
+		w.merge(n, i-1)
+	case i+1 < len(n.children) && k.fitsWith(&n.children[i+1]):
+		w.merge(n, i)
 	}
-	i = max(i-1, 0) // with the previous child
-	if i+1 == len(n.children) {
-		return
+}
+
+func (c *child) fitsWith(o *child) bool {
+	if c.node != nil {
+		return len(c.node.children)+len(o.node.children) <= maxChildren
 	}
+	return !c.isCold() && !o.isCold() && c.live()+o.live() <= maxPage*3/4
+}
+
+// merge moves the content of the next child into child i of n. None may be cold.
+func (w *writer) merge(n *node, i int) {
 	a, b := &n.children[i], &n.children[i+1]
-	switch {
-	case a.node != nil:
-		if len(a.node.children)+len(b.node.children) > maxChildren {
-			return
-		}
+	if a.node != nil {
 		own := w.writableNode(a)
-		own.from = append(append(own.from, n.from[i+1]), b.node.from[1:]...)
-		own.children = append(own.children, b.node.children...)
-	default:
-		if a.isCold() || b.isCold() || a.live()+b.live() > maxPage*3/4 {
-			return
-		}
-		joined := a.excerpt(w.g, 0, a.page.count(), b.live())
-		joined.appendFrom(&b.leaf, 0, b.page.count())
-		a.leaf = joined
+		own.from = slices.Concat(own.from, n.from[i+1:i+2], b.node.from[1:])
+		own.children = slices.Concat(own.children, b.node.children)
+	} else {
+		a.leaf = a.excerpt(w.g, 0, a.page.count(), b.live())
+		a.appendFrom(&b.leaf, 0, b.page.count())
 	}
 	a.sum()
 	n.drop(i+1, i+2)
 }
 
+func (n *node) insert(i int, c *child) {
+	n.from = slices.Insert(fitted(n.from, 1), i, c.begin())
+	n.children = slices.Insert(fitted(n.children, 1), i, *c)
+}
+
 func (n *node) drop(from, to int) {
-	n.from = slices.Delete(n.from, from, to)
-	n.children = slices.Delete(n.children, from, to)
+	n.from = fitted(slices.Delete(n.from, from, to), 0)
+	n.children = fitted(slices.Delete(n.children, from, to), 0)
+}
+
+// fitted returns s or a copy, with room for more elements and few others. append would double the capacity, and
+// nothing would shrink it.
+func fitted[T any](s []T, more int) []T {
+	n := len(s) + more
+	if n <= cap(s) && cap(s) <= n+n/4+1 {
+		return s
+	}
+	return append(make([]T, 0, n+n/8), s...)
 }
 
 // begin returns the place of the first record below c.
