@@ -709,3 +709,23 @@ func TestThePoolHasNoCliff(t *testing.T) {
 		}
 	}
 }
+
+// The spill of such a leaf takes memory and frees none, so the change would go on through the whole collection.
+func TestAChangeSpillsNoLeafThatACloneHas(t *testing.T) {
+	s, v := spilling(Budget{})
+	putItems(s, "k", List, 5000, 1100)
+	s.UseValues(v, Budget{PoolBytes: 1, CommandBytes: 50_000})
+	clone := s.Clone()
+	var r Record
+	s.Find(0, []byte("k"), &r)
+	it := s.EditItems(&r, List)
+	for range 200 {
+		it.Insert(it.Len(), &Record{Kind: String, Short: make([]byte, 900)})
+	}
+	if first, _ := it.childAt(0); !s.frozen(first.made) || len(v.all) == 0 {
+		t.Errorf("the first leaf was copied, or nothing was spilled: %d values are cold", len(v.all))
+	}
+	putKey(s, "k", r)
+	clone.Release()
+	checkOnlyPinnedBytesStay(t, s)
+}
