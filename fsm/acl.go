@@ -237,7 +237,11 @@ var newerCommands = strings.Fields(`
 // connection.
 
 func (c *call) userOptions() acl.Options {
-	return acl.Options{Level: c.store.level, AllChannels: c.store.settings[aclPubsubDefault] != 0}
+	o := acl.Options{Level: c.store.level, AllChannels: c.store.settings[aclPubsubDefault] != 0}
+	if c.store.followsPlan() {
+		o.MaxMemoryBytes = max(c.store.usersBound(), c.store.users.MemoryBytes())
+	}
+	return o
 }
 
 // changeUsers replaces the users, or refuses if errText is not empty.

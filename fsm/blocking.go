@@ -161,7 +161,7 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 	if w.bytes() > maxWaiterBytes {
 		return resp.AppendError(dst, resp.ErrWaiterTooLarge)
 	}
-	if logged && int64(s.waiters.bytes+w.bytes()) > s.waitersBound() {
+	if logged && s.waitersBytes()+int64(w.bytes()) > s.waitersBound() {
 		return resp.AppendError(dst, resp.ErrWaitersMemory)
 	}
 	s.wait = w.wait(0)
@@ -319,6 +319,7 @@ type waiters struct {
 	keys       int          // for which a client waits
 	groupKeys  int          // those of them for which a consumer of a group waits
 	bytes      int          // approximate memory
+	arguments  int          // of all commands
 	replyBytes int          // of the stored replies
 	digest     uint64       // the sum of their hashes; part of Store.Hash
 	changed    []changedKey // their waiters were not served yet
@@ -461,6 +462,7 @@ func (ws *waiters) add(w *waiter) {
 	ws.all = append(ws.all, w)
 	ws.digest += w.hash()
 	ws.bytes += w.bytes()
+	ws.arguments += len(w.command.Args)
 	ws.replyBytes += len(w.reply)
 	i, known := ws.node(w.boot)
 	if !known {
@@ -538,6 +540,7 @@ func (ws *waiters) remove(w *waiter) {
 	}
 	ws.digest -= w.hash()
 	ws.bytes -= w.bytes()
+	ws.arguments -= len(w.command.Args)
 	ws.replyBytes -= len(w.reply)
 	i, _ := search(ws.all, w.since)
 	ws.all = deleteAt(ws.all, i)

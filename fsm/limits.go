@@ -95,7 +95,14 @@ func (s *state) scriptVariableBytes() (limitBytes, reservedBytes int64) {
 
 // keptBytes returns the memory that commands have left behind, and that does not count as data.
 func (s *state) keptBytes() int64 {
-	return int64(s.waiters.bytes) + s.code.Bytes() + s.requests.Bytes()
+	return s.waitersBytes() + s.code.Bytes() + s.requests.Bytes()
+}
+
+func (s *state) waitersBytes() int64 {
+	if s.followsPlan() {
+		return int64(s.waiters.bytes) + ArgumentBytes*int64(s.waiters.arguments)
+	}
+	return int64(s.waiters.bytes)
 }
 
 // bound returns the limit for one part of keptBytes. Without a plan it is a part of the capacity.
@@ -122,6 +129,9 @@ func (s *state) waitersBound() int64   { return s.bound(maxWaitersBytes, 2) }
 func (s *state) requestsBound() int64  { return s.bound(maxOnceBytes, 4) }
 func (s *state) codeBound() int64      { return s.bound(maxCodeBytes, 4) }
 func (s *state) librariesBound() int64 { return s.bound(maxLibraryBytes, 4) }
+
+// usersBound is for keys at their limit, because users stay when the keys grow.
+func (s *state) usersBound() int64 { return s.settings.leastPlan().MaxKeptBytes() }
 
 // newMeter returns a meter with the limits of one entry. They depend only on settings in the log.
 func (s *executor) newMeter() meter {
@@ -381,6 +391,7 @@ func (m *meter) checkMemory() {
 func (m *meter) plannedBytes() int64 {
 	maxBytes := m.state.plan().MaxCommandBytes()
 	keptBytes := min(m.state.keptBytes(), maxBytes/2) // there may be more from a time with fewer keys
+	keptBytes += min(m.state.users.MemoryBytes(), maxBytes/keptShare)
 	return maxBytes - keptBytes - m.scriptBytes - m.memoryBytes()
 }
 

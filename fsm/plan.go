@@ -11,7 +11,7 @@ type MemoryPlan struct {
 
 	KeyBytes      int64 // keys and all else that cannot leave the memory, see Store.PinnedBytes
 	OverheadBytes int64 // of the keys: gaps in pages and between them, and the table for LRU and LFU
-	CommandBytes  int64 // one command, and what commands leave behind: blocked clients, scripts and ids
+	CommandBytes  int64 // one command, and what commands leave behind: blocked clients, scripts, ids and users
 	InFlightBytes int64 // requests, entries and replies
 	ValueBytes    int64 // changed values and the cache
 	RuntimeBytes  int64 // the program, its fixed buffers, and garbage
@@ -81,9 +81,11 @@ func keyOvershootBytes(keyBytes int64) int64 { return max(keyBytes/keyParts, min
 // MaxCommandBytes limits the sum of what one command or transaction computes, replies and reports.
 func (p MemoryPlan) MaxCommandBytes() int64 { return p.CommandBytes + commandParts*p.addedBytes() }
 
-// MaxKeptBytes limits each of these: blocked clients, scripts and functions, and the ids of REDOUBT ONCE. So together
-// they leave half of CommandBytes.
-func (p MemoryPlan) MaxKeptBytes() int64 { return p.MaxCommandBytes() / 6 }
+// MaxKeptBytes limits each of these: blocked clients, scripts and functions, the ids of REDOUBT ONCE, and users. So
+// together they leave a third of CommandBytes.
+func (p MemoryPlan) MaxKeptBytes() int64 { return p.MaxCommandBytes() / keptShare }
+
+const keptShare = 6
 
 // MaxScriptBytes limits the variables of a script. They may need three times as much for a moment.
 func (p MemoryPlan) MaxScriptBytes() int64 { return p.MaxCommandBytes() / 3 }

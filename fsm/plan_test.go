@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -175,5 +176,59 @@ func TestAFullNodePopsTheLongestValueThatItHasTaken(t *testing.T) {
 	s.settings[maxPinned] = uint64(s.PinnedBytes())
 	if reply, _ := executeWords(s, []string{"GETDEL", "k"}); reply[0] == '-' {
 		t.Error(reply)
+	}
+}
+
+func TestUsersStayWithinThePlan(t *testing.T) {
+	for _, tt := range []struct {
+		rule            string
+		rules, minUsers int
+	}{
+		{"~app:%d:*", 1, 2500}, {"(~%d)", 250, 10}, {"~%d", 600, 10}, {"&%d", 600, 10}, {">%d", 600, 10},
+		{"+select|%d", 600, 10}, {"(+select|%d" + strings.Repeat(" ", 2000) + ")", 10, 10},
+	} {
+		s, rules := newest(Config{}), []string{"on", ">secret", "+@read"}
+		s.settings[maxPinned] = uint64(PlanMemory(MinNodeBytes / 10 * 9).KeyBytes)
+		for i := range tt.rules {
+			rules = append(rules, fmt.Sprintf(tt.rule, i))
+		}
+		isTaken := func(words ...string) bool {
+			reply, _ := executeWords(s, append([]string{"ACL"}, words...))
+			return reply[0] != '-'
+		}
+		users, before := 0, liveBytes()
+		for users < 3000 && isTaken(append([]string{"SETUSER", fmt.Sprint(users)}, rules...)...) {
+			users++
+		}
+		if taken := liveBytes() - before; taken > s.usersBound()*5/4 || users < tt.minUsers {
+			t.Fatalf("%.20s: %d users take %d bytes of %d", tt.rule, users, taken, s.usersBound())
+		}
+		file := strings.Split(s.users.File(nil)+"user more "+strings.Repeat("(~k) ", 300), "\n")
+		if reply, _ := executeWords(s, append([]string{"REDOUBT", "USERS", "LOAD"}, file...)); reply[:4] != "-OOM" {
+			t.Errorf("%.20s: a file with more users gets %q", tt.rule, reply)
+		}
+		restored := newest(Config{})
+		if err := restored.ImportUsers(s.users.AppendTo(nil)); restored.users.MemoryBytes() != s.users.MemoryBytes() {
+			t.Errorf("%.20s: restored users count differently: %v", tt.rule, err)
+		}
+		s.settings[maxPinned] /= 2
+		if !isTaken("SETUSER", "0", "off", "resetpass", ">new") || !isTaken("DELUSER", "1") {
+			t.Errorf("%.20s: above the limit, a user cannot be locked out or deleted", tt.rule)
+		}
+	}
+}
+
+func TestShortArgumentsOfBlockedClientsCount(t *testing.T) {
+	q := &queueWorld{t: t, store: newest(Config{}), waiting: map[string]waitingClient{}}
+	q.store.settings[maxPinned] = 32 << 20
+	args := bytes.Fields([]byte("XREADGROUP GROUP g c" + strings.Repeat(" COUNT 1", 5000) + " BLOCK 0 STREAMS k >"))
+	executeWords(q.store, strings.Fields("XGROUP CREATE k g 0 MKSTREAM"))
+	for i := range 100 {
+		q.send(fmt.Sprint("c", i), 1, q.command(args))
+	}
+	before := liveBytes()
+	q.store.waiters = nil
+	if taken := before - liveBytes(); taken > q.store.waitersBound() || taken < q.store.waitersBound()/4 {
+		t.Errorf("they take %d bytes of %d", taken, q.store.waitersBound())
 	}
 }

@@ -20,6 +20,7 @@ func (u *Users) Load(lines []string, o Options) (changed *Users, errText string)
 	all.lastID = u.lastID
 	seen, users := map[string]bool{}, []*User(nil)
 	var wrong []string
+	var memoryBytes int64
 	for i, line := range lines {
 		words := e.split(line)
 		if len(words) == 0 {
@@ -34,7 +35,7 @@ func (u *Users) Load(lines []string, o Options) (changed *Users, errText string)
 			refuse("should start with user keyword followed by the username")
 			continue
 		}
-		name := words[1]
+		name := strings.Clone(words[1]) // so that the user does not keep the line
 		if seen[name] {
 			refuse("Duplicate user '%s' found", name)
 			continue
@@ -47,6 +48,10 @@ func (u *Users) Load(lines []string, o Options) (changed *Users, errText string)
 		if errText != "" {
 			refuse("%s", strings.TrimPrefix(errText, "ERR "))
 			continue
+		}
+		memoryBytes += user.memoryBytes()
+		if !o.hasRoomFor(memoryBytes) {
+			return u, resp.ErrTooMuchMemory
 		}
 		users = append(users, all.identify(user, u.Named(name)))
 	}

@@ -191,7 +191,7 @@ func (s *selector) applyToCommands(e *editor, rule string) (why string) {
 	case len(e.catalog.within[number]) > 0:
 		return resp.ACLUnknown // the container has no such subcommand
 	default:
-		if f := (firstArg{number, first}); !slices.Contains(s.firstArgs, f) {
+		if f := (firstArg{number, strings.Clone(first)}); !slices.Contains(s.firstArgs, f) {
 			s.firstArgs = append(s.firstArgs, f)
 		}
 	}

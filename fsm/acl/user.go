@@ -120,7 +120,7 @@ func (e *editor) apply(u *User, m string) (why string) {
 	case "on", "off":
 		u.on = word == "on"
 	case "sanitize-payload", "skip-sanitize-payload":
-		u.sanitize = word
+		u.sanitize = strings.Clone(word)
 	case "nopass", "resetpass":
 		u.noPass, u.passwords = word == "nopass", nil
 	case "clearselectors":

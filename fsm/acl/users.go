@@ -23,6 +23,8 @@ type Users struct {
 	lastID  uint64 // the highest assigned ID
 	digest  uint64
 	bytes   uint64
+
+	memoryBytes int64
 }
 
 // These limits bound the memory for users on every node, and the time of a change.
@@ -59,6 +61,7 @@ func (u *Users) with(changed ...*User) *Users {
 		all.byID[user.ID] = user
 		all.digest += user.digest
 		all.bytes += user.bytes
+		all.memoryBytes += user.memoryBytes()
 	}
 	all.main = all.byID[0]
 	return &all
@@ -70,6 +73,7 @@ func (u *Users) forget(user *User) {
 	delete(u.byID, user.ID)
 	u.digest -= user.digest
 	u.bytes -= user.bytes
+	u.memoryBytes -= user.memoryBytes()
 }
 
 // Named returns the user with a name; nil: there is none.
@@ -97,6 +101,28 @@ func (u *Users) All() []*User { return u.sorted }
 // Bytes returns the total size of all users.
 func (u *Users) Bytes() int { return int(u.bytes) }
 
+// MemoryBytes estimates the memory of all users. It is the same on all nodes.
+func (u *Users) MemoryBytes() int64 { return u.memoryBytes }
+
+// memoryBytes does not depend on flags, so a user can always be switched off.
+func (u *User) memoryBytes() int64 {
+	const userBytes, selectorBytes, ruleBytes = 192, 224, 64
+	n := userBytes + len(u.Name) + ruleBytes*len(u.passwords)
+	for _, s := range u.selectors {
+		n += selectorBytes
+		for _, k := range s.keys {
+			n += ruleBytes + len(k.text)
+		}
+		for _, c := range s.channels {
+			n += ruleBytes + len(c.text)
+		}
+		for _, rule := range s.rules {
+			n += ruleBytes + 2*len(rule) // it may be a firstArg, too
+		}
+	}
+	return int64(n)
+}
+
 // AreNew reports whether the users have never been changed.
 func (u *Users) AreNew() bool { return u.changes == 0 }
 
@@ -107,6 +133,12 @@ func (u *Users) Digest() uint64 { return u.digest + u.changes<<32 + u.lastID }
 type Options struct {
 	Level       uint64 // the command level in force
 	AllChannels bool   // new selectors allow all channels (acl-pubsub-default)
+	// MaxMemoryBytes limits Users.MemoryBytes. 0: there is no limit.
+	MaxMemoryBytes int64
+}
+
+func (o Options) hasRoomFor(bytes int64) bool {
+	return o.MaxMemoryBytes == 0 || bytes <= o.MaxMemoryBytes
 }
 
 func (u *Users) editor(o Options) *editor {
@@ -132,6 +164,9 @@ func (u *Users) Set(name string, modifiers []string, o Options) (changed *Users,
 	changed = u.with(user)
 	if changed.areTooMany() {
 		return u, resp.ErrUsersTooLong
+	}
+	if !o.hasRoomFor(changed.memoryBytes) {
+		return u, resp.ErrTooMuchMemory
 	}
 	changed.changes++
 	changed.lastID = id
