@@ -131,7 +131,7 @@ func (s *state) codeBound() int64      { return s.bound(maxCodeBytes, 4) }
 func (s *state) librariesBound() int64 { return s.bound(maxLibraryBytes, 4) }
 
 // usersBound is for keys at their limit, because users stay when the keys grow.
-func (s *state) usersBound() int64 { return s.settings.leastPlan().MaxKeptBytes() }
+func (s *state) usersBound() int64 { return s.settings.leastPlan().MaxUserBytes() }
 
 // newMeter returns a meter with the limits of one entry. They depend only on settings in the log.
 func (s *executor) newMeter() meter {
@@ -389,9 +389,10 @@ func (m *meter) checkMemory() {
 
 // plannedBytes returns how much more memory the plan has for the command.
 func (m *meter) plannedBytes() int64 {
-	maxBytes := m.state.plan().MaxCommandBytes()
+	plan := m.state.plan()
+	maxBytes := plan.MaxCommandBytes()
 	keptBytes := min(m.state.keptBytes(), maxBytes/2) // there may be more from a time with fewer keys
-	keptBytes += min(m.state.users.MemoryBytes(), maxBytes/keptShare)
+	keptBytes += min(m.state.users.MemoryBytes(), plan.MaxUserBytes())
 	return maxBytes - keptBytes - m.scriptBytes - m.memoryBytes()
 }
 

@@ -81,11 +81,12 @@ func keyOvershootBytes(keyBytes int64) int64 { return max(keyBytes/keyParts, min
 // MaxCommandBytes limits the sum of what one command or transaction computes, replies and reports.
 func (p MemoryPlan) MaxCommandBytes() int64 { return p.CommandBytes + commandParts*p.addedBytes() }
 
-// MaxKeptBytes limits each of these: blocked clients, scripts and functions, the ids of REDOUBT ONCE, and users. So
-// together they leave a third of CommandBytes.
-func (p MemoryPlan) MaxKeptBytes() int64 { return p.MaxCommandBytes() / keptShare }
+// MaxKeptBytes limits each of these: blocked clients, scripts and functions, and the ids of REDOUBT ONCE. So together
+// they leave half of CommandBytes.
+func (p MemoryPlan) MaxKeptBytes() int64 { return p.MaxCommandBytes() / 6 }
 
-const keptShare = 6
+// MaxUserBytes limits the users with their rules.
+func (p MemoryPlan) MaxUserBytes() int64 { return p.MaxCommandBytes() / 8 }
 
 // MaxScriptBytes limits the variables of a script. They may need three times as much for a moment.
 func (p MemoryPlan) MaxScriptBytes() int64 { return p.MaxCommandBytes() / 3 }

@@ -26,7 +26,7 @@ func TestSharesAddUpToTheHeap(t *testing.T) {
 			for rule, holds := range map[string]bool{
 				"the shares add up":          sum == heapBytes,
 				"a command fits its share":   p.MaxCommandBytes() == p.CommandBytes,
-				"a script has room to work":  3*p.MaxKeptBytes()+p.MaxScriptBytes() < p.CommandBytes,
+				"a script has room to work":  3*p.MaxKeptBytes()+p.MaxUserBytes()+p.MaxScriptBytes() < p.CommandBytes,
 				"an entry fits its share":    p.MaxEntryBytes() <= p.InFlightBytes,
 				"the values fit their share": budget.BufferBytes+budget.CommandBytes+p.MinCacheBytes() <= p.ValueBytes,
 				"the garbage fits its share": p.GarbageBytes() <= p.RuntimeBytes,
@@ -184,7 +184,7 @@ func TestUsersStayWithinThePlan(t *testing.T) {
 		rule            string
 		rules, minUsers int
 	}{
-		{"~app:%d:*", 1, 2500}, {"(~%d)", 250, 10}, {"~%d", 600, 10}, {"&%d", 600, 10}, {">%d", 600, 10},
+		{"~app:%d:*", 1, 2000}, {"(~%d)", 250, 10}, {"~%d", 600, 10}, {"&%d", 600, 10}, {">%d", 600, 10},
 		{"+select|%d", 600, 10}, {"(+select|%d" + strings.Repeat(" ", 2000) + ")", 10, 10},
 	} {
 		s, rules := newest(Config{}), []string{"on", ">secret", "+@read"}
