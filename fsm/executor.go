@@ -150,6 +150,9 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	s.serveWaiters(seeds)
 	s.share.add(before, s.meters.taken(), scriptSteps)
 	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes
+	if m := &s.meters.writes; m.followsPlan && m.mayBeCold() {
+		s.share.rewrittenBytes += m.rewrittenBytes
+	}
 	return out
 }
 
@@ -221,6 +224,8 @@ type share struct {
 	entryBytes  int64
 	dataBytes   int64 // of the keyspace before the first command
 	grownBytes  int64 // by which it has grown since
+	// rewrittenBytes of cold values, also by commands that were undone. It stays 0 at level 4.
+	rewrittenBytes int64
 	// hasFailed: a command has met a bug. Other nodes may not meet it, so this one cannot know which of the
 	// later writes they execute. It executes none, and calls them uncertain.
 	hasFailed bool
@@ -243,7 +248,7 @@ func (s *share) add(before, after usage, scriptSteps int64) {
 
 // postpones reports whether a command must wait for another entry. Nobody would send a Gone again.
 func (s *executor) postpones(c *Command) bool {
-	isFull := s.share.fillsShare() || s.share.grownBytes >= shareBytes
+	isFull := s.share.fillsShare() || s.share.grownBytes >= shareBytes || s.share.rewrittenBytes >= shareBytes
 	return isFull && !s.share.hasFailed && c.Gone == nil && c.Literal == nil
 }
 

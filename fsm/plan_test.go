@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -230,5 +231,24 @@ func TestShortArgumentsOfBlockedClientsCount(t *testing.T) {
 	q.store.waiters = nil
 	if taken := before - liveBytes(); taken > q.store.waitersBound() || taken < q.store.waitersBound()/4 {
 		t.Errorf("they take %d bytes of %d", taken, q.store.waitersBound())
+	}
+}
+	}
+}
+
+func TestAPipelineEndsWhenItHasRewrittenItsShare(t *testing.T) {
+	batch := slices.Repeat(commandsOf("LSET list 0 x"), 2000)
+	for s, isPostponed := range map[*Store]bool{
+		storeWithHeap(Config{}, 32, 0):   true,
+		storeWithHeap(Config{}, 1024, 0): false,
+		level4WithHeap(32, 0):            false,
+	} {
+		for range 13 {
+			executeWords(s, []string{"EVAL", "for i = 1, 1000 do redis.call('rpush', 'list', ('v'):rep(900)) end", "0"})
+		}
+		s.ApplyBatch(s.Index()+1, entryOf(2, 2, batch...), batch, nil)
+		if s.Postponed() > 0 != isPostponed {
+			t.Errorf("level %d, %d bytes for keys: %d commands are postponed", s.Level(), s.MaxPinnedBytes(), s.Postponed())
+		}
 	}
 }
