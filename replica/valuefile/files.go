@@ -85,8 +85,9 @@ type Files struct {
 	isTight      bool // Flush has found less free space than that
 
 	// retired are files that nobody reads any more. Flush closes them: to free their blocks takes long.
-	retired   []wal.File
-	leftovers []string // names that the last process has not deleted
+	retired   []*valueFile
+	deleted   []*valueFile // that are still open, and so take room
+	leftovers []string     // names that the last process has not deleted
 }
 
 // Stats are figures since the start of the process.
@@ -216,8 +217,11 @@ func (v *Files) closeRetired() {
 	retired := v.retired
 	v.retired = nil
 	v.mu.Unlock()
-	for _, file := range retired {
-		file.Close() // its content is durable or garbage
+	for _, f := range retired {
+		f.file.Close() // its content is durable or garbage
+		v.mu.Lock()
+		v.deleted = slices.DeleteFunc(v.deleted, func(other *valueFile) bool { return other == f })
+		v.mu.Unlock()
 	}
 }
 
@@ -367,9 +371,15 @@ func (v *Files) useFiles(files []*valueFile) {
 		f.sets++
 		v.stats.FileBytes += f.size
 	}
-	if old != nil {
-		old.release()
+	if old == nil {
+		return
 	}
+	for _, f := range old.files {
+		if !slices.Contains(files, f) && f.file != nil {
+			v.deleted = append(v.deleted, f)
+		}
+	}
+	old.release()
 }
 
 // Hold returns the current files. They have all values that were appended so far and are still needed.
@@ -403,7 +413,7 @@ func (s *Set) release() {
 	for _, f := range s.files {
 		f.sets--
 		if f.sets == 0 && f.file != nil {
-			s.owner.retired = append(s.owner.retired, f.file)
+			s.owner.retired = append(s.owner.retired, f)
 			s.owner.options.Due()
 		}
 	}

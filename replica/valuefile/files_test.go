@@ -149,6 +149,22 @@ func TestCleaningKeepsWhatIsNeededAndBoundsTheRest(t *testing.T) {
 	}
 }
 
+func TestDeletedFilesCountUntilTheyAreClosed(t *testing.T) {
+	s := newValuesScene(t, unsynced{wal.OS()})
+	s.add(100)
+	view, release, fileBytes := s.Hold(), s.LeaseView(nil), s.Stats().FileBytes
+	s.live = nil
+	s.clean()
+	withLease := s.ClosingBytes()
+	release()
+	withView := s.ClosingBytes()
+	view.Release()
+	s.check(s.Flush())
+	if withLease != 0 || withView != fileBytes || s.ClosingBytes() != 0 {
+		t.Errorf("of %d bytes, %d count with a lease, %d with a view, then %d", fileBytes, withLease, withView, s.ClosingBytes())
+	}
+}
+
 // The older snapshot names values that are gone. Its cleaning would need them, to merge files that are small by now.
 func TestAnOlderSnapshotCleansNothing(t *testing.T) {
 	s := newValuesScene(t, unsynced{wal.OS()})

@@ -104,9 +104,24 @@ func (v *Files) UnheldBytes() int64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	bytes := v.stats.FileBytes
+	if len(v.leases) == 0 { // the applier asks before each entry
+		return bytes
+	}
 	for _, f := range v.set.files {
 		if f.leftGarbageBytes > 0 && v.isLeased(f) {
 			bytes -= f.leftGarbageBytes
+		}
+	}
+	return bytes
+}
+
+// ClosingBytes returns the size of the deleted files that are still open, and that no lease holds.
+func (v *Files) ClosingBytes() (bytes int64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, f := range v.deleted {
+		if !v.isLeased(f) {
+			bytes += f.size
 		}
 	}
 	return bytes
