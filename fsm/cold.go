@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"redoubt/fsm/keyspace"
@@ -167,6 +168,15 @@ func (m *meter) rewrite(bytes int64) {
 	default:
 		panic(overLimit(resp.ErrNoRoomForRewrites))
 	}
+}
+
+// MaxSpilledBytes estimates the most that the next entry adds to the value files: its share, and then one command that
+// rewrites values and is undone, or that adds data up to the limit.
+func (s *Store) MaxSpilledBytes() int64 {
+	dataBytes := min(s.settings.dataCapacityBytes(), math.MaxInt64/4)
+	rewrittenBytes := lowerLimit(dataBytes, int64(s.settings[maxRewrite]))
+	newBytes := dataBytes + s.clientBytes() - s.space.Bytes()
+	return shareBytes + max(2*rewrittenBytes, newBytes)
 }
 
 // hold counts a value that the command may use until its end. That takes memory if the value was cold.

@@ -56,8 +56,9 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 		Victims:  func(entry []byte) { n.post(victimsEvent(entry)) },
 		Accesses: func(report []byte) { n.post(accessesEvent(report)) },
 
-		LacksRoom:  func() bool { return n.lacksRoom(a) },
-		IsStopping: func() bool { return isClosed(n.quit) },
+		LacksRoom:     func() bool { return n.lacksRoom(a) },
+		SnapshotIndex: n.newestSnapshot,
+		IsStopping:    func() bool { return isClosed(n.quit) },
 
 		Start:  n.startSnapshot,
 		Drop:   func() { close(n.dropped) },

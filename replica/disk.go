@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"redoubt/fsm"
 	"redoubt/replica/machine"
 	"redoubt/wal"
 )
@@ -33,6 +34,7 @@ func (n *Node) watchDisk() {
 			return
 		}
 		n.config.values.Files.SetReserve(uint64(report.LogReserveBytes()))
+		n.measured.Store(&report.DiskAccount)
 		n.checkValueFiles()
 		n.post(diskEvent(report))
 		if !n.sleep(minDiskPause) {
@@ -151,7 +153,54 @@ func (n *Node) diskSeen(r machine.DiskReport) {
 func (n *Node) lacksRoom(a *machine.Applier) bool {
 	store := a.Store()
 	isShort := store.CannotSpill() || n.protectsSnapshot.Load() && store.HasColdValues()
-	return isShort && a.Index() > n.newestSnapshot()
+	return n.awaitsCleaning(a) || isShort && a.Index() > n.newestSnapshot()
+}
+
+// awaitsCleaning reports whether garbage takes room that the next entry may need, and begins the next step to free it.
+func (n *Node) awaitsCleaning(a *machine.Applier) bool {
+	isCleaning := n.cleanings.Load() > 0 // first, so that the figures include a cleaning that has ended
+	store, files := a.Store(), n.config.values.Files
+	valueBytes, closingBytes := files.UnheldBytes(), files.ClosingBytes()
+	if store.HoldsViews() { // for a client that may never read
+		closingBytes = 0
+	}
+	if valueBytes+closingBytes == 0 {
+		n.lastingGarbageBytes = 0
+		return false
+	}
+	account := n.accountOfApplier(store, valueBytes)
+	garbageBytes := valueBytes - account.ColdBytes
+	n.lastingGarbageBytes = min(n.lastingGarbageBytes, garbageBytes)
+	freeableBytes := garbageBytes - n.lastingGarbageBytes + closingBytes
+	switch {
+	case !account.NeedsCleaning(store.MaxSpilledBytes(), freeableBytes):
+		return false
+	case isCleaning:
+		return true
+	case n.Recent().SnapshotFailed: // the entry may be the deletion that lets the next one fit
+		return false
+	case a.Index() > n.newestSnapshot():
+		n.post(snapshotWantedEvent{})
+		return true
+	case closingBytes > 0: // a view holds them, and cannot end within an entry
+		return true
+	}
+	if w := n.cleanable.Swap(nil); w != nil && w.file.Meta.Index == a.Index() {
+		n.cleanValues(w, 0) // its first cleaning may have kept garbage, or a crash has ended it
+		return true
+	}
+	n.lastingGarbageBytes = garbageBytes
+	return false
+}
+
+// accountOfApplier returns the newest measurement with the present values. The machine learns of them only after a
+// round.
+func (n *Node) accountOfApplier(store *fsm.Store, valueBytes int64) machine.DiskAccount {
+	a := *n.measured.Load()
+	a.FreeBytes -= max(0, valueBytes-a.ValueBytes)
+	a.ValueBytes, a.DataBytes, a.ColdBytes = valueBytes, store.MemoryBytes(), store.ColdBytes()
+	a.NextSnapshotBytes = machine.EstimateSnapshot(a.DataBytes, a.ColdBytes, store.PinnedBytes())
+	return a
 }
 
 const stuckText = "memory and disk are full: the node applies no writes until the disk has room"
@@ -172,6 +221,9 @@ func (n *Node) awaitDisk() (hasWaited bool) {
 // notePause is called after each round of the applier.
 func (n *Node) notePause() {
 	n.isApplierPaused.Store(n.applier.IsPaused())
+	if n.applier.IsPaused() && !n.wasApplierStuck {
+		n.measureDiskSoon() // that causes the next round
+	}
 	isStuck := n.applier.IsPaused() && n.applier.Store().CannotSpill()
 	if isStuck && !n.wasApplierStuck {
 		n.log.Warn(stuckText, "event", "disk")

@@ -89,8 +89,9 @@ type Config struct {
 	Log      *slog.Logger
 
 	// Set by load.
-	values    *cold.Store
-	valuesDue <-chan struct{}
+	values     *cold.Store
+	valuesDue  <-chan struct{}
+	firstValue uint64 // the offset at which the values of this process begin
 }
 
 // Events that a node waits for. They have Redis's names where Redis has them.
@@ -191,6 +192,12 @@ type Node struct {
 	cleanings        atomic.Int64  // snapshots that run, and the deletions that follow them
 	scrubbedMs       atomic.Int64  // Unix time at which the last scrub of the memory ended; 0 = none
 
+	// For awaitsCleaning:
+	measured  atomic.Pointer[machine.DiskAccount]
+	cleanable atomic.Pointer[SnapshotWriter] // of the newest own snapshot; nil after the applier has used it
+	// lastingGarbageBytes is what no cleaning frees, and the error of the estimate. It is negative if keys share values.
+	lastingGarbageBytes int64 // guarded by applying
+
 	wg      sync.WaitGroup
 	quit    chan struct{} // closed to end all goroutines
 	stop    sync.Once
@@ -226,7 +233,13 @@ func open(c Config, l *loading) (_ *Node, err error) {
 	n := newNode(c, log)
 	if rec.SnapshotFile != nil {
 		n.noteSnapshot(rec.SnapshotFile)
+		n.cleanable.Store(c.writerOf(rec.SnapshotFile))
 	}
+	report, err := n.measureDisk()
+	if err != nil {
+		return nil, errors.Join(err, log.Close())
+	}
+	n.measured.Store(&report.DiskAccount)
 	n.history.Store(store.History())
 	n.savedHead.Store(new(HeadOf(rec.Snapshot.Index, store)))
 	n.recovered = rec.HardState.Commit

@@ -48,7 +48,8 @@ func (n *Node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store
 			n.savedHead.Store(&head)
 			n.log.Info("snapshot written", "event", "snapshot", "index", meta.Index, "term", meta.Term,
 				"bytes", file.Size, "seconds", time.Since(began).Seconds())
-			n.cleanValues(w)
+			n.cleanable.Store(w)
+			n.cleanValues(w, n.keptGarbageBytes())
 		case errors.Is(err, errSnapshotDropped):
 		case wal.IsTransient(err):
 			// The log is not affected, and space may become free.

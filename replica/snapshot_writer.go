@@ -123,10 +123,11 @@ func (w *SnapshotWriter) Abort() { w.writer.Abort() }
 
 // Commit makes the snapshot durable, and deletes older ones.
 func (w *SnapshotWriter) Commit() (file wal.SnapshotFile, err error) {
-	w.view, w.state = nil, nil // Clean takes long, and must not keep old pages in memory
+	w.view, w.state, w.piece = nil, nil, nil // Clean takes long, and must not keep old pages in memory
 	if w.file, err = w.writer.Commit(); err != nil {
 		return file, err
 	}
+	w.writer = nil // the node keeps w, and needs no buffers
 	keep := keepSnapshots
 	if w.isThin { // Clean makes the older one useless
 		keep = 1

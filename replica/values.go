@@ -41,6 +41,7 @@ func (c *Config) openValues() (err error) {
 		return err
 	}
 	c.valuesDue, c.Store.Values = due, c.values.Values()
+	c.firstValue = c.values.Files.Next()
 	if !c.SpillsAll {
 		c.Store.Budget, c.Store.MakeRoom = c.Heap.UseCache(c.values), c.Heap.MakeRoom
 	}
@@ -109,15 +110,27 @@ func (n *Node) prefetch(b *machine.Batch) error {
 }
 
 // cleanValues deletes and compacts value files after a snapshot.
-func (n *Node) cleanValues(w *SnapshotWriter) {
+func (n *Node) cleanValues(w *SnapshotWriter, keptBytes int64) {
 	n.cleanings.Add(1)
 	n.wg.Go(func() {
 		defer n.cleanings.Add(-1)
-		keptBytes := n.Recent().Disk.KeptGarbageBytes()
 		if err := w.Clean(keptBytes, func() bool { return isClosed(n.quit) }); err != nil {
 			n.fence(err)
 		}
 	})
+}
+
+// keptGarbageBytes returns what a cleaning may leave. A paused applier would soon pause again for that.
+func (n *Node) keptGarbageBytes() int64 {
+	if n.isApplierPaused.Load() {
+		return 0
+	}
+	return n.Recent().Disk.KeptGarbageBytes()
+}
+
+// writerOf returns a committed writer for the snapshot of an earlier process, which can only clean.
+func (c *Config) writerOf(file *wal.SnapshotFile) *SnapshotWriter {
+	return &SnapshotWriter{values: c.values.Files, isThin: file.IsThin, next: c.firstValue, file: *file}
 }
 
 // PrepareRestart takes a snapshot if that is thin, and waits for it until ctx ends. It is much quicker to load than

@@ -247,6 +247,15 @@ func nodeWithColdList(t *testing.T, volumeMB int64, element string) (*testCluste
 	return c, client
 }
 
+// flushTogether lets the node read the commands of all writers at once.
+func flushTogether(t *testing.T, n *testNode, writers []*resp.Client) {
+	check(t, n.Pause())
+	for _, w := range writers {
+		check(t, w.Flush())
+	}
+	check(t, n.Continue())
+}
+
 // All these commands are in the log before the first has taken room. Together they write more than the volume.
 func TestShortCommandsLeaveRoomForTheSnapshot(t *testing.T) {
 	element := strings.Repeat("e", 400)
@@ -256,11 +265,7 @@ func TestShortCommandsLeaveRoomForTheSnapshot(t *testing.T) {
 		writers[i] = dialRedis(t, c.nodes[0].Addr)
 		writers[i].Send("EVAL", changeLeaves, "0", strconv.Itoa(i), element)
 	}
-	check(t, c.nodes[0].Pause())
-	for _, w := range writers {
-		check(t, w.Flush())
-	}
-	check(t, c.nodes[0].Continue())
+	flushTogether(t, c.nodes[0], writers)
 	for _, w := range writers {
 		_, err := w.Receive()
 		check(t, err)
@@ -316,4 +321,53 @@ func TestOneCommandLeavesRoomOnAShortDisk(t *testing.T) {
 	c.startAll()
 	must(t, dialRedis(t, c.nodes[0].Addr), "DEL", "list")
 	c.set("k", "v")
+}
+
+// Each of these commands fits on the disk. But all are in the log before the first has left its garbage.
+func TestLongCommandsWaitForTheCleaning(t *testing.T) {
+	const change = "for i = 1, ARGV[1] do redis.call('LSET', 'list', i * 8 % 300000, ARGV[2]) end"
+	const grow = "for i = 1, ARGV[1] do redis.call('RPUSH', 'new', ARGV[2]) end"
+	for name, test := range map[string]struct {
+		script                      string
+		changes, clients, pipelined int
+		isUndone, isKilled          bool
+	}{
+		"executed":  {change, 18_000, 8, 1, false, false},
+		"undone":    {change, 300_000, 4, 1, true, false},
+		"replayed":  {change, 300_000, 4, 1, true, true},
+		"new data":  {grow, 1_000_000, 20, 1, true, false},
+		"pipelines": {change, 2000, 24, 4, false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			element := strings.Repeat("e", 500)
+			c, _ := nodeWithColdList(t, 600, element)
+			n := c.nodes[0]
+			writers := make([]*resp.Client, test.clients)
+			for i := range writers {
+				writers[i] = dialRedis(t, n.Addr)
+				for range test.pipelined {
+					writers[i].Send("EVAL", test.script, "0", strconv.Itoa(test.changes), element)
+				}
+			}
+			flushTogether(t, n, writers)
+			if test.isKilled {
+				writers = writers[:1]
+			}
+			for _, w := range slices.Repeat(writers, test.pipelined) {
+				reply, err := w.Receive()
+				check(t, err)
+				if test.isUndone && reply.Err() == nil {
+					t.Fatal("the command has passed no limit")
+				}
+			}
+			if test.isKilled {
+				c.killAll()
+				c.startAll()
+			}
+			must(t, dialRedis(t, n.Addr), "DEL", "list")
+			if strings.Contains(n.logText(), "applies no writes") {
+				t.Error("the values have filled the disk")
+			}
+		})
+	}
 }

@@ -72,9 +72,11 @@ type ApplierHooks struct {
 	// Victims and Accesses must pass their results to Machine.Evict and Machine.ReportAccesses.
 	Victims  func(entry []byte)
 	Accesses func(report []byte)
-	// LacksRoom reports whether the next write must wait for the disk. It must be false while the newest snapshot has
-	// all applied entries, because another one would free nothing. It may be nil.
+	// LacksRoom reports whether the next write must wait for the disk. It must be false once the newest snapshot has
+	// all applied entries and its cleaning has ended, because another one would free nothing. It may be nil.
 	LacksRoom func() bool
+	// SnapshotIndex returns the index of the newest durable snapshot. It may be nil if LacksRoom is.
+	SnapshotIndex func() uint64
 	// IsStopping reports whether the node stops. Long commands ask it often, in any goroutine. It may be nil.
 	IsStopping func() bool
 }

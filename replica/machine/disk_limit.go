@@ -120,12 +120,18 @@ func (m *Machine) limitOfDisks() uint64 {
 const minRewriteBytes = 1 << 20
 
 // rewriteLimit returns how much of the cold values one command may write again. The applier cannot pause within an
-// entry, so the disk must have room for the command and its undo. The current limit stays if it is between half
-// of the safe maximum and that maximum.
+// entry, so the command and its undo get a third of the room each. The last third is for the garbage of earlier
+// entries, see NeedsCleaning. The current limit stays if it is between half of the safe maximum and that maximum.
 func (a *DiskAccount) rewriteLimit(inForce uint64) uint64 {
-	most := uint64(max(a.spareBytes()/2, 0))
+	most := uint64(max(a.spareBytes()/3, 0))
 	if inForce > 0 && most/2 <= inForce && inForce <= most {
 		return inForce
 	}
 	return max(most/4*3, minRewriteBytes)
+}
+
+// NeedsCleaning reports whether garbage must go before an entry that may write entryBytes. Garbage may always take
+// a third of the room. Otherwise a disk that is shorter than the leader's would be cleaned after each entry.
+func (a *DiskAccount) NeedsCleaning(entryBytes, garbageBytes int64) bool {
+	return a.spareBytes() < entryBytes && garbageBytes > max(a.spareBytes()/2, a.worthBytes())
 }

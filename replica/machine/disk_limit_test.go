@@ -107,11 +107,25 @@ func TestOnlyShortDisksOfAMajorityLowerTheLimit(t *testing.T) {
 
 func TestLimitOfRewritesFollowsTheRoom(t *testing.T) {
 	var limit uint64
-	for _, step := range []struct{ freeMB, limitMB int64 }{{800, 300}, {700, 300}, {1000, 300}, {400, 150}, {0, 1}, {80, 30}} {
+	for _, step := range []struct{ freeMB, limitMB int64 }{{900, 225}, {700, 225}, {1200, 225}, {600, 150}, {0, 1}, {120, 30}} {
 		a := DiskAccount{FreeBytes: step.freeMB << 20}
 		limit = a.rewriteLimit(limit)
 		if int64(limit) != step.limitMB<<20 {
 			t.Errorf("%+v: %d bytes", step, limit)
+		}
+	}
+}
+
+func TestACommandAndItsUndoFitUnlessACleaningComesFirst(t *testing.T) {
+	const roomBytes = 900 << 20
+	for inForce := uint64(0); inForce < roomBytes; inForce += 10 << 20 {
+		clean := DiskAccount{FreeBytes: roomBytes}
+		entryBytes := 2 * int64(clean.rewriteLimit(inForce))
+		for garbageBytes := int64(0); garbageBytes < roomBytes; garbageBytes += 10 << 20 {
+			a := DiskAccount{FreeBytes: roomBytes - garbageBytes}
+			if fits := entryBytes <= a.FreeBytes; fits == a.NeedsCleaning(entryBytes, garbageBytes) {
+				t.Fatalf("an entry of %d bytes beside %d of garbage: fits and waits are both %t", entryBytes, garbageBytes, fits)
+			}
 		}
 	}
 }

@@ -38,8 +38,12 @@ func (a *Applier) mustWait(items []ApplyItem) bool {
 	switch it := items[0].(type) {
 	case *ApplyEntry:
 		return a.IsPaused() || isWrite(it.Entry) && a.mustPause(items)
-	case *ConfirmedReads, LocalRead: // they must see all earlier entries
+	case *ConfirmedReads: // they must see all earlier entries
 		return a.IsPaused()
+	case LocalRead: // a settled one has its view, which may hold the room that is awaited
+		return a.IsPaused() && !isSettled(it.Batch.Commands)
+	case BeginSnapshot: // it would write the same file again
+		return a.IsPaused() && a.index <= a.hooks.SnapshotIndex()
 	}
 	return false
 }

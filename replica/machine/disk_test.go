@@ -108,6 +108,7 @@ func TestASnapshotPassesPausedEntries(t *testing.T) {
 	var begun []BeginSnapshot
 	hooks := &n.applier.hooks
 	hooks.LacksRoom, hooks.Drop = func() bool { return lacksRoom }, func() {}
+	hooks.SnapshotIndex = func() uint64 { return n.snapshot.meta.Index }
 	hooks.Start = func(run uint64, meta raft.SnapshotMeta, _ *fsm.Store) {
 		begun = append(begun, BeginSnapshot{meta, run})
 	}
@@ -121,8 +122,10 @@ func TestASnapshotPassesPausedEntries(t *testing.T) {
 	if write.Answered() || read.Answered() || len(begun) != 1 || begun[0].Meta.Index != applied {
 		t.Fatalf("in the pause after entry %d: replies %q and %q, snapshots %+v", applied, write.Reply, read.Reply, begun)
 	}
-	lacksRoom = false
 	n.SnapshotDone(begun[0].Run, begun[0].Meta, true)
+	n.rest() // the pause goes on during the cleaning
+	lacksRoom = false
+	n.fx.Apply = append(n.fx.Apply, Spill{})
 	n.rest()
 	if string(read.Reply) != "$1\r\n2\r\n" || len(begun) != 2 || begun[1].Meta.Index != n.applier.Index() {
 		t.Errorf("after the pause: reply %q, snapshots %+v", read.Reply, begun)
