@@ -212,8 +212,9 @@ func (n *Node) awaitDisk() (hasWaited bool) {
 	if !files.IsFull() {
 		return false
 	}
-	n.log.Warn(stuckText, "event", "disk")
+	n.noteStuck(true)
 	for files.IsFull() && !n.config.Heap.MakeRoom(0, false) && n.sleep(maxDiskPause) {
+		n.noteStuck(true)
 	}
 	return true
 }
@@ -224,11 +225,23 @@ func (n *Node) notePause() {
 	if n.applier.IsPaused() && !n.wasApplierStuck {
 		n.measureDiskSoon() // that causes the next round
 	}
-	isStuck := n.applier.IsPaused() && n.applier.Store().CannotSpill()
-	if isStuck && !n.wasApplierStuck {
-		n.log.Warn(stuckText, "event", "disk")
+	n.noteStuck(n.applier.IsPaused() && n.applier.Store().CannotSpill())
+}
+
+// noteStuck shows whether the applier waits for room that may never come. Its clients must not wait as long.
+func (n *Node) noteStuck(isStuck bool) {
+	switch {
+	case isStuck == n.wasApplierStuck:
+	case isStuck:
+		n.Raise(machine.Problem{Name: machine.ProblemNoRoomForValues, Text: stuckText, Unready: true})
+	default:
+		n.Resolve(machine.ProblemNoRoomForValues)
 	}
 	n.wasApplierStuck = isStuck
+	if isStuck {
+		upMs := time.Since(n.began).Milliseconds()
+		n.applies.edit(func(queued []machine.ApplyItem) { n.applier.ExpireBatches(queued, upMs) })
+	}
 }
 
 // endReaders carries out Effects.EndReaders.

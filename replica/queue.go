@@ -41,6 +41,13 @@ func (q *queue[T]) isEmpty() bool {
 	return len(q.items) == 0
 }
 
+// edit lets the receiver change the items that it has not taken yet.
+func (q *queue[T]) edit(change func(items []T)) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	change(q.items)
+}
+
 // take returns all items. The slice is valid until the next take.
 func (q *queue[T]) take() []T {
 	q.mu.Lock()

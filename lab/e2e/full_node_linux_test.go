@@ -371,3 +371,35 @@ func TestLongCommandsWaitForTheCleaning(t *testing.T) {
 		})
 	}
 }
+
+// The limit of a command follows the disk of the leader.
+func TestAFollowerWithoutRoomAnswersAndRecovers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make nightly runs it")
+	}
+	c := newCluster(t, 3, "--command-timeout", "10s")
+	c.inCgroups(128, 128, 128)
+	c.onExt4(1024)
+	c.startAtHighestLevel(c.nodes...)
+	client := dialRedis(t, c.leader().Addr)
+	for range 300 {
+		must(t, client, append([]string{"RPUSH", "list"}, slices.Repeat([]string{strings.Repeat("e", 500)}, 1000)...)...)
+	}
+	short := c.nodes[(slices.Index(c.nodes, c.leader())+1)%3]
+	reader := dialRedis(t, short.Addr)
+	must(t, reader, "LLEN", "list")
+	must(t, reader, "SAVE")
+	free := short.fill(t, 20<<20)
+	_, _ = client.Call("EVAL", "for i = 1, 36000 do redis.call('LSET', 'list', i * 8 % 300000, 'x') end", "0")
+	if _, err := reader.Call("LLEN", "list"); resp.ErrorCode(err) != "CLUSTERDOWN" {
+		t.Fatalf("a read behind the entry: %v", err)
+	}
+	hasProblem := func() bool {
+		s, _ := short.status()
+		return s.Problems.Has("no_room_for_values")
+	}
+	c.await("the problem", hasProblem)
+	free()
+	c.awaitReady(short)
+	c.awaitEqualState()
+}

@@ -228,6 +228,7 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 			return err
 		}
 	}
+	a.next = nil
 	a.spillLater()
 	a.reportAccesses()
 	if moved {

@@ -122,7 +122,8 @@ func (m *Machine) Disk(report DiskReport) {
 // takeRoomBack frees what is kept for slow readers and followers, before writes suffer from it.
 func (m *Machine) takeRoomBack(a *DiskAccount) {
 	d := &m.disk
-	if a.HeldBytes > 0 && a.RoomBytes()+m.freeableBytes(a) < a.MinFreeBytes/2 {
+	isStuck := m.problems.Has(ProblemNoRoomForValues) // within an entry, no snapshot frees anything
+	if a.HeldBytes > 0 && (isStuck || a.RoomBytes()+m.freeableBytes(a) < a.MinFreeBytes/2) {
 		m.fx.EndReaders = true
 		d.ended.garbageBytes = math.MaxInt64 // the cleaning has left their files alone
 		d.freeingEndsMs = m.upMs() + freeingMs

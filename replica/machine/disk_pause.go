@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"redoubt/raft"
+	"redoubt/resp"
 )
 
 // A short entry can spill thousands of pages, and nobody can refuse an entry that is in the log. So the applier pauses
@@ -55,4 +56,46 @@ func (a *Applier) beginSnapshot(b BeginSnapshot) {
 	a.DropSnapshot()
 	a.snapshot = a.store.View()
 	a.hooks.Start(b.Run, b.Meta, a.snapshot)
+}
+
+// ProblemNoRoomForValues means that the applier waits, because neither the memory nor the disk takes its values.
+const ProblemNoRoomForValues = "no_room_for_values"
+
+// ExpireBatches answers the late batches that wait for the applier, also those in queued, the items of its next round.
+// Their entries stay. The goroutine of the applier may call it in the middle of an entry.
+func (a *Applier) ExpireBatches(queued []ApplyItem, upMs int64) {
+	for _, items := range [][]ApplyItem{a.paused, a.next, queued} {
+		for i, item := range items {
+			if expireItem(item, upMs) {
+				items[i] = Spill{} // a round may be going through the slice
+			}
+		}
+	}
+}
+
+func expireItem(item ApplyItem, upMs int64) (isDone bool) {
+	const why = "the disk of this node has no room for values"
+	notExecuted := resp.ClusterDown("Not ready: " + why)
+	expireRead := func(b *Batch) bool {
+		mayFail := b.deadlineMs > 0 && !isSettled(b.Commands) // see Machine.Submit
+		return mayFail && len(failLate([]*Batch{b}, upMs, notExecuted)) == 0
+	}
+	switch it := item.(type) {
+	case *ApplyEntry:
+		if it.Batch != nil && upMs >= it.Batch.deadlineMs {
+			it.Batch.uncertain(why)
+			it.Batch = nil
+		}
+	case *ConfirmedReads:
+		it.Batches = failLate(it.Batches, upMs, notExecuted)
+		return len(it.Batches) == 0
+	case LocalRead:
+		return expireRead(it.Batch)
+	case FetchedRead:
+		return expireRead(it.Batch)
+	case Prefetch: // its timeout begins after that
+		it.Batch.finish()
+		return true
+	}
+	return false
 }

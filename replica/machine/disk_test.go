@@ -131,3 +131,23 @@ func TestASnapshotPassesPausedEntries(t *testing.T) {
 		t.Errorf("after the pause: reply %q, snapshots %+v", read.Reply, begun)
 	}
 }
+
+func TestClientsOfAStuckApplierTimeOut(t *testing.T) {
+	n, lacksRoom := newAlone(t), true
+	n.applier.hooks.LacksRoom = func() bool { return lacksRoom }
+	write, read := batchOf("SET k 1"), batchOf("GET k")
+	for _, b := range []*Batch{write, read} {
+		n.Submit(b)
+		n.rest()
+	}
+	n.applier.ExpireBatches(nil, write.deadlineMs-1)
+	if write.Answered() || read.Answered() {
+		t.Fatalf("before the timeout: replies %q and %q", write.Reply, read.Reply)
+	}
+	n.applier.ExpireBatches(nil, read.deadlineMs)
+	if !write.unknown || read.refused == "" {
+		t.Fatalf("after the timeout: replies %q and %q", write.Reply, read.Reply)
+	}
+	lacksRoom = false
+	n.want("GET k", "$1\r\n1\r\n")
+}
