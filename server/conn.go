@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"redoubt/replica/machine"
+	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/netpoll"
 	"redoubt/server/stats"
@@ -23,7 +24,7 @@ type conn struct {
 
 	server  *Server
 	socket  netpoll.Conn
-	resume  func()   // ends a wait for a permit; nil outside an event loop
+	resume  func()   // ends a wait for a permit in an event loop
 	outbox  *outbox  // conn_write.go
 	buffers *Buffers // counts its memory, see conn_memory.go
 	shared
@@ -71,6 +72,7 @@ func newConn(s *Server, socket netpoll.Conn) *conn {
 	c.options, c.waitsSince = defaultOptions(), c.began
 	c.pipeline = pipeline{since: c.began, batch: machine.NewBatch(), lit: newLiterals()}
 	c.batch.Wake, c.batch.IsAbandoned = c.wake, c.isDead
+	c.permit, c.resume = &memory.Permit{}, func() {}
 	if waiter, ok := socket.(*netpoll.PolledConn); ok {
 		c.batch.Waiter, c.resume = waiter, waiter.Resume
 	}
@@ -182,9 +184,7 @@ func (c *conn) kill() {
 	c.kills.Do(func() {
 		close(c.dead)
 		c.socket.Close()
-		if c.resume != nil {
-			c.resume()
-		}
+		c.resume()
 	})
 }
 

@@ -20,31 +20,33 @@ const (
 	// inFlightCopies: a buffer grows to three times its content, and is then copied into an entry or a reply.
 	inFlightCopies = 4
 	// These are bytes of memory, with all copies.
-	smallRequestBytes = 4 << 10
-	longRequestBytes  = 1 << 20
-	reportBytes       = 2 << 20 // a guess, because the length is known only afterwards
-	minShortBytes     = 2 << 20 // the least capacity for short requests
+	smallRequestBytes  = 4 << 10
+	mediumRequestBytes = 192 << 10
+	longRequestBytes   = 1 << 20
+	reportBytes        = 2 << 20 // a guess, because the length is known only afterwards
+	minCapacityBytes   = 2 << 20 // the least capacity
 
-	shortLease = 500 * time.Millisecond
+	shortLease = 200 * time.Millisecond
 	longLease  = time.Second
 )
 
 // admission has a semaphore for each kind of work, so that quick work does not queue behind slow work.
 type admission struct {
-	short, long *memory.Semaphore // requests
-	changes     *memory.Semaphore // readers of the feed
-	reports     *memory.Semaphore // see row.report
+	short, medium, long *memory.Semaphore // requests, see semaphoreFor
+	changes             *memory.Semaphore // readers of the feed
+	reports             *memory.Semaphore // see row.report
 }
 
 func (s *Server) newAdmission() admission {
 	half := func() int64 {
 		if bytes := s.inFlightBytes(); bytes > 0 {
-			return max(bytes/2, minShortBytes)
+			return max(bytes/2, minCapacityBytes)
 		}
 		return 0
 	}
 	return admission{
 		short:   s.heap.NewSemaphore(shortLease, half),
+		medium:  s.heap.NewSemaphore(shortLease, half),
 		long:    s.heap.NewSemaphore(longLease, s.inFlightBytes),
 		changes: s.heap.NewSemaphore(longLease, half),
 		reports: s.heap.NewSemaphore(longLease, half),
@@ -57,10 +59,13 @@ func (s *Server) inFlightBytes() int64 {
 	return min(cmp.Or(own, least), cmp.Or(least, own))
 }
 
-// semaphoreFor returns where a permit must grow to so many bytes.
-func (a *admission) semaphoreFor(p *memory.Permit, bytes int) *memory.Semaphore {
-	if bytes >= longRequestBytes || p.IsOf(a.long) {
+// semaphoreFor returns where a permit must grow to so many bytes. Medium requests are still arriving, perhaps slowly.
+func (a *admission) semaphoreFor(p *memory.Permit, bytes int, isComplete bool) *memory.Semaphore {
+	switch {
+	case p.IsOf(a.long), bytes >= longRequestBytes:
 		return a.long
+	case p.IsOf(a.medium), bytes >= mediumRequestBytes && !isComplete:
+		return a.medium
 	}
 	return a.short
 }
@@ -72,31 +77,59 @@ func (c *conn) reserve(requestBytes, commands, arguments int) {
 		bytes += inFlightCopies * c.multi.memoryBytes()
 	}
 	if bytes > smallRequestBytes && c.isLoggedIn() && !c.phase.waits() {
-		c.acquire(&c.permit, c.server.admission.semaphoreFor(&c.permit, bytes), bytes)
+		c.raisePermit(bytes, commands > 0 && c.multi == nil)
 	}
 	if commands > 0 { // so the arguments have arrived
 		c.makeRoom(fsm.ArgumentBytes * arguments)
 	}
 }
 
+// raisePermit keeps the old permit while it waits at another semaphore, because it holds that memory meanwhile.
+func (c *conn) raisePermit(bytes int, isComplete bool) {
+	s := c.server.admission.semaphoreFor(c.permit, bytes, isComplete)
+	if c.permit.IsRequested() && !c.permit.IsOf(s) {
+		defer c.permit.Release()
+		c.permit = &memory.Permit{}
+	}
+	c.batch.QueuedMs += c.acquire(c.permit, s, bytes).Milliseconds()
+}
+
 // acquire returns when the connection has the permit, or is dead. Thousands may wait, so it needs no new goroutine.
-func (c *conn) acquire(p *memory.Permit, s *memory.Semaphore, bytes int) {
+func (c *conn) acquire(p *memory.Permit, s *memory.Semaphore, bytes int) (waited time.Duration) {
+	if p.Request(s, bytes, c.resume) {
+		return 0
+	}
+	began := time.Now()
 	if c.batch.Waiter == nil {
 		p.Acquire(s, bytes, c.dead)
-		return
 	}
-	for !p.Request(s, bytes, c.resume) && !c.isDead() {
+	for !c.isDead() && !p.Request(s, bytes, c.resume) {
 		c.batch.Waiter.Await()
 	}
+	return time.Since(began)
 }
 
 // endAdmission is called after a pipeline. A request that has begun keeps its permit, or it would hold its memory at
 // the end of the queue.
 func (c *conn) endAdmission(commands int) {
-	isTransaction := c.multi != nil && c.permit.IsOf(c.server.admission.long)
-	if !isTransaction && (commands < maxBatchCommands || c.guard.Buffered() == 0) {
-		c.permit.Release()
+	if c.multi == nil && (commands < maxBatchCommands || c.guard.Buffered() == 0) {
+		c.releasePermit()
 	}
+}
+
+// waitWithPermit is called when a wait begins. A pause is like a slow node. Other waits may need the very requests that
+// the permit would hold back.
+func (c *conn) waitWithPermit(p phase) {
+	if p == paused {
+		c.permit.SetBusy(true)
+		return
+	}
+	c.releasePermit()
+}
+
+func (c *conn) releasePermit() {
+	c.batch.QueuedMs = 0
+	c.permit.Release()
 }
 
 // awaitHeap returns when the heap has no shortage. An event loop rarely lets a connection get here during one.
@@ -133,7 +166,7 @@ func (s *Server) AdmitValue(p *memory.Permit, valueBytes int, canceled <-chan st
 	if bytes <= smallRequestBytes {
 		return
 	}
-	p.Acquire(s.admission.semaphoreFor(p, bytes), bytes, canceled)
+	p.Acquire(s.admission.semaphoreFor(p, bytes, false), bytes, canceled)
 	s.heap.Admit(bytes, canceled)
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"redoubt/internal/await"
 	"redoubt/replica"
@@ -143,4 +144,35 @@ func TestACrowdOfPipelinesWaitsAndSmallRequestsPass(t *testing.T) {
 	for _, w := range crowd {
 		w.exchange(t, nil, commands)
 	}
+}
+
+// Together, these requests are several times as long as the limit.
+func TestWritersInAPauseAreNotClosed(t *testing.T) {
+	t.Parallel()
+	in, request := start(t, withClientMemory(8<<20)), pipelineOf([]string{"SET", "k", strings.Repeat("v", 100_000)})
+	in.admission.medium.LeaseTime = await.Patience
+	dial(t, "tcp", in.addr).do(t, "CLIENT PAUSE 1000 WRITE")
+	var running sync.WaitGroup
+	for range 200 {
+		w := dial(t, "tcp", in.addr)
+		running.Go(func() {
+			_, _ = w.Write(request) // the read fails too
+			if _, err := w.readReply(nil); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	running.Wait()
+}
+
+func TestSlowSendersDoNotDelayShortRequests(t *testing.T) {
+	t.Parallel()
+	in := start(t, withClientMemory(8<<20))
+	in.admission.short.LeaseTime, in.admission.medium.LeaseTime = time.Hour, time.Hour
+	set := func(bytes int) []byte { return pipelineOf([]string{"SET", "k", strings.Repeat("v", bytes)}) }
+	for range 20 {
+		dial(t, "tcp", in.addr).exchange(t, set(200_000)[:8000], 0)
+	}
+	awaitStats(t, in, "the requests have begun", func(st stats.Clients) bool { return st.ClientMemoryBytes > 300_000 })
+	dial(t, "tcp", in.addr).exchange(t, set(20_000), 1)
 }

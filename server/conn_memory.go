@@ -199,7 +199,18 @@ func (s *Server) letGoOfMemory() {
 		s.closeClientsAbove(shareBytes)
 		return
 	}
-	if excess := len(s.connections()) - int(shareBytes/fsm.ConnectionBytes); excess >= closedPart {
+	excess := 0
+	for _, c := range s.connections() {
+		if c.tlsConn() != nil {
+			shareBytes -= tlsConnectionBytes
+		} else {
+			shareBytes -= fsm.ConnectionBytes
+		}
+		if shareBytes < 0 {
+			excess++
+		}
+	}
+	if excess >= closedPart {
 		s.closeConnections(excess/closedPart, metrics.RejectedMemory)
 	}
 }

@@ -21,9 +21,9 @@ import (
 type input struct {
 	guard         *resp.Guard
 	reader        *resp.Reader
-	framed        *values       // the limits that the guard uses; nil = those before AUTH
-	answeredBytes int64         // bytes of all earlier pipelines
-	permit        memory.Permit // conn_admission.go
+	framed        *values        // the limits that the guard uses; nil = those before AUTH
+	answeredBytes int64          // bytes of all earlier pipelines
+	permit        *memory.Permit // conn_admission.go
 }
 
 // readPipeline waits for commands. It returns none after it has given the buffers back, so that the connection can
@@ -187,6 +187,13 @@ func (s *Server) applyTimeout() {
 // Until its handshake has ended, a TLS connection has the limits of a connection that has not
 // authenticated. The client's certificate can name its user.
 
+const (
+	// recordBytes is the longest record of TLS. A connection keeps the buffer for its longest one.
+	recordBytes = 16 << 10
+	// tlsConnectionBytes is what fsm.ConnectionBytes is without TLS.
+	tlsConnectionBytes = 3 * recordBytes
+)
+
 // tlsConn returns the socket of a connection that needs a handshake, or nil.
 func (c *conn) tlsConn() *netpoll.BlockingConn {
 	if socket, ok := c.socket.(*netpoll.BlockingConn); ok && socket.NeedsHandshake() {
@@ -201,11 +208,15 @@ func (c *conn) handshake() bool {
 	if socket == nil {
 		return true
 	}
+	handshakeBytes, isOver := 0, false
 	name, err := socket.Handshake(c.waitsSince.Add(c.server.settings.load().AuthTimeout), func(bytes int) {
-		if bytes > smallHandshakeBytes {
+		handshakeBytes += bytes
+		if !isOver && handshakeBytes > smallHandshakeBytes {
 			c.noteLargeLogin()
 		}
+		c.server.heap.Admit(recordBytes, c.dead)
 	})
+	isOver = true
 	if err != nil {
 		c.handshakeFailed(err)
 		return false

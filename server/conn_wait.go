@@ -48,8 +48,8 @@ const (
 // beginWait enters a phase that waits.
 func (c *conn) beginWait(p phase) {
 	c.write()
-	c.permit.Release()
 	c.enter(p)
+	c.waitWithPermit(p)
 	c.beginIdle()
 	c.publish(nil)
 	if p.isBlocked() {
@@ -60,6 +60,7 @@ func (c *conn) beginWait(p phase) {
 // endWait ends this phase, and clears its signals. endedBy is noSignal if the wait has a result.
 func (c *conn) endWait(p phase, endedBy signal) {
 	c.enter(running)
+	c.permit.SetBusy(false)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.seen.phase, c.signal = c.phase, noSignal

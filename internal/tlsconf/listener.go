@@ -38,7 +38,8 @@ func (l *Listener) Accept() (net.Conn, error) {
 // before. Nothing can be written before the handshake.
 type Conn struct {
 	net.Conn // the socket
-	// Progress is optional. It gets the number of bytes that the handshake has read so far.
+	// Progress is optional. It gets the length of each read from the socket, before TLS allocates the buffer for the
+	// record. It may block. Set it before the handshake.
 	Progress func(bytes int)
 
 	listener *Listener
@@ -85,7 +86,6 @@ func (c *Conn) Handshake() error {
 		if err := t.Handshake(); err != nil {
 			return err
 		}
-		replay.progress = nil
 		c.stream.Store(&stream{Conn: t, socket: replay, tls: t})
 		return nil
 	}
@@ -105,8 +105,7 @@ type replay struct {
 	first  []byte
 	ending atomic.Int64 // nanoseconds that the last message may take; 0 = not closing
 
-	progress  func(bytes int) // set during the handshake
-	bytesRead int
+	progress func(bytes int) // see Conn.Progress
 
 	writing sync.Mutex        // TLS also writes while it reads
 	writer  NonblockingWriter // set during TryWrite
@@ -125,9 +124,8 @@ func (r *replay) SetWriteDeadline(t time.Time) error {
 func (r *replay) Read(b []byte) (int, error) {
 	if len(r.first) == 0 || len(b) == 0 {
 		n, err := r.Conn.Read(b)
-		if r.progress != nil {
-			r.bytesRead += n
-			r.progress(r.bytesRead)
+		if r.progress != nil && n > 0 {
+			r.progress(n)
 		}
 		return n, err
 	}

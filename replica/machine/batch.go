@@ -26,6 +26,8 @@ type Batch struct {
 	// MaxReplyBytes limits the replies of a batch without writes; 0 = fsm.MaxReplyBytes. Longer
 	// replies are cut.
 	MaxReplyBytes int
+	// QueuedMs is how long the commands have waited for memory. Without a leader, that counts for their timeout.
+	QueuedMs int64
 	// Wake is called when the client of a blocking command should send the command again, with its
 	// Wait.Since. If it gets a Served, it may use that reply instead. Wake must not block.
 	Wake func(*Served)

@@ -165,6 +165,11 @@ func (m *Machine) Submit(b *Batch) {
 		b.Fail(resp.ErrTooLongForNodes)
 		return
 	}
+	if leader, _ := m.Core.Leader(); leader == "" && b.QueuedMs > m.limits.TimeoutMs && !m.readsLocally(b) {
+		notExecuted, _ := m.timeoutTexts()
+		b.Fail(notExecuted) // or a long queue would get a few refusals for each timeout
+		return
+	}
 	if len(b.entry) > m.limits.LongEntryBytes {
 		m.submitLong(b)
 		return
@@ -173,13 +178,17 @@ func (m *Machine) Submit(b *Batch) {
 	m.start(b)
 }
 
+func (m *Machine) readsLocally(b *Batch) bool {
+	return b.entry == nil && (b.Reads == ReadsLocal || b.Reads == ReadsAsConfigured && m.limits.LocalReads)
+}
+
 // start begins the work on a batch, or begins it again.
 func (m *Machine) start(b *Batch) {
 	if m.Stale() {
 		b.Fail(resp.ErrClusterDown)
 		return
 	}
-	if b.entry == nil && (b.Reads == ReadsLocal || b.Reads == ReadsAsConfigured && m.limits.LocalReads) {
+	if m.readsLocally(b) {
 		m.readLocally(b)
 		return
 	}

@@ -180,3 +180,26 @@ func (n *alone) want(line, reply string) {
 		n.t.Errorf("%s replied %q, want %q", line, b.Reply, reply)
 	}
 }
+
+func TestTheWaitForMemoryCountsOnlyWithoutALeader(t *testing.T) {
+	for _, test := range []struct {
+		line                 string
+		queuedMs             int64
+		hasLeader, isRefused bool
+	}{
+		{"SET k v", 1001, false, true},
+		{"SET k v", 900, false, false},
+		{"SET k v", 9000, true, false},
+		{"GET k", 9000, false, false},
+	} {
+		m, b := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}}), batchOf(test.line)
+		if test.hasLeader {
+			hear(m, "n2", 1, raft.Message{Type: raft.MsgHeartbeat})
+		}
+		b.QueuedMs, b.Reads = test.queuedMs, ReadsLocal
+		m.Submit(b)
+		if b.Answered() != test.isRefused || b.unknown {
+			t.Errorf("%+v: the reply is %q", test, b.Reply)
+		}
+	}
+}

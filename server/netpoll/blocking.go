@@ -111,7 +111,7 @@ func (s *BlockingConn) NeedsHandshake() bool {
 }
 
 // Handshake makes the TLS handshake, and returns the name in the client's certificate, or "".
-// progress gets the number of bytes that were read so far. A handshake cannot continue after Wake.
+// For progress see tlsconf.Conn.Progress. A handshake cannot continue after Wake.
 func (s *BlockingConn) Handshake(until time.Time, progress func(bytes int)) (commonName string, err error) {
 	secured := s.Conn.(*tlsconf.Conn)
 	s.until, secured.Progress = until, progress
