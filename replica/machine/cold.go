@@ -22,6 +22,8 @@ const (
 	maxFetches = 3
 	// lookAheadItems is the number of items of a round whose values are fetched together.
 	lookAheadItems = 64
+	// maxLookAheadBytes limits the entries of LookAhead that wait for a busy applier. The windows of Raft do not.
+	maxLookAheadBytes = 2 << 20
 )
 
 // LookAhead begins to fetch the values for entries that are not committed yet.
@@ -49,7 +51,13 @@ func (m *Machine) lookAhead(w *raft.Write) {
 		origin, ok := fsm.EntryOrigin(e.Data)
 		return ok && origin.Boot != m.boot
 	}
-	if m.memory.hasColdValues && slices.ContainsFunc(w.Entries, isOfOtherNode) {
+	if !m.memory.hasColdValues || !slices.ContainsFunc(w.Entries, isOfOtherNode) {
+		return
+	}
+	for i := range w.Entries {
+		m.memory.lookAheadBytes += len(w.Entries[i].Data)
+	}
+	if m.memory.lookAheadBytes <= maxLookAheadBytes {
 		m.fx.Apply = append(m.fx.Apply, LookAhead{w.Entries})
 	}
 }

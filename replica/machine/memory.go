@@ -19,6 +19,7 @@ type memoryLimits struct {
 	rewrite        memoryLimit // for one command, see rewriteLimit
 	limitsRewrites bool
 	hasColdValues  bool
+	lookAheadBytes int // since the newest report of the applier
 	isFull         bool
 	evicts         bool // see fsm.Store.EvictsForDisks
 
@@ -44,6 +45,7 @@ func (l *memoryLimits) applied(a *Applied) {
 	l.data = memoryLimit{uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)}
 	l.pinned = memoryLimit{uint64(a.MaxPinnedBytes), uint64(a.PinnedBytes)}
 	l.hasColdValues, l.isFull = a.HasColdValues, a.Fullness.IsFull
+	l.lookAheadBytes = 0
 	l.evicts = a.EvictsForDisks
 	l.rewrite.inForce, l.limitsRewrites = uint64(a.MaxRewriteBytes), a.LimitsRewrites
 }
