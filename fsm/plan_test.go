@@ -233,8 +233,6 @@ func TestShortArgumentsOfBlockedClientsCount(t *testing.T) {
 		t.Errorf("they take %d bytes of %d", taken, q.store.waitersBound())
 	}
 }
-	}
-}
 
 func TestAPipelineEndsWhenItHasRewrittenItsShare(t *testing.T) {
 	batch := slices.Repeat(commandsOf("LSET list 0 x"), 2000)
