@@ -133,7 +133,11 @@ func isOptionWithValue(option []byte) bool {
 func (s *Store) HasMissed() bool { return s.space.HasMissing() }
 
 // DropKeys frees the memory of all keys, because a snapshot replaces the Store. Its views stay valid.
-func (s *Store) DropKeys() { s.space = s.space.Empty(s.secret) }
+func (s *Store) DropKeys() {
+	old := s.space
+	s.space = old.Empty(s.secret)
+	old.LetGo() // a view refers to it until EndView, which waits for the load
+}
 
 // FetchMissing begins to read what NoteBatch and NoteEntry have named, and what a read with ReadLimits.MayNotWait has
 // lacked. It returns nil if nothing is missing. Any goroutine may call wait.

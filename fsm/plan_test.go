@@ -250,3 +250,28 @@ func TestAPipelineEndsWhenItHasRewrittenItsShare(t *testing.T) {
 		}
 	}
 }
+
+// Views for the rest of a pipeline would take the room of the next one, and so on.
+func TestOnlyALongReadWithoutRoomGetsAView(t *testing.T) {
+	batch := slices.Repeat(commandsOf("GET k", "INCR n"), 100)
+	for valueBytes, getsView := range map[int]bool{3000: false, 2 << 20: true} {
+		s := newest(Config{MakeRoom: func(int, bool) bool { return false }})
+		executeWords(s, []string{"SET", "k", strings.Repeat("v", valueBytes)})
+		s.ApplyBatch(s.Index()+1, entryOf(2, 2, batch...), slices.Clone(batch), nil)
+		if s.HoldsViews() != getsView {
+			t.Errorf("values of %d bytes: %d views", valueBytes, s.settledViews)
+		}
+	}
+}
+
+func TestAViewThatHasLetGoKeepsNoDroppedKeys(t *testing.T) {
+	s := newest(Config{})
+	executeWords(s, []string{"EVAL", "for i = 1, 10000 do redis.call('set', i, ('v'):rep(900)) end", "0"})
+	view, before := s.View(), liveBytes()
+	s.DropKeys()
+	view.LetGo()
+	if freed := before - liveBytes(); freed < 8<<20 {
+		t.Errorf("%d bytes are free", freed)
+	}
+	s.EndView(view)
+}

@@ -19,6 +19,8 @@ type room struct {
 	unaskedBytes int
 	askedBytes   int64 // in this attempt
 	mayEnd       bool  // the attempt ends with noRoom if there is none
+	// neededBytes is what the attempt may still take in any case, because its end would need more.
+	neededBytes int
 }
 
 // noRoom is the panic that ends an attempt.
@@ -43,6 +45,7 @@ func (r *room) take(bytes int) {
 		return
 	}
 	r.unaskedBytes += bytes
+	r.neededBytes = max(0, r.neededBytes-bytes)
 	if r.unaskedBytes >= r.stepBytes {
 		r.ask()
 	}
@@ -56,7 +59,8 @@ func (r *room) ask() {
 	bytes := r.unaskedBytes
 	r.unaskedBytes = 0
 	r.askedBytes += int64(bytes)
-	if !r.makeRoom(bytes, !r.mayEnd) && r.mayEnd {
+	mayEnd := r.mayEnd && r.neededBytes == 0
+	if !r.makeRoom(bytes, !mayEnd) && mayEnd {
 		r.mayEnd = false
 		panic(noRoom{})
 	}

@@ -190,7 +190,9 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 				s.observer.beginOwn(&part[i])
 				dst = s.report(s.executeLogged(c, &logged, dst))
 			case settled == 0:
+				s.room.neededBytes = settledBytes * len(batch)
 				dst = s.readOwn(c, own, dst)
+				s.room.neededBytes = 0
 			}
 			if settled > 0 || !isWrite && s.reads.isUsedUp() {
 				s.settle(&part[i], dst[start:])
@@ -216,6 +218,9 @@ type Settled struct {
 	view    *Store // for a read
 	release func()
 }
+
+// settledBytes is about the memory of a Settled command: a view, or the pages that a write copies for it.
+const settledBytes = 8 << 10
 
 // HoldsViews reports whether a Settled read was not released yet. Its view keeps old data in memory.
 func (s *Store) HoldsViews() bool { return s.settledViews > 0 }

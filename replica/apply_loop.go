@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"redoubt/fsm"
@@ -13,6 +14,7 @@ import (
 
 // newApplier connects the applier with the other parts of the node.
 func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier {
+	var isLoading atomic.Bool
 	var a *machine.Applier
 	lastIndex, lastTerm := rec.Last()
 	n.fanout.isNew = func() bool { return a.Index() > lastIndex || a.Term() > lastTerm }
@@ -35,6 +37,8 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 			n.config.Latency(EventCommit, waited)
 		},
 		Load: func(m raft.SnapshotMeta) (*fsm.Store, error) {
+			isLoading.Store(true)
+			defer isLoading.Store(false)
 			began := time.Now()
 			s, err := LoadSnapshot(n.config.DataDir, n.config.values, m, n.config.Store)
 			took := time.Since(began)
@@ -59,6 +63,8 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 		LacksRoom:     func() bool { return n.lacksRoom(a) },
 		SnapshotIndex: n.newestSnapshot,
 		IsStopping:    func() bool { return isClosed(n.quit) },
+
+		LoadLacksMemory: func() bool { return isLoading.Load() && n.config.Heap.IsShort() },
 
 		Start:  n.startSnapshot,
 		Drop:   func() { close(n.dropped) },

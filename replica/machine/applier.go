@@ -79,6 +79,9 @@ type ApplierHooks struct {
 	SnapshotIndex func() uint64
 	// IsStopping reports whether the node stops. Long commands ask it often, in any goroutine. It may be nil.
 	IsStopping func() bool
+	// LoadLacksMemory reports whether Load needs the memory of the old state. Long reads hold that, and ask as they ask
+	// IsStopping. It may be nil.
+	LoadLacksMemory func() bool
 }
 
 // Applied describes the state after a round.

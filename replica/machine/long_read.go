@@ -134,6 +134,9 @@ func (a *Applier) pollOfRead(b *Batch, kill <-chan struct{}) func(inScript bool)
 		if a.hooks.IsStopping() || b.IsAbandoned != nil && b.IsAbandoned() {
 			panic(fsm.Interruption(resp.ErrStopping))
 		}
+		if a.hooks.LoadLacksMemory != nil && a.hooks.LoadLacksMemory() {
+			panic(fsm.Interruption(resp.ErrNoMemoryForRead))
+		}
 		if inScript && len(kill) > 0 {
 			<-kill
 			panic(fsm.Interruption(resp.ErrScriptKilled))

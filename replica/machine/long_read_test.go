@@ -173,3 +173,11 @@ func TestLongScriptsEndWhenNobodyWantsThem(t *testing.T) {
 		})
 	}
 }
+
+func TestALongReadEndsWhenALoadNeedsItsMemory(t *testing.T) {
+	l := newLanes(t)
+	script := l.begin("EVAL_RO while(1)do--[[]]end 0")
+	l.hooks.LoadLacksMemory = func() bool { return true }
+	l.round(l.beside[0]())
+	l.expect(script, "-OOM The node has no memory")
+}

@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,9 @@ type backpressure struct {
 	sockets        atomic.Int64
 	uncheckedBytes atomic.Int64
 	shortage       atomic.Pointer[chan struct{}] // nil: there is none
+
+	startsMu sync.Mutex
+	starts   []func() // see Go; the first one is being admitted
 }
 
 // AddSockets changes the number of open connections.
@@ -58,6 +62,9 @@ func (h *Heap) Shortage() (ended <-chan struct{}) {
 	return nil
 }
 
+// IsShort reports whether somebody waits for room, or has just done so in vain.
+func (h *Heap) IsShort() bool { return h.wantedBytes.Load() > 0 || h.isOverdrawn.Load() }
+
 // Admit waits until there is no shortage, or until canceled is closed. Then it calls Allocated. So the first callers
 // after a shortage can begin the next one, which holds the others back.
 func (h *Heap) Admit(bytes int, canceled <-chan struct{}) {
@@ -69,6 +76,36 @@ func (h *Heap) Admit(bytes int, canceled <-chan struct{}) {
 		}
 	}
 	h.Allocated(bytes)
+}
+
+// Go runs f in a new goroutine after Admit. It does not block, and f has no stack while it waits.
+func (h *Heap) Go(bytes int, f func()) {
+	h.startsMu.Lock()
+	defer h.startsMu.Unlock()
+	h.starts = append(h.starts, func() {
+		h.Admit(bytes, nil)
+		running := make(chan struct{})
+		go func() {
+			close(running)
+			f()
+		}()
+		<-running // or thousands would be admitted before the first has allocated
+	})
+	if len(h.starts) == 1 {
+		go h.startAll()
+	}
+}
+
+func (h *Heap) startAll() {
+	h.startsMu.Lock()
+	defer h.startsMu.Unlock()
+	for len(h.starts) > 0 {
+		start := h.starts[0]
+		h.startsMu.Unlock()
+		start()
+		h.startsMu.Lock()
+		h.starts[0], h.starts = nil, h.starts[1:]
+	}
 }
 
 func (h *Heap) beginShortage() {

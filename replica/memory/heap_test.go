@@ -231,3 +231,20 @@ func TestAShortageHoldsClientsBack(t *testing.T) {
 		})
 	}
 }
+
+func TestGoroutinesStartAfterAShortage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, began := newProcess(1000, 700), time.Now()
+		var all sync.WaitGroup
+		for range 100 {
+			all.Add(1)
+			p.Go(1000, func() {
+				defer all.Done()
+				if waited := time.Since(began); waited != maxWait {
+					t.Errorf("one starts after %v", waited)
+				}
+			})
+		}
+		all.Wait()
+	})
+}

@@ -149,8 +149,9 @@ func (s *Semaphore) endWait(p *Permit) {
 	p.wake()
 }
 
+// grantWaiters leaves them to a later tick during a shortage, because each would take new memory.
 func (s *Semaphore) grantWaiters() {
-	for s.waiters.Len() > 0 {
+	for s.waiters.Len() > 0 && s.heap.Shortage() == nil {
 		p := s.firstWaiter()
 		if !s.hasRoomFor(p) {
 			return
