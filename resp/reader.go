@@ -43,6 +43,9 @@ func NewReader(g *Guard) *Reader { return &Reader{guard: g} }
 // may read on.
 func (r *Reader) ReadPipeline(maxCommands, maxBytes int) ([][][]byte, error) {
 	r.long = nil
+	if bytes := r.guard.Buffered(); bytes > minBufferBytes { // it was read ahead, and its spans take memory too
+		r.guard.reserve(min(bytes, maxIdleBytes/2), 0, 0)
+	}
 	for {
 		err := r.collect(maxCommands, maxBytes)
 		if len(r.commands) > 0 {

@@ -142,7 +142,10 @@ func (c *conn) serveCommands() (rests bool) {
 		}
 		c.beginPiece(len(commands))
 		c.beginPipeline()
-		for _, args := range commands {
+		for i, args := range commands {
+			if !c.readmit(len(commands) - i) {
+				return false
+			}
 			c.dispatch(args)
 			if c.isClosing() {
 				break
@@ -171,6 +174,9 @@ func (c *conn) close() {
 	c.publishPhase()
 	c.endTracking()
 	c.unsubscribeAll()
+	if c.isDead() {
+		c.outbox.close() // its goroutine may wait for the memory of this connection
+	}
 	// A client in the middle of a pipeline begins to read only when it has sent everything.
 	for c.behind && c.outbox.isWriting() && c.socket.Discard(discardFor) {
 	}

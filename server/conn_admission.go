@@ -89,6 +89,7 @@ func (c *conn) raisePermit(bytes int, isComplete bool) {
 	s := c.server.admission.semaphoreFor(c.permit, bytes, isComplete)
 	if c.permit.IsRequested() && !c.permit.IsOf(s) {
 		defer c.permit.Release()
+		c.permit.SetBusy(c.permit.IsOf(c.server.admission.medium)) // short requests never wait for long ones
 		c.permit = &memory.Permit{}
 	}
 	c.batch.QueuedMs += c.acquire(c.permit, s, bytes).Milliseconds()
@@ -117,14 +118,15 @@ func (c *conn) endAdmission(commands int) {
 	}
 }
 
-// waitWithPermit is called when a wait begins. A pause is like a slow node. Other waits may need the very requests that
-// the permit would hold back.
-func (c *conn) waitWithPermit(p phase) {
-	if p == paused {
-		c.permit.SetBusy(true)
-		return
+// readmit is called between the commands of a pipeline. A connection waits without a permit, because others must go
+// on meanwhile. But a crowd whose waits end together must not continue all at once.
+func (c *conn) readmit(commands int) (isAlive bool) {
+	if !c.hasWaited {
+		return true
 	}
-	c.releasePermit()
+	c.hasWaited = false
+	c.reserve(0, commands, 0)
+	return !c.isDead()
 }
 
 func (c *conn) releasePermit() {

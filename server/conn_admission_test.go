@@ -146,23 +146,17 @@ func TestACrowdOfPipelinesWaitsAndSmallRequestsPass(t *testing.T) {
 	}
 }
 
-// Together, these requests are several times as long as the limit.
-func TestWritersInAPauseAreNotClosed(t *testing.T) {
+func TestPausedWritersDoNotDelayReaders(t *testing.T) {
 	t.Parallel()
-	in, request := start(t, withClientMemory(8<<20)), pipelineOf([]string{"SET", "k", strings.Repeat("v", 100_000)})
-	in.admission.medium.LeaseTime = await.Patience
-	dial(t, "tcp", in.addr).do(t, "CLIENT PAUSE 1000 WRITE")
-	var running sync.WaitGroup
-	for range 200 {
-		w := dial(t, "tcp", in.addr)
-		running.Go(func() {
-			_, _ = w.Write(request) // the read fails too
-			if _, err := w.readReply(nil); err != nil {
-				t.Error(err)
-			}
-		})
+	in, request := start(t, withClientMemory(8<<20)), pipelineOf([]string{"SET", "k", strings.Repeat("v", 20_000)})
+	in.admission.short.LeaseTime = time.Hour
+	reader := dial(t, "tcp", in.addr)
+	reader.do(t, "CLIENT PAUSE 3600000 WRITE")
+	for range 80 {
+		dial(t, "tcp", in.addr).exchange(t, request, 0)
 	}
-	running.Wait()
+	await.Until(t, "all writers are paused", func() bool { return in.stats.Blocked.Load() == 80 })
+	reader.exchange(t, bytes.Repeat(pipelineOf([]string{"GET", "k"}), 50), 50)
 }
 
 func TestSlowSendersDoNotDelayShortRequests(t *testing.T) {

@@ -24,6 +24,7 @@ type input struct {
 	framed        *values        // the limits that the guard uses; nil = those before AUTH
 	answeredBytes int64          // bytes of all earlier pipelines
 	permit        *memory.Permit // conn_admission.go
+	hasWaited     bool           // see readmit
 }
 
 // readPipeline waits for commands. It returns none after it has given the buffers back, so that the connection can

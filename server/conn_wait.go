@@ -49,7 +49,8 @@ const (
 func (c *conn) beginWait(p phase) {
 	c.write()
 	c.enter(p)
-	c.waitWithPermit(p)
+	c.releasePermit()
+	c.hasWaited = true
 	c.beginIdle()
 	c.publish(nil)
 	if p.isBlocked() {
@@ -60,7 +61,6 @@ func (c *conn) beginWait(p phase) {
 // endWait ends this phase, and clears its signals. endedBy is noSignal if the wait has a result.
 func (c *conn) endWait(p phase, endedBy signal) {
 	c.enter(running)
-	c.permit.SetBusy(false)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.seen.phase, c.signal = c.phase, noSignal

@@ -299,7 +299,7 @@ func (o *outbox) flushLocked(byOwner bool) {
 			o.wrote(n)
 		}
 		if n < len(chunk) {
-			go o.finish(bytes.Clone(chunk[n:min(n+maxWaitingCopyBytes, len(chunk))]))
+			o.finishLater(bytes.Clone(chunk[n:min(n+maxWaitingCopyBytes, len(chunk))]))
 			return
 		}
 	}
@@ -308,6 +308,15 @@ func (o *outbox) flushLocked(byOwner bool) {
 // maxWaitingCopyBytes limits the copy of the queue's first bytes with which a goroutine waits for the client.
 // Thousands may wait with the same bytes.
 const maxWaitingCopyBytes = 2 << 10
+
+// finishLater starts the goroutine. With TLS each subscriber needs one for each message, with a stack and a record.
+func (o *outbox) finishLater(chunk []byte) {
+	if o.conn.tlsConn() == nil {
+		go o.finish(chunk)
+		return
+	}
+	o.conn.server.heap.Go(2*recordBytes, func() { o.finish(chunk) })
+}
 
 // finish writes the first bytes of the queue, and then its rest. It waits for the client.
 func (o *outbox) finish(chunk []byte) {
