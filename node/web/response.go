@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"time"
@@ -16,7 +17,8 @@ func respond(w http.ResponseWriter, status int, contentType, text string) {
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
-	fmt.Fprintln(w, text)
+	io.WriteString(w, text) // fmt would keep a copy while the client reads
+	io.WriteString(w, "\n")
 }
 
 func writeJSON(w http.ResponseWriter, v any) {

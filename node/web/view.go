@@ -68,6 +68,7 @@ type view struct {
 	*keyRequest
 	store      *fsm.Store
 	shownBytes int
+	jsonBytes  int // the length of the same previews in JSON, about
 }
 
 // withView lets read fill a page from the current state, and returns the page as JSON.
@@ -82,12 +83,14 @@ func (s *Server) withView(
 	}
 	s.config.Server.Heap().Admit(pageBytes, displaced(r))
 	var failure any
+	v := &view{keyRequest: q}
 	b := machine.NewBatch()
 	b.Commands = []fsm.Command{q.command("TYPE")}
 	b.Commands[0].User = acl.Node
 	b.View = func(store *fsm.Store) {
 		defer func() { failure = recover() }() // in this goroutine, a panic would stop the node
-		p = read(&view{keyRequest: q, store: store})
+		v.store = store
+		p = read(v)
 	}
 	if refused := s.submit(w, r, q, b); refused != nil {
 		return "", refused
@@ -98,7 +101,27 @@ func (s *Server) withView(
 	if len(b.Reply) > 0 {
 		p = fromError(decode(b.Reply, 1)[0].Err())
 	}
-	return encoded(json.Marshal(page)), p
+	return s.encodePage(page, v.jsonBytes), p
+}
+
+// encodePage encodes one page at a time. Otherwise several would count on the same room.
+func (s *Server) encodePage(page any, jsonBytes int) string {
+	const copies = 7 // a buffer that grows by quarters, its copy, and the string
+	s.encoding.Lock()
+	defer s.encoding.Unlock()
+	s.config.Server.Heap().AwaitRoom(copies * jsonBytes)
+	return encoded(json.Marshal(page))
+}
+
+// escapedBytes estimates the length of a text in JSON.
+func escapedBytes(text string) int {
+	bytes := len(text)
+	for i := range len(text) {
+		if c := text[i]; c < ' ' || c == '<' || c == '>' || c == '&' {
+			bytes += len(`\u0000`) - 1
+		}
+	}
+	return bytes
 }
 
 // writePage sends a page. It counts as a client buffer.
@@ -176,6 +199,7 @@ func (v *view) preview(text string, maxBytes int) *preview {
 		end-- // half a character would make a text look binary
 	}
 	v.shownBytes += end
+	v.jsonBytes += escapedBytes(text[:end])
 	return &preview{Data: jsonText([]byte(text[:end])), Cut: end < len(text)}
 }
 

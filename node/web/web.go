@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -42,6 +43,7 @@ type Server struct {
 	openConns    atomic.Int64
 
 	views         chan struct{} // has an element for each request that reads a view
+	encoding      sync.Mutex    // see encodePage
 	changeReaders atomic.Int64
 	progressEvery time.Duration
 	// loopback: only this machine can connect to the listener.
