@@ -13,8 +13,8 @@ import (
 // memory and that of the other nodes. So a request needs a permit before it gets memory. While it waits, TCP holds its
 // bytes back. A small request needs none, so PING and GET pass a crowd of writers that wait for a slow disk.
 //
-// Permits limit what the node frees by its own work. conn_memory.go limits what only a client can free. Behind both
-// stands the measured heap: during a shortage no connection reads (replica/memory/backpressure.go).
+// Permits limit what the node frees by its own work. conn_memory.go limits what only a client can free.
+// If the heap still passes its limit, no connection reads (replica/memory/backpressure.go).
 
 const (
 	// inFlightCopies: a buffer grows to three times its content, and is then copied into an entry or a reply.
@@ -24,7 +24,7 @@ const (
 	mediumRequestBytes = 192 << 10
 	longRequestBytes   = 1 << 20
 	reportBytes        = 2 << 20 // a guess, because the length is known only afterwards
-	minCapacityBytes   = 2 << 20 // the least capacity
+	minCapacityBytes   = 2 << 20 // of each semaphore but that for long requests
 
 	shortLease = 200 * time.Millisecond
 	longLease  = time.Second
@@ -53,7 +53,7 @@ func (s *Server) newAdmission() admission {
 	}
 }
 
-// inFlightBytes considers the smallest member, because that gets all entries.
+// inFlightBytes follows the member with the least memory, because each member gets all entries.
 func (s *Server) inFlightBytes() int64 {
 	own, least := s.settings.load().clientMemoryBytes(), s.heap.LeastInFlightBytes()
 	return min(cmp.Or(own, least), cmp.Or(least, own))
