@@ -56,11 +56,16 @@ func (c *Core) Fetched(f Fetch, entries []Entry) {
 func (c *Core) takeCommitted() []Entry {
 	l := &c.log
 	upTo := min(l.commit, l.durable)
-	if upTo <= l.delivered || l.bytesBetween(l.applied, l.delivered) > l.maxBytes {
+	if upTo <= l.delivered || c.AwaitsApplier() {
 		return nil
 	}
 	entries := c.entriesAfter(l.delivered, c.cfg.ID, &c.own)
 	n := min(uint64(len(entries)), upTo-l.delivered)
 	l.delivered += n
 	return entries[:n:n]
+}
+
+// AwaitsApplier reports whether the core returns no more committed entries before the next call of Applied.
+func (c *Core) AwaitsApplier() bool {
+	return c.log.bytesBetween(c.log.applied, c.log.delivered) > c.log.maxBytes
 }

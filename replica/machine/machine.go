@@ -560,13 +560,14 @@ func (m *Machine) expire() {
 		m.waiting = failLate(m.waiting, m.expiredMs(), resp.ErrAwaitsRoom)
 	}
 	m.waiting = failLate(m.waiting, m.expiredMs(), notExecuted)
+	expiredMs := m.expiredMs() - m.snapshotGraceMs()
 	for _, seq := range sortedKeys(m.pending) {
-		if b := m.pending[seq]; m.expiredMs() >= b.deadlineMs {
+		if b := m.pending[seq]; expiredMs >= b.deadlineMs {
 			delete(m.pending, seq)
 			b.uncertain(unknown)
 		}
 	}
-	m.reads.expire(m.expiredMs(), notExecuted)
+	m.reads.expire(expiredMs, notExecuted)
 }
 
 // failLate refuses the batches whose timeout has ended at upMs, and returns the others.

@@ -17,16 +17,17 @@ const (
 
 // snapshotState has what the machine knows about snapshots.
 type snapshotState struct {
-	meta       raft.SnapshotMeta // the newest durable snapshot
-	madeMs     int64             // upMs of the newest attempt; negative if it was before this process began
-	run        uint64            // number of the newest attempt
-	askedIndex uint64            // for which it was begun; a paused applier takes an earlier state
-	running    bool
-	wanted     bool // a snapshot was requested
-	failed     bool // the newest attempt failed
-	bytesSince int  // bytes of the entries applied since the last snapshot began
-	writes     int  // applied entries with writes that no snapshot has
-	covered    int  // how many of them the running snapshot has
+	meta        raft.SnapshotMeta // the newest durable snapshot
+	madeMs      int64             // upMs of the newest attempt; negative if it was before this process began
+	run         uint64            // number of the newest attempt
+	askedIndex  uint64            // for which it was begun; a paused applier takes an earlier state
+	running     bool
+	wanted      bool  // a snapshot was requested
+	failed      bool  // the newest attempt failed
+	bytesSince  int   // bytes of the entries applied since the last snapshot began
+	writes      int   // applied entries with writes that no snapshot has
+	covered     int   // how many of them the running snapshot has
+	graceEndsMs int64 // see snapshotGraceMs
 	// receiving has the index of the snapshot that a follower receives or has received, until the
 	// follower has caught up.
 	receiving map[raft.NodeID]uint64
@@ -61,6 +62,25 @@ func (m *Machine) snapshotIfDue() {
 	s.askedIndex = m.handed
 	meta := raft.SnapshotMeta{Index: m.handed, Term: m.handedTerm, Config: m.Core.ConfigAt(m.handed)}
 	m.fx.Apply = append(m.fx.Apply, BeginSnapshot{meta, s.run})
+}
+
+// maxSnapshotGraceMs bounds the wait of a client if the snapshot hangs.
+const maxSnapshotGraceMs = 30_000
+
+// snapshotGraceMs returns how much longer than their timeout batches may wait now. While memory is short, the applier
+// waits for the running snapshot. Committed entries queue up then, and their clients must not be told -UNCERTAIN.
+func (m *Machine) snapshotGraceMs() int64 {
+	s := &m.snapshot
+	if leader, _ := m.Core.Leader(); leader == "" || m.diskHangs() || m.problems.Has(ProblemNoRoomForValues) {
+		return 0
+	}
+	if s.running && m.Core.AwaitsApplier() {
+		s.graceEndsMs = m.upMs() + m.limits.TimeoutMs // the queue needs some time after the snapshot
+	}
+	if m.upMs() >= s.graceEndsMs {
+		return 0
+	}
+	return maxSnapshotGraceMs
 }
 
 // sendSnapshots starts to send the newest snapshot to followers.

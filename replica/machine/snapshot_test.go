@@ -2,6 +2,7 @@ package machine
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -149,5 +150,46 @@ func TestAgeOfASnapshotIgnoresTheWallClock(t *testing.T) {
 	m.UpMicros += 1_000_000
 	if meta, _ := snapshotIn(rest(m.Machine)); meta == nil {
 		t.Error("a second made no snapshot due")
+	}
+}
+
+func TestBatchesOutwaitAnApplierThatASnapshotSlowsDown(t *testing.T) {
+	for name, test := range map[string]struct {
+		hasSnapshot, isStuck bool
+		waitMs               int64
+		isServed             bool
+	}{
+		"during a snapshot":  {hasSnapshot: true, waitMs: 20_000, isServed: true},
+		"not without end":    {hasSnapshot: true, waitMs: 40_000},
+		"not on a full disk": {hasSnapshot: true, isStuck: true, waitMs: 2000},
+		"not at other times": {waitMs: 2000},
+	} {
+		m := newAlone(t)
+		m.snapshot.running = test.hasSnapshot
+		if test.isStuck {
+			m.Raise(Problem{Name: ProblemNoRoomForValues})
+		}
+		var batches []*Batch
+		var queued []ApplyItem
+		long := slices.Repeat([]string{"SET k " + strings.Repeat("x", 50<<10)}, 30)
+		for _, line := range append(long, "SET k v", "GET k") { // the applier gets only the first MB
+			batches = append(batches, batchOf(line))
+			m.Submit(batches[len(batches)-1])
+			queued = append(queued, rest(m.Machine).Apply...)
+		}
+		for ms := int64(0); ms < test.waitMs+500; ms += 50 {
+			m.snapshot.running = test.hasSnapshot && ms < test.waitMs
+			m.UpMicros += 50_000
+			m.Tick()
+		}
+		if err := m.applier.Round(queued); err != nil {
+			t.Fatal(err)
+		}
+		m.rest()
+		for _, b := range batches[len(long):] {
+			if !b.Answered() || (b.Reply[0] != '-') != test.isServed {
+				t.Errorf("%s: the reply is %q", name, b.Reply)
+			}
+		}
 	}
 }
