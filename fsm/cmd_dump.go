@@ -7,7 +7,6 @@ import (
 
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
-	"redoubt/fsm/script"
 	"redoubt/resp"
 )
 
@@ -51,7 +50,8 @@ func (c *call) dumpValue(w *rdb.Writer, r *keyspace.Record) {
 		items := c.store.space.Items(r)
 		c.dumpStream(w, streamOf(&items))
 	default:
-		c.dumpItems(w, r)
+		items := c.store.space.Items(r)
+		c.dumpItems(w, r.Kind, &items, items.Len(), items.SoonestMs())
 	}
 }
 
@@ -64,16 +64,19 @@ func (c *call) outcomeValue(key []byte, r *keyspace.Record) {
 	})
 }
 
-func (c *call) dumpItems(w *rdb.Writer, r *keyspace.Record) {
-	items := c.store.space.Items(r)
-	isExpiring := items.SoonestMs() != math.MaxInt64
+// dumpItems writes the n items that do not expire before soonestMs.
+func (c *call) dumpItems(w *rdb.Writer, kind keyspace.Kind, items *keyspace.Items, n int, soonestMs int64) {
+	isExpiring := soonestMs != math.MaxInt64
 	if isExpiring {
-		w.ExpiringHash(items.Len(), c.store.dateOf(items.SoonestMs()))
+		w.ExpiringHash(n, c.store.dateOf(soonestMs))
 	} else {
-		w.Collection(r.Kind, items.Len())
+		w.Collection(kind, n)
 	}
 	items.Between(0, items.Len(), func(item *keyspace.Record) bool {
-		switch r.Kind {
+		if item.Expired(soonestMs) {
+			return true
+		}
+		switch kind {
 		case keyspace.List:
 			w.Text(item.Bytes())
 		case keyspace.Set:
@@ -96,25 +99,17 @@ func (c *call) dumpItems(w *rdb.Writer, r *keyspace.Record) {
 
 func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 	const itemBytes = 48 // about the size of a consumer or a pending entry
-	out := rdb.Stream{
-		Entries: uint64(s.entries), Added: s.added,
-		Last: rdb.StreamID(s.last), Deleted: rdb.StreamID(s.deleted),
-	}
+	out := s.rdbHead()
 	for _, g := range c.groups(s) {
-		group := rdb.Group{Name: g.name, Last: rdb.StreamID(g.last), Read: g.read}
+		group := g.rdbHead()
 		positions := map[string]int{}
 		g.consumers(func(who consumer) {
 			c.countMemory(itemBytes + len(who.name))
 			positions[string(who.name)] = len(group.Consumers)
-			group.Consumers = append(group.Consumers, rdb.Consumer{
-				Name: who.name, SeenMs: c.store.dateOf(who.seenMs), ActiveMs: unlessNever(who.activeMs, c.store.dateOf),
-			})
+			group.Consumers = append(group.Consumers, c.rdbConsumer(who))
 		})
 		g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
-			group.Pending = collect(c, group.Pending, rdb.Pending{
-				ID: rdb.StreamID(p.id), Consumer: positions[string(p.consumer)],
-				DeliveredMs: c.store.dateOf(p.deliveredMs), Deliveries: p.deliveries,
-			})
+			group.Pending = collect(c, group.Pending, c.rdbPending(p, positions[string(p.consumer)]))
 			c.count(1)
 			c.countMemory(itemBytes)
 			return true
@@ -122,6 +117,27 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 		out.Groups = append(out.Groups, group)
 	}
 	w.Stream(&out, c.entriesOf(s))
+}
+
+func (s *stream) rdbHead() rdb.Stream {
+	return rdb.Stream{
+		Entries: uint64(s.entries), Added: s.added, Last: rdb.StreamID(s.last), Deleted: rdb.StreamID(s.deleted),
+	}
+}
+
+func (g *streamGroup) rdbHead() rdb.Group {
+	return rdb.Group{Name: g.name, Last: rdb.StreamID(g.last), Read: g.read}
+}
+
+func (c *call) rdbConsumer(who consumer) rdb.Consumer {
+	dateOf := c.store.dateOf
+	return rdb.Consumer{Name: who.name, SeenMs: dateOf(who.seenMs), ActiveMs: unlessNever(who.activeMs, dateOf)}
+}
+
+func (c *call) rdbPending(p pendingEntry, consumer int) rdb.Pending {
+	return rdb.Pending{
+		ID: rdb.StreamID(p.id), Consumer: consumer, DeliveredMs: c.store.dateOf(p.deliveredMs), Deliveries: p.deliveries,
+	}
 }
 
 // entriesOf iterates over all entries.
@@ -280,67 +296,4 @@ func (c *call) restoreGroup(s *stream, in *rdb.Group) {
 		consumer := in.Consumers[p.Consumer].Name
 		g.setPending(pendingEntry{streamID(p.ID), consumer, c.store.logTime(p.DeliveredMs), p.Deliveries})
 	}
-}
-
-// PositionInfo is the name of a field in an RDB file. Its value is the last log entry that the file
-// contains. The file lacks the changes after it.
-const PositionInfo = "redoubt-position"
-
-// HistoryInfo is the name of the field with the history id, see Store.History. The position is valid
-// only in this history.
-const HistoryInfo = "redoubt-history"
-
-// RDBOptions describe an RDB file. The zero value is a file with all data, which Redis 7.0 can load.
-type RDBOptions struct {
-	OnlyFunctions bool
-	// Dialect counts only if its servers have what the state needs. No data are left out for it.
-	Dialect rdb.Dialect
-}
-
-// WriteRDB writes the state as an RDB file, which contains the function libraries and the keys. It passes the file to
-// send in pieces. WriteRDB returns the first error of send, or ErrDamaged. Then the file lacks its end, so no reader
-// accepts it. Use a View if entries are applied at the same time.
-func (s *Store) WriteRDB(o RDBOptions, send func(piece []byte) error) error {
-	if o.Dialect == rdb.Redis6 && s.code.Len(libraryCode) > 0 {
-		o.Dialect = rdb.Redis7
-	}
-	w := rdb.NewFileWriter(o.Dialect, send)
-	w.Info("redis-ver", script.RedisVersion)
-	w.Info("redis-bits", "64")
-	w.Info("ctime", strconv.FormatInt(s.Date()/1000, 10))
-	w.Info(PositionInfo, strconv.FormatUint(s.index, 10))
-	w.Info(HistoryInfo, s.History())
-	s.eachCode(libraryCode, func(r *keyspace.Record) { w.Library(r.Bytes()) })
-	if err := s.code.Verify(libraryCode, nil); err != nil {
-		return err
-	}
-	for db := 0; db < s.space.Databases() && !o.OnlyFunctions; db++ {
-		if err := s.writeDatabase(w, db); err != nil {
-			return err
-		}
-	}
-	return w.End()
-}
-
-func (s *Store) writeDatabase(w *rdb.Writer, db int) error {
-	if s.space.Len(db) == 0 {
-		return nil
-	}
-	expiring, _ := s.space.Expires(db)
-	w.Database(db, s.space.Len(db), expiring)
-	c := call{store: &s.executor, db: db, now: s.now}
-	return s.space.Verify(db, func(r *keyspace.Record) bool {
-		if r.Expired(s.expiryCutoff()) {
-			return true
-		}
-		live := *r
-		if c.hasExpiredFields(r) {
-			live = c.withoutExpired(r)
-		}
-		if live.Exists() {
-			w.Key(live.Key, s.dateOf(live.ExpireAt))
-			c.dumpValue(w, &live)
-		}
-		return w.Err() == nil
-	})
 }

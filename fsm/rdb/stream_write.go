@@ -18,47 +18,83 @@ func appendID(dst []byte, id StreamID) []byte {
 // blockEntries is Redis's default number of entries in a block.
 const blockEntries = 100
 
+// fileBlockBytes ends a block of a file early, because it is built in memory. The bytes of a payload must not change.
+const fileBlockBytes = 256 << 10
+
 // Stream writes a stream. entries must have s.Entries entries, ordered by ID. The fields of each
 // alternate between names and values.
 //
 // A payload has the form of Redis 7.2 if Consumer.ActiveMs needs that. A file loses these times.
 func (w *Writer) Stream(s *Stream, entries iter.Seq2[StreamID, [][]byte]) {
-	form := byte(formStream2)
+	w.BeginStream(s, entries, len(s.Groups))
+	for i := range s.Groups {
+		w.group(&s.Groups[i])
+	}
+}
+
+// BeginStream is Stream for a caller that writes the groups itself, with BeginGroup.
+func (w *Writer) BeginStream(s *Stream, entries iter.Seq2[StreamID, [][]byte], groups int) {
+	w.streamForm = formStream2
 	if w.dialect == Redis6 {
-		form = formStream
+		w.streamForm = formStream
 	} else if !w.dropsActive && s.hasActiveTimes() {
-		form, w.version = formStream3, activeTimeVersion
+		w.streamForm, w.version = formStream3, activeTimeVersion
 	}
-	w.form(form)
-	w.number((s.Entries + blockEntries - 1) / blockEntries)
-	var first StreamID
-	var block streamBlock
-	left := s.Entries
-	for id, fields := range entries {
-		if left == s.Entries {
-			first = id
-		}
-		if len(block.b) == 0 {
-			block.begin(id, int64(min(left, blockEntries)), fields)
-		}
-		block.entry(id, fields)
-		left--
-		if left == 0 || (s.Entries-left)%blockEntries == 0 {
-			w.Text(appendID(nil, block.first))
-			w.Text(block.end())
-			block = streamBlock{}
-		}
-	}
+	w.form(w.streamForm)
+	first := w.blocks(s.Entries, entries)
 	w.number(s.Entries)
 	w.id(s.Last)
-	if form != formStream {
+	if w.streamForm != formStream {
 		w.id(first)
 		w.id(s.Deleted)
 		w.number(s.Added)
 	}
-	w.number(uint64(len(s.Groups)))
-	for i := range s.Groups {
-		w.group(&s.Groups[i], form)
+	w.number(uint64(groups))
+}
+
+// blocks writes n entries, and returns the ID of the first. For a file it goes through them twice.
+func (w *Writer) blocks(n uint64, entries iter.Seq2[StreamID, [][]byte]) (first StreamID) {
+	count, maxBytes := (n+blockEntries-1)/blockEntries, math.MaxInt
+	if w.file != nil {
+		count, maxBytes = 0, fileBlockBytes
+		for range blocksOf(entries, maxBytes) {
+			count++
+		}
+	}
+	w.number(count)
+	isFirst := true
+	for block := range blocksOf(entries, maxBytes) {
+		if isFirst {
+			first, isFirst = block.first, false
+		}
+		w.Text(appendID(nil, block.first))
+		w.Text(block.end())
+		if w.Err() != nil {
+			break
+		}
+	}
+	return first
+}
+
+func blocksOf(entries iter.Seq2[StreamID, [][]byte], maxBytes int) iter.Seq[*streamBlock] {
+	return func(yield func(*streamBlock) bool) {
+		var block streamBlock
+		for id, fields := range entries {
+			if len(block.b) == 0 {
+				block.begin(id, fields)
+			}
+			block.entry(id, fields)
+			if block.b[countOffset] < blockEntries && len(block.b) < maxBytes {
+				continue
+			}
+			if !yield(&block) {
+				return
+			}
+			block = streamBlock{}
+		}
+		if len(block.b) > 0 {
+			yield(&block)
+		}
 	}
 }
 
@@ -73,33 +109,54 @@ func (w *Writer) id(id StreamID) {
 	w.number(id.Seq)
 }
 
-func (w *Writer) group(g *Group, form byte) {
-	w.Text(g.Name)
-	w.id(g.Last)
-	if form != formStream {
-		w.number(uint64(g.Read))
-	}
-	w.number(uint64(len(g.Pending)))
+func (w *Writer) group(g *Group) {
+	w.BeginGroup(g, len(g.Pending))
 	owned := make([][]StreamID, len(g.Consumers))
 	for _, p := range g.Pending {
-		w.append(appendID(nil, p.ID))
-		w.uint64(uint64(p.DeliveredMs))
-		w.number(p.Deliveries)
+		w.Pending(p)
 		owned[p.Consumer] = append(owned[p.Consumer], p.ID)
 	}
-	w.number(uint64(len(g.Consumers)))
+	w.BeginConsumers(len(g.Consumers))
 	for i, consumer := range g.Consumers {
-		w.Text(consumer.Name)
-		w.uint64(uint64(consumer.SeenMs))
-		if form == formStream3 {
-			w.uint64(uint64(consumer.ActiveMs))
-		}
-		w.number(uint64(len(owned[i])))
+		w.BeginConsumer(consumer, len(owned[i]))
 		for _, id := range owned[i] {
-			w.append(appendID(nil, id))
+			w.Owned(id)
 		}
 	}
 }
+
+// BeginGroup writes a group without its lists. So many calls of Pending follow, and then BeginConsumers.
+func (w *Writer) BeginGroup(g *Group, pending int) {
+	w.Text(g.Name)
+	w.id(g.Last)
+	if w.streamForm != formStream {
+		w.number(uint64(g.Read))
+	}
+	w.number(uint64(pending))
+}
+
+// Pending writes a pending entry without its consumer.
+func (w *Writer) Pending(p Pending) {
+	w.append(appendID(nil, p.ID))
+	w.uint64(uint64(p.DeliveredMs))
+	w.number(p.Deliveries)
+}
+
+// BeginConsumers says how many calls of BeginConsumer follow.
+func (w *Writer) BeginConsumers(n int) { w.number(uint64(n)) }
+
+// BeginConsumer writes a consumer. So many calls of Owned follow.
+func (w *Writer) BeginConsumer(c Consumer, owned int) {
+	w.Text(c.Name)
+	w.uint64(uint64(c.SeenMs))
+	if w.streamForm == formStream3 {
+		w.uint64(uint64(c.ActiveMs))
+	}
+	w.number(uint64(owned))
+}
+
+// Owned writes the ID of a pending entry of the consumer.
+func (w *Writer) Owned(id StreamID) { w.append(appendID(nil, id)) }
 
 // streamBlock builds a listpack of entries.
 type streamBlock struct {
@@ -108,12 +165,15 @@ type streamBlock struct {
 	names [][]byte // of the fields of the first entry
 }
 
-func (b *streamBlock) begin(first StreamID, entries int64, fields [][]byte) {
+// countOffset is where a block has the number of its entries. That fits into one byte.
+const countOffset = listpackHeadBytes
+
+func (b *streamBlock) begin(first StreamID, fields [][]byte) {
 	b.first = first
 	for i := 0; i < len(fields); i += 2 {
 		b.names = append(b.names, fields[i])
 	}
-	b.number(entries)
+	b.number(0) // see countOffset
 	b.number(0) // number of deleted entries
 	b.number(int64(len(b.names)))
 	for _, name := range b.names {
@@ -123,6 +183,7 @@ func (b *streamBlock) begin(first StreamID, entries int64, fields [][]byte) {
 }
 
 func (b *streamBlock) entry(id StreamID, fields [][]byte) {
+	b.b[countOffset]++
 	flags, before := int64(0), b.items
 	if b.hasNames(fields) {
 		flags = entrySameFields

@@ -20,6 +20,7 @@ type Writer struct {
 	file     *output
 	dialect  Dialect
 
+	streamForm  byte // of the current stream
 	dropsActive bool // Consumer.ActiveMs is not written, so that Redis 7.0 can read streams
 }
 

@@ -1,0 +1,119 @@
+package fsm
+
+import (
+	"cmp"
+	"math"
+	"strconv"
+
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/rdb"
+	"redoubt/fsm/script"
+)
+
+// An export has no limit for its memory, as DUMP has, and one value may be larger than the memory. So it collects
+// nothing: it counts first where the format needs a number, and then writes item by item.
+
+// PositionInfo is the name of a field in an RDB file. Its value is the last log entry that the file
+// contains. The file lacks the changes after it.
+const PositionInfo = "redoubt-position"
+
+// HistoryInfo is the name of the field with the history id, see Store.History. The position is valid
+// only in this history.
+const HistoryInfo = "redoubt-history"
+
+// RDBOptions describe an RDB file. The zero value is a file with all data, which Redis 7.0 can load.
+type RDBOptions struct {
+	OnlyFunctions bool
+	// Dialect counts only if its servers have what the state needs. No data are left out for it.
+	Dialect rdb.Dialect
+}
+
+// WriteRDB writes the state as an RDB file, which contains the function libraries and the keys. It passes the file to
+// send in pieces. WriteRDB returns the first error of send, or ErrDamaged. Then the file lacks its end, so no reader
+// accepts it. Use a View if entries are applied at the same time.
+func (s *Store) WriteRDB(o RDBOptions, send func(piece []byte) error) error {
+	if o.Dialect == rdb.Redis6 && s.code.Len(libraryCode) > 0 {
+		o.Dialect = rdb.Redis7
+	}
+	w := rdb.NewFileWriter(o.Dialect, send)
+	w.Info("redis-ver", script.RedisVersion)
+	w.Info("redis-bits", "64")
+	w.Info("ctime", strconv.FormatInt(s.Date()/1000, 10))
+	w.Info(PositionInfo, strconv.FormatUint(s.index, 10))
+	w.Info(HistoryInfo, s.History())
+	s.eachCode(libraryCode, func(r *keyspace.Record) { w.Library(r.Bytes()) })
+	if err := s.code.Verify(libraryCode, nil); err != nil {
+		return err
+	}
+	for db := 0; db < s.space.Databases() && !o.OnlyFunctions; db++ {
+		if err := s.writeDatabase(w, db); err != nil {
+			return err
+		}
+	}
+	return w.End()
+}
+
+func (s *Store) writeDatabase(w *rdb.Writer, db int) error {
+	if s.space.Len(db) == 0 {
+		return nil
+	}
+	expiring, _ := s.space.Expires(db)
+	w.Database(db, s.space.Len(db), expiring)
+	c := call{store: &s.executor, db: db, now: s.now}
+	return s.space.Verify(db, func(r *keyspace.Record) bool {
+		switch {
+		case r.Expired(s.expiryCutoff()):
+		case r.Kind == keyspace.Hash:
+			c.exportHash(w, r)
+		case r.Kind == keyspace.Stream:
+			w.Key(r.Key, s.dateOf(r.ExpireAt))
+			c.exportStream(w, streamOf(new(s.space.Items(r))))
+		default:
+			w.Key(r.Key, s.dateOf(r.ExpireAt))
+			c.dumpValue(w, r)
+		}
+		return w.Err() == nil
+	})
+}
+
+// exportHash leaves out the fields that have expired, and the key if these are all.
+func (c *call) exportHash(w *rdb.Writer, r *keyspace.Record) {
+	items := c.store.space.Items(r)
+	live, soonestMs := items.Len(), items.SoonestMs()
+	if c.hasExpiredFields(r) {
+		live, soonestMs = 0, math.MaxInt64
+		items.Between(0, items.Len(), func(field *keyspace.Record) bool {
+			if !field.Expired(c.store.expiryCutoff()) {
+				live++
+				soonestMs = min(soonestMs, cmp.Or(field.ExpireAt, math.MaxInt64))
+			}
+			return true
+		})
+	}
+	if live > 0 {
+		w.Key(r.Key, c.store.dateOf(r.ExpireAt))
+		c.dumpItems(w, r.Kind, &items, live, soonestMs)
+	}
+}
+
+func (c *call) exportStream(w *rdb.Writer, s *stream) {
+	from, to := s.span([]byte{tagGroup})
+	w.BeginStream(new(s.rdbHead()), c.entriesOf(s), to-from)
+	for i := from; i < to && w.Err() == nil; i++ {
+		g, _ := s.group(s.items.At(i).Key[1:])
+		w.BeginGroup(new(g.rdbHead()), s.countOf(g.pendingKey()))
+		g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
+			w.Pending(c.rdbPending(p, 0))
+			return w.Err() == nil
+		})
+		w.BeginConsumers(s.countOf(g.consumersKey()))
+		g.consumers(func(who consumer) {
+			first, end := s.span(g.ownedKey(who.name))
+			w.BeginConsumer(c.rdbConsumer(who), end-first)
+			s.items.Between(first, end, func(owned *keyspace.Record) bool {
+				w.Owned(rdb.StreamID(idOf(owned)))
+				return w.Err() == nil
+			})
+		})
+	}
+}

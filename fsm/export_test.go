@@ -1,0 +1,41 @@
+package fsm
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestAnExportNeedsNoMemoryForAValue(t *testing.T) {
+	const (
+		withGroup  = "redis.pcall('xgroup','create',k,'g',0,'mkstream') "
+		boundBytes = 2 << 20
+	)
+	shapes := append(slices.Clone(coldShapes), []coldShape{
+		{name: "pending entries", keys: 1, items: 60_000, fill: strings.Replace(addEntry, "v(200)", "1", 1)},
+		{name: "consumers", keys: 1, items: 30_000, fill: withGroup + "r('xgroup','createconsumer',k,'g',v(200))"},
+		{name: "groups", keys: 1, items: 30_000, fill: "r('xgroup','create',k,v(200),0,'mkstream')"},
+		{name: "long entries", keys: 1, items: 100, fill: "r('xadd',k,i,'f',v(100000))"},
+		{name: "expired fields", keys: 1, items: 30_000, fill: "r('hsetex',k,'ex',1+i%2*999,'fields',1,i,v(400))"},
+	}...)
+	values := &watchedValues{t: t, valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 64<<20)}}
+	for _, sh := range shapes {
+		values.all = values.all[:0]
+		config := Config{Values: values, Budget: smallBudget}
+		s, err := RestoreThin(bytes.NewReader(sh.thinImage(t, config)), config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.now += 5000
+		grownBytes, _ := values.watch(s, func() {
+			err = s.View().WriteRDB(RDBOptions{}, func([]byte) error {
+				values.measure()
+				return nil
+			})
+		})
+		if err != nil || grownBytes > boundBytes {
+			t.Errorf("%s: the heap grows by %d KB: %v", sh.name, grownBytes>>10, err)
+		}
+	}
+}
