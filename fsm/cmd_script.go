@@ -250,7 +250,10 @@ func (h *scriptHost) resolve(args [][]byte) (spec *command.Spec, errText string)
 	return spec, ""
 }
 
-func (h *scriptHost) hasChanged() bool { return h.call.store.space.Changes() != h.changesBefore }
+func (h *scriptHost) hasChanged() bool {
+	space := h.call.store.space
+	return space.Changes() != h.changesBefore || h.call.level() >= levelFlushIsAChange && space.Bytes() != h.bytesBefore
+}
 
 // scriptsMayCall reports whether resolve and answer accept the command.
 func scriptsMayCall(s *command.Spec) bool {

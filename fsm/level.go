@@ -43,6 +43,7 @@ const (
 	levelRefusalNamesLimit  = 5 // OOM says if the limit for pinned data has caused it
 	levelNewerPayloads      = 5 // RESTORE takes payloads of any version
 	levelScriptsOnFullDisk  = 5 // see ForFullDisk
+	levelFlushIsAChange     = 5 // a script that has flushed a full database may write
 	levelLessIsPinned       = 5 // see keyspace.Space.PinLess
 	levelMemoryPlan         = 5 // the limits of commands follow from a MemoryPlan
 	// The gate acl.LevelEndsRequirePass is in the package that uses it.

@@ -421,3 +421,36 @@ func TestAChangeOfAllKeysNeedsNoSecondCopy(t *testing.T) {
 		}
 	}
 }
+
+// A full node takes deletions, so they must not bring much into the memory.
+func TestDeletionsRaiseThePinnedBytesLittle(t *testing.T) {
+	for _, lines := range []string{
+		"HSET key f V,HSET key g W,HDEL key g",
+		"HSETEX key EX 99 FIELDS 1 f V,HSET key g W,HDEL key g",
+		"SADD key V W,SREM key W",
+		"RPUSH key V W,RPOP key",
+		"ZADD key 1 V 2 W,ZPOPMAX key",
+		"XADD key 1 f V,XADD key 2 f W,XDEL key 2",
+	} {
+		for length := 1; length < 3000; length += 1 + length/16 {
+			texts := strings.NewReplacer(" V", " "+strings.Repeat("v", length), " W", " "+strings.Repeat("w", 900))
+			s, before := newest(Config{}), int64(0)
+			for _, c := range commandsOf(strings.Split(texts.Replace(lines), ",")...) {
+				before = s.space.PinnedBytes()
+				applyAlone(s, c)
+			}
+			if after := s.space.PinnedBytes(); after > before*5/4+32 {
+				t.Errorf("%s with %d bytes: %d are pinned, then %d", lines, length, before, after)
+			}
+		}
+	}
+}
+
+func TestAScriptMayWriteAfterItsFlush(t *testing.T) {
+	s := newest(Config{})
+	applyAlone(s, commandIn(0, "SET", "k", strings.Repeat("v", 2<<20)))
+	s.settings[maxMemory] = 1 << 20
+	if reply := applyAlone(s, commandIn(0, "EVAL", "redis.call('flushall') return redis.call('set','k',1)", "0")); reply[0] != '+' {
+		t.Error(reply)
+	}
+}

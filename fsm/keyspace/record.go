@@ -409,6 +409,9 @@ func largeTotals(b []byte, l *large) totals {
 	}
 	if l.items != nil && !l.fitsStub() {
 		t.overhead = emptyItemsBytes
+		if bytes := l.items.totals.bytes; bytes < minColdItemsBytes {
+			t.shortValues = max(0, bytes-minShortItemsBytes)
+		}
 	}
 	return t
 }
@@ -421,8 +424,12 @@ const (
 	coldItemBytes   = 32 // the share of an item in a cold leaf may exceed a stub by this much
 )
 
-// A hash with a field that expires is neither packed nor a stub. Below minColdItemsBytes, its leaf stays in memory too.
-const minColdItemsBytes = 5 * minColdBytes
+// A hash with a field that expires is neither packed nor a stub. Below minColdItemsBytes, its leaf is like a short
+// value: it leaves only if the pool has no other way. If it were pinned, deletions of fields could double PinnedBytes.
+const (
+	minColdItemsBytes  = 5 * minColdBytes
+	minShortItemsBytes = 3 * minColdBytes / 2 // such a leaf is long enough to be cold
+)
 
 // MaxPinnedFactor bounds Space.PinnedBytes divided by Space.Bytes.
 const MaxPinnedFactor = 16

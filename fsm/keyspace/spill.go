@@ -187,7 +187,7 @@ func (p *spiller) wantsRecord(l *leaf, i int) bool {
 	at := layoutOf(b)
 	if b[0]&headLarge == 0 {
 		d, valueBytes := p.space.disk, at.size-at.value
-		wantsShort := d.pinsLess && !p.sparesShort && isShortValue(b, valueBytes)
+		wantsShort := p.spillsShort() && isShortValue(b, valueBytes)
 		return valueBytes >= minColdBytes || wantsShort || valueBytes > 0 && d.budget.SpillsAll
 	}
 	if isStub(b) {
@@ -198,13 +198,16 @@ func (p *spiller) wantsRecord(l *leaf, i int) bool {
 		return true
 	}
 	if it := big.items; it != nil {
-		if it.totals.bytes < minColdItemsBytes && !p.space.disk.budget.SpillsAll {
+		wantsShort := p.spillsShort() && big.totals.shortValues > 0
+		if it.totals.bytes < minColdItemsBytes && !wantsShort && !p.space.disk.budget.SpillsAll {
 			return false
 		}
 		return p.within > 0 || p.wantsTree(&it.tree) || it.members != nil && p.wantsTree(it.members)
 	}
 	return slices.ContainsFunc(big.text.blocks, p.wantsBlock)
 }
+
+func (p *spiller) spillsShort() bool { return p.space.disk.pinsLess && !p.sparesShort }
 
 // wantsWhole reports whether a large value gets a stub. With SpillsAll, small values keep their cold parts.
 func (p *spiller) wantsWhole(l *large) bool {

@@ -120,7 +120,7 @@ func (d *disk) isStubSized(t *tree) bool {
 	return t.totals.bytes <= maxStubItemsBytes && !d.budget.SpillsAll
 }
 
-// hasOversizedPage reports whether a hash that never leaves the memory has a page that is mostly unused.
+// hasOversizedPage reports whether a hash that seldom leaves the memory has a page that is mostly unused.
 func (it *Items) hasOversizedPage() bool {
 	staysInMemory := it.root.soonest != never && it.totals.bytes < minColdItemsBytes
 	return staysInMemory && len(it.root.page) > 2*it.root.live()+minColdBytes
