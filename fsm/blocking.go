@@ -164,6 +164,9 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 	if logged && s.waitersBytes()+int64(w.bytes()) > s.waitersBound() {
 		return resp.AppendError(dst, resp.ErrWaitersMemory)
 	}
+	if logged {
+		s.checkCeiling() // no undo would remove the waiter
+	}
 	s.wait = w.wait(0)
 	if logged {
 		w.since, w.boot = s.index, s.entry.origin.Boot

@@ -221,7 +221,7 @@ func (h *scriptHost) runMetered(c *Command) bool {
 		panic(overLimit(errText)) // the script must not continue
 	}
 	s.meter.steps, s.meter.freeBytes, s.meter.reports = m.steps, m.freeBytes, m.reports
-	s.meter.rewrittenBytes = m.rewrittenBytes
+	s.meter.diskCounts = m.diskCounts
 	if errText != "" {
 		*h.call, h.isFull = outer, errText != resp.ErrTooManySteps
 	}

@@ -150,10 +150,53 @@ func (m *meter) mayBeCold() bool {
 	return m.keyBytes > 0 && m.state.space.Bytes() > 2*m.keyBytes/3
 }
 
-// CountRewrite implements keyspace.Meter. A value stays in memory during a command if it is small enough.
+// diskCounts say how much garbage a command leaves in the value files.
+type diskCounts struct {
+	rewrittenBytes int64 // see meter.rewrite
+	// The others are about values that are not cold as a whole. They stay 0 at level 4.
+	touchedBytes int64 // the size of those that it has changed
+	addedBytes   int64 // their new content
+	droppedBytes int64 // the part of that by which the data have not grown
+}
+
+// hotBytes is how much of its large values stays in memory during a command.
+func (m *meter) hotBytes() int64 { return m.keyBytes / 4 }
+
+func (m *meter) garbageBytes() int64 { return m.rewrittenBytes + max(0, m.droppedBytes-m.hotBytes()) }
+
+type touchedKey struct {
+	db    int
+	place keyspace.Place
+}
+
+// countWritten is called when a key is stored. Many values of medium size, or one that is made again and again, go to
+// the disk like a single large one.
+func (e *edit) countWritten(valueBytes int64) {
+	s := e.call.store
+	m := s.meter
+	newBytes := min(m.commandBytes-m.storedBytes, valueBytes)
+	m.storedBytes = m.commandBytes
+	if valueBytes <= keyspace.MaxWholeBytes || !m.followsPlan || !m.mayBeCold() {
+		return
+	}
+	if key := (touchedKey{e.db, e.place}); m.touchedBytes <= m.hotBytes() && valueBytes > s.touched[key] {
+		if s.touched == nil {
+			s.touched = map[touchedKey]int64{}
+		}
+		m.touchedBytes += valueBytes - s.touched[key]
+		s.touched[key] = valueBytes
+	}
+	grownBytes := s.space.Bytes() - s.share.dataBytes - s.share.grownBytes
+	m.addedBytes += max(0, newBytes)
+	m.droppedBytes = m.addedBytes - max(0, grownBytes)
+	m.rewrite(0)
+}
+
+// CountRewrite implements keyspace.Meter.
 func (m *meter) CountRewrite(r keyspace.Rewrite) {
 	switch {
-	case m.keyBytes == 0 || r.ValueBytes <= m.keyBytes/4:
+	case m.keyBytes == 0 || max(r.ValueBytes, m.touchedBytes) <= m.hotBytes():
+	case m.touchedBytes > 0 && r.ValueBytes <= keyspace.MaxWholeBytes: // edit.put counts it
 	case m.state.level >= levelSortedRemovals:
 		m.rewrite(r.MostBytes)
 	case r.PartsBytes >= r.MostBytes: // level 4 knows no other kind
@@ -166,7 +209,7 @@ func (m *meter) CountRewrite(r keyspace.Rewrite) {
 func (m *meter) rewrite(bytes int64) {
 	m.rewrittenBytes += bytes
 	switch {
-	case m.rewrittenBytes <= m.maxRewrittenBytes || m.maxRewrittenBytes == 0 || !m.mayBeCold():
+	case m.garbageBytes() <= m.maxRewrittenBytes || m.maxRewrittenBytes == 0 || !m.mayBeCold():
 	case m.level4.limits > 0:
 		panic(overLimit(resp.ErrTooManyRewrites))
 	default:

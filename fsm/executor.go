@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"redoubt/fsm/access"
@@ -28,6 +29,7 @@ type executor struct {
 	call       call
 	host       scriptHost
 	budget     budget
+	touched    map[touchedKey]int64 // see countWritten
 	meter      currentMeter
 	meters     meters
 	share      share
@@ -77,7 +79,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	if end, ok := s.importEnd(); ok && s.now >= end {
 		s.endImportMode()
 	}
-	s.wait = nil
+	s.wait, s.share = nil, share{dataBytes: s.space.Bytes()}
 	s.resetMeters()
 	s.expireFirst(entry)
 	s.isExpiryBehind = s.space.SoonestMs() < s.now
@@ -151,29 +153,40 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	s.share.add(before, s.meters.taken(), scriptSteps)
 	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes
 	if m := &s.meters.writes; m.followsPlan && m.mayBeCold() {
-		s.share.rewrittenBytes += m.rewrittenBytes
+		s.share.rewrittenBytes += m.garbageBytes()
 	}
 	return out
 }
 
 // executeWrite is one attempt of executeLogged.
-//
-// As in Redis, a full node takes commands such as EXPIRE and HGETEX, although they make keys larger. Far above the
-// limit of the keys, it takes them only if they do not.
 func (s *executor) executeWrite(c *Command, seeds *seeds, dst []byte) []byte {
-	mayNotGrow := s.share.isFarAboveLimit && s.followsPlan() && s.MemoryIsFull() &&
-		c.Waiting == nil && c.frees() != command.AtOnce
-	var maxPinnedBytes int64
-	if mayNotGrow {
-		maxPinnedBytes = max(s.meter.maxPinnedBytes, s.space.PinnedBytes())
-	}
+	clear(s.touched)
+	s.share.ceiling = s.ceilingOf(c)
 	s.beginImportStep()
 	out := s.execute(c, seeds, true, len(dst), dst)
 	s.endImportStep()
-	if mayNotGrow && s.space.PinnedBytes() > maxPinnedBytes {
+	s.checkCeiling()
+	return out
+}
+
+// ceiling is the size that a command must not leave the data above. The zero value is none.
+type ceiling struct{ bytes, pinnedBytes int64 }
+
+// ceilingOf returns one only far above the limits. As in Redis, a full node takes commands such as EXPIRE and
+// XREADGROUP, although they make keys larger. Other writes may have reached maxBytes, so these get a little more.
+func (s *executor) ceilingOf(c *Command) ceiling {
+	if !s.share.isFarAboveLimit || !s.followsPlan() || !s.MemoryIsFull() || c.frees() == command.AtOnce {
+		return ceiling{}
+	}
+	maxBytes := min(s.meter.maxBytes, math.MaxInt64/2)
+	maxBytes += maxBytes/16 + shareBytes
+	return ceiling{max(maxBytes, s.space.Bytes()), max(s.meter.maxPinnedBytes, s.space.PinnedBytes())}
+}
+
+func (s *executor) checkCeiling() {
+	if c := s.share.ceiling; c.bytes > 0 && (s.space.Bytes() > c.bytes || s.space.PinnedBytes() > c.pinnedBytes) {
 		panic(overLimit(s.memoryRefusal()))
 	}
-	return out
 }
 
 func (s *executor) isFarAboveLimit() bool {
@@ -230,7 +243,8 @@ type share struct {
 	// later writes they execute. It executes none, and calls them uncertain.
 	hasFailed bool
 
-	isFarAboveLimit bool // before the current command
+	isFarAboveLimit bool    // before the current command
+	ceiling         ceiling // of the current command
 }
 
 // usage is an amount of work, and of replies and reports.

@@ -176,6 +176,7 @@ func noMeter() meter { return meter{meterCounts: meterCounts{steps: math.MaxInt6
 func (s *executor) resetMeters() {
 	m := s.newMeter()
 	s.meters = meters{m, m}
+	clear(s.touched) // waiters may be served before the first command
 	s.meters.waiters.replyBytes -= int64(s.waiters.replyBytes)
 }
 
@@ -295,20 +296,21 @@ type meterCounts struct {
 	lentSteps int64 // the sum of all lendSteps
 
 	commandBytes int64 // that the current command has allocated
+	storedBytes  int64 // commandBytes when it last stored a key
 	heldBytes    int64 // of the values that it has read, see call.hold
 	scriptBytes  int64 // for the variables of the script that has called it
 	freeBytes    int64 // that commands may still take before maxBytes applies
 
-	replyBytes     int64 // that may still be replied
-	repliedBytes   int64
-	longestBytes   int64 // of the replied values; it counts once, so a full node can pop all that it has taken
-	longReply      longest
-	reports        reportMeter
-	rewrittenBytes int64 // see meter.rewrite
+	replyBytes   int64 // that may still be replied
+	repliedBytes int64
+	longestBytes int64 // of the replied values; it counts once, so a full node can pop all that it has taken
+	longReply    longest
+	reports      reportMeter
+	diskCounts
 }
 
 // beginCommand is called for each command of a transaction too. What the earlier ones have kept is data now.
-func (c *meterCounts) beginCommand() { c.commandBytes, c.heldBytes = 0, 0 }
+func (c *meterCounts) beginCommand() { c.commandBytes, c.storedBytes, c.heldBytes = 0, 0, 0 }
 
 // replyCopies: the buffer of a reply is copied when it grows.
 const replyCopies = 2

@@ -759,3 +759,59 @@ func TestLCSCanBeInterrupted(t *testing.T) {
 		}
 	}
 }
+
+// The values are too small to be cold alone, and the data do not grow.
+func TestNoScriptWritesWithoutEnd(t *testing.T) {
+	const prefix = "local r,v=redis.call,('v'):rep(50000) "
+	for step, isRefused := range map[string]bool{
+		"r('set','t',v)": true,
+		"r('setrange','t',50000,'x') r('del','t')": true,
+		"r('rpush','t',v) r('ltrim','t',-2,-1)":    true,
+		"r('xadd','t','maxlen',2,'*','f',v)":       true,
+		"r('setbit',i%100,i,1)":                    true,
+		"r('setbit',i%10,i,1)":                     false,
+		"r('rename',1,'t') r('rename','t',1)":      false,
+		"r('append',1,'x')":                        false,
+		"r('set','t'..i,i%5==0 and v or 1)":        false,
+	} {
+		s := storeWithKeyLimit(newest(Config{}), 8<<20, 4)
+		executeWords(s, []string{"REDOUBT", "SET", "script-max-memory", "100000000"})
+		executeWords(s, []string{"EVAL", prefix + "for i=0,99 do r('set',i,v) end", "0"})
+		s.settings[maxRewrite] = 1 << 20
+		reply, _ := executeWords(s, []string{"EVAL", prefix + "for i=1,400 do " + step + " end", "0"})
+		if (reply[0] == '-') != isRefused {
+			t.Errorf("%s: %q", step, reply)
+		}
+	}
+}
+
+// A full node takes these commands. Each may add a little.
+func TestNoCommandGrowsAFullNodeWithoutEnd(t *testing.T) {
+	for name, test := range map[string]struct {
+		keyBytes, maxBytes int64
+		nameBytes          int
+	}{"keys": {4 << 20, 1 << 30, 20_000}, "data": {16 << 20, 1 << 20, 10_000}} {
+		for _, options := range []string{"", "BLOCK 1"} {
+			s := storeWithKeyLimit(newest(Config{}), test.keyBytes, 0)
+			executeWords(s, strings.Fields("XGROUP CREATE s g 0 MKSTREAM"))
+			s.Apply(s.Index()+1, MaxMemoryEntry(test.maxBytes), nil)
+			for i := range 3000 {
+				line := fmt.Sprintf("XREADGROUP GROUP g %0*d %s STREAMS s >", test.nameBytes, i, options)
+				c := commandIn(0, strings.Fields(line)...)
+				if options != "" {
+					c.Waiting = &Waiting{}
+				}
+				waiters := len(s.waiters.all)
+				if reply := applyAlone(s, c); strings.HasPrefix(reply, "-") && len(s.waiters.all) > waiters {
+					t.Fatalf("%s: a client waits after %q", name, reply)
+				}
+				for len(s.waiters.all) > 0 {
+					s.waiters.remove(s.waiters.all[0])
+				}
+			}
+			if s.MemoryBytes() > 20<<20 {
+				t.Errorf("%s %s: the data take %d MB", name, options, s.MemoryBytes()>>20)
+			}
+		}
+	}
+}

@@ -143,6 +143,9 @@ func (n *Node) PrepareRestart(ctx context.Context) {
 
 // checkValueFiles asks for a snapshot if the files have much garbage. Deletions make it with few bytes of log.
 func (n *Node) checkValueFiles() {
+	if n.Recent().SnapshotFailed { // the machine knows when another attempt may succeed
+		return
+	}
 	if n.cleanings.Load() == 0 && n.config.values.Files.NeedsCleaning(n.memory.Load()) {
 		n.post(snapshotWantedEvent{})
 	}
