@@ -156,6 +156,7 @@ type diskCounts struct {
 	// The others are about values that are not cold as a whole. They stay 0 at level 4.
 	touchedBytes int64 // the size of those that it has changed
 	addedBytes   int64 // their new content
+	lastTouched  touchedKey
 	droppedBytes int64 // the part of that by which the data have not grown
 }
 
@@ -179,7 +180,12 @@ func (e *edit) countWritten(valueBytes int64) {
 	if valueBytes <= keyspace.MaxWholeBytes || !m.followsPlan || !m.mayBeCold() {
 		return
 	}
-	if key := (touchedKey{e.db, e.place}); m.touchedBytes <= m.hotBytes() && valueBytes > s.touched[key] {
+	key := touchedKey{e.db, e.place}
+	if key != m.lastTouched && m.touchedBytes > m.hotBytes() { // even its ends may be cold again
+		m.countPages(valueBytes, 1)
+	}
+	m.lastTouched = key
+	if m.touchedBytes <= m.hotBytes() && valueBytes > s.touched[key] {
 		if s.touched == nil {
 			s.touched = map[touchedKey]int64{}
 		}
@@ -190,6 +196,14 @@ func (e *edit) countWritten(valueBytes int64) {
 	m.addedBytes += max(0, newBytes)
 	m.droppedBytes = m.addedBytes - max(0, grownBytes)
 	m.rewrite(0)
+}
+
+// countPages counts changes that the keyspace cannot tell from those at the hot ends of a value.
+func (m *meter) countPages(valueBytes int64, pages int) {
+	const pageBytes = 4 << 10
+	if m.followsPlan {
+		m.CountRewrite(keyspace.Rewrite{ValueBytes: valueBytes, MostBytes: pageBytes * int64(pages)})
+	}
 }
 
 // CountRewrite implements keyspace.Meter.

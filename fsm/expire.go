@@ -115,10 +115,11 @@ func (s *executor) expireFields(
 ) (removed int) {
 	items := s.space.EditItems(r, keyspace.Hash)
 	var names [][]byte
-	for len(names) < most && items.SoonestMs() < beforeMs {
+	for leftBytes := s.maxBatchBytes(); leftBytes > 0 && len(names) < most && items.SoonestMs() < beforeMs; {
 		name := slices.Clone(items.Soonest().Key)
 		items.Remove(name)
 		names = append(names, name)
+		leftBytes -= len(name)
 	}
 	s.storeWithout(db, place, r, names)
 	return len(names)

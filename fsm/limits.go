@@ -506,6 +506,14 @@ func collect[T any](c *call, list []T, item T) []T {
 	return append(list, item)
 }
 
+// maxBatchBytes bounds the names that work without a limit collects at a time.
+func (s *state) maxBatchBytes() int {
+	if s.level < levelMemoryPlan {
+		return math.MaxInt
+	}
+	return 1 << 20
+}
+
 // collectedBytes is the count for an item of collect. The size of a type may differ between versions.
 const collectedBytes = 24
 
@@ -537,7 +545,10 @@ func (c *call) countArguments() {
 // countReply counts a part of the reply with a content of this length.
 func (c *call) countReply(length int) {
 	c.store.meter.reply(length)
-	if need := len(c.out) + length + 4*frameBytes; need > cap(c.out) && need-c.base <= c.store.maxReplyBytes {
+	if len(c.out)-c.base > c.store.maxReplyBytes { // the content is omitted
+		length = 0
+	}
+	if need := len(c.out) + length + 4*frameBytes; need > cap(c.out) {
 		c.growReply(need)
 	}
 }
@@ -550,6 +561,9 @@ func (c *call) growReply(need int) {
 		return
 	}
 	m, leftBytes := c.store.meter, int64(c.store.maxReplyBytes-(need-c.base))
+	if leftBytes < 0 { // only numbers and heads follow
+		leftBytes = int64(need / 8)
+	}
 	if m.isOn && m.replyBytes >= 0 {
 		leftBytes = min(leftBytes, m.replyBytes)
 	}

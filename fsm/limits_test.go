@@ -769,6 +769,9 @@ func TestNoScriptWritesWithoutEnd(t *testing.T) {
 		"r('rpush','t',v) r('ltrim','t',-2,-1)":    true,
 		"r('xadd','t','maxlen',2,'*','f',v)":       true,
 		"r('setbit',i%100,i,1)":                    true,
+		"r('xdel','stream',i*7)":                   true,
+		"r('xadd','stream','*','f',1)":             false,
+		"r('append',i%100,'x')":                    true,
 		"r('setbit',i%10,i,1)":                     false,
 		"r('rename',1,'t') r('rename','t',1)":      false,
 		"r('append',1,'x')":                        false,
@@ -777,6 +780,7 @@ func TestNoScriptWritesWithoutEnd(t *testing.T) {
 		s := storeWithKeyLimit(newest(Config{}), 8<<20, 4)
 		executeWords(s, []string{"REDOUBT", "SET", "script-max-memory", "100000000"})
 		executeWords(s, []string{"EVAL", prefix + "for i=0,99 do r('set',i,v) end", "0"})
+		executeWords(s, []string{"EVAL", prefix + "for i=1,3000 do r('xadd','stream',i,'f',v:sub(1,800)) end", "0"})
 		s.settings[maxRewrite] = 1 << 20
 		reply, _ := executeWords(s, []string{"EVAL", prefix + "for i=1,400 do " + step + " end", "0"})
 		if (reply[0] == '-') != isRefused {
@@ -812,6 +816,18 @@ func TestNoCommandGrowsAFullNodeWithoutEnd(t *testing.T) {
 			if s.MemoryBytes() > 20<<20 {
 				t.Errorf("%s %s: the data take %d MB", name, options, s.MemoryBytes()>>20)
 			}
+		}
+	}
+}
+
+func TestAReplyBeyondItsLimitAsksForRoomToo(t *testing.T) {
+	for limitBytes := 2 << 20; limitBytes < 6<<20; limitBytes += 700_000 {
+		mostBytes := 0
+		s := storeWithHeap(Config{MakeRoom: func(bytes int, _ bool) bool { mostBytes = max(mostBytes, bytes); return true }}, 800, 1)
+		mostBytes = 0
+		reply := s.ReadPart(commandsOf("MGET k k k k k k k k"), 1, ReadLimits{Steps: AllSteps, ReplyBytes: limitBytes}, nil)
+		if cap(reply) > mostBytes {
+			t.Errorf("with a limit of %d bytes, the reply takes %d, and has asked for %d", limitBytes, cap(reply), mostBytes)
 		}
 	}
 }

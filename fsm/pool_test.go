@@ -454,3 +454,34 @@ func TestAScriptMayWriteAfterItsFlush(t *testing.T) {
 		t.Error(reply)
 	}
 }
+
+// The names alone are larger than the memory for a command.
+func TestCommandsCountTheNamesThatTheyCollect(t *testing.T) {
+	const deliver = "r('xadd',k,i,'f',1) redis.pcall('xgroup','create',k,'g',0) r('xreadgroup','group','g',v(12000),'streams',k,'>')"
+	const lines = "XINFO GROUPS k1,XINFO STREAM k1 FULL,XINFO CONSUMERS k1 g,XPENDING k1 g,XPENDING k1 g - + 9999," +
+		"XDELEX k1 DELREF IDS 1 1,XTRIM k1 MAXLEN 0 ACKED,XTRIM k1 MAXLEN 0 DELREF"
+	values := &watchedValues{t: t, valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 256<<20)}}
+	for _, sh := range []coldShape{
+		{name: "groups", keys: 1, items: 3000, fill: "r('xadd',k,i,'f',1) r('xgroup','create',k,v(12000),0)"},
+		{name: "consumers", keys: 1, items: 1500, fill: deliver},
+	} {
+		values.all = values.all[:0]
+		config := Config{Values: values, Budget: smallBudget}
+		image, maxHeapBytes := sh.thinImage(t, config), int64(0)
+		config.MakeRoom = func(bytes int, _ bool) bool { return liveBytes()+int64(bytes) <= maxHeapBytes }
+		for line := range strings.SplitSeq(lines, ",") {
+			s, err := RestoreThin(bytes.NewReader(image), config)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.Apply(s.Index()+1, MaxPinnedEntry(s.PinnedBytes()), nil)
+			grownBytes, _ := values.watch(s, func() {
+				maxHeapBytes = liveBytes() + s.plan().MaxCommandBytes()
+				executeWords(s, strings.Fields(line))
+			})
+			if grownBytes > s.plan().MaxCommandBytes()*3/2 {
+				t.Errorf("%s with many %s: the heap grows by %d MB", line, sh.name, grownBytes>>20)
+			}
+		}
+	}
+}

@@ -22,13 +22,14 @@ func (c *call) lookupItems(key []byte, kind keyspace.Kind) keyspace.Items {
 // liveItems is the content of a collection for reading, without the expired fields of a hash. These are
 // still stored if more have expired than one entry removes.
 type liveItems struct {
+	call     *call
 	all      keyspace.Items
 	cutoffMs int64
 	expired  []int // their positions; at finds them
 }
 
 func (c *call) liveItems(r *keyspace.Record) liveItems {
-	return liveItems{all: c.store.space.Items(r), cutoffMs: c.store.expiryCutoff()}
+	return liveItems{call: c, all: c.store.space.Items(r), cutoffMs: c.store.expiryCutoff()}
 }
 
 // lookupLive is lookupItems for a collection that may be a hash.
@@ -57,7 +58,7 @@ func (l *liveItems) len() int {
 // at returns the item at a position among the live ones.
 func (l *liveItems) at(position int) keyspace.Record {
 	if l.expired == nil {
-		l.all.Expired(l.cutoffMs, func(at int) { l.expired = append(l.expired, at) })
+		l.all.Expired(l.cutoffMs, func(at int) { l.expired = collect(l.call, l.expired, at) })
 	}
 	before := sort.Search(len(l.expired), func(i int) bool { return l.expired[i]-i > position })
 	return l.all.At(position + before)

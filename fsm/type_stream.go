@@ -401,8 +401,12 @@ func (s *stream) trimmed(t *trimOptions, node int) int {
 }
 
 // editStream is editItems for streams.
-func (c *call) editStream(key []byte) (e edit, s *stream) {
+func (c *call) editStream(key []byte) (e edit, s *stream) { return c.editStreamAt(key, 1) }
+
+// editStreamAt is for a command that may change so many places between the ends of the stream.
+func (c *call) editStreamAt(key []byte, places int) (e edit, s *stream) {
 	e = c.editItems(key, keyspace.Stream)
+	c.store.meter.countPages(e.ValueBytes(), places)
 	return e, streamOf(e.Items)
 }
 
@@ -432,7 +436,7 @@ func xadd(c *call) {
 		c.null()
 		return
 	}
-	e, s := c.editStream(c.args[1])
+	e, s := c.editStreamAt(c.args[1], 0)
 	c.refuseIf(s.last == maxStreamID, resp.ErrStreamExhausted)
 	given, ok := s.idFor(id, c.store.Date())
 	c.refuseIf(!ok, resp.ErrStreamSmallID)
@@ -505,7 +509,7 @@ func xtrim(c *call) {
 }
 
 func xdel(c *call) {
-	e, s := c.editStream(c.args[1])
+	e, s := c.editStreamAt(c.args[1], len(c.args))
 	if !e.existed {
 		c.int(0)
 		return
@@ -661,7 +665,7 @@ const (
 )
 
 func xdelEx(c *call) {
-	e, s := c.editStream(c.args[1])
+	e, s := c.editStreamAt(c.args[1], len(c.args))
 	refs, words := c.deletionOptions(c.from(2))
 	if !e.existed {
 		c.noneFound(len(words))
@@ -683,7 +687,7 @@ func xdelEx(c *call) {
 }
 
 func xackDel(c *call) {
-	e, s := c.editStream(c.args[1])
+	e, s := c.editStreamAt(c.args[1], 2*len(c.args))
 	refs, words := c.deletionOptions(c.from(3))
 	g, ok := s.group(c.args[2])
 	if !ok {
@@ -786,13 +790,21 @@ func (c *call) trimAndAcknowledge(e *edit, s *stream, n int) {
 			return true
 		})
 		for _, g := range groups {
-			if acknowledged := g.acknowledgeSorted(ids); acknowledged != nil {
-				c.outcome("XACK", e.Key, g.name, acknowledged)
-				e.report("xack")
-			}
+			c.acknowledgeInBatches(e, g, ids)
 		}
 		s.items.RemoveBetween(from, to)
 		s.entries -= len(ids)
+	}
+}
+
+func (c *call) acknowledgeInBatches(e *edit, g *streamGroup, ids []streamID) {
+	for len(ids) > 0 {
+		var acknowledged []streamID
+		acknowledged, ids = g.acknowledgeSorted(ids, c.store.maxBatchBytes())
+		if acknowledged != nil {
+			c.outcome("XACK", e.Key, g.name, acknowledged)
+			e.report("xack")
+		}
 	}
 }
 

@@ -168,14 +168,11 @@ func (g *streamGroup) acknowledge(id streamID) bool {
 }
 
 // acknowledgeSorted is acknowledge for ids that ascend. It removes page by page, and returns the ids that
-// were pending.
-func (g *streamGroup) acknowledgeSorted(ids []streamID) (acknowledged []streamID) {
+// were pending. It leaves a rest when the keys of their consumers take maxBytes.
+func (g *streamGroup) acknowledgeSorted(ids []streamID, maxBytes int) (acknowledged, rest []streamID) {
 	keys := func(yield func([]byte) bool) {
-		prefix := g.pendingKey()
-		for _, id := range ids {
-			if !yield(id.append(prefix)) {
-				return
-			}
+		for prefix := g.pendingKey(); len(ids) > 0 && maxBytes > 0 && yield(ids[0].append(prefix)); {
+			ids = ids[1:]
 		}
 	}
 	var owned [][]byte
@@ -184,6 +181,7 @@ func (g *streamGroup) acknowledgeSorted(ids []streamID) (acknowledged []streamID
 		p := readPending(r)
 		acknowledged = append(acknowledged, p.id)
 		owned = append(owned, p.id.append(g.ownedKey(p.consumer)))
+		maxBytes -= len(owned[len(owned)-1])
 		if g.hasIndex {
 			indexed = append(indexed, deliveryOf(r))
 		}
@@ -191,7 +189,7 @@ func (g *streamGroup) acknowledgeSorted(ids []streamID) (acknowledged []streamID
 	slices.SortFunc(owned, bytes.Compare)
 	g.s.items.RemoveSorted(slices.Values(owned), func(*keyspace.Record) {})
 	g.unindex(indexed)
-	return acknowledged
+	return acknowledged, ids
 }
 
 // pendingFrom calls visit for the pending entries from an id on, until it returns false. If
@@ -523,7 +521,7 @@ func xgroupDelConsumer(c *call) {
 }
 
 func xack(c *call) {
-	e, s := c.editStream(c.args[1])
+	e, s := c.editStreamAt(c.args[1], len(c.args))
 	g, ok := s.group(c.args[2])
 	if !ok {
 		c.int(0)
@@ -789,7 +787,8 @@ func (c *call) pendingSummary(g *streamGroup) {
 	g.consumers(func(who consumer) {
 		if n := g.s.countOf(g.ownedKey(who.name)); n > 0 {
 			c.countMemory(sliceHeaderBytes + 8)
-			owners = append(owners, owner{who.name, n})
+			c.allocate(len(who.name))
+			owners = append(owners, owner{slices.Clone(who.name), n}) // the name would keep its page
 		}
 	})
 	c.array(len(owners))
@@ -820,9 +819,14 @@ func (c *call) infoStream() *stream {
 func (c *call) groups(s *stream) (groups []*streamGroup) {
 	const groupBytes = 96
 	from, to := s.span([]byte{tagGroup})
+	if m := c.store.meter; m.followsPlan && m.onlyCounts { // a trim may take any time, but not any memory
+		m.onlyCounts = false
+		defer func() { m.onlyCounts = true }()
+	}
 	c.countMemory((to - from) * groupBytes)
 	for i := from; i < to; i++ {
 		r := s.items.At(i)
+		c.allocate(len(r.Key))
 		g, _ := s.group(append([]byte(nil), r.Key[1:]...))
 		groups = append(groups, g)
 	}

@@ -46,7 +46,7 @@ func (s *Space) countWrite(bytes int) {
 	}
 }
 
-// countRewrite counts changes of items at any places. A stream changes only at its ends.
+// countRewrite counts changes of items at any places. A stream mostly changes at its ends, so its commands count.
 func (it *Items) countRewrite(changes int) { it.countPasses(changes, int64(changes)) }
 
 // countPasses is countRewrite for changes that are made in some passes through one tree.
