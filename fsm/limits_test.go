@@ -765,17 +765,18 @@ func TestNoScriptWritesWithoutEnd(t *testing.T) {
 	const prefix = "local r,v=redis.call,('v'):rep(50000) "
 	for step, isRefused := range map[string]bool{
 		"r('set','t',v)": true,
-		"r('setrange','t',50000,'x') r('del','t')": true,
-		"r('rpush','t',v) r('ltrim','t',-2,-1)":    true,
-		"r('xadd','t','maxlen',2,'*','f',v)":       true,
-		"r('setbit',i%100,i,1)":                    true,
-		"r('xdel','stream',i*7)":                   true,
-		"r('xadd','stream','*','f',1)":             false,
-		"r('append',i%100,'x')":                    true,
-		"r('setbit',i%10,i,1)":                     false,
-		"r('rename',1,'t') r('rename','t',1)":      false,
-		"r('append',1,'x')":                        false,
-		"r('set','t'..i,i%5==0 and v or 1)":        false,
+		"r('setrange','t',50000,'x') r('del','t')":   true,
+		"r('rpush','t',v) r('ltrim','t',-2,-1)":      true,
+		"r('xadd','t','maxlen',2,'*','f',v)":         true,
+		"r('setbit',i%100,i,1)":                      true,
+		"r('xdel','stream',i*7)":                     true,
+		"r('xadd','stream','*','f',1)":               false,
+		"r('xadd','stream','maxlen',3000,'*','f',1)": false,
+		"r('append',i%100,'x')":                      true,
+		"r('setbit',i%10,i,1)":                       false,
+		"r('rename',1,'t') r('rename','t',1)":        false,
+		"r('append',1,'x')":                          false,
+		"r('set','t'..i,i%5==0 and v or 1)":          false,
 	} {
 		s := storeWithKeyLimit(newest(Config{}), 8<<20, 4)
 		executeWords(s, []string{"REDOUBT", "SET", "script-max-memory", "100000000"})
@@ -828,6 +829,22 @@ func TestAReplyBeyondItsLimitAsksForRoomToo(t *testing.T) {
 		reply := s.ReadPart(commandsOf("MGET k k k k k k k k"), 1, ReadLimits{Steps: AllSteps, ReplyBytes: limitBytes}, nil)
 		if cap(reply) > mostBytes {
 			t.Errorf("with a limit of %d bytes, the reply takes %d, and has asked for %d", limitBytes, cap(reply), mostBytes)
+		}
+	}
+}
+
+func TestScatteredRemovalsFromAStreamCountAsRewrites(t *testing.T) {
+	const fill = `for i=1,ARGV[1] do redis.call('xadd','s','*','f',1)
+		redis.call('xreadgroup','group','g',i%ARGV[2],'streams','s','>') end`
+	for consumers, isRefused := range map[string]bool{"1": false, "2000": true} {
+		s := storeWithKeyLimit(newest(Config{}), 8<<20, 5)
+		executeWords(s, strings.Fields("XGROUP CREATE s g 0 MKSTREAM"))
+		for range 10 {
+			executeWords(s, []string{"EVAL", fill, "0", "2000", consumers})
+		}
+		s.settings[maxRewrite] = 1 << 20
+		if reply, _ := executeWords(s, strings.Fields("XTRIM s MAXLEN 0 DELREF")); (reply != ":20000\r\n") != isRefused {
+			t.Errorf("%s consumers: %q", consumers, reply)
 		}
 	}
 }

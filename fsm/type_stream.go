@@ -403,7 +403,7 @@ func (s *stream) trimmed(t *trimOptions, node int) int {
 // editStream is editItems for streams.
 func (c *call) editStream(key []byte) (e edit, s *stream) { return c.editStreamAt(key, 1) }
 
-// editStreamAt is for a command that may change so many places between the ends of the stream.
+// editStreamAt is for a command that may put items at so many places between the ends of the stream.
 func (c *call) editStreamAt(key []byte, places int) (e edit, s *stream) {
 	e = c.editItems(key, keyspace.Stream)
 	c.store.meter.countPages(e.ValueBytes(), places)
@@ -509,7 +509,7 @@ func xtrim(c *call) {
 }
 
 func xdel(c *call) {
-	e, s := c.editStreamAt(c.args[1], len(c.args))
+	e, s := c.editStream(c.args[1])
 	if !e.existed {
 		c.int(0)
 		return
@@ -665,7 +665,7 @@ const (
 )
 
 func xdelEx(c *call) {
-	e, s := c.editStreamAt(c.args[1], len(c.args))
+	e, s := c.editStream(c.args[1])
 	refs, words := c.deletionOptions(c.from(2))
 	if !e.existed {
 		c.noneFound(len(words))
@@ -687,7 +687,7 @@ func xdelEx(c *call) {
 }
 
 func xackDel(c *call) {
-	e, s := c.editStreamAt(c.args[1], 2*len(c.args))
+	e, s := c.editStream(c.args[1])
 	refs, words := c.deletionOptions(c.from(3))
 	g, ok := s.group(c.args[2])
 	if !ok {

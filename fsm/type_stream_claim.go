@@ -21,7 +21,7 @@ type xclaimOptions struct {
 }
 
 func xclaim(c *call) {
-	e, s := c.editStreamAt(c.args[1], 2*len(c.args))
+	e, s := c.editStream(c.args[1])
 	g, minIdleMs, args := c.groupOf(s), c.claimNumber(c.args[4], "min-idle-time argument"), c.from(5)
 	var ids []streamID
 	for ; len(args) > 0; args.next() {

@@ -521,7 +521,7 @@ func xgroupDelConsumer(c *call) {
 }
 
 func xack(c *call) {
-	e, s := c.editStreamAt(c.args[1], len(c.args))
+	e, s := c.editStream(c.args[1])
 	g, ok := s.group(c.args[2])
 	if !ok {
 		c.int(0)

@@ -163,7 +163,9 @@ func (it *Items) Get(key []byte, r *Record) (found bool) {
 // streams only.
 func (it *Items) Put(r *Record) {
 	it.space.countWrite(r.size())
-	it.countRewrite(1)
+	if it.kind != Stream { // that grows at the ends of its parts
+		it.countRewrite(1)
+	}
 	it.store(r)
 }
 

@@ -46,19 +46,22 @@ func (s *Space) countWrite(bytes int) {
 	}
 }
 
-// countRewrite counts changes of items at any places. A stream mostly changes at its ends, so its commands count.
+// countRewrite counts changes of items at any places.
 func (it *Items) countRewrite(changes int) { it.countPasses(changes, int64(changes)) }
 
 // countPasses is countRewrite for changes that are made in some passes through one tree.
 func (it *Items) countPasses(changes int, passes int64) {
 	m := it.space.meter
-	if m == nil || it.kind == Stream {
+	if m == nil {
 		return
 	}
 	r := Rewrite{ValueBytes: it.totals.bytes, PartsBytes: int64(changes) * maxPage}
 	r.MostBytes = min(r.PartsBytes, passes*it.totals.bytes)
-	if it.kind == SortedSet { // it has an index
+	switch it.kind {
+	case SortedSet: // it has an index
 		r.ValueBytes *= 2
+	case Stream: // level 4 does not count it
+		r.PartsBytes = 0
 	}
 	m.CountRewrite(r)
 }
@@ -66,7 +69,7 @@ func (it *Items) countPasses(changes int, passes int64) {
 // countThinning counts the items that stay between removed ones. Level 4 does not, so there are no PartsBytes.
 func (it *Items) countThinning(positions []int) {
 	m := it.space.meter
-	if m == nil || it.kind == Stream {
+	if m == nil {
 		return
 	}
 	kept := positions[len(positions)-1] + 1 - positions[0] - len(positions)
