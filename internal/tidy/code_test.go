@@ -28,7 +28,7 @@ const (
 // layers lists the packages from the lowest to the highest. A package may import only those before it.
 var layers = strings.Fields(`
 	internal/await internal/bigbytes internal/wire internal/glob internal/humanize internal/heap
-	internal/tlsconf internal/connlimit internal/freeport internal/cli internal/tidy
+	internal/pace internal/progress internal/tlsconf internal/connlimit internal/freeport internal/cli internal/tidy
 
 	metrics
 
@@ -66,7 +66,7 @@ var libraryUsers = map[string][]string{
 	"github.com/HdrHistogram":                {"bench"},
 	"github.com/KimMachineGun":               {"node/tuning"},
 	"github.com/anishathalye":                {"lab/sim", "lab/probe"},
-	"github.com/cespare/xxhash":              {"fsm/keyspace", "lab/sim", "admin/transfer"},
+	"github.com/cespare/xxhash":              {"fsm/keyspace", "replica/valuefile", "lab/sim", "admin/transfer"},
 	"github.com/charmbracelet/x":             {"admin/screen", "admin/watch", "lab/demo"},
 	"github.com/google/go-containerregistry": {"deploy/image"},
 	"github.com/minio/minio-go":              {"admin/backup"},
