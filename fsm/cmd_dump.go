@@ -136,7 +136,8 @@ func (c *call) rdbConsumer(who consumer) rdb.Consumer {
 
 func (c *call) rdbPending(p pendingEntry, consumer int) rdb.Pending {
 	return rdb.Pending{
-		ID: rdb.StreamID(p.id), Consumer: consumer, DeliveredMs: c.store.dateOf(p.deliveredMs), Deliveries: p.deliveries,
+		ID: rdb.StreamID(p.id), Consumer: consumer,
+		DeliveredMs: c.store.dateOf(p.deliveredMs), Deliveries: p.deliveries,
 	}
 }
 

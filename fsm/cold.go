@@ -132,12 +132,16 @@ func isOptionWithValue(option []byte) bool {
 // HasMissed reports whether a read with ReadLimits.MayNotWait has lacked a value since FetchMissing.
 func (s *Store) HasMissed() bool { return s.space.HasMissing() }
 
-// DropKeys frees the memory of all keys, because a snapshot replaces the Store. Its views stay valid.
+// DropKeys frees the memory of all keys, because a snapshot replaces the Store. Its views stay valid. Later reads
+// get -LOADING.
 func (s *Store) DropKeys() {
 	old := s.space
-	s.space = old.Empty(s.secret)
+	s.space, s.lacksKeys = old.Empty(s.secret), true
 	old.LetGo() // a view refers to it until EndView, which waits for the load
 }
+
+// LacksKeys reports whether DropKeys was called.
+func (s *Store) LacksKeys() bool { return s.lacksKeys }
 
 // FetchMissing begins to read what NoteBatch and NoteEntry have named, and what a read with ReadLimits.MayNotWait has
 // lacked. It returns nil if nothing is missing. Any goroutine may call wait.
@@ -156,7 +160,6 @@ type diskCounts struct {
 	// The others are about values that are not cold as a whole. They stay 0 at level 4.
 	touchedBytes int64 // the size of those that it has changed
 	addedBytes   int64 // their new content
-	lastTouched  touchedKey
 	droppedBytes int64 // the part of that by which the data have not grown
 }
 
@@ -181,10 +184,6 @@ func (e *edit) countWritten(valueBytes int64) {
 		return
 	}
 	key := touchedKey{e.db, e.place}
-	if key != m.lastTouched && m.touchedBytes > m.hotBytes() { // even its ends may be cold again
-		m.countPages(valueBytes, 1)
-	}
-	m.lastTouched = key
 	if m.touchedBytes <= m.hotBytes() && valueBytes > s.touched[key] {
 		if s.touched == nil {
 			s.touched = map[touchedKey]int64{}
@@ -195,15 +194,24 @@ func (e *edit) countWritten(valueBytes int64) {
 	grownBytes := s.space.Bytes() - s.share.dataBytes - s.share.grownBytes
 	m.addedBytes += max(0, newBytes)
 	m.droppedBytes = m.addedBytes - max(0, grownBytes)
+	if m.touchedBytes > m.hotBytes() {
+		m.rewrittenBytes += endBytes(e.Kind, valueBytes)
+	}
 	m.rewrite(0)
 }
 
-// countPages counts changes that the keyspace cannot tell from those at the hot ends of a value.
-func (m *meter) countPages(valueBytes int64, pages int) {
+// endBytes returns what a change at the ends of a large value may write again. The keyspace counts all other changes.
+func endBytes(kind keyspace.Kind, valueBytes int64) int64 {
 	const pageBytes = 4 << 10
-	if m.followsPlan {
-		m.CountRewrite(keyspace.Rewrite{ValueBytes: valueBytes, MostBytes: pageBytes * int64(pages)})
+	switch kind {
+	case keyspace.String:
+		return valueBytes % keyspace.MaxWholeBytes
+	case keyspace.List:
+		return pageBytes
+	case keyspace.Stream: // its head changes too
+		return 2 * pageBytes
 	}
+	return 0
 }
 
 // CountRewrite implements keyspace.Meter.
@@ -212,7 +220,10 @@ func (m *meter) CountRewrite(r keyspace.Rewrite) {
 	case m.keyBytes == 0 || max(r.ValueBytes, m.touchedBytes) <= m.hotBytes():
 	case m.touchedBytes > 0 && r.ValueBytes <= keyspace.MaxWholeBytes: // edit.put counts it
 	case m.state.level >= levelSortedRemovals:
-		m.rewrite(r.MostBytes)
+		if !m.onlyCounts { // it may be undone; the limit leaves as much again for that
+			r.MostBytes = max(r.MostBytes, r.UndoBytes/2)
+		}
+		m.rewrite(r.MostBytes + 2*r.ItemsBytes)
 	case r.PartsBytes >= r.MostBytes: // level 4 knows no other kind
 		m.rewrite(r.PartsBytes)
 	}

@@ -24,6 +24,8 @@ type executor struct {
 	maxBulkBytes  int // DefaultMaxBulkBytes, except in tests
 	maxReplyBytes int // MaxReplyBytes, except in tests
 
+	workSteps int64 // see Store.WorkSteps
+
 	// These fields describe the current entry or command.
 	entry      entryReader
 	call       call
@@ -150,7 +152,9 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	}
 	scriptSteps := s.budget.stepsTaken
 	s.serveWaiters(seeds)
-	s.share.add(before, s.meters.taken(), scriptSteps)
+	after := s.meters.taken()
+	s.share.add(before, after, scriptSteps)
+	s.workSteps += max(after.steps-before.steps, scriptSteps)
 	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes
 	if m := &s.meters.writes; m.followsPlan && m.mayBeCold() {
 		s.share.rewrittenBytes += m.garbageBytes()

@@ -46,6 +46,9 @@ const (
 	levelFlushIsAChange     = 5 // a script that has flushed a full database may write
 	levelLessIsPinned       = 5 // see keyspace.Space.PinLess
 	levelMemoryPlan         = 5 // the limits of commands follow from a MemoryPlan
+
+	// LevelNewSnapshots changes no entry. From it on, all members take value files, and none goes back to 0.2.0.
+	LevelNewSnapshots = 5
 	// The gate acl.LevelEndsRequirePass is in the package that uses it.
 )
 

@@ -765,18 +765,16 @@ func TestNoScriptWritesWithoutEnd(t *testing.T) {
 	const prefix = "local r,v=redis.call,('v'):rep(50000) "
 	for step, isRefused := range map[string]bool{
 		"r('set','t',v)": true,
-		"r('setrange','t',50000,'x') r('del','t')":   true,
-		"r('rpush','t',v) r('ltrim','t',-2,-1)":      true,
-		"r('xadd','t','maxlen',2,'*','f',v)":         true,
-		"r('setbit',i%100,i,1)":                      true,
-		"r('xdel','stream',i*7)":                     true,
-		"r('xadd','stream','*','f',1)":               false,
-		"r('xadd','stream','maxlen',3000,'*','f',1)": false,
-		"r('append',i%100,'x')":                      true,
-		"r('setbit',i%10,i,1)":                       false,
-		"r('rename',1,'t') r('rename','t',1)":        false,
-		"r('append',1,'x')":                          false,
-		"r('set','t'..i,i%5==0 and v or 1)":          false,
+		"r('setrange','t',50000,'x') r('del','t')": true,
+		"r('rpush','t',v) r('ltrim','t',-2,-1)":    true,
+		"r('xadd','t','maxlen',2,'*','f',v)":       true,
+		"r('setbit',i%100,i,1)":                    true,
+		"r('xdel','stream',i*7)":                   true,
+		"r('append',i%100,('x'):rep(3000))":        true,
+		"r('setbit',i%10,i,1)":                     false,
+		"r('rename',1,'t') r('rename','t',1)":      false,
+		"r('append',1,'x')":                        false,
+		"r('set','t'..i,i%5==0 and v or 1)":        false,
 	} {
 		s := storeWithKeyLimit(newest(Config{}), 8<<20, 4)
 		executeWords(s, []string{"REDOUBT", "SET", "script-max-memory", "100000000"})

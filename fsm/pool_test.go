@@ -44,6 +44,7 @@ var coldShapes = []coldShape{
 	{"short strings", "string", 2000, 1, "r('set',k,v(900))", ""},
 	{"strings of a block", "string", 300, 1, "r('set',k,v(8000))", "SETBIT K # 1"},
 	{"strings of a few blocks", "string", 50, 1, "r('set',k,v(50000))", "SETRANGE K #0000 V"},
+	{"strings of two full blocks", "string", 70, 1, "r('set',k,v(32000))", "APPEND K x,SETRANGE K 16300 V"},
 	{"a long string", "string", 1, 200, "r('append',k,v(10000))", "SETRANGE K #0000 V,SETBIT K #00000 1"},
 	{"small lists", "list", 400, 25, "r('rpush',k,v(200))", onLists},
 	{"lists", "list", 150, 70, "r('rpush',k,v(200))", onLists},
@@ -481,6 +482,31 @@ func TestCommandsCountTheNamesThatTheyCollect(t *testing.T) {
 			})
 			if grownBytes > s.plan().MaxCommandBytes()*3/2 {
 				t.Errorf("%s with many %s: the heap grows by %d MB", line, sh.name, grownBytes>>20)
+			}
+		}
+	}
+}
+
+// The room on the disk follows from this count, see MaxSpilledBytes. Nothing frees garbage within an entry, so a count
+// that is too low lets a node stick.
+func TestAnEntrySpillsNoMoreThanItCounts(t *testing.T) {
+	values := &watchedValues{t: t, steps: 300_000, valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 256<<20)}}
+	for _, sh := range coldShapes {
+		values.all = values.all[:0]
+		config := Config{Values: values, Budget: smallBudget}
+		image, filledBytes := sh.thinImage(t, config), len(values.all)
+		for name, transaction := range sh.transactions() {
+			values.all, values.name = values.all[:filledBytes], name+" on "+sh.name
+			s, err := RestoreThin(bytes.NewReader(image), config)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.Apply(s.Index()+1, MaxPinnedEntry(s.PinnedBytes()), nil)
+			values.executeAndUndo(s, &transaction, func() {})
+			m := &s.meters.writes
+			counted := 2*m.rewrittenBytes + m.addedBytes + 2*m.hotBytes()
+			if spilled := int64(len(values.all) - filledBytes); spilled > counted*5/4+slackBytes {
+				t.Errorf("%s and its undo spill %d KB, and count %d", values.name, spilled>>10, counted>>10)
 			}
 		}
 	}

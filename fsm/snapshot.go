@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -33,6 +34,27 @@ func (s *Store) Snapshot() *Snapshot {
 func (s *Store) ThinSnapshot() *Snapshot {
 	n := s.Snapshot()
 	n.images[len(n.images)-1].MakeThin()
+	return n
+}
+
+// WorkSteps returns about how many steps the entries have taken in this Store, with their waits for the disk. A replay
+// takes as many. No state depends on it.
+func (s *Store) WorkSteps() int64 { return s.workSteps + waitSteps*int64(s.space.Waits()) }
+
+// DirtySet says which keys have changed since a snapshot.
+type DirtySet = keyspace.DirtySet
+
+// SwapDirtySet returns the changes since its last call or since RestoreThin, or nil if it does not know them. With
+// goesOn, it collects the next ones.
+func (s *Store) SwapDirtySet(goesOn bool) *DirtySet { return s.space.SwapDirtySet(goesOn) }
+
+// HasDirtySet reports whether SwapDirtySet would return one.
+func (s *Store) HasDirtySet() bool { return s.space.HasDirtySet() }
+
+// Delta is ThinSnapshot with only the changed keys. The other parts of the state are complete.
+func (s *Store) Delta(dirty *DirtySet) *Snapshot {
+	n := s.Snapshot()
+	n.images[len(n.images)-1].MakeDelta(dirty)
 	return n
 }
 
@@ -97,23 +119,43 @@ func (s *Store) appendHead(dst []byte) []byte {
 // Restore returns a Store with the state of a snapshot. The snapshot must end where r ends.
 // Restore limits its memory to a small multiple of the data that it has read, even if r
 // contains invalid data.
-func Restore(r io.Reader, c Config) (*Store, error) { return restoreStore(r, c, false) }
+func Restore(r io.Reader, c Config) (*Store, error) { return restoreStore([]io.Reader{r}, c, false) }
 
-// RestoreThin is Restore for a ThinSnapshot. c.Values must have its cold values.
-func RestoreThin(r io.Reader, c Config) (*Store, error) { return restoreStore(r, c, true) }
+// RestoreThin is Restore for a ThinSnapshot, and each Delta after it. c.Values must have their cold values.
+func RestoreThin(r io.Reader, c Config, deltas ...io.Reader) (*Store, error) {
+	return restoreStore(append([]io.Reader{r}, deltas...), c, true)
+}
 
-func restoreStore(r io.Reader, c Config, isThin bool) (*Store, error) {
-	s, in := New(c), bufio.NewReaderSize(r, 64<<10)
-	if err := s.restore(in, isThin); err != nil {
-		if err == io.EOF {
-			err = io.ErrUnexpectedEOF
-		}
+// RestoreWithoutKeys reads only users, settings and the like. The result is as after DropKeys.
+func RestoreWithoutKeys(r io.Reader, c Config) (*Store, error) {
+	s := New(c)
+	if err := s.restoreHead(bufio.NewReader(r)); err != nil {
+		return nil, fmt.Errorf("fsm: restore: %w", err)
+	}
+	s.DropKeys()
+	return s, nil
+}
+
+func restoreStore(streams []io.Reader, c Config, isThin bool) (s *Store, err error) {
+	var images []*bufio.Reader
+	for i := 0; i < len(streams) && err == nil; i++ {
+		s, images = New(c), append(images, bufio.NewReaderSize(streams[i], 64<<10))
+		err = s.restoreHead(images[i]) // that of the last stream counts
+	}
+	if err == nil {
+		err = s.restoreKeys(images, isThin)
+	}
+	if err == io.EOF {
+		err = io.ErrUnexpectedEOF
+	}
+	if err != nil {
 		return nil, fmt.Errorf("fsm: restore: %w", err)
 	}
 	return s, nil
 }
 
-func (s *Store) restore(in *bufio.Reader, isThin bool) error {
+// restoreHead reads everything before the keys.
+func (s *Store) restoreHead(in *bufio.Reader) error {
 	start, err := readStart(in)
 	if err != nil {
 		return err
@@ -151,16 +193,25 @@ func (s *Store) restore(in *bufio.Reader, isThin bool) error {
 	if s.code, err = keyspace.Read(in, codeDatabases, s.secret); err != nil {
 		return err
 	}
-	if s.requests, err = keyspace.Read(in, 1, s.secret); err != nil {
-		return err
-	}
+	s.requests, err = keyspace.Read(in, 1, s.secret)
+	return err
+}
+
+func (s *Store) restoreKeys(images []*bufio.Reader, isThin bool) (err error) {
 	s.space = s.space.Empty(s.secret)
 	s.useValues()
-	if err = s.space.Load(in, isThin); err != nil {
+	if len(images) == 1 {
+		err = s.space.Load(images[0], isThin)
+	} else {
+		err = s.space.LoadMerged(images)
+	}
+	if err != nil {
 		return err
 	}
-	if _, err = in.ReadByte(); err != io.EOF {
-		return errors.New("something follows the end")
+	for _, in := range images {
+		if _, err = in.ReadByte(); err != io.EOF {
+			return cmp.Or(err, errors.New("something follows the end"))
+		}
 	}
 	return s.checkStateLevel()
 }
@@ -182,6 +233,14 @@ func readStart(in io.Reader) (start snapshotStart, err error) {
 
 // ErrDamaged means that the memory of this node has changed by itself. The node must stop.
 var ErrDamaged = keyspace.ErrDamaged
+
+// Verify reads all keys and values, and compares them with their digests.
+func (s *Store) Verify() (err error) {
+	for db := 0; db < s.space.Databases() && err == nil; db++ {
+		err = s.space.Verify(db, nil)
+	}
+	return err
+}
 
 // LetGo is for the goroutine that has finished reading a View. Otherwise the View would keep all old pages during a
 // long entry, because EndView waits for that.

@@ -54,6 +54,8 @@ type Store struct {
 	prefetcher     keyspace.Prefetcher
 	prefetchReader entryReader                   // see QueueEntryPrefetch
 	hints          [blockCommands]*keyspace.Hint // for the commands of the block
+
+	lacksKeys bool // see DropKeys
 }
 
 // blockCommands is the number of commands that are decoded and executed together.
@@ -297,6 +299,10 @@ func (s *Store) resetReads() {
 func (s *Store) readOwn(c *Command, own *localReads, dst []byte) (out []byte) {
 	if c.Settled != nil {
 		return s.readSettled(c, own, dst)
+	}
+	if s.lacksKeys {
+		s.stopwatch.skip(1)
+		return resp.AppendError(dst, resp.ErrLoading)
 	}
 	s.observer.beginOwn(c)
 	s.stopwatch.begins(c)
@@ -571,7 +577,7 @@ func (s *Store) keepScriptsOf(batch []Command) {
 func (s *Store) View() *Store {
 	s.space.DropForecast()
 	v := newStore(s.config, s.clone(), s.observer.readScripts.Clone())
-	v.maxReplyBytes, v.observer.onFailure = s.maxReplyBytes, s.observer.onFailure
+	v.maxReplyBytes, v.observer.onFailure, v.lacksKeys = s.maxReplyBytes, s.observer.onFailure, s.lacksKeys
 	return v
 }
 

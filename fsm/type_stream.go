@@ -401,12 +401,8 @@ func (s *stream) trimmed(t *trimOptions, node int) int {
 }
 
 // editStream is editItems for streams.
-func (c *call) editStream(key []byte) (e edit, s *stream) { return c.editStreamAt(key, 1) }
-
-// editStreamAt is for a command that may put items at so many places between the ends of the stream.
-func (c *call) editStreamAt(key []byte, places int) (e edit, s *stream) {
+func (c *call) editStream(key []byte) (e edit, s *stream) {
 	e = c.editItems(key, keyspace.Stream)
-	c.store.meter.countPages(e.ValueBytes(), places)
 	return e, streamOf(e.Items)
 }
 
@@ -436,7 +432,7 @@ func xadd(c *call) {
 		c.null()
 		return
 	}
-	e, s := c.editStreamAt(c.args[1], 0)
+	e, s := c.editStream(c.args[1])
 	c.refuseIf(s.last == maxStreamID, resp.ErrStreamExhausted)
 	given, ok := s.idFor(id, c.store.Date())
 	c.refuseIf(!ok, resp.ErrStreamSmallID)

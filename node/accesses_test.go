@@ -35,11 +35,11 @@ func TestAccessesSurviveAnImportAndARestart(t *testing.T) {
 		n := mustStart(t, config)
 		want(n, "after the import", "old", tt.old)
 		call(t, n, append([]string{"EVAL", fill, "0"}, tt.restored...)...)
-		call(t, n, "GET", "7")
+		call(t, n, "GET", "2000") // the last one, because a full bucket of the table may have forgotten any other
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
 		}
 		n = mustStart(t, config) // it replays the log, which has the RESTORE and lacks the GET
-		want(n, "after the restart", "7", tt.wasRead)
+		want(n, "after the restart", "2000", tt.wasRead)
 	}
 }

@@ -35,7 +35,9 @@ func (n *Node) importVolume(ctx context.Context, volume *transfer.Volume, dir wa
 	began := time.Now()
 	options := transfer.Options{World: transfer.System{}, Output: &importLog{log: log, shownAt: began}}
 	var scratch []func()
-	options.UseDisk = func(store *fsm.Config) { scratch = append(scratch, cold.Scratch(c.DataDir, c.HeapBytes, store)) }
+	options.UseDisk = func(store *fsm.Config) {
+		scratch = append(scratch, cold.Scratch(c.DataDir, c.HeapBytes, store).Close)
+	}
 	defer func() {
 		for _, release := range scratch {
 			release()

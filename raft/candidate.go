@@ -20,6 +20,9 @@ func (c *Core) electionTimeout() {
 // from the committed one on: a voter that leaves may be needed as leader until its removal is
 // committed, because it may be the only one that has the entry (thesis §4.2.2).
 func (c *Core) mayCampaign() bool {
+	if c.lacksState {
+		return false
+	}
 	return !c.excluded() && slices.ContainsFunc(c.configs.from(c.log.commit), func(p placedConfig) bool {
 		me, _ := p.config.member(c.cfg.ID)
 		return me.votes()

@@ -71,8 +71,9 @@ type Core struct {
 	seenRound uint64      // highest read round received in this term; see read.go
 	lead      *leadership // nil unless role is Leader
 
-	removed bool // another member has answered that this node was removed
-	lowDisk bool // see SetLowDisk
+	removed    bool // another member has answered that this node was removed
+	lowDisk    bool // see SetLowDisk
+	lacksState bool // see LoseState
 
 	votes map[NodeID]bool   // replies in the current election, by voter
 	heard map[NodeID]uint64 // incarnations received, of members whose incarnation the log does not record yet
@@ -184,6 +185,9 @@ func (c *Core) AllCommitted() bool { return c.log.commit == c.log.last() }
 // LogBytes returns the approximate size of the log since the newest compaction, in memory and
 // on disk.
 func (c *Core) LogBytes() int { return c.log.size() }
+
+// UnappliedBytes returns about the size of the committed entries that are not applied.
+func (c *Core) UnappliedBytes() int { return c.log.bytesBetween(c.log.applied, c.log.commit) }
 
 // Tick advances the core's clock by one.
 func (c *Core) Tick() {

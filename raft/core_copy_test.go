@@ -136,6 +136,7 @@ func (f *fingerprint) core(c *Core) {
 	f.number(c.promiseEndMicros)
 	f.number(c.nonce)
 	f.flag(c.lowDisk)
+	f.flag(c.lacksState)
 	f.number(uint64(len(c.forwarded)))
 	for _, a := range c.forwarded {
 		f.number(a.id)

@@ -28,6 +28,8 @@
 //	NotifyCommit(to)          a client of that member waits for the commit
 //	SetEager(id, eager)       whether clients of a member wait for the commits of others
 //	SetLowDisk(low)           whether the disk is low on free space
+//	LoseState()               the state machine is gone, and needs a snapshot
+//	LearnCommitted(index)     such a follower knows more of the commit index than its leader
 //	SetBehind(id, behind)     whether the state machine of a member is far behind
 //
 //	output                    what the runtime must do

@@ -54,6 +54,9 @@ func (c *Core) Fetched(f Fetch, entries []Entry) {
 // takeCommitted returns the next committed entries for the state machine. It returns none while
 // the state machine still has more than CacheBytes of entries to apply.
 func (c *Core) takeCommitted() []Entry {
+	if c.lacksState {
+		return nil
+	}
 	l := &c.log
 	upTo := min(l.commit, l.durable)
 	if upTo <= l.delivered || c.AwaitsApplier() {

@@ -176,12 +176,17 @@ func (c *Core) handleSnapshot(m *Message) {
 	case c.log.matches(snap.Index, snap.Term):
 		c.log.commitTo(snap.Index)
 	case snap.Index > c.log.commit:
-		snap.Config = snap.Config.clone()
-		c.log.restart(snap.Index, snap.Term)
-		c.configs = configHistory{{snap.Index, snap.Config}}
-		c.snapshot = &snap
+		c.restore(snap)
 	}
 	if !c.replaced() {
 		c.acknowledge(m.From, c.log.commit)
 	}
+}
+
+// restore replaces the log and the state by a snapshot.
+func (c *Core) restore(snap SnapshotMeta) {
+	snap.Config = snap.Config.clone()
+	c.log.restart(snap.Index, snap.Term)
+	c.configs = configHistory{{snap.Index, snap.Config}}
+	c.snapshot, c.lacksState = &snap, false
 }

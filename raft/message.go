@@ -72,6 +72,9 @@ func (c *Core) Receive(m Message) {
 		c.handleRemoved() // in any term: removed ids are never used again
 		return
 	}
+	if c.lacksState && !c.admitWithoutState(&m) {
+		return
+	}
 	if m.Term > c.term && !c.adoptTerm(&m) {
 		return
 	}

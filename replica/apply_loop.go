@@ -40,20 +40,20 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 			isLoading.Store(true)
 			defer isLoading.Store(false)
 			began := time.Now()
-			s, err := LoadSnapshot(n.config.DataDir, n.config.values, m, n.config.Store)
+			s, chain, err := n.config.loader().Load(m)
 			took := time.Since(began)
 			n.metrics.Snapshot.Observe(metrics.SnapshotRestore, took.Seconds(), err)
 			n.config.Latency(EventLoadSnapshot, took)
-			if file, ok, _ := n.config.DataDir.Snapshot(m.Index, m.Term); ok { // LoadSnapshot returns the same error
-				n.noteSnapshot(&file)
-			}
 			if err == nil {
+				n.noteSnapshot(&chain[0])
+				n.savedHead.Store(new(HeadOf(m.Index, s)))
 				n.installed.Store(m.Index)
 				n.fanout.missed(s.Index())
 				n.fanout.join(s)
 			}
 			return s, err
 		},
+		Discard: n.config.values.Files.Discard,
 		History: func(id string) { n.history.Store(id) },
 		Failed:  n.commandFailed,
 
@@ -62,7 +62,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 
 		LacksRoom:     func() bool { return n.lacksRoom(a) },
 		SnapshotIndex: n.newestSnapshot,
-		IsStopping:    func() bool { return isClosed(n.quit) },
+		IsStopping:    n.isStopping,
 
 		LoadLacksMemory: func() bool { return isLoading.Load() && n.config.Heap.IsShort() },
 

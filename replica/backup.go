@@ -7,8 +7,11 @@ import (
 	"io"
 	"math/rand/v2"
 	"sync"
+	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/pace"
+	"redoubt/internal/progress"
 	"redoubt/raft"
 	"redoubt/replica/machine"
 	"redoubt/replica/valuefile"
@@ -80,25 +83,115 @@ func (n *Node) HasLargeState() bool {
 
 var errNewerSnapshot = errors.New("replica: the snapshot was replaced")
 
-// ReadSnapshot takes a snapshot, and calls read with its file, in the form for another node. That needs no view. The
+// ReadSnapshot takes a snapshot, and calls read with its file, with all values in their places. That needs no view. The
 // node stops if the file cannot be read.
 func (n *Node) ReadSnapshot(ctx context.Context, read func(StateHead, io.Reader)) error {
 	if err := n.TakeSnapshot(ctx); err != nil {
 		return err
 	}
-	file, exists, release, err := n.config.values.Files.SnapshotToSend()
-	defer release()
-	head := n.savedHead.Load()
-	if err != nil || !exists || head.Index != file.Meta.Index {
-		return cmp.Or(err, errNewerSnapshot)
+	out, err := n.config.values.Files.SendExpanded()
+	if err != nil {
+		return err
 	}
-	raw, err := file.OpenRaw()
+	defer out.Close()
+	head := n.savedHead.Load()
+	if head.Index != out.Snapshot.Meta.Index {
+		return errNewerSnapshot
+	}
+	raw, err := out.Snapshot.OpenRaw()
 	if err != nil {
 		return err
 	}
 	defer raw.Close()
 	read(*head, fencingReader{raw, n})
 	return nil
+}
+
+// StateFiles is a new thin snapshot with its value files.
+type StateFiles struct {
+	Head   StateHead
+	Values valuefile.Manifest
+
+	node     *Node
+	out      *valuefile.Outgoing
+	snapshot wal.RawSnapshot
+}
+
+// ErrNoFiles means that a backup must use ReadSnapshot or a view.
+var ErrNoFiles = errors.New("replica: the state has no value files that can travel")
+
+// OpenFiles takes a snapshot, and holds its files until Close.
+func (n *Node) OpenFiles(ctx context.Context) (*StateFiles, error) {
+	files := n.config.values.Files
+	if files.Stats().Files == 0 || n.Recent().Level < fsm.LevelNewSnapshots {
+		return nil, ErrNoFiles
+	}
+	if err := n.TakeSnapshot(ctx); err != nil {
+		return nil, err
+	}
+	head := n.savedHead.Load()
+	out, err := files.Send(func() bool { return ctx.Err() != nil || n.isStopping() })
+	if err != nil {
+		return nil, n.fenceUnlessTransient(err)
+	}
+	f := &StateFiles{Head: *head, Values: out.Values, node: n, out: out}
+	switch {
+	case head.Index != out.Snapshot.Meta.Index:
+		err = errNewerSnapshot
+	case !out.Snapshot.IsThin:
+		err = ErrNoFiles
+	default:
+		f.snapshot, err = out.Snapshot.OpenRaw()
+	}
+	if err != nil {
+		out.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+func (n *Node) fenceUnlessTransient(err error) error {
+	if err != nil && !wal.IsTransient(err) {
+		n.fence(err)
+	}
+	return err
+}
+
+// Close lets the node free the files.
+func (f *StateFiles) Close() { f.out.Close() }
+
+// Missing returns the size of the value files that are not stored, and of the snapshot. write writes them in this
+// order. The node stops if a needed byte is damaged.
+func (f *StateFiles) Missing(isStored map[valuefile.FileID]bool) (bytes int64, write func(io.Writer) error) {
+	stored, bytes := make([]int64, len(f.Values)+1), f.out.Bytes()
+	for i, id := range f.Values {
+		if isStored[id] {
+			stored[i] = id.Size
+			bytes -= id.Size
+		}
+	}
+	return bytes, func(w io.Writer) error {
+		task := f.node.config.tasks.Begin(progress.Report{Task: TaskBackup, TotalBytes: bytes})
+		defer task.End()
+		r := pace.Reader(context.Background(), task.Reader(f.out.Missing(f.snapshot, stored)))
+		piece := make([]byte, snapshotPieceBytes)
+		for left := bytes; left > 0; left -= int64(len(piece)) {
+			piece = piece[:min(int64(len(piece)), left)]
+			if _, err := io.ReadFull(r, piece); err != nil {
+				return cmp.Or(f.node.fenceUnlessTransient(f.out.Check()), err)
+			}
+			if _, err := w.Write(piece); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// HoldLog keeps the entries after an index for a time, while the disk has room. It replaces the earlier hold of the
+// same reader.
+func (n *Node) HoldLog(reader, index uint64, d time.Duration) {
+	n.post(holdEvent{reader, index, d.Milliseconds()})
 }
 
 type fencingReader struct {

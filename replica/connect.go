@@ -89,6 +89,8 @@ func (n *Node) peerConfig() peer.Config {
 		Listener:      c.PeerListener,
 		TLS:           c.PeerTLS,
 		DataDir:       c.DataDir,
+		Values:        c.values.Files,
+		Tasks:         c.tasks,
 		Log:           n.log,
 		Elsewhere:     n.elsewhere(),
 		Service:       c.PeerService,
@@ -108,6 +110,7 @@ func (n *Node) peerConfig() peer.Config {
 				n.post(otherClusterEvent{id, reason == peer.ReasonSuccessor})
 			},
 			DiskFailed: n.fence,
+			LacksRoom:  n.makeRoomForTransfer,
 			SnapshotReceived: func(took time.Duration, err error) {
 				n.metrics.Snapshot.Observe(metrics.SnapshotReceive, took.Seconds(), err)
 			},

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/raft"
 	"redoubt/replica/machine"
 	"redoubt/wal"
 )
@@ -62,7 +63,7 @@ func (n *Node) measureDisk() (r machine.DiskReport, err error) {
 	r.WriteSeq, r.SpilledBytes = n.wroteSeq.Load(), values.WrittenBytes
 	r.MinFreeBytes = int64(n.config.MinFreeBytes)
 	r.LogBytes, r.WritingBytes = n.wal.Stats().Bytes, n.writingBytes.Load()
-	r.AllSnapshotsBytes = dir.SnapshotsBytes()
+	r.AllSnapshotsBytes = dir.SnapshotsBytes() + n.config.values.Files.StagedBytes()
 	if feed := n.config.Changes; feed != nil {
 		r.FeedBytes = feed.Stats().Bytes
 	}
@@ -71,7 +72,7 @@ func (n *Node) measureDisk() (r machine.DiskReport, err error) {
 	}
 	r.ValueBytes, r.HeldBytes = n.config.values.Files.UnheldBytes(), n.config.values.Files.HeldBytes()
 	if f := n.newest.Load(); f != nil {
-		r.SnapshotBytes = f.bytes
+		r.SnapshotBytes = f.chain.Bytes()
 	}
 	if n.noRoom.Load() { // the free space does not show a quota
 		return r, nil
@@ -108,6 +109,27 @@ func (n *Node) makeRoom(r machine.DiskReport) (_ machine.DiskReport, err error) 
 	}
 	n.config.Changes.MakeRoom(lackingBytes)
 	return n.measureDisk()
+}
+
+// makeRoomForTransfer frees what the snapshot of the leader would make useless, the least valuable first. The leader
+// offers it again.
+func (n *Node) makeRoomForTransfer(offer raft.Message, bytes int64) {
+	dir, files := n.config.DataDir, n.config.values.Files
+	if n.fenceUnlessTransient(dir.RemoveOldSnapshots(n.newestSnapshot(), 1)) != nil {
+		return
+	}
+	missingBytes := bytes - files.StagedBytes()
+	fits := func(bytes int64) bool { return dir.CheckRoom("", max(0, bytes)) == nil }
+	if feed := n.config.Changes; feed != nil && !fits(missingBytes) {
+		before := feed.Stats().Bytes
+		feed.MakeRoom(missingBytes)
+		if feed.Stats().Bytes < before {
+			return
+		}
+	}
+	if !fits(missingBytes) {
+		n.post(lacksRoomEvent{offer, fits(missingBytes - files.Stats().FileBytes)})
+	}
 }
 
 // MakeDiskRoom reports whether another file may take so many bytes now. It may use the room of the next snapshot, see

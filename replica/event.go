@@ -63,6 +63,7 @@ type (
 	repliedEvent        uint64 // the same
 	runsSavedEvent      bool   // the file is durable
 	snapshotWantedEvent struct{}
+	quickSnapshotEvent  struct{}
 	statusEvent         chan<- Status
 	raiseEvent          machine.Problem
 	resolveEvent        string // the name of the problem
@@ -70,7 +71,11 @@ type (
 	copiedEvent         struct{ entry *machine.EntryCopy }
 	victimsEvent        []byte // the entry
 	accessesEvent       []byte // the report
-	diskEvent           machine.DiskReport
+	lacksRoomEvent      struct {
+		offer            raft.Message
+		fitsWithoutState bool
+	}
+	diskEvent machine.DiskReport
 
 	fetchedEvent struct {
 		fetch   raft.Fetch
@@ -80,6 +85,15 @@ type (
 		run  uint64
 		meta raft.SnapshotMeta
 		ok   bool
+	}
+	deltaDoneEvent struct {
+		run   uint64
+		meta  raft.SnapshotMeta
+		bytes int64
+	}
+	holdEvent struct {
+		reader, index uint64
+		forMs         int64
 	}
 	snapshotSentEvent struct {
 		machine.SnapshotSend
@@ -107,9 +121,13 @@ func (snapshotWantedEvent) handle(n *Node) { n.machine.RequestSnapshot() }
 func (e statusEvent) handle(n *Node)       { e <- n.status() }
 func (e raiseEvent) handle(n *Node)        { n.machine.Raise(machine.Problem(e)) }
 func (e resolveEvent) handle(n *Node)      { n.machine.Resolve(string(e)) }
+func (e lacksRoomEvent) handle(n *Node)    { n.machine.LacksRoomFor(e.offer, e.fitsWithoutState) }
 func (e diskEvent) handle(n *Node)         { n.diskSeen(machine.DiskReport(e)) }
 func (e fetchedEvent) handle(n *Node)      { n.machine.Core.Fetched(e.fetch, e.entries) }
 func (e snapshotDoneEvent) handle(n *Node) { n.machine.SnapshotDone(e.run, e.meta, e.ok) }
+func (quickSnapshotEvent) handle(n *Node)  { n.machine.RequestQuickSnapshot() }
+func (e deltaDoneEvent) handle(n *Node)    { n.machine.DeltaDone(e.run, e.meta, e.bytes) }
+func (e holdEvent) handle(n *Node)         { n.machine.HoldLog(e.reader, e.index, e.forMs) }
 func (e snapshotSentEvent) handle(n *Node) { n.machine.SnapshotSent(e.To, e.Run, e.ok) }
 func (e transferEvent) handle(n *Node)     { e.result <- n.machine.Core.TransferLeadership(e.to) }
 func (e otherClusterEvent) handle(n *Node) { n.machine.OtherCluster(e.at, e.isSuccessor) }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/progress"
 	"redoubt/raft"
 	"redoubt/replica/machine"
 	"redoubt/resp"
@@ -66,7 +67,11 @@ func (h *Handle) Recent() *Status {
 	}
 	l := *h.loading.now.Load()
 	l.DoneBytes = h.loading.done.Load()
-	return &Status{Status: machine.Status{Status: raft.Status{ID: h.id}}, Loading: &l}
+	tasks := h.loading.tasks.Reports()
+	if len(tasks) > 0 {
+		l.DoneBytes, l.TotalBytes = tasks[0].DoneBytes, tasks[0].TotalBytes
+	}
+	return &Status{Status: machine.Status{Status: raft.Status{ID: h.id}}, Loading: &l, Tasks: tasks}
 }
 
 // Status returns the current status, see Node.Status.
@@ -169,6 +174,21 @@ func (h *Handle) ReadSnapshot(ctx context.Context, read func(StateHead, io.Reade
 	return errLoading
 }
 
+// OpenFiles opens a new snapshot, see Node.OpenFiles.
+func (h *Handle) OpenFiles(ctx context.Context) (*StateFiles, error) {
+	if n := h.node.Load(); n != nil {
+		return n.OpenFiles(ctx)
+	}
+	return nil, errLoading
+}
+
+// HoldLog keeps entries for a reader, see Node.HoldLog.
+func (h *Handle) HoldLog(reader, index uint64, d time.Duration) {
+	if n := h.node.Load(); n != nil {
+		n.HoldLog(reader, index, d)
+	}
+}
+
 // ChangeMembers changes the members, see Node.ChangeMembers.
 func (h *Handle) ChangeMembers(ctx context.Context, change raft.MemberChange) error {
 	if n := h.node.Load(); n != nil {
@@ -257,25 +277,12 @@ func (l *Loading) String() string {
 
 // loading is the progress, written by the goroutine that opens the node and read by others.
 type loading struct {
-	now  atomic.Pointer[Loading]
-	done atomic.Int64
+	now   atomic.Pointer[Loading]
+	done  atomic.Int64
+	tasks progress.Tracker // also of the open node
 }
 
 func (l *loading) begin(task string, totalBytes int64) {
 	l.done.Store(0)
 	l.now.Store(&Loading{Task: task, Since: time.Now(), TotalBytes: totalBytes})
-}
-
-// counted returns a reader that adds what it reads from r to the progress.
-func (l *loading) counted(r io.Reader) io.Reader { return countingReader{r, &l.done} }
-
-type countingReader struct {
-	io.Reader
-	done *atomic.Int64
-}
-
-func (r countingReader) Read(p []byte) (int, error) {
-	n, err := r.Reader.Read(p)
-	r.done.Add(int64(n))
-	return n, err
 }

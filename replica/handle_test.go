@@ -2,15 +2,14 @@ package replica
 
 import (
 	"errors"
-	"io"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/internal/await"
+	"redoubt/internal/progress"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 )
@@ -24,10 +23,10 @@ func TestHandleAnswersWhileTheNodeLoads(t *testing.T) {
 	if s := h.Status(); s.ID != "n1" || s.Opened() || s.Loading.String() != "joins the cluster" {
 		t.Errorf("before there is data: %+v", s)
 	}
-	h.loading.begin("loads the snapshot", 400)
-	if _, err := io.ReadAll(h.loading.counted(strings.NewReader(strings.Repeat("x", 100)))); err != nil {
-		t.Fatal(err)
-	}
+	h.loading.begin("loads the snapshot", 0)
+	task := h.loading.tasks.Begin(progress.Report{Task: TaskLoad, TotalBytes: 400})
+	defer task.End()
+	task.Add(100)
 	l := h.Recent().Loading
 	if got := l.String(); got != "loads the snapshot, 100 of 400 bytes" {
 		t.Errorf("with a quarter of the snapshot: %s", got)

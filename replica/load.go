@@ -29,9 +29,6 @@ func (c *Config) load(progress *loading) (log *wal.Log, rec wal.Recovered, store
 	if err != nil {
 		return nil, rec, nil, err
 	}
-	if err := c.values.Files.RemoveUnused(); err != nil {
-		return nil, rec, nil, errors.Join(err, log.Close())
-	}
 	if rec.TornBytes > 0 {
 		c.Log.Warn("torn tail cut off the log; a crash leaves such an unfinished write",
 			"event", "repair", "file", rec.TornFile, "bytes", rec.TornBytes)
@@ -39,7 +36,11 @@ func (c *Config) load(progress *loading) (log *wal.Log, rec wal.Recovered, store
 	}
 	if rec.Snapshot.Index == 0 {
 		rec.Snapshot.Config = c.Identity.Bootstrap
-	} else if err := c.DataDir.RemoveOldSnapshots(rec.Snapshot.Index, 1); err != nil { // see LoadSnapshot
+		err = c.values.Files.RemoveUnused()
+	} else {
+		err = c.loader().removeReplaced(*rec.SnapshotFile)
+	}
+	if err != nil {
 		return nil, rec, nil, errors.Join(err, log.Close())
 	}
 	return log, rec, store, nil
@@ -54,11 +55,12 @@ func (c *Config) acceptedState(log *wal.Log, snapshot *wal.SnapshotFile, progres
 		store := fsm.New(c.Store)
 		return store, checkLevels(log, 0, store.Level())
 	}
-	progress.begin("loads the snapshot", snapshot.Size)
-	store, err := readSnapshot(snapshot, c.values, c.Store, progress.counted)
+	progress.begin("loads the snapshot", 0)
+	store, chain, err := c.loader().read(*snapshot)
 	if err != nil {
 		return nil, err
 	}
+	c.loaded = chain
 	return store, checkLevels(log, snapshot.Meta.Index, store.Level())
 }
 

@@ -32,9 +32,11 @@ func (n *Node) watchFiles() {
 
 // lostFile returns the path of a file that the next start needs and would not find, or "".
 func (n *Node) lostFile() string {
-	var snapshot string
-	if f := n.newest.Load(); f != nil {
-		snapshot = n.config.DataDir.LostFile(f.path)
+	var snapshots []string
+	if newest := n.newest.Load(); newest != nil {
+		for _, f := range newest.chain {
+			snapshots = append(snapshots, f.Path)
+		}
 	}
-	return cmp.Or(n.config.values.Files.LostFile(), snapshot, n.wal.LostFile())
+	return cmp.Or(n.config.values.Files.LostFile(), n.config.DataDir.LostFile(snapshots...), n.wal.LostFile())
 }

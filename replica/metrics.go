@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"os"
 	"time"
 
 	"redoubt/fsm/command"
@@ -9,7 +8,6 @@ import (
 	"redoubt/raft"
 	"redoubt/replica/machine"
 	"redoubt/resp"
-	"redoubt/wal"
 )
 
 // roundTrip measures how long an append takes to reach a follower's disk and return. It measures one
@@ -142,28 +140,4 @@ func (n *Node) whyFailed(f machine.Failure) string {
 		return metrics.FailedOverloaded
 	}
 	return metrics.FailedNotLeader
-}
-
-// snapshotFile describes the file of the newest snapshot.
-type snapshotFile struct {
-	index uint64
-	bytes int64
-	at    time.Time // when it was made or received
-	path  string
-}
-
-// noteSnapshot records the newest snapshot file. It is safe for concurrent use, and files may come
-// in any order.
-func (n *Node) noteSnapshot(f *wal.SnapshotFile) {
-	info, err := os.Stat(f.Path)
-	if err != nil {
-		return // a newer file has replaced it
-	}
-	now := &snapshotFile{f.Meta.Index, f.Size, info.ModTime(), f.Path}
-	for {
-		old := n.newest.Load()
-		if old != nil && old.index > now.index || n.newest.CompareAndSwap(old, now) {
-			return
-		}
-	}
 }

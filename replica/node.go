@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/progress"
 	"redoubt/internal/tlsconf"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -88,10 +89,11 @@ type Config struct {
 	Metrics  *metrics.Metrics
 	Log      *slog.Logger
 
-	// Set by load.
-	values     *cold.Store
-	valuesDue  <-chan struct{}
-	firstValue uint64 // the offset at which the values of this process begin
+	// Set by open and load.
+	values    *cold.Store
+	loaded    wal.Chain // the files of the state at the start
+	tasks     *progress.Tracker
+	valuesDue <-chan struct{}
 }
 
 // Events that a node waits for. They have Redis's names where Redis has them.
@@ -151,9 +153,11 @@ type Node struct {
 	led            leadership       // the newest known leader
 	contact        uint64           // tick of the last contact with the leader or, on the leader, with a majority
 
-	divergence divergence
-	progress   progressWatch
-	ackWaiters ackWaiters // used only in a turn
+	divergence   divergence
+	replay       *progress.Task // see showReplay
+	throttledFor raft.NodeID    // as in the log of the node
+	progress     progressWatch
+	ackWaiters   ackWaiters // used only in a turn
 
 	clock clock // used only in a turn
 
@@ -164,7 +168,7 @@ type Node struct {
 	roundTrips                             map[raft.NodeID]*roundTrip
 	leaderReads, followerReads, leaseReads interface{ Observe(float64) }
 
-	newest           atomic.Pointer[snapshotFile]    // nil = no snapshot
+	newest           atomic.Pointer[snapshotFiles]   // nil = no snapshot
 	savedHead        atomic.Pointer[StateHead]       // of the newest snapshot that this process has written or started with
 	recovered        uint64                          // commit index at the start
 	applierState     atomic.Pointer[machine.Applied] // the applier's newest answer to Status
@@ -210,6 +214,7 @@ func Open(c Config) (*Node, error) { return open(c, &loading{}) }
 
 func open(c Config, l *loading) (_ *Node, err error) {
 	c.setDefaults()
+	c.useTasks(&l.tasks)
 	defer func() {
 		if err != nil {
 			c.closeValues()
@@ -231,8 +236,10 @@ func open(c Config, l *loading) (_ *Node, err error) {
 		}
 	}
 	n := newNode(c, log)
-	if rec.SnapshotFile != nil {
-		n.noteSnapshot(rec.SnapshotFile)
+	for i := range c.loaded {
+		n.noteSnapshot(&c.loaded[i])
+	}
+	if len(c.loaded) == 1 { // deltas may need values that their base does not name
 		n.cleanable.Store(c.writerOf(rec.SnapshotFile))
 	}
 	report, err := n.measureDisk()
@@ -334,9 +341,13 @@ func (n *Node) newMachine(rec *wal.Recovered, store *fsm.Store) (*machine.Machin
 	restart.LastIndex, restart.LastTerm = rec.Last()
 	if f := n.newest.Load(); f != nil {
 		restart.SnapshotAgeMs = max(0, time.Since(f.at).Milliseconds())
+		m.LoadedDeltas(c.loaded[0].Meta.Index, DeltasOf(c.loaded))
 	}
 	m.Restarted(restart)
 	m.Recovered(store, rec.Entries)
+	if store.LacksKeys() {
+		m.Discarded(c.values.Files.DiscardedUpTo())
+	}
 	return m, nil
 }
 
@@ -386,6 +397,7 @@ func (n *Node) Close() error {
 	n.stop.Do(func() { close(n.quit) })
 	n.transport.Close()
 	n.wg.Wait()
+	n.endReplay()
 	if n.Err() == nil {
 		n.writeRuns(n.machine.RunsToSave())
 	}
@@ -438,6 +450,8 @@ func (n *Node) awaitAnswer(b *machine.Batch) error {
 		b.Waiter.Await()
 	}
 }
+
+func (n *Node) isStopping() bool { return isClosed(n.quit) }
 
 func isClosed(c <-chan struct{}) bool {
 	select {
@@ -494,14 +508,18 @@ func (n *Node) Transfer(ctx context.Context, to raft.NodeID) error {
 	return n.await(ctx, func(s *Status) bool { return s.Role != raft.Leader && s.Leader != "" && s.Leader != self })
 }
 
-// TakeSnapshot makes a snapshot of everything that was applied before the call, and waits for it.
+// TakeSnapshot makes a full snapshot of everything that was applied before the call, and waits for it.
 func (n *Node) TakeSnapshot(ctx context.Context) error {
+	return n.awaitSnapshot(ctx, snapshotWantedEvent{}, func(s *Status) uint64 { return s.FullSnapshotIndex })
+}
+
+func (n *Node) awaitSnapshot(ctx context.Context, request event, indexOf func(*Status) uint64) error {
 	now := n.Status()
 	want := max(now.Applied, now.StateHashIndex) // the applier may be ahead of the machine
-	n.post(snapshotWantedEvent{})
+	n.post(request)
 	hasFailed := false
 	err := n.await(ctx, func(s *Status) bool {
-		isDone := s.SnapshotIndex >= want
+		isDone := indexOf(s) >= want
 		hasFailed = !isDone && s.SnapshotFailed && !s.SnapshotRunning && s.SnapshotRun > now.SnapshotRun
 		return isDone || hasFailed
 	})

@@ -64,7 +64,7 @@ func (c *Config) applyLog(log *wal.Log, rec *wal.Recovered) (store *fsm.Store, e
 	}
 	if rec.Snapshot.Index == 0 {
 		store = fsm.New(c.Store)
-	} else if store, err = LoadSnapshot(c.DataDir, c.values, rec.Snapshot, c.Store); err != nil {
+	} else if store, _, err = c.loader().Load(rec.Snapshot); err != nil {
 		return nil, err
 	}
 	a := machine.NewApplier(store, rec.Snapshot, 0, machine.ApplierHooks{})

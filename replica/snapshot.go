@@ -1,21 +1,19 @@
 package replica
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
-	"io"
 	"math/rand/v2"
+	"os"
+	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
-	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/replica/peer"
+	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -25,11 +23,12 @@ const snapshotPieceBytes = 256 << 10
 var errSnapshotDropped = errors.New("replica: snapshot given up")
 
 // startSnapshot writes a snapshot file in another goroutine.
-func (n *Node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store) {
+func (n *Node) startSnapshot(job machine.SnapshotJob) {
+	run, meta, view := job.Run, job.Meta, job.View
 	n.fanout.reached(meta.Index)
 	dropped := make(chan struct{})
 	n.dropped = dropped
-	w := NewSnapshotWriter(n.config.DataDir, n.config.values, view)
+	w := NewSnapshotWriter(n.config.DataDir, n.config.values.Files, job)
 	head := HeadOf(meta.Index, view)
 	n.cleanings.Add(1)
 	n.wg.Go(func() {
@@ -44,10 +43,14 @@ func (n *Node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store
 		roomMade := false
 		switch {
 		case err == nil:
-			n.noteSnapshot(&file)
-			n.savedHead.Store(&head)
 			n.log.Info("snapshot written", "event", "snapshot", "index", meta.Index, "term", meta.Term,
-				"bytes", file.Size, "seconds", time.Since(began).Seconds())
+				"bytes", file.Size, "delta", file.IsDelta(), "seconds", time.Since(began).Seconds())
+			n.noteSnapshot(&file)
+			if file.IsDelta() {
+				n.post(deltaDoneEvent{run, meta, file.Size})
+				return
+			}
+			n.savedHead.Store(&head)
 			n.cleanable.Store(w)
 			n.cleanValues(w, n.keptGarbageBytes())
 		case errors.Is(err, errSnapshotDropped):
@@ -113,56 +116,34 @@ func eachPiece(state *fsm.Store, use func(piece []byte) error) (err error) {
 	return err
 }
 
-// LoadSnapshot loads the keyspace from the snapshot file of an index. It deletes older files.
-// Otherwise a node that often restarts or often receives snapshots would keep them all. The state
-// replaces any other that has used the values.
-func LoadSnapshot(dir wal.Dir, values *cold.Store, meta raft.SnapshotMeta, c fsm.Config) (*fsm.Store, error) {
-	// This may not be the newest file, because the node may already have received the next one.
-	file, ok, err := dir.Snapshot(meta.Index, meta.Term)
-	if err != nil {
-		return nil, err
-	}
-	if !ok {
-		return nil, fmt.Errorf("replica: there is no snapshot of entry %d of term %d", meta.Index, meta.Term)
-	}
-	store, err := readSnapshot(&file, values, c, func(r io.Reader) io.Reader { return r })
-	if err != nil {
-		return nil, err
-	}
-	return store, cmp.Or(dir.RemoveOldSnapshots(meta.Index, 1), values.Files.RemoveUnused())
+// snapshotFiles describes the newest snapshot.
+type snapshotFiles struct {
+	chain wal.Chain
+	at    time.Time // when the last file was made or received
 }
 
-// readSnapshot returns the state in a file. The reader that watch returns can show the progress.
-func readSnapshot(
-	file *wal.SnapshotFile, values *cold.Store, c fsm.Config, watch func(io.Reader) io.Reader,
-) (store *fsm.Store, err error) {
-	r, err := file.Open()
+// noteSnapshot records the newest snapshot file. It is safe for concurrent use. Files may come in any order, but a
+// delta after the one that it follows.
+func (n *Node) noteSnapshot(f *wal.SnapshotFile) {
+	info, err := os.Stat(f.Path)
 	if err != nil {
-		return nil, err
+		return // a newer file has replaced it
 	}
-	defer r.Close()
-	if file.IsThin {
-		store, err = fsm.RestoreThin(values.Files.StateOf(watch(r)), c)
-	} else if err = values.Clear(); err == nil {
-		store, err = fsm.Restore(watch(r), c)
+	for {
+		old, now := n.newest.Load(), &snapshotFiles{wal.Chain{*f}, info.ModTime()}
+		if old != nil && f.IsDelta() {
+			now.chain = slices.Concat(old.chain, now.chain)
+		}
+		if old != nil && old.chain.Last().Meta.Index > f.Meta.Index || n.newest.CompareAndSwap(old, now) {
+			return
+		}
 	}
-	if errors.Is(err, fsm.ErrNoRoom) { // the keyspace does not know why
-		err = fmt.Errorf("%w: %w", err, cmp.Or[error](values.Files.Flush(), syscall.ENOSPC))
-	}
-	if err != nil {
-		return nil, fmt.Errorf("replica: %s: %w", file.Path, err)
-	}
-	if store.Index() > file.Meta.Index {
-		return nil, fmt.Errorf("replica: %s holds the state at index %d, its header says %d",
-			file.Path, store.Index(), file.Meta.Index)
-	}
-	return store, nil
 }
 
-// newestSnapshot returns the index of the newest durable snapshot, or 0.
+// newestSnapshot returns the index of the newest full snapshot, or 0.
 func (n *Node) newestSnapshot() uint64 {
 	if f := n.newest.Load(); f != nil {
-		return f.index
+		return f.chain[0].Meta.Index
 	}
 	return 0
 }
@@ -192,7 +173,15 @@ func (p *snapshotPauses) after(to raft.NodeID, ok bool) time.Duration {
 	return p.last[to]
 }
 
-var errNoSnapshot = errors.New("replica: there is no snapshot")
+// SnapshotToSend returns the newest snapshot in the form that a transfer asks for, see valuefile.Files.Send.
+func SnapshotToSend(
+	files *valuefile.Files, send machine.SnapshotSend, isStopped func() bool,
+) (*valuefile.Outgoing, error) {
+	if send.IsExpanded {
+		return files.SendExpanded()
+	}
+	return files.Send(isStopped)
+}
 
 // sendSnapshot sends the newest snapshot file to a follower. After a failure the machine is
 // informed when the pause is over, because it starts the next attempt immediately.
@@ -216,7 +205,7 @@ func (n *Node) sendSnapshot(send machine.SnapshotSend) {
 		Incarnation: n.config.Identity.Incarnation,
 	}
 	n.wg.Go(func() {
-		file, ok, release, err := n.config.values.Files.SnapshotToSend()
+		out, err := SnapshotToSend(n.config.values.Files, send, n.isStopping)
 		switch {
 		case wal.IsTransient(err):
 			n.log.Warn("snapshot not sent", "event", "snapshot", "peer", to, "err", err)
@@ -224,12 +213,10 @@ func (n *Node) sendSnapshot(send machine.SnapshotSend) {
 		case err != nil:
 			n.fence(err)
 			done(err)
-		case !ok:
-			done(errNoSnapshot)
 		default:
-			msg.Snapshot = &file.Meta
-			n.transport.SendSnapshot(msg, file, func(err error) {
-				release()
+			msg.Snapshot = &out.Snapshot.Meta
+			n.transport.SendSnapshot(msg, out, func(err error) {
+				out.Close()
 				done(err)
 			})
 		}

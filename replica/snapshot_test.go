@@ -16,6 +16,7 @@ import (
 	"redoubt/internal/await"
 	"redoubt/raft"
 	"redoubt/replica/cold"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -57,7 +58,8 @@ func TestLoadSnapshotLoadsTheRequestedOne(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	loaded, err := LoadSnapshot(dir, values, metas[15], fsm.Config{})
+	loader := Loader{Dir: dir, Values: values}
+	loaded, _, err := loader.Load(metas[15])
 	if err != nil || loaded.Index() != 15 {
 		t.Fatalf("loaded index %v, %v; want 15", loaded, err)
 	}
@@ -67,7 +69,7 @@ func TestLoadSnapshotLoadsTheRequestedOne(t *testing.T) {
 	if newest, ok, err := dir.LatestSnapshot(); !ok || err != nil || newest.Meta.Index != 61 {
 		t.Errorf("the newest snapshot is %v, %v, %v; want 61", newest.Meta.Index, ok, err)
 	}
-	if _, err := LoadSnapshot(dir, values, metas[5], fsm.Config{}); err == nil {
+	if _, _, err := loader.Load(metas[5]); err == nil {
 		t.Error("a snapshot that is gone was loaded")
 	}
 }
@@ -245,7 +247,8 @@ func TestDroppedSnapshotIsNoFailure(t *testing.T) {
 	g, regs := measured(t, 1, nil)
 	g.want(0, "+OK\r\n", "SET a 1")
 	n := g.nodes[0]
-	n.startSnapshot(1<<40, raft.SnapshotMeta{Index: 1, Term: 1, Config: g.config}, fsm.New(fsm.Config{}).View())
+	begin := machine.BeginSnapshot{Run: 1 << 40, Meta: raft.SnapshotMeta{Index: 1, Term: 1, Config: g.config}}
+	n.startSnapshot(machine.SnapshotJob{BeginSnapshot: begin, View: fsm.New(fsm.Config{}).View()})
 	close(n.dropped) // as the applier does
 	g.close(0)
 	if got := figure(t, regs["n1"], "redoubt_raft_snapshots_total", "create error"); got != 0 {

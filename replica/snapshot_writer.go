@@ -1,12 +1,13 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"syscall"
 
 	"redoubt/fsm"
 	"redoubt/raft"
-	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/replica/valuefile"
 	"redoubt/wal"
@@ -17,14 +18,17 @@ import (
 const keepSnapshots = 2
 
 // SnapshotWriter writes the snapshot of a view to the own data directory, piece by piece. The snapshot is thin if
-// there are value files. After Create, call Commit or Abort.
+// there are value files, or if deltas may follow. After Create, call Commit or Abort.
 type SnapshotWriter struct {
 	dir    wal.Dir
 	values *valuefile.Files
 	isThin bool
 	next   uint64 // the offset of the first value that is newer than the view
 
+	previousID string // of the snapshot that a delta follows
+
 	view   *fsm.Store
+	dirty  *fsm.DirtySet // nil: the snapshot is full
 	state  *fsm.Snapshot
 	piece  []byte
 	writer interface {
@@ -36,12 +40,17 @@ type SnapshotWriter struct {
 }
 
 // NewSnapshotWriter must be called before the state of the view changes again.
-func NewSnapshotWriter(dir wal.Dir, values *cold.Store, view *fsm.Store) *SnapshotWriter {
-	files := values.Files
-	return &SnapshotWriter{dir: dir, values: files, isThin: files.Stats().Files > 0, next: files.Next(), view: view}
+func NewSnapshotWriter(dir wal.Dir, files *valuefile.Files, job machine.SnapshotJob) *SnapshotWriter {
+	w := &SnapshotWriter{dir: dir, values: files, next: files.Next(), view: job.View, dirty: job.Dirty}
+	w.isThin = files.Stats().Files > 0 || job.IsBase
+	w.previousID, _ = files.NewestSnapshot()
+	return w
 }
 
 func (w *SnapshotWriter) newState() *fsm.Snapshot {
+	if w.dirty != nil {
+		return w.view.Delta(w.dirty)
+	}
 	if w.isThin {
 		return w.view.ThinSnapshot()
 	}
@@ -67,9 +76,12 @@ func (w *SnapshotWriter) Create(meta raft.SnapshotMeta, random, newest, minFree 
 	}
 	w.state = w.newState()
 	w.state.LetGo()
-	if w.isThin {
+	switch {
+	case w.dirty != nil:
+		w.writer, err = w.values.CreateDelta(meta, w.previousID)
+	case w.isThin:
 		w.writer, err = w.values.CreateSnapshot(meta, random)
-	} else {
+	default:
 		w.writer, err = w.dir.CreateSnapshot(meta, random)
 	}
 	return err
@@ -101,10 +113,24 @@ func (w *SnapshotWriter) checkRoom(newest, minFree uint64) error {
 		}
 		room -= int64(len(w.piece) + omittedBytes*len(state.Omitted()))
 		if room < 0 {
-			return errDoesNotFit
+			return cmp.Or(w.values.Sweep(ValuesOf(w.view), w.next), errDoesNotFit)
 		}
 	}
 	return nil
+}
+
+// ValuesOf returns the cold values of a state that does not change.
+func ValuesOf(view *fsm.Store) valuefile.EachValue {
+	return func(visit func(valuefile.Extent) error) (err error) {
+		var piece []byte
+		for state, last := view.ThinSnapshot(), false; !last && err == nil; {
+			piece, last, err = state.Next(piece[:0], snapshotPieceBytes)
+			for _, address := range state.Omitted() {
+				err = cmp.Or(err, visit(valuefile.Extent(address)))
+			}
+		}
+		return err
+	}
 }
 
 // WritePiece writes up to about maxBytes, and reports whether they were the last.
@@ -123,7 +149,7 @@ func (w *SnapshotWriter) Abort() { w.writer.Abort() }
 
 // Commit makes the snapshot durable, and deletes older ones.
 func (w *SnapshotWriter) Commit() (file wal.SnapshotFile, err error) {
-	w.view, w.state, w.piece = nil, nil, nil // Clean takes long, and must not keep old pages in memory
+	w.view, w.dirty, w.state, w.piece = nil, nil, nil, nil // Clean takes long, and must not keep old pages in memory
 	if w.file, err = w.writer.Commit(); err != nil {
 		return file, err
 	}
@@ -132,13 +158,32 @@ func (w *SnapshotWriter) Commit() (file wal.SnapshotFile, err error) {
 	if w.isThin { // Clean makes the older one useless
 		keep = 1
 	}
-	return w.file, w.dir.RemoveOldSnapshots(w.file.Meta.Index, keep)
+	if err := w.dir.RemoveReplacedSnapshots(w.file, keep); err != nil {
+		return w.file, err
+	}
+	return w.file, w.values.RemoveAbandoned()
 }
 
 // Clean frees the values that the committed snapshot does not need, see valuefile.Files.Clean.
 func (w *SnapshotWriter) Clean(keptBytes int64, isStopped func() bool) error {
-	if !w.isThin {
+	if !w.isThin || w.file.IsDelta() {
 		return nil
 	}
 	return w.values.Clean(w.file, w.next, keptBytes, isStopped)
+}
+
+// WriteThinSnapshot writes a state into a directory that no node uses. files have its values, and are of that
+// directory.
+func WriteThinSnapshot(dir wal.Dir, files *valuefile.Files, meta raft.SnapshotMeta, state *fsm.Store) error {
+	w := &SnapshotWriter{dir: dir, values: files, isThin: true, view: state}
+	err := w.Create(meta, rand.Uint64(), 0, 0)
+	for last := false; err == nil && !last; {
+		if last, err = w.WritePiece(snapshotPieceBytes); err != nil {
+			w.Abort()
+		}
+	}
+	if err == nil {
+		_, err = w.Commit()
+	}
+	return err
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/progress"
 	"redoubt/raft"
 	"redoubt/replica/cold"
 	"redoubt/replica/machine"
@@ -22,7 +23,7 @@ type Status struct {
 	LastSnapshot    time.Time  // when the newest snapshot was made or received; zero = none
 	LastScrub       time.Time  // when the memory was last checked completely; zero = not yet
 	Values          cold.Stats // only from Node.Status
-	SnapshotBytes   int64      // size of the newest snapshot's file
+	SnapshotBytes   int64      // of the newest snapshot, with its deltas
 	ContactTicks    uint64     // since the last contact with the leader or, on the leader, with a majority
 	MemoryPeakBytes int64      // the largest memory use of the keyspace since the start
 	DiskFree        uint64
@@ -38,6 +39,7 @@ type Status struct {
 	StateHashIndex uint64 // index of StateHash
 	Store          fsm.Stats
 	WAL            wal.Stats
+	Tasks          []progress.Report
 	Links          []peer.PeerState
 }
 
@@ -55,7 +57,7 @@ func (n *Node) status() Status {
 		DiskFree:        n.disk.Load(),
 	}
 	if f := n.newest.Load(); f != nil {
-		s.LastSnapshot, s.SnapshotBytes = f.at, f.bytes
+		s.LastSnapshot, s.SnapshotBytes = f.at, f.chain.Bytes()
 	}
 	if ms := n.scrubbedMs.Load(); ms > 0 {
 		s.LastScrub = time.UnixMilli(ms)
@@ -63,7 +65,9 @@ func (n *Node) status() Status {
 	if n.transport != nil && n.config.ClusterAddr != "" {
 		s.ClusterAddrs = n.transport.ClusterAddrs()
 	}
-	if s.Applied < n.recovered {
+	if n.machine.LacksState() {
+		s.Loading = &Loading{Task: "waits for a snapshot of the leader", Since: n.began}
+	} else if s.Applied < n.recovered {
 		s.Loading = &Loading{Task: "applies its log", Since: n.began}
 	}
 	return s
@@ -76,6 +80,8 @@ func (n *Node) publish() {
 	n.logProblems(n.logged, s.Problems)
 	n.logged = s.Problems
 	n.logImport(&s)
+	n.logThrottle(&s)
+	n.showReplay(&s)
 	now := &membership{s.Config, n.machine.Core.Tombstones()}
 	old := n.members.Load()
 	if old != nil && slices.Equal(old.config.Members, now.config.Members) && slices.Equal(old.removed, now.removed) {
@@ -144,7 +150,7 @@ func (n *Node) Status() Status {
 	a := n.applierState.Load()
 	s.StateHash, s.StateHashIndex, s.Store = a.Hash, a.Index, a.Stats
 	s.History, s.WAL, s.Links = n.History(), n.wal.Stats(), n.transport.Peers()
-	s.Values = n.config.values.Stats()
+	s.Values, s.Tasks = n.config.values.Stats(), n.config.tasks.Reports()
 	return s
 }
 

@@ -134,7 +134,7 @@ func (n *Node) refresh() {
 		n.machine.DurableFrames = n.wal.Stats().LastSeq
 	}
 	if f := n.newest.Load(); f != nil {
-		n.machine.SnapshotFileBytes = f.bytes
+		n.machine.SnapshotFileBytes = f.chain[0].Size
 	}
 }
 

@@ -41,7 +41,6 @@ func (c *Config) openValues() (err error) {
 		return err
 	}
 	c.valuesDue, c.Store.Values = due, c.values.Values()
-	c.firstValue = c.values.Files.Next()
 	if !c.SpillsAll {
 		c.Store.Budget, c.Store.MakeRoom = c.Heap.UseCache(c.values), c.Heap.MakeRoom
 	}
@@ -114,7 +113,7 @@ func (n *Node) cleanValues(w *SnapshotWriter, keptBytes int64) {
 	n.cleanings.Add(1)
 	n.wg.Go(func() {
 		defer n.cleanings.Add(-1)
-		if err := w.Clean(keptBytes, func() bool { return isClosed(n.quit) }); err != nil {
+		if err := w.Clean(keptBytes, n.isStopping); err != nil {
 			n.fence(err)
 		}
 	})
@@ -130,14 +129,16 @@ func (n *Node) keptGarbageBytes() int64 {
 
 // writerOf returns a committed writer for the snapshot of an earlier process, which can only clean.
 func (c *Config) writerOf(file *wal.SnapshotFile) *SnapshotWriter {
-	return &SnapshotWriter{values: c.values.Files, isThin: file.IsThin, next: c.firstValue, file: *file}
+	_, next := c.values.Files.NewestSnapshot()
+	return &SnapshotWriter{values: c.values.Files, isThin: file.IsThin, next: next, file: *file}
 }
 
-// PrepareRestart takes a snapshot if that is thin, and waits for it until ctx ends. It is much quicker to load than
+// PrepareRestart takes a delta or a thin snapshot, and waits for it until ctx ends. That is much quicker to load than
 // the log is to apply.
 func (n *Node) PrepareRestart(ctx context.Context) {
 	if n.config.values.Files.Stats().Files > 0 {
-		_ = n.TakeSnapshot(ctx) // the log has everything
+		indexOf := func(s *Status) uint64 { return s.SnapshotIndex }
+		_ = n.awaitSnapshot(ctx, quickSnapshotEvent{}, indexOf) // the log has everything
 	}
 }
 

@@ -27,6 +27,9 @@ type conn struct {
 	resume  func()   // ends a wait for a permit in an event loop
 	outbox  *outbox  // conn_write.go
 	buffers *Buffers // counts its memory, see conn_memory.go
+
+	backupIndex uint64 // of its last REDOUBT BACKUP AFTER
+
 	shared
 }
 

@@ -43,6 +43,8 @@ type Node interface {
 	MemoryIsFull() bool
 	TakeSnapshot(context.Context) error
 	ReadSnapshot(ctx context.Context, read func(replica.StateHead, io.Reader)) error
+	OpenFiles(context.Context) (*replica.StateFiles, error)
+	HoldLog(reader, index uint64, d time.Duration)
 	LeaseView(stop func()) (release func())
 	HasLargeState() bool
 	ChangeMembers(context.Context, raft.MemberChange) error

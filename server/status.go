@@ -44,6 +44,7 @@ func (s *Server) StatusPage() *status.Page {
 		Snapshot:         st.SnapshotIndex,
 		SnapshotBytes:    st.SnapshotBytes,
 		SnapshotRunning:  st.SnapshotRunning,
+		Tasks:            st.Tasks,
 		WALBytes:         st.WAL.Bytes,
 		WALSegments:      st.WAL.Segments,
 		DiskUsedBytes:    st.WAL.Bytes + st.SnapshotBytes + st.Values.FileBytes,

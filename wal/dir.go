@@ -19,6 +19,8 @@ const (
 // ValuesName is the directory of package valuefile.
 const ValuesName = "values"
 
+const valueHashesName = "HASHES"
+
 // Dir is a data directory.
 type Dir struct {
 	Path string
@@ -163,16 +165,16 @@ func isTemp(name string) bool {
 	base, ok := strings.CutSuffix(name, tempSuffix)
 	own := []string{
 		identityName, highWaterName, runsName, ballastName, ResetUserName, lastStartName, redisRecordName, divergedName,
-		accessesName,
+		accessesName, valueHashesName, discardedName,
 	}
-	_, _, _, isSnapshot := parseSnapshotID(strings.TrimSuffix(base, snapshotSuffix))
+	isSnapshot := IsSnapshotID(strings.TrimSuffix(strings.TrimSuffix(base, snapshotSuffix), deltaSuffix))
 	return name == pendingName || ok && (slices.Contains(own, base) || isSnapshot)
 }
 
 // holdsState reports whether a name is that of a segment or a snapshot, which may be unfinished.
 func holdsState(name string) bool {
 	base := strings.TrimSuffix(strings.TrimSuffix(name, tempSuffix), receivedSuffix)
-	_, _, _, isSnapshot := parseSnapshotID(strings.TrimSuffix(base, snapshotSuffix))
+	isSnapshot := IsSnapshotID(strings.TrimSuffix(strings.TrimSuffix(base, snapshotSuffix), deltaSuffix))
 	isSegment := len(base) == segmentNameBytes && strings.Trim(base, "0123456789") == ""
 	return isSnapshot || isSegment || strings.HasSuffix(name, snapshotSuffix)
 }

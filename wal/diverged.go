@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 
 	"redoubt/raft"
 )
@@ -90,9 +89,9 @@ func (d Dir) ReplaceState(meta raft.SnapshotMeta, random uint64, write func(io.W
 		return err
 	}
 	for _, name := range slices.Backward(old) {
-		if index, _, _, _ := parseSnapshotID(strings.TrimSuffix(name, snapshotSuffix)); index > meta.Index {
+		if name.index > meta.Index {
 			return fmt.Errorf("wal: the state at index %d is too old: %s has a snapshot at index %d",
-				meta.Index, d.Path, index)
+				meta.Index, d.Path, name.index)
 		}
 	}
 	file, err := d.WriteSnapshot(meta, random, write)
@@ -100,7 +99,7 @@ func (d Dir) ReplaceState(meta raft.SnapshotMeta, random uint64, write func(io.W
 		return err
 	}
 	for _, name := range old { // one of them may have the same index
-		if err := d.FS.Remove(d.path(snapshotsName, name)); err != nil {
+		if err := d.FS.Remove(d.path(snapshotsName, name.String())); err != nil {
 			return wrap(err)
 		}
 	}

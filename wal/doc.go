@@ -21,6 +21,7 @@
 //	BALLAST         reserved space, released when the disk is full
 //	wal/<seq>       segments, named after their first frame, 20 digits
 //	snap/<id>.snap  snapshots, id = index-term-random
+//	snap/<id>.delta the changes since the snapshot or delta before it; it has the same random part
 //	snap/<id>.recv  a snapshot that is being received; a restart keeps it
 //	values/<range>  values that are not in memory (package valuefile)
 //	torn/*.torn     copies of unfinished frames that were cut off; at most 8 of 16 MB
@@ -95,11 +96,11 @@
 //
 //	bytes  field
 //	8      "RDBTSNAP"
-//	4      version 1, or 2 for a thin snapshot (package valuefile)
+//	4      version 1; 2 for a thin snapshot (package valuefile); 3 for a delta, which is thin too
 //	4      length n of the configuration
 //	8      random part of the id
 //	8, 8   index, term
-//	n      configuration
+//	n      configuration; in a delta it follows the index 8 of the file before
 //	4      checksum of the header up to here
 //	       then chunks, each: length 4 (1 to 1 MB, written as 256 KB), checksum 4, bytes
 //	4      0: the trailer begins

@@ -110,7 +110,7 @@ func FuzzSnapshot(f *testing.F) {
 	}
 	f.Add(good)
 	f.Add(good[:len(good)-1])
-	f.Add(appendSnapshotHeader(nil, snapshotVersion, 1, meta(1, 1)))
+	f.Add(snapshotHeader{random: 1, meta: meta(1, 1)}.append(nil))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var err error
 		used := allocated(func() {

@@ -52,7 +52,7 @@ func (d Dir) inspect() (Identity, Recovered, error) {
 		return id, Recovered{}, err
 	}
 	if rec.SnapshotFile != nil {
-		if err := rec.SnapshotFile.Check(); err != nil {
+		if err := d.checkChain(*rec.SnapshotFile); err != nil {
 			return id, Recovered{}, err
 		}
 	}

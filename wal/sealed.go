@@ -76,6 +76,15 @@ func (d Dir) LoadRedisRecord(v any) error {
 // SaveRedisRecord durably saves what a node knows about the files of Redis in its directory.
 func (d Dir) SaveRedisRecord(v any) error { return wrap(d.store(redisRecordName, v)) }
 
+// LoadValueHashes reads what SaveValueHashes has saved into v. Without such a file, v stays unchanged.
+func (d Dir) LoadValueHashes(v any) error {
+	_, err := d.load(valueHashesName, v)
+	return err
+}
+
+// SaveValueHashes durably saves the hashes of the value files.
+func (d Dir) SaveValueHashes(v any) error { return wrap(d.store(valueHashesName, v)) }
+
 // LoadAccesses returns what SaveAccesses has saved, or nil.
 func (d Dir) LoadAccesses() ([]byte, error) {
 	data, err := readFile(d.FS, d.path(accessesName))

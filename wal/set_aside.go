@@ -62,7 +62,10 @@ func (d Dir) FinishSetAside() error {
 // moveDataTo begins with the identity. So no version opens a directory that has lost a part of its files.
 func (d Dir) moveDataTo(name string) error {
 	to := Dir{Path: d.path(name + unfinishedSuffix), FS: d.FS}
-	for _, file := range []string{identityName, highWaterName, runsName, ResetUserName, accessesName} {
+	files := []string{
+		identityName, highWaterName, runsName, ResetUserName, accessesName, valueHashesName, discardedName,
+	}
+	for _, file := range files {
 		if err := move(d, to, file); err != nil {
 			return err
 		}

@@ -1,15 +1,11 @@
 package wal
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
-	"strconv"
-	"strings"
 
 	"redoubt/raft"
 )
@@ -18,11 +14,13 @@ const (
 	snapshotMagic        = "RDBTSNAP"
 	snapshotVersion      = 1
 	thinSnapshotVersion  = 2
+	deltaVersion         = 3
 	snapshotFixedBytes   = 40 // header before the configuration
 	snapshotTrailerBytes = 32
 	chunkHeaderBytes     = 8
 
 	snapshotChunkBytes = 256 << 10 // size of written chunks
+	deltaChunkBytes    = 32 << 10  // a load reads all deltas at once
 	maxChunkBytes      = 1 << 20   // maximum size that a reader accepts
 	maxConfigBytes     = 1 << 20
 
@@ -31,6 +29,7 @@ const (
 	snapshotSyncBytes = 16 << 20
 
 	snapshotSuffix = ".snap"
+	deltaSuffix    = ".delta"
 	receivedSuffix = ".recv"
 )
 
@@ -41,25 +40,19 @@ type SnapshotFile struct {
 	Meta raft.SnapshotMeta
 	Size int64 // of the file
 	// IsThin: the payload needs the value files, see package valuefile.
-	IsThin bool
-	fs     FS
+	IsThin   bool
+	previous uint64 // see snapshotHeader
+	fs       FS
 	// Filter, if not nil, gets each opened file, and returns what is read in its place.
 	Filter func(RawSnapshot) (RawSnapshot, error)
 }
 
-// snapshotID returns the id of a snapshot. Ids sort by index and term, and the random part
-// distinguishes snapshots of different nodes.
-func snapshotID(index, term, random uint64) string {
-	return fmt.Sprintf("%020d-%020d-%016x", index, term, random)
-}
+// IsDelta reports whether the file has only the changes since another snapshot, see Chain. A delta is thin.
+func (f SnapshotFile) IsDelta() bool { return f.previous > 0 }
 
-func parseSnapshotID(id string) (index, term, random uint64, ok bool) {
-	first, rest, _ := strings.Cut(id, "-")
-	second, third, _ := strings.Cut(rest, "-")
-	index, _ = strconv.ParseUint(first, 10, 64) // after an error, the ids below differ
-	term, _ = strconv.ParseUint(second, 10, 64)
-	random, _ = strconv.ParseUint(third, 16, 64)
-	return index, term, random, id == snapshotID(index, term, random)
+func (f SnapshotFile) name() snapshotName {
+	name, _ := parseSnapshotName(filepath.Base(f.Path))
+	return name
 }
 
 // SnapshotWriter writes one snapshot under a temporary name. Call Commit or Abort at the end.
@@ -73,31 +66,38 @@ type SnapshotWriter struct {
 // CreateSnapshot begins a snapshot of meta in the data directory. random distinguishes it from
 // other nodes' snapshots of the same index.
 func (d Dir) CreateSnapshot(meta raft.SnapshotMeta, random uint64) (*SnapshotWriter, error) {
-	return d.createSnapshot(meta, random, snapshotVersion)
+	return d.createSnapshot(snapshotHeader{meta: meta, random: random})
 }
 
 // CreateThinSnapshot is CreateSnapshot for a payload that needs the value files.
 func (d Dir) CreateThinSnapshot(meta raft.SnapshotMeta, random uint64) (*SnapshotWriter, error) {
-	return d.createSnapshot(meta, random, thinSnapshotVersion)
+	return d.createSnapshot(snapshotHeader{meta: meta, random: random, isThin: true})
+}
+
+// CreateDelta is CreateThinSnapshot for the changes since the thin snapshot with an id, which may be a delta too.
+func (d Dir) CreateDelta(meta raft.SnapshotMeta, previousID string) (*SnapshotWriter, error) {
+	previous, _, random, ok := parseSnapshotID(previousID)
+	if !ok || previous >= meta.Index {
+		panic(fmt.Sprintf("wal: a delta of entry %d after the snapshot %q", meta.Index, previousID))
+	}
+	return d.createSnapshot(snapshotHeader{meta: meta, random: random, isThin: true, previous: previous})
 }
 
 // SyncSnapshots makes the names of the snapshots durable.
 func (d Dir) SyncSnapshots() error { return ignoreMissing(d.FS.SyncDir(d.path(snapshotsName))) }
 
-func (d Dir) createSnapshot(meta raft.SnapshotMeta, random uint64, version uint32) (*SnapshotWriter, error) {
+func (d Dir) createSnapshot(h snapshotHeader) (*SnapshotWriter, error) {
 	snaps := d.path(snapshotsName)
 	if err := MakeDir(d.FS, snaps); err != nil {
 		return nil, wrapSnapshot(err)
 	}
-	id := snapshotID(meta.Index, meta.Term, random)
-	path := filepath.Join(snaps, id+snapshotSuffix)
+	path := filepath.Join(snaps, h.name().String())
 	f, err := d.FS.OpenFile(path+tempSuffix, os.O_CREATE|os.O_EXCL|os.O_WRONLY, filePerm)
 	if err != nil {
 		return nil, wrapSnapshot(err)
 	}
-	w := &SnapshotWriter{f: SyncedFile{File: f}, file: SnapshotFile{Path: path, ID: id, Meta: meta, fs: d.FS}}
-	w.file.IsThin = version == thinSnapshotVersion
-	if w.SnapshotEncoder, err = encodeSnapshot(&w.f, version, meta, random); err != nil {
+	w := &SnapshotWriter{f: SyncedFile{File: f}, file: h.file(d.FS, path, 0)}
+	if w.SnapshotEncoder, err = encodeSnapshot(&w.f, h); err != nil {
 		w.Abort()
 		return nil, err
 	}
@@ -178,61 +178,6 @@ func (w *SnapshotWriter) Abort() {
 	}
 }
 
-// LatestSnapshot returns the newest snapshot of the data directory. It returns false if there
-// is none. It checks header, trailer and size; the chunks are checked when they are read. If
-// the newest snapshot is damaged, the result is a *CorruptError, even if an older one is
-// intact: the log may no longer have the entries after the older one.
-func (d Dir) LatestSnapshot() (SnapshotFile, bool, error) {
-	for attempt := 0; ; attempt++ {
-		names, err := d.listSnapshots()
-		if err != nil || len(names) == 0 {
-			return SnapshotFile{}, false, err
-		}
-		file, err := d.statSnapshot(d.path(snapshotsName, names[len(names)-1]))
-		if errors.Is(err, fs.ErrNotExist) && attempt < 10 {
-			continue // RemoveOldSnapshots removed it, so there is a newer one
-		}
-		return file, err == nil, err
-	}
-}
-
-// Snapshot returns the snapshot with the given last entry. It returns false if there is none.
-// It checks the same as LatestSnapshot.
-func (d Dir) Snapshot(index, term uint64) (SnapshotFile, bool, error) {
-	names, err := d.listSnapshots()
-	if err != nil {
-		return SnapshotFile{}, false, err
-	}
-	for _, name := range slices.Backward(names) {
-		i, t, _, _ := parseSnapshotID(strings.TrimSuffix(name, snapshotSuffix))
-		if i == index && t == term {
-			file, err := d.statSnapshot(d.path(snapshotsName, name))
-			return file, err == nil, err
-		}
-	}
-	return SnapshotFile{}, false, nil
-}
-
-// listSnapshots returns the names of all complete snapshots in ascending order.
-func (d Dir) listSnapshots() ([]string, error) {
-	files, err := ListDir(d.FS, d.path(snapshotsName))
-	if err != nil {
-		return nil, wrap(err)
-	}
-	var names []string
-	for _, name := range files {
-		id, isSnapshot := strings.CutSuffix(name, snapshotSuffix)
-		if !isSnapshot {
-			continue
-		}
-		if _, _, _, ok := parseSnapshotID(id); !ok {
-			return nil, corrupt(d.path(snapshotsName, name), 0, "this is not the name of a snapshot")
-		}
-		names = append(names, name)
-	}
-	return names, nil
-}
-
 // statSnapshot reads header and trailer of a snapshot file.
 func (d Dir) statSnapshot(path string) (SnapshotFile, error) {
 	f, err := d.FS.OpenFile(path, os.O_RDONLY, 0)
@@ -248,9 +193,8 @@ func (d Dir) statSnapshot(path string) (SnapshotFile, error) {
 	if err != nil {
 		return SnapshotFile{}, err
 	}
-	id := strings.TrimSuffix(filepath.Base(path), snapshotSuffix)
-	if own := snapshotID(h.meta.Index, h.meta.Term, h.random); id != own {
-		return SnapshotFile{}, corrupt(path, 0, "the file holds snapshot %s", own)
+	if own := h.name(); filepath.Base(path) != own.String() {
+		return SnapshotFile{}, corrupt(path, 0, "the file holds snapshot %s", own.id())
 	}
 	at := size - snapshotTrailerBytes
 	if at < h.size {
@@ -271,43 +215,5 @@ func (d Dir) statSnapshot(path string) (SnapshotFile, error) {
 	if reason != "" {
 		return SnapshotFile{}, corrupt(path, at, "%s", reason)
 	}
-	return SnapshotFile{Path: path, ID: id, Meta: h.meta, Size: size, IsThin: h.isThin, fs: d.FS}, nil
-}
-
-// SnapshotsBytes returns the size of all snapshot files, also of unfinished ones. Files that it cannot read count as 0.
-func (d Dir) SnapshotsBytes() (bytes int64) {
-	names, _ := d.FS.ReadDir(d.path(snapshotsName))
-	for _, name := range names {
-		size, _, _ := d.FS.Stat(d.path(snapshotsName, name))
-		bytes += size
-	}
-	return bytes
-}
-
-// RemoveOldSnapshots removes the snapshots up to index upTo, except the newest keep of them (at
-// least one), and unfinished snapshots that are not being received. Newer ones stay, because
-// they may be about to be loaded. A snapshot that is being read stays readable.
-// RemoveOldSnapshots is safe for concurrent use.
-func (d Dir) RemoveOldSnapshots(upTo uint64, keep int) error {
-	names, err := d.listSnapshots()
-	if err != nil {
-		return err
-	}
-	if err := d.removeOvertaken(upTo); ignoreMissing(err) != nil {
-		return err
-	}
-	names = slices.DeleteFunc(names, func(name string) bool {
-		index, _, _, _ := parseSnapshotID(strings.TrimSuffix(name, snapshotSuffix))
-		return index > upTo
-	})
-	excess := len(names) - max(keep, 1)
-	if excess <= 0 {
-		return nil
-	}
-	for _, name := range names[:excess] {
-		if err := d.FS.Remove(d.path(snapshotsName, name)); ignoreMissing(err) != nil {
-			return wrap(err)
-		}
-	}
-	return wrap(d.FS.SyncDir(d.path(snapshotsName)))
+	return h.file(d.FS, path, size), nil
 }

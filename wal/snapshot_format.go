@@ -12,21 +12,25 @@ import (
 
 // SnapshotEncoder writes a state in the format of a snapshot file.
 type SnapshotEncoder struct {
-	w       io.Writer
-	trailer snapshotTrailer
-	chunk   []byte // header and bytes of the current chunk
-	err     error
+	w          io.Writer
+	trailer    snapshotTrailer
+	chunk      []byte // header and bytes of the current chunk
+	chunkBytes int
+	err        error
 }
 
 // EncodeSnapshot writes the header to w. Write the state with Write, then call End.
 func EncodeSnapshot(w io.Writer, meta raft.SnapshotMeta, random uint64) (*SnapshotEncoder, error) {
-	return encodeSnapshot(w, snapshotVersion, meta, random)
+	return encodeSnapshot(w, snapshotHeader{meta: meta, random: random})
 }
 
-func encodeSnapshot(w io.Writer, version uint32, meta raft.SnapshotMeta, random uint64) (*SnapshotEncoder, error) {
+func encodeSnapshot(w io.Writer, h snapshotHeader) (*SnapshotEncoder, error) {
 	// Most snapshots are small; the buffer grows if necessary.
-	e := &SnapshotEncoder{w: w, chunk: make([]byte, chunkHeaderBytes, 4<<10)}
-	header := appendSnapshotHeader(nil, version, random, meta)
+	e := &SnapshotEncoder{w: w, chunk: make([]byte, chunkHeaderBytes, 4<<10), chunkBytes: snapshotChunkBytes}
+	if h.previous > 0 {
+		e.chunkBytes = deltaChunkBytes
+	}
+	header := h.append(nil)
 	if _, err := readSnapshotHeader(bytes.NewReader(header), "snapshot"); err != nil {
 		return nil, err
 	}
@@ -38,10 +42,10 @@ func encodeSnapshot(w io.Writer, version uint32, meta raft.SnapshotMeta, random 
 // Write adds p to the payload. After the first error all later calls return it.
 func (e *SnapshotEncoder) Write(p []byte) (n int, err error) {
 	for n < len(p) && e.err == nil {
-		size := min(len(p)-n, chunkHeaderBytes+snapshotChunkBytes-len(e.chunk))
+		size := min(len(p)-n, chunkHeaderBytes+e.chunkBytes-len(e.chunk))
 		e.chunk = append(e.chunk, p[n:n+size]...)
 		n += size
-		if len(e.chunk) == chunkHeaderBytes+snapshotChunkBytes {
+		if len(e.chunk) == chunkHeaderBytes+e.chunkBytes {
 			e.flush()
 		}
 	}
@@ -76,24 +80,52 @@ func (e *SnapshotEncoder) write(b []byte) {
 }
 
 type snapshotHeader struct {
-	random uint64
-	meta   raft.SnapshotMeta
-	sum    uint32 // checksum at the end of the header
-	size   int64
-	isThin bool
+	random   uint64
+	meta     raft.SnapshotMeta
+	sum      uint32 // checksum at the end of the header
+	size     int64
+	isThin   bool
+	previous uint64 // the index of the snapshot that a delta follows; otherwise 0
 }
 
-func appendSnapshotHeader(dst []byte, version uint32, random uint64, meta raft.SnapshotMeta) []byte {
+func (h snapshotHeader) name() snapshotName {
+	name := snapshotName{h.meta.Index, h.meta.Term, h.random, snapshotSuffix}
+	if h.previous > 0 {
+		name.suffix = deltaSuffix
+	}
+	return name
+}
+
+func (h snapshotHeader) file(files FS, path string, size int64) SnapshotFile {
+	return SnapshotFile{
+		Path: path, ID: h.name().id(), Meta: h.meta, Size: size, IsThin: h.isThin, previous: h.previous, fs: files,
+	}
+}
+
+func (h snapshotHeader) version() uint32 {
+	switch {
+	case h.previous > 0:
+		return deltaVersion
+	case h.isThin:
+		return thinSnapshotVersion
+	}
+	return snapshotVersion
+}
+
+func (h snapshotHeader) append(dst []byte) []byte {
 	le := binary.LittleEndian
 	start := len(dst)
 	dst = append(dst, snapshotMagic...)
-	dst = le.AppendUint32(dst, version)
+	dst = le.AppendUint32(dst, h.version())
 	dst = le.AppendUint32(dst, 0)
-	dst = le.AppendUint64(dst, random)
-	dst = le.AppendUint64(dst, meta.Index)
-	dst = le.AppendUint64(dst, meta.Term)
+	dst = le.AppendUint64(dst, h.random)
+	dst = le.AppendUint64(dst, h.meta.Index)
+	dst = le.AppendUint64(dst, h.meta.Term)
 	config := len(dst)
-	dst = meta.Config.Append(dst)
+	if h.previous > 0 {
+		dst = le.AppendUint64(dst, h.previous)
+	}
+	dst = h.meta.Config.Append(dst)
 	le.PutUint32(dst[start+12:], uint32(len(dst)-config))
 	return le.AppendUint32(dst, crc32.Checksum(dst[start:], castagnoli))
 }
@@ -120,20 +152,25 @@ func readSnapshotHeader(r io.Reader, path string) (snapshotHeader, error) {
 		return snapshotHeader{}, corrupt(path, 0, "header checksum failed")
 	}
 	version := le.Uint32(b[8:])
-	if version != snapshotVersion && version != thinSnapshotVersion { // the header has the same form in all versions
+	if version < snapshotVersion || version > deltaVersion { // the header has the same form in all versions
 		return snapshotHeader{}, newer(path, "format version %d, this program reads up to %d",
-			version, thinSnapshotVersion)
+			version, deltaVersion)
 	}
-	config, err := raft.DecodeConfiguration(b[snapshotFixedBytes:end])
+	rest, previous := b[snapshotFixedBytes:end], uint64(0)
+	if version == deltaVersion && len(rest) >= 8 {
+		rest, previous = rest[8:], le.Uint64(rest)
+	}
+	config, err := raft.DecodeConfiguration(rest)
 	if err != nil {
 		return snapshotHeader{}, corrupt(path, snapshotFixedBytes, "%v", err)
 	}
 	return snapshotHeader{
-		random: le.Uint64(b[16:]),
-		meta:   raft.SnapshotMeta{Index: le.Uint64(b[24:]), Term: le.Uint64(b[32:]), Config: config},
-		sum:    le.Uint32(b[end:]),
-		size:   int64(len(b)),
-		isThin: version == thinSnapshotVersion,
+		random:   le.Uint64(b[16:]),
+		meta:     raft.SnapshotMeta{Index: le.Uint64(b[24:]), Term: le.Uint64(b[32:]), Config: config},
+		sum:      le.Uint32(b[end:]),
+		size:     int64(len(b)),
+		isThin:   version >= thinSnapshotVersion,
+		previous: previous,
 	}, nil
 }
 
@@ -186,6 +223,6 @@ func decodeSnapshotTrailer(b []byte) (t snapshotTrailer, reason string) {
 // SnapshotSize returns the size of the file for a payload.
 func SnapshotSize(meta raft.SnapshotMeta, payloadBytes int64) int64 {
 	chunks := (payloadBytes + snapshotChunkBytes - 1) / snapshotChunkBytes
-	header := appendSnapshotHeader(nil, snapshotVersion, 0, meta)
+	header := snapshotHeader{meta: meta}.append(nil)
 	return int64(len(header)) + chunks*chunkHeaderBytes + payloadBytes + snapshotTrailerBytes
 }

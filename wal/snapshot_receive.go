@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -24,11 +23,8 @@ type SnapshotReceiver struct {
 	lock   io.Closer // of f
 	path   string    // of f
 	file   SnapshotFile
-	random uint64
 	offset int64 // of the next byte to receive
 	dirty  int64
-
-	reserveBytes uint64 // must stay free
 }
 
 // ReceiveSnapshot begins or continues to receive the snapshot file snapshotID, which has size
@@ -41,7 +37,20 @@ type SnapshotReceiver struct {
 func (d Dir) ReceiveSnapshot(
 	snapshotID string, meta raft.SnapshotMeta, size int64,
 ) (r *SnapshotReceiver, offset int64, err error) {
-	index, term, random, ok := parseSnapshotID(snapshotID)
+	return d.receiveSnapshot(snapshotID, meta, size, false)
+}
+
+// ReceiveThinSnapshot is ReceiveSnapshot for a thin one. Its value files must be durable before Commit.
+func (d Dir) ReceiveThinSnapshot(
+	snapshotID string, meta raft.SnapshotMeta, size int64,
+) (r *SnapshotReceiver, offset int64, err error) {
+	return d.receiveSnapshot(snapshotID, meta, size, true)
+}
+
+func (d Dir) receiveSnapshot(
+	snapshotID string, meta raft.SnapshotMeta, size int64, isThin bool,
+) (r *SnapshotReceiver, offset int64, err error) {
+	index, term, _, ok := parseSnapshotID(snapshotID)
 	if !ok || index != meta.Index || term != meta.Term || index == 0 {
 		return nil, 0, fmt.Errorf("wal: snapshot id %.80q does not match index %d, term %d",
 			snapshotID, meta.Index, meta.Term)
@@ -56,17 +65,16 @@ func (d Dir) ReceiveSnapshot(
 	r = &SnapshotReceiver{
 		path: filepath.Join(snaps, snapshotID+receivedSuffix),
 		file: SnapshotFile{
-			Path: filepath.Join(snaps, snapshotID+snapshotSuffix),
-			ID:   snapshotID,
-			Meta: meta,
-			Size: size,
-			fs:   d.FS,
+			Path:   filepath.Join(snaps, snapshotID+snapshotSuffix),
+			ID:     snapshotID,
+			Meta:   meta,
+			Size:   size,
+			IsThin: isThin,
+			fs:     d.FS,
 		},
-		random:       random,
-		reserveBytes: d.reserveBytes(),
 	}
-	if file, err := d.statSnapshot(r.file.Path); err == nil && file.Size == size {
-		r.offset = size
+	if file, err := d.statSnapshot(r.file.Path); err == nil && (file.Size == size || file.IsThin != isThin) {
+		r.offset, r.file.IsThin = size, file.IsThin // the other form of this snapshot is as good
 		return r, size, nil
 	}
 	if err := r.openPartial(d); err != nil {
@@ -91,41 +99,40 @@ func (r *SnapshotReceiver) openPartial(d Dir) (err error) {
 	if err := d.removeReceived(func(id string) bool { return id != r.file.ID }); err != nil {
 		return err
 	}
-	free, err := d.FreeBytes()
+	have, _, err := d.FS.Stat(r.path)
 	if err != nil {
+		return wrapSnapshot(err)
+	}
+	if err := d.CheckRoom(r.file.ID, max(0, r.file.Size-have)); err != nil { // first, because it reads nothing
 		return err
 	}
-	if r.fits(free, 0) != nil {
-		// The stored part may make the difference. Read it only in that case.
-		have, _, err := d.FS.Stat(r.path)
-		if err != nil {
-			return wrapSnapshot(err)
-		}
-		if err := r.fits(free, min(have, r.file.Size)); err != nil {
-			return err
-		}
-	}
-	if r.offset, err = intactPrefix(r.f, r.path, r.file.Size); err != nil {
+	if r.offset, err = intactPrefix(r.f, r.file, r.path); err != nil {
 		return err
 	}
-	if err := r.fits(free, r.offset); err != nil {
+	if err := d.CheckRoom(r.file.ID, r.file.Size-r.offset); err != nil {
 		return err
 	}
 	return wrapSnapshot(r.f.Truncate(r.offset))
 }
 
-// fits returns an error if the disk has not enough space for the bytes after the first have
-// ones.
-func (r *SnapshotReceiver) fits(free uint64, have int64) error {
-	missing := uint64(r.file.Size - have)
-	if missing > math.MaxUint64-ReserveBytes || free < missing+r.reserveBytes {
-		return fmt.Errorf("%w: snapshot %s needs %d bytes more, %d are free", ErrNoSpace, r.file.ID, missing, free)
+// CheckRoom returns ErrNoSpace if the disk cannot take the missing bytes of a snapshot.
+func (d Dir) CheckRoom(snapshotID string, missingBytes int64) error {
+	free, err := d.FreeBytes()
+	if err == nil && free < uint64(missingBytes)+d.reserveBytes() {
+		return fmt.Errorf("%w: snapshot %s needs %d bytes more, %d are free",
+			ErrNoSpace, snapshotID, missingBytes, free)
 	}
-	return nil
+	return err
 }
 
+// IsCommitted reports whether the complete snapshot was there before this attempt.
+func (r *SnapshotReceiver) IsCommitted() bool { return r.f == nil }
+
+// Stored returns the number of stored bytes, for the only file.
+func (r *SnapshotReceiver) Stored() []int64 { return []int64{r.offset} }
+
 // intactPrefix returns how many bytes of the unfinished snapshot are intact.
-func intactPrefix(f File, path string, size int64) (int64, error) {
+func intactPrefix(f File, announced SnapshotFile, path string) (int64, error) {
 	var damage *CorruptError
 	sr, err := ReadSnapshot(f, path)
 	if errors.As(err, &damage) {
@@ -138,7 +145,8 @@ func intactPrefix(f File, path string, size int64) (int64, error) {
 	if err != nil && !errors.As(err, &damage) {
 		return 0, err
 	}
-	if sr.offset > size || err == nil && sr.offset != size {
+	size := announced.Size
+	if sr.offset > size || err == nil && sr.offset != size || sr.header.isThin != announced.IsThin {
 		return 0, nil // not the announced file
 	}
 	return sr.offset, nil
@@ -209,7 +217,7 @@ func (r *SnapshotReceiver) verify(path string) error {
 	}
 	defer sr.Close()
 	h := sr.header
-	if h.isThin || h.random != r.random || h.meta.Index != r.file.Meta.Index || h.meta.Term != r.file.Meta.Term ||
+	if h.isThin != r.file.IsThin || h.name() != r.file.name() ||
 		!bytes.Equal(h.meta.Config.Append(nil), r.file.Meta.Config.Append(nil)) {
 		return corrupt(path, 0, "the file contains snapshot %s or another configuration",
 			snapshotID(h.meta.Index, h.meta.Term, h.random))

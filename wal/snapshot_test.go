@@ -80,7 +80,7 @@ func TestLatestSnapshotIsTheNewest(t *testing.T) {
 		t.Fatal(err)
 	}
 	names, err := dir.listSnapshots()
-	if err != nil || len(names) != 2 || !strings.Contains(names[0], "011-") {
+	if err != nil || len(names) != 2 || !strings.Contains(names[0].String(), "011-") {
 		t.Fatal(names, err)
 	}
 	if err := dir.RemoveOldSnapshots(math.MaxUint64, 0); err != nil {
@@ -170,7 +170,7 @@ func TestSplicedSnapshot(t *testing.T) {
 	if err := errors.Join(errA, errB); err != nil {
 		t.Fatal(err)
 	}
-	header := len(appendSnapshotHeader(nil, snapshotVersion, 0, b.Meta))
+	header := len(snapshotHeader{meta: b.Meta}.append(nil))
 	if err := os.WriteFile(b.Path, append(rawB[:header:header], rawA[header:]...), filePerm); err != nil {
 		t.Fatal(err)
 	}

@@ -17,9 +17,12 @@ import (
 // TestRestoreAnyMoment: a restored state is always a state that the cluster really had at that
 // time, no matter what happened between the backups.
 func TestRestoreAnyMoment(t *testing.T) {
-	for range 30 {
+	for round := range 36 {
 		seed := rand.Uint64()
 		c := newCluster(seed)
+		if round >= 30 {
+			c.useValueFiles(t)
+		}
 		rng := rand.New(rand.NewPCG(seed, 2))
 		place := &memory{files: map[string][]byte{}, fails: func() bool { return rng.IntN(8) == 0 }}
 		run, gaps := newRun(c, place), 0

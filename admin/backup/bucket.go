@@ -84,13 +84,14 @@ func (b *bucket) Put(ctx context.Context, name string, r io.Reader) error {
 
 func (b *bucket) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	o, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
-	return object{o, b.String() + name}, b.wrap(name, err)
+	return object{o, b.String() + name, o.Stat}, b.wrap(name, err)
 }
 
 // object is a file that is being received.
 type object struct {
 	io.ReadCloser
 	name string
+	stat func() (minio.ObjectInfo, error)
 }
 
 // Read hides io.ErrUnexpectedEOF, because readers would call the file damaged.
@@ -109,7 +110,7 @@ func (b *bucket) Remove(ctx context.Context, name string) error {
 	return b.wrap(name, b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
 }
 
-// Claim does nothing, because object storage has no locks. Two backups at the same time do no harm.
+// Claim does nothing, because object storage has no locks. For two backups at the same time, see Run.prune.
 func (b *bucket) Claim() (io.Closer, error) { return io.NopCloser(nil), nil }
 
 func (b *bucket) wrap(name string, err error) error {

@@ -4,12 +4,17 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
+
+	"redoubt/replica/valuefile"
 )
 
 const (
-	stateSuffix = ".state"
-	logSuffix   = ".log"
+	stateSuffix  = ".state"
+	thinSuffix   = ".thin"
+	valuesSuffix = ".values"
+	logSuffix    = ".log"
 )
 
 // Point is a position in the log: an entry, and the date after it in ms. Dates go back where
@@ -29,11 +34,16 @@ func FormatTime(ms int64) string {
 // State is a file with a complete state.
 type State struct {
 	Point
-	Hash uint64
+	Hash   uint64
+	IsThin bool // it needs value files, see values.go
 }
 
 func (s State) name() string {
-	return fmt.Sprintf("%020d-%015d-%016x%s", s.Index, s.Ms, s.Hash, stateSuffix)
+	suffix := stateSuffix
+	if s.IsThin {
+		suffix = thinSuffix
+	}
+	return fmt.Sprintf("%020d-%015d-%016x%s", s.Index, s.Ms, s.Hash, suffix)
 }
 
 // logFile is a file with the entries from First up to its Point.
@@ -50,19 +60,21 @@ func (l logFile) name() string {
 type Catalogue struct {
 	States []State   // sorted by index
 	logs   []logFile // sorted by first entry
+	values []valuefile.FileID
 }
 
 // newCatalogue ignores names that do not belong to a backup.
 func newCatalogue(names []string) *Catalogue {
 	c := &Catalogue{}
 	for _, name := range names {
-		var s State
+		s := State{IsThin: strings.HasSuffix(name, thinSuffix)}
 		var l logFile
 		if _, err := fmt.Sscanf(name, "%d-%d-%d"+logSuffix, &l.First, &l.Index, &l.Ms); err == nil && l.name() == name {
 			c.logs = append(c.logs, l)
-		} else if _, err := fmt.Sscanf(name, "%d-%d-%x"+stateSuffix,
-			&s.Index, &s.Ms, &s.Hash); err == nil && s.name() == name {
+		} else if _, err := fmt.Sscanf(name, "%d-%d-%x.", &s.Index, &s.Ms, &s.Hash); err == nil && s.name() == name {
 			c.States = append(c.States, s)
+		} else if id, ok := valuefile.ParseFileID(strings.TrimSuffix(name, valuesSuffix)); ok && nameOf(id) == name {
+			c.values = append(c.values, id)
 		}
 	}
 	c.sort()

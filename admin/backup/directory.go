@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"redoubt/wal"
@@ -80,7 +81,8 @@ func (d directory) Claim() (io.Closer, error) {
 	}
 	names, err := d.List(context.Background())
 	for _, name := range names {
-		if strings.HasSuffix(name, stateSuffix+tempSuffix) || strings.HasSuffix(name, logSuffix+tempSuffix) {
+		isTemp := func(suffix string) bool { return strings.HasSuffix(name, suffix+tempSuffix) }
+		if slices.ContainsFunc([]string{stateSuffix, thinSuffix, valuesSuffix, logSuffix}, isTemp) {
 			err = errors.Join(err, os.Remove(d.path(name)))
 		}
 	}

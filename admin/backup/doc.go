@@ -6,6 +6,8 @@ object storage. Any moment in between can be restored.
 
 	BACKUP                       the ids of cluster and history: JSON after a line with its checksum
 	<index>-<ms>-<hash>.state    the state after entry <index>, as a snapshot file of package wal
+	<index>-<ms>-<hash>.thin     the same with value files: a line that lists them, and a thin snapshot
+	<FileID>.values              a value file of package valuefile; states share them (values.go)
 	<first>-<last>-<ms>.log      the entries <first> to <last>, as packs of package wal
 
 <ms> is the date after the last entry, in ms. Indexes have 20 digits and times 15, so files sort by

@@ -16,6 +16,7 @@ import (
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/replica/machine"
+	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -68,6 +69,8 @@ type cluster struct {
 	databases int
 	cut       uint64 // the log no longer has the entries up to here
 	done      uint64 // the newest entry at the last call of Done
+	dir       wal.Dir
+	values    *valuefile.Files // nil: all are in memory
 }
 
 type moment struct {
@@ -128,7 +131,10 @@ func (c *cluster) write() {
 	c.append(raft.EntryCommand, entry)
 }
 
-func (c *cluster) State(context.Context) (*StateStream, error) {
+func (c *cluster) State(_ context.Context, stored []valuefile.FileID) (*StateStream, error) {
+	if c.values != nil && c.applier.Store().HasColdValues() {
+		return c.thinState(stored)
+	}
 	var file bytes.Buffer
 	b, state := machine.NewBatch(), c.applier.Store().View()
 	defer c.applier.Store().EndView(state)
@@ -136,7 +142,12 @@ func (c *cluster) State(context.Context) (*StateStream, error) {
 	if err := replica.WriteState(&file, b, state); err != nil {
 		return nil, err
 	}
-	return &StateStream{io.NopCloser(&file), "c1", c.databases, State{Point{b.Index, state.Date()}, state.Hash()}}, nil
+	return c.stream(&file), nil
+}
+
+func (c *cluster) stream(content io.Reader) *StateStream {
+	state := State{Point: Point{c.newest(), c.applier.Store().Date()}, Hash: c.applier.Store().Hash()}
+	return &StateStream{ReadCloser: io.NopCloser(content), Cluster: "c1", Databases: c.databases, State: state}
 }
 
 func (c *cluster) After(_ context.Context, index uint64) (*Page, error) {

@@ -10,6 +10,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -38,7 +39,8 @@ func (r *Run) olderCopy(index uint64) error {
 // stateHead is the beginning of the file of a state.
 type stateHead struct {
 	fsm.Head
-	term uint64
+	term   uint64
+	values valuefile.Manifest
 }
 
 func readHead(ctx context.Context, p Place, s State) (stateHead, error) {
@@ -47,12 +49,12 @@ func readHead(ctx context.Context, p Place, s State) (stateHead, error) {
 		return stateHead{}, err
 	}
 	defer file.Close()
-	r, err := wal.ReadSnapshot(file, s.name())
+	values, r, err := readState(file, s)
 	if err != nil {
 		return stateHead{}, err
 	}
-	head, err := fsm.ReadHead(r)
-	return stateHead{head, r.Meta().Term}, err
+	head, err := headOf(r, s)
+	return stateHead{head, r.Meta().Term, values}, err
 }
 
 // heads has the beginnings of the states of a place.

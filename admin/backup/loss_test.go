@@ -282,7 +282,7 @@ func TestDownloadEndsAfterAnyByte(t *testing.T) {
 func TestBackupOfThePreview(t *testing.T) {
 	c, place := newCluster(1), newPlace()
 	c.writes(5)
-	stream, _ := c.State(t.Context())
+	stream, _ := c.State(t.Context(), nil)
 	first := c.newest() + 1
 	c.writes(5)
 	file := logFile{first, Point{c.newest(), c.applier.Store().Date()}}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"redoubt/replica/valuefile"
 	"redoubt/resp"
 )
 
@@ -55,26 +56,27 @@ func (s *Nodes) askOne(ctx context.Context, try func(*resp.Client) error) (err e
 }
 
 // State implements Source.
-func (s *Nodes) State(ctx context.Context) (*StateStream, error) {
-	return s.askState(ctx)
+func (s *Nodes) State(ctx context.Context, stored []valuefile.FileID) (*StateStream, error) {
+	request := []string{"FILES"}
+	for _, id := range stored {
+		request = append(request, id.String())
+	}
+	return s.askState(ctx, request...)
 }
 
 // LocalState returns the state that a node has itself, even if it differs from that of the others.
 func (s *Nodes) LocalState(ctx context.Context) (*StateStream, error) {
-	return s.askState(ctx, "LOCAL")
+	return s.askState(ctx, "STATE", "LOCAL")
 }
 
-func (s *Nodes) askState(ctx context.Context, options ...string) (*StateStream, error) {
-	out := &StateStream{}
-	err := s.ask(ctx, func(client *resp.Client) error {
-		head, err := client.Call(append([]string{"REDOUBT", "BACKUP", "STATE"}, options...)...)
+func (s *Nodes) askState(ctx context.Context, request ...string) (out *StateStream, err error) {
+	err = s.ask(ctx, func(client *resp.Client) (err error) {
+		out, err = beginState(client, request...)
+		if request[0] == "FILES" && errors.Is(err, resp.ErrorReply(resp.ErrSyntax)) { // redoubt 0.2.0
+			out, err = beginState(client, "STATE")
+		}
 		if err != nil {
 			return err
-		}
-		_, err = fmt.Sscanf(head.Str, "STATE %s %d %d %d %x",
-			&out.Cluster, &out.Databases, &out.State.Index, &out.State.Ms, &out.State.Hash)
-		if err != nil {
-			return fmt.Errorf("%.100q is not a reply to REDOUBT BACKUP STATE", head.Str)
 		}
 		file, err := client.ReceiveFile()
 		if err != nil {
@@ -86,6 +88,36 @@ func (s *Nodes) askState(ctx context.Context, options ...string) (*StateStream, 
 	})
 	s.client = nil // the state stream owns it now, and closes it
 	return out, err
+}
+
+// beginState sends a request, and reads the lines before the file.
+func beginState(client *resp.Client, request ...string) (*StateStream, error) {
+	client.Send(append([]string{"REDOUBT", "BACKUP"}, request...)...)
+	if err := client.Flush(); err != nil {
+		return nil, err
+	}
+	out, ids := &StateStream{}, []string(nil)
+	for {
+		line, err := client.ReceiveLine()
+		if err != nil {
+			return nil, err
+		}
+		if id, ok := strings.CutPrefix(line, "+FILE "); ok {
+			ids = append(ids, id)
+			continue
+		}
+		if _, err := fmt.Sscanf(line, "+FILES %s %d", &out.History, &out.Bytes); err == nil {
+			out.State.IsThin = true
+			continue
+		}
+		_, err = fmt.Sscanf(line, "+STATE %s %d %d %d %x",
+			&out.Cluster, &out.Databases, &out.State.Index, &out.State.Ms, &out.State.Hash)
+		if err != nil {
+			return nil, fmt.Errorf("%.100q is not a reply to REDOUBT BACKUP %s", line, request[0])
+		}
+		out.Values, err = valuefile.ParseManifest(strings.Join(ids, " "))
+		return out, err
+	}
 }
 
 // stateFile is a state that closes its connection.

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"io"
+	"os"
 	"strings"
 )
 
@@ -26,4 +27,19 @@ func OpenPlace(name string, s3 S3Options) (Place, error) {
 		return openBucket(rest, s3)
 	}
 	return directory(name), nil
+}
+
+// sizeOf returns the size of a result of Place.Get, or 0.
+func sizeOf(file io.Reader) int64 {
+	switch f := file.(type) {
+	case *os.File:
+		if info, err := f.Stat(); err == nil {
+			return info.Size()
+		}
+	case object:
+		if info, err := f.stat(); err == nil {
+			return info.Size
+		}
+	}
+	return 0
 }

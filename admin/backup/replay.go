@@ -9,9 +9,12 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/heap"
+	"redoubt/internal/progress"
 	"redoubt/raft"
+	"redoubt/replica"
 	"redoubt/replica/cold"
 	"redoubt/replica/machine"
+	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -22,6 +25,7 @@ type Backup struct {
 	IgnoreHashes bool
 	// ScratchDir takes the values that do not fit into the memory. It is optional, see cold.Scratch.
 	ScratchDir string
+	Tasks      *progress.Tracker // optional
 
 	place Place
 	about about
@@ -49,10 +53,12 @@ func (b *Backup) Cluster() string { return cmp.Or(b.about.Cluster, "unknown") }
 
 // Replay is a state of the cluster to which the following entries can be applied.
 type Replay struct {
-	backup  *Backup
-	applier *machine.Applier
-	named   Point // the position as a file name has it; at command level 1 only this date goes back
-	state   State // from which it began
+	backup       *Backup
+	applier      *machine.Applier
+	named        Point // the position as a file name has it; at command level 1 only this date goes back
+	state        State // from which it began
+	values       *valuefile.Files
+	cleanedBytes int64 // their size after the last cleaning
 }
 
 // Load loads a state. If its file is damaged, the error is a *wal.CorruptError.
@@ -63,33 +69,57 @@ func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
 	if err := b.heads.read(ctx, b.place, []State{s}); err != nil { // this one must be readable
 		return nil, err
 	}
+	config := fsm.Config{Databases: b.heads[s].Databases, ClusterID: b.about.Cluster}
+	replay := &Replay{backup: b, named: s.Point, state: s}
+	replay.values = cold.Scratch(b.ScratchDir, heap.LimitBytes(), &config)
+	if err := replay.load(ctx, config); err != nil {
+		replay.Close()
+		return nil, err
+	}
+	return replay, nil
+}
+
+func (r *Replay) load(ctx context.Context, config fsm.Config) error {
+	b, s := r.backup, r.state
+	if err := b.fetchValues(ctx, s, r.values); err != nil {
+		return err
+	}
 	file, err := b.place.Get(ctx, s.name())
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer file.Close()
-	r, err := wal.ReadSnapshot(file, s.name())
+	task := b.Tasks.Begin(progress.Report{Task: "load", TotalBytes: sizeOf(file)})
+	defer task.End()
+	_, payload, err := readState(task.Reader(file), s)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	config := fsm.Config{Databases: b.heads[s].Databases, ClusterID: b.about.Cluster}
-	cold.Scratch(b.ScratchDir, heap.LimitBytes(), &config)
-	store, err := fsm.Restore(r, config)
+	var store *fsm.Store
+	if s.IsThin {
+		store, err = fsm.RestoreThin(r.values.StateOf(payload), config)
+	} else {
+		store, err = fsm.Restore(payload, config)
+	}
 	if err != nil {
-		if _, damage := io.Copy(io.Discard, r); damage != nil {
-			return nil, damage // the damage is the reason for err
+		if _, damage := io.Copy(io.Discard, payload); damage != nil {
+			return damage // the damage is the reason for err
 		}
-		return nil, fmt.Errorf("%s: %w", s.name(), err)
+		return fmt.Errorf("%s: %w", s.name(), err)
 	}
-	if r.Meta().Index != s.Index || store.Date() != s.Ms || store.Hash() != s.Hash {
-		return nil, &wal.CorruptError{
+	if payload.Meta().Index != s.Index || store.Date() != s.Ms || store.Hash() != s.Hash {
+		return &wal.CorruptError{
 			File: s.name(),
 			Reason: fmt.Sprintf("the file has another state: index %d, time %d, hash %016x",
-				r.Meta().Index, store.Date(), store.Hash()),
+				payload.Meta().Index, store.Date(), store.Hash()),
 		}
 	}
-	return &Replay{b, machine.NewApplier(store, r.Meta(), 0, machine.ApplierHooks{}), s.Point, s}, nil
+	r.applier = machine.NewApplier(store, payload.Meta(), 0, machine.ApplierHooks{})
+	return nil
 }
+
+// Close frees the room that the values take on the disk.
+func (r *Replay) Close() { r.values.Close() }
 
 // Store returns the state. The caller must not change it.
 func (r *Replay) Store() *fsm.Store { return r.applier.Store() }
@@ -108,7 +138,13 @@ func (r *Replay) Contradiction() error { return r.applier.Contradiction() }
 
 // Forward applies the following entries, up to index or to the next gap.
 func (r *Replay) Forward(ctx context.Context, index uint64) error {
-	return r.backup.read(ctx, r.applier.Index(), index, func(entries []raft.Entry) error {
+	task, first := r.backup.Tasks.Begin(progress.Report{Task: "replay"}), r.applier.Index()
+	defer task.End()
+	return r.backup.read(ctx, first, index, func(entries []raft.Entry) error {
+		for i := range entries {
+			task.Add(int64(len(entries[i].Data)))
+		}
+		task.Extrapolate(float64(entries[len(entries)-1].Index-first) / float64(index-first))
 		if entries[0].Term < r.applier.Term() {
 			return mixed("this file", "the entries before it")
 		}
@@ -119,8 +155,20 @@ func (r *Replay) Forward(ctx context.Context, index uint64) error {
 		if err := r.Contradiction(); err != nil && !r.backup.IgnoreHashes {
 			return err
 		}
-		return nil
+		return r.cleanValues()
 	})
+}
+
+// cleanValues keeps the scratch files from growing with the log.
+func (r *Replay) cleanValues() error {
+	store := r.Store()
+	if !r.values.NeedsCleaning(max(store.ColdBytes(), r.cleanedBytes) * 3 / 4) {
+		return nil
+	}
+	store.EndView(store.View()) // the store forgets the addresses of its dry runs
+	err := cmp.Or(r.values.Flush(), r.values.Sweep(replica.ValuesOf(store), r.values.Next()))
+	r.cleanedBytes = r.values.Stats().FileBytes
+	return err
 }
 
 // read visits the entries that follow index after, file by file, up to upTo or to the next gap. Where

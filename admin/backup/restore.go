@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"redoubt/internal/progress"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/replica/machine"
@@ -27,6 +28,7 @@ type Moment struct {
 	// As in Backup.
 	IgnoreHashes bool
 	ScratchDir   string
+	Tasks        *progress.Tracker
 }
 
 // Load returns the state at the moment.
@@ -39,7 +41,7 @@ func (m Moment) Load(ctx context.Context) (*Replay, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.IgnoreHashes, b.ScratchDir = m.IgnoreHashes, m.ScratchDir
+	b.IgnoreHashes, b.ScratchDir, b.Tasks = m.IgnoreHashes, m.ScratchDir, m.Tasks
 	return b.At(ctx, m.Until)
 }
 
@@ -111,14 +113,31 @@ func (b *Backup) indexAt(ctx context.Context, until Until) (uint64, error) {
 }
 
 // Write creates the data directory of a new cluster with the state of the replay. id.Bootstrap is
-// its only member.
+// its only member. Values cannot be read afterwards.
 func (r *Replay) Write(dir wal.Dir, id wal.Identity) error {
 	meta := raft.SnapshotMeta{Index: r.applier.Index(), Term: r.applier.Term(), Config: id.Bootstrap}
 	if meta.Term >= machine.MaxTermJump { // see replica.Recover
 		meta.Term = 1
 	}
 	id.IsRestored = true
-	return dir.CreateFrom(id, meta, func(w io.Writer) error { return replica.Encode(w, r.Store()) })
+	if r.state.IsThin { // in the order of the keys, each value would take a read of its own
+		return dir.CreateFromFiles(id, func() error { return r.writeFiles(dir, meta) })
+	}
+	task := r.backup.Tasks.Begin(progress.Report{Task: "write", TotalBytes: r.Store().MemoryBytes()})
+	defer task.End()
+	write := func(w io.Writer) error { return replica.Encode(io.MultiWriter(w, task), r.Store()) }
+	return dir.CreateFrom(id, meta, write)
+}
+
+func (r *Replay) writeFiles(dir wal.Dir, meta raft.SnapshotMeta) error {
+	task := r.backup.Tasks.Begin(progress.Report{Task: "write", TotalBytes: r.values.Stats().FileBytes})
+	defer task.End()
+	files, err := r.values.MoveTo(dir, task)
+	if err != nil {
+		return err
+	}
+	defer files.Close()
+	return replica.WriteThinSnapshot(dir, files, meta, r.Store())
 }
 
 // ParseUntil reads the index of an entry, or a time.

@@ -14,7 +14,9 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
+	"redoubt/internal/progress"
 	"redoubt/raft"
+	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -27,20 +29,26 @@ var ErrNotReached = errors.New("the log ends earlier")
 // Source is the cluster. Any of its nodes may answer each call.
 type Source interface {
 	// State returns a state with every write that was confirmed before the call. The caller closes
-	// it.
-	State(ctx context.Context) (*StateStream, error)
+	// it. It leaves out the content of the stored value files.
+	State(ctx context.Context, stored []valuefile.FileID) (*StateStream, error)
 	// After returns the entries after index. The error may be ErrGap or ErrNotReached.
 	After(ctx context.Context, index uint64) (*Page, error)
 	// Done reports that everything is stored.
 	Done(ctx context.Context) error
 }
 
-// StateStream is a snapshot file of package wal that is being received.
+// StateStream is a snapshot file of package wal that is being received. Before a thin one come the value files
+// that are not stored yet.
 type StateStream struct {
 	io.ReadCloser
 	Cluster   string
 	Databases int
 	State     State
+
+	// Only for a thin state.
+	History string
+	Values  valuefile.Manifest
+	Bytes   int64 // of the stream
 }
 
 // Page is a part of the log.
@@ -60,6 +68,7 @@ type Run struct {
 	StateEvery time.Duration
 	Keep       Retention
 	Say        func(format string, args ...any) // prints a line for the user
+	Tasks      *progress.Tracker                // optional
 
 	// What the place has.
 	about about
@@ -94,7 +103,7 @@ func (r *Run) Once(ctx context.Context) (err error) {
 		return err
 	}
 	end := r.known.end().Index
-	hasLost := end < max(r.restorable, r.known.lastIndex())
+	hasLost := end < max(r.restorable, r.known.lastIndex()) || r.lacksValues()
 	if hasLost {
 		r.Say("LOST: files are missing in %s, so its newest moments cannot be restored. A new full state follows.",
 			r.Place)
@@ -290,17 +299,25 @@ func timeOf(e *raft.Entry) int64 {
 
 // takeState stores a complete state.
 func (r *Run) takeState(ctx context.Context) error {
-	stream, err := r.Source.State(ctx)
+	stream, err := r.Source.State(ctx, r.known.values)
 	if err != nil {
 		return err
 	}
 	defer stream.Close()
-	checked := &checkedReader{}
-	if checked.state, err = wal.ReadSnapshot(io.TeeReader(stream, &checked.read), "state of the node"); err != nil {
+	task := r.Tasks.Begin(progress.Report{Task: "full state", TotalBytes: stream.Bytes})
+	defer task.End()
+	content, checked := task.Reader(stream), &checkedReader{}
+	if stream.State.IsThin {
+		if err := r.takeValues(ctx, stream, content); err != nil {
+			return err
+		}
+		checked.read.WriteString(manifestLine(stream.Values))
+	}
+	if checked.state, err = wal.ReadSnapshot(io.TeeReader(content, &checked.read), "state of the node"); err != nil {
 		return err
 	}
-	head := stateHead{term: checked.state.Meta().Term}
-	if head.Head, err = fsm.ReadHead(checked.state); err != nil {
+	head := stateHead{term: checked.state.Meta().Term, values: stream.Values}
+	if head.Head, err = headOf(checked.state, stream.State); err != nil {
 		return err
 	}
 	history := head.History(stream.Cluster)
@@ -347,9 +364,23 @@ func (c *checkedReader) Read(b []byte) (int, error) {
 	return 0, c.err
 }
 
-// prune deletes files that are not needed any more.
+// prune deletes files that are not needed any more. Value files go last, so that each listed state is complete.
+//
+// Object storage has no lock. A second backup may have stored a state, or may have deleted value files while the newest
+// state was being stored. So prune looks again first.
 func (r *Run) prune(ctx context.Context) error {
 	names := r.known.outdated(r.Keep, time.Now().UnixMilli())
+	if len(names) > 0 && len(r.known.values) > 0 {
+		r.known, r.heads = nil, nil
+		if err := r.look(ctx); err != nil {
+			return err
+		}
+		if r.lacksValues() {
+			return fmt.Errorf("the newest state lacks value files in %s: does another backup use it?", r.Place)
+		}
+		names = r.known.outdated(r.Keep, time.Now().UnixMilli())
+		names = append(names, r.unneededValues(names)...)
+	}
 	for _, name := range names {
 		if err := r.Place.Remove(ctx, name); err != nil {
 			return err
@@ -361,6 +392,8 @@ func (r *Run) prune(ctx context.Context) error {
 	r.Say("removed %d files that are older than what is to be kept", len(names))
 	r.known.States = slices.DeleteFunc(r.known.States, func(s State) bool { return slices.Contains(names, s.name()) })
 	r.known.logs = slices.DeleteFunc(r.known.logs, func(l logFile) bool { return slices.Contains(names, l.name()) })
+	isRemoved := func(id valuefile.FileID) bool { return slices.Contains(names, nameOf(id)) }
+	r.known.values = slices.DeleteFunc(r.known.values, isRemoved)
 	return nil
 }
 

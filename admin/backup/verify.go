@@ -36,7 +36,9 @@ func (b *Backup) Verify(ctx context.Context) (done Verified, err error) {
 			if err != nil {
 				return done, err
 			}
-			if err := replay.reaches(ctx, next); err != nil {
+			err = replay.reaches(ctx, next)
+			replay.Close()
+			if err != nil {
 				return done, fmt.Errorf("%s: %w", s.name(), err)
 			}
 			done.States++
@@ -53,6 +55,11 @@ func (b *Backup) Verify(ctx context.Context) (done Verified, err error) {
 // reaches replays the log up to a state and compares the two. Without a Hash, s is only a position
 // in the log.
 func (r *Replay) reaches(ctx context.Context, s State) error {
+	if r.state.IsThin { // the load of any other state has compared each value with its key
+		if err := r.Store().Verify(); err != nil {
+			return err
+		}
+	}
 	if err := r.Forward(ctx, s.Index); err != nil {
 		return err
 	}

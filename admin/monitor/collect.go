@@ -239,6 +239,9 @@ func pageIn(v resp.Value) (*status.Page, error) {
 func valid(page *status.Page) bool {
 	texts := []string{string(page.Node), page.Role, string(page.Leader), page.Version, page.ClusterID}
 	texts = append(texts, page.NotReady...)
+	for _, task := range page.Tasks {
+		texts = append(texts, task.Task, task.Member)
+	}
 	for _, m := range page.Members {
 		texts = append(texts, string(m.ID), m.Addr)
 	}

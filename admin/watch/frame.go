@@ -36,7 +36,7 @@ const (
 
 // Frame draws the history with Height lines that are at most Width columns wide.
 func (h *history) Frame(s viewport) string {
-	lines := slices.Concat(h.overview(s), []string{""}, h.memberLines(s), []string{""})
+	lines := slices.Concat(h.overview(s), []string{""}, h.memberLines(s), h.taskLines(), []string{""})
 	free := s.Height - len(lines) - 3 // blank, heading, keys
 	lines = append(append(lines, h.charts(s.Width, free-minEvents)...), "")
 	if s.Help {
@@ -48,6 +48,16 @@ func (h *history) Frame(s viewport) string {
 		return screen.Frame(s.Width, len(lines), lines)
 	}
 	return screen.Frame(s.Width, s.Height, lines, screen.Faint.Render(" q quit   p pause   ? help"))
+}
+
+// taskLines has a line for each load, transfer and backup that runs.
+func (h *history) taskLines() (lines []string) {
+	for _, m := range h.Last.Answering() {
+		for _, task := range m.Tasks {
+			lines = append(lines, fmt.Sprintf(" %s  %v", m.ID, task))
+		}
+	}
+	return lines
 }
 
 // overview returns the lines about the whole cluster.

@@ -10,6 +10,7 @@ import (
 
 	"redoubt/admin/backup"
 	"redoubt/internal/humanize"
+	"redoubt/internal/progress"
 )
 
 const backupUsage = `Back up a running cluster, so that any moment can be restored.
@@ -38,7 +39,7 @@ type backupCommand struct {
 	Words      []string      `arg:"" optional:""`
 	To         string        `placeholder:"PLACE" help:"Where to store the backup."`
 	Every      time.Duration `placeholder:"DURATION" help:"Repeat the backup at this interval. If the cluster is lost, the writes since the last backup are lost too." shown:"once"`
-	Keep       string        `placeholder:"AGE|COUNT" help:"Delete files that are not needed to restore a moment within this age, such as 7d or 12h. Or keep this number of full states and the log after them. Prefer this to a rule of the bucket, which may delete a full state that is still needed." shown:"delete nothing"`
+	Keep       string        `placeholder:"AGE|COUNT" help:"Delete files that are not needed to restore a moment within this age, such as 7d or 12h. Or keep this number of full states and the log after them. Prefer this to a rule of the bucket, which may delete an old file that is still needed." shown:"delete nothing"`
 	StateEvery string        `placeholder:"AGE" default:"1d" help:"Store a new full state when the last one has this age. A restore replays the log since the last full state."`
 	s3Flags
 	remote
@@ -110,6 +111,7 @@ func describeBackup(ctx context.Context, place backup.Place, verifies bool, w io
 		describeRanges(w, b)
 		return nil
 	}
+	b.Tasks = announcedTasks(w)
 	done, err := b.Verify(ctx)
 	if err != nil {
 		return err
@@ -155,7 +157,7 @@ func (c *backupCommand) backUp(ctx context.Context, run *backup.Run, w io.Writer
 	say := func(format string, args ...any) {
 		fmt.Fprintf(w, "%s  %s\n", time.Now().UTC().Format(time.DateTime), fmt.Sprintf(format, args...))
 	}
-	run.Source, run.Say = source, say
+	run.Source, run.Say, run.Tasks = source, say, announcedTasks(w)
 	if c.Every > 0 {
 		return run.Repeat(ctx, c.Every, func(err error) bool { return exitCode(err) != exitError })
 	}
@@ -163,4 +165,11 @@ func (c *backupCommand) backUp(ctx context.Context, run *backup.Run, w io.Writer
 		say("backed up to %v", run.End())
 	}
 	return err
+}
+
+// announcedTasks prints a line every few seconds while a task runs.
+func announcedTasks(w io.Writer) *progress.Tracker {
+	tasks := &progress.Tracker{}
+	tasks.Announce(func(r progress.Report) { fmt.Fprintf(w, "%s  %v\n", time.Now().UTC().Format(time.DateTime), r) })
+	return tasks
 }

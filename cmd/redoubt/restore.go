@@ -43,7 +43,7 @@ func (c *restoreCommand) run(ctx context.Context, stdout, _ io.Writer) (err erro
 		return wrongUsage("--announce: %w", err)
 	}
 	r.From = backup.Moment{Place: c.From, S3: backup.S3Options(c.s3Flags), IgnoreHashes: c.IgnoreHashes}
-	r.From.ScratchDir = c.DataDir
+	r.From.ScratchDir, r.From.Tasks = c.DataDir, announcedTasks(stdout)
 	if c.Until != "" {
 		if r.From.Until, err = backup.ParseUntil(c.Until); err != nil {
 			return failure{exitUsage, err}

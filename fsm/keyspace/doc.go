@@ -34,6 +34,8 @@
 // the nodes above it first (generation.go). So a snapshot or a long read can use a clone while
 // writes continue.
 //
+// An image has the content of a clone as bytes (image.go). A delta has only what has changed since then (delta.go).
+//
 // # Savepoints
 //
 // Savepoint and RollBack undo changes. The Space saves each record before it changes

@@ -12,7 +12,7 @@ import "slices"
 func (s *Space) DryRun(maxBytes int64, work func()) {
 	databases, meter, saved, hint := s.databases, s.meter, s.journal, s.hint
 	scrub, changes, d := s.scrub, s.changes, s.disk
-	held := s.hold()
+	held, dirty := s.hold(), s.SwapDirtySet(false)
 	d.finishForecast()
 	s.databases, s.meter, s.journal, s.hint, s.changes = slices.Clone(databases), nil, journal{}, nil, new(int64)
 	s.disk = &disk{space: s, values: dryValues{d.values}, mayNotWait: true, isDry: true, maxDryBytes: maxBytes}
@@ -20,7 +20,7 @@ func (s *Space) DryRun(maxBytes int64, work func()) {
 	defer func() {
 		d.forecast = s.disk.forecast
 		s.databases, s.meter, s.journal, s.hint = databases, meter, saved, hint
-		s.scrub, s.changes, s.disk = scrub, changes, d
+		s.scrub, s.changes, s.disk, s.dirty = scrub, changes, d, dirty
 		s.release(held)
 	}()
 	work()

@@ -42,6 +42,9 @@ const (
 	imageColdBlock = 2
 )
 
+// coldBlockHeadBytes is the size of the offset and the hash.
+const coldBlockHeadBytes = 16
+
 // Image writes a clone as a stream of bytes, in pieces.
 type Image struct {
 	space *Space
@@ -52,17 +55,19 @@ type Image struct {
 	ended bool
 
 	isThin  bool
+	dirty   *DirtySet // not nil: it is a delta
 	letsGo  bool
 	omitted []Address
 }
 
-// task is something to write: bytes, cold bytes, a large value or a tree.
+// task is something to write: bytes, cold bytes, a large value, a tree or the changes of one.
 type task struct {
 	bytes []byte
 	cold  Address
 	large *large // see openLarge
 	tree  *child
 	items bool // the tree is a collection
+	dirty *dirtyPlaces
 }
 
 // NewImage returns the image of clone, which must not change any more.
@@ -109,6 +114,10 @@ func (m *Image) Next(dst []byte, maxBytes int) (piece []byte, last bool, err err
 			m.openLarge()
 			continue
 		}
+		if p.dirty != nil {
+			m.openDirty(p.dirty)
+			continue
+		}
 		if p.tree != nil {
 			if err := m.open(); err != nil {
 				return dst, false, err
@@ -151,7 +160,7 @@ func (m *Image) readCold(p *task) (err error) {
 // nextDatabase compares the pages written of a database with its totals. Then it begins the
 // next database, or the end of the image.
 func (m *Image) nextDatabase() error {
-	if m.db > 0 {
+	if m.db > 0 && m.dirty == nil {
 		if m.found.withoutCold() != m.space.databases[m.db-1].totals.withoutCold() {
 			return damaged(m.db-1, wrongDigest)
 		}
@@ -162,12 +171,16 @@ func (m *Image) nextDatabase() error {
 		m.todo = append(m.todo, task{bytes: binary.LittleEndian.AppendUint64([]byte{imageEnd}, m.space.Digest())})
 		return nil
 	}
-	if root := &m.space.databases[m.db].root; root.count > 0 {
-		head := binary.AppendUvarint([]byte{imageDatabase}, uint64(m.db))
-		m.todo = append(m.todo, task{tree: new(*root)}, task{bytes: head})
-		if m.letsGo {
-			*root = child{}
-		}
+	root := &m.space.databases[m.db].root
+	head := task{bytes: binary.AppendUvarint([]byte{imageDatabase}, uint64(m.db))}
+	switch {
+	case m.dirty == nil && root.count > 0:
+		m.todo = append(m.todo, task{tree: new(*root)}, head)
+	case m.dirty != nil && m.dirty.places[m.db] != nil:
+		m.todo = append(m.todo, task{dirty: newDirtyPlaces(*root, m.dirty.places[m.db])}, head)
+	}
+	if m.letsGo {
+		*root = child{}
 	}
 	m.db++
 	return nil
@@ -184,6 +197,17 @@ func (m *Image) open() error {
 		m.todo = append(m.todo, task{tree: new(p.tree.node.children[i]), items: p.items}) // a copy keeps no sibling
 	}
 	return nil
+}
+
+// openDirty adds the next leaves of a delta. d is on top of todo.
+func (m *Image) openDirty(d *dirtyPlaces) {
+	leaves := d.nextLeaves()
+	if leaves == nil {
+		m.pop()
+	}
+	for _, l := range slices.Backward(leaves) {
+		m.todo = append(m.todo, task{tree: &child{leaf: l}})
+	}
 }
 
 // openLarge replaces the large value on top of todo by its parts. Only one value is open at a time, because the

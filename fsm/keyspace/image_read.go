@@ -23,13 +23,16 @@ func Read(r *bufio.Reader, databases int, secret Secret) (*Space, error) {
 // ErrNoRoom means that Values has no room for an image.
 var ErrNoRoom = errors.New("there is no room for the values")
 
+var errNoValues = errors.New("keyspace: a thin image needs its values")
+
 // Load is Read into an empty Space. It spills while it reads, so the image may be larger than the budget. If the Space
 // has no Values and the image has cold bytes, it gets MemoryValues.
 func (s *Space) Load(r *bufio.Reader, isThin bool) (err error) {
 	defer CatchReadError(&err)
 	if isThin && s.disk.values == nil {
-		return errors.New("keyspace: a thin image needs its values")
+		return errNoValues
 	}
+	s.SwapDirtySet(isThin)
 	in := &reader{r: r, space: s, db: -1, isThin: isThin}
 	for pages := 0; ; pages++ {
 		done, err := in.next()
@@ -40,11 +43,15 @@ func (s *Space) Load(r *bufio.Reader, isThin bool) (err error) {
 			return fmt.Errorf("keyspace: page %d: %w", pages, err)
 		}
 		if done {
-			s.hand = hand{}
-			s.openAccount()
+			s.endLoad()
 			return nil
 		}
 	}
+}
+
+func (s *Space) endLoad() {
+	s.hand = hand{}
+	s.openAccount()
 }
 
 // reader reads an image.
@@ -77,15 +84,11 @@ func (in *reader) next() (done bool, err error) {
 	}
 	switch kind {
 	case imageDatabase:
-		db, err := binary.ReadUvarint(in.r)
-		if err == nil && (db >= uint64(in.space.Databases()) || int(db) <= in.db) {
-			err = fmt.Errorf("database %d is out of order, or --databases is lower than it was", db)
+		db, err := in.databaseNumber()
+		if err == nil {
+			in.beginDatabase(db)
 		}
-		if err != nil {
-			return false, err
-		}
-		in.db, in.database = int(db), builder{tree: &in.space.databases[db], check: checker{space: in.space}}
-		return false, nil
+		return false, err
 	case imagePage:
 		if in.db < 0 {
 			return false, errors.New("a page before the first database")
@@ -96,12 +99,28 @@ func (in *reader) next() (done bool, err error) {
 		if _, err := io.ReadFull(in.r, digest[:]); err != nil {
 			return false, err
 		}
-		if want := binary.LittleEndian.Uint64(digest[:]); want != in.space.Digest() {
-			return false, fmt.Errorf("the content has digest %016x, not %016x", in.space.Digest(), want)
-		}
-		return true, nil
+		return true, in.checkDigest(binary.LittleEndian.Uint64(digest[:]))
 	}
 	return false, fmt.Errorf("unknown part %d", kind)
+}
+
+func (in *reader) databaseNumber() (int, error) {
+	db, err := binary.ReadUvarint(in.r)
+	if err == nil && (db >= uint64(in.space.Databases()) || int(db) <= in.db) {
+		err = fmt.Errorf("database %d is out of order, or --databases is lower than it was", db)
+	}
+	return int(db), err
+}
+
+func (in *reader) beginDatabase(db int) {
+	in.db, in.database = db, builder{tree: &in.space.databases[db], check: checker{space: in.space}}
+}
+
+func (in *reader) checkDigest(want uint64) error {
+	if want != in.space.Digest() {
+		return fmt.Errorf("the content has digest %016x, not %016x", in.space.Digest(), want)
+	}
+	return nil
 }
 
 // page reads and checks a page and the large values of its records.
@@ -113,7 +132,8 @@ func (in *reader) page(b *builder) error {
 	if err := in.records(&c, &b.check); err != nil {
 		return err
 	}
-	return in.appendLeaf(b, &c)
+	in.appendLeaf(b, &c)
+	return nil
 }
 
 // leaf is the part of page that needs no tree.
@@ -182,7 +202,7 @@ func (in *reader) pageBytes() (leaf, error) {
 }
 
 // appendLeaf adds a leaf that b.check has counted. The values of a page count like the changes of an entry.
-func (in *reader) appendLeaf(b *builder, c *child) error {
+func (in *reader) appendLeaf(b *builder, c *child) {
 	s := in.space
 	b.tree.appendLeaf(&s.generations, c)
 	b.tree.totals.add(b.check.totals)
@@ -190,7 +210,6 @@ func (in *reader) appendLeaf(b *builder, c *child) error {
 		in.makeRoom(b)
 	}
 	b.check.totals = totals{}
-	return nil
 }
 
 func (in *reader) makeRoom(b *builder) {
@@ -199,7 +218,9 @@ func (in *reader) makeRoom(b *builder) {
 	b.lastKey = b.check.key
 	if !b.tree.isDatabase {
 		s.take(b.check.totals.bytes - b.check.totals.cold)
-		b.tree.makeRoom(&s.generations)
+		if b.tree.mustSpill(s.disk) { // at once, because no leaf changes again
+			spillerOfChange(s.disk).items(b.tree, &s.generations, 0)
+		}
 		return
 	}
 	if in.db < 0 { // the journal brings back a database that was in memory
@@ -286,7 +307,8 @@ func (in *reader) coldPage(b *builder) error {
 		return err
 	}
 	s.setOffset(offset)
-	return in.appendLeaf(b, &c)
+	in.appendLeaf(b, &c)
+	return nil
 }
 
 // large reads the large value of a record. Items of a collection cannot contain collections.
@@ -343,7 +365,7 @@ func (in *reader) block(t *Text, i int) error {
 		_, err = io.ReadFull(in.r, b.data)
 		return err
 	}
-	var head [16]byte
+	var head [coldBlockHeadBytes]byte
 	if _, err := io.ReadFull(in.r, head[:]); err != nil {
 		return err
 	}

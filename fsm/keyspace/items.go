@@ -291,7 +291,8 @@ func (it *Items) RemoveBetween(from, to int) {
 	if it.kind == SortedSet { // each member is also removed from the index
 		it.space.count((to-from)*changeSteps, 0)
 		changes := min(to-from, it.Len()-(to-from)) // see unindex
-		it.countPasses(changes, it.passesFor(to-from))
+		it.countPasses(changes, min(to-from, maxSavedAtOnce), 1)
+		it.countEdge(to - from)
 		it.Between(from, to, func(*Record) bool { return true })
 	}
 	it.saveBetween(it.undoOfRemoval(), from, to)

@@ -19,6 +19,9 @@ type Rewrite struct {
 	PartsBytes int64 // if each item is in a part of its own
 	// MostBytes is what the change writes at most. It is less than PartsBytes if the change sorts its items.
 	MostBytes int64
+	// ItemsBytes is about the size of the changed items. The journal gets them, and long ones make their parts larger.
+	ItemsBytes int64
+	UndoBytes  int64 // an undo does not sort its items
 }
 
 // SetMeter makes m count from now on; nil: nothing is counted. A clone has no meter.
@@ -47,16 +50,18 @@ func (s *Space) countWrite(bytes int) {
 }
 
 // countRewrite counts changes of items at any places.
-func (it *Items) countRewrite(changes int) { it.countPasses(changes, int64(changes)) }
+func (it *Items) countRewrite(changes int) { it.countPasses(changes, changes, int64(changes)) }
 
-// countPasses is countRewrite for changes that are made in some passes through one tree.
-func (it *Items) countPasses(changes int, passes int64) {
+// countPasses is countRewrite for changes that are made in some passes through one tree. An undo restores
+// so many items.
+func (it *Items) countPasses(changes, restored int, passes int64) {
 	m := it.space.meter
 	if m == nil {
 		return
 	}
-	r := Rewrite{ValueBytes: it.totals.bytes, PartsBytes: int64(changes) * maxPage}
+	r := Rewrite{ValueBytes: it.totals.bytes, PartsBytes: int64(changes) * maxPage, UndoBytes: int64(restored) * maxPage}
 	r.MostBytes = min(r.PartsBytes, passes*it.totals.bytes)
+	r.ItemsBytes = int64(changes) * min(it.totals.bytes/int64(max(1, it.Len())), MaxWholeBytes)
 	switch it.kind {
 	case SortedSet: // it has an index
 		r.ValueBytes *= 2
@@ -64,6 +69,13 @@ func (it *Items) countPasses(changes int, passes int64) {
 		r.PartsBytes = 0
 	}
 	m.CountRewrite(r)
+}
+
+// countEdge counts the leaf of a sorted set in which a removed range ends. Level 4 does not.
+func (it *Items) countEdge(removed int) {
+	if m := it.space.meter; m != nil && removed > 0 {
+		m.CountRewrite(Rewrite{ValueBytes: 2 * it.totals.bytes, MostBytes: maxPage})
+	}
 }
 
 // countThinning counts the items that stay between removed ones. Level 4 does not, so there are no PartsBytes.

@@ -371,7 +371,24 @@ func (l *leaf) soonest(floorMs int64) (at int64, i int) {
 // check returns an error if the page is malformed. The page is untrusted input, so check must
 // run before any other method reads the page.
 func (l *leaf) check() error {
-	p := l.page
+	if err := l.page.check(len(l.larges())); err != nil || l.large == nil {
+		return err
+	}
+	for i := range l.page.count() {
+		record, big := l.encodedAt(i)
+		if big == nil {
+			continue
+		}
+		at := layoutOf(record)
+		if err := big.check(at.value - at.key); err != nil {
+			return fmt.Errorf("record %d: %w", i, err)
+		}
+	}
+	return nil
+}
+
+// check is the part of leaf.check that needs only the number of large values.
+func (p page) check(larges int) error {
 	if len(p) < pageHead || len(p) > maxPage*2 || p.index(p.count())+p.used() > len(p) || p.dead() > 0 {
 		return fmt.Errorf("page of %d bytes with a wrong head", len(p))
 	}
@@ -391,18 +408,15 @@ func (l *leaf) check() error {
 			return fmt.Errorf("record %d does not end where the one before begins", i)
 		}
 		if holdsLarge(b) {
-			if int(binary.LittleEndian.Uint16(b[at.value:])) != refs || refs == len(l.larges()) {
+			if int(binary.LittleEndian.Uint16(b[at.value:])) != refs || refs == larges {
 				return fmt.Errorf("record %d refers to a value that is not there", i)
-			}
-			if err := l.larges()[refs].check(at.value - at.key); err != nil {
-				return fmt.Errorf("record %d: %w", i, err)
 			}
 			refs++
 		}
 	}
-	if refs != len(l.larges()) || used != p.used() {
+	if refs != larges || used != p.used() {
 		return fmt.Errorf("%d records refer to %d large values and take %d of %d bytes",
-			refs, len(l.larges()), used, p.used())
+			refs, larges, used, p.used())
 	}
 	return nil
 }

@@ -64,6 +64,8 @@ type account struct {
 	isOverdrawn bool
 	// settledBytes is grownBytes after the last change of a key.
 	settledBytes int64
+	// spilledAtBytes is the lowest grownBytes since a tree has spilled.
+	spilledAtBytes int64
 	// stubbedBytes is the length of the new strings that got a stub at once.
 	stubbedBytes int
 }
@@ -245,13 +247,22 @@ func spillerOfChange(d *disk) *spiller {
 	return &spiller{space: d.space, leftBytes: d.budget.commandBytes() / 2, sparesFrozen: !d.budget.SpillsAll}
 }
 
+// hasGrownSinceSpill keeps a tree from spilling the same leaf after each change, if other values have the room.
+func (d *disk) hasGrownSinceSpill() bool {
+	d.spilledAtBytes = min(d.spilledAtBytes, d.grownBytes)
+	return d.grownBytes-d.spilledAtBytes >= d.budget.commandBytes()/4 || d.budget.SpillsAll
+}
+
 // makeRoom spills leaves of a collection if the entry has no room left. It is called after each change of a tree.
 // It skips a small collection, because Space.write spills that as a whole.
 func (t *tree) makeRoom(g *generations) {
-	if d := g.disk; d.hasNoRoom() && !t.isDatabase && !d.isStubSized(t) {
+	if d := g.disk; t.mustSpill(d) && d.hasGrownSinceSpill() {
 		spillerOfChange(d).items(t, g, 0)
+		d.spilledAtBytes = d.grownBytes
 	}
 }
+
+func (t *tree) mustSpill(d *disk) bool { return d.hasNoRoom() && !t.isDatabase && !d.isStubSized(t) }
 
 // makeRoom spills blocks of a Text if the entry has no room left. It is called after each change of the Text.
 // It skips a Text of one block, because Space.write spills that as a whole.

@@ -41,6 +41,7 @@ type scrub struct {
 
 // wrote records a write. before is the digest that the database had.
 func (s *Space) wrote(db int, place Place, before uint64) {
+	s.markDirty(db, place)
 	if place < s.scrub.cursor && db == s.scrub.db {
 		s.scrub.written += s.databases[db].totals.digest - before
 	}
@@ -104,14 +105,18 @@ func (p *ScrubPart) Run() error {
 
 // read reports whether the sums agree so far.
 func (p *ScrubPart) read() (agrees bool, err error) {
+	defer catchDamage(p.db, &err)
 	var r Record
 	t := &p.clone.databases[p.db]
 	t.root.recordsFrom(uint32(p.cursor), func(l *leaf, i int) bool {
 		if Place(l.page.place(i)) > p.through {
 			return false
 		}
+		if i == 0 {
+			p.clone.disk.readAhead(l)
+		}
 		var hash uint64
-		hash, err = p.clone.freshHash(p.db, l, i, &r)
+		hash, err = p.clone.freshHash(p.db, l, i, nil, &r)
 		*p.found += hash
 		return err == nil
 	})
@@ -119,16 +124,16 @@ func (p *ScrubPart) read() (agrees bool, err error) {
 }
 
 // Verify reads a whole database, and returns ErrDamaged, a ReadError or nil. It calls visit, which may be nil, for each
-// key in order. Only the result says whether these keys were right. If visit returns false, Verify ends
-// without a result.
+// key: first those without a stub, then the others in the order of the disk. Only the result says whether these
+// keys were right. If visit returns false, Verify ends without a result.
 func (s *Space) Verify(db int, visit func(*Record) bool) (err error) {
 	defer CatchReadError(&err)
 	defer s.disk.scanning()()
 	var r Record
 	t, found := &s.databases[db], uint64(0)
-	complete := t.root.recordsFrom(0, func(l *leaf, i int) bool {
+	complete := s.inDiskOrder(t, func(l *leaf, i int, cold []byte) bool {
 		var hash uint64
-		if hash, err = s.freshHash(db, l, i, &r); err != nil {
+		if hash, err = s.freshHash(db, l, i, cold, &r); err != nil {
 			return false
 		}
 		found += hash
@@ -141,21 +146,15 @@ func (s *Space) Verify(db int, visit func(*Record) bool) (err error) {
 }
 
 // freshHash reads record i into r, and computes its hash from its content. It also checks what searches rely on,
-// and the hash does not cover: the place, and the index of a sorted set.
-func (s *Space) freshHash(db int, l *leaf, i int, r *Record) (hash uint64, err error) {
-	defer func() {
-		switch cause := recover().(type) {
-		case nil:
-		case ReadError:
-			err = cause
-		default: // a length or an offset is damaged
-			err = damaged(db, cause)
-		}
-	}()
-	if i == 0 {
-		s.disk.readAhead(l)
+// and the hash does not cover: the place, and the index of a sorted set. cold has the bytes of its stub, or is nil.
+func (s *Space) freshHash(db int, l *leaf, i int, cold []byte, r *Record) (hash uint64, err error) {
+	defer catchDamage(db, &err)
+	if cold == nil {
+		s.disk.decode(l, i, r)
+	} else {
+		l.decode(l.page.record(i), r)
+		s.disk.fillChecked(r, cold)
 	}
-	s.disk.decode(l, i, r)
 	if s.Place(r.Key) != Place(l.page.place(i)) {
 		return 0, damaged(db, wrongPlace)
 	}
@@ -166,6 +165,17 @@ func (s *Space) freshHash(db int, l *leaf, i int, r *Record) (hash uint64, err e
 		return stubOf(b).digest(), nil
 	}
 	return l.freshTotals(s.disk, i).digest, nil
+}
+
+// catchDamage must be deferred.
+func catchDamage(db int, err *error) {
+	switch cause := recover().(type) {
+	case nil:
+	case ReadError:
+		*err = cause
+	default: // a length or an offset is damaged
+		*err = damaged(db, cause)
+	}
 }
 
 // recordsFrom is walk without decoding.

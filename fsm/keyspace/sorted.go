@@ -2,7 +2,6 @@ package keyspace
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -154,48 +153,60 @@ func (it *Items) indexMember(item *Record) {
 }
 
 // unindex removes the items at positions from ≤ i < to from the index. They must have been saved. If
-// the other items are fewer, it drops the index, and the caller builds a new one.
+// the other items are few, it drops the index, and the caller builds a new one.
 func (it *Items) unindex(from, to int) {
-	if n := to - from; n >= maxSavedAtOnce && it.Len()-n < n { // RollBack has a clone of the index
+	n, rest := to-from, it.Len()-(to-from)
+	if n >= maxSavedAtOnce && rest < n && it.isCheapToIndex(rest) { // RollBack has a clone of the index
 		it.members = nil
 		return
 	}
-	for from < to {
-		from += it.unindexInOnePass(from, to)
-	}
-}
-
-const (
-	// passBytes is the memory for the members of one pass through the index. Each takes placedBytes besides its length.
-	passBytes   = 4 << 20
-	placedBytes = 32
-)
-
-// passesFor estimates how many passes unindex needs for n members.
-func (it *Items) passesFor(n int) int64 {
-	return 1 + int64(n)*(placedBytes+it.totals.bytes/int64(max(1, it.Len())))/passBytes
-}
-
-// unindexInOnePass removes the first members of a range, and returns their number. It goes in the order of the index.
-// So it writes a cold leaf once, and not once for each member.
-func (it *Items) unindexInOnePass(from, to int) int {
-	type placed struct {
-		place  uint32
-		member []byte
-	}
-	var all []placed
-	leftBytes := passBytes
 	it.between(it.space.disk, from, to, func(r *Record) bool {
+		if it.members.totals.cold > 0 && it.outnumberLeaves(to-from) {
+			return false
+		}
 		_, member := ScoreOf(r)
-		all = append(all, placed{it.space.itemPlace(member), slices.Clone(member)})
-		leftBytes -= placedBytes + len(member)
-		return leftBytes > 0
+		it.removeFrom(it.members, it.space.itemPlace(member), member)
+		from++
+		return true
 	})
-	slices.SortFunc(all, func(a, b placed) int { return cmp.Compare(a.place, b.place) })
-	for _, m := range all {
-		it.removeFrom(it.members, m.place, m.member)
+	if from < to {
+		first := slices.Clone(it.keyAt(it.space.disk, from))
+		last := slices.Clone(it.keyAt(it.space.disk, to-1))
+		it.unindexInOnePass(first, last)
 	}
-	return len(all)
+}
+
+// outnumberLeaves reports whether n changes at random places would write more than the whole tree.
+func (it *Items) outnumberLeaves(n int) bool { return int64(n)*maxPage >= it.totals.bytes }
+
+// isCheapToIndex reports whether a new index of n members spills less than a pass through the old one.
+func (it *Items) isCheapToIndex(n int) bool {
+	d := it.space.disk
+	indexBytes := int64(n) * it.totals.bytes / int64(it.Len())
+	return d.hasRoomForClone() || indexBytes <= d.budget.commandBytes()/8 || !it.outnumberLeaves(n)
+}
+
+// unindexInOnePass removes the items with first ≤ key ≤ last from the index. It goes in the order of the index. So it
+// writes a cold leaf once, and not once for each member.
+func (it *Items) unindexInOnePass(first, last []byte) {
+	var key []byte
+	for next, hasMore := uint32(0), true; hasMore; {
+		var found [][]byte
+		foundBytes := 0
+		it.members.walk(it.space.disk, next, func(place uint32, r *Record) bool {
+			key = append(append(key[:0], r.Bytes()[:scoreBytes]...), r.Key...)
+			if bytes.Compare(first, key) <= 0 && bytes.Compare(key, last) <= 0 {
+				found = append(found, slices.Clone(r.Key))
+				foundBytes += len(key)
+			}
+			next = place
+			return foundBytes < maxPage
+		})
+		for _, member := range found {
+			it.removeFrom(it.members, it.space.itemPlace(member), member)
+		}
+		hasMore = foundBytes >= maxPage
+	}
 }
 
 // walkMembers is Walk for sorted sets. Scores change, so only the places in members are

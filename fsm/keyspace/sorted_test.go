@@ -149,3 +149,20 @@ func TestRemovalOfMostMembers(t *testing.T) {
 		t.Error("the content has changed")
 	}
 }
+
+func TestARemovalLeavesTheRestInAColdIndex(t *testing.T) {
+	const members = 3000
+	for _, cut := range [][2]int{{0, 1}, {5, 60}, {0, 1400}, {700, 2300}, {900, members}, {1, members - 1}} {
+		s, _ := spilling(Budget{PoolBytes: 1, CommandBytes: 16 << 10, SpillsAll: true})
+		it := s.EditItems(new(Record), SortedSet)
+		for i := range members {
+			it.SetScore(fmt.Appendf(nil, "%05d", i), float64(i/7-100))
+		}
+		it.RemoveBetween(cut[0], cut[1])
+		for i := range members {
+			if _, found := it.Score(fmt.Appendf(nil, "%05d", i)); found != (i < cut[0] || i >= cut[1]) {
+				t.Fatalf("without %v: member %d is found: %v", cut, i, found)
+			}
+		}
+	}
+}

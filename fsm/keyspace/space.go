@@ -18,6 +18,7 @@ type Space struct {
 	scrub   scrub
 	hand    hand
 	defrag  defrag
+	dirty   *DirtySet // nil: the changes are not known
 }
 
 // New returns a Space with empty databases.
@@ -216,6 +217,9 @@ func (s *Space) Flush(db int) {
 	old := s.databases[db]
 	s.saveDatabases(oldKey{db: db, otherDB: db, flushed: &old}, old.totals.memoryBytes())
 	s.databases[db] = newDatabase()
+	if old.root.count > 0 {
+		s.dirty = nil
+	}
 }
 
 // Swap exchanges two databases.
@@ -225,6 +229,7 @@ func (s *Space) Swap(a, b int) {
 	}
 	s.saveDatabases(oldKey{db: a, otherDB: b}, 0)
 	s.databases[a], s.databases[b] = s.databases[b], s.databases[a]
+	s.dirty = nil
 }
 
 // Clone returns a Space with the same content in constant time. Both may change; a write copies

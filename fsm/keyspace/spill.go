@@ -163,6 +163,7 @@ func (p *spiller) records(t *tree, g *generations, from, to int) int {
 			t.putRecord(spillWriter(t, g, position), place, &r)
 			c, i = t.childAt(position)
 			hasChanged = true
+			p.markDirty(t, place)
 		}
 		if hasMore || p.isFull {
 			break
@@ -175,6 +176,13 @@ func (p *spiller) records(t *tree, g *generations, from, to int) int {
 		at = next
 	}
 	return position
+}
+
+// markDirty covers the spills of the hand. Any other one is part of a change, which marks its key.
+func (p *spiller) markDirty(t *tree, place uint32) {
+	if s, db := p.space, p.space.hand.db; db < len(s.databases) && t == &s.databases[db] {
+		s.markDirty(db, Place(place))
+	}
 }
 
 func spillWriter(t *tree, g *generations, position int) *writer {

@@ -169,7 +169,7 @@ func TestEntriesCannotReadLocalState(t *testing.T) {
 		return strings.TrimPrefix(strings.TrimPrefix(fmt.Sprint(p.info.TypeOf(e)), "*"), "redoubt/fsm.")
 	}
 	local := []string{"Store", "Config", "Listener", "observer", "Stopwatch", "compiler"}
-	outside := []string{"New", "newStore", "restoreStore", "Diff"} // they create or get a Store
+	outside := []string{"New", "newStore", "restoreStore", "RestoreWithoutKeys", "Diff"} // they create or get a Store
 	for _, f := range p.files {
 		for _, d := range f.Decls {
 			if fn, ok := d.(*ast.FuncDecl); ok && (fn.Recv == nil && slices.Contains(outside, fn.Name.Name) ||

@@ -1,11 +1,14 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
 // Cgroup is the directory of a control group that limits memory. Unlike the limit of a heap, it also counts the page
@@ -17,9 +20,8 @@ const cgroupRoot = "/sys/fs/cgroup"
 // NewCgroup creates one. It needs Linux, and usually root.
 func NewCgroup(memoryBytes int64) (Cgroup, error) {
 	parent, limit, swap := cgroupRoot, "memory.max", "memory.swap.max"
-	own, _ := os.ReadFile("/proc/self/cgroup") // without it, the next step fails
-	if v1 := regexp.MustCompile(`:memory:(.*)`).FindSubmatch(own); v1 != nil {
-		parent, limit, swap = filepath.Join(cgroupRoot, "memory", string(v1[1])), "memory.limit_in_bytes", "memory.swappiness"
+	if own := ownGroupV1("memory"); own != "" {
+		parent, limit, swap = own, "memory.limit_in_bytes", "memory.swappiness"
 	}
 	dir, err := os.MkdirTemp(parent, "redoubt-")
 	if err != nil {
@@ -34,21 +36,62 @@ func NewCgroup(memoryBytes int64) (Cgroup, error) {
 	return g, nil
 }
 
-func (g Cgroup) set(name string, value int64) error {
+// ownGroupV1 returns the directory of this process for a controller of cgroup v1, or "".
+func ownGroupV1(controller string) string {
+	own, _ := os.ReadFile("/proc/self/cgroup") // without it, the next step fails
+	if v1 := regexp.MustCompile(":" + controller + ":(.*)").FindSubmatch(own); v1 != nil {
+		return filepath.Join(cgroupRoot, controller, string(v1[1]))
+	}
+	return ""
+}
+
+// forDisk returns the group that limits the disk. With cgroup v1 that is a second one, which may not exist.
+func (g Cgroup) forDisk() Cgroup {
+	if own := ownGroupV1("blkio"); own != "" {
+		return Cgroup(filepath.Join(own, filepath.Base(string(g))))
+	}
+	return g
+}
+
+// LimitReads limits the reads from the disk of a directory, for the processes that start afterwards.
+func (g Cgroup) LimitReads(dir string, iops, bytesPerSecond int64) error {
+	var stat unix.Stat_t
+	if err := unix.Stat(dir, &stat); err != nil {
+		return err
+	}
+	device := fmt.Sprintf("%d:%d", unix.Major(uint64(stat.Dev)), unix.Minor(uint64(stat.Dev)))
+	if whole, err := os.ReadFile("/sys/dev/block/" + device + "/../dev"); err == nil { // it is a partition
+		device = strings.TrimSpace(string(whole))
+	}
+	disk := g.forDisk()
+	if disk == g {
+		return g.set("io.max", fmt.Sprintf("%s riops=%d rbps=%d", device, iops, bytesPerSecond))
+	}
+	return cmp.Or(os.Mkdir(string(disk), 0o700),
+		disk.set("blkio.throttle.read_iops_device", fmt.Sprint(device, " ", iops)),
+		disk.set("blkio.throttle.read_bps_device", fmt.Sprint(device, " ", bytesPerSecond)))
+}
+
+func (g Cgroup) set(name string, value any) error {
 	f, err := os.OpenFile(filepath.Join(string(g), name), os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	_, err = f.WriteString(strconv.FormatInt(value, 10))
+	_, err = fmt.Fprint(f, value)
 	return err
 }
 
 // Remove fails while the group has a process.
-func (g Cgroup) Remove() error { return os.Remove(string(g)) }
+func (g Cgroup) Remove() error {
+	err := os.Remove(string(g))
+	_ = os.Remove(string(g.forDisk())) // it may not exist
+	return err
+}
 
-// command returns a command line that runs a program in the group. The shell replaces itself with the program, so the
+// Command returns a command line that runs a program in the group. The shell replaces itself with the program, so the
 // process ID is that of the program.
-func (g Cgroup) command(program string, args []string) (string, []string) {
-	return "/bin/sh", append([]string{"-c", `echo $$ >"$0"/cgroup.procs && exec "$@"`, string(g), program}, args...)
+func (g Cgroup) Command(program string, args []string) (string, []string) {
+	const script = `set -e; echo $$ >"$0"/cgroup.procs; [ ! -d "$1" ] || echo $$ >"$1"/cgroup.procs; shift; exec "$@"`
+	return "/bin/sh", append([]string{"-c", script, string(g), string(g.forDisk()), program}, args...)
 }

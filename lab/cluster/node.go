@@ -81,7 +81,7 @@ func (n *Node) Exec(program string, args ...string) error {
 	}
 	defer log.Close()
 	if n.Cgroup != "" {
-		program, args = n.Cgroup.command(program, args)
+		program, args = n.Cgroup.Command(program, args)
 	}
 	r := &run{cmd: exec.Command(program, args...), exited: make(chan struct{})}
 	output := cmp.Or(n.Output, log)

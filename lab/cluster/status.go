@@ -8,10 +8,15 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"redoubt/internal/progress"
 )
 
 // Status has some of the fields of a node's /status.
 type Status struct {
+	Tasks         []progress.Report `json:"tasks"`
+	SnapshotIndex uint64            `json:"snapshot_index"`
+
 	Version        string `json:"version"`
 	Node           string `json:"node"`
 	Role           string `json:"role"` // "leader", "follower", "candidate", …

@@ -29,12 +29,13 @@ func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Appli
 		Failed:   func(f fsm.Failure) { panic(f.Cause) },
 		Answered: func(*machine.Batch) {},
 		Load: func(m raft.SnapshotMeta) (*fsm.Store, error) {
-			store, err := replica.LoadSnapshot(n.dir, n.values.Store, m, n.configWith(n.values))
-			if file, ok, _ := n.dir.Snapshot(m.Index, m.Term); ok { // LoadSnapshot reports the same error
-				n.snapshotBytes = file.Size
+			store, chain, err := n.loader(n.values).Load(m)
+			if err == nil {
+				n.snapshotBytes = chain[0].Size
 			}
 			return store, err
 		},
+		Discard:  n.values.Files.Discard,
 		Victims:  func(entry []byte) { n.postSoon(func(m *machine.Machine) { m.Evict(entry) }) },
 		Accesses: func(report []byte) { n.postSoon(func(m *machine.Machine) { m.ReportAccesses(report) }) },
 		Start:    n.startSnapshot,
@@ -93,9 +94,10 @@ func (n *node) apply() {
 }
 
 // startSnapshot begins to write a snapshot in pieces.
-func (n *node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store) {
+func (n *node) startSnapshot(job machine.SnapshotJob) {
 	n.w.oracle.snapshotMarks(n)
-	s := &snapshotRun{run: run, meta: meta, view: view, writer: replica.NewSnapshotWriter(n.dir, n.values.Store, view)}
+	s := &snapshotRun{run: job.Run, meta: job.Meta, view: job.View}
+	s.writer = replica.NewSnapshotWriter(n.dir, n.values.Files, job)
 	n.snapshot = s
 	n.afterDisk(n.diskUs(), func() { n.snapshotPiece(s) })
 }
@@ -135,8 +137,12 @@ func (n *node) writePiece(s *snapshotRun) error {
 	}
 	n.w.Marks.SnapshotWritten.reach()
 	n.snapshotEnded(s)
-	n.snapshotBytes, n.snapshotIndex = file.Size, s.meta.Index
-	n.snapshotDone(s, true)
+	if file.IsDelta() {
+		n.postSoon(func(m *machine.Machine) { m.DeltaDone(s.run, s.meta, file.Size) })
+	} else {
+		n.snapshotBytes, n.snapshotIndex = file.Size, s.meta.Index
+		n.snapshotDone(s, true)
+	}
 	n.cleanSoon(s.writer)
 	n.w.gotSnapshot(n)
 	return nil

@@ -54,6 +54,10 @@ func (n *node) configWith(v *coldValues) fsm.Config {
 	return c
 }
 
+func (n *node) loader(v *coldValues) replica.Loader {
+	return replica.Loader{Dir: n.dir, Values: v.Store, Store: n.configWith(v)}
+}
+
 // hasRoom lets the heap be full now and then, once for an item. So the next attempt of a read finds room.
 func (n *node) hasRoom(v *coldValues) bool {
 	if !v.mayBeFull || n.rng.IntN(20) > 0 {

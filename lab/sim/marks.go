@@ -178,6 +178,11 @@ type Marks struct {
 	ValueDamaged                Mark `is:"a damaged value is found"`
 	CommandFindsNoRoom          Mark `is:"a command runs again because the heap is full"`
 	ValuesFindNoRoom            Mark `is:"the disk is too full for values"`
+	ValueFilesReceived          Mark `is:"a node receives the value files of another"`
+	ValueFileResumed            Mark `is:"a transfer continues within a value file"`
+	StateDiscarded              Mark `is:"a node discards its state to make room for a snapshot"`
+	StartedWithoutState         Mark `is:"a node starts after that, and before the snapshot has come"`
+	DeltasLoaded                Mark `is:"a node starts from a snapshot and several deltas"`
 	ThinSnapshotLoaded          Mark `is:"a node starts from a snapshot that leaves out values"`
 	ValuesFreed                 Mark `is:"a value file is deleted"`
 	ValuesCompacted             Mark `is:"value files are compacted"`

@@ -5,8 +5,10 @@ import (
 	"io"
 
 	"redoubt/raft"
+	"redoubt/replica"
 	"redoubt/replica/machine"
 	"redoubt/replica/peer"
+	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -17,8 +19,10 @@ type shipment struct {
 	run                    uint64 // of the sender's machine
 	msg                    peer.Message
 	file                   wal.SnapshotFile
-	raw                    []byte
-	receiver               *wal.SnapshotReceiver
+	values                 valuefile.Manifest
+	contents               [][]byte // of the value files and the snapshot
+	raw                    []byte   // what the receiver had at the beginning of this attempt, and then the rest
+	receiver               peer.Receiver
 	tries                  int  // consecutive attempts without progress
 	over                   bool // finished, or replaced by the transfer of a newer snapshot
 }
@@ -26,25 +30,11 @@ type shipment struct {
 const shipmentTries = 5
 
 // sendSnapshot sends the newest snapshot file to a follower, like the replica and package peer.
-func (n *node) sendSnapshot(id raft.NodeID, run uint64) {
+func (n *node) sendSnapshot(send machine.SnapshotSend) {
 	_, term := n.machine.Core.Leader()
-	s := &shipment{from: n, to: n.w.node(id), fromProcess: n.processNo, run: run}
-	ok := n.onDisk(func() error {
-		file, exists, release, err := n.values.Files.SnapshotToSend()
-		defer release()
-		if err != nil || !exists {
-			return err
-		}
-		f, err := file.OpenRaw()
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		s.file = file
-		s.raw, err = io.ReadAll(f)
-		return err
-	})
-	if !ok {
+	id := send.To
+	s := &shipment{from: n, to: n.w.node(id), fromProcess: n.processNo, run: send.Run}
+	if !n.onDisk(func() error { return s.read(send) }) {
 		return
 	}
 	s.msg.Message = raft.Message{
@@ -55,7 +45,7 @@ func (n *node) sendSnapshot(id raft.NodeID, run uint64) {
 		Incarnation: n.identity.Incarnation,
 		Snapshot:    &s.file.Meta,
 	}
-	if s.raw == nil {
+	if s.contents == nil {
 		s.finish(false)
 		return
 	}
@@ -68,6 +58,59 @@ func (n *node) sendSnapshot(id raft.NodeID, run uint64) {
 	n.w.tracef("%s sends %s the snapshot of entry %d", n.id, id, s.file.Meta.Index)
 	s.dial()
 }
+
+// read reads all files of the transfer. It leaves no contents if the next attempt may succeed.
+func (s *shipment) read(send machine.SnapshotSend) error {
+	out, err := replica.SnapshotToSend(s.from.values.Files, send, func() bool { return false })
+	if errors.Is(err, valuefile.ErrNoSnapshot) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer out.Close()
+	f, err := out.Snapshot.OpenRaw()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	all := make([]byte, out.Bytes())
+	if _, err := io.ReadFull(out.Missing(f, make([]int64, len(out.Values)+1)), all); errors.Is(err, errInjected) {
+		return err
+	} else if err != nil {
+		return out.Check()
+	}
+	s.file, s.values = out.Snapshot, out.Values
+	for _, size := range out.Sizes() {
+		s.contents, all = append(s.contents, all[:size]), all[size:]
+	}
+	return nil
+}
+
+// offer opens the receiver, and returns the offset at which the transfer goes on.
+func (s *shipment) offer() (offset int64, err error) {
+	if to := s.to; to.values.Stats().Files > 0 && to.rng.IntN(4) == 0 { // they fill its volume
+		to.postSoon(func(m *machine.Machine) { m.LacksRoomFor(s.msg.Message, true) })
+		return 0, wal.ErrNoSpace
+	}
+	var r peer.Receiver
+	if s.file.IsThin {
+		r, err = s.to.values.Files.Receive(s.file.ID, s.file.Meta, s.file.Size, s.values)
+	} else {
+		r, _, err = s.to.dir.ReceiveSnapshot(s.file.ID, s.file.Meta, s.file.Size)
+	}
+	if err != nil {
+		return 0, err
+	}
+	var had, missing []byte
+	for i, stored := range r.Stored() {
+		had, missing = append(had, s.contents[i][:stored]...), append(missing, s.contents[i][stored:]...)
+		s.to.w.Marks.ValueFileResumed.reachIf(i < len(s.values) && stored > 0 && stored < s.values[i].Size)
+	}
+	s.receiver, s.raw = r, append(had, missing...)
+	return int64(len(had)), nil
+}
+
+func (s *shipment) size() int64 { return int64(len(s.raw)) }
 
 // finish reports the result to the sender.
 func (s *shipment) finish(ok bool) {
@@ -146,7 +189,7 @@ func (s *shipment) dial() {
 		}
 		var offset int64
 		ok := to.onDisk(func() (err error) {
-			s.receiver, offset, err = to.dir.ReceiveSnapshot(s.file.ID, s.file.Meta, s.file.Size)
+			offset, err = s.offer()
 			return s.received(err)
 		})
 		if !ok || s.receiver == nil {
@@ -181,12 +224,12 @@ func (s *shipment) misplace(offset int64) {
 	if rng.Int64N(1000) >= w.plan.Knobs.DuplicatePermille {
 		return
 	}
-	at := rng.Int64N(s.file.Size)
+	at := rng.Int64N(s.size())
 	if at == offset {
 		return
 	}
 	w.Marks.ChunkMisplaced.reach()
-	chunk := s.raw[at:min(s.file.Size, at+int64(w.plan.Knobs.ChunkBytes))]
+	chunk := s.raw[at:min(s.size(), at+int64(w.plan.Knobs.ChunkBytes))]
 	if err := s.receiver.Append(chunk, at); !errors.Is(err, wal.ErrSnapshotOffset) {
 		w.fail("order of chunks", "%s accepts bytes at offset %d of a snapshot instead of %d: %v",
 			s.to.id, at, offset, err)
@@ -206,7 +249,7 @@ func (s *shipment) received(err error) error {
 }
 
 func (s *shipment) chunk(offset int64) {
-	size := min(int64(s.from.w.plan.Knobs.ChunkBytes), s.file.Size-offset)
+	size := min(int64(s.from.w.plan.Knobs.ChunkBytes), s.size()-offset)
 	s.hop(s.from, s.to, func() {
 		to := s.to
 		if to.receipt != s {
@@ -221,7 +264,7 @@ func (s *shipment) chunk(offset int64) {
 					return s.received(err)
 				}
 			}
-			done = offset+size == s.file.Size
+			done = offset+size == s.size()
 			if done {
 				_, err := s.receiver.Commit()
 				return s.received(err)
@@ -238,6 +281,7 @@ func (s *shipment) chunk(offset int64) {
 			to.receipt = nil
 			s.receiver = nil
 			to.w.Marks.SnapshotReceived.reach()
+			to.w.Marks.ValueFilesReceived.reachIf(len(s.values) > 0)
 			leads, _ := s.from.leads()
 			to.w.Marks.TransferAcrossLeaders.reachIf(!leads)
 			to.w.gotSnapshot(to)

@@ -176,9 +176,9 @@ func (n *node) boot() error {
 	if err != nil {
 		return err
 	}
-	store := fsm.New(n.configWith(values))
+	store, chain := fsm.New(n.configWith(values)), wal.Chain(nil)
 	if rec.Snapshot.Index > 0 {
-		store, err = replica.LoadSnapshot(n.dir, values.Store, rec.Snapshot, n.configWith(values))
+		store, chain, err = n.loader(values).Load(rec.Snapshot)
 	} else {
 		err = values.Files.RemoveUnused()
 	}
@@ -197,15 +197,23 @@ func (n *node) boot() error {
 
 		reference: reference{settled: map[*fsm.Settled]*fsm.Settled{}},
 	}
-	if rec.SnapshotFile != nil {
-		n.snapshotBytes = rec.SnapshotFile.Size
-	}
 	n.machine = n.newMachine(rec)
+	if chain != nil {
+		n.snapshotBytes = chain[0].Size
+		n.machine.LoadedDeltas(chain[0].Meta.Index, replica.DeltasOf(chain))
+		n.w.Marks.DeltasLoaded.reachIf(len(chain) > 2)
+	}
 	n.machine.BeginRun(runs)
 	n.machine.UpMicros = n.w.nowUs
 	n.machine.Recovered(store, rec.Entries)
 	n.applier = n.newApplier(store, rec.Snapshot)
-	n.w.oracle.loaded(n, rec.Snapshot.Index)
+	if store.LacksKeys() {
+		n.machine.Discarded(values.Files.DiscardedUpTo())
+		n.w.oracle.loaded(n, 0)
+		n.w.Marks.StartedWithoutState.reach()
+	} else {
+		n.w.oracle.loaded(n, rec.Snapshot.Index)
+	}
 	n.w.tracef("%s starts: term %d vote %q snapshot %d entries %d torn %d clean %v",
 		n.id, rec.HardState.Term, rec.HardState.Vote,
 		rec.Snapshot.Index, len(rec.Entries), rec.TornBytes, rec.Clean)
@@ -424,7 +432,7 @@ func (n *node) turn() {
 	n.applies = append(n.applies, fx.Apply...)
 	for _, s := range fx.SnapshotTo {
 		if n.up() {
-			n.sendSnapshot(s.To, s.Run)
+			n.sendSnapshot(s)
 		}
 	}
 	if n.up() {

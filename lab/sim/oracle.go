@@ -404,7 +404,7 @@ func (n *node) snapshotFiles() (snapshots, unfinished int) {
 	for _, name := range n.disk.files(dataDir + "/snap/") {
 		if strings.HasSuffix(name, ".snap") {
 			snapshots++
-		} else {
+		} else if !strings.HasSuffix(name, ".delta") {
 			unfinished++
 		}
 	}

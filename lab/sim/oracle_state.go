@@ -105,6 +105,9 @@ func (o *oracle) applied(n *node, item machine.ApplyItem) {
 		o.read(n, it.Batch)
 	case machine.FetchedRead:
 		o.read(n, it.Batch)
+	case machine.DiscardState:
+		o.w.Marks.StateDiscarded.reach()
+		n.reference.store.DropKeys()
 	case machine.InstallSnapshot:
 		o.w.Marks.SnapshotInstalled.reach()
 		o.loaded(n, it.Meta.Index)

@@ -345,3 +345,39 @@ func files(t *testing.T, dir string) (list []string) {
 	}
 	return list
 }
+
+// At level 4, the leader sends the values within the snapshot. Backups work in the same way.
+func TestMixedVersionsHealEachOther(t *testing.T) {
+	released := newestRelease(t).build(t)
+	for _, versions := range [][2]string{{released, present}, {present, released}} {
+		sender, receiver := versions[0], versions[1]
+		r := start(t, released, fsm.LowestLevel, append([]string{"--snapshot-bytes", "8mb"}, littleMemory...)...)
+		nodes := r.cluster.Nodes
+		r.stop(nodes[2]) // so the level stays
+		for _, n := range nodes[:2] {
+			r.stop(n)
+			n.Program = sender
+		}
+		r.startNodes(nodes[:2]...)
+		c, err := nodes[0].Dial(await.Patience)
+		r.must(err)
+		defer c.Close()
+		for i := range 8000 {
+			_, err := c.Call("SET", fmt.Sprint("long", i), strings.Repeat(fmt.Sprintf("%04d", i), 4000))
+			r.must(err)
+		}
+		for _, n := range nodes[:2] {
+			r.awaitColdValues(n)
+			ask(t, n.Addr, "SAVE")
+		}
+		added, err := r.cluster.Add()
+		r.must(err)
+		added.Program, nodes[2].Program = receiver, receiver
+		r.startNodes(added, nodes[2])
+		r.must(r.cluster.AwaitEqualState(r.ctx))
+		check(t, added.Addr, r.replies)
+		place := t.TempDir()
+		run(t, ".", receiver, "backup", "--addr", nodes[0].Addr, "--to", place)
+		run(t, ".", sender, "backup", "verify", place)
+	}
+}

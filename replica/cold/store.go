@@ -59,16 +59,16 @@ func Open(dir wal.Dir, o Options) (*Store, error) {
 }
 
 // Scratch lets a program hold a state that is larger than its heap. It sets the Values and the Budget of c. The files
-// are in a directory, but have no names. They end with release, or when c is garbage.
+// are in a directory, but have no names. They end with Close, or when c is garbage.
 //
 // The default directory is $TMPDIR or else /var/tmp, because /tmp is often in memory.
-func Scratch(directory string, heapBytes int64, c *fsm.Config) (release func()) {
+func Scratch(directory string, heapBytes int64, c *fsm.Config) *valuefile.Files {
 	dir := wal.Dir{Path: cmp.Or(directory, os.Getenv("TMPDIR"), "/var/tmp"), FS: wal.OS()}
 	files := valuefile.Options{ScratchName: ".redoubt-" + rand.Text() + "-"}
 	plan := fsm.PlanMemory(heapBytes)
 	s, _ := Open(dir, Options{Files: files, CacheBytes: plan.InFlightBytes}) // it reads nothing
 	c.Values, c.Budget = s.Values(), plan.Budget()
-	return s.Files.Close
+	return s.Files
 }
 
 // CacheBytes returns the memory of the cache.
@@ -81,10 +81,10 @@ func (s *Store) CacheBytes() int64 {
 // SetCacheBytes returns when the cache is within a new limit.
 func (s *Store) SetCacheBytes(maxBytes int64) { s.cache.setLimit(maxBytes) }
 
-// Clear deletes all values, see valuefile.Files.RemoveAll.
-func (s *Store) Clear() error {
+// Use prepares the load of a snapshot, which replaces any other state. See valuefile.Files.Use.
+func (s *Store) Use(snapshot wal.SnapshotFile) error {
 	s.cache.clear()
-	return s.Files.RemoveAll()
+	return s.Files.Use(snapshot)
 }
 
 // errScanEnded is no failure of the disk.
@@ -125,25 +125,33 @@ func (v values) files() *valuefile.Set {
 	return v.store.Files.Hold()
 }
 
+// key returns the key of a value in the cache.
+func (v values) key(a fsm.Address) uint64 {
+	if v.held != nil {
+		return v.held.Base() + a.Offset
+	}
+	return v.store.Files.Base() + a.Offset
+}
+
 func (v values) Hold() fsm.Values { return values{v.store, v.files()} }
 func (v values) Release()         { v.held.Release() }
 
-func (v values) Cached(a fsm.Address) []byte { return v.store.cache.get(a.Offset, true) }
-func (v values) IsCached(a fsm.Address) bool { return v.store.cache.get(a.Offset, false) != nil }
-func (v values) Forget(a fsm.Address)        { v.store.cache.forget(a.Offset) }
-func (v values) Inherit(heir, a fsm.Address) { v.store.cache.inherit(heir.Offset, a.Offset) }
+func (v values) Cached(a fsm.Address) []byte { return v.store.cache.get(v.key(a), true) }
+func (v values) IsCached(a fsm.Address) bool { return v.store.cache.get(v.key(a), false) != nil }
+func (v values) Forget(a fsm.Address)        { v.store.cache.forget(v.key(a)) }
+func (v values) Inherit(heir, a fsm.Address) { v.store.cache.inherit(v.key(heir), v.key(a)) }
 
 // Append also puts the value into the cache. It was written not long ago, so one read is enough to keep it.
 func (v values) Append(b []byte) (fsm.Address, bool) {
 	e, ok := v.store.Files.Append(b)
 	if ok {
-		v.store.cache.put(e.Offset, b, keptUses-1)
+		v.store.cache.put(v.key(fsm.Address(e)), b, keptUses-1)
 	}
 	return fsm.Address(e), ok
 }
 
 func (v values) Read(a fsm.Address, keeps bool) ([]byte, error) {
-	if b := v.store.cache.get(a.Offset, false); b != nil {
+	if b := v.store.cache.get(v.key(a), false); b != nil {
 		return b, nil
 	}
 	if !keeps && v.held != nil && v.store.hasEndedScans.Load() {
@@ -177,7 +185,7 @@ func (v values) ReadMany(addresses []fsm.Address, passedBytes int) ([][]byte, er
 	}
 	roomBytes := s.cache.limit()/walkShare - int64(passedBytes)
 	for i := 0; i < len(parts) && roomBytes > 0; i++ {
-		s.cache.put(addresses[i].Offset, parts[i], 1)
+		s.cache.put(v.key(addresses[i]), parts[i], 1)
 		roomBytes -= int64(len(parts[i]))
 	}
 	return parts, nil
@@ -204,7 +212,7 @@ func (s *Store) fetch(files *valuefile.Set, a fsm.Address, uses byte) ([]byte, e
 	began := time.Now()
 	b, err := s.read(files, a)
 	if err == nil {
-		s.cache.put(a.Offset, b, uses)
+		s.cache.put(files.Base()+a.Offset, b, uses)
 	}
 	s.misses.Add(1)
 	s.options.Missed(time.Since(began))

@@ -86,7 +86,7 @@ func TestAViewOutlastsItsFiles(t *testing.T) {
 	a, _ := s.Values().Append(valueAt(7))
 	view := s.Values().Hold()
 	defer view.Release()
-	if err := s.Clear(); err != nil {
+	if err := s.Use(wal.SnapshotFile{}); err != nil {
 		t.Fatal(err)
 	}
 	if b, err := view.Read(a, false); err != nil || !bytes.Equal(b, valueAt(7)) || view.IsCached(a) {
@@ -129,7 +129,7 @@ func TestALongWalkLeavesTheHotValuesInTheCache(t *testing.T) {
 
 func TestScratchLeavesNoFile(t *testing.T) {
 	dir, c := t.TempDir(), fsm.Config{}
-	defer Scratch(dir, 1<<20, &c)()
+	defer Scratch(dir, 1<<20, &c).Close()
 	first, _ := c.Values.Append(valueAt(1))
 	for range 20_000 { // more than waits in memory
 		c.Values.Append(valueAt(2))

@@ -57,9 +57,11 @@ type ApplierHooks struct {
 	Answered func(*Batch)
 	// Load reads the keyspace from an installed snapshot.
 	Load func(raft.SnapshotMeta) (*fsm.Store, error)
-	// Start begins to write a view to a snapshot file. run is the number of the attempt. When the
+	// Discard deletes the value files, see DiscardState.
+	Discard func(upTo uint64) error
+	// Start begins to write a view to a snapshot file. When the
 	// file is written, the view must come back in a Round as EndView. Drop cancels the attempt.
-	Start func(run uint64, meta raft.SnapshotMeta, view *fsm.Store)
+	Start func(SnapshotJob)
 	Drop  func()
 	// Failed is called for a panic in a command, also by the goroutine of a long read. It may be nil.
 	Failed func(fsm.Failure)
@@ -75,7 +77,7 @@ type ApplierHooks struct {
 	// LacksRoom reports whether the next write must wait for the disk. It must be false once the newest snapshot has
 	// all applied entries and its cleaning has ended, because another one would free nothing. It may be nil.
 	LacksRoom func() bool
-	// SnapshotIndex returns the index of the newest durable snapshot. It may be nil if LacksRoom is.
+	// SnapshotIndex returns the index of the newest full snapshot. It may be nil if LacksRoom is.
 	SnapshotIndex func() uint64
 	// IsStopping reports whether the node stops. Long commands ask it often, in any goroutine. It may be nil.
 	IsStopping func() bool
@@ -106,6 +108,8 @@ type Applied struct {
 	NeedsVictims     bool
 	EvictsForDisks   bool
 	HoldsViews       bool
+	HasDirtySet      bool
+	WorkSteps        int64
 	MaxMemoryOfNodes int64
 	checkpoints      checkpoints
 	contradicted     uint64 // newest index at which the log has another hash than the state had
@@ -224,6 +228,8 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 			it <- st
 		case BeginSnapshot:
 			a.beginSnapshot(it)
+		case DiscardState:
+			moved, err = false, a.discard(it.UpTo) // the hash of the rest means nothing
 		case InstallSnapshot:
 			moved, err = true, a.install(it.Meta)
 		}
@@ -304,6 +310,8 @@ func (a *Applier) state() Applied {
 		EvictsForDisks:   a.store.EvictsForDisks(),
 		NeedsVictims:     a.store.NeedsVictims(),
 		HoldsViews:       a.store.HoldsViews(),
+		HasDirtySet:      a.store.HasDirtySet(),
+		WorkSteps:        a.store.WorkSteps(),
 		MaxMemoryOfNodes: a.store.MaxMemoryOfNodes(),
 		WaitingNodes:     a.store.WaitingNodes(nil),
 		Unanswered:       a.unanswered,
@@ -421,7 +429,7 @@ func (a *Applier) endView(view *fsm.Store) {
 	}
 }
 
-// ApplyItem is one task of the applier: one of the types that follow, those of evict.go and cold.go, or an
+// ApplyItem is one task of the applier: one of the types that follow, those of other files, or an
 // endRead. Those that each command causes are or hold only a pointer, so that the interface allocates nothing.
 type ApplyItem interface{ isApplyItem() }
 
@@ -444,8 +452,17 @@ type LocalRead struct{ Batch *Batch }
 
 // BeginSnapshot begins a snapshot of the current state.
 type BeginSnapshot struct {
-	Meta raft.SnapshotMeta
-	Run  uint64 // number of the attempt
+	Meta    raft.SnapshotMeta
+	Run     uint64 // number of the attempt
+	IsDelta bool   // if the applier can write one
+	IsBase  bool   // the next one may be a delta
+}
+
+// SnapshotJob is a BeginSnapshot with its state.
+type SnapshotJob struct {
+	BeginSnapshot
+	View  *fsm.Store
+	Dirty *fsm.DirtySet // only with IsDelta
 }
 
 // InstallSnapshot replaces the state by a snapshot of the leader.

@@ -54,7 +54,7 @@ type diskState struct {
 	limit diskLimit
 
 	coldBytes   int64
-	handedBytes int64 // of all entries that the applier got
+	handedBytes int64 // of all entries that the applier got, or of the deltas that have replaced them
 
 	// A cycle is a snapshot and the deletions that follow it.
 	begun, ended  diskMark // the beginning of the newest cycle, and of the newest one that has ended well
@@ -123,12 +123,13 @@ func (m *Machine) Disk(report DiskReport) {
 func (m *Machine) takeRoomBack(a *DiskAccount) {
 	d := &m.disk
 	isStuck := m.problems.Has(ProblemNoRoomForValues) // within an entry, no snapshot frees anything
-	if a.HeldBytes > 0 && (isStuck || a.RoomBytes()+m.freeableBytes(a) < a.MinFreeBytes/2) {
+	isShort := isStuck || a.RoomBytes()+m.freeableBytes(a) < a.MinFreeBytes/2
+	if a.HeldBytes > 0 && isShort {
 		m.fx.EndReaders = true
 		d.ended.garbageBytes = math.MaxInt64 // the cleaning has left their files alone
 		d.freeingEndsMs = m.upMs() + freeingMs
 	}
-	if a.RoomBytes() < 0 && m.dropKeptLog() {
+	if (isShort || a.RoomBytes() < 0) && m.dropKeptLog() {
 		d.freeingEndsMs = m.upMs() + freeingMs
 	}
 }
@@ -199,7 +200,7 @@ func (m *Machine) keptTooMuchBytes(a *DiskAccount) int64 {
 // prepareCleaning appends an empty entry if the disk needs a cleaning, and the newest snapshot has all entries.
 func (m *Machine) prepareCleaning(a *DiskAccount) {
 	isDue := a.RoomBytes() < 0 && m.keptTooMuchBytes(a) > a.worthBytes() && !m.disk.isInCycle
-	if isDue && m.Leads() && !m.diskClosed && m.Core.Status().LastIndex == m.snapshot.meta.Index {
+	if isDue && m.Leads() && !m.diskClosed && m.Core.Status().LastIndex == m.snapshot.fullIndex {
 		_, _ = m.append(fsm.AppendEntry(nil, nil)) // the next measurement tries again
 	}
 }
@@ -283,7 +284,7 @@ func (m *Machine) ownRoomFor(entry []byte) error {
 // take. So they get only half of the room that there will be, and the next one can run beside writes too. They get
 // it step by step, so they wait often and briefly.
 func (m *Machine) withheldBytes(a *DiskAccount) int64 {
-	if !m.snapshot.running {
+	if !m.snapshot.running || m.snapshot.isDelta {
 		return 0
 	}
 	begun := &m.disk.begun.account

@@ -14,7 +14,7 @@ type DiskAccount struct {
 	FreeBytes         int64
 	BallastBytes      int64 // the log deletes this file when it needs the room
 	LogBytes          int64
-	SnapshotBytes     int64 // of the newest snapshot
+	SnapshotBytes     int64 // of the newest snapshot, with its deltas
 	WritingBytes      int64 // of the snapshot that is being written
 	AllSnapshotsBytes int64 // of these two, the older one, and one that is being received
 	ValueBytes        int64 // of the value files, with the garbage that no reader holds

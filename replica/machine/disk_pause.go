@@ -28,8 +28,11 @@ func (a *Applier) IsPaused() bool { return len(a.paused) > 0 }
 // mustPause is false if a snapshot of the leader comes next. That frees all values, and no own snapshot may pass it.
 func (a *Applier) mustPause(next []ApplyItem) bool {
 	isInstall := func(item ApplyItem) bool {
-		_, ok := item.(InstallSnapshot)
-		return ok
+		switch item.(type) {
+		case InstallSnapshot, DiscardState:
+			return true
+		}
+		return false
 	}
 	return a.hooks.LacksRoom != nil && a.hooks.LacksRoom() && !slices.ContainsFunc(next, isInstall)
 }
@@ -55,7 +58,11 @@ func (a *Applier) beginSnapshot(b BeginSnapshot) {
 	}
 	a.DropSnapshot()
 	a.snapshot = a.store.View()
-	a.hooks.Start(b.Run, b.Meta, a.snapshot)
+	job := SnapshotJob{b, a.snapshot, a.store.SwapDirtySet(b.IsBase)}
+	if !b.IsDelta || job.Dirty == nil || a.IsPaused() {
+		job.IsDelta, job.Dirty = false, nil
+	}
+	a.hooks.Start(job)
 }
 
 // ProblemNoRoomForValues means that the applier waits, because neither the memory nor the disk takes its values.

@@ -3,8 +3,6 @@ package machine
 import (
 	"testing"
 
-	"redoubt/fsm"
-	"redoubt/raft"
 	"redoubt/resp"
 )
 
@@ -109,8 +107,8 @@ func TestASnapshotPassesPausedEntries(t *testing.T) {
 	hooks := &n.applier.hooks
 	hooks.LacksRoom, hooks.Drop = func() bool { return lacksRoom }, func() {}
 	hooks.SnapshotIndex = func() uint64 { return n.snapshot.meta.Index }
-	hooks.Start = func(run uint64, meta raft.SnapshotMeta, _ *fsm.Store) {
-		begun = append(begun, BeginSnapshot{meta, run})
+	hooks.Start = func(job SnapshotJob) {
+		begun = append(begun, job.BeginSnapshot)
 	}
 	write, read := batchOf("SET k 2"), batchOf("GET k")
 	for _, b := range []*Batch{write, read} {

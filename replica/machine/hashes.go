@@ -113,6 +113,9 @@ func (m *Machine) heardHashes(msg *peer.Message) {
 		return
 	}
 	m.hashes.reports[msg.From] = decodeReport(m.hashes.reports[msg.From], msg.Replica.Data[0])
+	if report := m.hashes.reports[msg.From]; len(report) > 0 {
+		m.heardApplied(msg.From, report[len(report)-1].index)
+	}
 	m.compareHashes()
 }
 

@@ -85,6 +85,10 @@ func release(settled []*fsm.Settled) {
 
 // readView passes a view of the state to a batch.
 func (a *Applier) readView(b *Batch) {
+	if a.store.LacksKeys() {
+		b.Fail(resp.ErrLoading)
+		return
+	}
 	view := a.store.View()
 	b.Index, b.Term, b.Members = a.index, a.term, a.members
 	a.hooks.Beside(func() ApplyItem {

@@ -31,6 +31,8 @@ type Effects struct {
 type SnapshotSend struct {
 	To  raft.NodeID
 	Run uint64
+	// IsExpanded: the member may have redoubt 0.2.0, or go back to it. That takes no value files.
+	IsExpanded bool
 }
 
 // Limits are the settings of the machine.
@@ -67,7 +69,7 @@ type Machine struct {
 	// UpMicros is the time since the process began, for timeouts. It never jumps.
 	UpMicros int64
 
-	SnapshotFileBytes int64  // size of the newest snapshot's file
+	SnapshotFileBytes int64  // size of the newest full snapshot's file
 	DurableFrames     uint64 // number of the newest frame of the log that survives a power failure
 	HearsChanges      bool   // clients wait for changes outside the state, such as in XREAD
 
@@ -93,6 +95,8 @@ type Machine struct {
 	handed     uint64 // newest entry that the applier got
 	handedTerm uint64 // term of that entry
 
+	discardedUpTo uint64 // see discard.go; 0: the node has a state
+
 	stamp    clockStamp
 	logged   clockStamp // the newest time in the log, of any leader
 	aheadMs  int64      // see fsm.Store.AheadMs
@@ -115,6 +119,7 @@ type Machine struct {
 	requestID uint64
 
 	snapshot   snapshotState
+	catchUp    catchUp
 	disk       diskState
 	memory     memoryLimits
 	eviction   eviction
@@ -133,7 +138,7 @@ type Machine struct {
 func New(core *raft.Core, newest raft.SnapshotMeta, boot uint64, nowMs int64, rng *rand.Rand, l Limits) *Machine {
 	_, bootTerm := core.Leader()
 	l.LongEntryBytes, l.PieceBytes = cmp.Or(l.LongEntryBytes, longEntryBytes), cmp.Or(l.PieceBytes, pieceBytes)
-	return &Machine{
+	m := &Machine{
 		bootTerm: bootTerm,
 		Core:     core, limits: l, boot: boot, rng: rng, NowMs: nowMs,
 		admission:  admission{foreignAtMs: map[raft.NodeID]int64{}, jumpAtMs: map[raft.NodeID]int64{}},
@@ -147,6 +152,8 @@ func New(core *raft.Core, newest raft.SnapshotMeta, boot uint64, nowMs int64, rn
 		handedTerm: newest.Term,
 		applied:    newest.Index,
 	}
+	m.snapshot.fullIndex = newest.Index
+	return m
 }
 
 // Boot returns the number of this process in the origin of its entries.
@@ -186,6 +193,10 @@ func (m *Machine) readsLocally(b *Batch) bool {
 func (m *Machine) start(b *Batch) {
 	if m.Stale() {
 		b.Fail(resp.ErrClusterDown)
+		return
+	}
+	if m.LacksState() {
+		b.Fail(resp.ErrLoading)
 		return
 	}
 	if m.readsLocally(b) {
@@ -289,6 +300,7 @@ func (m *Machine) Receive(msg peer.Message) {
 	m.heardWaiting(&msg)
 	m.heardUnready(&msg)
 	m.heardDelay(&msg)
+	m.heardDiscarded(&msg)
 	switch msg.Replica.Type {
 	case peer.MsgForward:
 		m.round.forwarded = append(m.round.forwarded, msg)
@@ -348,7 +360,7 @@ func (m *Machine) Tick() {
 
 // IdleTicks returns how many ticks may be skipped if nothing else happens.
 func (m *Machine) IdleTicks() int {
-	if len(m.pending)+len(m.waiting)+len(m.refused)+len(m.reads.asked)+len(m.requests) > 0 {
+	if len(m.pending)+len(m.waiting)+len(m.refused)+len(m.reads.asked)+len(m.requests) > 0 || m.ThrottledFor() != "" {
 		return 1
 	}
 	return m.Core.IdleTicks()
@@ -395,6 +407,8 @@ func (m *Machine) AppliedTo(a Applied) {
 	m.continueExpiry(&a)
 	m.memory.applied(&a)
 	m.disk.coldBytes = a.ColdBytes
+	m.snapshot.steps, m.snapshot.hasDirtySet = a.WorkSteps, a.HasDirtySet
+	m.snapshot.stepsBefore = min(m.snapshot.stepsBefore, a.WorkSteps) // a loaded state begins at 0
 	m.eviction.isDue, m.eviction.unmergedBytes = a.NeedsVictims, 0
 	m.askForVictims()
 	m.Core.Applied(a.Index)
@@ -478,6 +492,7 @@ func (m *Machine) send(msg *peer.Message, after uint64) {
 	msg.MaxMemory, msg.Level, msg.Waiting = m.limits.MaxMemoryBytes, m.limits.HighestLevel, m.waitingBoot()
 	if isFollowerReply(msg.Type) {
 		msg.MaxPinned, msg.MaxOnDisk = m.limits.MaxPinnedBytes, m.disk.limit.bytes
+		msg.DiscardedUpTo = m.discardedUpTo
 	}
 	msg.ClockMs = uint64(max(1, m.clockMs()))
 	msg.Unready = m.unreadyFor(msg.Type)

@@ -33,7 +33,7 @@ type round struct {
 // startRound proposes all waiting writes, unless a round is in progress. Waiting reads continue as
 // soon as there is a leader.
 func (m *Machine) startRound() {
-	if m.Leads() && !m.roundOver() {
+	if m.Leads() && (!m.roundOver() || m.pausesWrites()) {
 		return
 	}
 	forwarded := m.round.forwarded

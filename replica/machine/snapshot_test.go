@@ -92,7 +92,7 @@ func TestEndOfAnOvertakenSnapshotIsIgnored(t *testing.T) {
 func TestSnapshotIsDueByTheSizeOfTheLog(t *testing.T) {
 	for fileBytes, due := range map[int64]int{0: 2000, 1500: 2000, 5000: 5000} {
 		m := newAlone(t)
-		m.applier.hooks.Start = func(uint64, raft.SnapshotMeta, *fsm.Store) {}
+		m.applier.hooks.Start = func(SnapshotJob) {}
 		m.limits.SnapshotBytes, m.SnapshotFileBytes = 2000, fileBytes
 		written := 0
 		for begun := false; !begun; {

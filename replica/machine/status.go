@@ -9,50 +9,54 @@ import (
 // Status describes a machine at one moment.
 type Status struct {
 	raft.Status
-	SnapshotIndex   uint64
-	SnapshotRunning bool
-	SnapshotRun     uint64 // number of the newest attempt
-	SnapshotFailed  bool   // the newest attempt failed
-	UnsavedWrites   int    // log entries with writes that the newest snapshot does not cover
-	Level           uint64 // the valid command level
-	LogAheadMs      int64  // how far log time is ahead of this node's clock
-	ClockOffsetMs   int64  // how far this node's clock is ahead of the cluster's
-	Timeouts        Timeouts
-	DiskFull        bool // no room for writes: this node should not be the leader
-	Disk            DiskAccount
-	MaxDataBytes    int64         // that this node can hold now; 0 = no limit
-	Pending         int           // batches with writes that have no answer yet
-	Ready           bool          // answers clients now, see Machine.Ready
-	CaughtUp        bool          // linearizable reads end in time
-	Wanted          uint64        // the newest entry that reads are known to need
-	Unready         []raft.NodeID // the members that are known not to be ready
-	Problems        Problems
-	InDoubt         bool // see Machine.InDoubt
-	ImportMode      bool
+	SnapshotIndex     uint64
+	FullSnapshotIndex uint64      // SnapshotIndex may be that of a delta
+	ThrottledFor      raft.NodeID // see Machine.ThrottledFor
+	SnapshotRunning   bool
+	SnapshotRun       uint64 // number of the newest attempt
+	SnapshotFailed    bool   // the newest attempt failed
+	UnsavedWrites     int    // log entries with writes that the newest snapshot does not cover
+	Level             uint64 // the valid command level
+	LogAheadMs        int64  // how far log time is ahead of this node's clock
+	ClockOffsetMs     int64  // how far this node's clock is ahead of the cluster's
+	Timeouts          Timeouts
+	DiskFull          bool // no room for writes: this node should not be the leader
+	Disk              DiskAccount
+	MaxDataBytes      int64         // that this node can hold now; 0 = no limit
+	Pending           int           // batches with writes that have no answer yet
+	Ready             bool          // answers clients now, see Machine.Ready
+	CaughtUp          bool          // linearizable reads end in time
+	Wanted            uint64        // the newest entry that reads are known to need
+	Unready           []raft.NodeID // the members that are known not to be ready
+	Problems          Problems
+	InDoubt           bool // see Machine.InDoubt
+	ImportMode        bool
 }
 
 // Status returns the current status. Later events do not change it.
 func (m *Machine) Status() Status {
 	s := Status{
-		Status:          m.Core.Status(),
-		SnapshotIndex:   m.snapshot.meta.Index,
-		SnapshotRunning: m.snapshot.running,
-		SnapshotRun:     m.snapshot.run,
-		SnapshotFailed:  m.snapshot.failed,
-		UnsavedWrites:   m.snapshot.writes,
-		Level:           m.levels.inForce,
-		LogAheadMs:      m.logAheadMs(),
-		ClockOffsetMs:   m.clockOffsetMs(),
-		Timeouts:        m.Timeouts(),
-		DiskFull:        m.diskFull,
-		Disk:            m.DiskAccount(),
-		MaxDataBytes:    int64(m.maxDataBytes()),
-		Pending:         m.pendingWrites(),
-		Ready:           m.Ready(),
-		CaughtUp:        m.caughtUp(),
-		Problems:        m.problems,
-		InDoubt:         m.InDoubt(),
-		ImportMode:      m.imports.IsOn,
+		Status:            m.Core.Status(),
+		SnapshotIndex:     m.snapshot.meta.Index,
+		FullSnapshotIndex: m.snapshot.fullIndex,
+		ThrottledFor:      m.ThrottledFor(),
+		SnapshotRunning:   m.snapshot.running,
+		SnapshotRun:       m.snapshot.run,
+		SnapshotFailed:    m.snapshot.failed,
+		UnsavedWrites:     m.snapshot.writes,
+		Level:             m.levels.inForce,
+		LogAheadMs:        m.logAheadMs(),
+		ClockOffsetMs:     m.clockOffsetMs(),
+		Timeouts:          m.Timeouts(),
+		DiskFull:          m.diskFull,
+		Disk:              m.DiskAccount(),
+		MaxDataBytes:      int64(m.maxDataBytes()),
+		Pending:           m.pendingWrites(),
+		Ready:             m.Ready(),
+		CaughtUp:          m.caughtUp(),
+		Problems:          m.problems,
+		InDoubt:           m.InDoubt(),
+		ImportMode:        m.imports.IsOn,
 	}
 	s.Wanted = max(s.Commit, m.readSample.index)
 	for _, member := range s.Config.Members {

@@ -125,4 +125,11 @@
 // returns. "-ERR <text>" tells A to give this snapshot up: B has no room, the file is damaged, or a leader of a
 // later term sends one. If B had received the whole file, A then checks its own file. A node receives one
 // snapshot at a time.
+//
+// A thin snapshot travels with its value files (package valuefile). Only the beginning differs:
+//
+//	A: RAFT.FILES <message> <snapshot id> <size> <manifest>
+//	B: :<bytes>                      how much B has of each value file, and then of the snapshot
+//
+// The data are what B lacks of these files, in their order. An offset counts all bytes that B has.
 package peer

@@ -20,6 +20,8 @@ type Message struct {
 	MaxData, MaxPinned uint64
 	// MaxOnDisk is how many bytes of data fit into the room that others have left on the disk of From; 0: no limit.
 	MaxOnDisk uint64
+	// DiscardedUpTo: From has no state, and needs a snapshot of a later entry; 0: it has one.
+	DiscardedUpTo uint64
 	// Unready: in a heartbeat, bit i is set if member i of the configuration is not ready. In the
 	// reply of a follower, it is 1 if From is behind, and 2 if From is not ready for another reason.
 	Unready uint64

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -84,7 +85,7 @@ func TestSnapshotsThatTheReceiverCannotStore(t *testing.T) {
 				copySnapshot(t, dir, f)
 			}
 			done := make(chan error, 1)
-			n1.SendSnapshot(snapshotMessage("n2", f), f, func(err error) { done <- err })
+			n1.SendSnapshot(snapshotMessage("n2", f), &valuefile.Outgoing{Snapshot: f}, func(err error) { done <- err })
 			if err := receive(t, done); !errors.Is(err, errRejected) {
 				t.Errorf("sent: %v", err)
 			}
@@ -144,7 +145,7 @@ func TestSnapshotsThatTheSenderCannotRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		done := make(chan error, 1)
-		n1.SendSnapshot(snapshotMessage("n2", f), f, func(err error) { done <- err })
+		n1.SendSnapshot(snapshotMessage("n2", f), &valuefile.Outgoing{Snapshot: f}, func(err error) { done <- err })
 		if err := receive(t, done); !errors.Is(err, errUnreadable) || !errors.Is(err, tt.err) {
 			t.Errorf("sent: %v", err)
 		}

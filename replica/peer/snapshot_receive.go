@@ -10,13 +10,16 @@ import (
 	"time"
 
 	"redoubt/raft"
+	"redoubt/replica/valuefile"
 	"redoubt/resp"
 	"redoubt/wal"
 )
 
 const (
-	chunkPrefix = "*2\r\n$10\r\nRAFT.CHUNK\r\n$"
-	// maxOfferBytes limits the message of an offer. Most of it is a configuration.
+	offerSnapshot = "RAFT.SNAP"
+	offerFiles    = "RAFT.FILES"
+	chunkPrefix   = "*2\r\n$10\r\nRAFT.CHUNK\r\n$"
+	// maxOfferBytes limits each part of an offer: a configuration, or the names of 16,000 value files.
 	maxOfferBytes = 1 << 20
 )
 
@@ -28,22 +31,41 @@ type incomingSnapshot struct {
 	finished chan struct{} // closed when the file is closed
 }
 
-// offer is the content of RAFT.SNAP.
+// offer is the content of RAFT.SNAP or RAFT.FILES.
 type offer struct {
 	message Message
 	id      string
-	size    int64
+	size    int64 // of the snapshot
+	isThin  bool
+	values  valuefile.Manifest
+}
+
+// Receiver is a *wal.SnapshotReceiver or a *valuefile.Incoming.
+type Receiver interface {
+	Stored() []int64
+	Append(chunk []byte, offset int64) error
+	Commit() (wal.SnapshotFile, error)
+	Close() error
 }
 
 func (t *Transport) readOffer(in *inbound) (offer, error) {
 	if err := in.link.SetReadDeadline(time.Now().Add(t.config.SnapshotTimeout)); err != nil {
 		return offer{}, err
 	}
-	args, err := in.link.reader.command("RAFT.SNAP", 3, maxOfferBytes)
+	name, count := offerSnapshot, 3
+	if start, _ := in.link.reader.r.Peek(2); string(start) == "*5" { // command reports an error
+		name, count = offerFiles, 4
+	}
+	args, err := in.link.reader.command(name, count, maxOfferBytes)
 	if err != nil {
 		return offer{}, err
 	}
-	o := offer{id: string(args[1])}
+	o := offer{id: string(args[1]), isThin: name == offerFiles}
+	if o.isThin {
+		if o.values, err = valuefile.ParseManifest(string(args[3])); err != nil {
+			return o, fmt.Errorf("%w: %w", errMalformed, err)
+		}
+	}
 	if o.message, err = decodeMessage(args[0]); err != nil {
 		return o, err
 	}
@@ -108,20 +130,36 @@ func (t *Transport) takeTurn(r *incomingSnapshot) error {
 	}
 }
 
-// store writes the file and delivers the message.
+func (t *Transport) receiverFor(o offer) (Receiver, error) {
+	if o.isThin {
+		return t.config.Values.Receive(o.id, *o.message.Snapshot, o.size, o.values)
+	}
+	r, _, err := t.config.DataDir.ReceiveSnapshot(o.id, *o.message.Snapshot, o.size)
+	return r, err
+}
+
+// store writes the files and delivers the message.
 func (t *Transport) store(in *inbound, o offer) (err error) {
-	file, offset, err := t.config.DataDir.ReceiveSnapshot(o.id, *o.message.Snapshot, o.size)
+	file, err := t.receiverFor(o)
+	if errors.Is(err, wal.ErrNoSpace) && t.config.Handler.LacksRoom != nil {
+		t.config.Handler.LacksRoom(o.message.Message, o.values.Bytes()+o.size)
+	}
 	if err != nil {
 		return t.notStored(in, err)
 	}
 	defer file.Close()
-	t.config.Log.Info("receiving snapshot", "peer", in.from, "snapshot", o.id, "bytes", o.size, "offset", offset)
-	if err := ack(in, offset); err != nil {
-		return err
+	offset, size := sum(file.Stored()), o.values.Bytes()+o.size
+	t.config.Log.Info("receiving snapshot", "peer", in.from, "snapshot", o.id, "bytes", size, "offset", offset)
+	for _, stored := range file.Stored() {
+		if err := ack(in, stored); err != nil {
+			return err
+		}
 	}
+	task := t.beginTask(TaskReceive, in.from, offset, size)
+	defer task.End()
 	var chunk []byte
-	for offset < o.size {
-		if chunk, err = t.readChunk(in, chunk, offset, o.size); err != nil {
+	for offset < size {
+		if chunk, err = t.readChunk(in, chunk, offset, size); err != nil {
 			return err
 		}
 		data := chunk[chunkHeaderBytes:]
@@ -129,6 +167,7 @@ func (t *Transport) store(in *inbound, o offer) (err error) {
 			return t.notStored(in, err)
 		}
 		offset += int64(len(data))
+		task.Set(offset)
 		if err := ack(in, offset); err != nil {
 			return err
 		}

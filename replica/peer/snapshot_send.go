@@ -12,7 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"redoubt/internal/pace"
+	"redoubt/internal/progress"
 	"redoubt/raft"
+	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -39,23 +42,34 @@ var (
 	errUnreadable = errors.New("the snapshot cannot be read")
 )
 
+// The names of the two sides of a transfer in Config.Tasks.
+const (
+	TaskSend    = "send"
+	TaskReceive = "receive"
+)
+
+func (t *Transport) beginTask(name string, other raft.NodeID, doneBytes, totalBytes int64) *progress.Task {
+	first := progress.Report{Task: name, Member: string(other), DoneBytes: doneBytes, TotalBytes: totalBytes}
+	return t.config.Tasks.Begin(first)
+}
+
 // snapshotSend is one transfer.
 type snapshotSend struct {
 	peer     *peer
 	message  raft.Message
-	file     wal.SnapshotFile
+	out      *valuefile.Outgoing
 	cancel   context.CancelFunc
 	finished chan struct{}
 	acked    atomic.Int64 // bytes that the receiver has confirmed
 }
 
-// SendSnapshot sends f to m.To over a separate connection. After a break it continues where the
+// SendSnapshot sends out to m.To over a separate connection. After a break it continues where the
 // receiver stopped. The receiver gets m, a MsgSnapshot, when the file is durable there. An earlier
 // transfer to the same peer is given up.
 //
 // done is called once from another goroutine, unless Close comes first. After an error, which is
 // already logged, the peer does not have the snapshot, or could not confirm it.
-func (t *Transport) SendSnapshot(m raft.Message, f wal.SnapshotFile, done func(err error)) {
+func (t *Transport) SendSnapshot(m raft.Message, out *valuefile.Outgoing, done func(err error)) {
 	if m.Type != raft.MsgSnapshot || m.Snapshot == nil {
 		panic(fmt.Sprintf("peer: not a snapshot message: %+v", m))
 	}
@@ -64,7 +78,7 @@ func (t *Transport) SendSnapshot(m raft.Message, f wal.SnapshotFile, done func(e
 		t.spawn(func() { done(ErrGivenUp) })
 		return
 	}
-	s := &snapshotSend{peer: p, message: m, file: f, finished: make(chan struct{})}
+	s := &snapshotSend{peer: p, message: m, out: out, finished: make(chan struct{})}
 	var ctx context.Context
 	ctx, s.cancel = context.WithCancel(p.ctx)
 	p.mu.Lock()
@@ -95,7 +109,7 @@ func (t *Transport) SendSnapshot(m raft.Message, f wal.SnapshotFile, done func(e
 
 // run sends the snapshot and logs the result.
 func (s *snapshotSend) run(ctx context.Context) error {
-	log := s.peer.t.config.Log.With("peer", s.peer.id, "snapshot", s.file.ID, "bytes", s.file.Size)
+	log := s.peer.t.config.Log.With("peer", s.peer.id, "snapshot", s.out.Snapshot.ID, "bytes", s.out.Bytes())
 	start := time.Now()
 	err := s.send(ctx)
 	if err == nil {
@@ -106,7 +120,7 @@ func (s *snapshotSend) run(ctx context.Context) error {
 		return ErrGivenUp
 	}
 	log.Warn("snapshot not sent", "err", err)
-	if errors.Is(err, errUnreadable) || errors.Is(err, errRejected) && s.acked.Load() == s.file.Size {
+	if errors.Is(err, errUnreadable) || errors.Is(err, errRejected) && s.acked.Load() == s.out.Bytes() {
 		s.check()
 	}
 	return err
@@ -115,7 +129,7 @@ func (s *snapshotSend) run(ctx context.Context) error {
 // check reads the node's own file, because it could not be read, or because a receiver has refused
 // the complete file. With a damaged file this node could not start again.
 func (s *snapshotSend) check() {
-	if err := s.file.Check(); err != nil && !wal.IsTransient(err) {
+	if err := s.out.Check(); err != nil && !wal.IsTransient(err) {
 		s.peer.t.config.Handler.DiskFailed(fmt.Errorf("peer: snapshot for %s: %w", s.peer.id, err))
 	}
 }
@@ -123,7 +137,7 @@ func (s *snapshotSend) check() {
 // send repeats attempts until the snapshot is complete or rejected, there is no more progress, or
 // ctx ends.
 func (s *snapshotSend) send(ctx context.Context) error {
-	file, err := s.file.OpenRaw()
+	file, err := s.out.Snapshot.OpenRaw()
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUnreadable, err)
 	}
@@ -153,22 +167,20 @@ func (s *snapshotSend) attempt(ctx context.Context, file io.ReaderAt) error {
 		return err
 	}
 	defer k.close()
-	offer := appendCommand(nil, "RAFT.SNAP", string(appendMessage(nil, &Message{Message: s.message})),
-		s.file.ID, strconv.FormatInt(s.file.Size, 10))
-	if err := s.write(k, offer); err != nil {
-		return err
-	}
-	timeout := s.peer.t.config.SnapshotTimeout
-	sent, err := readAck(k, filePatience*timeout, 0, s.file.Size)
+	stored, err := s.offer(k)
 	if err != nil {
 		return err
 	}
+	missing, sent := pace.Reader(ctx, s.out.Missing(file, stored)), sum(stored)
+	timeout, size := s.peer.t.config.SnapshotTimeout, s.out.Bytes()
 	s.acked.Store(sent)
+	task := s.peer.t.beginTask(TaskSend, s.peer.id, sent, size)
+	defer task.End()
 	var frame []byte
-	for s.acked.Load() < s.file.Size {
-		if sent < s.file.Size && sent-s.acked.Load() < windowBytes {
-			n := min(chunkBytes, s.file.Size-sent)
-			if frame, err = appendChunk(frame[:0], file, sent, int(n)); err != nil {
+	for s.acked.Load() < size {
+		if sent < size && sent-s.acked.Load() < windowBytes {
+			n := min(chunkBytes, size-sent)
+			if frame, err = appendChunk(frame[:0], missing, sent, int(n)); err != nil {
 				return err
 			}
 			if err := s.write(k, frame); err != nil {
@@ -182,6 +194,7 @@ func (s *snapshotSend) attempt(ctx context.Context, file io.ReaderAt) error {
 			return err
 		}
 		s.acked.Store(acked)
+		task.Set(acked)
 	}
 	b, err := readLine(k, filePatience*timeout)
 	if err == nil && string(b) != "+OK" {
@@ -190,15 +203,43 @@ func (s *snapshotSend) attempt(ctx context.Context, file io.ReaderAt) error {
 	return err
 }
 
-// appendChunk appends a RAFT.CHUNK with n bytes of the file.
-func appendChunk(dst []byte, file io.ReaderAt, offset int64, n int) ([]byte, error) {
+// offer returns how much the receiver has of each file.
+func (s *snapshotSend) offer(k *link) (stored []int64, err error) {
+	f, message := s.out.Snapshot, appendMessage(nil, &Message{Message: s.message})
+	command := []string{offerSnapshot, string(message), f.ID, strconv.FormatInt(f.Size, 10)}
+	if f.IsThin {
+		command[0] = offerFiles
+		command = append(command, s.out.Values.String())
+	}
+	if err := s.write(k, appendCommand(nil, command...)); err != nil {
+		return nil, err
+	}
+	for _, size := range s.out.Sizes() {
+		bytes, err := readAck(k, filePatience*s.peer.t.config.SnapshotTimeout, 0, size)
+		if err != nil {
+			return nil, err
+		}
+		stored = append(stored, bytes)
+	}
+	return stored, nil
+}
+
+func sum(numbers []int64) (total int64) {
+	for _, n := range numbers {
+		total += n
+	}
+	return total
+}
+
+// appendChunk appends a RAFT.CHUNK with the next n bytes of r.
+func appendChunk(dst []byte, r io.Reader, offset int64, n int) ([]byte, error) {
 	dst = append(dst, chunkPrefix...)
 	dst = strconv.AppendInt(dst, int64(chunkHeaderBytes+n), 10)
 	dst = append(dst, "\r\n"...)
 	start := len(dst)
 	dst = append(dst, make([]byte, chunkHeaderBytes+n)...)
 	body := dst[start:]
-	if _, err := file.ReadAt(body[chunkHeaderBytes:], offset); err != nil {
+	if _, err := io.ReadFull(r, body[chunkHeaderBytes:]); err != nil {
 		return dst, fmt.Errorf("%w at %d: %w", errUnreadable, offset, err)
 	}
 	binary.LittleEndian.PutUint64(body[crcBytes:], uint64(offset))

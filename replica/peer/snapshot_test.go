@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"redoubt/raft"
+	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -161,7 +162,7 @@ func TestSnapshotTransfer(t *testing.T) {
 	f, payload := makeSnapshot(t, 5<<20)
 	for range 2 { // the second time the receiver already has it
 		done := make(chan error, 1)
-		n1.SendSnapshot(snapshotMessage("n2", f), f, func(err error) { done <- err })
+		n1.SendSnapshot(snapshotMessage("n2", f), &valuefile.Outgoing{Snapshot: f}, func(err error) { done <- err })
 		if err := receive(t, done); err != nil {
 			t.Fatal(err)
 		}
@@ -198,7 +199,7 @@ func TestSnapshotResumesWhereItBroke(t *testing.T) {
 	n1.SetMembers(p.member("n2"))
 	f, payload := makeSnapshot(t, 20<<20) // longer than the second offset plus the unconfirmed bytes
 	done := make(chan error, 1)
-	n1.SendSnapshot(snapshotMessage("n2", f), f, func(err error) { done <- err })
+	n1.SendSnapshot(snapshotMessage("n2", f), &valuefile.Outgoing{Snapshot: f}, func(err error) { done <- err })
 	if err := receive(t, done); err != nil {
 		t.Fatal(err)
 	}
@@ -239,7 +240,7 @@ func TestADamagedChunkIsSentAgain(t *testing.T) {
 	n1.SetMembers(p.member("n2"))
 	f, payload := makeSnapshot(t, 4<<20)
 	done := make(chan error, 1)
-	n1.SendSnapshot(snapshotMessage("n2", f), f, func(err error) { done <- err })
+	n1.SendSnapshot(snapshotMessage("n2", f), &valuefile.Outgoing{Snapshot: f}, func(err error) { done <- err })
 	if err := receive(t, done); err != nil {
 		t.Fatal(err)
 	}
@@ -265,7 +266,7 @@ func TestASnapshotThatDoesNotVerifyIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	done := make(chan error, 1)
-	n1.SendSnapshot(snapshotMessage("n2", f), f, func(err error) { done <- err })
+	n1.SendSnapshot(snapshotMessage("n2", f), &valuefile.Outgoing{Snapshot: f}, func(err error) { done <- err })
 	if err := receive(t, done); !errors.Is(err, errRejected) {
 		t.Errorf("sent: %v", err)
 	}
@@ -287,7 +288,7 @@ func TestSnapshotSendsThatEnd(t *testing.T) {
 	n1 := start(t, "n1", "", nil)
 	done := make(chan string, 10)
 	send := func(to raft.NodeID, name string) {
-		n1.SendSnapshot(snapshotMessage(to, f), f, func(err error) { done <- fmt.Sprintf("%s %t", name, err == ErrGivenUp) })
+		n1.SendSnapshot(snapshotMessage(to, f), &valuefile.Outgoing{Snapshot: f}, func(err error) { done <- fmt.Sprintf("%s %t", name, err == ErrGivenUp) })
 	}
 	send("nobody", "unknown")
 	if got := receive(t, done); got != "unknown true" {

@@ -13,8 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"redoubt/internal/progress"
 	"redoubt/internal/tlsconf"
 	"redoubt/raft"
+	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -57,6 +59,8 @@ type Handler struct {
 	// DiskFailed reports a disk error while a snapshot was received, or damage in the snapshot that
 	// is sent. A full disk is not such an error (wal.IsTransient). The node must stop.
 	DiskFailed func(err error)
+	// LacksRoom gets the message and the size of a transfer that the disk has no room for. Optional.
+	LacksRoom func(offer raft.Message, bytes int64)
 	// SnapshotReceived reports how long it took to receive a snapshot. After an error the received
 	// part is kept and not sent again.
 	SnapshotReceived func(took time.Duration, err error)
@@ -77,7 +81,9 @@ type Config struct {
 	Listener net.Listener
 	TLS      *tlsconf.Dialer // nil = plain text
 	Handler  Handler
-	DataDir  wal.Dir // for received snapshots
+	DataDir  wal.Dir           // for received snapshots
+	Values   *valuefile.Files  // of DataDir
+	Tasks    *progress.Tracker // optional
 	// Elsewhere has more addresses of members that may have moved. Optional.
 	Elsewhere map[raft.NodeID]string
 	// Service is an address that leads to any member. It is the last route to each of them. Optional.
@@ -402,7 +408,7 @@ func (p *peer) state() PeerState {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.snapshot != nil {
-		s.SnapshotSent, s.SnapshotSize = p.snapshot.acked.Load(), p.snapshot.file.Size
+		s.SnapshotSent, s.SnapshotSize = p.snapshot.acked.Load(), p.snapshot.out.Bytes()
 	}
 	return s
 }

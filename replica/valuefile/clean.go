@@ -6,8 +6,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
+
+	"github.com/cespare/xxhash/v2"
 
 	"redoubt/wal"
 )
@@ -25,9 +28,6 @@ const (
 	minGarbagePercent, maxGarbagePercent = 5, 60
 	// smallFileDivisor: neighbours that are below this part of a full file are merged.
 	smallFileDivisor = 8
-	// One pass over the snapshot finds passValues to compact, or one for each passSnapshotBytes if that is more. This
-	// bounds its memory.
-	passValues, passSnapshotBytes = 1 << 20, 256
 )
 
 // NeedsCleaning reports whether a snapshot is due, because the files take much more than the data that they are for.
@@ -36,21 +36,12 @@ func (v *Files) NeedsCleaning(dataBytes int64) bool {
 	return v.UnheldBytes() > 2*dataBytes+2*v.options.MinFileBytes
 }
 
-// fileUse says how much of a file a snapshot needs.
-type fileUse struct {
-	*valueFile
-	liveBytes int64
-	values    int
-	isChosen  bool
-}
-
 // cleaning is one run of Clean.
 type cleaning struct {
 	*Files
-	snapshot  wal.SnapshotFile
-	files     *Set
-	uses      []fileUse // of the first files of the set
-	isStopped func() bool
+	survey       // of neighbours
+	files        *Set
+	hasCompacted bool
 }
 
 var errStopped = errors.New("wal: the cleaning was stopped")
@@ -65,8 +56,28 @@ func (v *Files) Clean(snapshot wal.SnapshotFile, next uint64, keptBytes int64, i
 		return nil
 	}
 	v.cleanedIndex = snapshot.Meta.Index
-	c := &cleaning{Files: v, snapshot: snapshot, isStopped: isStopped}
-	err := c.deleteEmpty(next, keptBytes)
+	c := &cleaning{Files: v, survey: surveyOf(snapshot, isStopped)}
+	if err := c.run(0, next, keptBytes); err != nil || !c.hasCompacted {
+		return err
+	}
+	return v.saveHashes()
+}
+
+// Sweep is Clean for a state without a snapshot: garbage has taken the room of that, or the files are scratch. It
+// touches only the files that are newer than all snapshots.
+func (v *Files) Sweep(values EachValue, next uint64) error {
+	v.cleaning.Lock()
+	defer v.cleaning.Unlock()
+	v.mu.Lock()
+	from := v.savedEnd
+	v.mu.Unlock()
+	s := survey{values: values, maxValues: passValues, isStopped: func() bool { return false }}
+	return (&cleaning{Files: v, survey: s}).run(from, next, 0)
+}
+
+// run cleans the files between two results of Next.
+func (c *cleaning) run(from, next uint64, keptBytes int64) error {
+	err := c.deleteEmpty(from, next, keptBytes)
 	for err == nil && len(c.uses) > 0 {
 		err = c.compactNext()
 	}
@@ -77,29 +88,25 @@ func (v *Files) Clean(snapshot wal.SnapshotFile, next uint64, keptBytes int64, i
 }
 
 // deleteEmpty counts what each file is needed for, and chooses those to compact.
-func (c *cleaning) deleteEmpty(next uint64, keptBytes int64) error {
+func (c *cleaning) deleteEmpty(from, next uint64, keptBytes int64) error {
 	c.mu.Lock()
-	if c.active != nil && c.active.end <= next {
-		c.active = nil
-	}
 	for _, f := range c.set.files {
-		if f != c.active && f.end <= next {
+		if c.set.base+f.first < from || len(f.pending) > 0 {
+			continue
+		}
+		if f != c.active && c.set.base+f.end <= next {
 			c.uses = append(c.uses, fileUse{valueFile: f})
 		}
 	}
 	fileBytes := c.fileBytes()
 	c.mu.Unlock()
-	err := c.eachValue(c.uses, func(i int, e Extent) {
-		c.uses[i].liveBytes += int64(e.stored())
-		c.uses[i].values++
-	})
-	if err != nil {
+	if err := c.count(); err != nil {
 		return err
 	}
-	err = c.remove(func(f *valueFile) bool {
+	err := c.remove(func(f *valueFile) bool {
 		return slices.ContainsFunc(c.uses, func(u fileUse) bool { return u.valueFile == f && u.values == 0 })
 	})
-	c.uses = slices.DeleteFunc(c.uses, func(u fileUse) bool { return u.values == 0 })
+	c.dropEmpty()
 	c.closeRetired()
 	choose(c.uses, fileBytes, keptBytes)
 	c.leaveLeased()
@@ -117,23 +124,6 @@ func (c *cleaning) leaveLeased() {
 			u.isChosen, u.leftGarbageBytes = false, u.size-u.liveBytes
 		}
 	}
-}
-
-// eachValue visits the values of the snapshot that are in the range of some files.
-func (c *cleaning) eachValue(uses []fileUse, visit func(i int, e Extent)) error {
-	var firsts []uint64
-	for _, u := range uses {
-		firsts = append(firsts, u.first)
-	}
-	return eachOmitted(c.snapshot, func(e Extent) error {
-		if i := lastAtMost(firsts, e.Offset); i >= 0 && e.Offset < uses[i].end {
-			visit(i, e)
-		}
-		if c.isStopped() {
-			return errStopped
-		}
-		return nil
-	})
 }
 
 func choose(uses []fileUse, fileBytes, keptBytes int64) {
@@ -162,23 +152,8 @@ func choose(uses []fileUse, fileBytes, keptBytes int64) {
 
 // compactNext compacts as many of the first files as one pass over the snapshot can serve.
 func (c *cleaning) compactNext() error {
-	n, values, maxValues := 0, 0, max(passValues, int(c.snapshot.Size/passSnapshotBytes))
-	for ; n < len(c.uses) && (values == 0 || values+c.uses[n].values <= maxValues); n++ {
-		if c.uses[n].isChosen {
-			values += c.uses[n].values
-		}
-	}
-	uses := c.uses[:n]
-	c.uses = c.uses[n:]
-	if values == 0 {
-		return nil
-	}
-	extents := make([][]Extent, n)
-	err := c.eachValue(uses, func(i int, e Extent) {
-		if uses[i].isChosen {
-			extents[i] = append(extents[i], e)
-		}
-	})
+	uses, extents, err := c.nextPass()
+	n := len(uses)
 	c.mu.Lock()
 	fileBytes := c.fileBytes()
 	c.mu.Unlock()
@@ -201,7 +176,7 @@ func (c *cleaning) compact(sources []fileUse, extents [][]Extent) error {
 	defer c.files.Release()
 	isThere := func(files []*valueFile) bool { return slices.Contains(files, sources[0].valueFile) }
 	if !isThere(c.files.files) {
-		return errStopped // by RemoveAll
+		return errStopped // by RemoveAll or Use
 	}
 	need := uint64(c.dir.SegmentBytes()) // for the log
 	for _, u := range sources {
@@ -235,16 +210,16 @@ func (c *cleaning) compact(sources []fileUse, extents [][]Extent) error {
 		c.dir.FS.Remove(temp) // if this fails, the next start removes the file
 		return err
 	}
+	c.hasCompacted = true
 	return c.replace(func(old *valueFile) bool { return old.first >= f.first && old.end <= f.end }, f)
 }
 
 // copyValues writes a compacted file, and makes its content durable.
 func (c *cleaning) copyValues(f *valueFile, extents [][]Extent) error {
-	out := &wal.SyncedFile{File: f.file}
-	w, next := bufio.NewWriterSize(out, valueBufferBytes), uint64(0)
+	out, hash := &wal.SyncedFile{File: f.file}, xxhash.New()
+	w, next := bufio.NewWriterSize(io.MultiWriter(out, hash), valueBufferBytes), uint64(0)
 	for _, ofFile := range extents {
-		slices.SortFunc(ofFile, func(a, b Extent) int { return cmp.Compare(a.Offset, b.Offset) })
-		for _, e := range slices.Compact(ofFile) { // copies of a key share values
+		for _, e := range inFileOrder(ofFile) {
 			if c.isStopped() {
 				return errStopped
 			}
@@ -265,7 +240,7 @@ func (c *cleaning) copyValues(f *valueFile, extents [][]Extent) error {
 	if err := cmp.Or(w.Flush(), out.Sync()); err != nil {
 		return fmt.Errorf("wal: %s: %w", c.path(f.name), err)
 	}
-	f.size = out.Size()
+	f.size, f.hash, f.hasHash = out.Size(), hash.Sum64(), true
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stats.CompactedBytes += f.size

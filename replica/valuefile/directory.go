@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -30,6 +31,9 @@ type valueFile struct {
 	// Guarded by Files.mu.
 	first, end uint64
 	size       int64
+	pending    []*valueBuffer // not written, in order
+	hash       uint64         // see FileID
+	hasHash    bool
 	sets       int  // that have the file
 	isUnused   bool // it is from an earlier process, and the loaded snapshot has not named it
 	// leftGarbageBytes would have been freed by a compaction, but a reader held the file.
@@ -72,72 +76,85 @@ func Open(d wal.Dir, o Options) (*Files, error) {
 	if o.Due == nil {
 		o.Due = func() {}
 	}
-	v := &Files{dir: d, options: o, next: 1}
-	files, err := v.listFiles()
-	for i := 0; i < len(files) && err == nil; i++ {
-		err = v.open(files[i])
-	}
-	v.useFiles(files)
-	if err != nil {
+	v := &Files{dir: d, options: o}
+	if err := v.openFiles(); err != nil {
 		v.Close()
 		return nil, err
 	}
 	return v, nil
 }
 
-// listFiles returns the files in order. A crash after a compaction leaves its sources, which it leaves out.
-func (v *Files) listFiles() (files []*valueFile, err error) {
+// openFiles begins a space of offsets with the files of the directory. Values that wait for the disk are never written.
+func (v *Files) openFiles() error {
+	files, leftovers, err := v.listFiles()
+	next := uint64(1)
+	for i := 0; i < len(files) && err == nil; i++ {
+		err = v.open(files[i])
+		next = files[i].end + 1
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.leftovers = leftovers
+	v.savedEnd = v.base.Add(v.next) + next
+	v.next, v.active, v.pending, v.isFull = next, nil, nil, false
+	v.useFiles(files)
+	return err
+}
+
+// listFiles returns the files in order. A crash after a compaction leaves its sources, which are leftovers.
+func (v *Files) listFiles() (files []*valueFile, leftovers []string, err error) {
 	if v.options.ScratchName != "" {
-		return nil, nil
+		return nil, nil, nil
 	}
 	names, err := wal.ListDir(v.dir.FS, v.folder())
 	if err != nil {
-		return nil, wrapValues(err)
+		return nil, nil, wrapValues(err)
 	}
 	var all []*valueFile
 	for _, name := range names {
 		if unfinishedName.MatchString(name) {
-			v.leftovers = append(v.leftovers, name)
+			leftovers = append(leftovers, name)
+		}
+		if newValueFile(name, 0) == nil {
 			continue
 		}
-		f, err := v.statFile(name)
+		size, _, err := v.dir.FS.Stat(v.path(name))
 		if err != nil {
-			return nil, err
+			return nil, nil, wrapValues(err)
 		}
-		if f != nil {
-			all, v.next = append(all, f), max(v.next, f.end+1)
-		}
+		all = append(all, newValueFile(name, size))
 	}
 	slices.SortFunc(all, func(a, b *valueFile) int {
 		return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(b.end, a.end), cmp.Compare(b.name, a.name))
 	})
 	for _, f := range all {
 		if len(files) > 0 && f.first < files[len(files)-1].end {
-			v.leftovers = append(v.leftovers, f.name)
+			leftovers = append(leftovers, f.name)
 		} else {
 			files = append(files, f)
 		}
 	}
-	return files, nil
+	return files, leftovers, nil
 }
 
-// statFile returns nil for a file of somebody else. If it was a value file, the snapshot misses that.
-func (v *Files) statFile(name string) (f *valueFile, err error) {
-	f = &valueFile{name: name, isUnused: true}
-	if f.size, _, err = v.dir.FS.Stat(v.path(name)); err != nil {
-		return nil, wrapValues(err)
-	}
+// maxOffset is more than a node writes in a century, and keeps all sums of offsets from overflowing.
+const maxOffset = 1 << 62
+
+// newValueFile returns nil for the name of any other file. If that was a value file, the snapshot misses it.
+func newValueFile(name string, size int64) *valueFile {
+	f := &valueFile{name: name, size: size, isUnused: true}
 	first, end, _ := strings.Cut(name, "-")
 	f.first, _ = strconv.ParseUint(first, 16, 64) // after an error, the names below differ
 	f.end, _ = strconv.ParseUint(end, 16, 64)
-	switch name {
-	case appendedName(f.first):
-		f.end = f.first + uint64(f.size)
-	case compactedName(f.first, f.end):
-	default:
-		return nil, nil
+	switch {
+	case max(f.first, f.end) > maxOffset:
+		return nil
+	case name == appendedName(f.first):
+		f.end = f.first + uint64(size)
+	case name != compactedName(f.first, f.end) || f.end <= f.first:
+		return nil
 	}
-	return f, nil
+	return f
 }
 
 // The index of a compacted file follows its values:
@@ -160,11 +177,15 @@ func (f *valueFile) appendIndex(b []byte) []byte {
 }
 
 func (v *Files) open(f *valueFile) (err error) {
-	le, path := binary.LittleEndian, v.path(f.name)
-	if f.file, err = v.dir.FS.OpenFile(path, os.O_RDONLY, 0); err != nil {
+	if f.file, err = v.dir.FS.OpenFile(v.path(f.name), os.O_RDONLY, 0); err != nil {
 		f.file = nil
 		return wrapValues(err)
 	}
+	return v.readIndex(f)
+}
+
+func (v *Files) readIndex(f *valueFile) error {
+	le, path := binary.LittleEndian, v.path(f.name)
 	if f.name == appendedName(f.first) {
 		return nil
 	}
@@ -228,7 +249,7 @@ func (v *Files) replace(isDead func(*valueFile) bool, added *valueFile) error {
 	v.mu.Lock()
 	names, before := v.leftovers, v.stats.FileBytes
 	files := slices.DeleteFunc(slices.Clone(v.set.files), func(f *valueFile) bool {
-		if !isDead(f) || slices.ContainsFunc(v.pending, func(b *valueBuffer) bool { return b.file == f }) {
+		if !isDead(f) || len(f.pending) > 0 {
 			return false
 		}
 		if added == nil || f.name != added.name {
@@ -245,13 +266,31 @@ func (v *Files) replace(isDead func(*valueFile) bool, added *valueFile) error {
 	v.useFiles(files)
 	v.leftovers, v.stats.FreedBytes = nil, v.stats.FreedBytes+before-v.stats.FileBytes
 	v.mu.Unlock()
-	if len(names) == 0 && added == nil {
+	if v.options.ScratchName != "" && added != nil { // only that has a name
+		return wrapValues(v.dir.FS.Remove(v.path(added.name)))
+	}
+	if v.options.ScratchName != "" || len(names) == 0 && added == nil {
 		return nil
 	}
+	return v.syncAndRemove(names)
+}
+
+// removeNames durably deletes files, if there are any.
+func (v *Files) removeNames(names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	return v.syncAndRemove(names)
+}
+
+func (v *Files) syncAndRemove(names []string) error {
 	// What makes the files unnecessary must be durable first. An earlier process may have ended before its sync.
 	err := errors.Join(v.dir.SyncSnapshots(), v.dir.FS.SyncDir(v.folder()))
 	for i := 0; i < len(names) && err == nil; i++ {
 		err = v.dir.FS.Remove(v.path(names[i]))
+		if errors.Is(err, fs.ErrNotExist) && unfinishedName.MatchString(names[i]) {
+			err = nil // Use has stopped a cleaning, which deletes its file too
+		}
 	}
 	if err == nil {
 		err = v.dir.FS.SyncDir(v.folder()) // a later process may use the names again
@@ -267,8 +306,7 @@ func (v *Files) LostFile() string {
 	var paths []string
 	v.mu.Lock()
 	for _, f := range v.set.files {
-		isUnwritten := slices.ContainsFunc(v.pending, func(b *valueBuffer) bool { return b.offset == f.first })
-		if !isUnwritten {
+		if f.isWritten(Extent{Offset: f.first}) {
 			paths = append(paths, v.path(f.name))
 		}
 	}

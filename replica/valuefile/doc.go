@@ -4,8 +4,15 @@
 //	many.go       reads of several values at once
 //	directory.go  names and formats of the files, and their removal
 //	clean.go      the compaction
+//	survey.go     which values a snapshot needs of each file
 //	thin.go       snapshots that leave the values out
 //	lease.go      readers that keep files from being freed
+//	id.go         the hashes by which files are known and checked elsewhere
+//	outgoing.go   a snapshot and its files on their way to a node or a backup
+//	incoming.go   their arrival
+//	staged.go     how they replace the files of the node
+//	discard.go    room for them, if the own files fill the volume
+//	scratch.go    the files of a restore
 //
 // # Value files
 //

@@ -10,6 +10,9 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
+
+	"github.com/cespare/xxhash/v2"
 
 	"redoubt/wal"
 )
@@ -64,6 +67,10 @@ type Files struct {
 	cleaning     sync.Mutex // held by Clean
 	cleanedIndex uint64     // of its newest snapshot
 
+	staging sync.Mutex // held while staged files change their snapshot or go; it comes before writing
+
+	discardedUpTo atomic.Uint64
+
 	writing sync.Mutex // held while files are written, synced or replaced; it comes before mu
 	// Guarded by writing.
 	unsyncedBytes int64
@@ -72,6 +79,7 @@ type Files struct {
 	mu      sync.Mutex
 	set     *Set
 	active  *valueFile     // gets new values; nil: the next one begins a file
+	hash    xxhash.Digest  // of the active file
 	next    uint64         // offset of the next value
 	pending []*valueBuffer // not written yet, in order
 	spare   [][]byte       // empty memory for buffers
@@ -79,7 +87,10 @@ type Files struct {
 	err     error
 	stats   Stats
 
-	leases []*lease
+	base     atomic.Uint64 // see Set.Base; it changes under mu
+	newest   newestSnapshot
+	savedEnd uint64 // a result of Next; no snapshot on the disk names a later value
+	leases   []*lease
 
 	reserveBytes uint64
 	isTight      bool // Flush has found less free space than that
@@ -120,6 +131,7 @@ func (v *Files) Append(value []byte) (e Extent, ok bool) {
 	e = Extent{v.next, len(value)}
 	b := v.bufferFor(int(e.stored()))
 	b.bytes = binary.LittleEndian.AppendUint32(append(b.bytes, value...), valueSum(e.Offset, value))
+	v.hash.Write(b.bytes[len(b.bytes)-int(e.stored()):])
 	v.next += e.stored()
 	b.file.end, b.file.size = v.next, b.file.size+int64(e.stored())
 	v.stats.FileBytes += int64(e.stored())
@@ -148,6 +160,8 @@ func (v *Files) fileBytes() int64 {
 // bufferFor returns a buffer with room for n bytes at the next offset.
 func (v *Files) bufferFor(n int) *valueBuffer {
 	if v.active == nil || v.active.size >= v.fileBytes() {
+		v.endActive()
+		v.hash.Reset()
 		v.active = &valueFile{first: v.next, end: v.next, name: appendedName(v.next)}
 		v.useFiles(append(slices.Clone(v.set.files), v.active))
 	}
@@ -165,16 +179,42 @@ func (v *Files) bufferFor(n int) *valueBuffer {
 	} else {
 		b.bytes = make([]byte, 0, max(n, int(min(valueBufferBytes, v.options.MinFileBytes))))
 	}
-	v.pending = append(v.pending, b)
+	v.pending, v.active.pending = append(v.pending, b), append(v.active.pending, b)
 	return b
 }
 
-// Next returns the offset of the next value.
+// endActive makes the next value begin a file. The caller holds v.mu.
+func (v *Files) endActive() {
+	if f := v.active; f != nil {
+		f.hash, f.hasHash, v.active = v.hash.Sum64(), true, nil
+	}
+}
+
+// endFile is endActive and Next, for a snapshot.
+func (v *Files) endFile() (next uint64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.endActive()
+	v.savedEnd = v.set.base + v.next
+	return v.savedEnd
+}
+
+// Next returns the offset of the next value, plus Base. So it never falls.
 func (v *Files) Next() uint64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.next
+	return v.set.base + v.next
 }
+
+// NewestSnapshot returns the id of the thin snapshot that was committed or loaded last, and Next at that time.
+func (v *Files) NewestSnapshot() (id string, next uint64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.newest.id, v.newest.end
+}
+
+// Base is Set.Base of the current files.
+func (v *Files) Base() uint64 { return v.base.Load() }
 
 // Stats returns the current figures.
 func (v *Files) Stats() Stats {
@@ -270,7 +310,7 @@ func (v *Files) write(b *valueBuffer) error {
 	defer v.mu.Unlock()
 	v.isFull = err != nil
 	if !v.isFull {
-		v.pending = slices.Delete(v.pending, 0, 1)
+		v.pending, f.pending = slices.Delete(v.pending, 0, 1), slices.Delete(f.pending, 0, 1)
 		v.unsyncedBytes += int64(len(b.bytes))
 		if len(v.spare) < valueSyncBytes/valueBufferBytes {
 			v.spare = append(v.spare, b.bytes[:0])
@@ -353,10 +393,15 @@ type Set struct {
 	files   []*valueFile // ascending
 	firsts  []uint64     // of files
 	holders int
+	base    uint64
 }
 
+// Base plus the offset of a value is unique in this process. The offset alone is not, if the files of another node
+// have replaced the own ones.
+func (s *Set) Base() uint64 { return s.base }
+
 func newValueSet(owner *Files, files []*valueFile) *Set {
-	s := &Set{owner: owner, files: files, holders: 1}
+	s := &Set{owner: owner, files: files, holders: 1, base: owner.Base()}
 	for _, f := range files {
 		s.firsts = append(s.firsts, f.first)
 	}
@@ -457,7 +502,7 @@ func (s *Set) Read(e Extent) ([]byte, error) {
 	v, b := s.owner, make([]byte, e.stored())
 	v.mu.Lock()
 	i, at, err := s.locate(e)
-	isPending := err == nil && v.copyPending(e, b)
+	isPending := err == nil && s.files[i].copyPending(e, b)
 	v.mu.Unlock()
 	if err != nil {
 		return nil, err
@@ -482,9 +527,9 @@ func (s *Set) ReadAhead(e Extent) {
 	v := s.owner
 	v.mu.Lock()
 	i, at, err := s.locate(e)
-	isWritten := len(v.pending) == 0 || e.Offset < v.pending[0].offset
+	isWritten := err == nil && s.files[i].isWritten(e)
 	v.mu.Unlock()
-	if err != nil || !isWritten {
+	if !isWritten {
 		return
 	}
 	if f, ok := s.files[i].file.(wal.ReadAheader); ok {
@@ -492,8 +537,12 @@ func (s *Set) ReadAhead(e Extent) {
 	}
 }
 
-func (v *Files) copyPending(e Extent, dst []byte) bool {
-	for _, b := range v.pending {
+func (f *valueFile) isWritten(e Extent) bool {
+	return len(f.pending) == 0 || e.Offset < f.pending[0].offset
+}
+
+func (f *valueFile) copyPending(e Extent, dst []byte) bool {
+	for _, b := range f.pending {
 		if e.Offset >= b.offset && e.Offset+e.stored() <= b.offset+uint64(len(b.bytes)) {
 			copy(dst, b.bytes[e.Offset-b.offset:])
 			return true

@@ -58,7 +58,7 @@ func contentOf(e Extent) []byte { return bytes.Repeat([]byte{byte(e.Offset)}, e.
 
 func (s *valuesScene) add(n int) {
 	for range n {
-		e, ok := s.Append(contentOf(Extent{s.Next(), 1 + s.rng.IntN(300)}))
+		e, ok := s.Append(contentOf(Extent{s.Next() - s.Base(), 1 + s.rng.IntN(300)}))
 		if !ok {
 			s.t.Fatal("no room")
 		}
@@ -92,6 +92,7 @@ func (s *valuesScene) load() error {
 	r, err := file.Open()
 	s.check(err)
 	defer r.Close()
+	s.check(s.Use(file))
 	if _, err := io.Copy(io.Discard, s.StateOf(r)); err != nil {
 		return err
 	}
@@ -194,8 +195,9 @@ func TestSentSnapshotHasItsValues(t *testing.T) {
 	encoder.Write(state.Bytes())
 	s.check(encoder.End())
 
-	file, _, release, err := s.SnapshotToSend()
+	out, err := s.SendExpanded()
 	s.check(err)
+	file, release := out.Snapshot, out.Close
 	defer release()
 	raw, err := file.OpenRaw()
 	s.check(err)
@@ -222,8 +224,9 @@ func TestReaderOfASnapshotIsCountedAndCanBeEnded(t *testing.T) {
 		s := newValuesScene(t, unsynced{wal.OS()})
 		s.add(4000)
 		s.clean()
-		file, _, release, err := s.SnapshotToSend()
+		out, err := s.SendExpanded()
 		s.check(err)
+		file, release := out.Snapshot, out.Close
 		raw, err := file.OpenRaw()
 		s.check(err)
 		s.EndReaders() // it holds nothing yet
@@ -433,5 +436,53 @@ func TestGoldenValues(t *testing.T) {
 	}
 	if want, err := os.ReadFile("testdata/values.txt"); err != nil || got != string(want) {
 		t.Errorf("%v; the files are:\n%s", err, got)
+	}
+}
+
+func TestASweepFreesOnlyWhatNoStateAndNoSnapshotNeeds(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		s := newValuesScene(t, unsynced{wal.OS()})
+		s.add(100)
+		s.clean()
+		if restarts {
+			s.check(s.load())
+		}
+		ofSnapshot := s.live
+		s.live = nil
+		s.add(2000)
+		s.live = s.live[:5]
+		ofView, next := slices.Clone(s.live), s.Next()
+		s.add(100)
+		s.check(s.Sync())
+		s.check(s.Sweep(s.each(ofView), next))
+		s.wantValues(s.Hold(), append(ofSnapshot, s.live...))
+		if stats := s.Stats(); stats.FreedBytes < 3*stats.FileBytes {
+			t.Errorf("%+v", stats)
+		}
+	}
+}
+
+func TestScratchFilesAreSweptAndHaveNoNames(t *testing.T) {
+	s := newValuesScene(t, unsynced{wal.OS()})
+	s.Files, _ = Open(s.dir, Options{MinFileBytes: testFileBytes, ScratchName: "scratch"})
+	defer s.Close()
+	for range 10 {
+		s.add(1000)
+		s.live = s.live[:100]
+		s.check(s.Flush())
+		s.check(s.Sweep(s.each(s.live), s.Next()))
+		s.wantValues(s.Hold(), s.live)
+		if names, _ := s.onDisk(); len(names) > 0 || s.Stats().FileBytes > 40_000 {
+			t.Fatalf("%q, %+v", names, s.Stats())
+		}
+	}
+}
+
+func (s *valuesScene) each(extents []Extent) EachValue {
+	return func(visit func(Extent) error) error {
+		for _, e := range extents {
+			s.check(visit(e))
+		}
+		return nil
 	}
 }

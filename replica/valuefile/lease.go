@@ -29,33 +29,6 @@ type lease struct {
 	files []*leasedFile
 }
 
-// SnapshotToSend is wal.Dir.LatestSnapshot for another node. If that is thin, the result is a file that exists only
-// while it is read: it has the values, too. The caller must call release when it needs the file no more.
-func (v *Files) SnapshotToSend() (file wal.SnapshotFile, exists bool, release func(), err error) {
-	for {
-		file, exists, err = v.dir.LatestSnapshot()
-		if err != nil || !exists {
-			return file, exists, func() {}, err
-		}
-		l := v.newLease(&file)
-		file.Filter, release = l.adopt, l.end
-		if !file.IsThin {
-			return file, true, release, nil
-		}
-		newest, _, err := v.dir.LatestSnapshot()
-		if err == nil && newest.Path == file.Path { // so no later snapshot has cleaned the files before the lease
-			if file.Size, err = expandedSize(file); err == nil {
-				file.IsThin, file.Filter = false, l.expand
-				return file, true, release, nil
-			}
-		}
-		release()
-		if err != nil {
-			return wal.SnapshotFile{}, false, func() {}, err
-		}
-	}
-}
-
 func (v *Files) newLease(file *wal.SnapshotFile) *lease {
 	l := &lease{owner: v, path: file.Path, bytes: file.Size}
 	v.mu.Lock()
@@ -179,6 +152,14 @@ func (l *lease) end() {
 	if l.values != nil {
 		l.values.release()
 	}
+}
+
+// checked returns ErrReaderEnded after the end, whatever a read has returned. The files may be closed then.
+func (l *lease) checked(err error) error {
+	if l.isEnded.Load() {
+		return ErrReaderEnded
+	}
+	return err
 }
 
 // expand is adopt for a thin snapshot, which is read with its values.

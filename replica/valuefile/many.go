@@ -51,8 +51,7 @@ func (s *Set) writtenPlaces(extents []Extent) []valuePlace {
 	v.mu.Lock()
 	for index, e := range extents {
 		file, at, err := s.locate(e)
-		isWritten := len(v.pending) == 0 || e.Offset < v.pending[0].offset
-		if err == nil && isWritten {
+		if err == nil && s.files[file].isWritten(e) {
 			places = append(places, valuePlace{index, file, at, at + int64(e.stored())})
 		}
 	}

@@ -17,7 +17,7 @@ import (
 //	n is even  n/2 bytes of the state
 //	n is odd   a value of n/2 bytes is left out here; its offset follows as an unsigned varint
 //
-// It is only of use in its own directory. Other nodes get it with the values in their places, as a snapshot of
+// It travels with its value files. Only redoubt 0.2.0 gets it with the values in their places, as a snapshot of
 // version 1.
 
 // ThinWriter writes one thin snapshot. Call Commit or Abort at the end.
@@ -30,6 +30,12 @@ type ThinWriter struct {
 // CreateSnapshot is wal.Dir.CreateSnapshot for a thin one.
 func (v *Files) CreateSnapshot(meta raft.SnapshotMeta, random uint64) (*ThinWriter, error) {
 	w, err := v.dir.CreateThinSnapshot(meta, random)
+	return &ThinWriter{SnapshotWriter: w, values: v}, err
+}
+
+// CreateDelta is wal.Dir.CreateDelta. Its values stay until a full snapshot is cleaned.
+func (v *Files) CreateDelta(meta raft.SnapshotMeta, previousID string) (*ThinWriter, error) {
+	w, err := v.dir.CreateDelta(meta, previousID)
 	return &ThinWriter{SnapshotWriter: w, values: v}, err
 }
 
@@ -48,11 +54,17 @@ func (w *ThinWriter) Omit(e Extent) error {
 
 // Commit makes the values durable, and then the snapshot.
 func (w *ThinWriter) Commit() (wal.SnapshotFile, error) {
+	end := w.values.endFile() // a file that travels must not change
 	if err := w.values.Sync(); err != nil {
 		w.Abort()
 		return wal.SnapshotFile{}, err
 	}
-	return w.SnapshotWriter.Commit()
+	file, err := w.SnapshotWriter.Commit()
+	if err != nil {
+		return file, err
+	}
+	w.values.noteSnapshot(file, end)
+	return file, w.values.saveHashes()
 }
 
 // thinReader reads the state of a thin snapshot. For a value that is left out, it reads what fill returns.
@@ -159,17 +171,25 @@ func stateBytes(f wal.SnapshotFile, visit func(Extent) error) (int64, error) {
 }
 
 // StateOf returns the state in the payload of a thin snapshot, without its values. If a file lacks one of them, Read
-// returns a *wal.CorruptError.
+// returns a *wal.CorruptError. Call StateOf after Use, and before any Append.
 func (v *Files) StateOf(payload io.Reader) io.Reader {
+	set := v.Hold()
+	set.Release() // only its figures are read, and these do not change
+	isUsed := make([]bool, len(set.files))
 	return newThinReader(payload, func(e Extent) ([]byte, error) {
-		v.mu.Lock()
-		defer v.mu.Unlock()
-		i, _, err := v.set.locate(e)
-		if err == nil {
-			v.set.files[i].isUnused = false
+		i, _, err := set.locate(e)
+		if err == nil && !isUsed[i] {
+			v.mu.Lock()
+			defer v.mu.Unlock()
+			set.files[i].isUnused, isUsed[i] = false, true
 		}
 		return nil, err
 	})
+}
+
+// StateWithoutValues is StateOf for a reader that has no files.
+func StateWithoutValues(payload io.Reader) io.Reader {
+	return newThinReader(payload, func(Extent) ([]byte, error) { return nil, nil })
 }
 
 // expandedSize returns the size of a thin snapshot with its values.

@@ -53,6 +53,7 @@ func scrape(f *Figures, p Process) []*metrics.Scraped {
 	t.raft(&f.Node, p.Tick)
 	t.peers(&f.Node)
 	t.disk(&f.Node, &p)
+	t.tasks(&f.Node)
 	return t
 }
 
@@ -222,6 +223,26 @@ func (t *table) peers(s *replica.Status) {
 		if s.Role == raft.Leader && p.Match > 0 { // a new leader has not heard from all peers yet
 			match.Add(float64(p.Match), string(p.ID))
 			lag.Add(float64(s.LastIndex-min(p.Match, s.LastIndex)), string(p.ID))
+		}
+	}
+}
+
+func (t *table) tasks(s *replica.Status) {
+	done := t.series("redoubt_task_done_bytes",
+		"Progress of a running task: load, replay, send, receive or backup.", "task", "peer")
+	size := t.series("redoubt_task_size_bytes", "Bytes of the whole task.", "task", "peer")
+	left := t.series("redoubt_task_remaining_seconds", "Time that the task needs at its rate so far.", "task", "peer")
+	seen := map[[2]string]bool{} // two backups have the same labels
+	for _, r := range s.Tasks {
+		labels := [2]string{r.Task, r.Member}
+		if seen[labels] {
+			continue
+		}
+		seen[labels] = true
+		done.Add(float64(r.DoneBytes), labels[:]...)
+		size.Add(float64(r.TotalBytes), labels[:]...)
+		if r.SecondsLeft > 0 {
+			left.Add(r.SecondsLeft, labels[:]...)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
+	"redoubt/internal/progress"
 	"redoubt/internal/tlsconf"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -35,6 +36,7 @@ func full() (*Figures, Process) {
 	s.Elections.Won, s.Elections.Lost, s.Elections.PreVoteLost = 1, 2, 3
 	s.Problems = machine.Problems{{Name: "disk_full"}}
 	s.Peers = []raft.PeerStatus{{ID: "n2", Match: 99}, {ID: "n3", Match: 120}}
+	s.Tasks = slices.Repeat([]progress.Report{{Task: "backup", SecondsLeft: 1}}, 2)
 	s.Links = []peer.PeerState{{ID: "n2", Up: true}, {ID: "n3"}}
 	s.Store.Databases = []fsm.DatabaseStats{{DB: 0, Keys: 7, Expires: 2}, {DB: 9, Keys: 1}}
 	return f, Process{
@@ -122,6 +124,7 @@ func TestPlannedSeries(t *testing.T) {
 		redoubt_raft_commit_duration_seconds redoubt_raft_apply_duration_seconds
 		redoubt_raft_batch_entries redoubt_raft_read_index_duration_seconds
 		redoubt_raft_read_index_failed_total redoubt_raft_leader_last_contact_seconds
+		redoubt_task_done_bytes redoubt_task_size_bytes redoubt_task_remaining_seconds
 		redoubt_raft_peer_up redoubt_raft_peer_match_index redoubt_raft_peer_lag_entries
 		redoubt_raft_peer_round_trip_seconds redoubt_raft_peer_sent_bytes_total
 		redoubt_raft_peer_received_bytes_total redoubt_raft_peer_send_failures_total

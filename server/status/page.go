@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"redoubt/internal/progress"
 	"redoubt/raft"
 	"redoubt/replica/machine"
 )
@@ -39,14 +40,15 @@ type Page struct {
 	// Problems are the states of this node that need a person.
 	Problems machine.Problems `json:"problems,omitempty"`
 
-	Snapshot        uint64     `json:"snapshot_index"`
-	SnapshotBytes   int64      `json:"snapshot_bytes"`
-	SnapshotAt      *time.Time `json:"snapshot_at,omitempty"` // when it was made or received; absent without a snapshot
-	SnapshotRunning bool       `json:"snapshot_running"`
-	WALBytes        int64      `json:"wal_bytes"`
-	WALSegments     int        `json:"wal_segments"`
-	DiskUsedBytes   int64      `json:"disk_used_bytes"` // log, newest snapshot and value files
-	DiskFreeBytes   uint64     `json:"disk_free_bytes"`
+	Snapshot        uint64            `json:"snapshot_index"`
+	SnapshotBytes   int64             `json:"snapshot_bytes"`
+	SnapshotAt      *time.Time        `json:"snapshot_at,omitempty"` // when it was made or received, if ever
+	SnapshotRunning bool              `json:"snapshot_running"`
+	Tasks           []progress.Report `json:"tasks,omitempty"` // a load, a replay, transfers and backups
+	WALBytes        int64             `json:"wal_bytes"`
+	WALSegments     int               `json:"wal_segments"`
+	DiskUsedBytes   int64             `json:"disk_used_bytes"` // log, newest snapshot and value files
+	DiskFreeBytes   uint64            `json:"disk_free_bytes"`
 
 	Keys            int   `json:"keys"`
 	MemoryUsedBytes int64 `json:"memory_used_bytes"`

@@ -30,6 +30,12 @@ function snapshotText(m) {
   return duration((Date.now() - new Date(m.status.snapshot_at)) / 1000) + ' ago';
 }
 
+function taskText(t) {
+  const left = t.seconds_left ? `, ${duration(t.seconds_left)} left` : '';
+  const name = t.member ? `${t.task} ${t.member}` : t.task;
+  return `${name}: ${bytes(t.done_bytes)} of ${bytes(t.total_bytes)}, ${bytes(Math.round(t.bytes_per_second))}/s${left}`;
+}
+
 // update shows the members of a state. The buttons call act(name, member).
 export function update(container, state, act) {
   const leader = state.members.find(m => m.id === state.leader);
@@ -99,7 +105,8 @@ function fill(card, m, state, leader) {
   setText(card.addr, m.addr);
   rows.forEach(([, text], i) => setText(card.values[i], m.status ? text(m) : '–'));
   lag(card, m, what, leader);
-  const trouble = troubleText(m, what, state);
+  const tasks = m.answers === 'yes' ? m.status.tasks ?? [] : [];
+  const trouble = [troubleText(m, what, state), ...tasks.map(taskText)].filter(Boolean).join(' · ');
   card.trouble.hidden = !trouble;
   setText(card.trouble, trouble);
   setText(card.transfer, what === 'leader' ? 'Transfer' : 'Make leader');

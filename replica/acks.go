@@ -16,7 +16,7 @@ import (
 // WAIT counts the members that have an entry on their disks. Only the leader knows them. So another node
 // asks the leader while it has clients that wait. All of them share one RPC.
 //
-// The RPC has methodProgress, and its body is the previous answer or null. The answer is a progress
+// The RPC has methodProgress, and its body is the previous answer or null. The answer is matchIndexes
 // as JSON. The leader sends it as soon as it differs from the previous one, or after progressHold.
 
 const methodProgress = "progress"
@@ -27,14 +27,14 @@ const (
 	progressRetry   = 50 * time.Millisecond
 )
 
-// progress has the newest committed entry that each member has on its disk. It leaves out members that the
+// matchIndexes has the newest committed entry that each member has on its disk. It leaves out members that the
 // leader has not heard for an election timeout, as Redis leaves out replicas without a connection.
-type progress map[raft.NodeID]uint64
+type matchIndexes map[raft.NodeID]uint64
 
 // progressOf returns what a leader knows. Entries above its commit index do not count. It may have been
 // replaced without knowing it, and then the cluster has other entries with these indexes.
-func progressOf(s *Status) progress {
-	p := progress{s.ID: min(s.Persisted, s.Commit)}
+func progressOf(s *Status) matchIndexes {
+	p := matchIndexes{s.ID: min(s.Persisted, s.Commit)}
 	for _, peer := range s.Peers {
 		if !peer.Active {
 			continue
@@ -45,7 +45,7 @@ func progressOf(s *Status) progress {
 }
 
 // acked counts the other members that have a committed entry. reported is from the leader, and may be nil.
-func acked(s *Status, reported progress, index uint64) (count int) {
+func acked(s *Status, reported matchIndexes, index uint64) (count int) {
 	if s.Role == raft.Leader {
 		reported = progressOf(s)
 	}
@@ -152,19 +152,19 @@ type progressWatch struct {
 	callers   int  // of AwaitAcked
 	isRunning bool // askForProgress
 	hasAsked  bool // the first RPC has ended, with or without an answer
-	reported  progress
+	reported  matchIndexes
 
 	newestCall time.Time
 	called     chan struct{} // gets a token at each call
 }
 
-func (w *progressWatch) get() (_ progress, hasAsked bool) {
+func (w *progressWatch) get() (_ matchIndexes, hasAsked bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.reported, w.hasAsked
 }
 
-func (w *progressWatch) set(p progress) {
+func (w *progressWatch) set(p matchIndexes) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.reported, w.hasAsked = p, true
@@ -216,7 +216,7 @@ type progressEvent struct{}
 func (progressEvent) handle(*Node) {}
 
 func (n *Node) askForProgress(called <-chan struct{}) {
-	var known progress
+	var known matchIndexes
 	for n.progress.goesOn() {
 		var ok bool
 		known, ok = n.askLeaderForProgress(known)
@@ -238,7 +238,7 @@ func (n *Node) askForProgress(called <-chan struct{}) {
 	}
 }
 
-func (n *Node) askLeaderForProgress(known progress) (p progress, ok bool) {
+func (n *Node) askLeaderForProgress(known matchIndexes) (p matchIndexes, ok bool) {
 	s := n.Recent()
 	if s.Leader == "" || s.Leader == s.ID {
 		return nil, false
@@ -255,13 +255,13 @@ func (n *Node) askLeaderForProgress(known progress) (p progress, ok bool) {
 
 // serveProgress answers the RPC methodProgress. Only the leader can.
 func (n *Node) serveProgress(ctx context.Context, body []byte) (answer []byte, ok bool) {
-	var known progress
+	var known matchIndexes
 	if json.Unmarshal(body, &known) != nil {
 		return nil, false
 	}
 	ctx, cancel := context.WithTimeout(ctx, progressHold)
 	defer cancel()
-	var now progress
+	var now matchIndexes
 	err := n.await(ctx, func(s *Status) bool {
 		now = nil
 		if s.Role == raft.Leader {

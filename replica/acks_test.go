@@ -30,7 +30,7 @@ func TestAckedAtAFollower(t *testing.T) {
 		{"a removed member does not count", `{"a":10,"c":10,"d":10,"gone":10}`, 3},
 		{"all", `{"a":10,"b":10,"c":10,"d":10,"e":10}`, 4},
 	} {
-		var reported progress
+		var reported matchIndexes
 		if err := json.Unmarshal([]byte(tt.reported), &reported); err != nil {
 			t.Fatal(err)
 		}

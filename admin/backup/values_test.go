@@ -1,0 +1,149 @@
+package backup
+
+import (
+	"bytes"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica"
+	"redoubt/replica/cold"
+	"redoubt/replica/machine"
+	"redoubt/replica/valuefile"
+	"redoubt/wal"
+)
+
+// useValueFiles must come before the first write.
+func (c *cluster) useValueFiles(t *testing.T) {
+	c.dir = wal.Dir{Path: t.TempDir(), FS: wal.OS()}
+	values, err := cold.Open(c.dir, cold.Options{Files: valuefile.Options{MinFileBytes: 2000}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(values.Files.Close)
+	store := fsm.New(fsm.Config{ClusterID: "c1", Values: values.Values(), Budget: fsm.Budget{PoolBytes: 1, SpillsAll: true}})
+	if err := store.RaiseLevel(fsm.LowestLevel); err != nil {
+		t.Fatal(err)
+	}
+	c.values, c.applier = values.Files, machine.NewApplier(store, raft.SnapshotMeta{}, 0, machine.ApplierHooks{})
+}
+
+func (c *cluster) thinState(stored []valuefile.FileID) (*StateStream, error) {
+	meta := raft.SnapshotMeta{Index: c.newest(), Term: c.term}
+	if err := replica.WriteThinSnapshot(c.dir, c.values, meta, c.applier.Store()); err != nil {
+		return nil, err
+	}
+	out, err := c.values.Send(func() bool { return false })
+	if err != nil {
+		return nil, err
+	}
+	defer out.Close()
+	storedBytes := make([]int64, len(out.Values)+1)
+	for i, id := range out.Values {
+		if slices.Contains(stored, id) {
+			storedBytes[i] = id.Size
+		}
+	}
+	raw, err := out.Snapshot.OpenRaw()
+	if err != nil {
+		return nil, err
+	}
+	content, err := io.ReadAll(out.Missing(raw, storedBytes))
+	s := c.stream(bytes.NewReader(content))
+	s.State.IsThin, s.Values, s.History = true, out.Values, c.applier.Store().History()
+	return s, err
+}
+
+// thinBackup has several states that share files.
+func thinBackup(t *testing.T) (*cluster, *memory, *Run) {
+	c, place := newCluster(1), newPlace()
+	c.useValueFiles(t)
+	run := newRun(c, place)
+	run.StateEvery = time.Millisecond
+	for _, writes := range []int{400, 10, 10} {
+		c.writes(writes)
+		backUp(t, run)
+	}
+	return c, place, run
+}
+
+func (m *memory) named(suffix string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.files)), func(name string) bool { return !strings.HasSuffix(name, suffix) })
+}
+
+func verify(t *testing.T, p Place) error {
+	_, err := reopened(t, p).Verify(t.Context())
+	return err
+}
+
+func TestPruningLeavesExactlyTheValueFilesOfKeptStates(t *testing.T) {
+	c, place, run := thinBackup(t)
+	run.Keep.States = 2
+	first := place.named(valuesSuffix)[0]
+	for range 8 {
+		c.writes(300)
+		backUp(t, run)
+		isNeeded, listed := map[string]bool{}, 0
+		for _, s := range run.known.States {
+			for _, id := range run.heads[s].values {
+				isNeeded[nameOf(id)] = true
+				listed++
+			}
+		}
+		got := place.named(valuesSuffix)
+		if err := verify(t, place); err != nil || !slices.Equal(got, slices.Sorted(maps.Keys(isNeeded))) || listed == len(got) {
+			t.Fatalf("the states list %d files, and the place has %q: %v", listed, got, err)
+		}
+	}
+	if place.files[first] != nil {
+		t.Error("the first value file is still there")
+	}
+}
+
+func TestPruningKeepsAllValueFilesIfAKeptStateIsUnreadable(t *testing.T) {
+	c, place, run := thinBackup(t)
+	run.Keep.States = 2
+	kept := place.files[place.named(thinSuffix)[2]]
+	kept[20] ^= 1
+	c.writes(3000)
+	backUp(t, run)
+	kept[20] ^= 1
+	if err := verify(t, place); err != nil || len(place.named(thinSuffix)) != 2 {
+		t.Error(place.named(thinSuffix), err)
+	}
+}
+
+func TestAValueFileThatIsLostIsStoredAgain(t *testing.T) {
+	_, place, run := thinBackup(t)
+	delete(place.files, nameOf(run.heads.newest(run.known.States).values[0]))
+	if err := verify(t, place); !isDamage(err) {
+		t.Error(err)
+	}
+	backUp(t, run)
+	if err := verify(t, place); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestDamageOfAThinBackupIsNamed(t *testing.T) {
+	_, place, _ := thinBackup(t)
+	for _, name := range append(place.named(thinSuffix), place.named(valuesSuffix)...) {
+		intact := place.files[name]
+		for _, at := range []int{0, 12, len(intact) / 2, len(intact) - 1} {
+			at = min(at, len(intact)-1)
+			flipped := slices.Clone(intact)
+			flipped[at] ^= 1
+			for _, place.files[name] = range [][]byte{flipped, intact[:at]} {
+				if err := verify(t, place); !isDamage(err) || !strings.Contains(err.Error(), name) {
+					t.Errorf("%s at %d: %v", name, at, err)
+				}
+			}
+		}
+		place.files[name] = intact
+	}
+}

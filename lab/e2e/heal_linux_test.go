@@ -1,0 +1,158 @@
+package e2e
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"redoubt/internal/await"
+	"redoubt/internal/progress"
+	"redoubt/replica/machine"
+	"redoubt/replica/peer"
+	"redoubt/wal"
+)
+
+// longKeys take 160 MB, which is more than the nodes have.
+const longKeys = 10_000
+
+func versionedValue(key, version int) string {
+	return strings.Repeat(fmt.Sprintf("%05d.%02d", key, version), 2000)
+}
+
+func setLongKeys(t *testing.T, n *testNode, keys, version int) {
+	client := n.client()
+	for first := 0; first < keys; first += 100 {
+		await.Until(t, "the writes succeed", func() bool {
+			pipeline := client.Pipeline()
+			for key := first; key < first+100; key++ {
+				pipeline.Set(t.Context(), fmt.Sprint(key), versionedValue(key, version), 0)
+			}
+			_, err := pipeline.Exec(t.Context())
+			return err == nil
+		})
+	}
+}
+
+// wantLongKeys compares the contents. Equal hashes would show only that the stubs are equal.
+func wantLongKeys(t *testing.T, n *testNode, versionOf func(key int) int) {
+	t.Helper()
+	client := n.client()
+	for first := 0; first < longKeys; first += 100 {
+		var keys []string
+		for key := first; key < first+100; key++ {
+			keys = append(keys, fmt.Sprint(key))
+		}
+		values, err := client.MGet(t.Context(), keys...).Result()
+		check(t, err)
+		for i, got := range values {
+			if got != versionedValue(first+i, versionOf(first+i)) {
+				t.Fatalf("%s: key %d is %.20q", n.ID, first+i, got)
+			}
+		}
+	}
+}
+
+// hasReceived reports whether a node has more than a share of its transfer, or needs none.
+func (n *testNode) hasReceived(share float64) bool {
+	s, _ := n.status()
+	return s.Ready || slices.ContainsFunc(s.Tasks, func(r progress.Report) bool {
+		return r.Task == peer.TaskReceive && float64(r.DoneBytes) > share*float64(r.TotalBytes)
+	})
+}
+
+// The follower has less memory than the others, and its old values fill its volume. Both sides are killed on the way.
+func TestAFollowerWithAFullVolumeHeals(t *testing.T) {
+	c := newCluster(t, 3, "--max-process-memory", "160mb", "--maxmemory", "1gb", "--snapshot-bytes", "16mb")
+	c.onExt4(900)
+	follower := c.nodes[2]
+	follower.Args = append(follower.Args, "--max-process-memory", "128mb")
+	c.startAtHighestLevel(c.nodes...)
+	setLongKeys(t, c.nodes[0], longKeys, 1)
+	c.awaitEqualState()
+	must(t, dialRedis(t, follower.Addr), "SAVE")
+	follower.Kill()
+	free, err := wal.OS().FreeBytes(follower.DataDir)
+	check(t, err)
+	other := filepath.Join(follower.DataDir, "other")
+	check(t, exec.Command("fallocate", "-l", fmt.Sprint(free-140<<20), other).Run())
+	setLongKeys(t, c.nodes[0], longKeys, 2)
+	for _, n := range c.nodes[:2] {
+		must(t, dialRedis(t, n.Addr), "SAVE")
+	}
+
+	c.start(follower)
+	for kill := range 6 {
+		share := (float64(kill) + rand.Float64()) / 6
+		c.await("a part of the transfer", func() bool {
+			s, _ := follower.status()
+			return follower.hasReceived(share) || s.Leader != "" && s.Applied >= c.leader().appliedIndex()
+		})
+		victim := follower
+		if kill%3 == 2 {
+			victim = c.leader()
+		}
+		victim.Kill()
+		c.start(victim)
+	}
+	c.awaitEqualState()
+	check(t, os.Remove(other))
+	c.awaitReady(c.nodes...)
+	wantLongKeys(t, follower, func(int) int { return 2 })
+	if log, _ := os.ReadFile(follower.LogFile); !bytes.Contains(log, []byte(machine.ProblemNoState)) {
+		t.Error("the follower has not discarded its state")
+	}
+}
+
+func (n *testNode) appliedIndex() uint64 {
+	s, _ := n.status()
+	return s.Applied
+}
+
+func TestDeltasAndSharedFilesGiveTheSameContent(t *testing.T) {
+	flags := []string{"--max-process-memory", "128mb", "--snapshot-bytes", "256kb"}
+	c, place := newCluster(t, 1, flags...), t.TempDir()
+	n := c.nodes[0]
+	c.startAtHighestLevel(n)
+	tool := func(args ...string) {
+		t.Helper()
+		if out, err := exec.Command(program, args...).CombinedOutput(); err != nil || bytes.Contains(out, []byte("GAP")) {
+			t.Fatalf("%q: %v: %s", args, err, out)
+		}
+	}
+	backUp := func() (valueFiles []string) {
+		tool("backup", "--addr", n.Addr, "--to", place, "--state-every", "1ms", "--keep", "1")
+		valueFiles, _ = filepath.Glob(filepath.Join(place, "*.values"))
+		return valueFiles
+	}
+	setLongKeys(t, n, longKeys, 1)
+	first := backUp()
+	setLongKeys(t, n, 100, 2)
+	must(t, dialRedis(t, n.Addr), "SAVE") // the backup holds the log
+	if second := backUp(); len(first) < 3 || !slices.Equal(first[:2], second[:2]) {
+		t.Errorf("the states have the files %q and %q", first, second)
+	}
+	setLongKeys(t, n, 100, 3)
+	tool("backup", "--addr", n.Addr, "--to", place)
+	versionOf := func(key int) int { return 1 + 2*max(0, 1-key/100) }
+
+	check(t, n.Terminate())
+	c.awaitExit(n)
+	if deltas, _ := filepath.Glob(filepath.Join(n.DataDir, "snap", "*.delta")); deltas == nil {
+		t.Error("the stop has written no delta")
+	}
+	c.startAll()
+	wantLongKeys(t, n, versionOf)
+
+	tool("backup", "verify", place)
+	n.Kill()
+	check(t, os.RemoveAll(n.DataDir))
+	tool("restore", "--from", place, "--data-dir", n.DataDir, "--id", n.ID, "--announce", n.Announced())
+	c.startAll()
+	wantLongKeys(t, n, versionOf)
+}

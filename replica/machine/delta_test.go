@@ -1,0 +1,173 @@
+package machine
+
+import (
+	"strings"
+	"testing"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+)
+
+// large is a node whose full snapshot takes 80,000 bytes. Its snapshots end at once.
+type large struct {
+	*alone
+	deltaBytes int64
+	written    string // F for a full snapshot, d for a delta
+}
+
+func newLarge(t *testing.T, level uint64) *large {
+	n := &large{alone: newAlone(t), deltaBytes: 18_000}
+	if err := n.applier.store.RaiseLevel(level); err != nil {
+		t.Fatal(err)
+	}
+	n.limits.SnapshotBytes, n.SnapshotFileBytes = 2000, 80_000
+	n.applier.hooks.Drop = func() {}
+	n.applier.hooks.Start = func(job SnapshotJob) {
+		if job.IsDelta {
+			n.written += "d"
+			n.DeltaDone(job.Run, job.Meta, n.deltaBytes)
+		} else {
+			n.written += "F"
+			n.SnapshotDone(job.Run, job.Meta, true)
+		}
+	}
+	n.write(1)
+	n.RequestSnapshot()
+	n.rest()
+	return n
+}
+
+// write adds times 10,000 bytes to the log.
+func (n *large) write(times int) {
+	for range times {
+		n.want("SET k "+strings.Repeat("v", 10_000), "+OK\r\n")
+	}
+}
+
+func TestWhichSnapshotsAreDeltas(t *testing.T) {
+	for name, test := range map[string]struct {
+		level   uint64
+		prepare func(n *large)
+		want    string
+	}{
+		"until they equal their base": {5, func(*large) {}, "FddddFddddF"},
+		"none for 0.2.0":              {4, func(*large) {}, "FF"},
+		"large ones are rare":         {5, func(n *large) { n.deltaBytes = 80_000 }, "FdFdF"},
+		"none after a flush":          {5, func(n *large) { n.want("FLUSHALL", "+OK\r\n") }, "FFdd"},
+		"none after a failure":        {5, func(n *large) { n.snapshot.failed = true }, "FFdd"},
+	} {
+		n := newLarge(t, test.level)
+		test.prepare(n)
+		n.write(10)
+		if n.written != test.want {
+			t.Errorf("%s: got %s, want %s", name, n.written, test.want)
+		}
+	}
+}
+
+// A cleaning, a backup and a transfer need one, also if nothing was written since the delta.
+func TestAFullSnapshotReplacesADeltaOfTheSameEntry(t *testing.T) {
+	n := newLarge(t, fsm.LevelNewSnapshots)
+	n.want("SET a 1", "+OK\r\n")
+	n.RequestQuickSnapshot()
+	n.rest()
+	n.sendSnapshots([]raft.NodeID{"n2"})
+	if len(n.fx.SnapshotTo) > 0 {
+		t.Error("the base travels without its delta")
+	}
+	n.rest()
+	if s := n.Status(); n.written != "FdF" || s.FullSnapshotIndex != s.Applied {
+		t.Errorf("%s, and the full one is of %d of %d entries", n.written, s.FullSnapshotIndex, s.Applied)
+	}
+}
+
+func TestSnapshotIsDueByTheWorkOfTheLog(t *testing.T) {
+	n := newLarge(t, fsm.LowestLevel)
+	n.want("EVAL for--[[]]i=1,(1e7)do--[[]]end 0", "$-1\r\n")
+	if n.written != "FF" {
+		t.Error(n.written)
+	}
+}
+
+func TestABackupHoldsItsPlaceInTheLog(t *testing.T) {
+	for name, test := range map[string]struct {
+		then   func(n *large)
+		isHeld bool
+	}{
+		"while it reads":               {func(n *large) { n.UpMicros += (HoldMs - 1) * 1000 }, true},
+		"beside another one":           {func(n *large) { n.HoldLog(2, n.handed, HoldMs) }, true},
+		"until it has gone on":         {func(n *large) { n.HoldLog(1, n.handed, HoldMs) }, false},
+		"not if it is silent":          {func(n *large) { n.UpMicros += HoldMs * 1000 }, false},
+		"not if a snapshot lacks room": {func(n *large) { n.LacksRoomFor(raft.Message{}, false) }, false},
+		"not if the disk is short":     {func(n *large) { n.dropKeptLog() }, false},
+	} {
+		n := newLarge(t, fsm.LevelNewSnapshots)
+		place := n.handed
+		n.HoldLog(1, place, HoldMs)
+		n.write(100)
+		test.then(n)
+		n.compactLog()
+		if first := n.Core.Status().FirstIndex; (first == place+1) != test.isHeld {
+			t.Errorf("%s: the place is %d, and the log begins at %d", name, place, first)
+		}
+	}
+}
+
+func TestAReceiverHoldsItsPlaceUntilItHasCaughtUp(t *testing.T) {
+	n := newLarge(t, fsm.LevelNewSnapshots)
+	n.limits.Tick = 10 * millisecond
+	n.HoldLog(1, n.handed, HoldMs)
+	n.write(100)
+	for _, test := range []struct {
+		peer        raft.PeerStatus
+		silentTicks uint64
+		holds       bool
+	}{
+		{raft.PeerStatus{State: raft.StateSnapshot, Active: true}, 0, true},
+		{raft.PeerStatus{State: raft.StateProbe}, 6000, true},
+		{raft.PeerStatus{State: raft.StateReplicate, Active: true, Match: 5}, 0, true},
+		{raft.PeerStatus{State: raft.StateReplicate, Active: true, Match: n.handed}, 0, false},
+		{raft.PeerStatus{State: raft.StateSnapshot}, 61_000, false},
+	} {
+		test.peer.ID, n.snapshot.receiving["n2"] = "n2", 2
+		n.heard.set("n2", n.ticks)
+		n.ticks += test.silentTicks
+		n.forgetReceivers([]raft.PeerStatus{test.peer})
+		if _, holds := n.placeOf(&test.peer); holds != test.holds {
+			t.Errorf("%+v", test)
+		}
+	}
+}
+
+func TestWritesAreThrottledForAMemberThatGainsTooSlowly(t *testing.T) {
+	for name, test := range map[string]struct {
+		perSecond, seconds uint64 // the leader applies 100 entries a second
+		wantsPause         bool
+	}{
+		"it is hardly faster": {110, 10, true},
+		"it is slower":        {90, 10, true},
+		"it is much faster":   {200, 10, false},
+		"it stands still":     {0, 10, false},
+		"it has caught up":    {140, 300, false},
+		"it never will":       {90, 700, false},
+	} {
+		n := newAlone(t)
+		n.peers.set("n2", peerReport{unready: true})
+		n.beginCatchUp("n2")
+		applied := n.applied
+		for second := range test.seconds {
+			n.UpMicros, n.applied = n.UpMicros+1e6, 10_000+100*second
+			n.heardApplied("n2", 1+test.perSecond*second)
+		}
+		n.applied = applied
+		b := batchOf("SET k v")
+		n.Submit(b)
+		n.rest()
+		isPaused := !b.Answered()
+		n.UpMicros += throttlePauseMs * 1000
+		n.rest()
+		if isPaused != test.wantsPause || isPaused && !b.Answered() {
+			t.Errorf("%s: paused %v, reply %q", name, isPaused, b.Reply)
+		}
+	}
+}

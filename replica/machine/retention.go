@@ -1,0 +1,108 @@
+package machine
+
+import (
+	"cmp"
+	"slices"
+
+	"redoubt/raft"
+)
+
+// A snapshot makes the log before it unnecessary for this node. But a reader holds its place in that log, while the
+// account of the disk has room (dropKeptLog):
+//   - A member that gets a snapshot holds its index, until it has caught up. So one transfer is enough, however long it
+//     takes.
+//   - A backup holds what it has read last.
+//   - Any other member holds its place while the log is cheaper than a transfer.
+
+const (
+	// HoldMs is how long a reader may be silent.
+	HoldMs = 10 * 60 * 1000
+	// laggingKeepFactor × dueBytes of log stay for an active follower, however small the data are.
+	laggingKeepFactor = 2
+	// maxHolds bounds the memory for backups that come and go.
+	maxHolds = 16
+)
+
+// logHold is the place of a backup.
+type logHold struct {
+	reader, index uint64
+	untilMs       int64
+}
+
+// HoldLog keeps the entries after an index for some time. It replaces the earlier hold of the same reader.
+func (m *Machine) HoldLog(reader, index uint64, forMs int64) {
+	holds := slices.DeleteFunc(m.snapshot.holds, func(h logHold) bool { return h.reader == reader })
+	holds = append(holds, logHold{reader, index, m.upMs() + forMs})
+	slices.SortStableFunc(holds, func(a, b logHold) int { return cmp.Compare(b.untilMs, a.untilMs) })
+	m.snapshot.holds = holds[:min(len(holds), maxHolds)]
+}
+
+// compactLog deletes the log up to the newest snapshot, except what readers hold.
+func (m *Machine) compactLog() {
+	s := &m.snapshot
+	if s.meta.Index == 0 {
+		return
+	}
+	status, upTo := m.Core.Status(), s.meta.Index
+	hold := func(index uint64) {
+		if index+1 >= status.FirstIndex { // otherwise the reader needs a snapshot anyway
+			upTo = min(upTo, index)
+		}
+	}
+	if s.deltas.Count > 0 { // they are frequent, and the next leader may need to serve a member that is a little behind
+		hold(s.previousIndex)
+	}
+	for _, h := range s.holds {
+		if m.upMs() < h.untilMs {
+			hold(h.index)
+		}
+	}
+	m.forgetReceivers(status.Peers)
+	for _, p := range status.Peers {
+		if index, holds := m.placeOf(&p); holds {
+			hold(max(index, status.FirstIndex-1)) // a new leader does not know the place yet
+		}
+	}
+	if cut := m.Core.Compact(s.meta, upTo); cut > m.fx.Compact {
+		m.fx.Compact = cut
+	}
+}
+
+// placeOf returns the entry after which the log stays for a member.
+func (m *Machine) placeOf(p *raft.PeerStatus) (index uint64, holds bool) {
+	if received, isReceiver := m.snapshot.receiving[p.ID]; isReceiver {
+		return max(p.Match, received), true
+	}
+	maxBytes := int(m.memory.data.used/2) - m.limits.SnapshotBytes // a small state is sent at once
+	if p.Active {
+		maxBytes = max(maxBytes, laggingKeepFactor*m.dueBytes())
+	}
+	return p.Match, m.Core.LogBytes() < maxBytes && !m.isSilent(p.ID)
+}
+
+func (m *Machine) isSilent(id raft.NodeID) bool {
+	return (Micros(m.ticks-m.heard.get(id)) * m.limits.Tick).Milliseconds() > HoldMs
+}
+
+// forgetReceivers ends the holds of the members that have what was written during their transfer, or are gone.
+func (m *Machine) forgetReceivers(peers []raft.PeerStatus) {
+	s := &m.snapshot
+	for _, id := range sortedKeys(s.receiving) {
+		i := slices.IndexFunc(peers, func(p raft.PeerStatus) bool { return p.ID == id })
+		if i < 0 || m.isSilent(id) || peers[i].State == raft.StateReplicate && peers[i].Match >= s.meta.Index {
+			delete(s.receiving, id)
+		}
+	}
+}
+
+// dropKeptLog deletes what compactLog has kept, because the disk is short. It reports whether there was anything.
+// The readers need a snapshot then.
+func (m *Machine) dropKeptLog() bool {
+	snap := m.snapshot.meta
+	first := m.Core.Status().FirstIndex
+	if first > snap.Index || snap.Index == 0 {
+		return false
+	}
+	m.fx.Compact = max(m.fx.Compact, m.Core.Compact(snap, snap.Index))
+	return m.Core.Status().FirstIndex > first
+}

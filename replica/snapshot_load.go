@@ -1,0 +1,130 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"syscall"
+
+	"redoubt/fsm"
+	"redoubt/internal/progress"
+	"redoubt/raft"
+	"redoubt/replica/cold"
+	"redoubt/replica/machine"
+	"redoubt/replica/valuefile"
+	"redoubt/wal"
+)
+
+// Loader loads snapshots. The state replaces any other that has used the values.
+type Loader struct {
+	Dir    wal.Dir
+	Values *cold.Store
+	Store  fsm.Config
+	// Tasks shows the progress. Without it, the load uses no clock and no goroutine, as the simulator needs it.
+	Tasks *progress.Tracker
+}
+
+func (c *Config) loader() Loader { return Loader{c.DataDir, c.values, c.Store, c.tasks} }
+
+// Load returns the state at an index, and its files. It deletes older files. Otherwise a node that often restarts or
+// often receives snapshots would keep them all. If the node has discarded that state, the result lacks its keys.
+func (l Loader) Load(meta raft.SnapshotMeta) (*fsm.Store, wal.Chain, error) {
+	// This may not be the newest file, because the node may already have received the next one.
+	file, ok, err := l.Dir.Snapshot(meta.Index, meta.Term)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !ok {
+		return nil, nil, fmt.Errorf("replica: there is no snapshot of entry %d of term %d", meta.Index, meta.Term)
+	}
+	store, chain, err := l.read(file)
+	if err != nil {
+		return nil, nil, err
+	}
+	return store, chain, l.removeReplaced(file)
+}
+
+// removeReplaced deletes what the state of a loaded snapshot does not need.
+func (l Loader) removeReplaced(loaded wal.SnapshotFile) error {
+	if err := l.Dir.RemoveReplacedSnapshots(loaded, 1); err != nil {
+		return err
+	}
+	return cmp.Or(l.Values.Files.RemoveUnused(), l.Values.Files.RemoveAbandoned())
+}
+
+func (l Loader) read(file wal.SnapshotFile) (*fsm.Store, wal.Chain, error) {
+	chain, err := l.Dir.ChainOf(file)
+	if err != nil {
+		return nil, nil, err
+	}
+	var payloads []io.Reader
+	for _, f := range chain {
+		r, err := f.Open()
+		if err != nil {
+			return nil, nil, err
+		}
+		defer r.Close()
+		payloads = append(payloads, r)
+	}
+	if err := l.Values.Use(file); errors.Is(err, wal.ErrDiscarded) {
+		store, err := fsm.RestoreWithoutKeys(valuefile.StateWithoutValues(payloads[len(chain)-1]), l.Store)
+		return store, chain, err
+	} else if err != nil {
+		return nil, nil, err
+	}
+	store, err := l.restore(chain, payloads)
+	if errors.Is(err, fsm.ErrNoRoom) { // the keyspace does not know why
+		err = fmt.Errorf("%w: %w", err, cmp.Or[error](l.Values.Files.Flush(), syscall.ENOSPC))
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("replica: %s: %w", file.Path, err)
+	}
+	if store.Index() > file.Meta.Index {
+		return nil, nil, fmt.Errorf("replica: %s holds the state at index %d, its header says %d",
+			file.Path, store.Index(), file.Meta.Index)
+	}
+	return store, chain, nil
+}
+
+// readAheadBytes is what a load reads ahead of all files together.
+const readAheadBytes = 2 << 20
+
+func (l Loader) restore(chain wal.Chain, streams []io.Reader) (*fsm.Store, error) {
+	stateOf := func(payload io.Reader) io.Reader { return payload }
+	if chain[0].IsThin {
+		stateOf = l.Values.Files.StateOf
+	}
+	if l.Tasks == nil {
+		for i := range streams {
+			streams[i] = stateOf(streams[i])
+		}
+		return l.decode(chain, streams)
+	}
+	task := l.Tasks.Begin(progress.Report{Task: TaskLoad, TotalBytes: chain.Bytes()})
+	defer task.End()
+	done, running := make(chan struct{}), new(sync.WaitGroup)
+	defer running.Wait()
+	defer close(done)
+	for i, f := range chain {
+		pieceBytes := min(f.Size, 4<<10+readAheadBytes/readAheadBuffers*f.Size/chain.Bytes())
+		streams[i] = newReadAhead(stateOf(task.Reader(streams[i])), int(pieceBytes), done, running)
+	}
+	return l.decode(chain, streams)
+}
+
+func (l Loader) decode(chain wal.Chain, states []io.Reader) (*fsm.Store, error) {
+	if chain[0].IsThin {
+		return fsm.RestoreThin(states[0], l.Store, states[1:]...)
+	}
+	return fsm.Restore(states[0], l.Store)
+}
+
+// DeltasOf returns what the machine must know about the files of the newest snapshot, which may be none.
+func DeltasOf(chain wal.Chain) machine.Deltas {
+	if len(chain) < 2 {
+		return machine.Deltas{}
+	}
+	return machine.Deltas{Count: len(chain) - 1, Bytes: chain[1:].Bytes(), NewestBytes: chain.Last().Size}
+}

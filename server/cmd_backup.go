@@ -1,0 +1,211 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/replica"
+	"redoubt/replica/machine"
+	"redoubt/replica/valuefile"
+	"redoubt/resp"
+	"redoubt/wal"
+)
+
+// The command `redoubt backup` uses REDOUBT BACKUP to get a state and the log after it. Any node
+// answers. A backup may change the node at any time, because all nodes have the same log.
+
+// maxBackupReads limits how many clients may read the log at the same time.
+const maxBackupReads = 4
+
+func redoubtBackup(c *conn, args [][]byte, dst []byte) []byte {
+	if !c.readsAllKeys(args) {
+		return resp.AppendError(dst, resp.ErrNoPermChanges)
+	}
+	switch {
+	case isWord(args[2], "state") && len(args) == 3:
+		defer c.holdLogForState()()
+		return c.backupState(dst, args, machine.ReadsLinearizable)
+	case isWord(args[2], "files"):
+		defer c.holdLogForState()()
+		return c.backupFiles(dst, args)
+	case isWord(args[2], "state") && len(args) == 4 && isWord(args[3], "local"):
+		return c.backupState(dst, args, machine.ReadsLocal)
+	case isWord(args[2], "history") && len(args) == 3:
+		return resp.AppendBulkString(dst, c.server.node.History())
+	case isWord(args[2], "done") && len(args) == 3:
+		c.server.stats.LastBackupMs.Store(time.Now().UnixMilli())
+		c.holdLogForNextRun()
+		return resp.AppendOK(dst)
+	case isWord(args[2], "after") && len(args) == 4:
+		after, ok := resp.ParseInt(args[3])
+		if !ok || after < 0 {
+			return resp.AppendError(dst, resp.ErrNotInteger)
+		}
+		return c.backupLog(uint64(after), dst)
+	}
+	return resp.AppendError(dst, resp.ErrSyntax)
+}
+
+// backupState sends a line with the cluster's id, the number of databases, the index of the newest
+// entry in the state, the log's time in ms and the state's hash. Then comes a snapshot file, up to a
+// mark as in SYNC.
+func (c *conn) backupState(dst []byte, args [][]byte, reads machine.Consistency) []byte {
+	return c.sendFile(dst, args, c.stateSource(reads), withMark)
+}
+
+func (c *conn) stateSource(reads machine.Consistency) fileSource {
+	s := c.server
+	fromView := c.viewSource(reads,
+		func(b *machine.Batch, state *fsm.Store) string { return s.stateLine(replica.HeadOf(b.Index, state)) },
+		func(b *machine.Batch, state *fsm.Store, w io.Writer) error { return replica.WriteState(w, b, state) })
+	if reads == machine.ReadsLocal || !s.node.HasLargeState() { // a local state is wanted as it is in memory
+		return fromView
+	}
+	return s.snapshotSource(reads, fromView)
+}
+
+// backupFiles is for REDOUBT BACKUP FILES [id …]. The ids are those of the value files that the backup has. The reply
+// is that of backupState, after empty lines. But if the state has value files, these lines come first:
+//
+//	+FILES <history id> <bytes that follow the line of the mark>
+//	+FILE <id>    for each value file that the state needs
+//
+// Then the file is those of them that the backup lacks, and a thin snapshot.
+func (c *conn) backupFiles(dst []byte, args [][]byte) []byte {
+	s, isStored := c.server, map[valuefile.FileID]bool{}
+	for _, arg := range args[3:] {
+		id, ok := valuefile.ParseFileID(string(arg))
+		if !ok {
+			return resp.AppendError(dst, resp.ErrSyntax)
+		}
+		isStored[id] = true
+	}
+	return c.sendFile(dst, args, func(send func(string, func(io.Writer) error)) error {
+		if err := s.node.Confirm(machine.ReadsLinearizable); err != nil {
+			return err
+		}
+		files, err := c.awaitFiles()
+		if err != nil { // a full disk may refuse the snapshot
+			return c.stateSource(machine.ReadsLinearizable)(send)
+		}
+		defer files.Close()
+		bytes, write := files.Missing(isStored)
+		head := fmt.Appendf(nil, "+FILES %s %d\r\n", s.node.History(), bytes)
+		for _, id := range files.Values {
+			head = fmt.Appendf(head, "+FILE %s\r\n", id)
+		}
+		send(string(head)+s.stateLine(files.Head), write)
+		return nil
+	}, withMark)
+}
+
+// awaitFiles sends an empty line each second, because a large snapshot takes longer than the client waits for a reply.
+func (c *conn) awaitFiles() (files *replica.StateFiles, err error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	opened := make(chan struct{})
+	go func() {
+		defer close(opened)
+		files, err = c.server.node.OpenFiles(ctx)
+	}()
+	for ticks := time.Tick(time.Second); ; {
+		select {
+		case <-opened:
+			return files, err
+		case <-ticks:
+			if _, failure := io.WriteString(fileWriter{c}, "\n"); failure != nil {
+				cancel()
+			}
+		}
+	}
+}
+
+const (
+	// logHold is how long the log waits for the next request of a backup.
+	logHold = machine.HoldMs * time.Millisecond
+	// After a state, the backup goes on at once, but with another connection.
+	logHoldAfterState = time.Minute
+)
+
+// holdLogForState keeps the log that follows the next state, however long its transfer takes.
+func (c *conn) holdLogForState() (end func()) {
+	node := c.server.node
+	index := node.Recent().Applied
+	node.HoldLog(uint64(c.id), index, math.MaxInt64)
+	return func() { node.HoldLog(uint64(c.id), index, logHoldAfterState) }
+}
+
+// nextRun is the reader for all backups that are done. Each run has a new connection, so their own holds would pile up.
+const nextRun = 0
+
+func (c *conn) holdLogForNextRun() {
+	if c.backupIndex > 0 {
+		c.server.node.HoldLog(nextRun, c.backupIndex, logHold)
+		c.server.node.HoldLog(uint64(c.id), c.backupIndex, 0)
+	}
+}
+
+func (s *Server) stateLine(h replica.StateHead) string {
+	return fmt.Sprintf("+STATE %s %d %d %d %016x\r\n",
+		s.node.Recent().ClusterID, s.settings.load().Databases, h.Index, h.DateMs, h.Hash)
+}
+
+// snapshotPatience is less than the time for which a backup waits.
+const snapshotPatience = 20 * time.Second
+
+// snapshotSource sends a new snapshot from the disk. If none is written in time, it uses the other source.
+func (s *Server) snapshotSource(reads machine.Consistency, otherwise fileSource) fileSource {
+	return func(send func(string, func(io.Writer) error)) error {
+		if err := s.node.Confirm(reads); err != nil {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), snapshotPatience)
+		defer cancel()
+		err := s.node.ReadSnapshot(ctx, func(head replica.StateHead, file io.Reader) {
+			send(s.stateLine(head), func(w io.Writer) error {
+				_, err := io.Copy(w, file)
+				return err
+			})
+		})
+		if err != nil {
+			return otherwise(send)
+		}
+		return nil
+	}
+}
+
+// backupLog replies the cluster's id, the index up to which the log is committed, and the packed
+// entries after index after. The pack is empty if there are no such entries.
+func (c *conn) backupLog(after uint64, dst []byte) []byte {
+	defer c.server.backupReads.Add(-1)
+	if c.server.backupReads.Add(1) > maxBackupReads {
+		return resp.AppendError(dst, resp.ErrTooManySyncs)
+	}
+	newest, err := c.server.newestEntry()
+	if err != nil {
+		return resp.AppendError(dst, err.Error())
+	}
+	if after > newest {
+		return resp.AppendError(dst, resp.LogEndsBefore(after, newest))
+	}
+	c.server.node.HoldLog(uint64(c.id), after, logHold)
+	c.backupIndex = after
+	var pack []byte
+	if after < newest {
+		entries, err := c.server.node.Committed(after, newest)
+		switch {
+		case errors.Is(err, replica.ErrCut):
+			return resp.AppendError(dst, resp.LogCut(after))
+		case err != nil:
+			c.server.log.Error("log not read for a backup", "event", "disk", "err", err)
+			return resp.AppendError(dst, resp.ErrLogUnread)
+		}
+		pack = wal.PackEntries(nil, entries)
+	}
+	return resp.AppendAny(dst, c.proto, []any{c.server.node.Recent().ClusterID, newest, pack})
+}
