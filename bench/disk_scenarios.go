@@ -26,6 +26,7 @@ func diskScenarios() []diskScenario {
 		{"overwrites", (*trial).overwrites},
 		{"small-keys", (*trial).smallKeys},
 		{"restart", (*trial).restart},
+		{"heal", (*trial).heal},
 	}
 }
 
@@ -243,7 +244,7 @@ func (t *trial) restart() {
 	t.countElections(s)
 	s.Kill()
 	t.note("seconds until it is ready after SIGKILL", t.start(s), nil)
-	t.note("seconds for a clean stop", t.terminate(s), nil)
+	t.note("seconds for a clean stop", t.terminate(s), atMost(3))
 	t.note("seconds until it is ready after that", t.start(s), atMost(5))
 	t.run(s, o)
 }
