@@ -22,7 +22,7 @@ const blockEntries = 100
 const fileBlockBytes = 256 << 10
 
 // Stream writes a stream. entries must have s.Entries entries, ordered by ID. The fields of each
-// alternate between names and values.
+// alternate between names and values. Their bytes must not change before Stream returns.
 //
 // A payload has the form of Redis 7.2 if Consumer.ActiveMs needs that. A file loses these times.
 func (w *Writer) Stream(s *Stream, entries iter.Seq2[StreamID, [][]byte]) {
@@ -68,7 +68,7 @@ func (w *Writer) blocks(n uint64, entries iter.Seq2[StreamID, [][]byte]) (first 
 			first, isFirst = block.first, false
 		}
 		w.Text(appendID(nil, block.first))
-		w.Text(block.end())
+		block.writeTo(w)
 		if w.Err() != nil {
 			break
 		}
@@ -84,7 +84,7 @@ func blocksOf(entries iter.Seq2[StreamID, [][]byte], maxBytes int) iter.Seq[*str
 				block.begin(id, fields)
 			}
 			block.entry(id, fields)
-			if block.b[countOffset] < blockEntries && len(block.b) < maxBytes {
+			if block.b[countOffset] < blockEntries && block.size() < maxBytes {
 				continue
 			}
 			if !yield(&block) {
@@ -217,17 +217,32 @@ func (b *streamBlock) hasNames(fields [][]byte) bool {
 // listpackWriter builds a listpack; see reader.listpack.
 type listpackWriter struct {
 	Writer
-	items int
+	items     int
+	long      []longText
+	longBytes int
 }
 
-const listpackHeadBytes = 6
+// longText is not copied into a listpack. It belongs before the byte at an offset.
+type longText struct {
+	offset int
+	text   []byte
+}
+
+const listpackHeadBytes, longTextBytes = 6, 256
+
+func (l *listpackWriter) size() int { return len(l.b) + l.longBytes }
 
 func (l *listpackWriter) item(head, content []byte) {
 	if l.items == 0 {
 		l.append(make([]byte, listpackHeadBytes))
 	}
 	l.append(head)
-	l.append(content)
+	if len(content) < longTextBytes {
+		l.append(content)
+	} else {
+		l.long = append(l.long, longText{len(l.b), content})
+		l.longBytes += len(content)
+	}
 	length := len(head) + len(content)
 	backward := make([]byte, backwardBytes(length))
 	for i := len(backward) - 1; i >= 0; i-- {
@@ -258,9 +273,17 @@ func (l *listpackWriter) text(text []byte) {
 	}
 }
 
-func (l *listpackWriter) end() []byte {
+// writeTo ends the listpack, and writes it as a string.
+func (l *listpackWriter) writeTo(w *Writer) {
 	l.byte(packedEnd)
-	binary.LittleEndian.PutUint32(l.b, uint32(len(l.b)))
+	binary.LittleEndian.PutUint32(l.b, uint32(l.size()))
 	binary.LittleEndian.PutUint16(l.b[4:], uint16(min(l.items, math.MaxUint16)))
-	return l.b
+	w.number(uint64(l.size()))
+	from := 0
+	for _, long := range l.long {
+		w.append(l.b[from:long.offset])
+		w.append(long.text)
+		from = long.offset
+	}
+	w.append(l.b[from:])
 }

@@ -194,6 +194,9 @@ func someEntry(i int) entry {
 	if i%7 == 0 {
 		e.fields = append(e.fields, []byte("more"), nil)
 	}
+	if i%50 == 49 {
+		e.fields = append(e.fields, fmt.Appendf(nil, "%*d", longTextBytes, i), fmt.Appendf(nil, "%5000d", i))
+	}
 	return e
 }
 
