@@ -71,7 +71,7 @@ func (v *Files) Sweep(values EachValue, next uint64) error {
 	v.mu.Lock()
 	from := v.savedEnd
 	v.mu.Unlock()
-	s := survey{values: values, maxValues: passValues, isStopped: func() bool { return false }}
+	s := survey{values: values, isStopped: func() bool { return false }}
 	return (&cleaning{Files: v, survey: s}).run(from, next, 0)
 }
 

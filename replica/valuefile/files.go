@@ -67,6 +67,8 @@ type Files struct {
 	cleaning     sync.Mutex // held by Clean
 	cleanedIndex uint64     // of its newest snapshot
 
+	listing sync.Mutex // lets one sender at a time compute hashes; the others then know them
+
 	staging sync.Mutex // held while staged files change their snapshot or go; it comes before writing
 
 	discardedUpTo atomic.Uint64

@@ -84,6 +84,8 @@ func (o *Outgoing) Bytes() int64 { return o.Values.Bytes() + o.Snapshot.Size }
 
 func (o *Outgoing) listValues(isStopped func() bool) error {
 	v := o.lease.owner
+	v.listing.Lock()
+	defer v.listing.Unlock()
 	s := new(surveyOf(o.Snapshot, isStopped))
 	v.mu.Lock()
 	for _, f := range o.lease.values.files {

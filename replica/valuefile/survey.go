@@ -7,9 +7,8 @@ import (
 	"redoubt/wal"
 )
 
-// One pass over the snapshot finds passValues, or one for each passSnapshotBytes if that is more. This bounds its
-// memory.
-const passValues, passSnapshotBytes = 1 << 20, 256
+// One pass over a state finds passValues, or 1/passFraction of its values if that is more. This bounds its memory.
+const passValues, passFraction = 1 << 18, 4
 
 // EachValue visits the values of a state, until visit fails.
 type EachValue func(visit func(Extent) error) error
@@ -18,7 +17,7 @@ type EachValue func(visit func(Extent) error) error
 // returned true.
 type survey struct {
 	values    EachValue
-	maxValues int       // of one pass
+	counted   int       // values
 	uses      []fileUse // ascending; the files get no more values
 	isStopped func() bool
 }
@@ -26,7 +25,6 @@ type survey struct {
 func surveyOf(snapshot wal.SnapshotFile, isStopped func() bool) survey {
 	return survey{
 		values:    func(visit func(Extent) error) error { return eachOmitted(snapshot, visit) },
-		maxValues: max(passValues, int(snapshot.Size/passSnapshotBytes)),
 		isStopped: isStopped,
 	}
 }
@@ -44,6 +42,7 @@ func (s *survey) count() error {
 	return s.eachValue(s.uses, func(i int, e Extent) {
 		s.uses[i].liveBytes += int64(e.stored())
 		s.uses[i].values++
+		s.counted++
 	})
 }
 
@@ -53,8 +52,8 @@ func (s *survey) dropEmpty() {
 
 // nextPass removes as many of the first uses as one pass can serve. It returns them, and the values of the chosen ones.
 func (s *survey) nextPass() (uses []fileUse, extents [][]Extent, err error) {
-	n, values := 0, 0
-	for ; n < len(s.uses) && (values == 0 || values+s.uses[n].values <= s.maxValues); n++ {
+	n, values, maxValues := 0, 0, max(passValues, s.counted/passFraction)
+	for ; n < len(s.uses) && (values == 0 || values+s.uses[n].values <= maxValues); n++ {
 		if s.uses[n].isChosen {
 			values += s.uses[n].values
 		}
