@@ -90,6 +90,7 @@ func (n *Node) peerConfig() peer.Config {
 		TLS:           c.PeerTLS,
 		DataDir:       c.DataDir,
 		Values:        c.values.Files,
+		MemoryBytes:   c.Heap.Plan().HeapBytes - c.Heap.Plan().RuntimeBytes,
 		Tasks:         c.tasks,
 		Log:           n.log,
 		Elsewhere:     n.elsewhere(),

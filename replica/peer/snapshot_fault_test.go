@@ -97,6 +97,40 @@ func TestSnapshotsThatTheReceiverCannotStore(t *testing.T) {
 	}
 }
 
+type smallFS struct {
+	wal.FS
+	freeBytes int64
+}
+
+func (s smallFS) FreeBytes(string) (uint64, error) { return uint64(s.freeBytes), nil }
+
+func TestASnapshotThatExceedsTheMemoryNeedsRoomForItsValues(t *testing.T) {
+	f, _ := makeSnapshot(t, 1000)
+	for _, tt := range []struct {
+		memoryBytes, roomBytes int64
+		want                   error
+	}{
+		{f.Size, f.Size, nil},
+		{f.Size / 2, 2*f.Size - 1, errRejected},
+		{f.Size / 2, 2 * f.Size, nil},
+	} {
+		dir := newDir(t)
+		dir.FS = smallFS{dir.FS, wal.ReserveBytes + tt.roomBytes}
+		values, err := valuefile.Open(dir, valuefile.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		n1 := start(t, "n1", "", nil)
+		n2 := start(t, "n2", "", func(c *Config) { c.DataDir, c.Values, c.MemoryBytes = dir, values, tt.memoryBytes })
+		n1.dials(t, n2)
+		done := make(chan error, 1)
+		n1.SendSnapshot(snapshotMessage("n2", f), &valuefile.Outgoing{Snapshot: f}, func(err error) { done <- err })
+		if err := receive(t, done); !errors.Is(err, tt.want) {
+			t.Errorf("%+v: %v", tt, err)
+		}
+	}
+}
+
 // copySnapshot stores f into dir.
 func copySnapshot(t *testing.T, dir wal.Dir, f wal.SnapshotFile) {
 	t.Helper()
