@@ -2,6 +2,7 @@ package valuefile
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"os"
@@ -145,6 +146,33 @@ func (c *crashing) Rename(old, new string) error {
 }
 func (c *crashing) Remove(path string) error {
 	return c.step(func() error { return c.FS.Remove(path) })
+}
+
+// orderedNames refuses a new name while another directory has one that is not durable.
+type orderedNames struct {
+	unsynced
+	changedDir string
+}
+
+func (o *orderedNames) Rename(old, new string) error {
+	if o.changedDir != "" && o.changedDir != filepath.Dir(new) {
+		return fmt.Errorf("%s may be durable before the names in %s", new, o.changedDir)
+	}
+	o.changedDir = filepath.Dir(new)
+	return o.FS.Rename(old, new)
+}
+
+func (o *orderedNames) SyncDir(path string) error {
+	if path == o.changedDir {
+		o.changedDir = ""
+	}
+	return nil
+}
+
+func TestReceivedNamesAreDurableBeforeTheirSnapshot(t *testing.T) {
+	from, to := twoScenes(t, &orderedNames{unsynced: unsynced{wal.OS()}})
+	_, _, err := from.transfer(to, math.MaxInt64)
+	to.check(err)
 }
 
 func TestTheReplacementOfFilesMayEndAtAnyStep(t *testing.T) {
