@@ -149,20 +149,21 @@ func (r *Replay) Forward(ctx context.Context, index uint64) error {
 			return mixed("this file", "the entries before it")
 		}
 		r.named = pointBehind(r.named, entries)
-		if err := r.applier.Replay(entries...); err != nil {
+		if err := r.applier.ReplayEach(entries, r.cleanValues); err != nil {
 			return err
 		}
 		if err := r.Contradiction(); err != nil && !r.backup.IgnoreHashes {
 			return err
 		}
-		return r.cleanValues()
+		return nil
 	})
 }
 
-// cleanValues keeps the scratch files from growing with the log.
+// cleanValues keeps the scratch files from growing with the log. It fails if they have no room, because the values
+// would fill the memory then.
 func (r *Replay) cleanValues() error {
 	store := r.Store()
-	if !r.values.NeedsCleaning(max(store.ColdBytes(), r.cleanedBytes) * 3 / 4) {
+	if !r.values.IsFull() && !r.values.NeedsCleaning(max(store.ColdBytes(), r.cleanedBytes)*3/4) {
 		return nil
 	}
 	store.EndView(store.View()) // the store forgets the addresses of its dry runs

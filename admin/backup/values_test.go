@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/fsm/keyspace"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/replica/cold"
@@ -145,5 +146,45 @@ func TestDamageOfAThinBackupIsNamed(t *testing.T) {
 			}
 		}
 		place.files[name] = intact
+	}
+}
+
+// peakValues records the largest size of its files.
+type peakValues struct {
+	keyspace.Values
+	files     *valuefile.Files
+	mostBytes int64
+}
+
+func (p *peakValues) Append(b []byte) (keyspace.Address, bool) {
+	p.mostBytes = max(p.mostBytes, p.files.Stats().FileBytes)
+	return p.Values.Append(b)
+}
+
+func TestAReplayCleansItsValuesWithinAFileOfTheLog(t *testing.T) {
+	c, place := newCluster(1), newPlace()
+	run := newRun(c, place)
+	c.writes(10)
+	backUp(t, run)
+	c.writes(5000)
+	backUp(t, run)
+	options := valuefile.Options{MinFileBytes: 500, ScratchName: "scratch"}
+	scratch, err := cold.Open(wal.Dir{Path: t.TempDir(), FS: wal.OS()}, cold.Options{Files: options})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := reopened(t, place)
+	replay := &Replay{backup: b, state: b.States[0], values: scratch.Files}
+	defer replay.Close()
+	values := &peakValues{Values: scratch.Values(), files: scratch.Files}
+	config := fsm.Config{ClusterID: "c1", Values: values, Budget: fsm.Budget{PoolBytes: 1, SpillsAll: true}}
+	if err := replay.load(t.Context(), config); err != nil {
+		t.Fatal(err)
+	}
+	if err := replay.Forward(t.Context(), c.newest()); err != nil || replay.Store().Hash() != c.applier.Store().Hash() {
+		t.Fatalf("the replay ends with another state: %v", err)
+	}
+	if written := scratch.Stats().WrittenBytes; values.mostBytes >= written/4 {
+		t.Errorf("the files took %d of the %d bytes that were written", values.mostBytes, written)
 	}
 }

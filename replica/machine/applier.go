@@ -256,7 +256,12 @@ func (a *Applier) catch(err *error) {
 }
 
 // Replay applies entries for which no client waits. It calls no hook but Failed and History.
-func (a *Applier) Replay(entries ...raft.Entry) (err error) {
+func (a *Applier) Replay(entries ...raft.Entry) error {
+	return a.ReplayEach(entries, func() error { return nil })
+}
+
+// ReplayEach is Replay with a call after each entry.
+func (a *Applier) ReplayEach(entries []raft.Entry, after func() error) (err error) {
 	defer a.catch(&err)
 	a.next = nil
 	for _, e := range entries {
@@ -266,6 +271,9 @@ func (a *Applier) Replay(entries ...raft.Entry) (err error) {
 	for _, e := range entries {
 		a.next = a.next[1:]
 		if err := a.entry(e, nil); err != nil {
+			return err
+		}
+		if err := after(); err != nil {
 			return err
 		}
 	}
