@@ -29,6 +29,11 @@ func WriteTable(w io.Writer, s *Snapshot) error {
 				m.Name(), humanize.Bytes(m.MemoryColdBytes), humanize.Bytes(m.MemoryUsedBytes)))
 		}
 	}
+	for _, m := range s.Answering() {
+		for _, task := range m.Tasks {
+			notes = append(notes, fmt.Sprintf("%s: %v", m.Name(), task))
+		}
+	}
 	_, summary := s.Verdict()
 	if f := s.Leading(); f != nil {
 		if f.MemoryMaxBytes > 0 && f.MemoryUsedBytes > f.MemoryMaxBytes/2 {

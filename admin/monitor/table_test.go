@@ -7,6 +7,7 @@ import (
 
 	"redoubt/admin/monitor"
 	"redoubt/admin/monitor/monitortest"
+	"redoubt/internal/progress"
 )
 
 func TestTable(t *testing.T) {
@@ -57,6 +58,15 @@ func TestTableShowsImportMode(t *testing.T) {
 	s.Leading().ImportMode = true
 	var b strings.Builder
 	if err := monitor.WriteTable(&b, &s); err != nil || !strings.Contains(b.String(), "\nimport-mode is on") {
+		t.Errorf("%v, and the table is\n%s", err, &b)
+	}
+}
+
+func TestTableShowsTasks(t *testing.T) {
+	s := monitortest.Three().Snapshot()
+	s.Leading().Tasks = []progress.Report{{Task: "backup", DoneBytes: 14 << 30, TotalBytes: 15 << 30}}
+	var b strings.Builder
+	if err := monitor.WriteTable(&b, &s); err != nil || !strings.Contains(b.String(), "n1: backup: 14G of 15G") {
 		t.Errorf("%v, and the table is\n%s", err, &b)
 	}
 }
