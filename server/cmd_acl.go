@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -161,11 +162,12 @@ func (l *aclEvents) add(e aclEvent, maxLen int) {
 
 // note records an event of this connection.
 func (c *conn) note(reason, object, user string, queued bool) {
-	e := aclEvent{reason: reason, context: "toplevel", object: object, user: user, now: time.Now()}
+	e := aclEvent{reason: reason, context: "toplevel", now: time.Now()}
 	if queued {
 		e.context = "multi"
 	}
-	e.object, e.user = e.object[:min(len(e.object), maxACLObject)], e.user[:min(len(e.user), maxACLObject)]
+	e.object = strings.Clone(object[:min(len(object), maxACLObject)]) // a part of a string would keep all of it
+	e.user = strings.Clone(user[:min(len(user), maxACLObject)])
 	client := c.describe()
 	client.Command = c.lastCommand // others see it only after the pipeline
 	e.client = client.Line()

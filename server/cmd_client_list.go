@@ -144,6 +144,8 @@ func linesInOrder(text []byte, ids []int64) (sorted []byte) {
 	return sorted
 }
 
+func shownName[T string | []byte](name T) T { return name[:min(len(name), maxShownNameBytes)] }
+
 func clientInfo(c *conn, args [][]byte, dst []byte) []byte {
 	c.publish(args)
 	return resp.AppendVerbatim(dst, "txt", c.describe().Line()+"\n", c.proto)
@@ -313,8 +315,8 @@ const (
 	maxPageBytes = 256 << 10
 	// maxListBytes limits the lines of one other node. That is about 200,000 clients.
 	maxListBytes = 64 << 20
-	// maxSentNameBytes limits each name in a line for another node, so that a line fits in a message.
-	maxSentNameBytes = 4 << 10
+	// maxShownNameBytes limits each name of a client in lists and logs. So a line also fits in a message.
+	maxShownNameBytes = 4 << 10
 	// maxOpenQueries limits the queries that wait for one member. Their answers share a queue with the log.
 	maxOpenQueries = 8
 	// pageTimeouts: a query waits this many times ReportTimeout for each page, but only once if the member
@@ -363,9 +365,7 @@ func (s *Server) runQuery(q *clientQuery, caller *conn) (r clientResult) {
 		case caller != nil:
 			r.Lines = append(append(r.Lines, d.Line()...), '\n')
 		default:
-			for _, name := range []*string{&d.Name, &d.LibName, &d.LibVersion, &d.User} {
-				*name = (*name)[:min(len(*name), maxSentNameBytes)]
-			}
+			d.User = shownName(d.User)
 			r.Lines = append(append(r.Lines, d.Line()...), '\n')
 			if len(r.Lines) >= maxPageBytes {
 				r.Next = c.id

@@ -344,14 +344,14 @@ func TestLongListComesInPages(t *testing.T) {
 	t.Parallel()
 	nodes := startConnected(t, waitsForReports)
 	var names []string
-	for i := range 3 * maxPageBytes / maxSentNameBytes {
-		name := fmt.Sprint(i, strings.Repeat("x", 2*maxSentNameBytes))
+	for i := range 3 * maxPageBytes / maxShownNameBytes {
+		name := fmt.Sprint(i, strings.Repeat("x", 2*maxShownNameBytes))
 		named(t, nodes[1], name)
-		names = append(names, name[:maxSentNameBytes])
+		names = append(names, name[:maxShownNameBytes])
 	}
 	w := dial(t, "tcp", nodes[0].addr)
 	w.wantNames(t, "CLIENT LIST", strings.Join(names, " "))
-	if page := nodes[1].runQuery(&clientQuery{Action: actionList}, nil); len(page.Lines) > maxPageBytes+2*maxSentNameBytes {
+	if page := nodes[1].runQuery(&clientQuery{Action: actionList}, nil); len(page.Lines) > maxPageBytes+2*maxShownNameBytes {
 		t.Errorf("a page has %d bytes", len(page.Lines))
 	}
 	if v := do(t, connect(t, nodes[0].addr), "CLIENT KILL ADDR "+strings.Repeat("x", maxPageBytes)); v.Str != resp.ErrClientFilterTooLong {

@@ -238,9 +238,9 @@ func (c *conn) publish(last [][]byte) {
 	for _, arg := range last {
 		v.ArgBytes += len(arg)
 	}
-	setIfChanged(&v.Name, c.name)
-	setIfChanged(&v.LibName, c.libName)
-	setIfChanged(&v.LibVersion, c.libVersion)
+	setIfChanged(&v.Name, shownName(c.name))
+	setIfChanged(&v.LibName, shownName(c.libName))
+	setIfChanged(&v.LibVersion, shownName(c.libVersion))
 }
 
 // publishPhase updates only the phase of what is shown.

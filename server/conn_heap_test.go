@@ -255,3 +255,27 @@ func TestCountOfClientMemoryAgreesWithTheHeap(t *testing.T) {
 	}
 	await.Until(t, "nothing is counted", func() bool { return c.Stats().ClientMemoryBytes == 0 })
 }
+
+// It is not parallel, because it measures the heap.
+func TestReportsKeepOnlyTheBeginningOfLongTexts(t *testing.T) {
+	const rounds, textBytes = 24, 1 << 20
+	in := start(t, nil)
+	admin := dial(t, "tcp", in.addr)
+	admin.want(t, "CONFIG SET slowlog-log-slower-than 0", "+OK\r\n")
+	admin.want(t, "ACL SETUSER ann on >x +get +publish +client", "+OK\r\n")
+	client := connect(t, in.addr)
+	do(t, client, "AUTH ann x")
+	for _, format := range []string{"AUTH %s x", "GET %s", "PUBLISH %s x", "CLIENT SETNAME %s", "CLIENT SETINFO LIB-NAME %s"} {
+		before := liveHeapBytes()
+		for i := range rounds {
+			do(t, client, fmt.Sprintf(format, fmt.Sprint(i, strings.Repeat("x", textBytes))))
+			do(t, client, fmt.Sprint("GET denied", i))
+		}
+		if kept := liveHeapBytes() - before; kept > rounds*textBytes/2 {
+			t.Errorf("%s: the node keeps %d MB", format, kept>>20)
+		}
+	}
+	if list := admin.do(t, "CLIENT LIST"); len(list) > 3*maxShownNameBytes {
+		t.Errorf("the list has %d bytes", len(list))
+	}
+}

@@ -256,7 +256,8 @@ func (c *conn) bufferBytes() int {
 // memoryBytes returns the memory of what the client has set.
 func (s *session) memoryBytes() int {
 	n := s.subs.MemoryBytes() + s.watch.memoryBytes()
-	n += 2 * (len(s.name) + len(s.libName) + len(s.libVersion)) // CLIENT LIST has a copy
+	nameBytes := len(s.name) + len(s.libName) + len(s.libVersion)
+	n += nameBytes + min(nameBytes, 3*maxShownNameBytes) // CLIENT LIST has a copy
 	if s.multi != nil {
 		n += s.multi.memoryBytes()
 	}

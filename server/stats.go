@@ -184,7 +184,7 @@ func (c *conn) took(spec *command.Spec, args [][]byte, took time.Duration) {
 	c.server.NoteLatency(event, took)
 	if v.SlowerThanMicros >= 0 && took.Microseconds() >= int64(v.SlowerThanMicros) &&
 		spec.Flags&command.FlagSkipSlowlog == 0 {
-		c.server.slowlog.Add(redacted(spec, args), took, c.addr(), string(c.name), v.SlowlogMaxLen)
+		c.server.slowlog.Add(redacted(spec, args), took, c.addr(), string(shownName(c.name)), v.SlowlogMaxLen)
 	}
 }
 
