@@ -279,3 +279,22 @@ func TestReportsKeepOnlyTheBeginningOfLongTexts(t *testing.T) {
 		t.Errorf("the list has %d bytes", len(list))
 	}
 }
+
+func TestAListOfChannelsAboveTheLimitIsNeverBuilt(t *testing.T) {
+	const channels, nameBytes = 16, 1 << 20
+	in := start(t, nil)
+	for i := range channels {
+		do(t, connect(t, in.addr), fmt.Sprint("SUBSCRIBE ", i, strings.Repeat("x", nameBytes)))
+	}
+	admin := connect(t, in.addr)
+	if _, err := admin.Call("CONFIG", "SET", "client-output-buffer-limit", "normal 2mb 0 0"); err != nil {
+		t.Fatal(err)
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := admin.Call("PUBSUB", "CHANNELS")
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; err == nil || allocated >= channels*nameBytes {
+		t.Errorf("%v, after %d MB", err, allocated>>20)
+	}
+}

@@ -33,7 +33,7 @@ type pipeline struct {
 	retry   retryUnit        // conn_retry.go
 
 	keepsUntil   time.Time // when the connection gives its large buffers back; zero = it has none
-	awaitedBytes int       // the memory of the entries that it waits for
+	awaitedBytes int       // the memory of the entries that it waits for, or of the reply that it will build
 
 	isWriter bool // Server.writers counts the connection
 	// hasHole: a part of a batch was dropped. No later command may run, and no later reply may take its place.

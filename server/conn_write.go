@@ -41,6 +41,18 @@ func (c *conn) maxOutputBytes() int {
 	return limit
 }
 
+// growReply applies the limits to a reply before it takes memory. The connection may be dead afterwards.
+func (c *conn) growReply(dst []byte, bytes int) []byte {
+	c.awaitedBytes += bytes
+	c.checkOutput(bytes)
+	c.awaitedBytes -= bytes
+	if c.isDead() {
+		return dst
+	}
+	c.makeRoom(bytes)
+	return bigbytes.Grow(dst, bytes)
+}
+
 // checkOutput closes the connection if its replies, together with more bytes, exceed its limit or
 // the limit for all clients. As in Redis, the client then gets none of them.
 func (c *conn) checkOutput(more int) {
