@@ -265,6 +265,7 @@ func TestOnlyALongReadWithoutRoomGetsAView(t *testing.T) {
 }
 
 func TestAViewThatHasLetGoKeepsNoDroppedKeys(t *testing.T) {
+	needsValuesInPages(t)
 	s := newest(Config{})
 	executeWords(s, []string{"EVAL", "for i = 1, 10000 do redis.call('set', i, ('v'):rep(900)) end", "0"})
 	view, before := s.View(), liveBytes()

@@ -16,7 +16,6 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/syntax"
-	"redoubt/internal/heap"
 )
 
 // coldShape is a state with about 2 MB of values. Its keys are k1, k2 and so on.
@@ -217,8 +216,9 @@ func (v *watchedValues) growthAfterFullDisk(s *Store, c *Command) (grownBytes, b
 
 func liveBytes() int64 {
 	runtime.GC()
-	bytes, _ := heap.Live()
-	return bytes
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc) // heap.Live is sometimes higher, although nothing is allocated
 }
 
 // watchedValues measure the heap while values come in. Like files, they return new memory.
