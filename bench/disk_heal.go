@@ -111,14 +111,28 @@ func (t *trial) backUp(s *server, o Options) {
 	t.note("seconds for a full state after 1 % of changes", store("1ms"), nil)
 	t.note("its bytes ÷ those of the first", (bytesIn(place, ".log")-before)/firstBytes, atMost(0.15))
 	t.note("gaps in the backup", float64(gaps), atMost(0))
+	hash := t.stableHash(s, func() { store("1d") })
 	out, seconds := t.command(t.Redoubt, "restore", "--from", place,
 		"--data-dir", restored, "--id", "r", "--announce", s.Addr)
 	t.note("seconds for the restore", seconds, nil)
-	if status, err := s.Status(); t.check(err) && !strings.Contains(out, status.StateHash) {
-		t.check(fmt.Errorf("the node has the state hash %s, but: %s", status.StateHash, out))
+	if !strings.Contains(out, hash) {
+		t.check(fmt.Errorf("the node has the state hash %s, but: %s", hash, out))
 	}
 	_, seconds = t.command(t.Redoubt, "export", "--addr", s.Addr, "--to", filepath.Join(place, "dump.rdb"))
 	t.note("seconds for an export", seconds, nil)
+}
+
+// stableHash repeats work until the state has had one hash all the time. Even an idle node appends some entries.
+func (t *trial) stableHash(s *server, work func()) (hash string) {
+	for t.err == nil {
+		status, err := s.Status()
+		if !t.check(err) || status.StateHash == hash {
+			break
+		}
+		hash = status.StateHash
+		work()
+	}
+	return hash
 }
 
 func (t *trial) addMember(s *server) *server {
