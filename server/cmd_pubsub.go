@@ -129,7 +129,8 @@ func pubsubChannels(k pubsub.Kind) handler {
 		for _, name := range names {
 			bytes += headBytes + len(name)
 		}
-		if dst = c.growReply(dst, bytes); c.isDead() {
+		dst = c.growReply(dst, bytes)
+		if c.isDead() {
 			return dst
 		}
 		return resp.AppendAny(dst, c.proto, names)
