@@ -7,8 +7,6 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"testing"
-
-	"redoubt/internal/heap"
 )
 
 var histories = flag.Uint64("histories", 100, "number of seeds for TestAnyHistoryLeavesOnlyThePinnedBytes")
@@ -230,6 +228,7 @@ func TestAValueWithColdPartsGetsAStubUnderAShortKey(t *testing.T) {
 func liveBytes() int64 {
 	runtime.GC()
 	runtime.GC() // a sync.Pool keeps its content for one collection
-	n, _ := heap.Live()
-	return n
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc) // heap.Live is not exact
 }

@@ -4,11 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"testing"
-
-	"redoubt/internal/heap"
 )
 
 // changer makes random changes of all kinds.
@@ -184,15 +181,10 @@ func TestTheJournalTakesTheMemoryThatItCounts(t *testing.T) {
 	s := New(1, Secret{1, 2})
 	write := stringKeys(10_000, 900)
 	write(s)
-	liveBytes := func() int {
-		runtime.GC()
-		bytes, _ := heap.Live()
-		return int(bytes)
-	}
 	before := liveBytes()
 	savepointOf(s)
 	write(s)
-	if taken := liveBytes() - before; int64(taken) > s.journal.size*3/2 {
+	if taken := liveBytes() - before; taken > s.journal.size*3/2 {
 		t.Errorf("the journal takes %d bytes, and counts %d", taken, s.journal.size)
 	}
 }
