@@ -86,11 +86,14 @@ func (f files) with(name, content string) files {
 	return all
 }
 
+// writeTo gives all files the same time, because an import ignores a file that is older than the chosen one.
 func (f files) writeTo(t *testing.T, path string) {
 	t.Helper()
+	now := time.Now()
 	for name, content := range f {
 		check(t, os.MkdirAll(filepath.Dir(filepath.Join(path, name)), 0o700))
 		check(t, os.WriteFile(filepath.Join(path, name), []byte(content), 0o600))
+		check(t, os.Chtimes(filepath.Join(path, name), now, now))
 	}
 }
 
