@@ -44,7 +44,7 @@ func aclCat(c *conn, args [][]byte, dst []byte) []byte {
 			return resp.AppendError(dst, resp.UnknownCategory(args[2]))
 		}
 	}
-	return resp.AppendAny(dst, c.proto, names)
+	return c.appendReport(dst, names)
 }
 
 func aclGenPass(_ *conn, args [][]byte, dst []byte) []byte {

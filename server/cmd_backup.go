@@ -207,5 +207,5 @@ func (c *conn) backupLog(after uint64, dst []byte) []byte {
 		}
 		pack = wal.PackEntries(nil, entries)
 	}
-	return resp.AppendAny(dst, c.proto, []any{c.server.node.Recent().ClusterID, newest, pack})
+	return c.appendReport(dst, []any{c.server.node.Recent().ClusterID, newest, pack})
 }

@@ -81,7 +81,7 @@ func clientList(c *conn, args [][]byte, dst []byte) []byte {
 	if errText != "" {
 		return resp.AppendError(dst, errText)
 	}
-	var text []byte
+	var pages [][]byte
 	for _, r := range results {
 		switch {
 		case r.err == errListTooLong:
@@ -90,12 +90,12 @@ func clientList(c *conn, args [][]byte, dst []byte) []byte {
 			// The list is needed also while a node is down.
 			return resp.AppendError(dst, resp.ClientsUnknown(r.silence()))
 		}
-		text = append(text, r.Lines...)
+		pages = append(pages, r.pages...)
 	}
 	if len(ids) > 1 {
-		text = linesInOrder(text, ids)
+		pages = linesInOrder(pages, ids)
 	}
-	return resp.AppendVerbatim(dst, "txt", string(text), c.proto)
+	return c.appendReport(dst, resp.TextParts(pages))
 }
 
 // silence says which member has not answered, and why.
@@ -130,15 +130,17 @@ func parseListFilter(args [][]byte) (sel selection, ids []int64, errText string)
 }
 
 // linesInOrder sorts the lines of CLIENT LIST by the first place of their client in ids.
-func linesInOrder(text []byte, ids []int64) (sorted []byte) {
+func linesInOrder(pages [][]byte, ids []int64) (sorted [][]byte) {
 	lines := map[int64][]byte{}
-	for line := range bytes.Lines(text) {
-		field, _, _ := bytes.Cut(line, []byte(" "))
-		id, _ := resp.ParseInt(bytes.TrimPrefix(field, []byte("id=")))
-		lines[id] = line
+	for _, page := range pages {
+		for line := range bytes.Lines(page) {
+			field, _, _ := bytes.Cut(line, []byte(" "))
+			id, _ := resp.ParseInt(bytes.TrimPrefix(field, []byte("id=")))
+			lines[id] = line
+		}
 	}
 	for _, id := range ids {
-		sorted = append(sorted, lines[id]...)
+		sorted = append(sorted, lines[id])
 		delete(lines, id)
 	}
 	return sorted
@@ -220,7 +222,7 @@ func (c *conn) killClients(sel selection) (count int64, errText string) {
 	results, errText := c.queryClients(actionList, &sel)
 	var nodes []string
 	for _, r := range results {
-		if len(r.Lines) > 0 {
+		if len(r.pages) > 0 {
 			nodes = append(nodes, string(r.id))
 		}
 	}
@@ -313,7 +315,7 @@ func clientUnblock(c *conn, args [][]byte, dst []byte) []byte {
 const (
 	// maxPageBytes is the size at which an answer gets no more lines. It also limits an RPC.
 	maxPageBytes = 256 << 10
-	// maxListBytes limits the lines of one other node. That is about 200,000 clients.
+	// maxListBytes limits the lines of one node. That is about 200,000 clients.
 	maxListBytes = 64 << 20
 	// maxShownNameBytes limits each name of a client in lists and logs. So a line also fits in a message.
 	maxShownNameBytes = 4 << 10
@@ -362,8 +364,6 @@ func (s *Server) runQuery(q *clientQuery, caller *conn) (r clientResult) {
 			if c.applyAction(q.Action, caller) {
 				r.Count++
 			}
-		case caller != nil:
-			r.Lines = append(append(r.Lines, d.Line()...), '\n')
 		default:
 			d.User = shownName(d.User)
 			r.Lines = append(append(r.Lines, d.Line()...), '\n')
@@ -407,9 +407,11 @@ func (s *Server) serveQuery(body []byte) (answer []byte, ok bool) {
 
 // memberResult is the result of a query at a member, or the reason why it is unknown.
 type memberResult struct {
-	id raft.NodeID
-	clientResult
-	err error
+	id           raft.NodeID
+	clientResult          // of the last page
+	pages        [][]byte // all Lines that are not empty
+	held         *Buffers // counts them, because many commands may wait for a slow member
+	err          error
 }
 
 // query runs a query at the given members, at the same time. The results are in the order of the members.
@@ -417,10 +419,15 @@ type memberResult struct {
 func (c *conn) query(q clientQuery, members []raft.NodeID) []memberResult {
 	s := c.server
 	results := make([]memberResult, len(members))
+	for i, id := range members {
+		results[i] = memberResult{id: id, held: c.newBuffers()}
+		defer results[i].held.Hold(0)
+	}
 	own := slices.Index(members, s.node.Recent().ID)
 	if own >= 0 {
-		results[own] = (memberResult{members[own], s.runQuery(&q, c), nil})
-		if results[own].Complete || len(members) == 1 {
+		r := &results[own]
+		r.err = r.collect(q, func(q *clientQuery) (clientResult, error) { return s.runQuery(q, c), nil })
+		if r.Complete || len(members) == 1 {
 			return results[own : own+1]
 		}
 	}
@@ -428,11 +435,10 @@ func (c *conn) query(q clientQuery, members []raft.NodeID) []memberResult {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		var wg sync.WaitGroup
-		for i, id := range members {
-			if i != own {
+		for i := range results {
+			if r := &results[i]; i != own {
 				wg.Go(func() {
-					r, err := s.queryMember(ctx, id, q)
-					results[i] = (memberResult{id, r, err})
+					r.err = s.queryMember(ctx, q, r)
 					if r.Complete {
 						cancel()
 					}
@@ -452,8 +458,30 @@ var (
 	errTimedOut    = errors.New("timed out")
 )
 
-// queryMember runs a query at another member, and joins the pages of the answer.
-func (s *Server) queryMember(ctx context.Context, id raft.NodeID, q clientQuery) (clientResult, error) {
+// collect gets all pages of an answer. After an error, r has none.
+func (r *memberResult) collect(q clientQuery, nextPage func(*clientQuery) (clientResult, error)) error {
+	var pages [][]byte
+	for bytes := 0; bytes <= maxListBytes && !r.held.IsClosed(); {
+		page, err := nextPage(&q)
+		if err != nil {
+			return err
+		}
+		if len(page.Lines) > 0 {
+			pages, bytes = append(pages, page.Lines), bytes+len(page.Lines)
+			r.held.Hold(bytes)
+		}
+		if page.Next == 0 && !r.held.IsClosed() {
+			r.clientResult, r.pages = page, pages
+			return nil
+		}
+		q.After = page.Next
+	}
+	return errListTooLong
+}
+
+// queryMember runs a query at another member.
+func (s *Server) queryMember(ctx context.Context, q clientQuery, r *memberResult) error {
+	id := r.id
 	timeout := s.settings.load().ReportTimeout
 	ctx, cancel := context.WithTimeout(ctx, queryTimeouts*timeout)
 	defer cancel()
@@ -466,23 +494,11 @@ func (s *Server) queryMember(ctx context.Context, id raft.NodeID, q clientQuery)
 	case open <- struct{}{}:
 		defer func() { <-open }()
 	case <-time.After(timeout):
-		return clientResult{}, errors.New("too many commands wait for it")
+		return errors.New("too many commands wait for it")
 	case <-ctx.Done():
-		return clientResult{}, ctx.Err()
+		return ctx.Err()
 	}
-	for lines := []byte(nil); len(lines) <= maxListBytes; {
-		page, err := s.callForPage(ctx, id, &q, timeout)
-		if err != nil {
-			return clientResult{}, err
-		}
-		lines = append(lines, page.Lines...)
-		if page.Next == 0 {
-			page.Lines = lines
-			return page, nil
-		}
-		q.After = page.Next
-	}
-	return clientResult{}, errListTooLong
+	return r.collect(q, func(q *clientQuery) (clientResult, error) { return s.callForPage(ctx, id, q, timeout) })
 }
 
 // callForPage makes one call. Without a connection it waits until there is one again, or until the cluster

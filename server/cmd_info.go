@@ -33,7 +33,7 @@ func infoHandlers() []row {
 
 // replying makes a handler of a function that returns its reply as a value for resp.AppendAny.
 func replying(reply func(c *conn, args [][]byte) any) handler {
-	return func(c *conn, args [][]byte, dst []byte) []byte { return resp.AppendAny(dst, c.proto, reply(c, args)) }
+	return func(c *conn, args [][]byte, dst []byte) []byte { return c.appendReport(dst, reply(c, args)) }
 }
 
 // ofFigures makes a handler of a command without arguments.

@@ -124,16 +124,7 @@ func pubsubChannels(k pubsub.Kind) handler {
 		if len(args) == 3 {
 			names = slices.DeleteFunc(names, func(name string) bool { return !glob.Match(args[2], []byte(name)) })
 		}
-		const headBytes = 16
-		bytes := headBytes
-		for _, name := range names {
-			bytes += headBytes + len(name)
-		}
-		dst = c.growReply(dst, bytes)
-		if c.isDead() {
-			return dst
-		}
-		return resp.AppendAny(dst, c.proto, names)
+		return c.appendReport(dst, names)
 	}
 }
 

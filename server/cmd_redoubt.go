@@ -168,7 +168,7 @@ func (c *conn) appendMembers(dst []byte) []byte {
 			"leader", stats.Flag(m.ID == st.Leader), "up", stats.Flag(m.Up),
 		})
 	}
-	return resp.AppendAny(dst, c.proto, list)
+	return c.appendReport(dst, list)
 }
 
 // newestEntry returns the index of the newest entry that this node has applied. This includes all

@@ -61,7 +61,7 @@ func sentinelMasterAddr(c *conn, args [][]byte, dst []byte) []byte {
 		return resp.AppendNullArray(dst, c.proto)
 	}
 	host, port := stats.SplitAddr(st.Config.Addr(st.Leader))
-	return resp.AppendAny(dst, c.proto, []string{host, port})
+	return c.appendReport(dst, []string{host, port})
 }
 
 func sentinelMasters(c *conn, _ [][]byte) any {

@@ -203,7 +203,7 @@ func clientTrackingInfo(c *conn, _ [][]byte, dst []byte) []byte {
 	flag("caching-no", state.OptOut && c.caching)
 	flag("noloop", state.NoLoop)
 	flag("broken_redirect", state.IsBroken)
-	return resp.AppendAny(dst, c.proto, resp.Map{
+	return c.appendReport(dst, resp.Map{
 		"flags", flags, "redirect", state.Redirect, "prefixes", state.Prefixes,
 	})
 }

@@ -7,6 +7,8 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/bigbytes"
+	"redoubt/replica/memory"
+	"redoubt/resp"
 	"redoubt/server/config"
 	"redoubt/server/pubsub"
 )
@@ -41,16 +43,20 @@ func (c *conn) maxOutputBytes() int {
 	return limit
 }
 
-// growReply applies the limits to a reply before it takes memory. The connection may be dead afterwards.
-func (c *conn) growReply(dst []byte, bytes int) []byte {
-	c.awaitedBytes += bytes
-	c.checkOutput(bytes)
-	c.awaitedBytes -= bytes
-	if c.isDead() {
-		return dst
+// appendReport is resp.AppendAny for all handlers. It applies the limits to a long reply before that takes memory. The
+// connection may be dead afterwards.
+func (c *conn) appendReport(dst []byte, report any) []byte {
+	if bytes := resp.MaxAnyBytes(report); bytes >= memory.LongBytes {
+		c.awaitedBytes += bytes
+		c.checkOutput(bytes)
+		c.awaitedBytes -= bytes
+		if c.isDead() {
+			return dst
+		}
+		c.makeRoom(bytes)
+		dst = bigbytes.Grow(dst, bytes)
 	}
-	c.makeRoom(bytes)
-	return bigbytes.Grow(dst, bytes)
+	return resp.AppendAny(dst, c.proto, report)
 }
 
 // checkOutput closes the connection if its replies, together with more bytes, exceed its limit or

@@ -189,7 +189,7 @@ func (c *conn) appendHello(dst []byte) []byte {
 	if stats.SaysMaster(c.server.node.Recent(), c.forCluster) {
 		role = "master"
 	}
-	return resp.AppendAny(dst, c.proto, resp.Map{
+	return c.appendReport(dst, resp.Map{
 		"server", "redis", "version", compatibleVersion, "proto", c.proto, "id", c.id,
 		"mode", stats.Mode(c.forCluster), "role", role, "modules", []any{},
 	})

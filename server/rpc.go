@@ -118,5 +118,5 @@ func (c *conn) appendMemberPages(dst, timeout []byte) []byte {
 			pages = append(pages, p.ID, p.text)
 		}
 	}
-	return resp.AppendAny(dst, c.proto, pages)
+	return c.appendReport(dst, pages)
 }

@@ -240,3 +240,21 @@ func TestFullMemorySurvivesEachCrowd(t *testing.T) {
 		})
 	}
 }
+
+// Each of these commands has the lines of its own node while it waits for the others.
+func TestListsThatWaitForAMemberFitIntoLittleMemory(t *testing.T) {
+	c := newCluster(t, 3)
+	c.inCgroups(128, 128, 128)
+	c.startAtHighestLevel(c.nodes...)
+	leader := c.leader()
+	named := crowd{clients: 1500, request: "CLIENT SETNAME " + strings.Repeat("n", 3500) + "\r\n", replies: 1}
+	clients := named.send(t, leader.Addr)
+	check(t, c.nodes[(slices.Index(c.nodes, leader)+1)%3].Pause())
+	lists := (&crowd{clients: 300, request: "CLIENT LIST\r\n"}).send(t, leader.Addr)
+	awaitFirstBytes(lists)
+	for _, client := range slices.Concat(lists, clients) {
+		client.Close()
+	}
+	c.wantAllRunning()
+	wantReply(t, dialRedis(t, leader.Addr), "SET k v", "OK")
+}
