@@ -113,7 +113,7 @@ func (c *checker) coldItems(k *child, l *leaf) error {
 	}
 	c.totals.cold += sums.cold
 	hasKey := bytes.Equal(k.key(0), l.key(0)) || bytes.Equal(k.key(0), coldPrefix(l.key(0)))
-	if c.totals != want || k.page.place(0) != l.page.place(0) || !hasKey {
+	if c.totals != want || k.page.place(0) != l.page.place(0) || !hasKey || !k.mayHave(c.space.filterOf(l)) {
 		return errors.New("a cold page has other items than its stub says")
 	}
 	return nil

@@ -227,7 +227,8 @@ func (in *reader) makeRoom(b *builder) {
 		return
 	}
 	s.take(maxPage)
-	if excess := s.openAccount(); excess > 0 { // unlike in Spill, the hand never goes back
+	s.leaveGarbage(b.check.totals.memoryBytes()) // the node must measure: nothing else counts strings of one block
+	if excess := s.openAccount(); excess > 0 {   // unlike in Spill, the hand never goes back
 		p := spiller{space: s, leftBytes: excess, within: s.hand.within}
 		for p.database() && s.hand.db < in.db {
 			s.hand = hand{db: s.hand.db + 1}

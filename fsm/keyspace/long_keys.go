@@ -2,8 +2,11 @@ package keyspace
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math"
 	"slices"
+
+	"redoubt/internal/wire"
 )
 
 // The long key of an item is outside its page, so one leaf may have hundreds of them. After PinLess, the spiller splits
@@ -65,4 +68,53 @@ func (s *Space) leafWithLongKeys(b []byte) (*leaf, error) {
 		err = errColdLeaf
 	}
 	return &c.leaf, err
+}
+
+// memberFilter is a Bloom filter of the members in a cold leaf with long keys. A small sorted set has no index. Without
+// the filter, each search would read and decode all its leaves.
+type memberFilter uint64
+
+const filterBytes = 8
+
+func (s *Space) filterOfMember(member []byte) memberFilter {
+	place := s.itemPlace(member)
+	return 1<<(place%64) | 1<<(place/64%64)
+}
+
+// filterOf treats all items as those of a sorted set, because a leaf does not know its kind.
+func (s *Space) filterOf(l *leaf) (f memberFilter) {
+	for i := range l.page.count() {
+		if key := l.key(i); len(key) >= scoreBytes {
+			f |= s.filterOfMember(key[scoreBytes:])
+		}
+	}
+	return f
+}
+
+// mayHave reports whether a leaf may have all members of a filter. It reads nothing.
+func (l *leaf) mayHave(members memberFilter) bool {
+	if !l.isCold() {
+		return true
+	}
+	s := stubOf(l.page.record(0))
+	d := wire.Decoder{Rest: s[stubHeadBytes:]}
+	s.readSums(&d)
+	return len(d.Rest) != filterBytes || members&^memberFilter(binary.LittleEndian.Uint64(d.Rest)) == 0
+}
+
+// eachCandidate visits the items of a sorted set that may be this member, until visit returns false.
+func (it *Items) eachCandidate(member []byte, visit func(r *Record) bool) {
+	d := it.space.disk
+	if it.totals.longKeys == 0 || it.totals.cold == 0 {
+		it.between(d, 0, it.Len(), visit)
+		return
+	}
+	wanted := it.space.filterOfMember(member)
+	for from := 0; from < it.Len(); {
+		c, _ := it.childAt(from)
+		if c.mayHave(wanted) && !it.between(d, from, from+c.count, visit) {
+			return
+		}
+		from += c.count
+	}
 }

@@ -76,7 +76,7 @@ func (it *Items) Score(member []byte) (score float64, found bool) {
 		score, _ = ScoreOf(&Record{Key: b[:scoreBytes], Short: b[scoreBytes:]})
 		return score, true
 	}
-	it.between(it.space.disk, 0, it.root.count, func(r *Record) bool {
+	it.eachCandidate(member, func(r *Record) bool {
 		found = bytes.Equal(r.Key[scoreBytes:], member)
 		if found {
 			score, _ = ScoreOf(r)

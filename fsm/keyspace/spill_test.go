@@ -506,6 +506,46 @@ func TestLongFieldsLeaveOnlyAfterPinLess(t *testing.T) {
 	}
 }
 
+func TestASearchInASmallSortedSetPassesColdLeaves(t *testing.T) {
+	s, v := spilling(Budget{PoolBytes: 1})
+	member := func(i int) []byte { return fmt.Appendf(nil, "%*d", []int{10, 3000, 9000}[i%3], i) }
+	var r Record
+	for i := range maxSearched {
+		s.EditItems(&r, SortedSet).SetScore(member(i), float64(i))
+	}
+	putKey(s, "k", r)
+	spillFully(s)
+	s.Get(0, s.PlaceIn(0, []byte("k")), []byte("k"), &r)
+	before := v.reads
+	for i := range 2 * maxSearched {
+		if score, found := s.EditItems(&r, SortedSet).Score(member(i)); found != (i < maxSearched) || found && score != float64(i) {
+			t.Errorf("member %d has the score %v, %v", i, score, found)
+		}
+	}
+	if reads := v.reads - before; reads == 0 || reads > 2*maxSearched {
+		t.Errorf("%d searches have read %d leaves", 2*maxSearched, reads)
+	}
+}
+
+// At its start, a node measures its heap only when the Space reports new memory.
+func TestALoadReportsItsMemory(t *testing.T) {
+	const totalBytes = 32 << 20
+	for _, valueBytes := range []int{500, 2000, blockBytes, 100_000} {
+		s := New(2, Secret{1, 2})
+		for i := range totalBytes / valueBytes {
+			putKey(s, fmt.Sprint(i), Record{Kind: String, Short: bytes.Repeat([]byte("v"), valueBytes)})
+		}
+		reports := 0
+		loaded(t, s, Budget{PoolBytes: 1 << 30, Pool: func(_, newBytes int64) int64 {
+			reports += int(min(1, newBytes))
+			return 1 << 30
+		}}, false)
+		if reports < totalBytes/(4<<20) {
+			t.Errorf("values of %d bytes: %d reports", valueBytes, reports)
+		}
+	}
+}
+
 func TestShortValuesLeaveOnlyIfTheyMust(t *testing.T) {
 	const keys, shortBytes = 20_000, 100
 	for _, tt := range []struct {

@@ -225,6 +225,7 @@ func (r *Record) totals() totals {
 //	2  Address.Length; bit 15 is set if the leaf has long keys (long_keys.go)
 //	8  hash of the cold bytes, which otherwise are a page without free space and without large records
 //	n  count, soonest and the totals, as unsigned varints; totals.longKeys only with bit 15
+//	8  memberFilter, only with bit 15
 //
 // Its generation is 0, which no other leaf with a page has.
 func (l *leaf) isCold() bool { return l.made == 0 && l.page != nil }
@@ -263,6 +264,7 @@ func (d *disk) newColdLeaf(c *child, t totals, value []byte) leaf {
 	}
 	if stub(value).isLarge() {
 		value = binary.AppendUvarint(value, uint64(t.longKeys))
+		value = binary.LittleEndian.AppendUint64(value, uint64(d.space.filterOf(&c.leaf)))
 	}
 	p := c.page
 	r := Record{Kind: coldLeaf, Key: d.coldKey(c), Short: value}
@@ -275,7 +277,10 @@ func (d *disk) newColdLeaf(c *child, t totals, value []byte) leaf {
 // coldSums returns what a cold leaf says about its items.
 func (l *leaf) coldSums() (count int, soonest int64, t totals) {
 	s := stubOf(l.page.record(0))
-	d := wire.Decoder{Rest: s[stubHeadBytes:]}
+	return s.readSums(&wire.Decoder{Rest: s[stubHeadBytes:]})
+}
+
+func (s stub) readSums(d *wire.Decoder) (count int, soonest int64, t totals) {
 	count, soonest = int(d.Uvarint()), never-int64(d.Uvarint())
 	t = totals{bytes: int64(d.Uvarint()), digest: d.Uvarint(), expires: int64(d.Uvarint()), expirySum: d.Uvarint()}
 	t.pinned, t.cold = int64(d.Uvarint()), max(1, t.bytes-t.bytes/coldLeafShare)
