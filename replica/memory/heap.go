@@ -33,6 +33,10 @@ const (
 
 	// pagesPerGarbage is as in tuning.PaceGC.
 	pagesPerGarbage = 8
+	// maxLentBytes bounds the room for garbage that pages may take. The first spills need the rest: they only leave
+	// gaps, until all pages of a span have gone. Without room they take dozens of collections, which are slow in a
+	// large heap.
+	maxLentBytes = 8 << 20
 
 	// While memory is short, a snapshot must write snapshotPace bytes for each byte that the keyspace allocates.
 	snapshotPace  = 16
@@ -306,7 +310,7 @@ func (h *Heap) resize(freeBytes int64) {
 // page. But as long as nothing is cold, more collections cost less than a spill. Then the gaps count as headroom.
 func (h *Heap) headroomBytes() int64 {
 	if h.cacheBytes() == 0 {
-		return -min(h.gapBytes, h.plan.GarbageBytes()/2)
+		return -min(h.gapBytes, h.plan.GarbageBytes()/2, maxLentBytes)
 	}
 	return min(h.pageBytes.Load()/pagesPerGarbage, h.plan.GarbageBytes())
 }
