@@ -56,7 +56,9 @@ func (c *Config) acceptedState(log *wal.Log, snapshot *wal.SnapshotFile, progres
 		return store, checkLevels(log, 0, store.Level())
 	}
 	progress.begin("loads the snapshot", 0)
-	store, chain, err := c.loader().read(*snapshot)
+	loader := c.loader()
+	loader.isStart = true
+	store, chain, err := loader.read(*snapshot)
 	if err != nil {
 		return nil, err
 	}

@@ -24,9 +24,13 @@ type Loader struct {
 	Store  fsm.Config
 	// Tasks shows the progress. Without it, the load uses no clock and no goroutine, as the simulator needs it.
 	Tasks *progress.Tracker
+
+	isStart bool // the node does not run yet, so it cannot wait for room on its disk
 }
 
-func (c *Config) loader() Loader { return Loader{c.DataDir, c.values, c.Store, c.tasks} }
+func (c *Config) loader() Loader {
+	return Loader{Dir: c.DataDir, Values: c.values, Store: c.Store, Tasks: c.tasks}
+}
 
 // Load returns the state at an index, and its files. It deletes older files. Otherwise a node that often restarts or
 // often receives snapshots would keep them all. If the node has discarded that state, the result lacks its keys.
@@ -115,10 +119,48 @@ func (l Loader) restore(chain wal.Chain, streams []io.Reader) (*fsm.Store, error
 }
 
 func (l Loader) decode(chain wal.Chain, states []io.Reader) (*fsm.Store, error) {
+	if l.isStart && l.Store.MakeRoom != nil {
+		removeUnused := sync.OnceValue(func() error { return l.Values.Files.KeepOnly(chain) })
+		for i, state := range states {
+			states[i] = guardedReader{state, func() error { return l.checkRoom(removeUnused) }}
+		}
+	}
 	if chain[0].IsThin {
 		return fsm.RestoreThin(states[0], l.Store, states[1:]...)
 	}
 	return fsm.Restore(states[0], l.Store)
+}
+
+// checkRoom is called during a load. While the disk takes no values, they stay in memory. An earlier process has
+// spilled the same values, so its files go first. If that does not help, an error is better than a kill by the kernel.
+func (l Loader) checkRoom(removeUnused func() error) error {
+	files := l.Values.Files
+	if !files.IsFull() {
+		return nil
+	}
+	if err := removeUnused(); err != nil {
+		return err
+	}
+	if err := files.Flush(); !wal.IsFull(err) {
+		return err
+	}
+	if !l.Store.MakeRoom(0, true) {
+		return fsm.ErrNoRoom
+	}
+	return nil
+}
+
+// guardedReader fails as soon as check does.
+type guardedReader struct {
+	r     io.Reader
+	check func() error
+}
+
+func (g guardedReader) Read(p []byte) (int, error) {
+	if err := g.check(); err != nil {
+		return 0, err
+	}
+	return g.r.Read(p)
 }
 
 // DeltasOf returns what the machine must know about the files of the newest snapshot, which may be none.

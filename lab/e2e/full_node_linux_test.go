@@ -304,6 +304,37 @@ func TestAReplayWaitsForRoom(t *testing.T) {
 	c.wantGet(n, "k", "last")
 }
 
+// The snapshot is from a time with more memory, so each start spills most of its values.
+func TestALoadThatSpillsNeedsRoomOnlyOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make nightly runs it")
+	}
+	c := newCluster(t, 1)
+	n := c.nodes[0]
+	c.onExt4(1024)
+	c.startAtHighestLevel(n)
+	client := dialRedis(t, n.Addr)
+	value := strings.Repeat("v", 10_000)
+	pipelined(t, client, 20_000, func(i int) ([]string, string) { return []string{"SET", strconv.Itoa(i), value}, "" })
+	must(t, client, "SAVE")
+	c.killAll()
+	c.inCgroups(128)
+
+	free := n.fill(t, 20<<20)
+	c.start(n)
+	if code := c.awaitExit(n); code <= 0 || !strings.Contains(n.logText(), "no room for the values") {
+		t.Fatalf("without room, the start ends with the code %d", code)
+	}
+	free()
+	n.fill(t, 220<<20)
+	for range 2 {
+		c.start(n)
+		c.awaitReady(n)
+		wantReply(t, dialRedis(t, n.Addr), "DBSIZE", "20000")
+		c.killAll()
+	}
+}
+
 // The applier cannot pause in the middle of this command, and it would write more than is free.
 func TestOneCommandLeavesRoomOnAShortDisk(t *testing.T) {
 	element := strings.Repeat("e", 500)

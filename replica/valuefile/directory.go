@@ -223,6 +223,19 @@ func (v *Files) RemoveUnused() error {
 	return v.remove(func(f *valueFile) bool { return f.isUnused })
 }
 
+// KeepOnly is RemoveUnused for a load that has not ended. It reads the files of the snapshot once more.
+func (v *Files) KeepOnly(chain wal.Chain) error {
+	if !chain[0].IsThin { // Use has deleted all
+		return nil
+	}
+	for _, f := range chain {
+		if err := eachOmitted(f, v.markerOfUsed()); err != nil {
+			return err
+		}
+	}
+	return v.RemoveUnused()
+}
+
 // RemoveAll deletes all files, because the newest snapshot is not thin and replaces the state.
 func (v *Files) RemoveAll() error {
 	v.writing.Lock()

@@ -173,18 +173,24 @@ func stateBytes(f wal.SnapshotFile, visit func(Extent) error) (int64, error) {
 // StateOf returns the state in the payload of a thin snapshot, without its values. If a file lacks one of them, Read
 // returns a *wal.CorruptError. Call StateOf after Use, and before any Append.
 func (v *Files) StateOf(payload io.Reader) io.Reader {
+	mark := v.markerOfUsed()
+	return newThinReader(payload, func(e Extent) ([]byte, error) { return nil, mark(e) })
+}
+
+// markerOfUsed returns a function that keeps the file of a value from RemoveUnused.
+func (v *Files) markerOfUsed() func(Extent) error {
 	set := v.Hold()
 	set.Release() // only its figures are read, and these do not change
 	isUsed := make([]bool, len(set.files))
-	return newThinReader(payload, func(e Extent) ([]byte, error) {
+	return func(e Extent) error {
 		i, _, err := set.locate(e)
 		if err == nil && !isUsed[i] {
 			v.mu.Lock()
 			defer v.mu.Unlock()
 			set.files[i].isUnused, isUsed[i] = false, true
 		}
-		return nil, err
-	})
+		return err
+	}
 }
 
 // StateWithoutValues is StateOf for a reader that has no files.
