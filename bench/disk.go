@@ -16,6 +16,7 @@ import (
 type DiskOptions struct {
 	SuiteOptions
 	Kvrocks     string   // path of the program; "" = not installed
+	Previous    string   // path of the release before, to compare starts with; "" = none
 	MemoryBytes int64    // of a node; the size of all data follows from it
 	Only        []string // names of scenarios; nil = all
 }

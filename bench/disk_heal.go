@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"redoubt/internal/progress"
+	"redoubt/lab/cluster"
 	"redoubt/replica/peer"
 )
 
@@ -21,20 +22,25 @@ const (
 	healValueBytes                 = 900
 )
 
-// heal measures a backup, a new member, and one whose transfer is broken again and again.
+// heal measures a backup and a new member.
 func (t *trial) heal() {
-	o := t.options(t.scaled(4e9)/healValueBytes, healValueBytes, Share{"set", 1})
-	s := t.redoubt(noLimit)
-	t.terminate(s)
-	t.onCloudVolume(s)
-	t.start(s)
-	t.fill(s, o)
-	o.Rate = float64(t.scaled(10e6)) / healValueBytes
-	for _, step := range []func(*server, Options){t.backUp, t.join, t.joinWithKills} {
+	s, o := t.largeNode(cluster.Config{})
+	for _, step := range []func(*server, Options){t.backUp, t.join} {
 		if t.err == nil {
 			step(s, o)
 		}
 	}
+}
+
+// largeNode returns a node with all data, and the load of its clients.
+func (t *trial) largeNode(config cluster.Config) (*server, Options) {
+	o := t.options(t.scaled(4e9)/healValueBytes, healValueBytes, Share{"set", 1})
+	s := t.newNode(config)
+	t.onCloudVolume(s)
+	t.start(s)
+	t.fill(s, o)
+	o.Rate = float64(t.scaled(10e6)) / healValueBytes
+	return s, o
 }
 
 func (t *trial) onCloudVolume(s *server) {
@@ -156,34 +162,50 @@ func (t *trial) join(s *server, o Options) {
 	t.note("transfers", float64(strings.Count(string(log), `"snapshot sent"`)), atMost(1))
 }
 
-// joinWithKills kills the receiver at a random moment of each tenth of its transfer.
-func (t *trial) joinWithKills(s *server, o Options) {
+// brokenTransfer breaks a transfer at a random moment of each tenth. It kills the receiver, the link and the sender in
+// turn.
+func (t *trial) brokenTransfer() {
 	const kills = 10
+	s, o := t.largeNode(cluster.Config{Links: true})
+	if t.err != nil {
+		return
+	}
 	member := t.addMember(s)
+	if t.err != nil || !t.check(member.Start()) {
+		return
+	}
 	ctx, cancel := context.WithTimeout(t.ctx, diskTimeout)
 	defer cancel()
 	var storedBytes, allBytes float64
-	t.underWrites(s, o, func() {
-		for kill := 0; kill < kills && t.err == nil && t.check(member.Start()); kill++ {
-			share := (float64(kill) + rand.Float64()) / kills
+	receive := func(share float64) {
+		t.underWrites(s, o, func() {
 			t.check(member.Await(ctx, "to receive a part", func() bool {
 				task, isDone := member.receipt()
 				allBytes = max(allBytes, float64(task.TotalBytes))
 				return isDone || float64(task.DoneBytes) > share*float64(task.TotalBytes)
 			}))
+		})
+	}
+	for kill := 0; kill < kills && t.err == nil; kill++ {
+		receive((float64(kill) + rand.Float64()) / kills)
+		switch kill % 3 {
+		case 0:
 			storedBytes += member.writtenBytes()
 			member.Kill()
+			t.check(member.Start())
+		case 1:
+			t.check(s.cluster.Separate([]*cluster.Node{s.Node}, []*cluster.Node{member.Node}, cluster.LinkState{Cut: true}))
+			t.check(s.cluster.Heal())
+		case 2:
+			t.countElections(s)
+			s.Kill()
+			t.start(s)
 		}
-		if t.err == nil && t.check(member.Start()) {
-			t.check(member.Await(ctx, "to receive the rest", func() bool {
-				_, isDone := member.receipt()
-				return isDone
-			}))
-			storedBytes += member.writtenBytes()
-			t.check(member.AwaitReady(ctx))
-		}
-	})
+	}
+	receive(1)
+	storedBytes += member.writtenBytes()
 	t.note("bytes that a member gets with ten kills ÷ size of a transfer", storedBytes/max(allBytes, 1), atMost(1.3))
+	t.check(member.AwaitReady(ctx))
 	t.check(s.cluster.AwaitEqualState(ctx))
 }
 

@@ -8,7 +8,9 @@ import (
 	"strconv"
 	"time"
 
+	"redoubt/fsm"
 	"redoubt/lab/chaos"
+	"redoubt/lab/cluster"
 )
 
 type diskScenario struct {
@@ -27,6 +29,7 @@ func diskScenarios() []diskScenario {
 		{"small-keys", (*trial).smallKeys},
 		{"restart", (*trial).restart},
 		{"heal", (*trial).heal},
+		{"broken-transfer", (*trial).brokenTransfer},
 	}
 }
 
@@ -234,17 +237,40 @@ func (t *trial) smallKeys() {
 
 // restart starts a node with 20 GB again, after SIGKILL and after SIGTERM.
 func (t *trial) restart() {
+	own := t.measureRestart("")
+	t.note("most entries since a snapshot ÷ all entries", own.replayedShare, atMost(0.25))
+	t.note("seconds until it is ready after SIGKILL", own.afterKillSeconds, nil)
+	t.note("seconds for a clean stop", own.stopSeconds, atMost(3))
+	t.note("seconds until it is ready after that", own.afterStopSeconds, atMost(5))
+	if t.Previous == "" {
+		return
+	}
+	previous := t.measureRestart(t.Previous)
+	t.note("start after SIGKILL ÷ that of the release before", own.afterKillSeconds/previous.afterKillSeconds, atMost(0.2))
+	t.note("clean start ÷ that of the release before", own.afterStopSeconds/previous.afterStopSeconds, atMost(0.33))
+}
+
+type restartResult struct{ replayedShare, afterKillSeconds, stopSeconds, afterStopSeconds float64 }
+
+// measureRestart takes the path of another version, or "".
+func (t *trial) measureRestart(program string) (r restartResult) {
 	const valueBytes = 900
-	o := t.options(t.scaled(20e9)/valueBytes, valueBytes)
-	s := t.redoubt(t.MemoryBytes)
+	// The keys nearly fill their share, which is smaller in a small node.
+	share := float64(fsm.PlanMemory(t.MemoryBytes).KeyBytes) / float64(fsm.PlanMemory(usualMemoryBytes).KeyBytes)
+	o := t.options(int(20e9*share)/valueBytes, valueBytes)
+	s := t.newNode(cluster.Config{Program: program})
+	t.limit(s, t.MemoryBytes)
 	s.Args = append(s.Args, "--shutdown-timeout", time.Minute.String())
+	t.start(s)
 	applied, saved := s.gauge("raft_applied_index"), s.gauge("raft_snapshot_index")
 	behind := peakOf(func() float64 { return applied() - saved() }, func() { t.fill(s, o) })
-	t.note("most entries since a snapshot ÷ all entries", behind/applied(), atMost(0.25))
+	r.replayedShare = behind / applied()
 	t.countElections(s)
 	s.Kill()
-	t.note("seconds until it is ready after SIGKILL", t.start(s), nil)
-	t.note("seconds for a clean stop", t.terminate(s), atMost(3))
-	t.note("seconds until it is ready after that", t.start(s), atMost(5))
+	r.afterKillSeconds = t.start(s)
+	r.stopSeconds = t.terminate(s)
+	r.afterStopSeconds = t.start(s)
 	t.run(s, o)
+	t.stopAll()
+	return r
 }

@@ -20,8 +20,9 @@ import (
 // server is a process of a trial.
 type server struct {
 	*cluster.Node
-	cluster *cluster.Cluster // nil: it is not redoubt
-	term    float64          // in which it was started
+	cluster    *cluster.Cluster // nil: it is not redoubt
+	term       float64          // in which it was started
+	isPrevious bool             // see DiskOptions.Previous
 }
 
 // noLimit is the memory of a server without a cgroup.
@@ -38,15 +39,22 @@ func (t *trial) newDir() string {
 
 // redoubt starts a single node. command replaces "serve".
 func (t *trial) redoubt(memoryBytes int64, command ...string) *server {
-	s := &server{Node: &cluster.Node{}}
-	c, err := cluster.New(cluster.Config{Program: t.Redoubt, Command: command, Nodes: 1, Dir: t.newDir()})
+	s := t.newNode(cluster.Config{Command: command})
+	t.limit(s, memoryBytes)
+	t.start(s)
+	return s
+}
+
+// newNode returns the only node of a new cluster. It does not run yet.
+func (t *trial) newNode(config cluster.Config) *server {
+	s := &server{Node: &cluster.Node{}, isPrevious: config.Program != ""}
+	config.Program, config.Nodes, config.Dir = cmp.Or(config.Program, t.Redoubt), 1, t.newDir()
+	c, err := cluster.New(config)
 	if err == nil {
 		s.Node, s.cluster = c.Nodes[0], c
 		t.servers = append(t.servers, s)
 	}
 	t.check(err)
-	t.limit(s, memoryBytes)
-	t.start(s)
 	return s
 }
 
@@ -72,7 +80,7 @@ func (t *trial) start(s *server) (seconds float64) {
 	seconds = time.Since(began).Seconds()
 	t.check(s.Await(ctx, "to have the highest level", func() bool {
 		status, _ := s.Status() // an error is no level
-		return status.CommandLevel == fsm.HighestLevel
+		return status.CommandLevel == fsm.HighestLevel || s.isPrevious && status.CommandLevel == fsm.LowestLevel
 	}))
 	s.term = t.info(s, "raft_term")
 	return seconds

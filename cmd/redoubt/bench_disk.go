@@ -28,6 +28,7 @@ type diskCommand struct {
 	Only     []string      `placeholder:"LIST" help:"Scenarios, separated by commas." shown:"all"`
 	Rounds   int           `placeholder:"N" default:"3" help:"How often each speed is measured."`
 	Duration time.Duration `placeholder:"TIME" default:"10s" help:"Length of one run."`
+	Previous string        `placeholder:"FILE" help:"The program of the release before, to compare starts with." shown:"none"`
 	Kvrocks  string        `placeholder:"FILE" help:"The program of Kvrocks." shown:"kvrocks in the path; skipped if there is none"`
 	reportFlags
 }
@@ -41,6 +42,7 @@ func (c *diskCommand) run(ctx context.Context, stdout, stderr io.Writer) error {
 		return err
 	}
 	o := bench.DiskOptions{SuiteOptions: suite, Kvrocks: c.Kvrocks, MemoryBytes: int64(c.MemoryMB) << 20, Only: c.Only}
+	o.Previous = c.Previous
 	if o.Kvrocks == "" {
 		o.Kvrocks, _ = exec.LookPath("kvrocks") // "" = skipped
 	}
