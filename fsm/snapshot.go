@@ -200,6 +200,7 @@ func (s *Store) restoreHead(in *bufio.Reader) error {
 func (s *Store) restoreKeys(images []*bufio.Reader, isThin bool) (err error) {
 	s.space = s.space.Empty(s.secret)
 	s.useValues()
+	s.space.UseParallel(s.config.Parallel)
 	if len(images) == 1 {
 		err = s.space.Load(images[0], isThin)
 	} else {

@@ -26,6 +26,7 @@ type Config struct {
 	// MakeRoom is called before commands allocate memory, see room.go. With isNeeded they do so whatever it returns.
 	// Views call it too. Optional.
 	MakeRoom func(bytes int, isNeeded bool) (fits bool)
+	Parallel keyspace.Parallel // optional: lets the load of a snapshot use all cores
 }
 
 // Redis's defaults.

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"redoubt/fsm"
@@ -106,6 +108,7 @@ func (l Loader) restore(chain wal.Chain, streams []io.Reader) (*fsm.Store, error
 		}
 		return l.decode(chain, streams)
 	}
+	l.Store.Parallel = onAllCores
 	task := l.Tasks.Begin(progress.Report{Task: TaskLoad, TotalBytes: chain.Bytes()})
 	defer task.End()
 	done, running := make(chan struct{}), new(sync.WaitGroup)
@@ -116,6 +119,25 @@ func (l Loader) restore(chain wal.Chain, streams []io.Reader) (*fsm.Store, error
 		streams[i] = newReadAhead(stateOf(task.Reader(streams[i])), int(pieceBytes), done, running)
 	}
 	return l.decode(chain, streams)
+}
+
+// onAllCores implements keyspace.Parallel. The caller works too, so it never waits for a core that is busy.
+func onAllCores(n int, work func(i int)) {
+	const leastShare = 16
+	var taken atomic.Int64
+	var unfinished sync.WaitGroup
+	unfinished.Add(n)
+	run := func() {
+		for i := taken.Add(1); i <= int64(n); i = taken.Add(1) {
+			work(int(i - 1))
+			unfinished.Done()
+		}
+	}
+	for range min(runtime.NumCPU(), runtime.GOMAXPROCS(0), n/leastShare) - 1 {
+		go run()
+	}
+	run()
+	unfinished.Wait()
 }
 
 func (l Loader) decode(chain wal.Chain, states []io.Reader) (*fsm.Store, error) {

@@ -81,7 +81,7 @@ func (m *merge) run() error {
 			return errors.New("a record is out of order")
 		}
 	}
-	m.endPage()
+	m.endDatabase()
 	return m.out.checkDigest(m.cursors[0].digest)
 }
 
@@ -110,7 +110,7 @@ func (m *merge) take(c *cursor, isNewest bool) error {
 	case !isNewest || string(record) == tombstone:
 		return nil
 	case c.db != m.out.db:
-		m.endPage()
+		m.endDatabase()
 		m.out.beginDatabase(c.db)
 	case !m.page.fits(record):
 		m.endPage()
@@ -133,12 +133,12 @@ func (m *merge) endPage() {
 	}
 	c := child{leaf: m.page.take()}
 	c.made = m.out.space.current
-	if c.large != nil {
-		c.noteLarge()
-	}
-	c.sum()
-	m.out.database.check.totals = c.storedTotals()
-	m.out.appendLeaf(&m.out.database, &c)
+	_ = m.out.enqueue(&m.out.database, queuedLeaf{child: c, isChecked: true}) // only a check can fail
+}
+
+func (m *merge) endDatabase() {
+	m.endPage()
+	_ = m.out.flush(&m.out.database) // as in endPage
 }
 
 // cursor reads the records of an image one by one. A large value is still in the stream when its record comes.

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -41,7 +42,48 @@ func (c chain) load(like *Space) (*Space, error) {
 		images = append(images, bufio.NewReader(bytes.NewReader(image)))
 	}
 	s := like.Empty(like.secret)
+	s.UseParallel(inGoroutines)
 	return s, s.LoadMerged(images)
+}
+
+func inGoroutines(n int, work func(int)) {
+	var running sync.WaitGroup
+	for i := range n {
+		running.Go(func() { work(i) })
+	}
+	running.Wait()
+}
+
+func TestAParallelLoadGivesTheContentAndFindsDamage(t *testing.T) {
+	s, _ := spilling(Budget{})
+	var hash Record
+	for i := range 100_000 {
+		putString(s, i%8/7, fmt.Sprint(i), "value")
+		s.EditItems(&hash, Hash).Put(&Record{Kind: String, Key: fmt.Append(nil, i), Short: []byte("item")})
+	}
+	putKey(s, "hash", hash)
+	image, parallelPages := chain(nil).with(t, s)[0], 0
+	load := func(image []byte) (*Space, error) {
+		next := s.Empty(s.secret)
+		next.UseParallel(func(n int, work func(int)) {
+			parallelPages += n
+			inGoroutines(n, work)
+		})
+		return next, next.Load(bufio.NewReader(bytes.NewReader(image)), true)
+	}
+	if next, err := load(image); err != nil || contentOfSpace(t, next) != contentOfSpace(t, s) {
+		t.Errorf("the content differs: %v", err)
+	}
+	if parallelPages < len(image)/maxPage {
+		t.Errorf("only %d pages of %d bytes were loaded in parallel", parallelPages, len(image))
+	}
+	for _, word := range []string{"value", "item"} {
+		damaged := bytes.Clone(image)
+		copy(damaged[bytes.Index(image, []byte(word)):], bytes.Repeat([]byte{0xff}, 50))
+		if _, err := load(damaged); err == nil {
+			t.Errorf("a damaged %s was loaded", word)
+		}
+	}
 }
 
 // The changes include all types, undo and spills. The next ones go to the loaded Space now and then.

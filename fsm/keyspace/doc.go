@@ -35,6 +35,7 @@
 // writes continue.
 //
 // An image has the content of a clone as bytes (image.go). A delta has only what has changed since then (delta.go).
+// A load can use the goroutines of its caller (image_parallel.go).
 //
 // # Savepoints
 //

@@ -74,13 +74,19 @@ type reader struct {
 type builder struct {
 	tree    *tree
 	check   checker
-	lastKey []byte // the memory of check.key
+	lastKey []byte       // the memory of check.key
+	queue   []queuedLeaf // see image_parallel.go
 }
 
 func (in *reader) next() (done bool, err error) {
 	kind, err := in.r.ReadByte()
 	if err != nil {
 		return false, err
+	}
+	if kind != imagePage {
+		if err := in.flush(&in.database); err != nil {
+			return false, err
+		}
 	}
 	switch kind {
 	case imageDatabase:
@@ -125,8 +131,14 @@ func (in *reader) checkDigest(want uint64) error {
 
 // page reads and checks a page and the large values of its records.
 func (in *reader) page(b *builder) error {
-	c, err := in.leaf(b.check.of.kind != Missing)
+	c, err := in.uncheckedLeaf(b.check.of.kind != Missing)
 	if err != nil {
+		return err
+	}
+	if in.isThin {
+		return in.enqueue(b, queuedLeaf{child: c})
+	}
+	if err := c.checkAndSum(); err != nil {
 		return err
 	}
 	if err := in.records(&c, &b.check); err != nil {
@@ -136,8 +148,8 @@ func (in *reader) page(b *builder) error {
 	return nil
 }
 
-// leaf is the part of page that needs no tree.
-func (in *reader) leaf(hasItems bool) (c child, err error) {
+// uncheckedLeaf reads a page and its large values. checkAndSum must follow.
+func (in *reader) uncheckedLeaf(hasItems bool) (c child, err error) {
 	if c.leaf, err = in.pageBytes(); err != nil {
 		return c, err
 	}
@@ -155,22 +167,26 @@ func (in *reader) leaf(hasItems bool) (c child, err error) {
 		}
 		c.appendLarge(big)
 	}
+	return c, nil
+}
+
+func (c *child) checkAndSum() error {
 	if err := c.check(); err != nil {
-		return c, err
+		return err
 	}
-	if larges > 0 {
+	c.sumLoaded()
+	return nil
+}
+
+func (c *child) sumLoaded() {
+	if c.large != nil {
 		c.noteLarge()
 	}
 	c.sum()
-	return c, nil
 }
 
 // records checks and counts the records of a leaf, and reads their cold bytes.
 func (in *reader) records(c *child, check *checker) error {
-	if in.isThin { // it comes from this node, and its writer has checked it
-		check.totals = c.storedTotals()
-		return nil
-	}
 	if err := in.stubs(&c.leaf, check); err != nil {
 		return err
 	}
@@ -405,6 +421,9 @@ func (in *reader) pages(t *tree, f form) (end byte, err error) {
 	b := builder{tree: t, check: checker{space: in.space, of: f}}
 	for err == nil {
 		end, err = in.r.ReadByte()
+		if err == nil && end != imagePage {
+			err = in.flush(&b)
+		}
 		switch {
 		case err != nil || end == imageItemsEnd || end == imageSums:
 			return end, err

@@ -63,7 +63,10 @@ func (s *Space) coldBytesOf(c *child) (b []byte, flags uint16) {
 // leafWithLongKeys decodes the cold bytes of such a leaf. They may be untrusted input.
 func (s *Space) leafWithLongKeys(b []byte) (*leaf, error) {
 	in := &reader{r: bytes.NewReader(b), space: s, isStub: true}
-	c, err := in.leaf(true)
+	c, err := in.uncheckedLeaf(true)
+	if err == nil {
+		err = c.checkAndSum()
+	}
 	if err == nil && !c.canBeCold() {
 		err = errColdLeaf
 	}

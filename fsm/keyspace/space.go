@@ -19,6 +19,8 @@ type Space struct {
 	hand    hand
 	defrag  defrag
 	dirty   *DirtySet // nil: the changes are not known
+
+	parallel Parallel // nil: a load has only one goroutine
 }
 
 // New returns a Space with empty databases.

@@ -80,6 +80,7 @@ func loaded(t *testing.T, s *Space, b Budget, isThin bool) *Space {
 	t.Helper()
 	next, _ := spilling(b)
 	next.disk.pinsLess = s.disk.pinsLess
+	next.UseParallel(inGoroutines)
 	m := NewImage(s)
 	if isThin {
 		m.MakeThin()
