@@ -19,6 +19,11 @@ import (
 const (
 	waitSteps  = 5000 // the time that a read of the disk takes: half a millisecond
 	fetchSteps = 100  // the CPU time of that read
+
+	// A dry run is useful if so many reads have found what it has fetched.
+	usefulReads = 4
+	// After so many useless ones in a row, each doubles the reads before the next one, up to 1<<maxBackoffs.
+	freeFailures, maxBackoffs = 4, 9
 )
 
 // dryRuns is what a Store needs for its dry runs.
@@ -27,11 +32,12 @@ type dryRuns struct {
 	nextEntries iter.Seq2[uint64, []byte] // see OnDryRun
 	compiler    compiler                  // the other one may be in the middle of a script
 
-	count           uint64
-	unforeseenReads int    // before the newest one
-	dueReads        int    // before the next one
-	lastIndex       uint64 // of the entries that the newest one has reached
-	steps           int64  // of those during this entry
+	count     uint64
+	reads     keyspace.ColdReads // before the newest one
+	failures  int                // useless ones in a row
+	dueReads  int                // before the next one
+	lastIndex uint64             // of the entries that the newest one has reached
+	steps     int64              // of those during this entry
 }
 
 // OnDryRun sets where a dry run finds the entries after the current one, with their indexes.
@@ -43,17 +49,23 @@ func (s *Store) DryRuns() uint64 { return s.dryRuns.count }
 // dryRunIfDue is called before each logged command, also within a script.
 //
 // The reads since the last dry run must have paid for it. So useless ones cost at most waitSteps for each read.
+// That is still too much for a quick disk, so they also get rarer.
 func (s *Store) dryRunIfDue() {
 	d, reads := &s.dryRuns, s.space.ColdReads()
 	allReads := reads.Foreseen + reads.Unforeseen
-	if reads.Unforeseen == d.unforeseenReads || allReads < d.dueReads || d.entry == nil {
+	if reads.Unforeseen == d.reads.Unforeseen || allReads < d.dueReads || d.entry == nil {
 		return
 	}
 	steps := s.dryRun(shareSteps + 2*d.steps) // it must get further than the earlier ones
 	d.count++
 	d.steps += steps
-	d.unforeseenReads = reads.Unforeseen
-	d.dueReads = allReads + (int(steps)+fetchSteps*s.space.ForecastLen())/waitSteps
+	d.failures = min(d.failures+1, freeFailures+maxBackoffs)
+	if reads.Foreseen-d.reads.Foreseen >= usefulReads {
+		d.failures = 0
+	}
+	d.reads = reads
+	backoffReads := 1 << d.failures >> freeFailures
+	d.dueReads = allReads + max(backoffReads, (int(steps)+fetchSteps*s.space.ForecastLen())/waitSteps)
 }
 
 // endDryRuns is called after each entry.

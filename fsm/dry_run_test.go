@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -64,6 +65,10 @@ func TestColdValuesAreReadSideBySide(t *testing.T) {
 		}
 		return batch
 	}
+	repeated := func(line string) []Command {
+		return slices.Repeat([]Command{commandIn(0, strings.Fields(line)...)}, 400)
+	}
+	const fillList = "for i=1,1000 do r('rpush','l',('x'):rep(4000)) end"
 	const fillHash = "for i=1,20000 do r('hset','h',i,('x'):rep(100)) end"
 	for _, test := range []struct {
 		name, fill string
@@ -73,6 +78,10 @@ func TestColdValuesAreReadSideBySide(t *testing.T) {
 			"for _,id in ipairs(r('lrange','wait',0,-1)) do local n = r('hmget','job'..id,'next')[1] r('del','job'..id) end")}},
 		{"scripts that take one job each", fillJobs, pipeline("EVAL redis.call('hset','job'..redis.call('lpop','wait'),1,1) 0 %d")},
 		{"a script that changes pages", fillHash, []Command{evalOf("for i=1,400 do r('hset','h',i,1) end")}},
+		{"LPOP", fillList, repeated("LPOP l")},
+		{"RPOP", fillList, repeated("RPOP l")},
+		{"XREADGROUP", "for i=1,1000 do r('xadd','s',i,'f',('x'):rep(4000)) end r('xgroup','create','s','g',0)",
+			repeated("XREADGROUP GROUP g c COUNT 1 STREAMS s >")},
 		{"HSET", fillHash, pipeline("HSET h %d v")},
 		{"a transaction", fillHash, []Command{{Proto: 2, Exec: &Exec{Commands: pipeline("HDEL h %d")}}}},
 		{"ZADD", "for i=1,20000 do r('zadd','z',i,('%060d'):format(i)) end", pipeline("ZADD z %d0 %060[1]d")},
@@ -102,6 +111,18 @@ func TestUselessDryRunsAreRare(t *testing.T) {
 	reply := s.Apply(2, entryOf(2, 2, evalOf("local id = 1 repeat id = r('hget','job'..id,'next') or id until id == '200' return id")), nil)
 	if string(reply) != "$3\r\n200\r\n" || s.DryRuns() > 3 {
 		t.Errorf("reply %q after %d dry runs", reply, s.DryRuns())
+	}
+}
+
+// Each dry run is cheap, but finds only the next job.
+func TestUselessDryRunsGetRarer(t *testing.T) {
+	s, _ := onSlowDisk(fillJobs + " r('set','id',1)")
+	step := evalOf("r('set','id',r('hget','job'..r('get','id'),'next'))")
+	for i := range uint64(500) {
+		s.Apply(2+i, entryOf(2, 2, step, step, step, step), nil)
+	}
+	if s.DryRuns() > 30 {
+		t.Errorf("%d dry runs for 2,000 reads", s.DryRuns())
 	}
 }
 

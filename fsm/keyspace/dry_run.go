@@ -50,6 +50,7 @@ func (v dryValues) Cached(a Address) []byte {
 type forecast struct {
 	addresses []Address      // in the order of their first use
 	positions map[uint64]int // by offset; only of those that were not read yet
+	repeated  []Address      // see isFirstRepeat
 }
 
 // fetched replaces the position of an address that take has returned.
@@ -81,6 +82,17 @@ func (f *forecast) add(a Address) {
 		f.positions[a.Offset] = len(f.addresses)
 		f.addresses = append(f.addresses, a)
 	}
+}
+
+// isFirstRepeat reports whether exactly one command has lacked an address before. It does so for a few addresses only.
+func (f *forecast) isFirstRepeat(a Address) bool {
+	const maxRepeated = 16
+	_, isKnown := f.positions[a.Offset]
+	if !isKnown || len(f.repeated) == maxRepeated || slices.Contains(f.repeated, a) {
+		return false
+	}
+	f.repeated = append(f.repeated, a)
+	return true
 }
 
 // take returns the part that begins with an address, or nil. It returns no address twice.

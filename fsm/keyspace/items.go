@@ -268,6 +268,9 @@ func (it *Items) Remove(key []byte) bool {
 // At returns the item at a position.
 func (it *Items) At(position int) Record {
 	it.open()
+	if d := it.space.disk; d.isDry { // only a walk can forecast a queue
+		it.between(d, position, position+1, func(*Record) bool { return false })
+	}
 	_, r := it.at(it.space.disk, position)
 	it.space.count(findSteps, r.size())
 	return r

@@ -119,9 +119,22 @@ func (w *walker) needs(s stub) bool { return !w.keepsLargeStubs || !s.isLarge() 
 
 func (w *walker) read(a Address) []byte {
 	if w.lacks(a) {
+		if w.disk.isDry && w.disk.forecast.isFirstRepeat(a) {
+			w.forecastQueue()
+		}
 		w.fetch(w.coldParts(min(aheadFactor*w.passedBytes, maxAheadBytes)))
 	}
 	return w.take(a)
+}
+
+// forecastQueue is for a dry run in which a second command fails at the same part. Probably each would have taken an
+// item of a queue. So the real commands will need the parts behind it.
+func (w walker) forecastQueue() {
+	w.end, w.step = w.tree.root.count, 1
+	if w.position == w.end-1 {
+		w.end, w.step = -1, -1
+	}
+	w.fetch(w.coldParts(maxAheadBytes / 2))
 }
 
 // coldParts returns the addresses of the cold leaves and values in about the next maxBytes of the walk. The first one
