@@ -145,16 +145,42 @@ func (c *Client) Call(args ...string) (Value, error) {
 // Send queues a command for the next Flush.
 func (c *Client) Send(args ...string) { c.out = AppendCommand(c.out, args...) }
 
+// SendBytes is Send, but it does not copy a long argument. It writes that at once, with all that is queued.
+func (c *Client) SendBytes(args ...[]byte) error {
+	const longBytes = 64 << 10
+	c.out = AppendArray(c.out, len(args))
+	for _, arg := range args {
+		if len(arg) < longBytes {
+			c.out = AppendBulk(c.out, arg)
+			continue
+		}
+		c.out = appendHead(c.out, '$', len(arg))
+		if err := c.Flush(); err != nil {
+			return err
+		}
+		if err := c.write(arg); err != nil {
+			return err
+		}
+		c.out = append(c.out, "\r\n"...)
+	}
+	return nil
+}
+
 // Flush writes all queued commands.
 func (c *Client) Flush() error {
+	err := c.write(c.out)
+	c.out = c.out[:0]
+	return err
+}
+
+func (c *Client) write(b []byte) error {
 	if c.broken != nil {
 		return c.broken
 	}
 	if err := c.conn.SetWriteDeadline(c.deadline()); err != nil {
 		return err
 	}
-	_, err := c.conn.Write(c.out)
-	c.out = c.out[:0]
+	_, err := c.conn.Write(b)
 	if err != nil {
 		c.broken = err
 	}

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"io"
 	"math"
@@ -227,5 +228,23 @@ func TestClientAfterBrokenReply(t *testing.T) {
 	}
 	if _, err := c.Receive(); err != first {
 		t.Errorf("got %v, want %v", err, first)
+	}
+}
+
+func TestSendBytesCopiesNoLongArgument(t *testing.T) {
+	own, other := net.Pipe()
+	received := make(chan []byte)
+	go func() {
+		all, _ := io.ReadAll(other)
+		received <- all
+	}()
+	c, long := NewClient(own, 0), strings.Repeat("v", 1<<20)
+	c.Send("PING")
+	if err := errors.Join(c.SendBytes([]byte("SET"), nil, []byte(long), []byte("NX")), c.Flush(), c.Close()); err != nil {
+		t.Fatal(err)
+	}
+	want := AppendCommand(AppendCommand(nil, "PING"), "SET", "", long, "NX")
+	if got := <-received; !bytes.Equal(got, want) || cap(c.out) > 1000 {
+		t.Errorf("it has sent %.60q with a buffer of %d bytes", got, cap(c.out))
 	}
 }

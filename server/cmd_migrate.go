@@ -257,17 +257,17 @@ func (m *migration) send(
 	var err error
 	unsent := 0
 	for i, v := range values {
-		restore := []string{"RESTORE", string(v.Key), string(v.ttlMs), string(v.dump)}
+		restore := [][]byte{[]byte("RESTORE"), v.Key, v.ttlMs, v.dump}
 		if m.replaces {
-			restore = append(restore, "REPLACE")
+			restore = append(restore, []byte("REPLACE"))
 		}
-		m.target.Send(restore...)
+		err = m.target.SendBytes(restore...)
 		unsent += len(v.Key) + len(v.dump)
-		if unsent >= migrateWriteBytes || i == len(values)-1 {
+		if err == nil && (unsent >= migrateWriteBytes || i == len(values)-1) {
 			unsent, err = 0, m.target.Flush()
-			if err != nil {
-				break
-			}
+		}
+		if err != nil {
+			break
 		}
 	}
 	for _, v := range values {
@@ -276,7 +276,7 @@ func (m *migration) send(
 			return accepted, nil, errText
 		case refusal == nil:
 			accepted = append(accepted, v.Watch)
-		case mayConvert && refusal.Error() == resp.ErrDumpPayload && v.convert():
+		case mayConvert && refusal.Error() == resp.ErrDumpPayload && m.convert(&v):
 			converted = append(converted, v)
 		default:
 			m.noteRefusal(refusal)
@@ -287,7 +287,13 @@ func (m *migration) send(
 
 // convert gives a stream the format of Redis 7.0, and a hash whose fields expire that of Valkey. It
 // returns false if the value has no other format.
-func (v *movedValue) convert() bool {
+func (m *migration) convert(v *movedValue) bool {
+	const copies = 3
+	m.values.Hold(int(m.values.counted) + copies*len(v.dump))
+	if m.values.IsClosed() {
+		return false
+	}
+	m.server.heap.AwaitRoom(copies * len(v.dump))
 	before := v.dump
 	v.dump = rdb.ForValkey(rdb.ForRedis70(before))
 	return !bytes.Equal(v.dump, before)

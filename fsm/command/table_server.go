@@ -116,7 +116,8 @@ var introspectionCommands = []*Spec{
 		Since: "1.0.0", Complexity: "O(1) for each command of the node",
 		Summary: "Shows the commands of all clients as they are executed.",
 		Differences: "Shows the clients of the node that receives the command, without commands over HTTP. " +
-			"Of the commands that scripts call, it shows up to 1,000 per script and 1 MB per pipeline.",
+			"Of the commands that scripts call, it shows up to 1,000 per script and 1 MB per pipeline. " +
+			"It shortens a command after 256 KB.",
 	},
 	{
 		Name: "role", Arity: 1, Flags: sessionFlags | FlagFast, Categories: CategoryAdmin | CategoryDangerous,

@@ -35,18 +35,20 @@ func ForRedis70(payload []byte) []byte {
 // withOlderStream writes an intact payload of a stream again, for Redis 7.2 or 7.0. It returns a
 // stream that cannot be read as it is.
 func withOlderStream(payload []byte, isFor70 bool) []byte {
-	var ids []StreamID
-	var entries [][][]byte
-	v, _ := OpenAnyVersion(payload, math.MaxInt32)
-	s, err := v.Stream(func(id StreamID, fields [][]byte) { ids, entries = append(ids, id), append(entries, fields) })
+	read := func(visit func(StreamID, [][]byte)) (*Stream, error) {
+		v, _ := OpenAnyVersion(payload, math.MaxInt32)
+		return v.Stream(visit)
+	}
+	entries := uint64(0)
+	s, err := read(func(StreamID, [][]byte) { entries++ })
 	if err != nil {
 		return payload
 	}
 	w := Writer{dropsActive: isFor70}
-	s.Entries = uint64(len(ids))
-	w.Stream(s, func(yield func(StreamID, [][]byte) bool) {
-		for i := 0; i < len(ids) && yield(ids[i], entries[i]); i++ {
-		}
+	s.Entries = entries
+	w.Stream(s, func(yield func(StreamID, [][]byte) bool) { // a list of all entries would take much more memory
+		wantsMore := true
+		_, _ = read(func(id StreamID, fields [][]byte) { wantsMore = wantsMore && yield(id, fields) }) // as above
 	})
 	return w.Payload()
 }

@@ -162,6 +162,7 @@ func crowds() []crowd {
 		{"transactions", 100, "MULTI\r\n" + strings.Repeat(set(10_000), 50) + "EXEC\r\n", 52, nil},
 		{"reports", 400, "COMMAND DOCS\r\nCLIENT LIST\r\n", 0, nil},
 		{"readers of the feed", 1000, "REDOUBT CHANGES AFTER $ BLOCK 0\r\n", 0, change(400 << 10)},
+		{"monitors", 3, "MONITOR\r\n", 0, change(5 << 20)},
 		{"halves of requests", 3000, set(30 << 10)[:20<<10], 0, nil},
 		{"HTTP metrics", 400, http("GET /metrics", "\r\n"), 0, nil},
 		{"HTTP values", 60, http("PUT /v1/keys/other", "Content-Length: 2000000\r\n\r\n") + strings.Repeat("v", 2e6), 0, nil},

@@ -3,6 +3,7 @@ package pubsub
 import (
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -14,15 +15,32 @@ func (h *Hub) IsMonitored() bool { return h.isMonitored.Load() }
 func (h *Hub) Show(origin string, db int, args [][]byte) {
 	now := time.Now()
 	line := fmt.Appendf(nil, "+%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, db, origin)
-	for _, arg := range args {
-		line = appendQuoted(append(line, ' '), arg)
-	}
+	line = appendArguments(line, args)
 	line = append(line, "\r\n"...)
 	h.mu.Lock()
 	defer h.unlockAndDrain()
 	if a := h.subscribers[Monitor][""]; a != nil {
 		h.post(a, &Block{Bytes: line})
 	}
+}
+
+// maxShownBytes bounds the arguments in one line. With escapes they take up to four times as much.
+const maxShownBytes = 256 << 10
+
+// appendArguments shortens a long command as SLOWLOG does.
+func appendArguments(line []byte, args [][]byte) []byte {
+	leftBytes := maxShownBytes
+	for i, arg := range args {
+		if leftBytes <= 0 {
+			return fmt.Appendf(line, ` "... (%d more arguments)"`, len(args)-i)
+		}
+		if len(arg) > leftBytes {
+			arg = fmt.Appendf(slices.Clip(arg[:leftBytes]), "... (%d more bytes)", len(arg)-leftBytes)
+		}
+		line = appendQuoted(append(line, ' '), arg)
+		leftBytes -= len(arg) + 1
+	}
+	return line
 }
 
 // appendQuoted appends an argument with quotes, as a person would type it.
