@@ -103,7 +103,9 @@ func (n *Node) ReadSnapshot(ctx context.Context, read func(StateHead, io.Reader)
 		return err
 	}
 	defer raw.Close()
-	read(*head, fencingReader{raw, n})
+	task := n.config.tasks.Begin(progress.Report{Task: TaskBackup, TotalBytes: out.Snapshot.Size})
+	defer task.End()
+	read(*head, fencingReader{task.Reader(raw), n})
 	return nil
 }
 

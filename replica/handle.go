@@ -160,6 +160,9 @@ func (h *Handle) MakeDiskRoom(bytes int64) bool {
 // LeaseView is Node.LeaseView. The caller has a view, so the node is open.
 func (h *Handle) LeaseView(stop func()) (release func()) { return h.node.Load().LeaseView(stop) }
 
+// Tasks is Node.Tasks.
+func (h *Handle) Tasks() *progress.Tracker { return &h.loading.tasks }
+
 // HasLargeState is Node.HasLargeState.
 func (h *Handle) HasLargeState() bool {
 	n := h.node.Load()

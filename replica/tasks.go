@@ -54,3 +54,6 @@ func (n *Node) logThrottle(s *Status) {
 	}
 	n.throttledFor = s.ThrottledFor
 }
+
+// Tasks returns what the status shows as in progress.
+func (n *Node) Tasks() *progress.Tracker { return n.config.tasks }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/progress"
 	"redoubt/replica"
 	"redoubt/replica/machine"
 	"redoubt/replica/valuefile"
@@ -62,11 +63,18 @@ func (c *conn) stateSource(reads machine.Consistency) fileSource {
 	s := c.server
 	fromView := c.viewSource(reads,
 		func(b *machine.Batch, state *fsm.Store) string { return s.stateLine(replica.HeadOf(b.Index, state)) },
-		func(b *machine.Batch, state *fsm.Store, w io.Writer) error { return replica.WriteState(w, b, state) })
+		s.writeState)
 	if reads == machine.ReadsLocal || !s.node.HasLargeState() { // a local state is wanted as it is in memory
 		return fromView
 	}
 	return s.snapshotSource(reads, fromView)
+}
+
+// writeState shows its progress. Nobody knows the size of the file yet, but it is about that of the data.
+func (s *Server) writeState(b *machine.Batch, state *fsm.Store, w io.Writer) error {
+	task := s.node.Tasks().Begin(progress.Report{Task: replica.TaskBackup, TotalBytes: state.MemoryBytes()})
+	defer task.End()
+	return replica.WriteState(io.MultiWriter(w, task), b, state)
 }
 
 // backupFiles is for REDOUBT BACKUP FILES [id …]. The ids are those of the value files that the backup has. The reply

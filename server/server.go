@@ -17,6 +17,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
 	"redoubt/internal/connlimit"
+	"redoubt/internal/progress"
 	"redoubt/internal/tlsconf"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -47,6 +48,7 @@ type Node interface {
 	HoldLog(reader, index uint64, d time.Duration)
 	LeaseView(stop func()) (release func())
 	HasLargeState() bool
+	Tasks() *progress.Tracker
 	ChangeMembers(context.Context, raft.MemberChange) error
 	TransferTo(ctx context.Context, to raft.NodeID) error
 	AwaitAcked(ctx context.Context, index uint64, others int) int

@@ -256,3 +256,23 @@ func (c *testCluster) work() (stop func()) {
 		wg.Wait()
 	}
 }
+
+func TestConsoleShowsTheProgressOfABackup(t *testing.T) {
+	t.Parallel()
+	nightly(t)
+	c := newCluster(t, 1)
+	n := c.nodes[0]
+	c.startAtHighestLevel(n)
+	page, client := openConsole(c, n), dialRedis(t, n.Addr)
+	page.awaitCard(n.ID, "leader")
+	for range 40 {
+		must(t, client, "APPEND", "k", strings.Repeat("v", 1<<20))
+	}
+	client.Send("REDOUBT", "BACKUP", "FILES") // it does not read the reply
+	check(t, client.Flush())
+	const showsTask = `/backup: .* of 4\d.*B, .*\/s/.test(document.querySelector(".card").innerText)`
+	page.await("the backup", showsTask)
+	page.shoot("backup")
+	client.Close()
+	page.await("the end of the backup", "!"+showsTask)
+}
