@@ -253,7 +253,7 @@ func (s *state) sumOfDatabases(count func(db int) int) (sum int) {
 func (s *executor) evictExcess() {
 	seeds, left := seeds{mix(s.entry.seed)}, maxEvictedPerEntry
 	left += int(min(max(0, s.space.Bytes()-s.share.dataBytes)/smallKeyBytes, maxEvictedForGrowth))
-	for ; left > 0 && s.excessBytes() > 0; left-- {
+	for quota := s.newRemovalQuota(); left > 0 && s.excessBytes() > 0 && quota.isLeft(); left-- {
 		switch {
 		case s.hasExpired():
 			s.expireSoonest(1)
@@ -411,7 +411,8 @@ type victim struct {
 // evictVictims executes the rest of an entry with tagVictims.
 func (s *executor) evictVictims(list []byte) {
 	goalBytes := s.MemoryBytes() - s.lackingBytes(goalDivisor)
-	for d := (wire.Decoder{Rest: list}); len(d.Rest) > 0 && s.MemoryBytes() > goalBytes; {
+	quota := s.newRemovalQuota()
+	for d := (wire.Decoder{Rest: list}); len(d.Rest) > 0 && s.MemoryBytes() > goalBytes && quota.isLeft(); {
 		v := victim{int(d.Uvarint() % uint64(s.databases())), keyspace.Place(d.Uvarint()), d.Uvarint()}
 		if key, ok := s.findVictim(v); ok {
 			s.dropKey(v.db, v.place, key, "evicted")

@@ -25,6 +25,8 @@ type executor struct {
 	maxReplyBytes int // MaxReplyBytes, except in tests
 
 	workSteps int64 // see Store.WorkSteps
+	// removedNameBytes differs between nodes. Only its growth within a removalQuota is the same on all.
+	removedNameBytes int64
 
 	// These fields describe the current entry or command.
 	entry      entryReader

@@ -18,6 +18,20 @@ const (
 	maxExpiredPerTick  = 4096 // by an entry without commands
 )
 
+// removalQuota bounds the bytes of the names that one round of expiry or eviction removes. No meter counts that work,
+// and each name may be in four reports. Later entries remove the rest.
+type removalQuota struct {
+	executor    *executor
+	bytesBefore int64
+}
+
+func (s *executor) newRemovalQuota() removalQuota { return removalQuota{s, s.removedNameBytes} }
+
+func (q removalQuota) isLeft() bool {
+	s := q.executor
+	return !s.followsPlan() || s.removedNameBytes-q.bytesBefore < s.settings.leastPlan().MaxRemovedBytes()
+}
+
 // expiryCutoff returns the log time up to which keys and fields have expired. With the setting import-mode
 // another server decides what expires, so nothing expires here.
 func (s *state) expiryCutoff() int64 {
@@ -36,8 +50,9 @@ func (s *executor) expireFirst(entry []byte) {
 		s.expireDue(maxExpiredPerEntry)
 		return
 	}
+	quota := s.newRemovalQuota()
 	for range maxExpiredPerTick / maxExpiredPerEntry { // so the savepoints reuse their memory
-		s.expireDue(maxExpiredPerEntry)
+		s.expireWithin(quota, maxExpiredPerEntry)
 	}
 	if s.hasExpired() {
 		s.wakeExpiredLocks()
@@ -45,12 +60,14 @@ func (s *executor) expireFirst(entry []byte) {
 }
 
 // expireDue removes up to most expired keys and fields of hashes, in the order of their expiry.
-func (s *executor) expireDue(most int) {
+func (s *executor) expireDue(most int) { s.expireWithin(s.newRemovalQuota(), most) }
+
+func (s *executor) expireWithin(quota removalQuota, most int) {
 	if !s.hasExpired() {
 		return
 	}
 	s.withoutLimits(func() {
-		for most > 0 && s.hasExpired() {
+		for most > 0 && s.hasExpired() && quota.isLeft() {
 			most -= s.expireSoonest(most)
 		}
 	})
@@ -103,6 +120,7 @@ func (s *executor) expireKey(db int, place keyspace.Place, key []byte) {
 func (s *executor) dropKey(db int, place keyspace.Place, key []byte, event string) {
 	// The report comes before the removal, because key may point into the keyspace.
 	s.observer.changedBy([][]byte{[]byte("DEL"), key}, db, event, key, false)
+	s.removedNameBytes += int64(len(key))
 	s.waiters.keyChanged(db, key)
 	s.space.Remove(db, place, key)
 }
@@ -128,6 +146,7 @@ func (s *executor) expireFields(
 // storeWithout stores and reports a hash from which expired fields were removed.
 func (s *executor) storeWithout(db int, place keyspace.Place, r *keyspace.Record, names [][]byte) {
 	s.observer.changedBy(append([][]byte{[]byte("HDEL"), r.Key}, names...), db, "hexpired", r.Key, false)
+	s.removedNameBytes += int64(len(r.Key) + bytesOf(names))
 	if r.Items.Len() == 0 {
 		s.observer.changedBy(nil, db, "del", r.Key, false)
 		s.space.Remove(db, place, r.Key)

@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -84,5 +85,35 @@ func TestOlderLevelRemovesAllExpiredFields(t *testing.T) {
 	applyAlone(s, commandsOf("DEL l", "HSET k b 1")...)
 	if s.hasExpired() {
 		t.Error("expired fields stay")
+	}
+}
+
+// Each name may be in four reports, so their number is no bound for the memory.
+func TestAnEntryRemovesFewLongNames(t *testing.T) {
+	const keys, nameBytes = 1000, 10_000
+	for name, test := range map[string]struct{ write, policy string }{
+		"keys expire":    {"r('set',long,1,'px',9)", ""},
+		"fields expire":  {"r('hsetex',i,'px',9,'fields',1,long,1)", ""},
+		"hashes expire":  {"r('hsetex',long,'px',9,'fields',1,1,1)", ""},
+		"random victims": {"r('set',long,1)", "allkeys-random"},
+		"chosen victims": {"r('set',long,1)", "allkeys-lru"},
+	} {
+		s := newest(Config{})
+		s.Apply(1, entryOf(1, 1, evalOf(fmt.Sprintf("for i=1,%d do local long = i..('k'):rep(%d) %s end", keys, nameBytes, test.write))), nil)
+		s.settings[maxPinned] = 46 << 20
+		if test.policy != "" {
+			s.settings[maxMemoryPolicy], s.settings[maxMemoryOfNodes] = uint64(slices.Index(policyNames(), test.policy)), 1
+		}
+		for left := keys; left > 0; left = s.space.Len(0) {
+			entry := s.VictimsEntry(1)
+			if entry == nil {
+				entry = entryOf(100, 1)
+			}
+			s.Apply(s.index+1, entry, nil)
+			if removed := left - s.space.Len(0); removed == 0 || removed*nameBytes > 2<<20 {
+				t.Errorf("%s: an entry removes %d of %d keys", name, removed, left)
+				break
+			}
+		}
 	}
 }
