@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +23,16 @@ type Restoration struct {
 
 // Run creates the directory, and lists the next steps on w.
 func (r *Restoration) Run(ctx context.Context, w io.Writer) error {
+	files, err := filesOf(r.DataDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		files = wal.OS()
+	} else if err != nil {
+		return err
+	}
+	dir := wal.Dir{Path: r.DataDir, FS: files}
+	if err := dir.BeginRestore(); err != nil {
+		return err
+	}
 	replay, err := r.From.Load(ctx)
 	if errors.Is(err, machine.ErrDiverged) {
 		return fmt.Errorf("%w; --ignore-hashes restores the result of the replay", err)
@@ -43,14 +52,10 @@ func (r *Restoration) Run(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	files, err := filesOf(r.DataDir)
-	if errors.Is(err, fs.ErrNotExist) {
-		files, err = wal.OS(), nil
-	}
-	if err = cmp.Or(err, ctx.Err()); err != nil {
+	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := replay.Write(wal.Dir{Path: r.DataDir, FS: files}, id); err != nil {
+	if err := replay.Write(dir, id); err != nil {
 		return err
 	}
 	fmt.Fprintf(w, `Restored: %v, state hash %016x

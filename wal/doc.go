@@ -17,6 +17,7 @@
 //	LAST-START      which settings of the cluster the newest start was given, if any
 //	REDIS-FILES     which files of Redis the node has imported, written or seen, if any
 //	IMPORT          created by the user: the next start imports the files of Redis again
+//	RESTORING       without IDENTITY: a restore has not ended, so no node starts
 //	LOCK            locked by the process that uses the directory (flock)
 //	BALLAST         reserved space, released when the disk is full
 //	wal/<seq>       segments, named after their first frame, 20 digits

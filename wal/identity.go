@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"encoding/hex"
@@ -17,6 +18,7 @@ const FormatVersion = 1
 const (
 	identityName  = "IDENTITY"
 	pendingName   = "NEW-IDENTITY" + tempSuffix // see CreateWithState
+	restoringName = "RESTORING"                 // see BeginRestore
 	highWaterName = "HIGHWATER"
 	lockName      = "LOCK"
 	ballastName   = "BALLAST"
@@ -106,7 +108,7 @@ func (d Dir) LoadIdentity() (Identity, bool, error) {
 	}
 	if !exists {
 		_, err := d.checkNew()
-		return Identity{}, false, err
+		return Identity{}, false, cmp.Or(err, d.checkNoRestore())
 	}
 	if id.FormatVersion != FormatVersion {
 		return Identity{}, false, newer(d.path(identityName), "format version %d, this program reads %d",

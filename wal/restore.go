@@ -3,28 +3,82 @@ package wal
 import (
 	"fmt"
 	"io"
+	"path/filepath"
+	"slices"
 
 	"redoubt/raft"
 )
 
-// CreateFrom is CreateWithState for an empty directory. If d contains anything besides lost+found, the
-// error is ErrNotEmpty.
-func (d Dir) CreateFrom(id Identity, meta raft.SnapshotMeta, write func(io.Writer) error) error {
-	return d.CreateFromFiles(id, d.stateWriter(id, meta, write))
-}
-
-// CreateFromFiles is CreateFrom for a caller that writes the snapshot itself, and the files that this needs.
-func (d Dir) CreateFromFiles(id Identity, writeFiles func() error) error {
+// BeginRestore marks a directory, so that no node takes it for a new one until CreateFrom has ended. It must be empty
+// besides lost+found, or be left from a restore that has not ended. Otherwise the error is ErrNotEmpty.
+func (d Dir) BeginRestore() error {
 	names, err := ListDir(d.FS, d.Path)
 	if err != nil {
 		return wrap(err)
+	}
+	if slices.Contains(names, restoringName) && !slices.Contains(names, identityName) {
+		return d.clearRestore()
 	}
 	for _, name := range names {
 		if name != "lost+found" {
 			return fmt.Errorf("%w: %s has %s", ErrNotEmpty, d.Path, name)
 		}
 	}
-	return d.createWithFiles(id, writeFiles)
+	if err := MakeDir(d.FS, d.Path); err != nil {
+		return wrap(err)
+	}
+	if err := writeSynced(d.FS, d.path(restoringName), nil); err != nil {
+		return wrap(err)
+	}
+	return wrap(d.FS.SyncDir(d.Path))
+}
+
+// checkNoRestore is for a directory without an identity.
+func (d Dir) checkNoRestore() error {
+	if _, _, err := d.FS.Stat(d.path(restoringName)); err != nil {
+		return wrap(ignoreMissing(err))
+	}
+	return fmt.Errorf("%w: a restore into %s has not ended: run it again, or empty the directory", ErrIdentity, d.Path)
+}
+
+// CreateFrom is BeginRestore and CreateWithState.
+func (d Dir) CreateFrom(id Identity, meta raft.SnapshotMeta, write func(io.Writer) error) error {
+	return d.CreateFromFiles(id, d.stateWriter(id, meta, write))
+}
+
+// CreateFromFiles is CreateFrom for a caller that writes the snapshot itself, and the files that this needs.
+func (d Dir) CreateFromFiles(id Identity, writeFiles func() error) error {
+	if err := d.BeginRestore(); err != nil {
+		return err
+	}
+	if err := d.createWithFiles(id, writeFiles); err != nil {
+		return err
+	}
+	return wrap(d.FS.Remove(d.path(restoringName))) // beside an identity it means nothing
+}
+
+// clearRestore deletes the files of a restore that has not ended. The next one needs their room.
+func (d Dir) clearRestore() error {
+	held, err := d.lock(d.path(lockName))
+	if err != nil {
+		return err
+	}
+	defer held.Close()
+	if err := d.makeNew(); err != nil {
+		return err
+	}
+	return wrap(d.removeValues())
+}
+
+func (d Dir) removeValues() error {
+	names, err := ListDir(d.FS, d.path(ValuesName))
+	for i := 0; i < len(names) && err == nil; i++ {
+		err = d.FS.Remove(filepath.Join(d.path(ValuesName), names[i]))
+	}
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	return d.FS.SyncDir(d.path(ValuesName))
 }
 
 // CreateWithState is CreateIdentity for a node whose log begins after a state, which write writes. After a

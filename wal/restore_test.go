@@ -1,6 +1,8 @@
 package wal
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -54,6 +56,37 @@ func TestCreationWithAStateEndsAtEveryOperation(t *testing.T) {
 			if rec.Snapshot.Index != want {
 				t.Errorf("after operation %d: the state has index %d, want %d", nth, rec.Snapshot.Index, want)
 			}
+		}
+	}
+}
+
+// No node starts without the data, and the next restore finds no old files.
+func TestARestoreEndsAtEveryOperation(t *testing.T) {
+	restore := func(dir Dir, index uint64) error {
+		meta := raft.SnapshotMeta{Index: index, Term: 1, Config: testConfig}
+		return dir.CreateFrom(testIdentity, meta, func(io.Writer) error {
+			folder := dir.path(ValuesName)
+			return cmp.Or(MakeDir(dir.FS, folder), writeSynced(dir.FS, filepath.Join(folder, fmt.Sprint(index)), nil))
+		})
+	}
+	for nth, isDone := 1, false; !isDone; nth++ {
+		dir, want := dataDir(fastDir(t)), uint64(9)
+		if err := dir.BeginRestore(); err != nil {
+			t.Fatal(err)
+		}
+		isDone = restore(dyingAt(dir, nth), 9) == nil
+		_, exists, startErr := dir.LoadIdentity()
+		switch err := restore(dir, 5); {
+		case exists && errors.Is(err, ErrNotEmpty):
+		case errors.Is(startErr, ErrIdentity) && err == nil:
+			want = 5
+		default:
+			t.Fatalf("after operation %d: the start gives %v, and the next restore %v", nth, startErr, err)
+		}
+		l, rec := mustOpen(t, dir, small)
+		mustClose(t, l)
+		if values, _ := ListDir(dir.FS, dir.path(ValuesName)); rec.Snapshot.Index != want || len(values) != 1 {
+			t.Errorf("after operation %d: the state has index %d and the values %q", nth, rec.Snapshot.Index, values)
 		}
 	}
 }
