@@ -66,10 +66,22 @@ func isOtherProtocol(words [][]byte) bool {
 // before any other byte. Single quotes allow only \'. A space or the end of the line must follow a
 // closing quote. ok is false if the quotes are wrong.
 func splitWords(line []byte, limit int) (words [][]byte, ok bool) {
-	for rest := line; len(words) < limit; {
+	ok = EachWord(line, func(word []byte) bool {
+		words = append(words, word)
+		return len(words) < limit
+	})
+	if !ok {
+		return nil, false
+	}
+	return words, true
+}
+
+// EachWord visits the words of SplitWords until visit returns false, or until a quote is wrong.
+func EachWord(line []byte, visit func(word []byte) bool) (ok bool) {
+	for rest := line; ; {
 		rest = bytes.TrimLeft(rest, " \t\n\v\f\r")
 		if len(rest) == 0 {
-			break
+			return true
 		}
 		// A word without quotes is not copied.
 		end := bytes.IndexAny(rest, " \t\n\r\"'")
@@ -81,14 +93,15 @@ func splitWords(line []byte, limit int) (words [][]byte, ok bool) {
 			// The word ends at its first closing quote.
 			var n int
 			if word, n, ok = appendQuoted(word, rest[end+1:], rest[end]); !ok {
-				return nil, false
+				return false
 			}
 			end += 1 + n
 		}
-		words = append(words, word)
+		if !visit(word) {
+			return true
+		}
 		rest = rest[end:]
 	}
-	return words, true
 }
 
 // appendQuoted decodes b up to its closing quote. n is the number of decoded bytes, including the

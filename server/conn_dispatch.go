@@ -145,7 +145,7 @@ func (c *conn) dispatch(args [][]byte) {
 //  1. The command exists, and the number of its arguments is right.
 //  2. The client has logged in, and has a slot among maxclients.
 //  3. The user may run the command. Most commands of the keyspace are checked later, by the state machine.
-//  4. The command can be written to the log, and no cluster client is sent to another node.
+//  4. The command can be parsed and written to the log, and no cluster client is sent to another node.
 //  5. The node has loaded its data, and a subscriber may send the command.
 //  6. All members know the command.
 //  7. CLIENT PAUSE has ended, and the cluster has confirmed the user.
@@ -171,6 +171,10 @@ func (c *conn) run(args [][]byte) {
 		return
 	}
 	if (c.multi != nil || spec.NeedsCheckWhenSent(args)) && !c.mayRun(cmd, args) {
+		return
+	}
+	if !c.makeRoomToParse(spec, args) {
+		c.reject(cmd, resp.ErrTooLongForNodes)
 		return
 	}
 	spec, args, errText = c.forLog(spec, args)

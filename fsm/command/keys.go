@@ -2,6 +2,7 @@ package command
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"redoubt/resp"
@@ -71,6 +72,7 @@ func (s *Spec) FindKeys(args [][]byte) ([]Key, error) {
 		case !ok:
 			return nil, errors.New(resp.ErrInvalidArguments)
 		}
+		found = slices.Grow(found, max(0, last-first+k.Step)/k.Step)
 		for at := first; at <= last; at += k.Step {
 			found = append(found, Key{start + at, s.flagsOf(k, args)})
 		}

@@ -52,9 +52,35 @@ func SaysNoWrites(body []byte) bool {
 	return errText == "" && flags&NoWrites != 0
 }
 
+// shebang is the first line of a script or a library. It may have millions of words, so nobody makes a list of them.
+type shebang []byte
+
+// engine returns the first word. It returns nil if the quotes of any word are wrong.
+func (s shebang) engine() (first []byte) {
+	isValid := resp.EachWord(s, func(word []byte) bool {
+		if first == nil {
+			first = word
+		}
+		return true
+	})
+	if !isValid {
+		return nil
+	}
+	return first
+}
+
+// options yields the other words.
+func (s shebang) options(yield func([]byte) bool) {
+	words := 0
+	resp.EachWord(s, func(word []byte) bool {
+		words++
+		return words == 1 || yield(word)
+	})
+}
+
 // splitShebang separates the line that begins with #! from the rest. The rest keeps the line
 // end, so line numbers stay the same. found is false if there is no such line.
-func splitShebang(body []byte) (words [][]byte, rest []byte, found, ok bool) {
+func splitShebang(body []byte) (line shebang, rest []byte, found, ok bool) {
 	if !bytes.HasPrefix(body, []byte("#!")) {
 		return nil, body, false, true
 	}
@@ -62,24 +88,23 @@ func splitShebang(body []byte) (words [][]byte, rest []byte, found, ok bool) {
 	if end < 0 {
 		return nil, nil, true, false
 	}
-	words, _ = resp.SplitWords(body[:end])
-	return words, body[end:], true, true
+	return body[:end], body[end:], true, true
 }
 
 // scriptFlags reads the line #!lua flags=… of a script, and returns the text after it.
 func scriptFlags(body []byte) (flags Flags, rest []byte, errText string) {
-	words, rest, found, ok := splitShebang(body)
-	switch {
+	line, rest, found, ok := splitShebang(body)
+	switch engine := line.engine(); {
 	case !found:
 		return Unflagged, rest, ""
 	case !ok:
 		return 0, nil, resp.ErrScriptShebang
-	case len(words) == 0:
+	case engine == nil:
 		return 0, nil, resp.ErrScriptShebangEngine
-	case string(words[0]) != "#!lua":
-		return 0, nil, resp.ScriptEngine(words[0])
+	case string(engine) != "#!lua":
+		return 0, nil, resp.ScriptEngine(engine)
 	}
-	for _, word := range words[1:] {
+	for word := range line.options {
 		names, isFlags := strings.CutPrefix(string(word), "flags=")
 		if !isFlags {
 			return 0, nil, resp.ScriptOption(word)

@@ -87,16 +87,17 @@ func LibraryName(code []byte) (string, error) {
 
 // libraryHead reads the line #!lua name=…, and returns the text after it.
 func libraryHead(code []byte) (l *Library, source []byte, errText string) {
-	words, source, found, ok := splitShebang(code)
+	line, source, found, ok := splitShebang(code)
+	engine := line.engine()
 	switch {
 	case !found:
 		return nil, nil, resp.ErrLibraryNoMetadata
-	case !ok || len(words) == 0:
+	case !ok || engine == nil:
 		return nil, nil, resp.ErrLibraryMetadata
 	}
 	l = &Library{Engine: "LUA", Code: code}
 	hasName := false
-	for _, word := range words[1:] {
+	for word := range line.options {
 		const option = "name="
 		if len(word) < len(option) || !strings.EqualFold(string(word[:len(option)]), option) {
 			return nil, nil, resp.LibraryOption(word)
@@ -106,7 +107,7 @@ func libraryHead(code []byte) (l *Library, source []byte, errText string) {
 		}
 		l.Name, hasName = string(word[len(option):]), true
 	}
-	engine := bytes.TrimPrefix(words[0], []byte("#!"))
+	engine = bytes.TrimPrefix(engine, []byte("#!"))
 	switch {
 	case !hasName:
 		return nil, nil, resp.ErrLibraryNoName

@@ -44,12 +44,23 @@ func heavyLoads() []heavyLoad {
 	transaction := func(times int, args ...string) [][]string {
 		return slices.Concat(one("MULTI"), slices.Repeat(one(args...), times), one("EXEC"))
 	}
+	withNames := func(command string, names int) []string {
+		args := []string{command}
+		for i := range names {
+			args = append(args, strconv.Itoa(i))
+		}
+		return args
+	}
+	words := strings.Repeat("a ", 2<<20)
 	const eachKey = "for i = 1, redis.call('dbsize') do redis.call('%s', ('key:%%040d'):format(i)%s) end "
 	expire, persist := fmt.Sprintf(eachKey, "expire", ", 9999"), fmt.Sprintf(eachKey, "persist", "")
 	return []heavyLoad{
 		{"long requests", 20, false, one("SET", "long", strings.Repeat("v", 4<<20))},
 		{"many requests", 400, false, one("SET", "other", strings.Repeat("v", 200<<10))},
 		{"many arguments", 8, false, one(append([]string{"DEL"}, slices.Repeat([]string{"a"}, 300_000)...)...)},
+		{"many words", 2, false, slices.Concat(
+			one("FUNCTION", "LOAD", "#!lua "+words+"\n"), one("REDOUBT", "USERS", "LOAD", words))},
+		{"many names", 2, false, slices.Concat(one(withNames("WATCH", 360_000)...), one(withNames("PSUBSCRIBE", 100_000)...))},
 		{"long transactions", 8, false, append(transaction(25_000, "DEL", "a"), transaction(100_000, "DEL", "a")...)},
 		{"many replies", 400, false, one("GET", "medium")},
 		{"many replies to writes", 400, false, one("GETEX", "medium", "PERSIST")},

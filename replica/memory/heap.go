@@ -107,6 +107,15 @@ func (h *Heap) LeastInFlightBytes() int64 {
 // InFlightBytes returns that share on this node.
 func (h *Heap) InFlightBytes() int64 { return h.plan.WithKeys(h.pinnedBytes.Load()).InFlightBytes }
 
+// MaxCommandBytes returns the present limit of one command on the smallest member, or 0 if that is not known.
+func (h *Heap) MaxCommandBytes() int64 {
+	keyBytes := h.keyBytes.Load()
+	if keyBytes == 0 {
+		return 0
+	}
+	return fsm.PlanForKeys(keyBytes).WithKeys(h.pinnedBytes.Load()).MaxCommandBytes()
+}
+
 // UseCache returns the budget of the keyspace that shares the pool with a cache.
 func (h *Heap) UseCache(c Cache) fsm.Budget {
 	h.mu.Lock()

@@ -1,0 +1,48 @@
+package server
+
+import (
+	"redoubt/fsm/command"
+	"redoubt/replica/memory"
+)
+
+// Admission allows for a few copies of a request. Some commands make much more of their arguments, and no meter sees
+// that. So they count it before they run, against the limit of all commands.
+
+const (
+	// adminTextFactor is for settings, rules and addresses. They are split into words, and errors quote them.
+	adminTextFactor = 48
+	// These are for one name, with the garbage of the maps that grow.
+	subscribedNameBytes, watchedKeyBytes = 768, 256
+)
+
+// parseBytes estimates that memory.
+func parseBytes(spec *command.Spec, args [][]byte) (bytes int) {
+	for inner, innerArgs := spec.Inner(args); inner != nil; inner, innerArgs = spec.Inner(args) {
+		spec, args = inner, innerArgs
+	}
+	switch {
+	case spec.Flags&command.FlagAdmin != 0:
+		for _, arg := range args {
+			bytes += adminTextFactor * (1 + len(arg))
+		}
+	case spec.Class == command.Session && spec.Channels != command.NoChannels:
+		bytes = subscribedNameBytes * len(args)
+	case spec.Name == "watch":
+		bytes = watchedKeyBytes * len(args)
+	}
+	return bytes
+}
+
+// makeRoomToParse reports whether the command may run.
+func (c *conn) makeRoomToParse(spec *command.Spec, args [][]byte) bool {
+	bytes := parseBytes(spec, args)
+	if bytes < memory.LongBytes {
+		return true
+	}
+	if limit := c.server.heap.MaxCommandBytes(); limit > 0 && int64(bytes) > limit {
+		return false
+	}
+	c.raisePermit(bytes, true)
+	c.makeRoom(bytes)
+	return true
+}
