@@ -93,7 +93,8 @@ is_whole() {
 			[ "$(ask "$m" "$SENTINEL_PORT" sentinel replicas mymaster | paste -d= - - | grep -cxE 'flags=slave|master-link-status=ok')" = 4 ] &&
 			[ "$(ask "$m" "$SENTINEL_PORT" sentinel sentinels mymaster | paste -d= - - | grep -cxE 'flags=sentinel(,master_down)?')" = 2 ] || return 1
 	done
-	[ "$(ask "$primary" 6379 info replication | grep -c state=online)" = 2 ]
+	# The INFO of redoubt lists no replicas on this port.
+	[ "$SETUP" = redoubt ] || [ "$(ask "$primary" 6379 info replication | grep -c state=online)" = 2 ]
 }
 
 is_replaced() {

@@ -410,7 +410,7 @@ func TestAFollowerWithoutRoomAnswersAndRecovers(t *testing.T) {
 	}
 	c := newCluster(t, 3, "--command-timeout", "10s")
 	c.inCgroups(128, 128, 128)
-	c.onExt4(1024)
+	c.onExt4(1536) // with less, the limit ends the command while it still fits into the memory
 	c.startAtHighestLevel(c.nodes...)
 	client := dialRedis(t, c.leader().Addr)
 	for range 300 {
@@ -420,7 +420,7 @@ func TestAFollowerWithoutRoomAnswersAndRecovers(t *testing.T) {
 	reader := dialRedis(t, short.Addr)
 	must(t, reader, "LLEN", "list")
 	must(t, reader, "SAVE")
-	free := short.fill(t, 20<<20)
+	free := short.fill(t, 5<<20)
 	_, _ = client.Call("EVAL", "for i = 1, 36000 do redis.call('LSET', 'list', i * 8 % 300000, 'x') end", "0")
 	if _, err := reader.Call("LLEN", "list"); resp.ErrorCode(err) != "CLUSTERDOWN" {
 		t.Fatalf("a read behind the entry: %v", err)
