@@ -15,15 +15,16 @@ import (
 
 // transaction has the commands since MULTI.
 type transaction struct {
-	queue     []queued
-	long      *bigbytes.Padded // an argument in the queue, for Batch.Long
-	longBytes int              // of this argument
-	bytes     int              // for client-query-buffer-limit
-	argBytes  int              // the memory of the arguments
-	flags     command.Flags    // of all queued commands
-	writes    bool             // a queued command may write, perhaps in a script
-	sessions  bool             // there is a queued session command
-	aborted   bool             // EXEC will fail
+	queue      []queued
+	long       *bigbytes.Padded // an argument in the queue, for Batch.Long
+	longBytes  int              // of this argument
+	bytes      int              // for client-query-buffer-limit
+	argBytes   int              // the memory of the arguments
+	parseBytes int              // of all queued commands, see conn_parse.go
+	flags      command.Flags    // of all queued commands
+	writes     bool             // a queued command may write, perhaps in a script
+	sessions   bool             // there is a queued session command
+	aborted    bool             // EXEC will fail
 }
 
 type queued struct {

@@ -33,9 +33,13 @@ func parseBytes(spec *command.Spec, args [][]byte) (bytes int) {
 	return bytes
 }
 
-// makeRoomToParse reports whether the command may run.
+// makeRoomToParse reports whether the command may run. A transaction counts as one command.
 func (c *conn) makeRoomToParse(spec *command.Spec, args [][]byte) bool {
 	bytes := parseBytes(spec, args)
+	if t := c.multi; t != nil && (bytes > 0 || spec.Name == "exec") {
+		t.parseBytes += bytes
+		bytes = t.parseBytes
+	}
 	if bytes < memory.LongBytes {
 		return true
 	}

@@ -51,6 +51,10 @@ func heavyLoads() []heavyLoad {
 		}
 		return args
 	}
+	subscriptions := one("MULTI")
+	for names := range slices.Chunk(withNames("", 150_000), 1000) {
+		subscriptions = append(subscriptions, append([]string{"PSUBSCRIBE"}, names...))
+	}
 	words := strings.Repeat("a ", 2<<20)
 	const eachKey = "for i = 1, redis.call('dbsize') do redis.call('%s', ('key:%%040d'):format(i)%s) end "
 	expire, persist := fmt.Sprintf(eachKey, "expire", ", 9999"), fmt.Sprintf(eachKey, "persist", "")
@@ -61,6 +65,7 @@ func heavyLoads() []heavyLoad {
 		{"many words", 2, false, slices.Concat(
 			one("FUNCTION", "LOAD", "#!lua "+words+"\n"), one("REDOUBT", "USERS", "LOAD", words))},
 		{"many names", 2, false, slices.Concat(one(withNames("WATCH", 360_000)...), one(withNames("PSUBSCRIBE", 100_000)...))},
+		{"many names in a transaction", 1, false, append(subscriptions, []string{"EXEC"})},
 		{"long transactions", 8, false, append(transaction(25_000, "DEL", "a"), transaction(100_000, "DEL", "a")...)},
 		{"many replies", 400, false, one("GET", "medium")},
 		{"many replies to writes", 400, false, one("GETEX", "medium", "PERSIST")},
@@ -180,6 +185,7 @@ func crowds() []crowd {
 		{"HTTP readers of the feed", 8, http("GET /v1/changes", "\r\n"), 0, change(3 << 20)},
 		{"HTTP replies", 200, http("GET /v1/keys/other", "\r\n"), 0, nil},
 		{"HTTP pages", 100, http("GET /v1/value?key=other", "\r\n"), 0, nil},
+		{"HTTP pages with many strings", 20, http("GET /v1/value?key=stream", "\r\n"), 0, nil},
 		{"HTTP headers", 500, http("GET /livez", lines.String()), 0, nil},
 	}
 }
@@ -228,6 +234,7 @@ func TestFullMemorySurvivesEachCrowd(t *testing.T) {
 		t.Run(memory.name, func(t *testing.T) {
 			c, client := smallNode(t)
 			memory.fillNode(t, client)
+			must(t, client, append([]string{"XADD", "stream", "*"}, slices.Repeat([]string{"f"}, 90_000)...)...)
 			for _, crowd := range crowds() {
 				t.Log(crowd.name)
 				addr := c.nodes[0].Addr

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"bytes"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -66,6 +67,8 @@ func (s *Server) authorizeQuery(r *http.Request, names ...string) (*keyRequest, 
 // view reads one state of the keys for a request.
 type view struct {
 	*keyRequest
+	server     *Server
+	isLong     bool // it holds Server.longPage
 	store      *fsm.Store
 	shownBytes int
 	jsonBytes  int // the length of the same previews in JSON, about
@@ -83,12 +86,13 @@ func (s *Server) withView(
 	}
 	s.config.Server.Heap().Admit(pageBytes, displaced(r))
 	var failure any
-	v := &view{keyRequest: q}
+	v := &view{keyRequest: q, server: s}
 	b := machine.NewBatch()
 	b.Commands = []fsm.Command{q.command("TYPE")}
 	b.Commands[0].User = acl.Node
 	b.View = func(store *fsm.Store) {
 		defer func() { failure = recover() }() // in this goroutine, a panic would stop the node
+		defer v.releaseRoom()
 		v.store = store
 		p = read(v)
 	}
@@ -141,12 +145,35 @@ func (v *view) read(maxSteps int64, c fsm.Command) (resp.Value, *problem) {
 		return resp.Value{}, newProblem(http.StatusUnprocessableEntity, codeTooLarge,
 			"the next part is too large for a page: read it with %s", c.Args[0])
 	}
+	v.awaitRoom(reply)
 	value := decode(reply, 1)[0]
 	p := fromError(value.Err())
 	if p != nil {
 		p.Executed = ""
 	}
 	return value, p
+}
+
+// awaitRoom is called before a reply is decoded. With many short strings, that takes 40 times its length. So only one
+// page at a time decodes long replies.
+func (v *view) awaitRoom(reply []byte) {
+	const valueBytes = 256 // of a resp.Value, in a slice that grows
+	decodedBytes := len(reply) + valueBytes*bytes.Count(reply, []byte("\r\n$"))
+	if decodedBytes < pageBytes {
+		return
+	}
+	if !v.isLong {
+		v.server.longPage.Lock()
+		v.isLong = true
+	}
+	v.server.config.Server.Heap().AwaitRoom(decodedBytes)
+}
+
+func (v *view) releaseRoom() {
+	if v.isLong {
+		v.isLong = false
+		v.server.longPage.Unlock()
+	}
 }
 
 // readMany runs a command with the option COUNT. It asks for fewer items if they are too large.

@@ -44,6 +44,7 @@ type Server struct {
 
 	views         chan struct{} // has an element for each request that reads a view
 	encoding      sync.Mutex    // see encodePage
+	longPage      sync.Mutex    // see view.awaitRoom
 	changeReaders atomic.Int64
 	progressEvery time.Duration
 	// loopback: only this machine can connect to the listener.
