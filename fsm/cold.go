@@ -168,6 +168,14 @@ func (m *meter) hotBytes() int64 { return m.keyBytes / 4 }
 
 func (m *meter) garbageBytes() int64 { return m.rewrittenBytes + max(0, m.droppedBytes-m.hotBytes()) }
 
+// dropAdded is called after an undo. All new content is garbage then, also a value that the command had not stored yet.
+func (m *meter) dropAdded() {
+	if m.followsPlan {
+		m.addedBytes += max(0, m.commandBytes-m.storedBytes)
+		m.droppedBytes = m.addedBytes
+	}
+}
+
 type touchedKey struct {
 	db    int
 	place keyspace.Place

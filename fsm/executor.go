@@ -149,6 +149,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 		errText, s.share.hasFailed = resp.ErrWriteFailed, true
 	}
 	if errText != "" {
+		s.meters.writes.dropAdded()
 		s.stopwatch.ended(c)
 		out = resp.AppendError(dst, errText)
 	}
