@@ -102,6 +102,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 		Instructions: max(0, min(most, steps)) * stepInstructions,
 		MemoryBytes:  variableBytes,
 		Surcharges:   true,
+		CountsAll:    s.level >= levelMemoryPlan,
 		Poll:         s.pollScript,
 		MakeRoom:     s.room.takeFunc,
 	}
@@ -593,9 +594,14 @@ func functionRestore(c *call) {
 func (c *call) load(code []byte) *script.Library {
 	c.count(loadSteps + c.store.code.Len(functionNames)) // it may replace a library
 	m := c.store.compiler.machine()
-	l, err := m.LoadNew(bytes.Clone(code))
+	l, err := m.LoadNew(bytes.Clone(code), c.level() >= levelMemoryPlan)
 	c.store.budget.stepsTaken += m.LoadInstructions() / stepInstructions
 	c.refuseOn(err)
+	if c.store.followsPlan() {
+		for _, f := range l.Functions { // each is stored with the name of its library
+			c.countMemory(2*len(f.Name) + len(l.Name) + openedBytes)
+		}
+	}
 	return l
 }
 

@@ -190,12 +190,18 @@ func sorted[V any](c *call, s *sortOptions, elements iter.Seq[[]byte], n int, by
 	c.countMemory(first.room(n) * by.itemBytes)
 	first.items = make([]sortItem[V], 0, first.room(n))
 	mayBeCold := c.store.meter.mayBeCold()
+	first.bytesOf = func(item sortItem[V]) int {
+		if t, hasText := any(item.value).(sortText); hasText && mayBeCold {
+			return len(item.element) + len(t.text)
+		}
+		return len(item.element)
+	}
 	for element := range elements {
 		if mayBeCold { // otherwise each element would keep its page in memory
 			element = bytes.Clone(element)
 		}
 		if !first.isCut {
-			c.hold(int64(len(element)))
+			c.holdAtLevel4(int64(len(element)))
 		}
 		t := sortText{element, true}
 		if s.by != nil {
@@ -206,7 +212,7 @@ func sorted[V any](c *call, s *sortOptions, elements iter.Seq[[]byte], n int, by
 		}
 		value := by.valueOf(c, s, t)
 		c.countBytes((len(t.text) + len(element)) * bits.Len(uint(n)) / 8) // for the comparisons
-		first.add(sortItem[V]{unsafe.String(unsafe.SliceData(element), len(element)), value})
+		c.allocate(first.add(sortItem[V]{unsafe.String(unsafe.SliceData(element), len(element)), value}))
 	}
 	result := first.sorted()[from:to]
 	return func(yield func([]byte) bool) {
@@ -224,18 +230,30 @@ type topK[T any] struct {
 	compare func(a, b T) int
 	items   []T
 	isCut   bool // the first k items are sorted, and later ones were dropped
+
+	bytesOf          func(T) int // the memory that an item refers to
+	bytes, peakBytes int         // of all items
 }
 
 // room returns how many of n items t keeps at most.
 func (t *topK[T]) room(n int) int { return min(n, 2*min(t.k, n)) }
 
-func (t *topK[T]) add(item T) {
+// add returns by how much the peak of the memory has risen.
+func (t *topK[T]) add(item T) (grownBytes int) {
 	if len(t.items)-t.k == t.k {
-		t.items, t.isCut = t.sorted(), true
+		t.items, t.isCut, t.bytes = t.sorted(), true, 0
+		clear(t.items[t.k : 2*t.k])
+		for _, kept := range t.items {
+			t.bytes += t.bytesOf(kept)
+		}
 	}
 	if !t.isCut || t.compare(item, t.items[t.k-1]) < 0 {
 		t.items = append(t.items, item)
+		t.bytes += t.bytesOf(item)
 	}
+	grownBytes = max(0, t.bytes-t.peakBytes)
+	t.peakBytes += grownBytes
+	return grownBytes
 }
 
 func (t *topK[T]) sorted() []T {

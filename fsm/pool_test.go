@@ -16,6 +16,7 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/syntax"
+	"redoubt/resp"
 )
 
 // coldShape is a state with about 2 MB of values. Its keys are k1, k2 and so on.
@@ -508,6 +509,53 @@ func TestAnEntrySpillsNoMoreThanItCounts(t *testing.T) {
 			if spilled := int64(len(values.all) - filledBytes); spilled > counted*5/4+slackBytes {
 				t.Errorf("%s and its undo spill %d KB, and count %d", values.name, spilled>>10, counted>>10)
 			}
+		}
+	}
+}
+
+// A few bytes of Lua keep 100 MB in these ways.
+func TestAllThatLuaKeepsIsCounted(t *testing.T) {
+	const loop = "local s = 'x' for i=1,18 do s = s..s end for i=1,400 do "
+	library := func(name, code string) Command {
+		return commandIn(0, "FUNCTION", "LOAD", "#!lua name="+name+"\n"+loop+code+" end")
+	}
+	for name, test := range map[string]struct {
+		command Command
+		want    string
+	}{
+		"descriptions": {library("l", "redis.register_function{function_name='f'..i, callback=function() end, description=s..i}"), "memory"},
+		"callbacks":    {library("l", "local u = s..i redis.register_function('f'..i, function() return u end)"), "memory"},
+		"the name":     {library(strings.Repeat("l", 250_000), "redis.register_function('f'..i, function() end)"), resp.ErrTooMuchMemory},
+		"an error":     {library("l", "local v = redis[s]"), "registering"},
+		"stacks": {evalOf("local t = {} " + loop +
+			"t[i] = coroutine.wrap(function() local a, b = 1, s..i coroutine.yield(function() return a end) end)() end"), "memory"},
+	} {
+		s := newest(Config{})
+		s.settings[maxPinned] = 46 << 20
+		reply := string(s.Apply(1, entryOf(1, 1, test.command), nil))
+		if !strings.Contains(reply, test.want) || len(reply) > 1000 {
+			t.Errorf("%s: the reply is %.200q", name, reply)
+		}
+	}
+}
+
+func TestLateElementsAndNumbersAreCounted(t *testing.T) {
+	const short, long = "for i=1,60000 do r('rpush','l','z') end ", "for i=1,60000 do r('rpush','l',('a'):rep(900)) end"
+	for _, test := range []struct {
+		fill, line string
+		times      int
+	}{
+		{short + long, "SORT l ALPHA LIMIT 29000 1", 1},
+		{short + "r('hset','hz','f',('a'):rep(900),'g',('a'):rep(9e6))", "SORT l BY h*->f ALPHA", 1},
+		{short, "LPOS l z COUNT 0", 100},
+	} {
+		s := newest(Config{})
+		s.Apply(1, entryOf(1, 1, evalOf(test.fill)), nil)
+		s.settings[maxPinned] = 12 << 20
+		commands := append(slices.Repeat([]Command{commandIn(0, strings.Fields(test.line)...)}, test.times), commandIn(0, "DEL", "k"))
+		reply := string(s.Apply(2, entryOf(2, 2, Command{Proto: 2, Exec: &Exec{Commands: commands}}), nil))
+		if !strings.Contains(reply, resp.ErrTooMuchMemory) && !strings.Contains(reply, resp.ErrReplyTooLong) {
+			t.Errorf("%s: the reply is %.100q", test.line, reply)
 		}
 	}
 }

@@ -257,6 +257,7 @@ const (
 
 func (s *geoSearch) find(c *call, items *keyspace.Items) []geoMatch {
 	found, matches := topK[geoMatch]{k: int(min(cmp.Or(s.count, math.MaxInt), math.MaxInt)), compare: s.compare}, 0
+	found.bytesOf = func(m geoMatch) int { return len(m.member) }
 	mayBeCold := c.store.meter.mayBeCold()
 	for _, scores := range s.area.Scores() {
 		c.count(areaSteps)
@@ -273,9 +274,9 @@ func (s *geoSearch) find(c *call, items *keyspace.Items) []geoMatch {
 					member = bytes.Clone(member)
 				}
 				if !found.isCut {
-					c.hold(int64(len(member)))
+					c.holdAtLevel4(int64(len(member)))
 				}
-				found.add(geoMatch{scoredMember{score, member}, distance, matches})
+				c.allocate(found.add(geoMatch{scoredMember{score, member}, distance, matches}))
 				matches++
 			}
 			return true

@@ -64,7 +64,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 		SnapshotIndex: n.newestSnapshot,
 		IsStopping:    n.isStopping,
 
-		LoadLacksMemory: func() bool { return isLoading.Load() && n.config.Heap.IsShort() },
+		NeedsViewsMemory: func(isOldRead bool) bool { return (isOldRead || isLoading.Load()) && n.config.Heap.IsShort() },
 
 		Start:  n.startSnapshot,
 		Drop:   func() { close(n.dropped) },

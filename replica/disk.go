@@ -221,7 +221,7 @@ func (n *Node) accountOfApplier(store *fsm.Store, valueBytes int64) machine.Disk
 	a := *n.measured.Load()
 	a.FreeBytes -= max(0, valueBytes-a.ValueBytes)
 	a.ValueBytes, a.DataBytes, a.ColdBytes = valueBytes, store.MemoryBytes(), store.ColdBytes()
-	a.NextSnapshotBytes = machine.EstimateSnapshot(a.DataBytes, a.ColdBytes, store.PinnedBytes())
+	a.NextSnapshotBytes = machine.EstimateSnapshot(a.DataBytes, a.ColdBytes, store.PinnedBytes(), store.KeptBytes())
 	return a
 }
 

@@ -46,8 +46,12 @@ func LibraryEngine(engine []byte) string { return fmt.Sprintf("ERR Engine '%s' n
 // LibrarySyntax is the reply if a library does not compile.
 func LibrarySyntax(why string) string { return "ERR Error compiling function: " + why }
 
-// LibraryFailed is the reply if an error ended the loading of a library.
-func LibraryFailed(why string) string { return "ERR Error registering functions: " + why }
+// LibraryFailed is the reply if an error ended the loading of a library. A short library can make a long error, and no
+// limit counts errors. So the reply has only its beginning.
+func LibraryFailed(why string) string {
+	const maxBytes = 512
+	return "ERR Error registering functions: " + why[:min(len(why), maxBytes)]
+}
 
 // The errors of EVAL, SCRIPT, FCALL and FUNCTION.
 const (

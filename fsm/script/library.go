@@ -44,12 +44,14 @@ func (l *Library) function(name string) *Function {
 
 // Load runs the code of a library, which registers its functions. The text of the error is
 // meant for the client. The library keeps code, so the caller must not change it.
-func (m *Machine) Load(code []byte) (*Library, error) { return m.newLibrary(code, false) }
+func (m *Machine) Load(code []byte) (*Library, error) { return m.newLibrary(code, loadLimits) }
 
 // LoadNew is Load for a library that may still be refused. It has surcharges, see Limits. The result does
 // not stay loaded and has no descriptions, so the caller may keep many.
-func (m *Machine) LoadNew(code []byte) (*Library, error) {
-	l, err := m.newLibrary(code, true)
+func (m *Machine) LoadNew(code []byte, countsAll bool) (*Library, error) {
+	limits := loadLimits
+	limits.Surcharges, limits.CountsAll = true, countsAll
+	l, err := m.newLibrary(code, limits)
 	if err != nil {
 		return nil, err
 	}
@@ -60,13 +62,13 @@ func (m *Machine) LoadNew(code []byte) (*Library, error) {
 	return l, nil
 }
 
-func (m *Machine) newLibrary(code []byte, surcharges bool) (*Library, error) {
+func (m *Machine) newLibrary(code []byte, limits lua.Limits) (*Library, error) {
 	m.loading = 0
 	l, source, errText := libraryHead(code)
 	if errText != "" {
 		return nil, errors.New(errText)
 	}
-	if err := m.load(l, source, surcharges); err != nil {
+	if err := m.load(l, source, limits); err != nil {
 		return nil, err
 	}
 	if len(l.Functions) == 0 {
@@ -130,12 +132,10 @@ func isFunctionName(name string) bool {
 }
 
 // load runs the source in a new environment and sets the functions of the library.
-func (m *Machine) load(l *Library, source []byte, surcharges bool) error {
+func (m *Machine) load(l *Library, source []byte, limits lua.Limits) error {
 	e := newEnvironment()
 	l.Functions, l.loaded = nil, nil
 	e.openToLoading(l)
-	limits := loadLimits
-	limits.Surcharges = surcharges
 	e.lua.Start(lua.Load, limits)
 	defer func() { m.loading = loadLimits.Instructions - e.lua.InstructionsLeft() }()
 	code, err := e.lua.Compile("@user_function", string(source))
@@ -161,7 +161,7 @@ func (m *Machine) CallFunction(
 ) ([]byte, error) {
 	if l.loaded == nil {
 		_, source, _ := libraryHead(l.Code)
-		if err := m.load(l, source, false); err != nil {
+		if err := m.load(l, source, loadLimits); err != nil {
 			panic("script: a library does not load again: " + err.Error())
 		}
 	}

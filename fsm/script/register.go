@@ -27,6 +27,7 @@ func (l *Library) register(c *lua.Call) {
 	if l.function(f.Name) != nil {
 		fail(c, "Function already exists in the library")
 	}
+	c.Keep(lua.String(f.Name), lua.String(f.Description), f.callback)
 	l.Functions = append(l.Functions, f)
 }
 

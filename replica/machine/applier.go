@@ -81,9 +81,9 @@ type ApplierHooks struct {
 	SnapshotIndex func() uint64
 	// IsStopping reports whether the node stops. Long commands ask it often, in any goroutine. It may be nil.
 	IsStopping func() bool
-	// LoadLacksMemory reports whether Load needs the memory of the old state. Long reads hold that, and ask as they ask
-	// IsStopping. It may be nil.
-	LoadLacksMemory func() bool
+	// NeedsViewsMemory reports whether a long read must end, because a load or the writes need the pages that its view
+	// holds. Long reads ask as they ask IsStopping. Optional.
+	NeedsViewsMemory func(isOldRead bool) bool
 }
 
 // Applied describes the state after a round.
@@ -100,6 +100,7 @@ type Applied struct {
 	// For these, see fsm.Store and fsm.Settings.
 	PinnedBytes      int64
 	ColdBytes        int64
+	KeptBytes        int64
 	MaxPinnedBytes   int64
 	MaxRewriteBytes  int64
 	LimitsRewrites   bool
@@ -312,6 +313,7 @@ func (a *Applier) state() Applied {
 		MemoryBytes:      a.store.MemoryBytes(),
 		PinnedBytes:      a.store.PinnedBytes(),
 		ColdBytes:        a.store.ColdBytes(),
+		KeptBytes:        a.store.KeptBytes(),
 		MaxPinnedBytes:   a.store.MaxPinnedBytes(),
 		HasColdValues:    a.store.HasColdValues(),
 		Fullness:         a.store.Fullness(),

@@ -54,6 +54,7 @@ type diskState struct {
 	limit diskLimit
 
 	coldBytes   int64
+	keptBytes   int64 // see fsm.Store.KeptBytes
 	handedBytes int64 // of all entries that the applier got, or of the deltas that have replaced them
 
 	// A cycle is a snapshot and the deletions that follow it.
@@ -87,7 +88,7 @@ func (m *Machine) DiskAccount() DiskAccount {
 func (m *Machine) measuredAccount() DiskAccount {
 	a := m.disk.report.DiskAccount
 	a.DataBytes, a.ColdBytes = int64(m.memory.data.used), m.disk.coldBytes
-	a.NextSnapshotBytes = EstimateSnapshot(a.DataBytes, a.ColdBytes, int64(m.memory.pinned.used))
+	a.NextSnapshotBytes = EstimateSnapshot(a.DataBytes, a.ColdBytes, int64(m.memory.pinned.used), m.disk.keptBytes)
 	return a
 }
 

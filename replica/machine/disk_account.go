@@ -36,8 +36,8 @@ type Dumps struct {
 }
 
 // EstimateSnapshot returns the size of the snapshot of a state. It is rather too high than too low.
-func EstimateSnapshot(dataBytes, coldBytes, pinnedBytes int64) int64 {
-	return max(dataBytes-coldBytes, min(pinnedBytes, dataBytes))
+func EstimateSnapshot(dataBytes, coldBytes, pinnedBytes, keptBytes int64) int64 {
+	return keptBytes + max(dataBytes-coldBytes, min(pinnedBytes, dataBytes))
 }
 
 // ClosedBytes returns the space that a node keeps for votes and small entries. With less, it refuses all writes,

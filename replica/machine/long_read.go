@@ -18,6 +18,9 @@ import (
 // fastLaneSteps is about 50 ms of work.
 const fastLaneSteps = 500_000
 
+// oldReadPolls take about a second. By then, the view of a read may hold many pages that the state has replaced.
+const oldReadPolls = 150
+
 // lane runs one long read at a time.
 type lane struct {
 	queue  []*Batch // that have not started
@@ -134,11 +137,13 @@ func (a *Applier) nextLongRead(l *lane) {
 
 // pollOfRead returns the function that ends a long read which nobody wants any more.
 func (a *Applier) pollOfRead(b *Batch, kill <-chan struct{}) func(inScript bool) {
+	polls := 0
 	return func(inScript bool) {
+		polls++
 		if a.hooks.IsStopping() || b.IsAbandoned != nil && b.IsAbandoned() {
 			panic(fsm.Interruption(resp.ErrStopping))
 		}
-		if a.hooks.LoadLacksMemory != nil && a.hooks.LoadLacksMemory() {
+		if a.hooks.NeedsViewsMemory != nil && a.hooks.NeedsViewsMemory(polls > oldReadPolls) {
 			panic(fsm.Interruption(resp.ErrNoMemoryForRead))
 		}
 		if inScript && len(kill) > 0 {

@@ -177,7 +177,20 @@ func TestLongScriptsEndWhenNobodyWantsThem(t *testing.T) {
 func TestALongReadEndsWhenALoadNeedsItsMemory(t *testing.T) {
 	l := newLanes(t)
 	script := l.begin("EVAL_RO while(1)do--[[]]end 0")
-	l.hooks.LoadLacksMemory = func() bool { return true }
+	l.hooks.NeedsViewsMemory = func(bool) bool { return true }
 	l.round(l.beside[0]())
 	l.expect(script, "-OOM The node has no memory")
+}
+
+func TestOnlyAnOldReadEndsWhenWritesNeedItsMemory(t *testing.T) {
+	for line, want := range map[string]string{
+		"EVAL_RO for--[[]]i=1,3e6--[[]]do--[[]]end--[[]]return(1) 0": ":1",
+		"EVAL_RO while(1)do--[[]]end 0":                              "-OOM The node has no memory",
+	} {
+		l := newLanes(t)
+		script := l.begin(line)
+		l.hooks.NeedsViewsMemory = func(isOldRead bool) bool { return isOldRead }
+		l.round(l.beside[0]())
+		l.expect(script, want)
+	}
 }

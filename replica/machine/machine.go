@@ -406,7 +406,7 @@ func (m *Machine) AppliedTo(a Applied) {
 	m.reachedTime(a.DateIndex, a.DateMs)
 	m.continueExpiry(&a)
 	m.memory.applied(&a)
-	m.disk.coldBytes = a.ColdBytes
+	m.disk.coldBytes, m.disk.keptBytes = a.ColdBytes, a.KeptBytes
 	m.snapshot.steps, m.snapshot.hasDirtySet = a.WorkSteps, a.HasDirtySet
 	m.snapshot.stepsBefore = min(m.snapshot.stepsBefore, a.WorkSteps) // a loaded state begins at 0
 	m.eviction.isDue, m.eviction.unmergedBytes = a.NeedsVictims, 0

@@ -33,10 +33,8 @@ const (
 
 	// pagesPerGarbage is as in tuning.PaceGC.
 	pagesPerGarbage = 8
-	// maxLentBytes bounds the room for garbage that pages may take. The first spills need the rest: they only leave
-	// gaps, until all pages of a span have gone. Without room they take dozens of collections, which are slow in a
-	// large heap.
-	maxLentBytes = 8 << 20
+	// A heap with less room for garbage than this is so small that a collection takes only milliseconds.
+	smallGarbageBytes = 16 << 20
 
 	// While memory is short, a snapshot must write snapshotPace bytes for each byte that the keyspace allocates.
 	snapshotPace  = 16
@@ -316,12 +314,16 @@ func (h *Heap) resize(freeBytes int64) {
 }
 
 // headroomBytes returns what the pool leaves for garbage besides the plan, because a collection takes time for each
-// page. But as long as nothing is cold, more collections cost less than a spill. Then the gaps count as headroom.
+// page. As long as nothing is cold, more collections of a small heap cost less than a spill. Then the gaps count as
+// headroom. A large heap needs its headroom for the first spills: they only leave gaps, until all pages of a span have
+// gone, and that would take dozens of collections.
 func (h *Heap) headroomBytes() int64 {
+	garbageBytes := h.plan.GarbageBytes()
 	if h.cacheBytes() == 0 {
-		return -min(h.gapBytes, h.plan.GarbageBytes()/2, maxLentBytes)
+		smallBytes := min(garbageBytes, smallGarbageBytes)
+		return garbageBytes - smallBytes - min(h.gapBytes, smallBytes/2)
 	}
-	return min(h.pageBytes.Load()/pagesPerGarbage, h.plan.GarbageBytes())
+	return min(h.pageBytes.Load()/pagesPerGarbage, garbageBytes)
 }
 
 // spareBytes returns the part of the pool that the cache can give.

@@ -181,6 +181,7 @@ func (m *Machine) callable(co *thread, at, count int) *Function {
 // that declared it runs.
 type upvalue struct {
 	at     *Value
+	owner  *thread // whose stack has the variable; nil after close
 	closed Value
 	index  int // on the stack
 	next   *upvalue
@@ -196,7 +197,7 @@ func (co *thread) share(m *Machine, index int) *upvalue {
 	}
 	if *link == nil || (*link).index < index {
 		m.Alloc(upvalueBytes)
-		*link = &upvalue{at: &co.stack[index], index: index, next: *link}
+		*link = &upvalue{at: &co.stack[index], owner: co, index: index, next: *link}
 	}
 	return *link
 }
@@ -206,7 +207,7 @@ func (co *thread) close(from int) {
 	for up := co.open; up != nil && up.index >= from; up = co.open {
 		co.open = up.next
 		up.closed, up.next = *up.at, nil
-		up.at = &up.closed
+		up.at, up.owner = &up.closed, nil
 	}
 }
 

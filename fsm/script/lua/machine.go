@@ -33,6 +33,8 @@ type Limits struct {
 	Instructions int64
 	MemoryBytes  int64
 	Surcharges   bool // see Machine.Surcharge
+	// CountsAll makes MemoryBytes cover the values of Call.Keep, and coroutines of which only a variable is left.
+	CountsAll bool
 	// Poll is called every few milliseconds, and may panic. It may be nil.
 	Poll func()
 	// MakeRoom gets the length of new memory before it is allocated. Like Poll, it may panic or be nil.
@@ -68,6 +70,7 @@ func (m *Machine) Start(phase Phase, limits Limits) {
 	m.reserve, m.poll, m.surcharges = limits.Instructions-m.instructions, limits.Poll, limits.Surcharges
 	m.makeRoom = limits.MakeRoom
 	m.memory = memory{limit: limits.MemoryBytes, trigger: limits.MemoryBytes, mark: m.memory.mark}
+	m.memory.countsAll = limits.CountsAll
 	m.lastID = uint64(phase) << 32
 	m.touched = false
 	m.depth, m.inGo, m.running = 0, false, m.main

@@ -14,6 +14,9 @@ type memory struct {
 	queue   []Value
 	strings map[unsafe.Pointer]struct{}
 
+	countsAll bool    // see Limits
+	kept      []Value // see Call.Keep
+
 	unannounced int // see Limits.MakeRoom
 }
 
@@ -41,6 +44,13 @@ func (m *Machine) Alloc(n int) {
 	if u.unannounced >= announcedBytes && m.makeRoom != nil {
 		n, u.unannounced = u.unannounced, 0
 		m.makeRoom(n)
+	}
+}
+
+// Keep says that the host holds these values until the run ends.
+func (c *Call) Keep(values ...Value) {
+	if m := c.m; m.memory.countsAll {
+		m.memory.kept = append(m.memory.kept, values...)
 	}
 }
 
@@ -77,6 +87,7 @@ func (m *Machine) reachable() int64 {
 		m.running.top = max(m.running.top, m.calls[m.depth].top)
 	}
 	bytes := u.visit(m.globals.Value()) + u.visit(m.main.value()) + u.visit(m.running.value())
+	bytes += u.visitAll(u.kept)
 	if m.stringMeta != nil {
 		bytes += u.visit(m.stringMeta.Value())
 	}
@@ -160,6 +171,9 @@ func (u *memory) visitParts(v Value) (visited int, bytes int64) {
 			if up.mark != u.mark {
 				up.mark = u.mark
 				bytes += upvalueBytes + u.visit(*up.at)
+				if up.owner != nil && u.countsAll { // the pointer keeps the whole stack
+					u.visit(up.owner.value())
+				}
 			}
 		}
 		return 1 + len(f.held) + len(f.captured), bytes
