@@ -218,7 +218,9 @@ func (t *trial) begin(ctx context.Context, s *server, o Options) (wait func() ru
 		done <- err
 	}()
 	return func() runResult {
-		if !t.check(<-done) {
+		err := <-done
+		hasNotBegun := errors.Is(err, context.Canceled) && t.ctx.Err() == nil
+		if hasNotBegun || !t.check(err) {
 			return runResult{}
 		}
 		if failed := total(res.Errors) + res.Uncertain + res.Misses; failed > 0 {
