@@ -177,7 +177,15 @@ func channelsOf(which command.Channels, args [][]byte) (channels []acl.Channel) 
 }
 
 // NoPermission returns the reply to a command that was denied.
+// No limit counts errors, so it shortens a long name of a user.
 func NoPermission(d acl.Denial, s *command.Spec) string {
+	const maxNameBytes = 256
+	d.User = d.User[:min(len(d.User), maxNameBytes)]
+	return denialText(d, s)
+}
+
+// denialText is NoPermission as scripts see it.
+func denialText(d acl.Denial, s *command.Spec) string {
 	switch d.Reason {
 	case acl.NoCommand:
 		return resp.NoPermCommand(d.User, cmp.Or(d.Needed, s.Name))
@@ -375,6 +383,6 @@ func dryRun(c *call) {
 	case acl.NoCommand:
 		c.bulkString(denied + "run the '" + cmp.Or(d.Needed, spec.Name) + "' command")
 	default:
-		c.refuse(NoPermission(d, spec))
+		c.refuse(denialText(d, spec))
 	}
 }

@@ -181,7 +181,7 @@ func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, i
 	c := Command{User: h.call.user, DB: h.db, Proto: proto, Spec: spec, Args: args}
 	d, instructions := h.denied(&c)
 	if d.Reason != acl.Allowed {
-		h.reply = resp.AppendError(h.reply, resp.NoPermInScript(NoPermission(d, spec)))
+		h.reply = resp.AppendError(h.reply, resp.NoPermInScript(denialText(d, spec)))
 		return h.reply, instructions
 	}
 	if spec.Class != command.Session {

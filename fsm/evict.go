@@ -124,9 +124,11 @@ func MaxPinnedEntry(bytes int64) []byte { return limitEntry(maxPinned, bytes) }
 func MaxRewriteEntry(bytes int64) []byte { return limitEntry(maxRewrite, bytes) }
 
 // MaxRewriteBytes returns how much of the cold values one command may write again; 0: as much as maxmemory. The leader
-// lets it follow the room on its disk. matters is false while no command can reach it.
+// lets it follow the room on its disk. matters is false while no command can reach it, nor ceilingOfDisk.
 func (s *executor) MaxRewriteBytes() (bytes int64, matters bool) {
-	return int64(s.settings[maxRewrite]), s.followsPlan() && s.space.Bytes() > s.settings.MaxPinnedBytes()/2
+	keyBytes, capacityBytes := s.settings.MaxPinnedBytes(), s.settings.dataCapacityBytes()
+	isCapacityNear := capacityBytes > 0 && capacityBytes < 2*keyBytes
+	return int64(s.settings[maxRewrite]), s.followsPlan() && (s.space.Bytes() > keyBytes/2 || isCapacityNear)
 }
 
 // MaxMemoryOfDisksEntry is MaxMemoryEntry for a majority whose disks are short. If Store.EvictsForDisks is true, the

@@ -179,15 +179,33 @@ func (s *executor) executeWrite(c *Command, seeds *seeds, dst []byte) []byte {
 // ceiling is the size that a command must not leave the data above. The zero value is none.
 type ceiling struct{ bytes, pinnedBytes int64 }
 
-// ceilingOf returns one only far above the limits. As in Redis, a full node takes commands such as EXPIRE and
-// XREADGROUP, although they make keys larger. Other writes may have reached maxBytes, so these get a little more.
+// ceilingOf returns one on a short disk, and far above the limits. As in Redis, a full node takes commands such as
+// EXPIRE and XREADGROUP, although they make keys larger. Other writes may have reached maxBytes, so these get a little
+// more.
 func (s *executor) ceilingOf(c *Command) ceiling {
 	if !s.share.isFarAboveLimit || !s.followsPlan() || !s.MemoryIsFull() || c.frees() == command.AtOnce {
-		return ceiling{}
+		return s.ceilingOfDisk(c)
 	}
 	maxBytes := min(s.meter.maxBytes, math.MaxInt64/2)
 	maxBytes += maxBytes/16 + shareBytes
 	return ceiling{max(maxBytes, s.space.Bytes()), max(s.meter.maxPinnedBytes, s.space.PinnedBytes())}
+}
+
+// ceilingOfDisk keeps commands from passing maxmemory so far that no snapshot fits on the disk any more.
+func (s *executor) ceilingOfDisk(c *Command) ceiling {
+	roomBytes := int64(s.settings[maxRewrite])
+	if roomBytes == 0 || !s.followsPlan() || s.settings.MaxMemoryBytes() == 0 {
+		return ceiling{}
+	}
+	capacityBytes := s.settings.dataCapacityBytes()
+	if roomBytes >= s.meter.maxBytes-capacityBytes {
+		return ceiling{}
+	}
+	dataBytes := s.space.Bytes()
+	if !s.MemoryIsFull() || c.frees() == command.AtOnce { // eviction may be late
+		dataBytes += shareBytes
+	}
+	return ceiling{max(capacityBytes+max(roomBytes/2, capacityBytes/8), dataBytes), math.MaxInt64}
 }
 
 func (s *executor) checkCeiling() {

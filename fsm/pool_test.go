@@ -559,3 +559,54 @@ func TestLateElementsAndNumbersAreCounted(t *testing.T) {
 		}
 	}
 }
+
+func TestOneCommandPassesMaxmemoryOnlyIfTheDiskHasRoom(t *testing.T) {
+	for _, test := range []struct {
+		roomMB     uint64
+		line, want string
+	}{{900, "COPY l m", ":1"}, {8, "COPY l m", "-OOM"}, {8, "RPUSH l e", ":"}, {8, "RENAME l m", "+OK"}} {
+		s := newest(Config{})
+		s.Apply(1, entryOf(1, 1, evalOf("for i=1,20000 do r('rpush','l',('e'):rep(900)) end")), nil)
+		s.settings[maxPinned], s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = 200<<20, 20<<20, test.roomMB<<20
+		reply := s.Apply(2, entryOf(2, 2, commandIn(0, strings.Fields(test.line)...)), nil)
+		if _, matters := s.MaxRewriteBytes(); !matters || !bytes.HasPrefix(reply, []byte(test.want)) {
+			t.Errorf("%+v: the reply is %q, and the room matters: %t", test, reply, matters)
+		}
+	}
+}
+
+// Its first command frees memory, so a full node runs the script.
+func TestAWorkerCannotGrowTheDataBeyondAShortDisk(t *testing.T) {
+	s := newest(Config{})
+	s.Apply(1, entryOf(1, 1, evalOf("for i=1,500 do r('rpush','l',i) end")), nil)
+	s.settings[maxPinned], s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = 200<<20, 8<<20, 1<<20
+	for range 500 {
+		s.Apply(s.index+1, entryOf(2, 2, evalOf("r('set',r('lpop','l'),('v'):rep(50000))")), nil)
+	}
+	if bytes := s.space.Bytes(); bytes < 8<<20 || bytes > 9<<20 {
+		t.Errorf("the data have %d bytes", bytes)
+	}
+}
+
+func TestAFunctionLeavesNoVariablesBehind(t *testing.T) {
+	s, before := newest(Config{}), liveBytes()
+	for i := range 20 {
+		name := fmt.Sprint("f", i)
+		code := fmt.Sprintf("#!lua name=%s\nredis.register_function('%[1]s', function() local s = ('x'):rep(2e6) return 1 end)", name)
+		entry := entryOf(1, 1, commandIn(0, "FUNCTION", "LOAD", code), commandIn(0, "FCALL", name, "0"))
+		if reply := s.Apply(s.index+1, entry, nil); !bytes.HasSuffix(reply, []byte(":1\r\n")) {
+			t.Fatalf("%q", reply)
+		}
+	}
+	if grownBytes := liveBytes() - before; grownBytes > 10<<20 {
+		t.Errorf("the heap has grown by %d bytes", grownBytes)
+	}
+	runtime.KeepAlive(s)
+}
+
+func TestADenialIsShort(t *testing.T) {
+	d := acl.Denial{Reason: acl.NoCommand, User: strings.Repeat("u", 60_000)}
+	if text := NoPermission(d, command.Lookup([]byte("set"))); len(text) > 400 {
+		t.Errorf("it has %d bytes", len(text))
+	}
+}

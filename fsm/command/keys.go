@@ -2,7 +2,6 @@ package command
 
 import (
 	"errors"
-	"slices"
 	"strings"
 
 	"redoubt/resp"
@@ -72,7 +71,9 @@ func (s *Spec) FindKeys(args [][]byte) ([]Key, error) {
 		case !ok:
 			return nil, errors.New(resp.ErrInvalidArguments)
 		}
-		found = slices.Grow(found, max(0, last-first+k.Step)/k.Step)
+		if keys := (last-first)/k.Step + 1; keys > 1 { // append would leave four times as much garbage
+			found = append(make([]Key, 0, len(found)+keys), found...)
+		}
 		for at := first; at <= last; at += k.Step {
 			found = append(found, Key{start + at, s.flagsOf(k, args)})
 		}

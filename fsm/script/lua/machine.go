@@ -77,6 +77,9 @@ func (m *Machine) Start(phase Phase, limits Limits) {
 	m.main.reset()
 }
 
+// DropStack frees the local variables of a run that has ended.
+func (m *Machine) DropStack() { m.main.reset() }
+
 // Globals returns the table of global variables.
 func (m *Machine) Globals() *Table { return m.globals }
 
