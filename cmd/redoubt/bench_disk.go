@@ -17,7 +17,7 @@ Usage: redoubt bench disk [--name value]…
 
 Each scenario starts its own servers, with a memory cgroup that also counts the page
 cache. That needs Linux and root. The size of the data follows from --memory-mb. With
-the default, it needs 35 GB on the disk, 10 GB of memory and about an hour.
+the default, it needs 60 GB on the disk, 10 GB of memory and about an hour.
 
 Scenarios: ` + strings.Join(bench.DiskScenarios(), ", ") + `.
 `
