@@ -124,7 +124,8 @@ func MaxPinnedEntry(bytes int64) []byte { return limitEntry(maxPinned, bytes) }
 func MaxRewriteEntry(bytes int64) []byte { return limitEntry(maxRewrite, bytes) }
 
 // MaxRewriteBytes returns how much of the cold values one command may write again; 0: as much as maxmemory. The leader
-// lets it follow the room on its disk. matters is false while no command can reach it, nor ceilingOfDisk.
+// lets it follow the room on its disk. ceilingOfDisk uses it too. matters is false while no command can reach either
+// limit.
 func (s *executor) MaxRewriteBytes() (bytes int64, matters bool) {
 	keyBytes, capacityBytes := s.settings.MaxPinnedBytes(), s.settings.dataCapacityBytes()
 	isCapacityNear := capacityBytes > 0 && capacityBytes < 2*keyBytes

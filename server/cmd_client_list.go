@@ -410,7 +410,7 @@ type memberResult struct {
 	id           raft.NodeID
 	clientResult          // of the last page
 	pages        [][]byte // all Lines that are not empty
-	held         *Buffers // counts them, because many commands may wait for a slow member
+	held         *Buffers // counts the pages, because many commands may wait for a slow member
 	err          error
 }
 

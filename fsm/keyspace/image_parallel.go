@@ -12,7 +12,7 @@ func (s *Space) UseParallel(p Parallel) { s.parallel = p }
 
 const (
 	maxQueuedLeaves = 256 // at most 1 MB
-	// minParallelLeaves are worth the start of a goroutine.
+	// With fewer leaves than minParallelLeaves, a new goroutine costs more than it saves.
 	minParallelLeaves = 32
 )
 

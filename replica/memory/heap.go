@@ -33,7 +33,7 @@ const (
 
 	// pagesPerGarbage is as in tuning.PaceGC.
 	pagesPerGarbage = 8
-	// A heap with less room for garbage than this is so small that a collection takes only milliseconds.
+	// smallGarbageBytes is the room for garbage in a small heap. A collection of that heap takes only milliseconds.
 	smallGarbageBytes = 16 << 20
 
 	// While memory is short, a snapshot must write snapshotPace bytes for each byte that the keyspace allocates.
