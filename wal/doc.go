@@ -125,7 +125,8 @@
 //     closed, Open then copies the intact frames of the last segment to a new file that
 //     replaces the old one. The reason: after a failed fsync, the page cache may show bytes
 //     that are not on the disk, and the bytes of an unfinished frame must not be overwritten in
-//     place. After a crash there is either the old file or the new one. Open also syncs the
+//     place. After a crash there is either the old file or the new one. If HIGHWATER or RUNS
+//     names the newest intact frame, Open only truncates and syncs the segment. Open also syncs the
 //     directories, because the previous process may have stopped between a rename and its sync.
 //     HIGHWATER is written last.
 //  5. A snapshot is renamed to its final name after its fsync. A crash leaves a .tmp or .recv

@@ -243,7 +243,9 @@ func (l *Log) read(id Identity) (s *scan, rec Recovered, needMark bool, err erro
 	if rec.Runs, err = l.dir.endedRuns(id.ClusterID, s.frames()); err != nil {
 		return nil, rec, false, err
 	}
-	rec.LostEnd, rec.highTerm = s.lostEnd(high.durableFrames(&id, &rec.Runs)), high.Term
+	durableFrames := high.durableFrames(&id, &rec.Runs)
+	rec.LostEnd, rec.highTerm = s.lostEnd(durableFrames), high.Term
+	s.isSynced = s.frames() == durableFrames
 	firstSeq := uint64(1)
 	if len(s.segments) > 0 {
 		firstSeq = s.segments[0].first

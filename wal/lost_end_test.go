@@ -3,8 +3,11 @@ package wal
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"redoubt/raft"
 )
@@ -101,5 +104,31 @@ func TestRecoverAcceptsALostEnd(t *testing.T) {
 		changeFile(t, path, func(data []byte) []byte { return data[:ends[1]] })
 		_, _, err = Open(dir, id, small)
 		wantCorrupt(t, err) // the new cluster is protected again
+	}
+}
+
+func TestOpenCopiesOnlyASegmentWhoseSyncIsUnknown(t *testing.T) {
+	hasNoRoomForCopy := func(op, path string) error {
+		if op == "write" && filepath.Base(filepath.Dir(path)) == segmentsName {
+			return unix.ENOSPC
+		}
+		return nil
+	}
+	for frames, needsRoom := range map[int]bool{8: false, 9: true} {
+		dir := newDir(t)
+		path, ends := notedLog(t, dir, crash)
+		changeFile(t, path, func(data []byte) []byte { return data[:ends[frames-1]+30] })
+		dir.FS = watchedFS{OS(), hasNoRoomForCopy}
+		l, _, err := Open(dir, testIdentity, small)
+		if needsRoom && IsFull(err) {
+			continue
+		}
+		if needsRoom || err != nil {
+			t.Fatalf("%d frames: %v", frames, err)
+		}
+		if size, _, _ := dir.FS.Stat(path); size != int64(ends[frames-1]) {
+			t.Errorf("the segment has %d bytes, and its frames end at %d", size, ends[frames-1])
+		}
+		mustClose(t, l)
 	}
 }

@@ -3,6 +3,7 @@ package wal
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -41,16 +42,30 @@ func (l *Log) repair(s *scan, rec *Recovered) error {
 	if s.clean || len(s.segments) == 0 {
 		return nil
 	}
-	return l.rewriteTail(s)
+	return l.repairTail(s)
 }
 
-// rewriteTail replaces the last segment by a copy of its intact frames. This cuts off an
-// unfinished frame. It also makes sure that the frames are on the disk: after a failed fsync,
-// the page cache may show bytes that the disk does not have.
-func (l *Log) rewriteTail(s *scan) error {
+// repairTail cuts off an unfinished frame, and makes sure that the others are on the disk. After a failed fsync, the
+// page cache may show frames that the disk does not have. If that is possible, a copy replaces the last segment.
+func (l *Log) repairTail(s *scan) error {
 	path := filepath.Join(s.dir, s.segments.tail().name())
 	s.filled = int64(len(s.tail))
+	if s.isSynced { // so a node that has stopped writing because of a full disk needs no room to start
+		return truncateSynced(l.dir.FS, path, s.filled)
+	}
 	return l.dir.withBallast(func() error { return writeFile(l.dir.FS, path, s.tail) })
+}
+
+func truncateSynced(f FS, path string, size int64) error {
+	file, err := f.OpenFile(path, os.O_WRONLY, filePerm)
+	if err != nil {
+		return err
+	}
+	err = file.Truncate(size)
+	if err == nil {
+		err = file.Sync()
+	}
+	return errors.Join(err, file.Close())
 }
 
 // keepTorn saves a copy of the torn bytes for inspection. Nothing depends on it, so a

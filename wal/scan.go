@@ -62,6 +62,7 @@ type scan struct {
 	tail     []byte // the intact frames of the last segment
 	filled   int64  // size of the last segment's file, including zeros
 	clean    bool   // closed by Close and not changed since
+	isSynced bool   // HIGHWATER or RUNS names the newest frame
 	// durable is the hard state of the newest frame. The one in replay may have a higher term,
 	// taken from a snapshot.
 	durable raft.HardState
