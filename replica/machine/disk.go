@@ -30,6 +30,8 @@ const (
 	retrySnapshotMs = 5000
 	// maxDeletionBytes keeps one entry from taking the rest of a disk.
 	maxDeletionBytes = 1 << 20
+	// wasteFraction: while no snapshot fits, consumers may lose an eighth of the free space.
+	wasteFraction = 8
 )
 
 // DiskReport is one measurement of the disk.
@@ -59,6 +61,7 @@ type diskState struct {
 
 	// A cycle is a snapshot and the deletions that follow it.
 	begun, ended  diskMark // the beginning of the newest cycle, and of the newest one that has ended well
+	firstAttempt  diskMark // the beginning of the first one of those that have failed in a row
 	isInCycle     bool
 	freeingEndsMs int64
 }
@@ -169,6 +172,9 @@ func (d *diskState) recovered(store *fsm.Store) {
 func (m *Machine) beginCycle() {
 	d, a := &m.disk, m.DiskAccount()
 	d.begun = diskMark{a, d.handedBytes, d.report.SpilledBytes, a.KeptGarbageBytes()}
+	if !m.snapshot.failed {
+		d.firstAttempt = d.begun
+	}
 	d.isInCycle = true
 }
 
@@ -294,17 +300,30 @@ func (m *Machine) withheldBytes(a *DiskAccount) int64 {
 	return max(0, begun.RoomBytes()-int64(float64(allowed)*(1+3*written)/4))
 }
 
-// freesWithoutRoom is fsm.EntryFrees, or Never if the disk is too short even for that. The last bytes are only for
-// deletions, because consumers can go on without end.
+// freesWithoutRoom is fsm.EntryFrees, or Never if the disk is too short even for that.
 func (m *Machine) freesWithoutRoom(entry []byte) command.Freeing {
 	if m.diskClosed || len(entry) > maxDeletionBytes {
 		return command.Never
 	}
 	a, frees := m.DiskAccount(), fsm.EntryFrees(entry, m.limits.Databases)
-	if frees < command.AtOnce && a.usableBytes() < a.lastBytes() {
+	if frees < command.AtOnce && !m.hasRoomForConsumers(&a) {
 		return command.Never
 	}
 	return frees
+}
+
+// hasRoomForConsumers keeps the way out open, because consumers can go on without end. The last bytes are only for
+// deletions. While no snapshot fits, consumers must also remove about as much data as they add to the log.
+func (m *Machine) hasRoomForConsumers(a *DiskAccount) bool {
+	switch {
+	case a.usableBytes() < a.lastBytes():
+		return false
+	case !m.snapshot.failed || a.spareBytes() >= 0:
+		return true
+	}
+	first := &m.disk.firstAttempt
+	wastedBytes := m.disk.handedBytes - first.handedBytes + a.DataBytes - first.account.DataBytes
+	return wastedBytes <= a.usableBytes()/wasteFraction
 }
 
 // ProtectsSnapshot reports whether the log and the values must not grow now, because the running cycle needs the rest

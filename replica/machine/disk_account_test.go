@@ -243,3 +243,31 @@ func TestDeletionsDoNotUseUpTheReserve(t *testing.T) {
 		t.Errorf("the disk is not full: %+v", v.DiskAccount())
 	}
 }
+
+func TestConsumersLeaveTheRoomForASmallerSnapshot(t *testing.T) {
+	const bytes = 1 << 20
+	consume := "PUBLISH c " + strings.Repeat("v", bytes/1000)
+	for _, removedBytes := range []int64{0, bytes / 400} {
+		v := newVolume(t, bytes, bytes/100, false)
+		v.overwrite(rand.New(rand.NewPCG(1, 0)), bytes)
+		for v.RequestSnapshot(); v.snapshot.wanted && v.handed > v.snapshot.meta.Index || v.running != nil; {
+			v.step()
+		}
+		v.otherBytes = v.freeBytes() - bytes/5
+		for v.account.DataBytes > bytes/8 && v.send(consume) == "" {
+			v.account.DataBytes -= removedBytes
+		}
+		if removedBytes > 0 && v.account.DataBytes > bytes/8 {
+			t.Errorf("a consumer that removes data was refused: %+v", v.DiskAccount())
+		}
+		snapshots := v.snapshots
+		v.account.DataBytes = bytes / 10
+		v.send("DEL k")
+		for range 1000 {
+			v.step()
+		}
+		if refusal := v.send("SET k v"); refusal != "" {
+			t.Errorf("%s after %d snapshots: %+v", refusal, v.snapshots-snapshots, v.DiskAccount())
+		}
+	}
+}
