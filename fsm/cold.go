@@ -36,8 +36,11 @@ func (s *Store) useValues() {
 	}
 }
 
-// Spill moves some values out of the memory, if there are too many. Call it after each entry, and again soon if it
-// returns true.
+// SpillAfterEntry moves some values out of the memory, if there are too many. Call it after each entry, and Spill soon
+// if it returns true.
+func (s *Store) SpillAfterEntry() (hasMore bool) { return s.space.SpillAfterEntry() }
+
+// Spill is SpillAfterEntry with a longer step.
 func (s *Store) Spill() (hasMore bool) { return s.space.Spill() }
 
 // CannotSpill reports whether the Values have refused the newest Spill, and the memory has no room for another entry.

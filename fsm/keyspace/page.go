@@ -318,7 +318,7 @@ func (l *leaf) put(i int, replace bool, place uint32, r *Record) {
 // its key must not move to the right. And a command may still use a value that gets a stub.
 func (r *Record) fitsOver(old []byte, at layout, size int) bool {
 	gainsField := r.Version != 0 && old[0]&headVersion == 0 || r.ExpireAt != 0 && old[0]&headExpiry == 0
-	return size <= at.size && !gainsField && (!r.isStub || old[0]&headLarge != 0)
+	return size <= at.size && !gainsField && (!r.isStub || r.mayOverwrite || old[0]&headLarge != 0)
 }
 
 // addLarge stores the large value of r outside the page and returns its position.

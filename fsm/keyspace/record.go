@@ -52,12 +52,13 @@ const (
 
 // Record is a key with its value. The zero Record is a missing key.
 type Record struct {
-	Kind     Kind
-	Encoding Encoding
-	isStub   bool   // Short is a stub; no exported function returns such a record
-	Version  uint64 // changes with every write, for WATCH
-	ExpireAt int64  // the last millisecond of log time at which the key exists; 0: no expiry
-	Key      []byte
+	Kind         Kind
+	Encoding     Encoding
+	isStub       bool   // Short is a stub; no exported function returns such a record
+	mayOverwrite bool   // the stub replaces a value that no command uses
+	Version      uint64 // changes with every write, for WATCH
+	ExpireAt     int64  // the last millisecond of log time at which the key exists; 0: no expiry
+	Key          []byte
 	// Short or Long is the value of a string. Short may point into a page, so it is valid only
 	// until the next change of the Space.
 	Short []byte

@@ -23,6 +23,8 @@ type hand struct {
 const (
 	// spillStepBytes is the work of Spill besides keeping up with the writes: less than a millisecond.
 	spillStepBytes = 128 << 10
+	// entryStepBytes is that work of SpillAfterEntry. Each of a thousand clients waits for the entries of all others.
+	entryStepBytes = 16 << 10
 	// leafWorkBytes is the cost of looking at a leaf of a database, in bytes that could be spilled in that time.
 	leafWorkBytes = 128
 )
@@ -30,13 +32,18 @@ const (
 // Spill moves some values to Values if the Space is above its budget. It spills up to three times as much as the
 // changes since the last call have brought into memory, so it keeps up with any rate of writes. It reports whether it
 // should be called again soon. No savepoint may be open.
-func (s *Space) Spill() (hasMore bool) {
+func (s *Space) Spill() (hasMore bool) { return s.spillStep(spillStepBytes) }
+
+// SpillAfterEntry is a Spill that does little more than keep up with the writes.
+func (s *Space) SpillAfterEntry() (hasMore bool) { return s.spillStep(entryStepBytes) }
+
+func (s *Space) spillStep(stepBytes int64) (hasMore bool) {
 	grownBytes := max(0, s.disk.grownBytes)
-	isDefragmenting := s.defragment(spillStepBytes + 3*grownBytes)
-	return s.spillExcess(grownBytes) || isDefragmenting
+	isDefragmenting := s.defragment(stepBytes + 3*grownBytes)
+	return s.spillExcess(stepBytes, grownBytes) || isDefragmenting
 }
 
-func (s *Space) spillExcess(grownBytes int64) (hasMore bool) {
+func (s *Space) spillExcess(stepBytes, grownBytes int64) (hasMore bool) {
 	d, h := s.disk, &s.hand
 	excess := s.openAccount()
 	h.restBytes = max(0, min(h.restBytes, excess+d.budget.BufferBytes/8))
@@ -45,8 +52,8 @@ func (s *Space) spillExcess(grownBytes int64) (hasMore bool) {
 		h.cannotSpill = false
 		return false
 	}
-	p := spiller{space: s, leftBytes: spillStepBytes + min(excess, 3*grownBytes), within: h.within}
-	p.sparesShort = !d.spillsShort
+	p := spiller{space: s, leftBytes: stepBytes + min(excess, 3*grownBytes), within: h.within}
+	p.sparesShort, p.isBetweenEntries = !d.spillsShort, true
 	isAtEnd := p.toEnd()
 	h.within, h.hasSpilled = p.within, h.hasSpilled || p.hasSpilled
 	excess = s.openAccount()
@@ -97,6 +104,8 @@ type spiller struct {
 	// sparesFrozen: it passes the leaves of collections that a clone has. Their spill would take memory and free none.
 	sparesFrozen bool
 	hasSpared    bool
+	// isBetweenEntries: no command points into a page. So a stub needs no copy of its page, which would be garbage.
+	isBetweenEntries bool
 }
 
 // spares reports whether the spiller passes a leaf or a node of this generation.
@@ -237,7 +246,7 @@ func (p *spiller) record(l *leaf, i int) Record {
 
 // giveStub replaces the value of r, which has the totals t, unless there is no room.
 func (p *spiller) giveStub(r *Record, t totals) {
-	r.disk = p.space.disk
+	r.disk, r.mayOverwrite = p.space.disk, p.isBetweenEntries
 	value, flags := r.Bytes(), uint16(0)
 	if r.isLarge() {
 		flags = stubIsLarge

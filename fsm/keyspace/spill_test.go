@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
 )
@@ -769,4 +770,44 @@ func TestAChangeSpillsNoLeafThatACloneHas(t *testing.T) {
 	putKey(s, "k", r)
 	clone.Release()
 	checkOnlyPinnedBytesStay(t, s)
+}
+
+// discardedValues allocate nothing.
+type discardedValues struct{ testValues }
+
+func (*discardedValues) Append(b []byte) (Address, bool) {
+	return Address{Offset: 1, Length: len(b)}, true
+}
+
+// A spill begins when the heap is full, so each megabyte of garbage brings the next collection much nearer.
+func TestSpillAllocatesLessThanItFrees(t *testing.T) {
+	s := farAboveBudget()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	spillFully(s)
+	runtime.ReadMemStats(&after)
+	if allocated := int64(after.TotalAlloc - before.TotalAlloc); allocated > s.ColdBytes()*4/5 {
+		t.Errorf("%d bytes are allocated, and %d are cold", allocated, s.ColdBytes())
+	}
+}
+
+func TestSmallEntriesPayLittleForAnEarlierExcess(t *testing.T) {
+	s := farAboveBudget()
+	for range 100 {
+		s.SpillAfterEntry()
+	}
+	if s.ColdBytes() == 0 || s.ColdBytes() > s.Bytes()/4 {
+		t.Errorf("%d of %d bytes are cold", s.ColdBytes(), s.Bytes())
+	}
+}
+
+func farAboveBudget() *Space {
+	s := New(1, Secret{1, 2})
+	for i := range 10_000 {
+		key := fmt.Appendf(nil, "key:%012d", i)
+		s.Put(0, s.Place(key), &Record{Kind: String, Key: key, Short: make([]byte, 900)})
+	}
+	s.Spill()
+	s.UseValues(&discardedValues{}, Budget{PoolBytes: 1})
+	return s
 }

@@ -458,7 +458,9 @@ func (w *writer) merge(n *node, i int) {
 		own.from = slices.Concat(own.from, n.from[i+1:i+2], b.node.from[1:])
 		own.children = slices.Concat(own.children, b.node.children)
 	} else {
-		a.leaf = a.excerpt(w.g, 0, a.page.count(), b.live())
+		if w.g.frozen(a.made) || a.page.free() < b.live() {
+			a.leaf = a.excerpt(w.g, 0, a.page.count(), b.live())
+		}
 		a.appendFrom(&b.leaf, 0, b.page.count())
 	}
 	a.sum()

@@ -274,6 +274,9 @@ func (a *Applier) ReplayEach(entries []raft.Entry, after func() error) (err erro
 		if err := a.entry(e, nil); err != nil {
 			return err
 		}
+		if a.mustSpill { // no round follows, which would do that
+			a.mustSpill = a.store.Spill()
+		}
 		if err := after(); err != nil {
 			return err
 		}
@@ -361,7 +364,7 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 	if b != nil {
 		a.answer(e, b)
 		a.wake()
-		a.mustSpill = a.store.Spill()
+		a.mustSpill = a.store.SpillAfterEntry()
 		return nil
 	}
 	if cap(a.reply) > maxScratchBytes {
@@ -375,7 +378,7 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 	a.noteHistory()
 	a.waitsLate(e.Data)
 	a.wake()
-	a.mustSpill = a.store.Spill()
+	a.mustSpill = a.store.SpillAfterEntry()
 	return nil
 }
 
