@@ -98,8 +98,9 @@ func (s *state) keptBytes() int64 {
 	return s.waitersBytes() + s.code.Bytes() + s.requests.Bytes()
 }
 
-// KeptBytes estimates what a snapshot has besides the keys: blocked clients, scripts, and replies of REDOUBT ONCE.
-func (s *Store) KeptBytes() int64 { return s.keptBytes() }
+// KeptBytes estimates what a snapshot has besides the keys: blocked clients, scripts, users, and replies of
+// REDOUBT ONCE.
+func (s *Store) KeptBytes() int64 { return s.keptBytes() + s.users.MemoryBytes() }
 
 func (s *state) waitersBytes() int64 {
 	if s.followsPlan() {

@@ -1,6 +1,9 @@
 package machine
 
 import (
+	"bytes"
+	"fmt"
+	"strings"
 	"testing"
 
 	"redoubt/resp"
@@ -148,4 +151,33 @@ func TestClientsOfAStuckApplierTimeOut(t *testing.T) {
 	}
 	lacksRoom = false
 	n.want("GET k", "$1\r\n1\r\n")
+}
+
+func TestRoomIsReservedForEachPartOfASnapshot(t *testing.T) {
+	const headBytes = 1 << 10
+	for _, line := range []string{
+		"SET NAME v EX 100", "SET ID NAME", "HSET k NAME v", "HSET ID f v", "RPUSH k NAME", "SADD k NAME", "ZADD k 1 NAME",
+		"XADD k * f NAME", "XGROUP CREATE k NAME 0 MKSTREAM",
+		"SCRIPT LOAD --NAME", "BLPOP NAME 0", "ACL SETUSER ID ~NAME", "REDOUBT ONCE ID GETSET k NAME",
+	} {
+		for _, length := range []int{1, 500, 5000} {
+			n := newAlone(t)
+			for i := range 200 {
+				id := fmt.Sprint(n.applier.Store().Now()+1, "-", i)
+				b := batchOf(strings.NewReplacer("ID", id, "NAME", id+strings.Repeat("n", length)).Replace(line))
+				n.Submit(b)
+				n.rest()
+				if bytes.HasPrefix(b.Reply, []byte("-")) {
+					t.Fatalf("%s: %s", line, b.Reply)
+				}
+			}
+			var file []byte
+			for snapshot, isLast := n.applier.Store().View().Snapshot(), false; !isLast; {
+				file, isLast, _ = snapshot.Next(file, 1<<20)
+			}
+			if reserved := n.DiskAccount().NextSnapshotBytes; int64(len(file)) > reserved+reserved/16+headBytes {
+				t.Errorf("%s with %d bytes: the snapshot has %d bytes, and %d are reserved", line, length, len(file), reserved)
+			}
+		}
+	}
 }
