@@ -63,6 +63,19 @@ func (e *environment) start(limits Limits, host Host, proto int) {
 	e.run = run{host: host, limit: limits.Instructions, proto: proto, scriptProto: 2}
 }
 
+// maxIdleArgs bounds the memory that an environment keeps for the next run.
+const maxIdleArgs = 256
+
+// end frees what a run has left. No limit would count it, and each loaded library has its own environment.
+func (e *environment) end() {
+	e.run = run{}
+	e.lua.DropStack()
+	clear(e.args)
+	if cap(e.args) > maxIdleArgs {
+		e.args, e.numbers = nil, nil
+	}
+}
+
 // list returns a table of strings.
 func (e *environment) list(texts [][]byte) lua.Value {
 	t := e.lua.NewTable(len(texts), 0)
@@ -159,6 +172,7 @@ func (e *environment) commandArguments(c *lua.Call) (args [][]byte, errText stri
 	if c.Count() == 0 {
 		return nil, "Please specify at least one argument for this redis lib call"
 	}
+	clear(e.args) // a shorter command would keep the last ones
 	e.args, e.numbers = e.args[:0], e.numbers[:0]
 	for i := range c.Count() {
 		v := c.Arg(i + 1)

@@ -171,7 +171,6 @@ func (m *Machine) CallFunction(
 		return l.function(name).callback, []lua.Value{e.list(keys), e.list(args)}
 	})
 	m.left = e.lua.InstructionsLeft()
-	e.lua.DropStack() // each loaded library has its own
 	if e.lua.Touched() {
 		l.loaded = nil // the call changed a variable of the library; it pays for loading the library again
 		m.left = max(0, m.left-l.LoadInstructions)

@@ -116,7 +116,7 @@ func (m *Machine) Run(p *Program, keys, args [][]byte, host Host, proto int, dst
 // reply appends the result of a function, or its error. prepare returns the function and its
 // arguments. It runs inside reply because it may pass the limits, too.
 func (e *environment) reply(name string, dst []byte, prepare func() (f lua.Value, args []lua.Value)) ([]byte, error) {
-	defer func() { e.run = run{} }()
+	defer e.end()
 	var f lua.Value
 	var args, results []lua.Value
 	err := e.lua.Protect(func() { f, args = prepare() })

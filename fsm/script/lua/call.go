@@ -19,6 +19,10 @@ type Call struct {
 	base     int // the position of the first argument on the stack
 	count    int
 	top      int // the position after the results, which follow the arguments
+
+	// passed are the first arguments of a call from Go at this depth. table.sort, for one, still has them
+	// when the called function has dropped them.
+	passed [2]Value
 }
 
 // Machine returns the machine that runs the function.

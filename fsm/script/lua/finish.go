@@ -23,6 +23,9 @@ func (m *Machine) finish(co *thread, i instruction) {
 		m.setAt(co, a, m.index(co.stack[b], p.constants[i.d()], b))
 	case opSelf:
 		object := co.stack[b]
+		if m.memory.countsAll { // __index may overwrite the variable
+			co.stack[a+1] = object
+		}
 		method := m.index(object, p.constants[i.d()], b)
 		co.stack[a+1], co.stack[a] = object, method
 	case opSetField:

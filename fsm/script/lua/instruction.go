@@ -113,7 +113,8 @@ func (i instruction) sets(register int) bool {
 // proto is a compiled function. It never changes.
 type proto struct {
 	source     string
-	line       int // where the function begins, 0 for the program itself
+	text       string // of the whole program; the names of variables are parts of it
+	line       int    // where the function begins, 0 for the program itself
 	code       []instruction
 	lines      []int32 // for each instruction
 	constants  []Value

@@ -4,6 +4,7 @@ package lua
 // next call. The error is an *Error or an *OverLimit.
 func (m *Machine) Call(f Value, args ...Value) ([]Value, error) {
 	co := m.main
+	m.isStackEmpty = false
 	var n int
 	err := m.Protect(func() { n = m.callAt(co, 0, f, args) })
 	if err != nil {
@@ -43,6 +44,8 @@ func (m *Machine) Protect(f func()) (err error) {
 		default:
 			panic(e)
 		}
+		clear(m.calls[depth+1 : m.depth+1])
+		m.calls[depth].passed = [2]Value{}
 		m.running, m.depth, m.inGo, m.memory.pinned = co, depth, inGo, pinned
 		m.unwind(co, frames)
 		co.top = top
@@ -56,6 +59,9 @@ func (m *Machine) Protect(f func()) (err error) {
 // c.top. It returns their number.
 func (m *Machine) callFrom(c *Call, f Value, args []Value) int {
 	co, pinned := c.co, m.memory.pinned
+	if len(co.frames) == cap(co.frames) && m.memory.countsAll { // the capacity from append depends on the version of Go
+		co.growFrames(m)
+	}
 	co.frames = append(co.frames, frame{f: c.function, base: int32(c.top), at: int32(c.base - 1)})
 	m.inGo = false
 	n := m.callAt(co, c.top, f, args)
@@ -75,9 +81,14 @@ func (m *Machine) callAt(co *thread, at int, f Value, args []Value) int {
 	co.stack[at] = f
 	copy(co.stack[at+1:], args)
 	co.top = at + 1 + len(args)
+	passed := &m.calls[m.depth].passed
+	for i := range min(len(args), len(passed)) {
+		passed[i] = args[i]
+	}
 	m.depth++
 	n := m.invoke(co, at, len(args))
 	m.depth--
+	*passed = [2]Value{}
 	co.top = 0
 	return n
 }
@@ -111,6 +122,7 @@ func (m *Machine) callNative(co *thread, f *Function, at, count int) int {
 	m.instructions -= callCharge
 	m.inGo = true
 	f.native(c)
+	c.co, c.function = nil, nil // no count of the memory would find them here
 	m.inGo = false
 	m.memory.pinned = pinned
 	if c.top == yielded {

@@ -21,6 +21,7 @@ type Machine struct {
 	memory       memory
 	lastID       uint64
 	touched      bool
+	isStackEmpty bool
 	scratch      []byte
 }
 
@@ -33,7 +34,7 @@ type Limits struct {
 	Instructions int64
 	MemoryBytes  int64
 	Surcharges   bool // see Machine.Surcharge
-	// CountsAll makes MemoryBytes cover the values of Call.Keep, and coroutines of which only a variable is left.
+	// CountsAll makes both limits cover what command level 4 has missed, such as the values of Call.Keep.
 	CountsAll bool
 	// Poll is called every few milliseconds, and may panic. It may be nil.
 	Poll func()
@@ -74,11 +75,16 @@ func (m *Machine) Start(phase Phase, limits Limits) {
 	m.lastID = uint64(phase) << 32
 	m.touched = false
 	m.depth, m.inGo, m.running = 0, false, m.main
-	m.main.reset()
+	m.DropStack()
 }
 
 // DropStack frees the local variables of a run that has ended.
-func (m *Machine) DropStack() { m.main.reset() }
+func (m *Machine) DropStack() {
+	if !m.isStackEmpty {
+		m.main.reset()
+		m.isStackEmpty = true
+	}
+}
 
 // Globals returns the table of global variables.
 func (m *Machine) Globals() *Table { return m.globals }

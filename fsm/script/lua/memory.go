@@ -23,6 +23,7 @@ type memory struct {
 const (
 	stringBytes = 16
 	protoBytes  = 256
+	keptBytes   = 64 // what the host needs to keep a value
 	// A longString is counted only once, however many references there are. A shorter string is
 	// counted for each reference: remembering all of them would be slow.
 	longString = 64
@@ -50,6 +51,7 @@ func (m *Machine) Alloc(n int) {
 // Keep says that the host holds these values until the run ends.
 func (c *Call) Keep(values ...Value) {
 	if m := c.m; m.memory.countsAll {
+		m.Alloc(len(values) * keptBytes)
 		m.memory.kept = append(m.memory.kept, values...)
 	}
 }
@@ -87,7 +89,12 @@ func (m *Machine) reachable() int64 {
 		m.running.top = max(m.running.top, m.calls[m.depth].top)
 	}
 	bytes := u.visit(m.globals.Value()) + u.visit(m.main.value()) + u.visit(m.running.value())
-	bytes += u.visitAll(u.kept)
+	if u.countsAll {
+		bytes += int64(len(u.kept))*keptBytes + u.visitAll(u.kept)
+		for i := range m.depth {
+			bytes += u.visitAll(m.calls[i].passed[:])
+		}
+	}
 	if m.stringMeta != nil {
 		bytes += u.visit(m.stringMeta.Value())
 	}
@@ -135,6 +142,9 @@ func (u *memory) visitProto(p *proto) int64 {
 	u.strings[unsafe.Pointer(p)] = struct{}{}
 	bytes := protoBytes + int64(len(p.code))*12 + int64(len(p.constants))*20 + int64(len(p.locals))*40
 	bytes += u.visit(String(p.source)) + u.visitAll(p.constants)
+	if u.countsAll {
+		bytes += int64(len(p.captures))*24 + u.visit(String(p.text))
+	}
 	for _, inner := range p.functions {
 		bytes += u.visitProto(inner)
 	}
@@ -167,6 +177,9 @@ func (u *memory) visitParts(v Value) (visited int, bytes int64) {
 		if f.proto != nil && f.proto.loaded {
 			bytes += u.visitProto(f.proto)
 		}
+		if u.countsAll {
+			bytes += int64(len(f.captured)) * 8
+		}
 		for _, up := range f.captured {
 			if up.mark != u.mark {
 				up.mark = u.mark
@@ -181,5 +194,9 @@ func (u *memory) visitParts(v Value) (visited int, bytes int64) {
 	co := v.thread()
 	alive := co.stack[:co.reach()]
 	clear(co.stack[len(alive):]) // the count does not see these values, so Go's collector must not keep them
-	return 1 + len(alive), threadBytes + int64(len(co.stack))*valueBytes + u.visitAll(alive)
+	clear(co.frames[len(co.frames):cap(co.frames)])
+	if u.countsAll {
+		bytes = int64(cap(co.frames)) * frameBytes
+	}
+	return 1 + len(alive), bytes + threadBytes + int64(len(co.stack))*valueBytes + u.visitAll(alive)
 }

@@ -52,6 +52,9 @@ func (c *compiler) function(line int) *compiler {
 	inner := &compiler{lexer: c.lexer, nesting: c.nesting, outer: c, pending: -1,
 		strings: map[string]int{}, others: map[Value]int{}}
 	inner.p = &proto{source: c.p.source, line: line, registers: 2, loaded: c.m.inGo}
+	if c.m.memory.countsAll {
+		inner.p.text = c.source
+	}
 	inner.block = &block{breaks: noJump}
 	if line == 0 {
 		inner.outer = nil

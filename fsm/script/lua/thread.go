@@ -51,6 +51,7 @@ func (m *Machine) newThread() *thread {
 func (co *thread) reset() {
 	if len(co.stack) == initialStack && cap(co.frames) == firstFrames {
 		clear(co.stack)
+		clear(co.frames[:firstFrames])
 		co.frames = co.frames[:0]
 	} else {
 		co.stack, co.frames = make([]Value, initialStack), make([]frame, 0, firstFrames)

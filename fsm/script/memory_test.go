@@ -1,0 +1,109 @@
+package script
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+func liveBytes() int64 {
+	runtime.GC()
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
+}
+
+// libraryCalls returns calls of each function of each library. s stands for a long string.
+func libraryCalls() (calls []string) {
+	var names []string
+	for name, global := range New(testLimits).environment().lua.Globals().All {
+		prefix, _ := name.AsString()
+		if global.AsTable() == nil {
+			continue
+		}
+		for key, value := range global.AsTable().All {
+			if suffix, _ := key.AsString(); value.AsFunction() != nil {
+				names = append(names, prefix+"."+suffix)
+			}
+		}
+	}
+	for _, name := range names {
+		for _, args := range []string{"s", "s,2,9", "s,'^...'", "'%.3s',s", "'c3',s", "'',s,''", "{s}"} {
+			calls = append(calls, fmt.Sprintf("pcall(%s,%s)", name, args))
+		}
+	}
+	return calls
+}
+
+// heapHost measures the heap while a script allocates, and when it calls redis.log(0, 'end').
+type heapHost struct {
+	fixedHost
+	newBytes  int
+	mostBytes int64
+}
+
+const smallLimitBytes = 512 << 10
+
+func (h *heapHost) Log(_ int, message string) {
+	if message == "end" {
+		h.makeRoom(smallLimitBytes)
+	}
+}
+
+func (h *heapHost) makeRoom(bytes int) {
+	h.newBytes += bytes
+	if h.newBytes >= smallLimitBytes*3/4 {
+		h.newBytes, h.mostBytes = 0, max(h.mostBytes, liveBytes())
+	}
+}
+
+// keepers are scripts that keep as much as they can in t. long returns a new string, and fill keeps results.
+var keepers = []string{
+	"fill(1e5, function(i) return {} end)",
+	"fill(1e5, function(i) return {[i]=i} end)",
+	"fill(1e5, function(i) return 'x'..i end)",
+	"fill(1e5, function(i) return function() return i end end)",
+	"fill(1e5, function(i) return coroutine.create(long) end)",
+	"local a,b,c,d,e,f,g,h,i,j,k,l,m,n,o,p,q,r,s,u,v,w,x,y,z " +
+		"fill(1e5, function() return function() return a,b,c,d,e,f,g,h,i,j,k,l,m,n,o,p,q,r,s,u,v,w,x,y,z end end)",
+	"fill(99, function() return loadstring('local a --'..long():sub(9000), 'name') end)",
+	"fill(99, function() return ended(function() local s = long(); (function() return s end)() end) end)",
+	"local n local function f() n = n-1 if n > 0 then f() end end fill(99, function() n = 1030 return ended(f) end)",
+	"for i=99,1,-1 do local a = {('x'):rep(i):byte(1,i)} a[i] = long() redis.pcall(unpack(a)) end",
+	"local function f(n) if n > 0 then pcall(f, n-1) else long():gmatch('')() end end for i=99,1,-1 do f(i) end",
+	"local function f() local l = {long(), 1} table.sort(l, function(a, b) a, b, l[1] = 1, 1, 1 f() end) end pcall(f)",
+	"local function f() local l = {[{long()}]=1} " +
+		"table.foreach(l, function(k) l[k] = nil k = 1 l.a = 1 f() end) end pcall(f)",
+	"local function under(l, index) return setmetatable(l, {__index = index}) end local function f() " +
+		"local v v = under({long()}, under({}, function() v = nil f() end)) type(1,1,1,1,1) v:m() end pcall(f)",
+}
+
+func TestTheLimitCoversTheHeap(t *testing.T) {
+	const helpers = `local t = {}
+		local function long() return ('1'):rep(24000) end
+		local function fill(n, f) for i=1,n do t[i] = f(i) end end
+		local function ended(f) local co = coroutine.create(f) coroutine.resume(co) return co end `
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // collections of a small heap are faster
+	scripts := keepers
+	for _, call := range libraryCalls() {
+		scripts = append(scripts, "fill(40, function() local s = long() return {"+call+"} end)")
+	}
+	for _, source := range scripts {
+		host := &heapHost{}
+		m := New(Limits{Instructions: 1e7, MemoryBytes: smallLimitBytes, CountsAll: true, MakeRoom: host.makeRoom})
+		p, err := m.Compile("", []byte(helpers+source+" redis.log(0, 'end')"))
+		if err != nil {
+			t.Fatal(source, err)
+		}
+		baseBytes := liveBytes()
+		if reply, _ := m.Run(p, nil, nil, host, 2, nil); strings.HasPrefix(string(reply), "-") {
+			t.Errorf("%s: %s", source, reply)
+		}
+		grownBytes, leftBytes := host.mostBytes-baseBytes, liveBytes()-baseBytes
+		if grownBytes > smallLimitBytes*7/4 || leftBytes > smallLimitBytes/4 {
+			t.Errorf("%s: the heap grows by %d KB, and %d KB stay", source, grownBytes>>10, leftBytes>>10)
+		}
+		runtime.KeepAlive(m)
+	}
+}
