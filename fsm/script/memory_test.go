@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 func liveBytes() int64 {
@@ -105,5 +107,38 @@ func TestTheLimitCoversTheHeap(t *testing.T) {
 			t.Errorf("%s: the heap grows by %d KB, and %d KB stay", source, grownBytes>>10, leftBytes>>10)
 		}
 		runtime.KeepAlive(m)
+	}
+}
+
+func threadNs() int64 {
+	var now unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &now)
+	return now.Nano()
+}
+
+// An instruction takes about 5 ns of CPU time. A pass through the string that nobody counts makes that thousands.
+func TestInstructionsCoverLongStrings(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes ten seconds")
+	}
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	const instructions, maxNs = 400_000, 300
+	calls := append(libraryCalls(), "t[#t+1] = {verbatim_string={format=s, string=''}} if #t > 999 then return t end",
+		"t.f = t.f or loadstring('error(1)', s) pcall(t.f)", "t.f = t.f or ('a'):gmatch(s) t.f()", "pcall(struct.unpack,'s',s)",
+		"t[s] = 1 for j=1,1e4 do local v = t.c"+strings.Repeat("0", 1<<20)+" end")
+	for _, text := range []string{"c" + strings.Repeat("0", 1<<20), strings.Repeat("\n", 1<<20)} {
+		for _, call := range calls {
+			m := New(Limits{Instructions: instructions, MemoryBytes: 1 << 30, Surcharges: true, CountsAll: true})
+			p, err := m.Compile("", []byte("local s, t = ARGV[1], {} for i=1,1e4 do "+call+" end"))
+			if err != nil {
+				t.Fatal(call, err)
+			}
+			startNs := threadNs()
+			_, _ = m.Run(p, nil, [][]byte{lend(text)}, &fixedHost{}, 2, nil)
+			if ns := (threadNs() - startNs) / instructions; ns > maxNs {
+				t.Errorf("%.80s with %.3q: %d ns for each instruction", call, text, ns)
+			}
+		}
 	}
 }

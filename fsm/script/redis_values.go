@@ -104,6 +104,7 @@ func (r *replyReader) field(name string, v lua.Value) lua.Value {
 // errorTable returns a table with the text of an error in its field err. The text begins
 // with a code such as WRONGTYPE; a single word gets the code ERR.
 func errorTable(m *lua.Machine, text string) lua.Value {
+	m.ChargeScan(len(text))
 	code, message, hasCode := strings.Cut(text, " ")
 	if !hasCode {
 		code, message = "ERR", text

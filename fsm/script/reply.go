@@ -120,6 +120,7 @@ func (w *replyWriter) verbatim(t *lua.Table) bool {
 		return false
 	}
 	w.spend(len(text))
+	format = format[:min(len(format), 3)]
 	w.dst = resp.AppendVerbatim(w.dst, (format + "   ")[:3], text, w.proto)
 	return true
 }

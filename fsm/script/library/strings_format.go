@@ -103,6 +103,9 @@ func addConversion(c *lua.Call, t *text, v number.Format, arg int) {
 			t.add(s)
 			return
 		}
+		if v.Precision >= 0 {
+			s = s[:min(len(s), v.Precision)]
+		}
 		s, _, _ = strings.Cut(s, "\x00") // C ends the text here
 		t.b = v.AppendText(t.b, s)
 	default:

@@ -13,6 +13,7 @@ func stringMatch(c *lua.Call) { find(c, false) }
 // find implements string.find, which also returns the position, and string.match.
 func find(c *lua.Call, withPlace bool) {
 	s, p := c.String(1), c.String(2)
+	c.Machine().ChargeScan(len(p))
 	start := min(max(fromEnd(c.OptInt(3, 1), len(s))-1, 0), len(s))
 	if withPlace && (c.Arg(4).Truth() || pattern.IsPlain(p)) {
 		findPlain(c, s, p, start)
@@ -76,6 +77,7 @@ func nextMatch(c *lua.Call) {
 	s, _ := c.Held(0).AsString()
 	p, _ := c.Held(1).AsString()
 	start, _ := c.Held(2).AsNumber()
+	c.Machine().ChargeScan(len(p))
 	m := pattern.New(s, p, c.Machine())
 	if m.Anchored {
 		m = pattern.New(s, "%"+p, c.Machine()) // in gmatch, ^ is an ordinary character
@@ -98,6 +100,7 @@ func nextMatch(c *lua.Call) {
 
 func stringGsub(c *lua.Call) {
 	s, p, replacement := c.String(1), c.String(2), c.Arg(3)
+	c.Machine().ChargeScan(len(p))
 	limit := optInt32(c, 4, len(s)+1)
 	switch replacement.Kind() {
 	case lua.KindNumber, lua.KindString, lua.KindTable, lua.KindFunction:

@@ -29,6 +29,7 @@ const maxIntegerBytes = 32
 
 func newStructFormat(c *lua.Call) *structFormat {
 	format, _, _ := strings.Cut(c.String(1), "\x00") // C ends the text here
+	c.Machine().ChargeScan(len(format))
 	return &structFormat{c: c, rest: format, alignment: 1}
 }
 
@@ -199,6 +200,7 @@ func structUnpack(c *lua.Call) {
 		case 's':
 			size = strings.IndexByte(data[at:], 0)
 			if size < 0 {
+				c.Machine().ChargeScan(len(data))
 				c.Errorf("unfinished string in data")
 			}
 			chargeBytes(c.Machine(), size)

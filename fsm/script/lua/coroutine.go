@@ -71,6 +71,7 @@ func wrapped(c *Call) {
 	results, err := c.resume(c.Held(0).thread(), c.args(1))
 	if err != nil {
 		if s, ok := err.Value.ToString(); ok {
+			c.m.ChargeScan(len(s))
 			err.Value = String(c.m.place(1) + s)
 		}
 		panic(err)

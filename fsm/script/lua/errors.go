@@ -108,11 +108,10 @@ func shortSource(source string) string {
 		}
 		return source
 	}
-	line := source
-	if end := strings.IndexAny(source, "\r\n"); end >= 0 {
+	line := source[:min(len(source), maxText)]
+	if end := strings.IndexAny(line, "\r\n"); end >= 0 {
 		line = source[:end]
 	}
-	line = line[:min(len(line), maxText)]
 	if len(line) < len(source) {
 		line += "..."
 	}

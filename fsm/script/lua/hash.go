@@ -45,7 +45,7 @@ func hashString(s string) uint32 {
 // hashString hashes a string. It charges for long strings.
 func (t *Table) hashString(key Value) uint32 {
 	s := key.str()
-	if len(s) > 256 {
+	if len(s) > freeKeyBytes {
 		t.m.Charge(len(s) / bytesPerInstruction)
 	}
 	return hashString(s)

@@ -144,6 +144,9 @@ func (m *Machine) equal(a, b Value) bool {
 // sharedEvent returns the metamethod for e if both values have the same one.
 func (m *Machine) sharedEvent(a, b Value, e event) Value {
 	h := m.metamethod(a, e)
+	if h.isString() {
+		m.ChargeScan(len(h.str()))
+	}
 	if h.IsNil() || m.metatable(a) != m.metatable(b) && !RawEqual(h, m.metamethod(b, e)) {
 		return Nil
 	}

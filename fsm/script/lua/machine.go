@@ -139,6 +139,13 @@ func (m *Machine) Surcharge(n int) {
 	}
 }
 
+// ChargeScan charges for a pass through a text. It has an effect only with Limits.CountsAll.
+func (m *Machine) ChargeScan(bytes int) {
+	if m.memory.countsAll {
+		m.Charge(bytes / bytesPerInstruction)
+	}
+}
+
 // bytesPerInstruction is the number of bytes that a function processes for the cost of one
 // instruction.
 const bytesPerInstruction = 16

@@ -17,6 +17,9 @@ const nodeBytes = 48
 // chains do not occur by accident: someone has chosen the keys to produce them.
 const freeSteps = 8
 
+// freeKeyBytes is the longest key that is hashed and compared without a charge.
+const freeKeyBytes = 256
+
 // getString looks up a key whose hash is known.
 func (t *Table) getString(key Value, hash uint32) Value {
 	if n := t.findString(key, hash); n != nil {
@@ -33,8 +36,16 @@ func (t *Table) findString(key Value, hash uint32) *node {
 	steps := 0
 	for at := nodes[int(hash)&(len(nodes)-1)].first; at != 0; {
 		n := &nodes[at-1]
-		if n.hash == hash && n.key.bits == key.bits && (n.key.p == key.p || n.key.str() == key.str()) {
-			return n
+		if n.hash == hash && n.key.bits == key.bits {
+			if n.key.p == key.p {
+				return n
+			}
+			if len(key.str()) > freeKeyBytes { // nobody has paid for the hash of a constant
+				t.m.ChargeScan(len(key.str()))
+			}
+			if n.key.str() == key.str() {
+				return n
+			}
 		}
 		at = n.next
 		steps++
