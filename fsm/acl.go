@@ -177,7 +177,7 @@ func channelsOf(which command.Channels, args [][]byte) (channels []acl.Channel) 
 }
 
 // NoPermission returns the reply to a command that was denied.
-// No limit counts errors, so it shortens a long name of a user.
+// Level 4 counts no errors, so it shortens a long name of a user.
 func NoPermission(d acl.Denial, s *command.Spec) string {
 	const maxNameBytes = 256
 	d.User = d.User[:min(len(d.User), maxNameBytes)]

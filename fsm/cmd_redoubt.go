@@ -152,12 +152,14 @@ func (s *executor) executeAllOnce(r *onceRequest, c *Command, seeds *seeds, base
 			return dst
 		}
 		isOld = false
+		start := len(dst)
 		s.stopwatch.skip(1)
 		dst = resp.AppendOK(resp.AppendArray(dst, len(commands)))
 		for i := range commands[1:] {
 			inner := &commands[1+i]
 			inner.Proto = 2
 			dst = s.execute(inner, seeds, true, base, dst)
+			s.meter.catchUp(int64(len(dst) - start))
 		}
 		return dst
 	})

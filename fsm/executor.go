@@ -156,6 +156,9 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	scriptSteps := s.budget.stepsTaken
 	s.serveWaiters(seeds)
 	after := s.meters.taken()
+	if s.meters.writes.followsPlan { // the meter has not counted an error
+		after.bytes = max(after.bytes, before.bytes+int64(len(out)-len(dst)))
+	}
 	s.share.add(before, after, scriptSteps)
 	s.workSteps += max(after.steps-before.steps, scriptSteps)
 	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes
@@ -424,6 +427,7 @@ func (s *executor) executeAll(c *Command, seeds *seeds, logged bool, base int, d
 		s.stopwatch.skip(len(c.Exec.Commands))
 		return resp.AppendNullArray(dst, c.Proto)
 	}
+	start := int64(len(dst)) - s.meter.repliedBytes // reads share their meter
 	dst = resp.AppendArray(dst, len(c.Exec.Commands))
 	for i := range c.Exec.Commands {
 		queued := &c.Exec.Commands[i]
@@ -438,6 +442,7 @@ func (s *executor) executeAll(c *Command, seeds *seeds, logged bool, base int, d
 		default:
 			dst = s.perform(queued, seeds, logged, base, dst)
 		}
+		s.meter.catchUp(int64(len(dst)) - start)
 	}
 	return dst
 }

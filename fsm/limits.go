@@ -557,6 +557,13 @@ func (c *call) countReply(length int) {
 	}
 }
 
+// countNumberReply is countReply for the numbers that level 4 does not count.
+func (c *call) countNumberReply(length int) {
+	if c.store.meter.followsPlan || !c.logged {
+		c.countReply(length)
+	}
+}
+
 // growReply gives long replies a larger buffer. Its whole capacity counts for maxmemory-clients. If it doubled beyond
 // the limit for replies, the server would close a client whose write was executed.
 func (c *call) growReply(need int) {
@@ -598,6 +605,17 @@ func (m *meter) reply(length int) {
 		if !m.repliesAreFree {
 			m.Count(2*length/copiedBytes, 0)
 		}
+	}
+}
+
+// catchUp is called after each command of a transaction, with the real length of the replies. It counts what the
+// commands have not, such as errors and the heads of arrays. It also notices the steps of denied commands.
+func (m *meter) catchUp(repliedBytes int64) {
+	missingBytes := int(repliedBytes - m.repliedBytes)
+	if missingBytes > replyHeadBytes && (m.followsPlan || m.isLocal) {
+		m.reply(missingBytes)
+		m.Count(0, 0)
+		m.room.take(replyCopies * missingBytes)
 	}
 }
 

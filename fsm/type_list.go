@@ -283,7 +283,6 @@ func lpos(c *call) {
 		return rank > 0 || o.count == 0 || int64(len(found)) < o.count
 	})
 	if o.isCounted {
-		c.allocate(replyCopies * len(c.digits) * len(found)) // call.int counts nothing
 		c.array(len(found))
 	} else if len(found) == 0 {
 		c.null()
