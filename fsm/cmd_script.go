@@ -23,16 +23,16 @@ func eval(c *call) {
 	id := scriptID(c.args[1])
 	text := keyspace.Record{Kind: keyspace.String, Key: id, Short: c.args[1]}
 	if own := c.store.readScripts; own != nil {
-		keepReadScript(own, id, c.args[1])
+		c.store.keepReadScript(own, id, c.args[1])
 	}
 	c.runScript(id, &text, keys, args)
 }
 
-func keepReadScript(own *keyspace.Space, id, text []byte) {
-	if own.Get(0, own.Place(id), id, &keyspace.Record{}) {
+func (s *state) keepReadScript(own *keyspace.Space, id, text []byte) {
+	if int64(len(text)) > s.codeBound() || own.Get(0, own.Place(id), id, &keyspace.Record{}) {
 		return
 	}
-	if own.Bytes() > maxProgramBytes {
+	if own.Bytes() > min(maxProgramBytes, s.codeBound()) {
 		own.Flush(0)
 	}
 	own.Put(0, own.Place(id), &keyspace.Record{Kind: keyspace.String, Key: id, Short: text})
@@ -122,6 +122,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	start := len(c.out)
 	out, err := run(m, h)
 	h.call = nil
+	h.dropReply()
 	taken := (limits.Instructions - m.InstructionsLeft()) / stepInstructions
 	s.meter.steps, s.budget.stepsTaken = steps-taken, s.budget.stepsTaken+taken
 	switch {
@@ -164,15 +165,19 @@ type scriptHost struct {
 // maxIdleReply bounds the memory that is kept for the next reply.
 const maxIdleReply = 64 << 10
 
+func (h *scriptHost) dropReply() {
+	h.reply = h.reply[:0]
+	if cap(h.reply) > maxIdleReply {
+		h.reply = nil
+	}
+}
+
 // stepInstructions is the number of Lua instructions that take as long as one step.
 const stepInstructions = 20
 
 // Call implements script.Host.
 func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, instructions int64) {
-	h.reply = h.reply[:0]
-	if cap(h.reply) > maxIdleReply {
-		h.reply = nil
-	}
+	h.dropReply()
 	spec, errText := h.resolve(args)
 	if errText != "" {
 		h.reply = resp.AppendError(h.reply, errText)
@@ -427,6 +432,7 @@ const (
 // library returns a library of the state in its loaded form.
 func (s *executor) library(name []byte) (*script.Library, error) {
 	code, _ := s.codeNamed(libraryCode, name)
+	s.compiler.machine().OnLoad(s.room.takeFunc)
 	return s.compiler.library(&code, s.librariesBound())
 }
 
@@ -443,7 +449,11 @@ func fcall(c *call) {
 	c.count(i / 8)
 	c.countPreparation(int(l.LoadInstructions / stepInstructions))
 	steps := l.LoadInstructions/stepInstructions + loadSteps // even an empty library needs its globals
-	c.store.prepares(r.Bytes(), steps, l.MemoryBytes)
+	libraryBytes := l.AllocatedBytes
+	if c.level() < levelMemoryPlan {
+		libraryBytes = l.MemoryBytes
+	}
+	c.store.prepares(r.Bytes(), steps, libraryBytes)
 	c.runIn(f.Flags, func(m *script.Machine, h script.Host) ([]byte, error) {
 		return m.CallFunction(l, f.Name, keys, args, h, c.proto, c.out)
 	})
@@ -594,6 +604,7 @@ func functionRestore(c *call) {
 func (c *call) load(code []byte) *script.Library {
 	c.count(loadSteps + c.store.code.Len(functionNames)) // it may replace a library
 	m := c.store.compiler.machine()
+	m.OnLoad(c.store.room.takeFunc)
 	l, err := m.LoadNew(bytes.Clone(code), c.level() >= levelMemoryPlan)
 	c.store.budget.stepsTaken += m.LoadInstructions() / stepInstructions
 	c.refuseOn(err)
@@ -700,6 +711,9 @@ const (
 	maxScripts   = 10_000
 	maxCodeBytes = 128 << 20
 )
+
+// codeBudget keeps the undo of state.code small, because it cannot go to the disk.
+func codeBudget() Budget { return Budget{CommandBytes: 256 << 10} }
 
 // codeNamed returns the record with a name; ok is false if there is none.
 func (s *executor) codeNamed(kind int, name []byte) (r keyspace.Record, ok bool) {
@@ -842,10 +856,10 @@ func (c *compiler) library(code *keyspace.Record, maxBytes int64) (*script.Libra
 	if err != nil {
 		return nil, err
 	}
-	c.libraryBytes += l.MemoryBytes
+	c.libraryBytes += l.AllocatedBytes
 	if len(c.libraries) == maxLoaded || c.libraryBytes > maxBytes {
 		clear(c.libraries)
-		c.libraryBytes = l.MemoryBytes
+		c.libraryBytes = l.AllocatedBytes
 	}
 	c.libraries[string(code.Key)] = &compiled[*script.Library]{result: l, text: l.Code}
 	return l, nil

@@ -31,6 +31,7 @@ func (s *Store) useValues() {
 	if s.level >= levelLessIsPinned {
 		s.space.PinLess()
 	}
+	s.code.UseValues(nil, codeBudget())
 	if s.config.Values != nil {
 		s.space.UseValues(s.config.Values, s.config.Budget)
 	}

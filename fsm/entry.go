@@ -260,6 +260,7 @@ func (r *entryReader) forget() {
 	if cap(r.args) > maxIdleArgs {
 		r.args = nil
 	}
+	clear(r.args) // each would keep its whole entry
 	r.args = r.args[:0]
 }
 

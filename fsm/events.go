@@ -159,6 +159,7 @@ func (p *plainCommand) of(name string, args ...any) [][]byte {
 	if cap(p.words) > maxIdleWords {
 		p.words, p.text = nil, nil
 	}
+	clear(p.words) // a shorter command would keep the last ones
 	p.words, p.text = p.words[:0], p.text[:0]
 	p.add(name)
 	for _, arg := range args {

@@ -99,3 +99,57 @@ func TestDenialsCountInATransaction(t *testing.T) {
 		t.Errorf("the reply is %.100q", reply)
 	}
 }
+
+// Each entry is shorter than the one before. So a list that entries reuse has a rest of each.
+func TestEntriesLeaveLittleBehind(t *testing.T) {
+	long := strings.Repeat("v", 200_000)
+	called := func(n int, code string) []Command {
+		name := fmt.Sprint("f", n)
+		return []Command{libraryOf(name, fmt.Sprintf(code, name)), commandIn(0, "FCALL", name, "0")}
+	}
+	for name, next := range map[string]func(n int) []Command{
+		"arguments": func(n int) []Command { return commandsOf("DEL " + strings.Repeat("k ", n) + long) },
+		"outcomes": func(n int) []Command {
+			return commandsOf(fmt.Sprint("HGETDEL k FIELDS ", n+1, strings.Repeat(" f", n), " ", long, long))
+		},
+		"transactions": func(n int) []Command {
+			return append(slices.Repeat(commandsOf("DEL k"), n/4), transactionOf(5000, "DEL k"))
+		},
+		"scripts that read": func(n int) []Command { return commandsOf(fmt.Sprint("EVAL_RO --", long[70_000:], n, " 0")) },
+		"changed libraries": func(n int) []Command {
+			return called(n, "local s redis.register_function('%s', function() s = ('x'):rep(1e6) end)")
+		},
+		"loaded libraries": func(n int) []Command {
+			return called(n, "do local s = ('x'):rep(1e6) redis.register_function('%s', function() return #s end) end "+
+				"for i=1,75 do local s = ('x'):rep(1e5) end")
+		},
+	} {
+		s, baseBytes := smallestStore(), liveBytes()
+		s.Listen(idleFeed{})
+		for n := 60; n > 0; n-- {
+			batch := next(n)
+			s.NoteEntry(entryOf(1, 1, batch...))
+			if reply := applyAlone(s, batch...); strings.Contains(reply, "ERR") {
+				t.Fatalf("%s: %.100q", name, reply)
+			}
+		}
+		if grownBytes := liveBytes() - baseBytes; grownBytes > s.plan().MaxCommandBytes()/3 {
+			t.Errorf("%s: %d KB stay", name, grownBytes>>10)
+		}
+	}
+}
+
+func (idleFeed) Changed(*Change) {}
+func (idleFeed) ChangesEnd()     {}
+
+func TestTheUndoOfFunctionsIsSmall(t *testing.T) {
+	load := libraryOf(strings.Repeat("l", 5000), "for i=1,100 do redis.register_function('f'..i, function() end) end")
+	round := []Command{load, commandIn(0, "FUNCTION", "FLUSH")}
+	s, baseBytes := smallestStore(), liveBytes()
+	applyAlone(s)
+	s.save(&savepoint{})
+	runCounted(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat(round, 50)}})
+	if grownBytes := liveBytes() - baseBytes; grownBytes > s.plan().MaxCommandBytes()/3 {
+		t.Errorf("it has %d KB", grownBytes>>10)
+	}
+}

@@ -59,6 +59,7 @@ func newState(databases int) state {
 func (s *state) createSpaces() {
 	s.space = s.space.Empty(s.secret)
 	s.code = keyspace.New(codeDatabases, s.secret)
+	s.code.UseValues(nil, codeBudget())
 	s.requests = keyspace.New(1, s.secret)
 }
 

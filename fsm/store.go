@@ -106,6 +106,7 @@ func (s *Store) Apply(index uint64, entry []byte, dst []byte) []byte {
 				dst = dst[:start] // as in ApplyBatch
 			}
 		}
+		clear(block) // a shorter block would keep the last commands
 	}
 	s.endEntry(entry)
 	return dst
@@ -205,6 +206,7 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 				dst = dst[:start] // truncated already
 			}
 		}
+		clear(block)
 	}
 	s.postponed += settled
 	return dst
@@ -284,7 +286,7 @@ func (s *Store) endEntry(entry []byte) {
 	s.report(nil)
 	s.endReports()
 	if bigbytes.IsLong(entry) { // the memory that entries reuse would keep it, perhaps for long
-		s.call, s.block, s.prefetcher = call{}, [blockCommands]Command{}, keyspace.Prefetcher{}
+		s.call, s.prefetcher = call{}, keyspace.Prefetcher{}
 		s.observer.effect = nil
 		s.resetReaders()
 	}
@@ -568,7 +570,7 @@ func (s *Store) keepScriptsOf(batch []Command) {
 		case c.Exec != nil:
 			s.keepScriptsOf(c.Exec.Commands)
 		case c.Spec != nil && c.Spec.HasScript && s.denied(c).Reason == acl.Allowed:
-			keepReadScript(s.observer.readScripts, scriptID(c.Args[1]), c.Args[1])
+			s.keepReadScript(s.observer.readScripts, scriptID(c.Args[1]), c.Args[1])
 		}
 	}
 }

@@ -17,7 +17,9 @@ type Library struct {
 	Functions []Function
 	// LoadInstructions is the number of instructions that loading the library took.
 	LoadInstructions int64
-	// MemoryBytes estimates what the library keeps while it is loaded. It depends only on Code.
+	// AllocatedBytes is the most that the library keeps while it is loaded. It depends only on Code.
+	AllocatedBytes int64
+	// MemoryBytes is the estimate of command level 4. It may lack the code and the functions.
 	MemoryBytes int64
 
 	loaded *environment // nil if the library must be loaded again before the next call
@@ -134,7 +136,13 @@ func isFunctionName(name string) bool {
 // load runs the source in a new environment and sets the functions of the library.
 func (m *Machine) load(l *Library, source []byte, limits lua.Limits) error {
 	e := newEnvironment()
-	l.Functions, l.loaded = nil, nil
+	l.Functions, l.loaded, l.AllocatedBytes = nil, nil, 0
+	limits.MakeRoom = func(bytes int) {
+		l.AllocatedBytes += int64(bytes)
+		if m.limits.MakeRoom != nil {
+			m.limits.MakeRoom(bytes)
+		}
+	}
 	e.openToLoading(l)
 	e.lua.Start(lua.Load, limits)
 	defer func() { m.loading = loadLimits.Instructions - e.lua.InstructionsLeft() }()
@@ -174,6 +182,9 @@ func (m *Machine) CallFunction(
 	if e.lua.Touched() {
 		l.loaded = nil // the call changed a variable of the library; it pays for loading the library again
 		m.left = max(0, m.left-l.LoadInstructions)
+		for i := range l.Functions { // they would keep that variable
+			l.Functions[i].callback = lua.Nil
+		}
 	}
 	return dst, err
 }

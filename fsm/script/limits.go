@@ -17,6 +17,9 @@ var (
 // SetLimits changes the limits of scripts and functions. They apply from the next run on.
 func (m *Machine) SetLimits(limits Limits) { m.limits = limits }
 
+// OnLoad sets Limits.MakeRoom for the loading of libraries.
+func (m *Machine) OnLoad(makeRoom func(bytes int)) { m.limits.MakeRoom = makeRoom }
+
 // LoadInstructions returns how many instructions the last Load has used, also if it failed.
 func (m *Machine) LoadInstructions() int64 { return m.loading }
 
