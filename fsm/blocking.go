@@ -128,6 +128,13 @@ func (c *call) setUndo(args ...[]byte) {
 	}
 }
 
+// countUndo counts one of so many items for setUndo. A single one is free, so a full node can pop any value.
+func (c *call) countUndo(bytes, items int) {
+	if items > 1 {
+		c.allocate(bytes)
+	}
+}
+
 // isServed reports whether the command runs again for a client that has waited.
 func (c *call) isServed() bool { return c.waiter != nil && c.waiter.since != 0 }
 

@@ -166,6 +166,7 @@ func restore(c *call) {
 	c.count(len(c.args[3]) / 4)
 	v, ok := c.openPayload(c.args[3])
 	c.refuseIf(!ok, resp.ErrDumpPayload)
+	v.SetMeter(payloadMeter{c})
 	r, ok := c.restored(v)
 	c.refuseIf(!ok, resp.ErrBadDataFormat)
 	if expiry > 0 && !o.isAbsolute {
@@ -184,6 +185,12 @@ func restore(c *call) {
 	}
 	c.ok()
 }
+
+// payloadMeter implements rdb.Meter. openPayload has limited the decompressed strings, so they only need room.
+type payloadMeter struct{ call *call }
+
+func (m payloadMeter) Keep(bytes int)   { m.call.allocate(bytes) }
+func (m payloadMeter) Borrow(bytes int) { m.call.store.room.take(bytes) }
 
 // openPayload takes what an import takes. For a type that it does not know, the version decides the error.
 func (c *call) openPayload(payload []byte) (v *rdb.Value, ok bool) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/rdb"
 	"redoubt/resp"
 )
 
@@ -141,6 +142,43 @@ func TestEntriesLeaveLittleBehind(t *testing.T) {
 
 func (idleFeed) Changed(*Change) {}
 func (idleFeed) ChangesEnd()     {}
+
+func restoreOf(stream rdb.Stream, fields int) Command {
+	var w rdb.Writer
+	stream.Entries = 1
+	w.Stream(&stream, func(yield func(rdb.StreamID, [][]byte) bool) { yield(rdb.StreamID{}, make([][]byte, fields)) })
+	return commandIn(0, "RESTORE", "k", "0", string(w.Payload()))
+}
+
+// These commands could allocate many times their length before anything counted.
+func TestRefusalsComeBeforeTheMemory(t *testing.T) {
+	selector := "(" + strings.Join(expandedWords("~#…", 500), " ") + ")"
+	for name, c := range map[string]Command{
+		"fields":    restoreOf(rdb.Stream{}, 1e6),
+		"groups":    restoreOf(rdb.Stream{Groups: make([]rdb.Group, 300_000)}, 2),
+		"consumers": restoreOf(rdb.Stream{Groups: []rdb.Group{{Consumers: make([]rdb.Consumer, 400_000)}}}, 2),
+		"rules":     commandIn(0, append([]string{"ACL", "SETUSER", "u"}, slices.Repeat([]string{selector}, 900)...)...),
+	} {
+		s := smallestStore()
+		if k := measure(s, c); !k.isError || k.allocated > 3*s.plan().MaxCommandBytes() {
+			t.Errorf("%s: %+v", name, k)
+		}
+	}
+}
+
+func TestAServedClientCountsItsUndo(t *testing.T) {
+	for pop, add := range map[string]string{"BLMPOP 0 1 k LEFT": "'rpush','l'", "BZMPOP 0 1 k MIN": "'zadd','l',i"} {
+		s := newest(Config{})
+		applyAlone(s, evalOf("for i=1,3000 do r("+add+",('v'):rep(9000)..i) end"))
+		s.settings[maxPinned] = uint64(s.PinnedBytes())
+		waiting := commandsOf(pop + " COUNT 9999")[0]
+		waiting.Waiting = &Waiting{}
+		applyAlone(s, waiting)
+		if k := measure(s, commandIn(0, "RENAME", "l", "k")); k.isError || k.allocated > 2*s.plan().MaxCommandBytes() {
+			t.Errorf("%s: %+v", pop, k)
+		}
+	}
+}
 
 func TestTheUndoOfFunctionsIsSmall(t *testing.T) {
 	load := libraryOf(strings.Repeat("l", 5000), "for i=1,100 do redis.register_function('f'..i, function() end) end")

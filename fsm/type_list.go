@@ -363,6 +363,7 @@ func (c *call) setUndoOfElements(e *edit, side direction, count int64) {
 	from, to := side.first(count, e.Items.Len())
 	c.walkItems(e.Items, from, to, side.reversed(), func(r *keyspace.Record) bool {
 		c.countMemory(2 * sliceHeaderBytes) // setUndo copies it
+		c.countUndo(r.Len(), to-from)
 		args = append(args, r.Bytes())
 		return true
 	})

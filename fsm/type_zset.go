@@ -626,6 +626,7 @@ func (c *call) setUndoOfMembers(e *edit, end direction, count int64) {
 	c.walkItems(e.Items, from, to, end, func(r *keyspace.Record) bool {
 		score, member := keyspace.ScoreOf(r)
 		c.countMemory(4 * sliceHeaderBytes) // setUndo copies them
+		c.countUndo(len(member), to-from)
 		args = append(args, strconv.AppendFloat(nil, score, 'g', -1, 64), member)
 		return true
 	})

@@ -201,9 +201,10 @@ func (s *selector) applyToCommands(e *editor, rule string) (why string) {
 
 // The command levels from which on a rule holds. The first users of a cluster may be loaded at any level.
 const (
-	levelUnicodeSpaces   = 2 // they do not separate rules
-	levelNestedSelectors = 3 // see joinSelectors
-	levelModules         = 4 // rules may have the words of Redis 8 and Valkey 9
+	levelUnicodeSpaces    = 2 // they do not separate rules
+	levelNestedSelectors  = 3 // see joinSelectors
+	levelModules          = 4 // rules may have the words of Redis 8 and Valkey 9
+	levelRulesOfSelectors = 5 // they count for the limit of modifiers
 )
 
 // isOfModule reports whether a name is a category or a command of the modules that come with Redis 8. redoubt has

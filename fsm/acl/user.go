@@ -72,8 +72,13 @@ func (e *editor) modify(u *User, modifiers []string) (changed *User, errText str
 		return nil, errText
 	}
 	u = u.clone()
+	rules := 0
 	for _, m := range modifiers {
 		if len(m) > maxBytes {
+			return nil, resp.ErrUserTooLong
+		}
+		rules += len(words(m))
+		if rules > 4*maxRules && e.level >= levelRulesOfSelectors {
 			return nil, resp.ErrUserTooLong
 		}
 		if m == "" {

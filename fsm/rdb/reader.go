@@ -13,6 +13,27 @@ type reader struct {
 	spare  uint64 // how many more bytes decompressed strings may take; in a file, each of them
 	err    error
 	window *window // the file that b is a part of; nil = b has all bytes
+
+	meter     Meter // may be nil
+	mostItems int   // of a block of a stream
+}
+
+// Meter is called before a Value takes more memory than its payload has. It may panic.
+type Meter interface {
+	Keep(bytes int)   // for memory that stays until the value is read
+	Borrow(bytes int) // for a decompressed string
+}
+
+// SetMeter makes m count.
+func (v *Value) SetMeter(m Meter) { v.in.meter = m }
+
+// About the memory of the parts of a stream, in lists that grow.
+const itemBytes, consumerBytes, groupBytes = 64, 96, 256
+
+func (r *reader) count(bytes int) {
+	if r.meter != nil {
+		r.meter.Keep(bytes)
+	}
 }
 
 func (r *reader) fail(format string, args ...any) {
@@ -127,6 +148,9 @@ func (r *reader) unpack(packed []byte, length uint64) []byte {
 	}
 	if r.window == nil {
 		r.spare -= length
+	}
+	if r.meter != nil {
+		r.meter.Borrow(int(length))
 	}
 	in, out := reader{b: packed}, make([]byte, 0, length)
 	for len(in.b) > 0 {

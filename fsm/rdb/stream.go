@@ -70,6 +70,7 @@ func (v *Value) Stream(visit func(id StreamID, fields [][]byte)) (*Stream, error
 		s.Deleted, s.Added, s.SaysRead = r.id(), r.number(), true
 	}
 	for n := r.number(); n > 0 && r.err == nil; n-- {
+		r.count(groupBytes)
 		s.Groups = append(s.Groups, v.group())
 	}
 	if isNewStream(v.form) {
@@ -96,7 +97,13 @@ func readID(b []byte) StreamID {
 // that of the block.
 func (r *reader) streamBlock(name, block []byte, visit func(id StreamID, fields [][]byte)) {
 	var items [][]byte
-	r.listpack(block, func(item []byte) { items = append(items, item) })
+	r.listpack(block, func(item []byte) {
+		if len(items) == r.mostItems {
+			r.count(itemBytes)
+			r.mostItems++
+		}
+		items = append(items, item)
+	})
 	in := blockReader{items: items}
 	if len(name) != 16 {
 		in.isBad = true
@@ -171,6 +178,7 @@ func (v *Value) group() Group {
 		g.Pending = append(g.Pending, p)
 	}
 	for n := r.number(); n > 0 && r.err == nil; n-- {
+		r.count(consumerBytes)
 		c := Consumer{Name: r.text(), SeenMs: int64(r.uint64())}
 		c.ActiveMs = c.SeenMs
 		if v.form >= formStream3 {
