@@ -61,11 +61,14 @@ func (c *call) scriptArguments(errNotInteger string) (keys, args [][]byte) {
 // for a long text, the copy would take longer than many scripts run.
 func (c *call) runScript(id []byte, text *keyspace.Record, keys, args [][]byte) {
 	s := c.store
-	s.prepares(id, int64(text.Len()), 0)
+	isNew := s.prepares(id, int64(text.Len()), 0)
 	c.needSteps()
 	c.countPreparation(text.Len())
 	p, err := s.compiler.program(c, id, text)
 	c.refuseOn(err)
+	if isNew {
+		s.prepared(id, 2*text.Len()+p.MemoryBytes)
+	}
 	if c.version != 0 {
 		s.noteScript(id, text)
 	}
@@ -376,10 +379,13 @@ func scriptLoad(c *call) {
 	s, body := c.store, c.args[2]
 	c.count(compileSteps + len(body))
 	id := scriptID(body)
-	s.prepares(id, int64(len(body)), 0)
+	isNew := s.prepares(id, int64(len(body)), 0)
 	c.needSteps()
-	_, err := s.compiler.program(c, id, &keyspace.Record{Short: body})
+	p, err := s.compiler.program(c, id, &keyspace.Record{Short: body})
 	c.refuseOn(err)
+	if isNew {
+		s.prepared(id, 2*len(body)+p.MemoryBytes)
+	}
 	s.putCode(scriptCode, id, body, 0)
 	if !s.limitCode() {
 		s.removeCode(scriptCode, id)

@@ -180,6 +180,22 @@ func TestAServedClientCountsItsUndo(t *testing.T) {
 	}
 }
 
+func TestScriptsThatDisplaceEachOtherCount(t *testing.T) {
+	s := smallestStore()
+	s.settings[scriptMaxSteps] = 1e6
+	var lines []string
+	for i := range 4 {
+		body := fmt.Sprint("--", strings.Repeat("x", 70_000), i)
+		applyAlone(s, commandIn(0, "SCRIPT", "LOAD", body))
+		lines = append(lines, fmt.Sprintf("EVALSHA %s 0", scriptID([]byte(body))))
+	}
+	for scripts, isEnded := range map[int]bool{2: false, 4: true} {
+		if reply := applyAlone(s, transactionOf(100, lines[:scripts]...)); strings.Contains(reply, "too many") != isEnded {
+			t.Errorf("%d scripts: the reply is %.100q", scripts, reply)
+		}
+	}
+}
+
 func TestTheUndoOfFunctionsIsSmall(t *testing.T) {
 	load := libraryOf(strings.Repeat("l", 5000), "for i=1,100 do redis.register_function('f'..i, function() end) end")
 	round := []Command{load, commandIn(0, "FUNCTION", "FLUSH")}
@@ -189,5 +205,18 @@ func TestTheUndoOfFunctionsIsSmall(t *testing.T) {
 	runCounted(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat(round, 50)}})
 	if grownBytes := liveBytes() - baseBytes; grownBytes > s.plan().MaxCommandBytes()/3 {
 		t.Errorf("it has %d KB", grownBytes>>10)
+	}
+}
+
+func TestALibraryCountsTheWorkToRegister(t *testing.T) {
+	for _, loop := range []string{
+		"for i=1,25000 do redis.register_function('f'..i, f) end",
+		"for i=1,9000 do t[i] = 'no-writes' end " +
+			"for i=1,2000 do redis.register_function{function_name='f'..i, callback=f, flags=t} end",
+	} {
+		reply := applyAlone(newest(Config{}), libraryOf("l", "local t, f = {}, function() end "+loop))
+		if !strings.Contains(reply, "too many instructions") {
+			t.Errorf("%s: %q", loop, reply)
+		}
 	}
 }

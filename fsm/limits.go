@@ -748,10 +748,10 @@ func (b *budget) begin() {
 // prepares charges for preparing a script or a library. It charges even if this node still has it
 // prepared, because other nodes may not. The first one is free: so a single call has the full
 // limit.
-func (s *executor) prepares(name []byte, steps, libraryBytes int64) {
+func (s *executor) prepares(name []byte, steps, libraryBytes int64) (isNew bool) {
 	b := &s.budget
 	if _, paid := b.ready[string(name)]; paid {
-		return
+		return false
 	}
 	if len(b.ready) == 0 {
 		steps = 0
@@ -762,6 +762,20 @@ func (s *executor) prepares(name []byte, steps, libraryBytes int64) {
 	}
 	b.ready[string(name)] = struct{}{}
 	b.stepsTaken += steps
+	return true
+}
+
+// prepared follows prepares for a new script, whose memory is known only now. Scripts that do not stay compiled
+// together pay for each turn. They have twice the room of libraries.
+func (s *executor) prepared(id []byte, memoryBytes int) {
+	if !s.followsPlan() {
+		return
+	}
+	b, bytes := &s.budget, int64(memoryBytes/2)
+	b.readyBytes += bytes
+	if b.readyBytes > s.librariesBound() {
+		b.ready, b.readyBytes = map[string]struct{}{string(id): {}}, bytes
+	}
 }
 
 // RunsScripts reports whether the command runs or compiles scripts or functions, or may do so.

@@ -7,6 +7,9 @@ import (
 	"redoubt/resp"
 )
 
+// wordCost is the length of a text whose scan takes as long as to recognize a word.
+const wordCost = 64
+
 // register is redis.register_function, which adds a function to the library while it loads.
 func (l *Library) register(c *lua.Call) {
 	if l.loaded != nil {
@@ -24,6 +27,7 @@ func (l *Library) register(c *lua.Call) {
 	if !isFunctionName(f.Name) {
 		fail(c, "%s", strings.TrimPrefix(resp.ErrLibraryName, "ERR "))
 	}
+	c.Machine().ChargeScan(len(l.Functions) * (1 + len(f.Name)/64))
 	if l.function(f.Name) != nil {
 		fail(c, "Function already exists in the library")
 	}
@@ -53,6 +57,7 @@ func namedArguments(c *lua.Call) (f Function) {
 		if !ok {
 			fail(c, "named argument key given to redis.register_function is not a string")
 		}
+		c.Machine().ChargeScan(wordCost)
 		switch strings.ToLower(name) {
 		case "function_name":
 			f.Name, hasName = value.ToString()
@@ -91,6 +96,7 @@ func functionFlags(c *lua.Call, v lua.Value) (flags Flags) {
 	}
 	for i := 1; !names.GetInt(i).IsNil(); i++ {
 		name, _ := names.GetInt(i).ToString()
+		c.Machine().ChargeScan(wordCost)
 		flag := parseFlag(strings.ToLower(name))
 		if flag == 0 {
 			fail(c, "unknown flag given")
