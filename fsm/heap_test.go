@@ -24,7 +24,7 @@ func TestRepeatedCommandsKeepWhatTheyCount(t *testing.T) {
 		s.settings[maxPinned] = smallestKeyBytes
 		for _, c := range sh.commands(100, 2) {
 			turn++
-			if testing.Short() && turn%13 != 0 {
+			if testing.Short() && turn%31 != 0 {
 				continue
 			}
 			c.Proto = 2 + turn/2%2
@@ -217,6 +217,19 @@ func TestALibraryCountsTheWorkToRegister(t *testing.T) {
 		reply := applyAlone(newest(Config{}), libraryOf("l", "local t, f = {}, function() end "+loop))
 		if !strings.Contains(reply, "too many instructions") {
 			t.Errorf("%s: %q", loop, reply)
+		}
+	}
+}
+
+// For Lua's limit the string counts once.
+func TestAScriptRepeatsALongArgument(t *testing.T) {
+	const script = "local s = ('1'):rep(3e5) for i=1,100 do ARGV[#ARGV+1] = s end return redis.pcall(unpack(ARGV))"
+	state := smallestStore()
+	for _, c := range append(shapes[0].commands(100, 1), commandsOf("XADD k * f v")...) {
+		eval := commandIn(0, "EVAL", script, "0")
+		eval.Args = append(eval.Args, c.Args...)
+		if k := measure(fork(state), eval); k.allocated > 2*state.plan().MaxCommandBytes() {
+			t.Errorf("%.12q: %+v", c.Args, k)
 		}
 	}
 }

@@ -538,7 +538,12 @@ func (c *call) countArguments() {
 	if c.watched != nil {
 		return // WATCH must not fail, or the transaction would run without it
 	}
-	c.count(len(c.args) + bytesOf(c.args)/copiedBytes)
+	bytes := bytesOf(c.args)
+	c.count(len(c.args) + bytes/copiedBytes)
+	if bytes > entryFreeBytes && c.isScripted() && c.logged { // they may all be one string, and a copy must fit
+		c.allocate(bytes)
+		c.store.meter.hold(-bytes)
+	}
 	if c.spec.Categories&(command.CategoryGeo|command.CategoryBlocking) != 0 {
 		for _, arg := range c.args[1:] {
 			c.countNumber(arg)
