@@ -448,6 +448,9 @@ func fcall(c *call) {
 	c.refuseIf(!ok, resp.ErrNoSuchFunction)
 	keys, args := c.scriptArguments(resp.ErrFunctionNumKeys)
 	c.needSteps()
+	if c.level() >= levelMemoryPlan { // the name of the library
+		c.count(r.Len() / hashedBytes)
+	}
 	l, err := c.store.library(r.Bytes())
 	c.refuseOn(err)
 	i := slices.IndexFunc(l.Functions, func(f script.Function) bool { return optionIs(c.args[1], f.Name) })
@@ -646,7 +649,7 @@ func functionList(c *call) {
 			withCode = true
 		case !hasPattern && args.option("LIBRARYNAME", 0):
 			c.refuseIf(len(args) == 0, resp.ErrLibraryNameGiven)
-			pattern, hasPattern = args.next(), true
+			pattern, hasPattern = command.LowerASCII(nil, args.next()), true
 		default:
 			c.refuse(resp.UnknownOption("Unknown argument", args[0]))
 		}
@@ -654,7 +657,7 @@ func functionList(c *call) {
 	s := c.store
 	var names [][]byte
 	s.eachCode(libraryCode, func(r *keyspace.Record) {
-		if !hasPattern || c.match(command.LowerASCII(nil, pattern), command.LowerASCII(nil, r.Key)) {
+		if !hasPattern || c.match(pattern, command.LowerASCII(nil, r.Key)) {
 			names = append(names, bytes.Clone(r.Key))
 		}
 	})

@@ -233,3 +233,11 @@ func TestAScriptRepeatsALongArgument(t *testing.T) {
 		}
 	}
 }
+
+func TestACallCountsTheNameOfItsLibrary(t *testing.T) {
+	s := smallestStore()
+	applyAlone(s, libraryOf(strings.Repeat("l", 400_000), "redis.register_function('f', function() end)"))
+	if k := measure(s, commandIn(0, "FCALL", "f", "0")); k.isError || k.steps < 400_000/hashedBytes {
+		t.Errorf("%+v", k)
+	}
+}
