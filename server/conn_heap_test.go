@@ -16,6 +16,7 @@ import (
 	"redoubt/internal/await"
 	"redoubt/replica"
 	"redoubt/server/config"
+	"redoubt/server/stats"
 )
 
 // crowd is a node with clients that hold memory. They keep nothing themselves, so the heap shows the node.
@@ -296,5 +297,33 @@ func TestAListOfChannelsAboveTheLimitIsNeverBuilt(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	if allocated := after.TotalAlloc - before.TotalAlloc; err == nil || allocated >= channels*nameBytes {
 		t.Errorf("%v, after %d MB", err, allocated>>20)
+	}
+}
+
+// A client that stays keeps each table alive, but must not keep its largest size.
+func TestTablesShrinkWhenClientsLetGo(t *testing.T) {
+	const names, streams = 30_000, 16_000
+	c := &crowd{T: t, rng: rand.New(rand.NewPCG(1, 0)), instance: start(t, nil)}
+	dial(t, "tcp", c.addr).want(t, "SET small v", "+OK\r\n")
+	many := c.names(names)
+	rows := []struct{ stay, take, letGo string }{
+		{"SUBSCRIBE a", encoded("SUBSCRIBE", many...), encoded("UNSUBSCRIBE", many...)},
+		{"PSUBSCRIBE a", encoded("PSUBSCRIBE", many...), encoded("PUNSUBSCRIBE", many...)},
+		{"CLIENT TRACKING ON", encoded("EXISTS", many...), encoded("CONFIG SET tracking-table-max-keys 1")},
+		{"PING", encoded("XREAD BLOCK 1 STREAMS", slices.Concat(many[:streams], slices.Repeat([]string{"$"}, streams))...), ""},
+	}
+	defer runtime.KeepAlive(rows) // or their end would hide what the last one keeps
+	for _, tt := range rows {
+		m := c.join()
+		go func() { _, _ = io.Copy(io.Discard, m) }()
+		before := liveHeapBytes()
+		m.run(tt.stay + "\r\n")
+		m.run(tt.take)
+		m.run(tt.letGo)
+		m.run("GET small\r\n") // the store keeps its newest command
+		awaitStats(t, c.instance, "the replies are read", func(st stats.Clients) bool { return st.ClientMemoryBytes < 256<<10 })
+		if kept := liveHeapBytes() - before; kept > 768<<10 {
+			t.Errorf("after %.30q the node keeps %d KB", tt.take, kept>>10)
+		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/shrink"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/netpoll"
@@ -394,7 +395,7 @@ func (c *conn) endWaiting(cmd *servedCommand, why signal) {
 // clients wait on their own node only. They read again when an entry may have arrived.
 type awaitedEntries struct {
 	mu      sync.Mutex
-	readers map[awaitedKey]map[*fsm.AwaitedEntry]*conn
+	readers shrink.Map[awaitedKey, *shrink.Map[*fsm.AwaitedEntry, *conn]]
 	count   atomic.Int64 // number of readers
 }
 
@@ -417,17 +418,14 @@ func awaitedBytes(entries []fsm.AwaitedEntry) (bytes int) {
 func (a *awaitedEntries) add(c *conn, db int, entries []fsm.AwaitedEntry) (done func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.readers == nil {
-		a.readers = map[awaitedKey]map[*fsm.AwaitedEntry]*conn{}
-	}
 	for i := range entries {
 		k := awaitedKey{db, string(entries[i].Key)}
-		if a.readers[k] == nil {
-			a.readers[k] = map[*fsm.AwaitedEntry]*conn{}
+		if a.readers.Get(k) == nil {
+			a.readers.Set(k, &shrink.Map[*fsm.AwaitedEntry, *conn]{})
 		}
-		a.readers[k][&entries[i]] = c
+		a.readers.Get(k).Set(&entries[i], c)
 	}
-	a.count.Store(int64(len(a.readers)))
+	a.count.Store(int64(a.readers.Len()))
 	return func() { a.remove(db, entries) }
 }
 
@@ -436,12 +434,12 @@ func (a *awaitedEntries) remove(db int, entries []fsm.AwaitedEntry) {
 	defer a.mu.Unlock()
 	for i := range entries {
 		k := awaitedKey{db, string(entries[i].Key)}
-		delete(a.readers[k], &entries[i])
-		if len(a.readers[k]) == 0 {
-			delete(a.readers, k)
+		a.readers.Get(k).Delete(&entries[i])
+		if a.readers.Get(k).Len() == 0 {
+			a.readers.Delete(k)
 		}
 	}
-	a.count.Store(int64(len(a.readers)))
+	a.count.Store(int64(a.readers.Len()))
 }
 
 // changed wakes the readers that may be interested in a change.
@@ -453,7 +451,7 @@ func (a *awaitedEntries) changed(change *fsm.Change) {
 	default:
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		for entry, c := range a.readers[awaitedKey{change.DB, string(change.Key)}] {
+		for entry, c := range a.readers.Get(awaitedKey{change.DB, string(change.Key)}).All() {
 			if entry.MayCome(change) {
 				c.notify(ready)
 			}
@@ -464,8 +462,8 @@ func (a *awaitedEntries) changed(change *fsm.Change) {
 func (a *awaitedEntries) wakeAll() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, readers := range a.readers {
-		for _, c := range readers {
+	for _, readers := range a.readers.All() {
+		for _, c := range readers.All() {
 			c.notify(ready)
 		}
 	}

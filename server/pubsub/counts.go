@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/shrink"
 	"redoubt/internal/wire"
 	"redoubt/raft"
 	"redoubt/replica"
@@ -63,7 +64,7 @@ type recipient struct {
 
 // noteChange records that the number of subscribers of a name has changed. The caller holds h.mu.
 func (h *Hub) noteChange(k Kind, name string) {
-	h.isMonitored.Store(len(h.subscribers[Monitor]) > 0)
+	h.isMonitored.Store(h.subscribers[Monitor].Len() > 0)
 	for _, r := range h.recipients {
 		if r.changed != nil && k != Monitor {
 			r.changed[subject{k, name}] = struct{}{}
@@ -125,7 +126,7 @@ func (h *Hub) startReports() (rounds []chan struct{}) {
 func (h *Hub) repeatReports() {
 	h.mu.Lock()
 	h.repeats = false
-	again := len(h.subscribers[Channel])+len(h.subscribers[Pattern])+len(h.subscribers[ShardChannel]) > 0 ||
+	again := h.subscribers[Channel].Len()+h.subscribers[Pattern].Len()+h.subscribers[ShardChannel].Len() > 0 ||
 		slices.ContainsFunc(h.recipients, func(r *recipient) bool {
 			return r.running || r.isSilent || len(r.changed) > 0
 		})
@@ -167,7 +168,7 @@ func (h *Hub) beginSeries(r *recipient) bool {
 	defer h.mu.Unlock()
 	r.changed = map[subject]struct{}{}
 	for k, all := range h.subscribers[:Monitor] {
-		for name := range all {
+		for name := range all.All() {
 			r.changed[subject{Kind(k), name}] = struct{}{}
 		}
 	}
@@ -259,7 +260,7 @@ const (
 // remoteCounts has the numbers of subscribers that another node has reported. The lock of the hub guards it.
 type remoteCounts struct {
 	series, number uint64 // of the newest report
-	counts         [Monitor]map[string]int
+	counts         [Monitor]shrink.Map[string, int]
 	patterns       prefixIndex[string]
 	bytes          int
 	wasFull        bool
@@ -307,9 +308,6 @@ func (h *Hub) TakeReport(body []byte) (answer []byte, ok bool) {
 // newRemoteCounts replaces what a node has reported. The caller holds the lock of the hub.
 func (h *Hub) newRemoteCounts(from raft.NodeID, series uint64) *remoteCounts {
 	c := &remoteCounts{series: series}
-	for k := range c.counts {
-		c.counts[k] = map[string]int{}
-	}
 	c.expiry = time.AfterFunc(h.forgetAfter(), func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
@@ -330,12 +328,12 @@ func (c *remoteCounts) set(k Kind, name string, count int) bool {
 	if k == Pattern {
 		bytes = len(name) + countPatternBytes
 	}
-	switch isKnown := c.counts[k][name] > 0; {
+	switch isKnown := c.counts[k].Get(name) > 0; {
 	case isKnown && count > 0:
-		c.counts[k][name] = count
+		c.counts[k].Set(name, count)
 	case isKnown:
 		c.bytes -= bytes
-		delete(c.counts[k], name)
+		c.counts[k].Delete(name)
 		if k == Pattern {
 			c.patterns.remove(prefixOf(name), name)
 		}
@@ -344,7 +342,7 @@ func (c *remoteCounts) set(k Kind, name string, count int) bool {
 		return false
 	default:
 		c.bytes += bytes
-		c.counts[k][name] = count
+		c.counts[k].Set(name, count)
 		if k == Pattern {
 			c.patterns.add(prefixOf(name), name)
 		}
@@ -356,9 +354,9 @@ func (c *remoteCounts) set(k Kind, name string, count int) bool {
 // own budget, and are not counted while it is used up. The caller holds h.mu.
 func (h *Hub) receiversElsewhere(k Kind, m *fsm.Message) (n int) {
 	for _, c := range h.others {
-		n += c.counts[k][string(m.Channel)]
+		n += c.counts[k].Get(string(m.Channel))
 		if !m.Shard {
-			count := func(pattern string) { n += c.counts[Pattern][pattern] }
+			count := func(pattern string) { n += c.counts[Pattern].Get(pattern) }
 			h.othersBudget.eachMatch(&c.patterns, m.Channel, count, func() bool { return false })
 		}
 	}
@@ -368,9 +366,9 @@ func (h *Hub) receiversElsewhere(k Kind, m *fsm.Message) (n int) {
 // Names returns the names of a kind with at least one subscriber in the cluster.
 func (h *Hub) Names(k Kind) []string {
 	h.mu.Lock()
-	names := slices.Collect(maps.Keys(h.subscribers[k]))
+	names := slices.Collect(h.subscribers[k].Keys())
 	for _, c := range h.others {
-		names = slices.AppendSeq(names, maps.Keys(c.counts[k]))
+		names = slices.AppendSeq(names, c.counts[k].Keys())
 	}
 	h.mu.Unlock()
 	slices.Sort(names)
@@ -383,7 +381,7 @@ func (h *Hub) Count(k Kind, name string) int {
 	defer h.mu.Unlock()
 	n := h.countOwn(k, name)
 	for _, c := range h.others {
-		n += c.counts[k][name]
+		n += c.counts[k].Get(name)
 	}
 	return n
 }

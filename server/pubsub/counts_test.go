@@ -88,13 +88,13 @@ func TestReportsThatDoNotFit(t *testing.T) {
 }
 
 func TestRemoteCountsAreBounded(t *testing.T) {
-	c := remoteCounts{counts: [Monitor]map[string]int{{}, {}, {}}, bytes: maxCountsBytes - 10*(countPatternBytes+1)}
+	c := remoteCounts{bytes: maxCountsBytes - 10*(countPatternBytes+1)}
 	for i := range 20 {
 		if fits := c.set(Pattern, string(rune('a'+i)), 1); fits != (i < 10) {
 			t.Errorf("name %d fits: %t", i, fits)
 		}
 	}
-	if !c.set(Pattern, "b", 2) || !c.set(Pattern, "a", 0) || !c.set(Pattern, "z", 1) || len(c.patterns.byPrefix) != 10 {
+	if !c.set(Pattern, "b", 2) || !c.set(Pattern, "a", 0) || !c.set(Pattern, "z", 1) || c.patterns.byPrefix.Len() != 10 {
 		t.Errorf("a full census does not follow changes: %v", c.counts)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/shrink"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/resp"
@@ -39,7 +40,7 @@ type Hub struct {
 	config Config
 
 	mu          sync.Mutex
-	subscribers [kinds]map[string]*subscriberSet
+	subscribers [kinds]shrink.Map[string, *subscriberSet]
 	queue       []*Message
 	bytes       int        // size of queue
 	unflushed   []Receiver // those with messages that no goroutine is writing
@@ -63,9 +64,6 @@ type Hub struct {
 func NewHub(c Config) *Hub {
 	h := &Hub{config: c, others: map[raft.NodeID]*remoteCounts{}}
 	h.budget.limit, h.othersBudget.limit = maxStepsPerSecond, maxStepsPerSecond
-	for k := range h.subscribers {
-		h.subscribers[k] = map[string]*subscriberSet{}
-	}
 	return h
 }
 
@@ -116,10 +114,10 @@ func (h *Hub) Join(list []*Subscription) {
 		if sub.left {
 			continue
 		}
-		a := h.subscribers[sub.Kind][sub.Name]
+		a := h.subscribers[sub.Kind].Get(sub.Name)
 		if a == nil {
 			a = newSubscriberSet(sub.Kind, sub.Name)
-			h.subscribers[sub.Kind][sub.Name] = a
+			h.subscribers[sub.Kind].Set(sub.Name, a)
 			sub.setBytes = a.bytes(sub.Kind)
 			if sub.Kind == Pattern {
 				h.patterns.add(prefixOf(sub.Name), sub.Name)
@@ -151,7 +149,7 @@ func (h *Hub) remove(sub *Subscription) {
 	if a == nil {
 		return
 	}
-	if a.lent {
+	if a.lent || len(a.members) < cap(a.members)/4 {
 		a.members, a.lent = slices.Clone(a.members), false
 	}
 	last := len(a.members) - 1
@@ -163,7 +161,7 @@ func (h *Hub) remove(sub *Subscription) {
 		a.arena = nil
 	}
 	if last == 0 {
-		delete(h.subscribers[sub.Kind], sub.Name)
+		h.subscribers[sub.Kind].Delete(sub.Name)
 		if sub.Kind == Pattern {
 			h.patterns.remove(prefixOf(sub.Name), sub.Name)
 		}
@@ -284,9 +282,9 @@ func (h *Hub) Publish(m *fsm.Message) (receivers int) {
 	if m.Shard {
 		kind = ShardChannel
 	}
-	post(h.subscribers[kind][string(m.Channel)])
+	post(h.subscribers[kind].Get(string(m.Channel)))
 	if !m.Shard {
-		postTo := func(pattern string) { post(h.subscribers[Pattern][pattern]) }
+		postTo := func(pattern string) { post(h.subscribers[Pattern].Get(pattern)) }
 		h.budget.eachMatch(&h.patterns, m.Channel, postTo, func() bool {
 			h.dropCostlyPatterns(m.Channel)
 			return true
@@ -300,7 +298,7 @@ func (h *Hub) Publish(m *fsm.Message) (receivers int) {
 
 // countOwn returns the number of subscribers of a name on this node. The caller holds h.mu.
 func (h *Hub) countOwn(k Kind, name string) int {
-	if a := h.subscribers[k][name]; a != nil {
+	if a := h.subscribers[k].Get(name); a != nil {
 		return len(a.members)
 	}
 	return 0
@@ -311,7 +309,7 @@ func (h *Hub) OwnNames() (n Counts) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for k, all := range h.subscribers {
-		n[k] = len(all)
+		n[k] = all.Len()
 	}
 	return n
 }
@@ -321,7 +319,7 @@ func (h *Hub) Each(visit func(*Subscription)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, all := range h.subscribers {
-		for _, a := range all {
+		for _, a := range all.All() {
 			for _, sub := range a.members {
 				visit(sub)
 			}

@@ -19,7 +19,7 @@ func (h *Hub) Show(origin string, db int, args [][]byte) {
 	line = append(line, "\r\n"...)
 	h.mu.Lock()
 	defer h.unlockAndDrain()
-	if a := h.subscribers[Monitor][""]; a != nil {
+	if a := h.subscribers[Monitor].Get(""); a != nil {
 		h.post(a, &Block{Bytes: line})
 	}
 }

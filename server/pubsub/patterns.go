@@ -29,7 +29,7 @@ func prefixOf(pattern string) string {
 func candidates(x *prefixIndex[string], channel []byte) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for n := range x.lengthsWithin(len(channel)) {
-			for pattern := range x.byPrefix[string(channel[:n])] {
+			for pattern := range x.byPrefix.Get(string(channel[:n])).All() {
 				if !yield(pattern) {
 					return
 				}
@@ -72,7 +72,7 @@ type matchBudget struct {
 func (b *matchBudget) eachMatch(
 	x *prefixIndex[string], channel []byte, visit func(pattern string), exceeded func() bool,
 ) {
-	if len(x.byPrefix) == 0 {
+	if x.byPrefix.Len() == 0 {
 		return
 	}
 	began := time.Now()
@@ -110,7 +110,7 @@ func (h *Hub) dropCostlyPatterns(channel []byte) {
 	for pattern := range candidates(&h.patterns, channel) {
 		n := mostSteps(pattern, channel)
 		total += n
-		for _, sub := range h.subscribers[Pattern][pattern].members {
+		for _, sub := range h.subscribers[Pattern].Get(pattern).members {
 			all = append(all, sub)
 			steps[sub.Receiver] += n
 		}

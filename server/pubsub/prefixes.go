@@ -3,33 +3,35 @@ package pubsub
 import (
 	"iter"
 	"strings"
+
+	"redoubt/internal/shrink"
 )
 
 // prefixIndex finds the values whose prefixes a text begins with.
 type prefixIndex[V comparable] struct {
-	byPrefix map[string]map[V]struct{}
+	byPrefix shrink.Map[string, *shrink.Map[V, struct{}]]
 	lengths  []int // number of prefixes of each length
 }
 
 func (x *prefixIndex[V]) add(prefix string, v V) {
-	if x.byPrefix == nil {
-		x.byPrefix = map[string]map[V]struct{}{}
-	}
-	if x.byPrefix[prefix] == nil {
-		x.byPrefix[strings.Clone(prefix)] = map[V]struct{}{}
+	values := x.byPrefix.Get(prefix)
+	if values == nil {
+		values = &shrink.Map[V, struct{}]{}
+		x.byPrefix.Set(strings.Clone(prefix), values)
 		for len(x.lengths) <= len(prefix) {
 			x.lengths = append(x.lengths, 0)
 		}
 		x.lengths[len(prefix)]++
 	}
-	x.byPrefix[prefix][v] = struct{}{}
+	values.Set(v, struct{}{})
 }
 
 // remove removes a value, which must be in the index.
 func (x *prefixIndex[V]) remove(prefix string, v V) {
-	delete(x.byPrefix[prefix], v)
-	if len(x.byPrefix[prefix]) == 0 {
-		delete(x.byPrefix, prefix)
+	values := x.byPrefix.Get(prefix)
+	values.Delete(v)
+	if values.Len() == 0 {
+		x.byPrefix.Delete(prefix)
 		x.lengths[len(prefix)]--
 	}
 }

@@ -1,8 +1,9 @@
 package pubsub
 
 import (
-	"maps"
 	"slices"
+
+	"redoubt/internal/shrink"
 )
 
 // Kind is a kind of subscription. Reports between nodes have these numbers.
@@ -46,7 +47,7 @@ const SubscriptionBytes = 192
 // Subscriptions has the subscriptions of one client. It belongs to the goroutine that serves the
 // client. The hub learns about a change through Join and Leave.
 type Subscriptions struct {
-	own       [kinds]map[string]*Subscription
+	own       [kinds]shrink.Map[string, *Subscription]
 	New       []*Subscription // not active yet, because their confirmation must come first
 	Bytes     int             // the memory of all subscriptions
 	IsChanged bool            // other nodes do not know about a change yet
@@ -68,19 +69,21 @@ func (s *Subscriptions) Activated() {
 
 // Counts returns the number of subscriptions.
 func (s *Subscriptions) Counts() (n Counts) {
-	for k, own := range s.own {
-		n[k] = len(own)
+	for k := range s.own {
+		n[k] = s.own[k].Len()
 	}
 	return n
 }
 
 // Names returns the sorted names of one kind.
-func (s *Subscriptions) Names(k Kind) []string { return slices.Sorted(maps.Keys(s.own[k])) }
+func (s *Subscriptions) Names(k Kind) []string { return slices.Sorted(s.own[k].Keys()) }
 
 // All returns all subscriptions.
 func (s *Subscriptions) All() (all []*Subscription) {
 	for _, own := range s.own {
-		all = slices.AppendSeq(all, maps.Values(own))
+		for _, sub := range own.All() {
+			all = append(all, sub)
+		}
 	}
 	return all
 }
@@ -88,28 +91,22 @@ func (s *Subscriptions) All() (all []*Subscription) {
 // Add adds a subscription, unless the client has it already.
 func (s *Subscriptions) Add(sub *Subscription) {
 	s.IsChanged = s.IsChanged || sub.Kind != Monitor
-	if s.own[sub.Kind][sub.Name] != nil {
+	if s.own[sub.Kind].Get(sub.Name) != nil {
 		return
 	}
-	if s.own[sub.Kind] == nil {
-		s.own[sub.Kind] = map[string]*Subscription{}
-	}
-	s.own[sub.Kind][sub.Name] = sub
+	s.own[sub.Kind].Set(sub.Name, sub)
 	s.New = append(s.New, sub)
 	s.Bytes += len(sub.Name) + SubscriptionBytes
 }
 
 // Remove removes a subscription and returns it; nil: the client does not have it.
 func (s *Subscriptions) Remove(k Kind, name string) *Subscription {
-	sub := s.own[k][name]
+	sub := s.own[k].Get(name)
 	if sub != nil {
-		delete(s.own[k], name)
+		s.own[k].Delete(name)
 		s.Bytes -= len(name) + SubscriptionBytes
 		s.setBytes -= sub.setBytes
 		s.IsChanged = true
-	}
-	if len(s.own[k]) == 0 {
-		s.own[k] = nil // a map does not shrink
 	}
 	return sub
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"redoubt/internal/shrink"
 	"redoubt/resp"
 )
 
@@ -33,8 +34,8 @@ type Tracking struct {
 
 	mu       sync.Mutex // guards the following fields and all trackers
 	clients  map[int64]*Tracker
-	readers  map[string][]int64 // clients that have read a key, sorted; some may have disconnected
-	items    int                // number of clients in readers, over all keys
+	readers  shrink.Map[string, []int64] // clients that have read a key, sorted; some may have disconnected
+	items    int                         // number of clients in readers, over all keys
 	prefixes prefixIndex[*Tracker]
 	pending  []*Tracker // clients with invalidations that can be sent
 	watched  bool       // watchLeader is running
@@ -74,7 +75,6 @@ func NewTracking(h *Hub, c TrackingConfig) *Tracking {
 		config:     c,
 		everything: invalidationOfAll(),
 		clients:    map[int64]*Tracker{},
-		readers:    map[string][]int64{},
 	}
 }
 
@@ -113,14 +113,14 @@ func (t *Tracking) lookUp() {
 		for _, key := range c.keys {
 			t.invalidate(key, c.index)
 		}
-		if len(t.prefixes.byPrefix) > 0 {
+		if t.prefixes.byPrefix.Len() > 0 {
 			t.broadcast(&c)
 		}
 	}
 }
 
 func (t *Tracking) forgetReaders() {
-	t.readers, t.items = map[string][]int64{}, 0
+	t.readers, t.items = shrink.Map[string, []int64]{}, 0
 	t.bytes.Store(0)
 }
 
@@ -130,7 +130,7 @@ func (t *Tracking) Bytes() int64 { return t.bytes.Load() }
 // invalidate informs the clients that have read a key. Each is informed once, until it reads the
 // key again.
 func (t *Tracking) invalidate(key string, index uint64) {
-	readers := t.readers[key]
+	readers := t.readers.Get(key)
 	if len(readers) == 0 {
 		return
 	}
@@ -149,10 +149,10 @@ func (t *Tracking) invalidate(key string, index uint64) {
 	t.items -= len(readers) - len(kept)
 	t.bytes.Add(-int64((len(readers) - len(kept)) * readerBytes))
 	if len(kept) > 0 {
-		t.readers[key] = kept
+		t.readers.Set(key, kept)
 		return
 	}
-	delete(t.readers, key)
+	t.readers.Delete(key)
 	t.bytes.Add(-int64(len(key) + trackedKeyBytes))
 }
 
@@ -161,7 +161,7 @@ func (t *Tracking) broadcast(c *changedKeys) {
 	byPrefix := map[string][]string{}
 	for _, key := range c.keys {
 		for n := range t.prefixes.lengthsWithin(len(key)) {
-			if t.prefixes.byPrefix[key[:n]] != nil {
+			if t.prefixes.byPrefix.Get(key[:n]) != nil {
 				byPrefix[key[:n]] = append(byPrefix[key[:n]], key)
 			}
 		}
@@ -169,7 +169,7 @@ func (t *Tracking) broadcast(c *changedKeys) {
 	for _, prefix := range slices.Sorted(maps.Keys(byPrefix)) {
 		slices.Sort(byPrefix[prefix])
 		news := invalidation{invalidationOf(slices.Compact(byPrefix[prefix])...), c.index}
-		for client := range t.prefixes.byPrefix[prefix] {
+		for client := range t.prefixes.byPrefix.Get(prefix).All() {
 			t.notify(client, news)
 		}
 	}
@@ -230,15 +230,15 @@ func (t *Tracking) Note(c *Tracker, keys [][]byte) {
 	defer t.mu.Unlock()
 	c.inFlight = true
 	for _, key := range keys {
-		readers, known := t.readers[string(key)]
+		readers := t.readers.Get(string(key))
 		i, has := slices.BinarySearch(readers, c.id)
 		if has {
 			continue
 		}
-		if !known {
+		if readers == nil {
 			t.bytes.Add(int64(len(key) + trackedKeyBytes))
 		}
-		t.readers[string(key)] = slices.Insert(readers, i, c.id)
+		t.readers.Set(string(key), slices.Insert(readers, i, c.id))
 		t.items++
 		t.bytes.Add(readerBytes)
 	}
@@ -248,9 +248,9 @@ func (t *Tracking) Note(c *Tracker, keys [][]byte) {
 // limit forgets keys if there are too many, and informs their readers. The caller holds t.mu.
 func (t *Tracking) limit() {
 	most, maxBytes := t.config.MaxKeys(), min(cmp.Or(t.config.MaxBytes(), maxTrackedBytes), maxTrackedBytes)
-	isFull := func() bool { return most > 0 && len(t.readers) > most || t.Bytes() > maxBytes }
+	isFull := func() bool { return most > 0 && t.readers.Len() > most || t.Bytes() > maxBytes }
 	for isFull() {
-		for key := range t.readers { // the order of a map is random
+		for key := range t.readers.All() { // the order of a map is random
 			t.invalidate(key, 0)
 			if !isFull() {
 				return
@@ -293,7 +293,7 @@ func (t *Tracking) Figures() (keys, items, prefixes int) {
 	t.CatchUp()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.readers), t.items, len(t.prefixes.byPrefix)
+	return t.readers.Len(), t.items, t.prefixes.byPrefix.Len()
 }
 
 // invalidationHeads are the beginnings of invalidations in RESP2 and RESP3.
