@@ -171,10 +171,24 @@ const maxCommandNames = 1024
 const errTooManyNames = "ERR too many names of commands"
 
 func commandReply(c *conn, args [][]byte, dst []byte) []byte {
-	if len(args)-2 > maxCommandNames && (isWord(args[1], "docs") || isWord(args[1], "info")) {
+	hasNames := len(args) > 2 && (isWord(args[1], "docs") || isWord(args[1], "info"))
+	if hasNames && len(args)-2 > maxCommandNames {
 		return resp.AppendError(dst, errTooManyNames)
 	}
+	if hasNames && !c.grow(&dst, commandReplyBytes(c.proto, args)) {
+		return dst
+	}
 	return fsm.AppendCommandReply(dst, c.proto, args)
+}
+
+// commandReplyBytes measures the reply name by name. A client may repeat the name with the longest text.
+func commandReplyBytes(proto int, args [][]byte) (bytes int) {
+	var part []byte
+	for _, name := range args[2:] {
+		part = fsm.AppendCommandReply(part[:0], proto, [][]byte{args[0], args[1], name})
+		bytes += len(part)
+	}
+	return bytes
 }
 
 // helpHandlers are the HELP subcommands.

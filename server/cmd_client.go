@@ -36,7 +36,7 @@ func clientGetName(c *conn, _ [][]byte, dst []byte) []byte {
 	if len(c.name) == 0 {
 		return resp.AppendNull(dst, c.proto)
 	}
-	return resp.AppendBulk(dst, c.name)
+	return c.appendReport(dst, c.name)
 }
 
 func clientSetName(c *conn, args [][]byte, dst []byte) []byte {

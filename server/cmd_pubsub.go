@@ -21,7 +21,7 @@ func pubsubHandlers() []row {
 		{name: "pubsub|shardchannels", handle: pubsubChannels(pubsub.ShardChannel), barrier: true, report: true},
 		{name: "pubsub|numsub", handle: pubsubNumSub(pubsub.Channel), barrier: true},
 		{name: "pubsub|shardnumsub", handle: pubsubNumSub(pubsub.ShardChannel), barrier: true},
-		{name: "pubsub|numpat", handle: pubsubNumPat, barrier: true},
+		{name: "pubsub|numpat", handle: pubsubNumPat, barrier: true, report: true},
 	}
 }
 
@@ -63,9 +63,10 @@ func subscribe(k pubsub.Kind) handler {
 			return resp.AppendError(dst, errSubscriptionsTooLong)
 		}
 		c.writeBeforeReports()
-		for _, name := range args[1:] {
-			c.subscribe(k, string(name))
-			c.confirm(args[0], k, name)
+		for _, arg := range args[1:] {
+			name := string(arg)
+			c.subscribe(k, name)
+			c.confirm(args[0], k, &name)
 		}
 		return dst
 	}
@@ -76,30 +77,37 @@ func subscribe(k pubsub.Kind) handler {
 func unsubscribe(k pubsub.Kind) handler {
 	return func(c *conn, args [][]byte, dst []byte) []byte {
 		c.writeBeforeReports()
-		own, names := &c.subs, args[1:]
+		var names []string
+		for _, arg := range args[1:] {
+			names = append(names, string(arg))
+		}
 		if len(names) == 0 {
-			for _, name := range own.Names(k) {
-				names = append(names, []byte(name))
-			}
+			names = c.subs.Names(k)
 		}
 		if len(names) == 0 {
 			c.confirm(args[0], k, nil)
 		}
 		var left []*pubsub.Subscription
 		for _, name := range names {
-			if sub := own.Remove(k, string(name)); sub != nil {
+			if sub := c.subs.Remove(k, name); sub != nil {
 				left = append(left, sub)
+				c.awaitedBytes += len(name) // the hub still has it
 			}
-			c.confirm(args[0], k, name)
+			c.confirm(args[0], k, &name)
 		}
 		c.server.subscribers.Leave(left)
+		c.awaitedBytes = 0
 		return dst
 	}
 }
 
 // confirm sends the confirmation of a subscription. name is nil if there was none. CLIENT REPLY
 // does not suppress confirmations.
-func (c *conn) confirm(command []byte, k pubsub.Kind, name []byte) {
+func (c *conn) confirm(command []byte, k pubsub.Kind, name *string) {
+	const frameBytes = 64
+	if name != nil && !c.grow(&c.out, frameBytes+len(*name)) {
+		return
+	}
 	n := c.subs.Counts()
 	count := n[pubsub.Channel] + n[pubsub.Pattern]
 	if k == pubsub.ShardChannel {
@@ -110,7 +118,7 @@ func (c *conn) confirm(command []byte, k pubsub.Kind, name []byte) {
 	if name == nil {
 		c.out = resp.AppendNull(c.out, c.proto)
 	} else {
-		c.out = resp.AppendBulk(c.out, name)
+		c.out = resp.AppendBulkString(c.out, *name)
 	}
 	c.out = resp.AppendInt(c.out, int64(count))
 }

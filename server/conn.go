@@ -234,10 +234,7 @@ func (c *conn) publish(last [][]byte) {
 	v.answeredBytes, v.QueryCap, v.OutputCap = c.answeredBytes, c.guard.BufferBytes(), cap(c.out)
 	v.Last, v.Command = c.since, c.lastCommand
 	v.Subscriptions = c.subs.Counts()
-	v.ArgBytes = 0
-	for _, arg := range last {
-		v.ArgBytes += len(arg)
-	}
+	v.ArgBytes = argumentBytes(last)
 	setIfChanged(&v.Name, shownName(c.name))
 	setIfChanged(&v.LibName, shownName(c.libName))
 	setIfChanged(&v.LibVersion, shownName(c.libVersion))

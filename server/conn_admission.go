@@ -23,8 +23,9 @@ const (
 	smallRequestBytes  = 4 << 10
 	mediumRequestBytes = 192 << 10
 	longRequestBytes   = 1 << 20
-	reportBytes        = 2 << 20 // a guess, because the length is known only afterwards
-	minCapacityBytes   = 2 << 20 // of each semaphore but that for long requests
+	reportBytes        = 2 << 20  // a guess, because the length is known only afterwards
+	handlerBytes       = 16 << 10 // its stack, and what it makes of a short request
+	minCapacityBytes   = 2 << 20  // of each semaphore but that for long requests
 
 	shortLease = 200 * time.Millisecond
 	longLease  = time.Second
@@ -156,6 +157,26 @@ func (c *conn) makeRoom(bytes int) {
 		c.socket.Detach()
 		c.server.heap.AwaitRoom(bytes)
 	}
+}
+
+// claim is called before the connection allocates. The bytes count while it waits for the real heap, so the limits
+// close the client before it has them, and not afterwards.
+func (c *conn) claim(bytes int) (isAlive bool) {
+	if bytes >= memory.LongBytes {
+		c.awaitedBytes += bytes
+		c.countMemory()
+		c.awaitedBytes -= bytes
+	}
+	c.awaitHeap()
+	if !c.isDead() {
+		c.makeRoom(bytes)
+		c.server.heap.Allocated(bytes)
+	}
+	if c.isDead() {
+		c.checkOutput(0) // no later reply may take the place of this one
+		return false
+	}
+	return true
 }
 
 // Heap returns the heap of the node, for other protocols.

@@ -64,13 +64,26 @@ func (cmd *servedCommand) call(c *conn, args [][]byte, dst []byte) []byte {
 			return resp.AppendNull(dst, c.proto) // nobody gets it
 		}
 	}
+	bytes := argumentBytes(args) // a handler may keep them, or repeat them in its reply
 	if !cmd.quick {
 		c.socket.Detach()
+		bytes += handlerBytes
+	}
+	// A short command runs also for a client that was closed, because it may be a part of a transaction.
+	if bytes >= handlerBytes && !c.claim(bytes) && bytes >= memory.LongBytes {
+		return resp.AppendNull(dst, c.proto)
 	}
 	if cmd.spec.Flags&command.FlagWrite != 0 {
 		c.retry.mayHaveWritten = true
 	}
 	return cmd.handle(c, args, dst)
+}
+
+func argumentBytes(args [][]byte) (bytes int) {
+	for _, arg := range args {
+		bytes += len(arg)
+	}
+	return bytes
 }
 
 func handlers() []row {

@@ -13,6 +13,7 @@ import (
 	"time"
 	"weak"
 
+	"redoubt/fsm/command"
 	"redoubt/internal/await"
 	"redoubt/replica"
 	"redoubt/server/config"
@@ -325,5 +326,44 @@ func TestTablesShrinkWhenClientsLetGo(t *testing.T) {
 		if kept := liveHeapBytes() - before; kept > 768<<10 {
 			t.Errorf("after %.30q the node keeps %d KB", tt.take, kept>>10)
 		}
+	}
+}
+
+// A client at its limit is closed before a session command allocates for it, and not afterwards.
+func TestSessionCommandsClaimMemoryBeforeTheyTakeIt(t *testing.T) {
+	const heldBytes, limitBytes = 4 << 20, 6 << 20
+	long := strings.Repeat("x", heldBytes)
+	type row struct{ prepare, request string }
+	rows := []row{
+		{encoded("CLIENT SETNAME", long), "CLIENT GETNAME\r\n"},
+		{encoded("SUBSCRIBE", long), "UNSUBSCRIBE\r\n"},
+	}
+	command.Each(func(spec *command.Spec) {
+		name := strings.Split(spec.Name, "|")
+		least := max(spec.Arity, -spec.Arity) - len(name)
+		if spec.Class != command.Session || spec.Container() || spec.Arity > 0 && least == 0 ||
+			spec.Flags&command.FlagAdmin != 0 { // see parseBytes
+			return
+		}
+		args := slices.Concat(name[1:], []string{long}, slices.Repeat([]string{"1"}, max(least-1, 0)))
+		rows = append(rows, row{"", encoded(name[0], args...)})
+	})
+	c := &crowd{T: t, instance: start(t, nil)}
+	operator := dial(t, "tcp", c.addr)
+	for _, tt := range rows {
+		operator.want(t, "CONFIG SET maxmemory-clients 0", "+OK\r\n")
+		m := c.join()
+		go func() { _, _ = io.Copy(io.Discard, m) }()
+		m.run(tt.prepare)
+		m.begin(strings.TrimSuffix(tt.request, "\n"))
+		awaitStats(t, c.instance, "the replies are read", func(st stats.Clients) bool { return st.ClientMemoryBytes < limitBytes })
+		operator.want(t, fmt.Sprint("CONFIG SET maxmemory-clients ", limitBytes), "+OK\r\n")
+		before := allocatedBytes()
+		m.begin("\n")
+		await.Until(t, "the command has ended", func() bool { return m.conn.loadView().answeredBytes == m.sent })
+		if bytes := allocatedBytes() - before; bytes >= heldBytes {
+			t.Errorf("%.40q allocates %d MB", tt.request, bytes>>20)
+		}
+		c.disperse()
 	}
 }

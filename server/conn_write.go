@@ -22,7 +22,7 @@ const maxUnauthOutputBytes = 64 << 10
 
 // reply queues bytes for the client.
 func (c *conn) reply(b []byte) {
-	if !c.replies.mutes() {
+	if !c.replies.mutes() && c.grow(&c.out, len(b)) {
 		c.out = bigbytes.Append(c.out, b)
 	}
 }
@@ -46,17 +46,31 @@ func (c *conn) maxOutputBytes() int {
 // appendReport is resp.AppendAny for all handlers. It applies the limits to a long reply before that takes memory. The
 // connection may be dead afterwards.
 func (c *conn) appendReport(dst []byte, report any) []byte {
-	if bytes := resp.MaxAnyBytes(report); bytes >= memory.LongBytes {
-		c.awaitedBytes += bytes
+	bytes := resp.MaxAnyBytes(report)
+	if bytes >= memory.LongBytes {
 		c.checkOutput(bytes)
-		c.awaitedBytes -= bytes
-		if c.isDead() {
-			return dst
-		}
-		c.makeRoom(bytes)
-		dst = bigbytes.Grow(dst, bytes)
+	}
+	if !c.grow(&dst, bytes) {
+		return dst
 	}
 	return resp.AppendAny(dst, c.proto, report)
+}
+
+// grow prepares a buffer of replies for more bytes. A long one takes its memory through claim. After false the
+// connection is dead, and nothing must be appended.
+func (c *conn) grow(buffer *[]byte, bytes int) (ok bool) {
+	need := len(*buffer) + bytes
+	return need < memory.LongBytes || need <= cap(*buffer) || c.growLong(buffer, need)
+}
+
+func (c *conn) growLong(buffer *[]byte, need int) (ok bool) {
+	capacity := bigbytes.Capacity(*buffer, need, c.maxOutput-need)
+	if !c.claim(capacity - cap(*buffer)) {
+		return false
+	}
+	grown := c.allocate(capacity)
+	*buffer = grown[:bigbytes.Copy(grown, *buffer)]
+	return true
 }
 
 // checkOutput closes the connection if its replies, together with more bytes, exceed its limit or
@@ -93,6 +107,7 @@ func (c *conn) writeUntil(mayWait int) {
 			c.enter(closing)
 		}
 	}
+	c.makeRoom(c.subs.NewBytes())
 	end, waits := c.outbox.writeReplies(c.out)
 	c.behind = waits
 	if waits {

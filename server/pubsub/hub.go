@@ -92,15 +92,14 @@ func newSubscriberSet(k Kind, name string) *subscriberSet {
 	return a
 }
 
-// The memory of a subscriberSet besides its heads. A pattern is also in the index.
-const setBytes, indexedBytes = 176, 320
+// The memory of a subscriberSet besides its name. A pattern is also in the index, and in both heads.
+const setBytes, indexedBytes = 240, 336
 
-func (a *subscriberSet) bytes(k Kind) int {
-	n := setBytes + cap(a.heads[0].Bytes) + cap(a.heads[1].Bytes)
+func subscriberSetBytes(k Kind, name string) int {
 	if k == Pattern {
-		n += indexedBytes
+		return setBytes + indexedBytes + 2*len(name)
 	}
-	return n
+	return setBytes
 }
 
 // Join activates subscriptions. They receive all later messages.
@@ -118,7 +117,7 @@ func (h *Hub) Join(list []*Subscription) {
 		if a == nil {
 			a = newSubscriberSet(sub.Kind, sub.Name)
 			h.subscribers[sub.Kind].Set(sub.Name, a)
-			sub.setBytes = a.bytes(sub.Kind)
+			sub.setBytes = subscriberSetBytes(sub.Kind, sub.Name)
 			if sub.Kind == Pattern {
 				h.patterns.add(prefixOf(sub.Name), sub.Name)
 			}

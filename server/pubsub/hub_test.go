@@ -148,3 +148,17 @@ func TestCombinedMessages(t *testing.T) {
 		}
 	}
 }
+
+func TestSubscriptionsCountBeforeTheyAreActive(t *testing.T) {
+	hub := startHubs(t)[0]
+	for kind := range Monitor {
+		var subs Subscriptions
+		subs.Add(&Subscription{Kind: kind, Name: "news"})
+		before := subs.MemoryBytes()
+		hub.Join(subs.New)
+		subs.Activated()
+		if after := subs.MemoryBytes(); after != before {
+			t.Errorf("kind %d counts %d bytes, and then %d", kind, before, after)
+		}
+	}
+}

@@ -53,18 +53,22 @@ type Subscriptions struct {
 	IsChanged bool            // other nodes do not know about a change yet
 
 	setBytes int // of the active subscriptions
+	newBytes int // the most that the hub will need for New
 }
 
 // MemoryBytes returns Bytes and the memory that the hub needs for the names of this client. A name that many
 // clients share counts for the first one.
-func (s *Subscriptions) MemoryBytes() int { return s.Bytes + s.setBytes }
+func (s *Subscriptions) MemoryBytes() int { return s.Bytes + s.setBytes + s.newBytes }
+
+// NewBytes returns the part of MemoryBytes that the hub has not allocated yet.
+func (s *Subscriptions) NewBytes() int { return s.newBytes }
 
 // Activated is called when the hub has got New.
 func (s *Subscriptions) Activated() {
 	for _, sub := range s.New {
 		s.setBytes += sub.setBytes
 	}
-	s.New = nil
+	s.New, s.newBytes = nil, 0
 }
 
 // Counts returns the number of subscriptions.
@@ -96,6 +100,7 @@ func (s *Subscriptions) Add(sub *Subscription) {
 	}
 	s.own[sub.Kind].Set(sub.Name, sub)
 	s.New = append(s.New, sub)
+	s.newBytes += subscriberSetBytes(sub.Kind, sub.Name)
 	s.Bytes += len(sub.Name) + SubscriptionBytes
 }
 
