@@ -126,7 +126,8 @@ func (t *Tracking) Leave(c *Tracker) {
 	for _, prefix := range c.Prefixes {
 		t.prefixes.remove(prefix, c)
 	}
-	c.news, c.inFlight = nil, false
+	t.dropNews(c)
+	c.inFlight = false
 	if len(t.clients) == 0 {
 		t.forgetReaders() // without clients, nobody reports changes any more
 	}

@@ -32,13 +32,14 @@ type Tracking struct {
 	bytes      atomic.Int64 // approximate memory of readers; it changes under mu
 	count      atomic.Int32 // number of clients; without any, changes are ignored
 
-	mu       sync.Mutex // guards the following fields and all trackers
-	clients  map[int64]*Tracker
-	readers  shrink.Map[string, []int64] // clients that have read a key, sorted; some may have disconnected
-	items    int                         // number of clients in readers, over all keys
-	prefixes prefixIndex[*Tracker]
-	pending  []*Tracker // clients with invalidations that can be sent
-	watched  bool       // watchLeader is running
+	mu        sync.Mutex // guards the following fields and all trackers
+	clients   map[int64]*Tracker
+	readers   shrink.Map[string, []int64] // clients that have read a key, sorted; some may have disconnected
+	items     int                         // number of clients in readers, over all keys
+	prefixes  prefixIndex[*Tracker]
+	pending   []*Tracker // clients with invalidations that can be sent
+	newsBytes int        // the memory of the news of all clients
+	watched   bool       // watchLeader is running
 }
 
 // invalidation is a message that keys have changed.
@@ -46,6 +47,11 @@ type invalidation struct {
 	message *Message
 	index   uint64 // see changedKeys
 }
+
+// hold and release return how much memory a client's invalidation adds or frees. Clients share its text, which is
+// copied when it is sent.
+func (n invalidation) hold() int    { return receiverBytes + 2*n.message.body.Hold() }
+func (n invalidation) release() int { return receiverBytes + 2*n.message.body.Release() }
 
 const (
 	// maxTrackedBytes limits the memory for keys that clients have read.
@@ -62,7 +68,7 @@ const (
 type TrackingConfig struct {
 	// MaxKeys limits the keys whose readers are recorded; 0 = no limit.
 	MaxKeys func() int
-	// MaxBytes limits their memory; 0 = only the fixed limit.
+	// MaxBytes limits their memory, and that of the invalidations that wait; 0 = only the fixed limit.
 	MaxBytes func() int64
 	// Find returns the client with an id, for REDIRECT; nil: it is not connected.
 	Find func(id int64) Receiver
@@ -134,7 +140,7 @@ func (t *Tracking) invalidate(key string, index uint64) {
 	if len(readers) == 0 {
 		return
 	}
-	news := invalidation{invalidationOf(key), index}
+	news := invalidation{t.invalidationOf(key), index}
 	var kept []int64
 	for _, id := range readers {
 		c := t.clients[id]
@@ -158,17 +164,18 @@ func (t *Tracking) invalidate(key string, index uint64) {
 
 // broadcast informs clients that follow all keys with a prefix, with one message per prefix.
 func (t *Tracking) broadcast(c *changedKeys) {
+	slices.Sort(c.keys) // so the keys of each prefix follow each other, and need no list of their own
+	keys := slices.Compact(c.keys)
 	byPrefix := map[string][]string{}
-	for _, key := range c.keys {
+	for i, key := range keys {
 		for n := range t.prefixes.lengthsWithin(len(key)) {
 			if t.prefixes.byPrefix.Get(key[:n]) != nil {
-				byPrefix[key[:n]] = append(byPrefix[key[:n]], key)
+				byPrefix[key[:n]] = keys[i-len(byPrefix[key[:n]]) : i+1]
 			}
 		}
 	}
 	for _, prefix := range slices.Sorted(maps.Keys(byPrefix)) {
-		slices.Sort(byPrefix[prefix])
-		news := invalidation{invalidationOf(slices.Compact(byPrefix[prefix])...), c.index}
+		news := invalidation{t.invalidationOf(byPrefix[prefix]...), c.index}
 		for client := range t.prefixes.byPrefix.Get(prefix).All() {
 			t.notify(client, news)
 		}
@@ -179,11 +186,19 @@ func (t *Tracking) broadcast(c *changedKeys) {
 func (t *Tracking) notify(c *Tracker, news invalidation) {
 	c.bytes += news.message.bytes + trackedKeyBytes
 	if c.bytes > maxNewsBytes || news.message == t.everything {
-		clear(c.news)
-		c.news, c.bytes, news = c.news[:0], 0, invalidation{t.everything, 0}
+		t.dropNews(c)
+		news = invalidation{t.everything, 0}
 	}
+	t.newsBytes += news.hold()
 	c.news = append(c.news, news)
 	t.addPending(c)
+}
+
+func (t *Tracking) dropNews(c *Tracker) {
+	for _, news := range c.news {
+		t.newsBytes -= news.release()
+	}
+	c.news, c.bytes = nil, 0
 }
 
 // addPending adds a client with invalidations to t.pending. If the client has commands in progress,
@@ -208,7 +223,7 @@ func (t *Tracking) send(c *Tracker, unflushed *[]Receiver) {
 		c.IsBroken = other == nil
 		if c.IsBroken {
 			add(c.receiver, redirectBroken(c.Redirect))
-			c.news = nil
+			t.dropNews(c)
 		} else {
 			to = other
 		}
@@ -218,7 +233,7 @@ func (t *Tracking) send(c *Tracker, unflushed *[]Receiver) {
 			add(to, news.message)
 		}
 	}
-	c.news, c.bytes = nil, 0
+	t.dropNews(c)
 }
 
 // Note records that a client reads keys, or only that it has commands in progress.
@@ -245,9 +260,13 @@ func (t *Tracking) Note(c *Tracker, keys [][]byte) {
 	t.limit()
 }
 
+func (t *Tracking) maxBytes() int64 {
+	return min(cmp.Or(t.config.MaxBytes(), maxTrackedBytes), maxTrackedBytes)
+}
+
 // limit forgets keys if there are too many, and informs their readers. The caller holds t.mu.
 func (t *Tracking) limit() {
-	most, maxBytes := t.config.MaxKeys(), min(cmp.Or(t.config.MaxBytes(), maxTrackedBytes), maxTrackedBytes)
+	most, maxBytes := t.config.MaxKeys(), t.maxBytes()
 	isFull := func() bool { return most > 0 && t.readers.Len() > most || t.Bytes() > maxBytes }
 	for isFull() {
 		for key := range t.readers.All() { // the order of a map is random
@@ -282,7 +301,12 @@ func (t *Tracking) DropOwn(c *Tracker, index uint64) {
 	t.CatchUp()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c.news = slices.DeleteFunc(c.news, func(n invalidation) bool { return n.index == index })
+	c.news = slices.DeleteFunc(c.news, func(n invalidation) bool {
+		if n.index == index {
+			t.newsBytes -= n.release()
+		}
+		return n.index == index
+	})
 }
 
 // Clients returns the number of clients that use tracking.
@@ -302,7 +326,15 @@ var invalidationHeads = [2]Block{
 	{Bytes: []byte(">2\r\n$10\r\ninvalidate\r\n")},
 }
 
-func invalidationOf(keys ...string) *Message {
+// invalidationOf returns t.everything if there is no room for the names.
+func (t *Tracking) invalidationOf(keys ...string) *Message {
+	bytes := 0
+	for _, key := range keys {
+		bytes += len(key)
+	}
+	if bytes > maxNewsBytes || t.newsBytes > maxNewsBytes && int64(t.newsBytes) > t.maxBytes() {
+		return t.everything
+	}
 	body := resp.AppendArray(nil, len(keys))
 	for _, key := range keys {
 		body = resp.AppendBulkString(body, key)
@@ -311,7 +343,7 @@ func invalidationOf(keys ...string) *Message {
 }
 
 func invalidationOfAll() *Message {
-	return &Message{whole: [2]Span{
+	return &Message{body: &Block{}, whole: [2]Span{
 		spanOf(resp.AppendNull(slices.Clone(invalidationHeads[0].Bytes), 2)),
 		spanOf(resp.AppendNull(slices.Clone(invalidationHeads[1].Bytes), 3)),
 	}}

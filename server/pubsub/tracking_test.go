@@ -2,11 +2,13 @@ package pubsub
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
+	"redoubt/internal/heap"
 )
 
 // startTracking returns a Tracking with one client, which has all its replies.
@@ -47,5 +49,37 @@ func TestTrackingOfManyChanges(t *testing.T) {
 		if got := c.received(); !strings.HasPrefix(got, ">2\r\n$10\r\ninvalidate\r\n_\r\n") {
 			t.Errorf("%d changes: got %.100q", changes, got)
 		}
+	}
+}
+
+// Each client has another prefix of the same keys, so no two share a message.
+func TestInvalidationsOfAllClientsShareOneLimit(t *testing.T) {
+	const clients, keys, maxBytes = 200, 500, 1 << 20
+	tracking := NewTracking(startHubs(t)[0], TrackingConfig{MaxBytes: func() int64 { return maxBytes }})
+	name := strings.Repeat("k", clients)
+	var trackers []*Tracker
+	for i := range clients {
+		trackers = append(trackers, NewTracker(int64(i), &client{proto: 3}))
+		tracking.Join(trackers[i], TrackingOptions{Bcast: true, Prefixes: []string{name[:i]}})
+	}
+	runtime.GC()
+	before, _ := heap.Live()
+	for i := range keys {
+		tracking.Changed(&fsm.Change{Key: fmt.Append(nil, name, i)})
+	}
+	tracking.ChangesEnd()
+	tracking.CatchUp()
+	runtime.GC()
+	if after, _ := heap.Live(); after-before > 2*maxBytes {
+		t.Errorf("the invalidations take %d MB", (after-before)>>20)
+	}
+	for _, c := range trackers {
+		if len(c.news) == 0 {
+			t.Errorf("client %d gets no invalidation", c.id)
+		}
+		tracking.Leave(c)
+	}
+	if tracking.newsBytes != 0 {
+		t.Errorf("%d bytes count without a client", tracking.newsBytes)
 	}
 }
