@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unsafe"
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
@@ -118,9 +119,10 @@ func writeUsers(file, text string) error {
 
 // aclEvents has the denied commands and wrong passwords of this node, newest first.
 type aclEvents struct {
-	mu     sync.Mutex
-	events []aclEvent
-	nextID int64
+	mu       sync.Mutex
+	events   []aclEvent
+	nextID   int64
+	maxBytes int
 }
 
 type aclEvent struct {
@@ -157,7 +159,15 @@ func (l *aclEvents) add(e aclEvent, maxLen int) {
 		l.nextID++
 	}
 	l.events = slices.Insert(l.events, 0, e)
-	l.events = slices.Delete(l.events, min(len(l.events), maxLen), len(l.events))
+	kept := 0
+	for bytes := 0; kept < min(len(l.events), maxLen) && bytes < l.maxBytes; kept++ {
+		bytes += l.events[kept].bytes()
+	}
+	l.events = slices.Delete(l.events, kept, len(l.events))
+}
+
+func (e *aclEvent) bytes() int {
+	return int(unsafe.Sizeof(*e)) + len(e.object) + len(e.user) + len(e.client)
 }
 
 // note records an event of this connection.

@@ -16,6 +16,7 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/internal/await"
 	"redoubt/replica"
+	"redoubt/replica/memory"
 	"redoubt/server/config"
 	"redoubt/server/stats"
 )
@@ -365,5 +366,21 @@ func TestSessionCommandsClaimMemoryBeforeTheyTakeIt(t *testing.T) {
 			t.Errorf("%.40q allocates %d MB", tt.request, bytes>>20)
 		}
 		c.disperse()
+	}
+}
+
+func TestLogsOfAnyLengthFollowTheHeap(t *testing.T) {
+	const heapBytes, commands = 48 << 20, 2000
+	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(heapBytes, nil) })[0]
+	w := dial(t, "tcp", in.addr)
+	w.want(t, "CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 1000000 acllog-max-len 1000000", "+OK\r\n")
+	w.want(t, "CLIENT SETNAME "+strings.Repeat("x", maxShownNameBytes), "+OK\r\n")
+	w.want(t, "ACL SETUSER default resetkeys", "+OK\r\n")
+	before := liveHeapBytes()
+	for i := range commands {
+		w.exchange(t, fmt.Append(nil, "PING\r\nGET ", i, "\r\n"), 2)
+	}
+	if kept := liveHeapBytes() - before; kept > heapBytes/10 {
+		t.Errorf("the logs keep %d MB", kept>>20)
 	}
 }

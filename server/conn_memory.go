@@ -58,6 +58,12 @@ func (v *values) clientMemoryBytes() int64 {
 	return max(whole, least) / 100 * int64(v.ClientMemory.Percent)
 }
 
+// maxLogBytes limits the slow log and the ACL log, whatever their lengths are. No end of a client frees them.
+func (s *Server) maxLogBytes() int {
+	const logPart, mostBytes = 12, 64 << 20
+	return int(min(cmp.Or(s.heap.Plan().MaxClientBytes()/logPart, mostBytes), mostBytes))
+}
+
 // clientMemory adds up the buffers of all clients.
 type clientMemory struct {
 	heap     *memory.Heap

@@ -182,7 +182,8 @@ func New(c Config) *Server {
 	s.startDeadline = sync.OnceValue(func() time.Time { return time.Now().Add(c.Settings.load().CommandTimeout) })
 	s.subscribers = pubsub.NewHub(pubsub.Config{
 		Node: c.Node, Log: c.Log, Closing: s.closing,
-		ReportTimeout: func() time.Duration { return s.settings.load().ReportTimeout },
+		MaxRemoteBytes: int(s.heap.Plan().MaxClientBytes() / 2),
+		ReportTimeout:  func() time.Duration { return s.settings.load().ReportTimeout },
 	})
 	s.tracking = pubsub.NewTracking(s.subscribers, pubsub.TrackingConfig{
 		Find:     s.receiver,
@@ -190,6 +191,7 @@ func New(c Config) *Server {
 		MaxBytes: func() int64 { return s.settings.load().clientMemoryBytes() / trackingPart },
 	})
 	s.admission, s.buffers.heap = s.newAdmission(), s.heap
+	s.slowlog.MaxBytes, s.aclEvents.maxBytes = s.maxLogBytes(), s.maxLogBytes()
 	s.heap.OnExhausted(s.letGoOfMemory)
 	s.stats = stats.NewCounters(c.Metrics)
 	s.commands = newCommands(s.stats)

@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"maps"
@@ -259,12 +260,12 @@ const (
 
 // remoteCounts has the numbers of subscribers that another node has reported. The lock of the hub guards it.
 type remoteCounts struct {
-	series, number uint64 // of the newest report
-	counts         [Monitor]shrink.Map[string, int]
-	patterns       prefixIndex[string]
-	bytes          int
-	wasFull        bool
-	expiry         *time.Timer
+	series, number  uint64 // of the newest report
+	counts          [Monitor]shrink.Map[string, int]
+	patterns        prefixIndex[string]
+	bytes, maxBytes int
+	wasFull         bool
+	expiry          *time.Timer
 }
 
 func isOtherMember(st *replica.Status, id raft.NodeID) bool {
@@ -307,7 +308,9 @@ func (h *Hub) TakeReport(body []byte) (answer []byte, ok bool) {
 
 // newRemoteCounts replaces what a node has reported. The caller holds the lock of the hub.
 func (h *Hub) newRemoteCounts(from raft.NodeID, series uint64) *remoteCounts {
-	c := &remoteCounts{series: series}
+	others := max(len(h.config.Node.Recent().Config.Members)-1, 1)
+	shareBytes := cmp.Or(h.config.MaxRemoteBytes/others, maxCountsBytes)
+	c := &remoteCounts{series: series, maxBytes: min(shareBytes, maxCountsBytes)}
 	c.expiry = time.AfterFunc(h.forgetAfter(), func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
@@ -338,7 +341,7 @@ func (c *remoteCounts) set(k Kind, name string, count int) bool {
 			c.patterns.remove(prefixOf(name), name)
 		}
 	case count == 0:
-	case c.bytes+bytes > maxCountsBytes:
+	case c.bytes+bytes > c.maxBytes:
 		return false
 	default:
 		c.bytes += bytes

@@ -88,7 +88,9 @@ func TestReportsThatDoNotFit(t *testing.T) {
 }
 
 func TestRemoteCountsAreBounded(t *testing.T) {
-	c := remoteCounts{bytes: maxCountsBytes - 10*(countPatternBytes+1)}
+	hub := startHubs(t)[0]
+	hub.config.MaxRemoteBytes = 2 * 10 * (countPatternBytes + 1) // for two other nodes
+	c := hub.newRemoteCounts("n2", 1)
 	for i := range 20 {
 		if fits := c.set(Pattern, string(rune('a'+i)), 1); fits != (i < 10) {
 			t.Errorf("name %d fits: %t", i, fits)

@@ -28,6 +28,8 @@ type Config struct {
 	Closing <-chan struct{} // closed when the server shuts down
 	// ReportTimeout limits the wait until another node counts a subscriber.
 	ReportTimeout func() time.Duration
+	// MaxRemoteBytes limits the memory for the names of all other nodes; 0 = only the fixed limit of each.
+	MaxRemoteBytes int
 }
 
 // Hub has the subscriptions of all clients of this node, and the messages for them:

@@ -9,6 +9,9 @@ import (
 
 // Slowlog has the newest slow commands, oldest first.
 type Slowlog struct {
+	// MaxBytes limits its memory, whatever its length is. It must not change after the first use.
+	MaxBytes int
+
 	mu       sync.Mutex
 	commands []slowCommand
 	bytes    int
@@ -28,9 +31,6 @@ const (
 	maxSlowArgBytes = 128
 )
 
-// maxSlowlogBytes limits the memory of the slow log, whatever its length is.
-const maxSlowlogBytes = 64 << 20
-
 func (c *slowCommand) bytes() int {
 	n := 128 + len(c.addr) + len(c.name)
 	for _, arg := range c.args {
@@ -49,7 +49,7 @@ func (l *Slowlog) Add(args [][]byte, took time.Duration, addr, name string, maxL
 	l.commands = append(l.commands, c)
 	l.bytes += c.bytes()
 	removed := 0
-	for ; len(l.commands)-removed > maxLen || l.bytes > maxSlowlogBytes; removed++ {
+	for ; len(l.commands)-removed > maxLen || l.bytes > l.MaxBytes; removed++ {
 		l.bytes -= l.commands[removed].bytes()
 		l.commands[removed] = slowCommand{}
 	}
