@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 
 	"redoubt/fsm/command"
 	"redoubt/internal/await"
+	"redoubt/internal/heap"
 	"redoubt/replica"
 	"redoubt/replica/memory"
 	"redoubt/server/config"
@@ -383,4 +385,26 @@ func TestLogsOfAnyLengthFollowTheHeap(t *testing.T) {
 	if kept := liveHeapBytes() - before; kept > heapBytes/10 {
 		t.Errorf("the logs keep %d MB", kept>>20)
 	}
+}
+
+// hiddenMemory is a runtime whose heap has only memory that nobody counts.
+type hiddenMemory struct{ bytes atomic.Int64 }
+
+func (m *hiddenMemory) Usage() heap.Usage    { return heap.Usage{UsedBytes: m.bytes.Load()} }
+func (*hiddenMemory) Collect()               {}
+func (*hiddenMemory) AfterCollection(func()) {}
+
+func TestMemoryThatNoCountShowsClosesThoseWhoWereLarge(t *testing.T) {
+	t.Parallel()
+	const heapBytes = 16 << 20
+	var hidden hiddenMemory
+	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(heapBytes, &hidden) })[0]
+	small, large := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	large.want(t, "CLIENT NO-EVICT ON", "+OK\r\n")
+	large.exchange(t, []byte(encoded("ECHO", strings.Repeat("x", bigBytes))), 1)
+	hidden.bytes.Store(2 * heapBytes)
+	in.heap.Allocated(heapBytes)
+	large.closed(t)
+	hidden.bytes.Store(0)
+	small.want(t, "PING", "+PONG\r\n")
 }

@@ -97,11 +97,12 @@ func (m *clientMemory) add(bytes int) {
 type Buffers struct {
 	server  *Server
 	client  string
-	close   func()      // called once, from any goroutine
+	close   func()      // called from any goroutine
 	spared  func() bool // optional: reports whether the client must not be closed
 	counted int64
-	queued  int64 // guarded by the lock of the outbox
-	closed  bool  // guarded by clientMemory.mu
+	peak    atomic.Int64 // the most that it has held
+	queued  int64        // guarded by the lock of the outbox
+	closed  bool         // guarded by clientMemory.mu
 }
 
 // Buffers counts the memory of a client that does not use RESP. close is called if it uses too
@@ -142,6 +143,7 @@ func (b *Buffers) update(change func(*holding)) {
 	if h := m.held[b]; !b.closed {
 		change(&h)
 		m.set(b, h)
+		b.peak.Store(max(h.sum(), b.peak.Load()))
 	}
 }
 
@@ -201,6 +203,9 @@ func (s *Server) limitClientMemory() { s.closeClientsAbove(s.settings.load().cli
 func (s *Server) letGoOfMemory() {
 	const closedPart = 4
 	shareBytes := s.heap.InFlightBytes()
+	if s.heap.IsBeyondPlan() {
+		s.closeSuspectsAbove(shareBytes)
+	}
 	if s.usedClientMemory() > shareBytes {
 		s.closeClientsAbove(shareBytes)
 		return
@@ -218,6 +223,22 @@ func (s *Server) letGoOfMemory() {
 	}
 	if excess >= closedPart {
 		s.closeConnections(excess/closedPart, metrics.RejectedMemory)
+	}
+}
+
+// closeSuspectsAbove is the last resort, for memory that no count shows. A client gets much of that only by being
+// large once, so each counts with its peak. NO-EVICT protects nobody here: the end of the node would close all.
+func (s *Server) closeSuspectsAbove(limit int64) {
+	s.buffers.evicting.Lock()
+	defer s.buffers.evicting.Unlock()
+	open := slices.DeleteFunc(s.connections(), func(c *conn) bool { return c.awaitsLongEntry.Load() })
+	slices.SortFunc(open, func(a, b *conn) int { return cmp.Compare(a.buffers.peak.Load(), b.buffers.peak.Load()) })
+	for _, c := range open {
+		limit -= c.buffers.peak.Load()
+		if limit < 0 {
+			s.Refused(metrics.RejectedMemory, c.addrs.Remote)
+			c.buffers.close()
+		}
 	}
 }
 

@@ -65,6 +65,14 @@ func (h *Heap) Shortage() (ended <-chan struct{}) {
 // IsShort reports whether somebody waits for room, or has just done so in vain.
 func (h *Heap) IsShort() bool { return h.wantedBytes.Load() > 0 || h.isOverdrawn.Load() }
 
+// IsBeyondPlan reports whether a wait for room has just failed, although the keyspace is within its shares. Then
+// somebody holds more than the counts say.
+func (h *Heap) IsBeyondPlan() bool {
+	plan := h.plan.WithKeys(h.pinnedBytes.Load())
+	shareBytes := plan.KeyBytes + plan.OverheadBytes + plan.ValueBytes
+	return h.isOverdrawn.Load() && h.snapshots.Load() == 0 && h.pageBytes.Load() <= shareBytes
+}
+
 // Admit waits until there is no shortage, or until canceled is closed. Then it calls Allocated. So the first callers
 // after a shortage can begin the next one, which holds the others back.
 func (h *Heap) Admit(bytes int, canceled <-chan struct{}) {
@@ -127,6 +135,7 @@ func (h *Heap) relieve() {
 		h.askOthers(true)
 	case !h.await(reliefBytes, func() {}):
 		h.overdraw()
+		h.askOthers(true)
 	}
 }
 
