@@ -184,6 +184,9 @@ func (c *conn) execute() bool {
 	}
 	b := c.batch
 	b.MaxReplyBytes, b.Stopwatch, b.Reads = c.maxOutput, c.timed(), c.consistency()
+	if c.server.isMonitored() && slices.ContainsFunc(b.Commands, func(f fsm.Command) bool { return f.RunsScripts() }) {
+		c.raisePermit(longRequestBytes, true) // the stopwatch copies so much of what the scripts call
+	}
 	if c.permit.IsRequested() {
 		c.permit.SetBusy(true)
 		defer c.permit.SetBusy(false)

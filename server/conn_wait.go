@@ -294,6 +294,11 @@ func (c *conn) awaitServed(cmd *servedCommand, f fsm.Command, w fsm.Wait) {
 	defer func() { c.endWait(blocked, endedBy) }()
 	defer c.served.Store(nil)
 	if w.Since == 0 {
+		c.makeRoom(c.awaitedBytes)
+		if c.isDead() { // perhaps for these bytes
+			c.enter(closing)
+			return
+		}
 		defer c.server.awaited.add(c, f.DB, w.Entries)()
 		c.notify(ready) // a key may have changed in between
 	}
@@ -406,7 +411,7 @@ type awaitedKey struct {
 
 // awaitedBytes returns the memory that add needs.
 func awaitedBytes(entries []fsm.AwaitedEntry) (bytes int) {
-	const entryBytes = 288 // with a map for its key
+	const entryBytes = 336 // with a map for its key
 	for i := range entries {
 		bytes += len(entries[i].Key) + entryBytes
 	}

@@ -62,6 +62,8 @@ const (
 	readerBytes     = 16
 	// maxNewsBytes limits the invalidations that wait for earlier replies.
 	maxNewsBytes = 256 << 10
+	// keysPerLimit is by how many keys one command may pass the limit.
+	keysPerLimit = 1024
 )
 
 // TrackingConfig has the dependencies of Tracking.
@@ -244,7 +246,7 @@ func (t *Tracking) Note(c *Tracker, keys [][]byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c.inFlight = true
-	for _, key := range keys {
+	for n, key := range keys {
 		readers := t.readers.Get(string(key))
 		i, has := slices.BinarySearch(readers, c.id)
 		if has {
@@ -256,6 +258,9 @@ func (t *Tracking) Note(c *Tracker, keys [][]byte) {
 		t.readers.Set(string(key), slices.Insert(readers, i, c.id))
 		t.items++
 		t.bytes.Add(readerBytes)
+		if n%keysPerLimit == keysPerLimit-1 {
+			t.limit()
+		}
 	}
 	t.limit()
 }

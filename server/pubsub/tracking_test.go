@@ -83,3 +83,17 @@ func TestInvalidationsOfAllClientsShareOneLimit(t *testing.T) {
 		t.Errorf("%d bytes count without a client", tracking.newsBytes)
 	}
 }
+
+func TestOneCommandPassesTheLimitOfKeysOnlyALittle(t *testing.T) {
+	tracking, tracker, _ := startTracking(t, TrackingOptions{})
+	peak := 0
+	tracking.config.MaxKeys = func() int { peak = max(peak, tracking.readers.Len()); return 1 }
+	var keys [][]byte
+	for i := range 10_000 {
+		keys = append(keys, fmt.Append(nil, i))
+	}
+	tracking.Note(tracker, keys)
+	if peak > len(keys)/4 {
+		t.Errorf("the table has had %d keys", peak)
+	}
+}
