@@ -10,6 +10,7 @@ import (
 	"redoubt/internal/connlimit"
 	"redoubt/internal/tlsconf"
 	"redoubt/metrics"
+	"redoubt/server"
 )
 
 // A connection is safe only while it serves a request that the guard has admitted. Otherwise a new
@@ -42,6 +43,7 @@ type connection struct {
 	hasHeader   atomic.Bool // of the present request
 	headerBytes int
 	largeHeader *connlimit.Slot
+	header      *server.Buffers // counts that of an admitted request
 }
 
 type connectionKey struct{}
@@ -87,6 +89,10 @@ func (c *connection) CloseWrite() error {
 // displace closes a connection whose place another one needs.
 func (c *connection) displace() {
 	c.server.config.Server.Refused(metrics.RejectedHTTP, c.RemoteAddr())
+	c.kill()
+}
+
+func (c *connection) kill() {
 	c.end()
 	_ = tlsconf.Socket(c.Conn).Close()
 }
@@ -111,6 +117,7 @@ func (s *Server) open(ctx context.Context, nc net.Conn) context.Context {
 	c := nc.(*connection)
 	ctx, c.end = context.WithCancel(ctx)
 	c.ended = ctx.Done()
+	c.header = s.config.Server.Buffers(c.RemoteAddr().String(), c.kill)
 	c.slot = s.slots.Enter(MaxConns, c.displace)
 	s.openConns.Add(1)
 	return context.WithValue(ctx, connectionKey{}, c)
@@ -125,11 +132,13 @@ func (s *Server) connState(nc net.Conn, state http.ConnState) {
 		c.slot.Idle()
 		c.largeHeader.Leave()
 		c.largeHeader, c.headerBytes = nil, 0
+		c.header.Hold(0)
 		c.hasHeader.Store(false)
 	case http.StateClosed, http.StateHijacked:
 		s.openConns.Add(-1)
 		c.slot.Leave()
 		c.largeHeader.Leave()
+		c.header.Hold(0)
 		c.end()
 	}
 }
@@ -150,6 +159,7 @@ func (s *Server) keepOpen(r *http.Request) *problem {
 	}
 	if c.slot.Keep(maxAuthorized) {
 		c.largeHeader.Leave()
+		c.header.Hold(c.headerBytes)
 		return nil
 	}
 	s.config.Server.Refused(metrics.RejectedHTTP, c.RemoteAddr())

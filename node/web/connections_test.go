@@ -164,3 +164,14 @@ func TestFewLargeHeadersAreKeptWithoutALogin(t *testing.T) {
 	io.WriteString(admitted[0], "v")
 	wantStatus(t, admitted[0], http.StatusCreated)
 }
+
+func TestHeaderOfAnAdmittedRequestCounts(t *testing.T) {
+	t.Parallel()
+	const lines = 2000
+	p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }})
+	client := p.connector()(strings.Replace(slowPut, "Host", strings.Repeat("A: b\r\n", lines)+"Host", 1))
+	await.Until(t, "the header counts", func() bool { return p.clients.Stats().ClientMemoryBytes >= lines*lineBytes })
+	io.WriteString(client, "v")
+	wantStatus(t, client, http.StatusCreated)
+	await.Until(t, "nothing counts", func() bool { return p.clients.Stats().ClientMemoryBytes == 0 })
+}
