@@ -36,6 +36,7 @@ type admission struct {
 	short, medium, long *memory.Semaphore // requests, see semaphoreFor
 	changes             *memory.Semaphore // readers of the feed
 	reports             *memory.Semaphore // see row.report
+	handlers            *memory.Semaphore // see forHandler
 }
 
 func (s *Server) newAdmission() admission {
@@ -46,11 +47,12 @@ func (s *Server) newAdmission() admission {
 		return 0
 	}
 	return admission{
-		short:   s.heap.NewSemaphore(shortLease, half),
-		medium:  s.heap.NewSemaphore(shortLease, half),
-		long:    s.heap.NewSemaphore(longLease, s.inFlightBytes),
-		changes: s.heap.NewSemaphore(longLease, half),
-		reports: s.heap.NewSemaphore(longLease, half),
+		short:    s.heap.NewSemaphore(shortLease, half),
+		medium:   s.heap.NewSemaphore(shortLease, half),
+		long:     s.heap.NewSemaphore(longLease, s.inFlightBytes),
+		changes:  s.heap.NewSemaphore(longLease, half),
+		reports:  s.heap.NewSemaphore(longLease, half),
+		handlers: s.heap.NewSemaphore(longLease, half),
 	}
 }
 
@@ -69,6 +71,19 @@ func (a *admission) semaphoreFor(p *memory.Permit, bytes int, isComplete bool) *
 		return a.medium
 	}
 	return a.short
+}
+
+// forHandler returns the permit that a session command needs while it runs, or nil. Each argument may become an entry
+// of a table. The heap shows that too late if hundreds of handlers have begun.
+func (a *admission) forHandler(cmd *servedCommand, args [][]byte) (_ *memory.Semaphore, bytes int) {
+	bytes = subscribedNameBytes * len(args)
+	switch {
+	case cmd.report:
+		return a.reports, reportBytes
+	case bytes > handlerBytes:
+		return a.handlers, bytes
+	}
+	return nil, 0
 }
 
 // reserve implements resp.Guard.Reserve. A client without a login gets little memory, and must not delay others.
@@ -109,6 +124,15 @@ func (c *conn) acquire(p *memory.Permit, s *memory.Semaphore, bytes int) (waited
 		c.batch.Waiter.Await()
 	}
 	return time.Since(began)
+}
+
+// admitWork waits for a new permit and for the heap, unless the connection is dead.
+func (c *conn) admitWork(s *memory.Semaphore, bytes int) *memory.Permit {
+	permit := &memory.Permit{}
+	c.acquire(permit, s, bytes)
+	c.awaitHeap()
+	c.server.heap.Allocated(bytes)
+	return permit
 }
 
 // endAdmission is called after a pipeline. A request that has begun keeps its permit, or it would hold its memory at

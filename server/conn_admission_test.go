@@ -12,6 +12,7 @@ import (
 	"redoubt/internal/await"
 	"redoubt/replica"
 	"redoubt/replica/machine"
+	"redoubt/replica/memory"
 	"redoubt/server/config"
 	"redoubt/server/stats"
 )
@@ -169,4 +170,19 @@ func TestSlowSendersDoNotDelayShortRequests(t *testing.T) {
 	}
 	awaitStats(t, in, "the requests have begun", func(st stats.Clients) bool { return st.ClientMemoryBytes > 300_000 })
 	dial(t, "tcp", in.addr).exchange(t, set(20_000), 1)
+}
+
+func TestHandlerWithManyArgumentsWaitsForAPermit(t *testing.T) {
+	t.Parallel()
+	in := start(t, withClientMemory(24<<20))
+	var all memory.Permit
+	defer all.Release()
+	all.Acquire(in.admission.handlers, 1<<30, nil)
+	w := dial(t, "tcp", in.addr)
+	w.want(t, "CLIENT TRACKING ON"+strings.Repeat(" NOLOOP", 100), "+OK\r\n")
+	var next memory.Permit
+	defer next.Release()
+	if !next.Request(in.admission.handlers, 1, func() {}) {
+		t.Error("the command has run before the lease of the other permit has ended")
+	}
 }

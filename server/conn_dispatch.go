@@ -54,13 +54,9 @@ type row struct {
 
 // call calls the handler.
 func (cmd *servedCommand) call(c *conn, args [][]byte, dst []byte) []byte {
-	if cmd.report {
-		var permit memory.Permit
-		defer permit.Release()
-		c.acquire(&permit, c.server.admission.reports, reportBytes)
-		c.awaitHeap()
-		c.server.heap.Allocated(reportBytes)
-		if c.isDead() {
+	if s, bytes := c.server.admission.forHandler(cmd, args); s != nil {
+		defer c.admitWork(s, bytes).Release()
+		if c.isDead() && (cmd.report || c.phase != inExec) {
 			return resp.AppendNull(dst, c.proto) // nobody gets it
 		}
 	}

@@ -107,8 +107,7 @@ func (c *conn) writeUntil(mayWait int) {
 			c.enter(closing)
 		}
 	}
-	c.makeRoom(c.subs.NewBytes())
-	end, waits := c.outbox.writeReplies(c.out)
+	end, waits := c.writeReplies()
 	c.behind = waits
 	if waits {
 		c.out = nil // the outbox keeps and counts this memory
@@ -121,6 +120,18 @@ func (c *conn) writeUntil(mayWait int) {
 	}
 	c.out = c.out[:0]
 	c.releaseInvalidations()
+}
+
+// writeReplies also activates the new subscriptions, which takes most of their memory.
+func (c *conn) writeReplies() (end int64, waits bool) {
+	if bytes := c.subs.NewBytes(); bytes > handlerBytes {
+		defer c.admitWork(c.server.admission.handlers, bytes).Release()
+		c.makeRoom(bytes)
+		if c.isDead() { // it has not waited
+			c.outbox.close()
+		}
+	}
+	return c.outbox.writeReplies(c.out)
 }
 
 // drain returns when all earlier replies are written, or cannot be written.
