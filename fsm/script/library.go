@@ -136,7 +136,6 @@ func isFunctionName(name string) bool {
 // load runs the source in a new environment and sets the functions of the library.
 func (m *Machine) load(l *Library, source []byte, limits lua.Limits) error {
 	e := newEnvironment()
-	l.Functions, l.loaded, l.AllocatedBytes = nil, nil, 0
 	limits.MakeRoom = func(bytes int) {
 		l.AllocatedBytes += int64(bytes)
 		if m.limits.MakeRoom != nil {
@@ -168,10 +167,11 @@ func (m *Machine) CallFunction(
 	l *Library, name string, keys, args [][]byte, host Host, proto int, dst []byte,
 ) ([]byte, error) {
 	if l.loaded == nil {
-		_, source, _ := libraryHead(l.Code)
-		if err := m.load(l, source, loadLimits); err != nil {
+		again, err := m.Load(l.Code) // Limits.MakeRoom may panic, and l must stay complete then
+		if err != nil {
 			panic("script: a library does not load again: " + err.Error())
 		}
+		*l = *again
 	}
 	e := l.loaded
 	e.start(m.limits, host, proto)

@@ -142,3 +142,27 @@ func TestInstructionsCoverLongStrings(t *testing.T) {
 		}
 	}
 }
+
+// Only this node lacks the memory, so the next call must have the result that it has on the others.
+func TestALibrarySurvivesAnInterruptedLoad(t *testing.T) {
+	m := New(testLimits)
+	l, err := m.Load([]byte("#!lua name=l\nlocal s = ('x'):rep(1e5) " +
+		"redis.register_function('f', function() s = #s return s end)"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	call := func() string {
+		defer func() { _ = recover() }()
+		reply, _ := m.CallFunction(l, "f", nil, nil, &fixedHost{}, 2, nil)
+		return string(reply)
+	}
+	want, wantBytes := call(), l.AllocatedBytes
+	m.OnLoad(func(int) { panic("no room") })
+	if reply := call(); reply != "" || len(l.Functions) != 1 || l.AllocatedBytes != wantBytes {
+		t.Fatalf("reply %q, %d functions, %d of %d bytes", reply, len(l.Functions), l.AllocatedBytes, wantBytes)
+	}
+	m.OnLoad(nil)
+	if reply := call(); reply != want {
+		t.Errorf("got %q, want %q", reply, want)
+	}
+}
