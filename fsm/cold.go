@@ -229,7 +229,9 @@ func endBytes(kind keyspace.Kind, valueBytes int64) int64 {
 // CountRewrite implements keyspace.Meter.
 func (m *meter) CountRewrite(r keyspace.Rewrite) {
 	switch {
-	case m.keyBytes == 0 || max(r.ValueBytes, m.touchedBytes) <= m.hotBytes():
+	case m.keyBytes == 0:
+	case max(r.ValueBytes, m.touchedBytes) <= m.hotBytes():
+		m.keepHot(max(r.ValueBytes, m.touchedBytes))
 	case m.touchedBytes > 0 && r.ValueBytes <= keyspace.MaxWholeBytes: // edit.put counts it
 	case m.state.level >= levelSortedRemovals:
 		if !m.onlyCounts { // it may be undone; the limit leaves as much again for that
@@ -238,6 +240,15 @@ func (m *meter) CountRewrite(r keyspace.Rewrite) {
 		m.rewrite(r.MostBytes + 2*r.ItemsBytes)
 	case r.PartsBytes >= r.MostBytes: // level 4 knows no other kind
 		m.rewrite(r.PartsBytes)
+	}
+}
+
+// keepHot gets the memory for values whose changes count no garbage. Other values may have all the memory of this node.
+// Then the command is undone, they give way, and it runs again.
+func (m *meter) keepHot(valueBytes int64) {
+	if space := m.state.space; space.NeedsGrant() {
+		space.Grant(valueBytes) // first, because the undo changes the same parts
+		m.room.take(int(valueBytes))
 	}
 }
 

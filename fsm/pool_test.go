@@ -610,3 +610,49 @@ func TestADenialIsShort(t *testing.T) {
 		t.Errorf("it has %d bytes", len(text))
 	}
 }
+
+// measuredConfig is that of a node that measures a pool of a fixed size, and finds room for each command.
+func measuredConfig(poolBytes int64) (Config, *valuesElsewhere) {
+	values := &valuesElsewhere{all: make([]byte, 0, 256<<20)}
+	pool := func(int64, int64) int64 { return poolBytes }
+	return Config{Values: values, Budget: Budget{PoolBytes: poolBytes, CommandBytes: 128 << 10, Pool: pool}}, values
+}
+
+// scatteredChanges make a value of 1 to 2 MB, or change a part of it.
+var scatteredChanges = []string{
+	"r('hset','k',i,('v'):rep(200)..n)",
+	"r('zadd','k',math.random(1e9),('m'):rep(100)..i)",
+	"r('srem','k',('m'):rep(200)..i) r('sadd','k',('m'):rep(200)..i)",
+	"r('setrange','k',i*300,n)",
+}
+
+func TestAValueThatCountsAsHotStaysInMemory(t *testing.T) {
+	const journalBytes = 10_000 * 2 * 256 // it gets up to two items for each change
+	for _, change := range scatteredChanges {
+		config, values := measuredConfig(1)
+		s := newest(config)
+		applyAlone(s, evalOf("for i=1,5000 do local n = i "+change+" end"))
+		for s.Spill() {
+		}
+		s.settings[maxPinned] = 16 << 20
+		before := len(values.all)
+		reply := applyAlone(s, evalOf("for n=1,10000 do local i = math.random(5000) "+change+" end"))
+		if spilled := int64(len(values.all) - before); reply[0] == '-' || spilled > s.MemoryBytes()+journalBytes {
+			t.Errorf("%s: %d KB are spilled for %d KB of data; reply %q", change, spilled>>10, s.MemoryBytes()>>10, reply)
+		}
+	}
+}
+
+func TestALoadSpillsOnlyWhatDoesNotFit(t *testing.T) {
+	for _, change := range scatteredChanges {
+		s := newest(Config{})
+		applyAlone(s, evalOf("for i=1,10000 do local n = i "+change+" end"))
+		image := snapshotOf(s)
+		for poolBytes, mostBytes := range map[int64]int64{s.MemoryBytes() * 5 / 4: 0, 1: s.MemoryBytes() * 5 / 4} {
+			config, values := measuredConfig(poolBytes)
+			if _, err := Restore(bytes.NewReader(image), config); err != nil || int64(len(values.all)) > mostBytes {
+				t.Errorf("%s: a pool of %d KB spills %d KB: %v", change, poolBytes>>10, len(values.all)>>10, err)
+			}
+		}
+	}
+}

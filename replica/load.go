@@ -9,6 +9,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -58,6 +59,7 @@ func (c *Config) acceptedState(log *wal.Log, snapshot *wal.SnapshotFile, progres
 	progress.begin("loads the snapshot", 0)
 	loader := c.loader()
 	loader.isStart = true
+	c.values.Files.SetReserve(2 * uint64(machine.ClosedBytes(int64(c.MinFreeBytes)))) // for votes and deletions
 	store, chain, err := loader.read(*snapshot)
 	if err != nil {
 		return nil, err

@@ -163,7 +163,7 @@ func (l Loader) checkRoom(removeUnused func() error) error {
 	if err := removeUnused(); err != nil {
 		return err
 	}
-	if err := files.Flush(); !wal.IsFull(err) {
+	if err := files.Flush(); !files.IsFull() {
 		return err
 	}
 	if !l.Store.MakeRoom(0, true) {

@@ -17,7 +17,7 @@ func (s *Space) LoadMerged(images []*bufio.Reader) (err error) {
 	if s.disk.values == nil {
 		return errNoValues
 	}
-	s.SwapDirtySet(true)
+	s.beginLoad(true)
 	m := merge{out: reader{space: s, db: -1, isThin: true}}
 	for _, r := range slices.Backward(images) {
 		m.cursors = append(m.cursors, &cursor{reader: reader{r: r, space: s, db: -1, isThin: true}, bytes: r})

@@ -23,6 +23,7 @@ import (
 //   - A block may be 2, its offset 8, its hash 8 and its bytes.
 //   - A page of a collection may be 4, the page of a cold leaf, and its cold bytes.
 //   - A collection with cold parts has 5 after its pages, then Items.order 8, the pages of its index, and 0.
+//     So has a large sorted set.
 //
 // A thin image leaves the cold bytes out. It can only be read with the same Values. The offsets in any other image
 // mean nothing.
@@ -44,6 +45,10 @@ const (
 
 // coldBlockHeadBytes is the size of the offset and the hash.
 const coldBlockHeadBytes = 16
+
+// maxReindexedBytes is the largest sorted set whose index a load builds anew. That changes leaves in random order. If
+// they do not fit into the memory, each member leaves a page of garbage on the disk.
+const maxReindexedBytes = 256 << 10
 
 // Image writes a clone as a stream of bytes, in pieces.
 type Image struct {
@@ -264,7 +269,7 @@ func (m *Image) large(big *large) {
 	if it := big.items; it != nil {
 		m.add(append(head, byte(it.kind)|byte(it.ordering)<<3)...)
 		m.todo = append(m.todo, task{tree: &it.root, items: true})
-		if it.coldBytes() > 0 {
+		if it.coldBytes() > 0 || it.needsIndex() && it.totals.bytes > maxReindexedBytes {
 			m.add(binary.LittleEndian.AppendUint64([]byte{imageSums}, it.order)...)
 			if it.needsIndex() {
 				m.todo = append(m.todo, task{tree: &it.members.root, items: true})

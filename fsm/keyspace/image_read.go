@@ -32,7 +32,7 @@ func (s *Space) Load(r *bufio.Reader, isThin bool) (err error) {
 	if isThin && s.disk.values == nil {
 		return errNoValues
 	}
-	s.SwapDirtySet(isThin)
+	s.beginLoad(isThin)
 	in := &reader{r: r, space: s, db: -1, isThin: isThin}
 	for pages := 0; ; pages++ {
 		done, err := in.next()
@@ -49,8 +49,13 @@ func (s *Space) Load(r *bufio.Reader, isThin bool) (err error) {
 	}
 }
 
+func (s *Space) beginLoad(isThin bool) {
+	s.SwapDirtySet(isThin)
+	s.disk.pool.isLoading = true
+}
+
 func (s *Space) endLoad() {
-	s.hand = hand{}
+	s.hand, s.disk.pool.isLoading = hand{}, false
 	s.openAccount()
 }
 

@@ -14,7 +14,8 @@ import "cmp"
 // So an entry and its undo pass the pool by the growth of the pinned data, and by at most four times
 // Budget.CommandBytes: one for changed values, one for the journal of a transaction, one for that of its current
 // script, and one for the slices of the journal. A large value that the entry changes and then removes stays until the
-// entry ends. While Values has no room, only Budget.Pool can stop an entry.
+// entry ends. While Values has no room, only Budget.Pool can stop an entry. Space.Grant adds memory that the node has
+// found free.
 
 // Budget says when values leave the memory of a Space. It is private to a node.
 type Budget struct {
@@ -60,14 +61,17 @@ type account struct {
 	grownBytes  int64 // that the entry has allocated, less what it has freed
 	pinnedBytes int64 // by which the pinned data have grown; no spill can make up for them
 	lackedBytes int64 // by which the content was above the pool at that time
-	// isOverdrawn: by the measurement of the node, the entry has taken much more than it has counted.
-	isOverdrawn bool
+	// overdrawnBytes is positive if, by the measurement of the node, the entry has taken much more than it has counted.
+	overdrawnBytes int64
 	// settledBytes is grownBytes after the last change of a key.
 	settledBytes int64
 	// spilledAtBytes is the lowest grownBytes since a tree has spilled.
 	spilledAtBytes int64
 	// stubbedBytes is the length of the new strings that got a stub at once.
 	stubbedBytes int
+	// partsBytes of large values were spilled since the last Grant.
+	partsBytes   int64
+	grantedBytes int64 // see Space.Grant
 }
 
 // The memory of a child of a node, and of an element of leaf.large.
@@ -94,7 +98,7 @@ func (d *disk) reportIfDue() {
 	if p := &d.pool; d.budget.Pool != nil && (p.newBytes >= reportedBytes || p.garbageBytes >= 4*reportedBytes) {
 		d.resizePool(d.usedBytes(), max(1, p.newBytes))
 		p.newBytes, p.garbageBytes = 0, 0
-		d.isOverdrawn = d.usedBytes()-d.budget.PoolBytes > d.lackedBytes+2*d.budget.commandBytes()
+		d.overdrawnBytes = d.usedBytes() - d.budget.PoolBytes - d.lackedBytes - 2*d.budget.commandBytes()
 	}
 }
 
@@ -102,6 +106,7 @@ func (d *disk) reportIfDue() {
 type poolUse struct {
 	usedBytes              int64 // at the beginning of the entry
 	newBytes, garbageBytes int64
+	isLoading              bool
 }
 
 // reportedBytes is how much a Space allocates between two calls of Budget.Pool.
@@ -111,6 +116,9 @@ const reportedBytes = 256 << 10
 func (d *disk) resizePool(usedBytes, newBytes int64) {
 	d.budget.PoolBytes = max(1, d.budget.Pool(usedBytes, newBytes))
 	d.freeBytes = min(d.freeBytes, d.unusedBytes()/2)
+	if d.pool.isLoading { // no command runs, and one large value may be all the content
+		d.freeBytes = d.unusedBytes()
+	}
 }
 
 func (d *disk) usedBytes() int64 { return d.pool.usedBytes + d.grownBytes }
@@ -126,12 +134,32 @@ func (g *generations) free(made uint64, bytes int64) {
 }
 
 // hasNoRoom reports whether a change must spill.
-func (d *disk) hasNoRoom() bool {
+func (d *disk) hasNoRoom() bool { return d.lacksMoreThan(0) }
+
+// hasNoRoomForParts is hasNoRoom for the leaves and blocks of a large value.
+func (d *disk) hasNoRoomForParts() bool { return d.lacksMoreThan(d.grantedBytes) }
+
+func (d *disk) lacksMoreThan(bytes int64) bool {
 	b := &d.budget
-	if d.isOverdrawn {
+	if d.overdrawnBytes > bytes {
 		return true
 	}
-	return b.PoolBytes > 0 && d.grownBytes-max(0, d.pinnedBytes) > d.freeBytes+b.commandBytes() || b.SpillsAll
+	return b.PoolBytes > 0 && d.grownBytes-max(0, d.pinnedBytes) > d.freeBytes+b.commandBytes()+bytes || b.SpillsAll
+}
+
+// NeedsGrant reports whether the entry spills parts of its own large values. If it changes them again and again, each
+// change leaves garbage on the disk.
+func (s *Space) NeedsGrant() bool {
+	d := s.disk
+	return d.budget.Pool != nil && d.partsBytes > d.budget.commandBytes()/2
+}
+
+// Grant lets the entry keep values of this size in memory. After a second call it may also keep a copy of them. The
+// caller must get that memory from the node.
+func (s *Space) Grant(valueBytes int64) {
+	d := s.disk
+	d.grantedBytes = max(d.grantedBytes, valueBytes+min(d.grantedBytes, valueBytes))
+	d.partsBytes = 0
 }
 
 // roomBytes returns what is free in the pool. It is negative if the entry has taken more.
@@ -262,12 +290,14 @@ func (t *tree) makeRoom(g *generations) {
 	}
 }
 
-func (t *tree) mustSpill(d *disk) bool { return d.hasNoRoom() && !t.isDatabase && !d.isStubSized(t) }
+func (t *tree) mustSpill(d *disk) bool {
+	return d.hasNoRoomForParts() && !t.isDatabase && !d.isStubSized(t)
+}
 
 // makeRoom spills blocks of a Text if the entry has no room left. It is called after each change of the Text.
 // It skips a Text of one block, because Space.write spills that as a whole.
 func (t *Text) makeRoom(g *generations) {
-	if g.disk.hasNoRoom() && t.length > blockBytes {
+	if g.disk.hasNoRoomForParts() && t.length > blockBytes {
 		spillerOfChange(g.disk).blocks(t, g)
 	}
 }
@@ -276,7 +306,7 @@ func (t *Text) makeRoom(g *generations) {
 func (s *Space) write(db int, to route, found bool, place Place, r *Record) {
 	t, g := &s.databases[db], &s.generations
 	before := t.totals
-	if s.disk.hasNoRoom() {
+	if s.disk.hasNoRoom() && (s.disk.hasNoRoomForParts() || r.isStub || r.ValueBytes() <= MaxWholeBytes) {
 		key := append([]byte{}, r.Key...) // it may point into the replaced record
 		t.putAt(g, to, found, uint32(place), r)
 		position, _ := t.rank(nil, uint32(place), key)
