@@ -39,7 +39,7 @@ func (n *Node) startSnapshot(job machine.SnapshotJob) {
 		if !errors.Is(err, errSnapshotDropped) {
 			n.metrics.Snapshot.Observe(metrics.SnapshotCreate, time.Since(began).Seconds(), err)
 		}
-		n.applies.push(machine.EndView{View: view})
+		n.applies.push(machine.EndView(view))
 		roomMade := false
 		switch {
 		case err == nil:

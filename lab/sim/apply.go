@@ -112,7 +112,7 @@ func (n *node) snapshotPiece(s *snapshotRun) {
 // snapshotEnded returns the view to the applier.
 func (n *node) snapshotEnded(s *snapshotRun) {
 	n.snapshot = nil
-	n.applies = append(n.applies, machine.EndView{View: s.view})
+	n.applies = append(n.applies, machine.EndView(s.view))
 	n.runApplier()
 }
 

@@ -213,8 +213,8 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 			a.lookAhead(it.Entries)
 		case Spill:
 			a.mustSpill, a.isSpillQueued = a.store.Spill(), false
-		case EndView:
-			a.endView(it.View)
+		case endView:
+			a.endView(it.view)
 		case *endRead:
 			a.endRead(it)
 		case ChooseVictims:
@@ -429,8 +429,7 @@ func (a *Applier) scrub(s Scrub) {
 	}
 	a.hooks.Beside(func() ApplyItem {
 		s.Run(run)
-		view.LetGo()
-		return EndView{view}
+		return EndView(view)
 	})
 }
 
@@ -481,8 +480,14 @@ type SnapshotJob struct {
 // InstallSnapshot replaces the state by a snapshot of the leader.
 type InstallSnapshot struct{ Meta raft.SnapshotMeta }
 
-// EndView releases the view of a snapshot or of a Batch.View.
-type EndView struct{ View *fsm.Store }
+// EndView returns the item that releases a view. It frees the pages at once: the item may wait behind the load of a
+// snapshot, which needs their memory.
+func EndView(view *fsm.Store) ApplyItem {
+	view.LetGo()
+	return endView{view}
+}
+
+type endView struct{ view *fsm.Store }
 
 // Scrub checks the next part of the memory, see fsm.Store.NextScrub. Run is called in another goroutine,
 // and must call part. Part is nil when a pass is complete.
@@ -499,7 +504,7 @@ func (*ConfirmedReads) isApplyItem() {}
 func (LocalRead) isApplyItem()       {}
 func (BeginSnapshot) isApplyItem()   {}
 func (InstallSnapshot) isApplyItem() {}
-func (EndView) isApplyItem()         {}
+func (endView) isApplyItem()         {}
 func (*endRead) isApplyItem()        {}
 func (Scrub) isApplyItem()           {}
 func (StateRequest) isApplyItem()    {}

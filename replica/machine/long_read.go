@@ -96,9 +96,8 @@ func (a *Applier) readView(b *Batch) {
 	b.Index, b.Term, b.Members = a.index, a.term, a.members
 	a.hooks.Beside(func() ApplyItem {
 		b.View(view)
-		view.LetGo()
-		b.finish()
-		return EndView{view}
+		defer b.finish()
+		return EndView(view)
 	})
 }
 

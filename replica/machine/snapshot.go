@@ -107,11 +107,11 @@ func (m *Machine) snapshotGraceMs() int64 {
 func (m *Machine) sendSnapshots(to []raft.NodeID) {
 	for _, id := range to {
 		m.snapshot.receiving[id] = m.snapshot.meta.Index
-		hasDeltas := m.snapshot.deltas.Count > 0 // they never travel
-		if hasDeltas {
+		needsNewer := m.snapshot.deltas.Count > 0 || m.isSnapshotOversized() // deltas never travel
+		if needsNewer {
 			m.requestSnapshotToSend()
 		}
-		if m.unconfirmed() || hasDeltas {
+		if m.unconfirmed() || needsNewer {
 			m.Core.SnapshotSent(id, false) // the core asks again
 			continue
 		}
@@ -120,6 +120,14 @@ func (m *Machine) sendSnapshots(to []raft.NodeID) {
 		send := SnapshotSend{To: id, Run: m.snapshot.sends, IsExpanded: m.levels.inForce < fsm.LevelNewSnapshots}
 		m.fx.SnapshotTo = append(m.fx.SnapshotTo, send)
 	}
+}
+
+// isSnapshotOversized reports whether a new snapshot would be much smaller. Perhaps somebody has deleted data because
+// the member that waits has no room for them.
+func (m *Machine) isSnapshotOversized() bool {
+	const slackBytes = 4 << 20
+	canTakeNewer := m.handed > m.snapshot.fullIndex && !m.snapshot.failed
+	return canTakeNewer && m.SnapshotFileBytes/4*3 > m.DiskAccount().NextSnapshotBytes+slackBytes
 }
 
 // requestSnapshotToSend is called again and again while a member waits.

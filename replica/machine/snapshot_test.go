@@ -1,12 +1,15 @@
 package machine
 
 import (
+	"fmt"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
 	"redoubt/fsm"
+	"redoubt/internal/heap"
 	"redoubt/raft"
 )
 
@@ -192,4 +195,40 @@ func TestBatchesOutwaitAnApplierThatASnapshotSlowsDown(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestAMemberGetsNoSnapshotOfDeletedData(t *testing.T) {
+	for name, test := range map[string]struct {
+		fileBytes         int64
+		hasFailed, isSent bool
+	}{
+		"few data have gone":       {1 << 20, false, true},
+		"most data have gone":      {100 << 20, false, false},
+		"no newer one is possible": {100 << 20, true, true},
+	} {
+		n := newLarge(t, fsm.LevelNewSnapshots)
+		n.want("FLUSHALL", "+OK\r\n")
+		n.SnapshotFileBytes, n.snapshot.failed = test.fileBytes, test.hasFailed
+		n.sendSnapshots([]raft.NodeID{"n2"})
+		if isSent := len(n.fx.SnapshotTo) > 0; isSent != test.isSent || n.snapshot.wanted == isSent {
+			t.Errorf("%s: sent %v, a newer one is wanted %v", name, isSent, n.snapshot.wanted)
+		}
+	}
+}
+
+func TestAnEndedViewKeepsNoKeysWhileItsItemWaits(t *testing.T) {
+	const dataBytes = 20 << 20
+	n := newAlone(t)
+	for i := range dataBytes >> 20 {
+		n.want(fmt.Sprintf("EVAL redis.call('set',%d,('v'):rep(2^20)) 0", i), "$-1\r\n")
+	}
+	runtime.GC()
+	before, _ := heap.Live()
+	item := EndView(n.applier.store.View())
+	n.applier.store.DropKeys()
+	runtime.GC()
+	if after, _ := heap.Live(); before-after < dataBytes/2 {
+		t.Errorf("the heap goes from %d to %d MB", before>>20, after>>20)
+	}
+	runtime.KeepAlive([]any{n, item})
 }
