@@ -318,3 +318,27 @@ func TestUnauthenticatedMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestARefusedReservationEndsTheRead(t *testing.T) {
+	request := strings.Repeat("*5000\r\n"+strings.Repeat("$1\r\nk\r\n", 5000), 4)
+	for refused := 1; ; refused++ {
+		g, calls := NewGuard(strings.NewReader(request), DefaultLimits()), 0
+		g.Reserve = func(int, int, int) error {
+			calls++
+			if calls == refused {
+				return net.ErrClosed
+			}
+			return nil
+		}
+		var err error
+		for r := NewReader(g); err == nil; {
+			_, err = r.ReadPipeline(1, 1)
+		}
+		if calls < refused && refused > 4 {
+			return
+		}
+		if calls != refused || err != net.ErrClosed {
+			t.Fatalf("reservation %d of %d is refused: %v", refused, calls, err)
+		}
+	}
+}

@@ -19,8 +19,8 @@ type Guard struct {
 	// Allocate returns the memory for a buffer above maxIdleBytes, like make. It may block, and may be nil.
 	Allocate func(bytes int) []byte
 	// Reserve is told the size of a request or pipeline, as far as it is known, before more memory is allocated for
-	// it. It may block, and may be nil.
-	Reserve func(bytes, commands, arguments int)
+	// it. It may block, and may be nil. After its error the connection must end.
+	Reserve func(bytes, commands, arguments int) error
 
 	src    io.Reader
 	limits Limits
@@ -101,7 +101,9 @@ func (g *Guard) fill() error {
 		g.end = bigbytes.Copy(g.buf, g.buf[g.start:g.end])
 		g.start = 0
 	}
-	g.resize()
+	if err := g.resize(); err != nil {
+		return err
+	}
 	n, err := g.src.Read(g.buf[g.end:])
 	g.end += n
 	g.reach = g.end
@@ -142,7 +144,7 @@ func (g *Guard) atEnd(err error) error {
 // it larger than maxIdleBytes, so a client cannot reserve memory without sending data. If the last
 // read filled the buffer, it also grows, up to maxIdleBytes. An empty buffer shrinks if the last
 // read needed little of it.
-func (g *Guard) resize() {
+func (g *Guard) resize() error {
 	size, padding := len(g.buf), 0
 	switch {
 	case size == 0:
@@ -156,10 +158,12 @@ func (g *Guard) resize() {
 	case g.end == 0 && size > minBufferBytes && g.reach < size/4:
 		size = max(min(size/2, maxIdleBytes), minBufferBytes)
 	default:
-		return
+		return nil
 	}
 	if g.end > 0 {
-		g.reserve(max(size/2, g.pos+g.bulk), 0, g.args)
+		if err := g.reserve(max(size/2, g.pos+g.bulk), 0, g.args); err != nil {
+			return err
+		}
 	}
 	block := g.allocate(padding + size)
 	bigbytes.Copy(block[padding:], g.buf[:g.end])
@@ -167,12 +171,14 @@ func (g *Guard) resize() {
 	if padding > 0 {
 		g.block = block
 	}
+	return nil
 }
 
-func (g *Guard) reserve(bytes, commands, arguments int) {
-	if g.Reserve != nil {
-		g.Reserve(bytes, commands, arguments)
+func (g *Guard) reserve(bytes, commands, arguments int) error {
+	if g.Reserve == nil {
+		return nil
 	}
+	return g.Reserve(bytes, commands, arguments)
 }
 
 func (g *Guard) allocate(bytes int) []byte {

@@ -44,12 +44,14 @@ func NewReader(g *Guard) *Reader { return &Reader{guard: g} }
 func (r *Reader) ReadPipeline(maxCommands, maxBytes int) ([][][]byte, error) {
 	r.long = nil
 	if bytes := r.guard.Buffered(); bytes > minBufferBytes { // it was read ahead, and its spans take memory too
-		r.guard.reserve(min(bytes, maxIdleBytes/2), 0, 0)
+		if err := r.guard.reserve(min(bytes, maxIdleBytes/2), 0, 0); err != nil {
+			return nil, err
+		}
 	}
 	for {
 		err := r.collect(maxCommands, maxBytes)
 		if len(r.commands) > 0 {
-			return r.take(), nil
+			return r.take()
 		}
 		if err != nil {
 			return nil, err
@@ -90,12 +92,14 @@ func (r *Reader) collect(maxCommands, maxBytes int) error {
 }
 
 // take converts the batch to slices. It allocates at most three times for a batch of any size.
-func (r *Reader) take() [][][]byte {
+func (r *Reader) take() ([][][]byte, error) {
 	// The spans of an incomplete command after the batch are dropped. The next call parses that
 	// command again, which happens at most once per command.
 	r.guard.rewind()
 	first, last := r.commands[0], r.commands[len(r.commands)-1]
-	r.guard.reserve(r.guard.start-first.start, len(r.commands), last.spansEnd)
+	if err := r.guard.reserve(r.guard.start-first.start, len(r.commands), last.spansEnd); err != nil {
+		return nil, err
+	}
 	var m memory
 	r.lent = r.pool.get(r.guard.start-first.start, last.spansEnd)
 	if r.lent != nil {
@@ -124,5 +128,5 @@ func (r *Reader) take() [][][]byte {
 	if cap(r.spans) > maxIdleSpans {
 		r.spans, r.commands = nil, nil
 	}
-	return commands
+	return commands, nil
 }

@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"net"
 	"time"
 
 	"redoubt/fsm"
@@ -87,17 +88,21 @@ func (a *admission) forHandler(cmd *servedCommand, args [][]byte) (_ *memory.Sem
 }
 
 // reserve implements resp.Guard.Reserve. A client without a login gets little memory, and must not delay others.
-func (c *conn) reserve(requestBytes, commands, arguments int) {
+func (c *conn) reserve(requestBytes, commands, arguments int) error {
 	bytes := inFlightCopies*requestBytes + fsm.QueuedBytes*commands + fsm.ArgumentBytes*arguments
 	if c.multi != nil {
 		bytes += inFlightCopies * c.multi.memoryBytes()
 	}
 	if bytes > smallRequestBytes && c.isLoggedIn() && !c.phase.waits() {
 		c.raisePermit(bytes, commands > 0 && c.multi == nil)
+		if c.isDead() { // hundreds may be closed together, because memory is short
+			return net.ErrClosed
+		}
 	}
 	if commands > 0 { // so the arguments have arrived
 		c.makeRoom(fsm.ArgumentBytes * arguments)
 	}
+	return nil
 }
 
 // raisePermit keeps the old permit while it waits at another semaphore, because it holds that memory meanwhile.
@@ -123,6 +128,8 @@ func (c *conn) acquire(p *memory.Permit, s *memory.Semaphore, bytes int) (waited
 	for !c.isDead() && !p.Request(s, bytes, c.resume) {
 		c.batch.Waiter.Await()
 	}
+	c.server.heap.Allocated(handlerBytes) // the waits of a crowd may end together
+	c.awaitHeap()
 	return time.Since(began)
 }
 
@@ -150,8 +157,7 @@ func (c *conn) readmit(commands int) (isAlive bool) {
 		return true
 	}
 	c.hasWaited = false
-	c.reserve(0, commands, 0)
-	return !c.isDead()
+	return c.reserve(0, commands, 0) == nil && !c.isDead()
 }
 
 func (c *conn) releasePermit() {
@@ -163,7 +169,7 @@ func (c *conn) releasePermit() {
 func (c *conn) awaitHeap() {
 	if c.server.heap.Shortage() != nil {
 		c.socket.Detach()
-		c.server.heap.Admit(0, c.dead)
+		c.server.heap.Admit(handlerBytes, c.dead) // not 0, or all that have waited would go on at once
 	}
 }
 
