@@ -145,7 +145,7 @@ func (c *call) rdbPending(p pendingEntry, consumer int) rdb.Pending {
 func (c *call) entriesOf(s *stream) iter.Seq2[rdb.StreamID, [][]byte] {
 	return func(yield func(rdb.StreamID, [][]byte) bool) {
 		s.items.Between(s.entriesAt, s.entriesAt+s.entries, func(r *keyspace.Record) bool {
-			fields := entryFields(r)
+			fields := c.entryFields(r)
 			c.count(len(fields) / 2)
 			return yield(rdb.StreamID(readStreamID(r.Key[1:])), fields)
 		})

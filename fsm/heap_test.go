@@ -241,3 +241,21 @@ func TestACallCountsTheNameOfItsLibrary(t *testing.T) {
 		t.Errorf("%+v", k)
 	}
 }
+
+// The node of these clients is away, so nobody takes their replies.
+func TestRepliesOfEarlierEntriesCountForWaiters(t *testing.T) {
+	const clients = 30
+	s := smallestStore()
+	for range clients {
+		waiting := commandsOf("BLPOP k 0")[0]
+		waiting.Waiting = &Waiting{}
+		applyAlone(s, waiting)
+	}
+	for range clients {
+		applyAlone(s, commandIn(0, "RPUSH", "k", strings.Repeat("v", 1<<20)))
+	}
+	applyAlone(s, commandIn(0, "DEL", "k"))
+	if bytes := int64(len(snapshotOf(s))); bytes > min(s.plan().MaxCommandBytes(), s.KeptBytes())+slackBytes {
+		t.Errorf("the waiters have %d KB, and %d KB count", bytes>>10, s.KeptBytes()>>10)
+	}
+}

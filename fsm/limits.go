@@ -100,7 +100,10 @@ func (s *state) keptBytes() int64 {
 
 // KeptBytes estimates what a snapshot has besides the keys: blocked clients, scripts, users, and replies of
 // REDOUBT ONCE.
-func (s *Store) KeptBytes() int64 { return s.keptBytes() + s.users.MemoryBytes() }
+func (s *Store) KeptBytes() int64 {
+	servedBytes := 2 * int64(s.waiters.replyBytes) // with their undo
+	return s.keptBytes() + servedBytes + s.users.MemoryBytes()
+}
 
 func (s *state) waitersBytes() int64 {
 	if s.followsPlan() {
@@ -182,6 +185,9 @@ func (s *executor) resetMeters() {
 	s.meters = meters{m, m}
 	clear(s.touched) // waiters may be served before the first command
 	s.meters.waiters.replyBytes -= int64(s.waiters.replyBytes)
+	if m.followsPlan { // the replies of earlier entries are still in memory
+		s.meters.waiters.repliedBytes = int64(s.waiters.replyBytes)
+	}
 }
 
 // metered calls work while m counts. If work passes a limit or panics, metered returns the text of

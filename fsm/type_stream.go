@@ -187,7 +187,7 @@ func (c *call) entry(r *keyspace.Record) { c.entryWith(r) }
 func (c *call) entryWith(r *keyspace.Record, numbers ...int64) {
 	c.array(2 + len(numbers))
 	c.bulkString(readStreamID(r.Key[1:]).String())
-	fields := entryFields(r)
+	fields := c.entryFields(r)
 	c.count(1 + len(fields)/4)
 	c.store.meter.expectReply(r.Len() + frameBytes*len(fields))
 	c.array(len(fields))
@@ -200,9 +200,11 @@ func (c *call) entryWith(r *keyspace.Record, numbers ...int64) {
 }
 
 // entryFields returns the fields and values of an entry, alternately.
-func entryFields(r *keyspace.Record) [][]byte {
+func (c *call) entryFields(r *keyspace.Record) [][]byte {
 	d := wire.Decoder{Rest: r.Bytes()}
-	fields := make([][]byte, d.Uvarint())
+	count := int(d.Uvarint())
+	c.store.meter.room.take(count * sliceHeaderBytes)
+	fields := make([][]byte, count)
 	for i := range fields {
 		fields[i] = d.Sized()
 	}
