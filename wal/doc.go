@@ -25,7 +25,7 @@
 //	snap/<id>.delta the changes since the snapshot or delta before it; it has the same random part
 //	snap/<id>.recv  a snapshot that is being received; a restart keeps it
 //	values/<range>  values that are not in memory (package valuefile)
-//	torn/*.torn     copies of unfinished frames that were cut off; at most 8 of 16 MB
+//	torn/*.torn     copies of unfinished frames that were cut off; at most 8 of 4 MB
 //	diverged/       states that differed from those of other nodes, as snapshot files; at most 3
 //	changes/        the feed of package changes, if there is one
 //	*.setting-aside a directory into which the data are being moved (set_aside.go)

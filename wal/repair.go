@@ -11,7 +11,7 @@ import (
 
 const (
 	maxTornFiles = 8
-	maxTornBytes = 16 << 20
+	maxTornBytes = 4 << 20 // less on a small volume: nothing deletes these files when it is full
 )
 
 // repair removes what a crash left in the data directory. The scan has found no other damage
@@ -75,7 +75,7 @@ func (l *Log) keepTorn(s *scan) (string, error) {
 	path := filepath.Join(dir, fmt.Sprintf("%s-%012d.torn", s.segments.tail().name(), s.torn.offset))
 	err := MakeDir(f, dir)
 	if err == nil {
-		err = writeFile(f, path, s.torn.bytes[:min(len(s.torn.bytes), maxTornBytes)])
+		err = writeFile(f, path, s.torn.bytes[:min(int64(len(s.torn.bytes)), l.dir.Scaled(maxTornBytes))])
 	}
 	if err != nil {
 		return "", ignoreFull(err)
