@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"hash/maphash"
@@ -45,9 +46,10 @@ var (
 
 // loginThrottle has the addresses that have sent wrong passwords.
 type loginThrottle struct {
-	seed   maphash.Seed
-	mu     sync.Mutex
-	byAddr map[netip.Addr]*addrThrottle
+	seed     maphash.Seed
+	maxAddrs int
+	mu       sync.Mutex
+	byAddr   map[netip.Addr]*addrThrottle
 }
 
 type addrThrottle struct {
@@ -58,8 +60,10 @@ type addrThrottle struct {
 	wrongUntil, failedUntil time.Time
 }
 
-func newLoginThrottle() *loginThrottle {
-	return &loginThrottle{seed: maphash.MakeSeed(), byAddr: map[netip.Addr]*addrThrottle{}}
+// newLoginThrottle remembers no more addresses than the memory allows clients; 0: it has no limit.
+func newLoginThrottle(maxClients int64) *loginThrottle {
+	addrs := int(min(cmp.Or(maxClients, maxAddrs), maxAddrs))
+	return &loginThrottle{seed: maphash.MakeSeed(), maxAddrs: addrs, byAddr: map[netip.Addr]*addrThrottle{}}
 }
 
 // secret is what a client logs in with.
@@ -153,7 +157,7 @@ func (g *loginThrottle) failed(from netip.Addr) time.Duration {
 func (g *loginThrottle) get(ip netip.Addr) *addrThrottle {
 	who := g.byAddr[ip]
 	if who == nil {
-		if len(g.byAddr) >= maxAddrs {
+		if len(g.byAddr) >= g.maxAddrs {
 			g.evict()
 		}
 		who = &addrThrottle{turn: make(chan struct{}, 1)}
@@ -168,7 +172,7 @@ func (g *loginThrottle) evict() {
 	maps.DeleteFunc(g.byAddr, func(_ netip.Addr, who *addrThrottle) bool {
 		return who.waiting == 0 && who.failedUntil.Before(now)
 	})
-	if len(g.byAddr) > maxAddrs/2 {
+	if len(g.byAddr) > g.maxAddrs/2 {
 		maps.DeleteFunc(g.byAddr, func(_ netip.Addr, who *addrThrottle) bool { return who.waiting == 0 })
 	}
 }

@@ -26,7 +26,7 @@ import (
 // and leaves if there is no answer within patience.
 func withBrake(t *testing.T, test func(t *testing.T, try func(from, password string, patience time.Duration) error)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &Server{throttle: newLoginThrottle(), metrics: metrics.New(prometheus.NewRegistry()).Server, log: slog.New(slog.DiscardHandler)}
+		s := &Server{throttle: newLoginThrottle(0), metrics: metrics.New(prometheus.NewRegistry()).Server, log: slog.New(slog.DiscardHandler)}
 		test(t, func(from, password string, patience time.Duration) error {
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
@@ -107,7 +107,8 @@ func TestOldPasswordsDoNotDelayTheNewOne(t *testing.T) {
 
 func TestMemoryOfGuessesIsBounded(t *testing.T) {
 	t.Parallel()
-	g := newLoginThrottle()
+	const clients = 1000
+	g := newLoginThrottle(clients)
 	for i := range 3 * maxAddrs {
 		a := g.attempt(&net.TCPAddr{IP: net.IPv4(10, byte(i>>16), byte(i>>8), byte(i)), Port: 1}, secret{}, false)
 		g.tryNow(a)
@@ -118,7 +119,7 @@ func TestMemoryOfGuessesIsBounded(t *testing.T) {
 		who.wrongUntil = time.Time{}
 		who.try(attempt{hash: uint64(i)})
 	}
-	if len(g.byAddr) > maxAddrs || len(who.wrong) != maxWrong {
+	if len(g.byAddr) > clients || len(who.wrong) != maxWrong {
 		t.Errorf("%d addresses are stored, and %d passwords of one", len(g.byAddr), len(who.wrong))
 	}
 }

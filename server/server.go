@@ -163,7 +163,6 @@ func New(c Config) *Server {
 		heap:           cmp.Or(c.Heap, memory.NewHeap(0, nil)),
 		ended:          make(chan struct{}),
 		runID:          newRunID(),
-		throttle:       newLoginThrottle(),
 		conns:          map[int64]*conn{},
 		listeners:      map[net.Listener]bool{},
 		buffers:        clientMemory{held: map[*Buffers]holding{}},
@@ -192,6 +191,7 @@ func New(c Config) *Server {
 	})
 	s.admission, s.buffers.heap = s.newAdmission(), s.heap
 	s.slowlog.MaxBytes, s.aclEvents.maxBytes = s.maxLogBytes(), s.maxLogBytes()
+	s.throttle = newLoginThrottle(s.heap.Plan().MaxClients())
 	s.heap.OnExhausted(s.letGoOfMemory)
 	s.stats = stats.NewCounters(c.Metrics)
 	s.commands = newCommands(s.stats)
