@@ -155,7 +155,15 @@ func (s *Store) FetchMissing() (wait func()) { return s.space.FetchMissing() }
 
 // mayBeCold reports whether the data are so large that values must leave the memory while a large command runs.
 func (m *meter) mayBeCold() bool {
-	return m.keyBytes > 0 && m.state.space.Bytes() > 2*m.keyBytes/3
+	return m.keyBytes > 0 && m.state.warmBytes() > 2*m.keyBytes/3
+}
+
+// warmBytes is the memory of the data if nothing is cold.
+func (s *state) warmBytes() int64 {
+	if s.level < levelMemoryPlan {
+		return s.space.Bytes()
+	}
+	return s.space.BytesWithOverhead()
 }
 
 // diskCounts say how much garbage a command leaves in the value files.
@@ -212,9 +220,11 @@ func (e *edit) countWritten(valueBytes int64) {
 	m.rewrite(0)
 }
 
+// pageBytes is about the size of a leaf of a collection.
+const pageBytes = 4 << 10
+
 // endBytes returns what a change at the ends of a large value may write again. The keyspace counts all other changes.
 func endBytes(kind keyspace.Kind, valueBytes int64) int64 {
-	const pageBytes = 4 << 10
 	switch kind {
 	case keyspace.String:
 		return valueBytes % keyspace.MaxWholeBytes
@@ -228,10 +238,13 @@ func endBytes(kind keyspace.Kind, valueBytes int64) int64 {
 
 // CountRewrite implements keyspace.Meter.
 func (m *meter) CountRewrite(r keyspace.Rewrite) {
+	if m.keyBytes == 0 {
+		return
+	}
+	valueBytes := max(r.ValueBytes, m.touchedBytes)
+	m.keepHot(valueBytes)
 	switch {
-	case m.keyBytes == 0:
-	case max(r.ValueBytes, m.touchedBytes) <= m.hotBytes():
-		m.keepHot(max(r.ValueBytes, m.touchedBytes))
+	case valueBytes <= m.hotBytes():
 	case m.touchedBytes > 0 && r.ValueBytes <= keyspace.MaxWholeBytes: // edit.put counts it
 	case m.state.level >= levelSortedRemovals:
 		if !m.onlyCounts { // it may be undone; the limit leaves as much again for that
@@ -246,10 +259,17 @@ func (m *meter) CountRewrite(r keyspace.Rewrite) {
 // keepHot gets the memory for values whose changes count no garbage. Other values may have all the memory of this node.
 // Then the command is undone, they give way, and it runs again.
 func (m *meter) keepHot(valueBytes int64) {
-	if space := m.state.space; space.NeedsGrant() {
-		space.Grant(valueBytes) // first, because the undo changes the same parts
-		m.room.take(int(valueBytes))
+	space := m.state.space
+	switch {
+	case !space.NeedsGrant():
+		return
+	case !m.mayBeCold():
+		valueBytes = space.Bytes()
+	case valueBytes > m.hotBytes():
+		return
 	}
+	space.Grant(valueBytes) // first, because the undo changes the same parts
+	m.room.take(int(valueBytes))
 }
 
 // rewrite counts output that becomes garbage in the value files. Only a snapshot frees that, and none can be taken

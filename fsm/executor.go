@@ -25,8 +25,8 @@ type executor struct {
 	maxReplyBytes int // MaxReplyBytes, except in tests
 
 	workSteps int64 // see Store.WorkSteps
-	// removedNameBytes differs between nodes. Only its growth within a removalQuota is the same on all.
-	removedNameBytes int64
+	// removed differs between nodes. Only its growth within a removalQuota is the same on all.
+	removed removals
 
 	// These fields describe the current entry or command.
 	entry      entryReader

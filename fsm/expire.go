@@ -18,18 +18,37 @@ const (
 	maxExpiredPerTick  = 4096 // by an entry without commands
 )
 
-// removalQuota bounds the bytes of the names that one round of expiry or eviction removes. No meter counts that work,
-// and each name may be in four reports. Later entries remove the rest.
+// removalQuota bounds one round of expiry or eviction, because no meter counts that work. Later entries remove the rest.
 type removalQuota struct {
-	executor    *executor
-	bytesBefore int64
+	executor *executor
+	before   removals
 }
 
-func (s *executor) newRemovalQuota() removalQuota { return removalQuota{s, s.removedNameBytes} }
+// removals are the costs of expiry and eviction.
+type removals struct {
+	nameBytes      int64 // each name may be in four reports
+	rewrittenBytes int64 // each field may be in a cold leaf, which becomes garbage on the disk
+}
+
+func (s *executor) newRemovalQuota() removalQuota { return removalQuota{s, s.removed} }
 
 func (q removalQuota) isLeft() bool {
 	s := q.executor
-	return !s.followsPlan() || s.removedNameBytes-q.bytesBefore < s.settings.leastPlan().MaxRemovedBytes()
+	if !s.followsPlan() {
+		return true
+	}
+	return s.removed.nameBytes-q.before.nameBytes < s.settings.leastPlan().MaxRemovedBytes() && q.fieldsLeft() > 0
+}
+
+// fieldsLeft returns for how many more fields the disk has room. An entry has up to three rounds besides its commands.
+func (q removalQuota) fieldsLeft() int {
+	const rewritePart = 8
+	s := q.executor
+	if !s.followsPlan() || s.settings[maxRewrite] == 0 || !s.meters.writes.mayBeCold() {
+		return math.MaxInt
+	}
+	maxBytes := max(int64(s.settings[maxRewrite]/rewritePart), maxExpiredPerEntry*pageBytes)
+	return int((maxBytes - s.removed.rewrittenBytes + q.before.rewrittenBytes) / pageBytes)
 }
 
 // expiryCutoff returns the log time up to which keys and fields have expired. With the setting import-mode
@@ -68,7 +87,7 @@ func (s *executor) expireWithin(quota removalQuota, most int) {
 	}
 	s.withoutLimits(func() {
 		for most > 0 && s.hasExpired() && quota.isLeft() {
-			most -= s.expireSoonest(most)
+			most -= s.expireSoonest(min(most, quota.fieldsLeft()))
 		}
 	})
 }
@@ -120,7 +139,7 @@ func (s *executor) expireKey(db int, place keyspace.Place, key []byte) {
 func (s *executor) dropKey(db int, place keyspace.Place, key []byte, event string) {
 	// The report comes before the removal, because key may point into the keyspace.
 	s.observer.changedBy([][]byte{[]byte("DEL"), key}, db, event, key, false)
-	s.removedNameBytes += int64(len(key))
+	s.removed.nameBytes += int64(len(key))
 	s.waiters.keyChanged(db, key)
 	s.space.Remove(db, place, key)
 }
@@ -146,7 +165,8 @@ func (s *executor) expireFields(
 // storeWithout stores and reports a hash from which expired fields were removed.
 func (s *executor) storeWithout(db int, place keyspace.Place, r *keyspace.Record, names [][]byte) {
 	s.observer.changedBy(append([][]byte{[]byte("HDEL"), r.Key}, names...), db, "hexpired", r.Key, false)
-	s.removedNameBytes += int64(len(r.Key) + bytesOf(names))
+	s.removed.nameBytes += int64(len(r.Key) + bytesOf(names))
+	s.removed.rewrittenBytes += int64(len(names)) * min(r.ValueBytes(), pageBytes)
 	if r.Items.Len() == 0 {
 		s.observer.changedBy(nil, db, "del", r.Key, false)
 		s.space.Remove(db, place, r.Key)

@@ -656,3 +656,43 @@ func TestALoadSpillsOnlyWhatDoesNotFit(t *testing.T) {
 		}
 	}
 }
+
+// No meter counts expiry and eviction, and nothing frees their garbage within an entry.
+func TestRemovalsOfColdFieldsFitOnTheDisk(t *testing.T) {
+	const rewriteBytes = 2 << 20
+	for name, test := range map[string]struct {
+		laterMs int64
+		line    string
+	}{
+		"expiry after a write": {1e10, "DEL" + strings.Repeat(" none", 20_000)},
+		"expiry alone":         {1e10, ""},
+		"eviction":             {0, "REDOUBT SET maxmemory 1mb maxmemory-policy volatile-ttl"},
+	} {
+		config, values := measuredConfig(1)
+		s := newest(Config{})
+		applyAlone(s, evalOf("for i=1,30000 do r('hsetex','k','ex',9+math.random(1e6),'fields',1,i,('v'):rep(200)) end"))
+		s, err := Restore(bytes.NewReader(snapshotOf(s)), config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.settings[maxPinned], s.settings[maxRewrite] = 4<<20, rewriteBytes
+		var commands []Command
+		if test.line != "" {
+			commands = commandsOf(test.line)
+		}
+		fileBytes, dataBytes := len(values.all), s.MemoryBytes()
+		s.Apply(s.Index()+1, entryOf(s.Now()+test.laterMs, 1, commands...), nil)
+		if spilled := len(values.all) - fileBytes; spilled > rewriteBytes || s.MemoryBytes() >= dataBytes {
+			t.Errorf("%s spills %d KB, and removes %d bytes", name, spilled>>10, dataBytes-s.MemoryBytes())
+		}
+	}
+}
+
+func TestDataMayBeColdIfTheirOverheadFillsTheMemory(t *testing.T) {
+	s := newest(Config{})
+	applyAlone(s, evalOf("for i=1,1000 do r('hsetex',i,'ex',99,'fields',1,1,1) end"))
+	s.settings[maxPinned] = uint64(s.PinnedBytes())
+	if m := s.newMeter(); !m.mayBeCold() {
+		t.Errorf("%d bytes of data, %d are pinned", s.MemoryBytes(), s.PinnedBytes())
+	}
+}

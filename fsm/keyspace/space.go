@@ -293,6 +293,14 @@ func (s *Space) Bytes() int64 {
 	return n
 }
 
+// BytesWithOverhead is Bytes with the memory that its estimate lacks. It also depends only on the content.
+func (s *Space) BytesWithOverhead() (n int64) {
+	for db := range s.databases {
+		n += s.databases[db].totals.bytes + s.databases[db].totals.overhead
+	}
+	return n
+}
+
 // RecordBytes returns the part of Bytes that belongs to one key, which must exist.
 func (s *Space) RecordBytes(db int, place Place, key []byte) int64 {
 	return s.recordTotals(db, place, key).bytes
