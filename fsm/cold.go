@@ -173,6 +173,8 @@ type diskCounts struct {
 	touchedBytes int64 // the size of those that it has changed
 	addedBytes   int64 // their new content
 	droppedBytes int64 // the part of that by which the data have not grown
+
+	restoredBytes int64 // that scripts have removed, and their undo has brought back
 }
 
 // hotBytes is how much of its large values stays in memory during a command.
@@ -185,6 +187,14 @@ func (m *meter) dropAdded() {
 	if m.followsPlan {
 		m.addedBytes += max(0, m.commandBytes-m.storedBytes)
 		m.droppedBytes = m.addedBytes
+	}
+}
+
+// checkRestored ends a transaction whose scripts were undone after large removals. Each such undo may leave one copy of
+// the data on the disk, and one in the journal of the transaction.
+func (m *meter) checkRestored() {
+	if m.restoredBytes > m.hotBytes() && m.followsPlan && m.mayBeCold() {
+		panic(overLimit(resp.ErrTooMuchMemory))
 	}
 }
 

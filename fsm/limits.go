@@ -622,6 +622,7 @@ func (m *meter) reply(length int) {
 // catchUp is called after each command of a transaction, with the real length of the replies. It counts what the
 // commands have not, such as errors and the heads of arrays. It also notices the steps of denied commands.
 func (m *meter) catchUp(repliedBytes int64) {
+	m.checkRestored()
 	missingBytes := int(repliedBytes - m.repliedBytes)
 	if missingBytes > replyHeadBytes && (m.followsPlan || m.isLocal) {
 		m.reply(missingBytes)

@@ -696,3 +696,26 @@ func TestDataMayBeColdIfTheirOverheadFillsTheMemory(t *testing.T) {
 		t.Errorf("%d bytes of data, %d are pinned", s.MemoryBytes(), s.PinnedBytes())
 	}
 }
+
+func TestImagesInTheJournalFitOnTheDisk(t *testing.T) {
+	const rewriteBytes = 4 << 20
+	const fails = " for i=1,3000 do r('set','a',('v'):rep(20)) end return #('x'):rep(4e8)"
+	for _, script := range []string{
+		"for i=1,500 do r('rename','cold','b') r('rename','b','cold') end",
+		"r('flushall')" + fails,
+		"r('del','pinned')" + fails,
+	} {
+		config, values := measuredConfig(1)
+		s := newest(config)
+		applyAlone(s, evalOf("for i=1,1000 do r('hset','cold',i,('v'):rep(200)) end"))
+		applyAlone(s, evalOf("for i=1,180 do r('hset','pinned',('f'):rep(17000)..i,1) end"))
+		for s.Spill() {
+		}
+		s.settings[maxPinned], s.settings[maxRewrite] = 4<<20, rewriteBytes
+		before := len(values.all)
+		applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{evalOf(script)}, 10)}})
+		if spilled := len(values.all) - before; spilled > 2*rewriteBytes {
+			t.Errorf("%s spills %d KB", script, spilled>>10)
+		}
+	}
+}

@@ -233,6 +233,9 @@ func (s *Space) saveKey(db int, place Place, key []byte, l *leaf, old []byte, ne
 	}
 }
 
+// MaxMovedBytes is the most that the journal writes to Values for a value that moves to another key.
+const MaxMovedBytes = maxStubLength
+
 // takeBack notices a value that moves to another key.
 func (j *journal) takeBack(r *Record) {
 	if len(j.keys) == j.firstKey {
