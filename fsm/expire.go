@@ -20,9 +20,13 @@ const (
 
 // removalQuota bounds one round of expiry or eviction, because no meter counts that work. Later entries remove the rest.
 type removalQuota struct {
-	executor *executor
-	before   removals
+	executor          *executor
+	before            removals
+	maxRewrittenBytes int64
 }
+
+// minRoundBytes is how much of the cold hashes each round may write again.
+const minRoundBytes = maxExpiredPerEntry * pageBytes
 
 // removals are the costs of expiry and eviction.
 type removals struct {
@@ -30,7 +34,10 @@ type removals struct {
 	rewrittenBytes int64 // each field may be in a cold leaf, which becomes garbage on the disk
 }
 
-func (s *executor) newRemovalQuota() removalQuota { return removalQuota{s, s.removed} }
+func (s *executor) newRemovalQuota() removalQuota {
+	const rewritePart = 8 // an entry has up to three rounds besides its commands
+	return removalQuota{s, s.removed, max(int64(s.settings[maxRewrite]/rewritePart), minRoundBytes)}
+}
 
 func (q removalQuota) isLeft() bool {
 	s := q.executor
@@ -40,15 +47,13 @@ func (q removalQuota) isLeft() bool {
 	return s.removed.nameBytes-q.before.nameBytes < s.settings.leastPlan().MaxRemovedBytes() && q.fieldsLeft() > 0
 }
 
-// fieldsLeft returns for how many more fields the disk has room. An entry has up to three rounds besides its commands.
+// fieldsLeft returns for how many more fields the disk has room.
 func (q removalQuota) fieldsLeft() int {
-	const rewritePart = 8
 	s := q.executor
 	if !s.followsPlan() || s.settings[maxRewrite] == 0 || !s.meters.writes.mayBeCold() {
 		return math.MaxInt
 	}
-	maxBytes := max(int64(s.settings[maxRewrite]/rewritePart), maxExpiredPerEntry*pageBytes)
-	return int((maxBytes - s.removed.rewrittenBytes + q.before.rewrittenBytes) / pageBytes)
+	return int((q.maxRewrittenBytes - s.removed.rewrittenBytes + q.before.rewrittenBytes) / pageBytes)
 }
 
 // expiryCutoff returns the log time up to which keys and fields have expired. With the setting import-mode
@@ -70,6 +75,7 @@ func (s *executor) expireFirst(entry []byte) {
 		return
 	}
 	quota := s.newRemovalQuota()
+	quota.maxRewrittenBytes = minRoundBytes            // a leader adds more of these entries while they are slow
 	for range maxExpiredPerTick / maxExpiredPerEntry { // so the savepoints reuse their memory
 		s.expireWithin(quota, maxExpiredPerEntry)
 	}

@@ -3,6 +3,7 @@ package machine
 import (
 	"slices"
 
+	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/resp"
 )
@@ -41,7 +42,7 @@ func (a *Applier) mustPause(next []ApplyItem) bool {
 func (a *Applier) mustWait(items []ApplyItem) bool {
 	switch it := items[0].(type) {
 	case *ApplyEntry:
-		return a.IsPaused() || isWrite(it.Entry) && a.mustPause(items)
+		return a.IsPaused() || a.changesKeys(it.Entry) && a.mustPause(items)
 	case *ConfirmedReads: // they must see all earlier entries
 		return a.IsPaused()
 	case LocalRead: // a settled one has its view, which may hold the room that is awaited
@@ -50,6 +51,16 @@ func (a *Applier) mustWait(items []ApplyItem) bool {
 		return a.IsPaused() && a.index <= a.hooks.SnapshotIndex()
 	}
 	return false
+}
+
+// changesKeys is also true for an entry without commands, if keys or fields expire or are evicted at its time.
+func (a *Applier) changesKeys(e raft.Entry) bool {
+	if isWrite(e) || e.Type != raft.EntryCommand {
+		return isWrite(e)
+	}
+	dateMs, hasDate := fsm.EntryTime(e.Data)
+	dueMs, isDue := a.store.NextExpiry()
+	return hasDate && isDue && dueMs <= max(a.store.Now(), dateMs+a.store.AheadMs())
 }
 
 func (a *Applier) beginSnapshot(b BeginSnapshot) {

@@ -181,3 +181,18 @@ func TestRoomIsReservedForEachPartOfASnapshot(t *testing.T) {
 		}
 	}
 }
+
+// The expiry of a field may write a cold leaf again.
+func TestAnEntryWithoutCommandsPausesIfSomethingExpires(t *testing.T) {
+	n := newAlone(t)
+	n.want("HSETEX k PX 1000 FIELDS 1 f v", ":1\r\n")
+	n.applier.hooks.LacksRoom = func() bool { return true }
+	for _, isDue := range []bool{false, true} {
+		n.NowMs, n.UpMicros = n.NowMs+600, n.UpMicros+600_000
+		n.tickClock()
+		n.rest()
+		if n.applier.IsPaused() != isDue {
+			t.Errorf("due %v, paused %v", isDue, n.applier.IsPaused())
+		}
+	}
+}
