@@ -259,3 +259,19 @@ func TestRepliesOfEarlierEntriesCountForWaiters(t *testing.T) {
 		t.Errorf("the waiters have %d KB, and %d KB count", bytes>>10, s.KeptBytes()>>10)
 	}
 }
+
+// Each script changes a value of the transaction in place, spills its journal, and deletes the value.
+func TestATransactionKeepsNoValuesThatItHasMadeAndDeleted(t *testing.T) {
+	config, _ := measuredConfig(1)
+	s := newest(config)
+	applyAlone(s, evalOf("for i=1,50 do r('sadd','pinned',('m'):rep(17000)..i) end"))
+	for s.Spill() {
+	}
+	round := append(commandsOf("SUNIONSTORE k pinned"), evalOf("r('sadd','k',1) for i=1,2000 do r('set',1,i) end r('del','k')"))
+	baseBytes := liveBytes()
+	s.save(&savepoint{})
+	runCounted(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat(round, 20)}})
+	if grownBytes := liveBytes() - baseBytes; grownBytes > 3*s.MemoryBytes() {
+		t.Errorf("it keeps %d KB", grownBytes>>10)
+	}
+}

@@ -58,9 +58,9 @@ const (
 
 // Savepoint is a content of a Space to which RollBack can return.
 type Savepoint struct {
-	keys, values, clones, bytes int
-	epoch                       uint64
-	outer                       span
+	keys, values, clones, bytes, refs int
+	epoch                             uint64
+	outer                             span
 }
 
 // Savepoint begins changes that end with Keep or RollBack, and stores in p what these need.
@@ -69,7 +69,7 @@ type Savepoint struct {
 func (s *Space) Savepoint(p *Savepoint) {
 	j := &s.journal
 	p.keys, p.values, p.clones, p.bytes, p.outer = len(j.keys), len(j.values), len(j.clones), len(j.bytes), j.span
-	p.epoch = s.next()
+	p.refs, p.epoch = len(j.refs), s.next()
 	j.span = span{isOpen: !s.disk.isDry, epoch: p.epoch, firstKey: p.keys, firstValue: p.values}
 }
 
@@ -80,7 +80,7 @@ func (s *Space) Keep(p *Savepoint) {
 		j.cut(p)
 		return
 	}
-	if j.epoch == p.epoch && !j.isCovered && !j.hasSpilled {
+	if j.epoch == p.epoch && !j.isCovered {
 		j.returnToEpoch(p)
 	}
 	j.firstKey, j.firstValue = p.outer.firstKey, p.outer.firstValue
@@ -98,6 +98,11 @@ func (j *journal) returnToEpoch(p *Savepoint) {
 	keys := slices.DeleteFunc(j.keys[p.keys:], func(old oldKey) bool { return old.record.made() > j.epoch })
 	values := slices.DeleteFunc(j.values[p.values:], func(old oldValue) bool { return old.since > j.epoch })
 	j.keys, j.values = j.keys[:p.keys+len(keys)], j.values[:p.values+len(values)]
+	if j.hasSpilled {
+		limitRuns(keys, j.epoch)
+		limitRuns(values, j.epoch)
+		j.dropRefsAfter(p.refs)
+	}
 }
 
 // RollBack restores the content of a savepoint, also if a change of a value is incomplete. It ends

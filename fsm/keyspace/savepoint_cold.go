@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/binary"
 	"io"
+	"math"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -19,6 +20,7 @@ import (
 type run struct {
 	count  int
 	blocks []runBlock
+	epoch  uint64 // an undo skips the changes of later values, see journal.returnToEpoch
 }
 
 type runBlock struct {
@@ -54,7 +56,7 @@ type change[T any] interface {
 	*T
 	spilled() **run
 	writeTo(w *runWriter)
-	readFrom(in *runReader)
+	readFrom(in *runReader) (isNeeded bool)
 	restore(s *Space)
 }
 
@@ -68,7 +70,7 @@ func spillRuns[T any, P change[T]](w *runWriter, all []T, from int) []T {
 		if to == from { // an inner savepoint has left this run
 			continue
 		}
-		w.run = &run{count: to - from}
+		w.run = &run{count: to - from, epoch: math.MaxUint64}
 		for i := to - 1; i >= from && !w.isFull; i-- {
 			P(&all[i]).writeTo(w)
 			w.flush(blockBytes)
@@ -82,6 +84,33 @@ func spillRuns[T any, P change[T]](w *runWriter, all []T, from int) []T {
 	return all
 }
 
+// limitRuns makes the runs among some changes forget those of values that are newer than epoch.
+func limitRuns[T any, P change[T]](all []T, epoch uint64) {
+	for i := range all {
+		if r := *P(&all[i]).spilled(); r != nil {
+			r.epoch = epoch
+		}
+	}
+}
+
+// dropRefsAfter frees the values from a position on that only such forgotten changes refer to.
+func (j *journal) dropRefsAfter(from int) {
+	for i := from; i < len(j.refs); i++ {
+		var r Record
+		r.setLargeValue(j.refs[i])
+		if r.made() > j.epoch {
+			delete(j.refPositions, j.refs[i])
+			j.refs[i] = nil
+		}
+	}
+}
+
+// setLargeValue takes a result of largeValue.
+func (r *Record) setLargeValue(value any) {
+	r.Long, _ = value.(*Text)
+	r.Items, _ = value.(*Items)
+}
+
 // restoreAll undoes changes, the newest first.
 func restoreAll[T any, P change[T]](s *Space, all []T) {
 	for i := range slices.Backward(all) {
@@ -92,10 +121,11 @@ func restoreAll[T any, P change[T]](s *Space, all []T) {
 			continue
 		}
 		stream := bufio.NewReader(&runStream{disk: s.disk, blocks: r.blocks})
-		in := &runReader{reader{r: stream, space: s, db: -1, isThin: true}}
+		in := &runReader{reader{r: stream, space: s, db: -1, isThin: true}, r.epoch}
 		for range r.count {
-			old.readFrom(in)
-			old.restore(s)
+			if old.readFrom(in) {
+				old.restore(s)
+			}
 			clear(all[i : i+1])
 		}
 	}
@@ -105,33 +135,37 @@ func (old *oldKey) spilled() **run   { return &old.run }
 func (old *oldValue) spilled() **run { return &old.run }
 
 func (old *oldKey) writeTo(w *runWriter) {
-	w.numbers(uint64(old.db), uint64(old.otherDB), uint64(old.place))
+	w.numbers(old.record.made(), uint64(old.db), uint64(old.otherDB), uint64(old.place))
 	w.record(&old.record, old.isDropped)
 	w.tree(old.flushed)
 }
 
-func (old *oldKey) readFrom(in *runReader) {
+func (old *oldKey) readFrom(in *runReader) (isNeeded bool) {
+	isNeeded = in.number() <= in.epoch
 	old.db, old.otherDB, old.place = int(in.number()), int(in.number()), Place(in.number())
 	in.record(&old.record)
 	old.flushed = in.tree(form{})
+	return isNeeded
 }
 
 func (old *oldValue) writeTo(w *runWriter) {
-	w.numbers(uint64(old.undo), uint64(old.place), uint64(old.position), uint64(old.length), old.order)
+	w.numbers(old.since, uint64(old.undo), uint64(old.place), uint64(old.position), uint64(old.length), old.order)
 	w.flag(old.hadIndex)
 	w.ref(old.items)
 	w.record(&old.record, old.undo != restoreBytes)
 }
 
-func (old *oldValue) readFrom(in *runReader) {
+func (old *oldValue) readFrom(in *runReader) (isNeeded bool) {
+	isNeeded = in.number() <= in.epoch
 	old.undo, old.place = undoKind(in.number()), uint32(in.number())
 	old.position, old.length, old.order = int(in.number()), int(in.number()), in.number()
 	old.hadIndex = in.flag()
-	old.items = in.ref().(*Items)
-	if old.undo == restoreItems { // the image needs their memory
+	old.items, _ = in.ref().(*Items)
+	if old.undo == restoreItems && isNeeded { // the image needs their memory
 		old.items.tree, old.items.members = newTree(), nil
 	}
 	in.record(&old.record)
+	return isNeeded
 }
 
 type runWriter struct {
@@ -263,7 +297,10 @@ func (r *runStream) Read(p []byte) (int, error) {
 }
 
 // runReader is the opposite of runWriter.
-type runReader struct{ reader }
+type runReader struct {
+	reader
+	epoch uint64 // of the run
+}
 
 // must is for bytes that have passed their check, so an error is a bug.
 func must[T any](value T, err error) T {
@@ -286,9 +323,7 @@ func (in *runReader) record(r *Record) {
 	case savedStub:
 		r.isStub = true
 	case savedRef:
-		value := in.ref()
-		r.Long, _ = value.(*Text)
-		r.Items, _ = value.(*Items)
+		r.setLargeValue(in.ref())
 	case savedText:
 		r.Long = must(in.large(true)).text
 	case savedItems:

@@ -206,3 +206,38 @@ func savepointOf(s *Space) (p Savepoint) {
 	s.Savepoint(&p)
 	return p
 }
+
+// Keep forgets a part of the changes of each script, also if they are on the disk already.
+func TestRollBackOfManyScriptsWithASpilledJournal(t *testing.T) {
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	s, _ := spilling(Budget{PoolBytes: 1, CommandBytes: 8 << 20}) // values stay in memory, and change in place
+	c := changer{s, rand.New(rand.NewPCG(seed, 0))}
+	edit := func(most int) {
+		for range c.rng.IntN(most + 1) {
+			c.edit()()
+			if s.journal.isOpen && c.rng.IntN(4) == 0 {
+				s.spillJournal()
+			}
+		}
+	}
+	for range 60 {
+		s.openAccount()
+		edit(4)
+		before, transaction := contentOfSpace(t, s), savepointOf(s)
+		for range 6 {
+			edit(4)
+			script := savepointOf(s)
+			edit(6)
+			if c.rng.IntN(10) == 0 {
+				s.RollBack(&script)
+			} else {
+				s.Keep(&script)
+			}
+		}
+		s.RollBack(&transaction)
+		if contentOfSpace(t, s) != before {
+			t.Fatal("RollBack has not restored the content")
+		}
+	}
+}
