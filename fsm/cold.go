@@ -174,13 +174,20 @@ type diskCounts struct {
 	addedBytes   int64 // their new content
 	droppedBytes int64 // the part of that by which the data have not grown
 
+	hotUndoBytes  int64 // what the undo of the changes of hot values would write, if these did not stay in memory
 	restoredBytes int64 // that scripts have removed, and their undo has brought back
 }
 
 // hotBytes is how much of its large values stays in memory during a command.
 func (m *meter) hotBytes() int64 { return m.keyBytes / 4 }
 
-func (m *meter) garbageBytes() int64 { return m.rewrittenBytes + max(0, m.droppedBytes-m.hotBytes()) }
+func (m *meter) garbageBytes() int64 {
+	bytes := m.rewrittenBytes + max(0, m.droppedBytes-m.hotBytes())
+	if m.touchedBytes > m.hotBytes() { // the limit leaves as much again for the undo
+		bytes += m.hotUndoBytes / 2
+	}
+	return bytes
+}
 
 // dropAdded is called after an undo. All new content is garbage then, also a value that the command had not stored yet.
 func (m *meter) dropAdded() {
@@ -248,13 +255,12 @@ func endBytes(kind keyspace.Kind, valueBytes int64) int64 {
 
 // CountRewrite implements keyspace.Meter.
 func (m *meter) CountRewrite(r keyspace.Rewrite) {
-	if m.keyBytes == 0 {
-		return
-	}
-	valueBytes := max(r.ValueBytes, m.touchedBytes)
-	m.keepHot(valueBytes)
+	m.keepHot(r.ValueBytes)
 	switch {
-	case valueBytes <= m.hotBytes():
+	case m.keyBytes == 0 || max(r.ValueBytes, m.touchedBytes) <= m.hotBytes():
+		if r.ValueBytes > keyspace.MaxWholeBytes {
+			m.hotUndoBytes += r.MostBytes
+		}
 	case m.touchedBytes > 0 && r.ValueBytes <= keyspace.MaxWholeBytes: // edit.put counts it
 	case m.state.level >= levelSortedRemovals:
 		if !m.onlyCounts { // it may be undone; the limit leaves as much again for that
@@ -269,17 +275,26 @@ func (m *meter) CountRewrite(r keyspace.Rewrite) {
 // keepHot gets the memory for values whose changes count no garbage. Other values may have all the memory of this node.
 // Then the command is undone, they give way, and it runs again.
 func (m *meter) keepHot(valueBytes int64) {
-	space := m.state.space
-	switch {
-	case !space.NeedsGrant():
+	if m.keyBytes == 0 || !m.state.space.SpillsParts() {
 		return
+	}
+	space, valueBytes := m.state.space, max(valueBytes, m.touchedBytes)
+	switch {
 	case !m.mayBeCold():
 		valueBytes = space.Bytes()
 	case valueBytes > m.hotBytes():
 		return
 	}
-	space.Grant(valueBytes) // first, because the undo changes the same parts
-	m.room.take(int(valueBytes))
+	if space.KeepParts(valueBytes) { // first, because the undo changes the same parts
+		m.room.take(int(valueBytes))
+	}
+}
+
+// keepHotForUndo is for more changes than the disk has room for. They were allowed because their values were in memory.
+func (m *meter) keepHotForUndo() {
+	if m.keyBytes > 0 && m.hotUndoBytes > 2*m.maxRewrittenBytes {
+		m.state.space.KeepPartsForUndo(m.hotBytes())
+	}
 }
 
 // rewrite counts output that becomes garbage in the value files. Only a snapshot frees that, and none can be taken

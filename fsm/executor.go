@@ -528,6 +528,7 @@ func (s *executor) keep(p *savepoint) {
 
 // rollBack restores the state of a savepoint. The listener gets none of the changes.
 func (s *executor) rollBack(p *savepoint) {
+	s.meters.writes.keepHotForUndo()
 	for i, space := range s.spaces() {
 		space.RollBack(&p.journals[i])
 	}

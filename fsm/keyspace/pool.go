@@ -14,7 +14,7 @@ import "cmp"
 // So an entry and its undo pass the pool by the growth of the pinned data, and by at most four times
 // Budget.CommandBytes: one for changed values, one for the journal of a transaction, one for that of its current
 // script, and one for the slices of the journal. A large value that the entry changes and then removes stays until the
-// entry ends. While Values has no room, only Budget.Pool can stop an entry. Space.Grant adds memory that the node has
+// entry ends. While Values has no room, only Budget.Pool can stop an entry. Space.KeepParts adds memory that the node has
 // found free.
 
 // Budget says when values leave the memory of a Space. It is private to a node.
@@ -69,9 +69,14 @@ type account struct {
 	spilledAtBytes int64
 	// stubbedBytes is the length of the new strings that got a stub at once.
 	stubbedBytes int
-	// partsBytes of large values were spilled since the last Grant.
-	partsBytes   int64
-	grantedBytes int64 // see Space.Grant
+	grant        grant
+}
+
+// grant is the memory that an entry has for the leaves and blocks of its large values, see Space.KeepParts.
+type grant struct {
+	spilledBytes  int64 // of such parts, since the grant has last grown
+	measuredBytes int64 // by which overdrawnBytes may be above 0
+	countedBytes  int64 // by which the count may be above its limit
 }
 
 // The memory of a child of a node, and of an element of leaf.large.
@@ -134,32 +139,55 @@ func (g *generations) free(made uint64, bytes int64) {
 }
 
 // hasNoRoom reports whether a change must spill.
-func (d *disk) hasNoRoom() bool { return d.lacksMoreThan(0) }
+func (d *disk) hasNoRoom() bool { return d.hasNoRoomWith(grant{}) }
 
 // hasNoRoomForParts is hasNoRoom for the leaves and blocks of a large value.
-func (d *disk) hasNoRoomForParts() bool { return d.lacksMoreThan(d.grantedBytes) }
+func (d *disk) hasNoRoomForParts() bool { return d.hasNoRoomWith(d.grant) }
 
-func (d *disk) lacksMoreThan(bytes int64) bool {
+// hasNoRoomFor is the one of these two that applies to a record.
+func (d *disk) hasNoRoomFor(r *Record) bool {
+	return d.hasNoRoom() && (d.hasNoRoomForParts() || r.isStub || r.ValueBytes() <= MaxWholeBytes)
+}
+
+func (d *disk) hasNoRoomWith(g grant) bool {
 	b := &d.budget
-	if d.overdrawnBytes > bytes {
+	if d.overdrawnBytes > g.measuredBytes {
 		return true
 	}
-	return b.PoolBytes > 0 && d.grownBytes-max(0, d.pinnedBytes) > d.freeBytes+b.commandBytes()+bytes || b.SpillsAll
+	return b.PoolBytes > 0 && d.aboveFreeBytes() > b.commandBytes()+g.countedBytes || b.SpillsAll
 }
 
-// NeedsGrant reports whether the entry spills parts of its own large values. If it changes them again and again, each
-// change leaves garbage on the disk.
-func (s *Space) NeedsGrant() bool {
+func (a *account) aboveFreeBytes() int64 { return a.grownBytes - max(0, a.pinnedBytes) - a.freeBytes }
+
+// SpillsParts reports whether the entry has spilled many parts of its own large values. If it changes them again and
+// again, each change leaves garbage on the disk.
+func (s *Space) SpillsParts() bool {
 	d := s.disk
-	return d.budget.Pool != nil && d.partsBytes > d.budget.commandBytes()/2
+	return d.budget.Pool != nil && (d.grant.measuredBytes > 0 || d.needsLargerGrant())
 }
 
-// Grant lets the entry keep values of this size in memory. After a second call it may also keep a copy of them. The
-// caller must get that memory from the node.
-func (s *Space) Grant(valueBytes int64) {
-	d := s.disk
-	d.grantedBytes = max(d.grantedBytes, valueBytes+min(d.grantedBytes, valueBytes))
-	d.partsBytes = 0
+func (d *disk) needsLargerGrant() bool { return d.grant.spilledBytes > d.budget.commandBytes()/2 }
+
+// KeepParts stops these spills for the next change. valueBytes is the size of all large values that the command has
+// changed. The count of the entry is too high after many changes, so only the measurement of the node still binds. The
+// entry may pass that by the values, and later by a copy of them. If needsRoom, the caller must ask the node for them.
+func (s *Space) KeepParts(valueBytes int64) (needsRoom bool) {
+	g := &s.disk.grant
+	g.countedBytes = max(0, s.disk.aboveFreeBytes()) + valueBytes
+	if !s.disk.needsLargerGrant() {
+		return false
+	}
+	g.measuredBytes = max(g.measuredBytes, valueBytes+min(g.measuredBytes, valueBytes))
+	g.spilledBytes = 0
+	return true
+}
+
+// KeepPartsForUndo is KeepParts before a RollBack. That restores the changed values first, and frees the new ones last.
+func (s *Space) KeepPartsForUndo(valueBytes int64) {
+	if d := s.disk; d.budget.Pool != nil {
+		d.grant.countedBytes = max(0, d.aboveFreeBytes()) + valueBytes
+		d.grant.measuredBytes = max(d.grant.measuredBytes, min(d.overdrawnBytes+valueBytes, 3*valueBytes))
+	}
 }
 
 // roomBytes returns what is free in the pool. It is negative if the entry has taken more.
@@ -306,7 +334,7 @@ func (t *Text) makeRoom(g *generations) {
 func (s *Space) write(db int, to route, found bool, place Place, r *Record) {
 	t, g := &s.databases[db], &s.generations
 	before := t.totals
-	if s.disk.hasNoRoom() && (s.disk.hasNoRoomForParts() || r.isStub || r.ValueBytes() <= MaxWholeBytes) {
+	if s.disk.hasNoRoomFor(r) {
 		key := append([]byte{}, r.Key...) // it may point into the replaced record
 		t.putAt(g, to, found, uint32(place), r)
 		position, _ := t.rank(nil, uint32(place), key)

@@ -102,7 +102,7 @@ func (it *Items) save(undo undoKind) *oldValue {
 // After a change in place, the journal would keep it in memory although its key gets a stub.
 func (s *Space) editsCopy(r *Record) bool {
 	j := &s.journal
-	isTight := j.hasSpilled || s.disk.hasNoRoom()
+	isTight := j.hasSpilled || s.disk.hasNoRoomFor(r)
 	return isTight && j.isOpen && !j.isCovered && r.made() <= j.epoch && r.takesLittleMemory()
 }
 

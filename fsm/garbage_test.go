@@ -1,0 +1,139 @@
+package fsm
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var garbageSeeds = flag.Int("garbage-seeds", 600, "number of cycles of TestNoCycleOfWritesFillsTheDisk; a tenth with -short")
+
+// writesByType are steps in Lua on the key k and its item i, whose text is v. o is another key, and n counts the rounds.
+// The first step of each type adds the item.
+var writesByType = [][]string{
+	{
+		"r('append',k,v)", "r('setrange',k,(i-1)*#v,n)", "r('setbit',k,i*#v,n%2)", "r('bitop','not',o,k)",
+		"r('bitfield',k,'incrby','u8',i*#v,1)", "r('getex',k,'ex',n+9)", "r('pfadd',o,n,-n)", "r('getset',k,r('get',k))",
+	},
+	{
+		"r('rpush',k,v)", "r('lset',k,i-1,v)", "r('lmove',k,k,'left','right')", "r('lpop',k) r('lpush',k,v)",
+		"r('rpoplpush',k,o) r('rpoplpush',o,k)", "r('linsert',k,'before',v,1) r('lrem',k,1,1)",
+		"r('rpush',k,1) r('ltrim',k,0,-2)", "r('sort',k,'by','no','store',o)",
+	},
+	{
+		"r('hset',k,i,v)", "r('hincrby',k,'c'..i,1)", "r('hexpire',k,n+9,'fields',1,i)", "r('hpersist',k,'fields',1,i)",
+		"r('hdel',k,i) r('hset',k,i,v)", "r('hgetex',k,'ex',n+9,'fields',1,i)", "r('hincrby',k,v,1)",
+	},
+	{
+		"r('sadd',k,v)", "r('sadd',k,r('spop',k))", "r('smove',k,o,v) r('smove',o,k,v)", "r('sunionstore',o,k)",
+		"r('sadd',k,i) r('srem',k,i)",
+	},
+	{
+		"r('zadd',k,n,v)", "r('zincrby',k,i,v)", "r('zadd',k,0,n) r('zpopmin',k)", "r('zrangestore',o,k,0,-1)",
+		"r('zadd',k,i+.5,n) r('zremrangebyscore',k,i+.5,i+.5)", "r('zunionstore',k,1,k)",
+	},
+	{
+		"r('xadd',k,n,'f',v) r('xgroup','create',k,'g',0)", "r('xdel',k,r('xadd',k,'*',1,1))",
+		"r('xclaim',k,'g',n%9,0,i,'force','justid')", "r('xack',k,'g',i)", "r('xsetid',k,1e6+n)",
+		"r('xgroup','setid',k,'g',i) r('xreadgroup','group','g','c','count',3,'streams',k,'>')",
+		"r('xautoclaim',k,'g',n%9,0,i,'count',3,'justid')", "r('xgroup','create',k,v,0) r('xgroup','destroy',k,v)",
+		"r('xgroup','createconsumer',k,'g',v) r('xgroup','delconsumer',k,'g',v)",
+	},
+}
+
+var writesOfKeys = []string{
+	"r('rename',k,o) r('rename',o,k)", "r('copy',k,o,'replace')", "r('expire',k,n+9)", "r('swapdb',0,1) r('swapdb',0,1)",
+	"r('restore',k,0,r('dump',k),'replace')", "r('set','other'..n%500,('x'):rep(900))", "r('del',o)",
+}
+
+// writeCycle is a state, and some writes that one command repeats on it.
+type writeCycle struct {
+	keys, items, itemBytes int
+	fill, steps            string
+	scripts                int  // of the transaction
+	isUndone               bool // after large new values have taken the memory
+}
+
+func oneOf[T any](random *rand.Rand, all ...T) T { return all[random.IntN(len(all))] }
+
+func newWriteCycle(random *rand.Rand) writeCycle {
+	writes := oneOf(random, writesByType...)
+	c := writeCycle{fill: writes[0], itemBytes: oneOf(random, 20, 200, 900, 3000, 20_000), scripts: oneOf(random, 1, 1, 3000)}
+	valueBytes := max(c.itemBytes, oneOf(random, 1000, 10_000, 25_000, 60_000, 200_000, 900_000))
+	c.items, c.keys = valueBytes/c.itemBytes, max(1, oneOf(random, 0, 200_000, 900_000)/valueBytes)
+	for range 1 + random.IntN(2) {
+		c.steps += oneOf(random, oneOf(random, writes, writes, writesOfKeys)...) + " "
+	}
+	c.isUndone = random.IntN(2) == 0
+	return c
+}
+
+// script runs steps for each n from first to last. key and item are expressions.
+func (c *writeCycle) script(steps, first, last, key, item string) Command {
+	const text = "local r,pad=redis.pcall,('v'):rep(%d) for n=%s,%s do " +
+		"local k,i='k'..%s,%s local o,v=k..'o',i..pad %s end"
+	return commandIn(0, "EVAL", fmt.Sprintf(text, c.itemBytes, first, last, key, item, steps), "0")
+}
+
+func (c *writeCycle) snapshot() []byte {
+	s := newest(Config{})
+	applyAlone(s, commandIn(0, "SET", "ballast", strings.Repeat("v", 2<<20))) // so the data may be cold
+	for key := range c.keys {
+		applyAlone(s, c.script(c.fill, "1", fmt.Sprint(c.items), fmt.Sprint(key+1), "n"))
+	}
+	return snapshotOf(s)
+}
+
+func (c *writeCycle) transaction() Command {
+	const rounds = 9000
+	key, item := fmt.Sprint("1+n%", c.keys), fmt.Sprint("1+(n+n%11)*7919%", c.items)
+	script, exec := c.script(c.steps, "ARGV[1]+1", fmt.Sprint("ARGV[1]+", rounds/c.scripts), key, item), &Exec{}
+	for i := range c.scripts {
+		script.Args = append(slices.Clone(script.Args[:3]), fmt.Append(nil, i*rounds/c.scripts))
+		exec.Commands = append(exec.Commands, script)
+	}
+	if c.isUndone {
+		large := evalOf("for i=1,12 do r('set','large'..i,('v'):rep(1e5)) end")
+		exec.Commands = append(exec.Commands, large, c.script(c.steps, "1", "40", key, item))
+		exec.Commands = append(exec.Commands, slices.Repeat(commandsOf("GET ballast"), 20)...) // the reply is too long
+	}
+	return Command{Proto: 2, Exec: exec}
+}
+
+// Nothing frees garbage within an entry, and each replay makes it again. So whatever a command repeats, it must end
+// within the room that a node keeps for it.
+func TestNoCycleOfWritesFillsTheDisk(t *testing.T) {
+	seeds := *garbageSeeds
+	if testing.Short() {
+		seeds /= 10
+	}
+	config, values := measuredConfig(1)
+	var s *Store
+	config.Budget.Pool = func(countedBytes, _ int64) int64 { // a measurement corrects the count
+		if s == nil {
+			return 1
+		}
+		return countedBytes - s.space.BytesWithOverhead() + s.ColdBytes() + s.PinnedBytes()
+	}
+	for seed := range seeds {
+		c := newWriteCycle(rand.New(rand.NewPCG(uint64(seed), 0)))
+		var err error
+		s, values.all = nil, values.all[:0]
+		s, err = Restore(bytes.NewReader(c.snapshot()), config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.settings[maxPinned], s.settings[maxRewrite], s.settings[scriptMaxSteps] = 2<<20, 2<<20, 5e6
+		before := len(values.all)
+		applyAlone(s, c.transaction())
+		m := &s.meters.writes
+		mostBytes := shareBytes + 2*m.maxRewrittenBytes + min(m.addedBytes, s.scriptMemoryBytes()+s.MemoryBytes())
+		if spilled := int64(len(values.all) - before); spilled > mostBytes {
+			t.Errorf("seed %d: %d MB are spilled, %d MB may: %+v", seed, spilled>>20, mostBytes>>20, c)
+		}
+	}
+}
