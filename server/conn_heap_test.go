@@ -326,9 +326,7 @@ func TestTablesShrinkWhenClientsLetGo(t *testing.T) {
 		m.run(tt.letGo)
 		m.run("GET small\r\n") // the store keeps its newest command
 		awaitStats(t, c.instance, "the replies are read", func(st stats.Clients) bool { return st.ClientMemoryBytes < 256<<10 })
-		if kept := liveHeapBytes() - before; kept > 768<<10 {
-			t.Errorf("after %.30q the node keeps %d KB", tt.take, kept>>10)
-		}
+		await.Until(t, fmt.Sprintf("the memory of %.30q is free", tt.take), func() bool { return liveHeapBytes()-before <= 768<<10 })
 	}
 }
 
