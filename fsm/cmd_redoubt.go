@@ -159,7 +159,7 @@ func (s *executor) executeAllOnce(r *onceRequest, c *Command, seeds *seeds, base
 			inner := &commands[1+i]
 			inner.Proto = 2
 			dst = s.execute(inner, seeds, true, base, dst)
-			s.meter.catchUp(int64(len(dst) - start))
+			s.endQueued(int64(len(dst) - start))
 		}
 		return dst
 	})

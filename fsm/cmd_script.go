@@ -128,13 +128,15 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	h.dropReply()
 	taken := (limits.Instructions - m.InstructionsLeft()) / stepInstructions
 	s.meter.steps, s.budget.stepsTaken = steps-taken, s.budget.stepsTaken+taken
+	errText := resp.ErrScriptMemory
 	switch {
 	case err == nil:
 		c.out = out
 	case h.isFull:
-		c.err(resp.ErrScriptMemory)
+		c.err(errText)
 	default:
-		c.err(resp.ScriptEnded(err))
+		errText = resp.ScriptEnded(err)
+		c.err(errText)
 		if steps < most { // it is a read that took too long for the main goroutine, see ReadLimits
 			s.meter.steps = -1
 		}
@@ -145,7 +147,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 		s.keep(&before)
 	default:
 		s.rollBack(&before)
-		s.meter.restoredBytes += h.removedBytes
+		s.meter.undoneScript = errText
 	}
 	s.meter.reply(len(c.out) - start)
 }
@@ -158,8 +160,6 @@ type scriptHost struct {
 	isOutOfMemory bool  // the first write must not need memory
 	bytesBefore   int64 // of the keyspace
 	changesBefore int64 // of the keyspace
-	grownBytes    int64 // by which it has grown since
-	removedBytes  int64 // from the keyspace, by all its commands
 	reservedBytes int64 // for its variables
 	longestBytes  int   // of the strings that it has written into; the zeros of a bitmap take no memory
 	reportBytes   int   // of its messages
@@ -210,10 +210,7 @@ func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
 	if !h.runMetered(c) {
 		return left + 1
 	}
-	grownBytes := s.space.Bytes() - h.bytesBefore
-	h.removedBytes += max(0, h.grownBytes-grownBytes)
-	h.grownBytes = grownBytes
-	added := grownBytes + int64(h.reportBytes-h.longestBytes)
+	added := s.space.Bytes() - h.bytesBefore + int64(h.reportBytes-h.longestBytes)
 	if added > s.scriptMemoryBytes() {
 		h.isFull = true
 		return left + 1

@@ -174,8 +174,7 @@ type diskCounts struct {
 	addedBytes   int64 // their new content
 	droppedBytes int64 // the part of that by which the data have not grown
 
-	hotUndoBytes  int64 // what the undo of the changes of hot values would write, if these did not stay in memory
-	restoredBytes int64 // that scripts have removed, and their undo has brought back
+	hotUndoBytes int64 // what the undo of the changes of hot values would write, if these did not stay in memory
 }
 
 // hotBytes is how much of its large values stays in memory during a command.
@@ -194,14 +193,6 @@ func (m *meter) dropAdded() {
 	if m.followsPlan {
 		m.addedBytes += max(0, m.commandBytes-m.storedBytes)
 		m.droppedBytes = m.addedBytes
-	}
-}
-
-// checkRestored ends a transaction whose scripts were undone after large removals. Each such undo may leave one copy of
-// the data on the disk, and one in the journal of the transaction.
-func (m *meter) checkRestored() {
-	if m.restoredBytes > m.hotBytes() && m.followsPlan && m.mayBeCold() {
-		panic(overLimit(resp.ErrTooMuchMemory))
 	}
 }
 

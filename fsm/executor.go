@@ -442,7 +442,7 @@ func (s *executor) executeAll(c *Command, seeds *seeds, logged bool, base int, d
 		default:
 			dst = s.perform(queued, seeds, logged, base, dst)
 		}
-		s.meter.catchUp(int64(len(dst)) - start)
+		s.endQueued(int64(len(dst)) - start)
 	}
 	return dst
 }

@@ -18,7 +18,7 @@ const (
 	maxExpiredPerTick  = 4096 // by an entry without commands
 )
 
-// removalQuota bounds one round of expiry or eviction, because no meter counts that work. Later entries remove the rest.
+// removalQuota bounds one round of expiry or eviction, because no meter counts that work. Later entries go on.
 type removalQuota struct {
 	executor          *executor
 	before            removals

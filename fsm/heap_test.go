@@ -275,3 +275,15 @@ func TestATransactionKeepsNoValuesThatItHasMadeAndDeleted(t *testing.T) {
 		t.Errorf("it keeps %d KB", grownBytes>>10)
 	}
 }
+
+func TestAScriptOverItsLimitUndoesItsTransaction(t *testing.T) {
+	for script, wantKeys := range map[string]string{"while true do end": ":1\r\n", "error('own')": ":3\r\n"} {
+		s := newest(Config{})
+		s.settings[scriptMaxSteps] = 10_000
+		queued := slices.Concat(commandsOf("SET a 1"), []Command{evalOf(script)}, commandsOf("SET b 1"))
+		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: queued}}, transactionOf(1, "SET c 1"))
+		if keys := applyAlone(s, commandsOf("DEL a b c")...); keys != wantKeys {
+			t.Errorf("%s: %q leaves %q keys", script, reply, keys)
+		}
+	}
+}

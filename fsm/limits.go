@@ -316,6 +316,7 @@ type meterCounts struct {
 	longestBytes int64 // of the replied values; it counts once, so a full node can pop all that it has taken
 	longReply    longest
 	reports      reportMeter
+	undoneScript string // the error of a script that has passed a limit, or ""
 	diskCounts
 }
 
@@ -619,10 +620,20 @@ func (m *meter) reply(length int) {
 	}
 }
 
-// catchUp is called after each command of a transaction, with the real length of the replies. It counts what the
-// commands have not, such as errors and the heads of arrays. It also notices the steps of denied commands.
+// endQueued is called after each command of a transaction, with the real length of the replies.
+//
+// A script that passes a limit undoes its whole transaction, like any other command. If the transaction went on, its
+// journal would keep the values from before each such undo.
+func (s *executor) endQueued(repliedBytes int64) {
+	if errText := s.meter.undoneScript; errText != "" && s.level >= levelMemoryPlan {
+		panic(overLimit(resp.TransactionUndone(errText)))
+	}
+	s.meter.catchUp(repliedBytes)
+}
+
+// catchUp counts what the commands have not, such as errors and the heads of arrays. It also notices the steps of
+// denied commands.
 func (m *meter) catchUp(repliedBytes int64) {
-	m.checkRestored()
 	missingBytes := int(repliedBytes - m.repliedBytes)
 	if missingBytes > replyHeadBytes && (m.followsPlan || m.isLocal) {
 		m.reply(missingBytes)

@@ -85,6 +85,9 @@ const (
 // ScriptEnded is the reply to a script that exceeded a limit.
 func ScriptEnded(why error) string { return "ERR " + why.Error() + undoneTail }
 
+// TransactionUndone is the reply to EXEC after such an error of a script.
+func TransactionUndone(errText string) string { return errText + "; the whole transaction was undone" }
+
 // BlocksInScript is the reply to XREAD and XREADGROUP with BLOCK.
 func BlocksInScript(name []byte) string {
 	return "ERR " + cString(name) + " command is not allowed with BLOCK option from scripts"

@@ -14,8 +14,8 @@ import "cmp"
 // So an entry and its undo pass the pool by the growth of the pinned data, and by at most four times
 // Budget.CommandBytes: one for changed values, one for the journal of a transaction, one for that of its current
 // script, and one for the slices of the journal. A large value that the entry changes and then removes stays until the
-// entry ends. While Values has no room, only Budget.Pool can stop an entry. Space.KeepParts adds memory that the node has
-// found free.
+// entry ends. While Values has no room, only Budget.Pool can stop an entry. Space.KeepParts adds memory that the node
+// has found free.
 
 // Budget says when values leave the memory of a Space. It is private to a node.
 type Budget struct {
