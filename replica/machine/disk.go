@@ -17,6 +17,7 @@ import (
 //     majority has room.
 //   - Writes that free room, and the entries of a leader, need none. They only wait for a snapshot that they would
 //     crowd out.
+//   - No snapshot cuts entries that are not applied. So a member takes only as many as leave room to apply them.
 
 const (
 	// writeCopies: a write takes room in the log, and in the next snapshot or a value file.
@@ -32,6 +33,9 @@ const (
 	maxDeletionBytes = 1 << 20
 	// wasteFraction: while no snapshot fits, consumers may lose an eighth of the free space.
 	wasteFraction = 8
+	// backlogFraction: entries that are not applied may take a quarter of the room. Their data need as much again, and
+	// the rest is for garbage.
+	backlogFraction = 4
 )
 
 // DiskReport is one measurement of the disk.
@@ -47,6 +51,8 @@ type diskState struct {
 	report     DiskReport
 	isMeasured bool
 	hasDelayed bool // the newest write had to wait for room
+	// awaitsApplier is that of the core after the last turn. Within a turn, each report of the applier clears it.
+	awaitsApplier bool
 
 	// What the log has got, and the report does not include.
 	unmeasured      []loggedWrite
@@ -248,6 +254,9 @@ var errAwaitsRoom = errors.New("machine: the write waits for room on the disk")
 // the write.
 func (m *Machine) roomFor(entry []byte) ([]byte, error) {
 	err := m.Core.Room()
+	if err == nil && m.hasLongBacklog() { // the clients of quicker members do not wait for this applier
+		return nil, errAwaitsRoom
+	}
 	if err == nil && m.disk.isMeasured {
 		err = m.ownRoomFor(entry)
 	}
@@ -336,4 +345,19 @@ func (m *Machine) ProtectsSnapshot() bool {
 	a := m.DiskAccount()
 	mayFit := d.begun.account.spareBytes() >= -a.lastBytes() || a.WritingBytes > 0
 	return mayFit && a.spareBytes() < max(0, min(d.begun.account.spareBytes(), a.MinFreeBytes)/2)
+}
+
+// refusesEntries reports whether a follower must not add writes to its log now.
+func (m *Machine) refusesEntries() bool {
+	return m.diskClosed || m.ProtectsSnapshot() || m.hasLongBacklog()
+}
+
+func (m *Machine) hasLongBacklog() bool {
+	d := &m.disk
+	if !d.isMeasured || !d.awaitsApplier {
+		return false
+	}
+	a := m.DiskAccount()
+	appliedBytes := min(a.LogBytes, d.handedBytes-d.ended.handedBytes)
+	return a.LogBytes-appliedBytes > (a.RoomBytes()+a.LogBytes+a.garbageBytes())/backlogFraction
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/raft"
 	"redoubt/resp"
 )
 
@@ -193,6 +194,39 @@ func TestAnEntryWithoutCommandsPausesIfSomethingExpires(t *testing.T) {
 		n.rest()
 		if n.applier.IsPaused() != isDue {
 			t.Errorf("due %v, paused %v", isDue, n.applier.IsPaused())
+		}
+	}
+}
+
+func TestASlowMemberLeavesRoomToApplyItsLog(t *testing.T) {
+	const freeBytes, entryBytes = 100 << 20, 1 << 19
+	line := "SET k " + strings.Repeat("v", entryBytes)
+	follower, leader := newTimedFollower().Machine, newAlone(t).Machine
+	for m, offer := range map[*Machine]func(last uint64){
+		leader: func(uint64) { leader.Submit(batchOf(line)) },
+		follower: func(last uint64) {
+			entries := []raft.Entry{{Index: last + 1, Term: 1, Type: raft.EntryCommand, Data: batchOf(line).entry}}
+			hear(follower, "n2", 1, raft.Message{
+				Type: raft.MsgAppend, LogIndex: last, LogTerm: min(last, 1), Commit: last + 1, Entries: entries,
+			})
+		},
+	} {
+		var logBytes int64
+		for range 100 {
+			report := reportOf(freeBytes-logBytes, 10<<20)
+			report.LogBytes, report.WriteSeq = logBytes, m.persisted
+			m.Disk(report)
+			offer(m.Core.Status().LastIndex)
+			rest(m)
+			logBytes = int64(m.Core.Status().LastIndex) * entryBytes
+		}
+		if logBytes < freeBytes/8 || logBytes > freeBytes/3 {
+			t.Errorf("leader %v: %d MB wait for the applier", m.Leads(), logBytes>>20)
+		}
+		m.AppliedTo(Applied{Index: m.handed, Level: m.levels.inForce})
+		m.Disk(reportOf(freeBytes, 10<<20))
+		if m.refusesEntries() {
+			t.Errorf("leader %v: entries are refused although there is room again", m.Leads())
 		}
 	}
 }

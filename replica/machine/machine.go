@@ -321,7 +321,7 @@ func (m *Machine) Receive(msg peer.Message) {
 			msg.Index = max(msg.Index, m.clockIndex(msg.NeedsClock))
 		}
 	case raft.MsgAppend:
-		if (m.diskClosed || m.ProtectsSnapshot()) && slices.ContainsFunc(msg.Entries, isWrite) {
+		if m.refusesEntries() && slices.ContainsFunc(msg.Entries, isWrite) {
 			return // treat it as lost; the leader sends it again
 		}
 	}
@@ -532,6 +532,7 @@ func (m *Machine) canPropose() bool {
 
 // handOver passes committed entries to the applier, each with the batch that it came from.
 func (m *Machine) handOver(committed []raft.Entry) {
+	m.disk.awaitsApplier = m.Core.AwaitsApplier()
 	items := make([]ApplyEntry, len(committed))
 	for i, e := range committed {
 		item := &items[i]
