@@ -148,8 +148,8 @@ func (s *Store) DropKeys() {
 func (s *Store) LacksKeys() bool { return s.lacksKeys }
 
 // FetchMissing begins to read what NoteBatch and NoteEntry have named, and what a read with ReadLimits.MayNotWait has
-// lacked. It returns nil if nothing is missing. Any goroutine may call wait.
-func (s *Store) FetchMissing() (wait func()) { return s.space.FetchMissing() }
+// lacked. It returns nil if nothing is missing. Any goroutine may call wait. For isUrgent, see Values.
+func (s *Store) FetchMissing(isUrgent bool) (wait func()) { return s.space.FetchMissing(isUrgent) }
 
 // The following counts model the node with the least memory, and depend only on the log.
 

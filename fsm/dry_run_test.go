@@ -28,11 +28,11 @@ func (d *slowDisk) Cached(a Address) []byte {
 }
 
 func (d *slowDisk) Read(a Address, _ bool) ([]byte, error) {
-	d.Prefetch([]Address{a})
+	d.Prefetch([]Address{a}, true)
 	return d.Cached(a), nil
 }
 
-func (d *slowDisk) Prefetch(addresses []Address) func() {
+func (d *slowDisk) Prefetch(addresses []Address, _ bool) func() {
 	for _, a := range addresses {
 		if !d.IsCached(a) {
 			d.reads++

@@ -27,8 +27,9 @@ type Values interface {
 	Cached(a Address) []byte
 	// IsCached is Cached without a use.
 	IsCached(a Address) bool
-	// Prefetch begins to read addresses into the cache. Any goroutine may call wait. It reports no errors.
-	Prefetch(addresses []Address) (wait func())
+	// Prefetch begins to read one or more addresses into the cache, and uses the slice until it is done. Urgent reads
+	// come first: all clients wait for them. Any goroutine may call wait. It reports no errors.
+	Prefetch(addresses []Address, isUrgent bool) (wait func())
 	// ReadAhead says that Read will soon be called without keeps.
 	ReadAhead(a Address)
 	// Forget says that the bytes are probably not needed again.
@@ -136,13 +137,13 @@ func (d *disk) lack(a Address) {
 func (s *Space) HasMissing() bool { return len(s.disk.missing) > 0 }
 
 // FetchMissing begins to read what NoteKey and each Miss have named. It returns nil if that is nothing.
-func (s *Space) FetchMissing() (wait func()) {
+func (s *Space) FetchMissing(isUrgent bool) (wait func()) {
 	missing := s.disk.missing
 	s.disk.missing = nil
 	if missing == nil {
 		return nil
 	}
-	return s.disk.values.Prefetch(missing)
+	return s.disk.values.Prefetch(missing, isUrgent)
 }
 
 // read returns the bytes at an address. The caller must check them, and call damaged if they are wrong.
@@ -159,7 +160,7 @@ func (d *disk) read(a Address) []byte {
 	}
 	d.waits++
 	if part := d.forecast.take(a); part != nil {
-		d.values.Prefetch(part)()
+		d.values.Prefetch(part, true)()
 	} else {
 		d.coldReads.Unforeseen++
 	}
@@ -223,7 +224,7 @@ var errDigest = errors.New("its bytes do not match their digest")
 
 func (m *MemoryValues) Read(a Address, _ bool) ([]byte, error) { return m.Cached(a), nil }
 func (m *MemoryValues) IsCached(Address) bool                  { return true }
-func (m *MemoryValues) Prefetch([]Address) func()              { return func() {} }
+func (m *MemoryValues) Prefetch([]Address, bool) func()        { return func() {} }
 func (m *MemoryValues) ReadAhead(Address)                      {}
 func (m *MemoryValues) Inherit(_, _ Address)                   {}
 func (m *MemoryValues) Forget(Address)                         {}

@@ -131,6 +131,6 @@ func (d *disk) finishForecast() {
 	}
 	if part := f.take(f.addresses[0]); part != nil {
 		d.waits++
-		d.values.Prefetch(part)()
+		d.values.Prefetch(part, true)()
 	}
 }

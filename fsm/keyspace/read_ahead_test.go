@@ -127,7 +127,7 @@ func TestAWalkThatMayNotWaitNamesMoreEachTime(t *testing.T) {
 	}
 	fetches := 0
 	for ; misses(); fetches++ {
-		s.FetchMissing()()
+		s.FetchMissing(false)()
 	}
 	if fetches == 0 || fetches > 3 || s.Waits() > 0 {
 		t.Errorf("%d fetches and %d waits", fetches, s.Waits())

@@ -54,7 +54,7 @@ func (v *testValues) ReadMany(addresses []Address, passedBytes int) ([][]byte, e
 	return parts, v.err
 }
 
-func (v *testValues) Prefetch(addresses []Address) func() {
+func (v *testValues) Prefetch(addresses []Address, _ bool) func() {
 	return func() { v.fetched = append(v.fetched, addresses...) }
 }
 
@@ -383,7 +383,7 @@ func TestAReadThatMayNotWaitNamesWhatItLacks(t *testing.T) {
 		if !misses() {
 			t.Fatal("nothing is missing")
 		}
-		s.FetchMissing()()
+		s.FetchMissing(false)()
 		if misses() || s.Waits() > 0 {
 			t.Errorf("a value is missing after the fetch, or there were %d waits", s.Waits())
 		}

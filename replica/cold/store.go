@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"os"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,9 +24,6 @@ type Options struct {
 	Missed func(took time.Duration)
 }
 
-// maxParallelReads bounds the threads that wait for the disk. An SSD needs about so many reads to be busy.
-const maxParallelReads = 32
-
 // Store has the cold values of one node. It is safe for concurrent use.
 type Store struct {
 	Files *valuefile.Files
@@ -37,7 +33,7 @@ type Store struct {
 
 	options Options
 	cache   cache
-	readers chan struct{} // has one element for each prefetch that reads
+	queue   prefetchQueue
 	misses  atomic.Uint64
 
 	hasEndedScans atomic.Bool
@@ -52,7 +48,7 @@ func Open(dir wal.Dir, o Options) (*Store, error) {
 	if o.Missed == nil {
 		o.Missed = func(time.Duration) {}
 	}
-	s := &Store{Files: files, Failed: func(error) {}, options: o, readers: make(chan struct{}, maxParallelReads)}
+	s := &Store{Files: files, Failed: func(error) {}, options: o}
 	s.cache.segmentBytes, s.cache.maxBytes = cmp.Or(o.SegmentBytes, defaultSegmentBytes), o.CacheBytes
 	s.cache.clear()
 	return s, nil
@@ -217,31 +213,6 @@ func (s *Store) fetch(files *valuefile.Set, a fsm.Address, uses byte) ([]byte, e
 	s.misses.Add(1)
 	s.options.Missed(time.Since(began))
 	return b, err
-}
-
-func (v values) Prefetch(addresses []fsm.Address) (wait func()) {
-	s, reads := v.store, new(sync.WaitGroup)
-	start := s.options.Go
-	if start == nil {
-		start = func(read func()) { read() }
-		for _, a := range addresses {
-			v.ReadAhead(a)
-		}
-	}
-	reads.Add(len(addresses))
-	for _, a := range addresses {
-		files := v.files()
-		start(func() {
-			defer reads.Done()
-			defer files.Release()
-			s.readers <- struct{}{}
-			defer func() { <-s.readers }()
-			if !v.IsCached(a) {
-				_, _ = s.fetch(files, a, 0) // it has called Failed
-			}
-		})
-	}
-	return reads.Wait
 }
 
 func (v values) Damaged(a fsm.Address) error {

@@ -92,11 +92,11 @@ func TestAViewOutlastsItsFiles(t *testing.T) {
 	if b, err := view.Read(a, false); err != nil || !bytes.Equal(b, valueAt(7)) || view.IsCached(a) {
 		t.Errorf("a scan of the view reads %q, %v; cached: %t", b, err, view.IsCached(a))
 	}
-	s.Values().Prefetch([]fsm.Address{a})()
+	s.Values().Prefetch([]fsm.Address{a}, false)()
 	if !errors.As(failure, new(*wal.CorruptError)) {
 		t.Errorf("a prefetch of a value that is gone reports %v", failure)
 	}
-	view.Prefetch([]fsm.Address{a})()
+	view.Prefetch([]fsm.Address{a}, false)()
 	if !view.IsCached(a) {
 		t.Error("the value is not in the cache after a prefetch")
 	}
@@ -116,7 +116,7 @@ func TestALongWalkLeavesTheHotValuesInTheCache(t *testing.T) {
 		all = append(all, fsm.Address(e))
 	}
 	hot, walked := all[:500], all[500:]
-	v.Prefetch(hot)()
+	v.Prefetch(hot, false)()
 	for i := 0; i < len(walked); i += partsPerRead {
 		if _, err := v.ReadMany(walked[i:i+partsPerRead], i*walked[0].Length); err != nil {
 			t.Fatal(err)

@@ -26,6 +26,9 @@ const (
 	maxLookAheadBytes = 2 << 20
 )
 
+// Only the fetches for entries are urgent.
+const forEntries, forOneClient = true, false
+
 // LookAhead begins to fetch the values for entries that are not committed yet.
 type LookAhead struct{ Entries []raft.Entry }
 
@@ -66,7 +69,7 @@ func (a *Applier) lookAhead(entries []raft.Entry) {
 	for i := range entries {
 		a.noteEntry(&entries[i])
 	}
-	a.store.FetchMissing()
+	a.store.FetchMissing(forEntries)
 }
 
 func (a *Applier) noteEntry(e *raft.Entry) {
@@ -81,7 +84,7 @@ func (b *Batch) NeedsPrefetch() bool { return b.HasWrites() && fsm.NeedsValues(b
 func (a *Applier) prefetch(b *Batch) {
 	b.isPrefetched = true
 	a.store.NoteBatch(b.Commands)
-	wait := a.store.FetchMissing()
+	wait := a.store.FetchMissing(forOneClient)
 	if wait == nil {
 		b.finish()
 		return
@@ -107,7 +110,7 @@ func (a *Applier) fetchForEntries(items []ApplyItem, i int) {
 			a.store.NoteBatch(it.Batch.Commands)
 		}
 	}
-	if wait := a.store.FetchMissing(); wait != nil {
+	if wait := a.store.FetchMissing(forEntries); wait != nil {
 		wait()
 	}
 }
@@ -128,7 +131,7 @@ func (a *Applier) stepAside(b *Batch, fetches int) bool {
 		return false
 	}
 	a.store.NoteBatch(b.Commands)
-	wait := a.store.FetchMissing()
+	wait := a.store.FetchMissing(forOneClient)
 	if fetches == maxFetches {
 		return false
 	}

@@ -19,7 +19,7 @@ type fetchedValues struct {
 func (v *fetchedValues) Cached(a fsm.Address) []byte { return v.cache[a] }
 func (v *fetchedValues) IsCached(a fsm.Address) bool { return v.cache[a] != nil }
 
-func (v *fetchedValues) Prefetch(addresses []fsm.Address) func() {
+func (v *fetchedValues) Prefetch(addresses []fsm.Address, _ bool) func() {
 	for _, a := range addresses {
 		v.cache[a] = v.MemoryValues.Cached(a)
 	}
