@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -30,6 +31,8 @@ type Config struct {
 	ReportTimeout func() time.Duration
 	// MaxRemoteBytes limits the memory for the names of all other nodes; 0 = only the fixed limit of each.
 	MaxRemoteBytes int
+	// MaxQueueBytes limits the queue of messages, and the backlog of Tracking; 0 = only the fixed limit.
+	MaxQueueBytes int
 }
 
 // Hub has the subscriptions of all clients of this node, and the messages for them:
@@ -174,6 +177,10 @@ func (h *Hub) remove(sub *Subscription) {
 // queue. This is work in memory only.
 const maxQueuedBytes = 8 << 20
 
+func (h *Hub) queueLimitBytes() int {
+	return min(cmp.Or(h.config.MaxQueueBytes, maxQueuedBytes), maxQueuedBytes)
+}
+
 const (
 	// queuedMessageBytes is the memory of a queued message besides its text.
 	queuedMessageBytes = 128
@@ -205,7 +212,7 @@ func (h *Hub) post(a *subscriberSet, body *Block) int {
 
 // unlockAndDrain releases h.mu, and empties the queue if it is too long.
 func (h *Hub) unlockAndDrain() {
-	isFull := h.bytes > maxQueuedBytes
+	isFull := h.bytes > h.queueLimitBytes()
 	h.mu.Unlock()
 	if isFull {
 		h.Deliver()

@@ -25,17 +25,14 @@ type changeBacklog struct {
 	running bool // the goroutine that handles the backlog is running
 }
 
-const (
-	maxBacklogBytes = 8 << 20
-	// changedKeyBytes is the memory of a changed key besides its name.
-	changedKeyBytes = 32
-)
+// changedKeyBytes is the memory of a changed key besides its name.
+const changedKeyBytes = 32
 
 // Changed records a change of the current entry. Only the applier may call it.
 func (t *Tracking) Changed(c *fsm.Change) {
 	b := &t.backlog
 	b.entryBytes += len(c.Key) + changedKeyBytes
-	if c.Key == nil || b.entryBytes > maxBacklogBytes {
+	if c.Key == nil || b.entryBytes > t.hub.queueLimitBytes() {
 		clear(b.entry)
 		b.entry = append(b.entry[:0], changedKeys{all: true})
 		return
@@ -78,7 +75,7 @@ func (t *Tracking) extendBacklog(changes []changedKeys, bytes int) {
 	defer b.mu.Unlock()
 	b.changes = append(b.changes, changes...)
 	b.bytes += bytes
-	if b.bytes > maxBacklogBytes {
+	if b.bytes > t.hub.queueLimitBytes() {
 		b.changes, b.bytes = []changedKeys{{all: true}}, 0
 	}
 	if b.running {

@@ -97,3 +97,21 @@ func TestOneCommandPassesTheLimitOfKeysOnlyALittle(t *testing.T) {
 		t.Errorf("the table has had %d keys", peak)
 	}
 }
+
+func TestQueuesFollowTheMemoryOfTheNode(t *testing.T) {
+	const maxBytes = 100_000
+	tracking, _, _ := startTracking(t, TrackingOptions{Bcast: true})
+	h := tracking.hub
+	subscribe(h, Channel, "c")
+	h.config.MaxQueueBytes = maxBytes
+	h.running, tracking.backlog.running = true, true // no goroutine empties them
+	for i := range 200 {
+		text := fmt.Appendf(nil, "%01000d", i)
+		h.Publish(&fsm.Message{Channel: []byte("c"), Text: text})
+		tracking.Changed(&fsm.Change{Key: text})
+		tracking.ChangesEnd()
+	}
+	if max(h.bytes, tracking.backlog.bytes) > maxBytes {
+		t.Errorf("%d bytes of messages and %d bytes of changes wait", h.bytes, tracking.backlog.bytes)
+	}
+}
