@@ -104,13 +104,19 @@ func (c *writeCycle) transaction() Command {
 	return Command{Proto: 2, Exec: exec}
 }
 
+func seedsOfCycles() []int {
+	seeds := []int{149, 238, 481, 798, 930, 1046, 1069, 1086, 1453} // each has failed once
+	for seed := range *garbageSeeds {
+		if !testing.Short() || seed < *garbageSeeds/10 {
+			seeds = append(seeds, seed)
+		}
+	}
+	return seeds
+}
+
 // Nothing frees garbage within an entry, and each replay makes it again. So whatever a command repeats, it must end
 // within the room that a node keeps for it.
 func TestNoCycleOfWritesFillsTheDisk(t *testing.T) {
-	seeds := *garbageSeeds
-	if testing.Short() {
-		seeds /= 10
-	}
 	config, values := measuredConfig(1)
 	var s *Store
 	config.Budget.Pool = func(countedBytes, _ int64) int64 { // a measurement corrects the count
@@ -119,7 +125,7 @@ func TestNoCycleOfWritesFillsTheDisk(t *testing.T) {
 		}
 		return countedBytes - s.space.BytesWithOverhead() + s.ColdBytes() + s.PinnedBytes()
 	}
-	for seed := range seeds {
+	for _, seed := range seedsOfCycles() {
 		c := newWriteCycle(rand.New(rand.NewPCG(uint64(seed), 0)))
 		var err error
 		s, values.all = nil, values.all[:0]
