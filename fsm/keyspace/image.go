@@ -63,6 +63,7 @@ type Image struct {
 	dirty   *DirtySet // not nil: it is a delta
 	letsGo  bool
 	omitted []Address
+	buffer  []byte // see pack
 }
 
 // task is something to write: bytes, cold bytes, a large value, a tree or the changes of one.
@@ -241,12 +242,11 @@ func (m *Image) page(l *leaf) {
 	if !m.isThin {
 		m.space.disk.readAhead(l)
 	}
-	packed := l.excerpt(&m.space.generations, 0, l.page.count(), 0) // without gaps and dead bytes
+	packed, encoded := m.pack(l)
 	p, first := packed.page, len(m.todo)
-	head := append([]byte{imagePage}, p[:p.index(p.count())]...)
-	m.todo = append(m.todo, task{bytes: head}, task{bytes: p[len(p)-p.used():]})
+	m.add(encoded...)
 	if l.isCold() {
-		head[0] = imageColdPage
+		encoded[0] = imageColdPage
 	} else {
 		m.add(binary.AppendUvarint(nil, uint64(len(packed.larges())))...)
 	}
@@ -259,6 +259,21 @@ func (m *Image) page(l *leaf) {
 		}
 	}
 	slices.Reverse(m.todo[first:])
+}
+
+// pack returns a leaf without gaps and dead bytes, and its part of the image. All pages use one buffer, because each is
+// written before the next is opened. Otherwise an image would leave as much garbage as the Space has pages.
+func (m *Image) pack(l *leaf) (packed leaf, encoded []byte) {
+	size := 1 + max(l.live(), pageHead)
+	if len(m.buffer) < size {
+		m.buffer = make([]byte, size)
+	}
+	encoded = m.buffer[:size]
+	encoded[0], packed.page = imagePage, encoded[1:]
+	clear(packed.page[:pageHead])
+	packed.appendFrom(l, 0, l.page.count())
+	m.space.leaveGarbage(int64(2 * largeBytes * len(packed.larges())))
+	return packed, encoded
 }
 
 func (m *Image) add(b ...byte) { m.todo = append(m.todo, task{bytes: b}) }

@@ -102,3 +102,18 @@ func TestImageLetsGoOfWrittenPages(t *testing.T) {
 	}
 	runtime.KeepAlive(m)
 }
+
+// A node that is nearly full needs a collection for each few MB of garbage.
+func TestImageLeavesLittleGarbage(t *testing.T) {
+	s := filled(20_000, make([]byte, 500))
+	m, piece := NewImage(s.Clone()), make([]byte, 0, 64<<10)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for last := false; !last; {
+		_, last, _ = m.Next(piece, cap(piece))
+	}
+	runtime.ReadMemStats(&after)
+	if garbageBytes := int64(after.TotalAlloc - before.TotalAlloc); garbageBytes > s.Bytes()/10 {
+		t.Errorf("%d bytes of garbage for %d of data", garbageBytes, s.Bytes())
+	}
+}
