@@ -17,8 +17,9 @@ const (
 
 // Deltas describes the deltas after the newest full snapshot.
 type Deltas struct {
-	Count              int
-	Bytes, NewestBytes int64
+	Count       int
+	Bytes       int64
+	NewestBytes int64 // it stays after a full snapshot, as a guess for the next delta
 }
 
 type deltaState struct {
@@ -56,15 +57,17 @@ func (m *Machine) canWriteDelta() bool {
 	return !m.disk.isMeasured || a.RoomBytes() > 2*a.NextSnapshotBytes
 }
 
-// deltaDueBytes follows the newest delta, too. One that has a large collection is as costly as a full snapshot.
+// deltaDueBytes follows the newest delta, too. One that has a large collection is as costly as a full snapshot, and
+// must not write more than the log.
 func (m *Machine) deltaDueBytes() int {
-	return max(m.dueBytes()/deltasPerSnapshot, m.dueBytesAfter(m.snapshot.deltas.NewestBytes)/2, m.limits.SnapshotBytes)
+	nextBytes := min(m.snapshot.deltas.NewestBytes, m.SnapshotFileBytes)
+	return max(m.dueBytes()/deltasPerSnapshot, m.dueBytesAfter(nextBytes)/2, int(nextBytes), m.limits.SnapshotBytes)
 }
 
 // hasEnoughDeltas reports whether one more would make them larger than their base, or too many.
 func (m *Machine) hasEnoughDeltas() bool {
 	d := m.snapshot.deltas
-	return d.Count >= MaxDeltas || d.Bytes+d.NewestBytes > m.SnapshotFileBytes
+	return d.Count >= MaxDeltas || d.Count > 0 && d.Bytes+d.NewestBytes > m.SnapshotFileBytes
 }
 
 // DeltaDone is SnapshotDone for a durable delta of some size.

@@ -51,16 +51,27 @@ func TestWhichSnapshotsAreDeltas(t *testing.T) {
 		want    string
 	}{
 		"until they equal their base": {5, func(*large) {}, "FddddFddddF"},
-		"none for 0.2.0":              {4, func(*large) {}, "FF"},
-		"large ones are rare":         {5, func(n *large) { n.deltaBytes = 80_000 }, "FdFdF"},
-		"none after a flush":          {5, func(n *large) { n.want("FLUSHALL", "+OK\r\n") }, "FFdd"},
-		"none after a failure":        {5, func(n *large) { n.snapshot.failed = true }, "FFdd"},
+		"none for 0.2.0":              {4, func(*large) {}, "FFF"},
+		"large ones are rare":         {5, func(n *large) { n.deltaBytes = 80_000 }, "FdFd"},
+		"none after a flush":          {5, func(n *large) { n.want("FLUSHALL", "+OK\r\n") }, "FFddddFd"},
+		"none after a failure":        {5, func(n *large) { n.snapshot.failed = true }, "FFddddFd"},
 	} {
 		n := newLarge(t, test.level)
 		test.prepare(n)
-		n.write(10)
+		n.write(19)
 		if n.written != test.want {
 			t.Errorf("%s: got %s, want %s", name, n.written, test.want)
+		}
+	}
+}
+
+func TestDeltasWriteNoMoreThanTheLog(t *testing.T) {
+	for _, deltaBytes := range []int64{1000, 18_000, 50_000, 80_000} {
+		n := newLarge(t, fsm.LevelNewSnapshots)
+		n.deltaBytes = deltaBytes
+		n.write(100)
+		if later := int64(len(n.written) - len("Fd")); later*deltaBytes > 100*10_000 {
+			t.Errorf("deltas of %d bytes: %s", deltaBytes, n.written)
 		}
 	}
 }

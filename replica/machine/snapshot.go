@@ -165,7 +165,7 @@ func (m *Machine) SnapshotDone(run uint64, meta raft.SnapshotMeta, ok bool) {
 		s.wanted, s.covered = true, 0
 	}
 	s.writes -= s.covered
-	s.meta, s.fullIndex, s.deltas = meta, meta.Index, Deltas{}
+	s.meta, s.fullIndex, s.deltas = meta, meta.Index, Deltas{NewestBytes: s.deltas.NewestBytes}
 	m.compactLog()
 }
 
