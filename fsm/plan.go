@@ -125,6 +125,22 @@ func (p MemoryPlan) MaxRemovedBytes() int64 { return p.MaxCommandBytes() / 8 }
 // MaxDryRunBytes limits each of the four things that a dry run allocates.
 func (p MemoryPlan) MaxDryRunBytes() int64 { return p.MaxCommandBytes() / 8 }
 
+// A slow disk fills all queues at once, and meanwhile no value can give way. So these limits are small. They change no
+// result of a command.
+
+// MaxWindowBytes limits the entries that a follower has got and not written, besides one long entry.
+func (p MemoryPlan) MaxWindowBytes() int64 { return p.partBytes() / 2 }
+
+// MaxForwardedBytes limits the writes of followers that wait on the leader, or for a slow link. Two of the longest
+// ones fit.
+func (p MemoryPlan) MaxForwardedBytes() int64 {
+	return p.InFlightBytes + min(p.InFlightBytes, p.MaxEntryBytes())
+}
+
+// MaxQueueBytes limits each of these: a frame of the log, the values that wait for the disk, and the messages and
+// invalidations that wait for their delivery.
+func (p MemoryPlan) MaxQueueBytes() int64 { return p.partBytes() / 3 }
+
 // GarbageBytes is what values leave free, so that the collector does not run all the time.
 func (p MemoryPlan) GarbageBytes() int64 { return max(p.partBytes(), p.RuntimeBytes*2/5) }
 

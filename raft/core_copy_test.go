@@ -273,6 +273,7 @@ func (f *fingerprint) progress(c *Core, p *progress) {
 	f.flag(p.lowDisk)
 	f.flag(p.behind)
 	f.flag(p.eager)
+	f.number(uint64(p.maxWindowBytes))
 	f.number(p.goal)
 	if p.goal > 0 {
 		f.number(min(c.ticks-p.goalTick, uint64(c.cfg.ElectionTicks)))

@@ -1,5 +1,7 @@
 package raft
 
+import "cmp"
+
 // leadership is the state that only a leader has. It ends with the term.
 type leadership struct {
 	progress map[NodeID]*progress // every other member
@@ -90,6 +92,13 @@ func (c *Core) NotifyCommit(to NodeID) {
 func (c *Core) SetEager(id NodeID, eager bool) {
 	if c.role == Leader && c.lead.progress[id] != nil {
 		c.lead.progress[id].eager = eager
+	}
+}
+
+// SetWindow lowers Config.MaxInflightBytes on the leader for a member with little memory; 0: it does not.
+func (c *Core) SetWindow(id NodeID, maxBytes int) {
+	if c.role == Leader && c.lead.progress[id] != nil {
+		c.lead.progress[id].maxWindowBytes = maxBytes
 	}
 }
 
@@ -232,10 +241,11 @@ func (c *Core) replicate(id NodeID, p *progress) {
 		p.waitForContact(c.ticks)
 		return
 	}
+	limitBytes := min(cmp.Or(p.maxWindowBytes, c.cfg.MaxInflightBytes), c.cfg.MaxInflightBytes)
 	for p.next <= c.log.last() {
-		maxBytes := min(c.cfg.MaxAppendBytes, c.cfg.MaxInflightBytes-p.windowBytes)
+		maxBytes := min(c.cfg.MaxAppendBytes, limitBytes-p.windowBytes)
 		entries, bytes := chunk(c.entriesAfter(p.next-1, id, &p.fetchBuffer), maxBytes)
-		if len(entries) == 0 || !p.fits(bytes, c.cfg.MaxInflightBytes) {
+		if len(entries) == 0 || !p.fits(bytes, limitBytes) {
 			break // the entries are being fetched, or the window is full
 		}
 		c.sendAppend(id, p, entries)

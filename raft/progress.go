@@ -29,10 +29,11 @@ type progress struct {
 	probing   bool   // a probe was sent and not answered
 	probeTick uint64 // when it was sent
 
-	fetchBuffer fetchBuffer
-	window      []inflight // unacknowledged appends, oldest first
-	windowBytes int
-	throttled   bool
+	fetchBuffer    fetchBuffer
+	window         []inflight // unacknowledged appends, oldest first
+	windowBytes    int
+	maxWindowBytes int // see Core.SetWindow
+	throttled      bool
 
 	// If match does not move from one heartbeat to the next, the appends in the window may be
 	// lost. An empty append (verify) then finds out.

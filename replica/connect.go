@@ -91,6 +91,7 @@ func (n *Node) peerConfig() peer.Config {
 		DataDir:       c.DataDir,
 		Values:        c.values.Files,
 		MemoryBytes:   c.Heap.Plan().HeapBytes - c.Heap.Plan().RuntimeBytes,
+		QueueBytes:    int(min(c.Heap.Plan().MaxForwardedBytes(), peer.DefaultQueueBytes)),
 		Tasks:         c.tasks,
 		Log:           n.log,
 		Elsewhere:     n.elsewhere(),

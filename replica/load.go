@@ -70,6 +70,9 @@ func (c *Config) acceptedState(log *wal.Log, snapshot *wal.SnapshotFile, progres
 
 func (c *Config) logOptions() wal.Options {
 	options := wal.Options{NoSync: c.NoSync, CacheBytes: c.CacheBytes}
+	if c.Heap != nil {
+		options.FrameBytes = int(min(c.Heap.Plan().MaxQueueBytes(), wal.DefaultFrameBytes))
+	}
 	options.HighestLevel = cmp.Or(c.Store.HighestLevel, fsm.HighestLevel)
 	if c.NoBallast {
 		options.BallastBytes = -1

@@ -182,7 +182,7 @@ func New(c Config) *Server {
 	s.subscribers = pubsub.NewHub(pubsub.Config{
 		Node: c.Node, Log: c.Log, Closing: s.closing,
 		MaxRemoteBytes: int(s.heap.Plan().MaxClientBytes() / 2),
-		MaxQueueBytes:  int(s.heap.Plan().InFlightBytes / 4),
+		MaxQueueBytes:  int(s.heap.Plan().MaxQueueBytes()),
 		ReportTimeout:  func() time.Duration { return s.settings.load().ReportTimeout },
 	})
 	s.tracking = pubsub.NewTracking(s.subscribers, pubsub.TrackingConfig{

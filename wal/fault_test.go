@@ -268,7 +268,7 @@ func TestEveryOperationOfARepairFails(t *testing.T) {
 
 // If an Append needs several frames, a crash may leave any number of them.
 func TestEveryOperationOfASplitAppendFails(t *testing.T) {
-	es := []raft.Entry{big(1, defaultFrameBytes/2), big(2, defaultFrameBytes/2), big(3, defaultFrameBytes/2)}
+	es := []raft.Entry{big(1, DefaultFrameBytes/2), big(2, DefaultFrameBytes/2), big(3, DefaultFrameBytes/2)}
 	var found []state
 	for n := range len(es) + 1 {
 		found = append(found, state{hard: raft.HardState{Term: min(1, uint64(n)), Commit: min(2, uint64(n))}, entries: es[:n]})

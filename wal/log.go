@@ -17,9 +17,11 @@ const (
 	defaultSegmentBytes = 8 << 20
 	minSegmentBytes     = 256
 	maxSegmentBytes     = 512 << 20
-	defaultFrameBytes   = 4 << 20
 	defaultBallastBytes = 16 << 20
 )
+
+// DefaultFrameBytes is the default of Options.FrameBytes.
+const DefaultFrameBytes = 4 << 20
 
 // Options of a Log. The zero value is the default.
 type Options struct {
@@ -46,7 +48,7 @@ type Options struct {
 
 func (o Options) withDefaults(d Dir) (Options, error) {
 	o.SegmentBytes = cmp.Or(o.SegmentBytes, int(d.SegmentBytes()))
-	o.FrameBytes = cmp.Or(o.FrameBytes, defaultFrameBytes)
+	o.FrameBytes = cmp.Or(o.FrameBytes, DefaultFrameBytes)
 	o.CacheBytes = cmp.Or(o.CacheBytes, raft.DefaultCacheBytes)
 	o.BallastBytes = max(cmp.Or(o.BallastBytes, d.Scaled(defaultBallastBytes)), 0)
 	if o.SegmentBytes < minSegmentBytes || o.SegmentBytes > maxSegmentBytes {

@@ -3,6 +3,7 @@ package machine
 import (
 	"bytes"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"redoubt/fsm"
@@ -61,6 +62,25 @@ func TestRefusalNamesTheProcess(t *testing.T) {
 	deliver(m, "n2", 6, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{entry}}})
 	if sends := rest(m).Sends; len(sends) != 1 || sends[0].Replica.Type != peer.MsgForwardReply || sends[0].Replica.Boot != 7 || sends[0].Replica.ID != 1 {
 		t.Errorf("it answers %+v", sends)
+	}
+}
+
+func TestALeaderThatCannotCommitKeepsOnlyTheNewestForwards(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	lead(t, m)
+	_, term := m.Core.Leader()
+	plan := fsm.PlanMemory(100 << 20)
+	m.limits.MaxPinnedBytes, m.memory.pinned.used = uint64(plan.KeyBytes), uint64(plan.KeyBytes)
+	for seq := range uint64(30) {
+		entry := batchOf("SET k " + strings.Repeat("v", 1<<20-1000)).entry
+		fsm.SetOrigin(entry, fsm.Origin{Boot: 7, Seq: seq + 1})
+		deliver(m, "n2", term, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{entry}}})
+		rest(m)
+	}
+	kept := m.round.forwarded
+	newest, _ := fsm.EntryOrigin(kept[len(kept)-1].Replica.Data[0])
+	if int64(len(kept)) != plan.MaxForwardedBytes()>>20 || newest.Seq != 30 {
+		t.Errorf("%d MB wait, up to proposal %d", len(kept), newest.Seq)
 	}
 }
 

@@ -303,7 +303,7 @@ func (m *Machine) Receive(msg peer.Message) {
 	m.heardDiscarded(&msg)
 	switch msg.Replica.Type {
 	case peer.MsgForward:
-		m.round.forwarded = append(m.round.forwarded, msg)
+		m.queueForward(msg)
 		return
 	case peer.MsgForwardReply:
 		m.forwardRefused(&msg.Replica)

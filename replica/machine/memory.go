@@ -166,6 +166,8 @@ func (m *Machine) heardMaxMemory(msg *peer.Message) {
 	if isFollowerReply(msg.Type) {
 		data := cmp.Or(msg.MaxData, msg.MaxMemory)
 		m.memory.heard.set(msg.From, memoryReport{data, msg.MaxPinned, msg.MaxOnDisk, m.upMs()})
+		keyBytes := min(lower(msg.MaxPinned, m.limits.MaxPinnedBytes), math.MaxInt32) // both ends may hold the window
+		m.Core.SetWindow(msg.From, int(fsm.PlanForKeys(int64(keyBytes)).MaxWindowBytes()))
 	}
 }
 

@@ -54,6 +54,26 @@ func TestLowestMaxMemoryIsInTheLog(t *testing.T) {
 	}
 }
 
+// A follower whose disk stalls keeps all that it gets in memory.
+func TestTheWindowFollowsTheMemoryOfEachMember(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	lead(t, m)
+	_, term := m.Core.Leader()
+	ack := raft.Message{Type: raft.MsgAppendReply, Index: m.Core.Status().LastIndex}
+	small := fsm.PlanMemory(8 << 20)
+	deliver(m, "n2", term, peer.Message{Message: ack, MaxPinned: uint64(small.KeyBytes)})
+	deliver(m, "n3", term, peer.Message{Message: ack})
+	for range 80 {
+		m.Submit(batchOf("SET k " + strings.Repeat("v", 10_000)))
+	}
+	rest(m)
+	for _, p := range m.Core.Status().Peers {
+		if isLimited := int64(p.InflightBytes) <= small.MaxWindowBytes(); isLimited != (p.ID == "n2") {
+			t.Errorf("%d bytes are on their way to %s", p.InflightBytes, p.ID)
+		}
+	}
+}
+
 func TestSingleNodeTakesAnyLimitThatHoldsItsData(t *testing.T) {
 	for limit, isTaken := range map[uint64]bool{99: false, 100: true} {
 		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}})

@@ -2,7 +2,9 @@ package machine
 
 import (
 	"errors"
+	"unsafe"
 
+	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/peer"
 )
@@ -19,15 +21,41 @@ import (
 const farAway = 4
 
 type round struct {
-	forwarded []peer.Message // from followers, for the next round
-	write     uint64         // the newest write that needs an fsync
-	far       bool           // the followers are far away
-	probe     struct {       // measures the time of one write
+	forwarded      []peer.Message // from followers, for the next round
+	forwardedBytes int64
+	write          uint64   // the newest write that needs an fsync
+	far            bool     // the followers are far away
+	probe          struct { // measures the time of one write
 		seq         uint64 // 0 = no measurement
 		last        uint64 // index of its last entry
 		beganMicros int64
 		diskMicros  int64 // time of the disk; 0 = not finished
 	}
+}
+
+// queueForward keeps the writes of a follower for the next round. If stalled disks delay that, their clients time out
+// and send new ones. So the oldest are dropped, as if the network had lost them.
+func (m *Machine) queueForward(msg peer.Message) {
+	r := &m.round
+	r.forwarded = append(r.forwarded, msg)
+	r.forwardedBytes += forwardBytes(&msg)
+	if m.limits.MaxPinnedBytes == 0 {
+		return
+	}
+	plan := fsm.PlanForKeys(int64(m.limits.MaxPinnedBytes)).WithKeys(int64(m.memory.pinned.used))
+	for len(r.forwarded) > 1 && r.forwardedBytes > plan.MaxForwardedBytes() {
+		r.forwardedBytes -= forwardBytes(&r.forwarded[0])
+		r.forwarded[0] = peer.Message{}
+		r.forwarded = r.forwarded[1:]
+	}
+}
+
+func forwardBytes(msg *peer.Message) int64 {
+	bytes := int64(unsafe.Sizeof(*msg))
+	for _, entry := range msg.Replica.Data {
+		bytes += loggedBytes(entry)
+	}
+	return bytes
 }
 
 // startRound proposes all waiting writes, unless a round is in progress. Waiting reads continue as
@@ -37,7 +65,7 @@ func (m *Machine) startRound() {
 		return
 	}
 	forwarded := m.round.forwarded
-	m.round.forwarded = nil
+	m.round.forwarded, m.round.forwardedBytes = nil, 0
 	for i := range forwarded {
 		m.forwarded(&forwarded[i])
 	}

@@ -103,9 +103,12 @@ type Config struct {
 	SnapshotTimeout  time.Duration // for one chunk of a snapshot; default 30 s
 }
 
+// DefaultQueueBytes is the default of Config.QueueBytes.
+const DefaultQueueBytes = 64 << 20
+
 func (c Config) withDefaults() Config {
 	c.QueueMessages = cmp.Or(c.QueueMessages, 4096)
-	c.QueueBytes = cmp.Or(c.QueueBytes, 64<<20)
+	c.QueueBytes = cmp.Or(c.QueueBytes, DefaultQueueBytes)
 	c.MaxMessageBytes = cmp.Or(c.MaxMessageBytes, 65<<20)
 	c.DialTimeout = cmp.Or(c.DialTimeout, time.Second)
 	c.HandshakeTimeout = cmp.Or(c.HandshakeTimeout, 5*time.Second)

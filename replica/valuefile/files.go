@@ -52,6 +52,8 @@ func valueSum(offset uint64, value []byte) uint32 {
 // Options are all optional.
 type Options struct {
 	MinFileBytes int64
+	// MaxPendingBytes lowers the limit of the values that wait for the disk.
+	MaxPendingBytes int64
 	// Due is called when Flush has something to do. It must not block.
 	Due func()
 	// ScratchName is for a program that needs the values only while it runs. It must be unique in the directory. Such
@@ -151,7 +153,12 @@ func (v *Files) IsFull() bool {
 func (v *Files) isBehind() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return len(v.pending) > maxPendingBytes/valueBufferBytes && !v.isFull
+	return len(v.pending) > v.maxPendingBuffers() && !v.isFull
+}
+
+func (v *Files) maxPendingBuffers() int {
+	bytes := min(cmp.Or(v.options.MaxPendingBytes, maxPendingBytes), maxPendingBytes)
+	return max(2, int(bytes/valueBufferBytes))
 }
 
 // fileBytes returns the size at which a file is full.
@@ -314,7 +321,7 @@ func (v *Files) write(b *valueBuffer) error {
 	if !v.isFull {
 		v.pending, f.pending = slices.Delete(v.pending, 0, 1), slices.Delete(f.pending, 0, 1)
 		v.unsyncedBytes += int64(len(b.bytes))
-		if len(v.spare) < valueSyncBytes/valueBufferBytes {
+		if len(v.spare) < v.maxPendingBuffers()/2 {
 			v.spare = append(v.spare, b.bytes[:0])
 		}
 	}
