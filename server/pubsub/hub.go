@@ -251,7 +251,8 @@ func (h *Hub) Deliver() {
 	h.queue, h.bytes = nil, 0
 	h.mu.Unlock()
 	var unflushed []Receiver
-	for _, m := range queue {
+	for i, m := range queue {
+		queue[i] = nil // only receivers count its text
 		for _, sub := range m.to {
 			if sub.Receiver.Add(m) {
 				unflushed = append(unflushed, sub.Receiver)

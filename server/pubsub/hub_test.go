@@ -162,3 +162,13 @@ func TestSubscriptionsCountBeforeTheyAreActive(t *testing.T) {
 		}
 	}
 }
+
+func TestMessagesShareALongPattern(t *testing.T) {
+	h := &Hub{running: true}
+	a := newSubscriberSet(Pattern, strings.Repeat("*", 3000))
+	a.members = make([]*Subscription, 1)
+	h.post(a, &Block{Bytes: []byte("short")})
+	if first, _ := h.queue[0].Text(2); first.Block != &a.heads[0] {
+		t.Errorf("the message has a copy of %d bytes", first.Len())
+	}
+}

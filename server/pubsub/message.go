@@ -43,7 +43,7 @@ type Message struct {
 	whole [2]Span   // the complete text, built for the first receiver
 }
 
-// maxCopiedBytes is the longest body that is copied for each audience, however small that is. There may be very
+// maxCopiedBytes is the longest head or body that is copied for each audience, however small that is. There may be very
 // many patterns that match a channel.
 const maxCopiedBytes = 1 << 10
 
@@ -53,7 +53,7 @@ const maxJoinedBytes = 64 << 10
 // copies reports whether a body is copied behind its head. For a large audience that needs less memory than two
 // spans for each receiver.
 func (m *Message) copies(body *Block) bool {
-	return len(body.Bytes) <= max(maxCopiedBytes, arenaBytes(len(m.to))/4)
+	return max(len(m.heads[0].Bytes), len(body.Bytes)) <= max(maxCopiedBytes, arenaBytes(len(m.to))/4)
 }
 
 // join adds a message for an audience to m if both can be combined.
