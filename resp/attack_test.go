@@ -319,6 +319,15 @@ func TestUnauthenticatedMemory(t *testing.T) {
 	}
 }
 
+func TestAReaderHoldsLittleBeforeItsFirstReservation(t *testing.T) {
+	g := NewGuard(strings.NewReader(strings.Repeat("a\n", 2000)), DefaultLimits())
+	g.Reserve = func(int, int, int) error { return net.ErrClosed }
+	r := NewReader(g)
+	if _, err := r.ReadPipeline(1024, 1<<20); err != net.ErrClosed || r.BufferBytes() > minBufferBytes+1024 {
+		t.Errorf("%d bytes, %v", r.BufferBytes(), err)
+	}
+}
+
 func TestARefusedReservationEndsTheRead(t *testing.T) {
 	request := strings.Repeat("*5000\r\n"+strings.Repeat("$1\r\nk\r\n", 5000), 4)
 	for refused := 1; ; refused++ {

@@ -81,12 +81,25 @@ func (r *Reader) Release() {
 // collect finds the complete commands in the buffer, within the limits of the batch.
 func (r *Reader) collect(maxCommands, maxBytes int) error {
 	for len(r.commands) == 0 || len(r.commands) < maxCommands && r.guard.start-r.commands[0].start < maxBytes {
+		if err := r.reserveFrames(); err != nil {
+			return err
+		}
 		spans, start, err := r.guard.next(r.spans)
 		r.spans = spans
 		if start < 0 || err != nil {
 			return err
 		}
 		r.commands = append(r.commands, frame{start, len(spans)})
+	}
+	return nil
+}
+
+// reserveFrames is called before each command. The frames and spans of short commands take much more memory than their
+// bytes, and a crowd that waits in take would hold them all.
+func (r *Reader) reserveFrames() error {
+	const freeFrames = 16
+	if n := len(r.commands); n >= freeFrames && n == cap(r.commands) {
+		return r.guard.reserve(r.guard.start-r.commands[0].start, n, len(r.spans))
 	}
 	return nil
 }

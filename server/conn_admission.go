@@ -113,7 +113,12 @@ func (c *conn) raisePermit(bytes int, isComplete bool) {
 		c.permit.SetBusy(c.permit.IsOf(c.server.admission.medium)) // short requests never wait for long ones
 		c.permit = &memory.Permit{}
 	}
+	if isComplete {
+		c.permit.Renew()
+	}
 	c.batch.QueuedMs += c.acquire(c.permit, s, bytes).Milliseconds()
+	c.awaitHeap()
+	c.server.heap.Allocated(bytes)
 }
 
 // acquire returns when the connection has the permit, or is dead. Thousands may wait, so it needs no new goroutine.
@@ -122,6 +127,7 @@ func (c *conn) acquire(p *memory.Permit, s *memory.Semaphore, bytes int) (waited
 		return 0
 	}
 	began := time.Now()
+	c.countMemory() // no permit may cover what it holds meanwhile
 	if c.batch.Waiter == nil {
 		p.Acquire(s, bytes, c.dead)
 	}

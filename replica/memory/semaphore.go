@@ -14,7 +14,7 @@ import (
 // that grew last.
 //
 // A slow client must not stop the others. So a permit is a lease, which runs while somebody waits. After its end the
-// client goes on without a permit, and maxmemory-clients limits what it holds.
+// client goes on without a permit until Renew, and maxmemory-clients limits what it holds.
 type Semaphore struct {
 	// LeaseTime must not change after the first use.
 	LeaseTime time.Duration
@@ -47,11 +47,11 @@ type Permit struct {
 	isBusy    atomic.Bool
 
 	// Guarded by semaphore.mu:
-	bytes, wantedBytes int64
-	place              *list.Element // among the waiters, or nil
-	wake               func()
-	ageTicks           int
-	isExpired          bool
+	bytes, wantedBytes   int64
+	place                *list.Element // among the waiters, or nil
+	wake                 func()
+	ageTicks             int
+	isExpired, isRenewed bool
 }
 
 // IsRequested reports whether the permit was requested, and not released since.
@@ -70,7 +70,7 @@ func (p *Permit) Request(s *Semaphore, bytes int, wake func()) (isGranted bool) 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.wantedBytes, p.wake = int64(bytes), wake
-	hasBegun := p.bytes > 0
+	hasBegun := p.bytes > 0 || p.isRenewed
 	switch {
 	case p.place != nil, p.isExpired, p.wantedBytes <= p.bytes:
 	case s.hasRoomFor(p) && (hasBegun || s.waiters.Len() == 0):
@@ -99,6 +99,20 @@ func (p *Permit) Acquire(s *Semaphore, bytes int, canceled <-chan struct{}) (isG
 	case <-canceled:
 		p.Release()
 		return false
+	}
+}
+
+// Renew makes the next Request wait again if the lease has ended. Call it when the client no longer delays the work.
+// On a busy node the leases of a whole crowd may end.
+func (p *Permit) Renew() {
+	s := p.semaphore
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p.isExpired {
+		p.isExpired, p.isRenewed, p.ageTicks = false, true, 0
 	}
 }
 

@@ -46,6 +46,28 @@ func TestSemaphore(t *testing.T) {
 	}
 }
 
+func TestAnExpiredPermitWaitsAgainAfterRenew(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := NewHeap(0, nil).NewSemaphore(time.Second, func() int64 { return 100 })
+		var slow, second, third Permit
+		asks := func(p *Permit) bool { return p.Request(s, 500, func() {}) }
+		slow.Acquire(s, 200, nil)
+		second.Acquire(s, 200, nil)
+		if asks(&third) || !asks(&slow) {
+			t.Fatal("only the client whose lease has ended must go on")
+		}
+		slow.Renew()
+		if asks(&slow) {
+			t.Fatal("it passes the capacity")
+		}
+		second.Release()
+		if asks(&third) || !asks(&slow) {
+			t.Error("it holds memory, and must come first")
+		}
+		third.Release()
+	})
+}
+
 // No lease ends here, so a deadlock would last.
 func TestPermitsThatGrowStayWithinTheCapacityAndEnd(t *testing.T) {
 	const steps, maxStepBytes, capacityBytes = 5, 40, 300
