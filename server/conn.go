@@ -75,6 +75,7 @@ func newConn(s *Server, socket netpoll.Conn) *conn {
 	c.options, c.waitsSince = defaultOptions(), c.began
 	c.pipeline = pipeline{since: c.began, batch: machine.NewBatch(), lit: newLiterals()}
 	c.batch.Wake, c.batch.IsAbandoned = c.wake, c.isDead
+	c.batch.HasHungUp = socket.HasHungUp
 	c.permit, c.resume = &memory.Permit{}, func() {}
 	if waiter, ok := socket.(*netpoll.PolledConn); ok {
 		c.batch.Waiter, c.resume = waiter, waiter.Resume

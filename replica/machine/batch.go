@@ -34,6 +34,8 @@ type Batch struct {
 	// IsAbandoned reports whether the connection was closed. A long write then ends before its next
 	// piece, so that it does not overwrite newer data much later. It may be nil, and must not block.
 	IsAbandoned func() bool
+	// HasHungUp is netpoll.Conn.HasHungUp, or nil.
+	HasHungUp func() bool
 	// Waiter is set if the connection is in an event loop. It must not change.
 	Waiter Waiter
 	// Wait is set if the last command is blocked and has no reply yet. It is valid after Execute.

@@ -21,6 +21,9 @@ const fastLaneSteps = 500_000
 // oldReadPolls take about a second. By then, the view of a read may hold many pages that the state has replaced.
 const oldReadPolls = 150
 
+// hungUpPatienceMs is for programs such as nc, which end their input and then wait for the replies.
+const hungUpPatienceMs = 5000
+
 // lane runs one long read at a time.
 type lane struct {
 	queue  []*Batch // that have not started
@@ -109,13 +112,19 @@ func (a *Applier) enter(l *lane, b *Batch) {
 // nextLongRead starts the oldest read of a lane if none is running. It reads the current state, which is
 // at least as new as the read requires.
 func (a *Applier) nextLongRead(l *lane) {
-	if len(l.queue) == 0 || l.isBusy {
+	if l.isBusy {
 		return
 	}
-	b := l.queue[0]
+	for len(l.queue) > 0 && a.isUnwanted(l.queue[0]) {
+		l.next().Fail(resp.ErrClosedInQueue)
+		l.hasNoMoreRoom = false
+	}
+	if len(l.queue) == 0 {
+		return
+	}
+	b := l.next()
 	view, seed := a.store.ViewFor(b.Commands), a.seed
-	l.queue[0] = nil
-	l.queue, l.isBusy = l.queue[1:], true
+	l.isBusy = true
 	limits := fsm.ReadLimits{Steps: fsm.AllSteps, NeedsRoom: !l.hasNoMoreRoom}
 	if l == &a.fast {
 		limits = fsm.ReadLimits{Steps: fastLaneSteps, RepliesAreFree: true}
@@ -132,6 +141,19 @@ func (a *Applier) nextLongRead(l *lane) {
 		view.LetGo()
 		return end
 	})
+}
+
+func (l *lane) next() *Batch {
+	b := l.queue[0]
+	l.queue[0], l.queue = nil, l.queue[1:]
+	return b
+}
+
+// isUnwanted reports whether the client of a read has probably given up. Clients that retry after a timeout would
+// otherwise leave work for hours, and take all places of maxclients.
+func (a *Applier) isUnwanted(b *Batch) bool {
+	waitedMs := a.UpMs - int64(b.Began)/1000
+	return waitedMs > hungUpPatienceMs && !isSettled(b.Commands) && b.HasHungUp != nil && b.HasHungUp()
 }
 
 // pollOfRead returns the function that ends a long read which nobody wants any more.

@@ -65,6 +65,22 @@ func TestLongReadsRunBesideTheApplier(t *testing.T) {
 	}
 }
 
+func TestALaneDropsOldReadsOfClientsThatHaveHungUp(t *testing.T) {
+	for _, test := range []struct {
+		waitedMs             int64
+		hasHungUp, isDropped bool
+	}{{hungUpPatienceMs, true, false}, {hungUpPatienceMs + 1, false, false}, {hungUpPatienceMs + 1, true, true}} {
+		a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Beside: func(read func() ApplyItem) { read() }})
+		first, second := batchOf("KEYS *"), batchOf("KEYS *")
+		first.HasHungUp = func() bool { return test.hasHungUp }
+		a.slow.queue, a.UpMs = []*Batch{first, second}, test.waitedMs
+		a.nextLongRead(&a.slow)
+		if bytes.Contains(first.Reply, []byte(resp.ErrClosedInQueue)) != test.isDropped || second.Answered() != test.isDropped {
+			t.Errorf("%+v: %q and %q", test, first.Reply, second.Reply)
+		}
+	}
+}
+
 // The measured time of a long read is the time that it runs beside the applier.
 func TestLongReadsAreTimed(t *testing.T) {
 	nowNs := int64(0)

@@ -78,6 +78,9 @@ func (s *BlockingConn) TryWrite(b []byte, byOwner bool) int {
 // Unsent implements Conn.
 func (s *BlockingConn) Unsent() int { return s.writer.unsent() }
 
+// HasHungUp implements Conn.
+func (s *BlockingConn) HasHungUp() bool { return s.writer.hasHungUp() }
+
 // Discard implements Conn.
 func (s *BlockingConn) Discard(d time.Duration) bool {
 	s.until = time.Now().Add(d)

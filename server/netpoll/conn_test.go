@@ -207,6 +207,21 @@ func TestDiscardReportsTheEndOfTheInput(t *testing.T) {
 	})
 }
 
+func TestAHangUpShowsWithoutARead(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux tells")
+	}
+	eachKindOfConn(t, func(t *testing.T, c Conn, client *net.TCPConn) {
+		c.Detach()
+		send(t, client, "unread")
+		if c.HasHungUp() {
+			t.Error("the client is still there")
+		}
+		_ = client.Close()
+		await.Until(t, "the hang-up", c.HasHungUp)
+	})
+}
+
 // Without this, the kernel would reset the connection, and the client would lose its last replies.
 func TestLingerReadsOnAfterAnEarlierWake(t *testing.T) {
 	eachKindOfConn(t, func(t *testing.T, c Conn, client *net.TCPConn) {

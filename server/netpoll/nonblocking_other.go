@@ -12,3 +12,5 @@ func (*nonblockingWriter) TryWrite([]byte) int { return 0 }
 func (*nonblockingWriter) descriptor() int { return -1 }
 
 func (*nonblockingWriter) unsent() int { return 0 }
+
+func (*nonblockingWriter) hasHungUp() bool { return false }

@@ -52,3 +52,12 @@ func (t *nonblockingWriter) unsent() (bytes int) {
 	}
 	return bytes
 }
+
+// hasHungUp may be called by any goroutine.
+func (t *nonblockingWriter) hasHungUp() (has bool) {
+	if t.raw == nil {
+		return false
+	}
+	err := t.raw.Control(func(fd uintptr) { has = hasHungUp(int(fd)) })
+	return has || err != nil
+}

@@ -4,3 +4,5 @@ import "golang.org/x/sys/unix"
 
 // unsent returns how many bytes of a socket the other side has not acknowledged.
 func unsent(fd int) (int, error) { return unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_NWRITE) }
+
+func hasHungUp(int) bool { return false }

@@ -7,3 +7,8 @@ func unsent(fd int) (int, error) {
 	n, err := unix.IoctlGetUint32(fd, unix.SIOCOUTQ)
 	return int(n), err
 }
+
+func hasHungUp(fd int) bool {
+	n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0)
+	return n > 0
+}

@@ -3,3 +3,5 @@
 package netpoll
 
 func unsent(int) (int, error) { return 0, nil }
+
+func hasHungUp(int) bool { return false }
