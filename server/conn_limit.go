@@ -30,10 +30,9 @@ const (
 	SpareFiles = operatorSlots + 32
 
 	// A login needs few bytes. Only maxLargeLogins connections without a login may have a buffer above
-	// smallLoginBytes, or a TLS handshake above smallHandshakeBytes. This limits their memory.
-	smallLoginBytes     = 4 << 10
-	smallHandshakeBytes = 16 << 10
-	maxLargeLogins      = 256
+	// smallLoginBytes. This limits their memory.
+	smallLoginBytes = 4 << 10
+	maxLargeLogins  = 256
 )
 
 // slots has the slots of all connections.

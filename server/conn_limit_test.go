@@ -94,15 +94,15 @@ func TestMemoryWithoutALoginIsBounded(t *testing.T) {
 	for name, sent := range map[string]string{"command": "*2\r\n$16000\r\n" + strings.Repeat("x", 9000), "handshake": record + "\x16"} {
 		t.Run(name, func(t *testing.T) {
 			in := startLimited(t, "secret", 1000, 1000)
-			addr := in.addr
+			addr, most := in.addr, maxLargeLogins
 			if name == "handshake" {
-				addr = listenTLS(t, in, tlsconf.No).addr
+				addr, most = listenTLS(t, in, tlsconf.No).addr, tlsconf.MaxLargeHandshakes
 			}
 			silent := dial(t, "tcp", in.addr)
-			for _, w := range dialMany(t, addr, maxLargeLogins+10) {
+			for _, w := range dialMany(t, addr, most+10) {
 				w.send(t, sent)
 			}
-			awaitStats(t, in, "ten are closed", func(st stats.Clients) bool { return st.Rejected.SinceReset() == 10 && st.Connected == maxLargeLogins+1 })
+			awaitStats(t, in, "ten are closed", func(st stats.Clients) bool { return st.Rejected.SinceReset() == 10 && st.Connected == most+1 })
 			silent.want(t, "AUTH secret", "+OK\r\n")
 		})
 	}

@@ -209,15 +209,9 @@ func (c *conn) handshake() bool {
 	if socket == nil {
 		return true
 	}
-	handshakeBytes, isOver := 0, false
-	name, err := socket.Handshake(c.waitsSince.Add(c.server.settings.load().AuthTimeout), func(bytes int) {
-		handshakeBytes += bytes
-		if !isOver && handshakeBytes > smallHandshakeBytes {
-			c.noteLargeLogin()
-		}
-		c.server.heap.Admit(recordBytes, c.dead)
+	name, err := socket.Handshake(c.waitsSince.Add(c.server.settings.load().AuthTimeout), func(int) bool {
+		return c.server.heap.Admit(recordBytes, c.dead)
 	})
-	isOver = true
 	if err != nil {
 		c.handshakeFailed(err)
 		return false

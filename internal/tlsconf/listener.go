@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"redoubt/internal/connlimit"
 )
 
 // Listener accepts TLS connections.
@@ -15,9 +17,18 @@ type Listener struct {
 	// Refusal is sent to a client that uses plain text. It must be valid in the client's protocol.
 	Refusal string
 
-	config     *tls.Config
-	allowPlain bool
+	config          *tls.Config
+	allowPlain      bool
+	largeHandshakes connlimit.Pool
 }
+
+// MaxLargeHandshakes may pass smallHandshakeBytes at a time; one more closes the oldest. Anybody can begin a handshake,
+// and package tls keeps hundreds of KB of it. A usual one has a few KB.
+const MaxLargeHandshakes = 16
+
+const smallHandshakeBytes = 16 << 10
+
+var errDisplaced = errors.New("too many large TLS handshakes run at the same time")
 
 // Listen returns a listener that uses TLS on the connections of l. clients says whether they need a
 // certificate: No, Optional or Yes. With allowPlain each connection may also use plain text.
@@ -39,8 +50,8 @@ func (l *Listener) Accept() (net.Conn, error) {
 type Conn struct {
 	net.Conn // the socket
 	// Progress is optional. It gets the length of each read from the socket, before TLS allocates the buffer for the
-	// record. It may block. Set it before the handshake.
-	Progress func(bytes int)
+	// record. It may block, and false ends the connection. Set it before the handshake.
+	Progress func(bytes int) bool
 
 	listener *Listener
 	stream   atomic.Pointer[stream] // nil before the handshake
@@ -81,13 +92,7 @@ func (c *Conn) Handshake() error {
 	}
 	replay := &replay{Conn: c.Conn, first: first}
 	if first[0] == tlsHandshake {
-		t := tls.Server(replay, c.listener.config)
-		replay.progress = c.Progress
-		if err := t.Handshake(); err != nil {
-			return err
-		}
-		c.stream.Store(&stream{Conn: t, socket: replay, tls: t})
-		return nil
+		return c.beginTLS(replay)
 	}
 	if !c.listener.allowPlain {
 		_, _ = c.Conn.Write([]byte(c.listener.Refusal)) // does not block: the socket's buffer is empty
@@ -99,13 +104,42 @@ func (c *Conn) Handshake() error {
 	return nil
 }
 
+func (c *Conn) beginTLS(socket *replay) error {
+	var slot *connlimit.Slot
+	readBytes := 0
+	socket.progress = func(bytes int) bool {
+		readBytes += bytes
+		if readBytes > smallHandshakeBytes && slot == nil {
+			slot = c.listener.largeHandshakes.Enter(MaxLargeHandshakes, func() { _ = c.Conn.Close() })
+		}
+		return c.Progress == nil || c.Progress(bytes)
+	}
+	goesOn := socket.progress(len(socket.first))
+	if !goesOn {
+		return net.ErrClosed
+	}
+	t := tls.Server(socket, c.listener.config)
+	err := t.Handshake()
+	defer slot.Leave()
+	hasSlot := slot == nil || slot.Keep(MaxLargeHandshakes)
+	if !hasSlot {
+		return errDisplaced
+	}
+	if err != nil {
+		return err
+	}
+	socket.progress = c.Progress
+	c.stream.Store(&stream{Conn: t, socket: socket, tls: t})
+	return nil
+}
+
 // replay is a socket whose first bytes were already read. Read returns them first.
 type replay struct {
 	net.Conn
 	first  []byte
 	ending atomic.Int64 // nanoseconds that the last message may take; 0 = not closing
 
-	progress func(bytes int) // see Conn.Progress
+	progress func(bytes int) bool // see Conn.Progress
 
 	writing sync.Mutex        // TLS also writes while it reads
 	writer  NonblockingWriter // set during TryWrite
@@ -124,8 +158,9 @@ func (r *replay) SetWriteDeadline(t time.Time) error {
 func (r *replay) Read(b []byte) (int, error) {
 	if len(r.first) == 0 || len(b) == 0 {
 		n, err := r.Conn.Read(b)
-		if r.progress != nil && n > 0 {
-			r.progress(n)
+		goesOn := r.progress == nil || n == 0 || r.progress(n)
+		if !goesOn {
+			return 0, net.ErrClosed
 		}
 		return n, err
 	}

@@ -8,8 +8,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"redoubt/internal/await"
 )
 
 func newAuthority(t *testing.T) *Authority {
@@ -281,4 +284,21 @@ func TestCloseDoesNotWaitForTheClient(t *testing.T) {
 	case <-time.After(4 * time.Second): // package tls would wait for 5
 		t.Error("Close waits for the client")
 	}
+}
+
+func TestFewLargeHandshakesRunAtATime(t *testing.T) {
+	certificates := load(t, issue(t, newAuthority(t), "server", time.Hour))
+	l := certificates.Listen(nil, Protocols{}, No, false)
+	record := "\x16\x03\x01\x3e\x80\x01\x00\xff\x00" + strings.Repeat("a", 15996) // a part of a hello of 64 KB
+	var ended atomic.Int32
+	for range MaxLargeHandshakes + 3 {
+		client, socket := net.Pipe()
+		defer client.Close()
+		go func() {
+			_ = (&Conn{Conn: socket, listener: l}).Handshake()
+			ended.Add(1)
+		}()
+		_, _ = io.WriteString(client, record+record)
+	}
+	await.Until(t, "the end of three handshakes", func() bool { return ended.Load() == 3 })
 }

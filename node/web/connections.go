@@ -117,6 +117,9 @@ func (s *Server) open(ctx context.Context, nc net.Conn) context.Context {
 	c := nc.(*connection)
 	ctx, c.end = context.WithCancel(ctx)
 	c.ended = ctx.Done()
+	if secured, ok := c.Conn.(*tlsconf.Conn); ok {
+		secured.Progress = func(int) bool { return s.config.Server.Heap().Admit(connectionBytes, c.ended) }
+	}
 	c.header = s.config.Server.Buffers(c.RemoteAddr().String(), c.kill)
 	c.slot = s.slots.Enter(MaxConns, c.displace)
 	s.openConns.Add(1)

@@ -22,6 +22,7 @@ const socketBytes = 2 << 10
 type backpressure struct {
 	sockets        atomic.Int64
 	uncheckedBytes atomic.Int64
+	groupBytes     atomic.Int64                  // see Admit
 	shortage       atomic.Pointer[chan struct{}] // nil: there is none
 
 	startsMu sync.Mutex
@@ -54,7 +55,7 @@ func (h *Heap) Allocated(bytes int) {
 }
 
 // Shortage returns nil if the node takes new input. Otherwise the channel is closed when it does so again, at the
-// latest after about maxWait.
+// latest after about maxWait if the applier runs.
 func (h *Heap) Shortage() (ended <-chan struct{}) {
 	if shortage := h.shortage.Load(); shortage != nil {
 		return *shortage
@@ -73,18 +74,31 @@ func (h *Heap) IsBeyondPlan() bool {
 	return h.isOverdrawn.Load() && h.snapshots.Load() == 0 && h.pageBytes.Load() <= shareBytes
 }
 
-// Admit waits until there is no shortage, or until canceled is closed. Then it calls Allocated. So the first callers
-// after a shortage can begin the next one, which holds the others back.
-func (h *Heap) Admit(bytes int, canceled <-chan struct{}) {
+// Admit waits until there is no shortage, and calls Allocated. It returns false if canceled was closed first.
+//
+// The callers that have waited go on in groups, each of which begins the next shortage. The size of the heap would show
+// them too late, because the collector stops them all before their allocations.
+func (h *Heap) Admit(bytes int, canceled <-chan struct{}) (isAdmitted bool) {
+	hasWaited := false
 	for ended := h.Shortage(); ended != nil; ended = h.Shortage() {
 		select {
 		case <-ended:
+			hasWaited = true
 		case <-canceled:
-			return
+			return false
 		}
 	}
+	if hasWaited {
+		h.groupBytes.Add(int64(bytes))
+	}
+	if h.isGroupFull() {
+		h.beginShortage()
+	}
 	h.Allocated(bytes)
+	return true
 }
+
+func (h *Heap) isGroupFull() bool { return h.groupBytes.Load() > h.plan.GarbageBytes()/4 }
 
 // Go runs f in a new goroutine after Admit. It does not block, and f has no stack while it waits.
 func (h *Heap) Go(bytes int, f func()) {
@@ -129,13 +143,33 @@ func (h *Heap) beginShortage() {
 }
 
 func (h *Heap) relieve() {
+	if h.isGroupFull() {
+		h.runtime.Collect()
+	}
+	h.groupBytes.Store(0)
+	poolCalls := h.poolCalls.Load()
 	switch {
 	case h.tryAllocate(reliefBytes, func() {}):
+		return
 	case h.isOverdrawn.Load():
 		h.askOthers(true)
 	case !h.await(reliefBytes, func() {}):
 		h.overdraw()
 		h.askOthers(true)
+	}
+	h.awaitApplier(poolCalls)
+}
+
+// awaitApplier lets a shortage last while the heap has no margin left and the applier stands, for example at a stalled
+// disk. No command could free memory then, and even a closed connection keeps its request.
+func (h *Heap) awaitApplier(poolCalls uint64) {
+	for pause := waitPause; h.usage().UsedBytes > h.mostBytes(); pause = min(2*pause, maxWait) {
+		isRunning := h.askOthers(true)
+		if !isRunning || h.poolCalls.Load() != poolCalls {
+			return
+		}
+		time.Sleep(pause)
+		h.tryAllocate(0, func() {})
 	}
 }
 

@@ -48,7 +48,8 @@ type Heap struct {
 
 	pageBytes    atomic.Int64 // of the keyspace
 	maxPageBytes atomic.Int64
-	wantedBytes  atomic.Int64 // of the allocation that waits
+	poolCalls    atomic.Uint64 // they show that the applier runs
+	wantedBytes  atomic.Int64  // of the allocation that waits
 
 	snapshots     atomic.Int64 // that run
 	snapshotBytes atomic.Int64 // that all of them have written
@@ -166,6 +167,7 @@ func (h *Heap) OnExhausted(letGo func()) (cancel func()) {
 // pool implements fsm.Budget.Pool.
 func (h *Heap) pool(pageBytes, newBytes int64) int64 {
 	h.pageBytes.Store(pageBytes)
+	h.poolCalls.Add(1)
 	if newBytes > 0 {
 		h.mu.Lock()
 		h.newBytes += newBytes
@@ -260,10 +262,10 @@ func (h *Heap) tryAllocate(bytes int, allocate func()) (fits bool) {
 	return fits
 }
 
-// makeRoom is the only place that waits for a garbage collection. The runtime begins one only after an allocation, and
+// makeRoom may wait for a garbage collection. The runtime begins one only after an allocation, and
 // what the cache has dropped is free only then. That is too late for an allocation that passes the limit.
 func (h *Heap) makeRoom(bytes int64) (fits bool) {
-	if h.measure(0)+bytes <= h.plan.HeapBytes+h.plan.GarbageBytes()/4 || h.runtime == nil {
+	if h.measure(0)+bytes <= h.mostBytes() || h.runtime == nil {
 		return true
 	}
 	h.fitCache(bytes)
@@ -278,6 +280,9 @@ func (h *Heap) makeRoom(bytes int64) (fits bool) {
 		}
 	}
 }
+
+// mostBytes is the limit with the margin that the runtime needs to keep it.
+func (h *Heap) mostBytes() int64 { return h.plan.HeapBytes + h.plan.GarbageBytes()/4 }
 
 // measure returns the size of the heap with its garbage and an allocation. After a collection it gives the pool a
 // new size.
@@ -321,7 +326,7 @@ func (h *Heap) headroomBytes() int64 {
 	garbageBytes := h.plan.GarbageBytes()
 	if h.cacheBytes() == 0 {
 		smallBytes := min(garbageBytes, smallGarbageBytes)
-		return garbageBytes - smallBytes - min(h.gapBytes, smallBytes/2)
+		return max(0, garbageBytes-smallBytes-min(h.gapBytes, smallBytes/2))
 	}
 	return min(h.pageBytes.Load()/pagesPerGarbage, garbageBytes)
 }

@@ -28,7 +28,7 @@ func newProcess(pagesMB, otherMB int64) *process {
 	p.Heap = NewHeap(1600*mb, p)
 	p.budget = p.UseCache(p)
 	p.budget.Pool(p.pages, 0)
-	p.Watch(func() {})
+	p.Watch(func() { p.poolCalls.Add(1) }) // the applier runs, and frees nothing
 	p.setOther(otherMB)
 	return p
 }
@@ -230,6 +230,36 @@ func TestAShortageHoldsClientsBack(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAShortageLastsWhileTheApplierStands(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, began := newProcess(1000, 0), time.Now()
+		p.Watch(func() {})
+		p.setOther(700)
+		time.AfterFunc(time.Minute, p.spill)
+		p.Admit(0, nil)
+		if waited := time.Since(began); waited < time.Minute || waited > time.Minute+maxWait {
+			t.Errorf("a client waits %v", waited)
+		}
+	})
+}
+
+func TestACrowdGoesOnInGroups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newProcess(1000, 700)
+		var all sync.WaitGroup
+		for range 1000 {
+			all.Go(func() { p.Admit(mb, nil) })
+		}
+		synctest.Wait()
+		p.setOther(0)
+		before := p.Usage().Cycle
+		all.Wait()
+		if groups := p.Usage().Cycle - before; groups < 10 {
+			t.Errorf("1,000 MB are admitted in %d groups", groups)
+		}
+	})
 }
 
 func TestGoroutinesStartAfterAShortage(t *testing.T) {

@@ -115,7 +115,7 @@ func (s *BlockingConn) NeedsHandshake() bool {
 
 // Handshake makes the TLS handshake, and returns the name in the client's certificate, or "".
 // For progress see tlsconf.Conn.Progress. A handshake cannot continue after Wake.
-func (s *BlockingConn) Handshake(until time.Time, progress func(bytes int)) (commonName string, err error) {
+func (s *BlockingConn) Handshake(until time.Time, progress func(bytes int) bool) (commonName string, err error) {
 	secured := s.Conn.(*tlsconf.Conn)
 	s.until, secured.Progress = until, progress
 	_ = s.SetDeadline(until)
