@@ -191,7 +191,11 @@ func (c *conn) confirmUsers(reads machine.Consistency) error {
 	f := &c.confirmation
 	if f.failure == nil || f.failedReads != reads || !f.failedSince.Equal(c.since) {
 		c.socket.Detach()
+		began := time.Now()
 		f.failure, f.failedReads, f.failedSince = c.server.Confirm(reads), reads, c.since
+		if f.failure == nil && time.Since(began).Milliseconds() > machine.HungUpPatienceMs && c.socket.HasHungUp() {
+			f.failure = resp.ErrorReply(resp.ErrClosedInQueue) // all new connections of a late node wait here
+		}
 		c.readClock()
 	}
 	return f.failure

@@ -108,6 +108,16 @@ func (b *Batch) resetOutcome() {
 	b.refused, b.unknown, b.busy = "", false, false
 }
 
+// HungUpPatienceMs is for programs such as nc, which end their input and then wait for the replies.
+const HungUpPatienceMs = 5000
+
+// isGivenUp reports whether a batch that has not begun may fail, because its client has probably left. Clients that
+// retry after a timeout would otherwise leave work for hours, and take all places of maxclients.
+func (b *Batch) isGivenUp(upMs int64) bool {
+	waitedMs := upMs - int64(b.Began)/1000
+	return waitedMs > HungUpPatienceMs && !isSettled(b.Commands) && b.HasHungUp != nil && b.HasHungUp()
+}
+
 // postpone shortens Commands by commands that were certainly not executed, see fsm.Store.Postponed.
 func (b *Batch) postpone(commands int) {
 	if commands == 0 {

@@ -5,6 +5,7 @@
 //	machine.go     a turn: Submit, Receive, Tick, Flush
 //	batch.go       the commands of one pipeline, and their outcome
 //	round.go       writes that share an fsync
+//	backlog.go     new writes wait while the applier is late
 //	forward.go     a follower passes its writes to the leader
 //	long_write.go  an entry that goes through the log in pieces
 //	read.go        a read waits for its read index, on the leader and on a follower

@@ -21,9 +21,6 @@ const fastLaneSteps = 500_000
 // oldReadPolls take about a second. By then, the view of a read may hold many pages that the state has replaced.
 const oldReadPolls = 150
 
-// hungUpPatienceMs is for programs such as nc, which end their input and then wait for the replies.
-const hungUpPatienceMs = 5000
-
 // lane runs one long read at a time.
 type lane struct {
 	queue  []*Batch // that have not started
@@ -115,7 +112,7 @@ func (a *Applier) nextLongRead(l *lane) {
 	if l.isBusy {
 		return
 	}
-	for len(l.queue) > 0 && a.isUnwanted(l.queue[0]) {
+	for len(l.queue) > 0 && l.queue[0].isGivenUp(a.UpMs) {
 		l.next().Fail(resp.ErrClosedInQueue)
 		l.hasNoMoreRoom = false
 	}
@@ -147,13 +144,6 @@ func (l *lane) next() *Batch {
 	b := l.queue[0]
 	l.queue[0], l.queue = nil, l.queue[1:]
 	return b
-}
-
-// isUnwanted reports whether the client of a read has probably given up. Clients that retry after a timeout would
-// otherwise leave work for hours, and take all places of maxclients.
-func (a *Applier) isUnwanted(b *Batch) bool {
-	waitedMs := a.UpMs - int64(b.Began)/1000
-	return waitedMs > hungUpPatienceMs && !isSettled(b.Commands) && b.HasHungUp != nil && b.HasHungUp()
 }
 
 // pollOfRead returns the function that ends a long read which nobody wants any more.

@@ -69,7 +69,7 @@ func TestALaneDropsOldReadsOfClientsThatHaveHungUp(t *testing.T) {
 	for _, test := range []struct {
 		waitedMs             int64
 		hasHungUp, isDropped bool
-	}{{hungUpPatienceMs, true, false}, {hungUpPatienceMs + 1, false, false}, {hungUpPatienceMs + 1, true, true}} {
+	}{{HungUpPatienceMs, true, false}, {HungUpPatienceMs + 1, false, false}, {HungUpPatienceMs + 1, true, true}} {
 		a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Beside: func(read func() ApplyItem) { read() }})
 		first, second := batchOf("KEYS *"), batchOf("KEYS *")
 		first.HasHungUp = func() bool { return test.hasHungUp }

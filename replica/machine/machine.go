@@ -83,6 +83,7 @@ type Machine struct {
 	waiting []*Batch          // not proposed yet: they wait for the next round or for a leader
 	refused []*Batch          // refused by the leader; proposed again after the next tick
 	long    longWrites
+	backlog ownBacklog
 
 	forwards [][]byte // entries of this turn for another leader
 	losses   losses
@@ -342,6 +343,7 @@ func (m *Machine) Tick() {
 	m.waiting = append(m.waiting, m.refused...)
 	m.refused = nil
 	if m.ticks%expireEveryTicks == 0 {
+		m.watchBacklog()
 		m.expire()
 	}
 	if m.ticks%compactEveryTicks == 0 {
@@ -542,6 +544,7 @@ func (m *Machine) handOver(committed []raft.Entry) {
 				item.Batch = m.pending[o.Seq]
 				delete(m.pending, o.Seq)
 				m.skipped(o.Seq)
+				m.addToBacklog(e.Index)
 			}
 		}
 		m.fx.Apply = append(m.fx.Apply, item)

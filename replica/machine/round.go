@@ -75,9 +75,12 @@ func (m *Machine) startRound() {
 	waiting := m.waiting
 	m.waiting = nil
 	for _, b := range waiting {
-		if b.entry == nil {
+		switch {
+		case b.entry == nil:
 			m.reads.queue = append(m.reads.queue, b)
-		} else {
+		case m.holdsWrites():
+			m.waiting = append(m.waiting, b)
+		default:
 			m.propose(b)
 		}
 	}
