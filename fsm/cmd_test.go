@@ -9,6 +9,7 @@ import (
 	"math/bits"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -647,10 +648,19 @@ func TestScriptsOfLongReadsAreKept(t *testing.T) {
 	s := newest(Config{})
 	scripts := []string{"for i = 1, 1e6 do end return 7", "return 7"}
 	batch := []Command{commandIn(0, "EVAL_RO", scripts[0], "0"), commandIn(0, "EVAL_RO", scripts[1], "0")}
+	batch = slices.Insert(batch, 0, commandIn(0, "EVALSHA_RO", string(scriptID([]byte(scripts[0]))), "0"))
 	s.ReadPart(batch, 1, ReadLimits{Steps: MaxReadSteps}, nil)
 	if s.Postponed() < len(batch) {
 		t.Fatal("the batch is short")
 	}
+	long := s.ViewFor(batch)
+	if replies := long.ReadBatch(batch, 1, nil); !bytes.HasPrefix(replies, []byte("-NOSCRIPT")) {
+		t.Errorf("a command finds the script of a later one: %q", replies)
+	}
+	if long.HasNewScripts() {
+		s.KeepScriptsOf(batch)
+	}
+	s.EndView(long)
 	for _, text := range scripts {
 		again := []Command{commandIn(0, "EVALSHA_RO", string(scriptID([]byte(text))), "0")}
 		view := s.View()

@@ -56,7 +56,8 @@ type Store struct {
 	prefetchReader entryReader                   // see QueueEntryPrefetch
 	hints          [blockCommands]*keyspace.Hint // for the commands of the block
 
-	lacksKeys bool // see DropKeys
+	lacksKeys     bool   // see DropKeys
+	scriptsDigest uint64 // of observer.readScripts, when this view began
 }
 
 // blockCommands is the number of commands that are decoded and executed together.
@@ -238,8 +239,8 @@ func (s *Store) settle(c *Command, reply []byte) {
 	case command.Session:
 		c.Settled = &Settled{reply: c.Literal}
 	default:
-		s.keepScriptsOf([]Command{*c})
 		view := s.ViewFor([]Command{*c})
+		s.KeepScriptsOf([]Command{*c})
 		s.settledViews++
 		c.Settled = &Settled{view: view, release: func() {
 			s.EndView(view)
@@ -486,6 +487,7 @@ func (s *Store) ReadBatch(batch []Command, seed uint64, dst []byte) []byte {
 
 func (s *Store) readPart(batch []Command, own *localReads, limits ReadLimits, dst []byte) []byte {
 	attempt := readAttempt{counters: s.observer.counters}
+	defer s.endAttempt(&attempt)
 	start, steps := len(dst), int64(0)
 	s.wait, s.postponed, s.wantedBytes = nil, len(batch), 0
 	s.limitReads(limits)
@@ -503,7 +505,7 @@ func (s *Store) readPart(batch []Command, own *localReads, limits ReadLimits, ds
 			if (usage{steps, int64(end - start)}).fillsShare() && c.Literal == nil {
 				return dst
 			}
-			attempt.note(c)
+			s.noteInAttempt(&attempt, c)
 			s.useHint(i)
 			dst = s.readOwn(c, own, dst)
 			steps += s.reads.progress() - before
@@ -541,6 +543,7 @@ func (s *Store) limitReads(limits ReadLimits) {
 type readAttempt struct {
 	counters counters
 	watched  []watchedLength
+	scripts  *keyspace.Savepoint // nil until a command may store one
 }
 
 type watchedLength struct {
@@ -548,7 +551,11 @@ type watchedLength struct {
 	length int
 }
 
-func (a *readAttempt) note(c *Command) {
+func (s *Store) noteInAttempt(a *readAttempt, c *Command) {
+	if a.scripts == nil && (c.Exec != nil || c.Spec != nil && c.Spec.HasScript) {
+		a.scripts = new(keyspace.Savepoint)
+		s.observer.readScripts.Savepoint(a.scripts)
+	}
 	if c.Watched != nil {
 		a.watched = append(a.watched, watchedLength{c.Watched, len(*c.Watched)})
 	}
@@ -560,15 +567,27 @@ func (s *Store) undoReads(a *readAttempt, batch []Command) {
 	for _, w := range slices.Backward(a.watched) {
 		*w.list = (*w.list)[:w.length]
 	}
-	s.keepScriptsOf(batch)
+	if a.scripts != nil { // or an earlier EVALSHA_RO would find them in the next attempt
+		s.observer.readScripts.RollBack(a.scripts)
+		a.scripts = nil
+	}
 }
 
-// keepScriptsOf stores the scripts of all EVAL_RO. What a view stores is lost with the view.
-func (s *Store) keepScriptsOf(batch []Command) {
+func (s *Store) endAttempt(a *readAttempt) {
+	if a.scripts != nil {
+		s.observer.readScripts.Keep(a.scripts)
+	}
+}
+
+// HasNewScripts reports whether the reads of a view have stored scripts.
+func (s *Store) HasNewScripts() bool { return s.observer.readScripts.Digest() != s.scriptsDigest }
+
+// KeepScriptsOf stores the scripts of all EVAL_RO. What a view stores is lost with the view.
+func (s *Store) KeepScriptsOf(batch []Command) {
 	for i := range batch {
 		switch c := &batch[i]; {
 		case c.Exec != nil:
-			s.keepScriptsOf(c.Exec.Commands)
+			s.KeepScriptsOf(c.Exec.Commands)
 		case c.Spec != nil && c.Spec.HasScript && s.denied(c).Reason == acl.Allowed:
 			s.keepReadScript(s.observer.readScripts, scriptID(c.Args[1]), c.Args[1])
 		}
@@ -580,6 +599,7 @@ func (s *Store) keepScriptsOf(batch []Command) {
 func (s *Store) View() *Store {
 	s.space.DropForecast()
 	v := newStore(s.config, s.clone(), s.observer.readScripts.Clone())
+	v.scriptsDigest = s.observer.readScripts.Digest()
 	v.maxReplyBytes, v.observer.onFailure, v.lacksKeys = s.maxReplyBytes, s.observer.onFailure, s.lacksKeys
 	return v
 }

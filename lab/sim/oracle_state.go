@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 
 	"redoubt/fsm"
@@ -133,8 +134,8 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *machine.Batch) {
 			reply = bytes.TrimSuffix(reply, []byte(alteredReply))
 		}
 		if !bytes.Equal(reply, r.reply) {
-			o.w.fail("equal states", "%s entry %d%s: replies %.200q, the reference %.200q",
-				n.id, e.Index, describeCommands(o.commandsAt(e.Index)), reply, r.reply)
+			o.w.fail("equal states", "%s entry %d%s: %s",
+				n.id, e.Index, describeCommands(o.commandsAt(e.Index)), describeDifference(reply, r.reply))
 		}
 		o.queues.applied(o.w, e, reply, r.store)
 	} else {
@@ -157,6 +158,16 @@ func (o *oracle) read(n *node, b *machine.Batch) {
 	o.sameReplies(n, b, b.Commands, index, r.read)
 }
 
+// describeDifference shows two replies from a little before the first byte that differs.
+func describeDifference(got, want []byte) string {
+	same := 0
+	for same < min(len(got), len(want)) && got[same] == want[same] {
+		same++
+	}
+	from := max(0, same-100)
+	return fmt.Sprintf("from byte %d on, replies %.200q, the reference %.200q", from, got[from:], want[from:])
+}
+
 // sameReplies lets the reference execute a copy of sent, and compares the replies with those of b.
 // index is the position of the batch in the log.
 func (o *oracle) sameReplies(n *node, b *machine.Batch, sent []fsm.Command, index uint64, execute func([]fsm.Command)) {
@@ -174,8 +185,8 @@ func (o *oracle) sameReplies(n *node, b *machine.Batch, sent []fsm.Command, inde
 	execute(batch)
 	isInterrupted := b.IsAbandoned != nil && b.IsAbandoned() && bytes.Contains(b.Reply, []byte(resp.ErrStopping))
 	if want := n.reference.reply; !bytes.Equal(b.Reply, want) && !isInterrupted {
-		o.w.fail("equal states", "%s at index %d%s: replies %.200q, the reference %.200q",
-			n.id, index, describeCommands(batch), b.Reply, want)
+		o.w.fail("equal states", "%s at index %d%s: %s",
+			n.id, index, describeCommands(batch), describeDifference(b.Reply, want))
 	}
 	for _, w := range watches {
 		if !o.isWatched(w) {

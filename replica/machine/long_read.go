@@ -36,6 +36,8 @@ type endRead struct {
 	view    *fsm.Store
 	settled []*fsm.Settled // of the commands that were answered
 	tooLong *Batch         // that was not answered, or nil
+	// withScripts is answered when the node has its scripts, because an EVALSHA_RO may follow at once.
+	withScripts *Batch
 }
 
 // read answers a batch of reads from the current state.
@@ -53,6 +55,7 @@ func (a *Applier) tryRead(b *Batch, fetches int) {
 	limits := fsm.ReadLimits{Steps: int64(a.MaxReadSteps), MayNotWait: true}
 	switch settled, ok := b.read(a.store, a.seed, limits); {
 	case ok:
+		b.finish()
 		release(settled)
 	case a.stepAside(b, fetches):
 	case a.slow.isBusy:
@@ -62,7 +65,7 @@ func (a *Applier) tryRead(b *Batch, fetches int) {
 	}
 }
 
-// read answers the batch, unless it needs more steps. It returns what the applier must release.
+// read gives the batch its replies, unless it needs more steps. It returns what the applier must release.
 func (b *Batch) read(store *fsm.Store, seed uint64, limits fsm.ReadLimits) (settled []*fsm.Settled, ok bool) {
 	limits.ReplyBytes = b.MaxReplyBytes
 	store.Time(b.Stopwatch)
@@ -76,7 +79,6 @@ func (b *Batch) read(store *fsm.Store, seed uint64, limits fsm.ReadLimits) (sett
 		settled = append(settled, rest[0].Settled)
 	}
 	b.Reply, b.Wait = replies, waitOf(b, store)
-	b.finish()
 	return settled, true
 }
 
@@ -102,6 +104,7 @@ func (a *Applier) readView(b *Batch) {
 }
 
 func (a *Applier) enter(l *lane, b *Batch) {
+	a.mustSpill = a.store.Spill() // the read may have lacked room, and thousands may come before the next Spill
 	l.queue = append(l.queue, b)
 	a.nextLongRead(l)
 }
@@ -132,8 +135,14 @@ func (a *Applier) nextLongRead(l *lane) {
 	a.hooks.Beside(func() ApplyItem {
 		end := &endRead{lane: l, view: view}
 		var ok bool
-		if end.settled, ok = b.read(view, seed, limits); !ok {
+		end.settled, ok = b.read(view, seed, limits)
+		switch {
+		case !ok:
 			end.tooLong = b
+		case view.HasNewScripts():
+			end.withScripts = b
+		default:
+			b.finish()
 		}
 		view.LetGo()
 		return end
@@ -176,6 +185,10 @@ func (a *Applier) killScript() bool {
 
 func (a *Applier) endRead(end *endRead) {
 	a.store.EndView(end.view)
+	if b := end.withScripts; b != nil {
+		a.store.KeepScriptsOf(b.Commands)
+		b.finish()
+	}
 	release(end.settled)
 	end.lane.isBusy, end.lane.kill, end.lane.hasNoMoreRoom = false, nil, false
 	switch {

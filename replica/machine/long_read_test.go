@@ -2,6 +2,7 @@ package machine
 
 import (
 	"bytes"
+	"crypto/sha1"
 	"errors"
 	"fmt"
 	"strings"
@@ -209,4 +210,23 @@ func TestOnlyAnOldReadEndsWhenWritesNeedItsMemory(t *testing.T) {
 		l.round(l.beside[0]())
 		l.expect(script, want)
 	}
+}
+
+func TestTheScriptOfALongReadIsKnownFromItsReplyOn(t *testing.T) {
+	const script = "for--[[]]i=1,(1e6)do--[[]]end"
+	byHash := fmt.Sprintf("EVALSHA_RO %x 0", sha1.Sum([]byte(script)))
+	n := newAlone(t)
+	var ends []ApplyItem
+	n.applier.hooks.Beside = func(read func() ApplyItem) { ends = append(ends, read()) }
+	long := batchOf("EVAL_RO " + script + " 0")
+	n.Submit(long)
+	n.rest()
+	n.want(byHash, "-"+resp.ErrNoScript+"\r\n")
+	if long.Answered() {
+		t.Fatal("the reply comes first")
+	}
+	if err := n.applier.Round(ends); err != nil || !long.Answered() {
+		t.Fatal("no reply: ", err)
+	}
+	n.want(byHash, "$-1\r\n")
 }
