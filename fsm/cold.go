@@ -44,6 +44,9 @@ func (s *Store) SpillAfterEntry() (hasMore bool) { return s.space.SpillAfterEntr
 // Spill is SpillAfterEntry with a longer step.
 func (s *Store) Spill() (hasMore bool) { return s.space.Spill() }
 
+// DefragWaits reports whether Spill needs a moment without views.
+func (s *Store) DefragWaits() bool { return s.space.DefragWaits() }
+
 // CannotSpill reports whether the Values have refused the newest Spill, and the memory has no room for another entry.
 func (s *Store) CannotSpill() bool { return s.space.CannotSpill() }
 

@@ -15,7 +15,14 @@ type defrag struct {
 	db, position int
 	within       int // in the collection of that key: its items, and then its index
 	leftBytes    int64
+	owedBytes    int64 // of the steps that clones have prevented
 }
+
+// maxOwedBytes bounds the step after such a wait.
+const maxOwedBytes = 16 << 20
+
+// DefragWaits reports whether Spill needs a moment without clones.
+func (s *Space) DefragWaits() bool { return s.defrag.owedBytes > 0 }
 
 // defragment goes on with a pass, and reports whether it should be called again soon. It changes nodes in place, so
 // it waits until there is no clone. No savepoint may be open.
@@ -24,10 +31,15 @@ func (s *Space) defragment(bytes int64) (hasMore bool) {
 	if isWanted := s.disk.budget.WantsDefrag; !d.isRunning && isWanted != nil && isWanted() {
 		*d = defrag{isRunning: true}
 	}
-	if !d.isRunning || len(s.clones) > 0 {
+	if !d.isRunning {
 		return false
 	}
-	for d.leftBytes = bytes; d.leftBytes > 0 && d.db < len(s.databases); {
+	if len(s.clones) > 0 {
+		d.owedBytes = min(d.owedBytes+bytes, maxOwedBytes)
+		return false
+	}
+	d.leftBytes, d.owedBytes = bytes+d.owedBytes, 0
+	for d.leftBytes > 0 && d.db < len(s.databases) {
 		before := d.leftBytes
 		d.nextKey(&s.databases[d.db])
 		s.leaveGarbage(before - d.leftBytes)

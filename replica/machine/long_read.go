@@ -58,7 +58,7 @@ func (a *Applier) tryRead(b *Batch, fetches int) {
 		b.finish()
 		release(settled)
 	case a.stepAside(b, fetches):
-	case a.slow.isBusy:
+	case a.slow.isBusy || len(a.slow.queue) > 0:
 		a.enter(&a.fast, b)
 	default:
 		a.enter(&a.slow, b)
@@ -112,7 +112,7 @@ func (a *Applier) enter(l *lane, b *Batch) {
 // nextLongRead starts the oldest read of a lane if none is running. It reads the current state, which is
 // at least as new as the read requires.
 func (a *Applier) nextLongRead(l *lane) {
-	if l.isBusy {
+	if l.isBusy || a.fast.isBusy && a.store.DefragWaits() { // or the views of both lanes could overlap for ever
 		return
 	}
 	for len(l.queue) > 0 && l.queue[0].isGivenUp(a.UpMs) {
@@ -190,6 +190,9 @@ func (a *Applier) endRead(end *endRead) {
 		b.finish()
 	}
 	release(end.settled)
+	if a.store.DefragWaits() {
+		a.mustSpill = a.store.Spill()
+	}
 	end.lane.isBusy, end.lane.kill, end.lane.hasNoMoreRoom = false, nil, false
 	switch {
 	case end.tooLong == nil:
@@ -199,5 +202,6 @@ func (a *Applier) endRead(end *endRead) {
 		a.slow.hasNoMoreRoom = !a.store.GiveWay(end.view.WantedBytes())
 		a.slow.queue = slices.Insert(a.slow.queue, 0, end.tooLong)
 	}
-	a.nextLongRead(end.lane)
+	a.nextLongRead(&a.slow)
+	a.nextLongRead(&a.fast)
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
+	"redoubt/fsm/keyspace"
 	"redoubt/raft"
 	"redoubt/resp"
 )
@@ -229,4 +230,29 @@ func TestTheScriptOfALongReadIsKnownFromItsReplyOn(t *testing.T) {
 		t.Fatal("no reply: ", err)
 	}
 	n.want(byHash, "$-1\r\n")
+}
+
+func TestLongReadsLeaveAMomentForTheDefragmentation(t *testing.T) {
+	passes := 0
+	budget := fsm.Budget{WantsDefrag: func() bool { passes++; return true }}
+	var running []func() ApplyItem
+	store := fsm.New(fsm.Config{Values: &keyspace.MemoryValues{}, Budget: budget})
+	if err := store.RaiseLevel(fsm.LowestLevel); err != nil {
+		t.Fatal(err)
+	}
+	a := NewApplier(store, raft.SnapshotMeta{}, 1, ApplierHooks{
+		Beside: func(read func() ApplyItem) { running = append(running, read) },
+	})
+	for range 10 {
+		a.enter(&a.slow, batchOf("KEYS *"))
+		a.enter(&a.fast, batchOf("KEYS *"))
+	}
+	for i := range 20 {
+		if err := a.Round([]ApplyItem{running[i](), Spill{}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if passes < 10 {
+		t.Errorf("%d passes during 20 reads", passes)
+	}
 }
