@@ -136,8 +136,11 @@ func isOptionWithValue(option []byte) bool {
 	return bytes.EqualFold(option, []byte("get")) || len(option) > 2 && bytes.EqualFold(option[:2], []byte("if"))
 }
 
-// HasMissed reports whether a read with ReadLimits.MayNotWait has lacked a value since FetchMissing.
-func (s *Store) HasMissed() bool { return s.space.HasMissing() }
+// Missing returns how many values FetchMissing has to read.
+func (s *Store) Missing() int { return s.space.Missing() }
+
+// ForgetMissing is FetchMissing without the reads.
+func (s *Store) ForgetMissing() { s.space.ForgetMissing() }
 
 // DropKeys frees the memory of all keys, because a snapshot replaces the Store. Its views stay valid. Later reads
 // get -LOADING.

@@ -406,8 +406,8 @@ func TestCommandsThatReadNoValue(t *testing.T) {
 	} {
 		s := onBrokenDisk()
 		s.NoteBatch([]Command{commandIn(0, strings.Fields(line)...)})
-		if reply, cause := executeLine(s, line); cause != nil || s.ReadFailure() != nil || s.HasMissed() {
-			t.Errorf("%s: %q, %v; prefetches: %t", line, reply, cause, s.HasMissed())
+		if reply, cause := executeLine(s, line); cause != nil || s.ReadFailure() != nil || s.Missing() > 0 {
+			t.Errorf("%s: %q, %v; prefetches: %t", line, reply, cause, s.Missing() > 0)
 		}
 	}
 }
@@ -432,7 +432,7 @@ func TestReadThatMayNotWaitIsPostponed(t *testing.T) {
 		s.OnFailure(func(f Failure) { t.Errorf("%s: %v", line, f.Cause) })
 		batch := []Command{commandIn(0, "GET", "missing"), commandIn(0, strings.Fields(line)...)}
 		reply := s.ReadPart(batch, 1, ReadLimits{Steps: MaxReadSteps, MayNotWait: true}, nil)
-		if len(reply) > 0 || s.Postponed() != 2 || !s.HasMissed() || s.ReadFailure() != nil || s.Stats().KeyspaceMisses > 0 {
+		if len(reply) > 0 || s.Postponed() != 2 || s.Missing() == 0 || s.ReadFailure() != nil || s.Stats().KeyspaceMisses > 0 {
 			t.Errorf("%s: %q, %d are postponed, %v", line, reply, s.Postponed(), s.ReadFailure())
 		}
 	}

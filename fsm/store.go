@@ -494,6 +494,9 @@ func (s *Store) readPart(batch []Command, own *localReads, limits ReadLimits, ds
 	if limits.MayNotWait {
 		s.space.SetMayWait(false)
 		defer s.space.SetMayWait(true)
+	} else {
+		s.space.OnWait(s.poll) // a wait takes no steps
+		defer s.space.OnWait(nil)
 	}
 	for block := range slices.Chunk(batch, blockCommands) {
 		s.prefetchBlock(block)

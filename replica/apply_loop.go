@@ -64,6 +64,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 		SnapshotIndex: n.newestSnapshot,
 		IsStopping:    n.isStopping,
 
+		NowMs:            func() int64 { return time.Since(n.began).Milliseconds() },
 		NeedsViewsMemory: func(isOldRead bool) bool { return (isOldRead || isLoading.Load()) && n.config.Heap.IsShort() },
 
 		Start:  n.startSnapshot,

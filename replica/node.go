@@ -419,6 +419,9 @@ func (n *Node) Execute(b *machine.Batch) error {
 	if err := n.prefetch(b); err != nil {
 		return err
 	}
+	if _, hasFailed := b.Failure(); hasFailed {
+		return nil
+	}
 	n.inbox.add((*batchEvent)(b))
 	if b.Waiter == nil {
 		n.takeTurns()

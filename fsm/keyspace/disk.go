@@ -74,6 +74,7 @@ type disk struct {
 	pinsLess bool // see Space.PinLess
 
 	mayNotWait bool
+	onWait     func()
 	missing    []Address // see Space.FetchMissing
 	isScan     bool      // values are read once, so the cache must not take them
 	waits      int       // see Space.Waits
@@ -97,6 +98,16 @@ func (s *Space) UseValues(v Values, b Budget) {
 
 // SetMayWait(false) makes reads panic with a Miss where they would wait for the disk. No key may change meanwhile.
 func (s *Space) SetMayWait(may bool) { s.disk.mayNotWait = !may }
+
+// OnWait makes reads call f, which may be nil, before they wait for the disk. f may panic if no key changes meanwhile.
+func (s *Space) OnWait(f func()) { s.disk.onWait = f }
+
+func (d *disk) beginWait() {
+	d.waits++
+	if d.onWait != nil {
+		d.onWait()
+	}
+}
 
 // Waits returns how often a method has waited for the disk.
 func (s *Space) Waits() int { return s.disk.waits }
@@ -133,8 +144,11 @@ func (d *disk) lack(a Address) {
 	}
 }
 
-// HasMissing reports whether FetchMissing has something to read.
-func (s *Space) HasMissing() bool { return len(s.disk.missing) > 0 }
+// Missing returns how many addresses FetchMissing has to read.
+func (s *Space) Missing() int { return len(s.disk.missing) }
+
+// ForgetMissing is FetchMissing without the reads.
+func (s *Space) ForgetMissing() { s.disk.missing = nil }
 
 // FetchMissing begins to read what NoteKey and each Miss have named. It returns nil if that is nothing.
 func (s *Space) FetchMissing(isUrgent bool) (wait func()) {
@@ -158,7 +172,7 @@ func (d *disk) read(a Address) []byte {
 		d.lack(a)
 		panic(Miss{})
 	}
-	d.waits++
+	d.beginWait()
 	if part := d.forecast.take(a); part != nil {
 		d.values.Prefetch(part, true)()
 	} else {

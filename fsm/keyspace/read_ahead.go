@@ -38,7 +38,7 @@ func (r *readAhead) fetch(next []Address) {
 		return
 	}
 	next = slices.DeleteFunc(next, d.values.IsCached)
-	d.waits++
+	d.beginWait()
 	parts, err := d.values.ReadMany(next, r.passedBytes)
 	if err != nil {
 		d.fail(err)

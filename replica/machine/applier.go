@@ -35,7 +35,8 @@ type Applier struct {
 	waiting     map[uint64]func(*Served) // Batch.Wake of blocking commands that wait, by Waiting.Since
 	unanswered  []uint64                 // see Applied
 
-	paused []ApplyItem // see disk_pause.go
+	paused  []ApplyItem // see disk_pause.go
+	fetches clientFetches
 
 	nextReportMs int64 // of accesses
 
@@ -84,6 +85,8 @@ type ApplierHooks struct {
 	// NeedsViewsMemory reports whether a long read must end, because a load or the writes need the pages that its view
 	// holds. Long reads ask as they ask IsStopping. Optional.
 	NeedsViewsMemory func(isOldRead bool) bool
+	// NowMs is the clock for the age of long reads, in any goroutine. Optional.
+	NowMs func() int64
 }
 
 // Applied describes the state after a round.
@@ -130,6 +133,9 @@ func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Appli
 	}
 	if hooks.IsStopping == nil {
 		hooks.IsStopping = func() bool { return false }
+	}
+	if hooks.NowMs == nil {
+		hooks.NowMs = func() int64 { return 0 }
 	}
 	a := &Applier{
 		MaxReadSteps: fsm.MaxReadSteps,
@@ -207,6 +213,9 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 			a.read(it.Batch)
 		case FetchedRead:
 			a.tryRead(it.Batch, it.fetches)
+			a.endFetch(it.values)
+		case endFetch:
+			a.endFetch(it.values)
 		case Prefetch:
 			a.prefetch(it.Batch)
 		case LookAhead:

@@ -114,7 +114,7 @@ const HungUpPatienceMs = 5000
 // isGivenUp reports whether a batch that has not begun may fail, because its client has probably left. Clients that
 // retry after a timeout would otherwise leave work for hours, and take all places of maxclients.
 func (b *Batch) isGivenUp(upMs int64) bool {
-	waitedMs := upMs - int64(b.Began)/1000
+	waitedMs := upMs - int64(b.Began)/1000 + b.QueuedMs
 	return waitedMs > HungUpPatienceMs && !isSettled(b.Commands) && b.HasHungUp != nil && b.HasHungUp()
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/resp"
 )
 
 // The applier would stop everybody while it waits for a value on the disk. It avoids that in four ways:
@@ -20,6 +21,8 @@ import (
 const (
 	// maxFetches is how often a batch of reads steps aside. After that it becomes a long read, which may wait.
 	maxFetches = 3
+	// maxFetchedValues keep any disk busy, see clientFetches.
+	maxFetchedValues = 512
 	// lookAheadItems is the number of items of a round whose values are fetched together.
 	lookAheadItems = 64
 	// maxLookAheadBytes limits the entries of LookAhead that wait for a busy applier. The windows of Raft do not.
@@ -39,6 +42,17 @@ type Prefetch struct{ Batch *Batch }
 type FetchedRead struct {
 	Batch   *Batch
 	fetches int
+	values  int
+}
+
+// endFetch reports that so many values have arrived for a batch that does not return.
+type endFetch struct{ values int }
+
+// clientFetches limits the values that are being fetched for batches. With a longer queue before the disk, the first
+// values of a batch would leave the cache before it runs, and nobody could drop the batches of clients that have left.
+type clientFetches struct {
+	values  int
+	waiting []*Batch
 }
 
 // Spill goes on to move values out of the memory, although no entry has come.
@@ -47,6 +61,7 @@ type Spill struct{}
 func (LookAhead) isApplyItem()   {}
 func (Prefetch) isApplyItem()    {}
 func (FetchedRead) isApplyItem() {}
+func (endFetch) isApplyItem()    {}
 func (Spill) isApplyItem()       {}
 
 func (m *Machine) lookAhead(w *raft.Write) {
@@ -84,16 +99,51 @@ func (b *Batch) NeedsPrefetch() bool { return b.HasWrites() && fsm.NeedsValues(b
 func (a *Applier) prefetch(b *Batch) {
 	b.isPrefetched = true
 	a.store.NoteBatch(b.Commands)
-	wait := a.store.FetchMissing(forOneClient)
-	if wait == nil {
+	values := a.store.Missing()
+	switch {
+	case values == 0:
 		b.finish()
-		return
+	case a.fetches.values >= maxFetchedValues:
+		a.queueFetch(b)
+	default:
+		a.fetch(func() ApplyItem {
+			b.finish()
+			return endFetch{values}
+		})
 	}
+}
+
+// fetch reads the missing values of a batch. The result of then must lead to endFetch.
+func (a *Applier) fetch(then func() ApplyItem) {
+	a.fetches.values += a.store.Missing()
+	wait := a.store.FetchMissing(forOneClient)
 	a.hooks.Beside(func() ApplyItem {
 		wait()
-		b.finish()
-		return nil
+		return then()
 	})
+}
+
+func (a *Applier) queueFetch(b *Batch) {
+	a.store.ForgetMissing()
+	a.fetches.waiting = append(a.fetches.waiting, b)
+}
+
+// endFetch lets the batches that wait try again.
+func (a *Applier) endFetch(values int) {
+	f := &a.fetches
+	f.values -= values
+	for len(f.waiting) > 0 && f.values < maxFetchedValues {
+		b := f.waiting[0]
+		f.waiting[0], f.waiting = nil, f.waiting[1:]
+		switch {
+		case b.isGivenUp(a.UpMs):
+			b.Fail(resp.ErrClosedInQueue)
+		case b.HasWrites():
+			a.prefetch(b)
+		default:
+			a.tryRead(b, 0)
+		}
+	}
 }
 
 // fetchForEntries is called before item i of a round.
@@ -127,18 +177,20 @@ func (a *Applier) nextEntries(yield func(index uint64, entry []byte) bool) {
 
 // stepAside is called after an attempt to read has failed. It reports whether a value was missing.
 func (a *Applier) stepAside(b *Batch, fetches int) bool {
-	if !a.store.HasMissed() {
+	switch {
+	case a.store.Missing() == 0:
 		return false
+	case fetches == 0 && a.fetches.values >= maxFetchedValues:
+		a.queueFetch(b)
+		return true
 	}
 	a.store.NoteBatch(b.Commands)
-	wait := a.store.FetchMissing(forOneClient)
-	if fetches == maxFetches {
+	fetched := FetchedRead{b, fetches + 1, a.store.Missing()}
+	if fetches == maxFetches { // the long read will need them
+		a.fetch(func() ApplyItem { return endFetch{fetched.values} })
 		return false
 	}
-	a.hooks.Beside(func() ApplyItem {
-		wait()
-		return FetchedRead{b, fetches + 1}
-	})
+	a.fetch(func() ApplyItem { return fetched })
 	return true
 }
 

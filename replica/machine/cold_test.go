@@ -69,3 +69,60 @@ func TestEntriesForABusyApplierStayOnTheDisk(t *testing.T) {
 		t.Errorf("the queue of the applier has %d entries of 100 KB", queued)
 	}
 }
+
+// coldApplier has the cold keys 0 to keys-1. Its work beside waits in a list.
+func coldApplier(t *testing.T, keys uint64) (a *Applier, beside *[]func() ApplyItem) {
+	values := &fetchedValues{cache: map[fsm.Address][]byte{}}
+	store := fsm.New(fsm.Config{Values: values, Budget: fsm.Budget{PoolBytes: 1, SpillsAll: true}})
+	if err := store.RaiseLevel(fsm.LowestLevel); err != nil {
+		t.Fatal(err)
+	}
+	for i := range keys {
+		store.Apply(1+i, batchOf(fmt.Sprintf("SET %d %0200d", i, 0)).entry, nil)
+	}
+	beside = new([]func() ApplyItem)
+	hooks := ApplierHooks{Beside: func(f func() ApplyItem) { *beside = append(*beside, f) }}
+	return NewApplier(store, raft.SnapshotMeta{}, 1, hooks), beside
+}
+
+func (v *fetchedValues) Hold() fsm.Values { return v }
+
+func TestBatchesWaitForTheirFetchAndLeaveIfTheirClientsDo(t *testing.T) {
+	const clients = 2 * maxFetchedValues
+	a, beside := coldApplier(t, clients)
+	var batches []*Batch
+	var items []ApplyItem
+	for i := range clients {
+		b := batchOf(fmt.Sprint([]string{"GET ", "GETDEL "}[i%2], i))
+		b.HasHungUp = func() bool { return i%3 == 0 }
+		batches, items = append(batches, b), append(items, []ApplyItem{LocalRead{b}, Prefetch{b}}[i%2])
+	}
+	if err := a.Round(items); err != nil || len(*beside) != maxFetchedValues {
+		t.Fatalf("%d fetches, %v", len(*beside), err)
+	}
+	a.UpMs = HungUpPatienceMs + 1
+	for i := 0; i < len(*beside); i++ {
+		if err := a.Round([]ApplyItem{(*beside)[i]()}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i, b := range batches {
+		if _, hasFailed := b.Failure(); !b.Answered() || hasFailed != (i >= maxFetchedValues && i%3 == 0) {
+			t.Fatalf("client %d has the reply %q", i, b.Reply)
+		}
+	}
+	if a.fetches.values != 0 {
+		t.Errorf("%d values still count", a.fetches.values)
+	}
+}
+
+func TestALongReadCanEndAtEachWaitForTheDisk(t *testing.T) {
+	a, beside := coldApplier(t, 1)
+	a.hooks.NeedsViewsMemory = func(bool) bool { return true }
+	b := batchOf("GET 0")
+	a.enter(&a.slow, b)
+	(*beside)[0]()
+	if !strings.HasPrefix(string(b.Reply), "-OOM") {
+		t.Errorf("the reply is %q", b.Reply)
+	}
+}

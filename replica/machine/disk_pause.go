@@ -85,10 +85,17 @@ func (a *Applier) ExpireBatches(queued []ApplyItem, upMs int64) {
 	for _, items := range [][]ApplyItem{a.paused, a.next, queued} {
 		for i, item := range items {
 			if expireItem(item, upMs) {
-				items[i] = Spill{} // a round may be going through the slice
+				fetched, _ := item.(FetchedRead)
+				items[i] = endFetch{fetched.values} // a round may be going through the slice
 			}
 		}
 	}
+	a.fetches.waiting = slices.DeleteFunc(a.fetches.waiting, func(b *Batch) bool {
+		if b.HasWrites() {
+			return expireItem(Prefetch{b}, upMs)
+		}
+		return expireItem(LocalRead{b}, upMs)
+	})
 }
 
 func expireItem(item ApplyItem, upMs int64) (isDone bool) {

@@ -18,8 +18,8 @@ import (
 // fastLaneSteps is about 50 ms of work.
 const fastLaneSteps = 500_000
 
-// oldReadPolls take about a second. By then, the view of a read may hold many pages that the state has replaced.
-const oldReadPolls = 150
+// After oldReadMs, the view of a read may hold many pages that the state has replaced.
+const oldReadMs = 1000
 
 // lane runs one long read at a time.
 type lane struct {
@@ -157,13 +157,12 @@ func (l *lane) next() *Batch {
 
 // pollOfRead returns the function that ends a long read which nobody wants any more.
 func (a *Applier) pollOfRead(b *Batch, kill <-chan struct{}) func(inScript bool) {
-	polls := 0
+	beganMs := a.hooks.NowMs()
 	return func(inScript bool) {
-		polls++
 		if a.hooks.IsStopping() || b.IsAbandoned != nil && b.IsAbandoned() {
 			panic(fsm.Interruption(resp.ErrStopping))
 		}
-		if a.hooks.NeedsViewsMemory != nil && a.hooks.NeedsViewsMemory(polls > oldReadPolls) {
+		if a.hooks.NeedsViewsMemory != nil && a.hooks.NeedsViewsMemory(a.hooks.NowMs()-beganMs > oldReadMs) {
 			panic(fsm.Interruption(resp.ErrNoMemoryForRead))
 		}
 		if inScript && len(kill) > 0 {

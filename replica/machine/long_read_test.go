@@ -206,7 +206,8 @@ func TestOnlyAnOldReadEndsWhenWritesNeedItsMemory(t *testing.T) {
 		"EVAL_RO while(1)do--[[]]end 0":                              "-OOM The node has no memory",
 	} {
 		l := newLanes(t)
-		script := l.begin(line)
+		script, nowMs := l.begin(line), int64(0)
+		l.hooks.NowMs = func() int64 { nowMs += 7; return nowMs }
 		l.hooks.NeedsViewsMemory = func(isOldRead bool) bool { return isOldRead }
 		l.round(l.beside[0]())
 		l.expect(script, want)
