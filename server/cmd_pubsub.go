@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"slices"
 
 	"redoubt/internal/glob"
 	"redoubt/resp"
@@ -130,7 +129,14 @@ func pubsubChannels(k pubsub.Kind) handler {
 		}
 		names := c.server.subscribers.Names(k)
 		if len(args) == 3 {
-			names = slices.DeleteFunc(names, func(name string) bool { return !glob.Match(args[2], []byte(name)) })
+			isGivenUp := false
+			names = glob.Filter(args[2], names, func() bool {
+				isGivenUp = c.hasGivenUp(c.since)
+				return isGivenUp
+			})
+			if isGivenUp {
+				return resp.AppendError(dst, resp.ErrClosedInQueue)
+			}
 		}
 		return c.appendReport(dst, names)
 	}

@@ -207,6 +207,11 @@ func (c *conn) isDead() bool {
 	}
 }
 
+// hasGivenUp reports whether the client has probably left during a wait.
+func (c *conn) hasGivenUp(began time.Time) bool {
+	return time.Since(began).Milliseconds() > machine.HungUpPatienceMs && c.socket.HasHungUp()
+}
+
 // isLeaving reports whether nothing can be sent to the client any more. Any goroutine may call it.
 func (c *conn) isLeaving() bool { return c.loadView().phase == ended || c.isDead() }
 

@@ -193,7 +193,7 @@ func (c *conn) confirmUsers(reads machine.Consistency) error {
 		c.socket.Detach()
 		began := time.Now()
 		f.failure, f.failedReads, f.failedSince = c.server.Confirm(reads), reads, c.since
-		if f.failure == nil && time.Since(began).Milliseconds() > machine.HungUpPatienceMs && c.socket.HasHungUp() {
+		if f.failure == nil && c.hasGivenUp(began) {
 			f.failure = resp.ErrorReply(resp.ErrClosedInQueue) // all new connections of a late node wait here
 		}
 		c.readClock()

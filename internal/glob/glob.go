@@ -1,5 +1,7 @@
 package glob
 
+import "slices"
+
 // Match reports whether s matches a pattern of KEYS and SCAN, exactly as in Redis: * ? [a-c]
 // [^x], and \ before a literal character. This includes Redis's special cases: a class that is
 // not closed ends with the pattern, ranges compare bytes as signed numbers, and the empty
@@ -9,6 +11,28 @@ package glob
 // enough to extend the last *, never an earlier one. This takes at most len(pattern)×len(s)
 // steps. Trying all combinations would take exponential time.
 func Match(pattern, s []byte) bool { return MatchCounting(pattern, s, func(int) {}) }
+
+// Filter returns the names that match, in the memory of names. That can take minutes. So it asks mustStop every few
+// milliseconds, and returns nil if the answer is true.
+func Filter(pattern []byte, names []string, mustStop func() bool) []string {
+	const comparisonsPerPoll = 1 << 20
+	unpolled, hasStopped := 0, false
+	count := func(comparisons int) {
+		unpolled += comparisons
+		if unpolled >= comparisonsPerPoll {
+			unpolled, hasStopped = 0, mustStop()
+		}
+		if hasStopped {
+			panic("glob: stopped")
+		}
+	}
+	defer func() {
+		if hasStopped {
+			_ = recover()
+		}
+	}()
+	return slices.DeleteFunc(names, func(name string) bool { return !MatchCounting(pattern, []byte(name), count) })
+}
 
 // MatchCounting is Match. From time to time it passes the number of new comparisons to count,
 // which may panic to end the work.

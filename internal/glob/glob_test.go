@@ -102,3 +102,12 @@ func TestMatchTakesLittleTime(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyALongFilterCanBeStopped(t *testing.T) {
+	pattern, always := []byte("*"+strings.Repeat("a", 1000)+"b"), func() bool { return true }
+	for length, want := range map[int]int{1001: 1, 100_000: 0} {
+		if got := Filter(pattern, []string{"c", strings.Repeat("a", length) + "b"}, always); len(got) != want {
+			t.Errorf("a name of %d bytes: %d matches", length, len(got))
+		}
+	}
+}
