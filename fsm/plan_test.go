@@ -251,15 +251,23 @@ func TestAPipelineEndsWhenItHasRewrittenItsShare(t *testing.T) {
 	}
 }
 
-// Views for the rest of a pipeline would take the room of the next one, and so on.
-func TestOnlyALongReadWithoutRoomGetsAView(t *testing.T) {
-	batch := slices.Repeat(commandsOf("GET k", "INCR n"), 100)
-	for valueBytes, getsView := range map[int]bool{3000: false, 2 << 20: true} {
-		s := newest(Config{MakeRoom: func(int, bool) bool { return false }})
-		executeWords(s, []string{"SET", "k", strings.Repeat("v", valueBytes)})
-		s.ApplyBatch(s.Index()+1, entryOf(2, 2, batch...), slices.Clone(batch), nil)
-		if s.HoldsViews() != getsView {
-			t.Errorf("values of %d bytes: %d views", valueBytes, s.settledViews)
+// A view would keep the values that must give way.
+func TestAReadWithoutRoomRunsAgainAndGetsNoView(t *testing.T) {
+	for valueBytes, reads := range map[int]int{3000: 100, 2 << 20: 2} {
+		for _, waitHelps := range []bool{true, false} {
+			hasRoom := true
+			s := newest(Config{MakeRoom: func(_ int, isNeeded bool) bool {
+				hasRoom = hasRoom || isNeeded && waitHelps
+				return hasRoom
+			}})
+			executeWords(s, []string{"SET", "k", strings.Repeat("v", valueBytes)})
+			hasRoom = false
+			batch := slices.Repeat(commandsOf("GET k", "INCR n"), reads)
+			replies := string(s.ApplyBatch(s.Index()+1, entryOf(2, 2, batch...), batch, nil))
+			values, refusals := strings.Count(replies, "$"), strings.Count(replies, "-OOM")
+			if s.HoldsViews() || values+refusals != reads || refusals == 0 != waitHelps {
+				t.Errorf("%d bytes, %t: %d views, %d values, %d refusals", valueBytes, waitHelps, s.settledViews, values, refusals)
+			}
 		}
 	}
 }

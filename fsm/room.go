@@ -19,8 +19,6 @@ type room struct {
 	unaskedBytes int
 	askedBytes   int64 // in this attempt
 	mayEnd       bool  // the attempt ends with noRoom if there is none
-	// neededBytes is what the attempt may still take in any case, because its end would need more.
-	neededBytes int
 }
 
 // noRoom is the panic that ends an attempt.
@@ -45,7 +43,6 @@ func (r *room) take(bytes int) {
 		return
 	}
 	r.unaskedBytes += bytes
-	r.neededBytes = max(0, r.neededBytes-bytes)
 	if r.unaskedBytes >= r.stepBytes {
 		r.ask()
 	}
@@ -59,8 +56,7 @@ func (r *room) ask() {
 	bytes := r.unaskedBytes
 	r.unaskedBytes = 0
 	r.askedBytes += int64(bytes)
-	mayEnd := r.mayEnd && r.neededBytes == 0
-	if !r.makeRoom(bytes, !mayEnd) && mayEnd {
+	if !r.makeRoom(bytes, !r.mayEnd) && r.mayEnd {
 		r.mayEnd = false
 		panic(noRoom{})
 	}
@@ -94,8 +90,35 @@ func (s *executor) executeWithRoom(c *Command, seeds *seeds, dst []byte) (out []
 	}
 }
 
+// readWithRoom is readOwn for a read between writes. It cannot run later, and a view would keep the values that must
+// give way. So it runs again like a write. It gets an error if the node has waited for its memory in vain.
+func (s *Store) readWithRoom(c *Command, own *localReads, dst []byte) []byte {
+	const maxWaits = 3
+	unused, seeds, counters := s.reads.meterCounts, own.seeds, s.observer.counters
+	for waits := 0; ; {
+		s.wantedBytes = 0
+		out := s.readOwn(c, own, dst)
+		if s.wantedBytes == 0 {
+			return out
+		}
+		s.reads.meterCounts, own.seeds, s.observer.counters = unused, seeds, counters
+		hasRoom := !own.lacksRoom && s.space.GiveWay(s.wantedBytes)
+		if !hasRoom {
+			waits++
+			own.lacksRoom = own.lacksRoom || waits > maxWaits || !s.room.await(int(s.wantedBytes))
+		}
+		if own.lacksRoom {
+			return out
+		}
+		s.stopwatch.repeats()
+	}
+}
+
 // fits reports whether an allocation that is not needed has room.
 func (r *room) fits(bytes int) bool { return r.makeRoom == nil || r.makeRoom(bytes, false) }
+
+// await is fits for an allocation for which others must give way.
+func (r *room) await(bytes int) (fits bool) { return r.makeRoom == nil || r.makeRoom(bytes, true) }
 
 // prepareRoom makes room for an allocation between two commands.
 func (s *executor) prepareRoom(bytes int, isNeeded bool) {

@@ -172,6 +172,8 @@ type localReads struct {
 	seeds seeds
 	first int // the position of their first reply
 	base  int // see executor.execute
+
+	lacksRoom bool // it has waited for memory in vain
 }
 
 // applyMixed executes the writes of the entry, and the reads of batch between them.
@@ -195,12 +197,10 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 				s.observer.beginOwn(&part[i])
 				dst = s.report(s.executeLogged(c, &logged, dst))
 			case settled == 0:
-				s.room.neededBytes = settledBytes * len(batch)
-				dst = s.readOwn(c, own, dst)
-				s.room.neededBytes = 0
+				dst = s.readWithRoom(c, own, dst)
 			}
 			if settled > 0 || !isWrite && s.reads.isUsedUp() {
-				s.settle(&part[i], dst[start:])
+				s.settle(&part[i], dst[start:], own)
 				dst = dst[:start]
 				settled++
 			} else if isWrite && start-own.base > s.maxReplyBytes {
@@ -225,27 +225,51 @@ type Settled struct {
 	release func()
 }
 
-// settledBytes is about the memory of a Settled command: a view, or the pages that a write copies for it.
-const settledBytes = 8 << 10
+// SettledBytes is about the memory of a Settled command: a view, or the pages that a write copies for it.
+const SettledBytes = 8 << 10
+
+// viewMarginBytes must be free for a new view, so that the reads of the earlier ones can run.
+const viewMarginBytes = 4 << 20
 
 // HoldsViews reports whether a Settled read was not released yet. Its view keeps old data in memory.
 func (s *Store) HoldsViews() bool { return s.settledViews > 0 }
 
 // settle gives a command its outcome. A write has the reply already.
-func (s *Store) settle(c *Command, reply []byte) {
+func (s *Store) settle(c *Command, reply []byte, own *localReads) {
 	switch c.Class() {
 	case command.Write:
 		c.Settled = &Settled{reply: bytes.Clone(reply), timing: s.stopwatch.timingOf(c)}
 	case command.Session:
 		c.Settled = &Settled{reply: c.Literal}
 	default:
-		view := s.ViewFor([]Command{*c})
-		s.KeepScriptsOf([]Command{*c})
-		s.settledViews++
-		c.Settled = &Settled{view: view, release: func() {
-			s.EndView(view)
-			s.settledViews--
-		}}
+		c.Settled = s.settleRead(c, own)
+	}
+}
+
+// settleRead returns a view, or an error if the node has waited in vain for the memory of one.
+func (s *Store) settleRead(c *Command, own *localReads) *Settled {
+	if !s.HoldsViews() && !own.lacksRoom { // afterwards no value can give way
+		s.prepareRoom(2*viewMarginBytes, false)
+	}
+	own.lacksRoom = own.lacksRoom || !s.room.await(viewMarginBytes)
+	if own.lacksRoom {
+		return &Settled{reply: resp.AppendError(nil, resp.ErrNoMemoryForRead)}
+	}
+	view := s.ViewFor([]Command{*c})
+	s.KeepScriptsOf([]Command{*c})
+	s.settledViews++
+	return &Settled{view: view, release: func() {
+		s.EndView(view)
+		s.settledViews--
+	}}
+}
+
+// Cancel gives a read an error in place of its view. Other commands keep their replies. The same goroutine must call it
+// as for Release.
+func (d *Settled) Cancel(errText string) {
+	if d.view != nil {
+		d.release()
+		*d = Settled{reply: resp.AppendError(nil, errText)}
 	}
 }
 
@@ -259,6 +283,7 @@ func (s *Store) readSettled(c *Command, own *localReads, dst []byte) []byte {
 	read := *c
 	read.Settled = nil
 	v.reads, v.room, v.stopwatch, v.pollScript = s.reads, s.room, s.stopwatch, s.pollScript
+	v.space.OnWait(s.poll)
 	dst = v.readOwn(&read, own, dst)
 	s.reads, s.wantedBytes, v.wantedBytes = v.reads, v.wantedBytes, 0
 	return dst

@@ -103,7 +103,13 @@ func (c *conn) endPipeline(last [][]byte) {
 // flush executes the batch and queues its replies.
 func (c *conn) flush() {
 	b := c.batch
-	if len(b.Commands) == 0 || !c.execute() {
+	if len(b.Commands) == 0 {
+		return
+	}
+	if bytes := b.ViewBytes(); bytes > handlerBytes {
+		c.raisePermit(bytes, true)
+	}
+	if !c.execute() {
 		return
 	}
 	c.queueReplies()
@@ -182,6 +188,7 @@ func (c *conn) execute() bool {
 	if len(c.subs.New) > 0 {
 		c.write() // the confirmation of a subscription must come first
 	}
+	c.handOverReplies()
 	b := c.batch
 	b.MaxReplyBytes, b.Stopwatch, b.Reads = c.maxOutput, c.timed(), c.consistency()
 	if c.server.isMonitored() && slices.ContainsFunc(b.Commands, func(f fsm.Command) bool { return f.RunsScripts() }) {
@@ -199,7 +206,11 @@ func (c *conn) execute() bool {
 		c.failBatch()
 		return false
 	}
-	if failure, _ := b.Failure(); b.Index > 0 || failure.IsUncertain {
+	failure, _ := b.Failure()
+	if failure.Refusal == resp.ErrClosedInQueue { // its later commands would queue again
+		c.enter(closing)
+	}
+	if b.Index > 0 || failure.IsUncertain {
 		c.retry.mayHaveWritten = true
 	}
 	if b.Index > 0 {
@@ -223,6 +234,18 @@ func (c *conn) execute() bool {
 		c.showBatch()
 	}
 	return true
+}
+
+// handOverReplies is called before a batch. While the connection waits for that, its end would free only its outbox.
+func (c *conn) handOverReplies() {
+	if cap(c.out)+cap(c.batch.Reply) < smallClientBytes || !c.server.isCrowded() {
+		return
+	}
+	if len(c.out) > 0 {
+		c.write()
+	}
+	c.out, c.batch.Reply = nil, nil
+	c.countMemory()
 }
 
 // failBatch replies for a node that has stopped. The node keeps the batch and its memory.

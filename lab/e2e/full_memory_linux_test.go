@@ -69,6 +69,8 @@ func heavyLoads() []heavyLoad {
 		{"long transactions", 8, false, append(transaction(25_000, "DEL", "a"), transaction(100_000, "DEL", "a")...)},
 		{"many replies", 400, false, one("GET", "medium")},
 		{"many replies to writes", 400, false, one("GETEX", "medium", "PERSIST")},
+		{"replies between batches", 150, false, slices.Repeat(append(one("GETEX", "medium", "PERSIST"), one("CLIENT", "INFO")...), 4)},
+		{"reads between writes", 40, false, slices.Repeat(append(one("LRANGE", "list", "0", "9"), one("INCR", "n")...), 300)},
 		{"long replies", 8, false, append(one("KEYS", "*"), transaction(50, "GETEX", "medium", "PERSIST")...)},
 		{"many connections", 3500, true, one("BLPOP", "nothing", "0")},
 		{"slow readers", 30, true, one("LRANGE", "list", "0", "9000")},

@@ -114,9 +114,10 @@ const HungUpPatienceMs = 5000
 // isGivenUp reports whether a batch that has not begun may fail, because its client has probably left. Clients that
 // retry after a timeout would otherwise leave work for hours, and take all places of maxclients.
 func (b *Batch) isGivenUp(upMs int64) bool {
-	waitedMs := upMs - int64(b.Began)/1000 + b.QueuedMs
-	return waitedMs > HungUpPatienceMs && !isSettled(b.Commands) && b.HasHungUp != nil && b.HasHungUp()
+	return b.waitedMs(upMs) > HungUpPatienceMs && b.HasHungUp != nil && b.HasHungUp()
 }
+
+func (b *Batch) waitedMs(upMs int64) int64 { return upMs - int64(b.Began)/1000 + b.QueuedMs }
 
 // postpone shortens Commands by commands that were certainly not executed, see fsm.Store.Postponed.
 func (b *Batch) postpone(commands int) {
@@ -141,6 +142,20 @@ func (b *Batch) SeparateReads() {
 		}
 		hasRead = hasRead || class == command.Read
 	}
+}
+
+// ViewBytes returns the memory that the reads before the last write may need, see fsm.Settled.
+func (b *Batch) ViewBytes() (bytes int) {
+	reads := 0
+	for i := range b.Commands {
+		switch b.Commands[i].Class() {
+		case command.Read:
+			reads++
+		case command.Write:
+			bytes = reads * fsm.SettledBytes
+		}
+	}
+	return bytes
 }
 
 // Unanswered returns Commands and all later ones. Call it after Next.

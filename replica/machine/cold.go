@@ -137,7 +137,7 @@ func (a *Applier) endFetch(values int) {
 		f.waiting[0], f.waiting = nil, f.waiting[1:]
 		switch {
 		case b.isGivenUp(a.UpMs):
-			b.Fail(resp.ErrClosedInQueue)
+			a.cancel(b, resp.ErrClosedInQueue)
 		case b.HasWrites():
 			a.prefetch(b)
 		default:

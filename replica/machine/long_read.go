@@ -115,8 +115,12 @@ func (a *Applier) nextLongRead(l *lane) {
 	if l.isBusy || a.fast.isBusy && a.store.DefragWaits() { // or the views of both lanes could overlap for ever
 		return
 	}
-	for len(l.queue) > 0 && l.queue[0].isGivenUp(a.UpMs) {
-		l.next().Fail(resp.ErrClosedInQueue)
+	for len(l.queue) > 0 {
+		errText := a.reasonToCancel(l.queue[0])
+		if errText == "" {
+			break
+		}
+		a.cancel(l.next(), errText)
 		l.hasNoMoreRoom = false
 	}
 	if len(l.queue) == 0 {
@@ -149,6 +153,34 @@ func (a *Applier) nextLongRead(l *lane) {
 	})
 }
 
+// reasonToCancel returns the error for a batch that should not begin, or "".
+func (a *Applier) reasonToCancel(b *Batch) (errText string) {
+	switch {
+	case b.isGivenUp(a.UpMs):
+		return resp.ErrClosedInQueue
+	case isSettled(b.Commands) && a.needsViewsMemory(b.waitedMs(a.UpMs)):
+		return resp.ErrNoMemoryForRead
+	}
+	return ""
+}
+
+func (a *Applier) needsViewsMemory(ageMs int64) bool {
+	return a.hooks.NeedsViewsMemory != nil && a.hooks.NeedsViewsMemory(ageMs > oldReadMs)
+}
+
+// cancel answers a batch that has not begun. Writes that are executed keep their replies.
+func (a *Applier) cancel(b *Batch, errText string) {
+	if !isSettled(b.Commands) {
+		b.Fail(errText)
+		return
+	}
+	for i := range b.Commands {
+		b.Commands[i].Settled.Cancel(errText)
+	}
+	b.read(a.store, a.seed, fsm.ReadLimits{Steps: fsm.AllSteps})
+	b.finish()
+}
+
 func (l *lane) next() *Batch {
 	b := l.queue[0]
 	l.queue[0], l.queue = nil, l.queue[1:]
@@ -162,7 +194,7 @@ func (a *Applier) pollOfRead(b *Batch, kill <-chan struct{}) func(inScript bool)
 		if a.hooks.IsStopping() || b.IsAbandoned != nil && b.IsAbandoned() {
 			panic(fsm.Interruption(resp.ErrStopping))
 		}
-		if a.hooks.NeedsViewsMemory != nil && a.hooks.NeedsViewsMemory(a.hooks.NowMs()-beganMs > oldReadMs) {
+		if a.needsViewsMemory(a.hooks.NowMs() - beganMs) {
 			panic(fsm.Interruption(resp.ErrNoMemoryForRead))
 		}
 		if inScript && len(kill) > 0 {

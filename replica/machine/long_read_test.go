@@ -257,3 +257,37 @@ func TestLongReadsLeaveAMomentForTheDefragmentation(t *testing.T) {
 		t.Errorf("%d passes during 20 reads", passes)
 	}
 }
+
+func TestReadsBetweenWritesGiveUpTheirViews(t *testing.T) {
+	const long = "EVAL_RO for--[[]]i=1,3e7--[[]]do--[[]]end 0"
+	for _, test := range []struct {
+		lacksRoom, isShort, hasHungUp bool
+		want                          string
+	}{
+		{want: "$-1"},
+		{lacksRoom: true, want: "-" + resp.ErrNoMemoryForRead},
+		{isShort: true, want: "-" + resp.ErrNoMemoryForRead},
+		{hasHungUp: true, want: "-" + resp.ErrClosedInQueue},
+	} {
+		store := fsm.New(fsm.Config{MakeRoom: func(_ int, isNeeded bool) bool { return !isNeeded || !test.lacksRoom }})
+		var next []ApplyItem
+		a := NewApplier(store, raft.SnapshotMeta{}, 1, ApplierHooks{
+			Applied: func(Applied) {}, Answered: func(*Batch) {},
+			Beside:           func(read func() ApplyItem) { next = append(next, read()) },
+			NeedsViewsMemory: func(isOldRead bool) bool { return isOldRead && test.isShort },
+		})
+		b := batchOf("INCR k", long, "INCR k")
+		a.UpMs, b.HasHungUp = HungUpPatienceMs+1, func() bool { return test.hasHungUp }
+		err := store.RaiseLevel(fsm.LowestLevel)
+		next = append(next, &ApplyEntry{raft.Entry{Index: 1, Type: raft.EntryCommand, Data: b.entry}, b})
+		for i := 0; i < len(next) && err == nil; i++ {
+			err = a.Round(next[i : i+1])
+			if b.Answered() && b.Next() {
+				next = append(next, LocalRead{b})
+			}
+		}
+		if string(b.Reply) != ":1\r\n"+test.want+"\r\n:2\r\n" || store.HoldsViews() || err != nil {
+			t.Errorf("%+v: %q, %v", test, b.Reply, err)
+		}
+	}
+}
