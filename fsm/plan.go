@@ -31,13 +31,6 @@ const (
 	minPartBytes = 4 << 20
 )
 
-// HeapOf returns the heap of a process with so much memory. The rest is for the code, the tables of the kernel, and
-// the moments in which the runtime passes its limit. These hardly shrink with the heap.
-func HeapOf(processBytes int64) int64 {
-	const minRestBytes = 19 << 20
-	return min(processBytes/10*9, processBytes-min(minRestBytes, processBytes/6))
-}
-
 // PlanMemory returns the plan for a heap whose keys are at their limit.
 func PlanMemory(heapBytes int64) MemoryPlan {
 	plannedBytes := heapBytes - min(minRuntimeBytes, heapBytes/4)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestSharesAddUpToTheHeap(t *testing.T) {
-	for heapBytes := HeapOf(MinNodeBytes); heapBytes < 1<<40; heapBytes += heapBytes/7 + 1 {
+	for heapBytes := int64(MinNodeBytes / 10 * 9); heapBytes < 1<<40; heapBytes += heapBytes/7 + 1 {
 		full := PlanMemory(heapBytes)
 		if ofLog := PlanForKeys(full.KeyBytes); ofLog.HeapBytes > heapBytes || ofLog.HeapBytes < heapBytes-16 {
 			t.Errorf("the log turns a heap of %d bytes into %d", heapBytes, ofLog.HeapBytes)
@@ -189,7 +189,7 @@ func TestUsersStayWithinThePlan(t *testing.T) {
 		{"+select|%d", 600, 10}, {"(+select|%d" + strings.Repeat(" ", 2000) + ")", 10, 10},
 	} {
 		s, rules := newest(Config{}), []string{"on", ">secret", "+@read"}
-		s.settings[maxPinned] = uint64(PlanMemory(HeapOf(MinNodeBytes)).KeyBytes)
+		s.settings[maxPinned] = uint64(PlanMemory(MinNodeBytes / 10 * 9).KeyBytes)
 		for i := range tt.rules {
 			rules = append(rules, fmt.Sprintf(tt.rule, i))
 		}
@@ -283,12 +283,4 @@ func TestAViewThatHasLetGoKeepsNoDroppedKeys(t *testing.T) {
 		t.Errorf("%d bytes are free", freed)
 	}
 	s.EndView(view)
-}
-
-func TestASmallNodeLeavesMoreThanATenthOutsideItsHeap(t *testing.T) {
-	for processMB, heapMB := range map[int64]int64{0: 0, 60: 50, 128: 109, 200: 180, 1000: 900} {
-		if got := HeapOf(processMB<<20) >> 20; got != heapMB {
-			t.Errorf("%d MB have a heap of %d MB, want %d", processMB, got, heapMB)
-		}
-	}
 }

@@ -29,7 +29,7 @@ func planTable() string {
 	for _, row := range planRows {
 		b.WriteString("| " + row.name)
 		for _, nodeBytes := range []int64{fsm.MinNodeBytes, 512 << 20, 2 << 30} {
-			plan := fsm.PlanMemory(fsm.HeapOf(nodeBytes))
+			plan := fsm.PlanMemory(nodeBytes / 10 * 9)
 			empty, full := row.bytes(plan.WithKeys(0))>>20, row.bytes(plan)>>20
 			fmt.Fprintf(&b, " | %d", empty)
 			if full != empty {

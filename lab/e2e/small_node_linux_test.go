@@ -242,7 +242,7 @@ func TestTooManyChangesForTheMemoryBecomeAGap(t *testing.T) {
 func TestTheOnlyClientGetsAllThatItPops(t *testing.T) {
 	_, client := smallNode(t)
 	element := strings.Repeat("e", 10_000)
-	for _, count := range []int{1500, 1900, 2300, 2700, 2800} { // the limit is at 2,850
+	for _, count := range []int{1500, 1900, 2300, 2700, 2900} { // the limit is at 3,000
 		pipelined(t, client, count, func(int) ([]string, string) { return []string{"RPUSH", "queue", element}, "" })
 		if popped := must(t, client, "LPOP", "queue", strconv.Itoa(count)).Array; len(popped) != count {
 			t.Errorf("%d of %d elements", len(popped), count)

@@ -52,7 +52,7 @@ func fitPlan(c *config.Settings, log *slog.Logger) {
 	if c.HeapBytes == 0 {
 		return
 	}
-	if c.HeapBytes < fsm.HeapOf(fsm.MinNodeBytes) {
+	if c.HeapBytes < fsm.MinNodeBytes/10*9 {
 		log.Warn("a node needs "+humanize.Bytes(fsm.MinNodeBytes)+" of memory: with less, heavy load can get it killed",
 			"event", "memory")
 	}
@@ -116,18 +116,13 @@ func fitClients(c *config.Settings, limit uint64, log *slog.Logger) error {
 	return nil
 }
 
-// LimitMemory sets the memory limit of the Go runtime to fsm.HeapOf the memory of the container
+// LimitMemory sets the memory limit of the Go runtime to nine tenths of the memory of the container
 // or machine. Without it, the heap could double before the next collection, and the kernel would
 // kill the node. GOMEMLIMIT and AUTOMEMLIMIT in the environment have priority. processBytes lowers the result of
 // all these, unless it is 0.
 func LimitMemory(processBytes int64, log *slog.Logger) {
-	provider := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
-	options := []memlimit.Option{memlimit.WithProvider(provider)}
-	if bytes, err := provider(); err == nil && int64(bytes) > 0 {
-		options = append(options, memlimit.WithRatio(float64(fsm.HeapOf(int64(bytes)))/float64(bytes)))
-	}
-	limit, err := memlimit.Set(options...)
-	if own := fsm.HeapOf(processBytes); own > 0 && own < debug.SetMemoryLimit(-1) {
+	limit, err := memlimit.Set(memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)))
+	if own := processBytes / 10 * 9; own > 0 && own < debug.SetMemoryLimit(-1) {
 		debug.SetMemoryLimit(own)
 		limit, err = own, nil
 	}
