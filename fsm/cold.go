@@ -139,7 +139,7 @@ func isOptionWithValue(option []byte) bool {
 // Missing returns how many values FetchMissing has to read.
 func (s *Store) Missing() int { return s.space.Missing() }
 
-// ForgetMissing is FetchMissing without the reads.
+// ForgetMissing clears the list of missing values. It reads none of them.
 func (s *Store) ForgetMissing() { s.space.ForgetMissing() }
 
 // DropKeys frees the memory of all keys, because a snapshot replaces the Store. Its views stay valid. Later reads

@@ -117,7 +117,7 @@ func (s *Store) readWithRoom(c *Command, own *localReads, dst []byte) []byte {
 // fits reports whether an allocation that is not needed has room.
 func (r *room) fits(bytes int) bool { return r.makeRoom == nil || r.makeRoom(bytes, false) }
 
-// await is fits for an allocation for which others must give way.
+// await reports whether an allocation fits. It may first wait until others have freed memory.
 func (r *room) await(bytes int) (fits bool) { return r.makeRoom == nil || r.makeRoom(bytes, true) }
 
 // prepareRoom makes room for an allocation between two commands.

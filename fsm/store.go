@@ -173,7 +173,7 @@ type localReads struct {
 	first int // the position of their first reply
 	base  int // see executor.execute
 
-	lacksRoom bool // it has waited for memory in vain
+	lacksRoom bool // a wait for memory has failed, so later reads do not wait
 }
 
 // applyMixed executes the writes of the entry, and the reads of batch between them.
@@ -264,8 +264,8 @@ func (s *Store) settleRead(c *Command, own *localReads) *Settled {
 	}}
 }
 
-// Cancel gives a read an error in place of its view. Other commands keep their replies. The same goroutine must call it
-// as for Release.
+// Cancel gives a read an error in place of its view. Other commands keep their replies. Only the goroutine that
+// may call Release may call Cancel.
 func (d *Settled) Cancel(errText string) {
 	if d.view != nil {
 		d.release()

@@ -95,7 +95,7 @@ func (c *Core) SetEager(id NodeID, eager bool) {
 	}
 }
 
-// SetWindow lowers Config.MaxInflightBytes on the leader for a member with little memory; 0: it does not.
+// SetWindow lowers Config.MaxInflightBytes on the leader for a member with little memory; 0 = no lower limit.
 func (c *Core) SetWindow(id NodeID, maxBytes int) {
 	if c.role == Leader && c.lead.progress[id] != nil {
 		c.lead.progress[id].maxWindowBytes = maxBytes

@@ -76,11 +76,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 }
 
 func (n *Node) runBeside(read func() machine.ApplyItem) {
-	n.wg.Go(func() {
-		if item := read(); item != nil {
-			n.applies.push(item)
-		}
-	})
+	n.wg.Go(func() { n.applies.push(read()) })
 }
 
 // recordMemory records the memory use of the keyspace. Only the applier calls it.

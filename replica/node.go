@@ -419,7 +419,8 @@ func (n *Node) Execute(b *machine.Batch) error {
 	if err := n.prefetch(b); err != nil {
 		return err
 	}
-	if _, hasFailed := b.Failure(); hasFailed {
+	if _, hasFailed := b.Failure(); hasFailed { // its client has left during the prefetch
+		n.count(b)
 		return nil
 	}
 	n.inbox.add((*batchEvent)(b))

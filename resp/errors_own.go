@@ -45,7 +45,7 @@ const (
 	ErrTooMuchMemory     = "OOM The command needs much more memory than maxmemory allows" + notExecutedTail
 	ErrTooLongForNodes   = "OOM The command is too long for the memory of the smallest node: divide it, or give the nodes more memory" + notExecutedTail
 	ErrNoMemoryForRead   = "OOM The node has no memory for this read at the moment: try again, or read less at once" + notExecutedTail
-	ErrClosedInQueue     = "TRYAGAIN The client has closed the connection behind slow commands" + notExecutedTail
+	ErrClosedInQueue     = "TRYAGAIN The node is overloaded, and the client has hung up" + notExecutedTail
 	ErrPipelineOverLimit = "TRYAGAIN An earlier command of the pipeline has passed a limit" + notExecutedTail
 
 	notExecutedTail = "; the command was not executed"

@@ -127,7 +127,7 @@ func (c *conn) acquire(p *memory.Permit, s *memory.Semaphore, bytes int) (waited
 		return 0
 	}
 	began := time.Now()
-	c.countMemory() // no permit may cover what it holds meanwhile
+	c.countMemory() // its buffers count while it waits
 	if c.batch.Waiter == nil {
 		p.Acquire(s, bytes, c.dead)
 	}

@@ -236,7 +236,8 @@ func (c *conn) execute() bool {
 	return true
 }
 
-// handOverReplies is called before a batch. While the connection waits for that, its end would free only its outbox.
+// handOverReplies moves earlier replies to the outbox if clients use much memory. The server can free an outbox at
+// any time. It cannot free the buffers of a connection that waits for its batch.
 func (c *conn) handOverReplies() {
 	if cap(c.out)+cap(c.batch.Reply) < smallClientBytes || !c.server.isCrowded() {
 		return

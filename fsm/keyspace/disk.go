@@ -147,7 +147,7 @@ func (d *disk) lack(a Address) {
 // Missing returns how many addresses FetchMissing has to read.
 func (s *Space) Missing() int { return len(s.disk.missing) }
 
-// ForgetMissing is FetchMissing without the reads.
+// ForgetMissing clears the list of missing values. It reads none of them.
 func (s *Space) ForgetMissing() { s.disk.missing = nil }
 
 // FetchMissing begins to read what NoteKey and each Miss have named. It returns nil if that is nothing.

@@ -22,8 +22,8 @@ type Listener struct {
 	largeHandshakes connlimit.Pool
 }
 
-// MaxLargeHandshakes may pass smallHandshakeBytes at a time; one more closes the oldest. Anybody can begin a handshake,
-// and package tls keeps hundreds of KB of it. A usual one has a few KB.
+// MaxLargeHandshakes limits the running handshakes that are larger than smallHandshakeBytes. One more closes the
+// oldest. Package tls may keep hundreds of KB for each, and a usual handshake has only a few KB.
 const MaxLargeHandshakes = 16
 
 const smallHandshakeBytes = 16 << 10

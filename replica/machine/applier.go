@@ -68,7 +68,7 @@ type ApplierHooks struct {
 	Failed func(fsm.Failure)
 	// History is called with a new history id, before any reply depends on it. It may be nil.
 	History func(id string)
-	// Beside runs a read in another goroutine, and passes its result to a Round, unless that is nil.
+	// Beside runs a read in another goroutine, and passes its result to a Round.
 	Beside func(read func() ApplyItem)
 	// Later passes an item to a later Round. It may be nil.
 	Later func(ApplyItem)

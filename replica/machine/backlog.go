@@ -26,8 +26,8 @@ func (m *Machine) addToBacklog(index uint64) {
 	m.backlog.newest = index
 }
 
-// watchBacklog is called before timeouts end. A write that is held back has no timeout if it would have none in the
-// queue of the applier.
+// watchBacklog decides whether the backlog is long. It also extends the timeouts of held writes, because the queue of
+// the applier has no timeout either. It does not if that queue is full, or if the node has another problem.
 func (m *Machine) watchBacklog() {
 	b := &m.backlog
 	if m.applied >= b.timed {

@@ -108,7 +108,8 @@ func (b *Batch) resetOutcome() {
 	b.refused, b.unknown, b.busy = "", false, false
 }
 
-// HungUpPatienceMs is for programs such as nc, which end their input and then wait for the replies.
+// HungUpPatienceMs is how long a command may wait although its client has hung up.
+// Programs such as nc end their input and then wait for the replies.
 const HungUpPatienceMs = 5000
 
 // isGivenUp reports whether a batch that has not begun may fail, because its client has probably left. Clients that

@@ -21,7 +21,7 @@ import (
 const (
 	// maxFetches is how often a batch of reads steps aside. After that it becomes a long read, which may wait.
 	maxFetches = 3
-	// maxFetchedValues keep any disk busy, see clientFetches.
+	// maxFetchedValues is the limit of clientFetches. It is enough to keep a disk busy.
 	maxFetchedValues = 512
 	// lookAheadItems is the number of items of a round whose values are fetched together.
 	lookAheadItems = 64
@@ -113,7 +113,7 @@ func (a *Applier) prefetch(b *Batch) {
 	}
 }
 
-// fetch reads the missing values of a batch. The result of then must lead to endFetch.
+// fetch reads the missing values of a batch. The function then must return a FetchedRead or an endFetch.
 func (a *Applier) fetch(then func() ApplyItem) {
 	a.fetches.values += a.store.Missing()
 	wait := a.store.FetchMissing(forOneClient)

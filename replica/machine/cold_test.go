@@ -126,3 +126,23 @@ func TestALongReadCanEndAtEachWaitForTheDisk(t *testing.T) {
 		t.Errorf("the reply is %q", b.Reply)
 	}
 }
+
+func TestExpiredReadsGiveBackTheirPlacesAmongTheFetches(t *testing.T) {
+	a, beside := coldApplier(t, maxFetchedValues+1)
+	var items, fetched []ApplyItem
+	for i := range maxFetchedValues + 1 {
+		b := batchOf(fmt.Sprint("GET ", i))
+		b.deadlineMs = 1
+		items = append(items, LocalRead{b})
+	}
+	if err := a.Round(items); err != nil {
+		t.Fatal(err)
+	}
+	for _, fetch := range *beside {
+		fetched = append(fetched, fetch())
+	}
+	a.ExpireBatches(fetched, 1)
+	if err := a.Round(fetched); err != nil || a.fetches.values != 0 || len(a.fetches.waiting) > 0 {
+		t.Errorf("%d values count, and %d batches wait: %v", a.fetches.values, len(a.fetches.waiting), err)
+	}
+}

@@ -160,7 +160,7 @@ func (h *Heap) relieve() {
 	h.awaitApplier(poolCalls)
 }
 
-// awaitApplier lets a shortage last while the heap has no margin left and the applier stands, for example at a stalled
+// awaitApplier extends a shortage while the heap is over its limit and the applier is blocked, for example by a stalled
 // disk. No command could free memory then, and even a closed connection keeps its request.
 func (h *Heap) awaitApplier(poolCalls uint64) {
 	for pause := waitPause; h.usage().UsedBytes > h.mostBytes(); pause = min(2*pause, maxWait) {

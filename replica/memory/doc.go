@@ -16,7 +16,7 @@
 //  3. The keyspace spills values. A command that cannot wait for that is undone and runs again (fsm/room.go).
 //  4. Exports end, and the largest clients beyond their share are closed.
 //  5. If that was in vain, each client counts with the most that it has ever held.
-//  6. While the applier stands, the node takes no input beyond its limit.
+//  6. While the applier is blocked, the node takes no input beyond its limit.
 //
 // None of this changes the result of a logged command.
 package memory

@@ -36,7 +36,7 @@ type Conn interface {
 	// that a client reads long before a Write goes on.
 	Unsent() int
 	// HasHungUp reports whether the client has ended its input, also behind unread bytes. It may still wait for
-	// replies. Only Linux tells.
+	// replies. On systems other than Linux, no hang-up is detected.
 	HasHungUp() bool
 
 	// Discard drops the input for some time. It returns false if the input has ended.
