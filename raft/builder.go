@@ -38,6 +38,7 @@ func (b *LogBuilder) Add(e Entry) {
 	b.void(e.Index)
 	b.append(&e)
 	if e.Type == EntryConfig {
+		e.Data = slices.Clone(e.Data) // it may be a part of a whole segment
 		b.configs = append(b.configs, e)
 	}
 }

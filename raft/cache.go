@@ -55,8 +55,12 @@ type run struct {
 	at    int // bytes of all entries before this run; only differences matter
 }
 
-// runsPerCache sets the precision of sizes: a run has at most maxBytes/runsPerCache bytes.
-const runsPerCache = 256
+const (
+	// runsPerCache sets the precision of sizes: a new run has at most maxBytes/runsPerCache bytes.
+	runsPerCache = 256
+	// manyRuns bounds the memory for a long log. Only the disk limits the log that a backup holds.
+	manyRuns = 1 << 15
+)
 
 // newCache returns an empty log that starts after entry base.
 func newCache(base, term uint64, maxBytes int) cache {
@@ -113,6 +117,9 @@ func (l *cache) append(e *Entry) {
 		panic(fmt.Sprintf("raft: append of %d/t%d behind %d/t%d", e.Index, e.Term, l.last(), l.lastTerm()))
 	}
 	if e.Term > l.lastTerm() || l.end-l.runs[len(l.runs)-1].at > l.maxBytes/runsPerCache {
+		if len(l.runs)%manyRuns == 0 {
+			l.mergeRuns()
+		}
 		l.runs = append(l.runs, run{e.Index, e.Term, l.end})
 	}
 	if len(l.entries) == cap(l.entries) {
@@ -121,6 +128,18 @@ func (l *cache) append(e *Entry) {
 	l.entries = append(l.entries, *e)
 	l.bytes += entryBytes(e)
 	l.end += entryBytes(e)
+}
+
+// mergeRuns joins old runs of the same term. The newest ones keep their precision.
+func (l *cache) mergeRuns() {
+	minBytes, newest := l.size()/(manyRuns/2), len(l.runs)-manyRuns/8
+	merged := append(make([]run, 0, len(l.runs)), l.runs[0])
+	for _, r := range l.runs[1:newest] {
+		if last := merged[len(merged)-1]; r.term != last.term || r.at-last.at >= minBytes {
+			merged = append(merged, r)
+		}
+	}
+	l.runs = append(merged, l.runs[newest:]...)
 }
 
 // truncate removes entry i and all later ones, which must be in memory, and returns their size.

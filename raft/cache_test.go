@@ -64,3 +64,21 @@ func compareCache(t *testing.T, l *cache, all []Entry, rng *rand.Rand) {
 		t.Fatalf("last entry up to %d that is not after term %d: %d/t%d, want %d/t%d", i, term, index, t2, want.Index, want.Term)
 	}
 }
+
+func TestALongLogTakesLittleMemory(t *testing.T) {
+	const entries, entriesPerTerm = 10 * manyRuns, 1001
+	l, data := newCache(0, 0, DefaultCacheBytes), make([]byte, 10_000-entryOverheadBytes)
+	for i := uint64(1); i <= entries; i++ {
+		l.append(&Entry{Index: i, Term: i / entriesPerTerm, Data: data})
+		l.evict(i)
+	}
+	if len(l.runs) > manyRuns || l.bytesBetween(entries-1000, entries) != 1000*10_000 {
+		t.Errorf("%d runs; the newest 1000 entries have %d bytes", len(l.runs), l.bytesBetween(entries-1000, entries))
+	}
+	for i := uint64(1); i <= entries; i++ {
+		term, _ := l.term(i)
+		if missingBytes := int(i)*10_000 - l.bytesBetween(0, i); term != i/entriesPerTerm || missingBytes > l.size()/4000 {
+			t.Fatalf("entry %d has term %d, and its position lacks %d bytes", i, term, missingBytes)
+		}
+	}
+}
