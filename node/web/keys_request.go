@@ -6,7 +6,6 @@ import (
 	"math"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -27,10 +26,10 @@ type keyRequest struct {
 	ttl    string // options of SET: "PX 1500", "KEEPTTL" or ""
 
 	// Conditions; at most one of the first three for a write.
-	mustNotExist bool     // If-None-Match: *
-	mustExist    bool     // If-Match: *
-	match        uint64   // the version in If-Match: "…"; 0 = none
-	noneMatch    []string // If-None-Match of a read
+	mustNotExist bool   // If-None-Match: *
+	mustExist    bool   // If-Match: *
+	match        uint64 // the version in If-Match: "…"; 0 = none
+	noneMatch    string // If-None-Match of a read
 }
 
 func (q *keyRequest) writes() bool { return q.method != http.MethodGet && q.method != http.MethodHead }
@@ -95,9 +94,7 @@ func (q *keyRequest) parseConditions(h http.Header) *problem {
 		if match != "" {
 			return badRequest("If-Match is for PUT and DELETE")
 		}
-		for tag := range strings.SplitSeq(noneMatch, ",") {
-			q.noneMatch = append(q.noneMatch, strings.TrimPrefix(strings.TrimSpace(tag), "W/"))
-		}
+		q.noneMatch = noneMatch
 	case match != "" && noneMatch != "":
 		return badRequest("If-Match and If-None-Match cannot be combined")
 	case noneMatch == "*" && !q.deletes():
@@ -189,7 +186,13 @@ func (q *keyRequest) outcome(v resp.Value) *problem {
 
 // unchanged reports whether If-None-Match of a read contains the current version.
 func (q *keyRequest) unchanged(version []fsm.Watch) bool {
-	return slices.Contains(q.noneMatch, etagOf(version)) || slices.Contains(q.noneMatch, "*")
+	etag := etagOf(version)
+	for tag := range strings.SplitSeq(q.noneMatch, ",") {
+		if tag := strings.TrimPrefix(strings.TrimSpace(tag), "W/"); tag == etag || tag == "*" {
+			return true
+		}
+	}
+	return false
 }
 
 // An ETag is the version that WATCH compares. It changes with each change of the key and is the same on
