@@ -1,6 +1,9 @@
 package glob
 
-import "slices"
+import (
+	"bytes"
+	"slices"
+)
 
 // Match reports whether s matches a pattern of KEYS and SCAN, exactly as in Redis: * ? [a-c]
 // [^x], and \ before a literal character. This includes Redis's special cases: a class that is
@@ -10,7 +13,41 @@ import "slices"
 // Every part of a pattern except * matches exactly one byte. Therefore, after a mismatch, it is
 // enough to extend the last *, never an earlier one. This takes at most len(pattern)×len(s)
 // steps. Trying all combinations would take exponential time.
-func Match(pattern, s []byte) bool { return MatchCounting(pattern, s, func(int) {}) }
+// With only one *, the time is linear.
+func Match(pattern, s []byte) bool {
+	if len(s) > 0 && bytes.Count(pattern, []byte("*")) == 1 {
+		return matchOneStar(pattern, s)
+	}
+	return MatchCounting(pattern, s, func(int) {})
+}
+
+// matchOneStar gives the * all bytes that the parts after it do not need.
+func matchOneStar(pattern, s []byte) bool {
+	for len(pattern) > 0 {
+		if pattern[0] == '*' {
+			pattern = pattern[1:]
+			s = s[max(0, len(s)-countParts(pattern)):]
+			continue
+		}
+		if len(s) == 0 {
+			return false
+		}
+		n, ok := matchOne(pattern, s[0])
+		if !ok {
+			return false
+		}
+		pattern, s = pattern[n:], s[1:]
+	}
+	return len(s) == 0
+}
+
+func countParts(pattern []byte) (parts int) {
+	for ; len(pattern) > 0; parts++ {
+		n, _ := matchOne(pattern, 0)
+		pattern = pattern[n:]
+	}
+	return parts
+}
 
 // Filter returns the names that match, in the memory of names. That can take minutes. So it asks mustStop every few
 // milliseconds, and returns nil if the answer is true.

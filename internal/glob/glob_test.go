@@ -111,3 +111,11 @@ func TestOnlyALongFilterCanBeStopped(t *testing.T) {
 		}
 	}
 }
+
+// Quadratic time would be hours here.
+func TestOneStarTakesLinearTime(t *testing.T) {
+	text := strings.Repeat("a", 2<<20)
+	if Match([]byte("*"+text+"b"), []byte(text+text)) || !Match([]byte("*"+text+"b"), []byte(text+text+"b")) {
+		t.Error("the result is wrong")
+	}
+}
