@@ -24,6 +24,12 @@ func (m *Map[K, V]) Len() int { return len(m.entries) }
 // Get returns the zero value for a missing key.
 func (m *Map[K, V]) Get(key K) V { return m.entries[key] }
 
+// Lookup is Get that also reports whether the key exists.
+func (m *Map[K, V]) Lookup(key K) (value V, ok bool) {
+	value, ok = m.entries[key]
+	return value, ok
+}
+
 // Set adds or replaces an entry.
 func (m *Map[K, V]) Set(key K, value V) {
 	if m.entries == nil {

@@ -3,6 +3,8 @@ package cold
 import (
 	"encoding/binary"
 	"sync"
+
+	"redoubt/internal/shrink"
 )
 
 // cache is a FIFO queue with reinsertion, like the main queue of S3-FIFO (Yang and others 2023). A value that has
@@ -16,9 +18,9 @@ type cache struct {
 
 	mu        sync.Mutex
 	maxBytes  int64
-	positions map[uint64]position // by the offset of a value
-	segments  [][]byte            // the oldest first
-	first     uint32              // the number of the oldest segment
+	positions shrink.Map[uint64, position] // by the offset of a value
+	segments  [][]byte                     // the oldest first
+	first     uint32                       // the number of the oldest segment
 	hits      uint64
 	gapBytes  int64 // of forgotten values in the segments
 }
@@ -56,7 +58,7 @@ func valueOf(entry []byte) []byte {
 func (c *cache) get(offset uint64, isUse bool) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p, ok := c.positions[offset]
+	p, ok := c.positions.Lookup(offset)
 	if !ok {
 		return nil
 	}
@@ -73,8 +75,8 @@ func (c *cache) get(offset uint64, isUse bool) []byte {
 func (c *cache) inherit(heir, offset uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	from, hasOld := c.positions[offset]
-	to, hasHeir := c.positions[heir]
+	from, hasOld := c.positions.Lookup(offset)
+	to, hasHeir := c.positions.Lookup(heir)
 	if hasOld && hasHeir {
 		c.entry(to)[usesAt] = min(c.entry(from)[usesAt]+1, maxUses)
 	}
@@ -83,9 +85,9 @@ func (c *cache) inherit(heir, offset uint64) {
 func (c *cache) forget(offset uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if p, ok := c.positions[offset]; ok {
+	if p, ok := c.positions.Lookup(offset); ok {
 		c.gapBytes += int64(headBytes + len(valueOf(c.entry(p))))
-		delete(c.positions, offset)
+		c.positions.Delete(offset)
 	}
 }
 
@@ -93,7 +95,7 @@ func (c *cache) forget(offset uint64) {
 func (c *cache) put(offset uint64, value []byte, uses byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if _, ok := c.positions[offset]; ok {
+	if _, ok := c.positions.Lookup(offset); ok {
 		return
 	}
 	for i := 0; i < 2 && c.isOverLimit(); i++ {
@@ -103,7 +105,7 @@ func (c *cache) put(offset uint64, value []byte, uses byte) {
 }
 
 func (c *cache) bytes() int64 {
-	return int64(len(c.segments))*int64(c.segmentBytes) + int64(len(c.positions))*positionBytes
+	return int64(len(c.segments))*int64(c.segmentBytes) + int64(c.positions.Len())*positionBytes
 }
 
 // isOverLimit leaves the cache the segment that it fills.
@@ -116,7 +118,7 @@ func (c *cache) append(offset uint64, value []byte, uses, isOld byte) {
 		last++
 	}
 	b := c.segments[last]
-	c.positions[offset] = position{c.first + uint32(last), uint32(len(b))}
+	c.positions.Set(offset, position{c.first + uint32(last), uint32(len(b))})
 	b = binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint64(b, offset), uint16(len(value)))
 	c.segments[last] = append(append(b, uses, isOld), value...)
 }
@@ -129,7 +131,7 @@ func (c *cache) dropOldest() {
 		entry := oldest[at:]
 		offset, value := binary.LittleEndian.Uint64(entry), valueOf(entry)
 		uses, hasGaps := entry[usesAt], c.gapBytes > c.maxBytes/100*maxGapPercent
-		switch p, ok := c.positions[offset]; {
+		switch p, ok := c.positions.Lookup(offset); {
 		case !ok || p != position{number, uint32(at)}:
 			c.gapBytes -= int64(headBytes + len(value))
 		case hasGaps && (uses >= keptUses || entry[isOldAt] == 1):
@@ -137,7 +139,7 @@ func (c *cache) dropOldest() {
 		case uses >= keptUses:
 			c.append(offset, value, uses-1, 1)
 		default:
-			delete(c.positions, offset)
+			c.positions.Delete(offset)
 		}
 		at += headBytes + len(value)
 	}
@@ -166,5 +168,5 @@ func (c *cache) setLimit(maxBytes int64) {
 func (c *cache) clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.positions, c.segments, c.gapBytes = map[uint64]position{}, nil, 0
+	c.positions, c.segments, c.gapBytes = shrink.Map[uint64, position]{}, nil, 0
 }
