@@ -5,7 +5,6 @@ import (
 	"log/slog"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
-	"golang.org/x/sys/unix"
 
 	"redoubt/internal/humanize"
 	"redoubt/server/config"
@@ -24,11 +23,15 @@ const (
 
 // memoryWithFiles returns the memory of a container that also holds the data directory, or 0.
 func memoryWithFiles(c *config.Settings) int64 {
-	var st unix.Statfs_t
-	if c.Defaults != config.InContainer || unix.Statfs(c.DataDir, &st) != nil || st.Type != tmpfsMagic {
+	st, ok := c.StatVolume()
+	if !ok || st.Type != tmpfsMagic {
 		return 0
 	}
 	limit, _ := memlimit.FromCgroup() // 0 after an error
+	// Outside the image, the operator has chosen the size of a small tmpfs.
+	if c.Defaults != config.InContainer && st.Blocks*uint64(st.Bsize) < limit/2 {
+		return 0
+	}
 	return int64(limit)
 }
 

@@ -20,14 +20,9 @@ const dataFraction = 3
 // FitVolume derives the default of maxmemory, and lowers that of min-free-bytes on a small volume. If the size is
 // unknown, the defaults stay, and opening the directory will report the error.
 func (s *Settings) FitVolume() {
-	var st unix.Statfs_t
-	path := s.DataDir
-	for unix.Statfs(path, &st) != nil {
-		parent := filepath.Dir(path)
-		if parent == path {
-			return
-		}
-		path = parent // the directory does not exist yet
+	st, ok := s.StatVolume()
+	if !ok {
+		return
 	}
 	volumeBytes := int64(st.Blocks) * int64(st.Bsize)
 	s.VolumeBytes = volumeBytes
@@ -37,6 +32,16 @@ func (s *Settings) FitVolume() {
 	if s.HeapBytes > 0 && volumeBytes > 0 && s.Derives("maxmemory") {
 		s.MaxMemoryBytes, s.FollowsDisk = volumeBytes/dataFraction, true
 	}
+}
+
+// StatVolume describes the file system of the data directory, which need not exist yet.
+func (s *Settings) StatVolume() (st unix.Statfs_t, ok bool) {
+	for path := s.DataDir; unix.Statfs(path, &st) != nil; path = filepath.Dir(path) {
+		if filepath.Dir(path) == path {
+			return st, false
+		}
+	}
+	return st, true
 }
 
 // FitHeap derives the defaults that follow from the memory of the node; 0: it has no limit. FitVolume comes after it.
