@@ -38,7 +38,7 @@ type memoryReport struct {
 	upMs         int64
 }
 
-// memoryReportMs is how long the limits of a silent member count. It covers a restart.
+// memoryReportMs is how long the limits for the data of a silent member count. It covers a restart.
 const memoryReportMs = 60_000
 
 func (l *memoryLimits) applied(a *Applied) {
@@ -156,7 +156,7 @@ func (m *Machine) memoryOf(id raft.NodeID) memoryReport {
 		m.memory.heard.set(id, report)
 	}
 	if m.upMs()-report.upMs > memoryReportMs {
-		return memoryReport{}
+		return memoryReport{pinned: report.pinned} // with more keys, the kernel would kill the member when it returns
 	}
 	return report
 }

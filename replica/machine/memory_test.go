@@ -125,3 +125,13 @@ func TestNoEntryIsTooLongForTheSmallestMember(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLimitForKeysOfASilentMemberStays(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	lead(t, m)
+	m.memory.heard.set("n3", memoryReport{data: 70, pinned: 30, upMs: m.upMs()})
+	m.UpMicros += 2000 * memoryReportMs
+	if got := m.memoryOf("n3"); got.data != 0 || got.pinned != 30 {
+		t.Errorf("%+v", got)
+	}
+}
