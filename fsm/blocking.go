@@ -817,26 +817,30 @@ func (s *executor) serveClaim(queue []*waiter, key waitedKey, seeds *seeds) bool
 
 const hasClaim = 0x80
 
-// appendTo appends the total length and then the waiters.
-func (ws *waiters) appendTo(dst []byte) []byte {
-	start := len(dst)
-	dst = append(dst, make([]byte, 8)...)
+// imageBytes returns the length of all waiters in a snapshot. It stands before them.
+func (ws *waiters) imageBytes() (n uint64) {
+	var b []byte
 	for _, w := range ws.all {
-		dst = binary.AppendUvarint(dst, w.since)
-		dst = binary.AppendUvarint(dst, w.boot)
-		dst = binary.AppendUvarint(dst, uint64(w.timeoutMs))
-		dst = append(dst, byte(w.kind)|hasClaim*byte(countPresent(w.claim.isOn)))
-		dst = appendCommand(dst, &w.command, nil)
-		dst = appendStrings(dst, w.keys)
-		dst = wire.AppendSized(dst, []byte(w.group))
-		dst = wire.AppendSized(dst, w.reply)
-		dst = appendStrings(dst, w.undo)
-		if w.claim.isOn {
-			dst = binary.AppendUvarint(dst, uint64(w.claim.minIdleMs))
-			dst = binary.AppendUvarint(dst, uint64(w.claim.dueMs))
-		}
+		b = w.appendTo(b[:0])
+		n += uint64(len(b))
 	}
-	binary.LittleEndian.PutUint64(dst[start:], uint64(len(dst)-start-8))
+	return n
+}
+
+func (w *waiter) appendTo(dst []byte) []byte {
+	dst = binary.AppendUvarint(dst, w.since)
+	dst = binary.AppendUvarint(dst, w.boot)
+	dst = binary.AppendUvarint(dst, uint64(w.timeoutMs))
+	dst = append(dst, byte(w.kind)|hasClaim*byte(countPresent(w.claim.isOn)))
+	dst = appendCommand(dst, &w.command, nil)
+	dst = appendStrings(dst, w.keys)
+	dst = wire.AppendSized(dst, []byte(w.group))
+	dst = wire.AppendSized(dst, w.reply)
+	dst = appendStrings(dst, w.undo)
+	if w.claim.isOn {
+		dst = binary.AppendUvarint(dst, uint64(w.claim.minIdleMs))
+		dst = binary.AppendUvarint(dst, uint64(w.claim.dueMs))
+	}
 	return dst
 }
 
@@ -848,7 +852,7 @@ func appendStrings(dst []byte, list [][]byte) []byte {
 	return dst
 }
 
-// readWaiters reads the format of appendTo.
+// readWaiters reads imageBytes and the waiters.
 func (s *Store) readWaiters(in io.Reader) error {
 	all, err := readSized(in)
 	if err != nil {

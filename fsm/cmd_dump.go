@@ -78,15 +78,15 @@ func (c *call) dumpItems(w *rdb.Writer, kind keyspace.Kind, items *keyspace.Item
 		}
 		switch kind {
 		case keyspace.List:
-			w.Text(item.Bytes())
+			w.Value(item)
 		case keyspace.Set:
 			w.Text(item.Key)
 		case keyspace.Hash:
 			if isExpiring {
-				w.ExpiringField(item.Key, item.Bytes(), c.store.dateOf(item.ExpireAt))
+				w.ExpiringRecord(item, c.store.dateOf(item.ExpireAt))
 			} else {
 				w.Text(item.Key)
-				w.Text(item.Bytes())
+				w.Value(item)
 			}
 		case keyspace.SortedSet:
 			score, member := keyspace.ScoreOf(item)
@@ -116,7 +116,10 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 		})
 		out.Groups = append(out.Groups, group)
 	}
-	w.Stream(&out, c.entriesOf(s))
+	w.Stream(&out, c.entriesOf(s, func(bytes int) bool {
+		c.store.meter.room.take(bytes)
+		return true
+	}))
 }
 
 func (s *stream) rdbHead() rdb.Stream {
@@ -141,10 +144,13 @@ func (c *call) rdbPending(p pendingEntry, consumer int) rdb.Pending {
 	}
 }
 
-// entriesOf iterates over all entries.
-func (c *call) entriesOf(s *stream) iter.Seq2[rdb.StreamID, [][]byte] {
+// entriesOf iterates over the entries. It copies a long one, and ends if mayCopy forbids that.
+func (c *call) entriesOf(s *stream, mayCopy func(bytes int) bool) iter.Seq2[rdb.StreamID, [][]byte] {
 	return func(yield func(rdb.StreamID, [][]byte) bool) {
 		s.items.Between(s.entriesAt, s.entriesAt+s.entries, func(r *keyspace.Record) bool {
+			if r.Long != nil && !mayCopy(r.Len()) {
+				return false
+			}
 			fields := c.entryFields(r)
 			c.count(len(fields) / 2)
 			return yield(rdb.StreamID(readStreamID(r.Key[1:])), fields)
@@ -246,6 +252,9 @@ func (c *call) restored(v *rdb.Value) (r keyspace.Record, ok bool) {
 	ok = true
 	err := v.Items(func(item rdb.Item) {
 		n++
+		if v.Kind != keyspace.List && len(item.Text) > entryFreeBytes { // it may have been compressed
+			c.borrow(3 * len(item.Text))
+		}
 		switch v.Kind {
 		case keyspace.List:
 			addElement(items, right, element(item.Text))
@@ -255,7 +264,7 @@ func (c *call) restored(v *rdb.Value) (r keyspace.Record, ok bool) {
 			c.setFieldUntil(&r, item.Text, item.Value, c.store.logTime(item.ExpireAt))
 		case keyspace.SortedSet:
 			c.countNumber(item.Value)
-			score, err := strconv.ParseFloat(string(item.Value), 64)
+			score, err := strconv.ParseFloat(string(c.copied(item.Value)), 64)
 			if ok = ok && err == nil && !math.IsNaN(score); ok {
 				c.setScore(&r, item.Text, score)
 			}
@@ -295,10 +304,11 @@ func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
 }
 
 func (c *call) restoreGroup(s *stream, in *rdb.Group) {
-	g := &streamGroup{s: s, name: in.Name, last: streamID(in.Last), read: in.Read}
+	g := &streamGroup{s: s, name: c.copied(in.Name), last: streamID(in.Last), read: in.Read}
 	g.write()
 	for _, who := range in.Consumers {
-		c.writeConsumer(g, consumer{who.Name, c.store.logTime(who.SeenMs), unlessNever(who.ActiveMs, c.store.logTime)})
+		seenMs, activeMs := c.store.logTime(who.SeenMs), unlessNever(who.ActiveMs, c.store.logTime)
+		c.writeConsumer(g, consumer{c.copied(who.Name), seenMs, activeMs})
 	}
 	for _, p := range in.Pending {
 		consumer := in.Consumers[p.Consumer].Name

@@ -187,7 +187,7 @@ func (c *call) expire(form expiryForm) {
 	var when condition
 	for args := c.from(3); len(args) > 0; {
 		if !when.option(&args) {
-			c.refuse(resp.UnsupportedOption(args[0]))
+			c.refuse(resp.UnsupportedOption(c.copied(args[0])))
 		}
 	}
 	c.refuseIf(when.nx && (when.xx || when.gt || when.lt), resp.ErrExpireNXWithOthers)

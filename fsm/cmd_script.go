@@ -20,7 +20,7 @@ import (
 // eval implements EVAL and EVAL_RO script numkeys [key ...] [arg ...].
 func eval(c *call) {
 	keys, args := c.scriptArguments(resp.ErrNotInteger)
-	id := scriptID(c.args[1])
+	id := scriptID(c.copied(c.args[1]))
 	text := keyspace.Record{Kind: keyspace.String, Key: id, Short: c.args[1]}
 	if own := c.store.readScripts; own != nil {
 		c.store.keepReadScript(own, id, c.args[1])
@@ -379,7 +379,7 @@ func scriptID(body []byte) []byte {
 const compileSteps = 100
 
 func scriptLoad(c *call) {
-	s, body := c.store, c.args[2]
+	s, body := c.store, c.copied(c.args[2])
 	c.count(compileSteps + len(body))
 	id := scriptID(body)
 	isNew := s.prepares(id, int64(len(body)), 0)
@@ -400,7 +400,7 @@ func scriptLoad(c *call) {
 func scriptExists(c *call) {
 	c.array(len(c.args) - 2)
 	for _, id := range c.args[2:] {
-		_, ok := c.store.codeNamed(scriptCode, command.LowerASCII(nil, id))
+		_, ok := c.store.codeNamed(scriptCode, command.LowerASCII(nil, c.copied(id)))
 		c.bool(ok)
 	}
 }
@@ -447,7 +447,7 @@ func (s *executor) library(name []byte) (*script.Library, error) {
 
 // fcall implements FCALL and FCALL_RO function numkeys [key ...] [arg ...].
 func fcall(c *call) {
-	r, ok := c.store.codeNamed(functionNames, command.LowerASCII(nil, c.args[1]))
+	r, ok := c.store.codeNamed(functionNames, command.LowerASCII(nil, c.copied(c.args[1])))
 	c.refuseIf(!ok, resp.ErrNoSuchFunction)
 	keys, args := c.scriptArguments(resp.ErrFunctionNumKeys)
 	c.needSteps()
@@ -534,10 +534,10 @@ func functionLoad(c *call) {
 	options, code := c.args[2:len(c.args)-1], c.args[len(c.args)-1]
 	for _, option := range options {
 		if !optionIs(option, "REPLACE") {
-			c.refuse(resp.UnknownOption("Unknown option given:", option))
+			c.refuse(resp.UnknownOption("Unknown option given:", c.copied(option)))
 		}
 	}
-	name, err := script.LibraryName(code)
+	name, err := script.LibraryName(c.copied(code))
 	c.refuseOn(err)
 	replace := len(options) > 0
 	if _, known := c.store.codeNamed(libraryCode, []byte(name)); known && !replace {
@@ -652,9 +652,9 @@ func functionList(c *call) {
 			withCode = true
 		case !hasPattern && args.option("LIBRARYNAME", 0):
 			c.refuseIf(len(args) == 0, resp.ErrLibraryNameGiven)
-			pattern, hasPattern = command.LowerASCII(nil, args.next()), true
+			pattern, hasPattern = command.LowerASCII(nil, c.copied(args.next())), true
 		default:
-			c.refuse(resp.UnknownOption("Unknown argument", args[0]))
+			c.refuse(resp.UnknownOption("Unknown argument", c.copied(args[0])))
 		}
 	}
 	s := c.store

@@ -152,7 +152,7 @@ func (c *call) commandList(args arguments) {
 	case args.option("ACLCAT", 1):
 		names = command.CommandsOf(string(args[0]))
 	case args.option("PATTERN", 1):
-		pattern := command.LowerASCII(nil, args[0])
+		pattern := command.LowerASCII(nil, c.copied(args[0]))
 		names = command.Names(func(s *command.Spec) bool { return glob.Match(pattern, []byte(s.Name)) })
 	default:
 		c.refuse(resp.ErrSyntax)

@@ -157,7 +157,7 @@ var orderOfNumbers = sortOrder[float64]{
 			return 0
 		}
 		c.countNumber(t.text)
-		number, inRange, ok := looseDouble(t.text)
+		number, inRange, ok := looseDouble(c.copied(t.text))
 		c.refuseIf(!ok || !inRange, resp.ErrSortNotFloat)
 		return number
 	},

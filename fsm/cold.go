@@ -181,6 +181,8 @@ type diskCounts struct {
 	droppedBytes int64 // the part of that by which the data have not grown
 
 	hotUndoBytes int64 // what the undo of the changes of hot values would write, if these did not stay in memory
+
+	firstPinnedBytes, addedPinnedBytes int64 // see countPinned
 }
 
 // hotBytes is how much of its large values stays in memory during a command.
@@ -214,7 +216,13 @@ func (e *edit) countWritten(valueBytes int64) {
 	m := s.meter
 	newBytes := min(m.commandBytes-m.storedBytes, valueBytes)
 	m.storedBytes = m.commandBytes
-	if valueBytes <= keyspace.MaxWholeBytes || !m.followsPlan || !m.mayBeCold() {
+	if valueBytes <= keyspace.MaxWholeBytes || !m.followsPlan {
+		return
+	}
+	if e.Items != nil {
+		m.countPinned(newBytes / max(1, valueBytes/e.Items.PinnedBytes()))
+	}
+	if !m.mayBeCold() {
 		return
 	}
 	key := touchedKey{e.db, e.place}
@@ -232,6 +240,19 @@ func (e *edit) countWritten(valueBytes int64) {
 		m.rewrittenBytes += endBytes(e.Kind, valueBytes)
 	}
 	m.rewrite(0)
+}
+
+// countPinned counts the part of a change of a large collection that must stay in memory. The undo keeps a changed
+// collection even after its deletion. So from the first such change on, deletions make no room for other collections.
+func (m *meter) countPinned(bytes int64) {
+	if m.firstPinnedBytes == 0 {
+		m.firstPinnedBytes = m.state.space.PinnedBytes()
+		return
+	}
+	m.addedPinnedBytes += max(0, bytes)
+	if m.addedPinnedBytes > max(m.maxPinnedBytes-m.firstPinnedBytes, minPartBytes) {
+		panic(overLimit(resp.ErrTooMuchMemory))
+	}
 }
 
 // pageBytes is about the size of a leaf of a collection.
@@ -320,4 +341,13 @@ func (s *Store) MaxSpilledBytes() int64 {
 func (c *call) hold(bytes int64) {
 	c.holdAtLevel4(bytes)
 	c.allocate(int(bytes))
+}
+
+// countDecoding counts the lookup of a collection that may be cold as a whole.
+func (c *call) countDecoding(r *keyspace.Record) {
+	const itemsPerStep = 4
+	m, steps := c.store.meter, r.DecodedItems()/itemsPerStep
+	if steps > keySteps && m.followsPlan && m.mayBeCold() {
+		c.count(steps)
+	}
 }

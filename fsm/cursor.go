@@ -61,7 +61,7 @@ func (c *call) scanFrom(
 }
 
 func (c *call) cursor(arg []byte) uint64 {
-	cursor, ok := parseCursor(arg)
+	cursor, ok := parseCursor(c.copied(arg))
 	c.refuseIf(!ok, resp.ErrInvalidCursor)
 	return cursor
 }

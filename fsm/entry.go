@@ -430,7 +430,7 @@ func EntryFrees(entry []byte, databases int) command.Freeing {
 }
 
 func leastFreeing(commands []Command) command.Freeing {
-	least := command.AtOnce
+	least := command.All
 	for i := range commands {
 		least = min(least, commands[i].frees())
 	}
@@ -440,7 +440,7 @@ func leastFreeing(commands []Command) command.Freeing {
 func (c *Command) frees() command.Freeing {
 	switch {
 	case c.Exec != nil:
-		return surely(leastFreeing(c.Exec.Commands))
+		return min(surely(leastFreeing(c.Exec.Commands)), command.AtOnce) // it may be empty
 	case c.Gone != nil || c.Class() != command.Write:
 		return command.AtOnce
 	}

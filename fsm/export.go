@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"strconv"
 
@@ -26,11 +27,15 @@ type RDBOptions struct {
 	OnlyFunctions bool
 	// Dialect counts only if its servers have what the state needs. No data are left out for it.
 	Dialect rdb.Dialect
+	// AwaitRoom is called before a long allocation, unless it is nil. If it returns false, the export fails.
+	AwaitRoom func(bytes int) (fits bool)
 }
 
+var errNoMemoryForExport = errors.New("the node has no memory for a long entry of a stream")
+
 // WriteRDB writes the state as an RDB file, which contains the function libraries and the keys. It passes the file to
-// send in pieces. WriteRDB returns the first error of send, or ErrDamaged. Then the file lacks its end, so no reader
-// accepts it. Use a View if entries are applied at the same time.
+// send in pieces. WriteRDB returns the first error, such as that of send or ErrDamaged. Then the file lacks its end,
+// so no reader accepts it. Use a View if entries are applied at the same time.
 func (s *Store) WriteRDB(o RDBOptions, send func(piece []byte) error) error {
 	if o.Dialect == rdb.Redis6 && s.code.Len(libraryCode) > 0 {
 		o.Dialect = rdb.Redis7
@@ -46,14 +51,14 @@ func (s *Store) WriteRDB(o RDBOptions, send func(piece []byte) error) error {
 		return err
 	}
 	for db := 0; db < s.space.Databases() && !o.OnlyFunctions; db++ {
-		if err := s.writeDatabase(w, db); err != nil {
+		if err := s.writeDatabase(w, db, o); err != nil {
 			return err
 		}
 	}
 	return w.End()
 }
 
-func (s *Store) writeDatabase(w *rdb.Writer, db int) error {
+func (s *Store) writeDatabase(w *rdb.Writer, db int, o RDBOptions) error {
 	if s.space.Len(db) == 0 {
 		return nil
 	}
@@ -67,7 +72,7 @@ func (s *Store) writeDatabase(w *rdb.Writer, db int) error {
 			c.exportHash(w, r)
 		case r.Kind == keyspace.Stream:
 			w.Key(r.Key, s.dateOf(r.ExpireAt))
-			c.exportStream(w, streamOf(new(s.space.Items(r))))
+			c.exportStream(w, streamOf(new(s.space.Items(r))), o)
 		default:
 			w.Key(r.Key, s.dateOf(r.ExpireAt))
 			c.dumpValue(w, r)
@@ -96,9 +101,15 @@ func (c *call) exportHash(w *rdb.Writer, r *keyspace.Record) {
 	}
 }
 
-func (c *call) exportStream(w *rdb.Writer, s *stream) {
+func (c *call) exportStream(w *rdb.Writer, s *stream, o RDBOptions) {
+	mayCopy := func(bytes int) bool {
+		if w.Err() == nil && bytes >= askStepBytes && o.AwaitRoom != nil && !o.AwaitRoom(bytes) {
+			w.Fail(errNoMemoryForExport)
+		}
+		return w.Err() == nil
+	}
 	from, to := s.span([]byte{tagGroup})
-	w.BeginStream(new(s.rdbHead()), c.entriesOf(s), to-from)
+	w.BeginStream(new(s.rdbHead()), c.entriesOf(s, mayCopy), to-from)
 	for i := from; i < to && w.Err() == nil; i++ {
 		g, _ := s.group(s.items.At(i).Key[1:])
 		w.BeginGroup(new(g.rdbHead()), s.countOf(g.pendingKey()))

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +18,8 @@ func TestAnExportNeedsNoMemoryForAValue(t *testing.T) {
 		{name: "consumers", keys: 1, items: 30_000, fill: withGroup + "r('xgroup','createconsumer',k,'g',v(200))"},
 		{name: "groups", keys: 1, items: 30_000, fill: "r('xgroup','create',k,v(200),0,'mkstream')"},
 		{name: "long entries", keys: 1, items: 100, fill: "r('xadd',k,i,'f',v(100000))"},
+		{name: "a long element", keys: 1, items: 1, fill: "r('rpush',k,('v'):rep(3e6))"},
+		{name: "a long field", keys: 1, items: 1, fill: "r('hsetex',k,'ex',999,'fields',1,i,('v'):rep(3e6))"},
 		{name: "expired fields", keys: 1, items: 30_000, fill: "r('hsetex',k,'ex',1+i%2*999,'fields',1,i,v(400))"},
 	}...)
 	values := &watchedValues{t: t, valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 64<<20)}}
@@ -36,6 +39,17 @@ func TestAnExportNeedsNoMemoryForAValue(t *testing.T) {
 		})
 		if err != nil || grownBytes > boundBytes {
 			t.Errorf("%s: the heap grows by %d KB: %v", sh.name, grownBytes>>10, err)
+		}
+	}
+}
+
+func TestAnExportFailsWithoutRoomForALongEntry(t *testing.T) {
+	s := newest(Config{})
+	applyAlone(s, evalOf("r('xadd','k',1,'f',('v'):rep(1e6))"))
+	for fits, want := range map[bool]error{true: nil, false: errNoMemoryForExport} {
+		err := s.WriteRDB(RDBOptions{AwaitRoom: func(int) bool { return fits }}, func([]byte) error { return nil })
+		if !errors.Is(err, want) {
+			t.Errorf("room %v: %v", fits, err)
 		}
 	}
 }

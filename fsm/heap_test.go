@@ -154,10 +154,12 @@ func restoreOf(stream rdb.Stream, fields int) Command {
 func TestRefusalsComeBeforeTheMemory(t *testing.T) {
 	selector := "(" + strings.Join(expandedWords("~#…", 500), " ") + ")"
 	for name, c := range map[string]Command{
-		"fields":    restoreOf(rdb.Stream{}, 1e6),
-		"groups":    restoreOf(rdb.Stream{Groups: make([]rdb.Group, 300_000)}, 2),
-		"consumers": restoreOf(rdb.Stream{Groups: []rdb.Group{{Consumers: make([]rdb.Consumer, 400_000)}}}, 2),
-		"rules":     commandIn(0, append([]string{"ACL", "SETUSER", "u"}, slices.Repeat([]string{selector}, 900)...)...),
+		"fields":       restoreOf(rdb.Stream{}, 1e6),
+		"groups":       restoreOf(rdb.Stream{Groups: make([]rdb.Group, 300_000)}, 2),
+		"consumers":    restoreOf(rdb.Stream{Groups: []rdb.Group{{Consumers: make([]rdb.Consumer, 400_000)}}}, 2),
+		"locals":       commandIn(0, "EVAL", strings.Repeat("do local a"+strings.Repeat(",a", 198)+" end ", 7000), "0"),
+		"a long group": restoreOf(rdb.Stream{Groups: []rdb.Group{{Name: make([]byte, 12<<20)}}}, 2),
+		"rules":        commandIn(0, append([]string{"ACL", "SETUSER", "u"}, slices.Repeat([]string{selector}, 900)...)...),
 	} {
 		s := smallestStore()
 		if k := measure(s, c); !k.isError || k.allocated > 3*s.plan().MaxCommandBytes() {
@@ -285,5 +287,79 @@ func TestAScriptOverItsLimitUndoesItsTransaction(t *testing.T) {
 		if keys := applyAlone(s, commandsOf("DEL a b c")...); keys != wantKeys {
 			t.Errorf("%s: %q leaves %q keys", script, reply, keys)
 		}
+	}
+}
+
+func TestAnUndoneWriteKeepsNoBlocks(t *testing.T) {
+	s := smallestStore()
+	applyAlone(s, evalOf("for k=1,20 do r('set',k,('v'):rep(17000)) end"))
+	baseBytes := liveBytes()
+	for k := range 20 {
+		applyAlone(s, evalOf(fmt.Sprintf("for i=1,25 do r('setrange',%d,i*2e7,1) end string.rep('x',1e9)", k+1)))
+	}
+	if grownBytes := liveBytes() - baseBytes; grownBytes > 10*s.MemoryBytes() {
+		t.Errorf("it keeps %d KB", grownBytes>>10)
+	}
+}
+
+func TestTheDeletionOfAChangedCollectionMakesNoRoomInItsCommand(t *testing.T) {
+	const build = "for i=1,10 do r('sadd',0,('m'):rep(33000)..i) end for k=1,20 do r('sunionstore',k,0) end return 1"
+	for change, isRefused := range map[string]bool{"": false, "r('sadd',k,1)": true} {
+		s := newest(Config{})
+		applyAlone(s, evalOf(build))
+		s.settings[maxPinned] = 8 << 20
+		k := measure(s, evalOf("for k=0,20 do "+change+" r('del',k) end "+build))
+		if k.isError != isRefused {
+			t.Errorf("%q: refused is %v", change, k.isError)
+		}
+	}
+}
+
+func TestALookupCountsTheItemsThatItMayDecode(t *testing.T) {
+	s := newest(Config{})
+	applyAlone(s, evalOf("for i=1,800 do r('rpush','k','') end r('set','ballast',('v'):rep(1e6))"))
+	s.settings[maxPinned] = 1 << 20
+	for _, c := range commandsOf("LLEN k", "LPOP k 0") {
+		if k := measure(s, c); k.steps < 200 {
+			t.Errorf("%s takes %d steps", c.Args, k.steps)
+		}
+	}
+}
+
+func TestScriptsAndStoredRepliesFitOnAShortDisk(t *testing.T) {
+	s, text := newest(Config{}), strings.Repeat("v", 50_000)
+	s.settings[maxPinned], s.settings[maxRewrite] = 1<<30, 20<<20
+	applyAlone(s, commandIn(0, "SET", "k", text))
+	for i := range 400 {
+		applyAlone(s, evalOf(fmt.Sprint("--", i, text)))
+		applyAlone(s, commandIn(0, "REDOUBT", "ONCE", fmt.Sprint(s.Date()+int64(i), "-", i), "GETEX", "k"))
+	}
+	if keptBytes := s.KeptBytes(); keptBytes > 11<<20 {
+		t.Errorf("each snapshot has %d MB besides the keys", keptBytes>>20)
+	}
+}
+
+func TestASnapshotMakesNoCopyOfAllWaiters(t *testing.T) {
+	s := newest(Config{})
+	for range 100 {
+		c := commandIn(0, "BLPOP", strings.Repeat("k", 50_000), "0")
+		c.Waiting = &Waiting{}
+		applyAlone(s, c)
+	}
+	baseBytes, snapshot := liveBytes(), s.Snapshot()
+	for range 3 {
+		_, _, _ = snapshot.Next(nil, 4096)
+	}
+	if grownBytes := liveBytes() - baseBytes; grownBytes > s.KeptBytes()/10 {
+		t.Errorf("it keeps %d KB", grownBytes>>10)
+	}
+	runtime.KeepAlive(snapshot)
+}
+
+func TestAReadAsksForACopyOfItsArguments(t *testing.T) {
+	s := newest(Config{MakeRoom: func(int, bool) bool { return false }})
+	reply := s.ReadBatch([]Command{commandIn(0, "ZRANK", "k", strings.Repeat("m", 1<<20))}, 1, nil)
+	if s.wantedBytes < 1<<20 {
+		t.Errorf("it wants %d bytes: %q", s.wantedBytes, reply)
 	}
 }

@@ -347,7 +347,7 @@ func resultsOf(name string, s *Store, log [][]byte) (results string) {
 			results += fmt.Sprintf("%s %d %016x\n", name, i+1, sum.Sum64())
 		}
 	}
-	return results + fmt.Sprintf("%s end %016x snapshot %016x\n", name, sum.Sum64(), xxhash.Sum64(s.appendHead(nil)))
+	return results + fmt.Sprintf("%s end %016x snapshot %016x\n", name, sum.Sum64(), xxhash.Sum64(headWithWaiters(s)))
 }
 
 func expectResults(t *testing.T, path, results string) {

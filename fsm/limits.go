@@ -124,6 +124,14 @@ func (s *state) bound(maxBytes, divisor int64) int64 {
 	return min(maxBytes, max(capacity/divisor, minBoundBytes))
 }
 
+// storedBound lowers a limit on a short disk. It is for what each snapshot has, and what no deletion of keys frees.
+func (s *state) storedBound(maxBytes int64) int64 {
+	if roomBytes := int64(s.settings[maxRewrite]); roomBytes > 0 && s.followsPlan() {
+		return min(maxBytes, max(roomBytes/4, minPartBytes))
+	}
+	return maxBytes
+}
+
 // compiledBound limits the programs that stay compiled. A command that finds no room drops them.
 func (s *state) compiledBound() int64 {
 	if s.settings.MaxPinnedBytes() == 0 {
@@ -133,8 +141,8 @@ func (s *state) compiledBound() int64 {
 }
 
 func (s *state) waitersBound() int64   { return s.bound(maxWaitersBytes, 2) }
-func (s *state) requestsBound() int64  { return s.bound(maxOnceBytes, 4) }
-func (s *state) codeBound() int64      { return s.bound(maxCodeBytes, 4) }
+func (s *state) requestsBound() int64  { return s.bound(s.storedBound(maxOnceBytes), 4) }
+func (s *state) codeBound() int64      { return s.bound(s.storedBound(maxCodeBytes), 4) }
 func (s *state) librariesBound() int64 { return s.bound(maxLibraryBytes, 4) }
 
 // usersBound is for keys at their limit, because users stay when the keys grow.
@@ -501,6 +509,22 @@ func (c *call) allocate(bytes int) {
 	c.store.meter.room.take(bytes)
 }
 
+// borrow is allocate for memory that the command needs only for a moment.
+func (c *call) borrow(bytes int) {
+	c.allocate(bytes)
+	c.store.meter.hold(-bytes)
+}
+
+// copied returns a text that is usually short: a number, a name, or what an error quotes. It counts the copies that
+// the command is about to make.
+func (c *call) copied(text []byte) []byte {
+	const copies = 6
+	if len(text) > entryFreeBytes {
+		c.borrow(copies * len(text))
+	}
+	return text
+}
+
 func (m *meter) hold(bytes int) {
 	m.heldBytes += int64(bytes)
 	m.checkMemory()
@@ -547,9 +571,8 @@ func (c *call) countArguments() {
 	}
 	bytes := bytesOf(c.args)
 	c.count(len(c.args) + bytes/copiedBytes)
-	if bytes > entryFreeBytes && c.isScripted() && c.logged { // they may all be one string, and a copy must fit
-		c.allocate(bytes)
-		c.store.meter.hold(-bytes)
+	if bytes > entryFreeBytes && (c.isScripted() || !c.logged) { // a copy must fit, and only entries have a limit
+		c.borrow(bytes)
 	}
 	if c.spec.Categories&(command.CategoryGeo|command.CategoryBlocking) != 0 {
 		for _, arg := range c.args[1:] {

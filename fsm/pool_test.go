@@ -441,7 +441,7 @@ func TestDeletionsRaiseThePinnedBytesLittle(t *testing.T) {
 				before = s.space.PinnedBytes()
 				applyAlone(s, c)
 			}
-			if after := s.space.PinnedBytes(); after > before*5/4+32 {
+			if after := s.space.PinnedBytes(); after > before*5/4 {
 				t.Errorf("%s with %d bytes: %d are pinned, then %d", lines, length, before, after)
 			}
 		}

@@ -923,7 +923,7 @@ func TestRestoreRefusesDamage(t *testing.T) {
 	if _, err := Restore(bytes.NewReader(append(bytes.Clone(image), 0)), Config{}); err == nil {
 		t.Fatal("with one byte more: taken")
 	}
-	head := len(s.appendHead(nil))
+	head := len(headWithWaiters(s))
 	for n := head; n < len(image); n++ {
 		damaged := bytes.Clone(image)
 		damaged[n] ^= 1 << (n % 8)

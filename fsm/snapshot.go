@@ -18,16 +18,17 @@ var errNoSnapshot = errors.New("not a snapshot of the keyspace, or one of anothe
 
 // Snapshot is the state of a Store as a stream of bytes. The format is in doc.go.
 type Snapshot struct {
-	head   [][]byte          // what comes before the keyspaces and was not returned yet
-	images []*keyspace.Image // the rest of the keyspaces
+	part        []byte    // the rest of the head, of a waiter or of a long entry
+	waiters     []*waiter // they are encoded one by one, because all of them may take much memory
+	longEntries [][]byte
+	images      []*keyspace.Image // the rest of the keyspaces
 }
 
 // Snapshot returns the stream. The Store must not change while it is read. Use a View if
 // entries are applied at the same time.
 func (s *Store) Snapshot() *Snapshot {
-	head := append([][]byte{s.appendHead(nil)}, s.longEntriesImage()...)
 	images := []*keyspace.Image{keyspace.NewImage(s.code), keyspace.NewImage(s.requests), keyspace.NewImage(s.space)}
-	return &Snapshot{head, images}
+	return &Snapshot{s.appendHead(nil), s.waiters.all, s.longEntriesImage(), images}
 }
 
 // ThinSnapshot is Snapshot without the cold values. RestoreThin reads it.
@@ -68,13 +69,9 @@ func (n *Snapshot) Omitted() []Address { return n.images[0].Omitted() }
 // Next appends the next piece to dst, about maxBytes, and reports whether it was the last. An
 // error is ErrDamaged or a ReadError.
 func (n *Snapshot) Next(dst []byte, maxBytes int) (piece []byte, last bool, err error) {
-	if len(n.head) > 0 {
-		part := n.head[0]
-		take := min(len(part), max(maxBytes, 1))
-		dst, n.head[0] = append(dst, part[:take]...), part[take:]
-		if take == len(part) {
-			n.head = n.head[1:]
-		}
+	if len(n.part) > 0 || n.nextPart(maxBytes) {
+		take := min(len(n.part), max(maxBytes, 1))
+		dst, n.part = append(dst, n.part[:take]...), n.part[take:]
 		return dst, false, nil
 	}
 	dst, last, err = n.images[0].Next(dst, maxBytes)
@@ -82,6 +79,18 @@ func (n *Snapshot) Next(dst []byte, maxBytes int) (piece []byte, last bool, err 
 		n.images, last = n.images[1:], false
 	}
 	return dst, last, err
+}
+
+// nextPart returns false if only the keyspaces are left.
+func (n *Snapshot) nextPart(maxBytes int) bool {
+	n.part = nil
+	for len(n.waiters) > 0 && len(n.part) <= maxBytes {
+		n.part, n.waiters = n.waiters[0].appendTo(n.part), n.waiters[1:]
+	}
+	for len(n.longEntries) > 0 && len(n.part) == 0 {
+		n.part, n.longEntries = n.longEntries[0], n.longEntries[1:]
+	}
+	return len(n.part) > 0
 }
 
 // fields returns the numbers of the replicated state.
@@ -102,7 +111,7 @@ func (s *Store) fields() []*uint64 {
 	return fields
 }
 
-// appendHead appends everything except the long entries and the keyspaces.
+// appendHead appends everything except the waiters, the long entries and the keyspaces.
 func (s *Store) appendHead(dst []byte) []byte {
 	dst = append(dst, snapshotMagic...)
 	dst = binary.LittleEndian.AppendUint64(dst, s.level)
@@ -113,7 +122,7 @@ func (s *Store) appendHead(dst []byte) []byte {
 	}
 	users := s.users.AppendTo(nil)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(len(users)))
-	return s.waiters.appendTo(append(dst, users...))
+	return binary.LittleEndian.AppendUint64(append(dst, users...), s.waiters.imageBytes())
 }
 
 // Restore returns a Store with the state of a snapshot. The snapshot must end where r ends.

@@ -145,7 +145,7 @@ func TestSnapshotExcludesLaterChanges(t *testing.T) {
 				commandIn(0, "SET", "t1", "v", "PX", "50"), commandIn(1, "MSET", "k1", "other", "x1", "x")), nil)
 			hash := s.Hash()
 			snapshot := s.View().Snapshot()
-			image, done := next(snapshot, nil, 1+sent*(len(s.appendHead(nil))+120)/4)
+			image, done := next(snapshot, nil, 1+sent*(len(headWithWaiters(s))+120)/4)
 			var cmds []Command
 			for _, text := range strings.Split(line, "|") {
 				if text != "TICK" {
@@ -654,4 +654,12 @@ func TestDamageIsFoundAndNotExported(t *testing.T) {
 			t.Errorf("%s: %d bytes of the RDB file, and %v", write, sent, err)
 		}
 	}
+}
+
+func headWithWaiters(s *Store) []byte {
+	b := s.appendHead(nil)
+	for _, w := range s.waiters.all {
+		b = w.appendTo(b)
+	}
+	return b
 }

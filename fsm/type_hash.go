@@ -319,7 +319,7 @@ func (c *call) fieldNames(args arguments, notPositive string) (names [][]byte) {
 // field has width arguments. It refuses any other word, so the caller tries its own options first.
 func (c *call) fieldsOption(args *arguments, fields *[][]byte, width int64, notPositive string) {
 	if word := args.next(); !optionIs(word, "fields") {
-		c.refuse(resp.UnknownArgument(word))
+		c.refuse(resp.UnknownArgument(c.copied(word)))
 	}
 	c.refuseIf(*fields != nil, resp.ErrFieldsTwice)
 	c.refuseArityIf(len(*args) == 0)

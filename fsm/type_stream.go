@@ -152,9 +152,9 @@ func (s *stream) has(id streamID) bool { return hasItem(s.items, entryKey(id)) }
 
 // add adds an entry. Its id must be higher than the last one.
 func (s *stream) add(id streamID, fields [][]byte) {
-	size := 0
+	size := binary.MaxVarintLen32
 	for _, b := range fields {
-		size += len(b) + 2
+		size += binary.MaxVarintLen32 + len(b)
 	}
 	s.put(entryKey(id), appendStrings(make([]byte, 0, size), fields))
 	s.last = id
@@ -438,6 +438,7 @@ func xadd(c *call) {
 	c.refuseIf(s.last == maxStreamID, resp.ErrStreamExhausted)
 	given, ok := s.idFor(id, c.store.Date())
 	c.refuseIf(!ok, resp.ErrStreamSmallID)
+	c.store.meter.room.take(bytesOf(c.args)) // add joins the fields before it stores them
 	s.add(given, fields)
 	e.servesAll = true
 	trimmed, gap := c.trim(&e, s, &t)
@@ -687,7 +688,7 @@ func xdelEx(c *call) {
 func xackDel(c *call) {
 	e, s := c.editStream(c.args[1])
 	refs, words := c.deletionOptions(c.from(3))
-	g, ok := s.group(c.args[2])
+	g, ok := s.group(c.copied(c.args[2]))
 	if !ok {
 		c.noneFound(len(words))
 		return

@@ -110,7 +110,7 @@ func (c *call) xclaimOptions(args arguments) (o xclaimOptions) {
 		case args.option("LASTID", 1):
 			o.last = c.streamID(args.next())
 		default:
-			c.refuse(resp.UnrecognizedXClaim(args[0]))
+			c.refuse(resp.UnrecognizedXClaim(c.copied(args[0])))
 		}
 	}
 	return o

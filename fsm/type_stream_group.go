@@ -345,7 +345,7 @@ func (c *call) writeConsumer(g *streamGroup, who consumer) {
 // creates the consumer if necessary, and reports whether it did.
 func (c *call) seen(g *streamGroup, name []byte, isActive bool) (created bool) {
 	var r keyspace.Record
-	who := consumer{name, c.now, neverActive}
+	who := consumer{c.copied(name), c.now, neverActive}
 	existed := g.s.items.Get(g.consumerKey(name), &r)
 	if isActive {
 		who.activeMs = c.now
@@ -396,7 +396,7 @@ func xgroupCreate(c *call) {
 	if !e.existed {
 		s.writeHead() // Redis keeps the empty stream even after an error
 	}
-	_, exists := s.group(c.args[3])
+	_, exists := s.group(c.copied(c.args[3]))
 	c.refuseIf(exists, resp.ErrBusyGroup)
 	g := streamGroup{s: s, name: c.args[3], last: id, read: read}
 	g.write()
@@ -445,18 +445,18 @@ func (c *call) editGroup() (edit, *streamGroup) {
 
 // groupOf finds the group that a command names after its key.
 func (c *call) groupOf(s *stream) *streamGroup {
-	g, ok := s.group(c.args[2])
+	g, ok := s.group(c.copied(c.args[2]))
 	if !ok {
-		c.refuse(resp.NoKeyOrGroup(c.args[1], c.args[2]))
+		c.refuse(resp.NoKeyOrGroup(c.copied(c.args[1]), c.args[2]))
 	}
 	return g
 }
 
 // groupOfSubcommand is groupOf for XGROUP and XINFO.
 func (c *call) groupOfSubcommand(s *stream) *streamGroup {
-	g, ok := s.group(c.args[3])
+	g, ok := s.group(c.copied(c.args[3]))
 	if !ok {
-		c.refuse(resp.NoGroupForKey(c.args[3], c.args[2]))
+		c.refuse(resp.NoGroupForKey(c.args[3], c.copied(c.args[2])))
 	}
 	return g
 }
@@ -478,7 +478,7 @@ func xgroupSetID(c *call) {
 func xgroupDestroy(c *call) {
 	e, s := c.editStream(c.args[2])
 	c.refuseIf(!e.existed, resp.ErrXGroupNoKey)
-	g, ok := s.group(c.args[3])
+	g, ok := s.group(c.copied(c.args[3]))
 	if !ok {
 		c.int(0)
 		return
@@ -499,7 +499,7 @@ func xgroupDestroy(c *call) {
 
 func xgroupCreateConsumer(c *call) {
 	e, g := c.editGroup()
-	if g.hasConsumer(c.args[4]) {
+	if g.hasConsumer(c.copied(c.args[4])) {
 		c.int(0)
 		return
 	}
@@ -510,7 +510,7 @@ func xgroupCreateConsumer(c *call) {
 
 func xgroupDelConsumer(c *call) {
 	e, g := c.editGroup()
-	if !g.hasConsumer(c.args[4]) {
+	if !g.hasConsumer(c.copied(c.args[4])) {
 		c.int(0)
 		return
 	}
@@ -522,7 +522,7 @@ func xgroupDelConsumer(c *call) {
 
 func xack(c *call) {
 	e, s := c.editStream(c.args[1])
-	g, ok := s.group(c.args[2])
+	g, ok := s.group(c.copied(c.args[2]))
 	if !ok {
 		c.int(0)
 		return
@@ -554,9 +554,9 @@ func xreadgroup(c *call) {
 	c.allocate(len(o.keys) * openedBytes)
 	reads := make([]groupRead, 0, len(o.keys))
 	for i, key := range o.keys {
-		g, ok := c.lookupStream(key).group(o.group)
+		g, ok := c.lookupStream(key).group(c.copied(o.group))
 		if !ok {
-			c.refuse(resp.NoGroupForRead(key, o.group))
+			c.refuse(resp.NoGroupForRead(c.copied(key), o.group))
 		}
 		c.refuseIf(string(o.ids[i]) == "$", resp.ErrXReadGroupDollar)
 		c.refuseIf(string(o.ids[i]) == "+", resp.ErrXReadGroupPlus)
@@ -739,7 +739,7 @@ func xpending(c *call) {
 	g := c.groupOf(c.lookupStream(c.args[1]))
 	var consumer []byte
 	if len(args) > 3 {
-		consumer = append([]byte{}, args[3]...)
+		consumer = append([]byte{}, c.copied(args[3])...)
 	}
 	var found []pendingEntry
 	g.pendingFrom(low, consumer, func(p pendingEntry) bool {

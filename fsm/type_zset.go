@@ -449,7 +449,7 @@ type scoreSpan struct{ low, high []byte }
 func (c *call) parseScoreEnd(b []byte, isHigh bool) (key []byte) {
 	b, excluded := bytes.CutPrefix(b, []byte("("))
 	c.countNumber(b)
-	score, ok := parseLooseDouble(b)
+	score, ok := parseLooseDouble(c.copied(b))
 	if !ok {
 		return nil
 	}

@@ -213,6 +213,9 @@ func (c *conn) backupLog(after uint64, dst []byte) []byte {
 			c.server.log.Error("log not read for a backup", "event", "disk", "err", err)
 			return resp.AppendError(dst, resp.ErrLogUnread)
 		}
+		for i := range entries {
+			c.makeRoom(2 * len(entries[i].Data)) // for the pack and the reply
+		}
 		pack = wal.PackEntries(nil, entries)
 	}
 	return c.appendReport(dst, []any{c.server.node.Recent().ClusterID, newest, pack})

@@ -163,7 +163,8 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 		return ""
 	}
 	write := func(_ *machine.Batch, state *fsm.Store, w io.Writer) error {
-		return state.WriteRDB(fsm.RDBOptions{OnlyFunctions: c.replica.onlyFunctions}, func(piece []byte) error {
+		options := fsm.RDBOptions{OnlyFunctions: c.replica.onlyFunctions, AwaitRoom: c.server.heap.AwaitRoom}
+		return state.WriteRDB(options, func(piece []byte) error {
 			_, err := w.Write(piece)
 			return err
 		})

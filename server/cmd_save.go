@@ -170,12 +170,14 @@ func (s *Server) WriteRDB(ctx context.Context, dialect rdb.Dialect, w io.Writer)
 	defer cancel(nil)
 	var writeErr error
 	_, err = s.view(machine.ReadsLinearizable, func(_ *machine.Batch, state *fsm.Store) {
+		options := fsm.RDBOptions{Dialect: dialect}
 		if !s.stopping.Load() { // the last save matters more than writes
+			options.AwaitRoom = s.heap.AwaitRoom
 			release := s.node.LeaseView(func() { cancel(errShortOfRoom) })
 			defer release()
 		}
 		index = state.Index()
-		writeErr = state.WriteRDB(fsm.RDBOptions{Dialect: dialect}, func(piece []byte) error {
+		writeErr = state.WriteRDB(options, func(piece []byte) error {
 			if err := context.Cause(ctx); err != nil {
 				return err
 			}

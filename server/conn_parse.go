@@ -11,6 +11,8 @@ import (
 const (
 	// adminTextFactor is for settings, rules and addresses. They are split into words, and errors quote them.
 	adminTextFactor = 48
+	// sessionTextFactor is for names and options. They are kept, changed to lower case, or quoted.
+	sessionTextFactor = 8
 	// These are for one name, with the garbage of the maps that grow.
 	subscribedNameBytes, watchedKeyBytes = 768, 256
 )
@@ -29,6 +31,9 @@ func parseBytes(spec *command.Spec, args [][]byte) (bytes int) {
 		bytes = subscribedNameBytes * len(args)
 	case spec.Name == "watch":
 		bytes = watchedKeyBytes * len(args)
+	}
+	if spec.Class == command.Session && !spec.InScripts { // those in scripts only repeat an argument, such as ECHO
+		bytes = max(bytes, sessionTextFactor*argumentBytes(args))
 	}
 	return bytes
 }

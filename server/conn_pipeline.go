@@ -145,8 +145,8 @@ func (c *conn) nextPart() bool {
 	b.Reply = b.Reply[:0]
 	c.checkOutput(0)
 	if len(c.out) > maxIdleBytes {
-		if b.IsNextSettled() { // its views keep old pages while the client reads
-			defer c.server.heap.OnExhausted(c.kill)()
+		if b.IsNextSettled() { // its views keep old pages and files while the client reads
+			defer c.server.node.LeaseView(c.kill)()
 		}
 		// The next part may be as long as this one, and a buffer is free only when all of it is written.
 		c.writeUntil(max(c.maxOutput/2-2*len(c.out), 1))

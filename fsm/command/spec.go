@@ -161,6 +161,8 @@ const (
 	Later
 	// AtOnce: the command only deletes, or changes a setting such as maxmemory.
 	AtOnce
+	// All: the command deletes whole databases. The last bytes of a disk are kept for it.
+	All
 )
 
 // Channels says which arguments of a command are channels.

@@ -48,13 +48,13 @@ var serverCommands = []*Spec{
 	},
 	{
 		Name: "flushall", Arity: -1, Class: Write, Flags: FlagWrite, Categories: CategoryKeyspace | CategoryDangerous,
-		Frees: AtOnce,
+		Frees: All,
 		Since: "1.0.0", Complexity: "O(N), N being the number of keys in all databases", Syntax: "[ASYNC | SYNC]",
 		Tips: allShardsSucceeded, Summary: "Deletes all keys of all databases.",
 	},
 	{
 		Name: "flushdb", Arity: -1, Class: Write, Flags: FlagWrite, Categories: CategoryKeyspace | CategoryDangerous,
-		Frees: AtOnce,
+		Frees: All,
 		Since: "1.0.0", Complexity: "O(N), N being the number of keys in the database", Syntax: "[ASYNC | SYNC]",
 		Tips: allShardsSucceeded, Summary: "Deletes all keys of the database.",
 	},

@@ -372,6 +372,7 @@ func (in *reader) text() (*Text, error) {
 			t.makeRoom(&in.space.generations)
 		}
 	}
+	t.blocks = fitted(t.blocks, 0)
 	return t, err
 }
 
@@ -465,7 +466,8 @@ func readBytes(r io.Reader, n uint64) ([]byte, error) {
 	var b []byte
 	for uint64(len(b)) < n {
 		from := len(b)
-		b = append(b, make([]byte, min(n-uint64(from), max(uint64(from), blockBytes)))...)
+		to := int(min(n, uint64(max(2*from, blockBytes))))
+		b = append(make([]byte, 0, to), b...)[:to] // a key keeps this slice, so it gets no spare capacity
 		if _, err := io.ReadFull(r, b[from:]); err != nil {
 			return nil, err
 		}

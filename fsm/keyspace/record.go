@@ -444,16 +444,23 @@ func (l *large) pinnedBytes(b []byte, freedBytes int64) int64 {
 	if l.items == nil {
 		return own + min(l.text.bytes(), emptyTextBytes+coldBlockBytes*int64(l.text.length/blockBytes))
 	}
-	t := &l.items.totals
+	return own + l.items.pinnedBytes(freedBytes)
+}
+
+// PinnedBytes estimates what must stay in memory of a collection that is not cold as a whole.
+func (it *Items) PinnedBytes() int64 { return it.pinnedBytes(it.totals.longKeys) }
+
+func (it *Items) pinnedBytes(freedBytes int64) int64 {
+	t := &it.totals
 	if t.bytes < minColdItemsBytes {
-		return own + t.bytes
+		return t.bytes
 	}
-	smallItems := max(0, int64(l.items.Len())-t.resident/maxPage)
+	smallItems := max(0, int64(it.Len())-t.resident/maxPage)
 	items := min(t.bytes, t.pinned+smallItems*coldItemBytes, t.resident-freedBytes+t.bytes/coldLeafShare)
-	if l.items.needsIndex() {
+	if it.needsIndex() {
 		items *= 2
 	}
-	return own + items
+	return items
 }
 
 func (l *large) coldBytes() int64 {

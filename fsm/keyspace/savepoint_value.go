@@ -201,7 +201,7 @@ func (t *Text) truncate(g *generations, n int) {
 			t.coldBytes -= t.blockLength(blocks + i)
 		}
 	}
-	t.blocks = slices.Delete(t.blocks, blocks, len(t.blocks))
+	t.blocks = fitted(slices.Delete(t.blocks, blocks, len(t.blocks)), 0)
 	if last := blocks - 1; n < t.length && last >= 0 && !t.blocks[last].isZeros() {
 		t.blocks[last].data = t.writableBlock(g, last)[:n-last*blockBytes]
 	}

@@ -38,8 +38,9 @@ const (
 	// minColdBytes is the shortest value for which a stub pays.
 	minColdBytes = 128
 	// From minShortBytes on, a stub frees some memory, but the cache would need more for the value. So such a value
-	// leaves only if the pool has no other way.
-	minShortBytes = 48
+	// leaves only if the pool has no other way. With a higher minimum, deletions of fields would fill the memory:
+	// a value that falls below it loses its stub.
+	minShortBytes = 24
 	// maxStubItemsBytes is the largest collection that is cold as a whole. Each use must decode all of it.
 	maxStubItemsBytes = 8 << 10
 )
@@ -112,6 +113,14 @@ func (l *large) fitsStub() bool {
 		return l.key == nil && it.totals.bytes <= maxStubItemsBytes && it.root.soonest == never && !it.needsIndex()
 	}
 	return l.key == nil && l.text.length <= blockBytes
+}
+
+// DecodedItems returns how many items each lookup of r decodes while it is cold.
+func (r *Record) DecodedItems() int {
+	if r.Items == nil || !(&large{items: r.Items}).fitsStub() {
+		return 0
+	}
+	return r.Items.Len()
 }
 
 // isStubSized reports whether a collection is so small that its parts must not be cold. It could not get a stub then,

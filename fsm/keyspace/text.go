@@ -206,8 +206,8 @@ func (t *Text) grow(g *generations, n int) {
 	t.length = n
 	if need := (n + blockBytes - 1) / blockBytes; need > len(t.blocks) {
 		old := t.blocks
-		t.blocks = slices.Grow(old, need-len(old))[:need]
-		if need > cap(old) {
+		t.blocks = fitted(old, need-len(old))[:need]
+		if cap(t.blocks) != cap(old) {
 			clear(old) // a borrowedText contains this array, and would keep its block for ever
 		}
 	}

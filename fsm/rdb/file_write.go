@@ -94,6 +94,9 @@ func (w *Writer) Err() error {
 	return w.file.err
 }
 
+// Fail ends a file as if send had returned err.
+func (w *Writer) Fail(err error) { w.file.err = err }
+
 // fill passes full pieces to send until the rest of b fits into the buffer. It returns that rest.
 func (w *Writer) fill(b []byte) []byte {
 	for len(w.b)+len(b) > pieceBytes {

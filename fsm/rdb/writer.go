@@ -62,9 +62,14 @@ func (w *Writer) ExpiringHash(n int, earliestMs int64) {
 
 // ExpiringField writes a field that expires at a Unix time in ms; 0 means never.
 func (w *Writer) ExpiringField(name, value []byte, atMs int64) {
+	w.ExpiringRecord(&keyspace.Record{Key: name, Short: value}, atMs)
+}
+
+// ExpiringRecord is ExpiringField for the key and the string of a record.
+func (w *Writer) ExpiringRecord(field *keyspace.Record, atMs int64) {
 	if w.dialect == Valkey9 {
-		w.Text(name)
-		w.Text(value)
+		w.Text(field.Key)
+		w.Value(field)
 		w.uint64(uint64(cmp.Or(atMs, -1)))
 		return
 	}
@@ -72,8 +77,20 @@ func (w *Writer) ExpiringField(name, value []byte, atMs int64) {
 		atMs += 1 - w.earliest
 	}
 	w.number(uint64(atMs))
-	w.Text(name)
-	w.Text(value)
+	w.Text(field.Key)
+	w.Value(field)
+}
+
+// Value is Text for the string of a record. It makes no copy of a long one.
+func (w *Writer) Value(r *keyspace.Record) {
+	if r.Long == nil {
+		w.Text(r.Short)
+		return
+	}
+	w.number(uint64(r.Len()))
+	for piece := range r.Chunks(0, r.Len()) {
+		w.append(piece)
+	}
 }
 
 // Text writes a string.

@@ -1,7 +1,6 @@
 package script
 
 import (
-	"fmt"
 	"math"
 	"unsafe"
 
@@ -224,5 +223,5 @@ func lend(s string) []byte {
 // fail ends the script with an error that has the form of a command's error: it begins with a
 // code.
 func fail(c *lua.Call, format string, args ...any) {
-	c.Throw(errorTable(c.Machine(), "ERR "+fmt.Sprintf(format, args...)))
+	c.Throw(errorTable(c.Machine(), "ERR "+c.Machine().Sprintf(format, args...)))
 }

@@ -133,7 +133,12 @@ func (e *environment) reply(name string, dst []byte, prepare func() (f lua.Value
 	}
 	var failure *lua.Error
 	if errors.As(err, &failure) {
-		return resp.AppendError(dst, errorText(failure, name)), nil
+		err = e.lua.Protect(func() {
+			e.lua.Copied(failure.Source)
+			e.lua.Copied(plainErrorText(failure))
+			dst = resp.AppendError(dst, errorText(failure, name))
+		})
+		return dst, err
 	}
 	if err != nil {
 		return dst, err

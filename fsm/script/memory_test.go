@@ -166,3 +166,58 @@ func TestALibrarySurvivesAnInterruptedLoad(t *testing.T) {
 		t.Errorf("got %q, want %q", reply, want)
 	}
 }
+
+// Each of these takes many times the work that the limit allows.
+func TestInstructionsCoverHiddenWork(t *testing.T) {
+	const list = "local t = {} for i=1,2000 do t[i]=1 end t[1]=t "
+	for _, source := range []string{
+		list + "t.x=1 pcall(cjson.encode,t)",
+		"local t={} for i=1,98 do t=setmetatable({},{__index=t}) end string.gsub(('a'):rep(5000),'.',t)",
+		"local function f(n) for i=1,n and 0 or 300 do pcall(error,'x',1e6) end " +
+			"if n then f(n>0 and n-1) end end f(2000)",
+		"local function f(n) " + strings.Repeat("n=n*1 ", 2000) +
+			"if n==0 then coroutine.yield() end f(n-1) end coroutine.wrap(f)(500)",
+		"string.find(('b'):rep(4e4),('b'):rep(2e4)..'a',1,true)",
+		strings.Repeat("assert(", 150) + "('a'):rep(7000):byte(1,-1)" + strings.Repeat(")", 150),
+		"for i=1,1e4 do local a" + strings.Repeat(",a", 190) + " end",
+	} {
+		for _, countsAll := range []bool{false, true} {
+			m := New(Limits{Instructions: 200_000, MemoryBytes: 1 << 30, Surcharges: true, CountsAll: countsAll})
+			p, err := m.Compile("", []byte(source))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err = m.Run(p, nil, nil, &fixedHost{}, 2, nil); (err != nil) != countsAll {
+				t.Errorf("%.80s with CountsAll %v: %v", source, countsAll, err)
+			}
+		}
+	}
+}
+
+// The plan has room for two copies of the variables of a script.
+func TestScriptsAskForTheCopiesOfALongString(t *testing.T) {
+	const length = 256 << 10
+	calls := []string{"_G[s]", "s+1", "{err=s}", "{ok=s}", "{big_number=s}", "loadstring('error(1)',s)()", "error{err=s}"}
+	for _, call := range libraryCalls() {
+		calls = append(calls, strings.Replace(strings.TrimPrefix(call, "pcall("), ",", "(", 1))
+	}
+	for _, call := range calls {
+		for _, text := range []string{"\xff\n", "11", "0x"} {
+			askedBytes := 0
+			m := New(Limits{Instructions: 1e7, MemoryBytes: 3 * length, Surcharges: true, CountsAll: true})
+			m.limits.MakeRoom = func(bytes int) { askedBytes += bytes }
+			p, err := m.Compile("", []byte("local s = ARGV[1] return "+call))
+			if err != nil {
+				t.Fatal(call, err)
+			}
+			args := [][]byte{[]byte(strings.Repeat(text, length/2))}
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			_, _ = m.Run(p, nil, args, &fixedHost{}, 2, nil)
+			runtime.ReadMemStats(&after)
+			if copies := (int(after.TotalAlloc-before.TotalAlloc) - askedBytes) / length; copies > 2 {
+				t.Errorf("%s with %q: %d copies", call, text, copies)
+			}
+		}
+	}
+}

@@ -75,13 +75,13 @@ func (w *replyWriter) table(t *lua.Table, depth int) {
 	} else if w.verbatim(t.GetString("verbatim_string").AsTable()) {
 		return
 	} else if m := t.GetString("map").AsTable(); m != nil {
-		w.dst = resp.AppendMap(w.dst, count(m), w.proto)
+		w.dst = resp.AppendMap(w.dst, w.count(m), w.proto)
 		for key, value := range m.All {
 			w.value(key, depth)
 			w.value(value, depth)
 		}
 	} else if s := t.GetString("set").AsTable(); s != nil {
-		w.dst = resp.AppendSet(w.dst, count(s), w.proto)
+		w.dst = resp.AppendSet(w.dst, w.count(s), w.proto)
 		for key := range s.All {
 			w.value(key, depth)
 		}
@@ -90,10 +90,11 @@ func (w *replyWriter) table(t *lua.Table, depth int) {
 	}
 }
 
-func count(t *lua.Table) (n int) {
+func (w *replyWriter) count(t *lua.Table) (n int) {
 	for range t.All {
 		n++
 	}
+	w.m.ChargeVisits(n)
 	return n
 }
 
@@ -103,6 +104,7 @@ func (w *replyWriter) array(t *lua.Table, depth int) {
 	for !t.GetInt(n + 1).IsNil() {
 		n++
 	}
+	w.m.ChargeVisits(n)
 	w.dst = resp.AppendArray(w.dst, n)
 	for i := range n {
 		w.value(t.GetInt(i+1), depth)

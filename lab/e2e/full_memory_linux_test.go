@@ -55,7 +55,7 @@ func heavyLoads() []heavyLoad {
 	for names := range slices.Chunk(withNames("", 150_000), 1000) {
 		subscriptions = append(subscriptions, append([]string{"PSUBSCRIBE"}, names...))
 	}
-	words := strings.Repeat("a ", 2<<20)
+	words, long := strings.Repeat("a ", 2<<20), strings.Repeat("\xff", 20e6)
 	const eachKey = "for i = 1, redis.call('dbsize') do redis.call('%s', ('key:%%040d'):format(i)%s) end "
 	expire, persist := fmt.Sprintf(eachKey, "expire", ", 9999"), fmt.Sprintf(eachKey, "persist", "")
 	return []heavyLoad{
@@ -64,6 +64,9 @@ func heavyLoads() []heavyLoad {
 		{"many arguments", 8, false, one(append([]string{"DEL"}, slices.Repeat([]string{"a"}, 300_000)...)...)},
 		{"many words", 2, false, slices.Concat(
 			one("FUNCTION", "LOAD", "#!lua "+words+"\n"), one("REDOUBT", "USERS", "LOAD", words))},
+		{"a long number", 1, false, slices.Concat(one("ZADD", "z", long[:9e6], "m"), one("ZCOUNT", "z", long, "1"))},
+		{"a long name", 1, false, slices.Concat(one("INFO", long[:9e6]), one("WATCH", long), one("HELLO", "2", long))},
+		{"a long script", 1, false, one("EVAL_RO", long, "0")},
 		{"many names", 2, false, slices.Concat(one(withNames("WATCH", 360_000)...), one(withNames("PSUBSCRIBE", 100_000)...))},
 		{"many names in a transaction", 1, false, append(subscriptions, []string{"EXEC"})},
 		{"long transactions", 8, false, append(transaction(25_000, "DEL", "a"), transaction(100_000, "DEL", "a")...)},

@@ -315,7 +315,7 @@ func (m *Machine) freesWithoutRoom(entry []byte) command.Freeing {
 		return command.Never
 	}
 	a, frees := m.DiskAccount(), fsm.EntryFrees(entry, m.limits.Databases)
-	if frees < command.AtOnce && !m.hasRoomForConsumers(&a) {
+	if frees < command.AtOnce && !m.hasRoomForConsumers(&a) || frees < command.All && !m.hasRoomForDeletions(&a) {
 		return command.Never
 	}
 	return frees
@@ -330,9 +330,19 @@ func (m *Machine) hasRoomForConsumers(a *DiskAccount) bool {
 	case !m.snapshot.failed || a.spareBytes() >= 0:
 		return true
 	}
+	return m.wastedBytes(a) <= a.usableBytes()/wasteFraction
+}
+
+// hasRoomForDeletions is false if deletions have used up the disk and have freed less, as those of missing keys do.
+// Then the rest stays for FLUSHALL and the snapshot after it.
+func (m *Machine) hasRoomForDeletions(a *DiskAccount) bool {
+	return !m.snapshot.failed || a.usableBytes() >= a.lastBytes() || m.wastedBytes(a) <= a.lastBytes()/wasteFraction
+}
+
+// wastedBytes returns what the log has grown more than the data have shrunk, since snapshots began to fail.
+func (m *Machine) wastedBytes(a *DiskAccount) int64 {
 	first := &m.disk.firstAttempt
-	wastedBytes := m.disk.handedBytes - first.handedBytes + a.DataBytes - first.account.DataBytes
-	return wastedBytes <= a.usableBytes()/wasteFraction
+	return m.disk.handedBytes - first.handedBytes + a.DataBytes - first.account.DataBytes
 }
 
 // ProtectsSnapshot reports whether the log and the values must not grow now, because the running cycle needs the rest

@@ -271,3 +271,18 @@ func TestConsumersLeaveTheRoomForASmallerSnapshot(t *testing.T) {
 		}
 	}
 }
+
+func TestDeletionsOfMissingKeysLeaveRoomForAFlush(t *testing.T) {
+	const bytes = 1 << 20
+	v := newVolume(t, bytes, bytes/100, false)
+	v.overwrite(rand.New(rand.NewPCG(1, 0)), bytes)
+	for v.RequestSnapshot(); v.snapshot.wanted && v.handed > v.snapshot.meta.Index || v.running != nil; {
+		v.step()
+	}
+	v.otherBytes = v.freeBytes() - bytes/5
+	for v.send("DEL missing") == "" {
+	}
+	if refusal := v.send("FLUSHALL"); refusal != "" {
+		t.Errorf("%s: %+v", refusal, v.DiskAccount())
+	}
+}

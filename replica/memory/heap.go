@@ -212,10 +212,8 @@ func (h *Heap) Allocate(bytes int) (b []byte) {
 }
 
 // AwaitRoom is Allocate for a caller that allocates by itself.
-func (h *Heap) AwaitRoom(bytes int) {
-	if !h.tryAllocate(bytes, func() {}) {
-		h.await(bytes, func() {})
-	}
+func (h *Heap) AwaitRoom(bytes int) (fits bool) {
+	return h.tryAllocate(bytes, func() {}) || h.await(bytes, func() {})
 }
 
 // await repeats tryAllocate while values are spilled, replies leave, and holders let go.

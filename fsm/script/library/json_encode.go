@@ -61,10 +61,8 @@ func (e *jsonEncoder) arrayLength(v lua.Value) int {
 	count, highest := 0, 0
 	for key := range v.AsTable().All {
 		f, ok := key.AsNumber()
-		if !ok || f < 1 || math.Floor(f) != f {
-			return 0
-		}
-		if f > math.MaxInt32 { // too high for C's int
+		if !ok || f < 1 || math.Floor(f) != f || f > math.MaxInt32 { // the last is too high for C's int
+			e.m.ChargeVisits(count)
 			return 0
 		}
 		count++

@@ -41,13 +41,32 @@ func find(c *lua.Call, withPlace bool) {
 
 func findPlain(c *lua.Call, s, wanted string, start int) {
 	chargeBytes(c.Machine(), len(s)-start)
-	at := strings.Index(s[start:], wanted)
+	at := indexOf(c.Machine(), s[start:], wanted)
 	if at < 0 {
 		c.Push(lua.Nil)
 		return
 	}
 	pushInt(c, start+at+1)
 	pushInt(c, start+at+len(wanted))
+}
+
+// indexOf is strings.Index, which takes quadratic time for some long texts. So this charges for each comparison.
+func indexOf(m *lua.Machine, s, wanted string) int {
+	const prefixBytes = 32
+	if len(wanted) <= prefixBytes {
+		return strings.Index(s, wanted)
+	}
+	for at := 0; ; at++ {
+		skipped := strings.Index(s[at:], wanted[:prefixBytes])
+		at += skipped
+		switch {
+		case skipped < 0 || len(s)-at < len(wanted):
+			return -1
+		case strings.HasPrefix(s[at:], wanted):
+			return at
+		}
+		m.ChargeVisits(4 + len(wanted)/128)
+	}
 }
 
 func checkPattern(c *lua.Call, err error) {

@@ -60,6 +60,7 @@ func basicGCInfo(c *Call) { c.Push(Number(float64(c.m.memory.fresh / 1024))) }
 func basicError(c *Call) {
 	v, level := c.Arg(1), c.OptInt(2, 1)
 	if text, ok := v.ToString(); ok && level > 0 {
+		c.m.ChargeVisits(min(int(level), len(c.m.running.frames)) / 2)
 		v = String(c.m.place(level) + text)
 	}
 	c.Throw(v)

@@ -160,7 +160,7 @@ func (c *Call) BadArgument(i int, message string) {
 
 // Errorf fails with a message that begins with the position of the call, as luaL_error in C.
 func (c *Call) Errorf(format string, args ...any) {
-	c.Throw(String(c.m.place(1) + fmt.Sprintf(format, args...)))
+	c.Throw(String(c.m.place(1) + c.m.Sprintf(format, args...)))
 }
 
 // Throw fails with v as the error value, as lua_error in C.

@@ -72,6 +72,7 @@ func wrapped(c *Call) {
 	if err != nil {
 		if s, ok := err.Value.ToString(); ok {
 			c.m.ChargeScan(len(s))
+			c.m.allocMissed(len(s))
 			err.Value = String(c.m.place(1) + s)
 		}
 		panic(err)
@@ -144,6 +145,11 @@ func (m *Machine) proceed(co *thread, args []Value) int {
 func coroutineYield(c *Call) {
 	if c.co == c.m.main || c.m.depth != c.co.depth {
 		c.m.fail("attempt to yield across metamethod/C-call boundary")
+	}
+	if c.m.memory.countsAll { // a function pays when it returns, and these may never return
+		for _, fr := range c.co.frames {
+			c.m.Charge(int(fr.pc))
+		}
 	}
 	c.co.from, c.co.top = c.base, c.base+c.count
 	c.top = yielded

@@ -1,7 +1,6 @@
 package lua
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 )
@@ -42,7 +41,7 @@ func (m *Machine) throw(v Value) {
 // fail fails with a message. If Lua code is running, and not a function written in Go, the
 // message begins with the position.
 func (m *Machine) fail(format string, args ...any) {
-	m.throw(String(m.place(0) + fmt.Sprintf(format, args...)))
+	m.throw(String(m.place(0) + m.Sprintf(format, args...)))
 }
 
 // frameAt returns the frame of the running function at a level: 0 is the current function, 1 is

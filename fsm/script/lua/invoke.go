@@ -120,6 +120,7 @@ func (m *Machine) callNative(co *thread, f *Function, at, count int) int {
 		co.grow(m, c.top)
 	}
 	m.instructions -= callCharge
+	m.chargeMoves(count)
 	m.inGo = true
 	f.native(c)
 	c.co, c.function = nil, nil // no count of the memory would find them here

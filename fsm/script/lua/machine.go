@@ -139,6 +139,20 @@ func (m *Machine) Surcharge(n int) {
 	}
 }
 
+// ChargeVisits charges for a pass through values, tables or frames. It has an effect only with Limits.CountsAll.
+func (m *Machine) ChargeVisits(n int) {
+	if m.memory.countsAll {
+		m.Charge(n)
+	}
+}
+
+// chargeMoves charges for values that are copied or cleared. The next Charge notices the limit.
+func (m *Machine) chargeMoves(values int) {
+	if m.memory.countsAll {
+		m.instructions -= int64(values / 4)
+	}
+}
+
 // ChargeScan charges for a pass through a text. It has an effect only with Limits.CountsAll.
 func (m *Machine) ChargeScan(bytes int) {
 	if m.memory.countsAll {

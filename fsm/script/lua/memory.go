@@ -1,6 +1,9 @@
 package lua
 
-import "unsafe"
+import (
+	"fmt"
+	"unsafe"
+)
 
 // memory enforces the memory limit of a run. New memory is only added up at first. When the sum
 // is large, the machine counts the memory that is still reachable. This depends only on the
@@ -23,6 +26,7 @@ type memory struct {
 const (
 	stringBytes = 16
 	protoBytes  = 256
+	localBytes  = 64 // for each declaration, besides compiledBytes
 	keptBytes   = 64 // what the host needs to keep a value
 	// A longString is counted only once, however many references there are. A shorter string is
 	// counted for each reference: remembering all of them would be slow.
@@ -41,6 +45,40 @@ func (m *Machine) Alloc(n int) {
 	if u.fresh > u.trigger {
 		m.countMemory(int64(n))
 	}
+	m.announce(n)
+}
+
+// allocMissed is Alloc for memory that counts only with Limits.CountsAll.
+func (m *Machine) allocMissed(n int) {
+	if m.memory.countsAll {
+		m.Alloc(n)
+	} else {
+		m.announce(n)
+	}
+}
+
+// Copied returns a text that is usually short, such as a number or a part of an error. It counts the copies that the
+// caller is about to make.
+func (m *Machine) Copied(text string) string {
+	const copies, longBytes = 6, 64 << 10
+	if len(text) > longBytes {
+		m.allocMissed(copies * len(text))
+	}
+	return text
+}
+
+// Sprintf formats the text of an error.
+func (m *Machine) Sprintf(format string, args ...any) string {
+	for _, arg := range args {
+		if text, ok := arg.(string); ok {
+			m.Copied(text)
+		}
+	}
+	return fmt.Sprintf(format, args...)
+}
+
+func (m *Machine) announce(n int) {
+	u := &m.memory
 	u.unannounced += n
 	if u.unannounced >= announcedBytes && m.makeRoom != nil {
 		n, u.unannounced = u.unannounced, 0

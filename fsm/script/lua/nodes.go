@@ -75,6 +75,9 @@ func (t *Table) findNumber(key Value, hash uint32) int {
 		if n.hash == hash && RawEqual(n.key, key) {
 			return int(at)
 		}
+		if s, isString := key.AsString(); isString && n.hash == hash { // a script can make hashes collide
+			t.m.chargeMoves(len(s) / 16)
+		}
 		at = n.next
 		steps++
 		if steps > freeSteps {

@@ -121,6 +121,7 @@ func (c *compiler) declare(name string) {
 		c.pending = len(c.p.locals)
 	}
 	c.limit(len(c.locals)+len(c.p.locals)-c.pending+1, maxLocals, "local variables")
+	c.m.allocMissed(localBytes)
 	c.p.locals = append(c.p.locals, local{name: name})
 }
 

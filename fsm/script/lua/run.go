@@ -34,6 +34,7 @@ frames:
 				for a := i.a(); a <= i.b(); a++ {
 					r[a] = Nil
 				}
+				m.chargeMoves(int(i.b()) - int(i.a()))
 				continue
 			case opBool:
 				r[i.a()] = Bool(i.b() != 0)

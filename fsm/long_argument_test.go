@@ -1,0 +1,72 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"redoubt/fsm/command"
+)
+
+const longArgumentBytes = 128 << 10
+
+// longArguments take the paths of numbers, ranges, patterns, scripts and errors.
+func longArguments() (all [][]byte) {
+	for _, form := range []string{"\xff", "1", "(0x1", "[*->\xff", "#!lua flags=\xff\n", "return '\xff\n"} {
+		start, _ := strings.CutSuffix(form, "\n")
+		all = append(all, []byte(start+strings.Repeat(start[len(start)-1:], longArgumentBytes)+form[len(start):]))
+	}
+	return all
+}
+
+// Each argument of each command gets a long text. The plan has room for one copy of a write. A command must ask for
+// all other copies, because an entry that kills a node kills all nodes, and again at each start.
+func TestCommandsAskForTheCopiesOfALongArgument(t *testing.T) {
+	tries, texts := 8, longArguments()
+	if testing.Short() {
+		tries = 1
+	}
+	isTried, worst := map[string]bool{}, map[string]string{}
+	for _, sh := range shapes {
+		if sh.grows != itemCount {
+			continue
+		}
+		s := sh.store(newest(Config{}).level, 100)
+		s.settings[maxPinned] = smallestKeyBytes
+		if sh.groups == "stream" {
+			sh.lines += ",XPENDING k g1 - + 1 c1"
+		}
+		for _, c := range sh.commands(100, tries) {
+			for at := 1; at < min(len(c.Args), 12); at++ {
+				place := fmt.Sprintf("%s %s %d %.9s", sh.groups, c.Spec.Name, at, c.Args[min(2, at-1):at])
+				if isTried[place] {
+					continue
+				}
+				isTried[place] = true
+				for _, text := range texts {
+					long := c
+					long.Args = slices.Clone(c.Args)
+					long.Args[at] = text
+					if copies := unaskedCopies(s, long); copies > 1 {
+						worst[c.Spec.Name] = max(worst[c.Spec.Name], fmt.Sprintf("%2d copies: %.8q", copies, long.Args))
+					}
+				}
+			}
+		}
+	}
+	for _, text := range worst {
+		t.Errorf("%.150s", text)
+	}
+}
+
+func unaskedCopies(s *Store, c Command) int64 {
+	isCountedByServer := c.Spec.Flags&command.FlagAdmin != 0
+	if spec, _ := command.Resolve(c.Args); spec != c.Spec || isCountedByServer {
+		return 0
+	}
+	s, askedBytes := fork(s), int64(0)
+	s.room = newRoom(func(bytes int, _ bool) bool { askedBytes += int64(bytes); return true }, true)
+	k := measure(s, c)
+	return (k.inLargeObjects - askedBytes) / longArgumentBytes
+}
