@@ -116,9 +116,9 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 		})
 		out.Groups = append(out.Groups, group)
 	}
-	w.Stream(&out, c.entriesOf(s, func(bytes int) bool {
+	w.Stream(&out, c.entriesOf(s, func(bytes int) []byte {
 		c.store.meter.room.take(bytes)
-		return true
+		return make([]byte, bytes)
 	}))
 }
 
@@ -144,14 +144,19 @@ func (c *call) rdbPending(p pendingEntry, consumer int) rdb.Pending {
 	}
 }
 
-// entriesOf iterates over the entries. It copies a long one, and ends if mayCopy forbids that.
-func (c *call) entriesOf(s *stream, mayCopy func(bytes int) bool) iter.Seq2[rdb.StreamID, [][]byte] {
+// entriesOf iterates over the entries. It copies a long one into a buffer from allocate, and ends if that is nil.
+func (c *call) entriesOf(s *stream, allocate func(bytes int) []byte) iter.Seq2[rdb.StreamID, [][]byte] {
 	return func(yield func(rdb.StreamID, [][]byte) bool) {
 		s.items.Between(s.entriesAt, s.entriesAt+s.entries, func(r *keyspace.Record) bool {
-			if r.Long != nil && !mayCopy(r.Len()) {
-				return false
+			entry := r.Short
+			if r.Long != nil {
+				entry = allocate(r.Len())
+				if entry == nil {
+					return false
+				}
+				entry = r.AppendTo(entry[:0])
 			}
-			fields := c.entryFields(r)
+			fields := c.entryFields(entry)
 			c.count(len(fields) / 2)
 			return yield(rdb.StreamID(readStreamID(r.Key[1:])), fields)
 		})

@@ -27,8 +27,8 @@ type RDBOptions struct {
 	OnlyFunctions bool
 	// Dialect counts only if its servers have what the state needs. No data are left out for it.
 	Dialect rdb.Dialect
-	// AwaitRoom is called before a long allocation, unless it is nil. If it returns false, the export fails.
-	AwaitRoom func(bytes int) (fits bool)
+	// Allocate is make for the copy of a long entry of a stream. It may be nil. If it returns nil, the export fails.
+	Allocate func(bytes int) []byte
 }
 
 var errNoMemoryForExport = errors.New("the node has no memory for a long entry of a stream")
@@ -102,14 +102,20 @@ func (c *call) exportHash(w *rdb.Writer, r *keyspace.Record) {
 }
 
 func (c *call) exportStream(w *rdb.Writer, s *stream, o RDBOptions) {
-	mayCopy := func(bytes int) bool {
-		if w.Err() == nil && bytes >= askStepBytes && o.AwaitRoom != nil && !o.AwaitRoom(bytes) {
+	allocate := func(bytes int) (b []byte) {
+		if o.Allocate == nil {
+			return make([]byte, bytes)
+		}
+		if w.Err() == nil {
+			b = o.Allocate(bytes)
+		}
+		if b == nil {
 			w.Fail(errNoMemoryForExport)
 		}
-		return w.Err() == nil
+		return b
 	}
 	from, to := s.span([]byte{tagGroup})
-	w.BeginStream(new(s.rdbHead()), c.entriesOf(s, mayCopy), to-from)
+	w.BeginStream(new(s.rdbHead()), c.entriesOf(s, allocate), to-from)
 	for i := from; i < to && w.Err() == nil; i++ {
 		g, _ := s.group(s.items.At(i).Key[1:])
 		w.BeginGroup(new(g.rdbHead()), s.countOf(g.pendingKey()))

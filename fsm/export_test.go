@@ -46,10 +46,10 @@ func TestAnExportNeedsNoMemoryForAValue(t *testing.T) {
 func TestAnExportFailsWithoutRoomForALongEntry(t *testing.T) {
 	s := newest(Config{})
 	applyAlone(s, evalOf("r('xadd','k',1,'f',('v'):rep(1e6))"))
-	for fits, want := range map[bool]error{true: nil, false: errNoMemoryForExport} {
-		err := s.WriteRDB(RDBOptions{AwaitRoom: func(int) bool { return fits }}, func([]byte) error { return nil })
+	for want, b := range map[error][]byte{nil: make([]byte, 2e6), errNoMemoryForExport: nil} {
+		err := s.WriteRDB(RDBOptions{Allocate: func(int) []byte { return b }}, func([]byte) error { return nil })
 		if !errors.Is(err, want) {
-			t.Errorf("room %v: %v", fits, err)
+			t.Errorf("a buffer of %d bytes: %v", len(b), err)
 		}
 	}
 }

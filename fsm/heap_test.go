@@ -363,3 +363,13 @@ func TestAReadAsksForACopyOfItsArguments(t *testing.T) {
 		t.Errorf("it wants %d bytes: %q", s.wantedBytes, reply)
 	}
 }
+
+func TestAReadLeavesNoRequestBehind(t *testing.T) {
+	s := newest(Config{})
+	baseBytes := liveBytes()
+	s.ReadBatch([]Command{commandIn(0, "ZRANK", "k", strings.Repeat("m", 8<<20))}, 1, nil)
+	if grownBytes := liveBytes() - baseBytes; grownBytes > 1<<20 {
+		t.Errorf("it keeps %d KB", grownBytes>>10)
+	}
+	runtime.KeepAlive(s)
+}

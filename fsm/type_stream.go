@@ -187,7 +187,10 @@ func (c *call) entry(r *keyspace.Record) { c.entryWith(r) }
 func (c *call) entryWith(r *keyspace.Record, numbers ...int64) {
 	c.array(2 + len(numbers))
 	c.bulkString(readStreamID(r.Key[1:]).String())
-	fields := c.entryFields(r)
+	if r.Long != nil {
+		c.store.meter.room.take(r.Len())
+	}
+	fields := c.entryFields(r.Bytes())
 	c.count(1 + len(fields)/4)
 	c.store.meter.expectReply(r.Len() + frameBytes*len(fields))
 	c.array(len(fields))
@@ -200,8 +203,8 @@ func (c *call) entryWith(r *keyspace.Record, numbers ...int64) {
 }
 
 // entryFields returns the fields and values of an entry, alternately.
-func (c *call) entryFields(r *keyspace.Record) [][]byte {
-	d := wire.Decoder{Rest: r.Bytes()}
+func (c *call) entryFields(entry []byte) [][]byte {
+	d := wire.Decoder{Rest: entry}
 	count := int(d.Uvarint())
 	c.store.meter.room.take(count * sliceHeaderBytes)
 	fields := make([][]byte, count)

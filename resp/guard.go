@@ -17,6 +17,7 @@ import (
 // Only one goroutine may use it, but any goroutine may call BytesRead.
 type Guard struct {
 	// Allocate returns the memory for a buffer above maxIdleBytes, like make. It may block, and may be nil.
+	// If it returns nil, the connection must end.
 	Allocate func(bytes int) []byte
 	// Reserve is told the size of a request or pipeline, as far as it is known, before more memory is allocated for
 	// it. It may block, and may be nil. After its error the connection must end.
@@ -166,6 +167,9 @@ func (g *Guard) resize() error {
 		}
 	}
 	block := g.allocate(padding + size)
+	if block == nil {
+		return io.ErrShortBuffer
+	}
 	bigbytes.Copy(block[padding:], g.buf[:g.end])
 	g.buf, g.block = block[padding:], nil
 	if padding > 0 {

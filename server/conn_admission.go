@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/metrics"
 	"redoubt/replica/changes"
 	"redoubt/replica/memory"
 )
@@ -179,7 +180,20 @@ func (c *conn) awaitHeap() {
 	}
 }
 
-// allocate returns a buffer for a request.
+// allocateRequest closes a client whose request has no room, and is longer than the share of all clients.
+func (c *conn) allocateRequest(bytes int) []byte {
+	if bytes < memory.LongBytes || int64(bytes) <= c.server.heap.InFlightBytes() {
+		return c.allocate(bytes)
+	}
+	c.socket.Detach()
+	b := c.server.heap.AllocateIfFits(bytes)
+	if b == nil {
+		c.server.Refused(metrics.RejectedMemory, c.addrs.Remote)
+	}
+	return b
+}
+
+// allocate returns a buffer, also if it has waited for room in vain.
 func (c *conn) allocate(bytes int) []byte {
 	if bytes >= memory.LongBytes {
 		c.socket.Detach()

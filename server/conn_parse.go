@@ -11,8 +11,8 @@ import (
 const (
 	// adminTextFactor is for settings, rules and addresses. They are split into words, and errors quote them.
 	adminTextFactor = 48
-	// sessionTextFactor is for names and options. They are kept, changed to lower case, or quoted.
-	sessionTextFactor = 8
+	// textFactor is for names and options. They are kept, changed to lower case, or quoted.
+	textFactor = 8
 	// These are for one name, with the garbage of the maps that grow.
 	subscribedNameBytes, watchedKeyBytes = 768, 256
 )
@@ -24,18 +24,17 @@ func parseBytes(spec *command.Spec, args [][]byte) (bytes int) {
 	}
 	switch {
 	case spec.Flags&command.FlagAdmin != 0:
-		for _, arg := range args {
-			bytes += adminTextFactor * (1 + len(arg))
-		}
+		return adminTextFactor * (len(args) + argumentBytes(args))
 	case spec.Class == command.Session && spec.Channels != command.NoChannels:
-		bytes = subscribedNameBytes * len(args)
+		return max(subscribedNameBytes*len(args), textFactor*argumentBytes(args))
 	case spec.Name == "watch":
-		bytes = watchedKeyBytes * len(args)
+		return max(watchedKeyBytes*len(args), textFactor*argumentBytes(args))
+	case spec.Class == command.Session && !spec.InScripts: // the others at most repeat an argument, such as ECHO
+		return textFactor * argumentBytes(args)
+	case spec.HasScript && len(args) > 1 && len(args[1]) >= memory.LongBytes: // its flags are read here too
+		return textFactor * len(args[1])
 	}
-	if spec.Class == command.Session && !spec.InScripts { // those in scripts only repeat an argument, such as ECHO
-		bytes = max(bytes, sessionTextFactor*argumentBytes(args))
-	}
-	return bytes
+	return 0
 }
 
 // makeRoomToParse reports whether the command may run. A transaction counts as one command.

@@ -31,8 +31,12 @@ func (r *Record) Bytes() []byte {
 	case len(r.Long.blocks) == 1 && r.Long.blocks[0].data != nil:
 		return r.Long.blocks[0].data
 	}
-	b := make([]byte, 0, r.Long.length)
-	for chunk := range r.Chunks(0, r.Long.length) {
+	return r.AppendTo(make([]byte, 0, r.Long.length))
+}
+
+// AppendTo appends the whole string.
+func (r *Record) AppendTo(b []byte) []byte {
+	for chunk := range r.Chunks(0, r.Len()) {
 		b = append(b, chunk...)
 	}
 	return b

@@ -66,7 +66,7 @@ func heavyLoads() []heavyLoad {
 			one("FUNCTION", "LOAD", "#!lua "+words+"\n"), one("REDOUBT", "USERS", "LOAD", words))},
 		{"a long number", 1, false, slices.Concat(one("ZADD", "z", long[:9e6], "m"), one("ZCOUNT", "z", long, "1"))},
 		{"a long name", 1, false, slices.Concat(one("INFO", long[:9e6]), one("WATCH", long), one("HELLO", "2", long))},
-		{"a long script", 1, false, one("EVAL_RO", long, "0")},
+		{"a long script", 1, false, append(one("EVAL_RO", long, "0"), one("EVAL", "#!lua "+long[:9e6]+"\n", "0")...)},
 		{"many names", 2, false, slices.Concat(one(withNames("WATCH", 360_000)...), one(withNames("PSUBSCRIBE", 100_000)...))},
 		{"many names in a transaction", 1, false, append(subscriptions, []string{"EXEC"})},
 		{"long transactions", 8, false, append(transaction(25_000, "DEL", "a"), transaction(100_000, "DEL", "a")...)},

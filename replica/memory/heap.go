@@ -203,17 +203,29 @@ func (h *Heap) OnOverdraft(await func() bool) { h.awaitDisk = await }
 
 // Allocate is make for bytes in flight. It may wait for the applier, but not for ever: this very allocation may be
 // needed to commit earlier entries.
-func (h *Heap) Allocate(bytes int) (b []byte) {
+func (h *Heap) Allocate(bytes int) []byte {
+	if b := h.AllocateIfFits(bytes); b != nil {
+		return b
+	}
+	return make([]byte, bytes)
+}
+
+// AllocateIfFits is Allocate for work that may fail. It returns nil if it has waited in vain.
+func (h *Heap) AllocateIfFits(bytes int) (b []byte) {
 	allocate := func() { b = make([]byte, bytes) }
-	if bytes < LongBytes || !h.tryAllocate(bytes, allocate) && !h.await(bytes, allocate) {
+	if bytes < LongBytes {
 		allocate()
+	} else if !h.tryAllocate(bytes, allocate) {
+		h.await(bytes, allocate)
 	}
 	return b
 }
 
 // AwaitRoom is Allocate for a caller that allocates by itself.
-func (h *Heap) AwaitRoom(bytes int) (fits bool) {
-	return h.tryAllocate(bytes, func() {}) || h.await(bytes, func() {})
+func (h *Heap) AwaitRoom(bytes int) {
+	if !h.tryAllocate(bytes, func() {}) {
+		h.await(bytes, func() {})
+	}
 }
 
 // await repeats tryAllocate while values are spilled, replies leave, and holders let go.

@@ -278,3 +278,15 @@ func TestGoroutinesStartAfterAShortage(t *testing.T) {
 		all.Wait()
 	})
 }
+
+func TestOnlyANeededAllocationPassesTheLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		if newProcess(1000, 0).AllocateIfFits(mb) == nil {
+			t.Error("there is room, but no buffer")
+		}
+		full := newProcess(1300, 400)
+		if full.AllocateIfFits(mb) != nil || full.Allocate(mb) == nil {
+			t.Error("a full heap must give only the needed buffer")
+		}
+	})
+}
