@@ -602,7 +602,7 @@ func (s *Store) undoReads(a *readAttempt, batch []Command) {
 }
 
 func (s *Store) endAttempt(a *readAttempt) {
-	s.call.args, s.call.out = nil, nil // they may be long, and the next command may need their room
+	s.call.args, s.call.out, s.observer.effect = nil, nil, nil // they may be long, and the next command needs room
 	if a.scripts != nil {
 		s.observer.readScripts.Keep(a.scripts)
 	}
