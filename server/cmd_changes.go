@@ -46,6 +46,7 @@ func redoubtChanges(c *conn, args [][]byte, dst []byte) []byte {
 	if err := c.server.CheckPosition(q.after, q.history); err != nil {
 		return c.appendNoChanges(dst, err)
 	}
+	q.filter.MustStop = c.pollOfCommand()
 	r := c.server.ReadChanges(q.after, q.filter)
 	defer r.Free()
 	var page changesPage

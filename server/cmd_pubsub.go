@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"slices"
 
 	"redoubt/internal/glob"
 	"redoubt/resp"
@@ -129,12 +130,9 @@ func pubsubChannels(k pubsub.Kind) handler {
 		}
 		names := c.server.subscribers.Names(k)
 		if len(args) == 3 {
-			isGivenUp := false
-			names = glob.Filter(args[2], names, func() bool {
-				isGivenUp = c.hasGivenUp(c.since)
-				return isGivenUp
-			})
-			if isGivenUp {
+			m := glob.Matcher{MustStop: c.pollOfCommand()}
+			names = slices.DeleteFunc(names, func(name string) bool { return !m.Match(args[2], []byte(name)) })
+			if m.HasStopped {
 				return resp.AppendError(dst, resp.ErrClosedInQueue)
 			}
 		}

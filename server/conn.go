@@ -212,6 +212,13 @@ func (c *conn) hasGivenUp(began time.Time) bool {
 	return time.Since(began).Milliseconds() > machine.HungUpPatienceMs && c.socket.HasHungUp()
 }
 
+// pollOfCommand returns a function that reports whether nobody wants the reply of the current command any more. Any
+// goroutine may call that.
+func (c *conn) pollOfCommand() func() bool {
+	began := c.since
+	return func() bool { return c.isDead() || c.hasGivenUp(began) }
+}
+
 // isLeaving reports whether nothing can be sent to the client any more. Any goroutine may call it.
 func (c *conn) isLeaving() bool { return c.loadView().phase == ended || c.isDead() }
 

@@ -2,7 +2,6 @@ package glob
 
 import (
 	"bytes"
-	"slices"
 )
 
 // Match reports whether s matches a pattern of KEYS and SCAN, exactly as in Redis: * ? [a-c]
@@ -14,11 +13,14 @@ import (
 // enough to extend the last *, never an earlier one. This takes at most len(pattern)×len(s)
 // steps. Trying all combinations would take exponential time.
 // With only one *, the time is linear.
-func Match(pattern, s []byte) bool {
+func Match(pattern, s []byte) bool { return match(pattern, s, func(int) {}) }
+
+func match(pattern, s []byte, count func(comparisons int)) bool {
 	if len(s) > 0 && bytes.Count(pattern, []byte("*")) == 1 {
+		count(len(pattern))
 		return matchOneStar(pattern, s)
 	}
-	return MatchCounting(pattern, s, func(int) {})
+	return MatchCounting(pattern, s, count)
 }
 
 // matchOneStar gives the * all bytes that the parts after it do not need.
@@ -49,26 +51,32 @@ func countParts(pattern []byte) (parts int) {
 	return parts
 }
 
-// Filter returns the names that match, in the memory of names. That can take minutes. So it asks mustStop every few
-// milliseconds, and returns nil if the answer is true.
-func Filter(pattern []byte, names []string, mustStop func() bool) []string {
-	const comparisonsPerPoll = 1 << 20
-	unpolled, hasStopped := 0, false
-	count := func(comparisons int) {
-		unpolled += comparisons
-		if unpolled >= comparisonsPerPoll {
-			unpolled, hasStopped = 0, mustStop()
-		}
-		if hasStopped {
-			panic("glob: stopped")
-		}
-	}
+// Matcher is Match for work that can take minutes. It asks MustStop every few milliseconds.
+type Matcher struct {
+	MustStop   func() bool // nil: it never stops
+	HasStopped bool        // since then nothing matches
+	unpolled   int         // comparisons
+}
+
+// Match reports whether s matches the pattern.
+func (m *Matcher) Match(pattern, s []byte) bool {
 	defer func() {
-		if hasStopped {
+		if m.HasStopped {
 			_ = recover()
 		}
 	}()
-	return slices.DeleteFunc(names, func(name string) bool { return !MatchCounting(pattern, []byte(name), count) })
+	return !m.HasStopped && match(pattern, s, m.count)
+}
+
+func (m *Matcher) count(comparisons int) {
+	const comparisonsPerPoll = 1 << 20
+	m.unpolled += comparisons
+	if m.unpolled >= comparisonsPerPoll && m.MustStop != nil {
+		m.unpolled, m.HasStopped = 0, m.MustStop()
+	}
+	if m.HasStopped {
+		panic("glob: stopped")
+	}
 }
 
 // MatchCounting is Match. From time to time it passes the number of new comparisons to count,

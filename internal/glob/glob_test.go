@@ -103,11 +103,12 @@ func TestMatchTakesLittleTime(t *testing.T) {
 	}
 }
 
-func TestOnlyALongFilterCanBeStopped(t *testing.T) {
-	pattern, always := []byte("*"+strings.Repeat("a", 1000)+"b"), func() bool { return true }
-	for length, want := range map[int]int{1001: 1, 100_000: 0} {
-		if got := Filter(pattern, []string{"c", strings.Repeat("a", length) + "b"}, always); len(got) != want {
-			t.Errorf("a name of %d bytes: %d matches", length, len(got))
+func TestOnlyALongMatchCanBeStopped(t *testing.T) {
+	pattern := []byte("*" + strings.Repeat("a", 1000) + "b*")
+	for length, want := range map[int]bool{1001: true, 100_000: false} {
+		m := Matcher{MustStop: func() bool { return true }}
+		if got := m.Match(pattern, []byte(strings.Repeat("a", length)+"b")); got != want || m.HasStopped == want {
+			t.Errorf("a name of %d bytes: the result is %v, and stopped is %v", length, got, m.HasStopped)
 		}
 	}
 }

@@ -58,6 +58,7 @@ func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) *problem {
 	if err := s.config.Server.CheckPosition(q.after, q.history); err != nil {
 		return feedProblem(err, s.config.Server.PositionHistory())
 	}
+	q.filter.MustStop = func() bool { return r.Context().Err() != nil }
 	reader := s.config.Server.ReadChanges(q.after, q.filter)
 	defer reader.Free()
 	found, _, err := reader.Next() // an error can still be the whole response

@@ -245,6 +245,16 @@ func TestPositionAdvancesWithoutChanges(t *testing.T) {
 	}
 }
 
+func TestAStoppedFilterSkipsNoChange(t *testing.T) {
+	m := newMember(t)
+	m.apply(11)
+	m.settle()
+	r := m.feed.Read(EndOf(0), Filter{Key: make([]byte, 2<<20), MustStop: func() bool { return true }})
+	if _, _, err := r.Next(); !errors.Is(err, ErrStopped) || r.At() != EndOf(0) {
+		t.Errorf("%v at %v", err, r.At())
+	}
+}
+
 func TestFilter(t *testing.T) {
 	m := newMember(t)
 	m.apply(11)

@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 
 	"redoubt/fsm"
+	"redoubt/internal/glob"
 	"redoubt/internal/wire"
 )
 
@@ -99,13 +100,17 @@ func openFrame(frame []byte) (header, error) {
 // the memory of encoded.
 func readChanges(encoded []byte, after Position, f Filter) ([]fsm.Change, error) {
 	var out []fsm.Change
+	m := glob.Matcher{MustStop: f.MustStop}
 	for d := (wire.Decoder{Rest: encoded}); len(d.Rest) > 0; {
 		c := decodeChange(&d)
 		if d.Failed {
 			return nil, errDamaged
 		}
-		if PositionOf(&c).Compare(after) > 0 && f.passes(&c) {
+		if PositionOf(&c).Compare(after) > 0 && f.passes(&c, &m) {
 			out = append(out, c)
+		}
+		if m.HasStopped {
+			return nil, ErrStopped
 		}
 	}
 	return out, nil

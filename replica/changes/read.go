@@ -134,6 +134,9 @@ func (r *Reader) Next() (found []fsm.Change, isMore bool, err error) {
 		if errors.Is(err, fs.ErrNotExist) && tries < 3 {
 			continue // the oldest file was deleted at this moment
 		}
+		if errors.Is(err, ErrStopped) {
+			return nil, false, err
+		}
 		if err != nil {
 			r.feed.config.Log.Error("the feed of changes cannot be read", "event", "changes",
 				"file", segmentPath(r.feed.config.Dir, s.number), "offset", r.offset, "err", err)
