@@ -1,6 +1,8 @@
 package server
 
 import (
+	"strings"
+
 	"redoubt/fsm/command"
 	"redoubt/replica/memory"
 )
@@ -13,6 +15,8 @@ const (
 	adminTextFactor = 48
 	// textFactor is for names and options. They are kept, changed to lower case, or quoted.
 	textFactor = 8
+	// keptFactor is for all but the longest of them, because an error quotes only one.
+	keptFactor = 3
 	// These are for one name, with the garbage of the maps that grow.
 	subscribedNameBytes, watchedKeyBytes = 768, 256
 )
@@ -27,14 +31,24 @@ func parseBytes(spec *command.Spec, args [][]byte) (bytes int) {
 		return adminTextFactor * (len(args) + argumentBytes(args))
 	case spec.Class == command.Session && spec.Channels != command.NoChannels:
 		return max(subscribedNameBytes*len(args), textFactor*argumentBytes(args))
+	case strings.HasPrefix(spec.Name, "command|getkeys"): // cluster clients send whole commands with their values
+		return keptFactor * argumentBytes(args)
 	case spec.Name == "watch":
-		return max(watchedKeyBytes*len(args), textFactor*argumentBytes(args))
+		return max(watchedKeyBytes*len(args), textBytes(args))
 	case spec.Class == command.Session && !spec.InScripts: // the others at most repeat an argument, such as ECHO
-		return textFactor * argumentBytes(args)
+		return textBytes(args)
 	case spec.HasScript && len(args) > 1 && len(args[1]) >= memory.LongBytes: // its flags are read here too
 		return textFactor * len(args[1])
 	}
 	return 0
+}
+
+func textBytes(args [][]byte) int {
+	longest := 0
+	for _, arg := range args {
+		longest = max(longest, len(arg))
+	}
+	return textFactor*longest + keptFactor*(argumentBytes(args)-longest)
 }
 
 // makeRoomToParse reports whether the command may run. A transaction counts as one command.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"io"
 	"runtime"
 	"slices"
@@ -48,6 +49,9 @@ func TestParsingTakesTheMemoryThatItCounts(t *testing.T) {
 		{"redoubt", "users", "load", words}, {"redoubt", "member", "add", "a", strings.Repeat("\x01", 200_000)},
 		{"acl", "setuser", "a", "(" + words + ")"}, {"eval", "#!lua " + words + "\n", "0"},
 	}
+	long := strings.Repeat("\xffA", 100_000)
+	commands = append(commands, []string{"command", "getkeys", "eval", "1", long})
+	commands = append(commands, []string{"command", "getkeys", "sort", "k", long})
 	command.Each(func(spec *command.Spec) {
 		mayWait := spec.Flags&command.FlagBlocking != 0 || spec.Name == "psync"
 		if !mayWait && (!spec.HasKeys() || !testing.Short()) {
@@ -78,6 +82,18 @@ func TestParsingTakesTheMemoryThatItCounts(t *testing.T) {
 		}
 		if bytes := int(after.TotalAlloc - before.TotalAlloc); bytes > allowedBytes {
 			t.Errorf("%.12q with %d arguments and %d bytes allocates %d bytes", words[:min(4, len(words))], len(args), len(request), bytes)
+		}
+	}
+}
+
+func TestHonestCommandsFitTheSmallestFullNode(t *testing.T) {
+	names := strings.Repeat(" "+strings.Repeat("k", 100), 20_000)
+	value := strings.Repeat("v", 2e6)
+	for _, line := range []string{"watch" + names, "pubsub numsub" + names, "command getkeys set k " + value} {
+		args := bytes.Fields([]byte(line))
+		spec, _ := command.Resolve(args)
+		if n := parseBytes(spec, args); int64(n) > fsm.PlanMemory(fsm.MinNodeBytes*9/10).MaxCommandBytes() {
+			t.Errorf("%s counts %d bytes", spec.Name, n)
 		}
 	}
 }
