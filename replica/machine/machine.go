@@ -325,6 +325,10 @@ func (m *Machine) Receive(msg peer.Message) {
 		if m.refusesEntries() && slices.ContainsFunc(msg.Entries, isWrite) {
 			return // treat it as lost; the leader sends it again
 		}
+	case raft.MsgAppendReply:
+		if m.withholdsLog(&msg) {
+			return // the core asks again
+		}
 	}
 	m.Core.Receive(msg.Message)
 }

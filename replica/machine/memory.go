@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 
 	"redoubt/fsm"
 	"redoubt/raft"
@@ -21,7 +22,8 @@ type memoryLimits struct {
 	hasColdValues  bool
 	lookAheadBytes int // since the newest report of the applier
 	isFull         bool
-	evicts         bool // see fsm.Store.EvictsForDisks
+	evicts         bool   // see fsm.Store.EvictsForDisks
+	loweredIndex   uint64 // entries up to it may need much more memory than the present limit gives
 
 	// Only used by the leader.
 	heard byMember[memoryReport]
@@ -42,6 +44,9 @@ type memoryReport struct {
 const memoryReportMs = 60_000
 
 func (l *memoryLimits) applied(a *Applied) {
+	if isMuchLower(uint64(a.MaxPinnedBytes), l.pinned.inForce) {
+		l.loweredIndex = a.Index
+	}
 	l.data = memoryLimit{uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)}
 	l.pinned = memoryLimit{uint64(a.MaxPinnedBytes), uint64(a.PinnedBytes)}
 	l.hasColdValues, l.isFull = a.HasColdValues, a.Fullness.IsFull
@@ -169,6 +174,30 @@ func (m *Machine) heardMaxMemory(msg *peer.Message) {
 		keyBytes := min(lower(msg.MaxPinned, m.limits.MaxPinnedBytes), math.MaxInt32) // both ends may hold the window
 		m.Core.SetWindow(msg.From, int(fsm.PlanForKeys(int64(keyBytes)).MaxWindowBytes()))
 	}
+}
+
+func isMuchLower(limit, than uint64) bool { return limit > 0 && limit < than-than/8 }
+
+// withholdsLog reports whether a new member that asks for entries must wait for a snapshot. An entry takes as much
+// memory as the limit of its time allowed. So the old log could get a smaller member killed, and again at each start.
+func (m *Machine) withholdsLog(msg *peer.Message) bool {
+	l := &m.memory
+	isLearner := func(member raft.Member) bool {
+		return member.ID == msg.From && (member.Role == raft.Learner || member.Role == raft.Joining)
+	}
+	switch {
+	case !msg.Reject || !m.Leads() || m.snapshot.failed || !slices.ContainsFunc(m.Core.Members(), isLearner):
+		return false
+	case isMuchLower(msg.MaxPinned, l.pinned.inForce):
+		return !m.tooSmall(l.pinned, msg.MaxPinned) // then tickMemory lowers the limit soon
+	case m.Core.Status().FirstIndex > l.loweredIndex:
+		return false
+	case m.snapshot.fullIndex < l.loweredIndex:
+		m.requestSnapshotToSend()
+		return true
+	}
+	m.dropKeptLog()
+	return false
 }
 
 const (

@@ -135,3 +135,24 @@ func TestTheLimitForKeysOfASilentMemberStays(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestASmallerNewMemberGetsNoEntryOfTheLargerLimit(t *testing.T) {
+	config := members(2)
+	config.Members[1].Role = raft.Joining
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
+	lead(t, m)
+	expect := func(when string, maxPinned uint64, want bool) {
+		rejection := peer.Message{Message: raft.Message{From: "n2", Reject: true}, MaxPinned: maxPinned}
+		if m.withholdsLog(&rejection) != want {
+			t.Errorf("%s: it is withheld is %v", when, !want)
+		}
+	}
+	m.memory.applied(&Applied{MaxPinnedBytes: 400, PinnedBytes: 50})
+	expect("an equal member", 400, false)
+	expect("a member that cannot lower the limit", 50, false)
+	expect("before the lower limit", 100, true)
+	m.memory.applied(&Applied{Index: 1, MaxPinnedBytes: 100})
+	expect("before the snapshot", 100, true)
+	m.snapshot.fullIndex = 1
+	expect("after the snapshot", 100, false)
+}
