@@ -54,7 +54,7 @@ var serverCommands = []*Spec{
 	},
 	{
 		Name: "flushdb", Arity: -1, Class: Write, Flags: FlagWrite, Categories: CategoryKeyspace | CategoryDangerous,
-		Frees: All,
+		Frees: AtOnce,
 		Since: "1.0.0", Complexity: "O(N), N being the number of keys in the database", Syntax: "[ASYNC | SYNC]",
 		Tips: allShardsSucceeded, Summary: "Deletes all keys of the database.",
 	},

@@ -282,6 +282,9 @@ func TestDeletionsOfMissingKeysLeaveRoomForAFlush(t *testing.T) {
 	v.otherBytes = v.freeBytes() - bytes/5
 	for v.send("DEL missing") == "" {
 	}
+	if v.send("FLUSHDB") == "" {
+		t.Error("FLUSHDB gets the last bytes, although its database may be empty")
+	}
 	if refusal := v.send("FLUSHALL"); refusal != "" {
 		t.Errorf("%s: %+v", refusal, v.DiskAccount())
 	}
