@@ -611,7 +611,7 @@ func scrubPass(s *Store) error {
 		part, ok := s.NextScrub(view, 100)
 		var err error
 		if ok {
-			err = part.Run()
+			err = part.Run(func() bool { return false })
 		}
 		s.EndView(view)
 		if !ok || err != nil {

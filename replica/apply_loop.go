@@ -66,6 +66,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 
 		NowMs:            func() int64 { return time.Since(n.began).Milliseconds() },
 		NeedsViewsMemory: func(isOldRead bool) bool { return (isOldRead || isLoading.Load()) && n.config.Heap.IsShort() },
+		NeedsViewsFiles:  n.needsViewsFiles,
 
 		Start:  n.startSnapshot,
 		Drop:   func() { close(n.dropped) },

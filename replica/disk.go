@@ -215,6 +215,12 @@ func (n *Node) awaitsCleaning(a *machine.Applier) bool {
 	return false
 }
 
+// needsViewsFiles is ApplierHooks.NeedsViewsFiles.
+func (n *Node) needsViewsFiles() bool {
+	isShort := n.isApplierPaused.Load() || n.Recent().Disk.RoomBytes() < 0
+	return isShort && n.config.values.Files.ClosingBytes() > 0
+}
+
 // accountOfApplier returns the newest measurement with the present values. The machine learns of them only after a
 // round.
 func (n *Node) accountOfApplier(store *fsm.Store, valueBytes int64) machine.DiskAccount {

@@ -25,21 +25,25 @@ const (
 
 // runScrubber scrubs until the node stops.
 func (n *Node) runScrubber() {
-	for n.sleep(scrubRest) && n.scrub() {
-		n.scrubbedMs.Store(time.Now().UnixMilli())
+	for n.sleep(scrubRest) {
+		if n.scrub() {
+			n.scrubbedMs.Store(time.Now().UnixMilli())
+		}
 	}
 }
 
-// scrub makes one pass. It returns false if the node stops.
+// scrub makes one pass. It returns false if the node stops, or if a part had to give way to writes.
 func (n *Node) scrub() bool {
+	isComplete := true
 	for {
 		var took time.Duration
 		hasRun := make(chan bool, 1)
 		n.applies.push(machine.Scrub{MaxBytes: scrubPartBytes, Run: func(part func() error) {
 			if part != nil {
 				began := time.Now()
-				n.StopIfDamaged(part())
-				took = time.Since(began)
+				err := part()
+				n.StopIfDamaged(err)
+				took, isComplete = time.Since(began), isComplete && err == nil
 			}
 			hasRun <- part != nil
 		}})
@@ -48,7 +52,7 @@ func (n *Node) scrub() bool {
 			return false
 		case more := <-hasRun:
 			if !more {
-				return true
+				return isComplete
 			}
 		}
 		if !n.sleep(min(scrubPauseFactor*took, maxScrubPause)) {

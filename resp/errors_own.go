@@ -45,6 +45,7 @@ const (
 	ErrTooMuchMemory     = "OOM The command needs much more memory than maxmemory allows" + notExecutedTail
 	ErrTooLongForNodes   = "OOM The command is too long for the memory of the smallest node: divide it, or give the nodes more memory" + notExecutedTail
 	ErrNoMemoryForRead   = "OOM The node has no memory for this read at the moment: try again, or read less at once" + notExecutedTail
+	ErrNoDiskForRead     = "TRYAGAIN The disk is short, and this long read holds deleted files" + notExecutedTail
 	ErrClosedInQueue     = "TRYAGAIN The node is overloaded, and the client has hung up" + notExecutedTail
 	ErrPipelineOverLimit = "TRYAGAIN An earlier command of the pipeline has passed a limit" + notExecutedTail
 

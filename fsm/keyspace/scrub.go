@@ -22,6 +22,9 @@ import (
 // ErrDamaged means that the content does not match its digests.
 var ErrDamaged = errors.New("the data in memory are damaged")
 
+// ErrScrubStopped means that a part was not read to its end. The next scrub reads it again.
+var ErrScrubStopped = errors.New("the scrub was stopped")
+
 func damaged(db int, reason any) error {
 	return fmt.Errorf("%w: database %d: %v", ErrDamaged, db, reason)
 }
@@ -34,9 +37,15 @@ const (
 // scrub is the progress of a scrub. It is private to a node, and no result of a command depends on it.
 type scrub struct {
 	db      int
-	cursor  Place   // the places before it were given to a ScrubPart
-	written uint64  // see rule 2
-	found   *uint64 // sum of the hashes in the parts of db; only ScrubPart.Run uses it
+	cursor  Place     // the places before it were given to a ScrubPart
+	written uint64    // see rule 2
+	found   *scrubbed // only ScrubPart.Run uses it
+}
+
+// scrubbed describes the parts of one database that have run.
+type scrubbed struct {
+	digest uint64
+	hasGap bool // one was stopped
 }
 
 // wrote records a write. before is the digest that the database had.
@@ -67,7 +76,7 @@ func (s *Space) NextScrub(clone *Space, maxBytes int64) (part ScrubPart, ok bool
 		return part, false
 	}
 	if s.scrub.cursor == 0 {
-		s.scrub.found = new(uint64)
+		s.scrub.found = new(scrubbed)
 	}
 	part = ScrubPart{s.scrub, s.databases[s.scrub.db].placeAfter(s.scrub.cursor, maxBytes), clone}
 	if part.through == lastPlace {
@@ -92,15 +101,30 @@ func (t *tree) placeAfter(from Place, bytes int64) Place {
 	return lastPlace // a damaged place must not lead the scrub in a circle
 }
 
-// Run reads the part. Any goroutine may call it. It also reads all cold values. The error is
-// ErrDamaged or a ReadError.
-func (p *ScrubPart) Run() error {
+// Run reads the part. Any goroutine may call it. It also reads all cold values, which can take minutes for one key. So
+// it asks mustStop before each of them. The error is ErrDamaged, ErrScrubStopped or a ReadError.
+func (p *ScrubPart) Run(mustStop func() bool) error {
 	defer p.clone.disk.scanning()()
+	defer p.clone.OnWait(nil)
+	p.clone.OnWait(func() {
+		if mustStop() {
+			p.found.hasGap = true
+			panic(Miss{})
+		}
+	})
 	agrees, err := p.read()
-	if err != nil || agrees {
+	if err != nil || agrees || p.found.hasGap {
 		return err
 	}
-	return p.clone.Verify(p.db, nil)
+	isStopped := false
+	err = p.clone.Verify(p.db, func(*Record) bool {
+		isStopped = mustStop()
+		return !isStopped
+	})
+	if isStopped {
+		return ErrScrubStopped
+	}
+	return err
 }
 
 // read reports whether the sums agree so far.
@@ -117,10 +141,10 @@ func (p *ScrubPart) read() (agrees bool, err error) {
 		}
 		var hash uint64
 		hash, err = p.clone.freshHash(p.db, l, i, nil, &r)
-		*p.found += hash
+		p.found.digest += hash
 		return err == nil
 	})
-	return p.through < lastPlace || *p.found+p.written == t.totals.digest, err
+	return p.through < lastPlace || p.found.digest+p.written == t.totals.digest, err
 }
 
 // Verify reads a whole database, and returns ErrDamaged, a ReadError or nil. It calls visit, which may be nil, for each
@@ -173,6 +197,8 @@ func catchDamage(db int, err *error) {
 	case nil:
 	case ReadError:
 		*err = cause
+	case Miss:
+		*err = ErrScrubStopped
 	default: // a length or an offset is damaged
 		*err = damaged(db, cause)
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 )
 
+func neverStop() bool { return false }
+
 // scrubOnce makes a pass, and calls between after each part.
 func scrubOnce(s *Space, maxBytes int64, between func()) (parts int, err error) {
 	for ; err == nil; parts++ {
@@ -15,7 +17,7 @@ func scrubOnce(s *Space, maxBytes int64, between func()) (parts int, err error) 
 		part, ok := s.NextScrub(clone, maxBytes)
 		between()
 		if ok {
-			err = part.Run()
+			err = part.Run(neverStop)
 		}
 		clone.Release()
 		if !ok {
@@ -138,5 +140,22 @@ func TestWriteHidesNoDamage(t *testing.T) {
 	putString(s, 0, "key", string(r.Short)+"0")
 	if _, err := scrubOnce(s, 1, func() {}); !errors.Is(err, ErrDamaged) {
 		t.Errorf("the scrub says %v", err)
+	}
+}
+
+func TestAScrubStopsWithinAKey(t *testing.T) {
+	s, values := spilling(spillsAll)
+	for i := range 4 {
+		putItems(s, fmt.Sprint(i), List, 200, 900)
+	}
+	spillFully(s)
+	values.reads = 0
+	part, _ := s.NextScrub(s.Clone(), 1)
+	err := part.Run(func() bool { return values.reads == 5 })
+	if !errors.Is(err, ErrScrubStopped) || values.reads != 5 {
+		t.Errorf("%v after %d reads", err, values.reads)
+	}
+	if parts, err := scrubOnce(s, 1, func() {}); err != nil || parts != 3 {
+		t.Errorf("the rest has %d parts: %v", parts, err)
 	}
 }

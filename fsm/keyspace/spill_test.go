@@ -122,6 +122,8 @@ type sumMeter struct{ steps, bytes int }
 
 func (m *sumMeter) Count(steps, bytes int) { m.steps, m.bytes = m.steps+steps, m.bytes+bytes }
 
+func (m *sumMeter) CountIfCold(steps int) { m.Count(steps, 0) }
+
 func (m *sumMeter) CountRewrite(r Rewrite) { m.bytes += int(r.ValueBytes + r.PartsBytes + r.MostBytes) }
 
 // Two Spaces get the same changes. One of them spills, has no room at times, and is loaded from its images.
@@ -355,7 +357,7 @@ func TestBadReadsAreNeverServed(t *testing.T) {
 			eachShape(t, func(t *testing.T, s *Space, v *testValues) {
 				fault(v)
 				part, _ := s.NextScrub(s.Clone(), 1<<30)
-				for i, err := range []error{readAll(s), s.ReadFailure(), s.Verify(0, nil), part.Run()} {
+				for i, err := range []error{readAll(s), s.ReadFailure(), s.Verify(0, nil), part.Run(neverStop)} {
 					if !errors.As(err, new(ReadError)) {
 						t.Errorf("reader %d: %v", i, err)
 					}

@@ -85,6 +85,8 @@ type ApplierHooks struct {
 	// NeedsViewsMemory reports whether a long read must end, because a load or the writes need the pages that its view
 	// holds. Long reads ask as they ask IsStopping. Optional.
 	NeedsViewsMemory func(isOldRead bool) bool
+	// NeedsViewsFiles is the same for deleted value files. Only old reads ask. Optional.
+	NeedsViewsFiles func() bool
 	// NowMs is the clock for the age of long reads, in any goroutine. Optional.
 	NowMs func() int64
 }
@@ -434,7 +436,9 @@ func (a *Applier) scrub(s Scrub) {
 	view := a.store.View()
 	var run func() error
 	if part, ok := a.store.NextScrub(view, s.MaxBytes); ok {
-		run = part.Run
+		beganMs := a.hooks.NowMs()
+		mustStop := func() bool { return a.hooks.IsStopping() || a.reasonToEndView(a.hooks.NowMs()-beganMs) != "" }
+		run = func() error { return part.Run(mustStop) }
 	}
 	a.hooks.Beside(func() ApplyItem {
 		s.Run(run)

@@ -158,14 +158,21 @@ func (a *Applier) reasonToCancel(b *Batch) (errText string) {
 	switch {
 	case b.isGivenUp(a.UpMs):
 		return resp.ErrClosedInQueue
-	case isSettled(b.Commands) && a.needsViewsMemory(b.waitedMs(a.UpMs)):
-		return resp.ErrNoMemoryForRead
+	case isSettled(b.Commands):
+		return a.reasonToEndView(b.waitedMs(a.UpMs))
 	}
 	return ""
 }
 
-func (a *Applier) needsViewsMemory(ageMs int64) bool {
-	return a.hooks.NeedsViewsMemory != nil && a.hooks.NeedsViewsMemory(ageMs > oldReadMs)
+// reasonToEndView returns the error for a reader whose view holds what the node needs, or "". Any goroutine may ask.
+func (a *Applier) reasonToEndView(ageMs int64) (errText string) {
+	switch h, isOld := &a.hooks, ageMs > oldReadMs; {
+	case h.NeedsViewsMemory != nil && h.NeedsViewsMemory(isOld):
+		return resp.ErrNoMemoryForRead
+	case h.NeedsViewsFiles != nil && isOld && h.NeedsViewsFiles():
+		return resp.ErrNoDiskForRead
+	}
+	return ""
 }
 
 // cancel answers a batch that has not begun. Writes that are executed keep their replies.
@@ -194,8 +201,8 @@ func (a *Applier) pollOfRead(b *Batch, kill <-chan struct{}) func(inScript bool)
 		if a.hooks.IsStopping() || b.IsAbandoned != nil && b.IsAbandoned() {
 			panic(fsm.Interruption(resp.ErrStopping))
 		}
-		if a.needsViewsMemory(a.hooks.NowMs() - beganMs) {
-			panic(fsm.Interruption(resp.ErrNoMemoryForRead))
+		if errText := a.reasonToEndView(a.hooks.NowMs() - beganMs); errText != "" {
+			panic(fsm.Interruption(errText))
 		}
 		if inScript && len(kill) > 0 {
 			<-kill

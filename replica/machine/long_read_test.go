@@ -214,6 +214,15 @@ func TestOnlyAnOldReadEndsWhenWritesNeedItsMemory(t *testing.T) {
 	}
 }
 
+func TestAnOldReadEndsWhenWritesNeedItsFiles(t *testing.T) {
+	l := newLanes(t)
+	script := l.begin("EVAL_RO for--[[]]i=1,3e6--[[]]do--[[]]end 0")
+	l.hooks.NowMs = func() int64 { return oldReadMs + 1 }
+	l.hooks.NeedsViewsFiles = func() bool { return true }
+	l.round(l.beside[0]())
+	l.expect(script, "-"+resp.ErrNoDiskForRead)
+}
+
 func TestTheScriptOfALongReadIsKnownFromItsReplyOn(t *testing.T) {
 	const script = "for--[[]]i=1,(1e6)do--[[]]end"
 	byHash := fmt.Sprintf("EVALSHA_RO %x 0", sha1.Sum([]byte(script)))
