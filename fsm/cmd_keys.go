@@ -89,7 +89,6 @@ func copyKey(c *call) {
 		c.int(0)
 		return
 	}
-	// The copy shares memory with its source, but only until a node loads a snapshot.
 	size := int(c.store.space.RecordBytes(source, c.store.space.Place(from), from))
 	c.store.meter.Count(2*r.CopyBytes()/copiedBytes, size)
 	const pathBytes = 16 << 10 // the next change of either key copies the pages on one path of the tree
@@ -97,7 +96,12 @@ func copyKey(c *call) {
 	if destination != source { // a node that reports changes serializes the value
 		c.count(size / hashedBytes)
 	}
-	r = c.store.space.Copy(&r)
+	if c.store.meter.followsPlan {
+		c.countBytes(2 * size)
+		r = c.store.space.DeepCopy(&r)
+	} else {
+		r = c.store.space.Copy(&r)
+	}
 	e := c.editIn(destination, to)
 	if e.existed && !replace {
 		c.int(0)

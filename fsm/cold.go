@@ -204,6 +204,9 @@ func (m *meter) dropAdded() {
 	}
 }
 
+// searchedBytes is the part of a string in which one step looks for blocks to spill.
+const searchedBytes = 64 * keyspace.MaxWholeBytes
+
 type touchedKey struct {
 	db    int
 	place keyspace.Place
@@ -219,11 +222,14 @@ func (e *edit) countWritten(valueBytes int64) {
 	if valueBytes <= keyspace.MaxWholeBytes || !m.followsPlan {
 		return
 	}
-	if e.Items != nil {
-		m.countPinned(newBytes / max(1, valueBytes/e.Items.PinnedBytes()))
+	if e.existed || m.firstPinnedBytes > 0 {
+		m.countPinned(newBytes / max(1, valueBytes/e.PinnedBytes()))
 	}
 	if !m.mayBeCold() {
 		return
+	}
+	if e.Kind == keyspace.String {
+		e.call.count(int(valueBytes / searchedBytes))
 	}
 	key := touchedKey{e.db, e.place}
 	if m.touchedBytes <= m.hotBytes() && valueBytes > s.touched[key] {
@@ -242,8 +248,8 @@ func (e *edit) countWritten(valueBytes int64) {
 	m.rewrite(0)
 }
 
-// countPinned counts the part of a change of a large collection that must stay in memory. The undo keeps a changed
-// collection even after its deletion. So from the first such change on, deletions make no room for other collections.
+// countPinned counts the part of a change of a large value that must stay in memory. The undo keeps a changed value
+// even after its deletion. So from the first such change on, deletions make no room for other large values.
 func (m *meter) countPinned(bytes int64) {
 	if m.firstPinnedBytes == 0 {
 		m.firstPinnedBytes = m.state.space.PinnedBytes()
@@ -346,8 +352,12 @@ func (c *call) hold(bytes int64) {
 // countDecoding counts the lookup of a collection that may be cold as a whole.
 func (c *call) countDecoding(r *keyspace.Record) {
 	const itemsPerStep = 4
-	m, steps := c.store.meter, r.DecodedItems()/itemsPerStep
+	c.store.meter.CountIfCold(r.DecodedItems() / itemsPerStep)
+}
+
+// CountIfCold implements keyspace.Meter.
+func (m *meter) CountIfCold(steps int) {
 	if steps > keySteps && m.followsPlan && m.mayBeCold() {
-		c.count(steps)
+		m.Count(steps, 0)
 	}
 }

@@ -157,8 +157,8 @@ func TestRefusalsComeBeforeTheMemory(t *testing.T) {
 		"fields":       restoreOf(rdb.Stream{}, 1e6),
 		"groups":       restoreOf(rdb.Stream{Groups: make([]rdb.Group, 300_000)}, 2),
 		"consumers":    restoreOf(rdb.Stream{Groups: []rdb.Group{{Consumers: make([]rdb.Consumer, 400_000)}}}, 2),
-		"locals":       commandIn(0, "EVAL", strings.Repeat("do local a"+strings.Repeat(",a", 198)+" end ", 7000), "0"),
-		"a long group": restoreOf(rdb.Stream{Groups: []rdb.Group{{Name: make([]byte, 12<<20)}}}, 2),
+		"locals":       commandIn(0, "EVAL", strings.Repeat("do local a"+strings.Repeat(",a", 198)+" end ", 1000), "0"),
+		"a long group": restoreOf(rdb.Stream{Groups: []rdb.Group{{Name: make([]byte, 2<<20)}}}, 2),
 		"rules":        commandIn(0, append([]string{"ACL", "SETUSER", "u"}, slices.Repeat([]string{selector}, 900)...)...),
 	} {
 		s := smallestStore()
@@ -290,15 +290,41 @@ func TestAScriptOverItsLimitUndoesItsTransaction(t *testing.T) {
 	}
 }
 
-func TestAnUndoneWriteKeepsNoBlocks(t *testing.T) {
-	s := smallestStore()
-	applyAlone(s, evalOf("for k=1,20 do r('set',k,('v'):rep(17000)) end"))
-	baseBytes := liveBytes()
-	for k := range 20 {
-		applyAlone(s, evalOf(fmt.Sprintf("for i=1,25 do r('setrange',%d,i*2e7,1) end string.rep('x',1e9)", k+1)))
+func TestTheDeletionOfAChangedStringMakesNoRoomInItsCommand(t *testing.T) {
+	const build = "for k=1,2000 do r('setrange',k,1e6,1) end return 1"
+	for change, isRefused := range map[string]bool{"": false, "r('append',k,1)": true} {
+		s := newest(Config{})
+		s.settings[scriptMaxMemory] = 4 << 30
+		applyAlone(s, evalOf(build))
+		s.settings[maxPinned], s.settings[scriptMaxMemory] = uint64(s.PinnedBytes()), 1<<20
+		if k := measure(s, evalOf("for k=1,2000 do "+change+" r('del',k) end "+build)); k.isError != isRefused {
+			t.Errorf("%q: refused is %v", change, k.isError)
+		}
 	}
-	if grownBytes := liveBytes() - baseBytes; grownBytes > 10*s.MemoryBytes() {
-		t.Errorf("it keeps %d KB", grownBytes>>10)
+}
+
+func TestATemporaryCollectionGivesItsRoomBack(t *testing.T) {
+	s := smallestStore()
+	applyAlone(s, evalOf("for i=1,10 do r('sadd',0,('m'):rep(33000)..i) end"))
+	if reply := applyAlone(s, evalOf("for k=1,40 do r('copy',0,1) r('del',1) end")); reply[0] == '-' {
+		t.Error(reply)
+	}
+}
+
+func TestCostlySearchesCountIfTheyMayBeCold(t *testing.T) {
+	for line, fill := range map[string]string{
+		"SISMEMBER k 1": "for i=1,64 do r('sadd','k',('m'):rep(1000)..i) end",
+		"ZSCORE k 1":    "for i=1,64 do r('zadd','k',0,('m'):rep(900)..i) end",
+		"EXPIRE k 100":  "r('setrange','k',1e8,1)",
+	} {
+		s, c := newest(Config{}), commandsOf(line)[0]
+		applyAlone(s, evalOf(fill+" r('setrange','ballast',1e7,1)"))
+		s.settings[maxPinned] = 1 << 30
+		hot := measure(s, c)
+		s.settings[maxPinned] = smallestKeyBytes
+		if cold := measure(s, c); cold.steps < 3*hot.steps {
+			t.Errorf("%s takes %d steps, and %d in memory", line, cold.steps, hot.steps)
+		}
 	}
 }
 

@@ -13,9 +13,16 @@ import (
 type defrag struct {
 	isRunning    bool
 	db, position int
-	within       int // in the collection of that key: its items, and then its index
-	leftBytes    int64
+	within       int   // in the collection of that key: its items, and then its index
 	owedBytes    int64 // of the steps that clones have prevented
+	copier
+}
+
+// copier replaces objects by copies.
+type copier struct {
+	leftBytes int64 // of its work
+	// takesAll: it also copies full blocks. A defragmentation does not, because each of them fills a span.
+	takesAll bool
 }
 
 // maxOwedBytes bounds the step after such a wait.
@@ -72,8 +79,14 @@ func (d *defrag) nextKey(t *tree) {
 	}
 }
 
+func (d *copier) copyTree(t *tree) {
+	for position := 0; t != nil && position < t.root.count; {
+		position += d.copyPath(t, position)
+	}
+}
+
 // copyPath copies the nodes and the leaf that begin at a position. It returns the distance to the next leaf.
-func (d *defrag) copyPath(t *tree, position int) int {
+func (d *copier) copyPath(t *tree, position int) int {
 	c := &t.root
 	for c.node != nil {
 		if position == 0 {
@@ -90,7 +103,7 @@ func (d *defrag) copyPath(t *tree, position int) int {
 	return c.count - position
 }
 
-func (d *defrag) copyLeaf(l *leaf) {
+func (d *copier) copyLeaf(l *leaf) {
 	l.page = d.copyOf(l.page)
 	if l.large == nil {
 		return
@@ -108,18 +121,19 @@ func (d *defrag) copyLeaf(l *leaf) {
 	}
 }
 
-// copyText copies only the last block, because each of the others fills a span.
-func (d *defrag) copyText(t *Text) *Text {
+func (d *copier) copyText(t *Text) *Text {
 	c := *t
 	c.blocks = slices.Clone(t.blocks)
-	if last := len(c.blocks) - 1; last >= 0 {
-		c.blocks[last].data = d.copyOf(c.blocks[last].data)
+	for i := range c.blocks {
+		if b := &c.blocks[i]; b.data != nil && (d.takesAll || i == len(c.blocks)-1) {
+			b.data = d.copyOf(b.data)
+		}
 	}
 	d.leftBytes -= int64(coldBlockBytes * len(c.blocks))
 	return &c
 }
 
-func (d *defrag) copyOf(b []byte) []byte {
+func (d *copier) copyOf(b []byte) []byte {
 	d.leftBytes -= int64(len(b) + leafWorkBytes)
 	return bytes.Clone(b)
 }

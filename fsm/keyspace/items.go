@@ -145,7 +145,7 @@ func (it *Items) Get(key []byte, r *Record) (found bool) {
 		it.space.count(1+it.Len()/16, 0)
 		return findPacked(it.small, key, r)
 	}
-	it.space.count(findSteps, len(key))
+	it.countFind(len(key))
 	if !it.isOrdered() {
 		found = it.find(it.space.disk, it.place(key), key, r)
 	} else if position, isThere := it.position(key); isThere {
@@ -231,7 +231,7 @@ func (it *Items) HasLive(nowMs int64) bool {
 
 // Rank returns the number of items before key in a sorted set or a stream.
 func (it *Items) Rank(key []byte) int {
-	it.space.count(findSteps, len(key))
+	it.countFind(len(key))
 	it.open()
 	position, _ := it.rank(it.space.disk, it.place(key), key)
 	return position
@@ -239,7 +239,7 @@ func (it *Items) Rank(key []byte) int {
 
 // Remove removes an item and reports whether it existed. For hashes, sets and streams only.
 func (it *Items) Remove(key []byte) bool {
-	it.space.count(findSteps, len(key))
+	it.countFind(len(key))
 	if it.isOrdered() {
 		position, found := it.position(key)
 		if found {
@@ -272,7 +272,7 @@ func (it *Items) At(position int) Record {
 		it.between(d, position, position+1, func(*Record) bool { return false })
 	}
 	_, r := it.at(it.space.disk, position)
-	it.space.count(findSteps, r.size())
+	it.countFind(r.size())
 	return r
 }
 
@@ -337,7 +337,7 @@ func (it *Items) RemoveSorted(keys iter.Seq[[]byte], visit func(r *Record)) {
 	var r Record
 	f := finger{tree: &it.tree, disk: it.space.disk}
 	for key := range keys {
-		it.space.count(findSteps, len(key))
+		it.countFind(len(key))
 		if position, found := f.find(it.place(key), key, &r); found {
 			it.space.count(0, r.Len())
 			visit(&r)

@@ -1,5 +1,7 @@
 package keyspace
 
+import "math/bits"
+
 // Meter counts the work on collections and long strings. A step is about 100 ns. bytes is an
 // estimate of new memory.
 //
@@ -9,6 +11,8 @@ package keyspace
 // Count may panic to end the work. It is never called in the middle of a change of a tree.
 type Meter interface {
 	Count(steps, bytes int)
+	// CountIfCold gets the steps that a node takes only if the value is cold there.
+	CountIfCold(steps int)
 	CountRewrite(Rewrite)
 }
 
@@ -40,6 +44,28 @@ func (s *Space) count(steps, bytes int) {
 	if s.meter != nil {
 		s.meter.Count(steps+bytes/stepBytes, 0)
 	}
+}
+
+// countFind counts the search for an item, and bytes that are read.
+func (it *Items) countFind(bytes int) {
+	it.space.count(findSteps, bytes)
+	if m := it.space.meter; m != nil && it.totals.bytes > maxStubItemsBytes {
+		m.CountIfCold(it.decodingSteps())
+	}
+}
+
+// decodingSteps estimates what one search takes in cold leaves, if that is much more than in others.
+func (it *Items) decodingSteps() int {
+	const longKeysSteps = 32 // for one leaf
+	switch {
+	case it.kind == SortedSet && !it.needsIndex():
+		return int(min(it.totals.bytes, maxSearched*maxInline) / maxInline)
+	case it.totals.longKeys == 0:
+		return 0
+	case it.kind == Stream: // the names of groups may begin with the same bytes, see compareFirst
+		return longKeysSteps * bits.Len(uint(it.Len())) / 2
+	}
+	return longKeysSteps
 }
 
 // countWrite counts a change that writes bytes.

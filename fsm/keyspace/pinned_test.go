@@ -225,6 +225,64 @@ func TestAValueWithColdPartsGetsAStubUnderAShortKey(t *testing.T) {
 	checkOnlyPinnedBytesStay(t, s)
 }
 
+func TestAnUndoneWriteLeavesOnlyThePinnedBytes(t *testing.T) {
+	for _, length := range []int{maxInline + 1, blockBytes + 4, 3*blockBytes + 4} {
+		for _, added := range []int{1, blockBytes - 100, 1000 * blockBytes} {
+			s, _ := spilling(Budget{PoolBytes: 1, CommandBytes: 64 << 20})
+			stringKeys(100, length)(s)
+			p := savepointOf(s)
+			for i := range s.Len(0) {
+				r := s.At(0, i)
+				s.Find(0, r.Key, &r)
+				s.Write(&r, length+added, []byte("v"))
+				putKey(s, string(r.Key), r)
+			}
+			s.RollBack(&p)
+			checkOnlyPinnedBytesStay(t, s)
+		}
+	}
+}
+
+// No two such leaves fit into one.
+func TestHalfFullColdLeavesKeepShortKeys(t *testing.T) {
+	h := newHistory(0)
+	h.kind, h.keys, h.items, h.every = Stream, 1, 20_000, 1
+	h.rare = itemShape{maxColdKeyBytes, 1, 0}
+	h.change(false, func(int) bool { return true })
+	h.change(true, func(i int) bool { return i%20 > 10 })
+	spillFully(h.Space)
+	h.At(0, 0).Items.root.leaves(func(c *child) bool {
+		if bytes := c.storedTotals().bytes; bytes > maxPage/2 && int64(len(c.page)) > bytes/coldLeafShare {
+			t.Errorf("a leaf of %d bytes keeps %d", bytes, len(c.page))
+		}
+		return !t.Failed()
+	})
+}
+
+// The pool follows the heap, so it would grow without end by memory that is counted and not there.
+func TestDeepCopiesTakeTheMemoryThatTheyCount(t *testing.T) {
+	for name, fill := range map[string]func(*Space){
+		"string":        stringKeys(1, 200_000),
+		"long elements": func(s *Space) { putItems(s, "k", List, 4, 50_000) },
+		"sorted set":    func(s *Space) { putItems(s, "k", SortedSet, 1000, 100) },
+	} {
+		for _, poolBytes := range []int64{2 << 20, 1 << 30} {
+			s, _ := spilling(Budget{PoolBytes: poolBytes, CommandBytes: 100_000})
+			fill(s)
+			r := s.At(0, 0)
+			for i := range 100 {
+				putKey(s, fmt.Sprint("copy", i), s.DeepCopy(&r))
+			}
+			countedBytes, before := s.Bytes()-s.ColdBytes(), liveBytes()
+			s.Flush(0)
+			if heapBytes := before - liveBytes(); heapBytes < countedBytes/2 || heapBytes > 2*poolBytes {
+				t.Errorf("%s, pool of %d: the heap has %d of %d bytes", name, poolBytes, heapBytes, countedBytes)
+			}
+			runtime.KeepAlive(s)
+		}
+	}
+}
+
 func liveBytes() int64 {
 	runtime.GC()
 	runtime.GC() // a sync.Pool keeps its content for one collection

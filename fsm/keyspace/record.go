@@ -442,13 +442,22 @@ func (l *large) pinnedBytes(b []byte, freedBytes int64) int64 {
 	}
 	own := memoryOf(len(b)) + int64(len(l.key))
 	if l.items == nil {
-		return own + min(l.text.bytes(), emptyTextBytes+coldBlockBytes*int64(l.text.length/blockBytes))
+		return own + l.text.pinnedBytes()
 	}
 	return own + l.items.pinnedBytes(freedBytes)
 }
 
-// PinnedBytes estimates what must stay in memory of a collection that is not cold as a whole.
-func (it *Items) PinnedBytes() int64 { return it.pinnedBytes(it.totals.longKeys) }
+// PinnedBytes estimates what must stay in memory of a value with more than MaxWholeBytes.
+func (r *Record) PinnedBytes() int64 {
+	if it := r.Items; it != nil {
+		return it.pinnedBytes(it.totals.longKeys)
+	}
+	return (&Text{length: r.Len()}).pinnedBytes()
+}
+
+func (t *Text) pinnedBytes() int64 {
+	return min(t.bytes(), emptyTextBytes+coldBlockBytes*int64(t.length/blockBytes))
+}
 
 func (it *Items) pinnedBytes(freedBytes int64) int64 {
 	t := &it.totals

@@ -30,6 +30,8 @@ func (c changer) edit() (put func()) {
 		return func() { c.Swap(0, 1) }
 	case n < 6 && existed:
 		r, key = c.Copy(&r), other
+	case n > 55 && existed:
+		r, key = c.DeepCopy(&r), other
 	case r.Kind == String:
 		c.Write(&r, c.rng.IntN(r.Len()+20_000), c.text())
 	default:

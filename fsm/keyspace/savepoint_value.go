@@ -203,7 +203,7 @@ func (t *Text) truncate(g *generations, n int) {
 	}
 	t.blocks = fitted(slices.Delete(t.blocks, blocks, len(t.blocks)), 0)
 	if last := blocks - 1; n < t.length && last >= 0 && !t.blocks[last].isZeros() {
-		t.blocks[last].data = t.writableBlock(g, last)[:n-last*blockBytes]
+		t.blocks[last].data = fitted(t.writableBlock(g, last)[:n-last*blockBytes], 0)
 	}
 	t.length = n
 	t.digest()

@@ -65,7 +65,7 @@ func itemOf(r *Record) *Record {
 
 // Score returns the score of a member and whether the member exists.
 func (it *Items) Score(member []byte) (score float64, found bool) {
-	it.space.count(findSteps, len(member))
+	it.countFind(len(member))
 	it.open()
 	if it.members != nil {
 		var r Record

@@ -245,7 +245,9 @@ const maxColdKeyBytes, coldPrefixBytes = 96, 32
 func (d *disk) coldKey(c *child) []byte {
 	key := c.key(0)
 	placeDecides := d.pinsLess && c.page.place(0) != c.page.place(c.count-1) // so a search seldom needs the key
-	if len(key) > maxColdKeyBytes || placeDecides {
+	// A leaf that is half empty would keep twice its coldLeafShare.
+	isTooThin := d.pinsLess && c.live() < minPage+len(key)*(maxPage-minPage)/maxColdKeyBytes
+	if len(key) > maxColdKeyBytes || placeDecides || isTooThin {
 		return coldPrefix(key)
 	}
 	return key

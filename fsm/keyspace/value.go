@@ -3,6 +3,7 @@ package keyspace
 import (
 	"bytes"
 	"iter"
+	"math"
 	"slices"
 )
 
@@ -112,6 +113,33 @@ func (s *Space) Copy(r *Record) Record {
 		c.Items = r.Items.clone(s)
 	default:
 		c.Short = slices.Clone(r.Short)
+	}
+	return c
+}
+
+// DeepCopy is Copy, but the two share only what is cold. The pool counts shared memory for each key, and no spill of
+// one key frees it. So a few megabytes could count as gigabytes, and a defragmentation would make these real.
+func (s *Space) DeepCopy(r *Record) Record {
+	c, d := *r, copier{takesAll: true}
+	switch {
+	case r.largeValue() == nil || s.disk.isDry:
+		return s.Copy(r)
+	case r.Long != nil:
+		r.Long.digest()
+		c.Long = d.copyText(r.Long)
+		c.Long.made, c.Long.shared = s.current, 0
+	default:
+		c.Items = r.Items.copied(s)
+		c.Items.shared = 0
+		d.copyTree(&c.Items.tree)
+		d.copyTree(c.Items.members)
+	}
+	if c.ValueBytes() <= MaxWholeBytes { // Put counts and spills it
+		return c
+	}
+	s.take(-d.leftBytes)
+	if s.disk.hasNoRoomForParts() {
+		(&spiller{space: s, leftBytes: math.MaxInt64}).parts(&c, &s.generations)
 	}
 	return c
 }
