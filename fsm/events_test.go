@@ -213,7 +213,8 @@ func streamText(payload []byte) string {
 	}
 	for i := range stream.Groups {
 		for j := range stream.Groups[i].Consumers {
-			stream.Groups[i].Consumers[j].SeenMs = 0
+			who := &stream.Groups[i].Consumers[j]
+			who.SeenMs, who.ActiveMs = 0, min(who.ActiveMs, 0) // no command can set them; rdb.NeverActive stays
 		}
 	}
 	fmt.Fprintf(&text, "%+v", *stream)
