@@ -163,8 +163,10 @@ func (s *selector) applyToCommands(e *editor, rule string) (why string) {
 		if bit == 0 {
 			return resp.ACLUnknown
 		}
+		isIn := func(number int) bool { return e.catalog.commands[number].Categories&bit != 0 }
+		s.firstArgs = slices.DeleteFunc(s.firstArgs, func(f firstArg) bool { return isIn(f.command) })
 		for number := range e.catalog.commands {
-			if e.catalog.commands[number].Categories&bit != 0 {
+			if isIn(number) {
 				s.put(e.catalog, number, allowed)
 			}
 		}
@@ -172,6 +174,7 @@ func (s *selector) applyToCommands(e *editor, rule string) (why string) {
 		return ""
 	}
 	if number, ok := e.catalog.find(name, e.level); ok {
+		s.firstArgs = slices.DeleteFunc(s.firstArgs, func(f firstArg) bool { return f.command == number })
 		s.put(e.catalog, number, allowed)
 		s.remember(rule[:1], name)
 		return ""
@@ -219,7 +222,6 @@ func isOfModule(name string) bool {
 
 // put allows or forbids a command and all its subcommands.
 func (s *selector) put(c *Catalog, number int, allowed bool) {
-	s.firstArgs = slices.DeleteFunc(s.firstArgs, func(f firstArg) bool { return f.command == number })
 	s.commands.put(number, allowed)
 	for _, sub := range c.within[number] {
 		s.commands.put(sub, allowed)
