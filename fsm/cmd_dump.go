@@ -253,7 +253,7 @@ func (c *call) restored(v *rdb.Value) (r keyspace.Record, ok bool) {
 	case keyspace.Stream:
 		return c.restoredStream(v)
 	}
-	items, n := c.store.space.EditItems(&r, v.Kind), 0
+	items, n := c.newItems(&r, v.Kind), 0
 	ok = true
 	err := v.Items(func(item rdb.Item) {
 		n++
@@ -282,7 +282,7 @@ func (c *call) restored(v *rdb.Value) (r keyspace.Record, ok bool) {
 }
 
 func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
-	s := streamOf(c.store.space.EditItems(&r, keyspace.Stream))
+	s := streamOf(c.newItems(&r, keyspace.Stream))
 	ok = true
 	in, err := v.Stream(func(id rdb.StreamID, fields [][]byte) {
 		c.count(len(fields))

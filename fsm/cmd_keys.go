@@ -96,16 +96,15 @@ func copyKey(c *call) {
 	if destination != source { // a node that reports changes serializes the value
 		c.count(size / hashedBytes)
 	}
-	if c.store.meter.followsPlan {
-		c.countBytes(2 * size)
-		r = c.store.space.DeepCopy(&r)
-	} else {
-		r = c.store.space.Copy(&r)
-	}
+	r = c.store.space.Copy(&r)
 	e := c.editIn(destination, to)
 	if e.existed && !replace {
 		c.int(0)
 		return
+	}
+	if c.store.meter.followsPlan { // only now, because it may spill, and only a stored value counts for the disk
+		c.countBytes(2 * size)
+		r = c.store.space.DeepCopy(&r)
 	}
 	e.setRecord(&r)
 	e.existed = false // for Redis it is a new key

@@ -309,7 +309,7 @@ func (s *sortOptions) each(c *call, elements iter.Seq[[]byte], visit func(value 
 // store stores the result as a list. A value that GET did not find becomes an empty string.
 func (s *sortOptions) store(c *call, elements iter.Seq[[]byte]) {
 	var result keyspace.Record
-	list := c.store.space.EditItems(&result, keyspace.List)
+	list := c.newItems(&result, keyspace.List)
 	s.each(c, elements, func(value []byte, _ bool) { addElement(list, right, element(value)) })
 	c.outcomeValue(s.destination, &result)
 	c.storeItems(s.destination, &result, "sortstore")

@@ -239,13 +239,33 @@ func (e *edit) countWritten(valueBytes int64) {
 		m.touchedBytes += valueBytes - s.touched[key]
 		s.touched[key] = valueBytes
 	}
-	grownBytes := s.space.Bytes() - s.share.dataBytes - s.share.grownBytes
-	m.addedBytes += max(0, newBytes)
-	m.droppedBytes = m.addedBytes - max(0, grownBytes)
 	if m.touchedBytes > m.hotBytes() {
 		m.rewrittenBytes += endBytes(e.Kind, valueBytes)
 	}
+	s.countAdded(newBytes)
+}
+
+// countAdded counts new content of large values.
+func (s *executor) countAdded(bytes int64) {
+	m, grownBytes := s.meter, s.space.Bytes()-s.share.dataBytes-s.share.grownBytes
+	m.addedBytes += max(0, bytes)
+	m.droppedBytes = m.addedBytes - max(0, grownBytes)
 	m.rewrite(0)
+}
+
+// newItems makes r a collection that belongs to no key yet. It spills while it grows, also if no key ever gets it.
+func (c *call) newItems(r *keyspace.Record, kind keyspace.Kind) *keyspace.Items {
+	c.hasNewItems = true
+	return c.store.space.EditItems(r, kind)
+}
+
+// countUnstored is called after a command with such a collection.
+func (s *executor) countUnstored() {
+	m := s.meter
+	if bytes := m.commandBytes - m.storedBytes; bytes > pageBytes && m.followsPlan && m.mayBeCold() {
+		m.storedBytes = m.commandBytes
+		s.countAdded(bytes)
+	}
 }
 
 // countPinned counts the part of a change of a large value that must stay in memory. The undo keeps a changed value

@@ -380,7 +380,7 @@ func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base in
 	k.store, k.now, k.index = s, s.now, s.index
 	k.user, k.db, k.proto, k.spec, k.args, k.watched = c.User, c.DB, c.Proto, c.Spec, c.Args, c.Watched
 	k.waiter, k.logged, k.hasOutcome, k.requirePass = w, logged, false, c.RequirePass
-	k.level4 = level4Counts{}
+	k.level4, k.hasNewItems = level4Counts{}, false
 	k.seeds.last, k.version, k.base, k.out = seeds.next(), 0, base, dst
 	if s.meter.isOn {
 		k.countArguments()
@@ -393,6 +393,9 @@ func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base in
 		}
 	}
 	k.run(s.handlers[c.Spec.Number()])
+	if k.hasNewItems {
+		s.countUnstored()
+	}
 	return k.out
 }
 

@@ -117,6 +117,31 @@ func seedsOfCycles() []int {
 // Nothing frees garbage within an entry, and each replay makes it again. So whatever a command repeats, it must end
 // within the room that a node keeps for it.
 func TestNoCycleOfWritesFillsTheDisk(t *testing.T) {
+	var cycles []writeCycle
+	for _, seed := range seedsOfCycles() {
+		cycles = append(cycles, newWriteCycle(rand.New(rand.NewPCG(uint64(seed), 0))))
+	}
+	checkCycles(t, cycles)
+}
+
+// A value spills while it is built, also if no key gets it.
+func TestNoValueThatIsNeverStoredFillsTheDisk(t *testing.T) {
+	var cycles []writeCycle
+	for i, own := range []string{
+		"r('lcs',k,o)", "r('sort',k,'alpha','limit',0,1)", "r('hrandfield',k,2)",
+		"r('sintercard',2,k,k) r('sdiff',k,k)", "r('zunion',1,k)", "r('xinfo','stream',k)",
+	} {
+		for _, step := range []string{own, "r('copy',k,'ballast')", "r('restore',o,1,r('dump',k),'absttl')"} {
+			for _, items := range []int{30, 200} {
+				steps := "r('set',n,pad) " + step
+				cycles = append(cycles, writeCycle{1, items, 900, writesByType[i][0], steps, 1, false})
+			}
+		}
+	}
+	checkCycles(t, cycles)
+}
+
+func checkCycles(t *testing.T, cycles []writeCycle) {
 	config, values := measuredConfig(1)
 	var s *Store
 	config.Budget.Pool = func(countedBytes, _ int64) int64 { // a measurement corrects the count
@@ -125,8 +150,7 @@ func TestNoCycleOfWritesFillsTheDisk(t *testing.T) {
 		}
 		return countedBytes - s.space.BytesWithOverhead() + s.ColdBytes() + s.PinnedBytes()
 	}
-	for _, seed := range seedsOfCycles() {
-		c := newWriteCycle(rand.New(rand.NewPCG(uint64(seed), 0)))
+	for _, c := range cycles {
 		var err error
 		s, values.all = nil, values.all[:0]
 		s, err = Restore(bytes.NewReader(c.snapshot()), config)
@@ -139,7 +163,7 @@ func TestNoCycleOfWritesFillsTheDisk(t *testing.T) {
 		m := &s.meters.writes
 		mostBytes := shareBytes + 2*m.maxRewrittenBytes + min(m.addedBytes, s.scriptMemoryBytes()+s.MemoryBytes())
 		if spilled := int64(len(values.all) - before); spilled > mostBytes {
-			t.Errorf("seed %d: %d MB are spilled, %d MB may: %+v", seed, spilled>>20, mostBytes>>20, c)
+			t.Errorf("%d MB are spilled, %d MB may: %+v", spilled>>20, mostBytes>>20, c)
 		}
 	}
 }

@@ -142,7 +142,7 @@ func (c *call) storeCombined(combine setOperation) {
 
 func (c *call) combined(keys [][]byte, combine setOperation) (result keyspace.Record) {
 	sets := c.lookupSets(keys)
-	c.store.space.EditItems(&result, keyspace.Set)
+	c.newItems(&result, keyspace.Set)
 	combine(c, sets, &result)
 	return result
 }

@@ -375,7 +375,7 @@ func zrangestore(c *call) {
 
 // newSortedSet returns a sorted set that does not belong to a key yet.
 func (c *call) newSortedSet() (r keyspace.Record) {
-	c.store.space.EditItems(&r, keyspace.SortedSet)
+	c.newItems(&r, keyspace.SortedSet)
 	return r
 }
 
