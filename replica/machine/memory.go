@@ -182,11 +182,12 @@ func isMuchLower(limit, than uint64) bool { return limit > 0 && limit < than-tha
 // memory as the limit of its time allowed. So the old log could get a smaller member killed, and again at each start.
 func (m *Machine) withholdsLog(msg *peer.Message) bool {
 	l := &m.memory
-	isLearner := func(member raft.Member) bool {
-		return member.ID == msg.From && (member.Role == raft.Learner || member.Role == raft.Joining)
-	}
 	switch {
-	case !msg.Reject || !m.Leads() || m.snapshot.failed || !slices.ContainsFunc(m.Core.Members(), isLearner):
+	case !msg.Reject || !m.Leads() || !m.isLearner(msg.From):
+		return false
+	case m.waitsForMemory(msg.From):
+		return true
+	case m.snapshot.failed:
 		return false
 	case isMuchLower(msg.MaxPinned, l.pinned.inForce):
 		return !m.tooSmall(l.pinned, msg.MaxPinned) // then tickMemory lowers the limit soon
@@ -200,6 +201,21 @@ func (m *Machine) withholdsLog(msg *peer.Message) bool {
 	return false
 }
 
+func (m *Machine) isLearner(id raft.NodeID) bool {
+	return slices.ContainsFunc(m.Core.Members(), func(member raft.Member) bool {
+		return member.ID == id && (member.Role == raft.Learner || member.Role == raft.Joining)
+	})
+}
+
+// waitsForMemory reports whether a learner is too small for the keys. One that is as large as this leader is not,
+// although the limit of an older version may be higher than theirs.
+func (m *Machine) waitsForMemory(id raft.NodeID) bool {
+	l := &m.memory
+	report, _ := l.heard.find(id)
+	isSmaller := isMuchLower(report.pinned, lower(l.pinned.inForce, m.limits.MaxPinnedBytes))
+	return isSmaller && m.tooSmall(l.pinned, report.pinned) && m.isLearner(id)
+}
+
 const (
 	problemMemory = "memory_too_small"
 	problemPinned = "keys_fill_memory"
@@ -207,7 +223,13 @@ const (
 
 func (m *Machine) reportMemory() {
 	own, l := m.memoryOf(m.Core.ID()), &m.memory
+	members := m.Core.Members()
+	waiting := slices.IndexFunc(members, func(member raft.Member) bool { return m.waitsForMemory(member.ID) })
 	switch {
+	case waiting >= 0:
+		m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
+			"the new member %s has too little memory for %d bytes of keys and short values, so it gets no data: "+
+				"give it more memory, or delete keys", members[waiting].ID, l.pinned.used)})
 	case m.tooSmall(l.pinned, own.pinned):
 		m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
 			"this node has memory for %d bytes of keys and short values, and these take %d, so the cluster keeps its "+

@@ -142,14 +142,22 @@ func TestASmallerNewMemberGetsNoEntryOfTheLargerLimit(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
 	lead(t, m)
 	expect := func(when string, maxPinned uint64, want bool) {
-		rejection := peer.Message{Message: raft.Message{From: "n2", Reject: true}, MaxPinned: maxPinned}
+		rejection := peer.Message{MaxPinned: maxPinned}
+		rejection.Type, rejection.From, rejection.Reject = raft.MsgAppendReply, "n2", true
+		m.heardMaxMemory(&rejection)
 		if m.withholdsLog(&rejection) != want {
 			t.Errorf("%s: it is withheld is %v", when, !want)
 		}
 	}
 	m.memory.applied(&Applied{MaxPinnedBytes: 400, PinnedBytes: 50})
 	expect("an equal member", 400, false)
-	expect("a member that cannot lower the limit", 50, false)
+	expect("a member that cannot lower the limit", 50, true)
+	m.reportMemory()
+	if !m.Problems().Has(problemMemory) {
+		t.Error("the leader does not say why the member waits")
+	}
+	m.limits.MaxPinnedBytes = 50
+	expect("a member that is as small as its leader", 50, false)
 	expect("before the lower limit", 100, true)
 	m.memory.applied(&Applied{Index: 1, MaxPinnedBytes: 100})
 	expect("before the snapshot", 100, true)
