@@ -28,6 +28,7 @@ func (c *Config) openValues() (err error) {
 		c.Store.Budget = fsm.Budget{PoolBytes: 1, BufferBytes: 256 << 10, SpillsAll: true}
 		options.CacheBytes, options.SegmentBytes, options.Files.MinFileBytes = 4<<10, 1<<10, 64<<10
 	}
+	options.Allocated = c.Heap.CollectIfFull
 	options.Files.MaxPendingBytes = c.Heap.Plan().MaxQueueBytes()
 	options.Files.Due = func() {
 		select {

@@ -15,6 +15,7 @@ import (
 // value never change, and no segment is used twice. So a reader needs no copy and no lock for them.
 type cache struct {
 	segmentBytes int
+	allocated    func() // see Options.Allocated
 
 	mu        sync.Mutex
 	maxBytes  int64
@@ -43,6 +44,10 @@ const (
 
 	// maxGapPercent of the cache may be gaps. With fewer, each write would move more values.
 	maxGapPercent = 5
+
+	// For a lower limit, the cache copies used values up to this part of its size. The copies take new memory just when
+	// the node needs it, and a cache of hot values would be copied maxUses times.
+	copiedFraction = 32
 
 	defaultSegmentBytes = 256 << 10
 )
@@ -93,15 +98,24 @@ func (c *cache) forget(offset uint64) {
 
 // put adds a copy of a value. The cache may pass its limit a little, so that no put takes long.
 func (c *cache) put(offset uint64, value []byte, uses byte) {
+	hasDropped := c.insert(offset, value, uses)
+	if hasDropped && c.allocated != nil {
+		c.allocated()
+	}
+}
+
+func (c *cache) insert(offset uint64, value []byte, uses byte) (hasDropped bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, ok := c.positions.Lookup(offset); ok {
-		return
+		return false
 	}
 	for i := 0; i < 2 && c.isOverLimit(); i++ {
-		c.dropOldest()
+		c.dropOldest(true)
+		hasDropped = true
 	}
 	c.append(offset, value, uses, 0)
+	return hasDropped
 }
 
 func (c *cache) bytes() int64 {
@@ -123,8 +137,8 @@ func (c *cache) append(offset uint64, value []byte, uses, isOld byte) {
 	c.segments[last] = append(append(b, uses, isOld), value...)
 }
 
-// dropOldest removes the oldest segment, and adds its used values again.
-func (c *cache) dropOldest() {
+// dropOldest removes the oldest segment. With keepsUsed, it adds its used values again.
+func (c *cache) dropOldest(keepsUsed bool) {
 	oldest, number := c.segments[0], c.first
 	c.segments[0], c.segments, c.first = nil, c.segments[1:], c.first+1
 	for at := 0; at < len(oldest); {
@@ -134,6 +148,8 @@ func (c *cache) dropOldest() {
 		switch p, ok := c.positions.Lookup(offset); {
 		case !ok || p != position{number, uint32(at)}:
 			c.gapBytes -= int64(headBytes + len(value))
+		case !keepsUsed:
+			c.positions.Delete(offset)
 		case hasGaps && (uses >= keptUses || entry[isOldAt] == 1):
 			c.append(offset, value, uses, 1)
 		case uses >= keptUses:
@@ -153,12 +169,14 @@ func (c *cache) limit() int64 {
 
 // setLimit returns when the cache is within the limit. Others can use it meanwhile.
 func (c *cache) setLimit(maxBytes int64) {
-	for isOver := true; isOver; {
+	for isOver, copied := true, 0; isOver; {
 		c.mu.Lock()
 		c.maxBytes = maxBytes
 		isOver = c.isOverLimit()
 		if isOver {
-			c.dropOldest()
+			left := len(c.segments) - 1
+			c.dropOldest(copied <= left/copiedFraction)
+			copied += len(c.segments) - left
 		}
 		c.mu.Unlock()
 	}

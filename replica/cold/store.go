@@ -22,6 +22,8 @@ type Options struct {
 	Go func(read func())
 	// Missed gets the duration of each read for a command. Any goroutine may call it.
 	Missed func(took time.Duration)
+	// Allocated is called when the cache has left a segment as garbage. It may wait, and may call SetCacheBytes.
+	Allocated func()
 }
 
 // Store has the cold values of one node. It is safe for concurrent use.
@@ -50,6 +52,7 @@ func Open(dir wal.Dir, o Options) (*Store, error) {
 	}
 	s := &Store{Files: files, Failed: func(error) {}, options: o}
 	s.cache.segmentBytes, s.cache.maxBytes = cmp.Or(o.SegmentBytes, defaultSegmentBytes), o.CacheBytes
+	s.cache.allocated = o.Allocated
 	s.cache.clear()
 	return s, nil
 }

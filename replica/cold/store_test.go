@@ -139,3 +139,25 @@ func TestScratchLeavesNoFile(t *testing.T) {
 		t.Errorf("%q, %v; files: %v", b, err, files)
 	}
 }
+
+func TestAHotCacheMakesNoGarbageThatNobodyKnows(t *testing.T) {
+	const values = 10_000
+	reports := 0
+	c := cache{segmentBytes: 16 << 10, maxBytes: 1 << 30, allocated: func() { reports++ }}
+	for offset := range uint64(values) {
+		c.put(offset, valueAt(offset), maxUses)
+	}
+	allocated := func() int { return int(c.first) + len(c.segments) }
+	before := allocated()
+	c.setLimit(c.bytes() / 2)
+	if copies := allocated() - before; copies > before/16 || c.isOverLimit() {
+		t.Errorf("a lower limit copies %d of %d segments, and leaves %d", copies, before, len(c.segments))
+	}
+	before = allocated()
+	for offset := range uint64(values) {
+		c.put(values+offset, valueAt(offset), maxUses)
+	}
+	if segments := allocated() - before; segments > 3*reports {
+		t.Errorf("%d new segments, and %d reports", segments, reports)
+	}
+}

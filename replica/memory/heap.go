@@ -197,6 +197,13 @@ func (h *Heap) MakeRoom(bytes int, isNeeded bool) (fits bool) {
 	return false
 }
 
+// CollectIfFull is for work that makes garbage faster than the collector frees it by itself.
+func (h *Heap) CollectIfFull() {
+	if h.runtime != nil && h.usage().UsedBytes > h.mostBytes() {
+		h.tryAllocate(0, func() {})
+	}
+}
+
 // OnOverdraft makes the applier call await before it passes the limit of the heap. That should wait while the disk
 // takes no values, and report whether it has waited. Call OnOverdraft before the applier runs.
 func (h *Heap) OnOverdraft(await func() bool) { h.awaitDisk = await }
