@@ -137,7 +137,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	default:
 		errText = resp.ScriptEnded(err)
 		c.err(errText)
-		if steps < most { // it is a read that took too long for the main goroutine, see ReadLimits
+		if steps < most || h.hasMissed { // it is a read that took too long for the main goroutine, see ReadLimits
 			s.meter.steps = -1
 		}
 	}
@@ -164,6 +164,7 @@ type scriptHost struct {
 	longestBytes  int   // of the strings that it has written into; the zeros of a bitmap take no memory
 	reportBytes   int   // of its messages
 	isFull        bool  // the script has added too much data
+	hasMissed     bool  // it is a read that may not wait for a cold value
 	reply         []byte
 	meter         meter // of the command that the script calls
 }

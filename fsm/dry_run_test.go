@@ -154,3 +154,19 @@ func TestAViewEndsTheForecast(t *testing.T) {
 		t.Errorf("the forecast has %d addresses, and %d after a view", before, after)
 	}
 }
+
+func TestAReadBetweenWritesWaitsForTheDiskOnAView(t *testing.T) {
+	const script = "for i=1,900 do redis.call('hlen','job'..i) end return 7"
+	for _, maxSteps := range []uint64{1e5, 1e8} {
+		s, disk := onSlowDisk(fillJobs)
+		s.settings[scriptMaxSteps] = maxSteps
+		batch := []Command{commandIn(0, "EVAL_RO", script, "0"), commandIn(0, "SET", "k", "v")}
+		reply := s.ApplyBatch(2, entryOf(2, 1, batch...), batch, nil)
+		if disk.reads > 100 || s.Postponed() != 2 {
+			t.Fatalf("all clients wait for %d reads, and the reply is %q", disk.reads, reply)
+		}
+		if reply := s.ReadBatch(batch, 1, nil); string(reply) != ":7\r\n+OK\r\n" {
+			t.Errorf("the replies are %q", reply)
+		}
+	}
+}

@@ -213,6 +213,7 @@ func (s *executor) metered(m *meter, work func()) (errText string) {
 			errText = string(p)
 		case keyspace.Miss:
 			m.steps, errText = -1, resp.ErrTooManySteps // it ends an attempt in the same way, see readPart
+			s.host.hasMissed = outer.isLocal
 		case noRoom:
 			if outer.isOn { // only a whole command runs again
 				panic(p)

@@ -97,7 +97,9 @@ func (s *Store) readWithRoom(c *Command, own *localReads, dst []byte) []byte {
 	unused, seeds, counters := s.reads.meterCounts, own.seeds, s.observer.counters
 	for waits := 0; ; {
 		s.wantedBytes = 0
+		s.space.OnWait(s.countDiskWait)
 		out := s.readOwn(c, own, dst)
+		s.space.OnWait(nil)
 		if s.wantedBytes == 0 {
 			return out
 		}

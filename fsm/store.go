@@ -49,6 +49,8 @@ type Store struct {
 	reportedUsers *acl.Users  // the listener knows them
 	scrubbing     int         // position in spaces, see NextScrub
 	dryRuns       dryRuns
+	diskWaits     int // of the reads between the writes of the current batch
+	countDiskWait func()
 
 	// Memory that every entry reuses.
 	block          [blockCommands]Command // decoded commands that are executed next
@@ -81,7 +83,7 @@ func newStore(c Config, st state, readScripts *keyspace.Space) *Store {
 	}
 	s.observer.room = s.room
 	s.observer.accesses, s.readAccesses = &access.Table{}, s.observer.updatedAccesses
-	s.beforeLogged = s.dryRunIfDue
+	s.beforeLogged, s.countDiskWait = s.dryRunIfDue, s.endAfterManyWaits
 	s.resetReaders()
 	return s
 }
@@ -131,7 +133,7 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 	}
 	own := localReads{seeds: seeds{^s.entry.seed}, first: len(dst), base: len(dst)}
 	head, tail := splitAfterWrites(batch)
-	s.postponed = 0
+	s.postponed, s.diskWaits = 0, 0
 	// Longer reads are settled, so that they delay nobody and their replies leave in parts.
 	s.reads.steps = min(s.reads.steps, shareSteps)
 	s.reads.replyBytes, s.reads.longReply = min(s.reads.replyBytes, 2*shareBytes), longest{}
@@ -211,6 +213,16 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 	}
 	s.postponed += settled
 	return dst
+}
+
+// endAfterManyWaits settles the reads between writes like too many steps. A wait for the disk takes no steps, and all
+// clients wait with it.
+func (s *Store) endAfterManyWaits() {
+	const maxDiskWaits = 64
+	s.diskWaits++
+	if s.diskWaits > maxDiskWaits {
+		panic(keyspace.Miss{})
+	}
 }
 
 // Settled is the outcome of a command whose reply is postponed, although its entry is applied.
