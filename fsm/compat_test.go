@@ -273,6 +273,10 @@ func (s *session) apply(t *testing.T, batch []Command) [][]byte {
 	}
 	if left := s.origin.Postponed(); left > 0 {
 		done := len(batch) - left
+		for ; done < len(batch) && batch[done].Settled != nil; done++ {
+			replies = s.origin.ReadBatch(batch[done:done+1], s.seed, replies)
+			batch[done].Settled.Release()
+		}
 		return append(splitReplies(t, replies, done), s.apply(t, batch[done:])...)
 	}
 	if last := len(batch) - 1; last >= 0 && batch[last].Waiting != nil && s.origin.Wait() != nil {

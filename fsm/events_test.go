@@ -92,6 +92,16 @@ func TestListenerChangesNothing(t *testing.T) {
 	}
 }
 
+// Random pipelines have such a read only once in a while.
+func TestAListenerHearsTheWritesAroundALongReadOnce(t *testing.T) {
+	s := newSession(2, wallClock)
+	s.listen()
+	replies := s.run(t, [][][]byte{words("SADD", "k", "a"), words("SRANDMEMBER", "k", "-300000"), words("INCR", "n")})
+	if changes := s.forget(t).changes; len(changes) != 2 || string(replies[2]) != ":1\r\n" {
+		t.Errorf("%d changes, and the last reply is %q", len(changes), replies[2])
+	}
+}
+
 // silentEvents are the events for which Redis sends no notifications.
 var silentEvents = []string{"flushdb", "swapdb", "function", "xack", "xreadgroup", "xclaim", "xautoclaim"}
 
