@@ -71,6 +71,7 @@ func (n *Node) measureDisk() (r machine.DiskReport, err error) {
 		r.Dumps = n.config.Dumps()
 	}
 	r.ValueBytes, r.HeldBytes = n.config.values.Files.UnheldBytes(), n.config.values.Files.HeldBytes()
+	r.ClosingBytes = n.config.values.Files.ClosingBytes()
 	if f := n.newest.Load(); f != nil {
 		r.SnapshotBytes = f.chain.Bytes()
 	}

@@ -403,7 +403,7 @@ func (a *Applier) answer(e raft.Entry, b *Batch) {
 		b.Fail(text)
 		return
 	}
-	b.Index = e.Index
+	b.Index, b.appliedMs = e.Index, a.UpMs
 	if len(b.Commands) > 0 { // otherwise it is a piece
 		a.hooks.Answered(b)
 	}

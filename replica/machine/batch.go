@@ -75,6 +75,7 @@ type Batch struct {
 	done       chan struct{}
 
 	isPrefetched bool
+	appliedMs    int64 // upMs of its newest entry; the views of its settled reads are so old
 }
 
 // Waiter lets a connection in an event loop wait for its batch, while the loop serves others. The loop

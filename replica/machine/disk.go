@@ -240,6 +240,9 @@ func (m *Machine) expectsRoom(a *DiskAccount, bytes int64) bool {
 	if m.upMs() < d.freeingEndsMs {
 		return true
 	}
+	if a.ClosingBytes > 0 && a.RoomBytes()+a.ClosingBytes >= bytes { // see ApplierHooks.NeedsViewsFiles
+		return true
+	}
 	if d.isInCycle { // for a moment, the new snapshot is complete and the old one is still there
 		freeable += max(0, a.AllSnapshotsBytes-a.SnapshotBytes-a.WritingBytes)
 	}

@@ -20,6 +20,7 @@ type DiskAccount struct {
 	ValueBytes        int64 // of the value files, with the garbage that no reader holds
 	FeedBytes         int64 // of the feed of changes, which gives way to the data
 	HeldBytes         int64 // that would be free without slow readers of a snapshot or a view
+	ClosingBytes      int64 // of deleted files that reads of clients still hold
 	Dumps             Dumps
 
 	// The machine takes these from the state.

@@ -27,7 +27,7 @@ const (
 func (a *DiskAccount) ownBytes() int64 {
 	d := &a.Dumps
 	bytes := a.usableBytes() + a.LogBytes + a.AllSnapshotsBytes + a.ValueBytes + a.HeldBytes + a.FeedBytes
-	bytes += d.Bytes + d.WritingBytes
+	bytes += a.ClosingBytes + d.Bytes + d.WritingBytes
 	dumpBytes := (bytes - a.fixedBytes()) / (5 + 2*d.Count) * 2 // as much as a snapshot, see dataLimit
 	return bytes - max(d.Bytes, d.Count*dumpBytes)
 }

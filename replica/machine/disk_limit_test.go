@@ -129,3 +129,13 @@ func TestACommandAndItsUndoFitUnlessACleaningComesFirst(t *testing.T) {
 		}
 	}
 }
+
+// Otherwise a cache would evict keys because of a slow reader.
+func TestFilesThatReadersHoldDoNotLowerTheLimit(t *testing.T) {
+	free := DiskAccount{FreeBytes: 1000}
+	for _, held := range []DiskAccount{{FreeBytes: 100, HeldBytes: 900}, {FreeBytes: 100, ClosingBytes: 900}} {
+		if held.ownBytes() != free.ownBytes() {
+			t.Errorf("%+v: the node has %d bytes", held, held.ownBytes())
+		}
+	}
+}

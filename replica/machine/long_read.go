@@ -159,7 +159,7 @@ func (a *Applier) reasonToCancel(b *Batch) (errText string) {
 	case b.isGivenUp(a.UpMs):
 		return resp.ErrClosedInQueue
 	case isSettled(b.Commands):
-		return a.reasonToEndView(b.waitedMs(a.UpMs))
+		return a.reasonToEndView(max(b.waitedMs(a.UpMs), a.UpMs-b.appliedMs))
 	}
 	return ""
 }
