@@ -137,10 +137,14 @@ func (c *Config) writerOf(file *wal.SnapshotFile) *SnapshotWriter {
 
 // PrepareRestart takes a delta or a thin snapshot, and waits for it until ctx ends. That is much quicker to load than
 // the log is to apply.
+// After many deletions it takes a full snapshot, so that the node can start with less memory.
 func (n *Node) PrepareRestart(ctx context.Context) {
-	if n.config.values.Files.Stats().Files > 0 {
+	switch { // after an error, the log has everything
+	case n.Recent().HasShrunk:
+		_ = n.TakeSnapshot(ctx)
+	case n.config.values.Files.Stats().Files > 0:
 		indexOf := func(s *Status) uint64 { return s.SnapshotIndex }
-		_ = n.awaitSnapshot(ctx, quickSnapshotEvent{}, indexOf) // the log has everything
+		_ = n.awaitSnapshot(ctx, quickSnapshotEvent{}, indexOf)
 	}
 }
 

@@ -15,15 +15,16 @@ import (
 // smallest limit counts. Each follower reports its limits to the leader. The leader writes the smallest ones into the
 // log (see fsm.Settings).
 type memoryLimits struct {
-	data           memoryLimit // for all data, wherever they lie
-	pinned         memoryLimit // for the part that must stay in memory
-	rewrite        memoryLimit // for one command, see rewriteLimit
-	limitsRewrites bool
-	hasColdValues  bool
-	lookAheadBytes int // since the newest report of the applier
-	isFull         bool
-	evicts         bool   // see fsm.Store.EvictsForDisks
-	loweredIndex   uint64 // entries up to it may need much more memory than the present limit gives
+	data            memoryLimit // for all data, wherever they lie
+	pinned          memoryLimit // for the part that must stay in memory
+	rewrite         memoryLimit // for one command, see rewriteLimit
+	limitsRewrites  bool
+	hasColdValues   bool
+	lookAheadBytes  int // since the newest report of the applier
+	isFull          bool
+	evicts          bool   // see fsm.Store.EvictsForDisks
+	loweredIndex    uint64 // entries up to it may need much more memory than the present limit gives
+	peakPinnedBytes uint64 // since the newest full snapshot began
 
 	// Only used by the leader.
 	heard byMember[memoryReport]
@@ -49,6 +50,7 @@ func (l *memoryLimits) applied(a *Applied) {
 	}
 	l.data = memoryLimit{uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)}
 	l.pinned = memoryLimit{uint64(a.MaxPinnedBytes), uint64(a.PinnedBytes)}
+	l.peakPinnedBytes = max(l.peakPinnedBytes, l.pinned.used)
 	l.hasColdValues, l.isFull = a.HasColdValues, a.Fullness.IsFull
 	l.lookAheadBytes = 0
 	l.evicts = a.EvictsForDisks

@@ -77,6 +77,7 @@ func (m *Machine) beginSnapshot(isDelta bool) {
 	s.coveredBytes, s.bytesSince, s.stepsBefore, s.covered = s.bytesSince, 0, s.steps, s.writes
 	if !isDelta {
 		m.beginCycle()
+		m.memory.peakPinnedBytes = m.memory.pinned.used
 	}
 	s.run++
 	s.askedIndex = m.handed
@@ -128,6 +129,12 @@ func (m *Machine) isSnapshotOversized() bool {
 	const slackBytes = 4 << 20
 	canTakeNewer := m.handed > m.snapshot.fullIndex && !m.snapshot.failed
 	return canTakeNewer && m.SnapshotFileBytes/4*3 > m.DiskAccount().NextSnapshotBytes+slackBytes
+}
+
+// hasShrunk reports whether a start would need much more memory than the present keys.
+func (m *Machine) hasShrunk() bool {
+	const slackBytes = 8 << 20
+	return m.memory.peakPinnedBytes/4*3 > m.memory.pinned.used+slackBytes
 }
 
 // requestSnapshotToSend is called again and again while a member waits.

@@ -216,6 +216,20 @@ func TestAMemberGetsNoSnapshotOfDeletedData(t *testing.T) {
 	}
 }
 
+func TestKeysHaveShrunkUntilTheNextFullSnapshot(t *testing.T) {
+	n := newLarge(t, fsm.LevelNewSnapshots)
+	n.limits.SnapshotBytes = 1 << 30
+	n.want("EVAL for--[[]]i=1,2e4--[[]]do(redis).call('set',('k'):rep(900)..i,1)end 0", "$-1\r\n")
+	before := n.hasShrunk()
+	n.want("FLUSHALL", "+OK\r\n")
+	flushed := n.hasShrunk()
+	n.RequestSnapshot()
+	n.rest()
+	if before || !flushed || n.hasShrunk() {
+		t.Errorf("it is %v at first, %v after the flush, and %v after the snapshot", before, flushed, n.hasShrunk())
+	}
+}
+
 func TestAnEndedViewKeepsNoKeysWhileItsItemWaits(t *testing.T) {
 	const dataBytes = 20 << 20
 	n := newAlone(t)

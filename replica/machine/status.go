@@ -15,6 +15,7 @@ type Status struct {
 	SnapshotRunning   bool
 	SnapshotRun       uint64 // number of the newest attempt
 	SnapshotFailed    bool   // the newest attempt failed
+	HasShrunk         bool   // the keys take much less memory than those in the snapshot or the log
 	UnsavedWrites     int    // log entries with writes that the newest snapshot does not cover
 	Level             uint64 // the valid command level
 	LogAheadMs        int64  // how far log time is ahead of this node's clock
@@ -43,6 +44,7 @@ func (m *Machine) Status() Status {
 		SnapshotRunning:   m.snapshot.running,
 		SnapshotRun:       m.snapshot.run,
 		SnapshotFailed:    m.snapshot.failed,
+		HasShrunk:         m.hasShrunk(),
 		UnsavedWrites:     m.snapshot.writes,
 		Level:             m.levels.inForce,
 		LogAheadMs:        m.logAheadMs(),
