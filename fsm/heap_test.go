@@ -399,3 +399,28 @@ func TestAReadLeavesNoRequestBehind(t *testing.T) {
 	}
 	runtime.KeepAlive(s)
 }
+
+type idleSet map[*Settled]bool
+
+func (s idleSet) Add(d *Settled)    { s[d] = true }
+func (s idleSet) Remove(d *Settled) { delete(s, d) }
+
+func TestADroppedViewFreesItsPagesAndFailsOnlyItsRead(t *testing.T) {
+	idle := idleSet{}
+	s := newest(Config{IdleViews: idle})
+	applyAlone(s, evalOf("r('sadd','s',1) for i=1,2000 do r('set',i,('v'):rep(1e4)) end"))
+	batch := commandsOf("SRANDMEMBER s -300000", "FLUSHALL")
+	s.ApplyBatch(s.Index()+1, entryOf(2, 1, batch...), batch, nil)
+	before := liveBytes()
+	for read := range idle {
+		read.DropView()
+	}
+	if freedBytes := before - liveBytes(); freedBytes < 18e6 {
+		t.Errorf("%d bytes are freed", freedBytes)
+	}
+	reply := s.ReadBatch(batch, 1, nil)
+	batch[0].Settled.Release()
+	if string(reply) != "-"+resp.ErrNoMemoryForRead+"\r\n+OK\r\n" || len(idle) > 0 || s.HoldsViews() {
+		t.Errorf("the replies are %.200q, and %d views are left", reply, len(idle))
+	}
+}

@@ -15,7 +15,7 @@ import (
 	"redoubt/resp"
 )
 
-// Config must be the same on every node, except for HighestLevel, Values, Budget and MakeRoom: replies depend on it.
+// Config must be the same on every node, except for HighestLevel and what is optional: replies depend on it.
 type Config struct {
 	Databases    int    // numbered from 0; 0 means DefaultDatabases
 	MaxBulkBytes int    // longest string value (proto-max-bulk-len); 0 means DefaultMaxBulkBytes
@@ -25,8 +25,9 @@ type Config struct {
 	Budget       Budget
 	// MakeRoom is called before commands allocate memory, see room.go. With isNeeded they do so whatever it returns.
 	// Views call it too. Optional.
-	MakeRoom func(bytes int, isNeeded bool) (fits bool)
-	Parallel keyspace.Parallel // optional: lets the load of a snapshot use all cores
+	MakeRoom  func(bytes int, isNeeded bool) (fits bool)
+	Parallel  keyspace.Parallel // optional: lets the load of a snapshot use all cores
+	IdleViews IdleViews         // optional
 }
 
 // Redis's defaults.
@@ -231,10 +232,33 @@ func (s *Store) endAfterManyWaits() {
 // entry, because all nodes execute the later writes. So each remaining read gets a view of the state at its
 // position, and each write keeps its reply. ReadPart then answers these commands.
 type Settled struct {
-	reply   []byte
-	timing  timing // of a write
-	view    *Store // for a read
-	release func()
+	reply     []byte
+	timing    timing // of a write
+	view      *Store // for a read
+	release   func()
+	letGo     func()
+	isDropped bool
+}
+
+// IdleViews has the Settled reads that do not run at the moment. Between Add and Remove, it may call DropView in any
+// goroutine. The applier cannot do that, because it may wait for this very memory in the middle of an entry or a load.
+type IdleViews interface {
+	Add(*Settled)
+	Remove(*Settled)
+}
+
+// keptViews never drops a view.
+type keptViews struct{}
+
+func (keptViews) Add(*Settled)    {}
+func (keptViews) Remove(*Settled) {}
+
+func (s *Store) idleViews() IdleViews { return cmp.Or[IdleViews](s.config.IdleViews, keptViews{}) }
+
+// DropView frees the pages that only this read holds. The read gets an error.
+func (d *Settled) DropView() {
+	d.letGo()
+	d.isDropped = true
 }
 
 // SettledBytes is about the memory of a Settled command: a view, or the pages that a write copies for it.
@@ -270,10 +294,15 @@ func (s *Store) settleRead(c *Command, own *localReads) *Settled {
 	view := s.ViewFor([]Command{*c})
 	s.KeepScriptsOf([]Command{*c})
 	s.settledViews++
-	return &Settled{view: view, release: func() {
+	d := &Settled{view: view, letGo: view.LetGo}
+	d.release = func() {
+		s.idleViews().Remove(d)
+		view.LetGo() // the batch still refers to it
 		s.EndView(view)
 		s.settledViews--
-	}}
+	}
+	s.idleViews().Add(d)
+	return d
 }
 
 // Cancel gives a read an error in place of its view. Other commands keep their replies. Only the goroutine that
@@ -292,6 +321,12 @@ func (s *Store) readSettled(c *Command, own *localReads, dst []byte) []byte {
 		s.stopwatch.add(c, c.Settled.timing)
 		return append(dst, c.Settled.reply...)
 	}
+	v.idleViews().Remove(c.Settled)
+	if c.Settled.isDropped {
+		s.stopwatch.skip(c.numbers())
+		return resp.AppendError(dst, resp.ErrNoMemoryForRead)
+	}
+	defer v.idleViews().Add(c.Settled) // it may have to run again
 	read := *c
 	read.Settled = nil
 	v.reads, v.room, v.stopwatch, v.pollScript = s.reads, s.room, s.stopwatch, s.pollScript

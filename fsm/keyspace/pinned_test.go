@@ -283,6 +283,21 @@ func TestDeepCopiesTakeTheMemoryThatTheyCount(t *testing.T) {
 	}
 }
 
+func TestTheCopyOfATableOfBlocksCounts(t *testing.T) {
+	s, _ := spilling(Budget{PoolBytes: 1 << 40})
+	r := Record{Kind: String}
+	s.Write(&r, 500<<20, []byte("v"))
+	putKey(s, "k", r)
+	defer s.Clone().Release()
+	heapBytes, countedBytes := -liveBytes(), -s.disk.grownBytes
+	s.Write(&r, 0, []byte("v"))
+	heapBytes, countedBytes = heapBytes+liveBytes(), countedBytes+s.disk.grownBytes
+	if heapBytes > 2*countedBytes {
+		t.Errorf("the heap grows by %d bytes, and %d count", heapBytes, countedBytes)
+	}
+	runtime.KeepAlive(r)
+}
+
 func liveBytes() int64 {
 	runtime.GC()
 	runtime.GC() // a sync.Pool keeps its content for one collection

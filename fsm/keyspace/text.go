@@ -171,6 +171,7 @@ func (t *Text) writable(g *generations) *Text {
 }
 
 func (t *Text) copied(g *generations) *Text {
+	t.grown(g, coldBlockBytes*len(t.blocks))
 	c := *t
 	c.blocks, c.stale, c.made = slices.Clone(t.blocks), nil, g.current
 	return &c
