@@ -17,6 +17,7 @@ const smallestKeyBytes = 4 << 20
 // TestRepeatedCommandsKeepWhatTheyCount repeats each command, also one that fails or only reads, on each shape. Before
 // the undo ends, it compares the real heap with the count. In the short form the commands take turns.
 func TestRepeatedCommandsKeepWhatTheyCount(t *testing.T) {
+	needsValuesInPages(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // collections of a small heap are faster
 	turn := 0
 	for _, sh := range shapes {
@@ -406,6 +407,7 @@ func (s idleSet) Add(d *Settled)    { s[d] = true }
 func (s idleSet) Remove(d *Settled) { delete(s, d) }
 
 func TestADroppedViewFreesItsPagesAndFailsOnlyItsRead(t *testing.T) {
+	needsValuesInPages(t)
 	idle := idleSet{}
 	s := newest(Config{IdleViews: idle})
 	applyAlone(s, evalOf("r('sadd','s',1) for i=1,2000 do r('set',i,('v'):rep(1e4)) end"))
