@@ -160,8 +160,9 @@ func (s *Store) FetchMissing(isUrgent bool) (wait func()) { return s.space.Fetch
 // The following counts model the node with the least memory, and depend only on the log.
 
 // mayBeCold reports whether the data are so large that values must leave the memory while a large command runs.
+// Data that the entry has deleted still count, because its undo may keep them.
 func (m *meter) mayBeCold() bool {
-	return m.keyBytes > 0 && m.state.warmBytes() > 2*m.keyBytes/3
+	return m.keyBytes > 0 && max(m.state.warmBytes(), m.entryDataBytes) > 2*m.keyBytes/3
 }
 
 // warmBytes is the memory of the data if nothing is cold.
@@ -181,6 +182,8 @@ type diskCounts struct {
 	droppedBytes int64 // the part of that by which the data have not grown
 
 	hotUndoBytes int64 // what the undo of the changes of hot values would write, if these did not stay in memory
+
+	journalBytes int64 // see countJournal
 
 	firstPinnedBytes, addedPinnedBytes int64 // see countPinned
 }
@@ -219,7 +222,11 @@ func (e *edit) countWritten(valueBytes int64) {
 	m := s.meter
 	newBytes := min(m.commandBytes-m.storedBytes, valueBytes)
 	m.storedBytes = m.commandBytes
+	if e.existed && e.Kind != keyspace.String { // each old item was a new one before
+		m.countJournal(newBytes)
+	}
 	if valueBytes <= keyspace.MaxWholeBytes || !m.followsPlan {
+		m.countJournal(min(valueBytes, keyspace.MaxInlineBytes))
 		return
 	}
 	if e.existed || m.firstPinnedBytes > 0 {
@@ -350,6 +357,18 @@ func (m *meter) rewrite(bytes int64) {
 	case m.level4.limits > 0:
 		panic(overLimit(resp.ErrTooManyRewrites))
 	default:
+		panic(overLimit(resp.ErrNoRoomForRewrites))
+	}
+}
+
+// countJournal counts old values that the undo saves. They go to the disk as soon as the memory has no room for a
+// second copy of the data, so long before any value is cold.
+func (m *meter) countJournal(bytes int64) {
+	m.journalBytes += bytes
+	if m.journalBytes <= m.hotBytes() || !m.followsPlan || m.onlyCounts {
+		return
+	}
+	if roomBytes := int64(m.state.settings[maxRewrite]); roomBytes > 0 && m.journalBytes > 2*roomBytes {
 		panic(overLimit(resp.ErrNoRoomForRewrites))
 	}
 }

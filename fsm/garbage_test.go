@@ -167,3 +167,36 @@ func checkCycles(t *testing.T, cycles []writeCycle) {
 		}
 	}
 }
+
+func TestGarbageHasALimitAlsoIfTheDataAreSmall(t *testing.T) {
+	const fill = "r('set','s',('v'):rep(990)) r('set','m',('v'):rep(14000)) " +
+		"for i=1,3e3 do r('hset','h',i,('v'):rep(900/i)) end r('setrange','ballast',%d,1)"
+	for _, test := range []struct {
+		ballastBytes int
+		script       string
+		isRefused    bool
+	}{
+		{0, "for i=1,2e4 do r('setbit','s',1,i%2) end", true},
+		{0, "for i=1,2e4 do r('hexpire','h',99+i,'fields',1,1) end", true},
+		{0, "for i=1,2e4 do r('incr','n') end", false},
+		{0, "for i=1,2e3 do r('setbit','m',1,i%2) end", false},
+		{8 << 20, "r('del','ballast') for i=1,2e3 do r('setbit','m',1,i%2) end", true},
+	} {
+		s := newest(Config{})
+		applyAlone(s, evalOf(fmt.Sprintf(fill, test.ballastBytes)))
+		s.settings[maxPinned], s.settings[maxRewrite] = smallestKeyBytes, 4<<20
+		if reply := applyAlone(s, evalOf(test.script)); (reply[0] == '-') != test.isRefused {
+			t.Errorf("%s: %q", test.script, reply)
+		}
+	}
+}
+
+func TestRemovalsBetweenLongItemsCountTheirLeaves(t *testing.T) {
+	s := newest(Config{})
+	applyAlone(s, evalOf("for i=1,1e5 do r('rpush','k','') end for i=1,4e3 do r('rpush','k',('v'):rep(900),1) end"))
+	s.settings[maxPinned] = smallestKeyBytes
+	applyAlone(s, commandIn(0, "LREM", "k", "0", "1"))
+	if counted := s.meters.writes.garbageBytes(); counted < 4e3*900 {
+		t.Errorf("%d bytes count", counted)
+	}
+}

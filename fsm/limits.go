@@ -181,6 +181,7 @@ func (s *executor) limitMemory(m *meter) {
 		m.limitAsLevel4(l, capacity, spare)
 	} else if s.followsPlan() {
 		m.followsPlan, m.maxPinnedBytes = true, m.keyBytes+keyOvershootBytes(m.keyBytes)
+		m.entryDataBytes = s.share.dataBytes
 	}
 }
 
@@ -306,6 +307,7 @@ type meter struct {
 	keyBytes          int64 // Settings.MaxPinnedBytes
 	maxPinnedBytes    int64 // keyBytes, and what commands may add to that; 0: no limit
 	maxRewrittenBytes int64
+	entryDataBytes    int64 // of the data when the entry began; 0 without followsPlan
 	level4            level4Meter
 }
 

@@ -368,7 +368,7 @@ func (s *Store) endEntry(entry []byte) {
 func (s *Store) resetReads() {
 	s.reads = s.newMeter()
 	s.reads.freeBytes, s.reads.isLocal = leastSpareBytes(s.clientBytes()), true
-	s.reads.followsPlan = false // a read may take what this node has free
+	s.reads.followsPlan, s.reads.entryDataBytes = false, 0 // a read may take what this node has free
 }
 
 // readOwn appends the reply of a read to dst. The work and the reply concern only this node.

@@ -114,7 +114,8 @@ func (it *Items) countThinning(positions []int) {
 	if kept == 0 {
 		return
 	}
-	keptBytes := int64(kept) * (it.totals.bytes / int64(it.Len())) * 2 // they may be the longer ones
+	itemBytes := max(2*it.totals.bytes/int64(it.Len()), maxInline) // they may be far longer than the average
+	keptBytes := min(int64(kept)*itemBytes, it.totals.bytes)
 	m.CountRewrite(Rewrite{ValueBytes: it.totals.bytes, MostBytes: min(keptBytes, int64(len(positions))*maxPage)})
 }
 

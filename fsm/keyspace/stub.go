@@ -35,6 +35,8 @@ const (
 
 	// MaxWholeBytes is the largest value that may be cold as a whole.
 	MaxWholeBytes = blockBytes
+	// MaxInlineBytes is the longest value that is in its page, and that the journal copies for each change.
+	MaxInlineBytes = maxInline
 	// minColdBytes is the shortest value for which a stub pays.
 	minColdBytes = 128
 	// From minShortBytes on, a stub frees some memory, but the cache would need more for the value. So such a value
