@@ -644,6 +644,7 @@ func TestAValueThatCountsAsHotStaysInMemory(t *testing.T) {
 }
 
 func TestALoadSpillsOnlyWhatDoesNotFit(t *testing.T) {
+	needsValuesInPages(t) // what is cold in an image stays cold
 	for _, change := range scatteredChanges {
 		s := newest(Config{})
 		applyAlone(s, evalOf("for i=1,10000 do local n = i "+change+" end"))
