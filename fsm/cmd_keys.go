@@ -102,7 +102,7 @@ func copyKey(c *call) {
 		c.int(0)
 		return
 	}
-	if c.store.meter.followsPlan { // only now, because it may spill, and only a stored value counts for the disk
+	if c.store.meter.followsPlan { // a deep copy may spill, so a refused COPY must not make one
 		c.countBytes(2 * size)
 		r = c.store.space.DeepCopy(&r)
 	}

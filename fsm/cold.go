@@ -222,7 +222,7 @@ func (e *edit) countWritten(valueBytes int64) {
 	m := s.meter
 	newBytes := min(m.commandBytes-m.storedBytes, valueBytes)
 	m.storedBytes = m.commandBytes
-	if e.existed && e.Kind != keyspace.String { // each old item was a new one before
+	if e.existed && e.Kind != keyspace.String { // the undo saves about as much as the command writes
 		m.countJournal(newBytes)
 	}
 	if valueBytes <= keyspace.MaxWholeBytes || !m.followsPlan {
@@ -266,7 +266,7 @@ func (c *call) newItems(r *keyspace.Record, kind keyspace.Kind) *keyspace.Items 
 	return c.store.space.EditItems(r, kind)
 }
 
-// countUnstored is called after a command with such a collection.
+// countUnstored counts the collections of newItems that no key has got. They are garbage on the disk.
 func (s *executor) countUnstored() {
 	m := s.meter
 	if bytes := m.commandBytes - m.storedBytes; bytes > pageBytes && m.followsPlan && m.mayBeCold() {
@@ -362,7 +362,7 @@ func (m *meter) rewrite(bytes int64) {
 }
 
 // countJournal counts old values that the undo saves. They go to the disk as soon as the memory has no room for a
-// second copy of the data, so long before any value is cold.
+// second copy of the data. That happens long before any value is cold.
 func (m *meter) countJournal(bytes int64) {
 	m.journalBytes += bytes
 	if m.journalBytes <= m.hotBytes() || !m.followsPlan || m.onlyCounts {

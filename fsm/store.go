@@ -216,8 +216,8 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 	return dst
 }
 
-// endAfterManyWaits settles the reads between writes like too many steps. A wait for the disk takes no steps, and all
-// clients wait with it.
+// endAfterManyWaits moves the reads between writes to views, see Settled. A wait for the disk takes no steps, but it
+// delays all clients.
 func (s *Store) endAfterManyWaits() {
 	const maxDiskWaits = 64
 	s.diskWaits++

@@ -75,7 +75,7 @@ type Batch struct {
 	done       chan struct{}
 
 	isPrefetched bool
-	appliedMs    int64 // upMs of its newest entry; the views of its settled reads are so old
+	appliedMs    int64 // upMs when its newest entry was applied; its settled reads got their views then
 }
 
 // Waiter lets a connection in an event loop wait for its batch, while the loop serves others. The loop

@@ -209,8 +209,8 @@ func (m *Machine) isLearner(id raft.NodeID) bool {
 	})
 }
 
-// waitsForMemory reports whether a learner is too small for the keys. One that is as large as this leader is not,
-// although the limit of an older version may be higher than theirs.
+// waitsForMemory reports whether a learner is too small for the keys. A learner with as much memory as this leader
+// never waits. After an upgrade, the limit in force may be too high for both.
 func (m *Machine) waitsForMemory(id raft.NodeID) bool {
 	l := &m.memory
 	report, _ := l.heard.find(id)
