@@ -298,3 +298,14 @@ func TestPermissionsForNestedCommands(t *testing.T) {
 	s.expect(t, "default", "ACL SETUSER bob on allkeys +@all", "OK")
 	s.expect(t, "bob", "REDOUBT ONCE "+id+"-1 SET a 1", "-"+resp.ErrOnceOther) // it was ann's
 }
+
+func TestALaterRuleTakesAFirstArgumentAway(t *testing.T) {
+	for rule, isDenied := range map[string]bool{"-@read": true, "-get": true, "-@write": false, "-set": false} {
+		s := newest(Config{})
+		applyAlone(s, commandIn(0, "ACL", "SETUSER", "default", "-@all", "+get|k", rule))
+		reply := s.ReadBatch(commandsOf("GET k"), 1, nil)
+		if strings.HasPrefix(string(reply), "-NOPERM") != isDenied {
+			t.Errorf("after %s: %q", rule, reply)
+		}
+	}
+}
