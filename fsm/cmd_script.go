@@ -121,6 +121,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	var before savepoint
 	if !reads {
 		s.save(&before)
+		s.meter.savedVersion = s.version
 	}
 	start := len(c.out)
 	out, err := run(m, h)
@@ -128,11 +129,11 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	h.dropReply()
 	taken := (limits.Instructions - m.InstructionsLeft()) / stepInstructions
 	s.meter.steps, s.budget.stepsTaken = steps-taken, s.budget.stepsTaken+taken
-	errText := resp.ErrScriptMemory
+	errText := h.errText
 	switch {
 	case err == nil:
 		c.out = out
-	case h.isFull:
+	case errText != "":
 		c.err(errText)
 	default:
 		errText = resp.ScriptEnded(err)
@@ -157,14 +158,14 @@ type scriptHost struct {
 	call          *call
 	db            int // SELECT within a script ends with the script
 	readsOnly     bool
-	isOutOfMemory bool  // the first write must not need memory
-	bytesBefore   int64 // of the keyspace
-	changesBefore int64 // of the keyspace
-	reservedBytes int64 // for its variables
-	longestBytes  int   // of the strings that it has written into; the zeros of a bitmap take no memory
-	reportBytes   int   // of its messages
-	isFull        bool  // the script has added too much data
-	hasMissed     bool  // it is a read that may not wait for a cold value
+	isOutOfMemory bool   // the first write must not need memory
+	bytesBefore   int64  // of the keyspace
+	changesBefore int64  // of the keyspace
+	reservedBytes int64  // for its variables
+	longestBytes  int    // of the strings that it has written into; the zeros of a bitmap take no memory
+	reportBytes   int    // of its messages
+	errText       string // of a limit of the data that has ended the script
+	hasMissed     bool   // it is a read that may not wait for a cold value
 	reply         []byte
 	meter         meter // of the command that the script calls
 }
@@ -213,7 +214,7 @@ func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
 	}
 	added := s.space.Bytes() - h.bytesBefore + int64(h.reportBytes-h.longestBytes)
 	if added > s.scriptMemoryBytes() {
-		h.isFull = true
+		h.errText = resp.ErrScriptMemory
 		return left + 1
 	}
 	return left - s.meter.steps*stepInstructions
@@ -236,9 +237,20 @@ func (h *scriptHost) runMetered(c *Command) bool {
 	s.meter.steps, s.meter.freeBytes, s.meter.reports = m.steps, m.freeBytes, m.reports
 	s.meter.diskCounts = m.diskCounts
 	if errText != "" {
-		*h.call, h.isFull = outer, errText != resp.ErrTooManySteps
+		*h.call, h.errText = outer, errorOfScript(errText)
 	}
 	return errText == ""
+}
+
+// errorOfScript returns scriptHost.errText for the error of a command that has passed a limit.
+func errorOfScript(errText string) string {
+	switch errText {
+	case resp.ErrTooManySteps: // the interpreter has an error for that
+		return ""
+	case resp.ErrNoRoomForRewrites:
+		return errText
+	}
+	return resp.ErrScriptMemory
 }
 
 // resolve finds a command that a script may call, or returns the text of an error.

@@ -184,6 +184,8 @@ type diskCounts struct {
 	hotUndoBytes int64 // what the undo of the changes of hot values would write, if these did not stay in memory
 
 	journalBytes int64 // see countJournal
+	// savedVersion is the newest version of a key before the current script or transaction; 0: none is running.
+	savedVersion uint64
 
 	firstPinnedBytes, addedPinnedBytes int64 // see countPinned
 }
@@ -215,6 +217,19 @@ type touchedKey struct {
 	place keyspace.Place
 }
 
+// countedBytes returns the size of a small value that the current script or transaction has written, and otherwise 0.
+// To write it again takes no more room, because a sweep frees the earlier version. But the journal copies the values
+// that are in their page.
+func (m *meter) countedBytes(r *keyspace.Record) int64 {
+	if r.Version <= m.savedVersion || m.savedVersion == 0 || !m.followsPlan {
+		return 0
+	}
+	if bytes := r.ValueBytes(); bytes > keyspace.MaxInlineBytes && bytes <= keyspace.MaxWholeBytes {
+		return bytes
+	}
+	return 0
+}
+
 // countWritten is called when a key is stored. Many values of medium size, or one that is made again and again, go to
 // the disk like a single large one.
 func (e *edit) countWritten(valueBytes int64) {
@@ -226,7 +241,7 @@ func (e *edit) countWritten(valueBytes int64) {
 		m.countJournal(newBytes)
 	}
 	if valueBytes <= keyspace.MaxWholeBytes || !m.followsPlan {
-		m.countJournal(min(valueBytes, keyspace.MaxInlineBytes))
+		m.countJournal(min(max(0, valueBytes-e.countedBytes), keyspace.MaxInlineBytes))
 		return
 	}
 	if e.existed || m.firstPinnedBytes > 0 {
@@ -348,8 +363,8 @@ func (m *meter) keepHotForUndo() {
 	}
 }
 
-// rewrite counts output that becomes garbage in the value files. Only a snapshot frees that, and none can be taken
-// within an entry.
+// rewrite counts output that replaces cold values. Only a snapshot frees those of earlier entries, and none can be
+// taken within an entry. Nor can a sweep run within a single command.
 func (m *meter) rewrite(bytes int64) {
 	m.rewrittenBytes += bytes
 	switch {

@@ -74,6 +74,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 		panic(fmt.Sprintf("fsm: entry %d: %v", index, err))
 	}
 	s.index = index
+	s.space.BeginEntry()
 	s.advance(s.entry.timeMs)
 	if s.secret == (keyspace.Secret{}) { // the first entry
 		seeds := seeds{s.entry.seed}
@@ -171,6 +172,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 // executeWrite is one attempt of executeLogged.
 func (s *executor) executeWrite(c *Command, seeds *seeds, dst []byte) []byte {
 	clear(s.touched)
+	s.meter.savedVersion = s.version
 	s.share.ceiling = s.ceilingOf(c)
 	s.beginImportStep()
 	out := s.execute(c, seeds, true, len(dst), dst)
@@ -373,6 +375,7 @@ func (s *executor) perform(c *Command, seeds *seeds, logged bool, base int, dst 
 // run is execute for a single command. If it has a waiter, a blocking command may wait.
 func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base int, dst []byte) []byte {
 	if logged {
+		s.space.Sweep()
 		s.beforeLogged()
 	}
 	s.observer.begins(c)

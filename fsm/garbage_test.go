@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"redoubt/fsm/keyspace"
+	"redoubt/resp"
 )
 
 var garbageSeeds = flag.Int("garbage-seeds", 600, "number of cycles of TestNoCycleOfWritesFillsTheDisk; a tenth with -short")
@@ -114,8 +117,8 @@ func seedsOfCycles() []int {
 	return seeds
 }
 
-// Nothing frees garbage within an entry, and each replay makes it again. So whatever a command repeats, it must end
-// within the room that a node keeps for it.
+// Each replay of an entry needs its room on the disk again. So whatever a command repeats, it must end within the room
+// that a node keeps for it.
 func TestNoCycleOfWritesFillsTheDisk(t *testing.T) {
 	var cycles []writeCycle
 	for _, seed := range seedsOfCycles() {
@@ -141,8 +144,31 @@ func TestNoValueThatIsNeverStoredFillsTheDisk(t *testing.T) {
 	checkCycles(t, cycles)
 }
 
-func checkCycles(t *testing.T, cycles []writeCycle) {
-	config, values := measuredConfig(1)
+// shortDisk counts the room that the values of the newest entry take.
+type shortDisk struct {
+	keyspace.MemoryValues
+	sweepBytes           int64
+	usedBytes, peakBytes int64
+}
+
+func (d *shortDisk) Append(b []byte) (Address, bool) {
+	d.usedBytes += int64(len(b))
+	d.peakBytes = max(d.peakBytes, d.usedBytes)
+	return d.MemoryValues.Append(b)
+}
+
+func (d *shortDisk) NeedsSweep(bytes int64) bool { return bytes >= d.sweepBytes }
+
+func (d *shortDisk) Sweep(from uint64, mark func(visit func(Address))) error {
+	d.usedBytes = 0
+	mark(func(a Address) { d.usedBytes += int64(a.Length) })
+	return d.MemoryValues.Sweep(from, mark)
+}
+
+// onShortDisk loads a snapshot into a Store that has no memory for values.
+func onShortDisk(t *testing.T, snapshot []byte) (*Store, *shortDisk) {
+	disk := &shortDisk{sweepBytes: 2 << 20}
+	config := Config{Values: disk, Budget: Budget{PoolBytes: 1, CommandBytes: 128 << 10}}
 	var s *Store
 	config.Budget.Pool = func(countedBytes, _ int64) int64 { // a measurement corrects the count
 		if s == nil {
@@ -150,20 +176,42 @@ func checkCycles(t *testing.T, cycles []writeCycle) {
 		}
 		return countedBytes - s.space.BytesWithOverhead() + s.ColdBytes() + s.PinnedBytes()
 	}
-	for _, c := range cycles {
-		var err error
-		s, values.all = nil, values.all[:0]
-		s, err = Restore(bytes.NewReader(c.snapshot()), config)
-		if err != nil {
-			t.Fatal(err)
+	s, err := Restore(bytes.NewReader(snapshot), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	disk.usedBytes, disk.peakBytes = 0, 0
+	s.settings[maxPinned], s.settings[maxRewrite], s.settings[scriptMaxSteps] = 2<<20, 2<<20, 5e6
+	return s, disk
+}
+
+func TestAScriptMayChangeASmallValueAgainAndAgain(t *testing.T) {
+	const takesTheMemory = "for i=1,5 do r('set','large'..i,('v'):rep(1e5)) end "
+	s := newest(Config{})
+	applyAlone(s, commandIn(0, "SET", "ballast", strings.Repeat("v", 2<<20)))
+	applyAlone(s, evalOf("r('set','bits',('v'):rep(12e3)) for i=1,500 do r('hset','hash',i,0) end"))
+	for _, step := range []string{"r('pfadd','set',i)", "r('setbit','bits',i,1)", "r('hincrby','hash',1+i%500,1)"} {
+		loop := "for i=1,5e3 do " + step + " end "
+		for script, want := range map[string]string{
+			takesTheMemory + loop:                            "$-1",
+			loop + takesTheMemory + "return #('x'):rep(4e8)": "-ERR the script used too much memory",
+		} {
+			s, disk := onShortDisk(t, snapshotOf(s))
+			if reply := applyAlone(s, evalOf(script)); !strings.HasPrefix(reply, want) || disk.peakBytes > 4<<20 {
+				t.Errorf("%s takes %d MB of the disk: %q", script, disk.peakBytes>>20, reply)
+			}
 		}
-		s.settings[maxPinned], s.settings[maxRewrite], s.settings[scriptMaxSteps] = 2<<20, 2<<20, 5e6
-		before := len(values.all)
+	}
+}
+
+func checkCycles(t *testing.T, cycles []writeCycle) {
+	for _, c := range cycles {
+		s, disk := onShortDisk(t, c.snapshot())
 		applyAlone(s, c.transaction())
 		m := &s.meters.writes
 		mostBytes := shareBytes + 2*m.maxRewrittenBytes + min(m.addedBytes, s.scriptMemoryBytes()+s.MemoryBytes())
-		if spilled := int64(len(values.all) - before); spilled > mostBytes {
-			t.Errorf("%d MB are spilled, %d MB may: %+v", spilled>>20, mostBytes>>20, c)
+		if disk.peakBytes > mostBytes {
+			t.Errorf("%d MB are on the disk, %d MB may: %+v", disk.peakBytes>>20, mostBytes>>20, c)
 		}
 	}
 }
@@ -180,12 +228,17 @@ func TestGarbageHasALimitAlsoIfTheDataAreSmall(t *testing.T) {
 		{0, "for i=1,2e4 do r('hexpire','h',99+i,'fields',1,1) end", true},
 		{0, "for i=1,2e4 do r('incr','n') end", false},
 		{0, "for i=1,2e3 do r('setbit','m',1,i%2) end", false},
-		{8 << 20, "r('del','ballast') for i=1,2e3 do r('setbit','m',1,i%2) end", true},
+		{8 << 20, "r('del','ballast') for i=1,400 do r('set','m',r('get','m')) end", true},
+		{0, "for i=1,400 do r('set','m',r('get','m')) end", false},
 	} {
 		s := newest(Config{})
 		applyAlone(s, evalOf(fmt.Sprintf(fill, test.ballastBytes)))
 		s.settings[maxPinned], s.settings[maxRewrite] = smallestKeyBytes, 4<<20
-		if reply := applyAlone(s, evalOf(test.script)); (reply[0] == '-') != test.isRefused {
+		want := "$-1\r\n"
+		if test.isRefused {
+			want = "-" + resp.ErrNoRoomForRewrites + "\r\n"
+		}
+		if reply := applyAlone(s, evalOf(test.script)); reply != want {
 			t.Errorf("%s: %q", test.script, reply)
 		}
 	}

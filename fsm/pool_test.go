@@ -488,16 +488,16 @@ func TestCommandsCountTheNamesThatTheyCollect(t *testing.T) {
 	}
 }
 
-// The room on the disk follows from this count, see MaxSpilledBytes. Nothing frees garbage within an entry, so a count
-// that is too low lets a node stick.
+// The room on the disk follows from this count, see MaxSpilledBytes. A count that is too low lets a node stick.
 func TestAnEntrySpillsNoMoreThanItCounts(t *testing.T) {
-	values := &watchedValues{t: t, steps: 300_000, valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 256<<20)}}
+	values := &watchedValues{t: t, steps: 300_000}
 	for _, sh := range coldShapes {
-		values.all = values.all[:0]
-		config := Config{Values: values, Budget: smallBudget}
-		image, filledBytes := sh.thinImage(t, config), len(values.all)
+		disk := &shortDisk{}
+		config := Config{Values: disk, Budget: smallBudget}
+		image := sh.thinImage(t, config)
+		filled := disk.MemoryValues
 		for name, transaction := range sh.transactions() {
-			values.all, values.name = values.all[:filledBytes], name+" on "+sh.name
+			*disk, values.name = shortDisk{MemoryValues: filled, sweepBytes: slackBytes}, name+" on "+sh.name
 			s, err := RestoreThin(bytes.NewReader(image), config)
 			if err != nil {
 				t.Fatal(err)
@@ -506,7 +506,7 @@ func TestAnEntrySpillsNoMoreThanItCounts(t *testing.T) {
 			values.executeAndUndo(s, &transaction, func() {})
 			m := &s.meters.writes
 			counted := 2*m.rewrittenBytes + m.addedBytes + 2*m.hotBytes()
-			if spilled := int64(len(values.all) - filledBytes); spilled > counted*5/4+slackBytes {
+			if spilled := disk.peakBytes; spilled > counted*5/4+slackBytes {
 				t.Errorf("%s and its undo spill %d KB, and count %d", values.name, spilled>>10, counted>>10)
 			}
 		}
@@ -658,7 +658,7 @@ func TestALoadSpillsOnlyWhatDoesNotFit(t *testing.T) {
 	}
 }
 
-// No meter counts expiry and eviction, and nothing frees their garbage within an entry.
+// No meter counts expiry and eviction, and only a snapshot frees the leaves that they replace.
 func TestRemovalsOfColdFieldsFitOnTheDisk(t *testing.T) {
 	const rewriteBytes = 2 << 20
 	for name, test := range map[string]struct {

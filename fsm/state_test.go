@@ -351,8 +351,21 @@ func TestDiff(t *testing.T) {
 
 var allCold = flag.Bool("cold", false, "the stores of the tests spill all values")
 
+// sweptValues lose their garbage at each chance, as long as that is cheap.
+type sweptValues struct {
+	keyspace.MemoryValues
+	appends int64
+}
+
+func (v *sweptValues) Append(b []byte) (Address, bool) {
+	v.appends++
+	return v.MemoryValues.Append(b)
+}
+
+func (v *sweptValues) NeedsSweep(bytes int64) bool { return v.appends < 1000 || bytes > 4*v.appends }
+
 func withColdValues(c Config) Config {
-	c.Values, c.Budget = &keyspace.MemoryValues{}, Budget{PoolBytes: 1, SpillsAll: true}
+	c.Values, c.Budget = &sweptValues{}, Budget{PoolBytes: 1, SpillsAll: true}
 	return c
 }
 
@@ -447,6 +460,10 @@ func TestOneCommandLeavesLessGarbageThanTheDiskHolds(t *testing.T) {
 	touch := func(times string) []string {
 		return []string{"EVAL", "for i = 1, ARGV[1] do redis.call('expire', 'k', i + 9) end", "0", times}
 	}
+	move := func(times string) []string {
+		const script = "local k = 'k' for i = 1, ARGV[1] do redis.call('rename', k, i) k = i end"
+		return []string{"EVAL", script, "0", times}
+	}
 	for _, test := range []struct {
 		maxPinnedMB int64
 		args        []string
@@ -457,9 +474,10 @@ func TestOneCommandLeavesLessGarbageThanTheDiskHolds(t *testing.T) {
 		{8, removeEach("10000"), true},
 		{8, remove("-100"), false}, // the index of the rest is new
 		{100, removeEach("10000"), false},
-		{8, touch("1000"), false},
-		{8, touch("3000"), true},
-		{100, touch("3000"), false},
+		{8, touch("3000"), false}, // sweeps leave only the last version
+		{8, move("500"), false},
+		{8, move("1500"), true},
+		{100, move("1500"), false},
 	} {
 		s := newest(Config{})
 		add := []string{"ZADD", "z"}

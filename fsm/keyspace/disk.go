@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// Address says where Values keeps some bytes. The offset is never 0, and is never used twice.
+// Address says where Values keeps some bytes. The offset is never 0, and is higher than all earlier ones.
 type Address struct {
 	Offset uint64
 	Length int
@@ -36,6 +36,10 @@ type Values interface {
 	Forget(a Address)
 	// Inherit says that the bytes at heir replace those at a, and will be used as often.
 	Inherit(heir, a Address)
+	// NeedsSweep reports whether Sweep is worth its time, after one entry has appended so many bytes without one.
+	NeedsSweep(bytes int64) bool
+	// Sweep frees the bytes from an offset on, except those that mark visits. It may call mark more than once.
+	Sweep(from uint64, mark func(visit func(Address))) error
 	// Damaged is called for bytes that do not match their digest. It returns an error that says where they are.
 	Damaged(a Address) error
 	// Hold returns Values for another goroutine. They can read all present addresses until Release.
@@ -71,6 +75,7 @@ type disk struct {
 	budget Budget
 	pool   poolUse
 	account
+	appended appended
 	pinsLess bool // see Space.PinLess
 
 	mayNotWait bool
@@ -210,7 +215,7 @@ func (d *disk) readAhead(l *leaf) {
 	}
 }
 
-// MemoryValues are Values in memory, for a program without a directory. They never free anything.
+// MemoryValues are Values in memory, for a program without a directory. They never ask for a sweep.
 type MemoryValues struct {
 	all [][]byte // by offset − 1
 }
@@ -234,10 +239,20 @@ func (m *MemoryValues) ReadMany(addresses []Address, _ int) (parts [][]byte, err
 	return parts, nil
 }
 
+// Sweep implements Values.
+func (m *MemoryValues) Sweep(from uint64, mark func(visit func(Address))) error {
+	kept := slices.Clone(m.all) // a result of Hold may use the old slice
+	clear(kept[from-1:])
+	mark(func(a Address) { kept[a.Offset-1] = m.Cached(a) })
+	m.all = kept
+	return nil
+}
+
 var errDigest = errors.New("its bytes do not match their digest")
 
 func (m *MemoryValues) Read(a Address, _ bool) ([]byte, error) { return m.Cached(a), nil }
 func (m *MemoryValues) IsCached(Address) bool                  { return true }
+func (m *MemoryValues) NeedsSweep(int64) bool                  { return false }
 func (m *MemoryValues) Prefetch([]Address, bool) func()        { return func() {} }
 func (m *MemoryValues) ReadAhead(Address)                      {}
 func (m *MemoryValues) Inherit(_, _ Address)                   {}

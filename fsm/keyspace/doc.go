@@ -48,6 +48,7 @@
 // (spill.go), and leaves stubs (stub.go). All methods read what they need, so a caller notices nothing but the wait.
 // Peek and the walks over keys read nothing. A walk through a value reads many parts at once (read_ahead.go).
 // The spiller also joins the leaves that changes have thinned out (compact.go).
+// A long entry frees its own garbage on the disk (sweep.go).
 // Gaps in the heap close when the Space copies its objects (defrag.go).
 // A dry run finds the addresses that changes will need (dry_run.go).
 //

@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"cmp"
 	"slices"
 
 	"redoubt/internal/bigbytes"
@@ -28,7 +29,9 @@ type span struct {
 	isRefused  bool // Values had no room for the journal
 	// epoch is a generation. RollBack drops or replaces a value that was made or saved as a whole in a later one. So
 	// the changes of that value need not be saved.
-	epoch                uint64
+	epoch uint64
+	// offsets are to stubs what epoch is to large values. Under a savepoint, only its own change gives a key a stub.
+	offsets              offsetsSince
 	firstKey, firstValue int   // the positions from which spillJournal goes on
 	size                 int64 // the memory that the journal takes for the changes
 	heldBytes            int64 // of large values and databases that it keeps; the account has not freed them
@@ -94,8 +97,10 @@ func (s *Space) Keep(p *Savepoint) {
 // returnToEpoch forgets the changes since p that the outer savepoint would not have saved. Otherwise a transaction of
 // many scripts would keep each state of a value.
 func (j *journal) returnToEpoch(p *Savepoint) {
-	j.epoch = p.outer.epoch
-	keys := slices.DeleteFunc(j.keys[p.keys:], func(old oldKey) bool { return old.record.made() > j.epoch })
+	j.epoch, j.offsets = p.outer.epoch, cmp.Or(p.outer.offsets, j.offsets)
+	keys := slices.DeleteFunc(j.keys[p.keys:], func(old oldKey) bool {
+		return old.record.made() > j.epoch || j.offsets.hasStubOf(&old.record)
+	})
 	values := slices.DeleteFunc(j.values[p.values:], func(old oldValue) bool { return old.since > j.epoch })
 	j.keys, j.values = j.keys[:p.keys+len(keys)], j.values[:p.values+len(values)]
 	if j.hasSpilled {
@@ -106,20 +111,21 @@ func (j *journal) returnToEpoch(p *Savepoint) {
 }
 
 // RollBack restores the content of a savepoint, also if a change of a value is incomplete. It ends
-// this savepoint and all newer ones.
+// this savepoint and all newer ones. It calls Sweep.
 func (s *Space) RollBack(p *Savepoint) {
 	j := &s.journal
-	keys := j.keys[p.keys:]
 	if len(j.clones) > p.clones {
 		first := j.clones[p.clones]
-		s.databases, keys = first.databases, j.keys[p.keys:first.keys]
+		s.databases, j.keys = first.databases, truncate(j.keys, first.keys)
 	}
 	j.isOpen = false
 	// Values come first, because a page stores the totals of a value when its key is written.
 	restoreAll(s, j.values[p.values:])
-	restoreAll(s, keys)
+	// The spill of a frozen value changes a copy. But the undo has given the value new pages, which both would share.
+	j.releaseClones(p)
+	restoreAll(s, j.keys[p.keys:])
 	j.cut(p)
-	j.epoch = s.next()
+	j.epoch, j.offsets = s.next(), 0
 }
 
 func (old *oldKey) restore(s *Space) {
@@ -163,14 +169,19 @@ func (j *journal) cut(p *Savepoint) {
 	if !j.isOpen {
 		j.refs, j.refPositions = nil, nil
 	}
-	for _, clone := range j.clones[p.clones:] {
-		clone.Release()
-	}
-	j.keys, j.values, j.clones = truncate(j.keys, p.keys), truncate(j.values, p.values), truncate(j.clones, p.clones)
+	j.releaseClones(p)
+	j.keys, j.values = truncate(j.keys, p.keys), truncate(j.values, p.values)
 	j.bytes = j.bytes[:min(p.bytes, len(j.bytes))] // a block that is newer than p has nothing that is needed
 	if p.bytes == 0 && cap(j.bytes) > maxIdleSaved*savedBytes {
 		j.bytes = nil
 	}
+}
+
+func (j *journal) releaseClones(p *Savepoint) {
+	for _, clone := range j.clones[p.clones:] {
+		clone.Release()
+	}
+	j.clones = truncate(j.clones, p.clones)
 }
 
 func truncate[T any](saved []T, n int) []T {
@@ -212,6 +223,9 @@ func (s *Space) saveKey(db int, place Place, key []byte, l *leaf, old []byte, ne
 	j := &s.journal
 	j.takeBack(next)
 	if !s.mustSave() {
+		return
+	}
+	if old != nil && isStub(old) && j.offsets.contains(stubOf(old).address()) { // the key was saved before it got this
 		return
 	}
 	var big *large

@@ -20,12 +20,29 @@ import (
 type run struct {
 	count  int
 	blocks []runBlock
-	epoch  uint64 // an undo skips the changes of later values, see journal.returnToEpoch
+	// addresses is a second stream. It has those addresses of the current entry that the changes contain.
+	addresses []runBlock
+	epoch     uint64 // an undo skips the changes of later values, see journal.returnToEpoch
 }
 
 type runBlock struct {
 	address Address
 	hash    uint64
+}
+
+// eachAddress visits all that the run needs of the values of the current entry.
+func (r *run) eachAddress(d *disk, visit func(Address)) {
+	for _, b := range slices.Concat(r.blocks, r.addresses) {
+		visit(b.address)
+	}
+	in := bufio.NewReader(&runStream{disk: d, blocks: r.addresses})
+	for {
+		offset, err := binary.ReadUvarint(in)
+		if err == io.EOF {
+			return
+		}
+		visit(Address{must(offset, err), int(must(binary.ReadUvarint(in)))})
+	}
 }
 
 // savedForm says how a run has the value of a record.
@@ -114,20 +131,26 @@ func (r *Record) setLargeValue(value any) {
 // restoreAll undoes changes, the newest first.
 func restoreAll[T any, P change[T]](s *Space, all []T) {
 	for i := range slices.Backward(all) {
-		old := P(&all[i])
-		r := *old.spilled()
-		if r == nil {
+		if old := P(&all[i]); *old.spilled() == nil {
 			old.restore(s)
-			continue
+		} else {
+			restoreRun[T, P](s, *old.spilled())
 		}
-		stream := bufio.NewReader(&runStream{disk: s.disk, blocks: r.blocks})
-		in := &runReader{reader{r: stream, space: s, db: -1, isThin: true}, r.epoch}
-		for range r.count {
-			if old.readFrom(in) {
-				old.restore(s)
-			}
-			clear(all[i : i+1])
+		clear(all[i : i+1])
+		s.Sweep()
+	}
+}
+
+func restoreRun[T any, P change[T]](s *Space, r *run) {
+	stream := bufio.NewReader(&runStream{disk: s.disk, blocks: r.blocks})
+	in := &runReader{reader{r: stream, space: s, db: -1, isThin: true}, r.epoch}
+	old := P(new(T))
+	for range r.count {
+		if old.readFrom(in) {
+			old.restore(s)
 		}
+		*old = *new(T)
+		s.Sweep()
 	}
 }
 
@@ -169,28 +192,42 @@ func (old *oldValue) readFrom(in *runReader) (isNeeded bool) {
 }
 
 type runWriter struct {
-	space  *Space
-	run    *run
-	buffer []byte
-	isFull bool // Values has no room
+	space     *Space
+	run       *run
+	buffer    []byte
+	addresses []byte // the buffer for run.addresses
+	isFull    bool   // Values has no room
 }
 
-// flush moves the buffer to Values if it has at least minBytes.
+// flush moves each buffer to Values if it has at least minBytes.
 func (w *runWriter) flush(minBytes int) {
-	if len(w.buffer) < minBytes || w.isFull {
-		return
+	if len(w.buffer) >= minBytes {
+		w.run.blocks, w.buffer = w.appendBlocks(w.run.blocks, w.buffer), w.buffer[:0]
 	}
-	values := w.space.disk.values
-	for b := range slices.Chunk(w.buffer, maxStubLength) {
-		a, ok := values.Append(b)
+	if len(w.addresses) >= minBytes {
+		w.run.addresses, w.addresses = w.appendBlocks(w.run.addresses, w.addresses), w.addresses[:0]
+	}
+}
+
+func (w *runWriter) appendBlocks(blocks []runBlock, buffer []byte) []runBlock {
+	for b := range slices.Chunk(buffer, maxStubLength) {
+		a, ok := w.space.append(b)
 		if !ok {
 			w.isFull = true
-			return
+			break
 		}
-		values.Forget(a)
-		w.run.blocks = append(w.run.blocks, runBlock{a, xxhash.Sum64(b)})
+		w.space.disk.values.Forget(a)
+		blocks = append(blocks, runBlock{a, xxhash.Sum64(b)})
 	}
-	w.buffer = w.buffer[:0]
+	return blocks
+}
+
+// keep protects an address in the run from sweeps.
+func (w *runWriter) keep(a Address) {
+	if w.space.disk.appended.offsets.contains(a) {
+		w.addresses = binary.AppendUvarint(w.addresses, a.Offset)
+		w.addresses = binary.AppendUvarint(w.addresses, uint64(a.Length))
+	}
 }
 
 func (w *runWriter) numbers(all ...uint64) {
@@ -234,6 +271,7 @@ func (w *runWriter) record(r *Record, isDropped bool) {
 	switch {
 	case r.isStub:
 		w.numbers(savedStub)
+		w.keep(stub(r.Short).address())
 	case value == nil:
 		w.numbers(savedShort)
 	case hasRef || !isDropped:
@@ -268,6 +306,9 @@ func (w *runWriter) image(of task) {
 	m := Image{space: w.space, todo: []task{of}, ended: true, isThin: true}
 	for last := false; !last && !w.isFull; {
 		w.buffer, last, _ = m.Next(w.buffer, maxPage) // it checks nothing and reads nothing
+		for _, a := range m.Omitted() {
+			w.keep(a)
+		}
 		w.flush(blockBytes)
 	}
 }

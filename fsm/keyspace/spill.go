@@ -142,7 +142,7 @@ func (p *spiller) database() bool {
 
 // append stores bytes in Values.
 func (p *spiller) append(b []byte) (Address, bool) {
-	a, ok := p.space.disk.values.Append(b)
+	a, ok := p.space.append(b)
 	p.leftBytes -= int64(len(b))
 	if ok { // the cache and a file get a copy each
 		p.space.leaveGarbage(int64(2 * len(b)))

@@ -20,6 +20,7 @@ type testValues struct {
 	isFull, isSlow bool
 	err            error
 	fetched        []Address
+	sweepBytes     int64 // 0: there are no sweeps
 }
 
 func (v *testValues) Append(b []byte) (Address, bool) {
@@ -59,6 +60,8 @@ func (v *testValues) Prefetch(addresses []Address, _ bool) func() {
 }
 
 func (v *testValues) Hold() Values { return v }
+
+func (v *testValues) NeedsSweep(bytes int64) bool { return v.sweepBytes > 0 && bytes >= v.sweepBytes }
 
 var spillsAll = Budget{PoolBytes: 1, SpillsAll: true}
 

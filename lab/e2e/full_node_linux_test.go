@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"redoubt/lab/cluster"
 	"redoubt/resp"
 )
 
@@ -352,6 +353,23 @@ func TestOneCommandLeavesRoomOnAShortDisk(t *testing.T) {
 	c.startAll()
 	must(t, dialRedis(t, c.nodes[0].Addr), "DEL", "list")
 	c.set("k", "v")
+}
+
+// This node writes each version of the bitmap. Together they are larger than its volume.
+func TestAScriptFreesItsOwnGarbage(t *testing.T) {
+	const script = "for i = 1, 30000 do redis.call('SETBIT', 'bits', 120000 - i, 1) end"
+	c := newClusterWith(t, cluster.Config{
+		Nodes: 1, Command: []string{"chaos", "cold-node"}, Args: []string{"--command-timeout", "60s"},
+	})
+	c.onExt4(256)
+	c.startAtHighestLevel(c.nodes...)
+	must(t, dialRedis(t, c.nodes[0].Addr), "EVAL", script, "0")
+	if strings.Contains(c.nodes[0].logText(), "almost full") {
+		t.Error("the values have filled the disk")
+	}
+	c.killAll()
+	c.startAll()
+	wantReply(t, dialRedis(t, c.nodes[0].Addr), "BITCOUNT bits", "30000")
 }
 
 // Each of these commands fits on the disk. But all are in the log before the first has left its garbage.

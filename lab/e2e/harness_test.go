@@ -32,7 +32,13 @@ func newCluster(t testing.TB, size int, args ...string) *testCluster {
 	t.Helper()
 	// On a busy machine an election may take longer than the default timeout of commands.
 	args = append([]string{"--command-timeout", "10s"}, args...)
-	prepared, err := cluster.New(cluster.Config{Program: program, Nodes: size, Dir: t.TempDir(), Args: args})
+	return newClusterWith(t, cluster.Config{Nodes: size, Args: args})
+}
+
+func newClusterWith(t testing.TB, config cluster.Config) *testCluster {
+	t.Helper()
+	config.Program, config.Dir = program, t.TempDir()
+	prepared, err := cluster.New(config)
 	check(t, err)
 	c := &testCluster{Cluster: prepared, t: t}
 	for _, n := range c.Nodes {

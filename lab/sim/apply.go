@@ -82,6 +82,7 @@ func (n *node) apply() {
 	}
 	if report := n.report; report.Index > 0 {
 		n.w.Marks.ValueRead.reachIf(n.w.plan.Cold && n.values.Stats().Misses > 0)
+		n.w.Marks.ValuesSwept.reachIf(n.w.plan.Cold && n.values.Stats().Sweeps > 0)
 		n.w.Marks.DryRun.reachIf(n.applier.Store().DryRuns() > 0)
 		n.w.Marks.KeyFellDue.reachIf(report.ExpiryMs > 0 && report.ExpiryMs <= n.nowMs())
 		n.w.Marks.ClockBehind.reachIf(n.applier.Store().Now() > n.nowMs())

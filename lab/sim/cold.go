@@ -35,6 +35,7 @@ func (n *node) openValues() (v *coldValues, err error) {
 		v.budget.WantsDefrag = func() bool { return n.rng.IntN(20) == 0 }
 		options.CacheBytes, options.SegmentBytes = pick[int64](n.rng, 0, 500, 50_000), pick(n.rng, 1, 200)
 		options.Files = valuefile.Options{MinFileBytes: pick[int64](n.rng, 30, 300, 3000), Due: n.flushSoon}
+		options.Files.SweepsOften = true
 	}
 	if v.Store, err = cold.Open(n.dir, options); err == nil {
 		v.Failed = func(err error) {

@@ -184,6 +184,7 @@ type Marks struct {
 	StartedWithoutState         Mark `is:"a node starts after that, and before the snapshot has come"`
 	DeltasLoaded                Mark `is:"a node starts from a snapshot and several deltas"`
 	ThinSnapshotLoaded          Mark `is:"a node starts from a snapshot that leaves out values"`
+	ValuesSwept                 Mark `is:"an entry sweeps its own garbage"`
 	ValuesFreed                 Mark `is:"a value file is deleted"`
 	ValuesCompacted             Mark `is:"value files are compacted"`
 	KeyFellDue                  Mark `is:"a key expires"`

@@ -218,6 +218,19 @@ func (s *Store) fetch(files *valuefile.Set, a fsm.Address, uses byte) ([]byte, e
 	return b, err
 }
 
+func (v values) NeedsSweep(bytes int64) bool { return v.store.Files.NeedsSweep(bytes) }
+
+func (v values) Sweep(from uint64, mark func(visit func(fsm.Address))) error {
+	err := v.store.Files.SweepFrom(from, func(visit func(valuefile.Extent) error) (err error) {
+		mark(func(a fsm.Address) { err = cmp.Or(err, visit(valuefile.Extent(a))) })
+		return err
+	})
+	if err != nil {
+		v.store.Failed(err)
+	}
+	return err
+}
+
 func (v values) Damaged(a fsm.Address) error {
 	files := v.files()
 	defer files.Release()

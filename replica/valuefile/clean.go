@@ -71,6 +71,36 @@ func (v *Files) Sweep(values EachValue, next uint64) error {
 	v.mu.Lock()
 	from := v.savedEnd
 	v.mu.Unlock()
+	return v.sweep(values, from, next)
+}
+
+// sweepFraction: one entry may fill this part of the free space between two sweeps.
+const sweepFraction = 4
+
+// NeedsSweep reports whether SweepFrom is due, because one entry has appended so many bytes.
+func (v *Files) NeedsSweep(bytes int64) bool {
+	if bytes < v.options.MinFileBytes {
+		return false
+	}
+	return v.options.SweepsOften || uint64(bytes) >= v.freeBytes.Load()/sweepFraction
+}
+
+// SweepFrom is Sweep for the present state, and for the files that begin at an offset or later. No snapshot may need
+// these, also not one that is being written. No value may be appended meanwhile.
+func (v *Files) SweepFrom(offset uint64, values EachValue) error {
+	v.cleaning.Lock()
+	defer v.cleaning.Unlock()
+	if err := v.Flush(); err != nil && !wal.IsFull(err) {
+		return err
+	}
+	v.mu.Lock()
+	v.stats.Sweeps++
+	v.mu.Unlock()
+	defer v.checkReserve()
+	return v.sweep(values, v.Base()+offset, v.Next())
+}
+
+func (v *Files) sweep(values EachValue, from, next uint64) error {
 	s := survey{values: values, isStopped: func() bool { return false }}
 	return (&cleaning{Files: v, survey: s}).run(from, next, 0)
 }

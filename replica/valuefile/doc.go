@@ -24,5 +24,6 @@
 //
 // Only the newest snapshot needs values. They and the names of their files are durable before it is renamed. A file is
 // deleted only when a durable snapshot needs nothing of it, or when a compacted file with its range is durable. So a
-// crash may leave too many files, but never too few. The next start deletes them.
+// crash may leave too many files, but never too few. The next start deletes them. A sweep also deletes files, but only
+// those that are newer than the state of each snapshot.
 package valuefile

@@ -54,6 +54,8 @@ type Options struct {
 	MinFileBytes int64
 	// MaxPendingBytes lowers the limit of the values that wait for the disk.
 	MaxPendingBytes int64
+	// SweepsOften is for tests. NeedsSweep ignores the free space.
+	SweepsOften bool
 	// Due is called when Flush has something to do. It must not block.
 	Due func()
 	// ScratchName is for a program that needs the values only while it runs. It must be unique in the directory. Such
@@ -74,6 +76,7 @@ type Files struct {
 	staging sync.Mutex // held while staged files change their snapshot or go; it comes before writing
 
 	discardedUpTo atomic.Uint64
+	freeBytes     atomic.Uint64 // of the disk, at the newest Flush
 
 	writing sync.Mutex // held while files are written, synced or replaced; it comes before mu
 	// Guarded by writing.
@@ -112,6 +115,7 @@ type Stats struct {
 	WrittenBytes   int64 // of new values
 	CompactedBytes int64 // that Clean has copied
 	FreedBytes     int64
+	Sweeps         int64 // calls of SweepFrom
 }
 
 // valueBuffer has values that follow each other in one file.
@@ -256,6 +260,7 @@ func (v *Files) SetReserve(bytes uint64) {
 
 func (v *Files) checkReserve() {
 	free, err := v.dir.FreeBytes() // the owner watches the disk, and gets the same error
+	v.freeBytes.Store(free)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.isTight = err == nil && free < v.reserveBytes

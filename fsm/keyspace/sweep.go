@@ -1,0 +1,165 @@
+package keyspace
+
+import "cmp"
+
+// Usually a snapshot says which values are garbage, but none can be taken within an entry. A script that changes a cold
+// value a million times would fill any disk, and again at each start. So the Space finds the garbage of the current
+// entry itself, by mark and sweep.
+//
+// Invariant: between two commands, and between two steps of an undo, only the databases and the journal need what the
+// entry has appended. No snapshot names it, and a clone holds its own Values.
+
+// appended describes what the current entry has written to Values.
+type appended struct {
+	offsets      offsetsSince
+	unsweptBytes int64
+}
+
+// offsetsSince stands for all offsets that Values has returned since some moment. It is the first of them, or 0.
+type offsetsSince uint64
+
+func (o offsetsSince) contains(a Address) bool { return o != 0 && a.Offset >= uint64(o) }
+
+// hasStubOf reports whether r has a stub with one of the offsets.
+func (o offsetsSince) hasStubOf(r *Record) bool {
+	return r.isStub && o.contains(stub(r.Short).address())
+}
+
+// append is Values.Append for changes and spills.
+func (s *Space) append(b []byte) (Address, bool) {
+	a, ok := s.disk.values.Append(b)
+	if ok {
+		e, j := &s.disk.appended, &s.journal
+		e.offsets = cmp.Or(e.offsets, offsetsSince(a.Offset))
+		j.offsets = cmp.Or(j.offsets, offsetsSince(a.Offset))
+		e.unsweptBytes += int64(a.Length)
+	}
+	return a, ok
+}
+
+// BeginEntry protects all present values from later sweeps. It must come between an image and the next Sweep or
+// RollBack. No savepoint may be open.
+func (s *Space) BeginEntry() { s.disk.appended = appended{} }
+
+// Sweep frees the garbage of the current entry, if Values needs the room. The caller must not use a Record afterwards
+// that it has got before.
+func (s *Space) Sweep() {
+	if s.disk.appended.unsweptBytes > 0 { // this function is inlined
+		s.sweepIfNeeded()
+	}
+}
+
+func (s *Space) sweepIfNeeded() {
+	d := s.disk
+	if !d.values.NeedsSweep(d.appended.unsweptBytes) {
+		return
+	}
+	d.appended.unsweptBytes = 0
+	d.forecast, d.missing = forecast{}, nil // they may name garbage
+	if err := d.values.Sweep(uint64(d.appended.offsets), s.mark); err != nil {
+		d.fail(err)
+	}
+}
+
+// mark visits the addresses of the current entry that are still needed. It may visit one more than once.
+func (s *Space) mark(visit func(Address)) {
+	m, j := marker{disk: s.disk, visit: visit, ofJournal: map[any]bool{}}, &s.journal
+	for i := range j.keys {
+		old := &j.keys[i]
+		m.savedRecord(&old.record)
+		m.tree(old.flushed)
+		m.run(old.run)
+	}
+	for i := range j.values {
+		old := &j.values[i]
+		m.savedRecord(&old.record)
+		m.savedRecord(&Record{Items: old.items})
+		m.run(old.run)
+	}
+	for _, value := range j.refs {
+		m.savedValue(value)
+	}
+	for _, clone := range j.clones {
+		m.databases(clone.databases)
+	}
+	m.databases(s.databases)
+}
+
+// marker is one run of Space.mark.
+type marker struct {
+	disk      *disk
+	visit     func(Address)
+	ofJournal map[any]bool // large values that it has passed; the journal names them for each change
+}
+
+func (m *marker) address(a Address) {
+	if m.disk.appended.offsets.contains(a) {
+		m.visit(a)
+	}
+}
+
+func (m *marker) run(r *run) {
+	if r != nil {
+		r.eachAddress(m.disk, m.visit)
+	}
+}
+
+func (m *marker) savedRecord(r *Record) {
+	if r.isStub {
+		m.address(stub(r.Short).address())
+	}
+	m.savedValue(r.largeValue())
+}
+
+func (m *marker) savedValue(value any) {
+	m.value(value)
+	m.ofJournal[value] = true
+}
+
+// value takes a result of Record.largeValue.
+func (m *marker) value(value any) {
+	if m.ofJournal[value] {
+		return
+	}
+	var r Record
+	r.setLargeValue(value)
+	if it := r.Items; it != nil {
+		m.tree(&it.tree)
+		m.tree(it.members)
+	}
+	if t := r.Long; t != nil {
+		for i := range t.blocks {
+			m.address(t.address(i))
+		}
+	}
+}
+
+func (m *marker) databases(all []tree) {
+	for db := range all {
+		m.tree(&all[db])
+	}
+}
+
+func (m *marker) tree(t *tree) {
+	if t != nil {
+		m.child(&t.root)
+	}
+}
+
+func (m *marker) child(c *child) {
+	if c.node != nil {
+		for i := range c.node.children {
+			m.child(&c.node.children[i])
+		}
+		return
+	}
+	for i := range c.page.count() {
+		if b := c.page.record(i); isStub(b) || c.isCold() {
+			m.address(stubOf(b).address())
+		}
+	}
+	for _, big := range c.larges() {
+		r := Record{Long: big.text, Items: big.items}
+		m.value(r.largeValue())
+	}
+}

@@ -1,0 +1,91 @@
+package keyspace
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+)
+
+// sweptChanger has few keys, so that one entry changes each of them several times.
+type sweptChanger struct {
+	changer
+	t *testing.T
+}
+
+// change also makes values that are cold as a whole, and gives the journal each of its forms.
+func (c sweptChanger) change() {
+	switch key := fmt.Append(nil, c.rng.IntN(4)); c.rng.IntN(12) {
+	case 0, 1, 2:
+		putKey(c.Space, string(key), Record{Kind: String, Short: fmt.Append(c.text(), c.rng.Int())})
+	case 3:
+		if !c.journal.isCovered {
+			c.spillJournal()
+		}
+	case 4:
+		if c.rng.IntN(4) == 0 {
+			c.saveAll()
+		}
+	default:
+		c.edit()()
+	}
+	c.Sweep()
+}
+
+func (c sweptChanger) transaction(depth int) {
+	before, p := contentOfSpace(c.t, c.Space), savepointOf(c.Space)
+	for range c.rng.IntN(12) {
+		if depth < 2 && c.rng.IntN(8) == 0 {
+			c.transaction(depth + 1)
+		} else {
+			c.change()
+		}
+	}
+	if c.rng.IntN(2) == 0 {
+		c.Keep(&p)
+		return
+	}
+	c.RollBack(&p)
+	if contentOfSpace(c.t, c.Space) != before {
+		c.t.Fatal("RollBack has not restored the content")
+	}
+}
+
+func TestASweepKeepsWhatTheContentTheUndoAndASnapshotNeed(t *testing.T) {
+	budgets := []Budget{spillsAll, {PoolBytes: 1, CommandBytes: 3000}, {PoolBytes: 1, CommandBytes: 60_000}}
+	seeds := []uint64{12536164097182379022, 13213164190872168429} // each has failed once
+	for range 6 {
+		seeds = append(seeds, rand.Uint64())
+	}
+	for i := range len(seeds) * len(budgets) {
+		seed := seeds[i/len(budgets)]
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			s, values := spilling(budgets[i%len(budgets)])
+			values.sweepBytes = 1
+			c := sweptChanger{changer{s, rand.New(rand.NewPCG(seed, 0))}, t}
+			for range 2 {
+				snapshot := loaded(t, s, Budget{}, true)
+				s.BeginEntry()
+				for range 6 {
+					c.transaction(0)
+					s.GiveWay(c.rng.Int64N(1e6))
+				}
+				contentOfSpace(t, snapshot)
+			}
+		})
+	}
+}
+
+func TestOnlyTheLastVersionOfAValueSurvivesASweep(t *testing.T) {
+	const valueBytes = 10_000
+	s, values := spilling(spillsAll)
+	values.sweepBytes = 1
+	savepointOf(s)
+	for i := range 200 {
+		putKey(s, "k", Record{Kind: String, Short: bytes.Repeat([]byte{byte(i)}, valueBytes)})
+	}
+	s.Sweep()
+	if kept := len(bytes.Join(values.all, nil)); kept != valueBytes {
+		t.Errorf("%d bytes are kept", kept)
+	}
+}
