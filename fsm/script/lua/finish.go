@@ -90,15 +90,17 @@ func (m *Machine) closure(co *thread, fr *frame, p *proto) *Function {
 	return f
 }
 
+const inlineCaptures = 2
+
 // newClosure saves an allocation for functions that capture only one or two variables, which is
 // the usual case.
 func newClosure(captured int) *Function {
-	if captured == 0 || captured > 2 {
+	if captured == 0 || captured > inlineCaptures {
 		return &Function{captured: make([]*upvalue, captured)}
 	}
 	f := &struct {
 		Function
-		room [2]*upvalue
+		room [inlineCaptures]*upvalue
 	}{}
 	f.captured = f.room[:captured]
 	return &f.Function

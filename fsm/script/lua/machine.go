@@ -71,7 +71,7 @@ func (m *Machine) Start(phase Phase, limits Limits) {
 	m.reserve, m.poll, m.surcharges = limits.Instructions-m.instructions, limits.Poll, limits.Surcharges
 	m.makeRoom = limits.MakeRoom
 	m.memory = memory{limit: limits.MemoryBytes, trigger: limits.MemoryBytes, mark: m.memory.mark}
-	m.memory.countsAll = limits.CountsAll
+	m.memory.countsAll, m.memory.phase = limits.CountsAll, phase
 	m.lastID = uint64(phase) << 32
 	m.touched = false
 	m.depth, m.inGo, m.running = 0, false, m.main

@@ -15,7 +15,10 @@ type memory struct {
 	pinned  int64 // allocated by running functions written in Go, which may still use all of it
 	mark    uint32
 	queue   []Value
-	strings map[unsafe.Pointer]struct{}
+	strings map[unsafe.Pointer]int32 // the number of references to each
+
+	phase   Phase
+	unmoved int64 // allocated since the last defrag
 
 	countsAll bool    // see Limits
 	kept      []Value // see Call.Keep
@@ -34,7 +37,7 @@ const (
 )
 
 // Alloc must be called before n bytes are allocated for something that a script can keep. It
-// ends the run if the memory in use would pass the limit.
+// ends the run if the memory in use would pass the limit. It may move the content of any table, see defrag.go.
 func (m *Machine) Alloc(n int) {
 	u := &m.memory
 	u.fresh += int64(n)
@@ -110,19 +113,23 @@ func (m *Machine) countMemory(n int64) {
 	if n+u.pinned > u.limit {
 		panic(errMemory)
 	}
-	alive := m.reachable() + n + u.pinned
+	due := m.dueDefrag()
+	alive := m.reachable(due) + n + u.pinned
 	if alive > u.limit {
 		panic(errMemory)
 	}
 	u.fresh = 0
 	u.trigger = max(u.limit-alive, u.limit/4)
+	if due != nil {
+		due.run()
+	}
 }
 
-// reachable returns the size in bytes of all values that the run can still use.
-func (m *Machine) reachable() int64 {
+// reachable returns the size in bytes of all values that the run can still use. It prepares d, unless that is nil.
+func (m *Machine) reachable(d *defrag) int64 {
 	u := &m.memory
 	u.mark++
-	u.strings = map[unsafe.Pointer]struct{}{}
+	u.strings = map[unsafe.Pointer]int32{}
 	if m.inGo {
 		m.running.top = max(m.running.top, m.calls[m.depth].top)
 	}
@@ -143,6 +150,9 @@ func (m *Machine) reachable() int64 {
 		n, b := u.visitParts(v)
 		visited += n
 		bytes += b
+		if d != nil {
+			d.objects, d.references = append(d.objects, v), u.strings
+		}
 	}
 	u.strings, u.queue = nil, nil
 	m.instructions -= int64(visited) / 8
@@ -155,10 +165,10 @@ func (u *memory) visit(v Value) int64 {
 	case KindString:
 		n := int64(v.bits & lengthMask)
 		if n >= longString {
-			if _, seen := u.strings[v.p]; seen {
+			u.strings[v.p]++
+			if u.strings[v.p] > 1 {
 				return 0
 			}
-			u.strings[v.p] = struct{}{}
 		}
 		return n + stringBytes
 	case KindTable, KindFunction, KindThread:
@@ -177,11 +187,12 @@ func (u *memory) visitProto(p *proto) int64 {
 	if _, seen := u.strings[unsafe.Pointer(p)]; seen {
 		return 0
 	}
-	u.strings[unsafe.Pointer(p)] = struct{}{}
+	u.strings[unsafe.Pointer(p)] = 1
 	bytes := protoBytes + int64(len(p.code))*12 + int64(len(p.constants))*20 + int64(len(p.locals))*40
 	bytes += u.visit(String(p.source)) + u.visitAll(p.constants)
 	if u.countsAll {
 		bytes += int64(len(p.captures))*24 + u.visit(String(p.text))
+		bytes += 2 * spanBytes // code does not move
 	}
 	for _, inner := range p.functions {
 		bytes += u.visitProto(inner)

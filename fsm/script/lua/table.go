@@ -209,13 +209,14 @@ func (t *Table) adopt() {
 	}
 	for {
 		i++
-		n := t.find(Number(float64(i)), hashNumber(float64(i)))
-		if n == nil || n.value.IsNil() {
+		at := t.findNumber(Number(float64(i)), hashNumber(float64(i)))
+		if at == 0 || t.nodes[at-1].value.IsNil() {
 			return
 		}
 		if len(t.array) == cap(t.array) {
 			t.growArray(2 * len(t.array))
 		}
+		n := &t.nodes[at-1] // growArray may have moved it
 		t.array = append(t.array, n.value)
 		n.value = Nil
 	}
