@@ -60,6 +60,7 @@ type shared struct {
 
 	// awaitsLongEntry is true while the node executes a long request. A closed connection would free no memory then.
 	awaitsLongEntry atomic.Bool
+	sessionBytes    atomic.Int64 // see suspectedBytes
 
 	revoked atomic.Bool // see revoke
 	bcast   atomic.Bool // it uses CLIENT TRACKING with BCAST

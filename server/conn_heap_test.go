@@ -386,9 +386,12 @@ func TestLogsOfAnyLengthFollowTheHeap(t *testing.T) {
 }
 
 // hiddenMemory is a runtime whose heap has only memory that nobody counts.
-type hiddenMemory struct{ bytes atomic.Int64 }
+type hiddenMemory struct{ bytes, gapBytes atomic.Int64 }
 
-func (m *hiddenMemory) Usage() heap.Usage    { return heap.Usage{UsedBytes: m.bytes.Load()} }
+func (m *hiddenMemory) Usage() heap.Usage {
+	return heap.Usage{UsedBytes: m.bytes.Load(), GapBytes: m.gapBytes.Load()}
+}
+
 func (*hiddenMemory) Collect()               {}
 func (*hiddenMemory) AfterCollection(func()) {}
 
@@ -405,4 +408,22 @@ func TestMemoryThatNoCountShowsClosesThoseWhoWereLarge(t *testing.T) {
 	large.closed(t)
 	hidden.bytes.Store(0)
 	small.want(t, "PING", "+PONG\r\n")
+}
+
+func TestAHeapFullOfGapsClosesThoseWhoKeepManyNames(t *testing.T) {
+	t.Parallel()
+	const heapBytes = 16 << 20
+	var hidden hiddenMemory
+	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(heapBytes, &hidden) })[0]
+	few, many := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	few.want(t, "WATCH k", "+OK\r\n")
+	for i := range 1000 {
+		many.want(t, fmt.Sprintf("WATCH %0200d", i), "+OK\r\n")
+	}
+	hidden.gapBytes.Store(heapBytes)
+	hidden.bytes.Store(2 * heapBytes)
+	in.heap.Allocated(heapBytes)
+	many.closed(t)
+	hidden.bytes.Store(0)
+	few.want(t, "PING", "+PONG\r\n")
 }

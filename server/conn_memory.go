@@ -226,20 +226,33 @@ func (s *Server) letGoOfMemory() {
 	}
 }
 
-// closeSuspectsAbove is the last resort, for memory that no count shows. A client gets much of that only by being
-// large once, so each counts with its peak. NO-EVICT protects nobody here: the end of the node would close all.
+// closeSuspectsAbove is the last resort, for memory that no count shows. NO-EVICT protects nobody here: the
+// end of the node would close all.
 func (s *Server) closeSuspectsAbove(limit int64) {
 	s.buffers.evicting.Lock()
 	defer s.buffers.evicting.Unlock()
 	open := slices.DeleteFunc(s.connections(), func(c *conn) bool { return c.awaitsLongEntry.Load() })
-	slices.SortFunc(open, func(a, b *conn) int { return cmp.Compare(a.buffers.peak.Load(), b.buffers.peak.Load()) })
+	isFragmented := s.heap.IsFragmented()
+	slices.SortFunc(open, func(a, b *conn) int {
+		return cmp.Compare(a.suspectedBytes(isFragmented), b.suspectedBytes(isFragmented))
+	})
 	for _, c := range open {
-		limit -= c.buffers.peak.Load()
+		limit -= c.suspectedBytes(isFragmented)
 		if limit < 0 {
 			s.Refused(metrics.RejectedMemory, c.addrs.Remote)
 			c.buffers.close()
 		}
 	}
+}
+
+// suspectedBytes returns how much a client may hold beyond its count. Either it was large once, or each of its names
+// keeps a whole span of the allocator.
+func (c *conn) suspectedBytes(isFragmented bool) int64 {
+	const namesPerSpan = 32
+	if isFragmented {
+		return max(c.buffers.peak.Load(), namesPerSpan*c.sessionBytes.Load())
+	}
+	return c.buffers.peak.Load()
 }
 
 func (s *Server) closeClientsAbove(limit int64) {
@@ -267,7 +280,11 @@ func (s *Server) closeClientsAbove(limit int64) {
 
 // countMemory records how much this connection holds, besides its outbox.
 func (c *conn) countMemory() {
-	n := c.bufferBytes() + c.reader.PipelineBytes() + c.awaitedBytes + c.session.memoryBytes()
+	n := c.session.memoryBytes()
+	if int64(n) != c.sessionBytes.Load() { // a load is much cheaper than a store
+		c.sessionBytes.Store(int64(n))
+	}
+	n += c.bufferBytes() + c.reader.PipelineBytes() + c.awaitedBytes
 	if t := c.multi; t != nil && t.long != nil && t.long == c.long {
 		n -= t.longBytes // it is still a part of the pipeline
 	}

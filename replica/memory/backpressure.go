@@ -74,6 +74,11 @@ func (h *Heap) IsBeyondPlan() bool {
 	return h.isOverdrawn.Load() && h.snapshots.Load() == 0 && h.pageBytes.Load() <= shareBytes
 }
 
+// IsFragmented reports whether a few objects keep much of the heap.
+func (h *Heap) IsFragmented() bool {
+	return h.runtime != nil && h.usage().GapBytes > 2*h.plan.HeapBytes/gapDivisor
+}
+
 // Admit waits until there is no shortage, and calls Allocated. It returns false if canceled was closed first.
 //
 // The callers that have waited go on in groups, each of which begins the next shortage. The size of the heap would show
