@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// ReceiveLine returns a line of the reply to SYNC or PSYNC, without its end. It skips the empty
+// ReceiveLine returns one short line of a reply, such as that to SYNC, without its end. It skips the empty
 // lines that a server sends while it prepares the file. An error reply is an ErrorReply.
 func (c *Client) ReceiveLine() (string, error) {
 	for {

@@ -305,10 +305,11 @@ func (m *migration) receive(sendErr error) (errText string, refusal error) {
 	if sendErr != nil {
 		return resp.ErrMigrateIO, nil
 	}
-	switch v, err := m.target.Receive(); {
-	case err == nil && v.Err() != nil:
-		return "", v.Err()
-	case err != nil || v.Type != '+' || v.Str != "OK":
+	line, err := m.target.ReceiveLine() // a decoded array would take many times its length
+	switch {
+	case errors.As(err, new(resp.ErrorReply)):
+		return "", err
+	case err != nil || line != "+OK":
 		return resp.ErrMigrateIO, nil
 	}
 	return "", nil

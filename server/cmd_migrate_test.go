@@ -207,6 +207,21 @@ func TestMigrateToHostileTarget(t *testing.T) {
 	}
 }
 
+func TestMigrateWaitsForNoArray(t *testing.T) {
+	t.Parallel()
+	source, l := dial(t, "tcp", start(t, nil).addr), listen(t)
+	source.want(t, "SET k v", "+OK\r\n")
+	go func() {
+		if target, err := l.Accept(); err == nil {
+			defer target.Close()
+			_, _ = io.WriteString(target, "*1000\r\n")
+			_, _ = io.Copy(io.Discard, target)
+		}
+	}()
+	host, port, _ := net.SplitHostPort(l.Addr().String())
+	source.want(t, "MIGRATE "+host+" "+port+" k 0 3600000", "-"+resp.ErrMigrateIO+"\r\n")
+}
+
 // The commands about memory succeed, and their values are consistent.
 func TestMemoryCommands(t *testing.T) {
 	t.Parallel()
