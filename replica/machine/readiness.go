@@ -167,7 +167,7 @@ func (m *Machine) delay() (name, text string) {
 		return ProblemDiskStalled, "the disk of this node does not finish a write to the log in time"
 	case !s.late || s.leader.id == "":
 		return "", ""
-	case m.applied < m.snapshot.meta.Index:
+	case m.applied < m.snapshot.meta.Index && !m.Leads():
 		return ProblemBehind, "this node loads a snapshot of the leader"
 	case m.Leads() && (s.index == 0 || s.index > m.handed && m.applied == m.handed):
 		return ProblemBehind, "this node leads but no majority confirms its commands in time"
