@@ -121,11 +121,22 @@ func (c *call) orWait(kind keyspace.Kind, keys [][]byte, timeoutMs int64, reply 
 }
 
 // setUndo stores the command that undoes a pop. It is needed if the command runs for a
-// waiting client.
+// waiting client. It keeps the list, and copies the arguments.
 func (c *call) setUndo(args ...[]byte) {
-	if c.isServed() {
-		c.waiter.undo = cloneAll(args)
+	if !c.isServed() {
+		return
 	}
+	for i, arg := range args {
+		args[i] = append([]byte{}, arg...)
+	}
+	c.waiter.undo = args
+}
+
+// newUndo returns the first arguments for setUndo, with room for as many more as the limit may allow.
+func (c *call) newUndo(more int, first ...[]byte) [][]byte {
+	more = min(more, c.store.meter.allowedBytes()/(2*sliceHeaderBytes))
+	c.store.meter.room.take(more * sliceHeaderBytes)
+	return append(make([][]byte, 0, len(first)+more), first...)
 }
 
 // countUndo counts one of so many items for setUndo. A single one is free, so a full node can pop any value.
@@ -267,7 +278,9 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 		reply = resp.AppendError(reply, NoPermission(d, served.command.Spec))
 	} else {
 		var errText string
-		reply, errText = s.withinLimits(&s.meters.waiters, &w.command, func() []byte {
+		unserved := served
+		reply, errText = s.withRoom(&s.meters.waiters, &w.command, seeds, func() []byte {
+			served = unserved
 			return s.run(&served.command, &served, seeds, true, 0, nil)
 		})
 		if errText != "" { // the client's node sends the command again, in an entry of its own

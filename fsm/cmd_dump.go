@@ -105,8 +105,9 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 		positions := map[string]int{}
 		g.consumers(func(who consumer) {
 			c.countMemory(itemBytes + len(who.name))
+			c.allocate(itemBytes + len(who.name)) // for the map
 			positions[string(who.name)] = len(group.Consumers)
-			group.Consumers = append(group.Consumers, c.rdbConsumer(who))
+			group.Consumers = collect(c, group.Consumers, c.rdbConsumer(who))
 		})
 		g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
 			group.Pending = collect(c, group.Pending, c.rdbPending(p, positions[string(p.consumer)]))
@@ -114,7 +115,7 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 			c.countMemory(itemBytes)
 			return true
 		})
-		out.Groups = append(out.Groups, group)
+		out.Groups = collect(c, out.Groups, group)
 	}
 	w.Stream(&out, c.entriesOf(s, func(bytes int) []byte {
 		c.store.meter.room.take(bytes)
@@ -286,6 +287,9 @@ func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
 	ok = true
 	in, err := v.Stream(func(id rdb.StreamID, fields [][]byte) {
 		c.count(len(fields))
+		if bytes := bytesOf(fields); bytes > entryFreeBytes { // its block may have been compressed
+			c.borrow(2*bytes + len(fields)*sliceHeaderBytes)
+		}
 		if ok = ok && (s.entries == 0 || s.last.less(streamID(id))); ok {
 			s.add(streamID(id), fields)
 		}

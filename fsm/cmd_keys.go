@@ -471,6 +471,7 @@ func (c *call) flush(db int) {
 func (c *call) databaseChanged(db int) {
 	c.store.dataChanged()
 	c.count(c.store.waiters.bytes / (waitedKeyBytes / waitedKeySteps))
+	c.store.meter.room.take(c.store.waiters.bytes) // for the list of their keys
 	c.store.waiters.databaseChanged(db)
 }
 

@@ -238,6 +238,15 @@ type topK[T any] struct {
 // room returns how many of n items t keeps at most.
 func (t *topK[T]) room(n int) int { return min(n, 2*min(t.k, n)) }
 
+// grow makes room for one more of at most n items. For a moment the command has the old array and the new one.
+func (t *topK[T]) grow(c *call, n, itemBytes int) {
+	if length := len(t.items); length == cap(t.items) && length < t.room(n) {
+		capacity := min(length+max(length/4, 32), t.room(n))
+		c.borrow(capacity * itemBytes)
+		t.items = append(make([]T, 0, capacity), t.items...)
+	}
+}
+
 // add returns by how much the peak of the memory has risen.
 func (t *topK[T]) add(item T) (grownBytes int) {
 	if len(t.items)-t.k == t.k {

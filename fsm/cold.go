@@ -217,6 +217,9 @@ type touchedKey struct {
 	place keyspace.Place
 }
 
+// rewrittenPerStep is the bytes that one step writes to the disk. It bounds the time for what takes no more room.
+const rewrittenPerStep = 32
+
 // countedBytes returns the size of a small value that the current script or transaction has written, and otherwise 0.
 // To write it again takes no more room, because a sweep frees the earlier version. But the journal copies the values
 // that are in their page.

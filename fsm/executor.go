@@ -171,7 +171,6 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 
 // executeWrite is one attempt of executeLogged.
 func (s *executor) executeWrite(c *Command, seeds *seeds, dst []byte) []byte {
-	clear(s.touched)
 	s.meter.savedVersion = s.version
 	s.share.ceiling = s.ceilingOf(c)
 	s.beginImportStep()

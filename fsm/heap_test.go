@@ -304,6 +304,20 @@ func TestTheDeletionOfAChangedStringMakesNoRoomInItsCommand(t *testing.T) {
 	}
 }
 
+func TestTheDeletionOfAChangedSetGivesItsTransactionNoMemory(t *testing.T) {
+	filled := newest(Config{})
+	applyAlone(filled, evalOf("for i=1,600 do r('sadd','s',('m'):rep(33000)..i) r('rpush','l',('v'):rep(10000)) end"))
+	filled.settings[maxPinned] = uint64(filled.PinnedBytes())
+	filled.settings[scriptMaxMemory] = uint64(1<<64 + automatic)
+	for _, line := range []string{"LRANGE l 0 -1", "EVAL return#('x'):rep(4e6) 0"} {
+		for first, isRefused := range map[string]bool{"SCARD s": false, "SADD s x": true} {
+			if k := measure(fork(filled), transactionOf(1, first, "DEL s", line)); k.isError != isRefused {
+				t.Errorf("%s after %s: refused is %v", line, first, k.isError)
+			}
+		}
+	}
+}
+
 func TestATemporaryCollectionGivesItsRoomBack(t *testing.T) {
 	s := smallestStore()
 	applyAlone(s, evalOf("for i=1,10 do r('sadd',0,('m'):rep(33000)..i) end"))
@@ -317,6 +331,8 @@ func TestCostlySearchesCountIfTheyMayBeCold(t *testing.T) {
 		"SISMEMBER k 1": "for i=1,64 do r('sadd','k',('m'):rep(1000)..i) end",
 		"ZSCORE k 1":    "for i=1,64 do r('zadd','k',0,('m'):rep(900)..i) end",
 		"EXPIRE k 100":  "r('setrange','k',1e8,1)",
+
+		"EVAL repeat--[[]]until(redis.call('append','k',1)%500==0) 0": "r('setrange','k',15e3,1)",
 	} {
 		s, c := newest(Config{}), commandsOf(line)[0]
 		applyAlone(s, evalOf(fill+" r('setrange','ballast',1e7,1)"))
@@ -424,5 +440,24 @@ func TestADroppedViewFreesItsPagesAndFailsOnlyItsRead(t *testing.T) {
 	batch[0].Settled.Release()
 	if string(reply) != "-"+resp.ErrNoMemoryForRead+"\r\n+OK\r\n" || len(idle) > 0 || s.HoldsViews() {
 		t.Errorf("the replies are %.200q, and %d views are left", reply, len(idle))
+	}
+}
+
+// A list that grows with the data is copied again and again. The node must know that before, so that values give way.
+func TestCommandsAskForTheirLongLists(t *testing.T) {
+	needsValuesInPages(t)
+	const items, maxBytesPerItem = 30_000, 3 * sliceHeaderBytes
+	for _, sh := range shapes {
+		isCollection := sh.groups != "" && sh.groups != "server"
+		if sh.grows != itemCount || !isCollection || testing.Short() && sh.name != "many scores" {
+			continue
+		}
+		filled := sh.store(HighestLevel, items)
+		filled.settings[maxPinned] = 1 << 30
+		for _, c := range sh.commands(items, 2) {
+			if bytes := unaskedBytes(filled, c) / items; bytes > maxBytesPerItem {
+				t.Errorf("%.12q on %s: %d bytes for each item", c.Args[:min(8, len(c.Args))], sh.name, bytes)
+			}
+		}
 	}
 }

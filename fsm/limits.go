@@ -81,12 +81,12 @@ func (s *Settings) scriptMemoryBytes(clientBytes int64) int64 {
 
 // scriptVariableBytes returns the limit for the variables of a script, and what it takes from the memory of its
 // command.
-func (s *state) scriptVariableBytes() (limitBytes, reservedBytes int64) {
+func (s *executor) scriptVariableBytes() (limitBytes, reservedBytes int64) {
 	limitBytes = s.scriptMemoryBytes()
 	if !s.followsPlan() {
 		return limitBytes, 0
 	}
-	reservedBytes = min(limitBytes, s.plan().MaxScriptBytes())
+	reservedBytes = min(limitBytes, s.meter.planOf(&s.state).MaxScriptBytes())
 	if int64(s.settings[scriptMaxMemory]) == automatic {
 		limitBytes = reservedBytes
 	}
@@ -192,7 +192,6 @@ func noMeter() meter { return meter{meterCounts: meterCounts{steps: math.MaxInt6
 func (s *executor) resetMeters() {
 	m := s.newMeter()
 	s.meters = meters{m, m}
-	clear(s.touched) // waiters may be served before the first command
 	s.meters.waiters.replyBytes -= int64(s.waiters.replyBytes)
 	if m.followsPlan { // the replies of earlier entries are still in memory
 		s.meters.waiters.repliedBytes = int64(s.waiters.replyBytes)
@@ -411,9 +410,14 @@ func (m *meter) checkMemory() {
 	}
 }
 
+// planOf is state.plan for the current command. The undo may keep what that has deleted, see countPinned.
+func (m *meter) planOf(s *state) MemoryPlan {
+	return s.settings.leastPlan().WithKeys(max(s.space.PinnedBytes(), m.firstPinnedBytes+m.addedPinnedBytes))
+}
+
 // plannedBytes returns how much more memory the plan has for the command.
 func (m *meter) plannedBytes() int64 {
-	plan := m.state.plan()
+	plan := m.planOf(m.state)
 	maxBytes := plan.MaxCommandBytes()
 	keptBytes := min(m.state.keptBytes(), maxBytes/2) // there may be more from a time with fewer keys
 	keptBytes += min(m.state.users.MemoryBytes(), plan.MaxUserBytes())
@@ -536,13 +540,22 @@ func (m *meter) hold(bytes int) {
 // collect is append for a list that grows with the data. It counts the growth, and not the sizes of Go's allocator.
 func collect[T any](c *call, list []T, item T) []T {
 	if len(list) == cap(list) {
-		capacity, itemBytes := len(list)+max(len(list)/2, 8), int(unsafe.Sizeof(item))
-		c.store.meter.hold((capacity - len(list)) * collectedBytes)
-		c.store.meter.room.take(capacity * itemBytes)
+		c.store.meter.hold(growthOf(list) * collectedBytes)
+	}
+	return appendWithRoom(c, list, item)
+}
+
+// appendWithRoom is collect for items that the command has counted already.
+func appendWithRoom[T any](c *call, list []T, item T) []T {
+	if len(list) == cap(list) {
+		capacity := len(list) + growthOf(list)
+		c.store.meter.room.take(capacity * int(unsafe.Sizeof(item)))
 		list = append(make([]T, 0, capacity), list...)
 	}
 	return append(list, item)
 }
+
+func growthOf[T any](list []T) int { return max(len(list)/2, 8) }
 
 // maxBatchBytes bounds the names that work without a limit collects at a time.
 func (s *state) maxBatchBytes() int {

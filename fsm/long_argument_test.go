@@ -65,8 +65,13 @@ func unaskedCopies(s *Store, c Command) int64 {
 	if spec, _ := command.Resolve(c.Args); spec != c.Spec || isCountedByServer {
 		return 0
 	}
+	return unaskedBytes(s, c) / longArgumentBytes
+}
+
+// unaskedBytes returns how much more c allocates in large objects than it asks for.
+func unaskedBytes(s *Store, c Command) int64 {
 	s, askedBytes := fork(s), int64(0)
 	s.room = newRoom(func(bytes int, _ bool) bool { askedBytes += int64(bytes); return true }, true)
 	k := measure(s, c)
-	return (k.inLargeObjects - askedBytes) / longArgumentBytes
+	return k.inLargeObjects - askedBytes
 }

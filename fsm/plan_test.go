@@ -27,6 +27,7 @@ func TestSharesAddUpToTheHeap(t *testing.T) {
 			for rule, holds := range map[string]bool{
 				"the shares add up":          sum == heapBytes,
 				"a command fits its share":   p.MaxCommandBytes() == p.CommandBytes,
+				"a command fits twice":       p.KeyBytes+p.OverheadBytes+2*p.CommandBytes <= heapBytes,
 				"a script has room to work":  3*p.MaxKeptBytes()+p.MaxUserBytes()+p.MaxScriptBytes() < p.CommandBytes,
 				"an entry fits its share":    p.MaxEntryBytes() <= p.InFlightBytes,
 				"the values fit their share": budget.BufferBytes+budget.CommandBytes+p.MinCacheBytes() <= p.ValueBytes,
@@ -85,12 +86,16 @@ func TestCommandsGetTheMemoryThatTheKeysLeave(t *testing.T) {
 }
 
 func TestAWriteRunsAgainUntilValuesHaveGivenWay(t *testing.T) {
-	for _, line := range []string{"SORT list ALPHA STORE result", "LPOP list 2000", "EVAL return#('x'):rep(2e6) 0"} {
+	for _, line := range []string{
+		"SORT list ALPHA STORE result", "LPOP list 2000", "EVAL return#('x'):rep(2e6) 0", "RENAME list awaited",
+	} {
 		const neededBytes = 3 << 20
 		var s *Store
+		var coldBytes int64
 		isShort, hasOverdrawn := false, false
 		s = newest(Config{Values: &valuesElsewhere{}, Budget: Budget{PoolBytes: 1 << 30}, MakeRoom: func(int, bool) bool {
-			fits := !isShort || s.ColdBytes() >= neededBytes
+			coldBytes = max(coldBytes, s.ColdBytes()) // a pop removes cold values too
+			fits := !isShort || coldBytes >= neededBytes
 			hasOverdrawn = hasOverdrawn || !fits && !s.room.mayEnd
 			return fits
 		}})
@@ -99,6 +104,9 @@ func TestAWriteRunsAgainUntilValuesHaveGivenWay(t *testing.T) {
 			const fill = "for i = 1, 20000 do redis.call('set', i, ARGV[1]) end " +
 				"for i = 1, 3000 do redis.call('rpush', 'list', ARGV[1] .. i) end"
 			executeWords(each, []string{"EVAL", fill, "0", strings.Repeat("v", 900)})
+			waiting := commandsOf("BLMPOP 0 1 awaited LEFT COUNT 2000")[0]
+			waiting.Waiting = &Waiting{}
+			applyAlone(each, waiting)
 		}
 		isShort = true
 		reply, _ := executeWords(s, strings.Fields(line))
@@ -106,7 +114,7 @@ func TestAWriteRunsAgainUntilValuesHaveGivenWay(t *testing.T) {
 		if reply != want || s.Hash() != roomy.Hash() || s.Stats().Commands != roomy.Stats().Commands {
 			t.Errorf("%s has another result: %.100q", line, reply)
 		}
-		if hasOverdrawn || s.ColdBytes() < neededBytes || s.ColdBytes() > s.MemoryBytes()*2/3 {
+		if hasOverdrawn || coldBytes < neededBytes || s.ColdBytes() > s.MemoryBytes()*2/3 {
 			t.Errorf("%s: overdrawn %t, %d of %d bytes are cold", line, hasOverdrawn, s.ColdBytes(), s.MemoryBytes())
 		}
 	}

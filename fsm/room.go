@@ -70,13 +70,26 @@ func (r *room) wantedBytes() int64 { return 2 * max(r.askedBytes, askStepBytes) 
 
 // executeWithRoom executes a logged command within its limits, as withinLimits does.
 func (s *executor) executeWithRoom(c *Command, seeds *seeds, dst []byte) (out []byte, errText string) {
-	m := &s.meters.writes
+	s.budget.begin()
+	isRepeated := false
+	return s.withRoom(&s.meters.writes, c, seeds, func() []byte {
+		if isRepeated {
+			s.budget.begin()
+			s.stopwatch.repeats()
+		}
+		isRepeated = true
+		return s.executeWrite(c, seeds, dst)
+	})
+}
+
+// withRoom is withinLimits with as many attempts as c needs.
+func (s *executor) withRoom(m *meter, c *Command, seeds *seeds, attempt func() []byte) (out []byte, errText string) {
 	unused, firstSeeds, arguments := m.meterCounts, *seeds, s.share.arguments
 	s.observer.saveCounters()
 	for wantedBytes, mayEnd := int64(0), c.Gone == nil; ; {
-		s.budget.begin()
+		clear(s.touched)
 		s.room.beginAttempt(mayEnd)
-		out, errText = s.withinLimits(m, c, func() []byte { return s.executeWrite(c, seeds, dst) })
+		out, errText = s.withinLimits(m, c, attempt)
 		s.room.endAttempt()
 		if errText != errNoRoom {
 			return out, errText
@@ -84,7 +97,6 @@ func (s *executor) executeWithRoom(c *Command, seeds *seeds, dst []byte) (out []
 		m.meterCounts, *seeds, s.share.arguments = unused, firstSeeds, arguments
 		s.call = call{} // it has the reply of the attempt
 		s.observer.restoreCounters()
-		s.stopwatch.repeats()
 		wantedBytes = max(2*wantedBytes, s.room.wantedBytes())
 		mayEnd = s.space.GiveWay(wantedBytes)
 	}

@@ -271,6 +271,7 @@ func (s *geoSearch) find(c *call, items *keyspace.Items) []geoMatch {
 			score, member := keyspace.ScoreOf(r)
 			if distance, ok := s.area.Contains(geo.At(score)); ok {
 				c.countMemory((found.room(matches+1) - found.room(matches)) * geoMatchBytes)
+				found.grow(c, items.Len(), geoMatchBytes)
 				if mayBeCold { // otherwise each member would keep its page in memory
 					member = bytes.Clone(member)
 				}

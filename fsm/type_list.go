@@ -359,10 +359,10 @@ func (c *call) setUndoOfElements(e *edit, side direction, count int64) {
 	if side == right {
 		push = []byte("RPUSH")
 	}
-	args := [][]byte{push, e.Key}
 	from, to := side.first(count, e.Items.Len())
+	args := c.newUndo(to-from, push, e.Key)
 	c.walkItems(e.Items, from, to, side.reversed(), func(r *keyspace.Record) bool {
-		c.countMemory(2 * sliceHeaderBytes) // setUndo copies it
+		c.countMemory(2 * sliceHeaderBytes)
 		c.countUndo(r.Len(), to-from)
 		args = append(args, r.Bytes())
 		return true

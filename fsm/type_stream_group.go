@@ -788,7 +788,7 @@ func (c *call) pendingSummary(g *streamGroup) {
 		if n := g.s.countOf(g.ownedKey(who.name)); n > 0 {
 			c.countMemory(sliceHeaderBytes + 8)
 			c.allocate(len(who.name))
-			owners = append(owners, owner{slices.Clone(who.name), n}) // the name would keep its page
+			owners = appendWithRoom(c, owners, owner{slices.Clone(who.name), n}) // the name would keep its page
 		}
 	})
 	c.array(len(owners))
@@ -827,8 +827,8 @@ func (c *call) groups(s *stream) (groups []*streamGroup) {
 	for i := from; i < to; i++ {
 		r := s.items.At(i)
 		c.allocate(len(r.Key))
-		g, _ := s.group(append([]byte(nil), r.Key[1:]...))
-		groups = append(groups, g)
+		g, _ := s.group(append([]byte(nil), c.copied(r.Key[1:])...))
+		groups = appendWithRoom(c, groups, g)
 	}
 	return groups
 }

@@ -621,13 +621,14 @@ func (c *call) setUndoOfMembers(e *edit, end direction, count int64) {
 	if !c.isServed() {
 		return
 	}
-	args := [][]byte{[]byte("ZADD"), e.Key, []byte("NX")}
 	from, to := end.first(count, e.Items.Len())
+	args := c.newUndo(2*(to-from), []byte("ZADD"), e.Key, []byte("NX"))
 	c.walkItems(e.Items, from, to, end, func(r *keyspace.Record) bool {
 		score, member := keyspace.ScoreOf(r)
-		c.countMemory(4 * sliceHeaderBytes) // setUndo copies them
-		c.countUndo(len(member), to-from)
-		args = append(args, strconv.AppendFloat(nil, score, 'g', -1, 64), member)
+		c.countMemory(4 * sliceHeaderBytes)
+		text := strconv.AppendFloat(nil, score, 'g', -1, 64)
+		c.countUndo(2*len(text)+len(member), to-from)
+		args = append(args, text, member)
 		return true
 	})
 	c.setUndo(args...)

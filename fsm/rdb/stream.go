@@ -152,7 +152,9 @@ func (in *blockReader) entry(first StreamID, names [][]byte, visit func(id Strea
 	id := StreamID{first.Ms + uint64(in.number()), first.Seq + uint64(in.number())}
 	var fields [][]byte
 	if flags&entrySameFields != 0 {
-		for i, value := range in.take(int64(len(names))) {
+		values := in.take(int64(len(names)))
+		fields = make([][]byte, 0, 2*len(values))
+		for i, value := range values {
 			fields = append(fields, names[i], value)
 		}
 	} else {

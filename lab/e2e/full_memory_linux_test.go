@@ -81,6 +81,9 @@ func heavyLoads() []heavyLoad {
 		{"variables", 2, false, slices.Concat(
 			one("EVAL_RO", "local t = {} for i = 1, 1e9 do t[i] = {i} end", "0"),
 			one("EVAL", "local t = {} for i = 1, 1e9 do t['k' .. i] = i end", "0"))},
+		{"variables that leave gaps", 1, false, one("EVAL", `local kept = {} for n = 96, 1024, 16 do
+			local all = {} for i = 1, 1.5e6 / n do all[i] = ('x'):rep(n) end
+			for i = 1, #all, math.floor(16000 / n) do kept[#kept + 1] = all[i] end end`, "0")},
 		{"messages", 1, false, one("EVAL", "for i = 1, 1e9 do redis.call('publish', 'c', ('m'):rep(900)) end", "0")},
 		{"all keys change beside a snapshot", 1, false, append(one("BGSAVE"), one("EVAL", expire+persist, "0")...)},
 		{"a slow export", 1, true, one("SYNC")},
