@@ -89,3 +89,21 @@ func TestOnlyTheLastVersionOfAValueSurvivesASweep(t *testing.T) {
 		t.Errorf("%d bytes are kept", kept)
 	}
 }
+
+// The undo of the script gives the key a new stub, although the transaction has not saved that key.
+func TestAKeyIsSavedAfterAnUndoHasSpilledIt(t *testing.T) {
+	s, values := spilling(Budget{})
+	set := func(key, value string) { putKey(s, key, Record{Kind: String, Short: []byte(value)}) }
+	set("k", "first")
+	s.UseValues(values, spillsAll)
+	before, transaction := contentOfSpace(t, s), savepointOf(s)
+	set("other", "value")
+	script := savepointOf(s)
+	set("k", "second")
+	s.RollBack(&script)
+	set("k", "third")
+	s.RollBack(&transaction)
+	if contentOfSpace(t, s) != before {
+		t.Error("RollBack has not restored the content")
+	}
+}

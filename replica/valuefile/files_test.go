@@ -486,3 +486,18 @@ func (s *valuesScene) each(extents []Extent) EachValue {
 		return nil
 	}
 }
+
+// A snapshot that is being written may need the older values, although no durable one names them.
+func TestASweepFromAnOffsetLeavesAllOlderValues(t *testing.T) {
+	s := newValuesScene(t, unsynced{wal.OS()})
+	s.add(100)
+	older, from := s.live, s.Next()-s.Base()
+	s.live = nil
+	s.add(2000)
+	s.live = s.live[:5]
+	s.check(s.SweepFrom(from, s.each(s.live)))
+	s.wantValues(s.Hold(), append(older, s.live...))
+	if stats := s.Stats(); stats.FreedBytes < 3*stats.FileBytes {
+		t.Errorf("%+v", stats)
+	}
+}
