@@ -121,7 +121,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	var before savepoint
 	if !reads {
 		s.save(&before)
-		s.meter.savedVersion = s.version
+		s.noteSaved()
 	}
 	start := len(c.out)
 	out, err := run(m, h)

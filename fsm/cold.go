@@ -185,7 +185,8 @@ type diskCounts struct {
 
 	journalBytes int64 // see countJournal
 	// savedVersion is the newest version of a key before the current script or transaction; 0: none is running.
-	savedVersion uint64
+	savedVersion     uint64
+	savedPinnedBytes int64 // the most at the beginning of one of these
 
 	firstPinnedBytes, addedPinnedBytes int64 // see countPinned
 }
@@ -215,6 +216,12 @@ const searchedBytes = 64 * keyspace.MaxWholeBytes
 type touchedKey struct {
 	db    int
 	place keyspace.Place
+}
+
+// noteSaved is called at the beginning of a script or transaction that may write.
+func (s *executor) noteSaved() {
+	m := s.meter
+	m.savedVersion, m.savedPinnedBytes = s.version, max(m.savedPinnedBytes, s.space.PinnedBytes())
 }
 
 // rewrittenPerStep is the bytes that one step writes to the disk. It bounds the time for what takes no more room.

@@ -171,7 +171,9 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 
 // executeWrite is one attempt of executeLogged.
 func (s *executor) executeWrite(c *Command, seeds *seeds, dst []byte) []byte {
-	s.meter.savedVersion = s.version
+	if c.Exec != nil {
+		s.noteSaved()
+	}
 	s.share.ceiling = s.ceilingOf(c)
 	s.beginImportStep()
 	out := s.execute(c, seeds, true, len(dst), dst)

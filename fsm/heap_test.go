@@ -304,16 +304,21 @@ func TestTheDeletionOfAChangedStringMakesNoRoomInItsCommand(t *testing.T) {
 	}
 }
 
-func TestTheDeletionOfAChangedSetGivesItsTransactionNoMemory(t *testing.T) {
+func TestADeletionGivesItsTransactionNoMemory(t *testing.T) {
 	filled := newest(Config{})
 	applyAlone(filled, evalOf("for i=1,600 do r('sadd','s',('m'):rep(33000)..i) r('rpush','l',('v'):rep(10000)) end"))
 	filled.settings[maxPinned] = uint64(filled.PinnedBytes())
 	filled.settings[scriptMaxMemory] = uint64(1<<64 + automatic)
 	for _, line := range []string{"LRANGE l 0 -1", "EVAL return#('x'):rep(4e6) 0"} {
-		for first, isRefused := range map[string]bool{"SCARD s": false, "SADD s x": true} {
-			if k := measure(fork(filled), transactionOf(1, first, "DEL s", line)); k.isError != isRefused {
-				t.Errorf("%s after %s: refused is %v", line, first, k.isError)
+		s := fork(filled)
+		for _, first := range []string{"SCARD s", "SADD s x"} {
+			if !measure(s, transactionOf(1, first, "DEL s", line)).isError {
+				t.Errorf("%s after %s is not refused", line, first)
 			}
+		}
+		applyAlone(s, commandIn(0, "DEL", "s"))
+		if measure(s, transactionOf(1, "DEL s", line)).isError {
+			t.Errorf("%s is refused after an earlier deletion", line)
 		}
 	}
 }

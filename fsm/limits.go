@@ -412,7 +412,8 @@ func (m *meter) checkMemory() {
 
 // planOf is state.plan for the current command. The undo may keep what that has deleted, see countPinned.
 func (m *meter) planOf(s *state) MemoryPlan {
-	return s.settings.leastPlan().WithKeys(max(s.space.PinnedBytes(), m.firstPinnedBytes+m.addedPinnedBytes))
+	pinnedBytes := max(s.space.PinnedBytes(), m.savedPinnedBytes, m.firstPinnedBytes+m.addedPinnedBytes)
+	return s.settings.leastPlan().WithKeys(pinnedBytes)
 }
 
 // plannedBytes returns how much more memory the plan has for the command.
