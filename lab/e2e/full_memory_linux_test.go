@@ -285,3 +285,36 @@ func TestListsThatWaitForAMemberFitIntoLittleMemory(t *testing.T) {
 	c.wantAllRunning()
 	wantReply(t, dialRedis(t, leader.Addr), "SET k v", "OK")
 }
+
+// nodeWithALargePast has had more keys than a node of 128 MB can hold. Its short log still makes them.
+func nodeWithALargePast(t *testing.T) *testCluster {
+	c := newCluster(t, 1, "--command-timeout", "1m")
+	c.inCgroups(1024)
+	c.startAtHighestLevel(c.nodes...)
+	client := dialRedis(t, c.nodes[0].Addr)
+	for _, letter := range []string{"a", "b", "c", "d"} {
+		must(t, client, "EVAL", "for i = 1, 2000 do redis.call('set', ARGV[1]:rep(20000) .. i, 1) end", "0", letter)
+	}
+	must(t, client, "FLUSHALL")
+	must(t, client, "SET", "k", "last")
+	return c
+}
+
+func TestAStoppedNodeStartsWithTheMemoryOfItsPresentKeys(t *testing.T) {
+	c := nodeWithALargePast(t)
+	c.stopAll()
+	c.inCgroups(128)
+	c.startAll()
+	c.wantGet(c.nodes[0], "k", "last")
+}
+
+func TestANewMemberNeedsOnlyTheMemoryOfThePresentKeys(t *testing.T) {
+	c := nodeWithALargePast(t)
+	c.killAll()
+	c.startAll()
+	small := c.joining("n2", c.nodes[0])
+	c.inCgroups(0, 128)
+	c.start(small)
+	c.awaitReady(small)
+	c.wantGet(small, "k", "last")
+}
