@@ -56,19 +56,13 @@ func newPlan(heapBytes, keyBytes int64) MemoryPlan {
 	}
 }
 
-// marginFraction: the runtime gets this part of what the keys leave. A command may take twice its count for a moment,
-// because lists are copied when they grow. The heap must have room for that.
-const marginFraction = 4
-
 // WithKeys returns the plan while the keys take pinnedBytes. Commands and bytes in flight get what the keys leave.
 // Keys that pass their limit take up to one part of these two.
 func (p MemoryPlan) WithKeys(pinnedBytes int64) MemoryPlan {
 	unusedBytes := max(p.KeyBytes-pinnedBytes, -p.partBytes())
 	overheadBytes := unusedBytes / keyParts * overheadParts
-	marginBytes := max(0, unusedBytes) / marginFraction
 	p.KeyBytes -= unusedBytes
-	p.CommandBytes += unusedBytes - marginBytes
-	p.RuntimeBytes += marginBytes
+	p.CommandBytes += unusedBytes
 	p.OverheadBytes -= overheadBytes
 	p.InFlightBytes += overheadBytes
 	return p

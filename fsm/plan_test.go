@@ -27,7 +27,6 @@ func TestSharesAddUpToTheHeap(t *testing.T) {
 			for rule, holds := range map[string]bool{
 				"the shares add up":          sum == heapBytes,
 				"a command fits its share":   p.MaxCommandBytes() == p.CommandBytes,
-				"a command fits twice":       p.KeyBytes+p.OverheadBytes+2*p.CommandBytes <= heapBytes,
 				"a script has room to work":  3*p.MaxKeptBytes()+p.MaxUserBytes()+p.MaxScriptBytes() < p.CommandBytes,
 				"an entry fits its share":    p.MaxEntryBytes() <= p.InFlightBytes,
 				"the values fit their share": budget.BufferBytes+budget.CommandBytes+p.MinCacheBytes() <= p.ValueBytes,

@@ -549,7 +549,7 @@ func TestLateElementsAndNumbersAreCounted(t *testing.T) {
 		{short + "r('hset','hz','f',('a'):rep(900),'g',('a'):rep(9e6))", "SORT l BY h*->f ALPHA", 1},
 		{short, "LPOS l z COUNT 0", 100},
 		{"r('xadd','s',1,1,1) r('xgroup','create','s',('g'):rep(3e6),0)", "XTRIM s MAXLEN 0 DELREF", 1},
-		{"for i=1,200000 do r('geoadd','z',i/1e5,0,i) end", "GEOSEARCH z FROMLONLAT 0 0 BYRADIUS 999 km COUNT 100000", 1},
+		{"for i=1,250000 do r('geoadd','z',i/1e5,0,i) end", "GEOSEARCH z FROMLONLAT 0 0 BYRADIUS 999 km COUNT 125000", 1},
 	} {
 		s := newest(Config{})
 		s.Apply(1, entryOf(1, 1, evalOf(test.fill)), nil)
