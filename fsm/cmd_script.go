@@ -164,7 +164,7 @@ type scriptHost struct {
 	reservedBytes int64  // for its variables
 	longestBytes  int    // of the strings that it has written into; the zeros of a bitmap take no memory
 	reportBytes   int    // of its messages
-	errText       string // of a limit of the data that has ended the script
+	errText       string // the reply if the script has passed a limit for memory or disk
 	hasMissed     bool   // it is a read that may not wait for a cold value
 	reply         []byte
 	meter         meter // of the command that the script calls

@@ -186,7 +186,7 @@ type diskCounts struct {
 	journalBytes int64 // see countJournal
 	// savedVersion is the newest version of a key before the current script or transaction; 0: none is running.
 	savedVersion     uint64
-	savedPinnedBytes int64 // the most at the beginning of one of these
+	savedPinnedBytes int64 // the highest PinnedBytes at the beginning of a script or transaction
 
 	firstPinnedBytes, addedPinnedBytes int64 // see countPinned
 }
@@ -224,7 +224,8 @@ func (s *executor) noteSaved() {
 	m.savedVersion, m.savedPinnedBytes = s.version, max(m.savedPinnedBytes, s.space.PinnedBytes())
 }
 
-// rewrittenPerStep is the bytes that one step writes to the disk. It bounds the time for what takes no more room.
+// rewrittenPerStep is the number of rewritten bytes that count as one step. Sweeps free their room, but the writes
+// still take time.
 const rewrittenPerStep = 32
 
 // countedBytes returns the size of a small value that the current script or transaction has written, and otherwise 0.

@@ -410,7 +410,7 @@ func (m *meter) checkMemory() {
 	}
 }
 
-// planOf is state.plan for the current command. The undo may keep what that has deleted, see countPinned.
+// planOf is state.plan for the current command. Deleted keys still count, because the undo may keep them.
 func (m *meter) planOf(s *state) MemoryPlan {
 	pinnedBytes := max(s.space.PinnedBytes(), m.savedPinnedBytes, m.firstPinnedBytes+m.addedPinnedBytes)
 	return s.settings.leastPlan().WithKeys(pinnedBytes)

@@ -30,7 +30,8 @@ type span struct {
 	// epoch is a generation. RollBack drops or replaces a value that was made or saved as a whole in a later one. So
 	// the changes of that value need not be saved.
 	epoch uint64
-	// offsets are to stubs what epoch is to large values. Under a savepoint, only its own change gives a key a stub.
+	// offsets has what was appended since the savepoint. A key gets a stub with such an offset only when it changes.
+	// So the journal has saved that key already.
 	offsets              offsetsSince
 	firstKey, firstValue int   // the positions from which spillJournal goes on
 	size                 int64 // the memory that the journal takes for the changes
@@ -121,7 +122,7 @@ func (s *Space) RollBack(p *Savepoint) {
 	j.isOpen = false
 	// Values come first, because a page stores the totals of a value when its key is written.
 	restoreAll(s, j.values[p.values:])
-	// The spill of a frozen value changes a copy. But the undo has given the value new pages, which both would share.
+	// The clones must end first. Otherwise a spill would copy a restored value, and change pages that both have.
 	j.releaseClones(p)
 	restoreAll(s, j.keys[p.keys:])
 	j.cut(p)
@@ -225,7 +226,7 @@ func (s *Space) saveKey(db int, place Place, key []byte, l *leaf, old []byte, ne
 	if !s.mustSave() {
 		return
 	}
-	if old != nil && isStub(old) && j.offsets.contains(stubOf(old).address()) { // the key was saved before it got this
+	if old != nil && isStub(old) && j.offsets.contains(stubOf(old).address()) { // see span.offsets
 		return
 	}
 	var big *large

@@ -30,7 +30,7 @@ type runBlock struct {
 	hash    uint64
 }
 
-// eachAddress visits all that the run needs of the values of the current entry.
+// eachAddress visits the blocks of the run, and the values of the current entry that it names.
 func (r *run) eachAddress(d *disk, visit func(Address)) {
 	for _, b := range slices.Concat(r.blocks, r.addresses) {
 		visit(b.address)

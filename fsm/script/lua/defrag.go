@@ -27,7 +27,7 @@ const (
 type defrag struct {
 	m       *Machine
 	objects []Value
-	// references has those to each long string that are not passed yet. An old string is free after the last one.
+	// references says how many references to each long string the pass must still replace.
 	references map[unsafe.Pointer]int32
 	copies     map[Value]Value
 }
@@ -87,7 +87,7 @@ func (d *defrag) function(f *Function) {
 	}
 }
 
-// moved keeps the capacity, because that counts.
+// moved returns a copy of a short slice. The copy has the same capacity, because the memory limit counts that.
 func moved[T any](m *Machine, old []T, itemBytes int) []T {
 	bytes := cap(old) * itemBytes
 	if bytes == 0 || bytes > maxMovedBytes {
