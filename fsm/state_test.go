@@ -362,7 +362,7 @@ func (v *sweptValues) Append(b []byte) (Address, bool) {
 	return v.MemoryValues.Append(b)
 }
 
-func (v *sweptValues) NeedsSweep(bytes int64) bool { return v.appends < 1000 || bytes > 4*v.appends }
+func (v *sweptValues) NeedsSweep(bytes int64) bool { return v.appends < 1000 || bytes > 200*v.appends }
 
 func withColdValues(c Config) Config {
 	c.Values, c.Budget = &sweptValues{}, Budget{PoolBytes: 1, SpillsAll: true}
