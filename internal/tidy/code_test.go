@@ -77,7 +77,9 @@ var libraryUsers = map[string][]string{
 	"github.com/tidwall/wal":                 {"replica/changes"},
 	"github.com/zeebo/xxh3":                  {"fsm"},
 	"go.uber.org/goleak":                     {"lab/cluster/testprogram"},
+	"golang.org/x/crypto/cryptobyte":         {"internal/tlsconf"},
 	"golang.org/x/crypto/x509roots":          {},
+	"golang.org/x/sync":                      {"internal/tlsconf"},
 	"golang.org/x/term":                      {"admin/client"},
 	"golang.org/x/sys": {
 		"wal", "server/netpoll", "server/config", "replica/peer", "node", "node/tuning", "lab/cluster", "bench",

@@ -157,8 +157,14 @@ func (m *keyMaterial) take(f Files, cert, key []byte) error {
 // verify checks the certificates of the other side. name must match only if the authorities of the
 // system are used.
 func (m *keyMaterial) verify(shown []*x509.Certificate, name string) error {
+	_, err := m.chainsOf(shown, name)
+	return err
+}
+
+// chainsOf is verify, and also returns the chains to an authority.
+func (m *keyMaterial) chainsOf(shown []*x509.Certificate, name string) ([][]*x509.Certificate, error) {
 	if len(shown) == 0 {
-		return errors.New("the other side sent no certificate")
+		return nil, errors.New("the other side sent no certificate")
 	}
 	o := x509.VerifyOptions{
 		Roots: m.authorities, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
@@ -169,6 +175,5 @@ func (m *keyMaterial) verify(shown []*x509.Certificate, name string) error {
 	for _, link := range shown[1:] {
 		o.Intermediates.AddCert(link)
 	}
-	_, err := shown[0].Verify(o)
-	return err
+	return shown[0].Verify(o)
 }

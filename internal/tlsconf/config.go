@@ -2,6 +2,7 @@ package tlsconf
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"slices"
 	"strings"
@@ -53,6 +54,9 @@ func (c *Certificates) server(p Protocols, clients string) *tls.Config {
 		config.ClientAuth = tls.RequestClientCert
 	default:
 		return config
+	}
+	config.VerifyPeerCertificate = func(shown [][]byte, _ [][]*x509.Certificate) error {
+		return c.current.Load().checkSize(shown)
 	}
 	// ClientCAs would keep the old authorities after a reload. VerifyConnection also runs for
 	// resumed sessions.

@@ -1,14 +1,13 @@
 package tlsconf
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"redoubt/internal/connlimit"
 )
 
 // Listener accepts TLS connections.
@@ -17,23 +16,15 @@ type Listener struct {
 	// Refusal is sent to a client that uses plain text. It must be valid in the client's protocol.
 	Refusal string
 
-	config          *tls.Config
-	allowPlain      bool
-	largeHandshakes connlimit.Pool
+	config     *tls.Config
+	allowPlain bool
+	handshakes *handshakes
 }
-
-// MaxLargeHandshakes limits the running handshakes that are larger than smallHandshakeBytes. One more closes the
-// oldest. Package tls may keep hundreds of KB for each, and a usual handshake has only a few KB.
-const MaxLargeHandshakes = 16
-
-const smallHandshakeBytes = 16 << 10
-
-var errDisplaced = errors.New("too many large TLS handshakes run at the same time")
 
 // Listen returns a listener that uses TLS on the connections of l. clients says whether they need a
 // certificate: No, Optional or Yes. With allowPlain each connection may also use plain text.
 func (c *Certificates) Listen(l net.Listener, p Protocols, clients string, allowPlain bool) *Listener {
-	return &Listener{Listener: l, config: c.server(p, clients), allowPlain: allowPlain}
+	return &Listener{Listener: l, config: c.server(p, clients), allowPlain: allowPlain, handshakes: newHandshakes()}
 }
 
 // Accept returns a *Conn. It does not wait for the handshake.
@@ -105,30 +96,17 @@ func (c *Conn) Handshake() error {
 }
 
 func (c *Conn) beginTLS(socket *replay) error {
-	var slot *connlimit.Slot
-	readBytes := 0
-	socket.progress = func(bytes int) bool {
-		readBytes += bytes
-		if readBytes > smallHandshakeBytes && slot == nil {
-			slot = c.listener.largeHandshakes.Enter(MaxLargeHandshakes, func() { _ = c.Conn.Close() })
-		}
-		return c.Progress == nil || c.Progress(bytes)
-	}
-	goesOn := socket.progress(len(socket.first))
+	socket.progress = c.Progress
+	goesOn := c.Progress == nil || c.Progress(len(socket.first))
 	if !goesOn {
 		return net.ErrClosed
 	}
-	t := tls.Server(socket, c.listener.config)
+	bounded := &handshakeSocket{Conn: socket, all: c.listener.handshakes}
+	t := tls.Server(bounded, c.listener.config)
 	err := t.Handshake()
-	defer slot.Leave()
-	hasSlot := slot == nil || slot.Keep(MaxLargeHandshakes)
-	if !hasSlot {
-		return errDisplaced
-	}
-	if err != nil {
+	if err := cmp.Or(bounded.end(), err); err != nil {
 		return err
 	}
-	socket.progress = c.Progress
 	c.stream.Store(&stream{Conn: t, socket: socket, tls: t})
 	return nil
 }

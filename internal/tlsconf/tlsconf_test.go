@@ -267,7 +267,7 @@ func TestCloseDoesNotWaitForTheClient(t *testing.T) {
 	certificates := load(t, issue(t, newAuthority(t), "server", time.Hour))
 	ours, theirs := net.Pipe() // has no buffer, so a write waits for the reader
 	defer theirs.Close()
-	l := &Listener{config: certificates.server(Protocols{}, No)}
+	l := certificates.Listen(nil, Protocols{}, No, false)
 	server := &Conn{Conn: ours, listener: l}
 	done := make(chan error, 1)
 	go func() { done <- server.Handshake() }()
