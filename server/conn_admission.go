@@ -180,13 +180,21 @@ func (c *conn) awaitHeap() {
 	}
 }
 
-// allocateRequest closes a client whose request has no room, and is longer than the share of all clients.
-func (c *conn) allocateRequest(bytes int) []byte {
-	if bytes < memory.LongBytes || int64(bytes) <= c.server.heap.InFlightBytes() {
-		return c.allocate(bytes)
+// AllocateRequest returns the buffer for a request of any protocol. It returns nil if the request has no room, and is
+// longer than the share of all clients.
+func (s *Server) AllocateRequest(bytes int) []byte {
+	if int64(bytes) <= s.heap.InFlightBytes() {
+		return s.heap.Allocate(bytes)
 	}
-	c.socket.Detach()
-	b := c.server.heap.AllocateIfFits(bytes)
+	return s.heap.AllocateIfFits(bytes)
+}
+
+// allocateRequest implements resp.Guard.Allocate.
+func (c *conn) allocateRequest(bytes int) []byte {
+	if bytes >= memory.LongBytes {
+		c.socket.Detach()
+	}
+	b := c.server.AllocateRequest(bytes)
 	if b == nil {
 		c.server.Refused(metrics.RejectedMemory, c.addrs.Remote)
 	}

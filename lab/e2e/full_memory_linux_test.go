@@ -190,6 +190,7 @@ func crowds() []crowd {
 		{"halves of requests", 3000, set(30 << 10)[:20<<10], 0, nil},
 		{"HTTP metrics", 400, http("GET /metrics", "\r\n"), 0, nil},
 		{"HTTP values", 60, http("PUT /v1/keys/other", "Content-Length: 2000000\r\n\r\n") + strings.Repeat("v", 2e6), 0, nil},
+		{"HTTP values that are too long", 8, http("PUT /v1/keys/other", "Content-Length: 26000000\r\n\r\n") + strings.Repeat("v", 26e6), 0, nil},
 		{"HTTP readers of the feed", 8, http("GET /v1/changes", "\r\n"), 0, change(3 << 20)},
 		{"HTTP replies", 200, http("GET /v1/keys/other", "\r\n"), 0, nil},
 		{"HTTP pages", 100, http("GET /v1/value?key=other", "\r\n"), 0, nil},

@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"math/bits"
 	"net/http"
@@ -28,6 +29,7 @@ type countingBody struct {
 	permit  memory.Permit
 
 	bytes, permittedBytes int
+	bufferBytes           int // of readAll
 	maxBytes              int64
 }
 
@@ -46,7 +48,7 @@ func (b *countingBody) Read(p []byte) (int, error) {
 	}
 	n, err := b.ReadCloser.Read(p)
 	b.bytes += n
-	b.buffers.Hold(b.bytes)
+	b.buffers.Hold(max(b.bytes, b.bufferBytes))
 	b.permit.SetBusy(err != nil)
 	return n, err
 }
@@ -64,10 +66,28 @@ func (b *countingBody) readAll() ([]byte, error) {
 			return nil, err
 		}
 		if len(all) == cap(all) {
-			larger := b.server.Heap().Allocate(min(2*len(all), max(b.expectedBytes(), len(all))+1))
-			all = larger[:bigbytes.Copy(larger, all)]
+			if all, err = b.grown(all); err != nil {
+				return nil, err
+			}
 		}
 	}
+}
+
+var errNoMemoryForBody = errors.New("the node has no memory for the body at the moment")
+
+// grown returns a larger copy of a full buffer. The new buffer counts first, so that maxmemory-clients closes a client
+// before it has the memory.
+func (b *countingBody) grown(full []byte) ([]byte, error) {
+	b.bufferBytes = min(2*len(full), max(b.expectedBytes(), len(full))+1)
+	b.buffers.Hold(b.bufferBytes)
+	if b.buffers.IsClosed() {
+		return nil, errNoMemoryForBody
+	}
+	larger := b.server.AllocateRequest(b.bufferBytes)
+	if larger == nil {
+		return nil, errNoMemoryForBody
+	}
+	return larger[:bigbytes.Copy(larger, full)], nil
 }
 
 func (b *countingBody) expectedBytes() int {

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"strconv"
 	"time"
@@ -129,16 +130,20 @@ func valueOf(reply []byte) ([]byte, *problem) {
 }
 
 func (s *Server) putKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *problem {
-	limit := s.config.Server.Settings().MaxBulkBytes
-	if r.ContentLength > int64(limit) {
-		return tooLarge(limit)
+	maxBytes, tooLong := s.valueLimit(r.ContentLength)
+	if r.ContentLength > maxBytes {
+		s.skipBody(r)
+		return tooLong
 	}
-	body := s.bodyOf(w, r, int64(limit))
+	body := s.bodyOf(w, r, maxBytes)
 	defer body.release()
 	value, err := body.readAll()
-	if _, isLong := errors.AsType[*http.MaxBytesError](err); isLong {
-		return tooLarge(limit)
-	} else if err != nil {
+	switch _, isLong := errors.AsType[*http.MaxBytesError](err); {
+	case isLong:
+		return tooLong
+	case errors.Is(err, errNoMemoryForBody):
+		return fromError(resp.ErrorReply(resp.TryAgain(err.Error())))
+	case err != nil:
 		return badRequest("the body could not be read: %v", err)
 	}
 	var before, after []fsm.Watch
@@ -156,6 +161,24 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *
 		w.WriteHeader(http.StatusCreated)
 	}
 	return nil
+}
+
+// valueLimit returns the limit for the value of a request, and the error for a longer one. So a value that the cluster
+// would refuse gets no memory.
+func (s *Server) valueLimit(contentLength int64) (maxBytes int64, tooLong *problem) {
+	bulkBytes, entryBytes := int64(s.config.Server.Settings().MaxBulkBytes), s.config.Server.Heap().MaxEntryBytes()
+	if entryBytes > 0 && entryBytes < bulkBytes && contentLength <= bulkBytes {
+		return entryBytes, fromError(resp.ErrorReply(resp.ErrTooLongForNodes))
+	}
+	return bulkBytes, tooLarge(int(bulkBytes))
+}
+
+// skipBody lets a client finish a value that is only too long for the memory. Few clients read a response earlier.
+func (s *Server) skipBody(r *http.Request) {
+	isSent := r.Header.Get("Expect") == ""
+	if isSent && r.ContentLength <= int64(s.config.Server.Settings().MaxBulkBytes) {
+		_, _ = io.Copy(io.Discard, r.Body) // after an error, the response fails too
+	}
 }
 
 func tooLarge(limit int) *problem {

@@ -185,6 +185,23 @@ func TestPagesAreBounded(t *testing.T) {
 	})
 }
 
+// A scan cannot end in the middle of its reply, and a control character takes six bytes in JSON.
+func TestAPageThatCannotEndHasShortPreviews(t *testing.T) {
+	p := startAtLevel(t, options{})
+	text := strings.Repeat("\x01", previewBytes-10)
+	for i := range pageItems {
+		name := fmt.Sprint(text, i)
+		p.command("HSET", "hash", name, text)
+		p.command("SADD", "set", name)
+		p.command("SET", name, "v")
+	}
+	for _, uri := range []string{"/v1/value?key=hash", "/v1/value?key=set", "/v1/search"} {
+		if w := p.do("GET", uri, ""); w.Code != 200 || w.Body.Len() > maxPageBytes+pageBytes/4 {
+			t.Errorf("%s: status %d with %d bytes", uri, w.Code, w.Body.Len())
+		}
+	}
+}
+
 const editAction = actionHeader + ": edit"
 
 var atVersion = []string{editAction, "If-Match: $E"}

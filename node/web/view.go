@@ -28,8 +28,11 @@ const (
 	maxItemSteps = 10_000
 	// pageItems is how many items one command asks for.
 	pageItems = 100
-	// pageBytes is the length of previews after which a page ends, if its cursor allows that.
+	// pageBytes is the length of previews in JSON after which a page ends, if its cursor allows that.
 	pageBytes = 1 << 20
+	// After maxPageBytes, a page that cannot end has only previews of shortPreviewBytes.
+	maxPageBytes      = 2 * pageBytes
+	shortPreviewBytes = 64
 	// previewBytes is how much a page shows of a name or an item.
 	previewBytes = 16 << 10
 )
@@ -67,11 +70,10 @@ func (s *Server) authorizeQuery(r *http.Request, names ...string) (*keyRequest, 
 // view reads one state of the keys for a request.
 type view struct {
 	*keyRequest
-	server     *Server
-	isLong     bool // it holds Server.longPage
-	store      *fsm.Store
-	shownBytes int
-	jsonBytes  int // the length of the same previews in JSON, about
+	server    *Server
+	isLong    bool // it holds Server.longPage
+	store     *fsm.Store
+	jsonBytes int // the length of the previews in JSON, about
 }
 
 // withView lets read fill a page from the current state, and returns the page as JSON.
@@ -221,13 +223,15 @@ type preview struct {
 }
 
 func (v *view) preview(text string, maxBytes int) *preview {
+	if v.jsonBytes >= maxPageBytes {
+		maxBytes = shortPreviewBytes
+	}
 	end := min(len(text), maxBytes)
 	for end < len(text) && end > maxBytes-utf8.UTFMax && !utf8.RuneStart(text[end]) {
 		end-- // half a character would make a text look binary
 	}
-	v.shownBytes += end
 	v.jsonBytes += escapedBytes(text[:end])
 	return &preview{Data: jsonText([]byte(text[:end])), Cut: end < len(text)}
 }
 
-func (v *view) isFull() bool { return v.shownBytes >= pageBytes }
+func (v *view) isFull() bool { return v.jsonBytes >= pageBytes }

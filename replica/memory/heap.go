@@ -107,12 +107,17 @@ func (h *Heap) LeastInFlightBytes() int64 {
 func (h *Heap) InFlightBytes() int64 { return h.plan.WithKeys(h.pinnedBytes.Load()).InFlightBytes }
 
 // MaxCommandBytes returns the present limit of one command on the smallest member, or 0 if that is not known.
-func (h *Heap) MaxCommandBytes() int64 {
+func (h *Heap) MaxCommandBytes() int64 { return h.leastLimit(fsm.MemoryPlan.MaxCommandBytes) }
+
+// MaxEntryBytes is MaxCommandBytes for the length of a write.
+func (h *Heap) MaxEntryBytes() int64 { return h.leastLimit(fsm.MemoryPlan.MaxEntryBytes) }
+
+func (h *Heap) leastLimit(limit func(fsm.MemoryPlan) int64) int64 {
 	keyBytes := h.keyBytes.Load()
 	if keyBytes == 0 {
 		return 0
 	}
-	return fsm.PlanForKeys(keyBytes).WithKeys(h.pinnedBytes.Load()).MaxCommandBytes()
+	return limit(fsm.PlanForKeys(keyBytes).WithKeys(h.pinnedBytes.Load()))
 }
 
 // UseCache returns the budget of the keyspace that shares the pool with a cache.
@@ -228,11 +233,9 @@ func (h *Heap) AllocateIfFits(bytes int) (b []byte) {
 	return b
 }
 
-// AwaitRoom is Allocate for a caller that allocates by itself.
-func (h *Heap) AwaitRoom(bytes int) {
-	if !h.tryAllocate(bytes, func() {}) {
-		h.await(bytes, func() {})
-	}
+// AwaitRoom is Allocate for a caller that allocates by itself. It returns false if it has waited in vain.
+func (h *Heap) AwaitRoom(bytes int) (fits bool) {
+	return h.tryAllocate(bytes, func() {}) || h.await(bytes, func() {})
 }
 
 // await repeats tryAllocate while values are spilled, replies leave, and holders let go.
