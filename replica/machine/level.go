@@ -39,16 +39,20 @@ func (m *Machine) raiseLevel() {
 	if l.inForce >= m.limits.HighestLevel || !m.Leads() {
 		return
 	}
-	next := m.commonLevel()
-	if m.logLevel() == fsm.FirstLevel {
+	next, isFounding := m.commonLevel(), m.logLevel() == fsm.FirstLevel
+	if isFounding {
 		next = m.foundingLevel()
 	}
 	if next <= m.logLevel() {
 		return
 	}
-	if _, err := m.Core.Propose(fsm.LevelEntry(next)); err == nil {
-		_, l.term = m.Core.Leader()
-		l.raised = next
+	if _, err := m.Core.Propose(fsm.LevelEntry(next)); err != nil {
+		return
+	}
+	_, l.term = m.Core.Leader()
+	l.raised = next
+	if isFounding && m.takesWrites() { // the first write may come before the next tick
+		m.writeLimitForKeys()
 	}
 }
 

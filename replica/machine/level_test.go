@@ -223,3 +223,23 @@ func TestNoLimitIsWrittenBelowTheLowestLevel(t *testing.T) {
 		}
 	}
 }
+
+// A write without that limit could take any memory on all nodes, and again at each start.
+func TestANewClusterHasItsLimitBeforeItsFirstWrite(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	lead(t, m)
+	m.levels, m.limits.HighestLevel, m.limits.MaxPinnedBytes = levels{inForce: fsm.FirstLevel}, fsm.HighestLevel, 1<<30
+	s := fsm.New(fsm.Config{})
+	for _, w := range rest(m).Writes {
+		for _, e := range w.Entries {
+			if level, isLevel := fsm.EntryLevel(e.Data); isLevel {
+				_ = s.RaiseLevel(level)
+			} else {
+				s.Apply(e.Index, e.Data, nil)
+			}
+		}
+	}
+	if !m.takesWrites() || s.MaxPinnedBytes() != 1<<30 {
+		t.Errorf("takesWrites is %t with a limit of %d bytes", m.takesWrites(), s.MaxPinnedBytes())
+	}
+}

@@ -113,12 +113,11 @@ func (m *Machine) tickMemory() {
 	if m.applied < l.entry || m.levels.inForce < fsm.LowestLevel { // lower levels lack a limit
 		return
 	}
-	var data, pinned uint64
+	m.writeLimitForKeys() // first, because the limit of the data relies on it
+	var data uint64
 	for _, member := range m.Core.Members() {
-		report := m.memoryOf(member.ID)
-		data, pinned = m.lowered(l.data, data, report.data), m.lowered(l.pinned, pinned, report.pinned)
+		data = m.lowered(l.data, data, m.memoryOf(member.ID).data)
 	}
-	m.writeLimit(l.pinned, pinned, fsm.MaxPinnedEntry) // first, because the limit of the data relies on it
 	if a := m.DiskAccount(); l.limitsRewrites && m.disk.isMeasured && !m.diskClosed {
 		m.writeLimit(l.rewrite, a.rewriteLimit(l.rewrite.inForce), fsm.MaxRewriteEntry)
 	}
@@ -130,6 +129,15 @@ func (m *Machine) tickMemory() {
 	default:
 		m.writeLimit(l.data, m.lowered(l.data, data, ofDisks), fsm.MaxMemoryEntry)
 	}
+}
+
+// writeLimitForKeys writes the number from which all limits of commands follow, see fsm.PlanForKeys.
+func (m *Machine) writeLimitForKeys() {
+	var least uint64
+	for _, member := range m.Core.Members() {
+		least = m.lowered(m.memory.pinned, least, m.memoryOf(member.ID).pinned)
+	}
+	m.writeLimit(m.memory.pinned, least, fsm.MaxPinnedEntry)
 }
 
 // lowered returns the least limit so far, after that of one more member.
