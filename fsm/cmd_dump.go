@@ -48,7 +48,7 @@ func (c *call) dumpValue(w *rdb.Writer, r *keyspace.Record) {
 		w.String(r.Len(), r.Chunks(0, r.Len()))
 	case keyspace.Stream:
 		items := c.store.space.Items(r)
-		c.dumpStream(w, streamOf(&items))
+		c.dumpStream(w, c.streamOf(&items))
 	default:
 		items := c.store.space.Items(r)
 		c.dumpItems(w, r.Kind, &items, items.Len(), items.SoonestMs())
@@ -117,10 +117,7 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 		})
 		out.Groups = collect(c, out.Groups, group)
 	}
-	w.Stream(&out, c.entriesOf(s, func(bytes int) []byte {
-		c.store.meter.room.take(bytes)
-		return make([]byte, bytes)
-	}))
+	w.Stream(&out, c.entriesOf(s))
 }
 
 func (s *stream) rdbHead() rdb.Stream {
@@ -145,17 +142,12 @@ func (c *call) rdbPending(p pendingEntry, consumer int) rdb.Pending {
 	}
 }
 
-// entriesOf iterates over the entries. It copies a long one into a buffer from allocate, and ends if that is nil.
-func (c *call) entriesOf(s *stream, allocate func(bytes int) []byte) iter.Seq2[rdb.StreamID, [][]byte] {
+func (c *call) entriesOf(s *stream) iter.Seq2[rdb.StreamID, [][]byte] {
 	return func(yield func(rdb.StreamID, [][]byte) bool) {
 		s.items.Between(s.entriesAt, s.entriesAt+s.entries, func(r *keyspace.Record) bool {
 			entry := r.Short
 			if r.Long != nil {
-				entry = allocate(r.Len())
-				if entry == nil {
-					return false
-				}
-				entry = r.AppendTo(entry[:0])
+				entry = r.AppendTo(s.allocate(r.Len()))
 			}
 			fields := c.entryFields(entry)
 			c.count(len(fields) / 2)
@@ -283,7 +275,7 @@ func (c *call) restored(v *rdb.Value) (r keyspace.Record, ok bool) {
 }
 
 func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
-	s := streamOf(c.newItems(&r, keyspace.Stream))
+	s := c.streamOf(c.newItems(&r, keyspace.Stream))
 	ok = true
 	in, err := v.Stream(func(id rdb.StreamID, fields [][]byte) {
 		c.count(len(fields))

@@ -475,6 +475,9 @@ var shapes = []shape{
 		addEntries + "for i=2,n/10 do r('xgroup','create','k','g'..i,'$') end " + readAll, ofStreams},
 	{"long consumer", itemLength, "stream",
 		"n=4 " + addEntries + "r('xreadgroup','group','g1',long,'streams','k','>')", ofStreams},
+	{"long group", itemLength, "stream", `for i=1,4 do r('xadd','k',i,'a','b') end
+		for _,g in ipairs{'g1',long} do r('xgroup','create','k',g,0) r('xreadgroup','group',g,'c1','streams','k','>') end`,
+		ofStreams},
 	{"wide entries", itemLength, "stream", `local t={} for i=1,4000 do t[i]='' end
 		for i=1,4 do r('xadd','k',i,unpack(t)) end r('xgroup','create','k','g1',0) ` + readAll, ofStreams},
 

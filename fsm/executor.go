@@ -377,6 +377,7 @@ func (s *executor) perform(c *Command, seeds *seeds, logged bool, base int, dst 
 func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base int, dst []byte) []byte {
 	if logged {
 		s.space.Sweep()
+		s.defragment()
 		s.beforeLogged()
 	}
 	s.observer.begins(c)

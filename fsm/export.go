@@ -27,11 +27,12 @@ type RDBOptions struct {
 	OnlyFunctions bool
 	// Dialect counts only if its servers have what the state needs. No data are left out for it.
 	Dialect rdb.Dialect
-	// Allocate is make for the copy of a long entry of a stream. It may be nil. If it returns nil, the export fails.
-	Allocate func(bytes int) []byte
+	// MakeRoom is called before the export copies a long entry or name of a stream. It may be nil. If it returns false,
+	// the export fails.
+	MakeRoom func(bytes int) (fits bool)
 }
 
-var errNoMemoryForExport = errors.New("the node has no memory for a long entry of a stream")
+var errNoMemoryForExport = errors.New("the node has no memory for a long entry or name of a stream")
 
 // WriteRDB writes the state as an RDB file, which contains the function libraries and the keys. It passes the file to
 // send in pieces. WriteRDB returns the first error, such as that of send or ErrDamaged. Then the file lacks its end,
@@ -51,17 +52,30 @@ func (s *Store) WriteRDB(o RDBOptions, send func(piece []byte) error) error {
 		return err
 	}
 	for db := 0; db < s.space.Databases() && !o.OnlyFunctions; db++ {
-		if err := s.writeDatabase(w, db, o); err != nil {
+		if err := s.writeDatabase(w, db, o.MakeRoom); err != nil {
 			return err
 		}
 	}
 	return w.End()
 }
 
-func (s *Store) writeDatabase(w *rdb.Writer, db int, o RDBOptions) error {
+func (s *Store) writeDatabase(w *rdb.Writer, db int, makeRoom func(bytes int) bool) (err error) {
 	if s.space.Len(db) == 0 {
 		return nil
 	}
+	outer := s.meter
+	s.meter = unmetered()
+	s.meter.room = exportRoom(makeRoom)
+	defer func() {
+		s.meter = outer
+		switch p := recover().(type) {
+		case nil:
+		case noRoom:
+			err = errNoMemoryForExport
+		default:
+			panic(p)
+		}
+	}()
 	expiring, _ := s.space.Expires(db)
 	w.Database(db, s.space.Len(db), expiring)
 	c := call{store: &s.executor, db: db, now: s.now}
@@ -72,13 +86,23 @@ func (s *Store) writeDatabase(w *rdb.Writer, db int, o RDBOptions) error {
 			c.exportHash(w, r)
 		case r.Kind == keyspace.Stream:
 			w.Key(r.Key, s.dateOf(r.ExpireAt))
-			c.exportStream(w, streamOf(new(s.space.Items(r))), o)
+			c.exportStream(w, c.streamOf(new(s.space.Items(r))))
 		default:
 			w.Key(r.Key, s.dateOf(r.ExpireAt))
 			c.dumpValue(w, r)
 		}
 		return w.Err() == nil
 	})
+}
+
+// exportRoom returns a room that only a long copy can end. Short ones are garbage at once.
+func exportRoom(makeRoom func(bytes int) bool) *room {
+	if makeRoom == nil {
+		return nil
+	}
+	r := newRoom(func(bytes int, _ bool) bool { return bytes < 2*askStepBytes || makeRoom(bytes) }, false)
+	r.beginAttempt(true)
+	return r
 }
 
 // exportHash leaves out the fields that have expired, and the key if these are all.
@@ -101,21 +125,9 @@ func (c *call) exportHash(w *rdb.Writer, r *keyspace.Record) {
 	}
 }
 
-func (c *call) exportStream(w *rdb.Writer, s *stream, o RDBOptions) {
-	allocate := func(bytes int) (b []byte) {
-		if o.Allocate == nil {
-			return make([]byte, bytes)
-		}
-		if w.Err() == nil {
-			b = o.Allocate(bytes)
-		}
-		if b == nil {
-			w.Fail(errNoMemoryForExport)
-		}
-		return b
-	}
+func (c *call) exportStream(w *rdb.Writer, s *stream) {
 	from, to := s.span([]byte{tagGroup})
-	w.BeginStream(new(s.rdbHead()), c.entriesOf(s, allocate), to-from)
+	w.BeginStream(new(s.rdbHead()), c.entriesOf(s), to-from)
 	for i := from; i < to && w.Err() == nil; i++ {
 		g, _ := s.group(s.items.At(i).Key[1:])
 		w.BeginGroup(new(g.rdbHead()), s.countOf(g.pendingKey()))

@@ -43,13 +43,19 @@ func TestAnExportNeedsNoMemoryForAValue(t *testing.T) {
 	}
 }
 
-func TestAnExportFailsWithoutRoomForALongEntry(t *testing.T) {
-	s := newest(Config{})
-	applyAlone(s, evalOf("r('xadd','k',1,'f',('v'):rep(1e6))"))
-	for want, b := range map[error][]byte{nil: make([]byte, 2e6), errNoMemoryForExport: nil} {
-		err := s.WriteRDB(RDBOptions{Allocate: func(int) []byte { return b }}, func([]byte) error { return nil })
-		if !errors.Is(err, want) {
-			t.Errorf("a buffer of %d bytes: %v", len(b), err)
+func TestAnExportFailsWithoutRoomForALongCopy(t *testing.T) {
+	for _, fill := range []string{
+		"r('xadd','k',1,'f',('v'):rep(1e6))",
+		"r('xgroup','create','k',('g'):rep(1e6),0,'mkstream')",
+		"r('xgroup','create','k','g',0,'mkstream') r('xgroup','createconsumer','k','g',('c'):rep(1e6))",
+	} {
+		s := newest(Config{})
+		applyAlone(s, evalOf(fill))
+		for want, fits := range map[error]bool{nil: true, errNoMemoryForExport: false} {
+			err := s.WriteRDB(RDBOptions{MakeRoom: func(int) bool { return fits }}, func([]byte) error { return nil })
+			if !errors.Is(err, want) {
+				t.Errorf("%s: fits is %v: %v", fill, fits, err)
+			}
 		}
 	}
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -74,4 +75,69 @@ func unaskedBytes(s *Store, c Command) int64 {
 	s.room = newRoom(func(bytes int, _ bool) bool { askedBytes += int64(bytes); return true }, true)
 	k := measure(s, c)
 	return k.inLargeObjects - askedBytes
+}
+
+// The long text may also be in the state, where no limit of an entry covers it. Each use of the state may copy it once
+// before it asks for room again.
+func TestEachUseAsksForTheCopiesOfALongStoredText(t *testing.T) {
+	needsValuesInPages(t)
+	const textBytes = longBytes // the buffer of a shorter reply grows without a plan
+	for _, sh := range shapes {
+		if !strings.HasPrefix(sh.name, "long ") {
+			continue
+		}
+		filled := sh.store(HighestLevel, textBytes/20)
+		filled.settings[maxPinned] = 1 << 30
+		uses := map[string]func(s *Store){
+			"an export": func(s *Store) {
+				_ = s.WriteRDB(RDBOptions{MakeRoom: s.room.await}, func([]byte) error { return nil })
+			},
+			"a snapshot": func(s *Store) {
+				piece, snapshot := make([]byte, 0, 8<<10), s.Snapshot()
+				for isLast := false; !isLast; {
+					piece, isLast, _ = snapshot.Next(piece[:0], 4<<10)
+				}
+			},
+		}
+		for _, c := range sh.commands(100, 1) {
+			name := fmt.Sprintf("%.12q", c.Args[:min(8, len(c.Args))])
+			uses[name+" and its undo"] = func(s *Store) {
+				var before savepoint
+				s.save(&before)
+				runCounted(s, c)
+				s.rollBack(&before)
+			}
+		}
+		for name, use := range uses {
+			if copies := mostUnaskedBytes(fork(filled), use) / textBytes; copies > 1 {
+				t.Errorf("%s on %s: %d copies", name, sh.name, copies)
+			}
+		}
+	}
+}
+
+// mostUnaskedBytes returns by how much the large objects of use have at most passed what it had just asked for.
+func mostUnaskedBytes(s *Store, use func(s *Store)) (mostBytes int64) {
+	allowedBytes := largeObjectBytes()
+	ask := func(bytes int, _ bool) bool {
+		nowBytes := largeObjectBytes()
+		mostBytes = max(mostBytes, nowBytes-allowedBytes)
+		allowedBytes = max(allowedBytes, nowBytes) + int64(bytes)
+		return true
+	}
+	s.room = newRoom(ask, false)
+	use(s)
+	ask(0, true)
+	return mostBytes
+}
+
+// largeObjectBytes returns how much the process has allocated in long slices.
+func largeObjectBytes() int64 {
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	bytes := int64(stats.TotalAlloc)
+	for _, class := range stats.BySize {
+		bytes -= int64(class.Size) * int64(class.Mallocs)
+	}
+	return bytes
 }

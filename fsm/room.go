@@ -18,6 +18,7 @@ type room struct {
 	stepBytes    int
 	unaskedBytes int
 	askedBytes   int64 // in this attempt
+	pacedBytes   int64 // askedBytes at the last step of defragment
 	mayEnd       bool  // the attempt ends with noRoom if there is none
 }
 
@@ -62,11 +63,20 @@ func (r *room) ask() {
 	}
 }
 
-func (r *room) beginAttempt(mayEnd bool) { r.askedBytes, r.mayEnd = 0, mayEnd }
+func (r *room) beginAttempt(mayEnd bool) { r.askedBytes, r.pacedBytes, r.mayEnd = 0, 0, mayEnd }
 func (r *room) endAttempt()              { r.mayEnd = false }
 
 // wantedBytes returns the memory to free after noRoom. It doubles, so all attempts cost about twice the last one.
 func (r *room) wantedBytes() int64 { return 2 * max(r.askedBytes, askStepBytes) }
+
+// defragment is called between the commands of a script or transaction. A second attempt would leave the same gaps in
+// the heap, so the keyspace must close them now.
+func (s *executor) defragment() {
+	if bytes := s.room.askedBytes - s.room.pacedBytes; bytes >= longBytes {
+		s.room.pacedBytes = s.room.askedBytes
+		s.space.DefragmentInEntry(bytes)
+	}
+}
 
 // executeWithRoom executes a logged command within its limits, as withinLimits does.
 func (s *executor) executeWithRoom(c *Command, seeds *seeds, dst []byte) (out []byte, errText string) {

@@ -85,13 +85,14 @@ func (id streamID) String() string {
 // stream is a stream that a command reads or changes.
 type stream struct {
 	items              *keyspace.Items
+	room               *room    // for the copies of names, which may have megabytes
 	last, deleted      streamID // the highest id ever added, and the highest deleted id
 	added              uint64   // the number of entries ever added
 	entriesAt, entries int      // the position of the first entry, and the number of entries
 }
 
-func streamOf(items *keyspace.Items) *stream {
-	s := &stream{items: items}
+func (c *call) streamOf(items *keyspace.Items) *stream {
+	s := &stream{items: items, room: c.store.meter.room}
 	var r keyspace.Record
 	if items.Len() > 0 && items.Get([]byte{tagHead}, &r) {
 		s.last, s.deleted = readStreamID(r.Short), readStreamID(r.Short[16:])
@@ -117,6 +118,12 @@ func (s *stream) writeHead() {
 
 func (s *stream) put(key, value []byte) {
 	s.items.Put(&keyspace.Record{Kind: keyspace.String, Key: key, Short: value})
+}
+
+// allocate returns an empty buffer for a key or a value that contains names.
+func (s *stream) allocate(bytes int) []byte {
+	s.room.take(bytes)
+	return make([]byte, 0, bytes)
 }
 
 func entryKey(id streamID) []byte { return id.append([]byte{tagEntry}) }
@@ -408,7 +415,7 @@ func (s *stream) trimmed(t *trimOptions, node int) int {
 // editStream is editItems for streams.
 func (c *call) editStream(key []byte) (e edit, s *stream) {
 	e = c.editItems(key, keyspace.Stream)
-	return e, streamOf(e.Items)
+	return e, c.streamOf(e.Items)
 }
 
 // newID is the id argument of XADD.
@@ -814,7 +821,7 @@ func (c *call) acknowledgeInBatches(e *edit, g *streamGroup, ids []streamID) {
 
 func (c *call) lookupStream(key []byte) *stream {
 	items := c.lookupItems(key, keyspace.Stream)
-	return streamOf(&items)
+	return c.streamOf(&items)
 }
 
 func xlen(c *call) { c.int(int64(c.lookupStream(c.args[1]).entries)) }

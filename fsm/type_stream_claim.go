@@ -199,7 +199,7 @@ const (
 	signBit = 1 << 63
 )
 
-func (g *streamGroup) indexKey() []byte { return g.prefix(tagDelivery) }
+func (g *streamGroup) indexKey() []byte { return g.prefix(tagDelivery, nil) }
 
 func (g *streamGroup) deliveryKey(d delivery) []byte { return d.append(g.indexKey()) }
 
@@ -215,7 +215,12 @@ func readDelivery(b []byte) delivery {
 
 // deliveryOf reads the record of a pending entry.
 func deliveryOf(r *keyspace.Record) delivery {
-	return delivery{int64(binary.BigEndian.Uint64(r.Bytes())), idOf(r)}
+	value := r.Short
+	if r.Long != nil { // the name of the consumer needs no copy
+		value = make([]byte, 8)
+		r.ReadAt(value, 0)
+	}
+	return delivery{int64(binary.BigEndian.Uint64(value)), idOf(r)}
 }
 
 func (d delivery) compare(o delivery) int {
@@ -364,7 +369,7 @@ func (c *call) streamHasNews(key []byte, w *waiter) bool {
 		return true
 	}
 	items := c.store.space.Items(&r)
-	g, ok := streamOf(&items).group([]byte(w.group))
+	g, ok := c.streamOf(&items).group([]byte(w.group))
 	switch {
 	case !ok || g.hasUnread():
 		return true

@@ -43,23 +43,29 @@ func withName(key, name []byte) []byte {
 	return append(binary.AppendUvarint(key, uint64(len(name))), name...)
 }
 
-func groupKey(name []byte) []byte { return append([]byte{tagGroup}, name...) }
-
-// prefix returns the beginning of the keys of one kind, with room for the rest of a usual key.
-func (g *streamGroup) prefix(tag byte) []byte {
-	const restBytes = 48
-	return withName(append(make([]byte, 0, len(g.name)+restBytes), tag), g.name)
+func (s *stream) groupKey(name []byte) []byte {
+	return append(append(s.allocate(1+len(name)), tagGroup), name...)
 }
 
-func (g *streamGroup) consumersKey() []byte { return g.prefix(tagConsumer) }
-func (g *streamGroup) pendingKey() []byte   { return g.prefix(tagPending) }
+// prefix returns the beginning of the keys of one kind. It has room for the name of a consumer, and for the numbers
+// that end a key.
+func (g *streamGroup) prefix(tag byte, consumer []byte) []byte {
+	const restBytes = 1 + 2*binary.MaxVarintLen32 + deliveryBytes
+	key := g.s.allocate(len(g.name) + len(consumer) + restBytes)
+	return withName(append(key, tag), g.name)
+}
 
-func (g *streamGroup) ownedKey(consumer []byte) []byte { return withName(g.prefix(tagOwned), consumer) }
+func (g *streamGroup) consumersKey() []byte { return g.prefix(tagConsumer, nil) }
+func (g *streamGroup) pendingKey() []byte   { return g.prefix(tagPending, nil) }
+
+func (g *streamGroup) ownedKey(consumer []byte) []byte {
+	return withName(g.prefix(tagOwned, consumer), consumer)
+}
 
 // group returns a group; ok is false if there is none.
 func (s *stream) group(name []byte) (g *streamGroup, ok bool) {
 	var r keyspace.Record
-	if s.items.Len() == 0 || !s.items.Get(groupKey(name), &r) {
+	if s.items.Len() == 0 || !s.items.Get(s.groupKey(name), &r) {
 		return nil, false
 	}
 	value := r.Bytes()
@@ -79,12 +85,12 @@ func (g *streamGroup) write() {
 	if g.gap != nil {
 		value = g.gap.append(value)
 	}
-	g.s.put(groupKey(g.name), value)
+	g.s.put(g.s.groupKey(g.name), value)
 }
 
 // span returns the positions of the items whose keys begin with prefix.
 func (s *stream) span(prefix []byte) (from, to int) {
-	end := append([]byte(nil), prefix...)
+	end := append(s.allocate(len(prefix)), prefix...)
 	for end[len(end)-1] == 0xff {
 		end = end[:len(end)-1]
 	}
@@ -122,13 +128,16 @@ func (g *streamGroup) reportRead(e *edit) {
 // idOf returns the id at the end of the key of a record.
 func idOf(r *keyspace.Record) streamID { return readStreamID(r.Key[len(r.Key)-idBytes:]) }
 
-func readPending(r *keyspace.Record) pendingEntry {
-	value := r.Bytes()
+// pendingHeadBytes is the part of the value of a pending entry before its consumer.
+const pendingHeadBytes = 16
+
+func (s *stream) readPending(r *keyspace.Record) pendingEntry {
+	value := r.AppendTo(s.allocate(r.Len()))
 	return pendingEntry{
 		id:          idOf(r),
 		deliveredMs: int64(binary.BigEndian.Uint64(value)),
 		deliveries:  binary.BigEndian.Uint64(value[8:]),
-		consumer:    append([]byte(nil), value[16:]...),
+		consumer:    value[pendingHeadBytes:],
 	}
 }
 
@@ -138,14 +147,15 @@ func (g *streamGroup) pending(id streamID) (p pendingEntry, ok bool) {
 	if !g.s.items.Get(id.append(g.pendingKey()), &r) {
 		return pendingEntry{id: id}, false
 	}
-	return readPending(&r), true
+	return g.s.readPending(&r), true
 }
 
 // setPending stores an entry as pending for its consumer. If another consumer had the entry, it
 // loses the entry.
 func (g *streamGroup) setPending(p pendingEntry) {
 	g.acknowledge(p.id)
-	value := binary.BigEndian.AppendUint64(nil, uint64(p.deliveredMs))
+	value := g.s.allocate(pendingHeadBytes + len(p.consumer))
+	value = binary.BigEndian.AppendUint64(value, uint64(p.deliveredMs))
 	value = append(binary.BigEndian.AppendUint64(value, p.deliveries), p.consumer...)
 	g.s.put(p.id.append(g.pendingKey()), value)
 	g.s.put(p.id.append(g.ownedKey(p.consumer)), nil)
@@ -178,7 +188,7 @@ func (g *streamGroup) acknowledgeSorted(ids []streamID, maxBytes int) (acknowled
 	var owned [][]byte
 	var indexed []delivery
 	g.s.items.RemoveSorted(keys, func(r *keyspace.Record) {
-		p := readPending(r)
+		p := g.s.readPending(r)
 		acknowledged = append(acknowledged, p.id)
 		owned = append(owned, p.id.append(g.ownedKey(p.consumer)))
 		maxBytes -= len(owned[len(owned)-1])
@@ -202,7 +212,7 @@ func (g *streamGroup) pendingFrom(low streamID, consumer []byte, visit func(pend
 	_, to := g.s.span(prefix)
 	g.s.items.Between(g.s.items.Rank(low.append(prefix)), to, func(r *keyspace.Record) bool {
 		if consumer == nil {
-			return visit(readPending(r))
+			return visit(g.s.readPending(r))
 		}
 		p, _ := g.pending(idOf(r))
 		return visit(p)
@@ -325,7 +335,9 @@ type consumer struct {
 
 const neverActive = rdb.NeverActive
 
-func (g *streamGroup) consumerKey(name []byte) []byte { return append(g.consumersKey(), name...) }
+func (g *streamGroup) consumerKey(name []byte) []byte {
+	return append(g.prefix(tagConsumer, name), name...)
+}
 
 func (g *streamGroup) hasConsumer(name []byte) bool { return hasItem(g.s.items, g.consumerKey(name)) }
 
@@ -484,14 +496,14 @@ func xgroupDestroy(c *call) {
 		return
 	}
 	before := e.ValueBytes()
-	for _, prefix := range [][]byte{g.consumersKey(), g.pendingKey(), g.prefix(tagOwned)} {
+	for _, prefix := range [][]byte{g.consumersKey(), g.pendingKey(), g.prefix(tagOwned, nil)} {
 		s.removeAll(prefix)
 	}
 	c.count(int(before-e.ValueBytes()) / copiedBytes) // names may be long
 	if g.hasIndex {
 		s.removeAll(g.indexKey())
 	}
-	s.items.Remove(groupKey(g.name))
+	s.items.Remove(s.groupKey(g.name))
 	e.group = g
 	e.doneUnwatched("xgroup-destroy")
 	c.int(1)
@@ -927,7 +939,7 @@ func (c *call) fullGroups(s *stream, count int64) {
 			c.named("seen-time").int(c.store.dateOf(who.seenMs))
 			c.named("active-time").int(unlessNever(who.activeMs, c.store.dateOf))
 			c.named("pel-count").int(int64(s.countOf(g.ownedKey(who.name))))
-			c.named("pending").firstPending(g, append([]byte{}, who.name...), count)
+			c.named("pending").firstPending(g, append(s.allocate(len(who.name)), who.name...), count)
 		})
 	}
 }

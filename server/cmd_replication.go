@@ -163,7 +163,7 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 		return ""
 	}
 	write := func(_ *machine.Batch, state *fsm.Store, w io.Writer) error {
-		options := fsm.RDBOptions{OnlyFunctions: c.replica.onlyFunctions, Allocate: c.server.heap.AllocateIfFits}
+		options := fsm.RDBOptions{OnlyFunctions: c.replica.onlyFunctions, MakeRoom: c.server.heap.AwaitRoom}
 		return state.WriteRDB(options, func(piece []byte) error {
 			_, err := w.Write(piece)
 			return err

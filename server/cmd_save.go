@@ -172,7 +172,7 @@ func (s *Server) WriteRDB(ctx context.Context, dialect rdb.Dialect, w io.Writer)
 	_, err = s.view(machine.ReadsLinearizable, func(_ *machine.Batch, state *fsm.Store) {
 		options := fsm.RDBOptions{Dialect: dialect}
 		if !s.stopping.Load() { // the last save matters more than writes
-			options.Allocate = s.heap.AllocateIfFits
+			options.MakeRoom = s.heap.AwaitRoom
 			release := s.node.LeaseView(func() { cancel(errShortOfRoom) })
 			defer release()
 		}

@@ -8,6 +8,11 @@ import (
 // Go's allocator has a class of spans for each size, and moves no object. When most objects of one size go, the few
 // others keep all these spans. So a Space defragments itself when its node asks for that: it copies each of its objects
 // once. The copies fill a few spans, and the others become free. No content changes, and no generation.
+//
+// Usually the pass runs between entries. But one long entry can leave any amount of gaps, so it runs a pass of its own.
+
+// maxMovedBytes is the largest object that shares its span with others.
+const maxMovedBytes = 32 << 10
 
 // defrag is the position of a pass, like hand.
 type defrag struct {
@@ -23,6 +28,18 @@ type copier struct {
 	leftBytes int64 // of its work
 	// takesAll: it also copies full blocks. A defragmentation does not, because each of them fills a span.
 	takesAll bool
+	// entry is the Space if one of its entries runs, and otherwise nil.
+	entry *Space
+}
+
+// spares reports whether a clone may have an object. Then a copy would free nothing, and a reader may be using it.
+func (d *copier) spares(made uint64) bool {
+	return d.entry != nil && d.entry.frozen(made)
+}
+
+// isInJournal reports whether an undo may need this very Items or Text. Then only its parts can move.
+func (d *copier) isInJournal(made uint64) bool {
+	return d.entry != nil && made <= d.entry.journal.epoch
 }
 
 // maxOwedBytes bounds the step after such a wait.
@@ -35,7 +52,7 @@ func (s *Space) DefragWaits() bool { return s.defrag.owedBytes > 0 }
 // it waits until there is no clone. No savepoint may be open.
 func (s *Space) defragment(bytes int64) (hasMore bool) {
 	d := &s.defrag
-	if isWanted := s.disk.budget.WantsDefrag; !d.isRunning && isWanted != nil && isWanted() {
+	if !d.isRunning && s.wantsDefrag() {
 		*d = defrag{isRunning: true}
 	}
 	if !d.isRunning {
@@ -45,14 +62,45 @@ func (s *Space) defragment(bytes int64) (hasMore bool) {
 		d.owedBytes = min(d.owedBytes+bytes, maxOwedBytes)
 		return false
 	}
-	d.leftBytes, d.owedBytes = bytes+d.owedBytes, 0
+	bytes, d.owedBytes = bytes+d.owedBytes, 0
+	d.step(s, bytes)
+	return d.isRunning
+}
+
+func (s *Space) wantsDefrag() bool {
+	isWanted := s.disk.budget.WantsDefrag
+	return isWanted != nil && isWanted()
+}
+
+// entryDefragPace is how many bytes the pass of an entry copies for each byte that the entry allocates. So new gaps
+// take at most that part of the content until the pass ends.
+const entryDefragPace = 8
+
+// DefragmentInEntry is called between the commands of an entry, with the bytes that they have allocated since the last
+// call. It cannot wait for clones, so it passes what they have. The caller must not use a Record afterwards that it
+// has got before.
+func (s *Space) DefragmentInEntry(allocatedBytes int64) {
+	if s.disk.isDry {
+		return
+	}
+	d := &s.entryDefrag
+	if !d.isRunning && s.wantsDefrag() {
+		*d = defrag{isRunning: true, copier: copier{entry: s}}
+		s.defrag = defrag{isRunning: true} // for the rest
+	}
+	if d.isRunning {
+		d.step(s, entryDefragPace*allocatedBytes)
+	}
+}
+
+func (d *defrag) step(s *Space, bytes int64) {
+	d.leftBytes = bytes
 	for d.leftBytes > 0 && d.db < len(s.databases) {
 		before := d.leftBytes
 		d.nextKey(&s.databases[d.db])
 		s.leaveGarbage(before - d.leftBytes)
 	}
 	d.isRunning = d.db < len(s.databases)
-	return d.isRunning
 }
 
 // nextKey copies the leaf of the next key, or one leaf of its collection.
@@ -65,14 +113,19 @@ func (d *defrag) nextKey(t *tree) {
 		d.copyPath(t, d.position)
 	}
 	c, i := t.childAt(d.position)
+	if d.entry != nil { // it may find nothing to copy
+		d.leftBytes -= leafWorkBytes
+	}
 	if c.large == nil {
 		d.position, d.within = d.position+c.count-i, 0
 		return
 	}
-	switch it := c.recordAt(i).Items; {
-	case it != nil && d.within < it.Len():
+	it := c.recordAt(i).Items
+	isCopied := it != nil && !d.spares(it.made)
+	switch {
+	case isCopied && d.within < it.Len():
 		d.within += d.copyPath(&it.tree, d.within)
-	case it != nil && it.members != nil && d.within < 2*it.Len():
+	case isCopied && it.members != nil && d.within < 2*it.Len():
 		d.within += d.copyPath(it.members, d.within-it.Len())
 	default:
 		d.position, d.within = d.position+1, 0
@@ -89,6 +142,9 @@ func (d *copier) copyTree(t *tree) {
 func (d *copier) copyPath(t *tree, position int) int {
 	c := &t.root
 	for c.node != nil {
+		if d.spares(c.node.made) {
+			return c.count - position
+		}
 		if position == 0 {
 			c.node = new(*c.node)
 			c.node.from, c.node.children = slices.Clone(c.node.from), slices.Clone(c.node.children)
@@ -97,7 +153,7 @@ func (d *copier) copyPath(t *tree, position int) int {
 		i, within := c.at(position)
 		c, position = &c.node.children[i], within
 	}
-	if position == 0 {
+	if position == 0 && !d.spares(c.made) {
 		d.copyLeaf(&c.leaf)
 	}
 	return c.count - position
@@ -110,14 +166,21 @@ func (d *copier) copyLeaf(l *leaf) {
 	}
 	l.large = new(slices.Clone(*l.large))
 	for i := range *l.large {
-		big := &(*l.large)[i]
-		big.key = d.copyOf(big.key)
-		switch {
-		case big.items != nil:
-			big.items = new(*big.items)
-		case big.text != nil:
-			big.text = d.copyText(big.text)
+		if big := &(*l.large)[i]; !big.isGap() && !d.spares(big.made()) {
+			d.copyLarge(big)
 		}
+	}
+}
+
+func (d *copier) copyLarge(big *large) {
+	big.key = d.copyOf(big.key)
+	switch isInJournal := d.isInJournal(big.made()); {
+	case big.text != nil && isInJournal:
+		*big.text = *d.copyText(big.text)
+	case big.text != nil:
+		big.text = d.copyText(big.text)
+	case !isInJournal:
+		big.items = new(*big.items)
 	}
 }
 
@@ -125,7 +188,7 @@ func (d *copier) copyText(t *Text) *Text {
 	c := *t
 	c.blocks = slices.Clone(t.blocks)
 	for i := range c.blocks {
-		if b := &c.blocks[i]; b.data != nil && (d.takesAll || i == len(c.blocks)-1) {
+		if b := &c.blocks[i]; b.data != nil && (d.takesAll || i == len(c.blocks)-1) && !d.spares(b.made) {
 			b.data = d.copyOf(b.data)
 		}
 	}
@@ -135,5 +198,8 @@ func (d *copier) copyText(t *Text) *Text {
 
 func (d *copier) copyOf(b []byte) []byte {
 	d.leftBytes -= int64(len(b) + leafWorkBytes)
+	if len(b) > maxMovedBytes && !d.takesAll {
+		return b
+	}
 	return bytes.Clone(b)
 }

@@ -13,10 +13,9 @@ func spanBytes() int64 {
 	return int64(stats.HeapInuse)
 }
 
-func TestDefragFreesTheSpansOfRemovedKeys(t *testing.T) {
+// leaveGaps adds long keys, and removes most of them.
+func leaveGaps(s *Space) {
 	keyOf := func(i int) string { return fmt.Sprintf("%1010d", i) }
-	isWanted, base := false, spanBytes()
-	s, _ := spilling(Budget{WantsDefrag: func() bool { return isWanted }})
 	for i := range 30_000 {
 		var r Record
 		s.EditItems(&r, Hash).Put(&Record{Kind: String, Key: []byte("f"), Short: make([]byte, 200)})
@@ -27,10 +26,38 @@ func TestDefragFreesTheSpansOfRemovedKeys(t *testing.T) {
 			s.Remove(0, s.Place(key), key)
 		}
 	}
+}
+
+func TestDefragFreesTheSpansOfRemovedKeys(t *testing.T) {
+	isWanted, base := false, spanBytes()
+	s, _ := spilling(Budget{WantsDefrag: func() bool { return isWanted }})
+	leaveGaps(s)
 	before, content := spanBytes()-base, contentOfSpace(t, s)
 	for isWanted = true; s.Spill(); {
 	}
 	if after := spanBytes() - base; after > before/2 || contentOfSpace(t, s) != content {
 		t.Errorf("the spans take %d bytes, and %d before", after, before)
+	}
+}
+
+func TestAnEntryClosesItsOwnGaps(t *testing.T) {
+	for _, hasClone := range []bool{false, true} {
+		base := spanBytes()
+		s, _ := spilling(Budget{PoolBytes: 100 << 20, CommandBytes: 64 << 10, WantsDefrag: func() bool { return true }})
+		putKey(s, "older", Record{Kind: String, Short: make([]byte, 2000)})
+		if hasClone {
+			s.Clone()
+		}
+		first, p := contentOfSpace(t, s), savepointOf(s)
+		leaveGaps(s)
+		before, content := spanBytes()-base, contentOfSpace(t, s)
+		s.DefragmentInEntry(before)
+		if after := spanBytes() - base; after > before/2 || contentOfSpace(t, s) != content {
+			t.Errorf("hasClone is %v: the spans take %d bytes, and %d before", hasClone, after, before)
+		}
+		s.RollBack(&p)
+		if contentOfSpace(t, s) != first {
+			t.Errorf("hasClone is %v: RollBack has not restored the content", hasClone)
+		}
 	}
 }

@@ -280,7 +280,12 @@ func (m *Image) add(b ...byte) { m.todo = append(m.todo, task{bytes: b}) }
 
 // large adds the tasks for a large value, the first one first.
 func (m *Image) large(big *large) {
-	head := append(binary.AppendUvarint(nil, uint64(len(big.key))), big.key...)
+	head := binary.AppendUvarint(nil, uint64(len(big.key)))
+	if big.key != nil { // it may have megabytes
+		m.add(head...)
+		m.add(big.key...)
+		head = nil
+	}
 	if it := big.items; it != nil {
 		m.add(append(head, byte(it.kind)|byte(it.ordering)<<3)...)
 		m.todo = append(m.todo, task{tree: &it.root, items: true})

@@ -235,8 +235,10 @@ func (in *reader) appendLeaf(b *builder, c *child) {
 
 func (in *reader) makeRoom(b *builder) {
 	s := in.space
-	b.check.key = append(b.lastKey[:0], b.check.key...) // its page may change
-	b.lastKey = b.check.key
+	if len(b.check.key) <= maxInline { // its page may change
+		b.check.key = append(b.lastKey[:0], b.check.key...)
+		b.lastKey = b.check.key
+	}
 	if !b.tree.isDatabase {
 		s.take(b.check.totals.bytes - b.check.totals.cold)
 		if b.tree.mustSpill(s.disk) { // at once, because no leaf changes again

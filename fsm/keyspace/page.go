@@ -148,6 +148,14 @@ func (l *leaf) key(i int) []byte {
 	return b[at.key:at.value]
 }
 
+// outsidePage returns a key that stays valid when its page changes.
+func outsidePage(key []byte) []byte {
+	if len(key) > maxInline {
+		return key
+	}
+	return append([]byte{}, key...)
+}
+
 // compare compares the position of record i with that of (place, key).
 func (l *leaf) compare(i int, place uint32, key []byte) int {
 	if p := l.page.place(i); p != place {
@@ -287,13 +295,14 @@ func (l *leaf) live() int {
 func (l *leaf) put(i int, replace bool, place uint32, r *Record) {
 	ref := uint16(0)
 	p, size := l.page, encodedSize(r)
+	var oldKey []byte
 	if replace {
 		old := p.record(i)
 		at := layoutOf(old)
-		l.drop(old, at)
+		oldKey = l.drop(old, at)
 		if r.fitsOver(old, at, size) {
 			if r.isLarge() {
-				ref = l.addLarge(r)
+				ref = l.addLarge(r, oldKey)
 			}
 			appendRecord(old[:0], r, ref)
 			p.setDead(p.dead() + at.size - size)
@@ -306,7 +315,7 @@ func (l *leaf) put(i int, replace bool, place uint32, r *Record) {
 		p.setCount(n + 1)
 	}
 	if r.isLarge() {
-		ref = l.addLarge(r)
+		ref = l.addLarge(r, oldKey)
 	}
 	used := p.used() + size
 	appendRecord(p[len(p)-used:len(p)-used], r, ref)
@@ -321,10 +330,15 @@ func (r *Record) fitsOver(old []byte, at layout, size int) bool {
 	return size <= at.size && !gainsField && (!r.isStub || r.mayOverwrite || old[0]&headLarge != 0)
 }
 
-// addLarge stores the large value of r outside the page and returns its position.
-func (l *leaf) addLarge(r *Record) uint16 {
+// addLarge stores the large value of r outside the page and returns its position. oldKey is the long key of the
+// replaced record, or nil. No long key ever changes, so the new record can share it.
+func (l *leaf) addLarge(r *Record, oldKey []byte) uint16 {
 	big := large{text: r.Long, items: r.Items}
-	if len(r.Key) > maxInline {
+	switch {
+	case len(r.Key) <= maxInline:
+	case bytes.Equal(r.Key, oldKey):
+		big.key = oldKey
+	default:
 		big.key = bytes.Clone(r.Key)
 	}
 	big.note(r)
@@ -335,11 +349,13 @@ func (l *leaf) addLarge(r *Record) uint16 {
 	return uint16(l.appendLarge(big))
 }
 
-// drop removes the large value of an encoded record, if it has one.
-func (l *leaf) drop(b []byte, at layout) {
+// drop removes the large value of an encoded record, if it has one. It returns the key if that is long.
+func (l *leaf) drop(b []byte, at layout) (longKey []byte) {
 	if holdsLarge(b) {
-		*l.largeOf(b, at) = large{}
+		big := l.largeOf(b, at)
+		longKey, *big = big.key, large{}
 	}
+	return longKey
 }
 
 // remove removes the records from ≤ i < to. The leaf must not be frozen.

@@ -335,7 +335,7 @@ func (s *Space) write(db int, to route, found bool, place Place, r *Record) {
 	t, g := &s.databases[db], &s.generations
 	before := t.totals
 	if s.disk.hasNoRoomFor(r) {
-		key := append([]byte{}, r.Key...) // it may point into the replaced record
+		key := outsidePage(r.Key) // it may point into the replaced record
 		t.putAt(g, to, found, uint32(place), r)
 		position, _ := t.rank(nil, uint32(place), key)
 		spillerOfChange(s.disk).records(t, g, position, position+1)

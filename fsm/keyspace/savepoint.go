@@ -293,13 +293,16 @@ func (s *Space) saveAll() {
 	}
 }
 
-// own makes a record independent of its page.
+// own makes a record independent of its page. r has a key only if it is stored.
 func (j *journal) own(r *Record, key []byte) {
+	j.size += int64(savedBytes + len(key) + len(r.Short))
+	if len(r.Key) > maxMovedBytes { // such a record has nothing in its page
+		return
+	}
 	j.bytes = bigbytes.NextBlock(j.bytes, len(key)+len(r.Short))
 	start := len(j.bytes)
 	j.bytes = append(append(j.bytes, key...), r.Short...)
 	r.Key, r.Short = j.bytes[start:start+len(key)], j.bytes[start+len(key):]
-	j.size += int64(savedBytes + len(key) + len(r.Short))
 }
 
 // largeValue returns Long, Items or nil.

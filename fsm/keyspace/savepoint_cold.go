@@ -246,7 +246,10 @@ func (w *runWriter) flag(isSet bool) {
 
 func (w *runWriter) bytes(b []byte) {
 	w.numbers(uint64(len(b)))
-	w.buffer = append(w.buffer, b...)
+	for part := range slices.Chunk(b, blockBytes) { // a key may have megabytes
+		w.buffer = append(w.buffer, part...)
+		w.flush(blockBytes)
+	}
 }
 
 func (w *runWriter) ref(value any) {

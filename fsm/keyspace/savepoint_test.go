@@ -20,6 +20,7 @@ func (c changer) text() []byte {
 
 // edit changes the value of a key. The change is incomplete until put is called.
 func (c changer) edit() (put func()) {
+	c.DefragmentInEntry(c.Bytes() / 20) // only with Budget.WantsDefrag
 	db, key, other := c.rng.IntN(2), fmt.Append(nil, c.rng.IntN(4)), fmt.Append(nil, c.rng.IntN(4))
 	r := Record{Kind: []Kind{String, List, Hash, SortedSet}[c.rng.IntN(4)]}
 	existed := c.Get(db, c.Place(key), key, &r)

@@ -170,8 +170,8 @@ func (it *Items) unindex(from, to int) {
 		return true
 	})
 	if from < to {
-		first := slices.Clone(it.keyAt(it.space.disk, from))
-		last := slices.Clone(it.keyAt(it.space.disk, to-1))
+		first := outsidePage(it.keyAt(it.space.disk, from))
+		last := outsidePage(it.keyAt(it.space.disk, to-1))
 		it.unindexInOnePass(first, last)
 	}
 }
@@ -196,7 +196,7 @@ func (it *Items) unindexInOnePass(first, last []byte) {
 		it.members.walk(it.space.disk, next, func(place uint32, r *Record) bool {
 			key = append(append(key[:0], r.Bytes()[:scoreBytes]...), r.Key...)
 			if bytes.Compare(first, key) <= 0 && bytes.Compare(key, last) <= 0 {
-				found = append(found, slices.Clone(r.Key))
+				found = append(found, outsidePage(r.Key))
 				foundBytes += len(key)
 			}
 			next = place

@@ -11,14 +11,15 @@ type Space struct {
 	databases []tree
 	secret    Secret
 	generations
-	origin  *Space // the Space that a clone was made from
-	meter   Meter
-	journal journal
-	hint    *Hint // see UseHint
-	scrub   scrub
-	hand    hand
-	defrag  defrag
-	dirty   *DirtySet // nil: the changes are not known
+	origin      *Space // the Space that a clone was made from
+	meter       Meter
+	journal     journal
+	hint        *Hint // see UseHint
+	scrub       scrub
+	hand        hand
+	defrag      defrag
+	entryDefrag defrag
+	dirty       *DirtySet // nil: the changes are not known
 
 	parallel Parallel // nil: a load has only one goroutine
 }

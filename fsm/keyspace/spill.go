@@ -290,7 +290,7 @@ func (s *Space) toStore(r *Record) *Record {
 
 // parts spills blocks or leaves of a large record, and reports whether it has finished. r must be written afterwards.
 func (p *spiller) parts(r *Record, g *generations) (isFinished bool) {
-	r.Key = slices.Clone(r.Key)
+	r.Key = outsidePage(r.Key)
 	if r.Items != nil {
 		if p.space.frozen(r.Items.made) {
 			r.Items = r.Items.copied(p.space)

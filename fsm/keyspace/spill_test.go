@@ -132,7 +132,8 @@ func (m *sumMeter) CountRewrite(r Rewrite) { m.bytes += int(r.ValueBytes + r.Par
 // Two Spaces get the same changes. One of them spills, has no room at times, and is loaded from its images.
 func TestNothingDependsOnWhatIsCold(t *testing.T) {
 	budgets := []Budget{spillsAll, {PoolBytes: 1}, {PoolBytes: 50_000, BufferBytes: 10_000}, {PoolBytes: 200_000, CommandBytes: 3000}}
-	budgets[3].WantsDefrag = func() bool { return true }
+	budgets[2].WantsDefrag = func() bool { return true }
+	budgets[3].WantsDefrag = budgets[2].WantsDefrag
 	for seed := range uint64(32) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			faults, budget := rand.New(rand.NewPCG(seed, 2)), budgets[seed%4]

@@ -39,7 +39,10 @@ func (s *Space) append(b []byte) (Address, bool) {
 
 // BeginEntry protects all present values from later sweeps. It must come between an image and the next Sweep or
 // RollBack. No savepoint may be open.
-func (s *Space) BeginEntry() { s.disk.appended = appended{} }
+func (s *Space) BeginEntry() {
+	s.disk.appended = appended{}
+	s.entryDefrag.isRunning = false
+}
 
 // Sweep frees the garbage of the current entry, if Values needs the room. The caller must not use a Record afterwards
 // that it has got before.

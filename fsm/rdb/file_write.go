@@ -1,7 +1,6 @@
 package rdb
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 )
@@ -94,9 +93,6 @@ func (w *Writer) Err() error {
 	}
 	return w.file.err
 }
-
-// Fail ends a file as if send had returned err.
-func (w *Writer) Fail(err error) { w.file.err = cmp.Or(w.file.err, err) }
 
 // fill passes full pieces to send until the rest of b fits into the buffer. It returns that rest.
 func (w *Writer) fill(b []byte) []byte {
