@@ -30,6 +30,8 @@ type Usage struct {
 	NeededBytes int64
 	GapBytes    int64  // between objects; only objects of the same size can use them
 	Cycle       uint64 // the number of that collection
+
+	AllocatedBytes int64 // since the start of the process
 }
 
 // Runtime is the Go runtime of this process.
@@ -41,12 +43,16 @@ func (Runtime) Usage() Usage {
 	samples := [...]metrics.Sample{
 		{Name: classes + "total:bytes"}, {Name: classes + "heap/free:bytes"}, {Name: classes + "heap/released:bytes"},
 		{Name: classes + "heap/objects:bytes"}, {Name: classes + "heap/unused:bytes"},
+		{Name: "/gc/heap/allocs:bytes"},
 	}
 	metrics.Read(samples[:])
 	bytes := func(i int) int64 { return int64(samples[i].Value.Uint64()) }
 	usedBytes := bytes(0) - bytes(1) - bytes(2)
 	liveBytes, cycle := Live()
-	return Usage{UsedBytes: usedBytes, NeededBytes: usedBytes - bytes(3) + liveBytes, GapBytes: bytes(4), Cycle: cycle}
+	return Usage{
+		UsedBytes: usedBytes, NeededBytes: usedBytes - bytes(3) + liveBytes, GapBytes: bytes(4), Cycle: cycle,
+		AllocatedBytes: bytes(5),
+	}
 }
 
 // Collect returns when the present garbage is free.

@@ -39,6 +39,10 @@ const (
 	// While memory is short, a snapshot must write snapshotPace bytes for each byte that the keyspace allocates.
 	snapshotPace  = 16
 	snapshotPause = time.Millisecond
+
+	// See awaitReserved. A process that the kernel throttles makes no progress, so the pauses count, and not the time.
+	reservationPause     = time.Millisecond
+	maxReservationPauses = 100
 )
 
 // Heap gives out the memory of one node. All methods are safe for concurrent use.
@@ -75,6 +79,8 @@ type Heap struct {
 	snapshotCycle uint64 // the newest one that may have seen the pages of a snapshot
 	spill         func() // nil: the node does not run
 	holders       map[*func()]bool
+	// reservedUntilBytes is heap.Usage.AllocatedBytes after all long allocations that have got room.
+	reservedUntilBytes int64
 }
 
 // NewHeap returns the Heap of a node with so many bytes; 0: there is no limit. runtime may be nil.
@@ -275,11 +281,33 @@ func (h *Heap) wakeOthers(isExhausted bool) {
 func (h *Heap) tryAllocate(bytes int, allocate func()) (fits bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	fits = h.makeRoom(int64(bytes))
-	if fits {
-		allocate()
+	needsReservation := h.runtime != nil && int64(bytes) > h.marginBytes()
+	if needsReservation {
+		h.awaitReserved(int64(bytes))
 	}
-	return fits
+	if !h.makeRoom(int64(bytes)) {
+		return false
+	}
+	if needsReservation {
+		h.reservedUntilBytes = max(h.reservedUntilBytes, h.usage().AllocatedBytes) + int64(bytes)
+	}
+	allocate()
+	return true
+}
+
+// awaitReserved waits until the heap shows what others have reserved, unless there is room for all. A command
+// allocates only after MakeRoom has returned, and several commands run at once. The wait is short, because a command may
+// ask for more than it takes.
+func (h *Heap) awaitReserved(bytes int64) {
+	for range maxReservationPauses {
+		usage := h.usage()
+		reservedBytes := h.reservedUntilBytes - usage.AllocatedBytes
+		if reservedBytes <= h.marginBytes() || usage.UsedBytes+reservedBytes+bytes <= h.mostBytes() {
+			return
+		}
+		time.Sleep(reservationPause)
+	}
+	h.reservedUntilBytes = 0
 }
 
 // makeRoom may wait for a garbage collection. The runtime begins one only after an allocation, and
@@ -302,7 +330,8 @@ func (h *Heap) makeRoom(bytes int64) (fits bool) {
 }
 
 // mostBytes is the limit with the margin that the runtime needs to keep it.
-func (h *Heap) mostBytes() int64 { return h.plan.HeapBytes + h.plan.GarbageBytes()/4 }
+func (h *Heap) mostBytes() int64   { return h.plan.HeapBytes + h.marginBytes() }
+func (h *Heap) marginBytes() int64 { return h.plan.GarbageBytes() / 4 }
 
 // measure returns the size of the heap with its garbage and an allocation. After a collection it gives the pool a
 // new size.

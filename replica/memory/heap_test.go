@@ -290,3 +290,34 @@ func TestOnlyANeededAllocationPassesTheLimit(t *testing.T) {
 		}
 	})
 }
+
+// A command allocates only after MakeRoom has returned.
+func TestTwoCommandsDoNotGetTheSameRoom(t *testing.T) {
+	for _, test := range []struct {
+		name               string
+		megabytes          int
+		allocates, bothFit bool
+	}{
+		{"there is room for one", 400, true, false},
+		{"there is room for both", 200, true, true},
+		{"the first one takes nothing", 400, false, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p, bytes := newProcess(1000, 100), test.megabytes*mb
+			if !p.MakeRoom(bytes, false) {
+				t.Fatalf("%s: the first one has no room", test.name)
+			}
+			secondFits := make(chan bool, 1)
+			go func() { secondFits <- p.MakeRoom(bytes, false) }()
+			synctest.Wait()
+			if test.allocates {
+				p.mu.Lock()
+				p.other, p.usage.AllocatedBytes = p.other+int64(bytes), int64(bytes)
+				p.mu.Unlock()
+			}
+			if fits := <-secondFits; fits != test.bothFit {
+				t.Errorf("%s: fits is %t for the second one", test.name, fits)
+			}
+		})
+	}
+}
