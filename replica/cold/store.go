@@ -22,7 +22,8 @@ type Options struct {
 	Go func(read func())
 	// Missed gets the duration of each read for a command. Any goroutine may call it.
 	Missed func(took time.Duration)
-	// Allocated is called when the cache has left a segment as garbage. It may wait, and may call SetCacheBytes.
+	// Allocated is called when the cache or the reads have left about a segment of garbage. It may wait, and may call
+	// SetCacheBytes.
 	Allocated func()
 }
 
@@ -38,6 +39,7 @@ type Store struct {
 	queue   prefetchQueue
 	misses  atomic.Uint64
 
+	readBytes     atomic.Int64 // since the last report, see noteRead
 	hasEndedScans atomic.Bool
 }
 
@@ -49,6 +51,9 @@ func Open(dir wal.Dir, o Options) (*Store, error) {
 	}
 	if o.Missed == nil {
 		o.Missed = func(time.Duration) {}
+	}
+	if o.Allocated == nil {
+		o.Allocated = func() {}
 	}
 	s := &Store{Files: files, Failed: func(error) {}, options: o}
 	s.cache.segmentBytes, s.cache.maxBytes = cmp.Or(o.SegmentBytes, defaultSegmentBytes), o.CacheBytes
@@ -168,12 +173,13 @@ func (v values) Read(a fsm.Address, keeps bool) ([]byte, error) {
 const walkShare = 8
 
 func (v values) ReadMany(addresses []fsm.Address, passedBytes int) ([][]byte, error) {
-	s, began := v.store, time.Now()
+	s := v.store
 	extents := make([]valuefile.Extent, len(addresses))
 	for i, a := range addresses {
 		extents[i] = valuefile.Extent(a)
+		s.noteRead(a.Length)
 	}
-	files := v.files()
+	files, began := v.files(), time.Now()
 	defer files.Release()
 	parts, err := files.ReadMany(extents)
 	s.misses.Add(uint64(len(addresses)))
@@ -199,11 +205,20 @@ func (v values) ReadAhead(a fsm.Address) {
 }
 
 func (s *Store) read(files *valuefile.Set, a fsm.Address) ([]byte, error) {
+	s.noteRead(a.Length)
 	b, err := files.Read(valuefile.Extent(a))
 	if err != nil {
 		s.Failed(err)
 	}
 	return b, err
+}
+
+// noteRead counts the buffer of a read as garbage. Reads from the page cache are faster than the collector.
+func (s *Store) noteRead(bytes int) {
+	if s.readBytes.Add(int64(bytes)) >= defaultSegmentBytes {
+		s.readBytes.Store(0)
+		s.options.Allocated()
+	}
 }
 
 // fetch reads a value into the cache.

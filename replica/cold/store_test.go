@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"testing"
 
 	"redoubt/fsm"
@@ -159,5 +160,36 @@ func TestAHotCacheMakesNoGarbageThatNobodyKnows(t *testing.T) {
 	}
 	if segments := allocated() - before; segments > 3*reports {
 		t.Errorf("%d new segments, and %d reports", segments, reports)
+	}
+}
+
+// A walk or a scan puts little into the cache, but each of its reads allocates.
+func TestEachKindOfReadReportsItsGarbage(t *testing.T) {
+	const values, partsPerRead = 10_000, 100
+	for name, read := range map[string]func(v fsm.Values, parts []fsm.Address){
+		"a walk": func(v fsm.Values, parts []fsm.Address) { v.ReadMany(parts, 1<<30) },
+		"a scan": func(v fsm.Values, parts []fsm.Address) {
+			for _, a := range parts {
+				v.Read(a, false)
+			}
+		},
+	} {
+		reports := 0
+		s, err := Open(wal.Dir{Path: t.TempDir(), FS: wal.OS()}, Options{Allocated: func() { reports++ }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Files.Close()
+		var all []fsm.Address
+		for i := range uint64(values) {
+			e, _ := s.Files.Append(valueAt(i))
+			all = append(all, fsm.Address(e))
+		}
+		for parts := range slices.Chunk(all, partsPerRead) {
+			read(s.Values(), parts)
+		}
+		if bytes := values * len(valueAt(0)); reports < bytes/(2*defaultSegmentBytes) {
+			t.Errorf("%s reads %d bytes, and reports %d times", name, bytes, reports)
+		}
 	}
 }
