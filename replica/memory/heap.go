@@ -296,8 +296,8 @@ func (h *Heap) tryAllocate(bytes int, allocate func()) (fits bool) {
 }
 
 // awaitReserved waits until the heap shows what others have reserved, unless there is room for all. A command
-// allocates only after MakeRoom has returned, and several commands run at once. The wait is short, because a command may
-// ask for more than it takes.
+// allocates only after MakeRoom has returned, and several commands run at once. The wait is short, because a command
+// may ask for more than it takes.
 func (h *Heap) awaitReserved(bytes int64) {
 	for range maxReservationPauses {
 		usage := h.usage()
