@@ -77,7 +77,7 @@ func subscribe(k pubsub.Kind) handler {
 func unsubscribe(k pubsub.Kind) handler {
 	return func(c *conn, args [][]byte, dst []byte) []byte {
 		c.writeBeforeReports()
-		var names []string
+		names := make([]string, 0, len(args)-1)
 		for _, arg := range args[1:] {
 			names = append(names, string(arg))
 		}

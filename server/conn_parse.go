@@ -19,6 +19,8 @@ const (
 	keptFactor = 3
 	// These are for one name, with the garbage of the maps that grow.
 	subscribedNameBytes, watchedKeyBytes = 768, 256
+	// These are for one argument, however short it is: its place in a list, and its part of the reply.
+	describedKeyBytes, listedArgumentBytes = 256, 64
 )
 
 // parseBytes estimates that memory.
@@ -32,11 +34,11 @@ func parseBytes(spec *command.Spec, args [][]byte) (bytes int) {
 	case spec.Class == command.Session && spec.Channels != command.NoChannels:
 		return max(subscribedNameBytes*len(args), textFactor*argumentBytes(args))
 	case strings.HasPrefix(spec.Name, "command|getkeys"): // cluster clients send whole commands with their values
-		return keptFactor * argumentBytes(args)
+		return describedKeyBytes*len(args) + keptFactor*argumentBytes(args)
 	case spec.Name == "watch":
 		return max(watchedKeyBytes*len(args), textBytes(args))
 	case spec.Class == command.Session && !spec.InScripts: // the others at most repeat an argument, such as ECHO
-		return textBytes(args)
+		return max(listedArgumentBytes*len(args), textBytes(args))
 	case spec.HasScript && len(args) > 1 && len(args[1]) >= memory.LongBytes: // its flags are read here too
 		return textFactor * len(args[1])
 	}

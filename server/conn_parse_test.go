@@ -38,6 +38,12 @@ func hostileCommands(spec *command.Spec) (all [][]string) {
 			all = append(all, slices.Concat(name, head, many))
 		}
 	}
+	if spec.Arity < 0 && spec.Class == command.Session { // no meter sees their replies
+		empty := make([]string, 10*manyArguments)
+		for _, head := range [][]string{nil, {"blpop"}, {"default", "blpop"}, {"id"}} {
+			all = append(all, slices.Concat(name, head, empty))
+		}
+	}
 	return all
 }
 
@@ -89,7 +95,9 @@ func TestParsingTakesTheMemoryThatItCounts(t *testing.T) {
 func TestHonestCommandsFitTheSmallestFullNode(t *testing.T) {
 	names := strings.Repeat(" "+strings.Repeat("k", 100), 20_000)
 	value := strings.Repeat("v", 2e6)
-	for _, line := range []string{"watch" + names, "pubsub numsub" + names, "command getkeys set k " + value} {
+	for _, line := range []string{
+		"watch" + names, "pubsub numsub" + names, "command getkeys set k " + value, "command getkeysandflags del" + names,
+	} {
 		args := bytes.Fields([]byte(line))
 		spec, _ := command.Resolve(args)
 		if n := parseBytes(spec, args); int64(n) > fsm.PlanMemory(fsm.MinNodeBytes*9/10).MaxCommandBytes() {
