@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"sync/atomic"
+	"unsafe"
 
 	"redoubt/internal/bigbytes"
 )
@@ -22,6 +23,8 @@ type Guard struct {
 	// Reserve is told the size of a request or pipeline, as far as it is known, before more memory is allocated for
 	// it. It may block, and may be nil. After its error the connection must end.
 	Reserve func(bytes, commands, arguments int) error
+	// MakeRoom is called before a long list of arguments is allocated. It may block, and may be nil.
+	MakeRoom func(bytes int)
 
 	src    io.Reader
 	limits Limits
@@ -294,6 +297,9 @@ func (g *Guard) arguments(spans []span) (_ []span, start int, err error) {
 		if b[end] != '\r' || b[end+1] != '\n' {
 			return spans, -1, &ProtocolError{Text: ErrInvalidBulkLength}
 		}
+		if len(spans) == cap(spans) && len(spans) >= maxIdleSpans {
+			spans = g.grownSpans(spans)
+		}
 		spans = append(spans, span{g.pos, g.bulk})
 		g.pos = end + 2
 		g.bulk = -1
@@ -303,6 +309,16 @@ func (g *Guard) arguments(spans []span) (_ []span, start int, err error) {
 	g.start += g.pos
 	g.rewind()
 	return spans, start, nil
+}
+
+// grownSpans doubles a long list, but not far beyond the end of the command. append would leave four times as much
+// garbage.
+func (g *Guard) grownSpans(full []span) []span {
+	capacity := len(full) + min(len(full), max(g.args, len(full)/4))
+	if g.MakeRoom != nil {
+		g.MakeRoom(capacity * int(unsafe.Sizeof(span{})))
+	}
+	return append(make([]span, 0, capacity), full...)
 }
 
 // bulkHead reads the header of the next argument from b and sets bulk. If the header is not

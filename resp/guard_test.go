@@ -469,3 +469,20 @@ func (r *pausingReader) Read(p []byte) (int, error) {
 	r.rest = r.rest[n:]
 	return n, nil
 }
+
+// Empty arguments take much more memory than their bytes.
+func TestManyArgumentsAskForTheirMemory(t *testing.T) {
+	wire := AppendCommand(nil, make([]string, 300_000)...)
+	askedBytes := 0
+	g := NewGuard(bytes.NewReader(wire), Limits{MaxArgs: maxArgs, MaxInlineBytes: 100, MaxCommandBytes: 1 << 30})
+	g.MakeRoom = func(bytes int) { askedBytes += bytes }
+	g.buf, g.end = wire, len(wire)
+	allocated := allocatedBy(func() {
+		if _, start, err := g.next(nil); start != 0 || err != nil {
+			t.Fatalf("the command begins at %d: %v", start, err)
+		}
+	})
+	if int(allocated) > askedBytes+1<<20 {
+		t.Errorf("it allocates %d bytes, and asks for %d", allocated, askedBytes)
+	}
+}
