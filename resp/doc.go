@@ -6,7 +6,7 @@
 //
 //	request = array | inline
 //	array   = "*" number CRLF { "$" number CRLF bytes CRLF }
-//	inline  = words separated by spaces, up to LF or CRLF; see splitWords
+//	inline  = words separated by spaces, up to LF or CRLF; see SplitWords
 //	number  = ["-"] digits, no leading zeros, no "+"
 //
 // Like Redis, it ignores an array with no arguments or a negative number of them, and a line without

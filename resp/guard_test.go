@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"unsafe"
 )
 
 // outcome is the result of reading all requests from a source.
@@ -412,7 +413,7 @@ func TestSplitWords(t *testing.T) {
 		{`"" ""`, []string{"", ""}, true},
 	}
 	for _, test := range tests {
-		words, ok := splitWords([]byte(test.line), 1000)
+		words, ok := SplitWords([]byte(test.line))
 		var got []string
 		for _, word := range words {
 			got = append(got, string(word))
@@ -470,19 +471,28 @@ func (r *pausingReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Empty arguments take much more memory than their bytes.
+// Short arguments take much more memory than their bytes.
 func TestManyArgumentsAskForTheirMemory(t *testing.T) {
-	wire := AppendCommand(nil, make([]string, 300_000)...)
-	askedBytes := 0
-	g := NewGuard(bytes.NewReader(wire), Limits{MaxArgs: maxArgs, MaxInlineBytes: 100, MaxCommandBytes: 1 << 30})
-	g.MakeRoom = func(bytes int) { askedBytes += bytes }
-	g.buf, g.end = wire, len(wire)
-	allocated := allocatedBy(func() {
-		if _, start, err := g.next(nil); start != 0 || err != nil {
-			t.Fatalf("the command begins at %d: %v", start, err)
+	const freeBytes = 320 << 10
+	for name, wire := range map[string][]byte{
+		"an array":          AppendCommand(nil, make([]string, 300_000)...),
+		"an inline command": []byte(strings.Repeat("a ", 30_000) + "\n"),
+	} {
+		g := NewGuard(nil, Limits{MaxArgs: maxArgs, MaxInlineBytes: maxInlineBytes, MaxCommandBytes: maxCommandBytes})
+		g.buf, g.end = wire, len(wire)
+		askedBytes := 0
+		g.MakeRoom = func(bytes int) { askedBytes += bytes }
+		g.Reserve = func(_, _, arguments int) error {
+			askedBytes += arguments * int(unsafe.Sizeof(span{}))
+			return nil
 		}
-	})
-	if int(allocated) > askedBytes+1<<20 {
-		t.Errorf("it allocates %d bytes, and asks for %d", allocated, askedBytes)
+		allocated := allocatedBy(func() {
+			if _, start, err := g.next(nil); start != 0 || err != nil {
+				t.Fatalf("%s begins at %d: %v", name, start, err)
+			}
+		})
+		if int(allocated) > askedBytes+freeBytes {
+			t.Errorf("%s allocates %d bytes, and asks for %d", name, allocated, askedBytes)
+		}
 	}
 }

@@ -3,7 +3,7 @@ package resp
 import (
 	"bytes"
 	"encoding/hex"
-	"math"
+	"slices"
 	"strings"
 )
 
@@ -23,24 +23,47 @@ func (g *Guard) inline(b []byte, spans []span) (_ []span, size int, err error) {
 	if bytes.IndexByte(line, 0) >= 0 {
 		return spans, 0, &ProtocolError{Text: ErrInlineTooLong}
 	}
-	words, ok := splitWords(line, g.limits.MaxArgs+1)
-	if !ok {
-		return spans, 0, &ProtocolError{Text: ErrUnbalancedQuotes}
-	}
-	if isOtherProtocol(words) {
-		return spans, 0, &CrossProtocolError{Line: string(line[:min(len(line), quotedBytes)])}
-	}
-	if err := g.checkCount(int64(len(words))); err != nil {
+	count, err := g.checkWords(line)
+	if err != nil {
 		return spans, 0, err
 	}
+	if count > freeWords {
+		if err := g.reserve(len(line), 1, count); err != nil {
+			return spans, 0, err
+		}
+	}
 	// Decoded words are never longer than the line, so they can overwrite it in the buffer.
+	spans = slices.Grow(spans, count)
 	at := 0
-	for _, word := range words {
+	EachWord(line, func(word []byte) bool {
 		spans = append(spans, span{at, len(word)})
 		at += copy(b[at:], word)
-	}
+		return true
+	})
 	g.scanned = 0
 	return spans, end + 1, nil
+}
+
+// freeWords is how many words a line may have without a call of Reserve.
+const freeWords = 64
+
+// checkWords counts the words of a line. It keeps no list of them, because a word takes only two bytes of the line.
+func (g *Guard) checkWords(line []byte) (count int, err error) {
+	first := make([][]byte, 0, 4) // enough for isOtherProtocol
+	ok := EachWord(line, func(word []byte) bool {
+		if count < cap(first) {
+			first = append(first, word)
+		}
+		count++
+		return count <= g.limits.MaxArgs
+	})
+	switch {
+	case !ok:
+		return 0, &ProtocolError{Text: ErrUnbalancedQuotes}
+	case isOtherProtocol(first):
+		return 0, &CrossProtocolError{Line: string(line[:min(len(line), quotedBytes)])}
+	}
+	return count, g.checkCount(int64(count))
 }
 
 // tlsHandshake is the first byte of a TLS connection. A line feed may never follow it.
@@ -61,14 +84,14 @@ func isOtherProtocol(words [][]byte) bool {
 	return len(words) == 3 && bytes.HasPrefix(words[1], []byte("/")) && bytes.HasPrefix(words[2], []byte("HTTP/"))
 }
 
-// splitWords splits a line into at most limit words, like redis-cli and Redis's inline commands.
+// SplitWords splits a line into words, like redis-cli and Redis's inline commands.
 // Spaces separate words. Double quotes allow the escapes \n \r \t \b \a \xHH, and a backslash
 // before any other byte. Single quotes allow only \'. A space or the end of the line must follow a
 // closing quote. ok is false if the quotes are wrong.
-func splitWords(line []byte, limit int) (words [][]byte, ok bool) {
+func SplitWords(line []byte) (words [][]byte, ok bool) {
 	ok = EachWord(line, func(word []byte) bool {
 		words = append(words, word)
-		return len(words) < limit
+		return true
 	})
 	if !ok {
 		return nil, false
@@ -125,10 +148,6 @@ func appendQuoted(dst, b []byte, quote byte) (_ []byte, n int, ok bool) {
 }
 
 func isSpace(c byte) bool { return c == ' ' || '\t' <= c && c <= '\r' }
-
-// SplitWords splits a line into words like an inline command. ok is false if a quote is not closed,
-// or if something other than a space follows it.
-func SplitWords(line []byte) (words [][]byte, ok bool) { return splitWords(line, math.MaxInt) }
 
 // unescape decodes the first n bytes of b, which follows a backslash.
 func unescape(b []byte) (c byte, n int) {

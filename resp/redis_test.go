@@ -124,7 +124,7 @@ func TestInlineWordsAreThoseOfRedis(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		words, ok := splitWords([]byte(strings.TrimSuffix("RPUSH k first "+line, "\r")), 1000)
+		words, ok := SplitWords([]byte(strings.TrimSuffix("RPUSH k first "+line, "\r")))
 		if !ok {
 			if v.Str != ErrUnbalancedQuotes {
 				t.Errorf("seed %d: %q is unbalanced here, Redis says %v", seed, line, v)

@@ -184,6 +184,7 @@ func crowds() []crowd {
 		{"pipelines", 1000, strings.Repeat("*2\r\n$4\r\nINCR\r\n$1\r\na\r\n", 300), 300, nil},
 		{"longer values", 400, set(200 << 10), 1, nil},
 		{"transactions", 100, "MULTI\r\n" + strings.Repeat(set(10_000), 50) + "EXEC\r\n", 52, nil},
+		{"long inline commands", 300, strings.Repeat("EXISTS"+strings.Repeat(" a", 30_000)+"\r\n", 2), 0, nil},
 		{"reports", 400, "COMMAND DOCS\r\nCLIENT LIST\r\n", 0, nil},
 		{"readers of the feed", 1000, "REDOUBT CHANGES AFTER $ BLOCK 0\r\n", 0, change(400 << 10)},
 		{"monitors", 3, "MONITOR\r\n", 0, change(5 << 20)},
