@@ -18,7 +18,9 @@ func (s *Server) addHealth(mux *http.ServeMux) {
 	mux.HandleFunc("GET /healthz", alive)
 	mux.HandleFunc("GET /livez", alive)
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
-		ready(w, s.config.Ready(), r.URL.Query().Has("verbose"))
+		query, _ := parameters(r) // a probe gets its answer whatever they are
+		_, isVerbose := query["verbose"]
+		ready(w, s.config.Ready(), isVerbose)
 	})
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, publicStatus(s.config.Server, s.config.Server.StatusPage()))

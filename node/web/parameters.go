@@ -4,11 +4,18 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 )
+
+// maxParameters is far more than any path knows. Each one takes about thirty times the memory of its text.
+const maxParameters = 64
 
 // parameters returns the parameters of the URL. Callers refuse those that they do not know. Otherwise a
 // misspelled ttl would create a key that never expires.
 func parameters(r *http.Request) (map[string]string, *problem) {
+	if strings.Count(r.URL.RawQuery, "&") >= maxParameters {
+		return nil, badRequest("the URL has more than %d parameters", maxParameters)
+	}
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return nil, badRequest("invalid percent-encoding of the parameters: %v", err)
