@@ -40,7 +40,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 			isLoading.Store(true)
 			defer isLoading.Store(false)
 			began := time.Now()
-			s, chain, err := n.config.loader().Load(m)
+			s, chain, err := n.config.loader().Install(m)
 			took := time.Since(began)
 			n.metrics.Snapshot.Observe(metrics.SnapshotRestore, took.Seconds(), err)
 			n.config.Latency(EventLoadSnapshot, took)

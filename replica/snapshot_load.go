@@ -37,19 +37,37 @@ func (c *Config) loader() Loader {
 // Load returns the state at an index, and its files. It deletes older files. Otherwise a node that often restarts or
 // often receives snapshots would keep them all. If the node has discarded that state, the result lacks its keys.
 func (l Loader) Load(meta raft.SnapshotMeta) (*fsm.Store, wal.Chain, error) {
-	// This may not be the newest file, because the node may already have received the next one.
-	file, ok, err := l.Dir.Snapshot(meta.Index, meta.Term)
+	file, err := l.find(meta)
 	if err != nil {
 		return nil, nil, err
-	}
-	if !ok {
-		return nil, nil, fmt.Errorf("replica: there is no snapshot of entry %d of term %d", meta.Index, meta.Term)
 	}
 	store, chain, err := l.read(file)
 	if err != nil {
 		return nil, nil, err
 	}
 	return store, chain, l.removeReplaced(file)
+}
+
+// Install is Load for a snapshot of the leader, which was checked when it arrived. It deletes the older snapshots
+// first, because the values that the load spills may need their room.
+func (l Loader) Install(meta raft.SnapshotMeta) (*fsm.Store, wal.Chain, error) {
+	file, err := l.find(meta)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := l.Dir.RemoveReplacedSnapshots(file, 1); err != nil {
+		return nil, nil, err
+	}
+	return l.Load(meta)
+}
+
+// find may not return the newest file, because the node may already have received the next one.
+func (l Loader) find(meta raft.SnapshotMeta) (wal.SnapshotFile, error) {
+	file, ok, err := l.Dir.Snapshot(meta.Index, meta.Term)
+	if err == nil && !ok {
+		err = fmt.Errorf("replica: there is no snapshot of entry %d of term %d", meta.Index, meta.Term)
+	}
+	return file, err
 }
 
 // removeReplaced deletes what the state of a loaded snapshot does not need.
@@ -142,7 +160,9 @@ func onAllCores(n int, work func(i int)) {
 
 func (l Loader) decode(chain wal.Chain, states []io.Reader) (*fsm.Store, error) {
 	if l.isStart && l.Store.MakeRoom != nil {
-		removeUnused := sync.OnceValue(func() error { return l.Values.Files.KeepOnly(chain) })
+		removeUnused := sync.OnceValue(func() error { // a crash may have come before Install
+			return cmp.Or(l.Dir.RemoveReplacedSnapshots(chain.Last(), 1), l.Values.Files.KeepOnly(chain))
+		})
 		for i, state := range states {
 			states[i] = guardedReader{state, func() error { return l.checkRoom(removeUnused) }}
 		}

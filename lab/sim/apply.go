@@ -29,7 +29,7 @@ func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Appli
 		Failed:   func(f fsm.Failure) { panic(f.Cause) },
 		Answered: func(*machine.Batch) {},
 		Load: func(m raft.SnapshotMeta) (*fsm.Store, error) {
-			store, chain, err := n.loader(n.values).Load(m)
+			store, chain, err := n.loader(n.values).Install(m)
 			if err == nil {
 				n.snapshotBytes = chain[0].Size
 			}

@@ -108,13 +108,20 @@ func TestASnapshotThatExceedsTheMemoryNeedsRoomForItsValues(t *testing.T) {
 	f, _ := makeSnapshot(t, 1000)
 	for _, tt := range []struct {
 		memoryBytes, roomBytes int64
+		olderBytes             int
 		want                   error
 	}{
-		{f.Size, f.Size, nil},
-		{f.Size / 2, 2*f.Size - 1, errRejected},
-		{f.Size / 2, 2 * f.Size, nil},
+		{f.Size, f.Size, 0, nil},
+		{f.Size / 2, 2*f.Size - 1, 0, errRejected},
+		{f.Size / 2, 2 * f.Size, 0, nil},
+		{f.Size / 2, f.Size + 400, 200, errRejected},
+		{f.Size / 2, f.Size + 400, 700, nil}, // the older snapshot goes before the load
 	} {
 		dir := newDir(t)
+		if tt.olderBytes > 0 {
+			older, _ := makeSnapshot(t, tt.olderBytes)
+			copySnapshot(t, dir, older)
+		}
 		dir.FS = smallFS{dir.FS, wal.ReserveBytes + tt.roomBytes}
 		values, err := valuefile.Open(dir, valuefile.Options{})
 		if err != nil {

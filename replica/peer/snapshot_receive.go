@@ -138,38 +138,41 @@ func (t *Transport) receiverFor(o offer) (Receiver, error) {
 	return r, err
 }
 
-// spilledBytes returns what the load of a snapshot may write to value files. Its sender may have more memory.
-func (t *Transport) spilledBytes(o offer) int64 {
-	if most := t.config.MemoryBytes; most > 0 && o.size > most {
-		return o.size
+// loadBytes returns the room that the load of a snapshot may need. Its sender may have more memory, so all values may
+// be spilled. The older snapshots are deleted before that.
+func (t *Transport) loadBytes(o offer, storedBytes int64) int64 {
+	if most := t.config.MemoryBytes; most == 0 || o.size <= most {
+		return 0
 	}
-	return 0
+	olderBytes := max(0, t.config.DataDir.SnapshotsBytes()-storedBytes)
+	return max(0, o.size-olderBytes)
 }
 
 // checkRoomForLoad refuses a snapshot whose load would fill the disk. Then not even a smaller one would find room.
 func (t *Transport) checkRoomForLoad(o offer, storedBytes int64) error {
-	missingBytes := o.values.Bytes() + o.size - storedBytes
-	if missingBytes == 0 || t.spilledBytes(o) == 0 {
+	missingBytes, loadBytes := o.values.Bytes()+o.size-storedBytes, t.loadBytes(o, storedBytes)
+	if missingBytes == 0 || loadBytes == 0 {
 		return nil
 	}
-	gainedBytes := t.spilledBytes(o) - t.config.Values.Stats().FileBytes
+	gainedBytes := loadBytes - t.config.Values.Stats().FileBytes
 	return t.config.DataDir.CheckRoom(o.id, missingBytes+max(0, gainedBytes))
 }
 
 // store writes the files and delivers the message.
 func (t *Transport) store(in *inbound, o offer) (err error) {
+	offset, size := int64(0), o.values.Bytes()+o.size
 	file, err := t.receiverFor(o)
 	if err == nil {
 		defer file.Close()
-		err = t.checkRoomForLoad(o, sum(file.Stored()))
+		offset = sum(file.Stored())
+		err = t.checkRoomForLoad(o, offset)
 	}
 	if errors.Is(err, wal.ErrNoSpace) && t.config.Handler.LacksRoom != nil {
-		t.config.Handler.LacksRoom(o.message.Message, o.values.Bytes()+o.size+t.spilledBytes(o))
+		t.config.Handler.LacksRoom(o.message.Message, size+t.loadBytes(o, offset))
 	}
 	if err != nil {
 		return t.notStored(in, err)
 	}
-	offset, size := sum(file.Stored()), o.values.Bytes()+o.size
 	t.config.Log.Info("receiving snapshot", "peer", in.from, "snapshot", o.id, "bytes", size, "offset", offset)
 	for _, stored := range file.Stored() {
 		if err := ack(in, stored); err != nil {
