@@ -3,6 +3,7 @@ package web
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net"
 	"net/http"
 	"sync/atomic"
@@ -30,6 +31,8 @@ const (
 	// requests are admitted.
 	smallHeaderBytes = 16 << 10
 	maxLargeHeaders  = 8
+	// maxHeaderLines is more than browsers and proxies send. A short line takes twenty times its length.
+	maxHeaderLines = 256
 )
 
 // connection is the state of one connection. Its requests have it in their context.
@@ -42,6 +45,7 @@ type connection struct {
 
 	hasHeader   atomic.Bool // of the present request
 	headerBytes int
+	headerLines int
 	largeHeader *connlimit.Slot
 	header      *server.Buffers // counts that of an admitted request
 }
@@ -62,15 +66,25 @@ func (l listener) Accept() (net.Conn, error) {
 	return &connection{Conn: nc, server: l.server}, nil
 }
 
+var errTooManyLines = errors.New("web: the header has too many lines")
+
 // Read counts the memory that net/http will need for a header.
 func (c *connection) Read(p []byte) (int, error) {
+	if len(p) == 1 || c.hasHeader.Load() { // net/http reads one byte beside a handler
+		return c.Conn.Read(p)
+	}
+	if c.headerLines > maxHeaderLines { // only now it is sure that they were not those of a body
+		return 0, errTooManyLines
+	}
 	n, err := c.Conn.Read(p)
-	if n == 0 || len(p) == 1 || c.hasHeader.Load() { // net/http reads one byte beside a handler
+	if n == 0 {
 		return n, err
 	}
 	header, _, _ := bytes.Cut(p[:n], []byte("\r\n\r\n"))
-	newBytes := len(header) + lineBytes*bytes.Count(header, []byte("\n"))
+	lines := bytes.Count(header, []byte("\n"))
+	newBytes := len(header) + lineBytes*lines
 	c.headerBytes += newBytes
+	c.headerLines += lines
 	if c.headerBytes > smallHeaderBytes && c.largeHeader == nil {
 		c.largeHeader = c.server.largeHeaders.Enter(maxLargeHeaders, c.displace)
 	}
@@ -134,7 +148,7 @@ func (s *Server) connState(nc net.Conn, state http.ConnState) {
 	case http.StateIdle:
 		c.slot.Idle()
 		c.largeHeader.Leave()
-		c.largeHeader, c.headerBytes = nil, 0
+		c.largeHeader, c.headerBytes, c.headerLines = nil, 0, 0
 		c.header.Hold(0)
 		c.hasHeader.Store(false)
 	case http.StateClosed, http.StateHijacked:

@@ -167,11 +167,25 @@ func TestFewLargeHeadersAreKeptWithoutALogin(t *testing.T) {
 
 func TestHeaderOfAnAdmittedRequestCounts(t *testing.T) {
 	t.Parallel()
-	const lines = 2000
+	const lines = maxHeaderLines - 10
 	p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }})
 	client := p.connector()(strings.Replace(slowPut, "Host", strings.Repeat("A: b\r\n", lines)+"Host", 1))
 	await.Until(t, "the header counts", func() bool { return p.clients.Stats().ClientMemoryBytes >= lines*lineBytes })
 	io.WriteString(client, "v")
 	wantStatus(t, client, http.StatusCreated)
 	await.Until(t, "nothing counts", func() bool { return p.clients.Stats().ClientMemoryBytes == 0 })
+}
+
+func TestOnlyAHeaderHasALimitForItsLines(t *testing.T) {
+	t.Parallel()
+	p := start(t, options{})
+	send := p.connector()
+	const put = "PUT /v1/keys/k HTTP/1.1\nHost: localhost\nContent-Length: 9000\n"
+	body := strings.Repeat("\n", 9000)
+	c := send("")
+	for _, want := range []int{http.StatusCreated, http.StatusNoContent} {
+		io.WriteString(c, put+strings.Repeat("A: b\n", maxHeaderLines-10)+"\n"+body)
+		wantStatus(t, c, want)
+	}
+	wantStatus(t, send(put+strings.Repeat("A: b\n", 2000)+"\n"), http.StatusBadRequest)
 }
