@@ -24,15 +24,16 @@ const (
 	// probes.
 	maxAuthorized = MaxConns - 32
 
-	// connectionBytes is about the memory of a connection, and lineBytes that of a line of a header besides its text.
+	// connectionBytes is about the memory of a connection, and itemBytes that of an item of a header besides its text.
+	// An item is a line, or an element of a list with commas.
 	connectionBytes = 32 << 10
-	lineBytes       = 128
+	itemBytes       = 128
 	// Anybody can send a header. So only maxLargeHeaders may take more than smallHeaderBytes before their
 	// requests are admitted.
 	smallHeaderBytes = 16 << 10
 	maxLargeHeaders  = 8
-	// maxHeaderLines is more than browsers and proxies send. A short line takes twenty times its length.
-	maxHeaderLines = 256
+	// maxHeaderItems is more than browsers and proxies send. A short item takes thirty times its length.
+	maxHeaderItems = 512
 )
 
 // connection is the state of one connection. Its requests have it in their context.
@@ -45,7 +46,7 @@ type connection struct {
 
 	hasHeader   atomic.Bool // of the present request
 	headerBytes int
-	headerLines int
+	headerItems int
 	largeHeader *connlimit.Slot
 	header      *server.Buffers // counts that of an admitted request
 }
@@ -66,25 +67,25 @@ func (l listener) Accept() (net.Conn, error) {
 	return &connection{Conn: nc, server: l.server}, nil
 }
 
-var errTooManyLines = errors.New("web: the header has too many lines")
+var errTooManyItems = errors.New("web: the header has too many lines or commas")
 
 // Read counts the memory that net/http will need for a header.
 func (c *connection) Read(p []byte) (int, error) {
 	if len(p) == 1 || c.hasHeader.Load() { // net/http reads one byte beside a handler
 		return c.Conn.Read(p)
 	}
-	if c.headerLines > maxHeaderLines { // only now it is sure that they were not those of a body
-		return 0, errTooManyLines
+	if c.headerItems > maxHeaderItems { // only now it is sure that they were not those of a body
+		return 0, errTooManyItems
 	}
 	n, err := c.Conn.Read(p)
 	if n == 0 {
 		return n, err
 	}
 	header, _, _ := bytes.Cut(p[:n], []byte("\r\n\r\n"))
-	lines := bytes.Count(header, []byte("\n"))
-	newBytes := len(header) + lineBytes*lines
+	items := bytes.Count(header, []byte("\n")) + bytes.Count(header, []byte(","))
+	newBytes := len(header) + itemBytes*items
 	c.headerBytes += newBytes
-	c.headerLines += lines
+	c.headerItems += items
 	if c.headerBytes > smallHeaderBytes && c.largeHeader == nil {
 		c.largeHeader = c.server.largeHeaders.Enter(maxLargeHeaders, c.displace)
 	}
@@ -148,7 +149,7 @@ func (s *Server) connState(nc net.Conn, state http.ConnState) {
 	case http.StateIdle:
 		c.slot.Idle()
 		c.largeHeader.Leave()
-		c.largeHeader, c.headerBytes, c.headerLines = nil, 0, 0
+		c.largeHeader, c.headerBytes, c.headerItems = nil, 0, 0
 		c.header.Hold(0)
 		c.hasHeader.Store(false)
 	case http.StateClosed, http.StateHijacked:

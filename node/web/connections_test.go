@@ -167,16 +167,16 @@ func TestFewLargeHeadersAreKeptWithoutALogin(t *testing.T) {
 
 func TestHeaderOfAnAdmittedRequestCounts(t *testing.T) {
 	t.Parallel()
-	const lines = maxHeaderLines - 10
+	const lines = maxHeaderItems - 10
 	p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }})
 	client := p.connector()(strings.Replace(slowPut, "Host", strings.Repeat("A: b\r\n", lines)+"Host", 1))
-	await.Until(t, "the header counts", func() bool { return p.clients.Stats().ClientMemoryBytes >= lines*lineBytes })
+	await.Until(t, "the header counts", func() bool { return p.clients.Stats().ClientMemoryBytes >= lines*itemBytes })
 	io.WriteString(client, "v")
 	wantStatus(t, client, http.StatusCreated)
 	await.Until(t, "nothing counts", func() bool { return p.clients.Stats().ClientMemoryBytes == 0 })
 }
 
-func TestOnlyAHeaderHasALimitForItsLines(t *testing.T) {
+func TestOnlyAHeaderHasALimitForItsItems(t *testing.T) {
 	t.Parallel()
 	p := start(t, options{})
 	send := p.connector()
@@ -184,8 +184,9 @@ func TestOnlyAHeaderHasALimitForItsLines(t *testing.T) {
 	body := strings.Repeat("\n", 9000)
 	c := send("")
 	for _, want := range []int{http.StatusCreated, http.StatusNoContent} {
-		io.WriteString(c, put+strings.Repeat("A: b\n", maxHeaderLines-10)+"\n"+body)
+		io.WriteString(c, put+strings.Repeat("A: b\n", maxHeaderItems-10)+"\n"+body)
 		wantStatus(t, c, want)
 	}
 	wantStatus(t, send(put+strings.Repeat("A: b\n", 2000)+"\n"), http.StatusBadRequest)
+	wantStatus(t, send(put+"Trailer: "+strings.Repeat("a,", 5000)+"a\n\n"+body), http.StatusBadRequest)
 }
