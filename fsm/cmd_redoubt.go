@@ -28,7 +28,8 @@ const (
 	maxOnceBytes = 64 << 20
 	// maxOnceReplyBytes is the longest reply that is remembered.
 	maxOnceReplyBytes = 64 << 10
-	maxOnceIDBytes    = 200
+	// MaxOnceIDBytes is the longest id of REDOUBT ONCE.
+	MaxOnceIDBytes = 200
 )
 
 // onceRequest is a request that must be executed only once.
@@ -43,7 +44,7 @@ type onceRequest struct {
 func newOnceRequest(id []byte, user uint64) onceRequest {
 	time, unique, _ := bytes.Cut(id, []byte("-"))
 	ms, ok := resp.ParseInt(time)
-	if !ok || ms <= 0 || ms > maxVersionTimeMs || len(unique) == 0 || len(id) > maxOnceIDBytes {
+	if !ok || ms <= 0 || ms > maxVersionTimeMs || len(unique) == 0 || len(id) > MaxOnceIDBytes {
 		return onceRequest{text: resp.ErrOnceID}
 	}
 	return onceRequest{id: id, ms: ms, user: user}

@@ -121,6 +121,9 @@ func readEdit(body io.Reader) (*edit, *problem) {
 	} else if err != nil {
 		return nil, badRequest("the body is invalid: %v", err)
 	}
+	if len(e.ID) > fsm.MaxOnceIDBytes { // the commands would have three copies of it
+		return nil, badRequest("id: it has more than %d bytes", fsm.MaxOnceIDBytes)
+	}
 	return &e, nil
 }
 

@@ -26,3 +26,26 @@ func TestAURLTakesAFewCopiesOfItsLength(t *testing.T) {
 		}
 	}
 }
+
+// A response counts for no limit while the client does not read it.
+func TestAnErrorQuotesLittleOfItsRequest(t *testing.T) {
+	p := start(t, options{})
+	long := strings.Repeat("%7f", 20_000)
+	edit := []string{actionHeader + ": edit", "If-None-Match: *"}
+	for i, test := range []struct {
+		method, uri, body string
+		headers           []string
+	}{
+		{"GET", "/v1/keys/a?db=" + long, "", nil},
+		{"GET", "/v1/keys/a?" + long, "", nil},
+		{"GET", "//" + long, "", nil},
+		{"POST", "/v1/actions/" + long, "", nil},
+		{"POST", "/v1/actions/edit?key=a", `{"do":"` + long + `"}`, edit},
+		{"POST", "/v1/actions/edit?key=a", `{"` + long + `":1}`, edit},
+	} {
+		w := p.do(test.method, test.uri, test.body, test.headers...)
+		if bytes := w.Body.Len() + len(w.Header().Get("Location")); bytes > 4<<10 || w.Code != 400 && w.Code != 404 {
+			t.Errorf("request %d gets status %d and %d bytes", i, w.Code, bytes)
+		}
+	}
+}

@@ -49,8 +49,26 @@ func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	respond(w, p.status, "application/json", encoded(json.Marshal(p)))
 }
 
+// newProblem shortens its arguments, because they may come from the request. Quotes and JSON make a text up to six
+// times as long.
 func newProblem(status int, code, format string, args ...any) *problem {
+	for i, arg := range args {
+		switch arg := arg.(type) {
+		case string:
+			args[i] = shortened(arg)
+		case error:
+			args[i] = shortened(arg.Error())
+		}
+	}
 	return &problem{status: status, Code: code, Message: fmt.Sprintf(format, args...)}
+}
+
+func shortened(text string) string {
+	const maxBytes = 512
+	if len(text) > maxBytes {
+		return text[:maxBytes] + "…"
+	}
+	return text
 }
 
 func badRequest(format string, args ...any) *problem {
@@ -97,7 +115,7 @@ func fromError(err error) *problem {
 	}
 	e := err.(resp.ErrorReply)
 	p := &problem{status: statusOf(e.Code()), Code: e.Code(), Executed: executedNo}
-	_, p.Message, _ = strings.Cut(string(e), " ")
+	_, p.Message, _ = strings.Cut(shortened(string(e)), " ")
 	switch string(e) {
 	case resp.ErrStringTooLong, resp.ErrEntryTooLarge:
 		p.status = http.StatusRequestEntityTooLarge

@@ -55,6 +55,9 @@ type Server struct {
 // percent-encoding makes three times as long.
 const maxHeaderBytes = 64 << 10
 
+// maxPathBytes is more than any path has, except that of a key. The mux would repeat a path twice in a redirect.
+const maxPathBytes = 256
+
 // New returns the HTTP port. The caller must start Run and Serve.
 func New(c Config) *Server {
 	s := &Server{
@@ -109,6 +112,9 @@ func (s *Server) handler() http.Handler {
 		// Not through the mux, which would clean the path and so change the key.
 		if key, ok := strings.CutPrefix(r.URL.EscapedPath(), keysPath); ok {
 			return s.serveKey(w, r, key)
+		}
+		if len(r.URL.Path) > maxPathBytes {
+			return newProblem(http.StatusNotFound, "NOTFOUND", "there is no such path")
 		}
 		mux.ServeHTTP(w, r)
 		return nil
