@@ -23,8 +23,9 @@ type Guard struct {
 	// Reserve is told the size of a request or pipeline, as far as it is known, before more memory is allocated for
 	// it. It may block, and may be nil. After its error the connection must end.
 	Reserve func(bytes, commands, arguments int) error
-	// MakeRoom is called before a long list of arguments is allocated. It may block, and may be nil.
-	MakeRoom func(bytes int)
+	// MakeRoom is called before a long list of arguments is allocated. It may block, and may be nil. After its error
+	// the connection must end.
+	MakeRoom func(bytes int) error
 
 	src    io.Reader
 	limits Limits
@@ -297,8 +298,10 @@ func (g *Guard) arguments(spans []span) (_ []span, start int, err error) {
 		if b[end] != '\r' || b[end+1] != '\n' {
 			return spans, -1, &ProtocolError{Text: ErrInvalidBulkLength}
 		}
-		if len(spans) == cap(spans) && len(spans) >= maxIdleSpans {
-			spans = g.grownSpans(spans)
+		if len(spans) == cap(spans) && len(spans) >= freeSpans {
+			if spans, err = g.grownSpans(spans); err != nil {
+				return spans, -1, err
+			}
 		}
 		spans = append(spans, span{g.pos, g.bulk})
 		g.pos = end + 2
@@ -311,14 +314,19 @@ func (g *Guard) arguments(spans []span) (_ []span, start int, err error) {
 	return spans, start, nil
 }
 
+// freeSpans is how long the list of arguments may be without a call of MakeRoom.
+const freeSpans = 256
+
 // grownSpans doubles a long list, but not far beyond the end of the command. append would leave four times as much
 // garbage.
-func (g *Guard) grownSpans(full []span) []span {
+func (g *Guard) grownSpans(full []span) ([]span, error) {
 	capacity := len(full) + min(len(full), max(g.args, len(full)/4))
 	if g.MakeRoom != nil {
-		g.MakeRoom(capacity * int(unsafe.Sizeof(span{})))
+		if err := g.MakeRoom(capacity * int(unsafe.Sizeof(span{}))); err != nil {
+			return full, err
+		}
 	}
-	return append(make([]span, 0, capacity), full...)
+	return append(make([]span, 0, capacity), full...), nil
 }
 
 // bulkHead reads the header of the next argument from b and sets bulk. If the header is not

@@ -473,7 +473,7 @@ func (r *pausingReader) Read(p []byte) (int, error) {
 
 // Short arguments take much more memory than their bytes.
 func TestManyArgumentsAskForTheirMemory(t *testing.T) {
-	const freeBytes = 320 << 10
+	const freeBytes = 32 << 10
 	for name, wire := range map[string][]byte{
 		"an array":          AppendCommand(nil, make([]string, 300_000)...),
 		"an inline command": []byte(strings.Repeat("a ", 30_000) + "\n"),
@@ -481,7 +481,10 @@ func TestManyArgumentsAskForTheirMemory(t *testing.T) {
 		g := NewGuard(nil, Limits{MaxArgs: maxArgs, MaxInlineBytes: maxInlineBytes, MaxCommandBytes: maxCommandBytes})
 		g.buf, g.end = wire, len(wire)
 		askedBytes := 0
-		g.MakeRoom = func(bytes int) { askedBytes += bytes }
+		g.MakeRoom = func(bytes int) error {
+			askedBytes += bytes
+			return nil
+		}
 		g.Reserve = func(_, _, arguments int) error {
 			askedBytes += arguments * int(unsafe.Sizeof(span{}))
 			return nil

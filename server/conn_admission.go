@@ -173,11 +173,25 @@ func (c *conn) releasePermit() {
 }
 
 // awaitHeap returns when the heap has no shortage. An event loop rarely lets a connection get here during one.
-func (c *conn) awaitHeap() {
+func (c *conn) awaitHeap() { c.awaitHeapFor(0) }
+
+// awaitHeapFor is awaitHeap before an allocation. The more each takes, the fewer of a crowd go on together.
+func (c *conn) awaitHeapFor(bytes int) {
 	if c.server.heap.Shortage() != nil {
 		c.socket.Detach()
-		c.server.heap.Admit(handlerBytes, c.dead) // not 0, or all that have waited would go on at once
+		c.server.heap.Admit(handlerBytes+bytes, c.dead) // not 0, or all that have waited would go on at once
 	}
+}
+
+// makeRoomToRead implements resp.Guard.MakeRoom. It also holds back the clients whose permits have expired.
+func (c *conn) makeRoomToRead(bytes int) error {
+	c.server.heap.Allocated(bytes)
+	c.awaitHeapFor(bytes)
+	if c.isDead() {
+		return net.ErrClosed
+	}
+	c.makeRoom(bytes)
+	return nil
 }
 
 // AllocateRequest returns the buffer for a request of any protocol. It returns nil if the request has no room, and is

@@ -189,6 +189,7 @@ func crowds() []crowd {
 		{"readers of the feed", 1000, "REDOUBT CHANGES AFTER $ BLOCK 0\r\n", 0, change(400 << 10)},
 		{"monitors", 3, "MONITOR\r\n", 0, change(5 << 20)},
 		{"halves of requests", 3000, set(30 << 10)[:20<<10], 0, nil},
+		{"beginnings of many arguments", 1000, "*300000\r\n" + strings.Repeat("$0\r\n\r\n", 10_000), 0, nil},
 		{"HTTP metrics", 400, http("GET /metrics", "\r\n"), 0, nil},
 		{"HTTP values", 60, http("PUT /v1/keys/other", "Content-Length: 2000000\r\n\r\n") + strings.Repeat("v", 2e6), 0, nil},
 		{"HTTP values that are too long", 8, http("PUT /v1/keys/other", "Content-Length: 26000000\r\n\r\n") + strings.Repeat("v", 26e6), 0, nil},
