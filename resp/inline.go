@@ -3,7 +3,6 @@ package resp
 import (
 	"bytes"
 	"encoding/hex"
-	"slices"
 	"strings"
 )
 
@@ -33,7 +32,9 @@ func (g *Guard) inline(b []byte, spans []span) (_ []span, size int, err error) {
 		}
 	}
 	// Decoded words are never longer than the line, so they can overwrite it in the buffer.
-	spans = slices.Grow(spans, count)
+	if missing := len(spans) + count - cap(spans); missing > 0 {
+		spans = append(make([]span, 0, cap(spans)+max(missing, cap(spans))), spans...)
+	}
 	at := 0
 	EachWord(line, func(word []byte) bool {
 		spans = append(spans, span{at, len(word)})
