@@ -63,9 +63,9 @@ type Change struct {
 	Command [][]byte
 }
 
-// Bytes returns the length of the key and the command.
+// Bytes returns about the memory of the key and the command, with ArgumentBytes for each argument.
 func (c *Change) Bytes() int {
-	bytes := len(c.Key)
+	bytes := len(c.Key) + ArgumentBytes*len(c.Command)
 	for _, arg := range c.Command {
 		bytes += len(arg)
 	}

@@ -132,7 +132,13 @@ type changesPage struct {
 // readChanges waits until ctx ends.
 func readChanges(ctx context.Context, r *changes.Reader, q *changesRequest) (p changesPage) {
 	p.next = q.after
+	skippedBytes := 0 // that were read before the first change
 	for bytes := 0; len(p.found) < q.count && bytes < maxChangesBytes && ctx.Err() == nil; {
+		if len(p.found) == 0 {
+			skippedBytes = r.ReadBytes()
+		} else if r.ReadBytes()-skippedBytes > 2*maxChangesBytes { // with a filter, few changes keep many reads
+			return p
+		}
 		found, isMore, err := r.Next()
 		if err != nil && len(p.found) == 0 {
 			p.err = err // after some changes, the error comes with the next call

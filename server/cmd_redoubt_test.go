@@ -415,6 +415,35 @@ func TestLongChangeHasItsOwnReply(t *testing.T) {
 	}
 }
 
+// Short arguments take much more memory than their text, and a change keeps all that was read with it.
+func TestAPageOfChangesCountsTheMemoryThatItKeeps(t *testing.T) {
+	t.Parallel()
+	const entries = 100
+	for name, add := range map[string]func(feed *changes.Feed, index uint64){
+		"empty arguments": func(feed *changes.Feed, index uint64) {
+			feed.Changed(&fsm.Change{Index: index, Event: "sadd", Key: []byte("a"), Command: make([][]byte, 5000)})
+			addChanges(feed, index)
+		},
+		"few matches": func(feed *changes.Feed, index uint64) { addChanges(feed, index, "a", strings.Repeat("b", 30_000)) },
+	} {
+		in, feed := startWithChanges(t)
+		for i := range uint64(entries) {
+			add(feed, 1000+i)
+		}
+		c, position, pages := connect(t, in.addr), "0", 0
+		for found := 0; found < entries; pages++ {
+			v, err := c.Do("REDOUBT", "CHANGES", "AFTER", position, "COUNT", "1000", "MATCH", "a")
+			if err != nil || len(v.Array[1].Array) == 0 {
+				t.Fatalf("%s: after %d changes: %.40v, %v", name, found, v, err)
+			}
+			position, found = v.Array[0].Str, found+len(v.Array[1].Array)
+		}
+		if pages < 3 {
+			t.Errorf("%s: %d pages have all changes", name, pages)
+		}
+	}
+}
+
 func TestWaitForChanges(t *testing.T) {
 	t.Parallel()
 	in, feed := startWithChanges(t)

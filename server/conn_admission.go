@@ -280,7 +280,7 @@ func (s *Server) ReadChanges(after changes.Position, filter changes.Filter) *cha
 		heldBytes int
 	)
 	r := s.changes.Read(after, filter)
-	r.Allocate = func(bytes int) []byte {
+	r.Reserve = func(bytes int) {
 		heldBytes = min(heldBytes, maxChangesBytes) + bytes
 		permit.Acquire(s.admission.changes, inFlightCopies*heldBytes, s.closing)
 		permit.SetBusy(true)
@@ -289,6 +289,9 @@ func (s *Server) ReadChanges(after changes.Position, filter changes.Filter) *cha
 		if bytes >= memory.LongBytes {
 			s.heap.AwaitRoom(2 * bytes)
 		}
+	}
+	r.Allocate = func(bytes int) []byte {
+		r.Reserve(bytes)
 		return make([]byte, bytes)
 	}
 	r.Free = func() {

@@ -97,12 +97,12 @@ func openFrame(frame []byte) (header, error) {
 }
 
 // readChanges decodes changes, and returns those after a position that match the filter. They share
-// the memory of encoded.
-func readChanges(encoded []byte, after Position, f Filter) ([]fsm.Change, error) {
+// the memory of encoded. reserve gets the memory of a long list of arguments before it is allocated.
+func readChanges(encoded []byte, after Position, f Filter, reserve func(bytes int)) ([]fsm.Change, error) {
 	var out []fsm.Change
 	m := glob.Matcher{MustStop: f.MustStop}
 	for d := (wire.Decoder{Rest: encoded}); len(d.Rest) > 0; {
-		c := decodeChange(&d)
+		c := decodeChange(&d, reserve)
 		if d.Failed {
 			return nil, errDamaged
 		}
@@ -116,7 +116,8 @@ func readChanges(encoded []byte, after Position, f Filter) ([]fsm.Change, error)
 	return out, nil
 }
 
-func decodeChange(d *wire.Decoder) fsm.Change {
+// decodeChange omits the command if reserve is nil.
+func decodeChange(d *wire.Decoder, reserve func(bytes int)) fsm.Change {
 	c := fsm.Change{
 		Index:  d.Uvarint(),
 		Number: int(d.Uvarint()),
@@ -135,6 +136,15 @@ func decodeChange(d *wire.Decoder) fsm.Change {
 	if args > uint64(len(d.Rest)) { // each argument has at least one byte
 		d.Failed = true
 		return c
+	}
+	if reserve == nil {
+		for range args {
+			d.Sized()
+		}
+		return c
+	}
+	if bytes := fsm.ArgumentBytes * int(args); bytes > windowBytes {
+		reserve(bytes)
 	}
 	c.Command = make([][]byte, args)
 	for i := range c.Command {

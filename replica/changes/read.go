@@ -18,6 +18,8 @@ import (
 type Reader struct {
 	// Allocate returns the memory into which the reader reads. The caller may replace it by a function that waits.
 	Allocate func(bytes int) []byte
+	// Reserve is Allocate for the decoded arguments of a change, which the reader allocates by itself.
+	Reserve func(bytes int)
 	// Free is called when the reader has dropped that memory, because it waits for changes.
 	Free func()
 
@@ -31,6 +33,8 @@ type Reader struct {
 	offset   int64
 	window   []byte // the newest bytes read from the file, from windowAt on
 	windowAt int64
+
+	readBytes int
 }
 
 // windowBytes is the size of one read.
@@ -46,8 +50,13 @@ func (f *Feed) Now() Position {
 
 // Read returns a reader for the changes after a position.
 func (f *Feed) Read(after Position, filter Filter) *Reader {
-	return &Reader{Allocate: f.config.Heap.Allocate, Free: func() {}, feed: f, filter: filter, at: after}
+	heap := f.config.Heap
+	reserve := func(bytes int) { heap.AwaitRoom(bytes) }
+	return &Reader{Allocate: heap.Allocate, Reserve: reserve, Free: func() {}, feed: f, filter: filter, at: after}
 }
+
+// ReadBytes returns the sum of all reads. A change keeps the memory of its whole read.
+func (r *Reader) ReadBytes() int { return r.readBytes }
 
 // At returns the position up to which the reader has read. Another reader, also on another node,
 // can continue there.
@@ -152,7 +161,7 @@ func (r *Reader) readFrom(s *segment, f frame) ([]fsm.Change, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := readChanges(encoded, r.at, r.filter)
+	found, err := readChanges(encoded, r.at, r.filter, r.Reserve)
 	if err == nil {
 		r.at = end
 	}
@@ -250,6 +259,7 @@ func (r *Reader) read(at, n, end int64) ([]byte, error) {
 			return nil, err
 		}
 		r.window, r.windowAt = window, at
+		r.readBytes += len(window)
 	}
 	return r.window[at-r.windowAt:][:n:n], nil
 }

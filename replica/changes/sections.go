@@ -28,7 +28,7 @@ type section struct {
 func divide(frame []byte) (sections []section, err error) {
 	d := wire.Decoder{Rest: frame[headerBytes:]}
 	for start := headerBytes; len(d.Rest) > 0; {
-		c := decodeChange(&d)
+		c := decodeChange(&d, nil)
 		if d.Failed {
 			return nil, errDamaged
 		}
