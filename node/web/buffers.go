@@ -10,6 +10,7 @@ import (
 
 	"redoubt/internal/bigbytes"
 	"redoubt/replica/memory"
+	"redoubt/resp"
 	"redoubt/server"
 )
 
@@ -47,10 +48,25 @@ func (b *countingBody) Read(p []byte) (int, error) {
 		b.server.AdmitValue(&b.permit, bytes, b.request.Context().Done())
 	}
 	n, err := b.ReadCloser.Read(p)
+	b.request.Trailer = nil // see endHeader
 	b.bytes += n
 	b.buffers.Hold(max(b.bytes, b.bufferBytes))
 	b.permit.SetBusy(err != nil)
 	return n, err
+}
+
+// all returns the whole body, or the response to its error.
+func (b *countingBody) all(tooLong *problem) ([]byte, *problem) {
+	all, err := b.readAll()
+	switch _, isLong := errors.AsType[*http.MaxBytesError](err); {
+	case isLong:
+		return nil, tooLong
+	case errors.Is(err, errNoMemoryForBody):
+		return nil, fromError(resp.ErrorReply(resp.TryAgain(err.Error())))
+	case err != nil:
+		return nil, badRequest("the body could not be read: %v", err)
+	}
+	return all, nil
 }
 
 // readAll is io.ReadAll with memory from the heap of the node. A length that is only announced gets none.

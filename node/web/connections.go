@@ -67,30 +67,42 @@ func (l listener) Accept() (net.Conn, error) {
 	return &connection{Conn: nc, server: l.server}, nil
 }
 
-var errTooManyItems = errors.New("web: the header has too many lines or commas")
+var errTooManyItems = errors.New("the header has too many lines or commas")
 
 // Read counts the memory that net/http will need for a header.
 func (c *connection) Read(p []byte) (int, error) {
-	if len(p) == 1 || c.hasHeader.Load() { // net/http reads one byte beside a handler
+	if len(p) == 1 { // net/http reads one byte beside a handler
 		return c.Conn.Read(p)
 	}
-	if c.headerItems > maxHeaderItems { // only now it is sure that they were not those of a body
+	isHeader := !c.hasHeader.Load()
+	if isHeader && c.headerItems > maxHeaderItems { // only now it is sure that they were not those of a body
 		return 0, errTooManyItems
 	}
 	n, err := c.Conn.Read(p)
 	if n == 0 {
 		return n, err
 	}
-	header, _, _ := bytes.Cut(p[:n], []byte("\r\n\r\n"))
-	items := bytes.Count(header, []byte("\n")) + bytes.Count(header, []byte(","))
-	newBytes := len(header) + itemBytes*items
-	c.headerBytes += newBytes
+	if isHeader {
+		header, _, _ := bytes.Cut(p[:n], []byte("\r\n\r\n"))
+		c.countHeader(header)
+	}
+	// A body may end with trailers, and the next header may follow it. net/http reads both through its small buffer.
+	const bufferBytes = 4 << 10
+	c.server.config.Server.Heap().Admit(n+itemBytes*countItems(p[:min(n, bufferBytes)]), c.ended)
+	return n, err
+}
+
+func countItems(text []byte) int {
+	return bytes.Count(text, []byte("\n")) + bytes.Count(text, []byte(","))
+}
+
+func (c *connection) countHeader(part []byte) {
+	items := countItems(part)
+	c.headerBytes += len(part) + itemBytes*items
 	c.headerItems += items
 	if c.headerBytes > smallHeaderBytes && c.largeHeader == nil {
 		c.largeHeader = c.server.largeHeaders.Enter(maxLargeHeaders, c.displace)
 	}
-	c.server.config.Server.Heap().Admit(newBytes, c.ended)
-	return n, err
 }
 
 // CloseWrite lets net/http deliver a response to a client that still sends.
@@ -120,11 +132,22 @@ func displaced(r *http.Request) <-chan struct{} {
 	return nil
 }
 
-// endHeader is called when a request reaches its handler.
-func endHeader(r *http.Request) {
-	if c, ok := r.Context().Value(connectionKey{}).(*connection); ok {
-		c.hasHeader.Store(true)
+// endHeader is called when a request reaches its handler. Read has not counted a header that came together with the
+// request before it. So endHeader counts what is really there, and drops it if that is too much.
+func endHeader(w http.ResponseWriter, r *http.Request) *problem {
+	r.Trailer = nil // no path uses them
+	c, ok := r.Context().Value(connectionKey{}).(*connection)
+	if !ok {
+		return nil
 	}
+	c.hasHeader.Store(true)
+	c.headerBytes = max(c.headerBytes, itemBytes*len(r.Header))
+	if len(r.Header) > maxHeaderItems {
+		r.Header = http.Header{}
+		w.Header().Set("Connection", "close")
+		return badRequest("%v", errTooManyItems)
+	}
+	return nil
 }
 
 // open gives a new connection a place.

@@ -189,4 +189,13 @@ func TestOnlyAHeaderHasALimitForItsItems(t *testing.T) {
 	}
 	wantStatus(t, send(put+strings.Repeat("A: b\n", 2000)+"\n"), http.StatusBadRequest)
 	wantStatus(t, send(put+"Trailer: "+strings.Repeat("a,", 5000)+"a\n\n"+body), http.StatusBadRequest)
+
+	var names strings.Builder
+	for i := range maxHeaderItems + 1 {
+		fmt.Fprintf(&names, "%x:\n", i)
+	}
+	responses, _ := io.ReadAll(send(probe + put + names.String() + "\n" + body)) // one read gets both headers
+	if !strings.Contains(string(responses), errTooManyItems.Error()) {
+		t.Errorf("a pipelined header gets %q", responses)
+	}
 }

@@ -1,11 +1,10 @@
 package web
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/rand"
 	"encoding/json"
-	"errors"
-	"io"
 	"net/http"
 	"strings"
 
@@ -84,7 +83,7 @@ func (s *Server) serveEdit(w http.ResponseWriter, r *http.Request) *problem {
 	}
 	body := s.bodyOf(w, r, maxEditBytes)
 	defer body.release()
-	e, p := readEdit(body)
+	e, p := s.readEdit(body)
 	if p != nil {
 		return p
 	}
@@ -110,15 +109,21 @@ func (s *Server) serveEdit(w http.ResponseWriter, r *http.Request) *problem {
 	return nil
 }
 
-func readEdit(body io.Reader) (*edit, *problem) {
+// readEdit decodes one body at a time. Package json makes many copies of a text that it quotes in an error.
+func (s *Server) readEdit(body *countingBody) (*edit, *problem) {
+	const copies = 12
+	text, p := body.all(newProblem(http.StatusRequestEntityTooLarge, codeTooLarge,
+		"an edit has at most %d bytes", maxEditBytes))
+	if p != nil {
+		return nil, p
+	}
+	s.decoding.Lock()
+	defer s.decoding.Unlock()
+	s.config.Server.Heap().AwaitRoom(copies * len(text))
 	var e edit
-	d := json.NewDecoder(body)
+	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
-	err := d.Decode(&e)
-	if _, isLong := errors.AsType[*http.MaxBytesError](err); isLong {
-		return nil, newProblem(http.StatusRequestEntityTooLarge, codeTooLarge,
-			"an edit has at most %d bytes", maxEditBytes)
-	} else if err != nil {
+	if err := d.Decode(&e); err != nil {
 		return nil, badRequest("the body is invalid: %v", err)
 	}
 	if len(e.ID) > fsm.MaxOnceIDBytes { // the commands would have three copies of it

@@ -137,14 +137,9 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *
 	}
 	body := s.bodyOf(w, r, maxBytes)
 	defer body.release()
-	value, err := body.readAll()
-	switch _, isLong := errors.AsType[*http.MaxBytesError](err); {
-	case isLong:
-		return tooLong
-	case errors.Is(err, errNoMemoryForBody):
-		return fromError(resp.ErrorReply(resp.TryAgain(err.Error())))
-	case err != nil:
-		return badRequest("the body could not be read: %v", err)
+	value, p := body.all(tooLong)
+	if p != nil {
+		return p
 	}
 	var before, after []fsm.Watch
 	replies, p := s.execute(w, r, q, q.watch(&before), q.guarded(q.set(value)), q.watch(&after))

@@ -44,6 +44,7 @@ type Server struct {
 
 	views         chan struct{} // has an element for each request that reads a view
 	encoding      sync.Mutex    // see encodePage
+	decoding      sync.Mutex    // see readEdit
 	longPage      sync.Mutex    // see view.awaitRoom
 	changeReaders atomic.Int64
 	progressEvery time.Duration
@@ -103,9 +104,11 @@ func (s *Server) handler() http.Handler {
 	mux.Handle("GET /events", handler(s.serveEvents))
 	mux.Handle("POST /v1/actions/{action}", handler(s.serveAction))
 	return handler(func(w http.ResponseWriter, r *http.Request) *problem {
-		endHeader(r)
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
+		if p := endHeader(w, r); p != nil {
+			return p
+		}
 		if s.loopback.Load() && !s.knownHost(r.Host) {
 			return misdirected(r.Host)
 		}
