@@ -15,6 +15,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/rdb"
+	"redoubt/replica/memory"
 	"redoubt/resp"
 )
 
@@ -199,6 +200,9 @@ type movedValue struct {
 	dump, ttlMs []byte
 }
 
+// These are the memory of one key besides its value: in a batch, and while the target has not answered.
+const batchedKeyBytes, movedKeyBytes = 4 * fsm.QueuedBytes, 256
+
 // read returns the values of the existing keys. If fits is false, it must be called with fewer keys.
 func (m *migration) read(keys [][]byte) (values []movedValue, fits bool, errText string) {
 	maxBytes := maxMigrateBytes
@@ -207,15 +211,18 @@ func (m *migration) read(keys [][]byte) (values []movedValue, fits bool, errText
 	} else if len(keys) > maxMigrateKeys {
 		return nil, false, ""
 	}
+	var permit memory.Permit
+	defer permit.Release()
+	m.server.admitOwnWork(&permit, len(keys)*batchedKeyBytes)
 	var watches []fsm.Watch
 	watch := commandOf(m.db, "WATCH", keys...)
 	watch.Watched = &watches
-	commands := []fsm.Command{watch}
+	commands := append(make([]fsm.Command, 0, 1+2*len(keys)), watch)
 	for _, key := range keys {
 		commands = append(commands, commandOf(m.db, "DUMP", key), commandOf(m.db, "PTTL", key))
 	}
 	replies := m.server.executeWithin(maxBytes, commands)
-	m.values.Hold(min(len(replies), maxBytes))
+	m.values.Hold(min(len(replies), maxBytes) + len(keys)*movedKeyBytes)
 	if replies[0] == '-' {
 		return nil, true, errorText(replies)
 	}
@@ -323,6 +330,9 @@ func (m *migration) noteRefusal(refusal error) {
 
 // delete deletes each key that has not changed since it was read.
 func (m *migration) delete(accepted []fsm.Watch) (errText string) {
+	var permit memory.Permit
+	defer permit.Release()
+	m.server.admitOwnWork(&permit, len(accepted)*batchedKeyBytes)
 	errText = m.denial()
 	if errText != "" {
 		return errText

@@ -265,6 +265,15 @@ func (s *Server) AdmitValue(p *memory.Permit, valueBytes int, canceled <-chan st
 	s.heap.Admit(bytes, canceled)
 }
 
+// admitOwnWork is AdmitValue for a batch that the server builds after a wait. No client can delay that work.
+func (s *Server) admitOwnWork(p *memory.Permit, bytes int) {
+	if bytes > handlerBytes {
+		p.Acquire(s.admission.reports, bytes, s.closing) // the caller may have a permit for handlers
+		p.SetBusy(true)
+	}
+	s.heap.Admit(bytes, s.closing)
+}
+
 // AdmitReport is AdmitValue for a report, see row.report.
 func (s *Server) AdmitReport(p *memory.Permit, canceled <-chan struct{}) (isGranted bool) {
 	isGranted = p.Acquire(s.admission.reports, reportBytes, canceled)
