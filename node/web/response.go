@@ -46,7 +46,7 @@ type stream struct {
 	timeout time.Duration
 	buffers *server.Buffers // optional: counts the text while it is sent
 
-	sourceBytes int   // the memory from which more text will be made
+	sourceBytes int   // see holdSource
 	err         error // of the first send that has failed; nothing is sent after it
 }
 
@@ -55,6 +55,18 @@ func newStream(w http.ResponseWriter, contentType string, timeout time.Duration)
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Accel-Buffering", "no") // nginx must not buffer
 	return &stream{w: w, timeout: timeout}
+}
+
+// holdSource counts the memory from which more text will be made. That may take long on a busy node.
+func (st *stream) holdSource(bytes int) {
+	st.sourceBytes = bytes
+	if st.buffers == nil {
+		return
+	}
+	st.buffers.Hold(bytes)
+	if st.err == nil && st.buffers.IsClosed() {
+		st.err = net.ErrClosed
+	}
 }
 
 func (st *stream) send() error {
@@ -68,7 +80,7 @@ func (st *stream) send() error {
 func (st *stream) write() error {
 	if st.buffers != nil {
 		st.buffers.Hold(st.Len() + st.sourceBytes)
-		defer st.buffers.Hold(0)
+		defer st.buffers.Hold(st.sourceBytes)
 	}
 	rc := http.NewResponseController(st.w)
 	_ = rc.SetReadDeadline(time.Time{}) // the reader sends nothing more
