@@ -149,7 +149,7 @@ func (c *Configuration) add(ch *MemberChange) error {
 		return ErrNoMember
 	case slices.Contains(c.Removed, m.ID):
 		return ErrRemoved
-	case ok && c.Members[i].isAlready(&m, oldIsMember):
+	case ok && c.Members[i].isAlready(&m, oldIsMember && old.Role != Leaving):
 		return nil // a repeated request, whose first reply was lost
 	case ok:
 		return ErrMember
@@ -163,12 +163,12 @@ func (c *Configuration) add(ch *MemberChange) error {
 }
 
 // isAlready reports whether member m already is, or is becoming, what want asks for.
-func (m *Member) isAlready(want *Member, oldIsMember bool) bool {
+func (m *Member) isAlready(want *Member, oldStays bool) bool {
 	if m.Addr != want.Addr || m.PeerAddr != want.PeerAddr ||
 		want.Incarnation != 0 && want.Incarnation != m.Incarnation {
 		return false
 	}
-	return m.Role == want.Role && m.Replaces == want.Replaces || m.Role == Voter && want.Role == Joining && !oldIsMember
+	return m.Role == want.Role && m.Replaces == want.Replaces || m.Role == Voter && want.Role == Joining && !oldStays
 }
 
 // removeVoter makes m a learner or removes it. If m is not a voter, no joint configuration is

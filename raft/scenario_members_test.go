@@ -419,6 +419,8 @@ func TestReplace(t *testing.T) {
 		s.turn()
 	}
 	s.wantRoles("1:voter/outgoing 2:voter/outgoing 3:leaving/outgoing 4:voter")
+	s.change(replace("4", "3"), nil)
+	s.change(replace("4", "2"), ErrMember)
 	s.settle()
 	s.wantRoles("1:voter 2:voter 4:voter -3")
 	s.change(replace("4", "3"), nil)
