@@ -98,7 +98,7 @@ func (n *Node) peerConfig() peer.Config {
 		Service:       c.PeerService,
 		Passwords:     c.Passwords,
 		RecoveredFrom: recoveredFrom,
-		Allocate:      n.config.Heap.Allocate,
+		Heap:          n.config.Heap,
 		Handler: peer.Handler{
 			Message:  func(m peer.Message) { n.post(n.messageEvents.of(messageEvent(m))) },
 			LinkDown: func(id raft.NodeID) { n.post(linkDownEvent(id)) },

@@ -113,6 +113,7 @@ func (c *conn) newBuffers() *Buffers {
 func (c *conn) serve() {
 	if rests := c.serveCommands(); !rests {
 		defer c.server.unregister(c)
+		defer c.gate.Close()
 		c.close()
 	}
 }

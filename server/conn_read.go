@@ -25,6 +25,7 @@ type input struct {
 	answeredBytes int64          // bytes of all earlier pipelines
 	permit        *memory.Permit // conn_admission.go
 	hasWaited     bool           // see readmit
+	gate          *memory.Gate   // in front of TLS; nil without it
 }
 
 // readPipeline waits for commands. It returns none after it has given the buffers back, so that the connection can
@@ -144,10 +145,12 @@ func (r requests) Read(p []byte) (int, error) {
 
 func (c *conn) read(p []byte, until time.Time) (int, error) {
 	n, err := c.socket.Read(p, until)
+	c.gate.EndTurn()
 	c.server.stats.NetInput.Add(n)
 	c.followLimits() // the limits may have changed meanwhile
 	c.countMemory()
 	if n > 0 {
+		c.gate.Finished()
 		c.awaitHeap()
 	}
 	return n, err
@@ -209,9 +212,12 @@ func (c *conn) handshake() bool {
 	if socket == nil {
 		return true
 	}
-	name, err := socket.Handshake(c.waitsSince.Add(c.server.settings.load().AuthTimeout), func(int) bool {
-		return c.server.heap.Admit(recordBytes, c.dead)
+	c.gate = c.server.heap.NewGate(0, c.dead, func() {
+		c.server.Refused(metrics.RejectedMemory, c.addrs.Remote)
+		c.buffers.close()
 	})
+	name, err := socket.Handshake(c.waitsSince.Add(c.server.settings.load().AuthTimeout), c.gate)
+	c.gate.Finished()
 	if err != nil {
 		c.handshakeFailed(err)
 		return false

@@ -40,12 +40,19 @@ func (l *Listener) Accept() (net.Conn, error) {
 // before. Nothing can be written before the handshake.
 type Conn struct {
 	net.Conn // the socket
-	// Progress is optional. It gets the length of each read from the socket, before TLS allocates the buffer for the
-	// record. It may block, and false ends the connection. Set it before the handshake.
-	Progress func(bytes int) bool
+	// Gate is optional. Change it only while nobody reads or writes.
+	Gate Gate
 
 	listener *Listener
 	stream   atomic.Pointer[stream] // nil before the handshake
+}
+
+// Gate decides when TLS may work on what it has read from the socket. See memory.Gate.
+type Gate interface {
+	// Received is called after a read. It may block, and false ends the connection.
+	Received(bytes int) (goesOn bool)
+	// EndTurn is called before a wait for the client, from any goroutine.
+	EndTurn()
 }
 
 // stream is the protocol on the socket.
@@ -96,18 +103,17 @@ func (c *Conn) Handshake() error {
 }
 
 func (c *Conn) beginTLS(socket *replay) error {
-	socket.progress = c.Progress
-	goesOn := c.Progress == nil || c.Progress(len(socket.first))
-	if !goesOn {
+	socket.gate = &c.Gate
+	if !socket.pass(len(socket.first)) {
 		return net.ErrClosed
 	}
-	bounded := &handshakeSocket{Conn: socket, all: c.listener.handshakes}
+	bounded := &boundedSocket{Conn: socket, all: c.listener.handshakes}
 	t := tls.Server(bounded, c.listener.config)
 	err := t.Handshake()
 	if err := cmp.Or(bounded.end(), err); err != nil {
 		return err
 	}
-	c.stream.Store(&stream{Conn: t, socket: socket, tls: t})
+	c.stream.Store(&stream{Conn: &recordConn{Conn: t, socket: bounded}, socket: socket, tls: t})
 	return nil
 }
 
@@ -117,7 +123,8 @@ type replay struct {
 	first  []byte
 	ending atomic.Int64 // nanoseconds that the last message may take; 0 = not closing
 
-	progress func(bytes int) bool // see Conn.Progress
+	gate      *Gate       // of the Conn; nil for plain text
+	isBlocked atomic.Bool // a write may wait for the client
 
 	writing sync.Mutex        // TLS also writes while it reads
 	writer  NonblockingWriter // set during TryWrite
@@ -135,16 +142,37 @@ func (r *replay) SetWriteDeadline(t time.Time) error {
 
 func (r *replay) Read(b []byte) (int, error) {
 	if len(r.first) == 0 || len(b) == 0 {
-		n, err := r.Conn.Read(b)
-		goesOn := r.progress == nil || n == 0 || r.progress(n)
-		if !goesOn {
-			return 0, net.ErrClosed
-		}
-		return n, err
+		return r.readSocket(b)
 	}
 	n := copy(b, r.first)
 	r.first = r.first[n:]
 	return n, nil
+}
+
+func (r *replay) readSocket(b []byte) (int, error) {
+	r.endTurn()
+	n, err := r.Conn.Read(b)
+	if n > 0 && !r.pass(n) {
+		return 0, net.ErrClosed
+	}
+	return n, err
+}
+
+func (r *replay) hasGate() bool { return r.gate != nil && *r.gate != nil }
+
+// pass leaves no turn to a connection with a blocked write, because TLS may wait for that to answer a message.
+func (r *replay) pass(bytes int) (goesOn bool) {
+	goesOn = !r.hasGate() || (*r.gate).Received(bytes)
+	if r.isBlocked.Load() {
+		r.endTurn()
+	}
+	return goesOn
+}
+
+func (r *replay) endTurn() {
+	if r.hasGate() {
+		(*r.gate).EndTurn()
+	}
 }
 
 func (c *Conn) Read(b []byte) (int, error) {

@@ -2,6 +2,7 @@ package tlsconf
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"net"
@@ -20,6 +21,9 @@ import (
 //   - Only a few large handshakes run at a time.
 //   - The handshakes that compute at the same time have read at most maxHandshakeBytes together.
 //   - A handshake that waits, and a connection, keep little that no authority has signed.
+//
+// After the handshake, package tls still collects and parses a handshake message of any type before it refuses that.
+// So a connection ends if more than a record arrives without data.
 
 const (
 	// MaxLargeHandshakes limits the running handshakes that are larger than smallHandshakeBytes. One more closes the
@@ -29,6 +33,9 @@ const (
 	// maxHandshakeBytes has room for the longest chain that OpenSSL accepts, 100 KB.
 	maxHandshakeBytes = 128 << 10
 
+	// maxRecordBytes is the longest record on the wire (RFC 5246, 6.2.3), with room for a few short ones before it.
+	maxRecordBytes = 19 << 10
+
 	// These two limit parsedBytes. A usual certificate has about 6 KB.
 	maxShownBytes    = 1 << 20
 	maxUnneededBytes = 64 << 10
@@ -37,6 +44,7 @@ const (
 var (
 	errDisplaced       = errors.New("too many large TLS handshakes run at the same time")
 	errLongHandshake   = errors.New("the TLS handshake is longer than 128 KB")
+	errNoData          = errors.New("the client sends TLS records without data")
 	errLargeChain      = errors.New("the client's certificates have too many names")
 	errUnneededInChain = errors.New("the client sends too many certificates that its chain does not need")
 )
@@ -51,18 +59,19 @@ func newHandshakes() *handshakes {
 	return &handshakes{computing: semaphore.NewWeighted(maxHandshakeBytes)}
 }
 
-// handshakeSocket is the socket of one handshake. The handshake computes between two calls of Read or Write.
-type handshakeSocket struct {
+// boundedSocket is the socket below one connection of package tls. The handshake computes between two calls of Read or
+// Write.
+type boundedSocket struct {
 	net.Conn
-	all       *handshakes // nil after the handshake
-	readBytes int
+	all       *handshakes     // nil after the handshake
+	readBytes int             // in the handshake; after it, since the last data
 	heldBytes int64           // of all.computing
 	slot      *connlimit.Slot // nil: the handshake is small
 }
 
-func (s *handshakeSocket) Read(b []byte) (int, error) {
+func (s *boundedSocket) Read(b []byte) (int, error) {
 	if s.all == nil {
-		return s.Conn.Read(b)
+		return s.readRecords(b)
 	}
 	s.stopComputing()
 	n, err := s.Conn.Read(b)
@@ -77,7 +86,30 @@ func (s *handshakeSocket) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (s *handshakeSocket) Write(b []byte) (int, error) {
+func (s *boundedSocket) readRecords(b []byte) (int, error) {
+	if s.readBytes >= maxRecordBytes {
+		return 0, errNoData
+	}
+	n, err := s.Conn.Read(b[:min(len(b), maxRecordBytes-s.readBytes)])
+	s.readBytes += n
+	return n, err
+}
+
+// recordConn is a connection after its handshake. It tells its socket when data have arrived.
+type recordConn struct {
+	*tls.Conn
+	socket *boundedSocket
+}
+
+func (c *recordConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if n > 0 {
+		c.socket.readBytes = 0
+	}
+	return n, err
+}
+
+func (s *boundedSocket) Write(b []byte) (int, error) {
 	if s.all == nil {
 		return s.Conn.Write(b)
 	}
@@ -87,20 +119,20 @@ func (s *handshakeSocket) Write(b []byte) (int, error) {
 }
 
 // beginComputing does not wait for long, because no holder waits for its client.
-func (s *handshakeSocket) beginComputing() {
+func (s *boundedSocket) beginComputing() {
 	s.heldBytes = int64(min(s.readBytes, maxHandshakeBytes))
 	_ = s.all.computing.Acquire(context.Background(), s.heldBytes) // only its context could end it
 }
 
-func (s *handshakeSocket) stopComputing() {
+func (s *boundedSocket) stopComputing() {
 	s.all.computing.Release(s.heldBytes)
 	s.heldBytes = 0
 }
 
-// end is called after the handshake. From then on, s only passes its calls on.
-func (s *handshakeSocket) end() error {
+// end is called after the handshake.
+func (s *boundedSocket) end() error {
 	s.stopComputing()
-	s.all = nil
+	s.all, s.readBytes = nil, 0
 	defer s.slot.Leave()
 	hasSlot := s.slot == nil || s.slot.Keep(MaxLargeHandshakes)
 	if !hasSlot {

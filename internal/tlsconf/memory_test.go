@@ -1,11 +1,18 @@
 package tlsconf
 
 import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
+	"encoding/hex"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/url"
 	"runtime"
@@ -144,4 +151,78 @@ func TestLargeHandshakesComputeOneAtATime(t *testing.T) {
 		})
 	}
 	clients.Wait()
+}
+
+// recordWriter writes records of TLS 1.3 with AES-128 as a client, after the handshake (RFC 8446, 5.2 and 7.3).
+type recordWriter struct {
+	socket  net.Conn
+	cipher  cipher.AEAD
+	iv      []byte
+	records byte
+}
+
+func newRecordWriter(t *testing.T, socket net.Conn, keyLog string) *recordWriter {
+	_, line, _ := strings.Cut(keyLog, "CLIENT_TRAFFIC_SECRET_0")
+	secret, secretErr := hex.DecodeString(strings.Fields(line)[1])
+	expand := func(label string, length int) ([]byte, error) {
+		return hkdf.Expand(sha256.New, secret, fmt.Sprintf("\x00%c%ctls13 %s\x00", length, 6+len(label), label), length)
+	}
+	key, keyErr := expand("key", 16)
+	iv, ivErr := expand("iv", 12)
+	block, blockErr := aes.NewCipher(key)
+	if err := errors.Join(secretErr, keyErr, ivErr, blockErr); err != nil {
+		t.Fatal(err)
+	}
+	aead, err := cipher.NewGCM(block)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &recordWriter{socket: socket, cipher: aead, iv: iv}
+}
+
+func (w *recordWriter) write(contentType byte, content []byte) {
+	for part := range slices.Chunk(content, 16<<10) {
+		length := len(part) + 1 + w.cipher.Overhead()
+		header, nonce := []byte{23, 3, 3, byte(length >> 8), byte(length)}, slices.Clone(w.iv)
+		nonce[11] ^= w.records
+		w.records++
+		sealed := w.cipher.Seal(slices.Clone(header), nonce, append(slices.Clone(part), contentType), header)
+		_, _ = w.socket.Write(sealed) // the server may have closed
+	}
+}
+
+func TestAfterTheHandshakeOnlyDataMayBeLong(t *testing.T) {
+	const handshakeType, dataType, dataBytes = 22, 23, 200_000
+	a := newAuthority(t)
+	l, keyLog := listenerOf(t, a), new(strings.Builder)
+	config := &tls.Config{
+		InsecureSkipVerify: true, KeyLogWriter: keyLog, Certificates: []tls.Certificate{stuffed(t, a, "DNS names", 1)},
+	}
+	var got []byte
+	var readErr error
+	var server sync.WaitGroup
+	server.Go(func() {
+		conn, err := l.Accept()
+		readErr = err
+		if err == nil {
+			defer conn.Close()
+			got, readErr = io.ReadAll(conn)
+		}
+	})
+	client, err := tls.Dial("tcp", l.Addr().String(), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if client.ConnectionState().CipherSuite != tls.TLS_AES_128_GCM_SHA256 {
+		t.Skip("this processor has no instructions for AES")
+	}
+	w := newRecordWriter(t, client.NetConn(), keyLog.String())
+	w.write(dataType, make([]byte, dataBytes))
+	certificates := append([]byte{11, 3, 0, 0}, make([]byte, 3<<16)...)
+	w.write(handshakeType, certificates)
+	server.Wait()
+	if len(got) != dataBytes || !errors.Is(readErr, errNoData) {
+		t.Errorf("got %d bytes, and then: %v", len(got), readErr)
+	}
 }

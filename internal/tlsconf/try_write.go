@@ -62,6 +62,9 @@ func (r *replay) Write(b []byte) (int, error) {
 		r.unsent = append(r.unsent, b[taken:]...)
 		return len(b), nil
 	}
+	r.isBlocked.Store(true)
+	defer r.isBlocked.Store(false)
+	r.endTurn()
 	if unsent := r.unsent; len(unsent) > 0 {
 		r.unsent = nil
 		if _, err := r.Conn.Write(unsent); err != nil {

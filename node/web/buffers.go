@@ -45,6 +45,7 @@ func (s *Server) bodyOf(w http.ResponseWriter, r *http.Request, maxBytes int64) 
 func (b *countingBody) Read(p []byte) (int, error) {
 	if bytes := b.expectedBytes(); bytes > b.permittedBytes {
 		b.permittedBytes = bytes
+		endTurn(b.request)
 		b.server.AdmitValue(&b.permit, bytes, b.request.Context().Done())
 	}
 	n, err := b.ReadCloser.Read(p)

@@ -11,6 +11,7 @@ import (
 	"redoubt/internal/connlimit"
 	"redoubt/internal/tlsconf"
 	"redoubt/metrics"
+	"redoubt/replica/memory"
 	"redoubt/server"
 )
 
@@ -43,6 +44,7 @@ type connection struct {
 	slot   *connlimit.Slot
 	end    context.CancelFunc
 	ended  <-chan struct{}
+	gate   *memory.Gate // a turn ends when the handler begins, and after a body when its batch does
 
 	hasHeader   atomic.Bool // of the present request
 	headerBytes int
@@ -69,15 +71,17 @@ func (l listener) Accept() (net.Conn, error) {
 
 var errTooManyItems = errors.New("the header has too many lines or commas")
 
-// Read counts the memory that net/http will need for a header.
+// Read passes the gate, and counts the memory that net/http will keep for a header.
 func (c *connection) Read(p []byte) (int, error) {
 	if len(p) == 1 { // net/http reads one byte beside a handler
+		defer c.gate.EndTurn()
 		return c.Conn.Read(p)
 	}
 	isHeader := !c.hasHeader.Load()
 	if isHeader && c.headerItems > maxHeaderItems { // only now it is sure that they were not those of a body
 		return 0, errTooManyItems
 	}
+	c.gate.EndTurn()
 	n, err := c.Conn.Read(p)
 	if n == 0 {
 		return n, err
@@ -86,18 +90,19 @@ func (c *connection) Read(p []byte) (int, error) {
 		header, _, _ := bytes.Cut(p[:n], []byte("\r\n\r\n"))
 		c.countHeader(header)
 	}
-	// A body may end with trailers, and the next header may follow it. net/http reads both through its small buffer.
-	const bufferBytes = 4 << 10
-	c.server.config.Server.Heap().Admit(n+itemBytes*countItems(p[:min(n, bufferBytes)]), c.ended)
+	if !c.gate.Received(n) {
+		return 0, net.ErrClosed
+	}
 	return n, err
 }
 
-func countItems(text []byte) int {
-	return bytes.Count(text, []byte("\n")) + bytes.Count(text, []byte(","))
+func (c *connection) Write(p []byte) (int, error) {
+	c.gate.EndTurn()
+	return c.Conn.Write(p)
 }
 
 func (c *connection) countHeader(part []byte) {
-	items := countItems(part)
+	items := bytes.Count(part, []byte("\n")) + bytes.Count(part, []byte(","))
 	c.headerBytes += len(part) + itemBytes*items
 	c.headerItems += items
 	if c.headerBytes > smallHeaderBytes && c.largeHeader == nil {
@@ -132,6 +137,13 @@ func displaced(r *http.Request) <-chan struct{} {
 	return nil
 }
 
+// endTurn is called before a request waits.
+func endTurn(r *http.Request) {
+	if c, ok := r.Context().Value(connectionKey{}).(*connection); ok {
+		c.gate.EndTurn()
+	}
+}
+
 // endHeader is called when a request reaches its handler. Read has not counted a header that came together with the
 // request before it. So endHeader counts what is really there, and drops it if that is too much.
 func endHeader(w http.ResponseWriter, r *http.Request) *problem {
@@ -140,6 +152,7 @@ func endHeader(w http.ResponseWriter, r *http.Request) *problem {
 	if !ok {
 		return nil
 	}
+	defer c.gate.EndTurn()
 	c.hasHeader.Store(true)
 	c.headerBytes = max(c.headerBytes, itemBytes*len(r.Header))
 	if len(r.Header) > maxHeaderItems {
@@ -155,8 +168,9 @@ func (s *Server) open(ctx context.Context, nc net.Conn) context.Context {
 	c := nc.(*connection)
 	ctx, c.end = context.WithCancel(ctx)
 	c.ended = ctx.Done()
+	c.gate = s.config.Server.Heap().NewGate(0, c.ended, c.displace)
 	if secured, ok := c.Conn.(*tlsconf.Conn); ok {
-		secured.Progress = func(int) bool { return s.config.Server.Heap().Admit(connectionBytes, c.ended) }
+		secured.Gate = c.gate
 	}
 	c.header = s.config.Server.Buffers(c.RemoteAddr().String(), c.kill)
 	c.slot = s.slots.Enter(MaxConns, c.displace)
@@ -175,11 +189,14 @@ func (s *Server) connState(nc net.Conn, state http.ConnState) {
 		c.largeHeader, c.headerBytes, c.headerItems = nil, 0, 0
 		c.header.Hold(0)
 		c.hasHeader.Store(false)
+		c.gate.Finished()
+		c.gate.Received(0) // net/http may have the next header in its buffer
 	case http.StateClosed, http.StateHijacked:
 		s.openConns.Add(-1)
 		c.slot.Leave()
 		c.largeHeader.Leave()
 		c.header.Hold(0)
+		c.gate.Close()
 		c.end()
 	}
 }

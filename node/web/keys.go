@@ -221,6 +221,7 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, q *keyRequest, b
 	_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 	defer func() { allow(w, time.Now().Add(bodyTimeout)) }()
 	b.Reads = q.reads
+	endTurn(r)
 	switch err := s.config.Server.Execute(ctx, b); {
 	case err == nil:
 		return nil

@@ -49,6 +49,10 @@ func (h *Heap) Allocated(bytes int) {
 		return
 	}
 	h.uncheckedBytes.Store(0)
+	h.checkLimit()
+}
+
+func (h *Heap) checkLimit() {
 	if h.usage().UsedBytes > h.plan.HeapBytes {
 		h.beginShortage()
 	}
@@ -163,6 +167,9 @@ func (h *Heap) relieve() {
 		h.askOthers(true)
 	}
 	h.awaitApplier(poolCalls)
+	if h.isOverdrawn.Load() && h.usage().UsedBytes > h.plan.HeapBytes {
+		h.gates.closeAbove(h.plan.InFlightBytes)
+	}
 }
 
 // awaitApplier extends a shortage while the heap is over its limit and the applier is blocked, for example by a stalled

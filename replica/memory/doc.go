@@ -4,6 +4,7 @@
 //	gaps.go          when the keyspace defragments itself
 //	semaphore.go     bytes in flight
 //	backpressure.go  no new input while the heap is over its limit
+//	gate.go          input for code that does not count its memory: TLS and HTTP
 //
 // fsm.MemoryPlan gives each part of a node a share. Most parts use little of theirs most of the time. So the pool gets
 // all that is free: it has the pages of the keyspace, and the cache of cold values has what they leave of it.
@@ -15,7 +16,8 @@
 //  2. While a snapshot runs, writes wait for it. It frees the pages that they have copied.
 //  3. The keyspace spills values. A command that cannot wait for that is undone and runs again (fsm/room.go).
 //  4. Exports end, and the largest clients beyond their share are closed.
-//  5. If that was in vain, each client counts with the most that it has ever held.
+//  5. If that was in vain, each client counts with the most that it has ever held. Connections with much
+//     unfinished input are closed.
 //  6. While the applier is blocked, the node takes no input beyond its limit.
 //
 // None of this changes the result of a logged command.

@@ -59,6 +59,7 @@ type Heap struct {
 	snapshotBytes atomic.Int64 // that all of them have written
 
 	backpressure
+	gates       gates
 	isOverdrawn atomic.Bool // see overdraw
 
 	// isThrashing: so little is free that the collector runs all the time. A second attempt costs less. Only one
@@ -90,6 +91,8 @@ func NewHeap(heapBytes int64, runtime Runtime) *Heap {
 	if heapBytes > 0 {
 		h.runtime = runtime
 	}
+	h.gates.turns = make(chan struct{}, max(minTurns, h.marginBytes()/turnBytes))
+	h.gates.open = map[*Gate]struct{}{}
 	h.poolBytes = h.plan.Budget().PoolBytes
 	h.maxPageBytes.Store(h.poolBytes)
 	return h

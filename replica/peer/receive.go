@@ -19,6 +19,8 @@ const (
 	// maxHandshakes limits the connections that have not proven anything yet. A new one replaces
 	// the oldest.
 	maxHandshakes = 128
+	// usualHandshakeBytes never wait for memory, so that a member can connect to a node whose heap is short.
+	usualHandshakeBytes = 8 << 10
 	// quietRefusals is the time during which the same refusal is not logged again.
 	quietRefusals = 10 * time.Minute
 )
@@ -84,7 +86,9 @@ func (t *Transport) serveInbound(conn net.Conn, proven func()) {
 		tcp.SetKeepAliveConfig(keepAlive())
 	}
 	setUserTimeout(conn, t.config.WriteTimeout)
+	trust := t.distrust(k)
 	h, err := t.acceptHandshake(conn)
+	trust()
 	proven()
 	if err != nil {
 		replyProtocolError(conn, err)
@@ -93,13 +97,27 @@ func (t *Transport) serveInbound(conn net.Conn, proven func()) {
 	}
 	in := t.register(h, k)
 	k.reader = newFrameReader(conn, readBufferBytes)
-	k.reader.allocate = t.config.Allocate
+	k.reader.allocate = t.config.Heap.Allocate
 	if h.lane == laneSnap {
 		err = t.receiveSnapshot(in)
 	} else {
 		err = t.receive(in)
 	}
 	t.leave(in, err)
+}
+
+// distrust puts a gate in front of TLS, until trust is called. The messages of a member must never wait at it.
+func (t *Transport) distrust(k *link) (trust func()) {
+	secured, ok := k.Conn.(*tlsconf.Conn)
+	if !ok {
+		return func() {}
+	}
+	gate := t.config.Heap.NewGate(usualHandshakeBytes, k.ctx.Done(), k.cancel)
+	secured.Gate = gate
+	return func() {
+		secured.Gate = nil
+		gate.Close()
+	}
 }
 
 // register records a connection as the one of its peer and lane. It closes an older one, because

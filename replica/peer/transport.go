@@ -16,6 +16,7 @@ import (
 	"redoubt/internal/progress"
 	"redoubt/internal/tlsconf"
 	"redoubt/raft"
+	"redoubt/replica/memory"
 	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
@@ -90,9 +91,9 @@ type Config struct {
 	Elsewhere map[raft.NodeID]string
 	// Service is an address that leads to any member. It is the last route to each of them. Optional.
 	Service string
-	// Allocate returns the memory for a message, like make. It may block. Optional.
-	Allocate func(bytes int) []byte
-	Log      *slog.Logger
+	// Heap gives the memory for messages and handshakes. Optional.
+	Heap *memory.Heap
+	Log  *slog.Logger
 
 	QueueMessages    int           // per peer and lane; default 4096
 	QueueBytes       int           // per peer and lane; default 64 MB. An empty queue accepts one larger message.
@@ -117,9 +118,7 @@ func (c Config) withDefaults() Config {
 	if len(c.Secrets) == 0 {
 		c.Secrets = []string{""}
 	}
-	if c.Allocate == nil {
-		c.Allocate = allocate
-	}
+	c.Heap = cmp.Or(c.Heap, memory.NewHeap(0, nil))
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return c
 }

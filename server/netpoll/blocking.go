@@ -114,10 +114,10 @@ func (s *BlockingConn) NeedsHandshake() bool {
 }
 
 // Handshake makes the TLS handshake, and returns the name in the client's certificate, or "".
-// For progress see tlsconf.Conn.Progress. A handshake cannot continue after Wake.
-func (s *BlockingConn) Handshake(until time.Time, progress func(bytes int) bool) (commonName string, err error) {
+// All later reads pass the gate too. A handshake cannot continue after Wake.
+func (s *BlockingConn) Handshake(until time.Time, gate tlsconf.Gate) (commonName string, err error) {
 	secured := s.Conn.(*tlsconf.Conn)
-	s.until, secured.Progress = until, progress
+	s.until, secured.Gate = until, gate
 	_ = s.SetDeadline(until)
 	if s.woken.Load() {
 		return "", os.ErrDeadlineExceeded
