@@ -143,10 +143,10 @@ func (s *Store) Missing() int { return s.space.Missing() }
 func (s *Store) ForgetMissing() { s.space.ForgetMissing() }
 
 // DropKeys frees the memory of all keys, because a snapshot replaces the Store. Its views stay valid. Later reads
-// get -LOADING.
+// get -LOADING. The Store may have been interrupted.
 func (s *Store) DropKeys() {
 	old := s.space
-	s.space, s.lacksKeys = old.Empty(s.secret), true
+	s.space, s.lacksKeys, s.isInterrupted = old.Empty(s.secret), true, false
 	old.LetGo() // a view refers to it until EndView, which waits for the load
 }
 

@@ -85,6 +85,10 @@ func (p MemoryPlan) MaxCommandBytes() int64 { return p.CommandBytes + commandPar
 // they leave half of CommandBytes.
 func (p MemoryPlan) MaxKeptBytes() int64 { return p.MaxCommandBytes() / 6 }
 
+// NeededKeyBytes returns the least KeyBytes of a plan that can take over the state of a larger one. Store.KeptBytes
+// counts one and a half times, because it stays when the keys grow to their limit.
+func NeededKeyBytes(pinnedBytes, keptBytes int64) int64 { return pinnedBytes + keptBytes + keptBytes/2 }
+
 // MaxUserBytes limits the users with their rules.
 func (p MemoryPlan) MaxUserBytes() int64 { return p.MaxCommandBytes() / 8 }
 

@@ -25,8 +25,8 @@ func (c *Core) AddedMemberAfter(index uint64) bool {
 	return len(now.Members)+len(now.Removed) > len(then.Members)+len(then.Removed)
 }
 
-// SetBehind records on the leader whether the state machine of a member is far behind. A Joining
-// member gets no vote while it is: it could become the leader, or replace a member that serves
+// SetBehind records on the leader whether the state machine of a member is far behind, or has no room. A Joining
+// member gets no vote then: it could become the leader, or replace a member that serves
 // clients.
 func (c *Core) SetBehind(id NodeID, behind bool) {
 	if c.role == Leader && c.lead.progress[id] != nil {

@@ -119,8 +119,8 @@ func (n *Node) makeRoomForTransfer(offer raft.Message, bytes int64) {
 	if n.fenceUnlessTransient(dir.RemoveOldSnapshots(n.newestSnapshot(), 1)) != nil {
 		return
 	}
-	missingBytes := bytes - files.StagedBytes()
-	fits := func(bytes int64) bool { return dir.CheckRoom("", max(0, bytes)) == nil }
+	missingBytes := max(0, bytes-files.StagedBytes())
+	fits := func(bytes int64) bool { return dir.CheckRoom("", bytes) == nil }
 	if feed := n.config.Changes; feed != nil && !fits(missingBytes) {
 		before := feed.Stats().Bytes
 		feed.MakeRoom(missingBytes)
@@ -244,6 +244,10 @@ func (n *Node) awaitDisk() (hasWaited bool) {
 	n.noteStuck(true)
 	for files.IsFull() && !n.config.Heap.MakeRoom(0, false) && n.sleep(maxDiskPause) {
 		n.noteStuck(true)
+		if n.applies.contains(machine.IsDiscard) {
+			n.applier.AbandonEntry()
+			break
+		}
 	}
 	return true
 }

@@ -37,7 +37,7 @@ func (c *Config) load(progress *loading) (log *wal.Log, rec wal.Recovered, store
 	}
 	if rec.Snapshot.Index == 0 {
 		rec.Snapshot.Config = c.Identity.Bootstrap
-		err = c.values.Files.RemoveUnused()
+		err = c.values.Files.UseNone()
 	} else {
 		err = c.loader().removeReplaced(*rec.SnapshotFile)
 	}

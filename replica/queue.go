@@ -1,6 +1,9 @@
 package replica
 
-import "sync"
+import (
+	"slices"
+	"sync"
+)
 
 // queue passes items from many goroutines to one. A channel would not do: push must never block a
 // turn, and take must return everything at once, so that one fsync or one wake-up serves many
@@ -39,6 +42,12 @@ func (q *queue[T]) isEmpty() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.items) == 0
+}
+
+func (q *queue[T]) contains(is func(T) bool) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.ContainsFunc(q.items, is)
 }
 
 // edit lets the receiver change the items that it has not taken yet.

@@ -165,7 +165,7 @@ func isTemp(name string) bool {
 	base, ok := strings.CutSuffix(name, tempSuffix)
 	own := []string{
 		identityName, highWaterName, runsName, ballastName, ResetUserName, lastStartName, redisRecordName, divergedName,
-		accessesName, valueHashesName, discardedName,
+		accessesName, valueHashesName,
 	}
 	isSnapshot := IsSnapshotID(strings.TrimSuffix(strings.TrimSuffix(base, snapshotSuffix), deltaSuffix))
 	return name == pendingName || ok && (slices.Contains(own, base) || isSnapshot)

@@ -62,10 +62,12 @@ func (d Dir) FinishSetAside() error {
 // moveDataTo begins with the identity. So no version opens a directory that has lost a part of its files.
 func (d Dir) moveDataTo(name string) error {
 	to := Dir{Path: d.path(name + unfinishedSuffix), FS: d.FS}
-	files := []string{
-		identityName, highWaterName, runsName, ResetUserName, accessesName, valueHashesName, discardedName,
+	files := []string{identityName, highWaterName, runsName, ResetUserName, accessesName, valueHashesName}
+	notes, err := d.discardNotes()
+	if err != nil {
+		return err
 	}
-	for _, file := range files {
+	for _, file := range slices.Concat(files, notes) {
 		if err := move(d, to, file); err != nil {
 			return err
 		}

@@ -115,10 +115,11 @@ func (r *SnapshotReceiver) openPartial(d Dir) (err error) {
 	return wrapSnapshot(r.f.Truncate(r.offset))
 }
 
-// CheckRoom returns ErrNoSpace if the disk cannot take the missing bytes of a snapshot.
+// CheckRoom returns ErrNoSpace if the disk cannot take the missing bytes of a snapshot. They are negative if the
+// caller will delete more than that first.
 func (d Dir) CheckRoom(snapshotID string, missingBytes int64) error {
 	free, err := d.FreeBytes()
-	if err == nil && free < uint64(missingBytes)+d.reserveBytes() {
+	if err == nil && free < uint64(max(0, missingBytes+int64(d.reserveBytes()))) {
 		return fmt.Errorf("%w: snapshot %s needs %d bytes more, %d are free",
 			ErrNoSpace, snapshotID, missingBytes, free)
 	}

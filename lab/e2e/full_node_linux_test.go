@@ -25,21 +25,26 @@ var allCells = flag.Bool("all-cells", false, "TestFullNode runs all its combinat
 func (c *testCluster) onExt4(megabytes int64) {
 	c.t.Helper()
 	for _, n := range c.nodes {
-		image := filepath.Join(c.t.TempDir(), "volume")
-		check(c.t, os.MkdirAll(n.DataDir, 0o700))
-		for _, line := range [][]string{
-			{"mkfs.ext4", "-q", "-m", "0", image, fmt.Sprint(megabytes, "M")}, // no reserve for root
-			{"mount", "-o", "loop", image, n.DataDir},
-		} {
-			if output, err := exec.Command(line[0], line[1:]...).CombinedOutput(); err != nil {
-				c.t.Skipf("%s: %v: %s", line[0], err, output)
-			}
-		}
-		c.t.Cleanup(func() {
-			n.Kill()
-			check(c.t, syscall.Unmount(n.DataDir, syscall.MNT_DETACH))
-		})
+		n.onExt4(c.t, megabytes)
 	}
+}
+
+func (n *testNode) onExt4(t testing.TB, megabytes int64) {
+	t.Helper()
+	image := filepath.Join(t.TempDir(), "volume")
+	check(t, os.MkdirAll(n.DataDir, 0o700))
+	for _, line := range [][]string{
+		{"mkfs.ext4", "-q", "-m", "0", image, fmt.Sprint(megabytes, "M")}, // no reserve for root
+		{"mount", "-o", "loop", image, n.DataDir},
+	} {
+		if output, err := exec.Command(line[0], line[1:]...).CombinedOutput(); err != nil {
+			t.Skipf("%s: %v: %s", line[0], err, output)
+		}
+	}
+	t.Cleanup(func() {
+		n.Kill()
+		check(t, syscall.Unmount(n.DataDir, syscall.MNT_DETACH))
+	})
 }
 
 // itemType says how to write one item of a key. The same commands overwrite it.

@@ -15,6 +15,7 @@ import (
 	"redoubt/internal/progress"
 	"redoubt/replica/machine"
 	"redoubt/replica/peer"
+	"redoubt/resp"
 	"redoubt/wal"
 )
 
@@ -155,4 +156,55 @@ func TestDeltasAndSharedFilesGiveTheSameContent(t *testing.T) {
 	tool("restore", "--from", place, "--data-dir", n.DataDir, "--id", n.ID, "--announce", n.Announced())
 	c.startAll()
 	wantLongKeys(t, n, versionOf)
+}
+
+// The log is short, but it makes more data than the volume of the new member holds.
+func TestASmallNewMemberStopsNobodyAndHealsAfterADeletion(t *testing.T) {
+	for name, isOneEntry := range map[string]bool{"it waits between entries": false, "it waits within an entry": true} {
+		t.Run(name, func(t *testing.T) {
+			if testing.Short() && !isOneEntry {
+				t.Skip("make nightly runs it")
+			}
+			c := newCluster(t, 1, "--snapshot-bytes", "1gb", "--command-timeout", "1m")
+			c.inCgroups(128)
+			leader := c.nodes[0]
+			c.startAtHighestLevel(leader)
+			client := dialRedis(t, leader.Addr)
+			makeMegabytes(t, client, 350, isOneEntry)
+
+			small := c.joining("n2", leader)
+			c.inCgroups(0, 128)
+			small.onExt4(t, 128)
+			c.start(small)
+			c.await("a full volume", func() bool {
+				s, _ := small.status()
+				return s.Problems.Has(machine.ProblemNoRoomForValues) && s.Problems.Has("behind")
+			})
+			must(t, client, "FLUSHALL")
+			must(t, client, "SET", "k", "last")
+			c.awaitReady(small)
+			c.wantGet(small, "k", "last")
+			c.wantAllRunning()
+			c.killAll()
+			c.startAll()
+			c.awaitEqualState()
+		})
+	}
+}
+
+// makeMegabytes writes so many keys of a megabyte with short commands.
+func makeMegabytes(t *testing.T, client *resp.Client, keys int, isOneEntry bool) {
+	const script = "redis.call('set', KEYS[1], KEYS[1]:rep(250000))"
+	if !isOneEntry {
+		for i := range keys {
+			must(t, client, "EVAL", script, "1", fmt.Sprint(1000+i))
+		}
+		return
+	}
+	must(t, client, "EVAL", script, "1", "from")
+	must(t, client, "MULTI")
+	for i := range keys {
+		must(t, client, "COPY", "from", fmt.Sprint(i))
+	}
+	must(t, client, "EXEC")
 }

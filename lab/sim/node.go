@@ -180,7 +180,7 @@ func (n *node) boot() error {
 	if rec.Snapshot.Index > 0 {
 		store, chain, err = n.loader(values).Load(rec.Snapshot)
 	} else {
-		err = values.Files.RemoveUnused()
+		err = values.Files.UseNone()
 	}
 	if err != nil {
 		return err

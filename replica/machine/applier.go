@@ -41,7 +41,9 @@ type Applier struct {
 	nextReportMs int64 // of accesses
 
 	mustSpill, isSpillQueued bool
+	current                  ApplyItem
 	next                     []ApplyItem // the rest of the round
+	isExecuting, isAbandoned bool        // see AbandonEntry
 
 	checkpoints   checkpoints
 	compared      int
@@ -195,17 +197,24 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 	a.store.SetUptime(a.UpMs)
 	moved := false
 	items = a.resume(items)
+	discardFirst(items)
 	for i, item := range items {
+		if a.skips(item) {
+			continue
+		}
 		if a.mustWait(items[i:]) {
 			a.paused = append(a.paused, item)
 			continue
 		}
-		a.next = items[i+1:]
+		a.current, a.next = item, items[i+1:]
 		a.fetchForEntries(items, i)
 		a.prefetchEntries(items, i)
 		switch it := item.(type) {
 		case *ApplyEntry:
 			moved, err = true, a.entry(it.Entry, it.Batch)
+			if err == nil {
+				a.reportLevel(it.Entry)
+			}
 		case *ConfirmedReads:
 			for i, b := range it.Batches {
 				a.prefetchReads(it.Batches, i)
@@ -249,7 +258,7 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 			return err
 		}
 	}
-	a.next = nil
+	a.current, a.next = nil, nil
 	a.spillLater()
 	a.reportAccesses()
 	if moved {
@@ -259,8 +268,23 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 	return nil
 }
 
+// reportLevel reports a new level at once, because a later entry of the round may never end. See LacksRoomFor.
+func (a *Applier) reportLevel(e raft.Entry) {
+	if e.Type != raft.EntryCommand || len(a.next) == 0 {
+		return
+	}
+	if _, isLevel := fsm.EntryLevel(e.Data); isLevel {
+		a.hooks.Applied(a.state())
+		a.unanswered = nil
+	}
+}
+
 // catch must be deferred. It turns the panics that end an entry on purpose into errors. Others keep their stack.
 func (a *Applier) catch(err *error) {
+	if a.isAbandoned {
+		_ = recover()
+		a.abandoned()
+	}
 	if failure := a.store.ReadFailure(); failure != nil || a.store.WasInterrupted() {
 		_ = recover()
 		*err = cmp.Or(failure, ErrInterrupted)
@@ -381,11 +405,13 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 	if cap(a.reply) > maxScratchBytes {
 		a.reply = nil
 	}
+	a.isExecuting = true
 	if a.KeepsReplies {
 		a.reply = a.store.Apply(e.Index, e.Data, a.reply[:0])
 	} else {
 		a.reply = a.store.Replay(e.Index, e.Data, a.reply)
 	}
+	a.isExecuting = false
 	a.noteHistory()
 	a.waitsLate(e.Data)
 	a.wake()
@@ -396,7 +422,9 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 // answer applies the entry of a batch of this node.
 func (a *Applier) answer(e raft.Entry, b *Batch) {
 	a.store.Time(b.Stopwatch)
+	a.isExecuting = true
 	b.Reply = a.store.ApplyBatch(e.Index, e.Data, b.Commands, b.Reply)
+	a.isExecuting = false
 	a.store.Time(nil)
 	a.noteHistory()
 	if text := a.store.Refusal(); text != "" {

@@ -6,6 +6,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/peer"
+	"redoubt/resp"
 )
 
 // The old state of a follower may fill its volume, so that the snapshot of the leader has no room. Then it discards
@@ -38,7 +39,6 @@ func (m *Machine) LacksRoomFor(offer raft.Message, fitsWithoutState bool) {
 	case m.applied < m.snapshot.meta.Index || m.Core.Status().FirstIndex > m.handed+1: // a state is being replaced
 	case m.LacksState() || offer.From != leader || offer.Term != term || offer.Snapshot.Index <= last:
 	case m.Core.TermSeq() > m.persisted: // after a crash, it must not tell an older leader what is committed
-	case m.snapshot.meta.Index == 0: // a start would apply the whole log, and not look at the value files
 	case m.levels.inForce < fsm.LevelNewSnapshots: // a leader with 0.2.0 would not see the request
 	case m.Stale() || m.unconfirmed(): // its log or its state may be all that is left of something
 	default:
@@ -62,23 +62,85 @@ func (m *Machine) LacksState() bool { return m.discardedUpTo > 0 }
 
 // heardDiscarded sends a snapshot to a follower that asks for one.
 func (m *Machine) heardDiscarded(msg *peer.Message) {
-	s := &m.snapshot
-	if msg.DiscardedUpTo == 0 {
-		return
+	upTo := msg.DiscardedUpTo
+	if upTo > 0 && m.leadsUpTo(msg, upTo) && !m.sendSnapshotAfter(msg.From, upTo) {
+		// The follower was offered a later state, and this leader may have no majority without it.
+		m.Core.LearnCommitted(upTo + 1)
 	}
+}
+
+// leadsUpTo reports whether this node leads the sender of a message, and that has no entry after an index.
+func (m *Machine) leadsUpTo(msg *peer.Message, index uint64) bool {
 	status := m.Core.Status()
-	isWaiting := func(p raft.PeerStatus) bool { return p.ID == msg.From && p.Match <= msg.DiscardedUpTo }
-	switch {
-	case !m.Leads() || msg.Term != status.Term || !slices.ContainsFunc(status.Peers, isWaiting):
-	case s.meta.Index > msg.DiscardedUpTo:
-		if s.sending[msg.From] == 0 {
-			m.sendSnapshots([]raft.NodeID{msg.From})
+	isWaiting := func(p raft.PeerStatus) bool { return p.ID == msg.From && p.Match <= index }
+	return m.Leads() && msg.Term == status.Term && slices.ContainsFunc(status.Peers, isWaiting)
+}
+
+// sendSnapshotAfter takes the next step to send a snapshot beyond an index. It returns false if no later entry is
+// committed yet.
+func (m *Machine) sendSnapshotAfter(to raft.NodeID, index uint64) bool {
+	switch s := &m.snapshot; {
+	case s.meta.Index > index:
+		if s.sending[to] == 0 {
+			m.sendSnapshots([]raft.NodeID{to})
 		}
-	case m.handed > msg.DiscardedUpTo:
+	case m.handed > index:
 		m.requestSnapshotToSend()
-	default: // the follower was offered a later state, and this leader may have no majority without it
-		m.Core.LearnCommitted(msg.DiscardedUpTo + 1)
+	default:
+		return false
 	}
+	return true
+}
+
+// IsDiscard reports whether an item is a DiscardState.
+func IsDiscard(item ApplyItem) bool {
+	_, is := item.(DiscardState)
+	return is
+}
+
+// discardFirst moves a DiscardState before the other items. Their entries may need the room that it frees.
+func discardFirst(items []ApplyItem) {
+	if i := slices.IndexFunc(items, IsDiscard); i > 0 {
+		discard := items[i]
+		copy(items[1:], items[:i])
+		items[0] = discard
+	}
+}
+
+// skips reports whether an item would change or save a state that is discarded.
+func (a *Applier) skips(item ApplyItem) bool {
+	if !a.store.LacksKeys() {
+		return false
+	}
+	switch it := item.(type) {
+	case *ApplyEntry:
+		if it.Batch != nil {
+			it.Batch.uncertain(whyDiscarded)
+		}
+		return true
+	case BeginSnapshot:
+		return true
+	}
+	return false
+}
+
+const whyDiscarded = "the node has deleted its data to make room for a snapshot"
+
+// AbandonEntry ends the entry that runs with a panic, which Round catches. Without such an entry it returns. Only the
+// goroutine of the applier may call it, and the next round must have a DiscardState.
+func (a *Applier) AbandonEntry() {
+	if a.isExecuting {
+		a.isAbandoned = true
+		panic(fsm.Interruption(resp.ErrLoading))
+	}
+}
+
+// abandoned lets the rest of a round wait for the discard.
+func (a *Applier) abandoned() {
+	a.store.DropKeys()
+	a.paused = append(a.paused, a.current)
+	a.paused = append(a.paused, a.next...)
+	a.next, a.isExecuting, a.isAbandoned = nil, false, false
 }
 
 func (a *Applier) discard(upTo uint64) error {

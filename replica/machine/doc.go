@@ -19,6 +19,7 @@
 //	timing.go      timeouts that adapt to a slow machine
 //	disk.go        when a write has room on the disk; disk_account.go has the figures
 //	disk_pause.go  when the applier waits for room
+//	discard.go     a follower deletes its state to make room for a snapshot; stuck.go lets it skip its log
 //
 // The other files each watch one thing: clock, memory limit, command level, import-mode.
 //

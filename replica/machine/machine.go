@@ -97,6 +97,7 @@ type Machine struct {
 	handedTerm uint64 // term of that entry
 
 	discardedUpTo uint64 // see discard.go; 0: the node has a state
+	stuck         stuckState
 
 	stamp    clockStamp
 	logged   clockStamp // the newest time in the log, of any leader
@@ -302,6 +303,7 @@ func (m *Machine) Receive(msg peer.Message) {
 	m.heardUnready(&msg)
 	m.heardDelay(&msg)
 	m.heardDiscarded(&msg)
+	m.heardStuck(&msg)
 	switch msg.Replica.Type {
 	case peer.MsgForward:
 		m.queueForward(msg)
@@ -342,6 +344,7 @@ func (m *Machine) Tick() {
 	m.Core.Tick()
 	m.ticks++
 	m.tickTiming()
+	m.tickStuck()
 	m.tickAdmission()
 	m.tickStaleCheck()
 	m.waiting = append(m.waiting, m.refused...)
@@ -495,10 +498,13 @@ type heldMessage struct {
 
 // send sends a message when write number after is durable.
 func (m *Machine) send(msg *peer.Message, after uint64) {
+	if m.isForSkippedLog(msg) {
+		return // as if it were lost
+	}
 	msg.MaxMemory, msg.Level, msg.Waiting = m.limits.MaxMemoryBytes, m.limits.HighestLevel, m.waitingBoot()
 	if isFollowerReply(msg.Type) {
 		msg.MaxPinned, msg.MaxOnDisk = m.limits.MaxPinnedBytes, m.disk.limit.bytes
-		msg.DiscardedUpTo = m.discardedUpTo
+		msg.DiscardedUpTo, msg.StuckAt = m.discardedUpTo, m.stuckAt()
 	}
 	msg.ClockMs = uint64(max(1, m.clockMs()))
 	msg.Unready = m.unreadyFor(msg.Type)

@@ -24,7 +24,8 @@ type memoryLimits struct {
 	isFull          bool
 	evicts          bool   // see fsm.Store.EvictsForDisks
 	loweredIndex    uint64 // entries up to it may need much more memory than the present limit gives
-	peakPinnedBytes uint64 // since the newest full snapshot began
+	neededBytes     uint64 // see fsm.NeededKeyBytes
+	peakNeededBytes uint64 // since the newest full snapshot began
 
 	// Only used by the leader.
 	heard byMember[memoryReport]
@@ -39,6 +40,7 @@ type memoryReport struct {
 	data, pinned uint64
 	disk         uint64 // see disk_limit.go
 	upMs         int64
+	isDiskFull   bool
 }
 
 // memoryReportMs is how long the limits for the data of a silent member count. It covers a restart.
@@ -50,7 +52,8 @@ func (l *memoryLimits) applied(a *Applied) {
 	}
 	l.data = memoryLimit{uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)}
 	l.pinned = memoryLimit{uint64(a.MaxPinnedBytes), uint64(a.PinnedBytes)}
-	l.peakPinnedBytes = max(l.peakPinnedBytes, l.pinned.used)
+	l.neededBytes = uint64(fsm.NeededKeyBytes(a.PinnedBytes, a.KeptBytes))
+	l.peakNeededBytes = max(l.peakNeededBytes, l.neededBytes)
 	l.hasColdValues, l.isFull = a.HasColdValues, a.Fullness.IsFull
 	l.lookAheadBytes = 0
 	l.evicts = a.EvictsForDisks
@@ -135,7 +138,9 @@ func (m *Machine) tickMemory() {
 func (m *Machine) writeLimitForKeys() {
 	var least uint64
 	for _, member := range m.Core.Members() {
-		least = m.lowered(m.memory.pinned, least, m.memoryOf(member.ID).pinned)
+		if !m.waitsForMemory(member.ID) {
+			least = m.lowered(m.memory.pinned, least, m.memoryOf(member.ID).pinned)
+		}
 	}
 	m.writeLimit(m.memory.pinned, least, fsm.MaxPinnedEntry)
 }
@@ -163,11 +168,11 @@ func (m *Machine) writeLimit(l memoryLimit, least uint64, entry func(bytes int64
 // memoryOf returns the limits of a member. Before its first report, these are the limits in the state.
 func (m *Machine) memoryOf(id raft.NodeID) memoryReport {
 	if id == m.Core.ID() {
-		return memoryReport{m.limits.MaxMemoryBytes, m.limits.MaxPinnedBytes, m.disk.limit.bytes, m.upMs()}
+		return memoryReport{m.limits.MaxMemoryBytes, m.limits.MaxPinnedBytes, m.disk.limit.bytes, m.upMs(), m.diskFull}
 	}
 	report, known := m.memory.heard.find(id)
 	if !known {
-		report = memoryReport{m.memory.data.inForce, m.memory.pinned.inForce, 0, m.upMs()}
+		report = memoryReport{m.memory.data.inForce, m.memory.pinned.inForce, 0, m.upMs(), false}
 		m.memory.heard.set(id, report)
 	}
 	if m.upMs()-report.upMs > memoryReportMs {
@@ -180,7 +185,7 @@ func (m *Machine) memoryOf(id raft.NodeID) memoryReport {
 func (m *Machine) heardMaxMemory(msg *peer.Message) {
 	if isFollowerReply(msg.Type) {
 		data := cmp.Or(msg.MaxData, msg.MaxMemory)
-		m.memory.heard.set(msg.From, memoryReport{data, msg.MaxPinned, msg.MaxOnDisk, m.upMs()})
+		m.memory.heard.set(msg.From, memoryReport{data, msg.MaxPinned, msg.MaxOnDisk, m.upMs(), msg.LowDisk})
 		keyBytes := min(lower(msg.MaxPinned, m.limits.MaxPinnedBytes), math.MaxInt32) // both ends may hold the window
 		m.Core.SetWindow(msg.From, int(fsm.PlanForKeys(int64(keyBytes)).MaxWindowBytes()))
 	}
@@ -217,13 +222,21 @@ func (m *Machine) isLearner(id raft.NodeID) bool {
 	})
 }
 
-// waitsForMemory reports whether a learner is too small for the keys. A learner with as much memory as this leader
+// waitsForMemory reports whether a learner is too small for the state. A learner with as much memory as this leader
 // never waits. After an upgrade, the limit in force may be too high for both.
 func (m *Machine) waitsForMemory(id raft.NodeID) bool {
 	l := &m.memory
 	report, _ := l.heard.find(id)
 	isSmaller := isMuchLower(report.pinned, lower(l.pinned.inForce, m.limits.MaxPinnedBytes))
-	return isSmaller && m.tooSmall(l.pinned, report.pinned) && m.isLearner(id)
+	return isSmaller && m.tooSmall(memoryLimit{l.pinned.inForce, l.neededBytes}, report.pinned) && m.isLearner(id)
+}
+
+// lacksRoomToVote reports whether a new member has too little room for the data, and less than this leader. As a voter
+// with a full disk, it could keep even deletions and its own removal from a majority.
+func (m *Machine) lacksRoomToVote(id raft.NodeID) bool {
+	report, _ := m.memory.heard.find(id)
+	isSmaller := isMuchLower(report.disk, min(m.memory.data.used, cmp.Or(m.disk.limit.bytes, math.MaxUint64)))
+	return (isSmaller || report.isDiskFull && !m.diskFull) && m.isLearner(id)
 }
 
 const (
@@ -235,11 +248,16 @@ func (m *Machine) reportMemory() {
 	own, l := m.memoryOf(m.Core.ID()), &m.memory
 	members := m.Core.Members()
 	waiting := slices.IndexFunc(members, func(member raft.Member) bool { return m.waitsForMemory(member.ID) })
+	short := slices.IndexFunc(members, func(member raft.Member) bool { return m.lacksRoomToVote(member.ID) })
 	switch {
 	case waiting >= 0:
 		m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
-			"the new member %s has too little memory for %d bytes of keys and short values, so it gets no data: "+
-				"give it more memory, or delete keys", members[waiting].ID, l.pinned.used)})
+			"the new member %s has too little memory for %d bytes of keys, short values, scripts and users, so it "+
+				"gets no data: give it more memory, or delete some of them", members[waiting].ID, l.neededBytes)})
+	case short >= 0:
+		m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
+			"the new member %s has too little room on its disk for %d bytes of data, so it gets no vote: "+
+				"give it a larger volume, or delete data", members[short].ID, l.data.used)})
 	case m.tooSmall(l.pinned, own.pinned):
 		m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
 			"this node has memory for %d bytes of keys and short values, and these take %d, so the cluster keeps its "+

@@ -164,3 +164,31 @@ func TestASmallerNewMemberGetsNoEntryOfTheLargerLimit(t *testing.T) {
 	m.snapshot.fullIndex = 1
 	expect("after the snapshot", 100, false)
 }
+
+func TestANewMemberNeedsMemoryForAllThatStaysThere(t *testing.T) {
+	for _, test := range []struct {
+		pinnedBytes, keptBytes int64
+		waits                  bool
+	}{
+		{50, 10, false},
+		{100, 0, true},
+		{0, 70, true},
+		{60, 30, true},
+	} {
+		config := members(2)
+		config.Members[1].Role = raft.Joining
+		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
+		lead(t, m)
+		m.limits.MaxPinnedBytes = 400
+		m.memory.applied(&Applied{MaxPinnedBytes: 400, PinnedBytes: test.pinnedBytes, KeptBytes: test.keptBytes})
+		rejection := peer.Message{MaxPinned: 100}
+		rejection.Type, rejection.From, rejection.Reject = raft.MsgAppendReply, "n2", true
+		m.heardMaxMemory(&rejection)
+		before := m.Core.Status().LastIndex
+		m.writeLimitForKeys()
+		lowers := m.Core.Status().LastIndex > before
+		if waits := m.waitsForMemory("n2"); waits != test.waits || lowers == waits {
+			t.Errorf("%+v: it waits is %t, and lowers the limit %t", test, waits, lowers)
+		}
+	}
+}

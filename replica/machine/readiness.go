@@ -261,7 +261,7 @@ func (m *Machine) heardUnready(msg *peer.Message) {
 		}
 	case isFollowerReply(msg.Type):
 		m.peers.set(msg.From, peerReport{msg.Unready != 0, m.upMs()})
-		m.Core.SetBehind(msg.From, msg.Unready == unreadyBehind)
+		m.Core.SetBehind(msg.From, msg.Unready == unreadyBehind || m.lacksRoomToVote(msg.From))
 	}
 }
 

@@ -77,7 +77,7 @@ func (m *Machine) beginSnapshot(isDelta bool) {
 	s.coveredBytes, s.bytesSince, s.stepsBefore, s.covered = s.bytesSince, 0, s.steps, s.writes
 	if !isDelta {
 		m.beginCycle()
-		m.memory.peakPinnedBytes = m.memory.pinned.used
+		m.memory.peakNeededBytes = m.memory.neededBytes
 	}
 	s.run++
 	s.askedIndex = m.handed
@@ -131,10 +131,10 @@ func (m *Machine) isSnapshotOversized() bool {
 	return canTakeNewer && m.SnapshotFileBytes/4*3 > m.DiskAccount().NextSnapshotBytes+slackBytes
 }
 
-// hasShrunk reports whether a start would need much more memory than the present keys.
+// hasShrunk reports whether a start would need much more memory than the present state.
 func (m *Machine) hasShrunk() bool {
 	const slackBytes = 8 << 20
-	return m.memory.peakPinnedBytes/4*3 > m.memory.pinned.used+slackBytes
+	return m.memory.peakNeededBytes/4*3 > m.memory.neededBytes+slackBytes
 }
 
 // requestSnapshotToSend is called again and again while a member waits.

@@ -21,6 +21,14 @@ func (v *Files) Discard(upTo uint64) error {
 // DiscardedUpTo returns the argument of Discard until a snapshot is loaded, and otherwise 0.
 func (v *Files) DiscardedUpTo() uint64 { return v.discardedUpTo.Load() }
 
+// UseNone is for a start without a snapshot. The log has the whole state, so an earlier Discard means nothing.
+func (v *Files) UseNone() error {
+	if err := v.checkDiscarded(wal.SnapshotFile{}); err != nil {
+		return err
+	}
+	return v.RemoveUnused()
+}
+
 // checkDiscarded returns wal.ErrDiscarded if a snapshot cannot be loaded.
 func (v *Files) checkDiscarded(snapshot wal.SnapshotFile) error {
 	upTo, err := v.dir.CheckDiscarded(snapshot)

@@ -1,0 +1,64 @@
+package machine
+
+import (
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica/peer"
+)
+
+// The log may lead through more data than the volume of a follower holds, although the present data fit. The follower
+// then waits for ever, and no deletion reaches it. So the leader lets it skip that log:
+//
+//  1. The follower reports that it is stuck.
+//  2. The leader sends it no more entries, as long as the others are a majority.
+//  3. The leader offers a snapshot beyond the follower's log. That does not fit, so the follower discards its state.
+
+// stuckMs is how long a follower waits for room before it reports that. A cleaning or an operator may bring the room.
+const stuckMs = 5000
+
+type stuckState struct {
+	hadRoomMs int64
+	skipsLog  byMember[bool] // only used by the leader
+}
+
+// hasNoRoom reports whether this node cannot apply a write, or cannot add one to its log.
+func (m *Machine) hasNoRoom() bool { return m.diskClosed || m.problems.Has(ProblemNoRoomForValues) }
+
+func (m *Machine) tickStuck() {
+	if !m.hasNoRoom() {
+		m.stuck.hadRoomMs = m.upMs()
+	}
+}
+
+// stuckAt returns peer.Message.StuckAt.
+func (m *Machine) stuckAt() uint64 {
+	if m.upMs()-m.stuck.hadRoomMs < stuckMs || m.LacksState() || !m.hasNoRoom() {
+		return 0
+	}
+	return m.Core.Status().LastIndex
+}
+
+// heardStuck is called for each message.
+func (m *Machine) heardStuck(msg *peer.Message) {
+	if !isFollowerReply(msg.Type) {
+		return
+	}
+	skipsLog := msg.StuckAt > 0 && m.leadsUpTo(msg, msg.StuckAt) && m.maySkipLog(msg)
+	m.stuck.skipsLog.set(msg.From, skipsLog)
+	if skipsLog && !m.sendSnapshotAfter(msg.From, msg.StuckAt) && m.Core.Status().LastIndex <= msg.StuckAt {
+		_, _ = m.append(fsm.AppendEntry(nil, nil)) // the next reply tries again
+	}
+}
+
+// maySkipLog reports whether a snapshot would help a follower, and nobody needs its replies meanwhile.
+func (m *Machine) maySkipLog(msg *peer.Message) bool {
+	fits := msg.MaxOnDisk == 0 || m.memory.data.used <= msg.MaxOnDisk
+	isOtherAndReady := func(member raft.Member) bool { return member.ID != msg.From && m.MemberReady(member.ID) }
+	config := m.Core.Config()
+	return fits && m.levels.inForce >= fsm.LevelNewSnapshots && !m.diskClosed && config.HasQuorum(isOtherAndReady)
+}
+
+// isForSkippedLog reports whether a message would make the log of a stuck follower longer.
+func (m *Machine) isForSkippedLog(msg *peer.Message) bool {
+	return msg.Type == raft.MsgAppend && len(msg.Entries) > 0 && m.stuck.skipsLog.get(msg.To)
+}

@@ -1,0 +1,131 @@
+package machine
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica/peer"
+)
+
+func TestAFollowerReportsOnlyALastingLackOfRoom(t *testing.T) {
+	m := behindFollower()
+	m.Raise(Problem{Name: ProblemNoRoomForValues})
+	for _, step := range []struct {
+		upMs    int64
+		hasRoom bool
+		want    uint64
+	}{{stuckMs - 1, false, 0}, {stuckMs, false, 11}, {stuckMs + 1, true, 0}} {
+		if step.hasRoom {
+			m.Resolve(ProblemNoRoomForValues)
+		}
+		m.UpMicros = step.upMs * 1000
+		hear(m, "n2", 2, raft.Message{Type: raft.MsgHeartbeat})
+		if got := rest(m).Sends[0].StuckAt; got != step.want {
+			t.Errorf("%+v: it reports %d", step, got)
+		}
+	}
+}
+
+// leaderOf returns a leader with 100 bytes of data. Only n2 answers it.
+func leaderOf(t *testing.T, config raft.Configuration) *Machine {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
+	lead(t, m)
+	m.levels.inForce, m.memory.data.used = fsm.LevelNewSnapshots, 100
+	return m
+}
+
+func TestAStuckFollowerSkipsItsLogOnlyIfThatHelpsAndHarmsNobody(t *testing.T) {
+	for name, test := range map[string]struct {
+		members        int
+		isThirdUnready bool
+		maxOnDisk      uint64
+		skips          bool
+	}{
+		"the data fit":         {3, false, 100, true},
+		"they do not fit":      {3, false, 99, false},
+		"the third is unready": {3, true, 100, false},
+		"there is no third":    {2, false, 100, false},
+	} {
+		m := leaderOf(t, members(test.members))
+		m.peers.set("n3", peerReport{unready: test.isThirdUnready})
+		before := m.Core.Status()
+		reply := peer.Message{StuckAt: before.LastIndex, MaxOnDisk: test.maxOnDisk}
+		reply.Type, reply.From, reply.Term = raft.MsgHeartbeatReply, "n2", before.Term
+		m.heardStuck(&reply)
+		m.heardStuck(&reply)
+		entries := &peer.Message{Message: raft.Message{Type: raft.MsgAppend, To: "n2", Entries: make([]raft.Entry, 1)}}
+		hasOneMore := m.Core.Status().LastIndex == before.LastIndex+1 // for a snapshot beyond the follower's log
+		if m.isForSkippedLog(entries) != test.skips || hasOneMore != test.skips {
+			t.Errorf("%s: it skips is %t, and a new entry %t", name, m.isForSkippedLog(entries), hasOneMore)
+		}
+		reply.StuckAt = 0
+		m.heardStuck(&reply)
+		if m.isForSkippedLog(entries) {
+			t.Errorf("%s: it gets no entries, although it has room again", name)
+		}
+	}
+}
+
+func TestANewMemberWithoutRoomGetsNoVote(t *testing.T) {
+	for _, test := range []struct {
+		maxOnDisk, ofLeader        uint64
+		isFull, isLeaderFull, want bool
+	}{
+		{maxOnDisk: 100, ofLeader: 1000},
+		{maxOnDisk: 50, ofLeader: 1000, want: true},
+		{maxOnDisk: 50, ofLeader: 50},
+		{isFull: true, want: true},
+		{isFull: true, isLeaderFull: true},
+	} {
+		config := members(2)
+		config.Members[1].Role = raft.Joining
+		m := leaderOf(t, config)
+		m.disk.limit.bytes, m.diskFull = test.ofLeader, test.isLeaderFull
+		reply := peer.Message{MaxOnDisk: test.maxOnDisk}
+		reply.Type, reply.From, reply.LowDisk = raft.MsgHeartbeatReply, "n2", test.isFull
+		m.heardMaxMemory(&reply)
+		m.reportMemory()
+		if m.lacksRoomToVote("n2") != test.want || m.Problems().Has(problemMemory) != test.want {
+			t.Errorf("%+v: the problems are %v", test, m.Problems())
+		}
+	}
+}
+
+// writeOf returns a write of n with its entry, which the applier has not got yet.
+func writeOf(n *alone, line string) (*Batch, ApplyItem) {
+	b := batchOf(line)
+	n.Submit(b)
+	items := rest(n.Machine).Apply
+	return b, items[slices.IndexFunc(items, func(item ApplyItem) bool { _, is := item.(*ApplyEntry); return is })]
+}
+
+func TestADiscardEndsAllWorkOnTheOldState(t *testing.T) {
+	for _, isInEntry := range []bool{false, true} {
+		n := newAlone(t)
+		a, discards := n.applier, 0
+		a.hooks.Discard = func(uint64) error { discards++; return nil }
+		a.hooks.Start = func(SnapshotJob) { t.Error("the discarded state is saved") }
+		a.hooks.SnapshotIndex = func() uint64 { return a.index }
+		a.hooks.LacksRoom = func() bool { return !isInEntry }
+		a.store.OnPoll(func(bool) { a.AbandonEntry() })
+		long, first := writeOf(n, "EVAL while(true)do(pcall)(redis.call,'incr','n')end 0")
+		short, second := writeOf(n, "SET k v")
+		read := batchOf("GET n")
+		for _, items := range [][]ApplyItem{{first, second, BeginSnapshot{}, LocalRead{read}}, {DiscardState{9}}} {
+			if err := a.Round(items); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for b, want := range map[*Batch]string{long: "-UNCERTAIN", short: "-UNCERTAIN", read: "-LOADING"} {
+			if !b.Answered() || !bytes.HasPrefix(b.Reply, []byte(want)) {
+				t.Errorf("in an entry is %t: got %q, want %s", isInEntry, b.Reply, want)
+			}
+		}
+		if discards != 1 || a.IsPaused() {
+			t.Errorf("in an entry is %t: %d discards, and paused is %t", isInEntry, discards, a.IsPaused())
+		}
+	}
+}
