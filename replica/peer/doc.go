@@ -68,7 +68,7 @@
 //
 // Before the handshake is complete, a caller can use 4 KB and one file descriptor for HandshakeTimeout.
 // There are at most 128 such callers. After the handshake the frames of a member are still limited and
-// checked: a faulty member can send wrong data, but it cannot crash the node or use up its memory. The
+// checked: a faulty member can send wrong data, but no frame crashes the node, and a long one needs free memory. The
 // macs prove who opened the connection. They neither hide nor protect the following bytes. TLS does
 // both, and its handshake comes first.
 //

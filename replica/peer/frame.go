@@ -22,11 +22,13 @@ const (
 // errProtocol is wrapped by all errors in frames.
 var errProtocol = errors.New("protocol error")
 
+var errNoMemory = errors.New("this node has no memory for a message")
+
 // frameReader reads the RESP commands of a peer. It accepts only arrays of bulk strings with
 // numbers in their shortest form. Anything else ends the connection.
 type frameReader struct {
 	r        *bufio.Reader
-	allocate func(bytes int) []byte // see Config.Allocate
+	allocate func(bytes int) []byte // nil: there is no memory
 }
 
 func allocate(bytes int) []byte { return make([]byte, bytes) }
@@ -89,14 +91,16 @@ func (f frameReader) bulkInto(buf []byte, maxBytes int) ([]byte, error) {
 	}
 	n := int(size)
 	if cap(buf) < n {
-		buf = f.allocate(bigbytes.NextCapacity(n, eagerBytes, growth))
+		buf = nil
 	}
 	buf = buf[:0]
 	for len(buf) < n {
 		if len(buf) == cap(buf) {
-			grown := f.allocate(bigbytes.NextCapacity(n, growth*len(buf), growth))[:len(buf)]
-			bigbytes.Copy(grown, buf)
-			buf = grown
+			grown := f.allocate(bigbytes.NextCapacity(n, max(eagerBytes, growth*len(buf)), growth))
+			if grown == nil {
+				return nil, fmt.Errorf("%w of %d bytes", errNoMemory, n)
+			}
+			buf = grown[:bigbytes.Copy(grown, buf)]
 		}
 		start := len(buf)
 		buf = buf[:min(n, cap(buf))]

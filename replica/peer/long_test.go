@@ -7,7 +7,9 @@ import (
 	"runtime"
 	"testing"
 
+	"redoubt/internal/heap"
 	"redoubt/raft"
+	"redoubt/replica/memory"
 )
 
 func randomBytes(n int) []byte {
@@ -52,6 +54,34 @@ func TestLongAndShortEntriesKeepTheirOrder(t *testing.T) {
 	for i, want := range sent {
 		if !reflect.DeepEqual(receive(t, n2.messages).Entries, want) {
 			t.Errorf("message %d has other entries than were sent", i)
+		}
+	}
+}
+
+// fullRuntime is a process without free memory.
+type fullRuntime struct{}
+
+func (fullRuntime) Usage() heap.Usage      { return heap.Usage{UsedBytes: 1 << 40, NeededBytes: 1 << 40} }
+func (fullRuntime) Collect()               {}
+func (fullRuntime) AfterCollection(func()) {}
+
+func TestOnlyOneMessageWithinThePlanPassesAFullHeap(t *testing.T) {
+	transport := &Transport{config: Config{Heap: memory.NewHeap(115<<20, fullRuntime{})}}
+	first, second := transport.allocator(&inbound{}), transport.allocator(&inbound{})
+	for _, step := range []struct {
+		name     string
+		allocate func(int) []byte
+		bytes    int
+		gets     bool
+	}{
+		{"longer than any entry", first, 64 << 20, false},
+		{"the first", first, 1 << 20, true},
+		{"it grows", first, 8 << 20, true},
+		{"another one", second, 1 << 20, false},
+		{"a short one", second, 1 << 10, true},
+	} {
+		if gets := step.allocate(step.bytes) != nil; gets != step.gets {
+			t.Errorf("%s: it gets memory is %t", step.name, gets)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"redoubt/internal/connlimit"
 	"redoubt/internal/tlsconf"
 	"redoubt/raft"
+	"redoubt/replica/memory"
 )
 
 const (
@@ -97,13 +98,32 @@ func (t *Transport) serveInbound(conn net.Conn, proven func()) {
 	}
 	in := t.register(h, k)
 	k.reader = newFrameReader(conn, readBufferBytes)
-	k.reader.allocate = t.config.Heap.Allocate
+	k.reader.allocate = t.allocator(in)
 	if h.lane == laneSnap {
 		err = t.receiveSnapshot(in)
 	} else {
 		err = t.receive(in)
 	}
+	t.overdrawing.CompareAndSwap(in, nil)
 	t.leave(in, err)
+}
+
+// allocator returns the source of memory for the messages of a connection. An entry of the leader may be what frees
+// memory, so it need not fit. But that holds for only one connection at a time, and only within the plan.
+func (t *Transport) allocator(in *inbound) func(bytes int) []byte {
+	heap := t.config.Heap
+	return func(bytes int) []byte {
+		if b := heap.AllocateIfFits(bytes); b != nil {
+			return b
+		}
+		if int64(bytes) > heap.Plan().WithKeys(0).MaxEntryBytes()+memory.LongBytes {
+			return nil
+		}
+		if t.overdrawing.Load() != in && !t.overdrawing.CompareAndSwap(nil, in) {
+			return nil
+		}
+		return make([]byte, bytes)
+	}
 }
 
 // distrust puts a gate in front of TLS, until trust is called. The messages of a member must never wait at it.
@@ -161,6 +181,7 @@ func (t *Transport) receive(in *inbound) error {
 			return err
 		}
 		body, err := in.link.reader.bulk(t.config.MaxMessageBytes)
+		t.overdrawing.CompareAndSwap(in, nil)
 		if err != nil {
 			return err
 		}

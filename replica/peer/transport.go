@@ -133,9 +133,10 @@ type Transport struct {
 
 	// membership counts the calls of SetMembers. When it has changed, a connection calls Verify
 	// again before it delivers the next message.
-	membership atomic.Uint64
-	callID     atomic.Uint64 // begins at random, so that answers to an earlier process fit no RPC
-	serving    atomic.Int64
+	membership  atomic.Uint64
+	callID      atomic.Uint64 // begins at random, so that answers to an earlier process fit no RPC
+	serving     atomic.Int64
+	overdrawing atomic.Pointer[inbound] // see allocator
 
 	mu       sync.Mutex
 	closed   bool
