@@ -8,6 +8,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/replica/changes"
+	"redoubt/replica/machine"
 	"redoubt/replica/memory"
 )
 
@@ -140,10 +141,15 @@ func (c *conn) acquire(p *memory.Permit, s *memory.Semaphore, bytes int) (waited
 	return time.Since(began)
 }
 
-// admitWork waits for a new permit and for the heap, unless the connection is dead.
+// admitWork waits for a new permit and for the heap, unless the connection is dead. A client that has hung up gets
+// no report after a long wait, because a crowd of these would keep the others waiting for minutes.
 func (c *conn) admitWork(s *memory.Semaphore, bytes int) *memory.Permit {
 	permit := &memory.Permit{}
-	c.acquire(permit, s, bytes)
+	waited := c.acquire(permit, s, bytes)
+	isLateReport := s == c.server.admission.reports && waited.Milliseconds() > machine.HungUpPatienceMs
+	if isLateReport && c.phase != inExec && c.socket.HasHungUp() {
+		c.kill()
+	}
 	c.awaitHeap()
 	c.server.heap.Allocated(bytes)
 	return permit

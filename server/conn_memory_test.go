@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"io"
+	"net"
 	"strconv"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/config"
@@ -348,4 +350,22 @@ func TestEvictionMakesRoom(t *testing.T) {
 func awaitMaxMemory(t *testing.T, c *resp.Client) {
 	t.Helper()
 	await.Until(t, "maxmemory is in the log", func() bool { return do(t, c, "CONFIG GET maxmemory").Array[1].Str != "0" })
+}
+
+func TestAClientThatHasLeftGetsNoReportAfterALongWait(t *testing.T) {
+	t.Parallel()
+	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 1 << 20} })
+	var busy memory.Permit
+	busy.Acquire(in.admission.reports, 1<<30, nil)
+	busy.SetBusy(true)
+	gone, patient := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	gone.send(t, "CLIENT LIST\r\n")
+	patient.send(t, "CLIENT LIST\r\n")
+	if err := gone.Conn.(*net.TCPConn).CloseWrite(); err != nil {
+		t.Fatal(err)
+	}
+	time.AfterFunc(2*machine.HungUpPatienceMs*time.Millisecond, busy.Release)
+	if got, ofPatient := gone.closed(t), patient.reply(t); got != "" || !strings.Contains(ofPatient, "addr=") {
+		t.Errorf("the client that has left gets %.40q, and the other one %.40q", got, ofPatient)
+	}
 }
