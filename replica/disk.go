@@ -120,16 +120,19 @@ func (n *Node) makeRoomForTransfer(offer raft.Message, bytes int64) {
 		return
 	}
 	missingBytes := max(0, bytes-files.StagedBytes())
-	fits := func(bytes int64) bool { return dir.CheckRoom("", bytes) == nil }
-	if feed := n.config.Changes; feed != nil && !fits(missingBytes) {
+	fitsWithout := func(bytes int64) bool {
+		free, err := dir.FreeBytes()
+		return err == nil && free+uint64(bytes) >= uint64(dir.RoomForSnapshot(missingBytes))
+	}
+	if feed := n.config.Changes; feed != nil && !fitsWithout(0) {
 		before := feed.Stats().Bytes
 		feed.MakeRoom(missingBytes)
 		if feed.Stats().Bytes < before {
 			return
 		}
 	}
-	if !fits(missingBytes) {
-		n.post(lacksRoomEvent{offer, fits(missingBytes - files.Stats().FileBytes)})
+	if !fitsWithout(0) {
+		n.post(lacksRoomEvent{offer, fitsWithout(files.Stats().FileBytes)})
 	}
 }
 

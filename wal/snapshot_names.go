@@ -186,10 +186,12 @@ func (d Dir) SnapshotStage(id string) (SnapshotStage, error) {
 }
 
 // SnapshotsBytes returns the size of all snapshot files, also of unfinished ones. Files that it cannot read count as 0.
-func (d Dir) SnapshotsBytes() (bytes int64) {
-	names, _ := d.FS.ReadDir(d.path(snapshotsName))
+func (d Dir) SnapshotsBytes() int64 { return d.bytesIn(snapshotsName) }
+
+func (d Dir) bytesIn(directory string) (bytes int64) {
+	names, _ := d.FS.ReadDir(d.path(directory))
 	for _, name := range names {
-		size, _, _ := d.FS.Stat(d.path(snapshotsName, name))
+		size, _, _ := d.FS.Stat(d.path(directory, name))
 		bytes += size
 	}
 	return bytes

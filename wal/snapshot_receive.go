@@ -115,15 +115,23 @@ func (r *SnapshotReceiver) openPartial(d Dir) (err error) {
 	return wrapSnapshot(r.f.Truncate(r.offset))
 }
 
-// CheckRoom returns ErrNoSpace if the disk cannot take the missing bytes of a snapshot. They are negative if the
-// caller will delete more than that first.
+// CheckRoom returns ErrNoSpace if the disk cannot take the missing bytes of a snapshot.
 func (d Dir) CheckRoom(snapshotID string, missingBytes int64) error {
 	free, err := d.FreeBytes()
-	if err == nil && free < uint64(max(0, missingBytes+int64(d.reserveBytes()))) {
+	if err == nil && free < uint64(d.RoomForSnapshot(missingBytes)) {
 		return fmt.Errorf("%w: snapshot %s needs %d bytes more, %d are free",
 			ErrNoSpace, snapshotID, missingBytes, free)
 	}
 	return err
+}
+
+// RoomForSnapshot returns the free space that the missing bytes of a snapshot need. The snapshot replaces the log. So
+// the room of that is a part of the reserve, if the snapshot is small.
+func (d Dir) RoomForSnapshot(missingBytes int64) int64 {
+	const leastReserveBytes = 64 << 10
+	reserveBytes := int64(d.reserveBytes())
+	leastBytes := min(reserveBytes, missingBytes+leastReserveBytes)
+	return missingBytes + max(leastBytes, reserveBytes-d.bytesIn(segmentsName))
 }
 
 // IsCommitted reports whether the complete snapshot was there before this attempt.

@@ -449,3 +449,23 @@ func TestReceivedSnapshotThatIsGone(t *testing.T) {
 		t.Errorf("Commit: %v", err)
 	}
 }
+
+func TestASmallSnapshotCountsOnTheRoomOfTheLog(t *testing.T) {
+	const small, large = 1000, 2 * ReserveBytes
+	dir := Dir{Path: t.TempDir(), FS: roomFS{OS(), 1 << 20}}
+	for _, tt := range []struct{ logBytes, missingBytes, wantBytes int64 }{
+		{0, small, small + ReserveBytes},
+		{ReserveBytes / 2, small, small + ReserveBytes/2},
+		{ReserveBytes, small, 2*small + 64<<10},
+		{ReserveBytes, large, large + ReserveBytes},
+	} {
+		segment := dir.path(segmentsName, "1")
+		err := errors.Join(MakeDir(dir.FS, dir.path(segmentsName)), writeSynced(dir.FS, segment, nil))
+		if err := errors.Join(err, os.Truncate(segment, tt.logBytes)); err != nil {
+			t.Fatal(err)
+		}
+		if got := dir.RoomForSnapshot(tt.missingBytes); got != tt.wantBytes {
+			t.Errorf("%+v: it needs %d bytes", tt, got)
+		}
+	}
+}

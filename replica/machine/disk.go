@@ -3,6 +3,7 @@ package machine
 import (
 	"errors"
 	"math"
+	"slices"
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
@@ -314,11 +315,14 @@ func (m *Machine) withheldBytes(a *DiskAccount) int64 {
 
 // freesWithoutRoom is fsm.EntryFrees, or Never if the disk is too short even for that.
 func (m *Machine) freesWithoutRoom(entry []byte) command.Freeing {
-	if m.diskClosed || len(entry) > maxDeletionBytes {
+	if len(entry) > maxDeletionBytes {
 		return command.Never
 	}
 	a, frees := m.DiskAccount(), fsm.EntryFrees(entry, m.limits.Databases)
-	if frees < command.AtOnce && !m.hasRoomForConsumers(&a) || frees < command.All && !m.hasRoomForDeletions(&a) {
+	switch {
+	case m.diskClosed && (frees < command.All || !a.hasRoomForFlush(loggedBytes(entry))):
+		return command.Never
+	case frees < command.AtOnce && !m.hasRoomForConsumers(&a), frees < command.All && !m.hasRoomForDeletions(&a):
 		return command.Never
 	}
 	return frees
@@ -363,6 +367,19 @@ func (m *Machine) ProtectsSnapshot() bool {
 // refusesEntries reports whether a follower must not add writes to its log now.
 func (m *Machine) refusesEntries() bool {
 	return m.diskClosed || m.ProtectsSnapshot() || m.hasLongBacklog()
+}
+
+// takesFlush reports whether a follower takes entries despite refusesEntries, because one of them deletes all data.
+func (m *Machine) takesFlush(entries []raft.Entry) bool {
+	var bytes int64
+	for i := range entries {
+		bytes += loggedBytes(entries[i].Data)
+	}
+	isFlush := func(e raft.Entry) bool {
+		return isWrite(e) && fsm.EntryFrees(e.Data, m.limits.Databases) == command.All
+	}
+	a := m.DiskAccount()
+	return m.diskClosed && a.hasRoomForFlush(bytes) && slices.ContainsFunc(entries, isFlush)
 }
 
 func (m *Machine) hasLongBacklog() bool {

@@ -64,6 +64,11 @@ func (a *DiskAccount) usableBytes() int64 { return a.FreeBytes + a.BallastBytes 
 
 func (a *DiskAccount) isClosed() bool { return a.usableBytes() < ClosedBytes(a.MinFreeBytes) }
 
+// hasRoomForFlush reports whether the log may grow by so many bytes for a deletion of all data, also if it is closed.
+func (a *DiskAccount) hasRoomForFlush(bytes int64) bool {
+	return a.usableBytes()-bytes >= ClosedBytes(a.MinFreeBytes)/8
+}
+
 // LogReserveBytes returns the free space that values must leave. The node has refused all entries before.
 func (a *DiskAccount) LogReserveBytes() int64 {
 	return max(0, ClosedBytes(a.MinFreeBytes)/2-a.BallastBytes)

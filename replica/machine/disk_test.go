@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/resp"
 )
@@ -50,6 +51,9 @@ func TestOnlyWritesThatFreeRoomGoOnWhileTheDiskIsAlmostFull(t *testing.T) {
 		{40 << 20, []string{"SET k 1"}, false},
 		{20 << 20, []string{"REDOUBT SET maxmemory 1mb maxmemory-policy allkeys-lru"}, true},
 		{1 << 20, []string{"DEL k"}, false},
+		{2 << 20, []string{"FLUSHALL"}, true},
+		{2 << 20, []string{"FLUSHALL", "DEL k"}, false},
+		{1 << 20, []string{"FLUSHALL"}, false},
 	} {
 		n, b := newAlone(t), batchOf(test.lines...)
 		n.Disk(reportOf(test.free, 128<<20))
@@ -227,6 +231,30 @@ func TestASlowMemberLeavesRoomToApplyItsLog(t *testing.T) {
 		m.Disk(reportOf(freeBytes, 10<<20))
 		if m.refusesEntries() {
 			t.Errorf("leader %v: entries are refused although there is room again", m.Leads())
+		}
+	}
+}
+
+func TestAFollowerWithAClosedDiskTakesAFlushWithTheEntriesBeforeIt(t *testing.T) {
+	long := "SET k " + strings.Repeat("v", 1<<20)
+	for _, test := range []struct {
+		lines   []string
+		isTaken bool
+	}{
+		{[]string{"DEL k"}, false},
+		{[]string{"SET k v", "FLUSHALL"}, true},
+		{[]string{long, "FLUSHALL"}, false},
+	} {
+		m := behindFollower()
+		m.Disk(reportOf(2<<20, 128<<20))
+		msg := raft.Message{Type: raft.MsgAppend, LogIndex: 11, LogTerm: 1}
+		for i, line := range test.lines {
+			data := fsm.AppendEntry(nil, batchOf(line).Commands)
+			msg.Entries = append(msg.Entries, raft.Entry{Index: uint64(12 + i), Term: 2, Type: raft.EntryCommand, Data: data})
+		}
+		hear(m, "n2", 2, msg)
+		if isTaken := m.Core.Status().LastIndex > 11; isTaken != test.isTaken {
+			t.Errorf("%.20q: it takes them is %t", test.lines, isTaken)
 		}
 	}
 }
