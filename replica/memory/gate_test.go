@@ -58,7 +58,7 @@ func TestOnlyAFewConnectionsHaveATurn(t *testing.T) {
 	})
 }
 
-// Each connection keeps a megabyte that nobody counts, for a few bytes of input.
+// Each connection keeps a megabyte that nobody counts, after the last byte of its input.
 func TestACrowdBehindGatesCannotFillTheHeap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newProcess(1300, 0)
@@ -86,7 +86,8 @@ func TestACrowdBehindGatesCannotFillTheHeap(t *testing.T) {
 
 func (p *process) keepAMegabyte(t *testing.T, g testGate) {
 	defer g.Close()
-	if !g.Received(20_000) {
+	g.unfinishedBytes.Store(20_000)
+	if !g.Received(1) {
 		return
 	}
 	<-time.After(time.Millisecond) // the collector stops it
