@@ -52,10 +52,12 @@ func (h *Heap) Allocated(bytes int) {
 	h.checkLimit()
 }
 
-func (h *Heap) checkLimit() {
-	if h.usage().UsedBytes > h.plan.HeapBytes {
+func (h *Heap) checkLimit() (freeBytes int64) {
+	freeBytes = h.plan.HeapBytes - h.usage().UsedBytes
+	if freeBytes < 0 {
 		h.beginShortage()
 	}
+	return freeBytes
 }
 
 // Shortage returns nil if the node takes new input. Otherwise the channel is closed when it does so again, at the

@@ -28,7 +28,8 @@ const (
 
 // gates has all open Gates of a Heap.
 type gates struct {
-	turns chan struct{} // has a token for each turn that runs
+	turns     chan struct{} // has a token for each turn that runs
+	safeTurns atomic.Int64  // that the heap had room for at the newest look
 
 	mu   sync.Mutex
 	open map[*Gate]struct{}
@@ -73,7 +74,7 @@ func (g *Gate) Received(bytes int) (goesOn bool) {
 	case <-g.ended:
 		return false
 	}
-	g.heap.checkLimit()
+	g.heap.checkForTurn()
 	if !g.heap.Admit(bytes, g.ended) {
 		<-g.heap.gates.turns
 		return false
@@ -81,6 +82,14 @@ func (g *Gate) Received(bytes int) (goesOn bool) {
 	g.hasTurn.Store(true)
 	g.lease.Reset(turnLease)
 	return true
+}
+
+// checkForTurn looks at the heap, unless it had much room a few turns ago.
+func (h *Heap) checkForTurn() {
+	const usedPart = 4 // others allocate too
+	if h.gates.safeTurns.Add(-1) < 0 {
+		h.gates.safeTurns.Store(h.checkLimit() / usedPart / turnBytes)
+	}
 }
 
 // EndTurn is called before the connection waits, and when code that counts its memory takes over.
