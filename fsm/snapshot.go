@@ -38,6 +38,19 @@ func (s *Store) ThinSnapshot() *Snapshot {
 	return n
 }
 
+// HeadSnapshot has only users, settings and the like. Only RestoreWithoutKeys can read it.
+func (s *Store) HeadSnapshot() *Snapshot {
+	head := New(Config{Databases: len(s.swapped)})
+	head.level, head.now, head.users = s.level, s.now, s.users
+	own := s.fields()
+	for i, field := range head.fields() {
+		*field = *own[i]
+	}
+	n := head.Snapshot()
+	n.images = n.images[:len(n.images)-1]
+	return n
+}
+
 // WorkSteps returns about how many steps the entries have taken in this Store, with their waits for the disk. A replay
 // takes as many. No state depends on it.
 func (s *Store) WorkSteps() int64 { return s.workSteps + waitSteps*int64(s.space.Waits()) }

@@ -4,6 +4,18 @@ package raft
 // it takes no entries, returns none as committed, and starts no election. It still votes, because it has its log.
 func (c *Core) LoseState() { c.lacksState = true }
 
+// SkipCommitted lets such a follower count all committed entries as applied, so that Compact may remove them. It
+// returns the place of the last one.
+func (c *Core) SkipCommitted() SnapshotMeta {
+	l := &c.log
+	if !c.lacksState {
+		c.broken("entries are skipped, although there is a state")
+	}
+	l.delivered, l.applied = l.commit, l.commit
+	term, _ := l.term(l.commit)
+	return SnapshotMeta{Index: l.commit, Term: term, Config: c.configs.at(l.commit)}
+}
+
 // admitWithoutState reports whether such a follower handles a message as usual.
 func (c *Core) admitWithoutState(m *Message) bool {
 	switch {

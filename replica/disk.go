@@ -132,8 +132,24 @@ func (n *Node) makeRoomForTransfer(offer raft.Message, bytes int64) {
 		}
 	}
 	if !fitsWithout(0) {
-		n.post(lacksRoomEvent{offer, fitsWithout(files.Stats().FileBytes)})
+		n.post(lacksRoomEvent{offer, fitsWithout(n.discardableBytes())})
 	}
+}
+
+// discardableBytes returns about how much room a discard of the state would free. The own snapshot and the log go only
+// after a snapshot without keys has replaced them.
+func (n *Node) discardableBytes() int64 {
+	const headBytes = 64 << 10
+	dir, bytes := n.config.DataDir, n.config.values.Files.Stats().FileBytes
+	free, err := dir.FreeBytes()
+	if err != nil || free+uint64(bytes) < headBytes {
+		return bytes
+	}
+	bytes += max(0, n.wal.Stats().Bytes-dir.SegmentBytes())
+	if f := n.newest.Load(); f != nil {
+		bytes += f.chain.Bytes()
+	}
+	return bytes
 }
 
 // MakeDiskRoom reports whether another file may take so many bytes now. It may use the room of the next snapshot, see

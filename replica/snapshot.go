@@ -25,7 +25,9 @@ var errSnapshotDropped = errors.New("replica: snapshot given up")
 // startSnapshot writes a snapshot file in another goroutine.
 func (n *Node) startSnapshot(job machine.SnapshotJob) {
 	run, meta, view := job.Run, job.Meta, job.View
-	n.fanout.reached(meta.Index)
+	if !job.IsHead {
+		n.fanout.reached(meta.Index)
+	}
 	dropped := make(chan struct{})
 	n.dropped = dropped
 	w := NewSnapshotWriter(n.config.DataDir, n.config.values.Files, job)
@@ -50,9 +52,11 @@ func (n *Node) startSnapshot(job machine.SnapshotJob) {
 				n.post(deltaDoneEvent{run, meta, file.Size})
 				return
 			}
-			n.savedHead.Store(&head)
-			n.cleanable.Store(w)
-			n.cleanValues(w, n.keptGarbageBytes())
+			if !job.IsHead {
+				n.savedHead.Store(&head)
+				n.cleanable.Store(w)
+				n.cleanValues(w, n.keptGarbageBytes())
+			}
 		case errors.Is(err, errSnapshotDropped):
 		case wal.IsTransient(err):
 			// The log is not affected, and space may become free.

@@ -23,6 +23,7 @@ type SnapshotWriter struct {
 	dir    wal.Dir
 	values *valuefile.Files
 	isThin bool
+	isHead bool   // see machine.BeginSnapshot
 	next   uint64 // the offset of the first value that is newer than the view
 
 	previousID string // of the snapshot that a delta follows
@@ -42,12 +43,16 @@ type SnapshotWriter struct {
 // NewSnapshotWriter must be called before the state of the view changes again.
 func NewSnapshotWriter(dir wal.Dir, files *valuefile.Files, job machine.SnapshotJob) *SnapshotWriter {
 	w := &SnapshotWriter{dir: dir, values: files, next: files.Next(), view: job.View, dirty: job.Dirty}
-	w.isThin = files.Stats().Files > 0 || job.IsBase
+	w.isThin = files.Stats().Files > 0 || job.IsBase || job.IsHead
+	w.isHead = job.IsHead
 	w.previousID, _ = files.NewestSnapshot()
 	return w
 }
 
 func (w *SnapshotWriter) newState() *fsm.Snapshot {
+	if w.isHead {
+		return w.view.HeadSnapshot()
+	}
 	if w.dirty != nil {
 		return w.view.Delta(w.dirty)
 	}
@@ -167,7 +172,7 @@ func (w *SnapshotWriter) Commit() (file wal.SnapshotFile, err error) {
 
 // Clean frees the values that the committed snapshot does not need, see valuefile.Files.Clean.
 func (w *SnapshotWriter) Clean(keptBytes int64, isStopped func() bool) error {
-	if !w.isThin || w.file.IsDelta() {
+	if !w.isThin || w.isHead || w.file.IsDelta() {
 		return nil
 	}
 	return w.values.Clean(w.file, w.next, keptBytes, isStopped)

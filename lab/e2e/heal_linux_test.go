@@ -208,3 +208,32 @@ func makeMegabytes(t *testing.T, client *resp.Client, keys int, isOneEntry bool)
 	}
 	must(t, client, "EXEC")
 }
+
+// The follower has no value files. Its own snapshot and its log take the room for the small snapshot of the leader.
+func TestAFollowerGivesUpItsSnapshotAndItsLog(t *testing.T) {
+	c := newCluster(t, 3)
+	c.onExt4(400)
+	c.startAtHighestLevel(c.nodes...)
+	leader := c.leader()
+	follower := c.nodes[(slices.Index(c.nodes, leader)+1)%3]
+	setLongKeys(t, leader, 3000, 1)
+	c.awaitEqualState()
+	must(t, dialRedis(t, follower.Addr), "SAVE")
+	c.await("a cut of its log", func() bool {
+		free, err := wal.OS().FreeBytes(follower.DataDir)
+		return err == nil && free > 290<<20
+	})
+	follower.Kill()
+	follower.fill(t, 1<<20)
+	setLongKeys(t, leader, 2000, 2)
+	client := dialRedis(t, leader.Addr)
+	must(t, client, "EVAL", "for key = 600, 2999 do redis.call('del', key) end", "0")
+	c.start(follower)
+	c.await("the discard", func() bool { return strings.Contains(follower.logText(), machine.ProblemNoState) })
+	follower.Kill()
+	c.start(follower)
+	c.awaitReady(follower)
+	c.wantGet(follower, "599", versionedValue(599, 2))
+	wantReply(t, dialRedis(t, follower.Addr), "DBSIZE", "600")
+	c.awaitEqualState()
+}

@@ -97,6 +97,7 @@ func (n *node) apply() {
 // startSnapshot begins to write a snapshot in pieces.
 func (n *node) startSnapshot(job machine.SnapshotJob) {
 	n.w.oracle.snapshotMarks(n)
+	n.w.Marks.HeadSnapshotBegun.reachIf(job.IsHead)
 	s := &snapshotRun{run: job.Run, meta: job.Meta, view: job.View}
 	s.writer = replica.NewSnapshotWriter(n.dir, n.values.Files, job)
 	n.snapshot = s

@@ -180,6 +180,7 @@ type Marks struct {
 	ValuesFindNoRoom            Mark `is:"the disk is too full for values"`
 	ValueFilesReceived          Mark `is:"a node receives the value files of another"`
 	ValueFileResumed            Mark `is:"a transfer continues within a value file"`
+	HeadSnapshotBegun           Mark `is:"a node without a state begins a snapshot without keys"`
 	StateDiscarded              Mark `is:"a node discards its state to make room for a snapshot"`
 	StartedWithoutState         Mark `is:"a node starts after that, and before the snapshot has come"`
 	DeltasLoaded                Mark `is:"a node starts from a snapshot and several deltas"`

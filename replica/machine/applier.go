@@ -43,6 +43,7 @@ type Applier struct {
 	mustSpill, isSpillQueued bool
 	current                  ApplyItem
 	next                     []ApplyItem // the rest of the round
+	termBefore               uint64      // of the entry before index
 	isExecuting, isAbandoned bool        // see AbandonEntry
 
 	checkpoints   checkpoints
@@ -372,6 +373,7 @@ func (a *Applier) state() Applied {
 }
 
 func (a *Applier) entry(e raft.Entry, b *Batch) error {
+	a.termBefore = a.term
 	a.index, a.term = e.Index, e.Term
 	defer func(beforeMs int64) {
 		if e.Index%checkpointEntries == 0 || a.store.Now()/checkpointMs != beforeMs/checkpointMs {
@@ -509,6 +511,7 @@ type BeginSnapshot struct {
 	Run     uint64 // number of the attempt
 	IsDelta bool   // if the applier can write one
 	IsBase  bool   // the next one may be a delta
+	IsHead  bool   // the state is discarded, and the snapshot only replaces the old files; see discard.go
 }
 
 // SnapshotJob is a BeginSnapshot with its state.

@@ -15,8 +15,10 @@ import (
 //  1. The snapshot must be beyond the end of its log. So a majority without this node has all that it has.
 //  2. It takes no entries until it has a state again. So later writes are on such a majority, too.
 //
-// It keeps its log and its vote, and goes on voting. It cannot lead, and serves no client. A later leader may think
-// that entries are enough for it. So its replies ask for a snapshot.
+// It keeps its vote and the end of its log, and goes on voting. It cannot lead, and serves no client. A later leader
+// may think that entries are enough for it. So its replies ask for a snapshot.
+//
+// The value files go first. Then a snapshot without keys replaces the own one, and the committed part of the log.
 
 // ProblemNoState means that the node has discarded its state, and waits for a snapshot.
 const ProblemNoState = "no_state"
@@ -51,10 +53,26 @@ func (m *Machine) LacksRoomFor(offer raft.Message, fitsWithoutState bool) {
 func (m *Machine) Discarded(upTo uint64) {
 	m.discardedUpTo, m.hashes.now = upTo, Checkpoint{}
 	m.snapshot.run++
-	m.snapshot.running = false
+	m.snapshot.running, m.snapshot.failed, m.snapshot.headIndex = false, false, 0
 	m.Core.LoseState()
 	m.Raise(Problem{Name: ProblemNoState, Unready: true,
 		Text: "this node has deleted its old data to make room for a snapshot of the leader, and waits for that"})
+}
+
+// snapshotWithoutState is snapshotIfDue for a node without a state.
+func (m *Machine) snapshotWithoutState() {
+	s := &m.snapshot
+	switch {
+	case s.running, s.failed && m.upMs()-s.madeMs < retrySnapshotMs:
+		return
+	case !s.failed && m.Core.Status().Commit <= s.headIndex:
+		return
+	}
+	meta := m.Core.SkipCommitted()
+	s.run++
+	s.running, s.isDelta, s.covered = true, false, 0
+	s.askedIndex, s.headIndex = meta.Index, meta.Index
+	m.fx.Apply = append(m.fx.Apply, BeginSnapshot{Meta: meta, Run: s.run, IsHead: true})
 }
 
 // LacksState reports whether the node has discarded its state, and has not got another one.
@@ -119,7 +137,7 @@ func (a *Applier) skips(item ApplyItem) bool {
 		}
 		return true
 	case BeginSnapshot:
-		return true
+		return !it.IsHead
 	}
 	return false
 }
@@ -138,6 +156,7 @@ func (a *Applier) AbandonEntry() {
 // abandoned lets the rest of a round wait for the discard.
 func (a *Applier) abandoned() {
 	a.store.DropKeys()
+	a.index, a.term = a.index-1, a.termBefore // or the feed would pass the entry without its changes
 	a.paused = append(a.paused, a.current)
 	a.paused = append(a.paused, a.next...)
 	a.next, a.isExecuting, a.isAbandoned = nil, false, false

@@ -50,7 +50,11 @@ func TestANodeWithoutAStateOnlyVotes(t *testing.T) {
 	hear(m, "n2", 2, offerOf("n2", 2, 11))
 	hear(m, "n2", 2, raft.Message{Type: raft.MsgTimeoutNow})
 	fx := rest(m)
-	if s := m.Status(); s.LastIndex != 11 || s.Term != 2 || len(fx.Apply) > 0 || !bytes.HasPrefix(b.Reply, []byte("-LOADING")) {
+	head, _ := fx.Apply[0].(BeginSnapshot)
+	if len(fx.Apply) != 1 || !head.IsHead || head.Meta.Index != 11 {
+		t.Errorf("it does more or less than to replace its files: %+v", fx.Apply)
+	}
+	if s := m.Status(); s.LastIndex != 11 || s.Term != 2 || !bytes.HasPrefix(b.Reply, []byte("-LOADING")) {
 		t.Errorf("%+v, %+v, %q", s, fx.Apply, b.Reply)
 	}
 	if fx.Sends[0].DiscardedUpTo != 11 {

@@ -504,7 +504,8 @@ func (m *Machine) send(msg *peer.Message, after uint64) {
 	msg.MaxMemory, msg.Level, msg.Waiting = m.limits.MaxMemoryBytes, m.limits.HighestLevel, m.waitingBoot()
 	if isFollowerReply(msg.Type) {
 		msg.MaxPinned, msg.MaxOnDisk = m.limits.MaxPinnedBytes, m.disk.limit.bytes
-		msg.DiscardedUpTo, msg.StuckAt = m.discardedUpTo, m.stuckAt()
+		msg.DiscardedUpTo = m.discardedUpTo
+		m.reportStuck(msg)
 	}
 	msg.ClockMs = uint64(max(1, m.clockMs()))
 	msg.Unready = m.unreadyFor(msg.Type)

@@ -14,6 +14,7 @@ type snapshotState struct {
 	madeMs             int64             // upMs of the newest full attempt; negative: before this process began
 	run                uint64            // number of the newest attempt
 	askedIndex         uint64            // for which it was begun; a paused applier takes an earlier state
+	headIndex          uint64            // of the newest attempt without keys, see discard.go
 	running            bool
 	wanted             bool  // a full snapshot was requested
 	failed             bool  // the newest attempt failed
@@ -54,7 +55,11 @@ func (m *Machine) RequestSnapshot() { m.snapshot.wanted = true }
 // snapshotIfDue asks the applier for a snapshot of everything that it got so far.
 func (m *Machine) snapshotIfDue() {
 	s := &m.snapshot
-	if s.running || m.handed <= s.fullIndex || m.LacksState() {
+	if m.LacksState() {
+		m.snapshotWithoutState()
+		return
+	}
+	if s.running || m.handed <= s.fullIndex {
 		return
 	}
 	old := m.limits.SnapshotAgeMs > 0 && m.upMs()-s.madeMs >= m.limits.SnapshotAgeMs

@@ -30,12 +30,13 @@ func (m *Machine) tickStuck() {
 	}
 }
 
-// stuckAt returns peer.Message.StuckAt.
-func (m *Machine) stuckAt() uint64 {
+// reportStuck completes the reply of a follower.
+func (m *Machine) reportStuck(msg *peer.Message) {
 	if m.upMs()-m.stuck.hadRoomMs < stuckMs || m.LacksState() || !m.hasNoRoom() {
-		return 0
+		return
 	}
-	return m.Core.Status().LastIndex
+	a := m.measuredAccount()
+	msg.StuckAt, msg.MaxAfterDiscard = m.Core.Status().LastIndex, uint64(a.dataLimit(a.ownBytes()))
 }
 
 // heardStuck is called for each message.
@@ -52,7 +53,7 @@ func (m *Machine) heardStuck(msg *peer.Message) {
 
 // maySkipLog reports whether a snapshot would help a follower, and nobody needs its replies meanwhile.
 func (m *Machine) maySkipLog(msg *peer.Message) bool {
-	fits := msg.MaxOnDisk == 0 || m.memory.data.used <= msg.MaxOnDisk
+	fits := m.memory.data.used <= msg.MaxAfterDiscard
 	isOtherAndReady := func(member raft.Member) bool { return member.ID != msg.From && m.MemberReady(member.ID) }
 	config := m.Core.Config()
 	return fits && m.levels.inForce >= fsm.LevelNewSnapshots && !m.diskClosed && config.HasQuorum(isOtherAndReady)

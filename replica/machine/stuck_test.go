@@ -52,7 +52,7 @@ func TestAStuckFollowerSkipsItsLogOnlyIfThatHelpsAndHarmsNobody(t *testing.T) {
 		m := leaderOf(t, members(test.members))
 		m.peers.set("n3", peerReport{unready: test.isThirdUnready})
 		before := m.Core.Status()
-		reply := peer.Message{StuckAt: before.LastIndex, MaxOnDisk: test.maxOnDisk}
+		reply := peer.Message{StuckAt: before.LastIndex, MaxAfterDiscard: test.maxOnDisk}
 		reply.Type, reply.From, reply.Term = raft.MsgHeartbeatReply, "n2", before.Term
 		m.heardStuck(&reply)
 		m.heardStuck(&reply)

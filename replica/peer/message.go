@@ -23,7 +23,8 @@ type Message struct {
 	// DiscardedUpTo: From has no state, and needs a snapshot of a later entry; 0: it has one.
 	DiscardedUpTo uint64
 	// StuckAt: the disk of From has had no room for some time, and its log ends at this entry; 0: it has room.
-	StuckAt uint64
+	// MaxAfterDiscard is then what MaxOnDisk would be without the present files.
+	StuckAt, MaxAfterDiscard uint64
 	// Unready: in a heartbeat, bit i is set if member i of the configuration is not ready. In the
 	// reply of a follower, it is 1 if From is behind, and 2 if From is not ready for another reason.
 	Unready uint64
