@@ -447,7 +447,15 @@ func (c *Command) frees() command.Freeing {
 	if inner, _ := c.Spec.Inner(c.Args); inner != nil {
 		return min(surely(inner.Frees), command.Later) // the state keeps its reply for a while
 	}
+	if c.Spec.Frees == command.All && !areFlushOptions(c.Args[1:]) {
+		return command.AtOnce
+	}
 	return c.Spec.Frees
+}
+
+func areFlushOptions(args [][]byte) bool {
+	is := func(word string) bool { return bytes.EqualFold(args[0], []byte(word)) && len(args[0]) == len(word) }
+	return len(args) == 0 || len(args) == 1 && (is("sync") || is("async"))
 }
 
 // surely is for commands within another one. If a script were refused there, a transaction would be half done, and

@@ -8,6 +8,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // The rules of a member for its DiskAccount:
@@ -60,7 +61,8 @@ type diskState struct {
 	unmeasuredBytes int64 // their sum
 	appendedBytes   int64 // in this turn
 
-	limit diskLimit
+	limit    diskLimit
+	minFrees byMember[command.Freeing] // of the followers, see Machine.minFrees
 
 	coldBytes   int64
 	keptBytes   int64 // see fsm.Store.KeptBytes
@@ -232,7 +234,8 @@ func (m *Machine) diskNeedsSnapshot() bool {
 	case a.spareBytes() > d.begun.account.spareBytes()+a.worthBytes():
 		return true
 	}
-	return a.spareBytes() >= 0 && m.upMs()-m.snapshot.madeMs >= retrySnapshotMs
+	mayFit := a.spareBytes() >= 0 || a.NextSnapshotBytes <= a.usableBytes()/2 // see replica.SnapshotWriter
+	return mayFit && m.upMs()-m.snapshot.madeMs >= retrySnapshotMs
 }
 
 // expectsRoom reports whether writes will soon have a room of so many bytes.
@@ -257,6 +260,9 @@ var errAwaitsRoom = errors.New("machine: the write waits for room on the disk")
 // roomFor returns the entry that this leader may append for a client's write now. After raft.ErrNoRoom it must refuse
 // the write.
 func (m *Machine) roomFor(entry []byte) ([]byte, error) {
+	if least := m.minFreesOfMajority(); least > command.Never && fsm.EntryFrees(entry, m.limits.Databases) < least {
+		return nil, raft.ErrNoRoom
+	}
 	err := m.Core.Room()
 	if err == nil && m.hasLongBacklog() { // the clients of quicker members do not wait for this applier
 		return nil, errAwaitsRoom
@@ -375,11 +381,55 @@ func (m *Machine) takesFlush(entries []raft.Entry) bool {
 	for i := range entries {
 		bytes += loggedBytes(entries[i].Data)
 	}
-	isFlush := func(e raft.Entry) bool {
-		return isWrite(e) && fsm.EntryFrees(e.Data, m.limits.Databases) == command.All
-	}
+	isFlush := func(e raft.Entry) bool { return isWrite(e) && m.isFlush(e.Data) }
 	a := m.DiskAccount()
 	return m.diskClosed && a.hasRoomForFlush(bytes) && slices.ContainsFunc(entries, isFlush)
+}
+
+func (m *Machine) isFlush(entry []byte) bool {
+	return len(entry) <= maxDeletionBytes && fsm.EntryFrees(entry, m.limits.Databases) == command.All
+}
+
+// minFrees returns what the leader must ask of a write that needs this follower. A follower cannot choose among the
+// entries, so without that it could not keep its last bytes for deletions, and the very last ones for a flush.
+func (m *Machine) minFrees() command.Freeing {
+	if !m.diskFull {
+		return command.Never
+	}
+	switch a := m.DiskAccount(); {
+	case !m.hasRoomForDeletions(&a), a.usableBytes() < a.lastBytes()/2:
+		return command.All
+	case a.usableBytes() < a.lastBytes():
+		return command.AtOnce
+	}
+	return command.Never
+}
+
+func (m *Machine) heardMinFrees(msg *peer.Message) {
+	if isFollowerReply(msg.Type) {
+		m.disk.minFrees.set(msg.From, command.Freeing(min(msg.MinFrees, uint64(command.All))))
+	}
+}
+
+// minFreesOfMajority returns the least Freeing for which this leader and its active followers are a majority with room.
+// If they are none at all, a write waits as usual.
+func (m *Machine) minFreesOfMajority() command.Freeing {
+	isShort := func(member raft.Member) bool { return m.disk.minFrees.get(member.ID) > command.Never }
+	if !slices.ContainsFunc(m.Core.Members(), isShort) {
+		return command.Never
+	}
+	peers, config := m.Core.Status().Peers, m.Core.Config()
+	for _, frees := range []command.Freeing{command.Never, command.AtOnce, command.All} {
+		takes := func(member raft.Member) bool {
+			isActive := func(p raft.PeerStatus) bool { return p.ID == member.ID && p.Active }
+			hasRoom := m.disk.minFrees.get(member.ID) <= frees
+			return member.ID == m.Core.ID() || hasRoom && slices.ContainsFunc(peers, isActive)
+		}
+		if config.HasQuorum(takes) {
+			return frees
+		}
+	}
+	return command.Never
 }
 
 func (m *Machine) hasLongBacklog() bool {

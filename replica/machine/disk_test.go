@@ -258,3 +258,32 @@ func TestAFollowerWithAClosedDiskTakesAFlushWithTheEntriesBeforeIt(t *testing.T)
 		}
 	}
 }
+
+// Only n2 answers the leader, so each write needs it.
+func TestALeaderKeepsTheLastBytesOfAFollowerThatItNeeds(t *testing.T) {
+	for _, test := range []struct {
+		free    int64
+		line    string
+		isTaken bool
+	}{
+		{40 << 20, "SET k v", true},
+		{20 << 20, "SET k v", false},
+		{20 << 20, "DEL k", true},
+		{12 << 20, "DEL k", false},
+		{12 << 20, "FLUSHALL", true},
+	} {
+		follower, leader := behindFollower(), leaderOf(t, members(3))
+		for range 30 { // until n3 counts as silent
+			tick(leader)
+		}
+		follower.Disk(reportOf(test.free, 128<<20))
+		hear(follower, "n2", 2, raft.Message{Type: raft.MsgHeartbeat})
+		reply := rest(follower).Sends[0]
+		reply.From = "n2"
+		leader.heardMinFrees(&reply)
+		_, err := leader.roomFor(fsm.AppendEntry(nil, batchOf(test.line).Commands))
+		if isTaken := err == nil; isTaken != test.isTaken {
+			t.Errorf("%+v: %v", test, err)
+		}
+	}
+}

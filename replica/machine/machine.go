@@ -210,7 +210,7 @@ func (m *Machine) start(b *Batch) {
 		return
 	}
 	switch {
-	case m.diskClosed && !m.Leads():
+	case m.diskClosed && !m.Leads() && !m.isFlush(b.entry):
 		b.Fail(resp.ErrMisconfHere) // the reply comes from the entry, which this node would not accept
 	case m.diskHangs() && !m.Leads():
 		notExecuted, _ := m.timeoutTexts()
@@ -304,6 +304,7 @@ func (m *Machine) Receive(msg peer.Message) {
 	m.heardDelay(&msg)
 	m.heardDiscarded(&msg)
 	m.heardStuck(&msg)
+	m.heardMinFrees(&msg)
 	switch msg.Replica.Type {
 	case peer.MsgForward:
 		m.queueForward(msg)
@@ -505,6 +506,7 @@ func (m *Machine) send(msg *peer.Message, after uint64) {
 	if isFollowerReply(msg.Type) {
 		msg.MaxPinned, msg.MaxOnDisk = m.limits.MaxPinnedBytes, m.disk.limit.bytes
 		msg.DiscardedUpTo = m.discardedUpTo
+		msg.MinFrees = uint64(m.minFrees())
 		m.reportStuck(msg)
 	}
 	msg.ClockMs = uint64(max(1, m.clockMs()))

@@ -5,6 +5,7 @@ import (
 	"unsafe"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/raft"
 	"redoubt/replica/peer"
 )
@@ -87,8 +88,8 @@ func (m *Machine) startRound() {
 }
 
 func (m *Machine) roundOver() bool {
-	if m.diskFull && errors.Is(m.Core.Room(), raft.ErrNoRoom) {
-		return true // the round may never end, and the next one only refuses writes
+	if m.diskFull && errors.Is(m.Core.Room(), raft.ErrNoRoom) || m.minFreesOfMajority() == command.All {
+		return true // the round may never end, and the next one only refuses writes, or has a flush
 	}
 	r := &m.round
 	return r.write <= m.persisted && (r.far || m.Core.AllCommitted())
