@@ -192,7 +192,7 @@ func TestFollowerWithAFullDiskGetsFewOffers(t *testing.T) {
 		g.do(up, "SET k "+strings.Repeat("x", 100), "INCR n")
 	}
 	n := g.do(up, "GET n")
-	disk.free.Store(wal.ReserveBytes)
+	disk.free.Store(32 << 10) // too little for any snapshot
 	g.dirs[down].FS = disk
 	refused := func() (most float64) { // by one leader, because a new leader starts from zero
 		for i, node := range g.nodes {

@@ -61,6 +61,8 @@ type diskState struct {
 	unmeasuredBytes int64 // their sum
 	appendedBytes   int64 // in this turn
 
+	refusedBytes int64 // of the message that the log had no room for; 0: it has taken the newest one
+
 	limit    diskLimit
 	minFrees byMember[command.Freeing] // of the followers, see Machine.minFrees
 
@@ -282,10 +284,16 @@ func (m *Machine) roomFor(entry []byte) ([]byte, error) {
 	switch {
 	case !isTaken:
 		return nil, err
-	case m.ProtectsSnapshot():
+	case m.ProtectsSnapshot(), isFull && frees < command.All && m.outrunsReports(entry):
 		return nil, errAwaitsRoom
 	}
 	return entry, nil
+}
+
+// outrunsReports reports whether the followers could run out of room before they say so, see minFrees.
+func (m *Machine) outrunsReports(entry []byte) bool {
+	bytes := int64(m.Core.Status().Uncommitted)
+	return bytes > 0 && m.disk.isMeasured && bytes+loggedBytes(entry) > ClosedBytes(m.disk.report.MinFreeBytes)/2
 }
 
 func (m *Machine) ownRoomFor(entry []byte) error {
@@ -370,20 +378,31 @@ func (m *Machine) ProtectsSnapshot() bool {
 	return mayFit && a.spareBytes() < max(0, min(d.begun.account.spareBytes(), a.MinFreeBytes)/2)
 }
 
-// refusesEntries reports whether a follower must not add writes to its log now.
-func (m *Machine) refusesEntries() bool {
-	return m.diskClosed || m.ProtectsSnapshot() || m.hasLongBacklog()
-}
-
-// takesFlush reports whether a follower takes entries despite refusesEntries, because one of them deletes all data.
-func (m *Machine) takesFlush(entries []raft.Entry) bool {
+// takesEntries reports whether a follower may add entries with writes to its log now. A write that fails halfway would
+// leave it no byte for its way out. A closed log still takes a deletion of all data, and the entries before it.
+func (m *Machine) takesEntries(entries []raft.Entry) bool {
 	var bytes int64
 	for i := range entries {
 		bytes += loggedBytes(entries[i].Data)
 	}
-	isFlush := func(e raft.Entry) bool { return isWrite(e) && m.isFlush(e.Data) }
-	a := m.DiskAccount()
-	return m.diskClosed && a.hasRoomForFlush(bytes) && slices.ContainsFunc(entries, isFlush)
+	m.disk.refusedBytes = bytes
+	if m.isLogFull() {
+		a := m.DiskAccount()
+		isFlush := func(e raft.Entry) bool { return isWrite(e) && m.isFlush(e.Data) }
+		return a.hasRoomForFlush(bytes) && slices.ContainsFunc(entries, isFlush)
+	}
+	m.disk.refusedBytes = 0
+	return !m.ProtectsSnapshot() && !m.hasLongBacklog()
+}
+
+// isLogFull reports whether the log is closed, or has no room for the entries that it has refused last.
+func (m *Machine) isLogFull() bool {
+	d := &m.disk
+	if m.diskClosed || !d.isMeasured || d.refusedBytes == 0 {
+		return m.diskClosed
+	}
+	a := m.measuredAccount()
+	return a.usableBytes()-d.unmeasuredBytes-d.refusedBytes < ClosedBytes(a.MinFreeBytes)/2
 }
 
 func (m *Machine) isFlush(entry []byte) bool {

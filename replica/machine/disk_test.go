@@ -2,6 +2,7 @@ package machine
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -229,7 +230,7 @@ func TestASlowMemberLeavesRoomToApplyItsLog(t *testing.T) {
 		}
 		m.AppliedTo(Applied{Index: m.handed, Level: m.levels.inForce})
 		m.Disk(reportOf(freeBytes, 10<<20))
-		if m.refusesEntries() {
+		if !m.takesEntries(nil) {
 			t.Errorf("leader %v: entries are refused although there is room again", m.Leads())
 		}
 	}
@@ -285,5 +286,38 @@ func TestALeaderKeepsTheLastBytesOfAFollowerThatItNeeds(t *testing.T) {
 		if isTaken := err == nil; isTaken != test.isTaken {
 			t.Errorf("%+v: %v", test, err)
 		}
+	}
+}
+
+func TestAFollowerTakesNoEntryThatWouldFillItsDisk(t *testing.T) {
+	data := fsm.AppendEntry(nil, batchOf("SET k "+strings.Repeat("v", 8<<20)).Commands)
+	entries := []raft.Entry{{Index: 12, Term: 2, Type: raft.EntryCommand, Data: data}}
+	m := behindFollower()
+	for _, step := range []struct {
+		free    int64
+		isTaken bool
+	}{{10 << 20, false}, {13 << 20, true}} {
+		m.Disk(reportOf(step.free, 128<<20))
+		hear(m, "n2", 2, raft.Message{Type: raft.MsgAppend, LogIndex: 11, LogTerm: 1, Entries: entries})
+		if isTaken := m.Core.Status().LastIndex > 11; isTaken != step.isTaken || m.hasNoRoom() == isTaken {
+			t.Errorf("%+v: it takes the entry is %t, and has no room %t", step, isTaken, m.hasNoRoom())
+		}
+	}
+}
+
+func TestOnlyFewDeletionsAreUncommittedWhileTheDisksAreFull(t *testing.T) {
+	n := newAlone(t)
+	n.Disk(reportOf(40<<20, 128<<20))
+	taken := 0
+	for range 10 {
+		if n.appendWrite(fsm.AppendEntry(nil, batchOf("DEL "+strings.Repeat("k", 100<<10)).Commands)) == nil {
+			taken++
+		}
+	}
+	n.Disk(reportOf(6<<20, 8<<20))
+	deletion := n.appendWrite(fsm.AppendEntry(nil, batchOf("DEL k").Commands))
+	flush := n.appendWrite(fsm.AppendEntry(nil, batchOf("FLUSHALL").Commands))
+	if taken != 10 || !errors.Is(deletion, errAwaitsRoom) || flush != nil {
+		t.Errorf("%d fit into the reserve of a large disk; on a small one: %v, %v", taken, deletion, flush)
 	}
 }

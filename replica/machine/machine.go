@@ -325,7 +325,7 @@ func (m *Machine) Receive(msg peer.Message) {
 			msg.Index = max(msg.Index, m.clockIndex(msg.NeedsClock))
 		}
 	case raft.MsgAppend:
-		if m.refusesEntries() && slices.ContainsFunc(msg.Entries, isWrite) && !m.takesFlush(msg.Entries) {
+		if slices.ContainsFunc(msg.Entries, isWrite) && !m.takesEntries(msg.Entries) {
 			return // treat it as lost; the leader sends it again
 		}
 	case raft.MsgAppendReply:

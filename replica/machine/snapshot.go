@@ -189,6 +189,7 @@ func (m *Machine) install(meta raft.SnapshotMeta) {
 	}
 	clear(m.pending)
 	m.handed, m.handedTerm, m.discardedUpTo = meta.Index, meta.Term, 0
+	m.disk.refusedBytes = 0
 	m.Resolve(ProblemNoState)
 	m.beginCycle()
 	s := &m.snapshot

@@ -22,7 +22,7 @@ type stuckState struct {
 }
 
 // hasNoRoom reports whether this node cannot apply a write, or cannot add one to its log.
-func (m *Machine) hasNoRoom() bool { return m.diskClosed || m.problems.Has(ProblemNoRoomForValues) }
+func (m *Machine) hasNoRoom() bool { return m.isLogFull() || m.problems.Has(ProblemNoRoomForValues) }
 
 func (m *Machine) tickStuck() {
 	if !m.hasNoRoom() {
