@@ -392,7 +392,22 @@ func (m *Machine) takesEntries(entries []raft.Entry) bool {
 		return a.hasRoomForFlush(bytes) && slices.ContainsFunc(entries, isFlush)
 	}
 	m.disk.refusedBytes = 0
+	if m.needsSnapshotBefore(bytes) {
+		m.snapshot.wanted = m.snapshot.wanted || !m.disk.isInCycle
+		return false
+	}
 	return !m.ProtectsSnapshot() && !m.hasLongBacklog()
+}
+
+// needsSnapshotBefore reports whether so many bytes of the log would take the room of a snapshot that can free more.
+func (m *Machine) needsSnapshotBefore(bytes int64) bool {
+	d := &m.disk
+	isPossible := d.isInCycle || m.handed > m.snapshot.fullIndex
+	if !d.isMeasured || !isPossible || m.snapshot.failed || m.LacksState() {
+		return false
+	}
+	a := m.DiskAccount()
+	return a.spareBytes() < bytes && m.freeableBytes(&a) > a.worthBytes()
 }
 
 // isLogFull reports whether the log is closed, or has no room for the entries that it has refused last.

@@ -321,3 +321,20 @@ func TestOnlyFewDeletionsAreUncommittedWhileTheDisksAreFull(t *testing.T) {
 		t.Errorf("%d fit into the reserve of a large disk; on a small one: %v, %v", taken, deletion, flush)
 	}
 }
+
+func TestAFollowerTakesItsSnapshotBeforeEntriesThatWouldCrowdItOut(t *testing.T) {
+	data := fsm.AppendEntry(nil, batchOf("SET k "+strings.Repeat("v", 8<<20)).Commands)
+	entries := []raft.Entry{{Index: 12, Term: 2, Type: raft.EntryCommand, Data: data}}
+	for _, test := range []struct {
+		free               int64
+		hasFailed, isTaken bool
+	}{{50 << 20, false, true}, {36 << 20, false, false}, {36 << 20, true, true}} {
+		m := behindFollower()
+		m.Disk(reportOf(test.free, 128<<20))
+		m.handed, m.disk.handedBytes = 11, 20<<20
+		m.snapshot.wanted, m.snapshot.failed, m.disk.isInCycle = false, test.hasFailed, false
+		if isTaken := m.takesEntries(entries); isTaken != test.isTaken || m.snapshot.wanted == isTaken {
+			t.Errorf("%+v: it takes them is %t, and wants a snapshot %t", test, isTaken, m.snapshot.wanted)
+		}
+	}
+}
