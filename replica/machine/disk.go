@@ -431,7 +431,7 @@ func (m *Machine) minFrees() command.Freeing {
 		return command.Never
 	}
 	switch a := m.DiskAccount(); {
-	case !m.hasRoomForDeletions(&a), a.usableBytes() < a.lastBytes()/2:
+	case !m.hasRoomForDeletions(&a), a.isClosed():
 		return command.All
 	case a.usableBytes() < a.lastBytes():
 		return command.AtOnce

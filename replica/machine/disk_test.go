@@ -270,8 +270,9 @@ func TestALeaderKeepsTheLastBytesOfAFollowerThatItNeeds(t *testing.T) {
 		{40 << 20, "SET k v", true},
 		{20 << 20, "SET k v", false},
 		{20 << 20, "DEL k", true},
-		{12 << 20, "DEL k", false},
-		{12 << 20, "FLUSHALL", true},
+		{12 << 20, "DEL k", true},
+		{7 << 20, "DEL k", false},
+		{7 << 20, "FLUSHALL", true},
 	} {
 		follower, leader := behindFollower(), leaderOf(t, members(3))
 		for range 30 { // until n3 counts as silent
