@@ -125,8 +125,8 @@ func (d Dir) CheckRoom(snapshotID string, missingBytes int64) error {
 	return err
 }
 
-// RoomForSnapshot returns the free space that the missing bytes of a snapshot need. The snapshot replaces the log. So
-// the room of that is a part of the reserve, if the snapshot is small.
+// RoomForSnapshot returns the free space that the missing bytes of a snapshot need. A snapshot replaces the log. So
+// for a small snapshot, the size of the log counts as a part of the reserve.
 func (d Dir) RoomForSnapshot(missingBytes int64) int64 {
 	const leastReserveBytes = 64 << 10
 	reserveBytes := int64(d.reserveBytes())

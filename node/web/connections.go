@@ -44,7 +44,7 @@ type connection struct {
 	slot   *connlimit.Slot
 	end    context.CancelFunc
 	ended  <-chan struct{}
-	gate   *memory.Gate // a turn ends when the handler begins, and after a body when its batch does
+	gate   *memory.Gate // see endTurn and endHeader
 
 	hasHeader   atomic.Bool // of the present request
 	headerBytes int

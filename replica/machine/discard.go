@@ -87,7 +87,7 @@ func (m *Machine) heardDiscarded(msg *peer.Message) {
 	}
 }
 
-// leadsUpTo reports whether this node leads the sender of a message, and that has no entry after an index.
+// leadsUpTo reports whether this node is the leader of the sender, and the sender has confirmed no entry after index.
 func (m *Machine) leadsUpTo(msg *peer.Message, index uint64) bool {
 	status := m.Core.Status()
 	isWaiting := func(p raft.PeerStatus) bool { return p.ID == msg.From && p.Match <= index }

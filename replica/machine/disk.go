@@ -61,7 +61,7 @@ type diskState struct {
 	unmeasuredBytes int64 // their sum
 	appendedBytes   int64 // in this turn
 
-	refusedBytes int64 // of the message that the log had no room for; 0: it has taken the newest one
+	refusedBytes int64 // of the newest entries from the leader, if the log had no room for them; otherwise 0
 
 	limit    diskLimit
 	minFrees byMember[command.Freeing] // of the followers, see Machine.minFrees
@@ -424,8 +424,8 @@ func (m *Machine) isFlush(entry []byte) bool {
 	return len(entry) <= maxDeletionBytes && fsm.EntryFrees(entry, m.limits.Databases) == command.All
 }
 
-// minFrees returns what the leader must ask of a write that needs this follower. A follower cannot choose among the
-// entries, so without that it could not keep its last bytes for deletions, and the very last ones for a flush.
+// minFrees returns the least Freeing of the writes for which this follower has room. A follower must take entries in
+// order. So only the leader can keep its last bytes for deletions, and the very last ones for FLUSHALL.
 func (m *Machine) minFrees() command.Freeing {
 	if !m.diskFull {
 		return command.Never
@@ -445,8 +445,8 @@ func (m *Machine) heardMinFrees(msg *peer.Message) {
 	}
 }
 
-// minFreesOfMajority returns the least Freeing for which this leader and its active followers are a majority with room.
-// If they are none at all, a write waits as usual.
+// minFreesOfMajority returns the least Freeing for which a majority of active members has room. It returns Never if no
+// majority is active. Then a write waits as usual.
 func (m *Machine) minFreesOfMajority() command.Freeing {
 	isShort := func(member raft.Member) bool { return m.disk.minFrees.get(member.ID) > command.Never }
 	if !slices.ContainsFunc(m.Core.Members(), isShort) {
