@@ -831,3 +831,19 @@ func TestRevokedSubscriberGetsTheEarlierMessagesOnly(t *testing.T) {
 		}
 	}
 }
+
+// The last bytes of a full disk are kept for FLUSHALL.
+func TestADeniedFlushIsNotLogged(t *testing.T) {
+	t.Parallel()
+	in := start(t, nil)
+	w := dial(t, "tcp", in.addr)
+	w.do(t, "ACL SETUSER ann on nopass ~* +@all -flushall", "AUTH ann x")
+	before := in.replica.Status().LastIndex
+	const tries = 50
+	for range tries {
+		w.want(t, "FLUSHALL", "-NOPERM User ann has no permissions to run the 'flushall' command\r\n")
+	}
+	if entries := in.replica.Status().LastIndex - before; entries >= tries {
+		t.Errorf("the log has %d more entries", entries)
+	}
+}

@@ -255,8 +255,8 @@ func bitNames(set uint32, names []string) []string {
 }
 
 // NeedsCheckWhenSent reports whether the client's node must check the rights to a command,
-// because the execution checks less, see LoggedFor.
+// because the execution checks less, see LoggedFor. A refused FLUSHALL must not take the last bytes of a disk.
 func (s *Spec) NeedsCheckWhenSent(args [][]byte) bool {
 	inner, _ := s.Inner(args)
-	return s.Class == Session || s.StandsFor != nil || inner != nil && inner.StandsFor != nil
+	return s.Class == Session || s.Frees == All || s.StandsFor != nil || inner != nil && inner.StandsFor != nil
 }
