@@ -182,6 +182,9 @@ func (c *Core) TruncatedTerm() uint64 { return c.log.truncatedTerm }
 // AllCommitted reports whether every entry of the log is committed.
 func (c *Core) AllCommitted() bool { return c.log.commit == c.log.last() }
 
+// UncommittedBytes returns Status.Uncommitted of a leader, and allocates nothing.
+func (c *Core) UncommittedBytes() int { return c.log.uncommitted }
+
 // LogBytes returns the approximate size of the log since the newest compaction, in memory and
 // on disk.
 func (c *Core) LogBytes() int { return c.log.size() }

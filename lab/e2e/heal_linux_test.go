@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -235,5 +236,26 @@ func TestAFollowerGivesUpItsSnapshotAndItsLog(t *testing.T) {
 	c.awaitReady(follower)
 	c.wantGet(follower, "599", versionedValue(599, 2))
 	wantReply(t, dialRedis(t, follower.Addr), "DBSIZE", "600")
+	c.awaitEqualState()
+}
+
+// In the log of the leader, such a write could never be committed, and no later one could pass it.
+func TestAWriteThatOnlyTheLeaderHasRoomForIsRefused(t *testing.T) {
+	c := newCluster(t, 3)
+	c.onExt4(256)
+	c.startAtHighestLevel(c.nodes...)
+	leader := c.leader()
+	client := dialRedis(t, leader.Addr)
+	for _, n := range c.nodes {
+		if n != leader {
+			n.fill(t, 28<<20)
+		}
+	}
+	c.await("a limit that follows the followers", func() bool { return memoryField(t, leader, "maxmemory") < 20<<20 })
+	reply, err := client.Do("SET", "long", strings.Repeat("v", 31<<20))
+	if code := resp.ErrorCode(cmp.Or(err, reply.Err())); code != "TRYAGAIN" && code != "MISCONF" {
+		t.Errorf("the long write got %.100q, %v", reply.Str, err)
+	}
+	must(t, client, "SET", "short", "v")
 	c.awaitEqualState()
 }

@@ -3,12 +3,10 @@ package machine
 import (
 	"errors"
 	"math"
-	"slices"
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/raft"
-	"redoubt/replica/peer"
 )
 
 // The rules of a member for its DiskAccount:
@@ -63,8 +61,8 @@ type diskState struct {
 
 	refusedBytes int64 // of the newest entries from the leader, if the log had no room for them; otherwise 0
 
-	limit    diskLimit
-	minFrees byMember[command.Freeing] // of the followers, see Machine.minFrees
+	limit   diskLimit
+	windows byMember[logWindow] // of the followers
 
 	coldBytes   int64
 	keptBytes   int64 // see fsm.Store.KeptBytes
@@ -262,15 +260,15 @@ var errAwaitsRoom = errors.New("machine: the write waits for room on the disk")
 // roomFor returns the entry that this leader may append for a client's write now. After raft.ErrNoRoom it must refuse
 // the write.
 func (m *Machine) roomFor(entry []byte) ([]byte, error) {
-	if least := m.minFreesOfMajority(); least > command.Never && fsm.EntryFrees(entry, m.limits.Databases) < least {
-		return nil, raft.ErrNoRoom
-	}
 	err := m.Core.Room()
 	if err == nil && m.hasLongBacklog() { // the clients of quicker members do not wait for this applier
 		return nil, errAwaitsRoom
 	}
 	if err == nil && m.disk.isMeasured {
 		err = m.ownRoomFor(entry)
+	}
+	if err == nil {
+		err = m.roomInWindows(loggedBytes(entry), command.Never)
 	}
 	isFull := errors.Is(err, raft.ErrNoRoom)
 	if !isFull && !errors.Is(err, errAwaitsRoom) {
@@ -284,16 +282,14 @@ func (m *Machine) roomFor(entry []byte) ([]byte, error) {
 	switch {
 	case !isTaken:
 		return nil, err
-	case m.ProtectsSnapshot(), isFull && frees < command.All && m.outrunsReports(entry):
+	case m.ProtectsSnapshot():
+		return nil, errAwaitsRoom
+	case loggedBytes(entry) <= m.ownWindow().bytesFor(frees):
+		return entry, m.roomInWindows(loggedBytes(entry), frees)
+	case m.disk.unmeasuredBytes+m.disk.appendedBytes > 0: // they count twice until they are measured
 		return nil, errAwaitsRoom
 	}
-	return entry, nil
-}
-
-// outrunsReports reports whether the followers could run out of room before they say so, see minFrees.
-func (m *Machine) outrunsReports(entry []byte) bool {
-	bytes := int64(m.Core.Status().Uncommitted)
-	return bytes > 0 && m.disk.isMeasured && bytes+loggedBytes(entry) > ClosedBytes(m.disk.report.MinFreeBytes)/2
+	return nil, err
 }
 
 func (m *Machine) ownRoomFor(entry []byte) error {
@@ -376,94 +372,6 @@ func (m *Machine) ProtectsSnapshot() bool {
 	a := m.DiskAccount()
 	mayFit := d.begun.account.spareBytes() >= -a.lastBytes() || a.WritingBytes > 0
 	return mayFit && a.spareBytes() < max(0, min(d.begun.account.spareBytes(), a.MinFreeBytes)/2)
-}
-
-// takesEntries reports whether a follower may add entries with writes to its log now. A write that fails halfway would
-// leave it no byte for its way out. A closed log still takes a deletion of all data, and the entries before it.
-func (m *Machine) takesEntries(entries []raft.Entry) bool {
-	var bytes int64
-	for i := range entries {
-		bytes += loggedBytes(entries[i].Data)
-	}
-	m.disk.refusedBytes = bytes
-	if m.isLogFull() {
-		a := m.DiskAccount()
-		isFlush := func(e raft.Entry) bool { return isWrite(e) && m.isFlush(e.Data) }
-		return a.hasRoomForFlush(bytes) && slices.ContainsFunc(entries, isFlush)
-	}
-	m.disk.refusedBytes = 0
-	if m.needsSnapshotBefore(bytes) {
-		m.snapshot.wanted = m.snapshot.wanted || !m.disk.isInCycle
-		return false
-	}
-	return !m.ProtectsSnapshot() && !m.hasLongBacklog()
-}
-
-// needsSnapshotBefore reports whether so many bytes of the log would take the room of a snapshot that can free more.
-func (m *Machine) needsSnapshotBefore(bytes int64) bool {
-	d := &m.disk
-	isPossible := d.isInCycle || m.handed > m.snapshot.fullIndex
-	if !d.isMeasured || !isPossible || m.snapshot.failed || m.LacksState() {
-		return false
-	}
-	a := m.DiskAccount()
-	return a.spareBytes() < bytes && m.freeableBytes(&a) > a.worthBytes()
-}
-
-// isLogFull reports whether the log is closed, or has no room for the entries that it has refused last.
-func (m *Machine) isLogFull() bool {
-	d := &m.disk
-	if m.diskClosed || !d.isMeasured || d.refusedBytes == 0 {
-		return m.diskClosed
-	}
-	a := m.measuredAccount()
-	return a.usableBytes()-d.unmeasuredBytes-d.refusedBytes < ClosedBytes(a.MinFreeBytes)/2
-}
-
-func (m *Machine) isFlush(entry []byte) bool {
-	return len(entry) <= maxDeletionBytes && fsm.EntryFrees(entry, m.limits.Databases) == command.All
-}
-
-// minFrees returns the least Freeing of the writes for which this follower has room. A follower must take entries in
-// order. So only the leader can keep its last bytes for deletions, and the very last ones for FLUSHALL.
-func (m *Machine) minFrees() command.Freeing {
-	if !m.diskFull {
-		return command.Never
-	}
-	switch a := m.DiskAccount(); {
-	case !m.hasRoomForDeletions(&a), a.isClosed():
-		return command.All
-	case a.usableBytes() < a.lastBytes():
-		return command.AtOnce
-	}
-	return command.Never
-}
-
-func (m *Machine) heardMinFrees(msg *peer.Message) {
-	if isFollowerReply(msg.Type) {
-		m.disk.minFrees.set(msg.From, command.Freeing(min(msg.MinFrees, uint64(command.All))))
-	}
-}
-
-// minFreesOfMajority returns the least Freeing for which a majority of active members has room. It returns Never if no
-// majority is active. Then a write waits as usual.
-func (m *Machine) minFreesOfMajority() command.Freeing {
-	isShort := func(member raft.Member) bool { return m.disk.minFrees.get(member.ID) > command.Never }
-	if !slices.ContainsFunc(m.Core.Members(), isShort) {
-		return command.Never
-	}
-	peers, config := m.Core.Status().Peers, m.Core.Config()
-	for _, frees := range []command.Freeing{command.Never, command.AtOnce, command.All} {
-		takes := func(member raft.Member) bool {
-			isActive := func(p raft.PeerStatus) bool { return p.ID == member.ID && p.Active }
-			hasRoom := m.disk.minFrees.get(member.ID) <= frees
-			return member.ID == m.Core.ID() || hasRoom && slices.ContainsFunc(peers, isActive)
-		}
-		if config.HasQuorum(takes) {
-			return frees
-		}
-	}
-	return command.Never
 }
 
 func (m *Machine) hasLongBacklog() bool {

@@ -2,12 +2,10 @@ package machine
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
-	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/resp"
 )
@@ -232,110 +230,6 @@ func TestASlowMemberLeavesRoomToApplyItsLog(t *testing.T) {
 		m.Disk(reportOf(freeBytes, 10<<20))
 		if !m.takesEntries(nil) {
 			t.Errorf("leader %v: entries are refused although there is room again", m.Leads())
-		}
-	}
-}
-
-func TestAFollowerWithAClosedDiskTakesAFlushWithTheEntriesBeforeIt(t *testing.T) {
-	long := "SET k " + strings.Repeat("v", 1<<20)
-	for _, test := range []struct {
-		lines   []string
-		isTaken bool
-	}{
-		{[]string{"DEL k"}, false},
-		{[]string{"SET k v", "FLUSHALL"}, true},
-		{[]string{long, "FLUSHALL"}, false},
-	} {
-		m := behindFollower()
-		m.Disk(reportOf(2<<20, 128<<20))
-		msg := raft.Message{Type: raft.MsgAppend, LogIndex: 11, LogTerm: 1}
-		for i, line := range test.lines {
-			data := fsm.AppendEntry(nil, batchOf(line).Commands)
-			msg.Entries = append(msg.Entries, raft.Entry{Index: uint64(12 + i), Term: 2, Type: raft.EntryCommand, Data: data})
-		}
-		hear(m, "n2", 2, msg)
-		if isTaken := m.Core.Status().LastIndex > 11; isTaken != test.isTaken {
-			t.Errorf("%.20q: it takes them is %t", test.lines, isTaken)
-		}
-	}
-}
-
-// Only n2 answers the leader, so each write needs it.
-func TestALeaderKeepsTheLastBytesOfAFollowerThatItNeeds(t *testing.T) {
-	for _, test := range []struct {
-		free    int64
-		line    string
-		isTaken bool
-	}{
-		{40 << 20, "SET k v", true},
-		{20 << 20, "SET k v", false},
-		{20 << 20, "DEL k", true},
-		{12 << 20, "DEL k", true},
-		{7 << 20, "DEL k", false},
-		{7 << 20, "FLUSHALL", true},
-	} {
-		follower, leader := behindFollower(), leaderOf(t, members(3))
-		for range 30 { // until n3 counts as silent
-			tick(leader)
-		}
-		follower.Disk(reportOf(test.free, 128<<20))
-		hear(follower, "n2", 2, raft.Message{Type: raft.MsgHeartbeat})
-		reply := rest(follower).Sends[0]
-		reply.From = "n2"
-		leader.heardMinFrees(&reply)
-		_, err := leader.roomFor(fsm.AppendEntry(nil, batchOf(test.line).Commands))
-		if isTaken := err == nil; isTaken != test.isTaken {
-			t.Errorf("%+v: %v", test, err)
-		}
-	}
-}
-
-func TestAFollowerTakesNoEntryThatWouldFillItsDisk(t *testing.T) {
-	data := fsm.AppendEntry(nil, batchOf("SET k "+strings.Repeat("v", 8<<20)).Commands)
-	entries := []raft.Entry{{Index: 12, Term: 2, Type: raft.EntryCommand, Data: data}}
-	m := behindFollower()
-	for _, step := range []struct {
-		free    int64
-		isTaken bool
-	}{{10 << 20, false}, {13 << 20, true}} {
-		m.Disk(reportOf(step.free, 128<<20))
-		hear(m, "n2", 2, raft.Message{Type: raft.MsgAppend, LogIndex: 11, LogTerm: 1, Entries: entries})
-		if isTaken := m.Core.Status().LastIndex > 11; isTaken != step.isTaken || m.hasNoRoom() == isTaken {
-			t.Errorf("%+v: it takes the entry is %t, and has no room %t", step, isTaken, m.hasNoRoom())
-		}
-	}
-}
-
-func TestOnlyFewDeletionsAreUncommittedWhileTheDisksAreFull(t *testing.T) {
-	n := newAlone(t)
-	n.Disk(reportOf(40<<20, 128<<20))
-	taken := 0
-	for range 10 {
-		if n.appendWrite(fsm.AppendEntry(nil, batchOf("DEL "+strings.Repeat("k", 100<<10)).Commands)) == nil {
-			taken++
-		}
-	}
-	n.Disk(reportOf(6<<20, 8<<20))
-	deletion := n.appendWrite(fsm.AppendEntry(nil, batchOf("DEL k").Commands))
-	flush := n.appendWrite(fsm.AppendEntry(nil, batchOf("FLUSHALL").Commands))
-	if taken != 10 || !errors.Is(deletion, errAwaitsRoom) || flush != nil {
-		t.Errorf("%d fit into the reserve of a large disk; on a small one: %v, %v", taken, deletion, flush)
-	}
-}
-
-func TestAFollowerTakesItsSnapshotBeforeEntriesThatWouldCrowdItOut(t *testing.T) {
-	data := fsm.AppendEntry(nil, batchOf("SET k "+strings.Repeat("v", 8<<20)).Commands)
-	entries := []raft.Entry{{Index: 12, Term: 2, Type: raft.EntryCommand, Data: data}}
-	for _, test := range []struct {
-		free               int64
-		hasFailed, isTaken bool
-	}{{50 << 20, false, true}, {36 << 20, false, false}, {36 << 20, true, true}} {
-		m := behindFollower()
-		m.Disk(reportOf(test.free, 128<<20))
-		m.handed, m.disk.handedBytes = 11, 20<<20
-		m.snapshot.wanted, m.snapshot.failed, m.disk.isInCycle = false, test.hasFailed, false
-		if isTaken := m.takesEntries(entries); isTaken != test.isTaken || m.snapshot.wanted == isTaken {
-			t.Errorf("%+v: it takes them is %t, and wants a snapshot %t", test, isTaken, m.snapshot.wanted)
 		}
 	}
 }

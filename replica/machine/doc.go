@@ -18,6 +18,7 @@
 //	readiness.go   whether the node answers clients in time
 //	timing.go      timeouts that adapt to a slow machine
 //	disk.go        when a write has room on the disk; disk_account.go has the figures
+//	disk_log.go    flow control for the room in the logs of the followers
 //	disk_pause.go  when the applier waits for room
 //	discard.go     a follower deletes its state to make room for a snapshot; stuck.go lets it skip its log
 //

@@ -304,7 +304,7 @@ func (m *Machine) Receive(msg peer.Message) {
 	m.heardDelay(&msg)
 	m.heardDiscarded(&msg)
 	m.heardStuck(&msg)
-	m.heardMinFrees(&msg)
+	m.heardWindow(&msg)
 	switch msg.Replica.Type {
 	case peer.MsgForward:
 		m.queueForward(msg)
@@ -506,7 +506,7 @@ func (m *Machine) send(msg *peer.Message, after uint64) {
 	if isFollowerReply(msg.Type) {
 		msg.MaxPinned, msg.MaxOnDisk = m.limits.MaxPinnedBytes, m.disk.limit.bytes
 		msg.DiscardedUpTo = m.discardedUpTo
-		msg.MinFrees = uint64(m.minFrees())
+		m.reportWindow(msg)
 		m.reportStuck(msg)
 	}
 	msg.ClockMs = uint64(max(1, m.clockMs()))

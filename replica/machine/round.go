@@ -88,7 +88,8 @@ func (m *Machine) startRound() {
 }
 
 func (m *Machine) roundOver() bool {
-	if m.diskFull && errors.Is(m.Core.Room(), raft.ErrNoRoom) || m.minFreesOfMajority() == command.All {
+	hasClosedWindows := m.roomInWindows(0, command.AtOnce) != nil
+	if hasClosedWindows || m.diskFull && errors.Is(m.Core.Room(), raft.ErrNoRoom) {
 		return true // the round may never end, and the next one only refuses writes, or has a flush
 	}
 	r := &m.round

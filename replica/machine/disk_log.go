@@ -1,0 +1,160 @@
+package machine
+
+import (
+	"math"
+	"slices"
+
+	"redoubt/fsm"
+	"redoubt/fsm/command"
+	"redoubt/raft"
+	"redoubt/replica/peer"
+)
+
+// A follower must take entries in order. An entry for which no majority has room would stay uncommitted, and no
+// deletion could pass it. So the room in the logs has flow control, like the receive window of TCP: each follower
+// reports its window, and the leader appends a write only if it fits the windows of a majority.
+
+// logWindow says how many more bytes the log of a member takes. The more an entry frees, the further it may go.
+type logWindow struct {
+	writeBytes    int64 // these leave room for their values and the next snapshot
+	consumerBytes int64 // these leave the last bytes
+	deletionBytes int64 // these leave room for a deletion of all data, see hasRoomForFlush
+	isDiskFull    bool  // no snapshot will open the window
+}
+
+// openWindow is that of a member that has not reported one.
+var openWindow = logWindow{math.MaxInt64, math.MaxInt64, math.MaxInt64, false}
+
+func (w logWindow) bytesFor(frees command.Freeing) int64 {
+	switch frees {
+	case command.Never:
+		return w.writeBytes
+	case command.AtOnce:
+		return w.deletionBytes
+	case command.All:
+		return math.MaxInt64
+	}
+	return w.consumerBytes
+}
+
+func (m *Machine) ownWindow() logWindow {
+	if !m.disk.isMeasured {
+		return openWindow
+	}
+	a, w := m.DiskAccount(), logWindow{isDiskFull: m.diskFull}
+	if !m.hasRoomForDeletions(&a) {
+		return w
+	}
+	spare := a.spareBytes()
+	if spare >= 0 && !m.snapshot.failed {
+		spare += m.freeableBytes(&a) // see needsSnapshotBefore
+	}
+	w.deletionBytes = a.usableBytes() - ClosedBytes(a.MinFreeBytes)
+	w.consumerBytes = a.usableBytes() - a.lastBytes()
+	w.writeBytes = min(w.consumerBytes, spare/writeCopies)
+	return w
+}
+
+// reportWindow completes the reply of a follower.
+func (m *Machine) reportWindow(msg *peer.Message) {
+	w := m.ownWindow()
+	if w == openWindow {
+		return
+	}
+	for i, bytes := range [...]int64{w.writeBytes, w.consumerBytes, w.deletionBytes} {
+		msg.Windows[i] = uint64(max(1, bytes))
+	}
+}
+
+// heardWindow is called for each message.
+func (m *Machine) heardWindow(msg *peer.Message) {
+	if !isFollowerReply(msg.Type) {
+		return
+	}
+	bytes := func(i int) int64 { return int64(lower(msg.Windows[i], math.MaxInt64)) }
+	m.disk.windows.set(msg.From, logWindow{bytes(0), bytes(1), bytes(2), msg.LowDisk})
+}
+
+// roomInWindows returns nil if a majority can take the uncommitted entries, and then so many bytes of this kind.
+// Otherwise it returns errAwaitsRoom or raft.ErrNoRoom. It does not look at the disk of the leader.
+func (m *Machine) roomInWindows(bytes int64, frees command.Freeing) error {
+	windowOf := func(id raft.NodeID) int64 {
+		if w, isKnown := m.disk.windows.find(id); isKnown {
+			return w.bytesFor(frees)
+		}
+		return math.MaxInt64
+	}
+	allBytes := int64(m.Core.UncommittedBytes()) + bytes
+	isShort := func(member raft.Member) bool { return windowOf(member.ID) < allBytes }
+	if !slices.ContainsFunc(m.Core.Members(), isShort) {
+		return nil
+	}
+	status := m.Core.Status()
+	// Nobody knows how many bytes a late follower lacks. It counts again when it has caught up.
+	fitsNow := func(p raft.PeerStatus) bool { return p.Match >= status.Commit && windowOf(p.ID) >= allBytes }
+	mayFitSoon := func(p raft.PeerStatus) bool {
+		return windowOf(p.ID) >= bytes || !m.disk.windows.get(p.ID).isDiskFull
+	}
+	isAny := func(raft.PeerStatus) bool { return true }
+	switch {
+	case hasActiveQuorum(&status, fitsNow):
+		return nil
+	case hasActiveQuorum(&status, mayFitSoon), !hasActiveQuorum(&status, isAny):
+		return errAwaitsRoom
+	}
+	return raft.ErrNoRoom
+}
+
+// hasActiveQuorum reports whether a leader has a majority with the active followers that count.
+func hasActiveQuorum(status *raft.Status, counts func(raft.PeerStatus) bool) bool {
+	return status.Config.HasQuorum(func(member raft.Member) bool {
+		isCounted := func(p raft.PeerStatus) bool { return p.ID == member.ID && p.Active && counts(p) }
+		return member.ID == status.Leader || slices.ContainsFunc(status.Peers, isCounted)
+	})
+}
+
+// takesEntries reports whether a follower may add entries with writes to its log now. A write that fails halfway would
+// leave it no byte for its way out. A closed log still takes a deletion of all data, and the entries before it.
+func (m *Machine) takesEntries(entries []raft.Entry) bool {
+	var bytes int64
+	for i := range entries {
+		bytes += loggedBytes(entries[i].Data)
+	}
+	needsSnapshot := m.needsSnapshotBefore(bytes)
+	if needsSnapshot && !m.disk.isInCycle {
+		m.snapshot.wanted = true
+	}
+	m.disk.refusedBytes = bytes
+	if m.isLogFull() {
+		a := m.DiskAccount()
+		isFlush := func(e raft.Entry) bool { return isWrite(e) && m.isFlush(e.Data) }
+		return a.hasRoomForFlush(bytes) && slices.ContainsFunc(entries, isFlush)
+	}
+	m.disk.refusedBytes = 0
+	return !needsSnapshot && !m.ProtectsSnapshot() && !m.hasLongBacklog()
+}
+
+// needsSnapshotBefore reports whether so many bytes of the log would take the room of a snapshot that can free more.
+func (m *Machine) needsSnapshotBefore(bytes int64) bool {
+	d := &m.disk
+	isPossible := d.isInCycle || m.handed > m.snapshot.fullIndex
+	if !d.isMeasured || !isPossible || m.snapshot.failed || m.LacksState() {
+		return false
+	}
+	a := m.DiskAccount()
+	return a.spareBytes() < bytes && m.freeableBytes(&a) > a.worthBytes()
+}
+
+// isLogFull reports whether the log is closed, or has no room for the entries that it has refused last.
+func (m *Machine) isLogFull() bool {
+	d := &m.disk
+	if m.diskClosed || !d.isMeasured || d.refusedBytes == 0 {
+		return m.diskClosed
+	}
+	a := m.measuredAccount()
+	return a.usableBytes()-d.unmeasuredBytes-d.refusedBytes < ClosedBytes(a.MinFreeBytes)/2
+}
+
+func (m *Machine) isFlush(entry []byte) bool {
+	return len(entry) <= maxDeletionBytes && fsm.EntryFrees(entry, m.limits.Databases) == command.All
+}
