@@ -8,6 +8,7 @@ import (
 	"io/fs"
 
 	"redoubt/admin/backup"
+	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/machine"
 	"redoubt/wal"
@@ -34,9 +35,12 @@ func (r *Restoration) Run(ctx context.Context, w io.Writer) error {
 		return err
 	}
 	replay, err := r.From.Load(ctx)
-	if errors.Is(err, machine.ErrDiverged) {
+	switch {
+	case errors.Is(err, machine.ErrDiverged):
 		return fmt.Errorf("%w; --ignore-hashes restores the result of the replay", err)
-	} else if err != nil {
+	case errors.Is(err, fsm.ErrOldLevel): // 0.2.0 must restore them, and it needs an empty directory
+		return errors.Join(err, dir.CancelRestore())
+	case err != nil:
 		return err
 	}
 	if err := replay.Contradiction(); err != nil {

@@ -33,6 +33,9 @@ func (d Dir) BeginRestore() error {
 	return wrap(d.FS.SyncDir(d.Path))
 }
 
+// CancelRestore takes BeginRestore back, before anything else was written.
+func (d Dir) CancelRestore() error { return wrap(d.FS.Remove(d.path(restoringName))) }
+
 // checkNoRestore is for a directory without an identity.
 func (d Dir) checkNoRestore() error {
 	if _, _, err := d.FS.Stat(d.path(restoringName)); err != nil {
