@@ -183,7 +183,7 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 		return resp.AppendError(dst, resp.ErrWaitersMemory)
 	}
 	if logged {
-		s.checkCeiling() // no undo would remove the waiter
+		s.checkCeiling(s.share.ceiling) // no undo would remove the waiter
 	}
 	s.wait = w.wait(0)
 	if logged {
@@ -281,7 +281,10 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 		unserved := served
 		reply, errText = s.withRoom(&s.meters.waiters, &w.command, seeds, func() []byte {
 			served = unserved
-			return s.run(&served.command, &served, seeds, true, 0, nil)
+			ceiling := s.ceilingOf(&w.command, s.isFarAboveLimit(s.space.Bytes()))
+			out := s.run(&served.command, &served, seeds, true, 0, nil)
+			s.checkCeiling(ceiling)
+			return out
 		})
 		if errText != "" { // the client's node sends the command again, in an entry of its own
 			s.cancelWaiters(&Gone{Since: w.since}, seeds)

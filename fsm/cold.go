@@ -55,7 +55,7 @@ func (s *Store) CannotSpill() bool { return s.space.CannotSpill() }
 func (s *Store) GiveWay(bytes int64) bool { return s.space.GiveWay(bytes) }
 
 // PinnedBytes estimates what must stay in memory. It is the same on all nodes.
-func (s *state) PinnedBytes() int64 { return emptyBytes + s.space.PinnedBytes() }
+func (s *state) PinnedBytes() int64 { return emptyBytes + s.space.PinnedBytes() + s.borrowedBytes() }
 
 // ColdBytes estimates the part of MemoryBytes that this node has on its disk.
 func (s *Store) ColdBytes() int64 { return s.space.ColdBytes() }

@@ -140,7 +140,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	s.renewLimits()
 	before := s.meters.taken()
 	s.stopwatch.begins(c)
-	s.share.isFarAboveLimit = s.isFarAboveLimit()
+	s.share.isFarAboveLimit = s.isFarAboveLimit(s.share.dataBytes + s.share.grownBytes)
 	if s.share.isFarAboveLimit && s.deniesMemoryTo(c) {
 		s.stopwatch.ended(c)
 		return resp.AppendError(dst, s.memoryRefusal())
@@ -174,11 +174,11 @@ func (s *executor) executeWrite(c *Command, seeds *seeds, dst []byte) []byte {
 	if c.Exec != nil {
 		s.noteSaved()
 	}
-	s.share.ceiling = s.ceilingOf(c)
+	s.share.ceiling = s.ceilingOf(c, s.share.isFarAboveLimit)
 	s.beginImportStep()
 	out := s.execute(c, seeds, true, len(dst), dst)
 	s.endImportStep()
-	s.checkCeiling()
+	s.checkCeiling(s.share.ceiling)
 	return out
 }
 
@@ -188,13 +188,14 @@ type ceiling struct{ bytes, pinnedBytes int64 }
 // ceilingOf returns one on a short disk, and far above the limits. As in Redis, a full node takes commands such as
 // EXPIRE and XREADGROUP, although they make keys larger. Other writes may have reached maxBytes, so these get a little
 // more.
-func (s *executor) ceilingOf(c *Command) ceiling {
-	if !s.share.isFarAboveLimit || !s.followsPlan() || !s.MemoryIsFull() || c.frees() >= command.AtOnce {
+func (s *executor) ceilingOf(c *Command, isFarAboveLimit bool) ceiling {
+	if !isFarAboveLimit || !s.followsPlan() || !s.MemoryIsFull() || c.frees() >= command.AtOnce {
 		return s.ceilingOfDisk(c)
 	}
 	maxBytes := min(s.meter.maxBytes, math.MaxInt64/2)
 	maxBytes += maxBytes/16 + shareBytes
-	return ceiling{max(maxBytes, s.space.Bytes()), max(s.meter.maxPinnedBytes, s.space.PinnedBytes())}
+	maxPinnedBytes := s.meter.maxPinnedBytes - s.borrowedBytes()
+	return ceiling{max(maxBytes, s.space.Bytes()), max(maxPinnedBytes, s.space.PinnedBytes())}
 }
 
 // ceilingOfDisk keeps commands from passing maxmemory so far that no snapshot fits on the disk any more.
@@ -214,16 +215,16 @@ func (s *executor) ceilingOfDisk(c *Command) ceiling {
 	return ceiling{max(capacityBytes+max(roomBytes/2, capacityBytes/8), dataBytes), math.MaxInt64}
 }
 
-func (s *executor) checkCeiling() {
-	if c := s.share.ceiling; c.bytes > 0 && (s.space.Bytes() > c.bytes || s.space.PinnedBytes() > c.pinnedBytes) {
+func (s *executor) checkCeiling(c ceiling) {
+	if c.bytes > 0 && (s.space.Bytes() > c.bytes || s.space.PinnedBytes() > c.pinnedBytes) {
 		panic(overLimit(s.memoryRefusal()))
 	}
 }
 
-func (s *executor) isFarAboveLimit() bool {
-	m, bytes := &s.meters.writes, s.share.dataBytes+s.share.grownBytes
-	mayBePinned := m.maxPinnedBytes > 0 && bytes > m.maxPinnedBytes/keyspace.MaxPinnedFactor
-	return bytes > m.maxBytes || mayBePinned && s.PinnedBytes() > m.maxPinnedBytes
+func (s *executor) isFarAboveLimit(dataBytes int64) bool {
+	m := &s.meters.writes
+	mayBePinned := m.maxPinnedBytes > 0 && dataBytes*keyspace.MaxPinnedFactor+s.borrowedBytes() > m.maxPinnedBytes
+	return dataBytes > m.maxBytes || mayBePinned && s.PinnedBytes() > m.maxPinnedBytes
 }
 
 // deniesMemoryTo is asked when the data is far above the limit. The node of a client has seen a state that was

@@ -95,15 +95,23 @@ func (s *executor) scriptVariableBytes() (limitBytes, reservedBytes int64) {
 
 // keptBytes returns the memory that commands have left behind, and that does not count as data.
 func (s *state) keptBytes() int64 {
-	return s.waitersBytes() + s.code.Bytes() + s.requests.Bytes()
+	servedBytes := 2 * int64(s.waiters.replyBytes) // with their undo
+	return s.waitersBytes() + servedBytes + s.code.Bytes() + s.requests.Bytes()
+}
+
+// borrowedBytes returns the part of keptBytes that comes from the share of the keys. Commands could keep it while
+// there were few keys, and nothing frees it when more come. So it counts as pinned.
+func (s *state) borrowedBytes() int64 {
+	keptBytes := s.keptBytes()
+	if keptBytes <= minPartBytes || !s.followsPlan() {
+		return 0
+	}
+	return max(0, keptBytes-s.settings.leastPlan().MaxCommandBytes()/2)
 }
 
 // KeptBytes estimates what a snapshot has besides the keys: blocked clients, scripts, users, and replies of
 // REDOUBT ONCE.
-func (s *Store) KeptBytes() int64 {
-	servedBytes := 2 * int64(s.waiters.replyBytes) // with their undo
-	return s.keptBytes() + servedBytes + s.users.MemoryBytes()
-}
+func (s *Store) KeptBytes() int64 { return s.keptBytes() + s.users.MemoryBytes() }
 
 func (s *state) waitersBytes() int64 {
 	if s.followsPlan() {
@@ -193,7 +201,7 @@ func (s *executor) resetMeters() {
 	m := s.newMeter()
 	s.meters = meters{m, m}
 	s.meters.waiters.replyBytes -= int64(s.waiters.replyBytes)
-	if m.followsPlan { // the replies of earlier entries are still in memory
+	if m.followsPlan { // they also count in keptBytes, so they leave half of the memory to other commands
 		s.meters.waiters.repliedBytes = int64(s.waiters.replyBytes)
 	}
 }
@@ -413,14 +421,14 @@ func (m *meter) checkMemory() {
 // planOf is state.plan for the current command. Deleted keys still count, because the undo may keep them.
 func (m *meter) planOf(s *state) MemoryPlan {
 	pinnedBytes := max(s.space.PinnedBytes(), m.savedPinnedBytes, m.firstPinnedBytes+m.addedPinnedBytes)
-	return s.settings.leastPlan().WithKeys(pinnedBytes)
+	return s.settings.leastPlan().WithKeys(pinnedBytes + s.borrowedBytes())
 }
 
 // plannedBytes returns how much more memory the plan has for the command.
 func (m *meter) plannedBytes() int64 {
 	plan := m.planOf(m.state)
 	maxBytes := plan.MaxCommandBytes()
-	keptBytes := min(m.state.keptBytes(), maxBytes/2) // there may be more from a time with fewer keys
+	keptBytes := min(m.state.keptBytes()-m.state.borrowedBytes(), maxBytes/2)
 	keptBytes += min(m.state.users.MemoryBytes(), plan.MaxUserBytes())
 	return maxBytes - keptBytes - m.scriptBytes - m.memoryBytes()
 }
@@ -453,7 +461,7 @@ func (m *meter) spareBytes() int64 {
 		return min(spare, m.spareBytesAtLevel4()-m.commandBytes)
 	case !m.followsPlan:
 		return spare
-	case m.state.space.PinnedBytes() > m.maxPinnedBytes:
+	case m.state.space.PinnedBytes()+m.state.borrowedBytes() > m.maxPinnedBytes:
 		return 0
 	}
 	return min(spare, m.plannedBytes())

@@ -291,3 +291,65 @@ func TestAViewThatHasLetGoKeepsNoDroppedKeys(t *testing.T) {
 	}
 	s.EndView(view)
 }
+
+// Each of these stays in memory, and is allowed while there are no keys. The keys come afterwards.
+func TestKeysDoNotGrowIntoWhatCommandsHaveKept(t *testing.T) {
+	const keyBytes = 32 << 20
+	long := strings.Repeat("x", 500_000)
+	wait := func(s *Store, key string) {
+		c := commandIn(0, "BLPOP", key, "0")
+		c.Waiting = &Waiting{}
+		applyAlone(s, c)
+	}
+	for name, keep := range map[string]func(s *Store, id string){
+		"blocked clients": func(s *Store, id string) { wait(s, id+long) },
+		"their replies": func(s *Store, id string) {
+			wait(s, id)
+			applyAlone(s, commandIn(0, "RPUSH", id, long))
+		},
+		"scripts": func(s *Store, id string) { applyAlone(s, commandIn(0, "SCRIPT", "LOAD", "--"+id+long)) },
+	} {
+		s := storeWithKeyLimit(newest(Config{}), keyBytes, 0)
+		for i := range 60 {
+			keep(s, fmt.Sprint(i))
+		}
+		const fill = "for i = 1, 100 do redis.call('set', ARGV[1] .. i .. ('k'):rep(2000), 1) end"
+		for i := range 300 {
+			applyAlone(s, commandIn(0, "EVAL", fill, "0", fmt.Sprint(i, ":")))
+		}
+		for i := range 10_000 {
+			applyAlone(s, commandIn(0, "SET", fmt.Sprintf("%02000d", i), "1"))
+		}
+		plan := s.settings.leastPlan()
+		allowedBytes := keyBytes + keyOvershootBytes(keyBytes) + plan.MaxCommandBytes()/2 + 1<<20
+		if bytes := s.space.PinnedBytes() + s.keptBytes(); bytes > allowedBytes || s.borrowedBytes() == 0 {
+			t.Errorf("%s: %d bytes are kept, and with the keys %d of %d", name, s.keptBytes(), bytes, allowedBytes)
+		}
+	}
+}
+
+// XGROUP SETID adds nothing, but the client that it serves adds pending entries.
+func TestServedClientsDoNotGrowAFullNodeWithoutEnd(t *testing.T) {
+	const groups = 1500
+	s := storeWithKeyLimit(newest(Config{}), 16<<20, 0)
+	for range 300 {
+		executeWords(s, strings.Fields("XADD s * a b"))
+	}
+	for group := range groups {
+		executeWords(s, strings.Fields(fmt.Sprint("XGROUP CREATE s ", group, " $")))
+		executeWords(s, strings.Fields(fmt.Sprint("XGROUP CREATECONSUMER s ", group, " c")))
+	}
+	s.Apply(s.Index()+1, MaxMemoryEntry(1<<20), nil)
+	for group := range groups {
+		c := commandIn(0, strings.Fields(fmt.Sprint("XREADGROUP GROUP ", group, " c BLOCK 0 STREAMS s >"))...)
+		c.Waiting = &Waiting{}
+		applyAlone(s, c)
+		applyAlone(s, commandIn(0, "XGROUP", "SETID", "s", fmt.Sprint(group), "0"))
+		for len(s.waiters.all) > 0 {
+			s.waiters.remove(s.waiters.all[0])
+		}
+	}
+	if s.MemoryBytes() > 16<<20 {
+		t.Errorf("the data take %d MB", s.MemoryBytes()>>20)
+	}
+}
