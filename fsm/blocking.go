@@ -12,6 +12,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
+	"redoubt/internal/bigbytes"
 	"redoubt/internal/wire"
 	"redoubt/resp"
 )
@@ -271,6 +272,10 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 	if !s.hasNews(w, key) {
 		return false
 	}
+	if s.followsPlan() && s.waiters.servedBytes() > s.plan().MaxCommandBytes()/2 { // the rest is for other commands
+		s.cancelWaiters(&Gone{Since: w.since}, seeds)
+		return true
+	}
 	served := *w // a copy, because views may be reading w
 	served.waits, served.undo = false, nil
 	var reply []byte
@@ -296,6 +301,9 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 		return false
 	}
 	served.reply = reply
+	if cap(reply) > len(reply)+len(reply)/8 { // only its length counts
+		served.reply = bigbytes.WithCapacity(reply, len(reply))
+	}
 	s.waiters.serve(w, &served)
 	return true
 }
@@ -347,6 +355,7 @@ type waiters struct {
 	bytes      int          // approximate memory
 	arguments  int          // of all commands
 	replyBytes int          // of the stored replies
+	undoBytes  int          // of their undo commands
 	digest     uint64       // the sum of their hashes; part of Store.Hash
 	changed    []changedKey // their waiters were not served yet
 	woken      []uint64     // see Store.Woken
@@ -475,6 +484,9 @@ func (w *waiter) bytes() int {
 	return n
 }
 
+// servedBytes returns the memory that waits until the nodes of served clients fetch the replies.
+func (ws *waiters) servedBytes() int64 { return int64(ws.replyBytes + ws.undoBytes) }
+
 func (w *waiter) waitedKey(key []byte) waitedKey {
 	return waitedKey{w.command.DB, w.kind, string(key)}
 }
@@ -490,6 +502,7 @@ func (ws *waiters) add(w *waiter) {
 	ws.bytes += w.bytes()
 	ws.arguments += len(w.command.Args)
 	ws.replyBytes += len(w.reply)
+	ws.undoBytes += bytesOf(w.undo)
 	i, known := ws.node(w.boot)
 	if !known {
 		ws.nodes = slices.Insert(ws.nodes, i, waitingNode{boot: w.boot})
@@ -568,6 +581,7 @@ func (ws *waiters) remove(w *waiter) {
 	ws.bytes -= w.bytes()
 	ws.arguments -= len(w.command.Args)
 	ws.replyBytes -= len(w.reply)
+	ws.undoBytes -= bytesOf(w.undo)
 	i, _ := search(ws.all, w.since)
 	ws.all = deleteAt(ws.all, i)
 	i, _ = ws.node(w.boot)
@@ -583,6 +597,7 @@ func (ws *waiters) serve(w, served *waiter) {
 	i, _ := search(ws.all, w.since)
 	ws.all[i] = served
 	ws.replyBytes += len(served.reply)
+	ws.undoBytes += bytesOf(served.undo)
 	ws.digest += served.hash() - w.hash()
 	ws.woken = append(ws.woken, w.since)
 	ws.noteLock(served)
@@ -605,6 +620,7 @@ func (ws *waiters) noteLock(w *waiter) {
 func (ws *waiters) keepLock(reply string) {
 	if i, ok := search(ws.all, ws.locks[reply]); ok {
 		kept := *ws.all[i] // a copy, because views may be reading the waiter
+		ws.undoBytes -= bytesOf(kept.undo)
 		kept.undo, ws.all[i] = nil, &kept
 		delete(ws.locks, reply)
 	}

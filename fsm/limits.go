@@ -95,8 +95,7 @@ func (s *executor) scriptVariableBytes() (limitBytes, reservedBytes int64) {
 
 // keptBytes returns the memory that commands have left behind, and that does not count as data.
 func (s *state) keptBytes() int64 {
-	servedBytes := 2 * int64(s.waiters.replyBytes) // with their undo
-	return s.waitersBytes() + servedBytes + s.code.Bytes() + s.requests.Bytes()
+	return s.waitersBytes() + s.waiters.servedBytes() + s.code.Bytes() + s.requests.Bytes()
 }
 
 // borrowedBytes returns the part of keptBytes that comes from the share of the keys. Commands could keep it while
@@ -201,9 +200,6 @@ func (s *executor) resetMeters() {
 	m := s.newMeter()
 	s.meters = meters{m, m}
 	s.meters.waiters.replyBytes -= int64(s.waiters.replyBytes)
-	if m.followsPlan { // they also count in keptBytes, so they leave half of the memory to other commands
-		s.meters.waiters.repliedBytes = int64(s.waiters.replyBytes)
-	}
 }
 
 // metered calls work while m counts. If work passes a limit or panics, metered returns the text of

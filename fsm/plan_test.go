@@ -353,3 +353,33 @@ func TestServedClientsDoNotGrowAFullNodeWithoutEnd(t *testing.T) {
 		t.Errorf("the data take %d MB", s.MemoryBytes()>>20)
 	}
 }
+
+// No node fetches the replies.
+func TestRepliesOfServedClientsCountAsTheyAreInTheHeap(t *testing.T) {
+	for wait, add := range map[string]string{
+		"BLMPOP 0 1 KEY LEFT COUNT 1000000":                "'rpush', KEYS[1], item",
+		"BZMPOP 0 1 KEY MIN COUNT 1000000":                 "'zadd', KEYS[1], i, item",
+		"XREADGROUP GROUP g c NOACK BLOCK 0 STREAMS KEY >": "'xadd', KEYS[1], '*', 'f', item",
+	} {
+		for _, itemBytes := range []int{1, 30, 3000, 300_000} {
+			s := storeWithKeyLimit(newest(Config{}), 16<<20, 0)
+			script := fmt.Sprintf("for i = 1, %d do local item = ('v'):rep(%d) .. i %% 1e4 redis.call(%s) end",
+				min(2000, 300_000/itemBytes), itemBytes, add)
+			for key := range 60 {
+				if strings.HasPrefix(wait, "X") {
+					executeWords(s, strings.Fields(fmt.Sprint("XGROUP CREATE ", key, " g 0 MKSTREAM")))
+				}
+				c := commandIn(0, strings.Fields(strings.Replace(wait, "KEY", fmt.Sprint(key), 1))...)
+				c.Waiting = &Waiting{}
+				applyAlone(s, c)
+				applyAlone(s, commandIn(0, "EVAL", script, "1", fmt.Sprint(key)))
+			}
+			counted, before := s.waiters.servedBytes(), liveBytes()
+			s.waiters = nil
+			taken, allowed := before-liveBytes(), s.settings.leastPlan().WithKeys(0).MaxCommandBytes()*2/3
+			if taken > counted+counted/4 || taken > allowed || counted < 1<<20 {
+				t.Errorf("%s with %d bytes: they take %d bytes, count %d, and may have %d", wait, itemBytes, taken, counted, allowed)
+			}
+		}
+	}
+}
