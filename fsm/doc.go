@@ -34,7 +34,7 @@
 //	expire.go      expiry
 //	evict.go       eviction, and the accesses that LRU and LFU need
 //	evict_saved.go the accesses across a restart or an import
-//	blocking.go    clients that wait
+//	blocking.go    clients that wait; blocking_snapshot.go has their format
 //	acl.go         the check of rights, and the commands on users
 //	events.go      what this node learns about changes, and keyspace notifications
 //	stopwatch.go   finds the slow commands of a batch
@@ -119,7 +119,7 @@
 //	           version of its last SWAPDB 8; from level 2 on: aheadMs 8, forgottenAhead 8,
 //	           and the three numbers of importState, 8 each
 //	users      their length in bytes 8, then the format of acl.Users.AppendTo
-//	waiters    their length in bytes 8, then the format in blocking.go
+//	waiters    their length in bytes 8, then the format in blocking_snapshot.go
 //	long       from level 3 on: the number of unfinished long entries 8; for each: boot, id,
 //	           total, time of its newest piece, CRC-32 and length of its bytes, 8 each; its bytes
 //	code       scripts and functions (cmd_script.go), see keyspace.Image

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"fmt"
 	"runtime"
 	"slices"
@@ -402,6 +403,50 @@ func TestASnapshotMakesNoCopyOfAllWaiters(t *testing.T) {
 		t.Errorf("it keeps %d KB", grownBytes>>10)
 	}
 	runtime.KeepAlive(snapshot)
+}
+
+func allocatedBy(work func()) int64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	work()
+	runtime.ReadMemStats(&after)
+	return int64(after.TotalAlloc - before.TotalAlloc)
+}
+
+// One client waits on, and the others are served.
+func TestRepliesOfWaitersGoThroughASnapshotWithoutASecondCopy(t *testing.T) {
+	for _, shape := range []struct{ clients, elements int }{{1, 1}, {1, 200}, {20, 1}} {
+		s := newest(Config{})
+		for key := range shape.clients + 1 {
+			c := commandIn(0, "BLMPOP", "0", "1", fmt.Sprint(key), "LEFT", "COUNT", "1000")
+			c.Waiting = &Waiting{}
+			applyAlone(s, c)
+		}
+		elements := slices.Repeat([]string{strings.Repeat("v", 20<<20/shape.clients/shape.elements)}, shape.elements)
+		for key := range shape.clients {
+			applyAlone(s, commandIn(0, append([]string{"RPUSH", fmt.Sprint(key)}, elements...)...))
+		}
+		image, servedBytes := snapshotOf(s), s.waiters.servedBytes()
+		written := allocatedBy(func() {
+			var piece []byte
+			for snapshot, isLast := s.Snapshot(), false; !isLast; {
+				piece, isLast, _ = snapshot.Next(piece[:0], 64<<10)
+			}
+		})
+		var loaded *Store
+		read := allocatedBy(func() { loaded, _ = Restore(bytes.NewReader(image), Config{}) })
+		if servedBytes < 40<<20 || written > servedBytes/10 || read > servedBytes*3/2 || loaded.Hash() != s.Hash() {
+			t.Errorf("%+v: %d MB take %d MB to write and %d MB to read", shape, servedBytes>>20, written>>20, read>>20)
+		}
+		baseBytes := liveBytes()
+		for loaded.waiters.all[0].isServed() {
+			loaded.waiters.remove(loaded.waiters.all[0])
+		}
+		if freedBytes := baseBytes - liveBytes(); freedBytes < servedBytes*9/10 {
+			t.Errorf("%+v: the last waiter keeps all but %d MB", shape, freedBytes>>20)
+		}
+		runtime.KeepAlive([]any{s, loaded, image, elements})
+	}
 }
 
 func TestAReadAsksForACopyOfItsArguments(t *testing.T) {

@@ -18,8 +18,9 @@ var errNoSnapshot = errors.New("not a snapshot of the keyspace, or one of anothe
 
 // Snapshot is the state of a Store as a stream of bytes. The format is in doc.go.
 type Snapshot struct {
-	part        []byte    // the rest of the head, of a waiter or of a long entry
+	part, next  []byte    // the rest of the head, of a waiter or of a long entry; and the bytes after that
 	waiters     []*waiter // they are encoded one by one, because all of them may take much memory
+	waiterPart  int       // the first one of waiters[0] that is not encoded yet
 	longEntries [][]byte
 	images      []*keyspace.Image // the rest of the keyspaces
 }
@@ -28,7 +29,7 @@ type Snapshot struct {
 // entries are applied at the same time.
 func (s *Store) Snapshot() *Snapshot {
 	images := []*keyspace.Image{keyspace.NewImage(s.code), keyspace.NewImage(s.requests), keyspace.NewImage(s.space)}
-	return &Snapshot{s.appendHead(nil), s.waiters.all, s.longEntriesImage(), images}
+	return &Snapshot{part: s.appendHead(nil), waiters: s.waiters.all, longEntries: s.longEntriesImage(), images: images}
 }
 
 // ThinSnapshot is Snapshot without the cold values. RestoreThin reads it.
@@ -96,14 +97,26 @@ func (n *Snapshot) Next(dst []byte, maxBytes int) (piece []byte, last bool, err 
 
 // nextPart returns false if only the keyspaces are left.
 func (n *Snapshot) nextPart(maxBytes int) bool {
-	n.part = nil
-	for len(n.waiters) > 0 && len(n.part) <= maxBytes {
-		n.part, n.waiters = n.waiters[0].appendTo(n.part), n.waiters[1:]
+	n.part, n.next = n.next, nil
+	if len(n.part) == 0 {
+		n.encodeWaiters(maxBytes)
 	}
 	for len(n.longEntries) > 0 && len(n.part) == 0 {
 		n.part, n.longEntries = n.longEntries[0], n.longEntries[1:]
 	}
 	return len(n.part) > 0
+}
+
+// encodeWaiters fills n.part. It leaves the last data of a part in n.next, so that it copies no long ones.
+func (n *Snapshot) encodeWaiters(maxBytes int) {
+	n.part = nil
+	for len(n.waiters) > 0 && len(n.part)+len(n.next) <= maxBytes {
+		n.part, n.next = n.waiters[0].appendPart(append(n.part, n.next...), n.waiterPart)
+		n.waiterPart++
+		if n.waiterPart == n.waiters[0].parts() {
+			n.waiters, n.waiterPart = n.waiters[1:], 0
+		}
+	}
 }
 
 // fields returns the numbers of the replicated state.

@@ -659,7 +659,15 @@ func TestDamageIsFoundAndNotExported(t *testing.T) {
 func headWithWaiters(s *Store) []byte {
 	b := s.appendHead(nil)
 	for _, w := range s.waiters.all {
-		b = w.appendTo(b)
+		b = appendWaiter(w, b)
 	}
 	return b
+}
+
+func appendWaiter(w *waiter, dst []byte) []byte {
+	for i := range w.parts() {
+		own, data := w.appendPart(dst, i)
+		dst = append(own, data...)
+	}
+	return dst
 }
