@@ -142,12 +142,17 @@ func (s *Store) Missing() int { return s.space.Missing() }
 // ForgetMissing clears the list of missing values. It reads none of them.
 func (s *Store) ForgetMissing() { s.space.ForgetMissing() }
 
-// DropKeys frees the memory of all keys, because a snapshot replaces the Store. Its views stay valid. Later reads
-// get -LOADING. The Store may have been interrupted.
+// DropKeys frees the memory of all keys, scripts and waiters, because a snapshot replaces the Store. Its views stay
+// valid. Later reads get -LOADING. The Store may have been interrupted.
 func (s *Store) DropKeys() {
-	old := s.space
-	s.space, s.lacksKeys, s.isInterrupted = old.Empty(s.secret), true, false
-	old.LetGo() // a view refers to it until EndView, which waits for the load
+	old := s.spaces()
+	s.createSpaces()
+	s.waiters, s.longEntries = &waiters{}, nil
+	s.compiler.reset()
+	s.lacksKeys, s.isInterrupted = true, false
+	for _, space := range old {
+		space.LetGo() // a view refers to it until EndView, which waits for the load
+	}
 }
 
 // LacksKeys reports whether DropKeys was called.

@@ -325,6 +325,10 @@ func TestKeysDoNotGrowIntoWhatCommandsHaveKept(t *testing.T) {
 		if bytes := s.space.PinnedBytes() + s.keptBytes(); bytes > allowedBytes || s.borrowedBytes() == 0 {
 			t.Errorf("%s: %d bytes are kept, and with the keys %d of %d", name, s.keptBytes(), bytes, allowedBytes)
 		}
+		s.DropKeys() // the keys of a snapshot come next
+		if s.keptBytes() > 0 {
+			t.Errorf("%s: %d bytes stay during a load", name, s.keptBytes())
+		}
 	}
 }
 
