@@ -7,6 +7,7 @@ import (
 	"errors"
 	"math/bits"
 	"slices"
+	"strings"
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
@@ -447,7 +448,7 @@ func (c *Command) frees() command.Freeing {
 	if inner, _ := c.Spec.Inner(c.Args); inner != nil {
 		return min(surely(inner.Frees), command.Later) // the state keeps its reply for a while
 	}
-	if c.Spec.Frees == command.All && !areFlushOptions(c.Args[1:]) {
+	if c.Spec.Frees == command.All && !areFlushOptions(c.Args[1+strings.Count(c.Spec.Name, "|"):]) {
 		return command.AtOnce
 	}
 	return c.Spec.Frees

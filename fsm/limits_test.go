@@ -103,6 +103,8 @@ func TestEntryFrees(t *testing.T) {
 		"a transaction that reads too": {[]Command{transactionOf(1, "GET a", "DEL a")}, command.AtOnce},
 		"a flush":                      {commandsOf("FLUSHALL", "FLUSHALL Async"), command.All},
 		"a flush that will fail":       {commandsOf("FLUSHALL soon"), command.AtOnce},
+		"a flush of code":              {commandsOf("SCRIPT FLUSH", "FUNCTION FLUSH sync"), command.All},
+		"such a flush that will fail":  {commandsOf("SCRIPT FLUSH sync sync"), command.AtOnce},
 		"a lower limit":                {commandsOf("REDOUBT SET maxmemory 1mb"), command.AtOnce},
 		"a blocked client is gone":     {[]Command{{Gone: &Gone{Since: 1, Boot: 1}}}, command.AtOnce},
 		"a consumer":                   {commandsOf("LMOVE a b LEFT LEFT", "DEL c"), command.Later},

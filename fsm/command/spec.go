@@ -161,7 +161,8 @@ const (
 	Later
 	// AtOnce: the command only deletes, or changes a setting such as maxmemory.
 	AtOnce
-	// All: the command deletes all keys, so a snapshot fits after it. The last bytes of a disk are kept for it.
+	// All: the command deletes all keys, scripts or functions. A snapshot fits after these three, so the last bytes of
+	// a disk are kept for them.
 	All
 )
 
