@@ -101,7 +101,11 @@ func (m *Machine) maxDataBytes() uint64 { return lower(m.limits.MaxMemoryBytes, 
 
 // limitOfDisks returns the highest limit for which a majority has room. Without one, it is math.MaxUint64.
 func (m *Machine) limitOfDisks() uint64 {
-	limitOf := func(id raft.NodeID) uint64 { return cmp.Or(m.memoryOf(id).disk, math.MaxUint64) }
+	return m.limitOfMajority(func(id raft.NodeID) uint64 { return cmp.Or(m.memoryOf(id).disk, math.MaxUint64) })
+}
+
+// limitOfMajority returns the highest limit that a majority has at least.
+func (m *Machine) limitOfMajority(limitOf func(raft.NodeID) uint64) uint64 {
 	var limits []uint64
 	for _, member := range m.Core.Members() {
 		limits = append(limits, limitOf(member.ID))
@@ -122,12 +126,19 @@ const minRewriteBytes = 1 << 20
 // rewriteLimit returns how much of the cold values one command may write again. The applier cannot pause within an
 // entry, so the command and its undo get a third of the room each. The last third is for the garbage of earlier
 // entries, see NeedsCleaning. The current limit stays if it is between half of the safe maximum and that maximum.
-func (a *DiskAccount) rewriteLimit(inForce uint64) uint64 {
-	most := uint64(max(a.spareBytes()/3, 0))
+func rewriteLimit(spareBytes int64, inForce uint64) uint64 {
+	most := uint64(max(spareBytes/3, 0))
 	if inForce > 0 && most/2 <= inForce && inForce <= most {
 		return inForce
 	}
 	return max(most/4*3, minRewriteBytes)
+}
+
+// spareBytesOfMajority returns the DiskAccount.spareBytes that this leader has, and a majority with it.
+func (m *Machine) spareBytesOfMajority() int64 {
+	a := m.DiskAccount()
+	ofMajority := m.limitOfMajority(func(id raft.NodeID) uint64 { return uint64(m.windowOf(id).spareBytes()) })
+	return min(a.spareBytes(), int64(min(ofMajority, math.MaxInt64)))
 }
 
 // NeedsCleaning reports whether garbage must go before an entry that may write entryBytes. Garbage may always take

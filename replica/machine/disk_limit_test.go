@@ -109,7 +109,7 @@ func TestLimitOfRewritesFollowsTheRoom(t *testing.T) {
 	var limit uint64
 	for _, step := range []struct{ freeMB, limitMB int64 }{{900, 225}, {700, 225}, {1200, 225}, {600, 150}, {0, 1}, {120, 30}} {
 		a := DiskAccount{FreeBytes: step.freeMB << 20}
-		limit = a.rewriteLimit(limit)
+		limit = rewriteLimit(a.spareBytes(), limit)
 		if int64(limit) != step.limitMB<<20 {
 			t.Errorf("%+v: %d bytes", step, limit)
 		}
@@ -120,7 +120,7 @@ func TestACommandAndItsUndoFitUnlessACleaningComesFirst(t *testing.T) {
 	const roomBytes = 900 << 20
 	for inForce := uint64(0); inForce < roomBytes; inForce += 10 << 20 {
 		clean := DiskAccount{FreeBytes: roomBytes}
-		entryBytes := 2 * int64(clean.rewriteLimit(inForce))
+		entryBytes := 2 * int64(rewriteLimit(clean.spareBytes(), inForce))
 		for garbageBytes := int64(0); garbageBytes < roomBytes; garbageBytes += 10 << 20 {
 			a := DiskAccount{FreeBytes: roomBytes - garbageBytes}
 			if fits := entryBytes <= a.FreeBytes; fits == a.NeedsCleaning(entryBytes, garbageBytes) {

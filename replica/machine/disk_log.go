@@ -37,6 +37,11 @@ func (w logWindow) bytesFor(frees command.Freeing) int64 {
 	return w.consumerBytes
 }
 
+// spareBytes is about DiskAccount.spareBytes of the member.
+func (w logWindow) spareBytes() int64 {
+	return writeCopies * min(w.writeBytes, w.consumerBytes/writeCopies)
+}
+
 func (m *Machine) ownWindow() logWindow {
 	if !m.disk.isMeasured {
 		return openWindow
@@ -75,15 +80,17 @@ func (m *Machine) heardWindow(msg *peer.Message) {
 	m.disk.windows.set(msg.From, logWindow{bytes(0), bytes(1), bytes(2), msg.LowDisk})
 }
 
+func (m *Machine) windowOf(follower raft.NodeID) logWindow {
+	if w, isKnown := m.disk.windows.find(follower); isKnown {
+		return w
+	}
+	return openWindow
+}
+
 // roomInWindows returns nil if a majority can take the uncommitted entries, and then so many bytes of this kind.
 // Otherwise it returns errAwaitsRoom or raft.ErrNoRoom. It does not look at the disk of the leader.
 func (m *Machine) roomInWindows(bytes int64, frees command.Freeing) error {
-	windowOf := func(id raft.NodeID) int64 {
-		if w, isKnown := m.disk.windows.find(id); isKnown {
-			return w.bytesFor(frees)
-		}
-		return math.MaxInt64
-	}
+	windowOf := func(id raft.NodeID) int64 { return m.windowOf(id).bytesFor(frees) }
 	allBytes := int64(m.Core.UncommittedBytes()) + bytes
 	isShort := func(member raft.Member) bool { return windowOf(member.ID) < allBytes }
 	if !slices.ContainsFunc(m.Core.Members(), isShort) {
@@ -92,9 +99,7 @@ func (m *Machine) roomInWindows(bytes int64, frees command.Freeing) error {
 	status := m.Core.Status()
 	// Nobody knows how many bytes a late follower lacks. It counts again when it has caught up.
 	fitsNow := func(p raft.PeerStatus) bool { return p.Match >= status.Commit && windowOf(p.ID) >= allBytes }
-	mayFitSoon := func(p raft.PeerStatus) bool {
-		return windowOf(p.ID) >= bytes || !m.disk.windows.get(p.ID).isDiskFull
-	}
+	mayFitSoon := func(p raft.PeerStatus) bool { return windowOf(p.ID) >= bytes || !m.windowOf(p.ID).isDiskFull }
 	isAny := func(raft.PeerStatus) bool { return true }
 	switch {
 	case hasActiveQuorum(&status, fitsNow):

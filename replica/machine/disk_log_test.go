@@ -146,3 +146,18 @@ func TestAFollowerTakesItsSnapshotBeforeEntriesThatWouldCrowdItOut(t *testing.T)
 		}
 	}
 }
+
+func TestTheRoomForOneCommandIsThatOfTheLeaderAndOfAMajority(t *testing.T) {
+	for _, test := range []struct{ ownMB, secondMB, thirdMB, wantMB int64 }{
+		{1002, 1000, 1000, 1000}, {102, 1000, 1000, 100}, {1002, 30, 1000, 1000}, {1002, 30, 60, 60},
+	} {
+		m := leaderOf(t, members(3))
+		m.Disk(reportOf(test.ownMB<<20, 8<<20))
+		for id, megabytes := range map[raft.NodeID]int64{"n2": test.secondMB, "n3": test.thirdMB} {
+			m.disk.windows.set(id, logWindow{writeBytes: megabytes << 19, consumerBytes: megabytes << 20})
+		}
+		if got := (m.spareBytesOfMajority() + 1<<19) >> 20; got != test.wantMB {
+			t.Errorf("%+v: %d MB", test, got)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/raft"
 	"redoubt/replica/peer"
 )
@@ -121,8 +122,8 @@ func (m *Machine) tickMemory() {
 	for _, member := range m.Core.Members() {
 		data = m.lowered(l.data, data, m.memoryOf(member.ID).data)
 	}
-	if a := m.DiskAccount(); l.limitsRewrites && m.disk.isMeasured && !m.diskClosed {
-		m.writeLimit(l.rewrite, a.rewriteLimit(l.rewrite.inForce), fsm.MaxRewriteEntry)
+	if l.limitsRewrites && m.disk.isMeasured && !m.diskClosed {
+		m.writeLimit(l.rewrite, rewriteLimit(m.spareBytesOfMajority(), l.rewrite.inForce), fsm.MaxRewriteEntry)
 	}
 	switch ofDisks := m.limitOfDisks(); {
 	case ofDisks >= cmp.Or(data, math.MaxUint64):
@@ -160,7 +161,11 @@ func (m *Machine) writeLimit(l memoryLimit, least uint64, entry func(bytes int64
 	if least == l.inForce {
 		return
 	}
-	if index, err := m.append(entry(int64(least))); err == nil {
+	data := entry(int64(least))
+	if m.roomInWindows(loggedBytes(data), command.AtOnce) != nil {
+		return
+	}
+	if index, err := m.append(data); err == nil {
 		m.memory.entry = index
 	}
 }

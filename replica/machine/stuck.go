@@ -12,6 +12,8 @@ import (
 //  1. The follower reports that it is stuck.
 //  2. The leader sends it no more entries, as long as the others are a majority.
 //  3. The leader offers a snapshot beyond the follower's log. That does not fit, so the follower discards its state.
+//
+// Followers that are stuck together take turns. A stuck leader becomes a follower first.
 
 // stuckMs is how long a follower waits for room before it reports that. A cleaning or an operator may bring the room.
 const stuckMs = 5000
@@ -25,9 +27,23 @@ type stuckState struct {
 func (m *Machine) hasNoRoom() bool { return m.isLogFull() || m.problems.Has(ProblemNoRoomForValues) }
 
 func (m *Machine) tickStuck() {
-	if !m.hasNoRoom() {
+	switch {
+	case !m.hasNoRoom():
 		m.stuck.hadRoomMs = m.upMs()
+	case m.Leads() && m.upMs()-m.stuck.hadRoomMs >= stuckMs && m.transferIfOtherHasRoom():
+		m.stuck.hadRoomMs = m.upMs() // if the transfer fails, deletions get their time
 	}
+}
+
+// transferIfOtherHasRoom is for a stuck leader. The core keeps the leadership while no majority has room.
+func (m *Machine) transferIfOtherHasRoom() bool {
+	for _, p := range m.Core.Status().Peers {
+		hasRoom := p.Active && p.State == raft.StateReplicate && !m.windowOf(p.ID).isDiskFull
+		if hasRoom && m.Core.TransferLeadership(p.ID) == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // reportStuck completes the reply of a follower.
@@ -53,10 +69,13 @@ func (m *Machine) heardStuck(msg *peer.Message) {
 
 // maySkipLog reports whether a snapshot would help a follower, and nobody needs its replies meanwhile.
 func (m *Machine) maySkipLog(msg *peer.Message) bool {
-	fits := m.memory.data.used <= msg.MaxAfterDiscard
-	isOtherAndReady := func(member raft.Member) bool { return member.ID != msg.From && m.MemberReady(member.ID) }
-	config := m.Core.Config()
-	return fits && m.levels.inForce >= fsm.LevelNewSnapshots && !m.diskClosed && config.HasQuorum(isOtherAndReady)
+	status := m.Core.Status()
+	commitsWithoutIt := func(p raft.PeerStatus) bool { // it may be stuck too, and have its turn afterwards
+		takesLog := p.Match >= status.Commit && m.windowOf(p.ID).deletionBytes >= int64(status.Uncommitted)
+		return p.ID != msg.From && !m.stuck.skipsLog.get(p.ID) && (takesLog || m.MemberReady(p.ID))
+	}
+	helps := m.memory.data.used <= msg.MaxAfterDiscard && m.levels.inForce >= fsm.LevelNewSnapshots
+	return helps && !m.hasNoRoom() && hasActiveQuorum(&status, commitsWithoutIt)
 }
 
 // isForSkippedLog reports whether a message would make the log of a stuck follower longer.

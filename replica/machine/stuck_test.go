@@ -129,3 +129,45 @@ func TestADiscardEndsAllWorkOnTheOldState(t *testing.T) {
 		}
 	}
 }
+
+// confirmsAll lets a follower confirm the whole log of its leader.
+func confirmsAll(m *Machine, follower raft.NodeID) {
+	status := m.Core.Status()
+	hear(m, follower, status.Term, raft.Message{Type: raft.MsgAppendReply, Index: status.LastIndex})
+}
+
+func TestFollowersThatAreStuckTogetherTakeTurns(t *testing.T) {
+	m := leaderOf(t, members(3))
+	followers := []raft.NodeID{"n2", "n3"}
+	for _, id := range followers {
+		confirmsAll(m, id)
+		m.peers.set(id, peerReport{unready: true})
+	}
+	status := m.Core.Status()
+	for _, id := range followers {
+		reply := peer.Message{StuckAt: status.LastIndex, MaxAfterDiscard: 100}
+		reply.Type, reply.From, reply.Term = raft.MsgHeartbeatReply, id, status.Term
+		m.heardStuck(&reply)
+	}
+	if first, second := m.stuck.skipsLog.get("n2"), m.stuck.skipsLog.get("n3"); !first || second {
+		t.Errorf("n2 skips is %t, and n3 %t", first, second)
+	}
+}
+
+func TestAStuckLeaderGivesWayToTheOnlyMemberWithRoom(t *testing.T) {
+	for isFull, want := range map[bool]raft.NodeID{false: "n3", true: ""} {
+		m := leaderOf(t, members(3))
+		confirmsAll(m, "n2")
+		confirmsAll(m, "n3")
+		m.disk.windows.set("n2", logWindow{isDiskFull: true})
+		m.disk.windows.set("n3", logWindow{isDiskFull: isFull})
+		m.Raise(Problem{Name: ProblemNoRoomForValues})
+		m.tickStuck()
+		early := m.Core.Status().Transferee
+		m.UpMicros += stuckMs * 1000
+		m.tickStuck()
+		if got := m.Core.Status().Transferee; got != want || early != "" {
+			t.Errorf("n3 is full is %t: it transfers to %q, and at once to %q", isFull, got, early)
+		}
+	}
+}
