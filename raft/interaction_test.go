@@ -16,7 +16,7 @@ import (
 //	add-nodes 3 [learners=1] [max-append=1024]   a new cluster
 //	elect 1 [with=(1,2)]          let 1 win an election, without output
 //	campaign 1 | tick 1 [n=5]     an election timeout | clock ticks
-//	propose 1 x | read 1 | transfer 1 to=2 | notify 1 to=2 | peer-down 1 peer=2
+//	propose 1 x | read 1 | transfer 1 to=2 | abandon 1 | notify 1 to=2 | peer-down 1 peer=2
 //	flush 1                       end a turn; the other commands also end a turn
 //	persist 1 [n=1]               the first n pending writes (or all) are durable
 //	deliver | drop [from= to= type= n=]   the messages on the network, oldest first
@@ -148,6 +148,8 @@ func (x *interaction) nodeCommand(n *node, d *datadriven.TestData) {
 		_, err = n.read(uint64(number(d, "min", 0)))
 	case "transfer":
 		err = n.core.TransferLeadership(NodeID(option(d, "to", "")))
+	case "abandon":
+		n.core.AbandonUncommitted()
 	case "notify":
 		n.core.NotifyCommit(NodeID(option(d, "to", "")))
 	case "peer-down":

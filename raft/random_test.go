@@ -130,6 +130,8 @@ func (c *chaos) step() {
 		n.snapshot(c.rng.Uint64N(10))
 	case p < 950:
 		_ = n.core.TransferLeadership(c.anyID(true))
+	case p < 952:
+		n.core.AbandonUncommitted()
 	case p < 960:
 		n.core.PeerDown(c.anyID(false))
 	case p < 970:

@@ -61,6 +61,35 @@ func (c *Core) transferIfDiskLow() {
 	}
 }
 
+// AbandonUncommitted is for a leader whose last entries no majority can store. It may not delete them, but the next
+// leader does. So it lets a follower without them start an election, if such followers are a majority.
+//
+// This is as safe as a MsgTimeoutNow that arrives late: the follower wins only if it has all committed entries.
+func (c *Core) AbandonUncommitted() {
+	if c.role != Leader || c.lead.transferee != "" {
+		return
+	}
+	lacksEntries := func(m Member) bool {
+		p := c.lead.progress[m.ID]
+		return p != nil && p.up(c.ticks, c.ElectionTicks()) && p.match < c.log.last()
+	}
+	if !c.config().HasQuorum(lacksEntries) {
+		return
+	}
+	var best NodeID
+	for _, m := range c.config().Members {
+		if m.Role != Voter || !lacksEntries(m) {
+			continue
+		}
+		if best == "" || c.lead.progress[m.ID].match > c.lead.progress[best].match {
+			best = m.ID
+		}
+	}
+	if best != "" && c.TransferLeadership(best) == nil {
+		c.sendTimeoutNow()
+	}
+}
+
 // transferForDisk starts a transfer. The next one because of the disk may start after
 // pauseTicks.
 func (c *Core) transferForDisk(to NodeID, pauseTicks int) {

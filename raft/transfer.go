@@ -48,8 +48,13 @@ func (c *Core) continueTransfer(id NodeID) {
 	if ld.transferee != id || ld.timeoutSent || ld.progress[id].match < c.log.last() {
 		return
 	}
+	c.sendTimeoutNow()
+}
+
+func (c *Core) sendTimeoutNow() {
+	ld := c.lead
 	ld.timeoutSent, ld.handedOver = true, true
-	c.send(Message{Type: MsgTimeoutNow, To: id})
+	c.send(Message{Type: MsgTimeoutNow, To: ld.transferee})
 }
 
 func (c *Core) tickTransfer() {

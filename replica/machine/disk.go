@@ -163,6 +163,7 @@ func (d *diskState) logged(w *raft.Write) {
 	if len(w.Entries) == 0 || !d.isMeasured {
 		return
 	}
+	d.refusedBytes = 0 // the log goes on, perhaps with the entries of another leader
 	var bytes int64
 	for i := range w.Entries {
 		bytes += loggedBytes(w.Entries[i].Data)

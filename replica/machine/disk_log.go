@@ -13,6 +13,8 @@ import (
 // A follower must take entries in order. An entry for which no majority has room would stay uncommitted, and no
 // deletion could pass it. So the room in the logs has flow control, like the receive window of TCP: each follower
 // reports its window, and the leader appends a write only if it fits the windows of a majority.
+//
+// Another program may take the room after a report. For that, see abandonStuckEntries.
 
 // logWindow says how many more bytes the log of a member takes. The more an entry frees, the further it may go.
 type logWindow struct {

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/raft"
 	"redoubt/replica/peer"
 )
@@ -20,19 +21,37 @@ const stuckMs = 5000
 
 type stuckState struct {
 	hadRoomMs int64
-	skipsLog  byMember[bool] // only used by the leader
+
+	// Only used by the leader.
+	skipsLog    byMember[bool]
+	handed      uint64
+	committedMs int64 // when handed last grew, or a majority last had room for the uncommitted entries
 }
 
 // hasNoRoom reports whether this node cannot apply a write, or cannot add one to its log.
 func (m *Machine) hasNoRoom() bool { return m.isLogFull() || m.problems.Has(ProblemNoRoomForValues) }
 
 func (m *Machine) tickStuck() {
+	m.abandonStuckEntries()
 	switch {
 	case !m.hasNoRoom():
 		m.stuck.hadRoomMs = m.upMs()
 	case m.Leads() && m.upMs()-m.stuck.hadRoomMs >= stuckMs && m.transferIfOtherHasRoom():
 		m.stuck.hadRoomMs = m.upMs() // if the transfer fails, deletions get their time
 	}
+}
+
+// abandonStuckEntries is for windows that have closed after the leader has used them, see disk_log.go.
+func (m *Machine) abandonStuckEntries() {
+	s := &m.stuck
+	switch {
+	case !m.Leads(), s.handed != m.handed, m.roomInWindows(0, command.AtOnce) == nil:
+	case m.upMs()-s.committedMs < stuckMs:
+		return
+	default:
+		m.Core.AbandonUncommitted()
+	}
+	s.handed, s.committedMs = m.handed, m.upMs()
 }
 
 // transferIfOtherHasRoom is for a stuck leader. The core keeps the leadership while no majority has room.

@@ -171,3 +171,28 @@ func TestAStuckLeaderGivesWayToTheOnlyMemberWithRoom(t *testing.T) {
 		}
 	}
 }
+
+func TestALeaderAbandonsEntriesThatNoMajorityHasRoomFor(t *testing.T) {
+	for _, test := range []struct {
+		windowBytes, waitMs int64
+		isAbandoned         bool
+	}{{10, stuckMs, true}, {10, stuckMs - 1, false}, {1 << 20, stuckMs, false}} {
+		m := leaderOf(t, members(3))
+		confirmsAll(m, "n2")
+		confirmsAll(m, "n3")
+		if err := m.appendWrite(entryOf("SET k v")); err != nil {
+			t.Fatal(err)
+		}
+		rest(m)
+		m.tickStuck()
+		for _, id := range []raft.NodeID{"n2", "n3"} {
+			m.disk.windows.set(id, logWindow{deletionBytes: test.windowBytes})
+		}
+		m.UpMicros += test.waitMs * 1000
+		m.tickStuck()
+		isTimeoutNow := func(msg peer.Message) bool { return msg.Type == raft.MsgTimeoutNow }
+		if got := slices.ContainsFunc(rest(m).Sends, isTimeoutNow); got != test.isAbandoned {
+			t.Errorf("%+v: %t", test, got)
+		}
+	}
+}
