@@ -100,7 +100,7 @@ func (n *Node) peerConfig() peer.Config {
 		RecoveredFrom: recoveredFrom,
 		Heap:          n.config.Heap,
 		Handler: peer.Handler{
-			Message:  func(m peer.Message) { n.post(n.messageEvents.of(messageEvent(m))) },
+			Message:  n.receive,
 			LinkDown: func(id raft.NodeID) { n.post(linkDownEvent(id)) },
 			ServeRPC: n.serveRPC,
 			Verify:   n.verify,
@@ -118,4 +118,16 @@ func (n *Node) peerConfig() peer.Config {
 			},
 		},
 	}
+}
+
+func (n *Node) receive(m peer.Message) {
+	entryBytes := 0
+	for i := range m.Entries {
+		entryBytes += len(m.Entries[i].Data)
+	}
+	for _, forwarded := range m.Replica.Data {
+		entryBytes += len(forwarded)
+	}
+	n.measureDiskBefore(entryBytes)
+	n.post(n.messageEvents.of(messageEvent(m)))
 }

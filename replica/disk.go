@@ -38,6 +38,7 @@ func (n *Node) watchDisk() {
 		n.measured.Store(&report.DiskAccount)
 		n.checkValueFiles()
 		n.post(diskEvent(report))
+		close(n.newestReport.Swap(newReportMark()).replaced)
 		if !n.sleep(minDiskPause) {
 			return
 		}
@@ -53,6 +54,32 @@ func (n *Node) measureDiskSoon() {
 	select {
 	case n.diskDue <- struct{}{}:
 	default:
+	}
+}
+
+// reportMark says when the machine has got a measurement.
+type reportMark struct {
+	at       time.Time
+	replaced chan struct{} // closed when it has got the next one
+}
+
+func newReportMark() *reportMark { return &reportMark{time.Now(), make(chan struct{})} }
+
+// measureDiskBefore is called before the machine gets entries. The ballast covers short ones, if another program has
+// just filled the disk. A long one would take the last byte. It waits only briefly, because the disk may hang.
+func (n *Node) measureDiskBefore(entryBytes int) {
+	const recent = 2 * minDiskPause
+	if int64(entryBytes) <= machine.ClosedBytes(int64(n.config.MinFreeBytes))/2 || n.config.MinFreeBytes == 0 {
+		return
+	}
+	mark := n.newestReport.Load()
+	if time.Since(mark.at) < recent {
+		return
+	}
+	n.measureDiskSoon()
+	select {
+	case <-mark.replaced:
+	case <-time.After(recent):
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"redoubt/internal/await"
 	"redoubt/wal"
@@ -37,5 +39,22 @@ func TestNearlyFullDiskKeepsItsSpaceForTheLog(t *testing.T) {
 	disk.free.Store(500_000)
 	if err := n.TakeSnapshot(t.Context()); err != nil {
 		t.Errorf("a snapshot that fits: %v", err)
+	}
+}
+
+func TestALongEntryWaitsBrieflyForARecentMeasurement(t *testing.T) {
+	for _, test := range []struct {
+		entryBytes int
+		age, want  time.Duration
+	}{{5 << 20, time.Second, 2 * minDiskPause}, {3 << 20, time.Second, 0}, {5 << 20, minDiskPause, 0}} {
+		synctest.Test(t, func(t *testing.T) {
+			n := &Node{config: Config{MinFreeBytes: 128 << 20}, diskDue: make(chan struct{}, 1)}
+			n.newestReport.Store(newReportMark())
+			began := <-time.After(test.age)
+			n.measureDiskBefore(test.entryBytes) // the disk hangs
+			if waited := time.Since(began); waited != test.want || len(n.diskDue) > 0 != (test.want > 0) {
+				t.Errorf("%+v: it has waited %v, and asked %d times", test, waited, len(n.diskDue))
+			}
+		})
 	}
 }

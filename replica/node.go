@@ -186,6 +186,7 @@ type Node struct {
 	viewsHeldSince   atomic.Int64  // see ViewsHeldSince
 	disk             atomic.Uint64 // free bytes
 	diskDue          chan struct{} // see measureDiskSoon
+	newestReport     atomic.Pointer[reportMark]
 	wroteSeq         atomic.Uint64 // the newest write that is in the log
 	writingBytes     atomic.Int64  // of the snapshot that is being written
 	protectsSnapshot atomic.Bool   // see machine.Machine.ProtectsSnapshot
@@ -303,6 +304,7 @@ func newNode(c Config, log *wal.Log) *Node {
 		leaseBegan:    c.leaseTime(),
 	}
 	n.fanout.restrictsClients = &n.restrictsClients
+	n.newestReport.Store(newReportMark())
 	return n
 }
 
@@ -423,6 +425,7 @@ func (n *Node) Execute(b *machine.Batch) error {
 		n.count(b)
 		return nil
 	}
+	n.measureDiskBefore(b.EntryBytes())
 	n.inbox.add((*batchEvent)(b))
 	if b.Waiter == nil {
 		n.takeTurns()

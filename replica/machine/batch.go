@@ -244,6 +244,9 @@ func (b *Batch) Done() <-chan struct{} { return b.done }
 // HasWrites reports whether the batch needs a log entry. It is valid after Prepare.
 func (b *Batch) HasWrites() bool { return b.entry != nil }
 
+// EntryBytes returns the length of the entry with its writes. It is valid after Prepare.
+func (b *Batch) EntryBytes() int { return len(b.entry) }
+
 // Failure says why a batch has errors instead of the replies of its commands.
 type Failure struct {
 	Refusal     string // the error reply if the batch was certainly not executed, or ""

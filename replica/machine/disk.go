@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"errors"
 	"math"
 
@@ -154,7 +155,8 @@ func (m *Machine) DiskFull() bool { return m.diskFull }
 func (m *Machine) NeedsDiskReport() bool {
 	d, a := &m.disk, m.DiskAccount()
 	isWaiting := a.RoomBytes() < 0 && !m.diskFull
-	return isWaiting || d.isInCycle || d.unmeasuredBytes > max(0, a.RoomBytes()/16)
+	trustedBytes := min(a.RoomBytes()/16, cmp.Or(ClosedBytes(a.MinFreeBytes), math.MaxInt64)) // others write too
+	return isWaiting || d.isInCycle || d.unmeasuredBytes > max(0, trustedBytes)
 }
 
 // logged records a write that goes to the log.
