@@ -134,11 +134,17 @@ func rewriteLimit(spareBytes int64, inForce uint64) uint64 {
 	return max(most/4*3, minRewriteBytes)
 }
 
-// spareBytesOfMajority returns the DiskAccount.spareBytes that this leader has, and a majority with it.
+// spareBytesOfMajority returns the DiskAccount.spareBytes that this leader has, and a majority with it. A member that
+// is down does not count, unless no majority answers.
 func (m *Machine) spareBytesOfMajority() int64 {
 	a := m.DiskAccount()
-	ofMajority := m.limitOfMajority(func(id raft.NodeID) uint64 { return uint64(m.windowOf(id).spareBytes()) })
-	return min(a.spareBytes(), int64(min(ofMajority, math.MaxInt64)))
+	ofMajority := m.limitOfMajority(func(id raft.NodeID) uint64 {
+		if id != m.Core.ID() && m.ticks-m.heard.get(id) > uint64(m.Core.ElectionTicks()) {
+			return 0
+		}
+		return uint64(max(1, m.windowOf(id).spareBytes()))
+	})
+	return min(a.spareBytes(), int64(lower(ofMajority, math.MaxInt64)))
 }
 
 // NeedsCleaning reports whether garbage must go before an entry that may write entryBytes. Garbage may always take

@@ -148,10 +148,22 @@ func TestAFollowerTakesItsSnapshotBeforeEntriesThatWouldCrowdItOut(t *testing.T)
 }
 
 func TestTheRoomForOneCommandIsThatOfTheLeaderAndOfAMajority(t *testing.T) {
-	for _, test := range []struct{ ownMB, secondMB, thirdMB, wantMB int64 }{
-		{1002, 1000, 1000, 1000}, {102, 1000, 1000, 100}, {1002, 30, 1000, 1000}, {1002, 30, 60, 60},
+	for _, test := range []struct {
+		ownMB, secondMB, thirdMB int64
+		running                  []raft.NodeID
+		wantMB                   int64
+	}{
+		{102, 1000, 1000, []raft.NodeID{"n2", "n3"}, 100},
+		{1002, 30, 1000, []raft.NodeID{"n2", "n3"}, 1000},
+		{1002, 30, 60, []raft.NodeID{"n2", "n3"}, 60},
+		{1002, 30, 1000, []raft.NodeID{"n2"}, 30},
+		{1002, 30, 60, nil, 1000},
 	} {
 		m := leaderOf(t, members(3))
+		m.ticks += 100
+		for _, id := range test.running {
+			m.heard.set(id, m.ticks)
+		}
 		m.Disk(reportOf(test.ownMB<<20, 8<<20))
 		for id, megabytes := range map[raft.NodeID]int64{"n2": test.secondMB, "n3": test.thirdMB} {
 			m.disk.windows.set(id, logWindow{writeBytes: megabytes << 19, consumerBytes: megabytes << 20})
