@@ -151,6 +151,7 @@ func (c *call) entriesOf(s *stream) iter.Seq2[rdb.StreamID, [][]byte] {
 			}
 			fields := c.entryFields(entry)
 			c.count(len(fields) / 2)
+			c.store.meter.room.take(rdb.EntryBytes(fields))
 			return yield(rdb.StreamID(readStreamID(r.Key[1:])), fields)
 		})
 	}

@@ -59,3 +59,19 @@ func TestAnExportFailsWithoutRoomForALongCopy(t *testing.T) {
 		}
 	}
 }
+
+func TestAnExportAsksForTheMemoryOfAnEntryWithManyFields(t *testing.T) {
+	for _, textBytes := range []int{0, 1, 200} {
+		s, askedBytes := newest(Config{}), int64(0)
+		fields := slices.Repeat([]string{strings.Repeat("a", textBytes)}, 50_000)
+		applyAlone(s, commandIn(0, append([]string{"XADD", "k", "*"}, fields...)...))
+		options := RDBOptions{MakeRoom: func(bytes int) bool {
+			askedBytes += int64(bytes)
+			return true
+		}}
+		bytes := allocatedBy(func() { _ = s.WriteRDB(options, func([]byte) error { return nil }) })
+		if bytes > askedBytes*5/4+1<<20 {
+			t.Errorf("fields of %d bytes: it allocates %d KB, and asks for %d KB", textBytes, bytes>>10, askedBytes>>10)
+		}
+	}
+}

@@ -80,11 +80,16 @@ func blocksOf(entries iter.Seq2[StreamID, [][]byte], maxBytes int) iter.Seq[*str
 	return func(yield func(*streamBlock) bool) {
 		var block streamBlock
 		for id, fields := range entries {
-			if len(block.b) == 0 {
+			isFirst := block.items == 0
+			block.Grow(EntryBytes(fields))
+			if isFirst {
 				block.begin(id, fields)
 			}
-			block.entry(id, fields)
+			block.entry(id, fields, isFirst || block.hasNames(fields))
 			if block.b[countOffset] < blockEntries && block.size() < maxBytes {
+				if isFirst { // not earlier, because a long entry has its own block in a file
+					block.keepNames(fields)
+				}
 				continue
 			}
 			if !yield(&block) {
@@ -170,22 +175,41 @@ const countOffset = listpackHeadBytes
 
 func (b *streamBlock) begin(first StreamID, fields [][]byte) {
 	b.first = first
-	for i := 0; i < len(fields); i += 2 {
-		b.names = append(b.names, fields[i])
-	}
 	b.number(0) // see countOffset
 	b.number(0) // number of deleted entries
-	b.number(int64(len(b.names)))
-	for _, name := range b.names {
-		b.text(name)
+	b.number(int64(len(fields) / 2))
+	for i := 0; i < len(fields); i += 2 {
+		b.text(fields[i])
 	}
 	b.number(0)
 }
 
-func (b *streamBlock) entry(id StreamID, fields [][]byte) {
+func (b *streamBlock) keepNames(fields [][]byte) {
+	b.names = make([][]byte, len(fields)/2)
+	for i := range b.names {
+		b.names[i] = fields[2*i]
+	}
+}
+
+// EntryBytes returns about the memory that a Writer allocates for an entry of a stream.
+func EntryBytes(fields [][]byte) (bytes int) {
+	for _, text := range fields {
+		switch n := len(text); {
+		case n < 1<<6:
+			bytes += n + 2
+		case n < longTextBytes:
+			bytes += n + 4
+		default:
+			bytes += 10 // only its head and its end
+		}
+	}
+	return bytes
+}
+
+func (b *streamBlock) entry(id StreamID, fields [][]byte, hasNames bool) {
 	b.b[countOffset]++
 	flags, before := int64(0), b.items
-	if b.hasNames(fields) {
+	if hasNames {
 		flags = entrySameFields
 	}
 	b.number(flags)
