@@ -202,6 +202,14 @@ func TestAPageThatCannotEndHasShortPreviews(t *testing.T) {
 	}
 }
 
+func TestAnEntryWithVeryManyFieldsIsNotDecoded(t *testing.T) {
+	p := startAtLevel(t, options{})
+	p.command(append([]string{"XADD", "s", "*"}, strings.Fields(strings.Repeat("a ", 40_000))...)...)
+	if w := p.do("GET", "/v1/value?key=s", ""); w.Code != 200 || !strings.Contains(w.Body.String(), "too large for a page") {
+		t.Errorf("status %d: %.200s", w.Code, w.Body)
+	}
+}
+
 const editAction = actionHeader + ": edit"
 
 var atVersion = []string{editAction, "If-Match: $E"}

@@ -107,16 +107,21 @@ func (s *Server) withView(
 	if len(b.Reply) > 0 {
 		p = fromError(decode(b.Reply, 1)[0].Err())
 	}
-	return s.encodePage(page, v.jsonBytes), p
+	if p != nil {
+		return "", p
+	}
+	return s.encodePage(page, v.jsonBytes)
 }
 
 // encodePage encodes one page at a time. Otherwise several would count on the same room.
-func (s *Server) encodePage(page any, jsonBytes int) string {
+func (s *Server) encodePage(page any, jsonBytes int) (string, *problem) {
 	const copies = 7 // a buffer that grows by quarters, its copy, and the string
 	s.encoding.Lock()
 	defer s.encoding.Unlock()
-	s.config.Server.Heap().AwaitRoom(copies * jsonBytes)
-	return encoded(json.Marshal(page))
+	if bytes := copies * jsonBytes; !s.config.Server.Heap().AwaitRoom(bytes) && bytes > pageBytes {
+		return "", fromError(resp.ErrorReply(resp.ErrNoMemoryForRead))
+	}
+	return encoded(json.Marshal(page)), nil
 }
 
 // escapedBytes estimates the length of a text in JSON.
@@ -143,11 +148,10 @@ const codeTooLarge = "TOOLARGE"
 // read runs a command. If that needs more than maxSteps, it stops before it copies the reply.
 func (v *view) read(maxSteps int64, c fsm.Command) (resp.Value, *problem) {
 	reply := v.store.ReadPart([]fsm.Command{c}, 0, fsm.ReadLimits{Steps: maxSteps}, nil)
-	if v.store.Postponed() > 0 {
+	if v.store.Postponed() > 0 || !v.awaitRoom(reply) {
 		return resp.Value{}, newProblem(http.StatusUnprocessableEntity, codeTooLarge,
 			"the next part is too large for a page: read it with %s", c.Args[0])
 	}
-	v.awaitRoom(reply)
 	value := decode(reply, 1)[0]
 	p := fromError(value.Err())
 	if p != nil {
@@ -157,18 +161,19 @@ func (v *view) read(maxSteps int64, c fsm.Command) (resp.Value, *problem) {
 }
 
 // awaitRoom is called before a reply is decoded. With many short strings, that takes 40 times its length. So only one
-// page at a time decodes long replies.
-func (v *view) awaitRoom(reply []byte) {
+// page at a time decodes long replies, and none decodes more strings than a page can show.
+func (v *view) awaitRoom(reply []byte) (fits bool) {
 	const valueBytes = 256 // of a resp.Value, in a slice that grows
-	decodedBytes := len(reply) + valueBytes*bytes.Count(reply, []byte("\r\n$"))
-	if decodedBytes < pageBytes {
-		return
+	texts := bytes.Count(reply, []byte("\r\n$"))
+	decodedBytes := len(reply) + valueBytes*texts
+	if decodedBytes < pageBytes || texts > maxPageBytes/shortPreviewBytes {
+		return decodedBytes < pageBytes
 	}
 	if !v.isLong {
 		v.server.longPage.Lock()
 		v.isLong = true
 	}
-	v.server.config.Server.Heap().AwaitRoom(decodedBytes)
+	return v.server.config.Server.Heap().AwaitRoom(decodedBytes)
 }
 
 func (v *view) releaseRoom() {
