@@ -62,8 +62,8 @@ const (
 	readerBytes     = 16
 	// maxNewsBytes limits the invalidations that wait for earlier replies.
 	maxNewsBytes = 256 << 10
-	// keysPerLimit is by how many keys one command may pass the limit.
-	keysPerLimit = 1024
+	// bytesPerLimit is by how much one command may pass the limit, besides one key.
+	bytesPerLimit = 128 << 10
 )
 
 // TrackingConfig has the dependencies of Tracking.
@@ -246,7 +246,12 @@ func (t *Tracking) Note(c *Tracker, keys [][]byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c.inFlight = true
-	for n, key := range keys {
+	addedBytes := 0
+	for _, key := range keys {
+		if len(key) > maxNewsBytes { // its change would invalidate all keys too, so it needs no copy
+			t.notify(c, invalidation{t.everything, 0})
+			continue
+		}
 		readers := t.readers.Get(string(key))
 		i, has := slices.BinarySearch(readers, c.id)
 		if has {
@@ -258,7 +263,9 @@ func (t *Tracking) Note(c *Tracker, keys [][]byte) {
 		t.readers.Set(string(key), slices.Insert(readers, i, c.id))
 		t.items++
 		t.bytes.Add(readerBytes)
-		if n%keysPerLimit == keysPerLimit-1 {
+		addedBytes += len(key) + trackedKeyBytes
+		if addedBytes >= bytesPerLimit {
+			addedBytes = 0
 			t.limit()
 		}
 	}

@@ -98,6 +98,23 @@ func TestOneCommandPassesTheLimitOfKeysOnlyALittle(t *testing.T) {
 	}
 }
 
+func TestLongNamesPassTheLimitOfBytesOnlyALittle(t *testing.T) {
+	for _, nameBytes := range []int{100_000, 2 << 20} {
+		tracking, tracker, c := startTracking(t, TrackingOptions{})
+		peakBytes := int64(0)
+		tracking.config.MaxBytes = func() int64 { peakBytes = max(peakBytes, tracking.Bytes()); return 100_000 }
+		var keys [][]byte
+		for i := range 20 {
+			keys = append(keys, fmt.Append([]byte(strings.Repeat("k", nameBytes)), i))
+		}
+		tracking.Note(tracker, keys)
+		tracking.Answered(tracker)
+		if got := c.received(); peakBytes > 1<<20 || !strings.Contains(got, "invalidate\r\n_\r\n") {
+			t.Errorf("names of %d bytes: the table has had %d bytes, and the client gets %.80q", nameBytes, peakBytes, got)
+		}
+	}
+}
+
 func TestQueuesFollowTheMemoryOfTheNode(t *testing.T) {
 	const maxBytes = 100_000
 	tracking, _, _ := startTracking(t, TrackingOptions{Bcast: true})
