@@ -15,6 +15,13 @@ var (
 	ErrNotVoter = errors.New("raft: not a voter")
 	ErrRemoved  = errors.New("raft: this id was removed and is not used again")
 	ErrLast     = errors.New("raft: no voter would be left")
+	ErrTooLarge = errors.New("raft: the list of members would be too long")
+)
+
+// Each snapshot has the configuration in its head, which is limited. Each member costs the leader memory and messages.
+const (
+	maxConfigBytes = 512 << 10
+	maxMembers     = 256
 )
 
 // ChangeKind is what a MemberChange does.
@@ -71,12 +78,20 @@ func (c *Core) ChangeMembers(ch MemberChange) (uint64, error) {
 		return 0, err
 	case slices.Equal(next.Members, c.config().Members):
 		return c.appendOwn(EntryNoOp, nil), nil
+	case next.outgrows(c.config()):
+		return 0, ErrTooLarge
 	case !c.settled() || c.config().Joint():
 		return 0, ErrChanging
 	case next.Joint() && !ch.Force && !c.upHaveQuorum(&next):
 		return 0, ErrNoQuorum
 	}
 	return c.appendOwn(EntryConfig, next.Append(nil)), nil
+}
+
+// outgrows reports whether c is too large, and larger than before. So a removal always passes.
+func (c *Configuration) outgrows(before *Configuration) bool {
+	return len(c.Members) > max(maxMembers, len(before.Members)) ||
+		len(c.Append(nil)) > max(maxConfigBytes, len(before.Append(nil)))
 }
 
 // ChangeComplete reports whether ch is complete, as far as this node knows. index is what

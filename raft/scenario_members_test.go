@@ -332,6 +332,8 @@ func TestInvalidChanges(t *testing.T) {
 		"an id is taken by a learner": {but(func(ch *MemberChange) { ch.Kind = AddVoter }), ErrMember},
 		"an id has another disk":      {but(func(ch *MemberChange) { ch.Incarnation = 8 }), ErrMember},
 		"an id is elsewhere":          {but(func(ch *MemberChange) { ch.PeerAddr = "a:3" }), ErrMember},
+		"a long address":              {MemberChange{Kind: AddLearner, ID: "5", Addr: string(make([]byte, maxConfigBytes))}, ErrTooLarge},
+		"a long new address":          {MemberChange{Kind: Readdress, ID: "4", Addr: string(make([]byte, maxConfigBytes))}, ErrTooLarge},
 		"no id":                       {add(""), ErrNoMember},
 		"an unknown id is removed":    {remove("9"), ErrNoMember},
 		"an unknown id is promoted":   {MemberChange{Kind: Promote, ID: "9"}, ErrNoMember},
@@ -485,5 +487,18 @@ func TestOnlyRecordedMembersBecomeVoters(t *testing.T) {
 	}
 	if got := roles(leader.core.config()); got != "1:voter 2:voter 3:voter 4:joining" {
 		t.Errorf("%s", got)
+	}
+}
+
+func TestAFullListOfMembersOnlyShrinks(t *testing.T) {
+	var full Configuration
+	for i := range maxMembers {
+		full.Members = append(full.Members, Member{ID: NodeID(rune(0x1000 + i)), Role: Voter, Addr: string(make([]byte, 3000))})
+	}
+	for _, change := range []MemberChange{add("new"), remove(full.Members[0].ID), {Kind: Demote, ID: full.Members[0].ID}} {
+		next, err := full.changed(&change)
+		if err != nil || next.outgrows(&full) != (change.Kind == AddVoter) {
+			t.Errorf("change %d: %v, too large is %t", change.Kind, err, next.outgrows(&full))
+		}
 	}
 }

@@ -150,7 +150,8 @@ func appendOutcome(dst []byte, err error) []byte {
 		return resp.AppendError(dst,
 			"ERR too few of the voters that would be left are up and caught up; nothing was changed")
 	case errors.Is(err, raft.ErrMember), errors.Is(err, raft.ErrNoMember), errors.Is(err, raft.ErrNotVoter),
-		errors.Is(err, raft.ErrRemoved), errors.Is(err, raft.ErrLast), errors.Is(err, raft.ErrNoTransferee):
+		errors.Is(err, raft.ErrRemoved), errors.Is(err, raft.ErrLast), errors.Is(err, raft.ErrNoTransferee),
+		errors.Is(err, raft.ErrTooLarge):
 		return resp.AppendError(dst, "ERR "+inWords(err))
 	}
 	return resp.AppendError(dst, resp.Uncertain("The change is not known to be complete and goes on if it was begun"))

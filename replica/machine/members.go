@@ -132,6 +132,7 @@ var refusals = []error{
 	8:  raft.ErrRemoved,
 	9:  raft.ErrLast,
 	10: raft.ErrNoTransferee,
+	11: raft.ErrTooLarge,
 }
 
 // transientRefusals are reasons that may disappear soon.

@@ -27,6 +27,10 @@ func ValidID(id string) bool { return validID.MatchString(id) }
 // ParseAnnounced reads HOST:PORT[@[PEERHOST:]PEERPORT]: the address for clients, then the address
 // for nodes. The hosts may differ, for example with containers.
 func ParseAnnounced(s string) (addr, peerAddr string, err error) {
+	const maxBytes = 2*(len("[]:65535")+255) + len("@") // with the longest names of DNS
+	if len(s) > maxBytes {
+		return "", "", fmt.Errorf("%.40q...: an address has at most %d bytes", s, maxBytes)
+	}
 	addr, bus, hasBus := strings.Cut(s, "@")
 	host, port, err := SplitAddr(addr)
 	if err != nil {

@@ -229,6 +229,7 @@ func TestParseCluster(t *testing.T) {
 	for _, tt := range []struct{ list, want string }{
 		{"n1", "not of the form ID=HOST:PORT"},
 		{"n1=", "not of the form HOST:PORT"},
+		{"n1=" + strings.Repeat("h", 600) + ":7001", "at most 527 bytes"},
 		{"n1=h:7001,", "not of the form ID="},
 		{"=h:7001", "not a valid name for a node"},
 		{"n 1=h:7001", "not a valid name for a node"},
