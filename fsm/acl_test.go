@@ -132,6 +132,22 @@ func TestUsersInSnapshots(t *testing.T) {
 	}
 }
 
+// A snapshot has other rules than the client has sent.
+func TestEachUserThatIsAcceptedCanBeRestored(t *testing.T) {
+	for name, rules := range map[string][]string{
+		"spaces of Unicode": {"(~" + strings.Repeat("\u00a0", 32765) + ")"},
+		"many selectors":    slices.Repeat([]string{"(~a)"}, 200),
+	} {
+		s := newest(Config{})
+		if reply := applyAlone(s, commandIn(0, append([]string{"ACL", "SETUSER", "ann"}, rules...)...)); reply != "+OK\r\n" {
+			t.Fatalf("%s: %q", name, reply)
+		}
+		if twin := restored(t, s); twin.Hash() != s.Hash() {
+			t.Errorf("%s: the hash differs", name)
+		}
+	}
+}
+
 // TestRulesForUnknownCommands: rules from Redis may name commands that redoubt does not have.
 func TestRulesForUnknownCommands(t *testing.T) {
 	redis := startRedis(t)(2)

@@ -44,6 +44,7 @@ func Restore(b []byte, c *Catalog) (*Users, error) {
 	r, u := wire.Decoder{Rest: b}, New(c)
 	changes, lastID, count := r.Uvarint(), r.Uvarint(), r.Uvarint()
 	e, users, seen := u.editor(Options{Level: math.MaxUint64}), []*User(nil), map[uint64]bool{}
+	e.isRestoring = true
 	for range min(count, uint64(len(b))) {
 		id, name := r.Uvarint(), string(r.Sized())
 		modifiers := make([]string, min(r.Uvarint(), uint64(len(r.Rest))))

@@ -47,6 +47,7 @@ type editor struct {
 	catalog     *Catalog
 	level       uint64 // commands of higher levels are unknown
 	allChannels bool   // for new selectors: acl-pubsub-default
+	isRestoring bool   // the limits are for input, and the stored form of a user may be longer than that
 }
 
 func (e *editor) newUser(name string, id uint64) *User {
@@ -64,7 +65,8 @@ func (u *User) clone() *User {
 
 // modify returns a copy of u with all modifiers applied, or an error reply.
 func (e *editor) modify(u *User, modifiers []string) (changed *User, errText string) {
-	if len(modifiers) > 4*maxRules {
+	isLimited := !e.isRestoring
+	if isLimited && len(modifiers) > 4*maxRules {
 		return nil, resp.ErrUserTooLong
 	}
 	modifiers, errText = e.joinSelectors(modifiers)
@@ -74,11 +76,11 @@ func (e *editor) modify(u *User, modifiers []string) (changed *User, errText str
 	u = u.clone()
 	rules := 0
 	for _, m := range modifiers {
-		if len(m) > maxBytes {
+		if isLimited && len(m) > maxBytes {
 			return nil, resp.ErrUserTooLong
 		}
 		rules += len(words(m))
-		if rules > 4*maxRules && e.level >= levelRulesOfSelectors {
+		if isLimited && rules > 4*maxRules && e.level >= levelRulesOfSelectors {
 			return nil, resp.ErrUserTooLong
 		}
 		if m == "" {
@@ -89,7 +91,7 @@ func (e *editor) modify(u *User, modifiers []string) (changed *User, errText str
 		}
 	}
 	u.summarize()
-	if u.size() > maxRules || u.bytes > maxBytes {
+	if isLimited && (u.size() > maxRules || u.bytes > maxBytes) {
 		return nil, resp.ErrUserTooLong
 	}
 	return u, ""
