@@ -192,13 +192,14 @@ func (c *conn) noteDenied(spec *command.Spec, args [][]byte, queued bool) {
 		return // libraries send it with each connection, it has no effect, and Redis logs nothing for it
 	}
 	reason, object := "command", spec.Name
+	shown := func(arg []byte) string { return string(arg[:min(len(arg), maxACLObject)]) } // it may have megabytes
 	switch d := c.denied(spec, args); d.Reason {
 	case acl.NoCommand:
 		object = cmp.Or(d.Needed, object)
 	case acl.NoKey:
-		reason, object = "key", string(args[d.At])
+		reason, object = "key", shown(args[d.At])
 	case acl.NoChannel:
-		reason, object = "channel", string(args[d.At])
+		reason, object = "channel", shown(args[d.At])
 	}
 	c.note(reason, object, c.userName(), queued)
 }
