@@ -442,13 +442,15 @@ func (c *Command) frees() command.Freeing {
 	switch {
 	case c.Exec != nil:
 		return min(surely(leastFreeing(c.Exec.Commands)), command.AtOnce) // it may be empty
-	case c.Gone != nil || c.Class() != command.Write:
+	case c.Gone != nil:
+		return command.Rest
+	case c.Class() != command.Write:
 		return command.AtOnce
 	}
 	if inner, _ := c.Spec.Inner(c.Args); inner != nil {
 		return min(surely(inner.Frees), command.Later) // the state keeps its reply for a while
 	}
-	if c.Spec.Frees == command.All && !areFlushOptions(c.Args[1+strings.Count(c.Spec.Name, "|"):]) {
+	if c.Spec.Frees >= command.Rest && !areFlushOptions(c.Args[1+strings.Count(c.Spec.Name, "|"):]) {
 		return command.AtOnce
 	}
 	return c.Spec.Frees

@@ -147,13 +147,13 @@ func (s *state) compiledBound() int64 {
 	return s.plan().MaxScriptBytes()
 }
 
-func (s *state) waitersBound() int64   { return s.bound(maxWaitersBytes, 2) }
+func (s *state) waitersBound() int64   { return s.bound(s.storedBound(maxWaitersBytes), 2) }
 func (s *state) requestsBound() int64  { return s.bound(s.storedBound(maxOnceBytes), 4) }
 func (s *state) codeBound() int64      { return s.bound(s.storedBound(maxCodeBytes), 4) }
 func (s *state) librariesBound() int64 { return s.bound(maxLibraryBytes, 4) }
 
 // usersBound is for keys at their limit, because users stay when the keys grow.
-func (s *state) usersBound() int64 { return s.settings.leastPlan().MaxUserBytes() }
+func (s *state) usersBound() int64 { return s.storedBound(s.settings.leastPlan().MaxUserBytes()) }
 
 // newMeter returns a meter with the limits of one entry. They depend only on settings in the log.
 func (s *executor) newMeter() meter {

@@ -387,3 +387,30 @@ func TestRepliesOfServedClientsCountAsTheyAreInTheHeap(t *testing.T) {
 		}
 	}
 }
+
+// No deletion of keys frees these, and each snapshot has them.
+func TestWhatCommandsKeepLeavesRoomOnAShortDisk(t *testing.T) {
+	const roomBytes = 40 << 20
+	long := strings.Repeat("x", 60_000)
+	for name, words := range map[string][]string{
+		"blocked clients": {"BLPOP", "ID" + long, "0"},
+		"users":           {"ACL", "SETUSER", "ID", "~" + long},
+		"scripts":         {"SCRIPT", "LOAD", "--ID" + long},
+	} {
+		s := storeWithKeyLimit(newest(Config{}), 1<<30, 0)
+		s.Apply(s.Index()+1, MaxRewriteEntry(roomBytes), nil)
+		for i := range 250 {
+			c := commandIn(0, words...)
+			for j, word := range words {
+				c.Args[j] = []byte(strings.Replace(word, "ID", fmt.Sprint(i), 1))
+			}
+			if MayWait(c.Spec, c.Args) {
+				c.Waiting = &Waiting{}
+			}
+			applyAlone(s, c)
+		}
+		if bytes := s.KeptBytes(); bytes > roomBytes/4+1<<20 || bytes < roomBytes/8 {
+			t.Errorf("%s take %d bytes", name, bytes)
+		}
+	}
+}

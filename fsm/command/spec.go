@@ -161,8 +161,9 @@ const (
 	Later
 	// AtOnce: the command only deletes, or changes a setting such as maxmemory.
 	AtOnce
-	// All: the command deletes all keys, scripts or functions. A snapshot fits after these three, so the last bytes of
-	// a disk are kept for them.
+	// Rest: the command deletes what FLUSHALL leaves, such as all scripts. It counts as All when the keys have gone.
+	Rest
+	// All: the command deletes all keys, so a snapshot fits after it. The last bytes of a disk are kept for it.
 	All
 )
 
@@ -259,5 +260,5 @@ func bitNames(set uint32, names []string) []string {
 // because the execution checks less, see LoggedFor. A refused FLUSHALL must not take the last bytes of a disk.
 func (s *Spec) NeedsCheckWhenSent(args [][]byte) bool {
 	inner, _ := s.Inner(args)
-	return s.Class == Session || s.Frees == All || s.StandsFor != nil || inner != nil && inner.StandsFor != nil
+	return s.Class == Session || s.Frees >= Rest || s.StandsFor != nil || inner != nil && inner.StandsFor != nil
 }

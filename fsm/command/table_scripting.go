@@ -73,7 +73,7 @@ var scriptCommand = container("script", "2.6.0", "Contains the commands on store
 		Summary: "Returns which scripts are stored.",
 	},
 	{
-		Name: "flush", Arity: -2, Class: Write, Flags: FlagNoScript, Syntax: "[ASYNC | SYNC]", Frees: All,
+		Name: "flush", Arity: -2, Class: Write, Flags: FlagNoScript, Syntax: "[ASYNC | SYNC]", Frees: Rest,
 		Since: "2.6.0", Complexity: "O(N), N being the number of scripts",
 		Tips:    allNodesSucceeded,
 		Summary: "Deletes all scripts, on all nodes.",
@@ -108,7 +108,7 @@ var functionCommand = container("function", "7.0.0", "Contains the commands on l
 		Summary: "Returns all libraries in Redis's own format, for FUNCTION RESTORE.",
 	},
 	{
-		Name: "flush", Arity: -2, Class: Write, Flags: changesFunctions, Syntax: "[ASYNC | SYNC]", Frees: All,
+		Name: "flush", Arity: -2, Class: Write, Flags: changesFunctions, Syntax: "[ASYNC | SYNC]", Frees: Rest,
 		Since: "7.0.0", Complexity: "O(N), N being the number of functions", Tips: allShardsSucceeded,
 		Summary: "Deletes all libraries.",
 	},

@@ -332,6 +332,12 @@ func (m *Machine) freesWithoutRoom(entry []byte) command.Freeing {
 		return command.Never
 	}
 	a, frees := m.DiskAccount(), fsm.EntryFrees(entry, m.limits.Databases)
+	if frees == command.Rest { // without effect, it could use up the bytes for FLUSHALL
+		frees = command.AtOnce
+		if a.DataBytes < ClosedBytes(a.MinFreeBytes)/8 {
+			frees = command.All
+		}
+	}
 	switch {
 	case m.diskClosed && (frees < command.All || !a.hasRoomForFlush(loggedBytes(entry))):
 		return command.Never

@@ -163,5 +163,5 @@ func (m *Machine) isLogFull() bool {
 }
 
 func (m *Machine) isFlush(entry []byte) bool {
-	return len(entry) <= maxDeletionBytes && fsm.EntryFrees(entry, m.limits.Databases) == command.All
+	return len(entry) <= maxDeletionBytes && fsm.EntryFrees(entry, m.limits.Databases) >= command.Rest
 }

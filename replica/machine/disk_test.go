@@ -64,6 +64,17 @@ func TestOnlyWritesThatFreeRoomGoOnWhileTheDiskIsAlmostFull(t *testing.T) {
 	}
 }
 
+func TestScriptsAreFlushedWithTheLastBytesOnlyAfterTheKeys(t *testing.T) {
+	for dataBytes, isTaken := range map[uint64]bool{1000: true, 10 << 20: false} {
+		n := newAlone(t)
+		n.Disk(reportOf(2<<20, 128<<20))
+		n.memory.data.used = dataBytes
+		if _, err := n.roomFor(entryOf("SCRIPT FLUSH")); (err == nil) != isTaken {
+			t.Errorf("with %d bytes of data: %v", dataBytes, err)
+		}
+	}
+}
+
 func TestWritesAreRefusedWhileTheLogWaitsForRoom(t *testing.T) {
 	n, b := newAlone(t), batchOf("SET k 2")
 	n.Submit(batchOf("SET k 1"))
