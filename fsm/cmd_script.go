@@ -590,11 +590,28 @@ func (s *executor) flushLibraries() {
 	s.code.Flush(functionNames)
 }
 
-func functionDump(c *call) { c.bulk(c.store.dumpLibraries()) }
+func functionDump(c *call) {
+	c.allocate(c.store.librariesDumpBytes())
+	c.bulk(c.store.dumpLibraries())
+}
+
+// librariesDumpBytes counts no steps, because these belong to the command level.
+func (s *executor) librariesDumpBytes() int {
+	bytes := payloadFrameBytes
+	s.code.Walk(libraryCode, 0, func(_ keyspace.Place, r *keyspace.Record) bool {
+		bytes += r.Len() + payloadFrameBytes
+		return true
+	})
+	return bytes
+}
 
 func (s *executor) dumpLibraries() []byte {
 	var w rdb.Writer
-	s.eachCode(libraryCode, func(r *keyspace.Record) { w.Library(r.Bytes()) })
+	w.Grow(s.librariesDumpBytes()) // a growing buffer would need three times the memory
+	s.eachCode(libraryCode, func(r *keyspace.Record) {
+		s.room.take(r.Len())
+		w.Library(r.Bytes())
+	})
 	return w.Payload()
 }
 

@@ -449,6 +449,22 @@ func TestRepliesOfWaitersGoThroughASnapshotWithoutASecondCopy(t *testing.T) {
 	}
 }
 
+func TestReadsOfCodeAskForTheirMemory(t *testing.T) {
+	askedBytes := int64(0)
+	s := newest(Config{MakeRoom: func(bytes int, _ bool) bool { askedBytes += int64(bytes); return true }})
+	for i := range 40 {
+		code := fmt.Sprintf("#!lua name=l%d\nredis.register_function('f%d', function() end) --%0200000d", i, i, 0)
+		applyAlone(s, commandIn(0, "FUNCTION", "LOAD", code))
+	}
+	for _, line := range []string{"FUNCTION DUMP", "FUNCTION LIST WITHCODE"} {
+		askedBytes = 0
+		bytes := allocatedBy(func() { s.ReadBatch(commandsOf(line), 1, nil) })
+		if bytes > askedBytes*3/2 || bytes < 8e6 {
+			t.Errorf("%s allocates %d KB, and asks for %d KB", line, bytes>>10, askedBytes>>10)
+		}
+	}
+}
+
 func TestAReadAsksForACopyOfItsArguments(t *testing.T) {
 	s := newest(Config{MakeRoom: func(int, bool) bool { return false }})
 	reply := s.ReadBatch([]Command{commandIn(0, "ZRANK", "k", strings.Repeat("m", 1<<20))}, 1, nil)
