@@ -2,7 +2,6 @@ package replica
 
 import (
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"redoubt/fsm"
@@ -14,7 +13,6 @@ import (
 
 // newApplier connects the applier with the other parts of the node.
 func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier {
-	var isLoading atomic.Bool
 	var a *machine.Applier
 	lastIndex, lastTerm := rec.Last()
 	n.fanout.isNew = func() bool { return a.Index() > lastIndex || a.Term() > lastTerm }
@@ -37,8 +35,8 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 			n.config.Latency(EventCommit, waited)
 		},
 		Load: func(m raft.SnapshotMeta) (*fsm.Store, error) {
-			isLoading.Store(true)
-			defer isLoading.Store(false)
+			n.isLoading.Store(true)
+			defer n.isLoading.Store(false)
 			began := time.Now()
 			s, chain, err := n.config.loader().Install(m)
 			took := time.Since(began)
@@ -64,9 +62,11 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 		SnapshotIndex: n.newestSnapshot,
 		IsStopping:    n.isStopping,
 
-		NowMs:            func() int64 { return time.Since(n.began).Milliseconds() },
-		NeedsViewsMemory: func(isOldRead bool) bool { return (isOldRead || isLoading.Load()) && n.config.Heap.IsShort() },
-		NeedsViewsFiles:  n.needsViewsFiles,
+		NowMs: func() int64 { return time.Since(n.began).Milliseconds() },
+		NeedsViewsMemory: func(isOldRead bool) bool {
+			return (isOldRead || n.isLoading.Load()) && n.config.Heap.IsShort()
+		},
+		NeedsViewsFiles: n.needsViewsFiles,
 
 		Start:  n.startSnapshot,
 		Drop:   func() { close(n.dropped) },

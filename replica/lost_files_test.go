@@ -36,6 +36,11 @@ func TestDeletedFileIsAProblemAndNoStop(t *testing.T) {
 		if lost := n.lostFile(); lost != path {
 			t.Errorf("%q is lost, want %q", lost, path)
 		}
+		n.isLoading.Store(true)
+		if lost := n.lostFile(); (lost == "") != (pattern == "snap/*.snap") {
+			t.Errorf("%s: %q is lost during a load", pattern, lost)
+		}
+		n.isLoading.Store(false)
 		rename(away, path)
 	}
 	rename(path, away)

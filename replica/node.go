@@ -190,6 +190,7 @@ type Node struct {
 	wroteSeq         atomic.Uint64 // the newest write that is in the log
 	writingBytes     atomic.Int64  // of the snapshot that is being written
 	protectsSnapshot atomic.Bool   // see machine.Machine.ProtectsSnapshot
+	isLoading        atomic.Bool   // a snapshot of the leader
 	isApplierPaused  atomic.Bool
 	wasApplierStuck  bool          // guarded by applying
 	noRoom           atomic.Bool   // the logger waits for room
