@@ -290,7 +290,7 @@ func (n *Node) awaitDisk() (hasWaited bool) {
 	n.noteStuck(true)
 	for files.IsFull() && !n.config.Heap.MakeRoom(0, false) && n.sleep(maxDiskPause) {
 		n.noteStuck(true)
-		if n.applies.contains(machine.IsDiscard) {
+		if n.applies.contains(machine.EndsState) || n.applier.EndsStateLater() {
 			n.applier.AbandonEntry()
 			break
 		}

@@ -89,6 +89,9 @@ func (w *SnapshotWriter) Create(meta raft.SnapshotMeta, random, newest, minFree 
 	default:
 		w.writer, err = w.dir.CreateSnapshot(meta, random)
 	}
+	if err == nil && w.isHead {
+		w.writer.(*valuefile.ThinWriter).NeedsNoValues = true
+	}
 	return err
 }
 

@@ -110,15 +110,23 @@ func (m *Machine) sendSnapshotAfter(to raft.NodeID, index uint64) bool {
 	return true
 }
 
-// IsDiscard reports whether an item is a DiscardState.
-func IsDiscard(item ApplyItem) bool {
+func isDiscard(item ApplyItem) bool {
 	_, is := item.(DiscardState)
 	return is
 }
 
+// EndsState reports whether an item discards or replaces the state. Then no entry before it needs to end.
+func EndsState(item ApplyItem) bool {
+	_, isInstall := item.(InstallSnapshot)
+	return isInstall || isDiscard(item)
+}
+
+// EndsStateLater reports whether the running round has such an item.
+func (a *Applier) EndsStateLater() bool { return slices.ContainsFunc(a.next, EndsState) }
+
 // discardFirst moves a DiscardState before the other items. Their entries may need the room that it frees.
 func discardFirst(items []ApplyItem) {
-	if i := slices.IndexFunc(items, IsDiscard); i > 0 {
+	if i := slices.IndexFunc(items, isDiscard); i > 0 {
 		discard := items[i]
 		copy(items[1:], items[:i])
 		items[0] = discard
@@ -145,7 +153,7 @@ func (a *Applier) skips(item ApplyItem) bool {
 const whyDiscarded = "the node has deleted its data to make room for a snapshot"
 
 // AbandonEntry ends the entry that runs with a panic, which Round catches. Without such an entry it returns. Only the
-// goroutine of the applier may call it, and the next round must have a DiscardState.
+// goroutine of the applier may call it, and an item with EndsState must follow.
 func (a *Applier) AbandonEntry() {
 	if a.isExecuting {
 		a.isAbandoned = true
@@ -153,7 +161,7 @@ func (a *Applier) AbandonEntry() {
 	}
 }
 
-// abandoned lets the rest of a round wait for the discard.
+// abandoned lets the rest of a round wait for the end of the state.
 func (a *Applier) abandoned() {
 	a.store.DropKeys()
 	a.index, a.term = a.index-1, a.termBefore // or the feed would pass the entry without its changes

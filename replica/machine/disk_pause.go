@@ -16,7 +16,7 @@ import (
 
 // resume returns the items of a round. If the pause is over, they begin with those that have waited.
 func (a *Applier) resume(items []ApplyItem) []ApplyItem {
-	if !a.IsPaused() || a.mustPause(items) {
+	if !a.IsPaused() || a.mustPause(items) && !slices.ContainsFunc(a.paused, EndsState) {
 		return items
 	}
 	items, a.paused = append(a.paused, items...), nil
@@ -28,14 +28,7 @@ func (a *Applier) IsPaused() bool { return len(a.paused) > 0 }
 
 // mustPause is false if a snapshot of the leader comes next. That frees all values, and no own snapshot may pass it.
 func (a *Applier) mustPause(next []ApplyItem) bool {
-	isInstall := func(item ApplyItem) bool {
-		switch item.(type) {
-		case InstallSnapshot, DiscardState:
-			return true
-		}
-		return false
-	}
-	return a.hooks.LacksRoom != nil && a.hooks.LacksRoom() && !slices.ContainsFunc(next, isInstall)
+	return a.hooks.LacksRoom != nil && a.hooks.LacksRoom() && !slices.ContainsFunc(next, EndsState)
 }
 
 // mustWait reports whether the first item has to wait for the end of a pause.

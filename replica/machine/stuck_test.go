@@ -130,6 +130,37 @@ func TestADiscardEndsAllWorkOnTheOldState(t *testing.T) {
 	}
 }
 
+func TestASnapshotOfTheLeaderEndsAStuckEntry(t *testing.T) {
+	for _, isInSameRound := range []bool{false, true} {
+		n := newAlone(t)
+		a, isStuck := n.applier, false
+		a.hooks.Load = func(raft.SnapshotMeta) (*fsm.Store, error) { return newStore(), nil }
+		a.hooks.LacksRoom = func() bool { return isStuck }
+		a.hooks.Applied = func(Applied) {}
+		a.store.OnPoll(func(bool) {
+			isStuck = true
+			if a.EndsStateLater() != isInSameRound {
+				t.Errorf("in the same round is %t, but the applier does not see that", isInSameRound)
+			}
+			a.AbandonEntry()
+		})
+		long, entry := writeOf(n, "EVAL while(true)do(pcall)(redis.call,'incr','n')end 0")
+		install := InstallSnapshot{raft.SnapshotMeta{Index: 99, Term: 1}}
+		rounds := [][]ApplyItem{{entry}, {install}}
+		if isInSameRound {
+			rounds = [][]ApplyItem{{entry, install}, {Spill{}}}
+		}
+		for _, items := range rounds {
+			if err := a.Round(items); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if a.Index() != 99 || a.IsPaused() || a.store.LacksKeys() || !long.unknown {
+			t.Errorf("in the same round is %t: at entry %d, paused %t, reply %q", isInSameRound, a.Index(), a.IsPaused(), long.Reply)
+		}
+	}
+}
+
 // confirmsAll lets a follower confirm the whole log of its leader.
 func confirmsAll(m *Machine, follower raft.NodeID) {
 	status := m.Core.Status()

@@ -366,6 +366,24 @@ func TestOnlyAWriteToAFullDiskIsRepeated(t *testing.T) {
 	}
 }
 
+func TestASnapshotWithoutKeysNeedsNoRoomForValues(t *testing.T) {
+	for _, test := range []struct {
+		write, sync error
+		isWritten   bool
+	}{{write: syscall.ENOSPC, isWritten: true}, {write: syscall.EIO}, {sync: syscall.ENOSPC}} {
+		s := newValuesScene(t, failingValues{unsynced{wal.OS()}, &test.write, &test.sync})
+		s.add(100)
+		w, err := s.CreateSnapshot(raft.SnapshotMeta{Index: 9, Term: 1}, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.NeedsNoValues = true
+		if _, err := w.Commit(); (err == nil) != test.isWritten {
+			t.Errorf("%+v: %v", test, err)
+		}
+	}
+}
+
 func TestValuesLeaveTheReserveFree(t *testing.T) {
 	s := newValuesScene(t, wal.OS())
 	s.SetReserve(1 << 62)

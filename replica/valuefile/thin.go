@@ -25,6 +25,9 @@ type ThinWriter struct {
 	*wal.SnapshotWriter
 	values *Files
 	head   [2 * binary.MaxVarintLen64]byte // of a part
+
+	// NeedsNoValues: the state is discarded. Its last values may find no room until this snapshot has freed some.
+	NeedsNoValues bool
 }
 
 // CreateSnapshot is wal.Dir.CreateSnapshot for a thin one.
@@ -55,7 +58,7 @@ func (w *ThinWriter) Omit(e Extent) error {
 // Commit makes the values durable, and then the snapshot.
 func (w *ThinWriter) Commit() (wal.SnapshotFile, error) {
 	end := w.values.endFile() // a file that travels must not change
-	if err := w.values.Sync(); err != nil {
+	if err := w.values.Sync(); err != nil && !(w.NeedsNoValues && wal.IsTransient(err)) {
 		w.Abort()
 		return wal.SnapshotFile{}, err
 	}
