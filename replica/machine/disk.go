@@ -360,9 +360,10 @@ func (m *Machine) hasRoomForConsumers(a *DiskAccount) bool {
 }
 
 // hasRoomForDeletions is false if deletions have used up the disk and have freed less, as those of missing keys do.
-// Then the rest stays for FLUSHALL and the snapshot after it.
+// Then the rest stays for FLUSHALL and the snapshot after it, which still has scripts, users and the like.
 func (m *Machine) hasRoomForDeletions(a *DiskAccount) bool {
-	return !m.snapshot.failed || a.usableBytes() >= a.lastBytes() || m.wastedBytes(a) <= a.lastBytes()/wasteFraction
+	leavesRoom := a.usableBytes() >= a.lastBytes()+m.disk.keptBytes
+	return !m.snapshot.failed || leavesRoom || m.wastedBytes(a) <= a.lastBytes()/wasteFraction
 }
 
 // wastedBytes returns what the log has grown more than the data have shrunk, since snapshots began to fail.

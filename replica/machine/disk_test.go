@@ -64,6 +64,17 @@ func TestOnlyWritesThatFreeRoomGoOnWhileTheDiskIsAlmostFull(t *testing.T) {
 	}
 }
 
+func TestUselessDeletionsLeaveRoomForWhatFLUSHALLKeeps(t *testing.T) {
+	for keptBytes, isTaken := range map[int64]bool{1 << 20: true, 10 << 20: false} {
+		n := newAlone(t)
+		n.Disk(reportOf(40<<20, 128<<20))
+		n.snapshot.failed, n.disk.handedBytes, n.disk.keptBytes = true, 20<<20, keptBytes
+		if _, err := n.roomFor(entryOf("DEL missing")); (err == nil) != isTaken {
+			t.Errorf("%d bytes are kept: %v", keptBytes, err)
+		}
+	}
+}
+
 func TestScriptsAreFlushedWithTheLastBytesOnlyAfterTheKeys(t *testing.T) {
 	for dataBytes, isTaken := range map[uint64]bool{1000: true, 10 << 20: false} {
 		n := newAlone(t)
