@@ -296,7 +296,7 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 		return false
 	}
 	served.reply = reply
-	if cap(reply) > len(reply)+len(reply)/8 { // only its length counts
+	if cap(reply) > len(reply)+len(reply)/8 { // servedBytes does not count spare capacity
 		served.reply = bigbytes.WithCapacity(reply, len(reply))
 	}
 	s.waiters.serve(w, &served)

@@ -18,7 +18,8 @@ var errNoSnapshot = errors.New("not a snapshot of the keyspace, or one of anothe
 
 // Snapshot is the state of a Store as a stream of bytes. The format is in doc.go.
 type Snapshot struct {
-	part, next  []byte    // the rest of the head, of a waiter or of a long entry; and the bytes after that
+	part        []byte    // the rest of the head, of a waiter or of a long entry
+	next        []byte    // follows part; it is not a copy
 	waiters     []*waiter // they are encoded one by one, because all of them may take much memory
 	waiterPart  int       // the first one of waiters[0] that is not encoded yet
 	longEntries [][]byte

@@ -65,8 +65,8 @@ type reportMark struct {
 
 func newReportMark() *reportMark { return &reportMark{time.Now(), make(chan struct{})} }
 
-// measureDiskBefore is called before the machine gets entries. The ballast covers short ones, if another program has
-// just filled the disk. A long one would take the last byte. It waits only briefly, because the disk may hang.
+// measureDiskBefore waits for a recent measurement before a long entry. Another program may just have filled the disk,
+// and the ballast covers only short entries. The wait is short, because the disk may hang.
 func (n *Node) measureDiskBefore(entryBytes int) {
 	const recent = 2 * minDiskPause
 	if int64(entryBytes) <= machine.ClosedBytes(int64(n.config.MinFreeBytes))/2 || n.config.MinFreeBytes == 0 {

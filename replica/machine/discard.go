@@ -115,7 +115,7 @@ func isDiscard(item ApplyItem) bool {
 	return is
 }
 
-// EndsState reports whether an item discards or replaces the state. Then no entry before it needs to end.
+// EndsState reports whether an item discards or replaces the state. The applier may then abandon earlier entries.
 func EndsState(item ApplyItem) bool {
 	_, isInstall := item.(InstallSnapshot)
 	return isInstall || isDiscard(item)

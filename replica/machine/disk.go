@@ -155,7 +155,7 @@ func (m *Machine) DiskFull() bool { return m.diskFull }
 func (m *Machine) NeedsDiskReport() bool {
 	d, a := &m.disk, m.DiskAccount()
 	isWaiting := a.RoomBytes() < 0 && !m.diskFull
-	trustedBytes := min(a.RoomBytes()/16, cmp.Or(ClosedBytes(a.MinFreeBytes), math.MaxInt64)) // others write too
+	trustedBytes := min(a.RoomBytes()/16, cmp.Or(ClosedBytes(a.MinFreeBytes), math.MaxInt64)) // others may fill the disk
 	return isWaiting || d.isInCycle || d.unmeasuredBytes > max(0, trustedBytes)
 }
 
@@ -332,7 +332,7 @@ func (m *Machine) freesWithoutRoom(entry []byte) command.Freeing {
 		return command.Never
 	}
 	a, frees := m.DiskAccount(), fsm.EntryFrees(entry, m.limits.Databases)
-	if frees == command.Rest { // without effect, it could use up the bytes for FLUSHALL
+	if frees == command.Rest { // a flood of these must not use up the bytes for FLUSHALL
 		frees = command.AtOnce
 		if a.DataBytes < ClosedBytes(a.MinFreeBytes)/8 {
 			frees = command.All

@@ -134,8 +134,8 @@ func rewriteLimit(spareBytes int64, inForce uint64) uint64 {
 	return max(most/4*3, minRewriteBytes)
 }
 
-// spareBytesOfMajority returns the DiskAccount.spareBytes that this leader has, and a majority with it. A member that
-// is down does not count, unless no majority answers.
+// spareBytesOfMajority returns the DiskAccount.spareBytes that both this leader and a majority have. A member that is
+// down has none. If no majority answers, only the leader counts.
 func (m *Machine) spareBytesOfMajority() int64 {
 	a := m.DiskAccount()
 	ofMajority := m.limitOfMajority(func(id raft.NodeID) uint64 {

@@ -41,7 +41,7 @@ func (m *Machine) tickStuck() {
 	}
 }
 
-// abandonStuckEntries is for windows that have closed after the leader has used them, see disk_log.go.
+// abandonStuckEntries gives up the uncommitted entries if no majority has had room for them for stuckMs.
 func (m *Machine) abandonStuckEntries() {
 	s := &m.stuck
 	switch {
