@@ -11,7 +11,7 @@ import (
 // then waits for ever, and no deletion reaches it. So the leader lets it skip that log:
 //
 //  1. The follower reports that it is stuck.
-//  2. The leader sends it no more entries, as long as the others are a majority.
+//  2. The leader sends it no more entries, if the others can commit a later one, or have done so.
 //  3. The leader offers a snapshot beyond the follower's log. That does not fit, so the follower discards its state.
 //
 // Followers that are stuck together take turns. A stuck leader becomes a follower first.
@@ -86,7 +86,7 @@ func (m *Machine) heardStuck(msg *peer.Message) {
 	}
 }
 
-// maySkipLog reports whether a snapshot would help a follower, and nobody needs its replies meanwhile.
+// maySkipLog reports whether a snapshot would help a follower, and the others have committed its index or can do so.
 func (m *Machine) maySkipLog(msg *peer.Message) bool {
 	status := m.Core.Status()
 	commitsWithoutIt := func(p raft.PeerStatus) bool { // it may be stuck too, and have its turn afterwards
@@ -94,7 +94,8 @@ func (m *Machine) maySkipLog(msg *peer.Message) bool {
 		return p.ID != msg.From && !m.stuck.skipsLog.get(p.ID) && (takesLog || m.MemberReady(p.ID))
 	}
 	helps := m.memory.data.used <= msg.MaxAfterDiscard && m.levels.inForce >= fsm.LevelNewSnapshots
-	return helps && !m.hasNoRoom() && hasActiveQuorum(&status, commitsWithoutIt)
+	isCommitted := status.Commit > msg.StuckAt
+	return helps && !m.hasNoRoom() && (isCommitted || hasActiveQuorum(&status, commitsWithoutIt))
 }
 
 // isForSkippedLog reports whether a message would make the log of a stuck follower longer.

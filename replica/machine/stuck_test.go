@@ -185,6 +185,27 @@ func TestFollowersThatAreStuckTogetherTakeTurns(t *testing.T) {
 	}
 }
 
+func TestAStuckFollowerSkipsCommittedEntriesWhileTheThirdMemberIsDown(t *testing.T) {
+	for behind, want := range []bool{false, true} {
+		m := leaderOf(t, members(3))
+		confirmsAll(m, "n3")
+		stuckAt := m.Core.Status().LastIndex
+		for range behind {
+			_, _ = m.append(fsm.AppendEntry(nil, nil))
+			rest(m)
+			confirmsAll(m, "n3")
+		}
+		m.peers.set("n3", peerReport{unready: true})
+		m.disk.windows.set("n3", logWindow{deletionBytes: -1})
+		reply := peer.Message{StuckAt: stuckAt, MaxAfterDiscard: 100}
+		reply.Type, reply.From, reply.Term = raft.MsgHeartbeatReply, "n2", m.Core.Status().Term
+		m.heardStuck(&reply)
+		if got := m.stuck.skipsLog.get("n2"); got != want {
+			t.Errorf("%d committed entries behind: it skips is %t", behind, got)
+		}
+	}
+}
+
 func TestAStuckLeaderGivesWayToTheOnlyMemberWithRoom(t *testing.T) {
 	for isFull, want := range map[bool]raft.NodeID{false: "n3", true: ""} {
 		m := leaderOf(t, members(3))
