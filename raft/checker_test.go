@@ -83,7 +83,8 @@ func (k *checker) committed(n *node, e Entry) {
 // deciding returns the configurations under which the entry at index can have been committed.
 func (k *checker) deciding(index uint64) (configs []Configuration) {
 	for _, n := range k.c.nodes {
-		configs = append(configs, configHistory{{n.disk.snap.Index, n.disk.snap.Config}}.note(n.disk.entries).since(index)...)
+		first := configHistory{{index: n.disk.snap.Index, config: n.disk.snap.Config}}
+		configs = append(configs, first.note(n.disk.entries).since(index)...)
 		if n.core != nil {
 			configs = append(configs, n.core.configs.since(index)...)
 		}

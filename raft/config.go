@@ -133,9 +133,16 @@ func (c Configuration) clone() Configuration {
 type configHistory []placedConfig
 
 type placedConfig struct {
-	index  uint64
-	config Configuration
+	index      uint64
+	config     Configuration
+	totalBytes int // the memory of this one and of those before it
 }
+
+// What a decoded configuration takes in memory beyond its encoding.
+const (
+	memberOverheadBytes  = 128
+	removedOverheadBytes = 24
+)
 
 func (h configHistory) latest() *Configuration { return &h[len(h)-1].config }
 func (h configHistory) latestIndex() uint64    { return h[len(h)-1].index }
@@ -164,7 +171,9 @@ func (h configHistory) note(entries []Entry) configHistory {
 		if err != nil {
 			panic(fmt.Sprintf("raft: entry %d/t%d: %v", entries[i].Index, entries[i].Term, err))
 		}
-		h = append(h, placedConfig{entries[i].Index, config})
+		overheadBytes := len(config.Members)*memberOverheadBytes + len(config.Removed)*removedOverheadBytes
+		totalBytes := h[len(h)-1].totalBytes + len(entries[i].Data) + overheadBytes
+		h = append(h, placedConfig{entries[i].Index, config, totalBytes})
 	}
 	return h
 }
@@ -180,6 +189,7 @@ func (h configHistory) truncate(index uint64) configHistory {
 // compact removes the configurations that are no longer in force at base.
 func (h configHistory) compact(base uint64) configHistory {
 	for len(h) > 1 && h[1].index <= base {
+		h[0] = placedConfig{} // the array stays
 		h = h[1:]
 	}
 	return h

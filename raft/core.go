@@ -125,7 +125,7 @@ func New(cfg Config, st State) *Core {
 	if err := snap.Config.check(); err != nil {
 		panic(err)
 	}
-	c.configs = configHistory{{snap.Index, snap.Config.clone()}}
+	c.configs = configHistory{{index: snap.Index, config: snap.Config.clone()}}
 	c.log = log{cache: newCache(snap.Index, snap.Term, cfg.CacheBytes), delivered: snap.Index, applied: snap.Index}
 	if st.older != nil {
 		c.log.cache, c.log.maxBytes = st.older.cache, cfg.CacheBytes

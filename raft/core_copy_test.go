@@ -386,6 +386,7 @@ func TestFingerprintDistinguishesAllStates(t *testing.T) {
 	same := map[string]string{
 		".log.cache.bytes":             "a sum over entries",
 		".log.cache.heldBytes":         "sizes only",
+		".configs[].totalBytes":        "sizes only",
 		".log.cache.end":               "sizes only",
 		".log.cache.runs[].at":         "sizes only",
 		".log.cache.maxBytes":          "the same in every state of a member",

@@ -187,6 +187,6 @@ func (c *Core) handleSnapshot(m *Message) {
 func (c *Core) restore(snap SnapshotMeta) {
 	snap.Config = snap.Config.clone()
 	c.log.restart(snap.Index, snap.Term)
-	c.configs = configHistory{{snap.Index, snap.Config}}
+	c.configs = configHistory{{index: snap.Index, config: snap.Config}}
 	c.snapshot, c.lacksState = &snap, false
 }

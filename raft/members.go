@@ -9,6 +9,11 @@ func (c *Core) config() *Configuration { return c.configs.latest() }
 // base.
 func (c *Core) ConfigAt(index uint64) Configuration { return c.configs.at(index) }
 
+// ConfigBytes returns the memory that the configurations in the log take. Compact frees it.
+func (c *Core) ConfigBytes() int {
+	return c.configs[len(c.configs)-1].totalBytes - c.configs[0].totalBytes
+}
+
 // Config returns the configuration in force. Its slices are read-only.
 func (c *Core) Config() Configuration { return *c.config() }
 

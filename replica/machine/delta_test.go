@@ -124,6 +124,25 @@ func TestABackupHoldsItsPlaceInTheLog(t *testing.T) {
 	}
 }
 
+func TestManyChangesOfMembersCompactTheLog(t *testing.T) {
+	n := newLarge(t, fsm.LevelNewSnapshots)
+	n.limits.SnapshotBytes = 1 << 30
+	n.HoldLog(1, n.handed, HoldMs)
+	for i := range 200 {
+		change := raft.MemberChange{Kind: raft.Readdress, ID: "n1", Addr: strings.Repeat("a", 100_000+i)}
+		if _, err := n.Core.ChangeMembers(change); err != nil {
+			t.Fatal(err)
+		}
+		n.rest()
+		if status := n.Core.Status(); status.LastIndex-status.FirstIndex > maxOldConfigBytes/100_000+1 {
+			t.Fatalf("the log has the entries %d to %d", status.FirstIndex, status.LastIndex)
+		}
+	}
+	if len(n.written) > 20 {
+		t.Errorf("too many snapshots: %s", n.written)
+	}
+}
+
 func TestAReceiverHoldsItsPlaceUntilItHasCaughtUp(t *testing.T) {
 	n := newLarge(t, fsm.LevelNewSnapshots)
 	n.limits.Tick = 10 * millisecond

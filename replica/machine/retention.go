@@ -21,6 +21,8 @@ const (
 	laggingKeepFactor = 2
 	// maxHolds bounds the memory for backups that come and go.
 	maxHolds = 16
+	// maxOldConfigBytes bounds the memory for old configurations.
+	maxOldConfigBytes = 2 << 20
 )
 
 // logHold is the place of a backup.
@@ -45,7 +47,7 @@ func (m *Machine) compactLog() {
 	}
 	status, upTo := m.Core.Status(), s.meta.Index
 	hold := func(index uint64) {
-		if index+1 >= status.FirstIndex { // otherwise the reader needs a snapshot anyway
+		if index+1 >= status.FirstIndex && !m.hasManyConfigs() { // otherwise the reader needs a snapshot anyway
 			upTo = min(upTo, index)
 		}
 	}
@@ -67,6 +69,9 @@ func (m *Machine) compactLog() {
 		m.fx.Compact = cut
 	}
 }
+
+// hasManyConfigs reports whether the log must be compacted. The core keeps all its configurations in memory.
+func (m *Machine) hasManyConfigs() bool { return m.Core.ConfigBytes() > maxOldConfigBytes }
 
 // placeOf returns the entry after which the log stays for a member.
 func (m *Machine) placeOf(p *raft.PeerStatus) (index uint64, holds bool) {

@@ -67,7 +67,7 @@ func (m *Machine) snapshotIfDue() {
 	case s.wanted || old || m.diskNeedsSnapshot():
 		m.beginSnapshot(false)
 	case m.handed == s.meta.Index:
-	case s.isAnyWanted:
+	case s.isAnyWanted, m.hasManyConfigs():
 		m.beginSnapshot(m.canWriteDelta())
 	case s.replayBytes() > m.deltaDueBytes() && len(s.receiving) == 0 && m.canWriteDelta():
 		m.beginSnapshot(!m.hasEnoughDeltas())
