@@ -16,6 +16,9 @@ import (
 // errTorn: the file ends inside a command or a transaction. A crash leaves such an end.
 var errTorn = errors.New("the file ends inside a command or a transaction")
 
+// argumentOverheadBytes is the memory that an argument takes beyond its bytes.
+const argumentOverheadBytes = 32
+
 // aofReader reads the commands of an AOF.
 type aofReader struct {
 	in       *bufio.Reader
@@ -23,6 +26,8 @@ type aofReader struct {
 	offset   int64 // of the next byte
 	complete int64 // the offset after the last complete command or transaction
 	db       int
+
+	spareBytes int64 // the memory that the current command may still take
 }
 
 // newAOFReader begins at an offset, which is the end of the preamble.
@@ -32,8 +37,10 @@ func newAOFReader(file *io.SectionReader, offset int64) *aofReader {
 }
 
 // next returns one command, or those of a transaction. At the end the error is io.EOF or errTorn.
-func (r *aofReader) next() (commands []dbCommand, err error) {
+// They may take spareBytes of memory.
+func (r *aofReader) next(spareBytes int64) (commands []dbCommand, err error) {
 	for isInside := false; ; {
+		r.spareBytes = spareBytes
 		args, err := r.command()
 		if err == io.EOF && isInside {
 			err = errTorn
@@ -50,6 +57,7 @@ func (r *aofReader) next() (commands []dbCommand, err error) {
 			}
 		default:
 			commands = append(commands, dbCommand{r.db, withPortablePayload(withoutLimit(args))})
+			spareBytes -= (spareBytes - r.spareBytes) / commandCopies // it waits without its copies
 		}
 		if !isInside {
 			r.complete = r.offset
@@ -126,6 +134,11 @@ func (r *aofReader) argument() (string, error) {
 	}
 	if n > r.size-r.offset-2 { // so a wrong length takes no more memory than the file has bytes
 		return "", errTorn
+	}
+	r.spareBytes -= (n + argumentOverheadBytes) * commandCopies
+	if r.spareBytes < 0 {
+		return "", refuse("the command or transaction after byte %d is too long for the memory: "+
+			"give the node more, or let Redis rewrite the file with BGREWRITEAOF", r.complete)
 	}
 	text := make([]byte, n+2)
 	if _, err := io.ReadFull(r.in, text); err != nil {

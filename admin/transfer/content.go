@@ -111,13 +111,7 @@ func contentOf(v *rdb.Value) (c content, s *rdb.Stream, err error) {
 	c.kind = v.Kind
 	switch v.Kind {
 	case keyspace.String:
-		var text []byte
-		text, err = v.Text()
-		for isFirst := true; isFirst || len(text) > 0; isFirst = false {
-			n := min(len(text), chunkBytes)
-			c.addChunk(text[:n])
-			text = text[n:]
-		}
+		err = v.Chunks(chunkBytes, c.addChunk)
 	case keyspace.Stream:
 		s, err = v.Stream(func(id rdb.StreamID, fields [][]byte) {
 			for i := 1; i < len(fields); i += 2 {

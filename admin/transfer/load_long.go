@@ -145,13 +145,7 @@ func (b *builder) flush() {
 func (b *builder) value(v *rdb.Value, pending []rdb.StreamID) error {
 	switch v.Kind {
 	case keyspace.String:
-		text, err := v.Text()
-		for len(text) > 0 && err == nil {
-			n := min(len(text), maxBatchBytes/2)
-			b.add("APPEND", b.key.name, string(text[:n]))
-			text = text[n:]
-		}
-		return err
+		return v.Chunks(maxBatchBytes/2, func(chunk []byte) { b.add("APPEND", b.key.name, string(chunk)) })
 	case keyspace.Stream:
 		return b.stream(v, pending)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"time"
 
 	"redoubt/fsm"
@@ -108,6 +109,8 @@ type process struct {
 	receive func()
 	// keepAlive renews the lease at the target. It is called in every long loop.
 	keepAlive func() error
+	// spareBytes is the memory for what is being read from a file, with all its copies.
+	spareBytes int64
 
 	copies      []*spool // see seekable
 	differences names
@@ -122,6 +125,8 @@ func newProcess(ctx context.Context, o Options, patience time.Duration) *process
 		patience:  patience,
 		receive:   func() {},
 		keepAlive: func() error { return nil },
+
+		spareBytes: math.MaxInt64,
 	}
 }
 

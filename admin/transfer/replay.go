@@ -142,7 +142,7 @@ func (r *replay) executeAll(commands []dbCommand) error {
 func (r *replay) loadCommands(p part, offset int64, isLast bool) error {
 	for file := newAOFReader(p.file, offset); ; {
 		begin := file.complete
-		commands, err := file.next()
+		commands, err := file.next(r.spareBytes)
 		switch {
 		case err == io.EOF:
 			return nil
@@ -267,10 +267,25 @@ func (r *replay) apply(c dbCommand, spec *command.Spec, args [][]byte) error {
 	if text, isError := bytes.CutPrefix(r.reply, []byte("-")); isError {
 		return refusal(c, resp.ErrorReply(bytes.TrimSpace(text)))
 	}
-	if r.peakBytes > 0 && r.store.MemoryBytes()-r.store.ColdBytes() > r.peakBytes {
+	usedBytes := r.store.MemoryBytes() - r.store.ColdBytes()
+	r.setSpareBytes(r.peakBytes, usedBytes)
+	if r.peakBytes > 0 && usedBytes > r.peakBytes {
 		return refuse("the data needs more than %s of memory: give the node more", megabytes(r.peakBytes))
 	}
 	return nil
+}
+
+const (
+	// commandCopies is how often a command is in memory on its way from a file into a store.
+	commandCopies = 5
+	// minSpareBytes is there beyond Capacity.PeakBytes.
+	minSpareBytes = commandCopies * 4 << 20
+)
+
+func (p *process) setSpareBytes(peakBytes, usedBytes int64) {
+	if peakBytes > 0 {
+		p.spareBytes = max(peakBytes-usedBytes, minSpareBytes)
+	}
 }
 
 func (r *replay) applyEntry(commands ...fsm.Command) {
@@ -279,6 +294,9 @@ func (r *replay) applyEntry(commands ...fsm.Command) {
 	fsm.Stamp(r.entry, r.nowMs, r.seed+index)
 	r.reply = r.store.Apply(index, r.entry, r.reply[:0])
 	r.store.Spill()
+	if cap(r.entry) > 2*maxBatchBytes {
+		r.entry = nil
+	}
 }
 
 func (r *replay) needsDatabase(db int) error {

@@ -12,6 +12,7 @@ import (
 
 // snapshot is an RDB file that was read once and is intact.
 type snapshot struct {
+	process   *process
 	file      *io.SectionReader
 	match     Patterns
 	skipped   func(*rdb.File) error // is called for each key that match does not choose
@@ -39,7 +40,7 @@ type longValue struct {
 // checkSnapshot reads a whole file. So damage and data of modules are found before the target
 // changes.
 func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snapshot, error) {
-	s := &snapshot{file: file, match: p.Match, long: map[key]longValue{}, isPreamble: isPreamble}
+	s := &snapshot{process: p, file: file, match: p.Match, long: map[key]longValue{}, isPreamble: isPreamble}
 	s.skipped = func(f *rdb.File) error {
 		return p.step(func() string { return fmt.Sprintf("%3d%%  skipping keys outside of --match", s.percent(f)) })
 	}
@@ -111,7 +112,7 @@ func (s *snapshot) add(e *rdb.Entry) {
 
 func (s *snapshot) each(visit func(*rdb.File, *rdb.Entry) error) error {
 	file := io.NewSectionReader(s.file, 0, s.file.Size())
-	return eachEntry(file, s.isPreamble, func(f *rdb.File, e *rdb.Entry) error {
+	return s.process.eachEntry(file, s.isPreamble, func(f *rdb.File, e *rdb.Entry) error {
 		if e != nil && e.Library == nil && e.Script == nil && !s.wants(string(e.Key)) {
 			return s.skipped(f)
 		}
@@ -125,15 +126,19 @@ func (s *snapshot) wants(name string) bool {
 }
 
 // eachEntry calls visit for all entries, and at the end of an intact file once more with nil.
-func eachEntry(file io.Reader, isPreamble bool, visit func(*rdb.File, *rdb.Entry) error) error {
+func (p *process) eachEntry(file io.Reader, isPreamble bool, visit func(*rdb.File, *rdb.Entry) error) error {
 	f, err := rdb.OpenFile(file)
 	for err == nil {
+		f.LimitTexts(p.spareBytes / commandCopies)
 		var e *rdb.Entry
 		if e, err = f.Next(); err == nil {
 			err = visit(f, e)
 		} else if err == io.EOF || isPreamble && errors.Is(err, rdb.ErrCommandsFollow) {
 			return visit(f, nil)
 		}
+	}
+	if errors.Is(err, rdb.ErrLongText) {
+		return refuse("%v: give the node more", err)
 	}
 	return err
 }

@@ -214,6 +214,7 @@ func (v *Volume) Load(
 	ctx context.Context, o Options, c Capacity, progress func(doneBytes, totalBytes int64),
 ) (*fsm.Store, error) {
 	p := newProcess(ctx, o, 0)
+	p.setSpareBytes(c.PeakBytes, 0)
 	options := replayOptions{
 		databases: c.Databases, peakBytes: c.PeakBytes, nowMs: p.World.Now().UnixMilli(),
 		refusesTorn: !v.options.LoadTruncated, progress: progress,
@@ -367,7 +368,7 @@ func withOtherData(p *process, store *fsm.Store, rivals []rival) ([]rival, error
 
 // replayPast loads the chosen AOF again. It refuses if the AOF never had the data of an RDB file.
 func (v *Volume) replayPast(p *process, dump rival, o replayOptions) (*fsm.Store, error) {
-	search := newPastSearch(v.dir, dump.dataSet, &v.chosen, dump.keys)
+	search := p.newPastSearch(v.dir, dump.dataSet, &v.chosen, dump.keys)
 	o.beforeCommand = search.compare
 	store, err := v.chosen.replay(p, v.dir, o)
 	seconds, isRewritten := v.secondsAfterRewrite(dump.dataSet)
@@ -475,7 +476,7 @@ func (s *dataSet) summary(p *process, dir fs.FS, o replayOptions) (summary, erro
 // summaryOf reads an RDB file as it is at a time. It closes the file.
 func (p *process) summaryOf(file io.ReadCloser, nowMs int64) (s summary, err error) {
 	defer file.Close()
-	err = eachEntry(file, false, func(f *rdb.File, e *rdb.Entry) error {
+	err = p.eachEntry(file, false, func(f *rdb.File, e *rdb.Entry) error {
 		switch {
 		case e == nil && f.ModuleData != nil:
 			return fmt.Errorf("it has %s", describeModuleData(f.ModuleData))

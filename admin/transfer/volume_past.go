@@ -23,6 +23,8 @@ import (
 // A comparison of all keys after each command would take too long. So the search remembers one key that differs,
 // and compares the others only when this key has become equal.
 type pastSearch struct {
+	process *process
+
 	dir  fs.FS
 	dump *dataSet
 	keys int // of the RDB file
@@ -39,9 +41,10 @@ type keyDigest struct {
 	digest uint64
 }
 
-func newPastSearch(dir fs.FS, dump, aof *dataSet, keys int) *pastSearch {
+func (p *process) newPastSearch(dir fs.FS, dump, aof *dataSet, keys int) *pastSearch {
 	const passes, leastBytes = 32, 16 << 20
-	return &pastSearch{dir: dir, dump: dump, keys: keys, budgetBytes: leastBytes + passes*(dump.bytes+aof.bytes)}
+	budgetBytes := leastBytes + passes*(dump.bytes+aof.bytes)
+	return &pastSearch{process: p, dir: dir, dump: dump, keys: keys, budgetBytes: budgetBytes}
 }
 
 // hasGivenUp reports whether the search has no answer.
@@ -62,7 +65,7 @@ func (s *pastSearch) compare(store *fsm.Store) error {
 		return err
 	}
 	defer file.Close()
-	err = eachEntry(file, false, func(_ *rdb.File, e *rdb.Entry) error {
+	err = s.process.eachEntry(file, false, func(_ *rdb.File, e *rdb.Entry) error {
 		if e == nil || e.Value == nil {
 			return nil
 		}

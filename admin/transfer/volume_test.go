@@ -354,6 +354,27 @@ func TestDataMustFit(t *testing.T) {
 	}
 }
 
+func TestWhatIsTooLongForTheMemoryIsRefusedBeforeItIsRead(t *testing.T) {
+	const refusal = "error: too long for the memory"
+	long, short := strings.Repeat("x", 7<<20), " "+strings.Repeat("x", 1<<20)
+	element := func(w *rdb.Writer) {
+		w.Key([]byte("list"), 0)
+		w.Collection(keyspace.List, 1)
+		w.Text([]byte(long))
+	}
+	for name, test := range map[string]struct{ aof, want string }{
+		"a string":            {rdbFile(long, 0) + aof("FLUSHALL"), ""},
+		"an element":          {rdbFile("1", 0, element) + aof("FLUSHALL"), refusal},
+		"a command":           {aof("SET a " + long + "; FLUSHALL"), refusal},
+		"many commands":       {aof(strings.Repeat("SET a"+short+"; ", 30) + "FLUSHALL"), ""},
+		"a short transaction": {aof("MULTI; " + strings.Repeat("SET a"+short+"; ", 20) + "EXEC; FLUSHALL"), ""},
+		"a long transaction":  {aof("MULTI; " + strings.Repeat("SET a"+short+"; ", 30) + "EXEC; FLUSHALL"), refusal},
+	} {
+		dir, small := volume("appendonly.aof", test.aof), Capacity{Databases: 16, PeakBytes: 30 << 20}
+		wantOutcome(t, name, outcome(loadVolume(t, dir, withAppendOnly("yes"), small)), test.want)
+	}
+}
+
 func TestFullCacheIsEvictedByItsPolicy(t *testing.T) {
 	const lasting, volatile = 300, 6000 // more than one entry evicts
 	value, commands := strings.Repeat("x", 100), []string{}
@@ -465,7 +486,7 @@ func FuzzAOF(f *testing.F) {
 	f.Add([]byte("#TS:1\r\n" + aof("MULTI; SELECT 1; XTRIM s MAXLEN = 1 LIMIT 0; RESTORE k 0 v; EXEC")))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		r := newAOFReader(io.NewSectionReader(bytes.NewReader(file), 0, int64(len(file))), 0)
-		for _, err := r.next(); err == nil; _, err = r.next() {
+		for _, err := r.next(1 << 30); err == nil; _, err = r.next(1 << 30) {
 		}
 		if r.complete > int64(len(file)) {
 			t.Errorf("%d of %d bytes are complete", r.complete, len(file))

@@ -12,6 +12,12 @@ import (
 // MaxPayloadBytes is the maximum length of a value in a file for which Entry.Payload is set.
 const MaxPayloadBytes = 1 << 20
 
+// maxUnpackedBytes is the same for its compressed strings after decompression.
+const maxUnpackedBytes = 4 << 20
+
+// ErrLongText means that a name or an item is longer than File.LimitTexts allows.
+var ErrLongText = errors.New("it is too long for the memory")
+
 // maxTextBytes is Redis's default limit for a string.
 const maxTextBytes = 512 << 20
 
@@ -72,7 +78,7 @@ type Entry struct {
 	// Value is nil if its type belongs to a module.
 	Value *Value
 	// Payload is the value in the format of DUMP. It is nil if the value is longer than
-	// MaxPayloadBytes.
+	// MaxPayloadBytes, or decompresses to much more.
 	Payload []byte
 	// Module is the name of the type, if the type belongs to a module.
 	Module string
@@ -98,6 +104,9 @@ func OpenFile(r io.Reader) (*File, error) {
 	}
 	return f, nil
 }
+
+// LimitTexts lowers the limit for one name or item. Value.Chunks reads strings of any length.
+func (f *File) LimitTexts(maxBytes int64) { f.in.spare = uint64(min(maxBytes, maxTextBytes)) }
 
 // Version returns that of the format.
 func (f *File) Version() int { return int(f.version) }

@@ -10,7 +10,7 @@ import (
 // reader reads untrusted bytes from the beginning. After an error all results are empty.
 type reader struct {
 	b      []byte
-	spare  uint64 // how many more bytes decompressed strings may take; in a file, each of them
+	spare  uint64 // how many more bytes decompressed strings may take; in a file, each string
 	err    error
 	window *window // the file that b is a part of; nil = b has all bytes
 
@@ -110,10 +110,17 @@ func (r *reader) number() uint64 {
 // text returns a string. It may share memory with the payload.
 func (r *reader) text() []byte {
 	n, isEncoded := r.length()
-	if !isEncoded {
-		return r.take(n)
+	if isEncoded {
+		return r.encodedText(n)
 	}
-	switch n {
+	if !r.mayHold(n) {
+		return nil
+	}
+	return r.take(n)
+}
+
+func (r *reader) encodedText(encoding uint64) []byte {
+	switch encoding {
 	case textInt8:
 		return strconv.AppendInt(nil, int64(int8(r.byte())), 10)
 	case textInt16:
@@ -122,10 +129,28 @@ func (r *reader) text() []byte {
 		return strconv.AppendInt(nil, littleEndian(r.take(4)), 10)
 	case textLZF:
 		packed, length := r.number(), r.number()
-		return r.unpack(r.take(packed), length)
+		return r.unpack(packed, length)
 	}
-	r.fail("a string has the unknown encoding %d", n)
+	r.fail("a string has the unknown encoding %d", encoding)
 	return nil
+}
+
+// chunks calls visit for the parts of a string, see Value.Chunks.
+func (r *reader) chunks(chunkBytes int, visit func([]byte)) {
+	n, isEncoded := r.length()
+	switch {
+	case isEncoded && n == textLZF:
+		packed, length := r.number(), r.number()
+		r.unpackChunks(packed, length, chunkBytes, visit)
+	case isEncoded:
+		visit(r.encodedText(n))
+	default:
+		for isFirst := true; (isFirst || n > 0) && r.err == nil; isFirst = false {
+			chunk := r.take(min(n, uint64(chunkBytes)))
+			n -= uint64(len(chunk))
+			visit(chunk)
+		}
+	}
 }
 
 // littleEndian decodes a signed integer of at most 8 bytes.
@@ -138,45 +163,10 @@ func littleEndian(b []byte) int64 {
 	return n << unused >> unused
 }
 
-// unpack decompresses LZF: literal bytes, and copies of earlier output. See
-// http://oldhome.schmorp.de/marc/liblzf.html.
-func (r *reader) unpack(packed []byte, length uint64) []byte {
-	const maxRatio = 264 // a copy of 264 bytes takes 3 bytes
-	if length > r.spare || length > uint64(len(packed))*maxRatio {
-		r.fail("a string of %d bytes would decompress to %d", len(packed), length)
-		return nil
+// mayHold reports whether a string of a file may be in memory as a whole. If not, the reader fails.
+func (r *reader) mayHold(bytes uint64) bool {
+	if r.window != nil && bytes > r.spare {
+		r.fail("byte %d: a string of %d bytes: %w", r.offset(), bytes, ErrLongText)
 	}
-	if r.window == nil {
-		r.spare -= length
-	}
-	if r.meter != nil {
-		r.meter.Borrow(int(length))
-	}
-	in, out := reader{b: packed}, make([]byte, 0, length)
-	for len(in.b) > 0 {
-		code := int(in.byte())
-		if code < 32 {
-			out = append(out, in.take(uint64(code)+1)...)
-		} else {
-			n := code >> 5
-			if n == 7 {
-				n += int(in.byte())
-			}
-			from := len(out) - 1 - (code&31)<<8 - int(in.byte())
-			if from < 0 || len(out)+n+2 > cap(out) {
-				break
-			}
-			for i := range n + 2 { // byte by byte, because a copy may overlap its own output
-				out = append(out, out[from+i])
-			}
-		}
-		if len(out) > int(length) {
-			break
-		}
-	}
-	if len(in.b) > 0 || in.err != nil || len(out) != int(length) {
-		r.fail("a compressed string is damaged")
-		return nil
-	}
-	return out
+	return r.err == nil
 }

@@ -66,8 +66,10 @@ func (r *reader) skipText() {
 	case n <= textInt32:
 		r.take(1 << n)
 	case n == textLZF:
-		packed := r.number()
-		r.number() // decompressed length
+		packed, length := r.number(), r.number()
+		if r.window != nil {
+			r.window.unpackedBytes += min(length, maxUnpackedBytes+1)
+		}
 		r.skip(packed)
 	default:
 		r.fail("a string has the unknown encoding %d", n)

@@ -51,6 +51,13 @@ func (v *Value) Text() ([]byte, error) {
 	return text, v.end()
 }
 
+// Chunks calls visit for the value of a string, at least once. All parts but the last have chunkBytes. A part is valid
+// during the call, and may be of a damaged value.
+func (v *Value) Chunks(chunkBytes int, visit func([]byte)) error {
+	v.in.chunks(chunkBytes, visit)
+	return v.end()
+}
+
 // end returns an error if the value was invalid or has unread bytes.
 func (v *Value) end() error {
 	if v.in.window == nil && len(v.in.b) > 0 {

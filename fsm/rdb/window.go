@@ -17,6 +17,8 @@ type window struct {
 	before uint64 // bytes of the file before b
 	sum    uint64 // checksum of those bytes
 	mark   int    // refill keeps b[mark:]; -1 = it keeps only unread bytes
+
+	unpackedBytes uint64 // of the compressed strings after mark
 }
 
 func newFileReader(file io.Reader, maxTextBytes int) reader {
@@ -47,7 +49,7 @@ func (r *reader) refill(n uint64) bool {
 	copy(next, w.b[from:])
 	for uint64(len(next)-passed) < n {
 		if len(next) == cap(next) {
-			grown := make([]byte, len(next), 2*len(next))
+			grown := make([]byte, len(next), min(2*uint64(len(next)), uint64(passed)+n+windowBytes))
 			copy(grown, next)
 			next = grown
 		}
@@ -67,7 +69,7 @@ func (r *reader) refill(n uint64) bool {
 }
 
 // keep makes the window keep all bytes from the current position on, until release.
-func (r *reader) keep()    { r.window.mark = r.at() }
+func (r *reader) keep()    { r.window.mark, r.window.unpackedBytes = r.at(), 0 }
 func (r *reader) release() { r.window.mark = -1 }
 
 // kept returns the bytes that were read since keep.
@@ -75,7 +77,8 @@ func (r *reader) kept() []byte { return r.window.b[r.window.mark:r.at():r.at()] 
 
 // hasTooMuch reports whether more bytes were read since keep than a payload may have.
 func (r *reader) hasTooMuch() bool {
-	return r.window != nil && r.window.mark >= 0 && r.at()-r.window.mark > MaxPayloadBytes
+	w := r.window
+	return w != nil && w.mark >= 0 && (r.at()-w.mark > MaxPayloadBytes || w.unpackedBytes > maxUnpackedBytes)
 }
 
 // canContinue reports whether to skip the next part of a value.
