@@ -458,6 +458,10 @@ func (s *executor) library(name []byte) (*script.Library, error) {
 	return s.compiler.library(&code, s.librariesBound())
 }
 
+func (c *call) stepsToLoad(l *script.Library) int {
+	return int(l.LoadInstructions(c.level() >= levelMemoryPlan) / stepInstructions)
+}
+
 // fcall implements FCALL and FCALL_RO function numkeys [key ...] [arg ...].
 func fcall(c *call) {
 	r, ok := c.store.codeNamed(functionNames, command.LowerASCII(nil, c.copied(c.args[1])))
@@ -472,8 +476,8 @@ func fcall(c *call) {
 	i := slices.IndexFunc(l.Functions, func(f script.Function) bool { return optionIs(c.args[1], f.Name) })
 	f := &l.Functions[i]
 	c.count(i / 8)
-	c.countPreparation(int(l.LoadInstructions / stepInstructions))
-	steps := l.LoadInstructions/stepInstructions + loadSteps // even an empty library needs its globals
+	c.countPreparation(c.stepsToLoad(l))
+	steps := int64(c.stepsToLoad(l) + loadSteps) // even an empty library needs its globals
 	libraryBytes := l.AllocatedBytes
 	if c.level() < levelMemoryPlan {
 		libraryBytes = l.MemoryBytes
@@ -702,7 +706,7 @@ func functionList(c *call) {
 			c.err(err.Error()) // the error is an element of the reply
 			continue
 		}
-		c.count(int(l.LoadInstructions / stepInstructions))
+		c.count(c.stepsToLoad(l))
 		c.describe(l, withCode)
 	}
 }

@@ -213,8 +213,9 @@ func TestTheUndoOfFunctionsIsSmall(t *testing.T) {
 }
 
 func TestALibraryCountsTheWorkToRegister(t *testing.T) {
+	const many = "for i=1,25000 do redis.register_function('f'..i, f) end "
 	for _, loop := range []string{
-		"for i=1,25000 do redis.register_function('f'..i, f) end",
+		many + "for i=1,8e6 do end", // each of the two fits alone
 		"for i=1,9000 do t[i] = 'no-writes' end " +
 			"for i=1,2000 do redis.register_function{function_name='f'..i, callback=f, flags=t} end",
 	} {

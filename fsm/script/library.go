@@ -15,14 +15,15 @@ type Library struct {
 	Engine    string
 	Code      []byte // the source text that Load received
 	Functions []Function
-	// LoadInstructions is the number of instructions that loading the library took.
-	LoadInstructions int64
 	// AllocatedBytes is the most that the library keeps while it is loaded. It depends only on Code.
 	AllocatedBytes int64
 	// MemoryBytes is the estimate of command level 4. It may lack the code and the functions.
 	MemoryBytes int64
 
-	loaded *environment // nil if the library must be loaded again before the next call
+	loadInstructions, waivedInstructions int64
+
+	registered map[string]bool // the names of Functions, only while it loads
+	loaded     *environment    // nil if the library must be loaded again before the next call
 }
 
 // Function describes one function of a library.
@@ -32,6 +33,15 @@ type Function struct {
 	HasDescription bool
 	Flags          Flags
 	callback       lua.Value
+}
+
+// LoadInstructions returns the price of loading the library again. That load has no surcharges, because it must not
+// fail. With countsAll, the price includes them. See Limits.
+func (l *Library) LoadInstructions(countsAll bool) int64 {
+	if countsAll {
+		return l.loadInstructions + l.waivedInstructions
+	}
+	return l.loadInstructions
 }
 
 // function returns the function with a name, or nil.
@@ -142,6 +152,7 @@ func (m *Machine) load(l *Library, source []byte, limits lua.Limits) error {
 			m.limits.MakeRoom(bytes)
 		}
 	}
+	l.registered = map[string]bool{}
 	e.openToLoading(l)
 	e.lua.Start(lua.Load, limits)
 	defer func() { m.loading = loadLimits.Instructions - e.lua.InstructionsLeft() }()
@@ -152,13 +163,14 @@ func (m *Machine) load(l *Library, source []byte, limits lua.Limits) error {
 	if _, err := e.lua.Call(e.lua.Load(code)); err != nil {
 		return errors.New(resp.LibraryFailed(plainErrorText(err)))
 	}
-	l.LoadInstructions = loadLimits.Instructions - e.lua.InstructionsLeft()
+	l.loadInstructions = loadLimits.Instructions - e.lua.InstructionsLeft()
+	l.waivedInstructions = e.lua.WaivedInstructions()
 	l.MemoryBytes = e.lua.MemoryBytes()
 	e.openToFunctions()
 	for _, f := range l.Functions {
 		e.lua.Watch(f.callback)
 	}
-	l.loaded = e
+	l.registered, l.loaded = nil, e
 	return nil
 }
 
@@ -181,7 +193,7 @@ func (m *Machine) CallFunction(
 	m.left = e.lua.InstructionsLeft()
 	if e.lua.Touched() {
 		l.loaded = nil // the call changed a variable of the library; it pays for loading the library again
-		m.left = max(0, m.left-l.LoadInstructions)
+		m.left = max(0, m.left-l.LoadInstructions(m.limits.CountsAll))
 		for i := range l.Functions { // they would keep that variable
 			l.Functions[i].callback = lua.Nil
 		}

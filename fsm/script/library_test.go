@@ -109,3 +109,24 @@ func TestLibrariesAsRedisLoadsThem(t *testing.T) {
 		}
 	}
 }
+
+func TestALoadAfterACallCostsAsMuchAsTheFirst(t *testing.T) {
+	for _, work := range []string{
+		"for i = 1, 3000 do redis.register_function('f' .. i, function() end) end",
+		"local s = ('1'):rep(700) for i = 1, 100 do local x = s + 1 end",
+		"local t, s = {}, ('x'):rep(1e5) for i = 1, 100 do t[s] = i end",
+	} {
+		limits := testLimits
+		limits.Instructions, limits.CountsAll = 1<<30, true
+		m := New(limits)
+		l := load(t, m, "local n = 0 redis.register_function('f', function() n = n + 1 end) "+work)
+		if _, err := m.LoadNew(l.Code, true); err != nil {
+			t.Fatal(err)
+		}
+		first := m.LoadInstructions()
+		callFunction(t, m, l, "f")
+		if paid := limits.Instructions - m.InstructionsLeft(); paid < first*9/10 || paid > first*11/10 {
+			t.Errorf("%s: the first load costs %d, and the call %d", work, first, paid)
+		}
+	}
+}

@@ -10,6 +10,9 @@ import (
 // wordCost is the length of a text whose scan takes as long as to recognize a word.
 const wordCost = 64
 
+// registerInstructions take as long as to add a function to a library.
+const registerInstructions = 100
+
 // register is redis.register_function, which adds a function to the library while it loads.
 func (l *Library) register(c *lua.Call) {
 	if l.loaded != nil {
@@ -27,10 +30,11 @@ func (l *Library) register(c *lua.Call) {
 	if !isFunctionName(f.Name) {
 		fail(c, "%s", strings.TrimPrefix(resp.ErrLibraryName, "ERR "))
 	}
-	c.Machine().ChargeScan(len(l.Functions) * (1 + len(f.Name)/64))
-	if l.function(f.Name) != nil {
+	c.Machine().ChargeVisits(registerInstructions + len(f.Name))
+	if l.registered[f.Name] {
 		fail(c, "Function already exists in the library")
 	}
+	l.registered[f.Name] = true
 	c.Keep(lua.String(f.Name), lua.String(f.Description), f.callback)
 	l.Functions = append(l.Functions, f)
 }

@@ -146,10 +146,8 @@ func coroutineYield(c *Call) {
 	if c.co == c.m.main || c.m.depth != c.co.depth {
 		c.m.fail("attempt to yield across metamethod/C-call boundary")
 	}
-	if c.m.memory.countsAll { // a function pays when it returns, and these may never return
-		for _, fr := range c.co.frames {
-			c.m.Charge(int(fr.pc))
-		}
+	for _, fr := range c.co.frames { // a function pays when it returns, and these may never return
+		c.m.ChargeVisits(int(fr.pc))
 	}
 	c.co.from, c.co.top = c.base, c.base+c.count
 	c.top = yielded

@@ -15,6 +15,7 @@ type Machine struct {
 
 	instructions int64 // that may be executed until the next poll
 	reserve      int64 // the rest of the limit
+	waived       int64 // see WaivedInstructions
 	poll         func()
 	makeRoom     func(bytes int)
 	surcharges   bool
@@ -69,7 +70,7 @@ func New() *Machine {
 func (m *Machine) Start(phase Phase, limits Limits) {
 	m.instructions = min(limits.Instructions, pollInstructions)
 	m.reserve, m.poll, m.surcharges = limits.Instructions-m.instructions, limits.Poll, limits.Surcharges
-	m.makeRoom = limits.MakeRoom
+	m.makeRoom, m.waived = limits.MakeRoom, 0
 	m.memory = memory{limit: limits.MemoryBytes, trigger: limits.MemoryBytes, mark: m.memory.mark}
 	m.memory.countsAll, m.memory.phase = limits.CountsAll, phase
 	m.lastID = uint64(phase) << 32
@@ -133,32 +134,33 @@ func (m *Machine) Charge(n int) {
 
 // Surcharge is Charge for work that does not count when a stored library is loaded again. Such a
 // library may be older than the charge, and must still load. It has an effect only with Limits.Surcharges.
-func (m *Machine) Surcharge(n int) {
-	if m.surcharges {
-		m.Charge(n)
-	}
-}
+func (m *Machine) Surcharge(n int) { m.chargeIf(m.surcharges, n) }
 
 // ChargeVisits charges for a pass through values, tables or frames. It has an effect only with Limits.CountsAll.
-func (m *Machine) ChargeVisits(n int) {
-	if m.memory.countsAll {
-		m.Charge(n)
-	}
-}
+func (m *Machine) ChargeVisits(n int) { m.chargeIf(m.memory.countsAll, n) }
 
 // chargeMoves charges for values that are copied or cleared. The next Charge notices the limit.
 func (m *Machine) chargeMoves(values int) {
 	if m.memory.countsAll {
 		m.instructions -= int64(values / 4)
+	} else {
+		m.waived += int64(values / 4)
 	}
 }
 
 // ChargeScan charges for a pass through a text. It has an effect only with Limits.CountsAll.
-func (m *Machine) ChargeScan(bytes int) {
-	if m.memory.countsAll {
-		m.Charge(bytes / bytesPerInstruction)
+func (m *Machine) ChargeScan(bytes int) { m.ChargeVisits(bytes / bytesPerInstruction) }
+
+func (m *Machine) chargeIf(isDue bool, n int) {
+	if isDue {
+		m.Charge(n)
+	} else {
+		m.waived += int64(n)
 	}
 }
+
+// WaivedInstructions returns what the run would have paid in addition with Limits.Surcharges and Limits.CountsAll.
+func (m *Machine) WaivedInstructions() int64 { return m.waived }
 
 // bytesPerInstruction is the number of bytes that a function processes for the cost of one
 // instruction.
