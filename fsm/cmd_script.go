@@ -651,7 +651,7 @@ func (c *call) load(code []byte) *script.Library {
 	c.count(loadSteps + c.store.code.Len(functionNames)) // it may replace a library
 	m := c.store.compiler.machine()
 	m.OnLoad(c.store.room.takeFunc)
-	l, err := m.LoadNew(bytes.Clone(code), c.level() >= levelMemoryPlan)
+	l, err := m.LoadNew(bytes.Clone(code), c.level() >= levelMemoryPlan, c.store.loadBound())
 	c.store.budget.stepsTaken += m.LoadInstructions() / stepInstructions
 	c.refuseOn(err)
 	if c.store.followsPlan() {
@@ -897,6 +897,10 @@ func (c *compiler) forgetPrograms() {
 func (c *compiler) library(code *keyspace.Record, maxBytes int64) (*script.Library, error) {
 	if kept := c.libraries[string(code.Key)]; kept.isOf(code) {
 		return kept.result, nil
+	}
+	if c.libraryBytes > maxBytes { // one long library
+		clear(c.libraries)
+		c.libraryBytes = 0
 	}
 	l, err := c.machine().Load(bytes.Clone(code.Bytes()))
 	if err != nil {

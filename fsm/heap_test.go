@@ -124,7 +124,7 @@ func TestEntriesLeaveLittleBehind(t *testing.T) {
 		},
 		"loaded libraries": func(n int) []Command {
 			return called(n, "do local s = ('x'):rep(1e6) redis.register_function('%s', function() return #s end) end "+
-				"for i=1,75 do local s = ('x'):rep(1e5) end")
+				"for i=1,30 do local s = ('x'):rep(1e5) end")
 		},
 	} {
 		s, baseBytes := smallestStore(), liveBytes()

@@ -152,6 +152,19 @@ func (s *state) requestsBound() int64  { return s.bound(s.storedBound(maxOnceByt
 func (s *state) codeBound() int64      { return s.bound(s.storedBound(maxCodeBytes), 4) }
 func (s *state) librariesBound() int64 { return s.bound(maxLibraryBytes, 4) }
 
+// loadBound limits what a new library allocates while it loads; 0: no limit. Its gaps in the heap stay with it. The
+// bound is for keys at their limit, because a later load must not fail.
+func (s *state) loadBound() int64 {
+	const maxBytes = 24 << 20
+	switch {
+	case s.level < levelMemoryPlan:
+		return 0
+	case !s.followsPlan():
+		return maxBytes
+	}
+	return min(maxBytes, s.settings.leastPlan().MaxCommandBytes()/2)
+}
+
 // usersBound is for keys at their limit, because users stay when the keys grow.
 func (s *state) usersBound() int64 { return s.storedBound(s.settings.leastPlan().MaxUserBytes()) }
 

@@ -187,6 +187,23 @@ func TestAFullNodePopsTheLongestValueThatItHasTaken(t *testing.T) {
 	}
 }
 
+func TestALibraryLoadsOnlyIfAFullNodeCanLoadItAgain(t *testing.T) {
+	const code = "#!lua name=l\nlocal s = ('x'):rep(1000) for i=1,%d do local u = s..i end " +
+		"redis.register_function('f', function() end)"
+	for _, tt := range []struct {
+		nodeBytes int64
+		garbageKB int
+		loads     bool
+	}{{MinNodeBytes, 4000, true}, {MinNodeBytes, 8000, false}, {1 << 30, 20_000, true}, {1 << 30, 30_000, false}} {
+		s := newest(Config{})
+		s.settings[maxPinned] = uint64(PlanMemory(tt.nodeBytes / 10 * 9).KeyBytes)
+		reply, _ := executeWords(s, []string{"FUNCTION", "LOAD", fmt.Sprintf(code, tt.garbageKB)})
+		if (reply[0] != '-') != tt.loads {
+			t.Errorf("%+v: %q", tt, reply)
+		}
+	}
+}
+
 func TestUsersStayWithinThePlan(t *testing.T) {
 	for _, tt := range []struct {
 		rule            string

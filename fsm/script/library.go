@@ -59,10 +59,10 @@ func (l *Library) function(name string) *Function {
 func (m *Machine) Load(code []byte) (*Library, error) { return m.newLibrary(code, loadLimits) }
 
 // LoadNew is Load for a library that may still be refused. It has surcharges, see Limits. The result does
-// not stay loaded and has no descriptions, so the caller may keep many.
-func (m *Machine) LoadNew(code []byte, countsAll bool) (*Library, error) {
+// not stay loaded and has no descriptions, so the caller may keep many. maxBytes is Limits.AllocatedBytes.
+func (m *Machine) LoadNew(code []byte, countsAll bool, maxBytes int64) (*Library, error) {
 	limits := loadLimits
-	limits.Surcharges, limits.CountsAll = true, countsAll
+	limits.Surcharges, limits.CountsAll, limits.AllocatedBytes = true, countsAll, maxBytes
 	l, err := m.newLibrary(code, limits)
 	if err != nil {
 		return nil, err

@@ -120,7 +120,7 @@ func TestALoadAfterACallCostsAsMuchAsTheFirst(t *testing.T) {
 		limits.Instructions, limits.CountsAll = 1<<30, true
 		m := New(limits)
 		l := load(t, m, "local n = 0 redis.register_function('f', function() n = n + 1 end) "+work)
-		if _, err := m.LoadNew(l.Code, true); err != nil {
+		if _, err := m.LoadNew(l.Code, true, 0); err != nil {
 			t.Fatal(err)
 		}
 		first := m.LoadInstructions()

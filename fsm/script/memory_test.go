@@ -268,7 +268,7 @@ func TestALibraryMakesLittleGarbageWhileItLoads(t *testing.T) {
 	const code = "#!lua name=l\nlocal s = 'x' for i=1,10 do s = s..s end for i=1,%d do local u = s..i end " +
 		"redis.register_function('f', function() end)"
 	for garbageKB, isRefused := range map[int]bool{15_000: false, 40_000: true} {
-		if _, err := New(testLimits).LoadNew(fmt.Appendf(nil, code, garbageKB), true); (err != nil) != isRefused {
+		if _, err := New(testLimits).LoadNew(fmt.Appendf(nil, code, garbageKB), true, 24<<20); (err != nil) != isRefused {
 			t.Errorf("%d KB: %v", garbageKB, err)
 		}
 	}

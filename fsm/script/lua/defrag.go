@@ -18,9 +18,6 @@ const (
 	spanBytes = 8 << 10
 	// maxMovedBytes is the largest object that shares its span with others.
 	maxMovedBytes = 32 << 10
-	// maxLoadFactor: phase Load may allocate so many times its limit. It copies nothing, because later runs see all
-	// that it keeps.
-	maxLoadFactor = 3
 )
 
 // defrag is one pass through the objects that a count has reached.
@@ -36,15 +33,11 @@ type defrag struct {
 func (m *Machine) dueDefrag() *defrag {
 	u := &m.memory
 	u.unmoved += u.fresh
-	switch {
-	case !u.countsAll:
-	case u.phase == Load && u.unmoved/maxLoadFactor > u.limit:
-		panic(errMemory)
-	case u.phase == Run && u.unmoved >= u.limit:
-		u.unmoved = 0
-		return &defrag{m: m, copies: map[Value]Value{}}
+	if !u.countsAll || u.phase != Run || u.unmoved < u.limit { // later runs would see what a Load has copied
+		return nil
 	}
-	return nil
+	u.unmoved = 0
+	return &defrag{m: m, copies: map[Value]Value{}}
 }
 
 func (d *defrag) run() {

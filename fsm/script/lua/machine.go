@@ -35,6 +35,9 @@ type Limits struct {
 	Instructions int64
 	MemoryBytes  int64
 	Surcharges   bool // see Machine.Surcharge
+	// AllocatedBytes limits the sum of all allocations, also of garbage. 0: no limit. Phase Load needs it, because
+	// nothing closes its gaps in the heap.
+	AllocatedBytes int64
 	// CountsAll makes both limits cover what command level 4 has missed, such as the values of Call.Keep.
 	CountsAll bool
 	// Poll is called every few milliseconds, and may panic. It may be nil.
@@ -72,7 +75,7 @@ func (m *Machine) Start(phase Phase, limits Limits) {
 	m.reserve, m.poll, m.surcharges = limits.Instructions-m.instructions, limits.Poll, limits.Surcharges
 	m.makeRoom, m.waived = limits.MakeRoom, 0
 	m.memory = memory{limit: limits.MemoryBytes, trigger: limits.MemoryBytes, mark: m.memory.mark}
-	m.memory.countsAll, m.memory.phase = limits.CountsAll, phase
+	m.memory.countsAll, m.memory.phase, m.memory.maxAllocated = limits.CountsAll, phase, limits.AllocatedBytes
 	m.lastID = uint64(phase) << 32
 	m.touched = false
 	m.depth, m.inGo, m.running = 0, false, m.main

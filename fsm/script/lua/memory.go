@@ -23,7 +23,8 @@ type memory struct {
 	countsAll bool    // see Limits
 	kept      []Value // see Call.Keep
 
-	unannounced int // see Limits.MakeRoom
+	unannounced             int   // see Limits.MakeRoom
+	allocated, maxAllocated int64 // see Limits.AllocatedBytes
 }
 
 const (
@@ -83,8 +84,15 @@ func (m *Machine) Sprintf(format string, args ...any) string {
 func (m *Machine) announce(n int) {
 	u := &m.memory
 	u.unannounced += n
-	if u.unannounced >= announcedBytes && m.makeRoom != nil {
-		n, u.unannounced = u.unannounced, 0
+	if u.unannounced < announcedBytes {
+		return
+	}
+	n, u.unannounced = u.unannounced, 0
+	u.allocated += int64(n)
+	if u.maxAllocated > 0 && u.allocated > u.maxAllocated {
+		panic(errMemory)
+	}
+	if m.makeRoom != nil {
 		m.makeRoom(n)
 	}
 }
