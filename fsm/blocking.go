@@ -348,7 +348,7 @@ type waiters struct {
 	keys       int          // for which a client waits
 	groupKeys  int          // those of them for which a consumer of a group waits
 	bytes      int          // approximate memory
-	arguments  int          // of all commands
+	extraBytes int          // what bytes leaves out
 	replyBytes int          // of the stored replies
 	undoBytes  int          // of their undo commands
 	digest     uint64       // the sum of their hashes; part of Store.Hash
@@ -479,6 +479,9 @@ func (w *waiter) bytes() int {
 	return n
 }
 
+// extraBytes is what bytes leaves out. It counts only with the plan.
+func (w *waiter) extraBytes() int { return ArgumentBytes*len(w.command.Args) + len(w.group) }
+
 // servedBytes returns the memory that waits until the nodes of served clients fetch the replies.
 func (ws *waiters) servedBytes() int64 { return int64(ws.replyBytes + ws.undoBytes) }
 
@@ -495,7 +498,7 @@ func (ws *waiters) add(w *waiter) {
 	ws.all = append(ws.all, w)
 	ws.digest += w.hash()
 	ws.bytes += w.bytes()
-	ws.arguments += len(w.command.Args)
+	ws.extraBytes += w.extraBytes()
 	ws.replyBytes += len(w.reply)
 	ws.undoBytes += bytesOf(w.undo)
 	i, known := ws.node(w.boot)
@@ -574,7 +577,7 @@ func (ws *waiters) remove(w *waiter) {
 	}
 	ws.digest -= w.hash()
 	ws.bytes -= w.bytes()
-	ws.arguments -= len(w.command.Args)
+	ws.extraBytes -= w.extraBytes()
 	ws.replyBytes -= len(w.reply)
 	ws.undoBytes -= bytesOf(w.undo)
 	i, _ := search(ws.all, w.since)

@@ -114,7 +114,7 @@ func (s *Store) KeptBytes() int64 { return s.keptBytes() + s.users.MemoryBytes()
 
 func (s *state) waitersBytes() int64 {
 	if s.followsPlan() {
-		return int64(s.waiters.bytes) + ArgumentBytes*int64(s.waiters.arguments)
+		return int64(s.waiters.bytes + s.waiters.extraBytes)
 	}
 	return int64(s.waiters.bytes)
 }
@@ -132,11 +132,14 @@ func (s *state) bound(maxBytes, divisor int64) int64 {
 }
 
 // storedBound lowers a limit on a short disk. It is for what each snapshot has, and what no deletion of keys frees.
+// That stays when the data grow to maxmemory, so only the room that is left then counts.
 func (s *state) storedBound(maxBytes int64) int64 {
-	if roomBytes := int64(s.settings[maxRewrite]); roomBytes > 0 && s.followsPlan() {
-		return min(maxBytes, max(roomBytes/4, minPartBytes))
+	roomBytes := int64(s.settings[maxRewrite]) // about a quarter of the free space
+	if roomBytes == 0 || !s.followsPlan() {
+		return maxBytes
 	}
-	return maxBytes
+	growthBytes := max(0, s.settings.dataCapacityBytes()-s.space.Bytes()) // the disk gets them twice
+	return min(maxBytes, max((roomBytes-growthBytes/2)/4, minPartBytes))
 }
 
 // compiledBound limits the programs that stay compiled. A command that finds no room drops them.

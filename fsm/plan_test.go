@@ -407,15 +407,18 @@ func TestRepliesOfServedClientsCountAsTheyAreInTheHeap(t *testing.T) {
 
 // No deletion of keys frees these, and each snapshot has them.
 func TestWhatCommandsKeepLeavesRoomOnAShortDisk(t *testing.T) {
-	const roomBytes = 40 << 20
+	const roomBytes, growthBytes = 40 << 20, 100 << 20
 	long := strings.Repeat("x", 60_000)
 	for name, words := range map[string][]string{
 		"blocked clients": {"BLPOP", "ID" + long, "0"},
+		"blocked groups":  {"XREADGROUP", "GROUP", long, "c", "BLOCK", "0", "STREAMS", "s", ">"},
 		"users":           {"ACL", "SETUSER", "ID", "~" + long},
 		"scripts":         {"SCRIPT", "LOAD", "--ID" + long},
 	} {
 		s := storeWithKeyLimit(newest(Config{}), 1<<30, 0)
-		s.Apply(s.Index()+1, MaxRewriteEntry(roomBytes), nil)
+		s.settings[maxMemory], s.settings[maxMemoryOfNodes] = 2*growthBytes, 2*growthBytes
+		s.Apply(s.Index()+1, MaxRewriteEntry(roomBytes+growthBytes), nil)
+		applyAlone(s, commandIn(0, "XGROUP", "CREATE", "s", long, "$", "MKSTREAM"))
 		for i := range 250 {
 			c := commandIn(0, words...)
 			for j, word := range words {
@@ -426,7 +429,7 @@ func TestWhatCommandsKeepLeavesRoomOnAShortDisk(t *testing.T) {
 			}
 			applyAlone(s, c)
 		}
-		if bytes := s.KeptBytes(); bytes > roomBytes/4+1<<20 || bytes < roomBytes/8 {
+		if bytes := max(s.KeptBytes(), int64(s.waiters.imageBytes())); bytes > roomBytes/4+1<<20 || bytes < roomBytes/8 {
 			t.Errorf("%s take %d bytes", name, bytes)
 		}
 	}
