@@ -359,11 +359,15 @@ func (m *Machine) hasRoomForConsumers(a *DiskAccount) bool {
 	return m.wastedBytes(a) <= a.usableBytes()/wasteFraction
 }
 
-// hasRoomForDeletions is false if deletions have used up the disk and have freed less, as those of missing keys do.
-// Then the rest stays for FLUSHALL and the snapshot after it, which still has scripts, users and the like.
+// hasRoomForDeletions does not decide while the first snapshot runs. Writes wait for it then, see ProtectsSnapshot.
 func (m *Machine) hasRoomForDeletions(a *DiskAccount) bool {
-	leavesRoom := a.usableBytes() >= a.lastBytes()+m.disk.keptBytes
-	return !m.snapshot.failed || leavesRoom || m.wastedBytes(a) <= a.lastBytes()/wasteFraction
+	return !m.snapshot.failed || !m.isUsedUp(a)
+}
+
+// isUsedUp reports whether deletions have used up the disk and have freed less, as those of missing keys do. Then the
+// rest stays for FLUSHALL and the snapshot after it, which still has scripts, users and the like.
+func (m *Machine) isUsedUp(a *DiskAccount) bool {
+	return a.usableBytes() < a.lastBytes()+m.disk.keptBytes && m.wastedBytes(a) > a.lastBytes()/wasteFraction
 }
 
 // wastedBytes returns what the log has grown more than the data have shrunk, since snapshots began to fail.
@@ -381,7 +385,10 @@ func (m *Machine) ProtectsSnapshot() bool {
 	}
 	a := m.DiskAccount()
 	mayFit := d.begun.account.spareBytes() >= -a.lastBytes() || a.WritingBytes > 0
-	return mayFit && a.spareBytes() < max(0, min(d.begun.account.spareBytes(), a.MinFreeBytes)/2)
+	if !mayFit {
+		return !m.snapshot.failed && m.isUsedUp(&a)
+	}
+	return a.spareBytes() < max(0, min(d.begun.account.spareBytes(), a.MinFreeBytes)/2)
 }
 
 func (m *Machine) hasLongBacklog() bool {

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -70,6 +71,19 @@ func TestUselessDeletionsLeaveRoomForWhatFLUSHALLKeeps(t *testing.T) {
 		n.Disk(reportOf(40<<20, 128<<20))
 		n.snapshot.failed, n.disk.handedBytes, n.disk.keptBytes = true, 20<<20, keptBytes
 		if _, err := n.roomFor(entryOf("DEL missing")); (err == nil) != isTaken {
+			t.Errorf("%d bytes are kept: %v", keptBytes, err)
+		}
+	}
+}
+
+func TestUselessDeletionsWaitUntilTheFirstSnapshotHasFailed(t *testing.T) {
+	for keptBytes, want := range map[int64]error{1 << 20: nil, 10 << 20: errAwaitsRoom} {
+		n := newAlone(t)
+		n.memory.data.used, n.disk.keptBytes = 200<<20, keptBytes
+		n.Disk(reportOf(40<<20, 128<<20))
+		n.beginSnapshot(false)
+		n.disk.handedBytes += 20 << 20
+		if _, err := n.roomFor(entryOf("DEL missing")); !errors.Is(err, want) {
 			t.Errorf("%d bytes are kept: %v", keptBytes, err)
 		}
 	}
