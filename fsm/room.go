@@ -14,6 +14,7 @@ const askStepBytes = 256 << 10
 // room asks the node for the memory of commands. A nil room asks for nothing.
 type room struct {
 	makeRoom     func(bytes int, isNeeded bool) (fits bool) // see Config
+	awaitFree    func(bytes int) (fits bool)                // see Config
 	takeFunc     func(bytes int)                            // take, so that a script needs no allocation for it
 	stepBytes    int
 	unaskedBytes int
@@ -141,8 +142,13 @@ func (s *Store) readWithRoom(c *Command, own *localReads, dst []byte) []byte {
 // fits reports whether an allocation that is not needed has room.
 func (r *room) fits(bytes int) bool { return r.makeRoom == nil || r.makeRoom(bytes, false) }
 
-// await reports whether an allocation fits. It may first wait until others have freed memory.
-func (r *room) await(bytes int) (fits bool) { return r.makeRoom == nil || r.makeRoom(bytes, true) }
+// await reports whether so much memory is free. It may first wait until others have freed it.
+func (r *room) await(bytes int) (fits bool) {
+	if r.awaitFree != nil {
+		return r.awaitFree(bytes)
+	}
+	return r.makeRoom == nil || r.makeRoom(bytes, true)
+}
 
 // prepareRoom makes room for an allocation between two commands.
 func (s *executor) prepareRoom(bytes int, isNeeded bool) {

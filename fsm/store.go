@@ -25,7 +25,9 @@ type Config struct {
 	Budget       Budget
 	// MakeRoom is called before commands allocate memory, see room.go. With isNeeded they do so whatever it returns.
 	// Views call it too. Optional.
-	MakeRoom  func(bytes int, isNeeded bool) (fits bool)
+	MakeRoom func(bytes int, isNeeded bool) (fits bool)
+	// AwaitFree is MakeRoom with isNeeded if no allocation follows, so that nobody waits for one. It may be nil.
+	AwaitFree func(bytes int) (fits bool)
 	Parallel  keyspace.Parallel // optional: lets the load of a snapshot use all cores
 	IdleViews IdleViews         // optional
 }
@@ -82,7 +84,7 @@ func newStore(c Config, st state, readScripts *keyspace.Space) *Store {
 		maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, meter: unmetered(),
 		observer: &observer{state: &s.state, readScripts: readScripts},
 	}
-	s.observer.room = s.room
+	s.room.awaitFree, s.observer.room = c.AwaitFree, s.room
 	s.observer.accesses, s.readAccesses = &access.Table{}, s.observer.updatedAccesses
 	s.beforeLogged, s.countDiskWait = s.dryRunIfDue, s.endAfterManyWaits
 	s.resetReaders()

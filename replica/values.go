@@ -45,6 +45,7 @@ func (c *Config) openValues() (err error) {
 	c.valuesDue, c.Store.Values = due, c.values.Values()
 	if !c.SpillsAll {
 		c.Store.Budget, c.Store.MakeRoom = c.Heap.UseCache(c.values), c.Heap.MakeRoom
+		c.Store.AwaitFree = c.Heap.AwaitFree
 		c.Store.IdleViews = c.Heap.IdleViews()
 	}
 	return nil

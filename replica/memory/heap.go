@@ -195,16 +195,23 @@ func (h *Heap) pool(pageBytes, newBytes int64) int64 {
 // MakeRoom implements fsm.Config.MakeRoom. It prepares the heap for an allocation of a command, and reports whether
 // that fits.
 func (h *Heap) MakeRoom(bytes int, isNeeded bool) (fits bool) {
+	return h.prepare(bytes, isNeeded, func() {})
+}
+
+// AwaitFree implements fsm.Config.AwaitFree.
+func (h *Heap) AwaitFree(bytes int) (fits bool) { return h.prepare(bytes, true, nil) }
+
+func (h *Heap) prepare(bytes int, isNeeded bool, allocate func()) (fits bool) {
 	switch {
-	case h.tryAllocate(bytes, func() {}):
+	case h.tryAllocate(bytes, allocate):
 		return isNeeded || !h.isThrashing.Load() || !h.isThrashing.Swap(false)
-	case h.awaitSnapshot(int64(bytes), int64(bytes)) && h.tryAllocate(bytes, func() {}):
+	case h.awaitSnapshot(int64(bytes), int64(bytes)) && h.tryAllocate(bytes, allocate):
 		return true
 	case !isNeeded:
 		return false
 	case h.awaitDisk() || h.isOverdrawn.Load():
 		return false
-	case h.await(bytes, func() {}):
+	case h.await(bytes, allocate):
 		return true
 	}
 	h.overdraw()
@@ -280,10 +287,14 @@ func (h *Heap) wakeOthers(isExhausted bool) {
 	}
 }
 
-// tryAllocate holds the lock during the allocation. Otherwise several would count on the same room.
+// tryAllocate holds the lock during the allocation. Otherwise several would count on the same room. If allocate
+// is nil, no allocation follows, so nothing is reserved.
 func (h *Heap) tryAllocate(bytes int, allocate func()) (fits bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if allocate == nil {
+		return h.makeRoom(int64(bytes))
+	}
 	needsReservation := h.runtime != nil && int64(bytes) > h.marginBytes()
 	if needsReservation {
 		h.awaitReserved(int64(bytes))

@@ -321,3 +321,13 @@ func TestTwoCommandsDoNotGetTheSameRoom(t *testing.T) {
 		})
 	}
 }
+
+func TestNobodyWaitsForMemoryThatOnlyHadToBeFree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, began := newProcess(1000, 100), time.Now()
+		fits := p.AwaitFree(400*mb) && p.AwaitFree(399*mb) && p.MakeRoom(400*mb, false)
+		if waited := time.Since(began); !fits || waited > 0 {
+			t.Errorf("fits is %t after %v", fits, waited)
+		}
+	})
+}
