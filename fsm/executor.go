@@ -107,6 +107,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 		s.withoutLimits(func() { s.evictVictims(list) })
 	}
 	s.share = share{entryBytes: int64(len(entry)), dataBytes: s.space.Bytes()}
+	s.share.isAfterBurst = s.burst.beginEntry(s.entry.timeMs)
 	s.meters.writes.reports.bytes += 2 * s.share.entryBytes
 	return entry
 }
@@ -155,6 +156,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 		out = resp.AppendError(dst, errText)
 	}
 	scriptSteps := s.budget.stepsTaken
+	executedSteps := scriptSteps - s.budget.stepsForfeited
 	s.serveWaiters(seeds)
 	after := s.meters.taken()
 	if s.meters.writes.followsPlan { // the meter has not counted an error
@@ -162,6 +164,9 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	}
 	s.share.add(before, after, scriptSteps)
 	s.workSteps += max(after.steps-before.steps, scriptSteps)
+	if scriptSteps > 0 && s.followsPlan() {
+		s.burst.add(s.entry.timeMs, executedSteps)
+	}
 	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes
 	if m := &s.meters.writes; m.followsPlan && m.mayBeCold() {
 		s.share.rewrittenBytes += m.garbageBytes()
@@ -274,6 +279,8 @@ type share struct {
 	// hasFailed: a command has met a bug. Other nodes may not meet it, so this one cannot know which of the
 	// later writes they execute. It executes none, and calls them uncertain.
 	hasFailed bool
+	// isAfterBurst: the entry has no share for scripts, see burst.go. hasEnded: it has met one.
+	isAfterBurst, hasEnded bool
 
 	isFarAboveLimit bool    // before the current command
 	ceiling         ceiling // of the current command
@@ -294,8 +301,11 @@ func (s *share) add(before, after usage, scriptSteps int64) {
 
 // postpones reports whether a command must wait for another entry. Nobody would send a Gone again.
 func (s *executor) postpones(c *Command) bool {
+	if s.share.isAfterBurst && c.Class() == command.Write && c.RunsScripts() {
+		s.share.hasEnded = true
+	}
 	isFull := s.share.fillsShare() || s.share.grownBytes >= shareBytes || s.share.rewrittenBytes >= shareBytes
-	return isFull && !s.share.hasFailed && c.Gone == nil && c.Literal == nil
+	return (isFull || s.share.hasEnded) && !s.share.hasFailed && c.Gone == nil && c.Literal == nil
 }
 
 // renewLimits gives a later command of the entry its own limits. Only the memory beyond all limits is

@@ -817,12 +817,14 @@ func wordBytes(words ...[]byte) (n int64) {
 // other clients longer.
 type budget struct {
 	stepsTaken int64
-	ready      map[string]struct{} // scripts and libraries whose preparation was charged already
-	readyBytes int64               // the memory of these libraries
+	// stepsForfeited are those of stepsTaken for which no work was done, because a script met a limit.
+	stepsForfeited int64
+	ready          map[string]struct{} // scripts and libraries whose preparation was charged already
+	readyBytes     int64               // the memory of these libraries
 }
 
 func (b *budget) begin() {
-	b.stepsTaken, b.readyBytes = 0, 0
+	b.stepsTaken, b.stepsForfeited, b.readyBytes = 0, 0, 0
 	if len(b.ready) > 0 { // clear is a call even for an empty map
 		clear(b.ready)
 	}

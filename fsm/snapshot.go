@@ -135,6 +135,9 @@ func (s *Store) fields() []*uint64 {
 		fields = append(fields, &s.aheadMs, &s.forgottenAhead)
 		fields = append(fields, &s.imports.renewedMs, &s.imports.untilMs, &s.imports.ownsData)
 	}
+	if s.level >= levelMemoryPlan {
+		fields = append(fields, &s.burst.endMs)
+	}
 	return fields
 }
 

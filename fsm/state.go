@@ -42,6 +42,8 @@ type state struct {
 	forgottenAhead uint64 // see setRequestsBack
 	imports        importState
 
+	burst burst // from levelMemoryPlan on
+
 	longEntries []longEntry // in the order of their newest pieces
 }
 
@@ -100,6 +102,9 @@ func (s *state) Hash() uint64 {
 		for _, n := range [...]uint64{s.aheadMs, s.forgottenAhead, i.renewedMs, i.untilMs, i.ownsData} {
 			h = mix(h ^ n)
 		}
+	}
+	if s.burst != (burst{}) {
+		h = mix(h ^ s.burst.endMs)
 	}
 	for i := range s.longEntries {
 		for _, n := range s.longEntries[i].numbers() {
@@ -263,6 +268,7 @@ func Diff(a, b *Store, report func(line string)) {
 		{"users", a.users.Digest() != b.users.Digest()},
 		{"settings", a.settings != b.settings},
 		{"the state of the import", a.index == b.index && a.imports != b.imports},
+		{"the work of recent scripts", a.index == b.index && a.burst != b.burst},
 		{"the pieces of long entries", a.index == b.index && !slices.EqualFunc(a.longEntries, b.longEntries,
 			func(x, y longEntry) bool { return x.numbers() == y.numbers() })},
 		{"waiting clients", a.index == b.index && a.waiters.digest != b.waiters.digest},

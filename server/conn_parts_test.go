@@ -7,11 +7,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/replica"
 	"redoubt/replica/machine"
+	"redoubt/replica/memory"
 	"redoubt/resp"
 )
 
@@ -368,4 +370,39 @@ func TestInvalidationsLeaveInAPauseBetweenParts(t *testing.T) {
 	}
 	s.other.do(t, "SET k 2")
 	awaitInvalidationOfK()
+}
+
+func TestOfABurstOnlyTheClientsThatWaitAreAllServed(t *testing.T) {
+	const clients = 8
+	heavy := `EVAL "for i = 1, 410 do redis.call('pfmerge', 'long', unpack(ARGV)) end return redis.call('incr', 'n')" 0` +
+		strings.Repeat(" x", 830) + "\r\n"
+	for _, haveLeft := range []bool{false, true} {
+		in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(2<<30, nil) })[0]
+		in.now = func() time.Time { return time.Now().Add(-time.Minute) } // so each batch has waited long
+		other := dial(t, "tcp", in.addr)
+		awaitField(t, other, "INFO raft", fmt.Sprint("raft_command_level:", fsm.HighestLevel))
+		awaitField(t, other, "CONFIG GET maxmemory-pinned", fmt.Sprint(1<<30))
+		var all []*wire
+		for range clients {
+			all = append(all, dial(t, "tcp", in.addr))
+		}
+		for i, c := range all {
+			c.send(t, []string{heavy, "MULTI\r\nCLIENT SETNAME a\r\n" + heavy + "EXEC\r\n"}[i%2])
+			if haveLeft {
+				_ = c.Conn.(*net.TCPConn).CloseWrite() // closed fails otherwise
+			} else {
+				c.send(t, "QUIT\r\n")
+			}
+		}
+		served, refused := 0, 0
+		for _, c := range all {
+			replies := c.closed(t)
+			served += strings.Count("\n"+replies, "\n:")
+			refused += strings.Count(replies, resp.ErrClosedInQueue)
+		}
+		other.want(t, "INCRBY n 0", fmt.Sprintf(":%d\r\n", served))
+		if served+refused != clients || refused > 0 != haveLeft {
+			t.Errorf("they have left is %t: %d are served, and %d refused", haveLeft, served, refused)
+		}
+	}
 }

@@ -202,7 +202,7 @@ func (c *conn) execute() bool {
 		c.awaitsLongEntry.Store(true)
 		defer c.awaitsLongEntry.Store(false)
 	}
-	if c.server.node.Execute(b) != nil {
+	if c.executeSome() != nil {
 		c.failBatch()
 		return false
 	}
@@ -234,6 +234,22 @@ func (c *conn) execute() bool {
 		c.showBatch()
 	}
 	return true
+}
+
+// executeSome repeats a batch that was postponed as a whole, as long as its client waits. See fsm/burst.go.
+func (c *conn) executeSome() error {
+	b, began := c.batch, c.since.Add(c.clocked)
+	for {
+		if err := c.server.node.Execute(b); err != nil || len(b.Commands) > 0 || b.IsNextSettled() {
+			return err
+		}
+		b.Next()
+		if c.isDead() || c.hasGivenUp(began) {
+			b.Fail(resp.ErrClosedInQueue)
+			<-b.Done()
+			return nil
+		}
+	}
 }
 
 // handOverReplies moves earlier replies to the outbox if clients use much memory. The server can free an outbox at

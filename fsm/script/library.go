@@ -190,7 +190,7 @@ func (m *Machine) CallFunction(
 	dst, err := e.reply(name, dst, func() (lua.Value, []lua.Value) {
 		return l.function(name).callback, []lua.Value{e.list(keys), e.list(args)}
 	})
-	m.left = e.lua.InstructionsLeft()
+	m.left, m.forfeited = e.lua.InstructionsLeft(), e.lua.InstructionsForfeited()
 	if e.lua.Touched() {
 		l.loaded = nil // the call changed a variable of the library; it pays for loading the library again
 		m.left = max(0, m.left-l.LoadInstructions(m.limits.CountsAll))

@@ -40,10 +40,11 @@ const (
 
 // Machine runs scripts. It belongs to one goroutine.
 type Machine struct {
-	limits  Limits
-	left    int64        // see InstructionsLeft
-	loading int64        // see LoadInstructions
-	scripts *environment // nil if the next script needs a new environment
+	limits    Limits
+	left      int64        // see InstructionsLeft
+	forfeited int64        // see InstructionsForfeited
+	loading   int64        // see LoadInstructions
+	scripts   *environment // nil if the next script needs a new environment
 }
 
 // New returns a Machine that applies the limits to scripts and functions.
@@ -106,7 +107,7 @@ func (m *Machine) Run(p *Program, keys, args [][]byte, host Host, proto int, dst
 		return e.lua.Load(p.code), nil
 	})
 	e.setArguments(lua.False, lua.False) // release KEYS and ARGV: they may be long
-	m.left = e.lua.InstructionsLeft()
+	m.left, m.forfeited = e.lua.InstructionsLeft(), e.lua.InstructionsForfeited()
 	if e.lua.Touched() {
 		m.scripts = nil // the script changed the settings of cjson, the only state that it can change
 	}

@@ -188,7 +188,7 @@ func (b *Batch) Next() bool {
 	case !b.wasShort:
 		size *= 2
 	}
-	b.Commands = rest[:min(size, len(rest))]
+	b.Commands = rest[:min(max(size, 1), len(rest))]
 	b.resetOutcome()
 	return true
 }

@@ -118,3 +118,13 @@ func TestBatchInParts(t *testing.T) {
 		t.Errorf("%d commands are refused, and the batch has %d", refused, len(b.Commands))
 	}
 }
+
+func TestABatchThatWasPostponedAsAWholeGoesOn(t *testing.T) {
+	b := batchOf("INCR a", "INCR b", "INCR c")
+	b.postpone(3)
+	for _, want := range []int{1, 2} {
+		if !b.Next() || len(b.Commands) != want {
+			t.Fatalf("the part has %d commands, want %d", len(b.Commands), want)
+		}
+	}
+}

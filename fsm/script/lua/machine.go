@@ -110,6 +110,15 @@ func (m *Machine) Scratch() []byte {
 // InstructionsLeft returns how many instructions the run may still execute.
 func (m *Machine) InstructionsLeft() int64 { return max(0, m.instructions+m.reserve) }
 
+// InstructionsForfeited returns about how many the run had left when one charge passed the limit. No work was done
+// for them.
+func (m *Machine) InstructionsForfeited() int64 {
+	if m.InstructionsLeft() > 0 {
+		return 0
+	}
+	return m.reserve
+}
+
 const pollInstructions = 1 << 20
 
 // refill is called when m.instructions is negative. It ends the run if the limit is passed.
