@@ -36,6 +36,9 @@ func (n *Node) watchDisk() {
 		}
 		n.config.values.Files.SetReserve(uint64(report.LogReserveBytes()))
 		n.measured.Store(&report.DiskAccount)
+		if feed := n.config.Changes; feed != nil { // the log gets the other half
+			feed.SetRoom(max(0, n.accountWith(report).RoomBytes()/2))
+		}
 		n.checkValueFiles()
 		n.post(diskEvent(report))
 		close(n.newestReport.Swap(newReportMark()).replaced)
@@ -137,6 +140,18 @@ func (n *Node) makeRoom(r machine.DiskReport) (_ machine.DiskReport, err error) 
 	}
 	n.config.Changes.MakeRoom(lackingBytes)
 	return n.measureDisk()
+}
+
+// makeRoomForStart shortens the feed of changes if the disk is full.
+func (c *Config) makeRoomForStart() error {
+	if c.Changes == nil {
+		return nil
+	}
+	free, err := c.DataDir.FreeBytes()
+	if err != nil || free >= c.MinFreeBytes {
+		return err
+	}
+	return c.DataDir.WhileLocked(func() error { return c.Changes.MakeRoomBeforeOpen(int64(c.MinFreeBytes - free)) })
 }
 
 // makeRoomForTransfer frees what the snapshot of the leader would make useless, the least valuable first. The leader

@@ -222,6 +222,9 @@ func open(c Config, l *loading) (_ *Node, err error) {
 			c.closeValues()
 		}
 	}()
+	if err := c.makeRoomForStart(); err != nil {
+		return nil, err
+	}
 	log, rec, store, err := c.load(l)
 	if err != nil {
 		return nil, err

@@ -58,6 +58,15 @@ func (d Dir) path(names ...string) string {
 	return filepath.Join(append([]string{d.Path}, names...)...)
 }
 
+// WhileLocked calls change unless a node runs in the directory. Then the error is ErrLocked.
+func (d Dir) WhileLocked(change func() error) error {
+	held, err := d.lock(d.path(lockName))
+	if err != nil {
+		return err
+	}
+	return errors.Join(change(), held.Close())
+}
+
 func (d Dir) lock(path string) (io.Closer, error) {
 	held, err := d.FS.Lock(path)
 	if err != nil && !errors.Is(err, ErrLocked) {

@@ -55,7 +55,7 @@ A consumer may have read changes that a crash then removes from the files. They 
 same positions.
 
 When the disk is almost full, the oldest files are deleted (MakeRoom) before the node refuses
-writes.
+writes. Between two measurements of the disk, the writer keeps that bound itself (SetRoom).
 
 # Long entries
 

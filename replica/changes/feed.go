@@ -83,6 +83,7 @@ type Feed struct {
 	failing        bool   // the disk returns errors
 	losing         bool   // too many frames wait, so changes are dropped
 	records        uint64
+	roomBytes      int64 // by which the files may still grow, see SetRoom
 }
 
 // growing is the frame to which changes are added.
@@ -107,6 +108,7 @@ func New(c Config) *Feed {
 	c.Heap = cmp.Or(c.Heap, memory.NewHeap(0, nil))
 	f := &Feed{
 		config: c, segmentBytes: segmentBytes, maxWaiting: maxWaitingBytes, retryPause: retryPause,
+		roomBytes:     math.MaxInt64,
 		maxEntryBytes: math.MaxInt,
 		closing:       make(chan struct{}), done: make(chan struct{}), reading: make(chan struct{}, maxReading),
 	}

@@ -163,6 +163,35 @@ func TestMakeRoom(t *testing.T) {
 	m.wantAll("100")
 }
 
+func TestBeyondItsRoomNewChangesReplaceTheOldest(t *testing.T) {
+	m := newMember(t)
+	m.apply(100)
+	m.settle()
+	before := diskBytes(t, m.dir)
+	m.feed.SetRoom(1000)
+	m.apply(1000)
+	m.settle()
+	if grown := diskBytes(t, m.dir) - before; grown < 500 || grown > 2000 {
+		t.Errorf("the files have grown by %d bytes", grown)
+	}
+	m.wantAll("990")
+}
+
+func TestMakeRoomBeforeOpen(t *testing.T) {
+	m := newMember(t)
+	m.apply(100)
+	m.stop()
+	before := diskBytes(t, m.dir)
+	if err := New(Config{Dir: m.dir}).MakeRoomBeforeOpen(300); err != nil {
+		t.Fatal(err)
+	}
+	if freed := before - diskBytes(t, m.dir); freed < 300 || freed > 800 {
+		t.Errorf("%d bytes were freed", freed)
+	}
+	m.start()
+	m.wantAll("90")
+}
+
 func diskBytes(t *testing.T, dir string) (sum int64) {
 	t.Helper()
 	names, err := filepath.Glob(dir + "/*")

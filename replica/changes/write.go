@@ -1,6 +1,11 @@
 package changes
 
-import "time"
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+)
 
 // Run writes waiting frames until Close.
 func (f *Feed) Run() {
@@ -94,6 +99,9 @@ func (f *Feed) write(s sealed) error {
 		}
 		return err
 	}
+	if err := f.takeRoom(int64(len(s.frame))); err != nil {
+		return err
+	}
 	begins, err := f.files.write(s.frame)
 	if err != nil {
 		return err
@@ -107,6 +115,35 @@ func (f *Feed) write(s sealed) error {
 	}
 	f.mu.Unlock()
 	return f.files.remove(old)
+}
+
+// SetRoom says by how many bytes the files may grow from now on. Beyond that, new frames replace the oldest ones.
+func (f *Feed) SetRoom(bytes int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.roomBytes = bytes
+}
+
+// takeRoom is called before a frame is written. Short commands can fill a disk between two of its measurements.
+func (f *Feed) takeRoom(bytes int64) error {
+	f.mu.Lock()
+	f.roomBytes -= bytes
+	old := f.files.release(-f.roomBytes)
+	for i := range old {
+		f.roomBytes += old[i].bytes
+	}
+	f.mu.Unlock()
+	return f.files.remove(old)
+}
+
+// MakeRoomBeforeOpen is MakeRoom for the start of a node, which writes other files first. The caller must hold the
+// lock of the data directory.
+func (f *Feed) MakeRoomBeforeOpen(bytes int64) error {
+	found := &files{dir: f.config.Dir}
+	if err := found.recover(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("changes: %w", err)
+	}
+	return found.remove(found.release(bytes))
 }
 
 // MakeRoom deletes the oldest files until at least this many bytes are free. It always keeps the
