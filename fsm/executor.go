@@ -164,7 +164,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	}
 	s.share.add(before, after, scriptSteps)
 	s.workSteps += max(after.steps-before.steps, scriptSteps)
-	if scriptSteps > 0 && s.followsPlan() {
+	if scriptSteps > 0 && s.followsPlan() && c.User != acl.Node { // an import has one stamp for all entries
 		s.burst.add(s.entry.timeMs, executedSteps)
 	}
 	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes

@@ -34,7 +34,9 @@ type replay struct {
 type replayOptions struct {
 	databases int
 	peakBytes int64 // the memory that the data may take at any moment; 0: no limit
-	nowMs     int64 // of all commands, so relative expiries count from here
+	// maxPinnedBytes is that of Capacity.
+	maxPinnedBytes int64
+	nowMs          int64 // of all commands, so relative expiries count from here
 	// refusesTorn is aof-load-truncated no.
 	refusesTorn bool
 	progress    func(doneBytes, totalBytes int64) // may be nil
@@ -100,7 +102,7 @@ func (r *replay) loadSnapshot(s *snapshot) error {
 		switch {
 		case e == nil:
 		case e.Library != nil:
-			err = r.execute(in(0, "FUNCTION", "LOAD", string(e.Library)))
+			err = r.executeOfFile(in(0, "FUNCTION", "LOAD", string(e.Library)))
 		case e.Script != nil:
 			err = r.executeOfFile(in(0, "SCRIPT", "LOAD", string(e.Script)))
 		case e.Module != "":
@@ -194,6 +196,7 @@ func (r *replay) executeOfFile(c dbCommand) error {
 	case !writesOnlyData(spec) || c.name() == "REDOUBT":
 		return refusal(c, errors.New("it does not belong into such a file"))
 	}
+	r.limitCommands()
 	err := r.apply(c, spec, args)
 	switch reply, ok := errors.AsType[resp.ErrorReply](err); {
 	case ok && mayFail(spec, reply):
@@ -256,6 +259,7 @@ func refusal(c dbCommand, why error) error {
 // execute executes a command that the replay has made.
 func (r *replay) execute(c dbCommand) error {
 	args := c.argBytes()
+	r.setPlan(0)
 	return r.apply(c, command.LookupArgs(args), args)
 }
 
@@ -267,36 +271,22 @@ func (r *replay) apply(c dbCommand, spec *command.Spec, args [][]byte) error {
 	if text, isError := bytes.CutPrefix(r.reply, []byte("-")); isError {
 		return refusal(c, resp.ErrorReply(bytes.TrimSpace(text)))
 	}
-	usedBytes := r.store.MemoryBytes() - r.store.ColdBytes()
-	r.setSpareBytes(r.peakBytes, usedBytes)
-	if r.peakBytes > 0 && usedBytes > r.peakBytes {
-		return refuse("the data needs more than %s of memory: give the node more", megabytes(r.peakBytes))
-	}
-	return nil
-}
-
-const (
-	// commandCopies is how often a command is in memory on its way from a file into a store.
-	commandCopies = 5
-	// minSpareBytes is there beyond Capacity.PeakBytes.
-	minSpareBytes = commandCopies * 4 << 20
-)
-
-func (p *process) setSpareBytes(peakBytes, usedBytes int64) {
-	if peakBytes > 0 {
-		p.spareBytes = max(peakBytes-usedBytes, minSpareBytes)
-	}
+	return r.checkMemory()
 }
 
 func (r *replay) applyEntry(commands ...fsm.Command) {
-	index := r.store.Index() + 1
 	r.entry = fsm.AppendEntry(r.entry[:0], commands)
-	fsm.Stamp(r.entry, r.nowMs, r.seed+index)
-	r.reply = r.store.Apply(index, r.entry, r.reply[:0])
-	r.store.Spill()
+	r.applyStamped(r.entry)
 	if cap(r.entry) > 2*maxBatchBytes {
 		r.entry = nil
 	}
+}
+
+func (r *replay) applyStamped(entry []byte) {
+	index := r.store.Index() + 1
+	fsm.Stamp(entry, r.nowMs, r.seed+index)
+	r.reply = r.store.Apply(index, entry, r.reply[:0])
+	r.store.Spill()
 }
 
 func (r *replay) needsDatabase(db int) error {

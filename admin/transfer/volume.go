@@ -216,7 +216,8 @@ func (v *Volume) Load(
 	p := newProcess(ctx, o, 0)
 	p.setSpareBytes(c.PeakBytes, 0)
 	options := replayOptions{
-		databases: c.Databases, peakBytes: c.PeakBytes, nowMs: p.World.Now().UnixMilli(),
+		databases: c.Databases, peakBytes: c.PeakBytes, maxPinnedBytes: c.MaxPinnedBytes,
+		nowMs:       p.World.Now().UnixMilli(),
 		refusesTorn: !v.options.LoadTruncated, progress: progress,
 	}
 	if v.chosen.err != nil {

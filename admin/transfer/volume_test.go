@@ -375,6 +375,23 @@ func TestWhatIsTooLongForTheMemoryIsRefusedBeforeItIsRead(t *testing.T) {
 	}
 }
 
+func TestCommandsOfAFileHaveTheLimitsOfTheNode(t *testing.T) {
+	heavy := `EVAL "for i = 1, 410 do redis.call('pfmerge', 'b', unpack(ARGV)) end redis.call('incr', 'a')" 0` +
+		strings.Repeat(" x", 830) + "; " // it counts 100 million steps
+	for commands, want := range map[string]string{
+		strings.Repeat(heavy, 3) + "DEL b":                  "0/a=3",
+		`EVAL "redis.call('set', 'a', #('x'):rep(5e6))" 0`:  "0/a=5000000",
+		`EVAL "redis.call('set', 'a', #('x'):rep(50e6))" 0`: "error: too much memory",
+	} {
+		small := Capacity{Databases: 16, MaxPinnedBytes: 40 << 20, PeakBytes: 60 << 20}
+		store, err := loadVolume(t, volume("appendonly.aof", aof(commands)), withAppendOnly("yes"), small)
+		wantOutcome(t, commands, outcome(store, err), want)
+		if err == nil && store.MaxPinnedBytes() != 0 {
+			t.Errorf("%s: the store keeps a limit", commands)
+		}
+	}
+}
+
 func TestFullCacheIsEvictedByItsPolicy(t *testing.T) {
 	const lasting, volatile = 300, 6000 // more than one entry evicts
 	value, commands := strings.Repeat("x", 100), []string{}

@@ -1,0 +1,50 @@
+package transfer
+
+import "redoubt/fsm"
+
+// A replay at the first start of a node has only the memory of that node. What it reads from a file must fit
+// beside the data. A short command or library of a file can also ask for any memory, so these run with the limits of a
+// plan. The commands that the replay makes itself need little.
+
+const (
+	// commandCopies is how often a command is in memory on its way from a file into a store.
+	commandCopies = 5
+	// minSpareBytes is there beyond Capacity.PeakBytes.
+	minSpareBytes = commandCopies * 4 << 20
+	// planStepBytes keeps changes of the plan rare.
+	planStepBytes = 2 << 20
+)
+
+func (p *process) setSpareBytes(peakBytes, usedBytes int64) {
+	if peakBytes > 0 {
+		p.spareBytes = max(peakBytes-usedBytes, minSpareBytes)
+	}
+}
+
+// checkMemory is called after each command.
+func (r *replay) checkMemory() error {
+	usedBytes := r.store.MemoryBytes() - r.store.ColdBytes() + r.store.KeptBytes()
+	r.setSpareBytes(r.peakBytes, usedBytes)
+	if r.peakBytes > 0 && usedBytes > r.peakBytes {
+		return refuse("the data needs more than %s of memory: give the node more", megabytes(r.peakBytes))
+	}
+	return nil
+}
+
+// limitCommands chooses a plan in which a command gets about the spare memory. The keys are never at its limit, because
+// later commands may delete them.
+func (r *replay) limitCommands() {
+	if r.maxPinnedBytes == 0 {
+		return
+	}
+	pinnedBytes := r.store.PinnedBytes()
+	keyBytes := min(r.maxPinnedBytes, (r.spareBytes+pinnedBytes)/3*2)
+	r.setPlan(max(keyBytes, pinnedBytes+2*planStepBytes) / planStepBytes * planStepBytes)
+}
+
+// setPlan takes fsm.MemoryPlan.KeyBytes, or 0 for no plan.
+func (r *replay) setPlan(keyBytes int64) {
+	if keyBytes != r.store.MaxPinnedBytes() {
+		r.applyStamped(fsm.MaxPinnedEntry(keyBytes))
+	}
+}
