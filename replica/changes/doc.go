@@ -48,7 +48,7 @@ changes on another node.
  4. The same happens after a failed write. Meanwhile frames wait in memory, up to 64 MB. Above
     that they are dropped, and rule 1 shows the gap.
  5. Damage in older files is found when they are read. The gap ends at the next file.
- 6. An entry with too many changes for the heap is dropped as a whole, and rule 1 shows the gap.
+ 6. An entry with too many changes for the heap or the disk is dropped as a whole, and rule 1 shows the gap.
 
 Because of rule 2, the feed calls fsync only for a snapshot, at the end of a file and in Close.
 A consumer may have read changes that a crash then removes from the files. They return with the

@@ -84,6 +84,7 @@ type Feed struct {
 	losing         bool   // too many frames wait, so changes are dropped
 	records        uint64
 	roomBytes      int64 // by which the files may still grow, see SetRoom
+	maxFrameBytes  int64
 }
 
 // growing is the frame to which changes are added.
@@ -108,7 +109,7 @@ func New(c Config) *Feed {
 	c.Heap = cmp.Or(c.Heap, memory.NewHeap(0, nil))
 	f := &Feed{
 		config: c, segmentBytes: segmentBytes, maxWaiting: maxWaitingBytes, retryPause: retryPause,
-		roomBytes:     math.MaxInt64,
+		maxFrameBytes: math.MaxInt64, roomBytes: math.MaxInt64,
 		maxEntryBytes: math.MaxInt,
 		closing:       make(chan struct{}), done: make(chan struct{}), reading: make(chan struct{}, maxReading),
 	}
@@ -299,6 +300,11 @@ func (f *Feed) push(frame []byte, changes int, to uint64) {
 				"event", "changes", "after", h.after)
 		}
 		return // the next frame begins later, so readers see a gap
+	}
+	if int64(len(frame)) > f.maxFrameBytes {
+		f.config.Log.Warn("the feed drops the changes of one command, because the disk has no room for them",
+			"event", "changes", "index", to, "limit_bytes", f.maxFrameBytes)
+		frame, changes, h.after = newFrame(nil), 0, to
 	}
 	sealFrame(frame, h)
 	f.waiting = append(f.waiting, sealed{h, frame, changes})

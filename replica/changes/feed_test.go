@@ -369,6 +369,19 @@ func TestEntryWithTooManyChangesForTheHeapIsAGap(t *testing.T) {
 	m.wantAll("11")
 }
 
+func TestEntryWithTooManyChangesForTheDiskIsAGap(t *testing.T) {
+	m := newMember(t)
+	m.feed.SetRoom(5 << 20)
+	m.apply(10)
+	m.settle()
+	m.feed.Changed(&fsm.Change{Index: 11, Event: "set", Key: make([]byte, 3<<20)})
+	m.feed.Reached(11)
+	m.applied++
+	m.apply(20)
+	m.wantGap("0", len(expected(EndOf(0), 10)), "11")
+	m.wantAll("11")
+}
+
 func TestTheLongestChangeOfAnEntryMakesNoGap(t *testing.T) {
 	m := newMember(t)
 	m.feed.maxEntryBytes = 10_000

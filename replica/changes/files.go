@@ -225,7 +225,7 @@ func (f *files) writeLong(frame []byte) error {
 		return err
 	}
 	if err := writeFile(f.path(f.last+1), binary.AppendUvarint(nil, uint64(len(frame))), frame); err != nil {
-		return err
+		return errors.Join(err, os.Remove(f.path(f.last+1))) // a part of it would fill the disk until the next attempt
 	}
 	if err := writeFile(f.path(f.last + 2)); err != nil {
 		return err

@@ -122,6 +122,7 @@ func (f *Feed) SetRoom(bytes int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.roomBytes = bytes
+	f.maxFrameBytes = max(longFrameBytes, (bytes+f.files.bytes())/2) // the newest frame stays while the next is written
 }
 
 // takeRoom is called before a frame is written. Short commands can fill a disk between two of its measurements.
