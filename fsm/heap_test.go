@@ -552,3 +552,25 @@ func TestATransactionClosesItsGapsInTheHeap(t *testing.T) {
 		t.Errorf("%d KB of keys keep %d KB of spans", s.MemoryBytes()>>10, grownBytes>>10)
 	}
 }
+
+func TestASettledReadKeepsNoMemoryOfItsRun(t *testing.T) {
+	for _, read := range []string{"GET long", "EVAL_RO return(1) 0", "FCALL_RO f 0"} {
+		s := newest(Config{})
+		applyAlone(s, commandIn(0, "SET", "long", strings.Repeat("x", 200_000)), libraryOf("l", "local s = ('x'):rep(2e5) "+
+			"redis.register_function{function_name='f', callback=function() return #s end, flags={'no-writes'}}"))
+		batch := slices.Repeat(commandsOf(read), 100)
+		for i := range batch {
+			s.settle(&batch[i], nil, &localReads{})
+		}
+		baseBytes := liveBytes()
+		for i := range batch {
+			if reply := s.ReadBatch(batch[i:i+1], 1, nil); reply[0] == '-' {
+				t.Fatalf("%s: %q", read, reply)
+			}
+		}
+		if keptBytes := (liveBytes() - baseBytes) / 100; keptBytes > SettledBytes {
+			t.Errorf("%s keeps %d bytes", read, keptBytes)
+		}
+		runtime.KeepAlive(batch)
+	}
+}

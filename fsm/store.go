@@ -335,7 +335,14 @@ func (s *Store) readSettled(c *Command, own *localReads, dst []byte) []byte {
 	v.space.OnWait(s.poll)
 	dst = v.readOwn(&read, own, dst)
 	s.reads, s.wantedBytes, v.wantedBytes = v.reads, v.wantedBytes, 0
+	v.dropBuffers() // the batch keeps the view
 	return dst
+}
+
+// dropBuffers frees the memory that later commands would reuse.
+func (s *Store) dropBuffers() {
+	s.call, s.host, s.budget, s.observer.effect = call{}, scriptHost{}, budget{}, nil
+	s.compiler.reset()
 }
 
 // Release must be called once for each Settled, after its command was answered. Only the goroutine of the
