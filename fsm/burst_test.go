@@ -2,11 +2,12 @@ package fsm
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 )
 
-func TestScriptsThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
+func TestLongCommandsThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
 	const nowMs = 1_000_000
 	heavy := commandIn(0, "EVAL", "for i = 1, 4e7 do end return redis.call('incr', 'n')", "0") // it counts 5 ms
 	forfeits := commandIn(0, "EVAL", "return string.rep(('a'):rep(1000), 1e9)", "0")
@@ -23,6 +24,7 @@ func TestScriptsThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
 		{nowMs, []Command{heavy}, ":1\r\n", 0},
 		{nowMs, []Command{heavy}, "", 1},
 		{nowMs, []Command{commandIn(0, "EVAL_RO", "return 7", "0"), incr, heavy, incr}, ":7\r\n:2\r\n", 2},
+		{nowMs, commandsOf("SUNIONSTORE a b"), "", 1},
 		{nowMs + 5, []Command{heavy}, ":3\r\n", 0},
 		{nowMs + 5, []Command{heavy, incr}, "", 2},
 		{nowMs - 60_000, []Command{heavy}, ":4\r\n", 0},
@@ -36,6 +38,30 @@ func TestScriptsThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
 		other.Apply(index, entry, nil)
 		if !strings.HasPrefix(reply, step.want) || origin.Postponed() != step.postponed || origin.Hash() != other.Hash() {
 			t.Errorf("step %d: %q, %d are postponed, or the hashes differ", i, reply, origin.Postponed())
+		}
+	}
+}
+
+func TestABurstCountsOnlyTheWorkThatWasDone(t *testing.T) {
+	const limitSteps = 4_000_000
+	merge := commandIn(0, append([]string{"PFMERGE", "h"}, slices.Repeat([]string{"x"}, 830)...)...) // about a share
+	keys := commandIn(0, "KEYS", "*"+strings.Repeat("a", 2000)+"b")
+	for name, test := range map[string]struct {
+		command Command
+		wantMs  uint64
+	}{
+		"a short command":             {merge, 0},
+		"a transaction":               {Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{merge}, 10)}}, 5},
+		"one that works to its limit": {Command{Proto: 2, Exec: &Exec{Commands: []Command{merge, keys}}}, 8},
+		"a script that calls it":      {commandIn(0, "EVAL", "redis.call('keys', ARGV[1])", "0", string(keys.Args[1])), 4},
+		"a charge in advance":         {commandIn(0, "EVAL", "redis.call('setrange', 'k', 3e8, 'x')", "0"), 0},
+	} {
+		s := storeWithHeap(Config{}, 1024, 0)
+		applyAlone(s, commandIn(0, "SET", strings.Repeat("a", 200_000), "1"))
+		s.settings[commandMaxSteps], s.settings[scriptMaxSteps] = limitSteps, limitSteps/2
+		reply := s.Apply(s.Index()+1, entryOf(1000, 1, test.command), nil)
+		if ms := max(s.burst.endMs, 1000) - 1000; ms != test.wantMs {
+			t.Errorf("%s counts %d ms: %.80q", name, ms, reply)
 		}
 	}
 }

@@ -129,7 +129,9 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	h.dropReply()
 	taken := (limits.Instructions - m.InstructionsLeft()) / stepInstructions
 	s.meter.steps, s.budget.stepsTaken = steps-taken, s.budget.stepsTaken+taken
-	s.budget.stepsForfeited += m.InstructionsForfeited() / stepInstructions
+	if !h.meter.hasWorkedToLimit {
+		s.budget.stepsForfeited += m.InstructionsForfeited() / stepInstructions
+	}
 	errText := h.errText
 	switch {
 	case err == nil:

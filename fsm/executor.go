@@ -156,7 +156,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 		out = resp.AppendError(dst, errText)
 	}
 	scriptSteps := s.budget.stepsTaken
-	executedSteps := scriptSteps - s.budget.stepsForfeited
+	s.countBurst(c, before.steps, errText)
 	s.serveWaiters(seeds)
 	after := s.meters.taken()
 	if s.meters.writes.followsPlan { // the meter has not counted an error
@@ -164,9 +164,6 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	}
 	s.share.add(before, after, scriptSteps)
 	s.workSteps += max(after.steps-before.steps, scriptSteps)
-	if scriptSteps > 0 && s.followsPlan() && c.User != acl.Node { // an import has one stamp for all entries
-		s.burst.add(s.entry.timeMs, executedSteps)
-	}
 	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes
 	if m := &s.meters.writes; m.followsPlan && m.mayBeCold() {
 		s.share.rewrittenBytes += m.garbageBytes()
@@ -279,7 +276,7 @@ type share struct {
 	// hasFailed: a command has met a bug. Other nodes may not meet it, so this one cannot know which of the
 	// later writes they execute. It executes none, and calls them uncertain.
 	hasFailed bool
-	// isAfterBurst: the entry has no share for scripts, see burst.go. hasEnded: it has met one.
+	// isAfterBurst: the entry has no share for long commands, see burst.go. hasEnded: it has met one.
 	isAfterBurst, hasEnded bool
 
 	isFarAboveLimit bool    // before the current command
@@ -301,7 +298,7 @@ func (s *share) add(before, after usage, scriptSteps int64) {
 
 // postpones reports whether a command must wait for another entry. Nobody would send a Gone again.
 func (s *executor) postpones(c *Command) bool {
-	if s.share.isAfterBurst && c.Class() == command.Write && c.RunsScripts() {
+	if s.share.isAfterBurst && c.mayBeLong() {
 		s.share.hasEnded = true
 	}
 	isFull := s.share.fillsShare() || s.share.grownBytes >= shareBytes || s.share.rewrittenBytes >= shareBytes

@@ -334,6 +334,8 @@ type meter struct {
 type meterCounts struct {
 	steps     int64 // that may still be taken
 	lentSteps int64 // the sum of all lendSteps
+	// hasWorkedToLimit: the steps have run out, and not because of a charge in advance.
+	hasWorkedToLimit bool
 
 	commandBytes int64 // that the current command has allocated
 	storedBytes  int64 // commandBytes when it last stored a key
@@ -407,6 +409,7 @@ func (m *meter) Count(steps, bytes int) {
 		}
 	}
 	if m.steps < 0 && !m.onlyCounts {
+		m.hasWorkedToLimit = steps < advanceSteps
 		panic(overLimit(resp.ErrTooManySteps))
 	}
 	if bytes > 0 && !m.onlyCounts {

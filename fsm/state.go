@@ -268,7 +268,7 @@ func Diff(a, b *Store, report func(line string)) {
 		{"users", a.users.Digest() != b.users.Digest()},
 		{"settings", a.settings != b.settings},
 		{"the state of the import", a.index == b.index && a.imports != b.imports},
-		{"the work of recent scripts", a.index == b.index && a.burst != b.burst},
+		{"the work of recent commands", a.index == b.index && a.burst != b.burst},
 		{"the pieces of long entries", a.index == b.index && !slices.EqualFunc(a.longEntries, b.longEntries,
 			func(x, y longEntry) bool { return x.numbers() == y.numbers() })},
 		{"waiting clients", a.index == b.index && a.waiters.digest != b.waiters.digest},
