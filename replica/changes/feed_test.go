@@ -395,6 +395,40 @@ func TestTheLongestChangeOfAnEntryMakesNoGap(t *testing.T) {
 	}
 }
 
+func TestAStartChecksALongFrameWithoutLoadingIt(t *testing.T) {
+	const frameBytes = 20 << 20
+	for name, test := range map[string]struct {
+		damage func(*os.File) error
+		wantTo uint64
+	}{
+		"whole":   {func(*os.File) error { return nil }, 11},
+		"torn":    {func(f *os.File) error { return f.Truncate(frameBytes - 1) }, 10},
+		"changed": {func(f *os.File) error { _, err := f.WriteAt([]byte("x"), frameBytes); return err }, 10},
+	} {
+		m := newMember(t)
+		m.apply(10)
+		m.settle()
+		m.feed.Changed(&fsm.Change{Index: 11, Event: "set", Key: make([]byte, frameBytes)})
+		m.feed.Reached(11)
+		m.stop()
+		names, _ := filepath.Glob(m.dir + "/*")
+		file, err := os.OpenFile(names[len(names)-2], os.O_WRONLY, 0)
+		if err != nil || errors.Join(test.damage(file), file.Close()) != nil {
+			t.Fatal(name, err)
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		opened, err := openFiles(m.dir, segmentBytes)
+		runtime.ReadMemStats(&after)
+		if err != nil || opened.log.Close() != nil {
+			t.Fatal(name, err)
+		}
+		if bytes := after.TotalAlloc - before.TotalAlloc; opened.to != test.wantTo || bytes > frameBytes/4 {
+			t.Errorf("%s: the files end at %d, and took %d bytes of memory", name, opened.to, bytes)
+		}
+	}
+}
+
 // Long frames do not go through the library. It must continue behind them, also after a restart.
 func TestLongFramesBetweenShortOnes(t *testing.T) {
 	m := newMember(t)

@@ -1,9 +1,11 @@
 package changes
 
 import (
+	"bufio"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -28,6 +30,7 @@ type segment struct {
 	writtenMs int64  // from the first frame
 	bytes     int64  // size of all frames
 	marks     []mark // positions of some frames for readers; files from before the start have none
+	isLong    bool   // the start has found it as the newest file, with one long frame
 	// sections of the long frames that were read, by offset. Readers share the map, so it never changes.
 	sections map[int64][]section
 }
@@ -85,6 +88,11 @@ func openFiles(dir string, segmentBytes int) (*files, error) {
 	f := &files{dir: dir, segmentBytes: segmentBytes}
 	if err := f.recover(); err != nil {
 		return nil, err
+	}
+	if n := len(f.segments); n > 0 && f.segments[n-1].isLong { // as writeLong does: the library reads the newest file
+		if err := writeFile(f.path(f.segments[n-1].number + 1)); err != nil {
+			return nil, err
+		}
 	}
 	if err := f.openLog(); err != nil {
 		return nil, err
@@ -160,6 +168,9 @@ func removeSegments(dir string) error {
 
 // repairTail cuts the file after its last valid frame.
 func (f *files) repairTail(s *segment) error {
+	if err := f.checkLong(s); err != nil || s.isLong {
+		return err
+	}
 	text, err := os.ReadFile(f.path(s.number))
 	if err != nil {
 		return err
@@ -176,6 +187,40 @@ func (f *files) repairTail(s *segment) error {
 		return nil
 	}
 	return os.Truncate(f.path(s.number), s.bytes)
+}
+
+// checkLong is repairTail for a file from writeLong. It reads in parts, because the data may fill the memory already.
+func (f *files) checkLong(s *segment) error {
+	file, err := os.Open(f.path(s.number))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	// After an error the file counts as short, so repairTail reads it and reports that.
+	begin, _ := bufio.NewReader(file).Peek(binary.MaxVarintLen64 + headerBytes)
+	length, lengthBytes := binary.Uvarint(begin)
+	restBytes := uint64(info.Size()) - uint64(lengthBytes)
+	s.isLong = lengthBytes > 0 && length >= max(restBytes, longFrameBytes)
+	if !s.isLong || length > restBytes {
+		return nil
+	}
+	h, err := readHeader(begin[lengthBytes:])
+	if err != nil {
+		return nil // the file has no valid frame
+	}
+	want, sum := binary.LittleEndian.Uint32(begin[lengthBytes+4:]), crc32.New(castagnoli)
+	if _, err := io.Copy(sum, io.NewSectionReader(file, int64(lengthBytes+headerBytes), info.Size())); err != nil {
+		return err
+	}
+	if sum.Sum32() == want {
+		s.add(h, info.Size())
+		f.to = h.to
+	}
+	return nil
 }
 
 func (f *files) readBeginning(s *segment) error {
