@@ -20,11 +20,11 @@ const (
 	maxQueuedMs = 200
 	// maxCommandMs is the most that one command counts.
 	maxCommandMs = 1000
-	// advanceSteps or more in one charge are for work that has not begun.
+	// A charge of advanceSteps or more pays for work that has not begun.
 	advanceSteps = 1 << 20
 )
 
-// burst is that time as a stamp. It is 0 when the stamps have passed it.
+// burst has the earliest time at which the commands so far can have ended. It is 0 once an entry has a later stamp.
 type burst struct{ endMs uint64 }
 
 // beginEntry reports whether the long commands of an entry must be postponed.

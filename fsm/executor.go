@@ -276,7 +276,8 @@ type share struct {
 	// hasFailed: a command has met a bug. Other nodes may not meet it, so this one cannot know which of the
 	// later writes they execute. It executes none, and calls them uncertain.
 	hasFailed bool
-	// isAfterBurst: the entry has no share for long commands, see burst.go. hasEnded: it has met one.
+	// isAfterBurst: the entry has waited behind much work, see burst.go.
+	// hasEnded: one of its commands was postponed for that reason, so all later ones are too.
 	isAfterBurst, hasEnded bool
 
 	isFarAboveLimit bool    // before the current command

@@ -30,7 +30,7 @@ type segment struct {
 	writtenMs int64  // from the first frame
 	bytes     int64  // size of all frames
 	marks     []mark // positions of some frames for readers; files from before the start have none
-	isLong    bool   // the start has found it as the newest file, with one long frame
+	isLong    bool   // the file has one long frame; only checkLong sets this
 	// sections of the long frames that were read, by offset. Readers share the map, so it never changes.
 	sections map[int64][]section
 }
@@ -89,7 +89,7 @@ func openFiles(dir string, segmentBytes int) (*files, error) {
 	if err := f.recover(); err != nil {
 		return nil, err
 	}
-	if n := len(f.segments); n > 0 && f.segments[n-1].isLong { // as writeLong does: the library reads the newest file
+	if n := len(f.segments); n > 0 && f.segments[n-1].isLong { // the library would load the newest file
 		if err := writeFile(f.path(f.segments[n-1].number + 1)); err != nil {
 			return nil, err
 		}
