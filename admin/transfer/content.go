@@ -27,6 +27,8 @@ type content struct {
 	expiring []expiringField
 	expireAt int64 // Unix time in ms; 0: never
 	bytes    int64 // of names and values
+	// asOfMs may be a time. Then expiring stays empty: a field counts like any other unless it expires before that.
+	asOfMs int64
 
 	isModule  bool
 	isDamaged bool // it cannot be read, or it changed its type while it was read
@@ -81,10 +83,11 @@ func (c *content) addItem(item rdb.Item) {
 	default:
 		c.bytes += int64(len(item.Value))
 		item.ExpireAt = withoutDelay(item.ExpireAt)
-		if hash := hashOf(uint64(item.ExpireAt), item.Text, item.Value); item.ExpireAt == 0 {
-			c.add(hash)
-		} else {
+		switch hash := hashOf(uint64(item.ExpireAt), item.Text, item.Value); {
+		case item.ExpireAt != 0 && c.asOfMs == 0:
 			c.expiring = append(c.expiring, expiringField{item.ExpireAt, hash})
+		case item.ExpireAt == 0 || item.ExpireAt >= c.asOfMs:
+			c.add(hash)
 		}
 	}
 }
@@ -106,9 +109,10 @@ func streamID(id rdb.StreamID) string {
 	return strconv.FormatUint(id.Ms, 10) + "-" + strconv.FormatUint(id.Seq, 10)
 }
 
-// contentOf reads a value. For a stream it also returns what the stream has besides its entries.
-func contentOf(v *rdb.Value) (c content, s *rdb.Stream, err error) {
-	c.kind = v.Kind
+// contentOf reads a value. For a stream it also returns what the stream has besides its entries. asOfMs is that of
+// the content.
+func contentOf(v *rdb.Value, asOfMs int64) (c content, s *rdb.Stream, err error) {
+	c.kind, c.asOfMs = v.Kind, asOfMs
 	switch v.Kind {
 	case keyspace.String:
 		err = v.Chunks(chunkBytes, c.addChunk)
@@ -145,7 +149,7 @@ func contentOfPayload(payload []byte) content {
 	if !ok {
 		return content{isDamaged: true}
 	}
-	c, _, _ := contentOf(v) // isDamaged is set
+	c, _, _ := contentOf(v, 0) // isDamaged is set
 	return c
 }
 

@@ -209,7 +209,7 @@ func (l *loader) run(verb string) error {
 		if e == nil {
 			return l.send()
 		}
-		if err := l.entry(e); err != nil {
+		if err := l.entry(f, e); err != nil {
 			return err
 		}
 		return l.step(func() string { return fmt.Sprintf("%3d%%  %s", l.snapshot.percent(f), progress()) })
@@ -220,7 +220,7 @@ func (l *loader) run(verb string) error {
 	return err
 }
 
-func (l *loader) entry(e *rdb.Entry) error {
+func (l *loader) entry(f *rdb.File, e *rdb.Entry) error {
 	k := key{e.DB, string(e.Key)}
 	if l.snapshot.isStandby {
 		e.ExpireAt, e.Payload = withoutDelay(e.ExpireAt), rdb.WithFieldExpiries(e.Payload, withoutDelay)
@@ -237,7 +237,7 @@ func (l *loader) entry(e *rdb.Entry) error {
 	case k.name == l.key, k == key{0, FollowKey}: // the source was a target itself
 		return nil
 	case e.Long():
-		return l.long(k, e)
+		return l.long(k, f, e)
 	}
 	l.batch = append(l.batch, shortValue{k, e.ExpireAt, string(e.Payload)})
 	l.batchBytes += len(e.Key) + len(e.Payload)

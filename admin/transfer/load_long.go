@@ -9,7 +9,7 @@ import (
 
 // long builds a value that is too long for one RESTORE under a temporary name, compares it with
 // the file, and renames it. So clients never see an incomplete value.
-func (l *loader) long(k key, e *rdb.Entry) error {
+func (l *loader) long(k key, f *rdb.File, e *rdb.Entry) error {
 	if err := l.send(); err != nil {
 		return err
 	}
@@ -17,7 +17,11 @@ func (l *loader) long(k key, e *rdb.Entry) error {
 	if err != nil || !wanted[0] {
 		return err
 	}
-	known, temp := l.snapshot.long[k], key{k.db, l.tempKey()}
+	known, err := l.snapshot.describeLong(f)
+	if err != nil {
+		return err
+	}
+	temp := key{k.db, l.tempKey()}
 	l.tempDB = k.db
 	w := tempWriter{loader: l, temp: temp}
 	b := builder{key: temp, isStandby: l.snapshot.isStandby, write: w.write}
@@ -174,7 +178,7 @@ func (b *builder) value(v *rdb.Value, pending []rdb.StreamID) error {
 // deleted is added, claimed, and deleted again.
 func (b *builder) stream(v *rdb.Value, pending []rdb.StreamID) error {
 	name := b.key.name
-	var deleted []rdb.StreamID
+	deleted := pending[:0] // it never overtakes the IDs that are left
 	var first *rdb.StreamID
 	addDeletedBefore := func(id *rdb.StreamID) {
 		for ; len(pending) > 0 && (id == nil || rdb.CompareIDs(pending[0], *id) <= 0); pending = pending[1:] {

@@ -11,6 +11,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
+	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
 	"redoubt/resp"
 )
@@ -109,9 +110,9 @@ func (r *replay) loadSnapshot(s *snapshot) error {
 			r.leftOut++
 		case !s.isPreamble && e.ExpireAt != 0 && e.ExpireAt < r.nowMs: // no command follows that could save it
 		case e.Long():
-			err = r.restoreLong(e, s.long[key{e.DB, string(e.Key)}])
+			err = r.restoreLong(s, f, e)
 		default:
-			err = r.execute(in(e.DB, "RESTORE", string(e.Key), decimal(e.ExpireAt), string(e.Payload), "ABSTTL"))
+			err = r.executeOfFile(in(e.DB, "RESTORE", string(e.Key), decimal(e.ExpireAt), string(e.Payload), "ABSTTL"))
 		}
 		if err != nil {
 			return err
@@ -123,7 +124,13 @@ func (r *replay) loadSnapshot(s *snapshot) error {
 	})
 }
 
-func (r *replay) restoreLong(e *rdb.Entry, known longValue) error {
+func (r *replay) restoreLong(s *snapshot, f *rdb.File, e *rdb.Entry) (err error) {
+	var known longValue
+	if e.Value.Kind == keyspace.Stream {
+		if known, err = s.describeLong(f); err != nil {
+			return err
+		}
+	}
 	b := builder{key: key{e.DB, string(e.Key)}, write: r.executeAll}
 	if err := b.build(e.Value, known.pending); err != nil || e.ExpireAt == 0 {
 		return err

@@ -21,7 +21,6 @@ type snapshot struct {
 	libraries int
 	highestDB int
 	bytes     int64 // of all names and values, without compression
-	long      map[key]longValue
 	// isStandby: the file is from a target of Follow, so its expiries are delayed.
 	isStandby bool
 	// isPreamble: the file may be an AOF. Its commands begin at end.
@@ -40,7 +39,7 @@ type longValue struct {
 // checkSnapshot reads a whole file. So damage and data of modules are found before the target
 // changes.
 func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snapshot, error) {
-	s := &snapshot{process: p, file: file, match: p.Match, long: map[key]longValue{}, isPreamble: isPreamble}
+	s := &snapshot{process: p, file: file, match: p.Match, isPreamble: isPreamble}
 	s.skipped = func(f *rdb.File) error {
 		return p.step(func() string { return fmt.Sprintf("%3d%%  skipping keys outside of --match", s.percent(f)) })
 	}
@@ -56,7 +55,9 @@ func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snaps
 			return refuse("the key %q has a value of the module type %s, which redoubt does not have: %s",
 				e.Key, e.Module, skipModulesHint)
 		case e.Value != nil:
-			s.add(e)
+			if err := s.add(e); err != nil {
+				return err
+			}
 		}
 		return p.step(func() string { return fmt.Sprintf("%3d%%  checking %d keys", s.percent(f), s.keys) })
 	})
@@ -87,27 +88,34 @@ func describeModuleData(all []rdb.ModuleData) string {
 	return strings.Join(names, " and ")
 }
 
-func (s *snapshot) add(e *rdb.Entry) {
-	// The target refuses a short value that is damaged. A long one makes the file fail.
-	c, stream, err := contentOf(e.Value)
+func (s *snapshot) add(e *rdb.Entry) error {
+	c, _, err := contentOf(e.Value, 1)
 	s.keys++
 	s.isStandby = s.isStandby || e.DB == 0 && string(e.Key) == FollowKey
 	s.highestDB = max(s.highestDB, e.DB)
 	s.bytes += int64(len(e.Key)) + c.bytes
-	if !e.Long() || err != nil {
-		return
+	if errors.Is(err, rdb.ErrNoMemory) {
+		return fmt.Errorf("the key %.100q: %w", e.Key, err)
 	}
+	return nil // the target refuses a short value that is damaged; a long one makes the file fail
+}
+
+// describeLong reads the long value of the newest entry in advance. A list of all long values would have no bound.
+func (s *snapshot) describeLong(f *rdb.File) (longValue, error) {
+	c, stream, err := contentOf(f.Reread(s.file), 0)
 	long := longValue{content: c}
-	if stream != nil {
-		for _, g := range stream.Groups {
-			for _, p := range g.Pending {
-				long.pending = append(long.pending, p.ID)
-			}
-		}
-		slices.SortFunc(long.pending, rdb.CompareIDs)
-		long.pending = slices.Compact(long.pending)
+	if stream == nil || err != nil {
+		return long, err
 	}
-	s.long[key{e.DB, string(e.Key)}] = long
+	for _, g := range stream.Groups {
+		long.pending = slices.Grow(long.pending, len(g.Pending))
+		for _, p := range g.Pending {
+			long.pending = append(long.pending, p.ID)
+		}
+	}
+	slices.SortFunc(long.pending, rdb.CompareIDs)
+	long.pending = slices.Compact(long.pending)
+	return long, nil
 }
 
 func (s *snapshot) each(visit func(*rdb.File, *rdb.Entry) error) error {
@@ -129,7 +137,7 @@ func (s *snapshot) wants(name string) bool {
 func (p *process) eachEntry(file io.Reader, isPreamble bool, visit func(*rdb.File, *rdb.Entry) error) error {
 	f, err := rdb.OpenFile(file)
 	for err == nil {
-		f.LimitTexts(p.spareBytes / commandCopies)
+		f.SetLimits(rdb.Limits{ItemBytes: p.spareBytes / commandCopies, GroupBytes: p.spareBytes / 2})
 		var e *rdb.Entry
 		if e, err = f.Next(); err == nil {
 			err = visit(f, e)
@@ -137,7 +145,7 @@ func (p *process) eachEntry(file io.Reader, isPreamble bool, visit func(*rdb.Fil
 			return visit(f, nil)
 		}
 	}
-	if errors.Is(err, rdb.ErrLongText) {
+	if errors.Is(err, rdb.ErrNoMemory) {
 		return refuse("%v: give the node more", err)
 	}
 	return err

@@ -452,9 +452,11 @@ func (s *dataSet) header(dir fs.FS) header {
 	if err != nil {
 		return header{}
 	}
-	first, _ := f.Next() // the fields come before the first entry
+	f.SetLimits(rdb.Limits{ItemBytes: rdb.MaxPayloadBytes, GroupBytes: rdb.MaxPayloadBytes})
+	first, err := f.Next() // the fields come before the first entry
+	hasData := first != nil || errors.Is(err, rdb.ErrNoMemory)
 	return header{
-		isRDB: true, dialect: f.Dialect(), seconds: number(f.Info["ctime"]), hasData: first != nil,
+		isRDB: true, dialect: f.Dialect(), seconds: number(f.Info["ctime"]), hasData: hasData,
 		position: number(f.Info[fsm.PositionInfo]), history: f.Info[fsm.HistoryInfo], version: f.Version(),
 	}
 }
@@ -489,11 +491,10 @@ func (p *process) summaryOf(file io.ReadCloser, nowMs int64) (s summary, err err
 		case e.Library != nil:
 			s.digest += hashOf(0, e.Library)
 		default:
-			c, err := roughContentOf(e)
+			c, err := roughContentOf(e, nowMs)
 			if err != nil {
 				return err
 			}
-			c.expiring = slices.DeleteFunc(c.expiring, func(f expiringField) bool { return f.expireAt < nowMs })
 			s.digest += c.share(key{e.DB, string(e.Key)})
 			s.keys++
 		}
@@ -504,7 +505,7 @@ func (p *process) summaryOf(file io.ReadCloser, nowMs int64) (s summary, err err
 
 // roughContentOf leaves out what may differ between an AOF and the RDB file of the same moment. Redis 6 may log
 // an expiry a millisecond later. And redoubt rounds the last digit of a stored distance differently.
-func roughContentOf(e *rdb.Entry) (c content, err error) {
+func roughContentOf(e *rdb.Entry, nowMs int64) (c content, err error) {
 	const maxDistance = 1e8 // half of the equator, in feet
 	if e.Value.Kind == keyspace.SortedSet {
 		c.kind = e.Value.Kind
@@ -516,7 +517,7 @@ func roughContentOf(e *rdb.Entry) (c content, err error) {
 			c.addItem(item)
 		})
 	} else {
-		c, _, err = contentOf(e.Value)
+		c, _, err = contentOf(e.Value, nowMs)
 	}
 	c.expireAt = min(e.ExpireAt, 1)
 	return c, err

@@ -84,6 +84,11 @@ func (s *pastSearch) compare(store *fsm.Store) error {
 }
 
 func (s *pastSearch) has(store *fsm.Store, wanted keyDigest) bool {
+	usage := readFrom(store, in(wanted.key.db, "MEMORY", "USAGE", wanted.key.name))
+	if usage.Int > s.process.spareBytes/commandCopies {
+		s.budgetBytes = -1
+		return false
+	}
 	reply := readFrom(store, in(wanted.key.db, "DUMP", wanted.key.name))
 	if reply.Err() != nil { // the value is too long for a reply
 		s.budgetBytes = -1
@@ -93,7 +98,7 @@ func (s *pastSearch) has(store *fsm.Store, wanted keyDigest) bool {
 }
 
 func (s *pastSearch) digestOf(value *rdb.Value) uint64 {
-	c, _ := roughContentOf(&rdb.Entry{Value: value}) // a damaged value equals no other
+	c, _ := roughContentOf(&rdb.Entry{Value: value}, 1) // a damaged value equals no other
 	s.budgetBytes -= c.bytes + c.items
 	return c.digest(0)
 }

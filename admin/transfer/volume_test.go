@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -362,16 +363,44 @@ func TestWhatIsTooLongForTheMemoryIsRefusedBeforeItIsRead(t *testing.T) {
 		w.Collection(keyspace.List, 1)
 		w.Text([]byte(long))
 	}
+	stream := func(fields, pending, consumers int) string {
+		g := rdb.Group{Name: []byte("g"), Last: rdb.StreamID{Ms: 1 << 30}}
+		for i := range consumers {
+			g.Consumers = append(g.Consumers, rdb.Consumer{Name: []byte(strconv.Itoa(i))})
+		}
+		for i := range pending {
+			g.Pending = append(g.Pending, rdb.Pending{ID: rdb.StreamID{Ms: uint64(i + 1)}})
+		}
+		entry := slices.Repeat([][]byte{[]byte("a")}, 2*fields)
+		return rdbFile("1", 0, func(w *rdb.Writer) {
+			w.Key([]byte("stream"), 0)
+			s := rdb.Stream{Entries: 1, Added: 1 << 30, Last: g.Last, Groups: []rdb.Group{g}}
+			w.Stream(&s, func(yield func(rdb.StreamID, [][]byte) bool) { yield(g.Last, entry) })
+		}) + aof("FLUSHALL")
+	}
 	for name, test := range map[string]struct{ aof, want string }{
-		"a string":            {rdbFile(long, 0) + aof("FLUSHALL"), ""},
-		"an element":          {rdbFile("1", 0, element) + aof("FLUSHALL"), refusal},
-		"a command":           {aof("SET a " + long + "; FLUSHALL"), refusal},
-		"many commands":       {aof(strings.Repeat("SET a"+short+"; ", 30) + "FLUSHALL"), ""},
-		"a short transaction": {aof("MULTI; " + strings.Repeat("SET a"+short+"; ", 20) + "EXEC; FLUSHALL"), ""},
-		"a long transaction":  {aof("MULTI; " + strings.Repeat("SET a"+short+"; ", 30) + "EXEC; FLUSHALL"), refusal},
+		"a stream":              {stream(20_000, 40_000, 1000), ""},
+		"a wide entry":          {stream(100_000, 0, 0), refusal},
+		"a long and wide entry": {stream(500_000, 0, 0), refusal},
+		"many pending entries":  {stream(1, 300_000, 1), refusal},
+		"many consumers":        {stream(1, 0, 200_000), refusal},
+		"a string":              {rdbFile(long, 0) + aof("FLUSHALL"), ""},
+		"an element":            {rdbFile("1", 0, element) + aof("FLUSHALL"), refusal},
+		"a command":             {aof("SET a " + long + "; FLUSHALL"), refusal},
+		"many commands":         {aof(strings.Repeat("SET a"+short+"; ", 30) + "FLUSHALL"), ""},
+		"a short transaction":   {aof("MULTI; " + strings.Repeat("SET a"+short+"; ", 20) + "EXEC; FLUSHALL"), ""},
+		"a long transaction":    {aof("MULTI; " + strings.Repeat("SET a"+short+"; ", 30) + "EXEC; FLUSHALL"), refusal},
 	} {
 		dir, small := volume("appendonly.aof", test.aof), Capacity{Databases: 16, PeakBytes: 30 << 20}
 		wantOutcome(t, name, outcome(loadVolume(t, dir, withAppendOnly("yes"), small)), test.want)
+	}
+}
+
+func TestSearchInThePastLoadsNoValueThatIsTooLong(t *testing.T) {
+	dir := volume("appendonly.aof", aof("SETRANGE a 9000000 x; DEL a"), "dump.rdb", dumpAfter(t, "SET a 1"))
+	for peakBytes, want := range map[int64]string{30 << 20: "", 300 << 20: "error: newer data"} {
+		c := Capacity{Databases: 16, PeakBytes: peakBytes}
+		wantOutcome(t, megabytes(peakBytes), outcome(loadVolume(t, dir, withAppendOnly("yes"), c)), want)
 	}
 }
 

@@ -15,7 +15,7 @@ func Portable(payload []byte) []byte {
 		return payload
 	}
 	if n > 0 && isNewStream(payload[0]) {
-		return withOlderStream(payload, false)
+		return withOlderStream(payload, false, Limits{})
 	}
 	if _, isKnown := kinds[payload[0]]; !isKnown && n > 0 && payload[0] != formLibrary {
 		return payload
@@ -29,14 +29,15 @@ func ForRedis70(payload []byte) []byte {
 	if len(payload) <= footBytes || payload[0] != formStream3 || !isIntact(payload) {
 		return payload
 	}
-	return withOlderStream(payload, true)
+	return withOlderStream(payload, true, Limits{})
 }
 
 // withOlderStream writes an intact payload of a stream again, for Redis 7.2 or 7.0. It returns a
 // stream that cannot be read as it is.
-func withOlderStream(payload []byte, isFor70 bool) []byte {
+func withOlderStream(payload []byte, isFor70 bool, limits Limits) []byte {
 	read := func(visit func(StreamID, [][]byte)) (*Stream, error) {
 		v, _ := OpenAnyVersion(payload, math.MaxInt32)
+		v.in.limits = limits
 		return v.Stream(visit)
 	}
 	entries := uint64(0)

@@ -15,8 +15,14 @@ const MaxPayloadBytes = 1 << 20
 // maxUnpackedBytes is the same for its compressed strings after decompression.
 const maxUnpackedBytes = 4 << 20
 
-// ErrLongText means that a name or an item is longer than File.LimitTexts allows.
-var ErrLongText = errors.New("it is too long for the memory")
+// ErrNoMemory means that a part of a value passes the Limits of its file.
+var ErrNoMemory = errors.New("it is too long for the memory")
+
+// Limits bound all that a File and its values keep in memory. Value.Chunks reads strings of any length.
+type Limits struct {
+	ItemBytes  int64 // one name or item, or the fields of one block of a stream
+	GroupBytes int64 // all groups of one stream, with their consumers and pending entries
+}
 
 // maxTextBytes is Redis's default limit for a string.
 const maxTextBytes = 512 << 20
@@ -105,8 +111,18 @@ func OpenFile(r io.Reader) (*File, error) {
 	return f, nil
 }
 
-// LimitTexts lowers the limit for one name or item. Value.Chunks reads strings of any length.
-func (f *File) LimitTexts(maxBytes int64) { f.in.spare = uint64(min(maxBytes, maxTextBytes)) }
+// SetLimits applies to the next entries.
+func (f *File) SetLimits(l Limits) {
+	f.in.limits, f.in.spare = l, uint64(min(l.ItemBytes, maxTextBytes))
+}
+
+// Reread returns the long value of the newest entry once more. file must have the bytes that f reads.
+func (f *File) Reread(file io.ReaderAt) *Value {
+	at := int64(f.longAt)
+	in := newFileReader(io.NewSectionReader(file, at, math.MaxInt64-at), maxTextBytes)
+	in.limits, in.spare, in.window.before = f.in.limits, f.in.spare, f.longAt
+	return &Value{Kind: f.long.Kind, form: f.long.form, in: &in}
+}
 
 // Version returns that of the format.
 func (f *File) Version() int { return int(f.version) }
@@ -241,8 +257,9 @@ func (f *File) entry(form byte, e *Entry) {
 	w.append(body)
 	e.Payload = w.Payload()
 	e.Value = &Value{Kind: kind, form: form, in: &reader{b: e.Payload[1 : 1+len(body)], spare: maxTextBytes}}
+	e.Value.in.limits = in.limits
 	if isNewStream(form) {
-		e.Payload = withOlderStream(e.Payload, false)
+		e.Payload = withOlderStream(e.Payload, false, in.limits)
 	}
 }
 

@@ -42,7 +42,7 @@ func TestAStringOfAnyLengthIsReadInChunks(t *testing.T) {
 		plain.Text(text)
 		for _, encoded := range [][]byte{plain.b, compressed} {
 			f, _ := OpenFile(bytes.NewReader(sealFile("\x00\x01k" + string(encoded))))
-			f.LimitTexts(1 << 20)
+			f.SetLimits(Limits{ItemBytes: 1 << 20})
 			e, err := f.Next()
 			if err != nil || e.Long() != (len(text) > maxUnpackedBytes) {
 				t.Fatalf("%d bytes in %d: %v, or long is wrong", len(text), len(encoded), err)
@@ -68,9 +68,9 @@ func TestAnItemThatIsTooLongIsRefusedBeforeItIsRead(t *testing.T) {
 	plain.Text(text)
 	for _, encoded := range [][]byte{plain.b, compressed} {
 		f, _ := OpenFile(bytes.NewReader(sealFile("\x01\x01k\x01" + string(encoded))))
-		f.LimitTexts(int64(len(text)) - 1)
+		f.SetLimits(Limits{ItemBytes: int64(len(text)) - 1})
 		e, _ := f.Next()
-		if err := e.Value.Items(func(Item) {}); !errors.Is(err, ErrLongText) || cap(f.in.window.b) > 4<<20 {
+		if err := e.Value.Items(func(Item) {}); !errors.Is(err, ErrNoMemory) || cap(f.in.window.b) > 4<<20 {
 			t.Errorf("got %v with a window of %d bytes", err, cap(f.in.window.b))
 		}
 	}

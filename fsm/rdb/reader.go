@@ -1,9 +1,11 @@
 package rdb
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 )
 
@@ -16,6 +18,9 @@ type reader struct {
 
 	meter     Meter // may be nil
 	mostItems int   // of a block of a stream
+
+	limits         Limits // a field of 0 is no limit
+	heldGroupBytes int64  // of the current stream
 }
 
 // Meter is called before a Value takes more memory than its payload has. It may panic.
@@ -30,10 +35,31 @@ func (v *Value) SetMeter(m Meter) { v.in.meter = m }
 // About the memory of the parts of a stream, in lists that grow.
 const itemBytes, consumerBytes, groupBytes = 64, 96, 256
 
+// pendingBytes is that of a Pending, and of its ID in a list of the caller.
+const pendingBytes = 56
+
 func (r *reader) count(bytes int) {
 	if r.meter != nil {
 		r.meter.Keep(bytes)
 	}
+}
+
+// holdForGroups reports whether n more things fit into the limit for the groups of a stream. If not, the reader fails.
+func (r *reader) holdForGroups(n uint64, bytesEach int) bool {
+	r.heldGroupBytes += int64(min(n, math.MaxInt32)) * int64(bytesEach)
+	if r.limits.GroupBytes > 0 && r.heldGroupBytes > r.limits.GroupBytes {
+		r.fail("the groups of a stream, with their pending entries: %w", ErrNoMemory)
+	}
+	return r.err == nil
+}
+
+// name returns a string that stays in memory with the groups of a stream. It does not hold the window of a file.
+func (r *reader) name(overheadBytes int) []byte {
+	text := r.text()
+	if !r.holdForGroups(1, overheadBytes+len(text)) || r.window == nil {
+		return text
+	}
+	return bytes.Clone(text)
 }
 
 func (r *reader) fail(format string, args ...any) {
@@ -166,7 +192,7 @@ func littleEndian(b []byte) int64 {
 // mayHold reports whether a string of a file may be in memory as a whole. If not, the reader fails.
 func (r *reader) mayHold(bytes uint64) bool {
 	if r.window != nil && bytes > r.spare {
-		r.fail("byte %d: a string of %d bytes: %w", r.offset(), bytes, ErrLongText)
+		r.fail("byte %d: a string of %d bytes: %w", r.offset(), bytes, ErrNoMemory)
 	}
 	return r.err == nil
 }

@@ -60,6 +60,7 @@ const (
 // names and values. The slices may share memory with the payload.
 func (v *Value) Stream(visit func(id StreamID, fields [][]byte)) (*Stream, error) {
 	r := v.in
+	r.heldGroupBytes = 0
 	for n := r.number(); n > 0 && r.err == nil; n-- {
 		r.streamBlock(r.text(), r.text(), visit)
 	}
@@ -101,6 +102,10 @@ func (r *reader) streamBlock(name, block []byte, visit func(id StreamID, fields 
 		if len(items) == r.mostItems {
 			r.count(itemBytes)
 			r.mostItems++
+		}
+		if r.limits.ItemBytes > 0 && int64(len(items))*itemBytes > r.limits.ItemBytes {
+			r.fail("an entry of a stream has more than %d fields: %w", len(items)/2, ErrNoMemory)
+			return
 		}
 		items = append(items, item)
 	})
@@ -166,13 +171,20 @@ func (in *blockReader) entry(first StreamID, names [][]byte, visit func(id Strea
 	}
 }
 
+// maxReservedPending bounds the memory that a damaged number takes, if the limits are high.
+const maxReservedPending = 2 << 20
+
 func (v *Value) group() Group {
 	r := v.in
-	g := Group{Name: r.text(), Last: r.id(), Read: UnknownRead}
+	g := Group{Name: r.name(groupBytes), Last: r.id(), Read: UnknownRead}
 	if v.form != formStream {
 		g.Read = int64(r.number())
 	}
-	for n := r.number(); n > 0 && r.err == nil; n-- {
+	pending := r.number()
+	if r.holdForGroups(pending, pendingBytes) && r.limits.GroupBytes > 0 { // a list that grows needs twice as much
+		g.Pending = slices.Grow(g.Pending, int(min(pending, maxReservedPending)))
+	}
+	for n := pending; n > 0 && r.err == nil; n-- {
 		p := Pending{ID: r.plainID(), Consumer: -1, DeliveredMs: int64(r.uint64()), Deliveries: r.number()}
 		if last := len(g.Pending) - 1; last >= 0 && CompareIDs(g.Pending[last].ID, p.ID) >= 0 {
 			r.fail("pending entries are out of order")
@@ -181,7 +193,7 @@ func (v *Value) group() Group {
 	}
 	for n := r.number(); n > 0 && r.err == nil; n-- {
 		r.count(consumerBytes)
-		c := Consumer{Name: r.text(), SeenMs: int64(r.uint64())}
+		c := Consumer{Name: r.name(consumerBytes), SeenMs: int64(r.uint64())}
 		c.ActiveMs = c.SeenMs
 		if v.form >= formStream3 {
 			c.ActiveMs = int64(r.uint64())
