@@ -40,7 +40,7 @@ func newEnvironment() *environment {
 	e.addClock()
 	e.convert = e.lua.NewFunction(func(c *lua.Call) {
 		w := replyWriter{m: e.lua, dst: e.run.reply, proto: e.run.proto, scriptProto: e.run.scriptProto}
-		w.value(c.Arg(1), 0)
+		w.write(c.Arg(1))
 		e.run.reply = w.dst
 	})
 	return e

@@ -17,6 +17,54 @@ type replyWriter struct {
 	dst         []byte
 	proto       int // of the client
 	scriptProto int // the version that the script selected with redis.setresp
+
+	// open has the tables whose heads are written, the innermost last. A recursion would take 8 MB of stack.
+	open []openTable
+}
+
+// openTable is the position of a replyWriter in an array, a map or a set.
+type openTable struct {
+	table *lua.Table
+	kind  tableKind
+	at    int
+	value lua.Value // of a map whose key was the last element; otherwise nil
+}
+
+type tableKind uint8
+
+const (
+	arrayTable tableKind = iota
+	mapTable
+	setTable
+)
+
+// next returns the next element, or nil after the last one.
+func (o *openTable) next() (element lua.Value) {
+	switch {
+	case o.kind == arrayTable:
+		o.at++
+		element = o.table.GetInt(o.at)
+	case o.kind == setTable:
+		element, _, o.at = o.table.After(o.at)
+	case o.value.IsNil():
+		element, o.value, o.at = o.table.After(o.at)
+	default:
+		element, o.value = o.value, lua.Value{}
+	}
+	return element
+}
+
+// write writes a value with all its elements.
+func (w *replyWriter) write(v lua.Value) {
+	w.value(v)
+	for len(w.open) > 0 {
+		last := len(w.open) - 1
+		if element := w.open[last].next(); element.IsNil() {
+			w.open = w.open[:last]
+		} else {
+			w.value(element)
+		}
+	}
 }
 
 // spend charges for n bytes of the reply before they are written.
@@ -25,7 +73,8 @@ func (w *replyWriter) spend(n int) {
 	w.m.Alloc(16 + n)
 }
 
-func (w *replyWriter) value(v lua.Value, depth int) {
+// value writes a value. Of a table with elements it writes only the head.
+func (w *replyWriter) value(v lua.Value) {
 	switch v.Kind() {
 	case lua.KindString:
 		s, _ := v.AsString()
@@ -47,11 +96,11 @@ func (w *replyWriter) value(v lua.Value, depth int) {
 		w.dst = resp.AppendInt(w.dst, number.ToInt64(f))
 	case lua.KindTable:
 		w.spend(0)
-		if depth == maxReplyDepth {
+		if len(w.open) == maxReplyDepth {
 			w.dst = resp.AppendError(w.dst, "ERR reached lua stack limit")
 			return
 		}
-		w.table(v.AsTable(), depth+1)
+		w.table(v.AsTable())
 	default:
 		w.spend(0)
 		w.dst = resp.AppendNull(w.dst, w.proto)
@@ -60,7 +109,7 @@ func (w *replyWriter) value(v lua.Value, depth int) {
 
 // table writes a table. The first of these fields that the table has determines the type: err,
 // ok, double, big_number, verbatim_string, map, set. A table without them is an array.
-func (w *replyWriter) table(t *lua.Table, depth int) {
+func (w *replyWriter) table(t *lua.Table) {
 	if text, ok := t.GetString("err").AsString(); ok {
 		w.spend(len(text))
 		w.dst = resp.AppendError(w.dst, text)
@@ -76,17 +125,12 @@ func (w *replyWriter) table(t *lua.Table, depth int) {
 		return
 	} else if m := t.GetString("map").AsTable(); m != nil {
 		w.dst = resp.AppendMap(w.dst, w.count(m), w.proto)
-		for key, value := range m.All {
-			w.value(key, depth)
-			w.value(value, depth)
-		}
+		w.open = append(w.open, openTable{table: m, kind: mapTable})
 	} else if s := t.GetString("set").AsTable(); s != nil {
 		w.dst = resp.AppendSet(w.dst, w.count(s), w.proto)
-		for key := range s.All {
-			w.value(key, depth)
-		}
+		w.open = append(w.open, openTable{table: s, kind: setTable})
 	} else {
-		w.array(t, depth)
+		w.array(t)
 	}
 }
 
@@ -98,17 +142,15 @@ func (w *replyWriter) count(t *lua.Table) (n int) {
 	return n
 }
 
-// array writes the elements up to the first nil.
-func (w *replyWriter) array(t *lua.Table, depth int) {
+// array begins an array of the elements up to the first nil.
+func (w *replyWriter) array(t *lua.Table) {
 	n := 0
 	for !t.GetInt(n + 1).IsNil() {
 		n++
 	}
 	w.m.ChargeVisits(n)
 	w.dst = resp.AppendArray(w.dst, n)
-	for i := range n {
-		w.value(t.GetInt(i+1), depth)
-	}
+	w.open = append(w.open, openTable{table: t})
 }
 
 // verbatim writes a table that has the fields format and string. Otherwise it returns false.

@@ -18,7 +18,7 @@ func (m *Machine) iterate(co *thread, i instruction) int {
 		for j := 2; j < int(i.c()); j++ {
 			r[4+j] = Nil
 		}
-		r[4], r[5], position = t.after(position)
+		r[4], r[5], position = t.After(position)
 		r[3].setNumber(float64(position))
 		return 0
 	}

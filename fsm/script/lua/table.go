@@ -230,7 +230,7 @@ func (t *Table) Next(key Value) (Value, Value) {
 	if !key.IsNil() {
 		at = t.position(key)
 	}
-	k, v, _ := t.after(at)
+	k, v, _ := t.After(at)
 	return k, v
 }
 
@@ -256,8 +256,8 @@ func (t *Table) position(key Value) int {
 	return len(t.array) + at
 }
 
-// after returns the first key and value after a position, and their position.
-func (t *Table) after(from int) (Value, Value, int) {
+// After returns the first key and value after a position, and their position.
+func (t *Table) After(from int) (Value, Value, int) {
 	at := from
 	for ; at < len(t.array); at++ {
 		if v := t.array[at]; !v.IsNil() {
@@ -288,7 +288,7 @@ func (t *Table) chargeSkipped(places int) {
 func (t *Table) All(yield func(key, value Value) bool) {
 	for at := 0; ; {
 		var k, v Value
-		k, v, at = t.after(at)
+		k, v, at = t.After(at)
 		if k.IsNil() || !yield(k, v) {
 			return
 		}
