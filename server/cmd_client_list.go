@@ -315,6 +315,8 @@ func clientUnblock(c *conn, args [][]byte, dst []byte) []byte {
 const (
 	// maxPageBytes is the size at which an answer gets no more lines. It also limits an RPC.
 	maxPageBytes = 256 << 10
+	// pageMemoryBytes has all copies. Each further page waits for the heap, because a long list outlasts its permit.
+	pageMemoryBytes = inFlightCopies * maxPageBytes
 	// maxListBytes limits the lines of one node. That is about 200,000 clients.
 	maxListBytes = 64 << 20
 	// maxShownNameBytes limits each name of a client in lists and logs. So a line also fits in a message.
@@ -426,8 +428,14 @@ func (c *conn) query(q clientQuery, members []raft.NodeID) []memberResult {
 	own := slices.Index(members, s.node.Recent().ID)
 	if own >= 0 {
 		r := &results[own]
-		r.err = r.collect(q, func(q *clientQuery) (clientResult, error) { return s.runQuery(q, c), nil })
-		if r.Complete || len(members) == 1 {
+		r.err = r.collect(q, func(q *clientQuery) (clientResult, error) {
+			if q.After > 0 {
+				c.awaitHeapFor(pageMemoryBytes)
+				s.heap.Allocated(pageMemoryBytes)
+			}
+			return s.runQuery(q, c), nil
+		})
+		if r.Complete || r.err != nil || len(members) == 1 {
 			return results[own : own+1]
 		}
 	}
@@ -498,7 +506,12 @@ func (s *Server) queryMember(ctx context.Context, q clientQuery, r *memberResult
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	return r.collect(q, func(q *clientQuery) (clientResult, error) { return s.callForPage(ctx, id, q, timeout) })
+	return r.collect(q, func(q *clientQuery) (clientResult, error) {
+		if q.After > 0 && !s.heap.Admit(pageMemoryBytes, ctx.Done()) {
+			return clientResult{}, ctx.Err()
+		}
+		return s.callForPage(ctx, id, q, timeout)
+	})
 }
 
 // callForPage makes one call. Without a connection it waits until there is one again, or until the cluster

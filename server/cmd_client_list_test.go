@@ -20,9 +20,11 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
+	"redoubt/internal/heap"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/memory"
 	"redoubt/replica/peer"
 	"redoubt/resp"
 	"redoubt/server/config"
@@ -225,10 +227,14 @@ func (n *askedNode) Call(ctx context.Context, to raft.NodeID, method string, bod
 }
 
 // serveAsked starts another server for a node, and returns its address.
-func serveAsked(t *testing.T, n *askedNode, timeout time.Duration) string {
+func serveAsked(t *testing.T, n *askedNode, timeout time.Duration, changes ...func(*Config)) string {
 	v := config.Default()
 	v.ReportTimeout = timeout
-	s := New(Config{Node: n, Settings: NewSettings(v), Metrics: metrics.New(prometheus.NewRegistry()).Server, Log: slog.New(slog.DiscardHandler)})
+	c := Config{Node: n, Settings: NewSettings(v), Metrics: metrics.New(prometheus.NewRegistry()).Server, Log: slog.New(slog.DiscardHandler)}
+	for _, change := range changes {
+		change(&c)
+	}
+	s := New(c)
 	s.UsersChanged(fsm.NewUsers())
 	l := listen(t)
 	go s.Serve(l)
@@ -281,6 +287,29 @@ func TestEndlessListOfAnotherNode(t *testing.T) {
 	page := fmt.Appendf(nil, `{"next":1,"lines":"%s"}`, strings.Repeat("A", 1<<20))
 	node := &askedNode{startConnected(t, nil)[0].node, fsm.LowestLevel, func(ctx context.Context) ([]byte, error) { return page, ctx.Err() }}
 	dial(t, "tcp", serveAsked(t, node, testTimeout)).wantError(t, "CLIENT LIST", "-ERR The list of n3")
+}
+
+// garbageRuntime has a full heap from fill to the next collection.
+type garbageRuntime struct{ usedBytes atomic.Int64 }
+
+func (r *garbageRuntime) fill() (wasFull bool)   { return r.usedBytes.Swap(1<<40) > 0 }
+func (r *garbageRuntime) Usage() heap.Usage      { return heap.Usage{UsedBytes: r.usedBytes.Load()} }
+func (r *garbageRuntime) Collect()               { r.usedBytes.Store(0) }
+func (r *garbageRuntime) AfterCollection(func()) {}
+
+func TestEachPageWaitsForTheHeap(t *testing.T) {
+	t.Parallel()
+	var runtime garbageRuntime
+	pages := 0
+	node := &askedNode{startConnected(t, nil)[0].node, fsm.LowestLevel, func(context.Context) ([]byte, error) {
+		if runtime.fill() {
+			t.Errorf("page %d is requested while the heap is full", pages)
+		}
+		pages++
+		return fmt.Appendf(nil, `{"next":%d,"lines":"%s"}`, 10-pages, strings.Repeat("A", 2<<20)), nil
+	}}
+	addr := serveAsked(t, node, time.Hour, func(c *Config) { c.Heap = memory.NewHeap(1<<30, &runtime) })
+	dial(t, "tcp", addr).wantNames(t, "CLIENT LIST NODE n3", "")
 }
 
 // A busy node needs long for many clients. It is not silent as long as pages arrive.
