@@ -7,11 +7,13 @@ import (
 	"testing"
 )
 
-func TestLongCommandsThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
+func TestWritesThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
 	const nowMs = 1_000_000
 	heavy := commandIn(0, "EVAL", "for i = 1, 4e7 do end return redis.call('incr', 'n')", "0") // it counts 5 ms
 	forfeits := commandIn(0, "EVAL", "return string.rep(('a'):rep(1000), 1e9)", "0")
 	incr := commandIn(0, "INCR", "n")
+	begins, leaves := commandIn(0, "BLPOP", "q", "0"), commandIn(0, "BLPOP", "q", "0")
+	begins.Waiting, leaves.Waiting = &Waiting{}, &Waiting{Since: 1, Stop: true}
 	origin := storeWithHeap(Config{}, 1024, 0)
 	origin.burst.endMs = nowMs + maxQueuedMs - 1
 	for i, step := range []struct {
@@ -23,11 +25,13 @@ func TestLongCommandsThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
 		{nowMs, []Command{forfeits}, "-ERR the script", 0},
 		{nowMs, []Command{heavy}, ":1\r\n", 0},
 		{nowMs, []Command{heavy}, "", 1},
-		{nowMs, []Command{commandIn(0, "EVAL_RO", "return 7", "0"), incr, heavy, incr}, ":7\r\n:2\r\n", 2},
+		{nowMs, []Command{commandIn(0, "EVAL_RO", "return 7", "0"), incr, commandIn(0, "GET", "n")}, ":7\r\n", 2},
+		{nowMs, []Command{begins}, "", 1},
+		{nowMs, []Command{leaves}, "", 0},
 		{nowMs, commandsOf("SUNIONSTORE a b"), "", 1},
-		{nowMs + 5, []Command{heavy}, ":3\r\n", 0},
+		{nowMs + 5, []Command{heavy}, ":2\r\n", 0},
 		{nowMs + 5, []Command{heavy, incr}, "", 2},
-		{nowMs - 60_000, []Command{heavy}, ":4\r\n", 0},
+		{nowMs - 60_000, []Command{heavy}, ":3\r\n", 0},
 	} {
 		other, err := Restore(bytes.NewReader(snapshotOf(origin)), Config{})
 		if err != nil {
@@ -46,18 +50,24 @@ func TestABurstCountsOnlyTheWorkThatWasDone(t *testing.T) {
 	const limitSteps = 4_000_000
 	merge := commandIn(0, append([]string{"PFMERGE", "h"}, slices.Repeat([]string{"x"}, 830)...)...) // about a share
 	keys := commandIn(0, "KEYS", "*"+strings.Repeat("a", 2000)+"b")
+	merges, tooLong := slices.Repeat([]Command{merge}, 10), commandIn(0, "SETRANGE", "k", "500000000", "x")
+	gets := slices.Repeat([]Command{commandIn(0, "GET", "long")}, 30)
 	for name, test := range map[string]struct {
 		command Command
 		wantMs  uint64
 	}{
 		"a short command":             {merge, 0},
-		"a transaction":               {Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{merge}, 10)}}, 5},
+		"a transaction":               {Command{Proto: 2, Exec: &Exec{Commands: merges}}, 5},
+		"one that lacks memory":       {Command{Proto: 2, Exec: &Exec{Commands: append(merges, tooLong)}}, 5},
+		"one with too long a reply":   {Command{Proto: 2, Exec: &Exec{Commands: slices.Concat(merges, gets)}}, 7},
+		"a command that never begins": {tooLong, 0},
 		"one that works to its limit": {Command{Proto: 2, Exec: &Exec{Commands: []Command{merge, keys}}}, 8},
 		"a script that calls it":      {commandIn(0, "EVAL", "redis.call('keys', ARGV[1])", "0", string(keys.Args[1])), 4},
 		"a charge in advance":         {commandIn(0, "EVAL", "redis.call('setrange', 'k', 3e8, 'x')", "0"), 0},
 	} {
 		s := storeWithHeap(Config{}, 1024, 0)
 		applyAlone(s, commandIn(0, "SET", strings.Repeat("a", 200_000), "1"))
+		applyAlone(s, commandIn(0, "SETRANGE", "long", "9000000", "x"))
 		s.settings[commandMaxSteps], s.settings[scriptMaxSteps] = limitSteps, limitSteps/2
 		reply := s.Apply(s.Index()+1, entryOf(1000, 1, test.command), nil)
 		if ms := max(s.burst.endMs, 1000) - 1000; ms != test.wantMs {

@@ -129,7 +129,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	h.dropReply()
 	taken := (limits.Instructions - m.InstructionsLeft()) / stepInstructions
 	s.meter.steps, s.budget.stepsTaken = steps-taken, s.budget.stepsTaken+taken
-	if !h.meter.hasWorkedToLimit {
+	if !h.meter.hasWorkedToLimit() {
 		s.budget.stepsForfeited += m.InstructionsForfeited() / stepInstructions
 	}
 	errText := h.errText

@@ -334,8 +334,8 @@ type meter struct {
 type meterCounts struct {
 	steps     int64 // that may still be taken
 	lentSteps int64 // the sum of all lendSteps
-	// hasWorkedToLimit: the steps have run out, and not because of a charge in advance.
-	hasWorkedToLimit bool
+	// lastChargeSteps were counted by the newest call of Count. If the command fails, their work may not have begun.
+	lastChargeSteps int64
 
 	commandBytes int64 // that the current command has allocated
 	storedBytes  int64 // commandBytes when it last stored a key
@@ -402,6 +402,7 @@ func (m *meter) Count(steps, bytes int) {
 	}
 	before := m.steps
 	m.steps -= int64(steps)
+	m.lastChargeSteps = int64(steps)
 	if uint64(before^m.steps) >= pollSteps {
 		m.room.ask()
 		if m.poll != nil {
@@ -409,7 +410,6 @@ func (m *meter) Count(steps, bytes int) {
 		}
 	}
 	if m.steps < 0 && !m.onlyCounts {
-		m.hasWorkedToLimit = steps < advanceSteps
 		panic(overLimit(resp.ErrTooManySteps))
 	}
 	if bytes > 0 && !m.onlyCounts {
@@ -481,6 +481,9 @@ func (m *meter) spareBytes() int64 {
 	}
 	return min(spare, m.plannedBytes())
 }
+
+// hasWorkedToLimit reports whether the steps have run out, and not because of a charge in advance.
+func (m *meter) hasWorkedToLimit() bool { return m.steps < 0 && m.lastChargeSteps < advanceSteps }
 
 // progress returns a number that grows with the work. It counts lent steps as taken.
 func (m *meter) progress() int64 { return m.lentSteps - m.steps }

@@ -162,6 +162,10 @@ func (s *Store) Postponed() int { return s.postponed }
 // WantedBytes returns the memory that GiveWay should free, if the newest ReadPart has found no room. Otherwise it is 0.
 func (s *Store) WantedBytes() int64 { return s.wantedBytes }
 
+// EntrySteps returns the steps that the commands of the newest entry have counted. They decide what is postponed, so
+// they are the same on all nodes.
+func (s *Store) EntrySteps() int64 { return s.share.steps }
+
 // splitAfterWrites divides a batch after its last write. The reads of tail can be postponed if they take long.
 func splitAfterWrites(batch []Command) (head, tail []Command) {
 	for i := len(batch); i > 0; i-- {

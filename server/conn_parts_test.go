@@ -386,22 +386,25 @@ func TestOfABurstOnlyTheClientsThatWaitAreAllServed(t *testing.T) {
 		for range clients {
 			all = append(all, dial(t, "tcp", in.addr))
 		}
+		other.do(t, "RPUSH q"+strings.Repeat(" job", clients))
 		for i, c := range all {
-			c.send(t, []string{heavy, "MULTI\r\nCLIENT SETNAME a\r\n" + heavy + "EXEC\r\n"}[i%2])
+			c.send(t, []string{heavy, "MULTI\r\nCLIENT SETNAME a\r\n" + heavy + "EXEC\r\n", "BLPOP q 0\r\n"}[i%3])
 			if haveLeft {
 				_ = c.Conn.(*net.TCPConn).CloseWrite() // closed fails otherwise
 			} else {
 				c.send(t, "QUIT\r\n")
 			}
 		}
-		served, refused := 0, 0
+		served, popped, refused := 0, 0, 0
 		for _, c := range all {
 			replies := c.closed(t)
 			served += strings.Count("\n"+replies, "\n:")
+			popped += strings.Count(replies, "\njob\r")
 			refused += strings.Count(replies, resp.ErrClosedInQueue)
 		}
 		other.want(t, "INCRBY n 0", fmt.Sprintf(":%d\r\n", served))
-		if served+refused != clients || refused > 0 != haveLeft {
+		other.want(t, "LLEN q", fmt.Sprintf(":%d\r\n", clients-popped))
+		if served+popped+refused != clients || refused > 0 != haveLeft {
 			t.Errorf("they have left is %t: %d are served, and %d refused", haveLeft, served, refused)
 		}
 	}
