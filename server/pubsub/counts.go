@@ -8,6 +8,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"redoubt/fsm"
@@ -256,6 +257,8 @@ const (
 	maxCountsBytes = 128 << 20
 	// The memory of a name besides its text. A pattern is also in the index.
 	countNameBytes, countPatternBytes = 64, 384
+	// arenaChunkBytes is the unit in which names get their memory.
+	arenaChunkBytes = 32 << 10
 )
 
 // remoteCounts has the numbers of subscribers that another node has reported. The lock of the hub guards it.
@@ -266,6 +269,11 @@ type remoteCounts struct {
 	bytes, maxBytes int
 	wasFull         bool
 	expiry          *time.Timer
+
+	// The names are in an arena. Each of many small strings could keep a whole page of the heap, and this node has no
+	// client that it could close for that.
+	chunk      *strings.Builder // the newest one
+	arenaBytes int              // of all names since the last compaction
 }
 
 func isOtherMember(st *replica.Status, id raft.NodeID) bool {
@@ -303,6 +311,9 @@ func (h *Hub) TakeReport(body []byte) (answer []byte, ok bool) {
 				"event", "too_many_channels", "peer", from)
 		}
 	}
+	if c.arenaBytes > c.bytes+c.bytes/2+arenaChunkBytes {
+		c.compact()
+	}
 	return nil, true
 }
 
@@ -333,7 +344,7 @@ func (c *remoteCounts) set(k Kind, name string, count int) bool {
 	}
 	switch isKnown := c.counts[k].Get(name) > 0; {
 	case isKnown && count > 0:
-		c.counts[k].Set(name, count)
+		c.counts[k].Set(c.store(name), count) // a map replaces its key too
 	case isKnown:
 		c.bytes -= bytes
 		c.counts[k].Delete(name)
@@ -345,12 +356,36 @@ func (c *remoteCounts) set(k Kind, name string, count int) bool {
 		return false
 	default:
 		c.bytes += bytes
+		name = c.store(name)
 		c.counts[k].Set(name, count)
 		if k == Pattern {
 			c.patterns.add(prefixOf(name), name)
 		}
 	}
 	return true
+}
+
+// store returns a copy of a name in the arena.
+func (c *remoteCounts) store(name string) string {
+	if c.chunk == nil || c.chunk.Cap()-c.chunk.Len() < len(name) {
+		c.chunk = &strings.Builder{}
+		c.chunk.Grow(max(arenaChunkBytes, len(name)))
+	}
+	c.chunk.WriteString(name)
+	c.arenaBytes += len(name)
+	return c.chunk.String()[c.chunk.Len()-len(name):]
+}
+
+// compact moves all names to a new arena.
+func (c *remoteCounts) compact() {
+	old := c.counts
+	c.counts, c.patterns = [Monitor]shrink.Map[string, int]{}, prefixIndex[string]{}
+	c.bytes, c.chunk, c.arenaBytes = 0, nil, 0
+	for k := range old {
+		for name, count := range old[k].All() {
+			c.set(Kind(k), name, count)
+		}
+	}
 }
 
 // receiversElsewhere returns how many clients of other nodes get a message. Their patterns have their

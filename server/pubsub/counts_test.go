@@ -2,9 +2,11 @@ package pubsub
 
 import (
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
+	"unsafe"
 
 	"redoubt/internal/await"
 	"redoubt/internal/wire"
@@ -98,5 +100,27 @@ func TestRemoteCountsAreBounded(t *testing.T) {
 	}
 	if !c.set(Pattern, "b", 2) || !c.set(Pattern, "a", 0) || !c.set(Pattern, "z", 1) || c.patterns.byPrefix.Len() != 10 {
 		t.Errorf("a full census does not follow changes: %v", c.counts)
+	}
+}
+
+// One name in a hundred stays. It must not keep the memory of the others.
+func TestRemoteNamesStayCloseTogether(t *testing.T) {
+	const rounds, names, pageBytes = 200, 100, 8 << 10
+	hub := startHubs(t)[0]
+	for round := range rounds {
+		body := wire.AppendSized(binary.AppendUvarint([]byte{7}, uint64(round)), "n2")
+		for i := range 2*names - 1 { // it subscribes to all, and then leaves all but the last one
+			body = wire.AppendSized(append(body, byte(Pattern), byte(1-i/names)), fmt.Sprintf("%100d:%d", round, i%names))
+		}
+		hub.TakeReport(body)
+	}
+	kept, pages := hub.Names(Pattern), map[uintptr]bool{}
+	for _, name := range kept {
+		pages[uintptr(unsafe.Pointer(unsafe.StringData(name)))/pageBytes] = true
+	}
+	hub.mu.Lock()
+	defer hub.mu.Unlock()
+	if indexed := hub.others["n2"].patterns.byPrefix.Len(); len(kept) != rounds || indexed == 0 || len(pages) > rounds/5 {
+		t.Errorf("%d names are in %d pages, with %d prefixes", len(kept), len(pages), indexed)
 	}
 }
