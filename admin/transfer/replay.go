@@ -131,7 +131,13 @@ func (r *replay) restoreLong(s *snapshot, f *rdb.File, e *rdb.Entry) (err error)
 			return err
 		}
 	}
-	b := builder{key: key{e.DB, string(e.Key)}, write: r.executeAll}
+	limits := r.fileLimits()
+	b := builder{key: key{e.DB, string(e.Key)}, write: func(commands []dbCommand) error {
+		err := r.executeAll(commands)
+		limits.ItemBytes = r.fileLimits().ItemBytes // the items so far may have used the spare memory
+		f.SetLimits(limits)
+		return err
+	}}
 	if err := b.build(e.Value, known.pending); err != nil || e.ExpireAt == 0 {
 		return err
 	}

@@ -1,6 +1,9 @@
 package transfer
 
-import "redoubt/fsm"
+import (
+	"redoubt/fsm"
+	"redoubt/fsm/rdb"
+)
 
 // A replay at the first start of a node has only the memory of that node. What it reads from a file must fit
 // beside the data. A short command or library of a file can also ask for any memory, so these run with the limits of a
@@ -19,6 +22,10 @@ func (p *process) setSpareBytes(peakBytes, usedBytes int64) {
 	if peakBytes > 0 {
 		p.spareBytes = max(peakBytes-usedBytes, minSpareBytes)
 	}
+}
+
+func (p *process) fileLimits() rdb.Limits {
+	return rdb.Limits{ItemBytes: p.spareBytes / commandCopies, GroupBytes: p.spareBytes / 2}
 }
 
 // checkMemory is called after each command.

@@ -137,7 +137,7 @@ func (s *snapshot) wants(name string) bool {
 func (p *process) eachEntry(file io.Reader, isPreamble bool, visit func(*rdb.File, *rdb.Entry) error) error {
 	f, err := rdb.OpenFile(file)
 	for err == nil {
-		f.SetLimits(rdb.Limits{ItemBytes: p.spareBytes / commandCopies, GroupBytes: p.spareBytes / 2})
+		f.SetLimits(p.fileLimits())
 		var e *rdb.Entry
 		if e, err = f.Next(); err == nil {
 			err = visit(f, e)

@@ -363,6 +363,13 @@ func TestWhatIsTooLongForTheMemoryIsRefusedBeforeItIsRead(t *testing.T) {
 		w.Collection(keyspace.List, 1)
 		w.Text([]byte(long))
 	}
+	members := func(w *rdb.Writer) { // the first ones fit
+		w.Key([]byte("set"), 0)
+		w.Collection(keyspace.Set, 4)
+		for i := range 4 {
+			w.Text([]byte(long[:5<<20-i]))
+		}
+	}
 	stream := func(fields, pending, consumers int) string {
 		g := rdb.Group{Name: []byte("g"), Last: rdb.StreamID{Ms: 1 << 30}}
 		for i := range consumers {
@@ -379,6 +386,7 @@ func TestWhatIsTooLongForTheMemoryIsRefusedBeforeItIsRead(t *testing.T) {
 		}) + aof("FLUSHALL")
 	}
 	for name, test := range map[string]struct{ aof, want string }{
+		"long members":          {rdbFile("1", 0, members) + aof("FLUSHALL"), refusal},
 		"a stream":              {stream(20_000, 40_000, 1000), ""},
 		"a wide entry":          {stream(100_000, 0, 0), refusal},
 		"a long and wide entry": {stream(500_000, 0, 0), refusal},

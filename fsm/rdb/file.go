@@ -111,7 +111,7 @@ func OpenFile(r io.Reader) (*File, error) {
 	return f, nil
 }
 
-// SetLimits applies to the next entries.
+// SetLimits applies to the next entries, and to the rest of a long value.
 func (f *File) SetLimits(l Limits) {
 	f.in.limits, f.in.spare = l, uint64(min(l.ItemBytes, maxTextBytes))
 }
