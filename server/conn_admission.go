@@ -295,19 +295,15 @@ func (s *Server) ReadChanges(after changes.Position, filter changes.Filter) *cha
 		heldBytes int
 	)
 	r := s.changes.Read(after, filter)
-	r.Reserve = func(bytes int) {
+	r.Reserve = func(bytes int) (fits bool) {
 		heldBytes = min(heldBytes, maxChangesBytes) + bytes
 		permit.Acquire(s.admission.changes, inFlightCopies*heldBytes, s.closing)
 		permit.SetBusy(true)
 		defer permit.SetBusy(false)
 		s.heap.Admit(inFlightCopies*bytes, s.closing)
-		if bytes >= memory.LongBytes {
-			s.heap.AwaitRoom(2 * bytes)
-		}
-	}
-	r.Allocate = func(bytes int) []byte {
-		r.Reserve(bytes)
-		return make([]byte, bytes)
+		withReplyBytes := 2 * bytes
+		fits = bytes < memory.LongBytes || s.heap.AwaitRoom(withReplyBytes)
+		return fits || int64(bytes) <= s.heap.InFlightBytes() // as in AllocateRequest
 	}
 	r.Free = func() {
 		heldBytes = 0

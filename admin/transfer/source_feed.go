@@ -197,8 +197,8 @@ func (s *feedSource) next(wait time.Duration) (u update, err error) {
 		case lacks && s.allLack():
 			s.gapEnd = s.taken.offset + 1
 			err = errRestart
-		case lacks:
-			err = temporary{err} // another node may have them
+		case lacks, resp.ErrorCode(err) == "OOM":
+			err = temporary{err} // another node may have them, or the memory for them
 		}
 		return resp.Value{}, err
 	})

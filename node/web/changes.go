@@ -87,6 +87,9 @@ func (s *Server) nextChanges(ctx context.Context, reader *changes.Reader, st *ch
 	defer cancel()
 	for {
 		found, isMore, err := reader.Next()
+		if errors.Is(err, changes.ErrNoMemory) { // the client connects again, and may get the error as a response
+			return nil, err
+		}
 		if err != nil {
 			st.addLine("event: gap", feedProblem(err, st.history()))
 			return nil, errors.Join(err, st.send())

@@ -467,3 +467,26 @@ func TestFeedKeepsNoCopyOfALongChange(t *testing.T) {
 		t.Errorf("the feed keeps %d bytes", kept)
 	}
 }
+
+func TestAReaderWithoutMemoryLosesNothing(t *testing.T) {
+	m := newMember(t)
+	m.apply(11)
+	m.settle()
+	for refusedCall := range 2 {
+		r, calls, found, refusals := m.feed.Read(EndOf(0), Filter{}), 0, 0, 0
+		r.Reserve = func(int) bool {
+			calls++
+			return calls-1 != refusedCall
+		}
+		for isMore := true; isMore; {
+			changes, more, err := r.Next()
+			found, isMore = found+len(changes), more
+			if errors.Is(err, ErrNoMemory) {
+				refusals, isMore = refusals+1, true
+			}
+		}
+		if found != 18 || refusals != 1 && calls > refusedCall {
+			t.Errorf("call %d is refused: %d changes, %d errors", refusedCall, found, refusals)
+		}
+	}
+}

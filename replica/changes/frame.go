@@ -97,8 +97,8 @@ func openFrame(frame []byte) (header, error) {
 }
 
 // readChanges decodes changes, and returns those after a position that match the filter. They share
-// the memory of encoded. reserve gets the memory of a long list of arguments before it is allocated.
-func readChanges(encoded []byte, after Position, f Filter, reserve func(bytes int)) ([]fsm.Change, error) {
+// the memory of encoded. reserve gets the memory of a long list of arguments before it is allocated, and may refuse it.
+func readChanges(encoded []byte, after Position, f Filter, reserve func(bytes int) bool) ([]fsm.Change, error) {
 	var out []fsm.Change
 	m := glob.Matcher{MustStop: f.MustStop}
 	for d := (wire.Decoder{Rest: encoded}); len(d.Rest) > 0; {
@@ -117,7 +117,7 @@ func readChanges(encoded []byte, after Position, f Filter, reserve func(bytes in
 }
 
 // decodeChange omits the command if reserve is nil.
-func decodeChange(d *wire.Decoder, reserve func(bytes int)) fsm.Change {
+func decodeChange(d *wire.Decoder, reserve func(bytes int) bool) fsm.Change {
 	c := fsm.Change{
 		Index:  d.Uvarint(),
 		Number: int(d.Uvarint()),
@@ -143,8 +143,9 @@ func decodeChange(d *wire.Decoder, reserve func(bytes int)) fsm.Change {
 		}
 		return c
 	}
-	if bytes := fsm.ArgumentBytes * int(args); bytes > windowBytes {
-		reserve(bytes)
+	if bytes := fsm.ArgumentBytes * int(args); bytes > windowBytes && !reserve(bytes) {
+		d.Failed = true
+		return c
 	}
 	c.Command = make([][]byte, args)
 	for i := range c.Command {

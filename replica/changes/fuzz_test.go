@@ -23,7 +23,7 @@ func FuzzFrame(f *testing.F) {
 		if h, err := openFrame(frame); err != nil || h != (header{1, 2, 3}) {
 			t.Fatal(h, err)
 		}
-		read, err := readChanges(frame[headerBytes:], Position{}, Filter{}, func(int) {})
+		read, err := readChanges(frame[headerBytes:], Position{}, Filter{}, func(int) bool { return true })
 		if _, divideErr := divide(frame); divideErr != err {
 			t.Fatalf("divide: %v, readChanges: %v", divideErr, err)
 		}
@@ -34,7 +34,7 @@ func FuzzFrame(f *testing.F) {
 		for i := range read {
 			again = appendChange(again, &read[i])
 		}
-		reread, err := readChanges(again[headerBytes:], Position{}, Filter{}, func(int) {})
+		reread, err := readChanges(again[headerBytes:], Position{}, Filter{}, func(int) bool { return true })
 		if err != nil || len(reread) != len(read) {
 			t.Fatalf("%d changes became %d: %v", len(read), len(reread), err)
 		}

@@ -35,7 +35,7 @@ func TestGoldenFrame(t *testing.T) {
 	if h, err := openFrame(old); h != want || err != nil {
 		t.Errorf("the header is %+v, %v", h, err)
 	}
-	if got, err := readChanges(old[headerBytes:], Position{}, Filter{}, func(int) {}); !reflect.DeepEqual(got, changes) || err != nil {
+	if got, err := readChanges(old[headerBytes:], Position{}, Filter{}, func(int) bool { return true }); !reflect.DeepEqual(got, changes) || err != nil {
 		t.Errorf("the changes are %+v, %v", got, err)
 	}
 	old[32]++

@@ -10,16 +10,16 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/resp"
 )
 
 // Reader reads the changes after a position, in order. Only one goroutine may use it. It opens its
 // own files, so it never delays the writer. It has a file only during one read, because thousands of
 // readers may wait.
 type Reader struct {
-	// Allocate returns the memory into which the reader reads. The caller may replace it by a function that waits.
-	Allocate func(bytes int) []byte
-	// Reserve is Allocate for the decoded arguments of a change, which the reader allocates by itself.
-	Reserve func(bytes int)
+	// Reserve is called before the reader allocates. It may wait. After false, Next returns ErrNoMemory. The caller may
+	// replace it.
+	Reserve func(bytes int) (fits bool)
 	// Free is called when the reader has dropped that memory, because it waits for changes.
 	Free func()
 
@@ -37,6 +37,9 @@ type Reader struct {
 	readBytes int
 }
 
+// ErrNoMemory means that the next change is too long for the free memory. It is no gap: a later attempt may succeed.
+const ErrNoMemory = resp.ErrorReply(resp.ErrNoMemoryForRead)
+
 // windowBytes is the size of one read.
 const windowBytes = 64 << 10
 
@@ -50,9 +53,7 @@ func (f *Feed) Now() Position {
 
 // Read returns a reader for the changes after a position.
 func (f *Feed) Read(after Position, filter Filter) *Reader {
-	heap := f.config.Heap
-	reserve := func(bytes int) { heap.AwaitRoom(bytes) }
-	return &Reader{Allocate: heap.Allocate, Reserve: reserve, Free: func() {}, feed: f, filter: filter, at: after}
+	return &Reader{Reserve: f.config.Heap.AwaitRoom, Free: func() {}, feed: f, filter: filter, at: after}
 }
 
 // ReadBytes returns the sum of all reads. A change keeps the memory of its whole read.
@@ -121,8 +122,8 @@ func (r *Reader) Await(ctx context.Context) error {
 }
 
 // Next reads some changes and returns those that match the filter. There may be
-// none. They belong to the caller. isMore is false if there was nothing to read. The error is a
-// *GapError. If Next is called again, it returns the same error.
+// none. They belong to the caller. isMore is false if there was nothing to read. The error is
+// ErrNoMemory, ErrStopped, or a *GapError. After a gap, Next returns the same error again.
 func (r *Reader) Next() (found []fsm.Change, isMore bool, err error) {
 	defer r.dropLongWindow()
 	for tries := 1; ; tries++ {
@@ -143,7 +144,8 @@ func (r *Reader) Next() (found []fsm.Change, isMore bool, err error) {
 		if errors.Is(err, fs.ErrNotExist) && tries < 3 {
 			continue // the oldest file was deleted at this moment
 		}
-		if errors.Is(err, ErrStopped) {
+		if errors.Is(err, ErrStopped) || errors.Is(err, ErrNoMemory) {
+			r.segment = 0 // the offset may be ahead of the position
 			return nil, false, err
 		}
 		if err != nil {
@@ -161,7 +163,14 @@ func (r *Reader) readFrom(s *segment, f frame) ([]fsm.Change, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := readChanges(encoded, r.at, r.filter, r.Reserve)
+	fits := true
+	found, err := readChanges(encoded, r.at, r.filter, func(bytes int) bool {
+		fits = r.Reserve(bytes)
+		return fits
+	})
+	if !fits {
+		return nil, ErrNoMemory
+	}
 	if err == nil {
 		r.at = end
 	}
@@ -253,8 +262,12 @@ func (r *Reader) nextFrame(s *segment) (frame, error) {
 // read returns n bytes of the file, which has end bytes. They are never overwritten.
 func (r *Reader) read(at, n, end int64) ([]byte, error) {
 	if at < r.windowAt || at+n > r.windowAt+int64(len(r.window)) {
-		r.window = nil // Allocate may wait
-		window := r.Allocate(int(max(n, min(windowBytes, end-at))))
+		r.window = nil // Reserve may wait
+		bytes := int(max(n, min(windowBytes, end-at)))
+		if !r.Reserve(bytes) {
+			return nil, ErrNoMemory
+		}
+		window := make([]byte, bytes)
 		if err := r.readAt(window, at); err != nil {
 			return nil, err
 		}
