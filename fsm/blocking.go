@@ -530,6 +530,21 @@ func (ws *waiters) add(w *waiter) {
 	}
 }
 
+// copied returns the same waiters in new objects. Replies stay, because their clients fetch them soon.
+func (ws *waiters) copied() *waiters {
+	c := &waiters{changed: ws.changed, woken: ws.woken, noted: ws.noted}
+	for _, old := range ws.all {
+		w := *old
+		w.command.Args, w.keys, w.group = cloneAll(w.command.Args), cloneAll(w.keys), strings.Clone(w.group)
+		w.entries = slices.Clone(w.entries)
+		for i := range w.entries {
+			w.entries[i].Key = slices.Clone(w.entries[i].Key)
+		}
+		c.add(&w)
+	}
+	return c
+}
+
 func findQueue(lines []waitQueue, group string) (i int, ok bool) {
 	return slices.BinarySearchFunc(lines, group, func(l waitQueue, group string) int {
 		return strings.Compare(l.group, group)

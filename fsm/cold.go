@@ -39,10 +39,22 @@ func (s *Store) useValues() {
 
 // SpillAfterEntry moves some values out of the memory, if there are too many. Call it after each entry, and Spill soon
 // if it returns true.
-func (s *Store) SpillAfterEntry() (hasMore bool) { return s.space.SpillAfterEntry() }
+func (s *Store) SpillAfterEntry() (hasMore bool) { return s.defragmentRest(s.space.SpillAfterEntry()) }
 
 // Spill is SpillAfterEntry with a longer step.
-func (s *Store) Spill() (hasMore bool) { return s.space.Spill() }
+func (s *Store) Spill() (hasMore bool) { return s.defragmentRest(s.space.Spill()) }
+
+// defragmentRest lets the other parts of the state follow a defragmentation of the keys. Clients choose the sizes and
+// the lifetimes of these objects too. It reports whether any work is left, here or in the caller.
+func (s *Store) defragmentRest(hasMore bool) bool {
+	if s.space.HasBegunDefrag() {
+		s.code.BeginDefrag()
+		s.requests.BeginDefrag()
+		s.waiters = s.waiters.copied()
+	}
+	hasMore = s.code.ContinueDefrag() || hasMore
+	return s.requests.ContinueDefrag() || hasMore
+}
 
 // DefragWaits reports whether Spill needs a moment without views.
 func (s *Store) DefragWaits() bool { return s.space.DefragWaits() }

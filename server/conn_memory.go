@@ -203,6 +203,9 @@ func (s *Server) limitClientMemory() { s.closeClientsAbove(s.settings.load().cli
 func (s *Server) letGoOfMemory() {
 	const closedPart = 4
 	shareBytes := s.heap.InFlightBytes()
+	if s.tracking.Bytes() > 0 && s.heap.IsFragmented() { // each tracked name may keep a span, and no client owns it
+		s.tracking.Missed()
+	}
 	if s.heap.IsBeyondPlan() {
 		s.closeSuspectsAbove(shareBytes)
 	}

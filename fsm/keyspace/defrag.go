@@ -68,9 +68,23 @@ func (s *Space) defragment(bytes int64) (hasMore bool) {
 }
 
 func (s *Space) wantsDefrag() bool {
-	isWanted := s.disk.budget.WantsDefrag
-	return isWanted != nil && isWanted()
+	ask := s.disk.budget.WantsDefrag
+	isWanted := ask != nil && ask()
+	s.hasBegunDefrag = s.hasBegunDefrag || isWanted
+	return isWanted
 }
+
+// HasBegunDefrag reports whether the node has asked for a pass since the last call.
+func (s *Space) HasBegunDefrag() (hasBegun bool) {
+	hasBegun, s.hasBegunDefrag = s.hasBegunDefrag, false
+	return hasBegun
+}
+
+// BeginDefrag begins a pass in a Space that has no Budget.WantsDefrag.
+func (s *Space) BeginDefrag() { s.defrag = defrag{isRunning: true} }
+
+// ContinueDefrag is the part of Spill that such a Space needs.
+func (s *Space) ContinueDefrag() (hasMore bool) { return s.defragment(spillStepBytes) }
 
 // entryDefragPace is how many bytes the pass of an entry copies for each byte that the entry allocates. So new gaps
 // take at most that part of the content until the pass ends.

@@ -19,7 +19,9 @@ type Space struct {
 	hand        hand
 	defrag      defrag
 	entryDefrag defrag
-	dirty       *DirtySet // nil: the changes are not known
+
+	hasBegunDefrag bool      // see HasBegunDefrag
+	dirty          *DirtySet // nil: the changes are not known
 
 	parallel Parallel // nil: a load has only one goroutine
 }

@@ -1,0 +1,45 @@
+package fsm
+
+import (
+	"testing"
+
+	"redoubt/fsm/keyspace"
+)
+
+func TestAllThatClientsLeaveBehindIsDefragmented(t *testing.T) {
+	s, isWanted := storeWithHeap(Config{}, 1024, 0), false
+	s.space.UseValues(nil, Budget{WantsDefrag: func() bool { return isWanted }})
+	pop := commandIn(0, "BLPOP", "queue", "0")
+	pop.Waiting = &Waiting{}
+	applyAlone(s, commandIn(0, "SCRIPT", "LOAD", "return 1"), commandIn(0, "REDOUBT", "ONCE", "1000-a", "INCR", "n"), pop)
+	since := s.Index()
+	firstKey := func(space *keyspace.Space) (key *byte) {
+		space.Walk(0, 0, func(_ keyspace.Place, r *keyspace.Record) bool {
+			key = &r.Key[0]
+			return false
+		})
+		return key
+	}
+	objects := func() map[string]*byte {
+		w := s.waiters.all[0]
+		return map[string]*byte{
+			"a script": firstKey(s.code), "a request": firstKey(s.requests),
+			"the command of a waiter": &w.command.Args[1][0], "its key": &w.keys[0][0],
+		}
+	}
+	before, hash := objects(), s.Hash()
+	isWanted = true
+	s.Spill()
+	for name, object := range objects() {
+		if object == before[name] {
+			t.Errorf("%s has not moved", name)
+		}
+	}
+	if s.Hash() != hash {
+		t.Error("the state has changed")
+	}
+	applyAlone(s, commandIn(0, "RPUSH", "queue", "job"))
+	if woken := s.Woken(); len(woken) != 1 || woken[0] != since {
+		t.Errorf("a push wakes %v, want %d", woken, since)
+	}
+}
