@@ -13,31 +13,35 @@ import (
 // sends it again if the client still waits, and that stamp is late enough.
 
 const (
-	// fastestStepsPerMs is about fifty times the usual speed.
-	fastestStepsPerMs = 500_000
-	// maxQueuedMs is about ten seconds of real work.
-	maxQueuedMs = 200
-	// maxCommandMs is the most that one command counts.
-	maxCommandMs = 1000
+	// fastestStepsPerUs is about fifty times the usual speed.
+	fastestStepsPerUs = 500
+	// maxQueuedUs is about ten seconds of real work.
+	maxQueuedUs = 200_000
+	// maxEntryUs is the most that one entry counts.
+	maxEntryUs = 1_000_000
+	// An entry with fewer than minBurstSteps does not count. Ten thousand clients can queue ten seconds of those.
+	minBurstSteps = 10_000
 	// A charge of advanceSteps or more pays for work that has not begun.
 	advanceSteps = 1 << 20
 )
 
-// burst has the earliest time at which the commands so far can have ended. It is 0 once an entry has a later stamp.
-type burst struct{ endMs uint64 }
+// burst has the earliest time at which the entries so far can have ended. It is 0 once an entry has a later stamp.
+type burst struct{ endUs uint64 }
 
 // beginEntry reports whether the writes of an entry must be postponed.
 func (b *burst) beginEntry(stampMs int64) (isFull bool) {
-	queuedMs := int64(b.endMs) - stampMs
-	if queuedMs < 0 || queuedMs > 2*maxCommandMs { // the latter comes from a clock that went back
-		b.endMs = 0
+	queuedUs := int64(b.endUs) - 1000*stampMs
+	if queuedUs < 0 || queuedUs > 2*maxEntryUs { // the latter comes from a clock that went back
+		b.endUs = 0
 	}
-	return b.endMs != 0 && queuedMs > maxQueuedMs
+	return b.endUs != 0 && queuedUs > maxQueuedUs
 }
 
-// add counts the steps that one command has really executed.
-func (b *burst) add(stampMs, steps int64) {
-	b.endMs = uint64(max(int64(b.endMs), stampMs) + min(steps/fastestStepsPerMs, maxCommandMs))
+// endEntry counts the steps that an entry has really executed.
+func (b *burst) endEntry(stampMs, steps int64) {
+	if steps >= minBurstSteps {
+		b.endUs = uint64(max(int64(b.endUs), 1000*stampMs) + min(steps/fastestStepsPerUs, maxEntryUs))
+	}
 }
 
 // countBurst is called after a logged command, also after one that has failed.
@@ -49,10 +53,7 @@ func (s *executor) countBurst(c *Command, stepsBefore int64, errText string) {
 	if m := &s.meters.writes; errText != "" && m.lastChargeSteps >= advanceSteps {
 		steps -= m.lastChargeSteps
 	}
-	steps = max(steps, s.budget.stepsTaken) - s.budget.stepsForfeited
-	if steps >= fastestStepsPerMs {
-		s.burst.add(s.entry.timeMs, steps)
-	}
+	s.share.burstSteps += max(steps, s.budget.stepsTaken) - s.budget.stepsForfeited
 }
 
 // waitsForBurst reports whether a burst postpones a command. Any write may be long, whatever its flags say. But a

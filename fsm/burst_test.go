@@ -15,7 +15,7 @@ func TestWritesThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
 	begins, leaves := commandIn(0, "BLPOP", "q", "0"), commandIn(0, "BLPOP", "q", "0")
 	begins.Waiting, leaves.Waiting = &Waiting{}, &Waiting{Since: 1, Stop: true}
 	origin := storeWithHeap(Config{}, 1024, 0)
-	origin.burst.endMs = nowMs + maxQueuedMs - 1
+	origin.burst.endUs = 1000*(nowMs-1) + maxQueuedUs
 	for i, step := range []struct {
 		stampMs   int64
 		batch     []Command
@@ -70,8 +70,21 @@ func TestABurstCountsOnlyTheWorkThatWasDone(t *testing.T) {
 		applyAlone(s, commandIn(0, "SETRANGE", "long", "9000000", "x"))
 		s.settings[commandMaxSteps], s.settings[scriptMaxSteps] = limitSteps, limitSteps/2
 		reply := s.Apply(s.Index()+1, entryOf(1000, 1, test.command), nil)
-		if ms := max(s.burst.endMs, 1000) - 1000; ms != test.wantMs {
+		if ms := max(s.burst.endUs/1000, 1000) - 1000; ms != test.wantMs {
 			t.Errorf("%s counts %d ms: %.80q", name, ms, reply)
+		}
+	}
+}
+
+func TestManyShortEntriesAreABurstToo(t *testing.T) {
+	merge := commandIn(0, append([]string{"PFMERGE", "h"}, slices.Repeat([]string{"x"}, 100)...)...)
+	for entriesPerMs, wantsPostponed := range map[int]bool{10: false, 10_000: true} {
+		s := storeWithHeap(Config{}, 1024, 0)
+		for i := 0; i < 4000 && s.Postponed() == 0; i++ {
+			s.ApplyBatch(s.Index()+1, entryOf(int64(1000+i/entriesPerMs), 1, merge), []Command{merge}, nil)
+		}
+		if s.Postponed() > 0 != wantsPostponed {
+			t.Errorf("%d entries in a millisecond: %d are postponed", entriesPerMs, s.Postponed())
 		}
 	}
 }

@@ -114,6 +114,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 
 // end frees memory after the commands of an entry have run.
 func (s *executor) end() {
+	s.burst.endEntry(s.entry.timeMs, s.share.burstSteps)
 	if s.isExpiryBehind {
 		s.expireDue(s.share.arguments)
 	}
@@ -267,6 +268,7 @@ type share struct {
 	usage
 	commands    int
 	scriptSteps int64 // the golden files of the levels record them
+	burstSteps  int64 // see countBurst
 	arguments   int   // of the writes, also within scripts
 	entryBytes  int64
 	dataBytes   int64 // of the keyspace before the first command

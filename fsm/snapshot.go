@@ -136,7 +136,7 @@ func (s *Store) fields() []*uint64 {
 		fields = append(fields, &s.imports.renewedMs, &s.imports.untilMs, &s.imports.ownsData)
 	}
 	if s.level >= levelMemoryPlan {
-		fields = append(fields, &s.burst.endMs)
+		fields = append(fields, &s.burst.endUs)
 	}
 	return fields
 }

@@ -104,7 +104,7 @@ func (s *state) Hash() uint64 {
 		}
 	}
 	if s.burst != (burst{}) {
-		h = mix(h ^ s.burst.endMs)
+		h = mix(h ^ s.burst.endUs)
 	}
 	for i := range s.longEntries {
 		for _, n := range s.longEntries[i].numbers() {

@@ -163,7 +163,7 @@ func (s *Store) Postponed() int { return s.postponed }
 func (s *Store) WantedBytes() int64 { return s.wantedBytes }
 
 // EntrySteps returns the steps that the commands of the newest entry have counted. They decide what is postponed, so
-// they are the same on all nodes.
+// they must be the same on all nodes.
 func (s *Store) EntrySteps() int64 { return s.share.steps }
 
 // splitAfterWrites divides a batch after its last write. The reads of tail can be postponed if they take long.
