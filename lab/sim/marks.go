@@ -162,6 +162,7 @@ type Marks struct {
 	TransactionInPieces         Mark `is:"a transaction arrives in several pipelines"`
 	LongPipeline                Mark `is:"a batch of 20 commands or more is answered"`
 	EntryCut                    Mark `is:"an entry has used its share, and its other writes are postponed"`
+	BatchPostponed              Mark `is:"a whole batch is postponed behind a burst of long writes"`
 	ReadSettled                 Mark `is:"a read between two writes is answered after its entry"`
 	PartFailed                  Mark `is:"a later part of a pipeline is refused, or its outcome is unknown"`
 	HungUpWithReplies           Mark `is:"a connection breaks while replies are due"`

@@ -53,6 +53,7 @@ type commit struct {
 	chain uint64
 	state uint64 // hash of the state after it; 0: nobody has applied it yet
 	level uint64 // the command level of that state
+	steps int64  // that its commands count; 0: none, or nobody has applied it yet
 }
 
 // knownNode is what the oracle knows about one node.

@@ -127,7 +127,9 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *machine.Batch) {
 		}
 		o.sameReplies(n, b, sent, e.Index, func(batch []fsm.Command) { r.applyBatch(e, sent, batch) })
 		o.w.Marks.EntryCut.reachIf(hasPostponedWrite(sent[len(b.Commands):]))
+		o.w.Marks.BatchPostponed.reachIf(len(b.Commands) == 0)
 		o.queues.applied(o.w, e, b.Reply, r.store)
+		o.sameSteps(n, e.Index)
 	} else if r.apply(e, nil) {
 		reply := n.applier.Reply()
 		if e.Index == n.alteration.index {
@@ -138,6 +140,7 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *machine.Batch) {
 				n.id, e.Index, describeCommands(o.commandsAt(e.Index)), describeDifference(reply, r.reply))
 		}
 		o.queues.applied(o.w, e, reply, r.store)
+		o.sameSteps(n, e.Index)
 	} else {
 		_, isLevel := fsm.EntryLevel(e.Data)
 		o.w.Marks.CheckpointCompared.reachIf(e.Type == raft.EntryCommand && !isLevel)
@@ -211,6 +214,21 @@ func (o *oracle) sameState(n *node, index uint64) {
 	}
 	if n.alteration.index == 0 && n.applier.Store().Hash()|1 != c.state {
 		o.w.fail("equal states", "%s has another state at index %d", n.id, index)
+	}
+}
+
+// sameSteps checks that an entry counts the same work on each node. The state shows a difference only near a limit.
+func (o *oracle) sameSteps(n *node, index uint64) {
+	if n.alteration.index != 0 {
+		return
+	}
+	c, steps := &o.commits[index-1], n.applier.Store().EntrySteps()
+	if c.steps == 0 {
+		c.steps = n.reference.store.EntrySteps()
+	}
+	if steps != c.steps {
+		o.w.fail("equal states", "%s counts %d steps for entry %d%s, another store %d",
+			n.id, steps, index, describeCommands(o.commandsAt(index)), c.steps)
 	}
 }
 

@@ -38,6 +38,8 @@ type ClientPlan struct {
 	Index      int // selects its source of random numbers
 	Operations int
 	Pipeline   int // maximum number of commands in one pipeline, for Registers
+	// Bursts: it sends only heavy scripts (bursts.go).
+	Bursts bool `json:",omitempty"`
 }
 
 // Knobs are the settings of a run. Times without another unit are in µs. Those of network, disk
@@ -151,6 +153,9 @@ func NewPlan(seed uint64) *Plan {
 	alters := slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind == FaultAlterState })
 	if p.stream(streamPlan, 9, 0).IntN(8) == 0 && !p.Queues && !p.Starved && !alters {
 		p.useParts()
+	}
+	if p.stream(streamPlan, 12, 0).IntN(12) == 0 && !p.Registers && !p.Parts && !p.Starved {
+		p.addBursts()
 	}
 	p.Evicts = p.stream(streamPlan, 10, 0).IntN(3) == 0 && !p.Registers && !p.Queues
 	p.Cold = p.stream(streamPlan, 11, 0).IntN(2) == 0

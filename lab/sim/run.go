@@ -97,6 +97,8 @@ func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 	for _, cp := range p.Clients {
 		c := &client{w: w, index: cp.Index, rng: p.stream(streamClient, cp.Index+1, 0)}
 		switch {
+		case cp.Bursts:
+			c.work = &burstUser{left: cp.Operations}
 		case p.Registers:
 			c.work = &registers{user: cp.Index, keys: 1 + int(p.Seed%5), left: cp.Operations, pipeline: cp.Pipeline}
 		case p.Queues:
