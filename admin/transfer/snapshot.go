@@ -107,8 +107,12 @@ func (s *snapshot) describeLong(f *rdb.File) (longValue, error) {
 	if stream == nil || err != nil {
 		return long, err
 	}
+	count := 0
 	for _, g := range stream.Groups {
-		long.pending = slices.Grow(long.pending, len(g.Pending))
+		count += len(g.Pending)
+	}
+	long.pending = make([]rdb.StreamID, 0, count)
+	for _, g := range stream.Groups {
 		for _, p := range g.Pending {
 			long.pending = append(long.pending, p.ID)
 		}

@@ -181,8 +181,8 @@ func (v *Value) group() Group {
 		g.Read = int64(r.number())
 	}
 	pending := r.number()
-	if r.holdForGroups(pending, pendingBytes) && r.limits.GroupBytes > 0 { // a list that grows needs twice as much
-		g.Pending = slices.Grow(g.Pending, int(min(pending, maxReservedPending)))
+	if r.holdForGroups(pending, pendingBytes) && r.limits.GroupBytes > 0 && pending > 0 {
+		g.Pending = make([]Pending, 0, min(pending, maxReservedPending)) // a list that grows needs twice as much
 	}
 	for n := pending; n > 0 && r.err == nil; n-- {
 		p := Pending{ID: r.plainID(), Consumer: -1, DeliveredMs: int64(r.uint64()), Deliveries: r.number()}
