@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"math"
+
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 )
@@ -8,8 +10,8 @@ import (
 // Nobody knows the work of a command before it runs. So hundreds of endless scripts can reach the log before the first
 // has ended, and all nodes would execute them for hours, also after their clients have left.
 //
-// The state therefore has a time before which no machine can have finished the commands so far. A command with a much
-// earlier stamp has waited behind them. If it is a write, it is postponed, with the rest of its entry. Its node
+// The state therefore has the time that the fastest machine needs for the commands so far. If the stamps have moved
+// much less, a command has waited behind them. If it is a write, it is postponed, with the rest of its entry. Its node
 // sends it again if the client still waits, and that stamp is late enough.
 
 const (
@@ -17,34 +19,36 @@ const (
 	fastestStepsPerUs = 500
 	// maxQueuedUs is about ten seconds of real work.
 	maxQueuedUs = 200_000
-	// maxEntryUs is the most that one entry counts.
-	maxEntryUs = 1_000_000
+	// maxBurstUs bounds the time for which writes are postponed on an idle node.
+	maxBurstUs = 1_000_000
 	// An entry with fewer than minBurstSteps does not count. Ten thousand clients can queue ten seconds of those.
 	minBurstSteps = 10_000
 	// A charge of advanceSteps or more pays for work that has not begun.
 	advanceSteps = 1 << 20
 )
 
-// burst has the earliest time at which the entries so far can have ended. It is 0 once an entry has a later stamp.
-type burst struct{ endUs uint64 }
+// burst is a leaky bucket. Entries fill it with their least time, and stamps empty it. An empty one is the zero value.
+type burst struct{ queuedUs, stampMs uint64 }
 
 // beginEntry reports whether the writes of an entry must be postponed.
 func (b *burst) beginEntry(stampMs int64) (isFull bool) {
-	queuedUs := int64(b.endUs) - 1000*stampMs
-	if queuedUs < 0 || queuedUs > 2*maxEntryUs { // the latter comes from a clock that went back
-		b.endUs = 0
+	passedMs := min(max(stampMs-int64(b.stampMs), 0), math.MaxInt32) // a clock may go back
+	if queuedUs := int64(b.queuedUs) - 1000*passedMs; queuedUs > 0 {
+		*b = burst{uint64(queuedUs), uint64(stampMs)}
+	} else {
+		*b = burst{}
 	}
-	return b.endUs != 0 && queuedUs > maxQueuedUs
+	return b.queuedUs > maxQueuedUs
 }
 
 // endEntry counts the steps that an entry has really executed.
 func (b *burst) endEntry(stampMs, steps int64) {
 	if steps >= minBurstSteps {
-		b.endUs = uint64(max(int64(b.endUs), 1000*stampMs) + min(steps/fastestStepsPerUs, maxEntryUs))
+		*b = burst{min(b.queuedUs+uint64(steps/fastestStepsPerUs), maxBurstUs), uint64(stampMs)}
 	}
 }
 
-// countBurst is called after a logged command, also after one that has failed.
+// countBurst is called after a logged command and the clients that it has served, also if it has failed.
 func (s *executor) countBurst(c *Command, stepsBefore int64, errText string) {
 	if !s.followsPlan() || c.User == acl.Node || s.share.hasFailed { // an import has one stamp for all entries
 		return

@@ -15,7 +15,7 @@ func TestWritesThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
 	begins, leaves := commandIn(0, "BLPOP", "q", "0"), commandIn(0, "BLPOP", "q", "0")
 	begins.Waiting, leaves.Waiting = &Waiting{}, &Waiting{Since: 1, Stop: true}
 	origin := storeWithHeap(Config{}, 1024, 0)
-	origin.burst.endUs = 1000*(nowMs-1) + maxQueuedUs
+	origin.burst = burst{maxQueuedUs - 1000, nowMs}
 	for i, step := range []struct {
 		stampMs   int64
 		batch     []Command
@@ -31,7 +31,8 @@ func TestWritesThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
 		{nowMs, commandsOf("SUNIONSTORE a b"), "", 1},
 		{nowMs + 5, []Command{heavy}, ":2\r\n", 0},
 		{nowMs + 5, []Command{heavy, incr}, "", 2},
-		{nowMs - 60_000, []Command{heavy}, ":3\r\n", 0},
+		{nowMs - 60_000, []Command{heavy}, "", 1},
+		{nowMs - 60_000 + 5, []Command{heavy}, ":3\r\n", 0},
 	} {
 		other, err := Restore(bytes.NewReader(snapshotOf(origin)), Config{})
 		if err != nil {
@@ -70,7 +71,7 @@ func TestABurstCountsOnlyTheWorkThatWasDone(t *testing.T) {
 		applyAlone(s, commandIn(0, "SETRANGE", "long", "9000000", "x"))
 		s.settings[commandMaxSteps], s.settings[scriptMaxSteps] = limitSteps, limitSteps/2
 		reply := s.Apply(s.Index()+1, entryOf(1000, 1, test.command), nil)
-		if ms := max(s.burst.endUs/1000, 1000) - 1000; ms != test.wantMs {
+		if ms := s.burst.queuedUs / 1000; ms != test.wantMs {
 			t.Errorf("%s counts %d ms: %.80q", name, ms, reply)
 		}
 	}
@@ -86,5 +87,22 @@ func TestManyShortEntriesAreABurstToo(t *testing.T) {
 		if s.Postponed() > 0 != wantsPostponed {
 			t.Errorf("%d entries in a millisecond: %d are postponed", entriesPerMs, s.Postponed())
 		}
+	}
+}
+
+func TestAValueDoesNotVisitEachClientOfACrowdThatHasLeft(t *testing.T) {
+	s := storeWithHeap(Config{}, 1024, 0)
+	var gone []Command
+	for range 20 {
+		pop := commandIn(0, "BLMPOP", "0", "1", "q", "LEFT", "COUNT", "1000")
+		pop.Waiting = &Waiting{}
+		applyAlone(s, pop)
+		gone = append(gone, Command{Gone: &Gone{Since: s.Index()}})
+	}
+	applyAlone(s, commandIn(0, append([]string{"RPUSH", "q"}, slices.Repeat([]string{"x"}, 1000)...)...))
+	s.Woken()
+	reply := applyAlone(s, append(gone[:19:19], commandIn(0, "LPOP", "q"))...)
+	if woken := s.Woken(); len(woken) != 20 || reply != "$-1\r\n" {
+		t.Errorf("%d clients are woken, want each once; a later LPOP gets %q, want nothing", len(woken), reply)
 	}
 }

@@ -117,7 +117,7 @@
 //	           evicted so far 8 each, number of scripts so far 8, time of the newest request
 //	           that was forgotten early 8, secret 16, settings 8 each, for each database the
 //	           version of its last SWAPDB 8; from level 2 on: aheadMs 8, forgottenAhead 8,
-//	           and the three numbers of importState, 8 each; from level 5 on: burst 8
+//	           and the three numbers of importState, 8 each; from level 5 on: burst 16
 //	users      their length in bytes 8, then the format of acl.Users.AppendTo
 //	waiters    their length in bytes 8, then the format in blocking_snapshot.go
 //	long       from level 3 on: the number of unfinished long entries 8; for each: boot, id,

@@ -139,6 +139,9 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 		s.stopwatch.skip(1)
 		return resp.AppendError(dst, resp.ErrWriteFailed)
 	}
+	if s.share.hasReturned && c.Gone == nil {
+		s.serveFreed()
+	}
 	s.renewLimits()
 	before := s.meters.taken()
 	s.stopwatch.begins(c)
@@ -157,8 +160,11 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 		out = resp.AppendError(dst, errText)
 	}
 	scriptSteps := s.budget.stepsTaken
+	s.share.hasReturned = c.Gone != nil && s.level >= levelMemoryPlan
+	if !s.share.hasReturned {
+		s.serveWaiters(seeds)
+	}
 	s.countBurst(c, before.steps, errText)
-	s.serveWaiters(seeds)
 	after := s.meters.taken()
 	if s.meters.writes.followsPlan { // the meter has not counted an error
 		after.bytes = max(after.bytes, before.bytes+int64(len(out)-len(dst)))
@@ -281,6 +287,10 @@ type share struct {
 	// isAfterBurst: the entry has waited behind much work, see burst.go.
 	// hasEnded: one of its commands was postponed for that reason, so all later ones are too.
 	isAfterBurst, hasEnded bool
+
+	// hasReturned: the last command was a Gone. What it has returned is served after all Gones that follow, or each of
+	// these clients would get it and return it again.
+	hasReturned bool
 
 	isFarAboveLimit bool    // before the current command
 	ceiling         ceiling // of the current command

@@ -136,7 +136,7 @@ func (s *Store) fields() []*uint64 {
 		fields = append(fields, &s.imports.renewedMs, &s.imports.untilMs, &s.imports.ownsData)
 	}
 	if s.level >= levelMemoryPlan {
-		fields = append(fields, &s.burst.endUs)
+		fields = append(fields, &s.burst.queuedUs, &s.burst.stampMs)
 	}
 	return fields
 }

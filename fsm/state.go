@@ -104,7 +104,7 @@ func (s *state) Hash() uint64 {
 		}
 	}
 	if s.burst != (burst{}) {
-		h = mix(h ^ s.burst.endUs)
+		h = mix(mix(h^s.burst.queuedUs) ^ s.burst.stampMs)
 	}
 	for i := range s.longEntries {
 		for _, n := range s.longEntries[i].numbers() {

@@ -13,14 +13,13 @@ import (
 // state (see package fsm). If a client disconnects, its node writes an entry that removes it. If a
 // node fails, the leader does this for all its clients.
 type waiters struct {
-	nodes []uint64          // the boot number of each process with waiting clients
-	heard map[uint64]int64  // on the leader: when each process sent its last message, in upMs
-	gone  map[uint64]*Batch // disconnected clients by Waiting.Since, until the state has removed them
-	// later has the commands of gone that got no answer in time, and those of Replied. retry sends all of
-	// them in one entry. With one entry for each, a cluster that is slow would get more entries than it
-	// can commit, for ever.
+	nodes []uint64         // the boot number of each process with waiting clients
+	heard map[uint64]int64 // on the leader: when each process sent its last message, in upMs
+	// later has a Gone for each client that the state must remove. They leave in one entry, when the batch sent has
+	// its answer. With one entry for each, a cluster that is slow would get more entries than it can commit, for ever.
+	// And a long value would go to each client of a crowd that has left, and come back.
 	later []fsm.Command
-	retry *Batch
+	sent  *Batch
 	// mayWaitUntilMs is the deadline of the newest blocking command. Until then its client may wait
 	// although nodes does not say so yet.
 	mayWaitUntilMs int64
@@ -28,7 +27,9 @@ type waiters struct {
 
 // GiveUp reports that a client has disconnected that waits since this index.
 func (m *Machine) GiveUp(since uint64) {
-	m.waiters.gone[since] = m.submitGone([]fsm.Command{{Gone: &fsm.Gone{Since: since}}})
+	gone := fsm.Command{Gone: &fsm.Gone{Since: since}}
+	m.waiters.later = append(m.waiters.later, gone)
+	m.sendGone()
 }
 
 // Replied reports that a client has got the reply of a Served. Its waiter is removed with the next
@@ -37,36 +38,20 @@ func (m *Machine) Replied(since uint64) {
 	m.waiters.later = append(m.waiters.later, fsm.Command{Gone: &fsm.Gone{Since: since}})
 }
 
-func (m *Machine) submitGone(commands []fsm.Command) *Batch {
-	b := NewBatch()
-	b.Commands = commands
-	b.Prepare()
-	m.Submit(b)
-	return b
-}
-
-// retryGone submits again what was not committed in time, for example because there was no leader.
-func (m *Machine) retryGone() {
+// sendGone also repeats what was not committed in time, for example because there was no leader.
+func (m *Machine) sendGone() {
 	w := &m.waiters
-	isAnswered := func(b *Batch) bool {
-		if !b.Answered() {
-			return false
+	if w.sent != nil && w.sent.Answered() {
+		if w.sent.Index == 0 {
+			w.later = append(w.later, w.sent.Commands...)
 		}
-		if b.Index == 0 {
-			w.later = append(w.later, b.Commands...)
-		}
-		return true
+		w.sent = nil
 	}
-	for _, since := range sortedKeys(w.gone) {
-		if isAnswered(w.gone[since]) {
-			delete(w.gone, since)
-		}
-	}
-	if w.retry != nil && isAnswered(w.retry) {
-		w.retry = nil
-	}
-	if w.retry == nil && len(w.later) > 0 {
-		w.retry, w.later = m.submitGone(w.later), nil
+	if w.sent == nil && len(w.later) > 0 {
+		w.sent = NewBatch()
+		w.sent.Commands, w.later = w.later, nil
+		w.sent.Prepare()
+		m.Submit(w.sent)
 	}
 }
 
@@ -98,10 +83,10 @@ func (m *Machine) heardWaiting(msg *peer.Message) {
 
 func (m *Machine) tickWaiters() {
 	w := &m.waiters
-	if len(w.nodes)+len(w.heard)+len(w.gone)+len(w.later) == 0 && w.retry == nil {
+	if len(w.nodes)+len(w.heard)+len(w.later) == 0 && w.sent == nil {
 		return
 	}
-	m.retryGone()
+	m.sendGone()
 	// The time without a message counts from when the clients began to wait or this node became the leader.
 	maps.DeleteFunc(w.heard, func(boot uint64, _ int64) bool { return !m.Leads() || !slices.Contains(w.nodes, boot) })
 	if !m.Leads() {

@@ -88,6 +88,17 @@ func TestGiveUpIsRepeated(t *testing.T) {
 	t.Error("the new leader's log does not say that the client is gone")
 }
 
+func TestClientsThatLeaveTogetherShareAnEntry(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	lead(t, m)
+	for since := range uint64(100) {
+		m.GiveUp(1 + since)
+	}
+	if sent, later := len(m.waiters.sent.Commands), len(m.waiters.later); sent != 1 || later != 99 {
+		t.Errorf("%d clients are in the first batch, and %d wait for the next one", sent, later)
+	}
+}
+
 // The waiters of clients that have their replies are removed together, and not before the next tick.
 func TestRepliedClientsShareAnEntry(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}})
@@ -98,8 +109,8 @@ func TestRepliedClientsShareAnEntry(t *testing.T) {
 		t.Fatalf("before the tick: %+v", writes)
 	}
 	m.Tick()
-	if waiters := gone(t, m); len(waiters) != 2 || len(m.waiters.retry.Commands) != 2 {
-		t.Errorf("%d waiters are removed, %d of them by one batch", len(waiters), len(m.waiters.retry.Commands))
+	if waiters := gone(t, m); len(waiters) != 2 || len(m.waiters.sent.Commands) != 2 {
+		t.Errorf("%d waiters are removed, %d of them by one batch", len(waiters), len(m.waiters.sent.Commands))
 	}
 }
 

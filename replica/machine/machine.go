@@ -148,7 +148,7 @@ func New(core *raft.Core, newest raft.SnapshotMeta, boot uint64, nowMs int64, rn
 		seen:       seen{seq: map[uint64]uint64{}, asked: map[uint64]uint64{}},
 		reads:      reads{asked: map[uint64]*ConfirmedReads{}},
 		hashes:     hashes{reports: map[raft.NodeID]checkpoints{}, differing: map[raft.NodeID]uint64{}},
-		waiters:    waiters{heard: map[uint64]int64{}, gone: map[uint64]*Batch{}},
+		waiters:    waiters{heard: map[uint64]int64{}},
 		snapshot:   snapshotState{meta: newest, receiving: map[raft.NodeID]uint64{}, sending: map[raft.NodeID]uint64{}},
 		handed:     newest.Index,
 		handedTerm: newest.Term,
