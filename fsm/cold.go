@@ -51,6 +51,8 @@ func (s *Store) defragmentRest(hasMore bool) bool {
 		s.code.BeginDefrag()
 		s.requests.BeginDefrag()
 		s.waiters = s.waiters.copied()
+		s.users = s.users.Defragmented()
+		s.reportUsers() // the listener has the old ones
 	}
 	hasMore = s.code.ContinueDefrag() || hasMore
 	return s.requests.ContinueDefrag() || hasMore

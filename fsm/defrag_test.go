@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"testing"
+	"unsafe"
 
 	"redoubt/fsm/keyspace"
 )
@@ -25,6 +26,7 @@ func TestAllThatClientsLeaveBehindIsDefragmented(t *testing.T) {
 		return map[string]*byte{
 			"a script": firstKey(s.code), "a request": firstKey(s.requests),
 			"the command of a waiter": &w.command.Args[1][0], "its key": &w.keys[0][0],
+			"a user": unsafe.StringData(s.users.Default().Name),
 		}
 	}
 	before, hash := objects(), s.Hash()

@@ -99,6 +99,13 @@ func (s *Store) beginReports() {
 // listenerCopies is how often a listener may copy the reports.
 const listenerCopies = 2
 
+func (s *Store) reportUsers() {
+	if listener := s.observer.listener; listener != nil && s.reportedUsers != s.users {
+		s.reportedUsers = s.users
+		listener.UsersChanged(s.users)
+	}
+}
+
 // report passes to the listener what has happened since the last call. For replies see
 // observer.deliver.
 func (s *Store) report(replies []byte) []byte {
@@ -106,10 +113,7 @@ func (s *Store) report(replies []byte) []byte {
 	if o.listener == nil {
 		return replies
 	}
-	if s.reportedUsers != s.users {
-		s.reportedUsers = s.users
-		o.listener.UsersChanged(s.users)
-	}
+	s.reportUsers()
 	if o.reports.mark() == (reportsMark{}) {
 		return replies
 	}

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"unsafe"
 
 	"redoubt/resp"
 )
@@ -354,5 +355,25 @@ func TestLimits(t *testing.T) {
 	u = modified(t, u, "bob", "~b*")
 	if got := u.Check(u.Named("bob"), r).Reason; got != TooManySteps {
 		t.Errorf("many keys and rules: %d", got)
+	}
+}
+
+func TestTheTextsOfAUserShareTheirMemory(t *testing.T) {
+	const spanBytes = 8 << 10
+	var modifiers []string
+	for i := range 60 {
+		text := strings.Repeat("x", 16+i)
+		modifiers = append(modifiers, "+get|"+text, "~"+text)
+	}
+	before := modified(t, New(testCatalog()), "u", strings.Join(modifiers, " "))
+	for _, users := range []*Users{before, before.Defragmented()} {
+		s, spans := users.Named("u").selectors[0], map[uintptr]bool{}
+		for i := range s.keys {
+			spans[uintptr(unsafe.Pointer(&s.keys[i].text[0]))/spanBytes] = true
+			spans[uintptr(unsafe.Pointer(unsafe.StringData(s.rules[i])))/spanBytes] = true
+		}
+		if len(spans) > 4 || string(users.AppendTo(nil)) != string(before.AppendTo(nil)) || users.Digest() != before.Digest() {
+			t.Errorf("the texts are in %d spans, or the users have changed", len(spans))
+		}
 	}
 }

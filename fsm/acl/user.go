@@ -94,7 +94,7 @@ func (e *editor) modify(u *User, modifiers []string) (changed *User, errText str
 	if isLimited && (u.size() > maxRules || u.bytes > maxBytes) {
 		return nil, resp.ErrUserTooLong
 	}
-	return u, ""
+	return u.compacted(), ""
 }
 
 // joinSelectors combines selectors that were passed in several arguments. Below levelNestedSelectors, a
