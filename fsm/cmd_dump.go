@@ -260,7 +260,7 @@ func (c *call) restored(v *rdb.Value) (r keyspace.Record, ok bool) {
 		case keyspace.Set:
 			c.appendMember(&r, item.Text)
 		case keyspace.Hash:
-			c.setFieldUntil(&r, item.Text, item.Value, c.store.logTime(item.ExpireAt))
+			c.setFieldUntil(&r, item.Text, item.Value, c.store.restoredFieldExpiry(item.ExpireAt))
 		case keyspace.SortedSet:
 			c.countNumber(item.Value)
 			score, err := strconv.ParseFloat(string(c.copied(item.Value)), 64)
@@ -316,4 +316,13 @@ func (c *call) restoreGroup(s *stream, in *rdb.Group) {
 		consumer := in.Consumers[p.Consumer].Name
 		g.setPending(pendingEntry{streamID(p.ID), consumer, c.store.logTime(p.DeliveredMs), p.Deliveries})
 	}
+}
+
+// restoredFieldExpiry returns a log time. Only a payload can have math.MaxInt64, which in a keyspace means that no
+// field expires.
+func (s *state) restoredFieldExpiry(dateMs int64) int64 {
+	if s.level < levelMemoryPlan {
+		return s.logTime(dateMs)
+	}
+	return min(s.logTime(dateMs), math.MaxInt64-1)
 }
