@@ -267,7 +267,7 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 	if !s.hasNews(w, key) {
 		return false
 	}
-	if s.followsPlan() && s.waiters.servedBytes() > s.plan().MaxCommandBytes()/2 { // the rest is for other commands
+	if s.followsPlan() && s.hasServedEnough() {
 		s.cancelWaiters(&Gone{Since: w.since}, seeds)
 		return true
 	}
@@ -301,6 +301,14 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 	}
 	s.waiters.serve(w, &served)
 	return true
+}
+
+// hasServedEnough reports whether the other waiters must send their commands again, in entries of their own. The rest
+// of the memory is for other commands, and a burst can postpone only whole entries.
+func (s *executor) hasServedEnough() bool {
+	const maxServingSteps = 20_000_000
+	takenSteps := s.maxSteps() - s.meters.waiters.steps
+	return takenSteps > maxServingSteps || s.waiters.servedBytes() > s.plan().MaxCommandBytes()/2
 }
 
 // undoServed returns the items that the command of a waiter has popped.

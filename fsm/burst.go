@@ -62,7 +62,7 @@ func (s *executor) countBurst(c *Command, stepsBefore int64, errText string) {
 
 // waitsForBurst reports whether a burst postpones a command. Any write may be long, whatever its flags say. But a
 // client that is blocked already must be able to get its reply, or to leave.
-func (c *Command) waitsForBurst() bool {
-	isBlocked := c.Gone != nil || c.Waiting != nil && c.Waiting.Since != 0
+func (s *executor) waitsForBurst(c *Command) bool {
+	isBlocked := c.Gone != nil || c.Waiting != nil && (c.Waiting.Stop || s.waiters.find(c.Waiting.Since) != nil)
 	return c.Class() == command.Write && !isBlocked && (c.Exec != nil || c.User != acl.Node)
 }

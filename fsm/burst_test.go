@@ -14,6 +14,8 @@ func TestWritesThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
 	incr := commandIn(0, "INCR", "n")
 	begins, leaves := commandIn(0, "BLPOP", "q", "0"), commandIn(0, "BLPOP", "q", "0")
 	begins.Waiting, leaves.Waiting = &Waiting{}, &Waiting{Since: 1, Stop: true}
+	sentAway := commandIn(0, "BLPOP", "q", "0")
+	sentAway.Waiting = &Waiting{Since: 1}
 	origin := storeWithHeap(Config{}, 1024, 0)
 	origin.burst = burst{maxQueuedUs - 1000, nowMs}
 	for i, step := range []struct {
@@ -27,6 +29,7 @@ func TestWritesThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
 		{nowMs, []Command{heavy}, "", 1},
 		{nowMs, []Command{commandIn(0, "EVAL_RO", "return 7", "0"), incr, commandIn(0, "GET", "n")}, ":7\r\n", 2},
 		{nowMs, []Command{begins}, "", 1},
+		{nowMs, []Command{sentAway}, "", 1},
 		{nowMs, []Command{leaves}, "", 0},
 		{nowMs, commandsOf("SUNIONSTORE a b"), "", 1},
 		{nowMs + 5, []Command{heavy}, ":2\r\n", 0},
@@ -104,5 +107,22 @@ func TestAValueDoesNotVisitEachClientOfACrowdThatHasLeft(t *testing.T) {
 	reply := applyAlone(s, append(gone[:19:19], commandIn(0, "LPOP", "q"))...)
 	if woken := s.Woken(); len(woken) != 20 || reply != "$-1\r\n" {
 		t.Errorf("%d clients are woken, want each once; a later LPOP gets %q, want nothing", len(woken), reply)
+	}
+}
+
+func TestOneEntryTriesOnlyAFewLongCommandsOfWaiters(t *testing.T) {
+	const clients = 200
+	s := storeWithHeap(Config{}, 128, 0)
+	for range 30 {
+		applyAlone(s, commandIn(0, append([]string{"RPUSH", "long"}, slices.Repeat([]string{"abcdefgh"}, 100_000)...)...))
+	}
+	for range clients { // the reply is too long
+		pop := commandIn(0, "BLMPOP", "0", "1", "q", "LEFT", "COUNT", "3000000")
+		pop.Waiting = &Waiting{}
+		applyAlone(s, pop)
+	}
+	applyAlone(s, commandIn(0, "RENAME", "long", "q"))
+	if steps, woken := s.EntrySteps(), len(s.Woken()); woken != clients || steps < 10e6 || steps > 30e6 {
+		t.Errorf("%d clients must send their commands again, after %d steps", woken, steps)
 	}
 }

@@ -311,7 +311,7 @@ func (s *share) add(before, after usage, scriptSteps int64) {
 
 // postpones reports whether a command must wait for another entry. Nobody would send a Gone again.
 func (s *executor) postpones(c *Command) bool {
-	if s.share.isAfterBurst && c.waitsForBurst() {
+	if s.share.isAfterBurst && s.waitsForBurst(c) {
 		s.share.hasEnded = true
 	}
 	isFull := s.share.fillsShare() || s.share.grownBytes >= shareBytes || s.share.rewrittenBytes >= shareBytes

@@ -171,12 +171,16 @@ func (s *state) loadBound() int64 {
 // usersBound is for keys at their limit, because users stay when the keys grow.
 func (s *state) usersBound() int64 { return s.storedBound(s.settings.leastPlan().MaxUserBytes()) }
 
+func (s *state) maxSteps() int64 {
+	return int64(max(s.settings[commandMaxSteps], 2*s.settings[scriptMaxSteps]))
+}
+
 // newMeter returns a meter with the limits of one entry. They depend only on settings in the log.
 func (s *executor) newMeter() meter {
 	m := meter{
 		isOn: true, poll: s.poll, room: s.room, state: &s.state, maxBytes: math.MaxInt64, maxPartBytes: math.MaxInt64,
 	}
-	m.steps = int64(max(s.settings[commandMaxSteps], 2*s.settings[scriptMaxSteps]))
+	m.steps = s.maxSteps()
 	m.freeBytes, m.replyBytes = entryFreeBytes, int64(s.maxReplyBytes)
 	if s.settings.hasLimit() {
 		s.limitMemory(&m)
