@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 )
 
@@ -177,6 +178,21 @@ func (r *reader) chunks(chunkBytes int, visit func([]byte)) {
 			visit(chunk)
 		}
 	}
+}
+
+// maxDigits is the length of the longest int64.
+const maxDigits = 20
+
+// parseInt is strconv.ParseInt, which would copy a long item twice. Logs may have numbers with many leading zeros.
+func parseInt(text []byte) (n int64, ok bool) {
+	if tail := len(text) - maxDigits; tail > 2 {
+		if len(bytes.TrimLeft(text[1:tail], "0")) > 0 {
+			return 0, false
+		}
+		text = slices.Concat(text[:2], text[tail:])
+	}
+	n, err := strconv.ParseInt(string(text), 10, 64)
+	return n, err == nil
 }
 
 // littleEndian decodes a signed integer of at most 8 bytes.

@@ -3,7 +3,6 @@ package rdb
 import (
 	"encoding/binary"
 	"slices"
-	"strconv"
 )
 
 // StreamID is the ID of a stream entry.
@@ -147,8 +146,8 @@ func (in *blockReader) number() int64 {
 	if item == nil {
 		return 0
 	}
-	n, err := strconv.ParseInt(string(item[0]), 10, 64)
-	in.isBad = in.isBad || err != nil
+	n, ok := parseInt(item[0])
+	in.isBad = in.isBad || !ok
 	return n
 }
 

@@ -94,9 +94,9 @@ func (v *Value) Items(visit func(Item)) error {
 			item.Value = texts[1]
 		}
 		if size > 2 {
-			var err error
-			if item.ExpireAt, err = strconv.ParseInt(string(texts[2]), 10, 64); err != nil || item.ExpireAt < 0 {
-				v.in.fail("a field has the invalid expiry %.20q", texts[2])
+			var ok bool
+			if item.ExpireAt, ok = parseInt(texts[2]); !ok || item.ExpireAt < 0 {
+				v.in.fail("a field has the invalid expiry %q", texts[2][:min(len(texts[2]), maxDigits)])
 			}
 		}
 		texts = texts[:0]

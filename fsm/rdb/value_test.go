@@ -7,6 +7,7 @@ import (
 	"iter"
 	"math"
 	"reflect"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -246,4 +247,22 @@ func FuzzValue(f *testing.F) {
 			show(seal(string(body)))
 		}
 	})
+}
+
+func TestNumbersAreReadAsByStrconvWithoutALongCopy(t *testing.T) {
+	for _, head := range []string{"", "+", "-", "1", "x", "0", "-1"} {
+		for _, zeros := range []int{0, 1, 18, 19, 20, 21, 1 << 20} {
+			for _, tail := range []string{"", "7", "-7", "9223372036854775807", "9223372036854775808", strings.Repeat("x", 1<<20)} {
+				text := head + strings.Repeat("0", zeros) + tail
+				want, err := strconv.ParseInt(text, 10, 64)
+				if n, ok := parseInt([]byte(text)); ok != (err == nil) || ok && n != want {
+					t.Errorf("%q, %d zeros, %.20q: %d, %t", head, zeros, tail, n, ok)
+				}
+			}
+		}
+	}
+	long := bytes.Repeat([]byte("x"), 1<<20)
+	if allocations := testing.AllocsPerRun(1, func() { parseInt(long) }); allocations > 0 {
+		t.Errorf("%v allocations", allocations)
+	}
 }
