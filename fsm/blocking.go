@@ -128,9 +128,14 @@ func (c *call) setUndo(args ...[]byte) {
 	c.waiter.undo = args
 }
 
-// newUndo returns the first arguments for setUndo, with room for as many more as the limit may allow.
+// newUndo returns the first arguments for setUndo, with room for as many more as the limit may allow. With a plan, a
+// command that cannot succeed ends here, before it has filled its whole share.
 func (c *call) newUndo(more int, first ...[]byte) [][]byte {
-	more = min(more, c.store.meter.allowedBytes()/(2*sliceHeaderBytes))
+	allowed := c.store.meter.allowedBytes() / (2 * sliceHeaderBytes)
+	if more > allowed && more > entryFreeBytes && c.store.meter.followsPlan {
+		panic(overLimit(resp.ErrTooMuchMemory))
+	}
+	more = min(more, allowed)
 	c.store.meter.room.take(more * sliceHeaderBytes)
 	return append(make([][]byte, 0, len(first)+more), first...)
 }

@@ -113,8 +113,8 @@ func TestAValueDoesNotVisitEachClientOfACrowdThatHasLeft(t *testing.T) {
 func TestOneEntryTriesOnlyAFewLongCommandsOfWaiters(t *testing.T) {
 	const clients = 200
 	s := storeWithHeap(Config{}, 128, 0)
-	for range 30 {
-		applyAlone(s, commandIn(0, append([]string{"RPUSH", "long"}, slices.Repeat([]string{"abcdefgh"}, 100_000)...)...))
+	for range 8 {
+		applyAlone(s, commandIn(0, append([]string{"RPUSH", "long"}, slices.Repeat([]string{strings.Repeat("x", 80)}, 50_000)...)...))
 	}
 	for range clients { // the reply is too long
 		pop := commandIn(0, "BLMPOP", "0", "1", "q", "LEFT", "COUNT", "3000000")
@@ -124,5 +124,19 @@ func TestOneEntryTriesOnlyAFewLongCommandsOfWaiters(t *testing.T) {
 	applyAlone(s, commandIn(0, "RENAME", "long", "q"))
 	if steps, woken := s.EntrySteps(), len(s.Woken()); woken != clients || steps < 10e6 || steps > 30e6 {
 		t.Errorf("%d clients must send their commands again, after %d steps", woken, steps)
+	}
+}
+
+func TestAPopWhoseUndoCannotFitEndsAtOnce(t *testing.T) {
+	s := storeWithHeap(Config{}, 128, 0)
+	for range 20 {
+		applyAlone(s, commandIn(0, append([]string{"RPUSH", "long"}, slices.Repeat([]string{"x"}, 100_000)...)...))
+	}
+	pop := commandIn(0, "BLMPOP", "0", "1", "q", "LEFT", "COUNT", "3000000")
+	pop.Waiting = &Waiting{}
+	applyAlone(s, pop)
+	applyAlone(s, commandIn(0, "RENAME", "long", "q"))
+	if steps, woken := s.EntrySteps(), len(s.Woken()); woken != 1 || steps > 1000 {
+		t.Errorf("%d clients are woken after %d steps", woken, steps)
 	}
 }

@@ -47,15 +47,19 @@ func (s *Store) Spill() (hasMore bool) { return s.defragmentRest(s.space.Spill()
 // defragmentRest lets the other parts of the state follow a defragmentation of the keys. Clients choose the sizes and
 // the lifetimes of these objects too. It reports whether any work is left, here or in the caller.
 func (s *Store) defragmentRest(hasMore bool) bool {
-	if s.space.HasBegunDefrag() {
-		s.code.BeginDefrag()
-		s.requests.BeginDefrag()
+	hasBegun := s.space.HasBegunDefrag()
+	if hasBegun {
 		s.waiters = s.waiters.copied()
 		s.users = s.users.Defragmented()
 		s.reportUsers() // the listener has the old ones
 	}
-	hasMore = s.code.ContinueDefrag() || hasMore
-	return s.requests.ContinueDefrag() || hasMore
+	for _, space := range [...]*keyspace.Space{s.code, s.requests, s.observer.readScripts} {
+		if hasBegun {
+			space.BeginDefrag()
+		}
+		hasMore = space.ContinueDefrag() || hasMore
+	}
+	return hasMore
 }
 
 // DefragWaits reports whether Spill needs a moment without views.
