@@ -123,6 +123,7 @@ func (c *call) setUndo(args ...[]byte) {
 		return
 	}
 	for i, arg := range args {
+		c.store.meter.room.take(len(arg))
 		args[i] = append([]byte{}, arg...)
 	}
 	c.waiter.undo = args

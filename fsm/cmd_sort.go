@@ -197,8 +197,8 @@ func sorted[V any](c *call, s *sortOptions, elements iter.Seq[[]byte], n int, by
 		return len(item.element)
 	}
 	for element := range elements {
-		if mayBeCold { // otherwise each element would keep its page in memory
-			element = bytes.Clone(element)
+		if mayBeCold {
+			element = withoutPage(element)
 		}
 		if !first.isCut {
 			c.holdAtLevel4(int64(len(element)))
@@ -208,7 +208,7 @@ func sorted[V any](c *call, s *sortOptions, elements iter.Seq[[]byte], n int, by
 			t.text, t.found = c.valueByPattern(s.by, element)
 		}
 		if mayBeCold && s.by != nil && s.alpha {
-			t.text = bytes.Clone(t.text)
+			t.text = withoutPage(t.text)
 		}
 		value := by.valueOf(c, s, t)
 		c.countBytes((len(t.text) + len(element)) * bits.Len(uint(n)) / 8) // for the comparisons
@@ -222,6 +222,15 @@ func sorted[V any](c *call, s *sortOptions, elements iter.Seq[[]byte], n int, by
 			}
 		}
 	}
+}
+
+// withoutPage returns a text that does not keep a page of cold values in memory. A long one has its own memory, and a
+// copy of it would need room.
+func withoutPage(text []byte) []byte {
+	if len(text) >= longBytes {
+		return text
+	}
+	return bytes.Clone(text)
 }
 
 // topK finds the k first items of an order, and keeps at most twice as many. k must be positive.
@@ -285,6 +294,9 @@ func (c *call) valueByPattern(pattern, element []byte) (value []byte, found bool
 	isHash = isHash && len(field) > 0
 	if !isHash {
 		keyEnd = behind
+	}
+	if nameBytes := len(pattern) + len(element); nameBytes > entryFreeBytes {
+		c.borrow(nameBytes)
 	}
 	r := c.lookupFor(slices.Concat(before, element, keyEnd), keyspace.Hash)
 	switch {

@@ -529,6 +529,27 @@ func TestCommandsAskForTheirLongLists(t *testing.T) {
 	}
 }
 
+func TestCommandsAskForTheirCopiesOfALongValue(t *testing.T) {
+	const valueBytes = 8 << 20
+	long := strings.Repeat("1", valueBytes)
+	filled := storeWithHeap(Config{}, 256, 0)
+	for _, args := range [][]string{
+		{"RPUSH", "short", "a"}, {"SET", "wa", long}, {"HSET", "ha", "f", long}, {"RPUSH", "list", long},
+		{"SADD", "set", long}, {"GEOADD", "places", "1", "1", long},
+	} {
+		applyAlone(filled, commandIn(0, args...))
+	}
+	for _, line := range []string{
+		"SORT short BY w* ALPHA STORE d", "SORT short BY h*->f ALPHA STORE d", "SORT list BY w* STORE d",
+		"SORT list ALPHA LIMIT 1 1", "SORT set BY w* LIMIT 1 1", "SORT list BY nosort GET w* STORE d",
+		"GEOSEARCHSTORE d places FROMLONLAT 1 1 BYRADIUS 1 km",
+	} {
+		if bytes := unaskedBytes(filled, commandIn(0, strings.Fields(line)...)); bytes > valueBytes/2 {
+			t.Errorf("%s takes %d MB for which it has not asked", line, bytes>>20)
+		}
+	}
+}
+
 func spanBytes() int64 {
 	var stats runtime.MemStats
 	runtime.GC()

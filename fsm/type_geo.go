@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"cmp"
 	"math"
 	"math/big"
@@ -272,8 +271,8 @@ func (s *geoSearch) find(c *call, items *keyspace.Items) []geoMatch {
 			if distance, ok := s.area.Contains(geo.At(score)); ok {
 				c.countMemory((found.room(matches+1) - found.room(matches)) * geoMatchBytes)
 				found.grow(c, items.Len(), geoMatchBytes)
-				if mayBeCold { // otherwise each member would keep its page in memory
-					member = bytes.Clone(member)
+				if mayBeCold {
+					member = withoutPage(member)
 				}
 				if !found.isCut {
 					c.holdAtLevel4(int64(len(member)))
