@@ -119,11 +119,10 @@ func (c *call) orWait(kind keyspace.Kind, keys [][]byte, timeoutMs int64, reply 
 // setUndo stores the command that undoes a pop. It is needed if the command runs for a
 // waiting client. It keeps the list, and copies the arguments.
 func (c *call) setUndo(args ...[]byte) {
-	if !c.isServed() {
+	if !c.needsUndo() {
 		return
 	}
 	for i, arg := range args {
-		c.store.meter.room.take(len(arg))
 		args[i] = append([]byte{}, arg...)
 	}
 	c.waiter.undo = args
@@ -141,11 +140,21 @@ func (c *call) newUndo(more int, first ...[]byte) [][]byte {
 	return append(make([][]byte, 0, len(first)+more), first...)
 }
 
-// countUndo counts one of so many items for setUndo. A single one is free, so a full node can pop any value.
+// countUndo counts one of so many items for setUndo. A single short one is free, so a full node serves its queues. A
+// long one is copied twice. If that does not fit, the client sends its command again, and then needs no undo.
 func (c *call) countUndo(bytes, items int) {
-	if items > 1 {
+	switch {
+	case bytes > entryFreeBytes:
+		c.allocate(2 * bytes)
+	case items > 1:
 		c.allocate(bytes)
 	}
+}
+
+// needsUndo reports whether the reply will wait in the state. Level 4 also counts an undo for a command that was sent
+// again.
+func (c *call) needsUndo() bool {
+	return c.isServed() && (c.level() < levelMemoryPlan || c.store.waiters.find(c.waiter.since) != nil)
 }
 
 // isServed reports whether the command runs again for a client that has waited.

@@ -550,6 +550,25 @@ func TestCommandsAskForTheirCopiesOfALongValue(t *testing.T) {
 	}
 }
 
+func TestAWaiterGetsALongElementWhoseUndoDoesNotFit(t *testing.T) {
+	long := strings.Repeat("x", 20<<20)
+	for pop, add := range map[string][]string{"BLPOP": {"RPUSH", "from", long}, "BZPOPMIN": {"ZADD", "from", "1", long}} {
+		s, c := storeWithHeap(Config{}, 256, 0), commandIn(0, pop, "q", "0")
+		applyAlone(s, commandIn(0, add...))
+		s.Apply(s.Index()+1, MaxPinnedEntry(PlanMemory(115<<20).KeyBytes), nil)
+		c.Waiting = &Waiting{}
+		applyAlone(s, c)
+		c.Waiting = &Waiting{Since: s.Index()}
+		applyAlone(s, commandIn(0, "RENAME", "from", "q"))
+		if bytes := s.waiters.servedBytes(); bytes > 0 {
+			t.Errorf("%s: the state keeps %d MB for the client", pop, bytes>>20)
+		}
+		if reply := applyAlone(s, c); !strings.Contains(reply, long) {
+			t.Errorf("%s, sent again: %.80q", pop, reply)
+		}
+	}
+}
+
 func spanBytes() int64 {
 	var stats runtime.MemStats
 	runtime.GC()

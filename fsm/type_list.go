@@ -352,7 +352,7 @@ func blmove(c *call) {
 
 // setUndoOfElements is setUndo for elements that are popped next.
 func (c *call) setUndoOfElements(e *edit, side direction, count int64) {
-	if !c.isServed() {
+	if !c.needsUndo() {
 		return
 	}
 	push := []byte("LPUSH")

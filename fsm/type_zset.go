@@ -618,7 +618,7 @@ func (c *call) popMemberOrWait(end direction) {
 // setUndoOfMembers is setUndo for members that are popped next. If a member was added again
 // in the meantime, it keeps its new score.
 func (c *call) setUndoOfMembers(e *edit, end direction, count int64) {
-	if !c.isServed() {
+	if !c.needsUndo() {
 		return
 	}
 	from, to := end.first(count, e.Items.Len())
