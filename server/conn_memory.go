@@ -220,6 +220,9 @@ func (s *Server) letGoOfMemory() {
 		} else {
 			shareBytes -= fsm.ConnectionBytes
 		}
+		if c.loadView().phase.isBlocked() { // it keeps its stack
+			shareBytes -= handlerBytes
+		}
 		if shareBytes < 0 {
 			excess++
 		}

@@ -316,6 +316,12 @@ func (c *conn) awaitServed(cmd *servedCommand, f fsm.Command, w fsm.Wait) {
 		if c.replyServed(cmd, w.Since) {
 			return
 		}
+		// A crowd must not reach the log all at once: nothing frees a connection that waits for its batch.
+		c.raisePermit(handlerBytes, true)
+		if c.isDead() {
+			c.enter(closing)
+			break
+		}
 		// In a pause the client gets a stored reply, but its command must not run again.
 		isPaused := why == ready && w.Since != 0 && c.pauseOf(cmd, f.Args) != nil
 		f.Waiting = &fsm.Waiting{Since: max(w.Since, 1), Stop: why != ready || isPaused}
@@ -323,6 +329,7 @@ func (c *conn) awaitServed(cmd *servedCommand, f fsm.Command, w fsm.Wait) {
 		if !c.execute() {
 			return
 		}
+		c.releasePermit()
 		b := c.batch
 		if b.Wait != nil && why == ready {
 			w = *b.Wait

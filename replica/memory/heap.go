@@ -209,7 +209,7 @@ func (h *Heap) prepare(bytes int, isNeeded bool, allocate func()) (fits bool) {
 		return true
 	case !isNeeded:
 		return false
-	case h.awaitDisk() || h.isOverdrawn.Load():
+	case h.awaitDisk() || h.isOverdrawn.Load() && int64(bytes) <= h.marginBytes(): // a long one could end the node
 		return false
 	case h.await(bytes, allocate):
 		return true
