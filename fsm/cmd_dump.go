@@ -191,11 +191,19 @@ func restore(c *call) {
 	c.ok()
 }
 
-// payloadMeter implements rdb.Meter. openPayload has limited the decompressed strings, so they only need room.
+// payloadMeter implements rdb.Meter. openPayload has limited the decompressed strings, so they need only room and
+// steps. They may be full of parts that nothing else counts, such as deleted entries of a stream.
 type payloadMeter struct{ call *call }
 
-func (m payloadMeter) Keep(bytes int)   { m.call.allocate(bytes) }
-func (m payloadMeter) Borrow(bytes int) { m.call.store.room.take(bytes) }
+func (m payloadMeter) Keep(bytes int) { m.call.allocate(bytes) }
+
+func (m payloadMeter) Borrow(bytes int) {
+	m.call.store.room.take(bytes)
+	if m.call.level() >= levelMemoryPlan {
+		m.call.count(bytes / 4)
+		m.call.count(0) // that was no charge for work that a failure leaves out
+	}
+}
 
 // openPayload takes what an import takes. For a type that it does not know, the version decides the error.
 func (c *call) openPayload(payload []byte) (v *rdb.Value, ok bool) {

@@ -3,6 +3,7 @@ package fsm
 import (
 	"encoding/binary"
 	"hash/crc64"
+	"strings"
 	"testing"
 
 	"redoubt/resp"
@@ -40,5 +41,18 @@ func TestRestoreTakesPayloadsOfNewerServers(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestACompressedPayloadCountsAsMuchAsAPlainOne(t *testing.T) {
+	const copies, copyBytes = 4000, 264
+	const length = 1 + copies*copyBytes
+	packed := "\x00a" + strings.Repeat("\xe0\xff\x00", copies)
+	payload := binary.BigEndian.AppendUint32([]byte{0, 0xc3, 0x80}, uint32(len(packed)))
+	payload = append(binary.BigEndian.AppendUint32(append(payload, 0x80), length), packed...)
+	s := storeWithHeap(Config{}, 1024, 0)
+	reply := applyAlone(s, commandIn(0, "RESTORE", "a", "0", withVersion(string(payload)+strings.Repeat("\x00", 10), 9)))
+	if reply != "+OK\r\n" || s.EntrySteps() < length/4 {
+		t.Errorf("%q after %d steps", reply, s.EntrySteps())
 	}
 }
