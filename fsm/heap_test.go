@@ -569,6 +569,23 @@ func TestAWaiterGetsALongElementWhoseUndoDoesNotFit(t *testing.T) {
 	}
 }
 
+func TestAReturnedMemberBuildsNoIndexBeyondTheLimitOfKeys(t *testing.T) {
+	for memberBytes, want := range map[int]string{100: ":65\r\n", 200_000: ":64\r\n"} {
+		s, pop := storeWithKeyLimit(newest(Config{}), 16<<20, 0), commandIn(0, "BZPOPMIN", "q", "0")
+		for i := range 64 {
+			applyAlone(s, commandIn(0, "ZADD", "long", "2", fmt.Sprint(i, strings.Repeat("x", memberBytes))))
+		}
+		pop.Waiting = &Waiting{}
+		applyAlone(s, pop)
+		gone := Command{Gone: &Gone{Since: s.Index()}}
+		applyAlone(s, commandsOf("ZADD q 1 job", "RENAME long q")...)
+		applyAlone(s, gone)
+		if got := applyAlone(s, commandsOf("ZCARD q")...); got != want || s.PinnedBytes() > 20<<20 {
+			t.Errorf("members of %d bytes: %q, with %d MB of keys", memberBytes, got, s.PinnedBytes()>>20)
+		}
+	}
+}
+
 func spanBytes() int64 {
 	var stats runtime.MemStats
 	runtime.GC()

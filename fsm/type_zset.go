@@ -188,8 +188,15 @@ func (c *call) setScore(r *keyspace.Record, member []byte, score float64) {
 // countIndex counts the index of a sorted set, which hashes and copies all members.
 func (c *call) countIndex(bytes int) {
 	const insertSteps = 200 // of 65 members
-	if bytes > 0 {
-		c.store.meter.Count(insertSteps+bytes/hashedBytes, bytes)
+	if bytes == 0 {
+		return
+	}
+	s := c.store
+	s.meter.Count(insertSteps+bytes/hashedBytes, bytes)
+	// The return of a popped member has no meter, but it must not double a set for which the nodes have no memory.
+	keyBytes := s.settings.MaxPinnedBytes()
+	if !s.meter.isOn && s.followsPlan() && s.PinnedBytes()+int64(bytes) > keyBytes+keyOvershootBytes(keyBytes) {
+		panic(overLimit(resp.ErrTooMuchMemory))
 	}
 }
 
