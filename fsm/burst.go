@@ -10,9 +10,9 @@ import (
 // Nobody knows the work of a command before it runs. So hundreds of endless scripts can reach the log before the first
 // has ended, and all nodes would execute them for hours, also after their clients have left.
 //
-// The state therefore has the time that the fastest machine needs for the commands so far. If the stamps have moved
-// much less, a command has waited behind them. If it is a write, it is postponed, with the rest of its entry. Its node
-// sends it again if the client still waits, and that stamp is late enough.
+// So the state adds up the least time that the entries can have taken, and subtracts the time between their stamps.
+// A large rest means that the next entry has waited in the log. Its writes are postponed. Their node sends them again
+// with a later stamp, if their client still waits.
 
 const (
 	// fastestStepsPerUs is about fifty times the usual speed.

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Each small object that stays can keep a whole span of Go's heap, and the garbage of a change lies between the texts
-// of a user. So these share two allocations.
+// One small object can keep a whole span of Go's heap in memory. ACL SETUSER leaves garbage between the rules that it
+// stores. So all texts of a user share two allocations.
 
 // compacted returns the same user in new memory.
 func (u *User) compacted() *User {

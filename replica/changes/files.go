@@ -1,7 +1,6 @@
 package changes
 
 import (
-	"bufio"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -191,19 +190,12 @@ func (f *files) repairTail(s *segment) error {
 
 // checkLong is repairTail for a file from writeLong. It reads in parts, because the data may fill the memory already.
 func (f *files) checkLong(s *segment) error {
-	file, err := os.Open(f.path(s.number))
+	begin, fileBytes, err := f.firstBytes(s)
 	if err != nil {
 		return err
 	}
-	defer file.Close()
-	info, err := file.Stat()
-	if err != nil {
-		return err
-	}
-	// After an error the file counts as short, so repairTail reads it and reports that.
-	begin, _ := bufio.NewReader(file).Peek(binary.MaxVarintLen64 + headerBytes)
 	length, lengthBytes := binary.Uvarint(begin)
-	restBytes := uint64(info.Size()) - uint64(lengthBytes)
+	restBytes := uint64(fileBytes) - uint64(lengthBytes)
 	s.isLong = lengthBytes > 0 && length >= max(restBytes, longFrameBytes)
 	if !s.isLong || length > restBytes {
 		return nil
@@ -212,36 +204,47 @@ func (f *files) checkLong(s *segment) error {
 	if err != nil {
 		return nil // the file has no valid frame
 	}
-	want, sum := binary.LittleEndian.Uint32(begin[lengthBytes+4:]), crc32.New(castagnoli)
-	if _, err := io.Copy(sum, io.NewSectionReader(file, int64(lengthBytes+headerBytes), info.Size())); err != nil {
-		return err
-	}
-	if sum.Sum32() == want {
-		s.add(h, info.Size())
-		f.to = h.to
-	}
-	return nil
-}
-
-func (f *files) readBeginning(s *segment) error {
 	file, err := os.Open(f.path(s.number))
 	if err != nil {
 		return err
 	}
 	defer file.Close()
+	want, sum := binary.LittleEndian.Uint32(begin[lengthBytes+4:]), crc32.New(castagnoli)
+	if _, err := io.Copy(sum, io.NewSectionReader(file, int64(lengthBytes+headerBytes), fileBytes)); err != nil {
+		return err
+	}
+	if sum.Sum32() == want {
+		s.add(h, fileBytes)
+		f.to = h.to
+	}
+	return nil
+}
+
+// firstBytes returns the length and the header of the first frame, as far as the file has them.
+func (f *files) firstBytes(s *segment) (begin []byte, fileBytes int64, err error) {
+	file, err := os.Open(f.path(s.number))
+	if err != nil {
+		return nil, 0, err
+	}
+	defer file.Close()
 	info, err := file.Stat()
+	if err != nil {
+		return nil, 0, err
+	}
+	begin = make([]byte, min(binary.MaxVarintLen64+headerBytes, info.Size()))
+	_, err = io.ReadFull(file, begin)
+	return begin, info.Size(), err
+}
+
+func (f *files) readBeginning(s *segment) error {
+	begin, fileBytes, err := f.firstBytes(s)
 	if err != nil {
 		return err
 	}
-	begin := make([]byte, binary.MaxVarintLen64+headerBytes)
-	got, err := file.ReadAt(begin, 0)
-	if err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	d := wire.Decoder{Rest: begin[:got]}
+	d := wire.Decoder{Rest: begin}
 	d.Uvarint() // the length of the frame
 	if h, err := readHeader(d.Rest); err == nil {
-		s.after, s.writtenMs, s.bytes = h.after, h.writtenMs, info.Size()
+		s.after, s.writtenMs, s.bytes = h.after, h.writtenMs, fileBytes
 	}
 	return nil
 }
