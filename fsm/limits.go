@@ -464,6 +464,9 @@ func (m *meter) announce(bytes int) {
 	m.room.take(bytes)
 }
 
+// MakeRoom implements keyspace.Meter.
+func (m *meter) MakeRoom(bytes int) { m.room.take(bytes) }
+
 // allowedBytes returns how much more memory the current command may take.
 func (m *meter) allowedBytes() int {
 	if !m.isOn {

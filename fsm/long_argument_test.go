@@ -77,13 +77,31 @@ func unaskedBytes(s *Store, c Command) int64 {
 	return k.inLargeObjects - askedBytes
 }
 
-// The long text may also be in the state, where no limit of an entry covers it. Each use of the state may copy it once
-// before it asks for room again.
+// In these shapes one text is much longer than all others together.
+var lopsidedShapes = []shape{
+	{"one long member", itemLength, "set sorted-set", "r('sadd','k',long) for i=1,200 do r('sadd','k',i) end",
+		"SPOP k 150,SPOP k 201,SRANDMEMBER k 150,SORT k ALPHA STORE m,ZUNIONSTORE m 2 k l,ZINTERSTORE m 2 k l"},
+	{"one long scored member", itemLength, "sorted-set geo", "r('zadd','k',0,long) for i=1,200 do r('zadd','k',i,i) end",
+		ofZsets + ",ZUNIONSTORE m 2 k l,ZINTERSTORE m 2 k l,ZDIFFSTORE m 1 k,ZREMRANGEBYRANK k 1 150,ZRANDMEMBER k 150"},
+	{"one long scored member before the index", itemLength, "sorted-set",
+		"r('zadd','k',0,long) for i=1,63 do r('zadd','k',i,i) end", ofZsets},
+	{"one long element", itemLength, "list", "r('rpush','k',long) for i=1,200 do r('rpush','k',i) end",
+		ofLists + ",LMOVE k k LEFT RIGHT,LMOVE k l LEFT LEFT,LINSERT k BEFORE 1 x,LREM k 0 1,LSET k 0 x"},
+	{"one long field that expires", itemLength, "hash", "r('hset','k',long,1,1,1) r('hexpire','k',99,'fields',1,long)",
+		ofHashes},
+	{"one long value of a field", itemLength, "hash", "r('hset','k','f',long,1,1)",
+		ofHashes + ",HEXPIRE k 99 FIELDS 1 f,HGETEX k EX 99 FIELDS 1 f,HGETDEL k FIELDS 1 f,HINCRBYFLOAT k f 1"},
+	{"one long entry", itemLength, "stream", "r('xadd','k',1,long,long) r('xgroup','create','k','g1',0) " + readAll,
+		ofStreams + ",XADD k * a b,XDEL k 1,XCLAIM k g1 c2 0 1"},
+}
+
+// The long text may also be in the state, where no limit of an entry covers it. On the smallest node it can take a
+// quarter of the memory. So each use of the state must ask for each copy.
 func TestEachUseAsksForTheCopiesOfALongStoredText(t *testing.T) {
 	needsValuesInPages(t)
 	const textBytes = longBytes // the buffer of a shorter reply grows without a plan
-	for _, sh := range shapes {
-		if !strings.HasPrefix(sh.name, "long ") {
+	for _, sh := range slices.Concat(shapes, lopsidedShapes) {
+		if !strings.Contains(sh.name, "long ") {
 			continue
 		}
 		filled := sh.store(HighestLevel, textBytes/20)
@@ -109,8 +127,8 @@ func TestEachUseAsksForTheCopiesOfALongStoredText(t *testing.T) {
 			}
 		}
 		for name, use := range uses {
-			if copies := mostUnaskedBytes(fork(filled), use) / textBytes; copies > 1 {
-				t.Errorf("%s on %s: %d copies", name, sh.name, copies)
+			if bytes := mostUnaskedBytes(fork(filled), use); bytes > textBytes/2 {
+				t.Errorf("%s on %s: %.1f copies", name, sh.name, float64(bytes)/textBytes)
 			}
 		}
 	}

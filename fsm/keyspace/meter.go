@@ -14,6 +14,9 @@ type Meter interface {
 	// CountIfCold gets the steps that a node takes only if the value is cold there.
 	CountIfCold(steps int)
 	CountRewrite(Rewrite)
+	// MakeRoom is called before a copy that is garbage after the call. It counts for no limit, so it may differ
+	// between nodes.
+	MakeRoom(bytes int)
 }
 
 // Rewrite describes a change of parts of a large value that may be anywhere in it. If they are cold, the change writes
@@ -43,6 +46,13 @@ const (
 func (s *Space) count(steps, bytes int) {
 	if s.meter != nil {
 		s.meter.Count(steps+bytes/stepBytes, 0)
+	}
+}
+
+// makeRoom announces copies of a key that are garbage after the call.
+func (s *Space) makeRoom(key []byte, copies int) {
+	if s.meter != nil && len(key) > maxPage {
+		s.meter.MakeRoom(copies * len(key))
 	}
 }
 
@@ -141,7 +151,17 @@ func (r *Record) ValueBytes() int64 {
 // CopyBytes returns about how much memory Space.Copy takes for a long string.
 func (r *Record) CopyBytes() int { return r.Len() / tableShare }
 
-// Unmetered returns s without its meter, for reading. The result is valid until s changes.
+// Unmetered returns s for reads that do not count. They still ask for room. The result is valid until s changes.
 func (s *Space) Unmetered() *Space {
-	return &Space{databases: s.databases, secret: s.secret, generations: generations{disk: s.disk}}
+	u := &Space{databases: s.databases, secret: s.secret, generations: generations{disk: s.disk}}
+	if s.meter != nil {
+		u.meter = withoutCounts{s.meter}
+	}
+	return u
 }
+
+type withoutCounts struct{ Meter }
+
+func (withoutCounts) Count(_, _ int)       {}
+func (withoutCounts) CountIfCold(int)      {}
+func (withoutCounts) CountRewrite(Rewrite) {}

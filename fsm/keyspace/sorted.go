@@ -91,9 +91,15 @@ func (it *Items) SetScore(member []byte, score float64) {
 	it.space.countWrite(len(member))
 	it.space.countWrite(len(member)) // for the index
 	it.countRewrite(2)
+	old, found := it.Score(member)
+	if it.Len() >= maxSearched {
+		it.space.makeRoom(member, 1) // the counts cover the item and one tree
+	}
 	item := scoredItem(score, member)
-	if old, found := it.Score(member); found {
-		it.removeItem(scoredItem(old, member))
+	if found {
+		AppendScore(item.Key[:0], old) // a long member needs no second copy
+		it.removeItem(item)
+		AppendScore(item.Key[:0], score)
 	}
 	it.putIn(&it.tree, binary.BigEndian.Uint32(item.Key), item)
 	if it.members != nil {
@@ -216,5 +222,8 @@ func (it *Items) walkMembers(from uint32, visit func(place uint32, r *Record) bo
 		it.between(it.space.disk, 0, it.root.count, func(r *Record) bool { return visit(0, r) })
 		return
 	}
-	it.members.walk(it.space.disk, from, func(place uint32, r *Record) bool { return visit(place, itemOf(r)) })
+	it.members.walk(it.space.disk, from, func(place uint32, r *Record) bool {
+		it.space.makeRoom(r.Key, 1)
+		return visit(place, itemOf(r))
+	})
 }
