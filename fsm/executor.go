@@ -198,7 +198,7 @@ type ceiling struct{ bytes, pinnedBytes int64 }
 // EXPIRE and XREADGROUP, although they make keys larger. Other writes may have reached maxBytes, so these get a little
 // more.
 func (s *executor) ceilingOf(c *Command, isFarAboveLimit bool) ceiling {
-	if !isFarAboveLimit || !s.followsPlan() || !s.MemoryIsFull() || c.frees() >= command.AtOnce {
+	if !isFarAboveLimit || !s.followsPlan() || !s.MemoryIsFull() || c.frees() >= command.Items {
 		return s.ceilingOfDisk(c)
 	}
 	maxBytes := min(s.meter.maxBytes, math.MaxInt64/2)
@@ -218,7 +218,7 @@ func (s *executor) ceilingOfDisk(c *Command) ceiling {
 		return ceiling{}
 	}
 	dataBytes := s.space.Bytes()
-	if !s.MemoryIsFull() || c.frees() >= command.AtOnce { // eviction may be late
+	if !s.MemoryIsFull() || c.frees() >= command.Items { // eviction may be late
 		dataBytes += shareBytes
 	}
 	return ceiling{max(capacityBytes+max(roomBytes/2, capacityBytes/8), dataBytes), math.MaxInt64}

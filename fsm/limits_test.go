@@ -99,7 +99,7 @@ func TestEntryFrees(t *testing.T) {
 		commands []Command
 		want     command.Freeing
 	}{
-		"deletions":                    {commandsOf("DEL a", "LPOP b"), command.AtOnce},
+		"deletions":                    {commandsOf("DEL a", "LPOP b"), command.Items},
 		"a transaction that reads too": {[]Command{transactionOf(1, "GET a", "DEL a")}, command.AtOnce},
 		"a flush":                      {commandsOf("FLUSHALL", "FLUSHALL Async"), command.All},
 		"a flush that will fail":       {commandsOf("FLUSHALL soon"), command.AtOnce},

@@ -159,7 +159,9 @@ const (
 	Perhaps
 	// Later: the command adds next to nothing, and a deletion follows. It consumes a queue, or sets an expiry.
 	Later
-	// AtOnce: the command only deletes, or changes a setting such as maxmemory.
+	// Items: the command only deletes items of collections. The node may have to write their cold pages again.
+	Items
+	// AtOnce: the command only deletes whole keys, or changes a setting such as maxmemory.
 	AtOnce
 	// Rest: the command deletes what FLUSHALL leaves, such as all scripts. It counts as All when the keys have gone.
 	Rest

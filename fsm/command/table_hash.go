@@ -58,7 +58,7 @@ var hashCommands = []*Spec{
 
 	{
 		Name: "hdel", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"),
-		Frees: AtOnce,
+		Frees: Items,
 		Since: "2.0.0", Complexity: "O(N), N being the number of fields", Syntax: "key field ...",
 		Summary: "Deletes fields of a hash. Deletes the hash with its last field.",
 	},
@@ -135,7 +135,7 @@ var hashExpiryCommands = []*Spec{
 
 	{
 		Name: "hgetdel", Arity: -5, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
-		Frees: AtOnce,
+		Frees: Items,
 		Since: "8.0.0", Complexity: eachField, Syntax: "key" + fieldWords,
 		Summary: "Returns the values of fields and removes them.",
 	},

@@ -35,7 +35,7 @@ var listCommands = []*Spec{
 		Summary: "Like LMOVE, but waits for an element if there is none.",
 	},
 	{
-		Name: "blmpop", Arity: -5, Class: Write, Flags: FlagWrite | FlagBlocking, Frees: AtOnce,
+		Name: "blmpop", Arity: -5, Class: Write, Flags: FlagWrite | FlagBlocking, Frees: Items,
 		KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 2, Counted: true, Step: 1}},
 		Since:    "7.0.0", Complexity: "O(N+M), N being the number of keys and M the number of elements returned",
 		Syntax:  "timeout:double numkeys:integer key ... <LEFT | RIGHT> [COUNT count:integer]",
@@ -43,14 +43,14 @@ var listCommands = []*Spec{
 	},
 	{
 		Name: "blpop", Arity: -3, Class: Write, Flags: FlagWrite | FlagBlocking, KeySpecs: keysBeforeTimeout(),
-		Frees: AtOnce,
+		Frees: Items,
 		Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ... timeout:double",
 		Summary: "Removes the first element of the first list that exists and returns it. " +
 			"Waits for one if there is none.",
 	},
 	{
 		Name: "brpop", Arity: -3, Class: Write, Flags: FlagWrite | FlagBlocking, KeySpecs: keysBeforeTimeout(),
-		Frees: AtOnce,
+		Frees: Items,
 		Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ... timeout:double",
 		Summary: "Removes the last element of the first list that exists and returns it. " +
 			"Waits for one if there is none.",
@@ -75,7 +75,7 @@ var listCommands = []*Spec{
 		Summary: "Moves an element from one end of a list to an end of another list and returns it.",
 	},
 	{
-		Name: "lmpop", Arity: -4, Class: Write, Flags: FlagWrite, Frees: AtOnce,
+		Name: "lmpop", Arity: -4, Class: Write, Flags: FlagWrite, Frees: Items,
 		KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 1, Counted: true, Step: 1}},
 		Since:    "7.0.0", Complexity: "O(N+M), N being the number of keys and M the number of elements returned",
 		Syntax:  "numkeys:integer key ... <LEFT | RIGHT> [COUNT count:integer]",
@@ -83,7 +83,7 @@ var listCommands = []*Spec{
 	},
 	{
 		Name: "lpop", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
-		Frees: AtOnce,
+		Frees: Items,
 		Since: "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count:integer]",
 		Summary: "Removes the first elements of a list and returns them.",
 	},
@@ -99,7 +99,7 @@ var listCommands = []*Spec{
 	},
 	{
 		Name: "lrem", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
-		Frees:      AtOnce,
+		Frees:      Items,
 		Since:      "1.0.0",
 		Complexity: "O(N+M*log(N)), N being the length of the list and M the number of removed elements",
 		Syntax:     "key count:integer element", Summary: "Removes elements that are equal to the given one.",
@@ -112,14 +112,14 @@ var listCommands = []*Spec{
 	},
 	{
 		Name: "ltrim", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
-		Frees: AtOnce,
+		Frees: Items,
 		Since: "1.0.0", Complexity: "O(N), N being the number of removed elements",
 		Syntax:  "key start:integer stop:integer",
 		Summary: "Removes all elements outside of a range.",
 	},
 	{
 		Name: "rpop", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
-		Frees: AtOnce,
+		Frees: Items,
 		Since: "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count:integer]",
 		Summary: "Removes the last elements of a list and returns them.",
 	},

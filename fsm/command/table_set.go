@@ -65,7 +65,7 @@ var setCommands = []*Spec{
 	},
 	{
 		Name: "spop", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
-		Frees:      AtOnce,
+		Frees:      Items,
 		Since:      "1.0.0",
 		Complexity: "O(M*log(N)), M being the number of members asked for and N the size of the set",
 		Syntax:     "key [count:integer]",
@@ -74,7 +74,7 @@ var setCommands = []*Spec{
 	},
 	{
 		Name: "srem", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"),
-		Frees: AtOnce,
+		Frees: Items,
 		Since: "1.0.0", Complexity: "O(log(N)) for each member, N being the size of the set", Syntax: "key member ...",
 		Summary: "Removes members from a set.",
 	},

@@ -25,13 +25,13 @@ var streamCommands = []*Spec{
 	},
 	{
 		Name: "xdel", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"),
-		Frees: AtOnce,
+		Frees: Items,
 		Since: "5.0.0", Complexity: "O(log N) for each entry", Syntax: "key id ...",
 		Summary: "Removes entries from a stream and returns their number.",
 	},
 	{
 		Name: "xdelex", Arity: -5, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), Level: 3,
-		Frees: AtOnce,
+		Frees: Items,
 		Since: "8.2.0", Complexity: ofDeleting,
 		Syntax: "key " + referenceSyntax + " " + idsSyntax,
 		Summary: "Removes entries from a stream. With DELREF they are also no longer pending. " +
@@ -72,7 +72,7 @@ var streamCommands = []*Spec{
 	},
 	{
 		Name: "xtrim", Arity: -4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
-		Frees: AtOnce,
+		Frees: Items,
 		Since: "5.0.0", Complexity: "O(M log N), M being the number of entries removed" + ofTrimmingForRefs,
 		Syntax: "key <" + trimWords + " " + referenceSyntax + ">", Tips: varyingOutput,
 		Summary: "Removes the oldest entries of a stream and returns their number. " +
@@ -88,7 +88,7 @@ var streamCommands = []*Spec{
 	},
 	{
 		Name: "xackdel", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update delete"),
-		Frees: AtOnce,
+		Frees: Items,
 		Level: 3,
 		Since: "8.2.0", Complexity: ofDeleting,
 		Syntax:  "key group " + referenceSyntax + " " + idsSyntax,
@@ -149,13 +149,13 @@ var xgroupCommand = container("xgroup", "5.0.0", "Contains the commands that man
 		Summary: "Creates a consumer in a group.",
 	},
 	{
-		Name: "delconsumer", Arity: 5, Class: Write, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"), Frees: AtOnce,
+		Name: "delconsumer", Arity: 5, Class: Write, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"), Frees: Items,
 		Since: "5.0.0", Complexity: "O(M log N), M being the number of its pending entries",
 		Syntax:  "key group consumer",
 		Summary: "Deletes a consumer, and returns the number of its pending entries.",
 	},
 	{
-		Name: "destroy", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"), Frees: AtOnce,
+		Name: "destroy", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"), Frees: Items,
 		Since: "5.0.0", Complexity: "O(M log N), M being the number of pending entries", Syntax: "key group",
 		Summary: "Deletes a consumer group.",
 	},

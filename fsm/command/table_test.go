@@ -133,7 +133,7 @@ func TestWritesThatFreeRoomAreMarked(t *testing.T) {
 			if frees != (s.Frees != Never) {
 				t.Errorf("%s: Frees is %d", s.Name, s.Frees)
 			}
-			if s.Flags&FlagDenyOOM != 0 && s.Frees == AtOnce {
+			if s.Flags&FlagDenyOOM != 0 && s.Frees >= Items {
 				t.Errorf("%s: it may add data, so it does not free room at once", s.Name)
 			}
 		}

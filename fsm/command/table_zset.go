@@ -126,7 +126,7 @@ var zsetCommands = []*Spec{
 	},
 
 	{
-		Name: "zmpop", Arity: -4, Class: Write, Flags: FlagWrite, Frees: AtOnce,
+		Name: "zmpop", Arity: -4, Class: Write, Flags: FlagWrite, Frees: Items,
 		KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 1, Counted: true, Step: 1}},
 		Since:    "7.0.0",
 		Complexity: "O(K)+O(M*log(N)), K being the number of keys, " +
@@ -137,7 +137,7 @@ var zsetCommands = []*Spec{
 	},
 	{
 		Name: "zpopmax", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
-		Frees:      AtOnce,
+		Frees:      Items,
 		Since:      "5.0.0",
 		Complexity: "O(M*log(N)), N being the size of the sorted set and M the number of members removed",
 		Syntax:     "key [count:integer]",
@@ -145,7 +145,7 @@ var zsetCommands = []*Spec{
 	},
 	{
 		Name: "zpopmin", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
-		Frees:      AtOnce,
+		Frees:      Items,
 		Since:      "5.0.0",
 		Complexity: "O(M*log(N)), N being the size of the sorted set and M the number of members removed",
 		Syntax:     "key [count:integer]",
@@ -153,7 +153,7 @@ var zsetCommands = []*Spec{
 	},
 	{
 		Name: "zrem", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"),
-		Frees:      AtOnce,
+		Frees:      Items,
 		Since:      "1.2.0",
 		Complexity: "O(M*log(N)), N being the size of the sorted set and M the number of members removed",
 		Syntax:     "key member ...",
@@ -161,19 +161,19 @@ var zsetCommands = []*Spec{
 	},
 	{
 		Name: "zremrangebylex", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
-		Frees: AtOnce,
+		Frees: Items,
 		Since: "2.8.9", Complexity: toLogNAndM + "removed", Syntax: "key min max",
 		Summary: "Removes members in a range by their names; all scores must be the same.",
 	},
 	{
 		Name: "zremrangebyrank", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
-		Frees: AtOnce,
+		Frees: Items,
 		Since: "2.0.0", Complexity: toLogNAndM + "removed", Syntax: "key start:integer stop:integer",
 		Summary: "Removes members in a range of ranks.",
 	},
 	{
 		Name: "zremrangebyscore", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
-		Frees: AtOnce,
+		Frees: Items,
 		Since: "1.2.0", Complexity: toLogNAndM + "removed", Syntax: "key min:double max:double",
 		Summary: "Removes members whose scores are in a range.",
 	},
@@ -218,7 +218,7 @@ var zsetCommands = []*Spec{
 
 	// The commands that wait for a member.
 	{
-		Name: "bzmpop", Arity: -5, Class: Write, Flags: FlagWrite | FlagBlocking, Frees: AtOnce,
+		Name: "bzmpop", Arity: -5, Class: Write, Flags: FlagWrite | FlagBlocking, Frees: Items,
 		KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 2, Counted: true, Step: 1}},
 		Since:    "7.0.0",
 		Complexity: "O(K)+O(M*log(N)), K being the number of keys, " +
@@ -227,14 +227,14 @@ var zsetCommands = []*Spec{
 		Summary: "Does what ZMPOP does, and waits for a member if there is none.",
 	},
 	{
-		Name: "bzpopmax", Arity: -3, Class: Write, Flags: FlagWrite | FlagBlocking | FlagFast, Frees: AtOnce,
+		Name: "bzpopmax", Arity: -3, Class: Write, Flags: FlagWrite | FlagBlocking | FlagFast, Frees: Items,
 		KeySpecs: keysBeforeTimeout(),
 		Since:    "5.0.0", Complexity: toLogN, Syntax: "key ... timeout:double",
 		Summary: "Removes the member with the highest score from the first sorted set that exists. " +
 			"Waits for one if there is none.",
 	},
 	{
-		Name: "bzpopmin", Arity: -3, Class: Write, Flags: FlagWrite | FlagBlocking | FlagFast, Frees: AtOnce,
+		Name: "bzpopmin", Arity: -3, Class: Write, Flags: FlagWrite | FlagBlocking | FlagFast, Frees: Items,
 		KeySpecs: keysBeforeTimeout(),
 		Since:    "5.0.0", Complexity: toLogN, Syntax: "key ... timeout:double",
 		Summary: "Removes the member with the lowest score from the first sorted set that exists. " +

@@ -34,6 +34,8 @@ const (
 	maxDeletionBytes = 1 << 20
 	// wasteFraction: while no snapshot fits, consumers may lose an eighth of the free space.
 	wasteFraction = 8
+	// rewriteFraction: while no snapshot fits, cold pages that are written again may take half of what they leave free.
+	rewriteFraction = 2
 	// backlogFraction: entries that are not applied may take a quarter of the room. Their data need as much again, and
 	// the rest is for garbage.
 	backlogFraction = 4
@@ -341,7 +343,7 @@ func (m *Machine) freesWithoutRoom(entry []byte) command.Freeing {
 	switch {
 	case m.diskClosed && (frees < command.All || !a.hasRoomForFlush(loggedBytes(entry))):
 		return command.Never
-	case frees < command.AtOnce && !m.hasRoomForConsumers(&a), frees < command.All && !m.hasRoomForDeletions(&a):
+	case frees < command.Items && !m.hasRoomForConsumers(&a), frees < command.All && !m.hasRoomForDeletions(&a):
 		return command.Never
 	}
 	return frees
@@ -362,6 +364,18 @@ func (m *Machine) hasRoomForConsumers(a *DiskAccount) bool {
 // hasRoomForDeletions does not decide while the first snapshot runs. Writes wait for it then, see ProtectsSnapshot.
 func (m *Machine) hasRoomForDeletions(a *DiskAccount) bool {
 	return !m.snapshot.failed || !m.isUsedUp(a)
+}
+
+// hasRoomForRewrites reports whether commands may go on to change cold pages. Each change leaves garbage, and only a
+// snapshot frees that. While none fits, most of the room must stay: for the deletion of keys, and for the replay after
+// a restart, which may write more than the first run.
+func (m *Machine) hasRoomForRewrites(a *DiskAccount) bool {
+	if !m.snapshot.failed || a.spareBytes() >= 0 {
+		return true
+	}
+	first := &m.disk.firstAttempt
+	rewrittenBytes := m.disk.report.SpilledBytes - first.spilledBytes - max(0, a.ColdBytes-first.account.ColdBytes)
+	return rewrittenBytes <= a.usableBytes()/rewriteFraction
 }
 
 // isUsedUp reports whether deletions have used up the disk and have freed less, as those of missing keys do. Then the

@@ -21,16 +21,19 @@ type logWindow struct {
 	writeBytes    int64 // these leave room for their values and the next snapshot
 	consumerBytes int64 // these leave the last bytes
 	deletionBytes int64 // these leave room for a deletion of all data, see hasRoomForFlush
+	itemBytes     int64 // the same for deletions of items, unless they make too much garbage
 	isDiskFull    bool  // no snapshot will open the window
 }
 
 // openWindow is that of a member that has not reported one.
-var openWindow = logWindow{math.MaxInt64, math.MaxInt64, math.MaxInt64, false}
+var openWindow = logWindow{math.MaxInt64, math.MaxInt64, math.MaxInt64, math.MaxInt64, false}
 
 func (w logWindow) bytesFor(frees command.Freeing) int64 {
 	switch frees {
 	case command.Never:
 		return w.writeBytes
+	case command.Items:
+		return w.itemBytes
 	case command.AtOnce:
 		return w.deletionBytes
 	case command.All:
@@ -57,6 +60,10 @@ func (m *Machine) ownWindow() logWindow {
 		spare += m.freeableBytes(&a) // see needsSnapshotBefore
 	}
 	w.deletionBytes = a.usableBytes() - ClosedBytes(a.MinFreeBytes)
+	if !m.hasRoomForRewrites(&a) {
+		return w
+	}
+	w.itemBytes = w.deletionBytes
 	w.consumerBytes = a.usableBytes() - a.lastBytes()
 	w.writeBytes = min(w.consumerBytes, spare/writeCopies)
 	return w
@@ -68,7 +75,7 @@ func (m *Machine) reportWindow(msg *peer.Message) {
 	if w == openWindow {
 		return
 	}
-	for i, bytes := range [...]int64{w.writeBytes, w.consumerBytes, w.deletionBytes} {
+	for i, bytes := range [...]int64{w.writeBytes, w.consumerBytes, w.deletionBytes, w.itemBytes} {
 		msg.Windows[i] = uint64(max(1, bytes))
 	}
 }
@@ -79,7 +86,7 @@ func (m *Machine) heardWindow(msg *peer.Message) {
 		return
 	}
 	bytes := func(i int) int64 { return int64(lower(msg.Windows[i], math.MaxInt64)) }
-	m.disk.windows.set(msg.From, logWindow{bytes(0), bytes(1), bytes(2), msg.LowDisk})
+	m.disk.windows.set(msg.From, logWindow{bytes(0), bytes(1), bytes(2), bytes(3), msg.LowDisk})
 }
 
 func (m *Machine) windowOf(follower raft.NodeID) logWindow {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"redoubt/raft"
+	"redoubt/replica/peer"
 	"redoubt/resp"
 )
 
@@ -72,6 +73,40 @@ func TestUselessDeletionsLeaveRoomForWhatFLUSHALLKeeps(t *testing.T) {
 		n.snapshot.failed, n.disk.handedBytes, n.disk.keptBytes = true, 20<<20, keptBytes
 		if _, err := n.roomFor(entryOf("DEL missing")); (err == nil) != isTaken {
 			t.Errorf("%d bytes are kept: %v", keptBytes, err)
+		}
+	}
+}
+
+func TestWithoutASnapshotRewrittenPagesLeaveRoomForTheDeletionOfKeys(t *testing.T) {
+	for _, test := range []struct {
+		spilledMB, coldMB int64 // since snapshots fail
+		line              string
+		isTaken           bool
+	}{
+		{10, 0, "SREM s m", true},
+		{30, 0, "SREM s m", false},
+		{30, 0, "LMOVE a b LEFT LEFT", false},
+		{30, 20, "SREM s m", true}, // most of it was in memory before
+		{30, 0, "DEL s", true},
+		{30, 0, "REDOUBT SET maxmemory 1mb", true},
+	} {
+		n, report := newAlone(t), reportOf(40<<20, 128<<20)
+		n.memory.data.used = 200 << 20
+		n.Disk(report)
+		n.beginCycle()
+		n.snapshot.failed, n.disk.coldBytes, report.SpilledBytes = true, test.coldMB<<20, test.spilledMB<<20
+		n.Disk(report)
+		if _, err := n.roomFor(entryOf(test.line)); (err == nil) != test.isTaken {
+			t.Errorf("%+v: %v", test, err)
+		}
+		leader, msg := leaderWith(t, 1<<30), peer.Message{}
+		n.reportWindow(&msg)
+		msg.Type = raft.MsgAppendReply
+		for _, msg.From = range []raft.NodeID{"n2", "n3"} {
+			leader.heardWindow(&msg)
+		}
+		if _, err := leader.roomFor(entryOf(test.line)); (err == nil) != test.isTaken {
+			t.Errorf("%+v, on the leader of such followers: %v", test, err)
 		}
 	}
 }

@@ -25,8 +25,9 @@ type Message struct {
 	// StuckAt: the disk of From has had no room for some time, and its log ends at this entry; 0: it has room.
 	// MaxAfterDiscard is then what MaxOnDisk would be without the present files.
 	StuckAt, MaxAfterDiscard uint64
-	// Windows says how many more bytes the disk of From takes: of any writes, of consumers, of deletions; 0: no limit.
-	Windows [3]uint64
+	// Windows says how many more bytes the disk of From takes: of any writes, of consumers, of deletions of keys, and
+	// of deletions of items; 0: no limit.
+	Windows [4]uint64
 	// Unready: in a heartbeat, bit i is set if member i of the configuration is not ready. In the
 	// reply of a follower, it is 1 if From is behind, and 2 if From is not ready for another reason.
 	Unready uint64
