@@ -6,11 +6,13 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
+	"redoubt/internal/heap"
 	"redoubt/replica"
 	"redoubt/replica/machine"
 	"redoubt/replica/memory"
@@ -368,4 +370,61 @@ func TestAClientThatHasLeftGetsNoReportAfterALongWait(t *testing.T) {
 	if got, ofPatient := gone.closed(t), patient.reply(t); got != "" || !strings.Contains(ofPatient, "addr=") {
 		t.Errorf("the client that has left gets %.40q, and the other one %.40q", got, ofPatient)
 	}
+}
+
+func TestTheEndOfAWaitNeedsAPermit(t *testing.T) {
+	t.Parallel()
+	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 1 << 20} })
+	blocked, other := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	id := blocked.id(t)
+	blocked.send(t, "BLPOP q 0\r\n")
+	awaitBlocked(t, in, 1)
+	var busy memory.Permit
+	busy.Acquire(in.admission.short, 1<<30, nil)
+	busy.SetBusy(true)
+	var isReleased atomic.Bool
+	time.AfterFunc(time.Second, func() {
+		isReleased.Store(true)
+		busy.Release()
+	})
+	other.send(t, "CLIENT UNBLOCK "+id+"\r\n")
+	if got := blocked.reply(t); got != "*-1\r\n" || !isReleased.Load() {
+		t.Errorf("the reply is %q, and the semaphore has room is %t", got, isReleased.Load())
+	}
+}
+
+// The share of this heap has room for 200 idle connections.
+func TestAnExhaustedHeapCountsTheStacksOfBlockedClients(t *testing.T) {
+	t.Parallel()
+	const clients = 120
+	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(8<<20, nil) })[0]
+	var all []*wire
+	for range clients {
+		all = append(all, dial(t, "tcp", in.addr))
+		all[len(all)-1].want(t, "PING", "+PONG\r\n")
+	}
+	in.letGoOfMemory()
+	for _, w := range all {
+		w.send(t, "BLPOP q 0\r\n")
+	}
+	awaitBlocked(t, in, clients)
+	in.letGoOfMemory()
+	all[clients-1].closed(t)
+	dial(t, "tcp", in.addr).want(t, "RPUSH q job", ":1\r\n")
+	if got := all[0].reply(t); !strings.Contains(got, "job") {
+		t.Errorf("the oldest client gets %q", got)
+	}
+}
+
+type fragmentedRuntime struct{ garbageRuntime }
+
+func (*fragmentedRuntime) Usage() heap.Usage { return heap.Usage{GapBytes: 1 << 29} }
+
+func TestAnExhaustedHeapWithGapsForgetsTrackedKeys(t *testing.T) {
+	t.Parallel()
+	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(1<<30, &fragmentedRuntime{}) })[0]
+	w := tracking3(t, in, "")
+	w.want(t, "GET k", "_\r\n")
+	in.letGoOfMemory()
+	w.wantMessage(t, invalidatedAll)
 }

@@ -165,6 +165,23 @@ func TestKillEndsAPipelineBetweenTwoParts(t *testing.T) {
 	s.other.want(t, "GET n", "$1\r\n1\r\n")
 }
 
+// Only a write to the socket shows that a client has closed both directions.
+func TestASlowPipelineEndsWhenItsClientIsGone(t *testing.T) {
+	const parts = 100 // they arrive with one read
+	s := newPartsScene(t, 1)
+	s.send(slices.Repeat([]string{"INCR n", `EVAL "while true do end" 0`}, parts), func() {
+		s.client.Close()
+		began := time.Now()
+		await.Until(t, "the pipeline is slow", func() bool {
+			return time.Since(began).Milliseconds() > machine.HungUpPatienceMs
+		})
+	})
+	awaitField(t, s.other, "INFO clients", "connected_clients:1\r\n")
+	if got := s.other.do(t, "INCRBY n 0"); got == fmt.Sprintf(":%d\r\n", parts) {
+		t.Error("all parts were executed")
+	}
+}
+
 // A lost view would keep old data for ever.
 func TestViewsOfSettledReadsEndWithTheirConnection(t *testing.T) {
 	for name, end := range map[string]func(*partsScene){

@@ -181,6 +181,20 @@ func TestAHeapThatStaysTooFullDoesNotStopTheApplier(t *testing.T) {
 	})
 }
 
+// The margin of the heap covers a short allocation, but the kernel would kill the node for a long one.
+func TestALongAllocationWaitsAlsoAfterAWaitInVain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newProcess(1000, 700)
+		if p.MakeRoom(mb, true) {
+			t.Fatal("the heap has room")
+		}
+		p.OnExhausted(func() { p.setOther(0) })
+		if !p.MakeRoom(300*mb, true) {
+			t.Errorf("the others still have %d MB", p.other/mb)
+		}
+	})
+}
+
 func TestOnlyGapsThatLastAndGrowCauseADefragmentation(t *testing.T) {
 	var w gapWatch
 	for _, step := range []struct {
