@@ -101,6 +101,13 @@ func (p MemoryPlan) MaxEntryBytes() int64 {
 	return min(p.MaxCommandBytes()/2, p.InFlightBytes+p.addedBytes(), max(p.HeapBytes/12, 2*minPartBytes))
 }
 
+// MaxKeyNameBytes limits the name of a key. So its deletion fits into an entry, however full the memory is.
+// p must be the plan for keys at their limit.
+func (p MemoryPlan) MaxKeyNameBytes() int64 {
+	const commandBytes = 1 << 10 // besides the name
+	return p.WithKeys(p.HeapBytes).MaxEntryBytes() - commandBytes
+}
+
 // MaxQueuedCommands limits those of a transaction. The node of the client has them twice.
 func (p MemoryPlan) MaxQueuedCommands() int64 { return p.MaxCommandBytes() / (2 * QueuedBytes) }
 

@@ -434,3 +434,26 @@ func TestWhatCommandsKeepLeavesRoomOnAShortDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestTheDeletionOfEachKeyFitsIntoAnEntryOfAFullNode(t *testing.T) {
+	plan := PlanMemory(115 << 20)
+	maxEntryBytes := plan.WithKeys(plan.KeyBytes + keyOvershootBytes(plan.KeyBytes)).MaxEntryBytes()
+	for nameBytes, isTaken := range map[int64]bool{plan.MaxKeyNameBytes(): true, maxEntryBytes: false} {
+		name := strings.Repeat("k", int(nameBytes))
+		for _, args := range [][]string{
+			{"SET", name, "v"}, {"RPUSH", name, "v"}, {"RENAME", "k", name}, {"COPY", "k", name},
+			{"EVAL", "return redis.call('incr', ('k'):rep(ARGV[1]))", "0", fmt.Sprint(nameBytes)},
+		} {
+			s := storeWithKeyLimit(newest(Config{}), plan.KeyBytes, 0)
+			applyAlone(s, commandIn(0, "SET", "k", "v"))
+			reply := applyAlone(s, commandIn(0, args...))
+			if (reply[0] != '-') != isTaken {
+				t.Errorf("%s with a name of %d bytes: %.100q", args[0], nameBytes, reply)
+			}
+		}
+		deletion := entryOf(1, 1, commandIn(0, "UNLINK", name))
+		if fits := int64(len(deletion)+2*ArgumentBytes) <= maxEntryBytes; fits != isTaken {
+			t.Errorf("the deletion of a name of %d bytes fits is %t", nameBytes, fits)
+		}
+	}
+}

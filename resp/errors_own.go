@@ -44,6 +44,7 @@ const (
 	ErrTooManyChanges    = "ERR The changes of the command or its pipeline need too much memory" + notExecutedTail
 	ErrTooMuchMemory     = "OOM The command needs much more memory than maxmemory allows" + notExecutedTail
 	ErrTooLongForNodes   = "OOM The command is too long for the memory of the smallest node: divide it, or give the nodes more memory" + notExecutedTail
+	ErrKeyNameTooLong    = "OOM The name of the key is too long for the memory of the smallest node" + notExecutedTail
 	ErrNoMemoryForRead   = "OOM The node has no memory for this read at the moment: try again, or read less at once" + notExecutedTail
 	ErrNoDiskForRead     = "TRYAGAIN The disk is short, and this long read holds deleted files" + notExecutedTail
 	ErrClosedInQueue     = "TRYAGAIN The node is overloaded, and the client has hung up" + notExecutedTail
@@ -138,6 +139,7 @@ var limitErrors = [...]struct{ prefix, setting string }{
 	{ErrNoRoomForRewrites, "command-max-rewrite"},
 	{ErrTooMuchMemory, "maxmemory"},
 	{ErrTooLongForNodes, "max-process-memory"},
+	{ErrKeyNameTooLong, "max-process-memory"},
 	{ErrNoMemoryForRead, "max-process-memory"},
 	{ErrWaitersMemory, "maxmemory"},
 	{ErrTooMuchCode, "maxmemory"},
