@@ -219,7 +219,7 @@ func (s *executor) MemoryIsFull() bool {
 }
 
 // canFree reports whether keys can make room. Expired keys go before any other.
-func (s *executor) canFree() bool { return s.hasExpired() || s.canEvict() }
+func (s *executor) canFree() bool { return s.canExpire() || s.canEvict() }
 
 func (s *executor) canEvict() bool {
 	p := s.settings.policy()
@@ -258,7 +258,7 @@ func (s *executor) evictExcess() {
 	left += int(min(max(0, s.space.Bytes()-s.share.dataBytes)/smallKeyBytes, maxEvictedForGrowth))
 	for quota := s.newRemovalQuota(); left > 0 && s.excessBytes() > 0 && quota.isLeft(); left-- {
 		switch {
-		case s.hasExpired():
+		case s.canExpire():
 			s.expireSoonest(1)
 		case s.waitsForVictims() || !s.canEvict():
 			return
@@ -395,7 +395,7 @@ func (s *executor) lackingBytes(divisor int64) int64 {
 		return 0
 	}
 	lacking := s.excessBytes() + s.limitBytes()/divisor
-	if lacking <= 0 || s.hasExpired() || !s.canEvict() {
+	if lacking <= 0 || s.canExpire() || !s.canEvict() {
 		return 0
 	}
 	return lacking

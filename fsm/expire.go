@@ -68,6 +68,23 @@ func (s *state) expiryCutoff() int64 {
 // hasExpired reports whether expired keys or fields wait for their removal.
 func (s *state) hasExpired() bool { return s.space.SoonestMs() < s.expiryCutoff() }
 
+// FieldExpiryPauseEntry returns the log entry that pauses the removal of expired fields (1), or continues it (0). That
+// removal writes cold pages again, so the leader pauses it while the disks have no room for them. Commands do not see
+// expired keys or fields in either case.
+func FieldExpiryPauseEntry(isPaused int64) []byte { return limitEntry(fieldExpiryPaused, isPaused) }
+
+// IsFieldExpiryPaused returns what FieldExpiryPauseEntry has set.
+func (s *executor) IsFieldExpiryPaused() bool { return s.settings[fieldExpiryPaused] != 0 }
+
+// canExpire reports whether expireSoonest may be called.
+func (s *executor) canExpire() bool {
+	if !s.hasExpired() || !s.IsFieldExpiryPaused() {
+		return s.hasExpired()
+	}
+	_, _, r, _ := s.space.Soonest()
+	return r.Expired(s.expiryCutoff())
+}
+
 // expireFirst is the expiry at the beginning of an entry.
 func (s *executor) expireFirst(entry []byte) {
 	if HasCommands(entry) {
@@ -88,11 +105,11 @@ func (s *executor) expireFirst(entry []byte) {
 func (s *executor) expireDue(most int) { s.expireWithin(s.newRemovalQuota(), most) }
 
 func (s *executor) expireWithin(quota removalQuota, most int) {
-	if !s.hasExpired() {
+	if !s.canExpire() {
 		return
 	}
 	s.withoutLimits(func() {
-		for most > 0 && s.hasExpired() && quota.isLeft() {
+		for most > 0 && s.canExpire() && quota.isLeft() {
 			most -= s.expireSoonest(min(most, quota.fieldsLeft()))
 		}
 	})

@@ -671,3 +671,24 @@ func appendWaiter(w *waiter, dst []byte) []byte {
 	}
 	return dst
 }
+
+func TestAPauseHidesExpiredFieldsAndRemovesOnlyKeys(t *testing.T) {
+	s := newest(Config{})
+	apply := func(timeMs int64, lines ...string) string {
+		return string(s.Apply(s.Index()+1, entryOf(timeMs, 1, commandsOf(lines...)...), nil))
+	}
+	apply(1, "SET first v PX 5", "HSET h a 1 b 2", "HPEXPIRE h 10 FIELDS 1 a", "SET last v PX 20")
+	s.Apply(s.Index()+1, FieldExpiryPauseEntry(1), nil)
+	apply(100)
+	if got := string(s.ReadBatch(commandsOf("HLEN h", "EXISTS first last"), 1, nil)); got != ":1\r\n:0\r\n" {
+		t.Errorf("in the pause: %q", got)
+	}
+	if !s.hasExpired() || s.expired != 1 {
+		t.Errorf("in the pause %d keys are removed, and something is due is %t", s.expired, s.hasExpired())
+	}
+	s.Apply(s.Index()+1, FieldExpiryPauseEntry(0), nil)
+	apply(101)
+	if s.hasExpired() {
+		t.Error("the expiry does not continue")
+	}
+}

@@ -112,6 +112,7 @@ type Applied struct {
 	MaxPinnedBytes   int64
 	MaxRewriteBytes  int64
 	LimitsRewrites   bool
+	IsExpiryPaused   bool // see fsm.FieldExpiryPauseEntry
 	HasColdValues    bool
 	Fullness         fsm.Fullness
 	NeedsVictims     bool
@@ -366,6 +367,7 @@ func (a *Applier) state() Applied {
 		Unanswered:       a.unanswered,
 	}
 	st.MaxRewriteBytes, st.LimitsRewrites = a.store.MaxRewriteBytes()
+	st.IsExpiryPaused = a.store.IsFieldExpiryPaused()
 	if ms, ok := a.store.NextExpiry(); ok {
 		st.ExpiryMs = max(1, ms-st.AheadMs)
 	}

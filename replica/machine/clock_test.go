@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 
@@ -250,4 +251,28 @@ func TestExpiryContinuesAtOnce(t *testing.T) {
 	if keys, entries := n.applier.Store().Stats().Keys, n.applier.Index()-before; keys != 0 || entries > 100 {
 		t.Errorf("after one tick and %d entries, %d keys are left", entries, keys)
 	}
+}
+
+func TestAPausedExpiryAddsFewEntriesAndShowsNoExpiredKey(t *testing.T) {
+	n := newAlone(t)
+	if err := n.applier.Store().RaiseLevel(fsm.HighestLevel); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.append(fsm.FieldExpiryPauseEntry(1)); err != nil {
+		t.Fatal(err)
+	}
+	n.rest()
+	_, n.memory.term = n.Core.Leader()
+	n.memory.entry = math.MaxUint64 // so the leader does not end the pause
+	n.want("HSETEX h PX 10 FIELDS 1 a 1", ":1\r\n")
+	n.want("HSET h b 2", ":1\r\n")
+	n.want("SET k v PX 2500", "+OK\r\n")
+	before := n.applied
+	for range 260 {
+		n.pass(10)
+	}
+	if entries := n.applied - before; entries > 3 {
+		t.Errorf("the leader adds %d entries", entries)
+	}
+	n.want("GET k", "$-1\r\n")
 }

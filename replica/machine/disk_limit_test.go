@@ -139,3 +139,35 @@ func TestFilesThatReadersHoldDoNotLowerTheLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestTheExpiryOfFieldsPausesWhileAMajorityTakesNoDeletionsOfItems(t *testing.T) {
+	closed := logWindow{deletionBytes: 1 << 20, isDiskFull: true}
+	for name, test := range map[string]struct {
+		n2, n3   logWindow
+		isPaused bool
+		want     []byte
+	}{
+		"one is short":  {closed, openWindow, false, nil},
+		"two are short": {closed, closed, false, fsm.FieldExpiryPauseEntry(1)},
+		"it is paused":  {closed, closed, true, nil},
+		"room is back":  {closed, openWindow, true, fsm.FieldExpiryPauseEntry(0)},
+	} {
+		m := leaderOf(t, members(3))
+		_, term := m.Core.Leader()
+		for id, window := range map[raft.NodeID]logWindow{"n2": test.n2, "n3": test.n3} {
+			deliver(m, id, term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}})
+			m.disk.windows.set(id, window)
+		}
+		rest(m)
+		m.memory.limitsRewrites, m.memory.isExpiryPaused = true, test.isPaused
+		m.writeExpiryPause()
+		var got []byte
+		for _, w := range rest(m).Writes {
+			got = w.Entries[0].Data
+			fsm.Stamp(got, 0, 0)
+		}
+		if string(got) != string(test.want) {
+			t.Errorf("%s: the entry is %q, want %q", name, got, test.want)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"errors"
 	"math"
 	"slices"
 
@@ -117,6 +118,12 @@ func (m *Machine) roomInWindows(bytes int64, frees command.Freeing) error {
 		return errAwaitsRoom
 	}
 	return raft.ErrNoRoom
+}
+
+// takesDeletionsOfItems is false if this leader or its majority has no room for them, and no snapshot will bring that.
+func (m *Machine) takesDeletionsOfItems() bool {
+	a := m.DiskAccount()
+	return m.hasRoomForRewrites(&a) && !errors.Is(m.roomInWindows(entryOverheadBytes, command.Items), raft.ErrNoRoom)
 }
 
 // hasActiveQuorum reports whether a leader has a majority with the active followers that count.

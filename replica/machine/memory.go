@@ -20,6 +20,7 @@ type memoryLimits struct {
 	pinned          memoryLimit // for the part that must stay in memory
 	rewrite         memoryLimit // for one command, see rewriteLimit
 	limitsRewrites  bool
+	isExpiryPaused  bool // see fsm.FieldExpiryPauseEntry
 	hasColdValues   bool
 	lookAheadBytes  int // since the newest report of the applier
 	isFull          bool
@@ -59,6 +60,7 @@ func (l *memoryLimits) applied(a *Applied) {
 	l.lookAheadBytes = 0
 	l.evicts = a.EvictsForDisks
 	l.rewrite.inForce, l.limitsRewrites = uint64(a.MaxRewriteBytes), a.LimitsRewrites
+	l.isExpiryPaused = a.IsExpiryPaused
 }
 
 // takesEntry reports whether all members have the memory for the entry of b.
@@ -125,6 +127,7 @@ func (m *Machine) tickMemory() {
 	if l.limitsRewrites && m.disk.isMeasured && !m.diskClosed {
 		m.writeLimit(l.rewrite, rewriteLimit(m.spareBytesOfMajority(), l.rewrite.inForce), fsm.MaxRewriteEntry)
 	}
+	m.writeExpiryPause()
 	switch ofDisks := m.limitOfDisks(); {
 	case ofDisks >= cmp.Or(data, math.MaxUint64):
 		m.writeLimit(l.data, data, fsm.MaxMemoryEntry)
@@ -144,6 +147,18 @@ func (m *Machine) writeLimitForKeys() {
 		}
 	}
 	m.writeLimit(m.memory.pinned, least, fsm.MaxPinnedEntry)
+}
+
+// writeExpiryPause treats the removal of expired fields like other deletions of items.
+func (m *Machine) writeExpiryPause() {
+	var inForce, wanted uint64
+	if m.memory.isExpiryPaused {
+		inForce = 1
+	}
+	if m.memory.limitsRewrites && !m.takesDeletionsOfItems() {
+		wanted = 1
+	}
+	m.writeLimit(memoryLimit{inForce: inForce}, wanted, fsm.FieldExpiryPauseEntry)
 }
 
 // lowered returns the least limit so far, after that of one more member.

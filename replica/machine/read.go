@@ -125,7 +125,7 @@ func (m *Machine) clockIndex(needsClock bool) uint64 {
 	var wanted int64
 	now := m.logNowMs()
 	switch {
-	case (needsClock || m.missesExpiries()) && !m.diskClosed:
+	case (needsClock || m.missesExpiries() || m.memory.isExpiryPaused) && !m.diskClosed:
 		wanted = now - clockSlackMs
 	case m.expiryMs != 0 && m.expiryMs <= now:
 		wanted = m.expiryMs
