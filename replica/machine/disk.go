@@ -30,7 +30,7 @@ const (
 	freeingMs = 1000
 	// retrySnapshotMs is the pause after a snapshot that has failed although it should fit.
 	retrySnapshotMs = 5000
-	// maxDeletionBytes keeps one entry from taking the rest of a disk.
+	// maxDeletionBytes keeps one entry from taking the rest of a disk. A longer deletion counts as a consumer.
 	maxDeletionBytes = 1 << 20
 	// wasteFraction: while no snapshot fits, consumers may lose an eighth of the free space.
 	wasteFraction = 8
@@ -279,6 +279,9 @@ func (m *Machine) roomFor(entry []byte) ([]byte, error) {
 	if !isFull && !errors.Is(err, errAwaitsRoom) {
 		return entry, err
 	}
+	if len(entry) > maxDeletionBytes && !isFull { // it can wait, and then leaves the room for the snapshot
+		return nil, err
+	}
 	frees := m.freesWithoutRoom(entry)
 	isTaken := frees >= command.Later
 	if frees == command.Perhaps && isFull { // otherwise the script can wait for room, and do all that it wants
@@ -330,10 +333,13 @@ func (m *Machine) withheldBytes(a *DiskAccount) int64 {
 
 // freesWithoutRoom is fsm.EntryFrees, or Never if the disk is too short even for that.
 func (m *Machine) freesWithoutRoom(entry []byte) command.Freeing {
-	if len(entry) > maxDeletionBytes {
-		return command.Never
-	}
 	a, frees := m.DiskAccount(), fsm.EntryFrees(entry, m.limits.Databases)
+	if len(entry) > maxDeletionBytes {
+		if frees < command.Items {
+			return command.Never
+		}
+		frees = command.Later
+	}
 	if frees == command.Rest { // a flood of these must not use up the bytes for FLUSHALL
 		frees = command.AtOnce
 		if a.DataBytes < ClosedBytes(a.MinFreeBytes)/8 {

@@ -39,6 +39,7 @@ func TestFollowerForwardsWritesWhileItsLogHasRoom(t *testing.T) {
 }
 
 func TestOnlyWritesThatFreeRoomGoOnWhileTheDiskIsAlmostFull(t *testing.T) {
+	long := strings.Repeat("k", 2<<20)
 	for _, test := range []struct {
 		free    int64
 		lines   []string
@@ -50,6 +51,9 @@ func TestOnlyWritesThatFreeRoomGoOnWhileTheDiskIsAlmostFull(t *testing.T) {
 		{20 << 20, []string{"LMOVE a b LEFT LEFT"}, false},
 		{40 << 20, []string{"LMOVE a b LEFT LEFT", "XACK s g 1-1", "EXPIRE k 1"}, true},
 		{40 << 20, []string{"SET k 1"}, false},
+		{40 << 20, []string{"DEL " + long}, true},
+		{33 << 20, []string{"DEL " + long}, false},
+		{40 << 20, []string{"PUBLISH c " + long}, false},
 		{20 << 20, []string{"REDOUBT SET maxmemory 1mb maxmemory-policy allkeys-lru"}, true},
 		{1 << 20, []string{"DEL k"}, false},
 		{2 << 20, []string{"FLUSHALL"}, true},
@@ -61,7 +65,7 @@ func TestOnlyWritesThatFreeRoomGoOnWhileTheDiskIsAlmostFull(t *testing.T) {
 		n.Submit(b)
 		n.Flush()
 		if b.proposed != test.isTaken || (b.refused == resp.ErrMisconf) == test.isTaken {
-			t.Errorf("%+v: reply %q, proposed %v", test, b.Reply, b.proposed)
+			t.Errorf("%d bytes, %.20q: reply %q, proposed %v", test.free, test.lines, b.Reply, b.proposed)
 		}
 	}
 }
