@@ -229,7 +229,7 @@ func (s *executor) canEvict() bool {
 	if s.settings.MaxMemoryBytes() == 0 && s.level >= levelEvictionNeedsLimit {
 		return false // as in Redis, although the limit for pinned data may be passed
 	}
-	if p.isVolatile && !p.isByAge() && s.sumOfDatabases(s.space.Locks) == 0 {
+	if p.isVolatile && !p.isByAge() && !s.IsFieldExpiryPaused() && s.sumOfDatabases(s.space.Locks) == 0 {
 		return s.space.SoonestMs() != math.MaxInt64 // it may be that of a field
 	}
 	return s.sumOfDatabases(s.evictableKeys) > 0
@@ -289,6 +289,8 @@ func (s *executor) evictOne(seeds *seeds) {
 		s.evictKey(s.soonestOfSample(seeds, evictionTries))
 	case r.ExpireAt == soonestMs:
 		s.evictKey(db, r)
+	case s.IsFieldExpiryPaused():
+		s.evictKey(s.soonestOfSample(seeds, evictionTries))
 	default: // a hash field with an expiry is evicted like a key
 		s.expireFields(db, place, &r, soonestMs+1, 1)
 	}

@@ -68,9 +68,9 @@ func (s *state) expiryCutoff() int64 {
 // hasExpired reports whether expired keys or fields wait for their removal.
 func (s *state) hasExpired() bool { return s.space.SoonestMs() < s.expiryCutoff() }
 
-// FieldExpiryPauseEntry returns the log entry that pauses the removal of expired fields (1), or continues it (0). That
-// removal writes cold pages again, so the leader pauses it while the disks have no room for them. Commands do not see
-// expired keys or fields in either case.
+// FieldExpiryPauseEntry returns the log entry that pauses the expiry and the eviction of fields (1), or continues them
+// (0). Both write cold pages again, so the leader pauses them while the disks have no room for that. Commands do not
+// see expired keys or fields in either case.
 func FieldExpiryPauseEntry(isPaused int64) []byte { return limitEntry(fieldExpiryPaused, isPaused) }
 
 // IsFieldExpiryPaused returns what FieldExpiryPauseEntry has set.

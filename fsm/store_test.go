@@ -692,3 +692,20 @@ func TestAPauseHidesExpiredFieldsAndRemovesOnlyKeys(t *testing.T) {
 		t.Error("the expiry does not continue")
 	}
 }
+
+func TestAPauseEvictsOnlyKeys(t *testing.T) {
+	for _, policy := range []string{"volatile-ttl", "volatile-random", "volatile-lru"} {
+		s := newest(Config{})
+		applyAlone(s, commandsOf("HSETEX h EX 100 FIELDS 2 a 1 b 2", "SET k v EX 200")...)
+		s.Apply(s.Index()+1, FieldExpiryPauseEntry(1), nil)
+		applyAlone(s, commandsOf("REDOUBT SET maxmemory 1 maxmemory-policy "+policy)...)
+		if victims := s.VictimsEntry(1); victims != nil {
+			s.Apply(s.Index()+1, victims, nil)
+		}
+		applyAlone(s)
+		got := string(s.ReadBatch(commandsOf("HLEN h", "EXISTS k"), 1, nil))
+		if dueMs, _ := s.NextExpiry(); got != ":2\r\n:0\r\n" || !s.MemoryIsFull() || dueMs <= s.Now() {
+			t.Errorf("%s: %q, and the next entry is due in %d ms", policy, got, dueMs-s.Now())
+		}
+	}
+}
