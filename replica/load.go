@@ -59,7 +59,8 @@ func (c *Config) acceptedState(log *wal.Log, snapshot *wal.SnapshotFile, progres
 	progress.begin("loads the snapshot", 0)
 	loader := c.loader()
 	loader.isStart = true
-	c.values.Files.SetReserve(2 * uint64(machine.ClosedBytes(int64(c.MinFreeBytes)))) // for votes and deletions
+	account := machine.DiskAccount{MinFreeBytes: int64(c.MinFreeBytes)}
+	c.values.Files.SetReserve(uint64(account.LogReserveBytes()))
 	store, chain, err := loader.read(*snapshot)
 	if err != nil {
 		return nil, err

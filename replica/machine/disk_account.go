@@ -69,10 +69,10 @@ func (a *DiskAccount) hasRoomForFlush(bytes int64) bool {
 	return a.usableBytes()-bytes >= ClosedBytes(a.MinFreeBytes)/8
 }
 
-// LogReserveBytes returns the free space that values must leave. The node has refused all entries before.
-func (a *DiskAccount) LogReserveBytes() int64 {
-	return max(0, ClosedBytes(a.MinFreeBytes)/2-a.BallastBytes)
-}
+// LogReserveBytes returns the free space that values must leave. Clients that only read can make a node spill, and
+// that must not close its log. The node has refused all entries that write values before, see ownWindow.
+// The ballast is no part of it: values could take its room in the moment after its deletion.
+func (a *DiskAccount) LogReserveBytes() int64 { return a.lastBytes() / 2 }
 
 // spareBytes returns how much the log can take before the next snapshot does not fit at all. Deletions and the
 // entries of a leader may go so far.

@@ -65,6 +65,9 @@ func (m *Machine) ownWindow() logWindow {
 		return w
 	}
 	w.itemBytes = w.deletionBytes
+	if a.ColdBytes > 0 { // the value files must still take the changed pages
+		w.itemBytes -= a.LogReserveBytes() + a.BallastBytes
+	}
 	w.consumerBytes = a.usableBytes() - a.lastBytes()
 	w.writeBytes = min(w.consumerBytes, spare/writeCopies)
 	return w

@@ -115,6 +115,19 @@ func TestWithoutASnapshotRewrittenPagesLeaveRoomForTheDeletionOfKeys(t *testing.
 	}
 }
 
+func TestValuesLeaveRoomForTheDeletionOfKeys(t *testing.T) {
+	report := reportOf(0, 128<<20)
+	report.FreeBytes = report.LogReserveBytes()
+	for line, isTaken := range map[string]bool{"DEL k": true, "SREM s m": false} {
+		n := newAlone(t)
+		n.disk.coldBytes = 1 << 20
+		n.Disk(report)
+		if _, err := n.roomFor(entryOf(line)); (err == nil) != isTaken {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+}
+
 func TestUselessDeletionsWaitUntilTheFirstSnapshotHasFailed(t *testing.T) {
 	for keptBytes, want := range map[int64]error{1 << 20: nil, 10 << 20: errAwaitsRoom} {
 		n := newAlone(t)

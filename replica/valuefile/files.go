@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 	"os"
 	"slices"
 	"sync"
@@ -100,7 +101,7 @@ type Files struct {
 	leases   []*lease
 
 	reserveBytes uint64
-	isTight      bool // Flush has found less free space than that
+	roomBytes    int64 // the free space beyond it at the newest check, without the values that came or wait since
 
 	// retired are files that nobody reads any more. Flush closes them: to free their blocks takes long.
 	retired   []*valueFile
@@ -133,7 +134,7 @@ func (v *Files) Append(value []byte) (e Extent, ok bool) {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.isFull || v.isTight || v.err != nil {
+	if v.isFull || v.isTight() || v.err != nil {
 		return e, false
 	}
 	e = Extent{v.next, len(value)}
@@ -144,14 +145,17 @@ func (v *Files) Append(value []byte) (e Extent, ok bool) {
 	b.file.end, b.file.size = v.next, b.file.size+int64(e.stored())
 	v.stats.FileBytes += int64(e.stored())
 	v.stats.WrittenBytes += int64(e.stored())
+	v.roomBytes -= int64(e.stored())
 	return e, true
 }
+
+func (v *Files) isTight() bool { return v.reserveBytes > 0 && v.roomBytes < 0 }
 
 // IsFull reports whether Append refuses values until the disk has room.
 func (v *Files) IsFull() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return (v.isFull || v.isTight) && v.err == nil
+	return (v.isFull || v.isTight()) && v.err == nil
 }
 
 func (v *Files) isBehind() bool {
@@ -263,7 +267,14 @@ func (v *Files) checkReserve() {
 	v.freeBytes.Store(free)
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.isTight = err == nil && free < v.reserveBytes
+	v.roomBytes = math.MaxInt64
+	if err != nil {
+		return
+	}
+	v.roomBytes = int64(min(free, math.MaxInt64)) - int64(v.reserveBytes)
+	for _, b := range v.pending {
+		v.roomBytes -= int64(len(b.bytes))
+	}
 }
 
 func (v *Files) closeRetired() {

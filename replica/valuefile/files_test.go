@@ -394,6 +394,21 @@ func TestValuesLeaveTheReserveFree(t *testing.T) {
 	s.add(1)
 }
 
+func TestValuesThatWaitForTheDiskLeaveTheReserveFree(t *testing.T) {
+	s := newValuesScene(t, &freedByRemoval{FS: wal.OS(), freeBytes: 1<<20 + 10_000})
+	s.SetReserve(1 << 20)
+	taken := 0
+	for range 20 {
+		if _, ok := s.Append(make([]byte, 1000)); ok {
+			taken++
+		}
+		s.SetReserve(1 << 20)
+	}
+	if taken != 10 {
+		t.Errorf("it takes %d KB", taken)
+	}
+}
+
 // freedByRemoval is full until a file is removed.
 type freedByRemoval struct {
 	wal.FS
