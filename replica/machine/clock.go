@@ -244,9 +244,6 @@ func (m *Machine) reportSetBack(ms int64) {
 		"the cluster's clock went back by %.0f s: if it was ahead, keys have expired too early", float64(ms)/1000)})
 }
 
-// pausedExpiryMs is the time between two entries that probably remove nothing, on a disk that is almost full.
-const pausedExpiryMs = 1000
-
 // expireKeys advances log time when a key expires, if this node is the leader. An entry deletes
 // only a limited number of expired keys, so more entries may follow.
 func (m *Machine) expireKeys() {
@@ -257,7 +254,7 @@ func (m *Machine) expireKeys() {
 	if leader != m.Core.ID() || m.expiryMs == 0 || m.expiryMs > m.logNowMs() {
 		return
 	}
-	if m.memory.isExpiryPaused && m.upMs()-m.logged.upMs < pausedExpiryMs {
+	if m.memory.isExpiryPaused && m.upMs()-m.logged.upMs < fullDiskTickMs {
 		return
 	}
 	if m.stamp.term != term || m.stamp.ms() < m.expiryMs || m.applied >= m.stamp.index {

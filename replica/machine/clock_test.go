@@ -276,3 +276,24 @@ func TestAPausedExpiryAddsFewEntriesAndShowsNoExpiredKey(t *testing.T) {
 	}
 	n.want("GET k", "$-1\r\n")
 }
+
+func TestReadsOfTheTimeLeaveTheLastBytesToDeletions(t *testing.T) {
+	for freeBytes, wantEntries := range map[int64]uint64{100 << 20: 100, 20 << 20: 1} {
+		n := newAlone(t)
+		n.want("SET k v PX 1700", "+OK\r\n")
+		n.Disk(reportOf(freeBytes, 128<<20))
+		n.snapshot.wanted = false
+		before := n.applied
+		for range 100 {
+			n.pass(15)
+			n.Submit(batchOf("PTTL k"))
+			n.rest()
+		}
+		if entries := n.applied - before; entries != wantEntries {
+			t.Errorf("with %d MB free, the reads add %d entries", freeBytes>>20, entries)
+		}
+		n.NowMs += 500
+		n.UpMicros += 500_000
+		n.want("PTTL k", ":-2\r\n")
+	}
+}

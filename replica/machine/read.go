@@ -11,6 +11,9 @@ import (
 // clockSlackMs is the greatest error of a time in a reply.
 const clockSlackMs = 10
 
+// fullDiskTickMs is the time between two entries that only have the time, on a disk that is almost full.
+const fullDiskTickMs = 1000
+
 // reads has the read-only batches in progress. The leader and a follower handle them alike (ReadIndex,
 // section 6.4 of the dissertation): a batch waits until the leader has confirmed an index, and then until this
 // node has applied the entries up to it.
@@ -124,12 +127,13 @@ func (m *Machine) missesExpiries() bool {
 func (m *Machine) clockIndex(needsClock bool) uint64 {
 	var wanted int64
 	now := m.logNowMs()
-	switch {
-	case (needsClock || m.missesExpiries() || m.memory.isExpiryPaused) && !m.diskClosed:
-		wanted = now - clockSlackMs
-	case m.expiryMs != 0 && m.expiryMs <= now:
+	isDue := m.expiryMs != 0 && m.expiryMs <= now
+	if isDue {
 		wanted = m.expiryMs
-	default:
+	}
+	if (needsClock || m.missesExpiries() || m.memory.isExpiryPaused) && !m.diskClosed {
+		wanted = max(wanted, now-m.allowedClockLagMs())
+	} else if !isDue {
 		return 0
 	}
 	_, term := m.Core.Leader()
@@ -140,6 +144,17 @@ func (m *Machine) clockIndex(needsClock bool) uint64 {
 		return 0
 	}
 	return m.stamp.index
+}
+
+// allowedClockLagMs is longer when the rest of the disk is for deletions. Otherwise reads would use that up.
+func (m *Machine) allowedClockLagMs() int64 {
+	if !m.diskFull {
+		return clockSlackMs
+	}
+	if a := m.DiskAccount(); !m.hasRoomForConsumers(&a) {
+		return fullDiskTickMs
+	}
+	return clockSlackMs
 }
 
 // tickClock adds an entry that contains only the time. If the core accepts no entry now, log time
