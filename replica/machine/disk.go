@@ -72,8 +72,9 @@ type diskState struct {
 	handedBytes int64 // of all entries that the applier got, or of the deltas that have replaced them
 
 	// A cycle is a snapshot and the deletions that follow it.
-	begun, ended  diskMark // the beginning of the newest cycle, and of the newest one that has ended well
-	firstAttempt  diskMark // the beginning of the first one of those that have failed in a row
+	begun, ended  diskMark  // the beginning of the newest cycle, and of the newest one that has ended well
+	firstAttempt  diskMark  // the beginning of the first one of those that have failed in a row
+	lastFit       spillMark // the newest moment at which a snapshot would have fit, or the start of the process
 	isInCycle     bool
 	freeingEndsMs int64
 }
@@ -90,6 +91,9 @@ type diskMark struct {
 	spilledBytes int64
 	garbageBytes int64 // that the cleaning may leave
 }
+
+// spillMark has the figures of the value files at one moment.
+type spillMark struct{ spilledBytes, coldBytes int64 }
 
 // DiskAccount returns the newest measurement, with the writes since then and the present size of the data.
 func (m *Machine) DiskAccount() DiskAccount {
@@ -120,6 +124,9 @@ func (m *Machine) Disk(report DiskReport) {
 	}
 	m.followDisk()
 	a := m.DiskAccount()
+	if a.spareBytes() >= 0 {
+		d.lastFit = spillMark{report.SpilledBytes, a.ColdBytes}
+	}
 	if !d.isInCycle {
 		m.takeRoomBack(&a)
 	}
@@ -181,6 +188,13 @@ func loggedBytes(entry []byte) int64 { return int64(len(entry)) + entryOverheadB
 // recovered assumes the worst about the garbage of the process before.
 func (d *diskState) recovered(store *fsm.Store) {
 	d.ended = diskMark{account: DiskAccount{DataBytes: store.MemoryBytes()}, garbageBytes: math.MaxInt64}
+	d.coldBytes, d.keptBytes = store.ColdBytes(), store.KeptBytes()
+	d.lastFit.coldBytes = d.coldBytes
+}
+
+// replayed is called while the entries of the process before are applied. They are no waste, see wastedBytes.
+func (d *diskState) replayed(dataBytes int64) {
+	d.firstAttempt.handedBytes, d.firstAttempt.account.DataBytes = d.handedBytes, dataBytes
 }
 
 func (m *Machine) beginCycle() {
@@ -201,7 +215,7 @@ func (m *Machine) endCycle() {
 	if a.RoomBytes()+m.freeableBytes(&a) >= 0 {
 		d.freeingEndsMs = m.upMs() + freeingMs
 	}
-	d.ended = d.begun
+	d.ended, d.lastFit = d.begun, spillMark{d.begun.spilledBytes, d.begun.account.ColdBytes}
 }
 
 // freeableBytes estimates how much more room there is after a cycle. It counts what has happened since the last one,
@@ -374,13 +388,13 @@ func (m *Machine) hasRoomForDeletions(a *DiskAccount) bool {
 
 // hasRoomForRewrites reports whether commands may go on to change cold pages. Each change leaves garbage, and only a
 // snapshot frees that. While none fits, most of the room must stay: for the deletion of keys, and for the replay after
-// a restart, which may write more than the first run.
+// a restart, which may write more than the first run. That replay counts too, or each restart would allow more.
 func (m *Machine) hasRoomForRewrites(a *DiskAccount) bool {
 	if !m.snapshot.failed || a.spareBytes() >= 0 {
 		return true
 	}
-	first := &m.disk.firstAttempt
-	rewrittenBytes := m.disk.report.SpilledBytes - first.spilledBytes - max(0, a.ColdBytes-first.account.ColdBytes)
+	since := m.disk.lastFit
+	rewrittenBytes := m.disk.report.SpilledBytes - since.spilledBytes - max(0, a.ColdBytes-since.coldBytes)
 	return rewrittenBytes <= a.usableBytes()/rewriteFraction
 }
 

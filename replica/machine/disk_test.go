@@ -115,6 +115,23 @@ func TestWithoutASnapshotRewrittenPagesLeaveRoomForTheDeletionOfKeys(t *testing.
 	}
 }
 
+// The first snapshot fails in the middle of a replay, which adds data and writes cold pages again.
+func TestAfterARestartWithoutRoomOnlyDeletionsOfKeysPass(t *testing.T) {
+	for line, isTaken := range map[string]bool{"DEL k": true, "SREM s m": false} {
+		n, report := newAlone(t), reportOf(30<<20, 128<<20)
+		n.Restarted(Restart{LastIndex: n.applied + 1})
+		n.memory.data.used, report.SpilledBytes = 100<<20, 20<<20
+		n.Disk(report)
+		n.beginCycle()
+		n.snapshot.failed = true
+		n.AppliedTo(Applied{Index: n.applied, Level: n.levels.inForce, MemoryBytes: 120 << 20})
+		n.Disk(report)
+		if _, err := n.roomFor(entryOf(line)); (err == nil) != isTaken {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+}
+
 func TestValuesLeaveRoomForTheDeletionOfKeys(t *testing.T) {
 	report := reportOf(0, 128<<20)
 	report.FreeBytes = report.LogReserveBytes()

@@ -380,6 +380,7 @@ func (m *Machine) IdleTicks() int {
 func (m *Machine) Recovered(store *fsm.Store, entries []raft.Entry) {
 	m.levels.inForce = store.Level()
 	m.memory.data.inForce, m.memory.pinned.inForce = uint64(store.MaxMemoryOfNodes()), uint64(store.MaxPinnedBytes())
+	m.memory.data.used = uint64(store.MemoryBytes())
 	m.disk.recovered(store)
 	m.appliedImport(store.Import())
 	m.reachedTime(store.Index(), store.Date())
@@ -404,6 +405,9 @@ func (m *Machine) Restarted(r Restart) {
 
 // AppliedTo records the state of the applier.
 func (m *Machine) AppliedTo(a Applied) {
+	if m.applied < m.reads.former.index {
+		m.disk.replayed(a.MemoryBytes)
+	}
 	m.applied = a.Index
 	m.expiryMs = a.ExpiryMs
 	m.levels.inForce = a.Level
