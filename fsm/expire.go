@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"math"
-	"slices"
 
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
@@ -176,7 +175,7 @@ func (s *executor) expireFields(
 	items := s.space.EditItems(r, keyspace.Hash)
 	var names [][]byte
 	for leftBytes := s.maxBatchBytes(); leftBytes > 0 && len(names) < most && items.SoonestMs() < beforeMs; {
-		name := slices.Clone(items.Soonest().Key)
+		name := items.Soonest().Key
 		items.Remove(name)
 		names = append(names, name)
 		leftBytes -= len(name)

@@ -110,6 +110,10 @@ func TestEachUseAsksForTheCopiesOfALongStoredText(t *testing.T) {
 			"an export": func(s *Store) {
 				_ = s.WriteRDB(RDBOptions{MakeRoom: s.room.await}, func([]byte) error { return nil })
 			},
+			"its expiry": func(s *Store) {
+				s.now += 1e6
+				s.expireDue(maxExpiredPerEntry)
+			},
 			"a snapshot": func(s *Store) {
 				piece, snapshot := make([]byte, 0, 8<<10), s.Snapshot()
 				for isLast := false; !isLast; {

@@ -200,9 +200,11 @@ func (it *Items) removeFrom(t *tree, place uint32, key []byte) {
 // SoonestMs returns the earliest expiry of all items; math.MaxInt64: no item expires.
 func (it *Items) SoonestMs() int64 { return it.root.soonest }
 
-// Soonest returns the item that expires first. At least one item must have an expiry.
+// Soonest returns the item that expires first. At least one item must have an expiry. Its key stays valid after its
+// removal, and must not be changed.
 func (it *Items) Soonest() Record {
 	_, r := it.soonest(it.space.disk)
+	r.Key = outsidePage(r.Key)
 	return r
 }
 
