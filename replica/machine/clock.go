@@ -254,7 +254,7 @@ func (m *Machine) expireKeys() {
 	if leader != m.Core.ID() || m.expiryMs == 0 || m.expiryMs > m.logNowMs() {
 		return
 	}
-	if m.memory.isExpiryPaused && m.upMs()-m.logged.upMs < fullDiskTickMs {
+	if m.memory.isExpiryPaused && (m.diskClosed || m.upMs()-m.logged.upMs < fullDiskTickMs) {
 		return
 	}
 	if m.stamp.term != term || m.stamp.ms() < m.expiryMs || m.applied >= m.stamp.index {

@@ -275,6 +275,16 @@ func TestAPausedExpiryAddsFewEntriesAndShowsNoExpiredKey(t *testing.T) {
 		t.Errorf("the leader adds %d entries", entries)
 	}
 	n.want("GET k", "$-1\r\n")
+
+	n.want("SET k v PX 2500", "+OK\r\n")
+	n.diskClosed, before = true, n.applied
+	for range 260 {
+		n.pass(10)
+	}
+	if entries := n.applied - before; entries > 0 {
+		t.Errorf("the leader adds %d entries to a closed log", entries)
+	}
+	n.want("GET k", "$-1\r\n")
 }
 
 func TestReadsOfTheTimeLeaveTheLastBytesToDeletions(t *testing.T) {

@@ -123,7 +123,7 @@ func (m *Machine) missesExpiries() bool {
 // clockIndex returns the index that a read must wait for to see the current time. If log time is
 // too old, it adds an entry with the time. This is so if a key has expired since, if one may have, or
 // if the reply shows the time. With almost no disk space only the first reason counts, because it adds
-// at most one entry per key.
+// at most one entry per key. While the expiry is paused, any key may have expired.
 func (m *Machine) clockIndex(needsClock bool) uint64 {
 	var wanted int64
 	now := m.logNowMs()
@@ -131,7 +131,7 @@ func (m *Machine) clockIndex(needsClock bool) uint64 {
 	if isDue {
 		wanted = m.expiryMs
 	}
-	if (needsClock || m.missesExpiries() || m.memory.isExpiryPaused) && !m.diskClosed {
+	if (needsClock || m.missesExpiries()) && !m.diskClosed || m.memory.isExpiryPaused {
 		wanted = max(wanted, now-m.allowedClockLagMs())
 	} else if !isDue {
 		return 0
