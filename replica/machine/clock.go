@@ -270,7 +270,7 @@ func (m *Machine) continueExpiry(a *Applied) {
 		return
 	}
 	if _, term := m.Core.Leader(); m.expiryEntry.term != term || a.Index >= m.expiryEntry.index {
-		m.tickClock()
+		m.tickClockNow() // it frees far more than it takes
 		m.expiryEntry = m.stamp
 	}
 }

@@ -302,8 +302,8 @@ func TestReadsOfTheTimeLeaveTheLastBytesToDeletions(t *testing.T) {
 		if entries := n.applied - before; entries != wantEntries {
 			t.Errorf("with %d MB free, the reads add %d entries", freeBytes>>20, entries)
 		}
-		n.NowMs += 500
-		n.UpMicros += 500_000
+		n.NowMs += 1000
+		n.UpMicros += 1000_000
 		n.want("PTTL k", ":-2\r\n")
 	}
 }

@@ -123,10 +123,16 @@ func (m *Machine) roomInWindows(bytes int64, frees command.Freeing) error {
 	return raft.ErrNoRoom
 }
 
-// takesDeletionsOfItems is false if this leader or its majority has no room for them, and no snapshot will bring that.
-func (m *Machine) takesDeletionsOfItems() bool {
-	a := m.DiskAccount()
-	return m.hasRoomForRewrites(&a) && !errors.Is(m.roomInWindows(entryOverheadBytes, command.Items), raft.ErrNoRoom)
+// disksTake is for what a leader does by itself. It is false if this leader or its majority would refuse a write of
+// this kind from a client, and no snapshot will change that.
+func (m *Machine) disksTake(bytes int64, frees command.Freeing) bool {
+	if m.diskFull {
+		a := m.DiskAccount()
+		if bytes > m.ownWindow().bytesFor(frees) || frees == command.Later && !m.hasRoomForConsumers(&a) {
+			return false
+		}
+	}
+	return !errors.Is(m.roomInWindows(bytes, frees), raft.ErrNoRoom)
 }
 
 // hasActiveQuorum reports whether a leader has a majority with the active followers that count.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/peer"
 	"redoubt/resp"
@@ -335,6 +336,43 @@ func TestASlowMemberLeavesRoomToApplyItsLog(t *testing.T) {
 		m.Disk(reportOf(freeBytes, 10<<20))
 		if !m.takesEntries(nil) {
 			t.Errorf("leader %v: entries are refused although there is room again", m.Leads())
+		}
+	}
+}
+
+func TestOwnEntriesOfALeaderLeaveTheLastBytes(t *testing.T) {
+	expire := func(n *alone) {
+		for range 150 {
+			n.pass(10)
+			n.want("EXISTS other", ":0\r\n")
+		}
+	}
+	evict := func(n *alone) {
+		n.Evict(fsm.AppendEntry(nil, nil))
+		n.rest()
+	}
+	for name, test := range map[string]struct {
+		freeMB      int64
+		work        func(*alone)
+		wantEntries uint64
+	}{
+		"expiry on a full disk":      {100, expire, 100},
+		"expiry in the last bytes":   {20, expire, 1},
+		"expiry in a closed log":     {6, expire, 1},
+		"expiry instead of a flush":  {3, expire, 0},
+		"eviction in the last bytes": {20, evict, 1},
+		"eviction in a closed log":   {6, evict, 0},
+	} {
+		n := newAlone(t)
+		for i := range 100 {
+			n.want(fmt.Sprint("SET k", i, " v PX ", 5+10*i), "+OK\r\n")
+		}
+		n.Disk(reportOf(test.freeMB<<20, 128<<20))
+		n.snapshot.wanted = false
+		before := n.applied
+		test.work(n)
+		if entries := n.applied - before; entries != test.wantEntries {
+			t.Errorf("%s: %d entries", name, entries)
 		}
 	}
 }

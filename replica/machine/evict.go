@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"redoubt/fsm/command"
 	"redoubt/replica/peer"
 )
 
@@ -13,6 +14,8 @@ const (
 	accessReportMs = 20
 	// maxUnmergedBytes limits the reports that wait for an applier which is busy with an entry or a snapshot.
 	maxUnmergedBytes = 4 << 20
+	// victimsBytes is about the longest entry with victims.
+	victimsBytes = 64 << 10
 )
 
 // eviction is the state for these rules.
@@ -37,7 +40,7 @@ func (MergeAccesses) isApplyItem() {}
 // askForVictims is called at each tick, and when the applier has applied entries.
 func (m *Machine) askForVictims() {
 	e := &m.eviction
-	if !e.isDue || e.isAsked || !m.Leads() {
+	if !e.isDue || e.isAsked || !m.Leads() || !m.disksTake(victimsBytes, command.AtOnce) {
 		return
 	}
 	if _, term := m.Core.Leader(); term != e.term || m.applied >= e.entry {
@@ -50,7 +53,7 @@ func (m *Machine) askForVictims() {
 func (m *Machine) Evict(entry []byte) {
 	e := &m.eviction
 	e.isAsked = false
-	if entry == nil || !m.Leads() {
+	if entry == nil || !m.Leads() || !m.disksTake(loggedBytes(entry), command.AtOnce) {
 		return
 	}
 	if index, err := m.append(entry); err == nil {

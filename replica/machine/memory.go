@@ -155,7 +155,7 @@ func (m *Machine) writeExpiryPause() {
 	if m.memory.isExpiryPaused {
 		inForce = 1
 	}
-	if m.memory.limitsRewrites && !m.takesDeletionsOfItems() {
+	if m.memory.limitsRewrites && !m.disksTake(entryOverheadBytes, command.Items) {
 		wanted = 1
 	}
 	m.writeLimit(memoryLimit{inForce: inForce}, wanted, fsm.FieldExpiryPauseEntry)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/raft"
 	"redoubt/resp"
 )
@@ -132,7 +133,7 @@ func (m *Machine) clockIndex(needsClock bool) uint64 {
 		wanted = m.expiryMs
 	}
 	if (needsClock || m.missesExpiries()) && !m.diskClosed || m.memory.isExpiryPaused {
-		wanted = max(wanted, now-m.allowedClockLagMs())
+		wanted = max(wanted, now-clockSlackMs)
 	} else if !isDue {
 		return 0
 	}
@@ -146,22 +147,20 @@ func (m *Machine) clockIndex(needsClock bool) uint64 {
 	return m.stamp.index
 }
 
-// allowedClockLagMs is longer when the rest of the disk is for deletions. Otherwise reads would use that up.
-func (m *Machine) allowedClockLagMs() int64 {
-	if !m.diskFull {
-		return clockSlackMs
+// tickClock adds an entry that contains only the time. If the core accepts no entry now, log time stays as it is.
+// A full disk is no reason to refuse it, because expired keys would then be returned. But when the rest of the disk is
+// for deletions, reads and expiries must not use that up.
+func (m *Machine) tickClock() {
+	if m.upMs()-m.logged.upMs >= fullDiskTickMs || m.disksTake(entryOverheadBytes, command.Later) {
+		m.tickClockNow()
 	}
-	if a := m.DiskAccount(); !m.hasRoomForConsumers(&a) {
-		return fullDiskTickMs
-	}
-	return clockSlackMs
 }
 
-// tickClock adds an entry that contains only the time. If the core accepts no entry now, log time
-// stays as it is. A nearly full disk is no reason to refuse it, because expired keys would then be
-// returned.
-func (m *Machine) tickClock() {
-	_, _ = m.append(fsm.AppendEntry(nil, nil))
+// tickClockNow only leaves the room for a deletion of all data.
+func (m *Machine) tickClockNow() {
+	if a := m.DiskAccount(); !m.diskClosed || a.usableBytes() >= ClosedBytes(a.MinFreeBytes)/2 {
+		_, _ = m.append(fsm.AppendEntry(nil, nil))
+	}
 }
 
 // confirmed handles the core's answers to reads. A read of a follower that is behind waits here for its index.
