@@ -304,7 +304,7 @@ func (m *Machine) roomFor(entry []byte) ([]byte, error) {
 	switch {
 	case !isTaken:
 		return nil, err
-	case m.ProtectsSnapshot():
+	case m.ProtectsSnapshot(), frees <= command.Items && m.awaitsRewrites():
 		return nil, errAwaitsRoom
 	case loggedBytes(entry) <= m.ownWindow().bytesFor(frees):
 		return entry, m.roomInWindows(loggedBytes(entry), frees)
@@ -396,6 +396,14 @@ func (m *Machine) hasRoomForRewrites(a *DiskAccount) bool {
 	since := m.disk.lastFit
 	rewrittenBytes := m.disk.report.SpilledBytes - since.spilledBytes - max(0, a.ColdBytes-since.coldBytes)
 	return rewrittenBytes <= a.usableBytes()/rewriteFraction
+}
+
+// awaitsRewrites reports whether an entry that may change cold pages must wait for those before it. Only the applier
+// learns what an entry writes. So hasRoomForRewrites can bound only one entry at a time.
+func (m *Machine) awaitsRewrites() bool {
+	_, term := m.Core.Leader()
+	a := m.DiskAccount()
+	return a.ColdBytes > 0 && a.spareBytes() < 0 && m.stamp.term == term && m.applied < m.stamp.index
 }
 
 // isUsedUp reports whether deletions have used up the disk and have freed less, as those of missing keys do. Then the

@@ -133,6 +133,29 @@ func TestAfterARestartWithoutRoomOnlyDeletionsOfKeysPass(t *testing.T) {
 	}
 }
 
+func TestWithoutRoomForASnapshotColdPagesChangeInOneEntryAtATime(t *testing.T) {
+	for _, test := range []struct {
+		freeMB, coldMB int64
+		line           string
+		want           error
+	}{
+		{60, 100, "HDEL h f", errAwaitsRoom},
+		{60, 100, "DEL h", nil},
+		{60, 0, "HDEL h f", nil},
+		{200, 100, "HDEL h f", nil},
+	} {
+		n := newAlone(t)
+		n.memory.data.used, n.disk.coldBytes = 200<<20, test.coldMB<<20
+		n.Disk(reportOf(test.freeMB<<20, 128<<20))
+		if err := n.appendWrite(entryOf(test.line)); err != nil {
+			t.Fatalf("%+v: the first one: %v", test, err)
+		}
+		if err := n.appendWrite(entryOf(test.line)); !errors.Is(err, test.want) {
+			t.Errorf("%+v: the second one: %v", test, err)
+		}
+	}
+}
+
 func TestValuesLeaveRoomForTheDeletionOfKeys(t *testing.T) {
 	report := reportOf(0, 128<<20)
 	report.FreeBytes = report.LogReserveBytes()
