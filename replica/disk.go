@@ -34,7 +34,11 @@ func (n *Node) watchDisk() {
 			n.fence(err)
 			return
 		}
-		n.config.values.Files.SetReserve(uint64(report.LogReserveBytes()))
+		reserveBytes := report.LogReserveBytes()
+		if n.Recent().Loading != nil {
+			reserveBytes = report.ReplayReserveBytes()
+		}
+		n.config.values.Files.SetReserve(uint64(reserveBytes))
 		n.measured.Store(&report.DiskAccount)
 		if feed := n.config.Changes; feed != nil { // the log gets the other half
 			feed.SetRoom(max(0, n.accountWith(report).RoomBytes()/2))

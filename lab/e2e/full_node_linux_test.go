@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -305,6 +306,13 @@ func TestAReplayWaitsForRoom(t *testing.T) {
 
 	c.start(n)
 	check(t, n.Await(patience(t), "to pause", func() bool { return strings.Contains(n.logText(), "applies no writes") }))
+	size, err := filler.Seek(0, io.SeekEnd)
+	check(t, err)
+	check(t, filler.Truncate(size-12<<20)) // less than values leave while the node serves clients
+	c.await("the replay to take that room", func() bool {
+		check(t, syscall.Statfs(n.DataDir, &volume))
+		return int64(volume.Bavail)*volume.Bsize < 8<<20
+	})
 	check(t, filler.Truncate(0))
 	c.awaitReady(n)
 	c.wantGet(n, "k", "last")

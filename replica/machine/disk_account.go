@@ -74,6 +74,12 @@ func (a *DiskAccount) hasRoomForFlush(bytes int64) bool {
 // The ballast is no part of it: values could take its room in the moment after its deletion.
 func (a *DiskAccount) LogReserveBytes() int64 { return a.lastBytes() / 2 }
 
+// ReplayReserveBytes is LogReserveBytes at a start. The replay must write again what the process before has written
+// while the disk had more room.
+func (a *DiskAccount) ReplayReserveBytes() int64 {
+	return max(0, ClosedBytes(a.MinFreeBytes)/2-a.BallastBytes)
+}
+
 // spareBytes returns how much the log can take before the next snapshot does not fit at all. Deletions and the
 // entries of a leader may go so far.
 func (a *DiskAccount) spareBytes() int64 {
