@@ -367,7 +367,8 @@ func TestOwnEntriesOfALeaderLeaveTheLastBytes(t *testing.T) {
 	expire := func(n *alone) {
 		for range 150 {
 			n.pass(10)
-			n.want("EXISTS other", ":0\r\n")
+			n.Submit(batchOf("EXISTS other"))
+			n.rest()
 		}
 	}
 	evict := func(n *alone) {
@@ -397,5 +398,24 @@ func TestOwnEntriesOfALeaderLeaveTheLastBytes(t *testing.T) {
 		if entries := n.applied - before; entries != test.wantEntries {
 			t.Errorf("%s: %d entries", name, entries)
 		}
+	}
+}
+
+func TestWithoutRoomForTheTimeAReadShowsNoExpiredKey(t *testing.T) {
+	n := newAlone(t)
+	n.want("SET k v PX 100", "+OK\r\n")
+	n.Disk(reportOf(3<<20, 128<<20))
+	n.snapshot.wanted = false
+	n.want("GET k", "$1\r\nv\r\n")
+	n.pass(101)
+	read := batchOf("GET k")
+	n.Submit(read)
+	n.rest()
+	if read.Answered() {
+		t.Errorf("the read gets %q", read.Reply)
+	}
+	n.want("FLUSHALL", "+OK\r\n")
+	if got := string(read.Reply); got != "$-1\r\n" {
+		t.Errorf("after the flush the read gets %q", got)
 	}
 }

@@ -139,6 +139,9 @@ func (m *Machine) clockIndex(needsClock bool) uint64 {
 	}
 	_, term := m.Core.Leader()
 	if m.stamp.term != term || m.stamp.ms() < wanted {
+		if m.hasOnlyRoomForFlush() { // the read could show an expired key, so it waits for the next entry
+			return m.Core.Status().LastIndex + 1
+		}
 		m.tickClock()
 	}
 	if m.stamp.term != term {
@@ -158,9 +161,17 @@ func (m *Machine) tickClock() {
 
 // tickClockNow only leaves the room for a deletion of all data.
 func (m *Machine) tickClockNow() {
-	if a := m.DiskAccount(); !m.diskClosed || a.usableBytes() >= ClosedBytes(a.MinFreeBytes)/2 {
+	if !m.hasOnlyRoomForFlush() {
 		_, _ = m.append(fsm.AppendEntry(nil, nil))
 	}
+}
+
+func (m *Machine) hasOnlyRoomForFlush() bool {
+	if !m.diskClosed {
+		return false
+	}
+	a := m.DiskAccount()
+	return a.usableBytes() < ClosedBytes(a.MinFreeBytes)/2
 }
 
 // confirmed handles the core's answers to reads. A read of a follower that is behind waits here for its index.
