@@ -49,10 +49,10 @@ func (s *Space) count(steps, bytes int) {
 	}
 }
 
-// makeRoom announces copies of a key that are garbage after the call.
-func (s *Space) makeRoom(key []byte, copies int) {
+// makeRoom asks for the memory of a temporary copy of key.
+func (s *Space) makeRoom(key []byte) {
 	if s.meter != nil && len(key) > maxPage {
-		s.meter.MakeRoom(copies * len(key))
+		s.meter.MakeRoom(len(key))
 	}
 }
 

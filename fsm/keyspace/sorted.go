@@ -93,7 +93,7 @@ func (it *Items) SetScore(member []byte, score float64) {
 	it.countRewrite(2)
 	old, found := it.Score(member)
 	if it.Len() >= maxSearched {
-		it.space.makeRoom(member, 1) // the counts cover the item and one tree
+		it.space.makeRoom(member) // for the index; the counts cover only two copies
 	}
 	item := scoredItem(score, member)
 	if found {
@@ -223,7 +223,7 @@ func (it *Items) walkMembers(from uint32, visit func(place uint32, r *Record) bo
 		return
 	}
 	it.members.walk(it.space.disk, from, func(place uint32, r *Record) bool {
-		it.space.makeRoom(r.Key, 1)
+		it.space.makeRoom(r.Key)
 		return visit(place, itemOf(r))
 	})
 }

@@ -17,7 +17,7 @@ import (
 //   - If that does not help, the disk is full. A leader then transfers its leadership, or refuses writes if no
 //     majority has room.
 //   - Writes that free room, and the entries of a leader, need none. They only wait for a snapshot that they would
-//     crowd out.
+//     crowd out. While no snapshot fits, they stop in the order of command.Freeing, see ownWindow and disksTake.
 //   - No snapshot cuts entries that are not applied. So a member takes only as many as leave room to apply them.
 
 const (

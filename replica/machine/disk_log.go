@@ -123,8 +123,8 @@ func (m *Machine) roomInWindows(bytes int64, frees command.Freeing) error {
 	return raft.ErrNoRoom
 }
 
-// disksTake is for what a leader does by itself. It is false if this leader or its majority would refuse a write of
-// this kind from a client, and no snapshot will change that.
+// disksTake reports whether the leader may append an own entry of this kind. It is false if the leader or its majority
+// would refuse such a write from a client, and no snapshot will change that.
 func (m *Machine) disksTake(bytes int64, frees command.Freeing) bool {
 	if m.diskFull {
 		a := m.DiskAccount()

@@ -159,7 +159,7 @@ func (m *Machine) tickClock() {
 	}
 }
 
-// tickClockNow only leaves the room for a deletion of all data.
+// tickClockNow is tickClock without the rate limit. It still leaves the room for FLUSHALL.
 func (m *Machine) tickClockNow() {
 	if !m.hasOnlyRoomForFlush() {
 		_, _ = m.append(fsm.AppendEntry(nil, nil))
