@@ -52,6 +52,7 @@ type Node struct {
 	program   Program
 	config    *config.Settings
 	noBallast bool
+	reserve   *wal.Reserve // or nil
 	openPort  func(network, addr string) (net.Listener, error)
 
 	clients       []net.Listener // the first has the main address
@@ -116,6 +117,10 @@ func (n *Node) build(ctx context.Context) context.Context {
 			Dir: filepath.Join(c.DataDir, wal.ChangesName), Retention: changes.Retention(c.ChangesRetention),
 			Log: log, Short: n.noteShortage, Heap: n.heap,
 		})
+	}
+	if c.CanReserveSpace() && !n.noBallast {
+		n.reserve = wal.NewReserve(n.dir())
+		n.program.Disk = n.reserve
 	}
 	n.program.Disk = wal.WithRetry(n.program.Disk, n.noteShortage)
 	n.redis = newRedisFiles(n)
@@ -231,6 +236,9 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 		return nil, "", err
 	}
 	dir := n.dir()
+	if err := dir.RemoveReserve(); err != nil {
+		return nil, "", err
+	}
 	id, origin, err := n.findIdentity(ctx, dir)
 	if err != nil {
 		return nil, "", err
@@ -249,7 +257,7 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 		LocalReads: c.Reads == "local", LeaseClock: clock,
 
 		SnapshotBytes: int(c.SnapshotBytes), SnapshotInterval: c.SnapshotInterval,
-		MinFreeBytes: uint64(c.MinFreeBytes), NoSync: !c.Fsync, NoBallast: n.noBallast,
+		MinFreeBytes: uint64(c.MinFreeBytes), NoSync: !c.Fsync, NoBallast: n.noBallast, Reserve: n.reserve,
 		Store:          fsm.Config{Databases: c.Databases},
 		Heap:           n.heap,
 		Dumps:          n.redis.dumps,

@@ -31,7 +31,7 @@ type Config struct {
 	// Listen opens a port of the settings; nil = net.Listen. The node closes the listener.
 	Listen func(network, addr string) (net.Listener, error)
 
-	// NoBallast saves the 16 MB that a node sets aside for the time when its disk is full.
+	// NoBallast saves the space that a node sets aside for the time when its disk is full: BALLAST and RESERVE.
 	NoBallast bool
 }
 

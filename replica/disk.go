@@ -25,10 +25,14 @@ const (
 func (n *Node) watchDisk() {
 	ticker := time.NewTicker(maxDiskPause)
 	defer ticker.Stop()
+	defer n.holdReserve(0) // the next start deletes a file that stays
 	for {
 		report, err := n.measureDisk()
 		if err == nil {
 			report, err = n.makeRoom(report)
+		}
+		if err == nil {
+			err = n.holdReserve(n.accountWith(report).ReserveFileBytes())
 		}
 		if err != nil {
 			n.fence(err)
@@ -55,6 +59,13 @@ func (n *Node) watchDisk() {
 		case <-ticker.C:
 		}
 	}
+}
+
+func (n *Node) holdReserve(bytes int64) error {
+	if n.config.Reserve == nil {
+		return nil
+	}
+	return n.config.Reserve.Hold(bytes)
 }
 
 func (n *Node) measureDiskSoon() {

@@ -57,6 +57,7 @@ type Config struct {
 	MinFreeBytes     uint64        // optional: with less free space, writes are refused
 	NoSync           bool          // do not sync the log: confirmed writes may be lost
 	NoBallast        bool          // set no disk space aside for the time when the disk is full
+	Reserve          *wal.Reserve  // optional: DataDir writes through it
 	LocalReads       bool          // serve reads from the local state, however old it is
 	CacheBytes       int           // optional: how much of the log stays in memory, about; default 8 MB
 

@@ -52,7 +52,7 @@ func (d Dir) layBallast(size int64) error {
 	}
 	f, err := d.FS.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, filePerm)
 	if err == nil {
-		err = errors.Join(reserve(f, size), f.Close())
+		err = errors.Join(allocate(f, size), f.Close())
 	}
 	if err == nil {
 		return nil
@@ -94,12 +94,13 @@ func ignoreFull(err error) error {
 	return err
 }
 
-// reserve extends f to size bytes and allocates the blocks.
-func reserve(f File, size int64) error {
-	if r, ok := f.(reserver); ok {
-		return r.reserve(size)
+// allocate extends f to size bytes and allocates the blocks.
+func allocate(f File, size int64) error {
+	err := extend(f, 0, size)
+	if errors.Is(err, errors.ErrUnsupported) {
+		return fillZero(f, size)
 	}
-	return fillZero(f, size)
+	return err
 }
 
 func fillZero(f io.Writer, size int64) error {

@@ -19,7 +19,8 @@
 //	IMPORT          created by the user: the next start imports the files of Redis again
 //	RESTORING       without IDENTITY: a restore has not ended, so no node starts
 //	LOCK            locked by the process that uses the directory (flock)
-//	BALLAST         reserved space, released when the disk is full
+//	BALLAST         space for the log, released when the disk is full
+//	RESERVE         free space that a running node holds for its next snapshot (reserve.go)
 //	wal/<seq>       segments, named after their first frame, 20 digits
 //	snap/<id>.snap  snapshots, id = index-term-random
 //	snap/<id>.delta the changes since the snapshot or delta before it; it has the same random part
@@ -190,7 +191,7 @@
 // whether to wait; nothing of the frame is written yet. If the disk is full when the frame
 // itself is written or synced, write rule 7 applies. Open may use the space of the ballast to
 // copy the last segment. ReleaseBallast makes space for a snapshot that allows a compaction.
-// Compact itself needs no space.
+// Compact itself needs no space. A Reserve keeps other programs from taking the free space.
 //
 // # Assumptions
 //

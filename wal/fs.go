@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"errors"
 	"io"
 	"io/fs"
 )
@@ -40,17 +41,20 @@ type File interface {
 	Datasync() error // fdatasync: content and size
 }
 
-// extender is a File that can grow by zeros without writing them. The error may be errors.ErrUnsupported.
+// extender is a File that can grow by zeros without writing them.
 type extender interface {
 	extend(from, to int64) error
+}
+
+// extend allocates the blocks of a range. The error may be errors.ErrUnsupported.
+func extend(f File, from, to int64) error {
+	if e, ok := f.(extender); ok {
+		return e.extend(from, to)
+	}
+	return errors.ErrUnsupported
 }
 
 // ReadAheader is a File that can begin to read bytes which will be needed soon.
 type ReadAheader interface {
 	ReadAhead(offset, length int64)
-}
-
-// reserver is a File that can allocate blocks without writing them.
-type reserver interface {
-	reserve(size int64) error
 }

@@ -22,6 +22,7 @@ const (
 	highWaterName = "HIGHWATER"
 	lockName      = "LOCK"
 	ballastName   = "BALLAST"
+	reserveName   = "RESERVE"
 	segmentsName  = "wal"
 	snapshotsName = "snap"
 	tornName      = "torn"

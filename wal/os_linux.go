@@ -19,14 +19,6 @@ func (f osFile) Datasync() error {
 	return nil
 }
 
-func (f osFile) reserve(size int64) error {
-	err := f.extend(0, size)
-	if errors.Is(err, errors.ErrUnsupported) {
-		return fillZero(f, size)
-	}
-	return err
-}
-
 func (f osFile) extend(from, to int64) error {
 	err := unix.Fallocate(int(f.Fd()), 0, from, to-from)
 	for tries := 0; errors.Is(err, unix.EINTR) && tries < 100; tries++ { // tmpfs returns EINTR for any signal

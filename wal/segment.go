@@ -74,7 +74,7 @@ func (f *segmentFile) makeRoom(begin, end int64) error {
 	if end <= f.filled {
 		return nil
 	}
-	if e, ok := f.File.(extender); ok && end-begin >= largeFrameBytes && e.extend(f.filled, end) == nil {
+	if end-begin >= largeFrameBytes && extend(f.File, f.filled, end) == nil {
 		f.filled = end
 		return nil
 	}

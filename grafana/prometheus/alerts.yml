@@ -32,12 +32,12 @@ groups:
           runbook: docs/PROBLEMS.md#redoubttwoleadersoneterm
 
       - alert: RedoubtDiskFull
-        expr: redoubt_disk_free_bytes < redoubt_disk_min_free_bytes
+        expr: redoubt_disk_free_bytes < redoubt_disk_min_free_bytes or (redoubt_disk_free_bytes and redoubt_disk_full == 1)
         for: 15s
         labels: {severity: critical}
         annotations:
           summary: 'the disk of {{ $labels.instance }} is almost full: {{ $value | humanize1024 }}B free'
-          description: 'The data directory has less free space than min-free-bytes. Writes get the error MISCONF unless a majority of the voters has more free space.'
+          description: 'The data directory has less free space than min-free-bytes and the next snapshot need. Writes get the error MISCONF unless a majority of the voters has more free space.'
           runbook: docs/PROBLEMS.md#redoubtdiskfull
 
       - alert: RedoubtProblem

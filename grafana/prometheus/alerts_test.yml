@@ -54,6 +54,23 @@ tests:
               description: 'This must never happen. Either a guarantee of Raft was violated, or two clusters share a Prometheus job.'
               runbook: docs/PROBLEMS.md#redoubttwoleadersoneterm
 
+  - name: 'only the room of the next snapshot is left'
+    interval: 1m
+    input_series:
+      - {series: 'redoubt_disk_free_bytes{job="redoubt",instance="n1"}', values: '1073741824x10'}
+      - {series: 'redoubt_disk_min_free_bytes{job="redoubt",instance="n1"}', values: '134217728x10'}
+      - {series: 'redoubt_disk_full{job="redoubt",instance="n1"}', values: '0x4 1x5'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: RedoubtDiskFull}
+      - eval_time: 7m
+        alertname: RedoubtDiskFull
+        exp_alerts:
+          - exp_labels: {severity: critical, job: redoubt, instance: n1}
+            exp_annotations:
+              summary: 'the disk of n1 is almost full: 1GiB free'
+              description: 'The data directory has less free space than min-free-bytes and the next snapshot need. Writes get the error MISCONF unless a majority of the voters has more free space.'
+              runbook: docs/PROBLEMS.md#redoubtdiskfull
+
   - name: 'a disk fills up'
     interval: 1m
     input_series:
@@ -69,7 +86,7 @@ tests:
           - exp_labels: {severity: critical, job: redoubt, instance: n1}
             exp_annotations:
               summary: 'the disk of n1 is almost full: 64MiB free'
-              description: 'The data directory has less free space than min-free-bytes. Writes get the error MISCONF unless a majority of the voters has more free space.'
+              description: 'The data directory has less free space than min-free-bytes and the next snapshot need. Writes get the error MISCONF unless a majority of the voters has more free space.'
               runbook: docs/PROBLEMS.md#redoubtdiskfull
       - {eval_time: 5m, alertname: RedoubtDiskFillingUp}
       - eval_time: 80m

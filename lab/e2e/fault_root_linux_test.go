@@ -40,7 +40,7 @@ func (c *testCluster) onSmallDisks(option string) {
 	}
 }
 
-// fill uses all space except about leaveBytes. The returned function frees it again.
+// fill uses all space except about leaveBytes, also that of the node's reserve. The returned function frees it again.
 func (n *testNode) fill(t *testing.T, leaveBytes int64) (free func()) {
 	t.Helper()
 	var st syscall.Statfs_t
@@ -54,11 +54,13 @@ func (n *testNode) fill(t *testing.T, leaveBytes int64) (free func()) {
 	}
 	defer f.Close()
 	piece := make([]byte, 64<<10)
-	for left := int64(st.Bavail)*st.Bsize - leaveBytes; left > 0; left -= int64(len(piece)) {
-		if _, err := f.Write(piece[:min(left, int64(len(piece)))]); errors.Is(err, syscall.ENOSPC) {
+	for left := int64(st.Bavail)*st.Bsize + n.reserveBytes() - leaveBytes; left > 0; {
+		written, err := f.Write(piece[:min(left, int64(len(piece)))])
+		left -= int64(written)
+		if !errors.Is(err, syscall.ENOSPC) {
+			check(t, err)
+		} else if os.Remove(filepath.Join(n.DataDir, "RESERVE")) != nil {
 			break
-		} else if err != nil {
-			t.Fatal(err)
 		}
 	}
 	return func() {
@@ -66,6 +68,14 @@ func (n *testNode) fill(t *testing.T, leaveBytes int64) (free func()) {
 			t.Error(err)
 		}
 	}
+}
+
+func (n *testNode) reserveBytes() int64 {
+	info, err := os.Stat(filepath.Join(n.DataDir, "RESERVE"))
+	if err != nil {
+		return 0
+	}
+	return info.Size()
 }
 
 // While the disks are almost full, writes get an error that says so, and reads work. When there is

@@ -349,6 +349,50 @@ func TestALoadThatSpillsNeedsRoomOnlyOnce(t *testing.T) {
 	}
 }
 
+// The consumer writes several times as much as the node has held, so it needs one snapshot after the other.
+func TestConsumersGoOnAfterAnotherProgramHasFilledTheVolume(t *testing.T) {
+	c := newCluster(t, 1)
+	n := c.nodes[0]
+	c.onExt4(128)
+	c.startAtHighestLevel(n)
+	client := dialRedis(t, n.Addr)
+	queue := strings.Repeat("q", 10_000) // makes the entries long
+	for range 20 {
+		must(t, client, append([]string{"RPUSH", queue}, slices.Repeat([]string{strings.Repeat("e", 1000)}, 1000)...)...)
+	}
+	c.await("the reserve", func() bool { return n.reserveBytes() > 25<<20 })
+	filler, err := os.Create(filepath.Join(n.DataDir, "filler"))
+	check(t, err)
+	defer filler.Close()
+	_ = syscall.Fallocate(int(filler.Fd()), 0, 0, 128<<20) // ext4 keeps what it could allocate
+	c.await("a full disk", func() bool {
+		_, err := client.Call("SET", "k", "v")
+		return resp.ErrorCode(err) == "MISCONF"
+	})
+
+	for range 3000 {
+		must(t, client, "LMOVE", queue, queue, "LEFT", "RIGHT")
+	}
+	c.killAll()
+	c.start(n) // it is not ready with this disk
+	c.await("the queue", func() bool {
+		probe := n.client()
+		defer probe.Close()
+		return probe.LLen(t.Context(), queue).Val() == 20_000
+	})
+	client = dialRedis(t, n.Addr)
+	must(t, client, "DEL", queue)
+	c.await("room", func() bool {
+		_, err := client.Call("SET", "k", "v")
+		return err == nil
+	})
+	n.signal(syscall.SIGTERM)
+	c.awaitExit(n)
+	if bytes := n.reserveBytes(); bytes > 0 {
+		t.Errorf("a stopped node holds %d bytes", bytes)
+	}
+}
+
 // The applier cannot pause in the middle of this command, and it would write more than is free.
 func TestOneCommandLeavesRoomOnAShortDisk(t *testing.T) {
 	element := strings.Repeat("e", 500)

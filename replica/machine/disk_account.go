@@ -11,7 +11,7 @@ type DiskAccount struct {
 	MinFreeBytes int64
 
 	// The node measures these.
-	FreeBytes         int64
+	FreeBytes         int64 // with the file of ReserveFileBytes
 	BallastBytes      int64 // the log deletes this file when it needs the room
 	LogBytes          int64
 	SnapshotBytes     int64 // of the newest snapshot, with its deltas
@@ -47,6 +47,14 @@ func ClosedBytes(minFreeBytes int64) int64 { return min(minFreeBytes/16, 8<<20) 
 
 // WantedBytes returns the free space below which writes stop.
 func (a *DiskAccount) WantedBytes() int64 { return a.FreeBytes - a.RoomBytes() }
+
+// ReserveFileBytes returns how much of the free space the node holds, see wal.Reserve. Then the next snapshot
+// fits even if another program fills the volume. An older snapshot holds a part of that room already. The snapshot
+// that is being written gets its part a little ahead. A node with little data needs little for its log.
+func (a *DiskAccount) ReserveFileBytes() int64 {
+	heldBytes := a.AllSnapshotsBytes - a.SnapshotBytes + a.WritingBytes/8
+	return max(0, a.NextSnapshotBytes-heldBytes) + min(a.MinFreeBytes/4*3, 4*a.DataBytes)
+}
 
 // RoomBytes returns how much writes may still take. It is negative if the reserve is not complete.
 func (a *DiskAccount) RoomBytes() int64 {

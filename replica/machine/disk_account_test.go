@@ -10,6 +10,25 @@ import (
 	"redoubt/resp"
 )
 
+func TestSizeOfTheReserveFile(t *testing.T) {
+	for name, test := range map[string]struct {
+		account DiskAccount
+		want    int64
+	}{
+		"no data":            {DiskAccount{}, 0},
+		"little data":        {DiskAccount{DataBytes: 5, NextSnapshotBytes: 5}, 25},
+		"one snapshot":       {DiskAccount{DataBytes: 100, NextSnapshotBytes: 100, SnapshotBytes: 90, AllSnapshotsBytes: 90}, 130},
+		"an older one too":   {DiskAccount{DataBytes: 100, NextSnapshotBytes: 100, SnapshotBytes: 90, AllSnapshotsBytes: 170}, 50},
+		"a larger older one": {DiskAccount{DataBytes: 100, NextSnapshotBytes: 100, SnapshotBytes: 90, AllSnapshotsBytes: 900}, 30},
+		"one is written":     {DiskAccount{DataBytes: 100, NextSnapshotBytes: 100, WritingBytes: 40, AllSnapshotsBytes: 40}, 85},
+	} {
+		test.account.MinFreeBytes = 40
+		if got := test.account.ReserveFileBytes(); got != test.want {
+			t.Errorf("%s: %d, want %d", name, got, test.want)
+		}
+	}
+}
+
 func TestRoomForWrites(t *testing.T) {
 	for name, test := range map[string]struct {
 		account DiskAccount

@@ -44,6 +44,19 @@ func (s *Settings) StatVolume() (st unix.Statfs_t, ok bool) {
 	return st, true
 }
 
+// The types of file systems in statfs(2) of Linux.
+const (
+	ext4Magic = 0xef53
+	xfsMagic  = 0x58465342
+)
+
+// CanReserveSpace reports whether a wal.Reserve works on the volume. ZFS only pretends to allocate blocks, snapshots
+// of Btrfs keep them, and on tmpfs they are memory.
+func (s *Settings) CanReserveSpace() bool {
+	st, ok := s.StatVolume()
+	return ok && (st.Type == ext4Magic || st.Type == xfsMagic)
+}
+
 // FitHeap derives the defaults that follow from the memory of the node; 0: it has no limit. FitVolume comes after it.
 func (s *Settings) FitHeap(heapBytes int64) {
 	s.HeapBytes, s.DefaultMemoryBytes = heapBytes, fsm.PlanMemory(heapBytes).MaxClientBytes()

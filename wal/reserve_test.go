@@ -1,0 +1,182 @@
+package wal
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+const megabyte = 1 << 20
+
+// volume is a small file system with one directory. Only the sizes of its files count.
+type volume struct {
+	FS
+	path string
+
+	mu          sync.Mutex
+	totalBytes  int64 // without those of other programs; less than the files if root has taken its own reserve
+	quotaBytes  int64 // 0: none
+	failedCount int   // of the writes
+}
+
+func newReserve(t *testing.T, totalBytes int64) (*Reserve, *volume) {
+	v := &volume{FS: OS(), path: fastDir(t), totalBytes: totalBytes}
+	return NewReserve(Dir{Path: v.path, FS: v}), v
+}
+
+func (v *volume) usedBytes() int64 { return Dir{Path: v.path, FS: v.FS}.bytesIn(".") }
+
+func (v *volume) FreeBytes(string) (uint64, error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return uint64(max(0, v.totalBytes-v.usedBytes())), nil
+}
+
+// fill takes the free space, and so many bytes more.
+func (v *volume) fill(moreBytes int64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.totalBytes = v.usedBytes() - moreBytes
+}
+
+func (v *volume) OpenFile(path string, flag int, perm fs.FileMode) (File, error) {
+	f, err := v.FS.OpenFile(path, flag, perm)
+	return volumeFile{f, v, path}, err
+}
+
+type volumeFile struct {
+	File
+	volume *volume
+	path   string
+}
+
+func (f volumeFile) extend(_, to int64) error {
+	v := f.volume
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	size, _, _ := v.Stat(f.path)
+	switch usedBytes := v.usedBytes() + to - size; {
+	case to <= size:
+		return nil
+	case usedBytes > v.totalBytes:
+		v.failedCount++
+		return unix.ENOSPC
+	case v.quotaBytes > 0 && usedBytes > v.quotaBytes:
+		v.failedCount++
+		return unix.EDQUOT
+	}
+	return f.Truncate(to)
+}
+
+func (f volumeFile) WriteAt(p []byte, offset int64) (int, error) {
+	if err := f.extend(0, offset+int64(len(p))); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+func (f volumeFile) Write(p []byte) (int, error) {
+	size, _, _ := f.volume.Stat(f.path)
+	return f.WriteAt(p, size)
+}
+
+func mustHold(t *testing.T, r *Reserve, bytes int64) {
+	t.Helper()
+	if err := r.Hold(bytes); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// growths are all ways to add the megabyte with the number i to a file.
+var growths = map[string]func(f File, i int64) error{
+	"Write": func(f File, _ int64) error {
+		_, err := f.Write(make([]byte, megabyte))
+		return err
+	},
+	"WriteAt": func(f File, i int64) error {
+		_, err := f.WriteAt(make([]byte, megabyte), i*megabyte)
+		return err
+	},
+	"extend": func(f File, i int64) error { return extend(f, i*megabyte, (i+1)*megabyte) },
+}
+
+func growFile(r *Reserve, name, growth string, megabytes int64) error {
+	f, err := r.OpenFile(r.dir.path(name), os.O_CREATE|os.O_WRONLY, filePerm)
+	for i := int64(0); i < megabytes && err == nil; i++ {
+		err = growths[growth](f, i)
+	}
+	return errors.Join(err, f.Close())
+}
+
+func TestTheReserveFollowsWhatIsWantedAndCountsAsFree(t *testing.T) {
+	r, _ := newReserve(t, 100*megabyte)
+	for _, step := range []struct{ wanted, least, most int64 }{
+		{32, 32, 36}, {33, 33, 36}, {64, 64, 72}, {500, 100, 100}, {8, 8, 9}, {0, 0, 0},
+	} {
+		mustHold(t, r, step.wanted*megabyte)
+		if held := r.dir.reservedBytes(); held < step.least*megabyte || held > step.most*megabyte {
+			t.Errorf("%d MB are wanted, and %d bytes are held", step.wanted, held)
+		}
+		if free, err := r.FreeBytes(r.dir.Path); free != 100*megabyte || err != nil {
+			t.Errorf("%d MB are wanted, and %d bytes are free: %v", step.wanted, free, err)
+		}
+	}
+}
+
+func TestWritesGetTheReserveAtTheirFirstAttempt(t *testing.T) {
+	for name, takenBytes := range map[string]int64{"a full volume": 0, "root has taken more": 5 * megabyte} {
+		t.Run(name, func(t *testing.T) {
+			r, v := newReserve(t, 100*megabyte)
+			mustHold(t, r, 64*megabyte)
+			v.fill(takenBytes)
+			var writers sync.WaitGroup
+			for growth := range growths {
+				writers.Go(func() {
+					if err := growFile(r, growth, growth, 15); err != nil {
+						t.Errorf("%s: %v", growth, err)
+					}
+				})
+			}
+			writers.Wait()
+			if free, _ := v.FreeBytes(""); free > 0 || v.failedCount > 0 {
+				t.Errorf("%d bytes are left to other programs, and %d writes have failed", free, v.failedCount)
+			}
+			if err := growFile(r, "more", "Write", 30); !IsFull(err) || v.failedCount != 1 {
+				t.Errorf("beyond the reserve: %v, and %d writes have failed", err, v.failedCount)
+			}
+		})
+	}
+}
+
+func TestAQuotaEndsTheReserve(t *testing.T) {
+	for name, quotaBytes := range map[string]int64{"the reserve reaches it": 20 * megabyte, "a write reaches it": 40 * megabyte} {
+		r, v := newReserve(t, 100*megabyte)
+		v.quotaBytes = quotaBytes
+		mustHold(t, r, 32*megabyte)
+		_ = growFile(r, "file", "WriteAt", 15)
+		mustHold(t, r, 32*megabyte)
+		if err := growFile(r, "file", "WriteAt", 15); err != nil || r.dir.reservedBytes() > 0 {
+			t.Errorf("%s: %v, and %d bytes are held", name, err, r.dir.reservedBytes())
+		}
+	}
+}
+
+func TestOnlyTheOwnerOfADirectoryRemovesItsReserve(t *testing.T) {
+	dir := newDir(t)
+	l, _ := mustOpen(t, dir, Options{})
+	if err := os.WriteFile(filepath.Join(dir.Path, reserveName), []byte("x"), filePerm); err != nil {
+		t.Fatal(err)
+	}
+	if err := dir.RemoveReserve(); !errors.Is(err, ErrLocked) || dir.reservedBytes() == 0 {
+		t.Errorf("while a node runs: %v", err)
+	}
+	mustClose(t, l)
+	if err := dir.RemoveReserve(); err != nil || dir.reservedBytes() > 0 {
+		t.Errorf("after its end: %v", err)
+	}
+}
