@@ -294,6 +294,7 @@ func TestAReplayWaitsForRoom(t *testing.T) {
 	c.killAll()
 	all, err := filepath.Glob(filepath.Join(n.DataDir, "values", "*"))
 	check(t, err)
+	all = append(all, filepath.Join(n.DataDir, "RESERVE"))
 	for _, path := range all[len(saved):] { // a start deletes them, and then another program may take their room
 		check(t, os.Remove(path))
 	}
@@ -311,7 +312,7 @@ func TestAReplayWaitsForRoom(t *testing.T) {
 	check(t, filler.Truncate(size-12<<20)) // less than values leave while the node serves clients
 	c.await("the replay to take that room", func() bool {
 		check(t, syscall.Statfs(n.DataDir, &volume))
-		return int64(volume.Bavail)*volume.Bsize < 8<<20
+		return int64(volume.Bavail)*volume.Bsize+n.reserveBytes() < 8<<20
 	})
 	check(t, filler.Truncate(0))
 	c.awaitReady(n)

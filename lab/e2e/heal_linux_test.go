@@ -79,10 +79,7 @@ func TestAFollowerWithAFullVolumeHeals(t *testing.T) {
 	c.awaitEqualState()
 	must(t, dialRedis(t, follower.Addr), "SAVE")
 	follower.Kill()
-	free, err := wal.OS().FreeBytes(follower.DataDir)
-	check(t, err)
-	other := filepath.Join(follower.DataDir, "other")
-	check(t, exec.Command("fallocate", "-l", fmt.Sprint(free-140<<20), other).Run())
+	free := follower.fill(t, 140<<20)
 	setLongKeys(t, c.nodes[0], longKeys, 2)
 	for _, n := range c.nodes[:2] {
 		must(t, dialRedis(t, n.Addr), "SAVE")
@@ -103,7 +100,7 @@ func TestAFollowerWithAFullVolumeHeals(t *testing.T) {
 		c.start(victim)
 	}
 	c.awaitEqualState()
-	check(t, os.Remove(other))
+	free()
 	c.awaitReady(c.nodes...)
 	wantLongKeys(t, follower, func(int) int { return 2 })
 	if log, _ := os.ReadFile(follower.LogFile); !bytes.Contains(log, []byte(machine.ProblemNoState)) {
@@ -222,7 +219,7 @@ func TestAFollowerGivesUpItsSnapshotAndItsLog(t *testing.T) {
 	must(t, dialRedis(t, follower.Addr), "SAVE")
 	c.await("a cut of its log", func() bool {
 		free, err := wal.OS().FreeBytes(follower.DataDir)
-		return err == nil && free > 290<<20
+		return err == nil && int64(free)+follower.reserveBytes() > 290<<20
 	})
 	follower.Kill()
 	follower.fill(t, 1<<20)
