@@ -28,6 +28,8 @@ const (
 	minGarbagePercent, maxGarbagePercent = 5, 60
 	// smallFileDivisor: neighbours that are below this part of a full file are merged.
 	smallFileDivisor = 8
+	// The indexes may have one needless run for four needed values, and at least minNeedlessRuns.
+	needlessRunDivisor, minNeedlessRuns = 4, 1 << 15
 )
 
 // NeedsCleaning reports whether a snapshot is due, because the files take much more than the data that they are for.
@@ -139,6 +141,7 @@ func (c *cleaning) deleteEmpty(from, next uint64, keptBytes int64) error {
 	c.dropEmpty()
 	c.closeRetired()
 	choose(c.uses, fileBytes, keptBytes)
+	chooseForIndexes(c.uses)
 	c.leaveLeased()
 	return err
 }
@@ -177,6 +180,28 @@ func choose(uses []fileUse, fileBytes, keptBytes int64) {
 		if isSmall(i-1) && isSmall(i) {
 			uses[i-1].isChosen, uses[i].isChosen = true, true
 		}
+	}
+}
+
+// chooseForIndexes bounds the memory for garbage. An index keeps the runs of deleted values, and short values leave
+// many runs in few bytes.
+func chooseForIndexes(uses []fileUse) {
+	needlessRuns := func(u *fileUse) int { return max(0, len(u.starts)-u.values) }
+	var values, excess int
+	var left []*fileUse
+	for i := range uses {
+		values += uses[i].values
+		if !uses[i].isChosen {
+			excess += needlessRuns(&uses[i])
+			left = append(left, &uses[i])
+		}
+	}
+	excess -= max(values/needlessRunDivisor, minNeedlessRuns)
+	gain := func(u *fileUse) float64 { return float64(needlessRuns(u)) / float64(u.liveBytes) }
+	slices.SortStableFunc(left, func(a, b *fileUse) int { return cmp.Compare(gain(b), gain(a)) })
+	for ; excess > 0; left = left[1:] {
+		left[0].isChosen = true
+		excess -= needlessRuns(left[0])
 	}
 }
 
@@ -247,9 +272,10 @@ func (c *cleaning) compact(sources []fileUse, extents [][]Extent) error {
 // copyValues writes a compacted file, and makes its content durable.
 func (c *cleaning) copyValues(f *valueFile, extents [][]Extent) error {
 	out, hash := &wal.SyncedFile{File: f.file}, xxhash.New()
-	w, next := bufio.NewWriterSize(io.MultiWriter(out, hash), valueBufferBytes), uint64(0)
-	for _, ofFile := range extents {
-		for _, e := range inFileOrder(ofFile) {
+	w := bufio.NewWriterSize(io.MultiWriter(out, hash), valueBufferBytes)
+	for i := range extents {
+		extents[i] = inFileOrder(extents[i])
+		for _, e := range extents[i] {
 			if c.isStopped() {
 				return errStopped
 			}
@@ -257,16 +283,12 @@ func (c *cleaning) copyValues(f *valueFile, extents [][]Extent) error {
 			if err != nil {
 				return err
 			}
-			if e.Offset != next {
-				f.starts, f.positions = append(f.starts, e.Offset), append(f.positions, uint32(f.size))
-			}
-			next, f.size = e.Offset+e.stored(), f.size+int64(e.stored())
 			w.Write(value) // Flush reports an error
 			w.Write(binary.LittleEndian.AppendUint32(w.AvailableBuffer(), valueSum(e.Offset, value)))
 		}
 	}
-	w.Write(f.appendIndex(nil))
-	f.starts, f.positions = slices.Clone(f.starts), slices.Concat(f.positions, []uint32{uint32(f.size)})
+	f.setIndex(extents)
+	f.writeIndex(w)
 	if err := cmp.Or(w.Flush(), out.Sync()); err != nil {
 		return fmt.Errorf("wal: %s: %w", c.path(f.name), err)
 	}

@@ -1,11 +1,13 @@
 package valuefile
 
 import (
+	"bufio"
 	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -167,13 +169,38 @@ const (
 	indexTrailerBytes = 8
 )
 
-func (f *valueFile) appendIndex(b []byte) []byte {
-	le := binary.LittleEndian
+// writeIndex writes run by run, because an index may have megabytes. w must remember its first error.
+func (f *valueFile) writeIndex(w io.Writer) {
+	le, sum := binary.LittleEndian, crc32.New(castagnoli)
+	both, b := io.MultiWriter(w, sum), make([]byte, 0, runBytes)
 	for i, start := range f.starts {
-		b = le.AppendUint32(le.AppendUint64(b, start), f.positions[i])
+		both.Write(le.AppendUint32(le.AppendUint64(b, start), f.positions[i]))
 	}
-	b = le.AppendUint32(b, uint32(len(f.starts)))
-	return le.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	both.Write(le.AppendUint32(b, uint32(len(f.starts))))
+	w.Write(le.AppendUint32(b, sum.Sum32()))
+}
+
+// setIndex makes the index for values in the order of the file.
+func (f *valueFile) setIndex(extents [][]Extent) {
+	eachRun := func(visit func(start uint64, position uint32)) (end uint32) {
+		var next uint64
+		for _, ofFile := range extents {
+			for _, e := range ofFile {
+				if e.Offset != next {
+					visit(e.Offset, end)
+				}
+				next, end = e.Offset+e.stored(), end+uint32(e.stored())
+			}
+		}
+		return end
+	}
+	runs := 0
+	eachRun(func(uint64, uint32) { runs++ })
+	f.starts, f.positions = make([]uint64, 0, runs), make([]uint32, 0, runs+1)
+	end := eachRun(func(start uint64, position uint32) {
+		f.starts, f.positions = append(f.starts, start), append(f.positions, position)
+	})
+	f.positions = append(f.positions, end)
 }
 
 func (v *Files) open(f *valueFile) (err error) {
@@ -201,16 +228,20 @@ func (v *Files) readIndex(f *valueFile) error {
 	if at < 0 {
 		return corrupt(path, max(0, f.size-indexTrailerBytes), "the file is shorter than its index")
 	}
-	index := make([]byte, f.size-at)
-	if _, err := f.file.ReadAt(index, at); err != nil {
+	index, sum := io.NewSectionReader(f.file, at, f.size-at-4), crc32.New(castagnoli)
+	if _, err := io.Copy(sum, index); err != nil { // first, because a damaged number of runs could take all memory
 		return wrapValues(err)
 	}
-	if crc32.Checksum(index[:len(index)-4], castagnoli) != le.Uint32(trailer[4:]) {
+	if sum.Sum32() != le.Uint32(trailer[4:]) {
 		return corrupt(path, at, "index checksum failed")
 	}
+	r, run := bufio.NewReaderSize(io.NewSectionReader(f.file, at, f.size-at), 32<<10), make([]byte, runBytes)
 	f.starts, f.positions = make([]uint64, runs), make([]uint32, runs+1)
 	for i := range runs {
-		f.starts[i], f.positions[i] = le.Uint64(index[i*runBytes:]), le.Uint32(index[i*runBytes+8:])
+		if _, err := io.ReadFull(r, run); err != nil {
+			return wrapValues(err)
+		}
+		f.starts[i], f.positions[i] = le.Uint64(run), le.Uint32(run[8:])
 	}
 	f.positions[runs] = uint32(at)
 	return nil

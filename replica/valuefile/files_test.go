@@ -119,6 +119,40 @@ func (s *valuesScene) onDisk() (paths []string, size int64) {
 	return paths, size
 }
 
+// The deleted values are few bytes, so no file is compacted for its garbage.
+func TestIndexesForgetDeletedValues(t *testing.T) {
+	s := newValuesScene(t, unsynced{wal.OS()})
+	store := func(length int) Extent {
+		e, _ := s.Append(contentOf(Extent{s.Next() - s.Base(), length}))
+		return e
+	}
+	var long []Extent
+	for range 3 {
+		for i := range minNeedlessRuns {
+			s.live = append(s.live, store(1))
+			store(100)
+			if i%100 == 0 {
+				long = append(long, store(4000))
+				s.live = append(s.live, long[len(long)-1])
+			}
+		}
+		file, err := s.snapshot()
+		s.check(err)
+		s.check(s.Clean(file, s.Next(), 0, func() bool { return false }))
+		s.live = slices.Clone(long)
+		s.clean()
+		s.check(s.load())
+		s.wantValues(s.Hold(), long)
+		runs := 0
+		for _, f := range s.set.files {
+			runs += len(f.starts)
+		}
+		if runs > len(long)+minNeedlessRuns {
+			t.Fatalf("%d runs for %d values", runs, len(long))
+		}
+	}
+}
+
 func TestCleaningKeepsWhatIsNeededAndBoundsTheRest(t *testing.T) {
 	s := newValuesScene(t, unsynced{wal.OS()})
 	for range 40 {

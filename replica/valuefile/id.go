@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -216,17 +215,17 @@ func (v *Files) hashChecked(f *valueFile, extents []Extent, isStopped func() boo
 
 // checkEnd reads a file from offset on, and compares its index with the one in memory.
 func checkEnd(f *valueFile, path string, r *bufio.Reader, offset int64) error {
-	var want []byte
+	at, got, want := f.size, xxhash.New(), xxhash.New()
 	if f.positions != nil {
-		want = f.appendIndex(nil)
+		at = int64(f.positions[len(f.starts)])
+		f.writeIndex(want)
 	}
-	at := f.size - int64(len(want))
 	_, skipErr := r.Discard(int(at - offset))
-	index, err := io.ReadAll(r)
+	_, err := io.Copy(got, r)
 	if err := cmp.Or(skipErr, err); err != nil {
 		return readError(path, offset, err)
 	}
-	if !slices.Equal(index, want) {
+	if got.Sum64() != want.Sum64() {
 		return corrupt(path, at, "index checksum failed")
 	}
 	return nil
