@@ -73,7 +73,7 @@ func (r *Reserve) adjust() error {
 	switch {
 	case held > r.wantedBytes+2*slack+metadataBytes:
 		return r.shrink(r.wantedBytes+slack, held > free/slackFraction)
-	case held < r.wantedBytes && free > 0:
+	case held < r.wantedBytes && free > metadataBytes:
 		return r.grow(held, min(r.wantedBytes+slack, held+free))
 	}
 	return nil
@@ -91,8 +91,11 @@ func (r *Reserve) grow(from, to int64) error {
 		flag |= os.O_CREATE
 	}
 	err := r.change(flag, func(f File) error { return extend(f, from, to) })
-	if errors.Is(err, unix.EDQUOT) {
+	switch {
+	case errors.Is(err, unix.EDQUOT):
 		return r.giveUp()
+	case IsFull(err) && to-from > metadataBytes: // XFS allocates all or nothing, and never its last blocks
+		return r.grow(from, from+(to-from)/2)
 	}
 	return ignoreTransient(err)
 }

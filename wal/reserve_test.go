@@ -21,6 +21,7 @@ type volume struct {
 	mu          sync.Mutex
 	totalBytes  int64 // without those of other programs; less than the files if root has taken its own reserve
 	quotaBytes  int64 // 0: none
+	hiddenBytes int64 // that count as free, but nobody gets
 	failedCount int   // of the writes
 }
 
@@ -63,7 +64,7 @@ func (f volumeFile) extend(_, to int64) error {
 	switch usedBytes := v.usedBytes() + to - size; {
 	case to <= size:
 		return nil
-	case usedBytes > v.totalBytes:
+	case usedBytes > v.totalBytes-v.hiddenBytes:
 		v.failedCount++
 		return unix.ENOSPC
 	case v.quotaBytes > 0 && usedBytes > v.quotaBytes:
@@ -143,13 +144,24 @@ func TestWritesGetTheReserveAtTheirFirstAttempt(t *testing.T) {
 				})
 			}
 			writers.Wait()
-			if free, _ := v.FreeBytes(""); free > 0 || v.failedCount > 0 {
+			if free, _ := v.FreeBytes(""); free > metadataBytes || v.failedCount > 0 {
 				t.Errorf("%d bytes are left to other programs, and %d writes have failed", free, v.failedCount)
 			}
 			if err := growFile(r, "more", "Write", 30); !IsFull(err) || v.failedCount != 1 {
 				t.Errorf("beyond the reserve: %v, and %d writes have failed", err, v.failedCount)
 			}
 		})
+	}
+}
+
+func TestTheReserveTakesWhatItCanGet(t *testing.T) {
+	r, v := newReserve(t, 100*megabyte)
+	v.hiddenBytes = megabyte
+	for range 10 {
+		mustHold(t, r, 200*megabyte)
+	}
+	if held := r.dir.reservedBytes(); held < 98*megabyte {
+		t.Errorf("%d bytes are held", held)
 	}
 }
 
