@@ -250,7 +250,7 @@ func errorOfScript(errText string) string {
 	switch errText {
 	case resp.ErrTooManySteps: // the interpreter has an error for that
 		return ""
-	case resp.ErrNoRoomForRewrites:
+	case resp.ErrNoRoomForRewrites, resp.ErrMisconf:
 		return errText
 	}
 	return resp.ErrScriptMemory

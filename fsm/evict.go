@@ -132,6 +132,15 @@ func (s *executor) MaxRewriteBytes() (bytes int64, matters bool) {
 	return int64(s.settings[maxRewrite]), s.followsPlan() && (s.space.Bytes() > keyBytes/2 || isCapacityNear)
 }
 
+// MaxOnDiskEntry returns the log entry that sets what MaxOnDiskBytes returns.
+func MaxOnDiskEntry(bytes int64) []byte { return limitEntry(maxOnDisk, bytes) }
+
+// MaxOnDiskBytes returns up to which size short entries may make the data larger; 0: up to maxmemory. The leader sets
+// it while the disks have no room for maxmemory. Unlike that, it evicts nothing. matters is false below level 5.
+func (s *executor) MaxOnDiskBytes() (bytes int64, matters bool) {
+	return int64(s.settings[maxOnDisk]), s.followsPlan()
+}
+
 // MaxMemoryOfDisksEntry is MaxMemoryEntry for a majority whose disks are short. If Store.EvictsForDisks is true, the
 // limit may be below the data.
 func MaxMemoryOfDisksEntry(bytes int64) []byte {

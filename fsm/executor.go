@@ -224,6 +224,18 @@ func (s *executor) ceilingOfDisk(c *Command) ceiling {
 	return ceiling{max(capacityBytes+max(roomBytes/2, capacityBytes/8), dataBytes), math.MaxInt64}
 }
 
+// maxDataOnDiskBytes returns the size above which a command must not leave the data, see MaxOnDiskBytes. The leader
+// sees only the length of an entry, and hundreds of short ones can be in the log before the first has run. So each
+// entry may add a little more than its own length, and all together may add what the leader has allowed.
+func (s *executor) maxDataOnDiskBytes(c *Command) int64 {
+	const entryCopies = 3
+	if c.frees() >= command.Items || s.meter.onlyCounts {
+		return math.MaxInt64
+	}
+	ofEntry := s.share.dataBytes + entryCopies*s.share.entryBytes + pageBytes
+	return max(int64(s.settings[maxOnDisk]), ofEntry, s.space.Bytes())
+}
+
 func (s *executor) checkCeiling(c ceiling) {
 	if c.bytes > 0 && (s.space.Bytes() > c.bytes || s.space.PinnedBytes() > c.pinnedBytes) {
 		panic(overLimit(s.memoryRefusal()))
@@ -418,9 +430,16 @@ func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base in
 			k.expireKeys()
 		}
 	}
+	maxDataBytes := int64(math.MaxInt64)
+	if logged && w == nil && s.settings[maxOnDisk] > 0 { // no undo would remove a waiter
+		maxDataBytes = s.maxDataOnDiskBytes(c)
+	}
 	k.run(s.handlers[c.Spec.Number()])
 	if k.hasNewItems {
 		s.countUnstored()
+	}
+	if maxDataBytes < math.MaxInt64 && s.space.Bytes() > maxDataBytes {
+		panic(overLimit(resp.ErrMisconf))
 	}
 	return k.out
 }

@@ -577,6 +577,39 @@ func TestOneCommandPassesMaxmemoryOnlyIfTheDiskHasRoom(t *testing.T) {
 	}
 }
 
+func TestShortEntriesTogetherAddOnlyWhatTheDisksTake(t *testing.T) {
+	bitop := func(i int) Command { return commandIn(0, "BITOP", "NOT", fmt.Sprint(i), "source") }
+	for name, commandOf := range map[string]func(i int) Command{
+		"a command":  bitop,
+		"a copy":     func(i int) Command { return commandIn(0, "COPY", "source", fmt.Sprint(i)) },
+		"a consumer": func(i int) Command { return evalOf(fmt.Sprintf("r('lpop','queue') r('copy','source',%d)", i)) },
+		"small keys": func(i int) Command { return evalOf(fmt.Sprintf("for j=1,9000 do r('set','%d:'..j,j) end", i)) },
+		"a transaction": func(i int) Command {
+			return Command{Proto: 2, Exec: &Exec{Commands: []Command{bitop(i), bitop(-i)}}}
+		},
+	} {
+		s := newest(Config{})
+		s.Apply(1, entryOf(1, 1, evalOf("r('setrange','source',999999,'x') for i=1,99 do r('rpush','queue',i) end")), nil)
+		s.settings[maxPinned], s.settings[maxMemoryOfNodes] = 200<<20, 900<<20
+		s.Apply(2, MaxOnDiskEntry(8<<20), nil)
+		apply := func(c Command) string { return string(s.Apply(s.index+1, entryOf(int64(s.index)*1000, 2, c), nil)) }
+		var reply string
+		for i := range 30 {
+			reply = apply(commandOf(i + 1))
+		}
+		if bytes := s.space.Bytes(); bytes < 6<<20 || bytes > 8<<20 || reply != "-"+resp.ErrMisconf+"\r\n" {
+			t.Errorf("%s: the data have %d bytes, and the last reply is %q", name, bytes, reply)
+		}
+		for _, passes := range [][]string{
+			{"SET", "long", strings.Repeat("v", 5<<20)}, {"SET", "k", "v"}, {"RENAME", "source", "other"}, {"DEL", "k"},
+		} {
+			if reply := apply(commandIn(0, passes...)); reply[0] == '-' {
+				t.Errorf("%s: %.20q gets %q", name, passes, reply)
+			}
+		}
+	}
+}
+
 // Its first command frees memory, so a full node runs the script.
 func TestAWorkerCannotGrowTheDataBeyondAShortDisk(t *testing.T) {
 	s := newest(Config{})

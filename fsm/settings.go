@@ -44,10 +44,11 @@ const (
 	maxPinned         = 22 // see Settings.MaxPinnedBytes
 	maxRewrite        = 23 // see MaxRewriteEntry
 	fieldExpiryPaused = 24 // see FieldExpiryPauseEntry
+	maxOnDisk         = 25 // see MaxOnDiskEntry
 )
 
 // settingCount is the number of settings. A new one comes last, and has a level.
-const settingCount = 25
+const settingCount = 26
 
 // settingForm is the text format of a value.
 type settingForm uint8
@@ -96,6 +97,7 @@ var settingRows = [settingCount]struct {
 	maxPinned:         {"maxmemory-pinned", "", 0, memory, 0, math.MaxInt64 / 2, 4},
 	maxRewrite:        {"command-max-rewrite", "", 0, memory, 0, math.MaxInt64, levelMemoryPlan},
 	fieldExpiryPaused: {"field-expiry-paused", "", 0, number, 0, 1, levelMemoryPlan},
+	maxOnDisk:         {"maxmemory-on-disk", "", 0, memory, 0, math.MaxInt64, levelMemoryPlan},
 }
 
 // higherDefaults replace the initial values at levelHigherDefaults. They let the largest commands of
@@ -184,7 +186,7 @@ func IsSetting(name []byte) bool {
 // CheckSetting returns the main name of a setting, or why text is no value for it.
 func CheckSetting(name, text string) (mainName string, err error) {
 	i, ok := settingNamed([]byte(name))
-	if !ok || i == maxMemoryOfNodes || i == maxPinned || i == maxRewrite || i == fieldExpiryPaused {
+	if !ok || slices.Contains([]int{maxMemoryOfNodes, maxPinned, maxRewrite, fieldExpiryPaused, maxOnDisk}, i) {
 		return "", errors.New("only the nodes can set it")
 	}
 	if _, why := parseSetting(i, text); why != "" {

@@ -112,6 +112,8 @@ type Applied struct {
 	MaxPinnedBytes   int64
 	MaxRewriteBytes  int64
 	LimitsRewrites   bool
+	MaxOnDiskBytes   int64
+	LimitsGrowth     bool
 	IsExpiryPaused   bool // see fsm.FieldExpiryPauseEntry
 	HasColdValues    bool
 	Fullness         fsm.Fullness
@@ -367,6 +369,7 @@ func (a *Applier) state() Applied {
 		Unanswered:       a.unanswered,
 	}
 	st.MaxRewriteBytes, st.LimitsRewrites = a.store.MaxRewriteBytes()
+	st.MaxOnDiskBytes, st.LimitsGrowth = a.store.MaxOnDiskBytes()
 	st.IsExpiryPaused = a.store.IsFieldExpiryPaused()
 	if ms, ok := a.store.NextExpiry(); ok {
 		st.ExpiryMs = max(1, ms-st.AheadMs)

@@ -53,13 +53,14 @@ func (a *DiskAccount) WantedBytes() int64 { return a.FreeBytes - a.RoomBytes() }
 // that is being written gets its part a little ahead. A node with little data needs little for its log.
 func (a *DiskAccount) ReserveFileBytes() int64 {
 	heldBytes := a.AllSnapshotsBytes - a.SnapshotBytes + a.WritingBytes/8
-	return max(0, a.NextSnapshotBytes-heldBytes) + min(a.MinFreeBytes/4*3, 4*a.DataBytes)
+	return max(0, a.NextSnapshotBytes-heldBytes) + a.sharedBytes() + min(a.MinFreeBytes/4*3, 4*a.DataBytes)
 }
 
 // RoomBytes returns how much writes may still take. It is negative if the reserve is not complete.
 func (a *DiskAccount) RoomBytes() int64 {
 	now := a.FreeBytes + min(a.WritingBytes, a.NextSnapshotBytes) - a.NextSnapshotBytes - a.MinFreeBytes
-	return min(now, a.roomAfterSnapshotBytes()) // that is less if the data have grown faster than their log
+	later := a.roomAfterSnapshotBytes() // less if the data have grown faster than their log
+	return min(now, later) - a.sharedBytes()
 }
 
 // roomAfterSnapshotBytes returns the room when the next snapshot has replaced the newest one and the log.
@@ -105,6 +106,10 @@ func (a *DiskAccount) worthBytes() int64 {
 	}
 	return max(least, min(a.DataBytes/16, a.MinFreeBytes/2))
 }
+
+// sharedBytes returns what the cold values lack of their full size, because copies of a key share them. Any change,
+// also a deletion of items, may take that room, and it adds no data.
+func (a *DiskAccount) sharedBytes() int64 { return max(0, a.ColdBytes-a.ValueBytes) }
 
 func (a *DiskAccount) garbageBytes() int64 { return max(0, a.ValueBytes-a.ColdBytes) }
 

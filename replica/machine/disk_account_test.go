@@ -20,6 +20,7 @@ func TestSizeOfTheReserveFile(t *testing.T) {
 		"one snapshot":       {DiskAccount{DataBytes: 100, NextSnapshotBytes: 100, SnapshotBytes: 90, AllSnapshotsBytes: 90}, 130},
 		"an older one too":   {DiskAccount{DataBytes: 100, NextSnapshotBytes: 100, SnapshotBytes: 90, AllSnapshotsBytes: 170}, 50},
 		"a larger older one": {DiskAccount{DataBytes: 100, NextSnapshotBytes: 100, SnapshotBytes: 90, AllSnapshotsBytes: 900}, 30},
+		"shared values":      {DiskAccount{DataBytes: 250, ColdBytes: 250, ValueBytes: 50}, 230},
 		"one is written":     {DiskAccount{DataBytes: 100, NextSnapshotBytes: 100, WritingBytes: 40, AllSnapshotsBytes: 40}, 85},
 	} {
 		test.account.MinFreeBytes = 40
@@ -40,6 +41,7 @@ func TestRoomForWrites(t *testing.T) {
 		"a running snapshot is paid": {DiskAccount{FreeBytes: 140, WritingBytes: 60, SnapshotBytes: 100, NextSnapshotBytes: 100}, 70},
 		"it is longer than expected": {DiskAccount{FreeBytes: 80, WritingBytes: 120, SnapshotBytes: 100, NextSnapshotBytes: 100}, 50},
 		"data without a log":         {DiskAccount{FreeBytes: 300, NextSnapshotBytes: 140}, -10},
+		"copies share their values":  {DiskAccount{FreeBytes: 300, ColdBytes: 250, ValueBytes: 50}, 70},
 		"the ballast is not for it":  {DiskAccount{FreeBytes: 30, BallastBytes: 16}, 0},
 	} {
 		test.account.MinFreeBytes = 30

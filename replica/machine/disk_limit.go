@@ -134,6 +134,27 @@ func rewriteLimit(spareBytes int64, inForce uint64) uint64 {
 	return max(most/4*3, minRewriteBytes)
 }
 
+// limitOnDisk returns the size to which short entries may make the data grow, or 0 if maxmemory is low enough. That
+// follows the disks late, and never falls below the data unless a policy evicts. This limit follows at once.
+func (m *Machine) limitOnDisk() uint64 {
+	l, a := &m.memory, m.measuredAccount()
+	ofDisks := min(m.limitOfDisks(), uint64(a.dataLimit(a.ownBytes())))
+	if !isMuchLower(ofDisks, l.data.inForce) && (l.onDisk.inForce == 0 || ofDisks >= l.data.inForce) {
+		return 0
+	}
+	return growthLimit(m.spareBytesOfMajority(), memoryLimit{l.onDisk.inForce, l.data.used})
+}
+
+// growthLimit gives new data as much room as rewriteLimit gives a command.
+func growthLimit(spareBytes int64, l memoryLimit) uint64 {
+	leftBytes := l.inForce - min(l.used, l.inForce)
+	wantedBytes := rewriteLimit(spareBytes, leftBytes)
+	if wantedBytes == minRewriteBytes && wantedBytes/2 <= leftBytes && leftBytes <= 2*wantedBytes {
+		return l.inForce // or each deletion would cause an entry
+	}
+	return l.used + wantedBytes
+}
+
 // spareBytesOfMajority returns the DiskAccount.spareBytes that both this leader and a majority have. A member that is
 // down has none. If no majority answers, only the leader counts.
 func (m *Machine) spareBytesOfMajority() int64 {

@@ -19,7 +19,9 @@ type memoryLimits struct {
 	data            memoryLimit // for all data, wherever they lie
 	pinned          memoryLimit // for the part that must stay in memory
 	rewrite         memoryLimit // for one command, see rewriteLimit
+	onDisk          memoryLimit // for what short entries add, see limitOnDisk
 	limitsRewrites  bool
+	limitsGrowth    bool
 	isExpiryPaused  bool // see fsm.FieldExpiryPauseEntry
 	hasColdValues   bool
 	lookAheadBytes  int // since the newest report of the applier
@@ -60,6 +62,7 @@ func (l *memoryLimits) applied(a *Applied) {
 	l.lookAheadBytes = 0
 	l.evicts = a.EvictsForDisks
 	l.rewrite.inForce, l.limitsRewrites = uint64(a.MaxRewriteBytes), a.LimitsRewrites
+	l.onDisk.inForce, l.limitsGrowth = uint64(a.MaxOnDiskBytes), a.LimitsGrowth
 	l.isExpiryPaused = a.IsExpiryPaused
 }
 
@@ -126,6 +129,9 @@ func (m *Machine) tickMemory() {
 	}
 	if l.limitsRewrites && m.disk.isMeasured && !m.diskClosed {
 		m.writeLimit(l.rewrite, rewriteLimit(m.spareBytesOfMajority(), l.rewrite.inForce), fsm.MaxRewriteEntry)
+	}
+	if l.limitsGrowth && m.disk.isMeasured && !m.diskClosed {
+		m.writeLimit(l.onDisk, m.limitOnDisk(), fsm.MaxOnDiskEntry)
 	}
 	m.writeExpiryPause()
 	switch ofDisks := m.limitOfDisks(); {
