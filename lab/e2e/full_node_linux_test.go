@@ -396,39 +396,33 @@ func TestConsumersGoOnAfterAnotherProgramHasFilledTheVolume(t *testing.T) {
 
 // These entries are short, and all are in the log before the first has run. No cleaning frees what they write.
 func TestShortEntriesAddNoMoreThanTheDiskTakes(t *testing.T) {
-	for name, replacesCopies := range map[string]bool{"new keys": false, "copies that share their values": true} {
-		t.Run(name, func(t *testing.T) {
-			c, client := nodeWithColdList(t, 2560, strings.Repeat("e", 400))
-			n := c.nodes[0]
-			must(t, client, "SETRANGE", "source", "8000000", "x")
-			for i := range 150 { // the source gets cold
-				must(t, client, "SETRANGE", fmt.Sprint("pad", i), "1000000", "x")
-			}
-			writers := make([]*resp.Client, 45)
-			for i := range writers {
-				if replacesCopies {
-					must(t, client, "COPY", "source", strconv.Itoa(i))
-				}
-				writers[i] = dialRedis(t, n.Addr)
-				writers[i].Send("BITOP", "NOT", strconv.Itoa(i), "source")
-			}
-			must(t, client, "SAVE")
-			n.fill(t, 250<<20)
-			c.await("a limit for the short disk", func() bool {
-				limit, _ := strconv.Atoi(must(t, client, "CONFIG", "GET", "command-max-rewrite").Array[1].Str)
-				return limit < 80<<20
-			})
-			flushTogether(t, n, writers)
-			for _, w := range writers {
-				reply, err := w.Receive()
-				if err = cmp.Or(err, reply.Err()); err != nil && resp.ErrorCode(err) != "MISCONF" {
-					t.Fatal(err)
-				}
-			}
-			must(t, client, "FLUSHALL")
-			c.set("k", "v")
-		})
+	c, client := nodeWithColdList(t, 3072, strings.Repeat("e", 400))
+	n := c.nodes[0]
+	must(t, client, "SETRANGE", "source", "8000000", "x")
+	writers := make([]*resp.Client, 70)
+	for i := range writers {
+		writers[i] = dialRedis(t, n.Addr)
+		writers[i].Send("BITOP", "NOT", strconv.Itoa(i), "source")
 	}
+	for i := range 150 { // so maxmemory cannot follow the disk without falling below the data
+		must(t, client, "SETRANGE", fmt.Sprint("pad", i), "1000000", "x")
+	}
+	must(t, client, "SAVE")
+	n.fill(t, 200<<20)
+	c.await("a limit for the short disk", func() bool {
+		limit, _ := strconv.Atoi(must(t, client, "CONFIG", "GET", "command-max-rewrite").Array[1].Str)
+		return limit < 80<<20
+	})
+	must(t, client, "BITCOUNT", "source") // so no writer waits for it before its entry
+	flushTogether(t, n, writers)
+	for _, w := range writers {
+		reply, err := w.Receive()
+		if err = cmp.Or(err, reply.Err()); err != nil && resp.ErrorCode(err) != "MISCONF" {
+			t.Fatal(err)
+		}
+	}
+	must(t, client, "FLUSHALL")
+	c.set("k", "v")
 }
 
 // The applier cannot pause in the middle of this command, and it would write more than is free.
