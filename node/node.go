@@ -236,7 +236,7 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 		return nil, "", err
 	}
 	dir := n.dir()
-	if err := dir.RemoveReserve(); err != nil {
+	if err := dir.CheckReserve(n.reserve != nil); err != nil {
 		return nil, "", err
 	}
 	id, origin, err := n.findIdentity(ctx, dir)

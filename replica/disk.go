@@ -25,14 +25,13 @@ const (
 func (n *Node) watchDisk() {
 	ticker := time.NewTicker(maxDiskPause)
 	defer ticker.Stop()
-	defer n.holdReserve(0) // the next start deletes a file that stays
 	for {
 		report, err := n.measureDisk()
 		if err == nil {
 			report, err = n.makeRoom(report)
 		}
 		if err == nil {
-			err = n.holdReserve(n.accountWith(report).ReserveFileBytes())
+			err = n.holdReserve(report)
 		}
 		if err != nil {
 			n.fence(err)
@@ -61,11 +60,12 @@ func (n *Node) watchDisk() {
 	}
 }
 
-func (n *Node) holdReserve(bytes int64) error {
-	if n.config.Reserve == nil {
+// holdReserve leaves the file of the process before as it is, until the node knows its data again.
+func (n *Node) holdReserve(r machine.DiskReport) error {
+	if n.config.Reserve == nil || n.Recent().Loading != nil {
 		return nil
 	}
-	return n.config.Reserve.Hold(bytes)
+	return n.config.Reserve.Hold(n.accountWith(r).ReserveFileBytes())
 }
 
 func (n *Node) measureDiskSoon() {
@@ -163,10 +163,11 @@ func (c *Config) makeRoomForStart() error {
 		return nil
 	}
 	free, err := c.DataDir.FreeBytes()
-	if err != nil || free >= c.MinFreeBytes {
+	neededBytes := max(c.MinFreeBytes, c.MinFreeBytes/8+uint64(c.DataDir.ReservedBytes())) // the feed gets no reserve
+	if err != nil || free >= neededBytes {
 		return err
 	}
-	return c.DataDir.WhileLocked(func() error { return c.Changes.MakeRoomBeforeOpen(int64(c.MinFreeBytes - free)) })
+	return c.DataDir.WhileLocked(func() error { return c.Changes.MakeRoomBeforeOpen(int64(neededBytes - free)) })
 }
 
 // makeRoomForTransfer frees what the snapshot of the leader would make useless, the least valuable first. The leader

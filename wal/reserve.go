@@ -16,6 +16,8 @@ const (
 	slackFraction = 16
 	// maxReleaseFactor ends the steps of a release after half a terabyte.
 	maxReleaseFactor = 1 << 20
+	// unknown is what is wanted before the first Hold.
+	unknown = -1
 )
 
 // Reserve is a file system that holds free space in the file RESERVE of a data directory. Another program that fills
@@ -34,20 +36,22 @@ type Reserve struct {
 	hasQuota     bool
 }
 
-// NewReserve returns a Reserve that holds no space yet.
-func NewReserve(d Dir) *Reserve { return &Reserve{FS: d.FS, dir: d} }
+// NewReserve returns a Reserve with the file that an earlier process has left, if any. Call CheckReserve before the
+// first write.
+func NewReserve(d Dir) *Reserve { return &Reserve{FS: d.FS, dir: d, wantedBytes: unknown} }
 
-// RemoveReserve deletes the file that a crash has left. It may have become sparse in a copy, so no process uses it
-// again. If a node runs in the directory, the error is ErrLocked.
-func (d Dir) RemoveReserve() error {
-	if d.reservedBytes() == 0 {
+// CheckReserve deletes a file that holds no space, because a copy has made it sparse, or that no Reserve will use. If
+// a node runs in the directory, the error is ErrLocked.
+func (d Dir) CheckReserve(isUsed bool) error {
+	var st unix.Stat_t
+	if unix.Lstat(d.path(reserveName), &st) != nil || isUsed && st.Blocks*512 >= st.Size {
 		return nil
 	}
 	return d.WhileLocked(func() error { return wrapReserve(d.FS.Remove(d.path(reserveName))) })
 }
 
-// reservedBytes asks the file system each time, because an operator may delete the file.
-func (d Dir) reservedBytes() int64 {
+// ReservedBytes returns the size of the file RESERVE. It asks each time, because an operator may delete the file.
+func (d Dir) ReservedBytes() int64 {
 	size, _, _ := d.FS.Stat(d.path(reserveName)) // 0 after an error
 	return size
 }
@@ -69,7 +73,7 @@ func (r *Reserve) adjust() error {
 	if err != nil {
 		return err
 	}
-	held, slack := r.dir.reservedBytes(), max(0, min(r.wantedBytes, free)/slackFraction)
+	held, slack := r.dir.ReservedBytes(), max(0, min(r.wantedBytes, free)/slackFraction)
 	switch {
 	case held > r.wantedBytes+2*slack+metadataBytes:
 		return r.shrink(r.wantedBytes+slack, held > free/slackFraction)
@@ -129,12 +133,15 @@ func (r *Reserve) giveUp() error {
 func (r *Reserve) release() (hasReleased bool, err error) {
 	for factor := int64(1); factor <= maxReleaseFactor; factor *= 2 {
 		free, err := r.unclaimedBytes()
-		if err != nil || free >= 0 {
-			return hasReleased, err
-		}
-		held := r.dir.reservedBytes()
-		if held == 0 {
+		if free >= 0 && err == nil {
 			break
+		}
+		held := r.dir.ReservedBytes()
+		if held == 0 { // also before the directory exists
+			break
+		}
+		if err != nil {
+			return hasReleased, err
 		}
 		hasReleased = true
 		if err := r.shrink(max(0, held-factor*(metadataBytes-free)), true); err != nil {
@@ -150,10 +157,8 @@ func (r *Reserve) withSpace(bytes int64, write func() error) (hasReleased bool, 
 	defer r.mu.Unlock()
 	r.writingBytes += bytes + metadataBytes
 	defer func() { r.writingBytes -= bytes + metadataBytes }()
-	if r.wantedBytes > 0 {
-		if hasReleased, err = r.release(); err != nil {
-			return hasReleased, err
-		}
+	if hasReleased, err = r.release(); err != nil {
+		return hasReleased, err
 	}
 	r.mu.Unlock()
 	err = write()
@@ -168,7 +173,9 @@ func (r *Reserve) withSpace(bytes int64, write func() error) (hasReleased bool, 
 func (r *Reserve) refill() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	_ = r.adjust() // the next Hold reports the error
+	if r.wantedBytes != unknown {
+		_ = r.adjust() // the next Hold reports the error
+	}
 }
 
 // FreeBytes includes the reserve.
@@ -176,7 +183,7 @@ func (r *Reserve) FreeBytes(path string) (uint64, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	free, err := r.FS.FreeBytes(path)
-	return free + uint64(r.dir.reservedBytes()), err
+	return free + uint64(r.dir.ReservedBytes()), err
 }
 
 // Mkdir implements FS.

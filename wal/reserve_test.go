@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"crypto/rand"
 	"errors"
 	"io/fs"
 	"os"
@@ -120,7 +121,7 @@ func TestTheReserveFollowsWhatIsWantedAndCountsAsFree(t *testing.T) {
 		{32, 32, 36}, {33, 33, 36}, {64, 64, 72}, {500, 100, 100}, {8, 8, 9}, {0, 0, 0},
 	} {
 		mustHold(t, r, step.wanted*megabyte)
-		if held := r.dir.reservedBytes(); held < step.least*megabyte || held > step.most*megabyte {
+		if held := r.dir.ReservedBytes(); held < step.least*megabyte || held > step.most*megabyte {
 			t.Errorf("%d MB are wanted, and %d bytes are held", step.wanted, held)
 		}
 		if free, err := r.FreeBytes(r.dir.Path); free != 100*megabyte || err != nil {
@@ -160,7 +161,7 @@ func TestTheReserveTakesWhatItCanGet(t *testing.T) {
 	for range 10 {
 		mustHold(t, r, 200*megabyte)
 	}
-	if held := r.dir.reservedBytes(); held < 98*megabyte {
+	if held := r.dir.ReservedBytes(); held < 98*megabyte {
 		t.Errorf("%d bytes are held", held)
 	}
 }
@@ -172,23 +173,49 @@ func TestAQuotaEndsTheReserve(t *testing.T) {
 		mustHold(t, r, 32*megabyte)
 		_ = growFile(r, "file", "WriteAt", 15)
 		mustHold(t, r, 32*megabyte)
-		if err := growFile(r, "file", "WriteAt", 15); err != nil || r.dir.reservedBytes() > 0 {
-			t.Errorf("%s: %v, and %d bytes are held", name, err, r.dir.reservedBytes())
+		if err := growFile(r, "file", "WriteAt", 15); err != nil || r.dir.ReservedBytes() > 0 {
+			t.Errorf("%s: %v, and %d bytes are held", name, err, r.dir.ReservedBytes())
 		}
 	}
 }
 
-func TestOnlyTheOwnerOfADirectoryRemovesItsReserve(t *testing.T) {
-	dir := newDir(t)
-	l, _ := mustOpen(t, dir, Options{})
-	if err := os.WriteFile(filepath.Join(dir.Path, reserveName), []byte("x"), filePerm); err != nil {
-		t.Fatal(err)
+func TestTheNextProcessGetsTheReserve(t *testing.T) {
+	r, v := newReserve(t, 100*megabyte)
+	mustHold(t, r, 64*megabyte)
+	v.fill(0)
+	r = NewReserve(r.dir)
+	if err := growFile(r, "file", "Write", 15); err != nil || r.dir.ReservedBytes() < 45*megabyte {
+		t.Errorf("%v, and %d bytes are held", err, r.dir.ReservedBytes())
 	}
-	if err := dir.RemoveReserve(); !errors.Is(err, ErrLocked) || dir.reservedBytes() == 0 {
-		t.Errorf("while a node runs: %v", err)
-	}
-	mustClose(t, l)
-	if err := dir.RemoveReserve(); err != nil || dir.reservedBytes() > 0 {
-		t.Errorf("after its end: %v", err)
+}
+
+func TestAReserveStaysOnlyIfItHoldsSpaceAndIsUsed(t *testing.T) {
+	for name, test := range map[string]struct {
+		isSparse, isUsed, isLocked, stays bool
+	}{
+		"as it was left":         {isUsed: true, stays: true},
+		"a copy":                 {isUsed: true, isSparse: true},
+		"on another file system": {},
+		"of a running node":      {isLocked: true, stays: true},
+	} {
+		dir := newDir(t)
+		path := filepath.Join(dir.Path, reserveName)
+		content := make([]byte, 64<<10)
+		rand.Read(content) // a file system may compress zeros
+		err := os.WriteFile(path, content, filePerm)
+		if test.isSparse {
+			err = errors.Join(err, os.Truncate(path, 64*megabyte))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if test.isLocked {
+			l, _ := mustOpen(t, dir, Options{})
+			defer mustClose(t, l)
+		}
+		err = dir.CheckReserve(test.isUsed)
+		if stays := dir.ReservedBytes() > 0; stays != test.stays || errors.Is(err, ErrLocked) != test.isLocked {
+			t.Errorf("%s: it stays: %t; %v", name, stays, err)
+		}
 	}
 }

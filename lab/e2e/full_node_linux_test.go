@@ -362,36 +362,34 @@ func TestConsumersGoOnAfterAnotherProgramHasFilledTheVolume(t *testing.T) {
 		must(t, client, append([]string{"RPUSH", queue}, slices.Repeat([]string{strings.Repeat("e", 1000)}, 1000)...)...)
 	}
 	c.await("the reserve", func() bool { return n.reserveBytes() > 25<<20 })
+	n.signal(syscall.SIGTERM)
+	c.awaitExit(n)
 	filler, err := os.Create(filepath.Join(n.DataDir, "filler"))
 	check(t, err)
 	defer filler.Close()
 	_ = syscall.Fallocate(int(filler.Fd()), 0, 0, 128<<20) // ext4 keeps what it could allocate
-	c.await("a full disk", func() bool {
-		_, err := client.Call("SET", "k", "v")
-		return resp.ErrorCode(err) == "MISCONF"
-	})
+	start := func() {
+		c.start(n) // it is not ready with this disk
+		c.await("the queue on a full disk", func() bool {
+			probe := n.client()
+			defer probe.Close()
+			err := probe.Set(t.Context(), "k", "v", 0).Err()
+			return probe.LLen(t.Context(), queue).Val() == 20_000 && strings.HasPrefix(fmt.Sprint(err), "MISCONF")
+		})
+		client = dialRedis(t, n.Addr)
+	}
 
+	start()
 	for range 3000 {
 		must(t, client, "LMOVE", queue, queue, "LEFT", "RIGHT")
 	}
 	c.killAll()
-	c.start(n) // it is not ready with this disk
-	c.await("the queue", func() bool {
-		probe := n.client()
-		defer probe.Close()
-		return probe.LLen(t.Context(), queue).Val() == 20_000
-	})
-	client = dialRedis(t, n.Addr)
+	start()
 	must(t, client, "DEL", queue)
 	c.await("room", func() bool {
 		_, err := client.Call("SET", "k", "v")
 		return err == nil
 	})
-	n.signal(syscall.SIGTERM)
-	c.awaitExit(n)
-	if bytes := n.reserveBytes(); bytes > 0 {
-		t.Errorf("a stopped node holds %d bytes", bytes)
-	}
 }
 
 // These entries are short, and all are in the log before the first has run. No cleaning frees what they write.

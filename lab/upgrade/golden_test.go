@@ -85,7 +85,7 @@ func recordGolden(t *testing.T, from release) {
 	replies := slices.DeleteFunc(readAll(t, n.Addr), func(line string) bool { return strings.Contains(line, "EXPIRETIME") })
 	n.Kill() // a clean stop would take a snapshot
 	r.must(n.AwaitExit(r.ctx))
-	run(t, ".", "tar", "-czf", goldenPath(from.version, "data.tar.gz"), "--exclude", "BALLAST", "-C", dir, "directory", "backup")
+	run(t, ".", "tar", "-czf", goldenPath(from.version, "data.tar.gz"), "--exclude", "BALLAST", "--exclude", "RESERVE", "-C", dir, "directory", "backup")
 	r.must(os.WriteFile(goldenPath(from.version, "replies"), []byte(strings.Join(replies, "\n")), 0o644))
 	r.must(os.WriteFile(goldenPath(from.version, "commit"), []byte(from.commit+"\n"), 0o644))
 }
