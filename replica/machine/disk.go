@@ -399,11 +399,12 @@ func (m *Machine) hasRoomForRewrites(a *DiskAccount) bool {
 }
 
 // awaitsRewrites reports whether an entry that may change cold pages must wait for those before it. Only the applier
-// learns what an entry writes. So hasRoomForRewrites can bound only one entry at a time.
+// learns what an entry writes. So hasRoomForRewrites can bound only one entry at a time. The rule begins while a
+// snapshot still fits, because the first entry may change that.
 func (m *Machine) awaitsRewrites() bool {
 	_, term := m.Core.Leader()
 	a := m.DiskAccount()
-	return a.ColdBytes > 0 && a.spareBytes() < 0 && m.stamp.term == term && m.applied < m.stamp.index
+	return a.ColdBytes > 0 && a.spareBytes() < a.lastBytes() && m.stamp.term == term && m.applied < m.stamp.index
 }
 
 // isUsedUp reports whether deletions have used up the disk and have freed less, as those of missing keys do. Then the

@@ -140,6 +140,7 @@ func TestWithoutRoomForASnapshotColdPagesChangeInOneEntryAtATime(t *testing.T) {
 		want           error
 	}{
 		{60, 100, "HDEL h f", errAwaitsRoom},
+		{140, 100, "HDEL h f", errAwaitsRoom}, // the snapshot just fits
 		{60, 100, "DEL h", nil},
 		{60, 0, "HDEL h f", nil},
 		{200, 100, "HDEL h f", nil},
