@@ -431,7 +431,7 @@ func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base in
 		}
 	}
 	maxDataBytes := int64(math.MaxInt64)
-	if logged && w == nil && s.settings[maxOnDisk] > 0 { // no undo would remove a waiter
+	if logged && s.settings[maxOnDisk] > 0 {
 		maxDataBytes = s.maxDataOnDiskBytes(c)
 	}
 	k.run(s.handlers[c.Spec.Number()])

@@ -584,12 +584,19 @@ func TestShortEntriesTogetherAddOnlyWhatTheDisksTake(t *testing.T) {
 		"a copy":     func(i int) Command { return commandIn(0, "COPY", "source", fmt.Sprint(i)) },
 		"a consumer": func(i int) Command { return evalOf(fmt.Sprintf("r('lpop','queue') r('copy','source',%d)", i)) },
 		"small keys": func(i int) Command { return evalOf(fmt.Sprintf("for j=1,9000 do r('set','%d:'..j,j) end", i)) },
+		"a command that may block": func(i int) Command {
+			c := commandIn(0, "XREADGROUP", "GROUP", fmt.Sprint(i), "c", "BLOCK", "10", "STREAMS", "stream", ">")
+			c.Waiting = &Waiting{}
+			return c
+		},
 		"a transaction": func(i int) Command {
 			return Command{Proto: 2, Exec: &Exec{Commands: []Command{bitop(i), bitop(-i)}}}
 		},
 	} {
 		s := newest(Config{})
-		s.Apply(1, entryOf(1, 1, evalOf("r('setrange','source',999999,'x') for i=1,99 do r('rpush','queue',i) end")), nil)
+		s.Apply(1, entryOf(1, 1, evalOf(`r('setrange','source',999999,'x')
+			for i=1,8000 do r('rpush','queue',i) r('xadd','stream','*','f',i) end
+			for i=1,30 do r('xgroup','create','stream',i,0) end`)), nil)
 		s.settings[maxPinned], s.settings[maxMemoryOfNodes] = 200<<20, 900<<20
 		s.Apply(2, MaxOnDiskEntry(8<<20), nil)
 		apply := func(c Command) string { return string(s.Apply(s.index+1, entryOf(int64(s.index)*1000, 2, c), nil)) }
@@ -598,7 +605,7 @@ func TestShortEntriesTogetherAddOnlyWhatTheDisksTake(t *testing.T) {
 			reply = apply(commandOf(i + 1))
 		}
 		if bytes := s.space.Bytes(); bytes < 6<<20 || bytes > 8<<20 || reply != "-"+resp.ErrMisconf+"\r\n" {
-			t.Errorf("%s: the data have %d bytes, and the last reply is %q", name, bytes, reply)
+			t.Errorf("%s: the data have %d bytes, and the last reply is %.100q", name, bytes, reply)
 		}
 		for _, passes := range [][]string{
 			{"SET", "long", strings.Repeat("v", 5<<20)}, {"SET", "k", "v"}, {"RENAME", "source", "other"}, {"DEL", "k"},
