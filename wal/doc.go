@@ -21,6 +21,7 @@
 //	LOCK            locked by the process that uses the directory (flock)
 //	BALLAST         space for the log, released when the disk is full
 //	RESERVE         free space that the node holds for its next snapshot (reserve.go)
+//	inodes/         empty files that hold inodes for the same purpose
 //	wal/<seq>       segments, named after their first frame, 20 digits
 //	snap/<id>.snap  snapshots, id = index-term-random
 //	snap/<id>.delta the changes since the snapshot or delta before it; it has the same random part

@@ -23,6 +23,7 @@ const (
 	lockName      = "LOCK"
 	ballastName   = "BALLAST"
 	reserveName   = "RESERVE"
+	inodesName    = "inodes"
 	segmentsName  = "wal"
 	snapshotsName = "snap"
 	tornName      = "torn"

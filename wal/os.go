@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 
@@ -70,15 +71,24 @@ func (osFS) SyncDir(path string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-func (osFS) FreeBytes(path string) (uint64, error) {
+func (o osFS) FreeBytes(path string) (uint64, error) {
+	bytes, inodes, err := o.freeSpace(path)
+	if inodes < minFreeInodes && (inodes > 0 || err != nil || refusesFiles(path)) {
+		return 0, err
+	}
+	return bytes, nil
+}
+
+func (osFS) freeSpace(path string) (bytes, inodes uint64, err error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(path, &st); err != nil {
-		return 0, fmt.Errorf("statfs %s: %w", path, err)
+		return 0, 0, fmt.Errorf("statfs %s: %w", path, err)
 	}
-	if st.Files > 0 && uint64(st.Ffree) < minFreeInodes && (st.Ffree > 0 || refusesFiles(path)) {
-		return 0, nil
+	inodes = uint64(st.Ffree)
+	if st.Files == 0 { // it has no fixed number
+		inodes = math.MaxUint64
 	}
-	return uint64(st.Bavail) * uint64(st.Bsize), nil
+	return uint64(st.Bavail) * uint64(st.Bsize), inodes, nil
 }
 
 // minFreeInodes is enough for the next segments and a snapshot. With fewer, no space counts as free.

@@ -30,10 +30,11 @@ type Reserve struct {
 	FS
 	dir Dir // on FS
 
-	mu           sync.Mutex
-	wantedBytes  int64
-	writingBytes int64 // of the writes that have their space, but have not ended
-	hasQuota     bool
+	mu            sync.Mutex
+	wantedBytes   int64
+	writingBytes  int64  // of the writes that have their space, but have not ended
+	creatingFiles uint64 // the same for inodes
+	hasQuota      bool
 }
 
 // NewReserve returns a Reserve with the file that an earlier process has left, if any. Call CheckReserve before the
@@ -69,6 +70,9 @@ func (r *Reserve) adjust() error {
 	if r.wantedBytes == 0 || r.hasQuota {
 		return wrapReserve(ignoreMissing(r.FS.Remove(r.dir.path(reserveName))))
 	}
+	if err := r.holdInodes(); err != nil {
+		return err
+	}
 	free, err := r.unclaimedBytes()
 	if err != nil {
 		return err
@@ -85,8 +89,8 @@ func (r *Reserve) adjust() error {
 
 // unclaimedBytes returns the free space of the volume that no running write needs. It is negative if they need more.
 func (r *Reserve) unclaimedBytes() (int64, error) {
-	free, err := r.dir.FreeBytes()
-	return int64(min(free, 1<<60)) - r.writingBytes, err
+	free, _, err := r.freeSpace()
+	return int64(min(free, 1<<60)) - r.writingBytes, wrapReserve(err)
 }
 
 func (r *Reserve) grow(from, to int64) error {
@@ -178,18 +182,27 @@ func (r *Reserve) refill() {
 	}
 }
 
-// FreeBytes includes the reserve.
-func (r *Reserve) FreeBytes(path string) (uint64, error) {
+// FreeBytes includes the reserve. While the node needs its spare inodes, only the reserve is free.
+func (r *Reserve) FreeBytes(string) (uint64, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	free, err := r.FS.FreeBytes(path)
-	return free + uint64(r.dir.ReservedBytes()), err
+	free, inodes, err := r.freeSpace()
+	held := uint64(r.dir.ReservedBytes())
+	switch {
+	case inodes >= minFreeInodes:
+		return free + held, nil
+	case inodes+uint64(len(r.spareFiles())) >= minFreeInodes:
+		return held, err
+	}
+	return 0, err
 }
 
 // Mkdir implements FS.
 func (r *Reserve) Mkdir(path string, perm fs.FileMode) error {
-	_, err := r.withSpace(0, func() error { return r.FS.Mkdir(path, perm) })
-	return err
+	return r.withInode(func() error {
+		_, err := r.withSpace(0, func() error { return r.FS.Mkdir(path, perm) })
+		return err
+	})
 }
 
 // OpenFile implements FS.
@@ -198,11 +211,11 @@ func (r *Reserve) OpenFile(path string, flag int, perm fs.FileMode) (File, error
 		return r.FS.OpenFile(path, flag, perm)
 	}
 	f := &reserveUser{reserve: r}
-	err := f.withSpace(0, func() (err error) {
+	open := func() (err error) {
 		f.File, err = r.FS.OpenFile(path, flag, perm)
 		return err
-	})
-	if err != nil {
+	}
+	if err := r.withInode(func() error { return f.withSpace(0, open) }); err != nil {
 		return nil, err
 	}
 	f.size, _, _ = r.FS.Stat(path) // after an error, each write asks for space

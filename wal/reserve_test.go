@@ -31,7 +31,10 @@ func newReserve(t *testing.T, totalBytes int64) (*Reserve, *volume) {
 	return NewReserve(Dir{Path: v.path, FS: v}), v
 }
 
-func (v *volume) usedBytes() int64 { return Dir{Path: v.path, FS: v.FS}.bytesIn(".") }
+func (v *volume) usedBytes() int64 {
+	emptyBytes, _, _ := v.Stat(filepath.Join(v.path, inodesName))
+	return Dir{Path: v.path, FS: v.FS}.bytesIn(".") - emptyBytes
+}
 
 func (v *volume) FreeBytes(string) (uint64, error) {
 	v.mu.Lock()

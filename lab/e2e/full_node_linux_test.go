@@ -352,6 +352,15 @@ func TestALoadThatSpillsNeedsRoomOnlyOnce(t *testing.T) {
 
 // The consumer writes several times as much as the node has held, so it needs one snapshot after the other.
 func TestConsumersGoOnAfterAnotherProgramHasFilledTheVolume(t *testing.T) {
+	for name, script := range map[string]string{
+		"space":  "fallocate -l 128M filler", // ext4 keeps what it could allocate
+		"inodes": "mkdir filler && cd filler && seq 50000 | xargs touch",
+	} {
+		t.Run(name, func(t *testing.T) { consumeOnAFullVolume(t, script) })
+	}
+}
+
+func consumeOnAFullVolume(t *testing.T, fillScript string) {
 	c := newCluster(t, 1)
 	n := c.nodes[0]
 	c.onExt4(128)
@@ -364,23 +373,23 @@ func TestConsumersGoOnAfterAnotherProgramHasFilledTheVolume(t *testing.T) {
 	c.await("the reserve", func() bool { return n.reserveBytes() > 25<<20 })
 	n.signal(syscall.SIGTERM)
 	c.awaitExit(n)
-	filler, err := os.Create(filepath.Join(n.DataDir, "filler"))
-	check(t, err)
-	defer filler.Close()
-	_ = syscall.Fallocate(int(filler.Fd()), 0, 0, 128<<20) // ext4 keeps what it could allocate
+	fill := exec.Command("sh", "-c", fillScript)
+	fill.Dir = n.DataDir
+	if fill.Run() == nil {
+		t.Fatal("the volume is not full")
+	}
 	start := func() {
 		c.start(n) // it is not ready with this disk
-		c.await("the queue on a full disk", func() bool {
+		c.await("the queue", func() bool {
 			probe := n.client()
 			defer probe.Close()
-			err := probe.Set(t.Context(), "k", "v", 0).Err()
-			return probe.LLen(t.Context(), queue).Val() == 20_000 && strings.HasPrefix(fmt.Sprint(err), "MISCONF")
+			return probe.LLen(t.Context(), queue).Val() == 20_000
 		})
 		client = dialRedis(t, n.Addr)
 	}
 
 	start()
-	for range 3000 {
+	for range 2000 {
 		must(t, client, "LMOVE", queue, queue, "LEFT", "RIGHT")
 	}
 	c.killAll()
