@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"slices"
 	"testing"
 
 	"redoubt/fsm"
@@ -127,6 +128,31 @@ func TestLimitOnDiskStaysAheadOfTheData(t *testing.T) {
 		if (limit+512)>>10 != step.limitKB {
 			t.Errorf("%+v: %d bytes", step, limit)
 		}
+	}
+}
+
+func TestANewLeaderWritesTheLimitOfAShortDiskBeforeTheFirstWrite(t *testing.T) {
+	n := newAlone(t)
+	n.Disk(reportOf(400<<20, 128<<20))
+	n.memory.limitsGrowth, n.memory.data = true, memoryLimit{inForce: 1 << 30, used: 100 << 20}
+	var want []string
+	for _, entry := range [][]byte{fsm.MaxOnDiskEntry(int64(n.limitOnDisk())), entryOf("SET a 1"), entryOf("SET b 2")} {
+		want = append(want, string(entry))
+	}
+	for _, line := range []string{"SET a 1", "SET b 2"} {
+		if err := n.appendWrite(entryOf(line)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var got []string
+	for _, w := range rest(n.Machine).Writes {
+		for _, e := range w.Entries {
+			fsm.Stamp(e.Data, 0, 0)
+			got = append(got, string(e.Data))
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the log has %q, want %q", got, want)
 	}
 }
 

@@ -270,6 +270,7 @@ func (m *Machine) Leads() bool {
 
 // appendWrite appends a client's write, if the disks have room.
 func (m *Machine) appendWrite(entry []byte) error {
+	m.renewLimitsOfDisks()
 	entry, err := m.roomFor(entry)
 	m.disk.hasDelayed = errors.Is(err, errAwaitsRoom)
 	if err != nil {

@@ -32,9 +32,10 @@ type memoryLimits struct {
 	peakNeededBytes uint64 // since the newest full snapshot began
 
 	// Only used by the leader.
-	heard byMember[memoryReport]
-	term  uint64
-	entry uint64 // the state must have this index before a limit changes
+	heard       byMember[memoryReport]
+	term        uint64
+	termOfDisks uint64 // of the newest writeLimitsOfDisks
+	entry       uint64 // the state must have this index before a limit changes
 }
 
 // memoryLimit is one limit in the state, and what the state uses of it.
@@ -127,12 +128,7 @@ func (m *Machine) tickMemory() {
 	for _, member := range m.Core.Members() {
 		data = m.lowered(l.data, data, m.memoryOf(member.ID).data)
 	}
-	if l.limitsRewrites && m.disk.isMeasured && !m.diskClosed {
-		m.writeLimit(l.rewrite, rewriteLimit(m.spareBytesOfMajority(), l.rewrite.inForce), fsm.MaxRewriteEntry)
-	}
-	if l.limitsGrowth && m.disk.isMeasured && !m.diskClosed {
-		m.writeLimit(l.onDisk, m.limitOnDisk(), fsm.MaxOnDiskEntry)
-	}
+	m.writeLimitsOfDisks()
 	m.writeExpiryPause()
 	switch ofDisks := m.limitOfDisks(); {
 	case ofDisks >= cmp.Or(data, math.MaxUint64):
@@ -141,6 +137,29 @@ func (m *Machine) tickMemory() {
 		m.writeLimit(l.data, ofDisks, fsm.MaxMemoryOfDisksEntry)
 	default:
 		m.writeLimit(l.data, m.lowered(l.data, data, ofDisks), fsm.MaxMemoryEntry)
+	}
+}
+
+// writeLimitsOfDisks bounds what short entries write.
+func (m *Machine) writeLimitsOfDisks() {
+	l := &m.memory
+	if !m.disk.isMeasured || m.diskClosed {
+		return
+	}
+	_, l.termOfDisks = m.Core.Leader()
+	if l.limitsRewrites {
+		m.writeLimit(l.rewrite, rewriteLimit(m.spareBytesOfMajority(), l.rewrite.inForce), fsm.MaxRewriteEntry)
+	}
+	if l.limitsGrowth {
+		m.writeLimit(l.onDisk, m.limitOnDisk(), fsm.MaxOnDiskEntry)
+	}
+}
+
+// renewLimitsOfDisks comes before each write of a client. The limits in the log may be from a time with more room,
+// and all clients that have waited for a leader would be quicker than its first tick.
+func (m *Machine) renewLimitsOfDisks() {
+	if _, term := m.Core.Leader(); m.memory.termOfDisks != term && m.Leads() {
+		m.writeLimitsOfDisks()
 	}
 }
 
