@@ -142,15 +142,17 @@ func (m *Machine) limitOnDisk() uint64 {
 	if !isMuchLower(ofDisks, l.data.inForce) && (l.onDisk.inForce == 0 || ofDisks >= l.data.inForce) {
 		return 0
 	}
-	return growthLimit(m.spareBytesOfMajority(), memoryLimit{l.onDisk.inForce, l.data.used})
+	roomBytes := m.spareBytesOfMajority() - a.MinFreeBytes/2 // deletions and the cleaning need the rest
+	return growthLimit(roomBytes, memoryLimit{l.onDisk.inForce, l.data.used})
 }
 
-// growthLimit gives new data as much room as rewriteLimit gives a command.
-func growthLimit(spareBytes int64, l memoryLimit) uint64 {
+// growthLimit gives new data as much room as rewriteLimit gives a command. Without room the limit does not rise, or
+// consumers could take the reserve bit by bit. It then falls in steps, or each deletion would cause an entry.
+func growthLimit(roomBytes int64, l memoryLimit) uint64 {
 	leftBytes := l.inForce - min(l.used, l.inForce)
-	wantedBytes := rewriteLimit(spareBytes, leftBytes)
-	if wantedBytes == minRewriteBytes && wantedBytes/2 <= leftBytes && leftBytes <= 2*wantedBytes {
-		return l.inForce // or each deletion would cause an entry
+	wantedBytes := rewriteLimit(roomBytes, leftBytes)
+	if wantedBytes == minRewriteBytes && l.inForce > 0 && leftBytes <= 2*wantedBytes {
+		return l.inForce
 	}
 	return l.used + wantedBytes
 }

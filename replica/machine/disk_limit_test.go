@@ -117,14 +117,15 @@ func TestLimitOfRewritesFollowsTheRoom(t *testing.T) {
 	}
 }
 
-func TestLimitOnDiskStaysAheadOfTheData(t *testing.T) {
+func TestLimitOnDiskStaysAheadOfTheDataWhileThereIsRoom(t *testing.T) {
 	var limit uint64
-	for _, step := range []struct{ spareKB, dataKB, limitKB uint64 }{
+	for _, step := range []struct{ roomKB, dataKB, limitKB uint64 }{
 		{400_000, 50_000, 150_000}, {380_000, 70_000, 150_000}, {300_000, 150_000, 225_000}, // the data grow
 		{40_000, 150_000, 160_000},                                          // another program takes room
 		{0, 150_000, 151_024}, {0, 149_900, 151_024}, {0, 100_000, 101_024}, // deletions
+		{0, 101_000, 101_024}, {0, 103_000, 101_024}, {8000, 103_000, 105_000}, // consumers, and then room
 	} {
-		limit = growthLimit(int64(step.spareKB<<10), memoryLimit{limit, step.dataKB << 10})
+		limit = growthLimit(int64(step.roomKB<<10), memoryLimit{limit, step.dataKB << 10})
 		if (limit+512)>>10 != step.limitKB {
 			t.Errorf("%+v: %d bytes", step, limit)
 		}
