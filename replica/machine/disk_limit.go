@@ -100,8 +100,10 @@ func (m *Machine) followDisk() {
 func (m *Machine) maxDataBytes() uint64 { return lower(m.limits.MaxMemoryBytes, m.disk.limit.bytes) }
 
 // limitOfDisks returns the highest limit for which a majority has room. Without one, it is math.MaxUint64.
-func (m *Machine) limitOfDisks() uint64 {
-	return m.limitOfMajority(func(id raft.NodeID) uint64 { return cmp.Or(m.memoryOf(id).disk, math.MaxUint64) })
+func (m *Machine) limitOfDisks() uint64 { return m.limitOfMajority(m.limitOfDisk) }
+
+func (m *Machine) limitOfDisk(id raft.NodeID) uint64 {
+	return cmp.Or(m.memoryOf(id).disk, math.MaxUint64)
 }
 
 // limitOfMajority returns the highest limit that a majority has at least.
@@ -138,7 +140,7 @@ func rewriteLimit(spareBytes int64, inForce uint64) uint64 {
 // follows the disks late, and never falls below the data unless a policy evicts. This limit follows at once.
 func (m *Machine) limitOnDisk() uint64 {
 	l, a := &m.memory, m.measuredAccount()
-	ofDisks := min(m.limitOfDisks(), uint64(a.dataLimit(a.ownBytes())))
+	ofDisks := min(m.limitOfActiveMajority(m.limitOfDisk), uint64(a.dataLimit(a.ownBytes())))
 	if !isMuchLower(ofDisks, l.data.inForce) && (l.onDisk.inForce == 0 || ofDisks >= l.data.inForce) {
 		return 0
 	}
@@ -157,17 +159,25 @@ func growthLimit(roomBytes int64, l memoryLimit) uint64 {
 	return l.used + wantedBytes
 }
 
-// spareBytesOfMajority returns the DiskAccount.spareBytes that both this leader and a majority have. A member that is
-// down has none. If no majority answers, only the leader counts.
+// spareBytesOfMajority returns the DiskAccount.spareBytes that both this leader and a majority have.
 func (m *Machine) spareBytesOfMajority() int64 {
 	a := m.DiskAccount()
-	ofMajority := m.limitOfMajority(func(id raft.NodeID) uint64 {
+	ofMajority := m.limitOfActiveMajority(func(id raft.NodeID) uint64 {
+		return uint64(max(1, m.windowOf(id).spareBytes()))
+	})
+	return min(a.spareBytes(), int64(ofMajority))
+}
+
+// limitOfActiveMajority is limitOfMajority without the members that are down. If no majority answers, it returns
+// math.MaxInt64, so only the leader counts.
+func (m *Machine) limitOfActiveMajority(limitOf func(raft.NodeID) uint64) uint64 {
+	limit := m.limitOfMajority(func(id raft.NodeID) uint64 {
 		if id != m.Core.ID() && m.ticks-m.heard.get(id) > uint64(m.Core.ElectionTicks()) {
 			return 0
 		}
-		return uint64(max(1, m.windowOf(id).spareBytes()))
+		return limitOf(id)
 	})
-	return min(a.spareBytes(), int64(lower(ofMajority, math.MaxInt64)))
+	return lower(limit, math.MaxInt64)
 }
 
 // NeedsCleaning reports whether garbage must go before an entry that may write entryBytes. Garbage may always take

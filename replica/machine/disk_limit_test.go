@@ -132,6 +132,25 @@ func TestLimitOnDiskStaysAheadOfTheDataWhileThereIsRoom(t *testing.T) {
 	}
 }
 
+func TestLimitOnDiskCountsOnlyMembersThatAnswer(t *testing.T) {
+	for _, isThirdUp := range []bool{true, false} {
+		m := leaderOf(t, members(3))
+		_, term := m.Core.Leader()
+		m.Disk(reportOf(100<<30, 128<<20))
+		m.ticks += 1000
+		reply := peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}}
+		if isThirdUp {
+			deliver(m, "n3", term, reply)
+		}
+		reply.MaxOnDisk = 20 << 20
+		deliver(m, "n2", term, reply)
+		m.memory.data = memoryLimit{inForce: 1 << 30, used: 100 << 20}
+		if limit := m.limitOnDisk(); (limit == 0) != isThirdUp {
+			t.Errorf("the third member is up: %t; the limit is %d", isThirdUp, limit)
+		}
+	}
+}
+
 func TestANewLeaderWritesTheLimitOfAShortDiskBeforeTheFirstWrite(t *testing.T) {
 	n := newAlone(t)
 	n.Disk(reportOf(400<<20, 128<<20))
