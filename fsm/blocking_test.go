@@ -335,6 +335,28 @@ func TestMemoryOfWaiters(t *testing.T) {
 }
 
 // A client that waits for an entry after 5-0 reads again only if such an entry may exist.
+// The push was confirmed, and no client could get an error for the return.
+func TestItemsReturnWhateverTheLimits(t *testing.T) {
+	element := strings.Repeat("e", 200_000)
+	for _, setting := range []int{maxOnDisk, maxRewrite, maxMemory, maxMemoryOfNodes, maxPinned, commandMaxSteps} {
+		for _, test := range []struct{ pop, push, count []string }{
+			{[]string{"BLPOP", "k", "0"}, []string{"RPUSH", "k", element}, []string{"LLEN", "k"}},
+			{[]string{"BZPOPMIN", "k", "0"}, []string{"ZADD", "k", "1", element}, []string{"ZCARD", "k"}},
+		} {
+			s, pop := newest(Config{}), commandIn(0, test.pop...)
+			s.settings[maxPinned], pop.Waiting = 200<<20, &Waiting{}
+			s.Apply(1, entryOf(1, 1, pop), nil)
+			s.Apply(2, entryOf(2, 2, commandIn(0, test.push...)), nil)
+			s.settings[setting] = 1
+			s.Apply(3, entryOf(3, 3, Command{Gone: &Gone{Since: 1}}), nil)
+			s.settings[setting] = 200 << 20
+			if reply := s.ReadBatch([]Command{commandIn(0, test.count...)}, 3, nil); string(reply) != ":1\r\n" {
+				t.Errorf("%s with %s 1: the key has %q items", test.pop[0], settingRows[setting].name, reply)
+			}
+		}
+	}
+}
+
 func TestMayCome(t *testing.T) {
 	for _, step := range []struct {
 		before, command string

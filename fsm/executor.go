@@ -229,7 +229,7 @@ func (s *executor) ceilingOfDisk(c *Command) ceiling {
 // entry may add a little more than its own length, and all together may add what the leader has allowed.
 func (s *executor) maxDataOnDiskBytes(c *Command) int64 {
 	const entryCopies = 3
-	if c.frees() >= command.Items || s.meter.onlyCounts {
+	if c.frees() >= command.Items || s.meter.onlyCounts || !s.meter.isOn { // see withoutLimits
 		return math.MaxInt64
 	}
 	ofEntry := s.share.dataBytes + entryCopies*s.share.entryBytes + pageBytes

@@ -607,6 +607,10 @@ func TestShortEntriesTogetherAddOnlyWhatTheDisksTake(t *testing.T) {
 		if bytes := s.space.Bytes(); bytes < 6<<20 || bytes > 8<<20 || reply != "-"+resp.ErrMisconf+"\r\n" {
 			t.Errorf("%s: the data have %d bytes, and the last reply is %.100q", name, bytes, reply)
 		}
+		const countAll = "return r('llen','queue') + r('dbsize')"
+		if got := apply(evalOf(countAll)); name == "a consumer" && got != ":8003\r\n" {
+			t.Errorf("each copy must have taken one item, but %q gives %q", countAll, got)
+		}
 		for _, passes := range [][]string{
 			{"SET", "long", strings.Repeat("v", 5<<20)}, {"SET", "k", "v"}, {"RENAME", "source", "other"}, {"DEL", "k"},
 		} {
