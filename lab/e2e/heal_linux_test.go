@@ -214,18 +214,18 @@ func TestAFollowerGivesUpItsSnapshotAndItsLog(t *testing.T) {
 	c.startAtHighestLevel(c.nodes...)
 	leader := c.leader()
 	follower := c.nodes[(slices.Index(c.nodes, leader)+1)%3]
-	setLongKeys(t, leader, 3000, 1)
+	setLongKeys(t, leader, 4000, 1) // their room is enough for the later data and min-free-bytes
 	c.awaitEqualState()
 	must(t, dialRedis(t, follower.Addr), "SAVE")
 	c.await("a cut of its log", func() bool {
 		free, err := wal.OS().FreeBytes(follower.DataDir)
-		return err == nil && int64(free)+follower.reserveBytes() > 290<<20
+		return err == nil && int64(free)+follower.reserveBytes() > 274<<20
 	})
 	follower.Kill()
 	follower.fill(t, 1<<20)
 	setLongKeys(t, leader, 2000, 2)
 	client := dialRedis(t, leader.Addr)
-	must(t, client, "EVAL", "for key = 600, 2999 do redis.call('del', key) end", "0")
+	must(t, client, "EVAL", "for key = 600, 3999 do redis.call('del', key) end", "0")
 	c.start(follower)
 	c.await("the discard", func() bool { return strings.Contains(follower.logText(), machine.ProblemNoState) })
 	follower.Kill()
