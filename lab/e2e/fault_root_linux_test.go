@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -250,18 +251,8 @@ func TestDiskFullWithinAWrite(t *testing.T) {
 	c.onSmallDisks("size=64m")
 	c.startAll()
 	c.set("a", "1")
-	victim := c.leader()
-	client := victim.client()
-	defer client.Close()
-	free := victim.fill(t, 0)
 	acked := map[string]string{}
-	for i := 0; !strings.Contains(victim.logText(), "the disk is full"); i++ {
-		// The last write may be on the other two nodes, so no key is written twice.
-		key, value := "k"+strconv.Itoa(i), strings.Repeat("x", 100_000+i)
-		if client.Set(context.Background(), key, value, 0).Err() == nil {
-			acked[key] = value
-		}
-	}
+	victim, free := c.fillLeaderWithinAWrite(t, acked)
 	c.set("a", "2")
 	if !victim.Running() {
 		t.Fatalf("%s has ended: %s", victim.ID, victim.logText())
@@ -272,6 +263,32 @@ func TestDiskFullWithinAWrite(t *testing.T) {
 		c.wantGet(victim, key, want)
 	}
 	c.awaitEqualState()
+}
+
+// fillLeaderWithinAWrite notes its confirmed writes in acked. It tries again if the leader has measured its disk first,
+// because then the leader begins no write that could fail.
+func (c *testCluster) fillLeaderWithinAWrite(t *testing.T, acked map[string]string) (victim *testNode, free func()) {
+	for attempt := range 5 {
+		victim = c.leader()
+		client := victim.client()
+		defer client.Close()
+		free = victim.fill(t, 0)
+		for i := range 30 { // more than the ballast and a segment
+			// The last write may be on the other two nodes, so no key is written twice.
+			key, value := fmt.Sprintf("k%d:%d", attempt, i), strings.Repeat("x", 100_000+i)
+			if client.Set(context.Background(), key, value, 0).Err() != nil {
+				break
+			}
+			acked[key] = value
+		}
+		if strings.Contains(victim.logText(), "the disk is full") {
+			return victim, free
+		}
+		free()
+		c.awaitReady(victim)
+	}
+	t.Fatal("no write has met a full disk")
+	return nil, nil
 }
 
 func TestVolumeWithoutInodesIsFull(t *testing.T) {
