@@ -296,9 +296,9 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 		unserved := served
 		reply, errText = s.withRoom(&s.meters.waiters, &w.command, seeds, func() []byte {
 			served = unserved
-			ceiling := s.ceilingOf(&w.command, s.isFarAboveLimit(s.space.Bytes()))
+			s.share.ceiling = s.ceilingOf(&w.command, s.isFarAboveLimit(s.space.Bytes()))
 			out := s.run(&served.command, &served, seeds, true, 0, nil)
-			s.checkCeiling(ceiling)
+			s.checkCeiling(s.share.ceiling)
 			return out
 		})
 		if errText != "" { // the client's node sends the command again, in an entry of its own

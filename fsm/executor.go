@@ -236,6 +236,16 @@ func (s *executor) maxDataOnDiskBytes(c *Command) int64 {
 	return max(int64(s.settings[maxOnDisk]), ofEntry, s.space.Bytes())
 }
 
+// growthBytes returns how much the current command may add to the data. It is for commands that can do less.
+func (c *call) growthBytes() int64 {
+	s := c.store
+	bytes := c.maxDataBytes - s.space.Bytes()
+	if ceiling := s.share.ceiling; ceiling.bytes > 0 {
+		bytes = min(bytes, ceiling.bytes-s.space.Bytes(), ceiling.pinnedBytes-s.space.PinnedBytes())
+	}
+	return bytes
+}
+
 func (s *executor) checkCeiling(c ceiling) {
 	if c.bytes > 0 && (s.space.Bytes() > c.bytes || s.space.PinnedBytes() > c.pinnedBytes) {
 		panic(overLimit(s.memoryRefusal()))
@@ -430,15 +440,15 @@ func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base in
 			k.expireKeys()
 		}
 	}
-	maxDataBytes := int64(math.MaxInt64)
+	k.maxDataBytes = math.MaxInt64
 	if logged && s.settings[maxOnDisk] > 0 {
-		maxDataBytes = s.maxDataOnDiskBytes(c)
+		k.maxDataBytes = s.maxDataOnDiskBytes(c)
 	}
 	k.run(s.handlers[c.Spec.Number()])
 	if k.hasNewItems {
 		s.countUnstored()
 	}
-	if maxDataBytes < math.MaxInt64 && s.space.Bytes() > maxDataBytes {
+	if k.maxDataBytes < math.MaxInt64 && s.space.Bytes() > k.maxDataBytes {
 		panic(overLimit(resp.ErrMisconf))
 	}
 	return k.out

@@ -697,6 +697,30 @@ func TestBacklogIsDeliveredInParts(t *testing.T) {
 	}
 }
 
+// Pending entries are data. A worker must get its work however full the node is, or the queue would never shrink.
+func TestAFullNodeDeliversABacklogInParts(t *testing.T) {
+	const n = 30_000
+	for name, limit := range map[string]func(s *Store){
+		"a short disk":        func(s *Store) { s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = uint64(s.space.Bytes()), 1<<20 },
+		"a full disk":         func(s *Store) { s.settings[maxOnDisk] = uint64(s.space.Bytes()) },
+		"far above its limit": func(s *Store) { s.settings[maxPinned] = 1 << 20 },
+	} {
+		s := newest(Config{})
+		applyAlone(s, evalOf(fmt.Sprintf("r('xgroup','create','k','g',0,'mkstream') for i=1,%d do r('xadd','k',i,'f',1) end", n)))
+		s.settings[maxPinned], s.settings[maxMemoryOfNodes] = 200<<20, 900<<20
+		limit(s)
+		for got := 0; got < 1000; {
+			reply := applyAlone(s, commandsOf("XREADGROUP GROUP g c STREAMS k >")...)
+			entries := strings.Count(reply, "$1\r\nf\r\n")
+			if entries == 0 || entries == n {
+				t.Errorf("%s, after %d entries: %d more, %.100q", name, got, entries, reply)
+				break
+			}
+			got += entries
+		}
+	}
+}
+
 // Each stream has one long entry. Together they exceed the limit of a write, or an eighth of maxmemory.
 func TestBacklogOfManyStreamsIsDeliveredInParts(t *testing.T) {
 	const n, valueBytes = 30, 100_000

@@ -604,7 +604,11 @@ func TestShortEntriesTogetherAddOnlyWhatTheDisksTake(t *testing.T) {
 		for i := range 30 {
 			reply = apply(commandOf(i + 1))
 		}
-		if bytes := s.space.Bytes(); bytes < 6<<20 || bytes > 8<<20 || reply != "-"+resp.ErrMisconf+"\r\n" {
+		maxBytes, hasEnded := int64(8<<20), reply == "-"+resp.ErrMisconf+"\r\n"
+		if name == "a command that may block" { // it delivers only what any entry may add
+			maxBytes, hasEnded = maxBytes+30*pageBytes, reply[0] == '*' && len(reply) < pageBytes
+		}
+		if bytes := s.space.Bytes(); bytes < 6<<20 || bytes > maxBytes || !hasEnded {
 			t.Errorf("%s: the data have %d bytes, and the last reply is %.100q", name, bytes, reply)
 		}
 		const countAll = "return r('llen','queue') + r('dbsize')"

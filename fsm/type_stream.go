@@ -858,6 +858,7 @@ func (c *call) xrange(start, end []byte, reverse bool) {
 type xreadOptions struct {
 	reserve         reserve // of XREADGROUP, see hasRoomForEntry
 	longestBytes    int     // of the entries that it has replied
+	growthBytes     int64   // that its pending entries may still add to the data
 	count           int64   // 0: all
 	block           bool    // wait if there are no new entries, at most blockMs
 	blockMs         int64   // 0: no limit

@@ -563,6 +563,7 @@ type groupRead struct {
 func xreadgroup(c *call) {
 	o := c.xreadOptions(true)
 	o.reserve = c.store.newReserve()
+	o.growthBytes = c.growthBytes() / 2 // the rest is for the last entry, and for other consumers
 	c.allocate(len(o.keys) * openedBytes)
 	reads := make([]groupRead, 0, len(o.keys))
 	for i, key := range o.keys {
@@ -655,7 +656,7 @@ func (c *call) deliver(e *edit, g *streamGroup, o *xreadOptions) {
 		from, to = g.s.between(next, maxStreamID)
 		to = c.upTo(from-len(idle), to, o.count) // COUNT includes the idle entries
 	}
-	delivered := c.entriesThatFit(o, len(idle)+to-from, func(i int) {
+	delivered := c.entriesThatFit(e, o, len(idle)+to-from, func(i int) {
 		if i < len(idle) {
 			c.claimIdle(e, g, idle[i], o.consumer)
 			return
@@ -687,11 +688,14 @@ func (c *call) idleCount(o *xreadOptions) int64 {
 // pass a limit. Otherwise a consumer without COUNT could never read a long backlog. A script gets all entries or an
 // error, because its later steps may rely on that.
 func (c *call) hasRoomForEntry(o *xreadOptions) bool {
-	return o.longestBytes == 0 || c.isScripted() || c.store.meter.keeps(o.reserve, o.longestBytes)
+	if o.longestBytes == 0 || c.isScripted() {
+		return true
+	}
+	return o.growthBytes >= 0 && c.store.meter.keeps(o.reserve, o.longestBytes)
 }
 
 // entriesThatFit replies an array of up to n entries, and returns their number.
-func (c *call) entriesThatFit(o *xreadOptions, n int, reply func(i int)) (replied int) {
+func (c *call) entriesThatFit(e *edit, o *xreadOptions, n int, reply func(i int)) (replied int) {
 	start := len(c.out)
 	c.array(n)
 	first := len(c.out)
@@ -700,8 +704,9 @@ func (c *call) entriesThatFit(o *xreadOptions, n int, reply func(i int)) (replie
 			c.out = slices.Replace(c.out, start, first, resp.AppendArray(nil, replied)...)
 			break
 		}
-		before := len(c.out)
+		before, valueBytes := len(c.out), e.ValueBytes()
 		reply(replied)
+		o.growthBytes -= e.ValueBytes() - valueBytes
 		o.longestBytes = max(o.longestBytes, len(c.out)-before)
 	}
 	return replied
@@ -711,7 +716,7 @@ func (c *call) entriesThatFit(o *xreadOptions, n int, reply func(i int)) (replie
 // entry was deleted.
 func (c *call) consumerHistory(e *edit, g *streamGroup, o *xreadOptions, from streamID) {
 	ids := g.pendingIDs(c, from, o.consumer, o.count)
-	c.entriesThatFit(o, len(ids), func(i int) {
+	c.entriesThatFit(e, o, len(ids), func(i int) {
 		id := ids[i]
 		if !c.entryOf(g.s, id) {
 			c.array(2)
