@@ -319,11 +319,11 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 }
 
 // hasServedEnough reports whether the other waiters must send their commands again, in entries of their own. The rest
-// of the memory is for other commands, and a burst can postpone only whole entries.
+// of the memory and of the disk is for other commands, and a burst can postpone only whole entries.
 func (s *executor) hasServedEnough() bool {
 	const maxServingSteps = 20_000_000
 	takenSteps := s.maxSteps() - s.meters.waiters.steps
-	return takenSteps > maxServingSteps || s.waiters.servedBytes() > s.plan().MaxCommandBytes()/2
+	return takenSteps > maxServingSteps || s.waiters.servedBytes() > s.storedBound(s.plan().MaxCommandBytes()/2)
 }
 
 // undoServed returns the items that the command of a waiter has popped.

@@ -375,6 +375,22 @@ func TestServedClientsDoNotGrowAFullNodeWithoutEnd(t *testing.T) {
 	}
 }
 
+// The replies are in each snapshot until their clients have them. One entry can serve any number of groups.
+func TestRepliesOfServedClientsFitOnAShortDisk(t *testing.T) {
+	s := storeWithKeyLimit(newest(Config{}), 500<<20, 0)
+	s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = 18<<20, 10<<20
+	for group := range 100 {
+		executeWords(s, strings.Fields(fmt.Sprint("XGROUP CREATE s ", group, " $ MKSTREAM")))
+		c := commandIn(0, strings.Fields(fmt.Sprint("XREADGROUP GROUP ", group, " c BLOCK 0 NOACK STREAMS s >"))...)
+		c.Waiting = &Waiting{}
+		applyAlone(s, c)
+	}
+	applyAlone(s, commandIn(0, "XADD", "s", "*", "f", strings.Repeat("v", 1<<20)))
+	if woken := len(s.Woken()); woken != 100 || s.KeptBytes() > 6<<20 {
+		t.Errorf("%d clients go on, and %d MB wait for them", woken, s.KeptBytes()>>20)
+	}
+}
+
 // No node fetches the replies.
 func TestRepliesOfServedClientsCountAsTheyAreInTheHeap(t *testing.T) {
 	for wait, add := range map[string]string{
