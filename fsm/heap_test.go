@@ -389,6 +389,16 @@ func TestScriptsAndStoredRepliesFitOnAShortDisk(t *testing.T) {
 	}
 }
 
+// The limit for the data leaves half of their size to the log. Two snapshots take that room if the rest is a quarter.
+func TestAllThatCommandsLeaveBehindFitsOnTheSmallestVolume(t *testing.T) {
+	const dataBytes = 18 << 20
+	s := newest(Config{})
+	s.settings[maxPinned], s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = 1<<30, dataBytes, 1<<20
+	if bytes := s.waitersBound() + s.requestsBound() + s.codeBound() + s.usersBound(); bytes > dataBytes/4 {
+		t.Errorf("a snapshot may have %d KB besides the keys", bytes>>10)
+	}
+}
+
 func TestASnapshotMakesNoCopyOfAllWaiters(t *testing.T) {
 	s := newest(Config{})
 	for range 100 {

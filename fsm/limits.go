@@ -132,14 +132,17 @@ func (s *state) bound(maxBytes, divisor int64) int64 {
 }
 
 // storedBound lowers a limit on a short disk. It is for what each snapshot has, and what no deletion of keys frees.
-// That stays when the data grow to maxmemory, so only the room that is left then counts.
+// That stays when the data grow to maxmemory, so only the room that is left then counts. Without any, the four
+// limits together still allow a quarter of maxmemory.
 func (s *state) storedBound(maxBytes int64) int64 {
 	roomBytes := int64(s.settings[maxRewrite]) // about a quarter of the free space
 	if roomBytes == 0 || !s.followsPlan() {
 		return maxBytes
 	}
-	growthBytes := max(0, s.settings.dataCapacityBytes()-s.space.Bytes()) // the disk gets them twice
-	return min(maxBytes, max((roomBytes-growthBytes/2)/4, minPartBytes))
+	capacityBytes := s.settings.dataCapacityBytes()
+	growthBytes := max(0, capacityBytes-s.space.Bytes()) // the disk gets them twice
+	leastBytes := max(lowerLimit(minPartBytes, capacityBytes/16), minPartBytes/4)
+	return min(maxBytes, max((roomBytes-growthBytes/2)/4, leastBytes))
 }
 
 // compiledBound limits the programs that stay compiled. A command that finds no room drops them.
