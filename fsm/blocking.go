@@ -140,6 +140,34 @@ func (c *call) newUndo(more int, first ...[]byte) [][]byte {
 	return append(make([][]byte, 0, len(first)+more), first...)
 }
 
+// checkUndo ends a pop if the return of so many items could write too many pages. No limit can refuse a return, and the
+// key may have any cold value by then. The client sends its command again, and then needs no undo.
+func (c *call) checkUndo(items int) {
+	m := c.store.meter
+	bytes := int64(c.store.waiters.undoPages+pagesOfUndo(c.waiter.kind, items)) * pageBytes
+	if m.followsPlan && m.maxRewrittenBytes > 0 && bytes > m.maxRewrittenBytes {
+		panic(overLimit(resp.ErrTooManyRewrites))
+	}
+}
+
+// pagesOfUndo returns how many pages the return of so many items may change. A member has its place in two trees.
+// Elements all go to one end of their list.
+func pagesOfUndo(kind keyspace.Kind, items int) int {
+	if kind == keyspace.SortedSet {
+		return 2 * items
+	}
+	return 1
+}
+
+// undoPages is pagesOfUndo for a served client. A lock counts nothing.
+func (w *waiter) undoPages() int {
+	if w.undo == nil || w.releasesLock() {
+		return 0
+	}
+	const firstArguments = 3 // ZADD key NX
+	return pagesOfUndo(w.kind, (len(w.undo)-firstArguments)/2)
+}
+
 // countUndo counts one of so many items for setUndo. A single short one is free, so a full node serves its queues. A
 // long one is copied twice. If that does not fit, the client sends its command again, and then needs no undo.
 func (c *call) countUndo(bytes, items int) {
@@ -374,6 +402,7 @@ type waiters struct {
 	extraBytes int          // what bytes leaves out
 	replyBytes int          // of the stored replies
 	undoBytes  int          // of their undo commands
+	undoPages  int          // that these may write again
 	digest     uint64       // the sum of their hashes; part of Store.Hash
 	changed    []changedKey // their waiters were not served yet
 	woken      []uint64     // see Store.Woken
@@ -524,6 +553,7 @@ func (ws *waiters) add(w *waiter) {
 	ws.extraBytes += w.extraBytes()
 	ws.replyBytes += len(w.reply)
 	ws.undoBytes += bytesOf(w.undo)
+	ws.undoPages += w.undoPages()
 	i, known := ws.node(w.boot)
 	if !known {
 		ws.nodes = slices.Insert(ws.nodes, i, waitingNode{boot: w.boot})
@@ -618,6 +648,7 @@ func (ws *waiters) remove(w *waiter) {
 	ws.extraBytes -= w.extraBytes()
 	ws.replyBytes -= len(w.reply)
 	ws.undoBytes -= bytesOf(w.undo)
+	ws.undoPages -= w.undoPages()
 	i, _ := search(ws.all, w.since)
 	ws.all = deleteAt(ws.all, i)
 	i, _ = ws.node(w.boot)
@@ -634,6 +665,7 @@ func (ws *waiters) serve(w, served *waiter) {
 	ws.all[i] = served
 	ws.replyBytes += len(served.reply)
 	ws.undoBytes += bytesOf(served.undo)
+	ws.undoPages += served.undoPages()
 	ws.digest += served.hash() - w.hash()
 	ws.woken = append(ws.woken, w.since)
 	ws.noteLock(served)

@@ -360,6 +360,7 @@ func (c *call) setUndoOfElements(e *edit, side direction, count int64) {
 		push = []byte("RPUSH")
 	}
 	from, to := side.first(count, e.Items.Len())
+	c.checkUndo(to - from)
 	args := c.newUndo(to-from, push, e.Key)
 	c.walkItems(e.Items, from, to, side.reversed(), func(r *keyspace.Record) bool {
 		c.countMemory(2 * sliceHeaderBytes)

@@ -629,6 +629,7 @@ func (c *call) setUndoOfMembers(e *edit, end direction, count int64) {
 		return
 	}
 	from, to := end.first(count, e.Items.Len())
+	c.checkUndo(to - from)
 	args := c.newUndo(2*(to-from), []byte("ZADD"), e.Key, []byte("NX"))
 	c.walkItems(e.Items, from, to, end, func(r *keyspace.Record) bool {
 		score, member := keyspace.ScoreOf(r)
