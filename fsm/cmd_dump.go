@@ -1,8 +1,10 @@
 package fsm
 
 import (
+	"cmp"
 	"iter"
 	"math"
+	"slices"
 	"strconv"
 
 	"redoubt/fsm/keyspace"
@@ -315,14 +317,33 @@ func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
 
 func (c *call) restoreGroup(s *stream, in *rdb.Group) {
 	g := &streamGroup{s: s, name: c.copied(in.Name), last: streamID(in.Last), read: in.Read}
+	s.items.CountInsertions(2) // the group, and its pending entries; a payload may have its names in any order
 	g.write()
 	for _, who := range in.Consumers {
+		s.items.CountInsertions(2) // the consumer, and the entries that it owns
 		seenMs, activeMs := c.store.logTime(who.SeenMs), unlessNever(who.ActiveMs, c.store.logTime)
 		c.writeConsumer(g, consumer{c.copied(who.Name), seenMs, activeMs})
 	}
+	put := g.putPending
+	if c.level() < levelMemoryPlan {
+		put = g.setPending
+	}
 	for _, p := range in.Pending {
 		consumer := in.Consumers[p.Consumer].Name
-		g.setPending(pendingEntry{streamID(p.ID), consumer, c.store.logTime(p.DeliveredMs), p.Deliveries})
+		put(pendingEntry{streamID(p.ID), consumer, c.store.logTime(p.DeliveredMs), p.Deliveries})
+	}
+	if c.level() >= levelMemoryPlan {
+		restoreOwners(g, in)
+	}
+}
+
+// restoreOwners goes from consumer to consumer. In the order of the ids, each entry would write a cold page again.
+func restoreOwners(g *streamGroup, in *rdb.Group) {
+	slices.SortFunc(in.Pending, func(a, b rdb.Pending) int {
+		return cmp.Or(cmp.Compare(a.Consumer, b.Consumer), rdb.CompareIDs(a.ID, b.ID))
+	})
+	for _, p := range in.Pending {
+		g.putOwned(in.Consumers[p.Consumer].Name, streamID(p.ID))
 	}
 }
 

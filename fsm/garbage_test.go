@@ -127,6 +127,59 @@ func TestNoCycleOfWritesFillsTheDisk(t *testing.T) {
 	checkCycles(t, cycles)
 }
 
+// No sweep runs within a single command. Its arguments may name the items of a large value in any order.
+func TestNoCommandWithScatteredItemsFillsTheDisk(t *testing.T) {
+	const items = 20_000
+	const stream = "r('xadd',k,n,'f',1) r('xgroup','create',k,'g',0) r('xreadgroup','group','g',%s,'streams',k,'>') "
+	const long = "-of-a-set-that-is-larger-than-the-memory"
+	for fill, lines := range map[string][]string{
+		"r('setrange',k,n*100,v)": {"BITFIELD k1 [SET u8 #@00 1]"},
+		"r('hset',k,n,v)": {
+			"HSET k1 [@ v]", "HSET k1 [new@ v]", "HDEL k1 [@]", "HEXPIRE k1 99 FIELDS N [@]", "HGETDEL k1 FIELDS N [@]",
+		},
+		"r('sadd',k,n..'" + long + "')": {"SADD k1 [@]", "SREM k1 [@" + long + "]", "SPOP k1 N"},
+		"r('zadd',k,n,n..'m')":          {"ZADD k1 [@ new@]", "ZADD k1 [1 @m]", "ZREM k1 [@m]", "ZPOPMIN k1 N"},
+		fmt.Sprintf(stream, "n*7919%2000"): {
+			"XCLAIM k1 g c 0 [@] JUSTID", "XACK k1 g [@]", "XDEL k1 [@]", "XACKDEL k1 g IDS N [@]", "XDELEX k1 DELREF IDS N [@]",
+			"XAUTOCLAIM k1 g c 0 0 COUNT N JUSTID", "XREADGROUP GROUP g c COUNT N CLAIM 0 STREAMS k1 >", "XGROUP DESTROY k1 g",
+		},
+		fmt.Sprintf(stream, "'c'") + "if n%2==0 then r('xack',k,'g',n) end": {"XCLAIM k1 g c 0 [@] FORCE JUSTID"},
+	} {
+		cycle := writeCycle{keys: 1, items: items, itemBytes: 20, fill: fill}
+		snapshot := cycle.snapshot()
+		for _, line := range append(lines, "RESTORE k2 0") {
+			s, disk := onShortDisk(t, snapshot)
+			s.settings[maxPinned] = 8 << 20
+			words := scattered(line, items)
+			if words[0] == "RESTORE" {
+				_, payload, _ := strings.Cut(string(s.ReadBatch(commandsOf("DUMP k1"), 1, nil)), "\n")
+				words = append(words, strings.TrimSuffix(payload, "\r\n"))
+			}
+			s.settings[maxPinned] = 2 << 20
+			reply := applyAlone(s, commandIn(0, words...))
+			if reply[0] == '-' && reply != "-"+resp.ErrNoRoomForRewrites+"\r\n" {
+				t.Errorf("%s replies %q", line, reply)
+			}
+			if m := &s.meters.writes; disk.peakBytes > shareBytes+2*m.maxRewrittenBytes+m.addedBytes {
+				t.Errorf("%s takes %d MB of the disk after %s", line, disk.peakBytes>>20, fill)
+			}
+		}
+	}
+}
+
+// scattered repeats the part of a line in brackets N times. Each @ becomes the number of an even item.
+func scattered(line string, items int) []string {
+	const n = 5000
+	before, rest, _ := strings.Cut(strings.Replace(line, " N", fmt.Sprint(" ", n), 1), "[")
+	repeated, after, _ := strings.Cut(rest, "]")
+	words := strings.Fields(before)
+	for i := range n {
+		item := fmt.Sprint(2 + 2*(i*7919%(items/2)))
+		words = append(words, strings.Fields(strings.ReplaceAll(repeated, "@", item))...)
+	}
+	return append(words, strings.Fields(after)...)
+}
+
 // A value spills while it is built, also if no key gets it.
 func TestNoValueThatIsNeverStoredFillsTheDisk(t *testing.T) {
 	var cycles []writeCycle

@@ -40,6 +40,9 @@ func xclaim(c *call) {
 		o.deliveredMs = c.now
 	}
 	g.reportSeen(&e, c.args[3], false)
+	if o.force && len(ids) > 1 { // a single id counts like any change of a stream, see endBytes
+		s.items.CountInsertions(pendingRecords * len(ids))
+	}
 	var claimed []streamID
 	for _, id := range ids {
 		if c.claim(&e, g, id, minIdleMs, &o) {

@@ -154,14 +154,25 @@ func (g *streamGroup) pending(id streamID) (p pendingEntry, ok bool) {
 // loses the entry.
 func (g *streamGroup) setPending(p pendingEntry) {
 	g.acknowledge(p.id)
+	g.putPending(p)
+	g.putOwned(p.consumer, p.id)
+	if g.hasIndex {
+		g.s.put(g.deliveryKey(delivery{p.deliveredMs, p.id}), nil)
+	}
+}
+
+// pendingRecords is the most records that setPending writes.
+const pendingRecords = 3
+
+func (g *streamGroup) putPending(p pendingEntry) {
 	value := g.s.allocate(pendingHeadBytes + len(p.consumer))
 	value = binary.BigEndian.AppendUint64(value, uint64(p.deliveredMs))
 	value = append(binary.BigEndian.AppendUint64(value, p.deliveries), p.consumer...)
 	g.s.put(p.id.append(g.pendingKey()), value)
-	g.s.put(p.id.append(g.ownedKey(p.consumer)), nil)
-	if g.hasIndex {
-		g.s.put(g.deliveryKey(delivery{p.deliveredMs, p.id}), nil)
-	}
+}
+
+func (g *streamGroup) putOwned(consumer []byte, id streamID) {
+	g.s.put(id.append(g.ownedKey(consumer)), nil)
 }
 
 // acknowledge removes a pending entry and reports whether it existed.

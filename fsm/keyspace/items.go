@@ -160,10 +160,11 @@ func (it *Items) Get(key []byte, r *Record) (found bool) {
 }
 
 // Put adds an item or replaces the one with the same key, like Space.Put. For hashes, sets and
-// streams only.
+// streams only. A stream grows at the ends of a few parts, or where an item was just removed. For other places, call
+// CountInsertions.
 func (it *Items) Put(r *Record) {
 	it.space.countWrite(r.size())
-	if it.kind != Stream { // that grows at the ends of its parts
+	if it.kind != Stream {
 		it.countRewrite(1)
 	}
 	it.store(r)
