@@ -155,7 +155,12 @@ func restoreOf(stream rdb.Stream, fields int) Command {
 // These commands could allocate many times their length before anything counted.
 func TestRefusalsComeBeforeTheMemory(t *testing.T) {
 	selector := "(" + strings.Join(expandedWords("~#…", 500), " ") + ")"
+	busy := rdb.Group{Consumers: make([]rdb.Consumer, 1), Pending: make([]rdb.Pending, 500_000)}
+	for i := range busy.Pending {
+		busy.Pending[i].ID.Ms = uint64(i)
+	}
 	for name, c := range map[string]Command{
+		"pending":      restoreOf(rdb.Stream{Groups: []rdb.Group{busy}}, 2),
 		"fields":       restoreOf(rdb.Stream{}, 1e6),
 		"groups":       restoreOf(rdb.Stream{Groups: make([]rdb.Group, 300_000)}, 2),
 		"consumers":    restoreOf(rdb.Stream{Groups: []rdb.Group{{Consumers: make([]rdb.Consumer, 400_000)}}}, 2),

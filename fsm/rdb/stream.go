@@ -173,6 +173,23 @@ func (in *blockReader) entry(first StreamID, names [][]byte, visit func(id Strea
 // maxReservedPending bounds the memory that a damaged number takes, if the limits are high.
 const maxReservedPending = 2 << 20
 
+// reservePending returns an empty list for n entries. A list that grows would need twice the memory.
+func (r *reader) reservePending(n uint64) []Pending {
+	const leastEncodedBytes = 16 + 8 + 1
+	switch {
+	case !r.holdForGroups(n, pendingBytes) || n == 0:
+		return nil
+	case r.window == nil:
+		n = min(n, uint64(len(r.b)/leastEncodedBytes))
+	case r.limits.GroupBytes > 0:
+		n = min(n, maxReservedPending)
+	default:
+		return nil
+	}
+	r.count(int(n) * pendingBytes)
+	return make([]Pending, 0, n)
+}
+
 func (v *Value) group() Group {
 	r := v.in
 	g := Group{Name: r.name(groupBytes), Last: r.id(), Read: UnknownRead}
@@ -180,9 +197,7 @@ func (v *Value) group() Group {
 		g.Read = int64(r.number())
 	}
 	pending := r.number()
-	if r.holdForGroups(pending, pendingBytes) && r.limits.GroupBytes > 0 && pending > 0 {
-		g.Pending = make([]Pending, 0, min(pending, maxReservedPending)) // a list that grows needs twice as much
-	}
+	g.Pending = r.reservePending(pending)
 	for n := pending; n > 0 && r.err == nil; n-- {
 		p := Pending{ID: r.plainID(), Consumer: -1, DeliveredMs: int64(r.uint64()), Deliveries: r.number()}
 		if last := len(g.Pending) - 1; last >= 0 && CompareIDs(g.Pending[last].ID, p.ID) >= 0 {
