@@ -152,8 +152,7 @@ func TestNoCommandWithScatteredItemsFillsTheDisk(t *testing.T) {
 			s.settings[maxPinned] = 8 << 20
 			words := scattered(line, items)
 			if words[0] == "RESTORE" {
-				_, payload, _ := strings.Cut(string(s.ReadBatch(commandsOf("DUMP k1"), 1, nil)), "\n")
-				words = append(words, strings.TrimSuffix(payload, "\r\n"))
+				words = append(words, payloadOfKey(s, "k1"))
 			}
 			s.settings[maxPinned] = 2 << 20
 			reply := applyAlone(s, commandIn(0, words...))

@@ -536,12 +536,17 @@ func TestCommandsAskForTheirLongLists(t *testing.T) {
 		}
 		filled := sh.store(HighestLevel, items)
 		filled.settings[maxPinned] = 1 << 30
-		for _, c := range sh.commands(items, 2) {
+		for _, c := range append(sh.commands(items, 2), commandIn(0, "RESTORE", "restored", "0", payloadOfKey(filled, "k"))) {
 			if bytes := unaskedBytes(filled, c) / items; bytes > maxBytesPerItem {
 				t.Errorf("%.12q on %s: %d bytes for each item", c.Args[:min(8, len(c.Args))], sh.name, bytes)
 			}
 		}
 	}
+}
+
+func payloadOfKey(s *Store, key string) string {
+	_, payload, _ := strings.Cut(string(s.ReadBatch(commandsOf("DUMP "+key), 1, nil)), "\n")
+	return strings.TrimSuffix(payload, "\r\n")
 }
 
 func TestCommandsAskForTheirCopiesOfALongValue(t *testing.T) {

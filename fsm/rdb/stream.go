@@ -69,8 +69,10 @@ func (v *Value) Stream(visit func(id StreamID, fields [][]byte)) (*Stream, error
 		r.id() // the first ID, which is also in the entries
 		s.Deleted, s.Added, s.SaysRead = r.id(), r.number(), true
 	}
-	for n := r.number(); n > 0 && r.err == nil; n-- {
-		r.count(groupBytes)
+	const leastGroupBytes = 5 // in a payload
+	groups := r.number()
+	s.Groups = reserve[Group](r, groups, leastGroupBytes, groupBytes)
+	for ; groups > 0 && r.err == nil; groups-- {
 		s.Groups = append(s.Groups, v.group())
 	}
 	if isNewStream(v.form) {
@@ -173,21 +175,15 @@ func (in *blockReader) entry(first StreamID, names [][]byte, visit func(id Strea
 // maxReservedPending bounds the memory that a damaged number takes, if the limits are high.
 const maxReservedPending = 2 << 20
 
-// reservePending returns an empty list for n entries. A list that grows would need twice the memory.
-func (r *reader) reservePending(n uint64) []Pending {
-	const leastEncodedBytes = 16 + 8 + 1
-	switch {
-	case !r.holdForGroups(n, pendingBytes) || n == 0:
-		return nil
-	case r.window == nil:
-		n = min(n, uint64(len(r.b)/leastEncodedBytes))
-	case r.limits.GroupBytes > 0:
-		n = min(n, maxReservedPending)
-	default:
+// reserve counts a list of n things in a payload, and returns it empty. A list that grows would need twice the memory.
+// A damaged n takes no more than the rest of the payload can fill. In a file, it returns nil.
+func reserve[T any](r *reader, n uint64, leastEncodedBytes, bytesEach int) []T {
+	n = min(n, uint64(len(r.b)/leastEncodedBytes))
+	if n == 0 || r.window != nil {
 		return nil
 	}
-	r.count(int(n) * pendingBytes)
-	return make([]Pending, 0, n)
+	r.count(int(n) * bytesEach)
+	return make([]T, 0, n)
 }
 
 func (v *Value) group() Group {
@@ -197,7 +193,11 @@ func (v *Value) group() Group {
 		g.Read = int64(r.number())
 	}
 	pending := r.number()
-	g.Pending = r.reservePending(pending)
+	const leastPendingBytes = 16 + 8 + 1 // in a payload
+	g.Pending = reserve[Pending](r, pending, leastPendingBytes, pendingBytes)
+	if r.holdForGroups(pending, pendingBytes) && r.limits.GroupBytes > 0 && pending > 0 {
+		g.Pending = make([]Pending, 0, min(pending, maxReservedPending))
+	}
 	for n := pending; n > 0 && r.err == nil; n-- {
 		p := Pending{ID: r.plainID(), Consumer: -1, DeliveredMs: int64(r.uint64()), Deliveries: r.number()}
 		if last := len(g.Pending) - 1; last >= 0 && CompareIDs(g.Pending[last].ID, p.ID) >= 0 {
