@@ -347,8 +347,6 @@ func endBytes(kind keyspace.Kind, valueBytes int64) int64 {
 		return valueBytes % keyspace.MaxWholeBytes
 	case keyspace.List:
 		return pageBytes
-	case keyspace.Stream: // its head changes too
-		return 2 * pageBytes
 	}
 	return 0
 }

@@ -127,30 +127,44 @@ func TestNoCycleOfWritesFillsTheDisk(t *testing.T) {
 	checkCycles(t, cycles)
 }
 
-// No sweep runs within a single command. Its arguments may name the items of a large value in any order.
+// scatteredWrites are single commands that change thousands of items or keys, see scattered.
+var scatteredWrites = []struct {
+	keys, items int
+	fill, lines string
+}{
+	{1, 20_000, "r('setrange',k,n*100,v)", "BITFIELD k1 [SET u8 #@00 1]"},
+	{1, 20_000, "r('hset',k,n,v)", "HSET k1 [@ v],HDEL k1 [@],HEXPIRE k1 99 FIELDS N [@],HGETDEL k1 FIELDS N [@]"},
+	{1, 20_000, "r('sadd',k,v..pad)", "SADD k1 [@],SREM k1 [@" + strings.Repeat("v", 40) + "],SPOP k1 N"},
+	{1, 20_000, "r('zadd',k,n,n..'m')", "ZADD k1 [@ new@],ZADD k1 [1 @m],ZREM k1 [@m],ZPOPMIN k1 N"},
+	{1, 20_000, "r('zadd',k,n%2*1e6+n,n%2==0 and n<600 and v:rep(650) or n)", "ZADD k1 [%.5 @]"},
+	{1, 4000, "r('hset',k,n%8==0 and v:rep(650) or n,1)", "HSET k1 [new@ v]"},
+	{1, 20_000, readsEach("'c'") + "if n%2==0 then r('xack',k,'g',n) end", "XCLAIM k1 g c 0 [@] FORCE JUSTID"},
+	{1, 20_000, readsEach("n*7919%2000"), "XCLAIM k1 g c 0 [@] JUSTID,XACK k1 g [@],XDEL k1 [@],XACKDEL k1 g IDS N [@]," +
+		"XDELEX k1 DELREF IDS N [@],XAUTOCLAIM k1 g c 0 0 COUNT N JUSTID,XREADGROUP GROUP g c CLAIM 0 STREAMS k1 >"},
+	{300, 250, readsEach("'c'") + addsBacklog, readsAllStreams},
+	{300, 1, readsEach("'c'") + "for _,g in ipairs{'f','h'} do g=g:rep(7600) r('xgroup','create',k,g,0) " +
+		"r('xreadgroup','group',g,'c','streams',k,'>') end " + addsBacklog, readsAllStreams},
+}
+
+const (
+	addsBacklog     = "if n==1 then r('xreadgroup','group','g','c','claim',1e9,'streams',k,'>') end r('xadd',k,n..'-1',1,1)"
+	readsAllStreams = "XREADGROUP GROUP g c COUNT 1 STREAMS [k%] [>]"
+)
+
+func readsEach(consumer string) string {
+	return "r('xadd',k,n,'f',1) r('xgroup','create',k,'g',0) " +
+		"r('xreadgroup','group','g'," + consumer + ",'count',1,'streams',k,'>') "
+}
+
+// No sweep runs within a single command. So its count must cover all that it writes, in whatever order.
 func TestNoCommandWithScatteredItemsFillsTheDisk(t *testing.T) {
-	const items = 20_000
-	const stream = "r('xadd',k,n,'f',1) r('xgroup','create',k,'g',0) r('xreadgroup','group','g',%s,'streams',k,'>') "
-	const long = "-of-a-set-that-is-larger-than-the-memory"
-	for fill, lines := range map[string][]string{
-		"r('setrange',k,n*100,v)": {"BITFIELD k1 [SET u8 #@00 1]"},
-		"r('hset',k,n,v)": {
-			"HSET k1 [@ v]", "HSET k1 [new@ v]", "HDEL k1 [@]", "HEXPIRE k1 99 FIELDS N [@]", "HGETDEL k1 FIELDS N [@]",
-		},
-		"r('sadd',k,n..'" + long + "')": {"SADD k1 [@]", "SREM k1 [@" + long + "]", "SPOP k1 N"},
-		"r('zadd',k,n,n..'m')":          {"ZADD k1 [@ new@]", "ZADD k1 [1 @m]", "ZREM k1 [@m]", "ZPOPMIN k1 N"},
-		fmt.Sprintf(stream, "n*7919%2000"): {
-			"XCLAIM k1 g c 0 [@] JUSTID", "XACK k1 g [@]", "XDEL k1 [@]", "XACKDEL k1 g IDS N [@]", "XDELEX k1 DELREF IDS N [@]",
-			"XAUTOCLAIM k1 g c 0 0 COUNT N JUSTID", "XREADGROUP GROUP g c COUNT N CLAIM 0 STREAMS k1 >", "XGROUP DESTROY k1 g",
-		},
-		fmt.Sprintf(stream, "'c'") + "if n%2==0 then r('xack',k,'g',n) end": {"XCLAIM k1 g c 0 [@] FORCE JUSTID"},
-	} {
-		cycle := writeCycle{keys: 1, items: items, itemBytes: 20, fill: fill}
+	for _, test := range scatteredWrites {
+		cycle := writeCycle{keys: test.keys, items: test.items, itemBytes: 20, fill: test.fill}
 		snapshot := cycle.snapshot()
-		for _, line := range append(lines, "RESTORE k2 0") {
+		for line := range strings.SplitSeq(test.lines+",RESTORE new 0", ",") {
 			s, disk := onShortDisk(t, snapshot)
-			s.settings[maxPinned] = 8 << 20
-			words := scattered(line, items)
+			s.settings[maxPinned] = 16 << 20
+			words := scattered(line)
 			if words[0] == "RESTORE" {
 				words = append(words, payloadOfKey(s, "k1"))
 			}
@@ -159,24 +173,38 @@ func TestNoCommandWithScatteredItemsFillsTheDisk(t *testing.T) {
 			if reply[0] == '-' && reply != "-"+resp.ErrNoRoomForRewrites+"\r\n" {
 				t.Errorf("%s replies %q", line, reply)
 			}
-			if m := &s.meters.writes; disk.peakBytes > shareBytes+2*m.maxRewrittenBytes+m.addedBytes {
-				t.Errorf("%s takes %d MB of the disk after %s", line, disk.peakBytes>>20, fill)
+			if m := &s.meters.writes; disk.peakBytes > 2*m.maxRewrittenBytes+m.addedBytes {
+				t.Errorf("%s takes %d KB of the disk after %s", line, disk.peakBytes>>10, test.fill)
 			}
 		}
 	}
 }
 
-// scattered repeats the part of a line in brackets N times. Each @ becomes the number of an even item.
-func scattered(line string, items int) []string {
-	const n = 5000
-	before, rest, _ := strings.Cut(strings.Replace(line, " N", fmt.Sprint(" ", n), 1), "[")
-	repeated, after, _ := strings.Cut(rest, "]")
-	words := strings.Fields(before)
-	for i := range n {
-		item := fmt.Sprint(2 + 2*(i*7919%(items/2)))
-		words = append(words, strings.Fields(strings.ReplaceAll(repeated, "@", item))...)
+// A worker names all its streams in each read. It must get some entries, however many streams have them.
+func TestAConsumerOfManyColdStreamsGetsItsEntriesInParts(t *testing.T) {
+	const streams = 300
+	cycle := writeCycle{keys: streams, items: 250, itemBytes: 20, fill: readsEach("'c'") + addsBacklog}
+	s, _ := onShortDisk(t, cycle.snapshot())
+	s.settings[maxPinned] = 4 << 20
+	read := expandedWords("XREADGROUP GROUP g c COUNT 1 STREAMS k#… >…", streams)
+	reply := applyAlone(s, commandIn(0, read...))
+	if served := strings.Count(reply, "\r\nk"); served == 0 || served == streams {
+		t.Errorf("%d streams are served: %.100q", served, reply)
 	}
-	return append(words, strings.Fields(after)...)
+}
+
+// scattered repeats each part of a line in brackets N times. In each repetition, @ is another even number up to
+// 20,000, and % another number up to 300.
+func scattered(line string) (words []string) {
+	const n = 5000
+	line = strings.Replace(line, " N", fmt.Sprint(" ", n), 1)
+	for i, part := range strings.Split(strings.ReplaceAll(line, "]", "["), "[") {
+		for j := range 1 + i%2*(n-1) {
+			numbers := strings.NewReplacer("@", fmt.Sprint(2+2*(j*7919%10_000)), "%", fmt.Sprint(1+j*7%300))
+			words = append(words, strings.Fields(numbers.Replace(part))...)
+		}
+	}
+	return words
 }
 
 // A value spills while it is built, also if no key gets it.

@@ -517,6 +517,9 @@ func (m *meter) keeps(r reserve, replyBytes int) bool {
 	if m.followsPlan && m.plannedBytes()-replyCopies*int64(replyBytes) < r.memoryBytes {
 		return false
 	}
+	if m.followsPlan && m.maxRewrittenBytes > 0 && m.garbageBytes() > m.maxRewrittenBytes/4 && m.mayBeCold() {
+		return false // each stream without a reply needs a page too
+	}
 	return m.steps >= r.steps && m.replyBytes-int64(replyBytes) >= r.replyBytes &&
 		m.reports.bytes >= r.reportBytes && int64(m.allowedBytes()) >= r.memoryBytes
 }

@@ -40,7 +40,7 @@ func xclaim(c *call) {
 		o.deliveredMs = c.now
 	}
 	g.reportSeen(&e, c.args[3], false)
-	if o.force && len(ids) > 1 { // a single id counts like any change of a stream, see endBytes
+	if o.force && len(ids) > 1 { // Items.Put counts the first
 		s.items.CountInsertions(pendingRecords * len(ids))
 	}
 	var claimed []streamID

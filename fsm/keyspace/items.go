@@ -33,6 +33,8 @@ type Items struct {
 	order uint64
 	// savedIn is the generation in which the journal has last saved the collection as a whole.
 	savedIn uint64
+	// countedTags has a bit for each part of a stream that has got an item since EditItems.
+	countedTags uint8
 }
 
 // Items returns the content of a collection for reading; it is empty for a missing key. The
@@ -71,6 +73,7 @@ func (s *Space) EditItems(r *Record, kind Kind) *Items {
 	case s.editsCopy(r):
 		r.Items = it.clone(s)
 	}
+	r.Items.countedTags = 0
 	return r.Items
 }
 
@@ -160,11 +163,13 @@ func (it *Items) Get(key []byte, r *Record) (found bool) {
 }
 
 // Put adds an item or replaces the one with the same key, like Space.Put. For hashes, sets and
-// streams only. A stream grows at the ends of a few parts, or where an item was just removed. For other places, call
-// CountInsertions.
+// streams only. The new items that a stream gets under one tag must be neighbours, or be where items were just removed.
+// For other places, call CountInsertions.
 func (it *Items) Put(r *Record) {
 	it.space.countWrite(r.size())
-	if it.kind != Stream {
+	if it.kind == Stream {
+		it.countTag(r.Key[0])
+	} else {
 		it.countRewrite(1)
 	}
 	it.store(r)
@@ -300,6 +305,9 @@ func (it *Items) RemoveBetween(from, to int) {
 		it.countPasses(changes, min(to-from, maxSavedAtOnce), 1)
 		it.countEdge(to - from)
 		it.Between(from, to, func(*Record) bool { return true })
+	}
+	if it.kind == Stream && from < to {
+		it.countLeaf()
 	}
 	it.saveBetween(it.undoOfRemoval(), from, to)
 	if it.members != nil {

@@ -99,7 +99,7 @@ func (it *Items) countPasses(changes, restored int, passes int64) {
 		return
 	}
 	r := Rewrite{ValueBytes: it.totals.bytes, PartsBytes: int64(changes) * maxPage, UndoBytes: int64(restored) * maxPage}
-	r.MostBytes = min(r.PartsBytes, passes*it.totals.bytes)
+	r.MostBytes = min(int64(changes)*it.leafBytes(), passes*it.totals.bytes)
 	r.ItemsBytes = int64(changes) * min(it.totals.bytes/int64(max(1, it.Len())), MaxWholeBytes)
 	switch it.kind {
 	case SortedSet: // it has an index
@@ -108,6 +108,29 @@ func (it *Items) countPasses(changes, restored int, passes int64) {
 		r.PartsBytes = 0
 	}
 	m.CountRewrite(r)
+}
+
+// leafBytes returns the size of the largest cold leaf. After PinLess, a leaf takes its long keys along.
+func (it *Items) leafBytes() int64 {
+	if !it.space.disk.pinsLess {
+		return maxPage
+	}
+	return min(maxPage+it.totals.longKeys, MaxWholeBytes)
+}
+
+// countTag counts the first new item in a part of a stream.
+func (it *Items) countTag(tag byte) {
+	if it.countedTags&(1<<tag) == 0 {
+		it.countedTags |= 1 << tag
+		it.countLeaf()
+	}
+}
+
+// countLeaf counts one changed leaf of a stream. Level 4 does not.
+func (it *Items) countLeaf() {
+	if m := it.space.meter; m != nil {
+		m.CountRewrite(Rewrite{ValueBytes: it.totals.bytes, MostBytes: min(it.leafBytes(), it.totals.bytes)})
+	}
 }
 
 // countEdge counts the leaf of a sorted set in which a removed range ends. Level 4 does not.
