@@ -499,16 +499,17 @@ func (c *call) addLibraries(libraries []*script.Library, replace, flush bool) {
 	if flush {
 		s.flushLibraries()
 	}
-	if errText := s.tryLibraries(libraries, replace); errText != "" {
+	if errText := c.tryLibraries(libraries, replace); errText != "" {
 		s.code.RollBack(&before)
 		c.refuse(errText)
 	}
 	s.code.Keep(&before)
 }
 
-func (s *executor) tryLibraries(libraries []*script.Library, replace bool) (errText string) {
+func (c *call) tryLibraries(libraries []*script.Library, replace bool) (errText string) {
+	s := c.store
 	for _, l := range libraries {
-		if s.deleteLibrary([]byte(l.Name)) && !replace {
+		if c.deleteLibrary([]byte(l.Name)) && !replace {
 			return resp.LibraryExists(l.Name)
 		}
 	}
@@ -533,14 +534,15 @@ func (s *executor) tryLibraries(libraries []*script.Library, replace bool) (errT
 }
 
 // deleteLibrary deletes a library with its functions, and reports whether it existed.
-func (s *executor) deleteLibrary(name []byte) bool {
+func (c *call) deleteLibrary(name []byte) bool {
+	s := c.store
 	if _, ok := s.codeNamed(libraryCode, name); !ok {
 		return false
 	}
 	var functions [][]byte
 	s.eachCode(functionNames, func(r *keyspace.Record) {
 		if string(r.Bytes()) == string(name) {
-			functions = append(functions, bytes.Clone(r.Key))
+			functions = appendWithRoom(c, functions, bytes.Clone(r.Key))
 		}
 	})
 	for _, f := range functions {
@@ -577,7 +579,7 @@ func (c *call) functionsChanged() {
 }
 
 func functionDelete(c *call) {
-	c.refuseIf(!c.store.deleteLibrary(c.args[2]), resp.ErrNoSuchLibrary)
+	c.refuseIf(!c.deleteLibrary(c.args[2]), resp.ErrNoSuchLibrary)
 	c.functionsChanged()
 	c.ok()
 }
@@ -675,7 +677,7 @@ func (c *call) loadAll(payload *rdb.Libraries) (all []*script.Library) {
 			return all
 		}
 		c.refuseIf(len(all) == maxLibraries, resp.ErrTooMuchCode)
-		all = append(all, c.load(code))
+		all = appendWithRoom(c, all, c.load(code))
 	}
 }
 
@@ -698,7 +700,7 @@ func functionList(c *call) {
 	var names [][]byte
 	s.eachCode(libraryCode, func(r *keyspace.Record) {
 		if !hasPattern || c.match(pattern, command.LowerASCII(nil, r.Key)) {
-			names = append(names, bytes.Clone(r.Key))
+			names = appendWithRoom(c, names, bytes.Clone(r.Key))
 		}
 	})
 	c.array(len(names))

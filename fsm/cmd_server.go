@@ -45,12 +45,13 @@ func describeCommands(c *call) {
 
 // specsNamed returns the row of each name, or nil for an unknown name. Without names it returns all
 // rows.
-func specsNamed(names [][]byte) (specs []*command.Spec) {
+func specsNamed(names [][]byte) []*command.Spec {
 	if len(names) == 0 {
 		return slices.Clone(command.Table())
 	}
-	for _, name := range names {
-		specs = append(specs, command.LookupFullName(name))
+	specs := make([]*command.Spec, len(names))
+	for i, name := range names {
+		specs[i] = command.LookupFullName(name)
 	}
 	return specs
 }
@@ -222,7 +223,7 @@ func (c *call) argumentDocs(s *command.Spec, args []syntax.Argument, keys int) i
 		if a.Token != "" {
 			c.named("token").bulkString(a.Token)
 		}
-		var flags []string
+		flags := make([]string, 0, 3)
 		if a.Optional {
 			flags = append(flags, "optional")
 		}

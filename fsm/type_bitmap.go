@@ -333,7 +333,7 @@ func (c *call) parseFieldOps(args arguments) (ops []fieldOp) {
 		if op.action != fieldGet {
 			op.value = c.integer(args.next())
 		}
-		ops = append(ops, op)
+		ops = appendWithRoom(c, ops, op)
 	}
 	return ops
 }

@@ -229,7 +229,8 @@ func (c *call) scanItems(
 			return visit(place, r)
 		})
 	}, func(r *keyspace.Record) {
-		areTaken = append(areTaken, items.has(r) && (options.pattern == nil || c.match(options.pattern, key(r))))
+		isTaken := items.has(r) && (options.pattern == nil || c.match(options.pattern, key(r)))
+		areTaken = appendWithRoom(c, areTaken, isTaken)
 	})
 	c.array(2)
 	c.bulkString(strconv.FormatUint(next, 10))

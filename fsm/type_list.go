@@ -238,7 +238,7 @@ func lrem(c *call) {
 	for from, to := 0, e.Items.Len(); from < to; {
 		var found []int
 		c.search(e.Items, c.args[3], from, to, dir, func(at int) bool {
-			found = append(found, at)
+			found = appendWithRoom(c, found, at)
 			return int64(removed+len(found)) != count && len(found) < removedAtOnce
 		})
 		if dir == backwards {

@@ -272,7 +272,7 @@ func (c *call) streamID(arg []byte) streamID {
 // streamIDs reads several ids.
 func (c *call) streamIDs(args [][]byte) (ids []streamID) {
 	for _, arg := range args {
-		ids = append(ids, c.streamID(arg))
+		ids = appendWithRoom(c, ids, c.streamID(arg))
 	}
 	return ids
 }
@@ -795,7 +795,7 @@ func (c *call) trimAndAcknowledge(e *edit, s *stream, n int) {
 		var ids []streamID
 		from, to := s.entriesAt, s.entriesAt+min(n, batchEntries)
 		s.items.Between(from, to, func(r *keyspace.Record) bool {
-			ids = append(ids, idOf(r))
+			ids = appendWithRoom(c, ids, idOf(r))
 			return true
 		})
 		for _, g := range groups {
@@ -809,7 +809,7 @@ func (c *call) trimAndAcknowledge(e *edit, s *stream, n int) {
 func (c *call) acknowledgeInBatches(e *edit, g *streamGroup, ids []streamID) {
 	for len(ids) > 0 {
 		var acknowledged []streamID
-		acknowledged, ids = g.acknowledgeSorted(ids, c.store.maxBatchBytes())
+		acknowledged, ids = g.acknowledgeSorted(c, ids, c.store.maxBatchBytes())
 		if acknowledged != nil {
 			c.outcome("XACK", e.Key, g.name, acknowledged)
 			e.report("xack")
@@ -937,7 +937,7 @@ func xread(c *call) {
 		if next, ok := after.next(); ok {
 			if from, to := s.between(next, maxStreamID); from < to {
 				c.allocate(2 * openedBytes)
-				ranges = append(ranges, streamRange{key, s, from, c.upTo(from, to, o.count)})
+				ranges = appendWithRoom(c, ranges, streamRange{key, s, from, c.upTo(from, to, o.count)})
 			}
 		}
 	}

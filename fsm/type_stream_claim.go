@@ -29,7 +29,7 @@ func xclaim(c *call) {
 		if !ok {
 			break
 		}
-		ids = append(ids, id)
+		ids = appendWithRoom(c, ids, id)
 	}
 	o := c.xclaimOptions(args)
 	if g.last.less(o.last) {
@@ -46,7 +46,7 @@ func xclaim(c *call) {
 	var claimed []streamID
 	for _, id := range ids {
 		if c.claim(&e, g, id, minIdleMs, &o) {
-			claimed = append(claimed, id)
+			claimed = appendWithRoom(c, claimed, id)
 		}
 	}
 	g.write()
@@ -168,9 +168,9 @@ func xautoclaim(c *call) {
 	var claimed, deleted []streamID
 	for _, id := range candidates {
 		if c.claim(&e, g, id, 0, &o) {
-			claimed = append(claimed, id)
+			claimed = appendWithRoom(c, claimed, id)
 		} else {
-			deleted = append(deleted, id)
+			deleted = appendWithRoom(c, deleted, id)
 		}
 	}
 	g.write()
@@ -286,7 +286,7 @@ func (c *call) narrowGap(g *streamGroup, minIdleMs, count int64) {
 			return false
 		case g.s.has(d.id) && !hasItem(g.s.items, g.deliveryKey(d)):
 			c.countMemory(deliveryBytes)
-			moved, gap.next = append(moved, d), d
+			moved, gap.next = collect(c, moved, d), d
 			isEnough = int64(len(moved)) == count || idleFromMs(d.ms, minIdleMs) > c.now
 		}
 		return true
@@ -332,18 +332,38 @@ func (c *call) idleEntries(g *streamGroup, minIdleMs, count int64) (found []stre
 		d := readDelivery(r.Key)
 		switch fromMs := idleFromMs(d.ms, minIdleMs); {
 		case !g.s.has(d.id):
-			deleted = append(deleted, d)
+			deleted = collect(c, deleted, d)
 		case fromMs <= c.now:
-			found = append(found, d.id)
+			found = collect(c, found, d.id)
 		default:
 			dueMs = fromMs
 		}
+		if len(deleted) == c.maxDeliveries() {
+			dueMs = c.now // a client that waits searches on
+		}
 		return dueMs == 0 && (count == 0 || int64(len(found)) < count)
 	})
-	for _, d := range deleted { // they stay pending, but the next search need not pass them
+	c.unindexDeleted(g, deleted)
+	return found, dueMs
+}
+
+// maxDeliveries bounds the lists of one search in the index. So a long backlog needs more calls, and not more memory.
+func (c *call) maxDeliveries() int {
+	if c.isScripted() {
+		return math.MaxInt
+	}
+	return c.store.maxBatchBytes() / deliveryBytes
+}
+
+// unindexDeleted spares the next search these entries. They stay pending.
+func (c *call) unindexDeleted(g *streamGroup, deleted []delivery) {
+	if c.level() >= levelSortedRemovals && len(deleted) > 1 {
+		g.unindex(deleted)
+		return
+	}
+	for _, d := range deleted {
 		g.s.items.Remove(g.deliveryKey(d))
 	}
-	return found, dueMs
 }
 
 // idleFromMs returns the log time from which on an entry may be claimed.

@@ -190,7 +190,7 @@ func (g *streamGroup) acknowledge(id streamID) bool {
 
 // acknowledgeSorted is acknowledge for ids that ascend. It removes page by page, and returns the ids that
 // were pending. It leaves a rest when the keys of their consumers take maxBytes.
-func (g *streamGroup) acknowledgeSorted(ids []streamID, maxBytes int) (acknowledged, rest []streamID) {
+func (g *streamGroup) acknowledgeSorted(c *call, ids []streamID, maxBytes int) (acknowledged, rest []streamID) {
 	keys := func(yield func([]byte) bool) {
 		for prefix := g.pendingKey(); len(ids) > 0 && maxBytes > 0 && yield(ids[0].append(prefix)); {
 			ids = ids[1:]
@@ -200,11 +200,11 @@ func (g *streamGroup) acknowledgeSorted(ids []streamID, maxBytes int) (acknowled
 	var indexed []delivery
 	g.s.items.RemoveSorted(keys, func(r *keyspace.Record) {
 		p := g.s.readPending(r)
-		acknowledged = append(acknowledged, p.id)
-		owned = append(owned, p.id.append(g.ownedKey(p.consumer)))
+		acknowledged = appendWithRoom(c, acknowledged, p.id)
+		owned = appendWithRoom(c, owned, p.id.append(g.ownedKey(p.consumer)))
 		maxBytes -= len(owned[len(owned)-1])
 		if g.hasIndex {
-			indexed = append(indexed, deliveryOf(r))
+			indexed = appendWithRoom(c, indexed, deliveryOf(r))
 		}
 	})
 	slices.SortFunc(owned, bytes.Compare)
@@ -692,7 +692,7 @@ func (c *call) idleCount(o *xreadOptions) int64 {
 	if c.isScripted() {
 		return o.count
 	}
-	return min(cmp.Or(o.count, math.MaxInt64), max(1, c.store.meter.steps/(2*searchSteps)))
+	return min(cmp.Or(o.count, math.MaxInt64), int64(c.maxDeliveries()), max(1, c.store.meter.steps/(2*searchSteps)))
 }
 
 // hasRoomForEntry reports whether XREADGROUP replies another entry. It ends before the command would

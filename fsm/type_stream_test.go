@@ -85,6 +85,35 @@ func TestClaimCostsTheSameWithAnyBacklog(t *testing.T) {
 	}
 }
 
+// The memory of a command is too small for a list of the whole backlog.
+func TestClaimWorksThroughALongBacklogInParts(t *testing.T) {
+	const n, claim = 250_000, "XREADGROUP GROUP g c CLAIM 0 STREAMS k >"
+	for name, before := range map[string]string{
+		"entries":         "",
+		"deleted entries": "r('xreadgroup','group','g','c','count',1,'claim',1e9,'streams','k','>')",
+	} {
+		s := newest(Config{})
+		applyAlone(s, evalOf("r('xgroup','create','k','g',0,'mkstream') "+before))
+		for range n / 50_000 {
+			applyAlone(s, evalOf("for i=1,5e4 do r('xadd','k','*',1,1) end r('xreadgroup','group','g','c','streams','k','>')"))
+		}
+		if before != "" {
+			applyAlone(s, commandsOf("XTRIM k MAXLEN 1")...)
+		}
+		s.settings[maxPinned] = smallestKeyBytes
+		reply := "*-1\r\n"
+		for calls := 0; reply == "*-1\r\n" && calls < 10; calls++ {
+			reply = applyAlone(s, commandsOf(claim)...)
+			if m := &s.meters.writes; before != "" && m.memoryBytes() > 4<<20 {
+				t.Errorf("%s: one call takes %d MB", name, m.memoryBytes()>>20)
+			}
+		}
+		if !strings.HasPrefix(reply, "*1\r\n") {
+			t.Errorf("%s: the reply is %.100q", name, reply)
+		}
+	}
+}
+
 // After random commands, CLAIM gets the entries that XPENDING shows as idle. The group is from level 2,
 // where the consumer c0 has read the entry 0-1.
 func TestClaimAgreesWithPendingEntries(t *testing.T) {

@@ -550,20 +550,20 @@ func (t *lcsTable) subsequence() []byte {
 type lcsRun struct{ a, b, length int }
 
 // runs lists the contiguous parts of at least minLength bytes, the last one first.
-func (t *lcsTable) runs(minLength int64) []lcsRun {
+func (t *lcsTable) runs(c *call, minLength int64) []lcsRun {
 	var runs []lcsRun
 	t.walk(func(i, j int) {
 		if n := len(runs); n > 0 && runs[n-1].a == i+1 && runs[n-1].b == j+1 {
 			runs[n-1] = lcsRun{i, j, runs[n-1].length + 1}
 		} else {
-			runs = append(runs, lcsRun{i, j, 1})
+			runs = appendWithRoom(c, runs, lcsRun{i, j, 1})
 		}
 	})
 	return slices.DeleteFunc(runs, func(r lcsRun) bool { return int64(r.length) < minLength })
 }
 
 func (c *call) lcsIndexes(t *lcsTable, opts lcsOptions) {
-	runs := t.runs(opts.minMatchLen)
+	runs := t.runs(c, opts.minMatchLen)
 	c.mapHeader(2)
 	c.named("matches").array(len(runs))
 	for _, r := range runs {

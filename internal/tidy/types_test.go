@@ -110,6 +110,51 @@ func TestNoOutputInTheOrderOfAMap(t *testing.T) {
 	}
 }
 
+// A list that begins empty and grows in a command may get as long as the data. Each time it grows, the node needs the
+// old and the new one, and must know that before. So commands use collect or appendWithRoom.
+func TestListsOfCommandsAskForTheirMemory(t *testing.T) {
+	t.Chdir(root)
+	p := loadTypes(t, "fsm")
+	for _, f := range p.files {
+		name := filepath.Base(p.at(f).Filename)
+		if !strings.HasPrefix(name, "type_") && !strings.HasPrefix(name, "cmd_") {
+			continue
+		}
+		empty := variablesWithoutValue(f)
+		ast.Inspect(f, func(n ast.Node) bool {
+			call, ok := n.(*ast.CallExpr)
+			if !ok || types.ExprString(call.Fun) != "append" || call.Ellipsis.IsValid() {
+				return true
+			}
+			if list, ok := call.Args[0].(*ast.Ident); ok && empty[p.info.Uses[list].Pos()] {
+				t.Errorf("%s: %s grows without asking for its memory", p.at(call), list.Name)
+			}
+			return true
+		})
+	}
+}
+
+// variablesWithoutValue returns the positions of the names in such declarations, and of named results.
+func variablesWithoutValue(f *ast.File) map[token.Pos]bool {
+	all := map[token.Pos]bool{}
+	add := func(names []*ast.Ident) {
+		for _, name := range names {
+			all[name.Pos()] = true
+		}
+	}
+	for n := range ast.Preorder(f) {
+		if spec, ok := n.(*ast.ValueSpec); ok && spec.Values == nil {
+			add(spec.Names)
+		}
+		if function, ok := n.(*ast.FuncType); ok && function.Results != nil {
+			for _, result := range function.Results.List {
+				add(result.Names)
+			}
+		}
+	}
+	return all
+}
+
 // A pure package has no global state. Its package-level variables are tables, and no code changes
 // them.
 func TestNoStateInPackageVariables(t *testing.T) {
