@@ -156,7 +156,7 @@ func readsEach(consumer string) string {
 		"r('xreadgroup','group','g'," + consumer + ",'count',1,'streams',k,'>') "
 }
 
-// No sweep runs within a single command. So its count must cover all that it writes, in whatever order.
+// The count of a single command must cover all that it writes, in whatever order.
 func TestNoCommandWithScatteredItemsFillsTheDisk(t *testing.T) {
 	for _, test := range scatteredWrites {
 		cycle := writeCycle{keys: test.keys, items: test.items, itemBytes: 20, fill: test.fill}

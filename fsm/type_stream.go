@@ -791,6 +791,7 @@ func (c *call) trimReferenced(e *edit, s *stream, t *trimOptions) (removed int, 
 func (c *call) trimAndAcknowledge(e *edit, s *stream, n int) {
 	const batchEntries = 1024 // bounds the memory, and the length of a report
 	groups := c.groups(s)
+	s.items.CountLeaves(pendingRecords * len(groups)) // where the removed range of each group ends
 	for ; n > 0; n -= batchEntries {
 		var ids []streamID
 		from, to := s.entriesAt, s.entriesAt+min(n, batchEntries)

@@ -41,7 +41,7 @@ func xclaim(c *call) {
 	}
 	g.reportSeen(&e, c.args[3], false)
 	if o.force && len(ids) > 1 { // Items.Put counts the first
-		s.items.CountInsertions(pendingRecords * len(ids))
+		s.items.CountLeaves(pendingRecords * len(ids))
 	}
 	var claimed []streamID
 	for _, id := range ids {

@@ -164,7 +164,7 @@ func (it *Items) Get(key []byte, r *Record) (found bool) {
 
 // Put adds an item or replaces the one with the same key, like Space.Put. For hashes, sets and
 // streams only. The new items that a stream gets under one tag must be neighbours, or be where items were just removed.
-// For other places, call CountInsertions.
+// For other places, call CountLeaves.
 func (it *Items) Put(r *Record) {
 	it.space.countWrite(r.size())
 	if it.kind == Stream {

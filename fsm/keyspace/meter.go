@@ -88,8 +88,8 @@ func (s *Space) countWrite(bytes int) {
 // countRewrite counts changes of items at any places.
 func (it *Items) countRewrite(changes int) { it.countPasses(changes, changes, int64(changes)) }
 
-// CountInsertions counts new items of a stream that may be anywhere in it. Level 4 does not count them.
-func (it *Items) CountInsertions(items int) { it.countRewrite(items) }
+// CountLeaves counts changes of a stream in so many places. Level 4 does not count them.
+func (it *Items) CountLeaves(n int) { it.countRewrite(n) }
 
 // countPasses is countRewrite for changes that are made in some passes through one tree. An undo restores
 // so many items.

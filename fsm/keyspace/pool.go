@@ -313,6 +313,7 @@ func (d *disk) hasGrownSinceSpill() bool {
 // It skips a small collection, because Space.write spills that as a whole.
 func (t *tree) makeRoom(g *generations) {
 	if d := g.disk; t.mustSpill(d) && d.hasGrownSinceSpill() {
+		d.sweepCommand()
 		spillerOfChange(d).items(t, g, 0)
 		d.spilledAtBytes = d.grownBytes
 	}

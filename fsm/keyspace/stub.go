@@ -350,6 +350,7 @@ func (w *writer) thaw(c *child) {
 	w.totals.cold -= t.cold
 	w.g.take(t.cold)
 	d.values.Forget(a)
+	w.g.noteThawed(a)
 }
 
 var errColdLeaf = errors.New("not a cold page")

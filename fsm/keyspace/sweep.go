@@ -1,6 +1,9 @@
 package keyspace
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 // Usually a snapshot says which values are garbage, but none can be taken within an entry. A script that changes a cold
 // value a million times would fill any disk, and again at each start. So the Space finds the garbage of the current
@@ -8,11 +11,29 @@ import "cmp"
 //
 // Invariant: between two commands, and between two steps of an undo, only the databases and the journal need what the
 // entry has appended. No snapshot names it, and a clone holds its own Values.
+//
+// A single command can write the same leaves again and again too. Nobody can mark what it holds. But some garbage
+// is certain: a leaf that the command has spilled and then changed, unless it is frozen. Only its tree had the address,
+// for the same reason that such a page may change in place. So a command keeps about one new version of each leaf.
 
 // appended describes what the current entry has written to Values.
 type appended struct {
 	offsets      offsetsSince
 	unsweptBytes int64
+	command      commandValues
+}
+
+// commandValues has all that was appended since some moment of the current command.
+type commandValues struct {
+	from         uint64 // the first offset
+	values       []commandValue
+	garbageBytes int64
+}
+
+type commandValue struct {
+	Address
+	made      uint64 // generation
+	isGarbage bool
 }
 
 // offsetsSince stands for all offsets that Values has returned since some moment. It is the first of them, or 0.
@@ -33,8 +54,48 @@ func (s *Space) append(b []byte) (Address, bool) {
 		e.offsets = cmp.Or(e.offsets, offsetsSince(a.Offset))
 		j.offsets = cmp.Or(j.offsets, offsetsSince(a.Offset))
 		e.unsweptBytes += int64(a.Length)
+		s.noteAppended(a)
 	}
 	return a, ok
+}
+
+// noteAppended begins anew outside of commands, because a sweep needs a list without a gap.
+func (s *Space) noteAppended(a Address) {
+	c := &s.disk.appended.command
+	if !s.journal.isOpen {
+		c.reset()
+		return
+	}
+	c.from = cmp.Or(c.from, a.Offset)
+	c.values = append(c.values, commandValue{Address: a, made: s.current})
+}
+
+func (c *commandValues) reset() { *c = commandValues{values: c.values[:0]} }
+
+// noteThawed is called when a tree has replaced a cold leaf.
+func (g *generations) noteThawed(a Address) {
+	c := &g.disk.appended.command
+	byOffset := func(v commandValue, offset uint64) int { return cmp.Compare(v.Offset, offset) }
+	i, isListed := slices.BinarySearchFunc(c.values, a.Offset, byOffset)
+	if isListed && !g.frozen(c.values[i].made) {
+		c.values[i].isGarbage = true
+		c.garbageBytes += int64(a.Length)
+	}
+}
+
+// sweepCommand frees the leaves that noteThawed has found, if Values needs the room.
+func (d *disk) sweepCommand() {
+	c := &d.appended.command
+	if c.garbageBytes == 0 || !d.space.journal.isOpen || !d.values.NeedsSweep(c.garbageBytes) {
+		return
+	}
+	c.values = slices.DeleteFunc(c.values, func(v commandValue) bool { return v.isGarbage })
+	c.garbageBytes = 0
+	d.sweep(c.from, func(visit func(Address)) {
+		for _, v := range c.values {
+			visit(v.Address)
+		}
+	})
 }
 
 // BeginEntry protects all present values from later sweeps. It must come between an image and the next Sweep or
@@ -53,13 +114,17 @@ func (s *Space) Sweep() {
 }
 
 func (s *Space) sweepIfNeeded() {
-	d := s.disk
-	if !d.values.NeedsSweep(d.appended.unsweptBytes) {
-		return
+	e := &s.disk.appended
+	e.command.reset()
+	if s.disk.values.NeedsSweep(e.unsweptBytes) {
+		e.unsweptBytes = 0
+		s.disk.sweep(uint64(e.offsets), s.mark)
 	}
-	d.appended.unsweptBytes = 0
+}
+
+func (d *disk) sweep(from uint64, mark func(visit func(Address))) {
 	d.forecast, d.missing = forecast{}, nil // they may name garbage
-	if err := d.values.Sweep(uint64(d.appended.offsets), s.mark); err != nil {
+	if err := d.values.Sweep(from, mark); err != nil {
 		d.fail(err)
 	}
 }

@@ -90,6 +90,40 @@ func TestOnlyTheLastVersionOfAValueSurvivesASweep(t *testing.T) {
 	}
 }
 
+// Nobody calls Sweep here, so all changes belong to one command.
+func TestOneCommandKeepsOnlyTheLeavesThatItNeeds(t *testing.T) {
+	t.Run("Copy", func(t *testing.T) { checkLeavesOfCommand(t, (*Space).Copy) })
+	t.Run("DeepCopy", func(t *testing.T) { checkLeavesOfCommand(t, (*Space).DeepCopy) })
+}
+
+func checkLeavesOfCommand(t *testing.T, copyOf func(*Space, *Record) Record) {
+	const fields, fieldBytes = 300, 200
+	s, values := spilling(Budget{PoolBytes: 1, CommandBytes: 8000})
+	values.sweepBytes = 1
+	change := func() (r Record) {
+		place, _ := s.Find(0, []byte("k"), &r)
+		r.Key = []byte("k")
+		items := s.EditItems(&r, Hash)
+		for i := range 4 * fields {
+			items.Put(&Record{Kind: String, Key: fmt.Append(nil, i%fields), Short: bytes.Repeat([]byte{byte(i)}, fieldBytes)})
+		}
+		s.Put(0, place, &r)
+		return r
+	}
+	savepointOf(s)
+	r := change()
+	if kept := len(bytes.Join(values.all, nil)); kept > 2*fields*fieldBytes {
+		t.Errorf("%d bytes are kept", kept)
+	}
+	putKey(s, "copy", copyOf(s, &r))
+	before, p := contentOfSpace(t, s), savepointOf(s)
+	change()
+	s.RollBack(&p)
+	if contentOfSpace(t, s) != before {
+		t.Error("RollBack has not restored the content")
+	}
+}
+
 // The undo of the script gives the key a new stub, although the transaction has not saved that key.
 func TestAKeyIsSavedAfterAnUndoHasSpilledIt(t *testing.T) {
 	s, values := spilling(Budget{})

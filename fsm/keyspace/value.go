@@ -131,6 +131,7 @@ func (s *Space) DeepCopy(r *Record) Record {
 	default:
 		c.Items = r.Items.copied(s)
 		c.Items.shared = 0
+		s.disk.appended.command.reset() // no generation says that the cold leaves are shared
 		d.copyTree(&c.Items.tree)
 		d.copyTree(c.Items.members)
 	}
