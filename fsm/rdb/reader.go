@@ -27,7 +27,7 @@ type reader struct {
 // Meter is called before a Value takes more memory than its payload has. It may panic.
 type Meter interface {
 	Keep(bytes int)   // for memory that stays until the value is read
-	Borrow(bytes int) // for a decompressed string
+	Borrow(bytes int) // for a decompressed string, or a list of its items
 }
 
 // SetMeter makes m count.

@@ -108,9 +108,12 @@ func (r *reader) streamBlock(name, block []byte, visit func(id StreamID, fields 
 			r.fail("an entry of a stream has more than %d fields: %w", len(items)/2, ErrNoMemory)
 			return
 		}
+		if len(items) == cap(items) {
+			items = append(r.newList(len(items)+max(len(items)/2, 16)), items...)
+		}
 		items = append(items, item)
 	})
-	in := blockReader{items: items}
+	in := blockReader{reader: r, items: items}
 	if len(name) != 16 {
 		in.isBad = true
 	} else {
@@ -127,10 +130,20 @@ func (r *reader) streamBlock(name, block []byte, visit func(id StreamID, fields 
 	}
 }
 
+// newList returns an empty list for n items of a block. It asks for the memory of a long one.
+func (r *reader) newList(n int) [][]byte {
+	const sliceBytes, longBytes = 24, 64 << 10
+	if r.meter != nil && n*sliceBytes > longBytes {
+		r.meter.Borrow(n * sliceBytes)
+	}
+	return make([][]byte, 0, n)
+}
+
 // blockReader reads items from a block of entries.
 type blockReader struct {
-	items [][]byte
-	isBad bool
+	reader *reader
+	items  [][]byte
+	isBad  bool
 }
 
 func (in *blockReader) take(n int64) [][]byte {
@@ -159,12 +172,13 @@ func (in *blockReader) entry(first StreamID, names [][]byte, visit func(id Strea
 	var fields [][]byte
 	if flags&entrySameFields != 0 {
 		values := in.take(int64(len(names)))
-		fields = make([][]byte, 0, 2*len(values))
+		fields = in.reader.newList(2 * len(values))
 		for i, value := range values {
 			fields = append(fields, names[i], value)
 		}
 	} else {
-		fields = slices.Clone(in.take(2 * in.number()))
+		items := in.take(2 * in.number())
+		fields = append(in.reader.newList(len(items)), items...)
 	}
 	in.number() // number of items, for reading backwards
 	if !in.isBad && flags&entryDeleted == 0 {

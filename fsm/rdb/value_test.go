@@ -7,6 +7,7 @@ import (
 	"iter"
 	"math"
 	"reflect"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -234,6 +235,32 @@ func TestStream(t *testing.T) {
 }
 
 // Invalid bytes cause an error. Time and memory are in proportion to their length.
+type countingMeter struct{ bytes uint64 }
+
+func (m *countingMeter) Keep(bytes int)   { m.bytes += uint64(bytes) }
+func (m *countingMeter) Borrow(bytes int) { m.bytes += uint64(bytes) }
+
+// Each block and each entry needs its lists again. Their garbage fills the heap too.
+func TestWideEntriesAskForAllTheirLists(t *testing.T) {
+	const entries = 500
+	var w Writer
+	w.Stream(&Stream{Entries: entries}, func(yield func(StreamID, [][]byte) bool) {
+		fields := make([][]byte, 4000)
+		for i := uint64(0); i < entries && yield(StreamID{Ms: i}, fields); i++ {
+		}
+	})
+	v, _ := Open(w.Payload(), 1<<30)
+	var meter countingMeter
+	var before, after runtime.MemStats
+	v.SetMeter(&meter)
+	runtime.ReadMemStats(&before)
+	_, err := v.Stream(func(StreamID, [][]byte) {})
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; err != nil || allocated > meter.bytes*5/4 {
+		t.Errorf("%d MB are allocated, and %d MB asked for: %v", allocated>>20, meter.bytes>>20, err)
+	}
+}
+
 func FuzzValue(f *testing.F) {
 	f.Add([]byte("\x00\xc3\x06\x16\x01ab\xe0\x0b\x01"))
 	f.Add([]byte("\x0a\x17\x17\x00\x00\x00\x13\x00\x00\x00\x04\x00\x00\x01a\x03\xf3\x02\xfe\x80\x03\x01b\xff"))
