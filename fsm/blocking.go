@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 
@@ -327,6 +328,9 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 			s.share.ceiling = s.ceilingOf(&w.command, s.isFarAboveLimit(s.space.Bytes()))
 			out := s.run(&served.command, &served, seeds, true, 0, nil)
 			s.checkCeiling(s.share.ceiling)
+			if int64(len(out)+bytesOf(served.undo)) > s.storedBound(math.MaxInt64) { // no snapshot has room for it
+				panic(overLimit(resp.ErrMisconf))
+			}
 			return out
 		})
 		if errText != "" { // the client's node sends the command again, in an entry of its own

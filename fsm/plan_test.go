@@ -391,6 +391,20 @@ func TestRepliesOfServedClientsFitOnAShortDisk(t *testing.T) {
 	}
 }
 
+// The state would have the element twice: in the reply, and for its return.
+func TestAClientFetchesALongElementItselfOnAShortDisk(t *testing.T) {
+	s, pop := storeWithKeyLimit(newest(Config{}), 500<<20, 0), commandIn(0, "BLPOP", "q", "0")
+	s.settings[maxMemoryOfNodes], s.settings[maxRewrite], pop.Waiting = 18<<20, 10<<20, &Waiting{}
+	applyAlone(s, pop)
+	applyAlone(s, commandIn(0, "RPUSH", "q", strings.Repeat("v", 8<<20)))
+	if woken := len(s.Woken()); woken != 1 || s.KeptBytes() > 1<<20 {
+		t.Errorf("%d clients go on, and %d MB wait for them", woken, s.KeptBytes()>>20)
+	}
+	if reply := applyAlone(s, pop); len(reply) < 8<<20 {
+		t.Errorf("the client gets %.100q", reply)
+	}
+}
+
 // No node fetches the replies.
 func TestRepliesOfServedClientsCountAsTheyAreInTheHeap(t *testing.T) {
 	for wait, add := range map[string]string{

@@ -347,7 +347,8 @@ func (c *call) idleEntries(g *streamGroup, minIdleMs, count int64) (found []stre
 	return found, dueMs
 }
 
-// maxDeliveries bounds the lists of one search in the index. So a long backlog needs more calls, and not more memory.
+// maxDeliveries bounds the lists of one search among pending entries.
+// So a long backlog needs more calls, and not more memory.
 func (c *call) maxDeliveries() int {
 	if c.isScripted() {
 		return math.MaxInt

@@ -726,7 +726,7 @@ func (c *call) entriesThatFit(e *edit, o *xreadOptions, n int, reply func(i int)
 // consumerHistory replies the pending entries of a consumer. That counts as a delivery, unless the
 // entry was deleted.
 func (c *call) consumerHistory(e *edit, g *streamGroup, o *xreadOptions, from streamID) {
-	ids := g.pendingIDs(c, from, o.consumer, o.count)
+	ids := g.pendingIDs(c, from, o.consumer, min(cmp.Or(o.count, math.MaxInt64), int64(c.maxDeliveries())))
 	c.entriesThatFit(e, o, len(ids), func(i int) {
 		id := ids[i]
 		if !c.entryOf(g.s, id) {

@@ -111,6 +111,10 @@ func TestClaimWorksThroughALongBacklogInParts(t *testing.T) {
 		if !strings.HasPrefix(reply, "*1\r\n") {
 			t.Errorf("%s: the reply is %.100q", name, reply)
 		}
+		applyAlone(s, commandsOf("XREADGROUP GROUP g c STREAMS k 0")...)
+		if bytes := s.meters.writes.heldBytes; bytes > 2<<20 {
+			t.Errorf("%s: a read of the history holds %d MB", name, bytes>>20)
+		}
 	}
 }
 
