@@ -317,10 +317,8 @@ func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
 
 func (c *call) restoreGroup(s *stream, in *rdb.Group) {
 	g := &streamGroup{s: s, name: c.copied(in.Name), last: streamID(in.Last), read: in.Read}
-	s.items.CountLeaves(2) // the group, and its pending entries; a payload may have its names in any order
 	g.write()
 	for _, who := range in.Consumers {
-		s.items.CountLeaves(2) // the consumer, and the entries that it owns
 		seenMs, activeMs := c.store.logTime(who.SeenMs), unlessNever(who.ActiveMs, c.store.logTime)
 		c.writeConsumer(g, consumer{c.copied(who.Name), seenMs, activeMs})
 	}

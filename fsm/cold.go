@@ -396,7 +396,7 @@ func (m *meter) keepHotForUndo() {
 }
 
 // rewrite counts output that replaces cold values. Only a snapshot frees those of earlier entries, and none can be
-// taken within an entry. If a count is too low, sweeps still keep the garbage below the size of the changed values.
+// taken within an entry. Within a single command, a sweep frees only leaves of collections.
 func (m *meter) rewrite(bytes int64) {
 	m.rewrittenBytes += bytes
 	switch {

@@ -156,7 +156,7 @@ func readsEach(consumer string) string {
 		"r('xreadgroup','group','g'," + consumer + ",'count',1,'streams',k,'>') "
 }
 
-// The count of a single command must cover all that it writes, in whatever order.
+// The count of a single command must cover all that it writes, in whatever order. No sweep helps it here.
 func TestNoCommandWithScatteredItemsFillsTheDisk(t *testing.T) {
 	for _, test := range scatteredWrites {
 		cycle := writeCycle{keys: test.keys, items: test.items, itemBytes: 20, fill: test.fill}
@@ -168,7 +168,7 @@ func TestNoCommandWithScatteredItemsFillsTheDisk(t *testing.T) {
 			if words[0] == "RESTORE" {
 				words = append(words, payloadOfKey(s, "k1"))
 			}
-			s.settings[maxPinned] = 2 << 20
+			s.settings[maxPinned], disk.sweepBytes = 2<<20, 1<<40
 			reply := applyAlone(s, commandIn(0, words...))
 			if reply[0] == '-' && reply != "-"+resp.ErrNoRoomForRewrites+"\r\n" {
 				t.Errorf("%s replies %q", line, reply)
@@ -176,6 +176,27 @@ func TestNoCommandWithScatteredItemsFillsTheDisk(t *testing.T) {
 			if m := &s.meters.writes; disk.peakBytes > 2*m.maxRewrittenBytes+m.addedBytes {
 				t.Errorf("%s takes %d KB of the disk after %s", line, disk.peakBytes>>10, test.fill)
 			}
+		}
+	}
+}
+
+// Each batch of entries changes the leaves of all groups. Idle groups and consumers must count nothing.
+func TestAStreamWithManyGroupsIsTrimmedAndRestoredOnAShortDisk(t *testing.T) {
+	const groups = "r('xadd',k,n,'f',1) if n==2e4 then for g=1,%d do r('xgroup','create',k,g,0) %s end end"
+	for fill, line := range map[string]string{
+		fmt.Sprintf(groups, 100, "for i=1,2e4,100 do r('xclaim',k,g,'c',0,i,'force') end"): "XTRIM k1 MAXLEN 0 DELREF",
+		fmt.Sprintf(groups, 2000, ""):                                   "XADD k1 DELREF MINID 3 * f v",
+		fmt.Sprintf(groups, 2000, "r('xgroup','createconsumer',k,1,g)"): "RESTORE new 0",
+	} {
+		cycle := writeCycle{keys: 1, items: 20_000, fill: fill}
+		s, disk := onShortDisk(t, cycle.snapshot())
+		words := strings.Fields(line)
+		if words[0] == "RESTORE" {
+			words = append(words, payloadOfKey(s, "k1"))
+		}
+		disk.sweepBytes = 500 << 10
+		if reply := applyAlone(s, commandIn(0, words...)); reply[0] == '-' || disk.peakBytes > 4<<20 {
+			t.Errorf("%s takes %d KB of the disk: %q", line, disk.peakBytes>>10, reply)
 		}
 	}
 }
@@ -229,19 +250,29 @@ type shortDisk struct {
 	keyspace.MemoryValues
 	sweepBytes           int64
 	usedBytes, peakBytes int64
+	used                 []Address // since the test has begun
 }
 
 func (d *shortDisk) Append(b []byte) (Address, bool) {
 	d.usedBytes += int64(len(b))
 	d.peakBytes = max(d.peakBytes, d.usedBytes)
-	return d.MemoryValues.Append(b)
+	a, ok := d.MemoryValues.Append(b)
+	d.used = append(d.used, a)
+	return a, ok
 }
 
 func (d *shortDisk) NeedsSweep(bytes int64) bool { return bytes >= d.sweepBytes }
 
 func (d *shortDisk) Sweep(from uint64, mark func(visit func(Address))) error {
-	d.usedBytes = 0
-	mark(func(a Address) { d.usedBytes += int64(a.Length) })
+	isNeeded := map[Address]bool{}
+	mark(func(a Address) { isNeeded[a] = true })
+	d.used = slices.DeleteFunc(d.used, func(a Address) bool {
+		isFreed := a.Offset >= from && !isNeeded[a]
+		if isFreed {
+			d.usedBytes -= int64(a.Length)
+		}
+		return isFreed
+	})
 	return d.MemoryValues.Sweep(from, mark)
 }
 
@@ -260,7 +291,7 @@ func onShortDisk(t *testing.T, snapshot []byte) (*Store, *shortDisk) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	disk.usedBytes, disk.peakBytes = 0, 0
+	disk.used, disk.usedBytes, disk.peakBytes = nil, 0, 0
 	s.settings[maxPinned], s.settings[maxRewrite], s.settings[scriptMaxSteps] = 2<<20, 2<<20, 5e6
 	return s, disk
 }

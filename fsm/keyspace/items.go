@@ -307,7 +307,7 @@ func (it *Items) RemoveBetween(from, to int) {
 		it.Between(from, to, func(*Record) bool { return true })
 	}
 	if it.kind == Stream && from < to {
-		it.countLeaf()
+		it.CountLeaves(1)
 	}
 	it.saveBetween(it.undoOfRemoval(), from, to)
 	if it.members != nil {

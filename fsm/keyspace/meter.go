@@ -88,9 +88,6 @@ func (s *Space) countWrite(bytes int) {
 // countRewrite counts changes of items at any places.
 func (it *Items) countRewrite(changes int) { it.countPasses(changes, changes, int64(changes)) }
 
-// CountLeaves counts changes of a stream in so many places. Level 4 does not count them.
-func (it *Items) CountLeaves(n int) { it.countRewrite(n) }
-
 // countPasses is countRewrite for changes that are made in some passes through one tree. An undo restores
 // so many items.
 func (it *Items) countPasses(changes, restored int, passes int64) {
@@ -122,14 +119,14 @@ func (it *Items) leafBytes() int64 {
 func (it *Items) countTag(tag byte) {
 	if it.countedTags&(1<<tag) == 0 {
 		it.countedTags |= 1 << tag
-		it.countLeaf()
+		it.CountLeaves(1)
 	}
 }
 
-// countLeaf counts one changed leaf of a stream. Level 4 does not.
-func (it *Items) countLeaf() {
-	if m := it.space.meter; m != nil {
-		m.CountRewrite(Rewrite{ValueBytes: it.totals.bytes, MostBytes: min(it.leafBytes(), it.totals.bytes)})
+// CountLeaves counts changes of a stream in so many places. Level 4 does not, so there are no PartsBytes.
+func (it *Items) CountLeaves(n int) {
+	if m := it.space.meter; m != nil && n > 0 {
+		m.CountRewrite(Rewrite{ValueBytes: it.totals.bytes, MostBytes: int64(n) * min(it.leafBytes(), it.totals.bytes)})
 	}
 }
 
