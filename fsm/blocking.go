@@ -406,7 +406,7 @@ type waiters struct {
 	extraBytes int          // what bytes leaves out
 	replyBytes int          // of the stored replies
 	undoBytes  int          // of their undo commands
-	undoPages  int          // that these may write again
+	undoPages  int          // that the undo commands may write again
 	digest     uint64       // the sum of their hashes; part of Store.Hash
 	changed    []changedKey // their waiters were not served yet
 	woken      []uint64     // see Store.Woken

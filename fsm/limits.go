@@ -132,8 +132,8 @@ func (s *state) bound(maxBytes, divisor int64) int64 {
 }
 
 // storedBound lowers a limit on a short disk. It is for what each snapshot has, and what no deletion of keys frees.
-// That stays when the data grow to maxmemory, so only the room that is left then counts. Without any, the four
-// limits together still allow a quarter of maxmemory.
+// That stays when the data grow to maxmemory, so only the room that is left then counts. If no room is left, each
+// limit is a sixteenth of maxmemory, between 1 and 4 MB.
 func (s *state) storedBound(maxBytes int64) int64 {
 	roomBytes := int64(s.settings[maxRewrite]) // about a quarter of the free space
 	if roomBytes == 0 || !s.followsPlan() {
@@ -518,7 +518,7 @@ func (m *meter) keeps(r reserve, replyBytes int) bool {
 		return false
 	}
 	if m.followsPlan && m.maxRewrittenBytes > 0 && m.garbageBytes() > m.maxRewrittenBytes/4 && m.mayBeCold() {
-		return false // each stream without a reply needs a page too
+		return false // the remaining streams need the rest: the command changes a page in each
 	}
 	return m.steps >= r.steps && m.replyBytes-int64(replyBytes) >= r.replyBytes &&
 		m.reports.bytes >= r.reportBytes && int64(m.allowedBytes()) >= r.memoryBytes

@@ -339,7 +339,7 @@ func (c *call) idleEntries(g *streamGroup, minIdleMs, count int64) (found []stre
 			dueMs = fromMs
 		}
 		if len(deleted) == c.maxDeliveries() {
-			dueMs = c.now // a client that waits searches on
+			dueMs = c.now // so a blocked client continues the search at once
 		}
 		return dueMs == 0 && (count == 0 || int64(len(found)) < count)
 	})
@@ -356,7 +356,7 @@ func (c *call) maxDeliveries() int {
 	return c.store.maxBatchBytes() / deliveryBytes
 }
 
-// unindexDeleted spares the next search these entries. They stay pending.
+// unindexDeleted removes deleted entries from the index, so the next search need not pass them. They stay pending.
 func (c *call) unindexDeleted(g *streamGroup, deleted []delivery) {
 	if c.level() >= levelSortedRemovals && len(deleted) > 1 {
 		g.unindex(deleted)

@@ -107,7 +107,7 @@ func (it *Items) countPasses(changes, restored int, passes int64) {
 	m.CountRewrite(r)
 }
 
-// leafBytes returns the size of the largest cold leaf. After PinLess, a leaf takes its long keys along.
+// leafBytes returns the size of the largest cold leaf. After PinLess, a cold leaf includes its long keys.
 func (it *Items) leafBytes() int64 {
 	if !it.space.disk.pinsLess {
 		return maxPage

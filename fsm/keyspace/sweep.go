@@ -12,9 +12,9 @@ import (
 // Invariant: between two commands, and between two steps of an undo, only the databases and the journal need what the
 // entry has appended. No snapshot names it, and a clone holds its own Values.
 //
-// A single command can write the same leaves again and again too. Nobody can mark what it holds. But some garbage
-// is certain: a leaf that the command has spilled and then changed, unless it is frozen. Only its tree had the address,
-// for the same reason that such a page may change in place. So a command keeps about one new version of each leaf.
+// A single command can also write the same leaves again and again. A mark cannot find the addresses in its variables.
+// So the Space lists what the command spills. If the command changes such a leaf again, the spilled version is garbage.
+// The exception is a frozen leaf, because a clone may have its address too.
 
 // appended describes what the current entry has written to Values.
 type appended struct {
@@ -59,7 +59,8 @@ func (s *Space) append(b []byte) (Address, bool) {
 	return a, ok
 }
 
-// noteAppended begins anew outside of commands, because a sweep needs a list without a gap.
+// noteAppended adds an address to the list of the command. Outside of a command it empties the list, because a sweep
+// would free each address that the list lacks.
 func (s *Space) noteAppended(a Address) {
 	c := &s.disk.appended.command
 	if !s.journal.isOpen {
