@@ -1,9 +1,11 @@
 package main
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,33 +15,41 @@ import (
 )
 
 // A slow reader of the log causes lost lines, but no delay. When it reads again, the log says how
-// many lines are missing.
+// many lines are missing, at the place of each gap.
 func TestLogWithoutAReader(t *testing.T) {
-	read, write := io.Pipe() // has no buffer, so a write waits for the reader
-	log, out := openLog(load(t), write)
 	line := strings.Repeat("x", 1000)
-	const lines = 2 * maxWaitingBytes / 1000
-	for range lines {
-		log.Info(line)
-	}
-	dropped := int(out.dropped.Load())
-	if dropped == 0 || dropped >= lines {
-		t.Fatalf("%d of %d lines dropped", dropped, lines)
-	}
-	go func() {
-		out.close(time.Minute)
-		write.Close()
-	}()
-	text, err := io.ReadAll(read)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := strings.Count(string(text), line); got != lines-dropped {
-		t.Errorf("%d lines came, %d of %d were dropped", got, dropped, lines)
-	}
-	if want := fmt.Sprintf(`"event":"log","lines":%d}`+"\n", dropped); !strings.HasSuffix(string(text), want) {
-		t.Errorf("the log does not end with %s", want)
-	}
+	const flood = 2 * maxWaitingBytes / 1000
+	synctest.Test(t, func(t *testing.T) {
+		read, write := io.Pipe() // has no buffer, so a write waits for the reader
+		log, out := openLog(load(t), write)
+		defer out.close(time.Minute)
+		defer read.Close()
+		reader := bufio.NewScanner(read)
+		for gap := range 2 {
+			// The writer must wait for the reader before the flood. Else it takes lines in the middle, which makes two gaps.
+			log.Info("first")
+			synctest.Wait()
+			before := out.dropped.Load()
+			for range flood {
+				log.Info(line)
+			}
+			dropped := int(out.dropped.Load() - before)
+			if dropped == 0 || dropped >= flood {
+				t.Fatalf("gap %d: %d of %d lines dropped", gap, dropped, flood)
+			}
+			want := slices.Concat(
+				[]string{"first"},
+				slices.Repeat([]string{line}, flood-dropped),
+				[]string{fmt.Sprintf(`"event":"log","lines":%d}`, dropped)},
+			)
+			for i, part := range want {
+				if !reader.Scan() || !strings.Contains(reader.Text(), part) {
+					t.Errorf("gap %d: line %d is %.200s, want %.200s in it", gap, i, reader.Text(), part)
+					return
+				}
+			}
+		}
+	})
 }
 
 // failing refuses writes as long as err is set.
