@@ -118,6 +118,32 @@ func TestClaimWorksThroughALongBacklogInParts(t *testing.T) {
 	}
 }
 
+// No command of a client continues the search. So the leader must learn that it has to write more entries.
+func TestABlockedClaimPassesManyDeletedEntries(t *testing.T) {
+	s := newest(Config{})
+	applyAlone(s, evalOf("r('xgroup','create','k','g',0,'mkstream') r('xreadgroup','group','g','c','claim',1e9,'streams','k','>')"))
+	for range 3 {
+		applyAlone(s, evalOf("for i=1,5e4 do r('xadd','k','*',1,1) end r('xreadgroup','group','g','c','streams','k','>')"))
+	}
+	applyAlone(s, commandsOf("XTRIM k MAXLEN 1")...)
+	claim := commandsOf("XREADGROUP GROUP g d BLOCK 0 CLAIM 0 STREAMS k >")[0]
+	claim.Waiting = &Waiting{}
+	if reply := applyAlone(s, claim); reply != "" {
+		t.Fatalf("the first search has passed all deleted entries: %.100q", reply)
+	}
+	since := s.Wait().Since
+	for entries := 0; s.FinalReply(since) == nil; entries++ {
+		dueMs, isDue := s.NextExpiry()
+		if !isDue || dueMs > s.now || entries == 10 {
+			t.Fatalf("the client still waits after %d entries; next entry: %v, at %d ms", entries, isDue, dueMs)
+		}
+		applyAlone(s)
+	}
+	if reply := string(s.FinalReply(since)); !strings.Contains(reply, "1000-149999") {
+		t.Errorf("the client gets %.100q", reply)
+	}
+}
+
 // After random commands, CLAIM gets the entries that XPENDING shows as idle. The group is from level 2,
 // where the consumer c0 has read the entry 0-1.
 func TestClaimAgreesWithPendingEntries(t *testing.T) {
