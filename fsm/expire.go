@@ -160,10 +160,19 @@ func (s *executor) expireKey(db int, place keyspace.Place, key []byte) {
 // dropKey removes a key without a command of a client.
 func (s *executor) dropKey(db int, place keyspace.Place, key []byte, event string) {
 	// The report comes before the removal, because key may point into the keyspace.
-	s.observer.changedBy([][]byte{[]byte("DEL"), key}, db, event, key, false)
+	s.reportRemoval([][]byte{[]byte("DEL"), key}, db, event, key)
 	s.removed.nameBytes += int64(len(key))
 	s.waiters.keyChanged(db, key)
 	s.space.Remove(db, place, key)
+}
+
+// reportRemoval reports expiry or eviction, with its plain command. If a command has found what has expired, the report
+// counts for that command.
+func (s *executor) reportRemoval(plain [][]byte, db int, event string, key []byte) {
+	if s.level >= levelMemoryPlan {
+		s.meter.report(wordBytes(plain...) + s.changeBytes(key))
+	}
+	s.observer.changedBy(plain, db, event, key, false)
 }
 
 // expireFields removes up to most fields of a hash that expire before beforeMs. With the last
@@ -186,11 +195,11 @@ func (s *executor) expireFields(
 
 // storeWithout stores and reports a hash from which expired fields were removed.
 func (s *executor) storeWithout(db int, place keyspace.Place, r *keyspace.Record, names [][]byte) {
-	s.observer.changedBy(append([][]byte{[]byte("HDEL"), r.Key}, names...), db, "hexpired", r.Key, false)
+	s.reportRemoval(append([][]byte{[]byte("HDEL"), r.Key}, names...), db, "hexpired", r.Key)
 	s.removed.nameBytes += int64(len(r.Key) + bytesOf(names))
 	s.removed.rewrittenBytes += int64(len(names)) * min(r.ValueBytes(), pageBytes)
 	if r.Items.Len() == 0 {
-		s.observer.changedBy(nil, db, "del", r.Key, false)
+		s.reportRemoval(nil, db, "del", r.Key)
 		s.space.Remove(db, place, r.Key)
 		return
 	}
@@ -205,8 +214,8 @@ func (e *edit) expireFields() {
 	case c.level() < levelBoundedFieldExpiry:
 		s.expireFields(e.db, e.place, &e.Record, s.expiryCutoff(), math.MaxInt)
 	case !c.hasLiveField(&e.Record):
-		s.observer.changedBy([][]byte{[]byte("DEL"), e.Key}, e.db, "hexpired", e.Key, false)
-		s.observer.changedBy(nil, e.db, "del", e.Key, false)
+		s.reportRemoval([][]byte{[]byte("DEL"), e.Key}, e.db, "hexpired", e.Key)
+		s.reportRemoval(nil, e.db, "del", e.Key)
 		s.space.Remove(e.db, e.place, e.Key)
 	case c.spec.Categories&command.CategoryHash != 0:
 		e.expireFieldsAmong(c.args[2:]) // it does no harm if a value or an option is also the name of a field

@@ -751,8 +751,8 @@ func (c *call) lendSteps(steps int) (takeBack func()) {
 // Invariant: every node counts the same, with or without a listener. So the count is an estimate from the
 // lengths of keys and values. TestReportsAreCounted compares it with the real reports.
 //
-// Expiry and eviction are not counted, because no client could get the error. Their reports have only
-// the names of what they remove.
+// Expiry and eviction between commands are not counted, because no client could get the error. A removalQuota bounds
+// their reports.
 type reportMeter struct {
 	isOn          bool
 	bytes         int64 // that may still be reported
@@ -782,12 +782,17 @@ func (c *call) countOutcome(bytes int64) {
 // countChange counts a report and its notifications. Without an outcome, the first report of a command
 // has its arguments.
 func (c *call) countChange(key []byte) {
-	const headBytes = 8
 	if !c.hasOutcome {
 		c.countOutcome(wordBytes(c.args...))
 	}
-	reports := 1 + countPresent(c.store.notifies(classKeyspace), c.store.notifies(classKeyevent))
-	c.store.meter.report(int64(reports) * (headBytes + wordBytes(key)))
+	c.store.meter.report(c.store.changeBytes(key))
+}
+
+// changeBytes returns about the length of a report and its notifications, without the plain command.
+func (s *executor) changeBytes(key []byte) int64 {
+	const headBytes = 8
+	reports := 1 + countPresent(s.notifies(classKeyspace), s.notifies(classKeyevent))
+	return int64(reports) * (headBytes + wordBytes(key))
 }
 
 // countValue counts the plain command of outcomeValue. The feed must be able to reply with it. Only a

@@ -445,6 +445,30 @@ func TestReportsAreCounted(t *testing.T) {
 	}
 }
 
+// Entries remove few expired keys and fields, so a command may find many. It removes and reports those that it names.
+func TestReportsOfExpiryWithinACommandAreCounted(t *testing.T) {
+	const n = 10 * maxExpiredPerEntry
+	for name, c := range map[string]struct{ fill, find string }{
+		"keys":        {"r('set',k..i,1,'px',1)", "r('del',k..i)"},
+		"fields":      {"r('hset',k,'live',1) r('hsetex',k,'px',1,'fields',1,i,1)", "r('hdel',k,i)"},
+		"last fields": {"r('hsetex',k..i,'px',1,'fields',1,'f',1)", "r('del',k..i)"},
+	} {
+		loop := func(body string) Command {
+			return evalOf(fmt.Sprintf("local k=('k'):rep(2000) for i=1,%d do %s end", n, body))
+		}
+		s := newest(Config{})
+		applyAlone(s, loop(c.fill))
+		s.now += 10
+		w := newWeigher(t, s)
+		limit := w.origin.newMeter().reports.bytes
+		w.apply(loop(c.find))
+		m := w.origin.meters.writes.reports
+		if counted := limit - m.bytes + m.long.bytes; w.bytes < n*2000 || w.bytes > 2*counted {
+			t.Errorf("%s: %d bytes are counted, and %d reported", name, counted, w.bytes)
+		}
+	}
+}
+
 // A short request can make very long reports. Then the listener gets all of them, or all nodes refuse the
 // request.
 func TestChangesAreReportedOrRefused(t *testing.T) {
