@@ -81,16 +81,24 @@ type AwaitedEntry struct {
 	after streamID
 }
 
-// MayCome reports whether a change of the key may add the entry. Very many clients may wait for
-// one key, and most of its changes add nothing for them.
-func (a *AwaitedEntry) MayCome(c *Change) bool {
+// MayCome reports whether the changes of the key may have added the entry. Most changes add nothing for a client.
+func (a *AwaitedEntry) MayCome(arrivals Arrivals) bool { return a.after.less(arrivals.highest) }
+
+// Arrivals sums up which entries some changes of one key may have added. The zero value means none.
+type Arrivals struct{ highest streamID }
+
+// Add includes a change of the key.
+func (a *Arrivals) Add(c *Change) {
 	switch c.Event {
 	case "xadd":
-		return c.Command == nil || a.after.less(c.addedEntry())
+		if c.Command == nil {
+			a.highest = maxStreamID
+		} else if id := c.addedEntry(); a.highest.less(id) {
+			a.highest = id
+		}
 	case "rename_to", "move_to", "copy_to", "restore": // a whole stream may appear
-		return true
+		a.highest = maxStreamID
 	}
-	return false
 }
 
 // addedEntry returns the id of the entry that XADD has added.

@@ -442,7 +442,13 @@ func TestMayCome(t *testing.T) {
 		s.origin.Listen(h)
 		s.run(t, [][][]byte{words(strings.Fields(step.command)...)})
 		awaited := AwaitedEntry{[]byte("s"), streamID{5, 0}}
-		mayCome := slices.ContainsFunc(h.changes, func(c Change) bool { return string(c.Key) == "s" && awaited.MayCome(&c) })
+		var arrivals Arrivals
+		for _, c := range h.changes {
+			if string(c.Key) == "s" {
+				arrivals.Add(&c)
+			}
+		}
+		mayCome := awaited.MayCome(arrivals)
 		if len(h.changes) == 0 || mayCome != step.mayCome || read() && !mayCome {
 			t.Errorf("%q, %q: an entry may come: %v, and one is there: %v", step.before, step.command, mayCome, read())
 		}

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/internal/shrink"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/netpoll"
@@ -401,82 +400,4 @@ func (c *conn) endWaiting(cmd *servedCommand, why signal) {
 	c.reply(reply)
 	c.endBatch()
 	c.checkOutput(0)
-}
-
-// awaitedEntries has the clients that wait in XREAD with BLOCK. Reading changes nothing, so these
-// clients wait on their own node only. They read again when an entry may have arrived.
-type awaitedEntries struct {
-	mu      sync.Mutex
-	readers shrink.Map[awaitedKey, *shrink.Map[*fsm.AwaitedEntry, *conn]]
-	count   atomic.Int64 // number of readers
-}
-
-type awaitedKey struct {
-	db  int
-	key string
-}
-
-// awaitedBytes returns the memory that add needs.
-func awaitedBytes(entries []fsm.AwaitedEntry) (bytes int) {
-	const entryBytes = 336 // with a map for its key
-	for i := range entries {
-		bytes += len(entries[i].Key) + entryBytes
-	}
-	return bytes
-}
-
-// add wakes a connection when a change may bring one of the entries. If the connection reads after
-// add, it misses nothing. done removes it.
-func (a *awaitedEntries) add(c *conn, db int, entries []fsm.AwaitedEntry) (done func()) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for i := range entries {
-		k := awaitedKey{db, string(entries[i].Key)}
-		if a.readers.Get(k) == nil {
-			a.readers.Set(k, &shrink.Map[*fsm.AwaitedEntry, *conn]{})
-		}
-		a.readers.Get(k).Set(&entries[i], c)
-	}
-	a.count.Store(int64(a.readers.Len()))
-	return func() { a.remove(db, entries) }
-}
-
-func (a *awaitedEntries) remove(db int, entries []fsm.AwaitedEntry) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for i := range entries {
-		k := awaitedKey{db, string(entries[i].Key)}
-		a.readers.Get(k).Delete(&entries[i])
-		if a.readers.Get(k).Len() == 0 {
-			a.readers.Delete(k)
-		}
-	}
-	a.count.Store(int64(a.readers.Len()))
-}
-
-// changed wakes the readers that may be interested in a change.
-func (a *awaitedEntries) changed(change *fsm.Change) {
-	switch {
-	case a.count.Load() == 0:
-	case change.Key == nil: // flushdb or swapdb
-		a.wakeAll()
-	default:
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		for entry, c := range a.readers.Get(awaitedKey{change.DB, string(change.Key)}).All() {
-			if entry.MayCome(change) {
-				c.notify(ready)
-			}
-		}
-	}
-}
-
-func (a *awaitedEntries) wakeAll() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, readers := range a.readers.All() {
-		for _, c := range readers.All() {
-			c.notify(ready)
-		}
-	}
 }

@@ -226,6 +226,27 @@ func TestXReadWaits(t *testing.T) {
 	awaitBlocked(t, nodes[0], 0)
 }
 
+// If each change visited each reader, the script would take many minutes, and its reply would miss the deadline.
+func TestManyChangesForManyReaders(t *testing.T) {
+	t.Parallel()
+	const names = 15_000
+	keys, ids := slices.Repeat([]string{"s"}, names), slices.Repeat([]string{"1-100000"}, names)
+	for _, change := range []string{"redis.call('xadd','s','1-'..i,1,1)", "redis.call('swapdb',1,2)"} {
+		in := start(t, nil)
+		reader, writer := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+		reader.send(t, encoded("XREAD", slices.Concat([]string{"COUNT", "1", "BLOCK", "0", "STREAMS"}, keys, ids)...))
+		awaitBlocked(t, in, 1)
+		writer.send(t, encoded("EVAL", "for i=1,1e5 do "+change+" end", "0"))
+		if reply := writer.reply(t); reply != "$-1\r\n" {
+			t.Fatalf("%s: %q", change, reply)
+		}
+		writer.send(t, encoded("EVAL", "redis.call('xadd','s','2-1',1,1) redis.call('xadd','other','1-1',1,1)", "0"))
+		if reply := reader.reply(t); !strings.Contains(reply, "2-1") {
+			t.Errorf("%s: the reader gets %.100q", change, reply)
+		}
+	}
+}
+
 // Nobody writes while the client waits. The leader must begin an entry when the pending entry is due.
 func TestXReadGroupWaitsForAnIdleEntry(t *testing.T) {
 	t.Parallel()

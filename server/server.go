@@ -456,7 +456,10 @@ func (s *Server) Changed(c *fsm.Change) {
 }
 
 // ChangesEnd implements replica.Listener.
-func (s *Server) ChangesEnd() { s.tracking.ChangesEnd() }
+func (s *Server) ChangesEnd() {
+	s.awaited.changesEnd()
+	s.tracking.ChangesEnd()
+}
 
 // HearsChanges implements replica.Listener.
 func (s *Server) HearsChanges() bool { return s.awaited.count.Load() > 0 || s.tracking.IsOn() }
