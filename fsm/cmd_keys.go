@@ -490,6 +490,7 @@ func (c *call) swap(a, b int) {
 		return
 	}
 	c.store.space.Swap(a, b)
+	c.store.touched = nil
 	c.store.swapped = slices.Clone(c.store.swapped)
 	c.store.swapped[a], c.store.swapped[b] = c.version, c.version
 	c.databaseChanged(a)

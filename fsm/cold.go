@@ -236,6 +236,7 @@ func (m *meter) dropAdded() {
 // searchedBytes is the part of a string in which one step looks for blocks to spill.
 const searchedBytes = 64 * keyspace.MaxWholeBytes
 
+// touchedKey stands for a value in meter.touchedBytes. If the key gets another value, that one must count too.
 type touchedKey struct {
 	db    int
 	place keyspace.Place

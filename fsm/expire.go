@@ -189,22 +189,21 @@ func (s *executor) expireFields(
 		names = append(names, name)
 		leftBytes -= len(name)
 	}
-	s.storeWithout(db, place, r, names)
-	return len(names)
-}
-
-// storeWithout stores and reports a hash from which expired fields were removed.
-func (s *executor) storeWithout(db int, place keyspace.Place, r *keyspace.Record, names [][]byte) {
-	s.reportRemoval(append([][]byte{[]byte("HDEL"), r.Key}, names...), db, "hexpired", r.Key)
+	s.reportExpiredFields(db, r.Key, names)
 	s.removed.nameBytes += int64(len(r.Key) + bytesOf(names))
 	s.removed.rewrittenBytes += int64(len(names)) * min(r.ValueBytes(), pageBytes)
 	if r.Items.Len() == 0 {
 		s.reportRemoval(nil, db, "del", r.Key)
 		s.space.Remove(db, place, r.Key)
-		return
+	} else {
+		r.Version = s.nextVersion()
+		s.space.Put(db, place, r)
 	}
-	r.Version = s.nextVersion()
-	s.space.Put(db, place, r)
+	return len(names)
+}
+
+func (s *executor) reportExpiredFields(db int, key []byte, names [][]byte) {
+	s.reportRemoval(append([][]byte{[]byte("HDEL"), key}, names...), db, "hexpired", key)
 }
 
 // expireFields removes those expired fields of a hash that the command could notice. The others may be millions, and
@@ -222,6 +221,7 @@ func (e *edit) expireFields() {
 	}
 }
 
+// expireFieldsAmong is for a hash that has a live field.
 func (e *edit) expireFieldsAmong(names [][]byte) {
 	s := e.call.store
 	var expired [][]byte
@@ -234,7 +234,9 @@ func (e *edit) expireFieldsAmong(names [][]byte) {
 		}
 	}
 	if len(expired) > 0 {
-		s.storeWithout(e.db, e.place, &e.Record, expired)
+		s.reportExpiredFields(e.db, e.Key, expired)
+		e.Version = s.nextVersion()
+		e.store()
 	}
 }
 

@@ -180,6 +180,44 @@ func TestNoCommandWithScatteredItemsFillsTheDisk(t *testing.T) {
 	}
 }
 
+// A command removes the expired fields that it names, also if it changes nothing else.
+func TestNoRemovalOfExpiredFieldsFillsTheDisk(t *testing.T) {
+	const fill = "r('hset',k,i,pad) if i%4==0 then r('hpexpire',k,1,'fields',1,i) end"
+	for _, items := range []int{12, 200, 1000} { // small hashes, hot ones, and cold ones
+		cycle := writeCycle{keys: 16_000 / items, items: items, itemBytes: 900, fill: fill}
+		snapshot := cycle.snapshot()
+		for _, steps := range []string{"r('hdel',k,i)", "r('hpersist',k,'fields',1,i)"} {
+			s, disk := onShortDisk(t, snapshot)
+			s.now += 10
+			key, item := fmt.Sprint("1+n%", cycle.keys), fmt.Sprintf("4+4*math.floor(n/%d)", cycle.keys)
+			reply := applyAlone(s, cycle.script(steps, "0", "3999", key, item))
+			if reply[0] != '-' || disk.peakBytes > 3*s.meters.writes.maxRewrittenBytes {
+				t.Errorf("%s on hashes of %d fields takes %d KB of the disk: %q", steps, items, disk.peakBytes>>10, reply)
+			}
+		}
+	}
+}
+
+// Each value alone would stay in memory. They all get the same name, one after the other.
+func TestNoValueHidesItsChangesBehindAnotherOne(t *testing.T) {
+	const values, changes = 15, "for i=1,400,4 do r('hset','h',i,0) end"
+	s := newest(Config{Databases: values + 1})
+	applyAlone(s, evalOf("for n=1,15 do r('select',n) for i=1,400 do r('hset','h',i,('v'):rep(900)) end "+
+		"r('copy','h','k'..n,'db',0) end"))
+	for _, bring := range []string{
+		"r('swapdb',0,n)",
+		"r('rename','k'..n,'h')",
+		"r('copy','k'..n,'h','replace')",
+		"r('del','h') r('select',n) r('move','h',0) r('select',0)",
+	} {
+		s, disk := onShortDisk(t, snapshotOf(s))
+		reply := applyAlone(s, evalOf(fmt.Sprintf("for n=1,%d do %s %s end", values, bring, changes)))
+		if reply[0] != '-' || disk.peakBytes > 2*s.meters.writes.maxRewrittenBytes {
+			t.Errorf("%s takes %d KB of the disk: %q", bring, disk.peakBytes>>10, reply)
+		}
+	}
+}
+
 // Each batch of entries changes the leaves of all groups. Idle groups and consumers must count nothing.
 func TestAStreamWithManyGroupsIsTrimmedAndRestoredOnAShortDisk(t *testing.T) {
 	const groups = "r('xadd',k,n,'f',1) if n==2e4 then for g=1,%d do r('xgroup','create',k,g,0) %s end end"
