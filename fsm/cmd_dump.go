@@ -99,27 +99,41 @@ func (c *call) dumpItems(w *rdb.Writer, kind keyspace.Kind, items *keyspace.Item
 	})
 }
 
+// dumpStream builds no lists, because a stream may have millions of groups, consumers or pending entries.
 func (c *call) dumpStream(w *rdb.Writer, s *stream) {
-	const itemBytes = 48 // about the size of a consumer or a pending entry
-	out := s.rdbHead()
-	for _, g := range c.groups(s) {
-		group := g.rdbHead()
-		positions := map[string]int{}
-		g.consumers(func(who consumer) {
-			c.countMemory(itemBytes + len(who.name))
-			c.allocate(itemBytes + len(who.name)) // for the map
-			positions[string(who.name)] = len(group.Consumers)
-			group.Consumers = collect(c, group.Consumers, c.rdbConsumer(who))
-		})
-		g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
-			group.Pending = collect(c, group.Pending, c.rdbPending(p, positions[string(p.consumer)]))
-			c.count(1)
-			c.countMemory(itemBytes)
-			return true
-		})
-		out.Groups = collect(c, out.Groups, group)
+	if c.logged && c.level() < levelMemoryPlan {
+		c.dumpStreamAtLevel4(w, s)
+		return
 	}
-	w.Stream(&out, c.entriesOf(s))
+	from, to := s.span([]byte{tagGroup})
+	w.BeginStream(new(s.rdbHead()), c.entriesOf(s), to-from, s.hasActiveTimes)
+	for i := from; i < to && w.Err() == nil; i++ {
+		g, _ := s.group(s.items.At(i).Key[1:])
+		w.BeginGroup(new(g.rdbHead()), s.countOf(g.pendingKey()))
+		g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
+			w.Pending(c.rdbPending(p, 0))
+			return w.Err() == nil
+		})
+		w.BeginConsumers(s.countOf(g.consumersKey()))
+		g.consumers(func(who consumer) {
+			first, end := s.span(g.ownedKey(who.name))
+			w.BeginConsumer(c.rdbConsumer(who), end-first)
+			s.items.Between(first, end, func(owned *keyspace.Record) bool {
+				w.Owned(rdb.StreamID(idOf(owned)))
+				return w.Err() == nil
+			})
+		})
+	}
+}
+
+func (s *stream) hasActiveTimes() (found bool) {
+	from, to := s.span([]byte{tagConsumer})
+	s.items.Between(from, to, func(r *keyspace.Record) bool {
+		who := readConsumer(nil, r)
+		found = who.activeMs != who.seenMs
+		return !found
+	})
+	return found
 }
 
 func (s *stream) rdbHead() rdb.Stream {

@@ -185,7 +185,9 @@ func (p *plainCommand) add(arg any) {
 		p.words = append(p.words, arg...)
 		return
 	case []streamID:
+		const maxStreamIDBytes = 41
 		for _, id := range arg {
+			p.text = bigbytes.NextBlock(p.text, maxStreamIDBytes)
 			p.add(id)
 		}
 		return
@@ -296,7 +298,7 @@ func (o *observer) computeOutcome(compute func(c *call)) {
 		return
 	}
 	beside := &executor{state: *o.state, maxReplyBytes: MaxReplyBytes, meter: unmetered(), observer: o}
-	beside.room = o.room
+	beside.room, beside.meter.room = o.room, o.room
 	beside.space = o.state.space.Unmetered()
 	defer func() {
 		switch cause := recover().(type) {

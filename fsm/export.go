@@ -84,9 +84,6 @@ func (s *Store) writeDatabase(w *rdb.Writer, db int, makeRoom func(bytes int) bo
 		case r.Expired(s.expiryCutoff()):
 		case r.Kind == keyspace.Hash:
 			c.exportHash(w, r)
-		case r.Kind == keyspace.Stream:
-			w.Key(r.Key, s.dateOf(r.ExpireAt))
-			c.exportStream(w, c.streamOf(new(s.space.Items(r))))
 		default:
 			w.Key(r.Key, s.dateOf(r.ExpireAt))
 			c.dumpValue(w, r)
@@ -122,27 +119,5 @@ func (c *call) exportHash(w *rdb.Writer, r *keyspace.Record) {
 	if live > 0 {
 		w.Key(r.Key, c.store.dateOf(r.ExpireAt))
 		c.dumpItems(w, r.Kind, &items, live, soonestMs)
-	}
-}
-
-func (c *call) exportStream(w *rdb.Writer, s *stream) {
-	from, to := s.span([]byte{tagGroup})
-	w.BeginStream(new(s.rdbHead()), c.entriesOf(s), to-from)
-	for i := from; i < to && w.Err() == nil; i++ {
-		g, _ := s.group(s.items.At(i).Key[1:])
-		w.BeginGroup(new(g.rdbHead()), s.countOf(g.pendingKey()))
-		g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
-			w.Pending(c.rdbPending(p, 0))
-			return w.Err() == nil
-		})
-		w.BeginConsumers(s.countOf(g.consumersKey()))
-		g.consumers(func(who consumer) {
-			first, end := s.span(g.ownedKey(who.name))
-			w.BeginConsumer(c.rdbConsumer(who), end-first)
-			s.items.Between(first, end, func(owned *keyspace.Record) bool {
-				w.Owned(rdb.StreamID(idOf(owned)))
-				return w.Err() == nil
-			})
-		})
 	}
 }

@@ -651,3 +651,46 @@ func TestASettledReadKeepsNoMemoryOfItsRun(t *testing.T) {
 		runtime.KeepAlive(batch)
 	}
 }
+
+// measuringFeed calls measure for each change.
+type measuringFeed struct {
+	idleFeed
+	measure func()
+}
+
+func (f measuringFeed) Changed(*Change) { f.measure() }
+
+// Only a node with a listener describes the changes. That must take no more memory than all nodes have counted.
+func TestReportsOfManyShortPartsTakeWhatTheyCount(t *testing.T) {
+	needsValuesInPages(t)
+	const (
+		entries   = "r('xadd','k','9999999999999999999-9999999999999'..(1e5+i),'f',1) "
+		oneIsLeft = "if i==n then r('xgroup','create','k','g',0) r('xreadgroup','group','g','c','count',1,'streams','k','>') " +
+			"r('xgroup','setid','k','g','$') end"
+		first = "r('xgroup','create','k','g',0,'mkstream') "
+	)
+	for _, c := range []struct{ before, each, line string }{
+		{"", "r('xgroup','create','k',i,0,'mkstream')", "COPY k m DB 1"},
+		{first, "r('xgroup','createconsumer','k','g',i)", "COPY k m DB 1"},
+		{"", entries + oneIsLeft, "XTRIM k MAXLEN 1 ACKED"},
+		{"", entries + oneIsLeft, "XADD k ACKED MAXLEN 1 * f v"},
+	} {
+		var peakBytes int64
+		measure := func() { peakBytes = max(peakBytes, liveBytes()) }
+		s := newest(Config{MakeRoom: func(int, bool) bool {
+			if peakBytes > 0 {
+				measure()
+			}
+			return true
+		}})
+		applyAlone(s, evalOf(fmt.Sprintf("local n=60000 %s for i=1,n do %s end", c.before, c.each)))
+		s.Listen(measuringFeed{measure: measure})
+		baseBytes := liveBytes()
+		peakBytes = baseBytes
+		reply := applyAlone(s, commandsOf(c.line)...)
+		countedBytes := s.meters.writes.memoryBytes()
+		if grownBytes := peakBytes - baseBytes; reply[0] == '-' || grownBytes > 2*countedBytes+slackBytes {
+			t.Errorf("%s after %s: the heap grows by %d KB, and %d KB count: %q", c.line, c.each, grownBytes>>10, countedBytes>>10, reply)
+		}
+	}
+}

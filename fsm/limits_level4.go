@@ -1,6 +1,9 @@
 package fsm
 
-import "redoubt/resp"
+import (
+	"redoubt/fsm/rdb"
+	"redoubt/resp"
+)
 
 // Level 4 has no MemoryPlan. It has a limit for each use of memory, and some for single commands. They all stand in
 // this file, which goes with that level. The numbers are frozen.
@@ -59,4 +62,28 @@ func (c *call) limitHGETEXAtLevel4() {
 	if m := c.store.meter; m.level4.limits > 0 && m.state.space.PinnedBytes() > m.maxPinnedBytes {
 		panic(overLimit(resp.ErrTooMuchMemory))
 	}
+}
+
+// dumpStreamAtLevel4 writes the same as dumpStream, but takes other steps and more memory.
+func (c *call) dumpStreamAtLevel4(w *rdb.Writer, s *stream) {
+	const itemBytes = 48 // about the size of a consumer or a pending entry
+	out := s.rdbHead()
+	for _, g := range c.groups(s) {
+		group := g.rdbHead()
+		positions := map[string]int{}
+		g.consumers(func(who consumer) {
+			c.countMemory(itemBytes + len(who.name))
+			c.allocate(itemBytes + len(who.name)) // for the map
+			positions[string(who.name)] = len(group.Consumers)
+			group.Consumers = collect(c, group.Consumers, c.rdbConsumer(who))
+		})
+		g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
+			group.Pending = collect(c, group.Pending, c.rdbPending(p, positions[string(p.consumer)]))
+			c.count(1)
+			c.countMemory(itemBytes)
+			return true
+		})
+		out.Groups = collect(c, out.Groups, group)
+	}
+	w.Stream(&out, c.entriesOf(s))
 }

@@ -460,9 +460,8 @@ func xadd(c *call) {
 	}
 	e.done("xadd")
 	if gap != nil {
-		c.outcome("XDEL", e.Key, gap)
-	}
-	if trimmed > 0 {
+		e.reportGap(gap)
+	} else if trimmed > 0 {
 		e.report("xtrim")
 	}
 	c.id(given)
@@ -507,14 +506,25 @@ func xtrim(c *call) {
 	n, gap := c.trim(&e, s, &t)
 	if n > 0 {
 		s.writeHead()
+		e.put(true)
 		if gap != nil {
-			c.outcome("XDEL", e.Key, gap)
+			e.reportGap(gap)
 		} else {
 			c.outcome("XTRIM", e.Key, "MAXLEN", s.entries)
+			e.report("xtrim")
 		}
-		e.done("xtrim")
 	}
 	c.int(int64(n))
+}
+
+// reportGap reports a trim that has left older entries. A long one comes in parts, because each id of the current
+// report takes several times its length.
+func (e *edit) reportGap(ids []streamID) {
+	const wordBytes = 128
+	for part := range slices.Chunk(ids, e.call.store.maxBatchBytes()/wordBytes) {
+		e.call.outcome("XDEL", e.Key, part)
+		e.report("xtrim")
+	}
 }
 
 func xdel(c *call) {

@@ -26,18 +26,19 @@ const fileBlockBytes = 256 << 10
 //
 // A payload has the form of Redis 7.2 if Consumer.ActiveMs needs that. A file loses these times.
 func (w *Writer) Stream(s *Stream, entries iter.Seq2[StreamID, [][]byte]) {
-	w.BeginStream(s, entries, len(s.Groups))
+	w.BeginStream(s, entries, len(s.Groups), s.hasActiveTimes)
 	for i := range s.Groups {
 		w.group(&s.Groups[i])
 	}
 }
 
-// BeginStream is Stream for a caller that writes the groups itself, with BeginGroup.
-func (w *Writer) BeginStream(s *Stream, entries iter.Seq2[StreamID, [][]byte], groups int) {
+// BeginStream is Stream for a caller that writes the groups itself, with BeginGroup. hasActiveTimes reports whether
+// the two times of any consumer differ.
+func (w *Writer) BeginStream(s *Stream, entries iter.Seq2[StreamID, [][]byte], groups int, hasActiveTimes func() bool) {
 	w.streamForm = formStream2
 	if w.dialect == Redis6 {
 		w.streamForm = formStream
-	} else if !w.dropsActive && s.hasActiveTimes() {
+	} else if !w.dropsActive && hasActiveTimes() {
 		w.streamForm, w.version = formStream3, activeTimeVersion
 	}
 	w.form(w.streamForm)
