@@ -239,6 +239,18 @@ func TestAStreamWithManyGroupsIsTrimmedAndRestoredOnAShortDisk(t *testing.T) {
 	}
 }
 
+// The entries that a group reads again lie between the pending entries of deleted ones.
+func TestNoDeliveryBetweenPendingEntriesFillsTheDisk(t *testing.T) {
+	const leavesFew = "if n%10==0 then r('xack',k,'g',n) else r('xdel',k,n) end if n==3e4 then r('xgroup','setid',k,'g',0) end"
+	cycle := writeCycle{keys: 1, items: 30_000, fill: readsEach("('c'):rep(300)") + leavesFew}
+	s, disk := onShortDisk(t, cycle.snapshot())
+	s.settings[maxPinned] = 16 << 20
+	reply := applyAlone(s, commandsOf("XREADGROUP GROUP g c STREAMS k1 >")...)
+	if !strings.HasPrefix(reply, "*1\r\n") || disk.peakBytes > 2*s.meters.writes.maxRewrittenBytes {
+		t.Errorf("the command takes %d KB of the disk: %.100q", disk.peakBytes>>10, reply)
+	}
+}
+
 // A worker names all its streams in each read. It must get some entries, however many streams have them.
 func TestAConsumerOfManyColdStreamsGetsItsEntriesInParts(t *testing.T) {
 	const streams = 300

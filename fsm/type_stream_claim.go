@@ -40,9 +40,6 @@ func xclaim(c *call) {
 		o.deliveredMs = c.now
 	}
 	g.reportSeen(&e, c.args[3], false)
-	if o.force && len(ids) > 1 { // Items.Put counts the first
-		s.items.CountLeaves(pendingRecords * len(ids))
-	}
 	var claimed []streamID
 	for _, id := range ids {
 		if c.claim(&e, g, id, minIdleMs, &o) {

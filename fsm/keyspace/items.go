@@ -33,8 +33,6 @@ type Items struct {
 	order uint64
 	// savedIn is the generation in which the journal has last saved the collection as a whole.
 	savedIn uint64
-	// countedTags has a bit for each part of a stream that has got an item since EditItems.
-	countedTags uint8
 }
 
 // Items returns the content of a collection for reading; it is empty for a missing key. The
@@ -73,7 +71,7 @@ func (s *Space) EditItems(r *Record, kind Kind) *Items {
 	case s.editsCopy(r):
 		r.Items = it.clone(s)
 	}
-	r.Items.countedTags = 0
+	s.streamPuts = streamPuts{}
 	return r.Items
 }
 
@@ -99,11 +97,14 @@ func (k Kind) checkItem(key []byte) error {
 		return errors.New("is an element of a list")
 	case k == SortedSet && len(key) < scoreBytes:
 		return errors.New("has no score")
-	case k == Stream && (len(key) == 0 || key[0] >= 8):
+	case k == Stream && (len(key) == 0 || key[0] >= streamTags):
 		return errors.New("has no tag")
 	}
 	return nil
 }
+
+// streamTags is the number of parts that a stream may have. The first byte of a key says which part has the item.
+const streamTags = 8
 
 // streamPlace returns the place of an item in a stream, in the order of the keys. A key is a
 // tag below 8, followed by other bytes, such as the milliseconds of an entry id. The place
@@ -163,16 +164,27 @@ func (it *Items) Get(key []byte, r *Record) (found bool) {
 }
 
 // Put adds an item or replaces the one with the same key, like Space.Put. For hashes, sets and
-// streams only. The new items that a stream gets under one tag must be neighbours, or be where items were just removed.
-// For other places, call CountLeaves.
+// streams only.
 func (it *Items) Put(r *Record) {
 	it.space.countWrite(r.size())
 	if it.kind == Stream {
-		it.countTag(r.Key[0])
-	} else {
-		it.countRewrite(1)
+		it.putInStream(r)
+		return
 	}
+	it.countRewrite(1)
 	it.store(r)
+}
+
+// putInStream counts after the change, because only the search tells where the item goes.
+func (it *Items) putInStream(r *Record) {
+	var old Record
+	tag, place := r.Key[0], streamPlace(r.Key)
+	to, found := it.locate(it.space.disk, place, r.Key, &old)
+	position := it.positionOf(to)
+	it.saveItem(&it.tree, place, r.Key, &old)
+	g := it.generations()
+	it.putAt(g, to, found, place, canonical(g, r))
+	it.countDistance(it.space.streamPuts.note(tag, position, !found))
 }
 
 func (it *Items) store(r *Record) {

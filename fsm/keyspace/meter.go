@@ -1,6 +1,9 @@
 package keyspace
 
-import "math/bits"
+import (
+	"math"
+	"math/bits"
+)
 
 // Meter counts the work on collections and long strings. A step is about 100 ns. bytes is an
 // estimate of new memory.
@@ -115,18 +118,41 @@ func (it *Items) leafBytes() int64 {
 	return min(maxPage+it.totals.longKeys, MaxWholeBytes)
 }
 
-// countTag counts the first new item in a part of a stream.
-func (it *Items) countTag(tag byte) {
-	if it.countedTags&(1<<tag) == 0 {
-		it.countedTags |= 1 << tag
-		it.CountLeaves(1)
+// streamPuts has, for each tag of a stream, the position behind the item of the newest Put; 0: there was none since
+// EditItems. Most commands add neighbours, which share their leaves.
+type streamPuts [streamTags]int
+
+// note returns how many items lie between this Put and the last one of its tag. Removals are not noted, so the result
+// may be wrong by their number. They count their own leaves.
+func (p *streamPuts) note(tag byte, position int, isNew bool) (distance int) {
+	distance = max(0, position-p[tag], p[tag]-position-2)
+	if p[tag] == 0 {
+		distance = math.MaxInt
 	}
+	p[tag] = position + 1
+	for later := tag + 1; isNew && later < streamTags; later++ {
+		if p[later] > 0 {
+			p[later]++
+		}
+	}
+	return distance
 }
 
-// CountLeaves counts changes of a stream in so many places. Level 4 does not, so there are no PartsBytes.
+// countDistance counts a change of a stream that is so many items away from another one.
+func (it *Items) countDistance(items int) {
+	const leastLeafItems = maxPage / maxInline
+	it.countLeafBytes(int64(min(items, leastLeafItems)) * min(it.leafBytes(), it.totals.bytes) / leastLeafItems)
+}
+
+// CountLeaves counts changes of a stream in so many places.
 func (it *Items) CountLeaves(n int) {
-	if m := it.space.meter; m != nil && n > 0 {
-		m.CountRewrite(Rewrite{ValueBytes: it.totals.bytes, MostBytes: int64(n) * min(it.leafBytes(), it.totals.bytes)})
+	it.countLeafBytes(int64(n) * min(it.leafBytes(), it.totals.bytes))
+}
+
+// countLeafBytes is for streams. Level 4 does not count them, so there are no PartsBytes.
+func (it *Items) countLeafBytes(bytes int64) {
+	if m := it.space.meter; m != nil && bytes > 0 {
+		m.CountRewrite(Rewrite{ValueBytes: it.totals.bytes, MostBytes: bytes})
 	}
 }
 

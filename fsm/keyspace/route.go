@@ -25,6 +25,28 @@ func (t *tree) search(d *disk, place uint32, key []byte) (to route, l *leaf, fou
 	return to, l, found
 }
 
+// positionOf returns the number of records before the end of a route.
+func (t *tree) positionOf(to route) int {
+	position := to.record
+	for c := &t.root; c.node != nil; to.children >>= 8 {
+		i := int(to.children & 0xff)
+		if children := c.node.children; i <= len(children)/2 { // it counts from the nearer end
+			position += countOf(children[:i])
+		} else {
+			position += c.count - countOf(children[i:])
+		}
+		c = &c.node.children[i]
+	}
+	return position
+}
+
+func countOf(children []child) (records int) {
+	for i := range children {
+		records += children[i].count
+	}
+	return records
+}
+
 // follow returns the leaf at the end of a route if the route leads to the key, and otherwise nil.
 func (t *tree) follow(to route, key []byte) *leaf {
 	c := &t.root

@@ -13,6 +13,7 @@ type Space struct {
 	generations
 	origin      *Space // the Space that a clone was made from
 	meter       Meter
+	streamPuts  streamPuts
 	journal     journal
 	hint        *Hint // see UseHint
 	scrub       scrub
