@@ -457,8 +457,7 @@ const (
 // library returns a library of the state in its loaded form.
 func (s *executor) library(name []byte) (*script.Library, error) {
 	code, _ := s.codeNamed(libraryCode, name)
-	s.compiler.machine().OnLoad(s.room.takeFunc)
-	return s.compiler.library(&code, s.librariesBound())
+	return s.compiler.library(&code, s.librariesBound(), s.room)
 }
 
 func (c *call) stepsToLoad(l *script.Library) int {
@@ -640,6 +639,7 @@ func functionRestore(c *call) {
 	}
 	payload, ok := open(c.args[2], int(c.store.codeBound()))
 	c.refuseIf(!ok, resp.ErrDumpPayload)
+	payload.SetMeter(payloadMeter{c})
 	c.addLibraries(c.loadAll(payload), policy == replace, policy == flush)
 	c.countMemory(int(c.store.code.Bytes())) // for the report
 	c.countOutcome(c.store.code.Bytes())
@@ -677,7 +677,7 @@ func (c *call) loadAll(payload *rdb.Libraries) (all []*script.Library) {
 			return all
 		}
 		c.refuseIf(len(all) == maxLibraries, resp.ErrTooMuchCode)
-		all = appendWithRoom(c, all, c.load(code))
+		all = appendWithRoom(c, all, c.load(c.copied(code)))
 	}
 }
 
@@ -871,12 +871,16 @@ func (c *compiler) machine() *script.Machine {
 // reset forgets everything. After a panic, the state of the machine is unknown.
 func (c *compiler) reset() { *c = compiler{} }
 
+// textCopies is how often the compiler copies a stored text before it counts anything.
+const textCopies = 3
+
 // program returns a compiled script, and counts its memory for a call. The text of the error is a reply.
 func (c *compiler) program(user *call, id []byte, text *keyspace.Record) (*script.Program, error) {
 	if kept := cmp.Or(c.programs[string(id)], c.borrowed[string(id)]); kept.isOf(text) {
 		user.store.meter.hold(kept.result.MemoryBytes)
 		return kept.result, nil
 	}
+	user.store.room.take(textCopies * text.Len())
 	body := bytes.Clone(text.Bytes())
 	p, err := c.machine().CompileWithin(string(id), body, user.allocate)
 	if err != nil {
@@ -899,7 +903,7 @@ func (c *compiler) forgetPrograms() {
 }
 
 // library returns a loaded library. The text of the error is a reply.
-func (c *compiler) library(code *keyspace.Record, maxBytes int64) (*script.Library, error) {
+func (c *compiler) library(code *keyspace.Record, maxBytes int64, room *room) (*script.Library, error) {
 	if kept := c.libraries[string(code.Key)]; kept.isOf(code) {
 		return kept.result, nil
 	}
@@ -907,6 +911,8 @@ func (c *compiler) library(code *keyspace.Record, maxBytes int64) (*script.Libra
 		clear(c.libraries)
 		c.libraryBytes = 0
 	}
+	room.take(textCopies * code.Len())
+	c.machine().OnLoad(room.takeFunc)
 	l, err := c.machine().Load(bytes.Clone(code.Bytes()))
 	if err != nil {
 		return nil, err

@@ -570,6 +570,26 @@ func TestCommandsAskForTheirCopiesOfALongValue(t *testing.T) {
 	}
 }
 
+func TestLongCodeAsksForItsCopies(t *testing.T) {
+	const codeBytes = 3 << 20
+	long := strings.Repeat("x", codeBytes)
+	restore := func(code string) Command {
+		var w rdb.Writer
+		w.Library([]byte(code))
+		return commandIn(0, "FUNCTION", "RESTORE", string(w.Payload()), "FLUSH")
+	}
+	library := "#!lua name=l\nredis.register_function('f', function() end) --" + long
+	s := storeWithHeap(Config{}, 1024, 0)
+	applyAlone(s, restore(library))
+	id := strings.Fields(applyAlone(s, commandIn(0, "SCRIPT", "LOAD", "return --"+long)))[1]
+	for _, c := range append(commandsOf("FCALL f 0", "FUNCTION LIST", "EVALSHA "+id+" 0"), restore(library), restore("#!lua "+long+"\n")) {
+		s.compiler.reset()
+		if bytes := unaskedBytes(s, c); bytes > codeBytes/2 {
+			t.Errorf("%.30q takes %d MB for which it has not asked", c.Args, bytes>>20)
+		}
+	}
+}
+
 func TestAWaiterGetsALongElementWhoseUndoDoesNotFit(t *testing.T) {
 	long := strings.Repeat("x", 20<<20)
 	for pop, add := range map[string][]string{"BLPOP": {"RPUSH", "from", long}, "BZPOPMIN": {"ZADD", "from", "1", long}} {

@@ -26,6 +26,9 @@ func OpenLibrariesOfAnyVersion(payload []byte, maxBytes int) (l *Libraries, ok b
 // Libraries are the libraries in a payload.
 type Libraries struct{ in reader }
 
+// SetMeter makes m count.
+func (l *Libraries) SetMeter(m Meter) { l.in.meter = m }
+
 // Next returns the code of the next library, or nil after the last one. The code may share memory
 // with the payload.
 func (l *Libraries) Next() (code []byte, err error) {
