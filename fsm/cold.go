@@ -448,3 +448,12 @@ func (m *meter) CountIfCold(steps int) {
 		m.Count(steps, 0)
 	}
 }
+
+// CountSearch implements keyspace.Meter. If a value is larger than the heap, most of its searches read the disk. The
+// count is for a quick one, because the search may also hit a hot leaf. Reads delay no other client.
+func (m *meter) CountSearch(valueBytes int64) {
+	const readSteps = 300
+	if m.followsPlan && !m.isLocal && valueBytes > 2*m.keyBytes {
+		m.Count(readSteps, 0)
+	}
+}

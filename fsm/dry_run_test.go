@@ -170,3 +170,20 @@ func TestAReadBetweenWritesWaitsForTheDiskOnAView(t *testing.T) {
 		}
 	}
 }
+
+// A dry run searches in the same keyspace, and only on some nodes.
+func TestADryRunChangesNoCount(t *testing.T) {
+	stepsLeft := func(hasDryRun bool) int64 {
+		s := newest(Config{})
+		applyAlone(s, evalOf("for i=1,25000 do r('hset','h',i,('x'):rep(200)) end"))
+		s.settings[maxPinned] = 2 << 20
+		if hasDryRun {
+			s.beforeLogged = func() { s.dryRun(MaxReadSteps) }
+		}
+		s.Apply(s.Index()+1, entryOf(1000, 1, commandsOf("HINCRBY h new 1")...), nil)
+		return s.meters.writes.steps
+	}
+	if got, want := stepsLeft(true), stepsLeft(false); got != want {
+		t.Errorf("%d steps are left after a dry run, and %d without", got, want)
+	}
+}

@@ -414,3 +414,26 @@ func TestRemovalsBetweenLongItemsCountTheirLeaves(t *testing.T) {
 		t.Errorf("%d bytes count", counted)
 	}
 }
+
+// A search at a random place of a value that is larger than the memory reads the disk. Otherwise a transaction within
+// the limit of steps could read for an hour.
+func TestStepsCoverRandomReadsOfALargeValue(t *testing.T) {
+	const members = "local m={} for i=1,5000 do m[i]=(i*3)..('v'):rep(200) end "
+	for _, c := range []struct {
+		fill, script string
+		isRandom     bool
+	}{
+		{"r('zadd',k,n,v)", "r('zdiffstore','d',2,'k1','k1')", true},
+		{"r('hset',k,v,1)", members + "r('hmget','k1',unpack(m))", true},
+		{"r('sadd',k,v)", members + "r('smismember','k1',unpack(m))", true},
+		{"r('sadd',k,v)", "r('sdiffstore','d','k1','k1') r('sintercard',2,'k1','k1')", false},
+	} {
+		cycle := writeCycle{keys: 1, items: 25_000, itemBytes: 200, fill: c.fill}
+		s, _ := onShortDisk(t, cycle.snapshot())
+		s.settings[scriptMaxSteps], s.settings[commandMaxSteps], s.settings[maxRewrite] = 1e6, 1e6, 0
+		reply := applyAlone(s, evalOf(c.script))
+		if isRefused := strings.Contains(reply, "too many") || strings.Contains(reply, "steps"); isRefused != c.isRandom {
+			t.Errorf("%s replies %.100q", c.script, reply)
+		}
+	}
+}

@@ -71,7 +71,7 @@ func (s *Space) EditItems(r *Record, kind Kind) *Items {
 	case s.editsCopy(r):
 		r.Items = it.clone(s)
 	}
-	s.streamPuts = streamPuts{}
+	s.counted.puts = streamPuts{}
 	return r.Items
 }
 
@@ -151,7 +151,9 @@ func (it *Items) Get(key []byte, r *Record) (found bool) {
 	}
 	it.countFind(len(key))
 	if !it.isOrdered() {
-		found = it.find(it.space.disk, it.place(key), key, r)
+		place := it.place(key)
+		it.countSearch(place)
+		found = it.find(it.space.disk, place, key, r)
 	} else if position, isThere := it.position(key); isThere {
 		l, i := it.leafAt(it.space.disk, position)
 		it.space.disk.decode(l, i, r)
@@ -184,7 +186,7 @@ func (it *Items) putInStream(r *Record) {
 	it.saveItem(&it.tree, place, r.Key, &old)
 	g := it.generations()
 	it.putAt(g, to, found, place, canonical(g, r))
-	it.countDistance(it.space.streamPuts.note(tag, position, !found))
+	it.countDistance(it.space.counted.puts.note(tag, position, !found))
 }
 
 func (it *Items) store(r *Record) {

@@ -16,6 +16,8 @@ type Meter interface {
 	Count(steps, bytes int)
 	// CountIfCold gets the steps that a node takes only if the value is cold there.
 	CountIfCold(steps int)
+	// CountSearch gets the size of a value in which a search goes to another leaf than the last one.
+	CountSearch(valueBytes int64)
 	CountRewrite(Rewrite)
 	// MakeRoom is called before a copy that is garbage after the call. It counts for no limit, so it may differ
 	// between nodes.
@@ -34,8 +36,14 @@ type Rewrite struct {
 	UndoBytes  int64 // an undo does not sort its items
 }
 
+// lastCounted says where the newest counted work was. Work on a neighbour needs no other leaf, so it counts less.
+type lastCounted struct {
+	searchedPlace uint32
+	puts          streamPuts
+}
+
 // SetMeter makes m count from now on; nil: nothing is counted. A clone has no meter.
-func (s *Space) SetMeter(m Meter) { s.meter = m }
+func (s *Space) SetMeter(m Meter) { s.meter, s.counted = m, lastCounted{} }
 
 const (
 	findSteps   = 3   // to find an item by its key or position
@@ -65,6 +73,20 @@ func (it *Items) countFind(bytes int) {
 	if m := it.space.meter; m != nil && it.totals.bytes > maxStubItemsBytes {
 		m.CountIfCold(it.decodingSteps())
 	}
+}
+
+// countSearch counts the search for a name at its place. Names have random places, unless they come from a walk through
+// another hash or set.
+func (it *Items) countSearch(place uint32) {
+	s := it.space
+	if s.meter == nil || it.totals.bytes <= MaxWholeBytes || it.kind == Stream {
+		return
+	}
+	leaves := it.totals.bytes / maxPage
+	if distance := place - s.counted.searchedPlace; int64(distance) > math.MaxUint32/leaves {
+		s.meter.CountSearch(it.totals.bytes)
+	}
+	s.counted.searchedPlace = place
 }
 
 // decodingSteps estimates what one search takes in cold leaves, if that is much more than in others.
@@ -213,4 +235,5 @@ type withoutCounts struct{ Meter }
 
 func (withoutCounts) Count(_, _ int)       {}
 func (withoutCounts) CountIfCold(int)      {}
+func (withoutCounts) CountSearch(int64)    {}
 func (withoutCounts) CountRewrite(Rewrite) {}

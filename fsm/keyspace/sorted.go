@@ -69,7 +69,9 @@ func (it *Items) Score(member []byte) (score float64, found bool) {
 	it.open()
 	if it.members != nil {
 		var r Record
-		if !it.members.find(it.space.disk, it.space.itemPlace(member), member, &r) {
+		place := it.space.itemPlace(member)
+		it.countSearch(place)
+		if !it.members.find(it.space.disk, place, member, &r) {
 			return 0, false
 		}
 		b := r.Bytes()

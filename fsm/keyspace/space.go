@@ -13,7 +13,7 @@ type Space struct {
 	generations
 	origin      *Space // the Space that a clone was made from
 	meter       Meter
-	streamPuts  streamPuts
+	counted     lastCounted
 	journal     journal
 	hint        *Hint // see UseHint
 	scrub       scrub
