@@ -200,33 +200,22 @@ func (c *conn) makeRoomToRead(bytes int) error {
 	return nil
 }
 
-// AllocateRequest returns the buffer for a request of any protocol. It returns nil if the request has no room, and is
-// longer than the share of all clients.
+// AllocateRequest returns the buffer for a request of another protocol, or nil. See memory.Heap.AllocateForClient.
 func (s *Server) AllocateRequest(bytes int) []byte {
-	if int64(bytes) <= s.heap.InFlightBytes() {
-		return s.heap.Allocate(bytes)
-	}
-	return s.heap.AllocateIfFits(bytes)
+	return s.heap.AllocateForClient(bytes, func() bool { return false }) // its permit counts until it ends
 }
 
-// allocateRequest implements resp.Guard.Allocate.
-func (c *conn) allocateRequest(bytes int) []byte {
-	if bytes >= memory.LongBytes {
-		c.socket.Detach()
-	}
-	b := c.server.AllocateRequest(bytes)
-	if b == nil {
-		c.server.Refused(metrics.RejectedMemory, c.addrs.Remote)
-	}
-	return b
-}
-
-// allocate returns a buffer, also if it has waited for room in vain.
+// allocate returns the buffer for a request or a reply. After nil the connection must be closed. It implements
+// resp.Guard.Allocate.
 func (c *conn) allocate(bytes int) []byte {
 	if bytes >= memory.LongBytes {
 		c.socket.Detach()
 	}
-	return c.server.heap.Allocate(bytes)
+	b := c.server.heap.AllocateForClient(bytes, c.isDead)
+	if b == nil && !c.isDead() {
+		c.server.Refused(metrics.RejectedMemory, c.addrs.Remote)
+	}
+	return b
 }
 
 // makeRoom prepares the heap for a copy of a request.
@@ -303,7 +292,7 @@ func (s *Server) ReadChanges(after changes.Position, filter changes.Filter) *cha
 		s.heap.Admit(inFlightCopies*bytes, s.closing)
 		withReplyBytes := 2 * bytes
 		fits = bytes < memory.LongBytes || s.heap.AwaitRoom(withReplyBytes)
-		return fits || int64(bytes) <= s.heap.InFlightBytes() // as in AllocateRequest
+		return fits || int64(bytes) <= s.heap.InFlightBytes() // as in AllocateForClient
 	}
 	r.Free = func() {
 		heldBytes = 0

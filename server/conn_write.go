@@ -69,6 +69,11 @@ func (c *conn) growLong(buffer *[]byte, need int) (ok bool) {
 		return false
 	}
 	grown := c.allocate(capacity)
+	if grown == nil {
+		c.kill()
+		c.checkOutput(0)
+		return false
+	}
 	*buffer = grown[:bigbytes.Copy(grown, *buffer)]
 	return true
 }

@@ -238,6 +238,16 @@ func (h *Heap) Allocate(bytes int) []byte {
 	return make([]byte, bytes)
 }
 
+// AllocateForClient is Allocate for the buffer of a client. After a wait in vain it returns nil, unless the buffer is
+// within the share of all clients. It also does if the client was closed meanwhile, because that one counts no more.
+func (h *Heap) AllocateForClient(bytes int, isClosed func() bool) []byte {
+	b := h.AllocateIfFits(bytes)
+	if b != nil || int64(bytes) > h.InFlightBytes() || isClosed() {
+		return b
+	}
+	return make([]byte, bytes)
+}
+
 // AllocateIfFits is Allocate for work that may fail. It returns nil if it has waited in vain.
 func (h *Heap) AllocateIfFits(bytes int) (b []byte) {
 	allocate := func() { b = make([]byte, bytes) }

@@ -305,6 +305,24 @@ func TestOnlyANeededAllocationPassesTheLimit(t *testing.T) {
 	})
 }
 
+func TestOnlyAnOpenClientWithinTheSharePassesTheLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		full := newProcess(1300, 400)
+		shareBytes := int(full.InFlightBytes())
+		for _, c := range []struct {
+			bytes            int
+			isClosed, getsIt bool
+		}{{mb, false, true}, {mb, true, false}, {shareBytes + 1, false, false}} {
+			if b := full.AllocateForClient(c.bytes, func() bool { return c.isClosed }); (b != nil) != c.getsIt {
+				t.Errorf("%+v: the buffer has %d bytes", c, len(b))
+			}
+		}
+		if ended := full.Shortage(); ended != nil {
+			<-ended
+		}
+	})
+}
+
 // A command allocates only after MakeRoom has returned.
 func TestTwoCommandsDoNotGetTheSameRoom(t *testing.T) {
 	for _, test := range []struct {
