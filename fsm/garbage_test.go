@@ -437,3 +437,43 @@ func TestStepsCoverRandomReadsOfALargeValue(t *testing.T) {
 		}
 	}
 }
+
+// Each batch of the trim finds one pending entry in each group, and each of these in another leaf.
+func TestNoTrimOfScatteredPendingEntriesFillsTheDisk(t *testing.T) {
+	const groups = "r('xadd',k,n,'f',1) if n==7e4 then for g=1,16 do r('xgroup','create',k,g,0) for b=1,60 do " +
+		"local c=b..('c'):rep(300) r('xclaim',k,g,c,0,b*1024,'force') " +
+		"for j=1,10 do r('xclaim',k,g,c,0,65000+10*b+j,'force') end end end end"
+	cycle := writeCycle{keys: 1, items: 70_000, fill: groups}
+	s, disk := onShortDisk(t, cycle.snapshot())
+	s.settings[maxRewrite] = 1 << 20
+	if reply := applyAlone(s, commandsOf("XTRIM k1 MINID 64000 DELREF")...); reply[0] != '-' || disk.peakBytes > 2<<20 {
+		t.Errorf("the trim takes %d KB of the disk: %q", disk.peakBytes>>10, reply)
+	}
+}
+
+// Expired fields may be cold, and a command that looks at their times reads them.
+func TestStepsCoverTheReadsOfExpiredFields(t *testing.T) {
+	const fields, fieldBytes = 8000, 900
+	cycle := writeCycle{keys: 1, items: fields, itemBytes: fieldBytes, fill: "r('hsetex',k,'px',n>1 and 1 or 1e6,'fields',1,n,pad)"}
+	snapshot := cycle.snapshot()
+	for _, line := range []string{"EXISTS k1", "HLEN k1"} {
+		s, _ := onShortDisk(t, snapshot)
+		s.now += 10
+		disk := &readCounter{Values: s.config.Values}
+		s.space.UseValues(disk, s.config.Budget)
+		k, _ := runCounted(s, commandsOf(line)[0])
+		if disk.bytes == 0 || k.steps < disk.bytes/256 {
+			t.Errorf("%s reads %d KB in %d steps", line, disk.bytes>>10, k.steps)
+		}
+	}
+}
+
+type readCounter struct {
+	Values
+	bytes int64
+}
+
+func (r *readCounter) Cached(a Address) []byte {
+	r.bytes += int64(a.Length)
+	return r.Values.Cached(a)
+}

@@ -801,7 +801,7 @@ func (c *call) trimReferenced(e *edit, s *stream, t *trimOptions) (removed int, 
 func (c *call) trimAndAcknowledge(e *edit, s *stream, n int) {
 	const batchEntries = 1024 // bounds the memory, and the length of a report
 	groups := c.groups(s)
-	hasChanged := make([]bool, len(groups))
+	changes := make([]int, len(groups)) // the batches that have changed each group
 	for ; n > 0; n -= batchEntries {
 		var ids []streamID
 		from, to := s.entriesAt, s.entriesAt+min(n, batchEntries)
@@ -812,14 +812,24 @@ func (c *call) trimAndAcknowledge(e *edit, s *stream, n int) {
 		for i, g := range groups {
 			items := s.items.Len()
 			c.acknowledgeInBatches(e, g, ids)
-			if s.items.Len() < items && !hasChanged[i] {
-				hasChanged[i] = true
-				s.items.CountLeaves(pendingRecords) // where its removed ranges end; sweeps free the earlier versions
+			if s.items.Len() < items {
+				changes[i]++
+				s.items.CountLeaves(c.newLeavesOfTrim(g, changes[i]))
 			}
 		}
 		s.items.RemoveBetween(from, to)
 		s.entries -= len(ids)
 	}
+}
+
+// newLeavesOfTrim returns in how many leaves a batch may change a group that the earlier batches have not changed. The
+// keyspace counts all but one for each part of the group. Sweeps free the versions of a leaf that is changed again.
+func (c *call) newLeavesOfTrim(g *streamGroup, batch int) int {
+	if c.level() < levelMemoryPlan {
+		return 0
+	}
+	mayHaveNewConsumer := batch <= g.s.countOf(g.consumersKey())
+	return countPresent(batch == 1) + countPresent(mayHaveNewConsumer) + countPresent(g.hasIndex)
 }
 
 func (c *call) acknowledgeInBatches(e *edit, g *streamGroup, ids []streamID) {

@@ -161,9 +161,6 @@ func (g *streamGroup) setPending(p pendingEntry) {
 	}
 }
 
-// pendingRecords is the most records that setPending writes.
-const pendingRecords = 3
-
 func (g *streamGroup) putPending(p pendingEntry) {
 	value := g.s.allocate(pendingHeadBytes + len(p.consumer))
 	value = binary.BigEndian.AppendUint64(value, uint64(p.deliveredMs))

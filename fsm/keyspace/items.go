@@ -235,6 +235,7 @@ func (it *Items) Expired(nowMs int64, visit func(position int)) {
 	}
 	it.root.expired(it.space.disk, nowMs, 0, func(position int) {
 		it.space.count(findSteps, 0)
+		it.countColdItems(1)
 		visit(position)
 	})
 }
@@ -248,6 +249,7 @@ func (it *Items) HasLive(nowMs int64) bool {
 	const timesPerStep = 16
 	expired := it.root.leadingExpired(it.space.disk, nowMs)
 	it.space.count(expired/timesPerStep, 0)
+	it.countColdItems(expired)
 	return expired < it.Len()
 }
 

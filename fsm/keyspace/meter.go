@@ -89,6 +89,14 @@ func (it *Items) countSearch(place uint32) {
 	s.counted.searchedPlace = place
 }
 
+// countColdItems counts the bytes of so many items, for a caller that needs only their times.
+// A cold leaf is read as a whole.
+func (it *Items) countColdItems(n int) {
+	if m := it.space.meter; m != nil && n > 0 {
+		m.CountIfCold(int(int64(n) * min(it.totals.bytes/int64(it.Len()), MaxWholeBytes) / stepBytes))
+	}
+}
+
 // decodingSteps estimates what one search takes in cold leaves, if that is much more than in others.
 func (it *Items) decodingSteps() int {
 	const longKeysSteps = 32 // for one leaf
