@@ -227,10 +227,11 @@ func (w *wire) exchange(t *testing.T, request []byte, n int) (replies string) {
 	if _, err := w.Write(request); err != nil {
 		t.Fatal(err)
 	}
+	var all strings.Builder
 	for range n {
-		replies += w.reply(t)
+		all.WriteString(w.reply(t))
 	}
-	return replies
+	return all.String()
 }
 
 func memoryNow() (m runtime.MemStats) {

@@ -35,7 +35,7 @@ func (s *Server) UsersChanged(users *acl.Users) {
 		switch now := users.ByID(u.ID); {
 		case now == nil:
 			deleted = true
-		case now != u && !now.MayAll():
+		case now != u && !now.MayAll() && now.String() != u.String(): // a defragmentation copies all users
 			changed[u.ID] = now
 		}
 	}
@@ -48,13 +48,33 @@ func (s *Server) UsersChanged(users *acl.Users) {
 		}
 	}
 	if len(changed) > 0 {
-		s.subscribers.Each(func(sub *pubsub.Subscription) {
-			c := sub.Receiver.(*outbox).conn
-			if u := changed[c.user.Load()]; u != nil && !mayHave(users, u, sub) {
-				c.revoke()
-			}
-		})
+		s.recheckSubscribers(users, changed)
 	}
+}
+
+// maxRecheckComparisons bounds the time of the applier for one change of users: a few seconds.
+const maxRecheckComparisons = 1 << 25
+
+// recheckSubscribers ends the connections whose changed user may not have their subscriptions. It also ends those
+// for which no time is left. They subscribe again, and then their own goroutines check them.
+func (s *Server) recheckSubscribers(users *acl.Users, changed map[uint64]*acl.User) {
+	allComparisons := 0
+	s.subscribers.Each(func(sub *pubsub.Subscription) {
+		c := sub.Receiver.(*outbox).conn
+		u := changed[c.user.Load()]
+		if u == nil || c.revoked.Load() {
+			return
+		}
+		if allComparisons > maxRecheckComparisons {
+			c.revoke()
+			return
+		}
+		isAllowed, comparisons := mayHave(users, u, sub)
+		allComparisons += comparisons
+		if !isAllowed {
+			c.revoke()
+		}
+	})
 }
 
 // setUser gives a connection its user. If this user may not have its subscriptions, the connection ends.
@@ -66,7 +86,8 @@ func (c *conn) setUser(id uint64) {
 
 // mayHave reports whether a user may have this subscription. As in Redis, the right to the channel is
 // enough. But a provisional login may never have had the right to the command.
-func mayHave(users *acl.Users, u *acl.User, s *pubsub.Subscription) bool {
+func mayHave(users *acl.Users, u *acl.User, s *pubsub.Subscription) (isAllowed bool, comparisons int) {
+	isAllowed, comparisons = u.MayHear([]byte(s.Name), s.Kind == pubsub.Pattern)
 	if s.Kind == pubsub.Monitor || s.Provisional {
 		name := []string{
 			pubsub.Channel:      "subscribe",
@@ -75,9 +96,9 @@ func mayHave(users *acl.Users, u *acl.User, s *pubsub.Subscription) bool {
 			pubsub.Monitor:      "monitor",
 		}[s.Kind]
 		args := [][]byte{[]byte(name), []byte(s.Name)}
-		return fsm.Denied(users, u.ID, command.Lookup(args[0]), args).Reason == acl.Allowed
+		isAllowed = fsm.Denied(users, u.ID, command.Lookup(args[0]), args).Reason == acl.Allowed
 	}
-	return u.MayHear([]byte(s.Name), s.Kind == pubsub.Pattern)
+	return isAllowed, comparisons
 }
 
 // revoke ends a connection after its current commands. It gets no more messages. Any goroutine may call it.
@@ -97,7 +118,12 @@ func (c *conn) isRevoked() bool {
 func (c *conn) recheckSubscriptions(joined []*pubsub.Subscription) {
 	for _, sub := range joined {
 		users := c.server.users.Load()
-		if u := users.ByID(c.user.Load()); u == nil || !mayHave(users, u, sub) {
+		u := users.ByID(c.user.Load())
+		if u == nil {
+			c.revoke()
+			return
+		}
+		if isAllowed, _ := mayHave(users, u, sub); !isAllowed {
 			c.revoke()
 			return
 		}

@@ -847,3 +847,46 @@ func TestADeniedFlushIsNotLogged(t *testing.T) {
 		t.Errorf("the log has %d more entries", entries)
 	}
 }
+
+// The applier checks the subscriptions after a change of rights. All of these together would take it several minutes.
+func TestSubscribersWhoseChecksTakeTooLongAreDisconnected(t *testing.T) {
+	t.Parallel()
+	in := start(t, nil)
+	admin, subscriber := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	admin.want(t, "ACL SETUSER u on nopass +@all allchannels", "+OK\r\n")
+	subscriber.want(t, "AUTH u x", "+OK\r\n")
+	var channels, rules []string
+	for i := range 2000 {
+		channels = append(channels, fmt.Sprint(strings.Repeat("a", 1000), i))
+	}
+	subscriber.exchange(t, []byte(encoded("SUBSCRIBE", channels...)), len(channels))
+	for i := range 1000 {
+		rules = append(rules, fmt.Sprint("&*", strings.Repeat("a", 50), "b", i, "*"))
+	}
+	admin.send(t, encoded("ACL SETUSER u resetchannels", append(rules, "&a*")...))
+	if reply := admin.reply(t); reply != "+OK\r\n" {
+		t.Fatal(reply)
+	}
+	subscriber.closed(t)
+}
+
+func TestManySubscriptionsOutlastAChangeOfRights(t *testing.T) {
+	t.Parallel()
+	in := start(t, nil)
+	admin, subscriber := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	admin.want(t, "ACL SETUSER u on nopass +@all allchannels", "+OK\r\n")
+	subscriber.want(t, "AUTH u x", "+OK\r\n")
+	var channels, rules []string
+	for i := range 100_000 {
+		channels = append(channels, fmt.Sprint("tenant", i%50, ":", i))
+	}
+	subscriber.exchange(t, []byte(encoded("SUBSCRIBE", channels...)), len(channels))
+	for i := range 50 {
+		rules = append(rules, fmt.Sprint("&tenant", i, ":*"))
+	}
+	admin.exchange(t, []byte(encoded("ACL SETUSER u resetchannels", rules...)), 1)
+	admin.want(t, "PUBLISH tenant1:1 x", ":1\r\n")
+	if message := subscriber.reply(t); !strings.Contains(message, "tenant1:1") {
+		t.Errorf("the subscriber gets %q", message)
+	}
+}

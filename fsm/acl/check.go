@@ -62,12 +62,14 @@ func (u *User) MayAll() bool {
 	return false
 }
 
-// MayHear reports whether the user may subscribe to a channel or to a pattern of channels.
-func (u *User) MayHear(name []byte, isPattern bool) bool {
+// MayHear reports whether the user may subscribe to a channel or to a pattern of channels. It also returns the
+// number of comparisons with rules.
+func (u *User) MayHear(name []byte, isPattern bool) (isAllowed bool, comparisons int) {
 	steps := maxSteps
-	return slices.ContainsFunc(u.selectors, func(s *selector) bool {
+	isAllowed = slices.ContainsFunc(u.selectors, func(s *selector) bool {
 		return s.allChannels || s.allowsChannel(name, isPattern, &steps)
 	})
+	return isAllowed, maxSteps - steps
 }
 
 // Check decides whether a user may run a command. nil is a deleted user, which may run nothing.
