@@ -324,7 +324,12 @@ func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
 		if !in.SaysRead {
 			in.Groups[i].Read = s.readUpTo(streamID(in.Groups[i].Last))
 		}
-		c.restoreGroup(s, &in.Groups[i])
+		g, items := &in.Groups[i], s.items.Len()
+		c.restoreGroup(s, g)
+		hasRepeatedName := s.items.Len()-items < 1+len(g.Consumers)+2*len(g.Pending)
+		if hasRepeatedName && c.level() >= levelMemoryPlan {
+			return r, false
+		}
 	}
 	return r, true
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"redoubt/fsm/rdb"
 	"redoubt/resp"
 )
 
@@ -330,6 +331,32 @@ func TestCompatStreamTrimming(t *testing.T) {
 					t.Fatalf("nodes of %s, up to entry %d: to %s Redis replies %q, redoubt %q", node, last, quoteCommand(args), theirs[i], replies[i])
 				}
 			}
+		}
+	}
+}
+
+// As in Redis. Otherwise a pending entry could have two owners.
+func TestRestoreRefusesAStreamWithARepeatedName(t *testing.T) {
+	group := func(name string, consumers ...string) rdb.Group {
+		g := rdb.Group{Name: []byte(name)}
+		for _, name := range consumers {
+			g.Consumers = append(g.Consumers, rdb.Consumer{Name: []byte(name)})
+		}
+		return g
+	}
+	const refused = "-" + resp.ErrBadDataFormat + "\r\n"
+	for _, c := range []struct {
+		groups []rdb.Group
+		want   string
+	}{
+		{[]rdb.Group{group("g", "a", "b"), group("h", "a")}, "+OK\r\n"},
+		{[]rdb.Group{group("g", "a"), group("g", "b")}, refused},
+		{[]rdb.Group{group("g", "a", "a")}, refused},
+	} {
+		var w rdb.Writer
+		w.Stream(&rdb.Stream{Groups: c.groups}, func(func(rdb.StreamID, [][]byte) bool) {})
+		if got := applyAlone(newest(Config{}), commandIn(0, "RESTORE", "k", "0", string(w.Payload()))); got != c.want {
+			t.Errorf("%+v: %q, want %q", c.groups, got, c.want)
 		}
 	}
 }
