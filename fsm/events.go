@@ -117,7 +117,7 @@ func (s *Store) report(replies []byte) []byte {
 	if o.reports.mark() == (reportsMark{}) {
 		return replies
 	}
-	s.prepareRoom(listenerCopies*o.reports.bytes, false)
+	s.prepareRoom(listenerCopies*o.reports.bytes+o.reports.mostWords*sliceHeaderBytes, false)
 	return o.deliver(replies, !s.isReplaying)
 }
 
@@ -159,17 +159,46 @@ type plainCommand struct {
 const maxIdleWords = 1 << 10
 
 // of returns a command. It is valid until the next call of of.
-func (p *plainCommand) of(name string, args ...any) [][]byte {
-	if cap(p.words) > maxIdleWords {
-		p.words, p.text = nil, nil
+func (p *plainCommand) of(room *room, name string, args ...any) [][]byte {
+	p.reset()
+	words := 1
+	for _, arg := range args {
+		words += wordsOf(arg)
 	}
-	clear(p.words) // a shorter command would keep the last ones
-	p.words, p.text = p.words[:0], p.text[:0]
+	p.words = withRoomFor(p.words, words, room)
 	p.add(name)
 	for _, arg := range args {
 		p.add(arg)
 	}
 	return p.words
+}
+
+func (p *plainCommand) reset() {
+	if cap(p.words) > maxIdleWords {
+		p.words, p.text = nil, nil
+	}
+	clear(p.words) // a shorter command would keep the last ones
+	p.words, p.text = p.words[:0], p.text[:0]
+}
+
+func wordsOf(arg any) int {
+	switch list := arg.(type) {
+	case [][]byte:
+		return len(list)
+	case []streamID:
+		return len(list)
+	}
+	return 1
+}
+
+// withRoomFor returns words with a capacity for n more. The list takes much more memory than short words do.
+func withRoomFor(words [][]byte, n int, room *room) [][]byte {
+	if len(words)+n <= cap(words) {
+		return words
+	}
+	capacity := len(words) + max(n, growthOf(words))
+	room.take(capacity * sliceHeaderBytes)
+	return append(make([][]byte, 0, capacity), words...)
 }
 
 func (p *plainCommand) add(arg any) {
@@ -276,14 +305,15 @@ func (o *observer) wantsChanges() bool {
 // outcome implements call.outcome.
 func (o *observer) outcome(name string, args ...any) {
 	if o.wantsChanges() {
-		o.effect = o.plain.of(name, args...)
+		o.effect = o.plain.of(o.room, name, args...)
 	}
 }
 
 // extendOutcome appends a copy of a word to the command of the last outcome.
 func (o *observer) extendOutcome(word []byte) {
 	if o.wantsChanges() {
-		o.room.take(len(word) + ArgumentBytes)
+		o.room.take(len(word))
+		o.plain.words = withRoomFor(o.plain.words, 1, o.room)
 		o.plain.text = bigbytes.NextBlock(o.plain.text, len(word))
 		o.plain.add(string(word))
 		o.effect = o.plain.words
@@ -319,6 +349,7 @@ func (o *observer) changed(db int, event string, key []byte, own bool) {
 	if o.wantsChanges() {
 		o.changedBy(o.effect, db, event, key, own)
 		o.effect = nil
+		o.plain.reset()
 	}
 }
 
@@ -352,11 +383,12 @@ func (o *observer) record(kind reportKind, number int, event string, key []byte,
 // reports are the changes and messages of one command that wait for the listener. A script can
 // make millions, so they are packed into blocks.
 type reports struct {
-	blocks  [][]byte
-	bytes   int
-	areLost bool     // their description has failed
-	events  []string // a report has the position of its event in this list
-	words   [][]byte // memory that each reuses
+	blocks    [][]byte
+	bytes     int
+	areLost   bool     // their description has failed
+	events    []string // a report has the position of its event in this list
+	words     [][]byte // memory that each reuses
+	mostWords int      // of one report, at most
 }
 
 type reportKind uint8
@@ -398,11 +430,12 @@ func (rs *reports) add(kind reportKind, number int, event string, key []byte, wo
 		b = wire.AppendSized(b, word)
 	}
 	rs.bytes += len(b) - len(rs.blocks[last])
-	rs.blocks[last] = b
+	rs.blocks[last], rs.mostWords = b, max(rs.mostWords, len(words))
 }
 
 // each calls visit for all reports, in order.
 func (rs *reports) each(visit func(r report)) {
+	rs.words, rs.mostWords = withRoomFor(rs.words[:0], rs.mostWords, nil), 0 // Store.report has asked
 	for _, b := range rs.blocks {
 		for d := (wire.Decoder{Rest: b}); len(d.Rest) > 0; {
 			hasKey := d.Byte() == 1

@@ -714,3 +714,29 @@ func TestReportsOfManyShortPartsTakeWhatTheyCount(t *testing.T) {
 		}
 	}
 }
+
+// A list of words takes far more memory than short words do.
+func TestReportsAskForTheirListsOfWords(t *testing.T) {
+	const words = 80_000
+	for _, line := range []string{"SPOP set 79999", "HGETDEL hash FIELDS 80000 #…", "SREM set #…"} {
+		askedBytes := int64(0)
+		s := newest(Config{})
+		applyAlone(s, evalOf(fmt.Sprintf("for i=1,%d do r('sadd','set',i) r('hset','hash',i,1) end", words)))
+		c := commandIn(0, expandedWords(line, words)...)
+		unasked := func(l Listener) int64 {
+			s := fork(s)
+			s.room = newRoom(func(bytes int, _ bool) bool { askedBytes += int64(bytes); return true }, true)
+			s.observer.room = s.room
+			s.Listen(l)
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			askedBytes = 0
+			applyAlone(s, c)
+			runtime.ReadMemStats(&after)
+			return int64(after.TotalAlloc-before.TotalAlloc) - askedBytes
+		}
+		if bytes := unasked(measuringFeed{measure: func() {}}) - unasked(nil); bytes > 1<<20 {
+			t.Errorf("%s: the report takes %d MB for which it has not asked", line, bytes>>20)
+		}
+	}
+}
