@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"encoding/binary"
 	"iter"
 	"math"
 	"slices"
@@ -22,6 +23,10 @@ func dump(c *call) {
 	}
 	size := int(c.store.space.RecordBytes(c.db, c.store.space.Place(c.args[1]), c.args[1]))
 	c.countMemory(size)
+	if extraBytes := c.extraPayloadBytes(&r); extraBytes > 0 {
+		c.countMemory(extraBytes)
+		size += extraBytes
+	}
 	if c.hasExpiredFields(&r) {
 		r = c.withoutExpired(&r)
 	}
@@ -31,12 +36,31 @@ func dump(c *call) {
 	c.bulk(w.Payload())
 }
 
+// extraPayloadBytes returns by how much a payload may be longer than its value. Only that of a stream may: a listpack
+// has the length of each field twice.
+func (c *call) extraPayloadBytes(r *keyspace.Record) (bytes int) {
+	const bytesPerField, longFieldDivisor = 2, 512
+	if r.Kind != keyspace.Stream || c.dumpsAsLevel4() {
+		return 0
+	}
+	items := c.store.space.Items(r)
+	s := c.streamOf(&items)
+	items.Between(s.entriesAt, s.entriesAt+s.entries, func(entry *keyspace.Record) bool {
+		var head [binary.MaxVarintLen32]byte
+		entry.ReadAt(head[:min(len(head), entry.Len())], 0)
+		fields, _ := binary.Uvarint(head[:])
+		bytes += bytesPerField*int(fields) + entry.Len()/longFieldDivisor
+		return true
+	})
+	return bytes
+}
+
 // payloadFrameBytes is more than the type, the length, the version and the checksum of a payload.
 const payloadFrameBytes = 32
 
 // payload returns a value in Redis's serialization format.
 func (c *call) payload(r *keyspace.Record) []byte {
-	size := int(min(r.ValueBytes(), MaxReplyBytes)) + payloadFrameBytes
+	size := int(min(r.ValueBytes()+int64(c.extraPayloadBytes(r)), MaxReplyBytes)) + payloadFrameBytes
 	c.store.room.take(size)
 	var w rdb.Writer
 	w.Grow(size)
@@ -101,7 +125,7 @@ func (c *call) dumpItems(w *rdb.Writer, kind keyspace.Kind, items *keyspace.Item
 
 // dumpStream builds no lists, because a stream may have millions of groups, consumers or pending entries.
 func (c *call) dumpStream(w *rdb.Writer, s *stream) {
-	if c.logged && c.level() < levelMemoryPlan {
+	if c.dumpsAsLevel4() {
 		c.dumpStreamAtLevel4(w, s)
 		return
 	}

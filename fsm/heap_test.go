@@ -692,6 +692,7 @@ func TestReportsOfManyShortPartsTakeWhatTheyCount(t *testing.T) {
 	for _, c := range []struct{ before, each, line string }{
 		{"", "r('xgroup','create','k',i,0,'mkstream')", "COPY k m DB 1"},
 		{first, "r('xgroup','createconsumer','k','g',i)", "COPY k m DB 1"},
+		{"local t={} for i=1,7000 do t[i]='123456789' end", "if i<=100 then r('xadd','k',i,unpack(t,1,#t-2*i)) end", "COPY k m DB 1"},
 		{"", entries + oneIsLeft, "XTRIM k MAXLEN 1 ACKED"},
 		{"", entries + oneIsLeft, "XADD k ACKED MAXLEN 1 * f v"},
 	} {
@@ -737,6 +738,28 @@ func TestReportsAskForTheirListsOfWords(t *testing.T) {
 		}
 		if bytes := unasked(measuringFeed{measure: func() {}}) - unasked(nil); bytes > 1<<20 {
 			t.Errorf("%s: the report takes %d MB for which it has not asked", line, bytes>>20)
+		}
+	}
+}
+
+// A field takes more bytes in a payload than in a stream. If the buffer were too short, it would double.
+func TestThePayloadOfAStreamFitsIntoWhatWasCounted(t *testing.T) {
+	for _, c := range []struct{ entries, fields, fieldBytes int }{
+		{3000, 900, 0}, {50, 7000, 1}, {100, 400, 70}, {100, 100, 300}, {100, 4, 5000}, {30_000, 2, 0},
+	} {
+		const fill = "local t={} for i=1,%d+4 do t[i]=('x'):rep(%d) end " +
+			"for i=1,%d do r('xadd','s',i..'000-'..i..'000',unpack(t,1,#t-2*(i%%3))) end"
+		s := newest(Config{})
+		s.settings[maxPinned] = 400 << 20
+		applyAlone(s, evalOf(fmt.Sprintf(fill, c.fields, c.fieldBytes, c.entries)))
+		payloadBytes := int64(len(payloadOfKey(s, "s")))
+		runCounted(s, commandIn(0, "DUMP", "s"))
+		if bytes := s.meters.writes.commandBytes; bytes < payloadBytes {
+			t.Errorf("%+v: the payload has %d KB, and counts %d", c, payloadBytes>>10, bytes>>10)
+		}
+		applyAlone(s, commandsOf("COPY s t DB 1")...)
+		if bytes := s.meters.writes.reports.reportedBytes; bytes < payloadBytes {
+			t.Errorf("%+v: the report has %d KB, and counts %d", c, payloadBytes>>10, bytes>>10)
 		}
 	}
 }

@@ -799,6 +799,9 @@ func (s *executor) changeBytes(key []byte) int64 {
 // very large collection is serialized to check this.
 func (c *call) countValue(key []byte, r *keyspace.Record) {
 	c.countOutcome(plainBytes("RESTORE", []any{key, 0, "REPLACE", "ABSTTL"}) + r.ValueBytes())
+	if extraBytes := c.extraPayloadBytes(r); extraBytes > 0 { // it reads the value, so the first count must have passed
+		c.countOutcome(int64(extraBytes))
+	}
 	most := c.store.maxReplyBytes
 	if c.store.meter.reports.isOn && r.Items != nil && r.ValueBytes() > int64(most/2) && len(c.payload(r)) > most {
 		panic(overLimit(resp.ErrTooManyChanges))

@@ -64,7 +64,9 @@ func (c *call) limitHGETEXAtLevel4() {
 	}
 }
 
-// dumpStreamAtLevel4 writes the same as dumpStream, but takes other steps and more memory.
+func (c *call) dumpsAsLevel4() bool { return c.logged && c.level() < levelMemoryPlan }
+
+// dumpStreamAtLevel4 takes other steps than dumpStream, and more memory.
 func (c *call) dumpStreamAtLevel4(w *rdb.Writer, s *stream) {
 	const itemBytes = 48 // about the size of a consumer or a pending entry
 	out := s.rdbHead()

@@ -18,23 +18,30 @@ func appendID(dst []byte, id StreamID) []byte {
 // blockEntries is Redis's default number of entries in a block.
 const blockEntries = 100
 
-// fileBlockBytes ends a block of a file early, because it is built in memory. The bytes of a payload must not change.
-const fileBlockBytes = 256 << 10
+// shortBlockBytes ends a block early, because it is built in memory. Writer.Stream does that only in a file, because
+// command level 4 has frozen the bytes of its payloads.
+const shortBlockBytes = 256 << 10
 
 // Stream writes a stream. entries must have s.Entries entries, ordered by ID. The fields of each
 // alternate between names and values. Their bytes must not change before Stream returns.
 //
 // A payload has the form of Redis 7.2 if Consumer.ActiveMs needs that. A file loses these times.
 func (w *Writer) Stream(s *Stream, entries iter.Seq2[StreamID, [][]byte]) {
-	w.BeginStream(s, entries, len(s.Groups), s.hasActiveTimes)
+	w.beginStream(s, entries, len(s.Groups), s.hasActiveTimes, w.file != nil)
 	for i := range s.Groups {
 		w.group(&s.Groups[i])
 	}
 }
 
 // BeginStream is Stream for a caller that writes the groups itself, with BeginGroup. hasActiveTimes reports whether
-// the two times of any consumer differ.
+// the two times of any consumer differ. It reads the entries twice, and needs only the memory of a short block.
 func (w *Writer) BeginStream(s *Stream, entries iter.Seq2[StreamID, [][]byte], groups int, hasActiveTimes func() bool) {
+	w.beginStream(s, entries, groups, hasActiveTimes, true)
+}
+
+func (w *Writer) beginStream(
+	s *Stream, entries iter.Seq2[StreamID, [][]byte], groups int, hasActiveTimes func() bool, hasShortBlocks bool,
+) {
 	w.streamForm = formStream2
 	if w.dialect == Redis6 {
 		w.streamForm = formStream
@@ -42,7 +49,7 @@ func (w *Writer) BeginStream(s *Stream, entries iter.Seq2[StreamID, [][]byte], g
 		w.streamForm, w.version = formStream3, activeTimeVersion
 	}
 	w.form(w.streamForm)
-	first := w.blocks(s.Entries, entries)
+	first := w.blocks(s.Entries, entries, hasShortBlocks)
 	w.number(s.Entries)
 	w.id(s.Last)
 	if w.streamForm != formStream {
@@ -53,11 +60,11 @@ func (w *Writer) BeginStream(s *Stream, entries iter.Seq2[StreamID, [][]byte], g
 	w.number(uint64(groups))
 }
 
-// blocks writes n entries, and returns the ID of the first. For a file it goes through them twice.
-func (w *Writer) blocks(n uint64, entries iter.Seq2[StreamID, [][]byte]) (first StreamID) {
+// blocks writes n entries, and returns the ID of the first. For short blocks it goes through them twice.
+func (w *Writer) blocks(n uint64, entries iter.Seq2[StreamID, [][]byte], areShort bool) (first StreamID) {
 	count, maxBytes := (n+blockEntries-1)/blockEntries, math.MaxInt
-	if w.file != nil {
-		count, maxBytes = 0, fileBlockBytes
+	if areShort {
+		count, maxBytes = 0, shortBlockBytes
 		for range blocksOf(entries, maxBytes) {
 			count++
 		}
@@ -88,7 +95,7 @@ func blocksOf(entries iter.Seq2[StreamID, [][]byte], maxBytes int) iter.Seq[*str
 			}
 			block.entry(id, fields, isFirst || block.hasNames(fields))
 			if block.b[countOffset] < blockEntries && block.size() < maxBytes {
-				if isFirst { // not earlier, because a long entry has its own block in a file
+				if isFirst { // not earlier, because a long entry has its own block if they are short
 					block.keepNames(fields)
 				}
 				continue
