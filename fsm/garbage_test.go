@@ -425,6 +425,7 @@ func TestStepsCoverRandomReadsOfALargeValue(t *testing.T) {
 	}{
 		{"r('zadd',k,n,v)", "r('zdiffstore','d',2,'k1','k1')", true},
 		{"r('hset',k,v,1)", members + "r('hmget','k1',unpack(m))", true},
+		{"r('hset',k,v..'x',1)", members + "r('hdel','k1',unpack(m))", true},
 		{"r('sadd',k,v)", members + "r('smismember','k1',unpack(m))", true},
 		{"r('sadd',k,v)", "r('sdiffstore','d','k1','k1') r('sintercard',2,'k1','k1')", false},
 	} {

@@ -273,6 +273,7 @@ func (it *Items) Remove(key []byte) bool {
 	}
 	var old Record
 	place := it.place(key)
+	it.countSearch(place)
 	to, found := it.locate(it.space.disk, place, key, &old)
 	if !found {
 		return false
