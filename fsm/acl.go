@@ -103,15 +103,24 @@ func check(users *acl.Users, user uint64, s *command.Spec, args [][]byte) (_ acl
 // client, such as a script, must call it with the client's Command.User. For users who may do
 // everything, the check costs nothing; most clusters have only such users.
 func (s *executor) denied(c *Command) acl.Denial {
-	if c.User == 0 && !s.checksDefault || c.User == acl.Node || c.Spec == nil {
-		return acl.Denial{}
-	}
-	d, comparisons := check(s.users, c.User, c.Spec, c.Args)
+	d, steps := s.checkRights(c)
 	if s.meter.isOn {
-		s.meter.steps -= int64(comparisons / ruleComparisons) // the next count notices the end
+		s.meter.steps -= steps // the next count notices the end
 	}
 	return d
 }
+
+// checkRights is denied outside of a command. The caller must count the steps.
+func (s *executor) checkRights(c *Command) (_ acl.Denial, steps int64) {
+	if s.mayAll(c.User) || c.Spec == nil {
+		return acl.Denial{}, 0
+	}
+	d, comparisons := check(s.users, c.User, c.Spec, c.Args)
+	return d, int64(comparisons / ruleComparisons)
+}
+
+// mayAll reports whether a user needs no checks. It knows that only of the usual ones.
+func (s *executor) mayAll(user uint64) bool { return user == 0 && !s.checksDefault || user == acl.Node }
 
 // deniedInBatch is denied for a command that ForLog has returned. A REDOUBT SET may be a CONFIG SET,
 // so only the right to that command counts here.
@@ -126,13 +135,21 @@ func (s *executor) deniedInBatch(c *Command) acl.Denial {
 
 // readsAllKeys reports whether the user may also read keys that the command does not name.
 func (c *call) readsAllKeys() bool {
-	return c.user == 0 && !c.store.checksDefault || c.user == acl.Node ||
-		ReadsAllKeys(c.store.users, c.user, c.spec, c.args)
+	if c.store.mayAll(c.user) {
+		return true
+	}
+	users := c.store.users
+	isAllowed, comparisons := users.ReadsAllKeys(users.ByID(c.user), aclRequest(c.spec, c.args))
+	if c.level() >= levelMemoryPlan {
+		c.count(comparisons / ruleComparisons)
+	}
+	return isAllowed
 }
 
 // ReadsAllKeys reports whether a user may run a command that reads keys it does not name.
 func ReadsAllKeys(users *acl.Users, user uint64, s *command.Spec, args [][]byte) bool {
-	return users.ReadsAllKeys(users.ByID(user), aclRequest(s, args))
+	isAllowed, _ := users.ReadsAllKeys(users.ByID(user), aclRequest(s, args))
+	return isAllowed
 }
 
 // aclRequest describes a command call to package acl. Arguments may be missing, because a script can

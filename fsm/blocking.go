@@ -326,7 +326,11 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 	served := *w // a copy, because views may be reading w
 	served.waits, served.undo = false, nil
 	var reply []byte
-	if d := s.denied(&served.command); d.Reason != acl.Allowed { // the permissions have changed
+	d, steps := s.checkRights(&served.command)
+	if s.followsPlan() {
+		s.meters.waiters.steps -= steps
+	}
+	if d.Reason != acl.Allowed { // the permissions have changed
 		reply = resp.AppendError(reply, NoPermission(d, served.command.Spec))
 	} else {
 		var errText string

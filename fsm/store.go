@@ -671,16 +671,24 @@ func (s *Store) endAttempt(a *readAttempt) {
 // HasNewScripts reports whether the reads of a view have stored scripts.
 func (s *Store) HasNewScripts() bool { return s.observer.readScripts.Digest() != s.scriptsDigest }
 
-// KeepScriptsOf stores the scripts of all EVAL_RO. What a view stores is lost with the view.
-func (s *Store) KeepScriptsOf(batch []Command) {
-	for i := range batch {
+// KeepScriptsOf stores the scripts of all EVAL_RO. What a view stores is lost with the view. It forgets the rest if the
+// checks of rights take long.
+func (s *Store) KeepScriptsOf(batch []Command) { s.keepScriptsOf(batch, shareSteps) }
+
+func (s *Store) keepScriptsOf(batch []Command, steps int64) (leftSteps int64) {
+	for i := 0; i < len(batch) && steps > 0; i++ {
 		switch c := &batch[i]; {
 		case c.Exec != nil:
-			s.KeepScriptsOf(c.Exec.Commands)
-		case c.Spec != nil && c.Spec.HasScript && s.denied(c).Reason == acl.Allowed:
-			s.keepReadScript(s.observer.readScripts, scriptID(c.Args[1]), c.Args[1])
+			steps = s.keepScriptsOf(c.Exec.Commands, steps)
+		case c.Spec != nil && c.Spec.HasScript:
+			d, checkSteps := s.checkRights(c)
+			steps -= checkSteps
+			if d.Reason == acl.Allowed {
+				s.keepReadScript(s.observer.readScripts, scriptID(c.Args[1]), c.Args[1])
+			}
 		}
 	}
+	return steps
 }
 
 // View returns a Store with the current state. It takes the same short time for any size. Use

@@ -48,7 +48,7 @@ type Denial struct {
 	User   string // its name
 }
 
-// maxSteps limits the comparisons with rules for one command. They may take about a tenth of a
+// maxSteps limits the comparisons with rules for one command. They may take up to a third of a
 // second, during which the node applies nothing else.
 const maxSteps = 1 << 22
 
@@ -69,7 +69,7 @@ func (u *User) MayHear(name []byte, isPattern bool) (isAllowed bool, comparisons
 	isAllowed = slices.ContainsFunc(u.selectors, func(s *selector) bool {
 		return s.allChannels || s.allowsChannel(name, isPattern, &steps)
 	})
-	return isAllowed, maxSteps - steps
+	return isAllowed, min(maxSteps-steps, maxSteps)
 }
 
 // Check decides whether a user may run a command. nil is a deleted user, which may run nothing.
@@ -98,18 +98,16 @@ func (u *Users) CheckCounting(user *User, r *Request) (_ Denial, comparisons int
 }
 
 // ReadsAllKeys reports whether the user may run a command that reads keys that are not among
-// its arguments.
-func (u *Users) ReadsAllKeys(user *User, r *Request) bool {
+// its arguments. It also returns the number of comparisons with rules.
+func (u *Users) ReadsAllKeys(user *User, r *Request) (isAllowed bool, comparisons int) {
 	if user == nil {
-		return false
+		return false, 0
 	}
 	steps := maxSteps
-	for _, s := range user.selectors {
-		if s.readsAll() && s.check(u.catalog, r, &steps).Reason == Allowed {
-			return true
-		}
-	}
-	return false
+	isAllowed = slices.ContainsFunc(user.selectors, func(s *selector) bool {
+		return s.readsAll() && s.check(u.catalog, r, &steps).Reason == Allowed
+	})
+	return isAllowed, min(maxSteps-steps, maxSteps)
 }
 
 func (s *selector) readsAll() bool {
