@@ -116,7 +116,15 @@ func (s *executor) checkRights(c *Command) (_ acl.Denial, steps int64) {
 		return acl.Denial{}, 0
 	}
 	d, comparisons := check(s.users, c.User, c.Spec, c.Args)
-	return d, int64(comparisons / ruleComparisons)
+	return d, int64(s.stepsOfCheck(s.users.ByID(c.User), c.Args, comparisons))
+}
+
+// stepsOfCheck returns the steps of a check that has made so many comparisons.
+func (s *state) stepsOfCheck(user *acl.User, args [][]byte, comparisons int) int {
+	if s.level >= levelMemoryPlan {
+		comparisons += user.PassedRules(len(args))
+	}
+	return comparisons / ruleComparisons
 }
 
 // mayAll reports whether a user needs no checks. It knows that only of the usual ones.
@@ -388,7 +396,7 @@ func dryRun(c *call) {
 		c.refuse(resp.WrongArity(spec.Name))
 	}
 	d, comparisons := checkWithInner(c.store.users, user.ID, spec, args)
-	c.count(comparisons / ruleComparisons)
+	c.count(c.store.stepsOfCheck(user, args, comparisons))
 	denied := "User " + user.Name + " has no permissions to "
 	switch d.Reason {
 	case acl.Allowed:

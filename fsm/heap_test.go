@@ -806,3 +806,24 @@ func TestAllChecksOfRightsCount(t *testing.T) {
 		t.Errorf("the rights for %d scripts were checked", kept)
 	}
 }
+
+// A check goes through these rules, but compares no pattern.
+func TestRulesThatACheckPassesCount(t *testing.T) {
+	const rules = 200
+	for format, line := range map[string]string{
+		"+select|%d":  "SELECT 999",
+		"%%W~%d":      "MGET k…",
+		"(+set ~x%d)": "TYPE k",
+	} {
+		s, words := smallestStore(), []string{"ACL", "SETUSER", "u", "+mget"}
+		for i := range rules {
+			words = append(words, fmt.Sprintf(format, i))
+		}
+		applyAlone(s, commandIn(0, append(words, "%R~*")...))
+		c := commandIn(0, expandedWords(line, 100)...)
+		c.User = s.users.Named("u").ID
+		if _, steps := s.checkRights(&c); steps < int64(rules*len(c.Args)/50) {
+			t.Errorf("%s counts %d steps for the rules %s", line, steps, format)
+		}
+	}
+}

@@ -62,6 +62,25 @@ func (u *User) MayAll() bool {
 	return false
 }
 
+// PassedRules returns about how many comparisons it is worth to pass the rules that a check of so many arguments need
+// not compare. The counts of the checks leave these out. u may be nil.
+func (u *User) PassedRules(arguments int) (comparisons int) {
+	const rulesPerComparison, bytesPerComparison = 8, 16
+	if u == nil {
+		return 0
+	}
+	rules, firstArgs := 0, 0
+	for _, s := range u.selectors {
+		rules += 1 + len(s.keys) + len(s.channels)
+		firstArgs += len(s.firstArgs)
+	}
+	comparisons = len(u.selectors) - 1 + arguments*rules/rulesPerComparison
+	if firstArgs > 0 {
+		comparisons += firstArgs + int(u.bytes)/bytesPerComparison
+	}
+	return comparisons
+}
+
 // MayHear reports whether the user may subscribe to a channel or to a pattern of channels. It also returns the
 // number of comparisons with rules.
 func (u *User) MayHear(name []byte, isPattern bool) (isAllowed bool, comparisons int) {
