@@ -96,8 +96,10 @@ func (s *Store) beginReports() {
 	o.hearsChanges, o.change.Number = o.listener != nil && o.listener.HearsChanges(), -1
 }
 
-// listenerCopies is how often a listener may copy the reports.
-const listenerCopies = 2
+const (
+	listenerCopies   = 2 // how often a listener may copy the reports
+	correctionCopies = 3 // how often observer.deliver may copy the replies
+)
 
 func (s *Store) reportUsers() {
 	if listener := s.observer.listener; listener != nil && s.reportedUsers != s.users {
@@ -117,7 +119,12 @@ func (s *Store) report(replies []byte) []byte {
 	if o.reports.mark() == (reportsMark{}) {
 		return replies
 	}
-	s.prepareRoom(listenerCopies*o.reports.bytes+o.reports.mostWords*sliceHeaderBytes, false)
+	bytes := listenerCopies*o.reports.bytes + o.reports.mostWords*sliceHeaderBytes
+	if o.correctsReplies {
+		bytes += correctionCopies * len(replies)
+	}
+	o.correctsReplies = false
+	s.prepareRoom(bytes, false)
 	return o.deliver(replies, !s.isReplaying)
 }
 
@@ -263,6 +270,8 @@ type observer struct {
 	effect       [][]byte      // Change.Command of the next change, see call.outcome
 	plain        plainCommand
 	change       Change // the last one that the listener got
+
+	correctsReplies bool // a reply waits for its number of receivers
 }
 
 type counters struct{ hits, misses, commands uint64 }
@@ -370,6 +379,7 @@ func (o *observer) changedBy(command [][]byte, db int, event string, key []byte,
 // number of receivers.
 func (o *observer) published(kind reportKind, channelAndText [][]byte, replyEnd int) {
 	o.record(kind, replyEnd, "", nil, channelAndText)
+	o.correctsReplies = o.correctsReplies || replyEnd > 0
 }
 
 // record adds a report. reportMeter bounds their memory.

@@ -827,3 +827,36 @@ func TestRulesThatACheckPassesCount(t *testing.T) {
 		}
 	}
 }
+
+// oneReceiver has a subscriber for each message.
+type oneReceiver struct{ idleFeed }
+
+func (oneReceiver) HearsChanges() bool     { return false }
+func (oneReceiver) Published(*Message) int { return 1 }
+
+// A buffer that doubles takes at once as much as all earlier requests together. The cache has that memory by then.
+func TestLongRepliesAskForEachBuffer(t *testing.T) {
+	for name, c := range map[string]Command{
+		"of a script":      evalOf("local s=('x'):rep(1e5) local t={} for i=1,140 do t[i]=s end return t"),
+		"between messages": {Proto: 2, Exec: &Exec{Commands: commandsOf("PUBLISH c m", "GET long", "PUBLISH c m")}},
+	} {
+		var allowedBytes, mostUnaskedBytes int64
+		ask := func(bytes int, _ bool) bool {
+			var stats runtime.MemStats
+			runtime.ReadMemStats(&stats)
+			mostUnaskedBytes = max(mostUnaskedBytes, int64(stats.TotalAlloc)-allowedBytes)
+			allowedBytes = int64(stats.TotalAlloc) + int64(bytes)
+			return true
+		}
+		s := newest(Config{MakeRoom: ask})
+		applyAlone(s, commandsOf("SETRANGE long 14000000 x")...)
+		s.Listen(oneReceiver{})
+		ask(0, true)
+		mostUnaskedBytes = 0
+		s.Apply(s.Index()+1, entryOf(1000, 1, c), nil)
+		ask(0, true)
+		if mostUnaskedBytes > 2<<20 {
+			t.Errorf("a reply %s takes %d MB at once for which it has not asked", name, mostUnaskedBytes>>20)
+		}
+	}
+}

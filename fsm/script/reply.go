@@ -5,6 +5,7 @@ import (
 
 	"redoubt/fsm/script/lua"
 	"redoubt/fsm/script/number"
+	"redoubt/internal/bigbytes"
 	"redoubt/resp"
 )
 
@@ -71,6 +72,12 @@ func (w *replyWriter) write(v lua.Value) {
 func (w *replyWriter) spend(n int) {
 	w.m.Charge(1 + n/16)
 	w.m.Alloc(16 + n)
+	const longBytes, frameBytes = 1 << 20, 512 // a frame may be a number with all its digits
+	if need := len(w.dst) + n + frameBytes; need > max(cap(w.dst), longBytes) {
+		capacity := bigbytes.Capacity(w.dst, need, need) // the old and the new buffer are alive together
+		w.m.Announce(capacity)
+		w.dst = bigbytes.WithCapacity(w.dst, capacity)
+	}
 }
 
 // value writes a value. Of a table with elements it writes only the head.

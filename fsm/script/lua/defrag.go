@@ -86,7 +86,7 @@ func moved[T any](m *Machine, old []T, itemBytes int) []T {
 	if bytes == 0 || bytes > maxMovedBytes {
 		return old
 	}
-	m.announce(bytes)
+	m.Announce(bytes)
 	return append(make([]T, 0, cap(old)), old...)
 }
 
@@ -104,7 +104,7 @@ func (d *defrag) value(v *Value) {
 	}
 	copied, isKnown := d.copies[old]
 	if !isKnown {
-		d.m.announce(len(text))
+		d.m.Announce(len(text))
 		copied = String(strings.Clone(text))
 	}
 	*v = copied

@@ -49,7 +49,7 @@ func (m *Machine) Alloc(n int) {
 	if u.fresh > u.trigger {
 		m.countMemory(int64(n))
 	}
-	m.announce(n)
+	m.Announce(n)
 }
 
 // allocMissed is Alloc for memory that counts only with Limits.CountsAll.
@@ -57,7 +57,7 @@ func (m *Machine) allocMissed(n int) {
 	if m.memory.countsAll {
 		m.Alloc(n)
 	} else {
-		m.announce(n)
+		m.Announce(n)
 	}
 }
 
@@ -81,7 +81,8 @@ func (m *Machine) Sprintf(format string, args ...any) string {
 	return fmt.Sprintf(format, args...)
 }
 
-func (m *Machine) announce(n int) {
+// Announce asks for the memory of n bytes. They count only for Limits.AllocatedBytes.
+func (m *Machine) Announce(n int) {
 	u := &m.memory
 	u.unannounced += n
 	if u.unannounced < announcedBytes {
