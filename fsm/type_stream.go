@@ -460,7 +460,7 @@ func xadd(c *call) {
 	}
 	e.done("xadd")
 	if gap != nil {
-		e.reportGap(gap)
+		e.reportGap(gap, e.report)
 	} else if trimmed > 0 {
 		e.report("xtrim")
 	}
@@ -506,12 +506,11 @@ func xtrim(c *call) {
 	n, gap := c.trim(&e, s, &t)
 	if n > 0 {
 		s.writeHead()
-		e.put(true)
 		if gap != nil {
-			e.reportGap(gap)
+			e.reportGap(gap, e.done)
 		} else {
 			c.outcome("XTRIM", e.Key, "MAXLEN", s.entries)
-			e.report("xtrim")
+			e.done("xtrim")
 		}
 	}
 	c.int(int64(n))
@@ -519,11 +518,11 @@ func xtrim(c *call) {
 
 // reportGap reports a trim that has left older entries. A long one comes in parts, because each id of the current
 // report takes several times its length.
-func (e *edit) reportGap(ids []streamID) {
+func (e *edit) reportGap(ids []streamID, report func(event string)) {
 	const wordBytes = 128
 	for part := range slices.Chunk(ids, e.call.store.maxBatchBytes()/wordBytes) {
 		e.call.outcome("XDEL", e.Key, part)
-		e.report("xtrim")
+		report("xtrim")
 	}
 }
 
