@@ -328,7 +328,7 @@ func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
 	ok = true
 	in, err := v.Stream(func(id rdb.StreamID, fields [][]byte) {
 		c.count(len(fields))
-		if bytes := bytesOf(fields); bytes > entryFreeBytes { // its block may have been compressed
+		if bytes := bytesOf(fields); ok && bytes > entryFreeBytes { // its block may have been compressed
 			c.borrow(2*bytes + len(fields)*sliceHeaderBytes)
 		}
 		if ok = ok && (s.entries == 0 || s.last.less(streamID(id))); ok {

@@ -66,7 +66,7 @@ func checkKept(t *testing.T, name string, s *Store, c *Command) {
 func TestAReadAsksForTheRoomOfItsNumbers(t *testing.T) {
 	for _, line := range []string{"HTTL no FIELDS 99999 f…", "GEOPOS z m…"} {
 		askedBytes := 0
-		s := newest(Config{MakeRoom: func(bytes int, _ bool) bool { askedBytes += bytes; return true }})
+		s := newest(Config{MakeRoom: func(_ *Requester, bytes int, _ bool) bool { askedBytes += bytes; return true }})
 		applyAlone(s, commandIn(0, "GEOADD", "z", "1", "1", "m"))
 		c := commandIn(0, expandedWords(line, 99999)...)
 		c.Proto = 3
@@ -468,7 +468,7 @@ func TestRepliesOfWaitersGoThroughASnapshotWithoutASecondCopy(t *testing.T) {
 
 func TestReadsOfCodeAskForTheirMemory(t *testing.T) {
 	askedBytes := int64(0)
-	s := newest(Config{MakeRoom: func(bytes int, _ bool) bool { askedBytes += int64(bytes); return true }})
+	s := newest(Config{MakeRoom: func(_ *Requester, bytes int, _ bool) bool { askedBytes += int64(bytes); return true }})
 	for i := range 40 {
 		code := fmt.Sprintf("#!lua name=l%d\nredis.register_function('f%d', function() end) --%0200000d", i, i, 0)
 		applyAlone(s, commandIn(0, "FUNCTION", "LOAD", code))
@@ -483,7 +483,7 @@ func TestReadsOfCodeAskForTheirMemory(t *testing.T) {
 }
 
 func TestAReadAsksForACopyOfItsArguments(t *testing.T) {
-	s := newest(Config{MakeRoom: func(int, bool) bool { return false }})
+	s := newest(Config{MakeRoom: func(*Requester, int, bool) bool { return false }})
 	reply := s.ReadBatch([]Command{commandIn(0, "ZRANK", "k", strings.Repeat("m", 1<<20))}, 1, nil)
 	if s.wantedBytes < 1<<20 {
 		t.Errorf("it wants %d bytes: %q", s.wantedBytes, reply)
@@ -642,7 +642,7 @@ func TestATransactionClosesItsGapsInTheHeap(t *testing.T) {
 	for _, bytes := range []int{1024, 1152, 1280, 1408, 1536, 1792, 2048, 2304} {
 		queued = append(queued, evalOf(fmt.Sprintf(script, bytes)))
 	}
-	s, baseBytes := newest(Config{MakeRoom: func(int, bool) bool { return true }}), spanBytes()
+	s, baseBytes := newest(Config{MakeRoom: func(*Requester, int, bool) bool { return true }}), spanBytes()
 	applyAlone(s)
 	s.space.UseValues(nil, Budget{WantsDefrag: func() bool { return true }})
 	runCounted(s, Command{Proto: 2, Exec: &Exec{Commands: queued}})
@@ -699,7 +699,7 @@ func TestReportsOfManyShortPartsTakeWhatTheyCount(t *testing.T) {
 	} {
 		var peakBytes int64
 		measure := func() { peakBytes = max(peakBytes, liveBytes()) }
-		s := newest(Config{MakeRoom: func(int, bool) bool {
+		s := newest(Config{MakeRoom: func(*Requester, int, bool) bool {
 			if peakBytes > 0 {
 				measure()
 			}
@@ -841,7 +841,7 @@ func TestLongRepliesAskForEachBuffer(t *testing.T) {
 		"between messages": {Proto: 2, Exec: &Exec{Commands: commandsOf("PUBLISH c m", "GET long", "PUBLISH c m")}},
 	} {
 		var allowedBytes, mostUnaskedBytes int64
-		ask := func(bytes int, _ bool) bool {
+		ask := func(_ *Requester, bytes int, _ bool) bool {
 			var stats runtime.MemStats
 			runtime.ReadMemStats(&stats)
 			mostUnaskedBytes = max(mostUnaskedBytes, int64(stats.TotalAlloc)-allowedBytes)
@@ -851,10 +851,10 @@ func TestLongRepliesAskForEachBuffer(t *testing.T) {
 		s := newest(Config{MakeRoom: ask})
 		applyAlone(s, commandsOf("SETRANGE long 14000000 x")...)
 		s.Listen(oneReceiver{})
-		ask(0, true)
+		ask(nil, 0, true)
 		mostUnaskedBytes = 0
 		s.Apply(s.Index()+1, entryOf(1000, 1, c), nil)
-		ask(0, true)
+		ask(nil, 0, true)
 		if mostUnaskedBytes > 2<<20 {
 			t.Errorf("a reply %s takes %d MB at once for which it has not asked", name, mostUnaskedBytes>>20)
 		}

@@ -880,7 +880,7 @@ func TestNoCommandGrowsAFullNodeWithoutEnd(t *testing.T) {
 func TestAReplyBeyondItsLimitAsksForRoomToo(t *testing.T) {
 	for limitBytes := 2 << 20; limitBytes < 6<<20; limitBytes += 700_000 {
 		mostBytes := 0
-		s := storeWithHeap(Config{MakeRoom: func(bytes int, _ bool) bool { mostBytes = max(mostBytes, bytes); return true }}, 800, 1)
+		s := storeWithHeap(Config{MakeRoom: func(_ *Requester, bytes int, _ bool) bool { mostBytes = max(mostBytes, bytes); return true }}, 800, 1)
 		mostBytes = 0
 		reply := s.ReadPart(commandsOf("MGET k k k k k k k k"), 1, ReadLimits{Steps: AllSteps, ReplyBytes: limitBytes}, nil)
 		if cap(reply) > mostBytes {

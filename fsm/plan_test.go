@@ -92,7 +92,7 @@ func TestAWriteRunsAgainUntilValuesHaveGivenWay(t *testing.T) {
 		var s *Store
 		var coldBytes int64
 		isShort, hasOverdrawn := false, false
-		s = newest(Config{Values: &valuesElsewhere{}, Budget: Budget{PoolBytes: 1 << 30}, MakeRoom: func(int, bool) bool {
+		s = newest(Config{Values: &valuesElsewhere{}, Budget: Budget{PoolBytes: 1 << 30}, MakeRoom: func(*Requester, int, bool) bool {
 			coldBytes = max(coldBytes, s.ColdBytes()) // a pop removes cold values too
 			fits := !isShort || coldBytes >= neededBytes
 			hasOverdrawn = hasOverdrawn || !fits && !s.room.mayEnd
@@ -120,7 +120,7 @@ func TestAWriteRunsAgainUntilValuesHaveGivenWay(t *testing.T) {
 }
 
 func TestAReadSaysHowMuchRoomItWants(t *testing.T) {
-	s := storeWithHeap(Config{MakeRoom: func(int, bool) bool { return false }}, 800, 3)
+	s := storeWithHeap(Config{MakeRoom: func(*Requester, int, bool) bool { return false }}, 800, 3)
 	for _, c := range commandsOf("GET k", "EVAL_RO return#redis.call('get','k') 0", "EVAL_RO return#('x'):rep(3e6) 0") {
 		reply := s.ReadPart([]Command{c}, 1, ReadLimits{Steps: AllSteps, NeedsRoom: true}, nil)
 		if len(reply) > 0 || s.Postponed() != 1 || s.WantedBytes() < 3e6 {
@@ -280,7 +280,7 @@ func TestAReadWithoutRoomRunsAgainAndGetsNoView(t *testing.T) {
 	for valueBytes, reads := range map[int]int{3000: 100, 2 << 20: 2} {
 		for _, waitHelps := range []bool{true, false} {
 			hasRoom := true
-			s := newest(Config{MakeRoom: func(_ int, isNeeded bool) bool {
+			s := newest(Config{MakeRoom: func(_ *Requester, _ int, isNeeded bool) bool {
 				hasRoom = hasRoom || isNeeded && waitHelps
 				return hasRoom
 			}})

@@ -470,7 +470,7 @@ func TestCommandsCountTheNamesThatTheyCollect(t *testing.T) {
 		values.all = values.all[:0]
 		config := Config{Values: values, Budget: smallBudget}
 		image, maxHeapBytes := sh.thinImage(t, config), int64(0)
-		config.MakeRoom = func(bytes int, _ bool) bool { return liveBytes()+int64(bytes) <= maxHeapBytes }
+		config.MakeRoom = func(_ *Requester, bytes int, _ bool) bool { return liveBytes()+int64(bytes) <= maxHeapBytes }
 		for line := range strings.SplitSeq(lines, ",") {
 			s, err := RestoreThin(bytes.NewReader(image), config)
 			if err != nil {

@@ -23,6 +23,19 @@ type room struct {
 	mayEnd       bool  // the attempt ends with noRoom if there is none
 }
 
+// Requester stands for one goroutine that asks for room. When it asks again, it has allocated what it wanted before.
+// That may be less than it has asked for.
+type Requester struct{ _ byte } // with a size, each has its own address
+
+// makeRoomForOne returns MakeRoom for a new Requester, or nil.
+func (c *Config) makeRoomForOne() func(bytes int, isNeeded bool) bool {
+	if c.MakeRoom == nil {
+		return nil
+	}
+	makeRoom, who := c.MakeRoom, &Requester{}
+	return func(bytes int, isNeeded bool) bool { return makeRoom(who, bytes, isNeeded) }
+}
+
 // noRoom is the panic that ends an attempt.
 type noRoom struct{}
 

@@ -710,7 +710,7 @@ func TestOnlyReadsFailWithoutRoom(t *testing.T) {
 		{[]string{"EVAL", "return #string.rep('x', 3e6)", "0"}, false},
 	} {
 		asked := 0
-		s := storeWithHeap(Config{MakeRoom: func(int, bool) bool { asked++; return false }}, 800, 3)
+		s := storeWithHeap(Config{MakeRoom: func(*Requester, int, bool) bool { asked++; return false }}, 800, 3)
 		asked = 0
 		reply, _ := executeWords(s, test.args)
 		if strings.HasPrefix(string(reply), "-"+resp.ErrNoMemoryForRead) != test.isRefused || asked == 0 {

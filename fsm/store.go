@@ -24,8 +24,8 @@ type Config struct {
 	Values       Values // optional: takes the values that do not fit into the Budget
 	Budget       Budget
 	// MakeRoom is called before commands allocate memory, see room.go. With isNeeded they do so whatever it returns.
-	// Views call it too. Optional.
-	MakeRoom func(bytes int, isNeeded bool) (fits bool)
+	// Views call it too, each as another Requester. Optional.
+	MakeRoom func(who *Requester, bytes int, isNeeded bool) (fits bool)
 	// AwaitFree is MakeRoom with isNeeded if no allocation follows, so that nobody waits for one. It may be nil.
 	AwaitFree func(bytes int) (fits bool)
 	Parallel  keyspace.Parallel // optional: lets the load of a snapshot use all cores
@@ -80,7 +80,7 @@ func newStore(c Config, st state, readScripts *keyspace.Space) *Store {
 	s := &Store{config: c}
 	s.executor = executor{
 		state: st, handlers: handlerByNumber,
-		room:         newRoom(c.MakeRoom, c.Budget.SpillsAll),
+		room:         newRoom(c.makeRoomForOne(), c.Budget.SpillsAll),
 		maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, meter: unmetered(),
 		observer: &observer{state: &s.state, readScripts: readScripts},
 	}

@@ -186,7 +186,7 @@ func (l Loader) checkRoom(removeUnused func() error) error {
 	if err := files.Flush(); !files.IsFull() {
 		return err
 	}
-	if !l.Store.MakeRoom(0, true) {
+	if !l.Store.MakeRoom(nil, 0, true) {
 		return fsm.ErrNoRoom
 	}
 	return nil

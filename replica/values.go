@@ -44,7 +44,7 @@ func (c *Config) openValues() (err error) {
 	}
 	c.valuesDue, c.Store.Values = due, c.values.Values()
 	if !c.SpillsAll {
-		c.Store.Budget, c.Store.MakeRoom = c.Heap.UseCache(c.values), c.Heap.MakeRoom
+		c.Store.Budget, c.Store.MakeRoom = c.Heap.UseCache(c.values), c.Heap.MakeRoomFor
 		c.Store.AwaitFree = c.Heap.AwaitFree
 		c.Store.IdleViews = c.Heap.IdleViews()
 	}

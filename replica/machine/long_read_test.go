@@ -278,7 +278,7 @@ func TestReadsBetweenWritesGiveUpTheirViews(t *testing.T) {
 		{isShort: true, want: "-" + resp.ErrNoMemoryForRead},
 		{hasHungUp: true, want: "-" + resp.ErrClosedInQueue},
 	} {
-		store := fsm.New(fsm.Config{MakeRoom: func(_ int, isNeeded bool) bool { return !isNeeded || !test.lacksRoom }})
+		store := fsm.New(fsm.Config{MakeRoom: func(_ *fsm.Requester, _ int, isNeeded bool) bool { return !isNeeded || !test.lacksRoom }})
 		var next []ApplyItem
 		a := NewApplier(store, raft.SnapshotMeta{}, 1, ApplierHooks{
 			Applied: func(Applied) {}, Answered: func(*Batch) {},

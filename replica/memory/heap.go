@@ -82,6 +82,13 @@ type Heap struct {
 	holders       map[*func()]bool
 	// reservedUntilBytes is heap.Usage.AllocatedBytes after all long allocations that have got room.
 	reservedUntilBytes int64
+	newest             reservation
+}
+
+// reservation is the room that one requester has got.
+type reservation struct {
+	requester         *fsm.Requester // nil: not known
+	earlierUntilBytes int64          // Heap.reservedUntilBytes without it
 }
 
 // NewHeap returns the Heap of a node with so many bytes; 0: there is no limit. runtime may be nil.
@@ -192,10 +199,23 @@ func (h *Heap) pool(pageBytes, newBytes int64) int64 {
 	return h.maxPageBytes.Load() - h.wantedBytes.Load()
 }
 
-// MakeRoom implements fsm.Config.MakeRoom. It prepares the heap for an allocation of a command, and reports whether
-// that fits.
+// MakeRoom prepares the heap for an allocation, and reports whether that fits.
 func (h *Heap) MakeRoom(bytes int, isNeeded bool) (fits bool) {
 	return h.prepare(bytes, isNeeded, func() {})
+}
+
+// MakeRoomFor implements fsm.Config.MakeRoom. A requester never waits for its own earlier request. Otherwise a script
+// whose commands ask for more than they take would wait at each of them.
+func (h *Heap) MakeRoomFor(who *fsm.Requester, bytes int, isNeeded bool) (fits bool) {
+	if int64(bytes) <= h.marginBytes() || who == nil { // it neither waits for a reservation nor gets one
+		return h.MakeRoom(bytes, isNeeded)
+	}
+	h.mu.Lock()
+	if h.newest.requester == who {
+		h.reservedUntilBytes, h.newest = h.newest.earlierUntilBytes, reservation{}
+	}
+	h.mu.Unlock()
+	return h.prepare(bytes, isNeeded, func() { h.newest.requester = who }) // tryAllocate holds the lock
 }
 
 // AwaitFree implements fsm.Config.AwaitFree.
@@ -313,6 +333,7 @@ func (h *Heap) tryAllocate(bytes int, allocate func()) (fits bool) {
 		return false
 	}
 	if needsReservation {
+		h.newest = reservation{earlierUntilBytes: h.reservedUntilBytes}
 		h.reservedUntilBytes = max(h.reservedUntilBytes, h.usage().AllocatedBytes) + int64(bytes)
 	}
 	allocate()
@@ -321,17 +342,22 @@ func (h *Heap) tryAllocate(bytes int, allocate func()) (fits bool) {
 
 // awaitReserved waits until the heap shows what others have reserved, unless there is room for all. A command
 // allocates only after MakeRoom has returned, and several commands run at once. The wait is short, because a command
-// may ask for more than it takes.
+// may ask for more than it takes. It releases the lock meanwhile, so short allocations go on.
 func (h *Heap) awaitReserved(bytes int64) {
+	awaitedBytes := h.reservedUntilBytes
 	for range maxReservationPauses {
 		usage := h.usage()
 		reservedBytes := h.reservedUntilBytes - usage.AllocatedBytes
 		if reservedBytes <= h.marginBytes() || usage.UsedBytes+reservedBytes+bytes <= h.mostBytes() {
 			return
 		}
+		h.mu.Unlock()
 		time.Sleep(reservationPause)
+		h.mu.Lock()
 	}
-	h.reservedUntilBytes = 0
+	if h.reservedUntilBytes == awaitedBytes {
+		h.reservedUntilBytes, h.newest = 0, reservation{}
+	}
 }
 
 // makeRoom may wait for a garbage collection. The runtime begins one only after an allocation, and

@@ -354,6 +354,24 @@ func TestTwoCommandsDoNotGetTheSameRoom(t *testing.T) {
 	}
 }
 
+// A command may ask for more than it takes, a million times.
+func TestARequesterWaitsOnlyForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, script, other := newProcess(1000, 100), &fsm.Requester{}, &fsm.Requester{}
+		began := time.Now()
+		for range 10 {
+			p.MakeRoomFor(script, 400*mb, false)
+		}
+		if waited := time.Since(began); waited > 0 {
+			t.Errorf("it has waited %v for itself", waited)
+		}
+		p.MakeRoomFor(other, 400*mb, false)
+		if time.Since(began) == 0 {
+			t.Error("another one has not waited")
+		}
+	})
+}
+
 func TestNobodyWaitsForMemoryThatOnlyHadToBeFree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, began := newProcess(1000, 100), time.Now()
