@@ -83,7 +83,7 @@ func newConn(s *Server, socket netpoll.Conn) *conn {
 	}
 	c.buffers, c.outbox = c.newBuffers(), newOutbox(c)
 	c.guard = resp.NewGuard(requests{c}, resp.UnauthenticatedLimits())
-	c.guard.Allocate, c.guard.Reserve, c.guard.MakeRoom = c.allocate, c.reserve, c.makeRoomToRead
+	c.guard.Allocate, c.guard.Reserve, c.guard.MakeRoom = c.allocate, c.reserve, c.awaitRoom
 	c.reader = resp.NewReader(c.guard)
 	c.reader.UsePool(&s.requests)
 	if s.isCrowded() {

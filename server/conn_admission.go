@@ -189,8 +189,8 @@ func (c *conn) awaitHeapFor(bytes int) {
 	}
 }
 
-// makeRoomToRead implements resp.Guard.MakeRoom. It also holds back the clients whose permits have expired.
-func (c *conn) makeRoomToRead(bytes int) error {
+// awaitRoom is called before an allocation that no permit may cover. It implements resp.Guard.MakeRoom.
+func (c *conn) awaitRoom(bytes int) error {
 	c.server.heap.Allocated(bytes)
 	c.awaitHeapFor(bytes)
 	if c.isDead() {

@@ -293,8 +293,8 @@ func (c *conn) awaitServed(cmd *servedCommand, f fsm.Command, w fsm.Wait) {
 	defer func() { c.endWait(blocked, endedBy) }()
 	defer c.served.Store(nil)
 	if w.Since == 0 {
-		c.makeRoom(c.awaitedBytes)
-		if c.isDead() { // perhaps for these bytes
+		// It has no permit any more, and the reads of a crowd end together.
+		if c.awaitRoom(c.awaitedBytes) != nil || c.isDead() { // perhaps closed for these bytes
 			c.enter(closing)
 			return
 		}

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -164,7 +165,7 @@ func TestFullMemorySurvivesEachLoad(t *testing.T) {
 type crowd struct {
 	name    string
 	clients int
-	request string
+	request string   // each client replaces {client} by its number
 	replies int      // that each client must get; 0: it reads nothing, and may be closed
 	trigger []string // is sent by another client afterwards
 }
@@ -179,6 +180,10 @@ func crowds() []crowd {
 		fmt.Fprintf(&lines, "A%d: b\r\n", i)
 	}
 	change := func(bytes int) []string { return []string{"SET", "other", strings.Repeat("\x01", bytes)} }
+	ownStreams := "XREAD BLOCK 0 STREAMS"
+	for i := range 1000 {
+		ownStreams += fmt.Sprint(" {client}.", i)
+	}
 	return []crowd{
 		{"values of a few KB", 1000, strings.Repeat(set(7000), 3), 3, nil},
 		{"pipelines", 1000, strings.Repeat("*2\r\n$4\r\nINCR\r\n$1\r\na\r\n", 300), 300, nil},
@@ -187,6 +192,7 @@ func crowds() []crowd {
 		{"long inline commands", 300, strings.Repeat("EXISTS"+strings.Repeat(" a", 30_000)+"\r\n", 2), 0, nil},
 		{"reports", 400, "COMMAND DOCS\r\nCLIENT LIST\r\n", 0, nil},
 		{"readers of the feed", 1000, "REDOUBT CHANGES AFTER $ BLOCK 0\r\n", 0, change(400 << 10)},
+		{"readers of many streams", 1000, ownStreams + strings.Repeat(" $", 1000) + "\r\n", 0, nil},
 		{"monitors", 3, "MONITOR\r\n", 0, change(5 << 20)},
 		{"halves of requests", 3000, set(30 << 10)[:20<<10], 0, nil},
 		{"beginnings of many arguments", 1000, "*300000\r\n" + strings.Repeat("$0\r\n\r\n", 10_000), 0, nil},
@@ -211,8 +217,12 @@ func (c *crowd) send(t *testing.T, addr string) (clients []net.Conn) {
 	}
 	var running sync.WaitGroup
 	var failures atomic.Int64
-	request := []byte(c.request)
-	for _, client := range clients {
+	shared := []byte(c.request)
+	for i, client := range clients {
+		request := shared
+		if strings.Contains(c.request, "{client}") {
+			request = bytes.ReplaceAll(shared, []byte("{client}"), fmt.Append(nil, i))
+		}
 		running.Go(func() {
 			_, _ = client.Write(request) // the read fails too
 			replies := bufio.NewReader(client)
