@@ -48,31 +48,49 @@ func (s *Server) UsersChanged(users *acl.Users) {
 		}
 	}
 	if len(changed) > 0 {
-		s.recheckSubscribers(users, changed)
+		s.recheckSubscribers(before, users, changed)
 	}
 }
 
-// maxRecheckComparisons bounds the time of the applier for one change of users: a few seconds.
-const maxRecheckComparisons = 1 << 25
+// The checks of subscriptions may take a few seconds of the applier in each period.
+const (
+	maxRecheckComparisons = 1 << 25
+	recheckPeriod         = 30 * time.Second
+)
+
+// recheckBudget counts the work of recheckSubscribers in the current period.
+type recheckBudget struct {
+	began       time.Time
+	comparisons int
+}
 
 // recheckSubscribers ends the connections whose changed user may not have their subscriptions. It also ends those
 // for which no time is left. They subscribe again, and then their own goroutines check them.
-func (s *Server) recheckSubscribers(users *acl.Users, changed map[uint64]*acl.User) {
-	allComparisons := 0
+func (s *Server) recheckSubscribers(before, now *acl.Users, changed map[uint64]*acl.User) {
+	budget := &s.recheckBudget
+	if s.now().Sub(budget.began) > recheckPeriod {
+		*budget = recheckBudget{began: s.now()}
+	}
+	hasSameChannels := map[uint64]bool{}
+	for id, u := range changed {
+		hasSameChannels[id] = slices.EqualFunc(before.ByID(id).Rights(), u.Rights(), func(a, b acl.Rights) bool {
+			return a.Channels == b.Channels
+		})
+	}
 	s.subscribers.Each(func(sub *pubsub.Subscription) {
 		c := sub.Receiver.(*outbox).conn
 		u := changed[c.user.Load()]
-		if u == nil || c.revoked.Load() {
-			return
-		}
-		if allComparisons > maxRecheckComparisons {
+		switch {
+		case u == nil || c.revoked.Load():
+		case hasSameChannels[u.ID] && !needsCommandRight(sub):
+		case budget.comparisons > maxRecheckComparisons:
 			c.revoke()
-			return
-		}
-		isAllowed, comparisons := mayHave(users, u, sub)
-		allComparisons += comparisons
-		if !isAllowed {
-			c.revoke()
+		default:
+			isAllowed, comparisons := mayHave(now, u, sub)
+			budget.comparisons += comparisons
+			if !isAllowed {
+				c.revoke()
+			}
 		}
 	})
 }
@@ -88,7 +106,7 @@ func (c *conn) setUser(id uint64) {
 // enough. But a provisional login may never have had the right to the command.
 func mayHave(users *acl.Users, u *acl.User, s *pubsub.Subscription) (isAllowed bool, comparisons int) {
 	isAllowed, comparisons = u.MayHear([]byte(s.Name), s.Kind == pubsub.Pattern)
-	if s.Kind == pubsub.Monitor || s.Provisional {
+	if needsCommandRight(s) {
 		name := []string{
 			pubsub.Channel:      "subscribe",
 			pubsub.Pattern:      "psubscribe",
@@ -100,6 +118,8 @@ func mayHave(users *acl.Users, u *acl.User, s *pubsub.Subscription) (isAllowed b
 	}
 	return isAllowed, comparisons
 }
+
+func needsCommandRight(s *pubsub.Subscription) bool { return s.Kind == pubsub.Monitor || s.Provisional }
 
 // revoke ends a connection after its current commands. It gets no more messages. Any goroutine may call it.
 func (c *conn) revoke() {

@@ -848,7 +848,7 @@ func TestADeniedFlushIsNotLogged(t *testing.T) {
 	}
 }
 
-// The applier checks the subscriptions after a change of rights. All of these together would take it several minutes.
+// The applier checks the subscriptions after each change of rights. One change fits into its time, but not ten.
 func TestSubscribersWhoseChecksTakeTooLongAreDisconnected(t *testing.T) {
 	t.Parallel()
 	in := start(t, nil)
@@ -856,17 +856,18 @@ func TestSubscribersWhoseChecksTakeTooLongAreDisconnected(t *testing.T) {
 	admin.want(t, "ACL SETUSER u on nopass +@all allchannels", "+OK\r\n")
 	subscriber.want(t, "AUTH u x", "+OK\r\n")
 	var channels, rules []string
-	for i := range 2000 {
+	for i := range 4 {
 		channels = append(channels, fmt.Sprint(strings.Repeat("a", 1000), i))
 	}
 	subscriber.exchange(t, []byte(encoded("SUBSCRIBE", channels...)), len(channels))
 	for i := range 1000 {
 		rules = append(rules, fmt.Sprint("&*", strings.Repeat("a", 50), "b", i, "*"))
 	}
-	admin.send(t, encoded("ACL SETUSER u resetchannels", append(rules, "&a*")...))
-	if reply := admin.reply(t); reply != "+OK\r\n" {
-		t.Fatal(reply)
+	var changes strings.Builder
+	for i := range 10 {
+		changes.WriteString(encoded("ACL SETUSER u resetchannels", append(rules[i:], "&a*")...))
 	}
+	admin.exchange(t, []byte(changes.String()), 10)
 	subscriber.closed(t)
 }
 
@@ -885,6 +886,7 @@ func TestManySubscriptionsOutlastAChangeOfRights(t *testing.T) {
 		rules = append(rules, fmt.Sprint("&tenant", i, ":*"))
 	}
 	admin.exchange(t, []byte(encoded("ACL SETUSER u resetchannels", rules...)), 1)
+	admin.do(t, "ACL SETUSER u -get", "ACL SETUSER u >new", "ACL SETUSER u ~other")
 	admin.want(t, "PUBLISH tenant1:1 x", ":1\r\n")
 	if message := subscriber.reply(t); !strings.Contains(message, "tenant1:1") {
 		t.Errorf("the subscriber gets %q", message)

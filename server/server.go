@@ -126,6 +126,9 @@ type Server struct {
 	openQueries sync.Map // member → a channel with one element for each query, see queryMember
 	subscribers *pubsub.Hub
 	awaited     awaitedEntries
+
+	recheckBudget recheckBudget // only the applier uses it
+
 	tracking    *pubsub.Tracking
 	led         formerLeader
 	syncs       atomic.Int64 // number of clients that read the state
