@@ -685,3 +685,20 @@ func FuzzParseLongDouble(f *testing.F) {
 		formatLongDouble(got)
 	})
 }
+
+// A node without room runs a command again, and the node of the client runs it from its own copy. So a command that
+// changed its arguments would have another effect there.
+func TestNoCommandChangesItsArguments(t *testing.T) {
+	more := commandsOf("XREAD STREAMS k $", "XREAD BLOCK 0 STREAMS k m + +", "XADD k * a b", "XGROUP SETID k g1 $", "SET k 1 EX 9")
+	for _, sh := range shapes {
+		s := sh.store(HighestLevel, 20)
+		for _, c := range append(sh.commands(20, 4), more...) {
+			want := cloneAll(c.Args)
+			c.Args = cloneAll(c.Args)
+			runCounted(fork(s), Command{Proto: 2, Exec: &Exec{Commands: []Command{c}}})
+			if !slices.EqualFunc(c.Args, want, bytes.Equal) {
+				t.Errorf("%.12q on %s becomes %.12q", want, sh.name, c.Args)
+			}
+		}
+	}
+}

@@ -117,7 +117,10 @@ func xread(c *call) {
 			after, _ = s.at(s.entries - 1).previous()
 		case id == "$", id == "+": // a client that waits must not miss an entry
 			after = s.last
-			o.ids[i] = []byte(after.String()) // needed if the command waits and runs again
+			// A client that waits runs the command again. A logged command must keep its arguments.
+			if c.waiter != nil {
+				o.ids[i] = []byte(after.String())
+			}
 		case id == ">":
 			c.refuse(resp.ErrXReadNewOnly)
 		default:
