@@ -235,6 +235,7 @@ func (e *edit) expireFieldsAmong(names [][]byte) {
 	}
 	if len(expired) > 0 {
 		s.reportExpiredFields(e.db, e.Key, expired)
+		e.countedBytes = s.meter.countedBytes(&e.Record)
 		e.Version = s.nextVersion()
 		e.store()
 	}

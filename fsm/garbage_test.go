@@ -198,6 +198,17 @@ func TestNoRemovalOfExpiredFieldsFillsTheDisk(t *testing.T) {
 	}
 }
 
+// A small hash that a script has written is garbage only once.
+func TestAScriptMayRemoveManyExpiredFieldsOfSmallHashes(t *testing.T) {
+	const fill = "r('hset',k,i,pad) if i>1 then r('hpexpire',k,1,'fields',1,i) end"
+	cycle := writeCycle{keys: 20, items: 100, itemBytes: 100, fill: fill}
+	s, _ := onShortDisk(t, cycle.snapshot())
+	s.now += 10
+	if reply := applyAlone(s, cycle.script("r('hdel',k,i)", "0", "1979", "1+n%20", "2+math.floor(n/20)")); reply[0] == '-' {
+		t.Errorf("the reply is %q", reply)
+	}
+}
+
 // Each value alone would stay in memory. They all get the same name, one after the other.
 func TestNoValueHidesItsChangesBehindAnotherOne(t *testing.T) {
 	const values, changes = 15, "for i=1,400,4 do r('hset','h',i,0) end"
