@@ -127,7 +127,7 @@ func (s *state) stepsOfCheck(user *acl.User, args [][]byte, comparisons int) int
 	return comparisons / ruleComparisons
 }
 
-// mayAll reports whether a user needs no checks. It knows that only of the usual ones.
+// mayAll is true for the node itself, and for a default user who may do everything.
 func (s *executor) mayAll(user uint64) bool { return user == 0 && !s.checksDefault || user == acl.Node }
 
 // deniedInBatch is denied for a command that ForLog has returned. A REDOUBT SET may be a CONFIG SET,

@@ -62,8 +62,8 @@ func (u *User) MayAll() bool {
 	return false
 }
 
-// PassedRules returns about how many comparisons it is worth to pass the rules that a check of so many arguments need
-// not compare. The counts of the checks leave these out. u may be nil.
+// PassedRules estimates the cost of the rules that a check skips, in comparisons. The counts of the checks leave that
+// out. arguments is the length of the command. u may be nil.
 func (u *User) PassedRules(arguments int) (comparisons int) {
 	const rulesPerComparison, bytesPerComparison = 8, 16
 	if u == nil {
