@@ -134,7 +134,7 @@ func (m *Machine) Disk(report DiskReport) {
 	if m.diskFull {
 		full = a.RoomBytes() < a.MinFreeBytes/roomyFraction
 	}
-	if full && !m.diskFull {
+	if full && !m.diskFull && !d.isInCycle { // otherwise diskNeedsSnapshot decides after the cleaning
 		m.snapshot.wanted = true
 	}
 	m.diskFull, m.diskClosed = full, report.isClosed()

@@ -236,6 +236,24 @@ func TestAReplacedSnapshotDoesNotMakeTheDiskFull(t *testing.T) {
 	}
 }
 
+// The cleaning after a snapshot frees the room for the next one. Before its end, that one would fail.
+func TestADiskThatGetsFullDuringASnapshotAwaitsItsCleaning(t *testing.T) {
+	n := newAlone(t)
+	var begun []BeginSnapshot
+	n.applier.hooks.Start = func(job SnapshotJob) { begun = append(begun, job.BeginSnapshot) }
+	n.applier.hooks.Drop = func() {}
+	n.want("SET k 1", "+OK\r\n")
+	n.RequestSnapshot()
+	n.rest()
+	n.want("SET k 2", "+OK\r\n")
+	n.Disk(reportOf(50<<20, 100<<20))
+	n.SnapshotDone(begun[0].Run, begun[0].Meta, true)
+	n.rest()
+	if !n.DiskFull() || len(begun) != 1 {
+		t.Errorf("the disk is full: %v; snapshots: %+v", n.DiskFull(), begun)
+	}
+}
+
 func TestASnapshotPassesPausedEntries(t *testing.T) {
 	n, lacksRoom := newAlone(t), true
 	n.want("SET k 1", "+OK\r\n")
