@@ -848,13 +848,19 @@ func TestADeniedFlushIsNotLogged(t *testing.T) {
 	}
 }
 
+// startWithSubscriber returns two clients of a new node. The second is the user u, who may use all channels.
+func startWithSubscriber(t *testing.T) (admin, subscriber *wire) {
+	in := start(t, nil)
+	admin, subscriber = dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	admin.want(t, "ACL SETUSER u on nopass +@all allchannels", "+OK\r\n")
+	subscriber.want(t, "AUTH u x", "+OK\r\n")
+	return admin, subscriber
+}
+
 // The applier checks the subscriptions after each change of rights. One change fits into its time, but not ten.
 func TestSubscribersWhoseChecksTakeTooLongAreDisconnected(t *testing.T) {
 	t.Parallel()
-	in := start(t, nil)
-	admin, subscriber := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
-	admin.want(t, "ACL SETUSER u on nopass +@all allchannels", "+OK\r\n")
-	subscriber.want(t, "AUTH u x", "+OK\r\n")
+	admin, subscriber := startWithSubscriber(t)
 	var channels, rules []string
 	for i := range 4 {
 		channels = append(channels, fmt.Sprint(strings.Repeat("a", 1000), i))
@@ -873,10 +879,7 @@ func TestSubscribersWhoseChecksTakeTooLongAreDisconnected(t *testing.T) {
 
 func TestManySubscriptionsOutlastAChangeOfRights(t *testing.T) {
 	t.Parallel()
-	in := start(t, nil)
-	admin, subscriber := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
-	admin.want(t, "ACL SETUSER u on nopass +@all allchannels", "+OK\r\n")
-	subscriber.want(t, "AUTH u x", "+OK\r\n")
+	admin, subscriber := startWithSubscriber(t)
 	var channels, rules []string
 	for i := range 100_000 {
 		channels = append(channels, fmt.Sprint("tenant", i%50, ":", i))
