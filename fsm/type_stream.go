@@ -821,8 +821,8 @@ func (c *call) trimAndAcknowledge(e *edit, s *stream, n int) {
 	}
 }
 
-// newLeavesOfTrim returns in how many leaves a batch may change a group that the earlier batches have not changed. The
-// keyspace counts all but one for each part of the group. Sweeps free the versions of a leaf that is changed again.
+// newLeavesOfTrim estimates how many leaves of a group a batch changes for the first time. It counts at most one for
+// each part of the group, and the keyspace counts the others. A sweep frees a leaf that is changed again.
 func (c *call) newLeavesOfTrim(g *streamGroup, batch int) int {
 	if c.level() < levelMemoryPlan {
 		return 0

@@ -148,8 +148,8 @@ func (it *Items) leafBytes() int64 {
 	return min(maxPage+it.totals.longKeys, MaxWholeBytes)
 }
 
-// streamPuts has, for each tag of a stream, the position behind the item of the newest Put; 0: there was none since
-// EditItems. Most commands add neighbours, which share their leaves.
+// streamPuts remembers where the newest Put of each tag was: the position of its item plus one. 0 means that there was
+// none since EditItems. Most commands add neighbours, which share their leaves.
 type streamPuts [streamTags]int
 
 // note returns how many items lie between this Put and the last one of its tag. Removals are not noted, so the result

@@ -258,8 +258,8 @@ func (h *Heap) Allocate(bytes int) []byte {
 	return make([]byte, bytes)
 }
 
-// AllocateForClient is Allocate for the buffer of a client. After a wait in vain it returns nil, unless the buffer is
-// within the share of all clients. It also does if the client was closed meanwhile, because that one counts no more.
+// AllocateForClient is Allocate for the buffer of a client. After a wait in vain, only an open client gets its buffer,
+// and only within the share of all clients. Otherwise the result is nil. No limit counts a closed client.
 func (h *Heap) AllocateForClient(bytes int, isClosed func() bool) []byte {
 	b := h.AllocateIfFits(bytes)
 	if b != nil || int64(bytes) > h.InFlightBytes() || isClosed() {
