@@ -198,16 +198,6 @@ func wordsOf(arg any) int {
 	return 1
 }
 
-// withRoomFor returns words with a capacity for n more. The list takes much more memory than short words do.
-func withRoomFor(words [][]byte, n int, room *room) [][]byte {
-	if len(words)+n <= cap(words) {
-		return words
-	}
-	capacity := len(words) + max(n, growthOf(words))
-	room.take(capacity * sliceHeaderBytes)
-	return append(make([][]byte, 0, capacity), words...)
-}
-
 func (p *plainCommand) add(arg any) {
 	start := len(p.text)
 	switch arg := arg.(type) {

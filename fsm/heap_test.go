@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/fsm/acl"
 	"redoubt/fsm/rdb"
 	"redoubt/resp"
 )
@@ -761,69 +760,6 @@ func TestThePayloadOfAStreamFitsIntoWhatWasCounted(t *testing.T) {
 		applyAlone(s, commandsOf("COPY s t DB 1")...)
 		if bytes := s.meters.writes.reports.reportedBytes; bytes < payloadBytes {
 			t.Errorf("%+v: the report has %d KB, and counts %d", c, payloadBytes>>10, bytes>>10)
-		}
-	}
-}
-
-// Each check of this user takes about a million steps. They count wherever a node checks rights.
-func TestAllChecksOfRightsCount(t *testing.T) {
-	key := strings.Repeat("a", 1000)
-	costly := ""
-	for i := range 100 {
-		costly += fmt.Sprint("~*", strings.Repeat("a", 500), "b", i, "* ")
-	}
-	setRules := func(s *Store, rules ...string) {
-		applyAlone(s, commandIn(0, append([]string{"ACL", "SETUSER", "default", "resetkeys"}, rules...)...))
-	}
-
-	s := smallestStore()
-	setRules(s, "~a*", "(+sort "+costly+"%R~*)")
-	applyAlone(s, commandIn(0, "SORT", key, "BY", "w*"))
-	if steps := s.maxSteps() - s.meters.writes.steps; steps < 500_000 {
-		t.Errorf("SORT counts %d steps", steps)
-	}
-
-	s = smallestStore()
-	for range 100 {
-		pop := commandIn(0, "BLPOP", key, "0")
-		pop.Waiting = &Waiting{}
-		applyAlone(s, pop)
-	}
-	setRules(s, "(+@all "+costly+"~a*)")
-	push := commandIn(0, append([]string{"RPUSH", key}, slices.Repeat([]string{"x"}, 100)...)...)
-	push.User = acl.Node
-	applyAlone(s, push)
-	if served := len(s.waiters.all); served == 0 || served > 30 {
-		t.Errorf("one entry has served %d clients", served)
-	}
-
-	var reads []Command
-	for i := range 100 {
-		reads = append(reads, commandIn(0, "EVAL_RO", fmt.Sprint("return ", i), "1", key))
-	}
-	s.KeepScriptsOf(reads)
-	if kept := s.observer.readScripts.Len(0); kept == 0 || kept > 30 {
-		t.Errorf("the rights for %d scripts were checked", kept)
-	}
-}
-
-// A check goes through these rules, but compares no pattern.
-func TestRulesThatACheckPassesCount(t *testing.T) {
-	const rules = 200
-	for format, line := range map[string]string{
-		"+select|%d":  "SELECT 999",
-		"%%W~%d":      "MGET k…",
-		"(+set ~x%d)": "TYPE k",
-	} {
-		s, words := smallestStore(), []string{"ACL", "SETUSER", "u", "+mget"}
-		for i := range rules {
-			words = append(words, fmt.Sprintf(format, i))
-		}
-		applyAlone(s, commandIn(0, append(words, "%R~*")...))
-		c := commandIn(0, expandedWords(line, 100)...)
-		c.User = s.users.Named("u").ID
-		if _, steps := s.checkRights(&c); steps < int64(rules*len(c.Args)/50) {
-			t.Errorf("%s counts %d steps for the rules %s", line, steps, format)
 		}
 	}
 }

@@ -587,12 +587,18 @@ func collect[T any](c *call, list []T, item T) []T {
 
 // appendWithRoom is collect for items that the command has counted already.
 func appendWithRoom[T any](c *call, list []T, item T) []T {
-	if len(list) == cap(list) {
-		capacity := len(list) + growthOf(list)
-		c.store.meter.room.take(capacity * int(unsafe.Sizeof(item)))
-		list = append(make([]T, 0, capacity), list...)
+	return append(withRoomFor(list, 1, c.store.meter.room), item)
+}
+
+// withRoomFor returns list with a capacity for n more items. It asks for the memory of a longer one.
+func withRoomFor[T any](list []T, n int, room *room) []T {
+	if len(list)+n <= cap(list) {
+		return list
 	}
-	return append(list, item)
+	var item T
+	capacity := len(list) + max(n, growthOf(list))
+	room.take(capacity * int(unsafe.Sizeof(item)))
+	return append(make([]T, 0, capacity), list...)
 }
 
 func growthOf[T any](list []T) int { return max(len(list)/2, 8) }

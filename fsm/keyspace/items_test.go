@@ -4,8 +4,10 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -347,4 +349,21 @@ func TestRemoveBetweenInDeepTree(t *testing.T) {
 		kept := before.Items(&r)
 		all.compare(t, &kept)
 	})
+}
+
+// The count of a stream's changes rests on these positions, and all nodes must agree on it.
+func TestARouteTellsItsPosition(t *testing.T) {
+	const items = maxChildren * 20 // they need several levels of nodes
+	s, r := New(1, Secret{1, 2}), Record{Key: []byte("stream")}
+	it := s.EditItems(&r, Stream)
+	keyOf := func(i int) []byte { return binary.BigEndian.AppendUint64([]byte{1}, uint64(i)) }
+	for _, i := range rand.New(rand.NewPCG(1, 1)).Perm(items) {
+		it.Put(&Record{Key: keyOf(2*i + 1), Kind: String, Short: make([]byte, maxInline/2)})
+	}
+	for i := range 2*items + 1 { // the even ones are missing
+		to, _ := it.locate(s.disk, streamPlace(keyOf(i)), keyOf(i), &Record{})
+		if got := it.positionOf(to); got != i/2 {
+			t.Fatalf("key %d has the position %d, want %d", i, got, i/2)
+		}
+	}
 }
