@@ -186,7 +186,7 @@ func (c *conn) exec(cmd *servedCommand) {
 	c.batch.Long = cmp.Or(t.long, c.batch.Long)
 	c.add(cmd, fsm.Command{Proto: c.proto, Exec: &fsm.Exec{Watches: w.keys, Commands: c.transactionCommands(t)}})
 	if t.sessions && c.execute() {
-		c.runSessions(t, c.batch.Reply)
+		c.runSessions(t)
 		c.endBatch()
 	}
 }
@@ -221,11 +221,16 @@ func (c *conn) transactionCommands(t *transaction) []fsm.Command {
 // runSessions executes the session commands of a successful transaction, and queues their replies
 // between the others. All of them run, even if the connection is closed meanwhile because of its
 // output.
-func (c *conn) runSessions(t *transaction, replies []byte) {
+func (c *conn) runSessions(t *transaction) {
+	replies := c.batch.Reply
 	head, rest, ok := splitExec(replies)
 	if !ok {
-		c.reply(replies)
+		c.queueReplies()
 		return
+	}
+	if len(replies) > maxIdleBytes && !c.replies.mutes() { // their copy counts in their place
+		c.batch.Reply = nil
+		c.grow(&c.out, len(replies))
 	}
 	c.enter(inExec)
 	defer c.enter(running)

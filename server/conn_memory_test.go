@@ -235,6 +235,45 @@ func TestLongReplyAfterShortOnes(t *testing.T) {
 	}
 }
 
+// The pop has removed its element. So no way of its reply to the client may count it twice, and close the client.
+func TestAPoppedElementCountsOnce(t *testing.T) {
+	t.Parallel()
+	const elementBytes = 6 << 20
+	for name, c := range map[string]struct {
+		commands string
+		waits    bool
+	}{
+		"at once":                {"LPOP q", false},
+		"after a wait":           {"BLPOP q 0", true},
+		"in a transaction":       {"MULTI,LPOP q,EXEC", false},
+		"with a session command": {"MULTI,CLIENT ID,LPOP q,CLIENT ID,EXEC", false},
+		"behind a long read":     {"SADD s 1,SRANDMEMBER s -200000,LPOP q", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			in := start(t, nil)
+			producer, consumer := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+			producer.exchange(t, []byte(encoded("RPUSH from", strings.Repeat("x", elementBytes))), 1)
+			producer.do(t, "CLIENT NO-EVICT ON", "CONFIG SET maxmemory-clients 11mb")
+			commands := strings.Split(c.commands, ",")
+			if !c.waits {
+				producer.want(t, "RENAME from q", "+OK\r\n")
+			}
+			consumer.send(t, strings.Join(commands, "\r\n")+"\r\n")
+			if c.waits {
+				await.Until(t, "the client waits", func() bool { return in.stats.Blocked.Load() == 1 })
+				producer.want(t, "RENAME from q", "+OK\r\n")
+			}
+			var last string
+			for range commands {
+				last = consumer.reply(t)
+			}
+			if len(last) < elementBytes {
+				t.Errorf("the last reply is %.80q", last)
+			}
+		})
+	}
+}
+
 // All members have the same data. So the smallest maxmemory of all members applies to the cluster,
 // until a client sets a value. Above this limit all nodes refuse writes, but still execute reads.
 func TestMaxmemoryAppliesToAllNodes(t *testing.T) {

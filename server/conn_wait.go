@@ -386,18 +386,17 @@ func (c *conn) readsAgain() bool {
 		!c.batch.Commands[0].Waiting.Stop && !c.server.node.Recent().InDoubt
 }
 
-// endWaiting queues the reply to a blocking command when the wait has ended without an element.
+// endWaiting queues the reply of the batch. Without one, the wait has ended without an element.
 func (c *conn) endWaiting(cmd *servedCommand, why signal) {
-	reply := c.batch.Reply
-	if len(reply) == 0 {
+	if b := c.batch; len(b.Reply) == 0 {
 		if why == unblockError {
-			reply = resp.AppendError(reply, resp.ErrUnblocked)
+			b.Reply = resp.AppendError(b.Reply, resp.ErrUnblocked)
 		} else {
-			reply = resp.AppendNullArray(reply, c.proto)
+			b.Reply = resp.AppendNullArray(b.Reply, c.proto)
 		}
-		c.server.count([]*servedCommand{cmd}, reply, c.clocked)
+		c.server.count([]*servedCommand{cmd}, b.Reply, c.clocked)
 	}
-	c.reply(reply)
+	c.queueReplies()
 	c.endBatch()
 	c.checkOutput(0)
 }
