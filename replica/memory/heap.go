@@ -83,6 +83,7 @@ type Heap struct {
 	// reservedUntilBytes is heap.Usage.AllocatedBytes after all long allocations that have got room.
 	reservedUntilBytes int64
 	newest             reservation
+	reservations       uint64 // their number
 }
 
 // reservation is the room that one requester has got.
@@ -333,6 +334,7 @@ func (h *Heap) tryAllocate(bytes int, allocate func()) (fits bool) {
 		return false
 	}
 	if needsReservation {
+		h.reservations++
 		h.newest = reservation{earlierUntilBytes: h.reservedUntilBytes}
 		h.reservedUntilBytes = max(h.reservedUntilBytes, h.usage().AllocatedBytes) + int64(bytes)
 	}
@@ -342,10 +344,18 @@ func (h *Heap) tryAllocate(bytes int, allocate func()) (fits bool) {
 
 // awaitReserved waits until the heap shows what others have reserved, unless there is room for all. A command
 // allocates only after MakeRoom has returned, and several commands run at once. The wait is short, because a command
-// may ask for more than it takes. It releases the lock meanwhile, so short allocations go on.
+// may ask for more than it takes. It releases the lock meanwhile, so short allocations go on. If another waiter gets
+// the room, the wait begins again. Otherwise all would count on the same room.
 func (h *Heap) awaitReserved(bytes int64) {
-	awaitedBytes := h.reservedUntilBytes
-	for range maxReservationPauses {
+	awaited, pauses := h.reservations, 0
+	for range maxWait / reservationPause {
+		if h.reservations != awaited {
+			awaited, pauses = h.reservations, 0
+		}
+		if pauses == maxReservationPauses {
+			h.reservedUntilBytes, h.newest = 0, reservation{}
+			return
+		}
 		usage := h.usage()
 		reservedBytes := h.reservedUntilBytes - usage.AllocatedBytes
 		if reservedBytes <= h.marginBytes() || usage.UsedBytes+reservedBytes+bytes <= h.mostBytes() {
@@ -354,9 +364,7 @@ func (h *Heap) awaitReserved(bytes int64) {
 		h.mu.Unlock()
 		time.Sleep(reservationPause)
 		h.mu.Lock()
-	}
-	if h.reservedUntilBytes == awaitedBytes {
-		h.reservedUntilBytes, h.newest = 0, reservation{}
+		pauses++
 	}
 }
 

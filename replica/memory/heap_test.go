@@ -354,6 +354,29 @@ func TestTwoCommandsDoNotGetTheSameRoom(t *testing.T) {
 	}
 }
 
+// The first request is never used. Each of the others needs a moment between its answer and its allocation.
+func TestACrowdBehindAnUnusedRequestGetsItsRoomInTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const crowd = 5
+		p, answered := newProcess(1000, 100), make(chan time.Time)
+		p.MakeRoom(400*mb, false)
+		for range crowd {
+			go func() {
+				p.AwaitRoom(400 * mb)
+				answered <- time.Now()
+			}()
+		}
+		last := <-answered
+		for range crowd - 1 {
+			now := <-answered
+			if now.Sub(last) < maxReservationPauses*reservationPause/2 {
+				t.Errorf("two get the same room within %v", now.Sub(last))
+			}
+			last = now
+		}
+	})
+}
+
 // A command may ask for more than it takes, a million times.
 func TestARequesterWaitsOnlyForOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
