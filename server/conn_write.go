@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"math"
 	"sync"
 	"time"
 
@@ -235,7 +236,8 @@ func (o *outbox) TakesInvalidations(redirected bool) bool {
 // confirmation. Other nodes count them before the client gets it.
 func (o *outbox) writeReplies(replies []byte) (end int64, waits bool) {
 	c := o.conn
-	if o.pubsub { // it was subscribed before these replies
+	checked := c.recheckSubscriptions(c.subs.New, math.MaxInt) // without the lock, because it may take long
+	if o.pubsub {                                              // it was subscribed before these replies
 		c.server.subscribers.Deliver() // PUBLISH may have confirmed messages that are still queued
 	}
 	o.mu.Lock()
@@ -250,9 +252,7 @@ func (o *outbox) writeReplies(replies []byte) (end int64, waits bool) {
 		o.queue.lend(replies)
 	}
 	end = o.queue.added
-	c.server.subscribers.Join(c.subs.New)
-	c.recheckSubscriptions(c.subs.New) // before Add can queue a message
-	c.subs.Activated()
+	c.join(checked)
 	if c.subs.IsChanged {
 		o.held = true
 		o.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -99,7 +100,7 @@ func (s *Server) recheckSubscribers(before, now *acl.Users, changed map[uint64]*
 func (c *conn) setUser(id uint64) {
 	c.user.Store(id)
 	c.recheckBcast()
-	c.recheckSubscriptions(c.subs.All())
+	c.recheckSubscriptions(c.subs.All(), math.MaxInt)
 }
 
 // mayHave reports whether a user may have this subscription. As in Redis, the right to the channel is
@@ -133,21 +134,33 @@ func (c *conn) isRevoked() bool {
 	return c.revoked.Load() || c.server.users.Load().ByID(c.user.Load()) == nil
 }
 
-// recheckSubscriptions checks the rights again after subscriptions have become active. If the
-// rights changed shortly before, UsersChanged did not see these subscriptions.
-func (c *conn) recheckSubscriptions(joined []*pubsub.Subscription) {
-	for _, sub := range joined {
-		users := c.server.users.Load()
-		u := users.ByID(c.user.Load())
-		if u == nil {
-			c.revoke()
-			return
-		}
-		if isAllowed, _ := mayHave(users, u, sub); !isAllowed {
-			c.revoke()
-			return
-		}
+// recheckSubscriptions ends the connection if its user may not have these subscriptions, or if that takes more than
+// maxComparisons. It returns the user that it has checked.
+func (c *conn) recheckSubscriptions(list []*pubsub.Subscription, maxComparisons int) *acl.User {
+	if len(list) == 0 {
+		return nil
 	}
+	users := c.server.users.Load()
+	u := users.ByID(c.user.Load())
+	isDenied := func(sub *pubsub.Subscription) bool {
+		isAllowed, comparisons := mayHave(users, u, sub)
+		maxComparisons -= comparisons
+		return !isAllowed || maxComparisons < 0
+	}
+	if u == nil || slices.ContainsFunc(list, isDenied) {
+		c.revoke()
+	}
+	return u
+}
+
+// join activates the new subscriptions. If the rights have changed since their check, UsersChanged may not have seen
+// them. The caller holds the lock of the outbox, so no message comes meanwhile, and the applier may wait.
+func (c *conn) join(checked *acl.User) {
+	c.server.subscribers.Join(c.subs.New)
+	if len(c.subs.New) > 0 && c.server.users.Load().ByID(c.user.Load()) != checked {
+		c.recheckSubscriptions(c.subs.New, maxRecheckComparisons)
+	}
+	c.subs.Activated()
 }
 
 // needsPassword reports whether a new connection must log in first. Until the users of the start are in force, it

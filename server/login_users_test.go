@@ -877,6 +877,26 @@ func TestSubscribersWhoseChecksTakeTooLongAreDisconnected(t *testing.T) {
 	subscriber.closed(t)
 }
 
+// A pattern is compared in another way than a channel, and that takes time too.
+func TestSubscribersWhosePatternsTakeTooLongAreDisconnected(t *testing.T) {
+	t.Parallel()
+	admin, subscriber := startWithSubscriber(t)
+	var patterns, rules []string
+	for i := range 1000 {
+		patterns = append(patterns, fmt.Sprintf("%040d*", i))
+		rules = append(rules, "&"+patterns[i])
+	}
+	subscriber.exchange(t, []byte(encoded("PSUBSCRIBE", patterns...)), len(patterns))
+	admin.send(t, encoded("ACL SETUSER u resetchannels", rules...))
+	if reply := admin.reply(t); reply != "+OK\r\n" {
+		t.Fatal(reply)
+	}
+	for range 50 {
+		admin.do(t, "ACL SETUSER u (&x)", "ACL SETUSER u clearselectors")
+	}
+	subscriber.closed(t)
+}
+
 func TestManySubscriptionsOutlastAChangeOfRights(t *testing.T) {
 	t.Parallel()
 	admin, subscriber := startWithSubscriber(t)

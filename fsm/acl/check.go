@@ -84,11 +84,13 @@ func (u *User) PassedRules(arguments int) (comparisons int) {
 // MayHear reports whether the user may subscribe to a channel or to a pattern of channels. It also returns the
 // number of comparisons with rules.
 func (u *User) MayHear(name []byte, isPattern bool) (isAllowed bool, comparisons int) {
-	steps := maxSteps
+	const ruleBytes, bytesPerComparison = 64, 256 // a pattern takes no steps, because it must be equal to a rule
+	steps, rules := maxSteps, 0
 	isAllowed = slices.ContainsFunc(u.selectors, func(s *selector) bool {
+		rules += 1 + len(s.channels)
 		return s.allChannels || s.allowsChannel(name, isPattern, &steps)
 	})
-	return isAllowed, min(maxSteps-steps, maxSteps)
+	return isAllowed, min(maxSteps-steps, maxSteps) + rules*(ruleBytes+len(name))/bytesPerComparison
 }
 
 // Check decides whether a user may run a command. nil is a deleted user, which may run nothing.
