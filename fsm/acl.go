@@ -115,6 +115,7 @@ func (s *executor) checkRights(c *Command) (_ acl.Denial, steps int64) {
 	if s.mayAll(c.User) || c.Spec == nil {
 		return acl.Denial{}, 0
 	}
+	s.askForKeyLists(c.Args)
 	d, comparisons := check(s.users, c.User, c.Spec, c.Args)
 	return d, int64(s.stepsOfCheck(s.users.ByID(c.User), c.Args, comparisons))
 }
@@ -147,6 +148,7 @@ func (c *call) readsAllKeys() bool {
 		return true
 	}
 	users := c.store.users
+	c.store.askForKeyLists(c.args)
 	isAllowed, comparisons := users.ReadsAllKeys(users.ByID(c.user), aclRequest(c.spec, c.args))
 	if c.level() >= levelMemoryPlan {
 		c.count(comparisons / ruleComparisons)
@@ -163,8 +165,9 @@ func ReadsAllKeys(users *acl.Users, user uint64, s *command.Spec, args [][]byte)
 // aclRequest describes a command call to package acl. Arguments may be missing, because a script can
 // ask for the rights of any words.
 func aclRequest(s *command.Spec, args [][]byte) *acl.Request {
-	r := &acl.Request{Command: s.Number(), Args: args}
-	for _, f := range s.AccessedKeys(args) {
+	found := s.AccessedKeys(args)
+	r := &acl.Request{Command: s.Number(), Args: args, Keys: make([]acl.Key, 0, len(found))}
+	for _, f := range found {
 		if f.Flags != "not_key" && f.At < len(args) {
 			r.Keys = append(r.Keys, acl.Key{At: f.At, Access: accessOf(f.Flags)})
 		}
@@ -194,6 +197,7 @@ func channelsOf(which command.Channels, args [][]byte) (channels []acl.Channel) 
 	case command.OneChannel:
 		return []acl.Channel{{At: 1}}
 	case command.AllChannels, command.AllPatterns:
+		channels = make([]acl.Channel, 0, len(args)-1)
 		for i := range args[1:] {
 			channels = append(channels, acl.Channel{At: 1 + i, Pattern: which == command.AllPatterns})
 		}

@@ -208,8 +208,9 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 			return dst
 		case w == nil: // it was removed while its node was not reachable
 		case w.isServed():
+			dst = s.appendReply(dst, w.reply) // first, because no undo would restore the waiter
 			s.waiters.remove(w)
-			return append(dst, w.reply...)
+			return dst
 		case c.Waiting.Stop:
 			s.waiters.remove(w)
 			return dst
@@ -356,6 +357,7 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 	}
 	served.reply = reply
 	if cap(reply) > len(reply)+len(reply)/8 { // servedBytes does not count spare capacity
+		s.prepareRoom(len(reply), false)
 		served.reply = bigbytes.WithCapacity(reply, len(reply))
 	}
 	s.waiters.serve(w, &served)

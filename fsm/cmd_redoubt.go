@@ -110,11 +110,12 @@ func (s *executor) onceOnly(r *onceRequest, proto int, dst []byte, execute func(
 	place, start := s.requests.Place(r.id), len(dst)
 	if s.requests.Get(0, place, r.id, &known) && !known.Expired(s.Date()) {
 		s.meter.reply(known.Len())
+		s.meter.MakeRoom(known.Len())
 		value := known.Bytes()
 		if binary.LittleEndian.Uint64(value) != r.sum || known.Version != 0 && known.Version != r.owner() {
 			return resp.AppendError(dst, resp.ErrOnceOther)
 		}
-		return appendOnceReply(dst, value[8:], proto)
+		return appendOnceReply(s.reserveReply(dst, len(value)), value[8:], proto)
 	}
 	switch {
 	case r.ms > s.Date()+onceAheadMs:
@@ -160,7 +161,7 @@ func (s *executor) executeAllOnce(r *onceRequest, c *Command, seeds *seeds, base
 			inner := &commands[1+i]
 			inner.Proto = 2
 			dst = s.execute(inner, seeds, true, base, dst)
-			s.endQueued(int64(len(dst) - start))
+			dst = s.endQueued(dst, int64(len(dst)-start))
 		}
 		return dst
 	})

@@ -297,12 +297,12 @@ func (h *scriptHost) answer(spec *command.Spec, args [][]byte) (ok bool) {
 	}
 	switch spec.Name {
 	case "echo":
-		h.reply = resp.AppendBulk(h.reply, args[1])
+		h.echo(args[1])
 	case "ping":
 		if len(args) == 1 {
 			h.reply = resp.AppendSimple(h.reply, "PONG")
 		} else {
-			h.reply = resp.AppendBulk(h.reply, args[1])
+			h.echo(args[1])
 		}
 	case "select":
 		db, ok := resp.ParseInt(args[1])
@@ -324,6 +324,10 @@ func (h *scriptHost) answer(spec *command.Spec, args [][]byte) (ok bool) {
 		return false
 	}
 	return true
+}
+
+func (h *scriptHost) echo(text []byte) {
+	h.reply = resp.AppendBulk(h.call.store.reserveReply(h.reply, len(text)+4*frameBytes), text)
 }
 
 // excess returns the error for a Session command with too many arguments, or with a number that is too large.

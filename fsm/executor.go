@@ -390,7 +390,7 @@ func (s *executor) execute(c *Command, seeds *seeds, logged bool, base int, dst 
 		return s.executeAll(c, seeds, logged, base, dst)
 	case c.Literal != nil:
 		s.stopwatch.skip(1)
-		return append(dst, c.Literal...)
+		return s.appendReply(dst, c.Literal)
 	case c.Gone != nil:
 		s.stopwatch.skip(1)
 		s.cancelWaiters(c.Gone, seeds)
@@ -500,7 +500,7 @@ func (s *executor) executeAll(c *Command, seeds *seeds, logged bool, base int, d
 		default:
 			dst = s.perform(queued, seeds, logged, base, dst)
 		}
-		s.endQueued(int64(len(dst)) - start)
+		dst = s.endQueued(dst, int64(len(dst))-start)
 	}
 	return dst
 }

@@ -142,6 +142,7 @@ func (s *executor) wakeExpiredLocks() {
 // command itself they do not exist any more. But another server that repeats the command must
 // remove them first.
 func (c *call) expireKeys() {
+	c.store.askForKeyLists(c.args)
 	keys, err := c.spec.Keys(c.args)
 	if err != nil {
 		return

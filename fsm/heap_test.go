@@ -657,7 +657,7 @@ func TestASettledReadKeepsNoMemoryOfItsRun(t *testing.T) {
 			"redis.register_function{function_name='f', callback=function() return #s end, flags={'no-writes'}}"))
 		batch := slices.Repeat(commandsOf(read), 100)
 		for i := range batch {
-			s.settle(&batch[i], nil, &localReads{})
+			s.settle(&batch[i], &localReads{})
 		}
 		baseBytes := liveBytes()
 		for i := range batch {
@@ -760,39 +760,6 @@ func TestThePayloadOfAStreamFitsIntoWhatWasCounted(t *testing.T) {
 		applyAlone(s, commandsOf("COPY s t DB 1")...)
 		if bytes := s.meters.writes.reports.reportedBytes; bytes < payloadBytes {
 			t.Errorf("%+v: the report has %d KB, and counts %d", c, payloadBytes>>10, bytes>>10)
-		}
-	}
-}
-
-// oneReceiver has a subscriber for each message.
-type oneReceiver struct{ idleFeed }
-
-func (oneReceiver) HearsChanges() bool     { return false }
-func (oneReceiver) Published(*Message) int { return 1 }
-
-// A buffer that doubles takes at once as much as all earlier requests together. The cache has that memory by then.
-func TestLongRepliesAskForEachBuffer(t *testing.T) {
-	for name, c := range map[string]Command{
-		"of a script":      evalOf("local s=('x'):rep(1e5) local t={} for i=1,140 do t[i]=s end return t"),
-		"between messages": {Proto: 2, Exec: &Exec{Commands: commandsOf("PUBLISH c m", "GET long", "PUBLISH c m")}},
-	} {
-		var allowedBytes, mostUnaskedBytes int64
-		ask := func(_ *Requester, bytes int, _ bool) bool {
-			var stats runtime.MemStats
-			runtime.ReadMemStats(&stats)
-			mostUnaskedBytes = max(mostUnaskedBytes, int64(stats.TotalAlloc)-allowedBytes)
-			allowedBytes = int64(stats.TotalAlloc) + int64(bytes)
-			return true
-		}
-		s := newest(Config{MakeRoom: ask})
-		applyAlone(s, commandsOf("SETRANGE long 14000000 x")...)
-		s.Listen(oneReceiver{})
-		ask(nil, 0, true)
-		mostUnaskedBytes = 0
-		s.Apply(s.Index()+1, entryOf(1000, 1, c), nil)
-		ask(nil, 0, true)
-		if mostUnaskedBytes > 2<<20 {
-			t.Errorf("a reply %s takes %d MB at once for which it has not asked", name, mostUnaskedBytes>>20)
 		}
 	}
 }

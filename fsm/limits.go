@@ -603,6 +603,10 @@ func withRoomFor[T any](list []T, n int, room *room) []T {
 
 func growthOf[T any](list []T) int { return max(len(list)/2, 8) }
 
+// askForKeyLists is called before the table of commands finds the keys among args. It makes two lists of them,
+// and one may grow on the way.
+func (s *executor) askForKeyLists(args [][]byte) { s.room.take(3 * len(args) * sliceHeaderBytes) }
+
 // maxBatchBytes bounds the names that work without a limit collects at a time.
 func (s *state) maxBatchBytes() int {
 	if s.level < levelMemoryPlan {
@@ -650,7 +654,7 @@ func (c *call) countReply(length int) {
 		length = 0
 	}
 	if need := len(c.out) + length + 4*frameBytes; need > cap(c.out) {
-		c.growReply(need)
+		c.out = c.store.growReply(c.out, need, c.base)
 	}
 }
 
@@ -663,12 +667,13 @@ func (c *call) countNumberReply(length int) {
 
 // growReply gives long replies a larger buffer. Its whole capacity counts for maxmemory-clients. If it doubled beyond
 // the limit for replies, the server would close a client whose write was executed.
-func (c *call) growReply(need int) {
+// For base, see execute.
+func (s *executor) growReply(out []byte, need, base int) []byte {
 	if 2*need < longBytes {
-		c.store.meter.room.take(need)
-		return
+		s.meter.room.take(need)
+		return out
 	}
-	m, leftBytes := c.store.meter, int64(c.store.maxReplyBytes-(need-c.base))
+	m, leftBytes := s.meter, int64(s.maxReplyBytes-(need-base))
 	if leftBytes < 0 { // only numbers and heads follow
 		leftBytes = int64(need / 8)
 	}
@@ -678,9 +683,32 @@ func (c *call) growReply(need int) {
 	if m.followsPlan && !m.onlyCounts {
 		leftBytes = min(leftBytes, m.plannedBytes()/replyCopies)
 	}
-	capacity := bigbytes.Capacity(c.out, need, int(leftBytes))
+	capacity := bigbytes.Capacity(out, need, int(leftBytes))
 	m.announce(capacity)
-	c.out = bigbytes.WithCapacity(c.out, capacity)
+	return bigbytes.WithCapacity(out, capacity)
+}
+
+// reserveReply prepares dst for more bytes that no call counts. A plain append would copy all replies before them, and
+// the node would not know.
+func (s *executor) reserveReply(dst []byte, bytes int) []byte {
+	if need := len(dst) + bytes; need > cap(dst) {
+		return s.growReply(dst, need, len(dst))
+	}
+	return dst
+}
+
+// withSpare is reserveReply for an error, a status or a help text. A copy of short replies does not matter.
+func (s *executor) withSpare(dst []byte) []byte {
+	const spareBytes = 16 << 10
+	if bigbytes.IsLong(dst) {
+		return s.reserveReply(dst, spareBytes)
+	}
+	return dst
+}
+
+// appendReply appends a reply that exists already.
+func (s *executor) appendReply(dst, reply []byte) []byte {
+	return bigbytes.Append(s.reserveReply(dst, len(reply)), reply)
 }
 
 // frameBytes is about what a part of a reply takes besides its content.
@@ -705,15 +733,17 @@ func (m *meter) reply(length int) {
 	}
 }
 
-// endQueued is called after each command of a transaction, with the real length of the replies.
+// endQueued is called after each command of a transaction, with the real length of the replies. It returns dst with
+// room for an error.
 //
 // A script that passes a limit undoes its whole transaction, like any other command. If the transaction went on, its
 // journal would keep the values from before each such undo.
-func (s *executor) endQueued(repliedBytes int64) {
+func (s *executor) endQueued(dst []byte, repliedBytes int64) []byte {
 	if errText := s.meter.undoneScript; errText != "" && s.level >= levelMemoryPlan {
 		panic(overLimit(resp.TransactionUndone(errText)))
 	}
 	s.meter.catchUp(repliedBytes)
+	return s.withSpare(dst)
 }
 
 // catchUp counts what the commands have not, such as errors and the heads of arrays. It also notices the steps of

@@ -163,3 +163,38 @@ func largeObjectBytes() int64 {
 	}
 	return bytes
 }
+
+// Each command gets its last arguments thousands of times. The plan has room only for the list of arguments, so the
+// command must ask for all other lists. That includes those for the rights of a user, and for keys that have expired.
+func TestCommandsAskForTheirListsOfArguments(t *testing.T) {
+	const arguments, maxBytesPerArgument = 24_000, 12
+	worst := map[string]string{}
+	for _, sh := range shapes {
+		if sh.grows == itemLength || testing.Short() && sh.name != "many expired keys" && sh.name != "many scores" {
+			continue
+		}
+		s := sh.store(HighestLevel, 100)
+		nowMs := s.now
+		applyAlone(s, commandsOf("ACL SETUSER limited on +@all &* ~?* ~")...)
+		s.now, s.settings[maxPinned] = nowMs, smallestKeyBytes
+		isTried := map[string]bool{"mset": true, "msetnx": true} // the journal has a share, which this store lacks
+		for _, c := range sh.commands(100, 1) {
+			for words := 1; words < min(len(c.Args), 4) && !isTried[c.Spec.Name]; words++ {
+				many := c
+				many.User = s.users.Named("limited").ID
+				many.Args = slices.Concat(c.Args, slices.Repeat(c.Args[len(c.Args)-words:], arguments/words))
+				if spec, _ := command.Resolve(many.Args); spec != c.Spec || spec.Flags&command.FlagAdmin != 0 {
+					continue
+				}
+				bytes := mostUnaskedBytes(fork(s), func(s *Store) { runCounted(s, many) }) / arguments
+				if bytes > maxBytesPerArgument {
+					worst[c.Spec.Name] = max(worst[c.Spec.Name], fmt.Sprintf("%4d bytes: %.8q on %s", bytes, c.Args, sh.name))
+				}
+			}
+			isTried[c.Spec.Name] = true
+		}
+	}
+	for _, text := range worst {
+		t.Errorf("%.150s", text)
+	}
+}

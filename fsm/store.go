@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"math"
@@ -202,14 +201,19 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 			case s.postponed > 0 || s.postpones(c):
 				s.postponed++
 				continue
+			case isWrite && settled > 0:
+				s.observer.beginOwn(&part[i])
+				s.settleWrite(&part[i], s.report(s.executeLogged(c, &logged, nil)))
+				settled++
+				continue
 			case isWrite:
 				s.observer.beginOwn(&part[i])
 				dst = s.report(s.executeLogged(c, &logged, dst))
 			case settled == 0:
 				dst = s.readWithRoom(c, own, dst)
 			}
-			if settled > 0 || !isWrite && s.reads.isUsedUp() {
-				s.settle(&part[i], dst[start:], own)
+			if !isWrite && (settled > 0 || s.reads.isUsedUp()) {
+				s.settle(&part[i], own)
 				dst = dst[:start]
 				settled++
 			} else if isWrite && start-own.base > s.maxReplyBytes {
@@ -244,6 +248,8 @@ type Settled struct {
 	release   func()
 	letGo     func()
 	isDropped bool
+	// ownsLongReply: the memory has no room for a copy. So the reply begins a part, and becomes its buffer.
+	ownsLongReply bool
 }
 
 // IdleViews has the Settled reads that do not run at the moment. Between Add and Remove, it may call DropView in any
@@ -276,14 +282,16 @@ const viewMarginBytes = 4 << 20
 // HoldsViews reports whether a Settled read was not released yet. Its view keeps old data in memory.
 func (s *Store) HoldsViews() bool { return s.settledViews > 0 }
 
-// settle gives a command its outcome. A write has the reply already.
-func (s *Store) settle(c *Command, reply []byte, own *localReads) {
-	switch c.Class() {
-	case command.Write:
-		c.Settled = &Settled{reply: bytes.Clone(reply), timing: s.stopwatch.timingOf(c)}
-	case command.Session:
+// settleWrite keeps the reply of a write, which must have a buffer of its own.
+func (s *Store) settleWrite(c *Command, reply []byte) {
+	c.Settled = &Settled{reply: reply, timing: s.stopwatch.timingOf(c), ownsLongReply: bigbytes.IsLong(reply)}
+}
+
+// settle gives a command that does not write its outcome.
+func (s *Store) settle(c *Command, own *localReads) {
+	if c.Class() == command.Session {
 		c.Settled = &Settled{reply: c.Literal}
-	default:
+	} else {
 		c.Settled = s.settleRead(c, own)
 	}
 }
@@ -325,7 +333,10 @@ func (s *Store) readSettled(c *Command, own *localReads, dst []byte) []byte {
 	v := c.Settled.view
 	if v == nil {
 		s.stopwatch.add(c, c.Settled.timing)
-		return append(dst, c.Settled.reply...)
+		if c.Settled.ownsLongReply && len(dst) == 0 {
+			return c.Settled.reply
+		}
+		return s.appendOutcome(dst, c.Settled.reply)
 	}
 	v.idleViews().Remove(c.Settled)
 	if c.Settled.isDropped {
@@ -341,6 +352,16 @@ func (s *Store) readSettled(c *Command, own *localReads, dst []byte) []byte {
 	s.reads, s.wantedBytes, v.wantedBytes = v.reads, v.wantedBytes, 0
 	v.dropBuffers() // the batch keeps the view
 	return dst
+}
+
+// appendOutcome appends the reply of a command that is executed already. No lack of memory may replace it by an error.
+func (s *Store) appendOutcome(dst, reply []byte) []byte {
+	if need := len(dst) + len(reply); need > cap(dst) && 2*need >= longBytes {
+		capacity := bigbytes.Capacity(dst, need, shareBytes)
+		s.room.take(capacity)
+		dst = bigbytes.WithCapacity(dst, capacity)
+	}
+	return bigbytes.Append(dst, reply)
 }
 
 // dropBuffers frees the memory that later commands would reuse.
@@ -392,6 +413,10 @@ func (s *Store) readOwn(c *Command, own *localReads, dst []byte) (out []byte) {
 	if s.lacksKeys {
 		s.stopwatch.skip(1)
 		return resp.AppendError(dst, resp.ErrLoading)
+	}
+	if c.Literal != nil {
+		s.stopwatch.skip(1)
+		return s.appendOutcome(dst, c.Literal)
 	}
 	s.observer.beginOwn(c)
 	s.stopwatch.begins(c)
@@ -573,7 +598,7 @@ func (s *Store) ReadBatch(batch []Command, seed uint64, dst []byte) []byte {
 func (s *Store) readPart(batch []Command, own *localReads, limits ReadLimits, dst []byte) []byte {
 	attempt := readAttempt{counters: s.observer.counters}
 	defer s.endAttempt(&attempt)
-	start, steps := len(dst), int64(0)
+	given, start, steps := dst, len(dst), int64(0)
 	s.wait, s.postponed, s.wantedBytes = nil, len(batch), 0
 	s.limitReads(limits)
 	if limits.MayNotWait {
@@ -593,6 +618,9 @@ func (s *Store) readPart(batch []Command, own *localReads, limits ReadLimits, ds
 			if (usage{steps, int64(end - start)}).fillsShare() && c.Literal == nil {
 				return dst
 			}
+			if c.Settled != nil && c.Settled.ownsLongReply && end > start {
+				return dst
+			}
 			s.noteInAttempt(&attempt, c)
 			s.useHint(i)
 			dst = s.readOwn(c, own, dst)
@@ -602,7 +630,7 @@ func (s *Store) readPart(batch []Command, own *localReads, limits ReadLimits, ds
 				s.limitReads(limits)
 			case s.reads.steps < 0:
 				s.undoReads(&attempt, batch)
-				return dst[:start]
+				return given
 			}
 			if len(dst)-own.base > s.maxReplyBytes && end > own.first && c.Watched == nil {
 				return dst[:end] // the reply may fit if it is the first one

@@ -153,6 +153,7 @@ func optionKeys(first int, values map[string]int) func(args [][]byte) []Key {
 					found = append(found, Key{i + 1, "OW update"})
 				}
 			case "streams":
+				found = append(make([]Key, 0, len(found)+(len(args)-i)/2), found...)
 				for at := i + 1; at <= i+(len(args)-1-i)/2; at++ {
 					found = append(found, Key{at, "RO access"})
 				}
