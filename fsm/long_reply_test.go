@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -74,4 +75,20 @@ func answerInParts(s *Store, entry []byte, batch []Command) (repliedBytes int) {
 		repliedBytes += len(s.ReadPart(batch[len(batch)-left:], 1, ReadLimits{Steps: AllSteps}, nil))
 	}
 	return repliedBytes
+}
+
+// A pipeline has hundreds of parts, and keeps its commands until the last one.
+func TestAnAnsweredWriteKeepsNoReply(t *testing.T) {
+	s := newest(Config{})
+	applyAlone(s, commandsOf("SETRANGE long 14000000 x")...)
+	batch, beforeBytes := commandsOf("GET long", "GETEX long PERSIST"), liveBytes()
+	answerInParts(s, entryOf(1000, 1, batch...), batch)
+	for _, c := range batch {
+		c.Settled.Release()
+	}
+	if keptBytes := liveBytes() - beforeBytes; keptBytes > longReplyBytes/2 {
+		t.Errorf("%d MB are kept", keptBytes>>20)
+	}
+	runtime.KeepAlive(batch)
+	runtime.KeepAlive(s)
 }

@@ -373,6 +373,7 @@ func (s *Store) dropBuffers() {
 // Release must be called once for each Settled, after its command was answered. Only the goroutine of the
 // Store that has applied the entry may call it.
 func (d *Settled) Release() {
+	d.reply = nil // the batch refers to d until its last part
 	if d.release != nil {
 		d.release()
 	}
