@@ -18,20 +18,36 @@ func InvitesRetry(replies []byte) bool {
 	return false
 }
 
-// WithoutRetry gives the refusals that InvitesRetry finds the code NOTEXECUTED. Without such a refusal it returns
-// replies itself.
+// WithoutRetryBytes returns by how much WithoutRetry makes replies longer.
+func WithoutRetryBytes(replies []byte) (addedBytes int) {
+	for len(replies) > 0 {
+		reply, rest, _ := CutReply(replies)
+		if invitesRetry(reply) {
+			addedBytes += len("-"+codeNotExecuted) - bytes.IndexByte(reply, ' ')
+		}
+		replies = rest
+	}
+	return addedBytes
+}
+
+// WithoutRetry gives the refusals that InvitesRetry finds the code NOTEXECUTED. It overwrites replies, and allocates
+// only if their capacity lacks WithoutRetryBytes.
 func WithoutRetry(replies []byte) []byte {
 	if !InvitesRetry(replies) {
 		return replies
 	}
-	changed := make([]byte, 0, len(replies))
-	for len(replies) > 0 {
-		reply, rest, _ := CutReply(replies)
+	addedBytes := WithoutRetryBytes(replies)
+	all := append(replies, make([]byte, addedBytes)...)
+	copy(all[addedBytes:], replies) // no code gets shorter, so changed never reaches rest
+	changed, rest := all[:0], all[addedBytes:]
+	for len(rest) > 0 {
+		var reply []byte
+		reply, rest, _ = CutReply(rest)
 		if invitesRetry(reply) {
-			changed = append(changed, "-"+codeNotExecuted...)
 			reply = reply[bytes.IndexByte(reply, ' '):]
+			changed = append(changed, "-"+codeNotExecuted...)
 		}
-		changed, replies = append(changed, reply...), rest
+		changed = append(changed, reply...)
 	}
 	return changed
 }

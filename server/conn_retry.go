@@ -86,7 +86,10 @@ func (c *conn) getsInputWithin(wait time.Duration) bool {
 
 // preventUnsafeRetry is called before the queued replies leave.
 func (c *conn) preventUnsafeRetry() {
-	if !c.retry.isSafeToRepeat() {
+	if c.retry.isSafeToRepeat() || !resp.InvitesRetry(c.out) {
+		return
+	}
+	if c.grow(&c.out, resp.WithoutRetryBytes(c.out)) {
 		c.out = resp.WithoutRetry(c.out)
 	}
 }

@@ -57,7 +57,7 @@ func (e *execution) gives(reply []byte) bool {
 	if e.sessions && e.reply[0] == '*' && !isNullArray(e.reply) {
 		return reply[0] == '*' && !isNullArray(reply)
 	}
-	return bytes.Equal(e.reply, reply) || bytes.Equal(resp.WithoutRetry(e.reply), reply)
+	return bytes.Equal(e.reply, reply) || bytes.Equal(resp.WithoutRetry(bytes.Clone(e.reply)), reply)
 }
 
 func isNullArray(reply []byte) bool { return string(reply) == "*-1\r\n" || string(reply) == "_\r\n" }
