@@ -32,7 +32,7 @@ type Listener interface {
 	// client gets the replies.
 	ChangesEnd()
 	// Missed is called instead of Changed and Published if the description of a command's
-	// changes has failed.
+	// changes has failed, or has no room.
 	Missed()
 }
 
@@ -300,6 +300,9 @@ func (o *observer) wantsChanges() bool {
 	isHeard := o.hearsChanges || o.listener != nil && o.state.settings[notifyEvents] != 0
 	return isHeard && !o.reports.areLost
 }
+
+// loseReports makes the listener get Missed in place of the reports that wait.
+func (o *observer) loseReports() { o.reports.areLost = o.reports.areLost || o.wantsChanges() }
 
 // outcome implements call.outcome.
 func (o *observer) outcome(name string, args ...any) {

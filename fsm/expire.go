@@ -173,7 +173,20 @@ func (s *executor) reportRemoval(plain [][]byte, db int, event string, key []byt
 	if s.level >= levelMemoryPlan {
 		s.meter.report(wordBytes(plain...) + s.changeBytes(key))
 	}
+	if s.isTooLongToReport(key, plain) {
+		s.observer.loseReports()
+	}
 	s.observer.changedBy(plain, db, event, key, false)
+}
+
+// isTooLongToReport is for names from a time with larger members or fewer keys. The plan has no room for their copies
+// in a report, and nobody can refuse a removal.
+func (s *state) isTooLongToReport(key []byte, plain [][]byte) bool {
+	bytes := int64(max(len(key), bytesOf(plain)))
+	if bytes < longBytes || !s.followsPlan() {
+		return false
+	}
+	return int64(len(key)) > s.settings.leastPlan().MaxKeyNameBytes() || bytes > s.plan().MaxCommandBytes()
 }
 
 // expireFields removes up to most fields of a hash that expire before beforeMs. With the last

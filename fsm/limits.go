@@ -557,9 +557,13 @@ func (c *call) allocate(bytes int) {
 }
 
 // borrow is allocate for memory that the command needs only for a moment.
-func (c *call) borrow(bytes int) {
-	c.allocate(bytes)
-	c.store.meter.hold(-bytes)
+func (c *call) borrow(bytes int) { c.store.meter.Borrow(bytes) }
+
+// Borrow implements keyspace.Meter.
+func (m *meter) Borrow(bytes int) {
+	m.hold(bytes)
+	m.room.take(bytes)
+	m.hold(-bytes)
 }
 
 // copied returns a text that is usually short: a number, a name, or what an error quotes. It counts the copies that

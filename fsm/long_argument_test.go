@@ -198,3 +198,49 @@ func TestCommandsAskForTheirListsOfArguments(t *testing.T) {
 		t.Errorf("%.150s", text)
 	}
 }
+
+// A text may be from a time with larger members. No copy of it fits then, and to ask for room is not enough, because
+// the last attempt goes on in any case. So a command must be refused before its copy, and other work must need none.
+func TestATextFromLargerMembersIsNeverCopied(t *testing.T) {
+	const textBytes = 10 << 20
+	longKey := shape{"one long key that expires", itemLength, "server cluster", "r('set',long,1,'ex',99)", ""}
+	for _, sh := range append(slices.Clone(lopsidedShapes), longKey) {
+		filled := sh.store(HighestLevel, textBytes/20)
+		applyAlone(filled, commandsOf("REDOUBT SET notify-keyspace-events KEA")...)
+		if filled.PinnedBytes() > 3*textBytes { // or the share of a command would have room for the text
+			applyAlone(filled, commandsOf("DEL l")...)
+		}
+		filled.settings[maxPinned] = uint64(filled.PinnedBytes())
+		uses := map[string]func(s *Store){
+			"its expiry": func(s *Store) { s.Apply(s.index+1, entryOf(1e6, 1), nil) },
+			"its eviction": func(s *Store) {
+				s.Apply(s.index+1, entryOf(1, 1, commandsOf("REDOUBT SET maxmemory 1 maxmemory-policy allkeys-random")...), nil)
+			},
+		}
+		for _, c := range sh.commands(100, 1) {
+			uses[fmt.Sprintf("%.12q", c.Args[:min(8, len(c.Args))])] = func(s *Store) {
+				_, reply := runCounted(s, c)
+				s.report(reply)
+			}
+		}
+		for name, use := range uses {
+			s := fork(filled)
+			s.room.makeRoom = func(bytes int, _ bool) bool { return bytes < textBytes/2 }
+			s.Listen(hearsAll{})
+			s.beginReports()
+			beforeBytes := largeObjectBytes()
+			use(s)
+			if bytes := largeObjectBytes() - beforeBytes; bytes > textBytes/2 {
+				t.Errorf("%s on %s: %.1f copies", name, sh.name, float64(bytes)/textBytes)
+			}
+		}
+	}
+}
+
+// hearsAll is a listener that keeps nothing.
+type hearsAll struct{ idleFeed }
+
+func (hearsAll) Published(*Message) int { return 0 }
+func (hearsAll) Changed(*Change)        {}
+func (hearsAll) ChangesEnd()            {}
+func (hearsAll) Missed()                {}

@@ -195,7 +195,7 @@ func (c *call) entryWith(r *keyspace.Record, numbers ...int64) {
 	c.array(2 + len(numbers))
 	c.bulkString(readStreamID(r.Key[1:]).String())
 	if r.Long != nil {
-		c.store.meter.room.take(r.Len())
+		c.borrow(r.Len())
 	}
 	fields := c.entryFields(r.Bytes())
 	c.count(1 + len(fields)/4)

@@ -22,6 +22,8 @@ type Meter interface {
 	// MakeRoom is called before a copy that is garbage after the call. It counts for no limit, so it may differ
 	// between nodes.
 	MakeRoom(bytes int)
+	// Borrow is MakeRoom for a copy that all nodes make. It may end the work if the limits have no room for it.
+	Borrow(bytes int)
 }
 
 // Rewrite describes a change of parts of a large value that may be anywhere in it. If they are cold, the change writes
@@ -64,6 +66,13 @@ func (s *Space) count(steps, bytes int) {
 func (s *Space) makeRoom(key []byte) {
 	if s.meter != nil && len(key) > maxPage {
 		s.meter.MakeRoom(len(key))
+	}
+}
+
+// borrow is makeRoom for a stored key, which no limit of an entry covers.
+func (s *Space) borrow(key []byte) {
+	if s.meter != nil && len(key) > maxPage {
+		s.meter.Borrow(len(key))
 	}
 }
 

@@ -225,7 +225,7 @@ func (it *Items) walkMembers(from uint32, visit func(place uint32, r *Record) bo
 		return
 	}
 	it.members.walk(it.space.disk, from, func(place uint32, r *Record) bool {
-		it.space.makeRoom(r.Key)
+		it.space.borrow(r.Key)
 		return visit(place, itemOf(r))
 	})
 }

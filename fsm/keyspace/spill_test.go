@@ -126,6 +126,7 @@ type sumMeter struct{ steps, bytes int }
 func (m *sumMeter) Count(steps, bytes int) { m.steps, m.bytes = m.steps+steps, m.bytes+bytes }
 
 func (m *sumMeter) MakeRoom(int)          {}
+func (m *sumMeter) Borrow(int)            {}
 func (m *sumMeter) CountSearch(int64)     {}
 func (m *sumMeter) CountIfCold(steps int) { m.Count(steps, 0) }
 
