@@ -66,7 +66,20 @@ func unaskedCopies(s *Store, c Command) int64 {
 	if spec, _ := command.Resolve(c.Args); spec != c.Spec || isCountedByServer {
 		return 0
 	}
-	return unaskedBytes(s, c) / longArgumentBytes
+	return max(unaskedBytes(s, c), unaskedBehindALongReply(s, c)) / longArgumentBytes
+}
+
+// earlierReplies have room for a short reply, but not for one that quotes a long argument.
+var earlierReplies = make([]byte, 1<<20, 1<<20+longArgumentBytes/2)
+
+// unaskedBehindALongReply is unaskedBytes for the last command of a transaction.
+func unaskedBehindALongReply(s *Store, c Command) int64 {
+	s, askedBytes := fork(s), int64(0)
+	s.room = newRoom(func(bytes int, _ bool) bool { askedBytes += int64(bytes); return true }, true)
+	s.resetMeters()
+	beforeBytes := largeObjectBytes()
+	s.executeLogged(&c, &seeds{}, earlierReplies)
+	return largeObjectBytes() - beforeBytes - askedBytes
 }
 
 // unaskedBytes returns how much more c allocates in large objects than it asks for.

@@ -32,6 +32,7 @@ func TestLongRepliesAskForEachBuffer(t *testing.T) {
 		"between messages":      transaction(commandsOf("PUBLISH c m", "GET long", "PUBLISH c m")),
 		"that was stored":       transaction(slices.Repeat(once, 200)),
 		"before errors":         transaction(get, slices.Repeat(commandsOf("LPOP long"), 3000)),
+		"before a long error":   transaction(get, []Command{evalOf("error(('x'):rep(1e5))")}),
 		"before many heads":     transaction(get, []Command{commandIn(0, append(exists, make([]string, 50_000)...)...)}),
 		"before known replies":  transaction(get, literals),
 		"before a long literal": slices.Concat(commandsOf("GET long"), literals),

@@ -137,7 +137,8 @@ func (e *environment) reply(name string, dst []byte, prepare func() (f lua.Value
 		err = e.lua.Protect(func() {
 			e.lua.Copied(failure.Source)
 			e.lua.Copied(plainErrorText(failure))
-			dst = resp.AppendError(dst, errorText(failure, name))
+			text := errorText(failure, name)
+			dst = resp.AppendError(reserve(e.lua, dst, len(text)), text)
 		})
 		return dst, err
 	}

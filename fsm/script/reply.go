@@ -72,12 +72,19 @@ func (w *replyWriter) write(v lua.Value) {
 func (w *replyWriter) spend(n int) {
 	w.m.Charge(1 + n/16)
 	w.m.Alloc(16 + n)
+	w.dst = reserve(w.m, w.dst, n)
+}
+
+// reserve returns dst with room for a value of n bytes. It announces a long buffer.
+func reserve(m *lua.Machine, dst []byte, n int) []byte {
 	const longBytes, frameBytes = 1 << 20, 512 // a frame may be a number with all its digits
-	if need := len(w.dst) + n + frameBytes; need > max(cap(w.dst), longBytes) {
-		capacity := bigbytes.Capacity(w.dst, need, need) // the old and the new buffer are alive together
-		w.m.Announce(capacity)
-		w.dst = bigbytes.WithCapacity(w.dst, capacity)
+	need := len(dst) + n + frameBytes
+	if need <= max(cap(dst), longBytes) {
+		return dst
 	}
+	capacity := bigbytes.Capacity(dst, need, need) // the old and the new buffer are alive together
+	m.Announce(capacity)
+	return bigbytes.WithCapacity(dst, capacity)
 }
 
 // value writes a value. Of a table with elements it writes only the head.
