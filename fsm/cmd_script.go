@@ -106,6 +106,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 		MemoryBytes:  variableBytes,
 		Surcharges:   true,
 		CountsAll:    s.level >= levelMemoryPlan,
+		ReplyBytes:   int64(len(c.out)) + s.meter.replyBytes,
 		Poll:         s.pollScript,
 		MakeRoom:     s.room.takeFunc,
 	}

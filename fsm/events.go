@@ -11,7 +11,6 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/internal/bigbytes"
 	"redoubt/internal/wire"
-	"redoubt/resp"
 )
 
 // Listener receives messages and changes on this node, in the order of the log. It does not
@@ -96,10 +95,8 @@ func (s *Store) beginReports() {
 	o.hearsChanges, o.change.Number = o.listener != nil && o.listener.HearsChanges(), -1
 }
 
-const (
-	listenerCopies   = 2 // how often a listener may copy the reports
-	correctionCopies = 3 // how often observer.deliver may copy the replies
-)
+// listenerCopies is how often a listener may copy the reports.
+const listenerCopies = 2
 
 func (s *Store) reportUsers() {
 	if listener := s.observer.listener; listener != nil && s.reportedUsers != s.users {
@@ -109,7 +106,7 @@ func (s *Store) reportUsers() {
 }
 
 // report passes to the listener what has happened since the last call. For replies see
-// observer.deliver.
+// writeCounts.
 func (s *Store) report(replies []byte) []byte {
 	o := s.observer
 	if o.listener == nil {
@@ -119,13 +116,11 @@ func (s *Store) report(replies []byte) []byte {
 	if o.reports.mark() == (reportsMark{}) {
 		return replies
 	}
-	bytes := listenerCopies*o.reports.bytes + o.reports.mostWords*sliceHeaderBytes
-	if o.correctsReplies {
-		bytes += correctionCopies * len(replies)
+	s.prepareRoom(listenerCopies*o.reports.bytes+o.reports.mostWords*sliceHeaderBytes, false)
+	if counts := o.deliver(!s.isReplaying); len(counts) > 0 {
+		return s.writeCounts(replies, counts)
 	}
-	o.correctsReplies = false
-	s.prepareRoom(bytes, false)
-	return o.deliver(replies, !s.isReplaying)
+	return replies
 }
 
 // endReports tells the listener that all changes of the entry were reported.
@@ -261,7 +256,7 @@ type observer struct {
 	plain        plainCommand
 	change       Change // the last one that the listener got
 
-	correctsReplies bool // a reply waits for its number of receivers
+	counts [1]receiverCount // a single PUBLISH needs no allocation
 }
 
 type counters struct{ hits, misses, commands uint64 }
@@ -372,7 +367,6 @@ func (o *observer) changedBy(command [][]byte, db int, event string, key []byte,
 // number of receivers.
 func (o *observer) published(kind reportKind, channelAndText [][]byte, replyEnd int) {
 	o.record(kind, replyEnd, "", nil, channelAndText)
-	o.correctsReplies = o.correctsReplies || replyEnd > 0
 }
 
 // record adds a report. reportMeter bounds their memory.
@@ -480,30 +474,48 @@ func (rs *reports) cut(m reportsMark) {
 	}
 }
 
-// deliver passes the reports to the listener. Only now the numbers of receivers are known. deliver
-// returns replies with these numbers in place of the 0 that PUBLISH has replied. areRead is
-// false if no client gets the replies.
-func (o *observer) deliver(replies []byte, areRead bool) []byte {
+// deliver passes the reports to the listener. Only now the numbers of receivers are known, so it returns them for the
+// replies of PUBLISH. areRead is false if no client gets the replies.
+func (o *observer) deliver(areRead bool) (counts []receiverCount) {
 	defer o.reports.cut(reportsMark{})
 	if o.reports.areLost {
 		o.listener.Missed()
-		return replies
+		return nil
 	}
-	var corrected []byte // replaces replies[start:done]
-	start, done := 0, 0
+	counts = o.counts[:0]
 	o.reports.each(func(r report) {
 		if n := o.pass(&r, areRead && r.number > 0); n > 0 && r.number > 0 {
-			zero := r.number - len(":0\r\n")
-			if done == 0 {
-				start, done = zero, zero
-			}
-			corrected, done = resp.AppendInt(bigbytes.Append(corrected, replies[done:zero]), int64(n)), r.number
+			counts = append(counts, receiverCount{r.number - len("0\r\n"), n})
 		}
 	})
-	if done == 0 {
-		return replies
+	return counts
+}
+
+// receiverCount is the number that belongs in place of the 0 that PUBLISH has replied.
+type receiverCount struct{ at, receivers int }
+
+// writeCounts works in place, from the end. A long reply may stand between two counts, and a copy may have no room.
+func (s *Store) writeCounts(replies []byte, counts []receiverCount) []byte {
+	var text [20]byte
+	digitsOf := func(c receiverCount) []byte { return strconv.AppendInt(text[:0], int64(c.receivers), 10) }
+	end, addedBytes := len(replies), 0
+	for _, c := range counts {
+		addedBytes += len(digitsOf(c)) - 1
 	}
-	return bigbytes.Append(replies[:start], bigbytes.Append(corrected, replies[done:]))
+	if need := end + addedBytes; need > cap(replies) && bigbytes.IsLong(replies) {
+		s.prepareRoom(need, true)
+		replies = bigbytes.WithCapacity(replies, need)
+	}
+	replies = bigbytes.Grow(replies, addedBytes)[:end+addedBytes]
+	for _, c := range slices.Backward(counts) {
+		if addedBytes > 0 {
+			copy(replies[c.at+1+addedBytes:], replies[c.at+1:end])
+		}
+		digits := digitsOf(c)
+		addedBytes, end = addedBytes-len(digits)+1, c.at
+		copy(replies[c.at+addedBytes:], digits)
+	}
+	return replies
 }
 
 // pass passes one report to the listener. For PUBLISH it returns the number of receivers.

@@ -1,8 +1,10 @@
 package fsm
 
 import (
+	"fmt"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -69,6 +71,29 @@ func TestLongRepliesAskForEachBuffer(t *testing.T) {
 	}
 }
 
+// The server closes a client whose buffer passes the memory for clients. After a pop, that would lose its elements.
+func TestTheRepliesOfWritesFitIntoTheMemoryForClients(t *testing.T) {
+	plan := PlanMemory(MinNodeBytes / 10 * 9)
+	filled := newest(Config{})
+	applyAlone(filled, evalOf("for i=1,40 do r('rpush','q',('x'):rep(1e6)) end r('setrange','s',1e5,'x')"))
+	applyAlone(filled, commandsOf("SETRANGE long 21000000 x")...)
+	filled.settings[maxPinned], filled.settings[maxMemoryOfNodes] = uint64(plan.KeyBytes), 1<<30
+	check := func(name string, leastBytes int, batch ...Command) {
+		s := fork(filled)
+		reply := s.ApplyBatch(s.Index()+1, entryOf(1000, 1, batch...), batch, nil)
+		if int64(cap(reply)) > plan.MaxClientBytes() || len(reply) < leastBytes {
+			t.Errorf("%s: the buffer has %d of %d bytes", name, len(reply), cap(reply))
+		}
+	}
+	check("an honest pipeline", 24e6, commandsOf("LPOP q 3", "LPOP q 21")...)
+	for count := 22; count < 32; count++ {
+		pop := fmt.Sprint("LPOP q ", count)
+		check(pop, 3e6, commandsOf("LPOP q 3", pop)...)
+	}
+	transaction := append(commandsOf("GETDEL long"), evalOf("return r('get','s')"))
+	check("a script behind a long reply", 21e6, Command{Proto: 2, Exec: &Exec{Commands: transaction}})
+}
+
 // answerInParts returns the length of all replies. Only reads and settled commands may be postponed.
 func answerInParts(s *Store, entry []byte, batch []Command) (repliedBytes int) {
 	repliedBytes = len(s.ApplyBatch(s.Index()+1, entry, batch, nil))
@@ -92,4 +117,27 @@ func TestAnAnsweredWriteKeepsNoReply(t *testing.T) {
 	}
 	runtime.KeepAlive(batch)
 	runtime.KeepAlive(s)
+}
+
+// namedReceivers has as many subscribers as the name of a channel says.
+type namedReceivers struct{ oneReceiver }
+
+func (namedReceivers) Published(m *Message) int {
+	n, _ := strconv.Atoi(string(m.Channel))
+	return n
+}
+
+func TestTheCountsOfReceiversNeedNoCopyOfALongReply(t *testing.T) {
+	s := newest(Config{})
+	applyAlone(s, commandsOf("SETRANGE long 14000000 x")...)
+	s.Listen(namedReceivers{})
+	queued := commandsOf("PUBLISH 123 m", "PUBLISH 0 m", "GET long", "PUBLISH 7 m", "PUBLISH 4567 m", "PUBLISH 8 m")
+	batch := []Command{{Proto: 2, Exec: &Exec{Commands: queued}}}
+	beforeBytes := largeObjectBytes()
+	reply := s.ApplyBatch(s.Index()+1, entryOf(1000, 1, batch...), batch, nil)
+	bytes := largeObjectBytes() - beforeBytes
+	want := "*6\r\n:123\r\n:0\r\n$14000001\r\n" + strings.Repeat("\x00", longReplyBytes) + "x\r\n:7\r\n:4567\r\n:8\r\n"
+	if string(reply) != want || bytes > longReplyBytes*3/2 {
+		t.Errorf("the reply is %.30q … %q, and takes %d MB", reply, reply[len(reply)-30:], bytes>>20)
+	}
 }

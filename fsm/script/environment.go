@@ -25,6 +25,7 @@ type environment struct {
 type run struct {
 	host        Host
 	limit       int64 // of instructions
+	replyBytes  int64 // see Limits.ReplyBytes
 	proto       int   // of the client
 	scriptProto int   // of the replies that redis.call gives
 	random      random
@@ -39,7 +40,7 @@ func newEnvironment() *environment {
 	e.addRandom(e.lua.Globals().GetString("math").AsTable())
 	e.addClock()
 	e.convert = e.lua.NewFunction(func(c *lua.Call) {
-		w := replyWriter{m: e.lua, dst: e.run.reply, proto: e.run.proto, scriptProto: e.run.scriptProto}
+		w := e.replyWriter(e.run.reply)
 		w.write(c.Arg(1))
 		e.run.reply = w.dst
 	})
@@ -59,7 +60,7 @@ func (e *environment) addClock() {
 
 func (e *environment) start(limits Limits, host Host, proto int) {
 	e.lua.Start(lua.Run, limits)
-	e.run = run{host: host, limit: limits.Instructions, proto: proto, scriptProto: 2}
+	e.run = run{host: host, limit: limits.Instructions, replyBytes: limits.ReplyBytes, proto: proto, scriptProto: 2}
 }
 
 // maxIdleArgs bounds the memory that an environment keeps for the next run.

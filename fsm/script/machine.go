@@ -137,8 +137,9 @@ func (e *environment) reply(name string, dst []byte, prepare func() (f lua.Value
 		err = e.lua.Protect(func() {
 			e.lua.Copied(failure.Source)
 			e.lua.Copied(plainErrorText(failure))
-			text := errorText(failure, name)
-			dst = resp.AppendError(reserve(e.lua, dst, len(text)), text)
+			text, w := errorText(failure, name), e.replyWriter(dst)
+			w.reserve(len(text))
+			dst = resp.AppendError(w.dst, text)
 		})
 		return dst, err
 	}

@@ -16,11 +16,17 @@ const maxReplyDepth = 7995
 type replyWriter struct {
 	m           *lua.Machine
 	dst         []byte
-	proto       int // of the client
-	scriptProto int // the version that the script selected with redis.setresp
+	maxBytes    int64 // see Limits.ReplyBytes
+	proto       int   // of the client
+	scriptProto int   // the version that the script selected with redis.setresp
 
 	// open has the tables whose heads are written, the innermost last. A recursion would take 8 MB of stack.
 	open []openTable
+}
+
+func (e *environment) replyWriter(dst []byte) replyWriter {
+	r := &e.run
+	return replyWriter{m: e.lua, dst: dst, maxBytes: r.replyBytes, proto: r.proto, scriptProto: r.scriptProto}
 }
 
 // openTable is the position of a replyWriter in an array, a map or a set.
@@ -72,19 +78,23 @@ func (w *replyWriter) write(v lua.Value) {
 func (w *replyWriter) spend(n int) {
 	w.m.Charge(1 + n/16)
 	w.m.Alloc(16 + n)
-	w.dst = reserve(w.m, w.dst, n)
+	w.reserve(n)
 }
 
-// reserve returns dst with room for a value of n bytes. It announces a long buffer.
-func reserve(m *lua.Machine, dst []byte, n int) []byte {
+// reserve makes room for a value of n bytes. It announces a long buffer.
+func (w *replyWriter) reserve(n int) {
 	const longBytes, frameBytes = 1 << 20, 512 // a frame may be a number with all its digits
-	need := len(dst) + n + frameBytes
-	if need <= max(cap(dst), longBytes) {
-		return dst
+	need := len(w.dst) + n + frameBytes
+	if need <= max(cap(w.dst), longBytes) {
+		return
 	}
-	capacity := bigbytes.Capacity(dst, need, need) // the old and the new buffer are alive together
-	m.Announce(capacity)
-	return bigbytes.WithCapacity(dst, capacity)
+	leftBytes := int64(need) // the old and the new buffer are alive together
+	if w.maxBytes >= int64(need) {
+		leftBytes = min(leftBytes, w.maxBytes-int64(need))
+	}
+	capacity := bigbytes.Capacity(w.dst, need, int(leftBytes))
+	w.m.Announce(capacity)
+	w.dst = bigbytes.WithCapacity(w.dst, capacity)
 }
 
 // value writes a value. Of a table with elements it writes only the head.

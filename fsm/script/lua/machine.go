@@ -40,6 +40,8 @@ type Limits struct {
 	AllocatedBytes int64
 	// CountsAll makes both limits cover what command level 4 has missed, such as the values of Call.Keep.
 	CountsAll bool
+	// ReplyBytes is the longest buffer of replies that the caller can deliver. It bounds only the spare capacity.
+	ReplyBytes int64
 	// Poll is called every few milliseconds, and may panic. It may be nil.
 	Poll func()
 	// MakeRoom gets the length of new memory before it is allocated. Like Poll, it may panic or be nil.
