@@ -189,8 +189,11 @@ func (c *conn) execute() bool {
 	if len(c.subs.New) > 0 {
 		c.write() // the confirmation of a subscription must come first
 	}
-	c.handOverReplies()
 	b := c.batch
+	if len(b.Commands) > 0 && b.Commands[0].Settled == nil { // views must not wait without a lease, see nextPart
+		c.keepPaceWithReader()
+	}
+	c.handOverReplies()
 	b.MaxReplyBytes, b.Stopwatch, b.Reads = c.maxOutput, c.timed(), c.consistency()
 	if c.server.isMonitored() && slices.ContainsFunc(b.Commands, func(f fsm.Command) bool { return f.RunsScripts() }) {
 		c.raisePermit(longRequestBytes, true) // the stopwatch copies so much of what the scripts call

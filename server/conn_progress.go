@@ -14,13 +14,59 @@ const (
 	fullTimeout = 5 * time.Second
 	// checksPerTimeout is how often the watchdog looks within the shorter timeout.
 	checksPerTimeout = 5
+
+	// A pipeline waits for its reader when the replies take this part of their limit. The next batch needs the rest.
+	pacedPart = 4
+	// pausesPerTimeout: a client that reads nothing for this part of WriteTimeout may be sending first.
+	pausesPerTimeout = 30
+	// maxQueuedBytes of replies stay in the connection between two batches.
+	maxQueuedBytes = 1 << 20
 )
+
+// keepPaceWithReader comes before a batch. If the pipeline ran ahead of a slow client, its replies would reach their
+// limit. Then the client would be closed, and lose what its commands have popped.
+func (c *conn) keepPaceWithReader() {
+	if len(c.out) > maxQueuedBytes {
+		c.write()
+	}
+	if c.behind && c.outbox.awaitReader(int64(c.maxOutput/pacedPart)) {
+		c.startClock()
+	}
+}
+
+// awaitReader waits until at most mayWait bytes are left, but only while the client reads. Many clients send a whole
+// pipeline first. Only the connection itself may call it.
+func (o *outbox) awaitReader(mayWait int64) (hasWaited bool) {
+	socket, pause := o.conn.socket, o.conn.server.settings.load().WriteTimeout/pausesPerTimeout
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for o.writing && o.queue.waiting > mayWait && !o.watchdog.isPaused {
+		written, unsentBytes := o.queue.written(), socket.Unsent()
+		socket.Detach()
+		isLate := o.awaitProgress(pause)
+		o.watchdog.isPaused = isLate && o.queue.written() == written && socket.Unsent() == unsentBytes
+		hasWaited = true
+	}
+	return hasWaited
+}
+
+// awaitProgress is o.progress.Wait with a timeout. The caller holds o.mu.
+func (o *outbox) awaitProgress(timeout time.Duration) (isLate bool) {
+	timer := time.AfterFunc(timeout, func() {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.progress.Broadcast()
+	})
+	o.progress.Wait()
+	return !timer.Stop()
+}
 
 // writeWatchdog watches the writes that wait for a client. The lock of the outbox guards it.
 type writeWatchdog struct {
 	timer     *time.Timer
 	isRunning bool // the timer
 	isSending bool
+	isPaused  bool // awaitReader has waited in vain, and nothing was written since
 	movedAt   time.Time
 	seen      traffic
 }

@@ -79,3 +79,42 @@ func TestSubscriberThatPauses(t *testing.T) {
 		connected(2, "the subscriber above the soft limit is closed without a further message")
 	})
 }
+
+// The replies of each pipeline are much larger than the memory for clients. A closed client would lose what it has popped.
+func TestAPipelineKeepsPaceWithItsReader(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		commands       string
+		elements, size int
+	}{
+		{"LPOP q", 6400, 10_000},
+		{"BLPOP q 1", 64, 1_000_000},
+		{"BLPOP q 1", 1280, 50_000},
+		{"MULTI,LPOP q,CLIENT ID,EXEC", 64, 1_000_000},
+	} {
+		t.Run(c.commands, func(t *testing.T) {
+			in := start(t, func(v *config.Settings) { v.WriteTimeout = time.Hour })
+			producer, consumer := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+			push := encoded("RPUSH q", strings.Repeat("x", c.size))
+			producer.exchange(t, []byte(strings.Repeat(push, c.elements)), c.elements)
+			producer.do(t, "CLIENT NO-EVICT ON", "CONFIG SET maxmemory-clients 24mb")
+			commands := strings.Split(c.commands, ",")
+			consumer.send(t, strings.Repeat(strings.Join(commands, "\r\n")+"\r\n", c.elements))
+			var last string
+			await.Until(t, "the pipeline has stopped", func() bool {
+				before := last
+				for range 20 {
+					last = producer.do(t, "LPOP none", "LLEN q")
+				}
+				return last == before
+			})
+			gotBytes := 0
+			for range c.elements * len(commands) {
+				gotBytes += len(consumer.reply(t))
+			}
+			if gotBytes < c.elements*c.size {
+				t.Errorf("the replies have %d bytes", gotBytes)
+			}
+		})
+	}
+}

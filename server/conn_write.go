@@ -388,6 +388,7 @@ func (o *outbox) wrote(bytes int) {
 		return
 	}
 	o.queue.advance(int64(bytes))
+	o.watchdog.isPaused = o.watchdog.isPaused && bytes == 0
 	if !o.softSince.IsZero() && o.queue.waiting <= o.limit().SoftBytes {
 		o.softSince = time.Time{}
 	}
