@@ -390,3 +390,27 @@ func TestRulesThatACheckPassesCount(t *testing.T) {
 		}
 	}
 }
+
+// The users stay when a smaller member joins, or when a node starts with less memory.
+func TestUsersFromLargerMembersCountAndNeedNoCopy(t *testing.T) {
+	s := newest(Config{})
+	for i := range 150 {
+		args := []string{"ACL", "SETUSER", fmt.Sprint("u", i)}
+		for j := range 100 {
+			args = append(args, fmt.Sprintf("~%0590d", j))
+		}
+		applyAlone(s, commandIn(0, args...))
+	}
+	s.settings[maxPinned] = smallestKeyBytes
+	usersBytes := s.users.MemoryBytes()
+	if usersBytes < 8<<20 || s.PinnedBytes() < usersBytes-s.plan().MaxCommandBytes()/4 {
+		t.Errorf("%d bytes are pinned, and the users take %d", s.PinnedBytes(), usersBytes)
+	}
+	beforeBytes, snapshot := liveBytes(), s.Snapshot()
+	if heldBytes := liveBytes() - beforeBytes; heldBytes > usersBytes/8 {
+		t.Errorf("a snapshot holds %d bytes", heldBytes)
+	}
+	if again, err := Restore(bytes.NewReader(finish(snapshot, nil)), Config{}); err != nil || again.Hash() != s.Hash() {
+		t.Errorf("the restored state differs: %v", err)
+	}
+}

@@ -98,9 +98,19 @@ func (s *state) keptBytes() int64 {
 	return s.waitersBytes() + s.waiters.servedBytes() + s.code.Bytes() + s.requests.Bytes()
 }
 
-// borrowedBytes returns the part of keptBytes that comes from the share of the keys. Commands could keep it while
-// there were few keys, and nothing frees it when more come. So it counts as pinned.
-func (s *state) borrowedBytes() int64 {
+// borrowedBytes returns what commands have left behind in the share of the keys. They could keep it while there were
+// few keys or larger members, and nothing frees it when that changes. So it counts as pinned.
+func (s *state) borrowedBytes() int64 { return s.borrowedKeptBytes() + s.borrowedUserBytes() }
+
+func (s *state) borrowedUserBytes() int64 {
+	bytes := s.users.MemoryBytes()
+	if bytes <= minPartBytes/4 || !s.followsPlan() { // each plan has room for so many
+		return 0
+	}
+	return max(0, bytes-s.settings.leastPlan().MaxUserBytes())
+}
+
+func (s *state) borrowedKeptBytes() int64 {
 	keptBytes := s.keptBytes()
 	if keptBytes <= minPartBytes || !s.followsPlan() {
 		return 0
@@ -455,7 +465,7 @@ func (m *meter) planOf(s *state) MemoryPlan {
 func (m *meter) plannedBytes() int64 {
 	plan := m.planOf(m.state)
 	maxBytes := plan.MaxCommandBytes()
-	keptBytes := min(m.state.keptBytes()-m.state.borrowedBytes(), maxBytes/2)
+	keptBytes := min(m.state.keptBytes()-m.state.borrowedKeptBytes(), maxBytes/2)
 	keptBytes += min(m.state.users.MemoryBytes(), plan.MaxUserBytes())
 	return maxBytes - keptBytes - m.scriptBytes - m.memoryBytes()
 }

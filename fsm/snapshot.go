@@ -18,19 +18,27 @@ var errNoSnapshot = errors.New("not a snapshot of the keyspace, or one of anothe
 
 // Snapshot is the state of a Store as a stream of bytes. The format is in doc.go.
 type Snapshot struct {
-	part        []byte    // the rest of the head, of a waiter or of a long entry
-	next        []byte    // follows part; it is not a copy
-	waiters     []*waiter // they are encoded one by one, because all of them may take much memory
-	waiterPart  int       // the first one of waiters[0] that is not encoded yet
-	longEntries [][]byte
-	images      []*keyspace.Image // the rest of the keyspaces
+	part         []byte     // the rest of the head, of some users, of a waiter or of a long entry
+	users        *acl.Users // nil when all are encoded
+	usersPart    int        // the first one that is not encoded yet
+	waitersBytes uint64     // follows the users
+	next         []byte     // follows part; it is not a copy
+	waiters      []*waiter  // they are encoded one by one, because all of them may take much memory
+	waiterPart   int        // the first one of waiters[0] that is not encoded yet
+	longEntries  [][]byte
+	images       []*keyspace.Image // the rest of the keyspaces
 }
 
 // Snapshot returns the stream. The Store must not change while it is read. Use a View if
 // entries are applied at the same time.
 func (s *Store) Snapshot() *Snapshot {
 	images := []*keyspace.Image{keyspace.NewImage(s.code), keyspace.NewImage(s.requests), keyspace.NewImage(s.space)}
-	return &Snapshot{part: s.appendHead(nil), waiters: s.waiters.all, longEntries: s.longEntriesImage(), images: images}
+	n := &Snapshot{
+		part: s.appendHead(nil), users: s.users, waitersBytes: s.waiters.imageBytes(), waiters: s.waiters.all,
+		longEntries: s.longEntriesImage(), images: images,
+	}
+	n.encodeUsers()
+	return n
 }
 
 // ThinSnapshot is Snapshot without the cold values. RestoreThin reads it.
@@ -99,6 +107,9 @@ func (n *Snapshot) Next(dst []byte, maxBytes int) (piece []byte, last bool, err 
 // nextPart returns false if only the keyspaces are left.
 func (n *Snapshot) nextPart(maxBytes int) bool {
 	n.part, n.next = n.next, nil
+	if n.users != nil {
+		n.encodeUsers()
+	}
 	if len(n.part) == 0 {
 		n.encodeWaiters(maxBytes)
 	}
@@ -106,6 +117,17 @@ func (n *Snapshot) nextPart(maxBytes int) bool {
 		n.part, n.longEntries = n.longEntries[0], n.longEntries[1:]
 	}
 	return len(n.part) > 0
+}
+
+// encodeUsers appends the next users to n.part. All of them together may take much memory.
+func (n *Snapshot) encodeUsers() {
+	const maxBytes = 16 << 10
+	for ; n.usersPart < n.users.Parts() && len(n.part) < maxBytes; n.usersPart++ {
+		n.part = n.users.AppendPart(n.part, n.usersPart)
+	}
+	if n.usersPart == n.users.Parts() {
+		n.part, n.users = binary.LittleEndian.AppendUint64(n.part, n.waitersBytes), nil
+	}
 }
 
 // encodeWaiters fills n.part. It leaves the last data of a part in n.next, so that it copies no long ones.
@@ -141,7 +163,7 @@ func (s *Store) fields() []*uint64 {
 	return fields
 }
 
-// appendHead appends everything except the waiters, the long entries and the keyspaces.
+// appendHead appends all that comes before the users, and their length.
 func (s *Store) appendHead(dst []byte) []byte {
 	dst = append(dst, snapshotMagic...)
 	dst = binary.LittleEndian.AppendUint64(dst, s.level)
@@ -150,9 +172,13 @@ func (s *Store) appendHead(dst []byte) []byte {
 	for _, field := range s.fields() {
 		dst = binary.LittleEndian.AppendUint64(dst, *field)
 	}
-	users := s.users.AppendTo(nil)
-	dst = binary.LittleEndian.AppendUint64(dst, uint64(len(users)))
-	return binary.LittleEndian.AppendUint64(append(dst, users...), s.waiters.imageBytes())
+	var part []byte
+	usersBytes := 0
+	for i := range s.users.Parts() {
+		part = s.users.AppendPart(part[:0], i)
+		usersBytes += len(part)
+	}
+	return binary.LittleEndian.AppendUint64(dst, uint64(usersBytes))
 }
 
 // Restore returns a Store with the state of a snapshot. The snapshot must end where r ends.

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -657,7 +658,7 @@ func TestDamageIsFoundAndNotExported(t *testing.T) {
 }
 
 func headWithWaiters(s *Store) []byte {
-	b := s.appendHead(nil)
+	b := binary.LittleEndian.AppendUint64(s.users.AppendTo(s.appendHead(nil)), s.waiters.imageBytes())
 	for _, w := range s.waiters.all {
 		b = appendWaiter(w, b)
 	}

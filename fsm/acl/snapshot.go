@@ -14,13 +14,23 @@ import (
 // and its bytes. The encoding is: changes, last ID, number of users, and for each user the
 // output of appendModifiers.
 func (u *Users) AppendTo(dst []byte) []byte {
-	dst = binary.AppendUvarint(dst, u.changes)
-	dst = binary.AppendUvarint(dst, u.lastID)
-	dst = binary.AppendUvarint(dst, uint64(len(u.sorted)))
-	for _, user := range u.sorted {
-		dst = appendModifiers(dst, user, (*selector).exact)
+	for part := range u.Parts() {
+		dst = u.AppendPart(dst, part)
 	}
 	return dst
+}
+
+// Parts returns the number of short parts that the encoding has.
+func (u *Users) Parts() int { return 1 + len(u.sorted) }
+
+// AppendPart appends one of them.
+func (u *Users) AppendPart(dst []byte, part int) []byte {
+	if part > 0 {
+		return appendModifiers(dst, u.sorted[part-1], (*selector).exact)
+	}
+	dst = binary.AppendUvarint(dst, u.changes)
+	dst = binary.AppendUvarint(dst, u.lastID)
+	return binary.AppendUvarint(dst, uint64(len(u.sorted)))
 }
 
 // appendModifiers appends the ID and the name of a user, the number of modifiers, and the
