@@ -215,12 +215,7 @@ func (s *executor) limitMemory(m *meter) {
 	}
 	// A node closes a client with a longer reply.
 	m.maxPartBytes = max(capacity, leastSpare)
-	longestBytes := m.maxPartBytes
-	if s.followsPlan() {
-		longestBytes = writeReplyBytes(longestBytes)
-		m.replyBytes = min(m.replyBytes, longestBytes)
-	}
-	m.longReply.maxBytes = min(longestBytes+replyHeadBytes, int64(s.maxReplyBytes)) - m.replyBytes
+	m.longReply.maxBytes = min(m.maxPartBytes+replyHeadBytes, int64(s.maxReplyBytes)) - m.replyBytes
 	m.keyBytes, m.maxRewrittenBytes = s.settings.MaxPinnedBytes(), lowerLimit(dataBytes, int64(s.settings[maxRewrite]))
 	if l := s.level4Limits(); l > 0 {
 		m.limitAsLevel4(l, capacity, spare)

@@ -62,7 +62,7 @@ func TestLongRepliesAskForEachBuffer(t *testing.T) {
 		entry := entryOf(1000, 1, batch...)
 		ask(nil, 0, true)
 		mostUnaskedBytes = 0
-		repliedBytes := answerInParts(s, entry, batch)
+		repliedBytes, _ := answerInParts(s, entry, batch)
 		ask(nil, 0, true)
 		if mostUnaskedBytes > 2<<20 || repliedBytes < longReplyBytes*9/10 {
 			t.Errorf("a reply %s has %d MB, and takes %d MB at once for which it has not asked",
@@ -80,27 +80,29 @@ func TestTheRepliesOfWritesFitIntoTheMemoryForClients(t *testing.T) {
 	filled.settings[maxPinned], filled.settings[maxMemoryOfNodes] = uint64(plan.KeyBytes), 1<<30
 	check := func(name string, leastBytes int, batch ...Command) {
 		s := fork(filled)
-		reply := s.ApplyBatch(s.Index()+1, entryOf(1000, 1, batch...), batch, nil)
-		if int64(cap(reply)) > plan.MaxClientBytes() || len(reply) < leastBytes {
-			t.Errorf("%s: the buffer has %d of %d bytes", name, len(reply), cap(reply))
+		repliedBytes, mostBytes := answerInParts(s, entryOf(1000, 1, batch...), batch)
+		if int64(mostBytes) > plan.MaxClientBytes() || repliedBytes < leastBytes {
+			t.Errorf("%s: the replies have %d bytes, and a buffer has %d", name, repliedBytes, mostBytes)
 		}
 	}
-	check("an honest pipeline", 24e6, commandsOf("LPOP q 3", "LPOP q 21")...)
-	for count := 22; count < 32; count++ {
+	for count := 22; count < 30; count++ {
 		pop := fmt.Sprint("LPOP q ", count)
-		check(pop, 3e6, commandsOf("LPOP q 3", pop)...)
+		check(pop, (3+count)*1e6, commandsOf("LPOP q 3", pop)...)
 	}
 	transaction := append(commandsOf("GETDEL long"), evalOf("return r('get','s')"))
 	check("a script behind a long reply", 21e6, Command{Proto: 2, Exec: &Exec{Commands: transaction}})
 }
 
-// answerInParts returns the length of all replies. Only reads and settled commands may be postponed.
-func answerInParts(s *Store, entry []byte, batch []Command) (repliedBytes int) {
-	repliedBytes = len(s.ApplyBatch(s.Index()+1, entry, batch, nil))
-	for left := s.Postponed(); left > 0; left = s.Postponed() {
-		repliedBytes += len(s.ReadPart(batch[len(batch)-left:], 1, ReadLimits{Steps: AllSteps}, nil))
+// answerInParts returns the length of all replies, and the largest buffer. Only reads and settled commands may be
+// postponed.
+func answerInParts(s *Store, entry []byte, batch []Command) (repliedBytes, mostBytes int) {
+	for part := s.ApplyBatch(s.Index()+1, entry, batch, nil); ; {
+		repliedBytes, mostBytes = repliedBytes+len(part), max(mostBytes, cap(part))
+		if s.Postponed() == 0 {
+			return repliedBytes, mostBytes
+		}
+		part = s.ReadPart(batch[len(batch)-s.Postponed():], 1, ReadLimits{Steps: AllSteps}, nil)
 	}
-	return repliedBytes
 }
 
 // A pipeline has hundreds of parts, and keeps its commands until the last one.

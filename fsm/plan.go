@@ -115,15 +115,6 @@ func (p MemoryPlan) MaxQueuedCommands() int64 { return p.MaxCommandBytes() / (2 
 // Clients can have more than InFlightBytes only while nobody else needs that memory.
 func (p MemoryPlan) MaxClientBytes() int64 { return p.HeapBytes / 4 }
 
-// MaxWriteReplyBytes limits the reply of a write.
-func (p MemoryPlan) MaxWriteReplyBytes() int64 { return writeReplyBytes(p.MaxClientBytes()) }
-
-// writeReplyBytes leaves a part of the memory for clients to the earlier replies of the pipeline, and to other clients.
-// A refusal loses nothing. But a client that is closed loses what its write has popped.
-func writeReplyBytes(clientBytes int64) int64 {
-	return max(clientBytes-min(clientBytes/4, 4*shareBytes), minBoundBytes)
-}
-
 // ConnectionBytes is about the memory of an idle connection.
 const ConnectionBytes = 8 << 10
 

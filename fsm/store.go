@@ -193,37 +193,46 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 		for i := range block {
 			s.useHint(i)
 			c, start := &block[i], len(dst)
-			isWrite := c.Class() == command.Write
-			switch {
+			switch isWrite := c.Class() == command.Write; {
 			case s.postponed > 0 && c.Gone != nil: // as in Apply; it may be repeated
 				dst = s.report(s.executeLogged(c, &logged, dst))
 				fallthrough
 			case s.postponed > 0 || s.postpones(c):
 				s.postponed++
-				continue
 			case isWrite && settled > 0:
 				s.observer.beginOwn(&part[i])
 				s.settleWrite(&part[i], s.report(s.executeLogged(c, &logged, nil)))
 				settled++
-				continue
 			case isWrite:
 				s.observer.beginOwn(&part[i])
-				dst = s.report(s.executeLogged(c, &logged, dst))
-			case settled == 0:
-				dst = s.readWithRoom(c, own, dst)
-			}
-			if !isWrite && (settled > 0 || s.reads.isUsedUp()) {
-				s.settle(&part[i], own)
-				dst = dst[:start]
-				settled++
-			} else if isWrite && start-own.base > s.maxReplyBytes {
-				dst = dst[:start] // truncated already
+				out := s.report(s.executeLogged(c, &logged, dst))
+				if needsOwnPart(dst, out) {
+					s.settleWrite(&part[i], out[start:])
+					settled++
+				} else if start-own.base <= s.maxReplyBytes { // otherwise the replies are truncated already
+					dst = out
+				}
+			default:
+				if settled == 0 {
+					dst = s.readWithRoom(c, own, dst)
+				}
+				if settled > 0 || s.reads.isUsedUp() {
+					s.settle(&part[i], own)
+					dst = dst[:start]
+					settled++
+				}
 			}
 		}
 		clear(block)
 	}
 	s.postponed += settled
 	return dst
+}
+
+// needsOwnPart reports whether a write has added a long reply to long earlier ones, in a new buffer. Together they may
+// pass the memory for clients. The client would be closed, and lose what it has popped.
+func needsOwnPart(earlier, out []byte) bool {
+	return bigbytes.IsLong(earlier) && len(out)-len(earlier) >= shareBytes && len(out) > cap(earlier)
 }
 
 // endAfterManyWaits moves the reads between writes to views, see Settled. A wait for the disk takes no steps, but it
@@ -272,6 +281,9 @@ func (d *Settled) DropView() {
 	d.letGo()
 	d.isDropped = true
 }
+
+// ReplyBytes returns the memory of the reply of a write.
+func (d *Settled) ReplyBytes() int { return cap(d.reply) }
 
 // SettledBytes is about the memory of a Settled command: a view, or the pages that a write copies for it.
 const SettledBytes = 8 << 10

@@ -150,7 +150,8 @@ func (c *conn) nextPart() bool {
 			defer c.server.node.LeaseView(c.kill)()
 		}
 		// The next part may be as long as this one, and a buffer is free only when all of it is written.
-		c.writeUntil(max(c.maxOutput/2-2*len(c.out), 1))
+		mayWait := min(c.maxOutput/2, c.maxOutput-b.NextReplyBytes()) - 2*len(c.out)
+		c.writeUntil(max(mayWait, 1))
 	}
 	if c.isDead() && !b.IsNextSettled() {
 		c.hasHole = true

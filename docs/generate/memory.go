@@ -21,7 +21,6 @@ var planRows = []struct {
 	{"**the heap**", func(p fsm.MemoryPlan) int64 { return p.HeapBytes }},
 	{"the longest write", fsm.MemoryPlan.MaxEntryBytes},
 	{"the longest reply", fsm.MemoryPlan.MaxClientBytes},
-	{"the longest reply of a write", fsm.MemoryPlan.MaxWriteReplyBytes},
 }
 
 func planTable() string {

@@ -199,6 +199,14 @@ func (b *Batch) IsNextSettled() bool {
 	return b.HasNext() && isSettled(b.whole[b.from+len(b.Commands):])
 }
 
+// NextReplyBytes returns the memory of the first reply of the next part, if that is known.
+func (b *Batch) NextReplyBytes() int {
+	if !b.IsNextSettled() {
+		return 0
+	}
+	return b.whole[b.from+len(b.Commands)].Settled.ReplyBytes()
+}
+
 func isSettled(commands []fsm.Command) bool { return len(commands) > 0 && commands[0].Settled != nil }
 
 // join ends the division into parts.
