@@ -137,7 +137,7 @@ func (w *waiter) readRest(in *bufio.Reader) (err error) {
 	}
 	sized := func() (b []byte) {
 		if n := number(); err == nil {
-			b, err = readBytes(in, n)
+			b, err = bigbytes.Read(in, n)
 		}
 		return b
 	}
@@ -160,20 +160,5 @@ func readSized(in io.Reader) ([]byte, error) {
 	if err := binary.Read(in, binary.LittleEndian, &length); err != nil {
 		return nil, err
 	}
-	return readBytes(in, length)
-}
-
-// readBytes reads an eighth before it allocates the whole. So a wrong length cannot waste much memory.
-func readBytes(in io.Reader, length uint64) (b []byte, err error) {
-	const trustedBytes = 64 << 10
-	if length > trustedBytes {
-		b, err = readBytes(in, length/8)
-	}
-	if err != nil {
-		return nil, err
-	}
-	first := len(b)
-	b = bigbytes.WithCapacity(b, int(length))[:length]
-	_, err = io.ReadFull(in, b[first:])
-	return b, err
+	return bigbytes.Read(in, length)
 }

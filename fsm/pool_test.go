@@ -708,6 +708,43 @@ func TestALoadSpillsOnlyWhatDoesNotFit(t *testing.T) {
 	}
 }
 
+// The values of the first database fill the pool. What must stay in memory comes afterwards, in one leaf.
+func TestALoadMakesRoomForWhatIsPinned(t *testing.T) {
+	needsValuesInPages(t)
+	const poolBytes = 16 << 20
+	for _, fill := range []string{
+		"r('sadd','k',('m'):rep(1e7))",
+		"r('set',('k'):rep(1e7),1)",
+		"for i=1,10 do r('hset','k',('f'):rep(1e6)..i,1) end",
+		"for i=1,70 do r('zadd','k',i,('m'):rep(7e4)..i) end",
+	} {
+		s := newest(Config{})
+		applyAlone(s, evalOf("for i=1,5000 do r('set',i,('v'):rep(4000)) end r('select',1) "+fill))
+		image := snapshotOf(s)
+		config, _ := measuredConfig(poolBytes)
+		beforeBytes, mostBytes := liveBytes(), int64(0)
+		in := &watchedReader{Reader: bytes.NewReader(image), look: func() { mostBytes = max(mostBytes, liveBytes()) }}
+		if _, err := Restore(in, config); err != nil || mostBytes-beforeBytes > poolBytes*9/8 {
+			t.Errorf("%s: the load takes %d MB: %v", fill, (mostBytes-beforeBytes)>>20, err)
+		}
+		runtime.KeepAlive(s)
+	}
+}
+
+// watchedReader calls look near its end.
+type watchedReader struct {
+	*bytes.Reader
+	look func()
+}
+
+func (r *watchedReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if r.Len() < 256<<10 {
+		r.look()
+	}
+	return n, err
+}
+
 // No meter counts expiry and eviction, and only a snapshot frees the leaves that they replace.
 func TestRemovalsOfColdFieldsFitOnTheDisk(t *testing.T) {
 	const rewriteBytes = 2 << 20

@@ -7,6 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
+
+	"redoubt/internal/bigbytes"
 )
 
 // Read returns the Space of an image. databases and secret must be those of the Space that the
@@ -243,6 +246,7 @@ func (in *reader) makeRoom(b *builder) {
 		s.take(b.check.totals.bytes - b.check.totals.cold)
 		if b.tree.mustSpill(s.disk) { // at once, because no leaf changes again
 			spillerOfChange(s.disk).items(b.tree, &s.generations, 0)
+			in.makeRoomForPinned(0) // its stubs
 		}
 		return
 	}
@@ -251,12 +255,8 @@ func (in *reader) makeRoom(b *builder) {
 	}
 	s.take(maxPage)
 	s.leaveGarbage(b.check.totals.memoryBytes()) // the node must measure: nothing else counts strings of one block
-	if excess := s.openAccount(); excess > 0 {   // unlike in Spill, the hand never goes back
-		p := spiller{space: s, leftBytes: excess, within: s.hand.within}
-		for p.database() && s.hand.db < in.db {
-			s.hand = hand{db: s.hand.db + 1}
-		}
-		s.hand.within = p.within
+	if excess := s.openAccount(); excess > 0 {
+		in.spillDatabases(excess)
 		s.openAccount()
 	}
 }
@@ -343,7 +343,7 @@ func (in *reader) large(isItem bool) (large, error) {
 	}
 	var big large
 	if keyLen > 0 {
-		if big.key, err = readBytes(in.r, keyLen); err != nil {
+		if big.key, err = in.longKey(keyLen); err != nil {
 			return large{}, err
 		}
 	}
@@ -359,6 +359,44 @@ func (in *reader) large(isItem bool) (large, error) {
 	}
 	big.text, err = in.text()
 	return big, err
+}
+
+// longKey reads a key that must stay in memory.
+func (in *reader) longKey(length uint64) ([]byte, error) {
+	in.makeRoomForPinned(int64(min(length, math.MaxInt32)))
+	key, err := bigbytes.Read(in.r, length)
+	if in.isLoad() {
+		in.space.take(int64(len(key)))
+	}
+	return key, err
+}
+
+// isLoad is false for the image of a cold value, and for that of a journal.
+func (in *reader) isLoad() bool { return in.space.disk.pool.isLoading && !in.isStub }
+
+// makeRoomForPinned is called within a leaf of a database, before memory that no spill can free. The values that came
+// before may fill the pool, and must give way now.
+func (in *reader) makeRoomForPinned(bytes int64) {
+	s := in.space
+	if !in.isLoad() || s.disk.budget.PoolBytes == 0 {
+		return
+	}
+	if lackingBytes := s.disk.usedBytes() + bytes - s.disk.budget.PoolBytes; lackingBytes > reportedBytes {
+		in.spillDatabases(lackingBytes)
+	}
+	if s.meter != nil && bytes > 0 {
+		s.meter.MakeRoom(int(bytes))
+	}
+}
+
+// spillDatabases spills values of the leaves that are complete. Unlike in Spill, the hand never goes back.
+func (in *reader) spillDatabases(bytes int64) {
+	s := in.space
+	p := spiller{space: s, leftBytes: bytes, within: s.hand.within}
+	for p.database() && s.hand.db < in.db {
+		s.hand = hand{db: s.hand.db + 1}
+	}
+	s.hand.within = p.within
 }
 
 // text reads a long string.
@@ -419,6 +457,7 @@ func (in *reader) items(f form) (*Items, error) {
 	}
 	it.order = it.links(0, it.root.count)
 	if it.needsIndex() {
+		in.makeRoomForPinned(it.totals.resident)
 		it.indexMembers()
 	}
 	return it, nil
@@ -461,20 +500,6 @@ func (in *reader) sums(it *Items) error {
 		err = fmt.Errorf("an index of %d members for %d items", members.root.count, it.root.count)
 	}
 	return err
-}
-
-// readBytes reads n bytes. It allocates at most about twice as many bytes as the input has.
-func readBytes(r io.Reader, n uint64) ([]byte, error) {
-	var b []byte
-	for uint64(len(b)) < n {
-		from := len(b)
-		to := int(min(n, uint64(max(2*from, blockBytes))))
-		b = append(make([]byte, 0, to), b...)[:to] // a key keeps this slice, so it gets no spare capacity
-		if _, err := io.ReadFull(r, b[from:]); err != nil {
-			return nil, err
-		}
-	}
-	return b, nil
 }
 
 // noteLarge computes the totals of the large records of a leaf that was read from an image.

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
+
+	"redoubt/internal/bigbytes"
 )
 
 // After a clone, each change copies pages and nodes, and most of these cannot be spilled. So a Space that has no room
@@ -356,7 +358,7 @@ func must[T any](value T, err error) T {
 
 func (in *runReader) number() uint64 { return must(binary.ReadUvarint(in.r)) }
 func (in *runReader) flag() bool     { return in.number() == 1 }
-func (in *runReader) bytes() []byte  { return must(readBytes(in.r, in.number())) }
+func (in *runReader) bytes() []byte  { return must(bigbytes.Read(in.r, in.number())) }
 func (in *runReader) ref() any       { return in.space.journal.refs[in.number()] }
 
 func (in *runReader) record(r *Record) {

@@ -1,6 +1,7 @@
 package bigbytes
 
 import (
+	"io"
 	"math"
 	"slices"
 )
@@ -71,6 +72,22 @@ func WithCapacity(b []byte, capacity int) []byte {
 	grown := make([]byte, len(b), capacity)
 	Copy(grown, b)
 	return grown
+}
+
+// Read reads so many bytes, into a slice without spare capacity. It reads an eighth before it allocates the whole. So a
+// wrong length cannot waste much memory.
+func Read(in io.Reader, length uint64) (b []byte, err error) {
+	const trustedBytes = 64 << 10
+	if length > trustedBytes {
+		b, err = Read(in, length/8)
+	}
+	if err != nil {
+		return nil, err
+	}
+	first := len(b)
+	b = WithCapacity(b, int(length))[:length]
+	_, err = io.ReadFull(in, b[first:])
+	return b, err
 }
 
 const maxBlockBytes = 64 << 10
