@@ -170,6 +170,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 		after.bytes = max(after.bytes, before.bytes+int64(len(out)-len(dst)))
 	}
 	s.share.add(before, after, scriptSteps)
+	s.share.repliedBytes += int64(len(out) - len(dst))
 	s.workSteps += max(after.steps-before.steps, scriptSteps)
 	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes
 	if m := &s.meters.writes; m.followsPlan && m.mayBeCold() {
@@ -284,7 +285,7 @@ func NeedsMemory(spec *command.Spec, args [][]byte) bool {
 // Each command of an entry has the limits that it would have alone. The entry as a whole
 // has a small share of the cluster's time and memory. When its commands have used the share, the others
 // are postponed: no node executes them, and the client's node sends them again (Store.Postponed). So
-// commands of other clients come between long commands, and a pipeline meets no limit of its own.
+// commands of other clients come between long commands, and a pipeline meets almost no limit of its own.
 
 const (
 	shareSteps = 250_000 // about 25 ms
@@ -294,13 +295,14 @@ const (
 // share is what the finished commands of the current entry have taken.
 type share struct {
 	usage
-	commands    int
-	scriptSteps int64 // the golden files of the levels record them
-	burstSteps  int64 // see countBurst
-	arguments   int   // of the writes, also within scripts
-	entryBytes  int64
-	dataBytes   int64 // of the keyspace before the first command
-	grownBytes  int64 // by which it has grown since
+	commands     int
+	scriptSteps  int64 // the golden files of the levels record them
+	burstSteps   int64 // see countBurst
+	arguments    int   // of the writes, also within scripts
+	entryBytes   int64
+	repliedBytes int64
+	dataBytes    int64 // of the keyspace before the first command
+	grownBytes   int64 // by which it has grown since
 	// rewrittenBytes of cold values, also by commands that were undone. It stays 0 at level 4.
 	rewrittenBytes int64
 	// hasFailed: a command has met a bug. Other nodes may not meet it, so this one cannot know which of the
@@ -340,8 +342,9 @@ func (s *executor) postpones(c *Command) bool {
 	return (isFull || s.share.hasEnded) && !s.share.hasFailed && c.Gone == nil && c.Literal == nil
 }
 
-// renewLimits gives a later command of the entry its own limits. Only the memory beyond all limits is
-// shared, or each command would add entryFreeBytes to the data.
+// renewLimits gives a later command of the entry its own limits. The memory beyond all limits is shared, or each
+// command would add entryFreeBytes to the data. So is the buffer of the replies: if that passed the memory for clients,
+// the client would be closed, and lose what it has popped.
 func (s *executor) renewLimits() {
 	if s.share.commands == 0 {
 		return
@@ -350,6 +353,9 @@ func (s *executor) renewLimits() {
 	*m = s.newMeter()
 	m.freeBytes -= max(0, s.share.grownBytes)
 	m.reports.bytes += 2 * s.share.entryBytes
+	if m.followsPlan {
+		m.replyBytes -= s.share.repliedBytes
+	}
 }
 
 // seeds gives each command its own seed. So the random numbers of a command do not depend on

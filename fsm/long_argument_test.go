@@ -217,8 +217,13 @@ func TestCommandsAskForTheirListsOfArguments(t *testing.T) {
 func TestATextFromLargerMembersIsNeverCopied(t *testing.T) {
 	const textBytes = 10 << 20
 	longKey := shape{"one long key that expires", itemLength, "server cluster", "r('set',long,1,'ex',99)", ""}
-	for _, sh := range append(slices.Clone(lopsidedShapes), longKey) {
+	wide := shape{"one wide entry", itemLength, "stream", "r('xgroup','create','k','g1',0,'mkstream')", ofStreams}
+	for _, sh := range append(slices.Clone(lopsidedShapes), longKey, wide) {
 		filled := sh.store(HighestLevel, textBytes/20)
+		if sh.name == wide.name { // the text is the list of its fields
+			applyAlone(filled, commandIn(0, append([]string{"XADD", "k", "1"}, make([]string, textBytes/20)...)...))
+			applyAlone(filled, commandsOf("XREADGROUP GROUP g1 c1 STREAMS k >")...)
+		}
 		applyAlone(filled, commandsOf("REDOUBT SET notify-keyspace-events KEA")...)
 		if filled.PinnedBytes() > 3*textBytes { // or the share of a command would have room for the text
 			applyAlone(filled, commandsOf("DEL l")...)

@@ -87,7 +87,12 @@ func TestTheRepliesOfWritesFitIntoTheMemoryForClients(t *testing.T) {
 	}
 	for count := 22; count < 30; count++ {
 		pop := fmt.Sprint("LPOP q ", count)
-		check(pop, (3+count)*1e6, commandsOf("LPOP q 3", pop)...)
+		check(pop, count*1e6, commandsOf(pop)...)
+		leastBytes := (3 + count) * 1e6
+		if int64(leastBytes) > plan.MaxClientBytes() {
+			leastBytes = 3e6 // the second one is refused
+		}
+		check(pop+" in a pipeline", leastBytes, commandsOf("LPOP q 3", pop)...)
 	}
 	transaction := append(commandsOf("GETDEL long"), evalOf("return r('get','s')"))
 	check("a script behind a long reply", 21e6, Command{Proto: 2, Exec: &Exec{Commands: transaction}})
@@ -141,5 +146,26 @@ func TestTheCountsOfReceiversNeedNoCopyOfALongReply(t *testing.T) {
 	want := "*6\r\n:123\r\n:0\r\n$14000001\r\n" + strings.Repeat("\x00", longReplyBytes) + "x\r\n:7\r\n:4567\r\n:8\r\n"
 	if string(reply) != want || bytes > longReplyBytes*3/2 {
 		t.Errorf("the reply is %.30q … %q, and takes %d MB", reply, reply[len(reply)-30:], bytes>>20)
+	}
+}
+
+// A crowd of such pipelines may fill the memory while the applier is still in their entries.
+func TestTheReplyOfASettledWriteCanBeDropped(t *testing.T) {
+	idle := idleSet{}
+	s := newest(Config{IdleViews: idle})
+	applyAlone(s, commandsOf("SETRANGE long 14000000 x")...)
+	batch := commandsOf("GET long", "INCR n", "GETEX long PERSIST")
+	s.ApplyBatch(s.Index()+1, entryOf(1000, 1, batch...), batch, nil)
+	beforeBytes := liveBytes()
+	for settled := range idle {
+		settled.DropView()
+	}
+	freedBytes := beforeBytes - liveBytes()
+	reply := string(s.ReadBatch(batch, 1, nil))
+	for _, c := range batch {
+		c.Settled.Release()
+	}
+	if !strings.Contains(reply, "\r\n:1\r\n-UNCERTAIN ") || freedBytes < longReplyBytes*9/10 || len(idle) > 0 {
+		t.Errorf("the replies are %.300q; %d bytes are freed, and %d commands are left", reply, freedBytes, len(idle))
 	}
 }

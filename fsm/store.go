@@ -205,12 +205,9 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 				settled++
 			case isWrite:
 				s.observer.beginOwn(&part[i])
-				out := s.report(s.executeLogged(c, &logged, dst))
-				if needsOwnPart(dst, out) {
-					s.settleWrite(&part[i], out[start:])
-					settled++
-				} else if start-own.base <= s.maxReplyBytes { // otherwise the replies are truncated already
-					dst = out
+				dst = s.report(s.executeLogged(c, &logged, dst))
+				if start-own.base > s.maxReplyBytes {
+					dst = dst[:start] // truncated already
 				}
 			default:
 				if settled == 0 {
@@ -229,12 +226,6 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 	return dst
 }
 
-// needsOwnPart reports whether a write has added a long reply to long earlier ones, in a new buffer. Together they may
-// pass the memory for clients. The client would be closed, and lose what it has popped.
-func needsOwnPart(earlier, out []byte) bool {
-	return bigbytes.IsLong(earlier) && len(out)-len(earlier) >= shareBytes && len(out) > cap(earlier)
-}
-
 // endAfterManyWaits moves the reads between writes to views, see Settled. A wait for the disk takes no steps, but it
 // delays all clients.
 func (s *Store) endAfterManyWaits() {
@@ -251,18 +242,20 @@ func (s *Store) endAfterManyWaits() {
 // entry, because all nodes execute the later writes. So each remaining read gets a view of the state at its
 // position, and each write keeps its reply. ReadPart then answers these commands.
 type Settled struct {
-	reply     []byte
-	timing    timing // of a write
-	view      *Store // for a read
-	release   func()
-	letGo     func()
-	isDropped bool
+	reply      []byte
+	replyBytes int    // of a write
+	timing     timing // of a write
+	view       *Store // for a read
+	release    func()
+	letGo      func()
+	isDropped  bool
 	// ownsLongReply: the memory has no room for a copy. So the reply begins a part, and becomes its buffer.
 	ownsLongReply bool
 }
 
-// IdleViews has the Settled reads that do not run at the moment. Between Add and Remove, it may call DropView in any
-// goroutine. The applier cannot do that, because it may wait for this very memory in the middle of an entry or a load.
+// IdleViews has the Settled reads that do not run at the moment, and the writes with long replies. Between Add and
+// Remove, it may call DropView in any goroutine. The applier cannot do that, because it may wait for this very memory
+// in the middle of an entry or a load.
 type IdleViews interface {
 	Add(*Settled)
 	Remove(*Settled)
@@ -276,14 +269,14 @@ func (keptViews) Remove(*Settled) {}
 
 func (s *Store) idleViews() IdleViews { return cmp.Or[IdleViews](s.config.IdleViews, keptViews{}) }
 
-// DropView frees the pages that only this read holds. The read gets an error.
+// DropView frees the pages that only this read holds, or the reply of a write. The command gets an error.
 func (d *Settled) DropView() {
 	d.letGo()
 	d.isDropped = true
 }
 
 // ReplyBytes returns the memory of the reply of a write.
-func (d *Settled) ReplyBytes() int { return cap(d.reply) }
+func (d *Settled) ReplyBytes() int { return d.replyBytes }
 
 // SettledBytes is about the memory of a Settled command: a view, or the pages that a write copies for it.
 const SettledBytes = 8 << 10
@@ -296,7 +289,13 @@ func (s *Store) HoldsViews() bool { return s.settledViews > 0 }
 
 // settleWrite keeps the reply of a write, which must have a buffer of its own.
 func (s *Store) settleWrite(c *Command, reply []byte) {
-	c.Settled = &Settled{reply: reply, timing: s.stopwatch.timingOf(c), ownsLongReply: bigbytes.IsLong(reply)}
+	d := &Settled{reply: reply, replyBytes: cap(reply), timing: s.stopwatch.timingOf(c)}
+	c.Settled, d.ownsLongReply, s.call.out = d, bigbytes.IsLong(reply), nil
+	if d.replyBytes > SettledBytes {
+		d.letGo = func() { d.reply = nil }
+		d.release = func() { s.idleViews().Remove(d) }
+		s.idleViews().Add(d)
+	}
 }
 
 // settle gives a command that does not write its outcome.
@@ -345,10 +344,7 @@ func (s *Store) readSettled(c *Command, own *localReads, dst []byte) []byte {
 	v := c.Settled.view
 	if v == nil {
 		s.stopwatch.add(c, c.Settled.timing)
-		if c.Settled.ownsLongReply && len(dst) == 0 {
-			return c.Settled.reply
-		}
-		return s.appendOutcome(dst, c.Settled.reply)
+		return s.appendSettled(dst, c.Settled)
 	}
 	v.idleViews().Remove(c.Settled)
 	if c.Settled.isDropped {
@@ -364,6 +360,21 @@ func (s *Store) readSettled(c *Command, own *localReads, dst []byte) []byte {
 	s.reads, s.wantedBytes, v.wantedBytes = v.reads, v.wantedBytes, 0
 	v.dropBuffers() // the batch keeps the view
 	return dst
+}
+
+// appendSettled appends the reply of a command without a view.
+func (s *Store) appendSettled(dst []byte, d *Settled) []byte {
+	if d.letGo != nil {
+		s.idleViews().Remove(d)
+		defer s.idleViews().Add(d) // the attempt may be repeated
+	}
+	switch {
+	case d.isDropped:
+		return resp.AppendError(dst, resp.Uncertain("the node had no memory to keep the reply"))
+	case d.ownsLongReply && len(dst) == 0:
+		return d.reply
+	}
+	return s.appendOutcome(dst, d.reply)
 }
 
 // appendOutcome appends the reply of a command that is executed already. No lack of memory may replace it by an error.
@@ -385,10 +396,10 @@ func (s *Store) dropBuffers() {
 // Release must be called once for each Settled, after its command was answered. Only the goroutine of the
 // Store that has applied the entry may call it.
 func (d *Settled) Release() {
-	d.reply = nil // the batch refers to d until its last part
 	if d.release != nil {
 		d.release()
 	}
+	d.reply = nil // the batch refers to d until its last part
 }
 
 func (s *Store) beginEntry(index uint64, entry []byte) (executed []byte) {

@@ -213,7 +213,7 @@ func (c *call) entryWith(r *keyspace.Record, numbers ...int64) {
 func (c *call) entryFields(entry []byte) [][]byte {
 	d := wire.Decoder{Rest: entry}
 	count := int(d.Uvarint())
-	c.store.meter.room.take(count * sliceHeaderBytes)
+	c.borrow(count * sliceHeaderBytes)
 	fields := make([][]byte, count)
 	for i := range fields {
 		fields[i] = d.Sized()

@@ -149,7 +149,7 @@ func (c *conn) serveCommands() (rests bool) {
 		c.beginPiece(len(commands))
 		c.beginPipeline()
 		for i, args := range commands {
-			if !c.readmit(len(commands) - i) {
+			if !c.keepPaceWithReader() || !c.readmit(len(commands)-i) {
 				return false
 			}
 			c.dispatch(args)

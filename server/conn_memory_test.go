@@ -274,6 +274,16 @@ func TestAPoppedElementCountsOnce(t *testing.T) {
 	}
 }
 
+// The first replies wait for the client, and the last one waits in the batch.
+func TestTheReplyOfASettledWriteCounts(t *testing.T) {
+	t.Parallel()
+	in := start(t, nil)
+	w := dial(t, "tcp", in.addr)
+	w.do(t, "SETRANGE a 7000000 x", "SETRANGE b 50000000 x", "CONFIG SET maxmemory-clients 80mb")
+	w.send(t, "GET a\r\nMGET a a a\r\nGET a\r\nGETEX b PERSIST\r\n")
+	awaitStats(t, in, "the replies count", func(st stats.Clients) bool { return st.ClientMemoryBytes >= 57e6 })
+}
+
 // All members have the same data. So the smallest maxmemory of all members applies to the cluster,
 // until a client sets a value. Above this limit all nodes refuse writes, but still execute reads.
 func TestMaxmemoryAppliesToAllNodes(t *testing.T) {

@@ -150,8 +150,7 @@ func (c *conn) nextPart() bool {
 			defer c.server.node.LeaseView(c.kill)()
 		}
 		// The next part may be as long as this one, and a buffer is free only when all of it is written.
-		mayWait := min(c.maxOutput/2, c.maxOutput-b.NextReplyBytes()) - 2*len(c.out)
-		c.writeUntil(max(mayWait, 1))
+		c.writeUntil(max(c.maxOutput/2-2*len(c.out), 1))
 	}
 	if c.isDead() && !b.IsNextSettled() {
 		c.hasHole = true
@@ -190,11 +189,8 @@ func (c *conn) execute() bool {
 	if len(c.subs.New) > 0 {
 		c.write() // the confirmation of a subscription must come first
 	}
-	b := c.batch
-	if len(b.Commands) > 0 && b.Commands[0].Settled == nil { // views must not wait without a lease, see nextPart
-		c.keepPaceWithReader()
-	}
 	c.handOverReplies()
+	b := c.batch
 	b.MaxReplyBytes, b.Stopwatch, b.Reads = c.maxOutput, c.timed(), c.consistency()
 	if c.server.isMonitored() && slices.ContainsFunc(b.Commands, func(f fsm.Command) bool { return f.RunsScripts() }) {
 		c.raisePermit(longRequestBytes, true) // the stopwatch copies so much of what the scripts call

@@ -23,15 +23,20 @@ const (
 	maxQueuedBytes = 1 << 20
 )
 
-// keepPaceWithReader comes before a batch. If the pipeline ran ahead of a slow client, its replies would reach their
-// limit. Then the client would be closed, and lose what its commands have popped.
-func (c *conn) keepPaceWithReader() {
+// keepPaceWithReader comes before the checks of a command, and waits only between batches. If the pipeline ran ahead of
+// a slow client, its replies would reach their limit. Then the client would be closed, and lose what it has popped.
+func (c *conn) keepPaceWithReader() (isAlive bool) {
+	if !c.behind && len(c.out) <= maxQueuedBytes || len(c.batch.Commands) > 0 {
+		return true
+	}
+	c.endWriting()
 	if len(c.out) > maxQueuedBytes {
 		c.write()
 	}
 	if c.behind && c.outbox.awaitReader(int64(c.maxOutput/pacedPart)) {
 		c.startClock()
 	}
+	return !c.isDead()
 }
 
 // awaitReader waits until at most mayWait bytes are left, but only while the client reads. Many clients send a whole

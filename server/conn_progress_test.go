@@ -118,3 +118,16 @@ func TestAPipelineKeepsPaceWithItsReader(t *testing.T) {
 		})
 	}
 }
+
+// The client chooses when the wait for it ends. So a pause or a kill from that time must apply to its next command.
+func TestACommandBehindASlowReaderIsCheckedAfterTheWait(t *testing.T) {
+	t.Parallel()
+	in := start(t, func(v *config.Settings) { v.WriteTimeout = time.Hour })
+	operator, slow := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	operator.do(t, "SETRANGE long 30000000 x", "CONFIG SET maxmemory-clients 40mb")
+	slow.send(t, "GET long\r\nCLIENT ID\r\nWAIT 0 0\r\nINCR n\r\n")
+	awaitStats(t, in, "the reply waits", func(st stats.Clients) bool { return st.ClientMemoryBytes >= 30e6 })
+	operator.want(t, "CLIENT KILL SKIPME yes TYPE normal", ":1\r\n")
+	awaitStats(t, in, "the client is closed", func(st stats.Clients) bool { return st.Connected == 1 })
+	operator.want(t, "EXISTS n", ":0\r\n")
+}
