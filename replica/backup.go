@@ -31,6 +31,9 @@ func (n *Node) Committed(after, upTo uint64) ([]raft.Entry, error) {
 		// committed.
 		return nil, ErrCut
 	}
+	if n.isTooLongToRead(after) {
+		return nil, ErrCut
+	}
 	entries, err := n.wal.EntriesIn(after, n.config.Heap.Allocate)
 	if err != nil {
 		return nil, err
@@ -39,6 +42,13 @@ func (n *Node) Committed(after, upTo uint64) ([]raft.Entry, error) {
 		return nil, ErrCut
 	}
 	return entries[:min(uint64(len(entries)), upTo-after)], nil
+}
+
+// isTooLongToRead reports whether the next entries are from a time with more memory. A backup needs several copies of
+// them. It goes on with a new state if they count as cut.
+func (n *Node) isTooLongToRead(after uint64) bool {
+	plan := n.config.Heap.Plan().WithKeys(0)
+	return plan.HeapBytes > 0 && n.wal.SpanBytes(after) > plan.MaxEntryBytes()*3/2 // short entries may come first
 }
 
 // WriteState writes a state in the format of a snapshot file. b is the batch whose View has got

@@ -182,7 +182,7 @@ func TestEveryBitFlipped(t *testing.T) {
 			if err := os.WriteFile(path, b, filePerm); err != nil {
 				t.Fatal(err)
 			}
-			got, err := scanSegments(dir, seed, small)
+			got, err := scanSegments(dir, seed, small, 0)
 			k := s.framesBefore(file, bit/8)
 			if k < len(s.ends)-1 {
 				wantCorrupt(t, err)

@@ -57,7 +57,7 @@ func FuzzFrame(f *testing.F) {
 		}
 		var s *scan
 		var err error
-		used := allocated(func() { s, err = scanSegments(dir, frameSeed(7), small) })
+		used := allocated(func() { s, err = scanSegments(dir, frameSeed(7), small, 0) })
 		if limit := uint64(2*len(data) + 1<<20); used > limit {
 			t.Errorf("%d bytes allocated for %d", used, len(data))
 		}

@@ -235,7 +235,7 @@ func (l *Log) read(id Identity) (s *scan, rec Recovered, needMark bool, err erro
 			"wal: %w: the cluster is at command level %d, and this version has no level above %d",
 			ErrNewer, l.level, l.o.HighestLevel)
 	}
-	s, err = scanSegments(l.dir, l.seed, l.o)
+	s, err = scanSegments(l.dir, l.seed, l.o, rec.Snapshot.Index)
 	if err != nil {
 		return nil, rec, false, err
 	}

@@ -148,6 +148,28 @@ func TestBigBatchIsSplit(t *testing.T) {
 	wantState(t, rec, h, append(es, huge))
 }
 
+// The node may have less memory than when it wrote these entries.
+func TestOpenReadsLongSegmentsIntoOneBuffer(t *testing.T) {
+	const longEntries, entryBytes = 6, 4 << 20
+	dir, h := newDir(t), raft.HardState{Term: 1}
+	l, _ := mustOpen(t, dir, small)
+	es := entries(1, longEntries+1, 1)
+	for i := range es {
+		if i < longEntries {
+			es[i].Data = bytes.Repeat([]byte{byte(i)}, entryBytes)
+		}
+		mustAppend(t, l, write(h, es[i]))
+	}
+	writeSnapshot(t, dir, meta(longEntries-2, 1), nil)
+	crash(l)
+	var rec Recovered
+	usedBytes := allocated(func() { _, rec = mustOpen(t, dir, small) })
+	wantState(t, rec, h, es[longEntries-2:])
+	if usedBytes > 4*entryBytes {
+		t.Errorf("Open allocates %d bytes, and returns two long entries", usedBytes)
+	}
+}
+
 func TestOversizedEntryPoisons(t *testing.T) {
 	l, _ := mustOpen(t, newDir(t), small)
 	e := raft.Entry{Index: 1, Term: 1, Type: raft.EntryCommand, Data: make([]byte, MaxEntryBytes+1)}
@@ -163,7 +185,7 @@ func TestStatsAgreeWithFiles(t *testing.T) {
 	l, _ := mustOpen(t, dir, small)
 	check := func() {
 		t.Helper()
-		s, err := scanSegments(dir, l.seed, small)
+		s, err := scanSegments(dir, l.seed, small, 0)
 		if err != nil || !slices.Equal(s.segments, l.segments) {
 			t.Fatalf("segments %+v were counted, the files have %+v (%v)", l.segments, s.segments, err)
 		}

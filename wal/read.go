@@ -35,6 +35,12 @@ func (l *Log) EntriesIn(after uint64, allocate func(bytes int) []byte) ([]raft.E
 	}
 }
 
+// SpanBytes returns the memory that Entries would take.
+func (l *Log) SpanBytes(after uint64) int64 {
+	s, _ := l.index.find(after + 1)
+	return s.to - s.from
+}
+
 // readSpan returns the entries from first to last, which are in s. It reads s into data.
 func (l *Log) readSpan(s span, first, last uint64, data []byte) ([]raft.Entry, error) {
 	path := l.dir.path(segmentsName, segment{first: s.segment}.name())

@@ -3,6 +3,7 @@ package wal
 import (
 	"fmt"
 
+	"redoubt/internal/bigbytes"
 	"redoubt/raft"
 )
 
@@ -13,6 +14,10 @@ type replay struct {
 	cacheBytes int               // of log
 	mark       raft.SnapshotMeta // the newest snapshot mark
 	added      added             // entries of the newest frame
+
+	// With reusesPayload, an entry gets a copy of its data. It needs none if the snapshot has replaced it.
+	reusesPayload bool
+	snapshotIndex uint64
 }
 
 // begin starts an empty log after the entry at index; term 0: unknown.
@@ -78,6 +83,13 @@ func (r *replay) entry(e raft.Entry) (reason string) {
 	}
 	if term := r.log.Term(e.Index - 1); e.Term < term {
 		return fmt.Sprintf("entry %d has term %d after term %d", e.Index, e.Term, term)
+	}
+	switch {
+	case !r.reusesPayload:
+	case e.Index <= r.snapshotIndex && e.Type != raft.EntryConfig:
+		e.Data = nil
+	default:
+		e.Data = bigbytes.WithCapacity(e.Data, len(e.Data))
 	}
 	r.log.Add(e)
 	return ""

@@ -52,17 +52,18 @@ type tornTail struct {
 
 // scan is the result of reading all segments.
 type scan struct {
-	seed     uint32
-	fs       FS
-	dir      string // directory of the segments
-	segments segments
-	replay   replay
-	index    *index
-	torn     *tornTail
-	tail     []byte // the intact frames of the last segment
-	filled   int64  // size of the last segment's file, including zeros
-	clean    bool   // closed by Close and not changed since
-	isSynced bool   // HIGHWATER or RUNS names the newest frame
+	seed      uint32
+	fs        FS
+	dir       string // directory of the segments
+	longBytes int64  // a larger segment has a long entry
+	segments  segments
+	replay    replay
+	index     *index
+	torn      *tornTail
+	tail      []byte // the intact frames of the last segment
+	filled    int64  // size of the last segment's file, including zeros
+	clean     bool   // closed by Close and not changed since
+	isSynced  bool   // HIGHWATER or RUNS names the newest frame
 	// durable is the hard state of the newest frame. The one in replay may have a higher term,
 	// taken from a snapshot.
 	durable raft.HardState
@@ -70,12 +71,18 @@ type scan struct {
 
 // scanSegments reads all frames of all segments of d and checks that this package can have
 // written them. It changes nothing.
-func scanSegments(d Dir, seed uint32, o Options) (*scan, error) {
+// The entries up to snapshotIndex may lack their data.
+func scanSegments(d Dir, seed uint32, o Options, snapshotIndex uint64) (*scan, error) {
 	s := &scan{
-		seed: seed, fs: d.FS, dir: d.path(segmentsName),
-		replay: replay{cacheBytes: o.CacheBytes}, index: &index{spanBytes: int64(o.SegmentBytes / spansOfSegment)},
+		seed: seed, fs: d.FS, dir: d.path(segmentsName), longBytes: 2 * int64(o.SegmentBytes),
+		replay: replay{cacheBytes: o.CacheBytes, snapshotIndex: snapshotIndex},
+		index:  &index{spanBytes: int64(o.SegmentBytes / spansOfSegment)},
 	}
 	firsts, err := s.list()
+	if err != nil {
+		return nil, err
+	}
+	buffer, err := s.bufferFor(firsts[:max(0, len(firsts)-1)])
 	if err != nil {
 		return nil, err
 	}
@@ -93,11 +100,27 @@ func scanSegments(d Dir, seed uint32, o Options) (*scan, error) {
 		if i+1 < len(firsts) {
 			following = firsts[i+1]
 		}
-		if err := s.segment(following); err != nil {
+		if err := s.segment(following, buffer); err != nil {
 			return nil, err
 		}
 	}
 	return s, nil
+}
+
+// bufferFor returns one buffer for all long ones of these segments. They may be from a time with more memory, so a node
+// may have no room for two.
+func (s *scan) bufferFor(firsts []uint64) ([]byte, error) {
+	var mostBytes int64
+	for _, first := range firsts {
+		size, _, err := s.fs.Stat(filepath.Join(s.dir, segment{first: first}.name()))
+		if err != nil {
+			return nil, wrap(err)
+		}
+		if size > s.longBytes && size <= maxSegmentFileBytes {
+			mostBytes = max(mostBytes, size)
+		}
+	}
+	return make([]byte, mostBytes), nil
 }
 
 // frames returns the number of the last intact frame.
@@ -109,8 +132,8 @@ func (s *scan) frames() uint64 {
 }
 
 // segment reads the last element of s.segments. following is the first frame of the next
-// segment; 0: there is none.
-func (s *scan) segment(following uint64) error {
+// segment; 0: there is none. buffer is from bufferFor.
+func (s *scan) segment(following uint64, buffer []byte) error {
 	seg := s.segments.tail()
 	path := filepath.Join(s.dir, seg.name())
 	size, _, err := s.fs.Stat(path)
@@ -120,7 +143,13 @@ func (s *scan) segment(following uint64) error {
 	if size > maxSegmentFileBytes {
 		return corrupt(path, maxSegmentFileBytes, "the file has %d bytes, more than a segment can have", size)
 	}
-	data, err := readFile(s.fs, path)
+	var data []byte
+	s.replay.reusesPayload = following > 0 && size > s.longBytes && size <= int64(len(buffer))
+	if s.replay.reusesPayload {
+		data, err = buffer[:size], readAt(s.fs, path, buffer[:size], 0)
+	} else {
+		data, err = readFile(s.fs, path)
+	}
 	if err != nil {
 		return wrap(err)
 	}
