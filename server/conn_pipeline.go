@@ -234,6 +234,7 @@ func (c *conn) execute() bool {
 	if c.server.isMonitored() {
 		c.showBatch()
 	}
+	c.writeBeforeLongReply()
 	return true
 }
 

@@ -39,6 +39,26 @@ func (c *conn) keepPaceWithReader() (isAlive bool) {
 	return !c.isDead()
 }
 
+// writeBeforeLongReply comes after a batch. Nobody knew that its reply would be long. With the earlier replies it may
+// pass the limit, although the client is about to read those. So it counts only when they are written. Only one reply
+// of the server may wait in this way, and not while the heap is exhausted.
+func (c *conn) writeBeforeLongReply() {
+	b, hasEarlier := c.batch, c.behind || len(c.out) > maxIdleBytes
+	if !hasEarlier || cap(b.Reply) <= c.maxOutput/pacedPart || b.IsNextSettled() { // see nextPart
+		return
+	}
+	if !c.server.uncountedReply.TryLock() {
+		return
+	}
+	defer c.server.uncountedReply.Unlock()
+	defer c.server.heap.OnExhausted(c.buffers.close)()
+	reply := b.Reply
+	b.Reply = nil
+	c.write()
+	c.outbox.awaitReader(0)
+	b.Reply = reply
+}
+
 // awaitReader waits until at most mayWait bytes are left, but only while the client reads. Many clients send a whole
 // pipeline first. Only the connection itself may call it.
 func (o *outbox) awaitReader(mayWait int64) (hasWaited bool) {

@@ -119,6 +119,19 @@ func TestAPipelineKeepsPaceWithItsReader(t *testing.T) {
 	}
 }
 
+// Each reply fits into the limit, but not both together.
+func TestALongReplyWaitsForTheEarlierOnes(t *testing.T) {
+	t.Parallel()
+	in := start(t, func(v *config.Settings) { v.WriteTimeout = time.Hour })
+	operator, slow := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	operator.do(t, "SETRANGE first 12000000 x", "SETRANGE second 95000000 x", "CONFIG SET maxmemory-clients 100mb")
+	slow.send(t, "GETDEL first\r\nGETDEL second\r\n")
+	await.Until(t, "both are executed", func() bool { return operator.do(t, "DBSIZE") == ":0\r\n" })
+	if bytes := len(slow.reply(t)) + len(slow.reply(t)); bytes < 107e6 {
+		t.Errorf("the replies have %d bytes", bytes)
+	}
+}
+
 // The client chooses when the wait for it ends. So a pause or a kill from that time must apply to its next command.
 func TestACommandBehindASlowReaderIsCheckedAfterTheWait(t *testing.T) {
 	t.Parallel()

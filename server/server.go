@@ -127,7 +127,8 @@ type Server struct {
 	subscribers *pubsub.Hub
 	awaited     awaitedEntries
 
-	recheckBudget recheckBudget // only the applier uses it
+	recheckBudget  recheckBudget // only the applier uses it
+	uncountedReply sync.Mutex    // see conn.writeBeforeLongReply
 
 	tracking    *pubsub.Tracking
 	led         formerLeader
