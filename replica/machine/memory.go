@@ -67,6 +67,15 @@ func (l *memoryLimits) applied(a *Applied) {
 	l.isExpiryPaused = a.IsExpiryPaused
 }
 
+// keysUnder returns the limit for keys, with what the state would use of a new one. Under a much lower limit, scripts,
+// users and the like count as keys. A cache would evict all its keys for them.
+func (l *memoryLimits) keysUnder(limit uint64) memoryLimit {
+	if isMuchLower(limit, l.pinned.inForce) {
+		return memoryLimit{l.pinned.inForce, max(l.pinned.used, l.neededBytes)}
+	}
+	return l.pinned
+}
+
 // takesEntry reports whether all members have the memory for the entry of b.
 func (l *memoryLimits) takesEntry(b *Batch) bool {
 	if l.pinned.inForce == 0 {
@@ -168,7 +177,8 @@ func (m *Machine) writeLimitForKeys() {
 	var least uint64
 	for _, member := range m.Core.Members() {
 		if !m.waitsForMemory(member.ID) {
-			least = m.lowered(m.memory.pinned, least, m.memoryOf(member.ID).pinned)
+			limit := m.memoryOf(member.ID).pinned
+			least = m.lowered(m.memory.keysUnder(limit), least, limit)
 		}
 	}
 	m.writeLimit(m.memory.pinned, least, fsm.MaxPinnedEntry)
@@ -250,7 +260,7 @@ func (m *Machine) withholdsLog(msg *peer.Message) bool {
 	case m.snapshot.failed:
 		return false
 	case isMuchLower(msg.MaxPinned, l.pinned.inForce):
-		return !m.tooSmall(l.pinned, msg.MaxPinned) // then tickMemory lowers the limit soon
+		return !m.tooSmall(l.keysUnder(msg.MaxPinned), msg.MaxPinned) // then tickMemory lowers the limit soon
 	case m.Core.Status().FirstIndex > l.loweredIndex:
 		return false
 	case m.snapshot.fullIndex < l.loweredIndex:
@@ -303,10 +313,10 @@ func (m *Machine) reportMemory() {
 		m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
 			"the new member %s has too little room on its disk for %d bytes of data, so it gets no vote: "+
 				"give it a larger volume, or delete data", members[short].ID, l.data.used)})
-	case m.tooSmall(l.pinned, own.pinned):
+	case m.tooSmall(l.keysUnder(own.pinned), own.pinned):
 		m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
-			"this node has memory for %d bytes of keys and short values, and these take %d, so the cluster keeps its "+
-				"limit: give the node more memory", own.pinned, l.pinned.used)})
+			"this node has memory for %d bytes of keys, short values, scripts and users, and these take %d, so the "+
+				"cluster keeps its limit: give the node more memory", own.pinned, l.keysUnder(own.pinned).used)})
 	case m.tooSmall(l.data, own.data):
 		m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
 			"maxmemory of this node is %d bytes and the data takes %d, so the cluster keeps its limit: "+

@@ -165,6 +165,24 @@ func TestASmallerNewMemberGetsNoEntryOfTheLargerLimit(t *testing.T) {
 	expect("after the snapshot", 100, false)
 }
 
+// Under its limit, scripts and the like would count as keys. All nodes would refuse writes, or evict their keys.
+func TestAVoterWithLessMemoryNeedsItForAllThatStaysThere(t *testing.T) {
+	for keptBytes, lowers := range map[int64]bool{10: true, 70: false} {
+		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+		lead(t, m)
+		m.limits.MaxPinnedBytes = 400
+		m.memory.applied(&Applied{MaxPinnedBytes: 400, PinnedBytes: 10, KeptBytes: keptBytes})
+		reply := peer.Message{MaxPinned: 100}
+		reply.Type, reply.From = raft.MsgAppendReply, "n2"
+		m.heardMaxMemory(&reply)
+		before := m.Core.Status().LastIndex
+		m.writeLimitForKeys()
+		if hasLowered := m.Core.Status().LastIndex > before; hasLowered != lowers {
+			t.Errorf("%d bytes of scripts: the limit is lowered: %t", keptBytes, hasLowered)
+		}
+	}
+}
+
 func TestANewMemberNeedsMemoryForAllThatStaysThere(t *testing.T) {
 	for _, test := range []struct {
 		pinnedBytes, keptBytes int64
