@@ -274,14 +274,14 @@ func TestAPoppedElementCountsOnce(t *testing.T) {
 	}
 }
 
-// The first replies wait for the client, and the last one waits in the batch.
-func TestTheReplyOfASettledWriteCounts(t *testing.T) {
+// The pop waits in the batch while the reply of the read leaves. Both together are more than a client may have.
+func TestAPopBehindALongReadReachesItsClient(t *testing.T) {
 	t.Parallel()
-	in := start(t, nil)
-	w := dial(t, "tcp", in.addr)
-	w.do(t, "SETRANGE a 7000000 x", "SETRANGE b 50000000 x", "CONFIG SET maxmemory-clients 80mb")
-	w.send(t, "GET a\r\nMGET a a a\r\nGET a\r\nGETEX b PERSIST\r\n")
-	awaitStats(t, in, "the replies count", func(st stats.Clients) bool { return st.ClientMemoryBytes >= 57e6 })
+	w := dial(t, "tcp", start(t, nil).addr)
+	w.do(t, "SETRANGE a 20000000 x", "SETRANGE b 20000000 x", "CONFIG SET maxmemory-clients 30mb")
+	if replies := w.do(t, "GET a", "GETDEL b"); len(replies) < 40e6 {
+		t.Errorf("the replies are %.80q", replies)
+	}
 }
 
 // All members have the same data. So the smallest maxmemory of all members applies to the cluster,

@@ -186,6 +186,14 @@ func (c *conn) queueReplies() {
 
 // execute runs the batch. It returns false if the node has stopped; then the connection ends.
 func (c *conn) execute() bool {
+	if !c.executeBatch() {
+		return false
+	}
+	c.writeBeforeLongReply() // now the lease of the permit runs, so a slow reader delays nobody
+	return true
+}
+
+func (c *conn) executeBatch() bool {
 	if len(c.subs.New) > 0 {
 		c.write() // the confirmation of a subscription must come first
 	}
@@ -234,7 +242,6 @@ func (c *conn) execute() bool {
 	if c.server.isMonitored() {
 		c.showBatch()
 	}
-	c.writeBeforeLongReply()
 	return true
 }
 

@@ -199,17 +199,6 @@ func (b *Batch) IsNextSettled() bool {
 	return b.HasNext() && isSettled(b.whole[b.from+len(b.Commands):])
 }
 
-// SettledReplyBytes returns the memory of the replies that wait for a later part.
-func (b *Batch) SettledReplyBytes() (bytes int) {
-	if !b.HasNext() {
-		return 0
-	}
-	for rest := b.whole[b.from+len(b.Commands):]; isSettled(rest); rest = rest[1:] {
-		bytes += rest[0].Settled.ReplyBytes()
-	}
-	return bytes
-}
-
 func isSettled(commands []fsm.Command) bool { return len(commands) > 0 && commands[0].Settled != nil }
 
 // join ends the division into parts.
