@@ -223,8 +223,8 @@ func (r fencingReader) Read(p []byte) (int, error) {
 func (n *Node) LeaseView(stop func()) (release func()) {
 	releaseFiles := n.config.values.Files.LeaseView(stop)
 	releasePages := n.config.Heap.OnExhausted(sync.OnceFunc(func() {
-		n.log.Warn("an export was ended, because the data that changed meanwhile took the last memory: "+
-			"use redoubt backup, or give the node more memory", "event", "memory")
+		n.log.Warn("an export or a slow pipeline was ended, because the data that changed meanwhile took the last "+
+			"memory: use redoubt backup for exports, or give the node more memory", "event", "memory")
 		stop()
 	}))
 	return func() {
