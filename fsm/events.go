@@ -494,7 +494,7 @@ func (o *observer) deliver(areRead bool) (counts []receiverCount) {
 // receiverCount is the number that belongs in place of the 0 that PUBLISH has replied.
 type receiverCount struct{ at, receivers int }
 
-// writeCounts works in place, from the end. A long reply may stand between two counts, and a copy may have no room.
+// writeCounts puts the counts into the replies. It works in place, because the memory may have no room for a copy.
 func (s *Store) writeCounts(replies []byte, counts []receiverCount) []byte {
 	var text [20]byte
 	digitsOf := func(c receiverCount) []byte { return strconv.AppendInt(text[:0], int64(c.receivers), 10) }

@@ -300,7 +300,7 @@ type share struct {
 	burstSteps   int64 // see countBurst
 	arguments    int   // of the writes, also within scripts
 	entryBytes   int64
-	repliedBytes int64
+	repliedBytes int64 // the real length of the replies, see renewLimits
 	dataBytes    int64 // of the keyspace before the first command
 	grownBytes   int64 // by which it has grown since
 	// rewrittenBytes of cold values, also by commands that were undone. It stays 0 at level 4.
@@ -342,9 +342,10 @@ func (s *executor) postpones(c *Command) bool {
 	return (isFull || s.share.hasEnded) && !s.share.hasFailed && c.Gone == nil && c.Literal == nil
 }
 
-// renewLimits gives a later command of the entry its own limits. The memory beyond all limits is shared, or each
-// command would add entryFreeBytes to the data. So is the buffer of the replies: if that passed the memory for clients,
-// the client would be closed, and lose what it has popped.
+// renewLimits gives a later command of the entry its own limits. The commands share two things:
+//
+//   - The memory beyond all limits. Otherwise each command would add entryFreeBytes to the data.
+//   - The buffer of the replies. Otherwise it could pass maxmemory-clients, and the client would lose its pops.
 func (s *executor) renewLimits() {
 	if s.share.commands == 0 {
 		return

@@ -179,8 +179,8 @@ func (s *executor) reportRemoval(plain [][]byte, db int, event string, key []byt
 	s.observer.changedBy(plain, db, event, key, false)
 }
 
-// isTooLongToReport is for names from a time with larger members or fewer keys. The plan has no room for their copies
-// in a report, and nobody can refuse a removal.
+// isTooLongToReport reports whether the plan has no room for the report of a removal. That happens with names from a
+// time with more memory. Expiry and eviction cannot be refused, so the report is dropped.
 func (s *state) isTooLongToReport(key []byte, plain [][]byte) bool {
 	bytes := int64(max(len(key), bytesOf(plain)))
 	if bytes < longBytes || !s.followsPlan() {

@@ -249,7 +249,7 @@ type Settled struct {
 	release    func()
 	letGo      func()
 	isDropped  bool
-	// ownsLongReply: the memory has no room for a copy. So the reply begins a part, and becomes its buffer.
+	// ownsLongReply: the reply is too long for a copy. ReadPart returns the reply itself, as the first one of a part.
 	ownsLongReply bool
 }
 
@@ -298,7 +298,7 @@ func (s *Store) settleWrite(c *Command, reply []byte) {
 	}
 }
 
-// settle gives a command that does not write its outcome.
+// settle is settleWrite for a read or a Literal.
 func (s *Store) settle(c *Command, own *localReads) {
 	if c.Class() == command.Session {
 		c.Settled = &Settled{reply: c.Literal}

@@ -39,9 +39,8 @@ func (c *conn) keepPaceWithReader() (isAlive bool) {
 	return !c.isDead()
 }
 
-// writeBeforeLongReply comes after a batch. Nobody knew that its reply would be long. With the earlier replies it may
-// pass the limit, although the client is about to read those. So it counts only when they are written. Only one reply
-// of the server may wait in this way, and not while the heap is exhausted.
+// writeBeforeLongReply writes the earlier replies before a long one counts for maxmemory-clients. All together could
+// close a client that reads well. Only one reply of the server may wait uncounted. An exhausted heap closes its client.
 func (c *conn) writeBeforeLongReply() {
 	b, hasEarlier := c.batch, c.behind || len(c.out) > maxIdleBytes
 	if !hasEarlier || cap(b.Reply) <= c.maxOutput/pacedPart || b.IsNextSettled() { // see nextPart

@@ -374,8 +374,8 @@ func (in *reader) longKey(length uint64) ([]byte, error) {
 // isLoad is false for the image of a cold value, and for that of a journal.
 func (in *reader) isLoad() bool { return in.space.disk.pool.isLoading && !in.isStub }
 
-// makeRoomForPinned is called within a leaf of a database, before memory that no spill can free. The values that came
-// before may fill the pool, and must give way now.
+// makeRoomForPinned spills earlier values before the load allocates pinned bytes. It cannot wait for the end of the
+// leaf, because one leaf may have many long keys.
 func (in *reader) makeRoomForPinned(bytes int64) {
 	s := in.space
 	if !in.isLoad() || s.disk.budget.PoolBytes == 0 {

@@ -67,8 +67,8 @@ func (l *memoryLimits) applied(a *Applied) {
 	l.isExpiryPaused = a.IsExpiryPaused
 }
 
-// keysUnder returns the limit for keys, with what the state would use of a new one. Under a much lower limit, scripts,
-// users and the like count as keys. A cache would evict all its keys for them.
+// keysUnder returns the present limit for keys, and the bytes that would count under a new limit. Under a much lower
+// one, scripts and users count as keys. A cache would evict all its keys for them.
 func (l *memoryLimits) keysUnder(limit uint64) memoryLimit {
 	if isMuchLower(limit, l.pinned.inForce) {
 		return memoryLimit{l.pinned.inForce, max(l.pinned.used, l.neededBytes)}
