@@ -165,7 +165,7 @@ func TestOpenReadsLongSegmentsIntoOneBuffer(t *testing.T) {
 	var rec Recovered
 	usedBytes := allocated(func() { _, rec = mustOpen(t, dir, small) })
 	wantState(t, rec, h, es[longEntries-2:])
-	if usedBytes > 4*entryBytes {
+	if usedBytes > 3*entryBytes {
 		t.Errorf("Open allocates %d bytes, and returns two long entries", usedBytes)
 	}
 }

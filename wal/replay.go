@@ -15,8 +15,9 @@ type replay struct {
 	mark       raft.SnapshotMeta // the newest snapshot mark
 	added      added             // entries of the newest frame
 
-	// With reusesPayload, an entry gets a copy of its data. It needs none if the snapshot has replaced it.
-	reusesPayload bool
+	// shared is the buffer of all long segments, while it has the payload. An entry that fills most of it takes it. A
+	// shorter one gets a copy of its data, unless the snapshot has replaced it.
+	shared        []byte
 	snapshotIndex uint64
 }
 
@@ -85,9 +86,11 @@ func (r *replay) entry(e raft.Entry) (reason string) {
 		return fmt.Sprintf("entry %d has term %d after term %d", e.Index, e.Term, term)
 	}
 	switch {
-	case !r.reusesPayload:
+	case r.shared == nil:
 	case e.Index <= r.snapshotIndex && e.Type != raft.EntryConfig:
 		e.Data = nil
+	case len(e.Data) > len(r.shared)/2:
+		r.shared = nil
 	default:
 		e.Data = bigbytes.WithCapacity(e.Data, len(e.Data))
 	}

@@ -67,6 +67,9 @@ type scan struct {
 	// durable is the hard state of the newest frame. The one in replay may have a higher term,
 	// taken from a snapshot.
 	durable raft.HardState
+
+	buffer      []byte // see read
+	bufferBytes int64
 }
 
 // scanSegments reads all frames of all segments of d and checks that this package can have
@@ -82,8 +85,7 @@ func scanSegments(d Dir, seed uint32, o Options, snapshotIndex uint64) (*scan, e
 	if err != nil {
 		return nil, err
 	}
-	buffer, err := s.bufferFor(firsts[:max(0, len(firsts)-1)])
-	if err != nil {
+	if s.bufferBytes, err = s.longestOf(firsts[:max(0, len(firsts)-1)]); err != nil {
 		return nil, err
 	}
 	for i, first := range firsts {
@@ -100,27 +102,39 @@ func scanSegments(d Dir, seed uint32, o Options, snapshotIndex uint64) (*scan, e
 		if i+1 < len(firsts) {
 			following = firsts[i+1]
 		}
-		if err := s.segment(following, buffer); err != nil {
+		if err := s.segment(following); err != nil {
 			return nil, err
 		}
 	}
+	s.buffer = nil // the load of the snapshot needs the memory
 	return s, nil
 }
 
-// bufferFor returns one buffer for all long ones of these segments. They may be from a time with more memory, so a node
-// may have no room for two.
-func (s *scan) bufferFor(firsts []uint64) ([]byte, error) {
-	var mostBytes int64
+// longestOf returns the size of the longest one of these segments, or 0 if none has a long entry.
+func (s *scan) longestOf(firsts []uint64) (mostBytes int64, err error) {
 	for _, first := range firsts {
 		size, _, err := s.fs.Stat(filepath.Join(s.dir, segment{first: first}.name()))
 		if err != nil {
-			return nil, wrap(err)
+			return 0, wrap(err)
 		}
 		if size > s.longBytes && size <= maxSegmentFileBytes {
 			mostBytes = max(mostBytes, size)
 		}
 	}
-	return make([]byte, mostBytes), nil
+	return mostBytes, nil
+}
+
+// read returns the bytes of a segment. Long segments share one buffer until an entry takes it. They may be from a time
+// with more memory, so a node may have no room for two.
+func (s *scan) read(path string, size int64, isLast bool) ([]byte, error) {
+	if isLast || size <= s.longBytes || size > s.bufferBytes {
+		return readFile(s.fs, path)
+	}
+	if s.buffer == nil {
+		s.buffer = make([]byte, s.bufferBytes)
+	}
+	s.replay.shared, s.buffer = s.buffer, nil
+	return s.replay.shared[:size], readAt(s.fs, path, s.replay.shared[:size], 0)
 }
 
 // frames returns the number of the last intact frame.
@@ -132,8 +146,8 @@ func (s *scan) frames() uint64 {
 }
 
 // segment reads the last element of s.segments. following is the first frame of the next
-// segment; 0: there is none. buffer is from bufferFor.
-func (s *scan) segment(following uint64, buffer []byte) error {
+// segment; 0: there is none.
+func (s *scan) segment(following uint64) error {
 	seg := s.segments.tail()
 	path := filepath.Join(s.dir, seg.name())
 	size, _, err := s.fs.Stat(path)
@@ -143,13 +157,7 @@ func (s *scan) segment(following uint64, buffer []byte) error {
 	if size > maxSegmentFileBytes {
 		return corrupt(path, maxSegmentFileBytes, "the file has %d bytes, more than a segment can have", size)
 	}
-	var data []byte
-	s.replay.reusesPayload = following > 0 && size > s.longBytes && size <= int64(len(buffer))
-	if s.replay.reusesPayload {
-		data, err = buffer[:size], readAt(s.fs, path, buffer[:size], 0)
-	} else {
-		data, err = readFile(s.fs, path)
-	}
+	data, err := s.read(path, size, following == 0)
 	if err != nil {
 		return wrap(err)
 	}
@@ -176,6 +184,9 @@ func (s *scan) segment(following uint64, buffer []byte) error {
 		s.index.add(seg.first, int64(offset), int64(end), s.replay.added)
 		seg.frames++
 		offset = end
+	}
+	if s.replay.shared != nil { // no entry has taken it
+		s.buffer, s.replay.shared = s.replay.shared, nil
 	}
 	seg.bytes = int64(offset)
 	s.tail, s.filled = data[:offset:offset], int64(len(data))
