@@ -212,6 +212,7 @@ func historyID(clusterID string, secret keyspace.Secret) string {
 type Head struct {
 	Databases int
 	Index     uint64 // of the last entry with a time
+	KeyBytes  int64  // see Settings.MaxPinnedBytes
 	secret    keyspace.Secret
 }
 
@@ -226,8 +227,12 @@ func ReadHead(r io.Reader) (Head, error) {
 		Counters [5]uint64
 		Secret   keyspace.Secret
 	}
-	err = binary.Read(r, binary.LittleEndian, &fields)
-	return Head{int(start.Databases), fields.Index, fields.Secret}, err
+	if err := binary.Read(r, binary.LittleEndian, &fields); err != nil {
+		return Head{}, err
+	}
+	var settings Settings
+	err = binary.Read(r, binary.LittleEndian, settings[:settingsAt(start.Level)])
+	return Head{int(start.Databases), fields.Index, settings.MaxPinnedBytes(), fields.Secret}, err
 }
 
 // History returns the history id that the state has in a cluster.

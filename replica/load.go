@@ -10,6 +10,7 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica/machine"
+	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -18,6 +19,7 @@ import (
 func (c *Config) load(progress *loading) (log *wal.Log, rec wal.Recovered, store *fsm.Store, err error) {
 	options := c.logOptions()
 	options.Accept = func(log *wal.Log, snapshot *wal.SnapshotFile) (err error) {
+		c.warnOfLessMemory(snapshot)
 		began := time.Now()
 		store, err = c.acceptedState(log, snapshot, progress)
 		if snapshot != nil {
@@ -67,6 +69,30 @@ func (c *Config) acceptedState(log *wal.Log, snapshot *wal.SnapshotFile, progres
 	}
 	c.loaded = chain
 	return store, checkLevels(log, snapshot.Meta.Index, store.Level())
+}
+
+// warnOfLessMemory comes before the load, because the kernel kills a node without a word. The load reports all errors.
+func (c *Config) warnOfLessMemory(snapshot *wal.SnapshotFile) {
+	if snapshot == nil || c.Heap == nil {
+		return
+	}
+	head, err := readHead(*snapshot)
+	if own := c.Heap.Plan().KeyBytes; err == nil && machine.IsMuchLower(uint64(own), uint64(head.KeyBytes)) {
+		c.Log.Warn("the snapshot is from a time with more memory; if the kernel kills this start, give the node more",
+			"event", "less_memory", "key_bytes", own, "earlier_key_bytes", head.KeyBytes)
+	}
+}
+
+func readHead(snapshot wal.SnapshotFile) (fsm.Head, error) {
+	payload, err := snapshot.Open()
+	if err != nil {
+		return fsm.Head{}, err
+	}
+	defer payload.Close()
+	if snapshot.IsThin {
+		return fsm.ReadHead(valuefile.StateWithoutValues(payload))
+	}
+	return fsm.ReadHead(payload)
 }
 
 func (c *Config) logOptions() wal.Options {

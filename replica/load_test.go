@@ -17,6 +17,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/memory"
 	"redoubt/wal"
 )
 
@@ -76,6 +77,28 @@ func filesOf(t *testing.T, dir string) map[string]string {
 		t.Fatal(err)
 	}
 	return files
+}
+
+func TestAStartWarnsBeforeItLoadsTheStateOfALargerNode(t *testing.T) {
+	const earlierHeapBytes = 1 << 30
+	limit := fsm.MaxPinnedEntry(fsm.PlanMemory(earlierHeapBytes).KeyBytes)
+	for heapBytes, wantsWarning := range map[int64]bool{
+		earlierHeapBytes / 8: true, earlierHeapBytes - 1<<20: false, 2 * earlierHeapBytes: false, 0: false,
+	} {
+		var lines strings.Builder
+		c := directoryWith(t, 2, fsm.LevelEntry(fsm.HighestLevel), limit)
+		c.Heap, c.Log = memory.NewHeap(heapBytes, nil), slog.New(slog.NewTextHandler(&lines, nil))
+		log, _, _, err := c.load(&loading{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := log.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(lines.String(), "event=less_memory") != wantsWarning {
+			t.Errorf("a heap of %d bytes: want a warning: %t, the log has:\n%s", heapBytes, wantsWarning, &lines)
+		}
+	}
 }
 
 func TestWritesBelowTheLowestLevelAreRefusedAndNotTouched(t *testing.T) {

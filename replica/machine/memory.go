@@ -52,7 +52,7 @@ type memoryReport struct {
 const memoryReportMs = 60_000
 
 func (l *memoryLimits) applied(a *Applied) {
-	if isMuchLower(uint64(a.MaxPinnedBytes), l.pinned.inForce) {
+	if IsMuchLower(uint64(a.MaxPinnedBytes), l.pinned.inForce) {
 		l.loweredIndex = a.Index
 	}
 	l.data = memoryLimit{uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)}
@@ -70,7 +70,7 @@ func (l *memoryLimits) applied(a *Applied) {
 // keysUnder returns the present limit for keys, and the bytes that would count under a new limit. Under a much lower
 // one, scripts and users count as keys. A cache would evict all its keys for them.
 func (l *memoryLimits) keysUnder(limit uint64) memoryLimit {
-	if isMuchLower(limit, l.pinned.inForce) {
+	if IsMuchLower(limit, l.pinned.inForce) {
 		return memoryLimit{l.pinned.inForce, max(l.pinned.used, l.neededBytes)}
 	}
 	return l.pinned
@@ -246,7 +246,8 @@ func (m *Machine) heardMaxMemory(msg *peer.Message) {
 	}
 }
 
-func isMuchLower(limit, than uint64) bool { return limit > 0 && limit < than-than/8 }
+// IsMuchLower reports whether a limit is more than an eighth below another one. 0 means no limit, and is never lower.
+func IsMuchLower(limit, than uint64) bool { return limit > 0 && limit < than-than/8 }
 
 // withholdsLog reports whether a new member that asks for entries must wait for a snapshot. An entry takes as much
 // memory as the limit of its time allowed. So the old log could get a smaller member killed, and again at each start.
@@ -259,7 +260,7 @@ func (m *Machine) withholdsLog(msg *peer.Message) bool {
 		return true
 	case m.snapshot.failed:
 		return false
-	case isMuchLower(msg.MaxPinned, l.pinned.inForce):
+	case IsMuchLower(msg.MaxPinned, l.pinned.inForce):
 		return !m.tooSmall(l.keysUnder(msg.MaxPinned), msg.MaxPinned) // then tickMemory lowers the limit soon
 	case m.Core.Status().FirstIndex > l.loweredIndex:
 		return false
@@ -282,7 +283,7 @@ func (m *Machine) isLearner(id raft.NodeID) bool {
 func (m *Machine) waitsForMemory(id raft.NodeID) bool {
 	l := &m.memory
 	report, _ := l.heard.find(id)
-	isSmaller := isMuchLower(report.pinned, lower(l.pinned.inForce, m.limits.MaxPinnedBytes))
+	isSmaller := IsMuchLower(report.pinned, lower(l.pinned.inForce, m.limits.MaxPinnedBytes))
 	return isSmaller && m.tooSmall(memoryLimit{l.pinned.inForce, l.neededBytes}, report.pinned) && m.isLearner(id)
 }
 
@@ -290,7 +291,7 @@ func (m *Machine) waitsForMemory(id raft.NodeID) bool {
 // with a full disk, it could keep even deletions and its own removal from a majority.
 func (m *Machine) lacksRoomToVote(id raft.NodeID) bool {
 	report, _ := m.memory.heard.find(id)
-	isSmaller := isMuchLower(report.disk, min(m.memory.data.used, cmp.Or(m.disk.limit.bytes, math.MaxUint64)))
+	isSmaller := IsMuchLower(report.disk, min(m.memory.data.used, cmp.Or(m.disk.limit.bytes, math.MaxUint64)))
 	return (isSmaller || report.isDiskFull && !m.diskFull) && m.isLearner(id)
 }
 
