@@ -113,11 +113,23 @@ func (n *Node) peerConfig() peer.Config {
 			},
 			DiskFailed: n.fence,
 			LacksRoom:  n.makeRoomForTransfer,
+			Ignores:    n.ignoresSnapshot,
 			SnapshotReceived: func(took time.Duration, err error) {
+				n.unfinishedAfter.Store(n.Recent().LastIndex)
 				n.metrics.Snapshot.Observe(metrics.SnapshotReceive, took.Seconds(), err)
 			},
 		},
 	}
+}
+
+// ignoresSnapshot is false if the node has stopped, because its next start installs the snapshot.
+func (n *Node) ignoresSnapshot(meta raft.SnapshotMeta) bool {
+	var isIgnored bool
+	err := n.await(context.Background(), func(s *Status) bool {
+		isIgnored = s.SnapshotIndex < meta.Index
+		return true
+	})
+	return err == nil && isIgnored
 }
 
 func (n *Node) receive(m peer.Message) {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -143,7 +144,8 @@ func (n *Node) makeRoom(r machine.DiskReport) (_ machine.DiskReport, err error) 
 	if a.RoomBytes() >= comfortBytes+a.LogBytes+a.SnapshotBytes { // the older snapshot causes no early one
 		return r, nil
 	}
-	if err := n.config.DataDir.RemoveOldSnapshots(n.newestSnapshot(), 1); err != nil && !wal.IsTransient(err) {
+	err = cmp.Or(n.config.DataDir.RemoveOldSnapshots(n.newestSnapshot(), 1), n.removeUnfinished())
+	if err != nil && !wal.IsTransient(err) {
 		return r, err
 	}
 	if r, err = n.measureDisk(); err != nil || n.config.Changes == nil || r.IsCleaning {
@@ -155,6 +157,20 @@ func (n *Node) makeRoom(r machine.DiskReport) (_ machine.DiskReport, err error) 
 	}
 	n.config.Changes.MakeRoom(lackingBytes)
 	return n.measureDisk()
+}
+
+// removeUnfinished deletes the files of a broken transfer, if the log has grown since then. Another leader may have
+// the entries that the sender lacked, and then nobody continues the transfer.
+func (n *Node) removeUnfinished() error {
+	dir, files, after := n.config.DataDir, n.config.values.Files, n.unfinishedAfter.Load()
+	if n.Recent().LastIndex <= after {
+		return nil
+	}
+	if err := cmp.Or(dir.RemoveUnfinishedSnapshots(), files.RemoveAbandoned()); err != nil {
+		return err
+	}
+	n.unfinishedAfter.CompareAndSwap(after, math.MaxUint64)
+	return nil
 }
 
 // makeRoomForStart shortens the feed of changes if the disk is full.

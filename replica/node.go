@@ -196,6 +196,7 @@ type Node struct {
 	wasApplierStuck  bool          // guarded by applying
 	noRoom           atomic.Bool   // the logger waits for room
 	installed        atomic.Uint64 // newest entry of the last snapshot that the leader has sent
+	unfinishedAfter  atomic.Uint64 // last entry of the log when the newest transfer to this node ended
 	cleanings        atomic.Int64  // snapshots that run, and the deletions that follow them
 	scrubbedMs       atomic.Int64  // Unix time at which the last scrub of the memory ended; 0 = none
 
@@ -263,6 +264,7 @@ func open(c Config, l *loading) (_ *Node, err error) {
 	}
 	n.machine.BeginRun(runs)
 	n.publish()
+	n.unfinishedAfter.Store(n.Recent().LastIndex)
 	n.started = n.Members()
 	if n.listIsUnknown() {
 		if _, err := n.askListed(); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -254,6 +255,21 @@ func (r *SnapshotReceiver) Abort() {
 	}
 	r.file.fs.Remove(r.path) // if this fails, the next attempt truncates the file
 	r.Close()
+}
+
+// Withdraw makes a received snapshot an unfinished one again, because the node has not installed it. Nothing would
+// delete a complete one that is newer than the state. An unfinished one gives way, and still serves a later attempt.
+func (f SnapshotFile) Withdraw() error {
+	unfinished := strings.TrimSuffix(f.Path, snapshotSuffix) + receivedSuffix
+	if err := f.fs.Rename(f.Path, unfinished); err != nil {
+		return wrapSnapshot(ignoreMissing(err))
+	}
+	return f.syncName()
+}
+
+// RemoveUnfinishedSnapshots removes what broken transfers have left. It is safe for concurrent use.
+func (d Dir) RemoveUnfinishedSnapshots() error {
+	return ignoreMissing(d.removeOvertaken(math.MaxUint64))
 }
 
 // removeOvertaken removes unfinished snapshots that are not newer than the complete snapshot of

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -135,6 +136,9 @@ func (t *Transport) receiverFor(o offer) (Receiver, error) {
 		return t.config.Values.Receive(o.id, *o.message.Snapshot, o.size, o.values)
 	}
 	r, _, err := t.config.DataDir.ReceiveSnapshot(o.id, *o.message.Snapshot, o.size)
+	if errors.Is(err, wal.ErrNoSpace) && t.config.Values != nil { // the value files of a thin attempt are of no use
+		return nil, cmp.Or(t.config.Values.RemoveAbandoned(), err)
+	}
 	return r, err
 }
 
@@ -196,10 +200,23 @@ func (t *Transport) store(in *inbound, o offer) (err error) {
 			return err
 		}
 	}
-	if _, err := file.Commit(); err != nil {
+	if err := t.deliver(o, file); err != nil {
 		return t.notStored(in, err)
 	}
+	return nil
+}
+
+// deliver passes a complete snapshot to the node. That may ignore it, for example because it has another leader by
+// now. Then the files must not take the room of the next snapshot.
+func (t *Transport) deliver(o offer, r Receiver) error {
+	file, err := r.Commit()
+	if err != nil {
+		return err
+	}
 	t.config.Handler.Message(o.message)
+	if ignores := t.config.Handler.Ignores; ignores != nil && ignores(file.Meta) {
+		return file.Withdraw()
+	}
 	return nil
 }
 

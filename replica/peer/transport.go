@@ -62,6 +62,9 @@ type Handler struct {
 	DiskFailed func(err error)
 	// LacksRoom gets the message and the size of a transfer that the disk has no room for. Optional.
 	LacksRoom func(offer raft.Message, bytes int64)
+	// Ignores follows the Message of a snapshot. It waits until the node has handled that, and reports whether the
+	// node has no use for the files. Optional.
+	Ignores func(snapshot raft.SnapshotMeta) bool
 	// SnapshotReceived reports how long it took to receive a snapshot. After an error the received
 	// part is kept and not sent again.
 	SnapshotReceived func(took time.Duration, err error)
