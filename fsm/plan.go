@@ -142,6 +142,10 @@ func (p MemoryPlan) MaxDryRunBytes() int64 { return p.MaxCommandBytes() / 8 }
 // MaxWindowBytes limits the entries that a follower has got and not written, besides one long entry.
 func (p MemoryPlan) MaxWindowBytes() int64 { return p.partBytes() / 2 }
 
+// MaxUncommittedBytes limits the entries that wait for a majority, besides one long entry. Each member that has them
+// keeps them in memory.
+func (p MemoryPlan) MaxUncommittedBytes() int64 { return max(p.MaxClientBytes(), 2*minPartBytes) }
+
 // MaxForwardedBytes limits the writes of followers that wait on the leader, or for a slow link. Two of the longest
 // ones fit.
 func (p MemoryPlan) MaxForwardedBytes() int64 {

@@ -268,8 +268,11 @@ func (m *Machine) Leads() bool {
 	return leader == m.Core.ID()
 }
 
-// appendWrite appends a client's write, if the disks have room.
+// appendWrite appends a client's write, if the memory and the disks of the members have room.
 func (m *Machine) appendWrite(entry []byte) error {
+	if !m.memory.takesNow(len(entry), m.Core.UncommittedBytes()) {
+		return raft.ErrBusy
+	}
 	m.renewLimitsOfDisks()
 	entry, err := m.roomFor(entry)
 	m.disk.hasDelayed = errors.Is(err, errAwaitsRoom)

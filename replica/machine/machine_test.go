@@ -22,10 +22,13 @@ func members(size int) raft.Configuration {
 }
 
 // machineOf returns n1 as it starts with this state on disk.
-func machineOf(disk raft.State) *Machine {
+func machineOf(disk raft.State) *Machine { return machineWith(disk, 1<<20) }
+
+func machineWith(disk raft.State, maxUncommittedBytes int) *Machine {
 	core := raft.New(raft.Config{
 		ID: "n1", Incarnation: 1, ElectionTicks: 10, HeartbeatTicks: 2,
-		MaxAppendBytes: 1 << 20, MaxInflightBytes: 1 << 20, MaxUncommittedBytes: 1 << 20, CacheBytes: 1 << 20, Rand: rand.New(rand.NewPCG(1, 1)),
+		MaxAppendBytes: 1 << 20, MaxInflightBytes: 1 << 20, MaxUncommittedBytes: maxUncommittedBytes, CacheBytes: 1 << 20,
+		Rand: rand.New(rand.NewPCG(1, 1)),
 	}, disk)
 	m := New(core, disk.Snapshot, 1, 1000, rand.New(rand.NewPCG(1, 2)), Limits{Databases: 1, TimeoutMs: 1000, SnapshotBytes: 64 << 20})
 	m.levels.inForce = fsm.LowestLevel

@@ -94,6 +94,19 @@ func (l *memoryLimits) takesEntry(b *Batch) bool {
 	return int64(bytes) <= maxBytes
 }
 
+// takesNow reports whether the leader may append an entry. The smallest member must hold all that is not committed.
+// A write that has waited may be from before that member came.
+func (l *memoryLimits) takesNow(entryBytes, uncommittedBytes int) bool {
+	if l.pinned.inForce == 0 {
+		return true
+	}
+	plan := fsm.PlanForKeys(int64(l.pinned.inForce)).WithKeys(0)
+	if int64(entryBytes) > plan.MaxEntryBytes() {
+		return false
+	}
+	return uncommittedBytes == 0 || int64(uncommittedBytes+entryBytes) <= plan.MaxUncommittedBytes()
+}
+
 // countCommands includes those of transactions.
 func countCommands(batch []fsm.Command) (commands, arguments int) {
 	for i := range batch {

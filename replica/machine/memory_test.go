@@ -126,6 +126,25 @@ func TestNoEntryIsTooLongForTheSmallestMember(t *testing.T) {
 	}
 }
 
+// A member cannot drop entries that are not committed, and its start reads them all.
+func TestTheLogWithoutAMajorityFitsTheSmallestMember(t *testing.T) {
+	small := fsm.PlanMemory(64 << 20)
+	for _, valueBytes := range []int{200_000, 4 << 20, 10 << 20} {
+		m := machineWith(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}}, 256<<20)
+		lead(t, m)
+		for range 40 << 20 / valueBytes {
+			m.Submit(batchOf("SET k " + strings.Repeat("v", valueBytes)))
+		}
+		m.memory.pinned.inForce, m.round.far = uint64(small.KeyBytes), true
+		rest(m)
+		bytes := int64(m.Core.UncommittedBytes())
+		fits := int64(valueBytes) <= small.WithKeys(0).MaxEntryBytes()
+		if bytes > small.MaxUncommittedBytes() || fits != (bytes > small.MaxUncommittedBytes()/2) {
+			t.Errorf("values of %d bytes: %d bytes are not committed", valueBytes, bytes)
+		}
+	}
+}
+
 func TestTheLimitForKeysOfASilentMemberStays(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	lead(t, m)
