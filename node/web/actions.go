@@ -70,7 +70,7 @@ func (s *Server) serveAction(w http.ResponseWriter, r *http.Request) *problem {
 	if p := action.act(ctx, body); p != nil {
 		return p
 	}
-	writeJSON(w, s.clusterState(true))
+	s.serveCluster(w, r)
 	return nil
 }
 

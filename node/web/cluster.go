@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
 	"redoubt/admin/monitor"
@@ -58,28 +57,33 @@ const (
 type cluster struct {
 	config Config
 
-	mu       sync.Mutex // held while members are asked
-	began    time.Time  // when page was requested
-	complete bool       // page has the answers of all members
+	turn     chan struct{} // a lock that is held while members are asked
+	began    time.Time     // when page was requested
+	complete bool          // page has the answers of all members
 	page     clusterPage
 	members  map[raft.NodeID]*member
 }
 
 func newCluster(c Config) *cluster {
-	return &cluster{config: c, members: map[raft.NodeID]*member{}}
+	return &cluster{config: c, turn: make(chan struct{}, 1), members: map[raft.NodeID]*member{}}
 }
 
 // state returns the current state of the cluster. Without others, only this node reports. Callers
-// that wait for the same answers share them.
-func (c *cluster) state(others bool) clusterPage {
+// that wait for the same answers share them. The result is nil if canceled is closed first. Only open connections
+// have a limit, so the requests of closed ones must not wait.
+func (c *cluster) state(others bool, canceled <-chan struct{}) *clusterPage {
 	called := time.Now()
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-canceled:
+		return nil
+	}
 	if c.began.Before(called) || others && !c.complete {
 		c.began, c.complete = time.Now(), others
 		c.page = c.poll(others)
 	}
-	return c.page
+	return new(c.page)
 }
 
 func (c *cluster) poll(others bool) clusterPage {
@@ -163,15 +167,19 @@ func publicStatus(s *server.Server, page *status.Page) *status.Page {
 	return page
 }
 
-// clusterState returns the cluster for a client of this port.
-func (s *Server) clusterState(others bool) *clusterPage {
-	page := s.cluster.state(others)
-	page.Actions = s.actions()
-	return &page
+// clusterState is cluster.state for a client of this port.
+func (s *Server) clusterState(others bool, canceled <-chan struct{}) *clusterPage {
+	page := s.cluster.state(others, canceled)
+	if page != nil {
+		page.Actions = s.actions()
+	}
+	return page
 }
 
-func (s *Server) serveCluster(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, s.clusterState(true))
+func (s *Server) serveCluster(w http.ResponseWriter, r *http.Request) {
+	if page := s.clusterState(true, displaced(r)); page != nil {
+		writeJSON(w, page)
+	}
 }
 
 // sample is one second of the charts.

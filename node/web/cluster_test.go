@@ -99,7 +99,7 @@ func TestSilentMember(t *testing.T) {
 		others bool
 		want   string
 	}{{true, answersNo}, {false, notAsked}, {true, answersNo}} {
-		page := p.cluster.state(tt.others)
+		page := p.cluster.state(tt.others, nil)
 		own, other := page.Members[0], page.Members[1]
 		if own.Answers != answersYes || own.Status == nil || own.Status.Node != "n1" || !own.Link {
 			t.Errorf("this node: %+v", own)
@@ -107,6 +107,17 @@ func TestSilentMember(t *testing.T) {
 		if other.Answers != tt.want || (other.Error == "no connection") != tt.others || other.Status != nil {
 			t.Errorf("others: %t, the other member: %+v", tt.others, other)
 		}
+	}
+}
+
+// While a member hangs, a flood of requests would otherwise leave more and more handlers.
+func TestARequestEndsWithItsConnection(t *testing.T) {
+	t.Parallel()
+	c, closed := newCluster(Config{}), make(chan struct{})
+	c.turn <- struct{}{}
+	close(closed)
+	if page := c.state(true, closed); page != nil {
+		t.Errorf("got %+v", page)
 	}
 }
 
@@ -120,7 +131,7 @@ func TestAnswersAreShared(t *testing.T) {
 	}
 	for _, tt := range []struct{ have, want, shared bool }{{true, true, true}, {true, false, true}, {false, false, true}, {false, true, false}} {
 		share(tt.have)
-		if page := p.cluster.state(tt.want); (page.Node == "shared") != tt.shared {
+		if page := p.cluster.state(tt.want, nil); (page.Node == "shared") != tt.shared {
 			t.Errorf("others asked: %t, others wanted: %t: the page of %s", tt.have, tt.want, page.Node)
 		}
 	}

@@ -39,7 +39,7 @@ func (s *Server) Run(ctx context.Context) {
 func (s *Server) sendStates(ctx context.Context) {
 	links := map[raft.NodeID]bool{}
 	every(ctx, stateInterval, func() {
-		page := s.clusterState(s.hub.watched())
+		page := s.clusterState(s.hub.watched(), nil)
 		s.send(s.config.Node.Recent(), linkEvents(links, page))
 		s.hub.addState(page, sampleOf(page))
 	})
