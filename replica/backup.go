@@ -44,6 +44,9 @@ func (n *Node) Committed(after, upTo uint64) ([]raft.Entry, error) {
 	return entries[:min(uint64(len(entries)), upTo-after)], nil
 }
 
+// CommittedBytes returns the memory that Committed would take.
+func (n *Node) CommittedBytes(after uint64) int64 { return n.wal.SpanBytes(after) }
+
 // isTooLongToRead reports whether the next entries are from a time with more memory. A backup needs several copies of
 // them. It goes on with a new state if they count as cut.
 func (n *Node) isTooLongToRead(after uint64) bool {

@@ -239,6 +239,14 @@ func (h *Handle) Committed(after, upTo uint64) ([]raft.Entry, error) {
 	return nil, errLoading
 }
 
+// CommittedBytes returns the memory that Committed would take.
+func (h *Handle) CommittedBytes(after uint64) int64 {
+	if n := h.node.Load(); n != nil {
+		return n.CommittedBytes(after)
+	}
+	return 0
+}
+
 // GiveUp reports that a waiting client has disconnected, see Node.GiveUp.
 func (h *Handle) GiveUp(since uint64) {
 	if n := h.node.Load(); n != nil {

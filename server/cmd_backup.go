@@ -205,6 +205,10 @@ func (c *conn) backupLog(after uint64, dst []byte) []byte {
 	c.backupIndex = after
 	var pack []byte
 	if after < newest {
+		const copies = 3 // the entries, the pack and the reply
+		if bytes := int(c.server.node.CommittedBytes(after)); bytes >= longRequestBytes {
+			c.raisePermit(copies*bytes, true)
+		}
 		entries, err := c.server.node.Committed(after, newest)
 		switch {
 		case errors.Is(err, replica.ErrCut):

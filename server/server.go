@@ -56,6 +56,7 @@ type Node interface {
 	GiveUp(since uint64) // see replica.Node
 	Replied(since uint64)
 	Committed(after, upTo uint64) ([]raft.Entry, error)
+	CommittedBytes(after uint64) int64
 	StopIfDamaged(error)
 }
 
