@@ -61,12 +61,13 @@ func (n *Node) watchDisk() {
 	}
 }
 
-// holdReserve leaves the file of the process before as it is, until the node knows its data again.
+// holdReserve leaves the file of the process before as it is, until the node knows its data again. A start after a
+// crash copies the last segment, and the ballast has no room for a long entry in it.
 func (n *Node) holdReserve(r machine.DiskReport) error {
 	if n.config.Reserve == nil || n.Recent().Loading != nil {
 		return nil
 	}
-	return n.config.Reserve.Hold(n.accountWith(r).ReserveFileBytes())
+	return n.config.Reserve.Hold(max(n.accountWith(r).ReserveFileBytes(), n.longestEntry.Load()))
 }
 
 func (n *Node) measureDiskSoon() {
@@ -92,7 +93,8 @@ func (n *Node) measureDiskBefore(entryBytes int) {
 		return
 	}
 	mark := n.newestReport.Load()
-	if time.Since(mark.at) < recent {
+	isLongest := n.noteLongEntry(min(int64(entryBytes), int64(n.config.MinFreeBytes)))
+	if !isLongest && time.Since(mark.at) < recent {
 		return
 	}
 	n.measureDiskSoon()
@@ -100,6 +102,17 @@ func (n *Node) measureDiskBefore(entryBytes int) {
 	case <-mark.replaced:
 	case <-time.After(recent):
 	}
+}
+
+// noteLongEntry reports whether the reserve must grow for an entry.
+func (n *Node) noteLongEntry(bytes int64) (isLongest bool) {
+	for n.config.Reserve != nil {
+		longest := n.longestEntry.Load()
+		if bytes <= longest || n.longestEntry.CompareAndSwap(longest, bytes) {
+			return bytes > longest
+		}
+	}
+	return false
 }
 
 // measureDisk reads the free space last. So files that grow meanwhile make it rather too low than too high.

@@ -42,6 +42,18 @@ func TestNearlyFullDiskKeepsItsSpaceForTheLog(t *testing.T) {
 	}
 }
 
+// Another program may fill the volume after a crash, and the next start must copy the entry.
+func TestTheReserveHasRoomForALongEntry(t *testing.T) {
+	t.Parallel()
+	const entryBytes = 9 << 20
+	g := newGroup(t, 1, func(c *Config) {
+		c.Reserve, c.MinFreeBytes = wal.NewReserve(c.DataDir), 32<<20
+		c.DataDir.FS = c.Reserve
+	})
+	g.want(0, ":0\r\n", "DEL "+strings.Repeat("k", entryBytes))
+	await.Until(t, "the reserve has grown", func() bool { return g.dirs[0].ReservedBytes() >= entryBytes })
+}
+
 func TestALongEntryWaitsBrieflyForARecentMeasurement(t *testing.T) {
 	for _, test := range []struct {
 		entryBytes int

@@ -197,6 +197,7 @@ type Node struct {
 	noRoom           atomic.Bool   // the logger waits for room
 	installed        atomic.Uint64 // newest entry of the last snapshot that the leader has sent
 	unfinishedAfter  atomic.Uint64 // last entry of the log when the newest transfer to this node ended
+	longestEntry     atomic.Int64  // in bytes, see holdReserve
 	cleanings        atomic.Int64  // snapshots that run, and the deletions that follow them
 	scrubbedMs       atomic.Int64  // Unix time at which the last scrub of the memory ended; 0 = none
 
