@@ -26,6 +26,19 @@ type readQueue struct {
 	waiting []read // confirmed reads of followers, answered when index is committed
 }
 
+// maxWaitingReads limits readQueue.waiting. While nothing is committed, followers give their reads
+// up and send new ones without end.
+const maxWaitingReads = 4096
+
+// await keeps a confirmed read of a follower. It may drop the oldest one, as if the network had lost
+// it.
+func (q *readQueue) await(r read) {
+	if len(q.waiting) == maxWaitingReads {
+		q.waiting = q.waiting[1:]
+	}
+	q.waiting = append(q.waiting, r)
+}
+
 // forwardedRead is a read that this follower has sent to the leader.
 type forwardedRead struct {
 	id     uint64
@@ -94,7 +107,7 @@ func (c *Core) confirmReads() {
 		if r := q.asked[n]; r.from == "" {
 			c.reads = append(c.reads, ReadState{ID: r.id, Index: r.index})
 		} else {
-			q.waiting = append(q.waiting, r)
+			q.await(r)
 		}
 	}
 	if n == 0 {
@@ -130,7 +143,7 @@ func (c *Core) handleReadIndex(m *Message) {
 		q.open = append(q.open, r)
 		return
 	}
-	q.waiting = append(q.waiting, r)
+	q.await(r)
 	c.answerForwarded()
 }
 

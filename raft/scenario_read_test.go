@@ -223,6 +223,21 @@ func joint(parts string) func([]Member) {
 	}
 }
 
+func TestALeaderThatCannotCommitKeepsOnlyTheNewestReads(t *testing.T) {
+	const reads = 2 * maxWaitingReads
+	s := newSolo(t, 3, HardState{}, nil)
+	s.win()
+	for id := range uint64(reads) {
+		s.hear("2", Message{Type: MsgReadIndex, ID: id + 1})
+	}
+	s.turn()
+	s.ack(1, "2")
+	replies := s.turn().sent(MsgReadIndexReply)
+	if len(replies) != maxWaitingReads || replies[len(replies)-1].ID != reads {
+		t.Errorf("%d replies", len(replies))
+	}
+}
+
 func TestForwardedReadNeedsNoRoundIfLeaderAndAskerAreAQuorum(t *testing.T) {
 	for name, test := range map[string]struct {
 		members int

@@ -148,6 +148,37 @@ func TestCompactWithOverrides(t *testing.T) {
 	}
 }
 
+// A deposed leader had many short entries, and few long ones follow. They never reach the replaced indexes.
+func TestReplacedEntriesKeepNoSegment(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		dir, h := newDir(t), raft.HardState{Term: 2}
+		l, _ := mustOpen(t, dir, small)
+		mustAppend(t, l, write(raft.HardState{Term: 1}, entries(1, 200, 1)...))
+		for i := uint64(5); i <= 40; i++ {
+			mustAppend(t, l, write(h, entries(i, i, 2)...))
+		}
+		if restarts {
+			crash(l)
+			l, _ = mustOpen(t, dir, small)
+		}
+		for _, upTo := range []uint64{4, 5, 39} {
+			writeSnapshot(t, dir, meta(upTo, min(upTo-3, 2)), nil)
+			if err := l.Compact(upTo); err != nil {
+				t.Fatal(err)
+			}
+			if upTo == 39 && len(l.segments) > 3 {
+				t.Errorf("%d segments are left for one entry", len(l.segments))
+			}
+			if restarts {
+				crash(l)
+				var rec Recovered
+				l, rec = mustOpen(t, dir, small)
+				wantState(t, rec, h, entries(upTo+1, 40, 2))
+			}
+		}
+	}
+}
+
 // A suffix is replaced that begins below the oldest entry on disk: its first segments were
 // removed, but the replacing entries remain.
 func TestOverrideBelowTheOldestSegment(t *testing.T) {

@@ -32,15 +32,23 @@ type segments []segment
 
 func (s segments) tail() *segment { return &s[len(s)-1] }
 
-// add records the entries of a new frame in the last segment. Entries above a snapshot mark
-// that were written before the mark are invalid, so their segments can be removed.
+// add records the entries of a new frame in the last segment. Earlier entries are invalid if they
+// are above its snapshot mark, or if it replaces them. They must not keep their segments, and
+// with those all later ones.
 func (s segments) add(a added) {
 	if a.mark > 0 {
-		for i := range s {
-			s[i].maxIndex = min(s[i].maxIndex, a.mark)
-		}
+		s.invalidateAfter(a.mark)
+	}
+	if a.lowest > 0 {
+		s.invalidateAfter(a.lowest - 1)
 	}
 	s.tail().maxIndex = max(s.tail().maxIndex, a.last)
+}
+
+func (s segments) invalidateAfter(index uint64) {
+	for i := range s {
+		s[i].maxIndex = min(s[i].maxIndex, index)
+	}
 }
 
 // tornTail is an unfinished frame at the end of the last segment, the result of a crash.

@@ -493,10 +493,18 @@ func (m *Machine) Flush() Effects {
 		m.tickMembership() // the node will stop
 	}
 	m.addVersions()
-	clear(m.flushed.Sends)
-	clear(m.flushed.Apply)
-	m.flushed, m.fx = m.fx, Effects{Sends: m.flushed.Sends[:0], Apply: m.flushed.Apply[:0]}
+	m.flushed, m.fx = m.fx, Effects{Sends: emptied(m.flushed.Sends), Apply: emptied(m.flushed.Apply)}
 	return m.flushed
+}
+
+// emptied returns a list of a turn for reuse. One turn after a stall must not leave a long list behind.
+func emptied[T any](list []T) []T {
+	const maxItems = 4096
+	if cap(list) > maxItems {
+		return nil
+	}
+	clear(list)
+	return list[:0]
 }
 
 // heldMessage waits until write number after is durable.

@@ -51,10 +51,12 @@ func (m *Machine) queueForward(msg peer.Message) {
 	}
 }
 
+// forwardBytes includes the refusals, because one turn may refuse all entries.
 func forwardBytes(msg *peer.Message) int64 {
-	bytes := int64(unsafe.Sizeof(*msg))
+	const messageBytes = int64(unsafe.Sizeof(*msg))
+	bytes := messageBytes
 	for _, entry := range msg.Replica.Data {
-		bytes += loggedBytes(entry)
+		bytes += max(loggedBytes(entry), messageBytes)
 	}
 	return bytes
 }
