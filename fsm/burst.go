@@ -17,6 +17,9 @@ import (
 const (
 	// fastestStepsPerUs is about fifty times the usual speed.
 	fastestStepsPerUs = 500
+	// New memory is filled with at most 2 GB/s. Its steps alone would allow thirty times as much. On a full node,
+	// each long reply also needs a read of the disk and a garbage collection.
+	filledBytesPerStep = 4
 	// maxQueuedUs is about ten seconds of real work.
 	maxQueuedUs = 200_000
 	// maxBurstUs bounds the time for which writes are postponed on an idle node.
@@ -49,15 +52,17 @@ func (b *burst) endEntry(stampMs, steps int64) {
 }
 
 // countBurst is called after a logged command and the clients that it has served, also if it has failed.
-func (s *executor) countBurst(c *Command, stepsBefore int64, errText string) {
+func (s *executor) countBurst(c *Command, before usage, errText string) {
 	if !s.followsPlan() || c.User == acl.Node || s.share.hasFailed { // an import has one stamp for all entries
 		return
 	}
-	steps := s.meters.taken().steps - stepsBefore
+	after := s.meters.taken()
+	steps := after.steps - before.steps
 	if m := &s.meters.writes; errText != "" && m.lastChargeSteps >= advanceSteps {
 		steps -= m.lastChargeSteps
 	}
-	s.share.burstSteps += max(steps, s.budget.stepsTaken) - s.budget.stepsForfeited
+	steps = max(steps, s.budget.stepsTaken) - s.budget.stepsForfeited
+	s.share.burstSteps += max(steps, (after.filledBytes-before.filledBytes)/filledBytesPerStep)
 }
 
 // waitsForBurst reports whether a burst postpones a command. Any write may be long, whatever its flags say. But a

@@ -239,7 +239,7 @@ func (h *scriptHost) runMetered(c *Command) bool {
 		panic(overLimit(errText)) // the script must not continue
 	}
 	s.meter.steps, s.meter.freeBytes, s.meter.reports = m.steps, m.freeBytes, m.reports
-	s.meter.diskCounts = m.diskCounts
+	s.meter.diskCounts, s.meter.filledBytes = m.diskCounts, m.filledBytes
 	if errText != "" {
 		*h.call, h.errText = outer, errorOfScript(errText)
 	}

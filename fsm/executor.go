@@ -164,7 +164,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	if !s.share.hasReturned {
 		s.serveWaiters(seeds)
 	}
-	s.countBurst(c, before.steps, errText)
+	s.countBurst(c, before, errText)
 	after := s.meters.taken()
 	if s.meters.writes.followsPlan { // the meter has not counted an error
 		after.bytes = max(after.bytes, before.bytes+int64(len(out)-len(dst)))
@@ -321,7 +321,7 @@ type share struct {
 }
 
 // usage is an amount of work, and of replies and reports.
-type usage struct{ steps, bytes int64 }
+type usage struct{ steps, bytes, filledBytes int64 }
 
 func (u usage) fillsShare() bool { return u.steps >= shareSteps || u.bytes >= shareBytes }
 

@@ -25,6 +25,8 @@ func (m *meters) taken() usage {
 	return usage{
 		steps: w.progress() + m.waiters.progress(),
 		bytes: w.longReply.bytes - w.replyBytes + w.reports.long.bytes - w.reports.bytes,
+
+		filledBytes: w.filledBytes + m.waiters.filledBytes,
 	}
 }
 
@@ -353,6 +355,7 @@ type meterCounts struct {
 	lentSteps int64 // the sum of all lendSteps
 	// lastChargeSteps were counted by the newest call of Count. If the command fails, their work may not have begun.
 	lastChargeSteps int64
+	filledBytes     int64 // of all replies and copies, see filledBytesPerStep
 
 	commandBytes int64 // that the current command has allocated
 	storedBytes  int64 // commandBytes when it last stored a key
@@ -557,7 +560,10 @@ func (c *call) poll() {
 func (c *call) countBytes(n int) { c.count(n / copiedBytes) }
 
 // countMemory counts memory that the command is about to allocate and fill.
-func (c *call) countMemory(bytes int) { c.store.meter.Count(2*bytes/copiedBytes, bytes) }
+func (c *call) countMemory(bytes int) {
+	c.store.meter.Count(2*bytes/copiedBytes, bytes)
+	c.store.meter.filledBytes += int64(bytes)
+}
 
 // allocate counts memory that the command keeps until its end, and asks for room. Unlike countMemory it counts only
 // for the plan, so it changes nothing at level 4.
@@ -744,6 +750,7 @@ func (m *meter) reply(length int) {
 		if !m.repliesAreFree {
 			m.Count(2*length/copiedBytes, 0)
 		}
+		m.filledBytes += int64(length)
 	}
 }
 

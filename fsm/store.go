@@ -639,7 +639,7 @@ func (s *Store) readPart(batch []Command, own *localReads, limits ReadLimits, ds
 			if c.Class() == command.Write && c.Settled == nil {
 				panic("fsm: a write in a batch of reads")
 			}
-			if (usage{steps, int64(end - start)}).fillsShare() && c.Literal == nil {
+			if (usage{steps: steps, bytes: int64(end - start)}).fillsShare() && c.Literal == nil {
 				return dst
 			}
 			if c.Settled != nil && c.Settled.ownsLongReply && end > start {

@@ -7,7 +7,7 @@ package machine
 // Only the writes of this node count. Otherwise the clients of other nodes could hold its own back for ever.
 
 // longBacklogMs is how long a committed write may wait for the applier.
-const longBacklogMs = 1000
+const longBacklogMs = 250
 
 // ownBacklog has the entries of this node that the applier has got.
 type ownBacklog struct {
