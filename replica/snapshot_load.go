@@ -161,7 +161,9 @@ func onAllCores(n int, work func(i int)) {
 func (l Loader) decode(chain wal.Chain, states []io.Reader) (*fsm.Store, error) {
 	if l.isStart && l.Store.MakeRoom != nil {
 		removeUnused := sync.OnceValue(func() error { // a crash may have come before Install
-			return cmp.Or(l.Dir.RemoveReplacedSnapshots(chain.Last(), 1), l.Values.Files.KeepOnly(chain))
+			files := l.Values.Files
+			return cmp.Or(l.Dir.RemoveReplacedSnapshots(chain.Last(), 1), files.KeepOnly(chain),
+				l.Dir.RemoveUnfinishedAtStart(), files.RemoveAbandoned())
 		})
 		for i, state := range states {
 			states[i] = guardedReader{state, func() error { return l.checkRoom(removeUnused) }}

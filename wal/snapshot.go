@@ -149,6 +149,7 @@ func (w *SnapshotWriter) Commit() (SnapshotFile, error) {
 	}
 	w.file.Size = w.f.size
 	if err := w.file.publish(w.f.File, w.file.Path+tempSuffix); err != nil {
+		w.file.fs.Remove(w.file.Path + tempSuffix) // after a full disk the node goes on
 		return SnapshotFile{}, err
 	}
 	return w.file, nil

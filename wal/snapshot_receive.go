@@ -2,6 +2,7 @@ package wal
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -270,6 +271,11 @@ func (f SnapshotFile) Withdraw() error {
 // RemoveUnfinishedSnapshots removes what broken transfers have left. It is safe for concurrent use.
 func (d Dir) RemoveUnfinishedSnapshots() error {
 	return ignoreMissing(d.removeOvertaken(math.MaxUint64))
+}
+
+// RemoveUnfinishedAtStart also removes the own snapshots that a crash has ended. No snapshot may be running.
+func (d Dir) RemoveUnfinishedAtStart() error {
+	return cmp.Or(wrapSnapshot(removeTemps(d.FS, d.path(snapshotsName))), d.RemoveUnfinishedSnapshots())
 }
 
 // removeOvertaken removes unfinished snapshots that are not newer than the complete snapshot of
