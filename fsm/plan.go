@@ -144,7 +144,7 @@ func (p MemoryPlan) MaxWindowBytes() int64 { return p.partBytes() / 2 }
 
 // MaxUncommittedBytes limits the entries that wait for a majority, besides one long entry. Each member that has them
 // keeps them in memory.
-func (p MemoryPlan) MaxUncommittedBytes() int64 { return max(p.MaxClientBytes(), 2*minPartBytes) }
+func (p MemoryPlan) MaxUncommittedBytes() int64 { return max(p.MaxForwardedBytes(), 2*minPartBytes) }
 
 // MaxForwardedBytes limits the writes of followers that wait on the leader, or for a slow link. Two of the longest
 // ones fit.

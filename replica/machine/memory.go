@@ -100,11 +100,12 @@ func (l *memoryLimits) takesNow(entryBytes, uncommittedBytes int) bool {
 	if l.pinned.inForce == 0 {
 		return true
 	}
-	plan := fsm.PlanForKeys(int64(l.pinned.inForce)).WithKeys(0)
-	if int64(entryBytes) > plan.MaxEntryBytes() {
+	plan := fsm.PlanForKeys(int64(l.pinned.inForce))
+	if int64(entryBytes) > plan.WithKeys(0).MaxEntryBytes() {
 		return false
 	}
-	return uncommittedBytes == 0 || int64(uncommittedBytes+entryBytes) <= plan.MaxUncommittedBytes()
+	maxBytes := plan.WithKeys(int64(l.pinned.used)).MaxUncommittedBytes()
+	return uncommittedBytes == 0 || int64(uncommittedBytes+entryBytes) <= maxBytes
 }
 
 // countCommands includes those of transactions.

@@ -135,11 +135,11 @@ func TestTheLogWithoutAMajorityFitsTheSmallestMember(t *testing.T) {
 		for range 40 << 20 / valueBytes {
 			m.Submit(batchOf("SET k " + strings.Repeat("v", valueBytes)))
 		}
-		m.memory.pinned.inForce, m.round.far = uint64(small.KeyBytes), true
+		m.memory.pinned, m.round.far = memoryLimit{uint64(small.KeyBytes), uint64(small.KeyBytes)}, true
 		rest(m)
 		bytes := int64(m.Core.UncommittedBytes())
 		fits := int64(valueBytes) <= small.WithKeys(0).MaxEntryBytes()
-		if bytes > small.MaxUncommittedBytes() || fits != (bytes > small.MaxUncommittedBytes()/2) {
+		if bytes > small.MaxUncommittedBytes() || fits != (bytes > small.MaxUncommittedBytes()/3) {
 			t.Errorf("values of %d bytes: %d bytes are not committed", valueBytes, bytes)
 		}
 	}
