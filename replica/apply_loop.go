@@ -72,6 +72,8 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 		Drop:   func() { close(n.dropped) },
 		Later:  func(item machine.ApplyItem) { n.applies.push(item) },
 		Beside: n.runBeside,
+
+		EditQueued: n.applies.edit,
 	})
 	return a
 }

@@ -38,7 +38,8 @@ type Applier struct {
 	paused  []ApplyItem // see disk_pause.go
 	fetches clientFetches
 
-	nextReportMs int64 // of accesses
+	nextReportMs       int64 // of accesses
+	abandonedCheckedMs int64
 
 	mustSpill, isSpillQueued bool
 	current                  ApplyItem
@@ -75,6 +76,8 @@ type ApplierHooks struct {
 	Beside func(read func() ApplyItem)
 	// Later passes an item to a later Round. It may be nil.
 	Later func(ApplyItem)
+	// EditQueued passes the items of the next Round to edit, which may replace them. It may be nil.
+	EditQueued func(edit func([]ApplyItem))
 	// Victims and Accesses must pass their results to Machine.Evict and Machine.ReportAccesses.
 	Victims  func(entry []byte)
 	Accesses func(report []byte)
@@ -168,6 +171,7 @@ func (a *Applier) use(store *fsm.Store) {
 		if a.hooks.IsStopping() {
 			panic(fsm.Interruption(resp.ErrStopping))
 		}
+		a.dropAbandoned()
 	})
 }
 
@@ -260,6 +264,9 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 		}
 		if err = cmp.Or(err, a.store.ReadFailure()); err != nil {
 			return err
+		}
+		if (i+1)%abandonedCheckItems == 0 {
+			a.dropAbandoned()
 		}
 	}
 	a.current, a.next = nil, nil

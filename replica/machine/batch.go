@@ -32,7 +32,8 @@ type Batch struct {
 	// Wait.Since. If it gets a Served, it may use that reply instead. Wake must not block.
 	Wake func(*Served)
 	// IsAbandoned reports whether the connection was closed. A long write then ends before its next
-	// piece, so that it does not overwrite newer data much later. It may be nil, and must not block.
+	// piece, so that it does not overwrite newer data much later. See also abandoned.go. It may be nil, and must
+	// not block.
 	IsAbandoned func() bool
 	// HasHungUp is netpoll.Conn.HasHungUp, or nil.
 	HasHungUp func() bool
@@ -118,6 +119,8 @@ const HungUpPatienceMs = 5000
 func (b *Batch) isGivenUp(upMs int64) bool {
 	return b.waitedMs(upMs) > HungUpPatienceMs && b.HasHungUp != nil && b.HasHungUp()
 }
+
+func (b *Batch) isAbandoned() bool { return b.IsAbandoned != nil && b.IsAbandoned() }
 
 func (b *Batch) waitedMs(upMs int64) int64 { return upMs - int64(b.Began)/1000 + b.QueuedMs }
 

@@ -75,14 +75,7 @@ const ProblemNoRoomForValues = "no_room_for_values"
 // ExpireBatches answers the late batches that wait for the applier, also those in queued, the items of its next round.
 // Their entries stay. The goroutine of the applier may call it in the middle of an entry.
 func (a *Applier) ExpireBatches(queued []ApplyItem, upMs int64) {
-	for _, items := range [][]ApplyItem{a.paused, a.next, queued} {
-		for i, item := range items {
-			if expireItem(item, upMs) {
-				fetched, _ := item.(FetchedRead)
-				items[i] = endFetch{fetched.values} // a round may be going through the slice
-			}
-		}
-	}
+	a.endItems(queued, func(item ApplyItem) bool { return expireItem(item, upMs) })
 	a.fetches.waiting = slices.DeleteFunc(a.fetches.waiting, func(b *Batch) bool {
 		if b.HasWrites() {
 			return expireItem(Prefetch{b}, upMs)

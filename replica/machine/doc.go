@@ -9,7 +9,7 @@
 //	forward.go     a follower passes its writes to the leader
 //	long_write.go  an entry that goes through the log in pieces
 //	read.go        a read waits for its read index, on the leader and on a follower
-//	applier.go     executes entries and reads; long_read.go, cold.go and blocking.go belong to it
+//	applier.go     executes entries and reads; long_read.go, cold.go, blocking.go and abandoned.go belong to it
 //	snapshot.go    when a snapshot is due, and how far the log is compacted
 //	members.go     requests to change the members
 //	hashes.go      nodes compare their states; checkpoint.go has the format

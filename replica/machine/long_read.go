@@ -198,7 +198,7 @@ func (l *lane) next() *Batch {
 func (a *Applier) pollOfRead(b *Batch, kill <-chan struct{}) func(inScript bool) {
 	beganMs := a.hooks.NowMs()
 	return func(inScript bool) {
-		if a.hooks.IsStopping() || b.IsAbandoned != nil && b.IsAbandoned() {
+		if a.hooks.IsStopping() || b.isAbandoned() {
 			panic(fsm.Interruption(resp.ErrStopping))
 		}
 		if errText := a.reasonToEndView(a.hooks.NowMs() - beganMs); errText != "" {

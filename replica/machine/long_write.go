@@ -65,7 +65,7 @@ func (m *Machine) sendPieces() {
 			l.piece = NewBatch()
 			l.piece.entry, l.piece.deadlineMs, l.copying = l.copying.to, l.queue[0].deadlineMs, nil
 			m.start(l.piece)
-		case l.queue[0].IsAbandoned != nil && l.queue[0].IsAbandoned():
+		case l.queue[0].isAbandoned():
 			l.pop().Fail(resp.ErrPiecesDropped)
 		default:
 			m.nextPiece()

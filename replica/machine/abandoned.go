@@ -1,0 +1,77 @@
+package machine
+
+import (
+	"slices"
+
+	"redoubt/resp"
+)
+
+// A connection keeps its request and its stack until its batch is answered, even if it was closed. Behind slow entries
+// thousands of them would wait, and the heap could not get their memory back for those entries. So a busy applier
+// answers the batches that nobody wants any more.
+
+const (
+	abandonedCheckMs = 250
+	// abandonedCheckItems spares most items of a round a look at the clock.
+	abandonedCheckItems = 16
+	// maxShortConfirmMs is how long a login may wait while memory is short. Its batch does not know its client.
+	maxShortConfirmMs = 1000
+)
+
+// dropAbandoned may be called in the middle of an entry.
+func (a *Applier) dropAbandoned() {
+	nowMs := a.hooks.NowMs()
+	if nowMs < max(a.UpMs, a.abandonedCheckedMs)+abandonedCheckMs || a.hooks.EditQueued == nil {
+		return
+	}
+	a.abandonedCheckedMs = nowMs
+	isShort := a.hooks.NeedsViewsMemory != nil && a.hooks.NeedsViewsMemory(true)
+	drop := func(b *Batch) bool {
+		switch {
+		case isSettled(b.Commands):
+			return false
+		case b.isAbandoned(), b.isGivenUp(nowMs):
+			b.Fail(resp.ErrClosedInQueue)
+		case b.OnlyLog && isShort && b.waitedMs(nowMs) > maxShortConfirmMs:
+			b.Fail(resp.ErrNoMemoryForRead)
+		default:
+			return false
+		}
+		return true
+	}
+	a.hooks.EditQueued(func(queued []ApplyItem) {
+		a.endItems(queued, func(item ApplyItem) bool { return dropBatches(item, drop) })
+	})
+}
+
+// endItems removes the waiting items for which end returns true, also from queued, the items of the next round.
+func (a *Applier) endItems(queued []ApplyItem, end func(ApplyItem) (isDone bool)) {
+	for _, items := range [][]ApplyItem{a.paused, a.next, queued} {
+		for i, item := range items {
+			if end(item) {
+				fetched, _ := item.(FetchedRead)
+				items[i] = endFetch{fetched.values} // a round may be going through the slice
+			}
+		}
+	}
+}
+
+func dropBatches(item ApplyItem, drop func(*Batch) (isAnswered bool)) (isDone bool) {
+	switch it := item.(type) {
+	case *ApplyEntry: // a client that has only ended its input still gets the reply of a committed write
+		if it.Batch != nil && it.Batch.isAbandoned() {
+			it.Batch.uncertain("the connection was closed")
+			it.Batch = nil
+		}
+	case *ConfirmedReads:
+		it.Batches = slices.DeleteFunc(it.Batches, drop)
+		return len(it.Batches) == 0
+	case LocalRead:
+		return drop(it.Batch)
+	case FetchedRead:
+		return drop(it.Batch)
+	case Prefetch:
+		return drop(it.Batch)
+	}
+	return false
+}

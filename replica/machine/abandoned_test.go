@@ -1,0 +1,63 @@
+package machine
+
+import (
+	"strings"
+	"testing"
+
+	"redoubt/raft"
+)
+
+func TestASlowEntryDoesNotKeepBatchesThatNobodyWants(t *testing.T) {
+	yes := func() bool { return true }
+	entryOf := func(index uint64, b *Batch) *ApplyEntry {
+		b.Prepare()
+		return &ApplyEntry{raft.Entry{Index: index, Term: 1, Type: raft.EntryCommand, Data: b.entry}, b}
+	}
+	items := map[string]func(*Batch) ApplyItem{
+		"GET local":     func(b *Batch) ApplyItem { return LocalRead{b} },
+		"GET confirmed": func(b *Batch) ApplyItem { return &ConfirmedReads{Batches: []*Batch{b}} },
+		"INCR new":      func(b *Batch) ApplyItem { return Prefetch{b} },
+		"INCR logged":   func(b *Batch) ApplyItem { return entryOf(2, b) },
+	}
+	for _, tt := range []struct {
+		client  string
+		prepare func(*Batch)
+		isShort bool
+		fails   func(command string) bool
+	}{
+		{"waits", func(*Batch) {}, true, func(string) bool { return false }},
+		{"is closed", func(b *Batch) { b.IsAbandoned = yes }, false, func(string) bool { return true }},
+		{"has hung up", func(b *Batch) { b.HasHungUp = yes }, false, func(c string) bool { return c != "INCR logged" }},
+		{"logs in", func(b *Batch) { b.OnlyLog = true }, false, func(string) bool { return false }},
+		{"logs in", func(b *Batch) { b.OnlyLog = true }, true, func(c string) bool { return c != "INCR logged" }},
+	} {
+		for command, itemOf := range items {
+			for _, isQueued := range []bool{false, true} {
+				b := batchOf(command)
+				tt.prepare(b)
+				slow := batchOf("EVAL " + strings.ReplaceAll("for i=1,1e7 do end", " ", "--[[]]") + " 0")
+				round, queued := []ApplyItem{entryOf(1, slow)}, []ApplyItem{itemOf(b)}
+				if !isQueued {
+					round, queued = append(round, queued...), nil
+				}
+				a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{
+					Applied: func(Applied) {}, Answered: func(*Batch) {},
+					NowMs:            func() int64 { return HungUpPatienceMs + 1 },
+					NeedsViewsMemory: func(bool) bool { return tt.isShort },
+					EditQueued:       func(edit func([]ApplyItem)) { edit(queued) },
+				})
+				for _, items := range [][]ApplyItem{round, queued} {
+					if err := a.Round(items); err != nil {
+						t.Fatal(err)
+					}
+				}
+				if _, hasFailed := b.Failure(); !b.Answered() || hasFailed != tt.fails(command) {
+					t.Errorf("%s, the client %s, short: %t, queued: %t: %q", command, tt.client, tt.isShort, isQueued, b.Reply)
+				}
+				if keys := a.Store().Stats().Keys; command == "INCR logged" && keys != 1 {
+					t.Errorf("the client %s: its committed write has left %d keys", tt.client, keys)
+				}
+			}
+		}
+	}
+}
