@@ -137,6 +137,8 @@ type clocks struct {
 	backUpMs  int64             // when this node last set the date back
 }
 
+func (m *Machine) clockToSend() uint64 { return uint64(max(1, m.clockMs())) }
+
 func (m *Machine) heardClock(msg *peer.Message) {
 	if msg.ClockMs != 0 { // older versions send none
 		m.clocks.heard.set(msg.From, logTime{10 * int64(msg.ClockMs), m.upMs()})

@@ -203,6 +203,17 @@ func TestMessagesFromBeforeAPauseDoNotSetTheClockBack(t *testing.T) {
 	}
 }
 
+func TestAMessageThatHasWaitedForTheDiskHasThePresentTime(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	hear(m, "n2", 1, raft.Message{Type: raft.MsgHeartbeat})
+	writes := m.Flush().Writes
+	m.NowMs += 2 * maxDelayMs
+	m.Wrote(writes[len(writes)-1].Seq)
+	if sends := m.Flush().Sends; len(sends) == 0 || sends[0].ClockMs != uint64(m.NowMs) {
+		t.Errorf("at %d it sends %+v", m.NowMs, sends)
+	}
+}
+
 func TestSingleNodeFollowsItsClock(t *testing.T) {
 	for _, jumpMs := range []int64{8000, yearMs} {
 		n := newAlone(t)

@@ -444,6 +444,7 @@ func (m *Machine) Wrote(seq uint64) {
 			kept = append(kept, s)
 			continue
 		}
+		s.msg.ClockMs = m.clockToSend() // after a stalled disk, the old one would set the leader's date back
 		m.fx.Sends = append(m.fx.Sends, s.msg)
 	}
 	clear(m.held[len(kept):])
@@ -525,7 +526,7 @@ func (m *Machine) send(msg *peer.Message, after uint64) {
 		m.reportWindow(msg)
 		m.reportStuck(msg)
 	}
-	msg.ClockMs = uint64(max(1, m.clockMs()))
+	msg.ClockMs = m.clockToSend()
 	msg.Unready = m.unreadyFor(msg.Type)
 	if after > m.persisted && len(m.held) >= maxHeld && m.diskHangs() {
 		return
