@@ -40,6 +40,7 @@ type Applier struct {
 
 	nextReportMs       int64 // of accesses
 	abandonedCheckedMs int64
+	postponedIndex     uint64 // see Applied
 
 	mustSpill, isSpillQueued bool
 	current                  ApplyItem
@@ -127,6 +128,7 @@ type Applied struct {
 	WorkSteps        int64
 	MaxMemoryOfNodes int64
 	checkpoints      checkpoints
+	postponedIndex   uint64 // newest entry of this node that was postponed as a whole
 	contradicted     uint64 // newest index at which the log has another hash than the state had
 	// WaitingNodes has the Origin.Boot of each process whose clients wait in blocking commands.
 	WaitingNodes []uint64
@@ -355,6 +357,7 @@ func (a *Applier) state() Applied {
 		Level:            a.store.Level(),
 		checkpoints:      a.checkpoints,
 		contradicted:     a.contradicted,
+		postponedIndex:   a.postponedIndex,
 		DateMs:           a.store.Date(),
 		DateIndex:        a.store.Index(),
 		AheadMs:          a.store.AheadMs(),
@@ -450,6 +453,11 @@ func (a *Applier) answer(e raft.Entry, b *Batch) {
 		a.hooks.Answered(b)
 	}
 	b.postpone(a.store.Postponed())
+	if len(b.Commands) == 0 && b.HasNext() && !b.IsNextSettled() {
+		b.postponedAt, a.postponedIndex = cmp.Or(b.postponedAt, e.Index), e.Index
+	} else {
+		b.postponedAt = 0
+	}
 	if len(b.Commands) > 0 {
 		a.waits(b)
 	}

@@ -1,13 +1,25 @@
 package machine
 
+import (
+	"cmp"
+	"slices"
+)
+
 // An entry in the log must be executed, on all nodes and again at a start. Clients that repeat a slow write after
 // their timeout would add such work faster than the applier can do it. So while the writes of a node wait long for its
 // applier, it holds new ones back. Those of clients that give up then never reach the log.
 //
 // Only the writes of this node count. Otherwise the clients of other nodes could hold its own back for ever.
+//
+// Of a burst, only the first writes run (fsm/burst.go). Their clients get their replies first, and would be the first
+// again. So new writes wait a moment for the postponed ones, and those keep their order.
 
-// longBacklogMs is how long a committed write may wait for the applier.
-const longBacklogMs = 250
+const (
+	// longBacklogMs is how long a committed write may wait for the applier.
+	longBacklogMs = 250
+	// postponedReturnMs is the time in which connections submit their postponed batches again.
+	postponedReturnMs = 20
+)
 
 // ownBacklog has the entries of this node that the applier has got.
 type ownBacklog struct {
@@ -15,6 +27,24 @@ type ownBacklog struct {
 	timed   uint64 // the entry that was the newest at timedMs
 	timedMs int64
 	isLong  bool // until it is empty
+
+	returnEndsMs int64 // see postponedReturnMs
+}
+
+// awaitPostponed is called before m.applied changes.
+func (m *Machine) awaitPostponed(postponedIndex uint64) {
+	if postponedIndex > m.applied {
+		m.backlog.returnEndsMs = m.upMs() + postponedReturnMs
+	}
+}
+
+func (m *Machine) awaitsPostponed() bool { return m.upMs() < m.backlog.returnEndsMs }
+
+// sortPostponedFirst keeps the order of all other batches. Their 0 wraps around to the highest number.
+func sortPostponedFirst(batches []*Batch) {
+	if slices.ContainsFunc(batches, func(b *Batch) bool { return b.postponedAt > 0 }) {
+		slices.SortStableFunc(batches, func(a, b *Batch) int { return cmp.Compare(a.postponedAt-1, b.postponedAt-1) })
+	}
 }
 
 // holdsWrites reports whether new writes must wait for the applier.

@@ -1,8 +1,11 @@
 package machine
 
 import (
+	"slices"
 	"strings"
 	"testing"
+
+	"redoubt/fsm"
 )
 
 func TestWritesWaitOutsideTheLogWhileTheApplierIsLate(t *testing.T) {
@@ -33,4 +36,48 @@ func TestWritesWaitOutsideTheLogWhileTheApplierIsLate(t *testing.T) {
 		t.Errorf("the patient client gets %q", patient.Reply)
 	}
 	n.want("INCR k", ":3\r\n")
+}
+
+// Each client sends its next command as soon as it has a reply. Only a part of them fits into a burst.
+func TestACrowdOfLongWritesStarvesNobody(t *testing.T) {
+	const clients, rounds = 150, 4
+	n := newAlone(t)
+	if err := n.applier.Store().RaiseLevel(fsm.HighestLevel); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.append(fsm.MaxPinnedEntry(1 << 30)); err != nil {
+		t.Fatal(err)
+	}
+	n.want("SETRANGE k 8000000 x", ":8000001\r\n")
+	const line = "EVAL return#redis.call('get','k') 0"
+	batches, replies := make([]*Batch, clients), make([]int, clients)
+	for i := range batches {
+		batches[i] = batchOf(line)
+		n.Submit(batches[i])
+	}
+	for range rounds {
+		n.NowMs, n.UpMicros = n.NowMs+900, n.UpMicros+1000*postponedReturnMs
+		n.rest()
+		var postponed []*Batch
+		for i, b := range batches {
+			switch {
+			case !b.Answered():
+				t.Fatalf("client %d has no answer", i)
+			case b.Next():
+				postponed = append(postponed, b)
+			default:
+				replies[i]++
+				batches[i] = batchOf(line)
+				n.Submit(batches[i])
+				n.rest()
+			}
+		}
+		for _, b := range postponed {
+			b.Prepare()
+			n.Submit(b)
+		}
+	}
+	if least, most := slices.Min(replies), slices.Max(replies); least == 0 || most > least+1 {
+		t.Errorf("the clients have got between %d and %d replies", least, most)
+	}
 }

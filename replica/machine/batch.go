@@ -75,6 +75,8 @@ type Batch struct {
 	busy       bool   // the leader refused the last attempt
 	done       chan struct{}
 
+	// postponedAt is the index of the first entry in a row that was postponed as a whole, or 0. See backlog.go.
+	postponedAt  uint64
 	isPrefetched bool
 	appliedMs    int64 // upMs when its newest entry was applied; its settled reads got their views then
 }
@@ -97,7 +99,7 @@ func (b *Batch) Reset() {
 	b.join()
 	clear(b.Commands) // release the arguments
 	b.Commands = b.Commands[:0]
-	b.Reply, b.Reads = b.Reply[:0], ReadsAsConfigured
+	b.Reply, b.Reads, b.postponedAt = b.Reply[:0], ReadsAsConfigured, 0
 	b.resetOutcome()
 }
 

@@ -94,7 +94,10 @@ func (a *Applier) noteEntry(e *raft.Entry) {
 }
 
 // NeedsPrefetch reports whether a batch has writes, and uses the values of keys. It is valid after Prepare.
-func (b *Batch) NeedsPrefetch() bool { return b.HasWrites() && fsm.NeedsValues(b.Commands) }
+// A postponed batch must not miss its turn.
+func (b *Batch) NeedsPrefetch() bool {
+	return b.HasWrites() && b.postponedAt == 0 && fsm.NeedsValues(b.Commands)
+}
 
 func (a *Applier) prefetch(b *Batch) {
 	b.isPrefetched = true

@@ -412,6 +412,7 @@ func (m *Machine) AppliedTo(a Applied) {
 	if m.applied < m.reads.former.index {
 		m.disk.replayed(a.MemoryBytes)
 	}
+	m.awaitPostponed(a.postponedIndex)
 	m.applied = a.Index
 	m.expiryMs = a.ExpiryMs
 	m.levels.inForce = a.Level

@@ -77,11 +77,15 @@ func (m *Machine) startRound() {
 	}
 	waiting := m.waiting
 	m.waiting = nil
+	isHeld := m.holdsWrites() || m.awaitsPostponed()
+	if !isHeld {
+		sortPostponedFirst(waiting)
+	}
 	for _, b := range waiting {
 		switch {
 		case b.entry == nil:
 			m.reads.queue = append(m.reads.queue, b)
-		case m.holdsWrites():
+		case isHeld:
 			m.waiting = append(m.waiting, b)
 		default:
 			m.propose(b)
