@@ -3,10 +3,12 @@ package replica
 import (
 	"cmp"
 	"math"
+	"path/filepath"
 	"time"
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/changes"
 	"redoubt/replica/machine"
 	"redoubt/wal"
 )
@@ -189,7 +191,7 @@ func (n *Node) removeUnfinished() error {
 // makeRoomForStart shortens the feed of changes if the disk is full.
 func (c *Config) makeRoomForStart() error {
 	if c.Changes == nil {
-		return nil
+		return c.removeFeed()
 	}
 	free, err := c.DataDir.FreeBytes()
 	neededBytes := max(c.MinFreeBytes, c.MinFreeBytes/8+uint64(c.DataDir.ReservedBytes())) // the feed gets no reserve
@@ -197,6 +199,19 @@ func (c *Config) makeRoomForStart() error {
 		return err
 	}
 	return c.DataDir.WhileLocked(func() error { return c.Changes.MakeRoomBeforeOpen(int64(neededBytes - free)) })
+}
+
+// removeFeed deletes the feed of an earlier start. It may have taken all free room, and only a feed that runs gives
+// that back.
+func (c *Config) removeFeed() error {
+	dir := filepath.Join(c.DataDir.Path, wal.ChangesName)
+	if !changes.Exists(dir) {
+		return nil
+	}
+	return c.DataDir.WhileLocked(func() error {
+		c.Log.Warn("changes-retention is 0: the stored changes are removed", "event", "changes")
+		return changes.Remove(dir)
+	})
 }
 
 // makeRoomForTransfer frees what the snapshot of the leader would make useless, the least valuable first. The leader

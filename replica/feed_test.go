@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,6 +44,22 @@ func readFeed(t *testing.T, feed *changes.Feed, after changes.Position, last str
 		if len(found) == 0 && r.Await(ctx) != nil {
 			t.Fatalf("waited in vain for the change of %s", last)
 		}
+	}
+}
+
+func TestAFeedThatIsSwitchedOffGivesItsRoomBack(t *testing.T) {
+	g, _ := newGroupWithFeeds(t, 1, 64<<20)
+	g.want(0, "+OK\r\n", "SET a 1")
+	g.close(0)
+	dir := g.dirs[0].Path + "/changes"
+	if err := os.WriteFile(dir+"/notes", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	before, _ := os.ReadDir(dir)
+	g.options = nil
+	g.open(0)
+	if after, _ := os.ReadDir(dir); len(before) < 2 || len(after) != 1 || after[0].Name() != "notes" {
+		t.Errorf("of %v there are %v left, want only the file of the user", before, after)
 	}
 }
 

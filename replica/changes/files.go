@@ -154,11 +154,30 @@ func (f *files) recover() error {
 	return nil
 }
 
+// Exists reports whether a directory has files of a feed.
+func Exists(dir string) bool {
+	entries, _ := os.ReadDir(dir)
+	return slices.ContainsFunc(entries, isSegment)
+}
+
+// Remove deletes a feed that is switched off. The caller must hold the lock of the data directory.
+func Remove(dir string) error {
+	if err := removeSegments(dir); err != nil {
+		return fmt.Errorf("changes: %w", err)
+	}
+	return nil
+}
+
+func isSegment(entry os.DirEntry) bool {
+	number, _ := strconv.ParseUint(entry.Name(), 10, 64)
+	return segmentName(number) == entry.Name()
+}
+
 // removeSegments leaves other files alone, because the data directory may be the working directory of a user.
 func removeSegments(dir string) error {
 	entries, err := os.ReadDir(dir)
 	for _, entry := range entries {
-		if number, _ := strconv.ParseUint(entry.Name(), 10, 64); segmentName(number) == entry.Name() {
+		if isSegment(entry) {
 			err = errors.Join(err, os.Remove(filepath.Join(dir, entry.Name())))
 		}
 	}
