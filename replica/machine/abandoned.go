@@ -48,11 +48,25 @@ func (a *Applier) dropAbandoned() {
 func (a *Applier) endItems(queued []ApplyItem, end func(ApplyItem) (isDone bool)) {
 	for _, items := range [][]ApplyItem{a.paused, a.next, queued} {
 		for i, item := range items {
-			if end(item) {
+			if entry, ok := item.(*ApplyEntry); ok && entry.Batch != nil {
+				a.endEntry(entry, end)
+			} else if end(item) {
 				fetched, _ := item.(FetchedRead)
 				items[i] = endFetch{fetched.values} // a round may be going through the slice
 			}
 		}
+	}
+}
+
+// endEntry may only take the batch from an entry. If that batch ends a wait, nothing else would forget its connection.
+func (a *Applier) endEntry(entry *ApplyEntry, end func(ApplyItem) bool) {
+	var since uint64 // no waiter has 0
+	if commands := entry.Batch.Commands; len(commands) > 0 && commands[len(commands)-1].Waiting != nil {
+		since = commands[len(commands)-1].Waiting.Since
+	}
+	end(entry)
+	if entry.Batch == nil {
+		delete(a.waiting, since)
 	}
 }
 

@@ -4,8 +4,23 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm"
 	"redoubt/raft"
 )
+
+func TestAWaitIsForgottenWithTheBatchThatEndsIt(t *testing.T) {
+	b := batchOf("BLPOP q 1")
+	b.Commands[0].Waiting, b.IsAbandoned = &fsm.Waiting{Since: 7, Stop: true}, func() bool { return true }
+	a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{
+		NowMs:      func() int64 { return abandonedCheckMs },
+		EditQueued: func(edit func([]ApplyItem)) { edit([]ApplyItem{&ApplyEntry{Batch: b}}) },
+	})
+	a.waiting[7] = func(*Served) {}
+	a.dropAbandoned()
+	if !b.Answered() || len(a.waiting) > 0 {
+		t.Errorf("the reply is %q, and %d clients wait", b.Reply, len(a.waiting))
+	}
+}
 
 func TestASlowEntryDoesNotKeepBatchesThatNobodyWants(t *testing.T) {
 	yes := func() bool { return true }
