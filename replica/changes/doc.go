@@ -17,7 +17,7 @@ position with the history id, as i.n@id. Package server checks it before a Reade
 
 # Files
 
-The feed is a log of the library tidwall/wal: files of about 256 KB. The name of a file is the
+The feed is a log of the library tidwall/wal: files of 256 KB to 1 MB. The name of a file is the
 number of its first frame. The feed uses the library only to append. It reads the files itself,
 and deletes them itself, the oldest first. In a file each frame follows its length, a varint.
 The numbers of a frame are little endian, its checksums are CRC-32C:
@@ -56,6 +56,7 @@ same positions.
 
 When the disk is almost full, the oldest files are deleted (MakeRoom) before the node refuses
 writes. Between two measurements of the disk, the writer keeps that bound itself (SetRoom).
+Each file also takes memory. So the oldest ones give way when there is one for each 8 KB of the heap.
 
 # Long entries
 

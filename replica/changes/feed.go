@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,7 +27,7 @@ type Config struct {
 }
 
 // Retention limits the size and the age of a feed. Zero means no limit. The feed deletes whole files
-// of at most 256 KB.
+// of 256 KB, or of 1 MB in a long feed.
 type Retention struct {
 	Bytes int64
 	Age   time.Duration
@@ -34,8 +35,7 @@ type Retention struct {
 
 const (
 	// segmentBytes is the size of a file. A small feed has smaller files, so that it also has
-	// several. A frame never gets longer than this, because the library keeps the newest file in
-	// memory and copies all of it for each further frame.
+	// several. The library keeps the newest two files in memory.
 	segmentBytes, minSegmentBytes = 256 << 10, 64 << 10
 	segmentsKept                  = 16
 	// maxWaitingBytes may wait for the disk, or less on a small node. Above this, the applier waits too.
@@ -54,12 +54,14 @@ const (
 // Feed keeps the changes of keys on this node. The goroutine that applies the log adds changes.
 // Another goroutine runs Run, which writes them. Any number of goroutines may read.
 type Feed struct {
-	config        Config
-	frameBytes    int
-	segmentBytes  int
+	config     Config
+	frameBytes int
+	fileLimits
 	maxWaiting    int
 	maxEntryBytes int
 	retryPause    time.Duration
+	trimmedOnce   sync.Once
+	divided       sectionCache
 	closing       chan struct{} // closed by Close
 	done          chan struct{} // closed when Run has ended
 	reading       chan struct{} // has one element for each reader that may open a file
@@ -108,7 +110,8 @@ type sealed struct {
 func New(c Config) *Feed {
 	c.Heap = cmp.Or(c.Heap, memory.NewHeap(0, nil))
 	f := &Feed{
-		config: c, segmentBytes: segmentBytes, maxWaiting: maxWaitingBytes, retryPause: retryPause,
+		config: c, maxWaiting: maxWaitingBytes, retryPause: retryPause,
+		fileLimits:    fileLimits{segmentBytes, math.MaxInt32},
 		maxFrameBytes: math.MaxInt64, roomBytes: math.MaxInt64,
 		maxEntryBytes: math.MaxInt,
 		closing:       make(chan struct{}), done: make(chan struct{}), reading: make(chan struct{}, maxReading),
@@ -118,6 +121,7 @@ func New(c Config) *Feed {
 	}
 	if plan := c.Heap.Plan(); plan.HeapBytes > 0 {
 		f.maxWaiting = int(min(maxWaitingBytes, plan.InFlightBytes/2))
+		f.maxFiles = int(min(max(plan.HeapBytes/heapBytesPerFile, manyFiles), math.MaxInt32))
 		f.maxEntryBytes = int(min(plan.MaxChangesBytes(), math.MaxInt))
 	}
 	f.frameBytes = f.segmentBytes
@@ -137,13 +141,13 @@ func (f *Feed) isShort(err error) bool {
 // Open reads the files. The node's state is at index, and its log ends at lastIndex. The changes
 // after index will be added again. Run must be called after Open.
 func (f *Feed) Open(index, lastIndex uint64) error {
-	opened, err := openFiles(f.config.Dir, f.segmentBytes)
+	opened, err := openFiles(f.config.Dir, f.fileLimits)
 	if err == nil && opened.to > lastIndex {
 		// Without fsync the log may have lost its end. Other entries will take these indexes.
 		f.config.Log.Warn("the feed of changes begins anew: it has more than the log",
 			"event", "changes", "index", opened.to, "log", lastIndex)
 		if err = errors.Join(opened.log.Close(), removeSegments(f.config.Dir)); err == nil {
-			opened, err = openFiles(f.config.Dir, f.segmentBytes)
+			opened, err = openFiles(f.config.Dir, f.fileLimits)
 		}
 	}
 	if err != nil {
@@ -153,6 +157,7 @@ func (f *Feed) Open(index, lastIndex uint64) error {
 	f.files, f.opening = opened, 1
 	f.known, f.end, f.reached = opened.to, opened.to, opened.to
 	f.mu.Unlock()
+	f.reportTrimmed(opened)
 	f.Replaced(index)
 	return nil
 }
@@ -276,6 +281,22 @@ func (f *Feed) Sync() {
 func (f *Feed) sealComplete() {
 	if f.growing.newest <= f.reached {
 		f.seal(f.reached)
+	}
+}
+
+// sealEarlierEntries makes a frame that ends at f.reached or later. A snapshot must not wait for the running entry,
+// which may need the room that this snapshot frees.
+func (f *Feed) sealEarlierEntries() {
+	g := &f.growing
+	switch {
+	case g.changes > 0 && g.newest <= f.reached:
+		f.seal(f.reached)
+	case g.changes == 0 || g.olderChanges == 0:
+		f.mark()
+	default:
+		f.push(slices.Clone(g.frame[:g.olderBytes]), g.olderChanges, g.newest-1)
+		g.frame = slices.Delete(g.frame, headerBytes, g.olderBytes)
+		g.changes, g.olderBytes, g.olderChanges = g.changes-g.olderChanges, headerBytes, 0
 	}
 }
 

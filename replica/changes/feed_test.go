@@ -9,10 +9,12 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/await"
 )
 
 func TestPositions(t *testing.T) {
@@ -336,6 +338,44 @@ func TestSyncIsNotDelayedByNewChanges(t *testing.T) {
 	t.Error("the feed wrote every new change before it synced the first one")
 }
 
+// The entry may wait for the room that the snapshot frees, or the node may have interrupted it.
+func TestSyncDoesNotWaitForTheRunningEntry(t *testing.T) {
+	for name, earlier := range map[string][]uint64{"with earlier changes in its frame": {1, 2}, "without": nil} {
+		m := &member{t: t, dir: t.TempDir()}
+		m.feed = New(Config{Dir: m.dir, Log: slog.New(slog.DiscardHandler)})
+		if err := m.feed.Open(0, 0); err != nil {
+			t.Fatal(err)
+		}
+		var want []string
+		add := func(changes ...fsm.Change) {
+			for _, c := range changes {
+				m.feed.Changed(&c)
+				want = append(want, text(c))
+			}
+		}
+		for _, index := range earlier {
+			add(changesOf(index)...)
+		}
+		m.feed.Reached(2)
+		add(changesOf(3)[:2]...)
+		go m.feed.Run()
+		var isSynced atomic.Bool
+		go func() {
+			m.feed.Sync()
+			isSynced.Store(true)
+		}()
+		await.Until(t, "Sync has returned", isSynced.Load)
+		add(changesOf(3)[2:]...)
+		m.feed.Reached(3)
+		m.applied = 3
+		m.settle()
+		if got, gap := m.read(Position{}); gap != nil || !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, gap %v, want %q", name, got, gap, want)
+		}
+		m.stop()
+	}
+}
+
 // If a part of an entry is lost, readers get none of its changes.
 func TestEntryWithMissedChangesIsAGap(t *testing.T) {
 	for lost := range changesOf(11) {
@@ -418,7 +458,7 @@ func TestAStartChecksALongFrameWithoutLoadingIt(t *testing.T) {
 		}
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		opened, err := openFiles(m.dir, segmentBytes)
+		opened, err := openFiles(m.dir, fileLimits{segmentBytes, manyFiles})
 		runtime.ReadMemStats(&after)
 		if err != nil || opened.log.Close() != nil {
 			t.Fatal(name, err)

@@ -30,8 +30,6 @@ type segment struct {
 	bytes     int64  // size of all frames
 	marks     []mark // positions of some frames for readers; files from before the start have none
 	isLong    bool   // the file has one long frame; only checkLong sets this
-	// sections of the long frames that were read, by offset. Readers share the map, so it never changes.
-	sections map[int64][]section
 }
 
 // mark is the position of a frame. There is about one per markBytes.
@@ -65,13 +63,29 @@ func (s *segment) offsetOf(index uint64) int64 {
 // files are the feed's files. The library only appends to them. Its reads are not safe for
 // concurrent use, and its truncations are not safe in a crash.
 type files struct {
-	dir          string
-	segmentBytes int
-	log          *tidwall.Log
-	last         uint64 // number of the newest frame
-	segments     []segment
-	to           uint64 // end of the newest frame
+	dir string
+	fileLimits
+	nextBytes  int // the size of new files
+	log        *tidwall.Log
+	begunFiles int    // by this log
+	isTrimmed  bool   // files were deleted because of maxFiles
+	last       uint64 // number of the newest frame
+	segments   []segment
+	to         uint64 // end of the newest frame
 }
+
+// fileLimits bound the memory of a feed. Each file takes about 500 bytes.
+type fileLimits struct {
+	segmentBytes int // of a feed with few files
+	maxFiles     int
+}
+
+const (
+	// A feed with more than manyFiles files makes new ones larger, up to maxGrowth times.
+	manyFiles, maxGrowth = 1024, 4
+	// heapBytesPerFile leaves the files about a sixteenth of the heap.
+	heapBytesPerFile = 8 << 10
+)
 
 const (
 	dirPerm  fs.FileMode = 0o700
@@ -80,14 +94,15 @@ const (
 
 // openFiles opens the files. It cuts the newest one at the first damage. The replay of the log
 // restores these changes, or the feed reports a gap.
-func openFiles(dir string, segmentBytes int) (*files, error) {
+func openFiles(dir string, limits fileLimits) (*files, error) {
 	if err := os.MkdirAll(dir, dirPerm); err != nil {
 		return nil, err
 	}
-	f := &files{dir: dir, segmentBytes: segmentBytes}
+	f := &files{dir: dir, fileLimits: limits}
 	if err := f.recover(); err != nil {
 		return nil, err
 	}
+	f.chooseSize()
 	if n := len(f.segments); n > 0 && f.segments[n-1].isLong { // the library would load the newest file
 		if err := writeFile(f.path(f.segments[n-1].number + 1)); err != nil {
 			return nil, err
@@ -99,12 +114,17 @@ func openFiles(dir string, segmentBytes int) (*files, error) {
 	return f, nil
 }
 
+// chooseSize takes effect at the next openLog.
+func (f *files) chooseSize() {
+	f.nextBytes = f.segmentBytes * min(1+len(f.segments)/manyFiles, maxGrowth)
+}
+
 // openLog lets the library continue in the newest file.
 func (f *files) openLog() error {
 	log, err := tidwall.Open(f.dir, &tidwall.Options{
 		NoSync:           true,
 		AllowEmpty:       true,
-		SegmentSize:      f.segmentBytes,
+		SegmentSize:      f.nextBytes,
 		SegmentCacheSize: 1,
 		DirPerms:         dirPerm,
 		FilePerms:        filePerm,
@@ -112,7 +132,7 @@ func (f *files) openLog() error {
 	if err != nil {
 		return err
 	}
-	f.log = log
+	f.log, f.begunFiles = log, 0
 	if f.last, err = log.LastIndex(); err == nil {
 		err = errors.Join(wal.OS().SyncDir(f.dir), wal.OS().SyncDir(filepath.Dir(f.dir)))
 	}
@@ -124,15 +144,16 @@ func (f *files) openLog() error {
 
 // recover reads the newest file completely, and the beginning of the others.
 func (f *files) recover() error {
-	names, err := os.ReadDir(f.dir)
+	numbers, err := listSegments(f.dir)
 	if err != nil {
 		return err
 	}
-	for _, name := range slices.Backward(names) {
-		number, err := strconv.ParseUint(name.Name(), 10, 64)
-		if err != nil || segmentName(number) != name.Name() {
-			continue
-		}
+	excess := max(0, len(numbers)-1-f.maxFiles) // the newest may be empty
+	if err := removeNumbers(f.dir, numbers[:excess]); err != nil {
+		return err
+	}
+	f.isTrimmed = excess > 0
+	for _, number := range slices.Backward(numbers[excess:]) {
 		s := segment{number: number}
 		if len(f.segments) > 0 {
 			err = f.readBeginning(&s)
@@ -154,10 +175,36 @@ func (f *files) recover() error {
 	return nil
 }
 
+// listSegments returns the numbers of the files, the oldest first. It leaves other files out, because the data
+// directory may be the working directory of a user. It reads the names in parts, because there may be very many.
+func listSegments(dir string) (numbers []uint64, err error) {
+	const partNames = 1024
+	d, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer d.Close()
+	for {
+		names, err := d.Readdirnames(partNames)
+		if err == io.EOF {
+			slices.Sort(numbers)
+			return numbers, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range names {
+			if number, _ := strconv.ParseUint(name, 10, 64); segmentName(number) == name {
+				numbers = append(numbers, number)
+			}
+		}
+	}
+}
+
 // Exists reports whether a directory has files of a feed.
 func Exists(dir string) bool {
-	entries, _ := os.ReadDir(dir)
-	return slices.ContainsFunc(entries, isSegment)
+	numbers, _ := listSegments(dir)
+	return len(numbers) > 0
 }
 
 // Remove deletes a feed that is switched off. The caller must hold the lock of the data directory.
@@ -168,20 +215,18 @@ func Remove(dir string) error {
 	return nil
 }
 
-func isSegment(entry os.DirEntry) bool {
-	number, _ := strconv.ParseUint(entry.Name(), 10, 64)
-	return segmentName(number) == entry.Name()
+func removeSegments(dir string) error {
+	numbers, err := listSegments(dir)
+	return errors.Join(err, removeNumbers(dir, numbers))
 }
 
-// removeSegments leaves other files alone, because the data directory may be the working directory of a user.
-func removeSegments(dir string) error {
-	entries, err := os.ReadDir(dir)
-	for _, entry := range entries {
-		if isSegment(entry) {
-			err = errors.Join(err, os.Remove(filepath.Join(dir, entry.Name())))
+func removeNumbers(dir string, numbers []uint64) error {
+	for _, number := range numbers {
+		if err := os.Remove(segmentPath(dir, number)); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // repairTail cuts the file after its last valid frame.
@@ -274,12 +319,26 @@ func (f *files) write(frame []byte) (begins bool, err error) {
 	if len(frame) >= longFrameBytes {
 		return true, f.writeLong(frame)
 	}
+	if err := f.renewLog(); err != nil {
+		return false, err
+	}
 	if err := f.log.Write(f.last+1, frame); err != nil {
 		return false, err
 	}
 	f.last++
 	_, err = os.Stat(f.path(f.last))
 	return err == nil, nil
+}
+
+// renewLog opens the library again after many files, because it remembers each one, also if that was deleted.
+func (f *files) renewLog() error {
+	if f.begunFiles < manyFiles {
+		return nil
+	}
+	if err := f.log.Close(); err != nil {
+		return err
+	}
+	return f.openLog()
 }
 
 // longFrameBytes is the length from which a frame gets a file of its own.
@@ -318,6 +377,8 @@ func writeFile(path string, parts ...[]byte) error {
 func (f *files) note(s sealed, begins bool) {
 	if begins || len(f.segments) == 0 {
 		f.segments = append(f.segments, segment{number: f.last})
+		f.begunFiles++
+		f.chooseSize()
 	}
 	length := binary.AppendUvarint(nil, uint64(len(s.frame)))
 	f.segments[len(f.segments)-1].add(s.header, int64(len(length)+len(s.frame)))
@@ -333,14 +394,17 @@ func (f *files) sync() error {
 	return wal.OS().SyncDir(f.dir)
 }
 
-// drop removes the oldest segments from the list, as the retention requires. It always keeps the
-// newest one.
-func (f *files) drop(r Retention, now time.Time, segmentBytes int) (old []segment) {
-	for bytes := f.bytes() + int64(segmentBytes); len(f.segments) > 1; {
+// drop removes the oldest segments from the list, as the retention and the memory require. It always
+// keeps the newest one.
+func (f *files) drop(r Retention, now time.Time) (old []segment) {
+	for bytes := f.bytes() + int64(f.nextBytes); len(f.segments) > 1; {
 		isOld := r.Age > 0 && now.UnixMilli()-f.segments[1].writtenMs > r.Age.Milliseconds()
 		isTooMuch := r.Bytes > 0 && bytes > r.Bytes
 		if !isOld && !isTooMuch {
-			break
+			if len(f.segments) <= f.maxFiles {
+				break
+			}
+			f.isTrimmed = true
 		}
 		bytes -= f.segments[0].bytes
 		old = append(old, f.segments[0])

@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +32,7 @@ type member struct {
 	t        testing.TB
 	dir      string
 	keep     Retention
+	maxFiles int // 0: no limit
 	feed     *Feed
 	applied  uint64
 	snapshot uint64
@@ -49,6 +51,7 @@ func (m *member) start() {
 	end := m.applied
 	m.feed = New(Config{Dir: m.dir, Retention: m.keep, Log: slog.New(slog.DiscardHandler)})
 	m.feed.frameBytes, m.feed.segmentBytes = 60, 200
+	m.feed.maxFiles = cmp.Or(m.maxFiles, m.feed.maxFiles)
 	if err := m.feed.Open(m.snapshot, end); err != nil {
 		m.t.Fatal(err)
 	}

@@ -1,11 +1,9 @@
 package changes
 
 import (
-	"cmp"
 	"hash/crc32"
-	"maps"
-	"slices"
 	"sort"
+	"sync"
 
 	"redoubt/internal/wire"
 )
@@ -77,9 +75,10 @@ func (r *Reader) readWhole(s *segment, f frame) ([]byte, error) {
 	return whole, err
 }
 
-// sectionsOf returns the sections of a long frame. It reads the frame if no reader has done so yet.
+// sectionsOf returns the sections of a long frame. It reads the frame if no reader has done so lately.
 func (r *Reader) sectionsOf(s *segment, f frame) ([]section, error) {
-	if sections := s.sections[f.offset]; sections != nil {
+	id := frameID{r.opening, s.number, f.offset}
+	if sections := r.feed.divided.get(id); sections != nil {
 		return sections, nil
 	}
 	whole, err := r.readWhole(s, f)
@@ -88,23 +87,49 @@ func (r *Reader) sectionsOf(s *segment, f frame) ([]section, error) {
 	}
 	sections, err := divide(whole)
 	if err == nil {
-		r.remember(f, sections)
+		r.feed.divided.put(id, sections)
 	}
 	return sections, err
 }
 
-// remember stores the sections of a frame with its segment, if the feed still has that.
-func (r *Reader) remember(f frame, sections []section) {
-	r.feed.mu.Lock()
-	defer r.feed.mu.Unlock()
-	segments := r.feed.files.segments
-	i, found := slices.BinarySearchFunc(segments, r.segment, func(s segment, n uint64) int {
-		return cmp.Compare(s.number, n)
-	})
-	if !found || r.opening != r.feed.opening {
+// frameID names a frame. A file may get other frames when the files are opened again.
+type frameID struct {
+	opening int
+	segment uint64
+	offset  int64
+}
+
+// maxCachedSections take about a megabyte, and describe 400 MB of frames.
+const maxCachedSections = 25_000
+
+// sectionCache has the sections of the long frames that were read last. Readers share them, so they never change.
+type sectionCache struct {
+	mu       sync.Mutex
+	byFrame  map[frameID][]section
+	order    []frameID // the oldest first
+	sections int
+}
+
+func (c *sectionCache) get(id frameID) []section {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.byFrame[id]
+}
+
+func (c *sectionCache) put(id frameID, sections []section) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byFrame[id] != nil {
 		return
 	}
-	all := map[int64][]section{f.offset: sections}
-	maps.Copy(all, segments[i].sections)
-	segments[i].sections = all
+	for len(c.order) > 0 && c.sections+len(sections) > maxCachedSections {
+		c.sections -= len(c.byFrame[c.order[0]])
+		delete(c.byFrame, c.order[0])
+		c.order = c.order[1:]
+	}
+	if c.byFrame == nil {
+		c.byFrame = map[frameID][]section{}
+	}
+	c.byFrame[id], c.order = sections, append(c.order, id)
+	c.sections += len(sections)
 }

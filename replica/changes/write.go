@@ -57,8 +57,8 @@ func (f *Feed) next() (next sealed, goOn bool) {
 		if len(f.waiting) == 0 {
 			f.sealComplete()
 		}
-		if f.growing.changes == 0 && f.wanted > f.end {
-			f.mark()
+		if f.wanted > f.end {
+			f.sealEarlierEntries()
 		}
 		written, isEnough := f.end, f.end >= f.wanted
 		if len(f.waiting) > 0 {
@@ -111,10 +111,20 @@ func (f *Feed) write(s sealed) error {
 	f.written(1)
 	var old []segment
 	if begins {
-		old = f.files.drop(f.config.Retention, time.Now(), f.segmentBytes)
+		old = f.files.drop(f.config.Retention, time.Now())
 	}
 	f.mu.Unlock()
+	f.reportTrimmed(f.files)
 	return f.files.remove(old)
+}
+
+func (f *Feed) reportTrimmed(of *files) {
+	if of.isTrimmed {
+		f.trimmedOnce.Do(func() {
+			f.config.Log.Warn("the feed keeps less than changes-retention: the node has no memory for more files",
+				"event", "changes", "files", f.maxFiles)
+		})
+	}
 }
 
 // SetRoom says by how many bytes the files may grow from now on. Beyond that, new frames replace the oldest ones.
@@ -140,10 +150,11 @@ func (f *Feed) takeRoom(bytes int64) error {
 // MakeRoomBeforeOpen is MakeRoom for the start of a node, which writes other files first. The caller must hold the
 // lock of the data directory.
 func (f *Feed) MakeRoomBeforeOpen(bytes int64) error {
-	found := &files{dir: f.config.Dir}
+	found := &files{dir: f.config.Dir, fileLimits: f.fileLimits}
 	if err := found.recover(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("changes: %w", err)
 	}
+	f.reportTrimmed(found)
 	return found.remove(found.release(bytes))
 }
 
@@ -201,7 +212,7 @@ func (f *Feed) retry(err error) bool {
 		case <-time.After(pause):
 		}
 		var opened *files
-		if opened, err = openFiles(f.config.Dir, f.segmentBytes); err == nil {
+		if opened, err = openFiles(f.config.Dir, f.fileLimits); err == nil {
 			f.resume(opened)
 			return true
 		}

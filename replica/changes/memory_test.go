@@ -1,0 +1,55 @@
+package changes
+
+import (
+	"reflect"
+	"testing"
+)
+
+func TestTheMemoryOfAFeedDoesNotGrowWithItsAge(t *testing.T) {
+	const maxFiles, entries = 50, 12_000
+	m := newMember(t)
+	m.maxFiles = maxFiles
+	m.restart()
+	for m.applied < entries {
+		m.apply(m.applied + 200)
+		m.settle()
+	}
+	m.wantAll("11950")
+	m.takeSnapshot()
+	files := m.feed.files
+	m.stop()
+	known := reflect.ValueOf(files.log).Elem().FieldByName("segments").Len()
+	if files.last < 3*manyFiles || len(files.segments) != maxFiles || known > manyFiles+maxFiles+2 {
+		t.Errorf("after %d frames the feed has %d files, and the library %d", files.last, len(files.segments), known)
+	}
+
+	m.maxFiles = 10 // the node has less memory now
+	m.start()
+	if numbers, err := listSegments(m.dir); err != nil || len(numbers) > m.maxFiles+1 {
+		t.Errorf("a start leaves %d files, %v", len(numbers), err)
+	}
+	m.wantAll("11995")
+}
+
+func TestALongFeedHasLargerFiles(t *testing.T) {
+	m := newMember(t)
+	for len(m.feed.files.segments) < 3*manyFiles {
+		m.apply(m.applied + 200)
+		m.settle()
+	}
+	m.wantAll("0")
+	if segments := m.feed.files.segments; segments[len(segments)-2].bytes < 2*int64(m.feed.segmentBytes) {
+		t.Errorf("a new file has %d bytes", segments[len(segments)-2].bytes)
+	}
+}
+
+func TestOnlyTheNewestSectionsAreKept(t *testing.T) {
+	var c sectionCache
+	const frames = 10
+	for i := range uint64(frames) {
+		c.put(frameID{segment: i}, make([]section, maxCachedSections/3))
+	}
+	if len(c.byFrame) != 3 || c.get(frameID{segment: frames - 1}) == nil {
+		t.Errorf("the sections of %d frames are kept", len(c.byFrame))
+	}
+}
