@@ -46,6 +46,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 				n.noteSnapshot(&chain[0])
 				n.savedHead.Store(new(HeadOf(m.Index, s)))
 				n.installed.Store(m.Index)
+				n.fanout.reached(a.Index())
 				n.fanout.missed(s.Index())
 				n.fanout.join(s)
 			}

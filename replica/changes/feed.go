@@ -166,6 +166,9 @@ func (f *Feed) Open(index, lastIndex uint64) error {
 func (f *Feed) Replaced(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if g := &f.growing; g.changes > 0 && g.newest > f.reached { // the applier has abandoned that entry
+		f.dropEntry(g.newest)
+	}
 	f.seal(f.growing.newest)
 	f.gapTo(index)
 }
@@ -210,6 +213,7 @@ func (f *Feed) Changed(c *fsm.Change) {
 	if c.Index != g.newest && len(g.frame) >= f.frameBytes {
 		f.seal(g.newest)
 	}
+	fits := f.askRoomFor(c)
 	if g.changes == 0 {
 		for f.waitingBytes > f.maxWaiting && !f.failing {
 			f.moved.Wait()
@@ -222,11 +226,14 @@ func (f *Feed) Changed(c *fsm.Change) {
 	if c.Index != g.newest {
 		g.olderBytes, g.olderChanges, g.longestBytes = len(g.frame), g.changes, 0
 	}
-	if len(g.frame)-g.olderBytes-g.longestBytes > f.maxEntryBytes || !f.growFor(c) {
+	if len(g.frame)-g.olderBytes-g.longestBytes > f.maxEntryBytes || !fits {
 		f.config.Log.Warn("the feed drops the changes of one command, because they need too much memory",
 			"event", "changes", "index", c.Index, "limit_bytes", f.maxEntryBytes)
 		f.dropEntry(c.Index)
 		return
+	}
+	if capacity, _ := f.capacityFor(c); capacity > 0 {
+		g.frame = bigbytes.WithCapacity(g.frame, capacity)
 	}
 	before := len(g.frame)
 	g.frame = appendChange(g.frame, c)
@@ -235,21 +242,29 @@ func (f *Feed) Changed(c *fsm.Change) {
 	g.newest = c.Index
 }
 
-// growFor makes room in a long frame for a change. It returns false if the node has no memory for that. A gap is better
-// than a node that the kernel kills, and again at each start.
-func (f *Feed) growFor(c *fsm.Change) bool {
-	g, heap := &f.growing, f.config.Heap
-	need := len(g.frame) + maxEncodedBytes(c)
-	if need <= cap(g.frame) || need < longFrameBytes {
+// capacityFor returns the length of the frame with a change, and a new capacity for that; 0: append may grow it.
+func (f *Feed) capacityFor(c *fsm.Change) (capacity, need int) {
+	frame := f.growing.frame
+	need = max(len(frame), headerBytes) + maxEncodedBytes(c)
+	if need <= cap(frame) || need < longFrameBytes {
+		return 0, need
+	}
+	return max(need, cap(frame)/4*5), need
+}
+
+// askRoomFor returns false if the node has no memory for a change in a long frame. A gap is better than a node that the
+// kernel kills, and again at each start. It releases f.mu meanwhile, because the heap may wait for room on the disk,
+// and the feed may have that room.
+func (f *Feed) askRoomFor(c *fsm.Change) (fits bool) {
+	capacity, need := f.capacityFor(c)
+	if capacity == 0 {
 		return true
 	}
-	capacity := max(need, cap(g.frame)/4*5)
+	f.mu.Unlock()
+	defer f.mu.Lock()
+	heap := f.config.Heap
 	isNeeded := int64(need) <= heap.Plan().CommandBytes
-	if !heap.MakeRoom(capacity, isNeeded) && !isNeeded {
-		return false
-	}
-	g.frame = bigbytes.WithCapacity(g.frame, capacity)
-	return true
+	return heap.MakeRoom(capacity, isNeeded) || isNeeded
 }
 
 // Reached is called when all changes up to index were added.

@@ -376,6 +376,17 @@ func TestSyncDoesNotWaitForTheRunningEntry(t *testing.T) {
 	}
 }
 
+// A follower with a full disk may leave an entry for a snapshot of the leader.
+func TestAnAbandonedEntryIsAPartOfTheGap(t *testing.T) {
+	m := newMember(t)
+	m.apply(6)
+	m.feed.Changed(&changesOf(7)[0])
+	m.install(20)
+	if got, gap := m.read(EndOf(6)); len(got) > 0 || gap == nil || gap.After != EndOf(6) {
+		t.Errorf("got %q and the gap %v", got, gap)
+	}
+}
+
 // If a part of an entry is lost, readers get none of its changes.
 func TestEntryWithMissedChangesIsAGap(t *testing.T) {
 	for lost := range changesOf(11) {

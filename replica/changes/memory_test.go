@@ -1,8 +1,15 @@
 package changes
 
 import (
+	"log/slog"
 	"reflect"
+	"sync/atomic"
 	"testing"
+
+	"redoubt/fsm"
+	"redoubt/internal/await"
+	"redoubt/internal/heap"
+	"redoubt/replica/memory"
 )
 
 func TestTheMemoryOfAFeedDoesNotGrowWithItsAge(t *testing.T) {
@@ -51,5 +58,36 @@ func TestOnlyTheNewestSectionsAreKept(t *testing.T) {
 	}
 	if len(c.byFrame) != 3 || c.get(frameID{segment: frames - 1}) == nil {
 		t.Errorf("the sections of %d frames are kept", len(c.byFrame))
+	}
+}
+
+type fullHeap struct{}
+
+func (fullHeap) Usage() heap.Usage      { return heap.Usage{UsedBytes: 1 << 30} }
+func (fullHeap) Collect()               {}
+func (fullHeap) AfterCollection(func()) {}
+
+// A full heap waits for the disk, and the feed may have the room.
+func TestAFeedGivesWayWhileItsChangeWaitsForMemory(t *testing.T) {
+	h := memory.NewHeap(100<<20, fullHeap{})
+	f := New(Config{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Heap: h})
+	if err := f.Open(0, 0); err != nil {
+		t.Fatal(err)
+	}
+	go f.Run()
+	defer f.Close()
+	var hasGivenWay atomic.Bool
+	h.OnOverdraft(func() bool {
+		go func() {
+			f.MakeRoom(1)
+			f.Sync()
+			hasGivenWay.Store(true)
+		}()
+		await.Until(t, "the feed has given way", hasGivenWay.Load)
+		return true
+	})
+	f.Changed(&fsm.Change{Index: 1, Event: "set", Key: make([]byte, 3<<20)})
+	if !hasGivenWay.Load() {
+		t.Error("the change has not waited")
 	}
 }
