@@ -221,10 +221,7 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 		a.prefetchEntries(items, i)
 		switch it := item.(type) {
 		case *ApplyEntry:
-			moved, err = true, a.entry(it.Entry, it.Batch)
-			if err == nil {
-				a.reportLevel(it.Entry)
-			}
+			moved, err = true, a.entryOfRound(it)
 		case *ConfirmedReads:
 			for i, b := range it.Batches {
 				a.prefetchReads(it.Batches, i)
@@ -281,15 +278,18 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 	return nil
 }
 
-// reportLevel reports a new level at once, because a later entry of the round may never end. See LacksRoomFor.
-func (a *Applier) reportLevel(e raft.Entry) {
-	if e.Type != raft.EntryCommand || len(a.next) == 0 {
-		return
+// entryOfRound reports two things at once. A later entry of the round may never end, and LacksRoomFor needs the level.
+// A later entry may also change the limit for keys again, and withholdsLog must know each one.
+func (a *Applier) entryOfRound(it *ApplyEntry) error {
+	level, keyBytes := a.store.Level(), a.store.MaxPinnedBytes()
+	if err := a.entry(it.Entry, it.Batch); err != nil {
+		return err
 	}
-	if _, isLevel := fsm.EntryLevel(e.Data); isLevel {
+	if len(a.next) > 0 && (a.store.Level() != level || a.store.MaxPinnedBytes() != keyBytes) {
 		a.hooks.Applied(a.state())
 		a.unanswered = nil
 	}
+	return nil
 }
 
 // catch must be deferred. It turns the panics that end an entry on purpose into errors. Others keep their stack.

@@ -28,6 +28,7 @@ type memoryLimits struct {
 	isFull          bool
 	evicts          bool   // see fsm.Store.EvictsForDisks
 	loweredIndex    uint64 // entries up to it may need much more memory than the present limit gives
+	peakKeyBytes    uint64 // the highest pinned.inForce since then
 	neededBytes     uint64 // see fsm.NeededKeyBytes
 	peakNeededBytes uint64 // since the newest full snapshot began
 
@@ -52,8 +53,9 @@ type memoryReport struct {
 const memoryReportMs = 60_000
 
 func (l *memoryLimits) applied(a *Applied) {
-	if IsMuchLower(uint64(a.MaxPinnedBytes), l.pinned.inForce) {
-		l.loweredIndex = a.Index
+	l.peakKeyBytes = max(l.peakKeyBytes, l.pinned.inForce)
+	if IsMuchLower(uint64(a.MaxPinnedBytes), l.peakKeyBytes) {
+		l.loweredIndex, l.peakKeyBytes = a.Index, 0
 	}
 	l.data = memoryLimit{uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)}
 	l.pinned = memoryLimit{uint64(a.MaxPinnedBytes), uint64(a.PinnedBytes)}

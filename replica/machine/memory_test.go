@@ -185,6 +185,21 @@ func TestASmallerNewMemberGetsNoEntryOfTheLargerLimit(t *testing.T) {
 }
 
 // Under its limit, scripts and the like would count as keys. All nodes would refuse writes, or evict their keys.
+// After a start, one round may apply the whole log.
+func TestNoLargerLimitOfTheLogIsMissed(t *testing.T) {
+	for _, limits := range [][]int64{{400 << 20, 50 << 20}, {50 << 20, 400 << 20, 50 << 20}, {100 << 20, 92 << 20, 84 << 20}} {
+		n := newAlone(t)
+		var last uint64
+		for _, limit := range limits {
+			last, _ = n.append(fsm.MaxPinnedEntry(limit))
+		}
+		n.rest()
+		if n.memory.loweredIndex != last {
+			t.Errorf("%v: the limit fell at entry %d, want %d", limits, n.memory.loweredIndex, last)
+		}
+	}
+}
+
 func TestAVoterWithLessMemoryNeedsItForAllThatStaysThere(t *testing.T) {
 	for keptBytes, lowers := range map[int64]bool{10: true, 70: false} {
 		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
