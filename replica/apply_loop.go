@@ -109,6 +109,19 @@ func (n *Node) enqueueApply(items []machine.ApplyItem) {
 	}
 }
 
+// isQueued reports whether an item waits for the next round. It must be of a comparable type.
+func (n *Node) isQueued(item machine.ApplyItem) bool {
+	return n.applies.contains(func(queued machine.ApplyItem) bool { return queued == item })
+}
+
+// spillSoon may be called again and again while the applier is blocked.
+func (n *Node) spillSoon() {
+	if !n.isQueued(machine.Spill{}) {
+		n.applies.add(machine.Spill{})
+	}
+	n.applies.wake()
+}
+
 // waiterOf returns the Waiter of one of the batches in items, or nil.
 func waiterOf(items []machine.ApplyItem) machine.Waiter {
 	for _, item := range items {

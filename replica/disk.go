@@ -276,7 +276,7 @@ func (n *Node) diskSeen(r machine.DiskReport) {
 	m.Disk(r)
 	n.protectsSnapshot.Store(m.ProtectsSnapshot())
 	if n.isApplierPaused.Load() {
-		n.applies.push(machine.Spill{}) // it tries the value files again
+		n.spillSoon() // it tries the value files again
 	}
 	a := m.DiskAccount()
 	figures := []any{

@@ -193,13 +193,14 @@ type Node struct {
 	protectsSnapshot atomic.Bool   // see machine.Machine.ProtectsSnapshot
 	isLoading        atomic.Bool   // a snapshot of the leader
 	isApplierPaused  atomic.Bool
-	wasApplierStuck  bool          // guarded by applying
-	noRoom           atomic.Bool   // the logger waits for room
-	installed        atomic.Uint64 // newest entry of the last snapshot that the leader has sent
-	unfinishedAfter  atomic.Uint64 // last entry of the log when the newest transfer to this node ended
-	longestEntry     atomic.Int64  // in bytes, see holdReserve
-	cleanings        atomic.Int64  // snapshots that run, and the deletions that follow them
-	scrubbedMs       atomic.Int64  // Unix time at which the last scrub of the memory ended; 0 = none
+	wasApplierStuck  bool                       // guarded by applying
+	noRoom           atomic.Bool                // the logger waits for room
+	installed        atomic.Uint64              // newest entry of the last snapshot that the leader has sent
+	unfinishedAfter  atomic.Uint64              // last entry of the log when the newest transfer to this node ended
+	longestEntry     atomic.Int64               // in bytes, see holdReserve
+	stateQuery       atomic.Pointer[stateQuery] // the newest one
+	cleanings        atomic.Int64               // snapshots that run, and the deletions that follow them
+	scrubbedMs       atomic.Int64               // Unix time at which the last scrub of the memory ended; 0 = none
 
 	// For awaitsCleaning:
 	measured  atomic.Pointer[machine.DiskAccount]

@@ -156,14 +156,33 @@ func (n *Node) Status() Status {
 
 // askApplier updates n.applierState if the applier answers in time.
 func (n *Node) askApplier(patience time.Duration) {
-	answer := make(chan machine.Applied, 1)
-	n.applies.push(machine.StateRequest(answer))
+	q := n.queueStateQuery()
 	select {
-	case a := <-answer:
+	case a := <-q.answer:
 		n.applierState.Store(&a)
+		close(q.stored)
+	case <-q.stored:
 	case <-time.After(patience):
 	case <-n.dead:
 	}
+}
+
+// stateQuery is a machine.StateRequest that several callers may share.
+type stateQuery struct {
+	answer chan machine.Applied
+	stored chan struct{} // closed by the caller that has got the answer
+}
+
+// queueStateQuery returns the query that waits already, if there is one. A blocked applier would otherwise keep the
+// queries of all callers that have given up.
+func (n *Node) queueStateQuery() *stateQuery {
+	if q := n.stateQuery.Load(); q != nil && n.isQueued(machine.StateRequest(q.answer)) {
+		return q
+	}
+	q := &stateQuery{make(chan machine.Applied, 1), make(chan struct{})}
+	n.applies.push(machine.StateRequest(q.answer))
+	n.stateQuery.Store(q)
+	return q
 }
 
 // await waits until ok returns true for the status.

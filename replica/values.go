@@ -59,7 +59,7 @@ func (c *Config) closeValues() {
 
 // runValues writes the values that the applier has spilled.
 func (n *Node) runValues() {
-	stopWatching := n.config.Heap.Watch(func() { n.applies.push(machine.Spill{}) })
+	stopWatching := n.config.Heap.Watch(n.spillSoon)
 	defer stopWatching()
 	files := n.config.values.Files
 	var measuredBytes int64
