@@ -272,19 +272,31 @@ func (m *Machine) withholdsLog(msg *peer.Message) bool {
 	switch {
 	case !msg.Reject || !m.Leads() || !m.isLearner(msg.From):
 		return false
-	case m.waitsForMemory(msg.From):
+	case m.withholdsSnapshot(msg.From):
+		return true
+	case m.snapshot.fullIndex >= l.loweredIndex && m.Core.Status().FirstIndex <= l.loweredIndex:
+		m.dropKeptLog()
+	}
+	return false
+}
+
+// withholdsSnapshot reports whether a new member must wait for more memory, or for a snapshot with its own limit. The
+// core sends a snapshot without a request when the log is cut.
+func (m *Machine) withholdsSnapshot(id raft.NodeID) bool {
+	l := &m.memory
+	switch report, _ := l.heard.find(id); {
+	case !m.isLearner(id):
+		return false
+	case m.waitsForMemory(id):
 		return true
 	case m.snapshot.failed:
 		return false
-	case IsMuchLower(msg.MaxPinned, l.pinned.inForce):
-		return !m.tooSmall(l.keysUnder(msg.MaxPinned), msg.MaxPinned) // then tickMemory lowers the limit soon
-	case m.Core.Status().FirstIndex > l.loweredIndex:
-		return false
+	case IsMuchLower(report.pinned, l.pinned.inForce):
+		return !m.tooSmall(l.keysUnder(report.pinned), report.pinned) // then tickMemory lowers the limit soon
 	case m.snapshot.fullIndex < l.loweredIndex:
 		m.requestSnapshotToSend()
 		return true
 	}
-	m.dropKeptLog()
 	return false
 }
 

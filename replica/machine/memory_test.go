@@ -167,6 +167,11 @@ func TestASmallerNewMemberGetsNoEntryOfTheLargerLimit(t *testing.T) {
 		if m.withholdsLog(&rejection) != want {
 			t.Errorf("%s: it is withheld is %v", when, !want)
 		}
+		m.fx.SnapshotTo = nil
+		m.sendSnapshots([]raft.NodeID{"n2"})
+		if want != (len(m.fx.SnapshotTo) == 0) {
+			t.Errorf("%s: the snapshots %v are sent", when, m.fx.SnapshotTo)
+		}
 	}
 	m.memory.applied(&Applied{MaxPinnedBytes: 400, PinnedBytes: 50})
 	expect("an equal member", 400, false)

@@ -112,6 +112,10 @@ func (m *Machine) snapshotGraceMs() int64 {
 // sendSnapshots starts to send the newest snapshot to followers.
 func (m *Machine) sendSnapshots(to []raft.NodeID) {
 	for _, id := range to {
+		if m.withholdsSnapshot(id) {
+			m.Core.SnapshotSent(id, false) // the core asks again
+			continue
+		}
 		m.snapshot.receiving[id] = m.snapshot.meta.Index
 		needsNewer := m.snapshot.deltas.Count > 0 || m.isSnapshotOversized() // deltas never travel
 		if needsNewer {
