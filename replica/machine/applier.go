@@ -259,7 +259,7 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 		case DiscardState:
 			moved, err = false, a.discard(it.UpTo) // the hash of the rest means nothing
 		case InstallSnapshot:
-			moved, err = true, a.install(it.Meta)
+			moved, err = true, a.installInRound(it.Meta)
 		}
 		if err = cmp.Or(err, a.store.ReadFailure()); err != nil {
 			return err
@@ -285,11 +285,25 @@ func (a *Applier) entryOfRound(it *ApplyEntry) error {
 	if err := a.entry(it.Entry, it.Batch); err != nil {
 		return err
 	}
-	if len(a.next) > 0 && (a.store.Level() != level || a.store.MaxPinnedBytes() != keyBytes) {
+	if a.store.Level() != level || a.store.MaxPinnedBytes() != keyBytes {
+		a.reportInRound()
+	}
+	return nil
+}
+
+func (a *Applier) installInRound(meta raft.SnapshotMeta) error {
+	if err := a.install(meta); err != nil {
+		return err
+	}
+	a.reportInRound()
+	return nil
+}
+
+func (a *Applier) reportInRound() {
+	if len(a.next) > 0 {
 		a.hooks.Applied(a.state())
 		a.unanswered = nil
 	}
-	return nil
 }
 
 // catch must be deferred. It turns the panics that end an entry on purpose into errors. Others keep their stack.

@@ -521,8 +521,10 @@ func (m *Machine) send(msg *peer.Message, after uint64) {
 		return // as if it were lost
 	}
 	msg.MaxMemory, msg.Level, msg.Waiting = m.limits.MaxMemoryBytes, m.limits.HighestLevel, m.waitingBoot()
-	if isFollowerReply(msg.Type) {
+	if isFollowerReply(msg.Type) || isVoteReply(msg.Type) {
 		msg.MaxPinned, msg.MaxOnDisk = m.limits.MaxPinnedBytes, m.disk.limit.bytes
+	}
+	if isFollowerReply(msg.Type) {
 		msg.DiscardedUpTo = m.discardedUpTo
 		m.reportWindow(msg)
 		m.reportStuck(msg)

@@ -28,7 +28,8 @@ type memoryLimits struct {
 	isFull          bool
 	evicts          bool   // see fsm.Store.EvictsForDisks
 	loweredIndex    uint64 // entries up to it may need much more memory than the present limit gives
-	peakKeyBytes    uint64 // the highest pinned.inForce since then
+	loweredFrom     uint64 // the highest pinned.inForce before that
+	peakKeyBytes    uint64 // the highest one since then
 	neededBytes     uint64 // see fsm.NeededKeyBytes
 	peakNeededBytes uint64 // since the newest full snapshot began
 
@@ -47,6 +48,7 @@ type memoryReport struct {
 	disk         uint64 // see disk_limit.go
 	upMs         int64
 	isDiskFull   bool
+	isMissing    bool // the member has not reported since upMs
 }
 
 // memoryReportMs is how long the limits for the data of a silent member count. It covers a restart.
@@ -55,7 +57,7 @@ const memoryReportMs = 60_000
 func (l *memoryLimits) applied(a *Applied) {
 	l.peakKeyBytes = max(l.peakKeyBytes, l.pinned.inForce)
 	if IsMuchLower(uint64(a.MaxPinnedBytes), l.peakKeyBytes) {
-		l.loweredIndex, l.peakKeyBytes = a.Index, 0
+		l.loweredIndex, l.loweredFrom, l.peakKeyBytes = a.Index, max(l.loweredFrom, l.peakKeyBytes), 0
 	}
 	l.data = memoryLimit{uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)}
 	l.pinned = memoryLimit{uint64(a.MaxPinnedBytes), uint64(a.PinnedBytes)}
@@ -139,7 +141,9 @@ func (m *Machine) tickMemory() {
 	l := &m.memory
 	m.reportMemory()
 	if !m.Leads() {
-		l.heard = nil
+		if leader, _ := m.Core.Leader(); leader != "" { // a candidate keeps the reports in its votes
+			l.heard = nil
+		}
 		return
 	}
 	if _, term := m.Core.Leader(); l.term != term {
@@ -239,12 +243,16 @@ func (m *Machine) writeLimit(l memoryLimit, least uint64, entry func(bytes int64
 // memoryOf returns the limits of a member. Before its first report, these are the limits in the state.
 func (m *Machine) memoryOf(id raft.NodeID) memoryReport {
 	if id == m.Core.ID() {
-		return memoryReport{m.limits.MaxMemoryBytes, m.limits.MaxPinnedBytes, m.disk.limit.bytes, m.upMs(), m.diskFull}
+		own := &m.limits
+		return memoryReport{own.MaxMemoryBytes, own.MaxPinnedBytes, m.disk.limit.bytes, m.upMs(), m.diskFull, false}
 	}
 	report, known := m.memory.heard.find(id)
 	if !known {
-		report = memoryReport{m.memory.data.inForce, m.memory.pinned.inForce, 0, m.upMs(), false}
+		report = memoryReport{upMs: m.upMs(), isMissing: true}
 		m.memory.heard.set(id, report)
+	}
+	if report.isMissing { // not stored, because the state may be old at first
+		report.data, report.pinned = m.memory.data.inForce, m.memory.pinned.inForce
 	}
 	if m.upMs()-report.upMs > memoryReportMs {
 		return memoryReport{pinned: report.pinned} // with more keys, the kernel would kill the member when it returns
@@ -252,11 +260,14 @@ func (m *Machine) memoryOf(id raft.NodeID) memoryReport {
 	return report
 }
 
-// heardMaxMemory records the limits that a member reports.
+// isVoteReply: the first election needs all members. So the first leader knows their memory, even if one fails then.
+func isVoteReply(t raft.MessageType) bool { return t == raft.MsgVoteReply || t == raft.MsgPreVoteReply }
+
+// heardMaxMemory records the limits that a member reports. 0.2.0 has none in its votes.
 func (m *Machine) heardMaxMemory(msg *peer.Message) {
-	if isFollowerReply(msg.Type) {
+	if isFollowerReply(msg.Type) || isVoteReply(msg.Type) && msg.MaxPinned > 0 {
 		data := cmp.Or(msg.MaxData, msg.MaxMemory)
-		m.memory.heard.set(msg.From, memoryReport{data, msg.MaxPinned, msg.MaxOnDisk, m.upMs(), msg.LowDisk})
+		m.memory.heard.set(msg.From, memoryReport{data, msg.MaxPinned, msg.MaxOnDisk, m.upMs(), msg.LowDisk, false})
 		keyBytes := min(lower(msg.MaxPinned, m.limits.MaxPinnedBytes), math.MaxInt32) // both ends may hold the window
 		m.Core.SetWindow(msg.From, int(fsm.PlanForKeys(int64(keyBytes)).MaxWindowBytes()))
 	}
@@ -289,8 +300,10 @@ func (m *Machine) withholdsSnapshot(id raft.NodeID) bool {
 		return false
 	case m.waitsForMemory(id):
 		return true
-	case m.snapshot.failed:
-		return false
+	case m.applied < m.Core.TermStart() && IsMuchLower(report.pinned, cmp.Or(m.limits.MaxPinnedBytes, math.MaxUint64)):
+		return true // the rest of the log may have other limits, and more keys
+	case m.snapshot.failed && !IsMuchLower(report.pinned, max(l.loweredFrom, l.pinned.inForce)):
+		return false // it can take the whole log, and a new member may be the way out of a full disk
 	case IsMuchLower(report.pinned, l.pinned.inForce):
 		return !m.tooSmall(l.keysUnder(report.pinned), report.pinned) // then tickMemory lowers the limit soon
 	case m.snapshot.fullIndex < l.loweredIndex:

@@ -145,6 +145,32 @@ func TestTheLogWithoutAMajorityFitsTheSmallestMember(t *testing.T) {
 	}
 }
 
+func TestALeaderKnowsTheMemoryOfAMemberThatHasOnlyVoted(t *testing.T) {
+	voter := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	voter.limits.MaxPinnedBytes = 30
+	voter.send(&peer.Message{Message: raft.Message{Type: raft.MsgPreVoteReply}}, 0)
+	vote := voter.Flush().Sends[0]
+	vote.From = "n3"
+
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	m.heardMaxMemory(&vote)
+	m.tickMemory()
+	lead(t, m)
+	if got := m.memoryOf("n3"); got.pinned != 30 {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestAMemberWithoutAReportHasTheLimitOfTheNewestState(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	for _, limit := range []uint64{400, 50} {
+		m.memory.pinned.inForce = limit
+		if got := m.memoryOf("n3").pinned; got != limit {
+			t.Errorf("%d, want %d", got, limit)
+		}
+	}
+}
+
 func TestTheLimitForKeysOfASilentMemberStays(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	lead(t, m)
@@ -173,6 +199,9 @@ func TestASmallerNewMemberGetsNoEntryOfTheLargerLimit(t *testing.T) {
 			t.Errorf("%s: the snapshots %v are sent", when, m.fx.SnapshotTo)
 		}
 	}
+	m.memory.applied(&Applied{MaxPinnedBytes: 100})
+	expect("while the leader applies its log", 100, true)
+	m.applied = m.Core.TermStart()
 	m.memory.applied(&Applied{MaxPinnedBytes: 400, PinnedBytes: 50})
 	expect("an equal member", 400, false)
 	expect("a member that cannot lower the limit", 50, true)
@@ -185,6 +214,10 @@ func TestASmallerNewMemberGetsNoEntryOfTheLargerLimit(t *testing.T) {
 	expect("before the lower limit", 100, true)
 	m.memory.applied(&Applied{Index: 1, MaxPinnedBytes: 100})
 	expect("before the snapshot", 100, true)
+	m.snapshot.failed = true
+	expect("while snapshots fail", 100, true)
+	expect("a large member while snapshots fail", 400, false)
+	m.snapshot.failed = false
 	m.snapshot.fullIndex = 1
 	expect("after the snapshot", 100, false)
 }
