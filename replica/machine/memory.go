@@ -48,7 +48,6 @@ type memoryReport struct {
 	disk         uint64 // see disk_limit.go
 	upMs         int64
 	isDiskFull   bool
-	isMissing    bool // the member has not reported since upMs
 }
 
 // memoryReportMs is how long the limits for the data of a silent member count. It covers a restart.
@@ -243,16 +242,14 @@ func (m *Machine) writeLimit(l memoryLimit, least uint64, entry func(bytes int64
 // memoryOf returns the limits of a member. Before its first report, these are the limits in the state.
 func (m *Machine) memoryOf(id raft.NodeID) memoryReport {
 	if id == m.Core.ID() {
-		own := &m.limits
-		return memoryReport{own.MaxMemoryBytes, own.MaxPinnedBytes, m.disk.limit.bytes, m.upMs(), m.diskFull, false}
+		return memoryReport{m.limits.MaxMemoryBytes, m.limits.MaxPinnedBytes, m.disk.limit.bytes, m.upMs(), m.diskFull}
 	}
 	report, known := m.memory.heard.find(id)
 	if !known {
-		report = memoryReport{upMs: m.upMs(), isMissing: true}
-		m.memory.heard.set(id, report)
-	}
-	if report.isMissing { // not stored, because the state may be old at first
-		report.data, report.pinned = m.memory.data.inForce, m.memory.pinned.inForce
+		report = memoryReport{m.memory.data.inForce, m.memory.pinned.inForce, 0, m.upMs(), false}
+		if m.applied >= m.Core.TermStart() { // an older state may have other limits
+			m.memory.heard.set(id, report)
+		}
 	}
 	if m.upMs()-report.upMs > memoryReportMs {
 		return memoryReport{pinned: report.pinned} // with more keys, the kernel would kill the member when it returns
@@ -267,7 +264,7 @@ func isVoteReply(t raft.MessageType) bool { return t == raft.MsgVoteReply || t =
 func (m *Machine) heardMaxMemory(msg *peer.Message) {
 	if isFollowerReply(msg.Type) || isVoteReply(msg.Type) && msg.MaxPinned > 0 {
 		data := cmp.Or(msg.MaxData, msg.MaxMemory)
-		m.memory.heard.set(msg.From, memoryReport{data, msg.MaxPinned, msg.MaxOnDisk, m.upMs(), msg.LowDisk, false})
+		m.memory.heard.set(msg.From, memoryReport{data, msg.MaxPinned, msg.MaxOnDisk, m.upMs(), msg.LowDisk})
 		keyBytes := min(lower(msg.MaxPinned, m.limits.MaxPinnedBytes), math.MaxInt32) // both ends may hold the window
 		m.Core.SetWindow(msg.From, int(fsm.PlanForKeys(int64(keyBytes)).MaxWindowBytes()))
 	}

@@ -161,12 +161,14 @@ func TestALeaderKnowsTheMemoryOfAMemberThatHasOnlyVoted(t *testing.T) {
 	}
 }
 
-func TestAMemberWithoutAReportHasTheLimitOfTheNewestState(t *testing.T) {
+func TestAMemberWithoutAReportHasTheLimitAtTheStartOfTheTerm(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
-	for _, limit := range []uint64{400, 50} {
-		m.memory.pinned.inForce = limit
-		if got := m.memoryOf("n3").pinned; got != limit {
-			t.Errorf("%d, want %d", got, limit)
+	lead(t, m)
+	start := m.Core.TermStart()
+	for _, state := range []struct{ applied, limit, want uint64 }{{start - 1, 400, 400}, {start, 100, 100}, {start + 1, 50, 100}} {
+		m.applied, m.memory.pinned.inForce = state.applied, state.limit
+		if got := m.memoryOf("n3").pinned; got != state.want {
+			t.Errorf("%+v: %d", state, got)
 		}
 	}
 }
