@@ -270,7 +270,7 @@ func (m *Machine) Leads() bool {
 
 // appendWrite appends a client's write, if the memory and the disks of the members have room.
 func (m *Machine) appendWrite(entry []byte) error {
-	if !m.memory.takesNow(len(entry), m.Core.UncommittedBytes()) {
+	if m.awaitsFirstLimits() || !m.memory.takesNow(len(entry), m.Core.UncommittedBytes()) {
 		return raft.ErrBusy
 	}
 	m.renewLimitsOfDisks()

@@ -38,6 +38,7 @@ type memoryLimits struct {
 	term        uint64
 	termOfDisks uint64 // of the newest writeLimitsOfDisks
 	entry       uint64 // the state must have this index before a limit changes
+	isFirst     bool   // see awaitsFirstLimits
 }
 
 // memoryLimit is one limit in the state, and what the state uses of it.
@@ -145,12 +146,38 @@ func (m *Machine) tickMemory() {
 		}
 		return
 	}
+	m.noteTermOfLimits()
+	if m.mayWriteLimits() {
+		m.writeLimits()
+	}
+}
+
+func (m *Machine) noteTermOfLimits() {
+	l := &m.memory
 	if _, term := m.Core.Leader(); l.term != term {
 		l.term, l.entry = term, m.Core.Status().LastIndex // an older state may have less data
+		l.isFirst = l.data.inForce == 0 && l.data.used < m.limits.MaxMemoryBytes
 	}
-	if m.applied < l.entry || m.levels.inForce < fsm.LowestLevel { // lower levels lack a limit
-		return
+}
+
+func (m *Machine) mayWriteLimits() bool {
+	return m.applied >= m.memory.entry && m.levels.inForce >= fsm.LowestLevel // lower levels lack a limit
+}
+
+// awaitsFirstLimits reports whether a new cluster must hold a client's write back. Clients that have waited for its
+// start would fill the disks before the first tick. Some limits follow from others, so this may take several entries.
+func (m *Machine) awaitsFirstLimits() bool {
+	l := &m.memory
+	m.noteTermOfLimits()
+	if l.isFirst && m.mayWriteLimits() {
+		m.writeLimits()
+		l.isFirst = !m.mayWriteLimits()
 	}
+	return l.isFirst
+}
+
+func (m *Machine) writeLimits() {
+	l := &m.memory
 	m.writeLimitForKeys() // first, because the limit of the data relies on it
 	var data uint64
 	for _, member := range m.Core.Members() {

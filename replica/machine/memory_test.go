@@ -173,6 +173,26 @@ func TestAMemberWithoutAReportHasTheLimitAtTheStartOfTheTerm(t *testing.T) {
 	}
 }
 
+func TestTheFirstWriteOfANewClusterFindsAllLimits(t *testing.T) {
+	n := &alone{Machine: machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}}), t: t}
+	n.levels.inForce, n.limits.HighestLevel = fsm.FirstLevel, fsm.HighestLevel
+	n.limits.MaxMemoryBytes, n.limits.MaxPinnedBytes = 30<<20, 46<<20
+	n.Disk(DiskReport{DiskAccount: DiskAccount{FreeBytes: 90 << 20, MinFreeBytes: 12 << 20}})
+	var limits Applied
+	n.applier = NewApplier(fsm.New(fsm.Config{Databases: 1}), raft.SnapshotMeta{}, 1, ApplierHooks{
+		Applied: n.AppliedTo, Answered: func(*Batch) { limits = n.applier.state() },
+	})
+	b := batchOf("SET k v")
+	n.Submit(b)
+	for ticks := 0; !b.Answered() && ticks < 100; ticks++ {
+		n.Tick()
+		n.rest()
+	}
+	if string(b.Reply) != "+OK\r\n" || limits.MaxMemoryOfNodes == 0 || limits.MaxRewriteBytes == 0 {
+		t.Errorf("%q with the limits %d and %d", b.Reply, limits.MaxMemoryOfNodes, limits.MaxRewriteBytes)
+	}
+}
+
 func TestTheLimitForKeysOfASilentMemberStays(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	lead(t, m)
