@@ -319,6 +319,7 @@ func (m *Machine) withholdsLog(msg *peer.Message) bool {
 // core sends a snapshot without a request when the log is cut.
 func (m *Machine) withholdsSnapshot(id raft.NodeID) bool {
 	l := &m.memory
+	logKeyBytes := lower(max(l.loweredFrom, l.pinned.inForce), m.limits.MaxPinnedBytes) // this leader has applied it
 	switch report, _ := l.heard.find(id); {
 	case !m.isLearner(id):
 		return false
@@ -326,7 +327,7 @@ func (m *Machine) withholdsSnapshot(id raft.NodeID) bool {
 		return true
 	case m.applied < m.Core.TermStart() && IsMuchLower(report.pinned, cmp.Or(m.limits.MaxPinnedBytes, math.MaxUint64)):
 		return true // the rest of the log may have other limits, and more keys
-	case m.snapshot.failed && !IsMuchLower(report.pinned, max(l.loweredFrom, l.pinned.inForce)):
+	case m.snapshot.failed && !IsMuchLower(report.pinned, logKeyBytes):
 		return false // it can take the whole log, and a new member may be the way out of a full disk
 	case IsMuchLower(report.pinned, l.pinned.inForce):
 		return !m.tooSmall(l.keysUnder(report.pinned), report.pinned) // then tickMemory lowers the limit soon

@@ -237,6 +237,8 @@ func TestASmallerNewMemberGetsNoEntryOfTheLargerLimit(t *testing.T) {
 	m.memory.applied(&Applied{Index: 1, MaxPinnedBytes: 100})
 	expect("before the snapshot", 100, true)
 	m.snapshot.failed = true
+	expect("a member as small as its leader while snapshots fail", 100, false)
+	m.limits.MaxPinnedBytes = 400
 	expect("while snapshots fail", 100, true)
 	expect("a large member while snapshots fail", 400, false)
 	m.snapshot.failed = false
