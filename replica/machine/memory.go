@@ -157,6 +157,9 @@ func (m *Machine) noteTermOfLimits() {
 	if _, term := m.Core.Leader(); l.term != term {
 		l.term, l.entry = term, m.Core.Status().LastIndex // an older state may have less data
 		l.isFirst = l.data.inForce == 0 && l.data.used < m.limits.MaxMemoryBytes
+		for i := range l.heard { // nobody has reported without a leader
+			l.heard[i].value.upMs = m.upMs()
+		}
 	}
 }
 
@@ -338,9 +341,10 @@ func (m *Machine) withholdsSnapshot(id raft.NodeID) bool {
 	return false
 }
 
+// isLearner is false while a majority may need the member.
 func (m *Machine) isLearner(id raft.NodeID) bool {
 	return slices.ContainsFunc(m.Core.Members(), func(member raft.Member) bool {
-		return member.ID == id && (member.Role == raft.Learner || member.Role == raft.Joining)
+		return member.ID == id && !member.Outgoing && (member.Role == raft.Learner || member.Role == raft.Joining)
 	})
 }
 

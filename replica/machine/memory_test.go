@@ -193,6 +193,21 @@ func TestTheFirstWriteOfANewClusterFindsAllLimits(t *testing.T) {
 	}
 }
 
+// The leader could not commit, and so never learn that the member fits.
+func TestNothingIsWithheldFromAVoterThatIsBeingDemoted(t *testing.T) {
+	for _, isJoint := range []bool{false, true} {
+		config := members(2)
+		config.Members[0].Outgoing = isJoint
+		config.Members[1].Role, config.Members[1].Outgoing = raft.Learner, isJoint
+		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
+		m.memory.pinned.inForce = 400
+		m.memory.heard.set("n2", memoryReport{pinned: 30})
+		if m.withholdsSnapshot("n2") == isJoint {
+			t.Errorf("the old majority needs it: %t, and it is withheld: %t", isJoint, isJoint)
+		}
+	}
+}
+
 func TestTheLimitForKeysOfASilentMemberStays(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	lead(t, m)
