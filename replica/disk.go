@@ -69,7 +69,7 @@ func (n *Node) holdReserve(r machine.DiskReport) error {
 	if n.config.Reserve == nil || n.Recent().Loading != nil {
 		return nil
 	}
-	return n.config.Reserve.Hold(max(n.accountWith(r).ReserveFileBytes(), n.longestEntry.Load()))
+	return n.config.Reserve.Hold(max(n.accountWith(r).ReserveFileBytes(), n.longestEntryBytes.Load()))
 }
 
 func (n *Node) measureDiskSoon() {
@@ -109,8 +109,8 @@ func (n *Node) measureDiskBefore(entryBytes int) {
 // noteLongEntry reports whether the reserve must grow for an entry.
 func (n *Node) noteLongEntry(bytes int64) (isLongest bool) {
 	for n.config.Reserve != nil {
-		longest := n.longestEntry.Load()
-		if bytes <= longest || n.longestEntry.CompareAndSwap(longest, bytes) {
+		longest := n.longestEntryBytes.Load()
+		if bytes <= longest || n.longestEntryBytes.CompareAndSwap(longest, bytes) {
 			return bytes > longest
 		}
 	}

@@ -71,7 +71,7 @@ func (c *Config) acceptedState(log *wal.Log, snapshot *wal.SnapshotFile, progres
 	return store, checkLevels(log, snapshot.Meta.Index, store.Level())
 }
 
-// warnOfLessMemory comes before the load, because the kernel kills a node without a word. The load reports all errors.
+// warnOfLessMemory logs before the load, because an OOM kill leaves no log line. It leaves all errors to the load.
 func (c *Config) warnOfLessMemory(snapshot *wal.SnapshotFile) {
 	if snapshot == nil || c.Heap == nil {
 		return

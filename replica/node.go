@@ -169,38 +169,38 @@ type Node struct {
 	roundTrips                             map[raft.NodeID]*roundTrip
 	leaderReads, followerReads, leaseReads interface{ Observe(float64) }
 
-	newest           atomic.Pointer[snapshotFiles]   // nil = no snapshot
-	savedHead        atomic.Pointer[StateHead]       // of the newest snapshot that this process has written or started with
-	recovered        uint64                          // commit index at the start
-	applierState     atomic.Pointer[machine.Applied] // the applier's newest answer to Status
-	history          atomic.Value                    // a string, see History
-	members          atomic.Pointer[membership]
-	started          raft.Configuration // the members at the start
-	recent           atomic.Pointer[Status]
-	memory           atomic.Int64
-	memoryPeak       atomic.Int64
-	memoryLimit      atomic.Int64
-	limitIsByPinned  atomic.Bool
-	restrictsClients atomic.Bool // a client without a password may not do everything
-	showsFailure     atomic.Bool // see commandFailed
-	memoryIsFull     atomic.Bool
-	viewsHeldSince   atomic.Int64  // see ViewsHeldSince
-	disk             atomic.Uint64 // free bytes
-	diskDue          chan struct{} // see measureDiskSoon
-	newestReport     atomic.Pointer[reportMark]
-	wroteSeq         atomic.Uint64 // the newest write that is in the log
-	writingBytes     atomic.Int64  // of the snapshot that is being written
-	protectsSnapshot atomic.Bool   // see machine.Machine.ProtectsSnapshot
-	isLoading        atomic.Bool   // a snapshot of the leader
-	isApplierPaused  atomic.Bool
-	wasApplierStuck  bool                       // guarded by applying
-	noRoom           atomic.Bool                // the logger waits for room
-	installed        atomic.Uint64              // newest entry of the last snapshot that the leader has sent
-	unfinishedAfter  atomic.Uint64              // last entry of the log when the newest transfer to this node ended
-	longestEntry     atomic.Int64               // in bytes, see holdReserve
-	stateQuery       atomic.Pointer[stateQuery] // the newest one
-	cleanings        atomic.Int64               // snapshots that run, and the deletions that follow them
-	scrubbedMs       atomic.Int64               // Unix time at which the last scrub of the memory ended; 0 = none
+	newest            atomic.Pointer[snapshotFiles]   // nil = no snapshot
+	savedHead         atomic.Pointer[StateHead]       // of the newest snapshot that this process has written or started with
+	recovered         uint64                          // commit index at the start
+	applierState      atomic.Pointer[machine.Applied] // the applier's newest answer to Status
+	history           atomic.Value                    // a string, see History
+	members           atomic.Pointer[membership]
+	started           raft.Configuration // the members at the start
+	recent            atomic.Pointer[Status]
+	memory            atomic.Int64
+	memoryPeak        atomic.Int64
+	memoryLimit       atomic.Int64
+	limitIsByPinned   atomic.Bool
+	restrictsClients  atomic.Bool // a client without a password may not do everything
+	showsFailure      atomic.Bool // see commandFailed
+	memoryIsFull      atomic.Bool
+	viewsHeldSince    atomic.Int64  // see ViewsHeldSince
+	disk              atomic.Uint64 // free bytes
+	diskDue           chan struct{} // see measureDiskSoon
+	newestReport      atomic.Pointer[reportMark]
+	wroteSeq          atomic.Uint64 // the newest write that is in the log
+	writingBytes      atomic.Int64  // of the snapshot that is being written
+	protectsSnapshot  atomic.Bool   // see machine.Machine.ProtectsSnapshot
+	isLoading         atomic.Bool   // a snapshot of the leader
+	isApplierPaused   atomic.Bool
+	wasApplierStuck   bool                       // guarded by applying
+	noRoom            atomic.Bool                // the logger waits for room
+	installed         atomic.Uint64              // newest entry of the last snapshot that the leader has sent
+	unfinishedAfter   atomic.Uint64              // last entry of the log when the newest transfer to this node ended
+	longestEntryBytes atomic.Int64               // see holdReserve
+	stateQuery        atomic.Pointer[stateQuery] // the newest one
+	cleanings         atomic.Int64               // snapshots that run, and the deletions that follow them
+	scrubbedMs        atomic.Int64               // Unix time at which the last scrub of the memory ended; 0 = none
 
 	// For awaitsCleaning:
 	measured  atomic.Pointer[machine.DiskAccount]

@@ -242,7 +242,7 @@ func (f *Feed) Changed(c *fsm.Change) {
 	g.newest = c.Index
 }
 
-// capacityFor returns the length of the frame with a change, and a new capacity for that; 0: append may grow it.
+// capacityFor returns a new capacity for the frame, or 0 if append may grow it. need is its length with the change.
 func (f *Feed) capacityFor(c *fsm.Change) (capacity, need int) {
 	frame := f.growing.frame
 	need = max(len(frame), headerBytes) + maxEncodedBytes(c)

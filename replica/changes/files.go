@@ -114,7 +114,7 @@ func openFiles(dir string, limits fileLimits) (*files, error) {
 	return f, nil
 }
 
-// chooseSize takes effect at the next openLog.
+// chooseSize sets the size of new files. The library uses it after the next openLog.
 func (f *files) chooseSize() {
 	f.nextBytes = f.segmentBytes * min(1+len(f.segments)/manyFiles, maxGrowth)
 }

@@ -12,13 +12,13 @@ import (
 
 const (
 	abandonedCheckMs = 250
-	// abandonedCheckItems spares most items of a round a look at the clock.
+	// A round reads the clock only once for abandonedCheckItems items.
 	abandonedCheckItems = 16
 	// maxShortConfirmMs is how long a login may wait while memory is short. Its batch does not know its client.
 	maxShortConfirmMs = 1000
 )
 
-// dropAbandoned may be called in the middle of an entry.
+// dropAbandoned fails the waiting batches of clients that are gone. It may be called in the middle of an entry.
 func (a *Applier) dropAbandoned() {
 	nowMs := a.hooks.NowMs()
 	if nowMs < max(a.UpMs, a.abandonedCheckedMs)+abandonedCheckMs || a.hooks.EditQueued == nil {
@@ -58,7 +58,7 @@ func (a *Applier) endItems(queued []ApplyItem, end func(ApplyItem) (isDone bool)
 	}
 }
 
-// endEntry may only take the batch from an entry. If that batch ends a wait, nothing else would forget its connection.
+// endEntry calls end for an entry, which may lose its batch. A blocked client of that batch then leaves a.waiting.
 func (a *Applier) endEntry(entry *ApplyEntry, end func(ApplyItem) bool) {
 	var since uint64 // no waiter has 0
 	if commands := entry.Batch.Commands; len(commands) > 0 && commands[len(commands)-1].Waiting != nil {

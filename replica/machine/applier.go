@@ -278,8 +278,8 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 	return nil
 }
 
-// entryOfRound reports two things at once. A later entry of the round may never end, and LacksRoomFor needs the level.
-// A later entry may also change the limit for keys again, and withholdsLog must know each one.
+// entryOfRound applies an entry. It reports a new level or a new limit for keys before the round ends. LacksRoomFor
+// needs the level, and a later entry may never end. withholdsLog needs each limit, and a later entry may replace it.
 func (a *Applier) entryOfRound(it *ApplyEntry) error {
 	level, keyBytes := a.store.Level(), a.store.MaxPinnedBytes()
 	if err := a.entry(it.Entry, it.Batch); err != nil {

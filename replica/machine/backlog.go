@@ -31,7 +31,7 @@ type ownBacklog struct {
 	returnEndsMs int64 // see postponedReturnMs
 }
 
-// awaitPostponed is called before m.applied changes.
+// awaitPostponed holds new writes back if the newest round has postponed a batch. Call it before m.applied changes.
 func (m *Machine) awaitPostponed(postponedIndex uint64) {
 	if postponedIndex > m.applied {
 		m.backlog.returnEndsMs = m.upMs() + postponedReturnMs
@@ -40,7 +40,8 @@ func (m *Machine) awaitPostponed(postponedIndex uint64) {
 
 func (m *Machine) awaitsPostponed() bool { return m.upMs() < m.backlog.returnEndsMs }
 
-// sortPostponedFirst keeps the order of all other batches. Their 0 wraps around to the highest number.
+// sortPostponedFirst puts postponed batches first, the oldest in front. The others keep their order at the end,
+// because their postponedAt-1 wraps around to the highest number.
 func sortPostponedFirst(batches []*Batch) {
 	if slices.ContainsFunc(batches, func(b *Batch) bool { return b.postponedAt > 0 }) {
 		slices.SortStableFunc(batches, func(a, b *Batch) int { return cmp.Compare(a.postponedAt-1, b.postponedAt-1) })

@@ -157,7 +157,7 @@ func (m *Machine) noteTermOfLimits() {
 	if _, term := m.Core.Leader(); l.term != term {
 		l.term, l.entry = term, m.Core.Status().LastIndex // an older state may have less data
 		l.isFirst = l.data.inForce == 0 && l.data.used < m.limits.MaxMemoryBytes
-		for i := range l.heard { // nobody has reported without a leader
+		for i := range l.heard { // the time without a leader does not count as silence
 			l.heard[i].value.upMs = m.upMs()
 		}
 	}
@@ -287,7 +287,8 @@ func (m *Machine) memoryOf(id raft.NodeID) memoryReport {
 	return report
 }
 
-// isVoteReply: the first election needs all members. So the first leader knows their memory, even if one fails then.
+// isVoteReply reports whether a message is a vote. Votes carry the limits of their sender. The first election needs
+// all members, so the first leader knows the memory of each.
 func isVoteReply(t raft.MessageType) bool { return t == raft.MsgVoteReply || t == raft.MsgPreVoteReply }
 
 // heardMaxMemory records the limits that a member reports. 0.2.0 has none in its votes.
