@@ -64,6 +64,7 @@ func (c *call) runScript(id []byte, text *keyspace.Record, keys, args [][]byte) 
 	isNew := s.prepares(id, int64(text.Len()), 0)
 	c.needSteps()
 	c.countPreparation(text.Len())
+	s.meter.checkTextCopies(text)
 	p, err := s.compiler.program(c, id, text)
 	c.refuseOn(err)
 	if isNew {
@@ -462,6 +463,7 @@ const (
 // library returns a library of the state in its loaded form.
 func (s *executor) library(name []byte) (*script.Library, error) {
 	code, _ := s.codeNamed(libraryCode, name)
+	s.meter.checkTextCopies(&code)
 	return s.compiler.library(&code, s.librariesBound(), s.room)
 }
 
@@ -879,6 +881,13 @@ func (c *compiler) reset() { *c = compiler{} }
 // textCopies is how often the compiler copies a stored text before it counts anything.
 const textCopies = 3
 
+// checkTextCopies ends a command if the plan has no room for these copies. Stored code may be from a time with fewer
+// keys or larger members. The result must not depend on what this node has compiled already.
+func (m *meter) checkTextCopies(text *keyspace.Record) {
+	m.hold(textCopies * text.Len())
+	m.hold(-textCopies * text.Len())
+}
+
 // program returns a compiled script, and counts its memory for a call. The text of the error is a reply.
 func (c *compiler) program(user *call, id []byte, text *keyspace.Record) (*script.Program, error) {
 	if kept := cmp.Or(c.programs[string(id)], c.borrowed[string(id)]); kept.isOf(text) {
@@ -922,10 +931,11 @@ func (c *compiler) library(code *keyspace.Record, maxBytes int64, room *room) (*
 	if err != nil {
 		return nil, err
 	}
-	c.libraryBytes += l.AllocatedBytes
+	memoryBytes := l.AllocatedBytes + int64(len(l.Code))
+	c.libraryBytes += memoryBytes
 	if len(c.libraries) == maxLoaded || c.libraryBytes > maxBytes {
 		clear(c.libraries)
-		c.libraryBytes = l.AllocatedBytes
+		c.libraryBytes = memoryBytes
 	}
 	c.libraries[string(code.Key)] = &compiled[*script.Library]{result: l, text: l.Code}
 	return l, nil

@@ -487,3 +487,26 @@ func TestTheDeletionOfEachKeyFitsIntoAnEntryOfAFullNode(t *testing.T) {
 		}
 	}
 }
+
+// The compiler copies stored code, and that may be from a time with larger members.
+func TestStoredCodeRunsOnlyIfItsCopiesFit(t *testing.T) {
+	blanks := strings.Repeat(" ", 20<<20)
+	body := "#!lua" + blanks + "flags=allow-oom\nreturn 1"
+	s := storeWithKeyLimit(newest(Config{}), 512<<20, 0)
+	applyAlone(s, commandIn(0, "SCRIPT", "LOAD", body))
+	applyAlone(s, commandIn(0, "FUNCTION", "LOAD",
+		"#!lua"+blanks+"name=l\nredis.register_function('f', function() return 1 end)"))
+	uses := [][]string{{"EVALSHA", string(scriptID([]byte(body))), "0"}, {"FCALL", "f", "0"}}
+	for _, keyBytes := range []int64{512 << 20, 48 << 20} {
+		s.Apply(s.Index()+1, MaxPinnedEntry(keyBytes), nil)
+		for _, use := range uses {
+			reply := applyAlone(s, commandIn(0, use...))
+			if isRefused := strings.Contains(reply, resp.ErrTooMuchMemory); isRefused != (keyBytes == 48<<20) {
+				t.Errorf("with %d MB for keys, %s replies %.100q", keyBytes>>20, use[0], reply)
+			}
+		}
+	}
+	if reply := applyAlone(s, commandIn(0, "FUNCTION", "DELETE", "l")); reply != "+OK\r\n" {
+		t.Errorf("the deletion replies %q", reply)
+	}
+}
