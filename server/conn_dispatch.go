@@ -39,7 +39,8 @@ type row struct {
 	subscribed bool
 	// quick: the handler is short and never waits, so it may run in an event loop.
 	quick bool
-	// report: the reply can be long, although the request is short. Only a few are built at a time.
+	// report: the reply can be long, although the request is short. Only a few are built at a time. It is a barrier,
+	// because a batch would keep the reply while it waits.
 	report bool
 	// local: the command only concerns its connection, or shows the status. It works without a leader.
 	local bool
@@ -134,6 +135,9 @@ func newCommands(counters *stats.Counters) commandTable {
 // dispatch handles one command of the pipeline. It adds the command to the batch, answers it, or
 // queues it for EXEC.
 func (c *conn) dispatch(args [][]byte) {
+	if len(c.batch.Commands) == 0 {
+		c.handOverReplies()
+	}
 	c.mayKeep++
 	if c.caching {
 		c.endCaching()
@@ -294,8 +298,9 @@ func (c *conn) add(cmd *servedCommand, f fsm.Command) {
 // answer executes a session command.
 func (c *conn) answer(cmd *servedCommand, args [][]byte) {
 	monitored := c.server.isMonitored()
-	if cmd.barrier || monitored || cmd.name == "unwatch" && c.watch.pending {
+	if cmd.barrier || cmd.report || monitored || cmd.name == "unwatch" && c.watch.pending {
 		c.flush()
+		c.handOverReplies()
 		if c.isClosing() || !c.mayRun(cmd, args) { // the batch may take long, or change the user
 			return
 		}

@@ -477,3 +477,28 @@ func TestAnExhaustedHeapWithGapsForgetsTrackedKeys(t *testing.T) {
 	in.letGoOfMemory()
 	w.wantMessage(t, invalidatedAll)
 }
+
+// The server can free an outbox at any time, but not the buffers of a connection that waits.
+func TestInACrowdRepliesLeaveBeforeTheNextCommandWaits(t *testing.T) {
+	t.Parallel()
+	long := strings.Repeat("v", 40_000)
+	for name, first := range map[string]string{"a session command": "ECHO " + long, "a read": "GET k"} {
+		for _, report := range []string{"CLIENT LIST", "COMMAND DOCS"} {
+			t.Run(name+", "+report, func(t *testing.T) {
+				in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 1 << 20} })
+				w := dial(t, "tcp", in.addr)
+				w.want(t, "SET k "+long, "+OK\r\n")
+				crowd := in.Buffers("crowd", func() {})
+				crowd.Hold(200 << 10)
+				var busy memory.Permit
+				busy.Acquire(in.admission.reports, 1<<30, nil)
+				busy.SetBusy(true)
+				defer busy.Release()
+				w.send(t, first+"\r\n"+report+"\r\n")
+				if got := w.reply(t); !strings.Contains(got, long) {
+					t.Errorf("the first reply is %.40q", got)
+				}
+			})
+		}
+	}
+}

@@ -262,13 +262,16 @@ func (c *conn) executeSome() error {
 }
 
 // handOverReplies moves earlier replies to the outbox if clients use much memory. The server can free an outbox at
-// any time. It cannot free the buffers of a connection that waits for its batch.
+// any time. It cannot free the buffers of a connection that waits for the node, and each command may do that.
 func (c *conn) handOverReplies() {
-	if cap(c.out)+cap(c.batch.Reply) < smallClientBytes || !c.server.isCrowded() {
+	if cap(c.out)+cap(c.batch.Reply)+cap(c.lit) < smallClientBytes || !c.server.isCrowded() {
 		return
 	}
 	if len(c.out) > 0 {
 		c.write()
+	}
+	if len(c.lit) == 0 {
+		c.lit = newLiterals()
 	}
 	c.out, c.batch.Reply = nil, nil
 	c.countMemory()

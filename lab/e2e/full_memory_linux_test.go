@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -248,6 +249,7 @@ func awaitFirstBytes(clients []net.Conn) {
 }
 
 func TestFullMemorySurvivesEachCrowd(t *testing.T) {
+	fewClients := regexp.MustCompile(`\nconnected_clients:\d\r`)
 	for i, memory := range fullMemories {
 		if testing.Short() && i > 0 {
 			break
@@ -274,7 +276,8 @@ func TestFullMemorySurvivesEachCrowd(t *testing.T) {
 				for _, client := range clients {
 					client.Close()
 				}
-				c.await("the end of the crowd", func() bool { return strings.Count(must(t, client, "CLIENT", "LIST").Str, "\n") < 10 })
+				// CLIENT LIST could make this client the largest, and the node may close that one.
+				c.await("the end of the crowd", func() bool { return fewClients.MatchString(must(t, client, "INFO", "clients").Str) })
 				c.wantAllRunning()
 			}
 		})
