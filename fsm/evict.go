@@ -168,6 +168,18 @@ func (s *executor) keepAboveData(changed *Settings, setting int, usedBytes int64
 	}
 }
 
+// pinnedBytesUnder returns what counts against a new limit for keys. A much lower one is for a smaller member, which must
+// also hold what commands have left behind.
+func (s *executor) pinnedBytesUnder(limit int64) int64 {
+	if s.followsPlan() && IsMuchLower(uint64(limit), uint64(s.settings.MaxPinnedBytes())) {
+		return NeededKeyBytes(s.PinnedBytes(), s.KeptBytes())
+	}
+	return s.PinnedBytes()
+}
+
+// IsMuchLower reports whether a limit is more than an eighth below another one. 0 means no limit, and is never lower.
+func IsMuchLower(limit, than uint64) bool { return limit > 0 && limit < than-than/8 }
+
 // lowerLimit returns the lower of two limits, for which 0 means none.
 func lowerLimit(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
@@ -531,7 +543,7 @@ const (
 // accessLog is the part of the observer that records accesses.
 type accessLog struct {
 	accesses  *access.Table
-	saved     savedAccesses
+	saved     SavedAccesses
 	touchMode touchMode
 	touches   bool // the current command is recorded, also within a script
 

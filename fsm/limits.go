@@ -122,7 +122,7 @@ func (s *state) borrowedKeptBytes() int64 {
 
 // KeptBytes estimates what a snapshot has besides the keys: blocked clients, scripts, users, and replies of
 // REDOUBT ONCE.
-func (s *Store) KeptBytes() int64 { return s.keptBytes() + s.users.MemoryBytes() }
+func (s *state) KeptBytes() int64 { return s.keptBytes() + s.users.MemoryBytes() }
 
 func (s *state) waitersBytes() int64 {
 	if s.followsPlan() {

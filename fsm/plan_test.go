@@ -490,7 +490,7 @@ func TestTheDeletionOfEachKeyFitsIntoAnEntryOfAFullNode(t *testing.T) {
 
 // The compiler copies stored code, and that may be from a time with larger members.
 func TestStoredCodeRunsOnlyIfItsCopiesFit(t *testing.T) {
-	blanks := strings.Repeat(" ", 20<<20)
+	blanks := strings.Repeat(" ", 14<<20)
 	body := "#!lua" + blanks + "flags=allow-oom\nreturn 1"
 	s := storeWithKeyLimit(newest(Config{}), 512<<20, 0)
 	applyAlone(s, commandIn(0, "SCRIPT", "LOAD", body))
@@ -508,5 +508,17 @@ func TestStoredCodeRunsOnlyIfItsCopiesFit(t *testing.T) {
 	}
 	if reply := applyAlone(s, commandIn(0, "FUNCTION", "DELETE", "l")); reply != "+OK\r\n" {
 		t.Errorf("the deletion replies %q", reply)
+	}
+}
+
+// The leader chooses a limit by the state that it has applied. Entries that it has not applied may add scripts.
+func TestAMuchLowerLimitForKeysNeedsRoomForTheScripts(t *testing.T) {
+	for scriptBytes, want := range map[int]int64{10 << 20: 48 << 20, 40 << 20: 512 << 20} {
+		s := storeWithKeyLimit(newest(Config{}), 512<<20, 0)
+		applyAlone(s, commandIn(0, "SCRIPT", "LOAD", "#!lua"+strings.Repeat(" ", scriptBytes)+"\nreturn 1"))
+		s.Apply(s.Index()+1, MaxPinnedEntry(48<<20), nil)
+		if got := s.MaxPinnedBytes(); got != want {
+			t.Errorf("with %d MB of scripts the limit is %d MB", scriptBytes>>20, got>>20)
+		}
 	}
 }

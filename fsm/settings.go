@@ -249,7 +249,7 @@ func setSettings(c *call) {
 	mayEvict := isOfDisks && c.store.EvictsForDisks()
 	if c.user == acl.Node && c.store.level >= levelLimitStaysAboveData && !mayEvict {
 		c.store.keepAboveData(&changed, maxMemoryOfNodes, c.store.MemoryBytes())
-		c.store.keepAboveData(&changed, maxPinned, c.store.PinnedBytes())
+		c.store.keepAboveData(&changed, maxPinned, c.store.pinnedBytesUnder(changed.MaxPinnedBytes()))
 	}
 	c.store.settings = changed
 	if changed[importMode] == 0 {

@@ -77,7 +77,7 @@ func (c *Config) warnOfLessMemory(snapshot *wal.SnapshotFile) {
 		return
 	}
 	head, err := readHead(*snapshot)
-	if own := c.Heap.Plan().KeyBytes; err == nil && machine.IsMuchLower(uint64(own), uint64(head.KeyBytes)) {
+	if own := c.Heap.Plan().KeyBytes; err == nil && fsm.IsMuchLower(uint64(own), uint64(head.KeyBytes)) {
 		c.Log.Warn("the snapshot is from a time with more memory; if the kernel kills this start, give the node more",
 			"event", "less_memory", "key_bytes", own, "earlier_key_bytes", head.KeyBytes)
 	}

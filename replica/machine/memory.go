@@ -56,7 +56,7 @@ const memoryReportMs = 60_000
 
 func (l *memoryLimits) applied(a *Applied) {
 	l.peakKeyBytes = max(l.peakKeyBytes, l.pinned.inForce)
-	if IsMuchLower(uint64(a.MaxPinnedBytes), l.peakKeyBytes) {
+	if fsm.IsMuchLower(uint64(a.MaxPinnedBytes), l.peakKeyBytes) {
 		l.loweredIndex, l.loweredFrom, l.peakKeyBytes = a.Index, max(l.loweredFrom, l.peakKeyBytes), 0
 	}
 	l.data = memoryLimit{uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)}
@@ -74,7 +74,7 @@ func (l *memoryLimits) applied(a *Applied) {
 // keysUnder returns the present limit for keys, and the bytes that would count under a new limit. Under a much lower
 // one, scripts and users count as keys. A cache would evict all its keys for them.
 func (l *memoryLimits) keysUnder(limit uint64) memoryLimit {
-	if IsMuchLower(limit, l.pinned.inForce) {
+	if fsm.IsMuchLower(limit, l.pinned.inForce) {
 		return memoryLimit{l.pinned.inForce, max(l.pinned.used, l.neededBytes)}
 	}
 	return l.pinned
@@ -301,9 +301,6 @@ func (m *Machine) heardMaxMemory(msg *peer.Message) {
 	}
 }
 
-// IsMuchLower reports whether a limit is more than an eighth below another one. 0 means no limit, and is never lower.
-func IsMuchLower(limit, than uint64) bool { return limit > 0 && limit < than-than/8 }
-
 // withholdsLog reports whether a new member that asks for entries must wait for a snapshot. An entry takes as much
 // memory as the limit of its time allowed. So the old log could get a smaller member killed, and again at each start.
 func (m *Machine) withholdsLog(msg *peer.Message) bool {
@@ -329,11 +326,11 @@ func (m *Machine) withholdsSnapshot(id raft.NodeID) bool {
 		return false
 	case m.waitsForMemory(id):
 		return true
-	case m.applied < m.Core.TermStart() && IsMuchLower(report.pinned, cmp.Or(m.limits.MaxPinnedBytes, math.MaxUint64)):
+	case m.applied < m.Core.TermStart() && fsm.IsMuchLower(report.pinned, cmp.Or(m.limits.MaxPinnedBytes, math.MaxUint64)):
 		return true // the rest of the log may have other limits, and more keys
-	case m.snapshot.failed && !IsMuchLower(report.pinned, logKeyBytes):
+	case m.snapshot.failed && !fsm.IsMuchLower(report.pinned, logKeyBytes):
 		return false // it can take the whole log, and a new member may be the way out of a full disk
-	case IsMuchLower(report.pinned, l.pinned.inForce):
+	case fsm.IsMuchLower(report.pinned, l.pinned.inForce):
 		return !m.tooSmall(l.keysUnder(report.pinned), report.pinned) // then tickMemory lowers the limit soon
 	case m.snapshot.fullIndex < l.loweredIndex:
 		m.requestSnapshotToSend()
@@ -354,7 +351,7 @@ func (m *Machine) isLearner(id raft.NodeID) bool {
 func (m *Machine) waitsForMemory(id raft.NodeID) bool {
 	l := &m.memory
 	report, _ := l.heard.find(id)
-	isSmaller := IsMuchLower(report.pinned, lower(l.pinned.inForce, m.limits.MaxPinnedBytes))
+	isSmaller := fsm.IsMuchLower(report.pinned, lower(l.pinned.inForce, m.limits.MaxPinnedBytes))
 	return isSmaller && m.tooSmall(memoryLimit{l.pinned.inForce, l.neededBytes}, report.pinned) && m.isLearner(id)
 }
 
@@ -362,7 +359,7 @@ func (m *Machine) waitsForMemory(id raft.NodeID) bool {
 // with a full disk, it could keep even deletions and its own removal from a majority.
 func (m *Machine) lacksRoomToVote(id raft.NodeID) bool {
 	report, _ := m.memory.heard.find(id)
-	isSmaller := IsMuchLower(report.disk, min(m.memory.data.used, cmp.Or(m.disk.limit.bytes, math.MaxUint64)))
+	isSmaller := fsm.IsMuchLower(report.disk, min(m.memory.data.used, cmp.Or(m.disk.limit.bytes, math.MaxUint64)))
 	return (isSmaller || report.isDiskFull && !m.diskFull) && m.isLearner(id)
 }
 
