@@ -916,15 +916,19 @@ func (c *compiler) forgetPrograms() {
 	c.programBytes, c.memoryBytes = 0, 0
 }
 
+func (c *compiler) limitLibraries(maxBytes int64) {
+	if c.libraryBytes > maxBytes {
+		clear(c.libraries)
+		c.libraryBytes = 0
+	}
+}
+
 // library returns a loaded library. The text of the error is a reply.
 func (c *compiler) library(code *keyspace.Record, maxBytes int64, room *room) (*script.Library, error) {
 	if kept := c.libraries[string(code.Key)]; kept.isOf(code) {
 		return kept.result, nil
 	}
-	if c.libraryBytes > maxBytes { // one long library
-		clear(c.libraries)
-		c.libraryBytes = 0
-	}
+	c.limitLibraries(maxBytes) // it may have one long library
 	room.take(textCopies * code.Len())
 	c.machine().OnLoad(room.takeFunc)
 	l, err := c.machine().Load(bytes.Clone(code.Bytes()))

@@ -101,6 +101,9 @@ func (s *Store) dryRun(maxSteps int64) int64 {
 	d.compiler = r.compiler
 	d.compiler.forgetPrograms()
 	d.compiler.borrowed = nil
+	if s.settings.MaxPinnedBytes() > 0 { // they stay while the keys grow, and no command drops them
+		d.compiler.limitLibraries(s.settings.leastPlan().MaxDryRunBytes())
+	}
 	return maxSteps - r.leftSteps
 }
 

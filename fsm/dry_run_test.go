@@ -187,3 +187,19 @@ func TestADryRunChangesNoCount(t *testing.T) {
 		t.Errorf("%d steps are left after a dry run, and %d without", got, want)
 	}
 }
+
+func TestADryRunKeepsFewLibraries(t *testing.T) {
+	s := newest(Config{})
+	s.settings[maxPinned] = 48 << 20
+	for i := range 5 {
+		name := fmt.Sprint("l", i)
+		code := "#!lua" + strings.Repeat(" ", 1<<20) + "name=" + name + "\nredis.register_function('f', function() end)"
+		applyAlone(s, commandIn(0, "FUNCTION", "LOAD", code))
+		s.dryRuns.entry, s.share = entryOf(2, 2, commandIn(0, "FCALL", "f", "0")), share{}
+		s.dryRun(shareSteps)
+		applyAlone(s, commandIn(0, "FUNCTION", "DELETE", name))
+		if kept := len(s.dryRuns.compiler.libraries); kept != 1-i%2 {
+			t.Errorf("after %d libraries of 1 MB, %d are kept", i+1, kept)
+		}
+	}
+}
