@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"encoding/binary"
+	"io"
 
 	"redoubt/fsm/access"
 	"redoubt/fsm/keyspace"
@@ -10,36 +11,49 @@ import (
 // A single node has nobody to tell it which keys are hot. So a node saves its table of accesses when it stops, and an
 // import makes one from the file of Redis. The bytes are the index of the state, 8 bytes, and the image of the table.
 
-// savedAccesses is a table that waits until the state has its keys and its policy again. During the replay of the log,
+// SavedAccesses is a table that waits until the state has its keys and its policy again. During the replay of the log,
 // fewer keys would shrink it, and an older policy would empty it.
-type savedAccesses struct {
+type SavedAccesses struct {
 	index uint64
 	table *access.Table // nil: none waits
 }
 
-// SaveAccesses returns the bytes for LoadAccesses, or nil if no access is known.
-func (s *Store) SaveAccesses() []byte {
+// AccessesToSave returns a function that writes the bytes of SavedAccesses, or nil if no access is known. The Store
+// must not change meanwhile.
+func (s *Store) AccessesToSave() (write func(io.Writer) error) {
 	saved := s.observer.saved
 	if saved.table == nil || s.index >= saved.index {
-		saved = savedAccesses{s.index, s.observer.accesses}
+		saved = SavedAccesses{s.index, s.observer.accesses}
 	}
 	if saved.table.Bytes() == 0 {
 		return nil
 	}
-	return saved.table.AppendImage(binary.LittleEndian.AppendUint64(nil, saved.index))
-}
-
-// LoadAccesses takes the result of SaveAccesses. Any bytes are valid.
-func (s *Store) LoadAccesses(b []byte) {
-	if len(b) > 8 {
-		s.observer.saved = savedAccesses{binary.LittleEndian.Uint64(b), access.ReadImage(b[8:])}
+	return func(w io.Writer) error {
+		if _, err := w.Write(binary.LittleEndian.AppendUint64(nil, saved.index)); err != nil {
+			return err
+		}
+		return saved.table.WriteImage(w)
 	}
 }
+
+// Load reads what AccessesToSave has written. After an error no access is known.
+func (a *SavedAccesses) Load(r io.Reader) (err error) {
+	var index [8]byte
+	if _, err := io.ReadFull(r, index[:]); err != nil {
+		return err
+	}
+	a.index = binary.LittleEndian.Uint64(index[:])
+	a.table, err = access.ReadImage(r)
+	return err
+}
+
+// TakeAccesses moves a saved table to the Store.
+func (s *Store) TakeAccesses(a *SavedAccesses) { s.observer.saved, *a = *a, SavedAccesses{} }
 
 func (s *Store) useSavedAccesses() {
 	o := s.observer
 	if t := o.saved.table; t != nil && s.index >= o.saved.index && t.IsLFU() == s.accessRules().IsLFU {
-		o.accesses, o.saved = t, savedAccesses{}
+		o.accesses, o.saved = t, SavedAccesses{}
 	}
 }
 

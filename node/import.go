@@ -62,7 +62,7 @@ func (n *Node) importVolume(ctx context.Context, volume *transfer.Volume, dir wa
 	if err := dir.CreateWithState(id, meta, func(w io.Writer) error { return replica.Encode(w, store) }); err != nil {
 		return id, err
 	}
-	if err := dir.SaveAccesses(store.SaveAccesses()); err != nil {
+	if err := dir.SaveAccesses(store.AccessesToSave()); err != nil {
 		log.Warn("the idle times and frequencies of the keys are not saved", "err", err)
 	}
 	log.Info("imported the data of Redis", "file", path,

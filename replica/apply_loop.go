@@ -18,7 +18,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 	n.fanout.isNew = func() bool { return a.Index() > lastIndex || a.Term() > lastTerm }
 	n.fanout.index = func() uint64 { return a.Index() }
 	n.fanout.join(store)
-	n.loadAccesses(store)
+	store.TakeAccesses(n.config.accesses)
 	a = machine.NewApplier(store, rec.Snapshot, n.machine.Boot(), machine.ApplierHooks{
 		Applied: func(a machine.Applied) {
 			n.recordMemory(a.Fullness)
@@ -209,20 +209,11 @@ func (n *Node) runApplier() {
 	}
 }
 
-// loadAccesses tells the state which keys were hot before the start. Without them the node only evicts worse keys.
-func (n *Node) loadAccesses(store *fsm.Store) {
-	saved, err := n.config.DataDir.LoadAccesses()
-	if err != nil {
-		n.log.Warn("LRU and LFU begin without the accesses before this start", "event", "disk", "err", err)
-	}
-	store.LoadAccesses(saved)
-}
-
 func (n *Node) saveAccesses() {
 	if n.Err() != nil {
 		return
 	}
-	if err := n.config.DataDir.SaveAccesses(n.applier.Store().SaveAccesses()); err != nil {
+	if err := n.config.DataDir.SaveAccesses(n.applier.Store().AccessesToSave()); err != nil {
 		n.log.Warn("the accesses for LRU and LFU are not saved", "event", "disk", "err", err)
 	}
 }

@@ -20,6 +20,7 @@ func (c *Config) load(progress *loading) (log *wal.Log, rec wal.Recovered, store
 	options := c.logOptions()
 	options.Accept = func(log *wal.Log, snapshot *wal.SnapshotFile) (err error) {
 		c.warnOfLessMemory(snapshot)
+		c.loadAccesses()
 		began := time.Now()
 		store, err = c.acceptedState(log, snapshot, progress)
 		if snapshot != nil {
@@ -69,6 +70,15 @@ func (c *Config) acceptedState(log *wal.Log, snapshot *wal.SnapshotFile, progres
 	}
 	c.loaded = chain
 	return store, checkLevels(log, snapshot.Meta.Index, store.Level())
+}
+
+// loadAccesses reads which keys were hot before the start. Without that the node only evicts worse keys. It comes before
+// the snapshot, whose values take all memory that is free.
+func (c *Config) loadAccesses() {
+	c.accesses = new(fsm.SavedAccesses)
+	if err := c.DataDir.LoadAccesses(c.accesses.Load); err != nil {
+		c.Log.Warn("LRU and LFU begin without the accesses before this start", "event", "disk", "err", err)
+	}
 }
 
 // warnOfLessMemory logs before the load, because an OOM kill leaves no log line. It leaves all errors to the load.

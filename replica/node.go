@@ -92,7 +92,8 @@ type Config struct {
 
 	// Set by open and load.
 	values    *cold.Store
-	loaded    wal.Chain // the files of the state at the start
+	loaded    wal.Chain          // the files of the state at the start
+	accesses  *fsm.SavedAccesses // until the applier takes them
 	tasks     *progress.Tracker
 	valuesDue <-chan struct{}
 }

@@ -141,9 +141,18 @@ func readFile(f FS, path string) ([]byte, error) {
 
 // writeFile replaces a file atomically: after a crash there is either the old file or the new
 // one.
-func writeFile(f FS, path string, data []byte) error {
+func writeFile(f FS, path string, data []byte) error { return writeFileWith(f, path, writing(data)) }
+
+func writing(data []byte) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	}
+}
+
+func writeFileWith(f FS, path string, write func(io.Writer) error) error {
 	temp := path + tempSuffix
-	err := writeSynced(f, temp, data)
+	err := writeSyncedWith(f, temp, write)
 	if err == nil {
 		err = f.Rename(temp, path)
 	}
@@ -157,11 +166,15 @@ func writeFile(f FS, path string, data []byte) error {
 const tempSuffix = ".tmp"
 
 func writeSynced(f FS, path string, data []byte) error {
+	return writeSyncedWith(f, path, writing(data))
+}
+
+func writeSyncedWith(f FS, path string, write func(io.Writer) error) error {
 	file, err := f.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, filePerm)
 	if err != nil {
 		return err
 	}
-	_, err = file.Write(data)
+	err = write(file)
 	if err == nil {
 		err = file.Sync()
 	}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"io/fs"
+	"os"
 	"strings"
 )
 
@@ -85,16 +87,20 @@ func (d Dir) LoadValueHashes(v any) error {
 // SaveValueHashes durably saves the hashes of the value files.
 func (d Dir) SaveValueHashes(v any) error { return wrap(d.store(valueHashesName, v)) }
 
-// LoadAccesses returns what SaveAccesses has saved, or nil.
-func (d Dir) LoadAccesses() ([]byte, error) {
-	data, err := readFile(d.FS, d.path(accessesName))
-	return data, wrap(ignoreMissing(err))
+// LoadAccesses passes what SaveAccesses has saved to read, if there is something.
+func (d Dir) LoadAccesses(read func(io.Reader) error) error {
+	file, err := d.FS.OpenFile(d.path(accessesName), os.O_RDONLY, 0)
+	if err != nil {
+		return wrap(ignoreMissing(err))
+	}
+	defer file.Close()
+	return wrap(read(file))
 }
 
 // SaveAccesses saves the hints for LRU and LFU. With nil it removes them.
-func (d Dir) SaveAccesses(data []byte) error {
-	if data == nil {
+func (d Dir) SaveAccesses(write func(io.Writer) error) error {
+	if write == nil {
 		return wrap(ignoreMissing(d.FS.Remove(d.path(accessesName))))
 	}
-	return wrap(writeFile(d.FS, d.path(accessesName), data))
+	return wrap(writeFileWith(d.FS, d.path(accessesName), write))
 }

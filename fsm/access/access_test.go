@@ -1,7 +1,9 @@
 package access
 
 import (
+	"bytes"
 	"math/rand/v2"
+	"reflect"
 	"testing"
 )
 
@@ -193,4 +195,32 @@ func TestMemoryIsBounded(t *testing.T) {
 	if report := table.TakeReport(); len(report) != reportedBytes {
 		t.Errorf("three reads at one time are reported in %d bytes", len(report))
 	}
+}
+
+func TestAnImageNeedsNoCopyOfTheTable(t *testing.T) {
+	const n = 100_000
+	var table Table
+	keys := keysOf(n)
+	table.use(lru, 1000, n, keys...)
+	var image pieces
+	if err := table.WriteImage(&image); err != nil || image.longest > pageBytes {
+		t.Fatalf("a piece has %d bytes: %v", image.longest, err)
+	}
+	if _, err := ReadImage(bytes.NewReader(image.Bytes()[:image.Len()-1])); err == nil {
+		t.Error("a cut image is valid")
+	}
+	read, err := ReadImage(&image)
+	if err != nil || !reflect.DeepEqual(read.pages, table.pages) {
+		t.Errorf("the image gives other cells: %v", err)
+	}
+}
+
+type pieces struct {
+	bytes.Buffer
+	longest int
+}
+
+func (p *pieces) Write(b []byte) (int, error) {
+	p.longest = max(p.longest, len(b))
+	return p.Buffer.Write(b)
 }

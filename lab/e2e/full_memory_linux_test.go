@@ -334,3 +334,27 @@ func TestANewMemberNeedsOnlyTheMemoryOfThePresentKeys(t *testing.T) {
 	c.awaitReady(small)
 	c.wantGet(small, "k", "last")
 }
+
+// The table for LRU is largest if the keys are short.
+func TestAFullCacheStartsAfterACleanStop(t *testing.T) {
+	c, client := smallNode(t)
+	must(t, client, "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+	const batches, batchKeys = 1900, 1000
+	eachKey := func(command string, value ...string) {
+		pipelined(t, client, batches, func(batch int) ([]string, string) {
+			args := []string{command}
+			for i := batch * batchKeys; i < (batch+1)*batchKeys; i++ {
+				args = append(append(args, string([]byte{byte(i >> 16), byte(i >> 8), byte(i)})), value...)
+			}
+			return args, ""
+		})
+	}
+	eachKey("MSET", "1")
+	value := strings.Repeat("v", 4000)
+	pipelined(t, client, 8000, func(i int) ([]string, string) { return []string{"SET", fmt.Sprint("value", i), value}, "" })
+	must(t, client, "SAVE")
+	eachKey("TOUCH")
+	c.stopAll()
+	c.startAll()
+	c.wantGet(c.nodes[0], "value7999", value)
+}
