@@ -168,8 +168,8 @@ func (s *executor) keepAboveData(changed *Settings, setting int, usedBytes int64
 	}
 }
 
-// pinnedBytesUnder returns what counts against a new limit for keys. A much lower one is for a smaller member, which must
-// also hold what commands have left behind.
+// pinnedBytesUnder returns what counts against a new limit for keys. A much lower one is for a smaller member, which
+// must also hold what commands have left behind.
 func (s *executor) pinnedBytesUnder(limit int64) int64 {
 	if s.followsPlan() && IsMuchLower(uint64(limit), uint64(s.settings.MaxPinnedBytes())) {
 		return NeededKeyBytes(s.PinnedBytes(), s.KeptBytes())

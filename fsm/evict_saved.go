@@ -50,10 +50,16 @@ func (a *SavedAccesses) Load(r io.Reader) (err error) {
 // TakeAccesses moves a saved table to the Store.
 func (s *Store) TakeAccesses(a *SavedAccesses) { s.observer.saved, *a = *a, SavedAccesses{} }
 
+// maxEntriesBeforePolicy is how long an imported table waits for its policy, which the first entries of a node set.
+const maxEntriesBeforePolicy = 100
+
 func (s *Store) useSavedAccesses() {
-	o := s.observer
-	if t := o.saved.table; t != nil && s.index >= o.saved.index && t.IsLFU() == s.accessRules().IsLFU {
-		o.accesses, o.saved = t, SavedAccesses{}
+	switch o := s.observer; {
+	case o.saved.table == nil || s.index < o.saved.index:
+	case o.saved.table.IsLFU() == s.accessRules().IsLFU:
+		o.accesses, o.saved = o.saved.table, SavedAccesses{}
+	case o.accesses.Bytes() > 0 || s.index > o.saved.index+maxEntriesBeforePolicy: // the plan has room for one table
+		o.saved = SavedAccesses{}
 	}
 }
 

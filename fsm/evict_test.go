@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -590,6 +591,33 @@ func TestNoEvictionWithoutMaxMemory(t *testing.T) {
 			if evicts := tt.evicts && policy.order != evictsNothing; (s.evicted > 0) != evicts || s.MemoryIsFull() == evicts {
 				t.Errorf("%s, %+v: %d keys are evicted; full: %t", policy.name, tt, s.evicted, s.MemoryIsFull())
 			}
+		}
+	}
+}
+
+// A crash after a change of the policy leaves the file of an earlier stop.
+func TestASavedTableOfAnotherPolicyIsDropped(t *testing.T) {
+	old := newest(Config{})
+	applyAlone(old, commandsOf("REDOUBT SET maxmemory-policy allkeys-lfu", "SET k v", "TOUCH k")...)
+	old.RecordAccesses()
+	var file bytes.Buffer
+	if err := old.AccessesToSave()(&file); err != nil {
+		t.Fatal(err)
+	}
+	for line, times := range map[string]int{"TOUCH k": 2, "DEL other": 2 * maxEntriesBeforePolicy} {
+		var saved SavedAccesses
+		if err := saved.Load(bytes.NewReader(file.Bytes())); err != nil {
+			t.Fatal(err)
+		}
+		s := newest(Config{})
+		s.TakeAccesses(&saved)
+		applyAlone(s, commandsOf("REDOUBT SET maxmemory-policy allkeys-lru", "SET k v")...)
+		for range times {
+			applyAlone(s, commandsOf(line)...)
+			s.RecordAccesses()
+		}
+		if s.observer.saved.table != nil {
+			t.Errorf("the table still waits after %s", line)
 		}
 	}
 }

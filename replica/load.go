@@ -72,8 +72,8 @@ func (c *Config) acceptedState(log *wal.Log, snapshot *wal.SnapshotFile, progres
 	return store, checkLevels(log, snapshot.Meta.Index, store.Level())
 }
 
-// loadAccesses reads which keys were hot before the start. Without that the node only evicts worse keys. It comes before
-// the snapshot, whose values take all memory that is free.
+// loadAccesses reads which keys were hot before the start. Without that the node only evicts worse keys. It comes
+// before the snapshot, whose values take all memory that is free.
 func (c *Config) loadAccesses() {
 	c.accesses = new(fsm.SavedAccesses)
 	if err := c.DataDir.LoadAccesses(c.accesses.Load); err != nil {

@@ -321,12 +321,13 @@ func (m *Machine) withholdsLog(msg *peer.Message) bool {
 func (m *Machine) withholdsSnapshot(id raft.NodeID) bool {
 	l := &m.memory
 	logKeyBytes := lower(max(l.loweredFrom, l.pinned.inForce), m.limits.MaxPinnedBytes) // this leader has applied it
+	ownKeyBytes := cmp.Or(m.limits.MaxPinnedBytes, math.MaxUint64)
 	switch report, _ := l.heard.find(id); {
 	case !m.isLearner(id):
 		return false
 	case m.waitsForMemory(id):
 		return true
-	case m.applied < m.Core.TermStart() && fsm.IsMuchLower(report.pinned, cmp.Or(m.limits.MaxPinnedBytes, math.MaxUint64)):
+	case m.applied < m.Core.TermStart() && fsm.IsMuchLower(report.pinned, ownKeyBytes):
 		return true // the rest of the log may have other limits, and more keys
 	case m.snapshot.failed && !fsm.IsMuchLower(report.pinned, logKeyBytes):
 		return false // it can take the whole log, and a new member may be the way out of a full disk
