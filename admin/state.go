@@ -17,7 +17,6 @@ import (
 	"redoubt/internal/heap"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/wal"
@@ -65,7 +64,7 @@ func LoadState(ctx context.Context, login resp.Servers, name string) (s *State, 
 		return nil, err
 	}
 	config := fsm.Config{Databases: about.Databases}
-	cold.Scratch("", heap.LimitBytes()/2, &config) // a comparison holds two states
+	replica.NewScratch("", heap.LimitBytes()/2, &config) // a comparison holds two states
 	if s.Store, err = fsm.Restore(r, config); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

@@ -13,7 +13,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/replica/cold"
+	"redoubt/replica/valuefile"
 	"redoubt/server/config"
 	"redoubt/wal"
 )
@@ -31,18 +31,24 @@ func (n *Node) importVolume(ctx context.Context, volume *transfer.Volume, dir wa
 	if err := c.CheckOtherData(volume.Name()); err != nil {
 		return wal.Identity{}, err
 	}
+	if err := dir.UndoCreation(func() error { return valuefile.Clear(dir) }); err != nil {
+		return wal.Identity{}, err
+	}
 	log.Info("importing the data of Redis", "file", path)
 	began := time.Now()
 	options := transfer.Options{World: transfer.System{}, Output: &importLog{log: log, shownAt: began}}
-	var scratch []func()
-	options.UseDisk = func(store *fsm.Config) {
-		scratch = append(scratch, cold.Scratch(c.DataDir, c.HeapBytes, store).Close)
-	}
-	defer func() {
-		for _, release := range scratch {
-			release()
+	var scratch *replica.Scratch
+	closeScratch := func() {
+		if scratch != nil {
+			scratch.Close()
 		}
-	}()
+	}
+	defer closeScratch()
+	options.UseDisk = func(store *fsm.Config) func(*fsm.Store) error {
+		closeScratch()
+		scratch = replica.NewScratch(c.DataDir, c.HeapBytes, store)
+		return scratch.CleanIfDue
+	}
 	store, err := volume.Load(ctx, options, capacity(c), n.handle.Prepare("imports "+volume.Name()))
 	if err != nil {
 		return wal.Identity{}, fmt.Errorf("the data of Redis in %s was not imported: %w", c.DataDir, err)
@@ -59,7 +65,8 @@ func (n *Node) importVolume(ctx context.Context, volume *transfer.Volume, dir wa
 	id := wal.NewIdentity(raft.NodeID(c.ID), c.Databases)
 	id.Bootstrap = c.Bootstrap
 	meta := raft.SnapshotMeta{Index: store.Index(), Term: 1, Config: id.Bootstrap}
-	if err := dir.CreateWithState(id, meta, func(w io.Writer) error { return replica.Encode(w, store) }); err != nil {
+	writeFiles := func() error { return scratch.WriteSnapshot(dir, meta, store, io.Discard) }
+	if err := dir.CreateWithFiles(id, writeFiles); err != nil {
 		return id, err
 	}
 	if err := dir.SaveAccesses(store.AccessesToSave()); err != nil {

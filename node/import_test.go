@@ -138,3 +138,23 @@ func TestClientsWaitForTheImport(t *testing.T) {
 		t.Errorf("writes got %q, and the key has %q", replies, got)
 	}
 }
+
+// The files have the names that the next attempt needs, and they take its room.
+func TestImportRemovesTheValueFilesOfAnInterruptedOne(t *testing.T) {
+	t.Parallel()
+	dir := oldVolume(t, "SETRANGE a 0 "+strings.Repeat("x", 2<<20))
+	if err := os.Mkdir(filepath.Join(dir, "values"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"NEW-IDENTITY.tmp", "values/0000000000000001", "values/of-a-user"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("old"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := Start(t.Context(), withAOF(dir, "--maxmemory", "1mb")); err == nil {
+		t.Fatal("the data fit")
+	}
+	if files, _ := os.ReadDir(filepath.Join(dir, "values")); len(files) != 1 || files[0].Name() != "of-a-user" {
+		t.Errorf("these files are left: %v", files)
+	}
+}

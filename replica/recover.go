@@ -7,10 +7,8 @@ import (
 	"io"
 
 	"redoubt/fsm"
-	"redoubt/internal/heap"
 	"redoubt/raft"
 	"redoubt/replica/machine"
-	"redoubt/replica/memory"
 	"redoubt/wal"
 )
 
@@ -30,7 +28,7 @@ func Recover(
 	if err != nil {
 		return id, err
 	}
-	c := Config{DataDir: dir, Store: fsm.Config{Databases: id.Databases}, Heap: memory.NewHeap(heap.LimitBytes(), nil)}
+	c := Config{DataDir: dir, Store: fsm.Config{Databases: id.Databases}, Heap: processHeap()}
 	defer c.closeValues()
 	store, err := c.applyLog(log, &rec)
 	if err := errors.Join(err, log.Close()); err != nil {
@@ -42,7 +40,7 @@ func Recover(
 // refuseOldLevel returns an fsm.ErrOldLevel if the start of a node would. It changes no data. Other errors
 // are left to the recovery.
 func refuseOldLevel(dir wal.Dir, id wal.Identity) error {
-	c := Config{DataDir: dir, Store: fsm.Config{Databases: id.Databases}, Heap: memory.NewHeap(heap.LimitBytes(), nil)}
+	c := Config{DataDir: dir, Store: fsm.Config{Databases: id.Databases}, Heap: processHeap()}
 	defer c.closeValues()
 	options := c.logOptions()
 	options.Accept = func(log *wal.Log, snapshot *wal.SnapshotFile) (err error) {

@@ -23,13 +23,12 @@ const (
 func (c *Config) openValues() (err error) {
 	c.Heap = cmp.Or(c.Heap, memory.NewHeap(0, nil))
 	due := make(chan struct{}, 1)
-	options := cold.Options{CacheBytes: c.Heap.Plan().MinCacheBytes(), Go: func(read func()) { go read() }}
+	options := valueOptions(c.Heap)
+	options.Go = func(read func()) { go read() }
 	if c.SpillsAll {
 		c.Store.Budget = fsm.Budget{PoolBytes: 1, BufferBytes: 256 << 10, SpillsAll: true}
 		options.CacheBytes, options.SegmentBytes, options.Files.MinFileBytes = 4<<10, 1<<10, 64<<10
 	}
-	options.Allocated = c.Heap.CollectIfFull
-	options.Files.MaxPendingBytes = c.Heap.Plan().MaxQueueBytes()
 	options.Files.Due = func() {
 		select {
 		case due <- struct{}{}:
@@ -44,11 +43,21 @@ func (c *Config) openValues() (err error) {
 	}
 	c.valuesDue, c.Store.Values = due, c.values.Values()
 	if !c.SpillsAll {
-		c.Store.Budget, c.Store.MakeRoom = c.Heap.UseCache(c.values), c.Heap.MakeRoomFor
-		c.Store.AwaitFree = c.Heap.AwaitFree
+		shareHeap(&c.Store, c.values, c.Heap)
 		c.Store.IdleViews = c.Heap.IdleViews()
 	}
 	return nil
+}
+
+func valueOptions(h *memory.Heap) cold.Options {
+	options := cold.Options{CacheBytes: h.Plan().MinCacheBytes(), Allocated: h.CollectIfFull}
+	options.Files.MaxPendingBytes = h.Plan().MaxQueueBytes()
+	return options
+}
+
+// shareHeap makes the values and their cache give way to commands.
+func shareHeap(store *fsm.Config, values *cold.Store, h *memory.Heap) {
+	store.Budget, store.MakeRoom, store.AwaitFree = h.UseCache(values), h.MakeRoomFor, h.AwaitFree
 }
 
 func (c *Config) closeValues() {

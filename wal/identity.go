@@ -17,7 +17,7 @@ const FormatVersion = 1
 
 const (
 	identityName  = "IDENTITY"
-	pendingName   = "NEW-IDENTITY" + tempSuffix // see CreateWithState
+	pendingName   = "NEW-IDENTITY" + tempSuffix // see CreateWithFiles
 	restoringName = "RESTORING"                 // see BeginRestore
 	highWaterName = "HIGHWATER"
 	lockName      = "LOCK"
@@ -120,7 +120,7 @@ func (d Dir) LoadIdentity() (Identity, bool, error) {
 }
 
 // checkNew returns an error if a directory without an identity has data, so that it must have lost its
-// identity. It accepts the snapshot of an unfinished CreateWithState, and reports it.
+// identity. It accepts the snapshot of an unfinished CreateWithFiles, and reports it.
 func (d Dir) checkNew() (isUnfinished bool, err error) {
 	for _, name := range []string{segmentsName, highWaterName, snapshotsName} {
 		if isOwn, err := d.isOwn(name); err != nil {
@@ -187,7 +187,7 @@ func (d Dir) create(id Identity, fill func(Identity) error) error {
 	return fill(id)
 }
 
-// makeNew removes the snapshot of an unfinished CreateWithState. It refuses a directory with other data.
+// makeNew removes the snapshot of an unfinished CreateWithFiles. It refuses a directory with other data.
 func (d Dir) makeNew() error {
 	if exists, err := d.load(identityName, new(Identity)); err != nil {
 		return err

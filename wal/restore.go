@@ -44,7 +44,7 @@ func (d Dir) checkNoRestore() error {
 	return fmt.Errorf("%w: a restore into %s has not ended: run it again, or empty the directory", ErrIdentity, d.Path)
 }
 
-// CreateFrom is BeginRestore and CreateWithState.
+// CreateFrom is BeginRestore and CreateWithFiles for a snapshot with the state that write writes.
 func (d Dir) CreateFrom(id Identity, meta raft.SnapshotMeta, write func(io.Writer) error) error {
 	return d.CreateFromFiles(id, d.stateWriter(id, meta, write))
 }
@@ -54,7 +54,7 @@ func (d Dir) CreateFromFiles(id Identity, writeFiles func() error) error {
 	if err := d.BeginRestore(); err != nil {
 		return err
 	}
-	if err := d.createWithFiles(id, writeFiles); err != nil {
+	if err := d.CreateWithFiles(id, writeFiles); err != nil {
 		return err
 	}
 	return wrap(d.FS.Remove(d.path(restoringName))) // beside an identity it means nothing
@@ -84,15 +84,6 @@ func (d Dir) removeValues() error {
 	return d.FS.SyncDir(d.path(ValuesName))
 }
 
-// CreateWithState is CreateIdentity for a node whose log begins after a state, which write writes. After a
-// crash the directory has both the identity and the state, or it is still new.
-//
-// The identity waits under another name while the snapshot is written. This name tells an unfinished
-// directory from one that has lost its identity, and one rename ends that.
-func (d Dir) CreateWithState(id Identity, meta raft.SnapshotMeta, write func(io.Writer) error) error {
-	return d.createWithFiles(id, d.stateWriter(id, meta, write))
-}
-
 func (d Dir) stateWriter(id Identity, meta raft.SnapshotMeta, write func(io.Writer) error) func() error {
 	return func() error {
 		_, err := d.WriteSnapshot(meta, id.Incarnation, write)
@@ -100,7 +91,29 @@ func (d Dir) stateWriter(id Identity, meta raft.SnapshotMeta, write func(io.Writ
 	}
 }
 
-func (d Dir) createWithFiles(id Identity, writeFiles func() error) error {
+// UndoCreation frees the room that an unfinished CreateWithFiles has taken, if there was one. It removes the snapshot,
+// and removeFiles must remove the other files.
+func (d Dir) UndoCreation(removeFiles func() error) error {
+	if _, _, err := d.FS.Stat(d.path(pendingName)); err != nil {
+		return wrap(ignoreMissing(err))
+	}
+	held, err := d.lock(d.path(lockName))
+	if err != nil {
+		return err
+	}
+	defer held.Close()
+	if err := d.makeNew(); err != nil {
+		return err
+	}
+	return removeFiles()
+}
+
+// CreateWithFiles is CreateIdentity for a node whose log begins after a state. writeFiles writes its snapshot, and the
+// files that this needs. After a crash the directory has both the identity and the state, or it is still new.
+//
+// The identity waits under another name while the snapshot is written. This name tells an unfinished
+// directory from one that has lost its identity, and one rename ends that.
+func (d Dir) CreateWithFiles(id Identity, writeFiles func() error) error {
 	return d.create(id, func(id Identity) error {
 		sealed, err := Seal(id)
 		if err != nil {

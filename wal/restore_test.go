@@ -16,10 +16,10 @@ import (
 
 func createWithState(dir Dir, index uint64) error {
 	meta := raft.SnapshotMeta{Index: index, Term: 1, Config: testConfig}
-	return dir.CreateWithState(testIdentity, meta, func(w io.Writer) error {
+	return dir.CreateWithFiles(testIdentity, dir.stateWriter(testIdentity, meta, func(w io.Writer) error {
 		_, err := io.WriteString(w, "state")
 		return err
-	})
+	}))
 }
 
 // dyingAt returns the directory of a process that ends before its nth operation.

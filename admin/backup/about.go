@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"redoubt/wal"
@@ -62,6 +61,7 @@ func readAll(ctx context.Context, p Place, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, err := io.ReadAll(r)
-	return data, errors.Join(err, r.Close())
+	data := bytes.NewBuffer(make([]byte, 0, sizeOf(r)+bytes.MinRead)) // a growing buffer needs much more memory
+	_, err = data.ReadFrom(r)
+	return data.Bytes(), errors.Join(err, r.Close())
 }

@@ -8,13 +8,10 @@ import (
 	"io"
 
 	"redoubt/fsm"
-	"redoubt/internal/heap"
 	"redoubt/internal/progress"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/replica/cold"
 	"redoubt/replica/machine"
-	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -23,7 +20,7 @@ type Backup struct {
 	*Catalogue
 	// IgnoreHashes lets a replay continue if the log has another hash than the state.
 	IgnoreHashes bool
-	// ScratchDir takes the values that do not fit into the memory. It is optional, see cold.Scratch.
+	// ScratchDir takes the values that do not fit into the memory. It is optional, see replica.NewScratch.
 	ScratchDir string
 	Tasks      *progress.Tracker // optional
 
@@ -53,12 +50,11 @@ func (b *Backup) Cluster() string { return cmp.Or(b.about.Cluster, "unknown") }
 
 // Replay is a state of the cluster to which the following entries can be applied.
 type Replay struct {
-	backup       *Backup
-	applier      *machine.Applier
-	named        Point // the position as a file name has it; at command level 1 only this date goes back
-	state        State // from which it began
-	values       *valuefile.Files
-	cleanedBytes int64 // their size after the last cleaning
+	backup  *Backup
+	applier *machine.Applier
+	named   Point // the position as a file name has it; at command level 1 only this date goes back
+	state   State // from which it began
+	values  *replica.Scratch
 }
 
 // Load loads a state. If its file is damaged, the error is a *wal.CorruptError.
@@ -71,7 +67,7 @@ func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
 	}
 	config := fsm.Config{Databases: b.heads[s].Databases, ClusterID: b.about.Cluster}
 	replay := &Replay{backup: b, named: s.Point, state: s}
-	replay.values = cold.Scratch(b.ScratchDir, heap.LimitBytes(), &config)
+	replay.values = replica.NewReplayScratch(b.ScratchDir, &config)
 	if err := replay.load(ctx, config); err != nil {
 		replay.Close()
 		return nil, err
@@ -81,7 +77,7 @@ func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
 
 func (r *Replay) load(ctx context.Context, config fsm.Config) error {
 	b, s := r.backup, r.state
-	if err := b.fetchValues(ctx, s, r.values); err != nil {
+	if err := b.fetchValues(ctx, s, r.values.Files); err != nil {
 		return err
 	}
 	file, err := b.place.Get(ctx, s.name())
@@ -140,6 +136,7 @@ func (r *Replay) Contradiction() error { return r.applier.Contradiction() }
 func (r *Replay) Forward(ctx context.Context, index uint64) error {
 	task, first := r.backup.Tasks.Begin(progress.Report{Task: "replay"}), r.applier.Index()
 	defer task.End()
+	cleanValues := func() error { return r.values.CleanIfDue(r.Store()) }
 	return r.backup.read(ctx, first, index, func(entries []raft.Entry) error {
 		for i := range entries {
 			task.Add(int64(len(entries[i].Data)))
@@ -149,7 +146,7 @@ func (r *Replay) Forward(ctx context.Context, index uint64) error {
 			return mixed("this file", "the entries before it")
 		}
 		r.named = pointBehind(r.named, entries)
-		if err := r.applier.ReplayEach(entries, r.cleanValues); err != nil {
+		if err := r.applier.ReplayEach(entries, cleanValues); err != nil {
 			return err
 		}
 		if err := r.Contradiction(); err != nil && !r.backup.IgnoreHashes {
@@ -157,19 +154,6 @@ func (r *Replay) Forward(ctx context.Context, index uint64) error {
 		}
 		return nil
 	})
-}
-
-// cleanValues keeps the scratch files from growing with the log. It fails if they have no room, because the values
-// would fill the memory then.
-func (r *Replay) cleanValues() error {
-	store := r.Store()
-	if !r.values.IsFull() && !r.values.NeedsCleaning(max(store.ColdBytes(), r.cleanedBytes)*3/4) {
-		return nil
-	}
-	store.EndView(store.View()) // the store forgets the addresses of its dry runs
-	err := cmp.Or(r.values.Flush(), r.values.Sweep(replica.ValuesOf(store), r.values.Next()))
-	r.cleanedBytes = r.values.Stats().FileBytes
-	return err
 }
 
 // read visits the entries that follow index after, file by file, up to upTo or to the next gap. Where

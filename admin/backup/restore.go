@@ -132,12 +132,7 @@ func (r *Replay) Write(dir wal.Dir, id wal.Identity) error {
 func (r *Replay) writeFiles(dir wal.Dir, meta raft.SnapshotMeta) error {
 	task := r.backup.Tasks.Begin(progress.Report{Task: "write", TotalBytes: r.values.Stats().FileBytes})
 	defer task.End()
-	files, err := r.values.MoveTo(dir, task)
-	if err != nil {
-		return err
-	}
-	defer files.Close()
-	return replica.WriteThinSnapshot(dir, files, meta, r.Store())
+	return r.values.WriteSnapshot(dir, meta, r.Store(), task)
 }
 
 // ParseUntil reads the index of an entry, or a time.

@@ -174,7 +174,7 @@ func TestAReplayCleansItsValuesWithinAFileOfTheLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := reopened(t, place)
-	replay := &Replay{backup: b, state: b.States[0], values: scratch.Files}
+	replay := &Replay{backup: b, state: b.States[0], values: &replica.Scratch{Files: scratch.Files}}
 	defer replay.Close()
 	values := &peakValues{Values: scratch.Values(), files: scratch.Files}
 	config := fsm.Config{ClusterID: "c1", Values: values, Budget: fsm.Budget{PoolBytes: 1, SpillsAll: true}}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"redoubt/resp"
 )
 
 func TestDelayedExpiry(t *testing.T) {
@@ -79,6 +81,15 @@ func TestMarks(t *testing.T) {
 	} {
 		if got := parseMark(text); got != want {
 			t.Errorf("%q: got %v, want %v", text, got, want)
+		}
+	}
+}
+
+func TestOnlyAFullTargetGetsAHint(t *testing.T) {
+	for text, hasHint := range map[string]bool{resp.ErrOOM: true, resp.ErrLoading: false} {
+		err := classify(describeRefusal([]string{"SET", "k"}, resp.ErrorReply(text)))
+		if hint := hintFor(err); (hint != "") != hasHint {
+			t.Errorf("%v: %q", err, hint)
 		}
 	}
 }

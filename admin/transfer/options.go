@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -18,8 +19,9 @@ type Options struct {
 	Source Server
 	Target Server
 
-	// UseDisk may give the store for the data of an AOF a place for values that do not fit into the memory.
-	UseDisk func(*fsm.Config)
+	// UseDisk may give the store for the data of an AOF a place for values that do not fit into the memory. The store
+	// of an earlier call is no longer used then. clean is called after each command, and its error ends the transfer.
+	UseDisk func(*fsm.Config) (clean func(*fsm.Store) error)
 
 	// Match chooses the keys of Migrate and Follow. Libraries are always copied.
 	Match Patterns
@@ -111,6 +113,8 @@ type process struct {
 	keepAlive func() error
 	// spareBytes is the memory for what is being read from a file, with all its copies.
 	spareBytes int64
+	// cleanValues is the newest result of UseDisk, or nil.
+	cleanValues func(*fsm.Store) error
 
 	copies      []*spool // see seekable
 	differences names
@@ -154,9 +158,17 @@ func (p *process) waits(since time.Time, err error) error {
 	}
 	if p.since(p.waitedAt) >= 10*time.Second {
 		p.waitedAt = p.World.Now()
-		p.say("waiting: %v", err)
+		p.say("waiting: %v%s", err, hintFor(err))
 	}
 	return p.ctx.Err()
+}
+
+// hintFor names the way out if an error does not pass by itself.
+func hintFor(err error) string {
+	if reply, ok := errors.AsType[resp.ErrorReply](err); ok && resp.ErrorCode(reply) == "OOM" {
+		return " Changes arrive in order, so deletions at the source do not help: raise maxmemory at the target."
+	}
+	return ""
 }
 
 // verdict returns an error if keys differ and the user does not accept that.

@@ -56,7 +56,7 @@ type part struct {
 func (p *process) replay(o replayOptions, parts []part) (*fsm.Store, error) {
 	config := fsm.Config{Databases: o.databases}
 	if p.UseDisk != nil {
-		p.UseDisk(&config)
+		p.cleanValues = p.UseDisk(&config)
 	}
 	r := &replay{process: p, replayOptions: o, store: fsm.New(config)}
 	r.seed = hashOf(0, []byte(p.World.NewID()))
@@ -283,6 +283,11 @@ func (r *replay) apply(c dbCommand, spec *command.Spec, args [][]byte) error {
 	r.applyEntry(fsm.Command{User: acl.Node, DB: c.db, Proto: 2, Spec: spec, Args: args})
 	if text, isError := bytes.CutPrefix(r.reply, []byte("-")); isError {
 		return refusal(c, resp.ErrorReply(bytes.TrimSpace(text)))
+	}
+	if r.cleanValues != nil {
+		if err := r.cleanValues(r.store); err != nil {
+			return fmt.Errorf("the disk does not take the values that do not fit into the memory: %w", err)
+		}
 	}
 	return r.checkMemory()
 }

@@ -13,7 +13,7 @@ import (
 	"redoubt/admin/transfer"
 	"redoubt/fsm"
 	"redoubt/internal/heap"
-	"redoubt/replica/cold"
+	"redoubt/replica"
 )
 
 // liveFlags are the flags that import --from and follow share.
@@ -60,8 +60,10 @@ func (l *liveFlags) options(
 ) (transfer.Options, *transferOutput) {
 	out := &transferOutput{stdout: stdout, stderr: stderr, terminal: isTerminal(stderr), written: time.Now()}
 	o := transfer.Options{
-		UseDisk: func(store *fsm.Config) { cold.Scratch("", heap.LimitBytes(), store) },
-		World:   transfer.System{}, Output: out,
+		UseDisk: func(store *fsm.Config) func(*fsm.Store) error {
+			return replica.NewScratch("", heap.LimitBytes(), store).CleanIfDue
+		},
+		World: transfer.System{}, Output: out,
 		Match: l.Match, Pause: l.Pause, Replace: l.Replace.name, IgnoreDifferences: l.IgnoreDifferences,
 	}
 	var typed <-chan string

@@ -358,3 +358,27 @@ func TestAFullCacheStartsAfterACleanStop(t *testing.T) {
 	c.startAll()
 	c.wantGet(c.nodes[0], "value7999", value)
 }
+
+func TestARestoreNeedsNoMoreMemoryThanTheNode(t *testing.T) {
+	c, client := smallNode(t)
+	n, place := c.nodes[0], t.TempDir()
+	say(t, exitOK, "backup", "--to", place, "--addr", n.Addr)
+	for range 100 {
+		must(t, client, "EVAL", "for i = 1, 1e4 do redis.call('rpush', 'list', math.random(1e9)) end", "0")
+	}
+	value := strings.Repeat("v", 4000)
+	pipelined(t, client, 16_000, func(i int) ([]string, string) { return []string{"SET", strconv.Itoa(i), value}, "" })
+	for range 3 {
+		say(t, exitOK, "backup", "--to", place, "--addr", n.Addr)
+		must(t, client, "SET", "long", strings.Repeat("v", 7_900_000))
+		must(t, client, "SET", "long", strings.Repeat("v", 9_000_000))
+		_, _ = client.Call("SORT", "list", "STORE", "sorted") // it works up to its limit
+	}
+	say(t, exitOK, "backup", "--to", place, "--addr", n.Addr)
+	n.Kill()
+	check(t, n.Exec(program, "restore", "--from", place, "--data-dir", t.TempDir(), "--id", n.ID, "--announce", n.Announced()))
+	check(t, n.AwaitExit(patience(t)))
+	if n.ExitCode() != exitOK {
+		t.Errorf("the restore has ended: %v", n.ProcessState())
+	}
+}

@@ -62,17 +62,15 @@ func Open(dir wal.Dir, o Options) (*Store, error) {
 	return s, nil
 }
 
-// Scratch lets a program hold a state that is larger than its heap. It sets the Values and the Budget of c. The files
-// are in a directory, but have no names. They end with Close, or when c is garbage.
+// Scratch is Open for a program that needs the values only while it runs. The files are in a directory, but have no
+// names. They end with Files.Close, or when the Store is garbage.
 //
 // The default directory is $TMPDIR or else /var/tmp, because /tmp is often in memory.
-func Scratch(directory string, heapBytes int64, c *fsm.Config) *valuefile.Files {
+func Scratch(directory string, o Options) *Store {
 	dir := wal.Dir{Path: cmp.Or(directory, os.Getenv("TMPDIR"), "/var/tmp"), FS: wal.OS()}
-	files := valuefile.Options{ScratchName: ".redoubt-" + rand.Text() + "-"}
-	plan := fsm.PlanMemory(heapBytes)
-	s, _ := Open(dir, Options{Files: files, CacheBytes: plan.InFlightBytes}) // it reads nothing
-	c.Values, c.Budget = s.Values(), plan.Budget()
-	return s.Files
+	o.Files.ScratchName = ".redoubt-" + rand.Text() + "-"
+	s, _ := Open(dir, o) // it reads nothing
+	return s
 }
 
 // CacheBytes returns the memory of the cache.

@@ -129,8 +129,10 @@ func TestALongWalkLeavesTheHotValuesInTheCache(t *testing.T) {
 }
 
 func TestScratchLeavesNoFile(t *testing.T) {
-	dir, c := t.TempDir(), fsm.Config{}
-	defer Scratch(dir, 1<<20, &c).Close()
+	dir := t.TempDir()
+	s := Scratch(dir, Options{})
+	defer s.Files.Close()
+	c := fsm.Config{Values: s.Values()}
 	first, _ := c.Values.Append(valueAt(1))
 	for range 20_000 { // more than waits in memory
 		c.Values.Append(valueAt(2))

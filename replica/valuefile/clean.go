@@ -248,7 +248,13 @@ func (c *cleaning) compact(sources []fileUse, extents [][]Extent) error {
 		return wrapValues(err)
 	}
 	f.file = file
-	err = c.copyValues(f, extents)
+	isScratch := c.options.ScratchName != ""
+	if isScratch { // no later process would know its name
+		err = wrapValues(c.dir.FS.Remove(temp))
+	}
+	if err == nil {
+		err = c.copyValues(f, extents)
+	}
 
 	c.writing.Lock() // RemoveAll must not come between the check and the replacement
 	defer c.writing.Unlock()
@@ -257,7 +263,7 @@ func (c *cleaning) compact(sources []fileUse, extents [][]Extent) error {
 	if err == nil && !isThere(now.files) {
 		err = errStopped
 	}
-	if err == nil {
+	if err == nil && !isScratch {
 		err = wrapValues(c.dir.FS.Rename(temp, c.path(f.name)))
 	}
 	if err != nil {

@@ -310,9 +310,6 @@ func (v *Files) replace(isDead func(*valueFile) bool, added *valueFile) error {
 	v.useFiles(files)
 	v.leftovers, v.stats.FreedBytes = nil, v.stats.FreedBytes+before-v.stats.FileBytes
 	v.mu.Unlock()
-	if v.options.ScratchName != "" && added != nil { // only that has a name
-		return wrapValues(v.dir.FS.Remove(v.path(added.name)))
-	}
 	if v.options.ScratchName != "" || len(names) == 0 && added == nil {
 		return nil
 	}

@@ -12,7 +12,7 @@
 //	incoming.go   their arrival
 //	staged.go     how they replace the files of the node
 //	discard.go    room for them, if the own files fill the volume
-//	scratch.go    the files of a restore
+//	scratch.go    the files of a restore or an import
 //
 // # Value files
 //

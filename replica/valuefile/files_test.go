@@ -529,8 +529,32 @@ func TestASweepFreesOnlyWhatNoStateAndNoSnapshotNeeds(t *testing.T) {
 	}
 }
 
+// nameless fails a test if a file has a name while it is written. A crash would leave it for ever.
+type nameless struct {
+	wal.FS
+	t *testing.T
+}
+
+type namelessFile struct {
+	wal.File
+	path string
+	t    *testing.T
+}
+
+func (n nameless) OpenFile(path string, flag int, perm os.FileMode) (wal.File, error) {
+	file, err := n.FS.OpenFile(path, flag, perm)
+	return namelessFile{file, path, n.t}, err
+}
+
+func (f namelessFile) Sync() error {
+	if _, err := os.Stat(f.path); err == nil {
+		f.t.Errorf("%s has a name", f.path)
+	}
+	return f.File.Sync()
+}
+
 func TestScratchFilesAreSweptAndHaveNoNames(t *testing.T) {
-	s := newValuesScene(t, unsynced{wal.OS()})
+	s := newValuesScene(t, nameless{unsynced{wal.OS()}, t})
 	s.Files, _ = Open(s.dir, Options{MinFileBytes: testFileBytes, ScratchName: "scratch"})
 	defer s.Close()
 	for range 10 {

@@ -10,7 +10,7 @@ import (
 	"redoubt/wal"
 )
 
-// A restore keeps the files of a backup as scratch files while it replays the log, see Options.ScratchName.
+// A restore and an import keep their values in scratch files while they build a state, see Options.ScratchName.
 
 // Import adds a file with the content of r, which must be checked. The files of a Manifest must come in their order,
 // and before any Append.
@@ -61,6 +61,18 @@ func (v *Files) MoveTo(d wal.Dir, progress io.Writer) (*Files, error) {
 		files.useHashes(moved)
 	}
 	return files, err
+}
+
+// Clear deletes the value files of a directory that the caller has locked, and that has no snapshot.
+func Clear(d wal.Dir) error {
+	v := &Files{dir: d}
+	names, err := wal.ListDir(d.FS, v.folder())
+	for i := 0; i < len(names) && err == nil; i++ {
+		if newValueFile(names[i], 0) != nil {
+			err = d.FS.Remove(v.path(names[i]))
+		}
+	}
+	return wrapValues(err)
 }
 
 func writeNew(files wal.FS, path string, r io.Reader) error {
