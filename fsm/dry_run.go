@@ -72,6 +72,9 @@ func (s *Store) dryRunIfDue() {
 func (s *Store) endDryRuns() {
 	d := &s.dryRuns
 	d.entry, d.steps = nil, 0
+	if d.compiler.libraryBytes > 0 { // the bound falls while the keys grow, and no command drops them
+		d.compiler.limitLibraries(s.librariesBound())
+	}
 	if s.index >= d.lastIndex {
 		s.space.DropForecast()
 	}
@@ -101,9 +104,6 @@ func (s *Store) dryRun(maxSteps int64) int64 {
 	d.compiler = r.compiler
 	d.compiler.forgetPrograms()
 	d.compiler.borrowed = nil
-	if s.settings.MaxPinnedBytes() > 0 { // they stay while the keys grow, and no command drops them
-		d.compiler.limitLibraries(s.settings.leastPlan().MaxDryRunBytes())
-	}
 	return maxSteps - r.leftSteps
 }
 

@@ -191,15 +191,22 @@ func TestADryRunChangesNoCount(t *testing.T) {
 func TestADryRunKeepsFewLibraries(t *testing.T) {
 	s := newest(Config{})
 	s.settings[maxPinned] = 48 << 20
-	for i := range 5 {
+	for i := range 25 {
 		name := fmt.Sprint("l", i)
 		code := "#!lua" + strings.Repeat(" ", 1<<20) + "name=" + name + "\nredis.register_function('f', function() end)"
 		applyAlone(s, commandIn(0, "FUNCTION", "LOAD", code))
 		s.dryRuns.entry, s.share = entryOf(2, 2, commandIn(0, "FCALL", "f", "0")), share{}
 		s.dryRun(shareSteps)
 		applyAlone(s, commandIn(0, "FUNCTION", "DELETE", name))
-		if kept := len(s.dryRuns.compiler.libraries); kept != 1-i%2 {
-			t.Errorf("after %d libraries of 1 MB, %d are kept", i+1, kept)
-		}
+	}
+	kept := len(s.dryRuns.compiler.libraries)
+	if kept < 3 || kept > 10 {
+		t.Errorf("with few keys, %d libraries of 1 MB are kept", kept)
+	}
+	applyAlone(s, commandIn(0, "SET", strings.Repeat("k", 4<<20), "1"))
+	s.settings[maxPinned] = 4 << 20
+	applyAlone(s, commandIn(0, "DEL", "other"))
+	if kept := len(s.dryRuns.compiler.libraries); kept > 1 {
+		t.Errorf("with keys at their limit, %d libraries are kept", kept)
 	}
 }
