@@ -63,6 +63,12 @@ func (s *Store) useSavedAccesses() {
 	}
 }
 
+// AccessTableBytes returns the memory of the table.
+func (s *Store) AccessTableBytes() int64 { return s.observer.accesses.Bytes() }
+
+// ForgetAccesses frees the table.
+func (s *Store) ForgetAccesses() { *s.observer.accesses = access.Table{} }
+
 // ImportAccess notes what a file of Redis says about a key. A negative value is missing. A frequency is kept although
 // the policy is not LFU yet.
 func (s *Store) ImportAccess(db int, key []byte, idleSeconds, frequency int64) {

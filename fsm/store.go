@@ -836,7 +836,7 @@ func (s *Store) Stats() Stats {
 		PinnedBytes:      s.PinnedBytes(),
 		ColdBytes:        s.space.ColdBytes(),
 		ColdWaits:        uint64(s.space.Waits()),
-		AccessTableBytes: s.observer.accesses.Bytes(),
+		AccessTableBytes: s.AccessTableBytes(),
 	}
 	for db := range s.space.Databases() {
 		keys := s.space.Len(db)

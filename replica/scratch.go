@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"io"
 
 	"redoubt/fsm"
@@ -49,9 +48,11 @@ func (s *Scratch) CleanIfDue(state *fsm.Store) error {
 		return nil
 	}
 	state.EndView(state.View()) // the store forgets the addresses of its dry runs
-	err := cmp.Or(s.Flush(), s.Sweep(ValuesOf(state), s.Next()))
+	if err := s.SweepFrom(0, ValuesOf(state)); err != nil {
+		return err
+	}
 	s.cleaned = s.Stats()
-	return err
+	return s.Flush()
 }
 
 // WriteSnapshot moves the files into a new data directory, and writes a thin snapshot there. So the disk never has all

@@ -30,6 +30,7 @@ type replay struct {
 
 	doneBytes, totalBytes int64 // of the files; done are those before the current one
 	leftOut               int64 // keys and commands of modules
+	ignoresAccesses       bool  // see limitAccesses
 }
 
 type replayOptions struct {
@@ -117,7 +118,7 @@ func (r *replay) loadSnapshot(s *snapshot) error {
 		if err != nil {
 			return err
 		}
-		if e != nil {
+		if e != nil && !r.ignoresAccesses {
 			r.store.ImportAccess(e.DB, e.Key, e.IdleSeconds, e.Frequency)
 		}
 		return r.stepAt(int64(f.Offset()))

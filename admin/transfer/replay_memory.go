@@ -31,11 +31,23 @@ func (p *process) fileLimits() rdb.Limits {
 // checkMemory is called after each command.
 func (r *replay) checkMemory() error {
 	usedBytes := r.store.MemoryBytes() - r.store.ColdBytes() + r.store.KeptBytes()
-	r.setSpareBytes(r.peakBytes, usedBytes)
+	r.limitAccesses(usedBytes)
+	r.setSpareBytes(r.peakBytes, usedBytes+r.store.AccessTableBytes())
 	if r.peakBytes > 0 && usedBytes > r.peakBytes {
 		return refuse("the data needs more than %s of memory: give the node more", megabytes(r.peakBytes))
 	}
 	return nil
+}
+
+// limitAccesses drops the hints for LRU and LFU if the data need their memory. A part of them would mislead, because a
+// key without a hint counts as just used.
+func (r *replay) limitAccesses(usedBytes int64) {
+	tableBytes := r.store.AccessTableBytes()
+	if r.peakBytes > 0 && tableBytes > 0 && usedBytes+tableBytes > r.peakBytes+r.peakBytes/6 {
+		r.ignoresAccesses = true
+		r.store.ForgetAccesses()
+		r.say("the idle times and frequencies of the keys do not fit into the memory, and are left out")
+	}
 }
 
 // limitCommands chooses a plan in which a command gets about the spare memory. The keys are never at its limit, because

@@ -547,3 +547,21 @@ func FuzzAOF(f *testing.F) {
 		}
 	})
 }
+
+func TestIdleTimesAreLeftOutIfTheyDoNotFit(t *testing.T) {
+	file := []byte("REDIS0009")
+	for i := range 50_000 {
+		file = append(file, 0xf8, 60, 0, 2, byte(i>>8), byte(i), 1, '1')
+	}
+	dir := volume("dump.rdb", string(file)+"\xff\x00\x00\x00\x00\x00\x00\x00\x00")
+	c := usualCapacity
+	c.MaxBytes, c.PeakBytes = 0, 0
+	whole, err := loadVolume(t, dir, withAppendOnly(""), c)
+	if err != nil || whole.AccessTableBytes() == 0 {
+		t.Fatalf("without a limit there is no table: %v", err)
+	}
+	c.PeakBytes = whole.MemoryBytes() + whole.KeptBytes() + 1000
+	if store, err := loadVolume(t, dir, withAppendOnly(""), c); err != nil || store.AccessTableBytes() > 0 {
+		t.Errorf("with memory only for the keys there is a table, or an error: %v", err)
+	}
+}
