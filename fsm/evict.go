@@ -168,6 +168,11 @@ func (s *executor) keepAboveData(changed *Settings, setting int, usedBytes int64
 	}
 }
 
+// ImportLimits sets the limits of the nodes for a state that no log has made. No entry would set them below the data.
+func (s *Store) ImportLimits(maxMemoryBytes, maxPinnedBytes int64) {
+	s.settings[maxMemoryOfNodes], s.settings[maxPinned] = uint64(maxMemoryBytes), uint64(maxPinnedBytes)
+}
+
 // pinnedBytesUnder returns what counts against a new limit for keys. A much lower one is for a smaller member, which
 // must also hold what commands have left behind.
 func (s *executor) pinnedBytesUnder(limit int64) int64 {

@@ -158,3 +158,14 @@ func TestImportRemovesTheValueFilesOfAnInterruptedOne(t *testing.T) {
 		t.Errorf("these files are left: %v", files)
 	}
 }
+
+func TestDataJustAboveTheLimitAreImportedAndKeepThatLimit(t *testing.T) {
+	t.Parallel()
+	n := mustStart(t, withAOF(oldVolume(t, "SET a "+strings.Repeat("x", 1100<<10)), "--maxmemory", "1mb"))
+	client := dial(t, n)
+	for _, step := range []struct{ command, code string }{{"SET b 1", "OOM"}, {"DEL a", ""}, {"SET b 1", ""}} {
+		if _, err := client.Call(strings.Fields(step.command)...); resp.ErrorCode(err) != step.code {
+			t.Errorf("%s: %v", step.command, err)
+		}
+	}
+}

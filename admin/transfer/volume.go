@@ -256,11 +256,11 @@ func (v *Volume) Load(
 	switch now := FindVolume(v.dir, v.options); {
 	case now == nil || now.stamp() != v.stamp():
 		return nil, refuse("the files have changed during the import: stop the Redis that writes them")
-	case c.MaxBytes > 0 && store.MemoryBytes() > c.MaxBytes:
+	case isFarAbove(store.MemoryBytes(), c.MaxBytes):
 		return nil, refuse("the data of %s needs %s, but maxmemory is %s: raise it, or move the file away "+
 			"to start empty. With this maxmemory-policy, eviction cannot make it fit",
 			v.chosen.name, megabytes(neededBytes), megabytes(c.MaxBytes))
-	case c.MaxPinnedBytes > 0 && store.PinnedBytes() > c.MaxPinnedBytes:
+	case isFarAbove(store.PinnedBytes(), c.MaxPinnedBytes):
 		return nil, refuse("the keys and short values of %s need %s of memory, but the node has %s for them: "+
 			"give it more",
 			v.chosen.name, megabytes(store.PinnedBytes()), megabytes(c.MaxPinnedBytes))
@@ -268,8 +268,15 @@ func (v *Volume) Load(
 		return nil, refuse("%s is from a target of redoubt follow, so its keys do not have their real expiry: "+
 			"move it away, start the node, and load it with redoubt import", v.chosen.name)
 	}
+	if !c.holds(store) {
+		p.say("the data of %s fill the node, so it refuses writes that need memory", v.chosen.name)
+		store.ImportLimits(c.MaxBytes, c.MaxPinnedBytes)
+	}
 	return store, nil
 }
+
+// isFarAbove leaves a margin, because the file of a full node is a little above its limit. 0 is no limit.
+func isFarAbove(bytes, limit int64) bool { return limit > 0 && bytes > limit+limit/8 }
 
 // stamp changes when a Redis writes to the volume.
 func (v *Volume) stamp() (text string) {

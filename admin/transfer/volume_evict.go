@@ -41,7 +41,8 @@ func (c Capacity) limitFor(store *fsm.Store) int64 {
 }
 
 func (c Capacity) holds(store *fsm.Store) bool {
-	return store.MemoryBytes() <= c.MaxBytes && (c.MaxPinnedBytes == 0 || store.PinnedBytes() <= c.MaxPinnedBytes)
+	return (c.MaxBytes == 0 || store.MemoryBytes() <= c.MaxBytes) &&
+		(c.MaxPinnedBytes == 0 || store.PinnedBytes() <= c.MaxPinnedBytes)
 }
 
 func (r *replay) setLimit(maxMemory, policy string) error {

@@ -48,3 +48,24 @@ func TestAnImportFreesItsGarbage(t *testing.T) {
 	c.startAll()
 	wantReply(t, dialRedis(t, c.nodes[0].Addr), "HSTRLEN h 7", "900")
 }
+
+func TestAnImportCountsTheRealMemoryOfEachShape(t *testing.T) {
+	var sparse, hashes []byte
+	for i := range 40 {
+		sparse = resp.AppendCommand(sparse, "SETRANGE", strconv.Itoa(i), "3000000", "x")
+	}
+	c := smallNodeWithAOF(t, 1024, sparse)
+	c.startAll()
+	wantReply(t, dialRedis(t, c.nodes[0].Addr), "STRLEN 39", "3000001")
+
+	for i := range 400_000 {
+		hashes = resp.AppendCommand(hashes, "HSETEX", strconv.Itoa(i), "EX", "99999", "FIELDS", "1", "f", "v")
+	}
+	c = smallNodeWithAOF(t, 1024, hashes)
+	n := c.nodes[0]
+	c.start(n)
+	check(t, n.AwaitExit(patience(t)))
+	if n.ExitCode() != exitError || !strings.Contains(n.logText(), "give the node more") {
+		t.Errorf("with too many hashes the node has ended: %v", n.ProcessState())
+	}
+}
