@@ -394,6 +394,11 @@ func TestNoChangeThatLeavesNoLiveMajority(t *testing.T) {
 	s.wantRoles("1:voter/outgoing 2:leaving/outgoing 3:voter/outgoing")
 
 	s = leads(t, 3)
+	s.SetBehind("3", true) // its disk is full
+	s.change(MemberChange{Kind: Demote, ID: "2"}, ErrNoQuorum)
+	s.change(remove("3"), nil)
+
+	s = leads(t, 3)
 	s.PeerDown("2")
 	s.PeerDown("3")
 	s.change(remove("3"), ErrNoQuorum) // node 2 may have failed together with node 3
