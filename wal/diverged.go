@@ -94,6 +94,9 @@ func (d Dir) ReplaceState(meta raft.SnapshotMeta, random uint64, write func(io.W
 				meta.Index, d.Path, name.index)
 		}
 	}
+	if err := d.freeReserve(); err != nil {
+		return err
+	}
 	file, err := d.WriteSnapshot(meta, random, write)
 	if err != nil {
 		return err

@@ -51,6 +51,14 @@ func (d Dir) CheckReserve(isUsed bool) error {
 	return d.WhileLocked(func() error { return wrapReserve(d.FS.Remove(d.path(reserveName))) })
 }
 
+// freeReserve gives a tool the room that the node has held for a snapshot. The next start makes the file again.
+func (d Dir) freeReserve() error {
+	if err := d.FS.Remove(d.path(reserveName)); err != nil {
+		return wrapReserve(ignoreMissing(err))
+	}
+	return wrapReserve(d.FS.SyncDir(d.Path))
+}
+
 // ReservedBytes returns the size of the file RESERVE. It asks each time, because an operator may delete the file.
 func (d Dir) ReservedBytes() int64 {
 	size, _, _ := d.FS.Stat(d.path(reserveName)) // 0 after an error

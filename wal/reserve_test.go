@@ -3,6 +3,7 @@ package wal
 import (
 	"crypto/rand"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -220,5 +221,21 @@ func TestAReserveStaysOnlyIfItHoldsSpaceAndIsUsed(t *testing.T) {
 		if stays := dir.ReservedBytes() > 0; stays != test.stays || errors.Is(err, ErrLocked) != test.isLocked {
 			t.Errorf("%s: it stays: %t; %v", name, stays, err)
 		}
+	}
+}
+
+func TestANewStateGetsTheRoomOfTheReserve(t *testing.T) {
+	dir := newDir(t)
+	if err := NewReserve(dir).Hold(1 << 20); err != nil || dir.ReservedBytes() == 0 {
+		t.Fatalf("there is no reserve: %v", err)
+	}
+	err := dir.ReplaceState(meta(5, 1), 1, func(io.Writer) error {
+		if bytes := dir.ReservedBytes(); bytes > 0 {
+			t.Errorf("the reserve still holds %d bytes", bytes)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
