@@ -184,7 +184,7 @@ func (m *Machine) writeLimits() {
 	m.writeLimitForKeys() // first, because the limit of the data relies on it
 	var data uint64
 	for _, member := range m.Core.Members() {
-		data = m.lowered(l.data, data, m.memoryOf(member.ID).data)
+		data = lower(data, m.dataLimitFor(m.memoryOf(member.ID).data))
 	}
 	m.writeLimitsOfDisks()
 	m.writeExpiryPause()
@@ -251,6 +251,19 @@ func (m *Machine) lowered(l memoryLimit, least, limit uint64) uint64 {
 		limit = l.inForce
 	}
 	return lower(least, limit)
+}
+
+// dataLimitFor returns the highest limit of the data that a member with this limit allows. If the data are near its
+// limit, they must stop growing. Otherwise they would fill its disk, and the next failure would stop the cluster.
+func (m *Machine) dataLimitFor(limit uint64) uint64 {
+	l := m.memory.data
+	switch {
+	case !m.tooSmall(l, limit):
+		return limit
+	case fsm.IsMuchLower(limit, l.used) || l.inForce == 0:
+		return l.inForce
+	}
+	return min(l.inForce, max(limit, l.used+l.used/16)) // the data may grow until the entry is applied
 }
 
 // lower returns the lower of two limits, for which 0 means none.
@@ -360,7 +373,8 @@ func (m *Machine) waitsForMemory(id raft.NodeID) bool {
 // with a full disk, it could keep even deletions and its own removal from a majority.
 func (m *Machine) lacksRoomToVote(id raft.NodeID) bool {
 	report, _ := m.memory.heard.find(id)
-	isSmaller := fsm.IsMuchLower(report.disk, min(m.memory.data.used, cmp.Or(m.disk.limit.bytes, math.MaxUint64)))
+	neededBytes := min(m.memory.data.used, cmp.Or(m.maxDataBytes(), math.MaxUint64))
+	isSmaller := fsm.IsMuchLower(lower(report.data, report.disk), neededBytes)
 	return (isSmaller || report.isDiskFull && !m.diskFull) && m.isLearner(id)
 }
 
@@ -382,7 +396,7 @@ func (m *Machine) reportMemory() {
 	case short >= 0:
 		m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
 			"the new member %s has too little room on its disk for %d bytes of data, so it gets no vote: "+
-				"give it a larger volume, or delete data", members[short].ID, l.data.used)})
+				"give it a larger volume or maxmemory, or delete data", members[short].ID, l.data.used)})
 	case m.tooSmall(l.keysUnder(own.pinned), own.pinned):
 		m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
 			"this node has memory for %d bytes of keys, short values, scripts and users, and these take %d, so the "+

@@ -12,7 +12,7 @@ import (
 
 // The leader writes the lowest limit of all members into the log. While it has not heard from a
 // member, it does not raise the limit: that member may have the lowest one, and must hold all data
-// when it returns. A member does not count if it is too small for the data, or silent for long.
+// when it returns. A member does not count if it is far too small for the data, or silent for long.
 func TestLowestMaxMemoryIsInTheLog(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	lead(t, m)
@@ -33,7 +33,10 @@ func TestLowestMaxMemoryIsInTheLog(t *testing.T) {
 		{"n3", 0, 80, 0, 0},
 		{"n2", 0, 100, 0, 0},
 		{"n3", 30, 100, 40, 0},
-		{"n3", 41, 100, 40, 0},
+		{"n3", 45, 45, 40, 0},
+		{"n3", 41, 42, 40, 0}, // the data fit, so they must not outgrow it
+		{"n3", 38, 42, 40, 0},
+		{"n3", 38, 42, 42, 0},
 		{"n3", 30, 30, 20, 0},
 		{"n2", 0, 30, 31, memoryReportMs},
 		{"n2", 0, 100, 31, 1},

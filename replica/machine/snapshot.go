@@ -163,7 +163,16 @@ func (m *Machine) SnapshotSent(to raft.NodeID, run uint64, ok bool) {
 	m.Core.SnapshotSent(to, ok)
 	if ok {
 		m.beginCatchUp(to)
+	} else if m.hasGarbageToClean() { // value files travel with it, so the member may have had no room
+		m.requestSnapshotToSend()
 	}
+}
+
+// hasGarbageToClean reports whether the value files have more garbage than the cleaning after a snapshot may leave.
+func (m *Machine) hasGarbageToClean() bool {
+	const slackBytes = 8 << 20
+	a := m.DiskAccount()
+	return !m.disk.isInCycle && m.handed > m.snapshot.fullIndex && a.garbageBytes() > a.ColdBytes+slackBytes
 }
 
 // SnapshotDone reports the end of attempt run. If ok, its file is durable, and a full snapshot.

@@ -216,6 +216,27 @@ func TestAMemberGetsNoSnapshotOfDeletedData(t *testing.T) {
 	}
 }
 
+func TestAFailedTransferGetsFilesWithLessGarbage(t *testing.T) {
+	for name, test := range map[string]struct {
+		valueBytes               int64
+		isSent, isCleaning, want bool
+	}{
+		"little garbage":        {valueBytes: 1 << 20},
+		"much garbage":          {valueBytes: 100 << 20, want: true},
+		"the member has had it": {valueBytes: 100 << 20, isSent: true},
+		"a cleaning runs":       {valueBytes: 100 << 20, isCleaning: true},
+	} {
+		n := newLarge(t, fsm.LevelNewSnapshots)
+		n.want("FLUSHALL", "+OK\r\n")
+		n.disk.report.ValueBytes, n.disk.isInCycle = test.valueBytes, test.isCleaning
+		n.sendSnapshots([]raft.NodeID{"n2"})
+		n.SnapshotSent("n2", n.snapshot.sends, test.isSent)
+		if n.snapshot.wanted != test.want {
+			t.Errorf("%s: a newer snapshot is wanted %v", name, n.snapshot.wanted)
+		}
+	}
+}
+
 func TestKeysHaveShrunkUntilTheNextFullSnapshot(t *testing.T) {
 	n := newLarge(t, fsm.LevelNewSnapshots)
 	n.limits.SnapshotBytes = 1 << 30

@@ -71,11 +71,12 @@ func TestAStuckFollowerSkipsItsLogOnlyIfThatHelpsAndHarmsNobody(t *testing.T) {
 
 func TestANewMemberWithoutRoomGetsNoVote(t *testing.T) {
 	for _, test := range []struct {
-		maxOnDisk, ofLeader        uint64
-		isFull, isLeaderFull, want bool
+		maxOnDisk, maxData, ofLeader uint64
+		isFull, isLeaderFull, want   bool
 	}{
 		{maxOnDisk: 100, ofLeader: 1000},
 		{maxOnDisk: 50, ofLeader: 1000, want: true},
+		{maxOnDisk: 100, maxData: 50, ofLeader: 1000, want: true},
 		{maxOnDisk: 50, ofLeader: 50},
 		{isFull: true, want: true},
 		{isFull: true, isLeaderFull: true},
@@ -84,7 +85,7 @@ func TestANewMemberWithoutRoomGetsNoVote(t *testing.T) {
 		config.Members[1].Role = raft.Joining
 		m := leaderOf(t, config)
 		m.disk.limit.bytes, m.diskFull = test.ofLeader, test.isLeaderFull
-		reply := peer.Message{MaxOnDisk: test.maxOnDisk}
+		reply := peer.Message{MaxOnDisk: test.maxOnDisk, MaxData: test.maxData}
 		reply.Type, reply.From, reply.LowDisk = raft.MsgHeartbeatReply, "n2", test.isFull
 		m.heardMaxMemory(&reply)
 		m.reportMemory()
