@@ -107,11 +107,12 @@ func (c *Core) ChangeComplete(ch *MemberChange, index uint64) (complete, lost bo
 }
 
 // upHaveQuorum reports whether the members that are up and caught up are a quorum of config. A member
-// with a full disk answers each probe but takes no entry, so only its own report shows that it is behind.
+// with a full disk answers each probe but takes no entry, so only its own report shows that its lag will last.
 func (c *Core) upHaveQuorum(config *Configuration) bool {
 	return config.HasQuorum(func(m Member) bool {
 		p := c.lead.progress[m.ID]
-		return m.ID == c.cfg.ID || p != nil && !p.behind && p.keepsUp(c.log.last()) && p.up(c.ticks, c.ElectionTicks())
+		isStuck := p != nil && p.behind && p.match < c.log.commit
+		return m.ID == c.cfg.ID || p != nil && !isStuck && p.keepsUp(c.log.last()) && p.up(c.ticks, c.ElectionTicks())
 	})
 }
 

@@ -32,7 +32,7 @@ func (c *Core) AddedMemberAfter(index uint64) bool {
 
 // SetBehind records on the leader whether the state machine of a member is far behind, or has no room. A Joining
 // member gets no vote then: it could become the leader, or replace a member that serves
-// clients. No change of the members may rely on such a member.
+// clients. No change of the members relies on such a member while it lacks committed entries.
 func (c *Core) SetBehind(id NodeID, behind bool) {
 	if c.role == Leader && c.lead.progress[id] != nil {
 		c.lead.progress[id].behind = behind

@@ -394,6 +394,13 @@ func TestNoChangeThatLeavesNoLiveMajority(t *testing.T) {
 	s.wantRoles("1:voter/outgoing 2:leaving/outgoing 3:voter/outgoing")
 
 	s = leads(t, 3)
+	s.SetBehind("3", true) // only its state machine
+	s.change(remove("2"), nil)
+
+	s = leads(t, 3)
+	_, _ = s.Propose([]byte("x"))
+	s.turn()
+	s.ack(s.log.last(), "2")
 	s.SetBehind("3", true) // its disk is full
 	s.change(MemberChange{Kind: Demote, ID: "2"}, ErrNoQuorum)
 	s.change(remove("3"), nil)
