@@ -235,7 +235,12 @@ func (h *scriptHost) runMetered(c *Command) bool {
 	m.isLocal = false // an Interruption ends the whole script
 	m.onlyCounts, m.replyBytes, m.longReply = false, s.scriptMemoryBytes(), longest{}
 	m.scriptBytes = h.reservedBytes + m.heldBytes
-	errText := s.metered(m, func() { h.reply = h.call.nested(c, h.reply) })
+	errText := s.metered(m, func() {
+		h.reply = h.call.nested(c, h.reply)
+		if c.Class() == command.Write {
+			s.lowerCeiling()
+		}
+	})
 	if errText == resp.ErrCommandFailed {
 		panic(overLimit(errText)) // the script must not continue
 	}
@@ -252,7 +257,7 @@ func errorOfScript(errText string) string {
 	switch errText {
 	case resp.ErrTooManySteps: // the interpreter has an error for that
 		return ""
-	case resp.ErrNoRoomForRewrites, resp.ErrMisconf:
+	case resp.ErrNoRoomForRewrites, resp.ErrMisconf, resp.ErrOOM, resp.ErrOOMByPinned:
 		return errText
 	}
 	return resp.ErrScriptMemory

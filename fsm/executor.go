@@ -253,6 +253,18 @@ func (s *executor) checkCeiling(c ceiling) {
 	}
 }
 
+// lowerCeiling is called after each write of a script or a transaction. Above the limit, pinned bytes that one of them
+// frees are not for the others. A deletion of items can raise the pinned bytes of its key, and has no ceiling. So a
+// client that replaces such keys again and again could raise the sum without end.
+func (s *executor) lowerCeiling() {
+	c := &s.share.ceiling
+	if c.bytes == 0 || c.pinnedBytes == math.MaxInt64 {
+		return
+	}
+	s.checkCeiling(ceiling{math.MaxInt64, c.pinnedBytes})
+	c.pinnedBytes = max(s.meter.maxPinnedBytes-s.borrowedBytes(), s.space.PinnedBytes())
+}
+
 func (s *executor) isFarAboveLimit(dataBytes int64) bool {
 	m := &s.meters.writes
 	mayBePinned := m.maxPinnedBytes > 0 && dataBytes*keyspace.MaxPinnedFactor+s.borrowedBytes() > m.maxPinnedBytes
@@ -504,6 +516,7 @@ func (s *executor) executeAll(c *Command, seeds *seeds, logged bool, base int, d
 			dst = resp.AppendError(dst, NoPermissionInExec(d))
 		case logged: // other nodes do not have the earlier part of dst
 			dst = s.perform(queued, seeds, logged, len(dst), dst)
+			s.lowerCeiling()
 		default:
 			dst = s.perform(queued, seeds, logged, base, dst)
 		}

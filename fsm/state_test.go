@@ -718,3 +718,36 @@ func TestOnlyReadsFailWithoutRoom(t *testing.T) {
 		}
 	}
 }
+
+// The deletion of the long field makes a hash count more.
+func TestReplacedKeysDoNotRaiseThePinnedBytesWithoutEnd(t *testing.T) {
+	const keyBytes = 8 << 20
+	const create = `for i = ARGV[1], ARGV[1] + 47 do
+		redis.call('hsetex', i, 'ex', 9999, 'fields', 3, 'a', ('v'):rep(85), 'c', ('v'):rep(60), 'b', ('v'):rep(420)) end `
+	const remove = "for i = ARGV[2], ARGV[2] + 39 do redis.call('del', i) end "
+	for _, replace := range []string{remove + create, "redis.call('del', ARGV[2]) " + create + remove} {
+		s := storeWithKeyLimit(newest(Config{}), keyBytes, 0)
+		first, next := 0, 0
+		for range 2000 {
+			script := create
+			if s.MemoryIsFull() {
+				script = replace
+			}
+			if applyAlone(s, commandIn(0, "EVAL", script, "0", fmt.Sprint(next), fmt.Sprint(first)))[0] == '-' {
+				break
+			}
+			if script == replace {
+				first += 40
+			}
+			for end := next + 48; next < end; next++ {
+				applyAlone(s, commandIn(0, "HDEL", fmt.Sprint(next), "b"))
+			}
+		}
+		if limit := keyBytes + keyOvershootBytes(keyBytes); first == 0 || s.PinnedBytes() > limit+shareBytes/4 {
+			t.Errorf("after %d replaced keys, %d KB are pinned", first, s.PinnedBytes()>>10)
+		}
+		if reply := applyAlone(s, commandIn(0, "EVAL", remove, "0", "0", fmt.Sprint(first))); reply[0] == '-' {
+			t.Errorf("a script that only deletes: %q", reply)
+		}
+	}
+}
