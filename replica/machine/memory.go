@@ -263,7 +263,9 @@ func (m *Machine) dataLimitFor(limit uint64) uint64 {
 	case fsm.IsMuchLower(limit, l.used) || l.inForce == 0:
 		return l.inForce
 	}
-	return min(l.inForce, max(limit, l.used+l.used/16)) // the data may grow until the entry is applied
+	// The data may grow until the entry is applied, but not so far that the member gets no vote.
+	withMargin := min(l.used+l.used/16, max(l.used, limit+limit/8))
+	return min(l.inForce, max(limit, withMargin))
 }
 
 // lower returns the lower of two limits, for which 0 means none.
