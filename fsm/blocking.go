@@ -10,6 +10,7 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/internal/bigbytes"
+	"redoubt/internal/shrink"
 	"redoubt/resp"
 )
 
@@ -282,9 +283,9 @@ func (s *executor) serveWaiters(seeds *seeds) {
 }
 
 func (s *executor) serveQueues(key waitedKey, which queues, seeds *seeds) {
-	i, _ := findQueue(s.waiters.byKey[key], which.group)
-	for i < len(s.waiters.byKey[key]) && which.include(&s.waiters.byKey[key][i]) && s.mayServe(key) {
-		queue := s.waiters.byKey[key][i].waiters
+	i, _ := findQueue(s.waiters.byKey.Get(key), which.group)
+	for i < len(s.waiters.byKey.Get(key)) && which.include(&s.waiters.byKey.Get(key)[i]) && s.mayServe(key) {
+		queue := s.waiters.byKey.Get(key)[i].waiters
 		if !s.serve(queue[0], key, seeds) && !s.serveClaim(queue, key, seeds) {
 			i++ // there is nothing for the others in this queue either
 		}
@@ -406,8 +407,8 @@ func (s *executor) cancelWaiters(g *Gone, seeds *seeds) {
 // waiters are the waiting clients of all nodes, in the order in which they began to wait. They
 // are part of the replicated state.
 type waiters struct {
-	all   []*waiter                 // ordered by since
-	byKey map[waitedKey][]waitQueue // for each key, ordered by group
+	all   []*waiter                          // ordered by since
+	byKey shrink.Map[waitedKey, []waitQueue] // for each key, ordered by group
 	nodes []waitingNode
 	locks map[string]uint64 // reply → since, for the waiters that would release a lock
 
@@ -584,17 +585,14 @@ func (ws *waiters) add(w *waiter) {
 	if w.claim.isOn {
 		ws.addClaim(w)
 	}
-	if ws.byKey == nil {
-		ws.byKey = map[waitedKey][]waitQueue{}
-	}
 	for _, key := range w.keys {
 		k := w.waitedKey(key)
-		lines := ws.byKey[k]
+		lines := ws.byKey.Get(k)
 		i, known := findQueue(lines, w.group)
 		if !known {
 			ws.countKey(k, -1)
 			lines = slices.Insert(lines, i, waitQueue{name: k.name, group: w.group})
-			ws.byKey[k] = lines
+			ws.byKey.Set(k, lines)
 			ws.countKey(k, 1)
 		}
 		lines[i].waiters = append(lines[i].waiters, w)
@@ -715,7 +713,7 @@ func (ws *waiters) keepLock(reply string) {
 func (ws *waiters) leaveKeys(w *waiter) {
 	for _, key := range w.keys {
 		k := w.waitedKey(key)
-		lines := ws.byKey[k]
+		lines := ws.byKey.Get(k)
 		i, _ := findQueue(lines, w.group)
 		at, _ := search(lines[i].waiters, w.since)
 		lines[i].waiters = deleteAt(lines[i].waiters, at)
@@ -725,9 +723,9 @@ func (ws *waiters) leaveKeys(w *waiter) {
 		ws.countKey(k, -1)
 		lines = deleteAt(lines, i)
 		if len(lines) == 0 {
-			delete(ws.byKey, k)
+			ws.byKey.Delete(k)
 		} else {
-			ws.byKey[k] = lines
+			ws.byKey.Set(k, lines)
 		}
 		ws.countKey(k, 1)
 	}
@@ -741,7 +739,7 @@ func (ws *waiters) leaveKeys(w *waiter) {
 func (ws *waiters) countKey(k waitedKey, n int) {
 	isWaited := false
 	for _, k.kind = range waitedKinds {
-		lines := ws.byKey[k]
+		lines := ws.byKey.Get(k)
 		isWaited = isWaited || len(lines) > 0
 		if len(lines) > 0 && len(lines[len(lines)-1].group) > 0 {
 			ws.groupKeys += n
@@ -760,17 +758,17 @@ func (ws *waiters) keyChanged(db int, key []byte) { ws.noteChange(db, key, queue
 
 // groupChanged is keyChanged for a change that can serve only the clients of one consumer group.
 func (ws *waiters) groupChanged(db int, key []byte, group string) {
-	if _, waits := findQueue(ws.byKey[waitedKey{db, keyspace.Stream, string(key)}], group); waits {
+	if _, waits := findQueue(ws.byKey.Get(waitedKey{db, keyspace.Stream, string(key)}), group); waits {
 		ws.noteChange(db, key, queues{isOne: true, group: group})
 	}
 }
 
 func (ws *waiters) noteChange(db int, key []byte, which queues) {
-	if len(ws.byKey) == 0 {
+	if ws.byKey.Len() == 0 {
 		return
 	}
 	for _, kind := range waitedKinds {
-		if lines, waited := ws.byKey[waitedKey{db, kind, string(key)}]; waited {
+		if lines, waited := ws.byKey.Lookup(waitedKey{db, kind, string(key)}); waited {
 			ws.note(changedKey{db, lines[0].name, which})
 			return
 		}
@@ -818,7 +816,7 @@ func (ws *waiters) databaseChanged(db int) {
 	for _, w := range ws.all {
 		if w.command.DB == db && !w.isServed() {
 			for _, key := range w.keys {
-				if ws.byKey[w.waitedKey(key)][0].waiters[0] == w {
+				if ws.byKey.Get(w.waitedKey(key))[0].waiters[0] == w {
 					ws.keyChanged(db, key)
 				}
 			}
@@ -880,7 +878,7 @@ func (ws *waiters) setDue(w *waiter, dueMs int64) {
 	i, _ := search(ws.all, w.since)
 	ws.all[i] = &changed
 	for _, key := range w.keys {
-		lines := ws.byKey[w.waitedKey(key)]
+		lines := ws.byKey.Get(w.waitedKey(key))
 		i, _ := findQueue(lines, w.group)
 		at, _ := search(lines[i].waiters, w.since)
 		lines[i].waiters[at] = &changed

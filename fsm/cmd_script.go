@@ -32,7 +32,11 @@ func (s *state) keepReadScript(own *keyspace.Space, id, text []byte) {
 	if int64(len(text)) > s.codeBound() || own.Get(0, own.Place(id), id, &keyspace.Record{}) {
 		return
 	}
-	if own.Bytes() > min(maxProgramBytes, s.codeBound()) {
+	maxBytes := min(maxProgramBytes, s.codeBound())
+	if s.followsPlan() { // the texts stay while the keys grow
+		maxBytes = min(maxBytes, s.settings.leastPlan().MaxKeptBytes())
+	}
+	if own.Bytes()+int64(len(text)) > maxBytes {
 		own.Flush(0)
 	}
 	own.Put(0, own.Place(id), &keyspace.Record{Kind: keyspace.String, Key: id, Short: text})
@@ -435,6 +439,7 @@ func scriptExists(c *call) {
 func scriptFlush(c *call) {
 	c.flushOption(c.from(2), resp.ErrScriptFlush)
 	c.store.code.Flush(scriptCode)
+	c.store.compiler.forgetPrograms()
 	c.store.observer.scriptsFlushed()
 	c.ok()
 }
@@ -585,6 +590,7 @@ func functionLoad(c *call) {
 
 // functionsChanged reports what was done to the libraries.
 func (c *call) functionsChanged() {
+	c.store.compiler.limitLibraries(0) // or deleted ones would keep their memory
 	c.store.dataChanged()
 	c.changed(c.db, FunctionEvent, nil)
 }
@@ -940,7 +946,7 @@ func (c *compiler) library(code *keyspace.Record, maxBytes int64, room *room) (*
 	if err != nil {
 		return nil, err
 	}
-	memoryBytes := l.AllocatedBytes + int64(len(l.Code))
+	memoryBytes := l.AllocatedBytes + 2*int64(len(l.Code)+len(l.Name)) // the cache has a copy of both
 	c.libraryBytes += memoryBytes
 	if len(c.libraries) == maxLoaded || c.libraryBytes > maxBytes {
 		clear(c.libraries)

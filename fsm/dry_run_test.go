@@ -200,7 +200,7 @@ func TestADryRunKeepsFewLibraries(t *testing.T) {
 		applyAlone(s, commandIn(0, "FUNCTION", "DELETE", name))
 	}
 	kept := len(s.dryRuns.compiler.libraries)
-	if kept < 3 || kept > 10 {
+	if kept < 1 || kept > 5 {
 		t.Errorf("with few keys, %d libraries of 1 MB are kept", kept)
 	}
 	applyAlone(s, commandIn(0, "SET", strings.Repeat("k", 4<<20), "1"))

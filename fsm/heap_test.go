@@ -763,3 +763,32 @@ func TestThePayloadOfAStreamFitsIntoWhatWasCounted(t *testing.T) {
 		}
 	}
 }
+
+// Keys may take all memory later, and no limit counts what these commands leave.
+func TestLittleMemoryStaysAfterItsCause(t *testing.T) {
+	long := strings.Repeat("x", 900_000)
+	for name, load := range map[string]func(s *Store, id string){
+		"libraries": func(s *Store, id string) {
+			applyAlone(s, libraryOf(id+long, "redis.register_function('f', function() end)"))
+			applyAlone(s, commandsOf("FCALL f 0", "FUNCTION FLUSH")...)
+		},
+		"scripts": func(s *Store, id string) {
+			for i := range 90 {
+				applyAlone(s, commandIn(0, "EVAL", fmt.Sprint("--", id, ":", i, long[:5000]), "0"))
+			}
+			applyAlone(s, commandsOf("SCRIPT FLUSH")...)
+		},
+		"scripts that read": func(s *Store, id string) { executeWords(s, []string{"EVAL_RO", "( --" + id + long, "0"}) },
+	} {
+		s := storeWithKeyLimit(newest(Config{}), 48<<20, 0)
+		baseBytes := liveBytes()
+		for i := range 7 {
+			load(s, fmt.Sprint(i))
+		}
+		executeWords(s, []string{"SET", "k", "1"})
+		if keptBytes := liveBytes() - baseBytes; keptBytes > 2400<<10 {
+			t.Errorf("%s: %d KB stay", name, keptBytes>>10)
+		}
+		runtime.KeepAlive(s)
+	}
+}
