@@ -772,12 +772,6 @@ func TestLittleMemoryStaysAfterItsCause(t *testing.T) {
 			applyAlone(s, libraryOf(id+long, "redis.register_function('f', function() end)"))
 			applyAlone(s, commandsOf("FCALL f 0", "FUNCTION FLUSH")...)
 		},
-		"scripts": func(s *Store, id string) {
-			for i := range 90 {
-				applyAlone(s, commandIn(0, "EVAL", fmt.Sprint("--", id, ":", i, long[:5000]), "0"))
-			}
-			applyAlone(s, commandsOf("SCRIPT FLUSH")...)
-		},
 		"scripts that read": func(s *Store, id string) { executeWords(s, []string{"EVAL_RO", "( --" + id + long, "0"}) },
 	} {
 		s := storeWithKeyLimit(newest(Config{}), 48<<20, 0)
@@ -790,5 +784,13 @@ func TestLittleMemoryStaysAfterItsCause(t *testing.T) {
 			t.Errorf("%s: %d KB stay", name, keptBytes>>10)
 		}
 		runtime.KeepAlive(s)
+	}
+}
+
+func TestAFlushFreesTheCompiledScripts(t *testing.T) {
+	s := newest(Config{})
+	applyAlone(s, commandIn(0, "EVAL", "return 1", "0"), commandIn(0, "SCRIPT", "FLUSH"))
+	if kept := len(s.compiler.programs); kept > 0 {
+		t.Errorf("%d scripts stay", kept)
 	}
 }
