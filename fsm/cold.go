@@ -78,8 +78,8 @@ func (s *state) PinnedBytes() int64 { return emptyBytes + s.space.PinnedBytes() 
 // ColdBytes estimates the part of MemoryBytes that this node has on its disk.
 func (s *Store) ColdBytes() int64 { return s.space.ColdBytes() }
 
-// HotBytes estimates what this node has of the keyspace in memory. The zeros of sparse strings count too.
-func (s *Store) HotBytes() int64 { return s.space.BytesWithOverhead() - s.space.ColdBytes() }
+// HotBytes estimates what this node has of the keyspace in memory.
+func (s *Store) HotBytes() int64 { return s.space.HotBytes() }
 
 // HasColdValues reports whether NoteBatch and NoteEntry are worth their time.
 func (s *Store) HasColdValues() bool { return s.space.ColdBytes() > 0 }

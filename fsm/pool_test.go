@@ -807,3 +807,24 @@ func TestImagesInTheJournalFitOnTheDisk(t *testing.T) {
 		}
 	}
 }
+
+// The pool of a node follows the real heap, so bytes that only the count has would make it too large.
+func TestZerosCountAsNoMemory(t *testing.T) {
+	s := newest(Config{})
+	applyAlone(s, commandIn(0, "RPUSH", "list", strings.Repeat("\x00", 4<<20)))
+	for _, step := range []struct {
+		command Command
+		wantMB  int64
+	}{
+		{commandIn(0, "SETBIT", "k", "80000000", "1"), 0},
+		{commandIn(0, "SETRANGE", "k", "0", strings.Repeat("v", 3<<20)), 3},
+		{evalOf("r('append','k',('v'):rep(1e6)) r('setrange','k',5e6,('v'):rep(1e6)) while true do end"), 3}, // is undone
+		{commandIn(0, "SETRANGE", "k", "0", strings.Repeat("\x00", 2<<20)), 1},
+	} {
+		applyAlone(s, step.command)
+		restored, err := Restore(bytes.NewReader(snapshotOf(s)), Config{})
+		if err != nil || s.HotBytes()>>20 != step.wantMB || restored.HotBytes() != s.HotBytes() {
+			t.Errorf("after %s, %d KB count: %v", step.command.Args[0], s.HotBytes()>>10, err)
+		}
+	}
+}

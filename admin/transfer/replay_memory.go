@@ -30,25 +30,13 @@ func (p *process) fileLimits() rdb.Limits {
 
 // checkMemory is called after each command.
 func (r *replay) checkMemory() error {
-	usedBytes := r.hotBytes() + r.store.KeptBytes()
+	usedBytes := r.store.HotBytes() + r.store.KeptBytes()
 	r.limitAccesses(usedBytes)
 	r.setSpareBytes(r.peakBytes, usedBytes+r.store.AccessTableBytes())
 	if r.peakBytes > 0 && usedBytes > r.peakBytes {
 		return refuse("the data needs more than %s of memory: give the node more", megabytes(r.peakBytes))
 	}
 	return nil
-}
-
-// hotBytes returns the memory of the keyspace. What stays beyond the pool after all spills are the zeros of sparse
-// strings, which take none.
-func (r *replay) hotBytes() int64 {
-	poolBytes := max(r.store.PinnedBytes(), r.maxPinnedBytes) + r.maxPinnedBytes/8
-	if r.cleanValues == nil || r.maxPinnedBytes == 0 || r.store.HotBytes() <= poolBytes {
-		return r.store.HotBytes()
-	}
-	for r.store.Spill() {
-	}
-	return min(r.store.HotBytes(), poolBytes)
 }
 
 // limitAccesses drops the hints for LRU and LFU if the data need their memory. A part of them would mislead, because a

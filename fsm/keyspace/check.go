@@ -232,12 +232,12 @@ func (t *Text) fresh(d *disk) *Text {
 	for i := range t.blocks {
 		switch b := &t.blocks[i]; {
 		case b.data != nil:
-			f.sum += blockHash(b.data, i)
+			f.addToSum(blockHash(b.data, i))
 		case b.offset != 0:
 			if d != nil {
 				t.blockData(d, i) // it compares the block with its hash
 			}
-			f.sum += b.hash
+			f.addToSum(b.hash)
 			f.coldBytes += t.blockLength(i)
 		}
 	}

@@ -433,7 +433,8 @@ func (in *reader) block(t *Text, i int) error {
 		return err
 	}
 	b.offset, b.hash = binary.LittleEndian.Uint64(head[:]), binary.LittleEndian.Uint64(head[8:])
-	t.sum, t.coldBytes = t.sum+b.hash, t.coldBytes+t.blockLength(i)
+	t.addToSum(b.hash)
+	t.coldBytes += t.blockLength(i)
 	b.offset, err = in.coldBytes(t.address(i), func(data []byte) error {
 		if blockHash(data, i) != b.hash {
 			return errDigest

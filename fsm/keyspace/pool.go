@@ -80,7 +80,7 @@ type grant struct {
 }
 
 // The memory of a child of a node, and of an element of leaf.large.
-const childBytes, largeBytes = 68, 136
+const childBytes, largeBytes = 68, 144
 
 // take counts new memory.
 func (g *generations) take(bytes int64) {
@@ -253,17 +253,17 @@ const bufferShare = 16
 // slowly. The cache of Values gets that memory, and knows better which values are hot.
 func (d *disk) excessBytes(all *totals) (n int64, isSpilling bool) {
 	b := &d.budget
-	beyondBytes := all.bytes + all.overhead - b.PoolBytes
+	beyondBytes := all.contentBytes() - b.PoolBytes
 	switch {
 	case b.PoolBytes == 0:
 		return 0, false
 	case beyondBytes <= 0:
 		return beyondBytes - all.cold, false
 	case b.SpillsAll:
-		return all.bytes + all.overhead, true
+		return all.contentBytes(), true
 	}
 	bufferBytes := max(b.BufferBytes, (b.PoolBytes-d.pinnedOf(all))/bufferShare)
-	onSlopeBytes := 2*max(b.SlopeBytes, b.PoolBytes) - all.bytes - all.overhead
+	onSlopeBytes := 2*max(b.SlopeBytes, b.PoolBytes) - all.contentBytes()
 	allowedBytes := max(d.pinnedOf(all)+bufferBytes, min(b.PoolBytes, onSlopeBytes))
 	allowedBytes = max(allowedBytes, min(b.PoolBytes, d.bytesWithShortValues(all)))
 	return all.memoryBytes() - allowedBytes, true
@@ -288,6 +288,12 @@ func (d *disk) pinnedOf(t *totals) int64 {
 		return t.pinned + t.overhead - t.longKeys - t.shortValues
 	}
 	return t.pinned + t.overhead
+}
+
+// HotBytes estimates what is in the memory of this Space.
+func (s *Space) HotBytes() int64 {
+	all := s.allTotals()
+	return all.memoryBytes()
 }
 
 // ColdBytes estimates the part of Bytes that is not in the memory of this Space.

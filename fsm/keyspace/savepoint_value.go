@@ -196,7 +196,7 @@ func (t *Text) truncate(g *generations, n int) {
 	t.digest()
 	blocks := (n + blockBytes - 1) / blockBytes
 	for i, b := range t.blocks[blocks:] {
-		t.sum -= b.hash
+		t.removeFromSum(b.hash)
 		if b.offset != 0 {
 			t.coldBytes -= t.blockLength(blocks + i)
 		}

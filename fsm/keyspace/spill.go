@@ -74,7 +74,8 @@ func (s *Space) CannotSpill() bool { return s.hand.cannotSpill }
 // GiveWay spills about so many bytes although they fit into the budget, because the node needs their memory. The rest
 // of the entry does not take that memory back. GiveWay reports whether there were so many. No savepoint may be open.
 func (s *Space) GiveWay(bytes int64) bool {
-	spillableBytes := s.Bytes() - s.ColdBytes() - s.PinnedBytes()
+	all := s.allTotals()
+	spillableBytes := all.bytes - all.zeros - all.cold - s.PinnedBytes()
 	if s.disk.budget.PoolBytes == 0 {
 		return false
 	}
@@ -82,7 +83,7 @@ func (s *Space) GiveWay(bytes int64) bool {
 	bytes += 2 * s.disk.lackedBytes
 	h := &s.hand
 	p := spiller{space: s, leftBytes: min(bytes, 2*spillableBytes), within: h.within}
-	p.sparesShort = spillableBytes-s.allTotals().shortValues >= bytes
+	p.sparesShort = spillableBytes-all.shortValues >= bytes
 	if p.toEnd() {
 		h.db, h.position, p.within = 0, 0, 0
 		p.toEnd()

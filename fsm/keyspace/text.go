@@ -17,6 +17,7 @@ type Text struct {
 	length int
 	blocks []block
 	sum    uint64 // sum of the hashes of the blocks
+	summed int    // the number of these blocks; those with only zeros have no hash
 	// stale are blocks that have changed since sum was computed. A block may occur twice.
 	stale []int
 	made  uint64 // generation, as in leaf
@@ -119,12 +120,29 @@ func (t *Text) digest() uint64 {
 			continue
 		}
 		b.hash = blockHash(b.data, i)
-		t.sum += b.hash
+		t.addToSum(b.hash)
 	}
 	if len(t.stale) > 0 { // no write if nothing changed: a clone may be reading t
 		t.stale = nil
 	}
 	return t.sum + uint64(t.length)*digestFactor
+}
+
+func (t *Text) addToSum(hash uint64) { t.sum, t.summed = t.sum+hash, t.summed+1 }
+
+func (t *Text) removeFromSum(hash uint64) {
+	if hash != 0 {
+		t.sum, t.summed = t.sum-hash, t.summed-1
+	}
+}
+
+// zeroBytes returns about how much of the length takes no memory. Call digest first. A Text of one block has none,
+// because its stub would not know them.
+func (t *Text) zeroBytes() int64 {
+	if t.length <= blockBytes {
+		return 0
+	}
+	return int64(max(0, t.length-t.summed*blockBytes))
 }
 
 const digestFactor = 0x9e3779b97f4a7c15 // odd, with random-looking bits
@@ -229,7 +247,7 @@ func (t *Text) writableBlock(g *generations, i int) []byte {
 		b.data, b.made = slices.Clone(b.data), g.current
 		t.grown(g, len(b.data))
 	}
-	t.sum -= b.hash
+	t.removeFromSum(b.hash)
 	b.hash = 0
 	if n := len(t.stale); n == 0 || t.stale[n-1] != i {
 		t.stale = append(t.stale, i)
