@@ -758,7 +758,7 @@ func (ws *waiters) keyChanged(db int, key []byte) { ws.noteChange(db, key, queue
 
 // groupChanged is keyChanged for a change that can serve only the clients of one consumer group.
 func (ws *waiters) groupChanged(db int, key []byte, group string) {
-	if _, waits := findQueue(ws.byKey.Get(waitedKey{db, keyspace.Stream, string(key)}), group); waits {
+	if _, waits := findQueue(ws.byKey.Entries()[waitedKey{db, keyspace.Stream, string(key)}], group); waits {
 		ws.noteChange(db, key, queues{isOne: true, group: group})
 	}
 }
@@ -768,7 +768,7 @@ func (ws *waiters) noteChange(db int, key []byte, which queues) {
 		return
 	}
 	for _, kind := range waitedKinds {
-		if lines, waited := ws.byKey.Lookup(waitedKey{db, kind, string(key)}); waited {
+		if lines, waited := ws.byKey.Entries()[waitedKey{db, kind, string(key)}]; waited {
 			ws.note(changedKey{db, lines[0].name, which})
 			return
 		}

@@ -21,6 +21,9 @@ type Map[K comparable, V any] struct {
 // Len returns the number of entries.
 func (m *Map[K, V]) Len() int { return len(m.entries) }
 
+// Entries returns the map itself, only for a lookup. In an index expression Go converts bytes to a key without a copy.
+func (m *Map[K, V]) Entries() map[K]V { return m.entries }
+
 // Get returns the zero value for a missing key.
 func (m *Map[K, V]) Get(key K) V { return m.entries[key] }
 
