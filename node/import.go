@@ -14,7 +14,6 @@ import (
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/replica/valuefile"
-	"redoubt/server/config"
 	"redoubt/wal"
 )
 
@@ -49,7 +48,7 @@ func (n *Node) importVolume(ctx context.Context, volume *transfer.Volume, dir wa
 		scratch = replica.NewScratch(c.DataDir, c.HeapBytes, store)
 		return scratch.CleanIfDue
 	}
-	store, err := volume.Load(ctx, options, capacity(c), n.handle.Prepare("imports "+volume.Name()))
+	store, err := volume.Load(ctx, options, n.capacity(), n.handle.Prepare("imports "+volume.Name()))
 	if err != nil {
 		return wal.Identity{}, fmt.Errorf("the data of Redis in %s was not imported: %w", c.DataDir, err)
 	}
@@ -78,15 +77,19 @@ func (n *Node) importVolume(ctx context.Context, volume *transfer.Volume, dir wa
 }
 
 // capacity lets an AOF pass the limits for a while, as far as the machine has memory for that.
-func capacity(c *config.Settings) transfer.Capacity {
-	pinned := fsm.PlanMemory(c.HeapBytes).KeyBytes
+func (n *Node) capacity() transfer.Capacity {
+	c, plan := n.config, fsm.PlanMemory(n.config.HeapBytes)
+	pinned := plan.KeyBytes
+	isHeapFull := func() bool {
+		return n.program.Runtime != nil && n.program.Runtime.Usage().NeededBytes > plan.HeapBytes-plan.GarbageBytes()/2
+	}
 	policy := c.ClusterSettings()["maxmemory-policy"]
 	if !c.Given("maxmemory") || c.MaxMemoryBytes == 0 { // without a limit of the user, Redis evicts nothing
 		policy = ""
 	}
 	return transfer.Capacity{
 		Databases: c.Databases, MaxBytes: c.MaxMemoryBytes, MaxPinnedBytes: pinned, PeakBytes: pinned + pinned/2,
-		Policy: policy,
+		Policy: policy, IsHeapFull: isHeapFull,
 	}
 }
 

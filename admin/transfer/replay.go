@@ -30,14 +30,16 @@ type replay struct {
 
 	doneBytes, totalBytes int64 // of the files; done are those before the current one
 	leftOut               int64 // keys and commands of modules
+	measuredBytes         int64 // the pinned data at the newest call of isHeapFull
 	ignoresAccesses       bool  // see limitAccesses
 }
 
 type replayOptions struct {
 	databases int
 	peakBytes int64 // the memory that the data may take at any moment; 0: no limit
-	// maxPinnedBytes is that of Capacity.
+	// maxPinnedBytes and isHeapFull are those of Capacity.
 	maxPinnedBytes int64
+	isHeapFull     func() bool
 	nowMs          int64 // of all commands, so relative expiries count from here
 	// refusesTorn is aof-load-truncated no.
 	refusesTorn bool

@@ -33,10 +33,22 @@ func (r *replay) checkMemory() error {
 	usedBytes := r.store.HotBytes() + r.store.KeptBytes()
 	r.limitAccesses(usedBytes)
 	r.setSpareBytes(r.peakBytes, usedBytes+r.store.AccessTableBytes())
-	if r.peakBytes > 0 && usedBytes > r.peakBytes {
-		return refuse("the data needs more than %s of memory: give the node more", megabytes(r.peakBytes))
+	if r.peakBytes > 0 && usedBytes > r.peakBytes || r.keysFillTheHeap() {
+		fittingBytes := min(usedBytes, r.peakBytes)
+		return refuse("the data needs more than %s of memory: give the node more", megabytes(fittingBytes))
 	}
 	return nil
+}
+
+// keysFillTheHeap measures only above the limit for keys. Below it, the plan has room for the errors of the estimate.
+func (r *replay) keysFillTheHeap() bool {
+	pinnedBytes := r.store.PinnedBytes()
+	hasGrown := pinnedBytes >= r.measuredBytes+planStepBytes
+	if r.isHeapFull == nil || !hasGrown || !isFarAbove(pinnedBytes, r.maxPinnedBytes) {
+		return false
+	}
+	r.measuredBytes = pinnedBytes
+	return r.isHeapFull()
 }
 
 // limitAccesses drops the hints for LRU and LFU if the data need their memory. A part of them would mislead, because a

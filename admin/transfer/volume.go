@@ -206,6 +206,8 @@ type Capacity struct {
 	MaxBytes, MaxPinnedBytes, PeakBytes int64
 	// Policy is the maxmemory-policy by which keys are evicted until the data fits into MaxBytes. "": none are.
 	Policy string
+	// IsHeapFull may be nil. It measures the real memory, because the estimate of some keys is too low for PeakBytes.
+	IsHeapFull func() bool
 }
 
 // Load returns the data that Redis would have after its start. It refuses if Redis would ignore newer data,
@@ -217,6 +219,7 @@ func (v *Volume) Load(
 	p.setSpareBytes(c.PeakBytes, 0)
 	options := replayOptions{
 		databases: c.Databases, peakBytes: c.PeakBytes, maxPinnedBytes: c.MaxPinnedBytes,
+		isHeapFull:  c.IsHeapFull,
 		nowMs:       p.World.Now().UnixMilli(),
 		refusesTorn: !v.options.LoadTruncated, progress: progress,
 	}

@@ -548,6 +548,24 @@ func FuzzAOF(f *testing.F) {
 	})
 }
 
+func TestKeysAboveTheirLimitMustFitTheRealHeap(t *testing.T) {
+	var commands []string
+	for i := range 4000 {
+		commands = append(commands, fmt.Sprintf("SET %02000d 1", i))
+	}
+	dir := volume("appendonly.aof", aof(strings.Join(commands, "; ")+"; FLUSHALL"))
+	for _, test := range []struct {
+		maxPinnedBytes    int64
+		isHeapFull, loads bool
+	}{{4 << 20, false, true}, {4 << 20, true, false}, {16 << 20, true, true}} {
+		c := Capacity{Databases: 16, MaxPinnedBytes: test.maxPinnedBytes, PeakBytes: 64 << 20}
+		c.IsHeapFull = func() bool { return test.isHeapFull }
+		if _, err := loadVolume(t, dir, withAppendOnly("yes"), c); (err == nil) != test.loads {
+			t.Errorf("%+v: %v", test, err)
+		}
+	}
+}
+
 func TestIdleTimesAreLeftOutIfTheyDoNotFit(t *testing.T) {
 	file := []byte("REDIS0009")
 	for i := range 50_000 {
