@@ -168,7 +168,7 @@ func (s *executor) keepAboveData(changed *Settings, setting int, usedBytes int64
 	}
 }
 
-// ImportLimits sets the limits of the nodes for a state that no log has made. No entry would set them below the data.
+// ImportLimits sets the limits of the nodes in an imported state. An entry cannot set a limit below the data.
 func (s *Store) ImportLimits(maxMemoryBytes, maxPinnedBytes int64) {
 	s.settings[maxMemoryOfNodes], s.settings[maxPinned] = uint64(maxMemoryBytes), uint64(maxPinnedBytes)
 }

@@ -253,9 +253,9 @@ func (s *executor) checkCeiling(c ceiling) {
 	}
 }
 
-// lowerCeiling is called after each write of a script or a transaction. Above the limit, pinned bytes that one of them
-// frees are not for the others. A deletion of items can raise the pinned bytes of its key, and has no ceiling. So a
-// client that replaces such keys again and again could raise the sum without end.
+// lowerCeiling is called after each write of a script or a transaction. Above the limit, a later write must not use
+// the pinned bytes that an earlier one has freed. A deletion of items can raise the pinned bytes of its key, and has no
+// ceiling. So a client that replaces such keys again and again could raise the sum without end.
 func (s *executor) lowerCeiling() {
 	c := &s.share.ceiling
 	if c.bytes == 0 || c.pinnedBytes == math.MaxInt64 {

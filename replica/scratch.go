@@ -56,7 +56,7 @@ func (s *Scratch) CleanIfDue(state *fsm.Store) error {
 }
 
 // WriteSnapshot moves the files into a new data directory, and writes a thin snapshot there. So the disk never has all
-// values twice. They cannot be read afterwards. progress gets the bytes of the files.
+// values twice. The state is unusable afterwards. progress gets the bytes of the files.
 func (s *Scratch) WriteSnapshot(dir wal.Dir, meta raft.SnapshotMeta, state *fsm.Store, progress io.Writer) error {
 	files, err := s.MoveTo(dir, progress)
 	if err != nil {

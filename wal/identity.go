@@ -176,6 +176,11 @@ func (d Dir) create(id Identity, fill func(Identity) error) error {
 	if err := syncParents(d.FS, d.Path); err != nil {
 		return wrap(err)
 	}
+	return d.inNewDir(func() error { return fill(id) })
+}
+
+// inNewDir takes the lock, and calls change after makeNew.
+func (d Dir) inNewDir(change func() error) error {
 	held, err := d.lock(d.path(lockName))
 	if err != nil {
 		return err
@@ -184,7 +189,7 @@ func (d Dir) create(id Identity, fill func(Identity) error) error {
 	if err := d.makeNew(); err != nil {
 		return err
 	}
-	return fill(id)
+	return change()
 }
 
 // makeNew removes the snapshot of an unfinished CreateWithFiles. It refuses a directory with other data.

@@ -62,15 +62,7 @@ func (d Dir) CreateFromFiles(id Identity, writeFiles func() error) error {
 
 // clearRestore deletes the files of a restore that has not ended. The next one needs their room.
 func (d Dir) clearRestore() error {
-	held, err := d.lock(d.path(lockName))
-	if err != nil {
-		return err
-	}
-	defer held.Close()
-	if err := d.makeNew(); err != nil {
-		return err
-	}
-	return wrap(d.removeValues())
+	return d.inNewDir(func() error { return wrap(d.removeValues()) })
 }
 
 func (d Dir) removeValues() error {
@@ -97,15 +89,7 @@ func (d Dir) UndoCreation(removeFiles func() error) error {
 	if _, _, err := d.FS.Stat(d.path(pendingName)); err != nil {
 		return wrap(ignoreMissing(err))
 	}
-	held, err := d.lock(d.path(lockName))
-	if err != nil {
-		return err
-	}
-	defer held.Close()
-	if err := d.makeNew(); err != nil {
-		return err
-	}
-	return removeFiles()
+	return d.inNewDir(removeFiles)
 }
 
 // CreateWithFiles is CreateIdentity for a node whose log begins after a state. writeFiles writes its snapshot, and the

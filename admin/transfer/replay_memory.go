@@ -51,8 +51,8 @@ func (r *replay) keysFillTheHeap() bool {
 	return r.isHeapFull()
 }
 
-// limitAccesses drops the hints for LRU and LFU if the data need their memory. A part of them would mislead, because a
-// key without a hint counts as just used.
+// limitAccesses drops the hints for LRU and LFU if the data need their memory. It drops all of them, because a key
+// without a hint counts as just used.
 func (r *replay) limitAccesses(usedBytes int64) {
 	tableBytes := r.store.AccessTableBytes()
 	if r.peakBytes > 0 && tableBytes > 0 && usedBytes+tableBytes > r.peakBytes+r.peakBytes/6 {

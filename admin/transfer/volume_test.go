@@ -548,6 +548,19 @@ func FuzzAOF(f *testing.F) {
 	})
 }
 
+// Without these limits in its state, the node would have none.
+func TestAStateJustAboveItsLimitsGetsThem(t *testing.T) {
+	dir := volume("appendonly.aof", aof("SET a "+strings.Repeat("x", 1100<<10)))
+	c := Capacity{Databases: 16, MaxBytes: 1 << 20, MaxPinnedBytes: 48 << 20}
+	store, err := loadVolume(t, dir, withAppendOnly("yes"), c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if store.MaxMemoryOfNodes() != c.MaxBytes || store.MaxPinnedBytes() != c.MaxPinnedBytes {
+		t.Errorf("the limits are %d and %d", store.MaxMemoryOfNodes(), store.MaxPinnedBytes())
+	}
+}
+
 func TestKeysAboveTheirLimitMustFitTheRealHeap(t *testing.T) {
 	var commands []string
 	for i := range 4000 {

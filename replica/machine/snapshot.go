@@ -163,7 +163,7 @@ func (m *Machine) SnapshotSent(to raft.NodeID, run uint64, ok bool) {
 	m.Core.SnapshotSent(to, ok)
 	if ok {
 		m.beginCatchUp(to)
-	} else if m.hasGarbageToClean() { // value files travel with it, so the member may have had no room
+	} else if m.hasGarbageToClean() { // the garbage is sent too, and the member may have no room for it
 		m.requestSnapshotToSend()
 	}
 }
