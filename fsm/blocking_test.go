@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -599,4 +600,24 @@ func (w *waitingWorld) end(i int, gone bool) {
 		w.lists[u.from] = append([]string{u.got}, list...)
 	}
 	w.serve(u.from)
+}
+
+func TestWaitersThatHaveLeftKeepNoMemory(t *testing.T) {
+	const clients, keys = 200, 500
+	q := &queueWorld{t: t, store: newest(Config{}), waiting: map[string]waitingClient{}}
+	baseBytes := liveBytes()
+	for client := range clients {
+		args := [][]byte{[]byte("BLPOP")}
+		for key := range keys {
+			args = append(args, fmt.Append(nil, client, ":", key))
+		}
+		q.send(fmt.Sprint(client), 1, q.command(append(args, []byte("0"))))
+	}
+	for client := range clients - 1 {
+		q.resume(fmt.Sprint(client), true)
+	}
+	if keptBytes := liveBytes() - baseBytes; keptBytes > 1<<20 {
+		t.Errorf("%d KB stay for one client", keptBytes>>10)
+	}
+	runtime.KeepAlive(q)
 }

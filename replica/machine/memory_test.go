@@ -324,3 +324,14 @@ func TestANewMemberNeedsMemoryForAllThatStaysThere(t *testing.T) {
 		}
 	}
 }
+
+func TestTheDataNeverGrowSoFarThatASmallMemberLosesItsVote(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	const limit = 8000
+	for used := uint64(limit * 7 / 8); !fsm.IsMuchLower(limit, used); used++ {
+		m.memory.data = memoryLimit{used: used, inForce: 2 * limit}
+		if got := m.dataLimitFor(limit); got < used || fsm.IsMuchLower(limit, got) {
+			t.Fatalf("%d bytes may grow to %d", used, got)
+		}
+	}
+}
