@@ -828,3 +828,25 @@ func TestZerosCountAsNoMemory(t *testing.T) {
 		}
 	}
 }
+
+// An import believes this count.
+func TestWhatHasLeftTheMemoryDoesNotCount(t *testing.T) {
+	shapes := append([]coldShape{
+		{"bitmaps with a short last block", "", 500, 1, "r('setbit',k,131072,1)", ""},
+		{"zeros under long keys", "", 500, 1, "r('setbit',k..v(1001),131000,0)", ""},
+		{"a very long string", "", 1, 300, "r('append',k,v(100000))", ""},
+		{"a very long bitmap", "", 1, 1, "r('setbit',k,8e8,1)", ""},
+		{"a list of very long elements", "", 1, 100, "r('rpush',k,v(200000))", ""},
+		{"a list of zeros", "", 1, 500, `r('rpush',k,('\0'):rep(16000))`, ""},
+	}, coldShapes...)
+	for _, shape := range shapes {
+		config, _ := measuredConfig(1)
+		s, err := RestoreThin(bytes.NewReader(shape.thinImage(t, config)), config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s.HotBytes() > s.PinnedBytes()*5/4 {
+			t.Errorf("%s: %d bytes count, but only %d are pinned", shape.name, s.HotBytes(), s.PinnedBytes())
+		}
+	}
+}

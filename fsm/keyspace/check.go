@@ -226,9 +226,9 @@ func (it *Items) fresh(d *disk) *Items {
 	return f
 }
 
-// fresh returns a Text without blocks whose sums are computed from the content.
+// fresh returns a Text with the same blocks whose sums are computed from the content.
 func (t *Text) fresh(d *disk) *Text {
-	f := &Text{length: t.length}
+	f := &Text{length: t.length, blocks: t.blocks}
 	for i := range t.blocks {
 		switch b := &t.blocks[i]; {
 		case b.data != nil:

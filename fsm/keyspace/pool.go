@@ -219,13 +219,17 @@ func (s *Space) openAccount() (excessBytes int64) {
 	if d.budget.Pool != nil {
 		d.resizePool(d.pool.usedBytes, 0)
 	}
+	if d.budget.Pool == nil || d.pool.usedBytes <= d.budget.PoolBytes {
+		s.hand.lackingRounds = 0
+	}
 	excessBytes, isSpilling := d.excessBytes(&all)
 	d.account = account{isSpilling: isSpilling, freeBytes: max(0, -excessBytes)}
 	if d.budget.Pool != nil { // the count is an estimate, and no change can spill the earlier ones
 		d.freeBytes, d.lackedBytes = d.unusedBytes()/2, max(0, d.pool.usedBytes-d.budget.PoolBytes)
 	}
 	d.isFull = isSpilling && excessBytes > -2*spillStepBytes // the hand leaves so much free
-	d.spillsShort = isSpilling && d.pinsLess && d.bytesWithShortValues(&all) > d.budget.PoolBytes
+	hasNoRoomForShort := d.bytesWithShortValues(&all) > d.budget.PoolBytes || s.hand.hasPassedInVain()
+	d.spillsShort = isSpilling && d.pinsLess && hasNoRoomForShort
 	return excessBytes
 }
 
@@ -265,7 +269,9 @@ func (d *disk) excessBytes(all *totals) (n int64, isSpilling bool) {
 	bufferBytes := max(b.BufferBytes, (b.PoolBytes-d.pinnedOf(all))/bufferShare)
 	onSlopeBytes := 2*max(b.SlopeBytes, b.PoolBytes) - all.contentBytes()
 	allowedBytes := max(d.pinnedOf(all)+bufferBytes, min(b.PoolBytes, onSlopeBytes))
-	allowedBytes = max(allowedBytes, min(b.PoolBytes, d.bytesWithShortValues(all)))
+	if !d.space.hand.hasPassedInVain() {
+		allowedBytes = max(allowedBytes, min(b.PoolBytes, d.bytesWithShortValues(all)))
+	}
 	return all.memoryBytes() - allowedBytes, true
 }
 

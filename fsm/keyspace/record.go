@@ -301,15 +301,15 @@ type totals struct {
 	longKeys int64
 	// shortValues is the other part of pinned that Space.PinLess frees, see minShortBytes.
 	shortValues int64
-	// zeros is the part of bytes that takes no memory, and no room in Values: the empty blocks of long strings.
-	zeros int64
+	// unallocated is the part of bytes that takes no memory, and no room in Values. See Text.unallocatedBytes.
+	unallocated int64
 	// cold is the part of bytes that is not in memory. In a collection, it is at least 1 for each cold thing. In a
 	// database it is only an estimate, because a change that is rolled back may have moved parts of a large value.
 	cold int64
 }
 
 // contentBytes estimates the memory if nothing is cold.
-func (t *totals) contentBytes() int64 { return t.bytes + t.overhead - t.zeros }
+func (t *totals) contentBytes() int64 { return t.bytes + t.overhead - t.unallocated }
 
 // memoryBytes estimates what is in memory now.
 func (t *totals) memoryBytes() int64 { return t.contentBytes() - t.cold }
@@ -332,7 +332,7 @@ func (t *totals) add(o totals) {
 	t.overhead += o.overhead
 	t.longKeys += o.longKeys
 	t.shortValues += o.shortValues
-	t.zeros += o.zeros
+	t.unallocated += o.unallocated
 	t.cold += o.cold
 }
 
@@ -346,7 +346,7 @@ func (t *totals) subtract(o totals) {
 	t.overhead -= o.overhead
 	t.longKeys -= o.longKeys
 	t.shortValues -= o.shortValues
-	t.zeros -= o.zeros
+	t.unallocated -= o.unallocated
 	t.cold -= o.cold
 }
 
@@ -401,11 +401,13 @@ func largeTotals(b []byte, l *large) totals {
 		}
 		// This differs from the digest of keys with the same content.
 		t.digest += (l.items.totals.digest ^ l.items.order ^ digestFactor) * digestFactor
-		t.zeros = l.items.totals.zeros
+		t.unallocated = l.items.totals.unallocated
 	} else {
 		t.bytes += l.text.bytes()
 		t.digest += l.text.digest()
-		t.zeros = l.text.zeroBytes()
+		if l.text.length > blockBytes || l.key != nil && isKey(b) { // a stub would not know that figure
+			t.unallocated = l.text.unallocatedBytes()
+		}
 	}
 	t.pinned, t.cold = l.pinnedBytes(b, 0), l.coldBytes()
 	t.resident = maxPage

@@ -18,7 +18,16 @@ type hand struct {
 	restBytes   int64
 	hasSpilled  bool // in this round; what writes spill by themselves does not count
 	cannotSpill bool
+	// lackingRounds have ended since the content was last within the measured pool.
+	lackingRounds int
 }
+
+// Short values leave when their count does not fit into the pool. But the pool follows the real heap, and each byte
+// that counts and is not there enlarges it. So they also leave when the hand has passed all other values in vain. The
+// first round may have begun before the lack.
+const vainRounds = 2
+
+func (h *hand) hasPassedInVain() bool { return h.lackingRounds >= vainRounds }
 
 const (
 	// spillStepBytes is the work of Spill besides keeping up with the writes: less than a millisecond.
@@ -48,7 +57,8 @@ func (s *Space) spillExcess(stepBytes, grownBytes int64) (hasMore bool) {
 	excess := s.openAccount()
 	h.restBytes = max(0, min(h.restBytes, excess+d.budget.BufferBytes/8))
 	mayRest := !d.budget.SpillsAll || d.budget.BufferBytes > 0
-	if excess <= 0 || excess <= h.restBytes && mayRest {
+	needsRound := d.lackedBytes > 0 && !h.hasPassedInVain()
+	if excess <= 0 || excess <= h.restBytes && mayRest && !needsRound {
 		h.cannotSpill = false
 		return false
 	}
@@ -62,10 +72,11 @@ func (s *Space) spillExcess(stepBytes, grownBytes int64) (hasMore bool) {
 			h.restBytes = excess + d.budget.BufferBytes/8
 		}
 		h.db, h.position, h.within, h.hasSpilled = 0, 0, 0, false
+		h.lackingRounds++
 	}
 	isRefused := p.isFull || h.cannotSpill && !p.hasSpilled // a step may find nothing to spill
 	h.cannotSpill = isRefused && excess > h.restBytes+d.budget.commandBytes()
-	return !p.isFull && excess > h.restBytes
+	return !p.isFull && (excess > h.restBytes || needsRound)
 }
 
 // CannotSpill reports whether Values has refused the newest Spill, and the excess is more than one entry may cause.
@@ -75,7 +86,7 @@ func (s *Space) CannotSpill() bool { return s.hand.cannotSpill }
 // of the entry does not take that memory back. GiveWay reports whether there were so many. No savepoint may be open.
 func (s *Space) GiveWay(bytes int64) bool {
 	all := s.allTotals()
-	spillableBytes := all.bytes - all.zeros - all.cold - s.PinnedBytes()
+	spillableBytes := all.bytes - all.unallocated - all.cold - s.PinnedBytes()
 	if s.disk.budget.PoolBytes == 0 {
 		return false
 	}
@@ -83,7 +94,7 @@ func (s *Space) GiveWay(bytes int64) bool {
 	bytes += 2 * s.disk.lackedBytes
 	h := &s.hand
 	p := spiller{space: s, leftBytes: min(bytes, 2*spillableBytes), within: h.within}
-	p.sparesShort = spillableBytes-all.shortValues >= bytes
+	p.sparesShort = spillableBytes-all.shortValues >= bytes && !h.hasPassedInVain()
 	if p.toEnd() {
 		h.db, h.position, p.within = 0, 0, 0
 		p.toEnd()

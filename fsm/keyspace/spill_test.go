@@ -585,6 +585,26 @@ func TestShortValuesLeaveOnlyIfTheyMust(t *testing.T) {
 	}
 }
 
+// The pool of a node is the count plus what is really free. Here the count is too high.
+func TestShortValuesLeaveWhateverTheErrorOfTheCount(t *testing.T) {
+	const keys, roomBytes, errorBytes = 20_000, 2 << 20, 8 << 20
+	for _, longEvery := range []int{1, 100, keys} {
+		pool := func(int64, int64) int64 { return roomBytes + errorBytes }
+		s, _ := spilling(Budget{PoolBytes: roomBytes, SlopeBytes: roomBytes, Pool: pool})
+		s.databases[1].totals.unallocated = -errorBytes
+		for i := range keys {
+			putKey(s, fmt.Sprint("k", i), Record{Kind: String, Short: make([]byte, 100)})
+			if i%longEvery == 0 {
+				putKey(s, "long", Record{Kind: String, Short: make([]byte, 900)})
+			}
+			s.SpillAfterEntry()
+		}
+		if heap := heapOf(&s.databases[0].root); heap > roomBytes*9/8 {
+			t.Errorf("with a long value every %d writes, %d bytes are in memory", longEvery, heap)
+		}
+	}
+}
+
 func TestTheSmallestHashWithAnExpiryCountsAsPinned(t *testing.T) {
 	s := New(1, Secret{1, 2})
 	var r Record

@@ -136,13 +136,14 @@ func (t *Text) removeFromSum(hash uint64) {
 	}
 }
 
-// zeroBytes returns about how much of the length takes no memory. Call digest first. A Text of one block has none,
-// because its stub would not know them.
-func (t *Text) zeroBytes() int64 {
-	if t.length <= blockBytes {
-		return 0
+// unallocatedBytes returns the part of bytes that only Redis would need: the empty blocks, and the waste of its
+// allocator. Call digest first.
+func (t *Text) unallocatedBytes() int64 {
+	dataBytes := t.summed * blockBytes
+	if last := len(t.blocks) - 1; last >= 0 && !t.blocks[last].isZeros() {
+		dataBytes -= blockBytes - t.blockLength(last)
 	}
-	return int64(max(0, t.length-t.summed*blockBytes))
+	return max(0, t.bytes()-t.pinnedBytes()-int64(dataBytes))
 }
 
 const digestFactor = 0x9e3779b97f4a7c15 // odd, with random-looking bits
