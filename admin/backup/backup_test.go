@@ -3,9 +3,11 @@ package backup
 import (
 	"context"
 	"errors"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -230,4 +232,31 @@ func restoredTerm(t *testing.T, c *cluster) uint64 {
 		t.Errorf("the node begins with %+v, the backup ends with entry %d", found.Snapshot, c.newest())
 	}
 	return max(found.Snapshot.Term, found.HardState.Term)
+}
+
+// smallPlace is a place with room for a few files.
+type smallPlace struct {
+	*memory
+	maxFiles int
+}
+
+func (p smallPlace) Put(ctx context.Context, name string, r io.Reader) error {
+	if _, exists := p.files[name]; !exists && len(p.files) >= p.maxFiles {
+		return syscall.ENOSPC
+	}
+	return p.memory.Put(ctx, name, r)
+}
+
+func TestAShorterRetentionFreesAFullPlace(t *testing.T) {
+	c, place := newCluster(1), smallPlace{&memory{files: map[string][]byte{}}, 12}
+	run := newRun(c, place)
+	run.StateEvery, run.Keep = time.Millisecond, Retention{States: 100}
+	for err := error(nil); err == nil; err = run.Once(t.Context()) {
+		c.write()
+	}
+	run.Keep = Retention{States: 1}
+	backUp(t, run)
+	if end := reopened(t, place).end(); end.Index != c.newest() {
+		t.Errorf("the backup ends at %v, and the log at %d", end, c.newest())
+	}
 }

@@ -102,13 +102,46 @@ func (r *Run) Once(ctx context.Context) (err error) {
 	if err := r.confirm(ctx); err != nil {
 		return err
 	}
-	end := r.known.end().Index
-	hasLost := end < max(r.restorable, r.known.lastIndex()) || r.lacksValues()
+	err = r.store(ctx)
+	if wal.IsFull(err) && r.Keep != (Retention{}) {
+		err = r.storeAfterPrune(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if err := r.prune(ctx); err != nil {
+		return err
+	}
+	r.restorable = r.End().Index
+	return r.Source.Done(ctx)
+}
+
+// storeAfterPrune is the way out of a full place. Otherwise old files go only after new ones have come.
+func (r *Run) storeAfterPrune(ctx context.Context) error {
+	r.known, r.tail = nil, nil
+	if err := r.look(ctx); err != nil {
+		return err
+	}
+	if !r.hasLostFiles() { // otherwise the old files may be all that can be restored
+		if err := r.prune(ctx); err != nil {
+			return err
+		}
+	}
+	return r.store(ctx)
+}
+
+func (r *Run) hasLostFiles() bool {
+	return r.known.end().Index < max(r.restorable, r.known.lastIndex()) || r.lacksValues()
+}
+
+// store adds the new entries, and a state if one is missing or due.
+func (r *Run) store(ctx context.Context) error {
+	hasLost := r.hasLostFiles()
 	if hasLost {
 		r.Say("LOST: files are missing in %s, so its newest moments cannot be restored. A new full state follows.",
 			r.Place)
 	}
-	if hasLost || end == 0 {
+	if hasLost || r.known.end().Index == 0 {
 		if err := r.takeState(ctx); err != nil {
 			return err
 		}
@@ -121,15 +154,9 @@ func (r *Run) Once(ctx context.Context) (err error) {
 		if err := r.takeState(ctx); err != nil {
 			return err
 		}
-		if err := r.followLog(ctx); err != nil { // without the log up to the new state there would be a gap
-			return err
-		}
+		return r.followLog(ctx) // without the log up to the new state there would be a gap
 	}
-	if err := r.prune(ctx); err != nil {
-		return err
-	}
-	r.restorable = r.End().Index
-	return r.Source.Done(ctx)
+	return nil
 }
 
 // Repeat calls Once at an interval until ctx ends. It goes on after an error, because a cluster
