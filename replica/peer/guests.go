@@ -29,6 +29,22 @@ func (t *Transport) hasRoomFor(id raft.NodeID) bool {
 	return t.peers[id] != nil || guests < maxGuests
 }
 
+// forgetGuestLocked drops all that belongs to a caller that is no member, if it has no connection left.
+func (t *Transport) forgetGuestLocked(id raft.NodeID) {
+	p := t.peers[id]
+	if p != nil && !p.guest || t.hasCalledLocked(id) {
+		return
+	}
+	if p != nil {
+		p.cancel()
+	}
+	delete(t.peers, id)
+	delete(t.traffic, id)
+	if _, isConfigured := t.config.Elsewhere[id]; !isConfigured {
+		delete(t.elsewhere, id)
+	}
+}
+
 func (t *Transport) hasCalledLocked(id raft.NodeID) bool {
 	for l := laneCtl; l <= laneSnap; l++ {
 		if t.inbound[inboundKey{id, l}] != nil {

@@ -224,10 +224,7 @@ func (t *Transport) leave(in *inbound, err error) {
 	if t.inbound[key] == in {
 		delete(t.inbound, key)
 	}
-	if p := t.peers[in.from]; p != nil && p.guest && !t.hasCalledLocked(in.from) {
-		p.cancel()
-		delete(t.peers, in.from)
-	}
+	t.forgetGuestLocked(in.from)
 	replaced := in.replaced
 	t.mu.Unlock()
 	if replaced || err == nil || t.ctx.Err() != nil {
