@@ -19,7 +19,7 @@ import (
 // redoubtHandlers are the subcommands of REDOUBT, which Redis does not have.
 func redoubtHandlers() []row {
 	return []row{
-		{name: "redoubt|status", handle: redoubtStatus, barrier: true, local: true},
+		{name: "redoubt|status", handle: redoubtStatus, barrier: true, local: true, report: true},
 		{name: "redoubt|ready", handle: redoubtReady, local: true},
 		{name: "redoubt|member", handle: redoubtMember, barrier: true},
 		{name: "redoubt|transfer", handle: redoubtTransfer, barrier: true},

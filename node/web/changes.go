@@ -71,9 +71,12 @@ func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) *problem {
 	}
 	st.buffers = s.buffersOf(w, r)
 	for wantsMore := true; wantsMore && err == nil && s.config.Server.MayReadChanges(user, q.filter.Databases) == nil; {
+		st.holdSource(reader.KeptBytes())
 		wantsMore = st.add(found)
 		reader.Free()
-		if err = st.send(); err == nil && wantsMore {
+		err = st.send()
+		st.holdSource(0)
+		if err == nil && wantsMore {
 			found, err = s.nextChanges(r.Context(), reader, st)
 		}
 	}

@@ -59,8 +59,6 @@ func (st *changeStream) add(found []fsm.Change) bool {
 // addChange sends a long line in pieces, because JSON can be six times as long as a value. The key is null if the change
 // is about the whole database. The command is null if that of the previous change also made this one.
 func (st *changeStream) addChange(c *fsm.Change) {
-	st.holdSource(c.Bytes())
-	defer st.holdSource(0)
 	position := changes.PositionOf(c).In(st.history())
 	st.beginLine("id: " + position)
 	fmt.Fprintf(st, `{"position":%s,"time_ms":%d,"db":%d,"event":%s,"key":`,

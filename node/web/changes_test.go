@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -182,5 +184,35 @@ func TestLongChangesAreTheSameInPieces(t *testing.T) {
 		value := strings.Repeat(unit, 100_001)
 		addSet(feed, uint64(1001+i), 0, "k", value)
 		wantLines(t, lines, changeJSON(1001+i, 0, `"k"`, encoded(json.Marshal(jsonText([]byte(value))))))
+	}
+}
+
+// stalledWriter is the connection of a client that does not read.
+type stalledWriter struct {
+	*httptest.ResponseRecorder
+	onWrite func()
+}
+
+func (w stalledWriter) Write(p []byte) (int, error) {
+	w.onWrite()
+	return 0, os.ErrDeadlineExceeded
+}
+
+func TestASlowReaderCountsTheChangesThatItsFilterHides(t *testing.T) {
+	t.Parallel()
+	const hiddenBytes = 3 << 20
+	p, feed := startWithChanges(t, options{})
+	addSet(feed, 1000, 0, "old", "1")
+	feed.Changed(&fsm.Change{Index: 1001, Event: "set", Key: []byte("a")})
+	feed.Changed(&fsm.Change{Index: 1001, Number: 1, Event: "set", Key: make([]byte, hiddenBytes)})
+	feed.Reached(1001)
+	feed.Sync()
+	var countedBytes int64
+	w := stalledWriter{httptest.NewRecorder(), func() { countedBytes = p.clients.Stats().ClientMemoryBytes }}
+	r := httptest.NewRequest("GET", "http://127.0.0.1:7379/v1/changes?key=a&after=1000", nil)
+	r.RemoteAddr = "127.0.0.1:55555"
+	p.handler().ServeHTTP(w, r)
+	if w.Code != http.StatusOK || countedBytes < hiddenBytes {
+		t.Errorf("status %d: %d bytes count", w.Code, countedBytes)
 	}
 }

@@ -177,8 +177,9 @@ func (s *Server) clusterState(others bool, canceled <-chan struct{}) *clusterPag
 }
 
 func (s *Server) serveCluster(w http.ResponseWriter, r *http.Request) {
-	if page := s.clusterState(true, displaced(r)); page != nil {
-		writeJSON(w, page)
+	page := s.clusterState(true, displaced(r)) // it may wait for other members, so it has no permit
+	if page != nil {
+		s.report(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, page) })).ServeHTTP(w, r)
 	}
 }
 

@@ -22,12 +22,28 @@ func (s *Server) addHealth(mux *http.ServeMux) {
 		_, isVerbose := query["verbose"]
 		ready(w, s.config.Ready(), isVerbose)
 	})
-	mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) {
-		writeJSON(w, publicStatus(s.config.Server, s.config.Server.StatusPage()))
-	})
+	mux.Handle("GET /status", s.report(http.HandlerFunc(s.serveStatus)))
 	if s.config.Pprof != nil {
-		mux.Handle("GET /debug/pprof/", s.config.Pprof)
+		mux.Handle("GET /debug/pprof/", fewAtATime(s.config.Pprof))
 	}
+}
+
+func (s *Server) serveStatus(w http.ResponseWriter, _ *http.Request) {
+	writeJSON(w, publicStatus(s.config.Server, s.config.Server.StatusPage()))
+}
+
+// fewAtATime limits the profiles that run. Each takes megabytes, and may last for minutes.
+func fewAtATime(profile http.Handler) http.Handler {
+	const maxProfiles = 4
+	running := make(chan struct{}, maxProfiles)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case running <- struct{}{}:
+			defer func() { <-running }()
+			profile.ServeHTTP(w, r)
+		case <-displaced(r):
+		}
+	})
 }
 
 const plainText = "text/plain; charset=utf-8"

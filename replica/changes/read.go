@@ -34,7 +34,7 @@ type Reader struct {
 	window   []byte // the newest bytes read from the file, from windowAt on
 	windowAt int64
 
-	readBytes int
+	readBytes, keptBytes int
 }
 
 // ErrNoMemory means that the next change is too long for the free memory. It is no gap: a later attempt may succeed.
@@ -58,6 +58,9 @@ func (f *Feed) Read(after Position, filter Filter) *Reader {
 
 // ReadBytes returns the sum of all reads. A change keeps the memory of its whole read.
 func (r *Reader) ReadBytes() int { return r.readBytes }
+
+// KeptBytes returns the memory of the changes from the newest Next, with those that the filter has left out.
+func (r *Reader) KeptBytes() int { return r.keptBytes }
 
 // At returns the position up to which the reader has read. Another reader, also on another node,
 // can continue there.
@@ -126,6 +129,7 @@ func (r *Reader) Await(ctx context.Context) error {
 // ErrNoMemory, ErrStopped, or a *GapError. After a gap, Next returns the same error again.
 func (r *Reader) Next() (found []fsm.Change, isMore bool, err error) {
 	defer r.dropLongWindow()
+	r.keptBytes = 0
 	for tries := 1; ; tries++ {
 		s, end, err := r.place()
 		if err != nil || s.number == 0 {
@@ -164,8 +168,10 @@ func (r *Reader) readFrom(s *segment, f frame) ([]fsm.Change, error) {
 		return nil, err
 	}
 	fits := true
+	r.keptBytes = len(r.window)
 	found, err := readChanges(encoded, r.at, r.filter, func(bytes int) bool {
 		fits = r.Reserve(bytes)
+		r.keptBytes += bytes
 		return fits
 	})
 	if !fits {
