@@ -98,7 +98,7 @@ func runNode(ctx context.Context, c *config.Settings, program node.Program, stdo
 	signal.Ignore(syscall.SIGPIPE)
 	process, fatal := c.Process(), io.Discard
 	if process.LogFile != "" {
-		file, err := os.OpenFile(process.LogFile, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+		file, err := openLogFile(process.LogFile)
 		if err != nil {
 			return usageError(stderr, fmt.Errorf("logfile: %w", err), "redoubt help serve")
 		}
@@ -107,6 +107,7 @@ func runNode(ctx context.Context, c *config.Settings, program node.Program, stdo
 	}
 	log, logOutput := openLog(c, stderr)
 	defer logOutput.close(flushTimeout)
+	log = withRateLimit(log, func() { logOutput.dropped.Add(1) })
 	fatal = io.MultiWriter(logOutput, fatal)
 	greeting := newOutput(stdout, func(int) error { return nil })
 	defer greeting.close(flushTimeout)

@@ -129,7 +129,8 @@ func counterparts() []*Family {
 		family(TakesEffect, "It sets data-dir. Relative paths of other settings begin there.",
 			atStart("dir", "", anyText),
 		).showing(absoluteDataDir).applying(setDataDir),
-		family(TakesEffect, "With daemonize yes, the command returns when the node has loaded its data.",
+		family(TakesEffect, "With daemonize yes, the command returns when the node has loaded its data. "+
+			"You may rotate the log file without a signal.",
 			atStart("daemonize", "no", yesOrNo),
 			atStart("pidfile", "", anyText),
 			atStart("logfile", "", anyText)),

@@ -93,7 +93,7 @@ func (t *table) process(f *Figures, p *Process) {
 	for _, problem := range f.Node.Problems {
 		problems.Add(1, problem.Name)
 	}
-	one(t, "redoubt_log_lines_dropped_total", "Log lines that could not be written to standard error, or not in time.",
+	one(t, "redoubt_log_lines_dropped_total", "Log lines that came too often, or could not be written in time.",
 		p.LogLinesDropped)
 	t.timestamp("redoubt_tls_certificate_expiry_timestamp_seconds",
 		"Unix time at which the certificate in use expires.", p.Certificate.Expiry)
