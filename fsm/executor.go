@@ -34,6 +34,7 @@ type executor struct {
 	host       scriptHost
 	budget     budget
 	touched    map[touchedKey]int64 // see countWritten
+	edited     recentKeys
 	meter      currentMeter
 	meters     meters
 	share      share
@@ -604,6 +605,24 @@ func (s *executor) keep(p *savepoint) {
 	s.savepoints = p.depth
 }
 
+// recentKeys has the keys of the newest edits of large values. No command has more open at a time.
+type recentKeys struct {
+	keys  [4]touchedKey
+	added int
+}
+
+func (r *recentKeys) add(key touchedKey) {
+	r.keys[r.added%len(r.keys)] = key
+	r.added++
+}
+
+// take returns the keys, and forgets them. They are valid until the next add.
+func (r *recentKeys) take() []touchedKey {
+	n := min(r.added, len(r.keys))
+	r.added = 0
+	return r.keys[:n]
+}
+
 // rollBack restores the state of a savepoint. The listener gets none of the changes.
 func (s *executor) rollBack(p *savepoint) {
 	s.meters.writes.keepHotForUndo()
@@ -611,6 +630,9 @@ func (s *executor) rollBack(p *savepoint) {
 		space.RollBack(&p.journals[i])
 	}
 	s.state, s.savepoints = p.state, p.depth
+	for _, key := range s.edited.take() {
+		s.space.Recount(key.db, key.place)
+	}
 	s.waiters.keepChanges(p.changed)
 	s.observer.rollBack(p.depth)
 }

@@ -850,3 +850,29 @@ func TestWhatHasLeftTheMemoryDoesNotCount(t *testing.T) {
 		}
 	}
 }
+
+// A command that ends in the middle of a change has moved parts of its value, and has not stored its key.
+func TestTheCountOfColdBytesSurvivesARefusal(t *testing.T) {
+	words := strings.NewReplacer(" K", " k1", "#", "1", " V", " "+strings.Repeat("v", 199)+"1")
+	for _, shape := range coldShapes {
+		config, _ := measuredConfig(1)
+		image := shape.thinImage(t, config)
+		config.Budget = Budget{}
+		load := func(image []byte) *Store {
+			s, err := RestoreThin(bytes.NewReader(image), config)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return s
+		}
+		for line := range strings.FieldsFuncSeq(shape.lines, func(r rune) bool { return r == ',' }) {
+			for steps := int64(1); steps < 1<<10; steps *= 3 {
+				s, v := load(image), &watchedValues{t: t, steps: steps}
+				v.executeAndUndo(s, &commandsOf(words.Replace(line))[0], func() {})
+				if want := load(finish(s.ThinSnapshot(), nil)).ColdBytes(); s.ColdBytes() != want {
+					t.Errorf("%s on %s with %d steps: %d bytes count as cold, want %d", line, shape.name, steps, s.ColdBytes(), want)
+				}
+			}
+		}
+	}
+}

@@ -129,6 +129,26 @@ func (s *Space) RollBack(p *Savepoint) {
 	j.epoch, j.offsets = s.next(), 0
 }
 
+// Recount updates the count of cold bytes of the keys at a place. Call it after a RollBack for each large value whose
+// change had begun and was not stored. The undo restores its content, but not which of its parts were in memory.
+func (s *Space) Recount(db int, place Place) {
+	t := &s.databases[db]
+	first, _ := t.rank(nil, uint32(place), nil)
+	for position := first; position < t.root.count; position++ {
+		c, i := t.childAt(position)
+		if c.page.place(i) != uint32(place) {
+			return
+		}
+		b := c.page.record(i)
+		if !holdsLarge(b) {
+			continue
+		}
+		if big := c.largeOf(b, layoutOf(b)); big.totals.cold != big.coldBytes() {
+			t.putRecord(spillWriter(t, &s.generations, position), uint32(place), new(c.recordAt(i)))
+		}
+	}
+}
+
 func (old *oldKey) restore(s *Space) {
 	switch {
 	case old.flushed != nil:
