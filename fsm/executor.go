@@ -34,7 +34,7 @@ type executor struct {
 	host       scriptHost
 	budget     budget
 	touched    map[touchedKey]int64 // see countWritten
-	edited     recentKeys
+	edited     recentPlaces
 	meter      currentMeter
 	meters     meters
 	share      share
@@ -605,22 +605,22 @@ func (s *executor) keep(p *savepoint) {
 	s.savepoints = p.depth
 }
 
-// recentKeys has the keys of the newest edits of large values. No command has more open at a time.
-type recentKeys struct {
-	keys  [4]touchedKey
-	added int
+// recentPlaces has the places of the newest edits of large values. No command has more open at a time.
+type recentPlaces struct {
+	places [4]keyspace.Place
+	added  int
 }
 
-func (r *recentKeys) add(key touchedKey) {
-	r.keys[r.added%len(r.keys)] = key
+func (r *recentPlaces) add(place keyspace.Place) {
+	r.places[r.added%len(r.places)] = place
 	r.added++
 }
 
-// take returns the keys, and forgets them. They are valid until the next add.
-func (r *recentKeys) take() []touchedKey {
-	n := min(r.added, len(r.keys))
+// take returns the places, and forgets them. They are valid until the next add.
+func (r *recentPlaces) take() []keyspace.Place {
+	n := min(r.added, len(r.places))
 	r.added = 0
-	return r.keys[:n]
+	return r.places[:n]
 }
 
 // rollBack restores the state of a savepoint. The listener gets none of the changes.
@@ -630,8 +630,8 @@ func (s *executor) rollBack(p *savepoint) {
 		space.RollBack(&p.journals[i])
 	}
 	s.state, s.savepoints = p.state, p.depth
-	for _, key := range s.edited.take() {
-		s.space.Recount(key.db, key.place)
+	for _, place := range s.edited.take() {
+		s.space.Recount(place)
 	}
 	s.waiters.keepChanges(p.changed)
 	s.observer.rollBack(p.depth)

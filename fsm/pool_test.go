@@ -866,9 +866,11 @@ func TestTheCountOfColdBytesSurvivesARefusal(t *testing.T) {
 			return s
 		}
 		for line := range strings.FieldsFuncSeq(shape.lines, func(r rune) bool { return r == ',' }) {
-			for steps := int64(1); steps < 1<<10; steps *= 3 {
+			swapped := commandsOf("SWAPDB 0 1", words.Replace(line))
+			swapped[1].DB = 1
+			for steps := int64(1); steps < 1<<10; steps *= 2 {
 				s, v := load(image), &watchedValues{t: t, steps: steps}
-				v.executeAndUndo(s, &commandsOf(words.Replace(line))[0], func() {})
+				v.executeAndUndo(s, &Command{Proto: 2, Exec: &Exec{Commands: swapped}}, func() {})
 				if want := load(finish(s.ThinSnapshot(), nil)).ColdBytes(); s.ColdBytes() != want {
 					t.Errorf("%s on %s with %d steps: %d bytes count as cold, want %d", line, shape.name, steps, s.ColdBytes(), want)
 				}

@@ -131,8 +131,16 @@ func (s *Space) RollBack(p *Savepoint) {
 
 // Recount updates the count of cold bytes of the keys at a place. Call it after a RollBack for each large value whose
 // change had begun and was not stored. The undo restores its content, but not which of its parts were in memory.
-func (s *Space) Recount(db int, place Place) {
-	t := &s.databases[db]
+// The undo of a swap may have moved the key, so Recount looks into all databases.
+func (s *Space) Recount(place Place) {
+	for db := range s.databases {
+		if t := &s.databases[db]; t.root.count > 0 {
+			t.recount(&s.generations, place)
+		}
+	}
+}
+
+func (t *tree) recount(g *generations, place Place) {
 	first, _ := t.rank(nil, uint32(place), nil)
 	for position := first; position < t.root.count; position++ {
 		c, i := t.childAt(position)
@@ -144,7 +152,7 @@ func (s *Space) Recount(db int, place Place) {
 			continue
 		}
 		if big := c.largeOf(b, layoutOf(b)); big.totals.cold != big.coldBytes() {
-			t.putRecord(spillWriter(t, &s.generations, position), uint32(place), new(c.recordAt(i)))
+			t.putRecord(spillWriter(t, g, position), uint32(place), new(c.recordAt(i)))
 		}
 	}
 }
