@@ -103,7 +103,7 @@ func (r *Run) Once(ctx context.Context) (err error) {
 		return err
 	}
 	err = r.store(ctx)
-	if wal.IsFull(err) && r.Keep != (Retention{}) {
+	if wal.IsFull(err) {
 		err = r.storeAfterPrune(ctx)
 	}
 	if err != nil {
@@ -126,6 +126,9 @@ func (r *Run) storeAfterPrune(ctx context.Context) error {
 		if err := r.prune(ctx); err != nil {
 			return err
 		}
+	}
+	if err := r.remove(ctx, r.unneededValues(nil)); err != nil { // of states that were never completed
+		return err
 	}
 	return r.store(ctx)
 }
@@ -408,15 +411,19 @@ func (r *Run) prune(ctx context.Context) error {
 		names = r.known.outdated(r.Keep, time.Now().UnixMilli())
 		names = append(names, r.unneededValues(names)...)
 	}
+	if err := r.remove(ctx, names); err != nil || len(names) == 0 {
+		return err
+	}
+	r.Say("removed %d files that are older than what is to be kept", len(names))
+	return nil
+}
+
+func (r *Run) remove(ctx context.Context, names []string) error {
 	for _, name := range names {
 		if err := r.Place.Remove(ctx, name); err != nil {
 			return err
 		}
 	}
-	if len(names) == 0 {
-		return nil
-	}
-	r.Say("removed %d files that are older than what is to be kept", len(names))
 	r.known.States = slices.DeleteFunc(r.known.States, func(s State) bool { return slices.Contains(names, s.name()) })
 	r.known.logs = slices.DeleteFunc(r.known.logs, func(l logFile) bool { return slices.Contains(names, l.name()) })
 	isRemoved := func(id valuefile.FileID) bool { return slices.Contains(names, nameOf(id)) }

@@ -188,3 +188,17 @@ func TestAReplayCleansItsValuesWithinAFileOfTheLog(t *testing.T) {
 		t.Errorf("the files took %d of the %d bytes that were written", values.mostBytes, written)
 	}
 }
+
+func TestValueFilesOfAnUnfinishedStateGiveWay(t *testing.T) {
+	large, place := newCluster(1), smallPlace{&memory{files: map[string][]byte{}}, 5}
+	large.useValueFiles(t)
+	for range 1000 {
+		large.write()
+	}
+	if err := newRun(large, place).Once(t.Context()); !wal.IsFull(err) || len(place.files) != place.maxFiles {
+		t.Fatalf("%d files: %v", len(place.files), err)
+	}
+	small := newCluster(1)
+	small.write()
+	backUp(t, newRun(small, place))
+}
