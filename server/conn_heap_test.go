@@ -14,6 +14,7 @@ import (
 	"time"
 	"weak"
 
+	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/internal/await"
 	"redoubt/internal/heap"
@@ -426,4 +427,40 @@ func TestAHeapFullOfGapsClosesThoseWhoKeepManyNames(t *testing.T) {
 	many.closed(t)
 	hidden.bytes.Store(0)
 	few.want(t, "PING", "+PONG\r\n")
+}
+
+// exhaustedRuntime shows a heap without room for garbage after each collection. Nobody has to wait for room in it.
+type exhaustedRuntime struct {
+	hiddenMemory
+	cycle atomic.Uint64
+}
+
+func (r *exhaustedRuntime) Usage() heap.Usage {
+	return heap.Usage{NeededBytes: r.bytes.Load(), Cycle: r.cycle.Add(1)}
+}
+
+func TestAnExhaustedHeapClosesASubscriberThatIsBehindAtOnce(t *testing.T) {
+	t.Parallel()
+	const heapBytes = 64 << 20
+	var runtime exhaustedRuntime
+	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(heapBytes, &runtime) })[0]
+	subscriber := dial(t, "tcp", in.addr)
+	subscriber.exchange(t, []byte(encoded("SUBSCRIBE", "c")), 1)
+	message := &fsm.Message{Channel: []byte("c"), Text: make([]byte, 1<<20)}
+	publish := func(count int) {
+		for range count {
+			in.subscribers.Publish(message)
+			in.subscribers.Deliver()
+		}
+	}
+	publish(28)
+	if closed := in.Stats().EvictedClients; closed > 0 {
+		t.Fatal("the subscriber is closed although the heap has room")
+	}
+	runtime.bytes.Store(2 * heapBytes)
+	in.heap.MakeRoom(0, false)
+	publish(1)
+	if closed := in.Stats().EvictedClients; closed != 1 {
+		t.Errorf("%d clients are closed", closed)
+	}
 }

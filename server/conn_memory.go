@@ -198,6 +198,15 @@ func (s *Server) usedClientMemory() int64 { return s.buffers.bytes.Load() + s.tr
 // limit. Their memory becomes free when their goroutines end. The caller must not hold the lock of an outbox.
 func (s *Server) limitClientMemory() { s.closeClientsAbove(s.settings.load().clientMemoryBytes()) }
 
+// limitMessageMemory is limitClientMemory after a message. A shortage holds back requests and so their replies. But
+// messages come from entries that are committed already. So their receivers get no time to read in an exhausted heap.
+func (s *Server) limitMessageMemory() {
+	s.limitClientMemory()
+	if s.heap.IsExhausted() {
+		s.closeClientsAbove(s.heap.InFlightBytes())
+	}
+}
+
 // letGoOfMemory is called when the heap is exhausted. The buffers of clients keep their share of it, and so do the
 // connections themselves. Only some of those are closed at a time, because that may be enough.
 func (s *Server) letGoOfMemory() {

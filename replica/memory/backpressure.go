@@ -72,6 +72,9 @@ func (h *Heap) Shortage() (ended <-chan struct{}) {
 // IsShort reports whether somebody waits for room, or has just done so in vain.
 func (h *Heap) IsShort() bool { return h.wantedBytes.Load() > 0 || h.isOverdrawn.Load() }
 
+// IsExhausted reports whether the newest collection has left the heap above its limit, even without the cache.
+func (h *Heap) IsExhausted() bool { return h.isExhausted.Load() }
+
 // IsBeyondPlan reports whether a wait for room has just failed, although the keyspace is within its shares. Then
 // somebody holds more than the counts say.
 func (h *Heap) IsBeyondPlan() bool {

@@ -65,6 +65,7 @@ type Heap struct {
 	// isThrashing: so little is free that the collector runs all the time. A second attempt costs less. Only one
 	// command learns that for each collection, because the figure is old after its spill.
 	isThrashing atomic.Bool
+	isExhausted atomic.Bool // see IsExhausted
 
 	gaps      gapWatch
 	awaitDisk func() bool
@@ -416,6 +417,7 @@ func (h *Heap) resize(freeBytes int64) {
 	if h.cycle > h.snapshotCycle || isExhausted { // no spill frees a page that a snapshot still needs
 		h.maxPageBytes.Store(h.poolBytes - h.plan.MinCacheBytes() - h.headroomBytes())
 	}
+	h.isExhausted.Store(isExhausted)
 	h.isThrashing.Store(h.spareBytes() < -h.plan.GarbageBytes()*2/3)
 	if h.spareBytes() < 0 {
 		h.wakeOthers(false)
