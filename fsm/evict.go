@@ -241,7 +241,14 @@ func (s *executor) MemoryIsFull() bool {
 	if s.settings.policy().isByAge() {
 		spare = max(spare, 2*minOvershootBytes)
 	}
-	return !s.canFree() || ofNodes > 0 && s.MemoryBytes()-ofNodes > spare
+	return !s.canFree() || ofNodes > 0 && s.MemoryBytes()-ofNodes > spare || s.keysOutrunEviction()
+}
+
+// keysOutrunEviction reports whether the keys have passed their limit by more than the plan and one entry allow.
+// Values beyond their limit only take more disk, but keys cannot leave the memory.
+func (s *executor) keysOutrunEviction() bool {
+	keyBytes := s.settings.MaxPinnedBytes()
+	return s.followsPlan() && keyBytes > 0 && s.PinnedBytes() > keyBytes+keyOvershootBytes(keyBytes)+shareBytes
 }
 
 // canFree reports whether keys can make room. Expired keys go before any other.
@@ -281,7 +288,7 @@ func (s *state) sumOfDatabases(count func(db int) int) (sum int) {
 // entry is reached.
 func (s *executor) evictExcess() {
 	seeds, left := seeds{mix(s.entry.seed)}, maxEvictedPerEntry
-	left += int(min(max(0, s.space.Bytes()-s.share.dataBytes)/smallKeyBytes, maxEvictedForGrowth))
+	left += s.evictionsForGrowth()
 	for quota := s.newRemovalQuota(); left > 0 && s.excessBytes() > 0 && quota.isLeft(); left-- {
 		switch {
 		case s.canExpire():
@@ -293,6 +300,15 @@ func (s *executor) evictExcess() {
 			s.evicted++
 		}
 	}
+}
+
+// evictionsForGrowth lets an entry evict at least as many keys as it has added. Otherwise tiny keys would outrun it.
+func (s *executor) evictionsForGrowth() int {
+	keys := int(min(max(0, s.space.Bytes()-s.share.dataBytes)/smallKeyBytes, maxEvictedForGrowth))
+	if s.followsPlan() {
+		keys = max(keys, s.sumOfDatabases(s.space.Len)-s.share.keys)
+	}
+	return keys
 }
 
 func (s *executor) evictOne(seeds *seeds) {

@@ -621,3 +621,25 @@ func TestASavedTableOfAnotherPolicyIsDropped(t *testing.T) {
 		}
 	}
 }
+
+// The leader names no victims here. Tiny keys must make room for each other, and long ones may be refused.
+func TestTheKeysOfACacheStayNearTheirLimit(t *testing.T) {
+	const keyBytes = 8 << 20
+	for _, policy := range []string{"allkeys-lru", "allkeys-random"} {
+		for _, tt := range []struct{ nameBytes, keys int }{{1, 20_000}, {1100, 2000}} {
+			s := storeWithKeyLimit(newest(Config{}), keyBytes, 0)
+			applyAlone(s, commandsOf("REDOUBT SET maxmemory-policy "+policy)...)
+			for round := range 60 {
+				args := []string{"MSET"}
+				for i := range tt.keys {
+					args = append(args, fmt.Sprintf("%0*x", tt.nameBytes, round*tt.keys+i), "v")
+				}
+				reply := applyAlone(s, commandIn(0, args...))
+				isRefused := reply[0] == '-' && (tt.nameBytes == 1 || round == 0)
+				if isRefused || s.PinnedBytes() > keyBytes+keyOvershootBytes(keyBytes)+2*shareBytes {
+					t.Fatalf("%s, %+v: %d KB are pinned after %d writes: %.30q", policy, tt, s.PinnedBytes()>>10, round, reply)
+				}
+			}
+		}
+	}
+}

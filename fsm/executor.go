@@ -85,7 +85,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	if end, ok := s.importEnd(); ok && s.now >= end {
 		s.endImportMode()
 	}
-	s.wait, s.share = nil, share{dataBytes: s.space.Bytes()}
+	s.wait, s.share = nil, s.newShare(0)
 	s.resetMeters()
 	s.expireFirst(entry)
 	s.isExpiryBehind = s.space.SoonestMs() < s.now
@@ -107,7 +107,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	if list, ok := entryVictims(entry); ok {
 		s.withoutLimits(func() { s.evictVictims(list) })
 	}
-	s.share = share{entryBytes: int64(len(entry)), dataBytes: s.space.Bytes()}
+	s.share = s.newShare(len(entry))
 	s.share.isAfterBurst = s.burst.beginEntry(s.entry.timeMs)
 	s.meters.writes.reports.bytes += 2 * s.share.entryBytes
 	return entry
@@ -316,6 +316,7 @@ type share struct {
 	repliedBytes int64 // the real length of the replies, see renewLimits
 	dataBytes    int64 // of the keyspace before the first command
 	grownBytes   int64 // by which it has grown since
+	keys         int   // before the first command
 	// rewrittenBytes of cold values, also by commands that were undone. It stays 0 at level 4.
 	rewrittenBytes int64
 	// hasFailed: a command has met a bug. Other nodes may not meet it, so this one cannot know which of the
@@ -331,6 +332,10 @@ type share struct {
 
 	isFarAboveLimit bool    // before the current command
 	ceiling         ceiling // of the current command
+}
+
+func (s *state) newShare(entryBytes int) share {
+	return share{entryBytes: int64(entryBytes), dataBytes: s.space.Bytes(), keys: s.sumOfDatabases(s.space.Len)}
 }
 
 // usage is an amount of work, and of replies and reports.
