@@ -441,10 +441,17 @@ func (r *exhaustedRuntime) Usage() heap.Usage {
 
 func TestAnExhaustedHeapClosesASubscriberThatIsBehindAtOnce(t *testing.T) {
 	t.Parallel()
+	for _, noEvict := range []string{"OFF", "ON"} {
+		t.Run("NO-EVICT "+noEvict, func(t *testing.T) { checkSubscriberIsClosed(t, noEvict) })
+	}
+}
+
+func checkSubscriberIsClosed(t *testing.T, noEvict string) {
 	const heapBytes = 64 << 20
 	var runtime exhaustedRuntime
 	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(heapBytes, &runtime) })[0]
 	subscriber := dial(t, "tcp", in.addr)
+	subscriber.want(t, "CLIENT NO-EVICT "+noEvict, "+OK\r\n")
 	subscriber.exchange(t, []byte(encoded("SUBSCRIBE", "c")), 1)
 	message := &fsm.Message{Channel: []byte("c"), Text: make([]byte, 1<<20)}
 	publish := func(count int) {

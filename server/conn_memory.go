@@ -200,10 +200,16 @@ func (s *Server) limitClientMemory() { s.closeClientsAbove(s.settings.load().cli
 
 // limitMessageMemory is limitClientMemory after a message. A shortage holds back requests and so their replies. But
 // messages come from entries that are committed already. So their receivers get no time to read in an exhausted heap.
-func (s *Server) limitMessageMemory() {
+// NO-EVICT only makes a receiver the last to go.
+func (s *Server) limitMessageMemory(receiver *Buffers) {
 	s.limitClientMemory()
-	if s.heap.IsExhausted() {
-		s.closeClientsAbove(s.heap.InFlightBytes())
+	if !s.heap.IsExhausted() {
+		return
+	}
+	shareBytes := s.heap.InFlightBytes()
+	s.closeClientsAbove(shareBytes)
+	if s.buffers.bytes.Load() > shareBytes && receiver.spared() {
+		s.closeClient(receiver, shareBytes)
 	}
 }
 
@@ -278,18 +284,22 @@ func (s *Server) closeClientsAbove(limit int64) {
 	m.evicting.Lock()
 	defer m.evicting.Unlock()
 	for _, b := range m.largestFirst() {
-		used := s.usedClientMemory()
-		if used <= limit {
+		if s.usedClientMemory() <= limit {
 			return
 		}
-		if b.spared() {
-			continue
+		if !b.spared() {
+			s.closeClient(b, limit)
 		}
-		if bytes := m.evict(b); bytes > 0 {
-			s.log.Warn("client closed: the buffers of all clients are larger than maxmemory-clients or the free memory",
-				"event", "client_memory", "client", b.client, "bytes", bytes, "all_bytes", used, "limit_bytes", limit)
-			b.close()
-		}
+	}
+}
+
+// closeClient closes a client for its memory, unless it holds none by now.
+func (s *Server) closeClient(b *Buffers, limit int64) {
+	used := s.usedClientMemory()
+	if bytes := s.buffers.evict(b); bytes > 0 {
+		s.log.Warn("client closed: the buffers of all clients are larger than maxmemory-clients or the free memory",
+			"event", "client_memory", "client", b.client, "bytes", bytes, "all_bytes", used, "limit_bytes", limit)
+		b.close()
 	}
 }
 
