@@ -42,6 +42,9 @@ func (o *outbox) Disconnect() { o.conn.kill() }
 // IsRevoked implements pubsub.Receiver.
 func (o *outbox) IsRevoked() bool { return o.conn.revoked.Load() }
 
+// Inherit implements pubsub.Receiver.
+func (o *outbox) Inherit(bytes int) { o.conn.buffers.inherit(int64(bytes)) }
+
 // unsubscribeAll ends all subscriptions without a reply.
 func (c *conn) unsubscribeAll() { c.server.subscribers.Leave(c.subs.RemoveAll()) }
 

@@ -77,11 +77,13 @@ type clientMemory struct {
 
 // holding is the memory that one client holds.
 type holding struct {
-	own    int64
-	queued int64 // in its outbox, where others may share it
+	own       int64
+	inherited int64 // see pubsub.Receiver.Inherit
+	queued    int64 // in its outbox, where others may share it
 }
 
-func (h holding) sum() int64 { return h.own + h.queued }
+func (h holding) unshared() int64 { return h.own + h.inherited }
+func (h holding) sum() int64      { return h.unshared() + h.queued }
 
 func (m *clientMemory) add(bytes int) {
 	if bytes != 0 {
@@ -103,6 +105,8 @@ type Buffers struct {
 	peak    atomic.Int64 // the most that it has held
 	queued  int64        // guarded by the lock of the outbox
 	closed  bool         // guarded by clientMemory.mu
+
+	inherited int64 // guarded by the lock of the hub
 }
 
 // Buffers counts the memory of a client that does not use RESP. close is called if it uses too
@@ -136,6 +140,12 @@ func (b *Buffers) noteQueue(bytes int64) {
 	}
 }
 
+func (b *Buffers) inherit(bytes int64) {
+	b.inherited += bytes
+	n := b.inherited - b.inherited%smallClientBytes
+	b.update(func(h *holding) { h.inherited = n })
+}
+
 func (b *Buffers) update(change func(*holding)) {
 	m := &b.server.buffers
 	m.mu.Lock()
@@ -156,7 +166,7 @@ func (b *Buffers) IsClosed() bool {
 }
 
 func (m *clientMemory) set(b *Buffers, h holding) {
-	m.bytes.Add(h.own - m.held[b].own)
+	m.bytes.Add(h.unshared() - m.held[b].unshared())
 	if h.sum() == 0 {
 		delete(m.held, b)
 	} else {

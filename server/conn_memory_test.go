@@ -502,3 +502,19 @@ func TestInACrowdRepliesLeaveBeforeTheNextCommandWaits(t *testing.T) {
 		}
 	}
 }
+
+func TestAPatternCountsUntilItsLastSubscriberHasLeft(t *testing.T) {
+	t.Parallel()
+	const patternBytes = 1 << 20
+	in, pattern := start(t, nil), strings.Repeat("p", patternBytes)
+	var subscribers []*wire
+	for range 3 {
+		w := dial(t, "tcp", in.addr)
+		w.exchange(t, []byte(encoded("PSUBSCRIBE", pattern)), 1)
+		subscribers = append(subscribers, w)
+	}
+	for i, wantMB := range []int64{2 + 3, 1 + 3, 0} { // the hub has the name and two heads
+		subscribers[i].exchange(t, []byte(encoded("RESET")), 1)
+		await.Until(t, fmt.Sprint(wantMB, " MB to count"), func() bool { return in.usedClientMemory()>>20 == wantMB })
+	}
+}

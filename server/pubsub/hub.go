@@ -164,6 +164,7 @@ func (h *Hub) remove(sub *Subscription) {
 	if a.arena != nil && a.arena.blockBytes > 2*arenaBytes(last) {
 		a.arena = nil
 	}
+	a.passOnMemory(sub)
 	if last == 0 {
 		h.subscribers[sub.Kind].Delete(sub.Name)
 		if sub.Kind == Pattern {
@@ -171,6 +172,18 @@ func (h *Hub) remove(sub *Subscription) {
 		}
 	}
 	h.noteChange(sub.Kind, sub.Name)
+}
+
+// passOnMemory lets the set count for another member, if it has counted for the one that has left.
+func (a *subscriberSet) passOnMemory(left *Subscription) {
+	bytes := subscriberSetBytes(left.Kind, left.Name) + len(left.Name) // the hub keeps the name of the first member
+	if left.isHeir {
+		left.Receiver.Inherit(-bytes)
+	}
+	if len(a.members) > 0 && (left.isHeir || left.setBytes > 0) {
+		a.members[0].isHeir = true
+		a.members[0].Receiver.Inherit(bytes)
+	}
 }
 
 // maxQueuedBytes limits the queue. Above it, a goroutine that adds a message helps to empty the

@@ -68,6 +68,7 @@ func (c *client) Flush()                       {}
 func (c *client) Disconnect()                  { c.isDisconnected.Store(true) }
 func (c *client) TakesInvalidations(bool) bool { return true }
 func (c *client) IsRevoked() bool              { return false }
+func (c *client) Inherit(int)                  {}
 
 func (c *client) Add(m *Message) bool {
 	c.mu.Lock()

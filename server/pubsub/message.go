@@ -15,6 +15,8 @@ type Receiver interface {
 	TakesInvalidations(redirected bool) bool
 	// IsRevoked reports whether the client has lost its right to messages.
 	IsRevoked() bool
+	// Inherit changes the memory that counts for the client because others have left. The caller holds the hub's lock.
+	Inherit(bytes int)
 }
 
 // flushesAtOnce is how many receivers are flushed before other goroutines may run.

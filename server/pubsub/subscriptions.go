@@ -39,6 +39,7 @@ type Subscription struct {
 	audience *subscriberSet // nil unless the subscription is active
 	at       int            // position in audience.members
 	left     bool
+	isHeir   bool // the memory of its audience counts for it, because the first member has left
 }
 
 // SubscriptionBytes is the memory of a subscription besides its name.
@@ -57,7 +58,7 @@ type Subscriptions struct {
 }
 
 // MemoryBytes returns Bytes and the memory that the hub needs for the names of this client. A name that many
-// clients share counts for the first one.
+// clients share counts for the first one. When that has left, see Receiver.Inherit.
 func (s *Subscriptions) MemoryBytes() int { return s.Bytes + s.setBytes + s.newBytes }
 
 // NewBytes returns the part of MemoryBytes that the hub has not allocated yet.
