@@ -53,11 +53,13 @@ type subject struct {
 
 // recipient is a member that gets the reports of this node. The lock of the hub guards it.
 type recipient struct {
-	id       raft.NodeID
-	changed  map[subject]struct{} // not reported yet; nil while there is no series
-	isSilent bool                 // the last report timed out, so clients do not wait for the next one
-	next     chan struct{}        // closed at the end of the next round; nil if nobody wants one
-	running  bool                 // a goroutine does the rounds
+	id      raft.NodeID
+	changed map[subject]struct{} // not reported yet; nil while there is no series
+	// leftBytes is the memory of the names in changed whose last subscriber has left. No client counts them.
+	leftBytes int
+	isSilent  bool          // the last report timed out, so clients do not wait for the next one
+	next      chan struct{} // closed at the end of the next round; nil if nobody wants one
+	running   bool          // a goroutine does the rounds
 
 	// Used only by that goroutine:
 	series, number uint64
@@ -68,8 +70,15 @@ type recipient struct {
 func (h *Hub) noteChange(k Kind, name string) {
 	h.isMonitored.Store(h.subscribers[Monitor].Len() > 0)
 	for _, r := range h.recipients {
-		if r.changed != nil && k != Monitor {
-			r.changed[subject{k, name}] = struct{}{}
+		if r.changed == nil || k == Monitor {
+			continue
+		}
+		r.changed[subject{k, name}] = struct{}{}
+		if h.countOwn(k, name) == 0 {
+			r.leftBytes += len(name) + countNameBytes
+		}
+		if r.leftBytes > h.queueLimitBytes() { // clients are faster than the reports; a new series has no such names
+			r.changed = nil
 		}
 	}
 }
@@ -168,7 +177,7 @@ func (h *Hub) beginSeries(r *recipient) bool {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	r.changed = map[subject]struct{}{}
+	r.changed, r.leftBytes = map[subject]struct{}{}, 0
 	for k, all := range h.subscribers[:Monitor] {
 		for name := range all.All() {
 			r.changed[subject{Kind(k), name}] = struct{}{}
@@ -180,10 +189,12 @@ func (h *Hub) beginSeries(r *recipient) bool {
 // reportChanges sends at least one report. Without a change, that shows that this node is alive.
 func (h *Hub) reportChanges(r *recipient) outcome {
 	h.mu.Lock()
-	changed := r.changed
-	r.changed = map[subject]struct{}{}
+	changed, leftBytes := r.changed, r.leftBytes
+	if changed != nil {
+		r.changed, r.leftBytes = map[subject]struct{}{}, 0
+	}
 	h.mu.Unlock()
-	for rest := slices.Collect(maps.Keys(changed)); ; {
+	for rest := slices.Collect(maps.Keys(changed)); h.hasSeries(r); {
 		names, n := h.describe(rest)
 		result := h.report(r, names)
 		if result == accepted {
@@ -194,9 +205,10 @@ func (h *Hub) reportChanges(r *recipient) outcome {
 			continue
 		}
 		h.mu.Lock()
-		if result == unknown || time.Since(r.answeredAt) > h.forgetAfter() {
+		if r.changed == nil || result == unknown || time.Since(r.answeredAt) > h.forgetAfter() {
 			r.changed = nil // the member has forgotten the series, and the list must not grow for ever
 		} else {
+			r.leftBytes += leftBytes
 			for _, to := range rest {
 				r.changed[to] = struct{}{}
 			}
@@ -204,6 +216,13 @@ func (h *Hub) reportChanges(r *recipient) outcome {
 		h.mu.Unlock()
 		return result
 	}
+	return unknown
+}
+
+func (h *Hub) hasSeries(r *recipient) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return r.changed != nil
 }
 
 // describe encodes the first n subjects, as many as one report takes.

@@ -124,3 +124,26 @@ func TestRemoteNamesStayCloseTogether(t *testing.T) {
 		t.Errorf("%d names are in %d pages, with %d prefixes", len(kept), len(pages), indexed)
 	}
 }
+
+func TestNamesWithoutSubscribersDoNotPileUpBehindASlowReport(t *testing.T) {
+	const queueBytes, nameBytes = 100_000, 1000
+	nodes := startHubs(t)
+	h, other := nodes[0], nodes[1]
+	h.config.MaxQueueBytes = queueBytes
+	subscribe(h, Channel, "kept")
+	other.mu.Lock() // the next report waits
+	for i := range 1000 {
+		sub := []*Subscription{{Receiver: &client{}, Kind: Channel, Name: fmt.Sprintf("%0*d", nameBytes, i)}}
+		h.Join(sub)
+		h.startReports()
+		h.Leave(sub)
+	}
+	h.mu.Lock()
+	waiting := len(h.recipients[0].changed)
+	h.mu.Unlock()
+	other.mu.Unlock()
+	if waiting > queueBytes/nameBytes {
+		t.Errorf("%d names wait", waiting)
+	}
+	await.Until(t, "only the kept name counts", func() bool { return slices.Equal(other.Names(Channel), []string{"kept"}) })
+}
