@@ -288,8 +288,8 @@ func (s *state) sumOfDatabases(count func(db int) int) (sum int) {
 // entry is reached.
 func (s *executor) evictExcess() {
 	seeds, left := seeds{mix(s.entry.seed)}, maxEvictedPerEntry
-	left += s.evictionsForGrowth()
-	for quota := s.newRemovalQuota(); left > 0 && s.excessBytes() > 0 && quota.isLeft(); left-- {
+	left += int(min(max(0, s.space.Bytes()-s.share.dataBytes)/smallKeyBytes, maxEvictedForGrowth))
+	for quota := s.newRemovalQuota(); (left > 0 || s.hasPinnedMore()) && s.excessBytes() > 0 && quota.isLeft(); left-- {
 		switch {
 		case s.canExpire():
 			s.expireSoonest(1)
@@ -302,13 +302,9 @@ func (s *executor) evictExcess() {
 	}
 }
 
-// evictionsForGrowth lets an entry evict at least as many keys as it has added. Otherwise tiny keys would outrun it.
-func (s *executor) evictionsForGrowth() int {
-	keys := int(min(max(0, s.space.Bytes()-s.share.dataBytes)/smallKeyBytes, maxEvictedForGrowth))
-	if s.followsPlan() {
-		keys = max(keys, s.sumOfDatabases(s.space.Len)-s.share.keys)
-	}
-	return keys
+// hasPinnedMore lets an entry evict until it has freed what it has pinned, however tiny the victims are.
+func (s *executor) hasPinnedMore() bool {
+	return s.followsPlan() && s.space.PinnedBytes() > s.share.pinnedBytes
 }
 
 func (s *executor) evictOne(seeds *seeds) {
@@ -619,8 +615,17 @@ func setAccess(t *access.Table, k access.Key, idleSeconds, frequency int64) {
 
 func (o *observer) updatedAccesses() *access.Table {
 	s := o.state
-	o.accesses.Update(s.accessRules(), s.now+o.upMs-o.entryUpMs, s.sumOfDatabases(s.space.Len))
+	o.accesses.Update(s.accessRules(), s.now+o.upMs-o.entryUpMs, s.trackedKeys())
 	return o.accesses
+}
+
+// trackedKeys returns for how many keys the table of accesses has room. Among more keys, it keeps the hottest.
+func (s *state) trackedKeys() int {
+	keys := int64(s.sumOfDatabases(s.space.Len))
+	if s.settings.MaxPinnedBytes() == 0 {
+		return int(keys)
+	}
+	return int(min(keys, s.settings.leastPlan().MaxAccessTableBytes()/access.KeyBytes))
 }
 
 func (s *state) accessRules() access.Rules {

@@ -81,6 +81,6 @@ func (s *Store) ImportAccess(db int, key []byte, idleSeconds, frequency int64) {
 	}
 	table, rules := s.observer.accesses, s.accessRules()
 	rules.IsLFU = frequency >= 0
-	table.Update(rules, s.now, s.sumOfDatabases(s.space.Len))
+	table.Update(rules, s.now, s.trackedKeys())
 	setAccess(table, s.accessKey(db, &r), idleSeconds, frequency)
 }

@@ -643,3 +643,29 @@ func TestTheKeysOfACacheStayNearTheirLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestTinyKeysGiveWayToLongOnesAndHaveASmallTable(t *testing.T) {
+	const keyBytes = 8 << 20
+	s := storeWithKeyLimit(newest(Config{}), keyBytes, 0)
+	applyAlone(s, commandsOf("REDOUBT SET maxmemory-policy allkeys-lru")...)
+	write := func(round, keys, nameBytes int) (reply string) {
+		args := []string{"MSET"}
+		for i := range keys {
+			args = append(args, fmt.Sprintf("%0*x", nameBytes, round*keys+i), "")
+			s.observer.accesses.Touch(s.accessHash(0, []byte(args[len(args)-2])))
+		}
+		defer s.RecordAccesses()
+		return applyAlone(s, commandIn(0, args...))
+	}
+	for round := range 25 {
+		write(round, 20_000, 1)
+	}
+	if bytes := s.AccessTableBytes(); bytes == 0 || bytes > s.settings.leastPlan().MaxAccessTableBytes() {
+		t.Errorf("the table has %d KB", bytes>>10)
+	}
+	for round := range 20 {
+		if reply := write(round, 500, 1000); reply[0] == '-' {
+			t.Fatalf("round %d: %.50q", round, reply)
+		}
+	}
+}

@@ -316,7 +316,7 @@ type share struct {
 	repliedBytes int64 // the real length of the replies, see renewLimits
 	dataBytes    int64 // of the keyspace before the first command
 	grownBytes   int64 // by which it has grown since
-	keys         int   // before the first command
+	pinnedBytes  int64 // of the keyspace before the first command
 	// rewrittenBytes of cold values, also by commands that were undone. It stays 0 at level 4.
 	rewrittenBytes int64
 	// hasFailed: a command has met a bug. Other nodes may not meet it, so this one cannot know which of the
@@ -335,7 +335,7 @@ type share struct {
 }
 
 func (s *state) newShare(entryBytes int) share {
-	return share{entryBytes: int64(entryBytes), dataBytes: s.space.Bytes(), keys: s.sumOfDatabases(s.space.Len)}
+	return share{entryBytes: int64(entryBytes), dataBytes: s.space.Bytes(), pinnedBytes: s.space.PinnedBytes()}
 }
 
 // usage is an amount of work, and of replies and reports.

@@ -91,7 +91,10 @@ func (t *Table) put(h Hash, old *cell, c cell) {
 	t.insert(t.bucketOf(h), c)
 }
 
-func (t *Table) maxCells() int { return t.keys + t.keys/2 }
+// KeyBytes is the memory up to which a table grows for each key.
+const KeyBytes = 12
+
+func (t *Table) maxCells() int { return t.keys * KeyBytes / 8 }
 
 // insert takes a free cell, or that of the key which would be evicted first.
 func (t *Table) insert(b *bucket, c cell) {
