@@ -184,7 +184,7 @@ func (f *Feed) Missed(index uint64) {
 
 func (f *Feed) dropEntry(index uint64) {
 	if g := &f.growing; g.newest == index {
-		g.frame, g.changes = g.frame[:g.olderBytes], g.olderChanges
+		g.frame, g.changes = slices.Clone(g.frame[:g.olderBytes]), g.olderChanges // only its length will count
 	}
 	f.known, f.reached = index, index-1
 	f.seal(f.reached)

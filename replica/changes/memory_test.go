@@ -91,3 +91,23 @@ func TestAFeedGivesWayWhileItsChangeWaitsForMemory(t *testing.T) {
 		t.Error("the change has not waited")
 	}
 }
+
+func TestADroppedEntryLeavesNoBufferInTheQueue(t *testing.T) {
+	f := New(Config{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Heap: memory.NewHeap(100<<20, nil)})
+	if err := f.Open(0, 0); err != nil {
+		t.Fatal(err)
+	}
+	f.Changed(&fsm.Change{Index: 1, Event: "set", Key: []byte("short")})
+	f.Reached(1)
+	for range 20 {
+		f.Changed(&fsm.Change{Index: 2, Event: "set", Key: make([]byte, 1<<20)})
+	}
+	f.Reached(2)
+	for _, waiting := range f.waiting {
+		if cap(waiting.frame) > len(waiting.frame)+1<<20 {
+			t.Errorf("a frame of %d bytes keeps %d", len(waiting.frame), cap(waiting.frame))
+		}
+	}
+	go f.Run()
+	f.Close()
+}
