@@ -188,6 +188,15 @@ func (m *clientMemory) largestFirst() []*Buffers {
 	})
 }
 
+func (m *clientMemory) sumOf(clients []*Buffers) (bytes int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, b := range clients {
+		bytes += m.held[b].sum()
+	}
+	return bytes
+}
+
 // evict stops counting a client, and returns what it has held. If that is nothing by now, the client stays.
 func (m *clientMemory) evict(b *Buffers) (bytes int64) {
 	m.mu.Lock()
@@ -293,24 +302,27 @@ func (s *Server) closeClientsAbove(limit int64) {
 	}
 	m.evicting.Lock()
 	defer m.evicting.Unlock()
-	for _, b := range m.largestFirst() {
+	// The spared clients alone may pass the limit. The end of all others would not help then, so these keep a part.
+	const leastPart = 8
+	others := slices.DeleteFunc(m.largestFirst(), func(b *Buffers) bool { return b.spared() })
+	for bytes := m.sumOf(others); len(others) > 0 && bytes > limit/leastPart; others = others[1:] {
 		if s.usedClientMemory() <= limit {
 			return
 		}
-		if !b.spared() {
-			s.closeClient(b, limit)
-		}
+		bytes -= s.closeClient(others[0], limit)
 	}
 }
 
-// closeClient closes a client for its memory, unless it holds none by now.
-func (s *Server) closeClient(b *Buffers, limit int64) {
+// closeClient closes a client for its memory, unless it holds none by now. It returns what the client has held.
+func (s *Server) closeClient(b *Buffers, limit int64) (bytes int64) {
 	used := s.usedClientMemory()
-	if bytes := s.buffers.evict(b); bytes > 0 {
+	bytes = s.buffers.evict(b)
+	if bytes > 0 {
 		s.log.Warn("client closed: the buffers of all clients are larger than maxmemory-clients or the free memory",
 			"event", "client_memory", "client", b.client, "bytes", bytes, "all_bytes", used, "limit_bytes", limit)
 		b.close()
 	}
+	return bytes
 }
 
 // countMemory records how much this connection holds, besides its outbox.

@@ -518,3 +518,17 @@ func TestAPatternCountsUntilItsLastSubscriberHasLeft(t *testing.T) {
 		await.Until(t, fmt.Sprint(wantMB, " MB to count"), func() bool { return in.usedClientMemory()>>20 == wantMB })
 	}
 }
+
+func TestSparedClientsCannotGetAllOthersClosed(t *testing.T) {
+	t.Parallel()
+	const limit = 1 << 20
+	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: limit} })
+	spared, small, large := in.Buffers("spared", func() {}), in.Buffers("small", func() {}), in.Buffers("large", func() {})
+	spared.spared = func() bool { return true }
+	spared.Hold(2 * limit)
+	small.Hold(limit / 16)
+	large.Hold(limit / 4)
+	if spared.IsClosed() || small.IsClosed() || !large.IsClosed() {
+		t.Errorf("closed: spared %t, small %t, large %t", spared.IsClosed(), small.IsClosed(), large.IsClosed())
+	}
+}
