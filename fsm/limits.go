@@ -97,7 +97,7 @@ func (s *executor) scriptVariableBytes() (limitBytes, reservedBytes int64) {
 
 // keptBytes returns the memory that commands have left behind, and that does not count as data.
 func (s *state) keptBytes() int64 {
-	return s.waitersBytes() + s.waiters.servedBytes() + s.code.Bytes() + s.requests.Bytes()
+	return s.waitersBytes() + s.waiters.servedBytes() + s.code.Bytes() + s.requests.Bytes() + s.LongEntryBytes()
 }
 
 // borrowedBytes returns what commands have left behind in the share of the keys. They could keep it while there were
@@ -120,8 +120,8 @@ func (s *state) borrowedKeptBytes() int64 {
 	return max(0, keptBytes-s.settings.leastPlan().MaxCommandBytes()/2)
 }
 
-// KeptBytes estimates what a snapshot has besides the keys: blocked clients, scripts, users, and replies of
-// REDOUBT ONCE.
+// KeptBytes estimates what a snapshot has besides the keys: blocked clients, scripts, users, replies of
+// REDOUBT ONCE, and unfinished long entries.
 func (s *state) KeptBytes() int64 { return s.keptBytes() + s.users.MemoryBytes() }
 
 func (s *state) waitersBytes() int64 {

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -206,5 +207,27 @@ func TestValueThatNoReplyCouldHoldIsRefused(t *testing.T) {
 		if _, _, got := ForLog(spec, args); got != tt.want {
 			t.Errorf("%s with %d bytes: %q, want %q", tt.line, len(tt.arg), got, tt.want)
 		}
+	}
+}
+
+// Each crash of a node may leave one behind for a minute.
+func TestAbandonedLongEntriesLeaveTheKeysLessRoom(t *testing.T) {
+	const keyBytes = 48 << 20
+	c := &collector{Store: storeWithKeyLimit(newest(Config{}), keyBytes, 0), t: t, nowMs: 1000}
+	for boot := range uint64(20) {
+		c.send(10+boot, Piece{Total: 8 << 20, Data: []byte("x")})
+	}
+	longName := strings.Repeat("k", 100_000)
+	for i := 0; i < 1000 && !c.MemoryIsFull(); i++ {
+		c.do(fmt.Sprint("SET ", longName, i, " v"))
+	}
+	plan := c.settings.leastPlan()
+	if bytes := c.LongEntryBytes() + c.space.PinnedBytes(); c.LongEntryBytes() == 0 || bytes > keyBytes+plan.CommandBytes {
+		t.Errorf("the entries take %d MB, and with the keys %d", c.LongEntryBytes()>>20, bytes>>20)
+	}
+	c.nowMs += maxPieceGapMs
+	c.do()
+	if c.MemoryIsFull() {
+		t.Error("the memory stays full after the entries were dropped")
 	}
 }
