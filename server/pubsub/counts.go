@@ -53,32 +53,36 @@ type subject struct {
 
 // recipient is a member that gets the reports of this node. The lock of the hub guards it.
 type recipient struct {
-	id      raft.NodeID
-	changed map[subject]struct{} // not reported yet; nil while there is no series
-	// leftBytes is the memory of the names in changed whose last subscriber has left. No client counts them.
-	leftBytes int
-	isSilent  bool          // the last report timed out, so clients do not wait for the next one
-	next      chan struct{} // closed at the end of the next round; nil if nobody wants one
-	running   bool          // a goroutine does the rounds
+	id raft.NodeID
+	// changed has the names that are not reported yet, and whether the member may count subscribers for them. It is nil
+	// while there is no series.
+	changed  map[subject]bool
+	isSilent bool          // the last report timed out, so clients do not wait for the next one
+	next     chan struct{} // closed at the end of the next round; nil if nobody wants one
+	running  bool          // a goroutine does the rounds
 
 	// Used only by that goroutine:
 	series, number uint64
 	answeredAt     time.Time
 }
 
-// noteChange records that the number of subscribers of a name has changed. The caller holds h.mu.
-func (h *Hub) noteChange(k Kind, name string) {
+// noteChange records that the number of subscribers of a name has changed. isNew: it had none. The caller holds h.mu.
+//
+// Clients can be faster than the reports, and no client counts a name that it has left. So a name that comes and goes
+// between two reports is forgotten.
+func (h *Hub) noteChange(k Kind, name string, isNew bool) {
 	h.isMonitored.Store(h.subscribers[Monitor].Len() > 0)
+	if k == Monitor || len(name) > maxReportBytes {
+		return
+	}
 	for _, r := range h.recipients {
-		if r.changed == nil || k == Monitor {
-			continue
-		}
-		r.changed[subject{k, name}] = struct{}{}
-		if h.countOwn(k, name) == 0 {
-			r.leftBytes += len(name) + countNameBytes
-		}
-		if r.leftBytes > h.queueLimitBytes() { // clients are faster than the reports; a new series has no such names
-			r.changed = nil
+		isKnown, isNoted := r.changed[subject{k, name}]
+		switch {
+		case r.changed == nil:
+		case !isNoted:
+			r.changed[subject{k, name}] = !isNew
+		case !isKnown && h.countOwn(k, name) == 0:
+			delete(r.changed, subject{k, name})
 		}
 	}
 }
@@ -177,10 +181,10 @@ func (h *Hub) beginSeries(r *recipient) bool {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	r.changed, r.leftBytes = map[subject]struct{}{}, 0
+	r.changed = map[subject]bool{}
 	for k, all := range h.subscribers[:Monitor] {
 		for name := range all.All() {
-			r.changed[subject{Kind(k), name}] = struct{}{}
+			r.changed[subject{Kind(k), name}] = false
 		}
 	}
 	return true
@@ -189,13 +193,11 @@ func (h *Hub) beginSeries(r *recipient) bool {
 // reportChanges sends at least one report. Without a change, that shows that this node is alive.
 func (h *Hub) reportChanges(r *recipient) outcome {
 	h.mu.Lock()
-	changed, leftBytes := r.changed, r.leftBytes
-	if changed != nil {
-		r.changed, r.leftBytes = map[subject]struct{}{}, 0
-	}
+	changed := r.changed
+	r.changed = map[subject]bool{}
 	h.mu.Unlock()
-	for rest := slices.Collect(maps.Keys(changed)); h.hasSeries(r); {
-		names, n := h.describe(rest)
+	for rest := slices.Collect(maps.Keys(changed)); ; {
+		names, n := h.describe(r, rest)
 		result := h.report(r, names)
 		if result == accepted {
 			rest = rest[n:]
@@ -205,32 +207,28 @@ func (h *Hub) reportChanges(r *recipient) outcome {
 			continue
 		}
 		h.mu.Lock()
-		if r.changed == nil || result == unknown || time.Since(r.answeredAt) > h.forgetAfter() {
+		if result == unknown || time.Since(r.answeredAt) > h.forgetAfter() {
 			r.changed = nil // the member has forgotten the series, and the list must not grow for ever
 		} else {
-			r.leftBytes += leftBytes
 			for _, to := range rest {
-				r.changed[to] = struct{}{}
+				r.changed[to] = true
 			}
 		}
 		h.mu.Unlock()
 		return result
 	}
-	return unknown
-}
-
-func (h *Hub) hasSeries(r *recipient) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return r.changed != nil
 }
 
 // describe encodes the first n subjects, as many as one report takes.
-func (h *Hub) describe(list []subject) (names []byte, n int) {
+func (h *Hub) describe(r *recipient, list []subject) (names []byte, n int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for ; n < len(list) && len(names) < maxReportBytes; n++ {
-		if to := list[n]; len(to.name) <= maxReportBytes {
+		to := list[n]
+		if _, isNoted := r.changed[to]; isNoted { // this report has its present number
+			r.changed[to] = true
+		}
+		if len(to.name) <= maxReportBytes {
 			names = binary.AppendUvarint(names, uint64(to.kind))
 			names = wire.AppendSized(binary.AppendUvarint(names, uint64(h.countOwn(to.kind, to.name))), to.name)
 		}

@@ -3,6 +3,7 @@ package pubsub
 import (
 	"encoding/binary"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -126,14 +127,12 @@ func TestRemoteNamesStayCloseTogether(t *testing.T) {
 }
 
 func TestNamesWithoutSubscribersDoNotPileUpBehindASlowReport(t *testing.T) {
-	const queueBytes, nameBytes = 100_000, 1000
 	nodes := startHubs(t)
 	h, other := nodes[0], nodes[1]
-	h.config.MaxQueueBytes = queueBytes
 	subscribe(h, Channel, "kept")
 	other.mu.Lock() // the next report waits
 	for i := range 1000 {
-		sub := []*Subscription{{Receiver: &client{}, Kind: Channel, Name: fmt.Sprintf("%0*d", nameBytes, i)}}
+		sub := []*Subscription{{Receiver: &client{}, Kind: Channel, Name: fmt.Sprint(i)}}
 		h.Join(sub)
 		h.startReports()
 		h.Leave(sub)
@@ -142,8 +141,35 @@ func TestNamesWithoutSubscribersDoNotPileUpBehindASlowReport(t *testing.T) {
 	waiting := len(h.recipients[0].changed)
 	h.mu.Unlock()
 	other.mu.Unlock()
-	if waiting > queueBytes/nameBytes {
+	if waiting > 2 {
 		t.Errorf("%d names wait", waiting)
 	}
 	await.Until(t, "only the kept name counts", func() bool { return slices.Equal(other.Names(Channel), []string{"kept"}) })
+}
+
+func TestCountsAreRightAfterAnyChanges(t *testing.T) {
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	nodes, rng := startHubs(t), rand.New(rand.NewPCG(seed, 0))
+	var active [12][]*Subscription
+	nameOf := func(i int) string { return fmt.Sprintf("%030000d", i%6) } // a round needs several reports
+	for range 20 {
+		for range 200 {
+			i := rng.IntN(len(active))
+			if active[i] == nil {
+				active[i] = []*Subscription{{Receiver: &client{}, Kind: Channel, Name: nameOf(i)}}
+				nodes[0].Join(active[i])
+			} else {
+				nodes[0].Leave(active[i])
+				active[i] = nil
+			}
+			nodes[0].startReports()
+		}
+		nodes[0].AwaitReports()
+		for i := range 6 {
+			if got, want := nodes[1].Count(Channel, nameOf(i)), len(active[i])+len(active[i+6]); got != want {
+				t.Fatalf("name %d has %d subscribers, want %d", i, got, want)
+			}
+		}
+	}
 }

@@ -129,7 +129,7 @@ func (h *Hub) Join(list []*Subscription) {
 		}
 		sub.audience, sub.at = a, len(a.members)
 		a.members = append(a.members, sub) // queued messages do not see the new element
-		h.noteChange(sub.Kind, sub.Name)
+		h.noteChange(sub.Kind, sub.Name, len(a.members) == 1)
 	}
 }
 
@@ -171,7 +171,7 @@ func (h *Hub) remove(sub *Subscription) {
 			h.patterns.remove(prefixOf(sub.Name), sub.Name)
 		}
 	}
-	h.noteChange(sub.Kind, sub.Name)
+	h.noteChange(sub.Kind, sub.Name, false)
 }
 
 // passOnMemory lets the set count for another member, if it has counted for the one that has left.
