@@ -304,8 +304,13 @@ func (s *Server) closeClientsAbove(limit int64) {
 	defer m.evicting.Unlock()
 	// The spared clients alone may pass the limit. The end of all others would not help then, so these keep a part.
 	const leastPart = 8
-	others := slices.DeleteFunc(m.largestFirst(), func(b *Buffers) bool { return b.spared() })
-	for bytes := m.sumOf(others); len(others) > 0 && bytes > limit/leastPart; others = others[1:] {
+	all, keptBytes := m.largestFirst(), int64(0)
+	others := slices.DeleteFunc(slices.Clone(all), func(b *Buffers) bool { return b.spared() })
+	bytes := m.sumOf(others)
+	if m.sumOf(all)-bytes > limit-limit/leastPart {
+		keptBytes = limit / leastPart
+	}
+	for ; len(others) > 0 && (keptBytes == 0 || bytes > keptBytes); others = others[1:] {
 		if s.usedClientMemory() <= limit {
 			return
 		}

@@ -532,3 +532,16 @@ func TestSparedClientsCannotGetAllOthersClosed(t *testing.T) {
 		t.Errorf("closed: spared %t, small %t, large %t", spared.IsClosed(), small.IsClosed(), large.IsClosed())
 	}
 }
+
+// A queue may keep blocks that are much larger than its texts.
+func TestASmallClientIsClosedIfNobodyElseExplainsTheMemory(t *testing.T) {
+	t.Parallel()
+	const limit = 1 << 20
+	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: limit} })
+	small := in.Buffers("small", func() {})
+	in.buffers.add(2 * limit)
+	defer in.buffers.add(-2 * limit)
+	if small.Hold(limit / 16); !small.IsClosed() {
+		t.Error("the client stays")
+	}
+}
