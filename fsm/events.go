@@ -416,7 +416,7 @@ func (rs *reports) add(kind reportKind, number int, event string, key []byte, wo
 	}
 	last, need := len(rs.blocks)-1, 5*binary.MaxVarintLen64+len(key)+bytesOf(words)
 	if last < 0 || cap(rs.blocks[last])-len(rs.blocks[last]) < need {
-		last, rs.blocks = last+1, append(rs.blocks, make([]byte, 0, max(need, reportBlockBytes)))
+		last = rs.addBlock(need)
 	}
 	b := appendFlag(rs.blocks[last], key != nil)
 	for _, n := range [...]int{int(kind), number, at, len(words)} {
@@ -428,6 +428,24 @@ func (rs *reports) add(kind reportKind, number int, event string, key []byte, wo
 	}
 	rs.bytes += len(b) - len(rs.blocks[last])
 	rs.blocks[last], rs.mostWords = b, max(rs.mostWords, len(words))
+}
+
+// addBlock returns the index of a new block with room for a report. The limits count only lengths, so no block may stay
+// half empty.
+func (rs *reports) addBlock(needBytes int) int {
+	if last := len(rs.blocks) - 1; last >= 0 {
+		switch b := rs.blocks[last]; {
+		case len(b) == 0:
+			rs.blocks = slices.Delete(rs.blocks, last, last+1)
+		case cap(b)-len(b) > reportBlockBytes/4:
+			rs.blocks[last] = slices.Clone(b)
+		}
+	}
+	if needBytes <= reportBlockBytes/4 {
+		needBytes = reportBlockBytes
+	}
+	rs.blocks = append(rs.blocks, make([]byte, 0, needBytes))
+	return len(rs.blocks) - 1
 }
 
 // each calls visit for all reports, in order.
@@ -468,7 +486,7 @@ func (rs *reports) cut(m reportsMark) {
 		b := rs.blocks[last]
 		n := min(len(b), rs.bytes-m.bytes)
 		rs.blocks[last], rs.bytes = b[:len(b)-n], rs.bytes-n
-		if n == len(b) && (last > 0 || cap(b) > reportBlockBytes) {
+		if n == len(b) && (last > 0 || cap(b) != reportBlockBytes) {
 			rs.blocks = slices.Delete(rs.blocks, last, last+1)
 		}
 	}

@@ -794,3 +794,25 @@ func TestAFlushFreesTheCompiledScripts(t *testing.T) {
 		t.Errorf("%d scripts stay", kept)
 	}
 }
+
+func TestReportsOfAnyLengthFillTheirBlocks(t *testing.T) {
+	for _, lengths := range [][]int{{100}, {17_000}, {22_000}, {32_800}, {1, 66_000}, {66_000, 1}, {1, 32_800, 33_000}} {
+		var rs reports
+		for round := range 2 { // the second one finds what the first has kept
+			for i := range 3000 / len(fmt.Sprint(lengths)) {
+				rs.add(plainMessage, 0, "", nil, [][]byte{make([]byte, lengths[i%len(lengths)])})
+			}
+			heldBytes := 0
+			for _, block := range rs.blocks {
+				heldBytes += cap(block)
+			}
+			if heldBytes > rs.bytes*4/3+reportBlockBytes {
+				t.Errorf("%v, round %d: %d KB take %d KB", lengths, round, rs.bytes>>10, heldBytes>>10)
+			}
+			rs.cut(reportsMark{})
+			if len(rs.blocks) > 1 || len(rs.blocks) == 1 && cap(rs.blocks[0]) != reportBlockBytes {
+				t.Errorf("%v: %d blocks stay", lengths, len(rs.blocks))
+			}
+		}
+	}
+}

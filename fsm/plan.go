@@ -78,7 +78,7 @@ func (p MemoryPlan) addedBytes() int64 { return max(0, minPartBytes-p.partBytes(
 // keyOvershootBytes is how far the keys may pass their limit, because eviction and refusals come a moment late.
 func keyOvershootBytes(keyBytes int64) int64 { return max(keyBytes/keyParts, minPartBytes) }
 
-// MaxAccessTableBytes limits the table for LRU and LFU. Only tiny keys reach that.
+// MaxAccessTableBytes limits the table for LRU and LFU. Keys of less than 64 bytes may reach that.
 func (p MemoryPlan) MaxAccessTableBytes() int64 { return p.OverheadBytes / 2 }
 
 // MaxCommandBytes limits the sum of what one command or transaction computes, replies and reports.

@@ -541,7 +541,8 @@ func TestASmallClientIsClosedIfNobodyElseExplainsTheMemory(t *testing.T) {
 	small := in.Buffers("small", func() {})
 	in.buffers.add(2 * limit)
 	defer in.buffers.add(-2 * limit)
-	if small.Hold(limit / 16); !small.IsClosed() {
+	small.Hold(limit / 16)
+	if !small.IsClosed() {
 		t.Error("the client stays")
 	}
 }
