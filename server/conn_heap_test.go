@@ -453,21 +453,24 @@ func checkSubscriberIsClosed(t *testing.T, noEvict string) {
 	subscriber := dial(t, "tcp", in.addr)
 	subscriber.want(t, "CLIENT NO-EVICT "+noEvict, "+OK\r\n")
 	subscriber.exchange(t, []byte(encoded("SUBSCRIBE", "c")), 1)
+	bystander := dial(t, "tcp", in.addr)
+	bystander.want(t, "CLIENT NO-EVICT "+noEvict, "+OK\r\n")
+	bystander.exchange(t, []byte(encoded("SUBSCRIBE", "other")), 1)
 	message := &fsm.Message{Channel: []byte("c"), Text: make([]byte, 1<<20)}
-	publish := func(count int) {
-		for range count {
-			in.subscribers.Publish(message)
-			in.subscribers.Deliver()
-		}
+	for range 28 {
+		in.subscribers.Publish(message)
+		in.subscribers.Deliver()
 	}
-	publish(28)
 	if closed := in.Stats().EvictedClients; closed > 0 {
 		t.Fatal("the subscriber is closed although the heap has room")
 	}
 	runtime.bytes.Store(2 * heapBytes)
 	in.heap.MakeRoom(0, false)
-	publish(1)
+	in.subscribers.Publish(&fsm.Message{Channel: []byte("other"), Text: make([]byte, 10_000)})
+	in.subscribers.Deliver()
 	if closed := in.Stats().EvictedClients; closed != 1 {
 		t.Errorf("%d clients are closed", closed)
 	}
+	bystander.reply(t)
+	bystander.exchange(t, []byte(encoded("PING")), 1)
 }

@@ -220,15 +220,33 @@ func (s *Server) limitClientMemory() { s.closeClientsAbove(s.settings.load().cli
 // limitMessageMemory is limitClientMemory after a message. A shortage holds back requests and so their replies. But
 // messages come from entries that are committed already. So their receivers get no time to read in an exhausted heap.
 // NO-EVICT only makes a receiver the last to go.
-func (s *Server) limitMessageMemory(receiver *Buffers) {
+func (s *Server) limitMessageMemory() {
 	s.limitClientMemory()
 	if !s.heap.IsExhausted() {
 		return
 	}
 	shareBytes := s.heap.InFlightBytes()
 	s.closeClientsAbove(shareBytes)
-	if s.buffers.bytes.Load() > shareBytes && receiver.spared() {
-		s.closeClient(receiver, shareBytes)
+	if s.buffers.bytes.Load() > shareBytes {
+		s.closeQueuesAbove(shareBytes)
+	}
+}
+
+// closeQueuesAbove closes the clients with the longest queues, spared or not, until the other queues fit.
+func (s *Server) closeQueuesAbove(limit int64) {
+	m := &s.buffers
+	m.evicting.Lock()
+	defer m.evicting.Unlock()
+	m.mu.Lock()
+	held := maps.Clone(m.held)
+	m.mu.Unlock()
+	shortestFirst := func(a, b *Buffers) int { return cmp.Compare(held[a].queued, held[b].queued) }
+	leftBytes := limit
+	for _, b := range slices.SortedFunc(maps.Keys(held), shortestFirst) {
+		leftBytes -= held[b].queued
+		if leftBytes < 0 {
+			s.closeClient(b, limit)
+		}
 	}
 }
 
@@ -237,7 +255,8 @@ func (s *Server) limitMessageMemory(receiver *Buffers) {
 func (s *Server) letGoOfMemory() {
 	const closedPart = 4
 	shareBytes := s.heap.InFlightBytes()
-	if s.tracking.Bytes() > 0 && s.heap.IsFragmented() { // each tracked name may keep a span, and no client owns it
+	// No client owns the tracked names, and each may keep a span.
+	if bytes := s.tracking.Bytes(); bytes > shareBytes/2 || bytes > 0 && s.heap.IsFragmented() {
 		s.tracking.Missed()
 	}
 	if s.heap.IsBeyondPlan() {
@@ -333,6 +352,9 @@ func (s *Server) closeClient(b *Buffers, limit int64) (bytes int64) {
 // countMemory records how much this connection holds, besides its outbox.
 func (c *conn) countMemory() {
 	n := c.session.memoryBytes()
+	if c.confirmation.provisional.Load() != nil {
+		n += c.confirmation.passwordBytes
+	}
 	if int64(n) != c.sessionBytes.Load() { // a load is much cheaper than a store
 		c.sessionBytes.Store(int64(n))
 	}

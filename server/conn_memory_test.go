@@ -546,3 +546,14 @@ func TestASmallClientIsClosedIfNobodyElseExplainsTheMemory(t *testing.T) {
 		t.Error("the client stays")
 	}
 }
+
+func TestAnExhaustedHeapForgetsTrackedKeysBeforeItClosesClients(t *testing.T) {
+	t.Parallel()
+	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(8<<20, nil) })[0]
+	w := tracking3(t, in, "")
+	for i := 0; in.tracking.Bytes() <= in.heap.InFlightBytes()/2; i++ {
+		w.want(t, fmt.Sprintf("GET %01000d", i), "_\r\n")
+	}
+	in.letGoOfMemory()
+	w.wantMessage(t, invalidatedAll)
+}

@@ -198,7 +198,7 @@ func (o *outbox) Add(m *pubsub.Message) (unflushed bool) {
 		o.close()
 	}
 	if hasGrown {
-		o.conn.server.limitMessageMemory(o.conn.buffers)
+		o.conn.server.limitMessageMemory()
 	}
 	return unflushed
 }

@@ -52,6 +52,9 @@ type provisionalLogin struct {
 // confirmation is what a connection knows about the confirmation of its user.
 type confirmation struct {
 	provisional atomic.Pointer[provisionalLogin] // nil: the login is final
+
+	passwordBytes int // that a provisional login keeps
+
 	// The newest failure counts for the rest of its pipeline, so that a pipeline waits only once.
 	failure     error
 	failedReads machine.Consistency
@@ -91,6 +94,7 @@ func (c *conn) confirmPassword(name, password []byte) *acl.User {
 		return nil
 	}
 	id, password, v := u.ID, slices.Clone(password), c.server.settings.load()
+	c.confirmation.passwordBytes = len(password)
 	c.noteLogin(confirmed, func(users *acl.Users) bool { return v.logsIn(users.ByID(id), password) })
 	return u
 }
