@@ -816,3 +816,23 @@ func TestReportsOfAnyLengthFillTheirBlocks(t *testing.T) {
 		}
 	}
 }
+
+func TestAScriptGetsOnlyTheMemoryThatItsTransactionLeaves(t *testing.T) {
+	s := storeWithKeyLimit(newest(Config{}), 48<<20, 0)
+	publish := commandIn(0, "PUBLISH", "c", strings.Repeat("x", 1<<20))
+	script := commandIn(0, "EVAL", "local t={} for i=1,400 do t[i]=('x'):rep(32768)..i end return #t", "0")
+	for _, tt := range []struct {
+		messages int
+		fits     bool
+	}{{0, true}, {10, true}, {50, false}} {
+		s.Apply(s.Index()+1, MaxMemoryEntry(4<<30), nil)
+		commands := slices.Repeat([]Command{publish}, tt.messages)
+		if reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}}); reply[0] == '-' {
+			t.Fatalf("%d messages alone: %.60q", tt.messages, reply)
+		}
+		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: append(commands, script)}})
+		if strings.HasSuffix(reply, ":400\r\n") != tt.fits {
+			t.Errorf("after %d messages: %q", tt.messages, reply[max(0, len(reply)-80):])
+		}
+	}
+}

@@ -90,9 +90,18 @@ func (s *executor) scriptVariableBytes() (limitBytes, reservedBytes int64) {
 	}
 	reservedBytes = min(limitBytes, s.meter.planOf(&s.state).MaxScriptBytes())
 	if int64(s.settings[scriptMaxMemory]) == automatic {
-		limitBytes = reservedBytes
+		limitBytes = min(reservedBytes, s.meter.bytesLeftForScript())
 	}
 	return limitBytes, reservedBytes
+}
+
+// bytesLeftForScript returns what the earlier commands of a transaction leave. A script that calls no command meets no
+// other check.
+func (m *meter) bytesLeftForScript() int64 {
+	if m.memoryBytes() <= entryFreeBytes || m.onlyCounts {
+		return math.MaxInt64
+	}
+	return max(m.plannedBytes(), minPartBytes/4)
 }
 
 // keptBytes returns the memory that commands have left behind, and that does not count as data.
