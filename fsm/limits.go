@@ -106,7 +106,7 @@ func (m *meter) bytesLeftForScript() int64 {
 
 // keptBytes returns the memory that commands have left behind, and that does not count as data.
 func (s *state) keptBytes() int64 {
-	return s.waitersBytes() + s.waiters.servedBytes() + s.code.Bytes() + s.requests.Bytes() + s.LongEntryBytes()
+	return s.waitersBytes() + s.waiters.servedBytes() + s.code.Bytes() + s.requests.Bytes() + s.stalledEntryBytes()
 }
 
 // borrowedBytes returns what commands have left behind in the share of the keys. They could keep it while there were
@@ -130,7 +130,7 @@ func (s *state) borrowedKeptBytes() int64 {
 }
 
 // KeptBytes estimates what a snapshot has besides the keys: blocked clients, scripts, users, replies of
-// REDOUBT ONCE, and unfinished long entries.
+// REDOUBT ONCE, and stalled long entries.
 func (s *state) KeptBytes() int64 { return s.keptBytes() + s.users.MemoryBytes() }
 
 func (s *state) waitersBytes() int64 {

@@ -23,6 +23,8 @@ const (
 	// MaxLongEntryBytes limits an entry that is sent in pieces. It has room for a command of 1 GB.
 	MaxLongEntryBytes = 1<<30 + 1<<20
 	maxPieceGapMs     = 60_000
+	// stalledAfterMs: an entry without a piece for so long is probably from a process that has crashed.
+	stalledAfterMs = 2000
 )
 
 // Piece is a part of a long entry.
@@ -142,6 +144,17 @@ func (s *state) dropAbandoned() {
 func (s *state) LongEntryBytes() (n int64) {
 	for i := range s.longEntries {
 		n += int64(s.longEntries[i].total)
+	}
+	return n
+}
+
+// stalledEntryBytes is the part of LongEntryBytes that may stay for long. The others are bytes in flight, and must not
+// make a cache evict.
+func (s *state) stalledEntryBytes() (n int64) {
+	for i := range s.longEntries {
+		if e := &s.longEntries[i]; s.now-e.lastMs >= stalledAfterMs {
+			n += int64(e.total)
+		}
 	}
 	return n
 }

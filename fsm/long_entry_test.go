@@ -216,6 +216,7 @@ func TestAbandonedLongEntriesLeaveTheKeysLessRoom(t *testing.T) {
 	c := &collector{Store: storeWithKeyLimit(newest(Config{}), keyBytes, 0), t: t, nowMs: 1000}
 	for boot := range uint64(20) {
 		c.send(10+boot, Piece{Total: 8 << 20, Data: []byte("x")})
+		c.nowMs += stalledAfterMs
 	}
 	longName := strings.Repeat("k", 100_000)
 	for i := 0; i < 1000 && !c.MemoryIsFull(); i++ {
@@ -229,5 +230,20 @@ func TestAbandonedLongEntriesLeaveTheKeysLessRoom(t *testing.T) {
 	c.do()
 	if c.MemoryIsFull() {
 		t.Error("the memory stays full after the entries were dropped")
+	}
+}
+
+func TestLongEntriesOnTheirWayTakeNothingFromTheKeys(t *testing.T) {
+	c := &collector{Store: storeWithKeyLimit(newest(Config{}), 48<<20, 0), t: t, nowMs: 1000}
+	longName := strings.Repeat("k", 100_000)
+	for i := range 450 {
+		c.do(fmt.Sprint("SET ", longName, i, " v"))
+	}
+	pinnedBytes := c.PinnedBytes()
+	for boot := range uint64(2) {
+		c.want(c.send(10+boot, Piece{Total: 7 << 20, Data: []byte("x")}), "")
+	}
+	if c.PinnedBytes() != pinnedBytes {
+		t.Errorf("%d bytes are pinned, and %d were", c.PinnedBytes(), pinnedBytes)
 	}
 }

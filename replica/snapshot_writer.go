@@ -98,6 +98,7 @@ func (w *SnapshotWriter) Create(meta raft.SnapshotMeta, random, newest, minFree 
 func (w *SnapshotWriter) checkRoom(newest, minFree uint64) error {
 	v := w.view
 	estimate := machine.EstimateSnapshot(v.MemoryBytes(), v.ColdBytes(), v.PinnedBytes(), v.KeptBytes())
+	estimate += w.view.LongEntryBytes()
 	free, err := w.dir.FreeBytes()
 	if err != nil || free >= minFree+2*uint64(estimate) {
 		return err
