@@ -14,8 +14,8 @@ func TestNothingStaysOfAGuestThatHasLeft(t *testing.T) {
 	receive(t, host.messages)
 	guest.Close()
 	await.Until(t, "the host has forgotten its guest", func() bool {
-		host.mu.Lock()
-		defer host.mu.Unlock()
+		host.Transport.mu.Lock()
+		defer host.Transport.mu.Unlock()
 		return len(host.peers)+len(host.inbound)+len(host.traffic)+len(host.elsewhere) == 0
 	})
 }
