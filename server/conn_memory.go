@@ -321,12 +321,12 @@ func (s *Server) closeClientsAbove(limit int64) {
 	}
 	m.evicting.Lock()
 	defer m.evicting.Unlock()
-	// The spared clients alone may pass the limit. The end of all others would not help then, so these keep a part.
+	// If spared clients and tracked keys pass the limit, the end of all others would not help. So these keep a part.
 	const leastPart = 8
 	all, keptBytes := m.largestFirst(), int64(0)
 	others := slices.DeleteFunc(slices.Clone(all), func(b *Buffers) bool { return b.spared() })
 	bytes := m.sumOf(others)
-	if m.sumOf(all)-bytes > limit-limit/leastPart {
+	if m.sumOf(all)-bytes+s.tracking.Bytes() > limit-limit/leastPart {
 		keptBytes = limit / leastPart
 	}
 	for ; len(others) > 0 && (keptBytes == 0 || bytes > keptBytes); others = others[1:] {

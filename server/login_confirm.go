@@ -63,6 +63,7 @@ type confirmation struct {
 
 // noteLogin records a new login. One that is not confirmed stays valid while holds is true.
 func (c *conn) noteLogin(confirmed bool, holds func(*acl.Users) bool) {
+	c.confirmation.passwordBytes = 0
 	var p *provisionalLogin
 	if !confirmed {
 		p = &provisionalLogin{holds: holds}
@@ -94,8 +95,8 @@ func (c *conn) confirmPassword(name, password []byte) *acl.User {
 		return nil
 	}
 	id, password, v := u.ID, slices.Clone(password), c.server.settings.load()
-	c.confirmation.passwordBytes = len(password)
 	c.noteLogin(confirmed, func(users *acl.Users) bool { return v.logsIn(users.ByID(id), password) })
+	c.confirmation.passwordBytes = len(password)
 	return u
 }
 

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/internal/bigbytes"
 	"redoubt/internal/shrink"
 	"redoubt/raft"
 	"redoubt/replica"
@@ -296,7 +295,7 @@ func (h *Hub) Publish(m *fsm.Message) (receivers int) {
 			return
 		}
 		if body == nil {
-			text := bigbytes.Grow(nil, len(m.Channel)+len(m.Text)+32) // its capacity shows the real size
+			text := make([]byte, 0, len(m.Channel)+len(m.Text)+32)
 			body = &Block{Bytes: resp.AppendBulk(resp.AppendBulk(text, m.Channel), m.Text)}
 		}
 		receivers += h.post(a, body)
