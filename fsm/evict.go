@@ -302,7 +302,7 @@ func (s *executor) evictExcess() {
 	}
 }
 
-// hasPinnedMore lets an entry evict until it has freed what it has pinned, however tiny the victims are.
+// hasPinnedMore reports whether the entry has raised the pinned bytes. Eviction then goes on, also among tiny keys.
 func (s *executor) hasPinnedMore() bool {
 	return s.followsPlan() && s.space.PinnedBytes() > s.share.pinnedBytes
 }

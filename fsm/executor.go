@@ -610,7 +610,7 @@ func (s *executor) keep(p *savepoint) {
 	s.savepoints = p.depth
 }
 
-// recentPlaces has the places of the newest edits of large values. No command has more open at a time.
+// recentPlaces has the places of the newest edits of large values. A command has at most four open edits.
 type recentPlaces struct {
 	places [4]keyspace.Place
 	added  int

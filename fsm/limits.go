@@ -95,8 +95,8 @@ func (s *executor) scriptVariableBytes() (limitBytes, reservedBytes int64) {
 	return limitBytes, reservedBytes
 }
 
-// bytesLeftForScript returns what the earlier commands of a transaction leave. A script that calls no command meets no
-// other check.
+// bytesLeftForScript returns the memory that the earlier commands of a transaction have not used. This is the only
+// check for a script that calls no command.
 func (m *meter) bytesLeftForScript() int64 {
 	if m.memoryBytes() <= entryFreeBytes || m.onlyCounts {
 		return math.MaxInt64

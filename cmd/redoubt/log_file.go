@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// logFile appends to the file that has a name at the moment. As with Redis, logrotate may rename and delete it without
-// a signal. A deleted file that stays open would grow unseen.
+// logFile opens its path again after a log rotation. As with Redis, logrotate needs to send no signal. Otherwise the
+// node would write into a deleted file, which would still take disk space.
 type logFile struct {
 	path string
 

@@ -22,9 +22,9 @@ type hand struct {
 	lackingRounds int
 }
 
-// Short values leave when their count does not fit into the pool. But the pool follows the real heap, and each byte
-// that counts and is not there enlarges it. So they also leave when the hand has passed all other values in vain. The
-// first round may have begun before the lack.
+// Short values are spilled when their estimated size does not fit into the pool. An estimate that is too high for other
+// values can hide that. So they are also spilled when a whole round of the hand has not freed enough. That takes two
+// ends of a round, because the first round may have begun before memory was short.
 const vainRounds = 2
 
 func (h *hand) hasPassedInVain() bool { return h.lackingRounds >= vainRounds }
