@@ -90,10 +90,11 @@ func (s *executor) expireFirst(entry []byte) {
 		s.expireDue(maxExpiredPerEntry)
 		return
 	}
-	quota := s.newRemovalQuota()
+	quota, seeds := s.newRemovalQuota(), seeds{mix(s.entry.seed)}
 	quota.maxRewrittenBytes = minRoundBytes            // a leader adds more of these entries while they are slow
 	for range maxExpiredPerTick / maxExpiredPerEntry { // so the savepoints reuse their memory
 		s.expireWithin(quota, maxExpiredPerEntry)
+		s.expireSample(quota, &seeds)
 	}
 	if s.hasExpired() {
 		s.wakeExpiredLocks()
@@ -110,6 +111,21 @@ func (s *executor) expireWithin(quota removalQuota, most int) {
 	s.withoutLimits(func() {
 		for most > 0 && s.canExpire() && quota.isLeft() {
 			most -= s.expireSoonest(min(most, quota.fieldsLeft()))
+		}
+	})
+}
+
+// expireSample finds keys that have expired behind a field whose expiry is paused. Their removal writes no page, and
+// may be what ends the pause.
+func (s *executor) expireSample(quota removalQuota, seeds *seeds) {
+	if !s.hasExpired() || s.canExpire() {
+		return
+	}
+	s.withoutLimits(func() {
+		for i := 0; i < maxExpiredPerEntry && quota.isLeft(); i++ {
+			if db, r := s.sampleKey(seeds); r.Expired(s.expiryCutoff()) {
+				s.expireKey(db, s.space.Place(r.Key), r.Key)
+			}
 		}
 	})
 }

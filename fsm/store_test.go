@@ -684,7 +684,7 @@ func TestAPauseHidesExpiredFieldsAndRemovesOnlyKeys(t *testing.T) {
 	if got := string(s.ReadBatch(commandsOf("HLEN h", "EXISTS first last"), 1, nil)); got != ":1\r\n:0\r\n" {
 		t.Errorf("in the pause: %q", got)
 	}
-	if !s.hasExpired() || s.expired != 1 {
+	if !s.hasExpired() || s.expired != 2 {
 		t.Errorf("in the pause %d keys are removed, and something is due is %t", s.expired, s.hasExpired())
 	}
 	s.Apply(s.Index()+1, FieldExpiryPauseEntry(0), nil)
