@@ -39,6 +39,7 @@ type Applier struct {
 	fetches clientFetches
 
 	nextReportMs       int64 // of accesses
+	mergedBytes        int   // see mergeAccesses
 	abandonedCheckedMs int64
 	postponedIndex     uint64 // see Applied
 
@@ -56,7 +57,7 @@ type Applier struct {
 
 // ApplierHooks are called by the goroutine that calls the Applier.
 type ApplierHooks struct {
-	// Applied is called after a round that has changed the state.
+	// Applied is called after a round that has changed the state, or has merged many accesses.
 	Applied func(Applied)
 	// Answered is called for a batch of this node that was in the log, before its client gets the
 	// reply.
@@ -247,7 +248,7 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 		case ChooseVictims:
 			a.hooks.Victims(a.store.VictimsEntry(it.seed))
 		case MergeAccesses:
-			a.store.MergeAccesses(it.report)
+			moved = a.mergeAccesses(it.report) || moved
 		case Scrub:
 			a.scrub(it)
 		case StateRequest:

@@ -12,7 +12,7 @@ import (
 const (
 	// accessReportMs is the least time between two reports of a node.
 	accessReportMs = 20
-	// maxUnmergedBytes limits the reports that wait for an applier which is busy with an entry or a snapshot.
+	// maxUnmergedBytes limits the reports that wait for an applier which is busy, or waits for the disk.
 	maxUnmergedBytes = 4 << 20
 	// victimsBytes is about the longest entry with victims.
 	victimsBytes = 64 << 10
@@ -68,14 +68,22 @@ func (m *Machine) ReportAccesses(report []byte) {
 
 func (m *Machine) heardAccesses(msg *peer.Message) {
 	e := &m.eviction
-	if m.applied >= m.handed {
-		e.unmergedBytes = 0
-	}
 	if len(msg.Replica.Data) != 1 || e.unmergedBytes >= maxUnmergedBytes {
 		return
 	}
 	e.unmergedBytes += len(msg.Replica.Data[0])
 	m.fx.Apply = append(m.fx.Apply, MergeAccesses{msg.Replica.Data[0]})
+}
+
+// mergeAccesses reports whether the machine must hear of the applier, so that it passes on more reports.
+func (a *Applier) mergeAccesses(report []byte) (mustReport bool) {
+	a.store.MergeAccesses(report)
+	a.mergedBytes += len(report)
+	if a.mergedBytes < maxUnmergedBytes/4 || a.store.LacksKeys() {
+		return false
+	}
+	a.mergedBytes = 0
+	return true
 }
 
 // reportAccesses is called after each round. The check of readiness causes one when no client does.

@@ -46,14 +46,16 @@ func TestOneChoiceOfVictimsAtATime(t *testing.T) {
 func TestReportsForABusyApplierAreBounded(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	report := peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgAccesses, Data: [][]byte{make([]byte, maxUnmergedBytes/4)}}}
-	m.handed = m.applied + 1
 	for range 10 {
 		m.heardAccesses(&report)
 	}
 	if got := countItems[MergeAccesses](m); got != 4 {
 		t.Errorf("a busy applier gets %d reports, want 4", got)
 	}
-	m.applied = m.handed
+	a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: m.AppliedTo})
+	if err := a.Round([]ApplyItem{MergeAccesses{report.Replica.Data[0]}}); err != nil {
+		t.Fatal(err)
+	}
 	m.heardAccesses(&report)
 	if got := countItems[MergeAccesses](m); got != 1 {
 		t.Errorf("an applier that has caught up gets %d reports, want 1", got)
