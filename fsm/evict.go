@@ -425,7 +425,8 @@ func (s *executor) waitsForVictims() bool {
 	if keyBytes := s.settings.MaxPinnedBytes(); s.followsPlan() {
 		isNear = isNear && s.PinnedBytes() <= keyBytes+keyOvershootBytes(keyBytes)/2
 	}
-	return s.settings.policy().isByAge() && (isNear || s.space.Bytes() <= s.share.dataBytes)
+	hasGrown := s.space.Bytes() > s.share.dataBytes || s.hasPinnedMore()
+	return s.settings.policy().isByAge() && (isNear || !hasGrown)
 }
 
 // lackingBytes returns how much victims must free so that 1/divisor of the limit is free. It returns 0 if

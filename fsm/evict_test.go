@@ -669,3 +669,41 @@ func TestTinyKeysGiveWayToLongOnesAndHaveASmallTable(t *testing.T) {
 		}
 	}
 }
+
+// The values of the evicted keys free as many bytes as the new names take, but they were not pinned.
+func TestLongNamesEvictUntilThePinnedBytesAreFree(t *testing.T) {
+	const keyBytes = 8 << 20
+	s := storeWithKeyLimit(newest(Config{}), keyBytes, 0)
+	applyAlone(s, commandsOf("REDOUBT SET maxmemory-policy allkeys-lru")...)
+	write := func(round, keys, nameBytes, valueBytes int) {
+		args := []string{"MSET"}
+		for i := range keys {
+			args = append(args, fmt.Sprintf("%0*x", nameBytes, round*keys+i), strings.Repeat("v", valueBytes))
+		}
+		reply := applyAlone(s, commandIn(0, args...))
+		if reply[0] == '-' || s.PinnedBytes() > keyBytes+keyOvershootBytes(keyBytes)/2 {
+			t.Fatalf("names of %d bytes, round %d: %.50q with %d KB of keys", nameBytes, round, reply, s.PinnedBytes()>>10)
+		}
+	}
+	for round := 0; s.PinnedBytes() < keyBytes; round++ {
+		write(round, 5000, 1, 100)
+	}
+	for round := range 20 {
+		write(round, 500, 1000, 0)
+	}
+}
+
+func TestACacheRefusesWritesWhileItsKeysAreFarAboveTheirLimit(t *testing.T) {
+	const keyBytes = 8 << 20
+	s := storeWithKeyLimit(newest(Config{}), 4*keyBytes, 0)
+	applyAlone(s, commandsOf("REDOUBT SET maxmemory-policy allkeys-lru")...)
+	for i := 0; s.PinnedBytes() < 3*keyBytes; i++ {
+		applyAlone(s, commandIn(0, "SET", fmt.Sprintf("%0*x", 100_000, i), ""))
+	}
+	for limit, want := range map[uint64]bool{keyBytes: true, 3*keyBytes - 1<<20: false} {
+		s.settings[maxPinned] = limit
+		if s.MemoryIsFull() != want {
+			t.Errorf("with %d MB of keys and a limit of %d MB, full is %t", s.PinnedBytes()>>20, limit>>20, !want)
+		}
+	}
+}
