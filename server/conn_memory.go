@@ -352,9 +352,6 @@ func (s *Server) closeClient(b *Buffers, limit int64) (bytes int64) {
 // countMemory records how much this connection holds, besides its outbox.
 func (c *conn) countMemory() {
 	n := c.session.memoryBytes()
-	if c.confirmation.provisional.Load() != nil {
-		n += c.confirmation.passwordBytes
-	}
 	if int64(n) != c.sessionBytes.Load() { // a load is much cheaper than a store
 		c.sessionBytes.Store(int64(n))
 	}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"crypto/sha256"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -53,8 +54,6 @@ type provisionalLogin struct {
 type confirmation struct {
 	provisional atomic.Pointer[provisionalLogin] // nil: the login is final
 
-	passwordBytes int // that a provisional login keeps
-
 	// The newest failure counts for the rest of its pipeline, so that a pipeline waits only once.
 	failure     error
 	failedReads machine.Consistency
@@ -63,7 +62,6 @@ type confirmation struct {
 
 // noteLogin records a new login. One that is not confirmed stays valid while holds is true.
 func (c *conn) noteLogin(confirmed bool, holds func(*acl.Users) bool) {
-	c.confirmation.passwordBytes = 0
 	var p *provisionalLogin
 	if !confirmed {
 		p = &provisionalLogin{holds: holds}
@@ -94,9 +92,8 @@ func (c *conn) confirmPassword(name, password []byte) *acl.User {
 		c.releaseSlot()
 		return nil
 	}
-	id, password, v := u.ID, slices.Clone(password), c.server.settings.load()
-	c.noteLogin(confirmed, func(users *acl.Users) bool { return v.logsIn(users.ByID(id), password) })
-	c.confirmation.passwordBytes = len(password)
+	id, hash, v := u.ID, sha256.Sum256(password), c.server.settings.load()
+	c.noteLogin(confirmed, func(users *acl.Users) bool { return v.logsIn(users.ByID(id), hash) })
 	return u
 }
 

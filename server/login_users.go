@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"math"
 	"slices"
@@ -194,15 +195,15 @@ func (s *Server) login(name, password []byte) *acl.User {
 
 // userWith is login with the users that this node knows now.
 func (s *Server) userWith(name, password []byte) *acl.User {
-	if u := s.users.Load().Named(string(name)); s.settings.load().logsIn(u, password) {
+	if u := s.users.Load().Named(string(name)); s.settings.load().logsIn(u, sha256.Sum256(password)) {
 		return u
 	}
 	return nil
 }
 
-// logsIn reports whether a user, who may be nil, has this password on this node.
-func (v *values) logsIn(u *acl.User, password []byte) bool {
-	return u.WithRequirePass(v.requirePass).Accepts(password)
+// logsIn reports whether a user, who may be nil, has the password with this hash on this node.
+func (v *values) logsIn(u *acl.User, hash [sha256.Size]byte) bool {
+	return u.WithRequirePass(v.requirePass).AcceptsHash(hash)
 }
 
 // mayRun checks the right to a session command. If it returns false, the client already has the

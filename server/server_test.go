@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"log/slog"
 	"net"
@@ -580,7 +581,7 @@ func TestPasswords(t *testing.T) {
 	t.Parallel()
 	v := NewSettings(config.Settings{RequirePass: "secret"}).load()
 	for pass, want := range map[string]bool{"secret": true, "Secret": false, "": false, "secret\x00": false, "secretsecret": false} {
-		if got := v.logsIn(fsm.NewUsers().Default(), []byte(pass)); got != want {
+		if got := v.logsIn(fsm.NewUsers().Default(), sha256.Sum256([]byte(pass))); got != want {
 			t.Errorf("%q: %t", pass, got)
 		}
 	}

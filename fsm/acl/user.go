@@ -241,8 +241,11 @@ func HashPasswordsOfLine(line []byte) []byte {
 // Accepts reports whether the user can log in with the password. The time for comparing
 // passwords does not depend on how much of the password is correct. A nil user is never
 // accepted.
-func (u *User) Accepts(password []byte) bool {
-	hash, right := sha256.Sum256(password), 0
+func (u *User) Accepts(password []byte) bool { return u.AcceptsHash(sha256.Sum256(password)) }
+
+// AcceptsHash is Accepts for the SHA-256 of a password.
+func (u *User) AcceptsHash(hash [sha256.Size]byte) bool {
+	right := 0
 	if u == nil || !u.on {
 		return false
 	}

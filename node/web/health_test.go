@@ -6,7 +6,9 @@ import (
 	"net/http/httptest"
 	_ "net/http/pprof"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"redoubt/server/config"
 	"redoubt/server/status"
@@ -113,4 +115,26 @@ func TestServerBoundsSlowClients(t *testing.T) {
 	if h.ReadHeaderTimeout <= 0 || h.ReadTimeout <= 0 || h.WriteTimeout <= 0 || h.IdleTimeout <= 0 || h.MaxHeaderBytes <= 0 {
 		t.Errorf("a bound is missing: %+v", h)
 	}
+}
+
+func TestFewProfilesRunAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var begun atomic.Int64
+		end := make(chan struct{})
+		defer close(end)
+		handler := fewAtATime(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+			begun.Add(1)
+			<-end
+		}))
+		for range 10 {
+			go handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/debug/pprof/profile", nil))
+		}
+		for want := int64(4); want <= 10; want++ {
+			synctest.Wait()
+			if begun.Load() != want {
+				t.Fatalf("%d profiles have begun, want %d", begun.Load(), want)
+			}
+			end <- struct{}{}
+		}
+	})
 }
