@@ -132,7 +132,7 @@ func (n *Node) measureDisk() (r machine.DiskReport, err error) {
 		r.Dumps = n.config.Dumps()
 	}
 	r.ValueBytes, r.HeldBytes = n.config.values.Files.UnheldBytes(), n.config.values.Files.HeldBytes()
-	r.ClosingBytes = n.config.values.Files.ClosingBytes()
+	r.ClosingBytes, r.LargestFileBytes = n.config.values.Files.ClosingBytes(), n.config.values.Files.LargestBytes()
 	if f := n.newest.Load(); f != nil {
 		r.SnapshotBytes = f.chain.Bytes()
 	}

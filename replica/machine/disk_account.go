@@ -18,6 +18,7 @@ type DiskAccount struct {
 	WritingBytes      int64 // of the snapshot that is being written
 	AllSnapshotsBytes int64 // of these two, the older one, and one that is being received
 	ValueBytes        int64 // of the value files, with the garbage that no reader holds
+	LargestFileBytes  int64 // of the value files
 	FeedBytes         int64 // of the feed of changes, which gives way to the data
 	HeldBytes         int64 // that would be free without slow readers of a snapshot or a view
 	ClosingBytes      int64 // of deleted files that reads of clients still hold
@@ -53,14 +54,15 @@ func (a *DiskAccount) WantedBytes() int64 { return a.FreeBytes - a.RoomBytes() }
 // that is being written gets its part a little ahead. A node with little data needs little for its log.
 func (a *DiskAccount) ReserveFileBytes() int64 {
 	heldBytes := a.AllSnapshotsBytes - a.SnapshotBytes + a.WritingBytes/8
-	return max(0, a.NextSnapshotBytes-heldBytes) + a.sharedBytes() + min(a.MinFreeBytes/4*3, 4*a.DataBytes)
+	valueBytes := a.sharedBytes() + a.compactionBytes()
+	return max(0, a.NextSnapshotBytes-heldBytes) + valueBytes + min(a.MinFreeBytes/4*3, 4*a.DataBytes)
 }
 
 // RoomBytes returns how much writes may still take. It is negative if the reserve is not complete.
 func (a *DiskAccount) RoomBytes() int64 {
 	now := a.FreeBytes + min(a.WritingBytes, a.NextSnapshotBytes) - a.NextSnapshotBytes - a.MinFreeBytes
 	later := a.roomAfterSnapshotBytes() // less if the data have grown faster than their log
-	return min(now, later) - a.sharedBytes()
+	return min(now, later) - a.sharedBytes() - a.compactionBytes()
 }
 
 // roomAfterSnapshotBytes returns the room when the next snapshot has replaced the newest one and the log.
@@ -110,6 +112,12 @@ func (a *DiskAccount) worthBytes() int64 {
 // sharedBytes returns what the cold values lack of their full size, because copies of a key share them. Any change,
 // also a deletion of items, may take that room, and it adds no data.
 func (a *DiskAccount) sharedBytes() int64 { return max(0, a.ColdBytes-a.ValueBytes) }
+
+// compactionBytes returns the room for the copy of a value file, as far as min-free-bytes does not have it. Files grow
+// with the data. One that is far above its share has a long value, and needs no copy when that goes.
+func (a *DiskAccount) compactionBytes() int64 {
+	return max(0, min(a.LargestFileBytes, a.ValueBytes/8)-a.MinFreeBytes/2)
+}
 
 func (a *DiskAccount) garbageBytes() int64 { return max(0, a.ValueBytes-a.ColdBytes) }
 

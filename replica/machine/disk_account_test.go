@@ -21,6 +21,8 @@ func TestSizeOfTheReserveFile(t *testing.T) {
 		"an older one too":   {DiskAccount{DataBytes: 100, NextSnapshotBytes: 100, SnapshotBytes: 90, AllSnapshotsBytes: 170}, 50},
 		"a larger older one": {DiskAccount{DataBytes: 100, NextSnapshotBytes: 100, SnapshotBytes: 90, AllSnapshotsBytes: 900}, 30},
 		"shared values":      {DiskAccount{DataBytes: 250, ColdBytes: 250, ValueBytes: 50}, 230},
+		"a large value file": {DiskAccount{ValueBytes: 3200, LargestFileBytes: 100}, 80},
+		"one long value":     {DiskAccount{ValueBytes: 100, LargestFileBytes: 100}, 0},
 		"one is written":     {DiskAccount{DataBytes: 100, NextSnapshotBytes: 100, WritingBytes: 40, AllSnapshotsBytes: 40}, 85},
 	} {
 		test.account.MinFreeBytes = 40
@@ -42,6 +44,7 @@ func TestRoomForWrites(t *testing.T) {
 		"it is longer than expected": {DiskAccount{FreeBytes: 80, WritingBytes: 120, SnapshotBytes: 100, NextSnapshotBytes: 100}, 50},
 		"data without a log":         {DiskAccount{FreeBytes: 300, NextSnapshotBytes: 140}, -10},
 		"copies share their values":  {DiskAccount{FreeBytes: 300, ColdBytes: 250, ValueBytes: 50}, 70},
+		"a value file is copied":     {DiskAccount{FreeBytes: 300, ValueBytes: 3200, LargestFileBytes: 100}, 185},
 		"the ballast is not for it":  {DiskAccount{FreeBytes: 30, BallastBytes: 16}, 0},
 	} {
 		test.account.MinFreeBytes = 30

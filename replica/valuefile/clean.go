@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"slices"
 
@@ -36,6 +37,16 @@ const (
 // Garbage that a reader holds does not count, because no snapshot would free it.
 func (v *Files) NeedsCleaning(dataBytes int64) bool {
 	return v.UnheldBytes() > 2*dataBytes+2*v.options.MinFileBytes
+}
+
+// LargestBytes returns the size of the largest file. A compaction may need as much room.
+func (v *Files) LargestBytes() (bytes int64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, f := range v.set.files {
+		bytes = max(bytes, f.size)
+	}
+	return bytes
 }
 
 // cleaning is one run of Clean.
@@ -216,13 +227,25 @@ func (c *cleaning) compactNext() error {
 		if !uses[from].isChosen {
 			continue
 		}
-		for bytes := uses[from].liveBytes; to < n && uses[to].isChosen && bytes+uses[to].liveBytes <= fileBytes; to++ {
+		var roomBytes int64
+		roomBytes, err = c.roomBytes()
+		bytes := uses[from].liveBytes
+		if err != nil || bytes > roomBytes {
+			continue
+		}
+		for ; to < n && uses[to].isChosen && bytes+uses[to].liveBytes <= min(fileBytes, roomBytes); to++ {
 			bytes += uses[to].liveBytes
 		}
 		err = c.compact(uses[from:to], extents[from:to])
 		c.closeRetired() // the next file may need the room
 	}
 	return err
+}
+
+// roomBytes returns how much a compacted file may take. A segment stays for the log.
+func (c *cleaning) roomBytes() (int64, error) {
+	free, err := c.dir.FreeBytes()
+	return int64(min(free, math.MaxInt64)) - c.dir.SegmentBytes(), err
 }
 
 // compact replaces neighbours by one file with their needed values.
@@ -232,13 +255,6 @@ func (c *cleaning) compact(sources []fileUse, extents [][]Extent) error {
 	isThere := func(files []*valueFile) bool { return slices.Contains(files, sources[0].valueFile) }
 	if !isThere(c.files.files) {
 		return errStopped // by RemoveAll or Use
-	}
-	need := uint64(c.dir.SegmentBytes()) // for the log
-	for _, u := range sources {
-		need += uint64(u.liveBytes)
-	}
-	if free, err := c.dir.FreeBytes(); err != nil || free < need {
-		return err
 	}
 	f := &valueFile{first: sources[0].first, end: sources[len(sources)-1].end}
 	f.name = compactedName(f.first, f.end)

@@ -184,6 +184,28 @@ func TestCleaningKeepsWhatIsNeededAndBoundsTheRest(t *testing.T) {
 	}
 }
 
+// fixedFree reports a free space that the test sets.
+type fixedFree struct {
+	wal.FS
+	bytes *uint64
+}
+
+func (f fixedFree) FreeBytes(string) (uint64, error) { return *f.bytes, nil }
+
+func TestCleaningJoinsOnlyAsManyFilesAsFit(t *testing.T) {
+	freeBytes := uint64(1 << 40)
+	s := newValuesScene(t, fixedFree{unsynced{wal.OS()}, &freeBytes})
+	s.add(2000)
+	s.live = slices.DeleteFunc(s.live, func(Extent) bool { return s.rng.IntN(8) > 0 })
+	before := s.Stats().FileBytes
+	freeBytes = uint64(s.dir.SegmentBytes() + s.LargestBytes()/2)
+	s.clean()
+	if after := s.Stats().FileBytes; after > before/3 {
+		t.Errorf("%d of %d bytes are left", after, before)
+	}
+	s.wantValues(s.Hold(), s.live)
+}
+
 func TestDeletedFilesCountUntilTheyAreClosed(t *testing.T) {
 	s := newValuesScene(t, unsynced{wal.OS()})
 	s.add(100)
