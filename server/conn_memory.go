@@ -215,7 +215,9 @@ func (s *Server) usedClientMemory() int64 { return s.buffers.bytes.Load() + s.tr
 
 // limitClientMemory closes the clients that hold the most until the others are within the
 // limit. Their memory becomes free when their goroutines end. The caller must not hold the lock of an outbox.
-func (s *Server) limitClientMemory() { s.closeClientsAbove(s.settings.load().clientMemoryBytes()) }
+func (s *Server) limitClientMemory() {
+	s.closeClientsAbove(s.settings.load().clientMemoryBytes(), (*Buffers).isSpared)
+}
 
 // limitMessageMemory is limitClientMemory after a message. A shortage holds back requests and so their replies. But
 // messages come from entries that are committed already. So their receivers get no time to read in an exhausted heap.
@@ -226,29 +228,21 @@ func (s *Server) limitMessageMemory() {
 		return
 	}
 	shareBytes := s.heap.InFlightBytes()
-	s.closeClientsAbove(shareBytes)
+	s.closeClientsAbove(shareBytes, (*Buffers).isSpared)
 	if s.buffers.bytes.Load() > shareBytes {
-		s.closeQueuesAbove(shareBytes)
+		s.closeClientsAbove(shareBytes, (*Buffers).hasLittleQueued)
 	}
 }
 
-// closeQueuesAbove closes the clients with the longest queues, spared or not, until the other queues fit.
-func (s *Server) closeQueuesAbove(limit int64) {
-	m := &s.buffers
-	m.evicting.Lock()
-	defer m.evicting.Unlock()
+// hasLittleQueued reports whether most of a client's memory is not in its outbox.
+func (b *Buffers) hasLittleQueued() bool {
+	m := &b.server.buffers
 	m.mu.Lock()
-	held := maps.Clone(m.held)
-	m.mu.Unlock()
-	shortestFirst := func(a, b *Buffers) int { return cmp.Compare(held[a].queued, held[b].queued) }
-	leftBytes := limit
-	for _, b := range slices.SortedFunc(maps.Keys(held), shortestFirst) {
-		leftBytes -= held[b].queued
-		if leftBytes < 0 {
-			s.closeClient(b, limit)
-		}
-	}
+	defer m.mu.Unlock()
+	return m.held[b].queued <= m.held[b].unshared()
 }
+
+func (b *Buffers) isSpared() bool { return b.spared() }
 
 // letGoOfMemory is called when the heap is exhausted. The buffers of clients keep their share of it, and so do the
 // connections themselves. Only some of those are closed at a time, because that may be enough.
@@ -263,7 +257,7 @@ func (s *Server) letGoOfMemory() {
 		s.closeSuspectsAbove(shareBytes)
 	}
 	if s.usedClientMemory() > shareBytes {
-		s.closeClientsAbove(shareBytes)
+		s.closeClientsAbove(shareBytes, (*Buffers).isSpared)
 		return
 	}
 	excess := 0
@@ -314,7 +308,8 @@ func (c *conn) suspectedBytes(isFragmented bool) int64 {
 	return c.buffers.peak.Load()
 }
 
-func (s *Server) closeClientsAbove(limit int64) {
+// closeClientsAbove closes the largest clients that are not spared, until the memory of all is within the limit.
+func (s *Server) closeClientsAbove(limit int64, isSpared func(*Buffers) bool) {
 	m := &s.buffers
 	if limit == 0 || s.usedClientMemory() <= limit {
 		return
@@ -324,7 +319,7 @@ func (s *Server) closeClientsAbove(limit int64) {
 	// If spared clients and tracked keys pass the limit, the end of all others would not help. So these keep a part.
 	const leastPart = 8
 	all, keptBytes := m.largestFirst(), int64(0)
-	others := slices.DeleteFunc(slices.Clone(all), func(b *Buffers) bool { return b.spared() })
+	others := slices.DeleteFunc(slices.Clone(all), isSpared)
 	bytes := m.sumOf(others)
 	if m.sumOf(all)-bytes+s.tracking.Bytes() > limit-limit/leastPart {
 		keptBytes = limit / leastPart
