@@ -22,7 +22,8 @@ import (
 //   - The keys of CLIENT TRACKING count too. They belong to no client, and have a limit of their own.
 //
 // If the sum is too large, the clients that hold the most are closed. Here a shared text counts fully for each
-// of them, because it is free only when all who are behind have gone.
+// of them, because it is free only when all who are behind have gone. Clients that are stuck rank together as one.
+// Otherwise a crowd of small ones could fill the limit for ever, and each larger request would end its own client.
 
 const (
 	smallClientBytes = 8 << 10
@@ -80,10 +81,13 @@ type holding struct {
 	own       int64
 	inherited int64 // see pubsub.Receiver.Inherit
 	queued    int64 // in its outbox, where others may share it
+	share     int64 // see sendQueue.shareBytes; 0 unless the outbox waits
+	isStuck   bool  // it reads nothing
 }
 
 func (h holding) unshared() int64 { return h.own + h.inherited }
-func (h holding) sum() int64      { return h.unshared() + h.queued }
+func (h holding) inOutbox() int64 { return max(h.queued, h.share) }
+func (h holding) sum() int64      { return h.unshared() + h.inOutbox() }
 
 func (m *clientMemory) add(bytes int) {
 	if bytes != 0 {
@@ -140,6 +144,10 @@ func (b *Buffers) noteQueue(bytes int64) {
 	}
 }
 
+func (b *Buffers) noteWait(shareBytes int64, isStuck bool) {
+	b.update(func(h *holding) { h.share, h.isStuck = shareBytes, isStuck })
+}
+
 func (b *Buffers) inherit(bytes int64) {
 	b.inherited += bytes
 	n := b.inherited - b.inherited%smallClientBytes
@@ -183,8 +191,21 @@ func (m *clientMemory) evictedClients() uint64 {
 func (m *clientMemory) largestFirst() []*Buffers {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	var stuckBytes int64
+	for _, h := range m.held {
+		if h.isStuck {
+			stuckBytes += h.unshared() + h.share
+		}
+	}
+	rank := func(h holding) int64 {
+		if h.isStuck {
+			return max(stuckBytes, h.sum())
+		}
+		return h.sum()
+	}
 	return slices.SortedFunc(maps.Keys(m.held), func(a, b *Buffers) int {
-		return cmp.Compare(m.held[b].sum(), m.held[a].sum())
+		x, y := m.held[a], m.held[b]
+		return cmp.Or(cmp.Compare(rank(y), rank(x)), cmp.Compare(y.sum(), x.sum()))
 	})
 }
 
@@ -239,7 +260,7 @@ func (b *Buffers) hasLittleQueued() bool {
 	m := &b.server.buffers
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.held[b].queued <= m.held[b].unshared()
+	return m.held[b].inOutbox() <= m.held[b].unshared()
 }
 
 func (b *Buffers) isSpared() bool { return b.spared() }

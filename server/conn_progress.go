@@ -93,6 +93,8 @@ type writeWatchdog struct {
 	isPaused  bool // awaitReader has waited in vain, and nothing was written since
 	movedAt   time.Time
 	seen      traffic
+
+	hasNotedWait bool // during the present call of send
 }
 
 // traffic changes whenever the client reads or sends. A client that still sends gets more time, because it may be
@@ -133,6 +135,10 @@ func (o *outbox) endSending() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.watchdog.isSending = false
+	if o.watchdog.hasNotedWait {
+		o.watchdog.hasNotedWait = false
+		o.conn.buffers.noteWait(0, false)
+	}
 }
 
 // checkLater sets the timer. The caller holds o.mu.
@@ -156,6 +162,7 @@ func (o *outbox) checkProgress() {
 		o.mu.Unlock()
 		return
 	}
+	o.noteWait(now)
 	if now != w.seen {
 		w.seen, w.movedAt = now, time.Now()
 	}
@@ -173,6 +180,15 @@ func (o *outbox) checkProgress() {
 			"event", "write_timeout", "client", c.addr())
 		c.kill()
 	}
+}
+
+// noteWait tells the ranking of clients what a waiting queue keeps, and whether its client is stuck. A client that
+// sends is not stuck, unless it is a subscriber. The caller holds o.mu.
+func (o *outbox) noteWait(now traffic) {
+	w := &o.watchdog
+	isStuck := w.hasNotedWait && (now == w.seen || o.pubsub && now.unsentBytes == w.seen.unsentBytes)
+	w.hasNotedWait = true
+	o.conn.buffers.noteWait(o.queue.shareBytes(), isStuck)
 }
 
 // isStalled reports whether the client has had its time. A subscriber has only the limits of memory, as in Redis,

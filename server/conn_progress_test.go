@@ -2,7 +2,9 @@ package server
 
 import (
 	"io"
+	"maps"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -11,6 +13,7 @@ import (
 	"redoubt/internal/await"
 	"redoubt/server/config"
 	"redoubt/server/netpoll"
+	"redoubt/server/pubsub"
 	"redoubt/server/stats"
 )
 
@@ -143,4 +146,42 @@ func TestACommandBehindASlowReaderIsCheckedAfterTheWait(t *testing.T) {
 	operator.want(t, "CLIENT KILL SKIPME yes TYPE normal", ":1\r\n")
 	awaitStats(t, in, "the client is closed", func(st stats.Clients) bool { return st.Connected == 1 })
 	operator.want(t, "EXISTS n", ":0\r\n")
+}
+
+// Each of the stuck subscribers waits for a few bytes, which keep a whole block.
+func TestStuckSubscribersRankTogetherWithTheirBlocks(t *testing.T) {
+	t.Parallel()
+	const limit, subscribers, blockBytes = 1 << 20, 15, 64 << 10
+	in := start(t, func(v *config.Settings) {
+		v.ClientMemory, v.WriteTimeout = config.ClientMemory{Bytes: limit}, 100*time.Millisecond
+	})
+	in.settings.update(func(v *config.Settings) bool { v.ProtectedMode = false; return true })
+	for range subscribers {
+		client, far := net.Pipe()
+		defer client.Close()
+		go in.ServeConn(netpoll.NewBlockingConn(far))
+		_, _ = io.WriteString(client, "SUBSCRIBE c\r\n")
+		_, _ = client.Read(make([]byte, 100))
+	}
+	for _, c := range in.connections() {
+		c.outbox.mu.Lock()
+		c.outbox.queue.push(pubsub.Span{Block: &pubsub.Block{Bytes: make([]byte, blockBytes)}, To: 30})
+		c.outbox.mu.Unlock()
+		c.outbox.Flush()
+	}
+	await.Until(t, "all subscribers are stuck", func() bool {
+		in.buffers.mu.Lock()
+		defer in.buffers.mu.Unlock()
+		isMoving := func(h holding) bool { return !h.isStuck }
+		return len(slices.DeleteFunc(slices.Collect(maps.Values(in.buffers.held)), isMoving)) == subscribers
+	})
+	larger, smaller := in.Buffers("larger than all", func() {}), in.Buffers("larger than each", func() {})
+	larger.Hold(2 * limit)
+	if closed := in.Stats().EvictedClients; !larger.IsClosed() || closed != 1 {
+		t.Errorf("%d clients are closed, the largest one: %t", closed, larger.IsClosed())
+	}
+	smaller.Hold(4 * blockBytes)
+	if closed := in.Stats().EvictedClients - 1; smaller.IsClosed() || closed != 4 {
+		t.Errorf("%d more clients are closed, the one that is not stuck: %t", closed, smaller.IsClosed())
+	}
 }

@@ -177,3 +177,15 @@ func (q *sendQueue) heldBytes() int64 {
 	sent := max(int64(q.spans[q.first].From)-maxJoinedBytes, 0) // a long text is free only at its end
 	return q.waiting + sent + int64(q.listBytes())
 }
+
+// shareBytes returns the part of the counted memory that belongs to this queue. That may be far more than its texts,
+// because a short one keeps its whole block. For a long queue it is an estimate.
+func (q *sendQueue) shareBytes() int64 {
+	const maxSamples = 256
+	rest := q.rest()
+	step, bytes := len(rest)/maxSamples+1, int64(q.listBytes())
+	for i := 0; i < len(rest); i += step {
+		bytes += int64(min(step, len(rest)-i)) * int64(rest[i].Block.ShareBytes())
+	}
+	return bytes
+}

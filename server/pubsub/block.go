@@ -27,6 +27,9 @@ func (b *Block) Release() (bytes int) {
 	return cap(b.Bytes) + blockBytes
 }
 
+// ShareBytes returns the memory of the block, divided by its holders.
+func (b *Block) ShareBytes() int { return (cap(b.Bytes) + blockBytes) / int(max(1, b.holders.Load())) }
+
 // Whole returns the span of all bytes.
 func (b *Block) Whole() Span { return Span{b, 0, uint32(len(b.Bytes))} }
 
