@@ -90,7 +90,7 @@ func (n *Node) peerConfig() peer.Config {
 		TLS:           c.PeerTLS,
 		DataDir:       c.DataDir,
 		Values:        c.values.Files,
-		MemoryBytes:   c.Heap.Plan().HeapBytes - c.Heap.Plan().RuntimeBytes,
+		MemoryBytes:   c.Heap.Plan().KeyBytes, // a state takes more than its file, and this share has room for that
 		QueueBytes:    int(min(c.Heap.Plan().MaxForwardedBytes(), peer.DefaultQueueBytes)),
 		Tasks:         c.tasks,
 		Log:           n.log,

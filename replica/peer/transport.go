@@ -88,7 +88,7 @@ type Config struct {
 	DataDir  wal.Dir           // for received snapshots
 	Values   *valuefile.Files  // of DataDir
 	Tasks    *progress.Tracker // optional
-	// MemoryBytes is the largest snapshot that fits into the memory of this node; 0: any.
+	// MemoryBytes is the largest snapshot that surely fits into the memory of this node; 0: any.
 	MemoryBytes int64
 	// Elsewhere has more addresses of members that may have moved. Optional.
 	Elsewhere map[raft.NodeID]string
