@@ -207,16 +207,26 @@ func (h *Hub) reportChanges(r *recipient) outcome {
 			continue
 		}
 		h.mu.Lock()
-		if result == unknown || time.Since(r.answeredAt) > h.forgetAfter() {
-			r.changed = nil // the member has forgotten the series, and the list must not grow for ever
-		} else {
-			for _, to := range rest {
-				r.changed[to] = true
-			}
+		for _, to := range rest {
+			r.changed[to] = true
+		}
+		isForgotten := result == unknown || time.Since(r.answeredAt) > h.forgetAfter()
+		if isForgotten || h.leftBytes(r) > h.queueLimitBytes() {
+			r.changed = nil // the next round begins a new series
 		}
 		h.mu.Unlock()
 		return result
 	}
+}
+
+// leftBytes returns the memory of the unreported names that have no subscriber. The caller holds h.mu.
+func (h *Hub) leftBytes(r *recipient) (bytes int) {
+	for to := range r.changed {
+		if h.countOwn(to.kind, to.name) == 0 {
+			bytes += len(to.name) + queuedMessageBytes
+		}
+	}
+	return bytes
 }
 
 // describe encodes the first n subjects, as many as one report takes.

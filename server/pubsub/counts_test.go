@@ -147,6 +147,32 @@ func TestNamesWithoutSubscribersDoNotPileUpBehindASlowReport(t *testing.T) {
 	await.Until(t, "only the kept name counts", func() bool { return slices.Equal(other.Names(Channel), []string{"kept"}) })
 }
 
+func TestNamesWithoutSubscribersDoNotPileUpWhileReportsFail(t *testing.T) {
+	const queueBytes, nameBytes = 100_000, 10_000
+	nodes := startHubs(t)
+	h, other := nodes[0], nodes[1]
+	h.config.MaxQueueBytes = queueBytes
+	subscribe(h, Channel, "kept")
+	h.AwaitReports()
+	link := h.config.Node.(*member)
+	link.isCut.Store(true)
+	for i := range 100 {
+		sub := []*Subscription{{Receiver: &client{}, Kind: Channel, Name: fmt.Sprintf("%0*d", nameBytes, i)}}
+		h.Join(sub)
+		h.AwaitReports()
+		h.Leave(sub)
+		h.mu.Lock()
+		bytes := h.leftBytes(h.recipients[0])
+		h.mu.Unlock()
+		if bytes > 2*queueBytes {
+			t.Fatalf("%d bytes of names wait", bytes)
+		}
+	}
+	subscribe(h, Channel, "new")
+	link.isCut.Store(false)
+	await.Until(t, "the two names count", func() bool { return len(other.Names(Channel)) == 2 && other.Count(Channel, "new") == 1 })
+}
+
 func TestCountsAreRightAfterAnyChanges(t *testing.T) {
 	seed := rand.Uint64()
 	t.Log("seed", seed)

@@ -22,6 +22,7 @@ type member struct {
 	status replica.Status
 	hubs   map[raft.NodeID]*Hub
 	isMute atomic.Bool
+	isCut  atomic.Bool // calls fail at once
 }
 
 func (m *member) Recent() *replica.Status { return &m.status }
@@ -30,6 +31,9 @@ func (m *member) Call(ctx context.Context, to raft.NodeID, _ string, body []byte
 	if m.isMute.Load() {
 		<-ctx.Done()
 		return nil, ctx.Err()
+	}
+	if m.isCut.Load() {
+		return nil, errors.New("no link")
 	}
 	answer, ok := m.hubs[to].TakeReport(body)
 	if !ok {
