@@ -22,8 +22,7 @@ import (
 //   - The keys of CLIENT TRACKING count too. They belong to no client, and have a limit of their own.
 //
 // If the sum is too large, the clients that hold the most are closed. Here a shared text counts fully for each
-// of them, because it is free only when all who are behind have gone. Clients that are stuck rank together as one.
-// Otherwise a crowd of small ones could fill the limit for ever, and each larger request would end its own client.
+// of them, because it is free only when all who are behind have gone.
 
 const (
 	smallClientBytes = 8 << 10
@@ -34,6 +33,10 @@ const (
 	leastBufferBytes = 2 << 10
 	keepBuffersFor   = time.Second
 	sparePart        = 8
+	// A client is idle if its own memory has not changed for idleAfter. The active ones can always get activePart
+	// of the limit.
+	idleAfter  = 2 * time.Second
+	activePart = 4
 )
 
 // minSharedBytes is the smallest maxmemory for which the percentage counts. An operator who sets
@@ -82,7 +85,8 @@ type holding struct {
 	inherited int64 // see pubsub.Receiver.Inherit
 	queued    int64 // in its outbox, where others may share it
 	share     int64 // see sendQueue.shareBytes; 0 unless the outbox waits
-	isStuck   bool  // it reads nothing
+
+	changedAt time.Time // when own has changed
 }
 
 func (h holding) unshared() int64 { return h.own + h.inherited }
@@ -129,7 +133,7 @@ func (b *Buffers) Hold(bytes int) {
 		return
 	}
 	b.counted = n
-	b.update(func(h *holding) { h.own = n })
+	b.update(func(h *holding) { h.own, h.changedAt = n, time.Now() })
 	if n > before {
 		b.server.heap.Allocated(int(n - before))
 		b.server.limitClientMemory()
@@ -144,9 +148,7 @@ func (b *Buffers) noteQueue(bytes int64) {
 	}
 }
 
-func (b *Buffers) noteWait(shareBytes int64, isStuck bool) {
-	b.update(func(h *holding) { h.share, h.isStuck = shareBytes, isStuck })
-}
+func (b *Buffers) noteShare(bytes int64) { b.update(func(h *holding) { h.share = bytes }) }
 
 func (b *Buffers) inherit(bytes int64) {
 	b.inherited += bytes
@@ -188,25 +190,29 @@ func (m *clientMemory) evictedClients() uint64 {
 	return m.evicted
 }
 
-func (m *clientMemory) largestFirst() []*Buffers {
+// inClosingOrder returns the largest client first. But the active ones come last if together they hold little.
+// Otherwise idle clients could fill the limit for ever, and each request that is larger than they are would be closed.
+func (m *clientMemory) inClosingOrder(limit int64) []*Buffers {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var stuckBytes int64
-	for _, h := range m.held {
-		if h.isStuck {
-			stuckBytes += h.unshared() + h.share
-		}
-	}
-	rank := func(h holding) int64 {
-		if h.isStuck {
-			return max(stuckBytes, h.sum())
-		}
-		return h.sum()
-	}
-	return slices.SortedFunc(maps.Keys(m.held), func(a, b *Buffers) int {
-		x, y := m.held[a], m.held[b]
-		return cmp.Or(cmp.Compare(rank(y), rank(x)), cmp.Compare(y.sum(), x.sum()))
+	all := slices.SortedFunc(maps.Keys(m.held), func(a, b *Buffers) int {
+		return cmp.Compare(m.held[b].sum(), m.held[a].sum())
 	})
+	var idle, active []*Buffers
+	var activeBytes int64
+	idleSince := time.Now().Add(-idleAfter)
+	for _, b := range all {
+		if h := m.held[b]; h.changedAt.After(idleSince) {
+			active = append(active, b)
+			activeBytes += h.sum()
+		} else {
+			idle = append(idle, b)
+		}
+	}
+	if activeBytes > limit/activePart {
+		return all
+	}
+	return append(idle, active...)
 }
 
 func (m *clientMemory) sumOf(clients []*Buffers) (bytes int64) {
@@ -339,7 +345,7 @@ func (s *Server) closeClientsAbove(limit int64, isSpared func(*Buffers) bool) {
 	defer m.evicting.Unlock()
 	// If spared clients and tracked keys pass the limit, the end of all others would not help. So these keep a part.
 	const leastPart = 8
-	all, keptBytes := m.largestFirst(), int64(0)
+	all, keptBytes := m.inClosingOrder(limit), int64(0)
 	others := slices.DeleteFunc(slices.Clone(all), isSpared)
 	bytes := m.sumOf(others)
 	if m.sumOf(all)-bytes+s.tracking.Bytes() > limit-limit/leastPart {

@@ -557,3 +557,26 @@ func TestAnExhaustedHeapForgetsTrackedKeysBeforeItClosesClients(t *testing.T) {
 	in.letGoOfMemory()
 	w.wantMessage(t, invalidatedAll)
 }
+
+func TestIdleClientsLeaveAPartOfTheLimitToActiveOnes(t *testing.T) {
+	t.Parallel()
+	const limit, idleClients = 1 << 20, 32
+	for _, test := range []struct{ activeBytes, wantIdleClosed int }{
+		{limit / 8, idleClients / 8},
+		{limit / activePart, idleClients / activePart},
+		{limit / 2, 0},
+	} {
+		in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: limit} })
+		idleClosed := 0
+		for range idleClients {
+			idle := in.Buffers("idle", func() { idleClosed++ })
+			idle.Hold(limit / idleClients)
+			idle.update(func(h *holding) { h.changedAt = h.changedAt.Add(-idleAfter) })
+		}
+		active := in.Buffers("active", func() {})
+		active.Hold(test.activeBytes)
+		if idleClosed != test.wantIdleClosed || active.IsClosed() != (idleClosed == 0) {
+			t.Errorf("%+v: %d idle clients are closed, the active one: %t", test, idleClosed, active.IsClosed())
+		}
+	}
+}

@@ -94,7 +94,7 @@ type writeWatchdog struct {
 	movedAt   time.Time
 	seen      traffic
 
-	hasNotedWait bool // during the present call of send
+	hasShare bool // Buffers.noteShare was called during the present call of send
 }
 
 // traffic changes whenever the client reads or sends. A client that still sends gets more time, because it may be
@@ -135,9 +135,9 @@ func (o *outbox) endSending() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.watchdog.isSending = false
-	if o.watchdog.hasNotedWait {
-		o.watchdog.hasNotedWait = false
-		o.conn.buffers.noteWait(0, false)
+	if o.watchdog.hasShare {
+		o.watchdog.hasShare = false
+		o.conn.buffers.noteShare(0)
 	}
 }
 
@@ -162,7 +162,8 @@ func (o *outbox) checkProgress() {
 		o.mu.Unlock()
 		return
 	}
-	o.noteWait(now)
+	w.hasShare = true
+	c.buffers.noteShare(o.queue.shareBytes())
 	if now != w.seen {
 		w.seen, w.movedAt = now, time.Now()
 	}
@@ -180,15 +181,6 @@ func (o *outbox) checkProgress() {
 			"event", "write_timeout", "client", c.addr())
 		c.kill()
 	}
-}
-
-// noteWait tells the ranking of clients what a waiting queue keeps, and whether its client is stuck. A client that
-// sends is not stuck, unless it is a subscriber. The caller holds o.mu.
-func (o *outbox) noteWait(now traffic) {
-	w := &o.watchdog
-	isStuck := w.hasNotedWait && (now == w.seen || o.pubsub && now.unsentBytes == w.seen.unsentBytes)
-	w.hasNotedWait = true
-	o.conn.buffers.noteWait(o.queue.shareBytes(), isStuck)
 }
 
 // isStalled reports whether the client has had its time. A subscriber has only the limits of memory, as in Redis,

@@ -2,9 +2,7 @@ package server
 
 import (
 	"io"
-	"maps"
 	"net"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -149,7 +147,7 @@ func TestACommandBehindASlowReaderIsCheckedAfterTheWait(t *testing.T) {
 }
 
 // Each of the stuck subscribers waits for a few bytes, which keep a whole block.
-func TestStuckSubscribersRankTogetherWithTheirBlocks(t *testing.T) {
+func TestStuckSubscribersCountTheirBlocksAndGiveWay(t *testing.T) {
 	t.Parallel()
 	const limit, subscribers, blockBytes = 1 << 20, 15, 64 << 10
 	in := start(t, func(v *config.Settings) {
@@ -169,11 +167,8 @@ func TestStuckSubscribersRankTogetherWithTheirBlocks(t *testing.T) {
 		c.outbox.mu.Unlock()
 		c.outbox.Flush()
 	}
-	await.Until(t, "all subscribers are stuck", func() bool {
-		in.buffers.mu.Lock()
-		defer in.buffers.mu.Unlock()
-		isMoving := func(h holding) bool { return !h.isStuck }
-		return len(slices.DeleteFunc(slices.Collect(maps.Values(in.buffers.held)), isMoving)) == subscribers
+	await.Until(t, "the blocks count for their clients", func() bool {
+		return in.buffers.sumOf(in.buffers.inClosingOrder(limit)) >= subscribers*blockBytes
 	})
 	larger, smaller := in.Buffers("larger than all", func() {}), in.Buffers("larger than each", func() {})
 	larger.Hold(2 * limit)
