@@ -229,7 +229,7 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 	if w.bytes() > maxWaiterBytes {
 		return resp.AppendError(dst, resp.ErrWaiterTooLarge)
 	}
-	if logged && s.waitersBytes()+int64(w.bytes()) > s.waitersBound() {
+	if logged && !s.hasRoomFor(w) {
 		return resp.AppendError(dst, resp.ErrWaitersMemory)
 	}
 	if logged {
@@ -243,6 +243,17 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 		s.wait.Since = w.since
 	}
 	return dst
+}
+
+// hasRoomFor reports whether one more client may wait. Small waiters always have a part of the bound. Large ones may
+// wait for ever, and the bound falls below their sum when the keys grow.
+func (s *state) hasRoomFor(w *waiter) bool {
+	const smallPart = 4
+	bound := s.waitersBound()
+	if s.waitersBytes()+int64(w.bytes()) <= bound {
+		return true
+	}
+	return s.followsPlan() && w.smallBytes() > 0 && int64(s.waiters.smallBytes+w.smallBytes()) <= bound/smallPart
 }
 
 // copyArguments copies the arguments, which are in the memory of the entry. It removes
@@ -419,6 +430,7 @@ type waiters struct {
 	groupKeys  int          // those of them for which a consumer of a group waits
 	bytes      int          // approximate memory
 	extraBytes int          // what bytes leaves out
+	smallBytes int          // see waiter.smallBytes
 	replyBytes int          // of the stored replies
 	undoBytes  int          // of their undo commands
 	undoPages  int          // that the undo commands may write again
@@ -553,6 +565,15 @@ func (w *waiter) bytes() int {
 // extraBytes is what bytes leaves out. It counts only with the plan.
 func (w *waiter) extraBytes() int { return ArgumentBytes*len(w.command.Args) + len(w.group) }
 
+// smallBytes returns the memory of a waiter with a few keys, and 0 for a larger one.
+func (w *waiter) smallBytes() int {
+	const maxBytes = 4 << 10
+	if bytes := w.bytes() + w.extraBytes(); bytes <= maxBytes {
+		return bytes
+	}
+	return 0
+}
+
 // servedBytes returns the memory that waits until the nodes of served clients fetch the replies.
 func (ws *waiters) servedBytes() int64 { return int64(ws.replyBytes + ws.undoBytes) }
 
@@ -570,6 +591,7 @@ func (ws *waiters) add(w *waiter) {
 	ws.digest += w.hash()
 	ws.bytes += w.bytes()
 	ws.extraBytes += w.extraBytes()
+	ws.smallBytes += w.smallBytes()
 	ws.replyBytes += len(w.reply)
 	ws.undoBytes += bytesOf(w.undo)
 	ws.undoPages += w.undoPages()
@@ -662,6 +684,7 @@ func (ws *waiters) remove(w *waiter) {
 	ws.digest -= w.hash()
 	ws.bytes -= w.bytes()
 	ws.extraBytes -= w.extraBytes()
+	ws.smallBytes -= w.smallBytes()
 	ws.replyBytes -= len(w.reply)
 	ws.undoBytes -= bytesOf(w.undo)
 	ws.undoPages -= w.undoPages()

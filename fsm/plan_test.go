@@ -405,6 +405,24 @@ func TestAClientFetchesALongElementItselfOnAShortDisk(t *testing.T) {
 	}
 }
 
+func TestLargeWaitersLeaveRoomForSmallOnes(t *testing.T) {
+	s := storeWithKeyLimit(newest(Config{}), 32<<20, 0)
+	waits := func(nameBytes int) bool {
+		pop := commandIn(0, "BLPOP", strings.Repeat("q", nameBytes), "0")
+		pop.Waiting = &Waiting{}
+		return applyAlone(s, pop) == ""
+	}
+	for waits(10_000) {
+	}
+	largeBytes := s.waitersBytes()
+	s.settings[maxPinned] /= 2 // the bound falls, as when the keys grow
+	for waits(1) {
+	}
+	if got, want := s.waitersBytes()-largeBytes, s.waitersBound()/4; got > want || got < want-1000 {
+		t.Errorf("the small ones have %d bytes, want %d", got, want)
+	}
+}
+
 // No node fetches the replies.
 func TestRepliesOfServedClientsCountAsTheyAreInTheHeap(t *testing.T) {
 	for wait, add := range map[string]string{
