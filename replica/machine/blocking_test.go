@@ -71,6 +71,28 @@ func TestNodesWithoutWaitingClientsMayBeSilent(t *testing.T) {
 	}
 }
 
+func TestANodeThatCannotFollowTheLogDoesNotSpeakForItsWaiters(t *testing.T) {
+	stall := func(m *Machine) { m.readSample.begin(m.upMs() - m.limits.TimeoutMs - 1) }
+	for name, test := range map[string]struct {
+		change func(*Machine)
+		speaks bool
+	}{
+		"a read has just begun": {func(m *Machine) { m.readSample.begin(m.upMs()) }, true},
+		"a slow entry":          {func(m *Machine) { stall(m); m.handed++ }, true},
+		"no entries arrive":     {stall, false},
+		"a full disk":           {func(m *Machine) { m.diskClosed = true }, false},
+		"no state":              {func(m *Machine) { m.Discarded(1) }, false},
+		"no room for values":    {func(m *Machine) { m.Raise(Problem{Name: ProblemNoRoomForValues}) }, false},
+	} {
+		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+		m.waiters.nodes = []uint64{m.Boot()}
+		test.change(m)
+		if speaks := m.waitingBoot() == m.Boot(); speaks != test.speaks {
+			t.Errorf("%s: %t", name, speaks)
+		}
+	}
+}
+
 // A node repeats the entry that gives up a client until the state contains it.
 func TestGiveUpIsRepeated(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
