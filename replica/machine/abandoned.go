@@ -18,6 +18,17 @@ const (
 	maxShortConfirmMs = 1000
 )
 
+// dropAbandoned fails the batches of closed clients that wait for a leader, for room, or for the applier.
+func (m *Machine) dropAbandoned() {
+	m.waiting = slices.DeleteFunc(m.waiting, func(b *Batch) bool {
+		if !b.isAbandoned() {
+			return false
+		}
+		b.Fail(resp.ErrClosedInQueue)
+		return true
+	})
+}
+
 // dropAbandoned fails the waiting batches of clients that are gone. It may be called in the middle of an entry.
 func (a *Applier) dropAbandoned() {
 	nowMs := a.hooks.NowMs()

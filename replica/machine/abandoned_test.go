@@ -22,6 +22,22 @@ func TestAWaitIsForgottenWithTheBatchThatEndsIt(t *testing.T) {
 	}
 }
 
+func TestAClosedClientDoesNotWaitForALeader(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	open, closed := batchOf("INCR a"), batchOf("INCR b")
+	closed.IsAbandoned = func() bool { return true }
+	for _, b := range []*Batch{open, closed} {
+		b.Prepare()
+		m.Submit(b)
+	}
+	for range expireEveryTicks {
+		m.Tick()
+	}
+	if open.Answered() || !closed.Answered() {
+		t.Errorf("the open client has %q, and the closed one %q", open.Reply, closed.Reply)
+	}
+}
+
 func TestASlowEntryDoesNotKeepBatchesThatNobodyWants(t *testing.T) {
 	yes := func() bool { return true }
 	entryOf := func(index uint64, b *Batch) *ApplyEntry {

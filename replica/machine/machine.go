@@ -608,6 +608,7 @@ func (m *Machine) retryOlderTerms(term uint64) {
 // expire answers each batch whose timeout has ended.
 func (m *Machine) expire() {
 	notExecuted, unknown := m.timeoutTexts()
+	m.dropAbandoned()
 	if m.Leads() && m.disk.hasDelayed && !m.diskHangs() {
 		m.waiting = failLate(m.waiting, m.expiredMs(), resp.ErrAwaitsRoom)
 	}
