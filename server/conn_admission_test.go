@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -90,6 +91,27 @@ func TestClientOfALongEntryIsNotClosed(t *testing.T) {
 	<-gate
 	if got := writer.reply(t); got != "+OK\r\n" {
 		t.Errorf("the writer got %q", got)
+	}
+}
+
+// Otherwise each client could make its session safe from the limit.
+func TestALongEntryDoesNotProtectALargeSession(t *testing.T) {
+	t.Parallel()
+	gate := make(chan struct{})
+	in := startNodes(t, 1, func(v *config.Settings) { withClientMemory(8 << 20)(v); v.EventLoops = 0 },
+		func(*replica.Config) {}, func(n Node) Node { return heldNode{n, gate} })[0]
+	writer := dial(t, "tcp", in.addr)
+	writer.do(t, "HELLO 3")
+	for in.usedClientMemory() < 5<<20 {
+		writer.exchange(t, pipelineOf([]string{"SUBSCRIBE", fmt.Sprintf("%0100000d", in.usedClientMemory())}), 1)
+	}
+	writer.exchange(t, pipelineOf([]string{"SET", "k", strings.Repeat("v", 500_000)}), 0)
+	<-gate
+	other := in.Buffers("other", func() {})
+	other.Hold(4 << 20)
+	<-gate
+	if closed := in.Stats().EvictedClients; other.IsClosed() || closed != 1 {
+		t.Errorf("%d clients are closed, the smaller one: %t", closed, other.IsClosed())
 	}
 }
 

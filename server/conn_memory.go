@@ -384,6 +384,12 @@ func (c *conn) countMemory() {
 	c.buffers.Hold(n)
 }
 
+// holdsOnlyItsRequest reports whether the permit of a long request covers all that the connection holds.
+func (c *conn) holdsOnlyItsRequest() bool {
+	_, queuedBytes := c.outbox.figures()
+	return queuedBytes+int64(c.session.memoryBytes()) <= longRequestBytes/inFlightCopies
+}
+
 // bufferBytes returns the memory that the connection reuses for each pipeline.
 func (c *conn) bufferBytes() int {
 	return c.reader.BufferBytes() + cap(c.out) + cap(c.lit) + cap(c.batch.Reply) +

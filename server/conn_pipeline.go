@@ -207,7 +207,7 @@ func (c *conn) executeBatch() bool {
 		c.permit.SetBusy(true)
 		defer c.permit.SetBusy(false)
 	}
-	if c.permit.IsOf(c.server.admission.long) && c.multi == nil {
+	if c.permit.IsOf(c.server.admission.long) && c.multi == nil && c.holdsOnlyItsRequest() {
 		c.awaitsLongEntry.Store(true)
 		defer c.awaitsLongEntry.Store(false)
 	}
