@@ -104,7 +104,7 @@ func (c *conn) newBuffers() *Buffers {
 		c.kill()
 		c.outbox.close() // at once, or further clients would be closed for its memory
 	})
-	b.spared = func() bool { return c.loadView().NoEvict || c.awaitsLongEntry.Load() }
+	b.spared = c.isSpared
 	return b
 }
 

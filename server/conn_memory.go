@@ -384,6 +384,14 @@ func (c *conn) countMemory() {
 	c.buffers.Hold(n)
 }
 
+// isSpared reports whether the limit must not close the client. NO-EVICT does not protect a session that alone passes
+// the plan. Its own command may need that memory, and nothing can free a session while its command runs.
+func (c *conn) isSpared() bool {
+	planBytes := c.server.heap.Plan().MaxClientBytes()
+	isWithinPlan := planBytes == 0 || c.sessionBytes.Load() <= planBytes
+	return c.loadView().NoEvict && isWithinPlan || c.awaitsLongEntry.Load()
+}
+
 // holdsOnlyItsRequest reports whether the permit of a long request covers all that the connection holds.
 func (c *conn) holdsOnlyItsRequest() bool {
 	_, queuedBytes := c.outbox.figures()

@@ -580,3 +580,20 @@ func TestIdleClientsLeaveAPartOfTheLimitToActiveOnes(t *testing.T) {
 		}
 	}
 }
+
+func TestNoEvictDoesNotProtectASessionBeyondThePlan(t *testing.T) {
+	t.Parallel()
+	const heapBytes, nameBytes = 64 << 20, 100_000
+	in := startNodes(t, 1, withClientMemory(1<<20), func(c *replica.Config) { c.Heap = memory.NewHeap(heapBytes, nil) })[0]
+	w := dial(t, "tcp", in.addr)
+	w.want(t, "CLIENT NO-EVICT ON", "+OK\r\n")
+	planBytes, mostBytes := in.heap.Plan().MaxClientBytes(), int64(0)
+	for i := 0; in.Stats().EvictedClients == 0 && mostBytes < 2*planBytes; i++ {
+		_, _ = io.WriteString(w.Conn, encoded("SUBSCRIBE", fmt.Sprintf("%0*d", nameBytes, i)))
+		_, _ = io.CopyN(io.Discard, w.Conn, nameBytes)
+		mostBytes = max(mostBytes, in.usedClientMemory())
+	}
+	if mostBytes < planBytes*7/8 || mostBytes > planBytes*9/8 {
+		t.Errorf("the client has held %d KB, and the plan has %d KB", mostBytes>>10, planBytes>>10)
+	}
+}
