@@ -420,7 +420,7 @@ func (h *Heap) resize(freeBytes int64) {
 	h.isExhausted.Store(isExhausted)
 	h.isThrashing.Store(h.spareBytes() < -h.plan.GarbageBytes()*2/3)
 	if h.spareBytes() < 0 {
-		h.wakeOthers(false)
+		h.wakeOthers(isExhausted && h.isOverdrawn.Load()) // no wait would ask the holders now
 	}
 	if isExhausted && !h.isOverdrawn.Load() {
 		h.beginShortage()

@@ -195,6 +195,22 @@ func TestALongAllocationWaitsAlsoAfterAWaitInVain(t *testing.T) {
 	})
 }
 
+func TestShortAllocationsAskTheHoldersAlsoAfterAWaitInVain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newProcess(1000, 700)
+		if p.MakeRoom(mb, true) {
+			t.Fatal("the heap has room")
+		}
+		p.Admit(0, nil) // until the shortage has ended
+		p.OnExhausted(func() { p.setOther(0) })
+		p.MakeRoom(mb, true)
+		synctest.Wait()
+		if !p.MakeRoom(mb, true) {
+			t.Errorf("the others still have %d MB", p.other/mb)
+		}
+	})
+}
+
 func TestOnlyGapsThatLastAndGrowCauseADefragmentation(t *testing.T) {
 	var w gapWatch
 	for _, step := range []struct {
