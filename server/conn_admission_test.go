@@ -15,6 +15,7 @@ import (
 	"redoubt/replica/machine"
 	"redoubt/replica/memory"
 	"redoubt/server/config"
+	"redoubt/server/pubsub"
 	"redoubt/server/stats"
 )
 
@@ -109,6 +110,7 @@ func TestALongEntryDoesNotProtectALargeSession(t *testing.T) {
 	<-gate
 	other := in.Buffers("other", func() {})
 	other.Hold(4 << 20)
+	await.Until(t, "the session is free although its write waits", func() bool { return len(in.subscribers.Names(pubsub.Channel)) == 0 })
 	<-gate
 	if closed := in.Stats().EvictedClients; other.IsClosed() || closed != 1 {
 		t.Errorf("%d clients are closed, the smaller one: %t", closed, other.IsClosed())

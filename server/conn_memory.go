@@ -26,6 +26,8 @@ import (
 
 const (
 	smallClientBytes = 8 << 10
+	// largeSessionBytes is as much as the shortest long request.
+	largeSessionBytes = longRequestBytes / inFlightCopies
 	// trackingPart: the keys of CLIENT TRACKING may take this part of the limit.
 	trackingPart = 4
 	// A connection keeps its empty buffers for keepBuffersFor, so that a busy one need not allocate them for each
@@ -385,7 +387,7 @@ func (c *conn) countMemory() {
 }
 
 // isSpared reports whether the limit must not close the client. NO-EVICT does not protect a session that alone passes
-// the plan. Its own command may need that memory, and nothing can free a session while its command runs.
+// the plan. The heap would close it only after its next command has waited in vain.
 func (c *conn) isSpared() bool {
 	planBytes := c.server.heap.Plan().MaxClientBytes()
 	isWithinPlan := planBytes == 0 || c.sessionBytes.Load() <= planBytes
@@ -395,7 +397,26 @@ func (c *conn) isSpared() bool {
 // holdsOnlyItsRequest reports whether the permit of a long request covers all that the connection holds.
 func (c *conn) holdsOnlyItsRequest() bool {
 	_, queuedBytes := c.outbox.figures()
-	return queuedBytes+int64(c.session.memoryBytes()) <= longRequestBytes/inFlightCopies
+	return queuedBytes+int64(c.session.memoryBytes()) <= largeSessionBytes
+}
+
+// freeSessionIfClosed frees the session as soon as the connection is closed, although that waits for the node. Its own
+// command may need this memory. The connection must not use its session until it has called end.
+func (c *conn) freeSessionIfClosed() (end func()) {
+	var goroutine sync.WaitGroup
+	ended := make(chan struct{})
+	goroutine.Go(func() {
+		select {
+		case <-ended:
+		case <-c.dead:
+			c.unsubscribeAll()
+			c.watch, c.name, c.libName, c.libVersion = &watches{broken: true}, nil, nil, nil
+		}
+	})
+	return func() {
+		close(ended)
+		goroutine.Wait()
+	}
 }
 
 // bufferBytes returns the memory that the connection reuses for each pipeline.

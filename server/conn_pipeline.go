@@ -248,6 +248,9 @@ func (c *conn) executeBatch() bool {
 // executeSome repeats a batch that was postponed as a whole, as long as its client waits. See fsm/burst.go.
 func (c *conn) executeSome() error {
 	b, began := c.batch, c.since.Add(c.clocked)
+	if c.sessionBytes.Load() > largeSessionBytes {
+		defer c.freeSessionIfClosed()()
+	}
 	for {
 		if err := c.server.node.Execute(b); err != nil || len(b.Commands) > 0 || b.IsNextSettled() {
 			return err
