@@ -430,19 +430,21 @@ func (rs *reports) add(kind reportKind, number int, event string, key []byte, wo
 	rs.blocks[last], rs.mostWords = b, max(rs.mostWords, len(words))
 }
 
-// addBlock returns the index of a new block with room for a report. The limits count only lengths, so no block may stay
-// half empty.
+// addBlock returns the index of a new block with room for a report. The limits count only lengths, so many reports must
+// fill their blocks well. These grow for that, because the allocator rounds a block for one report up to whole pages.
 func (rs *reports) addBlock(needBytes int) int {
+	const wastedPart, maxDoublings = 16, 3
 	if last := len(rs.blocks) - 1; last >= 0 {
 		switch b := rs.blocks[last]; {
 		case len(b) == 0:
 			rs.blocks = slices.Delete(rs.blocks, last, last+1)
-		case cap(b)-len(b) > reportBlockBytes/4:
+		case cap(b)-len(b) > cap(b)/wastedPart:
 			rs.blocks[last] = slices.Clone(b)
 		}
 	}
-	if needBytes <= reportBlockBytes/4 {
-		needBytes = reportBlockBytes
+	blockBytes := reportBlockBytes << min(rs.bytes/longBytes, maxDoublings)
+	if needBytes <= blockBytes/4 {
+		needBytes = blockBytes
 	}
 	rs.blocks = append(rs.blocks, make([]byte, 0, needBytes))
 	return len(rs.blocks) - 1

@@ -409,6 +409,7 @@ const replyHeadBytes = 1 << 10
 func (s *executor) execute(c *Command, seeds *seeds, logged bool, base int, dst []byte) []byte {
 	if s.within == 0 && c.Literal == nil { // a transaction may contain a Literal
 		s.budget.begin()
+		s.meter.compiledBytes = 0
 	}
 	switch {
 	case c.Exec != nil:

@@ -817,6 +817,39 @@ func TestReportsOfAnyLengthFillTheirBlocks(t *testing.T) {
 	}
 }
 
+func TestManyReportsTakeLittleMoreThanTheyCount(t *testing.T) {
+	for _, lengths := range [][]int{{32_800}, {16_300, 32_900}, {66_000}, {132_000}, {40_000, 132_000}} {
+		var rs reports
+		before := liveBytes()
+		for i := 0; rs.bytes < 30<<20; i++ {
+			rs.add(plainMessage, 0, "", nil, [][]byte{make([]byte, lengths[i%len(lengths)])})
+		}
+		if taken := liveBytes() - before; taken > int64(rs.bytes+rs.bytes/8) {
+			t.Errorf("%v: %d KB take %d KB", lengths, rs.bytes>>10, taken>>10)
+		}
+	}
+}
+
+func TestCodeThatATransactionHasCompiledCountsForIt(t *testing.T) {
+	s := storeWithKeyLimit(newest(Config{}), 48<<20, 0)
+	s.Apply(s.Index()+1, MaxMemoryEntry(4<<30), nil)
+	messages := slices.Repeat([]Command{commandIn(0, "PUBLISH", "c", strings.Repeat("x", 1<<20))}, 50)
+	for _, tt := range []struct {
+		scripts int
+		fits    bool
+	}{{1, true}, {40, false}, {40, false}, {1, true}} { // what the node has compiled before changes nothing
+		var commands []Command
+		for i := range 40 {
+			text := fmt.Sprint("local a,b=1,2 ", strings.Repeat("a=a+b+b+b+b+b+b+b+b ", 1200), "return ", i%tt.scripts)
+			commands = append(commands, commandIn(0, "EVAL", text, "0"))
+		}
+		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: append(commands, messages...)}})
+		if fits := reply[0] != '-'; fits != tt.fits {
+			t.Errorf("with %d different scripts: %.80q", tt.scripts, reply)
+		}
+	}
+}
+
 func TestAScriptGetsOnlyTheMemoryThatItsTransactionLeaves(t *testing.T) {
 	s := storeWithKeyLimit(newest(Config{}), 48<<20, 0)
 	publish := commandIn(0, "PUBLISH", "c", strings.Repeat("x", 1<<20))
@@ -824,7 +857,7 @@ func TestAScriptGetsOnlyTheMemoryThatItsTransactionLeaves(t *testing.T) {
 	for _, tt := range []struct {
 		messages int
 		fits     bool
-	}{{0, true}, {10, true}, {50, false}} {
+	}{{0, true}, {10, true}, {40, false}, {50, false}} {
 		s.Apply(s.Index()+1, MaxMemoryEntry(4<<30), nil)
 		commands := slices.Repeat([]Command{publish}, tt.messages)
 		if reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}}); reply[0] == '-' {

@@ -7,7 +7,6 @@ import (
 
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
-	"redoubt/fsm/script/lua"
 	luanumber "redoubt/fsm/script/number"
 	"redoubt/internal/bigbytes"
 	"redoubt/resp"
@@ -96,12 +95,12 @@ func (s *executor) scriptVariableBytes() (limitBytes, reservedBytes int64) {
 }
 
 // bytesLeftForScript returns the memory that the earlier commands of a transaction have not used. This is the only
-// check for a script that calls no command.
+// check for a script that calls no command. Variables can take twice as much as they count.
 func (m *meter) bytesLeftForScript() int64 {
 	if m.memoryBytes() <= entryFreeBytes || m.onlyCounts {
 		return math.MaxInt64
 	}
-	return max(m.plannedBytes(), minPartBytes/4)
+	return max(m.plannedBytes()/2, minPartBytes/4)
 }
 
 // keptBytes returns the memory that commands have left behind, and that does not count as data.
@@ -372,6 +371,8 @@ type meterCounts struct {
 	scriptBytes  int64 // for the variables of the script that has called it
 	freeBytes    int64 // that commands may still take before maxBytes applies
 
+	compiledBytes int64 // see countCompiled
+
 	replyBytes   int64 // that may still be replied
 	repliedBytes int64
 	longestBytes int64 // of the replied values; it counts once, so a full node can pop all that it has taken
@@ -390,7 +391,7 @@ const replyCopies = 2
 // memoryBytes returns all memory of the command. The output of a transaction or script stays until its end.
 func (c *meterCounts) memoryBytes() int64 {
 	replyBytes := replyCopies*c.repliedBytes - c.longestBytes
-	return c.commandBytes + c.heldBytes + replyBytes + c.reports.reportedBytes
+	return c.commandBytes + c.heldBytes + c.compiledBytes + replyBytes + c.reports.reportedBytes
 }
 
 // longest is the longest value of replies or reports. It does not count for their limit. So a command
@@ -903,82 +904,4 @@ func wordBytes(words ...[]byte) (n int64) {
 		n += 1 + int64(len(word))
 	}
 	return n
-}
-
-// budget counts the work of all scripts of one command or transaction. Together they may take
-// only as many steps as a single script. So a transaction with many scripts does not delay
-// other clients longer.
-type budget struct {
-	stepsTaken int64
-	// stepsForfeited are those of stepsTaken for which no work was done, because a script met a limit.
-	stepsForfeited int64
-	ready          map[string]struct{} // scripts and libraries whose preparation was charged already
-	readyBytes     int64               // the memory of these libraries
-}
-
-func (b *budget) begin() {
-	b.stepsTaken, b.stepsForfeited, b.readyBytes = 0, 0, 0
-	if len(b.ready) > 0 { // clear is a call even for an empty map
-		clear(b.ready)
-	}
-}
-
-// prepares charges for preparing a script or a library. It charges even if this node still has it
-// prepared, because other nodes may not. The first one is free: so a single call has the full
-// limit.
-func (s *executor) prepares(name []byte, steps, libraryBytes int64) (isNew bool) {
-	b := &s.budget
-	if _, paid := b.ready[string(name)]; paid {
-		return false
-	}
-	if len(b.ready) == 0 {
-		steps = 0
-	}
-	b.readyBytes += libraryBytes
-	if b.ready == nil || len(b.ready) == maxLoaded || b.readyBytes > s.librariesBound() { // more are not kept
-		b.ready, b.readyBytes = map[string]struct{}{}, libraryBytes
-	}
-	b.ready[string(name)] = struct{}{}
-	b.stepsTaken += steps
-	return true
-}
-
-// prepared follows prepares for a new script, whose memory is known only now. Scripts that do not stay compiled
-// together pay for each turn. They have twice the room of libraries.
-func (s *executor) prepared(id []byte, memoryBytes int) {
-	if !s.followsPlan() {
-		return
-	}
-	b, bytes := &s.budget, int64(memoryBytes/2)
-	b.readyBytes += bytes
-	if b.readyBytes > s.librariesBound() {
-		b.ready, b.readyBytes = map[string]struct{}{string(id): {}}, bytes
-	}
-}
-
-// RunsScripts reports whether the command runs or compiles scripts or functions, or may do so.
-func (c *Command) RunsScripts() bool {
-	if c.Exec != nil {
-		for i := range c.Exec.Commands {
-			if c.Exec.Commands[i].RunsScripts() {
-				return true
-			}
-		}
-		return false
-	}
-	if c.Spec == nil {
-		return false
-	}
-	if inner, _ := c.Spec.Inner(c.Args); inner != nil {
-		return inner.Categories&command.CategoryScripting != 0
-	}
-	return c.Spec.Categories&command.CategoryScripting != 0
-}
-
-// needSteps refuses the command if the scripts of this command or transaction have no steps left.
-// Call it before compiling or loading anything.
-func (c *call) needSteps() {
-	if c.store.budget.stepsTaken >= int64(c.store.settings[scriptMaxSteps]) {
-		c.refuse(resp.ScriptEnded(lua.ErrInstructions))
-	}
 }

@@ -1,0 +1,98 @@
+package fsm
+
+import (
+	"redoubt/fsm/command"
+	"redoubt/fsm/script/lua"
+	"redoubt/resp"
+)
+
+// budget counts the work of all scripts of one command or transaction. Together they may take
+// only as many steps as a single script. So a transaction with many scripts does not delay
+// other clients longer.
+type budget struct {
+	stepsTaken int64
+	// stepsForfeited are those of stepsTaken for which no work was done, because a script met a limit.
+	stepsForfeited int64
+	ready          map[string]struct{} // scripts and libraries whose preparation was charged already
+	readyBytes     int64               // the memory of these libraries
+}
+
+func (b *budget) begin() {
+	b.stepsTaken, b.stepsForfeited, b.readyBytes = 0, 0, 0
+	if len(b.ready) > 0 { // clear is a call even for an empty map
+		clear(b.ready)
+	}
+}
+
+// prepares charges for preparing a script or a library. It charges even if this node still has it
+// prepared, because other nodes may not. The first one is free: so a single call has the full
+// limit.
+func (s *executor) prepares(name []byte, steps, libraryBytes int64) (isNew bool) {
+	b := &s.budget
+	if _, paid := b.ready[string(name)]; paid {
+		return false
+	}
+	if len(b.ready) == 0 {
+		steps = 0
+	} else {
+		s.countCompiled(libraryBytes)
+	}
+	b.readyBytes += libraryBytes
+	if b.ready == nil || len(b.ready) == maxLoaded || b.readyBytes > s.librariesBound() { // more are not kept
+		b.ready, b.readyBytes = map[string]struct{}{}, libraryBytes
+	}
+	b.ready[string(name)] = struct{}{}
+	b.stepsTaken += steps
+	return true
+}
+
+// prepared follows prepares for a new script, whose memory is known only now. Scripts that do not stay compiled
+// together pay for each turn. They have twice the room of libraries.
+func (s *executor) prepared(id []byte, memoryBytes int) {
+	if !s.followsPlan() {
+		return
+	}
+	b, bytes := &s.budget, int64(memoryBytes/2)
+	if len(b.ready) > 1 {
+		s.countCompiled(int64(memoryBytes))
+	}
+	b.readyBytes += bytes
+	if b.readyBytes > s.librariesBound() {
+		b.ready, b.readyBytes = map[string]struct{}{string(id): {}}, bytes
+	}
+}
+
+// countCompiled counts code that stays in the compiler while the transaction goes on. What earlier commands have left
+// there is dropped if memory is short, but each attempt compiles its own code again.
+func (s *executor) countCompiled(bytes int64) {
+	if s.followsPlan() {
+		s.meter.compiledBytes = min(s.meter.compiledBytes+bytes, s.compiledBound()+s.librariesBound())
+	}
+}
+
+// RunsScripts reports whether the command runs or compiles scripts or functions, or may do so.
+func (c *Command) RunsScripts() bool {
+	if c.Exec != nil {
+		for i := range c.Exec.Commands {
+			if c.Exec.Commands[i].RunsScripts() {
+				return true
+			}
+		}
+		return false
+	}
+	if c.Spec == nil {
+		return false
+	}
+	if inner, _ := c.Spec.Inner(c.Args); inner != nil {
+		return inner.Categories&command.CategoryScripting != 0
+	}
+	return c.Spec.Categories&command.CategoryScripting != 0
+}
+
+// needSteps refuses the command if the scripts of this command or transaction have no steps left.
+// Call it before compiling or loading anything.
+func (c *call) needSteps() {
+	if c.store.budget.stepsTaken >= int64(c.store.settings[scriptMaxSteps]) {
+		c.refuse(resp.ScriptEnded(lua.ErrInstructions))
+	}
+}
