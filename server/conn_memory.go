@@ -35,8 +35,7 @@ const (
 	leastBufferBytes = 2 << 10
 	keepBuffersFor   = time.Second
 	sparePart        = 8
-	// A client is idle if its own memory has not changed for idleAfter. The active ones can always get activePart
-	// of the limit.
+	// A client is idle idleAfter its holding.changedAt. The active ones can always get activePart of the limit.
 	idleAfter  = 2 * time.Second
 	activePart = 4
 )
@@ -88,7 +87,7 @@ type holding struct {
 	queued    int64 // in its outbox, where others may share it
 	share     int64 // see sendQueue.shareBytes; 0 unless the outbox waits
 
-	changedAt time.Time // when own has changed
+	changedAt time.Time // when own has changed, or the queue has begun or become shorter
 }
 
 func (h holding) unshared() int64 { return h.own + h.inherited }
@@ -146,7 +145,12 @@ func (b *Buffers) Hold(bytes int) {
 func (b *Buffers) noteQueue(bytes int64) {
 	if n := bytes - bytes%smallClientBytes; n != b.queued {
 		b.queued = n
-		b.update(func(h *holding) { h.queued = n })
+		b.update(func(h *holding) {
+			if h.queued == 0 || n < h.queued { // a queue that only grows shows no activity of its client
+				h.changedAt = time.Now()
+			}
+			h.queued = n
+		})
 	}
 }
 

@@ -597,3 +597,24 @@ func TestNoEvictDoesNotProtectASessionBeyondThePlan(t *testing.T) {
 		t.Errorf("the client has held %d KB, and the plan has %d KB", mostBytes>>10, planBytes>>10)
 	}
 }
+
+func TestASubscriberIsActiveWhileItReads(t *testing.T) {
+	t.Parallel()
+	const kb = 1 << 10
+	for _, test := range []struct {
+		fromBytes, toBytes int64
+		isActive           bool
+	}{{0, 64 * kb, true}, {128 * kb, 64 * kb, true}, {32 * kb, 64 * kb, false}} {
+		in := start(t, nil)
+		idle, subscriber := in.Buffers("idle", func() {}), in.Buffers("subscriber", func() {})
+		idle.Hold(16 * kb)
+		subscriber.noteQueue(test.fromBytes)
+		for _, b := range []*Buffers{idle, subscriber} {
+			b.update(func(h *holding) { h.changedAt = time.Time{} })
+		}
+		subscriber.noteQueue(test.toBytes)
+		if isLast := in.buffers.inClosingOrder(1 << 20)[1] == subscriber; isLast != test.isActive {
+			t.Errorf("%+v: it goes last: %t", test, isLast)
+		}
+	}
+}
