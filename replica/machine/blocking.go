@@ -64,31 +64,23 @@ func (w *waiters) submitted(b *Batch) {
 
 // waitingBoot returns this process's boot number if clients of it may wait. Each message contains it.
 func (m *Machine) waitingBoot() uint64 {
-	mayWait := slices.Contains(m.waiters.nodes, m.boot) || m.upMs() < m.waiters.mayWaitUntilMs || m.HearsChanges
-	if mayWait && m.followsLog() {
+	if slices.Contains(m.waiters.nodes, m.boot) || m.upMs() < m.waiters.mayWaitUntilMs || m.HearsChanges {
 		return m.boot
 	}
 	return 0
 }
 
-// followsLog reports whether this node can pass elements to its waiting clients, and remove those that leave.
-// Otherwise the leader must treat it like a failed node, or each of its waiters would keep an element from the others.
-// A busy applier follows, because a slow entry delays all nodes.
-func (m *Machine) followsLog() bool {
-	if m.diskClosed || m.LacksState() || m.problems.Has(ProblemNoRoomForValues) {
-		return false
-	}
-	s := &m.readSample
-	return !s.running || m.upMs()-s.beganMs <= m.limits.TimeoutMs || m.applied < m.handed
-}
-
 // heardWaiting records whether clients of the sender wait. Then it needs each commit at once. Otherwise
 // it would learn of a push at another node only with the next heartbeat.
+//
+// A member that stands still counts as silent. It can neither serve its waiters nor remove them, so each would keep an
+// element from the clients of other nodes.
 func (m *Machine) heardWaiting(msg *peer.Message) {
 	if msg.Type == raft.MsgAppendReply {
 		m.Core.SetEager(msg.From, msg.Waiting != 0)
 	}
-	if msg.Waiting != 0 {
+	isLeftBehind := m.standsStill(msg.From) && m.caughtUp() // a slow entry may stop the members at different reports
+	if msg.Waiting != 0 && !isLeftBehind {
 		m.waiters.heard[msg.Waiting] = m.upMs()
 	}
 }

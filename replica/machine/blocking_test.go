@@ -71,24 +71,29 @@ func TestNodesWithoutWaitingClientsMayBeSilent(t *testing.T) {
 	}
 }
 
-func TestANodeThatCannotFollowTheLogDoesNotSpeakForItsWaiters(t *testing.T) {
-	stall := func(m *Machine) { m.readSample.begin(m.upMs() - m.limits.TimeoutMs - 1) }
+func TestLeaderGivesUpTheClientsOfAMemberThatStandsStill(t *testing.T) {
 	for name, test := range map[string]struct {
-		change func(*Machine)
-		speaks bool
+		applied, ofMember func(ms uint64) uint64
+		isGivenUp         bool
 	}{
-		"a read has just begun": {func(m *Machine) { m.readSample.begin(m.upMs()) }, true},
-		"a slow entry":          {func(m *Machine) { stall(m); m.handed++ }, true},
-		"no entries arrive":     {stall, false},
-		"a full disk":           {func(m *Machine) { m.diskClosed = true }, false},
-		"no state":              {func(m *Machine) { m.Discarded(1) }, false},
-		"no room for values":    {func(m *Machine) { m.Raise(Problem{Name: ProblemNoRoomForValues}) }, false},
+		"all are idle":       {func(uint64) uint64 { return 9 }, func(uint64) uint64 { return 9 }, false},
+		"it is slower":       {func(ms uint64) uint64 { return 9 + ms }, func(ms uint64) uint64 { return 1 + ms/3000 }, false},
+		"it applies nothing": {func(uint64) uint64 { return 9 }, func(uint64) uint64 { return 8 }, true},
 	} {
-		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
-		m.waiters.nodes = []uint64{m.Boot()}
-		test.change(m)
-		if speaks := m.waitingBoot() == m.Boot(); speaks != test.speaks {
-			t.Errorf("%s: %t", name, speaks)
+		m := leaderOf(t, members(3))
+		_, term := m.Core.Leader()
+		m.waiters.nodes = []uint64{77}
+		var boots []uint64
+		for ms := uint64(0); ms <= 2*stuckMs; ms += 10 {
+			m.UpMicros, m.applied = int64(ms)*1000, test.applied(ms)
+			m.noteApplied("n2", test.ofMember(ms))
+			deliver(m, "n2", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Waiting: 77})
+			m.tickFitness()
+			m.tickWaiters()
+			boots = append(boots, gone(t, m)...)
+		}
+		if len(boots) > 0 != test.isGivenUp {
+			t.Errorf("%s: %v is gone", name, boots)
 		}
 	}
 }

@@ -21,6 +21,7 @@
 //	disk_log.go    flow control for the room in the logs of the followers
 //	disk_pause.go  when the applier waits for room
 //	discard.go     a follower deletes its state to make room for a snapshot; stuck.go lets it skip its log
+//	fitness.go     members that stand still, and a leader that gives way to a better one
 //
 // The other files each watch one thing: clock, memory limit, command level, import-mode.
 //

@@ -114,7 +114,9 @@ func (m *Machine) heardHashes(msg *peer.Message) {
 	}
 	m.hashes.reports[msg.From] = decodeReport(m.hashes.reports[msg.From], msg.Replica.Data[0])
 	if report := m.hashes.reports[msg.From]; len(report) > 0 {
-		m.heardApplied(msg.From, report[len(report)-1].index)
+		applied := report[len(report)-1].index
+		m.heardApplied(msg.From, applied)
+		m.noteApplied(msg.From, applied)
 	}
 	m.compareHashes()
 }

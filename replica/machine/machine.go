@@ -98,6 +98,7 @@ type Machine struct {
 
 	discardedUpTo uint64 // see discard.go; 0: the node has a state
 	stuck         stuckState
+	fitness       fitness
 
 	stamp    clockStamp
 	logged   clockStamp // the newest time in the log, of any leader
@@ -350,6 +351,7 @@ func (m *Machine) Tick() {
 	m.ticks++
 	m.tickTiming()
 	m.tickStuck()
+	m.tickFitness()
 	m.tickAdmission()
 	m.tickStaleCheck()
 	m.waiting = append(m.waiting, m.refused...)

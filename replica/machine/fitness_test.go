@@ -1,0 +1,41 @@
+package machine
+
+import (
+	"testing"
+
+	"redoubt/raft"
+)
+
+func TestALeaderGivesWayToABetterMember(t *testing.T) {
+	const mb = 1 << 20
+	volumes := func(m *Machine, freeMB int64, limitsMB ...uint64) {
+		m.Disk(DiskReport{DiskAccount: DiskAccount{MinFreeBytes: 20 * mb, FreeBytes: freeMB * mb}})
+		m.disk.limit.bytes = limitsMB[0] * mb
+		m.memory.heard.set("n2", memoryReport{disk: limitsMB[1] * mb})
+		m.memory.heard.set("n3", memoryReport{disk: limitsMB[2] * mb})
+	}
+	ahead := func(m *Machine) { m.noteApplied("n3", m.applied+1) }
+	for name, test := range map[string]struct {
+		change func(*Machine)
+		want   raft.NodeID
+	}{
+		"a slow entry delays all":     {func(m *Machine) { m.noteApplied("n3", m.applied) }, ""},
+		"only its applier stands":     {ahead, "n3"},
+		"the other one is not ready":  {func(m *Machine) { ahead(m); m.peers.set("n3", peerReport{unready: true}) }, ""},
+		"only its volume is short":    {func(m *Machine) { volumes(m, 30, 10, 80, 80) }, "n2"},
+		"a majority is short":         {func(m *Machine) { volumes(m, 30, 10, 15, 80) }, ""},
+		"its volume is only smallest": {func(m *Machine) { volumes(m, 500, 200, 900, 900) }, ""},
+	} {
+		m := leaderOf(t, members(3))
+		confirmsAll(m, "n2")
+		confirmsAll(m, "n3")
+		test.change(m)
+		m.tickFitness()
+		early := m.Core.Status().Transferee
+		m.UpMicros += stuckMs * 1000
+		m.tickFitness()
+		if got := m.Core.Status().Transferee; got != test.want || early != "" {
+			t.Errorf("%s: it transfers to %q, and at once to %q", name, got, early)
+		}
+	}
+}
