@@ -205,7 +205,7 @@ func (m *clientMemory) inClosingOrder(limit int64) []*Buffers {
 		return cmp.Compare(m.held[b].sum(), m.held[a].sum())
 	})
 	var idle, active []*Buffers
-	var activeBytes int64
+	var activeBytes, idleBytes int64
 	idleSince := time.Now().Add(-idleAfter)
 	for _, b := range all {
 		if h := m.held[b]; h.changedAt.After(idleSince) {
@@ -213,8 +213,10 @@ func (m *clientMemory) inClosingOrder(limit int64) []*Buffers {
 			activeBytes += h.sum()
 		} else {
 			idle = append(idle, b)
+			idleBytes += h.unshared() + h.share
 		}
 	}
+	activeBytes = min(activeBytes, m.bytes.Load()-idleBytes) // the first sum has a shared text many times
 	if activeBytes > limit/activePart {
 		return all
 	}

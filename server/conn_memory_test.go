@@ -613,7 +613,10 @@ func TestASubscriberIsActiveWhileItReads(t *testing.T) {
 			b.update(func(h *holding) { h.changedAt = time.Time{} })
 		}
 		subscriber.noteQueue(test.toBytes)
-		if isLast := in.buffers.inClosingOrder(1 << 20)[1] == subscriber; isLast != test.isActive {
+		for range 100 { // they share one text
+			in.Buffers("other", func() {}).noteQueue(8 * kb)
+		}
+		if isLast := in.buffers.inClosingOrder(1 << 20)[0] == idle; isLast != test.isActive {
 			t.Errorf("%+v: it goes last: %t", test, isLast)
 		}
 	}
