@@ -12,6 +12,8 @@ const (
 	maxNesting   = 200 // of blocks, expressions and functions in the source
 	maxConstants = 1 << 18
 	maxCode      = 1 << 26
+
+	constantIndexBytes = 64 // in compiler.strings or compiler.others
 )
 
 // compiler generates the code of one function while the parser reads it. It also allocates
@@ -49,9 +51,28 @@ func (c *compiler) emit(op operation, a, b, k, d int) int {
 	if len(p.code) == maxCode {
 		c.fail("function too long", 0)
 	}
-	p.code = append(p.code, encode(op, a, b, k, d))
-	p.lines = append(p.lines, int32(c.lastLine))
+	p.code = appendCounted(c, p.code, encode(op, a, b, k, d), 8)
+	p.lines = appendCounted(c, p.lines, int32(c.lastLine), 4)
 	return len(p.code) - 1
+}
+
+// take counts memory that the compiler is about to allocate. Compile has paid for usual code in advance.
+func (c *compiler) take(bytes int) {
+	paidBytes := min(bytes, c.paidBytes)
+	c.paidBytes -= paidBytes
+	if bytes > paidBytes {
+		c.m.allocMissed(bytes - paidBytes)
+	}
+}
+
+// appendCounted is append for a list that grows with the source. itemBytes is the same on all platforms.
+func appendCounted[T any](c *compiler, list []T, item T, itemBytes int) []T {
+	if len(list) == cap(list) {
+		capacity := len(list) + len(list)/2 + 4
+		c.take(capacity * itemBytes)
+		list = append(make([]T, 0, capacity), list...)
+	}
+	return append(list, item)
 }
 
 func (c *compiler) setLine(line int) { c.p.lines[len(c.p.lines)-1] = int32(line) }
@@ -165,8 +186,9 @@ func (c *compiler) limit(n, limit int, what string) {
 
 func (c *compiler) addConstant(v Value, hash uint32) int {
 	c.limit(len(c.p.constants)+1, maxConstants, "constants")
-	c.p.constants = append(c.p.constants, v)
-	c.p.hashes = append(c.p.hashes, hash)
+	c.take(constantIndexBytes)
+	c.p.constants = appendCounted(c, c.p.constants, v, 16)
+	c.p.hashes = appendCounted(c, c.p.hashes, hash, 4)
 	return len(c.p.constants) - 1
 }
 

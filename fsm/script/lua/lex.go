@@ -71,7 +71,8 @@ var reserved = func() map[string]token {
 
 // lexer splits source text into tokens. It reports errors by a panic with a syntaxError.
 type lexer struct {
-	m *Machine // for its limits
+	m         *Machine // for its limits
+	paidBytes int      // see compiler.take
 
 	source   string
 	name     string // for messages

@@ -30,7 +30,7 @@ type memory struct {
 const (
 	stringBytes = 16
 	protoBytes  = 256
-	localBytes  = 64 // for each declaration, besides compiledBytes
+	localBytes  = 40
 	keptBytes   = 64 // what the host needs to keep a value
 	// A longString is counted only once, however many references there are. A shorter string is
 	// counted for each reference: remembering all of them would be slow.
@@ -197,7 +197,7 @@ func (u *memory) visitProto(p *proto) int64 {
 		return 0
 	}
 	u.strings[unsafe.Pointer(p)] = 1
-	bytes := protoBytes + int64(len(p.code))*12 + int64(len(p.constants))*20 + int64(len(p.locals))*40
+	bytes := protoBytes + int64(len(p.code))*12 + int64(len(p.constants))*20 + int64(len(p.locals))*localBytes
 	bytes += u.visit(String(p.source)) + u.visitAll(p.constants)
 	if u.countsAll {
 		bytes += int64(len(p.captures))*24 + u.visit(String(p.text))

@@ -29,14 +29,15 @@ func (m *Machine) Compile(name, source string) (p *Program, err error) {
 }
 
 const (
-	compiledBytes     = 16  // the maximum memory, roughly, of the code for one byte of source
+	compiledBytes     = 16  // for one byte of source; code that needs more counts that, see compiler.take
 	compileCharge     = 500 // in addition to the length of the source
 	compileByteCharge = 10  // instructions per byte of source; compiling takes up to twice as long
 )
 
 func (m *Machine) compile(name, source string) *proto {
 	l := &lexer{m: m, source: source, name: shortSource(name), line: 1, lastLine: 1}
-	nesting := m.depth // the parser and calls share this limit, as in Lua
+	l.paidBytes = len(source) * (compiledBytes - 1) // strings may need a copy of the source
+	nesting := m.depth                              // the parser and calls share this limit, as in Lua
 	c := (&compiler{lexer: l, nesting: &nesting, p: &proto{source: name}}).function(0)
 	c.p.isVararg = true
 	c.next()
@@ -121,8 +122,7 @@ func (c *compiler) declare(name string) {
 		c.pending = len(c.p.locals)
 	}
 	c.limit(len(c.locals)+len(c.p.locals)-c.pending+1, maxLocals, "local variables")
-	c.m.allocMissed(localBytes)
-	c.p.locals = append(c.p.locals, local{name: name})
+	c.p.locals = appendCounted(c, c.p.locals, local{name: name}, localBytes)
 }
 
 // activate makes the declared variables visible. They have the next registers.

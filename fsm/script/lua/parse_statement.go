@@ -196,7 +196,7 @@ func (c *compiler) generic(name string) {
 	c.declare("(for position)")
 	names := []string{name}
 	for c.accept(',') {
-		names = append(names, c.name())
+		names = appendCounted(c, names, c.name(), stringBytes)
 	}
 	c.expect(tokenIn)
 	line := c.line
