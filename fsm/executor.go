@@ -163,7 +163,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	scriptSteps := s.budget.stepsTaken
 	s.share.hasReturned = c.Gone != nil && s.level >= levelMemoryPlan
 	if !s.share.hasReturned {
-		s.serveWaiters(seeds)
+		s.serveAfterWrite(errText == "", seeds)
 	}
 	s.countBurst(c, before, errText)
 	after := s.meters.taken()
@@ -178,6 +178,16 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 		s.share.rewrittenBytes += m.garbageBytes()
 	}
 	return out
+}
+
+// serveAfterWrite serves the waiters while the reply and the reports of the write are still in memory. So they share
+// the plan with these.
+func (s *executor) serveAfterWrite(hasOutcome bool, seeds *seeds) {
+	if hasOutcome {
+		s.meters.waiters.outerBytes = s.meters.writes.outcomeBytes()
+	}
+	s.serveWaiters(seeds)
+	s.meters.waiters.outerBytes = 0
 }
 
 // executeWrite is one attempt of executeLogged.

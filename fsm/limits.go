@@ -368,7 +368,7 @@ type meterCounts struct {
 	commandBytes int64 // that the current command has allocated
 	storedBytes  int64 // commandBytes when it last stored a key
 	heldBytes    int64 // of the values that it has read, see call.hold
-	scriptBytes  int64 // for the variables of the script that has called it
+	outerBytes   int64 // of the script that has called it, or of the write that serves it
 	freeBytes    int64 // that commands may still take before maxBytes applies
 
 	compiledBytes int64 // see countCompiled
@@ -389,9 +389,12 @@ func (c *meterCounts) beginCommand() { c.commandBytes, c.storedBytes, c.heldByte
 const replyCopies = 2
 
 // memoryBytes returns all memory of the command. The output of a transaction or script stays until its end.
-func (c *meterCounts) memoryBytes() int64 {
+func (c *meterCounts) memoryBytes() int64 { return c.commandBytes + c.heldBytes + c.outcomeBytes() }
+
+// outcomeBytes returns the part of memoryBytes that stays when the command has ended.
+func (c *meterCounts) outcomeBytes() int64 {
 	replyBytes := replyCopies*c.repliedBytes - c.longestBytes
-	return c.commandBytes + c.heldBytes + c.compiledBytes + replyBytes + c.reports.reportedBytes
+	return c.compiledBytes + replyBytes + c.reports.reportedBytes
 }
 
 // longest is the longest value of replies or reports. It does not count for their limit. So a command
@@ -475,7 +478,7 @@ func (m *meter) plannedBytes() int64 {
 	maxBytes := plan.MaxCommandBytes()
 	keptBytes := min(m.state.keptBytes()-m.state.borrowedKeptBytes(), maxBytes/2)
 	keptBytes += min(m.state.users.MemoryBytes(), plan.MaxUserBytes())
-	return maxBytes - keptBytes - m.scriptBytes - m.memoryBytes()
+	return maxBytes - keptBytes - m.outerBytes - m.memoryBytes()
 }
 
 // longBytes is the least buffer of a reply whose growth is planned.

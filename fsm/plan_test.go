@@ -405,6 +405,23 @@ func TestAClientFetchesALongElementItselfOnAShortDisk(t *testing.T) {
 	}
 }
 
+func TestAWaiterSharesTheMemoryWithTheWriteThatServesIt(t *testing.T) {
+	for messages, isServed := range map[int]bool{0: true, 50: false} {
+		s, pop := storeWithKeyLimit(newest(Config{}), 48<<20, 0), commandIn(0, "BLPOP", "q", "0")
+		pop.Waiting = &Waiting{}
+		applyAlone(s, commandIn(0, "RPUSH", "source", strings.Repeat("v", 7<<20)))
+		applyAlone(s, pop)
+		commands := slices.Repeat([]Command{commandIn(0, "PUBLISH", "c", strings.Repeat("x", 1<<20))}, messages)
+		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: append(commands, commandsOf("RENAME source q")...)}})
+		if reply[0] == '-' || len(s.Woken()) != 1 || s.waiters.replyBytes > 0 != isServed {
+			t.Errorf("after %d messages: %.20q, and %d bytes wait for the client", messages, reply, s.waiters.replyBytes)
+		}
+		if !isServed && len(applyAlone(s, pop)) < 7<<20 {
+			t.Error("the client does not get the element when it asks again")
+		}
+	}
+}
+
 func TestLargeWaitersLeaveRoomForSmallOnes(t *testing.T) {
 	s := storeWithKeyLimit(newest(Config{}), 32<<20, 0)
 	waits := func(nameBytes int) bool {
