@@ -324,6 +324,7 @@ func (n *Node) nodePasswords() []string {
 // available. Running commands get their replies.
 func (n *Node) shutdown() error {
 	n.server.Stopping()
+	n.replica.Stopping()
 	timeout := n.settings.Current().ShutdownTimeout
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

@@ -59,6 +59,7 @@ func (p *pool[T]) put(e *T) {
 // The other events are rare.
 type (
 	linkDownEvent       raft.NodeID
+	stoppingEvent       struct{}
 	giveUpEvent         uint64 // Wait.Since of the client
 	repliedEvent        uint64 // the same
 	runsSavedEvent      bool   // the file is durable
@@ -114,6 +115,7 @@ func (e linkDownEvent) handle(n *Node) {
 	n.machine.Core.PeerDown(raft.NodeID(e))
 }
 
+func (stoppingEvent) handle(n *Node)       { n.machine.IsStopping = true }
 func (e giveUpEvent) handle(n *Node)       { n.machine.GiveUp(uint64(e)) }
 func (e repliedEvent) handle(n *Node)      { n.machine.Replied(uint64(e)) }
 func (e runsSavedEvent) handle(n *Node)    { n.machine.RunsSaved(bool(e)) }

@@ -501,6 +501,9 @@ func (n *Node) Confirm(reads machine.Consistency) error {
 	return nil
 }
 
+// Stopping reports that the process will end soon. The node then tells the leader that it is not ready.
+func (n *Node) Stopping() { n.post(stoppingEvent{}) }
+
 // GiveUp reports that the client of a blocking command has disconnected. since is its Wait.Since.
 // An element that the client already got goes back.
 func (n *Node) GiveUp(since uint64) { n.post(giveUpEvent(since)) }

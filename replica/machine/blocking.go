@@ -64,6 +64,9 @@ func (w *waiters) submitted(b *Batch) {
 
 // waitingBoot returns this process's boot number if clients of it may wait. Each message contains it.
 func (m *Machine) waitingBoot() uint64 {
+	if m.LacksState() { // it reports no applied entries, so a new leader would not see that it stands still
+		return 0
+	}
 	if slices.Contains(m.waiters.nodes, m.boot) || m.upMs() < m.waiters.mayWaitUntilMs || m.HearsChanges {
 		return m.boot
 	}

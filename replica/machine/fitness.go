@@ -72,7 +72,9 @@ func (m *Machine) hasLeastRoom() bool {
 }
 
 // hasMoreRoom compares the limits of the volumes. Unlike the free space, they do not swing with each snapshot.
-func (m *Machine) hasMoreRoom(id raft.NodeID) bool { return m.limitOfDisk(id)/2 >= m.disk.limit.bytes }
+func (m *Machine) hasMoreRoom(id raft.NodeID) bool {
+	return m.memoryOf(id).disk/2 >= m.disk.limit.bytes
+}
 
 // transferToFitMember tries to transfer the leadership to a better member that would keep it.
 func (m *Machine) transferToFitMember(isBetter func(raft.NodeID) bool) {

@@ -3,7 +3,9 @@ package machine
 import (
 	"testing"
 
+	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 func TestALeaderGivesWayToABetterMember(t *testing.T) {
@@ -23,6 +25,7 @@ func TestALeaderGivesWayToABetterMember(t *testing.T) {
 		"only its applier stands":     {ahead, "n3"},
 		"the other one is not ready":  {func(m *Machine) { ahead(m); m.peers.set("n3", peerReport{unready: true}) }, ""},
 		"only its volume is short":    {func(m *Machine) { volumes(m, 30, 10, 80, 80) }, "n2"},
+		"one volume is not known":     {func(m *Machine) { volumes(m, 30, 10, 0, 80) }, "n3"},
 		"a majority is short":         {func(m *Machine) { volumes(m, 30, 10, 15, 80) }, ""},
 		"its volume is only smallest": {func(m *Machine) { volumes(m, 500, 200, 900, 900) }, ""},
 	} {
@@ -37,5 +40,22 @@ func TestALeaderGivesWayToABetterMember(t *testing.T) {
 		if got := m.Core.Status().Transferee; got != test.want || early != "" {
 			t.Errorf("%s: it transfers to %q, and at once to %q", name, got, early)
 		}
+	}
+}
+
+func TestAMemberSaysThatItIsOfNoUse(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	deliver(m, "n2", 1, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeat}})
+	m.levels.inForce, m.waiters.nodes = fsm.LowestLevel, []uint64{m.Boot()}
+	if m.unreadyFor(raft.MsgHeartbeatReply) != 0 || m.waitingBoot() == 0 {
+		t.Fatal("it is of no use from the start")
+	}
+	m.IsStopping = true
+	if m.unreadyFor(raft.MsgHeartbeatReply) != unreadyOther {
+		t.Error("it is ready although it stops")
+	}
+	m.Discarded(1)
+	if m.waitingBoot() != 0 {
+		t.Error("it speaks for its waiters without a state")
 	}
 }

@@ -71,6 +71,7 @@ type Machine struct {
 
 	SnapshotFileBytes int64  // size of the newest full snapshot's file
 	DurableFrames     uint64 // number of the newest frame of the log that survives a power failure
+	IsStopping        bool   // the node must not get the leadership any more
 	HearsChanges      bool   // clients wait for changes outside the state, such as in XREAD
 
 	stale     staleCheck

@@ -242,7 +242,7 @@ func (m *Machine) unreadyFor(t raft.MessageType) (unready uint64) {
 			}
 		}
 		return unready
-	case !isFollowerReply(t) || m.Ready():
+	case !isFollowerReply(t) || m.Ready() && !m.IsStopping:
 		return 0
 	case m.caughtUp():
 		return unreadyOther
