@@ -73,6 +73,7 @@ func (c *call) runScript(id []byte, text *keyspace.Record, keys, args [][]byte) 
 	c.refuseOn(err)
 	if isNew {
 		s.prepared(id, 2*text.Len()+p.MemoryBytes)
+		defer s.countCompiled(int64(2*text.Len()+p.MemoryBytes), int64(p.MemoryBytes))
 	}
 	if c.version != 0 {
 		s.noteScript(id, text)
@@ -213,6 +214,15 @@ func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, i
 	}
 	h.call.store.stopwatch.called(h.db, args)
 	return h.reply, instructions
+}
+
+// MemoryLeft implements script.Host. The reports of its own commands take memory from a script too.
+func (h *scriptHost) MemoryLeft() int64 {
+	s := h.call.store
+	if !s.followsPlan() || int64(s.settings[scriptMaxMemory]) != automatic {
+		return math.MaxInt64
+	}
+	return s.meter.bytesLeftForScript()
 }
 
 func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
@@ -419,6 +429,7 @@ func scriptLoad(c *call) {
 	c.refuseOn(err)
 	if isNew {
 		s.prepared(id, 2*len(body)+p.MemoryBytes)
+		defer s.countCompiled(int64(2*len(body)+p.MemoryBytes), int64(p.MemoryBytes))
 	}
 	s.putCode(scriptCode, id, body, 0)
 	if !s.limitCode() {
@@ -501,7 +512,10 @@ func fcall(c *call) {
 	if c.level() < levelMemoryPlan {
 		libraryBytes = l.MemoryBytes
 	}
-	c.store.prepares(r.Bytes(), steps, libraryBytes)
+	isNew := c.store.prepares(r.Bytes(), steps, libraryBytes)
+	if isNew {
+		defer c.store.countCompiled(libraryBytes, 0)
+	}
 	c.runIn(f.Flags, func(m *script.Machine, h script.Host) ([]byte, error) {
 		return m.CallFunction(l, f.Name, keys, args, h, c.proto, c.out)
 	})

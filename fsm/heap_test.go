@@ -835,17 +835,36 @@ func TestCodeThatATransactionHasCompiledCountsForIt(t *testing.T) {
 	s.Apply(s.Index()+1, MaxMemoryEntry(4<<30), nil)
 	messages := slices.Repeat([]Command{commandIn(0, "PUBLISH", "c", strings.Repeat("x", 1<<20))}, 50)
 	for _, tt := range []struct {
-		scripts int
-		fits    bool
-	}{{1, true}, {40, false}, {40, false}, {1, true}} { // what the node has compiled before changes nothing
+		scripts, statements int
+		fits                bool
+	}{{1, 1200, true}, {40, 1200, false}, {40, 1200, false}, {1, 1200, true}, {1, 50_000, false}} { // what the node has compiled before changes nothing
 		var commands []Command
-		for i := range 40 {
-			text := fmt.Sprint("local a,b=1,2 ", strings.Repeat("a=a+b+b+b+b+b+b+b+b ", 1200), "return ", i%tt.scripts)
+		for i := range tt.scripts {
+			text := fmt.Sprint("local a,b=1,2 ", strings.Repeat("a=a+b+b+b+b+b+b+b+b ", tt.statements), "return ", i)
 			commands = append(commands, commandIn(0, "EVAL", text, "0"))
 		}
 		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: append(commands, messages...)}})
 		if fits := reply[0] != '-'; fits != tt.fits {
-			t.Errorf("with %d different scripts: %.80q", tt.scripts, reply)
+			t.Errorf("%+v: %.80q", tt, reply)
+		}
+	}
+}
+
+func TestVariablesAndMessagesOfAScriptShareItsMemory(t *testing.T) {
+	const (
+		variables = "local t={} for i=1,300 do t[i]=('x'):rep(32768)..i end "
+		messages  = "for i=1,200 do redis.call('PUBLISH','c',ARGV[1]) end "
+	)
+	s := storeWithKeyLimit(newest(Config{}), 48<<20, 0)
+	s.Apply(s.Index()+1, MaxMemoryEntry(4<<30), nil)
+	earlier := slices.Repeat([]Command{commandIn(0, "PUBLISH", "c", strings.Repeat("x", 1<<20))}, 22)
+	for text, fits := range map[string]bool{
+		variables: true, messages: true, variables + messages: false, messages + variables: false,
+	} {
+		script := commandIn(0, "EVAL", text+"return 7", "0", strings.Repeat("x", 64<<10))
+		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: append(earlier, script)}})
+		if strings.HasSuffix(reply, ":7\r\n") != fits {
+			t.Errorf("%s: %q", text, reply[max(0, len(reply)-80):])
 		}
 	}
 }

@@ -94,13 +94,12 @@ func (s *executor) scriptVariableBytes() (limitBytes, reservedBytes int64) {
 	return limitBytes, reservedBytes
 }
 
-// bytesLeftForScript returns the memory that the earlier commands of a transaction have not used. This is the only
-// check for a script that calls no command. Variables can take twice as much as they count.
+// bytesLeftForScript returns what variables may count in the memory that the commands so far have not used.
 func (m *meter) bytesLeftForScript() int64 {
 	if m.memoryBytes() <= entryFreeBytes || m.onlyCounts {
 		return math.MaxInt64
 	}
-	return max(m.plannedBytes()/2, minPartBytes/4)
+	return max(m.plannedBytes()/scriptCopies, minPartBytes/4)
 }
 
 // keptBytes returns the memory that commands have left behind, and that does not count as data.

@@ -34,8 +34,6 @@ func (s *executor) prepares(name []byte, steps, libraryBytes int64) (isNew bool)
 	}
 	if len(b.ready) == 0 {
 		steps = 0
-	} else {
-		s.countCompiled(libraryBytes)
 	}
 	b.readyBytes += libraryBytes
 	if b.ready == nil || len(b.ready) == maxLoaded || b.readyBytes > s.librariesBound() { // more are not kept
@@ -53,21 +51,24 @@ func (s *executor) prepared(id []byte, memoryBytes int) {
 		return
 	}
 	b, bytes := &s.budget, int64(memoryBytes/2)
-	if len(b.ready) > 1 {
-		s.countCompiled(int64(memoryBytes))
-	}
 	b.readyBytes += bytes
 	if b.readyBytes > s.librariesBound() {
 		b.ready, b.readyBytes = map[string]struct{}{string(id): {}}, bytes
 	}
 }
 
-// countCompiled counts code that stays in the compiler while the transaction goes on. What earlier commands have left
-// there is dropped if memory is short, but each attempt compiles its own code again.
-func (s *executor) countCompiled(bytes int64) {
-	if s.followsPlan() {
-		s.meter.compiledBytes = min(s.meter.compiledBytes+bytes, s.compiledBound()+s.librariesBound())
+// countCompiled is called at the end of a command that has prepared code. That stays in the compiler while the
+// transaction goes on. heldBytes of it have counted for the command so far.
+//
+// The code of earlier transactions does not count, because it is dropped if memory is short.
+func (s *executor) countCompiled(bytes, heldBytes int64) {
+	if !s.followsPlan() {
+		return
 	}
+	m := s.meter
+	mostBytes := max(s.compiledBound(), bytes) + s.librariesBound() // the newest code stays, however large it is
+	m.compiledBytes = max(m.compiledBytes, min(m.compiledBytes+bytes, mostBytes))
+	m.heldBytes -= heldBytes
 }
 
 // RunsScripts reports whether the command runs or compiles scripts or functions, or may do so.

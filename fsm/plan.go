@@ -95,8 +95,12 @@ func NeededKeyBytes(pinnedBytes, keptBytes int64) int64 { return pinnedBytes + k
 // MaxUserBytes limits the users with their rules.
 func (p MemoryPlan) MaxUserBytes() int64 { return p.MaxCommandBytes() / 8 }
 
-// MaxScriptBytes limits the variables of a script. They may need three times as much for a moment.
-func (p MemoryPlan) MaxScriptBytes() int64 { return p.MaxCommandBytes() / 3 }
+// scriptCopies: with their copies and their gaps in the heap, the variables of a script may need so much more than
+// they count.
+const scriptCopies = 3
+
+// MaxScriptBytes limits the variables of a script.
+func (p MemoryPlan) MaxScriptBytes() int64 { return p.MaxCommandBytes() / scriptCopies }
 
 // MaxEntryBytes limits a write, with ArgumentBytes for each argument. It becomes values and reports. The log and the
 // messages may have a few more entries of this length.

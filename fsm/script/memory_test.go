@@ -69,6 +69,9 @@ var keepers = []string{
 	"fill(1e5, function(i) return coroutine.create(long) end)",
 	"local a,b,c,d,e,f,g,h,i,j,k,l,m,n,o,p,q,r,s,u,v,w,x,y,z " +
 		"fill(1e5, function() return function() return a,b,c,d,e,f,g,h,i,j,k,l,m,n,o,p,q,r,s,u,v,w,x,y,z end end)",
+	"local function f(n) local a,b,c,d,e,g,h,i,j,k,l,m,o,p,q,r,s,u,v,w,x,y,z " +
+		"do local _ = function() return a,b,c,d,e,g,h,i,j,k,l,m,o,p,q,r,s,u,v,w,x,y,z end end " +
+		"if n > 0 then f(n-1) else coroutine.yield() end return 1 end fill(999, function() return ended(function() f(80) end) end)",
 	"fill(99, function() return loadstring('local a --'..long():sub(9000), 'name') end)",
 	"fill(99, function() return ended(function() local s = long(); (function() return s end)() end) end)",
 	"local n local function f() n = n-1 if n > 0 then f() end end fill(99, function() n = 1030 return ended(f) end)",

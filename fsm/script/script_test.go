@@ -59,6 +59,8 @@ func (h *testHost) Log(level int, message string) {
 
 func (h *testHost) Seed() uint32 { return 7 }
 
+func (h *testHost) MemoryLeft() int64 { return 1 << 62 }
+
 // eval runs a script with an empty list of keys.
 func eval(t testing.TB, m *Machine, source string, proto int, args ...string) string {
 	t.Helper()

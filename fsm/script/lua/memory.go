@@ -112,6 +112,15 @@ const announcedBytes = 4 << 10
 // MemoryBytes estimates the memory that the run uses, including recent garbage.
 func (m *Machine) MemoryBytes() int64 { return m.memory.limit - m.memory.trigger + m.memory.fresh }
 
+// LowerMemoryLimit makes the limit of the run at most so many bytes. Like Alloc, it may end the run.
+func (m *Machine) LowerMemoryLimit(bytes int64) {
+	if u := &m.memory; bytes < u.limit {
+		u.trigger -= u.limit - bytes
+		u.limit = bytes
+		m.Alloc(0)
+	}
+}
+
 // countMemory counts the memory in use. It fails if this memory and n more bytes pass the
 // limit.
 func (m *Machine) countMemory(n int64) {
@@ -216,6 +225,17 @@ func (u *memory) visitAll(values []Value) (bytes int64) {
 	return bytes
 }
 
+func (u *memory) visitUpvalue(up *upvalue) (bytes int64) {
+	if up.mark == u.mark {
+		return 0
+	}
+	up.mark = u.mark
+	if up.owner != nil && u.countsAll { // the pointer keeps the whole stack
+		u.visit(up.owner.value())
+	}
+	return upvalueBytes + u.visit(*up.at)
+}
+
 // visitParts returns how many values v references, and the size of v and of its strings.
 func (u *memory) visitParts(v Value) (visited int, bytes int64) {
 	switch v.Kind() {
@@ -239,13 +259,7 @@ func (u *memory) visitParts(v Value) (visited int, bytes int64) {
 			bytes += int64(len(f.captured)) * 8
 		}
 		for _, up := range f.captured {
-			if up.mark != u.mark {
-				up.mark = u.mark
-				bytes += upvalueBytes + u.visit(*up.at)
-				if up.owner != nil && u.countsAll { // the pointer keeps the whole stack
-					u.visit(up.owner.value())
-				}
-			}
+			bytes += u.visitUpvalue(up)
 		}
 		return 1 + len(f.held) + len(f.captured), bytes
 	}
@@ -255,6 +269,9 @@ func (u *memory) visitParts(v Value) (visited int, bytes int64) {
 	clear(co.frames[len(co.frames):cap(co.frames)])
 	if u.countsAll {
 		bytes = int64(cap(co.frames)) * frameBytes
+		for up := co.open; up != nil; up = up.next { // also if its functions are garbage
+			bytes += u.visitUpvalue(up)
+		}
 	}
 	return 1 + len(alive), bytes + threadBytes + int64(len(co.stack))*valueBytes + u.visitAll(alive)
 }
