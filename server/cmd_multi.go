@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"time"
 	"unsafe"
 
 	"redoubt/fsm"
@@ -219,9 +220,10 @@ func (c *conn) transactionCommands(t *transaction) []fsm.Command {
 }
 
 // runSessions executes the session commands of a successful transaction, and queues their replies
-// between the others. All of them run, even if the connection is closed meanwhile because of its
-// output.
+// between the others. They also run if the connection is closed meanwhile because of its output, but
+// only within closedExecTime. The node may have closed it to get the memory of this transaction.
 func (c *conn) runSessions(t *transaction) {
+	const closedExecTime = time.Second
 	replies := c.batch.Reply
 	head, rest, ok := splitExec(replies)
 	if !ok {
@@ -234,9 +236,14 @@ func (c *conn) runSessions(t *transaction) {
 	}
 	c.enter(inExec)
 	defer c.enter(running)
+	c.executedBytes = 2*t.argBytes + fsm.QueuedBytes*len(t.queue) // the entry has a copy
+	defer func() { c.executedBytes = 0 }()
 	c.reply(head)
-	monitored := c.server.isMonitored()
+	monitored, endsAt := c.server.isMonitored(), c.clocked+closedExecTime
 	for i, q := range t.queue {
+		if c.isDead() && c.clocked > endsAt {
+			return
+		}
 		db := c.batch.Commands[0].Exec.Commands[i].DB
 		if q.cmd.spec.Class == command.Session {
 			c.lit = c.runQueued(&q)

@@ -385,7 +385,7 @@ func (c *conn) countMemory() {
 	if int64(n) != c.sessionBytes.Load() { // a load is much cheaper than a store
 		c.sessionBytes.Store(int64(n))
 	}
-	n += c.bufferBytes() + c.reader.PipelineBytes() + c.awaitedBytes
+	n += c.bufferBytes() + c.reader.PipelineBytes() + c.awaitedBytes + c.executedBytes
 	if t := c.multi; t != nil && t.long != nil && t.long == c.long {
 		n -= t.longBytes // it is still a part of the pipeline
 	}

@@ -621,3 +621,18 @@ func TestASubscriberIsActiveWhileItReads(t *testing.T) {
 		}
 	}
 }
+
+func TestATransactionCountsWhileItsSessionCommandsRunAndEndsWithItsClient(t *testing.T) {
+	t.Parallel()
+	const keyBytes = 3 << 20
+	in := start(t, nil)
+	w, queued := dial(t, "tcp", in.addr), 100_000
+	queue := strings.Repeat(encoded("EXISTS", strings.Repeat("k", keyBytes/30)), 30) + strings.Repeat("MEMORY PURGE\r\n", queued)
+	w.exchange(t, []byte("MULTI\r\nSET begun 1\r\n"+queue), 2+30+queued)
+	c, other := in.connections()[0], dial(t, "tcp", in.addr)
+	w.send(t, "EXEC\r\n")
+	await.Until(t, "the write has run", func() bool { return other.do(t, "EXISTS begun") == ":1\r\n" })
+	await.Until(t, "the transaction counts", func() bool { return in.usedClientMemory() > int64(2*keyBytes+queued*fsm.QueuedBytes) })
+	c.buffers.close()
+	awaitStats(t, in, "the client is gone", func(st stats.Clients) bool { return st.Connected == 1 })
+}

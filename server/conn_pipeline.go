@@ -32,8 +32,9 @@ type pipeline struct {
 	behind  bool             // the last write has left replies in the outbox
 	retry   retryUnit        // conn_retry.go
 
-	keepsUntil   time.Time // when the connection gives its large buffers back; zero = it has none
-	awaitedBytes int       // the memory of the entries that it waits for, or of the reply that it will build
+	keepsUntil    time.Time // when the connection gives its large buffers back; zero = it has none
+	executedBytes int       // of the transaction whose session commands run
+	awaitedBytes  int       // the memory of the entries that it waits for, or of the reply that it will build
 
 	isWriter bool // Server.writers counts the connection
 	// hasHole: a part of a batch was dropped. No later command may run, and no later reply may take its place.
