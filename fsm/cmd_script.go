@@ -248,7 +248,7 @@ func (h *scriptHost) runMetered(c *Command) bool {
 	m.poll, m.repliesAreFree = s.pollScript, false
 	m.isLocal = false // an Interruption ends the whole script
 	m.onlyCounts, m.replyBytes, m.longReply = false, s.scriptMemoryBytes(), longest{}
-	m.outerBytes = h.reservedBytes + m.heldBytes
+	m.outerBytes += h.reservedBytes + m.heldBytes
 	errText := s.metered(m, func() {
 		h.reply = h.call.nested(c, h.reply)
 		if c.Class() == command.Write {

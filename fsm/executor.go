@@ -184,7 +184,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 // the plan with these.
 func (s *executor) serveAfterWrite(hasOutcome bool, seeds *seeds) {
 	if hasOutcome {
-		s.meters.waiters.outerBytes = s.meters.writes.outcomeBytes()
+		s.meters.waiters.outerBytes = s.meters.writes.outcomeBytes() + s.meters.writes.outerBytes
 	}
 	s.serveWaiters(seeds)
 	s.meters.waiters.outerBytes = 0
@@ -419,7 +419,7 @@ const replyHeadBytes = 1 << 10
 func (s *executor) execute(c *Command, seeds *seeds, logged bool, base int, dst []byte) []byte {
 	if s.within == 0 && c.Literal == nil { // a transaction may contain a Literal
 		s.budget.begin()
-		s.meter.compiledBytes = 0
+		s.meter.compiledBytes, s.meter.outerBytes = 0, c.queuedBytes()
 	}
 	switch {
 	case c.Exec != nil:
@@ -437,6 +437,14 @@ func (s *executor) execute(c *Command, seeds *seeds, logged bool, base int, dst 
 		return resp.AppendError(dst, NoPermission(d, c.Spec))
 	}
 	return s.perform(c, seeds, logged, base, dst)
+}
+
+// queuedBytes returns the memory of the decoded commands of a transaction, on the node of its client.
+func (c *Command) queuedBytes() int64 {
+	if c.Exec == nil {
+		return 0
+	}
+	return queuedCopies * QueuedBytes * int64(len(c.Exec.Commands))
 }
 
 // perform is execute for a single command. The caller has checked that the user may run it.

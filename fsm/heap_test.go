@@ -869,6 +869,24 @@ func TestVariablesAndMessagesOfAScriptShareItsMemory(t *testing.T) {
 	}
 }
 
+func TestTheCommandsOfATransactionTakeMemoryFromItsWork(t *testing.T) {
+	s := storeWithKeyLimit(newest(Config{}), 48<<20, 0)
+	most := int(s.plan().MaxQueuedCommands())
+	for _, tt := range []struct {
+		commands, messagesMB int
+		fits                 bool
+	}{{most / 2, 0, true}, {0, 40, true}, {most / 2, 20, true}, {most / 2, 40, false}, {0, 40, true}} {
+		commands := slices.Repeat(commandsOf("DBSIZE"), tt.commands)
+		for range tt.messagesMB {
+			commands = append(commands, commandIn(0, "PUBLISH", "c", strings.Repeat("x", 1<<20)))
+		}
+		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: append(commands, commandsOf("SET k v")...)}})
+		if fits := reply[0] != '-'; fits != tt.fits {
+			t.Errorf("%+v: %.60q", tt, reply)
+		}
+	}
+}
+
 func TestAScriptGetsOnlyTheMemoryThatItsTransactionLeaves(t *testing.T) {
 	s := storeWithKeyLimit(newest(Config{}), 48<<20, 0)
 	publish := commandIn(0, "PUBLISH", "c", strings.Repeat("x", 1<<20))

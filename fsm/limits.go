@@ -367,7 +367,7 @@ type meterCounts struct {
 	commandBytes int64 // that the current command has allocated
 	storedBytes  int64 // commandBytes when it last stored a key
 	heldBytes    int64 // of the values that it has read, see call.hold
-	outerBytes   int64 // of the script that has called it, or of the write that serves it
+	outerBytes   int64 // of its transaction, of the script that has called it, or of the write that serves it
 	freeBytes    int64 // that commands may still take before maxBytes applies
 
 	compiledBytes int64 // see countCompiled

@@ -115,8 +115,13 @@ func (p MemoryPlan) MaxKeyNameBytes() int64 {
 	return p.WithKeys(p.HeapBytes).MaxEntryBytes() - commandBytes
 }
 
-// MaxQueuedCommands limits those of a transaction. The node of the client has them twice.
-func (p MemoryPlan) MaxQueuedCommands() int64 { return p.MaxCommandBytes() / (2 * QueuedBytes) }
+// queuedCopies: the node of the client has the commands of a transaction twice.
+const queuedCopies = 2
+
+// MaxQueuedCommands limits those of a transaction. Its work gets only the memory that they leave.
+func (p MemoryPlan) MaxQueuedCommands() int64 {
+	return p.MaxCommandBytes() / (queuedCopies * QueuedBytes)
+}
 
 // MaxClientBytes is the default of maxmemory-clients, and so the longest reply. It is about InFlightBytes without keys.
 // Clients can have more than InFlightBytes only while nobody else needs that memory.
