@@ -385,7 +385,8 @@ func (c *conn) countMemory() {
 	if int64(n) != c.sessionBytes.Load() { // a load is much cheaper than a store
 		c.sessionBytes.Store(int64(n))
 	}
-	n += c.bufferBytes() + c.reader.PipelineBytes() + c.awaitedBytes + c.executedBytes
+	n += c.bufferBytes() + c.reader.PipelineBytes() + c.awaitedBytes
+	n += min(c.executedBytes, max(0, c.maxOutput/4*3-n)) // it is committed, so it must not close its client by itself
 	if t := c.multi; t != nil && t.long != nil && t.long == c.long {
 		n -= t.longBytes // it is still a part of the pipeline
 	}

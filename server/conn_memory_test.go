@@ -636,3 +636,14 @@ func TestATransactionCountsWhileItsSessionCommandsRunAndEndsWithItsClient(t *tes
 	c.buffers.close()
 	awaitStats(t, in, "the client is gone", func(st stats.Clients) bool { return st.Connected == 1 })
 }
+
+func TestACommittedTransactionDoesNotCloseItsOnlyClient(t *testing.T) {
+	t.Parallel()
+	const queued = 20_000
+	in := start(t, withClientMemory(queued*fsm.QueuedBytes))
+	w := dial(t, "tcp", in.addr)
+	w.exchange(t, []byte("MULTI\r\nSELECT 0\r\n"+strings.Repeat("INCR n\r\n", queued)), 2+queued)
+	if got := w.do(t, "EXEC"); !strings.HasSuffix(got, fmt.Sprintf(":%d\r\n", queued)) {
+		t.Errorf("the reply is %.50q", got)
+	}
+}
