@@ -887,6 +887,18 @@ func TestTheCommandsOfATransactionTakeMemoryFromItsWork(t *testing.T) {
 	}
 }
 
+func TestAScriptAtTheBeginningOfALongTransactionGetsLess(t *testing.T) {
+	s := storeWithKeyLimit(newest(Config{}), 48<<20, 0)
+	script := commandIn(0, "EVAL", "local t={} for i=1,400 do t[i]=('x'):rep(32768)..i end return #t", "0")
+	for queued, fits := range map[int]bool{1000: true, int(s.plan().MaxQueuedCommands()) * 3 / 4: false} {
+		commands := append([]Command{script}, slices.Repeat(commandsOf("DBSIZE"), queued)...)
+		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}})
+		if strings.Contains(reply, ":400\r\n") != fits {
+			t.Errorf("before %d commands: %.80q", queued, reply)
+		}
+	}
+}
+
 func TestAScriptGetsOnlyTheMemoryThatItsTransactionLeaves(t *testing.T) {
 	s := storeWithKeyLimit(newest(Config{}), 48<<20, 0)
 	publish := commandIn(0, "PUBLISH", "c", strings.Repeat("x", 1<<20))

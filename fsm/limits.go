@@ -96,7 +96,7 @@ func (s *executor) scriptVariableBytes() (limitBytes, reservedBytes int64) {
 
 // bytesLeftForScript returns what variables may count in the memory that the commands so far have not used.
 func (m *meter) bytesLeftForScript() int64 {
-	if m.memoryBytes() <= entryFreeBytes || m.onlyCounts {
+	if m.memoryBytes()+m.outerBytes <= entryFreeBytes || m.onlyCounts {
 		return math.MaxInt64
 	}
 	return max(m.plannedBytes()/scriptCopies, minPartBytes/4)
