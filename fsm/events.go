@@ -430,8 +430,8 @@ func (rs *reports) add(kind reportKind, number int, event string, key []byte, wo
 	rs.blocks[last], rs.mostWords = b, max(rs.mostWords, len(words))
 }
 
-// addBlock returns the index of a new block with room for a report. The limits count only lengths, so many reports must
-// fill their blocks well. These grow for that, because the allocator rounds a block for one report up to whole pages.
+// addBlock returns the index of a new block with room for a report. The limits count only the lengths of reports, so
+// blocks must be nearly full. Later blocks are larger, because they waste a smaller part for long reports.
 func (rs *reports) addBlock(needBytes int) int {
 	const wastedPart, maxDoublings = 16, 3
 	if last := len(rs.blocks) - 1; last >= 0 {

@@ -57,8 +57,8 @@ func (s *executor) prepared(id []byte, memoryBytes int) {
 	}
 }
 
-// countCompiled is called at the end of a command that has prepared code. That stays in the compiler while the
-// transaction goes on. heldBytes of it have counted for the command so far.
+// countCompiled counts compiled code for the rest of the transaction, because the compiler keeps it. Call it at the
+// end of the command that has prepared the code. heldBytes is the part that this command has counted already.
 //
 // The code of earlier transactions does not count, because it is dropped if memory is short.
 func (s *executor) countCompiled(bytes, heldBytes int64) {

@@ -95,8 +95,7 @@ func NeededKeyBytes(pinnedBytes, keptBytes int64) int64 { return pinnedBytes + k
 // MaxUserBytes limits the users with their rules.
 func (p MemoryPlan) MaxUserBytes() int64 { return p.MaxCommandBytes() / 8 }
 
-// scriptCopies: with their copies and their gaps in the heap, the variables of a script may need so much more than
-// they count.
+// The variables of a script may take scriptCopies times what they count, because of copies and fragmentation.
 const scriptCopies = 3
 
 // MaxScriptBytes limits the variables of a script.

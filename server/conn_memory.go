@@ -35,7 +35,8 @@ const (
 	leastBufferBytes = 2 << 10
 	keepBuffersFor   = time.Second
 	sparePart        = 8
-	// A client is idle idleAfter its holding.changedAt. The active ones can always get activePart of the limit.
+	// A client is idle if it has shown no activity for idleAfter, see holding.changedAt.
+	// The active clients can always get 1/activePart of the limit.
 	idleAfter  = 2 * time.Second
 	activePart = 4
 )
@@ -386,7 +387,8 @@ func (c *conn) countMemory() {
 		c.sessionBytes.Store(int64(n))
 	}
 	n += c.bufferBytes() + c.reader.PipelineBytes() + c.awaitedBytes
-	n += min(c.executedBytes, max(0, c.maxOutput/4*3-n)) // it is committed, so it must not close its client by itself
+	// The transaction is committed. So its memory alone must not close the client.
+	n += min(c.executedBytes, max(0, c.maxOutput/4*3-n))
 	if t := c.multi; t != nil && t.long != nil && t.long == c.long {
 		n -= t.longBytes // it is still a part of the pipeline
 	}
@@ -407,8 +409,9 @@ func (c *conn) holdsOnlyItsRequest() bool {
 	return queuedBytes+int64(c.session.memoryBytes()) <= largeSessionBytes
 }
 
-// freeSessionIfClosed frees the session as soon as the connection is closed, although that waits for the node. Its own
-// command may need this memory. The connection must not use its session until it has called end.
+// freeSessionIfClosed is called before the connection waits for the node. If the connection is closed meanwhile, a
+// goroutine frees its session at once. The command of that client may need this memory.
+// The connection must not use its session until it has called end.
 func (c *conn) freeSessionIfClosed() (end func()) {
 	var goroutine sync.WaitGroup
 	ended := make(chan struct{})

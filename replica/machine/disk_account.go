@@ -113,8 +113,8 @@ func (a *DiskAccount) worthBytes() int64 {
 // also a deletion of items, may take that room, and it adds no data.
 func (a *DiskAccount) sharedBytes() int64 { return max(0, a.ColdBytes-a.ValueBytes) }
 
-// compactionBytes returns the room for the copy of a value file, as far as min-free-bytes does not have it. Files grow
-// with the data. One that is far above its share has a long value, and needs no copy when that goes.
+// compactionBytes returns the room that the compaction of one value file needs besides min-free-bytes. Files grow with
+// the data. An unusually large file has one long value. It needs no copy when that value is deleted.
 func (a *DiskAccount) compactionBytes() int64 {
 	return max(0, min(a.LargestFileBytes, a.ValueBytes/8)-a.MinFreeBytes/2)
 }

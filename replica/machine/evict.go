@@ -75,7 +75,8 @@ func (m *Machine) heardAccesses(msg *peer.Message) {
 	m.fx.Apply = append(m.fx.Apply, MergeAccesses{msg.Replica.Data[0]})
 }
 
-// mergeAccesses reports whether the machine must hear of the applier, so that it passes on more reports.
+// mergeAccesses merges the report of another member. If mustReport is true, the round must call the hook Applied.
+// The machine then passes on more reports.
 func (a *Applier) mergeAccesses(report []byte) (mustReport bool) {
 	a.store.MergeAccesses(report)
 	a.mergedBytes += len(report)
