@@ -116,7 +116,7 @@ type dryRunner struct {
 }
 
 func (s *Store) newDryRunner(maxSteps int64) *dryRunner {
-	own := newStore(Config{MaxBulkBytes: s.maxBulkBytes}, s.state, keyspace.New(1, s.secret))
+	own := newStore(Config{MaxBulkBytes: s.maxBulkBytes}, s.state, keyspace.New(1, s.secret), false)
 	own.OnFailure(func(Failure) {}) // a Miss can leave a value half changed
 	r := &dryRunner{executor: &own.executor, leftSteps: maxSteps, maxBytes: minBoundBytes}
 	if s.settings.MaxPinnedBytes() > 0 {

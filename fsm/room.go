@@ -25,14 +25,16 @@ type room struct {
 
 // Requester stands for one goroutine that asks for room. When it asks again, it has allocated what it wanted before.
 // That may be less than it has asked for.
-type Requester struct{ _ byte } // with a size, each has its own address
+type Requester struct {
+	IsView bool // it only reads, beside the applier
+}
 
 // makeRoomForOne returns MakeRoom for a new Requester, or nil.
-func (c *Config) makeRoomForOne() func(bytes int, isNeeded bool) bool {
+func (c *Config) makeRoomForOne(isView bool) func(bytes int, isNeeded bool) bool {
 	if c.MakeRoom == nil {
 		return nil
 	}
-	makeRoom, who := c.MakeRoom, &Requester{}
+	makeRoom, who := c.MakeRoom, &Requester{isView}
 	return func(bytes int, isNeeded bool) bool { return makeRoom(who, bytes, isNeeded) }
 }
 

@@ -72,14 +72,14 @@ func New(c Config) *Store {
 	c.Databases = cmp.Or(c.Databases, DefaultDatabases)
 	c.MaxBulkBytes = cmp.Or(c.MaxBulkBytes, DefaultMaxBulkBytes)
 	c.HighestLevel = cmp.Or(c.HighestLevel, HighestLevel)
-	return newStore(c, newState(c.Databases), keyspace.New(1, keyspace.Secret{}))
+	return newStore(c, newState(c.Databases), keyspace.New(1, keyspace.Secret{}), false)
 }
 
-func newStore(c Config, st state, readScripts *keyspace.Space) *Store {
+func newStore(c Config, st state, readScripts *keyspace.Space, isView bool) *Store {
 	s := &Store{config: c}
 	s.executor = executor{
 		state: st, handlers: handlerByNumber,
-		room:         newRoom(c.makeRoomForOne(), c.Budget.SpillsAll),
+		room:         newRoom(c.makeRoomForOne(isView), c.Budget.SpillsAll),
 		maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, meter: unmetered(),
 		observer: &observer{state: &s.state, readScripts: readScripts},
 	}
@@ -747,7 +747,7 @@ func (s *Store) keepScriptsOf(batch []Command, steps int64) (leftSteps int64) {
 // it for ReadBatch and Snapshot in another goroutine, and call EndView at the end.
 func (s *Store) View() *Store {
 	s.space.DropForecast()
-	v := newStore(s.config, s.clone(), s.observer.readScripts.Clone())
+	v := newStore(s.config, s.clone(), s.observer.readScripts.Clone(), true)
 	v.scriptsDigest = s.observer.readScripts.Digest()
 	v.maxReplyBytes, v.observer.onFailure, v.lacksKeys = s.maxReplyBytes, s.observer.onFailure, s.lacksKeys
 	return v

@@ -34,24 +34,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 			n.metrics.Raft.CommitSeconds.Observe(waited.Seconds())
 			n.config.Latency(EventCommit, waited)
 		},
-		Load: func(m raft.SnapshotMeta) (*fsm.Store, error) {
-			n.isLoading.Store(true)
-			defer n.isLoading.Store(false)
-			began := time.Now()
-			s, chain, err := n.config.loader().Install(m)
-			took := time.Since(began)
-			n.metrics.Snapshot.Observe(metrics.SnapshotRestore, took.Seconds(), err)
-			n.config.Latency(EventLoadSnapshot, took)
-			if err == nil {
-				n.noteSnapshot(&chain[0])
-				n.savedHead.Store(new(HeadOf(m.Index, s)))
-				n.installed.Store(m.Index)
-				n.fanout.reached(a.Index())
-				n.fanout.missed(s.Index())
-				n.fanout.join(s)
-			}
-			return s, err
-		},
+		Load:    n.loadSnapshot,
 		Discard: n.config.values.Files.Discard,
 		History: func(id string) { n.history.Store(id) },
 		Failed:  n.commandFailed,
@@ -65,9 +48,10 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 
 		NowMs: func() int64 { return time.Since(n.began).Milliseconds() },
 		NeedsViewsMemory: func(isOldRead bool) bool {
-			return (isOldRead || n.isLoading.Load()) && n.config.Heap.IsShort()
+			return (isOldRead || n.isLoading()) && n.config.Heap.IsShort()
 		},
 		NeedsViewsFiles: n.needsViewsFiles,
+		BeginLongRead:   n.config.Heap.BeginLongRead,
 
 		Start:  n.startSnapshot,
 		Drop:   func() { close(n.dropped) },
@@ -77,6 +61,32 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 		EditQueued: n.applies.edit,
 	})
 	return a
+}
+
+// loadSnapshot is ApplierHooks.Load.
+func (n *Node) loadSnapshot(m raft.SnapshotMeta) (*fsm.Store, error) {
+	began, loader := time.Now(), n.config.loader()
+	head, err := loader.LoadWithoutKeys(m)
+	if err != nil {
+		return nil, err
+	}
+	n.load.Store(&machine.SnapshotLoad{Index: m.Index, Level: head.Level()})
+	defer n.load.Store(nil)
+	loader.Check = n.checkLoad
+	s, chain, err := loader.Install(m)
+	took := time.Since(began)
+	n.metrics.Snapshot.Observe(metrics.SnapshotRestore, took.Seconds(), err)
+	n.config.Latency(EventLoadSnapshot, took)
+	if err != nil {
+		return head, err
+	}
+	n.noteSnapshot(&chain[0])
+	n.savedHead.Store(new(HeadOf(m.Index, s)))
+	n.installed.Store(m.Index)
+	n.fanout.reached(n.applier.Index())
+	n.fanout.missed(s.Index())
+	n.fanout.join(s)
+	return s, nil
 }
 
 func (n *Node) runBeside(read func() machine.ApplyItem) {

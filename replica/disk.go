@@ -234,7 +234,7 @@ func (n *Node) makeRoomForTransfer(offer raft.Message, bytes int64) {
 		}
 	}
 	if !fitsWithout(0) {
-		n.post(lacksRoomEvent{offer, fitsWithout(n.discardableBytes())})
+		n.post(lacksRoomEvent{offer, fitsWithout(n.discardableBytes()), n.load.Load()})
 	}
 }
 
@@ -248,6 +248,9 @@ func (n *Node) discardableBytes() int64 {
 		return bytes
 	}
 	bytes += max(0, n.wal.Stats().Bytes-dir.SegmentBytes())
+	if n.isLoading() { // that snapshot has replaced the own one
+		return bytes + dir.SnapshotsBytes()
+	}
 	if f := n.newest.Load(); f != nil {
 		bytes += f.chain.Bytes()
 	}
@@ -362,15 +365,32 @@ func (n *Node) awaitDisk() (hasWaited bool) {
 	if !files.IsFull() {
 		return false
 	}
-	n.noteStuck(true)
-	for files.IsFull() && !n.config.Heap.MakeRoom(0, false) && n.sleep(maxDiskPause) {
-		n.noteStuck(true)
-		if n.applies.contains(machine.EndsState) || n.applier.EndsStateLater() {
-			n.applier.AbandonEntry()
+	for n.noteStuck(true); files.IsFull() && n.config.Heap.StillLacksRoom(); n.noteStuck(true) {
+		if n.isStateEnding() {
+			n.applier.AbandonEntry() // a load ends at its next read, see checkLoad
+			break
+		}
+		if !n.sleep(maxDiskPause) {
 			break
 		}
 	}
 	return true
+}
+
+// isStateEnding reports whether the applier will soon discard or replace its state. Only the applier calls it.
+func (n *Node) isStateEnding() bool {
+	return n.applies.contains(machine.EndsState) || n.applier.EndsStateLater()
+}
+
+// checkLoad is Loader.Check for a snapshot of the leader.
+func (n *Node) checkLoad() error {
+	switch {
+	case n.isStopping():
+		return machine.ErrInterrupted
+	case n.wasApplierStuck && n.isStateEnding():
+		return machine.ErrAbandoned
+	}
+	return nil
 }
 
 // notePause is called after each round of the applier.

@@ -75,6 +75,7 @@ type (
 	lacksRoomEvent      struct {
 		offer            raft.Message
 		fitsWithoutState bool
+		load             *machine.SnapshotLoad
 	}
 	diskEvent machine.DiskReport
 
@@ -123,7 +124,9 @@ func (snapshotWantedEvent) handle(n *Node) { n.machine.RequestSnapshot() }
 func (e statusEvent) handle(n *Node)       { e <- n.status() }
 func (e raiseEvent) handle(n *Node)        { n.machine.Raise(machine.Problem(e)) }
 func (e resolveEvent) handle(n *Node)      { n.machine.Resolve(string(e)) }
-func (e lacksRoomEvent) handle(n *Node)    { n.machine.LacksRoomFor(e.offer, e.fitsWithoutState) }
+func (e lacksRoomEvent) handle(n *Node) {
+	n.machine.LacksRoomFor(e.offer, e.fitsWithoutState, e.load)
+}
 func (e diskEvent) handle(n *Node)         { n.diskSeen(machine.DiskReport(e)) }
 func (e fetchedEvent) handle(n *Node)      { n.machine.Core.Fetched(e.fetch, e.entries) }
 func (e snapshotDoneEvent) handle(n *Node) { n.machine.SnapshotDone(e.run, e.meta, e.ok) }

@@ -10,7 +10,6 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica/machine"
-	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -86,23 +85,11 @@ func (c *Config) warnOfLessMemory(snapshot *wal.SnapshotFile) {
 	if snapshot == nil || c.Heap == nil {
 		return
 	}
-	head, err := readHead(*snapshot)
+	head, err := readState(*snapshot, fsm.ReadHead)
 	if own := c.Heap.Plan().KeyBytes; err == nil && fsm.IsMuchLower(uint64(own), uint64(head.KeyBytes)) {
 		c.Log.Warn("the snapshot is from a time with more memory; if the kernel kills this start, give the node more",
 			"event", "less_memory", "key_bytes", own, "earlier_key_bytes", head.KeyBytes)
 	}
-}
-
-func readHead(snapshot wal.SnapshotFile) (fsm.Head, error) {
-	payload, err := snapshot.Open()
-	if err != nil {
-		return fsm.Head{}, err
-	}
-	defer payload.Close()
-	if snapshot.IsThin {
-		return fsm.ReadHead(valuefile.StateWithoutValues(payload))
-	}
-	return fsm.ReadHead(payload)
 }
 
 func (c *Config) logOptions() wal.Options {

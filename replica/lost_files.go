@@ -33,7 +33,7 @@ func (n *Node) watchFiles() {
 // lostFile returns the path of a file that the next start needs and would not find, or "".
 func (n *Node) lostFile() string {
 	var snapshots []string
-	if newest := n.newest.Load(); newest != nil && !n.isLoading.Load() { // a load deletes them first
+	if newest := n.newest.Load(); newest != nil && !n.isLoading() { // a load deletes them first
 		for _, f := range newest.chain {
 			snapshots = append(snapshots, f.Path)
 		}

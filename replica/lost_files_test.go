@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"redoubt/internal/await"
+	"redoubt/replica/machine"
 )
 
 func TestDeletedFileIsAProblemAndNoStop(t *testing.T) {
@@ -36,11 +37,11 @@ func TestDeletedFileIsAProblemAndNoStop(t *testing.T) {
 		if lost := n.lostFile(); lost != path {
 			t.Errorf("%q is lost, want %q", lost, path)
 		}
-		n.isLoading.Store(true)
+		n.load.Store(&machine.SnapshotLoad{})
 		if lost := n.lostFile(); (lost == "") != (pattern == "snap/*.snap") {
 			t.Errorf("%s: %q is lost during a load", pattern, lost)
 		}
-		n.isLoading.Store(false)
+		n.load.Store(nil)
 		rename(away, path)
 	}
 	rename(path, away)

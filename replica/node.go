@@ -192,7 +192,6 @@ type Node struct {
 	wroteSeq          atomic.Uint64 // the newest write that is in the log
 	writingBytes      atomic.Int64  // of the snapshot that is being written
 	protectsSnapshot  atomic.Bool   // see machine.Machine.ProtectsSnapshot
-	isLoading         atomic.Bool   // a snapshot of the leader
 	isApplierPaused   atomic.Bool
 	wasApplierStuck   bool                       // guarded by applying
 	noRoom            atomic.Bool                // the logger waits for room
@@ -202,6 +201,8 @@ type Node struct {
 	stateQuery        atomic.Pointer[stateQuery] // the newest one
 	cleanings         atomic.Int64               // snapshots that run, and the deletions that follow them
 	scrubbedMs        atomic.Int64               // Unix time at which the last scrub of the memory ended; 0 = none
+
+	load atomic.Pointer[machine.SnapshotLoad] // usually nil
 
 	// For awaitsCleaning:
 	measured  atomic.Pointer[machine.DiskAccount]
@@ -469,6 +470,7 @@ func (n *Node) awaitAnswer(b *machine.Batch) error {
 }
 
 func (n *Node) isStopping() bool { return isClosed(n.quit) }
+func (n *Node) isLoading() bool  { return n.load.Load() != nil }
 
 func isClosed(c <-chan struct{}) bool {
 	select {

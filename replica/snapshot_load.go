@@ -26,6 +26,8 @@ type Loader struct {
 	Store  fsm.Config
 	// Tasks shows the progress. Without it, the load uses no clock and no goroutine, as the simulator needs it.
 	Tasks *progress.Tracker
+	// Check is called before each read. Its error ends the load. It may be nil.
+	Check func() error
 
 	isStart bool // the node does not run yet, so it cannot wait for room on its disk
 }
@@ -59,6 +61,28 @@ func (l Loader) Install(meta raft.SnapshotMeta) (*fsm.Store, wal.Chain, error) {
 		return nil, nil, err
 	}
 	return l.Load(meta)
+}
+
+// LoadWithoutKeys reads only the beginning of a snapshot, see fsm.RestoreWithoutKeys.
+func (l Loader) LoadWithoutKeys(meta raft.SnapshotMeta) (*fsm.Store, error) {
+	file, err := l.find(meta)
+	if err != nil {
+		return nil, err
+	}
+	return readState(file, func(state io.Reader) (*fsm.Store, error) { return fsm.RestoreWithoutKeys(state, l.Store) })
+}
+
+// readState calls read with the payload of a snapshot. It opens no value file.
+func readState[T any](file wal.SnapshotFile, read func(io.Reader) (T, error)) (result T, err error) {
+	payload, err := file.Open()
+	if err != nil {
+		return result, err
+	}
+	defer payload.Close()
+	if file.IsThin {
+		return read(valuefile.StateWithoutValues(payload))
+	}
+	return read(payload)
 }
 
 // find may not return the newest file, because the node may already have received the next one.
@@ -165,8 +189,11 @@ func (l Loader) decode(chain wal.Chain, states []io.Reader) (*fsm.Store, error) 
 			return cmp.Or(l.Dir.RemoveReplacedSnapshots(chain.Last(), 1), files.KeepOnly(chain),
 				l.Dir.RemoveUnfinishedAtStart(), files.RemoveAbandoned())
 		})
+		l.Check = func() error { return l.checkRoom(removeUnused) }
+	}
+	if l.Check != nil {
 		for i, state := range states {
-			states[i] = guardedReader{state, func() error { return l.checkRoom(removeUnused) }}
+			states[i] = guardedReader{state, l.Check}
 		}
 	}
 	if chain[0].IsThin {

@@ -161,6 +161,9 @@ func (n *Node) perform(fx machine.Effects) {
 	if fx.SaveRuns != nil {
 		n.saveRuns(fx.SaveRuns)
 	}
+	if t := fx.Transfer; t.To != "" {
+		n.log.Warn("the leader transfers its leadership, because "+t.Why, "event", "leader", "to", t.To)
+	}
 	if fx.EndReaders {
 		n.endReaders()
 	}

@@ -251,15 +251,23 @@ func (s *Space) Clone() *Space {
 	return c
 }
 
-// LetGo frees the pages that only this clone has. Afterwards it can only be released.
-func (s *Space) LetGo() { s.databases = nil }
+// LetGo frees the pages and the value files that only this clone has. Afterwards it can only be released.
+func (s *Space) LetGo() {
+	s.databases = nil
+	s.releaseValues()
+}
+
+func (s *Space) releaseValues() {
+	if s.origin != nil && s.disk.values != nil {
+		s.disk.values.Release()
+		s.disk.values = nil
+	}
+}
 
 // Release ends the use of a clone. The original Space must not be in use at the same time.
 func (s *Space) Release() {
 	s.origin.release(s.clones[0])
-	if s.disk.values != nil {
-		s.disk.values.Release()
-	}
+	s.releaseValues()
 }
 
 // Changes returns the number of records written or removed so far, including items of

@@ -193,3 +193,15 @@ func TestTreeOrder(t *testing.T) {
 		}
 	})
 }
+
+// Release must wait for the applier, and that may wait for the room of these files.
+func TestACloneLetsGoOfItsValuesOnce(t *testing.T) {
+	s, v := spilling(Budget{})
+	clone := s.Clone()
+	for _, end := range []func(){clone.LetGo, clone.Release, s.LetGo} {
+		end()
+		if v.holds != 0 {
+			t.Fatalf("%d holds are left", v.holds)
+		}
+	}
+}

@@ -14,6 +14,7 @@ import (
 
 // testValues count their reads, and have faults on request.
 type testValues struct {
+	holds int
 	MemoryValues
 	reads          int
 	readBytes      int // without those from the cache
@@ -59,7 +60,8 @@ func (v *testValues) Prefetch(addresses []Address, _ bool) func() {
 	return func() { v.fetched = append(v.fetched, addresses...) }
 }
 
-func (v *testValues) Hold() Values { return v }
+func (v *testValues) Hold() Values { v.holds++; return v }
+func (v *testValues) Release()     { v.holds-- }
 
 func (v *testValues) NeedsSweep(bytes int64) bool { return v.sweepBytes > 0 && bytes >= v.sweepBytes }
 

@@ -236,6 +236,50 @@ func TestAFollowerGivesUpItsSnapshotAndItsLog(t *testing.T) {
 	c.awaitEqualState()
 }
 
+// The snapshot has all values, because the leader has more memory. Another program takes the room for their spill.
+func TestALoadThatFillsTheVolumeEnds(t *testing.T) {
+	for _, isStopped := range []bool{false, true} {
+		if testing.Short() && isStopped {
+			break
+		}
+		c := newCluster(t, 1, "--maxmemory", "1gb")
+		leader := c.nodes[0]
+		c.startAtHighestLevel(leader)
+		setLongKeys(t, leader, longKeys, 1)
+		must(t, dialRedis(t, leader.Addr), "SAVE")
+		small := c.joining("n2", leader)
+		c.inCgroups(0, 128)
+		small.onExt4(t, 600)
+		c.start(small)
+		c.await("the load", func() bool {
+			files, _ := filepath.Glob(filepath.Join(small.DataDir, "values", "*"))
+			return len(files) > 0
+		})
+		check(t, small.Pause())
+		free := small.fill(t, 1<<20)
+		check(t, small.Continue())
+		c.await("a full volume", func() bool {
+			s, _ := small.status()
+			return s.Problems.Has(machine.ProblemNoRoomForValues)
+		})
+		if isStopped {
+			check(t, small.Terminate())
+			if code := c.awaitExit(small); code != 0 {
+				t.Errorf("the exit code is %d", code)
+			}
+			free()
+			c.start(small)
+		}
+		must(t, dialRedis(t, leader.Addr), "FLUSHALL")
+		must(t, dialRedis(t, leader.Addr), "SET", "k", "last")
+		c.awaitReady(small)
+		c.wantGet(small, "k", "last")
+		c.killAll()
+		c.startAll()
+		c.awaitEqualState()
+	}
+}
+
 // In the log of the leader, such a write could never be committed, and no later one could pass it.
 func TestAWriteThatOnlyTheLeaderHasRoomForIsRefused(t *testing.T) {
 	c := newCluster(t, 3)

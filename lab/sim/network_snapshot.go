@@ -89,7 +89,7 @@ func (s *shipment) read(send machine.SnapshotSend) error {
 // offer opens the receiver, and returns the offset at which the transfer goes on.
 func (s *shipment) offer() (offset int64, err error) {
 	if to := s.to; to.rng.IntN(4) == 0 && (to.values.Stats().Files > 0 || to.rng.IntN(4) == 0) { // its files fill it
-		to.postSoon(func(m *machine.Machine) { m.LacksRoomFor(s.msg.Message, true) })
+		to.postSoon(func(m *machine.Machine) { m.LacksRoomFor(s.msg.Message, true, nil) })
 		return 0, wal.ErrNoSpace
 	}
 	var r peer.Receiver

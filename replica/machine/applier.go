@@ -76,6 +76,8 @@ type ApplierHooks struct {
 	History func(id string)
 	// Beside runs a read in another goroutine, and passes its result to a Round.
 	Beside func(read func() ApplyItem)
+	// BeginLongRead is called before Beside for a read of a client, which calls end when it is over. It may be nil.
+	BeginLongRead func() (end func())
 	// Later passes an item to a later Round. It may be nil.
 	Later func(ApplyItem)
 	// EditQueued passes the items of the next Round to edit, which may replace them. It may be nil.
@@ -147,6 +149,9 @@ func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Appli
 	}
 	if hooks.IsStopping == nil {
 		hooks.IsStopping = func() bool { return false }
+	}
+	if hooks.BeginLongRead == nil {
+		hooks.BeginLongRead = func() func() { return func() {} }
 	}
 	if hooks.NowMs == nil {
 		hooks.NowMs = func() int64 { return 0 }
@@ -262,6 +267,10 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 		case InstallSnapshot:
 			moved, err = true, a.installInRound(it.Meta)
 		}
+		if errors.Is(err, ErrAbandoned) {
+			a.pauseRestOfRound()
+			return nil
+		}
 		if err = cmp.Or(err, a.store.ReadFailure()); err != nil {
 			return err
 		}
@@ -352,6 +361,9 @@ func (a *Applier) install(meta raft.SnapshotMeta) error {
 	a.DropSnapshot()
 	a.store.DropKeys()
 	store, err := a.hooks.Load(meta)
+	if errors.Is(err, ErrAbandoned) {
+		a.use(store)
+	}
 	if err != nil {
 		return fmt.Errorf("replica: load snapshot at index %d: %w", meta.Index, err)
 	}

@@ -109,7 +109,7 @@ func TestABackupHoldsItsPlaceInTheLog(t *testing.T) {
 		"beside another one":           {func(n *large) { n.HoldLog(2, n.handed, HoldMs) }, true},
 		"until it has gone on":         {func(n *large) { n.HoldLog(1, n.handed, HoldMs) }, false},
 		"not if it is silent":          {func(n *large) { n.UpMicros += HoldMs * 1000 }, false},
-		"not if a snapshot lacks room": {func(n *large) { n.LacksRoomFor(raft.Message{}, false) }, false},
+		"not if a snapshot lacks room": {func(n *large) { n.LacksRoomFor(raft.Message{}, false, nil) }, false},
 		"not if the disk is short":     {func(n *large) { n.dropKeptLog() }, false},
 	} {
 		n := newLarge(t, fsm.LevelNewSnapshots)

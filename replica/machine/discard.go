@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"errors"
 	"slices"
 
 	"redoubt/fsm"
@@ -28,20 +29,29 @@ type DiscardState struct{ UpTo uint64 }
 
 func (DiscardState) isApplyItem() {}
 
+// SnapshotLoad describes a snapshot of the leader that the applier loads.
+type SnapshotLoad struct{ Index, Level uint64 }
+
 // LacksRoomFor is called for the message of a snapshot that does not fit on the disk. The log that readers hold goes
-// first. The state goes at a later offer, if that helps.
-func (m *Machine) LacksRoomFor(offer raft.Message, fitsWithoutState bool) {
+// first. The state goes at a later offer, if that helps. load is nil unless the applier loads a snapshot.
+func (m *Machine) LacksRoomFor(offer raft.Message, fitsWithoutState bool, load *SnapshotLoad) {
 	hasFreed := m.dropKeptLog()
 	if hasFreed || !fitsWithoutState {
 		return
 	}
 	leader, term := m.Core.Leader()
 	last := m.Core.Status().LastIndex
+	level := m.levels.inForce
+	isLoadStuck := load != nil && load.Index == m.snapshot.meta.Index && m.problems.Has(ProblemNoRoomForValues)
+	if isLoadStuck {
+		level = load.Level
+	}
 	switch {
-	case m.applied < m.snapshot.meta.Index || m.Core.Status().FirstIndex > m.handed+1: // a state is being replaced
+	case m.applied < m.snapshot.meta.Index && !isLoadStuck: // a state is being replaced
+	case m.Core.Status().FirstIndex > m.handed+1: // or will be
 	case m.LacksState() || offer.From != leader || offer.Term != term || offer.Snapshot.Index <= last:
 	case m.Core.TermSeq() > m.persisted: // after a crash, it must not tell an older leader what is committed
-	case m.levels.inForce < fsm.LevelNewSnapshots: // a leader with 0.2.0 would not see the request
+	case level < fsm.LevelNewSnapshots: // a leader with 0.2.0 would not see the request
 	case m.Stale() || m.unconfirmed(): // its log or its state may be all that is left of something
 	default:
 		m.Discarded(last)
@@ -166,8 +176,16 @@ func (a *Applier) abandoned() {
 	a.store.DropKeys()
 	a.index, a.term = a.index-1, a.termBefore // or the feed would pass the entry without its changes
 	a.paused = append(a.paused, a.current)
+	a.isExecuting, a.isAbandoned = false, false
+	a.pauseRestOfRound()
+}
+
+// ErrAbandoned is an error of ApplierHooks.Load. It is AbandonEntry for a load, and comes with a Store without keys.
+var ErrAbandoned = errors.New("replica: a later snapshot makes this one useless")
+
+func (a *Applier) pauseRestOfRound() {
 	a.paused = append(a.paused, a.next...)
-	a.next, a.isExecuting, a.isAbandoned = nil, false, false
+	a.current, a.next = nil, nil
 }
 
 func (a *Applier) discard(upTo uint64) error {

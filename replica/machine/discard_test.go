@@ -31,9 +31,34 @@ func behindFollower() *Machine {
 func TestAStateIsDiscardedOnlyIfAMajorityOfOthersHasMore(t *testing.T) {
 	for i, offer := range []raft.Message{offerOf("n2", 2, 12), offerOf("n2", 2, 11), offerOf("n2", 1, 12), offerOf("n3", 2, 12)} {
 		m := behindFollower()
-		m.LacksRoomFor(offer, true)
+		m.LacksRoomFor(offer, true, nil)
 		if discards := slices.Contains(rest(m).Apply, ApplyItem(DiscardState{11})); discards != (i == 0) {
 			t.Errorf("%+v of entry %d: %v", offer, offer.Snapshot.Index, discards)
+		}
+	}
+}
+
+func TestOnlyAStuckLoadIsDiscarded(t *testing.T) {
+	for _, test := range []struct {
+		load              *SnapshotLoad
+		isStuck, discards bool
+	}{
+		{&SnapshotLoad{20, fsm.HighestLevel}, true, true},
+		{&SnapshotLoad{20, fsm.HighestLevel}, false, false},
+		{&SnapshotLoad{15, fsm.HighestLevel}, true, false},
+		{&SnapshotLoad{20, fsm.LowestLevel}, true, false},
+		{nil, true, false},
+	} {
+		m := behindFollower()
+		m.levels.inForce = 0 // a new member
+		hear(m, "n2", 2, offerOf("n2", 2, 20))
+		rest(m)
+		if test.isStuck {
+			m.Raise(Problem{Name: ProblemNoRoomForValues})
+		}
+		m.LacksRoomFor(offerOf("n2", 2, 30), true, test.load)
+		if slices.Contains(rest(m).Apply, ApplyItem(DiscardState{20})) != test.discards {
+			t.Errorf("%+v, stuck is %t: it does the opposite", test.load, test.isStuck)
 		}
 	}
 }

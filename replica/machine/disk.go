@@ -127,7 +127,7 @@ func (m *Machine) Disk(report DiskReport) {
 	if a.spareBytes() >= 0 {
 		d.lastFit = spillMark{report.SpilledBytes, a.ColdBytes}
 	}
-	if !d.isInCycle {
+	if !d.isInCycle || m.problems.Has(ProblemNoRoomForValues) { // the snapshot may wait behind the stuck entry
 		m.takeRoomBack(&a)
 	}
 	full := a.RoomBytes() < 0 && !m.expectsRoom(&a, 0)

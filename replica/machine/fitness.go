@@ -13,6 +13,9 @@ import (
 type fitness struct {
 	appliers   byMember[applierProgress]
 	transferMs int64 // when this node became the leader, or last tried a transfer
+
+	writingBytes    int64 // see DiskAccount
+	snapshotMovedMs int64 // when these last changed, or no write waited for a snapshot
 }
 
 type applierProgress struct {
@@ -35,6 +38,7 @@ func (m *Machine) standsStill(id raft.NodeID) bool {
 
 func (m *Machine) tickFitness() {
 	f := &m.fitness
+	m.noteSnapshotProgress()
 	m.noteApplied(m.Core.ID(), m.applied)
 	var newest uint64
 	for _, p := range f.appliers {
@@ -50,9 +54,12 @@ func (m *Machine) tickFitness() {
 		f.transferMs = m.upMs()
 	case m.upMs()-f.transferMs < stuckMs:
 	case m.standsStill(m.Core.ID()):
-		m.transferToFitMember(func(id raft.NodeID) bool { return f.appliers.get(id).applied > m.applied })
+		isAhead := func(id raft.NodeID) bool { return f.appliers.get(id).applied > m.applied }
+		m.transferToFitMember("it applies no entries, although others do", isAhead)
+	case m.snapshotDelaysWrites():
+		m.transferToFitMember("writes wait for its snapshot, which makes no progress", m.hasRoomInLog)
 	case m.hasLeastRoom():
-		m.transferToFitMember(m.hasMoreRoom)
+		m.transferToFitMember("its volume is much shorter than those of a majority", m.hasMoreRoom)
 	}
 }
 
@@ -76,15 +83,42 @@ func (m *Machine) hasMoreRoom(id raft.NodeID) bool {
 	return m.memoryOf(id).disk/2 >= m.disk.limit.bytes
 }
 
+// snapshotDelaysWrites reports whether writes wait for a snapshot that has written nothing for stuckMs. They reach no
+// log, so nothing else shows that the disk hangs.
+func (m *Machine) snapshotDelaysWrites() bool { return m.upMs()-m.fitness.snapshotMovedMs >= stuckMs }
+
+func (m *Machine) noteSnapshotProgress() {
+	f, writingBytes := &m.fitness, m.disk.report.WritingBytes
+	hasBegun := m.snapshot.running && m.applied >= m.snapshot.askedIndex
+	if !hasBegun || !m.disk.hasDelayed || writingBytes != f.writingBytes {
+		f.writingBytes, f.snapshotMovedMs = writingBytes, m.upMs()
+	}
+}
+
 // transferToFitMember tries to transfer the leadership to a better member that would keep it.
-func (m *Machine) transferToFitMember(isBetter func(raft.NodeID) bool) {
+func (m *Machine) transferToFitMember(why string, isBetter func(raft.NodeID) bool) {
 	m.fitness.transferMs = m.upMs()
-	for _, p := range m.Core.Status().Peers {
-		delay := m.timing.reported.get(p.ID)
+	m.transferLeadership(why, func(id raft.NodeID) bool {
+		delay := m.timing.reported.get(id)
 		isQuick := m.electionExtra(delay) == 0 || delay <= m.majorityDelay()
-		isFit := p.Active && p.State == raft.StateReplicate && m.MemberReady(p.ID) && isQuick
-		if isFit && isBetter(p.ID) && m.Core.TransferLeadership(p.ID) == nil {
-			return
+		return m.MemberReady(id) && isQuick && isBetter(id)
+	})
+}
+
+// transferLeadership begins a transfer to the first suitable voter that follows the log, if there is one.
+func (m *Machine) transferLeadership(why string, isSuitable func(raft.NodeID) bool) bool {
+	for _, p := range m.Core.Status().Peers {
+		follows := p.Active && p.State == raft.StateReplicate
+		if follows && isSuitable(p.ID) && m.Core.TransferLeadership(p.ID) == nil {
+			m.fx.Transfer = Transfer{p.ID, why}
+			return true
 		}
 	}
+	return false
+}
+
+// Transfer is a transfer of the leadership that no operator has asked for.
+type Transfer struct {
+	To  raft.NodeID
+	Why string // what is wrong with this leader
 }

@@ -17,6 +17,9 @@ func TestALeaderGivesWayToABetterMember(t *testing.T) {
 		m.memory.heard.set("n3", memoryReport{disk: limitsMB[2] * mb})
 	}
 	ahead := func(m *Machine) { m.noteApplied("n3", m.applied+1) }
+	snapshot := func(m *Machine, delaysWrites bool, entriesBefore uint64) {
+		m.snapshot.running, m.snapshot.askedIndex, m.disk.hasDelayed = true, m.applied+entriesBefore, delaysWrites
+	}
 	for name, test := range map[string]struct {
 		change func(*Machine)
 		want   raft.NodeID
@@ -28,6 +31,9 @@ func TestALeaderGivesWayToABetterMember(t *testing.T) {
 		"one volume is not known":     {func(m *Machine) { volumes(m, 30, 10, 0, 80) }, "n3"},
 		"a majority is short":         {func(m *Machine) { volumes(m, 30, 10, 15, 80) }, ""},
 		"its volume is only smallest": {func(m *Machine) { volumes(m, 500, 200, 900, 900) }, ""},
+		"its snapshot hangs":          {func(m *Machine) { snapshot(m, true, 0) }, "n2"},
+		"no write waits for that":     {func(m *Machine) { snapshot(m, false, 0) }, ""},
+		"that has not begun":          {func(m *Machine) { snapshot(m, true, 1) }, ""},
 	} {
 		m := leaderOf(t, members(3))
 		confirmsAll(m, "n2")
@@ -39,6 +45,9 @@ func TestALeaderGivesWayToABetterMember(t *testing.T) {
 		m.tickFitness()
 		if got := m.Core.Status().Transferee; got != test.want || early != "" {
 			t.Errorf("%s: it transfers to %q, and at once to %q", name, got, early)
+		}
+		if logged := m.Flush().Transfer; logged.To != test.want {
+			t.Errorf("%s: the log gets %+v", name, logged)
 		}
 	}
 }

@@ -136,7 +136,9 @@ func (a *Applier) nextLongRead(l *lane) {
 		l.kill = make(chan struct{}, 1)
 	}
 	view.OnPoll(a.pollOfRead(b, l.kill))
+	noteEnd := a.hooks.BeginLongRead()
 	a.hooks.Beside(func() ApplyItem {
+		defer noteEnd()
 		end := &endRead{lane: l, view: view}
 		var ok bool
 		end.settled, ok = b.read(view, seed, limits)

@@ -23,6 +23,7 @@ type Effects struct {
 	Copy       []*EntryCopy
 	Compact    uint64    // entries up to here may be deleted from the log
 	EndReaders bool      // see valuefile.Files.EndReaders
+	Transfer   Transfer  // only for the log of the node; usually empty
 	SaveRuns   *wal.Runs // save this and call RunsSaved; nil = nothing
 }
 

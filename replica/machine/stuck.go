@@ -56,14 +56,10 @@ func (m *Machine) abandonStuckEntries() {
 
 // transferIfOtherHasRoom is for a stuck leader. The core keeps the leadership while no majority has room.
 func (m *Machine) transferIfOtherHasRoom() bool {
-	for _, p := range m.Core.Status().Peers {
-		hasRoom := p.Active && p.State == raft.StateReplicate && !m.windowOf(p.ID).isDiskFull
-		if hasRoom && m.Core.TransferLeadership(p.ID) == nil {
-			return true
-		}
-	}
-	return false
+	return m.transferLeadership("its disk has no room", m.hasRoomInLog)
 }
+
+func (m *Machine) hasRoomInLog(id raft.NodeID) bool { return !m.windowOf(id).isDiskFull }
 
 // reportStuck completes the reply of a follower.
 func (m *Machine) reportStuck(msg *peer.Message) {

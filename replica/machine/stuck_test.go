@@ -162,6 +162,50 @@ func TestASnapshotOfTheLeaderEndsAStuckEntry(t *testing.T) {
 	}
 }
 
+func TestALaterSnapshotEndsAStuckLoad(t *testing.T) {
+	n := newAlone(t)
+	a := n.applier
+	a.hooks.Load = func(meta raft.SnapshotMeta) (*fsm.Store, error) {
+		if meta.Index < 99 {
+			head := newStore()
+			head.DropKeys()
+			return head, ErrAbandoned
+		}
+		return newStore(), nil
+	}
+	a.hooks.Applied = func(st Applied) {
+		if st.Index != 99 {
+			t.Errorf("it reports the state at %d", st.Index)
+		}
+	}
+	write, entry := writeOf(n, "SET k v")
+	for _, items := range [][]ApplyItem{
+		{InstallSnapshot{raft.SnapshotMeta{Index: 50}}, entry}, {InstallSnapshot{raft.SnapshotMeta{Index: 99}}},
+	} {
+		if err := a.Round(items); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if a.Index() != 99 || a.IsPaused() || a.store.LacksKeys() || !write.unknown {
+		t.Errorf("at entry %d, paused %t, reply %q", a.Index(), a.IsPaused(), write.Reply)
+	}
+}
+
+func TestAStuckEntryGetsTheRoomOfReadersAlsoIfASnapshotWaitsBehindIt(t *testing.T) {
+	n := newAlone(t)
+	n.Disk(reportOf(900<<20, 100<<20))
+	n.want("SET k 1", "+OK\r\n")
+	n.RequestSnapshot()
+	n.Flush()
+	n.Raise(Problem{Name: ProblemNoRoomForValues})
+	full := reportOf(1<<20, 100<<20)
+	full.HeldBytes = 500 << 20
+	n.Disk(full)
+	if !n.Flush().EndReaders {
+		t.Error("the readers go on")
+	}
+}
+
 // confirmsAll lets a follower confirm the whole log of its leader.
 func confirmsAll(m *Machine, follower raft.NodeID) {
 	status := m.Core.Status()

@@ -193,13 +193,8 @@ func (m *Machine) transferIfStarved() bool {
 	if delaysPerElection*fast > m.timing.timer || m.electionExtra(m.timing.timer) == 0 {
 		return false
 	}
-	for _, p := range m.Core.Status().Peers {
-		isFit := p.Active && p.State == raft.StateReplicate && m.timing.reported.get(p.ID) <= fast
-		if isFit && m.Core.TransferLeadership(p.ID) == nil {
-			return true
-		}
-	}
-	return false
+	isFast := func(id raft.NodeID) bool { return m.timing.reported.get(id) <= fast }
+	return m.transferLeadership("it is short of CPU", isFast)
 }
 
 // showDelay raises the problem when the delay exceeds half of the configured election timeout, and

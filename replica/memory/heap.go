@@ -55,6 +55,7 @@ type Heap struct {
 	poolCalls    atomic.Uint64 // they show that the applier runs
 	wantedBytes  atomic.Int64  // of the allocation that waits
 
+	longReads     atomic.Int64 // that run
 	snapshots     atomic.Int64 // that run
 	snapshotBytes atomic.Int64 // that all of them have written
 
@@ -203,27 +204,28 @@ func (h *Heap) pool(pageBytes, newBytes int64) int64 {
 
 // MakeRoom prepares the heap for an allocation, and reports whether that fits.
 func (h *Heap) MakeRoom(bytes int, isNeeded bool) (fits bool) {
-	return h.prepare(bytes, isNeeded, func() {})
+	return h.prepare(nil, bytes, isNeeded, func() {})
 }
 
 // MakeRoomFor implements fsm.Config.MakeRoom. A requester never waits for its own earlier request. Otherwise a script
 // whose commands ask for more than they take would wait at each of them.
 func (h *Heap) MakeRoomFor(who *fsm.Requester, bytes int, isNeeded bool) (fits bool) {
 	if int64(bytes) <= h.marginBytes() || who == nil { // it neither waits for a reservation nor gets one
-		return h.MakeRoom(bytes, isNeeded)
+		return h.prepare(who, bytes, isNeeded, func() {})
 	}
 	h.mu.Lock()
 	if h.newest.requester == who {
 		h.reservedUntilBytes, h.newest = h.newest.earlierUntilBytes, reservation{}
 	}
 	h.mu.Unlock()
-	return h.prepare(bytes, isNeeded, func() { h.newest.requester = who }) // tryAllocate holds the lock
+	return h.prepare(who, bytes, isNeeded, func() { h.newest.requester = who }) // tryAllocate holds the lock
 }
 
 // AwaitFree implements fsm.Config.AwaitFree.
-func (h *Heap) AwaitFree(bytes int) (fits bool) { return h.prepare(bytes, true, nil) }
+func (h *Heap) AwaitFree(bytes int) (fits bool) { return h.prepare(nil, bytes, true, nil) }
 
-func (h *Heap) prepare(bytes int, isNeeded bool, allocate func()) (fits bool) {
+func (h *Heap) prepare(who *fsm.Requester, bytes int, isNeeded bool, allocate func()) (fits bool) {
+	isApplier := who == nil || !who.IsView
 	switch {
 	case h.tryAllocate(bytes, allocate):
 		return isNeeded || !h.isThrashing.Load() || !h.isThrashing.Swap(false)
@@ -231,13 +233,35 @@ func (h *Heap) prepare(bytes int, isNeeded bool, allocate func()) (fits bool) {
 		return true
 	case !isNeeded:
 		return false
-	case h.awaitDisk() || h.isOverdrawn.Load() && int64(bytes) <= h.marginBytes(): // a long one could end the node
+	case isApplier && h.awaitDisk():
+		return false
+	case h.isOverdrawn.Load() && int64(bytes) <= h.marginBytes(): // a long one could end the node
 		return false
 	case h.await(bytes, allocate):
+		return true
+	case isApplier && h.awaitLongReads(bytes) && h.await(bytes, allocate):
 		return true
 	}
 	h.overdraw()
 	return false
+}
+
+// BeginLongRead is for a read that runs beside the applier. It has no share, so it must end soon while IsShort.
+func (h *Heap) BeginLongRead() (end func()) {
+	h.longReads.Add(1)
+	return func() { h.longReads.Add(-1) }
+}
+
+// awaitLongReads has no time limit. The node would rather be late than pass its limit for memory that will be free.
+// No other long read can begin meanwhile, because the applier begins them.
+func (h *Heap) awaitLongReads(bytes int) (hasWaited bool) {
+	h.wantedBytes.Add(int64(bytes) + 1)
+	defer h.wantedBytes.Add(-int64(bytes) - 1)
+	for h.longReads.Load() > 0 {
+		time.Sleep(waitPause)
+		hasWaited = true
+	}
+	return hasWaited
 }
 
 // CollectIfFull is for work that makes garbage faster than the collector frees it by itself.
@@ -250,6 +274,12 @@ func (h *Heap) CollectIfFull() {
 // OnOverdraft makes the applier call await before it passes the limit of the heap. That should wait while the disk
 // takes no values, and report whether it has waited. Call OnOverdraft before the applier runs.
 func (h *Heap) OnOverdraft(await func() bool) { h.awaitDisk = await }
+
+// StillLacksRoom is for each turn of that wait. The applier answers late batches meanwhile, so it counts as running.
+func (h *Heap) StillLacksRoom() bool {
+	h.poolCalls.Add(1)
+	return !h.MakeRoom(0, false)
+}
 
 // Allocate is make for bytes in flight. It may wait for the applier, but not for ever: this very allocation may be
 // needed to commit earlier entries.

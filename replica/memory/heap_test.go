@@ -195,6 +195,22 @@ func TestALongAllocationWaitsAlsoAfterAWaitInVain(t *testing.T) {
 	})
 }
 
+func TestTheApplierWaitsForALongReadThatEndsLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newProcess(1000, 500)
+		end := p.BeginLongRead()
+		time.AfterFunc(time.Minute, func() {
+			if p.IsShort() {
+				p.setOther(0)
+			}
+			end()
+		})
+		if !p.MakeRoom(300*mb, true) {
+			t.Error("it passes the limit")
+		}
+	})
+}
+
 func TestShortAllocationsAskTheHoldersAlsoAfterAWaitInVain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newProcess(1000, 700)
@@ -271,6 +287,36 @@ func TestAShortageLastsWhileTheApplierStands(t *testing.T) {
 		p.Admit(0, nil)
 		if waited := time.Since(began); waited < time.Minute || waited > time.Minute+maxWait {
 			t.Errorf("a client waits %v", waited)
+		}
+	})
+}
+
+// Otherwise no operator could ask the node what is wrong.
+func TestAShortageEndsWhileTheApplierWaitsForTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, began := newProcess(1000, 0), time.Now()
+		p.Watch(func() {})
+		p.setOther(700)
+		time.AfterFunc(time.Minute, p.spill)
+		time.AfterFunc(time.Second, func() { p.StillLacksRoom() })
+		p.Admit(0, nil)
+		if waited := time.Since(began); waited > 2*maxWait {
+			t.Errorf("a client waits %v", waited)
+		}
+	})
+}
+
+func TestOnlyTheApplierWaitsForTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, who := range []fsm.Requester{{}, {IsView: true}} {
+			for _, bytes := range []int{mb, 200 * mb} {
+				p, hasWaited := newProcess(1300, 400), false
+				p.OnOverdraft(func() bool { hasWaited = true; return true })
+				p.MakeRoomFor(&who, bytes, true)
+				if hasWaited == who.IsView {
+					t.Errorf("%+v with %d bytes: waited is %t", who, bytes, hasWaited)
+				}
+			}
 		}
 	})
 }
