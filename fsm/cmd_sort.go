@@ -178,7 +178,7 @@ var orderOfTexts = sortOrder[sortText]{
 // are compared: the order must be the same on all nodes.
 func sorted[V any](c *call, s *sortOptions, elements iter.Seq[[]byte], n int, by sortOrder[V]) iter.Seq[[]byte] {
 	from, to := s.limit(n)
-	first := topK[sortItem[V]]{k: max(to, 1), compare: func(a, b sortItem[V]) int {
+	first := topK[sortItem[V]]{k: max(to, 1), poll: c.poll, compare: func(a, b sortItem[V]) int {
 		if s.descending {
 			a, b = b, a
 		}
@@ -237,6 +237,7 @@ func withoutPage(text []byte) []byte {
 type topK[T any] struct {
 	k       int
 	compare func(a, b T) int
+	poll    func() // see call.poll
 	items   []T
 	isCut   bool // the first k items are sorted, and later ones were dropped
 
@@ -275,7 +276,14 @@ func (t *topK[T]) add(item T) (grownBytes int) {
 }
 
 func (t *topK[T]) sorted() []T {
-	slices.SortFunc(t.items, t.compare)
+	comparisons := 0
+	slices.SortFunc(t.items, func(a, b T) int {
+		comparisons++
+		if comparisons%pollSteps == 0 {
+			t.poll()
+		}
+		return t.compare(a, b)
+	})
 	return t.items[:min(t.k, len(t.items))]
 }
 

@@ -2,7 +2,9 @@ package fsm
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -813,6 +815,19 @@ func TestLCSCanBeInterrupted(t *testing.T) {
 		})
 		if reply := s.ReadBatch([]Command{c}, 1, nil); string(reply) != "-ERR interrupted\r\n" {
 			t.Errorf("%s replies %.50q", c.Args[0], reply)
+		}
+	}
+}
+
+func TestASortCanBeInterrupted(t *testing.T) {
+	s := newest(Config{})
+	applyAlone(s, evalOf("for i=1,1e5 do r('geoadd','z',i*7919%100003/1e5,1,i*104729%100003) end"))
+	for _, line := range []string{"SORT_RO z ALPHA", "GEOSEARCH z FROMLONLAT 0.3 1 BYRADIUS 999 km ASC"} {
+		isSorting := false
+		s.OnPoll(func(bool) { isSorting = isSorting || bytes.Contains(debug.Stack(), []byte("slices.SortFunc")) })
+		s.ReadBatch(commandsOf(line), 1, nil)
+		if !isSorting {
+			t.Errorf("%s does not poll while it sorts", line)
 		}
 	}
 }

@@ -257,6 +257,7 @@ const (
 
 func (s *geoSearch) find(c *call, items *keyspace.Items) []geoMatch {
 	found, matches := topK[geoMatch]{k: int(min(cmp.Or(s.count, math.MaxInt), math.MaxInt)), compare: s.compare}, 0
+	found.poll = c.poll
 	found.bytesOf = func(m geoMatch) int { return len(m.member) }
 	mayBeCold := c.store.meter.mayBeCold()
 	for _, scores := range s.area.Scores() {
