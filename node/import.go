@@ -71,9 +71,20 @@ func (n *Node) importVolume(ctx context.Context, volume *transfer.Volume, dir wa
 	if err := dir.SaveAccesses(store.AccessesToSave()); err != nil {
 		log.Warn("the idle times and frequencies of the keys are not saved", "err", err)
 	}
+	n.warnOfLongAOF(dir, store, log)
 	log.Info("imported the data of Redis", "file", path,
 		"keys", store.Stats().Keys, "seconds", time.Since(began).Round(time.Millisecond).Seconds())
 	return id, nil
+}
+
+// warnOfLongAOF is for a small volume. The import changes no file of Redis, so the data get only the rest.
+func (n *Node) warnOfLongAOF(dir wal.Dir, store *fsm.Store, log *slog.Logger) {
+	aofBytes := n.redis.AOFBytes()
+	free, err := dir.FreeBytes()
+	if err == nil && n.config.AsRedis && aofBytes > max(2*store.MemoryBytes(), int64(free)) {
+		log.Warn("the AOF takes most of the volume, so writes may be refused or keys evicted: send BGREWRITEAOF",
+			"aof_bytes", aofBytes, "free_bytes", free)
+	}
 }
 
 // capacity lets an AOF pass the limits for a while, as far as the machine has memory for that.

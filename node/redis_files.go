@@ -66,6 +66,7 @@ type stateSource struct{ node *Node }
 
 func (s stateSource) History() string               { return s.node.handle.History() }
 func (s stateSource) MakeDiskRoom(bytes int64) bool { return s.node.handle.MakeDiskRoom(bytes) }
+func (s stateSource) DataBytes() int64              { return s.node.handle.Recent().Disk.DataBytes }
 
 // SnapshotReserveBytes is 0 during a stop, because the way back to Redis then matters more.
 func (s stateSource) SnapshotReserveBytes() int64 {

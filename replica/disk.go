@@ -258,12 +258,14 @@ func (n *Node) discardableBytes() int64 {
 }
 
 // MakeDiskRoom reports whether another file may take so many bytes now. It may use the room of the next snapshot, see
-// SnapshotReserveBytes. MakeDiskRoom deletes the older snapshot if that is necessary.
+// SnapshotReserveBytes. MakeDiskRoom deletes the older snapshot if that is necessary. A file that will free more than
+// it takes passes negative bytes. Even that one leaves the last bytes to the log.
 func (n *Node) MakeDiskRoom(bytes int64) bool {
-	dir, minFree := n.config.DataDir, n.config.MinFreeBytes
+	dir, minFree := n.config.DataDir, int64(n.config.MinFreeBytes)
+	neededBytes := max(minFree+minFree/changesFraction+bytes, minFree/changesFraction)
 	fits := func() bool {
 		free, err := dir.FreeBytes()
-		return err == nil && free >= minFree+minFree/changesFraction+uint64(bytes)
+		return err == nil && free >= uint64(neededBytes)
 	}
 	return fits() || dir.RemoveOldSnapshots(n.newestSnapshot(), 1) == nil && fits()
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -68,5 +69,27 @@ func TestALongEntryWaitsBrieflyForARecentMeasurement(t *testing.T) {
 				t.Errorf("%+v: it has waited %v, and asked %d times", test, waited, len(n.diskDue))
 			}
 		})
+	}
+}
+
+func TestOtherFilesLeaveTheRoomThatTheNodeNeeds(t *testing.T) {
+	t.Parallel()
+	const minFreeBytes, dataBytes = 4 << 20, 2 << 20
+	disk := &troubledFS{FS: wal.OS()}
+	g := newGroup(t, 1, func(c *Config) { c.DataDir.FS, c.MinFreeBytes = disk, minFreeBytes })
+	n := g.nodes[0]
+	g.want(0, "+OK\r\n", "SET a "+strings.Repeat("x", dataBytes))
+	await.Until(t, "the account has the data", func() bool { return n.Recent().Disk.DataBytes > dataBytes })
+	disk.free.Store(minFreeBytes * 3 / 2)
+	if _, err := (spareRoomWriter{io.Discard, n}).Write([]byte("state")); !wal.IsFull(err) {
+		t.Errorf("a saved state gets the room of the next snapshot: %v", err)
+	}
+	disk.free.Store(minFreeBytes / 2)
+	if n.MakeDiskRoom(1) || !n.MakeDiskRoom(-1<<30) {
+		t.Error("only a file that frees room may take a part of min-free-bytes")
+	}
+	disk.free.Store(minFreeBytes / 8)
+	if n.MakeDiskRoom(-1 << 30) {
+		t.Error("it gets the last bytes too")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"syscall"
 
 	"redoubt/fsm"
 	"redoubt/replica/machine"
@@ -56,7 +57,9 @@ func (n *Node) saveState(b *machine.Batch, state *fsm.Store) {
 	defer n.divergence.saving.Unlock()
 	id := &n.config.Identity
 	about := wal.DivergedState{Index: b.Index, Hash: state.Hash(), ClusterID: id.ClusterID, Databases: id.Databases}
-	path, err := n.config.DataDir.SaveDiverged(about, func(w io.Writer) error { return WriteState(w, b, state) })
+	path, err := n.config.DataDir.SaveDiverged(about, func(w io.Writer) error {
+		return WriteState(spareRoomWriter{w, n}, b, state)
+	})
 	if err == nil {
 		n.log.Warn("the state of this node is saved; see redoubt help state", "event", "diverged", "file", path)
 		return
@@ -65,4 +68,17 @@ func (n *Node) saveState(b *machine.Batch, state *fsm.Store) {
 	if !wal.IsTransient(err) {
 		n.fence(err)
 	}
+}
+
+// spareRoomWriter fails before it takes the room of the next snapshot. Only an operator would give that back.
+type spareRoomWriter struct {
+	file io.Writer
+	node *Node
+}
+
+func (w spareRoomWriter) Write(piece []byte) (int, error) {
+	if !w.node.MakeDiskRoom(int64(len(piece)) + w.node.Recent().SnapshotReserveBytes()) {
+		return 0, syscall.ENOSPC
+	}
+	return w.file.Write(piece)
 }

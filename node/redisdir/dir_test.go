@@ -46,6 +46,7 @@ func nodeWith(value string) *state {
 
 func (s *state) History() string               { return s.history }
 func (s *state) MakeDiskRoom(bytes int64) bool { return bytes <= s.freeBytes }
+func (s *state) DataBytes() int64              { return int64(len(s.value)) }
 func (s *state) SnapshotReserveBytes() int64   { return s.reserveBytes }
 
 func (s *state) WriteRDB(_ context.Context, d rdb.Dialect, out io.Writer) (uint64, error) {
@@ -347,6 +348,7 @@ func TestWriteLeavesRoomForTheNode(t *testing.T) {
 		{"no room for the file", 500, 400, 0, ErrNoRoom},
 		{"it would take the room of the next snapshot", 5000, 12_000, 10_000, ErrNoRoom},
 		{"it takes no more than the old file", 500, 600, 10_000, nil},
+		{"it frees much more than it takes", 100, 0, 10_000, nil},
 	} {
 		old := dumpOf(strings.Repeat("o", oldBytes))
 		d, node := imported(t, files{"dump.rdb": old}, "", wal.OS()), nodeWith(strings.Repeat("n", int(test.valueBytes)))

@@ -20,8 +20,11 @@ type Source interface {
 	History() string
 	// WriteRDB writes one state that has all confirmed writes, and returns its index.
 	WriteRDB(ctx context.Context, d rdb.Dialect, w io.Writer) (position uint64, err error)
-	// MakeDiskRoom reports whether the node can spare so many bytes of its disk now.
+	// MakeDiskRoom reports whether the node can spare so many bytes of its disk now. They are negative for a file that
+	// frees more than it takes.
 	MakeDiskRoom(bytes int64) bool
+	// DataBytes is about the size of the file.
+	DataBytes() int64
 	// SnapshotReserveBytes is how much more of the disk the node needs until its next snapshot has cut the log.
 	SnapshotReserveBytes() int64
 }
@@ -49,6 +52,14 @@ func (d *Dir) WrittenBytes() (finished, unfinished int64) {
 		return bytes
 	}
 	return size(d.config.Files.DBFilename) + size(d.config.Files.AppendFilename), size(tempName)
+}
+
+// AOFBytes returns the size of the AOF that Redis would load, or 0.
+func (d *Dir) AOFBytes() int64 {
+	if sets := d.dataSets(); len(sets) > 0 && sets[0].IsChosen && sets[0].IsAOF {
+		return sets[0].bytes
+	}
+	return 0
 }
 
 // RemoveUnfinished removes the file that a crash has left. The node must hold the lock of its directory.
@@ -81,6 +92,7 @@ func (d *Dir) write(ctx context.Context, from Source, name string, isAOF bool) (
 	}
 	w := &boundedWriter{
 		file: file, source: from, releasedBytes: releasedBytes, reserveBytes: from.SnapshotReserveBytes(),
+		freedBytes: max(0, releasedBytes-2*from.DataBytes()),
 	}
 	position, err := from.WriteRDB(ctx, dialect, w)
 	if err == nil {
@@ -233,6 +245,8 @@ type boundedWriter struct {
 	// The file may grow beyond releasedBytes only if the node keeps reserveBytes in the end.
 	releasedBytes, reserveBytes int64
 	writtenBytes, syncedBytes   int64
+	// The file will surely free freedBytes. So a long AOF can be replaced on a volume that it has filled.
+	freedBytes int64
 }
 
 func (w *boundedWriter) Write(piece []byte) (int, error) {
@@ -240,6 +254,8 @@ func (w *boundedWriter) Write(piece []byte) (int, error) {
 	w.writtenBytes += neededBytes
 	if w.writtenBytes > w.releasedBytes {
 		neededBytes += max(0, w.reserveBytes-w.releasedBytes)
+	} else {
+		neededBytes -= w.freedBytes
 	}
 	if !w.source.MakeDiskRoom(neededBytes) {
 		return 0, ErrNoRoom
