@@ -118,7 +118,8 @@ func (c *conn) waitWhilePartIsPaused() bool {
 		return true
 	}
 	writes := slices.ContainsFunc(commands, func(f fsm.Command) bool { return f.Class() == command.Write })
-	current := func() *pause { return c.pauseFor(c.inBatch[0], writes) }
+	isAnswered := !slices.ContainsFunc(commands, func(f fsm.Command) bool { return f.Class() != command.Session })
+	current := func() *pause { return c.pauseFor(isAnswered, writes) }
 	if current() == nil {
 		return true
 	}
@@ -150,15 +151,15 @@ func (c *conn) awaitUnpause(current func() *pause) signal {
 
 // pauseOf returns the pause that delays cmd, or nil. If cmd may write, it counts the connection as a writer.
 func (c *conn) pauseOf(cmd *servedCommand, args [][]byte) *pause {
-	return c.pauseFor(cmd, c.wouldWrite(cmd, args))
+	return c.pauseFor(passesPauseOfAll(cmd), c.wouldWrite(cmd, args))
 }
 
-func (c *conn) pauseFor(cmd *servedCommand, writes bool) *pause {
+func (c *conn) pauseFor(passesAll, writes bool) *pause {
 	if writes {
 		c.beginWriting()
 	}
 	p := c.server.pause.Load()
-	if p == nil || !p.stops(cmd, writes) {
+	if p == nil || !p.stops(passesAll, writes) {
 		return nil
 	}
 	if !time.Now().Before(p.until) {
@@ -168,13 +169,17 @@ func (c *conn) pauseFor(cmd *servedCommand, writes bool) *pause {
 	return p
 }
 
-// stops reports whether p delays cmd. CLIENT UNPAUSE always runs, and also the AUTH that may
-// have to come before it. Redis delays both, so nobody can end a pause of all commands there.
-func (p *pause) stops(cmd *servedCommand, writes bool) bool {
+func (p *pause) stops(passesAll, writes bool) bool {
 	if p.all {
-		return cmd.name != "client|unpause" && cmd.spec.Flags&command.FlagNoAuth == 0
+		return !passesAll
 	}
 	return writes
+}
+
+// passesPauseOfAll is true for CLIENT UNPAUSE, and for the AUTH that may have to come before it. Redis delays both, so
+// nobody can end a pause of all commands there.
+func passesPauseOfAll(cmd *servedCommand) bool {
+	return cmd.spec.Flags&command.FlagNoAuth != 0 || cmd.name == "client|unpause"
 }
 
 // wouldWrite reports whether cmd may write if it runs now. Inside MULTI, only EXEC does.

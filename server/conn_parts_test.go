@@ -262,6 +262,16 @@ func TestPauseStopsAPipelineBetweenTwoParts(t *testing.T) {
 	s.other.want(t, "GET n", "$1\r\n7\r\n")
 }
 
+func TestAPauseOfAllStopsAPartWhateverItsFirstCommandIs(t *testing.T) {
+	s := newPartsScene(t, 1)
+	for first, reply := range map[string]string{"UNKNOWN": "-ERR", "GET": "-ERR", "PING": "+PONG"} {
+		s.send([]string{longWrite, first, longRead, longRead}, func() { s.other.want(t, "CLIENT PAUSE 1000000 ALL", "+OK\r\n") })
+		s.expect("+OK")
+		s.other.want(t, "CLIENT UNPAUSE", "+OK\r\n")
+		s.expect(reply, ":0", ":0")
+	}
+}
+
 // A command has the rights of its position in the log.
 func TestRightsChangeBetweenTwoParts(t *testing.T) {
 	s := newPartsScene(t, 1)

@@ -26,7 +26,7 @@ const (
 type pipeline struct {
 	batch   *machine.Batch
 	long    *bigbytes.Padded // the argument that has memory of its own, or nil
-	inBatch []*servedCommand // the commands of batch, in the same order
+	inBatch []*servedCommand // the commands of batch, in the same order; nil for a refused or a queued one
 	lit     []byte           // memory for the literals in the batch
 	out     []byte           // replies that are not written yet
 	behind  bool             // the last write has left replies in the outbox
