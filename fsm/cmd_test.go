@@ -654,11 +654,9 @@ func TestScriptsOfLongReadsAreKept(t *testing.T) {
 		t.Fatal("the batch is short")
 	}
 	long := s.ViewFor(batch)
+	s.KeepScriptsOf(batch)
 	if replies := long.ReadBatch(batch, 1, nil); !bytes.HasPrefix(replies, []byte("-NOSCRIPT")) {
 		t.Errorf("a command finds the script of a later one: %q", replies)
-	}
-	if long.HasNewScripts() {
-		s.KeepScriptsOf(batch)
 	}
 	s.EndView(long)
 	for _, text := range scripts {

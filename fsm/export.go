@@ -30,6 +30,8 @@ type RDBOptions struct {
 	// MakeRoom is called before the export copies a long entry or name of a stream. It may be nil. If it returns false,
 	// the export fails.
 	MakeRoom func(bytes int) (fits bool)
+	// Check is called while a large value gives no piece for a long time. Its error ends the export. It may be nil.
+	Check func() error
 }
 
 var errNoMemoryForExport = errors.New("the node has no memory for a long entry or name of a stream")
@@ -52,24 +54,35 @@ func (s *Store) WriteRDB(o RDBOptions, send func(piece []byte) error) error {
 		return err
 	}
 	for db := 0; db < s.space.Databases() && !o.OnlyFunctions; db++ {
-		if err := s.writeDatabase(w, db, o.MakeRoom); err != nil {
+		if err := s.writeDatabase(w, db, o); err != nil {
 			return err
 		}
 	}
 	return w.End()
 }
 
-func (s *Store) writeDatabase(w *rdb.Writer, db int, makeRoom func(bytes int) bool) (err error) {
+func (s *Store) writeDatabase(w *rdb.Writer, db int, o RDBOptions) (err error) {
 	if s.space.Len(db) == 0 {
 		return nil
 	}
 	outer := s.meter
 	s.meter = unmetered()
-	s.meter.room = exportRoom(makeRoom)
+	s.meter.room = exportRoom(o.MakeRoom)
+	var stopErr error
+	if o.Check != nil {
+		s.space.OnWait(func() {
+			stopErr = o.Check()
+			if stopErr != nil {
+				panic(keyspace.Miss{})
+			}
+		})
+	}
 	defer func() {
 		s.meter = outer
+		s.space.OnWait(nil)
 		switch p := recover().(type) {
-		case nil:
+		case nil, keyspace.Miss:
+			err = cmp.Or(stopErr, err)
 		case noRoom:
 			err = errNoMemoryForExport
 		default:

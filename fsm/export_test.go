@@ -75,3 +75,30 @@ func TestAnExportAsksForTheMemoryOfAnEntryWithManyFields(t *testing.T) {
 		}
 	}
 }
+
+// The check of a value comes before its first piece.
+func TestAnExportEndsWithinALargeValue(t *testing.T) {
+	stopped := errors.New("stopped")
+	for _, fill := range []string{"for i=1,3000 do r('rpush','k',('v'):rep(900)) end", "r('set','k',('v'):rep(3e6))"} {
+		warm := newest(Config{})
+		applyAlone(warm, evalOf(fill))
+		cold, _ := onSlowDisk(fill)
+		for _, s := range []*Store{warm, cold} {
+			checks, sentBytes := 0, 0
+			check := func() error {
+				checks++
+				if checks < 3 {
+					return nil
+				}
+				return stopped
+			}
+			err := s.View().WriteRDB(RDBOptions{Check: check}, func(piece []byte) error {
+				sentBytes += len(piece)
+				return nil
+			})
+			if !errors.Is(err, stopped) || sentBytes > 0 {
+				t.Errorf("%s, with %d cold bytes: %v after %d bytes", fill, s.ColdBytes(), err, sentBytes)
+			}
+		}
+	}
+}

@@ -314,7 +314,10 @@ func (s *Store) Verify() (err error) {
 
 // LetGo is for the goroutine that has finished reading a View. Otherwise the View would keep all old pages during a
 // long entry, because EndView waits for that.
-func (s *Store) LetGo() { s.space.LetGo() }
+func (s *Store) LetGo() {
+	s.space.LetGo()
+	s.dropBuffers()
+}
 
 // NextScrub returns the next part of the slow check of the memory, with about maxBytes. view must be a new
 // View, and must last until the part has run. When a pass over all keys, scripts and stored replies is

@@ -60,8 +60,7 @@ type Store struct {
 	prefetchReader entryReader                   // see QueueEntryPrefetch
 	hints          [blockCommands]*keyspace.Hint // for the commands of the block
 
-	lacksKeys     bool   // see DropKeys
-	scriptsDigest uint64 // of observer.readScripts, when this view began
+	lacksKeys bool // see DropKeys
 }
 
 // blockCommands is the number of commands that are decoded and executed together.
@@ -720,9 +719,6 @@ func (s *Store) endAttempt(a *readAttempt) {
 	}
 }
 
-// HasNewScripts reports whether the reads of a view have stored scripts.
-func (s *Store) HasNewScripts() bool { return s.observer.readScripts.Digest() != s.scriptsDigest }
-
 // KeepScriptsOf stores the scripts of all EVAL_RO. What a view stores is lost with the view. It forgets the rest if the
 // checks of rights take long.
 func (s *Store) KeepScriptsOf(batch []Command) { s.keepScriptsOf(batch, shareSteps) }
@@ -748,7 +744,6 @@ func (s *Store) keepScriptsOf(batch []Command, steps int64) (leftSteps int64) {
 func (s *Store) View() *Store {
 	s.space.DropForecast()
 	v := newStore(s.config, s.clone(), s.observer.readScripts.Clone(), true)
-	v.scriptsDigest = s.observer.readScripts.Digest()
 	v.maxReplyBytes, v.observer.onFailure, v.lacksKeys = s.maxReplyBytes, s.observer.onFailure, s.lacksKeys
 	return v
 }

@@ -66,21 +66,21 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 // loadSnapshot is ApplierHooks.Load.
 func (n *Node) loadSnapshot(m raft.SnapshotMeta) (*fsm.Store, error) {
 	began, loader := time.Now(), n.config.loader()
-	head, err := loader.LoadWithoutKeys(m)
+	head, file, err := loader.LoadWithoutKeys(m)
 	if err != nil {
 		return nil, err
 	}
+	n.noteSnapshot(&file)
 	n.load.Store(&machine.SnapshotLoad{Index: m.Index, Level: head.Level()})
 	defer n.load.Store(nil)
 	loader.Check = n.checkLoad
-	s, chain, err := loader.Install(m)
+	s, _, err := loader.Install(m)
 	took := time.Since(began)
 	n.metrics.Snapshot.Observe(metrics.SnapshotRestore, took.Seconds(), err)
 	n.config.Latency(EventLoadSnapshot, took)
 	if err != nil {
 		return head, err
 	}
-	n.noteSnapshot(&chain[0])
 	n.savedHead.Store(new(HeadOf(m.Index, s)))
 	n.installed.Store(m.Index)
 	n.fanout.reached(n.applier.Index())

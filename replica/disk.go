@@ -248,9 +248,6 @@ func (n *Node) discardableBytes() int64 {
 		return bytes
 	}
 	bytes += max(0, n.wal.Stats().Bytes-dir.SegmentBytes())
-	if n.isLoading() { // that snapshot has replaced the own one
-		return bytes + dir.SnapshotsBytes()
-	}
 	if f := n.newest.Load(); f != nil {
 		bytes += f.chain.Bytes()
 	}

@@ -55,6 +55,7 @@ func (n *Node) saveIfDiverged(a *machine.Applier) {
 func (n *Node) saveState(b *machine.Batch, state *fsm.Store) {
 	n.divergence.saving.Lock()
 	defer n.divergence.saving.Unlock()
+	defer n.config.Heap.BeginSnapshot()()
 	id := &n.config.Identity
 	about := wal.DivergedState{Index: b.Index, Hash: state.Hash(), ClusterID: id.ClusterID, Databases: id.Databases}
 	path, err := n.config.DataDir.SaveDiverged(about, func(w io.Writer) error {
@@ -80,5 +81,6 @@ func (w spareRoomWriter) Write(piece []byte) (int, error) {
 	if !w.node.MakeDiskRoom(int64(len(piece)) + w.node.Recent().SnapshotReserveBytes()) {
 		return 0, syscall.ENOSPC
 	}
+	w.node.config.Heap.SnapshotWrote(int64(len(piece)))
 	return w.file.Write(piece)
 }

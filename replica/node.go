@@ -242,7 +242,11 @@ func open(c Config, l *loading) (_ *Node, err error) {
 	if c.Changes != nil {
 		last, _ := rec.Last()
 		// Later entries of the snapshot have no changes, and an RDB file has this index as its position.
-		if err := c.Changes.Open(store.Index(), last); err != nil {
+		index := store.Index()
+		if store.LacksKeys() { // it has skipped them
+			index = rec.Snapshot.Index
+		}
+		if err := c.Changes.Open(index, last); err != nil {
 			return nil, errors.Join(err, log.Close())
 		}
 	}

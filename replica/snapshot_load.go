@@ -64,12 +64,13 @@ func (l Loader) Install(meta raft.SnapshotMeta) (*fsm.Store, wal.Chain, error) {
 }
 
 // LoadWithoutKeys reads only the beginning of a snapshot, see fsm.RestoreWithoutKeys.
-func (l Loader) LoadWithoutKeys(meta raft.SnapshotMeta) (*fsm.Store, error) {
+func (l Loader) LoadWithoutKeys(meta raft.SnapshotMeta) (*fsm.Store, wal.SnapshotFile, error) {
 	file, err := l.find(meta)
 	if err != nil {
-		return nil, err
+		return nil, file, err
 	}
-	return readState(file, func(state io.Reader) (*fsm.Store, error) { return fsm.RestoreWithoutKeys(state, l.Store) })
+	store, err := readState(file, func(r io.Reader) (*fsm.Store, error) { return fsm.RestoreWithoutKeys(r, l.Store) })
+	return store, file, err
 }
 
 // readState calls read with the payload of a snapshot. It opens no value file.

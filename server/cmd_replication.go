@@ -164,6 +164,7 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 	}
 	write := func(_ *machine.Batch, state *fsm.Store, w io.Writer) error {
 		options := fsm.RDBOptions{OnlyFunctions: c.replica.onlyFunctions, MakeRoom: c.server.heap.AwaitRoom}
+		options.Check = fileWriter{c}.check
 		return state.WriteRDB(options, func(piece []byte) error {
 			_, err := w.Write(piece)
 			return err
@@ -187,7 +188,7 @@ func (c *conn) viewSource(reads machine.Consistency,
 	return func(send func(string, func(io.Writer) error)) error {
 		s := c.server
 		_, err := s.view(reads, func(b *machine.Batch, state *fsm.Store) {
-			release := s.node.LeaseView(c.kill)
+			release := s.leaseExport(c.kill)
 			defer release()
 			send(head(b, state), func(w io.Writer) error { return write(b, state, w) })
 		})
@@ -271,10 +272,17 @@ func (c *conn) sendFile(dst []byte, args [][]byte, source fileSource, frame fram
 type fileWriter struct{ *conn }
 
 func (w fileWriter) Write(piece []byte) (int, error) {
-	if w.server.isClosing() || !w.send(piece) {
+	if w.check() != nil || !w.send(piece) {
 		return 0, errShuttingDown
 	}
 	return len(piece), nil
+}
+
+func (w fileWriter) check() error {
+	if w.server.isClosing() || w.isDead() {
+		return errShuttingDown
+	}
+	return nil
 }
 
 // wait is WAIT numreplicas timeout. It returns how many other members have the newest write of this

@@ -164,16 +164,25 @@ func (s *Server) saveFigures(node *replica.Status) stats.Saves {
 
 var errShortOfRoom = errors.New("writes need the room of the old values that it holds, in memory or on the disk")
 
+// leaseExport is Node.LeaseView for a view that is read in its own goroutine. So the applier can wait for its end.
+func (s *Server) leaseExport(stop func()) (release func()) {
+	releaseView, endRead := s.node.LeaseView(stop), s.heap.BeginLongRead()
+	return func() {
+		releaseView()
+		endRead()
+	}
+}
+
 // WriteRDB writes one state that has all confirmed writes as an RDB file, and returns its index.
 func (s *Server) WriteRDB(ctx context.Context, dialect rdb.Dialect, w io.Writer) (index uint64, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var writeErr error
 	_, err = s.view(machine.ReadsLinearizable, func(_ *machine.Batch, state *fsm.Store) {
-		options := fsm.RDBOptions{Dialect: dialect}
+		options := fsm.RDBOptions{Dialect: dialect, Check: func() error { return context.Cause(ctx) }}
 		if !s.stopping.Load() { // the last save matters more than writes
 			options.MakeRoom = s.heap.AwaitRoom
-			release := s.node.LeaseView(func() { cancel(errShortOfRoom) })
+			release := s.leaseExport(func() { cancel(errShortOfRoom) })
 			defer release()
 		}
 		index = state.Index()

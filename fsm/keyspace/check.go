@@ -232,6 +232,7 @@ func (t *Text) fresh(d *disk) *Text {
 	for i := range t.blocks {
 		switch b := &t.blocks[i]; {
 		case b.data != nil:
+			d.poll()
 			f.addToSum(blockHash(b.data, i))
 		case b.offset != 0:
 			if d != nil {
@@ -254,6 +255,7 @@ func (c *child) contentTotals(d *disk) (t totals) {
 			t.add(l.storedTotals())
 			return true
 		}
+		d.poll()
 		for i := range l.page.count() {
 			t.add(l.freshTotals(d, i))
 		}

@@ -104,12 +104,18 @@ func (s *Space) UseValues(v Values, b Budget) {
 // SetMayWait(false) makes reads panic with a Miss where they would wait for the disk. No key may change meanwhile.
 func (s *Space) SetMayWait(may bool) { s.disk.mayNotWait = !may }
 
-// OnWait makes reads call f, which may be nil, before they wait for the disk. f may panic if no key changes meanwhile.
+// OnWait makes reads call f, which may be nil, before they wait for the disk. Verify also calls it for each page of a
+// large value. f may panic if no key changes meanwhile.
 func (s *Space) OnWait(f func()) { s.disk.onWait = f }
 
 func (d *disk) beginWait() {
 	d.waits++
-	if d.onWait != nil {
+	d.poll()
+}
+
+// poll lets the function of OnWait end long work. d may be nil.
+func (d *disk) poll() {
+	if d != nil && d.onWait != nil {
 		d.onWait()
 	}
 }

@@ -102,7 +102,7 @@ func (t *tree) placeAfter(from Place, bytes int64) Place {
 }
 
 // Run reads the part. Any goroutine may call it. It also reads all cold values, which can take minutes for one key. So
-// it asks mustStop before each of them. The error is ErrDamaged, ErrScrubStopped or a ReadError.
+// it asks mustStop before each page. The error is ErrDamaged, ErrScrubStopped or a ReadError.
 func (p *ScrubPart) Run(mustStop func() bool) error {
 	defer p.clone.disk.scanning()()
 	defer p.clone.OnWait(nil)

@@ -94,6 +94,7 @@ func (s *Server) withView(
 	b.Commands[0].User = acl.Node
 	b.View = func(store *fsm.Store) {
 		defer func() { failure = recover() }() // in this goroutine, a panic would stop the node
+		defer s.config.Server.Heap().BeginLongRead()()
 		defer v.releaseRoom()
 		v.store = store
 		p = read(v)
@@ -173,7 +174,8 @@ func (v *view) awaitRoom(reply []byte) (fits bool) {
 		v.server.longPage.Lock()
 		v.isLong = true
 	}
-	return v.server.config.Server.Heap().AwaitRoom(decodedBytes)
+	heap := v.server.config.Server.Heap()
+	return !heap.IsShort() && heap.AwaitRoom(decodedBytes) // the applier may wait for this view
 }
 
 func (v *view) releaseRoom() {

@@ -76,7 +76,7 @@ type ApplierHooks struct {
 	History func(id string)
 	// Beside runs a read in another goroutine, and passes its result to a Round.
 	Beside func(read func() ApplyItem)
-	// BeginLongRead is called before Beside for a read of a client, which calls end when it is over. It may be nil.
+	// BeginLongRead is called before Beside for a long read or a scrub, which calls end when it is over. It may be nil.
 	BeginLongRead func() (end func())
 	// Later passes an item to a later Round. It may be nil.
 	Later func(ApplyItem)
@@ -362,6 +362,7 @@ func (a *Applier) install(meta raft.SnapshotMeta) error {
 	a.store.DropKeys()
 	store, err := a.hooks.Load(meta)
 	if errors.Is(err, ErrAbandoned) {
+		store.InheritAccesses(a.store)
 		a.use(store)
 	}
 	if err != nil {
@@ -517,7 +518,9 @@ func (a *Applier) scrub(s Scrub) {
 		mustStop := func() bool { return a.hooks.IsStopping() || a.reasonToEndView(a.hooks.NowMs()-beganMs) != "" }
 		run = func() error { return part.Run(mustStop) }
 	}
+	noteEnd := a.hooks.BeginLongRead()
 	a.hooks.Beside(func() ApplyItem {
+		defer noteEnd()
 		s.Run(run)
 		return EndView(view)
 	})

@@ -36,8 +36,6 @@ type endRead struct {
 	view    *fsm.Store
 	settled []*fsm.Settled // of the commands that were answered
 	tooLong *Batch         // that was not answered, or nil
-	// withScripts is answered when the node has its scripts, because an EVALSHA_RO may follow at once.
-	withScripts *Batch
 }
 
 // read answers a batch of reads from the current state.
@@ -128,6 +126,7 @@ func (a *Applier) nextLongRead(l *lane) {
 	}
 	b := l.next()
 	view, seed := a.store.ViewFor(b.Commands), a.seed
+	a.store.KeepScriptsOf(b.Commands) // an EVALSHA_RO may follow the reply at once
 	l.isBusy = true
 	limits := fsm.ReadLimits{Steps: fsm.AllSteps, NeedsRoom: !l.hasNoMoreRoom}
 	if l == &a.fast {
@@ -142,13 +141,10 @@ func (a *Applier) nextLongRead(l *lane) {
 		end := &endRead{lane: l, view: view}
 		var ok bool
 		end.settled, ok = b.read(view, seed, limits)
-		switch {
-		case !ok:
-			end.tooLong = b
-		case view.HasNewScripts():
-			end.withScripts = b
-		default:
+		if ok {
 			b.finish()
+		} else {
+			end.tooLong = b
 		}
 		view.LetGo()
 		return end
@@ -225,10 +221,6 @@ func (a *Applier) killScript() bool {
 
 func (a *Applier) endRead(end *endRead) {
 	a.store.EndView(end.view)
-	if b := end.withScripts; b != nil {
-		a.store.KeepScriptsOf(b.Commands)
-		b.finish()
-	}
 	release(end.settled)
 	if a.store.DefragWaits() {
 		a.mustSpill = a.store.Spill()

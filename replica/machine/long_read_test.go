@@ -232,12 +232,8 @@ func TestTheScriptOfALongReadIsKnownFromItsReplyOn(t *testing.T) {
 	long := batchOf("EVAL_RO " + script + " 0")
 	n.Submit(long)
 	n.rest()
-	n.want(byHash, "-"+resp.ErrNoScript+"\r\n")
-	if long.Answered() {
-		t.Fatal("the reply comes first")
-	}
-	if err := n.applier.Round(ends); err != nil || !long.Answered() {
-		t.Fatal("no reply: ", err)
+	if !long.Answered() || len(ends) != 1 { // the applier may wait for the memory of this reply
+		t.Fatal("the reply waits for the applier")
 	}
 	n.want(byHash, "$-1\r\n")
 }

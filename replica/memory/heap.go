@@ -235,33 +235,38 @@ func (h *Heap) prepare(who *fsm.Requester, bytes int, isNeeded bool, allocate fu
 		return false
 	case isApplier && h.awaitDisk():
 		return false
+	case isApplier && h.longReads.Load() > 0:
+		fits = h.awaitLongReads(bytes, allocate)
 	case h.isOverdrawn.Load() && int64(bytes) <= h.marginBytes(): // a long one could end the node
 		return false
-	case h.await(bytes, allocate):
-		return true
-	case isApplier && h.awaitLongReads(bytes) && h.await(bytes, allocate):
-		return true
+	default:
+		fits = h.await(bytes, allocate)
 	}
-	h.overdraw()
-	return false
+	if !fits {
+		h.overdraw()
+	}
+	return fits
 }
 
-// BeginLongRead is for a read that runs beside the applier. It has no share, so it must end soon while IsShort.
+// BeginLongRead is for the reader of a view in its own goroutine. It has no share. So it must end soon while IsShort,
+// or when OnExhausted tells it to. It must not need the applier for that.
 func (h *Heap) BeginLongRead() (end func()) {
 	h.longReads.Add(1)
 	return func() { h.longReads.Add(-1) }
 }
 
-// awaitLongReads has no time limit. The node would rather be late than pass its limit for memory that will be free.
-// No other long read can begin meanwhile, because the applier begins them.
-func (h *Heap) awaitLongReads(bytes int) (hasWaited bool) {
-	h.wantedBytes.Add(int64(bytes) + 1)
-	defer h.wantedBytes.Add(-int64(bytes) - 1)
-	for h.longReads.Load() > 0 {
-		time.Sleep(waitPause)
-		hasWaited = true
+// awaitLongReads is await for the applier while they run. The node would rather be late than pass its limit for memory
+// that will be free. No other long read can begin meanwhile, because the applier begins them.
+func (h *Heap) awaitLongReads(bytes int, allocate func()) (fits bool) {
+	const maxWaits = 30 // a minute, for a reader that hangs
+	for range maxWaits {
+		hasReaders := h.longReads.Load() > 0
+		fits = h.await(max(bytes, 1), allocate)
+		if fits || !hasReaders {
+			break
+		}
 	}
-	return hasWaited
+	return fits
 }
 
 // CollectIfFull is for work that makes garbage faster than the collector frees it by itself.

@@ -199,7 +199,7 @@ func TestTheApplierWaitsForALongReadThatEndsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newProcess(1000, 500)
 		end := p.BeginLongRead()
-		time.AfterFunc(time.Minute, func() {
+		time.AfterFunc(30*time.Second+time.Millisecond, func() {
 			if p.IsShort() {
 				p.setOther(0)
 			}
