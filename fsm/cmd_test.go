@@ -671,6 +671,17 @@ func TestScriptsOfLongReadsAreKept(t *testing.T) {
 	}
 }
 
+func TestASettledReadBringsNoScriptBackAfterAFlush(t *testing.T) {
+	s, batch := newest(Config{}), commandsOf("EVAL_RO return(7) 0")
+	s.settle(&batch[0], &localReads{})
+	applyAlone(s, commandIn(0, "SCRIPT", "FLUSH"))
+	s.KeepScriptsOf(batch)
+	again := []Command{commandIn(0, "EVALSHA_RO", string(scriptID([]byte("return(7)"))), "0")}
+	if reply := s.ReadBatch(again, 1, nil); !bytes.HasPrefix(reply, []byte("-NOSCRIPT")) {
+		t.Errorf("the reply is %q", reply)
+	}
+}
+
 func TestFlagNoScriptSaysWhatScriptsCannotCall(t *testing.T) {
 	s := newest(Config{})
 	command.Each(func(spec *command.Spec) {

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -74,16 +73,10 @@ func TestALongEntryWaitsBrieflyForARecentMeasurement(t *testing.T) {
 
 func TestOtherFilesLeaveTheRoomThatTheNodeNeeds(t *testing.T) {
 	t.Parallel()
-	const minFreeBytes, dataBytes = 4 << 20, 2 << 20
+	const minFreeBytes = 4 << 20
 	disk := &troubledFS{FS: wal.OS()}
 	g := newGroup(t, 1, func(c *Config) { c.DataDir.FS, c.MinFreeBytes = disk, minFreeBytes })
 	n := g.nodes[0]
-	g.want(0, "+OK\r\n", "SET a "+strings.Repeat("x", dataBytes))
-	await.Until(t, "the account has the data", func() bool { return n.Recent().Disk.DataBytes > dataBytes })
-	disk.free.Store(minFreeBytes * 3 / 2)
-	if _, err := (spareRoomWriter{io.Discard, n}).Write([]byte("state")); !wal.IsFull(err) {
-		t.Errorf("a saved state gets the room of the next snapshot: %v", err)
-	}
 	disk.free.Store(minFreeBytes / 2)
 	if n.MakeDiskRoom(1) || !n.MakeDiskRoom(-1<<30) {
 		t.Error("only a file that frees room may take a part of min-free-bytes")

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"io"
 	"sync"
-	"syscall"
 
 	"redoubt/fsm"
 	"redoubt/replica/machine"
+	"redoubt/replica/memory"
 	"redoubt/wal"
 )
 
@@ -55,11 +55,11 @@ func (n *Node) saveIfDiverged(a *machine.Applier) {
 func (n *Node) saveState(b *machine.Batch, state *fsm.Store) {
 	n.divergence.saving.Lock()
 	defer n.divergence.saving.Unlock()
-	defer n.config.Heap.BeginSnapshot()()
 	id := &n.config.Identity
 	about := wal.DivergedState{Index: b.Index, Hash: state.Hash(), ClusterID: id.ClusterID, Databases: id.Databases}
 	path, err := n.config.DataDir.SaveDiverged(about, func(w io.Writer) error {
-		return WriteState(spareRoomWriter{w, n}, b, state)
+		defer n.config.Heap.BeginSnapshot()()
+		return WriteState(pacedWriter{w, n.config.Heap}, b, state)
 	})
 	if err == nil {
 		n.log.Warn("the state of this node is saved; see redoubt help state", "event", "diverged", "file", path)
@@ -71,16 +71,14 @@ func (n *Node) saveState(b *machine.Batch, state *fsm.Store) {
 	}
 }
 
-// spareRoomWriter fails before it takes the room of the next snapshot. Only an operator would give that back.
-type spareRoomWriter struct {
+// pacedWriter slows down writes while memory is short, as a snapshot does. It does not leave the room of the next
+// snapshot, because the file also marks the node as suspect.
+type pacedWriter struct {
 	file io.Writer
-	node *Node
+	heap *memory.Heap
 }
 
-func (w spareRoomWriter) Write(piece []byte) (int, error) {
-	if !w.node.MakeDiskRoom(int64(len(piece)) + w.node.Recent().SnapshotReserveBytes()) {
-		return 0, syscall.ENOSPC
-	}
-	w.node.config.Heap.SnapshotWrote(int64(len(piece)))
+func (w pacedWriter) Write(piece []byte) (int, error) {
+	w.heap.SnapshotWrote(int64(len(piece)))
 	return w.file.Write(piece)
 }

@@ -150,6 +150,9 @@ const codeTooLarge = "TOOLARGE"
 func (v *view) read(maxSteps int64, c fsm.Command) (resp.Value, *problem) {
 	reply := v.store.ReadPart([]fsm.Command{c}, 0, fsm.ReadLimits{Steps: maxSteps}, nil)
 	if v.store.Postponed() > 0 || !v.awaitRoom(reply) {
+		if v.store.Postponed() == 0 && v.server.config.Server.Heap().IsShort() {
+			return resp.Value{}, fromError(resp.ErrorReply(resp.ErrNoMemoryForRead))
+		}
 		return resp.Value{}, newProblem(http.StatusUnprocessableEntity, codeTooLarge,
 			"the next part is too large for a page: read it with %s", c.Args[0])
 	}

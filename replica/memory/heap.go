@@ -28,6 +28,8 @@ const (
 	// maxWait is less than the time after which the sender closes a link that takes no data.
 	maxWait   = 2 * time.Second
 	waitPause = 25 * time.Millisecond
+	// maxLongReadWait ends the wait for a reader whose disk hangs.
+	maxLongReadWait = time.Minute
 	// holderGrace lets quick clients read their replies before any is closed.
 	holderGrace = 250 * time.Millisecond
 
@@ -56,6 +58,8 @@ type Heap struct {
 	wantedBytes  atomic.Int64  // of the allocation that waits
 
 	longReads     atomic.Int64 // that run
+	hasHungReader atomic.Bool  // one of them has not ended within maxLongReadWait
+
 	snapshots     atomic.Int64 // that run
 	snapshotBytes atomic.Int64 // that all of them have written
 
@@ -235,38 +239,39 @@ func (h *Heap) prepare(who *fsm.Requester, bytes int, isNeeded bool, allocate fu
 		return false
 	case isApplier && h.awaitDisk():
 		return false
-	case isApplier && h.longReads.Load() > 0:
-		fits = h.awaitLongReads(bytes, allocate)
+	case isApplier && h.awaitLongReads(bytes, allocate):
+		return true
 	case h.isOverdrawn.Load() && int64(bytes) <= h.marginBytes(): // a long one could end the node
 		return false
-	default:
-		fits = h.await(bytes, allocate)
+	case h.await(bytes, allocate):
+		return true
 	}
-	if !fits {
-		h.overdraw()
-	}
-	return fits
+	h.overdraw()
+	return false
 }
 
 // BeginLongRead is for the reader of a view in its own goroutine. It has no share. So it must end soon while IsShort,
 // or when OnExhausted tells it to. It must not need the applier for that.
 func (h *Heap) BeginLongRead() (end func()) {
 	h.longReads.Add(1)
-	return func() { h.longReads.Add(-1) }
-}
-
-// awaitLongReads is await for the applier while they run. The node would rather be late than pass its limit for memory
-// that will be free. No other long read can begin meanwhile, because the applier begins them.
-func (h *Heap) awaitLongReads(bytes int, allocate func()) (fits bool) {
-	const maxWaits = 30 // a minute, for a reader that hangs
-	for range maxWaits {
-		hasReaders := h.longReads.Load() > 0
-		fits = h.await(max(bytes, 1), allocate)
-		if fits || !hasReaders {
-			break
+	return func() {
+		if h.longReads.Add(-1) == 0 {
+			h.hasHungReader.Store(false)
 		}
 	}
-	return fits
+}
+
+// awaitLongReads is await for the applier, as long as they run. The node would rather be late than pass its limit for
+// memory that will be free. No other long read can begin meanwhile, because the applier begins them.
+func (h *Heap) awaitLongReads(bytes int, allocate func()) (fits bool) {
+	if h.longReads.Load() == 0 || h.hasHungReader.Load() {
+		return false
+	}
+	fits = h.awaitWhile(max(bytes, 1), allocate, func(waited time.Duration) bool {
+		h.hasHungReader.Store(waited >= maxLongReadWait && h.longReads.Load() > 0)
+		return h.longReads.Load() > 0 && waited < maxLongReadWait
+	})
+	return fits || h.tryAllocate(bytes, allocate) // the last reader may have ended during the last collection
 }
 
 // CollectIfFull is for work that makes garbage faster than the collector frees it by itself.
@@ -323,9 +328,13 @@ func (h *Heap) AwaitRoom(bytes int) (fits bool) {
 
 // await repeats tryAllocate while values are spilled, replies leave, and holders let go.
 func (h *Heap) await(bytes int, allocate func()) (fits bool) {
+	return h.awaitWhile(bytes, allocate, func(waited time.Duration) bool { return waited < maxWait })
+}
+
+func (h *Heap) awaitWhile(bytes int, allocate func(), goesOn func(waited time.Duration) bool) (fits bool) {
 	h.wantedBytes.Add(int64(bytes))
 	defer h.wantedBytes.Add(-int64(bytes))
-	for began := time.Now(); !fits && time.Since(began) < maxWait; {
+	for began := time.Now(); !fits && goesOn(time.Since(began)); {
 		if !h.askOthers(time.Since(began) >= holderGrace) {
 			return false
 		}

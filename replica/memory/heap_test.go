@@ -211,6 +211,26 @@ func TestTheApplierWaitsForALongReadThatEndsLate(t *testing.T) {
 	})
 }
 
+func TestAnOverdrawnApplierWaitsOnlyWhileAReaderRunsAndOnceIfThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newProcess(1000, 700)
+		waited := func() time.Duration {
+			began := time.Now()
+			p.MakeRoom(0, true)
+			return time.Since(began)
+		}
+		end := p.BeginLongRead()
+		if first, second := waited(), waited(); first < maxLongReadWait || second > 0 {
+			t.Errorf("it waits %v for a reader that hangs, and then %v", first, second)
+		}
+		end()
+		time.AfterFunc(time.Second, p.BeginLongRead())
+		if took := waited(); took < time.Second || took > time.Second+maxWait+2*waitPause {
+			t.Errorf("it waits %v for a read of a second", took)
+		}
+	})
+}
+
 func TestShortAllocationsAskTheHoldersAlsoAfterAWaitInVain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newProcess(1000, 700)
