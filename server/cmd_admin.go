@@ -21,7 +21,7 @@ func adminHandlers() []row {
 	return []row{
 		{name: "config|get", handle: configGet, barrier: true, report: true},
 		{name: "config|set", handle: configSet, barrier: true},
-		{name: "config|resetstat", handle: configResetStat, barrier: true},
+		{name: "config|resetstat", handle: configResetStat, barrier: true, costly: true},
 		{name: "config|rewrite", handle: configRewrite},
 		{name: "migrate", handle: migrate, barrier: true},
 		{name: "module|list", handle: moduleList, local: true},

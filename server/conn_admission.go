@@ -26,9 +26,10 @@ const (
 	smallRequestBytes  = 4 << 10
 	mediumRequestBytes = 192 << 10
 	longRequestBytes   = 1 << 20
-	reportBytes        = 2 << 20  // a guess, because the length is known only afterwards
-	handlerBytes       = 16 << 10 // its stack, and what it makes of a short request
-	minCapacityBytes   = 2 << 20  // of each semaphore but that for long requests
+	reportBytes        = 2 << 20   // a guess, because the length is known only afterwards
+	costlyBytes        = 512 << 10 // see row.costly
+	handlerBytes       = 16 << 10  // its stack, and what it makes of a short request
+	minCapacityBytes   = 2 << 20   // of each semaphore but that for long requests
 
 	shortLease = 200 * time.Millisecond
 	longLease  = time.Second
@@ -83,6 +84,8 @@ func (a *admission) forHandler(cmd *servedCommand, args [][]byte) (_ *memory.Sem
 	switch {
 	case cmd.report:
 		return a.reports, reportBytes
+	case cmd.costly:
+		return a.handlers, bytes + costlyBytes
 	case bytes > handlerBytes:
 		return a.handlers, bytes
 	}

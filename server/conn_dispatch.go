@@ -42,6 +42,9 @@ type row struct {
 	// report: the reply can be long, although the request is short. Only a few are built at a time. It is a barrier,
 	// because a batch would keep the reply while it waits.
 	report bool
+	// costly: the handler needs much memory although its reply is short, for example to look at all clients. Only a few
+	// run at a time.
+	costly bool
 	// local: the command only concerns its connection, or shows the status. It works without a leader.
 	local bool
 	// listens: the command asks for messages. These come from the log, in order with the changes of users.

@@ -1,10 +1,13 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -208,5 +211,36 @@ func TestNoSlotIsAwaitedInTheLoop(t *testing.T) {
 			<-displaced
 			other.want(t, "PING", "+PONG\r\n")
 		})
+	}
+}
+
+// Thousands of handlers may run at once. So one that takes much memory needs a permit.
+func TestEachCostlyHandlerNeedsAPermit(t *testing.T) {
+	const idleClients, maxBytes = 500, 2 * handlerBytes
+	in := start(t, nil)
+	for range idleClients {
+		dial(t, "tcp", in.addr).want(t, "PING", "+PONG\r\n")
+	}
+	allocated := func(line string) uint64 {
+		var before, after runtime.MemStats
+		w := dial(t, "tcp", in.addr)
+		defer w.Close()
+		w.want(t, "PING", "+PONG\r\n")
+		runtime.ReadMemStats(&before)
+		w.send(t, line+"\r\nQUIT\r\n")
+		w.rest(t)
+		runtime.ReadMemStats(&after)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	for _, line := range append(sessionCommands(), "CLIENT KILL ADDR 1.2.3.4:5") {
+		args := bytes.Fields([]byte(line))
+		cmd := in.commands.of(command.LookupArgs(args))
+		if cmd == nil || slices.Contains([]string{"sync", "psync", "shutdown"}, cmd.name) { // see maxSyncs
+			continue
+		}
+		permits, _ := in.admission.forHandler(cmd, args)
+		if bytes := min(allocated(line), allocated(line), allocated(line)); permits == nil && bytes > maxBytes {
+			t.Errorf("%s takes %d KB", line, bytes>>10)
+		}
 	}
 }
