@@ -31,6 +31,10 @@ const (
 	handlerBytes       = 16 << 10  // its stack, and what it makes of a short request
 	minCapacityBytes   = 2 << 20   // of each semaphore but that for long requests
 
+	statusBytesPerMember = 1 << 10  // any handler may copy the status of the node
+	listedMemberBytes    = 16 << 10 // its part of a reply, or the goroutine that asks it
+	usualMembers         = 7        // they need no permit
+
 	shortLease = 200 * time.Millisecond
 	longLease  = time.Second
 )
@@ -79,8 +83,11 @@ func (a *admission) semaphoreFor(p *memory.Permit, bytes int, isComplete bool) *
 
 // forHandler returns the permit that a session command needs while it runs, or nil. Each argument may become an entry
 // of a table. The heap shows that too late if hundreds of handlers have begun.
-func (a *admission) forHandler(cmd *servedCommand, args [][]byte) (_ *memory.Semaphore, bytes int) {
+func (a *admission) forHandler(cmd *servedCommand, args [][]byte, members int) (_ *memory.Semaphore, bytes int) {
 	bytes = subscribedNameBytes * len(args)
+	if cmd.costly || cmd.listsMembers {
+		bytes += listedMemberBytes * max(0, members-usualMembers)
+	}
 	switch {
 	case cmd.report:
 		return a.reports, reportBytes

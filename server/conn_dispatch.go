@@ -45,6 +45,8 @@ type row struct {
 	// costly: the handler needs much memory although its reply is short, for example to look at all clients. Only a few
 	// run at a time.
 	costly bool
+	// listsMembers: the reply may grow with the number of members.
+	listsMembers bool
 	// local: the command only concerns its connection, or shows the status. It works without a leader.
 	local bool
 	// listens: the command asks for messages. These come from the log, in order with the changes of users.
@@ -58,7 +60,8 @@ type row struct {
 
 // call calls the handler.
 func (cmd *servedCommand) call(c *conn, args [][]byte, dst []byte) []byte {
-	if s, bytes := c.server.admission.forHandler(cmd, args); s != nil {
+	members := len(c.server.node.Recent().Config.Members)
+	if s, bytes := c.server.admission.forHandler(cmd, args, members); s != nil {
 		defer c.admitWork(s, bytes).Release()
 		if c.isDead() && (cmd.report || c.phase != inExec) {
 			return resp.AppendNull(dst, c.proto) // nobody gets it
@@ -67,7 +70,7 @@ func (cmd *servedCommand) call(c *conn, args [][]byte, dst []byte) []byte {
 	bytes := argumentBytes(args) // a handler may keep them, or repeat them in its reply
 	if !cmd.quick {
 		c.socket.Detach()
-		bytes += handlerBytes
+		bytes += handlerBytes + statusBytesPerMember*members
 	}
 	// A short command runs also for a client that was closed, because it may be a part of a transaction.
 	if bytes >= handlerBytes && !c.claim(bytes) && bytes >= memory.LongBytes {
@@ -90,7 +93,14 @@ func handlers() []row {
 	return slices.Concat(infoHandlers(), aclHandlers(), connectionHandlers(),
 		transactionHandlers(), clientHandlers(), pubsubHandlers(), adminHandlers(), saveHandlers(),
 		commandHandlers(), helpHandlers(), redoubtHandlers(),
-		failoverHandlers(), syncHandlers(), sentinelHandlers(), clusterHandlers())
+		failoverHandlers(), syncHandlers(), listingMembers(sentinelHandlers()), listingMembers(clusterHandlers()))
+}
+
+func listingMembers(rows []row) []row {
+	for i := range rows {
+		rows[i].listsMembers = true
+	}
+	return rows
 }
 
 func connectionHandlers() []row {

@@ -216,10 +216,13 @@ func TestNoSlotIsAwaitedInTheLoop(t *testing.T) {
 
 // Thousands of handlers may run at once. So one that takes much memory needs a permit.
 func TestEachCostlyHandlerNeedsAPermit(t *testing.T) {
-	const idleClients, maxBytes = 500, 2 * handlerBytes
+	const idleClients, learners, maxBytes = 500, 100, 2*handlerBytes + 100*2*statusBytesPerMember
 	in := start(t, nil)
 	for range idleClients {
 		dial(t, "tcp", in.addr).want(t, "PING", "+PONG\r\n")
+	}
+	for i := range learners {
+		dial(t, "tcp", in.addr).want(t, fmt.Sprintf("REDOUBT MEMBER ADD m%d 127.0.1.%[1]d:1@2 LEARNER", i), "+OK\r\n")
 	}
 	allocated := func(line string) uint64 {
 		var before, after runtime.MemStats
@@ -232,13 +235,13 @@ func TestEachCostlyHandlerNeedsAPermit(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		return after.TotalAlloc - before.TotalAlloc
 	}
-	for _, line := range append(sessionCommands(), "CLIENT KILL ADDR 1.2.3.4:5") {
+	for _, line := range append(sessionCommands(), "CLIENT KILL ADDR 1.2.3.4:5", "SENTINEL REPLICAS mymaster") {
 		args := bytes.Fields([]byte(line))
 		cmd := in.commands.of(command.LookupArgs(args))
 		if cmd == nil || slices.Contains([]string{"sync", "psync", "shutdown"}, cmd.name) { // see maxSyncs
 			continue
 		}
-		permits, _ := in.admission.forHandler(cmd, args)
+		permits, _ := in.admission.forHandler(cmd, args, learners)
 		if bytes := min(allocated(line), allocated(line), allocated(line)); permits == nil && bytes > maxBytes {
 			t.Errorf("%s takes %d KB", line, bytes>>10)
 		}
