@@ -557,3 +557,20 @@ func TestAMuchLowerLimitForKeysNeedsRoomForTheScripts(t *testing.T) {
 		}
 	}
 }
+
+// The limits of commands follow from these settings, and the leader would correct them too late.
+func TestOnlyNodesChangeTheMeasuredSettings(t *testing.T) {
+	s := storeWithHeap(Config{}, 128, 0)
+	for i, row := range settingRows {
+		if !isMeasured(i) {
+			continue
+		}
+		present := s.settings[i]
+		for value, isTaken := range map[uint64]bool{present: true, present + 1: false} {
+			reply := applyAlone(s, commandsOf(fmt.Sprint("REDOUBT SET ", row.name, " ", value))...)
+			if (reply == "+OK\r\n") != isTaken || s.settings[i] != present {
+				t.Errorf("%s from %d to %d: %q", row.name, present, value, reply)
+			}
+		}
+	}
+}

@@ -183,11 +183,16 @@ func IsSetting(name []byte) bool {
 	return ok
 }
 
+// isMeasured reports whether the leader sets a setting from the memory and the disks of the members.
+func isMeasured(setting int) bool {
+	return slices.Contains([]int{maxMemoryOfNodes, maxPinned, maxRewrite, fieldExpiryPaused, maxOnDisk}, setting)
+}
+
 // CheckSetting returns the main name of a setting, or why text is no value for it.
 func CheckSetting(name, text string) (mainName string, err error) {
 	i, ok := settingNamed([]byte(name))
-	if !ok || slices.Contains([]int{maxMemoryOfNodes, maxPinned, maxRewrite, fieldExpiryPaused, maxOnDisk}, i) {
-		return "", errors.New("only the nodes can set it")
+	if !ok || isMeasured(i) {
+		return "", errors.New(errOnlyNodes)
 	}
 	if _, why := parseSetting(i, text); why != "" {
 		return "", errors.New(why)
@@ -235,8 +240,11 @@ func setSettings(c *call) {
 		c.refuseIf(i >= settingsAt(c.level()), resp.ErrLevel)
 		name := strings.ToLower(string(pairs[0]))
 		n, why := parseSetting(i, string(pairs[1]))
-		if seen[name] {
+		switch {
+		case seen[name]:
 			why = "duplicate parameter"
+		case isMeasured(i) && c.user != acl.Node && c.level() >= levelMemoryPlan && uint64(n) != changed[i]:
+			why = errOnlyNodes // the present value passes, for a tool that sends the reply of CONFIG GET * back
 		}
 		if why != "" {
 			c.refuse(resp.ConfigFailed(name, why))
@@ -262,6 +270,7 @@ func setSettings(c *call) {
 
 const (
 	errMemoryValue = "argument must be a memory value"
+	errOnlyNodes   = "only the nodes can set it"
 	errOneOf       = "argument must be one of the following: "
 )
 
