@@ -105,6 +105,14 @@ func (s *Settings) MaxMemoryPolicy() string { return s.policy().name }
 // MaxMemoryOfNodes returns Settings.MaxMemoryOfNodes of the current settings.
 func (s *executor) MaxMemoryOfNodes() int64 { return s.settings.MaxMemoryOfNodes() }
 
+// MaxMemoryOfClients returns the maxmemory of CONFIG SET. It is 0 if none is set, and math.MaxInt64 for no limit.
+func (s *executor) MaxMemoryOfClients() int64 {
+	if limit := int64(s.settings[maxMemory]); limit != automatic {
+		return cmp.Or(limit, math.MaxInt64)
+	}
+	return 0
+}
+
 // MaxPinnedBytes returns the limit for Store.PinnedBytes, 0 for none. It follows from the member with the least
 // memory. The leader updates it.
 func (s *Settings) MaxPinnedBytes() int64 { return int64(s[maxPinned]) }

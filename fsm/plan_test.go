@@ -574,3 +574,14 @@ func TestOnlyNodesChangeTheMeasuredSettings(t *testing.T) {
 		}
 	}
 }
+
+// The leader compares a new maxmemory with the disks only after its entry.
+func TestAHigherMaxmemoryKeepsTheOldOneForShortEntries(t *testing.T) {
+	for value, want := range map[string]uint64{"auto": 0, "1mb": 0, "10gb": 1 << 30, "0": 1 << 30} {
+		s := storeWithHeap(Config{}, 128, 0)
+		applyAlone(s, commandsOf("REDOUBT SET maxmemory "+value)...)
+		if got := s.settings[maxOnDisk]; got != want {
+			t.Errorf("maxmemory %s: maxmemory-on-disk is %d, want %d", value, got, want)
+		}
+	}
+}

@@ -259,6 +259,9 @@ func setSettings(c *call) {
 		c.store.keepAboveData(&changed, maxMemoryOfNodes, c.store.MemoryBytes())
 		c.store.keepAboveData(&changed, maxPinned, c.store.pinnedBytesUnder(changed.MaxPinnedBytes()))
 	}
+	if c.user != acl.Node && c.store.followsPlan() {
+		changed.keepDisksSafe(&c.store.settings)
+	}
 	c.store.settings = changed
 	if changed[importMode] == 0 {
 		c.store.endImportMode()
@@ -266,6 +269,16 @@ func setSettings(c *call) {
 		c.store.setImportMode(0)
 	}
 	c.ok()
+}
+
+// keepDisksSafe is for a client that raises maxmemory above that of the nodes. The next commands may be in the log
+// before the leader has compared it with the disks. Until then, short entries add no more than before.
+func (s *Settings) keepDisksSafe(before *Settings) {
+	oldBytes, newBytes := before.MaxMemoryBytes(), s.MaxMemoryBytes()
+	safeBytes := max(oldBytes, s.MaxMemoryOfNodes())
+	if s[maxOnDisk] == 0 && oldBytes > 0 && s.MaxMemoryOfNodes() > 0 && (newBytes == 0 || newBytes > safeBytes) {
+		s[maxOnDisk] = uint64(safeBytes)
+	}
 }
 
 const (

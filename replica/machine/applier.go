@@ -113,26 +113,27 @@ type Applied struct {
 	Import      fsm.ImportStats
 	MemoryBytes int64
 	// For these, see fsm.Store and fsm.Settings.
-	PinnedBytes      int64
-	ColdBytes        int64
-	KeptBytes        int64
-	MaxPinnedBytes   int64
-	MaxRewriteBytes  int64
-	LimitsRewrites   bool
-	MaxOnDiskBytes   int64
-	LimitsGrowth     bool
-	IsExpiryPaused   bool // see fsm.FieldExpiryPauseEntry
-	HasColdValues    bool
-	Fullness         fsm.Fullness
-	NeedsVictims     bool
-	EvictsForDisks   bool
-	HoldsViews       bool
-	HasDirtySet      bool
-	WorkSteps        int64
-	MaxMemoryOfNodes int64
-	checkpoints      checkpoints
-	postponedIndex   uint64 // newest entry of this node that was postponed as a whole
-	contradicted     uint64 // newest index at which the log has another hash than the state had
+	PinnedBytes        int64
+	ColdBytes          int64
+	KeptBytes          int64
+	MaxPinnedBytes     int64
+	MaxRewriteBytes    int64
+	LimitsRewrites     bool
+	MaxOnDiskBytes     int64
+	LimitsGrowth       bool
+	IsExpiryPaused     bool // see fsm.FieldExpiryPauseEntry
+	HasColdValues      bool
+	Fullness           fsm.Fullness
+	NeedsVictims       bool
+	EvictsForDisks     bool
+	HoldsViews         bool
+	HasDirtySet        bool
+	WorkSteps          int64
+	MaxMemoryOfNodes   int64
+	MaxMemoryOfClients int64
+	checkpoints        checkpoints
+	postponedIndex     uint64 // newest entry of this node that was postponed as a whole
+	contradicted       uint64 // newest index at which the log has another hash than the state had
 	// WaitingNodes has the Origin.Boot of each process whose clients wait in blocking commands.
 	WaitingNodes []uint64
 	// Unanswered has the waiters of this node whose clients already got an answer, such as a
@@ -380,31 +381,32 @@ func (a *Applier) install(meta raft.SnapshotMeta) error {
 
 func (a *Applier) state() Applied {
 	st := Applied{
-		Index:            a.index,
-		Hash:             a.store.Hash(),
-		Level:            a.store.Level(),
-		checkpoints:      a.checkpoints,
-		contradicted:     a.contradicted,
-		postponedIndex:   a.postponedIndex,
-		DateMs:           a.store.Date(),
-		DateIndex:        a.store.Index(),
-		AheadMs:          a.store.AheadMs(),
-		Import:           a.store.Import(),
-		MemoryBytes:      a.store.MemoryBytes(),
-		PinnedBytes:      a.store.PinnedBytes(),
-		ColdBytes:        a.store.ColdBytes(),
-		KeptBytes:        a.store.KeptBytes(),
-		MaxPinnedBytes:   a.store.MaxPinnedBytes(),
-		HasColdValues:    a.store.HasColdValues(),
-		Fullness:         a.store.Fullness(),
-		EvictsForDisks:   a.store.EvictsForDisks(),
-		NeedsVictims:     a.store.NeedsVictims(),
-		HoldsViews:       a.store.HoldsViews(),
-		HasDirtySet:      a.store.HasDirtySet(),
-		WorkSteps:        a.store.WorkSteps(),
-		MaxMemoryOfNodes: a.store.MaxMemoryOfNodes(),
-		WaitingNodes:     a.store.WaitingNodes(nil),
-		Unanswered:       a.unanswered,
+		Index:              a.index,
+		Hash:               a.store.Hash(),
+		Level:              a.store.Level(),
+		checkpoints:        a.checkpoints,
+		contradicted:       a.contradicted,
+		postponedIndex:     a.postponedIndex,
+		DateMs:             a.store.Date(),
+		DateIndex:          a.store.Index(),
+		AheadMs:            a.store.AheadMs(),
+		Import:             a.store.Import(),
+		MemoryBytes:        a.store.MemoryBytes(),
+		PinnedBytes:        a.store.PinnedBytes(),
+		ColdBytes:          a.store.ColdBytes(),
+		KeptBytes:          a.store.KeptBytes(),
+		MaxPinnedBytes:     a.store.MaxPinnedBytes(),
+		HasColdValues:      a.store.HasColdValues(),
+		Fullness:           a.store.Fullness(),
+		EvictsForDisks:     a.store.EvictsForDisks(),
+		NeedsVictims:       a.store.NeedsVictims(),
+		HoldsViews:         a.store.HoldsViews(),
+		HasDirtySet:        a.store.HasDirtySet(),
+		WorkSteps:          a.store.WorkSteps(),
+		MaxMemoryOfNodes:   a.store.MaxMemoryOfNodes(),
+		MaxMemoryOfClients: a.store.MaxMemoryOfClients(),
+		WaitingNodes:       a.store.WaitingNodes(nil),
+		Unanswered:         a.unanswered,
 	}
 	st.MaxRewriteBytes, st.LimitsRewrites = a.store.MaxRewriteBytes()
 	st.MaxOnDiskBytes, st.LimitsGrowth = a.store.MaxOnDiskBytes()

@@ -142,7 +142,8 @@ func rewriteLimit(spareBytes int64, inForce uint64) uint64 {
 func (m *Machine) limitOnDisk() uint64 {
 	l, a := &m.memory, m.measuredAccount()
 	ofDisks := min(m.limitOfActiveMajority(m.limitOfDisk), uint64(a.dataLimit(a.ownBytes())))
-	if !fsm.IsMuchLower(ofDisks, l.data.inForce) && (l.onDisk.inForce == 0 || ofDisks >= l.data.inForce) {
+	maxBytes := cmp.Or(l.ofClientsBytes, l.data.inForce)
+	if !fsm.IsMuchLower(ofDisks, maxBytes) && (l.onDisk.inForce == 0 || ofDisks >= maxBytes) {
 		return 0
 	}
 	roomBytes := m.spareBytesOfMajority() - a.MinFreeBytes/2 // deletions and the cleaning need the rest

@@ -151,6 +151,18 @@ func TestLimitOnDiskCountsOnlyMembersThatAnswer(t *testing.T) {
 	}
 }
 
+func TestTheDiskAlsoBoundsAMaxmemoryOfConfigSet(t *testing.T) {
+	for value, isBounded := range map[string]bool{"auto": false, "50mb": false, "10gb": true, "0": true} {
+		n := newAlone(t)
+		n.Disk(reportOf(400<<20, 128<<20))
+		n.want("REDOUBT SET maxmemory "+value, "+OK\r\n")
+		n.memory.data.inForce = 100 << 20
+		if limit := n.limitOnDisk(); (limit > 0) != isBounded {
+			t.Errorf("maxmemory %s: the limit is %d", value, limit)
+		}
+	}
+}
+
 func TestANewLeaderWritesTheLimitOfAShortDiskBeforeTheFirstWrite(t *testing.T) {
 	n := newAlone(t)
 	n.Disk(reportOf(400<<20, 128<<20))

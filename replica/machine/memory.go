@@ -19,6 +19,7 @@ type memoryLimits struct {
 	data            memoryLimit // for all data, wherever they lie
 	pinned          memoryLimit // for the part that must stay in memory
 	rewrite         memoryLimit // for one command, see rewriteLimit
+	ofClientsBytes  uint64      // replaces data.inForce, unless it is 0
 	onDisk          memoryLimit // for what short entries add, see limitOnDisk
 	limitsRewrites  bool
 	limitsGrowth    bool
@@ -60,6 +61,9 @@ func (l *memoryLimits) applied(a *Applied) {
 		l.loweredIndex, l.loweredFrom, l.peakKeyBytes = a.Index, max(l.loweredFrom, l.peakKeyBytes), 0
 	}
 	l.data = memoryLimit{uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)}
+	if bytes := uint64(a.MaxMemoryOfClients); bytes != l.ofClientsBytes {
+		l.ofClientsBytes, l.termOfDisks = bytes, 0 // see renewLimitsOfDisks
+	}
 	l.pinned = memoryLimit{uint64(a.MaxPinnedBytes), uint64(a.PinnedBytes)}
 	l.neededBytes = uint64(fsm.NeededKeyBytes(a.PinnedBytes, a.KeptBytes))
 	l.peakNeededBytes = max(l.peakNeededBytes, l.neededBytes)
