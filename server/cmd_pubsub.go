@@ -126,6 +126,8 @@ func (c *conn) confirm(command []byte, k pubsub.Kind, name *string) {
 	c.out = resp.AppendInt(c.out, int64(count))
 }
 
+const stringHeaderBytes = 16
+
 func pubsubChannels(k pubsub.Kind) handler {
 	return func(c *conn, args [][]byte, dst []byte) []byte {
 		if len(args) > 3 {
@@ -133,6 +135,9 @@ func pubsubChannels(k pubsub.Kind) handler {
 		}
 		names := c.server.subscribers.Names(k)
 		if len(args) == 3 {
+			held := c.newBuffers() // a slow pattern outlasts the lease of its permit
+			held.Hold(cap(names) * stringHeaderBytes)
+			defer held.Hold(0)
 			m := glob.Matcher{MustStop: c.pollOfCommand()}
 			names = slices.DeleteFunc(names, func(name string) bool { return !m.Match(args[2], []byte(name)) })
 			if m.HasStopped {

@@ -305,6 +305,24 @@ func TestAListOfChannelsAboveTheLimitIsNeverBuilt(t *testing.T) {
 	}
 }
 
+// Such a report outlasts the lease of its permit, so only the limit of clients bounds a crowd of them.
+func TestAListOfChannelsCountsWhileASlowPatternRuns(t *testing.T) {
+	const channels = 10_000
+	in := start(t, nil)
+	subscriber := dial(t, "tcp", in.addr)
+	for i := range channels {
+		subscriber.do(t, fmt.Sprint("SUBSCRIBE ", strings.Repeat("a", 1000), i))
+	}
+	before := in.buffers.bytes.Load()
+	slow := dial(t, "tcp", in.addr)
+	id := strings.Trim(slow.do(t, "CLIENT ID"), ":\r\n")
+	slow.send(t, "PUBSUB CHANNELS *"+strings.Repeat("[bcdefghijklmnopqrstuvwxyza]", 300)+"b*\r\n")
+	isCounted := func() bool { return in.buffers.bytes.Load() > before+channels*stringHeaderBytes/2 }
+	await.Until(t, "the list counts", isCounted)
+	dial(t, "tcp", in.addr).want(t, "CLIENT KILL ID "+id, ":1\r\n")
+	await.Until(t, "the list is free", func() bool { return !isCounted() })
+}
+
 // A client that stays keeps each table alive, but must not keep its largest size.
 func TestTablesShrinkWhenClientsLetGo(t *testing.T) {
 	const names, streams = 30_000, 16_000

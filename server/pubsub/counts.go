@@ -431,7 +431,11 @@ func (h *Hub) receiversElsewhere(k Kind, m *fsm.Message) (n int) {
 // Names returns the names of a kind with at least one subscriber in the cluster.
 func (h *Hub) Names(k Kind) []string {
 	h.mu.Lock()
-	names := slices.Collect(h.subscribers[k].Keys())
+	count := h.subscribers[k].Len()
+	for _, c := range h.others {
+		count += c.counts[k].Len()
+	}
+	names := slices.AppendSeq(make([]string, 0, count), h.subscribers[k].Keys())
 	for _, c := range h.others {
 		names = slices.AppendSeq(names, c.counts[k].Keys())
 	}
