@@ -54,13 +54,18 @@ func (s *Server) newAdmission() admission {
 		}
 		return 0
 	}
+	forWork := func() *memory.Semaphore {
+		semaphore := s.heap.NewSemaphore(longLease, half)
+		semaphore.IsForWork = true
+		return semaphore
+	}
 	return admission{
 		short:    s.heap.NewSemaphore(shortLease, half),
 		medium:   s.heap.NewSemaphore(shortLease, half),
 		long:     s.heap.NewSemaphore(longLease, s.inFlightBytes),
 		changes:  s.heap.NewSemaphore(longLease, half),
-		reports:  s.heap.NewSemaphore(longLease, half),
-		handlers: s.heap.NewSemaphore(longLease, half),
+		reports:  forWork(),
+		handlers: forWork(),
 	}
 }
 

@@ -16,8 +16,10 @@ import (
 // A slow client must not stop the others. So a permit is a lease, which runs while somebody waits. After its end the
 // client goes on without a permit until Renew, and maxmemory-clients limits what it holds.
 type Semaphore struct {
-	// LeaseTime must not change after the first use.
+	// These must not change after the first use.
 	LeaseTime time.Duration
+	// IsForWork: the holders compute, and wait for no client. So nobody goes on without a permit after maxStall.
+	IsForWork bool
 
 	heap          *Heap
 	capacityBytes func() int64 // 0: there is no limit
@@ -194,7 +196,7 @@ func (s *Semaphore) tick() {
 	}
 	s.stalled += s.LeaseTime / leaseTicks
 	running, expired := s.ageHolders()
-	for expired > 0 && s.stalled >= maxStall && s.waiters.Len() > 0 {
+	for !s.IsForWork && expired > 0 && s.stalled >= maxStall && s.waiters.Len() > 0 {
 		s.revoke(s.firstWaiter())
 		s.endWait(s.firstWaiter())
 	}

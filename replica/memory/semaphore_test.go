@@ -105,3 +105,21 @@ func TestPermitsThatGrowStayWithinTheCapacityAndEnd(t *testing.T) {
 		clients.Wait()
 	})
 }
+
+// A crowd of quick reports may wait behind a few slow ones, and would take the memory if it went on at once.
+func TestSlowWorkLetsNoCrowdIn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, began := NewHeap(0, nil).NewSemaphore(time.Second, func() int64 { return 100 }), time.Now()
+		s.IsForWork = true
+		permits := make([]Permit, 20)
+		for i := range permits {
+			go permits[i].Acquire(s, 500, nil)
+			synctest.Wait()
+		}
+		var last Permit
+		last.Acquire(s, 500, nil)
+		if waited := time.Since(began); waited != 20*time.Second {
+			t.Errorf("the last one waits %v, want one lease for each before it", waited)
+		}
+	})
+}
