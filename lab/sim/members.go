@@ -153,6 +153,11 @@ func (w *World) belongs(n *node) bool {
 		})
 }
 
+func (w *World) isJoining(id raft.NodeID) bool {
+	isIt := func(m raft.Member) bool { return m.ID == id && m.Role == raft.Joining }
+	return slices.ContainsFunc(w.oracle.config.Members, isIt)
+}
+
 // changeComplete reports whether no change is in progress, except changes that need a lost
 // disk.
 func (w *World) changeComplete() bool {

@@ -158,6 +158,9 @@ func (w *World) heal() {
 	k.ChunkBytes, k.PieceBytes = max(k.ChunkBytes, 64<<10), max(k.PieceBytes, 64<<10)
 	k.DiskUs = min(k.DiskUs, k.electionUs()/100)
 	for _, n := range w.nodes {
+		if n.faults.memoryBytes > 0 && w.isJoining(n.id) { // it gets its vote only with more memory
+			n.kill()
+		}
 		n.faults = nodeFaults{clockMs: n.faults.clockMs}
 		n.disk.failOp, n.disk.cutIn, n.disk.capacity = nil, 0, 0
 		n.releaseEvents()
