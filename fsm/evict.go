@@ -132,22 +132,18 @@ func MaxPinnedEntry(bytes int64) []byte { return limitEntry(maxPinned, bytes) }
 func MaxRewriteEntry(bytes int64) []byte { return limitEntry(maxRewrite, bytes) }
 
 // MaxRewriteBytes returns how much of the cold values one command may write again; 0: as much as maxmemory. The leader
-// lets it follow the room on its disk. ceilingOfDisk uses it too. matters is false while no command can reach either
-// limit.
-func (s *executor) MaxRewriteBytes() (bytes int64, matters bool) {
-	keyBytes, capacityBytes := s.settings.MaxPinnedBytes(), s.settings.dataCapacityBytes()
-	isCapacityNear := capacityBytes > 0 && capacityBytes < 2*keyBytes
-	return int64(s.settings[maxRewrite]), s.followsPlan() && (s.space.Bytes() > keyBytes/2 || isCapacityNear)
-}
+// lets it follow the room on its disk. ceilingOfDisk uses it too.
+func (s *executor) MaxRewriteBytes() int64 { return int64(s.settings[maxRewrite]) }
+
+// HasLimitsOfDisks reports whether MaxRewriteBytes, MaxOnDiskBytes and IsFieldExpiryPaused have an effect.
+func (s *executor) HasLimitsOfDisks() bool { return s.followsPlan() }
 
 // MaxOnDiskEntry returns the log entry that sets what MaxOnDiskBytes returns.
 func MaxOnDiskEntry(bytes int64) []byte { return limitEntry(maxOnDisk, bytes) }
 
 // MaxOnDiskBytes returns up to which size short entries may make the data larger; 0: up to maxmemory. The leader sets
-// it while the disks have no room for maxmemory. Unlike that, it evicts nothing. matters is false below level 5.
-func (s *executor) MaxOnDiskBytes() (bytes int64, matters bool) {
-	return int64(s.settings[maxOnDisk]), s.followsPlan()
-}
+// it while the disks have no room for maxmemory. Unlike that, it evicts nothing.
+func (s *executor) MaxOnDiskBytes() int64 { return int64(s.settings[maxOnDisk]) }
 
 // MaxMemoryOfDisksEntry is MaxMemoryEntry for a majority whose disks are short. If Store.EvictsForDisks is true, the
 // limit may be below the data.

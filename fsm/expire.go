@@ -27,9 +27,12 @@ type removalQuota struct {
 // minRoundBytes is how much of the cold hashes each round may write again.
 const minRoundBytes = maxExpiredPerEntry * pageBytes
 
+// nameOverheadBytes is what a report takes besides the name. Without it, millions of short names would fit a round.
+const nameOverheadBytes = 16
+
 // removals are the costs of expiry and eviction.
 type removals struct {
-	nameBytes      int64 // each name may be in four reports
+	nameBytes      int64 // with nameOverheadBytes; each name may be in four reports
 	rewrittenBytes int64 // each field may be in a cold leaf, which becomes garbage on the disk
 }
 
@@ -178,7 +181,7 @@ func (s *executor) expireKey(db int, place keyspace.Place, key []byte) {
 func (s *executor) dropKey(db int, place keyspace.Place, key []byte, event string) {
 	// The report comes before the removal, because key may point into the keyspace.
 	s.reportRemoval([][]byte{[]byte("DEL"), key}, db, event, key)
-	s.removed.nameBytes += int64(len(key))
+	s.removed.nameBytes += int64(len(key) + nameOverheadBytes)
 	s.waiters.keyChanged(db, key)
 	s.space.Remove(db, place, key)
 }
@@ -217,10 +220,10 @@ func (s *executor) expireFields(
 		name := items.Soonest().Key
 		items.Remove(name)
 		names = append(names, name)
-		leftBytes -= len(name)
+		leftBytes -= len(name) + nameOverheadBytes
 	}
 	s.reportExpiredFields(db, r.Key, names)
-	s.removed.nameBytes += int64(len(r.Key) + bytesOf(names))
+	s.removed.nameBytes += int64(len(r.Key) + bytesOf(names) + len(names)*nameOverheadBytes)
 	s.removed.rewrittenBytes += int64(len(names)) * min(r.ValueBytes(), pageBytes)
 	if r.Items.Len() == 0 {
 		s.reportRemoval(nil, db, "del", r.Key)

@@ -571,8 +571,8 @@ func TestOneCommandPassesMaxmemoryOnlyIfTheDiskHasRoom(t *testing.T) {
 		s.Apply(1, entryOf(1, 1, evalOf("for i=1,20000 do r('rpush','l',('e'):rep(900)) end")), nil)
 		s.settings[maxPinned], s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = 200<<20, 20<<20, test.roomMB<<20
 		reply := s.Apply(2, entryOf(2, 2, commandIn(0, strings.Fields(test.line)...)), nil)
-		if _, matters := s.MaxRewriteBytes(); !matters || !bytes.HasPrefix(reply, []byte(test.want)) {
-			t.Errorf("%+v: the reply is %q, and the room matters: %t", test, reply, matters)
+		if !s.HasLimitsOfDisks() || !bytes.HasPrefix(reply, []byte(test.want)) {
+			t.Errorf("%+v: the reply is %q, and the room matters: %t", test, reply, s.HasLimitsOfDisks())
 		}
 	}
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"runtime"
 	"slices"
 	"sort"
@@ -152,5 +153,21 @@ func TestThePartsOfACommandFitIntoItsShare(t *testing.T) {
 				t.Errorf("%s (%d) and %s (%d) take %d KB of %d", first.name, firstUnits, second.name, units, bytes>>10, maxBytes>>10)
 			}
 		}
+	}
+}
+
+// An entry removes a key for each of its arguments, and a script can have millions.
+func TestTheExpiryOfShortNamesFitsIntoTheShare(t *testing.T) {
+	s := storeWithKeyLimit(newest(Config{}), 32<<20, 0)
+	applyAlone(s, commandsOf("REDOUBT SET notify-keyspace-events KEA")...)
+	for first := 0; first < 400_000; first += 20_000 {
+		applyAlone(s, evalOf(fmt.Sprint("for i=1,2e4 do r('set',struct.pack('I3',i+", first, "),'','px',1) end")))
+	}
+	s.Listen(idleFeed{})
+	s.beginReports()
+	s.now += 1000
+	s.expireDue(math.MaxInt)
+	if bytes := int64(s.observer.reports.bytes); bytes == 0 || bytes > s.settings.leastPlan().MaxCommandBytes()/2 {
+		t.Errorf("the reports of %d keys take %d KB", s.expired, bytes>>10)
 	}
 }

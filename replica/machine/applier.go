@@ -118,9 +118,8 @@ type Applied struct {
 	KeptBytes          int64
 	MaxPinnedBytes     int64
 	MaxRewriteBytes    int64
-	LimitsRewrites     bool
 	MaxOnDiskBytes     int64
-	LimitsGrowth       bool
+	HasLimitsOfDisks   bool
 	IsExpiryPaused     bool // see fsm.FieldExpiryPauseEntry
 	HasColdValues      bool
 	Fullness           fsm.Fullness
@@ -408,8 +407,8 @@ func (a *Applier) state() Applied {
 		WaitingNodes:       a.store.WaitingNodes(nil),
 		Unanswered:         a.unanswered,
 	}
-	st.MaxRewriteBytes, st.LimitsRewrites = a.store.MaxRewriteBytes()
-	st.MaxOnDiskBytes, st.LimitsGrowth = a.store.MaxOnDiskBytes()
+	st.MaxRewriteBytes, st.MaxOnDiskBytes = a.store.MaxRewriteBytes(), a.store.MaxOnDiskBytes()
+	st.HasLimitsOfDisks = a.store.HasLimitsOfDisks()
 	st.IsExpiryPaused = a.store.IsFieldExpiryPaused()
 	if ms, ok := a.store.NextExpiry(); ok {
 		st.ExpiryMs = max(1, ms-st.AheadMs)

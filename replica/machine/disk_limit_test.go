@@ -166,9 +166,12 @@ func TestTheDiskAlsoBoundsAMaxmemoryOfConfigSet(t *testing.T) {
 func TestANewLeaderWritesTheLimitOfAShortDiskBeforeTheFirstWrite(t *testing.T) {
 	n := newAlone(t)
 	n.Disk(reportOf(400<<20, 128<<20))
-	n.memory.limitsGrowth, n.memory.data = true, memoryLimit{inForce: 1 << 30, used: 100 << 20}
+	n.memory.hasLimitsOfDisks, n.memory.data = true, memoryLimit{inForce: 1 << 30, used: 100 << 20}
 	var want []string
-	for _, entry := range [][]byte{fsm.MaxOnDiskEntry(int64(n.limitOnDisk())), entryOf("SET a 1"), entryOf("SET b 2")} {
+	for _, entry := range [][]byte{
+		fsm.MaxRewriteEntry(int64(rewriteLimit(n.spareBytesOfMajority(), 0))),
+		fsm.MaxOnDiskEntry(int64(n.limitOnDisk())), entryOf("SET a 1"), entryOf("SET b 2"),
+	} {
 		want = append(want, string(entry))
 	}
 	for _, line := range []string{"SET a 1", "SET b 2"} {
@@ -231,7 +234,7 @@ func TestTheExpiryOfFieldsPausesWhileAMajorityTakesNoDeletionsOfItems(t *testing
 			m.disk.windows.set(id, window)
 		}
 		rest(m)
-		m.memory.limitsRewrites, m.memory.isExpiryPaused = true, test.isPaused
+		m.memory.hasLimitsOfDisks, m.memory.isExpiryPaused = true, test.isPaused
 		m.writeExpiryPause()
 		var got []byte
 		for _, w := range rest(m).Writes {

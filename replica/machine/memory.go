@@ -16,23 +16,22 @@ import (
 // smallest limit counts. Each follower reports its limits to the leader. The leader writes the smallest ones into the
 // log (see fsm.Settings).
 type memoryLimits struct {
-	data            memoryLimit // for all data, wherever they lie
-	pinned          memoryLimit // for the part that must stay in memory
-	rewrite         memoryLimit // for one command, see rewriteLimit
-	ofClientsBytes  uint64      // replaces data.inForce, unless it is 0
-	onDisk          memoryLimit // for what short entries add, see limitOnDisk
-	limitsRewrites  bool
-	limitsGrowth    bool
-	isExpiryPaused  bool // see fsm.FieldExpiryPauseEntry
-	hasColdValues   bool
-	lookAheadBytes  int // since the newest report of the applier
-	isFull          bool
-	evicts          bool   // see fsm.Store.EvictsForDisks
-	loweredIndex    uint64 // entries up to it may need much more memory than the present limit gives
-	loweredFrom     uint64 // the highest pinned.inForce before that
-	peakKeyBytes    uint64 // the highest one since then
-	neededBytes     uint64 // see fsm.NeededKeyBytes
-	peakNeededBytes uint64 // since the newest full snapshot began
+	data             memoryLimit // for all data, wherever they lie
+	pinned           memoryLimit // for the part that must stay in memory
+	rewrite          memoryLimit // for one command, see rewriteLimit
+	ofClientsBytes   uint64      // replaces data.inForce, unless it is 0
+	onDisk           memoryLimit // for what short entries add, see limitOnDisk
+	hasLimitsOfDisks bool
+	isExpiryPaused   bool // see fsm.FieldExpiryPauseEntry
+	hasColdValues    bool
+	lookAheadBytes   int // since the newest report of the applier
+	isFull           bool
+	evicts           bool   // see fsm.Store.EvictsForDisks
+	loweredIndex     uint64 // entries up to it may need much more memory than the present limit gives
+	loweredFrom      uint64 // the highest pinned.inForce before that
+	peakKeyBytes     uint64 // the highest one since then
+	neededBytes      uint64 // see fsm.NeededKeyBytes
+	peakNeededBytes  uint64 // since the newest full snapshot began
 
 	// Only used by the leader.
 	heard       byMember[memoryReport]
@@ -70,8 +69,8 @@ func (l *memoryLimits) applied(a *Applied) {
 	l.hasColdValues, l.isFull = a.HasColdValues, a.Fullness.IsFull
 	l.lookAheadBytes = 0
 	l.evicts = a.EvictsForDisks
-	l.rewrite.inForce, l.limitsRewrites = uint64(a.MaxRewriteBytes), a.LimitsRewrites
-	l.onDisk.inForce, l.limitsGrowth = uint64(a.MaxOnDiskBytes), a.LimitsGrowth
+	l.rewrite.inForce, l.onDisk.inForce = uint64(a.MaxRewriteBytes), uint64(a.MaxOnDiskBytes)
+	l.hasLimitsOfDisks = a.HasLimitsOfDisks
 	l.isExpiryPaused = a.IsExpiryPaused
 }
 
@@ -209,10 +208,8 @@ func (m *Machine) writeLimitsOfDisks() {
 		return
 	}
 	_, l.termOfDisks = m.Core.Leader()
-	if l.limitsRewrites {
+	if l.hasLimitsOfDisks {
 		m.writeLimit(l.rewrite, rewriteLimit(m.spareBytesOfMajority(), l.rewrite.inForce), fsm.MaxRewriteEntry)
-	}
-	if l.limitsGrowth {
 		m.writeLimit(l.onDisk, m.limitOnDisk(), fsm.MaxOnDiskEntry)
 	}
 }
@@ -243,7 +240,7 @@ func (m *Machine) writeExpiryPause() {
 	if m.memory.isExpiryPaused {
 		inForce = 1
 	}
-	if m.memory.limitsRewrites && !m.disksTake(entryOverheadBytes, command.Items) {
+	if m.memory.hasLimitsOfDisks && !m.disksTake(entryOverheadBytes, command.Items) {
 		wanted = 1
 	}
 	m.writeLimit(memoryLimit{inForce: inForce}, wanted, fsm.FieldExpiryPauseEntry)
