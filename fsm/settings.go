@@ -271,8 +271,8 @@ func setSettings(c *call) {
 	c.ok()
 }
 
-// keepDisksSafe is for a client that raises maxmemory above that of the nodes. The next commands may be in the log
-// before the leader has compared it with the disks. Until then, short entries add no more than before.
+// keepDisksSafe sets maxmemory-on-disk if a client raises maxmemory above that of the nodes. The leader compares the
+// new value with the disks only later. Until then, short entries may add no more than before.
 func (s *Settings) keepDisksSafe(before *Settings) {
 	oldBytes, newBytes := before.MaxMemoryBytes(), s.MaxMemoryBytes()
 	safeBytes := max(oldBytes, s.MaxMemoryOfNodes())

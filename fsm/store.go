@@ -726,7 +726,7 @@ func (s *Store) KeepScriptsOf(batch []Command) { s.keepScriptsOf(batch, shareSte
 func (s *Store) keepScriptsOf(batch []Command, steps int64) (leftSteps int64) {
 	for i := 0; i < len(batch) && steps > 0; i++ {
 		switch c := &batch[i]; {
-		case c.Settled != nil: // it has kept them at its own position
+		case c.Settled != nil: // the node stored its scripts when it executed the command
 		case c.Exec != nil:
 			steps = s.keepScriptsOf(c.Exec.Commands, steps)
 		case c.Spec != nil && c.Spec.HasScript:

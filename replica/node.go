@@ -243,7 +243,7 @@ func open(c Config, l *loading) (_ *Node, err error) {
 		last, _ := rec.Last()
 		// Later entries of the snapshot have no changes, and an RDB file has this index as its position.
 		index := store.Index()
-		if store.LacksKeys() { // it has skipped them
+		if store.LacksKeys() { // the node has skipped the entries up to this snapshot
 			index = rec.Snapshot.Index
 		}
 		if err := c.Changes.Open(index, last); err != nil {

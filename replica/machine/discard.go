@@ -48,7 +48,7 @@ func (m *Machine) LacksRoomFor(offer raft.Message, fitsWithoutState bool, load *
 	}
 	switch {
 	case m.applied < m.snapshot.meta.Index && !isLoadStuck: // a state is being replaced
-	case m.Core.Status().FirstIndex > m.handed+1: // or will be
+	case m.Core.Status().FirstIndex > m.handed+1: // a state will soon be replaced
 	case m.LacksState() || offer.From != leader || offer.Term != term || offer.Snapshot.Index <= last:
 	case m.Core.TermSeq() > m.persisted: // after a crash, it must not tell an older leader what is committed
 	case level < fsm.LevelNewSnapshots: // a leader with 0.2.0 would not see the request
@@ -180,7 +180,8 @@ func (a *Applier) abandoned() {
 	a.pauseRestOfRound()
 }
 
-// ErrAbandoned is an error of ApplierHooks.Load. It is AbandonEntry for a load, and comes with a Store without keys.
+// ErrAbandoned means that a load has ended early, because a discard or a later snapshot follows. ApplierHooks.Load
+// returns it together with a Store that has no keys.
 var ErrAbandoned = errors.New("replica: a later snapshot makes this one useless")
 
 func (a *Applier) pauseRestOfRound() {

@@ -15,7 +15,7 @@ type fitness struct {
 	transferMs int64 // when this node became the leader, or last tried a transfer
 
 	writingBytes    int64 // see DiskAccount
-	snapshotMovedMs int64 // when these last changed, or no write waited for a snapshot
+	snapshotMovedMs int64 // when writingBytes last changed, or no write waited for a snapshot
 }
 
 type applierProgress struct {

@@ -261,8 +261,8 @@ func (h *Heap) BeginLongRead() (end func()) {
 	}
 }
 
-// awaitLongReads is await for the applier, as long as they run. The node would rather be late than pass its limit for
-// memory that will be free. No other long read can begin meanwhile, because the applier begins them.
+// awaitLongReads lets the applier wait for room while long reads run. Their memory will soon be free, so the node must
+// not pass its limit for it. No other long read can begin meanwhile, because the applier begins them.
 func (h *Heap) awaitLongReads(bytes int, allocate func()) (fits bool) {
 	if h.longReads.Load() == 0 || h.hasHungReader.Load() {
 		return false
@@ -285,7 +285,8 @@ func (h *Heap) CollectIfFull() {
 // takes no values, and report whether it has waited. Call OnOverdraft before the applier runs.
 func (h *Heap) OnOverdraft(await func() bool) { h.awaitDisk = await }
 
-// StillLacksRoom is for each turn of that wait. The applier answers late batches meanwhile, so it counts as running.
+// StillLacksRoom reports whether the heap is over its limit. The applier calls it while it waits for the disk. It
+// answers late batches meanwhile, so it counts as running.
 func (h *Heap) StillLacksRoom() bool {
 	h.poolCalls.Add(1)
 	return !h.MakeRoom(0, false)
