@@ -82,9 +82,15 @@ func (p evictionPolicy) needsAccesses() bool {
 	return p.order == byLastAccess || p.order == byFrequency
 }
 
-func (p evictionPolicy) allows(r *keyspace.Record) bool {
-	return !r.IsLock() && (r.ExpireAt != 0 || !p.isVolatile)
+// evictable returns the keys that the policy may evict.
+func (p evictionPolicy) evictable() keyspace.Subset {
+	if p.isVolatile {
+		return keyspace.ExpiringButLocks
+	}
+	return keyspace.AllButLocks
 }
+
+func (p evictionPolicy) allows(r *keyspace.Record) bool { return p.evictable().Has(r) }
 
 // MaxMemoryBytes returns the current limit, 0 for none. It is the value of CONFIG SET. If
 // nobody has set one, it is the lowest maxmemory in the configuration of any member.
@@ -273,13 +279,7 @@ func (s *executor) canEvict() bool {
 }
 
 // evictableKeys returns the number of keys that the policy allows to evict, if it evicts at all.
-func (s *state) evictableKeys(db int) int {
-	keys := s.space.Len(db)
-	if s.settings.policy().isVolatile {
-		keys, _ = s.space.Expires(db)
-	}
-	return keys - s.space.Locks(db)
-}
+func (s *state) evictableKeys(db int) int { return s.space.LenOf(db, s.settings.policy().evictable()) }
 
 func (s *state) sumOfDatabases(count func(db int) int) (sum int) {
 	for db := range s.databases() {
@@ -364,28 +364,16 @@ type keyVisitor func(db int, place keyspace.Place, r *keyspace.Record)
 // sampleEvictable visits from 1 to n keys that the policy allows to evict, which must exist. They follow each
 // other from a random key on. That is much cheaper than n random keys.
 func (s *state) sampleEvictable(seeds *seeds, n int, visit keyVisitor) {
-	p := s.settings.policy()
 	db, _ := s.samplePosition(seeds, s.evictableKeys)
-	from := s.space.Place(s.space.At(db, int(seeds.next()%uint64(s.space.Len(db)))).Key)
-	n = min(n, s.sumOfDatabases(s.evictableKeys))
-	left := n
-	goRound := func(walk func(int, keyspace.Place, func(keyspace.Place, *keyspace.Record) bool)) {
-		for i := 0; i <= s.databases() && left > 0; i++ {
-			walk(db, from, func(place keyspace.Place, r *keyspace.Record) bool {
-				if p.allows(r) {
-					visit(db, place, r)
-					left--
-				}
-				return left > 0
-			})
-			db, from = (db+1)%s.databases(), 0
-		}
-	}
-	if p.isVolatile {
-		goRound(s.space.WalkExpiring)
-	}
-	if left == n {
-		goRound(s.space.Walk)
+	from := s.space.PlaceAt(db, int(seeds.next()%uint64(s.space.Len(db))))
+	subset, left := s.settings.policy().evictable(), min(n, s.sumOfDatabases(s.evictableKeys))
+	for i := 0; i <= s.databases() && left > 0; i++ {
+		s.space.WalkSubset(db, subset, from, func(place keyspace.Place, r *keyspace.Record) bool {
+			visit(db, place, r)
+			left--
+			return left > 0
+		})
+		db, from = (db+1)%s.databases(), 0
 	}
 }
 

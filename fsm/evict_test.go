@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 
@@ -72,6 +73,35 @@ func TestEviction(t *testing.T) {
 			t.Errorf("%s has left %d keys of %d without an expiry", c.policy, lasting, 10*perEntry)
 		}
 		checkStore(t, s)
+	}
+}
+
+// splitPages leaves the same keys in other pages.
+func splitPages(s *keyspace.Space) {
+	for i := range 2000 {
+		r := keyspace.Record{Kind: keyspace.String, Key: fmt.Append(nil, "passing", i), Short: make([]byte, 900)}
+		s.Put(0, s.Place(r.Key), &r)
+	}
+	for i := range 2000 {
+		key := fmt.Append(nil, "passing", i)
+		s.Remove(0, s.Place(key), key)
+	}
+}
+
+// The pages of two nodes may begin at other keys. No choice of a key may depend on that.
+func TestKeysWithTheLatestExpiryAreEvictedAlikeOnAllNodes(t *testing.T) {
+	for _, policy := range policyNames()[1:] {
+		c := newCache(t, policy)
+		c.each(20_000, "SET lasting# v")
+		c.each(300, "SET latest# v PXAT 9223372036854775807")
+		c.each(300, "SET soon# v EX 99999#")
+		c.do(c.leader, "REDOUBT LOCK soonest owner 60000")
+		splitPages(c.follower.space)
+		c.limitTo(c.leader.MemoryBytes() - 4000)
+		evictAsLeader(c.leader, c.follower)
+		if c.leader.Hash() != c.follower.Hash() {
+			t.Errorf("%s: two nodes have evicted different keys", policy)
+		}
 	}
 }
 

@@ -162,6 +162,7 @@ func (d *copier) copyPath(t *tree, position int) int {
 		if position == 0 {
 			c.node = new(*c.node)
 			c.node.from, c.node.children = slices.Clone(c.node.from), slices.Clone(c.node.children)
+			c.node.lacks = slices.Clone(c.node.lacks)
 			d.leftBytes -= int64(childBytes * len(c.node.children))
 		}
 		i, within := c.at(position)

@@ -58,4 +58,5 @@
 // stores the sum of the hashes of its records. So the number of keys, the next expiry, a random
 // key and a digest of the whole content are available without reading all keys. A scrub
 // computes the hashes again, and so finds errors of the memory (scrub.go).
+// Eviction finds its keys without reading the others again and again (subset.go).
 package keyspace

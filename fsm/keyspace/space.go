@@ -372,16 +372,14 @@ func (s *Space) At(db, position int) Record {
 	return r
 }
 
+// PlaceAt returns the place of the key at a position. It does not hash the key, which may be long.
+func (s *Space) PlaceAt(db, position int) Place {
+	l, i := s.databases[db].leafAt(nil, position)
+	return Place(l.page.place(i))
+}
+
 // Walk calls visit for the keys whose place is at least from, in order, until visit returns
 // false. The Space must not change during the walk. The records are as from Peek.
 func (s *Space) Walk(db int, from Place, visit func(Place, *Record) bool) {
 	s.databases[db].walk(nil, uint32(from), func(place uint32, r *Record) bool { return visit(Place(place), r) })
-}
-
-// WalkExpiring is Walk for the keys that have an expiry. It skips the pages in which nothing ever expires. So
-// it may miss a key whose expiry is the highest time.
-func (s *Space) WalkExpiring(db int, from Place, visit func(Place, *Record) bool) {
-	s.databases[db].walkExpiring(uint32(from), func(place uint32, r *Record) bool {
-		return r.ExpireAt == 0 || visit(Place(place), r)
-	})
 }

@@ -29,6 +29,9 @@ type node struct {
 	// place in children[i-1]. from[0] is not used.
 	from     []uint32
 	children []child
+	// lacks is nil, or has for each child the subsets of which it is known to have no key. Only WalkSubset adds to
+	// it, also in a frozen node.
+	lacks []Subset
 	// isSpilled: nothing below the node can be spilled. Only the goroutine that spills uses it, so it may be set in
 	// a frozen node.
 	isSpilled bool
@@ -289,25 +292,17 @@ func (c *child) backwards(w *walker, from, to int, visit func(r *Record) bool) b
 // walk calls visit for the records whose place is at least from, until visit returns false.
 func (t *tree) walk(d *disk, from uint32, visit func(place uint32, r *Record) bool) {
 	w := t.walker(d, 0, t.root.count, 1)
-	t.root.walk(&w, from, false, visit)
+	t.root.walk(&w, from, visit)
 }
 
-// walkExpiring is walk for a database. It passes the leaves in which nothing expires.
-func (t *tree) walkExpiring(from uint32, visit func(place uint32, r *Record) bool) {
-	t.root.walk(&walker{}, from, true, visit)
-}
-
-func (c *child) walk(w *walker, from uint32, needsExpiry bool, visit func(uint32, *Record) bool) bool {
-	if needsExpiry && c.soonest == never {
-		return true
-	}
+func (c *child) walk(w *walker, from uint32, visit func(uint32, *Record) bool) bool {
 	if c.node != nil {
 		for i := range c.node.children {
 			if i+1 < len(c.node.from) && c.node.from[i+1] < from {
 				w.position += c.node.children[i].count
 				continue
 			}
-			if !c.node.children[i].walk(w, from, needsExpiry, visit) {
+			if !c.node.children[i].walk(w, from, visit) {
 				return false
 			}
 		}

@@ -67,7 +67,7 @@ func (c *child) appendLeaf(g *generations, l *child) (right *child) {
 		return l
 	}
 	n := c.node
-	n.isSpilled = false
+	n.isSpilled, n.lacks = false, nil
 	right = n.children[len(n.children)-1].appendLeaf(g, l)
 	if right != nil {
 		const fullChildren = maxChildren * 3 / 4 // leaves room, so that the next changes do not split nodes
@@ -173,7 +173,7 @@ const byKey = -1
 func (w *writer) hasPlaces() bool { return w.position == byKey }
 
 // child returns the position of the child of c that contains the record, or to which it must be
-// added.
+// added. The node of c must be writable.
 func (w *writer) child(c *child) (i int) {
 	switch {
 	case w.position == byKey:
@@ -183,6 +183,9 @@ func (w *writer) child(c *child) (i int) {
 	case w.position > 0: // after the record before it
 		i, w.position = c.at(w.position - 1)
 		w.position++
+	}
+	if c.node.lacks != nil {
+		c.node.lacks[i] = 0
 	}
 	return i
 }
@@ -410,8 +413,11 @@ func (w *writer) removeLeaf(c *child, most int) (removed int) {
 
 // writableNode returns the node of c for writing.
 func (w *writer) writableNode(c *child) *node {
-	if w.g.frozen(c.node.made) {
-		c.node = newNode(w.g, c.node.from, c.node.children)
+	if old := c.node; w.g.frozen(old.made) {
+		c.node = newNode(w.g, old.from, old.children)
+		if w.g.disk.space.origin == nil { // a clone would race with WalkSubset
+			c.node.lacks = slices.Clone(old.lacks)
+		}
 		w.g.take(int64(childBytes * len(c.node.children)))
 	}
 	c.node.isSpilled = false
@@ -457,6 +463,7 @@ func (w *writer) merge(n *node, i int) {
 		own := w.writableNode(a)
 		own.from = slices.Concat(own.from, n.from[i+1:i+2], b.node.from[1:])
 		own.children = slices.Concat(own.children, b.node.children)
+		own.lacks = nil
 	} else {
 		if w.g.frozen(a.made) || a.page.free() < b.live() {
 			a.leaf = a.excerpt(w.g, 0, a.page.count(), b.live())
@@ -464,17 +471,20 @@ func (w *writer) merge(n *node, i int) {
 		a.appendFrom(&b.leaf, 0, b.page.count())
 	}
 	a.sum()
+	n.replaceLacks(i, i+1, 1)
 	n.drop(i+1, i+2)
 }
 
 func (n *node) insert(i int, c *child) {
 	n.from = slices.Insert(fitted(n.from, 1), i, c.begin())
 	n.children = slices.Insert(fitted(n.children, 1), i, *c)
+	n.replaceLacks(i, i, 1)
 }
 
 func (n *node) drop(from, to int) {
 	n.from = fitted(slices.Delete(n.from, from, to), 0)
 	n.children = fitted(slices.Delete(n.children, from, to), 0)
+	n.replaceLacks(from, to, 0)
 }
 
 // fitted returns s or a copy, with room for more elements and few others. append would double the capacity, and

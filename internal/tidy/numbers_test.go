@@ -24,7 +24,7 @@ var withFormats = strings.Fields(`raft wal fsm/keyspace fsm/access fsm/acl fsm
 // onlyInMemory lists the types in these packages whose numbers never leave the process. Only they may use iota.
 var onlyInMemory = map[string]string{
 	"raft":         "Role outcome",
-	"fsm/keyspace": "savedForm undoKind",
+	"fsm/keyspace": "savedForm Subset undoKind",
 	"fsm/acl":      "Access Reason",
 	"fsm": `aggregation combinationOptions direction evictionOrder fieldAction geoOptions optionSet overflowMode
 		rangeBy references reportKind scoreLayout settingForm touchMode`,
