@@ -278,6 +278,10 @@ func (c *call) userOptions() acl.Options {
 	if c.store.followsPlan() {
 		o.MaxMemoryBytes = max(c.store.usersBound(), c.store.users.MemoryBytes())
 	}
+	if c.level() >= levelMemoryPlan {
+		const comparisonsPerStep = 8
+		o.Count = func(comparisons int) { c.count(comparisons / comparisonsPerStep) }
+	}
 	return o
 }
 

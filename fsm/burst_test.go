@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -80,6 +81,65 @@ func TestABurstCountsOnlyTheWorkThatWasDone(t *testing.T) {
 		if ms := s.burst.queuedUs / 1000; ms != test.wantMs {
 			t.Errorf("%s counts %d ms: %.80q", name, ms, reply)
 		}
+	}
+}
+
+// slowLibrary returns a library that takes almost cachedSteps to load.
+func slowLibrary(name string) Command {
+	code := "#!lua name=%s\nfor i = 1, 700000 do end " +
+		"redis.register_function{function_name = '%[1]s', callback = function() return 1 end, flags = {'no-writes'}}"
+	return commandIn(0, "FUNCTION", "LOAD", "REPLACE", fmt.Sprintf(code, name))
+}
+
+// Each call may miss the cache, so one batch must not execute all of them.
+func TestCallsThatDisplaceEachOtherEndABatch(t *testing.T) {
+	for _, name := range []string{"FCALL", "FCALL_RO", "EVALSHA", "EVALSHA_RO"} {
+		s := newest(Config{})
+		var calls []Command
+		for i := range maxLoaded + 5 {
+			id, text := fmt.Sprint("f", i), fmt.Sprint("return ", i, strings.Repeat(" ", cachedSteps-100))
+			load := slowLibrary(id)
+			if strings.HasPrefix(name, "EVAL") {
+				id, load = string(scriptID([]byte(text))), commandIn(0, "SCRIPT", "LOAD", text)
+			}
+			applyAlone(s, load)
+			calls = append(calls, commandIn(0, name, id, "0"))
+		}
+		calls = slices.Repeat(calls, 3)
+		if strings.HasSuffix(name, "_RO") {
+			s.ReadPart(calls, 1, ReadLimits{Steps: AllSteps}, nil)
+		} else {
+			s.ApplyBatch(s.Index()+1, entryOf(1, 1, calls...), calls, nil)
+		}
+		if done := len(calls) - s.Postponed(); done > maxLoaded+5 {
+			t.Errorf("one batch executes %d calls of %s", done, name)
+		}
+	}
+}
+
+func TestAChangeOfALibraryKeepsTheOthersLoaded(t *testing.T) {
+	s := newest(Config{})
+	for _, name := range []string{"stays", "replaced", "deleted"} {
+		applyAlone(s, slowLibrary(name))
+		applyAlone(s, commandIn(0, "FCALL", name, "0"))
+	}
+	applyAlone(s, commandIn(0, "FUNCTION", "DELETE", "deleted"))
+	applyAlone(s, commandIn(0, "FUNCTION", "LOAD", "REPLACE", "#!lua name=replaced\nredis.register_function('f', function() end)"))
+	if kept := s.compiler.libraries["stays"]; len(s.compiler.libraries) != 1 || s.compiler.libraryBytes != cachedBytes(kept.result) {
+		t.Errorf("%d libraries with %d bytes stay loaded", len(s.compiler.libraries), s.compiler.libraryBytes)
+	}
+}
+
+func TestEachRuleOfAUserCountsForTheOthers(t *testing.T) {
+	const rules = 4000
+	words := []string{"ACL", "SETUSER", "u"}
+	for i := range rules {
+		words = append(words, fmt.Sprint("+get|", i))
+	}
+	s := newest(Config{})
+	applyAlone(s, commandIn(0, words...))
+	if steps := s.EntrySteps(); steps < rules*rules/20 {
+		t.Errorf("%d rules count %d steps", rules, steps)
 	}
 }
 

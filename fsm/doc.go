@@ -46,7 +46,7 @@
 //	cursor.go       the cursors of SCAN, HSCAN, SSCAN and ZSCAN
 //	cmd_dump.go     DUMP, RESTORE and RDB files
 //	cmd_sort.go     SORT
-//	cmd_script.go   scripts and functions
+//	cmd_script.go   scripts and functions; compiler.go keeps them compiled
 //	cmd_server.go   COMMAND, PUBLISH and LOLWUT
 //	cmd_redoubt.go  REDOUBT ONCE, locks and imports
 //

@@ -404,6 +404,15 @@ func TestAllThatCommandsLeaveBehindFitsOnTheSmallestVolume(t *testing.T) {
 	}
 }
 
+func TestGrowthThatTheDiskForbidsTakesNoRoomFromWaiters(t *testing.T) {
+	s := newest(Config{})
+	s.settings[maxPinned], s.settings[maxMemoryOfNodes] = 1<<30, 2400<<20
+	s.settings[maxRewrite], s.settings[maxOnDisk] = 1000<<20, 1400<<20
+	if bytes := s.waitersBound(); bytes < 50<<20 {
+		t.Errorf("blocked clients have %d MB", bytes>>20)
+	}
+}
+
 func TestASnapshotMakesNoCopyOfAllWaiters(t *testing.T) {
 	s := newest(Config{})
 	for range 100 {

@@ -159,7 +159,8 @@ func (s *state) storedBound(maxBytes int64) int64 {
 		return maxBytes
 	}
 	capacityBytes := s.settings.dataCapacityBytes()
-	growthBytes := max(0, capacityBytes-s.space.Bytes()) // the disk gets them twice
+	mostBytes := min(capacityBytes, cmp.Or(int64(s.settings[maxOnDisk]), capacityBytes))
+	growthBytes := max(0, mostBytes-s.space.Bytes()) // the disk gets them twice
 	leastBytes := max(lowerLimit(minPartBytes, capacityBytes/16), minPartBytes/4)
 	return min(maxBytes, max((roomBytes-growthBytes/2)/4, leastBytes))
 }
@@ -797,10 +798,6 @@ func (c *call) bytes(r *keyspace.Record) []byte {
 	}
 	return r.Bytes()
 }
-
-// countPreparation counts the steps for compiling a script or loading a library. A node keeps
-// small ones prepared. Large ones can displace each other, so every use counts.
-func (c *call) countPreparation(steps int) { c.count(max(0, steps-maxProgramBytes/maxLoaded)) }
 
 // lendSteps allows more steps until takeBack is called. A script gets none, because it could
 // repeat the command without end.

@@ -24,6 +24,32 @@ func (b *budget) begin() {
 	}
 }
 
+func (b *budget) isEmpty() bool { return len(b.ready) == 0 }
+
+// cachedSteps is the part of a preparation that the cache of the compiler usually saves.
+const cachedSteps = maxProgramBytes / maxLoaded
+
+// countPreparation counts the steps for compiling a script or loading a library. isFirst: no other was prepared for
+// this command or transaction, so prepares charges nothing.
+//
+// Large ones displace each other from the cache, so every use counts. Many small ones can do that too, but no node
+// knows the cache of another. So a part of their steps counts, which bounds the time of an entry.
+func (c *call) countPreparation(steps int, isFirst bool) {
+	const countedPart = 8
+	c.count(max(0, steps-cachedSteps))
+	if c.logged && c.level() >= levelMemoryPlan && isFirst {
+		c.count(min(steps, cachedSteps) / countedPart)
+	}
+}
+
+// countMiss counts a preparation that was not in the cache. Only a read may depend on that. Call it when the cache has
+// the result, so that the next read finds it.
+func (c *call) countMiss(steps int) {
+	if !c.logged {
+		c.count(min(steps, cachedSteps))
+	}
+}
+
 // prepares charges for preparing a script or a library. It charges even if this node still has it
 // prepared, because other nodes may not. The first one is free: so a single call has the full
 // limit.
@@ -32,7 +58,7 @@ func (s *executor) prepares(name []byte, steps, libraryBytes int64) (isNew bool)
 	if _, paid := b.ready[string(name)]; paid {
 		return false
 	}
-	if len(b.ready) == 0 {
+	if b.isEmpty() {
 		steps = 0
 	}
 	b.readyBytes += libraryBytes

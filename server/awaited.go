@@ -25,8 +25,8 @@ type awaitedEntries struct {
 
 // keyReaders are the clients that wait for one key.
 type keyReaders struct {
-	conns    shrink.Map[*fsm.AwaitedEntry, *conn]
-	arrivals fsm.Arrivals // in the current log entry
+	conns    shrink.Map[*conn, *fsm.AwaitedEntry] // the first entry, if a client has named the key several times
+	arrivals fsm.Arrivals                         // in the current log entry
 }
 
 type awaitedKey struct {
@@ -53,19 +53,26 @@ func (a *awaitedEntries) add(c *conn, db int, entries []fsm.AwaitedEntry) (done 
 		if a.readers.Get(k) == nil {
 			a.readers.Set(k, &keyReaders{})
 		}
-		a.readers.Get(k).conns.Set(&entries[i], c)
+		conns := &a.readers.Get(k).conns
+		if old := conns.Get(c); old == nil || !old.Includes(&entries[i]) {
+			conns.Set(c, &entries[i])
+		}
 	}
 	a.count.Store(int64(a.readers.Len()))
-	return func() { a.remove(db, entries) }
+	return func() { a.remove(c, db, entries) }
 }
 
-func (a *awaitedEntries) remove(db int, entries []fsm.AwaitedEntry) {
+func (a *awaitedEntries) remove(c *conn, db int, entries []fsm.AwaitedEntry) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for i := range entries {
 		k := awaitedKey{db, string(entries[i].Key)}
-		a.readers.Get(k).conns.Delete(&entries[i])
-		if a.readers.Get(k).conns.Len() == 0 {
+		readers := a.readers.Get(k)
+		if readers == nil { // the key is repeated
+			continue
+		}
+		readers.conns.Delete(c)
+		if readers.conns.Len() == 0 {
 			a.readers.Delete(k)
 		}
 	}
@@ -76,9 +83,9 @@ func (a *awaitedEntries) remove(db int, entries []fsm.AwaitedEntry) {
 func (a *awaitedEntries) changed(change *fsm.Change) {
 	switch {
 	case a.count.Load() == 0:
-	case change.Key == nil: // flushdb or swapdb
+	case change.Event == "swapdb":
 		a.allChanged = true
-	default:
+	case change.Key != nil: // a flush adds no entry
 		a.keyChanged(change)
 	}
 }
@@ -112,7 +119,7 @@ func (a *awaitedEntries) changesEnd() {
 func (a *awaitedEntries) wake(readers *keyReaders) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for entry, c := range readers.conns.All() {
+	for c, entry := range readers.conns.All() {
 		if entry.MayCome(readers.arrivals) {
 			c.notify(ready)
 		}
@@ -124,7 +131,7 @@ func (a *awaitedEntries) wakeAll() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, readers := range a.readers.All() {
-		for _, c := range readers.conns.All() {
+		for c := range readers.conns.Keys() {
 			c.notify(ready)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 	"redoubt/server/stats"
 )
 
-// connections returns the open connections with these IDs, or all of them, ordered by ID. Killed
+// connections returns the open connections with these IDs, or all of them, in any order. Killed
 // connections are left out, even if their goroutines have not noticed yet.
 func (s *Server) connections(ids ...int64) (list []*conn) {
 	s.mu.Lock()
@@ -30,7 +30,12 @@ func (s *Server) connections(ids ...int64) (list []*conn) {
 		list = append(list, s.conns[id])
 	}
 	s.mu.Unlock()
-	list = slices.DeleteFunc(list, func(c *conn) bool { return c == nil || c.isDead() || c.revoked.Load() })
+	return slices.DeleteFunc(list, func(c *conn) bool { return c == nil || c.isDead() || c.revoked.Load() })
+}
+
+// sortedConnections is connections, ordered by ID.
+func (s *Server) sortedConnections(ids ...int64) []*conn {
+	list := s.connections(ids...)
 	slices.SortFunc(list, func(a, b *conn) int { return cmp.Compare(a.id, b.id) })
 	return list
 }
@@ -356,7 +361,7 @@ type clientResult struct {
 func (s *Server) runQuery(q *clientQuery, caller *conn) (r clientResult) {
 	ids := q.Filter.IDs
 	r.Complete = len(ids) > 0 && !slices.ContainsFunc(ids, func(id int64) bool { return !s.hasIssued(id) })
-	for _, c := range s.connections(ids...) {
+	for _, c := range s.sortedConnections(ids...) {
 		if c.id <= q.After {
 			continue
 		}

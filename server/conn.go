@@ -64,6 +64,8 @@ type shared struct {
 
 	revoked atomic.Bool // see revoke
 	bcast   atomic.Bool // it uses CLIENT TRACKING with BCAST
+	// These stay true after the end of the subscriptions. See recheckSubscribers.
+	hasSubscribed, needsCommandRight atomic.Bool
 
 	dead  chan struct{} // closed by kill
 	kills sync.Once

@@ -211,7 +211,7 @@ func (s *Server) closeConnections(n int, reason string) {
 	for n > 0 && s.slots.clients.CloseOldest() {
 		n--
 	}
-	open := s.connections()
+	open := s.sortedConnections()
 	for _, c := range open[max(len(open)-n, 0):] {
 		s.Refused(reason, c.addrs.Remote)
 		c.kill()

@@ -226,6 +226,28 @@ func TestXReadWaits(t *testing.T) {
 	awaitBlocked(t, nodes[0], 0)
 }
 
+func TestAReaderThatRepeatsAStreamIsListedOnce(t *testing.T) {
+	t.Parallel()
+	in := start(t, nil)
+	reader, writer := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	reader.send(t, "XREAD BLOCK 0 STREAMS s s s 9-0 1-0 8-0\r\n")
+	awaitBlocked(t, in, 1)
+	listed := func() (readers int) {
+		in.awaited.mu.Lock()
+		defer in.awaited.mu.Unlock()
+		for _, key := range in.awaited.readers.All() {
+			readers += key.conns.Len()
+		}
+		return readers
+	}
+	await.Until(t, "one entry for the reader", func() bool { return listed() == 1 })
+	writer.do(t, "FLUSHALL", "XADD s 2-0 k v")
+	if reply := reader.reply(t); !strings.Contains(reply, "2-0") {
+		t.Errorf("the reader gets %q", reply)
+	}
+	await.Until(t, "the end of the wait", func() bool { return listed() == 0 })
+}
+
 // If each change visited each reader, the script would take many minutes, and its reply would miss the deadline.
 func TestManyChangesForManyReaders(t *testing.T) {
 	t.Parallel()

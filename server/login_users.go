@@ -58,6 +58,8 @@ func (s *Server) UsersChanged(users *acl.Users) {
 const (
 	maxRecheckComparisons = 1 << 25
 	recheckPeriod         = 30 * time.Second
+	// visitComparisons is the cost of passing one subscription, also of another user.
+	visitComparisons = 4
 )
 
 // recheckBudget counts the work of recheckSubscribers in the current period.
@@ -79,7 +81,18 @@ func (s *Server) recheckSubscribers(before, now *acl.Users, changed map[uint64]*
 			return a.Channels == b.Channels
 		})
 	}
+	affected := slices.DeleteFunc(s.connections(), func(c *conn) bool {
+		id := c.user.Load()
+		return changed[id] == nil || !c.hasSubscribed.Load() || hasSameChannels[id] && !c.needsCommandRight.Load()
+	})
+	if len(affected) == 0 || budget.comparisons > maxRecheckComparisons {
+		for _, c := range affected {
+			c.revoke()
+		}
+		return
+	}
 	s.subscribers.Each(func(sub *pubsub.Subscription) {
+		budget.comparisons += visitComparisons
 		c := sub.Receiver.(*outbox).conn
 		u := changed[c.user.Load()]
 		switch {
@@ -157,6 +170,12 @@ func (c *conn) recheckSubscriptions(list []*pubsub.Subscription, maxComparisons 
 // join activates the new subscriptions. If the rights have changed since their check, UsersChanged may not have seen
 // them. The caller holds the lock of the outbox, so no message comes meanwhile, and the applier may wait.
 func (c *conn) join(checked *acl.User) {
+	for _, sub := range c.subs.New {
+		c.hasSubscribed.Store(true)
+		if needsCommandRight(sub) {
+			c.needsCommandRight.Store(true)
+		}
+	}
 	c.server.subscribers.Join(c.subs.New)
 	if len(c.subs.New) > 0 && c.server.users.Load().ByID(c.user.Load()) != checked {
 		c.recheckSubscriptions(c.subs.New, maxRecheckComparisons)

@@ -897,6 +897,20 @@ func TestSubscribersWhosePatternsTakeTooLongAreDisconnected(t *testing.T) {
 	subscriber.closed(t)
 }
 
+func TestOnlyAChangeThatConcernsASubscriberVisitsTheSubscriptions(t *testing.T) {
+	t.Parallel()
+	in := start(t, nil)
+	admin, subscriber := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	admin.do(t, "ACL SETUSER u on nopass +subscribe &a", "ACL SETUSER other &a")
+	subscriber.do(t, "AUTH u x", "SUBSCRIBE a")
+	admin.do(t, "ACL SETUSER other &b", "ACL SETUSER u +get")
+	if n := in.Server.recheckBudget.comparisons; n > 0 {
+		t.Errorf("%d comparisons", n)
+	}
+	admin.do(t, "ACL SETUSER u resetchannels")
+	subscriber.closed(t)
+}
+
 func TestManySubscriptionsOutlastAChangeOfRights(t *testing.T) {
 	t.Parallel()
 	admin, subscriber := startWithSubscriber(t)

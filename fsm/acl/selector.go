@@ -230,8 +230,9 @@ func (s *selector) put(c *Catalog, number int, allowed bool) {
 
 // remember stores a rule and removes earlier ones that no longer have an effect.
 func (s *selector) remember(sign, name string) {
+	prefix := name + "|"
 	s.rules = slices.DeleteFunc(s.rules, func(rule string) bool {
-		return rule[1:] == name || strings.HasPrefix(rule[1:], name+"|")
+		return rule[1:] == name || strings.HasPrefix(rule[1:], prefix)
 	})
 	s.rules = append(s.rules, sign+name)
 }

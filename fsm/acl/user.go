@@ -45,9 +45,10 @@ const (
 // editor changes users.
 type editor struct {
 	catalog     *Catalog
-	level       uint64 // commands of higher levels are unknown
-	allChannels bool   // for new selectors: acl-pubsub-default
-	isRestoring bool   // the limits are for input, and the stored form of a user may be longer than that
+	level       uint64                // commands of higher levels are unknown
+	allChannels bool                  // for new selectors: acl-pubsub-default
+	isRestoring bool                  // the limits are for input, and the stored form of a user may be longer than that
+	count       func(comparisons int) // see Options.Count
 }
 
 func (e *editor) newUser(name string, id uint64) *User {
@@ -74,17 +75,21 @@ func (e *editor) modify(u *User, modifiers []string) (changed *User, errText str
 		return nil, errText
 	}
 	u = u.clone()
-	rules := 0
+	oldRules, rules := u.size(), 0
 	for _, m := range modifiers {
 		if isLimited && len(m) > maxBytes {
 			return nil, resp.ErrUserTooLong
 		}
-		rules += len(words(m))
+		added := len(words(m))
+		rules += added
 		if isLimited && rules > 4*maxRules && e.level >= levelRulesOfSelectors {
 			return nil, resp.ErrUserTooLong
 		}
 		if m == "" {
 			continue
+		}
+		if e.count != nil {
+			e.count(added * (oldRules + rules))
 		}
 		if why := e.apply(u, m); why != "" {
 			return nil, resp.ACLModifier(m, why)

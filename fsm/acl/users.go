@@ -135,6 +135,8 @@ type Options struct {
 	AllChannels bool   // new selectors allow all channels (acl-pubsub-default)
 	// MaxMemoryBytes limits Users.MemoryBytes. 0: there is no limit.
 	MaxMemoryBytes int64
+	// Count is called before each modifier, with the most rules that it may compare. It may be nil, and it may panic.
+	Count func(comparisons int)
 }
 
 func (o Options) hasRoomFor(bytes int64) bool {
@@ -142,7 +144,7 @@ func (o Options) hasRoomFor(bytes int64) bool {
 }
 
 func (u *Users) editor(o Options) *editor {
-	return &editor{catalog: u.catalog, level: o.Level, allChannels: o.AllChannels}
+	return &editor{catalog: u.catalog, level: o.Level, allChannels: o.AllChannels, count: o.Count}
 }
 
 // Set creates or changes a user by modifiers, like ACL SETUSER. The error is a reply; after an
