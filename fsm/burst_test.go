@@ -130,6 +130,22 @@ func TestAChangeOfALibraryKeepsTheOthersLoaded(t *testing.T) {
 	}
 }
 
+func TestAReadThatEndsWithinAFunctionLeavesNothingInItsLibrary(t *testing.T) {
+	const code = `#!lua name=l
+		local n, text = 0, ('x'):rep(2e6)
+		redis.register_function{function_name = 'read', flags = {'no-writes'},
+			callback = function() n = n + 1 redis.call('echo', text) end}
+		redis.register_function('count', function() return n end)`
+	s := newest(Config{})
+	applyAlone(s, commandIn(0, "FUNCTION", "LOAD", code))
+	s.settings[maxPinned] = smallestKeyBytes / 4
+	applyAlone(s, commandIn(0, "FCALL", "count", "0"))
+	s.ReadPart([]Command{commandIn(0, "FCALL_RO", "read", "0")}, 1, ReadLimits{Steps: 10 * MaxReadSteps}, nil)
+	if reply := applyAlone(s, commandIn(0, "FCALL", "count", "0")); reply != ":0\r\n" {
+		t.Errorf("the next call replies %q", reply)
+	}
+}
+
 func TestEachRuleOfAUserCountsForTheOthers(t *testing.T) {
 	const rules = 4000
 	words := []string{"ACL", "SETUSER", "u"}

@@ -251,7 +251,7 @@ func (h *scriptHost) runMetered(c *Command) bool {
 	errText := s.metered(m, func() {
 		h.reply = h.call.nested(c, h.reply)
 		if c.Class() == command.Write {
-			s.lowerCeiling()
+			s.endInnerWrite()
 		}
 	})
 	if errText == resp.ErrCommandFailed {

@@ -186,9 +186,13 @@ func (s *Store) FetchMissing(isUrgent bool) (wait func()) { return s.space.Fetch
 // The following counts model the node with the least memory, and depend only on the log.
 
 // mayBeCold reports whether the data are so large that values must leave the memory while a large command runs.
-// Data that the entry has deleted still count, because its undo may keep them.
+// The undo may keep all data that the entry has deleted or replaced. So these count together with the new data.
 func (m *meter) mayBeCold() bool {
-	return m.keyBytes > 0 && max(m.state.warmBytes(), m.entryDataBytes) > 2*m.keyBytes/3
+	if m.keyBytes == 0 {
+		return false
+	}
+	warmBytes := m.state.warmBytes()
+	return max(warmBytes, m.entryDataBytes+min(m.writtenBytes, warmBytes)) > 2*m.keyBytes/3
 }
 
 // warmBytes is the memory of the data if nothing is cold.
@@ -209,6 +213,7 @@ type diskCounts struct {
 
 	hotUndoBytes int64 // what the undo of the changes of hot values would write, if these did not stay in memory
 
+	writtenBytes int64 // the new content of all values, also if it was replaced since
 	journalBytes int64 // see countJournal
 	// savedVersion is the newest version of a key before the current script or transaction; 0: none is running.
 	savedVersion     uint64
@@ -268,22 +273,25 @@ func (m *meter) countedBytes(r *keyspace.Record) int64 {
 	return 0
 }
 
+// newBytes returns how much of a value the command has made since it last stored a key.
+func (m *meter) newBytes(valueBytes int64) int64 {
+	return min(m.commandBytes-m.storedBytes, valueBytes)
+}
+
 // countWritten is called when a key is stored. Many values of medium size, or one that is made again and again, go to
 // the disk like a single large one.
 func (e *edit) countWritten(valueBytes int64) {
 	s := e.call.store
 	m := s.meter
-	newBytes := min(m.commandBytes-m.storedBytes, valueBytes)
+	newBytes := m.newBytes(valueBytes)
 	m.storedBytes = m.commandBytes
+	m.writtenBytes += newBytes
 	if e.existed && e.Kind != keyspace.String { // the undo saves about as much as the command writes
 		m.countJournal(newBytes)
 	}
 	if valueBytes <= keyspace.MaxWholeBytes || !m.followsPlan {
 		m.countJournal(min(max(0, valueBytes-e.countedBytes), keyspace.MaxInlineBytes))
 		return
-	}
-	if e.existed || m.firstPinnedBytes > 0 {
-		m.countPinned(newBytes / max(1, valueBytes/e.PinnedBytes()))
 	}
 	if !m.mayBeCold() {
 		return
@@ -328,13 +336,37 @@ func (s *executor) countUnstored() {
 	}
 }
 
-// countPinned counts the part of a change of a large value that must stay in memory. The undo keeps a changed value
-// even after its deletion. So from the first such change on, deletions make no room for other large values.
-func (m *meter) countPinned(bytes int64) {
+// The undo keeps a changed large value even after its deletion, and restores it before it removes new keys. So from
+// the first such change on, deletions make no room for what must stay in memory.
+
+// putCountingPinned puts the record, and applies that rule.
+func (e *edit) putCountingPinned(valueBytes int64) {
+	m, space := e.call.store.meter, e.call.store.space
+	isLarge := valueBytes > keyspace.MaxWholeBytes
 	if m.firstPinnedBytes == 0 {
-		m.firstPinnedBytes = m.state.space.PinnedBytes()
+		if e.isLargeCollection || e.existed && isLarge {
+			m.beginPinnedCount()
+		}
+		space.Put(e.db, e.place, &e.Record)
 		return
 	}
+	beforeBytes := space.PinnedBytes()
+	space.Put(e.db, e.place, &e.Record)
+	if isLarge { // it may replace another one
+		m.countPinned(m.newBytes(valueBytes) / max(1, valueBytes/e.PinnedBytes()))
+	} else {
+		m.countPinned(space.PinnedBytes() - beforeBytes)
+	}
+}
+
+// beginPinnedCount is called before the key of a changed large value is stored or removed.
+func (m *meter) beginPinnedCount() {
+	if m.followsPlan && m.firstPinnedBytes == 0 {
+		m.firstPinnedBytes = m.state.space.PinnedBytes()
+	}
+}
+
+func (m *meter) countPinned(bytes int64) {
 	m.addedPinnedBytes += max(0, bytes)
 	if m.addedPinnedBytes > max(m.maxPinnedBytes-m.firstPinnedBytes, minPartBytes) {
 		panic(overLimit(resp.ErrTooMuchMemory))

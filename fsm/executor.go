@@ -264,9 +264,28 @@ func (s *executor) checkCeiling(c ceiling) {
 	}
 }
 
-// lowerCeiling is called after each write of a script or a transaction. Above the limit, a later write must not use
-// the pinned bytes that an earlier one has freed. A deletion of items can raise the pinned bytes of its key, and has no
-// ceiling. So a client that replaces such keys again and again could raise the sum without end.
+// endInnerWrite is called after each write of a script or a transaction.
+func (s *executor) endInnerWrite() {
+	s.checkHeldData()
+	s.lowerCeiling()
+}
+
+// checkHeldData is for a short disk. The ceiling applies to the end of a command. But until then, the disk may get all
+// new data and all old data that the undo keeps. Beyond the ceiling, they have only the room for rewrites.
+func (s *executor) checkHeldData() {
+	m, roomBytes := s.meter, 2*int64(s.settings[maxRewrite])
+	if s.share.ceiling.bytes == 0 || roomBytes == 0 || !m.mayBeCold() {
+		return
+	}
+	heldBytes := s.share.dataBytes + s.share.grownBytes + min(m.writtenBytes, s.space.Bytes())
+	if heldBytes-roomBytes > s.share.ceiling.bytes {
+		panic(overLimit(resp.ErrNoRoomForRewrites))
+	}
+}
+
+// lowerCeiling keeps a write above the limit from using the pinned bytes that an earlier one has freed. A deletion of
+// items can raise the pinned bytes of its key, and has no ceiling. So a client that replaces such keys again and again
+// could raise the sum without end.
 func (s *executor) lowerCeiling() {
 	c := &s.share.ceiling
 	if c.bytes == 0 || c.pinnedBytes == math.MaxInt64 {
@@ -541,7 +560,7 @@ func (s *executor) executeAll(c *Command, seeds *seeds, logged bool, base int, d
 			dst = resp.AppendError(dst, NoPermissionInExec(d))
 		case logged: // other nodes do not have the earlier part of dst
 			dst = s.perform(queued, seeds, logged, len(dst), dst)
-			s.lowerCeiling()
+			s.endInnerWrite()
 		default:
 			dst = s.perform(queued, seeds, logged, base, dst)
 		}

@@ -416,6 +416,34 @@ func TestGarbageHasALimitAlsoIfTheDataAreSmall(t *testing.T) {
 	}
 }
 
+// The data fit into the memory before and after the script. But the old and the new ones together do not.
+func TestOldAndNewDataOfAScriptShareTheDisk(t *testing.T) {
+	const set = "for i=1,%d do r('set','%s'..i,('v'):rep(%d)) end "
+	for _, valueBytes := range []int{10_000, 1_000_000} {
+		for _, test := range []struct {
+			deletedMB, newMB, roomMB int
+			isRefused                bool
+		}{
+			{0, 10, 4, false},
+			{20, 14, 4, false},
+			{20, 24, 4, true},
+			{20, 24, 400, false},
+			{15, 25, 4, true}, // it is below the ceiling at its end
+		} {
+			s, keysPerMB := newest(Config{}), 1_000_000/valueBytes
+			applyAlone(s, evalOf(fmt.Sprintf(set, 20*keysPerMB, "old", valueBytes)))
+			s.settings[maxPinned], s.settings[maxMemoryOfNodes] = 56<<20, 30<<20
+			s.settings[maxRewrite] = uint64(test.roomMB) << 20
+			script := fmt.Sprintf("for i=1,%d do r('del','old'..i) end ", test.deletedMB*keysPerMB)
+			script += fmt.Sprintf(set, test.newMB*keysPerMB, "new", valueBytes)
+			reply := applyAlone(s, evalOf(script))
+			if isRefused := reply[0] == '-'; isRefused != test.isRefused {
+				t.Errorf("%+v with values of %d bytes: %q", test, valueBytes, reply)
+			}
+		}
+	}
+}
+
 func TestRemovalsBetweenLongItemsCountTheirLeaves(t *testing.T) {
 	s := newest(Config{})
 	applyAlone(s, evalOf("for i=1,1e5 do r('rpush','k','') end for i=1,4e3 do r('rpush','k',('v'):rep(900),1) end"))

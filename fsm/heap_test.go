@@ -359,13 +359,31 @@ func TestCostlySearchesCountIfTheyMayBeCold(t *testing.T) {
 
 func TestTheDeletionOfAChangedCollectionMakesNoRoomInItsCommand(t *testing.T) {
 	const build = "for i=1,10 do r('sadd',0,('m'):rep(33000)..i) end for k=1,20 do r('sunionstore',k,0) end return 1"
-	for change, isRefused := range map[string]bool{"": false, "r('sadd',k,1)": true} {
+	const smallKeys = "r('hsetex',0,'ex',99,'fields',1,1,1) for k=1,12000 do r('copy',0,k) end return 1"
+	for _, refill := range []string{build, smallKeys} {
+		for change, isRefused := range map[string]bool{"": false, "r('sadd',k,1)": true} {
+			s := newest(Config{})
+			applyAlone(s, evalOf(build))
+			s.settings[maxPinned] = 8 << 20
+			k := measure(s, evalOf("for k=0,20 do "+change+" r('del',k) end "+refill))
+			if k.isError != isRefused {
+				t.Errorf("%q before %q: refused is %v", change, refill, k.isError)
+			}
+		}
+	}
+}
+
+// The undo restores the members while the new keys are still there.
+func TestATrimMakesNoRoomInItsCommand(t *testing.T) {
+	const refill = " for k=1,200 do r('sunionstore',k,'s') end return 1"
+	for trim, isRefused := range map[string]bool{
+		"r('del','z')": false, "r('zremrangebyrank','z',0,-2)": true, "r('zremrangebyrank','z',0,-1)": true,
+	} {
 		s := newest(Config{})
-		applyAlone(s, evalOf(build))
+		applyAlone(s, evalOf("local m=('m'):rep(33000) r('sadd','s',m) for i=1,200 do r('zadd','z',i,m..i) end"))
 		s.settings[maxPinned] = 8 << 20
-		k := measure(s, evalOf("for k=0,20 do "+change+" r('del',k) end "+build))
-		if k.isError != isRefused {
-			t.Errorf("%q: refused is %v", change, k.isError)
+		if k := measure(s, evalOf(trim+refill)); k.isError != isRefused {
+			t.Errorf("%s: refused is %v", trim, k.isError)
 		}
 	}
 }

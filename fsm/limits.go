@@ -248,7 +248,7 @@ func (s *executor) resetMeters() {
 // metered calls work while m counts. If work passes a limit or panics, metered returns the text of
 // an error. Then the caller must undo the changes of work.
 func (s *executor) metered(m *meter, work func()) (errText string) {
-	outer, within := s.meter, s.within
+	outer, within, wasScripted := s.meter, s.within, s.host.call != nil
 	s.meter = currentMeter{m}
 	s.meter.beginCommand()
 	s.space.SetMeter(&s.meter)
@@ -274,6 +274,10 @@ func (s *executor) metered(m *meter, work func()) (errText string) {
 		default:
 			s.observer.failed(s.call.spec, p)
 			errText, s.host.call = resp.ErrCommandFailed, nil
+			s.compiler.reset()
+		}
+		if s.host.call != nil && !wasScripted { // the panic has ended a script, which may have changed its library
+			s.host.call = nil
 			s.compiler.reset()
 		}
 	}()

@@ -67,7 +67,7 @@ func (s *Space) EditItems(r *Record, kind Kind) *Items {
 		}
 		r.Short, r.Items = nil, it
 	case s.frozen(it.made):
-		r.Items = it.copied(s)
+		r.Items, r.isCopy = it.copied(s), true
 	case s.editsCopy(r):
 		r.Items = it.clone(s)
 	}

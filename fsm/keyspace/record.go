@@ -56,6 +56,7 @@ type Record struct {
 	Encoding     Encoding
 	isStub       bool   // Short is a stub; no exported function returns such a record
 	mayOverwrite bool   // the stub replaces a value that no command uses
+	isCopy       bool   // an edit has copied the large value, because a clone uses it
 	Version      uint64 // changes with every write, for WATCH
 	ExpireAt     int64  // the last millisecond of log time at which the key exists; 0: no expiry
 	Key          []byte

@@ -272,7 +272,7 @@ func (s *Space) saveKey(db int, place Place, key []byte, l *leaf, old []byte, ne
 		l.decode(old, r)
 	}
 	j.own(r, key)
-	if big == nil || s.frozen(big.made()) && !r.takesLittleMemory() { // the new value may share most of its pages
+	if big == nil || next.isCopy && s.frozen(big.made()) && !r.takesLittleMemory() { // both share most of their pages
 		return
 	}
 	saved.isDropped = r.largeValue() != next.largeValue() || big.fitsStub() && s.disk.hasNoRoom()

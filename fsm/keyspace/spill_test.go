@@ -698,6 +698,30 @@ func TestTheJournalCountsTheColdValuesThatItKeeps(t *testing.T) {
 	}
 }
 
+// A clone may end, or be made to end, long before the journal does.
+func TestTheJournalHoldsAReplacedValueAlsoIfACloneHasIt(t *testing.T) {
+	key, value := []byte("k"), make([]byte, 1<<20)
+	for name, test := range map[string]struct {
+		change func(s *Space, r *Record)
+		isHeld bool
+	}{
+		"removed":  {func(s *Space, _ *Record) { s.Remove(0, s.Place(key), key) }, true},
+		"replaced": {func(s *Space, _ *Record) { putKey(s, "k", Record{Kind: String, Short: value}) }, true},
+		"edited":   {func(s *Space, r *Record) { s.Write(r, 0, key); putKey(s, "k", *r) }, false},
+	} {
+		s := New(1, Secret{1, 2})
+		putKey(s, "k", Record{Kind: String, Short: value})
+		s.Clone()
+		savepointOf(s)
+		var r Record
+		s.Find(0, key, &r)
+		test.change(s, &r)
+		if isHeld := s.journal.heldBytes > 0; isHeld != test.isHeld {
+			t.Errorf("%s: the journal holds %d bytes", name, s.journal.heldBytes)
+		}
+	}
+}
+
 func TestKeysThatBeginAlikeAreFoundInColdLeaves(t *testing.T) {
 	const members = 600
 	for _, shared := range []int{0, 20, 21, 24, 25, 85, 86, 900} {

@@ -92,6 +92,7 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 	if r.Long == nil {
 		r.Short, r.Long = nil, newText(&s.generations, r.Short)
 	} else {
+		r.isCopy = r.isCopy || s.frozen(r.Long.made)
 		r.Long = r.Long.writable(&s.generations)
 		if s.editsCopy(r) {
 			r.Long = r.Long.clone(&s.generations)

@@ -161,7 +161,9 @@ func (m *Machine) load(l *Library, source []byte, limits lua.Limits) error {
 		return errors.New(resp.LibrarySyntax(err.Error()))
 	}
 	if _, err := e.lua.Call(e.lua.Load(code)); err != nil {
-		return errors.New(resp.LibraryFailed(plainErrorText(err)))
+		text := "ERR " + lua.ErrInstructions.Error()
+		_ = e.lua.Protect(func() { text = plainErrorText(err) }) // a lookup in a table may pass the limit
+		return errors.New(resp.LibraryFailed(text))
 	}
 	l.loadInstructions = loadLimits.Instructions - e.lua.InstructionsLeft()
 	l.waivedInstructions = e.lua.WaivedInstructions()

@@ -170,6 +170,30 @@ func TestALibrarySurvivesAnInterruptedLoad(t *testing.T) {
 	}
 }
 
+func variables(first, last int) string {
+	var names []string
+	for i := first; i <= last; i++ {
+		names = append(names, fmt.Sprint("v", i))
+	}
+	return strings.Join(names, ",")
+}
+
+// Code without a loop or a call looks at the limit nowhere else.
+func TestLookupsAmongEqualHashesEndAtTheLimit(t *testing.T) {
+	const prefix = `\219\040\180\160\209\126\003\231` // all keys of 16 bytes that begin so have one hash
+	source := "local t,a={} for i=1e7,1e7+200 do t['" + prefix + "'..i]=1 end " +
+		strings.Repeat("a=t['"+prefix+"00000000'] ", 30_000)
+	polls := 0
+	m := New(Limits{Instructions: 1 << 30, MemoryBytes: 1 << 30, CountsAll: true, Poll: func() { polls++ }})
+	p, err := m.Compile("", []byte(source))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err = m.Run(p, nil, nil, &fixedHost{}, 2, nil); err != nil || polls < 4 {
+		t.Errorf("%d polls: %v", polls, err)
+	}
+}
+
 // Each of these takes many times the work that the limit allows.
 func TestInstructionsCoverHiddenWork(t *testing.T) {
 	const list = "local t = {} for i=1,2000 do t[i]=1 end t[1]=t "
@@ -183,6 +207,13 @@ func TestInstructionsCoverHiddenWork(t *testing.T) {
 		"string.find(('b'):rep(4e4),('b'):rep(2e4)..'a',1,true)",
 		strings.Repeat("assert(", 150) + "('a'):rep(7000):byte(1,-1)" + strings.Repeat(")", 150),
 		"for i=1,1e4 do local a" + strings.Repeat(",a", 190) + " end",
+		"local function f(...) for i=1,1e4 do local a" + strings.Repeat(",a", 190) + "=... end end f()",
+		"local function f() end for i=1,1e4 do local a" + strings.Repeat(",a", 190) + "=f() end",
+		"local function f(a" + strings.Repeat(",a", 190) + ") end for i=1,1e4 do f() end",
+		"local t={1} for i=1,5e3 do for a" + strings.Repeat(",a", 190) + " in ipairs(t) do end end",
+		"local " + variables(1, 190) + " local function f() return " + variables(61, 120) + " end " +
+			"local function g() return " + variables(121, 180) + " end " +
+			"for i=1,500 do f=function() return " + variables(1, 60) + " end end",
 	} {
 		for _, countsAll := range []bool{false, true} {
 			m := New(Limits{Instructions: 200_000, MemoryBytes: 1 << 30, Surcharges: true, CountsAll: countsAll})

@@ -138,7 +138,7 @@ func (m *Machine) proceed(co *thread, args []Value) int {
 	}
 	co.grow(m, at+len(args))
 	copy(co.stack[at:], args)
-	co.settle(at, len(args), want)
+	co.settle(m, at, len(args), want)
 	return m.run(co)
 }
 

@@ -113,6 +113,8 @@ func (m *Machine) varargs(co *thread, fr *frame, a, want int) {
 		co.grow(m, a+want)
 		co.top = a + want
 		m.Charge(want)
+	} else {
+		m.chargeMoves(want)
 	}
 	for j := range want {
 		v := Nil

@@ -34,18 +34,19 @@ func (m *Machine) call(co *thread, at, count, want int) int {
 	}
 	n := m.callNative(co, f, at, count)
 	if n != yielded {
-		co.settle(at, n, want)
+		co.settle(m, at, n, want)
 	}
 	return n
 }
 
 // settle adjusts the number of results to the number that the caller wants.
-func (co *thread) settle(at, n, want int) {
+func (co *thread) settle(m *Machine, at, n, want int) {
 	if want < 0 {
 		co.top = at + n
 		return
 	}
 	co.top = 0
+	m.chargeMoves(max(0, want-n))
 	for ; n < want; n++ {
 		co.stack[at+n] = Nil
 	}
@@ -67,6 +68,7 @@ func (m *Machine) enter(co *thread, f *Function, at, count, want int) {
 	if base+count+registers > len(co.stack) {
 		co.grow(m, base+count)
 	}
+	m.chargeMoves(max(0, p.parameters-count))
 	extra := 0
 	if p.isVararg {
 		base, extra = co.moveParameters(p, base, count)
@@ -130,7 +132,7 @@ func (m *Machine) leave(co *thread, i instruction) (n int, done bool) {
 	if fr.entered {
 		return n, true
 	}
-	co.settle(at, n, want)
+	co.settle(m, at, n, want)
 	return 0, false
 }
 
@@ -191,10 +193,11 @@ type upvalue struct {
 
 // share returns the shared variable for a position of the stack.
 func (co *thread) share(m *Machine, index int) *upvalue {
-	link := &co.open
-	for *link != nil && (*link).index > index {
+	link, passed := &co.open, 0
+	for ; *link != nil && (*link).index > index; passed++ {
 		link = &(*link).next
 	}
+	m.chargeMoves(passed)
 	if *link == nil || (*link).index < index {
 		m.Alloc(upvalueBytes)
 		*link = &upvalue{at: &co.stack[index], owner: co, index: index, next: *link}

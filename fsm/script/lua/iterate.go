@@ -6,6 +6,7 @@ func (m *Machine) iterate(co *thread, i instruction) int {
 	at := int(co.frames[len(co.frames)-1].base) + int(i.a())
 	r := co.stack[at:]
 	f := r[0].AsFunction()
+	m.chargeMoves(int(i.c()))
 	if f == m.next && f != nil && r[1].isTable() {
 		t := r[1].table()
 		position := 0

@@ -162,6 +162,13 @@ func (m *Machine) chargeMoves(values int) {
 	}
 }
 
+// chargeCollision charges for a step through the keys of one hash. With Limits.CountsAll it notices the limit at once,
+// because code without a loop may have a million lookups.
+func (m *Machine) chargeCollision() {
+	m.instructions--
+	m.ChargeVisits(0)
+}
+
 // ChargeScan charges for a pass through a text. It has an effect only with Limits.CountsAll.
 func (m *Machine) ChargeScan(bytes int) { m.ChargeVisits(bytes / bytesPerInstruction) }
 

@@ -50,7 +50,7 @@ func (t *Table) findString(key Value, hash uint32) *node {
 		at = n.next
 		steps++
 		if steps > freeSteps {
-			t.m.instructions--
+			t.m.chargeCollision()
 		}
 	}
 	return nil
@@ -81,7 +81,7 @@ func (t *Table) findNumber(key Value, hash uint32) int {
 		at = n.next
 		steps++
 		if steps > freeSteps {
-			t.m.instructions--
+			t.m.chargeCollision()
 		}
 	}
 	return 0
