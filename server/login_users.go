@@ -75,15 +75,13 @@ func (s *Server) recheckSubscribers(before, now *acl.Users, changed map[uint64]*
 	if s.now().Sub(budget.began) > recheckPeriod {
 		*budget = recheckBudget{began: s.now()}
 	}
-	hasSameChannels := map[uint64]bool{}
+	keepsChannels := map[uint64]bool{}
 	for id, u := range changed {
-		hasSameChannels[id] = slices.EqualFunc(before.ByID(id).Rights(), u.Rights(), func(a, b acl.Rights) bool {
-			return a.Channels == b.Channels
-		})
+		keepsChannels[id] = u.KeepsChannelsOf(before.ByID(id))
 	}
 	affected := slices.DeleteFunc(s.connections(), func(c *conn) bool {
 		id := c.user.Load()
-		return changed[id] == nil || !c.hasSubscribed.Load() || hasSameChannels[id] && !c.needsCommandRight.Load()
+		return changed[id] == nil || !c.hasSubscribed.Load() || keepsChannels[id] && !c.needsCommandRight.Load()
 	})
 	if len(affected) == 0 || budget.comparisons > maxRecheckComparisons {
 		for _, c := range affected {
@@ -97,7 +95,7 @@ func (s *Server) recheckSubscribers(before, now *acl.Users, changed map[uint64]*
 		u := changed[c.user.Load()]
 		switch {
 		case u == nil || c.revoked.Load():
-		case hasSameChannels[u.ID] && !needsCommandRight(sub):
+		case keepsChannels[u.ID] && !needsCommandRight(sub):
 		case budget.comparisons > maxRecheckComparisons:
 			c.revoke()
 		default:

@@ -891,7 +891,7 @@ func TestSubscribersWhosePatternsTakeTooLongAreDisconnected(t *testing.T) {
 	if reply := admin.reply(t); reply != "+OK\r\n" {
 		t.Fatal(reply)
 	}
-	for range 50 {
+	for range 100 { // only the removals are checked
 		admin.do(t, "ACL SETUSER u (&x)", "ACL SETUSER u clearselectors")
 	}
 	subscriber.closed(t)
@@ -903,7 +903,7 @@ func TestOnlyAChangeThatConcernsASubscriberVisitsTheSubscriptions(t *testing.T) 
 	admin, subscriber := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	admin.do(t, "ACL SETUSER u on nopass +subscribe &a", "ACL SETUSER other &a")
 	subscriber.do(t, "AUTH u x", "SUBSCRIBE a")
-	admin.do(t, "ACL SETUSER other &b", "ACL SETUSER u +get")
+	admin.do(t, "ACL SETUSER other resetchannels", "ACL SETUSER u +get", "ACL SETUSER u &b")
 	if n := in.Server.recheckBudget.comparisons; n > 0 {
 		t.Errorf("%d comparisons", n)
 	}

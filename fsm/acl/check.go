@@ -93,6 +93,22 @@ func (u *User) MayHear(name []byte, isPattern bool) (isAllowed bool, comparisons
 	return isAllowed, min(maxSteps-steps, maxSteps) + rules*(ruleBytes+len(name))/bytesPerComparison
 }
 
+// KeepsChannelsOf reports whether u still has each rule about channels that old has.
+func (u *User) KeepsChannelsOf(old *User) bool {
+	rules := map[string]bool{}
+	for _, s := range u.selectors {
+		if s.allChannels {
+			return true
+		}
+		for _, p := range s.channels {
+			rules[string(p.text)] = true
+		}
+	}
+	return !slices.ContainsFunc(old.selectors, func(s *selector) bool {
+		return s.allChannels || slices.ContainsFunc(s.channels, func(p pattern) bool { return !rules[string(p.text)] })
+	})
+}
+
 // Check decides whether a user may run a command. nil is a deleted user, which may run nothing.
 func (u *Users) Check(user *User, r *Request) Denial {
 	d, _ := u.CheckCounting(user, r)
