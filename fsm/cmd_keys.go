@@ -463,7 +463,9 @@ func flushAll(c *call) {
 func (c *call) flush(db int) {
 	c.outcome("FLUSHDB")
 	c.changed(db, "flushdb", nil)
+	pinnedBytes := c.store.space.PinnedBytes()
 	c.store.space.Flush(db)
+	c.store.meter.countFlush(pinnedBytes - c.store.space.PinnedBytes())
 	c.databaseChanged(db)
 }
 

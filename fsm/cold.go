@@ -215,11 +215,15 @@ type diskCounts struct {
 
 	writtenBytes int64 // the new content of all values, also if it was replaced since
 	journalBytes int64 // see countJournal
+	// hasInnerScripts: it is a transaction with scripts. The undo of each may save what the others have written, and
+	// its part on the disk may stay until the end of the transaction.
+	hasInnerScripts bool
 	// savedVersion is the newest version of a key before the current script or transaction; 0: none is running.
 	savedVersion     uint64
 	savedPinnedBytes int64 // the highest PinnedBytes at the beginning of a script or transaction
 
-	firstPinnedBytes, addedPinnedBytes int64 // see countPinned
+	firstPinnedBytes, addedPinnedBytes int64 // see putCountingPinned
+	storedPinnedBytes                  int64 // of the large values that it has stored, see countFlush
 }
 
 // hotBytes is how much of its large values stays in memory during a command.
@@ -286,7 +290,10 @@ func (e *edit) countWritten(valueBytes int64) {
 	newBytes := m.newBytes(valueBytes)
 	m.storedBytes = m.commandBytes
 	m.writtenBytes += newBytes
-	if e.existed && e.Kind != keyspace.String { // the undo saves about as much as the command writes
+	switch {
+	case e.existed && e.Kind != keyspace.String: // the undo saves about as much as the command writes
+		m.countJournal(newBytes)
+	case m.hasInnerScripts && valueBytes > keyspace.MaxInlineBytes:
 		m.countJournal(newBytes)
 	}
 	if valueBytes <= keyspace.MaxWholeBytes || !m.followsPlan {
@@ -343,6 +350,9 @@ func (s *executor) countUnstored() {
 func (e *edit) putCountingPinned(valueBytes int64) {
 	m, space := e.call.store.meter, e.call.store.space
 	isLarge := valueBytes > keyspace.MaxWholeBytes
+	if isLarge {
+		m.storedPinnedBytes += e.PinnedBytes()
+	}
 	if m.firstPinnedBytes == 0 {
 		if e.isLargeCollection || e.existed && isLarge {
 			m.beginPinnedCount()
@@ -352,10 +362,21 @@ func (e *edit) putCountingPinned(valueBytes int64) {
 	}
 	beforeBytes := space.PinnedBytes()
 	space.Put(e.db, e.place, &e.Record)
-	if isLarge { // it may replace another one
-		m.countPinned(m.newBytes(valueBytes) / max(1, valueBytes/e.PinnedBytes()))
-	} else {
-		m.countPinned(space.PinnedBytes() - beforeBytes)
+	addedBytes := space.PinnedBytes() - beforeBytes
+	switch {
+	case isLarge && e.isMoved:
+		addedBytes -= e.PinnedBytes()
+	case isLarge: // it may replace another one
+		addedBytes = max(addedBytes, m.newBytes(valueBytes)/max(1, valueBytes/e.PinnedBytes()))
+	}
+	m.countPinned(addedBytes)
+}
+
+// countFlush is called with the pinned bytes that a flush frees. Its undo may build all values again, and the changed
+// ones are still in memory then.
+func (m *meter) countFlush(freedBytes int64) {
+	if m.firstPinnedBytes > 0 {
+		m.countPinned(min(freedBytes, m.storedPinnedBytes))
 	}
 }
 

@@ -194,6 +194,7 @@ func (s *executor) serveAfterWrite(hasOutcome bool, seeds *seeds) {
 func (s *executor) executeWrite(c *Command, seeds *seeds, dst []byte) []byte {
 	if c.Exec != nil {
 		s.noteSaved()
+		s.meter.hasInnerScripts = c.RunsScripts()
 	}
 	s.share.ceiling = s.ceilingOf(c, s.share.isFarAboveLimit)
 	s.beginImportStep()

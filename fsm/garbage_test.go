@@ -444,6 +444,21 @@ func TestOldAndNewDataOfAScriptShareTheDisk(t *testing.T) {
 	}
 }
 
+func TestTheScriptsOfATransactionShareTheRoomForTheirUndo(t *testing.T) {
+	for _, valueBytes := range []int{10_000, 100_000} {
+		script := evalOf(fmt.Sprintf("for i=1,%d do r('bitop','not',i,'source') end", 1e6/valueBytes))
+		for scripts, isRefused := range map[int]bool{5: false, 50: true} {
+			s := newest(Config{})
+			applyAlone(s, commandIn(0, "SET", "source", strings.Repeat("v", valueBytes)))
+			s.settings[maxPinned], s.settings[maxRewrite] = smallestKeyBytes, 8<<20
+			reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{script}, scripts)}})
+			if reply[0] == '-' != isRefused {
+				t.Errorf("%d scripts with values of %d bytes: %.80q", scripts, valueBytes, reply)
+			}
+		}
+	}
+}
+
 func TestRemovalsBetweenLongItemsCountTheirLeaves(t *testing.T) {
 	s := newest(Config{})
 	applyAlone(s, evalOf("for i=1,1e5 do r('rpush','k','') end for i=1,4e3 do r('rpush','k',('v'):rep(900),1) end"))

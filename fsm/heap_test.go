@@ -378,6 +378,9 @@ func TestATrimMakesNoRoomInItsCommand(t *testing.T) {
 	const refill = " for k=1,200 do r('sunionstore',k,'s') end return 1"
 	for trim, isRefused := range map[string]bool{
 		"r('del','z')": false, "r('zremrangebyrank','z',0,-2)": true, "r('zremrangebyrank','z',0,-1)": true,
+		"r('rename','z','y') r('del','y')": true, "r('move','z',1) r('select',1) r('del','z') r('select',0)": true,
+		"r('rename','z','y') r('rename','y','z') r('del','z') return 1 --": false,
+		"r('expire','z',99) r('flushdb') return 1 --":                      true, "r('flushdb') return 1 --": false,
 	} {
 		s := newest(Config{})
 		applyAlone(s, evalOf("local m=('m'):rep(33000) r('sadd','s',m) for i=1,200 do r('zadd','z',i,m..i) end"))

@@ -61,6 +61,7 @@ const (
 // spillJournal moves the changes since the newest savepoint to Values.
 func (s *Space) spillJournal() {
 	j, w := &s.journal, &runWriter{space: s}
+	j.addRefs()
 	j.values = spillRuns(w, j.values, j.firstValue) // they come first, because they say what has changed in place
 	j.keys = spillRuns(w, j.keys, j.firstKey)
 	j.hasSpilled, j.isRefused = true, w.isFull
@@ -68,6 +69,29 @@ func (s *Space) spillJournal() {
 		j.firstKey, j.firstValue, j.size, j.heldBytes = len(j.keys), len(j.values), 0, 0
 		j.bytes = nil
 	}
+}
+
+// addRefs finds the large values that stay in memory for an older change, also one of an outer savepoint. A later
+// deletion must refer to them too. From an image, its undo would make a second copy.
+func (j *journal) addRefs() {
+	for i := range j.keys {
+		if old := &j.keys[i]; !old.isDropped && !old.record.takesLittleMemory() {
+			j.refTo(old.record.largeValue())
+		}
+	}
+}
+
+// refTo returns the position of a value in refs, and adds it if necessary.
+func (j *journal) refTo(value any) int {
+	if j.refs == nil {
+		j.refPositions = map[any]int{}
+	}
+	position, found := j.refPositions[value]
+	if !found {
+		position = len(j.refs)
+		j.refs, j.refPositions[value] = append(j.refs, value), position
+	}
+	return position
 }
 
 // change is an oldKey or an oldValue.
@@ -254,18 +278,7 @@ func (w *runWriter) bytes(b []byte) {
 	}
 }
 
-func (w *runWriter) ref(value any) {
-	j := &w.space.journal
-	if j.refs == nil {
-		j.refPositions = map[any]int{}
-	}
-	position, found := j.refPositions[value]
-	if !found {
-		position = len(j.refs)
-		j.refs, j.refPositions[value] = append(j.refs, value), position
-	}
-	w.numbers(uint64(position))
-}
+func (w *runWriter) ref(value any) { w.numbers(uint64(w.space.journal.refTo(value))) }
 
 func (w *runWriter) record(r *Record, isDropped bool) {
 	w.numbers(uint64(r.Kind), uint64(r.Encoding), r.Version, uint64(r.ExpireAt))

@@ -722,6 +722,30 @@ func TestTheJournalHoldsAReplacedValueAlsoIfACloneHasIt(t *testing.T) {
 	}
 }
 
+func TestAnUndoMakesNoSecondCopyOfAValueThatTheJournalHas(t *testing.T) {
+	for _, isNested := range []bool{false, true} {
+		s, _ := spilling(Budget{PoolBytes: 100 << 20, CommandBytes: 100 << 20})
+		putKey(s, "k", Record{Kind: String, Short: bytes.Repeat([]byte("v"), 1<<20)})
+		content, outer := contentOfSpace(t, s), savepointOf(s)
+		var r Record
+		place, _ := s.Find(0, []byte("k"), &r)
+		r.Key, r.ExpireAt = []byte("k"), 5
+		s.Put(0, place, &r)
+		if isNested {
+			savepointOf(s)
+		}
+		s.Remove(0, place, r.Key)
+		s.spillJournal()
+		if blocks := len(s.journal.keys[len(s.journal.keys)-1].run.blocks); blocks > 1 {
+			t.Errorf("nested is %v: the journal has written %d blocks", isNested, blocks)
+		}
+		s.RollBack(&outer)
+		if contentOfSpace(t, s) != content {
+			t.Errorf("nested is %v: RollBack has not restored the content", isNested)
+		}
+	}
+}
+
 func TestKeysThatBeginAlikeAreFoundInColdLeaves(t *testing.T) {
 	const members = 600
 	for _, shared := range []int{0, 20, 21, 24, 25, 85, 86, 900} {

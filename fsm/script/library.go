@@ -168,7 +168,9 @@ func (m *Machine) load(l *Library, source []byte, limits lua.Limits) error {
 	l.loadInstructions = loadLimits.Instructions - e.lua.InstructionsLeft()
 	l.waivedInstructions = e.lua.WaivedInstructions()
 	l.MemoryBytes = e.lua.MemoryBytes()
-	e.openToFunctions()
+	if err := e.lua.Protect(e.openToFunctions); err != nil {
+		return errors.New(resp.LibraryFailed(plainErrorText(err)))
+	}
 	for _, f := range l.Functions {
 		e.lua.Watch(f.callback)
 	}

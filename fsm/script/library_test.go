@@ -1,6 +1,7 @@
 package script
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -107,6 +108,18 @@ func TestLibrariesAsRedisLoadsThem(t *testing.T) {
 		if err := os.WriteFile(name, []byte(written.String()), 0o666); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+func TestALibraryThatEndsNearItsLimitLoadsOrGetsAnError(t *testing.T) {
+	const code = "#!lua name=l\nfor i=1,%d do local s=('x'):rep(1000) end redis.register_function('f', function() end)"
+	hasLoaded, hasFailed := false, false
+	for rounds := range 400 {
+		_, err := New(Limits{}).LoadNew(fmt.Appendf(nil, code, rounds), true, 200<<10)
+		hasLoaded, hasFailed = hasLoaded || err == nil, hasFailed || err != nil
+	}
+	if !hasLoaded || !hasFailed {
+		t.Errorf("one has loaded: %v; one has failed: %v", hasLoaded, hasFailed)
 	}
 }
 

@@ -430,6 +430,8 @@ func (h *Hub) receiversElsewhere(k Kind, m *fsm.Message) (n int) {
 
 // Names returns the names of a kind with at least one subscriber in the cluster.
 func (h *Hub) Names(k Kind) []string {
+	h.listing.Lock()
+	defer h.listing.Unlock()
 	h.mu.Lock()
 	count := h.subscribers[k].Len()
 	for _, c := range h.others {

@@ -13,6 +13,25 @@ import (
 	"redoubt/internal/wire"
 )
 
+func TestOnlyOneListOfNamesWaitsForTheHub(t *testing.T) {
+	h := startHubs(t)[0]
+	subscribe(h, Channel, "a")
+	h.mu.Lock()
+	names := make(chan []string)
+	go func() { names <- h.Names(Channel) }()
+	await.Until(t, "the others have to wait elsewhere", func() bool {
+		isFree := h.listing.TryLock()
+		if isFree {
+			h.listing.Unlock()
+		}
+		return !isFree
+	})
+	h.mu.Unlock()
+	if got := <-names; !slices.Equal(got, []string{"a"}) {
+		t.Errorf("the names are %q", got)
+	}
+}
+
 // The names need several reports. A node that has lost them gets all of them again.
 func TestManyChannelsAreReportedAgain(t *testing.T) {
 	nodes := startHubs(t)

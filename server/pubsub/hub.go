@@ -63,6 +63,8 @@ type Hub struct {
 	isMonitored atomic.Bool
 
 	delivering sync.Mutex // held while the queue is emptied, so that messages keep their order
+	// listing is held by Names. Without it, a crowd of its callers would wait at mu, and each message behind them all.
+	listing sync.Mutex
 }
 
 // NewHub returns a hub without subscribers.

@@ -2,6 +2,7 @@ package lua
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -79,6 +80,26 @@ func TestLimits(t *testing.T) {
 		}
 		if _, err := m.Call(m.Load(p)); !errors.Is(err, test.want) {
 			t.Errorf("%s: got %v, want %v", test.source, err, test.want)
+		}
+	}
+}
+
+// Only a free search may be remembered. Otherwise the next run would cost less than on a node that has just started.
+func TestASearchThatCostsInstructionsIsNeverRemembered(t *testing.T) {
+	m := New()
+	for left := range int64(100) {
+		m.Start(Run, Limits{Instructions: 1 << 30, MemoryBytes: 1 << 30, CountsAll: true})
+		meta := m.NewTable(0, 64)
+		for i, keys := 0, 0; keys < 40; i++ {
+			if key := fmt.Sprint("k", i); (hashString(key)^eventHashes[eventIndex])%64 == 0 {
+				meta.SetString(key, True)
+				keys++
+			}
+		}
+		m.instructions, m.reserve = 10, left
+		_ = m.Protect(func() { meta.event(eventIndex) })
+		if meta.absent != 0 {
+			t.Fatalf("with a reserve of %d instructions the search is remembered", left)
 		}
 	}
 }

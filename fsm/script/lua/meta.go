@@ -44,9 +44,10 @@ func (t *Table) event(e event) Value {
 	if t == nil || t.absent&(1<<e) != 0 {
 		return Nil
 	}
-	left := t.m.instructions
+	left := t.m.instructions + t.m.reserve // the search may move instructions between both
 	h := t.getString(eventNames[e], eventHashes[e])
-	if h.IsNil() && left == t.m.instructions { // if the search costs instructions, it must cost them each time
+	isFree := left == t.m.instructions+t.m.reserve
+	if h.IsNil() && isFree { // if the search costs instructions, it must cost them each time
 		t.absent |= 1 << e
 	}
 	return h
