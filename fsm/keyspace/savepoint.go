@@ -19,6 +19,7 @@ type journal struct {
 	span
 	refs         []any // the values that runs refer to
 	refPositions map[any]int
+	copies       map[any]bool // large values that share their pages with a saved one, see Record.isCopy
 }
 
 // span describes the changes since the newest open savepoint.
@@ -72,9 +73,21 @@ type Savepoint struct {
 // released before the end.
 func (s *Space) Savepoint(p *Savepoint) {
 	j := &s.journal
+	if j.isOpen {
+		s.spillHeldValues()
+	}
 	p.keys, p.values, p.clones, p.bytes, p.outer = len(j.keys), len(j.values), len(j.clones), len(j.bytes), j.span
 	p.refs, p.epoch = len(j.refs), s.next()
 	j.span = span{isOpen: !s.disk.isDry, epoch: p.epoch, firstKey: p.keys, firstValue: p.values}
+}
+
+// spillHeldValues is called before an inner savepoint. The outer changes cannot spill until its end, whatever memory
+// the new ones need.
+func (s *Space) spillHeldValues() {
+	j, d := &s.journal, s.disk
+	if j.heldBytes > d.budget.journalBytes() && !j.isCovered && !j.isRefused && !d.hasRoomForClone() {
+		s.spillJournal()
+	}
 }
 
 // Keep ends the newest savepoint and keeps the changes. An outer savepoint can still undo them.
@@ -100,9 +113,11 @@ func (s *Space) Keep(p *Savepoint) {
 func (j *journal) returnToEpoch(p *Savepoint) {
 	j.epoch, j.offsets = p.outer.epoch, cmp.Or(p.outer.offsets, j.offsets)
 	keys := slices.DeleteFunc(j.keys[p.keys:], func(old oldKey) bool {
-		return old.record.made() > j.epoch || j.offsets.hasStubOf(&old.record)
+		return old.record.made() > j.epoch || j.offsets.hasStubOf(&old.record) || old.run.isAfter(j.epoch)
 	})
-	values := slices.DeleteFunc(j.values[p.values:], func(old oldValue) bool { return old.since > j.epoch })
+	values := slices.DeleteFunc(j.values[p.values:], func(old oldValue) bool {
+		return old.since > j.epoch || old.run.isAfter(j.epoch)
+	})
 	j.keys, j.values = j.keys[:p.keys+len(keys)], j.values[:p.values+len(values)]
 	if j.hasSpilled {
 		limitRuns(keys, j.epoch)
@@ -192,11 +207,11 @@ func (t *tree) restore(g *generations, place uint32, r *Record) {
 // cut forgets what was saved since p.
 func (j *journal) cut(p *Savepoint) {
 	j.span = p.outer
-	if len(j.keys)+len(j.values)+len(j.clones)+len(j.refs) == 0 {
+	if len(j.keys)+len(j.values)+len(j.clones)+len(j.refs)+len(j.copies) == 0 {
 		return
 	}
 	if !j.isOpen {
-		j.refs, j.refPositions = nil, nil
+		j.refs, j.refPositions, j.copies = nil, nil, nil
 	}
 	j.releaseClones(p)
 	j.keys, j.values = truncate(j.keys, p.keys), truncate(j.values, p.values)
@@ -272,13 +287,24 @@ func (s *Space) saveKey(db int, place Place, key []byte, l *leaf, old []byte, ne
 		l.decode(old, r)
 	}
 	j.own(r, key)
-	if big == nil || next.isCopy && s.frozen(big.made()) && !r.takesLittleMemory() { // both share most of their pages
+	if big == nil {
+		return
+	}
+	if next.isCopy && s.frozen(big.made()) && !r.takesLittleMemory() {
+		j.noteCopy(next.largeValue())
 		return
 	}
 	saved.isDropped = r.largeValue() != next.largeValue() || big.fitsStub() && s.disk.hasNoRoom()
 	if saved.isDropped {
 		j.hold(r)
 	}
+}
+
+func (j *journal) noteCopy(value any) {
+	if j.copies == nil {
+		j.copies = map[any]bool{}
+	}
+	j.copies[value] = true
 }
 
 // MaxMovedBytes is the most that the journal writes to Values for a value that moves to another key.

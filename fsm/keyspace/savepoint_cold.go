@@ -17,6 +17,7 @@ import (
 //
 // A value that only the journal has is written as a thin image. Any other stays in memory, and is written as its
 // position in journal.refs. So is each value that has changed in place, because its undo needs that very object.
+// Invariant: no image has pages that the journal also keeps in memory, or its undo would need them twice.
 
 // run is a part of a journal in Values: a stream of oldKeys or of oldValues, the newest first.
 type run struct {
@@ -25,6 +26,7 @@ type run struct {
 	// addresses is a second stream. It has those addresses of the current entry that the changes contain.
 	addresses []runBlock
 	epoch     uint64 // an undo skips the changes of later values, see journal.returnToEpoch
+	oldest    uint64 // the lowest generation of these values
 }
 
 type runBlock struct {
@@ -98,6 +100,7 @@ func (j *journal) refTo(value any) int {
 type change[T any] interface {
 	*T
 	spilled() **run
+	dropsLargeValue() bool
 	writeTo(w *runWriter)
 	readFrom(in *runReader) (isNeeded bool)
 	restore(s *Space)
@@ -105,27 +108,48 @@ type change[T any] interface {
 
 // spillRuns replaces the changes from a position on by runs, as far as there is room.
 func spillRuns[T any, P change[T]](w *runWriter, all []T, from int) []T {
-	for ; from < len(all) && !w.isFull; from++ {
-		to := from
-		for to < len(all) && *P(&all[to]).spilled() == nil {
-			to++
+	kept := all[:from]
+	for rest := all[from:]; len(rest) > 0; {
+		changes := rest[:runLength[T, P](rest)]
+		rest = rest[len(changes):]
+		if *P(&changes[0]).spilled() == nil && !w.isFull { // an inner savepoint may have left a run
+			changes = writeRun[T, P](w, changes)
 		}
-		if to == from { // an inner savepoint has left this run
-			continue
-		}
-		w.run = &run{count: to - from, epoch: math.MaxUint64}
-		for i := to - 1; i >= from && !w.isFull; i-- {
-			P(&all[i]).writeTo(w)
-			w.flush(blockBytes)
-		}
-		w.flush(1)
-		if !w.isFull {
-			all = slices.Replace(all, from, to, *new(T))
-			*P(&all[from]).spilled() = w.run
-		}
+		kept = append(kept, changes...)
 	}
-	return all
+	clear(all[len(kept):])
+	return kept
 }
+
+// runLength returns how many of the first changes belong to one run. A large value gets its own. So Keep can drop
+// it, and no undo decodes it in vain.
+func runLength[T any, P change[T]](all []T) int {
+	isAlone := func(i int) bool { return *P(&all[i]).spilled() != nil || P(&all[i]).dropsLargeValue() }
+	n := 1
+	for n < len(all) && !isAlone(0) && !isAlone(n) {
+		n++
+	}
+	return n
+}
+
+// writeRun returns one run in place of the changes. Without room it returns the changes.
+func writeRun[T any, P change[T]](w *runWriter, changes []T) []T {
+	w.run = &run{count: len(changes), epoch: math.MaxUint64, oldest: math.MaxUint64}
+	for i := len(changes) - 1; i >= 0 && !w.isFull; i-- {
+		P(&changes[i]).writeTo(w)
+		w.flush(blockBytes)
+	}
+	w.flush(1)
+	if w.isFull {
+		return changes
+	}
+	changes[0] = *new(T)
+	*P(&changes[0]).spilled() = w.run
+	return changes[:1]
+}
+
+// isAfter reports whether the run exists, and has only changes of values that are newer than epoch.
+func (r *run) isAfter(epoch uint64) bool { return r != nil && r.oldest > epoch }
 
 // limitRuns makes the runs among some changes forget those of values that are newer than epoch.
 func limitRuns[T any, P change[T]](all []T, epoch uint64) {
@@ -183,9 +207,18 @@ func restoreRun[T any, P change[T]](s *Space, r *run) {
 func (old *oldKey) spilled() **run   { return &old.run }
 func (old *oldValue) spilled() **run { return &old.run }
 
+func (old *oldKey) dropsLargeValue() bool { return old.isDropped && !old.record.takesLittleMemory() }
+
+func (old *oldValue) dropsLargeValue() bool {
+	return old.isDropped() && !old.record.takesLittleMemory()
+}
+
+func (old *oldValue) isDropped() bool { return old.undo != restoreBytes }
+
 func (old *oldKey) writeTo(w *runWriter) {
-	w.numbers(old.record.made(), uint64(old.db), uint64(old.otherDB), uint64(old.place))
-	w.record(&old.record, old.isDropped)
+	w.generation(old.record.made())
+	w.numbers(uint64(old.db), uint64(old.otherDB), uint64(old.place))
+	w.record(&old.record, old.isDropped && !w.space.journal.copies[old.record.largeValue()])
 	w.tree(old.flushed)
 }
 
@@ -198,10 +231,15 @@ func (old *oldKey) readFrom(in *runReader) (isNeeded bool) {
 }
 
 func (old *oldValue) writeTo(w *runWriter) {
-	w.numbers(old.since, uint64(old.undo), uint64(old.place), uint64(old.position), uint64(old.length), old.order)
+	w.generation(old.since)
+	w.numbers(uint64(old.undo), uint64(old.place), uint64(old.position), uint64(old.length), old.order)
 	w.flag(old.hadIndex)
 	w.ref(old.items)
-	w.record(&old.record, old.undo != restoreBytes)
+	isShared := old.undo == restoreItems && w.space.journal.copies[old.items]
+	if isShared {
+		old.record.Items.made = old.since // dropRefsAfter must keep it as long as this change
+	}
+	w.record(&old.record, old.isDropped() && !isShared)
 }
 
 func (old *oldValue) readFrom(in *runReader) (isNeeded bool) {
@@ -260,6 +298,12 @@ func (w *runWriter) numbers(all ...uint64) {
 	for _, n := range all {
 		w.buffer = binary.AppendUvarint(w.buffer, n)
 	}
+}
+
+// generation begins a change.
+func (w *runWriter) generation(ofValue uint64) {
+	w.run.oldest = min(w.run.oldest, ofValue)
+	w.numbers(ofValue)
 }
 
 func (w *runWriter) flag(isSet bool) {

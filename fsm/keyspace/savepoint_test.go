@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -224,9 +225,14 @@ func TestRollBackOfManyScriptsWithASpilledJournal(t *testing.T) {
 			}
 		}
 	}
-	for range 60 {
+	for range 120 {
 		s.openAccount()
 		edit(4)
+		view := s.Clone()
+		if c.rng.IntN(2) == 0 {
+			view.Release()
+			view = nil
+		}
 		before, transaction := contentOfSpace(t, s), savepointOf(s)
 		for range 6 {
 			edit(4)
@@ -242,5 +248,79 @@ func TestRollBackOfManyScriptsWithASpilledJournal(t *testing.T) {
 		if contentOfSpace(t, s) != before {
 			t.Fatal("RollBack has not restored the content")
 		}
+		if view != nil {
+			view.Release()
+		}
+	}
+}
+
+// largeList returns a Space with a list under the key k, and a function that removes many of its elements.
+func largeList(budget Budget) (s *Space, trim func()) {
+	s, _ = spilling(budget)
+	var r Record
+	for range 2000 {
+		s.EditItems(&r, List).Insert(0, &Record{Kind: String, Short: bytes.Repeat([]byte("v"), 900)})
+	}
+	putKey(s, "k", r)
+	return s, func() {
+		s.Find(0, []byte("k"), &r)
+		s.EditItems(&r, List).RemoveBetween(0, maxSavedAtOnce)
+		putKey(s, "k", r)
+	}
+}
+
+func spilledBlocks(s *Space) (blocks int) {
+	for _, old := range s.journal.values {
+		if old.run != nil {
+			blocks += len(old.run.blocks)
+		}
+	}
+	return blocks
+}
+
+func TestATransactionKeepsOnlyTheFirstImageOfAValue(t *testing.T) {
+	s, trim := largeList(Budget{PoolBytes: 100 << 20, CommandBytes: 100 << 20})
+	content, transaction, firstBlocks := contentOfSpace(t, s), savepointOf(s), 0
+	for range 3 {
+		script := savepointOf(s)
+		trim()
+		s.spillJournal()
+		s.Keep(&script)
+		firstBlocks = cmp.Or(firstBlocks, spilledBlocks(s))
+	}
+	if blocks := spilledBlocks(s); blocks != firstBlocks {
+		t.Errorf("the journal has %d blocks, and %d after the first script", blocks, firstBlocks)
+	}
+	s.RollBack(&transaction)
+	if contentOfSpace(t, s) != content {
+		t.Error("RollBack has not restored the content")
+	}
+}
+
+func TestATransactionGivesWayBeforeItsScriptBegins(t *testing.T) {
+	s, _ := largeList(Budget{PoolBytes: 3 << 20, CommandBytes: 64 << 10})
+	s.openAccount()
+	savepointOf(s)
+	s.Remove(0, s.Place([]byte("k")), []byte("k"))
+	savepointOf(s)
+	if s.journal.keys[0].run == nil {
+		t.Error("the journal keeps the list in memory")
+	}
+}
+
+func TestTheJournalWritesNoImageOfPagesThatItSharesWithAView(t *testing.T) {
+	s, trim := largeList(Budget{PoolBytes: 100 << 20, CommandBytes: 100 << 20})
+	s.Clone()
+	content, transaction := contentOfSpace(t, s), savepointOf(s)
+	trim()
+	savepointOf(s)
+	trim()
+	s.spillJournal()
+	if blocks := spilledBlocks(s); blocks > 1 {
+		t.Errorf("the journal has %d blocks", blocks)
+	}
+	s.RollBack(&transaction)
+	if contentOfSpace(t, s) != content {
+		t.Error("RollBack has not restored the content")
 	}
 }
