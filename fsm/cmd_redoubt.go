@@ -161,6 +161,7 @@ func (s *executor) executeAllOnce(r *onceRequest, c *Command, seeds *seeds, base
 			inner := &commands[1+i]
 			inner.Proto = 2
 			dst = s.execute(inner, seeds, true, base, dst)
+			s.endInnerWrite()
 			dst = s.endQueued(dst, int64(len(dst)-start))
 		}
 		return dst

@@ -444,6 +444,25 @@ func TestOldAndNewDataOfAScriptShareTheDisk(t *testing.T) {
 	}
 }
 
+func TestEachKindOfTransactionHoldsOnlyWhatTheDiskTakes(t *testing.T) {
+	for _, first := range []string{"GET k", "REDOUBT ONCE 1-1"} {
+		s := newest(Config{})
+		applyAlone(s, evalOf("for i=1,20 do r('set','old'..i,('v'):rep(1e6)) end"))
+		s.settings[maxPinned], s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = 56<<20, 30<<20, 4<<20
+		lines := []string{first}
+		for i := range 25 {
+			lines = append(lines, fmt.Sprint("BITOP NOT new", i, " old1"))
+		}
+		for i := range 20 {
+			lines = append(lines, fmt.Sprint("DEL old", i+1))
+		}
+		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commandsOf(lines...)}})
+		if reply != "-"+resp.ErrNoRoomForRewrites+"\r\n" {
+			t.Errorf("after %s: %.80q", first, reply)
+		}
+	}
+}
+
 func TestTheScriptsOfATransactionShareTheRoomForTheirUndo(t *testing.T) {
 	for _, valueBytes := range []int{10_000, 100_000} {
 		script := evalOf(fmt.Sprintf("for i=1,%d do r('bitop','not',i,'source') end", 1e6/valueBytes))
