@@ -146,6 +146,15 @@ func TestAReadThatEndsWithinAFunctionLeavesNothingInItsLibrary(t *testing.T) {
 	}
 }
 
+func TestAScriptGetsNoCutReply(t *testing.T) {
+	s := newest(Config{})
+	s.maxReplyBytes = 1 << 20
+	applyAlone(s, commandIn(0, "SETRANGE", "k", "400000", "x"))
+	if reply := applyAlone(s, evalOf("return #r('mget','k','k','k','k')")); !strings.HasPrefix(reply, "-ERR the script") {
+		t.Errorf("the script replies %q", reply)
+	}
+}
+
 func TestEachRuleOfAUserCountsForTheOthers(t *testing.T) {
 	const rules = 4000
 	words := []string{"ACL", "SETUSER", "u"}

@@ -247,6 +247,9 @@ func (h *scriptHost) runMetered(c *Command) bool {
 	m.poll, m.repliesAreFree = s.pollScript, false
 	m.isLocal = false // an Interruption ends the whole script
 	m.onlyCounts, m.replyBytes, m.longReply = false, s.scriptMemoryBytes(), longest{}
+	if s.level >= levelMemoryPlan { // a longer reply would be cut
+		m.replyBytes = min(m.replyBytes, int64(s.maxReplyBytes))
+	}
 	m.outerBytes += h.reservedBytes + m.heldBytes
 	errText := s.metered(m, func() {
 		h.reply = h.call.nested(c, h.reply)

@@ -178,6 +178,29 @@ func variables(first, last int) string {
 	return strings.Join(names, ",")
 }
 
+type countingHost struct {
+	fixedHost
+	calls int
+}
+
+func (h *countingHost) Call(args [][]byte, proto int, instructions int64) ([]byte, int64) {
+	h.calls++
+	return h.fixedHost.Call(args, proto, instructions)
+}
+
+func TestARecursionEndsAtTheLimitBeforeAnyReturn(t *testing.T) {
+	source := "local function f(n) local a=1 " + strings.Repeat("a=a*a ", 2000) +
+		"redis.call('ping') if n>0 then f(n-1) end end f(1000)"
+	m, host := New(Limits{Instructions: 100_000, MemoryBytes: 1 << 30, CountsAll: true}), &countingHost{}
+	p, err := m.Compile("", []byte(source))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err = m.Run(p, nil, nil, host, 2, nil); err == nil || host.calls > 50 {
+		t.Errorf("%d calls: %v", host.calls, err)
+	}
+}
+
 // Code without a loop or a call looks at the limit nowhere else.
 func TestLookupsAmongEqualHashesEndAtTheLimit(t *testing.T) {
 	const prefix = `\219\040\180\160\209\126\003\231` // all keys of 16 bytes that begin so have one hash

@@ -63,6 +63,9 @@ func (m *Machine) enter(co *thread, f *Function, at, count, want int) {
 	if len(co.frames) >= maxFrames {
 		m.fail("stack overflow")
 	}
+	if n := len(co.frames); n > 0 && m.memory.countsAll {
+		m.payEarly(&co.frames[n-1])
+	}
 	p := f.proto
 	base := at + 1
 	if base+count+registers > len(co.stack) {
@@ -87,6 +90,16 @@ func (m *Machine) enter(co *thread, f *Function, at, count, want int) {
 	}
 	m.loop(-callCharge)
 }
+
+// payEarly charges for the instructions of a caller so far. A function pays when it returns, and in a deep recursion
+// none returns for a long time.
+func (m *Machine) payEarly(fr *frame) {
+	m.instructions -= int64(fr.unpaid())
+	fr.paid = fr.pc
+}
+
+// unpaid is negative if the function has jumped back since payEarly. The jump has paid for that.
+func (fr *frame) unpaid() int { return int(fr.pc - fr.paid) }
 
 // moveParameters moves the named parameters after the extra arguments.
 func (co *thread) moveParameters(p *proto, base, count int) (newBase, extra int) {
@@ -127,7 +140,7 @@ func (m *Machine) leave(co *thread, i instruction) (n int, done bool) {
 	for j := range n {
 		co.stack[at+j] = co.stack[from+j]
 	}
-	m.loop(-int(fr.pc) - n)
+	m.loop(-fr.unpaid() - n)
 	co.frames = co.frames[:len(co.frames)-1]
 	if fr.entered {
 		return n, true
@@ -157,7 +170,7 @@ func (m *Machine) tailCall(co *thread, i instruction) int {
 	}
 	old := *fr
 	copy(co.stack[old.at:], co.stack[at:at+1+count])
-	m.loop(-int(old.pc))
+	m.loop(-old.unpaid())
 	co.frames = co.frames[:len(co.frames)-1]
 	m.enter(co, f, int(old.at), count, int(old.want))
 	fr = &co.frames[len(co.frames)-1]
@@ -218,7 +231,7 @@ func (co *thread) close(from int) {
 func (m *Machine) unwind(co *thread, n int) {
 	if len(co.frames) > n {
 		for _, fr := range co.frames[n:] {
-			m.instructions -= int64(fr.pc)
+			m.instructions -= int64(fr.unpaid())
 		}
 		co.close(int(co.frames[n].at))
 		co.frames = co.frames[:n]
