@@ -231,6 +231,7 @@ func TestInstructionsCoverHiddenWork(t *testing.T) {
 		strings.Repeat("assert(", 150) + "('a'):rep(7000):byte(1,-1)" + strings.Repeat(")", 150),
 		"for i=1,1e4 do local a" + strings.Repeat(",a", 190) + " end",
 		"local function f(...) for i=1,1e4 do local a" + strings.Repeat(",a", 190) + "=... end end f()",
+		"local s=('\\1'):rep(7000) for i=1,5 do cmsgpack.unpack(s) end",
 		"local function f() end for i=1,1e4 do local a" + strings.Repeat(",a", 190) + "=f() end",
 		"local function f(a" + strings.Repeat(",a", 190) + ") end for i=1,1e4 do f() end",
 		"local t={1} for i=1,5e3 do for a" + strings.Repeat(",a", 190) + " in ipairs(t) do end end",
