@@ -85,7 +85,7 @@ type AwaitedEntry struct {
 // MayCome reports whether the changes of the key may have added the entry. Most changes add nothing for a client.
 func (a *AwaitedEntry) MayCome(arrivals Arrivals) bool { return a.after.less(arrivals.highest) }
 
-// Includes reports whether a may come whenever another entry of the same key may come.
+// Includes reports whether each change that wakes a reader of o also wakes a reader of a. Both have the same key.
 func (a *AwaitedEntry) Includes(o *AwaitedEntry) bool { return !o.after.less(a.after) }
 
 // Arrivals sums up which entries some changes of one key may have added. The zero value means none.

@@ -346,7 +346,7 @@ func (s *executor) countUnstored() {
 // The undo keeps a changed large value even after its deletion, and restores it before it removes new keys. So from
 // the first such change on, deletions make no room for what must stay in memory.
 
-// putCountingPinned puts the record, and applies that rule.
+// putCountingPinned puts the record. After the first change of a large value, it counts the new pinned bytes.
 func (e *edit) putCountingPinned(valueBytes int64) {
 	m, space := e.call.store.meter, e.call.store.space
 	isLarge := valueBytes > keyspace.MaxWholeBytes

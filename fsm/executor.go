@@ -271,8 +271,8 @@ func (s *executor) endInnerWrite() {
 	s.lowerCeiling()
 }
 
-// checkHeldData is for a short disk. The ceiling applies to the end of a command. But until then, the disk may get all
-// new data and all old data that the undo keeps. Beyond the ceiling, they have only the room for rewrites.
+// checkHeldData ends a command whose old and new data together do not fit on a short disk. The undo keeps the old data,
+// and checkCeiling runs only at the end. Both may pass the ceiling by twice command-max-rewrite.
 func (s *executor) checkHeldData() {
 	m, roomBytes := s.meter, 2*int64(s.settings[maxRewrite])
 	if s.share.ceiling.bytes == 0 || roomBytes == 0 || !m.mayBeCold() {

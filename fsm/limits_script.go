@@ -29,8 +29,8 @@ func (b *budget) isEmpty() bool { return len(b.ready) == 0 }
 // cachedSteps is the part of a preparation that the cache of the compiler usually saves.
 const cachedSteps = maxProgramBytes / maxLoaded
 
-// countPreparation counts the steps for compiling a script or loading a library. isFirst: no other was prepared for
-// this command or transaction, so prepares charges nothing.
+// countPreparation counts the steps for compiling a script or loading a library. isFirst is true for the first
+// one of a command or transaction. prepares charges for the others.
 //
 // Large ones displace each other from the cache, so every use counts. Many small ones can do that too, but no node
 // knows the cache of another. So a part of their steps counts, which bounds the time of an entry.

@@ -17,7 +17,8 @@ import (
 //
 // A value that only the journal has is written as a thin image. Any other stays in memory, and is written as its
 // position in journal.refs. So is each value that has changed in place, because its undo needs that very object.
-// Invariant: no image has pages that the journal also keeps in memory, or its undo would need them twice.
+// A large value gets no image while the journal keeps its pages in memory, because its undo would need them twice.
+// Only the image of a flushed database may have such pages. The caller must have room for them.
 
 // run is a part of a journal in Values: a stream of oldKeys or of oldValues, the newest first.
 type run struct {
@@ -73,8 +74,8 @@ func (s *Space) spillJournal() {
 	}
 }
 
-// addRefs finds the large values that stay in memory for an older change, also one of an outer savepoint. A later
-// deletion must refer to them too. From an image, its undo would make a second copy.
+// addRefs adds the large values that older changes keep in memory, also those of outer savepoints. A later deletion of
+// such a value then writes no image. The undo would decode that image into a second copy.
 func (j *journal) addRefs() {
 	for i := range j.keys {
 		if old := &j.keys[i]; !old.isDropped && !old.record.takesLittleMemory() {
@@ -300,7 +301,7 @@ func (w *runWriter) numbers(all ...uint64) {
 	}
 }
 
-// generation begins a change.
+// generation writes the first number of a change: the generation of its value.
 func (w *runWriter) generation(ofValue uint64) {
 	w.run.oldest = min(w.run.oldest, ofValue)
 	w.numbers(ofValue)

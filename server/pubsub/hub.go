@@ -63,7 +63,7 @@ type Hub struct {
 	isMonitored atomic.Bool
 
 	delivering sync.Mutex // held while the queue is emptied, so that messages keep their order
-	// listing is held by Names. Without it, a crowd of its callers would wait at mu, and each message behind them all.
+	// listing lets only one caller of Names wait for mu. Otherwise each message would wait behind all callers.
 	listing sync.Mutex
 }
 

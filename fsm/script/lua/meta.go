@@ -44,7 +44,7 @@ func (t *Table) event(e event) Value {
 	if t == nil || t.absent&(1<<e) != 0 {
 		return Nil
 	}
-	left := t.m.instructions + t.m.reserve // the search may move instructions between both
+	left := t.m.instructions + t.m.reserve // refill may move some from the reserve
 	h := t.getString(eventNames[e], eventHashes[e])
 	isFree := left == t.m.instructions+t.m.reserve
 	if h.IsNil() && isFree { // if the search costs instructions, it must cost them each time
