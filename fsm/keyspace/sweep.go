@@ -23,11 +23,12 @@ type appended struct {
 	command      commandValues
 }
 
-// commandValues has all that was appended since some moment of the current command.
+// commandValues has all that was appended since some moment of the current command, and may still be needed.
 type commandValues struct {
 	from         uint64 // the first offset
 	values       []commandValue
-	garbageBytes int64
+	garbageCount int   // of the values in the list
+	garbageBytes int64 // since the last sweep, also of values that have left the list
 }
 
 type commandValue struct {
@@ -78,10 +79,20 @@ func (g *generations) noteThawed(a Address) {
 	c := &g.disk.appended.command
 	byOffset := func(v commandValue, offset uint64) int { return cmp.Compare(v.Offset, offset) }
 	i, isListed := slices.BinarySearchFunc(c.values, a.Offset, byOffset)
-	if isListed && !g.frozen(c.values[i].made) {
-		c.values[i].isGarbage = true
-		c.garbageBytes += int64(a.Length)
+	if !isListed || g.frozen(c.values[i].made) {
+		return
 	}
+	c.values[i].isGarbage = true
+	c.garbageCount++
+	c.garbageBytes += int64(a.Length)
+	if c.garbageCount > len(c.values)/2 { // on a large disk, no sweep would come before the list fills the memory
+		c.dropGarbage()
+	}
+}
+
+func (c *commandValues) dropGarbage() {
+	c.values = slices.DeleteFunc(c.values, func(v commandValue) bool { return v.isGarbage })
+	c.garbageCount = 0
 }
 
 // sweepCommand frees the leaves that noteThawed has found, if Values needs the room.
@@ -90,7 +101,7 @@ func (d *disk) sweepCommand() {
 	if c.garbageBytes == 0 || !d.space.journal.isOpen || !d.values.NeedsSweep(c.garbageBytes) {
 		return
 	}
-	c.values = slices.DeleteFunc(c.values, func(v commandValue) bool { return v.isGarbage })
+	c.dropGarbage()
 	c.garbageBytes = 0
 	d.sweep(c.from, func(visit func(Address)) {
 		for _, v := range c.values {

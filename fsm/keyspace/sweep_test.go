@@ -124,6 +124,20 @@ func checkLeavesOfCommand(t *testing.T, copyOf func(*Space, *Record) Record) {
 	}
 }
 
+// A large disk asks for no sweep.
+func TestTheListOfACommandGrowsOnlyWithItsData(t *testing.T) {
+	const fields, changes = 300, 10_000
+	s, values := spilling(Budget{PoolBytes: 1, CommandBytes: 8000})
+	savepointOf(s)
+	items := s.EditItems(&Record{Key: []byte("k")}, Hash)
+	for i := range changes {
+		items.Put(&Record{Kind: String, Key: fmt.Append(nil, i%fields), Short: bytes.Repeat([]byte{byte(i)}, 200)})
+	}
+	if listed := len(s.disk.appended.command.values); listed > fields || len(values.all) < 4*fields {
+		t.Errorf("%d of %d addresses are listed", listed, len(values.all))
+	}
+}
+
 // The undo of the script gives the key a new stub, although the transaction has not saved that key.
 func TestAKeyIsSavedAfterAnUndoHasSpilledIt(t *testing.T) {
 	s, values := spilling(Budget{})
