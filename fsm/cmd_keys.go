@@ -463,9 +463,10 @@ func flushAll(c *call) {
 func (c *call) flush(db int) {
 	c.outcome("FLUSHDB")
 	c.changed(db, "flushdb", nil)
-	pinnedBytes := c.store.space.PinnedBytes()
-	c.store.space.Flush(db)
-	c.store.meter.countFlush(pinnedBytes - c.store.space.PinnedBytes())
+	space := c.store.space
+	bytes, pinnedBytes := space.Bytes(), space.PinnedBytes()
+	space.Flush(db)
+	c.store.meter.countFlush(bytes-space.Bytes(), pinnedBytes-space.PinnedBytes())
 	c.databaseChanged(db)
 }
 

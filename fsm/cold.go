@@ -287,11 +287,13 @@ func (m *meter) newBytes(valueBytes int64) int64 {
 func (e *edit) countWritten(valueBytes int64) {
 	s := e.call.store
 	m := s.meter
-	newBytes := m.newBytes(valueBytes)
+	newBytes, allBytes := m.newBytes(valueBytes), m.commandBytes-m.storedBytes
 	m.storedBytes = m.commandBytes
 	m.writtenBytes += newBytes
-	switch {
-	case e.existed && e.Kind != keyspace.String: // the undo saves about as much as the command writes
+	switch changesItems := e.existed && e.Kind != keyspace.String; {
+	case changesItems && !e.call.hasNewItems: // the undo saves each version of an item, also within one command
+		m.countJournal(allBytes)
+	case changesItems:
 		m.countJournal(newBytes)
 	case m.hasInnerScripts && valueBytes > keyspace.MaxInlineBytes:
 		m.countJournal(newBytes)
@@ -372,11 +374,12 @@ func (e *edit) putCountingPinned(valueBytes int64) {
 	m.countPinned(addedBytes)
 }
 
-// countFlush is called with the pinned bytes that a flush frees. Its undo may build all values again, and the changed
-// ones are still in memory then.
-func (m *meter) countFlush(freedBytes int64) {
+// countFlush is called with what a flush frees. The journal saves all of it, also values that are new. The undo may
+// build all values again, and the changed ones are still in memory then.
+func (m *meter) countFlush(bytes, pinnedBytes int64) {
+	m.countJournal(min(bytes, m.writtenBytes))
 	if m.firstPinnedBytes > 0 {
-		m.countPinned(min(freedBytes, m.storedPinnedBytes))
+		m.countPinned(min(pinnedBytes, m.storedPinnedBytes))
 	}
 }
 
@@ -462,6 +465,15 @@ func (m *meter) rewrite(bytes int64) {
 		panic(overLimit(resp.ErrTooManyRewrites))
 	default:
 		panic(overLimit(resp.ErrNoRoomForRewrites))
+	}
+}
+
+// countUndo counts bytes that only the undo writes, such as the name of a key. They go to the disk whether the data are
+// cold or not. A later deletion may write them again; the limit of rewrite leaves room for that.
+func (m *meter) countUndo(bytes int64) {
+	if m.followsPlan {
+		m.rewrite(bytes)
+		m.countJournal(2 * bytes)
 	}
 }
 

@@ -21,6 +21,8 @@ type compiler struct {
 	libraries    map[string]*compiled[*script.Library] // by their name
 	libraryBytes int64
 	borrowed     map[string]*compiled[*script.Program] // the programs of another compiler, for a dry run
+	// ofDryRuns is a second compiler, because a dry run may begin in the middle of a script. It is reset with this one.
+	ofDryRuns *compiler
 }
 
 const (
@@ -71,6 +73,7 @@ func (m *meter) checkTextCopies(text *keyspace.Record) {
 
 // program returns a compiled script, and counts its memory for a call. The text of the error is a reply.
 func (c *compiler) program(user *call, id []byte, text *keyspace.Record) (*script.Program, error) {
+	user.store.meter.checkMemory() // to compile a short script counts nothing, and so would not check
 	if kept := cmp.Or(c.programs[string(id)], c.borrowed[string(id)]); kept.isOf(text) {
 		user.store.meter.hold(kept.result.MemoryBytes)
 		return kept.result, nil
@@ -129,12 +132,18 @@ func (c *compiler) library(user *call, code *keyspace.Record) (*script.Library, 
 	return l, nil
 }
 
-// cachedBytes returns the memory of a library in the cache, which has a copy of its code and its name.
-func cachedBytes(l *script.Library) int64 { return l.AllocatedBytes + 2*int64(len(l.Code)+len(l.Name)) }
+// cachedBytes returns the memory of a library in the cache, which has its globals and a copy of its code and its name.
+func cachedBytes(l *script.Library) int64 {
+	const globalsBytes = 48 << 10
+	return globalsBytes + l.AllocatedBytes + 2*int64(len(l.Code)+len(l.Name))
+}
 
 // forgetRemovedLibraries frees the libraries that were deleted. The others stay, because no meter would count their
 // next load within the same transaction.
 func (c *compiler) forgetRemovedLibraries(s *executor) {
+	if c.ofDryRuns != nil {
+		c.ofDryRuns.forgetRemovedLibraries(s)
+	}
 	for name, kept := range c.libraries { // the order does not matter
 		if code, ok := s.codeNamed(libraryCode, []byte(name)); !ok || !kept.isOf(&code) {
 			delete(c.libraries, name)

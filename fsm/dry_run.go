@@ -30,7 +30,6 @@ const (
 type dryRuns struct {
 	entry       []byte                    // that is being applied, or nil
 	nextEntries iter.Seq2[uint64, []byte] // see OnDryRun
-	compiler    compiler                  // the other one may be in the middle of a script
 
 	count     uint64
 	reads     keyspace.ColdReads // before the newest one
@@ -72,8 +71,8 @@ func (s *Store) dryRunIfDue() {
 func (s *Store) endDryRuns() {
 	d := &s.dryRuns
 	d.entry, d.steps = nil, 0
-	if d.compiler.libraryBytes > 0 { // the bound falls while the keys grow, and no command drops them
-		d.compiler.limitLibraries(s.librariesBound())
+	if c := s.compiler.ofDryRuns; c != nil && c.libraryBytes > 0 { // the bound falls while the keys grow
+		c.limitLibraries(s.librariesBound())
 	}
 	if s.index >= d.lastIndex {
 		s.space.DropForecast()
@@ -101,9 +100,9 @@ func (s *Store) dryRun(maxSteps int64) int64 {
 	s.code.DryRun(r.maxBytes, func() {
 		s.requests.DryRun(r.maxBytes, func() { s.space.DryRun(r.maxBytes, work) })
 	})
-	d.compiler = r.compiler
-	d.compiler.forgetPrograms()
-	d.compiler.borrowed = nil
+	r.compiler.forgetPrograms()
+	r.compiler.borrowed = nil
+	s.compiler.ofDryRuns = new(r.compiler)
 	return maxSteps - r.leftSteps
 }
 
@@ -124,7 +123,10 @@ func (s *Store) newDryRunner(maxSteps int64) *dryRunner {
 	}
 	r.room = newRoom(s.room.makeRoom, false)
 	r.entry.makeRoom = r.room.fits
-	r.waiters, r.compiler = &waiters{}, s.dryRuns.compiler
+	r.waiters = &waiters{}
+	if kept := s.compiler.ofDryRuns; kept != nil {
+		r.compiler = *kept
+	}
 	r.compiler.borrowed = s.compiler.programs
 	r.settings[scriptMaxMemory] = uint64(r.maxBytes)
 	r.handlers = slices.Repeat([]handler{r.handle}, len(s.handlers))

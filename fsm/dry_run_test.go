@@ -193,20 +193,37 @@ func TestADryRunKeepsFewLibraries(t *testing.T) {
 	s.settings[maxPinned] = 48 << 20
 	for i := range 25 {
 		name := fmt.Sprint("l", i)
-		code := "#!lua" + strings.Repeat(" ", 1<<20) + "name=" + name + "\nredis.register_function('f', function() end)"
+		code := fmt.Sprintf("#!lua name=%s\nlocal s=('x'):rep(3e6) redis.register_function('%[1]s', function() end)", name)
 		applyAlone(s, commandIn(0, "FUNCTION", "LOAD", code))
-		s.dryRuns.entry, s.share = entryOf(2, 2, commandIn(0, "FCALL", "f", "0")), share{}
+		s.dryRuns.entry, s.share = entryOf(2, 2, commandIn(0, "FCALL", name, "0")), share{}
 		s.dryRun(shareSteps)
-		applyAlone(s, commandIn(0, "FUNCTION", "DELETE", name))
 	}
-	kept := len(s.dryRuns.compiler.libraries)
+	kept := len(s.compiler.ofDryRuns.libraries)
 	if kept < 1 || kept > 5 {
-		t.Errorf("with few keys, %d libraries of 1 MB are kept", kept)
+		t.Errorf("with few keys, %d libraries of 3 MB are kept", kept)
 	}
 	applyAlone(s, commandIn(0, "SET", strings.Repeat("k", 4<<20), "1"))
 	s.settings[maxPinned] = 4 << 20
 	applyAlone(s, commandIn(0, "DEL", "other"))
-	if kept := len(s.dryRuns.compiler.libraries); kept > 1 {
+	if kept := len(s.compiler.ofDryRuns.libraries); kept > 1 {
 		t.Errorf("with keys at their limit, %d libraries are kept", kept)
+	}
+}
+
+func TestADryRunKeepsNoLibraryThatIsGone(t *testing.T) {
+	for name, drop := range map[string]func(s *Store){
+		"a deletion":       func(s *Store) { applyAlone(s, commandIn(0, "FUNCTION", "DELETE", "l")) },
+		"a lack of memory": (*Store).dropBuffers,
+		"a snapshot":       (*Store).DropKeys,
+	} {
+		s := newest(Config{})
+		applyAlone(s, commandIn(0, "FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() end)"))
+		s.dryRuns.entry, s.share = entryOf(2, 2, commandIn(0, "FCALL", "f", "0")), share{}
+		s.dryRun(shareSteps)
+		before := len(s.compiler.ofDryRuns.libraries)
+		drop(s)
+		if c := s.compiler.ofDryRuns; before != 1 || c != nil && len(c.libraries) > 0 {
+			t.Errorf("%d libraries were kept before %s, and %+v after it", before, name, c)
+		}
 	}
 }

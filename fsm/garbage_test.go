@@ -339,14 +339,18 @@ func (d *shortDisk) Sweep(from uint64, mark func(visit func(Address))) error {
 
 // onShortDisk loads a snapshot into a Store that has no memory for values.
 func onShortDisk(t *testing.T, snapshot []byte) (*Store, *shortDisk) {
+	return withPoolOnShortDisk(t, snapshot, 0)
+}
+
+func withPoolOnShortDisk(t *testing.T, snapshot []byte, valueBytes int64) (*Store, *shortDisk) {
 	disk := &shortDisk{sweepBytes: 2 << 20}
-	config := Config{Values: disk, Budget: Budget{PoolBytes: 1, CommandBytes: 128 << 10}}
+	config := Config{Values: disk, Budget: Budget{PoolBytes: 1 + valueBytes, CommandBytes: 128 << 10}}
 	var s *Store
 	config.Budget.Pool = func(countedBytes, _ int64) int64 { // a measurement corrects the count
 		if s == nil {
-			return 1
+			return 1 + valueBytes
 		}
-		return countedBytes - s.space.BytesWithOverhead() + s.ColdBytes() + s.PinnedBytes()
+		return valueBytes + countedBytes - s.space.BytesWithOverhead() + s.ColdBytes() + s.PinnedBytes()
 	}
 	s, err := Restore(bytes.NewReader(snapshot), config)
 	if err != nil {
@@ -379,12 +383,16 @@ func TestAScriptMayChangeASmallValueAgainAndAgain(t *testing.T) {
 func checkCycles(t *testing.T, cycles []writeCycle) {
 	for _, c := range cycles {
 		s, disk := onShortDisk(t, c.snapshot())
-		applyAlone(s, c.transaction())
-		m := &s.meters.writes
-		mostBytes := shareBytes + 2*m.maxRewrittenBytes + min(m.addedBytes, s.scriptMemoryBytes()+s.MemoryBytes())
-		if disk.peakBytes > mostBytes {
-			t.Errorf("%d MB are on the disk, %d MB may: %+v", disk.peakBytes>>20, mostBytes>>20, c)
-		}
+		checkCycle(t, s, disk, &c)
+	}
+}
+
+func checkCycle(t *testing.T, s *Store, disk *shortDisk, c *writeCycle) {
+	applyAlone(s, c.transaction())
+	m := &s.meters.writes
+	mostBytes := shareBytes + 2*m.maxRewrittenBytes + min(m.addedBytes, s.scriptMemoryBytes()+s.MemoryBytes())
+	if disk.peakBytes > mostBytes {
+		t.Errorf("%d MB are on the disk, %d MB may: %+v", disk.peakBytes>>20, mostBytes>>20, *c)
 	}
 }
 
@@ -399,6 +407,7 @@ func TestGarbageHasALimitAlsoIfTheDataAreSmall(t *testing.T) {
 		{0, "for i=1,2e4 do r('setbit','s',1,i%2) end", true},
 		{0, "for i=1,2e4 do r('hexpire','h',99+i,'fields',1,1) end", true},
 		{0, "for i=1,2e4 do r('incr','n') end", false},
+		{0, "for i=1,2e5 do r('incr','n') end", true},
 		{0, "for i=1,2e3 do r('setbit','m',1,i%2) end", false},
 		{8 << 20, "r('del','ballast') for i=1,400 do r('set','m',r('get','m')) end", true},
 		{0, "for i=1,400 do r('set','m',r('get','m')) end", false},
@@ -550,4 +559,39 @@ type readCounter struct {
 func (r *readCounter) Cached(a Address) []byte {
 	r.bytes += int64(a.Length)
 	return r.Values.Cached(a)
+}
+
+// repeatedItems change one item many times in one command. t has its name 30 times.
+var repeatedItems = []string{
+	"r('hexpire',k,n+9,'fields',#t,unpack(t))",
+	"r('hgetex',k,'ex',n+9,'fields',#t,unpack(t))",
+	"t[#t+1]='force' t[#t+1]='justid' r('xclaim',o,'g',pad,0,unpack(t))",
+	"for j=1,30,2 do t[j],t[j+1]=n+j,v end r('zadd','z',unpack(t))",
+}
+
+// The journal goes to the disk long before any value is cold: as soon as the memory has no room for a clone.
+func TestNoCycleOfWritesToHotDataFillsTheDisk(t *testing.T) {
+	const poolBytes, keyBytes, roomBytes = 5 << 20, 8 << 20, 2 << 20
+	longNames := func(bytes int) string { return fmt.Sprintf("k=k..('k'):rep(%d) o=k..'o' ", bytes) }
+	cycles := []writeCycle{
+		{1, 1, 16_000, writesByType[0][0], writesOfKeys[0], 1, false},
+	}
+	for _, step := range repeatedItems {
+		const fill = "r('hset',k,i,v) r('xadd',o,i,1,1) r('xgroup','create',o,'g',0) r('zadd','z',i,v)"
+		const repeat = "local t={} for j=1,30 do t[j]=i end "
+		for _, itemBytes := range []int{5000, 30_000} {
+			cycles = append(cycles, writeCycle{1, 2, itemBytes, fill, repeat + step, 3000, false})
+		}
+	}
+	for _, seed := range seedsOfCycles() {
+		random := rand.New(rand.NewPCG(uint64(seed), 1))
+		c, names := newWriteCycle(random), longNames(oneOf(random, 0, 0, 900, 20_000))
+		c.keys, c.fill, c.steps = min(c.keys, 20), names+c.fill, names+c.steps
+		cycles = append(cycles, c)
+	}
+	for _, c := range cycles {
+		s, disk := withPoolOnShortDisk(t, c.snapshot(), poolBytes)
+		s.settings[maxPinned], s.settings[maxRewrite] = keyBytes, roomBytes
+		checkCycle(t, s, disk, &c)
+	}
 }

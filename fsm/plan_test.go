@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 
@@ -141,6 +142,56 @@ func TestAScriptCountsTheSameIfItIsCompiledAlready(t *testing.T) {
 	}
 	if counted[0] != counted[1] || counted[0] < 100<<10 {
 		t.Errorf("it counts %d bytes", counted)
+	}
+}
+
+// An earlier command of a transaction may have counted more than the plan has.
+func TestAScriptMeetsTheSameLimitIfItIsCompiledAlready(t *testing.T) {
+	for _, isCompiled := range []bool{false, true} {
+		s, text := storeWithHeap(Config{}, 115, 0), &keyspace.Record{Short: []byte("return 1")}
+		c := &call{store: &s.executor}
+		s.meter = currentMeter{new(s.newMeter())}
+		if isCompiled {
+			s.compiler.program(c, []byte("id"), text)
+		}
+		s.meter.heldBytes = 1 << 30
+		func() {
+			defer func() {
+				if got := recover(); got != overLimit(resp.ErrTooMuchMemory) {
+					t.Errorf("compiled: %t; the command ends with %v", isCompiled, got)
+				}
+			}()
+			s.compiler.program(c, []byte("id"), text)
+		}()
+	}
+}
+
+func TestLoadedLibrariesCountTheirMemory(t *testing.T) {
+	for _, functions := range []int{0, 5000} {
+		const code = "#!lua name=l%d\nlocal f=function() end for i=0,%d do redis.register_function(%[1]d*1e4+i,f) end"
+		s := newest(Config{})
+		for i := range 20 {
+			applyAlone(s, commandIn(0, "FUNCTION", "LOAD", fmt.Sprintf(code, i, functions)))
+		}
+		beforeBytes := liveBytes()
+		for i := range 20 {
+			applyAlone(s, commandIn(0, "FCALL", fmt.Sprint(i*10_000), "0"))
+		}
+		if bytes := liveBytes() - beforeBytes; len(s.compiler.libraries) != 20 || bytes > s.compiler.libraryBytes*5/4 {
+			t.Errorf("%d functions: %d KB count as %d", functions, bytes>>10, s.compiler.libraryBytes>>10)
+		}
+	}
+}
+
+func TestANewEnvironmentCostsSteps(t *testing.T) {
+	const library = "#!lua name=l\nlocal v redis.register_function('f', function() v = 1 end)"
+	for _, c := range []Command{commandIn(0, "FCALL", "f", "0"), commandIn(0, "EVAL", "cjson.encode_max_depth(5)", "0")} {
+		s := newest(Config{})
+		applyAlone(s, commandIn(0, "FUNCTION", "LOAD", library))
+		applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{c}, 100)}})
+		if s.workSteps < 100*loadSteps {
+			t.Errorf("100 times %s count %d steps", c.Args[0], s.workSteps)
+		}
 	}
 }
 

@@ -195,10 +195,13 @@ func (m *Machine) CallFunction(
 		return l.function(name).callback, []lua.Value{e.list(keys), e.list(args)}
 	})
 	m.left, m.forfeited = e.lua.InstructionsLeft(), e.lua.InstructionsForfeited()
-	if e.lua.Touched() {
-		l.loaded = nil // the call changed a variable of the library; it pays for loading the library again
+	if e.lua.Touched() { // the call changed a variable of the library; it pays for loading the library again
 		m.left = max(0, m.left-l.LoadInstructions(m.limits.CountsAll))
-		for i := range l.Functions { // they would keep that variable
+		m.payForEnvironment()
+	}
+	if e.lua.Touched() || e.lua.NeedsReplacement() {
+		l.loaded = nil
+		for i := range l.Functions { // they would keep its variables
 			l.Functions[i].callback = lua.Nil
 		}
 	}

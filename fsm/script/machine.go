@@ -111,10 +111,21 @@ func (m *Machine) Run(p *Program, keys, args [][]byte, host Host, proto int, dst
 	})
 	e.setArguments(lua.False, lua.False) // release KEYS and ARGV: they may be long
 	m.left, m.forfeited = e.lua.InstructionsLeft(), e.lua.InstructionsForfeited()
-	if e.lua.Touched() {
-		m.scripts = nil // the script changed the settings of cjson, the only state that it can change
+	if e.lua.Touched() { // a script can change only the settings of cjson
+		m.payForEnvironment()
+	}
+	if e.lua.Touched() || e.lua.NeedsReplacement() {
+		m.scripts = nil
 	}
 	return dst, err
+}
+
+// payForEnvironment is for a run that has changed its environment, so that the next one needs a new one.
+func (m *Machine) payForEnvironment() {
+	const instructions = 20_000
+	if m.limits.CountsAll {
+		m.left = max(0, m.left-instructions)
+	}
 }
 
 // reply appends the result of a function, or its error. prepare returns the function and its

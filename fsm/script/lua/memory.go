@@ -100,8 +100,9 @@ func (m *Machine) Announce(n int) {
 
 // Keep says that the host holds these values until the run ends.
 func (c *Call) Keep(values ...Value) {
-	if m := c.m; m.memory.countsAll {
-		m.Alloc(len(values) * keptBytes)
+	m := c.m
+	m.allocMissed(len(values) * keptBytes)
+	if m.memory.countsAll {
 		m.memory.kept = append(m.memory.kept, values...)
 	}
 }
@@ -142,6 +143,10 @@ func (m *Machine) countMemory(n int64) {
 		due.run()
 	}
 }
+
+// NeedsReplacement reports whether the number of the memory counts may overflow soon. A count would then skip objects,
+// and the result of a run would depend on the age of the machine. Use a new Machine for the next run.
+func (m *Machine) NeedsReplacement() bool { return m.memory.mark >= 1<<31 }
 
 // reachable returns the size in bytes of all values that the run can still use. It prepares d, unless that is nil.
 func (m *Machine) reachable(d *defrag) int64 {

@@ -43,3 +43,16 @@ func TestWatchSeesWritesToOlderObjects(t *testing.T) {
 		}
 	}
 }
+
+func TestAMachineIsReplacedBeforeItsMarksOverflow(t *testing.T) {
+	m := New()
+	m.memory.mark = 1<<31 - 1
+	if m.NeedsReplacement() {
+		t.Error("the machine is replaced too early")
+	}
+	m.Start(Run, testLimits)
+	m.reachable(nil)
+	if !m.NeedsReplacement() {
+		t.Errorf("the machine stays after %d counts", m.memory.mark)
+	}
+}
