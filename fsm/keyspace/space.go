@@ -251,9 +251,13 @@ func (s *Space) Clone() *Space {
 	return c
 }
 
-// LetGo frees the pages and the value files that only this clone has. Afterwards it can only be released.
+// LetGo frees the pages and the value files that only this Space has, also for the undo of an interrupted change.
+// Afterwards it can only be released.
 func (s *Space) LetGo() {
-	s.databases = nil
+	for _, clone := range s.journal.clones {
+		clone.LetGo()
+	}
+	s.databases, s.journal = nil, journal{}
 	s.releaseValues()
 }
 

@@ -155,3 +155,18 @@ func TestAKeyIsSavedAfterAnUndoHasSpilledIt(t *testing.T) {
 		t.Error("RollBack has not restored the content")
 	}
 }
+
+// A node gives up its state in the middle of an entry if its disk is full. Then it needs that room for a snapshot.
+func TestAnInterruptedChangeHoldsNoValues(t *testing.T) {
+	s, values := spilling(spillsAll)
+	values.isFull = true
+	savepointOf(s)
+	for i := range 100 {
+		putKey(s, fmt.Sprint(i), Record{Kind: String, Short: []byte("v")})
+	}
+	held := values.holds
+	s.LetGo()
+	if held != 1 || values.holds != 0 {
+		t.Errorf("the journal held the values %d times, and now %d times", held, values.holds)
+	}
+}
