@@ -510,7 +510,7 @@ func fcall(c *call) {
 	c.count(i / 8)
 	c.countPreparation(c.stepsToLoad(l), c.store.budget.isEmpty())
 	steps := int64(c.stepsToLoad(l) + loadSteps) // even an empty library needs its globals
-	libraryBytes := l.AllocatedBytes
+	libraryBytes := cachedBytes(l)
 	if c.level() < levelMemoryPlan {
 		libraryBytes = l.MemoryBytes
 	}

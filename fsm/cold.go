@@ -186,13 +186,12 @@ func (s *Store) FetchMissing(isUrgent bool) (wait func()) { return s.space.Fetch
 // The following counts model the node with the least memory, and depend only on the log.
 
 // mayBeCold reports whether the data are so large that values must leave the memory while a large command runs.
-// The undo may keep all data that the entry has deleted or replaced. So these count together with the new data.
-func (m *meter) mayBeCold() bool {
-	if m.keyBytes == 0 {
-		return false
-	}
+func (m *meter) mayBeCold() bool { return m.keyBytes > 0 && m.oldAndNewBytes() > 2*m.keyBytes/3 }
+
+// oldAndNewBytes is warmBytes together with what the entry has deleted or replaced, because the undo may keep that.
+func (m *meter) oldAndNewBytes() int64 {
 	warmBytes := m.state.warmBytes()
-	return max(warmBytes, m.entryDataBytes+min(m.writtenBytes, warmBytes)) > 2*m.keyBytes/3
+	return max(warmBytes, m.entryDataBytes+min(m.writtenBytes, warmBytes))
 }
 
 // warmBytes is the memory of the data if nothing is cold.
@@ -215,6 +214,7 @@ type diskCounts struct {
 
 	writtenBytes int64 // the new content of all values, also if it was replaced since
 	journalBytes int64 // see countJournal
+	keptHotBytes int64 // beyond hotBytes, see countKeptHot
 	// hasInnerScripts: it is a transaction with scripts. The undo of each may save what the others have written, and
 	// its part on the disk may stay until the end of the transaction.
 	hasInnerScripts bool
@@ -303,6 +303,7 @@ func (e *edit) countWritten(valueBytes int64) {
 		return
 	}
 	if !m.mayBeCold() {
+		m.countKeptHot()
 		return
 	}
 	if e.Kind == keyspace.String {
@@ -317,7 +318,7 @@ func (e *edit) countWritten(valueBytes int64) {
 		s.touched[key] = valueBytes
 	}
 	if m.touchedBytes > m.hotBytes() {
-		m.rewrittenBytes += endBytes(e.Kind, valueBytes)
+		m.rewrittenBytes += endBytes(e.Kind, valueBytes, newBytes)
 	}
 	s.countAdded(newBytes)
 }
@@ -401,10 +402,10 @@ func (m *meter) countPinned(bytes int64) {
 const pageBytes = 4 << 10
 
 // endBytes returns what a change at the ends of a large value may write again. The keyspace counts all other changes.
-func endBytes(kind keyspace.Kind, valueBytes int64) int64 {
+func endBytes(kind keyspace.Kind, valueBytes, newBytes int64) int64 {
 	switch kind {
-	case keyspace.String:
-		return valueBytes % keyspace.MaxWholeBytes
+	case keyspace.String: // the change may have filled the block at the old end
+		return max(valueBytes%keyspace.MaxWholeBytes, (valueBytes-newBytes)%keyspace.MaxWholeBytes)
 	case keyspace.List:
 		return pageBytes
 	}
@@ -445,6 +446,16 @@ func (m *meter) keepHot(valueBytes int64) {
 	}
 	if space.KeepParts(valueBytes) { // first, because the undo changes the same parts
 		m.room.take(int(valueBytes))
+	}
+}
+
+// countKeptHot is called for a large value while no value may be cold. keepHot then keeps all changed and new parts in
+// memory, and no later change can spill them. So until the command ends, they take room that the keys have left.
+func (m *meter) countKeptHot() {
+	changedBytes := m.writtenBytes + m.rewrittenBytes + m.hotUndoBytes
+	if changedBytes > m.hotBytes() {
+		valueBytes := m.oldAndNewBytes() - m.state.space.PinnedBytes()
+		m.keptHotBytes = max(m.keptHotBytes, min(changedBytes, valueBytes)-m.hotBytes())
 	}
 }
 

@@ -132,11 +132,8 @@ func (c *compiler) library(user *call, code *keyspace.Record) (*script.Library, 
 	return l, nil
 }
 
-// cachedBytes returns the memory of a library in the cache, which has its globals and a copy of its code and its name.
-func cachedBytes(l *script.Library) int64 {
-	const globalsBytes = 48 << 10
-	return globalsBytes + l.AllocatedBytes + 2*int64(len(l.Code)+len(l.Name))
-}
+// cachedBytes returns the memory of a library in the cache, which has a copy of its code and its name.
+func cachedBytes(l *script.Library) int64 { return l.AllocatedBytes + 2*int64(len(l.Code)+len(l.Name)) }
 
 // forgetRemovedLibraries frees the libraries that were deleted. The others stay, because no meter would count their
 // next load within the same transaction.

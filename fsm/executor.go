@@ -175,7 +175,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	s.workSteps += max(after.steps-before.steps, scriptSteps)
 	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes
 	if m := &s.meters.writes; m.followsPlan && m.mayBeCold() {
-		s.share.rewrittenBytes += m.garbageBytes()
+		s.share.rewrittenBytes += m.garbageBytes() + m.hotUndoBytes // the next commands may spill the hot values
 	}
 	return out
 }

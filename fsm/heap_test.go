@@ -640,7 +640,7 @@ func TestAWaiterGetsALongElementWhoseUndoDoesNotFit(t *testing.T) {
 }
 
 func TestAReturnedMemberBuildsNoIndexBeyondTheLimitOfKeys(t *testing.T) {
-	for memberBytes, want := range map[int]string{100: ":65\r\n", 200_000: ":64\r\n"} {
+	for memberBytes, want := range map[int]string{100: ":65\r\n", 15_000: ":64\r\n", 200_000: ":64\r\n"} {
 		s, pop := storeWithKeyLimit(newest(Config{}), 16<<20, 0), commandIn(0, "BZPOPMIN", "q", "0")
 		for i := range 64 {
 			applyAlone(s, commandIn(0, "ZADD", "long", "2", fmt.Sprint(i, strings.Repeat("x", memberBytes))))
@@ -649,6 +649,9 @@ func TestAReturnedMemberBuildsNoIndexBeyondTheLimitOfKeys(t *testing.T) {
 		applyAlone(s, pop)
 		gone := Command{Gone: &Gone{Since: s.Index()}}
 		applyAlone(s, commandsOf("ZADD q 1 job", "RENAME long q")...)
+		if memberBytes < 200_000 { // these members are not pinned, but the disk is short
+			s.settings[maxRewrite] = 500_000
+		}
 		applyAlone(s, gone)
 		if got := applyAlone(s, commandsOf("ZCARD q")...); got != want || s.PinnedBytes() > 20<<20 {
 			t.Errorf("members of %d bytes: %q, with %d MB of keys", memberBytes, got, s.PinnedBytes()>>20)

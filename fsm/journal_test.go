@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"redoubt/resp"
 )
 
 var keyCycleSeeds = flag.Int("key-cycle-seeds", 400, "seeds of TestNoCycleOfKeysFillsTheDisk; a tenth with -short")
@@ -110,5 +112,105 @@ func TestNoCycleOfKeysFillsTheDisk(t *testing.T) {
 				t.Errorf("%d MB are on the disk, with %d MB for values: %+v: %.30q", disk.peakBytes>>20, valueBytes>>20, c, reply)
 			}
 		}
+	}
+}
+
+// The changed values cannot leave the memory any more when the keys need it.
+func TestValuesThatATransactionKeepsHotTakeTheRoomOfKeys(t *testing.T) {
+	const keyBytes = 48 << 20
+	for _, test := range []struct {
+		first     string
+		pinnedMB  int
+		isRefused bool
+	}{
+		{"return 1", 45, false},
+		{"r('setrange','old1',0,1)", 45, false},
+		{"for i=1,28 do for at=0,1e6-1,16384 do r('setrange','old'..i,at,1) end end", 25, false},
+		{"for i=1,28 do for at=0,1e6-1,16384 do r('setrange','old'..i,at,1) end end", 45, true},
+	} {
+		s := newest(Config{})
+		applyAlone(s, evalOf("for i=1,28 do r('set','old'..i,('v'):rep(1e6)) end r('sadd','one',('m'):rep(1e5))"))
+		s.settings[maxPinned] = keyBytes
+		commands := []Command{evalOf(test.first)}
+		for i := range test.pinnedMB * 10 {
+			commands = append(commands, commandIn(0, "SUNIONSTORE", fmt.Sprint(i), "one"))
+		}
+		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}})
+		if isRefused := reply[0] == '-'; isRefused != test.isRefused {
+			t.Errorf("%+v: %.60q", test, reply)
+		}
+	}
+}
+
+// Each of these entries has once written many times what it had counted.
+func TestNoEntryWritesMoreThanItsRoom(t *testing.T) {
+	const (
+		roomBytes = 2 << 20
+		values    = "for i=1,%d do r('set',n..':'..i,('v'):rep(%d)) end"
+		spills    = "for i=1,1500 do r('swapdb',1,2) end "
+		changes   = "for i=1,60 do r('setbit','0:'..i,1,1) r('incr','n') end"
+	)
+	scripts := func(script string) []Command {
+		return []Command{{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{evalOf(script)}, 40)}}}
+	}
+	var pipeline []Command
+	for i := range 30 * 60 {
+		pipeline = append(pipeline, commandIn(0, "SETBIT", fmt.Sprint(i/60, ":1"), fmt.Sprint(i%60<<17), "1"))
+	}
+	for name, test := range map[string]struct {
+		fill     string // runs so many times, with n
+		times    int
+		commands []Command
+	}{
+		"images for each script": {fmt.Sprintf(values, 60, 30_000), 1, scripts(spills + changes)},
+		"stubs for each script":  {fmt.Sprintf(values, 60, 15_000), 1, scripts(changes + " " + spills)},
+		"a pipeline":             {fmt.Sprintf(values, 1, 1_000_000), 30, pipeline},
+		"the end of a block": {
+			fmt.Sprintf(values, 100, 32_767), 10,
+			[]Command{evalOf("for n=0,9 do for i=1,100 do r('append',n..':'..i,'x') end end")},
+		},
+		"a new encoding": {
+			"for k=1,10 do for i=1,500 do r('hset',n*10+k,i..('k'):rep(60),('v'):rep(64)) end end", 20,
+			[]Command{evalOf("for k=1,200 do r('hset',k,'x',('v'):rep(65)) end")},
+		},
+	} {
+		s := newest(Config{})
+		for n := range test.times {
+			applyAlone(s, evalOf(fmt.Sprint("local n=", n, " ", test.fill)))
+		}
+		s, disk := onShortDisk(t, snapshotOf(s))
+		s.settings[maxPinned], s.settings[maxRewrite] = 8<<20, roomBytes
+		if reply := applyAlone(s, test.commands...); disk.peakBytes > shareBytes+2*roomBytes {
+			t.Errorf("%s: %d MB are on the disk: %.30q", name, disk.peakBytes>>20, reply)
+		}
+	}
+}
+
+func TestTheOldBytesOfAStringCountForTheJournal(t *testing.T) {
+	for step, isRefused := range map[string]bool{"'setrange','k',0": true, "'append','k'": false} {
+		s := newest(Config{})
+		applyAlone(s, commandIn(0, "SET", "k", strings.Repeat("v", 1<<20)))
+		s.settings[maxPinned], s.settings[maxRewrite] = 48<<20, 2<<20
+		reply := applyAlone(s, evalOf("local v=('x'):rep(1e5) for i=1,140 do r("+step+",v) end"))
+		if (reply == "-"+resp.ErrNoRoomForRewrites+"\r\n") != isRefused {
+			t.Errorf("%s: %q", step, reply)
+		}
+	}
+}
+
+// The cache and the budget must agree, or a transaction loads libraries again and again without paying.
+func TestEachLoadOfALibraryIsPaid(t *testing.T) {
+	const libraries, rounds, stepsToLoad = 95, 4, 5000
+	s := newest(Config{})
+	s.settings[maxPinned] = 16 << 20
+	var calls []Command
+	for i := range libraries {
+		const code = "#!lua name=l%d\nfor i=1,%d do end redis.register_function('f%[1]d', function() end)"
+		applyAlone(s, commandIn(0, "FUNCTION", "LOAD", fmt.Sprintf(code, i, stepsToLoad*stepInstructions)))
+		calls = append(calls, commandIn(0, "FCALL", fmt.Sprint("f", i), "0"))
+	}
+	applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat(calls, rounds)}})
+	if len(s.compiler.libraries) < libraries && s.budget.stepsTaken < (rounds-1)*libraries*stepsToLoad {
+		t.Errorf("%d libraries stay loaded, and %d steps count", len(s.compiler.libraries), s.budget.stepsTaken)
 	}
 }

@@ -193,11 +193,18 @@ func (c *call) countIndex(bytes int) {
 	}
 	s := c.store
 	s.meter.Count(insertSteps+bytes/hashedBytes, bytes)
-	// The return of a popped member has no meter, but it must not double a set for which the nodes have no memory.
-	keyBytes := s.settings.MaxPinnedBytes()
-	if !s.meter.isOn && s.followsPlan() && s.PinnedBytes()+int64(bytes) > keyBytes+keyOvershootBytes(keyBytes) {
+	if !s.meter.isOn && s.followsPlan() && !s.hasRoomForIndex(int64(bytes)) {
 		panic(overLimit(resp.ErrTooMuchMemory))
 	}
+}
+
+// hasRoomForIndex is for the return of a popped member. That has no meter, but it must not double sets for which the
+// nodes have no memory or disk.
+func (s *executor) hasRoomForIndex(bytes int64) bool {
+	keyBytes, diskBytes := s.settings.MaxPinnedBytes(), int64(s.settings[maxRewrite])
+	grownBytes := s.space.Bytes() - s.share.dataBytes
+	fitsOnDisk := diskBytes == 0 || grownBytes+bytes <= diskBytes
+	return fitsOnDisk && s.PinnedBytes()+bytes <= keyBytes+keyOvershootBytes(keyBytes)
 }
 
 func zsetEncoding(r *keyspace.Record) string {

@@ -188,7 +188,7 @@ func (it *Items) CountLeaves(n int) {
 	it.countLeafBytes(int64(n) * min(it.leafBytes(), it.totals.bytes))
 }
 
-// countLeafBytes is for streams. Level 4 does not count them, so there are no PartsBytes.
+// countLeafBytes is for streams and for a new encoding. Level 4 does not count these, so there are no PartsBytes.
 func (it *Items) countLeafBytes(bytes int64) {
 	if m := it.space.meter; m != nil && bytes > 0 {
 		m.CountRewrite(Rewrite{ValueBytes: it.totals.bytes, MostBytes: bytes})

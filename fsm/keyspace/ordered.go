@@ -43,6 +43,7 @@ func (r *Record) SetEncoding(e Encoding) {
 	if it.form == next {
 		return
 	}
+	it.countLeafBytes(it.totals.bytes)
 	it.mustSave(maxSavedAtOnce) // saves the whole collection
 	old := it.tree
 	it.tree, it.form, it.order = newTree(), next, 0

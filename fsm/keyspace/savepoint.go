@@ -34,9 +34,10 @@ type span struct {
 	// offsets has what was appended since the savepoint. A key gets a stub with such an offset only when it changes.
 	// So the journal has saved that key already.
 	offsets              offsetsSince
-	firstKey, firstValue int   // the positions from which spillJournal goes on
-	size                 int64 // the memory that the journal takes for the changes
-	heldBytes            int64 // of large values and databases that it keeps; the account has not freed them
+	outerOffsets         offsetsSince // the same for the savepoint around this one
+	firstKey, firstValue int          // the positions from which spillJournal goes on
+	size                 int64        // the memory that the journal takes for the changes
+	heldBytes            int64        // of large values and databases that it keeps; the account has not freed them
 }
 
 // oldKey undoes one change of the databases: a flush, a swap, or else the change of a key.
@@ -79,6 +80,9 @@ func (s *Space) Savepoint(p *Savepoint) {
 	p.keys, p.values, p.clones, p.bytes, p.outer = len(j.keys), len(j.values), len(j.clones), len(j.bytes), j.span
 	p.refs, p.epoch = len(j.refs), s.next()
 	j.span = span{isOpen: !s.disk.isDry, epoch: p.epoch, firstKey: p.keys, firstValue: p.values}
+	if p.outer.isOpen {
+		j.outerOffsets = p.outer.offsets
+	}
 }
 
 // spillHeldValues is called before an inner savepoint. The outer changes cannot spill until its end, whatever memory
@@ -100,7 +104,7 @@ func (s *Space) Keep(p *Savepoint) {
 	if j.epoch == p.epoch && !j.isCovered {
 		j.returnToEpoch(p)
 	}
-	j.firstKey, j.firstValue = p.outer.firstKey, p.outer.firstValue
+	j.firstKey, j.firstValue, j.outerOffsets = p.outer.firstKey, p.outer.firstValue, p.outer.outerOffsets
 	j.size, j.heldBytes = j.size+p.outer.size, j.heldBytes+p.outer.heldBytes
 	j.hasSpilled = j.hasSpilled || p.outer.hasSpilled
 	if p.outer.size > 0 && s.fitJournal() { // a single script ends here

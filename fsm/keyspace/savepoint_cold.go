@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"io"
 	"math"
@@ -24,7 +25,8 @@ import (
 type run struct {
 	count  int
 	blocks []runBlock
-	// addresses is a second stream. It has those addresses of the current entry that the changes contain.
+	// addresses is a second stream. It has those addresses of the current entry that the changes contain, each with the
+	// generation of its change.
 	addresses []runBlock
 	epoch     uint64 // an undo skips the changes of later values, see journal.returnToEpoch
 	oldest    uint64 // the lowest generation of these values
@@ -35,18 +37,21 @@ type runBlock struct {
 	hash    uint64
 }
 
-// eachAddress visits the blocks of the run, and the values of the current entry that it names.
+// eachAddress visits the blocks of the run, and the values of the current entry that its undo needs.
 func (r *run) eachAddress(d *disk, visit func(Address)) {
 	for _, b := range slices.Concat(r.blocks, r.addresses) {
 		visit(b.address)
 	}
 	in := bufio.NewReader(&runStream{disk: d, blocks: r.addresses})
 	for {
-		offset, err := binary.ReadUvarint(in)
+		generation, err := binary.ReadUvarint(in)
 		if err == io.EOF {
 			return
 		}
-		visit(Address{must(offset, err), int(must(binary.ReadUvarint(in)))})
+		a := Address{must(binary.ReadUvarint(in)), int(must(binary.ReadUvarint(in)))}
+		if must(generation, err) <= r.epoch {
+			visit(a)
+		}
 	}
 }
 
@@ -101,7 +106,6 @@ func (j *journal) refTo(value any) int {
 type change[T any] interface {
 	*T
 	spilled() **run
-	dropsLargeValue() bool
 	writeTo(w *runWriter)
 	readFrom(in *runReader) (isNeeded bool)
 	restore(s *Space)
@@ -122,12 +126,11 @@ func spillRuns[T any, P change[T]](w *runWriter, all []T, from int) []T {
 	return kept
 }
 
-// runLength returns how many of the first changes belong to one run. A large value gets its own. So Keep can drop
-// it, and no undo decodes it in vain.
+// runLength returns how many of the first changes belong to one run.
 func runLength[T any, P change[T]](all []T) int {
-	isAlone := func(i int) bool { return *P(&all[i]).spilled() != nil || P(&all[i]).dropsLargeValue() }
+	isRun := func(i int) bool { return *P(&all[i]).spilled() != nil }
 	n := 1
-	for n < len(all) && !isAlone(0) && !isAlone(n) {
+	for n < len(all) && !isRun(0) && !isRun(n) {
 		n++
 	}
 	return n
@@ -193,8 +196,8 @@ func restoreAll[T any, P change[T]](s *Space, all []T) {
 }
 
 func restoreRun[T any, P change[T]](s *Space, r *run) {
-	stream := bufio.NewReader(&runStream{disk: s.disk, blocks: r.blocks})
-	in := &runReader{reader{r: stream, space: s, db: -1, isThin: true}, r.epoch}
+	in := newRunReader(s, &runStream{disk: s.disk, blocks: r.blocks})
+	in.epoch = r.epoch
 	old := P(new(T))
 	for range r.count {
 		if old.readFrom(in) {
@@ -208,16 +211,14 @@ func restoreRun[T any, P change[T]](s *Space, r *run) {
 func (old *oldKey) spilled() **run   { return &old.run }
 func (old *oldValue) spilled() **run { return &old.run }
 
-func (old *oldKey) dropsLargeValue() bool { return old.isDropped && !old.record.takesLittleMemory() }
-
-func (old *oldValue) dropsLargeValue() bool {
-	return old.isDropped() && !old.record.takesLittleMemory()
-}
-
 func (old *oldValue) isDropped() bool { return old.undo != restoreBytes }
 
 func (old *oldKey) writeTo(w *runWriter) {
-	w.generation(old.record.made())
+	if j := &w.space.journal; j.outerOffsets.hasStubOf(&old.record) { // only the inner savepoint needs it
+		w.generation(j.epoch)
+	} else {
+		w.generation(old.record.made())
+	}
 	w.numbers(uint64(old.db), uint64(old.otherDB), uint64(old.place))
 	w.record(&old.record, old.isDropped && !w.space.journal.copies[old.record.largeValue()])
 	w.tree(old.flushed)
@@ -226,7 +227,7 @@ func (old *oldKey) writeTo(w *runWriter) {
 func (old *oldKey) readFrom(in *runReader) (isNeeded bool) {
 	isNeeded = in.number() <= in.epoch
 	old.db, old.otherDB, old.place = int(in.number()), int(in.number()), Place(in.number())
-	in.record(&old.record)
+	in.record(&old.record, isNeeded)
 	old.flushed = in.tree(form{})
 	return isNeeded
 }
@@ -252,7 +253,7 @@ func (old *oldValue) readFrom(in *runReader) (isNeeded bool) {
 	if old.undo == restoreItems && isNeeded { // the image needs their memory
 		old.items.tree, old.items.members = newTree(), nil
 	}
-	in.record(&old.record)
+	in.record(&old.record, isNeeded)
 	return isNeeded
 }
 
@@ -261,7 +262,9 @@ type runWriter struct {
 	run       *run
 	buffer    []byte
 	addresses []byte // the buffer for run.addresses
+	spare     []byte // the buffer for apart
 	isFull    bool   // Values has no room
+	ofValue   uint64 // the generation of the current change
 }
 
 // flush moves each buffer to Values if it has at least minBytes.
@@ -290,6 +293,7 @@ func (w *runWriter) appendBlocks(blocks []runBlock, buffer []byte) []runBlock {
 // keep protects an address in the run from sweeps.
 func (w *runWriter) keep(a Address) {
 	if w.space.disk.appended.offsets.contains(a) {
+		w.addresses = binary.AppendUvarint(w.addresses, w.ofValue)
 		w.addresses = binary.AppendUvarint(w.addresses, a.Offset)
 		w.addresses = binary.AppendUvarint(w.addresses, uint64(a.Length))
 	}
@@ -303,7 +307,7 @@ func (w *runWriter) numbers(all ...uint64) {
 
 // generation writes the first number of a change: the generation of its value.
 func (w *runWriter) generation(ofValue uint64) {
-	w.run.oldest = min(w.run.oldest, ofValue)
+	w.ofValue, w.run.oldest = ofValue, min(w.run.oldest, ofValue)
 	w.numbers(ofValue)
 }
 
@@ -345,12 +349,32 @@ func (w *runWriter) record(r *Record, isDropped bool) {
 		}
 	case r.Long != nil:
 		w.numbers(savedText)
-		w.image(task{large: &large{text: r.Long}})
+		w.apart(func() { w.image(task{large: &large{text: r.Long}}) })
 	default:
-		w.numbers(savedItems, uint64(r.Items.kind), uint64(r.Items.ordering), r.Items.order)
-		w.tree(&r.Items.tree)
-		w.tree(r.Items.members)
+		w.numbers(savedItems)
+		w.apart(func() {
+			w.numbers(uint64(r.Items.kind), uint64(r.Items.ordering), r.Items.order)
+			w.tree(&r.Items.tree)
+			w.tree(r.Items.members)
+		})
 	}
+}
+
+// apart puts what write writes into blocks of its own, unless it is short. So a sweep can free the image of a value
+// when the run has forgotten its change.
+func (w *runWriter) apart(write func()) {
+	blocks, buffer := w.run.blocks, w.buffer
+	w.run.blocks, w.buffer = nil, w.spare[:0]
+	write()
+	w.flush(maxInline)
+	ownBlocks, rest := w.run.blocks, w.buffer
+	w.run.blocks, w.buffer, w.spare = blocks, buffer, rest
+	w.numbers(uint64(len(ownBlocks)))
+	for _, b := range ownBlocks {
+		w.numbers(b.address.Offset, uint64(b.address.Length), b.hash)
+		w.keep(b.address)
+	}
+	w.bytes(rest)
 }
 
 // tree also takes nil.
@@ -406,6 +430,11 @@ type runReader struct {
 	epoch uint64 // of the run
 }
 
+func newRunReader(s *Space, from io.Reader) *runReader {
+	const bufferBytes = 256 // each image gets a reader, and runStream has a buffer already
+	return &runReader{reader: reader{r: bufio.NewReaderSize(from, bufferBytes), space: s, db: -1, isThin: true}}
+}
+
 // must is for bytes that have passed their check, so an error is a bug.
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -419,7 +448,8 @@ func (in *runReader) flag() bool     { return in.number() == 1 }
 func (in *runReader) bytes() []byte  { return must(bigbytes.Read(in.r, in.number())) }
 func (in *runReader) ref() any       { return in.space.journal.refs[in.number()] }
 
-func (in *runReader) record(r *Record) {
+// record decodes a large value only if isNeeded. Otherwise a sweep may have freed its image.
+func (in *runReader) record(r *Record, isNeeded bool) {
 	r.Kind, r.Encoding = Kind(in.number()), Encoding(in.number())
 	r.Version, r.ExpireAt = in.number(), int64(in.number())
 	r.Key, r.Short = in.bytes(), in.bytes()
@@ -429,13 +459,32 @@ func (in *runReader) record(r *Record) {
 	case savedRef:
 		r.setLargeValue(in.ref())
 	case savedText:
-		r.Long = must(in.large(true)).text
+		if image := in.apart(); isNeeded {
+			r.Long = must(image.large(true)).text
+		}
 	case savedItems:
-		f := form{Kind(in.number()), Encoding(in.number())}
-		r.Items = &Items{form: f, space: in.space, made: in.space.current, order: in.number()}
-		r.Items.tree = *in.tree(f)
-		r.Items.members = in.tree(form{kind: Hash})
+		if image := in.apart(); isNeeded {
+			r.Items = image.collection()
+		}
 	}
+}
+
+// apart returns a reader for what runWriter.apart has written.
+func (in *runReader) apart() *runReader {
+	blocks := make([]runBlock, in.number())
+	for i := range blocks {
+		blocks[i] = runBlock{Address{in.number(), int(in.number())}, in.number()}
+	}
+	stream, rest := &runStream{disk: in.space.disk, blocks: blocks}, bytes.NewReader(in.bytes())
+	return newRunReader(in.space, io.MultiReader(stream, rest))
+}
+
+func (in *runReader) collection() *Items {
+	f := form{Kind(in.number()), Encoding(in.number())}
+	it := &Items{form: f, space: in.space, made: in.space.current, order: in.number()}
+	it.tree = *in.tree(f)
+	it.members = in.tree(form{kind: Hash})
+	return it
 }
 
 // tree reads a database if f is zero.

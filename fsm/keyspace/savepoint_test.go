@@ -272,7 +272,7 @@ func largeList(budget Budget) (s *Space, trim func()) {
 func spilledBlocks(s *Space) (blocks int) {
 	for _, old := range s.journal.values {
 		if old.run != nil {
-			blocks += len(old.run.blocks)
+			old.run.eachAddress(s.disk, func(Address) { blocks++ })
 		}
 	}
 	return blocks
