@@ -132,7 +132,8 @@ func (c *compiler) library(user *call, code *keyspace.Record) (*script.Library, 
 	return l, nil
 }
 
-// cachedBytes returns the memory of a library in the cache, which has a copy of its code and its name.
+// cachedBytes returns the memory of a library in the cache, which has a copy of its code and its name. Its globals
+// do not count, because maxLoaded bounds them. Otherwise a small node could keep only ten short libraries.
 func cachedBytes(l *script.Library) int64 { return l.AllocatedBytes + 2*int64(len(l.Code)+len(l.Name)) }
 
 // forgetRemovedLibraries frees the libraries that were deleted. The others stay, because no meter would count their

@@ -197,20 +197,3 @@ func TestTheOldBytesOfAStringCountForTheJournal(t *testing.T) {
 		}
 	}
 }
-
-// The cache and the budget must agree, or a transaction loads libraries again and again without paying.
-func TestEachLoadOfALibraryIsPaid(t *testing.T) {
-	const libraries, rounds, stepsToLoad = 95, 4, 5000
-	s := newest(Config{})
-	s.settings[maxPinned] = 16 << 20
-	var calls []Command
-	for i := range libraries {
-		const code = "#!lua name=l%d\nfor i=1,%d do end redis.register_function('f%[1]d', function() end)"
-		applyAlone(s, commandIn(0, "FUNCTION", "LOAD", fmt.Sprintf(code, i, stepsToLoad*stepInstructions)))
-		calls = append(calls, commandIn(0, "FCALL", fmt.Sprint("f", i), "0"))
-	}
-	applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat(calls, rounds)}})
-	if len(s.compiler.libraries) < libraries && s.budget.stepsTaken < (rounds-1)*libraries*stepsToLoad {
-		t.Errorf("%d libraries stay loaded, and %d steps count", len(s.compiler.libraries), s.budget.stepsTaken)
-	}
-}

@@ -177,7 +177,9 @@ func TestLoadedLibrariesCountTheirMemory(t *testing.T) {
 		for i := range 20 {
 			applyAlone(s, commandIn(0, "FCALL", fmt.Sprint(i*10_000), "0"))
 		}
-		if bytes := liveBytes() - beforeBytes; len(s.compiler.libraries) != 20 || bytes > s.compiler.libraryBytes*5/4 {
+		const globalsBytes = 48 << 10 // see cachedBytes
+		bytes := liveBytes() - beforeBytes - 20*globalsBytes
+		if len(s.compiler.libraries) != 20 || bytes > s.compiler.libraryBytes*5/4 {
 			t.Errorf("%d functions: %d KB count as %d", functions, bytes>>10, s.compiler.libraryBytes>>10)
 		}
 	}
@@ -634,5 +636,36 @@ func TestAHigherMaxmemoryKeepsTheOldOneForShortEntries(t *testing.T) {
 		if got := s.settings[maxOnDisk]; got != want {
 			t.Errorf("maxmemory %s: maxmemory-on-disk is %d, want %d", value, got, want)
 		}
+	}
+}
+
+// The cache and the budget must agree, or a transaction loads libraries again and again without paying.
+func TestEachLoadOfALibraryIsPaid(t *testing.T) {
+	const libraries, rounds, stepsToLoad = 95, 4, 5000
+	s := newest(Config{})
+	s.settings[maxPinned] = 16 << 20
+	var calls []Command
+	for i := range libraries {
+		const code = "#!lua name=l%d%s\nfor i=1,%d do end redis.register_function('f%[1]d', function() end)"
+		text := fmt.Sprintf(code, i, strings.Repeat(" ", 25_000), stepsToLoad*stepInstructions)
+		applyAlone(s, commandIn(0, "FUNCTION", "LOAD", text))
+		calls = append(calls, commandIn(0, "FCALL", fmt.Sprint("f", i), "0"))
+	}
+	applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat(calls, rounds)}})
+	if len(s.compiler.libraries) < libraries && s.budget.stepsTaken < (rounds-1)*libraries*stepsToLoad {
+		t.Errorf("%d libraries stay loaded, and %d steps count", len(s.compiler.libraries), s.budget.stepsTaken)
+	}
+}
+
+func TestASmallNodeKeepsManyShortLibrariesLoaded(t *testing.T) {
+	const libraries = 90
+	s := newest(Config{})
+	s.settings[maxPinned] = 8 << 20
+	for i := range libraries {
+		applyAlone(s, commandIn(0, "FUNCTION", "LOAD", fmt.Sprintf("#!lua name=l%d\nredis.register_function('f%[1]d', function() end)", i)))
+		applyAlone(s, commandIn(0, "FCALL", fmt.Sprint("f", i), "0"))
+	}
+	if loaded := len(s.compiler.libraries); loaded != libraries {
+		t.Errorf("%d are loaded", loaded)
 	}
 }

@@ -145,9 +145,7 @@ func isFunctionName(name string) bool {
 
 // load runs the source in a new environment and sets the functions of the library.
 func (m *Machine) load(l *Library, source []byte, limits lua.Limits) error {
-	const environmentBytes = 48 << 10
 	e := newEnvironment()
-	l.AllocatedBytes = environmentBytes
 	limits.MakeRoom = func(bytes int) {
 		l.AllocatedBytes += int64(bytes)
 		if m.limits.MakeRoom != nil {
