@@ -190,8 +190,11 @@ func (m *meter) mayBeCold() bool { return m.keyBytes > 0 && m.oldAndNewBytes() >
 
 // oldAndNewBytes is warmBytes together with what the entry has deleted or replaced, because the undo may keep that.
 func (m *meter) oldAndNewBytes() int64 {
-	warmBytes := m.state.warmBytes()
-	return max(warmBytes, m.entryDataBytes+min(m.writtenBytes, warmBytes))
+	warmBytes, newStates := m.state.warmBytes(), int64(1)
+	if m.hasInnerScripts { // the undo of the current script keeps one more
+		newStates = 2
+	}
+	return max(warmBytes, m.entryDataBytes+min(m.writtenBytes, newStates*warmBytes))
 }
 
 // warmBytes is the memory of the data if nothing is cold.
@@ -214,7 +217,10 @@ type diskCounts struct {
 
 	writtenBytes int64 // the new content of all values, also if it was replaced since
 	journalBytes int64 // see countJournal
-	keptHotBytes int64 // beyond hotBytes, see countKeptHot
+
+	clonedBytes     int64 // by the current script, see CountClone
+	hotEndBytes     int64 // for the ends of the changes in hotChangedBytes
+	hotChangedBytes int64 // see countHotChange
 	// hasInnerScripts: it is a transaction with scripts. The undo of each may save what the others have written, and
 	// its part on the disk may stay until the end of the transaction.
 	hasInnerScripts bool
@@ -254,10 +260,35 @@ type touchedKey struct {
 	place keyspace.Place
 }
 
+// hotChanges counts the changes of an entry that left no garbage within their command. The next command may spill them.
+type hotChanges struct {
+	changedBytes int64
+	values       map[touchedKey]int64 // their sizes
+	valueBytes   int64
+}
+
+func (h *hotChanges) add(touched map[touchedKey]int64, changedBytes int64) {
+	if changedBytes == 0 {
+		return
+	}
+	if h.values == nil {
+		h.values = map[touchedKey]int64{}
+	}
+	h.changedBytes += changedBytes
+	for key, bytes := range touched { // the order does not matter
+		h.valueBytes += max(0, bytes-h.values[key])
+		h.values[key] = max(bytes, h.values[key])
+	}
+}
+
+// garbageBytes counts each value at most once, because a sweep frees what the entry itself has written.
+func (h *hotChanges) garbageBytes() int64 { return min(h.changedBytes, h.valueBytes) }
+
 // noteSaved is called at the beginning of a script or transaction that may write.
 func (s *executor) noteSaved() {
 	m := s.meter
 	m.savedVersion, m.savedPinnedBytes = s.version, max(m.savedPinnedBytes, s.space.PinnedBytes())
+	m.clonedBytes = 0
 }
 
 // rewrittenPerStep is the number of rewritten bytes that count as one step. Sweeps free their room, but the writes
@@ -303,24 +334,31 @@ func (e *edit) countWritten(valueBytes int64) {
 		return
 	}
 	if !m.mayBeCold() {
-		m.countKeptHot()
+		m.countHotChange()
 		return
 	}
 	if e.Kind == keyspace.String {
 		e.call.count(int(valueBytes / searchedBytes))
 	}
-	key := touchedKey{e.db, e.place}
-	if m.touchedBytes <= m.hotBytes() && valueBytes > s.touched[key] {
+	e.countTouched(valueBytes)
+	if m.touchedBytes > m.hotBytes() {
+		m.rewrittenBytes += endBytes(e.Kind, valueBytes, newBytes)
+	}
+	s.countAdded(newBytes)
+}
+
+func (e *edit) countTouched(valueBytes int64) {
+	s, key := e.call.store, touchedKey{e.db, e.place}
+	if e.Kind == keyspace.SortedSet { // it has an index
+		valueBytes *= 2
+	}
+	if m := s.meter; m.touchedBytes <= m.hotBytes() && valueBytes > s.touched[key] {
 		if s.touched == nil {
 			s.touched = map[touchedKey]int64{}
 		}
 		m.touchedBytes += valueBytes - s.touched[key]
 		s.touched[key] = valueBytes
 	}
-	if m.touchedBytes > m.hotBytes() {
-		m.rewrittenBytes += endBytes(e.Kind, valueBytes, newBytes)
-	}
-	s.countAdded(newBytes)
 }
 
 // countAdded counts new content of large values.
@@ -442,6 +480,7 @@ func (m *meter) keepHot(valueBytes int64) {
 	case !m.mayBeCold():
 		valueBytes = space.Bytes()
 	case valueBytes > m.hotBytes():
+		space.StopKeepingParts()
 		return
 	}
 	if space.KeepParts(valueBytes) { // first, because the undo changes the same parts
@@ -449,14 +488,20 @@ func (m *meter) keepHot(valueBytes int64) {
 	}
 }
 
-// countKeptHot is called for a large value while no value may be cold. keepHot then keeps all changed and new parts in
-// memory, and no later change can spill them. So until the command ends, they take room that the keys have left.
-func (m *meter) countKeptHot() {
-	changedBytes := m.writtenBytes + m.rewrittenBytes + m.hotUndoBytes
-	if changedBytes > m.hotBytes() {
+// countHotChange estimates the changed and new parts of large values while no value may be cold.
+func (m *meter) countHotChange() {
+	m.hotEndBytes += 2 * keyspace.MaxWholeBytes
+	changedBytes := m.writtenBytes + m.rewrittenBytes + m.hotUndoBytes + m.hotEndBytes
+	if changedBytes > max(m.hotChangedBytes, longBytes) {
 		valueBytes := m.oldAndNewBytes() - m.state.space.PinnedBytes()
-		m.keptHotBytes = max(m.keptHotBytes, min(changedBytes, valueBytes)-m.hotBytes())
+		m.hotChangedBytes = max(m.hotChangedBytes, min(changedBytes, valueBytes))
 	}
+}
+
+// keptHotBytes returns what keepHot may have kept in memory beyond hotBytes. No later change can spill that. So until
+// the command ends, it takes room that the keys have left.
+func (m *meter) keptHotBytes() int64 {
+	return max(0, m.hotChangedBytes+min(m.touchedBytes-m.hotBytes(), 0))
 }
 
 // keepHotForUndo is for more changes than the disk has room for. They were allowed because their values were in memory.
@@ -495,7 +540,12 @@ func (m *meter) countJournal(bytes int64) {
 	if m.journalBytes <= m.hotBytes() || !m.followsPlan || m.onlyCounts {
 		return
 	}
-	if roomBytes := int64(m.state.settings[maxRewrite]); roomBytes > 0 && m.journalBytes > 2*roomBytes {
+	roomBytes, usedBytes := int64(m.state.settings[maxRewrite]), m.journalBytes
+	if m.mayBeCold() { // the garbage and the new data share that room, but leave a quarter of it
+		grownBytes := max(0, m.state.space.Bytes()-m.entryDataBytes)
+		usedBytes += m.garbageBytes() + min(grownBytes, roomBytes*3/2)
+	}
+	if roomBytes > 0 && usedBytes > 2*roomBytes {
 		panic(overLimit(resp.ErrNoRoomForRewrites))
 	}
 }
@@ -526,6 +576,19 @@ func (m *meter) CountIfCold(steps int) {
 	if steps > keySteps && m.followsPlan && m.mayBeCold() {
 		m.Count(steps, 0)
 	}
+}
+
+// CountClone implements keyspace.Meter. Each script of a transaction has an undo of its own. That may write the parts
+// of the clone that are in memory to the disk, unless they are few.
+func (m *meter) CountClone(valueBytes int64) {
+	const bytesPerStep = 64
+	if !m.followsPlan || !m.hasInnerScripts {
+		return
+	}
+	freeBytes := m.keyBytes / 16
+	before := max(m.clonedBytes, freeBytes)
+	m.clonedBytes = min(m.clonedBytes+valueBytes, m.keyBytes, m.oldAndNewBytes())
+	m.Count(int(max(0, m.clonedBytes-before)/bytesPerStep), 0)
 }
 
 // CountSearch implements keyspace.Meter. If a value is larger than the heap, most of its searches read the disk. The

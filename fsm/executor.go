@@ -175,7 +175,8 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	s.workSteps += max(after.steps-before.steps, scriptSteps)
 	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes
 	if m := &s.meters.writes; m.followsPlan && m.mayBeCold() {
-		s.share.rewrittenBytes += m.garbageBytes() + m.hotUndoBytes // the next commands may spill the hot values
+		s.share.rewrittenBytes += m.garbageBytes()
+		s.share.hot.add(s.touched, m.hotUndoBytes)
 	}
 	return out
 }
@@ -349,6 +350,7 @@ type share struct {
 	pinnedBytes  int64 // of the keyspace before the first command
 	// rewrittenBytes of cold values, also by commands that were undone. It stays 0 at level 4.
 	rewrittenBytes int64
+	hot            hotChanges
 	// hasFailed: a command has met a bug. Other nodes may not meet it, so this one cannot know which of the
 	// later writes they execute. It executes none, and calls them uncertain.
 	hasFailed bool
@@ -386,7 +388,8 @@ func (s *executor) postpones(c *Command) bool {
 	if s.share.isAfterBurst && s.waitsForBurst(c) {
 		s.share.hasEnded = true
 	}
-	isFull := s.share.fillsShare() || s.share.grownBytes >= shareBytes || s.share.rewrittenBytes >= shareBytes
+	rewrittenBytes := s.share.rewrittenBytes + s.share.hot.garbageBytes()
+	isFull := s.share.fillsShare() || s.share.grownBytes >= shareBytes || rewrittenBytes >= shareBytes
 	return (isFull || s.share.hasEnded) && !s.share.hasFailed && c.Gone == nil && c.Literal == nil
 }
 

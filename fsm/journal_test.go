@@ -127,6 +127,8 @@ func TestValuesThatATransactionKeepsHotTakeTheRoomOfKeys(t *testing.T) {
 		{"r('setrange','old1',0,1)", 45, false},
 		{"for i=1,28 do for at=0,1e6-1,16384 do r('setrange','old'..i,at,1) end end", 25, false},
 		{"for i=1,28 do for at=0,1e6-1,16384 do r('setrange','old'..i,at,1) end end", 45, true},
+		{"for i=1,28 do for at=16383,1e6-2,32768 do r('setrange','old'..i,at,11) end end", 45, true},
+		{"for i=1,10 do r('copy','old1','new'..i) end", 45, false},
 	} {
 		s := newest(Config{})
 		applyAlone(s, evalOf("for i=1,28 do r('set','old'..i,('v'):rep(1e6)) end r('sadd','one',('m'):rep(1e5))"))
@@ -195,5 +197,79 @@ func TestTheOldBytesOfAStringCountForTheJournal(t *testing.T) {
 		if (reply == "-"+resp.ErrNoRoomForRewrites+"\r\n") != isRefused {
 			t.Errorf("%s: %q", step, reply)
 		}
+	}
+}
+
+// The grant of memory for hot data would also keep the new values, which nothing counts.
+func TestNewValuesSpillAsSoonAsTheDataMayBeCold(t *testing.T) {
+	config, _ := measuredConfig(1)
+	s := newest(config)
+	applyAlone(s, evalOf("for i=1,10 do r('set','old'..i,('v'):rep(1e6)) end"))
+	for s.Spill() {
+	}
+	s.settings[maxPinned] = 16 << 20
+	commands := []Command{
+		evalOf("for i=1,3 do for at=0,1e6-1,16384 do r('setrange','old'..i,at,1) end end"),
+		commandIn(0, "SETRANGE", "more than hotBytes", "4500000", "x"),
+	}
+	for i := range 12 {
+		commands = append(commands, commandIn(0, "BITOP", "NOT", fmt.Sprint("new", i), "old9"))
+	}
+	s.index++
+	s.share = s.newShare(0)
+	s.resetMeters()
+	reply := s.executeLogged(&Command{Proto: 2, Exec: &Exec{Commands: commands}}, &seeds{}, nil)
+	if reply[0] == '-' || s.HotBytes() > 6<<20 {
+		t.Errorf("%d MB are in memory: %.50q", s.HotBytes()>>20, reply)
+	}
+}
+
+func TestTheJournalSharesItsRoomWithGarbageAndNewData(t *testing.T) {
+	for _, test := range []struct {
+		changes, garbageMB, newMB int // each change saves 100 KB
+		isRefused                 bool
+	}{
+		{75, 0, 0, false}, {0, 7, 0, false}, {0, 0, 20, false}, {25, 5, 4, false}, {15, 0, 20, false},
+		{60, 0, 10, true}, {50, 4, 8, true},
+	} {
+		s := newest(Config{})
+		applyAlone(s, evalOf("for i=1,700 do r('set',i,('v'):rep(1e4)) end r('hset','h','f',('v'):rep(1e5)) r('set','v',('v'):rep(1e4))"))
+		s.settings[maxPinned], s.settings[maxRewrite] = 8<<20, 8<<20
+		commands := slices.Repeat(commandsOf("HEXPIRE h 99 FIELDS 1 f"), test.changes)
+		for i := range 90 * test.garbageMB {
+			commands = append(commands, commandIn(0, "EXPIRE", fmt.Sprint(i+1), "99"))
+		}
+		for i := range test.newMB {
+			commands = append(commands, commandIn(0, "SETRANGE", fmt.Sprint("new", i), "999999", "x"))
+		}
+		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}})
+		if isRefused := reply[0] == '-'; isRefused != test.isRefused {
+			t.Errorf("%+v: %.60q", test, reply)
+		}
+	}
+}
+
+// The undo of each script may write the whole collection.
+func TestScriptsOfATransactionPayForTheirClones(t *testing.T) {
+	const scripts, listBytes = 5, 4_000_000
+	for removed, isPaid := range map[int]bool{10: false, 200: true} {
+		s := newest(Config{})
+		applyAlone(s, evalOf(fmt.Sprintf("for i=1,%d do r('rpush','k',('v'):rep(1000)) end", listBytes/1000)))
+		s.settings[maxPinned] = 8 << 20
+		trim := evalOf(fmt.Sprintf("r('ltrim','k',%d,-1)", removed))
+		applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{trim}, scripts)}})
+		if s.share.steps > scripts*listBytes/128 != isPaid {
+			t.Errorf("trims of %d elements take %d steps", removed, s.share.steps)
+		}
+	}
+}
+
+func TestAPipelineOnOneSmallValueNeedsOneEntry(t *testing.T) {
+	s := newest(Config{})
+	applyAlone(s, evalOf("r('setrange','ballast',2e7,1) r('set','k',('v'):rep(1e6))"))
+	s.settings[maxPinned] = 16 << 20
+	applyAlone(s, slices.Repeat(commandsOf("SETBIT k 1 1"), 1000)...)
+	if s.share.commands != 1000 {
+		t.Errorf("the entry ends after %d commands", s.share.commands)
 	}
 }

@@ -19,6 +19,8 @@ type Meter interface {
 	// CountSearch gets the size of a value in which a search goes to another leaf than the last one.
 	CountSearch(valueBytes int64)
 	CountRewrite(Rewrite)
+	// CountClone gets the size of a collection that an undo may save as a whole.
+	CountClone(valueBytes int64)
 	// MakeRoom is called before a copy that is garbage after the call. It counts for no limit, so it may differ
 	// between nodes.
 	MakeRoom(bytes int)

@@ -182,6 +182,9 @@ func (s *Space) KeepParts(valueBytes int64) (needsRoom bool) {
 	return true
 }
 
+// StopKeepingParts ends the effect of KeepParts. The parts that are in memory stay there until their next change.
+func (s *Space) StopKeepingParts() { s.disk.grant = grant{} }
+
 // KeepPartsForUndo is KeepParts before a RollBack. That restores the changed values first, and frees the new ones last.
 func (s *Space) KeepPartsForUndo(valueBytes int64) {
 	if d := s.disk; d.budget.Pool != nil {

@@ -106,6 +106,7 @@ func (j *journal) refTo(value any) int {
 type change[T any] interface {
 	*T
 	spilled() **run
+	dropsLargeValue() bool
 	writeTo(w *runWriter)
 	readFrom(in *runReader) (isNeeded bool)
 	restore(s *Space)
@@ -126,11 +127,12 @@ func spillRuns[T any, P change[T]](w *runWriter, all []T, from int) []T {
 	return kept
 }
 
-// runLength returns how many of the first changes belong to one run.
+// runLength returns how many of the first changes belong to one run. A large value gets its own. So Keep can also drop
+// its many addresses.
 func runLength[T any, P change[T]](all []T) int {
-	isRun := func(i int) bool { return *P(&all[i]).spilled() != nil }
+	isAlone := func(i int) bool { return *P(&all[i]).spilled() != nil || P(&all[i]).dropsLargeValue() }
 	n := 1
-	for n < len(all) && !isRun(0) && !isRun(n) {
+	for n < len(all) && !isAlone(0) && !isAlone(n) {
 		n++
 	}
 	return n
@@ -210,6 +212,12 @@ func restoreRun[T any, P change[T]](s *Space, r *run) {
 
 func (old *oldKey) spilled() **run   { return &old.run }
 func (old *oldValue) spilled() **run { return &old.run }
+
+func (old *oldKey) dropsLargeValue() bool { return old.isDropped && !old.record.takesLittleMemory() }
+
+func (old *oldValue) dropsLargeValue() bool {
+	return old.isDropped() && !old.record.takesLittleMemory()
+}
 
 func (old *oldValue) isDropped() bool { return old.undo != restoreBytes }
 

@@ -67,6 +67,9 @@ const maxSavedAtOnce = 128
 
 // mustSave reports whether the caller must save n items before it changes them.
 func (it *Items) mustSave(n int) bool {
+	if m := it.space.meter; m != nil && n >= maxSavedAtOnce {
+		m.CountClone(it.totals.bytes)
+	}
 	j := &it.space.journal
 	if !j.isOpen {
 		return false

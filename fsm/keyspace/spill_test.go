@@ -130,6 +130,7 @@ func (m *sumMeter) Count(steps, bytes int) { m.steps, m.bytes = m.steps+steps, m
 func (m *sumMeter) MakeRoom(int)          {}
 func (m *sumMeter) Borrow(int)            {}
 func (m *sumMeter) CountSearch(int64)     {}
+func (m *sumMeter) CountClone(int64)      {}
 func (m *sumMeter) CountIfCold(steps int) { m.Count(steps, 0) }
 
 func (m *sumMeter) CountRewrite(r Rewrite) { m.bytes += int(r.ValueBytes + r.PartsBytes + r.MostBytes) }

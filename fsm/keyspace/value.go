@@ -88,6 +88,9 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 		if grown == 0 {
 			s.meter.CountRewrite(Rewrite{ValueBytes: int64(length), PartsBytes: blockBytes, MostBytes: blockBytes})
 		}
+		if at < r.Len() && at/blockBytes < (at+len(b)-1)/blockBytes { // a second block; level 4 does not count it
+			s.meter.CountRewrite(Rewrite{ValueBytes: int64(length), MostBytes: blockBytes})
+		}
 	}
 	if r.Long == nil {
 		r.Short, r.Long = nil, newText(&s.generations, r.Short)
