@@ -453,6 +453,7 @@ func scriptFlush(c *call) {
 	c.flushOption(c.from(2), resp.ErrScriptFlush)
 	c.store.code.Flush(scriptCode)
 	c.store.compiler.forgetPrograms()
+	c.store.forgetPrepared()
 	c.store.observer.scriptsFlushed()
 	c.ok()
 }
@@ -607,6 +608,7 @@ func functionLoad(c *call) {
 // functionsChanged reports what was done to the libraries.
 func (c *call) functionsChanged() {
 	c.store.compiler.forgetRemovedLibraries(c.store)
+	c.store.forgetPrepared()
 	c.store.dataChanged()
 	c.changed(c.db, FunctionEvent, nil)
 }

@@ -227,6 +227,7 @@ type diskCounts struct {
 	// savedVersion is the newest version of a key before the current script or transaction; 0: none is running.
 	savedVersion     uint64
 	savedPinnedBytes int64 // the highest PinnedBytes at the beginning of a script or transaction
+	savedKeptBytes   int64 // the same for KeptBytes
 
 	firstPinnedBytes, addedPinnedBytes int64 // see putCountingPinned
 	storedPinnedBytes                  int64 // of the large values that it has stored, see countFlush
@@ -288,7 +289,7 @@ func (h *hotChanges) garbageBytes() int64 { return min(h.changedBytes, h.valueBy
 func (s *executor) noteSaved() {
 	m := s.meter
 	m.savedVersion, m.savedPinnedBytes = s.version, max(m.savedPinnedBytes, s.space.PinnedBytes())
-	m.clonedBytes = 0
+	m.savedKeptBytes, m.clonedBytes = max(m.savedKeptBytes, s.KeptBytes()), 0
 }
 
 // rewrittenPerStep is the number of rewritten bytes that count as one step. Sweeps free their room, but the writes
@@ -498,10 +499,11 @@ func (m *meter) countHotChange() {
 	}
 }
 
-// keptHotBytes returns what keepHot may have kept in memory beyond hotBytes. No later change can spill that. So until
-// the command ends, it takes room that the keys have left.
-func (m *meter) keptHotBytes() int64 {
-	return max(0, m.hotChangedBytes+min(m.touchedBytes-m.hotBytes(), 0))
+// unspillableBytes returns what takes the room of keys until the command ends. That is what keepHot may have kept in
+// memory beyond hotBytes, and the removed code and users that the undo has.
+func (m *meter) unspillableBytes() int64 {
+	hotBytes := max(0, m.hotChangedBytes+min(m.touchedBytes-m.hotBytes(), 0))
+	return hotBytes + max(0, m.savedKeptBytes-m.state.KeptBytes())
 }
 
 // keepHotForUndo is for more changes than the disk has room for. They were allowed because their values were in memory.

@@ -273,3 +273,21 @@ func TestAPipelineOnOneSmallValueNeedsOneEntry(t *testing.T) {
 		t.Errorf("the entry ends after %d commands", s.share.commands)
 	}
 }
+
+func TestTheCodeThatATransactionRemovesTakesTheRoomOfKeys(t *testing.T) {
+	for _, first := range []string{"DEL none", "SCRIPT FLUSH"} {
+		s := newest(Config{})
+		s.settings[maxPinned] = 48 << 20
+		for i := range 80 {
+			applyAlone(s, commandIn(0, "SCRIPT", "LOAD", fmt.Sprint("return ", i, strings.Repeat(" ", 100_000))))
+		}
+		applyAlone(s, evalOf("r('sadd','one',('m'):rep(1e5))"))
+		commands := commandsOf(first)
+		for i := range 550 {
+			commands = append(commands, commandIn(0, "SUNIONSTORE", fmt.Sprint(i), "one"))
+		}
+		if reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}}); reply[0] != '-' {
+			t.Errorf("after %s, the keys take %d MB", first, s.PinnedBytes()>>20)
+		}
+	}
+}

@@ -473,7 +473,7 @@ func (m *meter) checkMemory() {
 // planOf is state.plan for the current command. Deleted keys still count, because the undo may keep them.
 func (m *meter) planOf(s *state) MemoryPlan {
 	pinnedBytes := max(s.space.PinnedBytes(), m.savedPinnedBytes, m.firstPinnedBytes+m.addedPinnedBytes)
-	return s.settings.leastPlan().WithKeys(pinnedBytes + s.borrowedBytes() + m.keptHotBytes())
+	return s.settings.leastPlan().WithKeys(pinnedBytes + s.borrowedBytes() + m.unspillableBytes())
 }
 
 // plannedBytes returns how much more memory the plan has for the command.
@@ -516,7 +516,7 @@ func (m *meter) spareBytes() int64 {
 		return min(spare, m.spareBytesAtLevel4()-m.commandBytes)
 	case !m.followsPlan:
 		return spare
-	case m.state.space.PinnedBytes()+m.state.borrowedBytes()+m.keptHotBytes() > m.maxPinnedBytes:
+	case m.state.space.PinnedBytes()+m.state.borrowedBytes()+m.unspillableBytes() > m.maxPinnedBytes:
 		return 0
 	}
 	return min(spare, m.plannedBytes())

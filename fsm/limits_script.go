@@ -55,7 +55,7 @@ func (c *call) countMiss(steps int) {
 // limit.
 func (s *executor) prepares(name []byte, steps, libraryBytes int64) (isNew bool) {
 	b := &s.budget
-	if _, paid := b.ready[string(name)]; paid {
+	if _, paid := b.ready[string(name)]; paid && s.keepsAllReady() {
 		return false
 	}
 	if b.isEmpty() {
@@ -68,6 +68,18 @@ func (s *executor) prepares(name []byte, steps, libraryBytes int64) (isNew bool)
 	b.ready[string(name)] = struct{}{}
 	b.stepsTaken += steps
 	return true
+}
+
+// keepsAllReady is false if the room for prepared code has shrunk, because the keys have grown.
+func (s *executor) keepsAllReady() bool {
+	return len(s.budget.ready) == 1 || !s.followsPlan() || s.budget.readyBytes <= s.librariesBound()
+}
+
+// forgetPrepared is called when the compiler drops code. Its next use pays again, and is not the first one.
+func (s *executor) forgetPrepared() {
+	if b := &s.budget; s.level >= levelMemoryPlan && !b.isEmpty() {
+		b.ready, b.readyBytes = map[string]struct{}{"": {}}, 0
+	}
 }
 
 // prepared follows prepares for a new script, whose memory is known only now. Scripts that do not stay compiled

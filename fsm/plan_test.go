@@ -669,3 +669,32 @@ func TestASmallNodeKeepsManyShortLibrariesLoaded(t *testing.T) {
 		t.Errorf("%d are loaded", loaded)
 	}
 }
+
+func TestLibrariesThatNoLongerFitTogetherPayForEachLoad(t *testing.T) {
+	const rounds, stepsToLoad = 10, 5000
+	load := func(name string, bytes int) Command {
+		const code = "#!lua name=%s\nlocal s=('x'):rep(%d) for i=1,%d do end redis.register_function('%[1]s', function() end)"
+		return commandIn(0, "FUNCTION", "LOAD", "REPLACE", fmt.Sprintf(code, name, bytes, stepsToLoad*stepInstructions))
+	}
+	calls := commandsOf("FCALL a 0", "FCALL b 0")
+	var addKeys []Command
+	for i := range 350 {
+		addKeys = append(addKeys, commandIn(0, "SUNIONSTORE", fmt.Sprint(i), "one"))
+	}
+	for name, test := range map[string]struct {
+		firstBytes int
+		between    []Command
+	}{
+		"larger libraries": {1, []Command{load("a", 5e6), load("b", 5e6)}},
+		"more keys":        {3e6, addKeys},
+	} {
+		s := newest(Config{})
+		s.settings[maxPinned] = 48 << 20
+		applyAlone(s, load("a", test.firstBytes), load("b", test.firstBytes), evalOf("r('sadd','one',('m'):rep(1e5))"))
+		commands := slices.Concat(calls, test.between, slices.Repeat(calls, rounds))
+		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}})
+		if reply[0] == '-' || s.budget.stepsTaken < 2*rounds*stepsToLoad {
+			t.Errorf("%s: %d steps count: %.50q", name, s.budget.stepsTaken, reply)
+		}
+	}
+}
