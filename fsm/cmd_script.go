@@ -103,7 +103,8 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	if isOutOfMemory && flags&script.Unflagged == 0 {
 		c.refuse(s.memoryRefusal())
 	}
-	c.count(runSteps)
+	c.count(runSteps + s.meter.unpaidSteps)
+	s.meter.unpaidSteps = 0
 	most, steps := max(0, int64(s.settings[scriptMaxSteps])-s.budget.stepsTaken), s.meter.steps
 	variableBytes, reservedBytes := s.scriptVariableBytes()
 	limits := script.Limits{
@@ -154,6 +155,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	switch {
 	case reads:
 	case err == nil:
+		s.meter.unpaidSteps = s.meter.cloneSteps()
 		s.keep(&before)
 	default:
 		s.rollBack(&before)

@@ -218,7 +218,8 @@ type diskCounts struct {
 	writtenBytes int64 // the new content of all values, also if it was replaced since
 	journalBytes int64 // see countJournal
 
-	clonedBytes     int64 // by the current script, see CountClone
+	clonedBytes     int64 // by the current script
+	unpaidSteps     int   // of the previous script, see cloneSteps
 	hotEndBytes     int64 // for the ends of the changes in hotChangedBytes
 	hotChangedBytes int64 // see countHotChange
 	// hasInnerScripts: it is a transaction with scripts. The undo of each may save what the others have written, and
@@ -268,16 +269,17 @@ type hotChanges struct {
 	valueBytes   int64
 }
 
-func (h *hotChanges) add(touched map[touchedKey]int64, changedBytes int64) {
-	if changedBytes == 0 {
+func (h *hotChanges) add(command *diskCounts, touched map[touchedKey]int64) {
+	if command.hotUndoBytes == 0 || command.touchedBytes == 0 {
 		return
 	}
 	if h.values == nil {
 		h.values = map[touchedKey]int64{}
 	}
-	h.changedBytes += changedBytes
+	h.changedBytes += command.hotUndoBytes
+	h.valueBytes += command.touchedBytes
 	for key, bytes := range touched { // the order does not matter
-		h.valueBytes += max(0, bytes-h.values[key])
+		h.valueBytes -= min(bytes, h.values[key])
 		h.values[key] = max(bytes, h.values[key])
 	}
 }
@@ -580,17 +582,19 @@ func (m *meter) CountIfCold(steps int) {
 	}
 }
 
-// CountClone implements keyspace.Meter. Each script of a transaction has an undo of its own. That may write the parts
-// of the clone that are in memory to the disk, unless they are few.
-func (m *meter) CountClone(valueBytes int64) {
+// CountClone implements keyspace.Meter.
+func (m *meter) CountClone(valueBytes int64) { m.clonedBytes += valueBytes }
+
+// cloneSteps returns the cost of the clones of the script that has just ended. Its undo may have written their parts
+// that are in memory to the disk, unless they are few, or the data are small. Each script of a transaction has an undo
+// of its own. The next one pays, so a single script costs the same as outside of a transaction.
+func (m *meter) cloneSteps() int {
 	const bytesPerStep = 64
-	if !m.followsPlan || !m.hasInnerScripts {
-		return
-	}
 	freeBytes := m.keyBytes / 16
-	before := max(m.clonedBytes, freeBytes)
-	m.clonedBytes = min(m.clonedBytes+valueBytes, m.keyBytes, m.oldAndNewBytes())
-	m.Count(int(max(0, m.clonedBytes-before)/bytesPerStep), 0)
+	if m.clonedBytes <= freeBytes || !m.followsPlan || m.oldAndNewBytes() < m.keyBytes/4 {
+		return 0
+	}
+	return int((min(m.clonedBytes, m.keyBytes, m.oldAndNewBytes()) - freeBytes) / bytesPerStep)
 }
 
 // CountSearch implements keyspace.Meter. If a value is larger than the heap, most of its searches read the disk. The

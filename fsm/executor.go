@@ -161,6 +161,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 		out = resp.AppendError(dst, errText)
 	}
 	scriptSteps := s.budget.stepsTaken
+	s.share.hot.add(&s.meters.writes.diskCounts, s.touched) // each waiter clears touched
 	s.share.hasReturned = c.Gone != nil && s.level >= levelMemoryPlan
 	if !s.share.hasReturned {
 		s.serveAfterWrite(errText == "", seeds)
@@ -176,7 +177,6 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes
 	if m := &s.meters.writes; m.followsPlan && m.mayBeCold() {
 		s.share.rewrittenBytes += m.garbageBytes()
-		s.share.hot.add(s.touched, m.hotUndoBytes)
 	}
 	return out
 }

@@ -258,8 +258,41 @@ func TestScriptsOfATransactionPayForTheirClones(t *testing.T) {
 		s.settings[maxPinned] = 8 << 20
 		trim := evalOf(fmt.Sprintf("r('ltrim','k',%d,-1)", removed))
 		applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{trim}, scripts)}})
-		if s.share.steps > scripts*listBytes/128 != isPaid {
+		if s.share.steps > (scripts-1)*listBytes/128 != isPaid {
 			t.Errorf("trims of %d elements take %d steps", removed, s.share.steps)
+		}
+	}
+}
+
+func TestATransactionOfConsumersMayTrimALargeQueue(t *testing.T) {
+	s := newest(Config{})
+	for range 3 {
+		applyAlone(s, evalOf("for i=1,20000 do r('rpush','q',('v'):rep(1000)) end"))
+	}
+	s.settings[maxPinned] = 128 << 20
+	for script, times := range map[string]int{"r('lpop','q',200)": 20, "for i=1,50 do r('ltrim','q',128,-1) end": 1} {
+		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{evalOf(script)}, times)}})
+		if reply[0] == '-' {
+			t.Errorf("%s: %q", script, reply)
+		}
+	}
+}
+
+func TestAPipelineOnManyHotValuesNeedsSeveralEntries(t *testing.T) {
+	for _, last := range []string{"", "r('rpush','q',1)", "r('swapdb',1,2)"} {
+		s := newest(Config{})
+		var pipeline []Command
+		for i := range 20 {
+			applyAlone(s, evalOf(fmt.Sprintf("r('set',%d,('v'):rep(1e6))", i)))
+			pipeline = append(pipeline, evalOf(fmt.Sprintf("for at=0,1e6-1,16384 do r('setrange',%d,at,1) end %s", i, last)))
+			pop := commandIn(0, "BLPOP", "q", "0")
+			pop.Waiting = &Waiting{}
+			applyAlone(s, pop)
+		}
+		s.settings[maxPinned] = 16 << 20
+		applyAlone(s, pipeline...)
+		if s.share.commands > 5 {
+			t.Errorf("with %q, one entry has %d commands", last, s.share.commands)
 		}
 	}
 }
