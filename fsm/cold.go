@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"crypto/sha1"
 	"math"
 	"slices"
 
@@ -258,9 +259,11 @@ const searchedBytes = 64 * keyspace.MaxWholeBytes
 
 // touchedKey stands for a value in meter.touchedBytes. If the key gets another value, that one must count too.
 type touchedKey struct {
-	db    int
-	place keyspace.Place
+	db   int
+	name [sha1.Size]byte // a name may have megabytes, and clients can find names with the same place
 }
+
+func (e *edit) touchedKey() touchedKey { return touchedKey{e.db, sha1.Sum(e.Key)} }
 
 // hotChanges counts the changes of an entry that left no garbage within their command. The next command may spill them.
 type hotChanges struct {
@@ -318,7 +321,8 @@ func (m *meter) newBytes(valueBytes int64) int64 {
 
 // countWritten is called when a key is stored. Many values of medium size, or one that is made again and again, go to
 // the disk like a single large one.
-func (e *edit) countWritten(valueBytes int64) {
+// wasHot: keepHot has taken the value for hot while the command made it.
+func (e *edit) countWritten(valueBytes int64, wasHot bool) {
 	s := e.call.store
 	m := s.meter
 	newBytes, allBytes := m.newBytes(valueBytes), m.commandBytes-m.storedBytes
@@ -332,6 +336,9 @@ func (e *edit) countWritten(valueBytes int64) {
 	case m.hasInnerScripts && valueBytes > keyspace.MaxInlineBytes:
 		m.countJournal(newBytes)
 	}
+	if e.existed && (e.Kind == keyspace.List || e.Kind == keyspace.Stream) { // their removals count no leaves
+		m.countJournal(min(max(0, e.itemsBytes-valueBytes), keyspace.MaxRemovedBytes))
+	}
 	if valueBytes <= keyspace.MaxWholeBytes || !m.followsPlan {
 		m.countJournal(min(max(0, valueBytes-e.countedBytes), keyspace.MaxInlineBytes))
 		return
@@ -339,6 +346,9 @@ func (e *edit) countWritten(valueBytes int64) {
 	if !m.mayBeCold() {
 		m.countHotChange()
 		return
+	}
+	if wasHot { // countTouched counts the rest
+		m.hotChangedBytes += max(0, min(allBytes, e.withIndex(valueBytes))-m.hotBytes())
 	}
 	if e.Kind == keyspace.String {
 		e.call.count(int(valueBytes / searchedBytes))
@@ -351,17 +361,25 @@ func (e *edit) countWritten(valueBytes int64) {
 }
 
 func (e *edit) countTouched(valueBytes int64) {
-	s, key := e.call.store, touchedKey{e.db, e.place}
-	if e.Kind == keyspace.SortedSet { // it has an index
-		valueBytes *= 2
+	s := e.call.store
+	if s.meter.touchedBytes > s.meter.hotBytes() {
+		return
 	}
-	if m := s.meter; m.touchedBytes <= m.hotBytes() && valueBytes > s.touched[key] {
-		if s.touched == nil {
-			s.touched = map[touchedKey]int64{}
-		}
-		m.touchedBytes += valueBytes - s.touched[key]
-		s.touched[key] = valueBytes
+	if s.touched == nil {
+		s.touched = map[touchedKey]int64{}
 	}
+	key := e.touchedKey()
+	moreBytes := max(0, e.withIndex(valueBytes)-s.touched[key])
+	s.meter.touchedBytes += moreBytes
+	s.touched[key] += moreBytes
+}
+
+// withIndex returns the memory of a value whose items have so many bytes.
+func (e *edit) withIndex(valueBytes int64) int64 {
+	if e.Kind == keyspace.SortedSet {
+		return 2 * valueBytes
+	}
+	return valueBytes
 }
 
 // countAdded counts new content of large values.
@@ -504,7 +522,8 @@ func (m *meter) countHotChange() {
 // unspillableBytes returns what takes the room of keys until the command ends. That is what keepHot may have kept in
 // memory beyond hotBytes, and the removed code and users that the undo has.
 func (m *meter) unspillableBytes() int64 {
-	hotBytes := max(0, m.hotChangedBytes+min(m.touchedBytes-m.hotBytes(), 0))
+	hotBytes := m.hotChangedBytes + min(m.touchedBytes-m.hotBytes(), 0)
+	hotBytes = max(0, hotBytes-m.storedBytes) // the current command counts what it has stored itself
 	return hotBytes + max(0, m.savedKeptBytes-m.state.KeptBytes())
 }
 
@@ -590,11 +609,10 @@ func (m *meter) CountClone(valueBytes int64) { m.clonedBytes += valueBytes }
 // of its own. The next one pays, so a single script costs the same as outside of a transaction.
 func (m *meter) cloneSteps() int {
 	const bytesPerStep = 64
-	freeBytes := m.keyBytes / 16
-	if m.clonedBytes <= freeBytes || !m.followsPlan || m.oldAndNewBytes() < m.keyBytes/4 {
+	if m.clonedBytes <= m.keyBytes/32 || !m.followsPlan || m.oldAndNewBytes() < m.keyBytes/4 {
 		return 0
 	}
-	return int((min(m.clonedBytes, m.keyBytes, m.oldAndNewBytes()) - freeBytes) / bytesPerStep)
+	return int(min(m.clonedBytes, m.keyBytes, m.oldAndNewBytes()) / bytesPerStep)
 }
 
 // CountSearch implements keyspace.Meter. If a value is larger than the heap, most of its searches read the disk. The

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 
@@ -129,6 +130,8 @@ func TestValuesThatATransactionKeepsHotTakeTheRoomOfKeys(t *testing.T) {
 		{"for i=1,28 do for at=0,1e6-1,16384 do r('setrange','old'..i,at,1) end end", 45, true},
 		{"for i=1,28 do for at=16383,1e6-2,32768 do r('setrange','old'..i,at,11) end end", 45, true},
 		{"for i=1,10 do r('copy','old1','new'..i) end", 45, false},
+		{"r('setrange','makes the data cold',25e6,1)", 20, false},
+		{"r('setrange','makes the data cold',25e6,1)", 45, true},
 	} {
 		s := newest(Config{})
 		applyAlone(s, evalOf("for i=1,28 do r('set','old'..i,('v'):rep(1e6)) end r('sadd','one',('m'):rep(1e5))"))
@@ -255,7 +258,8 @@ func TestScriptsOfATransactionPayForTheirClones(t *testing.T) {
 	for removed, isPaid := range map[int]bool{10: false, 200: true} {
 		s := newest(Config{})
 		applyAlone(s, evalOf(fmt.Sprintf("for i=1,%d do r('rpush','k',('v'):rep(1000)) end", listBytes/1000)))
-		s.settings[maxPinned] = 8 << 20
+		applyAlone(s, commandIn(0, "SETRANGE", "ballast", "20000000", "x"))
+		s.settings[maxPinned] = 15 * listBytes // the journal just has no room for the list
 		trim := evalOf(fmt.Sprintf("r('ltrim','k',%d,-1)", removed))
 		applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{trim}, scripts)}})
 		if s.share.steps > (scripts-1)*listBytes/128 != isPaid {
@@ -321,6 +325,43 @@ func TestTheCodeThatATransactionRemovesTakesTheRoomOfKeys(t *testing.T) {
 		}
 		if reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}}); reply[0] != '-' {
 			t.Errorf("after %s, the keys take %d MB", first, s.PinnedBytes()>>20)
+		}
+	}
+}
+
+func TestValuesWithTheSamePlaceCountApart(t *testing.T) {
+	const valueBytes = 100_000
+	s := newest(Config{})
+	applyAlone(s, commandIn(0, "SETRANGE", "ballast", "20000000", "x"))
+	s.settings[maxPinned] = 16 << 20
+	names, transaction := map[keyspace.Place]string{}, &Exec{}
+	for i := 0; len(transaction.Commands) == 0; i++ {
+		name := fmt.Sprint("{tag}", i)
+		place := s.space.Place([]byte(name))
+		if other, found := names[place]; found {
+			transaction.Commands = commandsOf(fmt.Sprint("SETRANGE ", name, " 99999 x"), fmt.Sprint("SETRANGE ", other, " 99999 x"))
+		}
+		names[place] = name
+	}
+	applyAlone(s, Command{Proto: 2, Exec: transaction})
+	if bytes := s.meters.writes.touchedBytes; bytes != 2*valueBytes {
+		t.Errorf("%d bytes count", bytes)
+	}
+}
+
+// The journal copies the items of a short trim, and only refers to those of a long one.
+func TestManyShortTrimsCountForTheJournal(t *testing.T) {
+	for script, isRefused := range map[string]bool{
+		"for i=1,100 do r('ltrim','list',127,-1) end":            true,
+		"for i=1,100 do r('xtrim','stream','minid',127*i+1) end": true,
+		"for i=1,10 do r('ltrim','list',1270,-1) end":            false,
+		"for i=1,20 do r('ltrim','list',127,-1) end":             false,
+	} {
+		s := newest(Config{})
+		applyAlone(s, evalOf("for i=1,13000 do r('rpush','list',('v'):rep(900)) r('xadd','stream',i,1,('v'):rep(900)) end"))
+		s.settings[maxPinned], s.settings[maxRewrite] = 16<<20, 2<<20
+		if reply := applyAlone(s, evalOf(script)); reply[0] == '-' != isRefused {
+			t.Errorf("%s: %q", script, reply)
 		}
 	}
 }

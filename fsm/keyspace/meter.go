@@ -197,6 +197,16 @@ func (it *Items) countLeafBytes(bytes int64) {
 	}
 }
 
+func (it *Items) countClone() {
+	bytes := it.totals.bytes
+	if it.kind == SortedSet { // it has an index
+		bytes *= 2
+	}
+	if m := it.space.meter; m != nil {
+		m.CountClone(bytes)
+	}
+}
+
 // countEdge counts the leaf of a sorted set in which a removed range ends. Level 4 does not.
 func (it *Items) countEdge(removed int) {
 	if m := it.space.meter; m != nil && removed > 0 {

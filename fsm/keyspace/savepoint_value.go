@@ -65,10 +65,13 @@ func (old *oldValue) restore(s *Space) {
 // maxSavedAtOnce is the number of items from which on a clone of their collection is cheaper.
 const maxSavedAtOnce = 128
 
+// MaxRemovedBytes is about the most that the journal copies when neighbouring items are removed at once.
+const MaxRemovedBytes = maxSavedAtOnce * maxInline
+
 // mustSave reports whether the caller must save n items before it changes them.
 func (it *Items) mustSave(n int) bool {
-	if m := it.space.meter; m != nil && n >= maxSavedAtOnce {
-		m.CountClone(it.totals.bytes)
+	if n >= maxSavedAtOnce {
+		it.countClone()
 	}
 	j := &it.space.journal
 	if !j.isOpen {
