@@ -192,7 +192,7 @@ func (m *meter) mayBeCold() bool { return m.keyBytes > 0 && m.oldAndNewBytes() >
 // oldAndNewBytes is warmBytes together with what the entry has deleted or replaced, because the undo may keep that.
 func (m *meter) oldAndNewBytes() int64 {
 	warmBytes, newStates := m.state.warmBytes(), int64(1)
-	if m.hasInnerScripts { // the undo of the current script keeps one more
+	if m.hasInnerScripts { // the undo of the current script keeps a third version of the data
 		newStates = 2
 	}
 	return max(warmBytes, m.entryDataBytes+min(m.writtenBytes, newStates*warmBytes))
@@ -221,7 +221,7 @@ type diskCounts struct {
 
 	clonedBytes     int64 // by the current script
 	unpaidSteps     int   // of the previous script, see cloneSteps
-	hotEndBytes     int64 // for the ends of the changes in hotChangedBytes
+	hotEndBytes     int64 // for partly changed blocks, see countHotChange
 	hotChangedBytes int64 // see countHotChange
 	// hasInnerScripts: it is a transaction with scripts. The undo of each may save what the others have written, and
 	// its part on the disk may stay until the end of the transaction.
@@ -321,7 +321,7 @@ func (m *meter) newBytes(valueBytes int64) int64 {
 
 // countWritten is called when a key is stored. Many values of medium size, or one that is made again and again, go to
 // the disk like a single large one.
-// wasHot: keepHot has taken the value for hot while the command made it.
+// wasHot is true if the data were hot before this store. The value may then be in memory as a whole.
 func (e *edit) countWritten(valueBytes int64, wasHot bool) {
 	s := e.call.store
 	m := s.meter
@@ -519,8 +519,8 @@ func (m *meter) countHotChange() {
 	}
 }
 
-// unspillableBytes returns what takes the room of keys until the command ends. That is what keepHot may have kept in
-// memory beyond hotBytes, and the removed code and users that the undo has.
+// unspillableBytes returns memory that takes the room of keys until the command ends. It has two parts. One is the
+// values that keepHot has kept beyond hotBytes. The other is the removed code and users, which the undo still holds.
 func (m *meter) unspillableBytes() int64 {
 	hotBytes := m.hotChangedBytes + min(m.touchedBytes-m.hotBytes(), 0)
 	hotBytes = max(0, hotBytes-m.storedBytes) // the current command counts what it has stored itself
@@ -604,9 +604,9 @@ func (m *meter) CountIfCold(steps int) {
 // CountClone implements keyspace.Meter.
 func (m *meter) CountClone(valueBytes int64) { m.clonedBytes += valueBytes }
 
-// cloneSteps returns the cost of the clones of the script that has just ended. Its undo may have written their parts
-// that are in memory to the disk, unless they are few, or the data are small. Each script of a transaction has an undo
-// of its own. The next one pays, so a single script costs the same as outside of a transaction.
+// cloneSteps returns the cost of the collections that the last script has cloned for its undo. The journal may write
+// large clones to the disk, once for each script of a transaction. The next script pays for that. So a single script
+// costs the same as outside of a transaction.
 func (m *meter) cloneSteps() int {
 	const bytesPerStep = 64
 	if m.clonedBytes <= m.keyBytes/32 || !m.followsPlan || m.oldAndNewBytes() < m.keyBytes/4 {

@@ -73,7 +73,7 @@ func (m *meter) checkTextCopies(text *keyspace.Record) {
 
 // program returns a compiled script, and counts its memory for a call. The text of the error is a reply.
 func (c *compiler) program(user *call, id []byte, text *keyspace.Record) (*script.Program, error) {
-	user.store.meter.checkMemory() // to compile a short script counts nothing, and so would not check
+	user.store.meter.checkMemory() // a cache hit checks the limit, so a miss must check it too
 	if kept := cmp.Or(c.programs[string(id)], c.borrowed[string(id)]); kept.isOf(text) {
 		user.store.meter.hold(kept.result.MemoryBytes)
 		return kept.result, nil

@@ -368,8 +368,8 @@ func (w *runWriter) record(r *Record, isDropped bool) {
 	}
 }
 
-// apart puts what write writes into blocks of its own, unless it is short. So a sweep can free the image of a value
-// when the run has forgotten its change.
+// apart calls write, and stores a long output in separate blocks. So a sweep can free the image of a value when no
+// undo needs it any more.
 func (w *runWriter) apart(write func()) {
 	blocks, buffer := w.run.blocks, w.buffer
 	w.run.blocks, w.buffer = nil, w.spare[:0]

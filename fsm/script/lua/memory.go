@@ -144,7 +144,7 @@ func (m *Machine) countMemory(n int64) {
 	}
 }
 
-// NeedsReplacement reports whether the number of the memory counts may overflow soon. A count would then skip objects,
+// NeedsReplacement reports whether memory.mark may overflow soon. A count would then skip objects,
 // and the result of a run would depend on the age of the machine. Use a new Machine for the next run.
 func (m *Machine) NeedsReplacement() bool { return m.memory.mark >= 1<<31 }
 
