@@ -233,6 +233,9 @@ type diskCounts struct {
 
 	firstPinnedBytes, addedPinnedBytes int64 // see putCountingPinned
 	storedPinnedBytes                  int64 // of the large values that it has stored, see countFlush
+
+	sizeBytes  int64 // see countSize
+	needsTrial bool
 }
 
 // hotBytes is how much of its large values stays in memory during a command.
@@ -488,6 +491,9 @@ func (m *meter) CountRewrite(r keyspace.Rewrite) {
 	case r.PartsBytes >= r.MostBytes: // level 4 knows no other kind
 		m.rewrite(r.PartsBytes)
 	}
+	if m.maxUntriedBytes > 0 && m.mayBeCold() {
+		m.countSize(r.MostBytes)
+	}
 }
 
 // keepHot gets the memory for values whose changes count no garbage. Other values may have all the memory of this node.
@@ -560,6 +566,7 @@ func (m *meter) countUndo(bytes int64) {
 // second copy of the data. That happens long before any value is cold.
 func (m *meter) countJournal(bytes int64) {
 	m.journalBytes += bytes
+	m.countSize(bytes)
 	if m.journalBytes <= m.hotBytes() || !m.followsPlan || m.onlyCounts {
 		return
 	}

@@ -30,6 +30,7 @@
 //	settings.go    the settings of the cluster
 //	plan.go        the shares of the heap
 //	limits.go      the limits of steps, memory and output; limits_level4.go has those of the last release
+//	trial.go       large commands, which the leader executes before they reach the log
 //	room.go        how a command gets memory that values are using
 //	expire.go      expiry
 //	evict.go       eviction, and the accesses that LRU and LFU need
@@ -102,6 +103,7 @@
 //	7  victims      until the end: database n, place n, version n; the only content of its
 //	                entry (evict.go)
 //	8  full disk    nothing; only before all commands (see ForFullDisk)
+//	9  trial        nothing; only before the only command, which is of kind 1 or 2 (trial.go)
 //
 // The commands of an entry are writes. Only a transaction may also contain reads.
 //

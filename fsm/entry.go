@@ -36,6 +36,7 @@ const (
 	tagPiece    = 6 // alone in its entry
 	tagVictims  = 7 // the same
 	tagFullDisk = 8 // before all commands of its entry
+	tagTrial    = 9 // before the only command of its entry
 )
 
 // Origin identifies the pending batch from which a node made an entry. Boot is the number of
@@ -113,6 +114,9 @@ func entryVictims(entry []byte) (list []byte, ok bool) {
 }
 
 func appendCommand(dst []byte, c *Command, g *gap) []byte {
+	if c.NeedsTrial {
+		dst = append(dst, tagTrial)
+	}
 	switch {
 	case c.Exec != nil:
 		dst = append(dst, tagExec, byte(c.Proto))
@@ -147,7 +151,7 @@ func appendCommand(dst []byte, c *Command, g *gap) []byte {
 
 // commandBytes estimates the length of a command in an entry.
 func commandBytes(c *Command) int {
-	n := 4 + textBytes(0) + bits.Len64(c.User)/7 + len(c.Literal)
+	n := 5 + textBytes(0) + bits.Len64(c.User)/7 + len(c.Literal)
 	if c.Waiting != nil || c.Gone != nil {
 		n += 2 * binary.MaxVarintLen64
 	}
@@ -224,6 +228,7 @@ type entryReader struct {
 	seed       uint64
 	origin     Origin
 	isDiskFull bool  // see ForFullDisk
+	needsTrial bool  // see Command.NeedsTrial
 	cause      error // why it has failed; nil: the entry is too short
 	databases  int
 	args       [][]byte // of the commands since the last forget
@@ -241,13 +246,20 @@ func (r *entryReader) reset(entry []byte, databases int) error {
 	r.timeMs = int64(binary.LittleEndian.Uint64(entry[timeOffset:]))
 	r.seed = binary.LittleEndian.Uint64(entry[seedOffset:])
 	r.origin, _ = EntryOrigin(entry)
-	r.Decoder, r.cause = wire.Decoder{Rest: entry[headerLength:]}, nil
-	if !HasCommands(entry) {
-		r.Rest = nil
-	}
-	r.Rest, r.isDiskFull = bytes.CutPrefix(r.Rest, []byte{tagFullDisk})
 	r.databases = databases
+	if HasCommands(entry) {
+		r.beginCommands(entry[headerLength:])
+	} else {
+		r.beginCommands(nil)
+	}
 	return nil
+}
+
+// beginCommands takes what follows the header of an entry.
+func (r *entryReader) beginCommands(commands []byte) {
+	commands, r.isDiskFull = bytes.CutPrefix(commands, []byte{tagFullDisk})
+	commands, r.needsTrial = bytes.CutPrefix(commands, []byte{tagTrial})
+	r.Decoder, r.cause = wire.Decoder{Rest: commands}, nil
 }
 
 // maxSharedArgs bounds the arguments of a transaction that share one slice.
@@ -267,7 +279,7 @@ func (r *entryReader) forget() {
 
 // next decodes a command into c. It returns false at the end of the entry.
 func (r *entryReader) next(c *Command) (bool, error) {
-	if len(r.Rest) == 0 {
+	if len(r.Rest) == 0 && !r.needsTrial {
 		return false, nil
 	}
 	switch r.Byte() {
@@ -285,6 +297,8 @@ func (r *entryReader) next(c *Command) (bool, error) {
 	default:
 		r.failIf(true, errEntryTag)
 	}
+	c.NeedsTrial, r.needsTrial = r.needsTrial, false
+	r.failIf(c.NeedsTrial && (len(r.Rest) > 0 || c.Waiting != nil || c.Gone != nil), errEntryTag)
 	if r.failIf(r.Failed || c.Class() != command.Write, errEntryNoWrite) {
 		return false, r.err()
 	}

@@ -109,7 +109,7 @@ func (s *Store) reportUsers() {
 // writeCounts.
 func (s *Store) report(replies []byte) []byte {
 	o := s.observer
-	if o.listener == nil {
+	if o.listener == nil || s.isTrial {
 		return replies
 	}
 	s.reportUsers()
@@ -330,7 +330,7 @@ func (o *observer) computeOutcome(compute func(c *call)) {
 	defer func() {
 		switch cause := recover().(type) {
 		case nil:
-		case ReadError, noRoom:
+		case ReadError, noRoom, Interruption:
 			panic(cause)
 		default:
 			o.reports.areLost = true

@@ -45,6 +45,7 @@ type executor struct {
 	refusal    string // see Refusal
 	// isExpiryBehind: more keys and fields have expired than the entry has removed.
 	isExpiryBehind bool
+	isTrial        bool // the current entry is not in the log yet, see Store.Try
 
 	// The executor writes to these, and gets nothing back.
 	observer  *observer
@@ -87,21 +88,15 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	}
 	s.wait, s.share = nil, s.newShare(0)
 	s.resetMeters()
-	s.expireFirst(entry)
-	s.isExpiryBehind = s.space.SoonestMs() < s.now
-	if s.requests.Len(0) > 0 {
-		s.forgetRequests(s.requestsBound())
-	}
-	s.waiters.noteDue(s.now)
-	s.serveFreed()
-	s.dropAbandoned()
+	s.removeDue(entry)
 	s.refusal = ""
 	if p, ok := EntryPiece(entry); ok {
 		s.entry.Rest = nil
 		var whole []byte
 		whole, s.refusal = s.takePiece(p)
 		if whole != nil {
-			entry, s.entry.Rest = whole, whole[headerLength:]
+			entry = whole
+			s.entry.beginCommands(whole[headerLength:])
 		}
 	}
 	if list, ok := entryVictims(entry); ok {
@@ -111,6 +106,23 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	s.share.isAfterBurst = s.burst.beginEntry(s.entry.timeMs)
 	s.meters.writes.reports.bytes += 2 * s.share.entryBytes
 	return entry
+}
+
+// removeDue removes what has expired. A trial that is refused must change nothing. So its entry removes nothing; the
+// entry before it has the same time.
+func (s *executor) removeDue(entry []byte) {
+	if IsTrialEntry(entry) {
+		s.isExpiryBehind = s.space.SoonestMs() < s.now
+		return
+	}
+	s.expireFirst(entry)
+	s.isExpiryBehind = s.space.SoonestMs() < s.now
+	if s.requests.Len(0) > 0 {
+		s.forgetRequests(s.requestsBound())
+	}
+	s.waiters.noteDue(s.now)
+	s.serveFreed()
+	s.dropAbandoned()
 }
 
 // end frees memory after the commands of an entry have run.
@@ -151,14 +163,14 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 		s.stopwatch.ended(c)
 		return resp.AppendError(dst, s.memoryRefusal())
 	}
+	s.meters.writes.maxUntriedBytes = s.untriedBytes(c)
 	out, errText := s.executeWithRoom(c, seeds, dst)
-	if errText == resp.ErrCommandFailed {
-		errText, s.share.hasFailed = resp.ErrWriteFailed, true
+	if errText != "" && s.isTrial {
+		s.refusal = errText
+		return dst
 	}
 	if errText != "" {
-		s.meters.writes.dropAdded()
-		s.stopwatch.ended(c)
-		out = resp.AppendError(dst, errText)
+		out = s.endUndone(c, errText, dst)
 	}
 	scriptSteps := s.budget.stepsTaken
 	s.share.hot.add(&s.meters.writes.diskCounts, s.touched) // each waiter clears touched
@@ -181,6 +193,22 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	return out
 }
 
+// endUndone appends the error of a command that was undone. One that needs a trial is postponed, and has no reply.
+func (s *executor) endUndone(c *Command, errText string, dst []byte) []byte {
+	s.meters.writes.dropAdded()
+	switch {
+	case errText == resp.ErrCommandFailed:
+		errText, s.share.hasFailed = resp.ErrWriteFailed, true
+	case s.meters.writes.needsTrial:
+		c.NeedsTrial, s.share.hasEnded = true, true
+		s.stopwatch.repeats()
+		s.observer.restoreCounters()
+		return dst
+	}
+	s.stopwatch.ended(c)
+	return resp.AppendError(dst, errText)
+}
+
 // serveAfterWrite serves the waiters while the reply and the reports of the write are still in memory. So they share
 // the plan with these.
 func (s *executor) serveAfterWrite(hasOutcome bool, seeds *seeds) {
@@ -200,6 +228,7 @@ func (s *executor) executeWrite(c *Command, seeds *seeds, dst []byte) []byte {
 	s.share.ceiling = s.ceilingOf(c, s.share.isFarAboveLimit)
 	s.beginImportStep()
 	out := s.execute(c, seeds, true, len(dst), dst)
+	s.undoWithScript()
 	s.endImportStep()
 	s.checkCeiling(s.share.ceiling)
 	return out
@@ -355,7 +384,7 @@ type share struct {
 	// later writes they execute. It executes none, and calls them uncertain.
 	hasFailed bool
 	// isAfterBurst: the entry has waited behind much work, see burst.go.
-	// hasEnded: one of its commands was postponed for that reason, so all later ones are too.
+	// hasEnded: one of its commands was postponed for that reason or for a trial, so all later ones are too.
 	isAfterBurst, hasEnded bool
 
 	// hasReturned: the last command was a Gone. What it has returned is served after all Gones that follow, or each of
@@ -503,6 +532,7 @@ func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base in
 	if logged && c.Spec.Class == command.Write {
 		k.version = s.nextVersion()
 		s.share.arguments += len(c.Args)
+		s.meter.countSize(int64(len(c.Args)) * ArgumentBytes) // for the undo of each key or item
 		if s.isExpiryBehind {
 			k.expireKeys()
 		}

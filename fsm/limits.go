@@ -357,6 +357,7 @@ type meter struct {
 	keyBytes          int64 // Settings.MaxPinnedBytes
 	maxPinnedBytes    int64 // keyBytes, and what commands may add to that; 0: no limit
 	maxRewrittenBytes int64
+	maxUntriedBytes   int64 // see countSize; 0: no limit
 	entryDataBytes    int64 // of the data when the entry began; 0 without followsPlan
 	level4            level4Meter
 }
@@ -458,6 +459,7 @@ func (m *meter) take(bytes int) {
 	if int64(bytes) > m.freeBytes && bytes > m.allowedBytes() {
 		panic(overLimit(resp.ErrTooMuchMemory))
 	}
+	m.countSize(int64(bytes))
 	m.freeBytes -= int64(bytes)
 	m.commandBytes += int64(bytes)
 	m.announce(bytes)

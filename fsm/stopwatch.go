@@ -90,6 +90,18 @@ func (c *Command) wasQuick(steps int64, replyBytes int) bool {
 // Time makes w measure all later batches; nil stops the measurement.
 func (s *Store) Time(w *Stopwatch) { s.stopwatch = w }
 
+// another returns a new Stopwatch that measures the same things, or nil for nil.
+func (w *Stopwatch) another() *Stopwatch {
+	if w == nil {
+		return nil
+	}
+	other := &Stopwatch{NowNs: w.NowNs, LeastNs: w.LeastNs}
+	if w.Scripts != nil {
+		other.Scripts = map[int][]ScriptedCommand{}
+	}
+	return other
+}
+
 func (w *Stopwatch) start() {
 	if w != nil {
 		w.slow, w.timed, w.done, w.scriptedBytes = nil, 0, 0, 0

@@ -51,6 +51,7 @@ type Store struct {
 	reportedUsers *acl.Users  // the listener knows them
 	scrubbing     int         // position in spaces, see NextScrub
 	dryRuns       dryRuns
+	trial         trialOutcome
 	diskWaits     int // of the reads between the writes of the current batch
 	countDiskWait func()
 
@@ -199,12 +200,12 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 			case s.postponed > 0 || s.postpones(c):
 				s.postponed++
 			case isWrite && settled > 0:
-				s.observer.beginOwn(&part[i])
-				s.settleWrite(&part[i], s.report(s.executeLogged(c, &logged, nil)))
-				settled++
+				if reply, hasReply := s.executeOwn(c, &part[i], &logged, nil); hasReply {
+					s.settleWrite(&part[i], reply)
+					settled++
+				}
 			case isWrite:
-				s.observer.beginOwn(&part[i])
-				dst = s.report(s.executeLogged(c, &logged, dst))
+				dst, _ = s.executeOwn(c, &part[i], &logged, dst)
 				if start-own.base > s.maxReplyBytes {
 					dst = dst[:start] // truncated already
 				}
@@ -223,6 +224,20 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 	}
 	s.postponed += settled
 	return dst
+}
+
+// executeOwn executes c, a write of the entry. ofBatch is the same command in the batch. It may get NeedsTrial, and is
+// then postponed.
+func (s *Store) executeOwn(c, ofBatch *Command, logged *seeds, dst []byte) (out []byte, hasReply bool) {
+	s.observer.beginOwn(ofBatch)
+	wasTried := c.NeedsTrial
+	out = s.report(s.executeLogged(c, logged, dst))
+	if c.NeedsTrial && !wasTried {
+		ofBatch.NeedsTrial = true
+		s.postponed++
+		return out, false
+	}
+	return out, true
 }
 
 // endAfterManyWaits moves the reads between writes to views, see Settled. A wait for the disk takes no steps, but it
@@ -415,7 +430,12 @@ func (s *Store) endEntry(entry []byte) {
 	s.end()
 	s.report(nil)
 	s.endReports()
-	if bigbytes.IsLong(entry) { // the memory that entries reuse would keep it, perhaps for long
+	s.forgetEntry(entry)
+}
+
+// forgetEntry drops the references to a long entry. The memory that entries reuse would keep it, perhaps for long.
+func (s *Store) forgetEntry(entry []byte) {
+	if bigbytes.IsLong(entry) {
 		s.call, s.prefetcher = call{}, keyspace.Prefetcher{}
 		s.observer.effect = nil
 		s.resetReaders()
@@ -512,6 +532,9 @@ type Command struct {
 	Settled *Settled
 	// NoTouch: the command is no access for LRU and LFU, see CLIENT NO-TOUCH. It is not in the log.
 	NoTouch bool
+	// NeedsTrial is set by ApplyBatch for a command that it has postponed because it is large. The command must be
+	// alone in its next entry, see trial.go.
+	NeedsTrial bool
 	// RequirePass is that of the client's node, for reads that show users. It is not in the log.
 	RequirePass *acl.RequirePass
 }

@@ -39,6 +39,11 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 		History: func(id string) { n.history.Store(id) },
 		Failed:  n.commandFailed,
 
+		Trying: n.beginTrial,
+		Tried:  n.endTrial,
+		Reload: n.reload,
+		Polled: func() { n.applierProgress.Add(1) },
+
 		Victims:  func(entry []byte) { n.post(victimsEvent(entry)) },
 		Accesses: func(report []byte) { n.post(accessesEvent(report)) },
 
@@ -182,6 +187,7 @@ func (n *Node) applyRound() {
 		}
 		return
 	}
+	n.applierProgress.Add(1)
 	n.notePause()
 	n.fanout.reached(n.applier.Index())
 	n.metrics.Raft.ApplySeconds.Observe(time.Since(began).Seconds())

@@ -361,7 +361,7 @@ const stuckText = "memory and disk are full: the node applies no writes until th
 // prevents that for its own disk, but this one may be fuller. The node still votes.
 func (n *Node) awaitDisk() (hasWaited bool) {
 	files := n.config.values.Files
-	if !files.IsFull() {
+	if !files.IsFull() || n.applier.IsTrying() {
 		return false
 	}
 	for n.noteStuck(true); files.IsFull() && n.config.Heap.StillLacksRoom(); n.noteStuck(true) {

@@ -47,7 +47,7 @@ func (n *Node) actOnHashes() {
 
 // saveIfDiverged is the last task of the applier's goroutine.
 func (n *Node) saveIfDiverged(a *machine.Applier) {
-	if errors.Is(n.Err(), machine.ErrDiverged) && !a.Store().WasInterrupted() {
+	if errors.Is(n.Err(), machine.ErrDiverged) && !a.Store().WasInterrupted() && !a.IsAhead() {
 		n.saveState(&machine.Batch{Index: a.Index(), Term: a.Term(), Members: a.Members()}, a.Store())
 	}
 }

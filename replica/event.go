@@ -72,6 +72,7 @@ type (
 	copiedEvent         struct{ entry *machine.EntryCopy }
 	victimsEvent        []byte // the entry
 	accessesEvent       []byte // the report
+	trialEndedEvent     string // the error
 	lacksRoomEvent      struct {
 		offer            raft.Message
 		fitsWithoutState bool
@@ -140,4 +141,5 @@ func (e membershipEvent) handle(n *Node)   { n.machine.RequestMembership(e.reque
 func (e copiedEvent) handle(n *Node)       { n.machine.Copied(e.entry) }
 func (e victimsEvent) handle(n *Node)      { n.machine.Evict(e) }
 func (e accessesEvent) handle(n *Node)     { n.machine.ReportAccesses(e) }
+func (e trialEndedEvent) handle(n *Node)   { n.machine.TrialEnded(string(e)) }
 func (w waiter) handle(n *Node)            { n.waiters = append(n.waiters, w) }

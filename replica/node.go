@@ -194,6 +194,8 @@ type Node struct {
 	protectsSnapshot  atomic.Bool   // see machine.Machine.ProtectsSnapshot
 	isApplierPaused   atomic.Bool
 	wasApplierStuck   bool                       // guarded by applying
+	trialHadRoom      bool                       // on the disk; guarded by applying
+	applierProgress   atomic.Uint64              // see machine.Machine.ApplierProgress
 	noRoom            atomic.Bool                // the logger waits for room
 	installed         atomic.Uint64              // newest entry of the last snapshot that the leader has sent
 	unfinishedAfter   atomic.Uint64              // last entry of the log when the newest transfer to this node ended
@@ -380,6 +382,7 @@ func (n *Node) start(rec *wal.Recovered, store *fsm.Store) {
 	n.applier = n.newApplier(rec, store)
 	c.values.Failed = n.fence
 	c.Heap.OnOverdraft(n.awaitDisk)
+	c.Heap.OnAsked(n.watchTrial)
 	n.wg.Go(n.runValues)
 	n.wg.Go(n.runApplier)
 	n.wg.Go(n.runLogger)

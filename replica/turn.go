@@ -130,6 +130,7 @@ func (n *Node) refresh() {
 	n.machine.NowMs, n.machine.UpMicros = n.now.UnixMilli(), n.now.Sub(n.began).Microseconds()
 	n.machine.Core.SetClock(n.leaseMicros())
 	n.machine.HearsChanges = n.config.Listener != nil && n.config.Listener.HearsChanges()
+	n.machine.ApplierProgress = n.applierProgress.Load()
 	if !n.config.NoSync {
 		n.machine.DurableFrames = n.wal.Stats().LastSeq
 	}

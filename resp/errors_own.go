@@ -44,6 +44,9 @@ const (
 	ErrTooManyChanges    = "ERR The changes of the command or its pipeline need too much memory" + notExecutedTail
 	ErrTooMuchMemory     = "OOM The command needs much more memory than maxmemory allows" + notExecutedTail
 	ErrTooLongForNodes   = "OOM The command is too long for the memory of the smallest node: divide it, or give the nodes more memory" + notExecutedTail
+	ErrNoMemoryInTrial   = "OOM The leader has too little memory for the command: divide it" + notExecutedTail
+	ErrNoDiskInTrial     = "ERR The leader has too little disk for the command: divide it" + notExecutedTail
+	ErrLeadersLost       = "TRYAGAIN The leader has changed twice during a large command" + notExecutedTail
 	ErrKeyNameTooLong    = "OOM The name of the key is too long for the memory of the smallest node" + notExecutedTail
 	ErrNoMemoryForRead   = "OOM The node has no memory for this read at the moment: try again, or read less at once" + notExecutedTail
 	ErrNoDiskForRead     = "TRYAGAIN The disk is short, and this long read holds deleted files" + notExecutedTail
@@ -139,6 +142,8 @@ var limitErrors = [...]struct{ prefix, setting string }{
 	{ErrNoRoomForRewrites, "command-max-rewrite"},
 	{ErrTooMuchMemory, "maxmemory"},
 	{ErrTooLongForNodes, "max-process-memory"},
+	{ErrNoMemoryInTrial, "max-process-memory"},
+	{ErrNoDiskInTrial, "command-max-rewrite"},
 	{ErrKeyNameTooLong, "max-process-memory"},
 	{ErrNoMemoryForRead, "max-process-memory"},
 	{ErrWaitersMemory, "maxmemory"},

@@ -426,6 +426,7 @@ func (r *runStream) Read(p []byte) (int, error) {
 		if xxhash.Sum64(r.rest) != b.hash {
 			r.disk.damaged(b.address)
 		}
+		r.disk.space.leaveGarbage(int64(len(r.rest)))
 	}
 	n := copy(p, r.rest)
 	r.rest = r.rest[n:]

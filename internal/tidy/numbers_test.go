@@ -30,7 +30,7 @@ var onlyInMemory = map[string]string{
 		rangeBy references reportKind scoreLayout settingForm touchMode`,
 	"replica/changes": "GapReason",
 	"replica/peer":    "Affiliation lane",
-	"replica/machine": "Consistency",
+	"replica/machine": "Consistency trialPhase",
 	"server/pubsub":   "outcome",
 }
 

@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"redoubt/fsm"
 	"redoubt/raft"
@@ -31,13 +32,16 @@ func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Appli
 		Load: func(m raft.SnapshotMeta) (*fsm.Store, error) {
 			store, chain, err := n.loader(n.values).Install(m)
 			if err == nil {
-				n.snapshotBytes = chain[0].Size
+				n.snapshotBytes, n.chain = chain[0].Size, chain
 			}
 			return store, err
 		},
 		Discard:  n.values.Files.Discard,
 		Victims:  func(entry []byte) { n.postSoon(func(m *machine.Machine) { m.Evict(entry) }) },
 		Accesses: func(report []byte) { n.postSoon(func(m *machine.Machine) { m.ReportAccesses(report) }) },
+		Trying:   n.mayFailTrial,
+		Tried:    n.tried,
+		Reload:   n.reload,
 		Start:    n.startSnapshot,
 		Drop:     n.snapshotDropped,
 		Later:    func(item machine.ApplyItem) { n.applies = append(n.applies, item) },
@@ -66,7 +70,13 @@ func (n *node) apply() {
 	n.applies, n.applied = n.applied[:0], items
 	n.applying, n.report = false, machine.Applied{}
 	n.applier.UpMs = n.machine.UpMicros / 1000
+	isHeld := false
 	for i := range items {
+		isHeld = n.applier.IsAhead() && !n.orderForTrial(items[i:])
+		if isHeld {
+			n.applies = slices.Concat(items[i:], n.applies)
+			break
+		}
 		store := n.applier.Store()
 		limit := store.MaxMemoryOfNodes()
 		n.values.mayBeFull = mayFindNoRoom(items[i])
@@ -89,7 +99,7 @@ func (n *node) apply() {
 		n.post(func(m *machine.Machine) { m.AppliedTo(report) })
 	}
 	n.wakeSessions()
-	if n.up() {
+	if n.up() && (!isHeld || slices.ContainsFunc(n.applies, machine.DecidesTrial)) {
 		n.runApplier()
 	}
 }
@@ -138,6 +148,7 @@ func (n *node) writePiece(s *snapshotRun) error {
 		return n.snapshotFailed(s, err)
 	}
 	n.w.Marks.SnapshotWritten.reach()
+	n.noteSnapshot(file)
 	n.snapshotEnded(s)
 	if file.IsDelta() {
 		n.postSoon(func(m *machine.Machine) { m.DeltaDone(s.run, s.meta, file.Size) })

@@ -51,7 +51,10 @@ func (n *node) openValues() (v *coldValues, err error) {
 func (n *node) configWith(v *coldValues) fsm.Config {
 	c := n.storeConfig()
 	c.Values, c.Budget = v.Values(), v.budget
-	c.MakeRoom = func(*fsm.Requester, int, bool) bool { return n.hasRoom(v) }
+	c.MakeRoom = func(*fsm.Requester, int, bool) bool {
+		n.mayFailTrial()
+		return n.hasRoom(v)
+	}
 	return c
 }
 

@@ -55,6 +55,11 @@ type Marks struct {
 	LeaderCrashed               Mark `is:"a leader crashes"`
 	LeaderCrashedWithTail       Mark `is:"a leader crashes with uncommitted entries"`
 	CandidateCrashed            Mark `is:"a candidate crashes"`
+	TrialCommitted              Mark `is:"the entry of a trial is committed"`
+	TrialCanceled               Mark `is:"a trial is canceled after it has passed"`
+	TrialFailed                 Mark `is:"a leader runs out of memory in a trial"`
+	StateReloaded               Mark `is:"a node loads its state again after a trial"`
+	DeltasReloaded              Mark `is:"a node loads deltas after a trial"`
 	CrashMidSnapshot            Mark `is:"a node crashes while it writes a snapshot"`
 	CrashMidReceive             Mark `is:"a node crashes while it receives a snapshot"`
 	CrashWithQueue              Mark `is:"a node crashes with more writes queued behind the current one"`

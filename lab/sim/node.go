@@ -83,6 +83,7 @@ type process struct {
 	applying      bool
 	report        machine.Applied // of the applier, in this round
 	snapshot      *snapshotRun
+	chain         wal.Chain         // the newest snapshot that the state has come from, or has made
 	snapshotBytes int64             // size of the newest snapshot file
 	snapshotIndex uint64            // of the newest snapshot that this process has written
 	receipt       *shipment         // the snapshot being received
@@ -189,6 +190,7 @@ func (n *node) boot() error {
 	n.process = &process{
 		log:     log,
 		values:  values,
+		chain:   chain,
 		clock:   n.newLeaseClock(),
 		onTick:  n.tick,
 		onTurn:  n.turn,

@@ -58,14 +58,15 @@ type commit struct {
 
 // knownNode is what the oracle knows about one node.
 type knownNode struct {
-	now       knownLog               // including writes in progress
-	durable   knownLog               // the durable part
-	pending   []raft.Write           // the frame that is being written
-	term      uint64                 // the node leads this term; 0: it does not lead
-	delivered uint64                 // newest entry passed to the applier by this process
-	votes     map[uint64]raft.NodeID // all votes that were ever durable, by term
-	stamp     stamp                  // of the newest entry that it appended as a leader
-	wiped     knownLog               // the log on a lost disk: its acknowledgements may still count
+	now         knownLog               // including writes in progress
+	durable     knownLog               // the durable part
+	pending     []raft.Write           // the frame that is being written
+	term        uint64                 // the node leads this term; 0: it does not lead
+	delivered   uint64                 // newest entry passed to the applier by this process
+	votes       map[uint64]raft.NodeID // all votes that were ever durable, by term
+	stamp       stamp                  // of the newest entry that it appended as a leader
+	isAnnounced bool                   // that entry announces a trial
+	wiped       knownLog               // the log on a lost disk: its acknowledgements may still count
 	// unfinished is the number of unfinished snapshots when the process started.
 	unfinished int
 }

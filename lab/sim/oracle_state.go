@@ -106,6 +106,10 @@ func (o *oracle) applied(n *node, item machine.ApplyItem) {
 		o.read(n, it.Batch)
 	case machine.FetchedRead:
 		o.read(n, it.Batch)
+	case *machine.Trial, machine.CancelTrial:
+		if n.applier.Store().LacksKeys() {
+			n.reference.store.DropKeys()
+		}
 	case machine.DiscardState:
 		o.w.Marks.StateDiscarded.reach()
 		n.reference.store.DropKeys()
@@ -281,6 +285,12 @@ func (o *oracle) stamped(n *node, v *knownNode, w *raft.Write, term uint64) {
 		if e.Term != term || e.Type != raft.EntryCommand || !ok {
 			continue
 		}
+		if ms == v.stamp.logMs && v.isAnnounced { // the entry of a trial, or the one in its place
+			v.isAnnounced = false
+			continue
+		}
+		origin, _ := fsm.EntryOrigin(e.Data)
+		v.isAnnounced = origin.Boot == 0 && origin.Seq > 0
 		last, now := v.stamp, stamp{term, ms, o.w.nowUs / 1000}
 		o.rightTime(n, ms)
 		setsBack := now.nowMs == last.nowMs && ms < last.logMs-fsm.ClockStepMs // the state adds the difference

@@ -22,6 +22,7 @@ type Plan struct {
 	Starved   bool `json:",omitempty"` // the only fault is a lack of CPU (starve.go)
 	Parts     bool `json:",omitempty"` // some pipelines are executed in parts (parts.go)
 	Evicts    bool `json:",omitempty"` // the memory is too small, and keys are evicted (evict.go)
+	Trials    bool `json:",omitempty"` // the leader executes some commands before it appends them (trials.go)
 	Cold      bool `json:",omitempty"` // nodes keep values on their disks (cold.go)
 	// For the other clients: Pieces splits pipelines, so that transactions arrive in several
 	// parts. OddSessions adds commands that disturb transactions (workload_everything.go).
@@ -158,6 +159,9 @@ func NewPlan(seed uint64) *Plan {
 		p.addBursts()
 	}
 	p.Evicts = p.stream(streamPlan, 10, 0).IntN(3) == 0 && !p.Registers && !p.Queues
+	// A failed trial refuses a write, and the reload after it would repair an altered state.
+	needsAllWrites := p.Starved || slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.ForMs == longHangMs })
+	p.Trials = p.stream(streamPlan, 40, 0).IntN(4) == 0 && !needsAllWrites && !alters
 	p.Cold = p.stream(streamPlan, 11, 0).IntN(2) == 0
 	if long := p.stream(streamPlan, 8, 0); long.IntN(4) == 0 {
 		p.splitEntries(long)

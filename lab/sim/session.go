@@ -190,6 +190,7 @@ func (f *frontEnd) Execute(b *machine.Batch) error {
 	if n.w.plan.Parts && n.up() && n.applier.Store().HoldsViews() { // a real node waits a second before it does so
 		b.SeparateReads()
 	}
+	n.markLarge(b)
 	b.Prepare()
 	s.answered = false
 	s.call = n.w.oracle.called(n, s, b)

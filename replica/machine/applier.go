@@ -37,6 +37,7 @@ type Applier struct {
 
 	paused  []ApplyItem // see disk_pause.go
 	fetches clientFetches
+	trial   appliedTrial
 
 	nextReportMs       int64 // of accesses
 	mergedBytes        int   // see mergeAccesses
@@ -44,6 +45,7 @@ type Applier struct {
 	postponedIndex     uint64 // see Applied
 
 	mustSpill, isSpillQueued bool
+	hasMoved                 bool // in this round, see report
 	current                  ApplyItem
 	next                     []ApplyItem // the rest of the round
 	termBefore               uint64      // of the entry before index
@@ -66,6 +68,13 @@ type ApplierHooks struct {
 	Load func(raft.SnapshotMeta) (*fsm.Store, error)
 	// Discard deletes the value files, see DiscardState.
 	Discard func(upTo uint64) error
+	// Trying is called before a trial, and may be nil. Tried must pass its result to Machine.TrialEnded.
+	Trying func()
+	Tried  func(errText string)
+	// Reload returns the state at an index from the own snapshot and log. It may return ErrAbandoned.
+	Reload func(index uint64) (*fsm.Store, error)
+	// Polled is called again and again during a long command. It may be nil.
+	Polled func()
 	// Start begins to write a view to a snapshot file. When the
 	// file is written, the view must come back in a Round as EndView. Drop cancels the attempt.
 	Start func(SnapshotJob)
@@ -153,6 +162,12 @@ func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Appli
 	if hooks.BeginLongRead == nil {
 		hooks.BeginLongRead = func() func() { return func() {} }
 	}
+	if hooks.Trying == nil {
+		hooks.Trying = func() {}
+	}
+	if hooks.Polled == nil {
+		hooks.Polled = func() {}
+	}
 	if hooks.NowMs == nil {
 		hooks.NowMs = func() int64 { return 0 }
 	}
@@ -179,6 +194,7 @@ func (a *Applier) use(store *fsm.Store) {
 		if a.hooks.IsStopping() {
 			panic(fsm.Interruption(resp.ErrStopping))
 		}
+		a.hooks.Polled()
 		a.dropAbandoned()
 	})
 }
@@ -211,9 +227,11 @@ func (a *Applier) Reply() []byte { return a.reply }
 func (a *Applier) Round(items []ApplyItem) (err error) {
 	defer a.catch(&err)
 	a.store.SetUptime(a.UpMs)
-	moved := false
-	items = a.resume(items)
-	discardFirst(items)
+	a.hasMoved = false
+	items, err = a.itemsOfRound(items)
+	if err != nil || a.IsAhead() && len(items) == 0 {
+		return err
+	}
 	for i, item := range items {
 		if a.skips(item) {
 			continue
@@ -225,54 +243,17 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 		a.current, a.next = item, items[i+1:]
 		a.fetchForEntries(items, i)
 		a.prefetchEntries(items, i)
-		switch it := item.(type) {
-		case *ApplyEntry:
-			moved, err = true, a.entryOfRound(it)
-		case *ConfirmedReads:
-			for i, b := range it.Batches {
-				a.prefetchReads(it.Batches, i)
-				a.read(b)
-			}
-		case LocalRead:
-			a.read(it.Batch)
-		case FetchedRead:
-			a.tryRead(it.Batch, it.fetches)
-			a.endFetch(it.values)
-		case endFetch:
-			a.endFetch(it.values)
-		case Prefetch:
-			a.prefetch(it.Batch)
-		case LookAhead:
-			a.lookAhead(it.Entries)
-		case Spill:
-			a.mustSpill, a.isSpillQueued = a.store.Spill(), false
-		case endView:
-			a.endView(it.view)
-		case *endRead:
-			a.endRead(it)
-		case ChooseVictims:
-			a.hooks.Victims(a.store.VictimsEntry(it.seed))
-		case MergeAccesses:
-			moved = a.mergeAccesses(it.report) || moved
-		case Scrub:
-			a.scrub(it)
-		case StateRequest:
-			st := a.state()
-			st.Stats = a.store.Stats()
-			it <- st
-		case BeginSnapshot:
-			a.beginSnapshot(it)
-		case DiscardState:
-			moved, err = false, a.discard(it.UpTo) // the hash of the rest means nothing
-		case InstallSnapshot:
-			moved, err = true, a.installInRound(it.Meta)
-		}
+		err = a.run(item)
 		if errors.Is(err, ErrAbandoned) {
 			a.pauseRestOfRound()
 			return nil
 		}
 		if err = cmp.Or(err, a.store.ReadFailure()); err != nil {
 			return err
+		}
+		if a.IsAhead() {
+			a.current, a.next = nil, nil
+			return nil
 		}
 		if (i+1)%abandonedCheckItems == 0 {
 			a.dropAbandoned()
@@ -281,11 +262,78 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 	a.current, a.next = nil, nil
 	a.spillLater()
 	a.reportAccesses()
-	if moved {
-		a.hooks.Applied(a.state())
-		a.unanswered = nil
+	a.report()
+	return nil
+}
+
+// run executes one item.
+func (a *Applier) run(item ApplyItem) error {
+	switch it := item.(type) {
+	case *ApplyEntry:
+		a.hasMoved = true
+		return a.entryOfRound(it)
+	case *ConfirmedReads:
+		for i, b := range it.Batches {
+			a.prefetchReads(it.Batches, i)
+			a.read(b)
+		}
+	case LocalRead:
+		a.read(it.Batch)
+	case FetchedRead:
+		a.tryRead(it.Batch, it.fetches)
+		a.endFetch(it.values)
+	case endFetch:
+		a.endFetch(it.values)
+	case Prefetch:
+		a.prefetch(it.Batch)
+	case LookAhead:
+		a.lookAhead(it.Entries)
+	case Spill:
+		a.mustSpill, a.isSpillQueued = a.store.Spill(), false
+	case endView:
+		a.endView(it.view)
+	case *endRead:
+		a.endRead(it)
+	case ChooseVictims:
+		a.hooks.Victims(a.store.VictimsEntry(it.seed))
+	case MergeAccesses:
+		a.hasMoved = a.mergeAccesses(it.report) || a.hasMoved
+	case Scrub:
+		a.scrub(it)
+	case StateRequest:
+		st := a.state()
+		st.Stats = a.store.Stats()
+		it <- st
+	case BeginSnapshot:
+		a.beginSnapshot(it)
+	case DiscardState:
+		a.hasMoved = false // the hash of the rest means nothing
+		return a.discard(it.UpTo)
+	case InstallSnapshot:
+		a.hasMoved = true
+		return a.installInRound(it.Meta)
+	case *Trial:
+		return a.try(it)
 	}
 	return nil
+}
+
+// report calls ApplierHooks.Applied if the state has changed since its last call.
+func (a *Applier) report() {
+	if a.hasMoved {
+		a.hooks.Applied(a.state())
+		a.unanswered, a.hasMoved = nil, false
+	}
+}
+
+// itemsOfRound adds the items that have waited, if they need not wait any more.
+func (a *Applier) itemsOfRound(items []ApplyItem) ([]ApplyItem, error) {
+	if a.IsAhead() {
+		return a.decideTrial(items)
+	}
+	items = a.resume(items)
+	discardFirst(items)
+	return items, nil
 }
 
 // entryOfRound applies an entry. It reports a new level or a new limit for keys before the round ends. LacksRoomFor
@@ -311,8 +359,7 @@ func (a *Applier) installInRound(meta raft.SnapshotMeta) error {
 
 func (a *Applier) reportInRound() {
 	if len(a.next) > 0 {
-		a.hooks.Applied(a.state())
-		a.unanswered = nil
+		a.report()
 	}
 }
 
@@ -451,13 +498,7 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 	if cap(a.reply) > maxScratchBytes {
 		a.reply = nil
 	}
-	a.isExecuting = true
-	if a.KeepsReplies {
-		a.reply = a.store.Apply(e.Index, e.Data, a.reply[:0])
-	} else {
-		a.reply = a.store.Replay(e.Index, e.Data, a.reply)
-	}
-	a.isExecuting = false
+	a.execute(e, nil)
 	a.noteHistory()
 	a.waitsLate(e.Data)
 	a.wake()
@@ -468,9 +509,7 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 // answer applies the entry of a batch of this node.
 func (a *Applier) answer(e raft.Entry, b *Batch) {
 	a.store.Time(b.Stopwatch)
-	a.isExecuting = true
-	b.Reply = a.store.ApplyBatch(e.Index, e.Data, b.Commands, b.Reply)
-	a.isExecuting = false
+	a.execute(e, b)
 	a.store.Time(nil)
 	a.noteHistory()
 	if text := a.store.Refusal(); text != "" {
@@ -482,7 +521,7 @@ func (a *Applier) answer(e raft.Entry, b *Batch) {
 		a.hooks.Answered(b)
 	}
 	b.postpone(a.store.Postponed())
-	if len(b.Commands) == 0 && b.HasNext() && !b.IsNextSettled() {
+	if len(b.Commands) == 0 && b.HasNext() && !b.IsNextSettled() && !b.Unanswered()[0].NeedsTrial {
 		b.postponedAt, a.postponedIndex = cmp.Or(b.postponedAt, e.Index), e.Index
 	} else {
 		b.postponedAt = 0

@@ -77,6 +77,7 @@ type Batch struct {
 
 	// postponedAt is the index of the first entry in a row that was postponed as a whole, or 0. See backlog.go.
 	postponedAt  uint64
+	lostLeaders  int // see retryAfterLostLeader
 	isPrefetched bool
 	appliedMs    int64 // upMs when its newest entry was applied; its settled reads got their views then
 }
@@ -108,7 +109,7 @@ func (b *Batch) resetOutcome() {
 	b.Long, b.copying, b.Wait, b.wasShort = nil, nil, nil, false
 	b.Index, b.Term = 0, 0
 	b.entry, b.needsClock, b.isPrefetched = nil, false, false
-	b.proposed, b.term = false, 0
+	b.proposed, b.term, b.lostLeaders = false, 0, 0
 	b.refused, b.unknown, b.busy = "", false, false
 }
 
@@ -190,6 +191,8 @@ func (b *Batch) Next() bool {
 		for isSettled(rest[size:]) {
 			size++
 		}
+	case rest[0].NeedsTrial:
+		size = 1
 	case !b.wasShort:
 		size *= 2
 	}
@@ -300,6 +303,12 @@ func (b *Batch) Fail(text string) {
 			b.Reply = resp.AppendError(b.Reply, text)
 		}
 	}
+	b.finish()
+}
+
+// failCommand answers a batch whose only command was refused in its trial. Later parts run, as after any error.
+func (b *Batch) failCommand(text string) {
+	b.Reply = resp.AppendError(b.Reply, text)
 	b.finish()
 }
 

@@ -53,13 +53,21 @@ func (m *Machine) append(entry []byte) (uint64, error) {
 
 func (m *Machine) appendAt(entry []byte, now logTime) (uint64, error) {
 	fsm.Stamp(entry, now.tenths/10, m.rng.Uint64())
-	index, err := m.Core.Propose(entry)
+	index, err := m.appendData(entry)
 	if err == nil {
 		_, term := m.Core.Leader()
 		m.stamp = clockStamp{term: term, index: index, logTime: now}
 		m.logged = m.stamp
 	}
 	return index, err
+}
+
+// appendData appends an entry as it is.
+func (m *Machine) appendData(data []byte) (uint64, error) {
+	if m.trials.holdsLog() {
+		return 0, raft.ErrBusy
+	}
+	return m.Core.Propose(data)
 }
 
 // followClock sets the date back if the clock is far behind the log. An entry with the old date comes

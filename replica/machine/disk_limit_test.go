@@ -175,7 +175,7 @@ func TestANewLeaderWritesTheLimitOfAShortDiskBeforeTheFirstWrite(t *testing.T) {
 		want = append(want, string(entry))
 	}
 	for _, line := range []string{"SET a 1", "SET b 2"} {
-		if err := n.appendWrite(entryOf(line)); err != nil {
+		if err := n.appendWrite(entryOf(line), n.Core.ID()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -103,10 +103,10 @@ func TestABurstLeavesTheBytesThatAreReservedForOtherWrites(t *testing.T) {
 		alone.Disk(reportOf(test.freeKB<<10, 8<<20))
 		for m, want := range map[*Machine]int{leaderWith(t, test.freeKB<<10): test.onFollower, alone.Machine: test.onOwnDisk} {
 			taken := 0
-			for m.appendWrite(entryOf(test.line)) == nil {
+			for m.appendWrite(entryOf(test.line), m.Core.ID()) == nil {
 				taken++
 			}
-			if flush := m.appendWrite(entryOf("FLUSHALL")); taken != want || flush != nil {
+			if flush := m.appendWrite(entryOf("FLUSHALL"), m.Core.ID()); taken != want || flush != nil {
 				t.Errorf("%.10q with %d members: %d are taken, want %d; FLUSHALL: %v",
 					test.line, len(m.Core.Members()), taken, want, flush)
 			}

@@ -35,7 +35,11 @@ func (a *Applier) mustPause(next []ApplyItem) bool {
 func (a *Applier) mustWait(items []ApplyItem) bool {
 	switch it := items[0].(type) {
 	case *ApplyEntry:
-		return a.IsPaused() || a.changesKeys(it.Entry) && a.mustPause(items)
+		return a.IsPaused() || !a.IsAhead() && a.changesKeys(it.Entry) && a.mustPause(items)
+	case *Trial:
+		return a.IsPaused() || a.mustPause(items)
+	case CancelTrial: // it must stay behind its Trial
+		return a.IsPaused()
 	case *ConfirmedReads: // they must see all earlier entries
 		return a.IsPaused()
 	case LocalRead: // a settled one has its view, which may hold the room that is awaited
@@ -57,7 +61,7 @@ func (a *Applier) changesKeys(e raft.Entry) bool {
 }
 
 func (a *Applier) beginSnapshot(b BeginSnapshot) {
-	if a.IsPaused() {
+	if !b.IsHead && b.Meta.Index != a.index { // entries are paused, or that of a trial has overtaken b
 		b.Meta = raft.SnapshotMeta{Index: a.index, Term: a.term, Config: a.members}
 	}
 	a.DropSnapshot()

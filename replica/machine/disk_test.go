@@ -148,10 +148,10 @@ func TestWithoutRoomForASnapshotColdPagesChangeInOneEntryAtATime(t *testing.T) {
 		n := newAlone(t)
 		n.memory.data.used, n.disk.coldBytes = 200<<20, test.coldMB<<20
 		n.Disk(reportOf(test.freeMB<<20, 128<<20))
-		if err := n.appendWrite(entryOf(test.line)); err != nil {
+		if err := n.appendWrite(entryOf(test.line), n.Core.ID()); err != nil {
 			t.Fatalf("%+v: the first one: %v", test, err)
 		}
-		if err := n.appendWrite(entryOf(test.line)); !errors.Is(err, test.want) {
+		if err := n.appendWrite(entryOf(test.line), n.Core.ID()); !errors.Is(err, test.want) {
 			t.Errorf("%+v: the second one: %v", test, err)
 		}
 	}

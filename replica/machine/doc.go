@@ -8,6 +8,7 @@
 //	backlog.go     new writes wait while the applier is late
 //	forward.go     a follower passes its writes to the leader
 //	long_write.go  an entry that goes through the log in pieces
+//	trial.go       the leader executes a large command before it appends it; see also trial_applier.go
 //	read.go        a read waits for its read index, on the leader and on a follower
 //	applier.go     executes entries and reads; long_read.go, cold.go, blocking.go and abandoned.go belong to it
 //	snapshot.go    when a snapshot is due, and how far the log is compacted

@@ -101,7 +101,16 @@ const (
 	refusedForNow   = 0 // not the leader any more, or not able to take more
 	refusedDiskFull = 1
 	refusedDiverged = 2
+	refusedInTrial  = 3 // Data has the error
 )
+
+func forwardRefusal(o fsm.Origin, why uint64) peer.ReplicaMessage {
+	return peer.ReplicaMessage{Type: peer.MsgForwardReply, Boot: o.Boot, ID: o.Seq, Reject: true, Result: why}
+}
+
+func (m *Machine) sendRefusal(to raft.NodeID, refusal peer.ReplicaMessage) {
+	m.fx.Sends = append(m.fx.Sends, peer.Message{Message: raft.Message{From: m.Core.ID(), To: to}, Replica: refusal})
+}
 
 // forwardRefused handles a proposal that was certainly not appended. The node proposes it again
 // with the next tick. An immediate attempt would probably be refused again.
@@ -111,11 +120,13 @@ func (m *Machine) forwardRefused(msg *peer.ReplicaMessage) {
 		return
 	}
 	delete(m.pending, msg.ID)
-	switch msg.Result {
-	case refusedDiskFull:
+	switch why := msg.Result; {
+	case why == refusedDiskFull:
 		b.Fail(resp.ErrMisconf)
-	case refusedDiverged:
+	case why == refusedDiverged:
 		b.Fail(resp.ErrDiverged)
+	case why == refusedInTrial && len(msg.Data) == 1:
+		b.failCommand(string(msg.Data[0]))
 	default:
 		b.busy = true
 		m.refused = append(m.refused, b)
@@ -140,14 +151,17 @@ func (m *Machine) Unsent(msg *peer.Message) {
 // appended. It does not reply if it cannot know. This is so for a term that began before this
 // process: the process before it may have appended the entries. The follower then learns the
 // outcome from the entries of a later term.
-func (m *Machine) forwarded(msg *peer.Message) {
+//
+// If a trial begins, forwarded returns the entries after it.
+func (m *Machine) forwarded(msg *peer.Message) (rest [][]byte) {
 	leader, term := m.Core.Leader()
 	if msg.Term != term || msg.Term <= m.bootTerm {
-		return
+		return nil
 	}
 	m.seen.in(term)
 	appended := false
-	for _, entry := range msg.Replica.Data {
+	for rest = msg.Replica.Data; len(rest) > 0 && !m.trials.delaysWrites(); rest = rest[1:] {
+		entry := rest[0]
 		o, ok := fsm.EntryOrigin(entry)
 		if !ok || o.Seq <= m.seen.seq[o.Boot] {
 			continue
@@ -159,8 +173,9 @@ func (m *Machine) forwarded(msg *peer.Message) {
 			why = refusedDiverged
 		}
 		isOpen := leader == m.Core.ID() && !m.unconfirmed() && m.takesWrites()
-		if isOpen && isMember && fsm.CheckEntry(entry, m.limits.Databases) == nil {
-			err := m.appendWrite(entry)
+		isStale := fsm.IsTrialEntry(entry) && m.upMs()-m.round.queuedMs > maxTrialQueueMs
+		if isOpen && isMember && !isStale && fsm.CheckEntry(entry, m.limits.Databases) == nil {
+			err := m.appendWrite(entry, msg.From)
 			if err == nil {
 				appended = true
 				continue
@@ -169,18 +184,10 @@ func (m *Machine) forwarded(msg *peer.Message) {
 				why = refusedDiskFull
 			}
 		}
-		m.fx.Sends = append(m.fx.Sends, peer.Message{
-			Message: raft.Message{From: m.Core.ID(), To: msg.From},
-			Replica: peer.ReplicaMessage{
-				Type:   peer.MsgForwardReply,
-				Boot:   o.Boot,
-				ID:     o.Seq,
-				Reject: true,
-				Result: why,
-			},
-		})
+		m.sendRefusal(msg.From, forwardRefusal(o, why))
 	}
 	if appended {
 		m.Core.NotifyCommit(msg.From)
 	}
+	return rest
 }

@@ -309,7 +309,10 @@ type twoMachines struct {
 	writes   int // entries with writes that the follower has applied
 }
 
-func newTwoMachines() *twoMachines {
+// newTwoMachines returns a leader that refuses some proposals.
+func newTwoMachines() *twoMachines { return newTwoMachinesWith(1) }
+
+func newTwoMachinesWith(maxUncommittedBytes int) *twoMachines {
 	p := &twoMachines{lose: func() bool { return false }, answered: map[*Batch]int{}}
 	disk := raft.State{Snapshot: raft.SnapshotMeta{Config: members(2)}}
 	for i, member := range members(2).Members {
@@ -317,7 +320,7 @@ func newTwoMachines() *twoMachines {
 		core := raft.New(raft.Config{
 			ID: member.ID, Incarnation: member.Incarnation, ElectionTicks: 20 + 20*i, HeartbeatTicks: 2, Rand: rng,
 			MaxAppendBytes: 1 << 20, MaxInflightBytes: 1 << 20, CacheBytes: 1 << 20,
-			MaxUncommittedBytes: 1, // so the leader refuses some proposals
+			MaxUncommittedBytes: maxUncommittedBytes,
 		}, disk)
 		p.nodes[i] = New(core, disk.Snapshot, uint64(i+1), 1000, rng, Limits{Databases: 1, TimeoutMs: 1000, SnapshotBytes: 64 << 20})
 		p.nodes[i].levels.inForce = fsm.LowestLevel

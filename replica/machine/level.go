@@ -46,7 +46,7 @@ func (m *Machine) raiseLevel() {
 	if next <= m.logLevel() {
 		return
 	}
-	if _, err := m.Core.Propose(fsm.LevelEntry(next)); err != nil {
+	if _, err := m.appendData(fsm.LevelEntry(next)); err != nil {
 		return
 	}
 	_, l.term = m.Core.Leader()

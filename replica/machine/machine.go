@@ -74,6 +74,7 @@ type Machine struct {
 	DurableFrames     uint64 // number of the newest frame of the log that survives a power failure
 	IsStopping        bool   // the node must not get the leadership any more
 	HearsChanges      bool   // clients wait for changes outside the state, such as in XREAD
+	ApplierProgress   uint64 // grows while the applier works, also within an entry
 
 	stale     staleCheck
 	admission admission
@@ -86,6 +87,7 @@ type Machine struct {
 	refused []*Batch          // refused by the leader; proposed again after the next tick
 	long    longWrites
 	backlog ownBacklog
+	trials  trials
 
 	forwards [][]byte // entries of this turn for another leader
 	losses   losses
@@ -250,7 +252,7 @@ func (m *Machine) propose(b *Batch) {
 	fsm.SetOrigin(b.entry, fsm.Origin{Boot: m.boot, Seq: m.seq})
 	b.busy = false
 	if leader == m.Core.ID() {
-		if err := m.appendWrite(b.entry); errors.Is(err, raft.ErrNoRoom) {
+		if err := m.appendWrite(b.entry, leader); errors.Is(err, raft.ErrNoRoom) {
 			b.Fail(resp.ErrMisconf)
 			return
 		} else if err != nil {
@@ -271,9 +273,10 @@ func (m *Machine) Leads() bool {
 	return leader == m.Core.ID()
 }
 
-// appendWrite appends a client's write, if the memory and the disks of the members have room.
-func (m *Machine) appendWrite(entry []byte) error {
-	if m.awaitsFirstLimits() || !m.memory.takesNow(len(entry), m.Core.UncommittedBytes()) {
+// appendWrite appends the write of a client of a member, if the memory and the disks of the members have room. For a
+// large command it begins the trial.
+func (m *Machine) appendWrite(entry []byte, from raft.NodeID) error {
+	if m.trials.delaysWrites() || m.awaitsFirstLimits() || !m.memory.takesNow(len(entry), m.Core.UncommittedBytes()) {
 		return raft.ErrBusy
 	}
 	m.renewLimitsOfDisks()
@@ -281,6 +284,9 @@ func (m *Machine) appendWrite(entry []byte) error {
 	m.disk.hasDelayed = errors.Is(err, errAwaitsRoom)
 	if err != nil {
 		return err
+	}
+	if fsm.IsTrialEntry(entry) {
+		return m.announceTrial(entry, from)
 	}
 	_, err = m.append(entry)
 	if err == nil {
@@ -360,6 +366,7 @@ func (m *Machine) Tick() {
 	m.refused = nil
 	if m.ticks%expireEveryTicks == 0 {
 		m.watchBacklog()
+		m.awaitTrial()
 		m.expire()
 	}
 	if m.ticks%compactEveryTicks == 0 {
@@ -379,6 +386,9 @@ func (m *Machine) Tick() {
 // IdleTicks returns how many ticks may be skipped if nothing else happens.
 func (m *Machine) IdleTicks() int {
 	if len(m.pending)+len(m.waiting)+len(m.refused)+len(m.reads.asked)+len(m.requests) > 0 || m.ThrottledFor() != "" {
+		return 1
+	}
+	if m.trials.phase != noTrial {
 		return 1
 	}
 	return m.Core.IdleTicks()
@@ -458,6 +468,7 @@ func (m *Machine) Wrote(seq uint64) {
 
 // Flush ends a turn and returns its effects.
 func (m *Machine) Flush() Effects {
+	m.continueTrial()
 	m.raiseLevel()
 	m.sendPieces()
 	m.startRound()
@@ -470,6 +481,7 @@ func (m *Machine) Flush() Effects {
 		m.disk.logged(out.Write)
 		m.loggedTime(out.Write.Entries)
 		m.lookAhead(out.Write)
+		m.trials.noteAnnouncement(out.Write.Entries)
 	}
 	for i := range out.Sends {
 		s := &out.Sends[i]
@@ -483,6 +495,7 @@ func (m *Machine) Flush() Effects {
 		m.install(*out.Install)
 	}
 	m.handOver(out.Committed)
+	m.handOverTrial()
 	m.sampleApply()
 	m.round.committed(m.handed, m.UpMicros)
 	if out.Write != nil {
@@ -604,7 +617,7 @@ func (m *Machine) retryOlderTerms(term uint64) {
 	for _, seq := range sortedKeys(m.pending) {
 		if b := m.pending[seq]; b.term < term {
 			delete(m.pending, seq)
-			m.waiting = append(m.waiting, b)
+			m.retryAfterLostLeader(b)
 		}
 	}
 }

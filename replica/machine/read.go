@@ -139,6 +139,9 @@ func (m *Machine) clockIndex(needsClock bool) uint64 {
 	}
 	_, term := m.Core.Leader()
 	if m.stamp.term != term || m.stamp.ms() < wanted {
+		if m.trials.holdsLog() { // the entry after that of the trial has the time
+			return m.trials.entry.Index + 1
+		}
 		if m.hasOnlyRoomForFlush() { // the read could show an expired key, so it waits for the next entry
 			return m.Core.Status().LastIndex + 1
 		}
@@ -202,6 +205,17 @@ func (m *Machine) confirmed(states []raft.ReadState, failed []uint64) {
 		}
 		m.reads.early = nil
 	}
+}
+
+// batches returns the reads that wait for the leader.
+func (r *reads) batches() (all []*Batch) {
+	for _, id := range sortedKeys(r.asked) {
+		all = append(all, r.asked[id].Batches...)
+	}
+	for _, g := range r.confirmed {
+		all = append(all, g.Batches...)
+	}
+	return all
 }
 
 // expire answers reads whose timeout has ended. They were not executed.

@@ -24,6 +24,7 @@ const farAway = 4
 type round struct {
 	forwarded      []peer.Message // from followers, for the next round
 	forwardedBytes int64
+	queuedMs       int64    // since when forwarded has not been empty
 	write          uint64   // the newest write that needs an fsync
 	far            bool     // the followers are far away
 	probe          struct { // measures the time of one write
@@ -38,6 +39,9 @@ type round struct {
 // and send new ones. So the oldest are dropped, as if the network had lost them.
 func (m *Machine) queueForward(msg peer.Message) {
 	r := &m.round
+	if len(r.forwarded) == 0 {
+		r.queuedMs = m.upMs()
+	}
 	r.forwarded = append(r.forwarded, msg)
 	r.forwardedBytes += forwardBytes(&msg)
 	if m.limits.MaxPinnedBytes == 0 {
@@ -62,16 +66,35 @@ func forwardBytes(msg *peer.Message) int64 {
 }
 
 // startRound proposes all waiting writes, unless a round is in progress. Waiting reads continue as
-// soon as there is a leader.
+// soon as there is a leader. A trial ends the round, so own and forwarded writes take turns to be the first.
 func (m *Machine) startRound() {
-	if m.Leads() && (!m.roundOver() || m.pausesWrites()) {
+	if m.Leads() && (m.trials.delaysWrites() || !m.roundOver() || m.pausesWrites()) {
 		return
 	}
-	forwarded := m.round.forwarded
-	m.round.forwarded, m.round.forwardedBytes = nil, 0
-	for i := range forwarded {
-		m.forwarded(&forwarded[i])
+	if m.trials.wasForwarded {
+		m.proposeWaiting()
+		m.appendForwarded()
+	} else {
+		m.appendForwarded()
+		m.proposeWaiting()
 	}
+}
+
+func (m *Machine) appendForwarded() {
+	r := &m.round
+	for len(r.forwarded) > 0 && !m.trials.delaysWrites() {
+		msg := &r.forwarded[0]
+		r.forwardedBytes -= forwardBytes(msg)
+		msg.Replica.Data = m.forwarded(msg)
+		if len(msg.Replica.Data) > 0 {
+			r.forwardedBytes += forwardBytes(msg)
+			return
+		}
+		*msg, r.forwarded = peer.Message{}, r.forwarded[1:]
+	}
+}
+
+func (m *Machine) proposeWaiting() {
 	if leader, _ := m.Core.Leader(); len(m.waiting) == 0 || leader == "" {
 		return
 	}

@@ -277,7 +277,7 @@ func TestALeaderAbandonsEntriesThatNoMajorityHasRoomFor(t *testing.T) {
 		m := leaderOf(t, members(3))
 		confirmsAll(m, "n2")
 		confirmsAll(m, "n3")
-		if err := m.appendWrite(entryOf("SET k v")); err != nil {
+		if err := m.appendWrite(entryOf("SET k v"), m.Core.ID()); err != nil {
 			t.Fatal(err)
 		}
 		rest(m)

@@ -74,6 +74,7 @@ type Heap struct {
 
 	gaps      gapWatch
 	awaitDisk func() bool
+	asked     func(fits bool) // see OnAsked
 
 	keyBytes, pinnedBytes atomic.Int64 // see NoteKeys
 
@@ -101,7 +102,7 @@ type reservation struct {
 // NewHeap returns the Heap of a node with so many bytes; 0: there is no limit. runtime may be nil.
 func NewHeap(heapBytes int64, runtime Runtime) *Heap {
 	h := &Heap{plan: fsm.PlanMemory(heapBytes), holders: map[*func()]bool{}}
-	h.awaitDisk = func() bool { return false }
+	h.awaitDisk, h.asked = func() bool { return false }, func(bool) {}
 	if heapBytes > 0 {
 		h.runtime = runtime
 	}
@@ -230,6 +231,14 @@ func (h *Heap) AwaitFree(bytes int) (fits bool) { return h.prepare(nil, bytes, t
 
 func (h *Heap) prepare(who *fsm.Requester, bytes int, isNeeded bool, allocate func()) (fits bool) {
 	isApplier := who == nil || !who.IsView
+	fits = h.findRoom(isApplier, bytes, isNeeded, allocate)
+	if isApplier && isNeeded {
+		h.asked(fits)
+	}
+	return fits
+}
+
+func (h *Heap) findRoom(isApplier bool, bytes int, isNeeded bool, allocate func()) (fits bool) {
 	switch {
 	case h.tryAllocate(bytes, allocate):
 		return isNeeded || !h.isThrashing.Load() || !h.isThrashing.Swap(false)
@@ -284,6 +293,10 @@ func (h *Heap) CollectIfFull() {
 // OnOverdraft makes the applier call await before it passes the limit of the heap. That should wait while the disk
 // takes no values, and report whether it has waited. Call OnOverdraft before the applier runs.
 func (h *Heap) OnOverdraft(await func() bool) { h.awaitDisk = await }
+
+// OnAsked makes the applier call asked after each request for memory that it cannot do without. asked may panic. Call
+// OnAsked before the applier runs.
+func (h *Heap) OnAsked(asked func(fits bool)) { h.asked = asked }
 
 // StillLacksRoom reports whether the heap is over its limit. The applier calls it while it waits for the disk. It
 // answers late batches meanwhile, so it counts as running.

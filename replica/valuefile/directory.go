@@ -37,7 +37,7 @@ type valueFile struct {
 	hash       uint64         // see FileID
 	hasHash    bool
 	sets       int  // that have the file
-	isUnused   bool // it is from an earlier process, and the loaded snapshot has not named it
+	isUnused   bool // it is from an earlier state, and the loaded snapshot has not named it
 	// leftGarbageBytes would have been freed by a compaction, but a reader held the file.
 	leftGarbageBytes int64
 }
@@ -267,15 +267,49 @@ func (v *Files) KeepOnly(chain wal.Chain) error {
 	return v.RemoveUnused()
 }
 
-// RemoveAll deletes all files, because the newest snapshot is not thin and replaces the state.
-func (v *Files) RemoveAll() error {
-	v.writing.Lock()
-	err := v.flush(true) // older views may still read these values
-	v.writing.Unlock()
-	if err != nil && !wal.IsFull(err) {
+// ReturnTo deletes the files that the newest snapshot does not name, because the state will be loaded from it again.
+// chain is empty if there is no snapshot. No value may be appended meanwhile.
+func (v *Files) ReturnTo(chain wal.Chain) error {
+	v.mu.Lock()
+	v.endActive()
+	for _, f := range v.set.files {
+		f.isUnused = true
+	}
+	v.mu.Unlock()
+	for _, f := range chain {
+		if !f.IsThin {
+			break
+		}
+		if err := eachOmitted(f, v.markerOfUsed()); err != nil {
+			return err
+		}
+	}
+	if err := v.RemoveUnused(); err != nil {
 		return err
 	}
-	err = v.remove(func(*valueFile) bool { return true })
+	if err := v.flushAll(); err != nil { // a file stays until its last values are written, which may fit only now
+		return err
+	}
+	defer v.checkReserve()
+	return v.RemoveUnused()
+}
+
+// flushAll writes all values that the disk has room for.
+func (v *Files) flushAll() error {
+	v.writing.Lock()
+	defer v.writing.Unlock()
+	if err := v.flush(true); !wal.IsFull(err) {
+		return err
+	}
+	return nil
+}
+
+// RemoveAll deletes all files, because the newest snapshot is not thin and replaces the state.
+func (v *Files) RemoveAll() error {
+	if err := v.flushAll(); err != nil { // older views may still read these values
+		return err
+	}
+	err := v.remove(func(*valueFile) bool { return true })
 	v.closeRetired()
 	v.checkReserve() // the values of the snapshot come next
 	return err

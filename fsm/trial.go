@@ -1,0 +1,123 @@
+package fsm
+
+import (
+	"bytes"
+
+	"redoubt/fsm/acl"
+)
+
+// The limits of a command are estimates. If one is too low, a node runs out of memory or disk in the middle of a
+// committed entry, and so do all others, and again at each start. So a large command reaches the log only after the
+// leader has executed it with its real memory and disk. That is its trial (see replica/machine/trial.go).
+//
+// Nobody knows the size of a command before it runs. So each one begins as usual. When it has taken a small part of
+// what the limits allow, all nodes undo and postpone it. Its node sends it again, alone and with NeedsTrial.
+
+// errNeedsTrial ends such a command. No client gets it.
+const errNeedsTrial = "needs a trial"
+
+// untriedBytes returns how large a command may be without a trial; 0: there is no limit.
+func (s *executor) untriedBytes(c *Command) int64 {
+	isOfClient := s.entry.origin.Boot != 0 && (c.Exec != nil || c.User != acl.Node)
+	if !s.followsPlan() || !isOfClient || c.NeedsTrial || c.Waiting != nil {
+		return 0
+	}
+	bytes := lowerLimit(s.settings.MaxPinnedBytes()/4, int64(s.settings[maxRewrite])/2)
+	return max(bytes, shareBytes) + s.share.entryBytes
+}
+
+// countSize adds to the size of a command: what it allocates, and what it may write to the disk. The count is rough.
+// It only has to be right within the factor between untriedBytes and the real room.
+func (m *meter) countSize(bytes int64) {
+	m.sizeBytes += bytes
+	if m.sizeBytes > m.maxUntriedBytes && m.maxUntriedBytes > 0 && !m.onlyCounts {
+		m.needsTrial = true
+		panic(overLimit(errNeedsTrial))
+	}
+}
+
+// IsTrialEntry reports whether the command of an entry has NeedsTrial.
+func IsTrialEntry(entry []byte) bool {
+	if _, isEntry := EntryTime(entry); !isEntry {
+		return false
+	}
+	commands := bytes.TrimPrefix(entry[headerLength:], []byte{tagFullDisk})
+	return len(commands) > 0 && commands[0] == tagTrial
+}
+
+// TrialClient is what a trial needs of a client of this node. It does not refer to the batch, which may be answered
+// and reused meanwhile.
+type TrialClient struct {
+	stopwatch *Stopwatch
+	noTouch   bool
+}
+
+// TrialClient takes the command with NeedsTrial. w is the Stopwatch of its batch, and may be nil.
+func (w *Stopwatch) TrialClient(c *Command) *TrialClient { return &TrialClient{w.another(), c.NoTouch} }
+
+// trialOutcome is what a trial keeps for CommitTrial.
+type trialOutcome struct {
+	reply       []byte
+	timing      timing
+	isPostponed bool
+}
+
+// Try applies an entry for which IsTrialEntry is true, although it is not in the log yet. The entry must have the time
+// of the one before it. client is nil if the entry is from another node.
+//
+// If the command passes a limit, Try returns the error, and the state is as before. Otherwise the Store must not be
+// used before CommitTrial, and nobody learns of the changes until then. If the entry is lost, drop the Store.
+func (s *Store) Try(index uint64, entry []byte, client *TrialClient) (errText string) {
+	indexBefore, burstBefore := s.index, s.burst
+	s.isTrial, s.trial = true, trialOutcome{}
+	s.beginEntry(index, entry)
+	c := &s.nextWrites()[0]
+	if client != nil {
+		c.NoTouch, s.stopwatch = client.noTouch, client.stopwatch
+		s.observer.beginOwn(c)
+	}
+	s.stopwatch.start()
+	s.trial.isPostponed = s.postpones(c)
+	if !s.trial.isPostponed {
+		s.trial.reply = s.executeLogged(c, &seeds{s.entry.seed}, nil)
+		s.trial.timing = s.stopwatch.timingOf(c)
+	}
+	*c, s.stopwatch = Command{}, nil
+	if s.refusal == "" {
+		s.endEntry(entry)
+		return ""
+	}
+	s.index, s.burst, s.isTrial = indexBefore, burstBefore, false
+	s.endDryRuns()
+	s.forgetEntry(entry)
+	return s.refusal
+}
+
+// CommitTrial reports the changes of Try, and appends the reply. batch is as for ApplyBatch, or nil on a node where
+// nobody reads the reply.
+func (s *Store) CommitTrial(batch []Command, dst []byte) []byte {
+	outcome := s.trial
+	s.isTrial, s.trial, s.isReplaying, s.postponed = false, trialOutcome{}, batch == nil, 0
+	outcome.reply = s.report(outcome.reply)
+	s.endReports()
+	s.isReplaying, s.call.out = false, nil
+	s.stopwatch.start()
+	switch {
+	case outcome.isPostponed:
+		s.postponed = 1
+	case batch != nil:
+		s.stopwatch.add(&batch[0], outcome.timing)
+	}
+	if len(dst) == 0 && len(outcome.reply) > cap(dst) {
+		return outcome.reply
+	}
+	return s.appendOutcome(dst, outcome.reply)
+}
+
+// undoWithScript ends a command whose script was undone, if the command must then leave nothing at all. Otherwise
+// EVAL would store its code, and REDOUBT ONCE its error.
+func (s *executor) undoWithScript() {
+	if errText := s.meter.undoneScript; errText != "" && (s.meter.needsTrial || s.isTrial) {
+		panic(overLimit(errText))
+	}
+}

@@ -1,0 +1,172 @@
+package fsm
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
+	"redoubt/resp"
+)
+
+// entryOfClient returns an entry with an origin.
+func entryOfClient(timeMs int64, batch ...Command) []byte {
+	entry := entryOf(timeMs, 1, batch...)
+	SetOrigin(entry, Origin{7, 1})
+	return entry
+}
+
+// coldHashes returns the smallest node, with more data than it can keep in memory.
+func coldHashes() *Store {
+	s := storeWithHeap(Config{}, 115, 0)
+	for range 12 {
+		fill := "for i = 1, 1000 do redis.call('hset', 'h', redis.call('incr', 'n'), ('v'):rep(3000)) end"
+		applyAlone(s, commandIn(0, "EVAL", fill, "0"))
+	}
+	return s
+}
+
+func TestOnlyLargeCommandsOfClientsNeedATrial(t *testing.T) {
+	changes := func(n int) Command { return evalOf(fmt.Sprintf("for i = 1, %d do r('hset', 'h', i, 'x') end", n)) }
+	queued := func(n int, c Command) Command {
+		return Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{c}, n)}}
+	}
+	ofNode := changes(5000)
+	ofNode.User = acl.Node
+	once := commandIn(0, "REDOUBT", "ONCE", "1000-1")
+	once.Args = append(once.Args, changes(5000).Args...)
+	for name, test := range map[string]struct {
+		command    Command
+		needsTrial bool
+	}{
+		"a thousand changes of cold items": {changes(1000), false},
+		"five thousand of them":            {changes(5000), true},
+		"the same with an id":              {once, true},
+		"the same from the node itself":    {ofNode, false},
+		"the same in a transaction":        {queued(5000, commandIn(0, "HSET", "h", "1", "x")), true},
+		"the same in many scripts":         {queued(50, changes(100)), true},
+		"a script that catches errors":     {evalOf("for i = 1, 5000 do pcall(redis.pcall, 'hset', 'h', i, 'x') end"), true},
+		"many changes of one small key":    {evalOf("for i = 1, 300000 do r('incr', 'n') end"), true},
+		"many copies":                      {evalOf("r('setrange', 's', 1e6, 'x') for i = 1, 20 do r('bitop', 'not', 't', 's') end"), true},
+		"a long value":                     {commandIn(0, "SET", "k", strings.Repeat("v", 9<<20)), false},
+		"a long computation":               {evalOf("for i = 1, 1e7 do end r('incr', 'n')"), false},
+		"the deletion of a large value":    {commandIn(0, "DEL", "h"), false},
+		"the deletion of all data":         {commandIn(0, "FLUSHALL"), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			origin, other := coldHashes(), coldHashes()
+			c, incr := test.command, commandIn(0, "INCR", "around")
+			if c.Exec == nil && name != "the same from the node itself" {
+				c.User = origin.users.Default().ID
+			}
+			batch := []Command{incr, c, incr}
+			entry, data := entryOfClient(1000, batch...), origin.space.RecordDigest(0, origin.space.Place([]byte("h")), []byte("h"))
+			scripts, index := origin.code.Digest(), origin.Index()+1
+			reply := string(origin.ApplyBatch(index, entry, batch, nil))
+			if string(other.Apply(index, entry, nil)) != reply || origin.Hash() != other.Hash() {
+				t.Fatalf("the nodes differ: %.100q", reply)
+			}
+			if batch[1].NeedsTrial != test.needsTrial || strings.Contains(reply, "\n-") {
+				t.Fatalf("it needs a trial: %v; the replies are %.100q", batch[1].NeedsTrial, reply)
+			}
+			if !test.needsTrial {
+				return
+			}
+			isUndone := data == origin.space.RecordDigest(0, origin.space.Place([]byte("h")), []byte("h"))
+			if reply != ":1\r\n" || origin.Postponed() != 2 || !isUndone || scripts != origin.code.Digest() {
+				t.Fatalf("%d commands are postponed after %.100q, or something is left", origin.Postponed(), reply)
+			}
+			entry = entryOfClient(1000, batch[1])
+			errText := origin.Try(index+1, entry, nil)
+			reply = string(origin.CommitTrial(nil, nil))
+			if errText != "" || string(other.Apply(index+1, entry, nil)) != reply || origin.Hash() != other.Hash() {
+				t.Errorf("the trial ends with %q and %.100q, or the nodes differ", errText, reply)
+			}
+		})
+	}
+}
+
+// One node tries each command that may be large, and the other one gets it only if it has passed.
+func TestATrialIsAnEntryOrNothing(t *testing.T) {
+	refusals := 0
+	for seed := range uint64(runsOf(60)) {
+		traffic, leader, follower := newTraffic(seed), newest(propertyConfig), newest(propertyConfig)
+		var ofLeader, ofFollower heard
+		leader.Listen(&ofLeader)
+		follower.Listen(&ofFollower)
+		applyBoth := func(entry []byte) {
+			leader.Apply(leader.Index()+1, entry, nil)
+			follower.Apply(follower.Index()+1, entry, nil)
+		}
+		for step := range 300 {
+			_, entry := traffic.entry(leader)
+			applyBoth(entry)
+			applyBoth(entryOf(traffic.ms, 1, commandIn(0, "REDOUBT", "SET", "script-max-steps", pickOf(traffic.rng, "1000", "100000"))))
+			c := traffic.command(leader)
+			if c.Class() != command.Write || c.Waiting != nil || c.Gone != nil {
+				continue
+			}
+			c.NeedsTrial = true
+			applyBoth(entryOf(traffic.ms, 1))
+			entry, index := entryOfClient(traffic.ms, c), leader.Index()+1
+			ofLeader, ofFollower = heard{}, heard{}
+			errText := leader.Try(index, entry, &TrialClient{})
+			var reply, want []byte
+			switch {
+			case len(ofLeader.changes)+len(ofLeader.messages)+ofLeader.ends > 0:
+				t.Fatalf("seed %d, step %d: the listener has heard of a trial", seed, step)
+			case errText == "":
+				reply, want = leader.CommitTrial([]Command{c}, []byte("+1\r\n")), follower.Apply(index, entry, []byte("+1\r\n"))
+			default:
+				refusals++
+			}
+			isSameState := leader.Hash() == follower.Hash() && leader.Index() == follower.Index()
+			if !isSameState || !bytes.Equal(reply, want) || fmt.Sprint(ofLeader) != fmt.Sprint(ofFollower) {
+				t.Fatalf("seed %d, step %d: the nodes differ after %.200q, with %q and %.100q", seed, step, c.Args, errText, reply)
+			}
+		}
+	}
+	if refusals == 0 {
+		t.Error("no trial was refused")
+	}
+}
+
+func TestARefusedTrialRemovesNoExpiredKey(t *testing.T) {
+	s := newest(Config{})
+	applyAlone(s, evalOf("for i = 1, 100000 do r('set', i, 1, 'px', 1) end"))
+	s.Apply(s.Index()+1, entryOf(2000, 1), nil)
+	endless, before := evalOf("r('get', 99999) while true do end"), s.Hash()
+	endless.NeedsTrial = true
+	errText := s.Try(s.Index()+1, entryOfClient(2000, endless), nil)
+	if resp.LimitOf([]byte(errText)) != "script-max-steps" || s.Hash() != before || s.space.Len(0) == 0 {
+		t.Errorf("%q, and %d keys are left", errText, s.space.Len(0))
+	}
+}
+
+func TestTheCommandOfATrialIsAloneInItsEntry(t *testing.T) {
+	set, large := commandIn(0, "SET", "k", "v"), commandIn(0, "BLPOP", "k", "0")
+	large.NeedsTrial = true
+	waiting := large
+	waiting.Waiting = &Waiting{}
+	alone := entryOf(1, 1, large)
+	onFullDisk, _ := ForFullDisk(alone, HighestLevel)
+	for name, test := range map[string]struct {
+		entry   []byte
+		isValid bool
+	}{
+		"alone":             {alone, true},
+		"on a full disk":    {onFullDisk, true},
+		"before another":    {entryOf(1, 1, large, set), false},
+		"after another":     {entryOf(1, 1, set, large), false},
+		"one that may wait": {entryOf(1, 1, waiting), false},
+		"without a command": {alone[:headerLength+1], false},
+	} {
+		if err := CheckEntry(test.entry, 1); (err == nil) != test.isValid || test.isValid && !IsTrialEntry(test.entry) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

@@ -1,0 +1,234 @@
+package machine
+
+import (
+	"slices"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/resp"
+)
+
+// Nobody can refuse an entry that is in the log. So the leader executes a large command before it appends it. That is
+// the trial of the command (see fsm/trial.go). A command that the leader cannot finish reaches no log, so no other node
+// and no later start meets it.
+//
+//  1. The leader appends an announcement. It is an entry with only the time. Then it appends nothing for a while.
+//  2. Its applier executes the command as the next entry, and tells nobody of the changes (trial_applier.go).
+//  3. If that succeeds, the leader appends the entry. Otherwise it appends an empty one, and refuses the command.
+//  4. When the entry is committed, the applier keeps the state. If the trial is canceled first, it loads the old one.
+//
+// The other members only apply their log. While an announcement is its last entry, their clients do not time out.
+
+const (
+	// maxTrialStallMs is how long the cluster waits for an applier that shows no progress.
+	maxTrialStallMs = 30_000
+	// maxTrialQueueMs is how long a forwarded command may wait for its trial. Then its node must send it again, which
+	// it does only if the client still waits.
+	maxTrialQueueMs = 10_000
+	// maxLostLeaders keeps a command that ends its leader from ending all members in turn.
+	maxLostLeaders = 2
+)
+
+// announcementOrigin belongs to no process.
+var announcementOrigin = fsm.Origin{Seq: 1}
+
+type trialPhase uint8
+
+const (
+	noTrial        trialPhase = iota
+	trialAnnounced            // the applier has not got all entries before it
+	trialRunning
+	trialEnded    // its result waits for the log
+	trialAppended // the entry is not committed yet
+)
+
+// trials is what the machine knows about trials.
+type trials struct {
+	isAnnounced bool // by the last entry of the log
+
+	// Only used by the leader.
+	trial
+	isApplierBusy bool // it has not ended the newest Trial, which may be canceled
+	wasForwarded  bool // the newest one; see startRound
+}
+
+type trial struct {
+	phase   trialPhase
+	entry   raft.Entry
+	from    raft.NodeID // has the client
+	errText string
+
+	progress   uint64 // see Machine.ApplierProgress
+	progressMs int64
+}
+
+// holdsLog reports whether the next index of the log is reserved.
+func (t *trial) holdsLog() bool { return t.phase != noTrial && t.phase != trialAppended }
+
+// announceTrial begins the trial of an entry that a member has proposed.
+func (m *Machine) announceTrial(entry []byte, from raft.NodeID) error {
+	if m.trials.isApplierBusy {
+		return raft.ErrBusy
+	}
+	announcement := fsm.AppendEntry(nil, nil)
+	fsm.SetOrigin(announcement, announcementOrigin)
+	index, err := m.append(announcement)
+	if err != nil {
+		return err
+	}
+	fsm.Stamp(entry, m.stamp.ms(), m.rng.Uint64())
+	m.trials.wasForwarded = from != m.Core.ID()
+	m.trials.trial = trial{
+		phase: trialAnnounced, from: from, progress: m.ApplierProgress, progressMs: m.upMs(),
+		entry: raft.Entry{Type: raft.EntryCommand, Index: index + 1, Term: m.stamp.term, Data: entry},
+	}
+	return nil
+}
+
+// delaysWrites reports whether the leader takes no write now. A trial whose entry is not committed yet would not know
+// on which state it builds.
+func (t *trials) delaysWrites() bool { return t.phase != noTrial }
+
+// TrialEnded takes the result of a Trial. errText is "" if the command has passed.
+func (m *Machine) TrialEnded(errText string) {
+	t := &m.trials
+	t.isApplierBusy = false
+	if t.phase == trialRunning {
+		t.phase, t.errText = trialEnded, errText
+	}
+}
+
+// continueTrial is called in each turn, before the core is flushed.
+func (m *Machine) continueTrial() {
+	t := &m.trials
+	if t.phase == noTrial {
+		return
+	}
+	if t.progress != m.ApplierProgress {
+		t.progress, t.progressMs = m.ApplierProgress, m.upMs()
+	}
+	status := m.Core.Status()
+	switch {
+	case !m.Leads() || status.Term != t.entry.Term:
+		m.cancelTrial()
+	case t.phase == trialAppended:
+	case status.LastIndex+1 != t.entry.Index: // a change of the members has taken the index
+		m.cancelTrial()
+	case t.phase == trialEnded:
+		m.appendTrial()
+	case m.upMs()-t.progressMs > maxTrialStallMs:
+		m.cancelTrial()
+	}
+}
+
+// handOverTrial is called after the applier has got the committed entries.
+func (m *Machine) handOverTrial() {
+	switch t := &m.trials; {
+	case t.phase == trialAnnounced && m.handed+1 == t.entry.Index:
+		t.phase, t.isApplierBusy = trialRunning, true
+		m.fx.Apply = append(m.fx.Apply, &Trial{Entry: t.entry, client: m.trialClient()})
+	case t.phase == trialAppended && m.handed >= t.entry.Index:
+		t.trial = trial{}
+	}
+}
+
+func (m *Machine) trialClient() *fsm.TrialClient {
+	origin, _ := fsm.EntryOrigin(m.trials.entry.Data)
+	if b := m.pending[origin.Seq]; b != nil && origin.Boot == m.boot {
+		return b.Stopwatch.TrialClient(&b.Commands[0])
+	}
+	return nil
+}
+
+// appendTrial ends the hold on the log. The core refuses that during a transfer of the leadership.
+func (m *Machine) appendTrial() {
+	t := &m.trials
+	if t.errText != "" {
+		if _, err := m.Core.Propose(m.emptyEntry()); err == nil {
+			m.refuseTrial(refusedInTrial)
+			m.tickClockNow()
+		}
+		return
+	}
+	if _, err := m.Core.Propose(t.entry.Data); err == nil {
+		t.phase = trialAppended
+		m.disk.appendedBytes += loggedBytes(t.entry.Data)
+		m.tickClockNow() // see clockIndex
+		m.Core.NotifyCommit(t.from)
+	}
+}
+
+// emptyEntry returns an entry with the time of the announcement.
+func (m *Machine) emptyEntry() []byte {
+	entry := fsm.AppendEntry(nil, nil)
+	fsm.Stamp(entry, m.stamp.ms(), m.rng.Uint64())
+	return entry
+}
+
+// cancelTrial gives a trial up. If its entry is in the log, the log decides about it as about any other.
+func (m *Machine) cancelTrial() {
+	t := &m.trials
+	if t.phase != trialAnnounced {
+		m.fx.Apply = append(m.fx.Apply, CancelTrial{})
+	}
+	if t.phase == trialAppended {
+		t.trial = trial{}
+		return
+	}
+	m.refuseTrial(refusedForNow)
+	m.tickClockNow() // it ends the announcement
+	m.tickClockNow() // see clockIndex
+}
+
+// refuseTrial ends a trial whose entry was not appended, and tells that to the node of the client.
+func (m *Machine) refuseTrial(why uint64) {
+	t := m.trials.trial
+	m.trials.trial = trial{}
+	origin, _ := fsm.EntryOrigin(t.entry.Data)
+	refusal := forwardRefusal(origin, why)
+	if why == refusedInTrial {
+		refusal.Data = [][]byte{[]byte(t.errText)}
+	}
+	if t.from == m.Core.ID() {
+		m.forwardRefused(&refusal)
+		return
+	}
+	m.sendRefusal(t.from, refusal)
+}
+
+// noteAnnouncement is called with the entries that go to the log.
+func (t *trials) noteAnnouncement(entries []raft.Entry) {
+	if n := len(entries); n > 0 {
+		origin, _ := fsm.EntryOrigin(entries[n-1].Data)
+		t.isAnnounced = origin == announcementOrigin && entries[n-1].Type == raft.EntryCommand
+	}
+}
+
+// awaitTrial extends the timeouts while the leader holds its log. Without a trial, these batches would wait behind the
+// command in the queue of the applier, which has no timeout either.
+func (m *Machine) awaitTrial() {
+	if leader, _ := m.Core.Leader(); leader == "" || !m.trials.isAnnounced || m.diskHangs() {
+		return
+	}
+	batches := slices.Concat(m.waiting, m.refused, m.long.queue)
+	for _, seq := range sortedKeys(m.pending) {
+		batches = append(batches, m.pending[seq])
+	}
+	for _, b := range append(batches, m.reads.batches()...) {
+		if !b.isGivenUp(m.upMs()) {
+			b.deadlineMs = max(b.deadlineMs, m.upMs()+m.limits.TimeoutMs)
+		}
+	}
+}
+
+// retryAfterLostLeader proposes a batch again whose leader has not committed it.
+func (m *Machine) retryAfterLostLeader(b *Batch) {
+	if fsm.IsTrialEntry(b.entry) {
+		b.lostLeaders++
+	}
+	if b.lostLeaders == maxLostLeaders {
+		b.Fail(resp.ErrLeadersLost)
+		return
+	}
+	m.waiting = append(m.waiting, b)
+}

@@ -1,0 +1,93 @@
+package replica
+
+import (
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica/machine"
+	"redoubt/resp"
+	"redoubt/wal"
+)
+
+// The leader executes a large command before it appends it, see machine/trial.go. This file ends such a trial if the
+// node runs out of memory or disk. The other members must finish what has passed, so it ends before the node is in
+// danger: the heap has reached its own limit, or the values have reached the reserve of the log.
+
+// reloadPause is the time between two looks at a snapshot that is ending.
+const reloadPause = 10 * time.Millisecond
+
+// watchTrial is called when the applier has asked for memory.
+func (n *Node) watchTrial(fits bool) {
+	n.applierProgress.Add(1)
+	if !n.applier.IsTrying() {
+		return
+	}
+	switch isFull := n.config.values.Files.IsFull(); {
+	case isFull && (n.trialHadRoom || !fits): // a deletion on a short disk may go on in memory
+		n.applier.FailTrial(resp.ErrNoDiskInTrial)
+	case !fits:
+		n.applier.FailTrial(resp.ErrNoMemoryInTrial)
+	}
+}
+
+// beginTrial is ApplierHooks.Trying.
+func (n *Node) beginTrial() { n.trialHadRoom = !n.Recent().DiskFull }
+
+// endTrial is ApplierHooks.Tried.
+func (n *Node) endTrial(errText string) {
+	if errText == resp.ErrNoDiskInTrial || errText == resp.ErrNoMemoryInTrial {
+		n.log.Warn("a large command was refused in its trial", "event", "trial", "err", errText)
+	}
+	n.post(trialEndedEvent(errText))
+}
+
+// reload is ApplierHooks.Reload.
+func (n *Node) reload(index uint64) (*fsm.Store, error) {
+	for n.cleanings.Load() > 0 { // a snapshot may still become the newest one
+		if !n.sleep(reloadPause) {
+			return nil, machine.ErrInterrupted
+		}
+	}
+	var newest wal.Chain
+	if f := n.newest.Load(); f != nil {
+		newest = f.chain
+	}
+	began, loader := time.Now(), n.config.loader()
+	loader.Check = n.checkLoad
+	read := func(after uint64) ([]raft.Entry, error) { return n.wal.EntriesIn(after, n.config.Heap.Allocate) }
+	hooks := machine.ApplierHooks{Failed: func(fsm.Failure) {}, IsStopping: n.isStopping}
+	store, err := loader.Reload(newest, index, read, hooks)
+	if err != nil && n.isStateEnding() { // the snapshot of a new leader has replaced the files
+		return nil, machine.ErrAbandoned
+	}
+	if err != nil {
+		return nil, err
+	}
+	n.log.Info("state loaded again after a trial", "event", "trial", "index", index,
+		"seconds", time.Since(began).Seconds())
+	n.config.Latency(EventLoadSnapshot, time.Since(began))
+	n.fanout.join(store)
+	return store, nil
+}
+
+// Reload returns the state at an index, as a start would. newest is the newest snapshot, which may be none. read
+// returns entries of the log after an index. Reload deletes all values that the snapshot does not need.
+func (l Loader) Reload(
+	newest wal.Chain, index uint64, read func(after uint64) ([]raft.Entry, error), hooks machine.ApplierHooks,
+) (store *fsm.Store, err error) {
+	if err := l.Values.Files.ReturnTo(newest); err != nil {
+		return nil, err
+	}
+	var at raft.SnapshotMeta
+	if len(newest) == 0 {
+		store = fsm.New(l.Store)
+	} else {
+		at = newest.Last().Meta
+		store, _, err = l.read(newest.Last())
+	}
+	if err != nil {
+		return nil, err
+	}
+	return store, machine.NewApplier(store, at, 0, hooks).ReplayUpTo(index, read)
+}

@@ -1,0 +1,131 @@
+package replica
+
+import (
+	"context"
+	"io/fs"
+	"path/filepath"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"redoubt/fsm"
+	"redoubt/internal/await"
+	"redoubt/internal/heap"
+	"redoubt/replica/memory"
+	"redoubt/resp"
+	"redoubt/wal"
+)
+
+// shortMachine is the heap and the disk of a node. They run out when a trial asks for them.
+type shortMachine struct {
+	wal.FS
+	lacksMemory, lacksDisk atomic.Bool
+	isTrying               atomic.Bool
+	cycle                  atomic.Uint64
+}
+
+const shortHeapBytes = 64 << 20
+
+// Usage leaves no memory for values, so they go to the disk.
+func (m *shortMachine) Usage() heap.Usage {
+	bytes := int64(shortHeapBytes - 12<<20)
+	if m.lacksMemory.Load() && m.isTrying.Load() {
+		bytes *= 2
+	}
+	return heap.Usage{UsedBytes: bytes, NeededBytes: bytes, Cycle: m.cycle.Load()}
+}
+
+func (m *shortMachine) Collect()               { m.cycle.Add(1) }
+func (m *shortMachine) AfterCollection(func()) {}
+
+func (m *shortMachine) OpenFile(path string, flag int, perm fs.FileMode) (wal.File, error) {
+	f, err := m.FS.OpenFile(path, flag, perm)
+	if err != nil || filepath.Base(filepath.Dir(path)) != wal.ValuesName {
+		return f, err
+	}
+	return shortFile{f, m}, nil
+}
+
+type shortFile struct {
+	wal.File
+	machine *shortMachine
+}
+
+func (f shortFile) WriteAt(p []byte, offset int64) (int, error) {
+	if f.machine.lacksDisk.Load() && f.machine.isTrying.Load() {
+		return 0, syscall.ENOSPC
+	}
+	return f.File.WriteAt(p, offset)
+}
+
+// watch follows the trials of a node.
+func (m *shortMachine) watch(n *Node) {
+	n.applying.Lock()
+	defer n.applying.Unlock()
+	n.config.Heap.OnAsked(func(fits bool) {
+		defer func() { m.isTrying.Store(n.applier.IsTrying()) }()
+		n.watchTrial(fits)
+	})
+}
+
+// doScript is do for a client whose script stands between two other commands.
+func (g *group) doScript(i int, before, script, after string) string {
+	g.t.Helper()
+	b := batchOf(before, "EVAL script 0", after)
+	b.Commands[1].Args[1], b.Commands[1].User = []byte(script), fsm.NewUsers().Default().ID
+	for isDone := false; !isDone; isDone = !b.Next() {
+		if err := g.nodes[i].Execute(b); err != nil {
+			g.t.Fatal(err)
+		}
+	}
+	return string(b.Reply)
+}
+
+func TestACommandThatTheLeaderCannotFinishLeavesNothing(t *testing.T) {
+	t.Parallel()
+	const script = "local r = redis.call r('publish', 'c', 'large') r('setrange', 's', 1e6, 'x') " +
+		"for i = 1, 20 do r('bitop', 'not', 'k' .. i % 5, 's') end return r('incr', 'n')"
+	for _, lacks := range []string{resp.ErrNoMemoryInTrial, resp.ErrNoDiskInTrial} {
+		t.Run(lacks[:40], func(t *testing.T) {
+			t.Parallel()
+			var machines [3]shortMachine
+			var hearers [3]hearer
+			g := newGroup(t, 3, func(c *Config) {
+				patient(c)
+				m := &machines[c.Seed-1]
+				m.FS = wal.OS()
+				c.Heap, c.DataDir.FS, c.Listener = memory.NewHeap(shortHeapBytes, m), m, &hearers[c.Seed-1]
+			})
+			leader := g.leader()
+			follower, short := (leader+1)%3, &machines[leader]
+			await.Until(t, "the highest level", func() bool { return g.nodes[leader].Status().Level == fsm.HighestLevel })
+			g.want(follower, ":1\r\n:1\r\n", "INCR n", "PUBLISH c one")
+			if err := g.nodes[leader].TakeSnapshot(context.Background()); err != nil {
+				t.Fatal(err)
+			}
+			g.want(follower, ":2\r\n:1\r\n", "INCR n", "PUBLISH c two")
+			short.watch(g.nodes[leader])
+			short.lacksMemory.Store(lacks == resp.ErrNoMemoryInTrial)
+			short.lacksDisk.Store(lacks == resp.ErrNoDiskInTrial)
+
+			if got := g.doScript(follower, "INCR n", script, "INCR n"); got != ":3\r\n-"+lacks+"\r\n:4\r\n" {
+				t.Fatalf("the replies are %q", got)
+			}
+			short.lacksMemory.Store(false)
+			short.lacksDisk.Store(false)
+			g.want(leader, ":1\r\n", "DBSIZE")
+			if files := g.nodes[leader].config.values.Files.Stats(); files.FileBytes > 0 {
+				t.Errorf("the value files keep %d bytes", files.FileBytes)
+			}
+			if got := g.doScript(leader, "DBSIZE", script, "DBSIZE"); got != ":1\r\n:5\r\n:7\r\n" {
+				t.Fatalf("with room, the replies are %q", got)
+			}
+			for i := range g.nodes {
+				g.want(i, "$1\r\n5\r\n", "GET n")
+				if got := hearers[i].String(); got != "[one two large]" {
+					t.Errorf("n%d has heard %s", i+1, got)
+				}
+			}
+		})
+	}
+}
