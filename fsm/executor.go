@@ -532,7 +532,6 @@ func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base in
 	if logged && c.Spec.Class == command.Write {
 		k.version = s.nextVersion()
 		s.share.arguments += len(c.Args)
-		s.meter.countSize(int64(len(c.Args)) * ArgumentBytes) // for the undo of each key or item
 		if s.isExpiryBehind {
 			k.expireKeys()
 		}

@@ -453,13 +453,13 @@ func (m *meter) Count(steps, bytes int) {
 	if bytes > 0 && !m.onlyCounts {
 		m.take(bytes)
 	}
+	m.countSize(int64(bytes + steps*sizeOfStep))
 }
 
 func (m *meter) take(bytes int) {
 	if int64(bytes) > m.freeBytes && bytes > m.allowedBytes() {
 		panic(overLimit(resp.ErrTooMuchMemory))
 	}
-	m.countSize(int64(bytes))
 	m.freeBytes -= int64(bytes)
 	m.commandBytes += int64(bytes)
 	m.announce(bytes)

@@ -26,8 +26,11 @@ func (s *executor) untriedBytes(c *Command) int64 {
 	return max(bytes, shareBytes) + s.share.entryBytes
 }
 
-// countSize adds to the size of a command: what it allocates, and what it may write to the disk. The count is rough.
-// It only has to be right within the factor between untriedBytes and the real room.
+// sizeOfStep is for work whose memory and disk nobody counts. The instructions of Lua are no such work.
+const sizeOfStep = 16
+
+// countSize adds to the size of a command: what it allocates, what it may write to the disk, and its steps. The count
+// is rough. It only has to be right within the factor between untriedBytes and the real room.
 func (m *meter) countSize(bytes int64) {
 	m.sizeBytes += bytes
 	if m.sizeBytes > m.maxUntriedBytes && m.maxUntriedBytes > 0 && !m.onlyCounts {

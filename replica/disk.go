@@ -355,7 +355,10 @@ func (n *Node) accountOfApplier(store *fsm.Store, valueBytes int64) machine.Disk
 	return a
 }
 
-const stuckText = "memory and disk are full: the node applies no writes until the disk has room"
+const (
+	stuckText       = "memory and disk are full: the node applies no writes until the disk has room"
+	lacksMemoryText = "a large command needs more memory than this node has: it waits for a snapshot of the leader"
+)
 
 // awaitDisk stops the applier in the middle of an entry, where the kernel would otherwise kill the node. The leader
 // prevents that for its own disk, but this one may be fuller. The node still votes.
@@ -364,16 +367,21 @@ func (n *Node) awaitDisk() (hasWaited bool) {
 	if !files.IsFull() || n.applier.IsTrying() {
 		return false
 	}
-	for n.noteStuck(true); files.IsFull() && n.config.Heap.StillLacksRoom(); n.noteStuck(true) {
+	n.waitWhileStuck(func() bool { return files.IsFull() && n.config.Heap.StillLacksRoom(0) })
+	return true
+}
+
+// waitWhileStuck also ends when a snapshot of the leader makes the entry unnecessary, see machine/stuck.go.
+func (n *Node) waitWhileStuck(isStuck func() bool) {
+	for n.noteStuck(true); isStuck(); n.noteStuck(true) {
 		if n.isStateEnding() {
 			n.applier.AbandonEntry() // a load ends at its next read, see checkLoad
-			break
+			return
 		}
 		if !n.sleep(maxDiskPause) {
-			break
+			return
 		}
 	}
-	return true
 }
 
 // isStateEnding reports whether the applier will soon discard or replace its state. Only the applier calls it.
@@ -406,7 +414,7 @@ func (n *Node) noteStuck(isStuck bool) {
 	switch {
 	case isStuck == n.wasApplierStuck:
 	case isStuck:
-		n.Raise(machine.Problem{Name: machine.ProblemNoRoomForValues, Text: stuckText, Unready: true})
+		n.Raise(machine.Problem{Name: machine.ProblemNoRoomForValues, Text: n.whyStuck(), Unready: true})
 	default:
 		n.Resolve(machine.ProblemNoRoomForValues)
 	}
@@ -415,6 +423,13 @@ func (n *Node) noteStuck(isStuck bool) {
 		upMs := time.Since(n.began).Milliseconds()
 		n.applies.edit(func(queued []machine.ApplyItem) { n.applier.ExpireBatches(queued, upMs) })
 	}
+}
+
+func (n *Node) whyStuck() string {
+	if n.applier.RepeatsTrial() && !n.config.values.Files.IsFull() {
+		return lacksMemoryText
+	}
+	return stuckText
 }
 
 // endReaders carries out Effects.EndReaders.

@@ -13,16 +13,25 @@ import (
 // The leader executes a large command before it appends it, see machine/trial.go. This file ends such a trial if the
 // node runs out of memory or disk. The other members must finish what has passed, so it ends before the node is in
 // danger: the heap has reached its own limit, or the values have reached the reserve of the log.
+//
+// A follower may still need more memory for the command than the leader did. It does not pass its limit either. It
+// waits for a snapshot of the leader, which has the result.
 
 // reloadPause is the time between two looks at a snapshot that is ending.
 const reloadPause = 10 * time.Millisecond
 
 // watchTrial is called when the applier has asked for memory.
-func (n *Node) watchTrial(fits bool) {
+func (n *Node) watchTrial(bytes int, fits bool) {
 	n.applierProgress.Add(1)
-	if !n.applier.IsTrying() {
-		return
+	switch {
+	case n.applier.IsTrying():
+		n.failTrialIfShort(fits)
+	case n.applier.RepeatsTrial() && !fits && n.Recent().Role != raft.Leader:
+		n.waitWhileStuck(func() bool { return n.Recent().Role != raft.Leader && n.config.Heap.StillLacksRoom(bytes) })
 	}
+}
+
+func (n *Node) failTrialIfShort(fits bool) {
 	switch isFull := n.config.values.Files.IsFull(); {
 	case isFull && (n.trialHadRoom || !fits): // a deletion on a short disk may go on in memory
 		n.applier.FailTrial(resp.ErrNoDiskInTrial)
@@ -55,6 +64,8 @@ func (n *Node) reload(index uint64) (*fsm.Store, error) {
 	}
 	began, loader := time.Now(), n.config.loader()
 	loader.Check = n.checkLoad
+	n.load.Store(&machine.SnapshotLoad{}) // long reads must free their memory
+	defer n.load.Store(nil)
 	read := func(after uint64) ([]raft.Entry, error) { return n.wal.EntriesIn(after, n.config.Heap.Allocate) }
 	hooks := machine.ApplierHooks{Failed: func(fsm.Failure) {}, IsStopping: n.isStopping}
 	store, err := loader.Reload(newest, index, read, hooks)

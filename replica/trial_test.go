@@ -62,9 +62,15 @@ func (f shortFile) WriteAt(p []byte, offset int64) (int, error) {
 func (m *shortMachine) watch(n *Node) {
 	n.applying.Lock()
 	defer n.applying.Unlock()
-	n.config.Heap.OnAsked(func(fits bool) {
-		defer func() { m.isTrying.Store(n.applier.IsTrying()) }()
-		n.watchTrial(fits)
+	n.config.Heap.OnAsked(func(bytes int, fits bool) {
+		defer func() {
+			cause := recover() // it ends the command
+			m.isTrying.Store(cause == nil && (n.applier.IsTrying() || n.applier.RepeatsTrial()))
+			if cause != nil {
+				panic(cause)
+			}
+		}()
+		n.watchTrial(bytes, fits)
 	})
 }
 
@@ -81,24 +87,44 @@ func (g *group) doScript(i int, before, script, after string) string {
 	return string(b.Reply)
 }
 
+const largeScript = "local r = redis.call r('publish', 'c', 'large') r('setrange', 's', 1e6, 'x') " +
+	"for i = 1, 20 do r('bitop', 'not', 'k' .. i % 5, 's') end return r('incr', 'n')"
+
+func newShortGroup(t *testing.T) (g *group, machines *[3]shortMachine, hearers *[3]hearer) {
+	machines, hearers = new([3]shortMachine), new([3]hearer)
+	g = newGroup(t, 3, func(c *Config) {
+		patient(c)
+		m := &machines[c.Seed-1]
+		m.FS = wal.OS()
+		c.Heap, c.DataDir.FS, c.Listener = memory.NewHeap(shortHeapBytes, m), m, &hearers[c.Seed-1]
+	})
+	await.Until(t, "the highest level", func() bool { return g.nodes[g.leader()].Status().Level == fsm.HighestLevel })
+	return g, machines, hearers
+}
+
+func TestAFollowerThatCannotFinishALargeCommandGetsASnapshot(t *testing.T) {
+	t.Parallel()
+	g, machines, _ := newShortGroup(t)
+	leader := g.leader()
+	follower := (leader + 1) % 3
+	machines[follower].watch(g.nodes[follower])
+	machines[follower].lacksMemory.Store(true)
+	if got := g.doScript(leader, "INCR n", largeScript, "INCR n"); got != ":1\r\n:2\r\n:3\r\n" {
+		t.Fatalf("the replies are %q", got)
+	}
+	await.Until(t, "the snapshot", func() bool { return g.nodes[follower].installed.Load() > 0 })
+	await.Until(t, "the follower is ready", func() bool { return g.nodes[follower].Status().Ready })
+	g.want(follower, "$1\r\n3\r\n", "GET n")
+}
+
 func TestACommandThatTheLeaderCannotFinishLeavesNothing(t *testing.T) {
 	t.Parallel()
-	const script = "local r = redis.call r('publish', 'c', 'large') r('setrange', 's', 1e6, 'x') " +
-		"for i = 1, 20 do r('bitop', 'not', 'k' .. i % 5, 's') end return r('incr', 'n')"
 	for _, lacks := range []string{resp.ErrNoMemoryInTrial, resp.ErrNoDiskInTrial} {
 		t.Run(lacks[:40], func(t *testing.T) {
 			t.Parallel()
-			var machines [3]shortMachine
-			var hearers [3]hearer
-			g := newGroup(t, 3, func(c *Config) {
-				patient(c)
-				m := &machines[c.Seed-1]
-				m.FS = wal.OS()
-				c.Heap, c.DataDir.FS, c.Listener = memory.NewHeap(shortHeapBytes, m), m, &hearers[c.Seed-1]
-			})
+			g, machines, hearers := newShortGroup(t)
 			leader := g.leader()
 			follower, short := (leader+1)%3, &machines[leader]
-			await.Until(t, "the highest level", func() bool { return g.nodes[leader].Status().Level == fsm.HighestLevel })
 			g.want(follower, ":1\r\n:1\r\n", "INCR n", "PUBLISH c one")
 			if err := g.nodes[leader].TakeSnapshot(context.Background()); err != nil {
 				t.Fatal(err)
@@ -108,7 +134,7 @@ func TestACommandThatTheLeaderCannotFinishLeavesNothing(t *testing.T) {
 			short.lacksMemory.Store(lacks == resp.ErrNoMemoryInTrial)
 			short.lacksDisk.Store(lacks == resp.ErrNoDiskInTrial)
 
-			if got := g.doScript(follower, "INCR n", script, "INCR n"); got != ":3\r\n-"+lacks+"\r\n:4\r\n" {
+			if got := g.doScript(follower, "INCR n", largeScript, "INCR n"); got != ":3\r\n-"+lacks+"\r\n:4\r\n" {
 				t.Fatalf("the replies are %q", got)
 			}
 			short.lacksMemory.Store(false)
@@ -117,7 +143,7 @@ func TestACommandThatTheLeaderCannotFinishLeavesNothing(t *testing.T) {
 			if files := g.nodes[leader].config.values.Files.Stats(); files.FileBytes > 0 {
 				t.Errorf("the value files keep %d bytes", files.FileBytes)
 			}
-			if got := g.doScript(leader, "DBSIZE", script, "DBSIZE"); got != ":1\r\n:5\r\n:7\r\n" {
+			if got := g.doScript(leader, "DBSIZE", largeScript, "DBSIZE"); got != ":1\r\n:5\r\n:7\r\n" {
 				t.Fatalf("with room, the replies are %q", got)
 			}
 			for i := range g.nodes {

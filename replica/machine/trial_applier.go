@@ -32,6 +32,7 @@ func (CancelTrial) isApplyItem() {}
 // appliedTrial is what the applier knows about a trial.
 type appliedTrial struct {
 	isRunning  bool
+	isRepeated bool        // see RepeatsTrial
 	failure    string      // see FailTrial
 	passed     *raft.Entry // not nil: the state is ahead
 	hashBefore uint64
@@ -40,6 +41,9 @@ type appliedTrial struct {
 
 // IsTrying reports whether a trial runs. Only the goroutine of the applier may call it.
 func (a *Applier) IsTrying() bool { return a.trial.isRunning }
+
+// RepeatsTrial reports whether the applier executes a committed entry that has passed a trial elsewhere or earlier.
+func (a *Applier) RepeatsTrial() bool { return a.isExecuting && a.trial.isRepeated }
 
 // FailTrial ends the trial that runs with a panic, which the applier catches. The client gets errText.
 func (a *Applier) FailTrial(errText string) {
@@ -116,7 +120,7 @@ func isSameEntry(a, b *raft.Entry) bool {
 
 // execute applies an entry with commands. batch is nil if no client waits for the replies.
 func (a *Applier) execute(e raft.Entry, batch *Batch) {
-	a.isExecuting = !a.IsAhead()
+	a.isExecuting, a.trial.isRepeated = !a.IsAhead(), fsm.IsTrialEntry(e.Data)
 	switch {
 	case a.IsAhead() && batch != nil:
 		batch.Reply = a.store.CommitTrial(batch.Commands, batch.Reply)

@@ -74,7 +74,7 @@ type Heap struct {
 
 	gaps      gapWatch
 	awaitDisk func() bool
-	asked     func(fits bool) // see OnAsked
+	asked     func(bytes int, fits bool) // see OnAsked
 
 	keyBytes, pinnedBytes atomic.Int64 // see NoteKeys
 
@@ -102,7 +102,7 @@ type reservation struct {
 // NewHeap returns the Heap of a node with so many bytes; 0: there is no limit. runtime may be nil.
 func NewHeap(heapBytes int64, runtime Runtime) *Heap {
 	h := &Heap{plan: fsm.PlanMemory(heapBytes), holders: map[*func()]bool{}}
-	h.awaitDisk, h.asked = func() bool { return false }, func(bool) {}
+	h.awaitDisk, h.asked = func() bool { return false }, func(int, bool) {}
 	if heapBytes > 0 {
 		h.runtime = runtime
 	}
@@ -233,7 +233,7 @@ func (h *Heap) prepare(who *fsm.Requester, bytes int, isNeeded bool, allocate fu
 	isApplier := who == nil || !who.IsView
 	fits = h.findRoom(isApplier, bytes, isNeeded, allocate)
 	if isApplier && isNeeded {
-		h.asked(fits)
+		h.asked(bytes, fits)
 	}
 	return fits
 }
@@ -296,13 +296,13 @@ func (h *Heap) OnOverdraft(await func() bool) { h.awaitDisk = await }
 
 // OnAsked makes the applier call asked after each request for memory that it cannot do without. asked may panic. Call
 // OnAsked before the applier runs.
-func (h *Heap) OnAsked(asked func(fits bool)) { h.asked = asked }
+func (h *Heap) OnAsked(asked func(bytes int, fits bool)) { h.asked = asked }
 
-// StillLacksRoom reports whether the heap is over its limit. The applier calls it while it waits for the disk. It
-// answers late batches meanwhile, so it counts as running.
-func (h *Heap) StillLacksRoom() bool {
+// StillLacksRoom reports whether the heap would be over its limit with so many more bytes. The applier calls it while
+// it is stuck. It answers late batches meanwhile, so it counts as running.
+func (h *Heap) StillLacksRoom(bytes int) bool {
 	h.poolCalls.Add(1)
-	return !h.MakeRoom(0, false)
+	return !h.prepare(nil, bytes, false, nil)
 }
 
 // Allocate is make for bytes in flight. It may wait for the applier, but not for ever: this very allocation may be

@@ -318,7 +318,7 @@ func TestAShortageEndsWhileTheApplierWaitsForTheDisk(t *testing.T) {
 		p.Watch(func() {})
 		p.setOther(700)
 		time.AfterFunc(time.Minute, p.spill)
-		time.AfterFunc(time.Second, func() { p.StillLacksRoom() })
+		time.AfterFunc(time.Second, func() { p.StillLacksRoom(0) })
 		p.Admit(0, nil)
 		if waited := time.Since(began); waited > 2*maxWait {
 			t.Errorf("a client waits %v", waited)
