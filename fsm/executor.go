@@ -38,13 +38,15 @@ type executor struct {
 	meter      currentMeter
 	meters     meters
 	share      share
-	within     int   // nesting depth: the number of commands that contain the current one
-	savepoints int   // the number of open ones
-	wait       *Wait // see Wait
+	within     int                     // nesting depth: the number of commands that contain the current one
+	savepoints int                     // the number of open ones
+	journals   [][3]keyspace.Savepoint // of the spaces, for each open savepoint
+	wait       *Wait                   // see Wait
 	importStep importStep
 	refusal    string // see Refusal
 	// isExpiryBehind: more keys and fields have expired than the entry has removed.
 	isExpiryBehind bool
+	needsNoUndo    bool // see dropLargeJournal
 	isTrial        bool // the current entry is not in the log yet, see Store.Try
 
 	// The executor writes to these, and gets nothing back.
@@ -90,7 +92,8 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	s.resetMeters()
 	s.removeDue(entry)
 	s.refusal = ""
-	if p, ok := EntryPiece(entry); ok {
+	p, isPiece := EntryPiece(entry)
+	if isPiece {
 		s.entry.Rest = nil
 		var whole []byte
 		whole, s.refusal = s.takePiece(p)
@@ -103,13 +106,14 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 		s.withoutLimits(func() { s.evictVictims(list) })
 	}
 	s.share = s.newShare(len(entry))
+	s.share.isInPieces = isPiece
 	s.share.isAfterBurst = s.burst.beginEntry(s.entry.timeMs)
 	s.meters.writes.reports.bytes += 2 * s.share.entryBytes
 	return entry
 }
 
-// removeDue removes what has expired. A trial that is refused must change nothing. So its entry removes nothing; the
-// entry before it has the same time.
+// removeDue removes what has expired before the commands of an entry. A trial that is refused must change nothing. So
+// it leaves that to the entry before it, which has the same time.
 func (s *executor) removeDue(entry []byte) {
 	if IsTrialEntry(entry) {
 		s.isExpiryBehind = s.space.SoonestMs() < s.now
@@ -163,8 +167,9 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 		s.stopwatch.ended(c)
 		return resp.AppendError(dst, s.memoryRefusal())
 	}
-	s.meters.writes.maxUntriedBytes = s.untriedBytes(c)
+	s.meters.writes.maxUntriedBytes, s.needsNoUndo = s.untriedBytes(c), c.NeedsTrial && !s.share.isInPieces
 	out, errText := s.executeWithRoom(c, seeds, dst)
+	s.needsNoUndo = false
 	if errText != "" && s.isTrial {
 		s.refusal = errText
 		return dst
@@ -391,6 +396,8 @@ type share struct {
 	// these clients would get it and return it again.
 	hasReturned bool
 
+	isInPieces bool // the entry has come in pieces, and so gets no trial
+
 	isFarAboveLimit bool    // before the current command
 	ceiling         ceiling // of the current command
 }
@@ -515,6 +522,7 @@ func (s *executor) perform(c *Command, seeds *seeds, logged bool, base int, dst 
 // run is execute for a single command. If it has a waiter, a blocking command may wait.
 func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base int, dst []byte) []byte {
 	if logged {
+		s.dropLargeJournal()
 		s.space.Sweep()
 		s.defragment()
 		s.beforeLogged()
@@ -658,16 +666,18 @@ func watch(c *call) {
 // and removed only when a command has ended.
 type savepoint struct {
 	state
-	journals [3]keyspace.Savepoint
-	changed  int // the length of waiters.changed
-	depth    int // the number of outer savepoints
+	changed int // the length of waiters.changed
+	depth   int // the number of outer savepoints
 }
 
 // save begins changes that end with keep or rollBack.
 func (s *executor) save(p *savepoint) {
 	p.state, p.changed, p.depth = s.state, len(s.waiters.changed), s.savepoints
+	if p.depth == len(s.journals) {
+		s.journals = append(s.journals, [3]keyspace.Savepoint{})
+	}
 	for i, space := range s.spaces() {
-		space.Savepoint(&p.journals[i])
+		space.Savepoint(&s.journals[p.depth][i])
 	}
 	s.observer.save(p.depth)
 	s.savepoints++
@@ -676,7 +686,7 @@ func (s *executor) save(p *savepoint) {
 // keep keeps the changes since the newest savepoint.
 func (s *executor) keep(p *savepoint) {
 	for i, space := range s.spaces() {
-		space.Keep(&p.journals[i])
+		space.Keep(&s.journals[p.depth][i])
 	}
 	s.savepoints = p.depth
 }
@@ -703,7 +713,7 @@ func (r *recentPlaces) take() []keyspace.Place {
 func (s *executor) rollBack(p *savepoint) {
 	s.meters.writes.keepHotForUndo()
 	for i, space := range s.spaces() {
-		space.RollBack(&p.journals[i])
+		space.RollBack(&s.journals[p.depth][i])
 	}
 	s.state, s.savepoints = p.state, p.depth
 	for _, place := range s.edited.take() {

@@ -102,6 +102,9 @@ func (w *Stopwatch) another() *Stopwatch {
 	return other
 }
 
+// Reset forgets the newest batch, for a batch that no Store executes.
+func (w *Stopwatch) Reset() { w.start() }
+
 func (w *Stopwatch) start() {
 	if w != nil {
 		w.slow, w.timed, w.done, w.scriptedBytes = nil, 0, 0, 0

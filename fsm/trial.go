@@ -19,7 +19,7 @@ const errNeedsTrial = "needs a trial"
 // untriedBytes returns how large a command may be without a trial; 0: there is no limit.
 func (s *executor) untriedBytes(c *Command) int64 {
 	isOfClient := s.entry.origin.Boot != 0 && (c.Exec != nil || c.User != acl.Node)
-	if !s.followsPlan() || !isOfClient || c.NeedsTrial || c.Waiting != nil {
+	if !s.followsPlan() || !isOfClient || c.NeedsTrial || c.Waiting != nil || s.share.isInPieces {
 		return 0
 	}
 	bytes := lowerLimit(s.settings.MaxPinnedBytes()/4, int64(s.settings[maxRewrite])/2)
@@ -29,11 +29,12 @@ func (s *executor) untriedBytes(c *Command) int64 {
 // sizeOfStep is for work whose memory and disk nobody counts. The instructions of Lua are no such work.
 const sizeOfStep = 16
 
-// countSize adds to the size of a command: what it allocates, what it may write to the disk, and its steps. The count
-// is rough. It only has to be right within the factor between untriedBytes and the real room.
+// countSize adds to the size of a command: what it allocates, what it may write to the disk, and its steps. The values
+// that it holds and its reply count too. The sum is rough. It only has to be right within the factor between
+// untriedBytes and the real room.
 func (m *meter) countSize(bytes int64) {
 	m.sizeBytes += bytes
-	if m.sizeBytes > m.maxUntriedBytes && m.maxUntriedBytes > 0 && !m.onlyCounts {
+	if m.maxUntriedBytes > 0 && m.sizeBytes+m.heldBytes+m.repliedBytes > m.maxUntriedBytes && !m.onlyCounts {
 		m.needsTrial = true
 		panic(overLimit(errNeedsTrial))
 	}
@@ -68,8 +69,9 @@ type trialOutcome struct {
 // Try applies an entry for which IsTrialEntry is true, although it is not in the log yet. The entry must have the time
 // of the one before it. client is nil if the entry is from another node.
 //
-// If the command passes a limit, Try returns the error, and the state is as before. Otherwise the Store must not be
-// used before CommitTrial, and nobody learns of the changes until then. If the entry is lost, drop the Store.
+// If the command exceeds a limit, Try returns the error. The state is then as before if it has the same Hash. If the
+// command succeeds, the Store must not be used before CommitTrial, and nobody learns of the changes until then. In all
+// other cases, drop the Store.
 func (s *Store) Try(index uint64, entry []byte, client *TrialClient) (errText string) {
 	indexBefore, burstBefore := s.index, s.burst
 	s.isTrial, s.trial = true, trialOutcome{}
@@ -115,6 +117,23 @@ func (s *Store) CommitTrial(batch []Command, dst []byte) []byte {
 		return outcome.reply
 	}
 	return s.appendOutcome(dst, outcome.reply)
+}
+
+// dropLargeJournal is called between the commands of a script or transaction. One with NeedsTrial can do without its
+// undo: in the log it is sure to succeed, and in a trial the leader can load its state again. The undo is only the
+// cheaper way, and the way to a second attempt. So each node drops its journal before that fills its disk.
+func (s *executor) dropLargeJournal() {
+	if !s.needsNoUndo || !s.space.JournalIsTooLarge() {
+		return
+	}
+	s.space.DropJournal(&s.journals[0][0])
+	s.room.endAttempt()
+	if s.meter.followsPlan { // no second attempt will make this room
+		s.prepareRoom(int(s.plan().MaxCommandBytes()), false)
+	}
+	for depth := range s.savepoints {
+		s.space.Savepoint(&s.journals[depth][0])
+	}
 }
 
 // undoWithScript ends a command whose script was undone, if the command must then leave nothing at all. Otherwise

@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -51,6 +52,7 @@ func TestOnlyLargeCommandsOfClientsNeedATrial(t *testing.T) {
 		"a script that catches errors":     {evalOf("for i = 1, 5000 do pcall(redis.pcall, 'hset', 'h', i, 'x') end"), true},
 		"many changes of one small key":    {evalOf("for i = 1, 300000 do r('incr', 'n') end"), true},
 		"many copies":                      {evalOf("r('setrange', 's', 1e6, 'x') for i = 1, 20 do r('bitop', 'not', 't', 's') end"), true},
+		"a long reply":                     {Command{Proto: 2, Exec: &Exec{Commands: append(slices.Repeat(commandsOf("HGET h 1"), 5000), changes(1))}}, true},
 		"a long value":                     {commandIn(0, "SET", "k", strings.Repeat("v", 9<<20)), false},
 		"a long computation":               {evalOf("for i = 1, 1e7 do end r('incr', 'n')"), false},
 		"the deletion of a large value":    {commandIn(0, "DEL", "h"), false},
@@ -167,6 +169,64 @@ func TestTheCommandOfATrialIsAloneInItsEntry(t *testing.T) {
 	} {
 		if err := CheckEntry(test.entry, 1); (err == nil) != test.isValid || test.isValid && !IsTrialEntry(test.entry) {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// A node with a short disk drops its journal, and one with all in memory keeps it.
+func TestACommandThatHasPassedItsTrialNeedsNoRoomForItsUndo(t *testing.T) {
+	const tinyItems = "local t = {} for i = 1, 120 do t[i] = '' end r('rpush', 'l', unpack(t)) r('ltrim', 'l', 0, 19999) "
+	filled := newest(Config{})
+	applyAlone(filled, evalOf("r('setrange', 'ballast', 2e6, 'x') for i = 1, 20000 do r('rpush', 'l', ('v'):rep(100)) end"))
+	type cycle struct {
+		snapshot []byte
+		command  Command
+	}
+	cycles := []cycle{{snapshotOf(filled), evalOf("for n = 1, 3000 do " + tinyItems + "end")}}
+	for seed := range uint64(runsOf(40)) {
+		ofKeys, ofItems := newKeyCycle(rand.New(rand.NewPCG(seed, 3))), newWriteCycle(rand.New(rand.NewPCG(seed, 3)))
+		cycles = append(cycles, cycle{ofKeys.snapshot(), ofKeys.transaction()}, cycle{ofItems.snapshot(), ofItems.transaction()})
+	}
+	for i, c := range cycles {
+		short, disk := onShortDisk(t, c.snapshot)
+		short.settings[maxRewrite], disk.sweepBytes = 1<<30, 256<<10
+		roomy, err := Restore(bytes.NewReader(c.snapshot), Config{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		roomy.settings, c.command.NeedsTrial = short.settings, true
+		entry, index := entryOfClient(short.Now(), c.command), short.Index()+1
+		if errText := roomy.Try(index, entry, nil); errText != "" && i > 0 {
+			continue
+		}
+		reply, want := short.Apply(index, entry, nil), roomy.CommitTrial(nil, nil)
+		if !bytes.Equal(reply, want) || short.Hash() != roomy.Hash() || scrubPass(short) != nil {
+			t.Errorf("cycle %d: the nodes differ: %.100q", i, reply)
+		}
+		if disk.peakBytes > shareBytes+short.MemoryBytes() {
+			t.Errorf("cycle %d: %d MB are on the disk", i, disk.peakBytes>>20)
+		}
+	}
+}
+
+// The leader sees only the pieces, so nobody has tried the command.
+func TestACommandInPiecesKeepsItsUndo(t *testing.T) {
+	s := newest(Config{})
+	applyAlone(s, evalOf("for i = 1, 1000 do r('rpush', 'l', ('v'):rep(100)) end"))
+	for _, isMarked := range []bool{false, true} {
+		s, disk := onShortDisk(t, snapshotOf(s))
+		s.settings[maxRewrite], disk.sweepBytes = 1<<30, 256<<10
+		c := evalOf("for n = 1, 1e9 do r('lset', 'l', n % 1000, n) end")
+		c.NeedsTrial, c.User = isMarked, s.users.Default().ID
+		whole, before := entryOfClient(1000, c), s.space.Digest()
+		var reply []byte
+		for _, p := range []Piece{{Total: len(whole), Data: whole}, {Offset: len(whole), Total: len(whole)}} {
+			entry := PieceEntry(p)
+			SetOrigin(entry, Origin{7, 1})
+			reply = s.Apply(s.Index()+1, entry, nil)
+		}
+		if resp.LimitOf(reply) == "" || s.space.Digest() != before {
+			t.Errorf("marked: %v; the reply is %q, or changes are left", isMarked, reply)
 		}
 	}
 }

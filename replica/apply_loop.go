@@ -187,7 +187,6 @@ func (n *Node) applyRound() {
 		}
 		return
 	}
-	n.applierProgress.Add(1)
 	n.notePause()
 	n.fanout.reached(n.applier.Index())
 	n.metrics.Raft.ApplySeconds.Observe(time.Since(began).Seconds())

@@ -41,7 +41,7 @@ func (n *Node) watchDisk() {
 			return
 		}
 		reserveBytes := report.LogReserveBytes()
-		if n.Recent().Loading != nil {
+		if n.Recent().Loading != nil || n.isReloading.Load() {
 			reserveBytes = report.ReplayReserveBytes()
 		}
 		n.config.values.Files.SetReserve(uint64(reserveBytes))

@@ -193,6 +193,7 @@ type Node struct {
 	writingBytes      atomic.Int64  // of the snapshot that is being written
 	protectsSnapshot  atomic.Bool   // see machine.Machine.ProtectsSnapshot
 	isApplierPaused   atomic.Bool
+	isReloading       atomic.Bool                // after a trial
 	wasApplierStuck   bool                       // guarded by applying
 	trialHadRoom      bool                       // on the disk; guarded by applying
 	applierProgress   atomic.Uint64              // see machine.Machine.ApplierProgress
@@ -477,7 +478,7 @@ func (n *Node) awaitAnswer(b *machine.Batch) error {
 }
 
 func (n *Node) isStopping() bool { return isClosed(n.quit) }
-func (n *Node) isLoading() bool  { return n.load.Load() != nil }
+func (n *Node) isLoading() bool  { return n.load.Load() != nil || n.isReloading.Load() }
 
 func isClosed(c <-chan struct{}) bool {
 	select {

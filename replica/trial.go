@@ -17,12 +17,14 @@ import (
 // A follower may still need more memory for the command than the leader did. It does not pass its limit either. It
 // waits for a snapshot of the leader, which has the result.
 
-// reloadPause is the time between two looks at a snapshot that is ending.
+// reloadPause is the time between two looks at what other goroutines do.
 const reloadPause = 10 * time.Millisecond
 
 // watchTrial is called when the applier has asked for memory.
 func (n *Node) watchTrial(bytes int, fits bool) {
-	n.applierProgress.Add(1)
+	if n.applier.IsInEntry() {
+		n.applierProgress.Add(1)
+	}
 	switch {
 	case n.applier.IsTrying():
 		n.failTrialIfShort(fits)
@@ -53,6 +55,9 @@ func (n *Node) endTrial(errText string) {
 
 // reload is ApplierHooks.Reload.
 func (n *Node) reload(index uint64) (*fsm.Store, error) {
+	n.isReloading.Store(true)
+	defer n.isReloading.Store(false)
+	n.measureDiskSoon()          // that lowers the reserve
 	for n.cleanings.Load() > 0 { // a snapshot may still become the newest one
 		if !n.sleep(reloadPause) {
 			return nil, machine.ErrInterrupted
@@ -64,12 +69,9 @@ func (n *Node) reload(index uint64) (*fsm.Store, error) {
 	}
 	began, loader := time.Now(), n.config.loader()
 	loader.Check = n.checkLoad
-	n.load.Store(&machine.SnapshotLoad{}) // long reads must free their memory
-	defer n.load.Store(nil)
-	read := func(after uint64) ([]raft.Entry, error) { return n.wal.EntriesIn(after, n.config.Heap.Allocate) }
 	hooks := machine.ApplierHooks{Failed: func(fsm.Failure) {}, IsStopping: n.isStopping}
-	store, err := loader.Reload(newest, index, read, hooks)
-	if err != nil && n.isStateEnding() { // the snapshot of a new leader has replaced the files
+	store, err := loader.Reload(newest, index, n.entriesToReload, hooks)
+	if err != nil && n.sleep(reloadPause) && n.isStateEnding() { // a snapshot of the leader has replaced the files
 		return nil, machine.ErrAbandoned
 	}
 	if err != nil {
@@ -80,6 +82,13 @@ func (n *Node) reload(index uint64) (*fsm.Store, error) {
 	n.config.Latency(EventLoadSnapshot, time.Since(began))
 	n.fanout.join(store)
 	return store, nil
+}
+
+func (n *Node) entriesToReload(after uint64) ([]raft.Entry, error) {
+	if n.isStateEnding() {
+		return nil, machine.ErrAbandoned
+	}
+	return n.wal.EntriesIn(after, n.config.Heap.Allocate)
 }
 
 // Reload returns the state at an index, as a start would. newest is the newest snapshot, which may be none. read

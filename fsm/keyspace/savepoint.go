@@ -19,6 +19,7 @@ type journal struct {
 	span
 	refs         []any // the values that runs refer to
 	refPositions map[any]int
+	writtenBytes int64        // to Values
 	copies       map[any]bool // large values that share their pages with a saved one, see Record.isCopy
 }
 
@@ -110,6 +111,18 @@ func (s *Space) Keep(p *Savepoint) {
 	if p.outer.size > 0 && s.fitJournal() { // a single script ends here
 		s.saveAll()
 	}
+}
+
+// JournalIsTooLarge reports whether the journal takes much of the room that Values has left.
+func (s *Space) JournalIsTooLarge() bool {
+	return s.journal.writtenBytes > 0 && s.disk.values.NeedsSweep(s.journal.writtenBytes)
+}
+
+// DropJournal ends all savepoints like Keep, and makes the next Sweep free the journal. outermost is the first of them.
+func (s *Space) DropJournal(outermost *Savepoint) {
+	s.disk.appended.unsweptBytes += s.journal.writtenBytes
+	s.journal.cut(outermost)
+	s.journal.writtenBytes = 0
 }
 
 // returnToEpoch forgets the changes since p that the outer savepoint would not have saved. Otherwise a transaction of
@@ -215,7 +228,7 @@ func (j *journal) cut(p *Savepoint) {
 		return
 	}
 	if !j.isOpen {
-		j.refs, j.refPositions, j.copies = nil, nil, nil
+		j.refs, j.refPositions, j.copies, j.writtenBytes = nil, nil, nil, 0
 	}
 	j.releaseClones(p)
 	j.keys, j.values = truncate(j.keys, p.keys), truncate(j.values, p.values)

@@ -44,6 +44,7 @@ func (n *node) reload(index uint64) (*fsm.Store, error) {
 	if slices.ContainsFunc(n.applied, machine.EndsState) || slices.ContainsFunc(n.applies, machine.EndsState) {
 		return nil, machine.ErrAbandoned
 	}
+	n.snapshotDropped() // a real node waits for it
 	n.w.Marks.StateReloaded.reach()
 	n.w.Marks.DeltasReloaded.reachIf(len(n.chain) > 1)
 	hooks := machine.ApplierHooks{Failed: func(f fsm.Failure) { panic(f.Cause) }}

@@ -71,9 +71,10 @@ type ApplierHooks struct {
 	// Trying is called before a trial, and may be nil. Tried must pass its result to Machine.TrialEnded.
 	Trying func()
 	Tried  func(errText string)
-	// Reload returns the state at an index from the own snapshot and log. It may return ErrAbandoned.
+	// Reload returns the state at an index from the own snapshot and log. A snapshot that runs must end first. Reload
+	// may return ErrAbandoned.
 	Reload func(index uint64) (*fsm.Store, error)
-	// Polled is called again and again during a long command. It may be nil.
+	// Polled is called again and again during a long entry. It may be nil.
 	Polled func()
 	// Start begins to write a view to a snapshot file. When the
 	// file is written, the view must come back in a Round as EndView. Drop cancels the attempt.
@@ -194,7 +195,9 @@ func (a *Applier) use(store *fsm.Store) {
 		if a.hooks.IsStopping() {
 			panic(fsm.Interruption(resp.ErrStopping))
 		}
-		a.hooks.Polled()
+		if a.IsInEntry() {
+			a.hooks.Polled()
+		}
 		a.dropAbandoned()
 	})
 }

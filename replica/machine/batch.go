@@ -308,6 +308,7 @@ func (b *Batch) Fail(text string) {
 
 // failCommand answers a batch whose only command was refused in its trial. Later parts run, as after any error.
 func (b *Batch) failCommand(text string) {
+	b.Stopwatch.Reset()
 	b.Reply = resp.AppendError(b.Reply, text)
 	b.finish()
 }

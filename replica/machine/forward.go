@@ -173,7 +173,7 @@ func (m *Machine) forwarded(msg *peer.Message) (rest [][]byte) {
 			why = refusedDiverged
 		}
 		isOpen := leader == m.Core.ID() && !m.unconfirmed() && m.takesWrites()
-		isStale := fsm.IsTrialEntry(entry) && m.upMs()-m.round.queuedMs > maxTrialQueueMs
+		isStale := fsm.IsTrialEntry(entry) && m.round.trialsEndMs > 0 && m.upMs() > m.round.trialsEndMs
 		if isOpen && isMember && !isStale && fsm.CheckEntry(entry, m.limits.Databases) == nil {
 			err := m.appendWrite(entry, msg.From)
 			if err == nil {

@@ -74,7 +74,7 @@ type Machine struct {
 	DurableFrames     uint64 // number of the newest frame of the log that survives a power failure
 	IsStopping        bool   // the node must not get the leadership any more
 	HearsChanges      bool   // clients wait for changes outside the state, such as in XREAD
-	ApplierProgress   uint64 // grows while the applier works, also within an entry
+	ApplierProgress   uint64 // grows while the applier works within an entry
 
 	stale     staleCheck
 	admission admission
@@ -339,6 +339,7 @@ func (m *Machine) Receive(msg peer.Message) {
 		}
 	case raft.MsgAppend:
 		if slices.ContainsFunc(msg.Entries, isWrite) && !m.takesEntries(msg.Entries) {
+			m.trials.isAnnounced = false
 			return // treat it as lost; the leader sends it again
 		}
 	case raft.MsgAppendReply:

@@ -24,7 +24,7 @@ const farAway = 4
 type round struct {
 	forwarded      []peer.Message // from followers, for the next round
 	forwardedBytes int64
-	queuedMs       int64    // since when forwarded has not been empty
+	trialsEndMs    int64    // see maxTrialQueueMs; 0: no trial has come from forwarded since it was empty
 	write          uint64   // the newest write that needs an fsync
 	far            bool     // the followers are far away
 	probe          struct { // measures the time of one write
@@ -40,7 +40,7 @@ type round struct {
 func (m *Machine) queueForward(msg peer.Message) {
 	r := &m.round
 	if len(r.forwarded) == 0 {
-		r.queuedMs = m.upMs()
+		r.trialsEndMs = 0
 	}
 	r.forwarded = append(r.forwarded, msg)
 	r.forwardedBytes += forwardBytes(&msg)
@@ -86,6 +86,9 @@ func (m *Machine) appendForwarded() {
 		msg := &r.forwarded[0]
 		r.forwardedBytes -= forwardBytes(msg)
 		msg.Replica.Data = m.forwarded(msg)
+		if m.trials.delaysWrites() && r.trialsEndMs == 0 {
+			r.trialsEndMs = m.upMs() + maxTrialQueueMs
+		}
 		if len(msg.Replica.Data) > 0 {
 			r.forwardedBytes += forwardBytes(msg)
 			return

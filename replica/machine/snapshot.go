@@ -202,7 +202,7 @@ func (m *Machine) install(meta raft.SnapshotMeta) {
 	}
 	clear(m.pending)
 	m.handed, m.handedTerm, m.discardedUpTo = meta.Index, meta.Term, 0
-	m.disk.refusedBytes = 0
+	m.disk.refusedBytes, m.trials.isAnnounced = 0, false
 	m.Resolve(ProblemNoState)
 	m.beginCycle()
 	s := &m.snapshot

@@ -14,16 +14,17 @@ import (
 //
 //  1. The leader appends an announcement. It is an entry with only the time. Then it appends nothing for a while.
 //  2. Its applier executes the command as the next entry, and tells nobody of the changes (trial_applier.go).
-//  3. If that succeeds, the leader appends the entry. Otherwise it appends an empty one, and refuses the command.
+//  3. If that succeeds, the leader appends the entry. Otherwise an empty entry takes its index, and the client gets
+//     an error. An entry with the present time follows in both cases, because reads may wait for it.
 //  4. When the entry is committed, the applier keeps the state. If the trial is canceled first, it loads the old one.
 //
-// The other members only apply their log. While an announcement is its last entry, their clients do not time out.
+// The other members only apply their log. While that ends with an announcement, their clients do not time out.
 
 const (
 	// maxTrialStallMs is how long the cluster waits for an applier that shows no progress.
 	maxTrialStallMs = 30_000
-	// maxTrialQueueMs is how long a forwarded command may wait for its trial. Then its node must send it again, which
-	// it does only if the client still waits.
+	// maxTrialQueueMs is how long the trials from one queue of forwarded writes may take. The other large commands must
+	// then be sent again, which their nodes do only if the clients still wait.
 	maxTrialQueueMs = 10_000
 	// maxLostLeaders keeps a command that ends its leader from ending all members in turn.
 	maxLostLeaders = 2
@@ -44,12 +45,16 @@ const (
 
 // trials is what the machine knows about trials.
 type trials struct {
-	isAnnounced bool // by the last entry of the log
+	isAnnounced bool // by the last entry of the log, and the leader has not sent a later one
 
 	// Only used by the leader.
 	trial
-	isApplierBusy bool // it has not ended the newest Trial, which may be canceled
-	wasForwarded  bool // the newest one; see startRound
+	isApplierBusy bool   // it has not ended the newest Trial, which may be canceled
+	refusedIndex  uint64 // of the newest trial that was not appended; the applier may hang or reload before it
+	wasForwarded  bool   // the newest one; see startRound
+
+	progress   uint64 // of the applier
+	progressMs int64  // when it last changed, or the trial began
 }
 
 type trial struct {
@@ -57,9 +62,6 @@ type trial struct {
 	entry   raft.Entry
 	from    raft.NodeID // has the client
 	errText string
-
-	progress   uint64 // see Machine.ApplierProgress
-	progressMs int64
 }
 
 // holdsLog reports whether the next index of the log is reserved.
@@ -67,7 +69,7 @@ func (t *trial) holdsLog() bool { return t.phase != noTrial && t.phase != trialA
 
 // announceTrial begins the trial of an entry that a member has proposed.
 func (m *Machine) announceTrial(entry []byte, from raft.NodeID) error {
-	if m.trials.isApplierBusy {
+	if m.trials.isApplierBusy || m.applied < min(m.trials.refusedIndex, m.Core.Status().LastIndex) {
 		return raft.ErrBusy
 	}
 	announcement := fsm.AppendEntry(nil, nil)
@@ -77,16 +79,16 @@ func (m *Machine) announceTrial(entry []byte, from raft.NodeID) error {
 		return err
 	}
 	fsm.Stamp(entry, m.stamp.ms(), m.rng.Uint64())
-	m.trials.wasForwarded = from != m.Core.ID()
+	m.trials.wasForwarded, m.trials.progressMs = from != m.Core.ID(), m.upMs()
 	m.trials.trial = trial{
-		phase: trialAnnounced, from: from, progress: m.ApplierProgress, progressMs: m.upMs(),
+		phase: trialAnnounced, from: from,
 		entry: raft.Entry{Type: raft.EntryCommand, Index: index + 1, Term: m.stamp.term, Data: entry},
 	}
 	return nil
 }
 
-// delaysWrites reports whether the leader takes no write now. A trial whose entry is not committed yet would not know
-// on which state it builds.
+// delaysWrites reports whether the leader takes no write now. That lasts until the entry of the trial is committed,
+// because the next write may need a trial too.
 func (t *trials) delaysWrites() bool { return t.phase != noTrial }
 
 // TrialEnded takes the result of a Trial. errText is "" if the command has passed.
@@ -101,11 +103,11 @@ func (m *Machine) TrialEnded(errText string) {
 // continueTrial is called in each turn, before the core is flushed.
 func (m *Machine) continueTrial() {
 	t := &m.trials
+	if progress := m.applied + m.ApplierProgress; progress != t.progress {
+		t.progress, t.progressMs = progress, m.upMs()
+	}
 	if t.phase == noTrial {
 		return
-	}
-	if t.progress != m.ApplierProgress {
-		t.progress, t.progressMs = m.ApplierProgress, m.upMs()
 	}
 	status := m.Core.Status()
 	switch {
@@ -176,14 +178,15 @@ func (m *Machine) cancelTrial() {
 		return
 	}
 	m.refuseTrial(refusedForNow)
-	m.tickClockNow() // it ends the announcement
-	m.tickClockNow() // see clockIndex
+	for range 2 { // as in step 3
+		m.tickClockNow()
+	}
 }
 
 // refuseTrial ends a trial whose entry was not appended, and tells that to the node of the client.
 func (m *Machine) refuseTrial(why uint64) {
 	t := m.trials.trial
-	m.trials.trial = trial{}
+	m.trials.trial, m.trials.refusedIndex = trial{}, t.entry.Index
 	origin, _ := fsm.EntryOrigin(t.entry.Data)
 	refusal := forwardRefusal(origin, why)
 	if why == refusedInTrial {
@@ -207,7 +210,7 @@ func (t *trials) noteAnnouncement(entries []raft.Entry) {
 // awaitTrial extends the timeouts while the leader holds its log. Without a trial, these batches would wait behind the
 // command in the queue of the applier, which has no timeout either.
 func (m *Machine) awaitTrial() {
-	if leader, _ := m.Core.Leader(); leader == "" || !m.trials.isAnnounced || m.diskHangs() {
+	if leader, _ := m.Core.Leader(); leader == "" || !m.trials.isAnnounced || m.diskHangs() || m.hasNoRoom() {
 		return
 	}
 	batches := slices.Concat(m.waiting, m.refused, m.long.queue)

@@ -42,6 +42,9 @@ type appliedTrial struct {
 // IsTrying reports whether a trial runs. Only the goroutine of the applier may call it.
 func (a *Applier) IsTrying() bool { return a.trial.isRunning }
 
+// IsInEntry reports whether the applier executes an entry or a trial.
+func (a *Applier) IsInEntry() bool { return a.isExecuting || a.trial.isRunning }
+
 // RepeatsTrial reports whether the applier executes a committed entry that has passed a trial elsewhere or earlier.
 func (a *Applier) RepeatsTrial() bool { return a.isExecuting && a.trial.isRepeated }
 
@@ -76,7 +79,7 @@ func (a *Applier) try(t *Trial) error {
 	case errText == "":
 		a.trial.passed, a.trial.held = &t.Entry, slices.Clone(a.next)
 	case a.trial.failure != "" || a.store.Hash() != a.trial.hashBefore:
-		return a.reload(a.next)
+		return a.reload()
 	default:
 		a.mustSpill = a.store.SpillAfterEntry()
 	}
@@ -111,7 +114,8 @@ func (a *Applier) decideTrial(items []ApplyItem) ([]ApplyItem, error) {
 	}
 	t.passed = nil
 	discardFirst(items)
-	return items, a.reload(items)
+	a.next = items
+	return items, a.reload()
 }
 
 func isSameEntry(a, b *raft.Entry) bool {
@@ -137,10 +141,9 @@ func (a *Applier) execute(e raft.Entry, batch *Batch) {
 }
 
 // reload replaces the state by that before the trial. It only drops the state if one of the next items ends it anyway.
-func (a *Applier) reload(next []ApplyItem) error {
-	a.DropSnapshot()
+func (a *Applier) reload() error {
 	a.store.DropKeys()
-	if slices.ContainsFunc(next, EndsState) {
+	if a.EndsStateLater() {
 		return nil
 	}
 	store, err := a.hooks.Reload(a.index)

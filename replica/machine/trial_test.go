@@ -118,7 +118,7 @@ func TestOnlyACommandThatPassesItsTrialReachesTheLog(t *testing.T) {
 	} {
 		for client := range 2 {
 			p := newTrialPair(t)
-			p.submit(0, batchOf("SET n 1"))
+			p.submit(0, batchOf("SET n 1", "REDOUBT SET script-max-steps 1000"))
 			p.failure = test.failure
 			b := p.submit(client, largeBatch(test.line))
 			p.pass(3)
@@ -169,6 +169,49 @@ func TestLargeCommandsOfOneNodeStarveNoOther(t *testing.T) {
 		p.want(small, ":2\r\n")
 		p.want(large, ":3\r\n")
 		p.wantOnBoth("GET n", "$2\r\n12")
+	}
+}
+
+func TestSlowTrialsOfTheLeaderDoNotStarveAFollower(t *testing.T) {
+	p := newTrialPair(t)
+	p.isHeld = true
+	for range 5 {
+		p.submit(0, largeBatch("INCR n"))
+	}
+	p.pass(1)
+	forwarded := p.submit(1, largeBatch("INCR n"))
+	for range 2 {
+		p.pass(maxTrialQueueMs/100 + 10)
+		p.isHeld = false
+		p.apply(0)
+		p.isHeld = true
+	}
+	p.pass(3)
+	p.want(forwarded, ":2\r\n")
+}
+
+func TestAFollowerThatTakesNoEntriesAwaitsNoTrial(t *testing.T) {
+	p := newTrialPair(t)
+	p.isHeld = true
+	p.submit(0, largeBatch("INCR n"))
+	p.pass(1)
+	p.nodes[1].diskClosed, p.isHeld = true, false
+	read := p.submit(1, batchOf("TTL n"))
+	p.pass(15)
+	p.want(read, "-CLUSTERDOWN")
+}
+
+func TestNoTrialHoldsTheLogDuringAReload(t *testing.T) {
+	p := newTrialPair(t)
+	p.isHeld = true
+	p.submit(1, largeBatch("INCR n"))
+	p.pass(1)
+	p.nodes[0].TrialEnded(resp.ErrNoMemoryInTrial) // the applier stays busy
+	large, small := p.submit(1, largeBatch("INCR n")), p.submit(1, batchOf("INCR n"))
+	p.pass(3)
+	p.want(small, ":1")
+	if large.Answered() {
+		t.Errorf("the next large command has the reply %q", large.Reply)
 	}
 }
 
@@ -254,8 +297,7 @@ func TestACommandEndsAtMostTwoLeaders(t *testing.T) {
 func TestALargeCommandThatHasWaitedLongIsSentAgain(t *testing.T) {
 	p := newTrialPair(t)
 	p.isHeld = true
-	p.submit(0, largeBatch("INCR n"))
-	p.pass(1)
+	p.submit(1, largeBatch("INCR n"))
 	gone, waits := largeBatch("INCRBY n 10"), largeBatch("INCRBY n 100")
 	gone.HasHungUp = func() bool { return true }
 	p.submit(1, gone)
