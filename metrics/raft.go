@@ -21,6 +21,13 @@ const (
 	ReadLease    = "lease"    // the leader asked nobody, because it had a lease
 )
 
+// Values of the result label of redoubt_raft_trials_total.
+const (
+	TrialPassed    = "passed"
+	TrialOverLimit = "over_limit" // the command has exceeded a limit
+	TrialNoRoom    = "no_room"    // the leader has run out of memory or disk, and loads its state again
+)
+
 // Raft contains the counters of the replica. All methods are safe for concurrent use. Elections
 // are counted by the raft core, and read at each scrape.
 //
@@ -36,6 +43,7 @@ type Raft struct {
 	ForwardedWrites, ForwardedReads prometheus.Counter
 
 	proposalsFailed *prometheus.CounterVec
+	trials          *prometheus.CounterVec
 	readIndex       *histograms
 }
 
@@ -47,6 +55,9 @@ func newRaft(b *builder) *Raft {
 			"Batches of writes that were refused, or whose outcome is unknown.",
 			"reason", FailedNotLeader, FailedOverloaded, FailedDiskFull,
 			FailedTooLarge, FailedLostLeadership, FailedTimeout),
+		trials: b.counterVec("redoubt_raft_trials_total",
+			"Large writes that this node has executed as the leader before it appended them.",
+			"result", TrialPassed, TrialOverLimit, TrialNoRoom),
 		CommitSeconds: b.histogram("redoubt_raft_commit_duration_seconds",
 			"Time from a batch of writes of a client of this node to its commit.", fastSeconds()),
 		ApplySeconds: b.histogram("redoubt_raft_apply_duration_seconds", "Time to apply all newly committed entries.",
@@ -70,6 +81,9 @@ func newRaft(b *builder) *Raft {
 func (r *Raft) ProposalsFailed(reason string) prometheus.Counter {
 	return r.proposalsFailed.WithLabelValues(reason)
 }
+
+// Trials returns the counter of one result.
+func (r *Raft) Trials(result string) prometheus.Counter { return r.trials.WithLabelValues(result) }
 
 // ReadIndexSeconds returns the histogram of one path. Callers that use it often should keep it.
 func (r *Raft) ReadIndexSeconds(path string) *Histogram {

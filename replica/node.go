@@ -145,6 +145,7 @@ type Node struct {
 	compactTo  atomic.Uint64 // the logger may delete the entries up to here; 0 = nothing new
 	roomWanted time.Time     // when the logger last reported a full disk
 
+	abortedTrials abortedTrials
 	hasColdValues atomic.Bool
 	roundBegan    atomic.Int64 // of the applier, in microseconds since began; 0: no round runs
 
@@ -436,7 +437,9 @@ func (n *Node) Execute(b *machine.Batch) error {
 	if since := n.ViewsHeldSince(); since != 0 && duration(b.Began-since) > maxViewsAge {
 		b.SeparateReads()
 	}
+	b.SkipFirstAttempt(n.abortedTrials.has)
 	b.Prepare()
+	replyStart := len(b.Reply)
 	if err := n.prefetch(b); err != nil {
 		return err
 	}
@@ -452,6 +455,7 @@ func (n *Node) Execute(b *machine.Batch) error {
 	if err := n.awaitAnswer(b); err != nil {
 		return err
 	}
+	n.abortedTrials.note(b.Commands, b.Reply[replyStart:])
 	n.count(b)
 	return nil
 }

@@ -1,9 +1,13 @@
 package replica
 
 import (
+	"bytes"
+	"hash/crc32"
+	"sync/atomic"
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica/machine"
 	"redoubt/resp"
@@ -47,10 +51,49 @@ func (n *Node) beginTrial() { n.trialHadRoom = !n.Recent().DiskFull }
 
 // endTrial is ApplierHooks.Tried.
 func (n *Node) endTrial(errText string) {
-	if errText == resp.ErrNoDiskInTrial || errText == resp.ErrNoMemoryInTrial {
+	result := metrics.TrialOverLimit
+	switch errText {
+	case "":
+		result = metrics.TrialPassed
+	case resp.ErrNoDiskInTrial, resp.ErrNoMemoryInTrial:
+		result = metrics.TrialNoRoom
 		n.log.Warn("a large command was refused in its trial", "event", "trial", "err", errText)
 	}
+	n.metrics.Raft.Trials(result).Inc()
 	n.post(trialEndedEvent(errText))
+}
+
+// abortedTrials has the first watched keys of large transactions that WATCH has aborted. The writes that wait behind a
+// first attempt come before its trial. So each retry would be aborted too, unless it skips that attempt. A retry may
+// use another connection. A wrong entry costs only one trial.
+type abortedTrials [64]atomic.Uint32 // checksums; 0: none
+
+// slotOf returns nil for a command without watched keys.
+func (a *abortedTrials) slotOf(c *fsm.Command) (slot *atomic.Uint32, hash uint32) {
+	if c.Exec == nil || len(c.Exec.Watches) == 0 {
+		return nil, 0
+	}
+	hash = crc32.ChecksumIEEE(c.Exec.Watches[0].Key)
+	return &a[hash%uint32(len(a))], max(1, hash)
+}
+
+func (a *abortedTrials) has(c *fsm.Command) bool {
+	slot, hash := a.slotOf(c)
+	return slot != nil && slot.Load() == hash
+}
+
+// note takes the commands of a batch that was answered, and their replies.
+func (a *abortedTrials) note(commands []fsm.Command, reply []byte) {
+	if len(commands) != 1 || !commands[0].NeedsTrial {
+		return
+	}
+	switch slot, hash := a.slotOf(&commands[0]); {
+	case slot == nil:
+	case bytes.Equal(reply, resp.AppendNullArray(nil, commands[0].Proto)):
+		slot.Store(hash)
+	default:
+		slot.CompareAndSwap(hash, 0)
+	}
 }
 
 // reload is ApplierHooks.Reload.

@@ -11,6 +11,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/internal/heap"
+	"redoubt/replica/machine"
 	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/wal"
@@ -100,6 +101,38 @@ func newShortGroup(t *testing.T) (g *group, machines *[3]shortMachine, hearers *
 	})
 	await.Until(t, "the highest level", func() bool { return g.nodes[g.leader()].Status().Level == fsm.HighestLevel })
 	return g, machines, hearers
+}
+
+func TestTheRetryOfALargeTransactionIsNotAbortedByItsOwnFirstAttempt(t *testing.T) {
+	t.Parallel()
+	g, _, _ := newShortGroup(t)
+	execute := func(b *machine.Batch) {
+		if err := g.nodes[0].Execute(b); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// Another client changes the key after each first attempt.
+	transact := func() string {
+		var watches []fsm.Watch
+		watch, b := batchOf("WATCH n"), batchOf("EXISTS n", "EVAL script 0", "EXISTS n")
+		watch.Commands[0].Watched, watch.Commands[0].User = &watches, fsm.NewUsers().Default().ID
+		execute(watch)
+		script := b.Commands[1]
+		script.Args[1] = []byte(largeScript)
+		b.Commands[1] = fsm.Command{Proto: 2, Exec: &fsm.Exec{Watches: watches, Commands: []fsm.Command{script}}}
+		for execute(b); b.Next(); execute(b) {
+			if b.Commands[0].NeedsTrial {
+				g.do(1, "INCR n")
+			}
+		}
+		return string(b.Reply)
+	}
+	g.want(0, ":1\r\n", "INCR n")
+	for i, want := range []string{"*-1\r\n", "*1\r\n:3\r\n", "*-1\r\n"} {
+		if got := transact(); got != ":1\r\n"+want+":1\r\n" {
+			t.Errorf("attempt %d: %q", i, got)
+		}
+	}
 }
 
 func TestAFollowerThatCannotFinishALargeCommandGetsASnapshot(t *testing.T) {

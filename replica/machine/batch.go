@@ -152,6 +152,18 @@ func (b *Batch) SeparateReads() {
 	}
 }
 
+// SkipFirstAttempt sends the first command for which isLarge is true directly to its trial. So this part ends before
+// that command, or has no other one. Call it before Prepare.
+func (b *Batch) SkipFirstAttempt(isLarge func(*fsm.Command) bool) {
+	for i := 0; i < len(b.Commands) && !isSettled(b.Commands); i++ {
+		if c := &b.Commands[i]; isLarge(c) && c.Class() == command.Write {
+			c.NeedsTrial = c.NeedsTrial || i == 0
+			b.postpone(len(b.Commands) - max(i, 1))
+			return
+		}
+	}
+}
+
 // ViewBytes returns the memory that the reads before the last write may need, see fsm.Settled.
 func (b *Batch) ViewBytes() (bytes int) {
 	reads := 0
