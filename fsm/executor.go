@@ -177,7 +177,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	if errText != "" {
 		out = s.endUndone(c, errText, dst)
 	}
-	scriptSteps := s.budget.stepsTaken
+	scriptSteps, forfeitedSteps := s.budget.stepsTaken, s.budget.stepsForfeited
 	s.share.hot.add(&s.meters.writes.diskCounts, s.touched) // each waiter clears touched
 	s.share.hasReturned = c.Gone != nil && s.level >= levelMemoryPlan
 	if !s.share.hasReturned {
@@ -190,7 +190,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	}
 	s.share.add(before, after, scriptSteps)
 	s.share.repliedBytes += int64(len(out) - len(dst))
-	s.workSteps += max(after.steps-before.steps, scriptSteps)
+	s.workSteps += max(after.steps-before.steps, scriptSteps) - forfeitedSteps
 	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes
 	if m := &s.meters.writes; m.followsPlan && m.mayBeCold() {
 		s.share.rewrittenBytes += m.garbageBytes()

@@ -67,7 +67,7 @@ func TestOnlyLargeCommandsOfClientsNeedATrial(t *testing.T) {
 			}
 			batch := []Command{incr, c, incr}
 			entry, data := entryOfClient(1000, batch...), origin.space.RecordDigest(0, origin.space.Place([]byte("h")), []byte("h"))
-			scripts, index := origin.code.Digest(), origin.Index()+1
+			scripts, index, stepsBefore := origin.code.Digest(), origin.Index()+1, origin.WorkSteps()
 			reply := string(origin.ApplyBatch(index, entry, batch, nil))
 			if string(other.Apply(index, entry, nil)) != reply || origin.Hash() != other.Hash() {
 				t.Fatalf("the nodes differ: %.100q", reply)
@@ -81,6 +81,9 @@ func TestOnlyLargeCommandsOfClientsNeedATrial(t *testing.T) {
 			isUndone := data == origin.space.RecordDigest(0, origin.space.Place([]byte("h")), []byte("h"))
 			if reply != ":1\r\n" || origin.Postponed() != 2 || !isUndone || scripts != origin.code.Digest() {
 				t.Fatalf("%d commands are postponed after %.100q, or something is left", origin.Postponed(), reply)
+			}
+			if steps := origin.WorkSteps() - stepsBefore; steps > 2_000_000 {
+				t.Errorf("the first attempt counts %d steps for the next snapshot", steps)
 			}
 			entry = entryOfClient(1000, batch[1])
 			errText := origin.Try(index+1, entry, nil)

@@ -41,7 +41,7 @@ func (n *Node) watchDisk() {
 			return
 		}
 		reserveBytes := report.LogReserveBytes()
-		if n.Recent().Loading != nil || n.isReloading.Load() {
+		if n.Recent().Loading != nil || n.reloading.Load() != nil {
 			reserveBytes = report.ReplayReserveBytes()
 		}
 		n.config.values.Files.SetReserve(uint64(reserveBytes))
@@ -375,7 +375,7 @@ func (n *Node) awaitDisk() (hasWaited bool) {
 func (n *Node) waitWhileStuck(isStuck func() bool) {
 	for n.noteStuck(true); isStuck(); n.noteStuck(true) {
 		if n.isStateEnding() {
-			n.applier.AbandonEntry() // a load ends at its next read, see checkLoad
+			n.workingApplier().AbandonEntry() // a load ends at its next read, see checkLoad
 			return
 		}
 		if !n.sleep(maxDiskPause) {
@@ -426,7 +426,7 @@ func (n *Node) noteStuck(isStuck bool) {
 }
 
 func (n *Node) whyStuck() string {
-	if n.applier.RepeatsTrial() && !n.config.values.Files.IsFull() {
+	if n.workingApplier().RepeatsTrial() && !n.config.values.Files.IsFull() {
 		return lacksMemoryText
 	}
 	return stuckText

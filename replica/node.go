@@ -194,7 +194,6 @@ type Node struct {
 	writingBytes      atomic.Int64  // of the snapshot that is being written
 	protectsSnapshot  atomic.Bool   // see machine.Machine.ProtectsSnapshot
 	isApplierPaused   atomic.Bool
-	isReloading       atomic.Bool                // after a trial
 	wasApplierStuck   bool                       // guarded by applying
 	trialHadRoom      bool                       // on the disk; guarded by applying
 	applierProgress   atomic.Uint64              // see machine.Machine.ApplierProgress
@@ -206,7 +205,8 @@ type Node struct {
 	cleanings         atomic.Int64               // snapshots that run, and the deletions that follow them
 	scrubbedMs        atomic.Int64               // Unix time at which the last scrub of the memory ended; 0 = none
 
-	load atomic.Pointer[machine.SnapshotLoad] // usually nil
+	load      atomic.Pointer[machine.SnapshotLoad] // usually nil
+	reloading atomic.Pointer[Reload]               // the same; only the applier uses its fields
 
 	// For awaitsCleaning:
 	measured  atomic.Pointer[machine.DiskAccount]
@@ -482,7 +482,7 @@ func (n *Node) awaitAnswer(b *machine.Batch) error {
 }
 
 func (n *Node) isStopping() bool { return isClosed(n.quit) }
-func (n *Node) isLoading() bool  { return n.load.Load() != nil || n.isReloading.Load() }
+func (n *Node) isLoading() bool  { return n.load.Load() != nil || n.reloading.Load() != nil }
 
 func isClosed(c <-chan struct{}) bool {
 	select {

@@ -32,7 +32,7 @@ func (n *Node) watchTrial(bytes int, fits bool) {
 	switch {
 	case n.applier.IsTrying():
 		n.failTrialIfShort(fits)
-	case n.applier.RepeatsTrial() && !fits && n.Recent().Role != raft.Leader:
+	case n.workingApplier().RepeatsTrial() && !fits && n.Recent().Role != raft.Leader:
 		n.waitWhileStuck(func() bool { return n.Recent().Role != raft.Leader && n.config.Heap.StillLacksRoom(bytes) })
 	}
 }
@@ -98,22 +98,21 @@ func (a *abortedTrials) note(commands []fsm.Command, reply []byte) {
 
 // reload is ApplierHooks.Reload.
 func (n *Node) reload(index uint64) (*fsm.Store, error) {
-	n.isReloading.Store(true)
-	defer n.isReloading.Store(false)
+	began := time.Now()
+	r := &Reload{Loader: n.config.loader(), Entries: n.entriesToReload}
+	r.Check, r.Hooks = n.checkLoad, machine.ApplierHooks{Failed: func(fsm.Failure) {}, IsStopping: n.isStopping}
+	n.reloading.Store(r)
+	defer n.reloading.Store(nil)
 	n.measureDiskSoon()          // that lowers the reserve
 	for n.cleanings.Load() > 0 { // a snapshot may still become the newest one
 		if !n.sleep(reloadPause) {
 			return nil, machine.ErrInterrupted
 		}
 	}
-	var newest wal.Chain
 	if f := n.newest.Load(); f != nil {
-		newest = f.chain
+		r.Newest = f.chain
 	}
-	began, loader := time.Now(), n.config.loader()
-	loader.Check = n.checkLoad
-	hooks := machine.ApplierHooks{Failed: func(fsm.Failure) {}, IsStopping: n.isStopping}
-	store, err := loader.Reload(newest, index, n.entriesToReload, hooks)
+	store, err := r.Run(index)
 	if err != nil && n.sleep(reloadPause) && n.isStateEnding() { // a snapshot of the leader has replaced the files
 		return nil, machine.ErrAbandoned
 	}
@@ -134,23 +133,54 @@ func (n *Node) entriesToReload(after uint64) ([]raft.Entry, error) {
 	return n.wal.EntriesIn(after, n.config.Heap.Allocate)
 }
 
-// Reload returns the state at an index, as a start would. newest is the newest snapshot, which may be none. read
-// returns entries of the log after an index. Reload deletes all values that the snapshot does not need.
-func (l Loader) Reload(
-	newest wal.Chain, index uint64, read func(after uint64) ([]raft.Entry, error), hooks machine.ApplierHooks,
-) (store *fsm.Store, err error) {
-	if err := l.Values.Files.ReturnTo(newest); err != nil {
+// Reload is one attempt to get the state at an index again, from the own snapshot and log.
+type Reload struct {
+	Loader
+	Newest wal.Chain // empty: there is no snapshot
+	Hooks  machine.ApplierHooks
+	// Entries returns some entries of the log after an index.
+	Entries func(after uint64) ([]raft.Entry, error)
+
+	applier *machine.Applier // nil until the snapshot is loaded
+}
+
+// Run deletes all values that the snapshot does not need, and returns the state.
+func (r *Reload) Run(index uint64) (*fsm.Store, error) {
+	files := r.Values.Files
+	if err := files.ReturnTo(r.Newest); err != nil {
 		return nil, err
 	}
-	var at raft.SnapshotMeta
-	if len(newest) == 0 {
-		store = fsm.New(l.Store)
-	} else {
-		at = newest.Last().Meta
-		store, _, err = l.read(newest.Last())
-	}
+	firstOffset, sweptBytes := files.Next()-files.Base(), files.Stats().WrittenBytes
+	store, at, err := r.loadNewest()
 	if err != nil {
 		return nil, err
 	}
-	return store, machine.NewApplier(store, at, 0, hooks).ReplayUpTo(index, read)
+	// The replay may spill far more than the first run, and it cannot pause for a snapshot that would free the garbage.
+	sweepIfDue := func() error {
+		writtenBytes := files.Stats().WrittenBytes
+		if !files.NeedsSweep(writtenBytes - sweptBytes) {
+			return nil
+		}
+		sweptBytes = writtenBytes
+		store.EndView(store.View()) // the store forgets the addresses of its dry runs
+		return files.SweepFrom(firstOffset, ValuesOf(store))
+	}
+	r.applier = machine.NewApplier(store, at, 0, r.Hooks)
+	return store, r.applier.ReplayUpTo(index, r.Entries, sweepIfDue)
+}
+
+func (r *Reload) loadNewest() (*fsm.Store, raft.SnapshotMeta, error) {
+	if len(r.Newest) == 0 {
+		return fsm.New(r.Store), raft.SnapshotMeta{}, nil
+	}
+	store, _, err := r.read(r.Newest.Last())
+	return store, r.Newest.Last().Meta, err
+}
+
+// workingApplier returns the applier that executes entries at the moment.
+func (n *Node) workingApplier() *machine.Applier {
+	if r := n.reloading.Load(); r != nil && r.applier != nil {
+		return r.applier
+	}
+	return n.applier
 }

@@ -2,8 +2,10 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"io/fs"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -11,8 +13,11 @@ import (
 	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/internal/heap"
+	"redoubt/raft"
+	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/replica/memory"
+	"redoubt/replica/valuefile"
 	"redoubt/resp"
 	"redoubt/wal"
 )
@@ -173,9 +178,6 @@ func TestACommandThatTheLeaderCannotFinishLeavesNothing(t *testing.T) {
 			short.lacksMemory.Store(false)
 			short.lacksDisk.Store(false)
 			g.want(leader, ":1\r\n", "DBSIZE")
-			if files := g.nodes[leader].config.values.Files.Stats(); files.FileBytes > 0 {
-				t.Errorf("the value files keep %d bytes", files.FileBytes)
-			}
 			if got := g.doScript(leader, "DBSIZE", largeScript, "DBSIZE"); got != ":1\r\n:5\r\n:7\r\n" {
 				t.Fatalf("with room, the replies are %q", got)
 			}
@@ -186,5 +188,37 @@ func TestACommandThatTheLeaderCannotFinishLeavesNothing(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// The first run had all in memory. The replay has none, so it spills each version of the values.
+func TestAReloadFreesTheGarbageOfTheTrialAndItsOwn(t *testing.T) {
+	t.Parallel()
+	const entries, valueBytes = 200, 100_000
+	values, err := cold.Open(newDir(t), cold.Options{Files: valuefile.Options{MinFileBytes: 1 << 20, SweepsOften: true}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer values.Files.Close()
+	for range entries { // the garbage of a trial
+		values.Files.Append(make([]byte, valueBytes))
+	}
+	var mostBytes int64
+	r := Reload{Loader: Loader{Values: values, Store: fsm.Config{Values: values.Values(), Budget: fsm.Budget{PoolBytes: 1}}}}
+	r.Entries = func(after uint64) ([]raft.Entry, error) {
+		mostBytes = max(mostBytes, values.Files.Stats().FileBytes)
+		data := fsm.LevelEntry(fsm.HighestLevel)
+		if after > 0 {
+			data = fsm.AppendEntry(nil, batchOf(fmt.Sprint("SET k", after%5, " ", strings.Repeat("v", valueBytes))).Commands)
+		}
+		return []raft.Entry{{Type: raft.EntryCommand, Index: after + 1, Term: 1, Data: data}}, nil
+	}
+	store, err := r.Run(entries)
+	if err != nil {
+		t.Fatal(err)
+	}
+	reply := store.ReadBatch(batchOf("BITCOUNT k1").Commands, 1, nil)
+	if written := values.Files.Stats().WrittenBytes; string(reply) != ":500000\r\n" || mostBytes > written/8 {
+		t.Errorf("the files had %d of %d bytes, and the reply is %q", mostBytes, written, reply)
 	}
 }

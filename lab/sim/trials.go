@@ -5,6 +5,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
+	"redoubt/replica"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/wal"
@@ -47,8 +48,9 @@ func (n *node) reload(index uint64) (*fsm.Store, error) {
 	n.snapshotDropped() // a real node waits for it
 	n.w.Marks.StateReloaded.reach()
 	n.w.Marks.DeltasReloaded.reachIf(len(n.chain) > 1)
-	hooks := machine.ApplierHooks{Failed: func(f fsm.Failure) { panic(f.Cause) }}
-	return n.loader(n.values).Reload(n.chain, index, n.log.Entries, hooks)
+	r := replica.Reload{Loader: n.loader(n.values), Newest: n.chain, Entries: n.log.Entries}
+	r.Hooks.Failed = func(f fsm.Failure) { panic(f.Cause) }
+	return r.Run(index)
 }
 
 // noteSnapshot records the newest own snapshot.

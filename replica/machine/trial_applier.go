@@ -161,8 +161,8 @@ func (a *Applier) reload() error {
 	return nil
 }
 
-// ReplayUpTo is Replay for the entries up to an index. read returns some of those after an index.
-func (a *Applier) ReplayUpTo(index uint64, read func(after uint64) ([]raft.Entry, error)) error {
+// ReplayUpTo is ReplayEach for the entries up to an index. read returns some of those after an index.
+func (a *Applier) ReplayUpTo(index uint64, read func(after uint64) ([]raft.Entry, error), after func() error) error {
 	for a.index < index {
 		entries, err := read(a.index)
 		if err != nil {
@@ -171,8 +171,11 @@ func (a *Applier) ReplayUpTo(index uint64, read func(after uint64) ([]raft.Entry
 		if len(entries) == 0 || entries[0].Index != a.index+1 {
 			return fmt.Errorf("replica: entry %d is not in the log", a.index+1)
 		}
-		if err := a.Replay(entries[:min(uint64(len(entries)), index-a.index)]...); err != nil {
+		if err := a.ReplayEach(entries[:min(uint64(len(entries)), index-a.index)], after); err != nil {
 			return err
+		}
+		if a.store.LacksKeys() { // see AbandonEntry
+			return ErrAbandoned
 		}
 	}
 	return nil
