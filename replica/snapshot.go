@@ -97,7 +97,7 @@ func (n *Node) writeSnapshot(
 			last, err = w.WritePiece(snapshotPieceBytes)
 		}
 		if err != nil {
-			w.Abort()
+			_ = n.fenceUnlessTransient(w.Abort()) // only a start would delete the file
 			return wal.SnapshotFile{}, err
 		}
 		n.writingBytes.Add(w.pieceBytes())

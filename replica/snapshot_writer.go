@@ -35,7 +35,7 @@ type SnapshotWriter struct {
 	writer interface {
 		Write([]byte) (int, error)
 		Commit() (wal.SnapshotFile, error)
-		Abort()
+		Abort() error
 	}
 	file wal.SnapshotFile
 }
@@ -154,7 +154,7 @@ func (w *SnapshotWriter) WritePiece(maxBytes int) (last bool, err error) {
 }
 
 // Abort deletes the unfinished file.
-func (w *SnapshotWriter) Abort() { w.writer.Abort() }
+func (w *SnapshotWriter) Abort() error { return w.writer.Abort() }
 
 // Commit makes the snapshot durable, and deletes older ones.
 func (w *SnapshotWriter) Commit() (file wal.SnapshotFile, err error) {

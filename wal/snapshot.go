@@ -170,13 +170,14 @@ func (f SnapshotFile) publish(file File, name string) error {
 
 func (f SnapshotFile) syncName() error { return wrapSnapshot(f.fs.SyncDir(filepath.Dir(f.Path))) }
 
-// Abort deletes the unfinished snapshot. It must not be called after Commit.
-func (w *SnapshotWriter) Abort() {
+// Abort deletes the unfinished snapshot. It must not be called after Commit. After an error, the file keeps its room
+// until the next Open.
+func (w *SnapshotWriter) Abort() error {
 	w.f.Close()
-	w.file.fs.Remove(w.file.Path + tempSuffix) // if this fails, the next Open removes the file
 	if w.SnapshotEncoder != nil && w.err == nil {
 		w.err = wrapSnapshot(fs.ErrClosed)
 	}
+	return wrapSnapshot(ignoreMissing(w.file.fs.Remove(w.file.Path + tempSuffix)))
 }
 
 // statSnapshot reads header and trailer of a snapshot file.

@@ -137,8 +137,7 @@ func (n *node) writePiece(s *snapshotRun) error {
 	}
 	last, err := s.writer.WritePiece(n.w.plan.Knobs.PieceBytes)
 	if err != nil {
-		s.writer.Abort()
-		return n.snapshotFailed(s, err)
+		return n.snapshotFailed(s, cmp.Or(s.writer.Abort(), err))
 	}
 	if !last {
 		return nil
@@ -181,7 +180,7 @@ func (n *node) snapshotDropped() {
 	n.w.Marks.SnapshotDropped.reach()
 	n.snapshotEnded(s)
 	if s.isOpen {
-		s.writer.Abort()
+		n.values.failure = cmp.Or(n.values.failure, s.writer.Abort())
 	}
 	n.snapshotDone(s, false)
 }

@@ -22,7 +22,7 @@ type coldValues struct {
 	*cold.Store
 	budget    fsm.Budget
 	mayBeFull bool                    // the heap
-	failure   error                   // of a read
+	failure   error                   // of a read, or of another step within a round of the applier
 	fetching  map[*machine.Batch]bool // reads that have stepped aside
 }
 
