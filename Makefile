@@ -18,7 +18,7 @@ SHORT    = -short
 TIMEOUT  = 20m
 RACE_E2E = KillsLoseNothing|ChangesSurviveKills|MembersChangeUnderLoad|ComesBackBySnapshot|GracefulStop|PausedLeader|RESTOnEveryNode|CertificatesAreRenewed
 # These tests do one thing at a time, and the race detector needs minutes for them.
-RACE_SKIP = ^Test(Sim|Rights$$|EveryOperation|SmallReads|EachOwnErrorCode|MigrateWhileOthersWrite|MigrateOverBrokenLink|LongTransactionTakes)
+RACE_SKIP = ^Test(Sim|Rights$$|EveryOperation|SmallReads|EachOwnErrorCode|MigrateWhileOthersWrite|MigrateOverBrokenLink|LongTransactionTakes|SubscribersWhoseChecks)
 
 # Most parallel tests wait. With more than four of them on two cores, elections begin to starve.
 GOTEST = $(GO) test -vet=off -parallel 4 -timeout $(TIMEOUT) $(SHORT) $(GOTESTFLAGS)
