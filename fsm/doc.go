@@ -103,7 +103,8 @@
 //	7  victims      until the end: database n, place n, version n; the only content of its
 //	                entry (evict.go)
 //	8  full disk    nothing; only before all commands (see ForFullDisk)
-//	9  trial        nothing; only before the only command, which is of kind 1 or 2 (trial.go)
+//	9  trial        nothing; only before the only command, which is of kind 1 or 2, or before
+//	                its last piece (trial.go)
 //
 // The commands of an entry are writes. Only a transaction may also contain reads.
 //

@@ -92,9 +92,8 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	s.resetMeters()
 	s.removeDue(entry)
 	s.refusal = ""
-	p, isPiece := EntryPiece(entry)
-	if isPiece {
-		s.entry.Rest = nil
+	if p, ok := EntryPiece(entry); ok {
+		s.entry.beginCommands(nil)
 		var whole []byte
 		whole, s.refusal = s.takePiece(p)
 		if whole != nil {
@@ -106,7 +105,6 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 		s.withoutLimits(func() { s.evictVictims(list) })
 	}
 	s.share = s.newShare(len(entry))
-	s.share.isInPieces = isPiece
 	s.share.isAfterBurst = s.burst.beginEntry(s.entry.timeMs)
 	s.meters.writes.reports.bytes += 2 * s.share.entryBytes
 	return entry
@@ -167,7 +165,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 		s.stopwatch.ended(c)
 		return resp.AppendError(dst, s.memoryRefusal())
 	}
-	s.meters.writes.maxUntriedBytes, s.needsNoUndo = s.untriedBytes(c), c.NeedsTrial && !s.share.isInPieces
+	s.meters.writes.maxUntriedBytes, s.needsNoUndo = s.untriedBytes(c), c.NeedsTrial
 	out, errText := s.executeWithRoom(c, seeds, dst)
 	s.needsNoUndo = false
 	if errText != "" && s.isTrial {
@@ -395,8 +393,6 @@ type share struct {
 	// hasReturned: the last command was a Gone. What it has returned is served after all Gones that follow, or each of
 	// these clients would get it and return it again.
 	hasReturned bool
-
-	isInPieces bool // the entry has come in pieces, and so gets no trial
 
 	isFarAboveLimit bool    // before the current command
 	ceiling         ceiling // of the current command

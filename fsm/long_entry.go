@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
@@ -32,6 +33,7 @@ type Piece struct {
 	ID            uint64 // differs between the long entries of a process
 	Offset, Total int    // in bytes of the long entry
 	Data          []byte
+	NeedsTrial    bool // only for the last piece: IsTrialEntry is true for the long entry, and so for this piece
 }
 
 // IsLast reports whether the piece executes the long entry.
@@ -39,7 +41,11 @@ func (p Piece) IsLast() bool { return p.Offset == p.Total }
 
 // PieceEntry returns the log entry of a piece. Data comes last, so the caller may append it later.
 func PieceEntry(p Piece) []byte {
-	entry := append(AppendEntry(nil, nil), tagPiece)
+	entry := AppendEntry(nil, nil)
+	if p.NeedsTrial {
+		entry = append(entry, tagTrial)
+	}
+	entry = append(entry, tagPiece)
 	for _, n := range [...]uint64{p.ID, uint64(p.Offset), uint64(p.Total)} {
 		entry = binary.AppendUvarint(entry, n)
 	}
@@ -48,15 +54,19 @@ func PieceEntry(p Piece) []byte {
 
 // EntryPiece returns the piece in an entry; ok is false if the entry is not a valid piece.
 func EntryPiece(entry []byte) (p Piece, ok bool) {
-	if len(entry) <= headerLength || entry[headerLength] != tagPiece || entry[0] != entryVersion {
+	if len(entry) <= headerLength || entry[0] != entryVersion {
 		return Piece{}, false
 	}
-	d := wire.Decoder{Rest: entry[headerLength+1:]}
+	rest, needsTrial := bytes.CutPrefix(entry[headerLength:], []byte{tagTrial})
+	if len(rest) == 0 || rest[0] != tagPiece {
+		return Piece{}, false
+	}
+	d := wire.Decoder{Rest: rest[1:]}
 	id, offset, total := d.Uvarint(), d.Uvarint(), d.Uvarint()
 	if d.Failed || total > MaxLongEntryBytes || offset > total || uint64(len(d.Rest)) > total-offset {
 		return Piece{}, false
 	}
-	return Piece{id, int(offset), int(total), d.Rest}, true
+	return Piece{id, int(offset), int(total), d.Rest, needsTrial}, !needsTrial || offset == total
 }
 
 // longEntry is a long entry that was not executed yet.
@@ -94,7 +104,8 @@ func (s *executor) takePiece(p Piece) (whole []byte, errText string) {
 		return nil, resp.ErrPiecesDropped
 	}
 	if p.IsLast() {
-		if checkCommands(e.data, s.databases()) != nil { // the leader has seen only pieces
+		isValid := checkCommands(e.data, s.databases()) == nil && IsTrialEntry(e.data) == p.NeedsTrial
+		if !isValid { // the leader has seen only pieces
 			return nil, resp.ErrCommandFailed
 		}
 		return e.data, ""

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"slices"
 
 	"redoubt/fsm/acl"
 )
@@ -19,7 +20,7 @@ const errNeedsTrial = "needs a trial"
 // untriedBytes returns how large a command may be without a trial; 0: there is no limit.
 func (s *executor) untriedBytes(c *Command) int64 {
 	isOfClient := s.entry.origin.Boot != 0 && (c.Exec != nil || c.User != acl.Node)
-	if !s.followsPlan() || !isOfClient || c.NeedsTrial || c.Waiting != nil || s.share.isInPieces {
+	if !s.followsPlan() || !isOfClient || c.NeedsTrial || c.Waiting != nil {
 		return 0
 	}
 	bytes := lowerLimit(s.settings.MaxPinnedBytes()/4, int64(s.settings[maxRewrite])/2)
@@ -73,10 +74,23 @@ type trialOutcome struct {
 // command succeeds, the Store must not be used before CommitTrial, and nobody learns of the changes until then. In all
 // other cases, drop the Store.
 func (s *Store) Try(index uint64, entry []byte, client *TrialClient) (errText string) {
-	indexBefore, burstBefore := s.index, s.burst
+	indexBefore, burstBefore, longEntriesBefore := s.index, s.burst, slices.Clone(s.longEntries)
 	s.isTrial, s.trial = true, trialOutcome{}
-	s.beginEntry(index, entry)
-	c := &s.nextWrites()[0]
+	entry = s.beginEntry(index, entry)
+	if s.refusal == "" { // it may be a last piece whose earlier ones were dropped
+		s.tryCommand(&s.nextWrites()[0], client)
+	}
+	if s.refusal == "" {
+		s.endEntry(entry)
+		return ""
+	}
+	s.index, s.burst, s.longEntries, s.isTrial = indexBefore, burstBefore, longEntriesBefore, false
+	s.endDryRuns()
+	s.forgetEntry(entry)
+	return s.refusal
+}
+
+func (s *Store) tryCommand(c *Command, client *TrialClient) {
 	if client != nil {
 		c.NoTouch, s.stopwatch = client.noTouch, client.stopwatch
 		s.observer.beginOwn(c)
@@ -88,14 +102,6 @@ func (s *Store) Try(index uint64, entry []byte, client *TrialClient) (errText st
 		s.trial.timing = s.stopwatch.timingOf(c)
 	}
 	*c, s.stopwatch = Command{}, nil
-	if s.refusal == "" {
-		s.endEntry(entry)
-		return ""
-	}
-	s.index, s.burst, s.isTrial = indexBefore, burstBefore, false
-	s.endDryRuns()
-	s.forgetEntry(entry)
-	return s.refusal
 }
 
 // CommitTrial reports the changes of Try, and appends the reply. batch is as for ApplyBatch, or nil on a node where

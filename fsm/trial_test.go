@@ -212,24 +212,48 @@ func TestACommandThatHasPassedItsTrialNeedsNoRoomForItsUndo(t *testing.T) {
 	}
 }
 
-// The leader sees only the pieces, so nobody has tried the command.
-func TestACommandInPiecesKeepsItsUndo(t *testing.T) {
-	s := newest(Config{})
-	applyAlone(s, evalOf("for i = 1, 1000 do r('rpush', 'l', ('v'):rep(100)) end"))
-	for _, isMarked := range []bool{false, true} {
-		s, disk := onShortDisk(t, snapshotOf(s))
-		s.settings[maxRewrite], disk.sweepBytes = 1<<30, 256<<10
-		c := evalOf("for n = 1, 1e9 do r('lset', 'l', n % 1000, n) end")
-		c.NeedsTrial, c.User = isMarked, s.users.Default().ID
-		whole, before := entryOfClient(1000, c), s.space.Digest()
-		var reply []byte
-		for _, p := range []Piece{{Total: len(whole), Data: whole}, {Offset: len(whole), Total: len(whole)}} {
-			entry := PieceEntry(p)
-			SetOrigin(entry, Origin{7, 1})
-			reply = s.Apply(s.Index()+1, entry, nil)
+func TestTheLastPieceOfALargeCommandHasItsTrial(t *testing.T) {
+	const large = "r('setrange', 's', 1e6, 'x') for i = 1, 20 do r('bitop', 'not', 't', 's') end "
+	for name, test := range map[string]struct {
+		script                 string
+		isMarked, lastIsMarked bool
+		lacksFirst             bool
+		want                   string
+	}{
+		"the first attempt":        {large + "return 1", false, false, false, "postponed"},
+		"the trial":                {large + "return 1", true, true, false, ":1\r\n"},
+		"one over a limit":         {large + "while true do end", true, true, false, "ERR the script executed too many"},
+		"its pieces were dropped":  {large, true, true, true, resp.ErrPiecesDropped},
+		"a mark only on the piece": {large, false, true, false, resp.ErrCommandFailed},
+		"a mark only in the whole": {large, true, false, false, resp.ErrCommandFailed},
+	} {
+		s, c := storeWithHeap(Config{}, 115, 0), evalOf(test.script)
+		c.NeedsTrial, c.User = test.isMarked, s.users.Default().ID
+		whole, batch := entryOfClient(1000, c), []Command{c}
+		first := PieceEntry(Piece{Total: len(whole), Data: whole})
+		last := PieceEntry(Piece{Offset: len(whole), Total: len(whole), NeedsTrial: test.lastIsMarked})
+		SetOrigin(first, Origin{7, 1})
+		SetOrigin(last, Origin{7, 2})
+		if !test.lacksFirst {
+			s.Apply(s.Index()+1, first, nil)
 		}
-		if resp.LimitOf(reply) == "" || s.space.Digest() != before {
-			t.Errorf("marked: %v; the reply is %q, or changes are left", isMarked, reply)
+		var got string
+		switch before := s.Hash(); {
+		case IsTrialEntry(last):
+			got = s.Try(s.Index()+1, last, nil)
+			if got == "" {
+				got = string(s.CommitTrial(batch, nil))
+			} else if s.Hash() != before {
+				t.Errorf("%s: the refused trial has changed the state", name)
+			}
+		default:
+			got = string(s.ApplyBatch(s.Index()+1, last, batch, nil)) + s.Refusal()
+			if s.Postponed() == 1 && batch[0].NeedsTrial {
+				got += "postponed"
+			}
+		}
+		if !strings.HasPrefix(got, test.want) {
+			t.Errorf("%s: %q", name, got)
 		}
 	}
 }

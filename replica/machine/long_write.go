@@ -17,7 +17,7 @@ import (
 // commands. It becomes the entry of the client's batch. Until then, the batch is certainly not executed.
 
 const (
-	// longEntryBytes is the default of Limits.LongEntryBytes. With the default settings, no command is longer.
+	// longEntryBytes is the default of Limits.LongEntryBytes. With the default settings, only a transaction is longer.
 	longEntryBytes = 48 << 20
 	// pieceBytes is the default of Limits.PieceBytes.
 	pieceBytes = 4 << 20
@@ -77,8 +77,10 @@ func (m *Machine) sendPieces() {
 func (m *Machine) nextPiece() {
 	l := &m.long
 	whole := l.queue[0].entry
-	head := fsm.PieceEntry(fsm.Piece{ID: l.id, Offset: l.sent, Total: len(whole)})
-	if l.sent == len(whole) {
+	piece := fsm.Piece{ID: l.id, Offset: l.sent, Total: len(whole)}
+	piece.NeedsTrial = piece.IsLast() && fsm.IsTrialEntry(whole)
+	head := fsm.PieceEntry(piece)
+	if piece.IsLast() {
 		l.ending = l.pop()
 		l.ending.entry = head
 		m.Submit(l.ending)

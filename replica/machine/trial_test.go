@@ -61,6 +61,10 @@ func (p *trialPair) pass(ticks int) {
 			m.UpMicros, m.NowMs = m.UpMicros+100_000, m.NowMs+100
 			m.Tick()
 		}
+		if c := m.long.copying; c != nil && !c.isDone {
+			c.Run()
+			m.Copied(c)
+		}
 		fx := rest(m)
 		for _, msg := range fx.Sends {
 			p.send(p.nodes[1-i], msg)
@@ -116,12 +120,16 @@ func TestOnlyACommandThatPassesItsTrialReachesTheLog(t *testing.T) {
 		{"INCRBY n 2", resp.ErrNoMemoryInTrial, "-" + resp.ErrNoMemoryInTrial, "1", 1},
 		{endless, "", "-ERR the script executed too many", "1", 0},
 	} {
-		for client := range 2 {
-			p := newTrialPair(t)
+		for i := range 4 {
+			p, client := newTrialPair(t), i%2
+			if i >= 2 { // the command goes in pieces
+				p.nodes[client].limits.LongEntryBytes, p.nodes[client].limits.PieceBytes = 45, 20
+			}
 			p.submit(0, batchOf("SET n 1", "REDOUBT SET script-max-steps 1000"))
 			p.failure = test.failure
+			p.pass(5)
 			b := p.submit(client, largeBatch(test.line))
-			p.pass(3)
+			p.pass(8)
 			p.want(b, test.reply)
 			p.wantOnBoth("GET n", "$1\r\n"+test.value)
 			isLogged := slices.ContainsFunc(p.logs[1], func(e raft.Entry) bool { return fsm.IsTrialEntry(e.Data) })
