@@ -5,15 +5,21 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/internal/heap"
+	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/changes"
 	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/replica/memory"
@@ -28,6 +34,10 @@ type shortMachine struct {
 	lacksMemory, lacksDisk atomic.Bool
 	isTrying               atomic.Bool
 	cycle                  atomic.Uint64
+	registry               *prometheus.Registry
+
+	snapshotGate   atomic.Pointer[chan struct{}] // not nil: a finished snapshot gets its name when this is closed
+	isSnapshotHeld atomic.Bool
 }
 
 const shortHeapBytes = 64 << 20
@@ -52,6 +62,30 @@ func (m *shortMachine) OpenFile(path string, flag int, perm fs.FileMode) (wal.Fi
 	return shortFile{f, m}, nil
 }
 
+func (m *shortMachine) Rename(old, new string) error {
+	if gate := m.snapshotGate.Load(); gate != nil && filepath.Base(filepath.Dir(new)) == "snap" {
+		m.isSnapshotHeld.Store(true)
+		<-*gate
+	}
+	return m.FS.Rename(old, new)
+}
+
+// holdSnapshot begins a snapshot, which ends only in the returned function.
+func (m *shortMachine) holdSnapshot(t *testing.T, n *Node) (finish func()) {
+	gate, result := make(chan struct{}), make(chan error, 1)
+	m.snapshotGate.Store(&gate)
+	go func() { result <- n.TakeSnapshot(context.Background()) }()
+	await.Until(t, "the end of the snapshot", m.isSnapshotHeld.Load)
+	finish = sync.OnceFunc(func() {
+		close(gate)
+		if err := <-result; err != nil {
+			t.Error(err)
+		}
+	})
+	t.Cleanup(finish)
+	return finish
+}
+
 type shortFile struct {
 	wal.File
 	machine *shortMachine
@@ -71,7 +105,7 @@ func (m *shortMachine) watch(n *Node) {
 	n.config.Heap.OnAsked(func(bytes int, fits bool) {
 		defer func() {
 			cause := recover() // it ends the command
-			m.isTrying.Store(cause == nil && (n.applier.IsTrying() || n.applier.RepeatsTrial()))
+			m.isTrying.Store(cause == nil && (n.applier.IsTrying() || n.workingApplier().RepeatsTrial()))
 			if cause != nil {
 				panic(cause)
 			}
@@ -101,7 +135,9 @@ func newShortGroup(t *testing.T) (g *group, machines *[3]shortMachine, hearers *
 	g = newGroup(t, 3, func(c *Config) {
 		patient(c)
 		m := &machines[c.Seed-1]
-		m.FS = wal.OS()
+		m.FS, m.registry = wal.OS(), prometheus.NewRegistry()
+		c.Metrics = metrics.New(m.registry)
+		c.Changes = changes.New(changes.Config{Dir: c.DataDir.Path + "/changes", Log: c.Log})
 		c.Heap, c.DataDir.FS, c.Listener = memory.NewHeap(shortHeapBytes, m), m, &hearers[c.Seed-1]
 	})
 	await.Until(t, "the highest level", func() bool { return g.nodes[g.leader()].Status().Level == fsm.HighestLevel })
@@ -187,8 +223,77 @@ func TestACommandThatTheLeaderCannotFinishLeavesNothing(t *testing.T) {
 					t.Errorf("n%d has heard %s", i+1, got)
 				}
 			}
+			g.wantEqualFeeds()
+			wantFigures(t, "the leader", short.registry, map[string]float64{
+				"raft_trials_total passed": 1, "raft_trials_total no_room": 1, "raft_trials_total over_limit": 0,
+			})
 		})
 	}
+}
+
+func (g *group) wantEqualFeeds() {
+	g.t.Helper()
+	g.want(0, "+OK\r\n", "SET end 1")
+	var first []string
+	for i, n := range g.nodes {
+		feed, gap := readFeed(g.t, n.config.Changes, changes.EndOf(0), "end")
+		if i == 0 {
+			first = feed
+		}
+		if gap != nil || !slices.Equal(feed, first) {
+			g.t.Errorf("the feed of n%d has %d changes and the gap %v; n1 has %d", i+1, len(feed), gap, len(first))
+		}
+	}
+}
+
+// A reload deletes the values that the newest snapshot does not need. One that is about to become the newest needs more.
+func TestAReloadWaitsForASnapshotThatRuns(t *testing.T) {
+	t.Parallel()
+	g, machines, _ := newShortGroup(t)
+	leader := g.leader()
+	short := &machines[leader]
+	for i := range 40 {
+		g.want(leader, "+OK\r\n", fmt.Sprint("SET cold", i, " ", strings.Repeat("v", 500_000)))
+	}
+	finishSnapshot := short.holdSnapshot(t, g.nodes[leader])
+	short.watch(g.nodes[leader])
+	short.lacksMemory.Store(true)
+
+	got := g.doScript((leader+1)%3, "INCR n", largeScript, "INCR n")
+	if got != ":1\r\n-"+resp.ErrNoMemoryInTrial+"\r\n:2\r\n" {
+		t.Fatalf("the replies are %q", got)
+	}
+	short.lacksMemory.Store(false)
+	finishSnapshot()
+	g.want(leader, "$1\r\n2\r\n", "GET n")
+	g.close(leader)
+	g.open(leader)
+	for i := range 40 {
+		g.want(leader, ":2500000\r\n", fmt.Sprint("BITCOUNT cold", i))
+	}
+}
+
+// The old leader has no memory for an earlier large command, which its reload must repeat.
+func TestAReloadThatCannotFinishGetsASnapshot(t *testing.T) {
+	t.Parallel()
+	g, machines, _ := newShortGroup(t)
+	old := g.leader()
+	short, next := &machines[old], (old+1)%3
+	g.want(old, ":1\r\n", "INCR n")
+	finishSnapshot := short.holdSnapshot(t, g.nodes[old])
+	g.doScript(old, "INCR n", largeScript, "INCR n")
+	short.watch(g.nodes[old])
+	short.lacksMemory.Store(true)
+	if got := g.doScript(next, "INCR n", largeScript, "INCR n"); got != ":5\r\n-"+resp.ErrNoMemoryInTrial+"\r\n:6\r\n" {
+		t.Fatalf("the replies are %q", got)
+	}
+	if err := g.nodes[old].Transfer(t.Context(), g.config.Members[next].ID); err != nil {
+		t.Fatal(err)
+	}
+	finishSnapshot()
+	await.Until(t, "the snapshot", func() bool { return g.nodes[old].installed.Load() > 0 })
+	await.Until(t, "the old leader is ready", func() bool { return g.nodes[old].Status().Ready })
+	g.want(old, "$1\r\n6\r\n", "GET n")
 }
 
 // The first run had all in memory. The replay has none, so it spills each version of the values.
