@@ -145,19 +145,24 @@ func (m *Machine) trialClient() *fsm.TrialClient {
 // appendTrial ends the hold on the log. The core refuses that during a transfer of the leadership.
 func (m *Machine) appendTrial() {
 	t := &m.trials
+	data := t.entry.Data
 	if t.errText != "" {
-		if _, err := m.Core.Propose(m.emptyEntry()); err == nil {
-			m.refuseTrial(refusedInTrial)
-			m.tickClockNow()
-		}
+		data = m.emptyEntry()
+	}
+	index, err := m.Core.Propose(data)
+	if err != nil {
 		return
 	}
-	if _, err := m.Core.Propose(t.entry.Data); err == nil {
-		t.phase = trialAppended
-		m.disk.appendedBytes += loggedBytes(t.entry.Data)
-		m.tickClockNow() // see clockIndex
-		m.Core.NotifyCommit(t.from)
+	m.logged.index = index // it has the time of the announcement, from which log time goes on
+	if t.errText != "" {
+		m.refuseTrial(refusedInTrial)
+		m.tickClockNow()
+		return
 	}
+	t.phase = trialAppended
+	m.disk.appendedBytes += loggedBytes(data)
+	m.tickClockNow() // see clockIndex
+	m.Core.NotifyCommit(t.from)
 }
 
 // emptyEntry returns an entry with the time of the announcement.
