@@ -164,17 +164,31 @@ func (s *Store) Missing() int { return s.space.Missing() }
 // ForgetMissing clears the list of missing values. It reads none of them.
 func (s *Store) ForgetMissing() { s.space.ForgetMissing() }
 
-// DropKeys frees the memory of all keys, scripts and waiters, because a snapshot replaces the Store. Its views stay
-// valid. Later reads get -LOADING. The Store may have been interrupted.
+// DropKeys frees the memory of all keys, scripts, waiters and commands, because a snapshot replaces the Store. Its
+// views stay valid. Later reads get -LOADING. The Store may have been interrupted.
 func (s *Store) DropKeys() {
 	old := s.spaces()
 	s.createSpaces()
 	s.waiters, s.longEntries = &waiters{}, nil
-	s.compiler.reset()
-	s.lacksKeys, s.isInterrupted = true, false
+	s.forgetCommands()
+	s.lacksKeys = true
 	for _, space := range old {
 		space.LetGo() // a view refers to it until EndView, which waits for the load
 	}
+}
+
+// forgetCommands frees all that commands have left, such as the reply and the reports of a trial. The next snapshot may
+// need the whole memory. So it begins with a new Store, and names only what stays.
+func (s *Store) forgetCommands() {
+	old, seen := *s, *s.observer
+	s.init(old.config, old.state, seen.readScripts, old.room)
+	s.maxBulkBytes, s.maxReplyBytes, s.workSteps = old.maxBulkBytes, old.maxReplyBytes, old.workSteps
+	s.poll, s.pollScript, s.onKill = old.poll, old.pollScript, old.onKill
+	s.settledViews, s.reportedUsers = old.settledViews, old.reportedUsers
+	s.dryRuns = dryRuns{nextEntries: old.dryRuns.nextEntries, count: old.dryRuns.count}
+	o := s.observer
+	o.counters, o.accessLog, o.onFailure, o.listener = seen.counters, seen.accessLog, seen.onFailure, seen.listener
+	s.room.endAttempt()
 }
 
 // LacksKeys reports whether DropKeys was called.

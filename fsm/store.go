@@ -76,10 +76,15 @@ func New(c Config) *Store {
 }
 
 func newStore(c Config, st state, readScripts *keyspace.Space, isView bool) *Store {
-	s := &Store{config: c}
+	s := new(Store)
+	s.init(c, st, readScripts, newRoom(c.makeRoomForOne(isView), c.Budget.SpillsAll))
+	return s
+}
+
+func (s *Store) init(c Config, st state, readScripts *keyspace.Space, room *room) {
+	*s = Store{config: c}
 	s.executor = executor{
-		state: st, handlers: handlerByNumber,
-		room:         newRoom(c.makeRoomForOne(isView), c.Budget.SpillsAll),
+		state: st, handlers: handlerByNumber, room: room,
 		maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, meter: unmetered(),
 		observer: &observer{state: &s.state, readScripts: readScripts},
 	}
@@ -87,7 +92,6 @@ func newStore(c Config, st state, readScripts *keyspace.Space, isView bool) *Sto
 	s.observer.accesses, s.readAccesses = &access.Table{}, s.observer.updatedAccesses
 	s.beforeLogged, s.countDiskWait = s.dryRunIfDue, s.endAfterManyWaits
 	s.resetReaders()
-	return s
 }
 
 // Apply executes the commands of a committed entry and appends their replies to dst, up to

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -254,6 +255,56 @@ func TestTheLastPieceOfALargeCommandHasItsTrial(t *testing.T) {
 		}
 		if !strings.HasPrefix(got, test.want) {
 			t.Errorf("%s: %q", name, got)
+		}
+	}
+}
+
+// A command may have taken the share of keys that the next snapshot needs again.
+func TestAStoreWithoutKeysKeepsNothingOfItsLastCommand(t *testing.T) {
+	const maxKeptBytes = 1 << 20
+	repeated := func(n int, words ...string) Command {
+		return Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{commandIn(0, words...)}, n)}}
+	}
+	for name, last := range map[string]func() Command{
+		"reply":    func() Command { return repeated(16, "GET", "a") },
+		"reports":  func() Command { return repeated(16, "COPY", "a", "b", "DB", "1", "REPLACE") },
+		"messages": func() Command { return evalOf("for i = 1, 16 do r('publish', 'c', r('get', 'a')) end") },
+		"undo":     func() Command { return evalOf("for i = 1, 2e5 do r('set', i, i) end r('flushall') r('set', 'k', 1)") },
+		"variables": func() Command {
+			return evalOf("local t = {} for i = 1, 16 do t[i] = r('get', 'a') .. i end r('del', 'a')")
+		},
+		"arguments": func() Command { return commandIn(0, "SET", "k", strings.Repeat("v", 16<<20)) },
+	} {
+		asks := 0
+		for _, endsAt := range []string{"its end", "its last ask for memory"} {
+			before, leftAsks := liveBytes(), -1
+			s := newest(Config{MakeRoom: func(*Requester, int, bool) bool {
+				leftAsks--
+				if leftAsks == 0 {
+					panic(Interruption("no memory"))
+				}
+				return true
+			}})
+			applyAlone(s, commandIn(0, "SET", "a", strings.Repeat("v", 1<<20)))
+			s.Listen(idleFeed{})
+			c := last()
+			if c.Exec != nil {
+				c.Exec.Commands = append(c.Exec.Commands, commandIn(0, "SET", "k", "v"))
+			}
+			c.NeedsTrial, leftAsks = true, asks
+			func() {
+				defer func() { _ = recover() }()
+				s.Try(s.Index()+1, entryOfClient(s.Now(), c), nil)
+			}()
+			if isPassed := s.trial.reply != nil; isPassed != (asks == 0) {
+				t.Errorf("%s, at %s: the trial has passed: %v", name, endsAt, isPassed)
+			}
+			asks, c = -leftAsks, Command{}
+			s.DropKeys()
+			if keptBytes := liveBytes() - before; keptBytes > maxKeptBytes {
+				t.Errorf("%s, at %s: %d KB are left", name, endsAt, keptBytes>>10)
+			}
+			runtime.KeepAlive(s)
 		}
 	}
 }

@@ -409,7 +409,7 @@ func (a *Applier) ReplayEach(entries []raft.Entry, after func() error) (err erro
 
 func (a *Applier) install(meta raft.SnapshotMeta) error {
 	a.DropSnapshot()
-	a.store.DropKeys()
+	a.dropKeys()
 	store, err := a.hooks.Load(meta)
 	if errors.Is(err, ErrAbandoned) {
 		store.InheritAccesses(a.store)
