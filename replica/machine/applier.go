@@ -409,7 +409,7 @@ func (a *Applier) ReplayEach(entries []raft.Entry, after func() error) (err erro
 
 func (a *Applier) install(meta raft.SnapshotMeta) error {
 	a.DropSnapshot()
-	a.dropKeys()
+	a.store.DropKeys()
 	store, err := a.hooks.Load(meta)
 	if errors.Is(err, ErrAbandoned) {
 		store.InheritAccesses(a.store)
@@ -498,10 +498,10 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 		a.mustSpill = a.store.SpillAfterEntry()
 		return nil
 	}
-	if cap(a.reply) > maxScratchBytes {
+	a.execute(e, nil)
+	if cap(a.reply) > maxScratchBytes && !a.KeepsReplies {
 		a.reply = nil
 	}
-	a.execute(e, nil)
 	a.noteHistory()
 	a.waitsLate(e.Data)
 	a.wake()

@@ -173,7 +173,7 @@ func (a *Applier) AbandonEntry() {
 
 // abandoned lets the rest of a round wait for the end of the state.
 func (a *Applier) abandoned() {
-	a.dropKeys()
+	a.store.DropKeys()
 	a.index, a.term = a.index-1, a.termBefore // or the feed would pass the entry without its changes
 	a.paused = append(a.paused, a.current)
 	a.isExecuting, a.isAbandoned = false, false
@@ -191,12 +191,6 @@ func (a *Applier) pauseRestOfRound() {
 
 func (a *Applier) discard(upTo uint64) error {
 	a.DropSnapshot()
-	a.dropKeys()
-	return a.hooks.Discard(upTo)
-}
-
-// dropKeys makes room for the next state.
-func (a *Applier) dropKeys() {
 	a.store.DropKeys()
-	a.reply = nil
+	return a.hooks.Discard(upTo)
 }

@@ -142,7 +142,7 @@ func (a *Applier) execute(e raft.Entry, batch *Batch) {
 
 // reload replaces the state by that before the trial. It only drops the state if one of the next items ends it anyway.
 func (a *Applier) reload() error {
-	a.dropKeys()
+	a.store.DropKeys()
 	if a.EndsStateLater() {
 		return nil
 	}

@@ -316,3 +316,16 @@ func TestALargeCommandThatHasWaitedLongIsSentAgain(t *testing.T) {
 	p.want(waits, ":101")
 	p.wantOnBoth("GET n", "$3\r\n101")
 }
+
+// The next entry of another node may never come, and the keys need that memory.
+func TestAnApplierKeepsNoLongReplyForAnotherNode(t *testing.T) {
+	a := NewApplier(newStore(), raft.SnapshotMeta{}, 0, ApplierHooks{})
+	for i, line := range []string{"SETRANGE k 4000000 v", "GETDEL k"} {
+		if err := a.Replay(raft.Entry{Type: raft.EntryCommand, Index: uint64(i + 1), Data: entryOf(line)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if cap(a.reply) > maxScratchBytes {
+		t.Errorf("it keeps %d bytes", cap(a.reply))
+	}
+}
