@@ -424,11 +424,16 @@ func TestAChangeOfAllKeysNeedsNoSecondCopy(t *testing.T) {
 	}
 }
 
-// A full node takes deletions, so they must not bring much into the memory.
+// A full node takes deletions, so they must not bring much into the memory. It must take writes again when a tenth
+// of its keys is gone.
 func TestDeletionsRaiseThePinnedBytesLittle(t *testing.T) {
 	for _, lines := range []string{
 		"HSET key f V,HSET key g W,HDEL key g",
 		"HSETEX key EX 99 FIELDS 1 f V,HSET key g W,HDEL key g",
+		"HSETEX key EX 99 FIELDS 2 f V g W,HDEL key g",
+		"HSETEX key EX 99 FIELDS 2 V 1 W 1,HDEL key W",
+		"HSETEX key EX 99 FIELDS 5 f V g V h V i V j V,HDEL key g h i j",
+		"HSETEX key EX 99 FIELDS 1 f V,HPERSIST key FIELDS 1 f",
 		"SADD key V W,SREM key W",
 		"RPUSH key V W,RPOP key",
 		"ZADD key 1 V 2 W,ZPOPMAX key",
@@ -441,7 +446,7 @@ func TestDeletionsRaiseThePinnedBytesLittle(t *testing.T) {
 				before = s.space.PinnedBytes()
 				applyAlone(s, c)
 			}
-			if after := s.space.PinnedBytes(); after > before*5/4 {
+			if after := s.space.PinnedBytes(); after > before*11/10 {
 				t.Errorf("%s with %d bytes: %d are pinned, then %d", lines, length, before, after)
 			}
 		}

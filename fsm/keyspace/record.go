@@ -300,7 +300,8 @@ type totals struct {
 	overhead int64
 	// longKeys is the part of resident, or in a database of pinned, that Space.PinLess frees (long_keys.go).
 	longKeys int64
-	// shortValues is the other part of pinned that Space.PinLess frees, see minShortBytes.
+	// shortValues is the other part of pinned that Space.PinLess frees, see minShortBytes. It is negative for a
+	// value that may shrink until more of it stays in memory.
 	shortValues int64
 	// unallocated is the part of bytes that takes no memory, and no room in Values. See Text.unallocatedBytes.
 	unallocated int64
@@ -424,6 +425,8 @@ func largeTotals(b []byte, l *large) totals {
 		t.overhead = emptyItemsBytes
 		if bytes := l.items.totals.bytes; bytes < minColdItemsBytes {
 			t.shortValues = max(0, bytes-minShortItemsBytes)
+		} else if l.items.root.soonest != never { // it must not count more when its fields expire
+			t.shortValues = min(0, l.items.pinnedBytes(l.items.totals.longKeys)-minShortItemsBytes)
 		}
 	}
 	return t
