@@ -145,6 +145,20 @@ func TestClientMemoryOfRequests(t *testing.T) {
 	awaitStats(t, in, "the memory is free", func(st stats.Clients) bool { return st.ClientMemoryBytes == 0 })
 }
 
+// A shortage delays the next read. It can end only if the limits know the new buffers of those who wait.
+func TestABufferCountsBeforeItsFirstRead(t *testing.T) {
+	t.Parallel()
+	for _, loops := range []int{0, 1} {
+		for _, fullBytes := range []int{4 << 10, 64 << 10} {
+			in := start(t, func(v *config.Settings) { v.EventLoops = loops })
+			request := fmt.Sprintf("*2\r\n$4\r\nECHO\r\n$%d\r\n%s", 3<<20, strings.Repeat("x", fullBytes))
+			dial(t, "tcp", in.addr).send(t, request[:fullBytes])
+			awaitStats(t, in, fmt.Sprintf("a buffer of more than %d bytes is counted", fullBytes),
+				func(st stats.Clients) bool { return st.ClientMemoryBytes > int64(fullBytes)+8<<10 })
+		}
+	}
+}
+
 // A command that was refused because of its length takes no memory.
 func TestClientMemoryOfRefusedCommands(t *testing.T) {
 	t.Parallel()

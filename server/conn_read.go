@@ -144,11 +144,11 @@ func (r requests) Read(p []byte) (int, error) {
 }
 
 func (c *conn) read(p []byte, until time.Time) (int, error) {
+	c.countMemory() // p may be new, and the read may wait until the end of a shortage that p has caused
 	n, err := c.socket.Read(p, until)
 	c.gate.EndTurn()
 	c.server.stats.NetInput.Add(n)
 	c.followLimits() // the limits may have changed meanwhile
-	c.countMemory()
 	if n > 0 {
 		c.gate.Finished()
 		c.awaitHeap()
