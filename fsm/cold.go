@@ -178,16 +178,16 @@ func (s *Store) DropKeys() {
 }
 
 // forgetCommands frees all that commands have left, such as the reply and the reports of a trial. The next snapshot may
-// need the whole memory. So it begins with a new Store, and names only what stays.
+// need the whole memory. So the function resets all fields, and then restores those that must stay.
 func (s *Store) forgetCommands() {
-	old, seen := *s, *s.observer
-	s.init(old.config, old.state, seen.readScripts, old.room)
+	old, kept := *s, *s.observer
+	s.init(old.config, old.state, kept.readScripts, old.room)
 	s.maxBulkBytes, s.maxReplyBytes, s.workSteps = old.maxBulkBytes, old.maxReplyBytes, old.workSteps
 	s.poll, s.pollScript, s.onKill = old.poll, old.pollScript, old.onKill
 	s.settledViews, s.reportedUsers = old.settledViews, old.reportedUsers
 	s.dryRuns = dryRuns{nextEntries: old.dryRuns.nextEntries, count: old.dryRuns.count}
 	o := s.observer
-	o.counters, o.accessLog, o.onFailure, o.listener = seen.counters, seen.accessLog, seen.onFailure, seen.listener
+	o.counters, o.accessLog, o.onFailure, o.listener = kept.counters, kept.accessLog, kept.onFailure, kept.listener
 	s.room.endAttempt()
 }
 

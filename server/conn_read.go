@@ -144,7 +144,8 @@ func (r requests) Read(p []byte) (int, error) {
 }
 
 func (c *conn) read(p []byte, until time.Time) (int, error) {
-	c.countMemory() // p may be new, and the read may wait until the end of a shortage that p has caused
+	// The buffer may have just grown. A shortage of memory delays the read, so the limits must know the buffer now.
+	c.countMemory()
 	n, err := c.socket.Read(p, until)
 	c.gate.EndTurn()
 	c.server.stats.NetInput.Add(n)

@@ -425,7 +425,7 @@ func largeTotals(b []byte, l *large) totals {
 		t.overhead = emptyItemsBytes
 		if bytes := l.items.totals.bytes; bytes < minColdItemsBytes {
 			t.shortValues = max(0, bytes-minShortItemsBytes)
-		} else if l.items.root.soonest != never { // it must not count more when its fields expire
+		} else if l.items.root.soonest != never { // the hash must not count more after its fields expire
 			t.shortValues = min(0, l.items.pinnedBytes(l.items.totals.longKeys)-minShortItemsBytes)
 		}
 	}

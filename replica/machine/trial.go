@@ -153,7 +153,8 @@ func (m *Machine) appendTrial() {
 	if err != nil {
 		return
 	}
-	m.logged.index = index // it has the time of the announcement, from which log time goes on
+	// The entry has the time of the announcement. Without this index, reachedTime would set log time back to that.
+	m.logged.index = index
 	if t.errText != "" {
 		m.refuseTrial(refusedInTrial)
 		m.tickClockNow()
