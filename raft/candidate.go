@@ -95,9 +95,12 @@ func (c *Core) upToDate(m *Message) bool {
 	return m.LogTerm > last || m.LogTerm == last && m.LogIndex >= c.log.last()
 }
 
-// handlePreVote says how this node would vote. It changes no state. A refusal carries our term,
+// handlePreVote says how this node would vote. It changes neither term nor vote. A refusal carries our term,
 // so that a candidate with an old term learns the new one and can win later.
 func (c *Core) handlePreVote(m *Message) {
+	if m.From == c.leader && m.Term > c.term { // it has stepped down, so the wait for it is useless
+		c.setLeader("")
+	}
 	if m.Term > c.term && !c.hearsLeader() && c.upToDate(m) {
 		c.send(Message{Type: MsgPreVoteReply, To: m.From, Term: m.Term, Nonce: m.Nonce})
 		return

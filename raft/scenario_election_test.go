@@ -544,3 +544,27 @@ func TestLateIncarnationsAreRecorded(t *testing.T) {
 		}
 	}
 }
+
+// A follower on a slow machine waits seconds for its leader. Its pre-vote for the next term shows that it is gone.
+func TestPreVoteOfTheLeaderEndsTheWaitForIt(t *testing.T) {
+	for _, c := range []struct {
+		name                   string
+		term                   uint64
+		hasPromised, isGranted bool
+	}{
+		{"after it has stepped down", 3, false, true},
+		{"from before its election", 2, false, false},
+		{"during a promise", 3, true, false},
+	} {
+		s := newSolo(t, 3, HardState{Term: 2}, nil)
+		s.hear("2", Message{Type: MsgHeartbeat})
+		s.turn()
+		if c.hasPromised {
+			s.promiseEndMicros = s.nowMicros + 1
+		}
+		s.hear("2", Message{Type: MsgPreVote, Term: c.term})
+		if m := s.one(s.turn(), MsgPreVoteReply); m.Reject == c.isGranted || (s.leader == "") != (c.term > s.term) {
+			t.Errorf("%s: %s, leader %q", c.name, describe(m), s.leader)
+		}
+	}
+}
