@@ -1,8 +1,9 @@
 package keyspace
 
 // PinnedBytes depends only on the content. It assumes that the leaves of a collection are well filled, and that only a
-// large item keeps its leaf in memory. Changes leave other shapes behind, so the spiller restores these two. That reads
-// cold bytes, but only where items have shrunk or gone.
+// large item keeps its leaf in memory. The count of the pool assumes that too, so a bad shape begins no spill.
+// Therefore leaves are joined at once: by the change that makes them small or makes them neighbours (writer.join), and
+// before they get cold. That reads cold bytes, but only where items have shrunk or gone.
 
 // leafShape describes a leaf of a collection by its content, whatever is cold.
 type leafShape struct {
@@ -43,17 +44,26 @@ func (p *spiller) wantsUnstub(l *leaf) bool {
 	return shape.hasSmallStubs && !shape.isResident && (!shape.hasLongKeys || p.space.disk.pinsLess)
 }
 
-// joins reports whether the spiller joins leaves. A change leaves that to the hand, because the search is costly.
-func (p *spiller) joins() bool { return !p.sparesFrozen }
+// searchesPairs reports whether the spiller also joins leaves of which none has anything to spill. An image of an
+// earlier version may have such pairs. A change leaves them to the hand, because the search is costly.
+func (p *spiller) searchesPairs() bool { return !p.sparesFrozen }
 
-// wantsJoin reports whether child i of n and the next one are leaves that fit into one.
+// leastShapeBytes is a lower bound of leafShape.bytes that looks at no item.
+func (l *leaf) leastShapeBytes() int {
+	if l.isCold() {
+		return l.shape().bytes
+	}
+	return l.live()
+}
+
+// leavesFit reports whether child i of n and the next one are leaves that fit into one. n may be nil.
 // Invariant: the spiller never splits the result. Otherwise it would not come to an end.
-func (p *spiller) wantsJoin(n *node, i int) bool {
-	if !p.joins() || n == nil || i+1 == len(n.children) || n.children[i].node != nil {
+func (n *node) leavesFit(i int) bool {
+	if n == nil || i < 0 || i+1 >= len(n.children) || n.children[i].node != nil {
 		return false
 	}
 	left, right := &n.children[i], &n.children[i+1]
-	if left.live()+right.live() > maxPage {
+	if left.leastShapeBytes()+right.leastShapeBytes() > maxPage {
 		return false
 	}
 	a, b := left.shape(), right.shape()
@@ -90,8 +100,6 @@ func (w *writer) joinLeaves(c *child) {
 		w.join(n, i)
 		return
 	}
-	w.beginLeaf(&n.children[i])
-	w.beginLeaf(&n.children[i+1])
 	w.merge(n, i)
 }
 

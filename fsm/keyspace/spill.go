@@ -356,8 +356,12 @@ func (p *spiller) items(t *tree, g *generations, from int) (end int, isFinished 
 			return position, false
 		}
 		c, i := t.childAt(position)
+		parent, number := t.parentAt(position)
 		switch hasLongKeys := p.wantsLongKeys(&c.leaf); {
-		case p.wantsJoin(t.parentAt(position)):
+		case parent.leavesFit(number):
+			p.join(t, g, position)
+		case parent.leavesFit(number - 1):
+			position -= i + parent.children[number-1].count
 			p.join(t, g, position)
 		case p.wantsUnstub(&c.leaf):
 			position -= i
@@ -404,7 +408,7 @@ func (c *child) nextToSpill(p *spiller, from int) (position int, ok bool) {
 	if c.node == nil {
 		return from, !c.isCold() && !p.spares(c.made) && p.wantsLeaf(c, from)
 	}
-	isSpilled := c.node.isSpilled && c.node.pinsLess == p.space.disk.pinsLess && (c.node.isJoined || !p.joins())
+	isSpilled := c.node.isSpilled && c.node.pinsLess == p.space.disk.pinsLess && (c.node.isJoined || !p.searchesPairs())
 	if isSpilled || p.spares(c.node.made) {
 		return 0, false
 	}
@@ -413,12 +417,13 @@ func (c *child) nextToSpill(p *spiller, from int) (position int, ok bool) {
 		if within, ok := k.nextToSpill(p, max(0, from-position)); ok {
 			return position + within, true
 		}
-		if from < position+k.count && p.wantsJoin(c.node, i) {
+		if from < position+k.count && p.searchesPairs() && c.node.leavesFit(i) {
 			return max(from, position), true
 		}
 		position += k.count
 	}
-	c.node.isSpilled, c.node.pinsLess, c.node.isJoined = from == 0 && !p.hasSpared, p.space.disk.pinsLess, p.joins()
+	c.node.isSpilled = from == 0 && !p.hasSpared
+	c.node.pinsLess, c.node.isJoined = p.space.disk.pinsLess, p.searchesPairs()
 	return 0, false
 }
 

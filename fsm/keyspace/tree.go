@@ -36,7 +36,7 @@ type node struct {
 	// a frozen node.
 	isSpilled bool
 	pinsLess  bool // disk.pinsLess when isSpilled was set
-	isJoined  bool // spiller.joins at that time
+	isJoined  bool // spiller.searchesPairs at that time
 }
 
 const (

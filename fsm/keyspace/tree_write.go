@@ -217,6 +217,10 @@ func (w *writer) put(c *child, place uint32, r *Record) (right *child) {
 		return nil
 	}
 	n.insert(i+1, right)
+	if r != nil && !w.isSpill { // otherwise each record that is added at the same end of a full leaf gets its own
+		w.join(n, i+1)
+		w.join(n, min(i, len(n.children)-1))
+	}
 	if len(n.children) <= maxChildren {
 		c.sum()
 		return nil
@@ -378,6 +382,7 @@ func (w *writer) removeChildren(c *child, from, most int) (removed int) {
 		}
 	}
 	n.drop(from, to)
+	w.mergeIfFit(n, from-1)
 	c.sum()
 	return removed
 }
@@ -435,16 +440,25 @@ func (c *child) isSmall() bool {
 	return c.live() < minPage
 }
 
-// join removes child i of n if it is empty. Otherwise it joins a small child with a neighbour if
-// both fit into one.
+// join removes child i of n if it is empty. Otherwise it joins a small child with its neighbours, as far as they fit.
 func (w *writer) join(n *node, i int) {
 	switch k := &n.children[i]; {
 	case k.count == 0:
 		n.drop(i, i+1)
-	case !k.isSmall():
-	case i > 0 && k.fitsWith(&n.children[i-1]):
-		w.merge(n, i-1)
-	case i+1 < len(n.children) && k.fitsWith(&n.children[i+1]):
+		w.mergeIfFit(n, i-1)
+	case k.isSmall():
+		w.mergeIfFit(n, i)
+		w.mergeIfFit(n, i-1)
+	}
+}
+
+// mergeIfFit merges child i of n and the next one, if both exist and fit into one.
+func (w *writer) mergeIfFit(n *node, i int) {
+	if i < 0 || i+1 >= len(n.children) {
+		return
+	}
+	a, b := &n.children[i], &n.children[i+1]
+	if a.fitsWith(b) || (a.isCold() || b.isCold()) && n.leavesFit(i) {
 		w.merge(n, i)
 	}
 }
@@ -456,7 +470,7 @@ func (c *child) fitsWith(o *child) bool {
 	return !c.isCold() && !o.isCold() && c.live()+o.live() <= maxPage*3/4
 }
 
-// merge moves the content of the next child into child i of n. None may be cold.
+// merge moves the content of the next child into child i of n.
 func (w *writer) merge(n *node, i int) {
 	a, b := &n.children[i], &n.children[i+1]
 	if a.node != nil {
@@ -465,6 +479,8 @@ func (w *writer) merge(n *node, i int) {
 		own.children = slices.Concat(own.children, b.node.children)
 		own.lacks = nil
 	} else {
+		w.beginLeaf(a)
+		w.beginLeaf(b)
 		if w.g.frozen(a.made) || a.page.free() < b.live() {
 			a.leaf = a.excerpt(w.g, 0, a.page.count(), b.live())
 		}
