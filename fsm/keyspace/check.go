@@ -112,7 +112,7 @@ func (c *checker) coldItems(k *child, l *leaf) error {
 		return err
 	}
 	c.totals.cold += sums.cold
-	hasKey := bytes.Equal(k.key(0), l.key(0)) || bytes.Equal(k.key(0), coldPrefix(l.key(0)))
+	hasKey := bytes.Equal(k.key(0), l.key(0)) || mayBePrefix(k.key(0)) && bytes.HasPrefix(l.key(0), k.key(0))
 	if c.totals != want || k.page.place(0) != l.page.place(0) || !hasKey || !k.mayHave(c.space.filterOf(l)) {
 		return errors.New("a cold page has other items than its stub says")
 	}

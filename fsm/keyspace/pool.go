@@ -294,7 +294,7 @@ func (s *Space) PinLess() { s.disk.pinsLess, s.hand = true, hand{} }
 // pinnedOf returns PinnedBytes for the totals of keys.
 func (d *disk) pinnedOf(t *totals) int64 {
 	if d.pinsLess {
-		return t.pinned + t.overhead - t.longKeys - t.shortValues
+		return t.pinned + t.overhead + t.structure - t.longKeys - t.shortValues
 	}
 	return t.pinned + t.overhead
 }

@@ -300,9 +300,10 @@ type totals struct {
 	overhead int64
 	// longKeys is the part of resident, or in a database of pinned, that Space.PinLess frees (long_keys.go).
 	longKeys int64
-	// shortValues is the other part of pinned that Space.PinLess frees, see minShortBytes. It is negative for a
-	// value that may shrink until more of it stays in memory.
+	// shortValues is the other part of pinned that Space.PinLess frees, see minShortBytes.
 	shortValues int64
+	// structure is what Space.PinLess adds to overhead: the parts of a large record that no estimate of level 4 has.
+	structure int64
 	// unallocated is the part of bytes that takes no memory, and no room in Values. See Text.unallocatedBytes.
 	unallocated int64
 	// cold is the part of bytes that is not in memory. In a collection, it is at least 1 for each cold thing. In a
@@ -311,7 +312,7 @@ type totals struct {
 }
 
 // contentBytes estimates the memory if nothing is cold.
-func (t *totals) contentBytes() int64 { return t.bytes + t.overhead - t.unallocated }
+func (t *totals) contentBytes() int64 { return t.bytes + t.overhead + t.structure - t.unallocated }
 
 // memoryBytes estimates what is in memory now.
 func (t *totals) memoryBytes() int64 { return t.contentBytes() - t.cold }
@@ -334,6 +335,7 @@ func (t *totals) add(o totals) {
 	t.overhead += o.overhead
 	t.longKeys += o.longKeys
 	t.shortValues += o.shortValues
+	t.structure += o.structure
 	t.unallocated += o.unallocated
 	t.cold += o.cold
 }
@@ -348,6 +350,7 @@ func (t *totals) subtract(o totals) {
 	t.overhead -= o.overhead
 	t.longKeys -= o.longKeys
 	t.shortValues -= o.shortValues
+	t.structure -= o.structure
 	t.unallocated -= o.unallocated
 	t.cold -= o.cold
 }
@@ -422,20 +425,37 @@ func largeTotals(b []byte, l *large) totals {
 		t.longKeys = t.resident
 	}
 	if l.items != nil && !l.fitsStub() {
-		t.overhead = emptyItemsBytes
+		t.overhead, t.structure = emptyItemsBytes, l.items.structureBytes()
 		if bytes := l.items.totals.bytes; bytes < minColdItemsBytes {
 			t.shortValues = max(0, bytes-minShortItemsBytes)
-		} else if l.items.root.soonest != never { // the hash must not count more after its fields expire
-			t.shortValues = min(0, l.items.pinnedBytes(l.items.totals.longKeys)-minShortItemsBytes)
 		}
+	} else if l.key != nil && isKey(b) {
+		t.structure = largeBytes
 	}
 	return t
+}
+
+// structureBytes is the memory of a collection that does not grow with its items, besides emptyItemsBytes. It assumes
+// the worst shape: a tree may have two leaves for each page of its items, and one more.
+func (it *Items) structureBytes() (n int64) {
+	if it.totals.bytes > maxPage {
+		n = rootNodeBytes
+	}
+	if it.needsIndex() {
+		n = 2*n + indexBytes
+	}
+	if it.root.soonest != never && it.totals.bytes >= minColdItemsBytes { // it must not count more after fields expire
+		n = max(n, minShortItemsBytes-it.pinnedBytes(it.totals.longKeys))
+	}
+	return n
 }
 
 // The memory of a large value with cold content, about.
 const (
 	emptyTextBytes  = 256
 	emptyItemsBytes = 512
+	rootNodeBytes   = 256 // with one leaf
+	indexBytes      = 192 // of a sorted set, with one leaf
 	coldBlockBytes  = 48
 	coldItemBytes   = 32 // the share of an item in a cold leaf may exceed a stub by this much
 )

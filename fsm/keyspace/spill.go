@@ -429,7 +429,7 @@ func (c *child) nextToSpill(p *spiller, from int) (position int, ok bool) {
 
 func (p *spiller) wantsLeaf(c *child, from int) bool {
 	if c.isPlain() {
-		return c.live() >= minColdBytes || p.space.disk.budget.SpillsAll
+		return c.live() > minColdLeafBytes || p.space.disk.budget.SpillsAll
 	}
 	if p.wantsLongKeys(&c.leaf) || p.wantsUnstub(&c.leaf) {
 		return true

@@ -39,6 +39,8 @@ const (
 	MaxInlineBytes = maxInline
 	// minColdBytes is the shortest value for which a stub pays.
 	minColdBytes = 128
+	// minColdLeafBytes is about the page of a cold leaf.
+	minColdLeafBytes = 64
 	// From minShortBytes on, a stub frees some memory, but the cache would need more for the value. So such a value
 	// leaves only if the pool has no other way. With a higher minimum, deletions of fields would fill the memory:
 	// a value that falls below it loses its stub.
@@ -242,26 +244,46 @@ func (r *Record) totals() totals {
 func (l *leaf) isCold() bool { return l.made == 0 && l.page != nil }
 
 // A cold leaf keeps only a prefix of a long key. Otherwise a third of a set with long members would stay in memory.
-const maxColdKeyBytes, coldPrefixBytes = 96, 32
+// A key that has the length of a prefix may be one.
+const (
+	maxColdKeyBytes  = 96
+	coldPrefixBytes  = 32
+	shortPrefixBytes = 8 // only after Space.PinLess
+)
 
 func (d *disk) coldKey(c *child) []byte {
-	key := c.key(0)
-	placeDecides := d.pinsLess && c.page.place(0) != c.page.place(c.count-1) // so a search seldom needs the key
-	// A leaf that is half empty would keep twice its coldLeafShare.
-	isTooThin := d.pinsLess && c.live() < minPage+len(key)*(maxPage-minPage)/maxColdKeyBytes
-	if len(key) > maxColdKeyBytes || placeDecides || isTooThin {
-		return coldPrefix(key)
+	key, maxBytes := c.key(0), maxColdKeyBytes
+	if d.pinsLess {
+		maxBytes = c.affordedKeyBytes()
 	}
-	return key
+	switch {
+	case len(key) <= max(maxBytes, shortPrefixBytes):
+		return key
+	case maxBytes >= coldPrefixBytes:
+		return key[:coldPrefixBytes]
+	}
+	return key[:shortPrefixBytes]
 }
 
-func coldPrefix(key []byte) []byte { return key[:min(len(key), coldPrefixBytes)] }
+// affordedKeyBytes keeps a cold leaf near its coldLeafShare, however empty it is.
+func (c *child) affordedKeyBytes() int {
+	leafBytes := c.shape().bytes
+	switch {
+	case c.page.place(0) != c.page.place(c.count-1): // a search seldom needs the key
+		return leafBytes / 160
+	case leafBytes < maxPage*3/8:
+		return leafBytes / 64
+	}
+	return max(coldPrefixBytes, min(leafBytes, maxPage)/64)
+}
+
+func mayBePrefix(key []byte) bool { return len(key) == coldPrefixBytes || len(key) == shortPrefixBytes }
 
 // compareFirst is leaf.compare for the first record below c. It reads a cold leaf only if its prefix cannot decide.
 func (c *child) compareFirst(d *disk, place uint32, key []byte) int {
 	first := c.first()
 	if first.isCold() && first.page.place(0) == place {
-		if prefix := first.key(0); len(prefix) == coldPrefixBytes && bytes.HasPrefix(key, prefix) {
+		if prefix := first.key(0); mayBePrefix(prefix) && bytes.HasPrefix(key, prefix) {
 			return d.leaf(first).compare(0, place, key)
 		}
 	}
