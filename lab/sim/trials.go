@@ -36,7 +36,11 @@ func (n *node) mayFailTrial() {
 
 // tried is ApplierHooks.Tried. Some trials take so long that faults come in between.
 func (n *node) tried(errText string) {
-	tookUs := n.exponential(pick[int64](n.rng, 1000, 1000, 200_000))
+	const longUs = 200_000
+	tookUs := n.exponential(pick[int64](n.rng, 1000, 1000, longUs))
+	if n.w.healed { // a command that takes longer than its client waits is a fault too
+		tookUs = min(tookUs, longUs)
+	}
 	n.after(tookUs, func() { n.post(func(m *machine.Machine) { m.TrialEnded(errText) }) })
 }
 
