@@ -164,12 +164,12 @@ func (c *call) checkUndo(items int) {
 }
 
 // pagesOfUndo returns how many pages the return of so many items may change. A member has its place in two trees.
-// Elements all go to one end of their list.
+// Elements all go to one end of their list, and may split the page there.
 func pagesOfUndo(kind keyspace.Kind, items int) int {
 	if kind == keyspace.SortedSet {
 		return 2 * items
 	}
-	return 1
+	return 2
 }
 
 // undoPages is pagesOfUndo for a served client. A lock counts nothing.
