@@ -15,7 +15,7 @@ const askStepBytes = 256 << 10
 type room struct {
 	makeRoom     func(bytes int, isNeeded bool) (fits bool) // see Config
 	awaitFree    func(bytes int) (fits bool)                // see Config
-	takeFunc     func(bytes int)                            // take, so that a script needs no allocation for it
+	takeFunc     func(bytes int)                            // takeForScript; a script then allocates none
 	stepBytes    int
 	unaskedBytes int
 	askedBytes   int64 // in this attempt
@@ -47,7 +47,7 @@ const errNoRoom = "no room"
 // newRoom returns a room. With asksAlways, which is for tests, each allocation asks.
 func newRoom(makeRoom func(bytes int, isNeeded bool) bool, asksAlways bool) *room {
 	r := &room{makeRoom: makeRoom}
-	r.takeFunc = r.take
+	r.takeFunc = r.takeForScript
 	if !asksAlways {
 		r.stepBytes = askStepBytes
 	}
@@ -62,6 +62,15 @@ func (r *room) take(bytes int) {
 	r.unaskedBytes += bytes
 	if r.unaskedBytes >= r.stepBytes {
 		r.ask()
+	}
+}
+
+// takeForScript implements script.Limits.MakeRoom.
+func (r *room) takeForScript(bytes int) {
+	if bytes == 0 {
+		r.ask()
+	} else {
+		r.take(bytes)
 	}
 }
 

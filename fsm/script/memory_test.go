@@ -3,6 +3,7 @@ package script
 import (
 	"fmt"
 	"runtime"
+	"runtime/metrics"
 	"strings"
 	"testing"
 
@@ -16,9 +17,8 @@ func liveBytes() int64 {
 	return int64(stats.HeapAlloc)
 }
 
-// libraryCalls returns calls of each function of each library. s stands for a long string.
-func libraryCalls() (calls []string) {
-	var names []string
+// libraryFunctions returns the name of each function of each library.
+func libraryFunctions() (names []string) {
 	for name, global := range New(testLimits).environment().lua.Globals().All {
 		prefix, _ := name.AsString()
 		if global.AsTable() == nil {
@@ -30,7 +30,12 @@ func libraryCalls() (calls []string) {
 			}
 		}
 	}
-	for _, name := range names {
+	return names
+}
+
+// libraryCalls returns calls of these functions. s stands for a long string.
+func libraryCalls() (calls []string) {
+	for _, name := range libraryFunctions() {
 		for _, args := range []string{"s", "s,2,9", "s,'^...'", "'%.3s',s", "'c3',s", "'',s,''", "{s}"} {
 			calls = append(calls, fmt.Sprintf("pcall(%s,%s)", name, args))
 		}
@@ -110,6 +115,54 @@ func TestTheLimitCoversTheHeap(t *testing.T) {
 			t.Errorf("%s: the heap grows by %d KB, and %d KB stay", source, grownBytes>>10, leftBytes>>10)
 		}
 		runtime.KeepAlive(m)
+	}
+}
+
+// marksHost measures the heap and the announced memory between two calls of redis.log.
+type marksHost struct {
+	fixedHost
+	heapBytes, announcedBytes int64
+}
+
+func (h *marksHost) Log(_ int, message string) {
+	switch message {
+	case "begin":
+		h.heapBytes, h.announcedBytes = -liveBytes(), 0
+	case "end":
+		h.heapBytes += liveBytes()
+	}
+}
+
+// Only an allocation that counts begins the next count. A script can make its tables first, and then fill them with
+// results. So the shortest result must count, also that of an error.
+func TestEachResultThatAScriptKeepsCounts(t *testing.T) {
+	const results, noiseBytes = 600, 6 << 10
+	const script = `local a,b,c = {},{},{} for i=1,%d do a[i],b[i],c[i] = 0,0,0 end
+		local s, n, yes, dead = ('ab'):rep(20), 1.2345678901234e100, function() return true end, coroutine.create(function() end)
+		local function failing() error(n) end
+		coroutine.resume(dead, 1) local wrapped = coroutine.wrap(function() end) wrapped()
+		local function try() local x,y,z = %s return x,y,z end
+		redis.log(0, 'begin') for i=1,#a do local _ _,a[i],b[i],c[i] = pcall(try) end redis.log(0, 'end') return #a+#b+#c`
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	calls := []string{"wrapped()", "coroutine.wrap(failing)()", "n..'',n..n", "s:match('(..)(..)(..)')", "s+1", "n.x", "s.x.y"}
+	for _, name := range libraryFunctions() {
+		for _, args := range []string{"", "s", "n", "n,1", "n,'..'", "s,2,3", "'%s',n", "yes", "failing", "dead", "{n}"} {
+			calls = append(calls, name+"("+args+")")
+		}
+	}
+	for _, call := range calls {
+		host := &marksHost{}
+		announce := func(bytes int) { host.announcedBytes += int64(bytes) }
+		m := New(Limits{Instructions: 1e7, MemoryBytes: 1 << 30, CountsAll: true, MakeRoom: announce})
+		p, err := m.Compile("", fmt.Appendf(nil, script, results, call))
+		if err != nil {
+			t.Fatal(call, err)
+		}
+		if reply, _ := m.Run(p, nil, nil, host, 2, nil); reply[0] == '-' {
+			t.Errorf("%s: %s", call, reply)
+		} else if host.heapBytes > host.announcedBytes*3/2+noiseBytes {
+			t.Errorf("%s keeps %d bytes, and %d count", call, host.heapBytes/results, host.announcedBytes/results)
+		}
 	}
 }
 
@@ -256,11 +309,12 @@ func TestInstructionsCoverHiddenWork(t *testing.T) {
 func TestScriptsAskForTheCopiesOfALongString(t *testing.T) {
 	const length = 256 << 10
 	calls := []string{"_G[s]", "s+1", "{err=s}", "{ok=s}", "{big_number=s}", "loadstring('error(1)',s)()", "error{err=s}"}
+	calls = append(calls, "('b'):gmatch(s)()", "s:gmatch(s)()", "('b'):gsub(s,'')", "('b'):gsub('b',s)", "s:find(s)", "s:match(s)")
 	for _, call := range libraryCalls() {
 		calls = append(calls, strings.Replace(strings.TrimPrefix(call, "pcall("), ",", "(", 1))
 	}
 	for _, call := range calls {
-		for _, text := range []string{"\xff\n", "11", "0x"} {
+		for _, text := range []string{"\xff\n", "11", "0x", "^^"} {
 			askedBytes := 0
 			m := New(Limits{Instructions: 1e7, MemoryBytes: 3 * length, Surcharges: true, CountsAll: true})
 			m.limits.MakeRoom = func(bytes int) { askedBytes += bytes }
@@ -274,6 +328,38 @@ func TestScriptsAskForTheCopiesOfALongString(t *testing.T) {
 			_, _ = m.Run(p, nil, args, &fixedHost{}, 2, nil)
 			runtime.ReadMemStats(&after)
 			if copies := (int(after.TotalAlloc-before.TotalAlloc) - askedBytes) / length; copies > 2 {
+				t.Errorf("%s with %q: %d copies", call, text, copies)
+			}
+		}
+	}
+}
+
+// A loop must not pile up such copies, because values may have all the free memory until somebody asks for it.
+func TestTheHostLooksAtItsHeapBetweenCopies(t *testing.T) {
+	const length, rounds = 600 << 10, 5
+	calls := append(libraryCalls(), "pcall(function() return s+1 end)", "('b'):gmatch(s)()", "pcall(next,{},s)", "pcall(rawset,{},s,1)")
+	allocatedBytes := func() int {
+		sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+		metrics.Read(sample)
+		return int(sample[0].Value.Uint64())
+	}
+	for _, text := range []string{"\xff\n", "11", "^^"} {
+		args := [][]byte{[]byte(strings.Repeat(text, length/2))}
+		for _, call := range calls {
+			askedUntilBytes, mostBytes := 0, 0
+			look := func(bytes int) {
+				now := allocatedBytes()
+				mostBytes, askedUntilBytes = max(mostBytes, now-askedUntilBytes), max(now, askedUntilBytes)+bytes
+			}
+			m := New(Limits{Instructions: 1e6, MemoryBytes: 3 * length, Surcharges: true, CountsAll: true})
+			p, err := m.Compile("", fmt.Appendf(nil, "local s = ARGV[1] for i=1,%d do %s end", rounds, call))
+			if err != nil {
+				t.Fatal(call, err)
+			}
+			m.limits.MakeRoom, askedUntilBytes = look, allocatedBytes()
+			_, _ = m.Run(p, nil, args, &fixedHost{}, 2, nil)
+			look(0)
+			if copies := mostBytes / length; copies > 2 {
 				t.Errorf("%s with %q: %d copies", call, text, copies)
 			}
 		}

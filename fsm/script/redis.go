@@ -99,7 +99,7 @@ func sha1hex(c *lua.Call) {
 	}
 	s, _ := c.Arg(1).ToString()
 	c.Machine().Charge(10 + len(s)/4)
-	c.Push(lua.String(SHA1(lend(s))))
+	c.Push(c.Machine().NewText(SHA1(lend(s))))
 }
 
 // onlyString returns the only argument if it is a string. Otherwise it pushes an error.

@@ -99,6 +99,7 @@ func nextMatch(c *lua.Call) {
 	c.Machine().ChargeScan(len(p))
 	m := pattern.New(s, p, c.Machine())
 	if m.Anchored {
+		c.Machine().Announce(len(p))
 		m = pattern.New(s, "%"+p, c.Machine()) // in gmatch, ^ is an ordinary character
 	}
 	from, to, err := m.Find(int(start))

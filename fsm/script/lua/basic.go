@@ -289,7 +289,7 @@ func basicLoad(c *Call) {
 		piece, ok := r[0].ToString()
 		if !ok {
 			c.Push(Nil)
-			c.Push(String(c.m.place(1) + "reader function must return a string"))
+			c.Push(c.m.NewText(c.m.place(1) + "reader function must return a string"))
 			return
 		}
 		if piece == "" {

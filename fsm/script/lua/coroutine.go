@@ -72,8 +72,9 @@ func wrapped(c *Call) {
 	if err != nil {
 		if s, ok := err.Value.ToString(); ok {
 			c.m.ChargeScan(len(s))
-			c.m.allocMissed(len(s))
-			err.Value = String(c.m.place(1) + s)
+			place := c.m.place(1)
+			c.m.allocMissed(len(place) + len(s))
+			err.Value = String(place + s)
 		}
 		panic(err)
 	}
@@ -84,7 +85,7 @@ func wrapped(c *Call) {
 func (c *Call) resume(co *thread, args []Value) ([]Value, *Error) {
 	m := c.m
 	if co.status != suspended {
-		return nil, &Error{Value: String("cannot resume " + statusNames[co.status] + " coroutine"), Line: -1}
+		return nil, &Error{Value: m.NewText("cannot resume " + statusNames[co.status] + " coroutine"), Line: -1}
 	}
 	if co.guard != 0 {
 		m.guarded(co.guard)

@@ -42,9 +42,10 @@ type Limits struct {
 	CountsAll bool
 	// ReplyBytes is the longest buffer of replies that the caller can deliver. It bounds only the spare capacity.
 	ReplyBytes int64
-	// Poll is called every few milliseconds, and may panic. It may be nil.
+	// Poll is called several times in a millisecond, and may panic. It may be nil.
 	Poll func()
-	// MakeRoom gets the length of new memory before it is allocated. Like Poll, it may panic or be nil.
+	// MakeRoom gets the length of new memory before it is allocated. With each Poll it gets 0, and should then look
+	// for memory that nobody has announced. Like Poll, it may panic or be nil.
 	MakeRoom func(bytes int)
 }
 
@@ -121,7 +122,9 @@ func (m *Machine) InstructionsForfeited() int64 {
 	return m.reserve
 }
 
-const pollInstructions = 1 << 20
+// pollInstructions also pay for one pass through 512 KB. A function may copy what it has passed through, and not each
+// such copy is announced. So the host must look at its heap that often.
+const pollInstructions = 1 << 15
 
 // refill is called when m.instructions is negative. It ends the run if the limit is passed.
 func (m *Machine) refill() {
@@ -133,6 +136,9 @@ func (m *Machine) refill() {
 	m.reserve = left - m.instructions
 	if m.poll != nil {
 		m.poll()
+	}
+	if m.makeRoom != nil {
+		m.makeRoom(0)
 	}
 }
 

@@ -92,6 +92,12 @@ func (m *Machine) NewTable(elements, keys int) *Table {
 	return t
 }
 
+// NewText is NewString for a short text that the caller has just made. It counts only with Limits.CountsAll.
+func (m *Machine) NewText(text string) Value {
+	m.allocMissed(len(text) + stringBytes)
+	return String(text)
+}
+
 // NewString copies b into a new string.
 func (m *Machine) NewString(b []byte) Value {
 	m.Alloc(len(b) + stringBytes)

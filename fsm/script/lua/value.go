@@ -86,8 +86,8 @@ func Bool(b bool) Value {
 }
 
 // String returns s as a value. It does not allocate or charge: it is for texts that exist
-// anyway. For other texts, see Machine.NewString. A part of a long string keeps the whole
-// string in memory, and the limits do not count this: copy the part.
+// anyway. For other texts, however short, see Machine.NewString and NewText. A part of a long
+// string keeps the whole string in memory, and the limits do not count this: copy the part.
 func String(s string) Value {
 	return Value{p: unsafe.Pointer(unsafe.StringData(s)), bits: tagString | uint64(len(s))}
 }
