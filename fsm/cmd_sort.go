@@ -190,8 +190,10 @@ func sorted[V any](c *call, s *sortOptions, elements iter.Seq[[]byte], n int, by
 	c.countMemory(first.room(n) * by.itemBytes)
 	first.items = make([]sortItem[V], 0, first.room(n))
 	mayBeCold := c.store.meter.mayBeCold()
+	// Few data may still be cold. The elements are read once, but BY may read the same page again and again.
+	copiesText := s.by != nil && s.alpha && (mayBeCold || c.level() >= levelMemoryPlan)
 	first.bytesOf = func(item sortItem[V]) int {
-		if t, hasText := any(item.value).(sortText); hasText && mayBeCold {
+		if t, hasText := any(item.value).(sortText); hasText && (mayBeCold || copiesText) {
 			return len(item.element) + len(t.text)
 		}
 		return len(item.element)
@@ -207,7 +209,7 @@ func sorted[V any](c *call, s *sortOptions, elements iter.Seq[[]byte], n int, by
 		if s.by != nil {
 			t.text, t.found = c.valueByPattern(s.by, element)
 		}
-		if mayBeCold && s.by != nil && s.alpha {
+		if copiesText {
 			t.text = withoutPage(t.text)
 		}
 		value := by.valueOf(c, s, t)

@@ -625,3 +625,21 @@ func FuzzHyperLogLog(f *testing.F) {
 		s.run(t, commands)
 	})
 }
+
+// Values stay cold when the data shrink. Each lookup in a cold leaf with long keys decodes a new page.
+func TestSortKeepsNoPagesOfFewColdData(t *testing.T) {
+	const elements = 10_000
+	s, _ := onSlowDisk(fmt.Sprintf(`for h=0,19 do r('hset','h'..h,'f','v')
+		for j=1,70 do r('hset','h'..h,j,('x'):rep(300)) end for j=1,22 do r('hset','h'..h,j..('n'):rep(1001),1) end end
+		for i=1,%d do r('rpush','l',i%%20) end`, elements))
+	baseBytes, mostBytes := liveBytes(), int64(0)
+	s.room.makeRoom = func(int, bool) bool {
+		mostBytes = max(mostBytes, liveBytes()-baseBytes)
+		return true
+	}
+	s.OnPoll(func(bool) { s.room.ask() })
+	reply := applyAlone(s, commandsOf("SORT l BY h*->f ALPHA STORE d")...)
+	if reply != fmt.Sprintf(":%d\r\n", elements) || mostBytes == 0 || mostBytes > 300*elements {
+		t.Errorf("SORT replies %q, and keeps %d bytes for each element", reply, mostBytes/elements)
+	}
+}
