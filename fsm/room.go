@@ -68,7 +68,7 @@ func (r *room) take(bytes int) {
 // takeForScript implements script.Limits.MakeRoom.
 func (r *room) takeForScript(bytes int) {
 	if bytes == 0 {
-		r.ask()
+		r.fits(0) // the node collects garbage if it must; only an allocation can say how much room it wants
 	} else {
 		r.take(bytes)
 	}
