@@ -759,7 +759,9 @@ func (s *Store) keepScriptsOf(batch []Command, steps int64) (leftSteps int64) {
 		case c.Spec != nil && c.Spec.HasScript:
 			d, checkSteps := s.checkRights(c)
 			steps -= checkSteps
-			if d.Reason == acl.Allowed {
+			keys, isNumber := resp.ParseInt(c.Args[2])
+			hasKeys := isNumber && 0 <= keys && keys <= int64(len(c.Args)-3) // as in eval
+			if d.Reason == acl.Allowed && hasKeys {
 				s.keepReadScript(s.observer.readScripts, scriptID(c.Args[1]), c.Args[1])
 			}
 		}
