@@ -242,7 +242,11 @@ func TestEachCostlyHandlerNeedsAPermit(t *testing.T) {
 			continue
 		}
 		permits, _ := in.admission.forHandler(cmd, args, learners)
-		if bytes := min(allocated(line), allocated(line), allocated(line)); permits == nil && bytes > maxBytes {
+		bytes := allocated(line)
+		for try := 0; try < 20 && permits == nil && bytes > maxBytes; try++ { // a snapshot may allocate meanwhile
+			bytes = min(bytes, allocated(line))
+		}
+		if permits == nil && bytes > maxBytes {
 			t.Errorf("%s takes %d KB", line, bytes>>10)
 		}
 	}
