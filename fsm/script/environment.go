@@ -209,6 +209,7 @@ func numberArgument(c *lua.Call, i int) (float64, bool) {
 	if s, ok := c.Arg(i).AsString(); ok {
 		c.Machine().Charge(len(s))
 		c.Machine().Surcharge(number.ParseCost(s))
+		c.Machine().Announced(s, number.ParseCopies)
 	}
 	return c.Arg(i).ToNumber()
 }

@@ -305,7 +305,7 @@ func TestInstructionsCoverHiddenWork(t *testing.T) {
 	}
 }
 
-// The plan has room for two copies of the variables of a script.
+// The values may have all the free memory, so even one copy must ask for room.
 func TestScriptsAskForTheCopiesOfALongString(t *testing.T) {
 	const length = 256 << 10
 	calls := []string{"_G[s]", "s+1", "{err=s}", "{ok=s}", "{big_number=s}", "loadstring('error(1)',s)()", "error{err=s}"}
@@ -327,7 +327,7 @@ func TestScriptsAskForTheCopiesOfALongString(t *testing.T) {
 			runtime.ReadMemStats(&before)
 			_, _ = m.Run(p, nil, args, &fixedHost{}, 2, nil)
 			runtime.ReadMemStats(&after)
-			if copies := (int(after.TotalAlloc-before.TotalAlloc) - askedBytes) / length; copies > 2 {
+			if copies := (int(after.TotalAlloc-before.TotalAlloc) - askedBytes) / length; copies > 0 {
 				t.Errorf("%s with %q: %d copies", call, text, copies)
 			}
 		}

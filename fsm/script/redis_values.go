@@ -109,6 +109,7 @@ func errorTable(m *lua.Machine, text string) lua.Value {
 	if !hasCode {
 		code, message = "ERR", text
 	}
+	m.Announced(text, 2)
 	t := m.NewTable(0, 2)
 	t.SetString("err", m.NewString([]byte(code+" "+strings.Trim(message, "\r\n"))))
 	return t.Value()

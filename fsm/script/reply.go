@@ -131,19 +131,23 @@ func (w *replyWriter) value(v lua.Value) {
 	}
 }
 
+// lineCopies is how often a text is copied to remove its line breaks.
+const lineCopies = 3
+
 // table writes a table. The first of these fields that the table has determines the type: err,
 // ok, double, big_number, verbatim_string, map, set. A table without them is an array.
 func (w *replyWriter) table(t *lua.Table) {
 	if text, ok := t.GetString("err").AsString(); ok {
 		w.spend(len(text))
-		w.dst = resp.AppendError(w.dst, text)
+		w.dst = resp.AppendError(w.dst, w.m.Announced(text, lineCopies))
 	} else if text, ok := t.GetString("ok").AsString(); ok {
 		w.spend(len(text))
-		w.dst = resp.AppendSimple(w.dst, text)
+		w.dst = resp.AppendSimple(w.dst, w.m.Announced(text, lineCopies))
 	} else if f, ok := t.GetString("double").AsNumber(); ok {
 		w.dst = resp.AppendDouble(w.dst, f, w.proto)
 	} else if digits, ok := t.GetString("big_number").AsString(); ok {
 		w.spend(len(digits))
+		w.m.Announced(digits, lineCopies)
 		w.dst = resp.AppendBigNumber(w.dst, strings.NewReplacer("\r", " ", "\n", " ").Replace(digits), w.proto)
 	} else if w.verbatim(t.GetString("verbatim_string").AsTable()) {
 		return

@@ -115,7 +115,7 @@ func jsonChoice(c *lua.Call, setting int, choices ...string) {
 	default:
 		choice := slices.Index(choices, c.String(1))
 		if choice < 0 {
-			c.BadArgument(1, "invalid option '"+c.String(1)+"'")
+			c.BadArgument(1, "invalid option '"+c.Machine().Announced(c.String(1), 1)+"'")
 		}
 		setJSON(c, setting, choice)
 	}

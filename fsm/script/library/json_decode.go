@@ -13,7 +13,8 @@ func jsonDecode(c *lua.Call) {
 	if c.Count() != 1 {
 		c.BadArgument(1, "expected 1 argument")
 	}
-	d := jsonDecoder{c: c, data: c.String(1), allowsInvalid: jsonSetting(c, jsonDecodeInvalid) != 0}
+	data := c.Machine().Announced(c.String(1), 1) // it may be one long number
+	d := jsonDecoder{c: c, data: data, allowsInvalid: jsonSetting(c, jsonDecodeInvalid) != 0}
 	if len(d.data) >= 2 && (d.data[0] == 0 || d.data[1] == 0) {
 		c.Errorf("JSON parser does not support UTF-16 or UTF-32")
 	}

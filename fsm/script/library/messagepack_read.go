@@ -22,6 +22,8 @@ func unpackMessages(c *lua.Call, limit, offset int) {
 	var values []lua.Value
 	for len(u.rest) > 0 && (isAll || len(values) < limit) {
 		checkResults(c, len(values)+1, "too many return values at once; use unpack_one or unpack_limit instead.")
+		const listBytes = 5 * 16 // append allocates five times the final length
+		c.Machine().Announce(listBytes)
 		values = append(values, u.value(0))
 	}
 	if !isAll {

@@ -224,6 +224,7 @@ func takeSize(c *lua.Call, results []lua.Value, length int, at uint) (rest []lua
 	if s, isText := results[last].AsString(); isText {
 		c.Machine().Charge(len(s)) // for parsing it as a number
 		c.Machine().Surcharge(number.ParseCost(s))
+		c.Machine().Announced(s, number.ParseCopies)
 	}
 	f, ok := results[last].ToNumber()
 	if !ok {

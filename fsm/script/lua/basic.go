@@ -51,7 +51,7 @@ func basicCollectGarbage(c *Call) {
 	case "stop", "restart", "collect", "setpause", "setstepmul":
 		c.Push(Number(0))
 	default:
-		c.BadArgument(1, "invalid option '"+option+"'")
+		c.BadArgument(1, "invalid option '"+c.m.Announced(option, 1)+"'")
 	}
 }
 
@@ -61,7 +61,7 @@ func basicError(c *Call) {
 	v, level := c.Arg(1), c.OptInt(2, 1)
 	if text, ok := v.ToString(); ok && level > 0 {
 		c.m.ChargeVisits(min(int(level), len(c.m.running.frames)) / 2)
-		v = String(c.m.place(level) + text)
+		v = String(c.m.place(level) + c.m.Announced(text, 1))
 	}
 	c.Throw(v)
 }
@@ -165,7 +165,7 @@ func basicToNumber(c *Call) {
 	if base < 2 || base > 36 {
 		c.BadArgument(2, "base out of range")
 	}
-	if f, ok := number.ParseBase(s, base); ok {
+	if f, ok := number.ParseBase(c.m.Announced(s, number.ParseCopies), base); ok {
 		c.Push(Number(f))
 	} else {
 		c.Push(Nil)

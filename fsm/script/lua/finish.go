@@ -163,6 +163,7 @@ func (m *Machine) number(v Value) (float64, bool) {
 	if v.isString() {
 		m.Charge(len(v.str()) / 4)
 		m.Surcharge(number.ParseCost(v.str()))
+		m.Announced(v.str(), number.ParseCopies)
 	}
 	return v.ToNumber()
 }

@@ -64,9 +64,20 @@ func (m *Machine) allocMissed(n int) {
 // Copied returns a text that is usually short, such as a number or a part of an error. It counts the copies that the
 // caller is about to make.
 func (m *Machine) Copied(text string) string {
-	const copies, longBytes = 6, 64 << 10
-	if len(text) > longBytes {
+	const copies = 6
+	if len(text) > longTextBytes {
 		m.allocMissed(copies * len(text))
+	}
+	return text
+}
+
+// longTextBytes is the length from which a temporary copy of a text needs room.
+const longTextBytes = 64 << 10
+
+// Announced returns a text, and asks for the room of so many temporary copies. Unlike Copied, it changes no count.
+func (m *Machine) Announced(text string, copies int) string {
+	if len(text) > longTextBytes {
+		m.Announce(copies * len(text))
 	}
 	return text
 }

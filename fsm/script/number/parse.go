@@ -15,6 +15,9 @@ func Parse(text string) (float64, bool) {
 	return f, n > 0 && strings.Trim(text[n:], blanks) == ""
 }
 
+// ParseCopies is how often the functions of this file may copy their text. Each error of strconv has a copy.
+const ParseCopies = 2
+
 const blanks = " \t\n\v\f\r"
 
 // ParsePrefix reads the longest number at the beginning of text, as strtod does. It returns the
