@@ -15,7 +15,7 @@ const askStepBytes = 256 << 10
 type room struct {
 	makeRoom     func(bytes int, isNeeded bool) (fits bool) // see Config
 	awaitFree    func(bytes int) (fits bool)                // see Config
-	takeFunc     func(bytes int)                            // takeForScript; a script then allocates none
+	takeFunc     func(bytes int)                            // takeForScript, bound once to save an allocation
 	stepBytes    int
 	unaskedBytes int
 	askedBytes   int64 // in this attempt

@@ -265,7 +265,8 @@ func (d *disk) coldKey(c *child) []byte {
 	return key[:shortPrefixBytes]
 }
 
-// affordedKeyBytes keeps a cold leaf near its coldLeafShare, however empty it is.
+// affordedKeyBytes returns how long a key the leaf may keep in memory while it is cold. A leaf with fewer bytes keeps a
+// shorter key, so that it stays near its coldLeafShare. worst_shape_test.go checks the result.
 func (c *child) affordedKeyBytes() int {
 	leafBytes := c.shape().bytes
 	switch {

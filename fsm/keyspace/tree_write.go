@@ -217,7 +217,7 @@ func (w *writer) put(c *child, place uint32, r *Record) (right *child) {
 		return nil
 	}
 	n.insert(i+1, right)
-	if r != nil && !w.isSpill { // otherwise each record that is added at the same end of a full leaf gets its own
+	if r != nil && !w.isSpill { // otherwise each record added at one end of a full leaf gets a new leaf
 		w.join(n, i+1)
 		w.join(n, min(i, len(n.children)-1))
 	}

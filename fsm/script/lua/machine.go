@@ -122,8 +122,8 @@ func (m *Machine) InstructionsForfeited() int64 {
 	return m.reserve
 }
 
-// pollInstructions also pay for one pass through 512 KB. A function may copy what it has passed through, and not each
-// such copy is announced. So the host must look at its heap that often.
+// pollInstructions is the distance between two polls. For so many instructions, a function can read 512 KB. It may
+// copy these bytes without an announcement. So the host must check its heap that often.
 const pollInstructions = 1 << 15
 
 // refill is called when m.instructions is negative. It ends the run if the limit is passed.
