@@ -171,9 +171,11 @@ func (m *Machine) load(l *Library, source []byte, limits lua.Limits) error {
 	if err := e.lua.Protect(e.openToFunctions); err != nil {
 		return errors.New(resp.LibraryFailed(plainErrorText(err)))
 	}
-	for _, f := range l.Functions {
-		e.lua.Watch(f.callback)
+	callbacks := make([]lua.Value, len(l.Functions))
+	for i, f := range l.Functions {
+		callbacks[i] = f.callback
 	}
+	e.lua.Watch(callbacks...)
 	l.registered, l.loaded = nil, e
 	return nil
 }

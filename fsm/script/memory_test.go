@@ -334,34 +334,95 @@ func TestScriptsAskForTheCopiesOfALongString(t *testing.T) {
 	}
 }
 
+// askMeter finds the most memory that was allocated between two looks of the host, besides what was asked for.
+type askMeter struct{ askedUntilBytes, mostBytes int }
+
+func newAskMeter() *askMeter { return &askMeter{askedUntilBytes: allocatedBytes()} }
+
+func (a *askMeter) look(bytes int) {
+	now := allocatedBytes()
+	a.mostBytes, a.askedUntilBytes = max(a.mostBytes, now-a.askedUntilBytes), max(now, a.askedUntilBytes)+bytes
+}
+
+func allocatedBytes() int {
+	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+	metrics.Read(sample)
+	return int(sample[0].Value.Uint64())
+}
+
 // A loop must not pile up such copies, because values may have all the free memory until somebody asks for it.
 func TestTheHostLooksAtItsHeapBetweenCopies(t *testing.T) {
 	const length, rounds = 600 << 10, 5
 	calls := append(libraryCalls(), "pcall(function() return s+1 end)", "('b'):gmatch(s)()", "pcall(next,{},s)", "pcall(rawset,{},s,1)")
-	allocatedBytes := func() int {
-		sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
-		metrics.Read(sample)
-		return int(sample[0].Value.Uint64())
-	}
 	for _, text := range []string{"\xff\n", "11", "^^"} {
 		args := [][]byte{[]byte(strings.Repeat(text, length/2))}
 		for _, call := range calls {
-			askedUntilBytes, mostBytes := 0, 0
-			look := func(bytes int) {
-				now := allocatedBytes()
-				mostBytes, askedUntilBytes = max(mostBytes, now-askedUntilBytes), max(now, askedUntilBytes)+bytes
-			}
 			m := New(Limits{Instructions: 1e6, MemoryBytes: 3 * length, Surcharges: true, CountsAll: true})
 			p, err := m.Compile("", fmt.Appendf(nil, "local s = ARGV[1] for i=1,%d do %s end", rounds, call))
 			if err != nil {
 				t.Fatal(call, err)
 			}
-			m.limits.MakeRoom, askedUntilBytes = look, allocatedBytes()
+			meter := newAskMeter()
+			m.limits.MakeRoom = meter.look
 			_, _ = m.Run(p, nil, args, &fixedHost{}, 2, nil)
-			look(0)
-			if copies := mostBytes / length; copies > 2 {
+			meter.look(0)
+			if copies := meter.mostBytes / length; copies > 2 {
 				t.Errorf("%s with %q: %d copies", call, text, copies)
 			}
+		}
+	}
+}
+
+// crowds are the ways to fill the table t with many small things.
+var crowds = []string{
+	"t[i] = i", "t[i] = 'x'", "t[i] = {}", "t[i] = function() end", "t[i] = pad..i", "t[i..''] = i", "t[{}] = i",
+	"t[i] = i%2 == 0 and t[i-1] or pad..i", "t[i%4e4+1] = pad..i t[i%4e4+4e4+1] = t[i%4e4+1]",
+}
+
+// maxUnaskedBytes is less than the margin of the smallest heap.
+const maxUnaskedBytes = 1 << 20
+
+// The machine makes lists and maps of the values of a script: for its count, for its defragmentation, in functions, and
+// for the reply. They grow with the number of values, and not with their length.
+func TestScriptsAskForWhatManyValuesNeed(t *testing.T) {
+	const fill = "local t, pad = {}, ('x'):rep(60) for i=1,8e4 do %s end "
+	uses := []string{"for i=1,3e4 do pad:rep(20) end", "return t", "return {map=t}", "return {set=t}", "error(t)",
+		"cjson.decode(cjson.encode(t))", "cmsgpack.unpack(cmsgpack.pack(t))", "for k in pairs(t) do t[k] = nil end t.a = 1"}
+	if !testing.Short() {
+		for _, name := range libraryFunctions() {
+			uses = append(uses, name+"(t)")
+		}
+	}
+	for _, crowd := range crowds {
+		for _, use := range uses {
+			m := New(Limits{Instructions: 1e8, MemoryBytes: 24 << 20, Surcharges: true, CountsAll: true})
+			p, err := m.Compile("", fmt.Appendf(nil, "redis.setresp(3) "+fill+"%s", crowd, use))
+			if err != nil {
+				t.Fatal(use, err)
+			}
+			meter := newAskMeter()
+			m.limits.MakeRoom = meter.look
+			_, _ = m.Run(p, nil, nil, &fixedHost{}, 3, nil)
+			meter.look(0)
+			if meter.mostBytes > maxUnaskedBytes {
+				t.Errorf("%s after %s: %d KB", use, crowd, meter.mostBytes>>10)
+			}
+		}
+	}
+}
+
+func TestLibrariesAskForWhatManyValuesNeed(t *testing.T) {
+	const code = "#!lua name=l\nlocal t, pad = {}, ('x'):rep(60) for i=1,3e4 do %s end " +
+		"redis.register_function('f', function() return #t end)"
+	for _, crowd := range crowds[:len(crowds)-1] {
+		m, meter := New(testLimits), newAskMeter()
+		m.OnLoad(meter.look)
+		if _, err := m.Load(fmt.Appendf(nil, code, crowd)); err != nil {
+			t.Fatal(crowd, err)
+		}
+		meter.look(0)
+		if meter.mostBytes > maxUnaskedBytes/2 {
+			t.Errorf("%s: %d KB", crowd, meter.mostBytes>>10)
 		}
 	}
 }

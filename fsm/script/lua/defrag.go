@@ -23,7 +23,7 @@ const (
 // defrag is one pass through the objects that a count has reached.
 type defrag struct {
 	m       *Machine
-	objects []Value
+	objects worklist
 	// references says how many references to each long string the pass must still replace.
 	references map[unsafe.Pointer]int32
 	copies     map[Value]Value
@@ -37,12 +37,12 @@ func (m *Machine) dueDefrag() *defrag {
 		return nil
 	}
 	u.unmoved = 0
-	return &defrag{m: m, copies: map[Value]Value{}}
+	return &defrag{m: m, objects: worklist{m: m}, copies: map[Value]Value{}}
 }
 
 func (d *defrag) run() {
-	for _, v := range d.objects {
-		switch {
+	for !d.objects.isEmpty() {
+		switch v := d.objects.pop(); {
 		case !d.mayChange((*object)(v.p).guard):
 		case v.Kind() == KindTable:
 			d.table(v.table())
@@ -111,6 +111,9 @@ func (d *defrag) value(v *Value) {
 	switch {
 	case len(text) < longString: // each reference counts as a copy anyway
 	case d.references[old.p] > 1:
+		if !isKnown {
+			d.m.askFor(2 * referenceBytes)
+		}
 		d.references[old.p]--
 		d.copies[old] = copied
 	default:

@@ -137,9 +137,7 @@ func (m *Machine) refill() {
 	if m.poll != nil {
 		m.poll()
 	}
-	if m.makeRoom != nil {
-		m.makeRoom(0)
-	}
+	m.askFor(0)
 }
 
 // Charge subtracts n instructions from the limit. Functions written in Go charge for work that

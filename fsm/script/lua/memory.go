@@ -1,9 +1,6 @@
 package lua
 
-import (
-	"fmt"
-	"unsafe"
-)
+import "fmt"
 
 // memory enforces the memory limit of a run. New memory is only added up at first. When the sum
 // is large, the machine counts the memory that is still reachable. This depends only on the
@@ -14,8 +11,6 @@ type memory struct {
 	trigger int64 // the value of fresh at which the next count starts
 	pinned  int64 // allocated by running functions written in Go, which may still use all of it
 	mark    uint32
-	queue   []Value
-	strings map[unsafe.Pointer]int32 // the number of references to each
 
 	phase   Phase
 	unmoved int64 // allocated since the last defrag
@@ -104,8 +99,13 @@ func (m *Machine) Announce(n int) {
 	if u.maxAllocated > 0 && u.allocated > u.maxAllocated {
 		panic(errMemory)
 	}
+	m.askFor(n)
+}
+
+// askFor passes a request to Limits.MakeRoom. No limit counts it.
+func (m *Machine) askFor(bytes int) {
 	if m.makeRoom != nil {
-		m.makeRoom(n)
+		m.makeRoom(bytes)
 	}
 }
 
@@ -158,136 +158,3 @@ func (m *Machine) countMemory(n int64) {
 // NeedsReplacement reports whether memory.mark may overflow soon. A count would then skip objects,
 // and the result of a run would depend on the age of the machine. Use a new Machine for the next run.
 func (m *Machine) NeedsReplacement() bool { return m.memory.mark >= 1<<31 }
-
-// reachable returns the size in bytes of all values that the run can still use. It prepares d, unless that is nil.
-func (m *Machine) reachable(d *defrag) int64 {
-	u := &m.memory
-	u.mark++
-	u.strings = map[unsafe.Pointer]int32{}
-	if m.inGo {
-		m.running.top = max(m.running.top, m.calls[m.depth].top)
-	}
-	bytes := u.visit(m.globals.Value()) + u.visit(m.main.value()) + u.visit(m.running.value())
-	if u.countsAll {
-		bytes += int64(len(u.kept))*keptBytes + u.visitAll(u.kept)
-		for i := range m.depth {
-			bytes += u.visitAll(m.calls[i].passed[:])
-		}
-	}
-	if m.stringMeta != nil {
-		bytes += u.visit(m.stringMeta.Value())
-	}
-	visited := 0
-	for len(u.queue) > 0 {
-		v := u.queue[len(u.queue)-1]
-		u.queue = u.queue[:len(u.queue)-1]
-		n, b := u.visitParts(v)
-		visited += n
-		bytes += b
-		if d != nil {
-			d.objects, d.references = append(d.objects, v), u.strings
-		}
-	}
-	u.strings, u.queue = nil, nil
-	m.instructions -= int64(visited) / 8
-	return bytes
-}
-
-// visit returns the size of v itself when a count reaches v for the first time.
-func (u *memory) visit(v Value) int64 {
-	switch v.Kind() {
-	case KindString:
-		n := int64(v.bits & lengthMask)
-		if n >= longString {
-			u.strings[v.p]++
-			if u.strings[v.p] > 1 {
-				return 0
-			}
-		}
-		return n + stringBytes
-	case KindTable, KindFunction, KindThread:
-		o := (*object)(v.p)
-		if o.mark != u.mark {
-			o.mark = u.mark
-			u.queue = append(u.queue, v)
-		}
-	}
-	return 0
-}
-
-// visitProto returns the size of code that a script has loaded, when a count reaches it for the
-// first time.
-func (u *memory) visitProto(p *proto) int64 {
-	if _, seen := u.strings[unsafe.Pointer(p)]; seen {
-		return 0
-	}
-	u.strings[unsafe.Pointer(p)] = 1
-	bytes := protoBytes + int64(len(p.code))*12 + int64(len(p.constants))*20 + int64(len(p.locals))*localBytes
-	bytes += u.visit(String(p.source)) + u.visitAll(p.constants)
-	if u.countsAll {
-		bytes += int64(len(p.captures))*24 + u.visit(String(p.text))
-		bytes += 2 * spanBytes // code does not move
-	}
-	for _, inner := range p.functions {
-		bytes += u.visitProto(inner)
-	}
-	return bytes
-}
-
-func (u *memory) visitAll(values []Value) (bytes int64) {
-	for _, v := range values {
-		bytes += u.visit(v)
-	}
-	return bytes
-}
-
-func (u *memory) visitUpvalue(up *upvalue) (bytes int64) {
-	if up.mark == u.mark {
-		return 0
-	}
-	up.mark = u.mark
-	if up.owner != nil && u.countsAll { // the pointer keeps the whole stack
-		u.visit(up.owner.value())
-	}
-	return upvalueBytes + u.visit(*up.at)
-}
-
-// visitParts returns how many values v references, and the size of v and of its strings.
-func (u *memory) visitParts(v Value) (visited int, bytes int64) {
-	switch v.Kind() {
-	case KindTable:
-		t := v.table()
-		bytes = tableBytes + int64(cap(t.array))*valueBytes + int64(len(t.nodes))*nodeBytes + u.visitAll(t.array)
-		for i := range t.used {
-			bytes += u.visit(t.nodes[i].key) + u.visit(t.nodes[i].value)
-		}
-		if t.meta != nil {
-			bytes += u.visit(t.meta.Value())
-		}
-		return 1 + len(t.array) + int(t.used), bytes
-	case KindFunction:
-		f := v.function()
-		bytes = functionBytes + int64(len(f.held))*valueBytes + u.visitAll(f.held)
-		if f.proto != nil && f.proto.loaded {
-			bytes += u.visitProto(f.proto)
-		}
-		if u.countsAll {
-			bytes += int64(len(f.captured)) * 8
-		}
-		for _, up := range f.captured {
-			bytes += u.visitUpvalue(up)
-		}
-		return 1 + len(f.held) + len(f.captured), bytes
-	}
-	co := v.thread()
-	alive := co.stack[:co.reach()]
-	clear(co.stack[len(alive):]) // the count does not see these values, so Go's collector must not keep them
-	clear(co.frames[len(co.frames):cap(co.frames)])
-	if u.countsAll {
-		bytes = int64(cap(co.frames)) * frameBytes
-		for up := co.open; up != nil; up = up.next { // also if its functions are garbage
-			bytes += u.visitUpvalue(up)
-		}
-	}
-	return 1 + len(alive), bytes + threadBytes + int64(len(co.stack))*valueBytes + u.visitAll(alive)
-}
