@@ -801,8 +801,10 @@ func (ws *waiters) noteChange(db int, key []byte, which queues) {
 	}
 }
 
+// fewChanges are noted without a map.
+const fewChanges = 64
+
 func (ws *waiters) note(change changedKey) {
-	const fewChanges = 64 // they need no map
 	if len(ws.changed) >= fewChanges {
 		if ws.noted[change] {
 			return
@@ -823,7 +825,7 @@ func (ws *waiters) keepChanges(n int) {
 	ws.changed = ws.changed[:n]
 }
 
-// withoutRepeats keeps only the first of equal changes.
+// withoutRepeats keeps only the first of equal changes. Those after the first few differ from each other, see note.
 func withoutRepeats(changed []changedKey) []changedKey {
 	if len(changed) == 1 {
 		return changed
@@ -831,7 +833,9 @@ func withoutRepeats(changed []changedKey) []changedKey {
 	seen := map[changedKey]bool{}
 	return slices.DeleteFunc(changed, func(key changedKey) bool {
 		was := seen[key]
-		seen[key] = true
+		if len(seen) < fewChanges {
+			seen[key] = true
+		}
 		return was
 	})
 }

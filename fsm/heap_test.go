@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"redoubt/fsm/rdb"
+	"redoubt/internal/heap"
 	"redoubt/resp"
 )
 
@@ -569,6 +570,45 @@ func TestCommandsAskForTheirLongLists(t *testing.T) {
 		for _, c := range append(sh.commands(items, 2), commandIn(0, "RESTORE", "restored", "0", payloadOfKey(filled, "k"))) {
 			if bytes := unaskedBytes(filled, c) / items; bytes > maxBytesPerItem {
 				t.Errorf("%.12q on %s: %d bytes for each item", c.Args[:min(8, len(c.Args))], sh.name, bytes)
+			}
+		}
+	}
+}
+
+// Small objects add up too, and the collector may be slower than a command. So the node must look at its heap before a
+// command has allocated a third of what the smallest node keeps for garbage. The journal may grow by nearly that at once.
+func TestTheNodeLooksAtItsHeapDuringACommand(t *testing.T) {
+	needsValuesInPages(t)
+	const manyItems, maxUnaskedBytes = 39_000, 4 << 20
+	var askedUntilBytes, mostBytes int64
+	look := func(bytes int64) {
+		now := heap.Runtime{}.Usage().AllocatedBytes
+		mostBytes, askedUntilBytes = max(mostBytes, now-askedUntilBytes), max(now, askedUntilBytes)+bytes
+	}
+	config := Config{Values: &sweptValues{}, Budget: PlanMemory(MinNodeBytes).Budget()}
+	config.Budget.Pool = func(_, _ int64) int64 { look(0); return 1 << 30 }
+	config.MakeRoom = func(_ *Requester, bytes int, _ bool) bool { look(int64(bytes)); return true }
+	for _, sh := range shapes {
+		if sh.grows == itemLength || testing.Short() && sh.name != "waiters" {
+			continue
+		}
+		items := manyItems
+		if sh.name == "many rules" {
+			items /= 4 // a user has no more
+		}
+		filled := sh.store(HighestLevel, items)
+		snapshot := snapshotOf(filled)
+		for _, c := range append(sh.commands(items, 1), commandIn(0, "RESTORE", "restored", "0", payloadOfKey(filled, "k"))) {
+			s, err := Restore(bytes.NewReader(snapshot), config)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.settings[maxPinned], s.now = 1<<30, filled.now
+			askedUntilBytes, mostBytes = heap.Runtime{}.Usage().AllocatedBytes, 0
+			runCounted(s, c)
+			look(0)
+			if mostBytes > maxUnaskedBytes {
+				t.Errorf("%.12q on %s: %d KB", c.Args[:min(8, len(c.Args))], sh.name, mostBytes>>10)
 			}
 		}
 	}

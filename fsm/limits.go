@@ -430,8 +430,11 @@ const (
 	doubleSteps = 4   // the cost of printing a floating-point number
 )
 
-// pollSteps is the work between two calls of executor.poll. It is a power of two.
-const pollSteps = 1 << 16
+// These are powers of two.
+const (
+	lookSteps = 1 << 13 // the work between two looks at the heap; a step may leave hundreds of bytes of garbage
+	pollSteps = 1 << 16 // the work between two calls of executor.poll
+)
 
 // Count implements keyspace.Meter.
 func (m *meter) Count(steps, bytes int) {
@@ -441,11 +444,13 @@ func (m *meter) Count(steps, bytes int) {
 	before := m.steps
 	m.steps -= int64(steps)
 	m.lastChargeSteps = int64(steps)
-	if uint64(before^m.steps) >= pollSteps {
+	if crossed := uint64(before ^ m.steps); crossed >= pollSteps {
 		m.room.ask()
 		if m.poll != nil {
 			m.poll()
 		}
+	} else if crossed >= lookSteps {
+		m.room.look()
 	}
 	if m.steps < 0 && !m.onlyCounts {
 		panic(overLimit(resp.ErrTooManySteps))

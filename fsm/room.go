@@ -68,9 +68,16 @@ func (r *room) take(bytes int) {
 // takeForScript implements script.Limits.MakeRoom.
 func (r *room) takeForScript(bytes int) {
 	if bytes == 0 {
-		r.fits(0) // the node collects garbage if it must; only an allocation can say how much room it wants
+		r.look()
 	} else {
 		r.take(bytes)
+	}
+}
+
+// look lets the node collect garbage if it must. It ends no attempt: only an allocation can say how much room it wants.
+func (r *room) look() {
+	if r != nil {
+		r.fits(0)
 	}
 }
 
