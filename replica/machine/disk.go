@@ -285,6 +285,10 @@ func (m *Machine) roomFor(entry []byte) ([]byte, error) {
 	}
 	if err == nil && m.disk.isMeasured {
 		err = m.ownRoomFor(entry)
+		// The disk is not full yet. A long deletion may free nothing, so it must leave the room for the snapshot.
+		if err != nil && len(entry) > maxDeletionBytes {
+			return nil, err
+		}
 	}
 	if err == nil {
 		err = m.roomInWindows(loggedBytes(entry), command.Never)

@@ -3,6 +3,7 @@ package machine
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -265,6 +266,34 @@ func TestDeletionsDoNotUseUpTheReserve(t *testing.T) {
 	}
 	if !v.DiskFull() {
 		t.Errorf("the disk is not full: %+v", v.DiskAccount())
+	}
+}
+
+// One long entry, or many at once, can pass the moment at which a snapshot is due.
+func TestNoLengthOfDeletionsTakesTheRoomOfTheSnapshot(t *testing.T) {
+	const bytes = 24 << 20
+	for _, test := range []struct {
+		nameBytes, clients int
+		isTaken            bool
+	}{
+		{bytes / 100, 60, true}, {bytes / 15, 1, true}, {bytes / 15, 8, true}, {bytes / 9, 2, true},
+		{bytes / 4, 2, false}, {bytes / 3, 1, false}, {bytes / 2, 1, false},
+	} {
+		v := newVolume(t, bytes, bytes/30, false)
+		v.overwrite(rand.New(rand.NewPCG(1, 0)), bytes/2)
+		lines := slices.Repeat([]string{"DEL " + strings.Repeat("k", test.nameBytes)}, test.clients)
+		for range 5 {
+			v.send(lines...) // some may have to wait too long
+		}
+		for range 300 {
+			v.step()
+		}
+		if refusal := v.send(lines[0]); (refusal == "") != test.isTaken {
+			t.Errorf("%+v: the reply is %q", test, refusal)
+		}
+		if refusal := v.send("SET k v"); refusal != "" {
+			t.Errorf("%+v: %s: %+v", test, refusal, v.DiskAccount())
+		}
 	}
 }
 
