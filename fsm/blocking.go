@@ -801,7 +801,7 @@ func (ws *waiters) noteChange(db int, key []byte, which queues) {
 	}
 }
 
-// fewChanges are noted without a map.
+// fewChanges is the number of changes that note records without a check for repeats.
 const fewChanges = 64
 
 func (ws *waiters) note(change changedKey) {
@@ -825,7 +825,7 @@ func (ws *waiters) keepChanges(n int) {
 	ws.changed = ws.changed[:n]
 }
 
-// withoutRepeats keeps only the first of equal changes. Those after the first few differ from each other, see note.
+// withoutRepeats keeps only the first of equal changes. The later ones can repeat only the first few, see note.
 func withoutRepeats(changed []changedKey) []changedKey {
 	if len(changed) == 1 {
 		return changed

@@ -474,7 +474,7 @@ func (c *call) flush(db int) {
 func (c *call) databaseChanged(db int) {
 	c.store.dataChanged()
 	c.count(c.store.waiters.bytes / (waitedKeyBytes / waitedKeySteps))
-	c.store.meter.room.take(2 * c.store.waiters.bytes) // the list and the map of their keys grow
+	c.store.meter.room.take(2 * c.store.waiters.bytes) // for a growing list and map of their keys
 	c.store.waiters.databaseChanged(db)
 }
 

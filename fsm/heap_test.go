@@ -594,7 +594,7 @@ func TestTheNodeLooksAtItsHeapDuringACommand(t *testing.T) {
 		}
 		items := manyItems
 		if sh.name == "many rules" {
-			items /= 4 // a user has no more
+			items /= 4 // a user may not have more rules
 		}
 		filled := sh.store(HighestLevel, items)
 		snapshot := snapshotOf(filled)

@@ -8,7 +8,7 @@ type counter struct {
 	mark       uint32 // of the objects that this count has reached
 	countsAll  bool
 	unvisited  worklist
-	references map[unsafe.Pointer]int32 // their number, for each long string and each piece of code
+	references map[unsafe.Pointer]int32 // how often the count has reached each long string and each piece of code
 }
 
 // referenceBytes is what an entry of counter.references allocates, with the garbage of a growing map.
@@ -18,7 +18,8 @@ const referenceBytes = 80
 func (m *Machine) reachable(d *defrag) int64 {
 	u := &m.memory
 	u.mark++
-	c := counter{m, u.mark, u.countsAll, worklist{m: m}, map[unsafe.Pointer]int32{}}
+	c := counter{m: m, mark: u.mark, countsAll: u.countsAll, unvisited: worklist{m: m}}
+	c.references = map[unsafe.Pointer]int32{}
 	if m.inGo {
 		m.running.top = max(m.running.top, m.calls[m.depth].top)
 	}
@@ -54,7 +55,7 @@ func (c *counter) visitRoots() (bytes int64) {
 	return bytes
 }
 
-// isFirstReference counts a reference to something that has no mark.
+// isFirstReference counts a reference to a long string or to code. Unlike objects, these have no field for a mark.
 func (c *counter) isFirstReference(p unsafe.Pointer) bool {
 	earlier := c.references[p]
 	if earlier == 0 {
