@@ -40,6 +40,10 @@ func TestGrafanaShowsACluster(t *testing.T) {
 	}
 	prom := c.startPrometheus(path)
 	c.keepBusy()
+	// A task has series only while it runs. This backup goes on until the connection is closed.
+	stalled := dialRedis(t, c.leader().Addr)
+	stalled.Send("REDOUBT", "BACKUP", "FILES")
+	check(t, stalled.Flush())
 
 	board := readDashboard(t)
 	hasData := func(what, expr string) {
@@ -55,6 +59,7 @@ func TestGrafanaShowsACluster(t *testing.T) {
 			state = p.Targets[0].Expr
 		}
 	}
+	check(t, stalled.Close())
 	for _, r := range prom.rules() {
 		for _, selector := range selectors(r.Query) {
 			hasData(r.Name, selector)
