@@ -14,15 +14,15 @@ import (
 // The replies of COMMAND and of the HELP subcommands. They depend only on the command table.
 
 // AppendCommandReply appends the reply to COMMAND or one of its subcommands. args is the whole
-// command, checked by Resolve.
-func AppendCommandReply(dst []byte, proto int, args [][]byte) []byte {
+// command, checked by Resolve. mustStop may be nil. Otherwise it can end the work for a slow pattern.
+func AppendCommandReply(dst []byte, proto int, args [][]byte, mustStop func() bool) []byte {
 	empty := &executor{maxReplyBytes: math.MaxInt, meter: unmetered()} // no data, no limits
 	c := &call{store: empty, proto: proto, args: args, out: dst}
-	c.run(describeCommands)
+	c.run(func(c *call) { describeCommands(c, mustStop) })
 	return c.out
 }
 
-func describeCommands(c *call) {
+func describeCommands(c *call, mustStop func() bool) {
 	switch args := c.from(1); {
 	case len(args) == 0, args.option("info", 0):
 		c.commandInfos(specsNamed(args))
@@ -37,7 +37,7 @@ func describeCommands(c *call) {
 	case args.option("help", 0):
 		c.out = AppendHelp(c.out, command.Lookup(c.args[0]))
 	case args.option("list", 0):
-		c.commandList(args)
+		c.commandList(args, mustStop)
 	default:
 		c.refuse(resp.UnknownSubcommand(string(c.args[0]), args[0]))
 	}
@@ -143,7 +143,7 @@ func (c *call) keySpecPart(name, kind string, pairs int) {
 }
 
 // commandList replies the names for COMMAND LIST, including subcommands.
-func (c *call) commandList(args arguments) {
+func (c *call) commandList(args arguments, mustStop func() bool) {
 	c.refuseIf(len(args) > 0 && (len(args) != 3 || !args.option("FILTERBY", 2)), resp.ErrSyntax)
 	var names []string
 	switch {
@@ -153,8 +153,10 @@ func (c *call) commandList(args arguments) {
 	case args.option("ACLCAT", 1):
 		names = command.CommandsOf(string(args[0]))
 	case args.option("PATTERN", 1):
-		pattern := command.LowerASCII(nil, c.copied(args[0]))
-		names = command.Names(func(s *command.Spec) bool { return glob.Match(pattern, []byte(s.Name)) })
+		pattern := command.LowerASCII(make([]byte, 0, len(args[0])), args[0])
+		m := glob.Matcher{MustStop: mustStop}
+		names = command.Names(func(s *command.Spec) bool { return m.Match(pattern, []byte(s.Name)) })
+		c.refuseIf(m.HasStopped, resp.ErrClosedInQueue)
 	default:
 		c.refuse(resp.ErrSyntax)
 	}

@@ -41,7 +41,7 @@ func compareRow(t *testing.T, redis *redisConn, s *command.Spec) {
 	for _, about := range []string{"INFO", "DOCS"} {
 		command := words("COMMAND", about, s.Name)
 		theirs := decodeReply(redis.pipeline(t, [][][]byte{command})[0])
-		ours := decodeReply(AppendCommandReply(nil, 2, command))
+		ours := decodeReply(AppendCommandReply(nil, 2, command, nil))
 		describe := describeInfo
 		if about == "DOCS" {
 			describe = describeDocs

@@ -372,7 +372,7 @@ func (s *session) plainSessionCommand(spec *command.Spec, args [][]byte) []byte 
 			s.db = int(db)
 		}
 	case bytes.HasPrefix([]byte(name), []byte("command")):
-		return AppendCommandReply(nil, s.proto, args)
+		return AppendCommandReply(nil, s.proto, args, nil)
 	}
 	return resp.AppendOK(nil)
 }

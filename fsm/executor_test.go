@@ -169,7 +169,7 @@ func TestRepliesOfCommandAreWhole(t *testing.T) {
 			"command count", "command list", "command list filterby aclcat write", "command help",
 			"command getkeysandflags mset a 1 b 2",
 		} {
-			reply := AppendCommandReply([]byte("+before\r\n"), proto, words(strings.Fields(line)...))
+			reply := AppendCommandReply([]byte("+before\r\n"), proto, words(strings.Fields(line)...), nil)
 			splitReplies(t, reply, 2)
 		}
 		command.Each(func(s *command.Spec) {

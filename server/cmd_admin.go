@@ -45,6 +45,7 @@ func configGet(c *conn, args [][]byte, dst []byte) []byte {
 	all := c.server.settings.load().Parameters()
 	c.server.node.Status().Store.Settings.Each(func(name, value string) { all[name] = value }) // of the cluster
 	found := map[string]string{}
+	m := glob.Matcher{MustStop: c.pollOfCommand()}
 	for _, asked := range args[2:] {
 		pattern := bytes.ToLower(asked)
 		if value, ok := all[string(pattern)]; ok { // as in Redis, the reply spells it as the client did
@@ -52,11 +53,14 @@ func configGet(c *conn, args [][]byte, dst []byte) []byte {
 			delete(all, string(pattern))
 		} else if bytes.ContainsAny(pattern, "*?[") && len(pattern) <= maxConfigPatternBytes {
 			for name, value := range all {
-				if glob.Match(pattern, []byte(name)) {
+				if m.Match(pattern, []byte(name)) {
 					found[name] = value
 					delete(all, name)
 				}
 			}
+		}
+		if m.HasStopped {
+			return resp.AppendError(dst, resp.ErrClosedInQueue)
 		}
 	}
 	dst = resp.AppendMap(dst, len(found), c.proto)
@@ -178,14 +182,14 @@ func commandReply(c *conn, args [][]byte, dst []byte) []byte {
 	if hasNames && !c.grow(&dst, commandReplyBytes(c.proto, args)) {
 		return dst
 	}
-	return fsm.AppendCommandReply(dst, c.proto, args)
+	return fsm.AppendCommandReply(dst, c.proto, args, c.pollOfCommand())
 }
 
 // commandReplyBytes measures the reply name by name. A client may repeat the name with the longest text.
 func commandReplyBytes(proto int, args [][]byte) (bytes int) {
 	var part []byte
 	for _, name := range args[2:] {
-		part = fsm.AppendCommandReply(part[:0], proto, [][]byte{args[0], args[1], name})
+		part = fsm.AppendCommandReply(part[:0], proto, [][]byte{args[0], args[1], name}, nil)
 		bytes += len(part)
 	}
 	return bytes

@@ -323,6 +323,41 @@ func TestAListOfChannelsCountsWhileASlowPatternRuns(t *testing.T) {
 	await.Until(t, "the list is free", func() bool { return !isCounted() })
 }
 
+// A closed client no longer counts. So its command must not go on for minutes, and keep the request meanwhile.
+func TestASlowPatternEndsWithItsClient(t *testing.T) {
+	const requestBytes = 24 << 20
+	class := func(bytes int) string { return "*[" + strings.Repeat("~", bytes) + "]*" }
+	long, channel := class(requestBytes), strings.Repeat("a", 60_000)
+	requests := map[string]string{
+		"command|list":         encoded("COMMAND LIST FILTERBY PATTERN", long),
+		"config|get":           encoded("CONFIG GET", slices.Repeat([]string{class(1000)}, requestBytes/1000)...),
+		"pubsub|channels":      encoded("PUBSUB CHANNELS", long),
+		"pubsub|shardchannels": encoded("PUBSUB SHARDCHANNELS", long),
+	}
+	testedElsewhere := []string{"psubscribe", "punsubscribe", "redoubt|changes"} // they match later, or not at all
+	command.Each(func(spec *command.Spec) {
+		hasPattern := spec.Class == command.Session && strings.Contains(spec.Syntax, "pattern")
+		if hasPattern && requests[spec.Name] == "" && !slices.Contains(testedElsewhere, spec.Name) {
+			t.Errorf("%s has no request here", spec.Name)
+		}
+	})
+	isMatching := func() bool {
+		stacks := make([]byte, 1<<20)
+		return strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "internal/glob.")
+	}
+	in := start(t, nil)
+	dial(t, "tcp", in.addr).do(t, "SUBSCRIBE "+channel)
+	dial(t, "tcp", in.addr).do(t, "SSUBSCRIBE "+channel)
+	for name, request := range requests {
+		slow := dial(t, "tcp", in.addr)
+		id := strings.Trim(slow.do(t, "CLIENT ID"), ":\r\n")
+		slow.send(t, request)
+		await.Until(t, name+" has begun", isMatching)
+		dial(t, "tcp", in.addr).want(t, "CLIENT KILL ID "+id, ":1\r\n")
+		await.Until(t, name+" has ended", func() bool { return !isMatching() })
+	}
+}
+
 // A client that stays keeps each table alive, but must not keep its largest size.
 func TestTablesShrinkWhenClientsLetGo(t *testing.T) {
 	const names, streams = 30_000, 16_000
