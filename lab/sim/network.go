@@ -182,6 +182,11 @@ func (n *node) receive(msg *peer.Message) {
 		from.refusedAs(msg.Incarnation)
 		return
 	}
+	// The handshake refuses each removed node. Here the core answers them, but it gets no message of a stale node.
+	if r.Type == peer.MsgRejoin && n.machine.Core.Removed(from.id) {
+		from.endAsRemoved()
+		return
+	}
 	if from.up() && from.refuses(n.id, n.identity.Incarnation) {
 		n.callBack(from)
 	}

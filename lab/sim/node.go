@@ -456,7 +456,13 @@ func (n *node) turn() {
 		n.refused(m.Refusal())
 	}
 	n.endIfDiverged()
-	if n.up() && m.Core.Removed(n.id) { // as replica.Node does
+	if m.Core.Removed(n.id) { // as replica.Node does
+		n.endAsRemoved()
+	}
+}
+
+func (n *node) endAsRemoved() {
+	if n.up() {
 		n.w.Marks.RemovedStops.reach()
 		n.removed = true
 		n.end("removed from the cluster")
