@@ -40,10 +40,6 @@ func TestGrafanaShowsACluster(t *testing.T) {
 	}
 	prom := c.startPrometheus(path)
 	c.keepBusy()
-	// A task has series only while it runs. This backup goes on until the connection is closed.
-	stalled := dialRedis(t, c.leader().Addr)
-	stalled.Send("REDOUBT", "BACKUP", "FILES")
-	check(t, stalled.Flush())
 
 	board := readDashboard(t)
 	hasData := func(what, expr string) {
@@ -53,13 +49,16 @@ func TestGrafanaShowsACluster(t *testing.T) {
 	state := ""
 	for _, p := range board.Panels {
 		for _, q := range p.Targets {
-			hasData(p.Title, q.Expr)
+			if strings.Contains(q.Expr, "redoubt_task_") {
+				c.duringBackup(func() { hasData(p.Title, q.Expr) })
+			} else {
+				hasData(p.Title, q.Expr)
+			}
 		}
 		if p.Title == "Cluster" {
 			state = p.Targets[0].Expr
 		}
 	}
-	check(t, stalled.Close())
 	for _, r := range prom.rules() {
 		for _, selector := range selectors(r.Query) {
 			hasData(r.Name, selector)
@@ -96,6 +95,16 @@ func TestGrafanaShowsACluster(t *testing.T) {
 			t.Errorf("alert %s: %s: %s", r.Name, r.Health, r.LastError)
 		}
 	}
+}
+
+// duringBackup calls f while a task runs. The backup does not finish, because nobody reads it. After a while the node
+// closes such a client.
+func (c *testCluster) duringBackup(f func()) {
+	client := c.dialled(c.leader().Addr)
+	defer client.Close()
+	client.Send("REDOUBT", "BACKUP", "FILES")
+	check(c.t, client.Flush())
+	f()
 }
 
 // keepBusy sends all kinds of commands to every node until the test ends.
