@@ -285,6 +285,9 @@ func cloneAll(args [][]byte) [][]byte {
 // serveWaiters runs the commands of clients that wait for changed keys, in the order in which
 // they began to wait. These commands can change other keys, whose waiters are served in the next round.
 func (s *executor) serveWaiters(seeds *seeds) {
+	if len(s.waiters.changed) > 0 && s.waiters.servedBytes() == 0 {
+		s.longestServedBytes = 0
+	}
 	for len(s.waiters.changed) > 0 {
 		changed := withoutRepeats(s.waiters.changed)
 		s.waiters.changed, s.waiters.noted = nil, nil
@@ -350,7 +353,7 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 		reply = resp.AppendError(reply, NoPermission(d, served.command.Spec))
 	} else {
 		var errText string
-		unserved := served
+		unserved, filledBytes := served, s.meters.waiters.filledBytes
 		reply, errText = s.withRoom(&s.meters.waiters, &w.command, seeds, func() []byte {
 			served = unserved
 			s.share.ceiling = s.ceilingOf(&w.command, s.isFarAboveLimit(s.space.Bytes()))
@@ -361,6 +364,7 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 			}
 			return out
 		})
+		s.longestServedBytes = max(s.longestServedBytes, s.meters.waiters.filledBytes-filledBytes)
 		if errText != "" { // the client's node sends the command again, in an entry of its own
 			s.cancelWaiters(&Gone{Since: w.since}, seeds)
 			return true
@@ -516,6 +520,15 @@ func (s *Store) FinalReply(since uint64) []byte {
 		return w.reply
 	}
 	return nil
+}
+
+// ExpectedReplyBytes estimates the reply of a woken client that was removed, and must execute its command again.
+// One entry may wake thousands of them, and each may get the same long value. It returns 0 for a served client.
+func (s *Store) ExpectedReplyBytes(since uint64) int {
+	if s.waiters.find(since) != nil {
+		return 0
+	}
+	return int(s.longestServedBytes)
 }
 
 // WaitingNodes appends the Origin.Boot of every process that has waiting clients, in a fixed

@@ -444,6 +444,32 @@ func TestRepliesOfServedClientsFitOnAShortDisk(t *testing.T) {
 	}
 }
 
+func TestClientsThatAreSentAwayKnowTheLengthOfTheirReplies(t *testing.T) {
+	for _, valueBytes := range []int{100 << 10, 1 << 20, 6 << 20} {
+		s := storeWithKeyLimit(newest(Config{}), 500<<20, 0)
+		s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = 18<<20, 10<<20
+		for group := range 200 {
+			executeWords(s, strings.Fields(fmt.Sprint("XGROUP CREATE s", group%2, " ", group, " $ MKSTREAM")))
+			c := commandIn(0, strings.Fields(fmt.Sprint("XREADGROUP GROUP ", group, " c BLOCK 0 STREAMS s", group%2, " >"))...)
+			c.Waiting = &Waiting{}
+			applyAlone(s, c)
+		}
+		for _, key := range []string{"s0", "s1"} { // the replies for the first leave no room for the second
+			applyAlone(s, commandIn(0, "XADD", key, "*", "f", strings.Repeat("v", valueBytes)))
+			woken := s.Woken()
+			if len(woken) != 100 {
+				t.Fatalf("a value of %d bytes in %s wakes %d clients", valueBytes, key, len(woken))
+			}
+			for _, since := range woken {
+				bytes := max(len(s.FinalReply(since)), s.ExpectedReplyBytes(since))
+				if bytes < valueBytes || bytes > 3*valueBytes {
+					t.Fatalf("a value of %d bytes in %s: a client expects %d", valueBytes, key, bytes)
+				}
+			}
+		}
+	}
+}
+
 // The state would have the element twice: in the reply, and for its return.
 func TestAClientFetchesALongElementItselfOnAShortDisk(t *testing.T) {
 	s, pop := storeWithKeyLimit(newest(Config{}), 500<<20, 0), commandIn(0, "BLPOP", "q", "0")

@@ -49,6 +49,7 @@ const (
 	ErrLeadersLost       = "TRYAGAIN The leader has changed twice during a large command" + notExecutedTail
 	ErrKeyNameTooLong    = "OOM The name of the key is too long for the memory of the smallest node" + notExecutedTail
 	ErrNoMemoryForRead   = "OOM The node has no memory for this read at the moment: try again, or read less at once" + notExecutedTail
+	ErrNoMemoryNow       = "OOM The node has too little memory at the moment: try again" + notExecutedTail
 	ErrNoDiskForRead     = "TRYAGAIN The disk is short, and this long read holds deleted files" + notExecutedTail
 	ErrClosedInQueue     = "TRYAGAIN The node is overloaded, and the client has hung up" + notExecutedTail
 	ErrPipelineOverLimit = "TRYAGAIN An earlier command of the pipeline has passed a limit" + notExecutedTail
@@ -146,6 +147,7 @@ var limitErrors = [...]struct{ prefix, setting string }{
 	{ErrNoDiskInTrial, "command-max-rewrite"},
 	{ErrKeyNameTooLong, "max-process-memory"},
 	{ErrNoMemoryForRead, "max-process-memory"},
+	{ErrNoMemoryNow, "max-process-memory"},
 	{ErrWaitersMemory, "maxmemory"},
 	{ErrTooMuchCode, "maxmemory"},
 	{"ERR An argument has", "proto-max-bulk-len"},

@@ -43,6 +43,7 @@ const (
 type admission struct {
 	short, medium, long *memory.Semaphore // requests, see semaphoreFor
 	changes             *memory.Semaphore // readers of the feed
+	woken               *memory.Semaphore // see admitWoken
 	reports             *memory.Semaphore // see row.report
 	handlers            *memory.Semaphore // see forHandler
 }
@@ -64,6 +65,7 @@ func (s *Server) newAdmission() admission {
 		medium:   s.heap.NewSemaphore(shortLease, half),
 		long:     s.heap.NewSemaphore(longLease, s.inFlightBytes),
 		changes:  s.heap.NewSemaphore(longLease, half),
+		woken:    forWork(),
 		reports:  forWork(),
 		handlers: forWork(),
 	}
@@ -168,6 +170,20 @@ func (c *conn) admitWork(s *memory.Semaphore, bytes int) *memory.Permit {
 	c.awaitHeap()
 	c.server.heap.Allocated(bytes)
 	return permit
+}
+
+// admitWoken is called before a blocked client sends its command again. A crowd must not reach the log all at once,
+// because nothing frees a connection that waits for its batch. Clients that expect long replies wait apart, or all
+// other writes would queue behind hundreds of these replies.
+func (c *conn) admitWoken(expectedReplyBytes int) (isAlive bool) {
+	bytes := inFlightCopies * expectedReplyBytes
+	if bytes <= handlerBytes {
+		c.raisePermit(handlerBytes, true)
+		return !c.isDead()
+	}
+	c.acquire(c.permit, c.server.admission.woken, bytes)
+	c.awaitHeap()
+	return !c.isDead() && !c.socket.HasHungUp() // a client that has left meanwhile must not take an element
 }
 
 // endAdmission is called after a pipeline. A request that has begun keeps its permit, or it would hold its memory at

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -453,6 +454,54 @@ func TestTheEndOfAWaitNeedsAPermit(t *testing.T) {
 	other.send(t, "CLIENT UNBLOCK "+id+"\r\n")
 	if got := blocked.reply(t); got != "*-1\r\n" || !isReleased.Load() {
 		t.Errorf("the reply is %q, and the semaphore has room is %t", got, isReleased.Load())
+	}
+}
+
+func TestClientsThatExpectLongRepliesWaitApart(t *testing.T) {
+	t.Parallel()
+	const clients, heapBytes = 40, 100 << 20
+	in := startNodes(t, 1, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 200 << 20} },
+		func(c *replica.Config) { c.Heap = memory.NewHeap(heapBytes, nil) })[0]
+	other, value := connect(t, in.addr), strings.Repeat("v", 1<<20)
+	pinned := fmt.Sprintf("maxmemory_pinned:%d\r\n", fsm.PlanMemory(heapBytes).KeyBytes)
+	awaitField(t, dial(t, "tcp", in.addr), "INFO memory", pinned)
+	var crowd []*wire
+	for group := range clients {
+		do(t, other, fmt.Sprint("XGROUP CREATE s ", group, " $ MKSTREAM"))
+		crowd = append(crowd, dial(t, "tcp", in.addr))
+		crowd[group].send(t, fmt.Sprint("XREADGROUP GROUP ", group, " c BLOCK 0 STREAMS s >\r\n"))
+		await.Until(t, "the client waits", func() bool { return int(in.Server.stats.Blocked.Load()) == group+1 })
+	}
+	var busy memory.Permit
+	busy.Acquire(in.admission.woken, 1<<30, nil)
+	busy.SetBusy(true)
+	do(t, other, "XADD s 1 f "+value)
+	crowd[0].reply(t) // the entry itself has served the first ones
+
+	worker := dial(t, "tcp", in.addr)
+	worker.send(t, "BLPOP q 0\r\n")
+	do(t, other, "RPUSH q x")
+	worker.reply(t)
+	pending := func(group int) int64 { return do(t, other, fmt.Sprint("XPENDING s ", group)).Array[0].Int }
+	if pending(clients-1) != 0 {
+		t.Fatal("the last client has not waited for a permit")
+	}
+
+	gone := crowd[clients-1]
+	if err := gone.Conn.(*net.TCPConn).CloseWrite(); err != nil {
+		t.Fatal(err)
+	}
+	await.Until(t, "the server sees the hang-up", func() bool {
+		return slices.ContainsFunc(in.connections(), func(c *conn) bool { return c.socket.HasHungUp() })
+	})
+	busy.Release()
+	for _, client := range crowd[1 : clients-1] {
+		if reply := client.reply(t); !strings.Contains(reply, value) {
+			t.Fatalf("a client gets %.80q", reply)
+		}
+	}
+	if reply := gone.closed(t); reply != "" || pending(clients-1) != 0 {
+		t.Errorf("the client that has left gets %.40q", reply)
 	}
 }
 

@@ -312,12 +312,11 @@ func (c *conn) awaitServed(cmd *servedCommand, f fsm.Command, w fsm.Wait) {
 			break
 		}
 		c.startClock()
-		if c.replyServed(cmd, w.Since) {
+		served := c.takeServed(w.Since)
+		if c.replyServed(cmd, served) {
 			return
 		}
-		// A crowd must not reach the log all at once: nothing frees a connection that waits for its batch.
-		c.raisePermit(handlerBytes, true)
-		if c.isDead() {
+		if !c.admitWoken(served.ExpectedBytes) {
 			c.enter(closing)
 			break
 		}
@@ -357,21 +356,27 @@ func (c *conn) awaitServed(cmd *servedCommand, f fsm.Command, w fsm.Wait) {
 	}
 }
 
+// takeServed returns what the applier has passed for this wait, or the zero value.
+func (c *conn) takeServed(since uint64) machine.Served {
+	s := c.served.Swap(nil)
+	if s == nil || s.Since != since { // perhaps for an earlier command, which has ended with an error
+		return machine.Served{}
+	}
+	return *s
+}
+
 // replyServed queues the final reply that the applier has passed. It returns false if the command must
 // be sent again.
-func (c *conn) replyServed(cmd *servedCommand, since uint64) bool {
-	s := c.served.Swap(nil)
+func (c *conn) replyServed(cmd *servedCommand, s machine.Served) bool {
 	switch {
-	case s == nil:
-		return false
-	case s.Since != since: // for an earlier command, which has ended with an error
+	case s.Reply == nil:
 		return false
 	case s.Reply[0] == '-': // ACL LOG sees only the replies of batches
 		return false
 	case c.server.node.Recent().InDoubt:
 		return false
 	}
-	c.server.node.Replied(since)
+	c.server.node.Replied(s.Since)
 	c.lastWrite = s.Index
 	c.server.count([]*servedCommand{cmd}, s.Reply, c.clocked)
 	c.reply(s.Reply)

@@ -44,7 +44,7 @@ func (a *Applier) dropAbandoned() {
 		case b.isAbandoned(), b.isGivenUp(nowMs):
 			b.Fail(resp.ErrClosedInQueue)
 		case b.OnlyLog && isShort && b.waitedMs(nowMs) > maxShortConfirmMs:
-			b.Fail(resp.ErrNoMemoryForRead)
+			b.Fail(resp.ErrNoMemoryNow)
 		default:
 			return false
 		}

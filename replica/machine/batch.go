@@ -29,7 +29,7 @@ type Batch struct {
 	// QueuedMs is how long the commands have waited for memory. Without a leader, that counts for their timeout.
 	QueuedMs int64
 	// Wake is called when the client of a blocking command should send the command again, with its
-	// Wait.Since. If it gets a Served, it may use that reply instead. Wake must not block.
+	// Wait.Since. If it gets a Served with a reply, it may use that instead. Wake must not block.
 	Wake func(*Served)
 	// IsAbandoned reports whether the connection was closed. A long write then ends before its next
 	// piece, so that it does not overwrite newer data much later. See also abandoned.go. It may be nil, and must

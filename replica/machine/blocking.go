@@ -115,12 +115,14 @@ func (m *Machine) tickWaiters() {
 
 // This file handles batches whose last command is blocked, see fsm.Waiting.
 
-// Served is the final reply to a blocking command, see fsm.Store.FinalReply. A connection that uses
-// it must call Node.Replied.
+// Served is what an entry has done for a blocking command. A connection that uses Reply must call Node.Replied.
 type Served struct {
 	Since uint64 // see fsm.Waiting
 	Index uint64 // of the entry that has served the client
-	Reply []byte // belongs to the state; do not change it
+	// Reply is fsm.Store.FinalReply. It belongs to the state; do not change it. nil: send the command again.
+	Reply []byte
+	// ExpectedBytes is fsm.Store.ExpectedReplyBytes.
+	ExpectedBytes int
 }
 
 // waits records whether the last command of a batch is blocked.
@@ -163,13 +165,13 @@ func (a *Applier) wake() {
 	}
 }
 
-// served returns nil if the client must send its command again.
+// served returns nil if there is nothing to tell the client.
 func (a *Applier) served(since uint64) *Served {
-	reply := a.store.FinalReply(since)
-	if reply == nil {
+	reply, expectedBytes := a.store.FinalReply(since), a.store.ExpectedReplyBytes(since)
+	if reply == nil && expectedBytes == 0 {
 		return nil
 	}
-	return &Served{Since: since, Index: a.index, Reply: reply}
+	return &Served{Since: since, Index: a.index, Reply: reply, ExpectedBytes: expectedBytes}
 }
 
 // wakeAllAfterSnapshot is called when a snapshot has replaced the state. All waiting clients of this node
