@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"redoubt/internal/await"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -43,6 +44,43 @@ func TestNearlyFullDiskKeepsItsSpaceForTheLog(t *testing.T) {
 }
 
 // Another program may fill the volume after a crash, and the next start must copy the entry.
+// deletionSpy calls afterRemove when a snapshot was deleted.
+type deletionSpy struct {
+	*troubledFS
+	afterRemove func()
+}
+
+func (f *deletionSpy) Remove(name string) error {
+	err := f.troubledFS.Remove(name)
+	if err == nil && strings.HasSuffix(name, ".snap") {
+		f.afterRemove()
+	}
+	return err
+}
+
+func TestTheRoomOfAReplacedSnapshotIsNotOfferedToWrites(t *testing.T) {
+	t.Parallel()
+	const freeBytes = 1 << 30
+	disk, reports := &deletionSpy{troubledFS: &troubledFS{FS: wal.OS()}}, make(chan machine.DiskReport, 10)
+	disk.free.Store(freeBytes)
+	g := newGroup(t, 1, func(c *Config) { c.DataDir.FS, c.MinFreeBytes = disk, 1<<20 })
+	n := g.nodes[0]
+	disk.afterRemove = func() {
+		disk.free.Add(1 << 20)
+		report, _ := n.measureDisk()
+		reports <- report
+	}
+	for len(reports) == 0 {
+		g.want(0, "+OK\r\n", "SET a "+strings.Repeat("x", 300_000))
+		if err := n.TakeSnapshot(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if r := <-reports; r.WritingBytes == 0 || r.FreeBytes > freeBytes {
+		t.Errorf("just after the deletion: %+v", r)
+	}
+}
+
 func TestTheReserveHasRoomForALongEntry(t *testing.T) {
 	t.Parallel()
 	const entryBytes = 9 << 20

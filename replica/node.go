@@ -192,6 +192,7 @@ type Node struct {
 	newestReport      atomic.Pointer[reportMark]
 	wroteSeq          atomic.Uint64 // the newest write that is in the log
 	writingBytes      atomic.Int64  // of the snapshot that is being written
+	isCommitting      atomic.Bool   // that snapshot is complete, and replaces the older ones
 	protectsSnapshot  atomic.Bool   // see machine.Machine.ProtectsSnapshot
 	isApplierPaused   atomic.Bool
 	wasApplierStuck   bool                       // guarded by applying

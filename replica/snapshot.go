@@ -38,6 +38,7 @@ func (n *Node) startSnapshot(job machine.SnapshotJob) {
 		began := time.Now()
 		file, err := n.writeSnapshot(w, meta, dropped)
 		n.writingBytes.Store(0)
+		n.isCommitting.Store(false)
 		if !errors.Is(err, errSnapshotDropped) {
 			n.metrics.Snapshot.Observe(metrics.SnapshotCreate, time.Since(began).Seconds(), err)
 		}
@@ -105,6 +106,7 @@ func (n *Node) writeSnapshot(
 	}
 	letGo()
 	n.fanout.keep() // the next start may begin with this snapshot
+	n.isCommitting.Store(true)
 	return w.Commit()
 }
 

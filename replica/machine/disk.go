@@ -76,6 +76,7 @@ type diskState struct {
 	firstAttempt  diskMark  // the beginning of the first one of those that have failed in a row
 	lastFit       spillMark // the newest moment at which a snapshot would have fit, or the start of the process
 	isInCycle     bool
+	mayFit        bool // the newest snapshot, as far as the measurement at its beginning shows
 	freeingEndsMs int64
 }
 
@@ -203,7 +204,8 @@ func (m *Machine) beginCycle() {
 	if !m.snapshot.failed {
 		d.firstAttempt = d.begun
 	}
-	d.isInCycle = true
+	measured := m.measuredAccount() // a counts the newest entries up to three times
+	d.isInCycle, d.mayFit = true, measured.spareBytes() >= -a.lastBytes()
 }
 
 func (m *Machine) endCycle() {
@@ -310,6 +312,10 @@ func (m *Machine) roomFor(entry []byte) ([]byte, error) {
 		return nil, err
 	case m.ProtectsSnapshot(), frees <= command.Items && m.awaitsRewrites():
 		return nil, errAwaitsRoom
+	case frees < command.All && m.awaitsNextSnapshot(loggedBytes(entry)):
+		return nil, errAwaitsRoom
+	case len(entry) > maxDeletionBytes && m.crowdsOutSnapshot(loggedBytes(entry)):
+		return nil, err
 	case loggedBytes(entry) <= m.ownWindow().bytesFor(frees):
 		return entry, m.roomInWindows(loggedBytes(entry), frees)
 	case m.disk.unmeasuredBytes+m.disk.appendedBytes > 0: // they count twice until they are measured
@@ -431,11 +437,36 @@ func (m *Machine) ProtectsSnapshot() bool {
 		return false
 	}
 	a := m.DiskAccount()
-	mayFit := d.begun.account.spareBytes() >= -a.lastBytes() || a.WritingBytes > 0
-	if !mayFit {
+	isWritten := !m.snapshot.running && !m.snapshot.failed // but the log is not cut yet
+	if !d.mayFit && a.WritingBytes == 0 && !isWritten {
 		return !m.snapshot.failed && m.isUsedUp(&a)
 	}
 	return a.spareBytes() < max(0, min(d.begun.account.spareBytes(), a.MinFreeBytes)/2)
+}
+
+// crowdsOutSnapshot reports whether so many bytes of the log would take the room of the next snapshot.
+func (m *Machine) crowdsOutSnapshot(bytes int64) bool {
+	a := m.DiskAccount()
+	return m.disk.isMeasured && !m.snapshot.failed && a.spareBytes() < bytes
+}
+
+// awaitsNextSnapshot is ProtectsSnapshot between two cycles. All writes that have waited for one cycle come at once,
+// before the next one begins. So entries that are not applied count too. Writes pass until a snapshot is worth
+// its time.
+func (m *Machine) awaitsNextSnapshot(bytes int64) bool {
+	a := m.DiskAccount()
+	marginBytes := a.MinFreeBytes / 2 // a short entry of a consumer can add much to the data
+	if m.disk.isInCycle || !m.crowdsOutSnapshot(bytes+marginBytes) {
+		return false
+	}
+	var freeable int64
+	if m.handed > m.snapshot.fullIndex {
+		freeable = m.freeableBytes(&a)
+	}
+	if freeable > a.worthBytes() {
+		m.snapshot.wanted = true
+	}
+	return freeable+int64(m.Core.UncommittedBytes()+m.Core.UnappliedBytes()) > a.worthBytes()
 }
 
 func (m *Machine) hasLongBacklog() bool {

@@ -71,6 +71,80 @@ func TestOnlyWritesThatFreeRoomGoOnWhileTheDiskIsAlmostFull(t *testing.T) {
 	}
 }
 
+// No other program uses this disk. So a snapshot must always fit, whatever clients delete in vain.
+func TestUselessDeletionsLeaveRoomForTheNextSnapshot(t *testing.T) {
+	const dataBytes, minFreeBytes = 80 << 20, 22 << 20
+	for _, spareMB := range []int64{1, 4, 10, 40} {
+		for _, nameBytes := range []int{100 << 10, maxDeletionBytes - 100, 3 << 20, 45 << 20} {
+			n, report := aloneWith(t, 1<<30), reportOf(0, minFreeBytes)
+			report.FreeBytes = dataBytes + report.lastBytes() + spareMB<<20
+			n.memory.data.used = dataBytes
+			n.Disk(report)
+			n.snapshot.wanted = false
+			entry, taken := entryOf("DEL "+strings.Repeat("k", nameBytes)), 0
+			for n.appendWrite(entry, n.Core.ID()) == nil { // the log measures at once, and nothing is applied
+				taken++
+				report.FreeBytes -= loggedBytes(entry)
+				n.disk.appendedBytes = 0
+				n.Disk(report)
+				n.snapshot.wanted = false
+			}
+			if leftBytes := report.FreeBytes - dataBytes; leftBytes < report.lastBytes()/2 {
+				t.Errorf("%d MB to spare: %d names of %d bytes leave %d bytes", spareMB, taken, nameBytes, leftBytes)
+			}
+			if taken == 0 && nameBytes < maxDeletionBytes {
+				t.Errorf("%d MB to spare: no name of %d bytes is deleted", spareMB, nameBytes)
+			}
+		}
+	}
+}
+
+func TestDeletionsLeaveRoomDuringTheWholeCycle(t *testing.T) {
+	for _, test := range []struct {
+		spareMB, unmeasuredMB int64 // at the beginning
+		isWritten             bool
+	}{{-2, 0, false}, {2, 10, false}, {2, 10, true}, {-20, 0, true}} {
+		n, report := newAlone(t), reportOf(0, 22<<20)
+		n.memory.data.used = 80 << 20
+		report.FreeBytes = 80<<20 + report.lastBytes() + test.spareMB<<20
+		n.Disk(report)
+		n.disk.unmeasuredBytes = test.unmeasuredMB << 20
+		n.beginSnapshot(false)
+		n.snapshot.running = !test.isWritten
+		if _, err := n.roomFor(entryOf("DEL missing")); !errors.Is(err, errAwaitsRoom) {
+			t.Errorf("%+v: %v", test, err)
+		}
+	}
+}
+
+func TestDeletionsGoOnAfterTheSnapshotThatTheyAwait(t *testing.T) {
+	n, report := newAlone(t), reportOf(0, 22<<20)
+	var begun []BeginSnapshot
+	n.applier.hooks.Start = func(job SnapshotJob) { begun = append(begun, job.BeginSnapshot) }
+	n.applier.hooks.Drop = func() {}
+	report.FreeBytes = report.lastBytes() + 6<<20
+	for range 20 {
+		b := batchOf("DEL " + strings.Repeat("k", 900<<10))
+		n.Submit(b)
+		for round := 0; !b.Answered(); round++ {
+			if round == 10 {
+				t.Fatalf("the deletion still waits: %+v", n.DiskAccount())
+			}
+			n.rest()
+			for _, job := range begun {
+				n.SnapshotDone(job.Run, job.Meta, true)
+			}
+			begun, report.WriteSeq = nil, n.persisted
+			n.rest()
+			n.Disk(report)
+			n.pass(10)
+		}
+		if string(b.Reply) != ":0\r\n" {
+			t.Fatalf("the deletion gets %q", b.Reply)
+		}
+	}
+}
+
 func TestUselessDeletionsLeaveRoomForWhatFLUSHALLKeeps(t *testing.T) {
 	for keptBytes, isTaken := range map[int64]bool{1 << 20: true, 10 << 20: false} {
 		n := newAlone(t)

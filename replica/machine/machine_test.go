@@ -154,8 +154,11 @@ type alone struct {
 	applier *Applier
 }
 
-func newAlone(t *testing.T) *alone {
-	n := &alone{Machine: machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}}), t: t}
+func newAlone(t *testing.T) *alone { return aloneWith(t, 1<<20) }
+
+func aloneWith(t *testing.T, maxUncommittedBytes int) *alone {
+	disk := raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}}
+	n := &alone{Machine: machineWith(disk, maxUncommittedBytes), t: t}
 	n.applier = NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: n.AppliedTo, Answered: func(*Batch) {}})
 	for leader := raft.NodeID(""); leader == ""; leader, _ = n.Core.Leader() {
 		n.Tick()
