@@ -52,7 +52,8 @@ func (s *Store) defragmentRest(hasMore bool) bool {
 	if hasBegun {
 		s.waiters = s.waiters.copied()
 		s.users = s.users.Defragmented()
-		s.reportUsers() // the listener has the old ones
+		s.reportUsers()    // the listener has the old ones
+		s.compiler.reset() // the next use of a script or library makes new objects
 	}
 	for _, space := range [...]*keyspace.Space{s.code, s.requests, s.observer.readScripts} {
 		if hasBegun {
