@@ -146,6 +146,45 @@ func TestACommandBehindASlowReaderIsCheckedAfterTheWait(t *testing.T) {
 	operator.want(t, "EXISTS n", ":0\r\n")
 }
 
+// writeSpy has the length of the longest write that was tried.
+type writeSpy struct {
+	netpoll.Conn
+	longestBytes atomic.Int64
+}
+
+func (s *writeSpy) TryWrite(b []byte, byOwner bool) int {
+	s.longestBytes.Store(max(s.longestBytes.Load(), int64(len(b))))
+	return s.Conn.TryWrite(b, byOwner)
+}
+
+// Thousands of new subscribers may write their confirmations at once, with the same messages behind them.
+func TestAConnectionCopiesLittleOfItsQueue(t *testing.T) {
+	t.Parallel()
+	in := start(t, nil)
+	in.settings.update(func(v *config.Settings) bool { v.ProtectedMode = false; return true })
+	client, far := net.Pipe()
+	defer client.Close()
+	socket := &writeSpy{Conn: netpoll.NewBlockingConn(far)}
+	go in.ServeConn(socket)
+	_, _ = io.WriteString(client, "SUBSCRIBE c\r\n")
+	_, _ = client.Read(make([]byte, 100))
+	const messages, messageBytes = 50, 1000
+	outbox := in.connections()[0].outbox
+	await.Until(t, "the confirmation is written", func() bool { return !outbox.isWriting() })
+	outbox.mu.Lock()
+	for range messages {
+		outbox.queue.push(pubsub.Span{Block: &pubsub.Block{Bytes: make([]byte, messageBytes)}, To: messageBytes})
+	}
+	outbox.mu.Unlock()
+	_, _ = io.WriteString(client, "PING\r\n")
+	if _, err := io.ReadFull(client, make([]byte, messages*messageBytes)); err != nil {
+		t.Fatal(err)
+	}
+	if bytes := socket.longestBytes.Load(); bytes < messageBytes || bytes > maxWaitingCopyBytes {
+		t.Errorf("the longest write has %d bytes", bytes)
+	}
+}
+
 // Each of the stuck subscribers waits for a few bytes, which keep a whole block.
 func TestStuckSubscribersCountTheirBlocksAndGiveWay(t *testing.T) {
 	t.Parallel()

@@ -261,7 +261,7 @@ func (o *outbox) writeReplies(replies []byte) (end int64, waits bool) {
 		o.mu.Lock()
 		o.held, c.subs.IsChanged = false, false
 	}
-	o.flushLocked(true)
+	o.flushLocked(true, maxWaitingCopyBytes)
 	waits = o.ended || o.writing && o.queue.written() < end
 	o.mu.Unlock()
 	return end, waits
@@ -293,7 +293,7 @@ func (o *outbox) reserve() (release func()) {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		o.writing = false
-		o.flushLocked(false)
+		o.flushLocked(false, maxWaitingCopyBytes)
 	}
 }
 
@@ -325,18 +325,19 @@ const maxFlushes = 16
 func (o *outbox) Flush() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.flushLocked(false)
+	o.flushLocked(false, maxJoinedBytes)
 }
 
-// flushLocked is Flush for the holder of o.mu. It releases the lock while it writes.
-func (o *outbox) flushLocked(byOwner bool) {
+// flushLocked is Flush for the holder of o.mu. It releases the lock while it writes. No limit counts the copy of
+// up to maxCopyBytes. So it must be short for connections, because thousands of them may be here at once.
+func (o *outbox) flushLocked(byOwner bool, maxCopyBytes int) {
 	o.promised = false
 	if o.writing {
 		return
 	}
 	o.writing = true
 	for i := 0; ; i++ {
-		chunk, n := o.next(maxJoinedBytes), 0
+		chunk, n := o.next(maxCopyBytes), 0
 		if chunk == nil {
 			return
 		}
