@@ -27,8 +27,8 @@ type executor struct {
 	workSteps int64 // see Store.WorkSteps
 	// removed differs between nodes. Only its growth within a removalQuota is the same on all.
 	removed removals
-	// longestServedBytes is the longest reply that was made for a waiter since the state last stored none. It also
-	// differs between nodes, see Store.ExpectedReplyBytes.
+	// longestServedBytes is the length of the longest recent reply to a waiter. It restarts at 0 when no reply is
+	// stored. It may differ between nodes, so only Store.ExpectedReplyBytes may use it.
 	longestServedBytes int64
 
 	// These fields describe the current entry or command.

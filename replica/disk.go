@@ -142,7 +142,8 @@ func (n *Node) measureDisk() (r machine.DiskReport, err error) {
 	r.BallastBytes = int64(dir.BallastBytes())
 	free, err := dir.FreeBytes()
 	r.FreeBytes = int64(min(free, math.MaxInt64/4))
-	// The next snapshot needs the room of the replaced one. Beside WritingBytes, that room would seem free for writes.
+	// A commit deletes the old snapshot while WritingBytes still counts the new one. Writes must not get the freed
+	// room, because the next snapshot needs it.
 	if r.WritingBytes > 0 && (n.isCommitting.Load() || n.writingBytes.Load() < r.WritingBytes) {
 		r.FreeBytes = min(r.FreeBytes, n.measured.Load().FreeBytes)
 	}

@@ -76,7 +76,7 @@ type diskState struct {
 	firstAttempt  diskMark  // the beginning of the first one of those that have failed in a row
 	lastFit       spillMark // the newest moment at which a snapshot would have fit, or the start of the process
 	isInCycle     bool
-	mayFit        bool // the newest snapshot, as far as the measurement at its beginning shows
+	mayFit        bool // the disk had about enough room when the newest snapshot began
 	freeingEndsMs int64
 }
 
@@ -204,7 +204,7 @@ func (m *Machine) beginCycle() {
 	if !m.snapshot.failed {
 		d.firstAttempt = d.begun
 	}
-	measured := m.measuredAccount() // a counts the newest entries up to three times
+	measured := m.measuredAccount() // DiskAccount counts the newest entries up to three times
 	d.isInCycle, d.mayFit = true, measured.spareBytes() >= -a.lastBytes()
 }
 
@@ -450,9 +450,9 @@ func (m *Machine) crowdsOutSnapshot(bytes int64) bool {
 	return m.disk.isMeasured && !m.snapshot.failed && a.spareBytes() < bytes
 }
 
-// awaitsNextSnapshot is ProtectsSnapshot between two cycles. All writes that have waited for one cycle come at once,
-// before the next one begins. So entries that are not applied count too. Writes pass until a snapshot is worth
-// its time.
+// awaitsNextSnapshot reports whether a write must wait for a snapshot that has not begun. It requests that snapshot if
+// the log is long enough. Entries that are not applied count too, because all waiting writes come at once when a cycle
+// ends. No write waits for a snapshot that would free too little. During a cycle, ProtectsSnapshot decides.
 func (m *Machine) awaitsNextSnapshot(bytes int64) bool {
 	a := m.DiskAccount()
 	marginBytes := a.MinFreeBytes / 2 // a short entry of a consumer can add much to the data
