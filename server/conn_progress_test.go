@@ -185,6 +185,18 @@ func TestAConnectionCopiesLittleOfItsQueue(t *testing.T) {
 	}
 }
 
+func TestAQueueJoinsShortTextsInTheBufferOfItsCaller(t *testing.T) {
+	t.Parallel()
+	q := sendQueue{memory: &start(t, nil).buffers}
+	for _, text := range []string{"one ", "two ", strings.Repeat("x", maxJoinedBytes)} {
+		q.push((&pubsub.Block{Bytes: []byte(text)}).Whole())
+	}
+	buffer := make([]byte, maxJoinedBytes)
+	if joined := q.peek(buffer); string(joined) != "one two " || &joined[0] != &buffer[0] {
+		t.Errorf("it returns %.20q, and the buffer has %.20q", joined, buffer)
+	}
+}
+
 // Each of the stuck subscribers waits for a few bytes, which keep a whole block.
 func TestStuckSubscribersCountTheirBlocksAndGiveWay(t *testing.T) {
 	t.Parallel()

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"unsafe"
 
+	"redoubt/internal/bigbytes"
 	"redoubt/server/pubsub"
 )
 
@@ -101,9 +102,11 @@ func (q *sendQueue) keep() {
 	}
 }
 
-// peek returns the next bytes of a queue that is not empty. It copies short texts together, up to maxCopyBytes.
-func (q *sendQueue) peek(maxCopyBytes int) []byte {
+// peek returns the next bytes of a queue that is not empty. It copies short texts together, into buffer. If that is
+// nil, the copy is short.
+func (q *sendQueue) peek(buffer []byte) []byte {
 	rest, n, size := q.rest(), 0, 0
+	maxCopyBytes := max(len(buffer), maxWaitingCopyBytes)
 	for n < len(rest) && (n == 0 || size+rest[n].Len() <= maxCopyBytes) {
 		size += rest[n].Len()
 		n++
@@ -111,7 +114,7 @@ func (q *sendQueue) peek(maxCopyBytes int) []byte {
 	if n == 1 {
 		return rest[0].Bytes()
 	}
-	joined := make([]byte, 0, size)
+	joined := bigbytes.Grow(buffer[:0], size)
 	for _, s := range rest[:n] {
 		joined = append(joined, s.Bytes()...)
 	}

@@ -261,7 +261,7 @@ func (o *outbox) writeReplies(replies []byte) (end int64, waits bool) {
 		o.mu.Lock()
 		o.held, c.subs.IsChanged = false, false
 	}
-	o.flushLocked(true, maxWaitingCopyBytes)
+	o.flushLocked(true, nil)
 	waits = o.ended || o.writing && o.queue.written() < end
 	o.mu.Unlock()
 	return end, waits
@@ -293,7 +293,7 @@ func (o *outbox) reserve() (release func()) {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		o.writing = false
-		o.flushLocked(false, maxWaitingCopyBytes)
+		o.flushLocked(false, nil)
 	}
 }
 
@@ -321,23 +321,28 @@ func (o *outbox) isWriting() bool {
 // add messages as fast as flush writes.
 const maxFlushes = 16
 
+// joinBuffers are for Flush. A new copy for each of thousands of subscribers would fill a small heap with garbage.
+var joinBuffers = sync.Pool{New: func() any { return new([maxJoinedBytes]byte) }}
+
 // Flush writes what the socket accepts at once.
 func (o *outbox) Flush() {
+	buffer := joinBuffers.Get().(*[maxJoinedBytes]byte)
+	defer joinBuffers.Put(buffer)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.flushLocked(false, maxJoinedBytes)
+	o.flushLocked(false, buffer[:])
 }
 
-// flushLocked is Flush for the holder of o.mu. It releases the lock while it writes. No limit counts the copy of
-// up to maxCopyBytes. So it must be short for connections, because thousands of them may be here at once.
-func (o *outbox) flushLocked(byOwner bool, maxCopyBytes int) {
+// flushLocked is Flush for the holder of o.mu. It releases the lock while it writes. No limit counts the buffer for
+// sendQueue.peek. So connections pass none, because thousands of them may be here at once.
+func (o *outbox) flushLocked(byOwner bool, buffer []byte) {
 	o.promised = false
 	if o.writing {
 		return
 	}
 	o.writing = true
 	for i := 0; ; i++ {
-		chunk, n := o.next(maxCopyBytes), 0
+		chunk, n := o.next(buffer), 0
 		if chunk == nil {
 			return
 		}
@@ -378,7 +383,7 @@ func (o *outbox) finish(chunk []byte) {
 		}
 		o.mu.Lock()
 		o.wrote(len(chunk))
-		chunk = o.next(maxWaitingCopyBytes)
+		chunk = o.next(nil)
 		o.mu.Unlock()
 	}
 }
@@ -399,13 +404,13 @@ func (o *outbox) wrote(bytes int) {
 
 // next returns the next bytes to write. If there are none, it returns nil, and the caller stops
 // writing. The caller holds o.mu.
-func (o *outbox) next(maxCopyBytes int) []byte {
+func (o *outbox) next(buffer []byte) []byte {
 	if o.held || o.queue.waiting == 0 {
 		o.writing = false
 		o.progress.Broadcast()
 		return nil
 	}
-	return o.queue.peek(maxCopyBytes)
+	return o.queue.peek(buffer)
 }
 
 // close releases everything, because the client has disconnected. Nothing can be added any more.
