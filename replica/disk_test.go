@@ -43,7 +43,6 @@ func TestNearlyFullDiskKeepsItsSpaceForTheLog(t *testing.T) {
 	}
 }
 
-// Another program may fill the volume after a crash, and the next start must copy the entry.
 // deletionSpy calls afterRemove when a snapshot was deleted.
 type deletionSpy struct {
 	*troubledFS
@@ -81,6 +80,7 @@ func TestTheRoomOfAReplacedSnapshotIsNotOfferedToWrites(t *testing.T) {
 	}
 }
 
+// Another program may fill the volume after a crash, and the next start must copy the entry.
 func TestTheReserveHasRoomForALongEntry(t *testing.T) {
 	t.Parallel()
 	const entryBytes = 9 << 20

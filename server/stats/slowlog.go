@@ -3,6 +3,7 @@ package stats
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -41,7 +42,9 @@ func (c *slowCommand) bytes() int {
 
 // Add adds a command of the client with this address and name, and keeps at most maxLen commands.
 func (l *Slowlog) Add(args [][]byte, took time.Duration, addr, name string, maxLen int) {
-	c := slowCommand{at: time.Now().Unix(), micros: took.Microseconds(), args: shortened(args), addr: addr, name: name}
+	c := slowCommand{at: time.Now().Unix(), micros: took.Microseconds()}
+	texts := packed(append([]string{addr, name}, shortened(args)...))
+	c.addr, c.name, c.args = texts[0], texts[1], texts[2:]
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c.id = l.nextID
@@ -81,6 +84,15 @@ func (l *Slowlog) Reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.commands, l.bytes = nil, 0
+}
+
+// packed moves texts into one allocation. Otherwise each of them could keep a whole span of the allocator.
+func packed(texts []string) []string {
+	all := strings.Join(texts, "")
+	for i, text := range texts {
+		texts[i], all = all[:len(text)], all[len(text):]
+	}
+	return texts
 }
 
 // shortened copies the first arguments, and the beginning of long ones.
