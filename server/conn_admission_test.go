@@ -171,6 +171,55 @@ func TestACrowdOfPipelinesWaitsAndSmallRequestsPass(t *testing.T) {
 	}
 }
 
+// slowUsers executes REDOUBT USERS only after its gate was closed.
+type slowUsers struct {
+	Node
+	gate       chan struct{}
+	batchBytes chan int // of the arguments
+}
+
+func (n slowUsers) Execute(b *machine.Batch) error {
+	if spec := b.Commands[0].Spec; spec != nil && spec.Name == "redoubt|users" {
+		bytes := 0
+		for _, c := range b.Commands {
+			bytes += argumentBytes(c.Args)
+		}
+		n.batchBytes <- bytes
+		<-n.gate
+	}
+	return n.Node.Execute(b)
+}
+
+func TestTheHashesOfPasswordsCountAsAPartOfTheRequest(t *testing.T) {
+	t.Parallel()
+	const clients, pipelined = 100, 400
+	gate, batchBytes := make(chan struct{}), make(chan int, clients+pipelined)
+	in := startNodes(t, 1, func(v *config.Settings) { withClientMemory(64 << 20)(v); v.EventLoops = 0 },
+		func(*replica.Config) {}, func(n Node) Node { return slowUsers{n, gate, batchBytes} })[0]
+	in.admission.short = in.heap.NewSemaphore(await.Patience, func() int64 { return 1 })
+	load := pipelineOf([]string{"REDOUBT", "USERS", "LOAD", "user a wrong" + strings.Repeat(" >", 300)})
+	var crowd []*wire
+	for range clients {
+		crowd = append(crowd, dial(t, "tcp", in.addr))
+		crowd[len(crowd)-1].exchange(t, load, 0)
+	}
+	await.Until(t, "a batch is executed", func() bool { return len(batchBytes) > 0 })
+	dial(t, "tcp", in.addr).do(t, "INFO")
+	if len(batchBytes) > 1 {
+		t.Errorf("%d short requests have passed together", len(batchBytes))
+	}
+	close(gate)
+	for _, w := range crowd {
+		w.exchange(t, nil, 1)
+	}
+	crowd[0].exchange(t, bytes.Repeat(load, pipelined), pipelined)
+	for len(batchBytes) > 0 {
+		if bytes := <-batchBytes; bytes > maxBatchBytes*11/10 {
+			t.Errorf("a batch has %d bytes", bytes)
+		}
+	}
+}
+
 func TestPausedWritersDoNotDelayReaders(t *testing.T) {
 	t.Parallel()
 	in, request := start(t, withClientMemory(8<<20)), pipelineOf([]string{"SET", "k", strings.Repeat("v", 20_000)})

@@ -3,6 +3,7 @@ package server
 import (
 	"strings"
 
+	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/replica/memory"
 )
@@ -25,12 +26,10 @@ const (
 
 // parseBytes estimates that memory.
 func parseBytes(spec *command.Spec, args [][]byte) (bytes int) {
-	for inner, innerArgs := spec.Inner(args); inner != nil; inner, innerArgs = spec.Inner(args) {
-		spec, args = inner, innerArgs
-	}
+	spec, args = innermost(spec, args)
 	switch {
 	case spec.Flags&command.FlagAdmin != 0:
-		return adminTextFactor * (len(args) + argumentBytes(args))
+		return adminTextFactor*(len(args)+argumentBytes(args)) + textFactor*maxHashBytes(spec, args)
 	case spec.Class == command.Session && spec.Channels != command.NoChannels:
 		return max(subscribedNameBytes*len(args), textFactor*argumentBytes(args))
 	case strings.HasPrefix(spec.Name, "command|getkeys"): // cluster clients send whole commands with their values
@@ -45,6 +44,25 @@ func parseBytes(spec *command.Spec, args [][]byte) (bytes int) {
 	return 0
 }
 
+func innermost(spec *command.Spec, args [][]byte) (*command.Spec, [][]byte) {
+	for inner, innerArgs := spec.Inner(args); inner != nil; inner, innerArgs = spec.Inner(args) {
+		spec, args = inner, innerArgs
+	}
+	return spec, args
+}
+
+// maxHashBytes returns how much fsm.ForLog may add to a command. A hash can be 30 times as long as its rule.
+func maxHashBytes(spec *command.Spec, args [][]byte) (bytes int) {
+	spec, args = innermost(spec, args)
+	if spec.Flags&command.FlagAdmin == 0 {
+		return 0
+	}
+	for _, arg := range args {
+		bytes += acl.MaxHashBytes(arg)
+	}
+	return bytes
+}
+
 func textBytes(args [][]byte) int {
 	longest := 0
 	for _, arg := range args {
@@ -56,17 +74,33 @@ func textBytes(args [][]byte) int {
 // makeRoomToParse reports whether the command may run. A transaction counts as one command.
 func (c *conn) makeRoomToParse(spec *command.Spec, args [][]byte) bool {
 	bytes := parseBytes(spec, args)
+	if bytes == 0 && c.multi == nil {
+		return true
+	}
 	if t := c.multi; t != nil && (bytes > 0 || spec.Name == "exec") {
 		t.parseBytes += bytes
 		bytes = t.parseBytes
 	}
-	if bytes < memory.LongBytes {
-		return true
-	}
-	if limit := c.server.heap.MaxCommandBytes(); limit > 0 && int64(bytes) > limit {
+	isLong := bytes >= memory.LongBytes
+	if limit := c.server.heap.MaxCommandBytes(); isLong && limit > 0 && int64(bytes) > limit {
 		return false
 	}
-	c.raisePermit(bytes, true)
-	c.makeRoom(bytes)
+	c.admitHashes(maxHashBytes(spec, args))
+	if isLong {
+		c.raisePermit(bytes, true)
+		c.makeRoom(bytes)
+	}
 	return true
+}
+
+// admitHashes counts them as a part of the pipeline, because the batch keeps them.
+func (c *conn) admitHashes(bytes int) {
+	if bytes == 0 {
+		return
+	}
+	if c.hashBytes+bytes > maxBatchBytes {
+		c.flush()
+	}
+	c.hashBytes += bytes
+	_ = c.reserve(c.reader.PipelineBytes()+c.hashBytes, len(c.batch.Commands)+1, 0) // run sees a dead connection
 }

@@ -20,7 +20,7 @@ func hostileCommands(spec *command.Spec) (all [][]string) {
 	name := strings.Split(spec.Name, "|")
 	least := max(spec.Arity, -spec.Arity) - len(name)
 	for at := range min(least, 2) + 1 {
-		for _, text := range []string{"a \x01", "\xff,\n"} {
+		for _, text := range []string{"a \x01", "\xff,\n", "> "} {
 			args := slices.Repeat([]string{"1"}, max(least, at+1))
 			args[at] = "#!lua " + strings.Repeat(text, longBytes/len(text)) + "\n"
 			if len(args) == least || spec.Arity < 0 {
@@ -37,6 +37,7 @@ func hostileCommands(spec *command.Spec) (all [][]string) {
 		for _, head := range [][]string{nil, {count}, {"k", count}} {
 			all = append(all, slices.Concat(name, head, many))
 		}
+		all = append(all, slices.Concat(name, slices.Repeat([]string{">"}, manyArguments)))
 	}
 	if spec.Arity < 0 && spec.Class == command.Session { // no meter sees their replies
 		empty := make([]string, 10*manyArguments)

@@ -34,6 +34,7 @@ type pipeline struct {
 
 	keepsUntil    time.Time // when the connection gives its large buffers back; zero = it has none
 	executedBytes int       // of the transaction whose session commands run
+	hashBytes     int       // that the commands of batch have got for their passwords
 	awaitedBytes  int       // the memory of the entries that it waits for, or of the reply that it will build
 
 	isWriter bool // Server.writers counts the connection
@@ -306,7 +307,7 @@ func (c *conn) endBatch() {
 	}
 	clear(c.inBatch)
 	c.inBatch = c.inBatch[:0]
-	c.lit = c.lit[:0]
+	c.lit, c.hashBytes = c.lit[:0], 0
 }
 
 // shrink releases large buffers after a large pipeline.

@@ -298,9 +298,9 @@ const spaces = " \t\n\v\f\r"
 
 // words splits rules. Unlike strings.Fields it keeps the spaces of Unicode, which a name, a password
 // or a pattern may contain.
-func words(text string) []string {
-	return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(spaces, r) })
-}
+func words(text string) []string { return strings.FieldsFunc(text, isSpace) }
+
+func isSpace(r rune) bool { return strings.ContainsRune(spaces, r) }
 
 // split is words, except at the first command level.
 func (e *editor) split(text string) []string {

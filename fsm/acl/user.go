@@ -187,8 +187,11 @@ func (u *User) applyPassword(m string) (why string) {
 }
 
 func parseHash(text string) (hash [sha256.Size]byte, ok bool) {
+	if len(text) != hashBytes {
+		return hash, false
+	}
 	decoded, err := hex.DecodeString(text)
-	if err != nil || len(decoded) != len(hash) || strings.ToLower(text) != text {
+	if err != nil || strings.ToLower(text) != text {
 		return hash, false
 	}
 	return [sha256.Size]byte(decoded), true
@@ -199,18 +202,41 @@ func parseHash(text string) (hash [sha256.Size]byte, ok bool) {
 func HashPasswords(modifiers [][]byte) [][]byte {
 	hashed := slices.Clone(modifiers)
 	for i, m := range modifiers {
-		at := passwordAt(m)
-		if at < 0 {
-			continue
+		if at := passwordAt(m); at >= 0 {
+			hashed[i] = appendHashed(make([]byte, 0, at+1+hashBytes), m)
 		}
-		hash := sha256.Sum256(m[at+1:])
-		text := map[byte]string{'>': "#", '<': "!"}[m[at]] + hex.EncodeToString(hash[:])
-		if m[at] == '#' || m[at] == '!' {
-			text = string(m[at]) + "(redacted)"
-		}
-		hashed[i] = append(m[:at:at], text...)
 	}
 	return hashed
+}
+
+// hashBytes is the length of a hash in hexadecimal.
+const hashBytes = 2 * sha256.Size
+
+// MaxHashBytes returns how much longer a modifier or a line may be with hashes instead of its passwords.
+func MaxHashBytes(text []byte) (sum int) {
+	for word := range bytes.FieldsFuncSeq(text, isSpace) {
+		if passwordAt(word) >= 0 {
+			sum += hashBytes
+		}
+	}
+	return sum
+}
+
+// appendHashed appends a modifier, with a hash instead of its password.
+func appendHashed(dst, m []byte) []byte {
+	at := passwordAt(m)
+	if at < 0 {
+		return append(dst, m...)
+	}
+	dst = append(dst, m[:at]...)
+	hash := sha256.Sum256(m[at+1:])
+	switch m[at] {
+	case '>':
+		return hex.AppendEncode(append(dst, '#'), hash[:])
+	case '<':
+		return hex.AppendEncode(append(dst, '!'), hash[:])
+	}
+	return append(append(dst, m[at]), "(redacted)"...)
 }
 
 // passwordAt returns the position of the sign before a password; -1: there is none. It also finds a
@@ -232,15 +258,19 @@ func passwordAt(m []byte) int {
 
 // HashPasswordsOfLine is HashPasswords for a line of a file of users.
 func HashPasswordsOfLine(line []byte) []byte {
-	var all [][]byte
-	for _, word := range words(string(line)) {
-		all = append(all, []byte(word))
+	hashed := make([]byte, 0, len(line)+MaxHashBytes(line))
+	for word := range bytes.FieldsFuncSeq(line, isSpace) {
+		isName := string(hashed) == "user"
+		if len(hashed) > 0 {
+			hashed = append(hashed, ' ')
+		}
+		if isName {
+			hashed = append(hashed, word...)
+		} else {
+			hashed = appendHashed(hashed, word)
+		}
 	}
-	hashed := HashPasswords(all)
-	if len(all) > 1 && string(all[0]) == "user" {
-		hashed[1] = all[1] // the name
-	}
-	return bytes.Join(hashed, []byte(" "))
+	return hashed
 }
 
 // Accepts reports whether the user can log in with the password. The time for comparing
