@@ -108,11 +108,14 @@ func (a *admission) forHandler(cmd *servedCommand, args [][]byte, members int) (
 
 // reserve implements resp.Guard.Reserve. A client without a login gets little memory, and must not delay others.
 func (c *conn) reserve(requestBytes, commands, arguments int) error {
+	if c.phase.waits() { // it has no permit, and only doubles its buffer
+		return c.admit(2 * requestBytes)
+	}
 	bytes := inFlightCopies*requestBytes + fsm.QueuedBytes*commands + fsm.ArgumentBytes*arguments
 	if c.multi != nil {
 		bytes += inFlightCopies * c.multi.memoryBytes()
 	}
-	if bytes > smallRequestBytes && c.isLoggedIn() && !c.phase.waits() {
+	if bytes > smallRequestBytes && c.isLoggedIn() {
 		c.raisePermit(bytes, commands > 0 && c.multi == nil)
 		if c.isDead() { // hundreds may be closed together, because memory is short
 			return net.ErrClosed
@@ -220,12 +223,21 @@ func (c *conn) awaitHeapFor(bytes int) {
 	}
 }
 
-// awaitRoom is called before an allocation that no permit may cover. It implements resp.Guard.MakeRoom.
-func (c *conn) awaitRoom(bytes int) error {
+// admit is called before an allocation that no permit covers. A closed connection gets no memory. A shortage may
+// close hundreds at once, and that ends their waits.
+func (c *conn) admit(bytes int) error {
 	c.server.heap.Allocated(bytes)
 	c.awaitHeapFor(bytes)
 	if c.isDead() {
 		return net.ErrClosed
+	}
+	return nil
+}
+
+// awaitRoom is admit for memory that does not come from allocate. It implements resp.Guard.MakeRoom.
+func (c *conn) awaitRoom(bytes int) error {
+	if err := c.admit(bytes); err != nil {
+		return err
 	}
 	c.makeRoom(bytes)
 	return nil

@@ -17,6 +17,7 @@ import (
 	"redoubt/replica"
 	"redoubt/replica/changes"
 	"redoubt/server/config"
+	"redoubt/server/netpoll"
 	"redoubt/server/stats"
 )
 
@@ -212,6 +213,42 @@ func TestEveryWaitBehavesAlike(t *testing.T) {
 					check(newWaitScene(t, kind, loops))
 				})
 			}
+		}
+	}
+}
+
+// endlessClient sends a command, and fills each buffer after it. The server closes it during the first such read.
+type endlessClient struct {
+	netpoll.Conn
+	server  *Server
+	command string
+	reads   int // after the command; each further one needs a larger buffer
+}
+
+func (e *endlessClient) Read(p []byte, _ time.Time) (n int, _ error) {
+	if e.command != "" {
+		n, e.command = copy(p, e.command), ""
+		return n, nil
+	}
+	e.reads++
+	if e.reads > 1 {
+		return 0, net.ErrClosed
+	}
+	e.server.connections()[0].kill()
+	return len(p), nil
+}
+
+// A shortage may close hundreds of waiting clients at once. None of them may then take more memory.
+func TestAWaitingClientThatIsClosedGetsNoLargerBuffer(t *testing.T) {
+	t.Parallel()
+	in, peer := start(t, nil), listen(t)
+	defer peer.Close()
+	for _, command := range []string{"WAIT 5 0", "BLPOP q 0", "XREAD BLOCK 0 STREAMS s $"} {
+		socket := netpoll.NewBlockingConn(dial(t, "tcp", peer.Addr().String()).Conn)
+		client := &endlessClient{Conn: socket, server: in.Server, command: command + "\r\n"}
+		in.ServeConn(client)
+		if client.reads != 1 {
+			t.Errorf("%s: the connection has read %d times", command, client.reads)
 		}
 	}
 }
