@@ -145,6 +145,9 @@ func (n *node) refuses(id raft.NodeID, incarnation uint64) bool {
 	return known && m.Incarnation != 0 && m.Incarnation != incarnation
 }
 
+// isReplaced reports whether the node runs, and its own log has another incarnation for it.
+func (n *node) isReplaced() bool { return n.up() && n.machine.Core.Status().Replaced }
+
 // refusedAs stops the node for ever, if it still runs with this incarnation.
 func (n *node) refusedAs(incarnation uint64) {
 	n.w.Marks.RefusedIncarnation.reach()
@@ -182,8 +185,9 @@ func (n *node) receive(msg *peer.Message) {
 		from.refusedAs(msg.Incarnation)
 		return
 	}
-	// The handshake refuses each removed node. Here the core answers them, but it gets no message of a stale node.
-	if r.Type == peer.MsgRejoin && n.machine.Core.Removed(from.id) {
+	// The handshake refuses each removed node. Here the core answers them. But it gets no message of a stale node, and
+	// a replaced node ignores the answer.
+	if n.machine.Core.Removed(from.id) && (r.Type == peer.MsgRejoin || from.isReplaced()) {
 		from.endAsRemoved()
 		return
 	}
