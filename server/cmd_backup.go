@@ -194,7 +194,7 @@ func (c *conn) backupLog(after uint64, dst []byte) []byte {
 	if c.server.backupReads.Add(1) > maxBackupReads {
 		return resp.AppendError(dst, resp.ErrTooManySyncs)
 	}
-	newest, err := c.server.newestEntry()
+	newest, err := c.server.newestEntry(c.isDead)
 	if err != nil {
 		return resp.AppendError(dst, err.Error())
 	}

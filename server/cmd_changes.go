@@ -43,7 +43,7 @@ func redoubtChanges(c *conn, args [][]byte, dst []byte) []byte {
 	if err := c.server.MayReadChanges(c.user.Load(), q.filter.Databases); err != nil {
 		return c.appendNoChanges(dst, err)
 	}
-	if err := c.server.CheckPosition(q.after, q.history); err != nil {
+	if err := c.server.CheckPosition(q.after, q.history, c.isDead); err != nil {
 		return c.appendNoChanges(dst, err)
 	}
 	q.filter.MustStop = c.pollOfCommand()
@@ -202,13 +202,13 @@ func (s *Server) PositionHistory() string { return s.node.History() }
 
 // CheckPosition returns a *changes.GapError if a position is not in the history of this cluster. The
 // position's history is "" if the consumer has not named it. If this node cannot decide, because it
-// has no leader, the error is a resp.ErrorReply.
-func (s *Server) CheckPosition(p changes.Position, history string) error {
+// has no leader, the error is a resp.ErrorReply. isAbandoned reports whether the client has left, and may be nil.
+func (s *Server) CheckPosition(p changes.Position, history string, isAbandoned func() bool) error {
 	now := s.changes.Now()
 	own := s.node.History()
 	if p.Compare(now) > 0 && (history == "" || history == own) || history != "" && own == "" {
 		// The position may come from a node that is ahead of this one.
-		newest, err := s.newestEntry()
+		newest, err := s.newestEntry(isAbandoned)
 		if err != nil {
 			return err
 		}

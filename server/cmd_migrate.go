@@ -92,7 +92,8 @@ func migrate(c *conn, args [][]byte, dst []byte) []byte {
 // run moves the keys. It returns the text of an error that has ended it early.
 func (m *migration) run(ctx context.Context) (errText string) {
 	// The values are read after the login. So other clients have less time to change them.
-	if exist := m.server.execute(commandOf(m.db, "EXISTS", m.keys...)); exist[0] == '-' || string(exist) == ":0\r\n" {
+	exist := m.server.read(ctx, 0, commandOf(m.db, "EXISTS", m.keys...))
+	if exist[0] == '-' || string(exist) == ":0\r\n" {
 		return errorText(exist)
 	}
 	socket, err := m.server.settings.load().ClientDialer().Dial(ctx, net.Dialer{Timeout: m.timeout}, m.addr, m.timeout)
@@ -117,22 +118,22 @@ func (m *migration) run(ctx context.Context) (errText string) {
 			return errText
 		}
 	}
-	return m.move(m.keys)
+	return m.move(ctx, m.keys)
 }
 
 // move moves some keys, in halves if they are too many or too long.
-func (m *migration) move(keys [][]byte) (errText string) {
-	values, fits, errText := m.read(keys)
+func (m *migration) move(ctx context.Context, keys [][]byte) (errText string) {
+	values, fits, errText := m.read(ctx, keys)
 	if fits && errText == "" {
 		errText = m.denial() // after the read, the node knows users that are as new as the values
 	}
 	switch {
 	case !fits:
-		errText = m.move(keys[:len(keys)/2])
+		errText = m.move(ctx, keys[:len(keys)/2])
 		if errText != "" {
 			return errText
 		}
-		return m.move(keys[len(keys)/2:])
+		return m.move(ctx, keys[len(keys)/2:])
 	case errText != "" && m.hasMoved:
 		return resp.MigrateIncomplete(errText)
 	case errText != "":
@@ -204,7 +205,7 @@ type movedValue struct {
 const batchedKeyBytes, movedKeyBytes = 4 * fsm.QueuedBytes, 256
 
 // read returns the values of the existing keys. If fits is false, it must be called with fewer keys.
-func (m *migration) read(keys [][]byte) (values []movedValue, fits bool, errText string) {
+func (m *migration) read(ctx context.Context, keys [][]byte) (values []movedValue, fits bool, errText string) {
 	maxBytes := maxMigrateBytes
 	if len(keys) == 1 {
 		maxBytes = fsm.MaxReplyBytes
@@ -221,7 +222,7 @@ func (m *migration) read(keys [][]byte) (values []movedValue, fits bool, errText
 	for _, key := range keys {
 		commands = append(commands, commandOf(m.db, "DUMP", key), commandOf(m.db, "PTTL", key))
 	}
-	replies := m.server.executeWithin(maxBytes, commands)
+	replies := m.server.read(ctx, maxBytes, commands...)
 	m.values.Hold(min(len(replies), maxBytes) + len(keys)*movedKeyBytes)
 	if replies[0] == '-' {
 		return nil, true, errorText(replies)

@@ -175,6 +175,6 @@ func (c *conn) appendMembers(dst []byte) []byte {
 // newestEntry returns the index of the newest entry that this node has applied. This includes all
 // entries that were committed before the call. If the node cannot guarantee that, newestEntry returns
 // a resp.ErrorReply.
-func (s *Server) newestEntry() (index uint64, err error) {
-	return s.view(machine.ReadsLinearizable, func(*machine.Batch, *fsm.Store) {})
+func (s *Server) newestEntry(isAbandoned func() bool) (index uint64, err error) {
+	return s.view(machine.ReadsLinearizable, isAbandoned, func(*machine.Batch, *fsm.Store) {})
 }

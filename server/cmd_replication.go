@@ -187,7 +187,7 @@ func (c *conn) viewSource(reads machine.Consistency,
 	write func(*machine.Batch, *fsm.Store, io.Writer) error) fileSource {
 	return func(send func(string, func(io.Writer) error)) error {
 		s := c.server
-		_, err := s.view(reads, func(b *machine.Batch, state *fsm.Store) {
+		_, err := s.view(reads, c.isDead, func(b *machine.Batch, state *fsm.Store) {
 			release := s.leaseExport(c.kill)
 			defer release()
 			send(head(b, state), func(w io.Writer) error { return write(b, state, w) })

@@ -56,7 +56,7 @@ func sentinelMasterAddr(c *conn, args [][]byte, dst []byte) []byte {
 	if !c.isMasterName(args[2]) {
 		return resp.AppendNullArray(dst, c.proto)
 	}
-	st := c.server.settled()
+	st := c.settled()
 	if st.Leader == "" {
 		return resp.AppendNullArray(dst, c.proto)
 	}
@@ -65,7 +65,7 @@ func sentinelMasterAddr(c *conn, args [][]byte, dst []byte) []byte {
 }
 
 func sentinelMasters(c *conn, _ [][]byte) any {
-	st := c.server.settled()
+	st := c.settled()
 	var list []resp.Map
 	for _, name := range c.server.settings.load().SentinelNames {
 		list = append(list, masterFields(&st, name))

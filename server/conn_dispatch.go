@@ -261,7 +261,7 @@ func (c *conn) lacksLevel(level uint64) (errText string) {
 	c.socket.Detach()
 	var inForce uint64
 	look := func(_ *machine.Batch, state *fsm.Store) { inForce = state.Level() }
-	_, err := c.server.view(machine.ReadsLinearizable, look)
+	_, err := c.server.view(machine.ReadsLinearizable, c.isDead, look)
 	c.readClock()
 	switch {
 	case err != nil:

@@ -16,6 +16,7 @@ import (
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/replica/changes"
+	"redoubt/replica/machine"
 	"redoubt/server/config"
 	"redoubt/server/netpoll"
 	"redoubt/server/stats"
@@ -250,6 +251,50 @@ func TestAWaitingClientThatIsClosedGetsNoLargerBuffer(t *testing.T) {
 		if client.reads != 1 {
 			t.Errorf("%s: the connection has read %d times", command, client.reads)
 		}
+	}
+}
+
+// busyNode holds each batch back while isBusy is true, unless nobody wants it any more.
+type busyNode struct {
+	Node
+	t      *testing.T
+	isBusy atomic.Bool
+	held   atomic.Int64
+}
+
+func (n *busyNode) Execute(b *machine.Batch) error {
+	if n.isBusy.Load() {
+		n.held.Add(1)
+		if b.IsAbandoned == nil {
+			n.t.Error("the batch does not know its client")
+		} else {
+			await.Until(n.t, "the batch is abandoned", b.IsAbandoned)
+		}
+	}
+	return n.Node.Execute(b)
+}
+
+// Otherwise thousands of closed connections would keep the memory that the entries before them need.
+func TestTheReadsOfSessionCommandsEndWithTheirClient(t *testing.T) {
+	t.Parallel()
+	commands := []string{"MIGRATE 127.0.0.1 1 k 0 1000", "SENTINEL MASTERS", "REDOUBT CHANGES AFTER 999999", "SYNC"}
+	for _, command := range commands {
+		node := &busyNode{t: t}
+		in := startNodes(t, 1, nil, func(c *replica.Config) {
+			c.Changes = changes.New(changes.Config{Dir: t.TempDir() + "/changes", Log: slog.New(slog.DiscardHandler)})
+		}, func(n Node) Node {
+			node.Node = n
+			return node
+		})[0]
+		client := dial(t, "tcp", in.addr)
+		client.want(t, "SET k v", "+OK\r\n")
+		c := in.connections()[0]
+		node.isBusy.Store(true)
+		client.send(t, command+"\r\n")
+		await.Until(t, command+" waits for the node", func() bool { return node.held.Load() > 0 })
+		c.kill()
+		await.Until(t, "the connection has ended", func() bool { return in.connection(c.id) == nil })
+		node.isBusy.Store(false)
 	}
 }
 

@@ -28,14 +28,17 @@ func commandOf(db int, name string, args ...[]byte) fsm.Command {
 
 // execute executes commands as one batch and returns their replies.
 func (s *Server) execute(commands ...fsm.Command) (replies []byte) {
-	return s.executeWithin(0, commands)
+	b := machine.NewBatch()
+	b.Commands = commands
+	return s.repliesTo(b)
 }
 
-// executeWithin is like execute, but limits the replies to maxBytes; 0 = the default limit. Longer
-// replies are incomplete.
-func (s *Server) executeWithin(maxBytes int, commands []fsm.Command) (replies []byte) {
+// read is execute for the reads of a client. A busy node drops them after ctx has ended, so that a client that has
+// left frees its memory. Replies above maxBytes are incomplete; 0 = the default limit.
+func (s *Server) read(ctx context.Context, maxBytes int, commands ...fsm.Command) (replies []byte) {
 	b := machine.NewBatch()
 	b.Commands, b.MaxReplyBytes = commands, maxBytes
+	b.IsAbandoned = func() bool { return ctx.Err() != nil }
 	return s.repliesTo(b)
 }
 
@@ -63,12 +66,13 @@ func (s *Server) executeParts(b *machine.Batch) error {
 }
 
 // view calls look with one state of the data, and returns the index of its newest entry. The error
-// is a resp.ErrorReply.
+// is a resp.ErrorReply. isAbandoned is that of machine.Batch.
 func (s *Server) view(
-	reads machine.Consistency, look func(b *machine.Batch, state *fsm.Store),
+	reads machine.Consistency, isAbandoned func() bool, look func(b *machine.Batch, state *fsm.Store),
 ) (index uint64, err error) {
 	b := machine.NewBatch()
 	b.Commands, b.Reads = []fsm.Command{commandOf(0, "DBSIZE")}, reads
+	b.IsAbandoned = isAbandoned
 	b.View = func(state *fsm.Store) { look(b, state) }
 	if err := errorOf(s.repliesTo(b)); err != nil {
 		return 0, err

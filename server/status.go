@@ -164,11 +164,11 @@ func (s *Server) Stopping() { s.stopping.Store(true) }
 // settled returns the status after a linearizable read, which needs a current leader. So it never
 // sends a client to a leader that has failed. During an election it waits for the new leader, as a
 // write does. Leader is "" if there is still none after the command timeout.
-func (s *Server) settled() replica.Status {
+func (c *conn) settled() replica.Status {
 	b := machine.NewBatch() // without commands, it only waits for the leader
-	b.Reads = machine.ReadsLinearizable
-	_ = s.node.Execute(b) // after an error the status has no leader
-	return s.node.Status()
+	b.Reads, b.IsAbandoned = machine.ReadsLinearizable, c.isDead
+	_ = c.server.node.Execute(b) // after an error the status has no leader
+	return c.server.node.Status()
 }
 
 // description returns a reply about the cluster, for resp.AppendAny.
@@ -176,7 +176,7 @@ type description func(st *replica.Status, args [][]byte) any
 
 // ofSettled makes a handler of a description that names the leader.
 func ofSettled(describe description) handler {
-	return replying(func(c *conn, args [][]byte) any { return describe(new(c.server.settled()), args) })
+	return replying(func(c *conn, args [][]byte) any { return describe(new(c.settled()), args) })
 }
 
 // ofStatus makes a handler of a description that must not wait for a leader.

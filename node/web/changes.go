@@ -55,10 +55,10 @@ func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) *problem {
 	if s.changeReaders.Add(1) > maxChangeReaders {
 		return unavailable("TOOMANY", "too many readers of /v1/changes")
 	}
-	if err := s.config.Server.CheckPosition(q.after, q.history); err != nil {
+	q.filter.MustStop = func() bool { return r.Context().Err() != nil }
+	if err := s.config.Server.CheckPosition(q.after, q.history, q.filter.MustStop); err != nil {
 		return feedProblem(err, s.config.Server.PositionHistory())
 	}
-	q.filter.MustStop = func() bool { return r.Context().Err() != nil }
 	reader := s.config.Server.ReadChanges(q.after, q.filter)
 	defer reader.Free()
 	found, _, err := reader.Next() // an error can still be the whole response
