@@ -24,13 +24,29 @@ type compiler struct {
 	p           *proto
 	outer       *compiler
 	block       *block
-	locals      []int // the variables that are visible now, as indexes of p.locals
-	pending     int   // the newest of p.locals, which is not visible yet
-	free        int   // the first free register
-	destination int   // the last possible destination of a jump: the code before it must not change
+	locals      []activeLocal // the variables that are in scope now, by their register
+	captured    []symbol      // the variables of p.captures
+	pending     int           // the newest of p.locals, which is not visible yet
+	free        int           // the first free register
+	destination int           // the last possible destination of a jump: the code before it must not change
 	strings     map[string]int
 	others      map[Value]int
 	nesting     *int
+	// symbols has the visible variables of this function and the enclosing ones, which share it. A search through
+	// these functions would make the time of a compilation quadratic, and the store counts only the length of the text.
+	symbols      map[string]symbol
+	globalCharge int // the sum of outerCharge for this function and the enclosing ones
+}
+
+// symbol is a local variable. The zero value means a global.
+type symbol struct {
+	owner    *compiler
+	register int
+}
+
+type activeLocal struct {
+	index    int    // in proto.locals
+	shadowed symbol // what its name meant before
 }
 
 // block is a part of a function that has its own variables.

@@ -2,6 +2,7 @@ package lua
 
 import (
 	"math"
+	"slices"
 	"strconv"
 )
 
@@ -38,7 +39,7 @@ func (m *Machine) compile(name, source string) *proto {
 	l := &lexer{m: m, source: source, name: shortSource(name), line: 1, lastLine: 1}
 	l.paidBytes = len(source) * (compiledBytes - 1) // strings may need a copy of the source
 	nesting := m.depth                              // the parser and calls share this limit, as in Lua
-	c := (&compiler{lexer: l, nesting: &nesting, p: &proto{source: name}}).function(0)
+	c := (&compiler{lexer: l, nesting: &nesting, symbols: map[string]symbol{}, p: &proto{source: name}}).function(0)
 	c.p.isVararg = true
 	c.next()
 	c.chunk()
@@ -50,13 +51,14 @@ func (m *Machine) compile(name, source string) *proto {
 // function returns a compiler for a function that is declared inside this one.
 func (c *compiler) function(line int) *compiler {
 	c.m.Alloc(4 * protoBytes)
-	inner := &compiler{lexer: c.lexer, nesting: c.nesting, outer: c, pending: -1,
+	inner := &compiler{lexer: c.lexer, nesting: c.nesting, symbols: c.symbols, outer: c, pending: -1,
 		strings: map[string]int{}, others: map[Value]int{}}
 	inner.p = &proto{source: c.p.source, line: line, registers: 2, loaded: c.m.inGo}
 	if c.m.memory.countsAll {
 		inner.p.text = c.source
 	}
 	inner.block = &block{breaks: noJump}
+	inner.globalCharge = c.globalCharge + inner.outerCharge()
 	if line == 0 {
 		inner.outer = nil
 	}
@@ -130,15 +132,22 @@ func (c *compiler) activate() {
 	for i := c.pending; i >= 0 && i < len(c.p.locals); i++ {
 		v := &c.p.locals[i]
 		v.register, v.start = len(c.locals), len(c.p.code)
-		c.locals = append(c.locals, i)
+		c.locals = append(c.locals, activeLocal{index: i, shadowed: c.symbols[v.name]})
+		c.symbols[v.name] = symbol{owner: c, register: v.register}
 	}
 	c.pending = -1
 }
 
 // forget ends the scope of all variables except the first n.
 func (c *compiler) forget(n int) {
-	for _, i := range c.locals[n:] {
-		c.p.locals[i].end = len(c.p.code)
+	for _, active := range slices.Backward(c.locals[n:]) {
+		v := &c.p.locals[active.index]
+		v.end = len(c.p.code)
+		if active.shadowed.owner == nil {
+			delete(c.symbols, v.name)
+		} else {
+			c.symbols[v.name] = active.shadowed
+		}
 	}
 	c.locals = c.locals[:n]
 }
@@ -158,53 +167,39 @@ func (c *compiler) close() {
 	c.leadHere(b.breaks)
 }
 
-// find searches for a variable in this function and in the enclosing ones.
+// find returns the variable that a name means here.
 func (c *compiler) find(name string) expr {
-	if r := c.local(name); r >= 0 {
-		return newExpr(exprLocal, r)
+	switch s := c.symbols[name]; s.owner {
+	case nil:
+		c.m.Charge(c.globalCharge)
+		return newExpr(exprGlobal, c.stringConstant(name))
+	case c:
+		return newExpr(exprLocal, s.register)
+	default:
+		return newExpr(exprUp, c.capture(name, s))
 	}
-	if i := c.capture(name); i >= 0 {
-		return newExpr(exprUp, i)
-	}
-	return newExpr(exprGlobal, c.stringConstant(name))
 }
 
-// local returns the register of a visible variable of this function, or -1.
-func (c *compiler) local(name string) int {
-	r := len(c.locals) - 1
-	for r >= 0 && c.p.locals[c.locals[r]].name != name {
-		r--
-	}
-	return r
-}
+// outerCharge is the price for a name that is looked up in the enclosing function. Logs depend on it.
+func (c *compiler) outerCharge() int { return len(c.outer.locals) / 8 }
 
-// capture returns the index of a captured variable of an enclosing function, or -1.
-func (c *compiler) capture(name string) int {
-	for i, up := range c.p.captures {
-		if up.name == name {
-			return i
-		}
+// capture returns the index of the capture for a variable of an enclosing function.
+func (c *compiler) capture(name string, s symbol) int {
+	if i := slices.Index(c.captured, s); i >= 0 {
+		return i
 	}
-	if c.outer == nil {
-		return -1
-	}
-	c.m.Charge(len(c.outer.locals) / 8)
-	if r := c.outer.local(name); r >= 0 {
+	c.m.Charge(c.outerCharge())
+	up := capture{name: name, register: s.owner == c.outer, index: uint8(s.register)}
+	if up.register {
 		b := c.outer.block
-		for b.locals > r {
+		for b.locals > s.register {
 			b = b.outer
 		}
 		b.captured = true
-		return c.addCapture(name, true, r)
+	} else {
+		up.index = uint8(c.outer.capture(name, s))
 	}
-	if i := c.outer.capture(name); i >= 0 {
-		return c.addCapture(name, false, i)
-	}
-	return -1
-}
-
-func (c *compiler) addCapture(name string, register bool, index int) int {
-	c.limit(len(c.p.captures)+1, maxCaptures, "upvalues")
-	c.p.captures = append(c.p.captures, capture{name: name, register: register, index: uint8(index)})
-	return len(c.p.captures) - 1
+	c.limit(len(c.captured)+1, maxCaptures, "upvalues")
+	c.p.captures, c.captured = append(c.p.captures, up), append(c.captured, s)
+	return len(c.captured) - 1
 }

@@ -269,7 +269,7 @@ func (c *compiler) localFunction() {
 	c.reserve(1)
 	f := c.body(false, c.line)
 	c.toRegister(&f, len(c.locals)-1)
-	c.p.locals[c.locals[len(c.locals)-1]].start = len(c.p.code)
+	c.p.locals[c.locals[len(c.locals)-1].index].start = len(c.p.code)
 }
 
 func (c *compiler) localVariables() {
