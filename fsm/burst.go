@@ -13,6 +13,9 @@ import (
 // So the state adds up the least time that the entries can have taken, and subtracts the time between their stamps.
 // A large rest means that the next entry has waited in the log. Its writes are postponed. Their node sends them again
 // with a later stamp, if their client still waits.
+//
+// The real time may be hundreds of times the least time. So the stamps of a tenth of a second could admit a minute of
+// work. Therefore the leader marks the entries that it appends while its applier is behind. Their time counts less.
 
 const (
 	// fastestStepsPerUs is about fifty times the usual speed.
@@ -20,12 +23,15 @@ const (
 	// New memory is filled with at most 2 GB/s. Its steps alone would allow thirty times as much. On a full node,
 	// each long reply also needs a read of the disk and a garbage collection.
 	filledBytesPerStep = 4
-	// maxQueuedUs is about ten seconds of real work.
-	maxQueuedUs = 200_000
+	// fastestColdReadUs is little more than the access takes if the value is in memory. A disk needs a hundred times
+	// as long. A plain command has up to freeColdReads, so its rate has no limit.
+	fastestColdReadUs, freeColdReads = 4, 2
+	// maxQueuedUs is about three seconds of usual work, or five seconds of a disk.
+	maxQueuedUs = 50_000
+	// behindUsPerMs is what a millisecond counts before a marked entry. Usual work is still three times slower.
+	behindUsPerMs = 60
 	// maxBurstUs bounds the time for which writes are postponed on an idle node.
 	maxBurstUs = 1_000_000
-	// An entry with fewer than minBurstSteps does not count. Ten thousand clients can queue ten seconds of those.
-	minBurstSteps = 10_000
 	// A charge of advanceSteps or more pays for work that has not begun.
 	advanceSteps = 1 << 20
 )
@@ -33,10 +39,25 @@ const (
 // burst is a leaky bucket. Entries fill it with their least time, and stamps empty it. An empty one is the zero value.
 type burst struct{ queuedUs, stampMs uint64 }
 
+// behindBit is that mark. It is a bit of the seed, so nodes of any level can read the entry.
+const behindBit = 1 << 63
+
+// MarkSeed returns the seed for Stamp. isBehind says whether the applier of the leader is behind its log.
+func MarkSeed(random uint64, isBehind bool) uint64 {
+	if isBehind {
+		return random | behindBit
+	}
+	return random &^ behindBit
+}
+
 // beginEntry reports whether the writes of an entry must be postponed.
-func (b *burst) beginEntry(stampMs int64) (isFull bool) {
+func (b *burst) beginEntry(stampMs int64, seed uint64) (isFull bool) {
 	passedMs := min(max(stampMs-int64(b.stampMs), 0), math.MaxInt32) // a clock may go back
-	if queuedUs := int64(b.queuedUs) - 1000*passedMs; queuedUs > 0 {
+	usPerMs := int64(1000)
+	if seed&behindBit != 0 {
+		usPerMs = behindUsPerMs
+	}
+	if queuedUs := int64(b.queuedUs) - usPerMs*passedMs; queuedUs > 0 {
 		*b = burst{uint64(queuedUs), uint64(stampMs)}
 	} else {
 		*b = burst{}
@@ -46,8 +67,8 @@ func (b *burst) beginEntry(stampMs int64) (isFull bool) {
 
 // endEntry counts the steps that an entry has really executed.
 func (b *burst) endEntry(stampMs, steps int64) {
-	if steps >= minBurstSteps {
-		*b = burst{min(b.queuedUs+uint64(steps/fastestStepsPerUs), maxBurstUs), uint64(stampMs)}
+	if us := steps / fastestStepsPerUs; us > 0 {
+		*b = burst{min(b.queuedUs+uint64(us), maxBurstUs), uint64(stampMs)}
 	}
 }
 
@@ -62,7 +83,8 @@ func (s *executor) countBurst(c *Command, before usage, errText string) {
 		steps -= m.lastChargeSteps
 	}
 	steps = max(steps, s.budget.stepsTaken) - s.budget.stepsForfeited
-	s.share.burstSteps += max(steps, (after.filledBytes-before.filledBytes)/filledBytesPerStep)
+	readSteps := (after.coldReads - before.coldReads - freeColdReads) * fastestColdReadUs * fastestStepsPerUs
+	s.share.burstSteps += max(steps, readSteps, (after.filledBytes-before.filledBytes)/filledBytesPerStep)
 }
 
 // waitsForBurst reports whether a burst postpones a command. Any write may be long, whatever its flags say. But a

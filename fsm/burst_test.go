@@ -84,6 +84,29 @@ func TestABurstCountsOnlyTheWorkThatWasDone(t *testing.T) {
 	}
 }
 
+func TestABurstCountsTheReadsThatMayWaitForTheDisk(t *testing.T) {
+	s := storeWithHeap(Config{}, 115, 0)
+	for i := range 90 {
+		applyAlone(s, commandIn(0, "SET", fmt.Sprint(i), strings.Repeat("v", 1<<20)))
+	}
+	for name, test := range map[string]struct {
+		batch  []Command
+		wantUs uint64
+	}{
+		"a script":       {[]Command{evalOf("for i = 1, 502 do r('getbit', 1, i) end")}, 2000},
+		"plain commands": {slices.Repeat(commandsOf("BITFIELD 1 GET u1 0"), 502), 7}, // only their steps
+	} {
+		s.burst = burst{}
+		for i := range test.batch {
+			test.batch[i].User = s.users.Default().ID
+		}
+		s.Apply(s.Index()+1, entryOf(1000, 1, test.batch...), nil)
+		if s.burst.queuedUs != test.wantUs {
+			t.Errorf("%s: %d µs", name, s.burst.queuedUs)
+		}
+	}
+}
+
 // slowLibrary returns a library that takes almost cachedSteps to load.
 func slowLibrary(name string) Command {
 	code := "#!lua name=%s\nfor i = 1, 700000 do end " +
@@ -178,6 +201,18 @@ func TestManyShortEntriesAreABurstToo(t *testing.T) {
 		if s.Postponed() > 0 != wantsPostponed {
 			t.Errorf("%d entries in a millisecond: %d are postponed", entriesPerMs, s.Postponed())
 		}
+	}
+}
+
+// Each node may have ten thousand clients.
+func TestShortPipelinesOfACrowdAreABurst(t *testing.T) {
+	const clients = 10_000
+	s, batch := storeWithHeap(Config{}, 1024, 0), slices.Repeat(commandsOf("PFMERGE h"), 30)
+	for i := 0; i < clients && s.Postponed() == 0; i++ {
+		s.ApplyBatch(s.Index()+1, entryOf(1000, 1, batch...), batch, nil)
+	}
+	if steps := s.WorkSteps(); steps > 2*maxQueuedUs*fastestStepsPerUs {
+		t.Errorf("the entries take %d steps", steps)
 	}
 }
 

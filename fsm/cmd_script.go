@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha1"
 	"encoding/hex"
+	"errors"
 	"math"
 	"slices"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/script"
+	"redoubt/fsm/script/lua"
 	"redoubt/resp"
 )
 
@@ -105,7 +107,8 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	}
 	c.count(runSteps + s.meter.unpaidSteps)
 	s.meter.unpaidSteps = 0
-	most, steps := max(0, int64(s.settings[scriptMaxSteps])-s.budget.stepsTaken), s.meter.steps
+	most, isUntried := s.scriptStepsLeft()
+	steps := s.meter.steps
 	variableBytes, reservedBytes := s.scriptVariableBytes()
 	limits := script.Limits{
 		Instructions: max(0, min(most, steps)) * stepInstructions,
@@ -161,6 +164,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 		s.rollBack(&before)
 		s.meter.undoneScript = errText
 	}
+	s.meter.needTrialIf(isUntried && errors.Is(err, lua.ErrInstructions) && h.errText == "")
 	s.meter.reply(len(c.out) - start)
 }
 

@@ -250,6 +250,8 @@ type diskCounts struct {
 	storedPinnedBytes                  int64 // of the large values that it has stored, see countFlush
 
 	sizeBytes  int64 // see countSize
+	timeSteps  int64 // see countTime
+	coldReads  int64 // see countColdRead
 	needsTrial bool
 }
 
@@ -643,5 +645,18 @@ func (m *meter) CountSearch(valueBytes int64) {
 	const readSteps = 300
 	if m.followsPlan && !m.isLocal && valueBytes > 2*m.keyBytes {
 		m.Count(readSteps, 0)
+	}
+	m.countColdRead(valueBytes)
+}
+
+// coldReadSteps is the time of one read on a usual cloud volume, which allows 3,000 in a second.
+const coldReadSteps = 3000
+
+// countColdRead counts an access to a value that may wait for the disk. The value may just as well be in memory. So
+// the count refuses nothing. It only leads to a trial, and it shortens a burst.
+func (m *meter) countColdRead(valueBytes int64) {
+	if valueBytes > keyspace.MaxInlineBytes && m.followsPlan && m.state.warmBytes() > 3*m.keyBytes/2 {
+		m.coldReads++
+		m.countTime(coldReadSteps)
 	}
 }

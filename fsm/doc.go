@@ -85,7 +85,7 @@
 //	offset  size
 //	     0     1  version, 1
 //	     1     8  time in ms              Stamp
-//	     9     8  seed                    Stamp
+//	     9     8  seed, see MarkSeed      Stamp
 //	    17     8  boot, 0: no origin      SetOrigin
 //	    25     8  seq                     SetOrigin
 //	    33        commands until the end

@@ -108,7 +108,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 		s.withoutLimits(func() { s.evictVictims(list) })
 	}
 	s.share = s.newShare(len(entry))
-	s.share.isAfterBurst = s.burst.beginEntry(s.entry.timeMs)
+	s.share.isAfterBurst = s.burst.beginEntry(s.entry.timeMs, s.entry.seed)
 	s.meters.writes.reports.bytes += 2 * s.share.entryBytes
 	return entry
 }
@@ -406,7 +406,7 @@ func (s *state) newShare(entryBytes int) share {
 }
 
 // usage is an amount of work, and of replies and reports.
-type usage struct{ steps, bytes, filledBytes int64 }
+type usage struct{ steps, bytes, filledBytes, coldReads int64 }
 
 func (u usage) fillsShare() bool { return u.steps >= shareSteps || u.bytes >= shareBytes }
 

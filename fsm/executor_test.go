@@ -389,6 +389,9 @@ func prepareWaysIn(s *Store) {
 }
 
 func applyAlone(s *Store, batch ...Command) string {
+	if s.burst.queuedUs > maxQueuedUs { // no time passes here, so a burst would never end
+		s.burst = burst{}
+	}
 	return string(s.ApplyBatch(s.Index()+1, entryOf(1000, 1, batch...), batch, nil))
 }
 

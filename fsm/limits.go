@@ -26,6 +26,7 @@ func (m *meters) taken() usage {
 		bytes: w.longReply.bytes - w.replyBytes + w.reports.long.bytes - w.reports.bytes,
 
 		filledBytes: w.filledBytes + m.waiters.filledBytes,
+		coldReads:   w.coldReads + m.waiters.coldReads,
 	}
 }
 
@@ -459,6 +460,7 @@ func (m *meter) Count(steps, bytes int) {
 		m.take(bytes)
 	}
 	m.countSize(int64(bytes + steps*sizeOfStep))
+	m.countTime(steps)
 }
 
 func (m *meter) take(bytes int) {

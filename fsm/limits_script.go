@@ -131,7 +131,8 @@ func (c *Command) RunsScripts() bool {
 // needSteps refuses the command if the scripts of this command or transaction have no steps left.
 // Call it before compiling or loading anything.
 func (c *call) needSteps() {
-	if c.store.budget.stepsTaken >= int64(c.store.settings[scriptMaxSteps]) {
+	if steps, isUntried := c.store.scriptStepsLeft(); steps == 0 {
+		c.store.meter.needTrialIf(isUntried)
 		c.refuse(resp.ScriptEnded(lua.ErrInstructions))
 	}
 }

@@ -11,6 +11,9 @@ import (
 // committed entry, and so do all others, and again at each start. So a large command reaches the log only after the
 // leader has executed it with its real memory and disk. That is its trial (see replica/machine/trial.go).
 //
+// The steps are an estimate too: they cannot know how long a disk takes. Only a trial may look at a clock. So a command
+// that may take long needs one as well.
+//
 // Nobody knows the size of a command before it runs. So each one begins as usual. When it has taken a small part of
 // what the limits allow, all nodes undo and postpone it. Its node sends it again, alone and with NeedsTrial.
 
@@ -35,10 +38,40 @@ const sizeOfStep = 16
 // untriedBytes and the real room.
 func (m *meter) countSize(bytes int64) {
 	m.sizeBytes += bytes
-	if m.maxUntriedBytes > 0 && m.sizeBytes+m.heldBytes+m.repliedBytes > m.maxUntriedBytes && !m.onlyCounts {
+	m.needTrialIf(m.sizeBytes+m.heldBytes+m.repliedBytes > m.maxUntriedBytes)
+}
+
+// maxUntriedSteps is about two seconds of work. It limits the scripts of a command, and also its other work.
+const maxUntriedSteps = 20_000_000
+
+// countTime adds to the time that a command may need, besides the instructions of its scripts.
+func (m *meter) countTime(steps int) {
+	m.timeSteps += int64(steps)
+	m.needTrialIf(m.timeSteps > maxUntriedSteps)
+}
+
+// needTrialIf ends a large command, unless it is in its trial or gets none.
+func (m *meter) needTrialIf(isLarge bool) {
+	if isLarge && m.maxUntriedBytes > 0 && !m.onlyCounts {
 		m.needsTrial = true
 		panic(overLimit(errNeedsTrial))
 	}
+}
+
+// scriptStepsLeft returns what the next script may take, and whether it would get more in a trial.
+func (s *executor) scriptStepsLeft() (steps int64, isUntried bool) {
+	steps = int64(s.settings[scriptMaxSteps])
+	if s.meter.maxUntriedBytes > 0 && steps > maxUntriedSteps {
+		steps, isUntried = maxUntriedSteps, true
+	}
+	return max(0, steps-s.budget.stepsTaken), isUntried
+}
+
+// MaxTrialMs returns how long a trial may take. That is the usual time for the steps that a command may take.
+// A limit of steps below the default does not shorten it.
+func (s *Store) MaxTrialMs() int64 {
+	const stepsPerMs = 10_000
+	return max(s.maxSteps(), higherDefaults[commandMaxSteps]) / stepsPerMs
 }
 
 // IsTrialEntry reports whether the command of an entry has NeedsTrial.

@@ -300,6 +300,9 @@ func (c *call) bitField(readOnly bool) {
 	}
 	c.array(len(ops))
 	for i := range ops {
+		if e.Long != nil { // each field may be in another block
+			c.store.meter.countColdRead(e.ValueBytes())
+		}
 		changed = ops[i].run(c, &e) || changed
 	}
 	// Redis does not log a BITFIELD in which every operation fails. So a target would lose the growth at

@@ -57,6 +57,8 @@ func (n *Node) endTrial(errText string) {
 		result = metrics.TrialPassed
 	case resp.ErrNoDiskInTrial, resp.ErrNoMemoryInTrial:
 		result = metrics.TrialNoRoom
+	}
+	if result == metrics.TrialNoRoom || errText == resp.ErrTooSlowInTrial {
 		n.log.Warn("a large command was refused in its trial", "event", "trial", "err", errText)
 	}
 	n.metrics.Raft.Trials(result).Inc()

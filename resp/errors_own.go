@@ -46,6 +46,7 @@ const (
 	ErrTooLongForNodes   = "OOM The command is too long for the memory of the smallest node: divide it, or give the nodes more memory" + notExecutedTail
 	ErrNoMemoryInTrial   = "OOM The leader has too little memory for the command: divide it" + notExecutedTail
 	ErrNoDiskInTrial     = "ERR The leader has too little disk for the command: divide it" + notExecutedTail
+	ErrTooSlowInTrial    = "ERR The command takes more time than command-max-steps allows: divide it" + notExecutedTail
 	ErrLeadersLost       = "TRYAGAIN The leader has changed twice during a large command" + notExecutedTail
 	ErrKeyNameTooLong    = "OOM The name of the key is too long for the memory of the smallest node" + notExecutedTail
 	ErrNoMemoryForRead   = "OOM The node has no memory for this read at the moment: try again, or read less at once" + notExecutedTail
@@ -134,6 +135,7 @@ const ErrLoginThrottled = "ERR too many wrong passwords from this address, try a
 // limitErrors has the beginnings of the errors of limits that Redis does not have, and the setting for each.
 var limitErrors = [...]struct{ prefix, setting string }{
 	{ErrTooManySteps, "command-max-steps"},
+	{ErrTooSlowInTrial, "command-max-steps"},
 	{"ERR the script executed too many instructions", "script-max-steps"},
 	{"ERR the script used too much memory", "script-max-memory"},
 	{ErrScriptMemory, "script-max-memory"},

@@ -2,7 +2,7 @@ package sim
 
 import "math/rand/v2"
 
-// heavyScript counts more than 100 million steps, so the writes behind it are postponed (fsm/burst.go). It takes
+// heavyScript counts 8 million steps, so the writes behind a few of them are postponed (fsm/burst.go). It takes
 // little time: the comparison of a string with itself is charged by its length.
 var heavyScript = words("EVAL", `local s = ('x'):rep(2^19)
 for i = 1, 5000 do local _ = s == s end

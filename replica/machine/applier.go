@@ -198,6 +198,7 @@ func (a *Applier) use(store *fsm.Store) {
 		if a.IsInEntry() {
 			a.hooks.Polled()
 		}
+		a.failTrialIfLate()
 		a.dropAbandoned()
 	})
 }

@@ -3,6 +3,8 @@ package machine
 import (
 	"cmp"
 	"slices"
+
+	"redoubt/fsm"
 )
 
 // An entry in the log must be executed, on all nodes and again at a start. Clients that repeat a slow write after
@@ -19,6 +21,8 @@ const (
 	longBacklogMs = 250
 	// postponedReturnMs is the time in which connections submit their postponed batches again.
 	postponedReturnMs = 20
+	// behindMs is how long the applier may need for its queue before the leader marks new entries, see fsm.MarkSeed.
+	behindMs = 10
 )
 
 // ownBacklog has the entries of this node that the applier has got.
@@ -30,6 +34,8 @@ type ownBacklog struct {
 
 	returnEndsMs int64 // see postponedReturnMs
 }
+
+func (m *Machine) newSeed() uint64 { return fsm.MarkSeed(m.rng.Uint64(), m.isApplierBehind(behindMs)) }
 
 // awaitPostponed holds new writes back if the newest round has postponed a batch. Call it before m.applied changes.
 func (m *Machine) awaitPostponed(postponedIndex uint64) {

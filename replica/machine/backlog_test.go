@@ -38,9 +38,28 @@ func TestWritesWaitOutsideTheLogWhileTheApplierIsLate(t *testing.T) {
 	n.want("INCR k", ":3\r\n")
 }
 
-// Each client sends its next command as soon as it has a reply. Only a part of them fits into a burst.
-func TestACrowdOfLongWritesStarvesNobody(t *testing.T) {
-	const clients, rounds = 150, 4
+// Each command counts 4 ms, but the applier needs far longer.
+func TestABurstDoesNotGrowWhileTheApplierIsBehind(t *testing.T) {
+	n := aloneWithLongValue(t)
+	var queued []ApplyItem
+	var batches []*Batch
+	for range longBacklogMs / 4 {
+		batches = append(batches, batchOf(readsLongValue))
+		n.Submit(batches[len(batches)-1])
+		n.NowMs, n.UpMicros = n.NowMs+4, n.UpMicros+4000
+		queued = append(queued, rest(n.Machine).Apply...)
+	}
+	if err := n.applier.Round(queued); err != nil {
+		t.Fatal(err)
+	}
+	if executed := len(slices.DeleteFunc(batches, (*Batch).HasNext)); executed < 10 || executed > 20 {
+		t.Errorf("%d commands are executed", executed)
+	}
+}
+
+const readsLongValue = "EVAL return#redis.call('get','k') 0"
+
+func aloneWithLongValue(t *testing.T) *alone {
 	n := newAlone(t)
 	if err := n.applier.Store().RaiseLevel(fsm.HighestLevel); err != nil {
 		t.Fatal(err)
@@ -49,10 +68,16 @@ func TestACrowdOfLongWritesStarvesNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.want("SETRANGE k 8000000 x", ":8000001\r\n")
-	const line = "EVAL return#redis.call('get','k') 0"
+	return n
+}
+
+// Each client sends its next command as soon as it has a reply. Only a part of them fits into a burst.
+func TestACrowdOfLongWritesStarvesNobody(t *testing.T) {
+	const clients, rounds = 150, 16
+	n := aloneWithLongValue(t)
 	batches, replies := make([]*Batch, clients), make([]int, clients)
 	for i := range batches {
-		batches[i] = batchOf(line)
+		batches[i] = batchOf(readsLongValue)
 		n.Submit(batches[i])
 	}
 	for range rounds {
@@ -67,7 +92,7 @@ func TestACrowdOfLongWritesStarvesNobody(t *testing.T) {
 				postponed = append(postponed, b)
 			default:
 				replies[i]++
-				batches[i] = batchOf(line)
+				batches[i] = batchOf(readsLongValue)
 				n.Submit(batches[i])
 				n.rest()
 			}

@@ -52,7 +52,7 @@ func (m *Machine) append(entry []byte) (uint64, error) {
 }
 
 func (m *Machine) appendAt(entry []byte, now logTime) (uint64, error) {
-	fsm.Stamp(entry, now.tenths/10, m.rng.Uint64())
+	fsm.Stamp(entry, now.tenths/10, m.newSeed())
 	index, err := m.appendData(entry)
 	if err == nil {
 		_, term := m.Core.Leader()

@@ -78,7 +78,7 @@ func (m *Machine) announceTrial(entry []byte, from raft.NodeID) error {
 	if err != nil {
 		return err
 	}
-	fsm.Stamp(entry, m.stamp.ms(), m.rng.Uint64())
+	fsm.Stamp(entry, m.stamp.ms(), m.newSeed())
 	m.trials.wasForwarded, m.trials.progressMs = from != m.Core.ID(), m.upMs()
 	m.trials.trial = trial{
 		phase: trialAnnounced, from: from,
@@ -169,7 +169,7 @@ func (m *Machine) appendTrial() {
 // emptyEntry returns an entry with the time of the announcement.
 func (m *Machine) emptyEntry() []byte {
 	entry := fsm.AppendEntry(nil, nil)
-	fsm.Stamp(entry, m.stamp.ms(), m.rng.Uint64())
+	fsm.Stamp(entry, m.stamp.ms(), m.newSeed())
 	return entry
 }
 

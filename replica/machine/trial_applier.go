@@ -8,6 +8,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/resp"
 )
 
 // After a trial that has passed, the state is ahead of the log. The applier does nothing else then, until the entry is
@@ -36,6 +37,7 @@ type appliedTrial struct {
 	failure    string      // see FailTrial
 	passed     *raft.Entry // not nil: the state is ahead
 	hashBefore uint64
+	deadlineMs int64       // by ApplierHooks.NowMs
 	held       []ApplyItem // while the state is ahead
 }
 
@@ -54,6 +56,13 @@ func (a *Applier) FailTrial(errText string) {
 	panic(fsm.Interruption(errText))
 }
 
+// failTrialIfLate bounds the time for which a command stops all writes, however slow its steps are.
+func (a *Applier) failTrialIfLate() {
+	if a.trial.isRunning && a.hooks.NowMs() > a.trial.deadlineMs {
+		a.FailTrial(resp.ErrTooSlowInTrial)
+	}
+}
+
 // IsAhead reports whether the state has an entry that is not committed.
 func (a *Applier) IsAhead() bool { return a.trial.passed != nil }
 
@@ -69,7 +78,7 @@ func (a *Applier) try(t *Trial) error {
 		a.hooks.Tried("") // it is canceled, so nobody uses the result
 		return nil
 	}
-	a.trial = appliedTrial{hashBefore: a.store.Hash()}
+	a.trial = appliedTrial{hashBefore: a.store.Hash(), deadlineMs: a.hooks.NowMs() + a.store.MaxTrialMs()}
 	errText := a.runTrial(t)
 	if failure := a.store.ReadFailure(); failure != nil {
 		return failure

@@ -30,6 +30,8 @@ type trialPair struct {
 	isHeld   bool   // the applier of the leader does not begin a trial
 	failure  string // of the next trial
 	reloads  int
+	pollMs   int64 // the time that passes whenever a long command polls
+	nowMs    int64
 }
 
 func newTrialPair(t *testing.T) *trialPair {
@@ -37,6 +39,7 @@ func newTrialPair(t *testing.T) *trialPair {
 	for i, m := range p.nodes {
 		p.appliers[i] = NewApplier(newStore(), raft.SnapshotMeta{Index: m.handed}, m.boot, ApplierHooks{
 			Applied: m.AppliedTo, Answered: func(*Batch) {}, Tried: m.TrialEnded,
+			Polled: func() { p.nowMs += p.pollMs }, NowMs: func() int64 { return p.nowMs },
 			Trying: func() {
 				if failure := p.failure; failure != "" {
 					p.failure = ""
@@ -137,6 +140,28 @@ func TestOnlyACommandThatPassesItsTrialReachesTheLog(t *testing.T) {
 				t.Errorf("%+v: in the log: %v; %d reloads", test, isLogged, p.reloads)
 			}
 		}
+	}
+}
+
+func TestATrialEndsInTimeHoweverSlowItsStepsAre(t *testing.T) {
+	const script = "EVAL redis.call('incr','n')for--[[]]i=1,(1e6)do(tostring)(1)end 0"
+	for _, test := range []struct {
+		pollMs                 int64
+		maxSteps, reply, value string
+	}{
+		{1, "400000000", "$-1", "2"},
+		{1, "100000", "$-1", "2"},
+		{2000, "400000000", "-" + resp.ErrTooSlowInTrial, "1"},
+		{2000, "400000000000", "$-1", "2"},
+	} {
+		p := newTrialPair(t)
+		p.submit(0, batchOf("SET n 1", "REDOUBT SET command-max-steps "+test.maxSteps))
+		p.pass(5)
+		p.pollMs = test.pollMs
+		b := p.submit(1, largeBatch(script))
+		p.pass(8)
+		p.want(b, test.reply)
+		p.wantOnBoth("GET n", "$1\r\n"+test.value)
 	}
 }
 
