@@ -11,6 +11,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/internal/bigbytes"
+	"redoubt/replica/memory"
 	"redoubt/resp"
 )
 
@@ -21,9 +22,11 @@ type transaction struct {
 	longBytes  int              // of this argument
 	bytes      int              // for client-query-buffer-limit
 	argBytes   int              // the memory of the arguments
+	entryBytes int              // the least that they count in an entry
 	parseBytes int              // of all queued commands, see conn_parse.go
 	flags      command.Flags    // of all queued commands
 	writes     bool             // a queued command may write, perhaps in a script
+	isLogged   bool             // a queued command is of the class Write
 	sessions   bool             // there is a queued session command
 	aborted    bool             // EXEC will fail
 }
@@ -103,6 +106,14 @@ func (c *conn) enqueue(cmd *servedCommand, args [][]byte) {
 		c.reject(cmd, errTransactionTooLong)
 		return
 	}
+	if !t.aborted && !c.fitsIntoEntry(cmd, args) {
+		c.reject(cmd, resp.ErrTooLongForNodes)
+		return
+	}
+	if !t.aborted && !slices.ContainsFunc(args, c.long.Is) && !c.mayCopy(size) {
+		c.reject(cmd, resp.ErrNoMemoryNow)
+		return
+	}
 	if !t.aborted {
 		t.queue = append(t.queue, queued{cmd, cloneArgs(args, c.long)})
 		for _, arg := range args {
@@ -119,6 +130,24 @@ func (c *conn) enqueue(cmd *servedCommand, args [][]byte) {
 	start := len(c.lit)
 	c.lit = append(c.lit, "+QUEUED\r\n"...)
 	c.addReply(nil, start) // it is counted when it runs
+}
+
+// fitsIntoEntry counts a command of a transaction. The node would refuse a long one too. But then the queue and the
+// entry have already taken their memory, and no plan has room for them.
+func (c *conn) fitsIntoEntry(cmd *servedCommand, args [][]byte) bool {
+	t := c.multi
+	if cmd.spec.Class != command.Session {
+		t.entryBytes += fsm.ArgumentBytes * len(args)
+		for _, arg := range args {
+			t.entryBytes += len(arg)
+		}
+	}
+	t.isLogged = t.isLogged || cmd.spec.Class == command.Write
+	if !t.isLogged || t.entryBytes < memory.LongBytes {
+		return true
+	}
+	maxBytes := c.server.heap.MaxEntryBytes()
+	return maxBytes == 0 || int64(t.entryBytes) <= maxBytes
 }
 
 // cloneArgs copies arguments that are kept for long. The arguments of a pipeline share memory, so
@@ -179,9 +208,13 @@ func (c *conn) exec(cmd *servedCommand) {
 			return
 		}
 	}
-	c.makeRoom(t.argBytes + fsm.QueuedBytes*len(t.queue))
+	fits := c.mayCopy(t.argBytes - t.longBytes + fsm.QueuedBytes*len(t.queue))
 	if c.buffers.IsClosed() { // to make that room
 		c.enter(closing)
+		return
+	}
+	if !fits {
+		c.addError(cmd, resp.ErrNoMemoryNow)
 		return
 	}
 	c.batch.Long = cmp.Or(t.long, c.batch.Long)

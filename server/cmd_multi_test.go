@@ -11,6 +11,7 @@ import (
 
 	"redoubt/internal/await"
 	"redoubt/replica"
+	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/config"
 )
@@ -43,6 +44,33 @@ func TestLongTransactionTakesLinearWork(t *testing.T) {
 	}
 	if short, long := bytesPerCommand(10_000), bytesPerCommand(200_000); long > 2*short {
 		t.Errorf("a command allocates %d bytes in a transaction of 10,000, and %d in one of 200,000", short, long)
+	}
+}
+
+// The queue of such a transaction and its entry would take half of the memory before the node refuses it.
+func TestATransactionThatNoEntryCanHoldIsRefusedWhileItIsQueued(t *testing.T) {
+	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(115<<20, nil) })[0]
+	w := dial(t, "tcp", in.addr)
+	await.Until(t, "the limit", func() bool { return in.Heap().MaxEntryBytes() > 0 })
+	value := strings.Repeat("v", int(in.Heap().MaxEntryBytes()*2/5))
+	const queued, tooLong = "+QUEUED\r\n", "-" + resp.ErrTooLongForNodes + "\r\n"
+	for _, test := range []struct {
+		names      []string
+		last, exec string
+	}{
+		{[]string{"SET k", "SET k"}, queued, "*2"},
+		{[]string{"SET k", "SET k", "SET k"}, tooLong, "-EXECABORT"},
+		{[]string{"EXISTS", "EXISTS", "EXISTS"}, queued, "*3"},
+		{[]string{"EXISTS", "EXISTS", "SET k"}, tooLong, "-EXECABORT"},
+	} {
+		w.want(t, "MULTI", "+OK\r\n")
+		var last string
+		for _, name := range test.names {
+			last = w.exchange(t, []byte(encoded(name, value)), 1)
+		}
+		if exec := w.do(t, "EXEC"); last != test.last || !strings.HasPrefix(exec, test.exec) {
+			t.Errorf("%v: the last command gets %q, and EXEC %q", test.names, last, exec)
+		}
 	}
 }
 

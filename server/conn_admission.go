@@ -269,6 +269,15 @@ func (c *conn) makeRoom(bytes int) {
 	}
 }
 
+// mayCopy is makeRoom for a command that can still be refused. It returns false if the copy would endanger the node.
+func (c *conn) mayCopy(bytes int) bool {
+	if bytes < memory.LongBytes {
+		return true
+	}
+	c.socket.Detach()
+	return c.server.heap.AwaitRoom(bytes) || c.server.heap.IsWithinMargin(bytes)
+}
+
 // claim is called before the connection allocates. The bytes count while it waits for the real heap, so the limits
 // close the client before it has them, and not afterwards.
 func (c *conn) claim(bytes int) (isAlive bool) {

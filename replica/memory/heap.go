@@ -340,6 +340,9 @@ func (h *Heap) AwaitRoom(bytes int) (fits bool) {
 	return h.tryAllocate(bytes, func() {}) || h.await(bytes, func() {})
 }
 
+// IsWithinMargin reports whether an allocation is so small that the node survives it without room.
+func (h *Heap) IsWithinMargin(bytes int) bool { return int64(bytes) <= h.marginBytes() }
+
 // await repeats tryAllocate while values are spilled, replies leave, and holders let go.
 func (h *Heap) await(bytes int, allocate func()) (fits bool) {
 	return h.awaitWhile(bytes, allocate, func(waited time.Duration) bool { return waited < maxWait })
