@@ -28,7 +28,7 @@ const (
 	fastestColdReadUs, freeColdReads = 4, 2
 	// maxQueuedUs is about three seconds of usual work, or five seconds of a disk.
 	maxQueuedUs = 50_000
-	// behindUsPerMs is what a millisecond counts before a marked entry. Usual work is still three times slower.
+	// A marked entry empties the bucket by behindUsPerMs for each millisecond. Usual work fills it more slowly.
 	behindUsPerMs = 60
 	// maxBurstUs bounds the time for which writes are postponed on an idle node.
 	maxBurstUs = 1_000_000

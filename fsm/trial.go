@@ -41,7 +41,7 @@ func (m *meter) countSize(bytes int64) {
 	m.needTrialIf(m.sizeBytes+m.heldBytes+m.repliedBytes > m.maxUntriedBytes)
 }
 
-// maxUntriedSteps is about two seconds of work. It limits the scripts of a command, and also its other work.
+// maxUntriedSteps is about two seconds of work. A command needs a trial if its scripts or its other work take more.
 const maxUntriedSteps = 20_000_000
 
 // countTime adds to the time that a command may need, besides the instructions of its scripts.
@@ -50,7 +50,7 @@ func (m *meter) countTime(steps int) {
 	m.needTrialIf(m.timeSteps > maxUntriedSteps)
 }
 
-// needTrialIf ends a large command, unless it is in its trial or gets none.
+// needTrialIf ends the first attempt of a large command. It does nothing in a trial, or if the command never gets one.
 func (m *meter) needTrialIf(isLarge bool) {
 	if isLarge && m.maxUntriedBytes > 0 && !m.onlyCounts {
 		m.needsTrial = true
