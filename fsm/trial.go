@@ -41,8 +41,8 @@ func (m *meter) countSize(bytes int64) {
 	m.needTrialIf(m.sizeBytes+m.heldBytes+m.repliedBytes > m.maxUntriedBytes)
 }
 
-// maxUntriedSteps is about two seconds of work. A command needs a trial if its scripts or its other work take more.
-const maxUntriedSteps = 20_000_000
+// A command needs a trial if its scripts or its other work take more steps than these. Each is about two seconds.
+const maxUntriedScriptSteps, maxUntriedSteps = 10_000_000, 20_000_000
 
 // countTime adds to the time that a command may need, besides the instructions of its scripts.
 func (m *meter) countTime(steps int) {
@@ -61,8 +61,8 @@ func (m *meter) needTrialIf(isLarge bool) {
 // scriptStepsLeft returns what the next script may take, and whether it would get more in a trial.
 func (s *executor) scriptStepsLeft() (steps int64, isUntried bool) {
 	steps = int64(s.settings[scriptMaxSteps])
-	if s.meter.maxUntriedBytes > 0 && steps > maxUntriedSteps {
-		steps, isUntried = maxUntriedSteps, true
+	if s.meter.maxUntriedBytes > 0 && steps > maxUntriedScriptSteps {
+		steps, isUntried = maxUntriedScriptSteps, true
 	}
 	return max(0, steps-s.budget.stepsTaken), isUntried
 }

@@ -97,8 +97,9 @@ func sha1hex(c *lua.Call) {
 	if c.Count() != 1 {
 		fail(c, "wrong number of arguments")
 	}
-	s, _ := c.Arg(1).ToString()
+	s, _ := c.Machine().ToString(c.Arg(1))
 	c.Machine().Charge(10 + len(s)/4)
+	c.Machine().ChargeMissed(60) // the last block, and the digits
 	c.Push(c.Machine().NewText(SHA1(lend(s))))
 }
 
@@ -164,7 +165,7 @@ func (e *environment) log(c *lua.Call) {
 	}
 	var words []string
 	for i := 2; i <= c.Count(); i++ {
-		if s, ok := c.Arg(i).ToString(); ok {
+		if s, ok := e.lua.ToString(c.Arg(i)); ok {
 			e.lua.Charge(len(s) / 4)
 			e.lua.Alloc(len(s))
 			words = append(words, s)

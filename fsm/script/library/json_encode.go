@@ -132,6 +132,7 @@ func (e *jsonEncoder) addNumber(v lua.Value) {
 			return
 		}
 	}
+	e.m.ChargeVisits(number.AppendCost(f))
 	e.reserve(32)
 	if precision := jsonSetting(e.c, jsonPrecision); precision < 14 {
 		e.b = number.Format{Verb: 'g', Precision: precision}.AppendFloat(e.b, f)

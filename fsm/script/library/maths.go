@@ -23,10 +23,7 @@ var mathFunctions = functions{
 	{"acos", slow(number.Acos)},
 	{"asin", slow(number.Asin)},
 	{"atan", slow(number.Atan)},
-	{"atan2", func(c *lua.Call) {
-		c.Machine().Charge(slowFunction)
-		c.Push(lua.Number(number.Atan2(c.Number(1), c.Number(2))))
-	}},
+	{"atan2", slowOfTwo(number.Atan2)},
 	{"ceil", of(math.Ceil)},
 	{"cos", slow(number.Cos)},
 	{"cosh", slow(number.Cosh)},
@@ -54,10 +51,7 @@ var mathFunctions = functions{
 		c.Push(lua.Number(whole))
 		c.Push(lua.Number(fraction))
 	}},
-	{"pow", func(c *lua.Call) {
-		c.Machine().Charge(slowFunction)
-		c.Push(lua.Number(number.Pow(c.Number(1), c.Number(2))))
-	}},
+	{"pow", slowOfTwo(number.Pow)},
 	{"rad", of(func(x float64) float64 { return x * radiansPerDegree })},
 	{"sin", slow(number.Sin)},
 	{"sinh", slow(number.Sinh)},
@@ -89,7 +83,17 @@ func slow(f func(x float64) float64) lua.GoFunction {
 			price *= 30 // large angles take longer
 		}
 		c.Machine().Charge(price)
+		c.Machine().ChargeMissed(number.SeriesCost(x))
 		c.Push(lua.Number(f(x)))
+	}
+}
+
+func slowOfTwo(f func(x, y float64) float64) lua.GoFunction {
+	return func(c *lua.Call) {
+		c.Machine().Charge(slowFunction)
+		x, y := c.Number(1), c.Number(2)
+		c.Machine().ChargeMissed(number.SeriesCost(x) + number.SeriesCost(y))
+		c.Push(lua.Number(f(x, y)))
 	}
 }
 

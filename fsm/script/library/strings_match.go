@@ -173,7 +173,7 @@ func addReplacement(c *lua.Call, t *text, m *pattern.Matcher, replacement lua.Va
 		}
 		result = c.Call(replacement, args[:count]...)
 	default:
-		template, _ := replacement.ToString()
+		template, _ := t.m.ToString(replacement)
 		addTemplate(c, t, m, template, match, at)
 		return
 	}
@@ -181,7 +181,7 @@ func addReplacement(c *lua.Call, t *text, m *pattern.Matcher, replacement lua.Va
 		t.add(match)
 		return
 	}
-	s, ok := result.ToString()
+	s, ok := t.m.ToString(result)
 	if !ok {
 		c.Errorf("invalid replacement value (a %s)", result.Kind())
 	}
@@ -205,7 +205,7 @@ func addTemplate(c *lua.Call, t *text, m *pattern.Matcher, template, match strin
 		case next == '0':
 			t.add(match)
 		case '1' <= next && next <= '9':
-			s, _ := captured(c, m, int(next-'1'), at, at+len(match)).ToString()
+			s, _ := t.m.ToString(captured(c, m, int(next-'1'), at, at+len(match)))
 			t.add(s)
 		default:
 			t.addByte(next)

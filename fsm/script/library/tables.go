@@ -21,7 +21,7 @@ func tableConcat(c *lua.Call) {
 	all := text{m: c.Machine(), b: c.Machine().Scratch()}
 	for ; i <= last; i++ {
 		v := t.GetInt(i)
-		s, ok := v.ToString()
+		s, ok := c.Machine().ToString(v)
 		if !ok {
 			c.Errorf("invalid value (%s) at index %d in table for 'concat'", v.Kind(), i)
 		}

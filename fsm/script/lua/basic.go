@@ -59,7 +59,7 @@ func basicGCInfo(c *Call) { c.Push(Number(float64(c.m.memory.fresh / 1024))) }
 
 func basicError(c *Call) {
 	v, level := c.Arg(1), c.OptInt(2, 1)
-	if text, ok := v.ToString(); ok && level > 0 {
+	if text, ok := c.m.ToString(v); ok && level > 0 {
 		c.m.ChargeVisits(min(int(level), len(c.m.running.frames)) / 2)
 		v = String(c.m.place(level) + c.m.Announced(text, 1))
 	}
@@ -182,7 +182,12 @@ func basicToString(c *Call) {
 		c.Push(v)
 		return
 	}
-	c.Push(c.m.NewString([]byte(v.text())))
+	text, ok := c.m.ToString(v)
+	if !ok {
+		c.m.ChargeMissed(addressCharge)
+		text = v.text()
+	}
+	c.Push(c.m.NewString([]byte(text)))
 }
 
 func basicType(c *Call) { c.Push(String(c.Any(1).Kind().String())) }
@@ -286,7 +291,7 @@ func basicLoad(c *Call) {
 		if len(r) == 0 || r[0].IsNil() {
 			break
 		}
-		piece, ok := r[0].ToString()
+		piece, ok := c.m.ToString(r[0])
 		if !ok {
 			c.Push(Nil)
 			c.Push(c.m.NewText(c.m.place(1) + "reader function must return a string"))

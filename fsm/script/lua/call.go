@@ -72,7 +72,7 @@ func (c *Call) String(i int) string {
 	if v.isString() {
 		return v.str()
 	}
-	s, ok := v.ToString()
+	s, ok := c.m.ToString(v)
 	if !ok {
 		c.WrongType(i, "string")
 	}

@@ -163,6 +163,7 @@ func (m *Machine) number(v Value) (float64, bool) {
 	if v.isString() {
 		m.Charge(len(v.str()) / 4)
 		m.Surcharge(number.ParseCost(v.str()))
+		m.ChargeMissed(missedParseCharge)
 		m.Announced(v.str(), number.ParseCopies)
 	}
 	return v.ToNumber()
@@ -177,6 +178,7 @@ func (m *Machine) arithmetic(op operation, x, y Value, atX, atY int) Value {
 	}
 	if op == opPow {
 		m.instructions -= powerCharge
+		m.ChargeMissed(number.SeriesCost(a) + number.SeriesCost(b))
 	}
 	f := arith(op, a, b)
 	switch {
@@ -250,7 +252,7 @@ func (m *Machine) join(parts []Value) Value {
 	bytes := 0
 	for i, v := range parts {
 		if v.isNumber() {
-			s, _ := v.ToString()
+			s, _ := m.ToString(v)
 			parts[i] = String(s)
 		}
 		bytes += len(parts[i].str())

@@ -56,6 +56,12 @@ const (
 	callCharge  = 4   // the cost of a call, without its instructions
 	errorCharge = 200 // the cost of a caught error
 	powerCharge = 50  // the cost of the operator ^
+
+	// What these take in addition, see ChargeMissed.
+	missedCallCharge  = 8
+	missedErrorCharge = 100
+	missedParseCharge = 12
+	addressCharge     = 40 // tostring of a table or function
 )
 
 // enter creates the frame of a call. The arguments follow the function on the stack.

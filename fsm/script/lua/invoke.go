@@ -50,6 +50,7 @@ func (m *Machine) Protect(f func()) (err error) {
 		m.unwind(co, frames)
 		co.top = top
 		m.instructions -= errorCharge
+		m.ChargeMissed(missedErrorCharge)
 	}()
 	f()
 	return nil
@@ -120,6 +121,7 @@ func (m *Machine) callNative(co *thread, f *Function, at, count int) int {
 		co.grow(m, c.top)
 	}
 	m.instructions -= callCharge
+	m.ChargeMissed(missedCallCharge)
 	m.chargeMoves(count)
 	m.inGo = true
 	f.native(c)

@@ -157,14 +157,18 @@ func (m *Machine) Surcharge(n int) { m.chargeIf(m.surcharges, n) }
 // ChargeVisits charges for a pass through values, tables or frames. It has an effect only with Limits.CountsAll.
 func (m *Machine) ChargeVisits(n int) { m.chargeIf(m.memory.countsAll, n) }
 
-// chargeMoves charges for values that are copied or cleared. The next Charge notices the limit.
-func (m *Machine) chargeMoves(values int) {
+// ChargeMissed charges for time that command level 4 has missed. It has an effect only with Limits.CountsAll. The next
+// Charge notices the limit.
+func (m *Machine) ChargeMissed(n int) {
 	if m.memory.countsAll {
-		m.instructions -= int64(values / 4)
+		m.instructions -= int64(n)
 	} else {
-		m.waived += int64(values / 4)
+		m.waived += int64(n)
 	}
 }
+
+// chargeMoves charges for values that are copied or cleared.
+func (m *Machine) chargeMoves(values int) { m.ChargeMissed(values / 4) }
 
 // chargeCollision charges for a step through the keys of one hash. With Limits.CountsAll it notices the limit at once,
 // because code without a loop may have a million lookups.

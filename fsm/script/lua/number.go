@@ -13,6 +13,14 @@ func (v Value) ToNumber() (float64, bool) {
 	return 0, false
 }
 
+// ToString is v.ToString with a charge for numbers.
+func (m *Machine) ToString(v Value) (string, bool) {
+	if v.isNumber() {
+		m.ChargeVisits(number.AppendCost(v.float()))
+	}
+	return v.ToString()
+}
+
 // ToString converts v as string functions do. v must be a string or a number.
 func (v Value) ToString() (string, bool) {
 	if v.isString() {

@@ -58,3 +58,13 @@ func (x double) sqrt() double {
 	root := math.Sqrt(x.hi)
 	return sum(root, x.sub(product(root, root)).hi/(2*root))
 }
+
+// SeriesCost estimates the time that an argument adds to Exp, Log, Pow, Sin and the like, in instructions of Lua. The
+// terms of a tiny one are subnormal numbers, which some processors multiply slowly.
+func SeriesCost(x float64) int {
+	const usual, ofTiny, tiny = 50, 500, 1e-30
+	if x != 0 && math.Abs(x) < tiny {
+		return ofTiny
+	}
+	return usual
+}

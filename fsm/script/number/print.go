@@ -12,12 +12,26 @@ func Append(dst []byte, f float64) []byte { return appendG(dst, f, 14) }
 // AppendExact appends f with so many digits that it reads back as the same number: "%.17g".
 func AppendExact(dst []byte, f float64) []byte { return appendG(dst, f, 17) }
 
+// AppendCost estimates the time of Append, in instructions of Lua.
+func AppendCost(f float64) int {
+	const ofInteger, ofFraction = 10, 50
+	if printsAsInteger(f) {
+		return ofInteger
+	}
+	return ofFraction
+}
+
 func appendG(dst []byte, f float64, precision int) []byte {
-	const exact = 1e14 // integers below it have at most 14 digits
-	if n := int64(f); -exact < f && f < exact && float64(n) == f && (n != 0 || !math.Signbit(f)) {
-		return strconv.AppendInt(dst, n, 10)
+	if printsAsInteger(f) {
+		return strconv.AppendInt(dst, int64(f), 10)
 	}
 	return Format{Verb: 'g', Precision: precision}.AppendFloat(dst, f)
+}
+
+func printsAsInteger(f float64) bool {
+	const exact = 1e14 // integers below it have at most 14 digits
+	n := int64(f)
+	return -exact < f && f < exact && float64(n) == f && (n != 0 || !math.Signbit(f))
 }
 
 // Format is one conversion of C's printf, such as "%-8.3f".
