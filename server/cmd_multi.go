@@ -110,7 +110,7 @@ func (c *conn) enqueue(cmd *servedCommand, args [][]byte) {
 		c.reject(cmd, resp.ErrTooLongForNodes)
 		return
 	}
-	if !t.aborted && !slices.ContainsFunc(args, c.long.Is) && !c.mayCopy(size) {
+	if !t.aborted && !slices.ContainsFunc(args, c.long.Is) && !c.makeRoom(size) {
 		c.reject(cmd, resp.ErrNoMemoryNow)
 		return
 	}
@@ -208,7 +208,7 @@ func (c *conn) exec(cmd *servedCommand) {
 			return
 		}
 	}
-	fits := c.mayCopy(t.argBytes - t.longBytes + fsm.QueuedBytes*len(t.queue))
+	fits := c.makeRoom(t.argBytes - t.longBytes + fsm.QueuedBytes*len(t.queue))
 	if c.buffers.IsClosed() { // to make that room
 		c.enter(closing)
 		return

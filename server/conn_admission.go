@@ -261,21 +261,13 @@ func (c *conn) allocate(bytes int) []byte {
 	return b
 }
 
-// makeRoom prepares the heap for a copy of a request.
-func (c *conn) makeRoom(bytes int) {
-	if bytes >= memory.LongBytes {
-		c.socket.Detach()
-		c.server.heap.AwaitRoom(bytes)
-	}
-}
-
-// mayCopy is makeRoom for a command that can still be refused. It returns false if the copy would endanger the node.
-func (c *conn) mayCopy(bytes int) bool {
+// makeRoom prepares the heap for a copy of a request. It returns false if the copy would endanger the node.
+func (c *conn) makeRoom(bytes int) (fits bool) {
 	if bytes < memory.LongBytes {
 		return true
 	}
 	c.socket.Detach()
-	return c.server.heap.AwaitRoom(bytes) || c.server.heap.IsWithinMargin(bytes)
+	return c.server.heap.AwaitRoomForClient(bytes, c.isDead) || c.server.heap.IsWithinMargin(bytes)
 }
 
 // claim is called before the connection allocates. The bytes count while it waits for the real heap, so the limits

@@ -25,6 +25,9 @@ type Budget struct {
 	// has allocated since the last call, also for copies. It returns the new PoolBytes. It may wait if newBytes is not
 	// 0. Optional.
 	Pool func(usedBytes, newBytes int64) (poolBytes int64)
+	// Collect replaces Pool for the garbage of Spill and GiveWay. It must not wait for room, because only they can
+	// make room. Optional.
+	Collect func()
 	// WantsDefrag reports whether a pass of defrag.go should begin. Optional.
 	WantsDefrag func() bool
 	// SlopeBytes is the size of the content from which on its pages leave a part of the pool to the cache of Values.
@@ -89,21 +92,40 @@ func (g *generations) take(bytes int64) {
 	if d.isDry && d.space.IsDryRunFull() {
 		panic(Miss{})
 	}
-	d.pool.newBytes += max(0, bytes)
-	d.reportIfDue()
+	d.report(max(0, bytes), 0)
 }
 
 // leaveGarbage counts new memory that replaces other memory. Near its limit, the node must collect that in time.
-func (g *generations) leaveGarbage(bytes int64) {
-	g.disk.pool.garbageBytes += bytes
-	g.disk.reportIfDue()
-}
+func (g *generations) leaveGarbage(bytes int64) { g.disk.report(0, bytes) }
 
-func (d *disk) reportIfDue() {
-	if p := &d.pool; d.budget.Pool != nil && (p.newBytes >= reportedBytes || p.garbageBytes >= 4*reportedBytes) {
+// report adds up allocations, and tells the node when they are worth a measurement.
+func (d *disk) report(newBytes, garbageBytes int64) {
+	p := &d.pool
+	if p.isFreeing {
+		d.reportFreeing(newBytes + garbageBytes)
+		return
+	}
+	p.newBytes += newBytes
+	p.garbageBytes += garbageBytes
+	if d.budget.Pool != nil && (p.newBytes >= reportedBytes || p.garbageBytes >= reportedGarbageBytes) {
 		d.resizePool(d.usedBytes(), max(1, p.newBytes))
 		p.newBytes, p.garbageBytes = 0, 0
 		d.overdrawnBytes = d.usedBytes() - d.budget.PoolBytes - d.lackedBytes - 2*d.budget.commandBytes()
+	}
+}
+
+// beginFreeing is called before a spill. That only gives memory back, unless a clone keeps the old pages.
+func (s *Space) beginFreeing() {
+	s.disk.pool.isFreeing = s.disk.budget.Collect != nil && len(s.clones) == 0
+}
+
+func (s *Space) endFreeing() { s.disk.pool.isFreeing = false }
+
+func (d *disk) reportFreeing(garbageBytes int64) {
+	d.pool.freeingBytes += garbageBytes
+	if d.pool.freeingBytes >= reportedGarbageBytes {
+		d.pool.freeingBytes = 0
+		d.budget.Collect()
 	}
 }
 
@@ -112,10 +134,13 @@ type poolUse struct {
 	usedBytes              int64 // at the beginning of the entry
 	newBytes, garbageBytes int64
 	isLoading              bool
+
+	isFreeing    bool  // all that is allocated now replaces other memory, see beginFreeing
+	freeingBytes int64 // of such allocations, since the last call
 }
 
-// reportedBytes is how much a Space allocates between two calls of Budget.Pool.
-const reportedBytes = 256 << 10
+// A Space allocates one of these amounts between two reports.
+const reportedBytes, reportedGarbageBytes = 256 << 10, 1 << 20
 
 // resizePool never gives the entry more room, because its command may need what GiveWay has freed.
 func (d *disk) resizePool(usedBytes, newBytes int64) {

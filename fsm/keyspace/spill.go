@@ -47,6 +47,8 @@ func (s *Space) Spill() (hasMore bool) { return s.spillStep(spillStepBytes) }
 func (s *Space) SpillAfterEntry() (hasMore bool) { return s.spillStep(entryStepBytes) }
 
 func (s *Space) spillStep(stepBytes int64) (hasMore bool) {
+	s.beginFreeing()
+	defer s.endFreeing()
 	grownBytes := max(0, s.disk.grownBytes)
 	isDefragmenting := s.defragment(stepBytes + 3*grownBytes)
 	return s.spillExcess(stepBytes, grownBytes) || isDefragmenting
@@ -90,6 +92,8 @@ func (s *Space) GiveWay(bytes int64) bool {
 	if s.disk.budget.PoolBytes == 0 {
 		return false
 	}
+	s.beginFreeing()
+	defer s.endFreeing()
 	s.openAccount()
 	bytes += 2 * s.disk.lackedBytes
 	h := &s.hand

@@ -560,6 +560,42 @@ func TestALoadReportsItsMemory(t *testing.T) {
 	}
 }
 
+// Budget.Pool may wait for room. A spill that did so would wait for itself.
+func TestASpillWaitsForRoomOnlyIfACloneKeepsItsPages(t *testing.T) {
+	const keys, valueBytes = 4000, 4000
+	var poolBytes int64
+	for name, spill := range map[string]func(*Space){
+		"Spill":   func(s *Space) { poolBytes = 1; spillFully(s) },
+		"GiveWay": func(s *Space) { s.GiveWay(keys * valueBytes / 2) },
+	} {
+		for _, hasClone := range []bool{false, true} {
+			waits, collections := 0, 0
+			pool := func(_, newBytes int64) int64 {
+				waits += int(min(1, newBytes))
+				return poolBytes
+			}
+			poolBytes = 1 << 30
+			s, _ := spilling(Budget{PoolBytes: poolBytes, Pool: pool, Collect: func() { collections++ }})
+			for i := range keys {
+				putKey(s, fmt.Sprint(i), Record{Kind: String, Short: make([]byte, valueBytes)})
+			}
+			if hasClone {
+				s.Clone()
+			}
+			waits = 0
+			spill(s)
+			if waits > 0 != hasClone || collections > 0 == hasClone {
+				t.Errorf("%s with a clone %t: %d waits and %d collections", name, hasClone, waits, collections)
+			}
+			waits = 0
+			putKey(s, "long", Record{Kind: String, Short: make([]byte, 4*reportedGarbageBytes)})
+			if waits == 0 {
+				t.Errorf("a write after %s cannot wait", name)
+			}
+		}
+	}
+}
+
 func TestShortValuesLeaveOnlyIfTheyMust(t *testing.T) {
 	const keys, shortBytes = 20_000, 100
 	for _, tt := range []struct {

@@ -28,6 +28,8 @@ const (
 	// maxWait is less than the time after which the sender closes a link that takes no data.
 	maxWait   = 2 * time.Second
 	waitPause = 25 * time.Millisecond
+	// maxClientWait ends a wait during which the values give way all the time.
+	maxClientWait = 30 * time.Second
 	// maxLongReadWait ends the wait for a reader whose disk hangs.
 	maxLongReadWait = time.Minute
 	// holderGrace lets quick clients read their replies before any is closed.
@@ -55,6 +57,7 @@ type Heap struct {
 	pageBytes    atomic.Int64 // of the keyspace
 	maxPageBytes atomic.Int64
 	poolCalls    atomic.Uint64 // they show that the applier runs
+	spillReports atomic.Uint64 // they show that values give way
 	wantedBytes  atomic.Int64  // of the allocation that waits
 
 	longReads     atomic.Int64 // that run
@@ -151,7 +154,7 @@ func (h *Heap) UseCache(c Cache) fsm.Budget {
 	h.cache = c
 	budget := h.plan.Budget()
 	if h.plan.HeapBytes > 0 {
-		budget.Pool, budget.WantsDefrag = h.pool, h.gaps.wantsDefrag
+		budget.Pool, budget.Collect, budget.WantsDefrag = h.pool, h.spilled, h.gaps.wantsDefrag
 	}
 	return budget
 }
@@ -205,6 +208,13 @@ func (h *Heap) pool(pageBytes, newBytes int64) int64 {
 		h.MakeRoom(0, true)
 	}
 	return h.maxPageBytes.Load() - h.wantedBytes.Load()
+}
+
+// spilled implements fsm.Budget.Collect.
+func (h *Heap) spilled() {
+	h.poolCalls.Add(1)
+	h.spillReports.Add(1)
+	h.CollectIfFull()
 }
 
 // MakeRoom prepares the heap for an allocation, and reports whether that fits.
@@ -283,9 +293,14 @@ func (h *Heap) awaitLongReads(bytes int, allocate func()) (fits bool) {
 	return fits || h.tryAllocate(bytes, allocate) // the last reader may have ended during the last collection
 }
 
-// CollectIfFull is for work that makes garbage faster than the collector frees it by itself.
+// CollectIfFull is for work that makes garbage faster than the collector frees it by itself. A heap may stay above its
+// limit. Then a collection for each piece of garbage would stop the very work that frees memory.
 func (h *Heap) CollectIfFull() {
-	if h.runtime != nil && h.usage().UsedBytes > h.mostBytes() {
+	if h.runtime == nil {
+		return
+	}
+	usage := h.usage()
+	if usage.UsedBytes > h.mostBytes() && usage.UsedBytes-usage.NeededBytes > h.marginBytes()/2 {
 		h.tryAllocate(0, func() {})
 	}
 }
@@ -316,12 +331,29 @@ func (h *Heap) Allocate(bytes int) []byte {
 
 // AllocateForClient is Allocate for the buffer of a client. After a wait in vain, only an open client gets its buffer,
 // and only within the share of all clients. Otherwise the result is nil. No limit counts a closed client.
-func (h *Heap) AllocateForClient(bytes int, isClosed func() bool) []byte {
-	b := h.AllocateIfFits(bytes)
-	if b != nil || int64(bytes) > h.InFlightBytes() || isClosed() {
-		return b
+func (h *Heap) AllocateForClient(bytes int, isClosed func() bool) (b []byte) {
+	if bytes < LongBytes {
+		return make([]byte, bytes)
 	}
-	return make([]byte, bytes)
+	allocate := func() { b = make([]byte, bytes) }
+	fits := h.tryAllocate(bytes, allocate) || h.awaitForClient(bytes, allocate, isClosed)
+	if !fits && int64(bytes) <= h.InFlightBytes() && !isClosed() {
+		allocate()
+	}
+	return b
+}
+
+// awaitForClient is await for somebody whom the applier does not need. The values have borrowed the share of clients. A
+// wait is not in vain while they give it back, by a spill or by the progress of a snapshot.
+func (h *Heap) awaitForClient(bytes int, allocate func(), isClosed func() bool) (fits bool) {
+	var progress uint64
+	var progressAt time.Duration
+	return h.awaitWhile(bytes, allocate, func(waited time.Duration) bool {
+		if now := h.spillReports.Load() + uint64(h.snapshotBytes.Load()); now != progress {
+			progress, progressAt = now, waited
+		}
+		return waited < min(progressAt+maxWait, maxClientWait) && !isClosed()
+	})
 }
 
 // AllocateIfFits is Allocate for work that may fail. It returns nil if it has waited in vain.
@@ -338,6 +370,11 @@ func (h *Heap) AllocateIfFits(bytes int) (b []byte) {
 // AwaitRoom is Allocate for a caller that allocates by itself. It returns false if it has waited in vain.
 func (h *Heap) AwaitRoom(bytes int) (fits bool) {
 	return h.tryAllocate(bytes, func() {}) || h.await(bytes, func() {})
+}
+
+// AwaitRoomForClient is AwaitRoom with the wait of AllocateForClient.
+func (h *Heap) AwaitRoomForClient(bytes int, isClosed func() bool) (fits bool) {
+	return h.tryAllocate(bytes, func() {}) || h.awaitForClient(bytes, func() {}, isClosed)
 }
 
 // IsWithinMargin reports whether an allocation is so small that the node survives it without room.

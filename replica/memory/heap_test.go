@@ -42,6 +42,12 @@ func (p *process) setOther(megabytes int64) {
 	p.collected()
 }
 
+func (p *process) leaveGarbage(megabytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.garbage += megabytes * mb
+}
+
 // spill does what the applier would.
 func (p *process) spill() {
 	p.mu.Lock()
@@ -403,6 +409,42 @@ func TestOnlyAnOpenClientWithinTheSharePassesTheLimit(t *testing.T) {
 			<-ended
 		}
 	})
+}
+
+func TestASpillAboveTheLimitCollectsOnlyWhenThatFreesMuch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		full, began := newProcess(1300, 400), time.Now()
+		for garbageMB, collects := range map[int64]bool{1: false, 20: true} {
+			full.Collect()
+			before := full.Usage().Cycle
+			full.leaveGarbage(garbageMB)
+			full.budget.Collect()
+			if full.Usage().Cycle > before != collects || time.Since(began) > 0 {
+				t.Errorf("%d MB of garbage: collects is not %t, or it waited %v", garbageMB, collects, time.Since(began))
+			}
+		}
+		full.Admit(0, nil)
+	})
+}
+
+func TestAClientWaitsAsLongAsValuesGiveWay(t *testing.T) {
+	for name, test := range map[string]struct {
+		progress func(*process)
+		wantWait time.Duration
+	}{
+		"nothing happens": {func(*process) {}, maxWait},
+		"a slow spill":    {func(p *process) { p.budget.Collect() }, maxClientWait},
+		"a snapshot":      {func(p *process) { p.SnapshotWrote(mb) }, maxClientWait},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			full, began := newProcess(1300, 400), time.Now()
+			isClosed := func() bool { test.progress(full); return false }
+			if full.AwaitRoomForClient(mb, isClosed) || time.Since(began).Round(time.Second) != test.wantWait {
+				t.Errorf("%s: the client has waited %v", name, time.Since(began))
+			}
+			full.Admit(0, nil)
+		})
+	}
 }
 
 // A command allocates only after MakeRoom has returned.
