@@ -74,6 +74,25 @@ func TestATransactionThatNoEntryCanHoldIsRefusedWhileItIsQueued(t *testing.T) {
 	}
 }
 
+func TestATransactionWithoutRoomForItsEntryIsRefused(t *testing.T) {
+	t.Parallel()
+	const heapBytes = 115 << 20
+	var hidden hiddenMemory
+	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(heapBytes, &hidden) })[0]
+	w := dial(t, "tcp", in.addr)
+	for _, test := range []struct {
+		usedBytes    int64
+		exec, exists string
+	}{{heapBytes, "-" + resp.ErrNoMemoryNow + "\r\n", ":0\r\n"}, {0, "*2\r\n+OK\r\n+OK\r\n", ":1\r\n"}} {
+		w.want(t, "MULTI", "+OK\r\n")
+		w.exchange(t, []byte(strings.Repeat(encoded("SET k", strings.Repeat("v", 4<<20)), 2)), 2)
+		hidden.bytes.Store(test.usedBytes)
+		w.want(t, "EXEC", test.exec)
+		hidden.bytes.Store(0)
+		w.want(t, "EXISTS k", test.exists)
+	}
+}
+
 // After an error a WATCH has no effect, so the next EXEC must fail. The client may have sent it without
 // checking the reply to WATCH.
 func TestExecAfterARefusedWatch(t *testing.T) {
