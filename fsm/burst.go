@@ -20,6 +20,9 @@ import (
 const (
 	// fastestStepsPerUs is about fifty times the usual speed.
 	fastestStepsPerUs = 500
+	// A step of Lua counts as luaWeight others. It is never fifty times as fast as usual, but a script can repeat the
+	// one operation whose price is twenty times too low.
+	luaWeight = 10
 	// New memory is filled with at most 2 GB/s. Its steps alone would allow thirty times as much. On a full node,
 	// each long reply also needs a read of the disk and a garbage collection.
 	filledBytesPerStep = 4
@@ -83,6 +86,7 @@ func (s *executor) countBurst(c *Command, before usage, errText string) {
 		steps -= m.lastChargeSteps
 	}
 	steps = max(steps, s.budget.stepsTaken) - s.budget.stepsForfeited
+	steps += (luaWeight - 1) * s.budget.luaSteps
 	readSteps := (after.coldReads - before.coldReads - freeColdReads) * fastestColdReadUs * fastestStepsPerUs
 	s.share.burstSteps += max(steps, readSteps, (after.filledBytes-before.filledBytes)/filledBytesPerStep)
 }

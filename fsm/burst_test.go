@@ -10,7 +10,7 @@ import (
 
 func TestWritesThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
 	const nowMs = 1_000_000
-	heavy := commandIn(0, "EVAL", "for i = 1, 4e7 do end return redis.call('incr', 'n')", "0") // it counts 5 ms
+	heavy := commandIn(0, "EVAL", "for i = 1, 4e6 do end return redis.call('incr', 'n')", "0") // it counts 5 ms
 	forfeits := commandIn(0, "EVAL", "return string.rep(('a'):rep(1000), 1e9)", "0")
 	incr := commandIn(0, "INCR", "n")
 	begins, leaves := commandIn(0, "BLPOP", "q", "0"), commandIn(0, "BLPOP", "q", "0")
@@ -71,6 +71,9 @@ func TestABurstCountsOnlyTheWorkThatWasDone(t *testing.T) {
 		"a command that never begins": {tooLong, 0},
 		"one that works to its limit": {Command{Proto: 2, Exec: &Exec{Commands: []Command{merge, keys}}}, 8},
 		"a script that calls it":      {commandIn(0, "EVAL", "redis.call('keys', ARGV[1])", "0", string(keys.Args[1])), 4},
+		"a loop of Lua":               {commandIn(0, "EVAL", "for i = 1, 2e7 do end", "0"), 20},
+		"an endless one":              {commandIn(0, "EVAL", "while true do end", "0"), 40},
+		"one before a refusal":        {commandIn(0, "EVAL", "for i = 1, 2e7 do end redis.call('setrange', 'k', 3e8, 'x')", "0"), 20},
 		"a charge in advance":         {commandIn(0, "EVAL", "redis.call('setrange', 'k', 3e8, 'x')", "0"), 0},
 	} {
 		s := storeWithHeap(Config{}, 1024, 0)

@@ -139,9 +139,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	h.dropReply()
 	taken := (limits.Instructions - m.InstructionsLeft()) / stepInstructions
 	s.meter.steps, s.budget.stepsTaken = steps-taken, s.budget.stepsTaken+taken
-	if !h.meter.hasWorkedToLimit() {
-		s.budget.stepsForfeited += m.InstructionsForfeited() / stepInstructions
-	}
+	h.countWork(&s.budget, taken, m.InstructionsForfeited()/stepInstructions)
 	errText := h.errText
 	switch {
 	case err == nil:
@@ -179,10 +177,20 @@ type scriptHost struct {
 	reservedBytes int64  // for its variables
 	longestBytes  int    // of the strings that it has written into; the zeros of a bitmap take no memory
 	reportBytes   int    // of its messages
+	calledSteps   int64  // that its commands have worked
 	errText       string // the reply if the script has passed a limit for memory or disk
 	hasMissed     bool   // it is a read that may not wait for a cold value
 	reply         []byte
 	meter         meter // of the command that the script calls
+}
+
+// countWork says who has used the steps that a script has taken.
+func (h *scriptHost) countWork(b *budget, takenSteps, forfeitedSteps int64) {
+	if h.meter.hasWorkedToLimit() {
+		forfeitedSteps = 0
+	}
+	b.stepsForfeited += forfeitedSteps
+	b.luaSteps += max(0, takenSteps-forfeitedSteps-h.calledSteps)
 }
 
 // maxIdleReply bounds the memory that is kept for the next reply.
@@ -234,8 +242,12 @@ func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
 	s := h.call.store
 	s.meter.steps = left / stepInstructions
 	if !h.runMetered(c) {
+		if h.meter.hasWorkedToLimit() {
+			h.calledSteps += left / stepInstructions
+		}
 		return left + 1
 	}
+	h.calledSteps += left/stepInstructions - s.meter.steps
 	added := s.space.Bytes() - h.bytesBefore + int64(h.reportBytes-h.longestBytes)
 	if added > s.scriptMemoryBytes() {
 		h.errText = resp.ErrScriptMemory
@@ -700,6 +712,7 @@ func (c *call) load(code []byte) *script.Library {
 	m.OnLoad(c.store.room.takeFunc)
 	l, err := m.LoadNew(bytes.Clone(code), c.level() >= levelMemoryPlan, c.store.loadBound())
 	c.store.budget.stepsTaken += m.LoadInstructions() / stepInstructions
+	c.store.budget.luaSteps += m.LoadInstructions() / stepInstructions
 	c.refuseOn(err)
 	if c.store.followsPlan() {
 		for _, f := range l.Functions { // each is stored with the name of its library

@@ -13,12 +13,14 @@ type budget struct {
 	stepsTaken int64
 	// stepsForfeited are those of stepsTaken for which no work was done, because a script met a limit.
 	stepsForfeited int64
-	ready          map[string]struct{} // scripts and libraries whose preparation was charged already
-	readyBytes     int64               // the memory of these libraries
+	// luaSteps are those of stepsTaken that Lua has executed itself, without the commands that it has called.
+	luaSteps   int64
+	ready      map[string]struct{} // scripts and libraries whose preparation was charged already
+	readyBytes int64               // the memory of these libraries
 }
 
 func (b *budget) begin() {
-	b.stepsTaken, b.stepsForfeited, b.readyBytes = 0, 0, 0
+	b.stepsTaken, b.stepsForfeited, b.luaSteps, b.readyBytes = 0, 0, 0, 0
 	if len(b.ready) > 0 { // clear is a call even for an empty map
 		clear(b.ready)
 	}

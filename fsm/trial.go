@@ -41,8 +41,12 @@ func (m *meter) countSize(bytes int64) {
 	m.needTrialIf(m.sizeBytes+m.heldBytes+m.repliedBytes > m.maxUntriedBytes)
 }
 
-// A command needs a trial if its scripts or its other work take more steps than these. Each is about two seconds.
-const maxUntriedScriptSteps, maxUntriedSteps = 10_000_000, 20_000_000
+const (
+	// maxUntriedSteps is about two seconds of work. A command needs a trial if it takes more.
+	maxUntriedSteps = 20_000_000
+	// maxUntriedScriptSteps is that limit for its scripts, whose prices are less certain.
+	maxUntriedScriptSteps = maxUntriedSteps / luaWeight
+)
 
 // countTime adds to the time that a command may need, besides the instructions of its scripts.
 func (m *meter) countTime(steps int) {

@@ -102,7 +102,7 @@ func TestACommandThatMayTakeLongNeedsATrial(t *testing.T) {
 	queued := func(n int, c Command) Command {
 		return Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{c}, n)}}
 	}
-	const compares = "local s = ('x'):rep(2^19) for i = 1, 4000 do local _ = s == s end" // 6.5 million steps
+	const compares = "local s = ('x'):rep(2^19) for i = 1, 800 do local _ = s == s end" // 1.3 million steps
 	const searches = "local t = {} for i = 1, 2000 do t[i] = i end for i = 1, 5 do r('hmget', 'h', unpack(t)) end"
 	fields := strings.Fields("BITFIELD long" + strings.Repeat(" GET u8 0", 7000))
 	for name, test := range map[string]struct {

@@ -10,7 +10,7 @@ import (
 func loopNs(t *testing.T, number, expression string) int64 {
 	m := New(Limits{Instructions: 40_000, MemoryBytes: 1 << 30, Surcharges: true, CountsAll: true})
 	source := "local n = " + number + " local s, t, f = '1.5', {n,n,n,n,n,n,n,n}, function() end " +
-		"for i = 1, 1e9 do local _ = " + expression + " end"
+		"local cycle = {} cycle.a = cycle local deep = ('['):rep(1002) for i = 1, 1e9 do local _ = " + expression + " end"
 	p, err := m.Compile("", []byte(source))
 	if err != nil {
 		t.Fatal(expression, err)
@@ -26,6 +26,7 @@ func shortOperations() []string {
 	expressions := []string{
 		"s..n", "n" + strings.Repeat("..n", 20), "n^0.3", "1.1^n", "s+1", "{}", "{n,n,n}", "function() return n end",
 		"pcall(function() return t.x.y end)", "coroutine.wrap(f)()", "loadstring('')", "loadstring('(')",
+		"pcall(cjson.encode,cycle)", "pcall(cmsgpack.pack,cycle)", "pcall(cjson.decode,deep)",
 	}
 	for _, name := range libraryFunctions() {
 		for _, args := range []string{"", "s", "n", "n,n", "s,s", "s,'.',n", "'%.99f',n", "'d',n", "f", "t", "'ping',n"} {

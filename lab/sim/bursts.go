@@ -2,10 +2,10 @@ package sim
 
 import "math/rand/v2"
 
-// heavyScript counts 8 million steps, so the writes behind a few of them are postponed (fsm/burst.go). It takes
-// little time: the comparison of a string with itself is charged by its length.
+// heavyScript counts 8 million steps in a burst, so the writes behind a few of them are postponed (fsm/burst.go).
+// It takes little time: the comparison of a string with itself is charged by its length.
 var heavyScript = words("EVAL", `local s = ('x'):rep(2^19)
-for i = 1, 5000 do local _ = s == s end
+for i = 1, 500 do local _ = s == s end
 return redis.call('incr', KEYS[1])`, "1", "bursts")
 
 // addBursts makes a plan with a client that sends heavy scripts. The others send their commands closer together.

@@ -16,6 +16,9 @@ func jsonEncode(c *lua.Call) {
 	c.Push(e.value())
 }
 
+// nestingCharge is the cost of a table, in instructions. An error must unwind the frames of each.
+const nestingCharge = 40
+
 type jsonEncoder struct {
 	text
 	c *lua.Call
@@ -40,6 +43,7 @@ func (e *jsonEncoder) add(v lua.Value, depth int) {
 		}
 	case lua.KindTable:
 		depth++
+		e.m.ChargeMissed(nestingCharge)
 		if depth > min(jsonSetting(e.c, jsonEncodeDepth), maxJSONDepth) {
 			e.c.Errorf("Cannot serialise, excessive nesting (%d)", depth)
 		}
