@@ -40,7 +40,7 @@ func (n *node) openValues() (v *coldValues, err error) {
 	if v.Store, err = cold.Open(n.dir, options); err == nil {
 		v.Failed = func(err error) {
 			v.failure = err
-			n.w.Marks.ValueReadFailed.reachIf(errors.Is(err, errInjected))
+			n.w.Marks.ValueReadFailed.reachIf(errors.Is(err, errInjected) && !errors.Is(err, wal.ErrPoisoned))
 			n.w.Marks.ValueDamaged.reachIf(errors.As(err, new(*wal.CorruptError)))
 		}
 	}

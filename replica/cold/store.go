@@ -30,8 +30,8 @@ type Options struct {
 // Store has the cold values of one node. It is safe for concurrent use.
 type Store struct {
 	Files *valuefile.Files
-	// Failed is called for each read that has failed or is damaged, before the reader gets the error. Set it before
-	// other goroutines use the Store.
+	// Failed is called for each read that has failed or is damaged, before the reader gets the error. It is also
+	// called when a value is refused after a failed write. Set it before other goroutines use the Store.
 	Failed func(error)
 
 	options Options
@@ -148,6 +148,8 @@ func (v values) Append(b []byte) (fsm.Address, bool) {
 	e, ok := v.store.Files.Append(b)
 	if ok {
 		v.store.cache.put(v.key(fsm.Address(e)), b, keptUses-1)
+	} else if err := v.store.Files.Err(); err != nil { // the next Flush would tell it too late
+		v.store.Failed(err)
 	}
 	return fsm.Address(e), ok
 }

@@ -151,6 +151,16 @@ func (v *Files) Append(value []byte) (e Extent, ok bool) {
 
 func (v *Files) isTight() bool { return v.reserveBytes > 0 && v.roomBytes < 0 }
 
+// Err returns the error of the disk after which Append refuses all values, or nil.
+func (v *Files) Err() error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if errors.Is(v.err, wal.ErrClosed) {
+		return nil
+	}
+	return v.err
+}
+
 // IsFull reports whether Append refuses values until the disk has room.
 func (v *Files) IsFull() bool {
 	v.mu.Lock()
