@@ -85,8 +85,7 @@ func (s *executor) countBurst(c *Command, before usage, errText string) {
 	if m := &s.meters.writes; errText != "" && m.lastChargeSteps >= advanceSteps {
 		steps -= m.lastChargeSteps
 	}
-	steps = max(steps, s.budget.stepsTaken) - s.budget.stepsForfeited
-	steps += (luaWeight - 1) * s.budget.luaSteps
+	steps = max(steps, s.budget.stepsTaken) - s.budget.stepsForfeited + s.budget.burstSteps
 	readSteps := (after.coldReads - before.coldReads - freeColdReads) * fastestColdReadUs * fastestStepsPerUs
 	s.share.burstSteps += max(steps, readSteps, (after.filledBytes-before.filledBytes)/filledBytesPerStep)
 }

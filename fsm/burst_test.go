@@ -110,6 +110,36 @@ func TestABurstCountsTheReadsThatMayWaitForTheDisk(t *testing.T) {
 	}
 }
 
+func TestABurstCountsAWholeCompilationIfTheCacheMayLackIt(t *testing.T) {
+	const textBytes, wholeUs = 50_000, 50_000 / fastestStepsPerUs
+	padded := func(text string) string { return text + strings.Repeat(" ", textBytes-len(text)) }
+	library := padded("#!lua name=l\nredis.register_function('f', function() end)")
+	for name, test := range map[string]struct {
+		command     Command
+		others      int
+		countsWhole bool
+	}{
+		"a script":              {commandIn(0, "EVAL", padded("return 1"), "0"), 0, false},
+		"one of many":           {commandIn(0, "EVAL", padded("return 1"), "0"), 30, true},
+		"one with an error":     {commandIn(0, "EVAL", padded("("), "0"), 0, true},
+		"a function":            {commandIn(0, "FCALL", "f", "0"), 0, false},
+		"one beside much code":  {commandIn(0, "FCALL", "f", "0"), 30, true},
+		"one that loads slowly": {commandIn(0, "FCALL", "slow", "0"), 0, true},
+	} {
+		s := storeWithHeap(Config{}, 115, 0)
+		applyAlone(s, commandIn(0, "FUNCTION", "LOAD", library))
+		applyAlone(s, slowLibrary("slow"))
+		for i := range test.others {
+			applyAlone(s, commandIn(0, "SCRIPT", "LOAD", padded(fmt.Sprint("return -", i))))
+		}
+		s.burst = burst{}
+		reply := s.Apply(s.Index()+1, entryOf(1000, 1, test.command), nil)
+		if s.burst.queuedUs >= wholeUs != test.countsWhole {
+			t.Errorf("%s counts %d µs: %.80q", name, s.burst.queuedUs, reply)
+		}
+	}
+}
+
 // slowLibrary returns a library that takes almost cachedSteps to load.
 func slowLibrary(name string) Command {
 	code := "#!lua name=%s\nfor i = 1, 700000 do end " +

@@ -71,8 +71,12 @@ func (c *call) runScript(id []byte, text *keyspace.Record, keys, args [][]byte) 
 	c.countPreparation(text.Len(), isFirst)
 	s.meter.checkTextCopies(text)
 	p, err := s.compiler.program(c, id, text)
+	if err != nil || c.version == 0 { // the text is not stored, so it may be a new one each time
+		s.budget.burstSteps += int64(text.Len())
+	}
 	c.refuseOn(err)
 	if isNew {
+		s.countPossibleMiss(text.Len(), int64(2*text.Len()+p.MemoryBytes), s.compiledBound())
 		s.prepared(id, 2*text.Len()+p.MemoryBytes)
 		defer s.countCompiled(int64(2*text.Len()+p.MemoryBytes), int64(p.MemoryBytes))
 	}
@@ -190,7 +194,7 @@ func (h *scriptHost) countWork(b *budget, takenSteps, forfeitedSteps int64) {
 		forfeitedSteps = 0
 	}
 	b.stepsForfeited += forfeitedSteps
-	b.luaSteps += max(0, takenSteps-forfeitedSteps-h.calledSteps)
+	b.countLua(takenSteps - forfeitedSteps - h.calledSteps)
 }
 
 // maxIdleReply bounds the memory that is kept for the next reply.
@@ -535,6 +539,8 @@ func fcall(c *call) {
 	}
 	isNew := c.store.prepares(r.Bytes(), steps, libraryBytes)
 	if isNew {
+		c.store.countPossibleMiss(len(l.Code), libraryBytes, c.store.librariesBound())
+		c.store.budget.countLua(int64(c.stepsToLoad(l) - len(l.Code))) // a usual library executes almost nothing
 		defer c.store.countCompiled(libraryBytes, 0)
 	}
 	c.runIn(f.Flags, func(m *script.Machine, h script.Host) ([]byte, error) {
@@ -712,7 +718,7 @@ func (c *call) load(code []byte) *script.Library {
 	m.OnLoad(c.store.room.takeFunc)
 	l, err := m.LoadNew(bytes.Clone(code), c.level() >= levelMemoryPlan, c.store.loadBound())
 	c.store.budget.stepsTaken += m.LoadInstructions() / stepInstructions
-	c.store.budget.luaSteps += m.LoadInstructions() / stepInstructions
+	c.store.budget.countLua(m.LoadInstructions() / stepInstructions)
 	c.refuseOn(err)
 	if c.store.followsPlan() {
 		for _, f := range l.Functions { // each is stored with the name of its library

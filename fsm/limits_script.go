@@ -13,18 +13,21 @@ type budget struct {
 	stepsTaken int64
 	// stepsForfeited are those of stepsTaken for which no work was done, because a script met a limit.
 	stepsForfeited int64
-	// luaSteps are those of stepsTaken that Lua has executed itself, without the commands that it has called.
-	luaSteps   int64
+	// burstSteps count only in a burst. They are for work that may take much longer than its steps say.
+	burstSteps int64
 	ready      map[string]struct{} // scripts and libraries whose preparation was charged already
 	readyBytes int64               // the memory of these libraries
 }
 
 func (b *budget) begin() {
-	b.stepsTaken, b.stepsForfeited, b.luaSteps, b.readyBytes = 0, 0, 0, 0
+	b.stepsTaken, b.stepsForfeited, b.burstSteps, b.readyBytes = 0, 0, 0, 0
 	if len(b.ready) > 0 { // clear is a call even for an empty map
 		clear(b.ready)
 	}
 }
+
+// countLua gives their weight to steps that Lua has executed itself, and that have counted once already.
+func (b *budget) countLua(steps int64) { b.burstSteps += (luaWeight - 1) * max(0, steps) }
 
 func (b *budget) isEmpty() bool { return len(b.ready) == 0 }
 
@@ -41,6 +44,16 @@ func (c *call) countPreparation(steps int, isFirst bool) {
 	c.count(max(0, steps-cachedSteps))
 	if c.logged && c.level() >= levelMemoryPlan && isFirst {
 		c.count(min(steps, cachedSteps) / countedPart)
+	}
+}
+
+// countPossibleMiss makes a burst count the whole compilation of a text, unless the cache can keep all stored code.
+// The other code is taken to be like this one, which needs memoryBytes. maxBytes is the room in the cache.
+func (s *executor) countPossibleMiss(textBytes int, memoryBytes, maxBytes int64) {
+	const margin = 2
+	allTextBytes := margin * (s.code.Bytes() + int64(s.code.Len(scriptCode))*minProgramBytes)
+	if allTextBytes > maxProgramBytes || allTextBytes*memoryBytes/int64(max(1, textBytes)) > maxBytes {
+		s.budget.burstSteps += int64(textBytes)
 	}
 }
 

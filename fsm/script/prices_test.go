@@ -1,6 +1,7 @@
 package script
 
 import (
+	"math"
 	"runtime"
 	"strings"
 	"testing"
@@ -34,6 +35,30 @@ func shortOperations() []string {
 		}
 	}
 	return expressions
+}
+
+// A compilation counts its length, whatever the text is.
+func TestNoNumberIsMuchSlowerToCompileThanItsLength(t *testing.T) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	const textBytes, maxRatio, tries = 20_000, 20, 5
+	compileNs := func(number string) int64 {
+		source, bestNs := "return {"+strings.Repeat(number+",", textBytes/len(number+","))+"}", int64(math.MaxInt64)
+		for range tries {
+			startNs := threadNs()
+			if _, err := New(testLimits).Compile("", []byte(source)); err != nil {
+				t.Fatal(number, err)
+			}
+			bestNs = min(bestNs, threadNs()-startNs)
+		}
+		return bestNs
+	}
+	usualNs := compileNs("1")
+	for _, number := range []string{"9e308", "9e999", "1e-323", "1e-330", "1e23", "2.4703282292062327208e-324"} {
+		if ns := compileNs(number); ns > maxRatio*usualNs {
+			t.Errorf("%s takes %d times as long as 1", number, ns/usualNs)
+		}
+	}
 }
 
 // All nodes execute the instructions that the log admits, however long they take. So no operation may be much slower

@@ -3,6 +3,7 @@ package number
 import (
 	"errors"
 	"math"
+	"math/big"
 	"strconv"
 	"strings"
 )
@@ -60,10 +61,34 @@ func parseUnsigned(text string) (f float64, length int) {
 	}
 	n := digitsEnd(text, 0, isDigit, "eE")
 	if n > 0 {
-		f, _ = strconv.ParseFloat(text[:n], 64)
+		f = parseDecimal(text[:n])
 	}
 	return f, n
 }
+
+// parseDecimal rounds like strconv. That takes up to 100 µs for a number as short as 9e308, so a script full of them
+// would compile for minutes. A fraction takes a few µs. It is too slow only for numbers that strconv reads quickly for
+// their length: very long ones, and those far outside the range.
+func parseDecimal(text string) float64 {
+	const maxLength, lowestExponent = 800, -330
+	digits, exponent := text, 0
+	if at := strings.IndexAny(text, "eE"); at >= 0 {
+		digits = text[:at]
+		exponent, _ = strconv.Atoi(text[at+1:]) // outside its range the result is the nearest int
+	}
+	isUsual := len(digits) <= maxQuickDigits && -maxQuickExponent <= exponent && exponent <= maxQuickExponent
+	maxExponent := len(digits) - lowestExponent
+	if isUsual || len(text) > maxLength || exponent < -maxExponent || exponent > maxExponent {
+		f, _ := strconv.ParseFloat(text, 64)
+		return f
+	}
+	exact, _ := new(big.Rat).SetString(text)
+	f, _ := exact.Float64()
+	return f
+}
+
+// strconv is quick for numbers within these limits.
+const maxQuickDigits, maxQuickExponent = 19, 40
 
 // digitsEnd returns the end of a number whose digits begin at from: digits with at most one
 // point, then an optional exponent. It returns 0 if there is no digit.
@@ -147,10 +172,10 @@ func ParseBase(text string, base int) (float64, bool) {
 	return float64(n), true
 }
 
-// ParseCost estimates the time to read a number, in instructions of Lua. strconv needs its slow
-// algorithm for numbers with very many digits, and for those at the ends of the range.
+// ParseCost estimates the time to read a number, in instructions of Lua. It is longer for numbers with very many
+// digits, and for those at the ends of the range.
 func ParseCost[T string | []byte](text T) int {
-	const maxQuickDigits, slow = 19, 5000
+	const slow = 5000
 	digits, most := 0, maxQuickDigits
 	for i := range len(text) {
 		switch c := text[i]; {
