@@ -52,7 +52,7 @@ const (
 	ErrNoMemoryForRead   = "OOM The node has no memory for this read at the moment: try again, or read less at once" + notExecutedTail
 	ErrNoMemoryNow       = "OOM The node has too little memory at the moment: try again" + notExecutedTail
 	ErrNoDiskForRead     = "TRYAGAIN The disk is short, and this long read holds deleted files" + notExecutedTail
-	ErrClosedInQueue     = "TRYAGAIN The node is overloaded, and the client has hung up" + notExecutedTail
+	ErrClosedInQueue     = "TRYAGAIN The node is overloaded, and the client may have hung up" + notExecutedTail
 	ErrPipelineOverLimit = "TRYAGAIN An earlier command of the pipeline has passed a limit" + notExecutedTail
 
 	notExecutedTail = "; the command was not executed"

@@ -62,6 +62,8 @@ type shared struct {
 	awaitsLongEntry atomic.Bool
 	sessionBytes    atomic.Int64 // see suspectedBytes
 
+	resentSince atomic.Pointer[time.Time] // the beginning of a batch that was postponed as a whole, or nil
+
 	revoked atomic.Bool // see revoke
 	bcast   atomic.Bool // it uses CLIENT TRACKING with BCAST
 	// These stay true after the end of the subscriptions. See recheckSubscribers.
@@ -78,7 +80,7 @@ func newConn(s *Server, socket netpoll.Conn) *conn {
 	c.options, c.waitsSince = defaultOptions(), c.began
 	c.pipeline = pipeline{since: c.began, batch: machine.NewBatch(), lit: newLiterals()}
 	c.batch.Wake, c.batch.IsAbandoned = c.wake, c.isDead
-	c.batch.HasHungUp = socket.HasHungUp
+	c.batch.HasHungUp = c.mayHaveHungUp
 	c.permit, c.resume = &memory.Permit{}, func() {}
 	if waiter, ok := socket.(*netpoll.PolledConn); ok {
 		c.batch.Waiter, c.resume = waiter, waiter.Resume
@@ -213,7 +215,18 @@ func (c *conn) isDead() bool {
 
 // hasGivenUp reports whether the client has probably left during a wait.
 func (c *conn) hasGivenUp(began time.Time) bool {
-	return time.Since(began).Milliseconds() > machine.HungUpPatienceMs && c.socket.HasHungUp()
+	return time.Since(began).Milliseconds() > machine.HungUpPatienceMs && c.mayHaveHungUp()
+}
+
+func (c *conn) mayHaveHungUp() bool { return c.socket.HasHungUp() || c.mayHideHangUp() }
+
+// mayHideHangUp reports whether a client must count as gone, because its end could not arrive behind its unread input.
+// Only a reply would show that. Otherwise each client of a crowd that has left would get its long write, one after
+// another. A batch that was not postponed may wait behind such a write for any time.
+func (c *conn) mayHideHangUp() bool {
+	const patience, fullSocketBytes = 10 * time.Second, 16 << 10
+	since := c.resentSince.Load()
+	return since != nil && time.Since(*since) > patience && c.socket.Unread() >= fullSocketBytes
 }
 
 // pollOfCommand returns a function that reports whether nobody wants the reply of the current command any more. Any

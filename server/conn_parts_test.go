@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"net"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -397,6 +398,33 @@ func TestInvalidationsLeaveInAPauseBetweenParts(t *testing.T) {
 	}
 	s.other.do(t, "SET k 2")
 	awaitInvalidationOfK()
+}
+
+// The end of a connection cannot pass the bytes that the node has not read.
+func TestALargeWriteThatHasWaitedLongIsRefusedIfItsSocketIsFull(t *testing.T) {
+	const needsTrial = `EVAL "local s = ('x'):rep(2^19) for i = 1, 2000 do local _ = s == s end return 7" 0` + "\r\n"
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux tells what a socket has")
+	}
+	for _, test := range []struct {
+		waited      time.Duration
+		behindBytes int
+		want        string
+	}{
+		{time.Minute, 48 << 10, "-" + resp.ErrClosedInQueue + "\r\n"},
+		{time.Minute, 100, ":7\r\n"},
+		{-time.Hour, 48 << 10, ":7\r\n"},
+	} {
+		in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(2<<30, nil) })[0]
+		in.now = func() time.Time { return time.Now().Add(-test.waited) }
+		w := dial(t, "tcp", in.addr)
+		awaitField(t, w, "CONFIG GET maxmemory-pinned", fmt.Sprint(1<<30))
+		awaitField(t, w, "INFO raft", fmt.Sprint("raft_command_level:", fsm.HighestLevel))
+		w.send(t, needsTrial+encoded("ECHO", strings.Repeat("x", test.behindBytes)))
+		if got := w.reply(t); got != test.want {
+			t.Errorf("%+v: the reply is %.100q", test, got)
+		}
+	}
 }
 
 func TestOfABurstOnlyTheClientsThatWaitAreAllServed(t *testing.T) {

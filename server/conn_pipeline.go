@@ -253,10 +253,12 @@ func (c *conn) executeSome() error {
 	if c.sessionBytes.Load() > largeSessionBytes {
 		defer c.freeSessionIfClosed()()
 	}
+	defer c.resentSince.Store(nil)
 	for {
 		if err := c.server.node.Execute(b); err != nil || len(b.Commands) > 0 || b.IsNextSettled() {
 			return err
 		}
+		c.resentSince.Store(new(began))
 		b.Next()
 		if c.isDead() || c.hasGivenUp(began) {
 			b.Fail(resp.ErrClosedInQueue)

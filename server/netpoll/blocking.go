@@ -78,6 +78,9 @@ func (s *BlockingConn) TryWrite(b []byte, byOwner bool) int {
 // Unsent implements Conn.
 func (s *BlockingConn) Unsent() int { return s.writer.unsent() }
 
+// Unread implements Conn.
+func (s *BlockingConn) Unread() int { return s.writer.unread() }
+
 // HasHungUp implements Conn.
 func (s *BlockingConn) HasHungUp() bool { return s.writer.hasHungUp() }
 

@@ -8,7 +8,7 @@ import (
 
 // Conn reads and writes the bytes of one connection. One goroutine, the owner, reads. Only one
 // goroutine writes at a time.
-// Any goroutine may call Addrs, Wake, SetWriteDeadline, Unsent, HasHungUp and Close.
+// Any goroutine may call Addrs, Wake, SetWriteDeadline, Unsent, Unread, HasHungUp and Close.
 type Conn interface {
 	Addrs() Addrs
 
@@ -35,6 +35,8 @@ type Conn interface {
 	// Unsent returns how many written bytes still wait in the kernel, or 0 if the system does not say. It shows
 	// that a client reads long before a Write goes on.
 	Unsent() int
+	// Unread returns how many received bytes wait in the kernel, or 0 if the system does not say.
+	Unread() int
 	// HasHungUp reports whether the client has ended its input, also behind unread bytes. It may still wait for
 	// replies. On systems other than Linux, no hang-up is detected.
 	HasHungUp() bool

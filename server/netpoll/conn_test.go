@@ -217,6 +217,7 @@ func TestAHangUpShowsWithoutARead(t *testing.T) {
 		if c.HasHungUp() {
 			t.Error("the client is still there")
 		}
+		await.Until(t, "the unread bytes", func() bool { return c.Unread() == len("unread") })
 		_ = client.Close()
 		await.Until(t, "the hang-up", c.HasHungUp)
 	})

@@ -86,6 +86,11 @@ func (d *descriptor) unsent() int {
 	return bytes
 }
 
+func (d *descriptor) unread() int {
+	bytes, _ := d.use(unread)
+	return bytes
+}
+
 func (d *descriptor) endOutput() error {
 	_, err := d.use(func(fd int) (int, error) { return 0, unix.Shutdown(fd, unix.SHUT_WR) })
 	return err

@@ -13,4 +13,6 @@ func (*nonblockingWriter) descriptor() int { return -1 }
 
 func (*nonblockingWriter) unsent() int { return 0 }
 
+func (*nonblockingWriter) unread() int { return 0 }
+
 func (*nonblockingWriter) hasHungUp() bool { return false }

@@ -53,6 +53,14 @@ func (t *nonblockingWriter) unsent() (bytes int) {
 	return bytes
 }
 
+// unread may be called by any goroutine.
+func (t *nonblockingWriter) unread() (bytes int) {
+	if t.raw != nil {
+		_ = t.raw.Control(func(fd uintptr) { bytes, _ = unread(int(fd)) })
+	}
+	return bytes
+}
+
 // hasHungUp may be called by any goroutine.
 func (t *nonblockingWriter) hasHungUp() (has bool) {
 	if t.raw == nil {

@@ -266,6 +266,9 @@ func (s *PolledConn) SetWriteDeadline(until time.Time) error {
 // Unsent implements Conn.
 func (s *PolledConn) Unsent() int { return s.socket.unsent() }
 
+// Unread implements Conn.
+func (s *PolledConn) Unread() int { return s.socket.unread() }
+
 // HasHungUp implements Conn.
 func (s *PolledConn) HasHungUp() bool { return s.take(0)&(unusualInput|closed) != 0 }
 

@@ -24,6 +24,7 @@ func (*poller) close()                {}
 func (*descriptor) duplicate(*net.TCPConn) (int, error) { return 0, errors.ErrUnsupported }
 func (*descriptor) read([]byte) (int, error)            { return 0, errors.ErrUnsupported }
 func (*descriptor) write([]byte) (int, error)           { return 0, errors.ErrUnsupported }
+func (*descriptor) unread() int                         { return 0 }
 func (*descriptor) unsent() int                         { return 0 }
 func (*descriptor) endOutput() error                    { return errors.ErrUnsupported }
 func (*descriptor) close()                              {}

@@ -8,6 +8,12 @@ func unsent(fd int) (int, error) {
 	return int(n), err
 }
 
+// unread returns how many bytes of a socket have arrived and were not read.
+func unread(fd int) (int, error) {
+	n, err := unix.IoctlGetUint32(fd, unix.SIOCINQ)
+	return int(n), err
+}
+
 func hasHungUp(fd int) bool {
 	n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0)
 	return n > 0
