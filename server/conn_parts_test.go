@@ -168,9 +168,17 @@ func TestKillEndsAPipelineBetweenTwoParts(t *testing.T) {
 
 // Only a write to the socket shows that a client has closed both directions.
 func TestASlowPipelineEndsWhenItsClientIsGone(t *testing.T) {
+	for name, unreadBytes := range map[string]int{"its end arrives": 0, "a full socket hides its end": 64 << 20} {
+		t.Run(name, func(t *testing.T) { checkSlowPipelineEnds(t, unreadBytes) })
+	}
+}
+
+func checkSlowPipelineEnds(t *testing.T, unreadBytes int) {
 	const parts = 100 // they arrive with one read
 	s := newPartsScene(t, 1)
 	s.send(slices.Repeat([]string{"INCR n", `EVAL "while true do end" 0`}, parts), func() {
+		_ = s.client.SetWriteDeadline(time.Now().Add(time.Second))
+		_, _ = s.client.Write(make([]byte, unreadBytes)) // the socket takes only a part
 		s.client.Close()
 		began := time.Now()
 		await.Until(t, "the pipeline is slow", func() bool {

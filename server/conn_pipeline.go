@@ -139,7 +139,7 @@ func (c *conn) flushIfAny(class command.Class) {
 
 // nextPart prepares the commands that the node has postponed. It returns false if there are none, or if the
 // connection was closed. Long replies leave first, so that those of a whole pipeline need not fit into memory.
-// Replies also leave if the client may be gone. Only a write shows whether it has closed both directions.
+// Replies also leave if the pipeline is slow. Only a write shows for certain whether its client is gone.
 func (c *conn) nextPart() bool {
 	b := c.batch
 	if !b.HasNext() {
@@ -147,7 +147,7 @@ func (c *conn) nextPart() bool {
 	}
 	b.Reply = b.Reply[:0]
 	c.checkOutput(0)
-	if len(c.out) > maxIdleBytes || c.hasGivenUp(c.since) {
+	if len(c.out) > maxIdleBytes || time.Since(c.since).Milliseconds() > machine.HungUpPatienceMs {
 		if b.IsNextSettled() { // its views keep old pages and files while the client reads
 			defer c.server.node.LeaseView(c.kill)()
 		}
