@@ -83,6 +83,18 @@ func TestALaneDropsOldReadsOfClientsThatHaveHungUp(t *testing.T) {
 	}
 }
 
+// On a full node each read that begins may cost a garbage collection, and hundreds may wait.
+func TestALaneBeginsNoReadOfAClosedClient(t *testing.T) {
+	begun := 0
+	a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Beside: func(func() ApplyItem) { begun++ }})
+	b := batchOf("KEYS *")
+	b.IsAbandoned = func() bool { return true }
+	a.enter(&a.slow, b)
+	if begun > 0 || string(b.Reply) != "-"+resp.ErrClosedInQueue+"\r\n" {
+		t.Errorf("%d reads have begun, and the reply is %q", begun, b.Reply)
+	}
+}
+
 // The measured time of a long read is the time that it runs beside the applier.
 func TestLongReadsAreTimed(t *testing.T) {
 	nowNs := int64(0)
