@@ -147,7 +147,8 @@ func (c *conn) nextPart() bool {
 	}
 	b.Reply = b.Reply[:0]
 	c.checkOutput(0)
-	if len(c.out) > maxIdleBytes || time.Since(c.since).Milliseconds() > machine.HungUpPatienceMs {
+	isSlow := c.server.now().Sub(c.since).Milliseconds() > machine.HungUpPatienceMs
+	if len(c.out) > maxIdleBytes || isSlow {
 		if b.IsNextSettled() { // its views keep old pages and files while the client reads
 			defer c.server.node.LeaseView(c.kill)()
 		}

@@ -155,7 +155,9 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *machine.Batch) {
 
 func (o *oracle) read(n *node, b *machine.Batch) {
 	r, index := &n.reference, n.applier.Store().Index()
-	if n.values.fetching[b] {
+	_, hasFailed := b.Failure()
+	isDropped := hasFailed && b.IsAbandoned != nil && b.IsAbandoned() // its client is closed, and it has not begun
+	if n.values.fetching[b] || isDropped {
 		r.reads++
 		return
 	}

@@ -223,6 +223,9 @@ func (f *frontEnd) Recent() *replica.Status {
 // Fullness implements server.Node.
 func (f *frontEnd) Fullness() fsm.Fullness { return f.current.node.applier.Store().Fullness() }
 
+// LeaseView never stops a reader, because a simulated socket takes all replies at once.
+func (f *frontEnd) LeaseView(func()) (release func()) { return func() {} }
+
 // MemoryIsFull implements server.Node. The oracle for sessions does not know which commands a full
 // node refuses, so the data may grow beyond the limit.
 func (f *frontEnd) MemoryIsFull() bool { return false }

@@ -41,7 +41,7 @@ func (a *Applier) dropAbandoned() {
 		switch {
 		case isSettled(b.Commands):
 			return false
-		case b.isGivenUp(nowMs):
+		case b.isAbandoned(), b.isGivenUp(nowMs):
 			b.Fail(resp.ErrClosedInQueue)
 		case b.OnlyLog && isShort && b.waitedMs(nowMs) > maxShortConfirmMs:
 			b.Fail(resp.ErrNoMemoryNow)

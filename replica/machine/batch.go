@@ -120,7 +120,7 @@ const HungUpPatienceMs = 5000
 // isGivenUp reports whether a batch that has not begun may fail, because its client has probably left. Clients that
 // retry after a timeout would otherwise leave work for hours, and take all places of maxclients.
 func (b *Batch) isGivenUp(upMs int64) bool {
-	return b.isAbandoned() || b.waitedMs(upMs) > HungUpPatienceMs && b.HasHungUp != nil && b.HasHungUp()
+	return b.waitedMs(upMs) > HungUpPatienceMs && b.HasHungUp != nil && b.HasHungUp()
 }
 
 func (b *Batch) isAbandoned() bool { return b.IsAbandoned != nil && b.IsAbandoned() }

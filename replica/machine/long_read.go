@@ -154,6 +154,8 @@ func (a *Applier) nextLongRead(l *lane) {
 // reasonToCancel returns the error for a batch that should not begin, or "".
 func (a *Applier) reasonToCancel(b *Batch) (errText string) {
 	switch {
+	case b.isAbandoned(): // as pollOfRead would end it
+		return resp.ErrStopping
 	case b.isGivenUp(a.UpMs):
 		return resp.ErrClosedInQueue
 	case isSettled(b.Commands):

@@ -90,7 +90,7 @@ func TestALaneBeginsNoReadOfAClosedClient(t *testing.T) {
 	b := batchOf("KEYS *")
 	b.IsAbandoned = func() bool { return true }
 	a.enter(&a.slow, b)
-	if begun > 0 || string(b.Reply) != "-"+resp.ErrClosedInQueue+"\r\n" {
+	if begun > 0 || string(b.Reply) != "-"+resp.ErrStopping+"\r\n" {
 		t.Errorf("%d reads have begun, and the reply is %q", begun, b.Reply)
 	}
 }
