@@ -20,8 +20,7 @@ import (
 const (
 	// fastestStepsPerUs is about fifty times the usual speed.
 	fastestStepsPerUs = 500
-	// A step of Lua counts as luaWeight others. It is never fifty times as fast as usual, but a script can repeat the
-	// one operation whose price is twenty times too low.
+	// A step of Lua counts as luaWeight others. A script can repeat the one operation whose price is far too low.
 	luaWeight = 10
 	// New memory is filled with at most 2 GB/s. Its steps alone would allow thirty times as much. On a full node,
 	// each long reply also needs a read of the disk and a garbage collection.

@@ -188,7 +188,7 @@ type scriptHost struct {
 	meter         meter // of the command that the script calls
 }
 
-// countWork says who has used the steps that a script has taken.
+// countWork divides the steps of a script: those without work, those of its commands, and those of Lua itself.
 func (h *scriptHost) countWork(b *budget, takenSteps, forfeitedSteps int64) {
 	if h.meter.hasWorkedToLimit() {
 		forfeitedSteps = 0

@@ -26,7 +26,7 @@ func (b *budget) begin() {
 	}
 }
 
-// countLua gives their weight to steps that Lua has executed itself, and that have counted once already.
+// countLua applies luaWeight to steps that Lua has executed itself. The burst has counted them once already.
 func (b *budget) countLua(steps int64) { b.burstSteps += (luaWeight - 1) * max(0, steps) }
 
 func (b *budget) isEmpty() bool { return len(b.ready) == 0 }

@@ -220,9 +220,8 @@ func (c *conn) hasGivenUp(began time.Time) bool {
 
 func (c *conn) mayHaveHungUp() bool { return c.socket.HasHungUp() || c.mayHideHangUp() }
 
-// mayHideHangUp reports whether a client must count as gone, because its end could not arrive behind its unread input.
-// Only a reply would show that. Otherwise each client of a crowd that has left would get its long write, one after
-// another. A batch that was not postponed may wait behind such a write for any time.
+// mayHideHangUp reports whether a postponed batch has waited long while its socket is full. A FIN cannot pass unread
+// input, so the client may have left. Without this rule, the node would execute the long writes of all such clients.
 func (c *conn) mayHideHangUp() bool {
 	const patience, fullSocketBytes = 10 * time.Second, 16 << 10
 	since := c.resentSince.Load()

@@ -66,9 +66,8 @@ func parseUnsigned(text string) (f float64, length int) {
 	return f, n
 }
 
-// parseDecimal rounds like strconv. That takes up to 100 µs for a number as short as 9e308, so a script full of them
-// would compile for minutes. A fraction takes a few µs. It is too slow only for numbers that strconv reads quickly for
-// their length: very long ones, and those far outside the range.
+// parseDecimal rounds like strconv. strconv needs up to 100 µs for a short number such as 9e308, and big.Rat needs a
+// few. So strconv reads only usual numbers, very long ones, and those far outside the range.
 func parseDecimal(text string) float64 {
 	const maxLength, lowestExponent = 800, -330
 	digits, exponent := text, 0
