@@ -9,6 +9,9 @@ import (
 
 // Semaphore limits bytes in flight. It only delays, and serves its clients in order.
 //
+// A queue may hold minutes of work for clients that have left, and TCP hides that behind their unread bytes. So while
+// the first waiter is stale, every second turn goes to the newest one (adaptive LIFO). The old ones still advance.
+//
 // Nobody knows the length of a request before it has arrived. If all requests waited for each other in their middle,
 // none would end. So a permit may grow whenever the others are within the capacity. That is always true for the one
 // that grew last.
@@ -30,12 +33,17 @@ type Semaphore struct {
 	waiters   list.List // of *Permit
 	isTicking bool
 	stalled   time.Duration // how long clients have waited since the last Release
+
+	clock         time.Duration // advances while somebody waits
+	isNewestsTurn bool
 }
 
 const (
 	leaseTicks = 4
 	// maxStall is the time after which nobody waits for slow clients any more.
 	maxStall = 5 * time.Second
+	// staleAfter is the wait after which a client has probably given up. It is the timeout of most libraries.
+	staleAfter = 5 * time.Second
 )
 
 // NewSemaphore returns a Semaphore whose capacity may change.
@@ -51,6 +59,7 @@ type Permit struct {
 	// Guarded by semaphore.mu:
 	bytes, wantedBytes   int64
 	place                *list.Element // among the waiters, or nil
+	queuedAt             time.Duration // see Semaphore.clock
 	wake                 func()
 	ageTicks             int
 	isExpired, isRenewed bool
@@ -78,9 +87,9 @@ func (p *Permit) Request(s *Semaphore, bytes int, wake func()) (isGranted bool) 
 	case s.hasRoomFor(p) && (hasBegun || s.waiters.Len() == 0):
 		s.grant(p)
 	case hasBegun: // its end frees memory
-		p.place = s.waiters.PushFront(p)
+		p.place, p.queuedAt = s.waiters.PushFront(p), s.clock
 	default:
-		p.place = s.waiters.PushBack(p)
+		p.place, p.queuedAt = s.waiters.PushBack(p), s.clock
 	}
 	s.tickLater()
 	return p.place == nil
@@ -159,6 +168,15 @@ func (s *Semaphore) revoke(p *Permit) {
 
 func (s *Semaphore) firstWaiter() *Permit { return s.waiters.Front().Value.(*Permit) }
 
+// nextWaiter prefers the first one if only that has room, because then its end makes the room for others.
+func (s *Semaphore) nextWaiter() *Permit {
+	first, newest := s.firstWaiter(), s.waiters.Back().Value.(*Permit)
+	if s.isNewestsTurn && s.clock-first.queuedAt > staleAfter && s.hasRoomFor(newest) {
+		return newest
+	}
+	return first
+}
+
 func (s *Semaphore) endWait(p *Permit) {
 	s.waiters.Remove(p.place)
 	p.place = nil
@@ -168,10 +186,11 @@ func (s *Semaphore) endWait(p *Permit) {
 // grantWaiters leaves them to a later tick during a shortage, because each would take new memory.
 func (s *Semaphore) grantWaiters() {
 	for s.waiters.Len() > 0 && s.heap.Shortage() == nil {
-		p := s.firstWaiter()
+		p := s.nextWaiter()
 		if !s.hasRoomFor(p) {
 			return
 		}
+		s.isNewestsTurn = !s.isNewestsTurn
 		s.grant(p)
 		s.endWait(p)
 	}
@@ -191,6 +210,7 @@ func (s *Semaphore) tick() {
 	defer s.mu.Unlock()
 	s.isTicking = false
 	defer s.tickLater()
+	s.clock += s.LeaseTime / leaseTicks
 	if s.heap.Shortage() != nil { // the holders wait for the node
 		return
 	}

@@ -111,15 +111,54 @@ func TestSlowWorkLetsNoCrowdIn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, began := NewHeap(0, nil).NewSemaphore(time.Second, func() int64 { return 100 }), time.Now()
 		s.IsForWork = true
-		permits := make([]Permit, 20)
-		for i := range permits {
-			go permits[i].Acquire(s, 500, nil)
-			synctest.Wait()
+		var clients sync.WaitGroup
+		for range 21 {
+			clients.Go(func() { new(Permit).Acquire(s, 500, nil) })
 		}
-		var last Permit
-		last.Acquire(s, 500, nil)
+		clients.Wait()
 		if waited := time.Since(began); waited != 20*time.Second {
 			t.Errorf("the last one waits %v, want one lease for each before it", waited)
 		}
+	})
+}
+
+// The crowd may have left long ago. The new clients never pause, and still the crowd needs only twice its time.
+func TestNewClientsAndAStaleCrowdTakeTurns(t *testing.T) {
+	const crowdClients, turn = 1000, time.Second / 10
+	synctest.Test(t, func(t *testing.T) {
+		s, began := NewHeap(0, nil).NewSemaphore(time.Second, func() int64 { return 100 }), time.Now()
+		work := func() (waited time.Duration) {
+			var permit Permit
+			defer permit.Release()
+			asked := time.Now()
+			permit.Acquire(s, 500, nil)
+			<-time.After(turn)
+			return time.Since(asked) - turn
+		}
+		var crowd, others sync.WaitGroup
+		for range crowdClients {
+			crowd.Go(func() { work() })
+		}
+		synctest.Wait()
+		if waited := work(); waited < staleAfter || waited > staleAfter+time.Second {
+			t.Errorf("a client behind a new crowd waits %v, want a little more than %v", waited, staleAfter)
+		}
+		if waited := work(); waited > 2*turn {
+			t.Errorf("a client behind a stale crowd waits %v", waited)
+		}
+		busy, stop := context.WithTimeout(t.Context(), time.Hour)
+		for range 3 {
+			others.Go(func() {
+				for busy.Err() == nil {
+					work()
+				}
+			})
+		}
+		crowd.Wait()
+		if took := time.Since(began); took > 2*crowdClients*turn {
+			t.Errorf("the crowd takes %v", took)
+		}
+		stop()
+		others.Wait()
 	})
 }
