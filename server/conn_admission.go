@@ -8,7 +8,6 @@ import (
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/replica/changes"
-	"redoubt/replica/machine"
 	"redoubt/replica/memory"
 )
 
@@ -144,6 +143,7 @@ func (c *conn) raisePermit(bytes int, isComplete bool) {
 }
 
 // acquire returns when the connection has the permit, or is dead. Thousands may wait, so it needs no new goroutine.
+// After a long wait, it closes a client that has hung up. The work for a crowd of these would take minutes.
 func (c *conn) acquire(p *memory.Permit, s *memory.Semaphore, bytes int) (waited time.Duration) {
 	if p.Request(s, bytes, c.resume) {
 		return 0
@@ -156,20 +156,18 @@ func (c *conn) acquire(p *memory.Permit, s *memory.Semaphore, bytes int) (waited
 	for !c.isDead() && !p.Request(s, bytes, c.resume) {
 		c.batch.Waiter.Await()
 	}
+	if c.phase != inExec && c.hasGivenUp(began) {
+		c.kill()
+	}
 	c.server.heap.Allocated(handlerBytes) // the waits of a crowd may end together
 	c.awaitHeap()
 	return time.Since(began)
 }
 
-// admitWork waits for a new permit and for the heap, unless the connection is dead. A client that has hung up gets
-// no report after a long wait, because a crowd of these would keep the others waiting for minutes.
+// admitWork waits for a new permit and for the heap, unless the connection is dead.
 func (c *conn) admitWork(s *memory.Semaphore, bytes int) *memory.Permit {
 	permit := &memory.Permit{}
-	waited := c.acquire(permit, s, bytes)
-	isLateReport := s == c.server.admission.reports && waited.Milliseconds() > machine.HungUpPatienceMs
-	if isLateReport && c.phase != inExec && c.socket.HasHungUp() {
-		c.kill()
-	}
+	c.acquire(permit, s, bytes)
 	c.awaitHeap()
 	c.server.heap.Allocated(bytes)
 	return permit

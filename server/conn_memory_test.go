@@ -418,21 +418,39 @@ func awaitMaxMemory(t *testing.T, c *resp.Client) {
 	await.Until(t, "maxmemory is in the log", func() bool { return do(t, c, "CONFIG GET maxmemory").Array[1].Str != "0" })
 }
 
-func TestAClientThatHasLeftGetsNoReportAfterALongWait(t *testing.T) {
+func TestAClientThatHasLeftIsClosedAfterALongWaitForAPermit(t *testing.T) {
 	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 1 << 20} })
-	var busy memory.Permit
-	busy.Acquire(in.admission.reports, 1<<30, nil)
-	busy.SetBusy(true)
-	gone, patient := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
-	gone.send(t, "CLIENT LIST\r\n")
-	patient.send(t, "CLIENT LIST\r\n")
-	if err := gone.Conn.(*net.TCPConn).CloseWrite(); err != nil {
-		t.Fatal(err)
+	a := &in.admission
+	for _, s := range []*memory.Semaphore{a.short, a.medium, a.long, a.reports, a.handlers} {
+		var busy memory.Permit
+		busy.Acquire(s, 1<<30, nil)
+		busy.SetBusy(true)
+		time.AfterFunc(2*machine.HungUpPatienceMs*time.Millisecond, busy.Release)
 	}
-	time.AfterFunc(2*machine.HungUpPatienceMs*time.Millisecond, busy.Release)
-	if got, ofPatient := gone.closed(t), patient.reply(t); got != "" || !strings.Contains(ofPatient, "addr=") {
-		t.Errorf("the client that has left gets %.40q, and the other one %.40q", got, ofPatient)
+	tests := []struct {
+		name, request, wantOfPatient string
+		gone, patient                *wire
+	}{
+		{name: "a report", request: "CLIENT LIST", wantOfPatient: "addr="},
+		{name: "a handler", request: "CONFIG RESETSTAT", wantOfPatient: "+OK"},
+		{name: "a long value", request: "SET k " + strings.Repeat("v", 3000), wantOfPatient: "+OK"},
+		{name: "many arguments", request: "EXISTS" + strings.Repeat(" a", 1500), wantOfPatient: ":0"},
+	}
+	for i := range tests {
+		test := &tests[i]
+		test.gone, test.patient = dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+		test.gone.send(t, test.request+"\r\n")
+		test.patient.send(t, test.request+"\r\n")
+		if err := test.gone.Conn.(*net.TCPConn).CloseWrite(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, test := range tests {
+		got, ofPatient := test.gone.closed(t), test.patient.reply(t)
+		if got != "" || !strings.Contains(ofPatient, test.wantOfPatient) {
+			t.Errorf("%s: the client that has left gets %.40q, and the other one %.40q", test.name, got, ofPatient)
+		}
 	}
 }
 
