@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -178,7 +179,12 @@ func TestAStalledExportEndsBeforeWritesAreRefused(t *testing.T) {
 	check(t, export.Flush())
 	_, err := export.ReceiveLine()
 	check(t, err)
-	pipelined(t, writer, 10_000, set)
+	pipelined(t, writer, 10_000, func(i int) ([]string, string) {
+		if i%200 == 0 { // on a slow machine, the timer for silent clients would end the export first
+			_, _ = io.CopyN(io.Discard, export.Raw(), 256<<10) // it fails after the end of the export
+		}
+		return set(i)
+	})
 	if !strings.Contains(n.logText(), "because it holds deleted files") {
 		t.Error("the export was not ended")
 	}
