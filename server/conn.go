@@ -80,7 +80,7 @@ func newConn(s *Server, socket netpoll.Conn) *conn {
 	c.options, c.waitsSince = defaultOptions(), c.began
 	c.pipeline = pipeline{since: c.began, batch: machine.NewBatch(), lit: newLiterals()}
 	c.batch.Wake, c.batch.IsAbandoned = c.wake, c.isDead
-	c.batch.HasHungUp = c.mayHaveHungUp
+	c.batch.HasHungUp, c.batch.CloseIfGone = c.mayHaveHungUp, c.closeIfGone
 	c.permit, c.resume = &memory.Permit{}, func() {}
 	if waiter, ok := socket.(*netpoll.PolledConn); ok {
 		c.batch.Waiter, c.resume = waiter, waiter.Resume
@@ -220,12 +220,25 @@ func (c *conn) hasGivenUp(began time.Time) bool {
 
 func (c *conn) mayHaveHungUp() bool { return c.socket.HasHungUp() || c.mayHideHangUp() }
 
-// mayHideHangUp reports whether a postponed batch has waited long while its socket is full. A FIN cannot pass unread
-// input, so the client may have left. Without this rule, the node would execute the long writes of all such clients.
+// mayHideHangUp reports whether a postponed batch has waited long while its socket is full. Without this rule, the node
+// would execute the long writes of all clients that have left such a socket.
 func (c *conn) mayHideHangUp() bool {
-	const patience, fullSocketBytes = 10 * time.Second, 16 << 10
+	const patience = 10 * time.Second
 	since := c.resentSince.Load()
-	return since != nil && time.Since(*since) > patience && c.socket.Unread() >= fullSocketBytes
+	return since != nil && time.Since(*since) > patience && c.hasFullSocket()
+}
+
+// hasFullSocket reports whether the client may have left unnoticed. A FIN cannot pass unread input.
+func (c *conn) hasFullSocket() bool {
+	const fullSocketBytes = 16 << 10
+	return c.socket.Unread() >= fullSocketBytes
+}
+
+// closeIfGone implements machine.Batch.CloseIfGone.
+func (c *conn) closeIfGone() {
+	if c.socket.HasHungUp() || c.hasFullSocket() {
+		c.kill()
+	}
 }
 
 // pollOfCommand returns a function that reports whether nobody wants the reply of the current command any more. Any

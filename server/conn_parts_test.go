@@ -16,6 +16,7 @@ import (
 	"redoubt/replica/machine"
 	"redoubt/replica/memory"
 	"redoubt/resp"
+	"redoubt/server/config"
 )
 
 // These commands count many steps, but take little time.
@@ -189,6 +190,50 @@ func checkSlowPipelineEnds(t *testing.T, unreadBytes int) {
 	if got := s.other.do(t, "INCRBY n 0"); got == fmt.Sprintf(":%d\r\n", parts) {
 		t.Error("all parts were executed")
 	}
+}
+
+func TestAReadThatBlocksOthersEndsIfItsClientMayHaveLeft(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux tells what a socket has")
+	}
+	for _, test := range []struct {
+		unreadBytes       int
+		hangsUp, isClosed bool
+	}{{100, false, false}, {100, true, true}, {32 << 10, false, true}} {
+		batches, goOn := make(chan *machine.Batch), make(chan struct{})
+		in := startNodes(t, 1, func(v *config.Settings) { v.EventLoops = 0 }, func(*replica.Config) {},
+			func(n Node) Node { return shownKeys{n, batches, goOn} })[0]
+		w := dial(t, "tcp", in.addr)
+		w.send(t, "KEYS *\r\n")
+		b, c := <-batches, in.connections()[0]
+		w.send(t, strings.Repeat("x", test.unreadBytes))
+		if test.hangsUp {
+			_ = w.Conn.(*net.TCPConn).CloseWrite()
+		}
+		await.Until(t, "the input arrives", func() bool {
+			return c.socket.Unread() == test.unreadBytes && c.socket.HasHungUp() == test.hangsUp
+		})
+		b.CloseIfGone()
+		if c.isDead() != test.isClosed {
+			t.Errorf("%+v: the client is closed is %t", test, c.isDead())
+		}
+		close(goOn)
+	}
+}
+
+// shownKeys shows each batch of KEYS before it executes it.
+type shownKeys struct {
+	Node
+	batches chan<- *machine.Batch
+	goOn    <-chan struct{}
+}
+
+func (n shownKeys) Execute(b *machine.Batch) error {
+	if len(b.Commands) > 0 && b.Commands[0].Spec != nil && b.Commands[0].Spec.Name == "keys" {
+		n.batches <- b
+		<-n.goOn
+	}
+	return n.Node.Execute(b)
 }
 
 // A lost view would keep old data for ever.

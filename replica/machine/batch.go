@@ -37,6 +37,8 @@ type Batch struct {
 	IsAbandoned func() bool
 	// HasHungUp is netpoll.Conn.HasHungUp, or nil.
 	HasHungUp func() bool
+	// CloseIfGone closes the connection if its client may have left. Any goroutine may call it. It may be nil.
+	CloseIfGone func()
 	// Waiter is set if the connection is in an event loop. It must not change.
 	Waiter Waiter
 	// Wait is set if the last command is blocked and has no reply yet. It is valid after Execute.

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"slices"
 
 	"redoubt/fsm"
@@ -14,6 +15,9 @@ import (
 // Long reads run in two lanes, because more would use all processors. The slow lane takes any read. While it
 // is busy, a read first tries the fast lane. There it has few steps, but copying its reply is free. So a large
 // GET does not wait for a script that never ends.
+//
+// A queue may hold hours of reads whose clients have left, and a full socket hides that. So a stale queue serves its
+// oldest and its newest read in turns, as memory.Semaphore does. And a read that blocks others must have a client.
 
 // fastLaneSteps is about 50 ms of work.
 const fastLaneSteps = 500_000
@@ -21,13 +25,18 @@ const fastLaneSteps = 500_000
 // After oldReadMs, the view of a read may hold many pages that the state has replaced.
 const oldReadMs = 1000
 
+// contendedPatienceMs is the age from which a read needs a client if it blocks others. See Batch.CloseIfGone.
+const contendedPatienceMs = 2 * HungUpPatienceMs
+
 // lane runs one long read at a time.
 type lane struct {
-	queue  []*Batch // that have not started
-	isBusy bool
-	kill   chan struct{} // ends the script of the read that runs; nil if it has none
+	queue     []*Batch // that have not started
+	isBusy    bool
+	kill      chan struct{} // ends the script of the read that runs; nil if it has none
+	contended chan struct{} // has a token if others wait for the read that runs
 
 	hasNoMoreRoom bool // no more values can give way to the next read
+	isNewestsTurn bool
 }
 
 // endRead reports that a lane is free.
@@ -107,9 +116,10 @@ func (a *Applier) enter(l *lane, b *Batch) {
 	a.nextLongRead(l)
 }
 
-// nextLongRead starts the oldest read of a lane if none is running. It reads the current state, which is
+// nextLongRead starts the first read of a lane if none is running. It reads the current state, which is
 // at least as new as the read requires.
 func (a *Applier) nextLongRead(l *lane) {
+	defer l.noteContention()
 	if l.isBusy || a.fast.isBusy && a.store.DefragWaits() { // or the views of both lanes could overlap for ever
 		return
 	}
@@ -127,14 +137,14 @@ func (a *Applier) nextLongRead(l *lane) {
 	b := l.next()
 	view, seed := a.store.ViewFor(b.Commands), a.seed
 	a.store.KeepScriptsOf(b.Commands) // an EVALSHA_RO may follow the reply at once
-	l.isBusy = true
+	l.isBusy, l.contended = true, make(chan struct{}, 1)
 	limits := fsm.ReadLimits{Steps: fsm.AllSteps, NeedsRoom: !l.hasNoMoreRoom}
 	if l == &a.fast {
 		limits = fsm.ReadLimits{Steps: fastLaneSteps, RepliesAreFree: true}
 	} else if slices.ContainsFunc(b.Commands, func(c fsm.Command) bool { return c.RunsScripts() }) {
 		l.kill = make(chan struct{}, 1)
 	}
-	view.OnPoll(a.pollOfRead(b, l.kill))
+	view.OnPoll(a.pollOfRead(b, l.kill, l.contended))
 	noteEnd := a.hooks.BeginLongRead()
 	a.hooks.Beside(func() ApplyItem {
 		defer noteEnd()
@@ -194,14 +204,37 @@ func (l *lane) next() *Batch {
 	return b
 }
 
+func (l *lane) noteContention() {
+	if l.isBusy && len(l.queue) > 0 && len(l.contended) == 0 {
+		l.contended <- struct{}{}
+	}
+}
+
+// takeTurns moves the newest read to the front of a stale queue, every second time. That need not be the last one,
+// because old reads still arrive from other queues.
+func (l *lane) takeTurns(upMs int64) {
+	l.isNewestsTurn = !l.isNewestsTurn
+	if !l.isNewestsTurn || len(l.queue) == 0 || l.queue[0].waitedMs(upMs) <= HungUpPatienceMs {
+		return
+	}
+	newest := slices.MinFunc(l.queue, func(a, b *Batch) int { return cmp.Compare(a.waitedMs(upMs), b.waitedMs(upMs)) })
+	copy(l.queue[1:], l.queue[:slices.Index(l.queue, newest)])
+	l.queue[0] = newest
+}
+
 // pollOfRead returns the function that ends a long read which nobody wants any more.
-func (a *Applier) pollOfRead(b *Batch, kill <-chan struct{}) func(inScript bool) {
+func (a *Applier) pollOfRead(b *Batch, kill, contended <-chan struct{}) func(inScript bool) {
 	beganMs := a.hooks.NowMs()
 	return func(inScript bool) {
+		nowMs := a.hooks.NowMs()
+		blocksOthers := len(contended) > 0 && nowMs-beganMs > oldReadMs
+		if blocksOthers && b.waitedMs(nowMs) > contendedPatienceMs && b.CloseIfGone != nil {
+			b.CloseIfGone()
+		}
 		if a.hooks.IsStopping() || b.isAbandoned() {
 			panic(fsm.Interruption(resp.ErrStopping))
 		}
-		if errText := a.reasonToEndView(a.hooks.NowMs() - beganMs); errText != "" {
+		if errText := a.reasonToEndView(nowMs - beganMs); errText != "" {
 			panic(fsm.Interruption(errText))
 		}
 		if inScript && len(kill) > 0 {
@@ -230,7 +263,9 @@ func (a *Applier) endRead(end *endRead) {
 	end.lane.isBusy, end.lane.kill, end.lane.hasNoMoreRoom = false, nil, false
 	switch {
 	case end.tooLong == nil:
+		end.lane.takeTurns(a.UpMs)
 	case end.lane == &a.fast:
+		a.fast.takeTurns(a.UpMs)
 		a.enter(&a.slow, end.tooLong)
 	default: // It has found no room. Pages can give way only now, because its view had them.
 		a.slow.hasNoMoreRoom = !a.store.GiveWay(end.view.WantedBytes())

@@ -5,6 +5,7 @@ import (
 	"crypto/sha1"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -305,6 +306,68 @@ func TestReadsBetweenWritesGiveUpTheirViews(t *testing.T) {
 		}
 		if string(b.Reply) != ":1\r\n"+test.want+"\r\n:2\r\n" || store.HoldsViews() || err != nil {
 			t.Errorf("%+v: %q, %v", test, b.Reply, err)
+		}
+	}
+}
+
+func TestOnlyAnOldReadThatBlocksOthersNeedsAClient(t *testing.T) {
+	const endless, short = "EVAL_RO while(1)do--[[]]end 0", "EVAL_RO for--[[]]i=1,3e6--[[]]do--[[]]end 0"
+	for _, test := range []struct {
+		name, line            string
+		queuedMs, endsAfterMs int64
+		othersWait, isClosed  bool
+	}{
+		{"it blocks others", endless, contendedPatienceMs, 2 * oldReadMs, true, true},
+		{"it has run for long, and blocks others", endless, 0, 2 * contendedPatienceMs, true, true},
+		{"nobody waits", endless, contendedPatienceMs, 2 * oldReadMs, false, false},
+		{"it is young", endless, 0, contendedPatienceMs, true, false},
+		{"it is quick", short, contendedPatienceMs, oldReadMs, true, false},
+	} {
+		l, nowMs, isClosed := newLanes(t), int64(0), false
+		b := l.begin(test.line)
+		b.QueuedMs, b.CloseIfGone = test.queuedMs, func() { isClosed = true }
+		b.IsAbandoned = func() bool { return isClosed || nowMs >= test.endsAfterMs }
+		if test.othersWait {
+			l.begin(endless)
+			l.round(l.beside[1]()) // it leaves the fast lane
+		}
+		l.hooks.NowMs = func() int64 { nowMs += oldReadMs / 4; return nowMs }
+		l.beside[0]()
+		if isClosed != test.isClosed {
+			t.Errorf("%s: the client is closed is %t", test.name, isClosed)
+		}
+	}
+}
+
+// The old reads need not be in the order of their age.
+func TestAStaleLaneServesItsOldestAndNewestReadInTurns(t *testing.T) {
+	for _, test := range []struct {
+		queuedMs []int64
+		want     string
+	}{
+		{[]int64{4000, 3000, 2000, 1000}, "[0 1 2 3]"},
+		{[]int64{9000, 8000, 7000, 0, 6000, 9000}, "[3 0 4 1 2 5]"},
+	} {
+		l := newLanes(t)
+		l.MaxReadSteps = 0
+		l.begin("KEYS *") // the slow lane
+		l.begin("KEYS *") // the fast lane
+		var batches []*Batch
+		for _, queuedMs := range test.queuedMs {
+			batches = append(batches, l.begin("KEYS *"))
+			batches[len(batches)-1].QueuedMs = queuedMs
+		}
+		var order []int
+		for run := 1; run < len(l.beside); run++ {
+			l.round(l.beside[run]())
+			for i, b := range batches {
+				if b.Answered() && !slices.Contains(order, i) {
+					order = append(order, i)
+				}
+			}
+		}
+		if got := fmt.Sprint(order); got != test.want {
+			t.Errorf("after waits of %v ms the order is %s, want %s", test.queuedMs, got, test.want)
 		}
 	}
 }
