@@ -16,7 +16,7 @@ type Pool struct {
 	Grace time.Duration
 
 	mu   sync.Mutex
-	kept int
+	kept list.List // of *Slot, the oldest first
 	idle list.List // of *Slot, the oldest first
 }
 
@@ -27,7 +27,7 @@ type Slot struct {
 	close func()
 
 	// Guarded by pool.mu:
-	kept  bool
+	kept  *list.Element // nil if the slot is idle or lost
 	idle  *list.Element // nil if the slot is kept or lost
 	since time.Time
 }
@@ -37,14 +37,14 @@ type Slot struct {
 // its slot; it must not wait for the goroutine of the connection.
 func (p *Pool) Enter(limit int, close func()) *Slot {
 	p.mu.Lock()
-	if oldest := p.oldest(); oldest != nil && p.kept+p.idle.Len() >= limit {
+	if oldest := p.oldest(); oldest != nil && p.kept.Len()+p.idle.Len() >= limit {
 		wait := p.Grace - time.Since(oldest.since)
 		p.mu.Unlock()
 		time.Sleep(wait)
 		p.mu.Lock()
 	}
 	var oldest *Slot
-	if p.kept+p.idle.Len() >= limit {
+	if p.kept.Len()+p.idle.Len() >= limit {
 		oldest = p.oldest()
 		if oldest == nil {
 			p.mu.Unlock()
@@ -65,7 +65,7 @@ func (p *Pool) Enter(limit int, close func()) *Slot {
 func (p *Pool) EnterIfFree(limit int, close func()) *Slot {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.kept+p.idle.Len() >= limit {
+	if p.kept.Len()+p.idle.Len() >= limit {
 		return nil
 	}
 	slot := &Slot{pool: p, close: close}
@@ -87,11 +87,26 @@ func (p *Pool) CloseOldest() bool {
 	return oldest != nil
 }
 
+// CloseKeptAbove closes the newest kept connections, until at most limit are left.
+func (p *Pool) CloseKeptAbove(limit int) {
+	var excess []*Slot
+	p.mu.Lock()
+	for p.kept.Len() > limit {
+		newest := p.kept.Back().Value.(*Slot)
+		newest.remove()
+		excess = append(excess, newest)
+	}
+	p.mu.Unlock()
+	for _, slot := range excess {
+		slot.close()
+	}
+}
+
 // Kept returns the number of kept slots.
 func (p *Pool) Kept() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.kept
+	return p.kept.Len()
 }
 
 func (p *Pool) oldest() *Slot {
@@ -109,12 +124,11 @@ func (s *Slot) Keep(limit int) bool {
 	}
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
-	if s.idle != nil && s.pool.kept < limit {
+	if s.idle != nil && s.pool.kept.Len() < limit {
 		s.remove()
-		s.kept = true
-		s.pool.kept++
+		s.kept = s.pool.kept.PushBack(s)
 	}
-	return s.kept
+	return s.kept != nil
 }
 
 // Idle makes the connection the youngest idle one.
@@ -144,13 +158,13 @@ func (s *Slot) queue() { s.idle, s.since = s.pool.idle.PushBack(s), time.Now() }
 // remove returns false if the slot was lost already.
 func (s *Slot) remove() bool {
 	switch {
-	case s.kept:
-		s.pool.kept--
+	case s.kept != nil:
+		s.pool.kept.Remove(s.kept)
 	case s.idle != nil:
 		s.pool.idle.Remove(s.idle)
 	default:
 		return false
 	}
-	s.kept, s.idle = false, nil
+	s.kept, s.idle = nil, nil
 	return true
 }

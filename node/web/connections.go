@@ -201,12 +201,15 @@ func (s *Server) connState(nc net.Conn, state http.ConnState) {
 	}
 }
 
-// closeUnsafe closes the connections that serve no admitted request, when the heap is exhausted.
-func (s *Server) closeUnsafe() {
+// letGoOfMemory is called when the heap is exhausted. It closes the connections that serve no admitted request. The
+// others keep their share. Hundreds of requests that wait for memory would otherwise hold that memory themselves.
+func (s *Server) letGoOfMemory() {
 	open := s.openConns.Load()
 	for open > MaxConns-maxAuthorized && s.slots.CloseOldest() { // the newest ones may be probes
 		open--
 	}
+	shareBytes := s.config.Server.Heap().InFlightBytes() / 2 // the other half is for their buffers
+	s.slots.CloseKeptAbove(int(shareBytes / connectionBytes))
 }
 
 // keepOpen protects the connection until the request is answered.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"redoubt/internal/await"
+	"redoubt/replica/memory"
 	"redoubt/server/config"
 )
 
@@ -96,6 +97,28 @@ func TestSlowClientsDoNotSilenceProbes(t *testing.T) {
 		c.Close()
 	}
 	await.Until(t, "the places are free", func() bool { return p.slots.Kept() == 0 })
+}
+
+func TestAnExhaustedHeapClosesTheNewestRequestsBeyondTheirShare(t *testing.T) {
+	t.Parallel()
+	heap := memory.NewHeap(32<<20, nil)
+	p := start(t, options{heap: heap, values: func(v *config.Settings) { v.RequirePass = "geheim" }})
+	send := p.connector()
+	share := int(heap.InFlightBytes() / 2 / connectionBytes)
+	var clients []net.Conn
+	for i := range share + 10 {
+		clients = append(clients, send(slowPut))
+		await.Until(t, "the request is admitted", func() bool { return p.slots.Kept() == i+1 })
+	}
+	p.letGoOfMemory()
+	if kept := p.slots.Kept(); kept != share {
+		t.Fatalf("%d requests are left, want %d", kept, share)
+	}
+	if response, _ := io.ReadAll(clients[len(clients)-1]); len(response) > 0 {
+		t.Errorf("the newest request gets %q", response)
+	}
+	io.WriteString(clients[0], "v")
+	wantStatus(t, clients[0], http.StatusCreated)
 }
 
 // Passwords and tokens share the brake of package server. The clock of this test stands still.

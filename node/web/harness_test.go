@@ -21,6 +21,7 @@ import (
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/replica/changes"
+	"redoubt/replica/memory"
 	"redoubt/server"
 	"redoubt/server/config"
 	"redoubt/wal"
@@ -47,6 +48,7 @@ type options struct {
 	absentAddr string // their address for clients
 	timeout    time.Duration
 	changes    *changes.Feed
+	heap       *memory.Heap
 }
 
 // start opens a node. Its port behaves as if it listened on loopback.
@@ -73,7 +75,7 @@ func start(t testing.TB, o options) *port {
 	node, err := replica.Open(replica.Config{
 		DataDir: dir, Identity: id, Version: "test", Seed: 1, PeerListener: l,
 		Tick: 10 * time.Millisecond, ElectionTicks: 15, HeartbeatTicks: 3,
-		CommandTimeout: o.timeout, SnapshotBytes: 64 << 20,
+		CommandTimeout: o.timeout, SnapshotBytes: 64 << 20, Heap: o.heap,
 		Store: fsm.Config{Databases: 2}, Metrics: m, Log: slog.New(slog.DiscardHandler), Changes: o.changes,
 	})
 	if err != nil {
@@ -87,6 +89,7 @@ func start(t testing.TB, o options) *port {
 	settings := server.NewSettings(v)
 	clients := server.New(server.Config{
 		Node: node, Settings: settings, Metrics: m.Server, Log: slog.New(slog.DiscardHandler), Version: "test", Changes: o.changes,
+		Heap: o.heap,
 	})
 	clients.UsersChanged(fsm.NewUsers()) // the node has its state
 	c := Config{

@@ -85,7 +85,7 @@ func New(c Config) *Server {
 func (s *Server) Serve(l net.Listener) error {
 	addr, ok := l.Addr().(*net.TCPAddr)
 	s.loopback.Store(ok && addr.IP.IsLoopback())
-	defer s.config.Server.Heap().OnExhausted(s.closeUnsafe)()
+	defer s.config.Server.Heap().OnExhausted(s.letGoOfMemory)()
 	return s.http.Serve(listener{l, s})
 }
 
