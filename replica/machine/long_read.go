@@ -17,7 +17,8 @@ import (
 // GET does not wait for a script that never ends.
 //
 // A queue may hold hours of reads whose clients have left, and a full socket hides that. So a stale queue serves its
-// oldest and its newest read in turns, as memory.Semaphore does. And a read that blocks others must have a client.
+// oldest and its newest read in turns, as memory.Semaphore does. An old read that blocks others ends if its
+// client seems to have left.
 
 // fastLaneSteps is about 50 ms of work.
 const fastLaneSteps = 500_000
@@ -25,7 +26,7 @@ const fastLaneSteps = 500_000
 // After oldReadMs, the view of a read may hold many pages that the state has replaced.
 const oldReadMs = 1000
 
-// contendedPatienceMs is the age from which a read needs a client if it blocks others. See Batch.CloseIfGone.
+// contendedPatienceMs is the age from which a read that blocks others calls Batch.CloseIfGone.
 const contendedPatienceMs = 2 * HungUpPatienceMs
 
 // lane runs one long read at a time.
@@ -210,8 +211,8 @@ func (l *lane) noteContention() {
 	}
 }
 
-// takeTurns moves the newest read to the front of a stale queue, every second time. That need not be the last one,
-// because old reads still arrive from other queues.
+// takeTurns moves the newest read to the front of a stale queue, every second time. The newest read need not be
+// the last one, because old reads still arrive from other queues.
 func (l *lane) takeTurns(upMs int64) {
 	l.isNewestsTurn = !l.isNewestsTurn
 	if !l.isNewestsTurn || len(l.queue) == 0 || l.queue[0].waitedMs(upMs) <= HungUpPatienceMs {

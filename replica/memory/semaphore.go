@@ -168,7 +168,8 @@ func (s *Semaphore) revoke(p *Permit) {
 
 func (s *Semaphore) firstWaiter() *Permit { return s.waiters.Front().Value.(*Permit) }
 
-// nextWaiter prefers the first one if only that has room, because then its end makes the room for others.
+// nextWaiter returns the waiter whose turn it is. If the newest one has no room, the first one gets the turn. The first
+// one may hold bytes already, and its end frees them.
 func (s *Semaphore) nextWaiter() *Permit {
 	first, newest := s.firstWaiter(), s.waiters.Back().Value.(*Permit)
 	if s.isNewestsTurn && s.clock-first.queuedAt > staleAfter && s.hasRoomFor(newest) {
