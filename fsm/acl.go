@@ -7,6 +7,7 @@ import (
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 )
 
@@ -19,7 +20,7 @@ var catalog = newCatalog()
 func newCatalog() *acl.Catalog {
 	var commands []acl.Command
 	known := map[string]bool{}
-	command.Each(func(s *command.Spec) {
+	registry.Commands.Each(func(s *command.Spec) {
 		known[s.Name] = true
 		isOpen := s.Flags&command.FlagNoAuth != 0
 		c := acl.Command{Name: s.Name, Categories: uint64(s.Categories), Open: isOpen, Level: s.Level}
@@ -36,7 +37,7 @@ func newCatalog() *acl.Catalog {
 	for _, name := range newerCommands {
 		commands = append(commands, acl.Command{Name: name, Level: levelNewerCommandNames})
 	}
-	return acl.NewCatalog(command.Categories(), commands)
+	return acl.NewCatalog(registry.Commands.Categories(), commands)
 }
 
 // NewUsers returns the users of a new cluster.
@@ -90,7 +91,7 @@ func check(users *acl.Users, user uint64, s *command.Spec, args [][]byte) (_ acl
 		return d, comparisons
 	}
 	for _, name := range s.StandsFor(args) {
-		d = users.Check(u, &acl.Request{Command: command.LookupFullName([]byte(name)).Number()})
+		d = users.Check(u, &acl.Request{Command: registry.Commands.LookupFullName([]byte(name)).Number()})
 		if d.Reason != acl.Allowed {
 			d.Needed = name
 			break
@@ -137,7 +138,7 @@ func (s *executor) deniedInBatch(c *Command) acl.Denial {
 	if c.Spec == nil || c.Spec.LoggedFor == "" {
 		return s.denied(c)
 	}
-	d := s.denied(&Command{User: c.User, Spec: command.LookupFullName([]byte(c.Spec.LoggedFor))})
+	d := s.denied(&Command{User: c.User, Spec: registry.Commands.LookupFullName([]byte(c.Spec.LoggedFor))})
 	d.Needed = c.Spec.LoggedFor
 	return d
 }
@@ -394,7 +395,7 @@ func (c *call) rights(r acl.Rights) {
 // dryRun implements ACL DRYRUN: it replies whether a user may run a command.
 func dryRun(c *call) {
 	user, args := c.store.users.Named(string(c.args[2])), c.args[3:]
-	spec := command.LookupArgs(args)
+	spec := registry.Commands.LookupArgs(args)
 	switch {
 	case user == nil:
 		c.refuse(resp.UserNotFound(c.args[2]))

@@ -11,6 +11,7 @@ import (
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 	"redoubt/resp"
 )
@@ -40,7 +41,7 @@ func TestPermissionsFollowLogOrder(t *testing.T) {
 	s.expect(t, "default", "ACL SETUSER ann on ~a* +set", "OK")
 	ann := s.origin.users.Named("ann").ID
 	as := func(user uint64, line string) Command {
-		spec, _ := command.Resolve(parseTranscript(t, line)[0])
+		spec, _ := registry.Commands.Resolve(parseTranscript(t, line)[0])
 		return Command{User: user, Proto: 2, Spec: spec, Args: parseTranscript(t, line)[0]}
 	}
 	replies := s.apply(t, []Command{
@@ -235,14 +236,14 @@ func TestPermissionsHideData(t *testing.T) {
 		now := func() int64 { return transcriptAt }
 		worlds := []*session{newSession(2, now), newSession(2, now)}
 		config := syntax.Config{
-			Forms: command.Forms(), Keys: []string{"a", "a1", "r", "secret", "STORE"}, Databases: 1, OddShare: 0.3,
+			Forms: registry.Commands.Forms(), Keys: []string{"a", "a1", "r", "secret", "STORE"}, Databases: 1, OddShare: 0.3,
 			Value: func() string { return "7" }, DurationMs: func() int64 { return 1e6 }, MomentMs: func() int64 { return transcriptAt + 1e6 },
 		}
 		g := syntax.NewGenerator(rng, config)
 		config.Keys = []string{"secret", "STORE"}
 		owner := syntax.NewGenerator(rng, config)
 		for range 300 {
-			if args := owner.Command(); rng.IntN(3) == 0 && isHarmless(args) && command.Lookup(args[0]).Group != "scripting" {
+			if args := owner.Command(); rng.IntN(3) == 0 && isHarmless(args) && registry.Commands.Lookup(args[0]).Group != "scripting" {
 				worlds[0].run(t, [][][]byte{args})
 			}
 			args := withOptionTwice(rng, g.Command())
@@ -282,7 +283,7 @@ func isHarmless(args [][]byte) bool {
 	if commands, _ := syntax.Scripted(args); commands != nil {
 		return !slices.ContainsFunc(commands, func(c [][]byte) bool { return !isHarmless(c) })
 	}
-	s, errText := command.Resolve(args)
+	s, errText := registry.Commands.Resolve(args)
 	return errText == "" && s.Class != command.Session && s.HasKeys() && !blocks(args) && s.Name != "xadd" && s.Name != "redoubt|lock" && s.Name != "redoubt|extend"
 }
 

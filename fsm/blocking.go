@@ -9,6 +9,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
+	"redoubt/fsm/registry"
 	"redoubt/internal/bigbytes"
 	"redoubt/internal/shrink"
 	"redoubt/resp"
@@ -394,7 +395,7 @@ func (s *executor) hasServedEnough() bool {
 // undoServed returns the items that the command of a waiter has popped.
 func (s *executor) undoServed(w *waiter, seeds *seeds) {
 	if w.undo != nil && !s.hasLostLock(w) {
-		spec, _ := command.Resolve(w.undo)
+		spec, _ := registry.Commands.Resolve(w.undo)
 		undo := Command{DB: w.command.DB, Proto: w.command.Proto, Spec: spec, Args: w.undo}
 		s.withoutLimits(func() { s.run(&undo, nil, seeds, true, 0, nil) })
 	}

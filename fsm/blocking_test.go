@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 )
 
@@ -120,7 +121,7 @@ func (q *queueWorld) command(args [][]byte) Command {
 		}
 		return Command{Proto: 2, Exec: exec}
 	}
-	spec, errText := command.Resolve(args)
+	spec, errText := registry.Commands.Resolve(args)
 	if spec == nil {
 		q.t.Fatalf("%q: %s", args, errText)
 	}

@@ -10,6 +10,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 )
 
@@ -73,7 +74,7 @@ func once(c *call) {
 	c.refuseIf(len(c.args) == 3, resp.ErrOnceAlone)
 	inner := Command{User: c.user, DB: c.db, Proto: 2, Args: c.args[3:]}
 	var text string
-	inner.Spec, text = command.Resolve(inner.Args)
+	inner.Spec, text = registry.Commands.Resolve(inner.Args)
 	c.refuseIf(text != "", text)
 	c.refuseIf(inner.Spec.Class == command.Session || inner.Spec.InnerAt > 0, resp.ErrOnceCommand)
 	c.refuseIf(inner.Spec.Level > c.level(), resp.ErrOnceCommand)
@@ -431,7 +432,7 @@ func (s *state) isEmpty() bool { return s.space.Bytes() == 0 && s.code.Len(libra
 func (c *call) flushImport() {
 	keys := Command{User: c.user, DB: c.db, Proto: c.proto, Args: [][]byte{[]byte("FLUSHALL")}}
 	functions := Command{User: c.user, DB: c.db, Proto: c.proto, Args: [][]byte{[]byte("FUNCTION"), []byte("FLUSH")}}
-	keys.Spec, functions.Spec = command.LookupArgs(keys.Args), command.LookupArgs(functions.Args)
+	keys.Spec, functions.Spec = registry.Commands.LookupArgs(keys.Args), registry.Commands.LookupArgs(functions.Args)
 	c.refuseIf(c.store.importStep.ownsData == 0, resp.ErrImportNotOwner)
 	c.nested(&keys, nil)
 	c.nested(&functions, nil)

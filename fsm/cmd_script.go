@@ -13,6 +13,7 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
+	"redoubt/fsm/registry"
 	"redoubt/fsm/script"
 	"redoubt/fsm/script/lua"
 	"redoubt/resp"
@@ -303,7 +304,7 @@ func errorOfScript(errText string) string {
 
 // resolve finds a command that a script may call, or returns the text of an error.
 func (h *scriptHost) resolve(args [][]byte) (spec *command.Spec, errText string) {
-	spec = command.LookupArgs(args)
+	spec = registry.Commands.LookupArgs(args)
 	switch {
 	case spec == nil || spec.Level > h.call.level(): // older versions do not know it
 		return nil, resp.ErrScriptCommand
@@ -408,7 +409,7 @@ func appendWaitInScript(dst []byte, args [][]byte) []byte {
 
 // MayCall implements script.Host.
 func (h *scriptHost) MayCall(args [][]byte) (allowed, exists bool, instructions int64) {
-	spec := command.LookupArgs(args)
+	spec := registry.Commands.LookupArgs(args)
 	if spec == nil || spec.Level > h.call.level() {
 		return false, false, 0
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 	"redoubt/internal/glob"
 	"redoubt/resp"
@@ -27,7 +28,7 @@ func describeCommands(c *call, mustStop func() bool) {
 	case len(args) == 0, args.option("info", 0):
 		c.commandInfos(specsNamed(args))
 	case args.option("count", 0):
-		c.int(int64(len(command.Table())))
+		c.int(int64(len(registry.Commands.Rows())))
 	case args.option("docs", 0):
 		c.commandDocs(slices.DeleteFunc(specsNamed(args), func(s *command.Spec) bool { return s == nil }))
 	case args.option("getkeys", 0):
@@ -35,7 +36,7 @@ func describeCommands(c *call, mustStop func() bool) {
 	case args.option("getkeysandflags", 0):
 		c.commandKeys(args, true)
 	case args.option("help", 0):
-		c.out = AppendHelp(c.out, command.Lookup(c.args[0]))
+		c.out = AppendHelp(c.out, registry.Commands.Lookup(c.args[0]))
 	case args.option("list", 0):
 		c.commandList(args, mustStop)
 	default:
@@ -47,11 +48,11 @@ func describeCommands(c *call, mustStop func() bool) {
 // rows.
 func specsNamed(names [][]byte) []*command.Spec {
 	if len(names) == 0 {
-		return slices.Clone(command.Table())
+		return slices.Clone(registry.Commands.Rows())
 	}
 	specs := make([]*command.Spec, len(names))
 	for i, name := range names {
-		specs[i] = command.LookupFullName(name)
+		specs[i] = registry.Commands.LookupFullName(name)
 	}
 	return specs
 }
@@ -93,7 +94,7 @@ func (c *call) commandInfo(s *command.Spec) {
 	c.int(int64(s.FirstKey))
 	c.int(int64(s.LastKey))
 	c.int(int64(s.Step))
-	c.flags("@", s.Categories.Names())
+	c.flags("@", s.CategoryNames())
 	c.bulkStrings(c.setHeader, s.Tips)
 	c.setHeader(len(s.KeySpecs))
 	for i := range s.KeySpecs {
@@ -148,14 +149,14 @@ func (c *call) commandList(args arguments, mustStop func() bool) {
 	var names []string
 	switch {
 	case len(args) == 0:
-		names = command.Names(func(*command.Spec) bool { return true })
+		names = registry.Commands.Names(func(*command.Spec) bool { return true })
 	case args.option("MODULE", 1): // modules do not exist here
 	case args.option("ACLCAT", 1):
-		names = command.CommandsOf(string(args[0]))
+		names = registry.Commands.CommandsOf(string(args[0]))
 	case args.option("PATTERN", 1):
 		pattern := command.LowerASCII(make([]byte, 0, len(args[0])), args[0])
 		m := glob.Matcher{MustStop: mustStop}
-		names = command.Names(func(s *command.Spec) bool { return m.Match(pattern, []byte(s.Name)) })
+		names = registry.Commands.Names(func(s *command.Spec) bool { return m.Match(pattern, []byte(s.Name)) })
 		c.refuseIf(m.HasStopped, resp.ErrClosedInQueue)
 	default:
 		c.refuse(resp.ErrSyntax)
@@ -164,7 +165,7 @@ func (c *call) commandList(args arguments, mustStop func() bool) {
 }
 
 func (c *call) commandKeys(args [][]byte, withFlags bool) {
-	s := command.LookupArgs(args)
+	s := registry.Commands.LookupArgs(args)
 	c.refuseIf(s == nil, resp.ErrInvalidCommand)
 	c.refuseIf(!s.HasKeys(), resp.ErrNoKeyArguments)
 	c.refuseIf(!s.ArityFits(len(args)), resp.ErrInvalidCommandArgs)

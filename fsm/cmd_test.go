@@ -17,6 +17,7 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
+	"redoubt/fsm/registry"
 	"redoubt/fsm/script/lua"
 	"redoubt/resp"
 )
@@ -565,7 +566,7 @@ func scriptOf(commands [][][]byte) Command {
 	for _, command := range commands {
 		args = append(append(args, []byte(strconv.Itoa(len(command)))), command...)
 	}
-	return Command{Proto: 2, Spec: command.Lookup(args[0]), Args: args}
+	return Command{Proto: 2, Spec: registry.Commands.Lookup(args[0]), Args: args}
 }
 
 // TestOldScriptsAreRemoved: if there are too many scripts, the least recently used ones are
@@ -632,7 +633,7 @@ func TestStoppedScriptsAreUndone(t *testing.T) {
 func TestRightsOfIncompleteCommands(t *testing.T) {
 	s := newest(Config{})
 	executeAlone(s, commandIn(0, "ACL", "SETUSER", "default", "resetkeys", "resetchannels", "~app:*"))
-	command.Each(func(spec *command.Spec) {
+	registry.Commands.Each(func(spec *command.Spec) {
 		args := append([]string{"EVAL", "return redis.acl_check_cmd(unpack(ARGV))", "0"}, strings.Split(spec.Name, "|")...)
 		for range 8 {
 			if reply := executeAlone(s, commandIn(0, args...)); reply[0] == '-' && !spec.Container() && spec.Level <= s.level {
@@ -684,7 +685,7 @@ func TestASettledReadBringsNoScriptBackAfterAFlush(t *testing.T) {
 
 func TestFlagNoScriptSaysWhatScriptsCannotCall(t *testing.T) {
 	s := newest(Config{})
-	command.Each(func(spec *command.Spec) {
+	registry.Commands.Each(func(spec *command.Spec) {
 		if spec.Container() || spec.Level > s.level {
 			return
 		}

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
+	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 	"redoubt/resp"
 )
@@ -64,7 +64,7 @@ func randomPipelines(seed uint64, isLeftOut func(args [][]byte, s *compatSession
 		return (1000 + 100*deadlines) * 1000
 	}
 	g := syntax.NewGenerator(rng, syntax.Config{
-		Forms: command.Forms(), Databases: compatDatabases, OddShare: 0.25,
+		Forms: registry.Commands.Forms(), Databases: compatDatabases, OddShare: 0.25,
 		Keys:       []string{"a", "b", "c", "d", "e", "f{z}", "g", "h", "", "\x00\xff", "\r\n i"},
 		Value:      func() string { return randomValue(rng) },
 		DurationMs: duration,
@@ -148,7 +148,7 @@ func (s *compatSession) next(rng *rand.Rand, g *syntax.Generator) [][]byte {
 				args = words("EXEC")
 			}
 		}
-		_, errText := command.Resolve(args)
+		_, errText := registry.Commands.Resolve(args)
 		if s.isLeftOut(args, s) || s.multi && errText != "" && rng.IntN(10) > 0 { // it would abort the transaction
 			continue
 		}
@@ -173,7 +173,7 @@ func (s *compatSession) next(rng *rand.Rand, g *syntax.Generator) [][]byte {
 
 // blocks reports whether a command may wait.
 func blocks(args [][]byte) bool {
-	spec, _ := command.Resolve(args)
+	spec, _ := registry.Commands.Resolve(args)
 	return spec != nil && MayWait(spec, args)
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
@@ -21,7 +22,7 @@ import (
 // arity, flags, categories, tips, keys, group, release and arguments.
 func TestCompatTable(t *testing.T) {
 	redis := startRedis(t)(2)
-	command.Each(func(s *command.Spec) {
+	registry.Commands.Each(func(s *command.Spec) {
 		if s.Since > comparedVersion || newOptions[s.Name] != nil {
 			return // newer than the Redis version that is compared
 		}
@@ -144,7 +145,7 @@ func describeArguments(v any) string {
 func TestCompatKeySpecs(t *testing.T) {
 	redis := startRedis(t)(2)
 	for _, name := range []string{"xread", "zunion", "zunionstore", "sintercard", "blpop", "smove", "pfmerge"} {
-		s := command.Lookup([]byte(name))
+		s := registry.Commands.Lookup([]byte(name))
 		reply := redis.pipeline(t, [][][]byte{words("COMMAND", "INFO", s.Name)})[0]
 		theirs := decodeReply(reply).([]any)[0].([]any)
 		ours := decodeReply(infoOf(s)).([]any)
@@ -261,7 +262,7 @@ func TestNewerChangesAreOldCommands(t *testing.T) {
 func (f *newerFamily) pipelines(t *testing.T, seed uint64) (pipelines [][][][]byte) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	g := syntax.NewGenerator(rng, syntax.Config{
-		Forms: slices.DeleteFunc(command.Forms(), func(form syntax.Form) bool { return !slices.Contains(strings.Fields(f.forms), form.Name) }),
+		Forms: slices.DeleteFunc(registry.Commands.Forms(), func(form syntax.Form) bool { return !slices.Contains(strings.Fields(f.forms), form.Name) }),
 		Keys:  []string{"a", "b"}, Databases: 1, OddShare: 0.6,
 		Value:      func() string { return randomValue(rng) },
 		DurationMs: func() int64 { return 1_000_000 },
@@ -312,7 +313,7 @@ func fillTemplate(rng *rand.Rand, template string) (line string) {
 // TestCompatNewerTable is TestCompatTable for the newer commands.
 func TestCompatNewerTable(t *testing.T) {
 	redis, valkey := startRedisVersion(t, redistest.Redis8)(2), startRedisVersion(t, redistest.Valkey9)(2)
-	command.Each(func(s *command.Spec) {
+	registry.Commands.Each(func(s *command.Spec) {
 		switch {
 		case s.Name == "delifeq":
 			compareRow(t, valkey, s)
@@ -337,7 +338,7 @@ func versionOfTranscript(path string) redistest.Version {
 
 // isNewer reports whether a command has a name or an option that the compared Redis does not know.
 func isNewer(args [][]byte) bool {
-	s := command.LookupArgs(args)
+	s := registry.Commands.LookupArgs(args)
 	return s != nil && (s.Since > comparedVersion || newOptions[s.Name] != nil && newOptions[s.Name](args))
 }
 
@@ -556,7 +557,7 @@ func compareUser(t *testing.T, redis, ours []byte) {
 
 // comparedSpecs are the commands that both servers have.
 func comparedSpecs() (specs []*command.Spec) {
-	command.Each(func(s *command.Spec) {
+	registry.Commands.Each(func(s *command.Spec) {
 		if s.Since <= comparedVersion && s.Group != "sentinel" {
 			specs = append(specs, s)
 		}
@@ -571,7 +572,7 @@ func randomRule(rng *rand.Rand) string {
 	pattern := pick("a*", "b", "*", "[ab]*", "news", "x y", "")
 	switch rng.IntN(12) {
 	case 0, 1:
-		return pick("+", "-") + "@" + pick(command.Categories()...)
+		return pick("+", "-") + "@" + pick(registry.Commands.Categories()...)
 	case 2, 3:
 		return pick("+", "-") + name
 	case 4:
@@ -597,7 +598,7 @@ func randomRule(rng *rand.Rand) string {
 // randomRequests returns a function that generates commands, including Session commands.
 func randomRequests(rng *rand.Rand) func() [][]byte {
 	g := syntax.NewGenerator(rng, syntax.Config{
-		Forms: command.Forms(), Keys: []string{"a", "a1", "b", "b1", "c"}, Databases: 3, OddShare: 0.1,
+		Forms: registry.Commands.Forms(), Keys: []string{"a", "a1", "b", "b1", "c"}, Databases: 3, OddShare: 0.1,
 		Value: func() string { return "value" }, DurationMs: func() int64 { return 1000 }, MomentMs: func() int64 { return 1000 },
 	})
 	specs := comparedSpecs()
@@ -611,7 +612,7 @@ func randomRequests(rng *rand.Rand) func() [][]byte {
 					args = append(args, []byte([]string{"a", "news", "b", "1"}[rng.IntN(4)]))
 				}
 			}
-			s := command.LookupArgs(args)
+			s := registry.Commands.LookupArgs(args)
 			if s != nil && !isNewer(args) && !isUnsentRequest(s, args) {
 				return args
 			}

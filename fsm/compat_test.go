@@ -19,6 +19,7 @@ import (
 
 	"redoubt/fsm/command"
 	"redoubt/fsm/rdb"
+	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
@@ -195,7 +196,7 @@ func load(t *testing.T, file []byte) *Store {
 		if e.Library == nil {
 			args = words("RESTORE", string(e.Key), strconv.FormatInt(e.ExpireAt, 10), string(e.Payload), "ABSTTL")
 		}
-		spec, _ := command.Resolve(args)
+		spec, _ := registry.Commands.Resolve(args)
 		index++
 		entry := AppendEntry(nil, []Command{{DB: e.DB, Proto: 2, Spec: spec, Args: args}})
 		if reply := s.Apply(index, entry, nil); reply[0] == '-' {
@@ -302,7 +303,7 @@ func (s *session) literal(reply []byte) Command { return Command{Literal: reply}
 
 // command processes a command as a connection does before the execution.
 func (s *session) command(args [][]byte) Command {
-	spec, errText := command.Resolve(args)
+	spec, errText := registry.Commands.Resolve(args)
 	if errText != "" {
 		s.refused = s.queue != nil
 		return s.literal(resp.AppendError(nil, errText))
@@ -718,7 +719,7 @@ func (c *comparer) sameReply(args [][]byte, redis, ours []byte) bool {
 	if bytes.Equal(redis, ours) {
 		return true
 	}
-	s := command.LookupArgs(args)
+	s := registry.Commands.LookupArgs(args)
 	if s != nil && strings.HasPrefix(s.Name, "sort") && string(redis) == "-"+resp.ErrSortNotFloat+"\r\n" {
 		return true // it may have used the errno of an earlier command
 	}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 	"redoubt/resp"
 )
@@ -26,7 +27,7 @@ func commandIn(db int, words ...string) Command {
 	for i, w := range words {
 		args[i] = []byte(w)
 	}
-	spec, text := command.Resolve(args)
+	spec, text := registry.Commands.Resolve(args)
 	if text != "" {
 		panic(text)
 	}
@@ -74,7 +75,7 @@ func TestStepsCoverTheWork(t *testing.T) {
 			}
 		}
 	}
-	command.Each(func(spec *command.Spec) {
+	registry.Commands.Each(func(spec *command.Spec) {
 		if spec.Class != command.Session && !isCovered[spec.Name] {
 			t.Errorf("%s succeeds on no shape: add a shape, or a line to one", spec.Name)
 		}
@@ -554,7 +555,7 @@ func (sh *shape) commands(n, tries int) (all []Command) {
 	extremes := []string{
 		strconv.Itoa(n), strconv.Itoa(-n / 100), strings.Repeat("1", 900), "*" + strings.Repeat("a", 30) + "b", "1e-310",
 	}
-	for _, form := range command.Forms() {
+	for _, form := range registry.Commands.Forms() {
 		if form.Group != "generic" && sh.groups != "all" && !slices.Contains(strings.Fields(sh.groups), form.Group) {
 			continue
 		}
@@ -567,7 +568,7 @@ func (sh *shape) commands(n, tries int) (all []Command) {
 			case 3:
 				args = append(args, slices.Repeat(args[max(0, len(args)-1-random.IntN(4)):], 20)...)
 			}
-			if spec, text := command.Resolve(args); text == "" && spec.Class != command.Session {
+			if spec, text := registry.Commands.Resolve(args); text == "" && spec.Class != command.Session {
 				all = append(all, Command{Proto: 2, Spec: spec, Args: args})
 			}
 		}
@@ -594,7 +595,7 @@ func expandedWords(line string, repeats int) (words []string) {
 
 func generatorOfShapes(random *rand.Rand) *syntax.Generator {
 	return syntax.NewGenerator(random, syntax.Config{
-		Forms: command.Forms(), Keys: []string{"k", "l"}, Databases: 2,
+		Forms: registry.Commands.Forms(), Keys: []string{"k", "l"}, Databases: 2,
 		Value:      func() string { return "a" },
 		DurationMs: func() int64 { return 9000 },
 		MomentMs:   func() int64 { return 9000 },

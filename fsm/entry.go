@@ -11,6 +11,7 @@ import (
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/internal/bigbytes"
 	"redoubt/internal/wire"
 	"redoubt/resp"
@@ -323,7 +324,7 @@ func (r *entryReader) single(c *Command) {
 	r.args = r.strings(r.args)
 	c.Args = r.args[start:len(r.args):len(r.args)]
 	if len(c.Args) > 0 {
-		c.Spec, _ = command.Resolve(c.Args)
+		c.Spec, _ = registry.Commands.Resolve(c.Args)
 	}
 	r.failIf(c.Spec == nil || c.Spec.Class == command.Session, errEntryCommand)
 }
@@ -531,7 +532,7 @@ func ForLog(s *command.Spec, args [][]byte) (_ *command.Spec, _ [][]byte, errTex
 	case "config|set":
 		if _, found := unknownSetting(args); !found && len(args)%2 == 0 {
 			args = append([][]byte{[]byte("REDOUBT"), []byte("SET")}, args[2:]...)
-			return command.LookupArgs(args), args, ""
+			return registry.Commands.LookupArgs(args), args, ""
 		}
 	case "redoubt|set":
 		if len(args)%2 != 0 {
@@ -565,7 +566,7 @@ func hasTooLongValue(s *command.Spec, args [][]byte) bool {
 
 // innerForLog is ForLog for the command within REDOUBT ONCE.
 func innerForLog(args [][]byte) (_ [][]byte, errText string) {
-	s, errText := command.Resolve(args)
+	s, errText := registry.Commands.Resolve(args)
 	switch {
 	case s == nil:
 		return nil, errText

@@ -10,8 +10,8 @@ import (
 
 	"redoubt/fsm/access"
 	"redoubt/fsm/acl"
-	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
+	"redoubt/fsm/registry"
 	"redoubt/internal/wire"
 )
 
@@ -166,7 +166,7 @@ func (s *executor) EvictsForDisks() bool {
 func limitEntry(setting int, bytes int64, options ...[]byte) []byte {
 	args := append([][]byte{[]byte("REDOUBT"), []byte("SET")}, options...)
 	args = append(args, []byte(settingRows[setting].name), strconv.AppendInt(nil, bytes, 10))
-	return AppendEntry(nil, []Command{{User: acl.Node, Proto: 2, Spec: command.LookupArgs(args), Args: args}})
+	return AppendEntry(nil, []Command{{User: acl.Node, Proto: 2, Spec: registry.Commands.LookupArgs(args), Args: args}})
 }
 
 // keepAboveData takes back a change of a limitEntry that would lower the limit to less than is used. The

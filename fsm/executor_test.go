@@ -18,6 +18,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 )
 
@@ -140,7 +141,7 @@ func checkStore(t interface{ Fatalf(string, ...any) }, s *Store) {
 
 func TestEveryRowHasExactlyOneHandler(t *testing.T) {
 	rows := 0
-	command.Each(func(s *command.Spec) {
+	registry.Commands.Each(func(s *command.Spec) {
 		isExecuted := s.Class != command.Session
 		if hasHandler := handlerByNumber[s.Number()] != nil; hasHandler != isExecuted {
 			t.Errorf("%s has the class %s; has a handler: %t", s.Name, s.Class, hasHandler)
@@ -172,7 +173,7 @@ func TestRepliesOfCommandAreWhole(t *testing.T) {
 			reply := AppendCommandReply([]byte("+before\r\n"), proto, words(strings.Fields(line)...), nil)
 			splitReplies(t, reply, 2)
 		}
-		command.Each(func(s *command.Spec) {
+		registry.Commands.Each(func(s *command.Spec) {
 			if s.Container() {
 				splitReplies(t, AppendHelp(nil, s), 1)
 			}
@@ -318,7 +319,7 @@ func TestUndo(t *testing.T) {
 		for _, pipeline := range randomPipelines(seed, func([][]byte, *compatSession) bool { return false }) {
 			var inner []Command
 			for _, args := range pipeline {
-				if spec, _ := command.Resolve(args); spec != nil && spec.Class == command.Write && spec.Flags&command.FlagNoScript == 0 {
+				if spec, _ := registry.Commands.Resolve(args); spec != nil && spec.Class == command.Write && spec.Flags&command.FlagNoScript == 0 {
 					inner = append(inner, Command{DB: rng.IntN(2), Proto: 2, Spec: spec, Args: args})
 				}
 			}
@@ -372,7 +373,7 @@ func waysIn(id string, args ...string) []Command {
 		commandIn(0, append([]string{"FCALL", "calls", "0"}, args...)...),
 		commandIn(0, append(once, args...)...),
 	}
-	if spec, _ := command.Resolve(words(args...)); spec != nil && spec.Class != command.Session {
+	if spec, _ := registry.Commands.Resolve(words(args...)); spec != nil && spec.Class != command.Session {
 		c := commandIn(0, args...)
 		all = append(all, Command{Proto: 3, Exec: &Exec{Commands: []Command{commandIn(0, "PUBLISH", "a", "b"), c}}},
 			Command{Proto: 2, Exec: &Exec{Commands: []Command{commandIn(0, "REDOUBT", "ONCE", "999-"+id), c}}})
@@ -397,7 +398,7 @@ func applyAlone(s *Store, batch ...Command) string {
 
 // plantPanic makes a command panic after its work.
 func plantPanic(t *testing.T, name string) {
-	number := command.Lookup([]byte(name)).Number()
+	number := registry.Commands.Lookup([]byte(name)).Number()
 	run := handlerByNumber[number]
 	handlerByNumber[number] = func(c *call) {
 		run(c)
@@ -452,7 +453,7 @@ var extremeArguments = append(strings.Fields(`0 1 -1 2 64 -2147483649 2147483647
 // type of value, and for a user whose rights must be checked.
 func TestHostileArguments(t *testing.T) {
 	seed := rand.Uint64()
-	c, forms := newTraffic(seed), command.Forms()
+	c, forms := newTraffic(seed), registry.Commands.Forms()
 	c.g = generatorOfShapes(c.rng)
 	stores := map[string][]*Store{} // by group of commands
 	for _, sh := range shapes {
@@ -464,7 +465,7 @@ func TestHostileArguments(t *testing.T) {
 			stores[group] = append(stores[group], s)
 		}
 	}
-	command.Each(func(spec *command.Spec) {
+	registry.Commands.Each(func(spec *command.Spec) {
 		for range *hostileTries {
 			args := strings.Split(spec.Name, "|")
 			name := len(args)
@@ -539,7 +540,7 @@ func TestWatch(t *testing.T) {
 					step = "9 DEL none"
 				}
 				args := words(strings.Fields(step)[1:]...)
-				spec, _ := command.Resolve(args)
+				spec, _ := registry.Commands.Resolve(args)
 				c := Command{DB: int(step[0] - '0'), Proto: 2, Spec: spec, Args: args}
 				entry := AppendEntry(nil, []Command{c})
 				Stamp(entry, now, 1)

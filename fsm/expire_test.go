@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 )
 
 // Each write on the hash k names the field 1, which has expired, and the field 7.
@@ -21,7 +22,7 @@ var writesOnAHash = strings.Split("HSET k 1 x 7 y,HMSET k 1 x 7 y,HSETNX k 1 x,H
 // another server that repeats the reported changes gets the same data.
 func TestWritesToAHashWithExpiredFields(t *testing.T) {
 	const n = 3000
-	for _, s := range command.Table() {
+	for _, s := range registry.Commands.Rows() {
 		isTried := strings.Contains(","+strings.ToLower(strings.Join(writesOnAHash, ",")), ","+s.Name+" ")
 		if s.Group == "hash" && s.Class == command.Write && !isTried {
 			t.Errorf("%s is not tried", s.Name)

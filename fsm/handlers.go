@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 )
 
 // handler executes a command of the class Read or Write. The number of its arguments was checked.
@@ -11,7 +12,7 @@ type handler func(*call)
 var handlerByNumber = byNumber(handlerByName)
 
 func byNumber(byName map[string]handler) (list []handler) {
-	command.Each(func(s *command.Spec) { list = append(list, byName[s.Name]) })
+	registry.Commands.Each(func(s *command.Spec) { list = append(list, byName[s.Name]) })
 	return list
 }
 

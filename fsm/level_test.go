@@ -17,6 +17,7 @@ import (
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 )
 
@@ -65,7 +66,7 @@ func TestLevelAboveTheHighest(t *testing.T) {
 // A command of a higher level is unknown to scripts, to ACL DRYRUN and to REDOUBT ONCE. They can store their
 // replies, so these must be those of older versions.
 func TestCommandOfAHigherLevel(t *testing.T) {
-	spec := command.Lookup([]byte("digest"))
+	spec := registry.Commands.Lookup([]byte("digest"))
 	defer func(level uint64) { spec.Level = level }(spec.Level)
 	spec.Level = HighestLevel
 	for line, unknown := range map[string]string{
@@ -237,7 +238,7 @@ func TestGoldenSnapshot(t *testing.T) {
 // and level.
 func TestGoldenCommands(t *testing.T) {
 	var list strings.Builder
-	for _, s := range command.Table() {
+	for _, s := range registry.Commands.Rows() {
 		for _, s := range append([]*command.Spec{s}, s.Subcommands...) {
 			if s.Level <= 4 {
 				fmt.Fprintf(&list, "%s class %d categories %06x level %d\n", s.Name, s.Class, s.Categories, s.Level)

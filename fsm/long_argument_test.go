@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 )
 
 const longArgumentBytes = 128 << 10
@@ -63,7 +64,7 @@ func TestCommandsAskForTheCopiesOfALongArgument(t *testing.T) {
 
 func unaskedCopies(s *Store, c Command) int64 {
 	isCountedByServer := c.Spec.Flags&command.FlagAdmin != 0
-	if spec, _ := command.Resolve(c.Args); spec != c.Spec || isCountedByServer {
+	if spec, _ := registry.Commands.Resolve(c.Args); spec != c.Spec || isCountedByServer {
 		return 0
 	}
 	return max(unaskedBytes(s, c), unaskedBehindALongReply(s, c)) / longArgumentBytes
@@ -196,7 +197,7 @@ func TestCommandsAskForTheirListsOfArguments(t *testing.T) {
 				many := c
 				many.User = s.users.Named("limited").ID
 				many.Args = slices.Concat(c.Args, slices.Repeat(c.Args[len(c.Args)-words:], arguments/words))
-				if spec, _ := command.Resolve(many.Args); spec != c.Spec || spec.Flags&command.FlagAdmin != 0 {
+				if spec, _ := registry.Commands.Resolve(many.Args); spec != c.Spec || spec.Flags&command.FlagAdmin != 0 {
 					continue
 				}
 				bytes := mostUnaskedBytes(fork(s), func(s *Store) { runCounted(s, many) }) / arguments

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 )
 
@@ -203,7 +203,7 @@ func TestValueThatNoReplyCouldHoldIsRefused(t *testing.T) {
 		{"REDOUBT ONCE 1-a RESTORE k 0", long, ""},
 	} {
 		args := append(bytes.Fields([]byte(tt.line)), tt.arg)
-		spec, _ := command.Resolve(args)
+		spec, _ := registry.Commands.Resolve(args)
 		if _, _, got := ForLog(spec, args); got != tt.want {
 			t.Errorf("%s with %d bytes: %q, want %q", tt.line, len(tt.arg), got, tt.want)
 		}

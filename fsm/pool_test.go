@@ -15,6 +15,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
+	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 	"redoubt/resp"
 )
@@ -283,7 +284,7 @@ func (sh *coldShape) transactions() map[string]Command {
 		exec := &Exec{}
 		for range 600 {
 			args := next()
-			if spec, text := command.Resolve(args); text == "" && spec.Class == command.Write {
+			if spec, text := registry.Commands.Resolve(args); text == "" && spec.Class == command.Write {
 				exec.Commands = append(exec.Commands, Command{Proto: 2, Spec: spec, Args: args})
 			}
 		}
@@ -302,12 +303,12 @@ func (sh *coldShape) transactions() map[string]Command {
 		})
 	}
 	g := syntax.NewGenerator(random, syntax.Config{
-		Forms: command.Forms(), Keys: []string{"K"}, Databases: 2,
+		Forms: registry.Commands.Forms(), Keys: []string{"K"}, Databases: 2,
 		Value:      func() string { return strings.Repeat("w", 200) },
 		DurationMs: func() int64 { return 9000 },
 		MomentMs:   func() int64 { return 9000 },
 	})
-	for _, form := range command.Forms() {
+	for _, form := range registry.Commands.Forms() {
 		if testing.Short() || form.Group != sh.group && form.Group != "generic" {
 			continue
 		}
@@ -661,7 +662,7 @@ func TestAFunctionLeavesNoVariablesBehind(t *testing.T) {
 
 func TestADenialIsShort(t *testing.T) {
 	d := acl.Denial{Reason: acl.NoCommand, User: strings.Repeat("u", 60_000)}
-	if text := NoPermission(d, command.Lookup([]byte("set"))); len(text) > 400 {
+	if text := NoPermission(d, registry.Commands.Lookup([]byte("set"))); len(text) > 400 {
 		t.Errorf("it has %d bytes", len(text))
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/rdb"
+	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 )
 
@@ -36,7 +37,7 @@ var propertyConfig = Config{Databases: 3, MaxBulkBytes: 1 << 20}
 // executable are the rows that run in the store.
 func executable() []*command.Spec {
 	var specs []*command.Spec
-	for _, s := range command.Table() {
+	for _, s := range registry.Commands.Rows() {
 		for _, sub := range s.Subcommands {
 			if sub.Class != command.Session {
 				specs = append(specs, sub)
@@ -55,7 +56,7 @@ func commandGenerator() *rapid.Generator[Command] {
 	return rapid.Custom(func(t *rapid.T) Command {
 		spec := rapid.SampledFrom(specs).Draw(t, "spec")
 		if rapid.Bool().Draw(t, "common") {
-			spec = command.Lookup([]byte(rapid.SampledFrom(common).Draw(t, "name")))
+			spec = registry.Commands.Lookup([]byte(rapid.SampledFrom(common).Draw(t, "name")))
 		}
 		args := bytes.Split([]byte(spec.Name), []byte("|"))
 		n := spec.Arity
@@ -330,7 +331,7 @@ func newTraffic(seed uint64) *traffic {
 	c := &traffic{rng: rng, ms: 1_000_000_000}
 	c.statements, c.lines = strings.Split(strings.TrimSpace(randomStatements), "\n"), strings.Split(strings.TrimSpace(randomCommands), "\n")
 	c.g = syntax.NewGenerator(rng, syntax.Config{
-		Forms: command.Forms(), Databases: propertyConfig.Databases, OddShare: 0.1,
+		Forms: registry.Commands.Forms(), Databases: propertyConfig.Databases, OddShare: 0.1,
 		Keys:       []string{"a", "b", "c", "d", "e", "f{z}", "g", "h", "", "\x00\xff"},
 		Value:      func() string { return randomValue(rng) },
 		DurationMs: func() int64 { return int64(pickOf(rng, 1, 5, 50, 500, 5000)) },
@@ -473,7 +474,7 @@ func (c *traffic) args() (args [][]byte) {
 func (c *traffic) single(s *Store, args func() [][]byte) Command {
 	for {
 		cmd := Command{DB: pickOf(c.rng, 0, 0, 0, 1, 2), Proto: 2 + c.rng.IntN(2), Args: args()}
-		if spec, _ := command.Resolve(cmd.Args); spec != nil && spec.Class != command.Session {
+		if spec, _ := registry.Commands.Resolve(cmd.Args); spec != nil && spec.Class != command.Session {
 			cmd.Spec, cmd.Args, _ = ForLog(spec, cmd.Args)
 			if u := s.users.Named(pickOf(c.rng, "", "", "", "", "", "", "ann", "bob")); u != nil {
 				cmd.User = u.ID
@@ -782,7 +783,7 @@ func TestIndexOfASortedSetIsInvisible(t *testing.T) {
 // TestFormsMatchTheTable generates commands from every row. A command without special cases must
 // match the arity, and its keys must be where the KeySpecs say.
 func TestFormsMatchTheTable(t *testing.T) {
-	forms := command.Forms()
+	forms := registry.Commands.Forms()
 	g := syntax.NewGenerator(rand.New(rand.NewPCG(1, 1)), syntax.Config{
 		Forms: forms, Keys: []string{"key 1", "key 2", "key 3"}, Databases: 16,
 		Value:      func() string { return "text" },
@@ -798,7 +799,7 @@ func TestFormsMatchTheTable(t *testing.T) {
 		}
 		for range 200 {
 			args := g.Make(f)
-			s, errText := command.Resolve(args)
+			s, errText := registry.Commands.Resolve(args)
 			if errText != "" {
 				t.Errorf("%s does not fit the arity: %s", quoteCommand(args), errText)
 				break

@@ -16,6 +16,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
+	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 	"redoubt/resp"
 )
@@ -263,12 +264,12 @@ func TestRepliesThatShowAnAge(t *testing.T) {
 	earlier := later.View()
 	later.Apply(2, entryOf(3_000_000, 1), nil)
 
-	for _, form := range command.Forms() {
+	for _, form := range registry.Commands.Forms() {
 		var c Command
 		var aging [][]byte
 		for _, key := range keys {
 			g := syntax.NewGenerator(rand.New(rand.NewPCG(1, 1)), syntax.Config{
-				Forms: command.Forms(), Keys: []string{key}, Databases: 1,
+				Forms: registry.Commands.Forms(), Keys: []string{key}, Databases: 1,
 				Value: func() string { return "a" }, DurationMs: func() int64 { return 1 }, MomentMs: func() int64 { return 1 },
 			})
 			for range 100 {
@@ -323,7 +324,7 @@ func TestDiff(t *testing.T) {
 		s := newest(Config{})
 		for i, line := range strings.Split(lines, ";") {
 			c := Command{Proto: 2, Args: bytes.Fields([]byte(line))}
-			c.Spec, _ = command.Resolve(c.Args)
+			c.Spec, _ = registry.Commands.Resolve(c.Args)
 			entry := AppendEntry(nil, []Command{c})
 			Stamp(entry, 1000, 1)
 			s.Apply(uint64(i+1), entry, nil)

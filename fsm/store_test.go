@@ -13,6 +13,7 @@ import (
 
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 )
 
@@ -268,7 +269,7 @@ func TestRepliesAreBounded(t *testing.T) {
 	const limit, valueBytes, times = 1 << 20, 48 << 10, 60
 	value := make([]byte, valueBytes)
 	resolved := func(args ...[]byte) Command {
-		spec, text := command.Resolve(args)
+		spec, text := registry.Commands.Resolve(args)
 		if text != "" {
 			t.Fatal(text)
 		}

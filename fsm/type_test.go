@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/fsm/command"
 	"redoubt/fsm/hll"
+	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 	"redoubt/resp"
 )
@@ -525,7 +525,7 @@ func TestCompatLargeSortedSet(t *testing.T) {
 	redis, subscriber := dial(2), dial(2)
 	subscriber.subscribe(t)
 	var forms []syntax.Form
-	for _, f := range command.Forms() {
+	for _, f := range registry.Commands.Forms() {
 		if f.Group == "sorted-set" {
 			forms = append(forms, f)
 		}

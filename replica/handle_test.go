@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/internal/progress"
 	"redoubt/replica/machine"
@@ -38,7 +38,7 @@ func TestHandleAnswersWhileTheNodeLoads(t *testing.T) {
 	for range 2 { // a batch is reused
 		b.Reset()
 		args := [][]byte{[]byte("GET"), []byte("a")}
-		b.Commands = append(b.Commands, fsm.Command{Spec: command.Lookup(args[0]), Args: args})
+		b.Commands = append(b.Commands, fsm.Command{Spec: registry.Commands.Lookup(args[0]), Args: args})
 		if err := h.Execute(b); err != nil || string(b.Reply) != "-"+resp.ErrLoading+"\r\n" {
 			t.Errorf("GET: %q, %v", b.Reply, err)
 		}

@@ -15,7 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -127,7 +127,7 @@ func batchOf(lines ...string) *machine.Batch {
 	b := machine.NewBatch()
 	for _, line := range lines {
 		args := bytes.Fields([]byte(line))
-		spec, text := command.Resolve(args)
+		spec, text := registry.Commands.Resolve(args)
 		if text != "" {
 			panic(text)
 		}
@@ -315,7 +315,7 @@ func TestLargeTransactionIsExecuted(t *testing.T) {
 	exec := &fsm.Exec{}
 	for range 4 {
 		args := [][]byte{[]byte("SET"), []byte("a"), value}
-		spec, _ := command.Resolve(args)
+		spec, _ := registry.Commands.Resolve(args)
 		exec.Commands = append(exec.Commands, fsm.Command{Proto: 2, Spec: spec, Args: args})
 	}
 	b := machine.NewBatch()

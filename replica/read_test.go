@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/replica/machine"
 )
@@ -30,7 +30,7 @@ func TestReadsAreAsFreshAsTheirBatchSays(t *testing.T) {
 			{machine.ReadsAsConfigured, map[bool]string{true: "$1\r\n1\r\n", false: "-CLUSTERDOWN "}[local]},
 		} {
 			args := [][]byte{[]byte("GET"), []byte("a")}
-			spec, _ := command.Resolve(args)
+			spec, _ := registry.Commands.Resolve(args)
 			b := machine.NewBatch()
 			b.Reads, b.Commands = tt.reads, []fsm.Command{{Proto: 2, Spec: spec, Args: args}}
 			if err := g.nodes[last].Execute(b); err != nil {

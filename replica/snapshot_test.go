@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/raft"
 	"redoubt/replica/cold"
@@ -32,7 +32,7 @@ func TestLoadSnapshotLoadsTheRequestedOne(t *testing.T) {
 	}
 	metas := map[uint64]raft.SnapshotMeta{}
 	for _, index := range []uint64{5, 15, 61} {
-		spec, _ := command.Resolve([][]byte{[]byte("INCR"), []byte("k")})
+		spec, _ := registry.Commands.Resolve([][]byte{[]byte("INCR"), []byte("k")})
 		entry := fsm.AppendEntry(nil, []fsm.Command{{Proto: 2, Spec: spec, Args: [][]byte{[]byte("INCR"), []byte("k")}}})
 		store.Apply(index, entry, nil)
 		metas[index] = raft.SnapshotMeta{Index: index, Term: 2, Config: config}

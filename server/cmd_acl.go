@@ -15,6 +15,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 	"redoubt/server/config"
 )
@@ -38,9 +39,9 @@ func aclCat(c *conn, args [][]byte, dst []byte) []byte {
 	if len(args) > 3 {
 		return resp.AppendError(dst, resp.SubcommandSyntax("acl", args[1]))
 	}
-	names := command.Categories()
+	names := registry.Commands.Categories()
 	if len(args) == 3 {
-		names = command.CommandsOf(string(args[2]))
+		names = registry.Commands.CommandsOf(string(args[2]))
 		if names == nil {
 			return resp.AppendError(dst, resp.UnknownCategory(args[2]))
 		}

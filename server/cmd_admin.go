@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/internal/glob"
 	"redoubt/raft"
 	"redoubt/resp"
@@ -197,7 +197,7 @@ func commandReplyBytes(proto int, args [][]byte) (bytes int) {
 
 // helpHandlers are the HELP subcommands.
 func helpHandlers() (rows []row) {
-	for _, container := range command.Table() {
+	for _, container := range registry.Commands.Rows() {
 		for _, s := range container.Subcommands {
 			if s.Name == container.Name+"|help" {
 				help := func(_ *conn, _ [][]byte, dst []byte) []byte { return fsm.AppendHelp(dst, container) }

@@ -13,8 +13,8 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
-	"redoubt/fsm/command"
 	"redoubt/fsm/rdb"
+	"redoubt/fsm/registry"
 	"redoubt/replica/memory"
 	"redoubt/resp"
 )
@@ -66,7 +66,7 @@ func migrate(c *conn, args [][]byte, dst []byte) []byte {
 		return resp.AppendError(dst, errText)
 	}
 	m.denial = func() string {
-		spec := command.Lookup(args[0])
+		spec := registry.Commands.Lookup(args[0])
 		if d := c.denied(spec, args); d.Reason != acl.Allowed {
 			return fsm.NoPermission(d, spec)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 	"redoubt/server/config"
 	"redoubt/server/pubsub"
@@ -67,7 +68,7 @@ func (c *conn) show(db int, args [][]byte) { c.showFrom(c.addr(), db, args) }
 
 // showFrom leaves out commands for administrators, and passwords, as Redis does.
 func (c *conn) showFrom(origin string, db int, args [][]byte) {
-	spec, _ := command.Resolve(args)
+	spec, _ := registry.Commands.Resolve(args)
 	if spec == nil || spec.Flags&command.FlagAdmin != 0 ||
 		spec.Flags&command.FlagSkipMonitor != 0 && spec.Group != "scripting" {
 		return
@@ -81,7 +82,7 @@ func redacted(spec *command.Spec, args [][]byte) [][]byte {
 	start := 0
 	for spec != nil && commandAt(spec) > 0 && start+commandAt(spec) < len(args) {
 		start += commandAt(spec)
-		spec, _ = command.Resolve(args[start:])
+		spec, _ = registry.Commands.Resolve(args[start:])
 	}
 	var shown [][]byte // nil while nothing is hidden
 	eachSecret(spec, args[start:], func(from, n int) {
@@ -102,7 +103,7 @@ func redacted(spec *command.Spec, args [][]byte) [][]byte {
 // nil for a malformed command.
 func eachSecret(spec *command.Spec, args [][]byte, hide func(from, n int)) {
 	if spec == nil {
-		top := command.Lookup(args[0])
+		top := registry.Commands.Lookup(args[0])
 		if top != nil && top.Container() {
 			hide(2, len(args))
 		} else {

@@ -9,6 +9,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/replica/machine"
 	"redoubt/replica/memory"
 	"redoubt/resp"
@@ -134,7 +135,7 @@ func newCommands(counters *stats.Counters) commandTable {
 		rows[r.name] = r
 	}
 	var commands commandTable
-	for _, top := range command.Table() {
+	for _, top := range registry.Commands.Rows() {
 		for _, spec := range append([]*command.Spec{top}, top.Subcommands...) {
 			c := &servedCommand{spec: spec, row: rows[spec.Name]}
 			c.confirmed = spec.Class == command.Session && !c.local && !c.listens
@@ -177,9 +178,9 @@ func (c *conn) dispatch(args [][]byte) {
 //  7. CLIENT PAUSE has ended, and the cluster has confirmed the user.
 //  8. There is memory for the command.
 func (c *conn) run(args [][]byte) {
-	spec, errText := command.Resolve(args)
+	spec, errText := registry.Commands.Resolve(args)
 	if spec == nil {
-		c.reject(c.server.commands.of(command.Lookup(args[0])), errText)
+		c.reject(c.server.commands.of(registry.Commands.Lookup(args[0])), errText)
 		return
 	}
 	cmd := c.server.commands.of(spec)

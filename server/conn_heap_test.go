@@ -16,6 +16,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/internal/heap"
 	"redoubt/replica"
@@ -335,7 +336,7 @@ func TestASlowPatternEndsWithItsClient(t *testing.T) {
 		"pubsub|shardchannels": encoded("PUBSUB SHARDCHANNELS", long),
 	}
 	testedElsewhere := []string{"psubscribe", "punsubscribe", "redoubt|changes"} // they match later, or not at all
-	command.Each(func(spec *command.Spec) {
+	registry.Commands.Each(func(spec *command.Spec) {
 		hasPattern := spec.Class == command.Session && strings.Contains(spec.Syntax, "pattern")
 		if hasPattern && requests[spec.Name] == "" && !slices.Contains(testedElsewhere, spec.Name) {
 			t.Errorf("%s has no request here", spec.Name)
@@ -393,7 +394,7 @@ func TestSessionCommandsClaimMemoryBeforeTheyTakeIt(t *testing.T) {
 		{encoded("CLIENT SETNAME", long), "CLIENT GETNAME\r\n"},
 		{encoded("SUBSCRIBE", long), "UNSUBSCRIBE\r\n"},
 	}
-	command.Each(func(spec *command.Spec) {
+	registry.Commands.Each(func(spec *command.Spec) {
 		name := strings.Split(spec.Name, "|")
 		least := max(spec.Arity, -spec.Arity) - len(name)
 		if spec.Class != command.Session || spec.Container() || spec.Arity > 0 && least == 0 ||

@@ -11,6 +11,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 )
 
@@ -59,7 +60,7 @@ func TestParsingTakesTheMemoryThatItCounts(t *testing.T) {
 	long := strings.Repeat("\xffA", 100_000)
 	commands = append(commands, []string{"command", "getkeys", "eval", "1", long})
 	commands = append(commands, []string{"command", "getkeys", "sort", "k", long})
-	command.Each(func(spec *command.Spec) {
+	registry.Commands.Each(func(spec *command.Spec) {
 		mayWait := spec.Flags&command.FlagBlocking != 0 || spec.Name == "psync"
 		if !mayWait && (!spec.HasKeys() || !testing.Short()) {
 			commands = append(commands, hostileCommands(spec)...)
@@ -71,7 +72,7 @@ func TestParsingTakesTheMemoryThatItCounts(t *testing.T) {
 		for _, word := range words {
 			args = append(args, []byte(word))
 		}
-		spec, _ := command.Resolve(args)
+		spec, _ := registry.Commands.Resolve(args)
 		if spec == nil {
 			continue
 		}
@@ -100,7 +101,7 @@ func TestHonestCommandsFitTheSmallestFullNode(t *testing.T) {
 		"watch" + names, "pubsub numsub" + names, "command getkeys set k " + value, "command getkeysandflags del" + names,
 	} {
 		args := bytes.Fields([]byte(line))
-		spec, _ := command.Resolve(args)
+		spec, _ := registry.Commands.Resolve(args)
 		if n := parseBytes(spec, args); int64(n) > fsm.PlanMemory(fsm.MinNodeBytes*9/10).MaxCommandBytes() {
 			t.Errorf("%s counts %d bytes", spec.Name, n)
 		}

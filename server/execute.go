@@ -11,6 +11,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/config"
@@ -22,7 +23,7 @@ import (
 // right to the command that needs this one.
 func commandOf(db int, name string, args ...[]byte) fsm.Command {
 	args = append([][]byte{[]byte(name)}, args...)
-	spec, _ := command.Resolve(args)
+	spec, _ := registry.Commands.Resolve(args)
 	return fsm.Command{User: acl.Node, DB: db, Proto: 2, Spec: spec, Args: args}
 }
 
@@ -156,7 +157,7 @@ func (s *Server) commandsOf(b *machine.Batch) (rows []*servedCommand, flags comm
 			flags |= c.Spec.Flags
 			continue
 		}
-		rows = append(rows, s.commands.of(command.Lookup([]byte("exec"))))
+		rows = append(rows, s.commands.of(registry.Commands.Lookup([]byte("exec"))))
 		for _, q := range c.Exec.Commands {
 			if q.Spec.Name != "redoubt|once" || len(q.Args) > 3 {
 				// An id alone must not stop a DEL when the memory is full.

@@ -19,7 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -160,7 +160,7 @@ func (in *instance) awaitLeader(t testing.TB) {
 	args := [][]byte{[]byte("DBSIZE")}
 	await.Until(t, "a leader", func() bool {
 		b := machine.NewBatch()
-		b.Commands = append(b.Commands, fsm.Command{Proto: 2, Spec: command.Lookup(args[0]), Args: args})
+		b.Commands = append(b.Commands, fsm.Command{Proto: 2, Spec: registry.Commands.Lookup(args[0]), Args: args})
 		return in.node.Execute(b) == nil && string(b.Reply) == ":0\r\n" && in.node.Recent().CaughtUp
 	})
 }

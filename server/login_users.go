@@ -14,6 +14,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/pubsub"
@@ -127,7 +128,7 @@ func mayHave(users *acl.Users, u *acl.User, s *pubsub.Subscription) (isAllowed b
 			pubsub.Monitor:      "monitor",
 		}[s.Kind]
 		args := [][]byte{[]byte(name), []byte(s.Name)}
-		isAllowed = fsm.Denied(users, u.ID, command.Lookup(args[0]), args).Reason == acl.Allowed
+		isAllowed = fsm.Denied(users, u.ID, registry.Commands.Lookup(args[0]), args).Reason == acl.Allowed
 	}
 	return isAllowed, comparisons
 }
@@ -265,7 +266,7 @@ func (c *conn) userName() string {
 
 // readsAllKeys reports whether the user may run this command and read all keys.
 func (c *conn) readsAllKeys(args [][]byte) bool {
-	spec, _ := command.Resolve(args)
+	spec, _ := registry.Commands.Resolve(args)
 	return fsm.ReadsAllKeys(c.server.users.Load(), c.user.Load(), spec, args)
 }
 
@@ -311,7 +312,7 @@ func resolve(words ...string) (spec *command.Spec, args [][]byte) {
 	for _, word := range words {
 		args = append(args, []byte(word))
 	}
-	spec, errText := command.Resolve(args)
+	spec, errText := registry.Commands.Resolve(args)
 	if errText != "" {
 		panic("server: " + errText)
 	}

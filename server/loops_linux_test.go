@@ -18,6 +18,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/internal/connlimit"
 	"redoubt/metrics"
@@ -237,7 +238,7 @@ func TestEachCostlyHandlerNeedsAPermit(t *testing.T) {
 	}
 	for _, line := range append(sessionCommands(), "CLIENT KILL ADDR 1.2.3.4:5", "SENTINEL REPLICAS mymaster") {
 		args := bytes.Fields([]byte(line))
-		cmd := in.commands.of(command.LookupArgs(args))
+		cmd := in.commands.of(registry.Commands.LookupArgs(args))
 		if cmd == nil || slices.Contains([]string{"sync", "psync", "shutdown"}, cmd.name) { // see maxSyncs
 			continue
 		}

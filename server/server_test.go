@@ -18,6 +18,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/replica"
@@ -544,7 +545,7 @@ func TestEverySessionCommandHasAHandler(t *testing.T) {
 		}
 		rows[r.name] = true
 	}
-	for _, top := range command.Table() {
+	for _, top := range registry.Commands.Rows() {
 		specs := top.Subcommands
 		if !top.Container() || top.Name == "command" {
 			specs = append([]*command.Spec{top}, specs...)
@@ -606,7 +607,7 @@ func TestKilledConnectionIsNotListed(t *testing.T) {
 // While a member has an older version, a client learns why a new command is refused. The test changes the
 // table of commands, so it runs alone.
 func TestNewCommandsBelowTheirLevel(t *testing.T) {
-	spec := command.Lookup([]byte("digest"))
+	spec := registry.Commands.Lookup([]byte("digest"))
 	level := spec.Level
 	t.Cleanup(func() { spec.Level = level })
 	spec.Level = fsm.HighestLevel + 1
@@ -620,7 +621,7 @@ func TestNewCommandsBelowTheirLevel(t *testing.T) {
 // The status of a node that is new or behind lacks the level of the cluster. That refuses no command. The test
 // changes the table of commands, so it runs alone.
 func TestNewCommandsOnANodeThatLacksTheLevelYet(t *testing.T) {
-	spec := command.Lookup([]byte("digest"))
+	spec := registry.Commands.Lookup([]byte("digest"))
 	level := spec.Level
 	t.Cleanup(func() { spec.Level = level })
 	spec.Level = fsm.HighestLevel

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/replica/machine"
@@ -121,7 +121,7 @@ func (c *cluster) write() {
 	for _, arg := range line {
 		args = append(args, []byte(arg))
 	}
-	spec, _ := command.Resolve(args)
+	spec, _ := registry.Commands.Resolve(args)
 	command := fsm.Command{Proto: 2, Spec: spec, Args: args}
 	if line[0] == "BLPOP" {
 		command.Waiting = &fsm.Waiting{}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 )
 
@@ -175,7 +176,7 @@ func helpText(topic []string) string {
 		return generalHelp
 	}
 	var b strings.Builder
-	command.Each(func(spec *command.Spec) {
+	registry.Commands.Each(func(spec *command.Spec) {
 		if !spec.Container() && (is(strings.Split(spec.Name, "|"), topic...) || is(topic, "@"+spec.Group)) {
 			fmt.Fprintf(&b, "%s\n    %s\n", spec.Usage(), spec.Summary)
 		}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 )
 
 // editor reads lines at a terminal. What is written to it appears above the line that the user edits.
@@ -77,7 +78,7 @@ func complete(line string, position int, key rune) (string, int, bool) {
 		return "", 0, false
 	}
 	var names []string
-	command.Each(func(spec *command.Spec) {
+	registry.Commands.Each(func(spec *command.Spec) {
 		name := strings.ReplaceAll(spec.Name, "|", " ") + " "
 		if rest, ok := strings.CutPrefix(name, strings.ToLower(line)); ok {
 			names = append(names, rest)

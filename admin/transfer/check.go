@@ -9,6 +9,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 )
 
@@ -26,7 +27,7 @@ const (
 // writeRights returns all commands that a source may send.
 func writeRights() string {
 	rights := loadRights + ", PUBLISH k v, FUNCTION LOAD v, FUNCTION DELETE v, FUNCTION RESTORE v, FUNCTION FLUSH"
-	for _, spec := range command.Table() {
+	for _, spec := range registry.Commands.Rows() {
 		if spec.Flags&command.FlagWrite != 0 && spec.Group != "server" && spec.Name != "migrate" && spec.Name[0] != 'b' {
 			rights += ", " + strings.ToUpper(spec.Name) + strings.Repeat(" 1", max(spec.Arity, -spec.Arity)-1)
 		}

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"redoubt/fsm/command"
 	"redoubt/fsm/rdb"
+	"redoubt/fsm/registry"
 )
 
 // dbCommand is a command for one database.
@@ -40,7 +40,7 @@ func (c dbCommand) argBytes() [][]byte {
 // keys returns the keys that the command may change. Unknown commands have none.
 func (c dbCommand) keys() (keys []key) {
 	args := c.argBytes()
-	spec, _ := command.Resolve(args)
+	spec, _ := registry.Commands.Resolve(args)
 	if spec == nil || spec.Name == "spublish" {
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 )
 
@@ -201,7 +202,7 @@ func (r *replay) acceptTorn(p part, complete int64, isLast bool) error {
 // data would differ. A file cannot change users or settings.
 func (r *replay) executeOfFile(c dbCommand) error {
 	args := c.argBytes()
-	spec, errText := command.Resolve(args)
+	spec, errText := registry.Commands.Resolve(args)
 	switch {
 	case spec == nil && strings.Contains(c.args[0], "."): // the custom for names of modules
 		return r.leaveOutOfModule(c)
@@ -276,7 +277,7 @@ func refusal(c dbCommand, why error) error {
 func (r *replay) execute(c dbCommand) error {
 	args := c.argBytes()
 	r.setPlan(0)
-	return r.apply(c, command.LookupArgs(args), args)
+	return r.apply(c, registry.Commands.LookupArgs(args), args)
 }
 
 func (r *replay) apply(c dbCommand, spec *command.Spec, args [][]byte) error {

@@ -9,8 +9,8 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
-	"redoubt/fsm/command"
 	"redoubt/fsm/rdb"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 )
 
@@ -106,7 +106,7 @@ func (s *pastSearch) digestOf(value *rdb.Value) uint64 {
 // readFrom executes a read in a store that no client uses.
 func readFrom(store *fsm.Store, c dbCommand) resp.Value {
 	args := c.argBytes()
-	read := fsm.Command{User: acl.Node, DB: c.db, Proto: 2, Spec: command.LookupArgs(args), Args: args}
+	read := fsm.Command{User: acl.Node, DB: c.db, Proto: 2, Spec: registry.Commands.LookupArgs(args), Args: args}
 	reply := store.ReadBatch([]fsm.Command{read}, 0, nil)
 	value, _ := resp.ReadValue(bufio.NewReaderSize(bytes.NewReader(reply), 64)) // the reply is complete
 	return value

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 )
 
 var groups = []struct{ group, title string }{
@@ -103,7 +104,7 @@ func writeGroup(b *bytes.Buffer, group, title string) {
 
 // eachCommand visits all commands. A container comes before its subcommands.
 func eachCommand(visit func(*command.Spec)) {
-	for _, s := range command.Table() {
+	for _, s := range registry.Commands.Rows() {
 		visit(s)
 		for _, sub := range s.Subcommands {
 			visit(sub)

@@ -1,8 +1,8 @@
-// Package command is the table of all commands. It describes them, and executes nothing.
+// Package command describes commands, and executes nothing.
 //
-// A Spec is a row of the table: the name, class, flags, keys, syntax and documentation of a command. Each
-// file table_*.go has the rows of one group. Resolve finds the row for the arguments of a client, and
-// Spec.Keys finds their keys.
+// A Spec is a row of the Table: the name, class, flags, keys, syntax and documentation of a command. Each
+// file table_*.go has the rows of one group. Package registry has the one Table that redoubt uses.
+// Table.Resolve finds the row for the arguments of a client, and Spec.Keys finds their keys.
 //
 // Package fsm executes the commands of the classes Read and Write (fsm/handlers.go). Package server answers
 // those of the class Session. Both bind their functions to the rows by name, once. What they must know

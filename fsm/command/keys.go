@@ -32,7 +32,7 @@ func (s *Spec) Inner(args [][]byte) (inner *Spec, innerArgs [][]byte) {
 	if s.InnerAt == 0 || len(args) <= s.InnerAt {
 		return nil, nil
 	}
-	inner, _ = Resolve(args[s.InnerAt:])
+	inner, _ = s.table.Resolve(args[s.InnerAt:])
 	return inner, args[s.InnerAt:]
 }
 

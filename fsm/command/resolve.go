@@ -13,16 +13,16 @@ const maxNameBytes = 32
 
 // Lookup finds a command by its name, ignoring case. It finds containers, but not their
 // subcommands. It returns nil for an unknown name.
-func Lookup(name []byte) *Spec {
+func (t *Table) Lookup(name []byte) *Spec {
 	if len(name) > maxNameBytes {
 		return nil
 	}
-	return *tableByName.slot(name)
+	return *t.byName.slot(name)
 }
 
 // nameIndex is a hash table of rows. A map would need the name in lower case first, and a slower
 // hash. Clients cannot add names, so they cannot make a search long.
-type nameIndex [1024]*Spec
+type nameIndex [2048]*Spec
 
 // slot returns the slot that has the row with this name, or else a free slot for it.
 func (x *nameIndex) slot(name []byte) **Spec {
@@ -64,9 +64,9 @@ func (s *Spec) Subcommand(name []byte) *Spec {
 }
 
 // LookupFullName finds a command, or a subcommand by its full name "container|sub".
-func LookupFullName(name []byte) *Spec {
+func (t *Table) LookupFullName(name []byte) *Spec {
 	container, sub, isSub := bytes.Cut(name, []byte("|"))
-	s := Lookup(container)
+	s := t.Lookup(container)
 	if s == nil || !isSub {
 		return s
 	}
@@ -75,8 +75,8 @@ func LookupFullName(name []byte) *Spec {
 
 // LookupArgs finds the command or the subcommand that args call. It does not check the number
 // of arguments.
-func LookupArgs(args [][]byte) *Spec {
-	s := Lookup(args[0])
+func (t *Table) LookupArgs(args [][]byte) *Spec {
+	s := t.Lookup(args[0])
 	if s != nil && s.Container() && len(args) > 1 {
 		return s.Subcommand(args[1])
 	}
@@ -85,14 +85,14 @@ func LookupArgs(args [][]byte) *Spec {
 
 // Resolve finds the row of a complete command and checks the number of its arguments. If it
 // returns nil, errText is the error to reply.
-func Resolve(args [][]byte) (s *Spec, errText string) {
-	s = LookupArgs(args)
+func (t *Table) Resolve(args [][]byte) (s *Spec, errText string) {
+	s = t.LookupArgs(args)
 	switch {
 	case s != nil && s.ArityFits(len(args)):
 		return s, ""
 	case s != nil:
 		return nil, resp.WrongArity(s.Name)
-	case Lookup(args[0]) != nil:
+	case t.Lookup(args[0]) != nil:
 		return nil, resp.UnknownSubcommand(string(args[0]), args[1])
 	}
 	return nil, resp.UnknownCommand(args)

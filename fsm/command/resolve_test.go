@@ -7,15 +7,17 @@ import (
 	"redoubt/resp"
 )
 
+var table = NewTable()
+
 func TestLookupIgnoresCase(t *testing.T) {
-	Each(func(s *Spec) {
+	table.Each(func(s *Spec) {
 		container, sub, isSub := strings.Cut(s.Name, "|")
 		args := words(container)
 		if isSub {
 			args = words(container, sub)
 		}
 		for _, change := range []func(string) string{strings.ToLower, strings.ToUpper, strings.ToTitle} {
-			found := Lookup([]byte(change(container)))
+			found := table.Lookup([]byte(change(container)))
 			if isSub {
 				found = found.Subcommand([]byte(change(sub)))
 			}
@@ -23,12 +25,12 @@ func TestLookupIgnoresCase(t *testing.T) {
 				t.Errorf("%s is not found as %s", s.Name, change(s.Name))
 			}
 		}
-		if LookupArgs(args) != s {
+		if table.LookupArgs(args) != s {
 			t.Errorf("%s is not found by its arguments", s.Name)
 		}
 	})
 	for _, name := range []string{"", "nosuch", "get ", "get\x00", "config|get", strings.Repeat("get", 20), "ſet", "Key"} {
-		if s := Lookup([]byte(name)); s != nil {
+		if s := table.Lookup([]byte(name)); s != nil {
 			t.Errorf("Lookup(%q) found %s", name, s.Name)
 		}
 	}
@@ -36,11 +38,11 @@ func TestLookupIgnoresCase(t *testing.T) {
 
 func TestLookupDoesNotAllocate(t *testing.T) {
 	name := []byte("GetRange")
-	if n := testing.AllocsPerRun(100, func() { Lookup(name) }); n > 0 {
+	if n := testing.AllocsPerRun(100, func() { table.Lookup(name) }); n > 0 {
 		t.Errorf("Lookup allocates %v times", n)
 	}
 	args := words("SET", "key", "value")
-	if n := testing.AllocsPerRun(100, func() { Resolve(args) }); n > 0 {
+	if n := testing.AllocsPerRun(100, func() { table.Resolve(args) }); n > 0 {
 		t.Errorf("Resolve allocates %v times", n)
 	}
 }
@@ -58,7 +60,7 @@ func TestResolve(t *testing.T) {
 		{"config nosuch", "", "ERR unknown subcommand 'nosuch'. Try CONFIG HELP."},
 		{"nosuch a b", "", "ERR unknown command 'nosuch', with args beginning with: 'a' 'b' "},
 	} {
-		s, errText := Resolve(words(strings.Fields(test.line)...))
+		s, errText := table.Resolve(words(strings.Fields(test.line)...))
 		if errText != test.errText || s != nil && s.Name != test.name || (s == nil) != (test.name == "") {
 			t.Errorf("Resolve(%s) = %v, %q", test.line, s, errText)
 		}
@@ -120,7 +122,7 @@ func FuzzResolve(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, line string) {
 		args := words(strings.Split(line, " ")...)
-		s, errText := Resolve(args)
+		s, errText := table.Resolve(args)
 		if (s == nil) != (errText != "") {
 			t.Fatalf("Resolve(%q) = %v, %q", args, s, errText)
 		}

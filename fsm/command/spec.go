@@ -50,8 +50,8 @@ const (
 )
 
 // Category is a set of Redis's ACL categories, in the order in which COMMAND
-// INFO names them.
-type Category uint32
+// INFO names them. Each Family has one more bit.
+type Category uint64
 
 const (
 	CategoryKeyspace Category = 1 << iota
@@ -140,6 +140,7 @@ type Spec struct {
 	// Arguments is Syntax as a tree. It is derived.
 	Arguments []syntax.Argument
 
+	table  *Table
 	number int
 	// keyFlags returns the flags of the key for these arguments. It is set if the KeySpec has
 	// variable_flags.
@@ -201,7 +202,7 @@ type KeySpec struct {
 // IsUnknown reports whether the keys are not among the arguments.
 func (k *KeySpec) IsUnknown() bool { return k.Index == 0 && k.Keyword == "" }
 
-// Number returns the position of the row in Table, if each container is followed by its
+// Number returns the position of the row in its Table, if each container is followed by its
 // subcommands.
 func (s *Spec) Number() int { return s.number }
 
@@ -227,7 +228,7 @@ var flagNames = [...]string{
 }
 
 // Names lists the flags as COMMAND INFO does.
-func (f Flags) Names() []string { return bitNames(uint32(f), flagNames[:]) }
+func (f Flags) Names() []string { return bitNames(uint64(f), flagNames[:]) }
 
 var categoryNames = [...]string{
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap",
@@ -235,20 +236,10 @@ var categoryNames = [...]string{
 	"dangerous", "connection", "transaction", "scripting",
 }
 
-// Names lists the categories without @.
-func (c Category) Names() []string { return bitNames(uint32(c), categoryNames[:]) }
+// CategoryNames lists the categories of the command without @.
+func (s *Spec) CategoryNames() []string { return bitNames(uint64(s.Categories), s.table.categories) }
 
-// categoryNamed finds a category by its name without @, ignoring case.
-func categoryNamed(name string) (Category, bool) {
-	for i, n := range categoryNames {
-		if strings.EqualFold(n, name) {
-			return 1 << i, true
-		}
-	}
-	return 0, false
-}
-
-func bitNames(set uint32, names []string) []string {
+func bitNames(set uint64, names []string) []string {
 	var out []string
 	for i, name := range names {
 		if set&(1<<i) != 0 {

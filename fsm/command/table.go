@@ -8,20 +8,43 @@ import (
 	"redoubt/fsm/syntax"
 )
 
-// table contains every command, sorted by name. tableByName finds commands by name. Both are
-// built once and never change.
-var (
-	table       = buildTable()
-	tableByName = indexByName(table)
-)
+// Table has all commands. It never changes.
+type Table struct {
+	rows       []*Spec // sorted by name
+	byName     nameIndex
+	categories []string // the name of each bit of a Category
+}
 
-// Table lists the commands, sorted by name. Containers contain their subcommands. The caller
+// Family is a group of commands that this package does not have. The group is also a new ACL category.
+type Family struct {
+	Group string
+	Rows  []*Spec
+}
+
+// NewTable returns a table with the rows of this package and those of the families. It copies the rows.
+func NewTable(families ...Family) *Table {
+	t := &Table{rows: ownRows(), categories: slices.Clone(categoryNames[:])}
+	for _, f := range families {
+		t.rows = append(t.rows, family(f.Group, 1<<len(t.categories), f.Rows...)...)
+		t.categories = append(t.categories, f.Group)
+	}
+	sortByName(t.rows)
+	t.byName.fill(t.rows)
+	number := 0
+	t.Each(func(s *Spec) {
+		s.table, s.number = t, number
+		number++
+	})
+	return t
+}
+
+// Rows lists the commands, sorted by name. Containers contain their subcommands. The caller
 // must not change the list.
-func Table() []*Spec { return table }
+func (t *Table) Rows() []*Spec { return t.rows }
 
 // Names lists the wanted commands and subcommands.
-func Names(wanted func(*Spec) bool) (names []string) {
-	Each(func(s *Spec) {
+func (t *Table) Names(wanted func(*Spec) bool) (names []string) {
+	t.Each(func(s *Spec) {
 		if wanted(s) {
 			names = append(names, s.Name)
 		}
@@ -30,8 +53,8 @@ func Names(wanted func(*Spec) bool) (names []string) {
 }
 
 // Each visits all commands. A container comes before its subcommands.
-func Each(visit func(*Spec)) {
-	for _, s := range table {
+func (t *Table) Each(visit func(*Spec)) {
+	for _, s := range t.rows {
 		visit(s)
 		for _, sub := range s.Subcommands {
 			visit(sub)
@@ -40,19 +63,19 @@ func Each(visit func(*Spec)) {
 }
 
 // Categories lists the names of the command categories. The caller must not change the list.
-func Categories() []string { return categoryNames[:] }
+func (t *Table) Categories() []string { return t.categories }
 
-// CommandsOf lists the commands and subcommands of a category. It returns nil for an unknown
+// CommandsOf lists the commands and subcommands of a category, ignoring case. It returns nil for an unknown
 // category.
-func CommandsOf(category string) []string {
-	bit, _ := categoryNamed(category)
-	return Names(func(s *Spec) bool { return s.Categories&bit != 0 })
+func (t *Table) CommandsOf(category string) []string {
+	i := slices.IndexFunc(t.categories, func(name string) bool { return strings.EqualFold(name, category) })
+	return t.Names(func(s *Spec) bool { return i >= 0 && s.Categories&(1<<i) != 0 })
 }
 
 // Forms describes the commands on the keyspace for generators of random commands
 // (syntax.Generator).
-func Forms() (forms []syntax.Form) {
-	Each(func(s *Spec) {
+func (t *Table) Forms() (forms []syntax.Form) {
+	t.Each(func(s *Spec) {
 		if s.Class != Session {
 			forms = append(forms, syntax.Form{
 				Name: s.Name, Group: s.Group, Arity: s.Arity, Arguments: s.Arguments,
@@ -63,8 +86,8 @@ func Forms() (forms []syntax.Form) {
 	return forms
 }
 
-func buildTable() []*Spec {
-	rows := slices.Concat(
+func ownRows() []*Spec {
+	return slices.Concat(
 		family("connection", CategoryConnection, connectionCommands...),
 		family("string", CategoryString, stringCommands...),
 		family("bitmap", CategoryBitmap, bitmapCommands...),
@@ -85,31 +108,25 @@ func buildTable() []*Spec {
 		family("cluster", 0, clusterCommands...),
 		family("sentinel", 0, sentinelCommand),
 	)
-	sortByName(rows)
-	number := 0
-	for _, s := range rows {
-		for _, s := range append([]*Spec{s}, s.Subcommands...) {
-			s.number = number
-			number++
-		}
-	}
-	return rows
 }
 
-// family adds to the rows of one group the values that follow from other fields. All rows except
+// family returns copies of the rows of one group, with the values that follow from other fields. All rows except
 // containers get the categories.
-func family(group string, categories Category, rows ...*Spec) []*Spec {
-	for _, s := range rows {
+func family(group string, categories Category, rows ...*Spec) (copies []*Spec) {
+	for _, row := range rows {
+		s := new(*row)
 		s.complete(group)
 		if !s.Container() {
 			s.Categories |= categories
 		}
-		for _, sub := range family(group, categories, s.Subcommands...) {
+		s.Subcommands = family(group, categories, s.Subcommands...)
+		for _, sub := range s.Subcommands {
 			sub.Name = s.Name + "|" + sub.Name
 		}
 		sortByName(s.Subcommands)
+		copies = append(copies, s)
 	}
-	return rows
+	return copies
 }
 
 // container returns the row of a command that only groups subcommands.
@@ -124,8 +141,7 @@ func sortByName(rows []*Spec) {
 	slices.SortFunc(rows, func(a, b *Spec) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-func indexByName(rows []*Spec) *nameIndex {
-	x := new(nameIndex)
+func (x *nameIndex) fill(rows []*Spec) {
 	if len(rows) > len(x)/2 {
 		panic("command: the index of names is too small")
 	}
@@ -136,7 +152,6 @@ func indexByName(rows []*Spec) *nameIndex {
 		}
 		*slot = s
 	}
-	return x
 }
 
 func (s *Spec) complete(group string) {

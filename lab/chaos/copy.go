@@ -10,6 +10,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/lab/probe"
 	"redoubt/resp"
 )
@@ -36,7 +37,7 @@ func (k *keyspaceCopy) do(db int, timeMs int64, args ...string) (resp.Value, err
 		c.Args = append(c.Args, []byte(arg))
 	}
 	var errText string
-	c.Spec, errText = command.Resolve(c.Args)
+	c.Spec, errText = registry.Commands.Resolve(c.Args)
 	if errText != "" {
 		return resp.Value{}, fmt.Errorf("%q: %s", args, errText)
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"redoubt/admin/transfer"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 	"redoubt/internal/freeport"
 	"redoubt/lab/cluster"
@@ -102,7 +102,7 @@ func (c *testCluster) dialled(addr string) (client *resp.Client) {
 // scribble sends random commands of all types to the nodes until ctx ends.
 func scribble(ctx context.Context, nodes []*testNode, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	forms := slices.DeleteFunc(command.Forms(), func(f syntax.Form) bool {
+	forms := slices.DeleteFunc(registry.Commands.Forms(), func(f syntax.Form) bool {
 		mayWait := f.Name[0] == 'b' && f.Name[:3] != "bit" || strings.HasPrefix(f.Name, "xread")
 		fieldsExpire := f.Group == "hash" && (strings.Contains(f.Name, "expire") || strings.HasSuffix(f.Name, "ex") || strings.HasSuffix(f.Name, "persist"))
 		isRare := f.Sweeping && rng.IntN(4) > 0

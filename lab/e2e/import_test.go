@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 	"redoubt/internal/await"
 	"redoubt/internal/freeport"
@@ -79,7 +79,7 @@ func newTraffic(rng *rand.Rand, momentMs, durationMs func() int64) *syntax.Gener
 }
 
 func trafficConfig(rng *rand.Rand, momentMs, durationMs func() int64) syntax.Config {
-	forms := slices.DeleteFunc(command.Forms(), func(f syntax.Form) bool {
+	forms := slices.DeleteFunc(registry.Commands.Forms(), func(f syntax.Form) bool {
 		mayWait := f.Name[0] == 'b' || strings.HasPrefix(f.Name, "xread")
 		return mayWait || f.Sweeping || !slices.Contains(strings.Fields("string list hash set sorted-set stream geo hyperloglog"), f.Group)
 	})

@@ -11,7 +11,7 @@ import (
 
 	"redoubt/admin"
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/replica"
 	"redoubt/resp"
 	"redoubt/wal"
@@ -38,7 +38,7 @@ func (c *testCluster) diverge(n *testNode) {
 	store, meta := before.Store, after.Meta
 	n.Kill()
 	set := fsm.Command{Proto: 2, Args: bytes.Fields([]byte("SET k wrong"))}
-	set.Spec, _ = command.Resolve(set.Args)
+	set.Spec, _ = registry.Commands.Resolve(set.Args)
 	store.Apply(meta.Index, fsm.AppendEntry(nil, []fsm.Command{set}), nil)
 	dir := wal.Dir{Path: n.DataDir, FS: wal.OS()}
 	// Of two snapshots at one index, a node would load this one.

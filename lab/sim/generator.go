@@ -7,12 +7,12 @@ import (
 	"strconv"
 	"strings"
 
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 )
 
 // forms are the syntax of all commands that clients send.
-var forms = command.Forms()
+var forms = registry.Commands.Forms()
 
 // generator creates pipelines on few keys from the command table. The lengths of pipelines, the
 // keys and the kinds of commands are chosen once, so that runs differ.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 )
 
 // generated returns the commands of 100 pipelines of three clients.
@@ -48,7 +48,7 @@ func TestGeneratorUsesTheCommandTable(t *testing.T) {
 	sent := map[string]bool{}
 	for seed := range uint64(50) {
 		for _, args := range generated(seed) {
-			spec, errText := command.Resolve(args)
+			spec, errText := registry.Commands.Resolve(args)
 			if spec == nil {
 				t.Fatalf("%q is refused before it runs: %s", args, errText)
 			}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 )
@@ -175,7 +175,7 @@ func malformed(args [][]byte) bool {
 
 // notForLog reports whether a command is refused before the log, because it may contain a password.
 func notForLog(args [][]byte) bool {
-	spec, _ := command.Resolve(args)
+	spec, _ := registry.Commands.Resolve(args)
 	if spec == nil {
 		return false
 	}
@@ -185,7 +185,7 @@ func notForLog(args [][]byte) bool {
 
 // needsLevel reports whether the first command levels do not have a command.
 func needsLevel(args [][]byte) bool {
-	spec, _ := command.Resolve(args)
+	spec, _ := registry.Commands.Resolve(args)
 	return spec != nil && fsm.LevelOf(spec, args) > 0
 }
 

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 )
 
 // workload creates the commands of one client, one pipeline at a time.
@@ -54,7 +54,7 @@ func (r *registers) next(rng *rand.Rand) [][][]byte {
 // ownCommand returns a command that the simulator itself executes.
 func ownCommand(args ...string) fsm.Command {
 	c := fsm.Command{Proto: 2, Args: words(args...)}
-	c.Spec, _ = command.Resolve(c.Args)
+	c.Spec, _ = registry.Commands.Resolve(c.Args)
 	return c
 }
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 )
 
 // everything is a client that uses all commands, databases, transactions and both protocol
@@ -93,7 +93,7 @@ func (e *everything) pipeline(rng *rand.Rand) [][][]byte {
 }
 
 func mayWait(args [][]byte) bool {
-	spec, _ := command.Resolve(args)
+	spec, _ := registry.Commands.Resolve(args)
 	return spec != nil && fsm.MayWait(spec, args)
 }
 

@@ -11,7 +11,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 )
@@ -139,7 +139,7 @@ func (q *keyRequest) commandOf(words ...string) fsm.Command {
 	for _, word := range words {
 		c.Args = append(c.Args, []byte(word))
 	}
-	c.Spec = command.LookupArgs(c.Args)
+	c.Spec = registry.Commands.LookupArgs(c.Args)
 	return c
 }
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/replica"
 	"redoubt/replica/machine"
@@ -234,7 +234,7 @@ func TestOutcomes(t *testing.T) {
 	full.do("PUT", "/v1/keys/a", "x")
 	limit := machine.NewBatch()
 	args := [][]byte{[]byte("REDOUBT"), []byte("SET"), []byte("maxmemory"), []byte("1")}
-	spec, _ := command.Resolve(args)
+	spec, _ := registry.Commands.Resolve(args)
 	limit.Commands = []fsm.Command{{Proto: 2, Spec: spec, Args: args}}
 	if err := full.node.Execute(limit); err != nil || string(limit.Reply) != "+OK\r\n" {
 		t.Fatalf("%v: %s", err, limit.Reply)

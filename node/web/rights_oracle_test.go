@@ -14,6 +14,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -91,10 +92,10 @@ func (u *oracle) allows(line string) bool {
 // selectorAllows reads rules whose patterns are * or one key. The command has at most one key.
 func selectorAllows(selector string, r request) (allowed bool) {
 	rules := strings.Fields(selector)
-	container := command.Lookup([]byte(r.args()[0])) // as in Redis, its categories count for its subcommands
+	container := registry.Commands.Lookup([]byte(r.args()[0])) // as in Redis, its categories count for its subcommands
 	for _, rule := range rules {
 		if name := rule[1:]; name == "@all" || name == r.spec.Name || name == container.Name ||
-			name[0] == '@' && slices.Contains((r.spec.Categories|container.Categories).Names(), name[1:]) {
+			name[0] == '@' && slices.Contains(slices.Concat(r.spec.CategoryNames(), container.CategoryNames()), name[1:]) {
 			allowed = rule[0] == '+'
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
 )
@@ -60,7 +61,7 @@ func chosenUsers() (users [][]string) {
 // generatedUsers have rules for all categories and commands. For any two commands there is a user who
 // may run the first and not the second. So no command can have the right of another one.
 func generatedUsers() (users [][]string) {
-	for i, category := range command.Categories() {
+	for i, category := range registry.Commands.Categories() {
 		users = append(users, []string{"~* &* " + []string{"+@all -@", "-@all +@"}[i%2] + category + wrappers})
 	}
 	specs := allSpecs()
@@ -77,7 +78,7 @@ func generatedUsers() (users [][]string) {
 }
 
 func allSpecs() (specs []*command.Spec) {
-	for _, s := range command.Table() {
+	for _, s := range registry.Commands.Rows() {
 		specs = append(specs, s.Subcommands...)
 		if !s.Container() {
 			specs = append(specs, s)
@@ -170,7 +171,7 @@ func bytesOf(words []string) (args [][]byte) {
 }
 
 func specOf(args []string) *command.Spec {
-	s, errText := command.Resolve(bytesOf(args))
+	s, errText := registry.Commands.Resolve(bytesOf(args))
 	if s == nil {
 		panic(errText)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/replica/machine"
 )
 
@@ -18,7 +18,7 @@ func (p *port) setUser(name, rules string) {
 	for rule := range strings.FieldsSeq(rules) {
 		args = append(args, []byte(rule))
 	}
-	spec, _ := command.Resolve(args)
+	spec, _ := registry.Commands.Resolve(args)
 	b := machine.NewBatch()
 	b.Commands = []fsm.Command{{Proto: 2, Spec: spec, Args: args}}
 	if err := p.node.Execute(b); err != nil || string(b.Reply) != "+OK\r\n" {

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 )
 
@@ -85,7 +85,7 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request) *problem {
 		t := valueTypeOf(page.Type)
 		for _, name := range t.needs { // 304 needs the rights, too
 			words := []string{name, string(q.key), "0", "0"}
-			arity := command.Lookup([]byte(name)).Arity
+			arity := registry.Commands.Lookup([]byte(name)).Arity
 			if err := s.config.Server.May(q.user, words[:max(arity, -arity)]...); err != nil {
 				return fromError(err)
 			}

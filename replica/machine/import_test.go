@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/raft"
 )
 
@@ -36,7 +36,7 @@ func TestImportModeWithoutRenewalIsAProblem(t *testing.T) {
 // A node may start from a snapshot and then get no entry for a long time.
 func TestImportModeOfASnapshotIsKnown(t *testing.T) {
 	store, args := newStore(), bytes.Fields([]byte("REDOUBT SET import-mode yes"))
-	spec, _ := command.Resolve(args)
+	spec, _ := registry.Commands.Resolve(args)
 	store.Apply(1, fsm.AppendEntry(nil, []fsm.Command{{Proto: 2, Spec: spec, Args: args}}), nil)
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	m.Recovered(store, nil)

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/raft"
 	"redoubt/replica/peer"
 )
@@ -137,7 +137,7 @@ func batchOf(lines ...string) *Batch {
 		for _, word := range strings.Fields(line) {
 			args = append(args, []byte(word))
 		}
-		spec, text := command.Resolve(args)
+		spec, text := registry.Commands.Resolve(args)
 		if text != "" {
 			panic(text)
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/metrics"
 	"redoubt/resp"
 )
@@ -25,7 +25,7 @@ func TestErrorCodesAreBounded(t *testing.T) {
 
 func TestRecentHasOnlyTheNewestReadsAndWrites(t *testing.T) {
 	c := NewCounters(metrics.New(prometheus.NewRegistry()).Server)
-	get, set, info := c.NewCommand(command.Lookup([]byte("get"))), c.NewCommand(command.Lookup([]byte("set"))), c.NewCommand(command.Lookup([]byte("info")))
+	get, set, info := c.NewCommand(registry.Commands.Lookup([]byte("get"))), c.NewCommand(registry.Commands.Lookup([]byte("set"))), c.NewCommand(registry.Commands.Lookup([]byte("info")))
 	now := time.Unix(1000, 0)
 	want := func(later time.Duration, ops float64, p50, p99 time.Duration) {
 		t.Helper()

@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/internal/progress"
 	"redoubt/internal/tlsconf"
 	"redoubt/metrics"
@@ -25,7 +25,7 @@ import (
 func full() (*Figures, Process) {
 	f := &Figures{Version: "0.1.0"}
 	f.Counters = NewCounters(metrics.New(prometheus.NewRegistry()).Server)
-	get := f.NewCommand(command.Lookup([]byte("get")))
+	get := f.NewCommand(registry.Commands.Lookup([]byte("get")))
 	get.Add(1, 1, 250*time.Millisecond, time.Second)
 	f.Reset(fsm.Stats{}) // Prometheus does not see it
 	get.Add(2, 0, 0, time.Second)

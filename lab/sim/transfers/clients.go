@@ -7,6 +7,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 )
 
@@ -15,7 +16,7 @@ func (w *world) startClients() {
 	duration := func() int64 { return pick[int64](w.rng, 5, 100, 1500, 5000, 3_600_000, 3_600_000) }
 	keys := strings.Split("a b c d e f g h i j k l", " ")[:3+w.rng.IntN(10)]
 	g := syntax.NewGenerator(w.rng, syntax.Config{
-		Forms: slices.DeleteFunc(command.Forms(), w.isLeftOut), Keys: keys, Databases: databases,
+		Forms: slices.DeleteFunc(registry.Commands.Forms(), w.isLeftOut), Keys: keys, Databases: databases,
 		Value: func() string {
 			return pick(w.rng, fmt.Sprint(w.rng.IntN(100)), fmt.Sprint("v", w.rng.IntN(1000)), "", "\r\n\x00\xff")
 		},
@@ -61,7 +62,7 @@ func (w *world) startClients() {
 func (w *world) isLeftOut(f syntax.Form) bool {
 	name := strings.Split(f.Name, "|")
 	arguments := make([]string, max(f.Arity, -f.Arity)-len(name))
-	spec, _ := command.Resolve(words(append(name, arguments...)...))
+	spec, _ := registry.Commands.Resolve(words(append(name, arguments...)...))
 	expiresFields := f.Group == "hash" && (strings.Contains(f.Name, "expire") || strings.HasSuffix(f.Name, "etex"))
 	return spec.Class != command.Write || strings.HasPrefix(f.Name, "redoubt") || strings.HasPrefix(f.Name, "acl") ||
 		w.oldRedis != "" && (expiresFields || strings.HasPrefix(f.Name, "function"))

@@ -11,6 +11,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 )
 
@@ -115,7 +116,7 @@ func (s *server) tick() {
 }
 
 func commandIn(db int, args [][]byte) fsm.Command {
-	spec, errText := command.Resolve(args)
+	spec, errText := registry.Commands.Resolve(args)
 	if spec == nil {
 		panic(errText)
 	}

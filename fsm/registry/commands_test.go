@@ -1,4 +1,4 @@
-package command
+package registry
 
 import (
 	"cmp"
@@ -6,19 +6,20 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/syntax"
 )
 
 func TestTable(t *testing.T) {
-	byName := func(a, b *Spec) int { return cmp.Compare(a.Name, b.Name) }
-	if !slices.IsSortedFunc(Table(), byName) {
+	byName := func(a, b *command.Spec) int { return cmp.Compare(a.Name, b.Name) }
+	if !slices.IsSortedFunc(Commands.Rows(), byName) {
 		t.Error("the table is not sorted")
 	}
-	Each(func(s *Spec) {
+	Commands.Each(func(s *command.Spec) {
 		if !slices.IsSortedFunc(s.Subcommands, byName) {
 			t.Errorf("%s: the subcommands are not sorted", s.Name)
 		}
-		if len(s.Name) > maxNameBytes || strings.ToLower(s.Name) != s.Name {
+		if Commands.LookupFullName([]byte(s.Name)) != s || strings.ToLower(s.Name) != s.Name {
 			t.Errorf("%s: Lookup cannot find the name", s.Name)
 		}
 		for what, text := range map[string]string{"summary": s.Summary, "complexity": s.Complexity, "since": s.Since, "group": s.Group} {
@@ -29,10 +30,10 @@ func TestTable(t *testing.T) {
 		if s.Summary[len(s.Summary)-1] != '.' || s.Differences != "" && s.Differences[len(s.Differences)-1] != '.' {
 			t.Errorf("%s: a sentence does not end with a stop", s.Name)
 		}
-		if s.Flags&FlagWrite != 0 && s.Class != Write && s.Name != "migrate" { // it sends commands that write
+		if s.Flags&command.FlagWrite != 0 && s.Class != command.Write && s.Name != "migrate" { // it sends commands that write
 			t.Errorf("%s writes by its flags but not by its class", s.Name)
 		}
-		if s.Flags&FlagReadonly != 0 && s.Class != Read {
+		if s.Flags&command.FlagReadonly != 0 && s.Class != command.Read {
 			t.Errorf("%s reads the keyspace by its flags but cannot be run", s.Name)
 		}
 	})
@@ -41,7 +42,7 @@ func TestTable(t *testing.T) {
 // TestSyntaxAgreesWithArity compares the number of required arguments in the syntax with the
 // arity.
 func TestSyntaxAgreesWithArity(t *testing.T) {
-	Each(func(s *Spec) {
+	Commands.Each(func(s *command.Spec) {
 		if s.Container() || s.Name == "quit" { // quit ignores its arguments
 			return
 		}
@@ -102,22 +103,23 @@ func TestUsage(t *testing.T) {
 		"memory|usage":   "MEMORY USAGE key [SAMPLES count]",
 		"client|caching": "CLIENT CACHING <YES | NO>",
 	} {
-		if got := LookupFullName([]byte(name)).Usage(); got != want {
+		if got := Commands.LookupFullName([]byte(name)).Usage(); got != want {
 			t.Errorf("%s is used as %q, want %q", name, got, want)
 		}
 	}
 }
 
 func TestCategoriesAndFlagsHaveNames(t *testing.T) {
-	if got := strings.Join(Flags(FlagAllowBusy|FlagWrite).Names(), " "); got != "write allow_busy" {
+	if got := strings.Join((command.FlagAllowBusy | command.FlagWrite).Names(), " "); got != "write allow_busy" {
 		t.Errorf("flags are named %q", got)
 	}
-	for i, name := range categoryNames {
-		if c, ok := categoryNamed(strings.ToUpper(name)); !ok || c != 1<<i {
-			t.Errorf("category %s is %b, %v", name, c, ok)
+	for _, category := range Commands.Categories() {
+		names := Commands.CommandsOf(strings.ToUpper(category))
+		if len(names) == 0 || !slices.Contains(Commands.LookupFullName([]byte(names[0])).CategoryNames(), category) {
+			t.Errorf("category %s has the commands %q", category, names)
 		}
 	}
-	if _, ok := categoryNamed("nosuch"); ok {
+	if Commands.CommandsOf("nosuch") != nil {
 		t.Error("a category was found that does not exist")
 	}
 }
@@ -126,14 +128,14 @@ func TestCategoriesAndFlagsHaveNames(t *testing.T) {
 func TestWritesThatFreeRoomAreMarked(t *testing.T) {
 	freeNothing := strings.Fields("move rename renamenx swapdb persist acl|setuser redoubt|users redoubt|import")
 	freeDespiteFlag := strings.Fields("lmove blmove rpoplpush brpoplpush hexpire hexpireat hpexpire hpexpireat")
-	for _, container := range Table() {
-		for _, s := range append([]*Spec{container}, container.Subcommands...) {
-			frees := s.Class == Write && s.Flags&FlagDenyOOM == 0 && !slices.Contains(freeNothing, s.Name)
+	for _, container := range Commands.Rows() {
+		for _, s := range append([]*command.Spec{container}, container.Subcommands...) {
+			frees := s.Class == command.Write && s.Flags&command.FlagDenyOOM == 0 && !slices.Contains(freeNothing, s.Name)
 			frees = frees || slices.Contains(freeDespiteFlag, s.Name)
-			if frees != (s.Frees != Never) {
+			if frees != (s.Frees != command.Never) {
 				t.Errorf("%s: Frees is %d", s.Name, s.Frees)
 			}
-			if s.Flags&FlagDenyOOM != 0 && s.Frees >= Items {
+			if s.Flags&command.FlagDenyOOM != 0 && s.Frees >= command.Items {
 				t.Errorf("%s: it may add data, so it does not free room at once", s.Name)
 			}
 		}

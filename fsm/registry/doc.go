@@ -1,0 +1,2 @@
+// Package registry has the table of all commands.
+package registry
