@@ -140,9 +140,11 @@ func (c *checker) record(place uint32, r *Record) error {
 
 func (c *checker) value(r *Record) error {
 	switch {
-	case r.Kind == String && r.Items == nil, r.isStub && c.of.kind == Missing:
+	case r.Long != nil && r.Long.hasCells != r.Kind.IsRegistered():
+		return fmt.Errorf("holds a %v with a wrong kind of hash", r.Kind)
+	case r.HasBytes() && r.Items == nil, r.isStub && c.of.kind == Missing:
 		return nil
-	case r.Kind == String || r.Long != nil || c.of.kind != Missing,
+	case r.HasBytes() || r.Long != nil || c.of.kind != Missing,
 		r.Items != nil && r.Items.form != formOf(r.Kind, r.Encoding):
 		return fmt.Errorf("holds a %v in a wrong form", r.Kind)
 	}
@@ -153,7 +155,7 @@ func (c *checker) value(r *Record) error {
 		}
 		return inner.tree(&r.Items.tree)
 	}
-	if err := checkPacked(r.Kind, r.Short); err != nil {
+	if err := checkPacked(inner.of.kind, r.Short); err != nil {
 		return err
 	}
 	small := child{leaf: leaf{page: c.space.unpack(inner.of, r.Short, 0), made: firstGeneration}}
@@ -164,8 +166,8 @@ func (c *checker) value(r *Record) error {
 // stub checks the cold bytes of a record. They are untrusted input.
 func (c *checker) stub(r Record, b []byte) error {
 	isLarge := stub(r.Short).isLarge()
-	if r.Kind == String && (len(b) > maxInline) != isLarge || !isLarge && len(b) > maxInline || len(b) > maxStubLength ||
-		r.Kind == String && len(b) > blockBytes {
+	if r.HasBytes() && (len(b) > maxInline) != isLarge || !isLarge && len(b) > maxInline || len(b) > maxStubLength ||
+		r.HasBytes() && len(b) > blockBytes {
 		return fmt.Errorf("%d bytes are not in their usual form", len(b))
 	}
 	if err := c.space.fill(&r, b); err != nil {
@@ -228,12 +230,12 @@ func (it *Items) fresh(d *disk) *Items {
 
 // fresh returns a Text with the same blocks whose sums are computed from the content.
 func (t *Text) fresh(d *disk) *Text {
-	f := &Text{length: t.length, blocks: t.blocks}
+	f := &Text{length: t.length, blocks: t.blocks, hasCells: t.hasCells}
 	for i := range t.blocks {
 		switch b := &t.blocks[i]; {
 		case b.data != nil:
 			d.poll()
-			f.addToSum(blockHash(b.data, i))
+			f.addToSum(t.blockHash(b.data, i))
 		case b.offset != 0:
 			if d != nil {
 				t.blockData(d, i) // it compares the block with its hash

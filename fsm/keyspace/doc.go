@@ -24,6 +24,9 @@
 // own (items.go). The encoding of a hash or a set can ask for the order of insertion, or for the
 // order of numbers (ordered.go).
 //
+// The value of a registered type is stored like a string or like a stream. Only the Kind differs, and how a long
+// string is hashed (cells.go).
+//
 // A Prefetcher searches several keys together. It gives a Hint for each, which saves the hash and the
 // search when the key is used. A hint is checked before use, so no result depends on it (route.go).
 //

@@ -14,7 +14,8 @@ import (
 //	             for each large record: the length of the key n (0: the key is in the page),
 //	             the key, and the Kind. Then for a string: the length n, and for each block
 //	             0 for zeros, or 1 and its bytes. For a collection: its pages, then 0.
-//	             The byte of the Kind has EncodingListed or EncodingNumeric in bits 3-4
+//	             The byte of the Kind has EncodingListed or EncodingNumeric in bits 3-4.
+//	             A registered type has Stream there, or imageTextWithCells
 //	3  end       digest 8
 //
 // An image keeps what is cold in that form:
@@ -42,6 +43,9 @@ const (
 	imageBlock     = 1
 	imageColdBlock = 2
 )
+
+// imageTextWithCells is the Kind String with bit 3.
+const imageTextWithCells = 9
 
 // coldBlockHeadBytes is the size of the offset and the hash.
 const coldBlockHeadBytes = 16
@@ -298,7 +302,11 @@ func (m *Image) large(big *large) {
 		m.add(imageItemsEnd)
 		return
 	}
-	m.add(binary.AppendUvarint(append(head, byte(String)), uint64(big.text.length))...)
+	kind := byte(String)
+	if big.text.hasCells {
+		kind = imageTextWithCells
+	}
+	m.add(binary.AppendUvarint(append(head, kind), uint64(big.text.length))...)
 	for i, b := range big.text.blocks {
 		switch {
 		case b.data != nil:

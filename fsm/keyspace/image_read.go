@@ -351,13 +351,16 @@ func (in *reader) large(isItem bool) (large, error) {
 	switch f := (form{Kind(head & 7), Encoding(head >> 3)}); {
 	case err != nil:
 		return large{}, err
-	case !f.kind.isType() || f.kind != String && isItem || f != formOf(f.kind, f.ordering):
+	case head == imageTextWithCells:
+		big.text, err = in.text(true)
+		return big, err
+	case !f.kind.isBuiltIn() || f.kind != String && isItem || f != formOf(f.kind, f.ordering):
 		return large{}, fmt.Errorf("unknown kind %d of a value", head)
 	case f.kind != String:
 		big.items, err = in.items(f)
 		return big, err
 	}
-	big.text, err = in.text()
+	big.text, err = in.text(false)
 	return big, err
 }
 
@@ -400,9 +403,9 @@ func (in *reader) spillDatabases(bytes int64) {
 }
 
 // text reads a long string.
-func (in *reader) text() (*Text, error) {
+func (in *reader) text(hasCells bool) (*Text, error) {
 	length, err := binary.ReadUvarint(in.r)
-	t := &Text{made: in.space.current}
+	t := &Text{made: in.space.current, hasCells: hasCells}
 	for at := uint64(0); at < length && err == nil; at += blockBytes {
 		t.length = int(min(at+blockBytes, length))
 		t.stale = append(t.stale, len(t.blocks))
@@ -436,7 +439,7 @@ func (in *reader) block(t *Text, i int) error {
 	t.addToSum(b.hash)
 	t.coldBytes += t.blockLength(i)
 	b.offset, err = in.coldBytes(t.address(i), func(data []byte) error {
-		if blockHash(data, i) != b.hash {
+		if t.blockHash(data, i) != b.hash {
 			return errDigest
 		}
 		return nil

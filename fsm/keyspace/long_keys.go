@@ -52,7 +52,7 @@ func (s *Space) coldBytesOf(c *child) (b []byte, flags uint16) {
 	whole := child{leaf: c.excerpt(&s.generations, 0, c.count, 0)}
 	for i, big := range whole.larges() {
 		if big.text.coldBytes > 0 { // it was spilled before PinLess, and cold bytes contain no address
-			whole.larges()[i].text = borrowedText(&s.generations, big.text.blockData(s.disk, 0))
+			whole.larges()[i].text = borrowedText(&s.generations, String, big.text.blockData(s.disk, 0))
 		}
 	}
 	m := Image{space: s, todo: []task{{tree: &whole, items: true}}, ended: true}

@@ -28,6 +28,9 @@ func formOf(kind Kind, e Encoding) form {
 	if kind == Set && e == EncodingNumeric || (kind == Set || kind == Hash) && e == EncodingListed {
 		return form{kind, e}
 	}
+	if kind.IsRegistered() {
+		return form{kind: Stream}
+	}
 	return form{kind: kind}
 }
 

@@ -326,7 +326,8 @@ func (l *leaf) put(i int, replace bool, place uint32, r *Record) {
 // fitsOver reports whether r, which takes size bytes, may overwrite an encoded record. r may point into that record, so
 // its key must not move to the right. And a command may still use a value that gets a stub.
 func (r *Record) fitsOver(old []byte, at layout, size int) bool {
-	gainsField := r.Version != 0 && old[0]&headVersion == 0 || r.ExpireAt != 0 && old[0]&headExpiry == 0
+	gainsField := r.Version != 0 && old[0]&headVersion == 0 || r.ExpireAt != 0 && old[0]&headExpiry == 0 ||
+		r.Kind.IsRegistered() && old[0]&headKind != 0
 	return size <= at.size && !gainsField && (!r.isStub || r.mayOverwrite || old[0]&headLarge != 0)
 }
 

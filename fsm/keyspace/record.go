@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"strconv"
 
 	"github.com/cespare/xxhash/v2"
 )
@@ -11,7 +12,8 @@ import (
 // Kind is the type of a value.
 type Kind uint8
 
-// The types of Redis. Snapshots and value files have these numbers, in three bits. All eight are taken.
+// The types of Redis. Snapshots and value files have these numbers, in three bits. All higher numbers are for
+// registered types, and take a further byte.
 const (
 	Missing   Kind = 0 // there is no such key
 	String    Kind = 1
@@ -25,11 +27,18 @@ const (
 	coldLeaf Kind = 7
 )
 
-// isType reports whether a stored value may have this kind.
-func (k Kind) isType() bool { return String <= k && k <= Stream }
+// isBuiltIn reports whether this is a type of Redis.
+func (k Kind) isBuiltIn() bool { return String <= k && k <= Stream }
 
-// String returns the name that TYPE replies.
+// IsRegistered reports whether a package of its own defines the type. Its values are stored like strings, or with
+// EncodingItems like streams.
+func (k Kind) IsRegistered() bool { return k > coldLeaf }
+
+// String returns the name that TYPE replies for a type of Redis.
 func (k Kind) String() string {
+	if k.IsRegistered() {
+		return "type " + strconv.Itoa(int(k))
+	}
 	return [...]string{
 		Missing: "none", String: "string", List: "list", Set: "set", SortedSet: "zset", Hash: "hash", Stream: "stream",
 	}[k]
@@ -48,6 +57,8 @@ const (
 	EncodingRaw Encoding = 2
 	// EncodingLock is EncodingAuto for a string that REDOUBT LOCK has written. See Record.IsLock.
 	EncodingLock Encoding = 3
+	// EncodingItems means that the value of a registered type is a collection.
+	EncodingItems Encoding = 1
 )
 
 // Record is a key with its value. The zero Record is a missing key.
@@ -72,6 +83,11 @@ type Record struct {
 
 // Exists reports whether the key exists.
 func (r Record) Exists() bool { return r.Kind != Missing }
+
+// HasBytes reports whether the value is stored like a string, and not as a collection.
+func (r *Record) HasBytes() bool {
+	return r.Kind == String || r.Kind.IsRegistered() && r.Encoding != EncodingItems
+}
 
 // Expired reports whether the key has expired. As in Redis, the key still exists in the
 // millisecond of its expiry.
@@ -130,6 +146,7 @@ func (l large) isGap() bool { return l.text == nil && l.items == nil }
 //	1  head: bits 0-2 kind, 3-4 encoding, 5 has a version, 6 has an expiry, 7 is large
 //	n  length of the key, an unsigned varint
 //	n  length of the value, an unsigned varint
+//	1  kind, if it is registered; the head has 0 in its place then
 //	8  version, if there is one
 //	8  expiry, if there is one
 //	   key
@@ -139,6 +156,7 @@ const (
 	headExpiry  = 1 << 6
 	headLarge   = 1 << 7
 
+	headKind = 1<<3 - 1
 	headType = headVersion - 1 // kind and encoding
 	headLock = byte(String) | byte(EncodingLock)<<3
 )
@@ -156,6 +174,9 @@ type layout struct {
 func layoutOf(b []byte) (l layout) {
 	keyLen, n := uvarint(b, 1)
 	valueLen, n := uvarint(b, n)
+	if b[0]&headKind == 0 {
+		n++
+	}
 	l.fixed = n
 	l.key = n + int(b[0]>>5&1+b[0]>>6&1)*8
 	l.value = l.key + keyLen
@@ -174,7 +195,10 @@ func uvarint(b []byte, at int) (value, next int) {
 // decode decodes the record at the beginning of b into r.
 func (l *leaf) decode(b []byte, r *Record) {
 	at, head := layoutOf(b), b[0]
-	r.Kind, r.Encoding, r.Version, r.ExpireAt = Kind(head&7), Encoding(head>>3&3), 0, 0
+	r.Kind, r.Encoding, r.Version, r.ExpireAt = Kind(head&headKind), Encoding(head>>3&3), 0, 0
+	if r.Kind == 0 {
+		r.Kind = Kind(b[at.fixed-1])
+	}
 	r.Key, r.Short, r.Long = b[at.key:at.value:at.value], b[at.value:at.size:at.size], nil
 	r.Items, r.isStub = nil, false
 	fixed := b[at.fixed:]
@@ -239,6 +263,9 @@ func encodedSize(r *Record) int {
 	if value > 0x7f {
 		n++
 	}
+	if r.Kind.IsRegistered() {
+		n++
+	}
 	if r.Version != 0 {
 		n += 8
 	}
@@ -253,7 +280,10 @@ func (r *Record) isLarge() bool { return r.Long != nil || r.Items != nil || len(
 // appendRecord appends the encoding of r. For a large record, ref is its position in
 // leaf.large.
 func appendRecord(dst []byte, r *Record, ref uint16) []byte {
-	head := byte(r.Kind) | byte(r.Encoding)<<3
+	head := byte(r.Encoding) << 3
+	if !r.Kind.IsRegistered() {
+		head |= byte(r.Kind)
+	}
 	if r.Version != 0 {
 		head |= headVersion
 	}
@@ -276,6 +306,9 @@ func appendRecord(dst []byte, r *Record, ref uint16) []byte {
 	dst = append(dst, head)
 	dst = binary.AppendUvarint(dst, uint64(len(key)))
 	dst = binary.AppendUvarint(dst, uint64(len(value)))
+	if head&headKind == 0 {
+		dst = append(dst, byte(r.Kind))
+	}
 	if r.Version != 0 {
 		dst = binary.LittleEndian.AppendUint64(dst, r.Version)
 	}
@@ -519,17 +552,25 @@ var errRecord = errors.New("not the encoding of a record")
 // checkRecord returns an error if b does not begin with a valid encoded record. b is untrusted
 // input.
 func checkRecord(b []byte) error {
-	if len(b) == 0 || !Kind(b[0]&7).isType() ||
-		Encoding(b[0]>>3&3) > EncodingRaw && Kind(b[0]&7) != Set && Kind(b[0]&7) != String {
+	if len(b) == 0 {
 		return errRecord
 	}
 	if _, _, _, err := checkLengths(b[1:]); err != nil {
 		return err
 	}
-	if at := layoutOf(b); at.size > len(b) || holdsLarge(b) && at.size-at.value != 2 {
+	at := layoutOf(b)
+	if at.size > len(b) || holdsLarge(b) && at.size-at.value != 2 || !hasValidType(b, at) {
 		return errRecord
 	}
 	return nil
+}
+
+func hasValidType(b []byte, at layout) bool {
+	kind, encoding := Kind(b[0]&headKind), Encoding(b[0]>>3&3)
+	if kind == 0 {
+		return Kind(b[at.fixed-1]).IsRegistered() && encoding <= EncodingRaw && isKey(b)
+	}
+	return kind.isBuiltIn() && (encoding <= EncodingRaw || kind == Set || kind == String)
 }
 
 // checkLengths decodes the lengths of a key and a value from untrusted input. It returns the

@@ -23,7 +23,10 @@ func (c changer) text() []byte {
 func (c changer) edit() (put func()) {
 	c.DefragmentInEntry(c.Bytes() / 20) // only with Budget.WantsDefrag
 	db, key, other := c.rng.IntN(2), fmt.Append(nil, c.rng.IntN(4)), fmt.Append(nil, c.rng.IntN(4))
-	r := Record{Kind: []Kind{String, List, Hash, SortedSet}[c.rng.IntN(4)]}
+	r := []Record{
+		{Kind: String}, {Kind: List}, {Kind: Hash}, {Kind: SortedSet},
+		{Kind: 8, Encoding: EncodingRaw}, {Kind: 255, Encoding: EncodingItems},
+	}[c.rng.IntN(6)]
 	existed := c.Get(db, c.Place(key), key, &r)
 	switch n := c.rng.IntN(60); {
 	case n == 0:
@@ -36,6 +39,8 @@ func (c changer) edit() (put func()) {
 		r, key = c.DeepCopy(&r), other
 	case r.Kind == String:
 		c.Write(&r, c.rng.IntN(r.Len()+20_000), c.text())
+	case r.HasBytes():
+		c.editRegistered(&r)
 	default:
 		it := c.EditItems(&r, r.Kind)
 		for range []int{1, 3, 150}[c.rng.IntN(3)] {
@@ -62,6 +67,24 @@ func (c changer) edit() (put func()) {
 	}
 }
 
+// editRegistered makes many short changes. Some of them leave only zeros in their block.
+func (c changer) editRegistered(r *Record) {
+	for range 1 + c.rng.IntN(8) {
+		switch at := c.rng.IntN(r.Len() + 1); c.rng.IntN(12) {
+		case 0:
+			c.Extend(r, r.Len()+1+c.rng.IntN(3*blockBytes))
+		case 1:
+			c.Truncate(r, at)
+		case 2:
+			c.Write(r, at, c.text())
+		case 3, 4, 5:
+			c.Write(r, at, bytes.Repeat([]byte{byte(c.rng.Uint32())}, 1+c.rng.IntN(300)))
+		default:
+			c.Write(r, at-at%blockBytes, []byte{byte(c.rng.IntN(2))})
+		}
+	}
+}
+
 func (c changer) editItem(it *Items) {
 	if c.rng.IntN(1000) == 0 {
 		c.journal.size += maxJournalBytes
@@ -78,6 +101,10 @@ func (c changer) editItem(it *Items) {
 		it.Put(&Record{Kind: String, Key: name, Short: c.text(), ExpireAt: c.rng.Int64N(3)})
 	case it.kind == Hash:
 		it.Remove(name)
+	case it.kind == Stream && adds:
+		it.Put(&Record{Kind: String, Key: append([]byte{0}, name...), Short: c.text()})
+	case it.kind == Stream:
+		it.Remove(append([]byte{0}, name...))
 	case adds:
 		it.SetScore(name, c.rng.Float64())
 	default:

@@ -137,7 +137,7 @@ func (s *Space) search(db int, place Place, key []byte) (_ route, _ *leaf, found
 // Put adds a record or replaces the one with the same key. It copies Key and Short, which may
 // point into the replaced record. It takes ownership of Long and Items.
 func (s *Space) Put(db int, place Place, r *Record) {
-	if r.Kind != String && r.Items == nil && len(r.Key) > maxInline { // it was packed under a short key
+	if !r.HasBytes() && r.Items == nil && len(r.Key) > maxInline { // it was packed under a short key
 		r = r.with(r.Short, nil)
 		s.EditItems(r, r.Kind)
 	}
@@ -179,7 +179,7 @@ func (s *Space) shrunk(r *Record) *Record {
 // that fit are stored in the page.
 func canonical(g *generations, r *Record) *Record {
 	longKey := len(r.Key) > maxInline
-	if r.Kind != String {
+	if !r.HasBytes() {
 		if r.Items != nil && !longKey {
 			if small, ok := r.Items.packed(g.disk); ok {
 				return r.with(small, nil)
@@ -196,7 +196,7 @@ func canonical(g *generations, r *Record) *Record {
 	case inline:
 		return r.with(r.Bytes(), nil)
 	}
-	return r.with(nil, newText(g, r.Short))
+	return r.with(nil, newText(g, r.Kind, r.Short))
 }
 
 // with returns a copy of r with another value.

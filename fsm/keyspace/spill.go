@@ -289,12 +289,12 @@ func (s *Space) toStore(r *Record) *Record {
 	if d.spillsShort {
 		minBytes = minShortBytes
 	}
-	isNewString := r.Kind == String && len(r.Short) >= minBytes && len(r.Short) <= blockBytes
+	isNewString := r.HasBytes() && len(r.Short) >= minBytes && len(r.Short) <= blockBytes
 	if d.isFull && isNewString && len(r.Key) <= maxInline && d.stubbedBytes < maxStubbedBytes {
 		d.stubbedBytes += len(r.Short)
 		stubbed := *r
 		if len(r.Short) > maxInline {
-			stubbed.Short, stubbed.Long = nil, borrowedText(&s.generations, r.Short)
+			stubbed.Short, stubbed.Long = nil, borrowedText(&s.generations, r.Kind, r.Short)
 		}
 		(&spiller{space: s}).giveStub(&stubbed, stubbed.totals())
 		if stubbed.isStub {

@@ -195,8 +195,8 @@ func (s *Space) fill(r *Record, b []byte) (err error) {
 	switch {
 	case !was.isLarge():
 		r.Short = b
-	case r.Kind == String:
-		r.Long = borrowedText(&s.generations, b)
+	case r.HasBytes():
+		r.Long = borrowedText(&s.generations, r.Kind, b)
 	default:
 		in := &reader{r: bytes.NewReader(b), space: s, isStub: true}
 		if r.Items, err = in.items(formOf(r.Kind, r.Encoding)); err != nil {

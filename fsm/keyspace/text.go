@@ -23,7 +23,8 @@ type Text struct {
 	made  uint64 // generation, as in leaf
 	// shared: blocks of this generation or older may also belong to another Text.
 	shared    uint64
-	coldBytes int // length of the cold blocks
+	coldBytes int  // length of the cold blocks
+	hasCells  bool // see cells.go
 }
 
 // block is a part of a Text. All blocks have blockBytes, except the last one.
@@ -53,7 +54,7 @@ func (t *Text) blockData(d *disk, i int) []byte {
 }
 
 func (t *Text) checkedBlock(d *disk, i int, data []byte) []byte {
-	if blockHash(data, i) != t.blocks[i].hash {
+	if t.blockHash(data, i) != t.blocks[i].hash {
 		d.damaged(t.address(i))
 	}
 	return data
@@ -79,22 +80,22 @@ func (t *Text) thaw(g *generations, i int) {
 
 const blockBytes = 16 << 10
 
-// newText returns a Text with a copy of b.
-func newText(g *generations, b []byte) *Text {
-	t := &Text{made: g.current}
+// newText returns a Text with a copy of b, for a record of a kind.
+func newText(g *generations, kind Kind, b []byte) *Text {
+	t := &Text{made: g.current, hasCells: kind.IsRegistered()}
 	t.write(g, 0, b)
 	return t
 }
 
 // borrowedText returns a Text of one block that uses b. Its generation is 0, so a write copies it. It must not be
 // stored, because b may be a small part of much memory: see canonical.
-func borrowedText(g *generations, b []byte) *Text {
+func borrowedText(g *generations, kind Kind, b []byte) *Text {
 	t := &struct {
 		Text
 		block [1]block
 		stale [1]int
 	}{block: [1]block{{data: b}}}
-	t.Text = Text{length: len(b), blocks: t.block[:], stale: t.stale[:], made: g.current}
+	t.Text = Text{length: len(b), blocks: t.block[:], stale: t.stale[:], made: g.current, hasCells: kind.IsRegistered()}
 	return &t.Text
 }
 
@@ -119,7 +120,7 @@ func (t *Text) digest() uint64 {
 			b.data = nil // equal content must have an equal digest
 			continue
 		}
-		b.hash = blockHash(b.data, i)
+		b.hash = t.blockHash(b.data, i)
 		t.addToSum(b.hash)
 	}
 	if len(t.stale) > 0 { // no write if nothing changed: a clone may be reading t
@@ -152,8 +153,15 @@ const digestFactor = 0x9e3779b97f4a7c15 // odd, with random-looking bits
 // and not in assembly. Otherwise the garbage collector, and so the heartbeats, would wait for all blocks.
 //
 //go:noinline
-func blockHash(data []byte, i int) uint64 {
-	return max(bits.RotateLeft64(xxhash.Sum64(data), 27)*(uint64(i)*digestFactor|1), 1)
+func (t *Text) blockHash(data []byte, i int) uint64 {
+	if t.hasCells {
+		return max(sumOfCells(data, i*blockBytes), 1)
+	}
+	return max(hashAtPosition(data, i), 1)
+}
+
+func hashAtPosition(data []byte, i int) uint64 {
+	return bits.RotateLeft64(xxhash.Sum64(data), 27) * (uint64(i)*digestFactor | 1)
 }
 
 // chunks implements Record.Chunks.
@@ -199,6 +207,11 @@ func (t *Text) copied(g *generations) *Text {
 // write writes b at offset at. If necessary the Text grows, with zeros before at.
 func (t *Text) write(g *generations, at int, b []byte) {
 	t.grow(g, at+len(b))
+	if t.isPatch(at, len(b)) {
+		t.patch(g, at, b)
+		t.makeRoom(g)
+		return
+	}
 	for len(b) > 0 {
 		n := copy(t.writableBlock(g, at/blockBytes)[at%blockBytes:], b)
 		at, b = at+n, b[n:]
@@ -238,6 +251,13 @@ func (t *Text) isShared(g *generations, b *block) bool { return g.frozen(b.made)
 
 // writableBlock returns the data of block i for writing.
 func (t *Text) writableBlock(g *generations, i int) []byte {
+	b := t.ownBlock(g, i)
+	t.markStale(i)
+	return b.data
+}
+
+// ownBlock returns block i with data that nobody else uses.
+func (t *Text) ownBlock(g *generations, i int) *block {
 	t.thaw(g, i)
 	b := &t.blocks[i]
 	switch {
@@ -248,10 +268,13 @@ func (t *Text) writableBlock(g *generations, i int) []byte {
 		b.data, b.made = slices.Clone(b.data), g.current
 		t.grown(g, len(b.data))
 	}
-	t.removeFromSum(b.hash)
-	b.hash = 0
+	return b
+}
+
+func (t *Text) markStale(i int) {
+	t.removeFromSum(t.blocks[i].hash)
+	t.blocks[i].hash = 0
 	if n := len(t.stale); n == 0 || t.stale[n-1] != i {
 		t.stale = append(t.stale, i)
 	}
-	return b.data
 }

@@ -64,6 +64,12 @@ func (r *Record) beginsWith(b []byte) bool {
 
 // ReadAt fills b with the bytes of the string from offset at on, and with zeros after its end.
 func (r *Record) ReadAt(b []byte, at int) {
+	if in := at % blockBytes; r.Long != nil && len(b) > 0 && at+len(b) <= r.Long.length && in+len(b) <= blockBytes {
+		if data := r.Long.blocks[at/blockBytes].data; data != nil { // the usual case needs no iterator
+			copy(b, data[in:])
+			return
+		}
+	}
 	n := 0
 	for chunk := range r.Chunks(min(at, r.Len()), min(at+len(b), r.Len())) {
 		n += copy(b[n:], chunk)
@@ -92,18 +98,44 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 			s.meter.CountRewrite(Rewrite{ValueBytes: int64(length), MostBytes: blockBytes})
 		}
 	}
-	if r.Long == nil {
-		r.Short, r.Long = nil, newText(&s.generations, r.Short)
-	} else {
-		r.isCopy = r.isCopy || s.frozen(r.Long.made)
-		r.Long = r.Long.writable(&s.generations)
-		if s.editsCopy(r) {
-			r.Long = r.Long.clone(&s.generations)
-		}
-		s.saveBytes(r.Long, at, len(b))
-	}
-	r.Long.write(&s.generations, at, b)
+	s.editText(r, at, len(b)).write(&s.generations, at, b)
+}
+
+// editText returns r.Long for a change of n bytes from offset at on.
+func (s *Space) editText(r *Record, at, n int) *Text {
 	r.disk = s.disk
+	if r.Long == nil {
+		r.Short, r.Long = nil, newText(&s.generations, r.Kind, r.Short)
+		return r.Long
+	}
+	r.isCopy = r.isCopy || s.frozen(r.Long.made)
+	r.Long = r.Long.writable(&s.generations)
+	if s.editsCopy(r) {
+		r.Long = r.Long.clone(&s.generations)
+	}
+	s.saveBytes(r.Long, at, n)
+	return r.Long
+}
+
+// Extend adds zeros up to a length, like Write. But it counts only the memory that it takes now: that of the table of
+// blocks.
+func (s *Space) Extend(r *Record, length int) {
+	if s.meter != nil {
+		tableBytes := length / tableShare
+		s.meter.Count((blockBytes+tableBytes)/stepBytes, blockBytes+tableBytes)
+	}
+	s.editText(r, length, 0).grow(&s.generations, length)
+}
+
+// Truncate shortens the string of r. The change takes effect when r is passed to Put.
+func (s *Space) Truncate(r *Record, length int) {
+	if r.Long == nil {
+		r.Short = r.Short[:length:length]
+		return
+	}
+	removed := r.Len() - length
+	s.count(0, removed+blockBytes)
+	s.editText(r, length, removed).truncate(&s.generations, length)
 }
 
 // Copy returns a record with the content of r, for another key. Long values are shared until
