@@ -36,10 +36,13 @@ func dump(c *call) {
 	c.bulk(w.Payload())
 }
 
-// extraPayloadBytes returns by how much a payload may be longer than its value. Only that of a stream may: a listpack
-// has the length of each field twice.
+// extraPayloadBytes returns by how much a payload may be longer than its value. A listpack of a stream has the length
+// of each field twice. For registered types, see datatype.Type.Save.
 func (c *call) extraPayloadBytes(r *keyspace.Record) (bytes int) {
 	const bytesPerField, longFieldDivisor = 2, 512
+	if r.Kind.IsRegistered() {
+		return int(r.ValueBytes()) + 200
+	}
 	if r.Kind != keyspace.Stream || c.dumpsAsLevel4() {
 		return 0
 	}
@@ -69,10 +72,12 @@ func (c *call) payload(r *keyspace.Record) []byte {
 }
 
 func (c *call) dumpValue(w *rdb.Writer, r *keyspace.Record) {
-	switch r.Kind {
-	case keyspace.String:
+	switch {
+	case r.Kind.IsRegistered():
+		c.dumpRegistered(w, r)
+	case r.Kind == keyspace.String:
 		w.String(r.Len(), r.Chunks(0, r.Len()))
-	case keyspace.Stream:
+	case r.Kind == keyspace.Stream:
 		items := c.store.space.Items(r)
 		c.dumpStream(w, c.streamOf(&items))
 	default:
@@ -287,7 +292,7 @@ func (c *call) restoreOptions(args arguments) restoreOptions {
 func (c *call) restored(v *rdb.Value) (r keyspace.Record, ok bool) {
 	switch v.Kind {
 	case keyspace.Missing:
-		return r, false
+		return c.restoredRegistered(v)
 	case keyspace.String:
 		text, err := v.Text()
 		r.Kind, r.Short = keyspace.String, text

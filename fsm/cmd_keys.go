@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"redoubt/fsm/keyspace"
+	"redoubt/fsm/registry"
 	"redoubt/resp"
 )
 
@@ -47,7 +48,7 @@ func touch(c *call) {
 }
 
 func typeOf(c *call) {
-	c.simple(c.peek(c.args[1]).Kind.String())
+	c.simple(registry.NameOf(c.peek(c.args[1]).Kind))
 }
 
 func rename(c *call) {
@@ -347,7 +348,7 @@ type scanOptions struct {
 }
 
 func (s *scanOptions) takes(c *call, r *keyspace.Record) bool {
-	if s.kind != nil && !optionIs(s.kind, r.Kind.String()) {
+	if s.kind != nil && !optionIs(s.kind, registry.NameOf(r.Kind)) {
 		return false
 	}
 	return s.pattern == nil || c.match(s.pattern, r.Key)
@@ -544,7 +545,7 @@ func (c *call) encodingName(r *keyspace.Record) string {
 		return "stream"
 	case r.Kind == keyspace.SortedSet:
 		return zsetEncoding(r)
-	case r.Encoding == keyspace.EncodingRaw || r.Len() > maxEmbstrBytes:
+	case r.Kind.IsRegistered() || r.Encoding == keyspace.EncodingRaw || r.Len() > maxEmbstrBytes:
 		return "raw"
 	case r.Encoding != keyspace.EncodingText:
 		if _, isInt := resp.ParseInt(r.Bytes()); isInt {

@@ -348,7 +348,7 @@ func (e *edit) countWritten(valueBytes int64, wasHot bool) {
 	newBytes, allBytes := m.newBytes(valueBytes), m.commandBytes-m.storedBytes
 	m.storedBytes = m.commandBytes
 	m.writtenBytes += newBytes
-	switch changesItems := e.existed && e.Kind != keyspace.String; {
+	switch changesItems := e.existed && !e.HasBytes(); {
 	case changesItems && !e.call.hasNewItems: // the undo saves each version of an item, also within one command
 		m.countJournal(allBytes)
 	case changesItems:
@@ -370,12 +370,12 @@ func (e *edit) countWritten(valueBytes int64, wasHot bool) {
 	if wasHot { // countTouched counts the rest
 		m.hotChangedBytes += max(0, min(allBytes, e.withIndex(valueBytes))-m.hotBytes())
 	}
-	if e.Kind == keyspace.String {
+	if e.HasBytes() {
 		e.call.count(int(valueBytes / searchedBytes))
 	}
 	e.countTouched(valueBytes)
 	if m.touchedBytes > m.hotBytes() {
-		m.rewrittenBytes += endBytes(e.Kind, valueBytes, newBytes)
+		m.rewrittenBytes += e.endBytes(valueBytes, newBytes)
 	}
 	s.countAdded(newBytes)
 }
@@ -481,11 +481,11 @@ func (m *meter) countPinned(bytes int64) {
 const pageBytes = 4 << 10
 
 // endBytes returns what a change at the ends of a large value may write again. The keyspace counts all other changes.
-func endBytes(kind keyspace.Kind, valueBytes, newBytes int64) int64 {
-	switch kind {
-	case keyspace.String: // the change may have filled the block at the old end
+func (e *edit) endBytes(valueBytes, newBytes int64) int64 {
+	switch {
+	case e.HasBytes(): // the change may have filled the block at the old end
 		return max(valueBytes%keyspace.MaxWholeBytes, (valueBytes-newBytes)%keyspace.MaxWholeBytes)
-	case keyspace.List:
+	case e.Kind == keyspace.List:
 		return pageBytes
 	}
 	return 0

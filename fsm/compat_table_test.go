@@ -572,7 +572,7 @@ func randomRule(rng *rand.Rand) string {
 	pattern := pick("a*", "b", "*", "[ab]*", "news", "x y", "")
 	switch rng.IntN(12) {
 	case 0, 1:
-		return pick("+", "-") + "@" + pick(registry.Commands.Categories()...)
+		return pick("+", "-") + "@" + pick(command.NewTable().Categories()...) // without registered types
 	case 2, 3:
 		return pick("+", "-") + name
 	case 4:

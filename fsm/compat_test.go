@@ -33,19 +33,21 @@ const (
 // TestTranscripts runs the transcripts: commands with their expected replies. -rewrite updates
 // the replies.
 func TestTranscripts(t *testing.T) {
-	eachTranscript(t, func(t *testing.T, path string) {
-		s := newSession(2, func() int64 { return transcriptAt })
-		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-			s.proto = 2
-			if d.HasArg("resp3") {
-				s.proto = 3
-			}
-			var b strings.Builder
-			for _, reply := range s.run(t, parseTranscript(t, d.Input)) {
-				fmt.Fprintln(&b, showReply(reply))
-			}
-			return b.String()
-		})
+	eachTranscript(t, runTranscript)
+}
+
+func runTranscript(t *testing.T, path string) {
+	s := newSession(2, func() int64 { return transcriptAt })
+	datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+		s.proto = 2
+		if d.HasArg("resp3") {
+			s.proto = 3
+		}
+		var b strings.Builder
+		for _, reply := range s.run(t, parseTranscript(t, d.Input)) {
+			fmt.Fprintln(&b, showReply(reply))
+		}
+		return b.String()
 	})
 }
 
@@ -694,6 +696,9 @@ func isUnsent(args [][]byte, s *compatSession) bool {
 		if isUnsent(inner, s) || isCommand(inner, "spop") || isCommand(inner, "pfcount") || isCommand(inner, "sort") || isCommand(inner, "sort_ro") {
 			return true // compatSession.next cannot make the two servers equal again
 		}
+	}
+	if isOfRegisteredType(args) { // see TestRegisteredTypesMatchTheirModule
+		return true
 	}
 	for i := range unsent {
 		if unsent[i].is(args, s) {

@@ -14,7 +14,7 @@
 //
 // # Files
 //
-// Package command has the table of commands. handlers.go names the function of each command.
+// Package registry has the table of commands. handlers.go names the function of each command.
 //
 // The engine:
 //
@@ -41,7 +41,8 @@
 //	stopwatch.go   finds the slow commands of a batch
 //
 // Each file type_*.go has the commands of one data type. type_collection.go has what lists, hashes, sets
-// and sorted sets share. The other commands:
+// and sorted sets share. Newer types have a package of their own (see package datatype), and registered.go runs their
+// commands. The other commands:
 //
 //	cmd_keys.go     commands on keys of every type, and on databases
 //	cursor.go       the cursors of SCAN, HSCAN, SSCAN and ZSCAN

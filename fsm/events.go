@@ -9,6 +9,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
+	"redoubt/fsm/registry"
 	"redoubt/internal/bigbytes"
 	"redoubt/internal/wire"
 )
@@ -578,7 +579,7 @@ const (
 	classKeyevent eventClasses = 1 << 12   // E: a channel for each event
 )
 
-// classOfEvent contains all events that Redis has. There are more, but clients get no
+// classOfEvent contains all events that Redis has, and those of registered types. There are more, but clients get no
 // notifications for them: flushdb, swapdb and function, and the events of pending entries xack,
 // xreadgroup, xclaim and xautoclaim.
 var classOfEvent = indexEvents([][2]string{
@@ -602,6 +603,12 @@ func indexEvents(rows [][2]string) map[string]eventClasses {
 		class, _ := parseEventClasses(row[0])
 		for _, event := range strings.Fields(row[1]) {
 			classes[event] = class
+		}
+	}
+	ofModules, _ := parseEventClasses("d")
+	for _, t := range registry.Types {
+		for _, c := range t.Commands {
+			classes[c.Name] = ofModules
 		}
 	}
 	return classes

@@ -34,6 +34,7 @@ type executor struct {
 	// These fields describe the current entry or command.
 	entry      entryReader
 	call       call
+	registered registeredCall
 	host       scriptHost
 	budget     budget
 	touched    map[touchedKey]int64 // see countWritten

@@ -146,7 +146,7 @@ func TestEveryRowHasExactlyOneHandler(t *testing.T) {
 		if hasHandler := handlerByNumber[s.Number()] != nil; hasHandler != isExecuted {
 			t.Errorf("%s has the class %s; has a handler: %t", s.Name, s.Class, hasHandler)
 		}
-		if isExecuted {
+		if isExecuted && registry.OfGroup(s.Group) == nil {
 			rows++
 		}
 	})

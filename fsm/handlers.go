@@ -13,6 +13,11 @@ var handlerByNumber = byNumber(handlerByName)
 
 func byNumber(byName map[string]handler) (list []handler) {
 	registry.Commands.Each(func(s *command.Spec) { list = append(list, byName[s.Name]) })
+	for _, t := range registry.Types {
+		for _, c := range t.Commands {
+			list[registry.Commands.Lookup([]byte(c.Name)).Number()] = registeredHandler(t, c.Run)
+		}
+	}
 	return list
 }
 

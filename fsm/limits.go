@@ -882,7 +882,8 @@ func (c *call) countValue(key []byte, r *keyspace.Record) {
 		c.countOutcome(int64(extraBytes))
 	}
 	most := c.store.maxReplyBytes
-	if c.store.meter.reports.isOn && r.Items != nil && r.ValueBytes() > int64(most/2) && len(c.payload(r)) > most {
+	mayBeTooLong := r.Kind != keyspace.String && len(r.Short) == 0 && r.ValueBytes() > int64(most/2)
+	if c.store.meter.reports.isOn && mayBeTooLong && len(c.payload(r)) > most {
 		panic(overLimit(resp.ErrTooManyChanges))
 	}
 }

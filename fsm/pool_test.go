@@ -81,10 +81,12 @@ var poolCases = []struct {
 
 // TestOneEntryStaysWithinThePool repeats each write in one transaction, at random places of each shape. It compares the
 // real heap with the bound, during the transaction and during its undo. In the short form, the last cases take turns.
-func TestOneEntryStaysWithinThePool(t *testing.T) {
+func TestOneEntryStaysWithinThePool(t *testing.T) { checkPool(t, coldShapes) }
+
+func checkPool(t *testing.T, shapes []coldShape) {
 	values := &watchedValues{t: t, steps: 300_000, valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 256<<20)}}
 	turn := 0
-	for _, sh := range coldShapes {
+	for _, sh := range shapes {
 		values.all = values.all[:0]
 		config := Config{Values: values, Budget: smallBudget}
 		image, filledBytes, transactions := sh.thinImage(t, config), len(values.all), sh.transactions()
@@ -309,7 +311,8 @@ func (sh *coldShape) transactions() map[string]Command {
 		MomentMs:   func() int64 { return 9000 },
 	})
 	for _, form := range registry.Commands.Forms() {
-		if testing.Short() || form.Group != sh.group && form.Group != "generic" {
+		isNeeded := form.Group == sh.group && registry.OfGroup(sh.group) != nil // such a shape has no lines
+		if !isNeeded && (testing.Short() || form.Group != sh.group && form.Group != "generic") {
 			continue
 		}
 		add(form.Name, func() [][]byte {

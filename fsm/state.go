@@ -11,6 +11,7 @@ import (
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/keyspace"
+	"redoubt/fsm/registry"
 )
 
 // state is the replicated state. It depends only on the log. Hash covers it, and a snapshot
@@ -286,7 +287,7 @@ func Diff(a, b *Store, report func(line string)) {
 
 // firstOtherItem describes the first position at which two collections have different items.
 func firstOtherItem(a, b *keyspace.Space, inA, inB *keyspace.Record) string {
-	if inA.Kind != inB.Kind || inA.Kind == keyspace.String || inA.Kind == keyspace.Stream {
+	if inA.Kind != inB.Kind || inA.Kind == keyspace.String || inA.Kind == keyspace.Stream || inA.Kind.IsRegistered() {
 		return ""
 	}
 	itemsA, itemsB := a.Items(inA), b.Items(inB)
@@ -313,13 +314,13 @@ func describeItem(kind keyspace.Kind, item *keyspace.Record) string {
 }
 
 func describeRecord(space *keyspace.Space, r *keyspace.Record) (text string) {
-	switch r.Kind {
-	case keyspace.Missing:
+	switch {
+	case !r.Exists():
 		return "missing"
-	case keyspace.String:
+	case r.Kind == keyspace.String:
 		text = fmt.Sprintf("string of %d bytes %.40q", r.Len(), r.Bytes())
-	case keyspace.Stream:
-		text = "stream"
+	case r.Kind == keyspace.Stream || r.Kind.IsRegistered():
+		text = registry.NameOf(r.Kind)
 	default:
 		items := space.Items(r)
 		text = fmt.Sprintf("%s of %d", r.Kind, items.Len())

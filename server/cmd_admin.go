@@ -32,7 +32,14 @@ func adminHandlers() []row {
 	}
 }
 
-func moduleList(_ *conn, _ [][]byte, dst []byte) []byte { return resp.AppendArray(dst, 0) }
+func moduleList(c *conn, _ [][]byte, dst []byte) []byte { return c.appendReport(dst, modules()) }
+
+func modules() (list []any) {
+	for _, name := range registry.Modules() {
+		list = append(list, resp.Map{"name", name, "ver", registry.ModuleVersion, "path", "", "args", []any{}})
+	}
+	return list
+}
 
 func timeNow(_ *conn, _ [][]byte, dst []byte) []byte {
 	now := time.Now()

@@ -191,6 +191,6 @@ func (c *conn) appendHello(dst []byte) []byte {
 	}
 	return c.appendReport(dst, resp.Map{
 		"server", "redis", "version", compatibleVersion, "proto", c.proto, "id", c.id,
-		"mode", stats.Mode(c.forCluster), "role", role, "modules", []any{},
+		"mode", stats.Mode(c.forCluster), "role", role, "modules", modules(),
 	})
 }

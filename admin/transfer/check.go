@@ -28,11 +28,12 @@ const (
 func writeRights() string {
 	rights := loadRights + ", PUBLISH k v, FUNCTION LOAD v, FUNCTION DELETE v, FUNCTION RESTORE v, FUNCTION FLUSH"
 	for _, spec := range registry.Commands.Rows() {
-		if spec.Flags&command.FlagWrite != 0 && spec.Group != "server" && spec.Name != "migrate" && spec.Name[0] != 'b' {
+		isSent := spec.Class == command.Write && spec.Flags&(command.FlagWrite|command.FlagBlocking) == command.FlagWrite
+		if isSent && spec.Group != "server" {
 			rights += ", " + strings.ToUpper(spec.Name) + strings.Repeat(" 1", max(spec.Arity, -spec.Arity)-1)
 		}
 	}
-	return rights + ", FLUSHDB, FLUSHALL, SWAPDB 0 0, BITOP NOT k k, BITFIELD k"
+	return rights + ", FLUSHDB, FLUSHALL, SWAPDB 0 0"
 }
 
 // checkRights queues commands in a transaction and drops it. The server checks rights when it queues.

@@ -13,6 +13,7 @@ import (
 	"redoubt/fsm/hll"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
+	"redoubt/fsm/registry"
 )
 
 // content is the digest of a key: its type, value and expiry. It does not depend on the encoding or
@@ -29,6 +30,8 @@ type content struct {
 	bytes    int64 // of names and values
 	// asOfMs may be a time. Then expiring stays empty: a field counts like any other unless it expires before that.
 	asOfMs int64
+
+	header []byte // of a registered type, see datatype.Type.Content
 
 	isModule  bool
 	isDamaged bool // it cannot be read, or it changed its type while it was read
@@ -114,6 +117,8 @@ func streamID(id rdb.StreamID) string {
 func contentOf(v *rdb.Value, asOfMs int64) (c content, s *rdb.Stream, err error) {
 	c.kind, c.asOfMs = v.Kind, asOfMs
 	switch v.Kind {
+	case keyspace.Missing:
+		err = c.addRegistered(v)
 	case keyspace.String:
 		err = v.Chunks(chunkBytes, c.addChunk)
 	case keyspace.Stream:
@@ -191,7 +196,7 @@ func difference(source, target *content, nowMs int64) string {
 	case source.expireAt != target.expireAt:
 		return fmt.Sprintf("expires at %d instead of %d", target.expireAt, source.expireAt)
 	}
-	return fmt.Sprintf("another value of the type %s", source.kind)
+	return fmt.Sprintf("another value of the type %s", registry.NameOf(source.kind))
 }
 
 // registersOf returns the registers of a HyperLogLog, one in each byte, and any other text as it

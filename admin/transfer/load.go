@@ -231,7 +231,7 @@ func (l *loader) entry(f *rdb.File, e *rdb.Entry) error {
 	case e.Script != nil:
 		_, err := l.commit([]dbCommand{in(0, "SCRIPT", "LOAD", string(e.Script))}, l.next)
 		return err
-	case e.Module != "":
+	case unknownModule(e) != "":
 		l.modules++
 		return nil
 	case k.name == l.key, k == key{0, FollowKey}: // the source was a target itself

@@ -25,7 +25,7 @@ func (l *loader) long(k key, f *rdb.File, e *rdb.Entry) error {
 	l.tempDB = k.db
 	w := tempWriter{loader: l, temp: temp}
 	b := builder{key: temp, isStandby: l.snapshot.isStandby, write: w.write}
-	if err := b.build(e.Value, known.pending); err != nil {
+	if err := b.build(e.Value, &known); err != nil {
 		return err
 	}
 	found, nowMs, err := l.readNow([]key{temp})
@@ -102,9 +102,9 @@ type builder struct {
 	err      error // of write
 }
 
-// build writes a value. pending is that of its longValue.
-func (b *builder) build(v *rdb.Value, pending []rdb.StreamID) error {
-	if err := b.value(v, pending); err != nil {
+// build writes a value.
+func (b *builder) build(v *rdb.Value, known *longValue) error {
+	if err := b.value(v, known); err != nil {
 		return err
 	}
 	b.flush()
@@ -146,12 +146,14 @@ func (b *builder) flush() {
 }
 
 // value returns errors of the file. Errors of the target are in b.err.
-func (b *builder) value(v *rdb.Value, pending []rdb.StreamID) error {
+func (b *builder) value(v *rdb.Value, known *longValue) error {
 	switch v.Kind {
+	case keyspace.Missing:
+		return b.registered(v, known.content.header)
 	case keyspace.String:
 		return v.Chunks(maxBatchBytes/2, func(chunk []byte) { b.add("APPEND", b.key.name, string(chunk)) })
 	case keyspace.Stream:
-		return b.stream(v, pending)
+		return b.stream(v, known.pending)
 	}
 	return v.Items(func(item rdb.Item) {
 		text := string(item.Text)

@@ -37,7 +37,7 @@ func (l *link) readLong(k key) (content, error) {
 	case "stream":
 		r.stream()
 	default:
-		r.found.isModule = true
+		r.registered(kind)
 	}
 	if c := resp.ErrorCode(r.err); c == "WRONGTYPE" || c == "NOGROUP" || c == "ERR" { // the key has changed
 		return content{isDamaged: true}, nil

@@ -110,7 +110,7 @@ func (r *replay) loadSnapshot(s *snapshot) error {
 			err = r.executeOfFile(in(0, "FUNCTION", "LOAD", string(e.Library)))
 		case e.Script != nil:
 			err = r.executeOfFile(in(0, "SCRIPT", "LOAD", string(e.Script)))
-		case e.Module != "":
+		case unknownModule(e) != "":
 			r.leftOut++
 		case !s.isPreamble && e.ExpireAt != 0 && e.ExpireAt < r.nowMs: // no command follows that could save it
 		case e.Long():
@@ -130,7 +130,7 @@ func (r *replay) loadSnapshot(s *snapshot) error {
 
 func (r *replay) restoreLong(s *snapshot, f *rdb.File, e *rdb.Entry) (err error) {
 	var known longValue
-	if e.Value.Kind == keyspace.Stream {
+	if e.Value.Kind == keyspace.Stream || e.Value.Module != "" {
 		if known, err = s.describeLong(f); err != nil {
 			return err
 		}
@@ -142,7 +142,7 @@ func (r *replay) restoreLong(s *snapshot, f *rdb.File, e *rdb.Entry) (err error)
 		f.SetLimits(limits)
 		return err
 	}}
-	if err := b.build(e.Value, known.pending); err != nil || e.ExpireAt == 0 {
+	if err := b.build(e.Value, &known); err != nil || e.ExpireAt == 0 {
 		return err
 	}
 	return r.execute(in(e.DB, "PEXPIREAT", b.key.name, decimal(e.ExpireAt)))

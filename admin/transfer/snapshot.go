@@ -51,10 +51,10 @@ func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snaps
 			return p.leaveOutModuleData(f.ModuleData)
 		case e.Library != nil:
 			s.libraries++
-		case e.Module != "" && !p.SkipModules:
+		case unknownModule(e) != "" && !p.SkipModules:
 			return refuse("the key %q has a value of the module type %s, which redoubt does not have: %s",
-				e.Key, e.Module, skipModulesHint)
-		case e.Value != nil:
+				e.Key, unknownModule(e), skipModulesHint)
+		case e.Value != nil && unknownModule(e) == "":
 			if err := s.add(e); err != nil {
 				return err
 			}

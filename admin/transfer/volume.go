@@ -496,7 +496,7 @@ func (p *process) summaryOf(file io.ReadCloser, nowMs int64) (s summary, err err
 		case e == nil, e.Script != nil:
 		case e.ExpireAt != 0 && e.ExpireAt < nowMs:
 			s.keys++
-		case e.Module != "":
+		case unknownModule(e) != "":
 			return fmt.Errorf("the key %q has a value of a module", e.Key)
 		case e.Library != nil:
 			s.digest += hashOf(0, e.Library)

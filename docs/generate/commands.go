@@ -3,13 +3,17 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
 )
 
-var groups = []struct{ group, title string }{
+type group struct{ name, title string }
+
+// groupsOfTypes come before those of the registered types, and otherGroups after them.
+var groupsOfTypes = []group{
 	{"string", "Strings"},
 	{"bitmap", "Bits"},
 	{"list", "Lists"},
@@ -19,6 +23,9 @@ var groups = []struct{ group, title string }{
 	{"hyperloglog", "HyperLogLog"},
 	{"geo", "Geo"},
 	{"stream", "Streams"},
+}
+
+var otherGroups = []group{
 	{"generic", "Keys"},
 	{"transactions", "Transactions"},
 	{"scripting", "Scripts and functions"},
@@ -46,7 +53,7 @@ redoubt answers %d commands, byte for byte as Redis 7.2 does unless a difference
 that it [does not have](#what-redoubt-does-not-have) gets Redis's error for an unknown command. The same facts are served by COMMAND,
 COMMAND DOCS and HELP.
 
-**There are no commands for JSON, search, vectors, Bloom filters or time series.**
+**There are no commands for JSON, search, vectors or time series.**
 
 The class says who executes a command:
 
@@ -70,8 +77,12 @@ docs/CONSISTENCY.md says what they promise. Expiry follows the time of the log, 
 In the syntax, capitals are literal, [ ] may be left out, < > groups, | separates alternatives and ... repeats.
 *Since* is the release of Redis that brought the command, or of redoubt for those that only it has.
 `, count)
-	for _, g := range groups {
-		writeGroup(&b, g.group, g.title)
+	groups := slices.Clone(groupsOfTypes)
+	for _, t := range registry.Types {
+		groups = append(groups, group{t.Group, t.Title})
+	}
+	for _, g := range append(groups, otherGroups...) {
+		writeGroup(&b, g.name, g.title)
 	}
 	writeMissing(&b)
 	err := writeSuiteExceptions(&b)

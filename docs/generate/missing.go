@@ -20,7 +20,7 @@ var missing = []struct{ commands, why string }{
 const newerMissing = `
 Of later releases, redoubt has only the commands and options that are listed above. It does not have:
 
-- JSON, search, vectors, Bloom filters and the other probabilistic types, and time series.
+- JSON, search, vectors and time series.
 - What Redis 8.6 and later have added, such as HOTKEYS, XCFGSET and XADD with IDMP.
 - The statistics and the migration of slots: CLUSTER SLOT-STATS and CLUSTER MIGRATION.
 `

@@ -47,10 +47,20 @@ func (c *Catalog) find(name string, level uint64) (number int, ok bool) {
 	return number, ok && c.commands[number].Level <= level
 }
 
-// category returns the bit of a category; 0: there is no such category.
-func (c *Catalog) category(name string) uint64 {
+// has reports whether a command or an @category exists at any level.
+func (c *Catalog) has(name string) bool {
+	if category, ok := strings.CutPrefix(name, "@"); ok {
+		return slices.Contains(c.categories, category)
+	}
+	_, ok := c.byName[name]
+	return ok
+}
+
+// category returns the bit of a category; 0: none of its commands exists at the given command level.
+func (c *Catalog) category(name string, level uint64) uint64 {
 	i := slices.IndexFunc(c.categories, func(known string) bool { return strings.EqualFold(known, name) })
-	if i < 0 {
+	isMember := func(c Command) bool { return c.Categories>>i&1 != 0 && c.Level <= level }
+	if i < 0 || !slices.ContainsFunc(c.commands, isMember) {
 		return 0
 	}
 	return 1 << i

@@ -2,6 +2,7 @@ package acl
 
 import (
 	"bytes"
+	"math"
 	"slices"
 	"strings"
 
@@ -154,12 +155,16 @@ func (s *selector) addChannels(text string) (why string) {
 // +command|first-argument.
 func (s *selector) applyToCommands(e *editor, rule string) (why string) {
 	allowed, name := rule[0] == '+', strings.ToLower(rule[1:])
-	if e.level >= levelModules && isOfModule(name) {
-		s.remember(rule[:1], name)
-		return ""
+	level := e.level
+	if level >= levelModules && isOfModule(name) {
+		level = math.MaxUint64 // the rule must hold when the level rises, and after a snapshot is loaded
+		if !e.catalog.has(name) {
+			s.remember(rule[:1], name)
+			return ""
+		}
 	}
 	if category, ok := strings.CutPrefix(name, "@"); ok {
-		bit := e.catalog.category(category)
+		bit := e.catalog.category(category, level)
 		if bit == 0 {
 			return resp.ACLUnknown
 		}
@@ -173,7 +178,7 @@ func (s *selector) applyToCommands(e *editor, rule string) (why string) {
 		s.remember(rule[:1], name)
 		return ""
 	}
-	if number, ok := e.catalog.find(name, e.level); ok {
+	if number, ok := e.catalog.find(name, level); ok {
 		s.firstArgs = slices.DeleteFunc(s.firstArgs, func(f firstArg) bool { return f.command == number })
 		s.put(e.catalog, number, allowed)
 		s.remember(rule[:1], name)
@@ -210,8 +215,8 @@ const (
 	levelRulesOfSelectors = 5 // they count for the limit of modifiers
 )
 
-// isOfModule reports whether a name is a category or a command of the modules that come with Redis 8. redoubt has
-// none of them, so such a rule has no effect.
+// isOfModule reports whether a name is a category or a command of the modules that come with Redis 8. Rules may
+// name them even if redoubt does not have them.
 func isOfModule(name string) bool {
 	categories := strings.Fields("@array @bloom @cms @cuckoo @json @search @tdigest @timeseries @topk")
 	prefix, command, _ := strings.Cut(name, ".")

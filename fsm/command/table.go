@@ -12,21 +12,25 @@ import (
 type Table struct {
 	rows       []*Spec // sorted by name
 	byName     nameIndex
-	categories []string // the name of each bit of a Category
+	categories []string                       // the name of each bit of a Category
+	samples    map[string]map[string][]string // of each Family
 }
 
 // Family is a group of commands that this package does not have. The group is also a new ACL category.
 type Family struct {
-	Group string
-	Rows  []*Spec
+	Group   string
+	Rows    []*Spec
+	Samples map[string][]string // see syntax.Form
 }
 
 // NewTable returns a table with the rows of this package and those of the families. It copies the rows.
 func NewTable(families ...Family) *Table {
 	t := &Table{rows: ownRows(), categories: slices.Clone(categoryNames[:])}
+	t.samples = map[string]map[string][]string{}
 	for _, f := range families {
 		t.rows = append(t.rows, family(f.Group, 1<<len(t.categories), f.Rows...)...)
 		t.categories = append(t.categories, f.Group)
+		t.samples[f.Group] = f.Samples
 	}
 	sortByName(t.rows)
 	t.byName.fill(t.rows)
@@ -78,7 +82,7 @@ func (t *Table) Forms() (forms []syntax.Form) {
 	t.Each(func(s *Spec) {
 		if s.Class != Session {
 			forms = append(forms, syntax.Form{
-				Name: s.Name, Group: s.Group, Arity: s.Arity, Arguments: s.Arguments,
+				Name: s.Name, Group: s.Group, Arity: s.Arity, Arguments: s.Arguments, Samples: t.samples[s.Group],
 				Sweeping: s.Flags&FlagWrite != 0 && len(s.KeySpecs) == 0,
 			})
 		}
@@ -216,8 +220,8 @@ func legacyRange(specs []KeySpec) (first, last, step int) {
 	return first, last, step
 }
 
-// oneKey describes one key directly after the command name.
-func oneKey(flags string) []KeySpec { return keyAt(1, flags) }
+// OneKey describes one key directly after the command name. For flags, see KeySpec.
+func OneKey(flags string) []KeySpec { return keyAt(1, flags) }
 
 func keyAt(index int, flags string) []KeySpec {
 	return []KeySpec{{Flags: flags, Index: index, Step: 1}}

@@ -4,14 +4,14 @@ const bitUnitWords = "[BYTE | BIT]"
 
 var bitmapCommands = []*Spec{
 	{
-		Name: "bitcount", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "bitcount", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "2.6.0", Complexity: "O(N), N being the length of the range",
 		Syntax:  "key [start:integer end:integer " + bitUnitWords + "]",
 		Summary: "Counts the set bits in a string or a part of it.",
 	},
 	{
 		Name: "bitfield", Arity: -2, Class: Write, Flags: FlagWrite | FlagDenyOOM,
-		KeySpecs: oneKey("RW access update variable_flags"), keyFlags: bitFieldKeyFlags,
+		KeySpecs: OneKey("RW access update variable_flags"), keyFlags: bitFieldKeyFlags,
 		Since: "3.2.0", Complexity: "O(1) for each operation",
 		Syntax: "key [<GET encoding offset:integer | <[OVERFLOW <WRAP | SAT | FAIL>] " +
 			"<SET encoding offset:integer value:integer | INCRBY encoding offset:integer increment:integer>>> ...]",
@@ -23,7 +23,7 @@ var bitmapCommands = []*Spec{
 			ofAnyLength,
 	},
 	{
-		Name: "bitfield_ro", Arity: -2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"),
+		Name: "bitfield_ro", Arity: -2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO access"),
 		Since: "6.0.0", Complexity: "O(1) for each operation", Syntax: "key [GET encoding offset:integer ...]",
 		Summary: "Reads integers of any width in a string.",
 	},
@@ -37,18 +37,18 @@ var bitmapCommands = []*Spec{
 			"ANDOR those of the first that another has too, and ONE those that exactly one string has.",
 	},
 	{
-		Name: "bitpos", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "bitpos", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "2.8.7", Complexity: "O(N), N being the length of the range",
 		Syntax:  "key bit:integer [start:integer [end:integer " + bitUnitWords + "]]",
 		Summary: "Finds the first set or clear bit in a string or a part of it.",
 	},
 	{
-		Name: "getbit", Arity: 3, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"),
+		Name: "getbit", Arity: 3, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO access"),
 		Since: "2.2.0", Complexity: "O(1)", Syntax: "key offset:integer",
 		Summary: "Returns a bit of a string.",
 	},
 	{
-		Name: "setbit", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW access update"),
+		Name: "setbit", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: OneKey("RW access update"),
 		Since: "2.2.0", Complexity: "O(1)", Syntax: "key offset:integer value:integer",
 		Summary: "Sets or clears a bit of a string and returns the old bit. " +
 			"Extends the string with zero bytes if necessary.",

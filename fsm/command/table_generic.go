@@ -23,7 +23,7 @@ var genericCommands = []*Spec{
 		Summary: "Deletes keys.",
 	},
 	{
-		Name: "dump", Arity: 2, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "dump", Arity: 2, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "2.6.0", Complexity: "O(N), N being the size of the value", Syntax: "key",
 		Tips:    varyingOutput,
 		Summary: "Returns the value of a key in Redis's serialization format.",
@@ -38,7 +38,7 @@ var genericCommands = []*Spec{
 		Summary: "Counts how many of the keys exist. A repeated key counts several times.",
 	},
 	{
-		Name: "move", Arity: 3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access update"),
+		Name: "move", Arity: 3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW access update"),
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key db:integer",
 		Summary: "Moves a key to another database.",
 	},
@@ -57,7 +57,7 @@ var genericCommands = []*Spec{
 	{
 		Name: "restore", Arity: -4, Class: Write, Flags: FlagWrite | FlagDenyOOM, Categories: CategoryDangerous,
 		NoTouch:  true,
-		KeySpecs: oneKey("OW update"),
+		KeySpecs: OneKey("OW update"),
 		Since:    "2.6.0", Complexity: "O(N), N being the size of the value; O(N*log(N)) for sorted sets",
 		Syntax: "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:integer] " +
 			"[FREQ frequency:integer]",
@@ -72,7 +72,7 @@ var genericCommands = []*Spec{
 		Differences: "Other nodes learn of the access a moment later.",
 	},
 	{
-		Name: "type", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO"), NoTouch: true,
+		Name: "type", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO"), NoTouch: true,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the type of the value at a key.",
 	},
@@ -108,54 +108,54 @@ var genericCommands = []*Spec{
 	},
 
 	{
-		Name: "expire", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
+		Name: "expire", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW update"),
 		Frees: Later,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key seconds:integer" + expireSyntax,
 		Summary: "Sets the time to live of a key in seconds.",
 	},
 	{
-		Name: "expireat", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
+		Name: "expireat", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW update"),
 		Frees: Later,
 		Since: "1.2.0", Complexity: "O(1)", Syntax: "key unix-time-seconds:unix-time" + expireSyntax,
 		Summary: "Sets the Unix time in seconds at which a key expires.",
 	},
 	{
-		Name: "persist", Arity: 2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
+		Name: "persist", Arity: 2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW update"),
 		Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Removes the expiration of a key.",
 	},
 	{
-		Name: "pexpire", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
+		Name: "pexpire", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW update"),
 		Frees: Later,
 		Since: "2.6.0", Complexity: "O(1)", Syntax: "key milliseconds:integer" + expireSyntax,
 		Summary: "Sets the time to live of a key in milliseconds.",
 	},
 	{
-		Name: "pexpireat", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
+		Name: "pexpireat", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW update"),
 		Frees: Later,
 		Since: "2.6.0", Complexity: "O(1)", Syntax: "key unix-time-milliseconds:unix-time" + expireSyntax,
 		Summary: "Sets the Unix time in milliseconds at which a key expires.",
 	},
 
 	{
-		Name: "expiretime", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"), NoTouch: true,
+		Name: "expiretime", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO access"), NoTouch: true,
 		Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the Unix time in seconds at which a key expires.",
 	},
 	{
-		Name: "pexpiretime", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"), NoTouch: true,
+		Name: "pexpiretime", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO access"), NoTouch: true,
 		Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the Unix time in milliseconds at which a key expires.",
 	},
 	{
-		Name: "pttl", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"), NeedsClock: true,
+		Name: "pttl", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO access"), NeedsClock: true,
 		NoTouch: true,
 		Since:   "2.6.0", Complexity: "O(1)", Syntax: "key",
 		Tips:    varyingOutput,
 		Summary: "Returns the time to live of a key in milliseconds.",
 	},
 	{
-		Name: "ttl", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"), NeedsClock: true,
+		Name: "ttl", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO access"), NeedsClock: true,
 		NoTouch: true,
 		Since:   "1.0.0", Complexity: "O(1)", Syntax: "key",
 		Tips:    varyingOutput,
@@ -171,7 +171,7 @@ const (
 	sortCategories = CategoryList | CategorySet | CategorySortedSet | CategoryDangerous
 )
 
-var sortKeys = append(oneKey("RO access"), KeySpec{Flags: "RO access"}) // those of BY and GET
+var sortKeys = append(OneKey("RO access"), KeySpec{Flags: "RO access"}) // those of BY and GET
 
 var sortCommands = []*Spec{
 	{

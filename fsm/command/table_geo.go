@@ -18,44 +18,44 @@ const (
 )
 
 func radiusKeys(from int) []KeySpec {
-	return append(oneKey("RO access"),
+	return append(OneKey("RO access"),
 		KeySpec{Flags: "OW update", Keyword: "STORE", Index: from, Step: 1},
 		KeySpec{Flags: "OW update", Keyword: "STOREDIST", Index: from, Step: 1})
 }
 
 var geoCommands = []*Spec{
 	{
-		Name: "geoadd", Arity: -5, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW update"),
+		Name: "geoadd", Arity: -5, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: OneKey("RW update"),
 		Since: "3.2.0", Complexity: "O(log(N)) for every member, N being the size of the sorted set",
 		Syntax:  "key [NX | XX] [CH] <longitude:double latitude:double member> ...",
 		Summary: "Adds members with their positions, or changes their positions.",
 	},
 	{
-		Name: "geodist", Arity: -4, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "geodist", Arity: -4, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "3.2.0", Complexity: toLogN, Syntax: "key member1 member2 [M | KM | FT | MI]",
 		Summary: "Returns the distance between two members.",
 	},
 	{
-		Name: "geohash", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "geohash", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "3.2.0", Complexity: "O(log(N)) for every member, N being the size of the sorted set",
 		Syntax:  "key [member ...]",
 		Summary: "Returns the positions of members as geohashes, a common format.",
 	},
 	{
-		Name: "geopos", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "geopos", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "3.2.0", Complexity: "O(log(N)) for every member, N being the size of the sorted set",
 		Syntax:  "key [member ...]",
 		Summary: "Returns the longitudes and latitudes of members.",
 	},
 
 	{
-		Name: "geosearch", Arity: -7, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "geosearch", Arity: -7, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "6.2.0", Complexity: inArea, Syntax: "key " + areaWords + orderWords + countWords + withWords,
 		Summary: "Returns the members in a circle or a box.", Differences: allAreasNote,
 	},
 	{
 		Name: "geosearchstore", Arity: -8, Class: Write, Flags: FlagWrite | FlagDenyOOM,
-		KeySpecs: append(oneKey("OW update"), keyAt(2, "RO access")...),
+		KeySpecs: append(OneKey("OW update"), keyAt(2, "RO access")...),
 		Since:    "6.2.0", Complexity: inArea,
 		Syntax:  "destination:key source:key " + areaWords + orderWords + countWords + " [STOREDIST]",
 		Summary: "Stores the members in a circle or a box in another key.", Differences: allAreasNote,
@@ -70,7 +70,7 @@ var geoCommands = []*Spec{
 		Summary: "Returns or stores the members in a circle.", Differences: allAreasNote,
 	},
 	{
-		Name: "georadius_ro", Arity: -6, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "georadius_ro", Arity: -6, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "3.2.10", Complexity: inArea, Syntax: placeWords + withWords + countWords + orderWords,
 		DeprecatedSince: "6.2.0", ReplacedBy: "`GEOSEARCH` with the `BYRADIUS` argument",
 		Summary: "Returns the members in a circle.", Differences: allAreasNote,
@@ -84,7 +84,7 @@ var geoCommands = []*Spec{
 		Summary:         "Returns or stores the members in a circle around a member.", Differences: allAreasNote,
 	},
 	{
-		Name: "georadiusbymember_ro", Arity: -5, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "georadiusbymember_ro", Arity: -5, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "3.2.10", Complexity: inArea, Syntax: memberWords + withWords + countWords + orderWords,
 		DeprecatedSince: "6.2.0", ReplacedBy: "`GEOSEARCH` with the `BYRADIUS` and `FROMMEMBER` arguments",
 		Summary: "Returns the members in a circle around a member.", Differences: allAreasNote,

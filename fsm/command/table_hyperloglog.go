@@ -4,7 +4,7 @@ import "slices"
 
 var hyperLogLogCommands = []*Spec{
 	{
-		Name: "pfadd", Arity: -2, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW insert"),
+		Name: "pfadd", Arity: -2, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW insert"),
 		Since: "2.8.9", Complexity: "O(1) for each element", Syntax: "key [element ...]",
 		Summary: "Adds elements to a HyperLogLog. Creates it if necessary.",
 	},

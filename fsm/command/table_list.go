@@ -4,23 +4,23 @@ const ofAddedElements = "O(N), N being the number of added elements"
 
 var listCommands = []*Spec{
 	{
-		Name: "lindex", Arity: 3, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "lindex", Arity: 3, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "1.0.0", Complexity: "O(log(N)), N being the length of the list", Syntax: "key index:integer",
 		Summary: "Returns the element at an index. A negative index counts from the end.",
 	},
 	{
-		Name: "llen", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO"),
+		Name: "llen", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO"),
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the length of a list.",
 	},
 	{
-		Name: "lpos", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "lpos", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "6.0.6", Complexity: "O(N), N being the number of elements looked at",
 		Syntax:  "key element [RANK rank:integer] [COUNT num-matches:integer] [MAXLEN len:integer]",
 		Summary: "Returns the index of an element, or the indexes of several equal elements.",
 	},
 	{
-		Name: "lrange", Arity: 4, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "lrange", Arity: 4, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "1.0.0", Complexity: "O(log(N)+M), N being the length of the list and M the number of elements returned",
 		Syntax: "key start:integer stop:integer", Summary: "Returns a range of elements.",
 	},
@@ -64,7 +64,7 @@ var listCommands = []*Spec{
 	},
 
 	{
-		Name: "linsert", Arity: 5, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW insert"),
+		Name: "linsert", Arity: 5, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: OneKey("RW insert"),
 		Since: "2.2.0", Complexity: "O(N), N being the number of elements before the pivot",
 		Syntax:  "key <BEFORE | AFTER> pivot element",
 		Summary: "Inserts an element before or after another one.",
@@ -82,43 +82,43 @@ var listCommands = []*Spec{
 		Summary: "Removes and returns elements from one end of the first list that exists.",
 	},
 	{
-		Name: "lpop", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
+		Name: "lpop", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW access delete"),
 		Frees: Items,
 		Since: "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count:integer]",
 		Summary: "Removes the first elements of a list and returns them.",
 	},
 	{
-		Name: "lpush", Arity: -3, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW insert"),
+		Name: "lpush", Arity: -3, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW insert"),
 		Since: "1.0.0", Complexity: ofAddedElements, Syntax: "key element ...",
 		Summary: "Adds elements to the beginning of a list. Creates the list if necessary.",
 	},
 	{
-		Name: "lpushx", Arity: -3, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW insert"),
+		Name: "lpushx", Arity: -3, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW insert"),
 		Since: "2.2.0", Complexity: ofAddedElements, Syntax: "key element ...",
 		Summary: "Adds elements to the beginning of a list if the list exists.",
 	},
 	{
-		Name: "lrem", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
+		Name: "lrem", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: OneKey("RW delete"), Trims: true,
 		Frees:      Items,
 		Since:      "1.0.0",
 		Complexity: "O(N+M*log(N)), N being the length of the list and M the number of removed elements",
 		Syntax:     "key count:integer element", Summary: "Removes elements that are equal to the given one.",
 	},
 	{
-		Name: "lset", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW update"),
+		Name: "lset", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: OneKey("RW update"),
 		Since: "1.0.0", Complexity: "O(log(N)), N being the length of the list", Syntax: "key index:integer element",
 		Summary:     "Replaces the element at an index.",
 		Differences: "An index that needs more than 32 bits is out of range. Redis 7.2 uses its lower 32 bits.",
 	},
 	{
-		Name: "ltrim", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
+		Name: "ltrim", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: OneKey("RW delete"), Trims: true,
 		Frees: Items,
 		Since: "1.0.0", Complexity: "O(N), N being the number of removed elements",
 		Syntax:  "key start:integer stop:integer",
 		Summary: "Removes all elements outside of a range.",
 	},
 	{
-		Name: "rpop", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
+		Name: "rpop", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW access delete"),
 		Frees: Items,
 		Since: "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count:integer]",
 		Summary: "Removes the last elements of a list and returns them.",
@@ -130,12 +130,12 @@ var listCommands = []*Spec{
 		Summary: "Moves the last element of a list to the beginning of another list and returns it.",
 	},
 	{
-		Name: "rpush", Arity: -3, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW insert"),
+		Name: "rpush", Arity: -3, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW insert"),
 		Since: "1.0.0", Complexity: ofAddedElements, Syntax: "key element ...",
 		Summary: "Adds elements to the end of a list. Creates the list if necessary.",
 	},
 	{
-		Name: "rpushx", Arity: -3, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW insert"),
+		Name: "rpushx", Arity: -3, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW insert"),
 		Since: "2.2.0", Complexity: ofAddedElements, Syntax: "key element ...",
 		Summary: "Adds elements to the end of a list if the list exists.",
 	},

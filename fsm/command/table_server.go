@@ -216,7 +216,7 @@ var moduleCommand = container("module", "4.0.0", "Contains the commands on modul
 	{
 		Name: "list", Arity: 2, Flags: FlagAdmin | FlagNoScript,
 		Since: "4.0.0", Complexity: "O(1)", Tips: varyingOrder,
-		Summary: "Returns an empty list: there are no modules.",
+		Summary: "Lists the modules of Redis whose commands are built in. No other module can be loaded.",
 	},
 	helpCommand("5.0.0"),
 })

@@ -14,29 +14,29 @@ func storeKeys(flags string) []KeySpec {
 
 var setCommands = []*Spec{
 	{
-		Name: "scard", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO"),
+		Name: "scard", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO"),
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the number of members of a set.",
 	},
 	{
-		Name: "sismember", Arity: 3, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO"),
+		Name: "sismember", Arity: 3, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO"),
 		Since: "1.0.0", Complexity: "O(log(N)), N being the size of the set", Syntax: "key member",
 		Summary: "Returns whether a set has a member.",
 	},
 	{
-		Name: "smembers", Arity: 2, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "smembers", Arity: 2, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "1.0.0", Complexity: "O(N), N being the size of the set", Syntax: "key", Tips: varyingOrder,
 		Summary: "Returns all members of a set.",
 	},
 	{
-		Name: "smismember", Arity: -3, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"),
+		Name: "smismember", Arity: -3, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO access"),
 		Since:      "6.2.0",
 		Complexity: "O(M*log(N)), M being the number of members asked for and N the size of the set",
 		Syntax:     "key member ...",
 		Summary:    "Returns for several members whether a set has them.",
 	},
 	{
-		Name: "srandmember", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "srandmember", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since:      "1.0.0",
 		Complexity: "O(M*log(N)), M being the number of members asked for and N the size of the set",
 		Syntax:     "key [count:integer]",
@@ -44,7 +44,7 @@ var setCommands = []*Spec{
 		Summary:    "Returns random members of a set. With a negative count, members may repeat.",
 	},
 	{
-		Name: "sscan", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "sscan", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "2.8.0", Complexity: "O(1) for every call, O(N) for a complete iteration, N being the size of the set",
 		Syntax:  "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer]",
 		Tips:    varyingOutput,
@@ -52,7 +52,7 @@ var setCommands = []*Spec{
 	},
 
 	{
-		Name: "sadd", Arity: -3, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW insert"),
+		Name: "sadd", Arity: -3, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW insert"),
 		Since: "1.0.0", Complexity: "O(log(N)) for each member, N being the size of the set", Syntax: "key member ...",
 		Summary: "Adds members to a set. Creates the set if necessary.",
 	},
@@ -64,7 +64,7 @@ var setCommands = []*Spec{
 		Summary: "Moves a member from one set to another.",
 	},
 	{
-		Name: "spop", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
+		Name: "spop", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW access delete"),
 		Frees:      Items,
 		Since:      "1.0.0",
 		Complexity: "O(M*log(N)), M being the number of members asked for and N the size of the set",
@@ -73,7 +73,7 @@ var setCommands = []*Spec{
 		Summary:    "Removes random members from a set and returns them.",
 	},
 	{
-		Name: "srem", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"),
+		Name: "srem", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW delete"),
 		Frees: Items,
 		Since: "1.0.0", Complexity: "O(log(N)) for each member, N being the size of the set", Syntax: "key member ...",
 		Summary: "Removes members from a set.",

@@ -16,7 +16,7 @@ const (
 
 var streamCommands = []*Spec{
 	{
-		Name: "xadd", Arity: -5, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW update"), Trims: true,
+		Name: "xadd", Arity: -5, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW update"), Trims: true,
 		Since: "5.0.0", Complexity: "O(log N), and O(M) for M entries that are trimmed" + ofTrimmingForRefs,
 		Syntax:      "key [NOMKSTREAM] " + referenceSyntax + " [" + trimWords + "] <* | id> <field value> ...",
 		Tips:        varyingOutput,
@@ -24,13 +24,13 @@ var streamCommands = []*Spec{
 		Differences: "* uses log time, not the clock of the node. For ACKED see XTRIM.",
 	},
 	{
-		Name: "xdel", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"),
+		Name: "xdel", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW delete"),
 		Frees: Items,
 		Since: "5.0.0", Complexity: "O(log N) for each entry", Syntax: "key id ...",
 		Summary: "Removes entries from a stream and returns their number.",
 	},
 	{
-		Name: "xdelex", Arity: -5, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), Level: 3,
+		Name: "xdelex", Arity: -5, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW delete"), Level: 3,
 		Frees: Items,
 		Since: "8.2.0", Complexity: ofDeleting,
 		Syntax: "key " + referenceSyntax + " " + idsSyntax,
@@ -38,12 +38,12 @@ var streamCommands = []*Spec{
 			"With ACKED an entry stays until all groups have read and acknowledged it.",
 	},
 	{
-		Name: "xlen", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO"),
+		Name: "xlen", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO"),
 		Since: "5.0.0", Complexity: "O(log N)", Syntax: "key",
 		Summary: "Returns the number of entries in a stream.",
 	},
 	{
-		Name: "xrange", Arity: -4, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "xrange", Arity: -4, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries returned",
 		Syntax:  "key start end [COUNT count:integer]",
 		Summary: "Returns the entries of a stream within a range of ids.",
@@ -59,19 +59,19 @@ var streamCommands = []*Spec{
 		Differences: "A client that waits with the id + gets all entries that were added since, not only one of them.",
 	},
 	{
-		Name: "xrevrange", Arity: -4, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "xrevrange", Arity: -4, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries returned",
 		Syntax:  "key end start [COUNT count:integer]",
 		Summary: "Returns the entries of a stream within a range of ids, starting with the highest id.",
 	},
 	{
-		Name: "xsetid", Arity: -3, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW update"),
+		Name: "xsetid", Arity: -3, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW update"),
 		Since: "5.0.0", Complexity: "O(1)",
 		Syntax:  "key last-id [ENTRIESADDED entries-added:integer] [MAXDELETEDID max-deleted-id]",
 		Summary: "Sets the last id of a stream. Tools that copy streams need it.",
 	},
 	{
-		Name: "xtrim", Arity: -4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
+		Name: "xtrim", Arity: -4, Class: Write, Flags: FlagWrite, KeySpecs: OneKey("RW delete"), Trims: true,
 		Frees: Items,
 		Since: "5.0.0", Complexity: "O(M log N), M being the number of entries removed" + ofTrimmingForRefs,
 		Syntax: "key <" + trimWords + " " + referenceSyntax + ">", Tips: varyingOutput,
@@ -81,13 +81,13 @@ var streamCommands = []*Spec{
 	},
 
 	{
-		Name: "xack", Arity: -4, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
+		Name: "xack", Arity: -4, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW update"),
 		Frees: Later,
 		Since: "5.0.0", Complexity: "O(log N) for each entry", Syntax: "key group id ...",
 		Summary: "Acknowledges entries that a consumer has processed, and returns how many of them were pending.",
 	},
 	{
-		Name: "xackdel", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update delete"),
+		Name: "xackdel", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW update delete"),
 		Frees: Items,
 		Level: 3,
 		Since: "8.2.0", Complexity: ofDeleting,
@@ -95,14 +95,14 @@ var streamCommands = []*Spec{
 		Summary: "Acknowledges pending entries, and removes them from the stream like XDELEX.",
 	},
 	{
-		Name: "xautoclaim", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"),
+		Name: "xautoclaim", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW delete"),
 		Frees: Later,
 		Since: "6.2.0", Complexity: "O(log N + M), M being the number of entries looked at",
 		Syntax: "key group consumer min-idle-time start [COUNT count:integer] [JUSTID]", Tips: varyingOutput,
 		Summary: "Assigns entries that have been pending for a long time to another consumer.",
 	},
 	{
-		Name: "xclaim", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
+		Name: "xclaim", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW update"),
 		Frees: Later,
 		Since: "5.0.0", Complexity: "O(log N) for each entry",
 		Syntax: "key group consumer min-idle-time id ... " +
@@ -114,7 +114,7 @@ var streamCommands = []*Spec{
 	xgroupCommand,
 	xinfoCommand,
 	{
-		Name: "xpending", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), NeedsClock: true,
+		Name: "xpending", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"), NeedsClock: true,
 		Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries looked at",
 		Syntax: "key group [[IDLE min-idle-time:integer] start end count:integer [consumer]]", Tips: varyingOutput,
 		Summary: "Lists pending entries and their consumers.",

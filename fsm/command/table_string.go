@@ -14,23 +14,23 @@ const ofAnyLength = "A string may have 512 MB, independent of proto-max-bulk-len
 
 var stringCommands = []*Spec{
 	{
-		Name: "get", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"),
+		Name: "get", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO access"),
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the string at a key.",
 	},
 	{
-		Name: "digest", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"), Level: 3,
+		Name: "digest", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO access"), Level: 3,
 		Since: "8.4.0", Complexity: "O(N), N being the length of the string", Syntax: "key",
 		Summary: "Returns the XXH3 hash of the string at a key, for the conditions IFDEQ and IFDNE.",
 	},
 	{
-		Name: "getrange", Arity: 4, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "getrange", Arity: 4, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "2.4.0", Complexity: "O(N), N being the length of the returned part",
 		Syntax:  "key start:integer end:integer",
 		Summary: "Returns a part of the string at a key.",
 	},
 	{
-		Name: "substr", Arity: 4, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
+		Name: "substr", Arity: 4, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"),
 		Since: "1.0.0", Complexity: "O(N), N being the length of the returned part",
 		Syntax:          "key start:integer end:integer",
 		DeprecatedSince: "2.0.0", ReplacedBy: "`GETRANGE`",
@@ -51,44 +51,44 @@ var stringCommands = []*Spec{
 		Summary: "Returns the strings at several keys.",
 	},
 	{
-		Name: "strlen", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO"),
+		Name: "strlen", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO"),
 		Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the length of the string at a key.",
 	},
 
 	{
-		Name: "append", Arity: 3, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW insert"),
+		Name: "append", Arity: 3, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW insert"),
 		Since: "2.0.0", Complexity: "O(1) amortized, for short appended values", Syntax: "key value",
 		Summary:     "Appends to the string at a key. Creates the key if necessary.",
 		Differences: ofAnyLength,
 	},
 	{
 		Name: "delex", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, Frees: AtOnce,
-		KeySpecs: oneKey("RW delete variable_flags"), keyFlags: delExKeyFlags, Level: 3,
+		KeySpecs: OneKey("RW delete variable_flags"), keyFlags: delExKeyFlags, Level: 3,
 		Since: "8.4.0", Complexity: "O(N), N being the length of the string that is compared",
 		Syntax:  "key [" + conditionSyntax + "]",
 		Summary: "Deletes a key if its string, or the digest of its string, is equal or unequal to an argument.",
 	},
 	{
-		Name: "delifeq", Arity: 3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RM delete"), Level: 3,
+		Name: "delifeq", Arity: 3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RM delete"), Level: 3,
 		Frees: AtOnce,
 		Since: "9.0.0", Complexity: "O(N), N being the length of the value", Syntax: "key value",
 		Summary: "Deletes a key if its string is equal to a value. This is a command of Valkey; Redis has DELEX.",
 	},
 	{
-		Name: "getdel", Arity: 2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
+		Name: "getdel", Arity: 2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW access delete"),
 		Frees: AtOnce,
 		Since: "6.2.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the string at a key and deletes the key.",
 	},
 	{
-		Name: "getex", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access update"),
+		Name: "getex", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW access update"),
 		Frees: Later,
 		Since: "6.2.0", Complexity: "O(1)", Syntax: "key [" + expiryWords + " | PERSIST]",
 		Summary: "Returns the string at a key and sets or removes its expiration.",
 	},
 	{
-		Name: "getset", Arity: 3, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW access update"),
+		Name: "getset", Arity: 3, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW access update"),
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key value",
 		DeprecatedSince: "6.2.0", ReplacedBy: "`SET` with the `!GET` argument",
 		Summary: "Sets the string at a key and returns the old one.",
@@ -114,33 +114,33 @@ var stringCommands = []*Spec{
 		Summary: "Sets the strings at several keys. Sets none if one of the keys exists.",
 	},
 	{
-		Name: "psetex", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("OW update"),
+		Name: "psetex", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: OneKey("OW update"),
 		Since: "2.6.0", Complexity: "O(1)", Syntax: "key milliseconds:integer value",
 		DeprecatedSince: "2.6.12", ReplacedBy: "`SET` with the `PX` argument",
 		Summary: "Sets the string at a key and its time to live in milliseconds.",
 	},
 	{
 		Name: "set", Arity: -3, Class: Write, Flags: FlagWrite | FlagDenyOOM,
-		KeySpecs: oneKey("RW access update variable_flags"), keyFlags: setKeyFlags,
+		KeySpecs: OneKey("RW access update variable_flags"), keyFlags: setKeyFlags,
 		Since: "1.0.0", Complexity: "O(1)",
 		Syntax: "key value [NX | XX | " + conditionSyntax + "] [GET] [" + expiryWords + " | KEEPTTL]",
 		Summary: "Sets the string at a key, independent of its old type. " +
 			"A condition such as IFEQ compares the old string first.",
 	},
 	{
-		Name: "setex", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("OW update"),
+		Name: "setex", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: OneKey("OW update"),
 		Since: "2.0.0", Complexity: "O(1)", Syntax: "key seconds:integer value",
 		DeprecatedSince: "2.6.12", ReplacedBy: "`SET` with the `EX` argument",
 		Summary: "Sets the string at a key and its time to live in seconds.",
 	},
 	{
-		Name: "setnx", Arity: 3, Class: Write, Flags: fastWrite, KeySpecs: oneKey("OW insert"),
+		Name: "setnx", Arity: 3, Class: Write, Flags: fastWrite, KeySpecs: OneKey("OW insert"),
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key value",
 		DeprecatedSince: "2.6.12", ReplacedBy: "`SET` with the `NX` argument",
 		Summary: "Sets the string at a key that does not exist.",
 	},
 	{
-		Name: "setrange", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW update"),
+		Name: "setrange", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: OneKey("RW update"),
 		Since: "2.2.0", Complexity: "O(M), M being the length of the value and of the padding before it",
 		Syntax: "key offset:integer value",
 		Summary: "Overwrites the string at a key from an offset on. " +
@@ -149,27 +149,27 @@ var stringCommands = []*Spec{
 	},
 
 	{
-		Name: "decr", Arity: 2, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW access update"),
+		Name: "decr", Arity: 2, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW access update"),
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Subtracts one from the integer at a key; a missing key counts as 0.",
 	},
 	{
-		Name: "decrby", Arity: 3, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW access update"),
+		Name: "decrby", Arity: 3, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW access update"),
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key decrement:integer",
 		Summary: "Subtracts from the integer at a key; a missing key counts as 0.",
 	},
 	{
-		Name: "incr", Arity: 2, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW access update"),
+		Name: "incr", Arity: 2, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW access update"),
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Adds one to the integer at a key; a missing key counts as 0.",
 	},
 	{
-		Name: "incrby", Arity: 3, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW access update"),
+		Name: "incrby", Arity: 3, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW access update"),
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key increment:integer",
 		Summary: "Adds to the integer at a key; a missing key counts as 0.",
 	},
 	{
-		Name: "incrbyfloat", Arity: 3, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW access update"),
+		Name: "incrbyfloat", Arity: 3, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW access update"),
 		Since: "2.6.0", Complexity: "O(1)", Syntax: "key increment:double",
 		Summary: "Adds to the floating-point number at a key; a missing key counts as 0.",
 	},

@@ -107,7 +107,7 @@ func TestNoFusedArithmetic(t *testing.T) {
 	if testing.Short() {
 		t.Skip("compiles for another processor")
 	}
-	build := exec.Command("go", "build", "-gcflags=-S", ".", "..")
+	build := exec.Command("go", "build", "-gcflags=-S", ".", "..", "../types/...")
 	build.Env = append(os.Environ(), "GOARCH=arm64", "GOOS=linux", "CGO_ENABLED=0")
 	code, err := build.CombinedOutput()
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 	"math"
 	"math/bits"
 	"slices"
+
+	"redoubt/fsm/murmur"
 )
 
 // Sketch is a HyperLogLog in the format of Redis:
@@ -72,7 +74,7 @@ func (h Sketch) Outdate() { h[15] |= 1 << 7 }
 // bytes. If ok is false, h is damaged.
 func (h Sketch) Add(element []byte, maxSparse int) (result Sketch, changed, ok bool) {
 	const seed = 0xadc83b19
-	hash := murmur64(element, seed)
+	hash := murmur.Sum64(element, seed)
 	value := bits.TrailingZeros64(hash>>indexBits|1<<(maxValue-1)) + 1
 	return h.Raise(int(hash%registerCount), uint8(value), maxSparse)
 }
@@ -254,21 +256,4 @@ func tau(x float64) float64 {
 		sum -= float64((1 - x) * (1 - x) * factor)
 	}
 	return sum / 3
-}
-
-// murmur64 is MurmurHash64A (Austin Appleby, 2008).
-func murmur64(b []byte, seed uint64) uint64 {
-	const m, r = 0xc6a4a7935bd1e995, 47
-	h := seed ^ uint64(len(b))*m
-	for ; len(b) >= 8; b = b[8:] {
-		k := binary.LittleEndian.Uint64(b) * m
-		h = (h ^ (k^k>>r)*m) * m
-	}
-	if len(b) > 0 {
-		var last [8]byte
-		copy(last[:], b)
-		h = (h ^ binary.LittleEndian.Uint64(last[:])) * m
-	}
-	h = (h ^ h>>r) * m
-	return h ^ h>>r
 }

@@ -8,6 +8,9 @@
 // [File] reads whole RDB files of Redis since 2.4 and of Valkey. [NewFileWriter] writes one. Both keep
 // only a small part of the file in memory.
 //
+// The value of a module's type is a list of numbers and strings. [ModuleReader] and [ModuleWriter] stream them, and
+// leave their meaning to the caller.
+//
 // Payloads come from untrusted clients. Reading one takes memory in proportion to its length, and
 // invalid bytes cause an error.
 package rdb

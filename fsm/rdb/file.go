@@ -81,13 +81,11 @@ type Entry struct {
 	ExpireAt int64 // Unix time in ms, 0: never
 	// A server with LRU writes IdleSeconds, and one with LFU Frequency. -1: the file does not say.
 	IdleSeconds, Frequency int64
-	// Value is nil if its type belongs to a module.
+
 	Value *Value
 	// Payload is the value in the format of DUMP. It is nil if the value is longer than
 	// MaxPayloadBytes, or decompresses to much more.
 	Payload []byte
-	// Module is the name of the type, if the type belongs to a module.
-	Module string
 
 	Library []byte // the code of a library of functions
 	Script  []byte // a script that EVALSHA can run
@@ -121,7 +119,7 @@ func (f *File) Reread(file io.ReaderAt) *Value {
 	at := int64(f.longAt)
 	in := newFileReader(io.NewSectionReader(file, at, math.MaxInt64-at), maxTextBytes)
 	in.limits, in.spare, in.window.before = f.in.limits, f.in.spare, f.longAt
-	return &Value{Kind: f.long.Kind, form: f.long.form, in: &in}
+	return &Value{Kind: f.long.Kind, Module: f.long.Module, form: f.long.form, in: &in}
 }
 
 // Version returns that of the format.
@@ -219,10 +217,6 @@ func (f *File) entry(form byte, e *Entry) {
 	in := &f.in
 	shape, isKnown := shapes[form]
 	switch {
-	case form == formModule:
-		e.DB, e.Key, e.Module = f.db, in.text(), moduleName(in.number())
-		in.skipModule()
-		return
 	case form == formModuleOld:
 		in.fail("the file has values of modules of a release candidate of Redis 4.0")
 		return
@@ -234,7 +228,6 @@ func (f *File) entry(form byte, e *Entry) {
 		return
 	}
 	e.DB, e.Key = f.db, in.text()
-	kind, _ := kindOf(form)
 	at := in.offset()
 	in.keep()
 	defer in.release()
@@ -242,9 +235,10 @@ func (f *File) entry(form byte, e *Entry) {
 	if in.err != nil {
 		return
 	}
+	e.Value = newValue(form, in.kept())
 	if in.hasTooMuch() {
 		in.b = in.window.b[in.window.mark:]
-		e.Value = &Value{Kind: kind, form: form, in: in}
+		e.Value.in = in
 		f.long, f.longAt = e.Value, at
 		return
 	}
@@ -256,8 +250,7 @@ func (f *File) entry(form byte, e *Entry) {
 	w.byte(form)
 	w.append(body)
 	e.Payload = w.Payload()
-	e.Value = &Value{Kind: kind, form: form, in: &reader{b: e.Payload[1 : 1+len(body)], spare: maxTextBytes}}
-	e.Value.in.limits = in.limits
+	e.Value.in = &reader{b: e.Payload[1 : 1+len(body)], spare: maxTextBytes, limits: in.limits}
 	if isNewStream(form) {
 		e.Payload = withOlderStream(e.Payload, false, in.limits)
 	}

@@ -47,8 +47,8 @@ func showFile(r io.Reader) string {
 			fmt.Fprintf(&b, "@%d", e.ExpireAt)
 		}
 		switch {
-		case e.Module != "":
-			fmt.Fprintf(&b, " of module %s; ", e.Module)
+		case e.Value != nil && e.Value.Module != "":
+			fmt.Fprintf(&b, " of module %s; ", e.Value.Module)
 		case e.Long():
 			fmt.Fprintf(&b, " %s; ", showValue(e.Value))
 		default:

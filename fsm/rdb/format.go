@@ -51,12 +51,11 @@ var kinds = map[byte]keyspace.Kind{
 
 // kindOf also knows the forms that only files and newer payloads have. Open does not accept them,
 // because RESTORE must refuse them at the command level of release 0.2.0.
-func kindOf(form byte) (keyspace.Kind, bool) {
+func kindOf(form byte) keyspace.Kind {
 	if isNewStream(form) {
-		return keyspace.Stream, true
+		return keyspace.Stream
 	}
-	kind, ok := kinds[form]
-	return kind, ok
+	return kinds[form]
 }
 
 func isNewStream(form byte) bool { return form == formStream4 || form == formStream5 }

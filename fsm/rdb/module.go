@@ -1,6 +1,9 @@
 package rdb
 
-import "bytes"
+import (
+	"bytes"
+	"strings"
+)
 
 // Redis modules have their own types of values. Since Redis 4, each part of such a value begins with its
 // type, so a reader without the module can skip it.
@@ -65,12 +68,24 @@ func (r *reader) skipPart(part uint64) {
 	}
 }
 
-// moduleName returns the name of a type. It is in the upper 54 bits of the ID.
+// The ID of a type has its name as nine letters of six bits, and then the version of its form.
+const (
+	moduleLetters     = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+	moduleNameLetters = 9
+	moduleVersionBits = 10
+)
+
 func moduleName(id uint64) string {
-	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-	name := make([]byte, 9)
+	name := make([]byte, moduleNameLetters)
 	for i := range name {
-		name[i] = letters[id>>(64-6*(i+1))&63]
+		name[i] = moduleLetters[id>>(64-6*(i+1))&63]
 	}
 	return string(name)
+}
+
+func moduleID(name string, version int) (id uint64) {
+	for i := range moduleNameLetters {
+		id = id<<6 | uint64(strings.IndexByte(moduleLetters, name[i]))
+	}
+	return id<<moduleVersionBits | uint64(version)
 }

@@ -8,10 +8,11 @@ import "strings"
 //	n      a number
 //	8      8 bytes
 //	s      a score as a decimal string
+//	m      the parts of a module's value
 //	[...]  a number n, and then n times the parts in the brackets
 var shapes = map[byte]string{
-	formString: "t",
-	formList:   "[t]", formListZiplist: "t", formQuicklist: "[t]", formQuicklist2: "[nt]",
+	formString: "t", formModule: "nm",
+	formList: "[t]", formListZiplist: "t", formQuicklist: "[t]", formQuicklist2: "[nt]",
 	formSet: "[t]", formSetIntset: "t", formSetListpack: "t",
 	formSortedSet: "[ts]", formSortedSet2: "[t8]", formZsetZiplist: "t", formZsetListpack: "t",
 	formHash: "[tt]", formHashZipmap: "t", formHashZiplist: "t", formHashListpack: "t",
@@ -38,6 +39,8 @@ func (r *reader) skipShape(shape string) {
 			r.take(8)
 		case 's':
 			r.scoreText()
+		case 'm':
+			r.skipModule()
 		case '[':
 			inner := shape[i+1 : i+1+closing(shape[i+1:])]
 			for n := r.number(); n > 0 && r.canContinue(); n-- {

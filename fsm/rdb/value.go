@@ -10,9 +10,10 @@ import (
 
 // Value is a value in a payload or a file. It can be read only once.
 type Value struct {
-	Kind keyspace.Kind
-	form byte
-	in   *reader
+	Kind   keyspace.Kind // Missing for the type of a module
+	Module string        // the name of that type
+	form   byte
+	in     *reader
 }
 
 // Open checks the version and the checksum of a DUMP payload. If they are wrong, ok is false.
@@ -26,14 +27,24 @@ func Open(payload []byte, maxBytes int) (v *Value, ok bool) {
 }
 
 // OpenAnyVersion is like Open, but also accepts payloads of newer servers, whose usual types have
-// not changed. ok is false for a type that this package does not know.
+// not changed, and values of modules. ok is false for a type that this package does not know.
 func OpenAnyVersion(payload []byte, maxBytes int) (v *Value, ok bool) {
 	n := len(payload) - footBytes
 	if n < 1 || !isIntact(payload) {
 		return nil, false
 	}
-	kind, ok := kindOf(payload[0])
-	return &Value{Kind: kind, form: payload[0], in: &reader{b: payload[1:n], spare: uint64(maxBytes)}}, ok
+	v = newValue(payload[0], payload[1:n])
+	v.in = &reader{b: payload[1:n], spare: uint64(maxBytes)}
+	return v, v.Kind != keyspace.Missing || v.Module != ""
+}
+
+// newValue returns a Value without a reader. head is the beginning of its bytes.
+func newValue(form byte, head []byte) *Value {
+	v := &Value{Kind: kindOf(form), form: form}
+	if form == formModule {
+		v.Module = moduleName((&reader{b: head}).number())
+	}
+	return v
 }
 
 // withoutFoot returns the payload without its version and checksum. ok is false if they are wrong.

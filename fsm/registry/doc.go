@@ -1,2 +1,3 @@
-// Package registry has the table of all commands.
+// Package registry lists the data types that have a package of their own (see package datatype). It builds the table
+// of all commands from them, and from the rows of package command.
 package registry

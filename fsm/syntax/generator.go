@@ -13,6 +13,8 @@ type Form struct {
 	Group     string // Redis's command group: string, generic, ...
 	Arity     int    // includes the name; negative: minimum
 	Arguments []Argument
+	// Samples has usual values by the name of an argument. They replace those of this package.
+	Samples map[string][]string
 	// Sweeping commands change keys that are not among their arguments: FLUSHALL.
 	Sweeping bool
 }
@@ -43,6 +45,7 @@ type Generator struct {
 
 	// State of the command that is being made.
 	group   string
+	samples map[string][]string
 	odd     bool
 	repeats int    // number of repetitions of each repeatable part
 	key     string // the newest one
@@ -100,6 +103,7 @@ func (g *Generator) form() *Form {
 // Make returns a random command of the given form.
 func (g *Generator) Make(f *Form) [][]byte {
 	g.group, g.repeats, g.odd = f.Group, 1+g.rng.IntN(3), g.rng.Float64() < g.OddShare
+	g.samples = f.Samples
 	var args [][]byte
 	for name := range strings.SplitSeq(f.Name, "|") {
 		args = append(args, g.anyCase(name))
@@ -182,7 +186,7 @@ func (g *Generator) argument(dst [][]byte, a *Argument) [][]byte {
 		case "block":
 			dst = g.sequence(dst, a.Parts)
 		default:
-			dst = append(dst, []byte(makerOf(a)(g)))
+			dst = append(dst, []byte(makerOf(a, g.samples)(g)))
 		}
 	}
 	return dst
@@ -213,7 +217,7 @@ func (f *Form) Unmakeable() (names []string) {
 		for i := range all {
 			a := &all[i]
 			look(a.Parts)
-			if a.Parts == nil && a.Kind != "pure-token" && makerOf(a) == nil {
+			if a.Parts == nil && a.Kind != "pure-token" && makerOf(a, f.Samples) == nil {
 				names = append(names, a.Name+":"+a.Kind)
 			}
 		}

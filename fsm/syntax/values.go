@@ -5,9 +5,13 @@ import "strconv"
 // maker returns a random value for an argument.
 type maker func(*Generator) string
 
-// makerOf finds the maker of an argument: by token and name, by name and type, by name, or by
-// type. nil: there is none.
-func makerOf(a *Argument) maker {
+// makerOf finds the maker of an argument: among the samples of its form, by token and name, by name and type, by name,
+// or by type. nil: there is none.
+func makerOf(a *Argument, samples map[string][]string) maker {
+	if usual := samples[a.Name]; usual != nil {
+		odd := map[string][]string{"integer": oddIntegers, "double": oddFloats, "string": {""}}[a.Kind]
+		return either(oneOf(usual...), odd)
+	}
 	for _, name := range []string{a.Token + " " + a.Name, a.Name + ":" + a.Kind, a.Name, ":" + a.Kind} {
 		if m := makers[name]; m != nil {
 			return m

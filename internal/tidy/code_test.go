@@ -40,7 +40,8 @@ var layers = strings.Fields(`
 
 	fsm/keyspace fsm/rdb
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
-	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/hll fsm/registry fsm
+	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/murmur fsm/hll
+	fsm/datatype fsm/types/* fsm/registry fsm
 
 	replica/memory replica/changes replica/valuefile replica/cold replica/peer replica/machine replica
 
@@ -57,6 +58,14 @@ var layers = strings.Fields(`
 	bench grafana deploy/image deploy docs/generate
 
 	cmd/redoubt`)
+
+// listed returns the name that a directory has in these lists. A new data type needs no line in them.
+func listed(dir string) string {
+	if path.Dir(dir) == "fsm/types" {
+		return "fsm/types/*"
+	}
+	return dir
+}
 
 // libraryUsers lists the packages that may import an external module. cmd/redoubt may import all
 // of these modules.
@@ -93,7 +102,8 @@ var pure = strings.Fields(`
 	raft
 	fsm/keyspace fsm/rdb
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
-	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/hll fsm/registry fsm
+	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/murmur fsm/hll
+	fsm/datatype fsm/types/* fsm/registry fsm
 	replica/machine`)
 
 // allowedInPure lists the packages of the standard library that pure packages may import.
@@ -174,7 +184,7 @@ func files(t *testing.T, endings ...string) []string {
 func TestImportsPointDownwards(t *testing.T) {
 	t.Chdir(root)
 	for _, s := range sources(t) {
-		layer := slices.Index(layers, s.dir)
+		layer := slices.Index(layers, listed(s.dir))
 		if s.isTest() {
 			continue
 		}
@@ -186,11 +196,11 @@ func TestImportsPointDownwards(t *testing.T) {
 			dir, isOurs := strings.CutPrefix(imported, "redoubt/")
 			switch isStd := !strings.Contains(strings.SplitN(imported, "/", 2)[0], "."); {
 			case isOurs:
-				if below := slices.Index(layers, dir); below < 0 || below >= layer {
+				if below := slices.Index(layers, listed(dir)); below < 0 || below >= layer {
 					t.Errorf("%s: %s must not import %s, which is above it", s.at(spec.Pos()), s.dir, dir)
 				}
 			case isStd:
-				if slices.Contains(pure, s.dir) && !slices.Contains(allowedInPure, imported) {
+				if slices.Contains(pure, listed(s.dir)) && !slices.Contains(allowedInPure, imported) {
 					t.Errorf("%s: %s is pure and must not import %q", s.at(spec.Pos()), s.path, imported)
 				}
 			case !mayUseLibrary(s.dir, imported):
@@ -232,7 +242,7 @@ func TestRandomnessIsPassedIn(t *testing.T) {
 	t.Chdir(root)
 	allowed := []string{"Rand", "Source"}
 	for _, s := range sources(t) {
-		if s.isTest() || !slices.Contains(pure, s.dir) || !strings.Contains(string(s.text), `"math/rand/v2"`) {
+		if s.isTest() || !slices.Contains(pure, listed(s.dir)) || !strings.Contains(string(s.text), `"math/rand/v2"`) {
 			continue
 		}
 		ast.Inspect(s.tree, func(n ast.Node) bool {

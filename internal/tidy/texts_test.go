@@ -21,7 +21,7 @@ var updateTexts = flag.Bool("update", false, "write "+frozenTexts+" anew, before
 func TestTextsThatScriptsSeeAreFrozen(t *testing.T) {
 	t.Chdir(root)
 	used := map[string]bool{} // names of package resp
-	for _, pattern := range []string{"fsm/*.go", "fsm/command/*.go", "fsm/script/*.go"} {
+	for _, pattern := range []string{"fsm/*.go", "fsm/command/*.go", "fsm/script/*.go", "fsm/types/*/*.go"} {
 		inspectFiles(t, pattern, func(n ast.Node) bool {
 			if use, ok := n.(*ast.SelectorExpr); ok && isName(use.X, "resp") {
 				used[use.Sel.Name] = true
@@ -39,6 +39,11 @@ func TestTextsThatScriptsSeeAreFrozen(t *testing.T) {
 	}
 	inspectFiles(t, "fsm/script/*.go", collect)
 	inspectFiles(t, "fsm/script/*/*.go", collect)
+	inspectFiles(t, "fsm/types/*/*.go", func(n ast.Node) bool {
+		field, ok := n.(*ast.KeyValueExpr)
+		isRow := ok && isName(field.Key, "Spec") // its texts only describe a command
+		return !isRow && collect(n)
+	})
 	inspectFiles(t, "resp/errors*.go", func(n ast.Node) bool {
 		switch d := n.(type) {
 		case *ast.ValueSpec:

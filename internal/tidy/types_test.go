@@ -27,6 +27,14 @@ type typedPackage struct {
 
 func (p *typedPackage) at(n ast.Node) token.Position { return p.fset.Position(n.Pos()) }
 
+func pureDirectories() (dirs []string) {
+	for _, pattern := range pure {
+		found, _ := filepath.Glob(pattern) // the pattern is valid
+		dirs = append(dirs, found...)
+	}
+	return dirs
+}
+
 // typed is the cache of loadTypes, by directory.
 var typed = map[string]*typedPackage{}
 
@@ -86,7 +94,7 @@ func loadTypes(t *testing.T, dir string) *typedPackage {
 // with the word "order" that explains why the order does not matter.
 func TestNoOutputInTheOrderOfAMap(t *testing.T) {
 	t.Chdir(root)
-	for _, dir := range pure {
+	for _, dir := range pureDirectories() {
 		p := loadTypes(t, dir)
 		for _, f := range p.files {
 			explained := map[int]bool{} // the last line of each comment about order, and the line after it
@@ -159,7 +167,7 @@ func variablesWithoutValue(f *ast.File) map[token.Pos]bool {
 // them.
 func TestNoStateInPackageVariables(t *testing.T) {
 	t.Chdir(root)
-	for _, dir := range pure {
+	for _, dir := range pureDirectories() {
 		p := loadTypes(t, dir)
 		isGlobal := func(e ast.Expr) bool {
 			for {

@@ -20,7 +20,8 @@ const (
 // valuePage is the response of /v1/value. Fields that the user may not read are missing.
 type valuePage struct {
 	Type   string  `json:"type"`
-	Size   *int64  `json:"size,omitempty"` // the bytes of a string, or the number of items
+	Title  string  `json:"title,omitempty"` // of a registered type; its items only describe the value
+	Size   *int64  `json:"size,omitempty"`  // the bytes of a string, or the number of items
 	TTLMs  *int64  `json:"ttl_ms,omitempty"`
 	Token  uint64  `json:"token,omitempty,string"` // the fencing token of a lock
 	Items  []item  `json:"items"`
@@ -55,6 +56,9 @@ type valueType struct {
 }
 
 func valueTypeOf(name string) valueType {
+	if t := registry.Named(name); t != nil {
+		return valueType{needs: []string{t.Info}, read: (*view).readInfo}
+	}
 	return map[string]valueType{
 		"string": {"STRLEN", []string{"GETRANGE"}, (*view).readString},
 		"list":   {"LLEN", []string{"LRANGE"}, (*view).readList},
@@ -82,6 +86,9 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request) *problem {
 			return p
 		}
 		page.Type = kind.Str
+		if t := registry.Named(page.Type); t != nil {
+			page.Title = t.Title
+		}
 		t := valueTypeOf(page.Type)
 		for _, name := range t.needs { // 304 needs the rights, too
 			words := []string{name, string(q.key), "0", "0"}
@@ -94,7 +101,10 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request) *problem {
 		if p != nil || t.read == nil || q.unchanged(version) {
 			return p
 		}
-		page.Size, page.TTLMs = v.number(q.command(t.size)), v.ttlMs(q.command("PEXPIRETIME"))
+		if t.size != "" {
+			page.Size = v.number(q.command(t.size))
+		}
+		page.TTLMs = v.ttlMs(q.command("PEXPIRETIME"))
 		p = t.read(v, &page, query["cursor"])
 		if isTooLarge(p) { // the user can still delete the key
 			page.Error, p = p.Message, nil
@@ -117,6 +127,20 @@ func (v *view) readString(page *valuePage, _ string) *problem {
 	text, p := v.read(maxItemSteps, v.command("GETRANGE", "0", strconv.Itoa(stringBytes)))
 	page.Items = append(page.Items, item{Value: v.preview(text.Str, stringBytes)})
 	page.Token = v.store.LockToken(v.db, v.key)
+	return p
+}
+
+// readInfo shows what a registered type says about a value.
+func (v *view) readInfo(page *valuePage, _ string) *problem {
+	reply, p := v.read(maxItemSteps, v.command(registry.Named(page.Type).Info))
+	for pair := range slices.Chunk(reply.Array, 2) {
+		text := pair[1].Str
+		if pair[1].Type == ':' {
+			text = strconv.FormatInt(pair[1].Int, 10)
+		}
+		name, value := v.preview(pair[0].Str, previewBytes), v.preview(text, previewBytes)
+		page.Items = append(page.Items, item{Name: name, Value: value})
+	}
 	return p
 }
 

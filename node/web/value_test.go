@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
+	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/resp"
 )
@@ -83,6 +84,17 @@ func TestValueOfEachType(t *testing.T) {
 		{request: "GET /v1/value?key=list&db=2", code: 400, want: "~db"},
 		{request: "GET /v1/search?mtach=a", code: 400, want: "~no parameter"},
 	})
+}
+
+func TestValueOfEachRegisteredType(t *testing.T) {
+	p := startAtLevel(t, options{})
+	for _, dataType := range registry.Types {
+		p.command("EVAL", dataType.Example, "1", dataType.Group, "1000")
+		page := getPage[valuePage](p, "/v1/value?key="+dataType.Group)
+		if page.Type != dataType.Name || page.Title != dataType.Title || len(page.Items) == 0 || page.Items[0].Value.Data == "" {
+			t.Errorf("%s: %+v", dataType.Title, page)
+		}
+	}
 }
 
 func TestPagesHaveEachItemOnce(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"redoubt/fsm/registry"
 	"redoubt/fsm/script"
 	"redoubt/resp"
 	"redoubt/server/pubsub"
@@ -32,13 +33,20 @@ func sections() []section {
 		{"stats", false, infoStats},
 		{"replication", false, infoReplication},
 		{"cpu", false, infoCPU},
-		{"modules", false, func(*page) {}},
+		{"modules", false, infoModules},
 		{"commandstats", true, infoCommandStats},
 		{"latencystats", true, infoLatencyStats},
 		{"errorstats", false, infoErrorStats},
 		{"cluster", false, infoCluster},
 		{"keyspace", false, infoKeyspace},
 		{"raft", false, infoRaft},
+	}
+}
+
+func infoModules(p *page) {
+	for _, name := range registry.Modules() {
+		p.field("module", fmt.Sprintf("name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]",
+			name, registry.ModuleVersion))
 	}
 }
 

@@ -65,7 +65,7 @@ func (w *world) isLeftOut(f syntax.Form) bool {
 	spec, _ := registry.Commands.Resolve(words(append(name, arguments...)...))
 	expiresFields := f.Group == "hash" && (strings.Contains(f.Name, "expire") || strings.HasSuffix(f.Name, "etex"))
 	return spec.Class != command.Write || strings.HasPrefix(f.Name, "redoubt") || strings.HasPrefix(f.Name, "acl") ||
-		w.oldRedis != "" && (expiresFields || strings.HasPrefix(f.Name, "function"))
+		w.oldRedis != "" && (expiresFields || strings.HasPrefix(f.Name, "function") || registry.OfGroup(f.Group) != nil)
 }
 
 // acceptsWrite reports whether the node of a client executes a write now.
@@ -99,6 +99,10 @@ func (w *world) longValue(name string) (commands []fsm.Command) {
 	db := w.rng.IntN(databases)
 	add := func(format string, args ...any) { commands = append(commands, parse(db, fmt.Sprintf(format, args...))) }
 	format := pick(w.rng, "APPEND %s %s", "RPUSH %s %s", "SADD %s %s", "HSET %s %s 1", "ZADD %s 1 %s", "XADD %s * f %s")
+	if w.oldRedis == "" && w.chance(0.3) { // the commands below fail then
+		example := pick(w.rng, registry.Types...).Example
+		commands = append(commands, commandIn(db, words("EVAL", example, "1", name, "1200000")))
+	}
 	for i := range 20 {
 		add(format, name, fmt.Sprint(i, strings.Repeat("x", 56_000)))
 	}

@@ -21,6 +21,9 @@ const types = {
   none: {title: 'no such key'},
 };
 
+// The other types have a title from the server. Their items only describe the value, so nobody can edit them.
+const typeOf = page => types[page.type] ?? {title: page.title, name: 'Property', value: 'Value', isReadOnly: true};
+
 let opened = null; // {db, key}
 let shown = null;  // {db, key, cursor, page, etag, at}
 let edited;        // is called after an edit
@@ -77,7 +80,7 @@ async function load(signal) {
 
 function show(highlight) {
   const {page} = shown;
-  const type = types[page.type];
+  const type = typeOf(page);
   byId('value-body').hidden = false;
   byId('value').dataset.type = page.type;
   setText(byId('value-type'), type.title);
@@ -88,7 +91,7 @@ function show(highlight) {
   byId('value-edit').hidden = !text;
   byId('value-edit').disabled = Boolean(text?.cut);
   byId('value-edit').title = text?.cut ? 'Only the beginning is shown, so it cannot be edited here.' : '';
-  byId('value-add').hidden = !type.name || page.type === 'stream';
+  byId('value-add').hidden = !type.name || page.type === 'stream' || Boolean(type.isReadOnly);
   byId('value-edits').hidden = page.type === 'none';
   byId('value-new').hidden = page.type !== 'none';
   setText(byId('value-token'), page.token ? `lock, fencing token ${page.token}` : '');
@@ -143,7 +146,9 @@ function fillRow(row, {item}) {
   item.fields?.forEach((part, i) => put(value.appendChild(document.createElement(i % 2 ? 'span' : 'b')), part));
   if (item.cut) value.append('(more fields)');
   const isWhole = !item.name.cut;
-  row.querySelector('.edit').hidden = !item.value;
+  const isReadOnly = Boolean(typeOf(shown.page).isReadOnly);
+  row.querySelector('.edit').hidden = !item.value || isReadOnly;
+  row.querySelector('.remove').hidden = isReadOnly;
   row.querySelector('.edit').disabled = !isWhole || Boolean(item.value?.cut);
   row.querySelector('.remove').disabled = !isWhole;
 }
@@ -163,7 +168,8 @@ setInterval(countDown, 500);
 
 // ask opens the editor for the value as it is shown now. Later changes do not reach the editor.
 function ask(verb, item, type = shown.page.type) {
-  editor.ask(verb, {...shown, page: {...shown.page, type}}, types[type], item, () => {
+  const page = {...shown.page, type};
+  editor.ask(verb, {...shown, page}, typeOf(page), item, () => {
     reload();
     edited();
   });

@@ -1,0 +1,102 @@
+package transfer
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/cespare/xxhash/v2"
+
+	"redoubt/fsm/datatype"
+	"redoubt/fsm/rdb"
+	"redoubt/fsm/registry"
+)
+
+// The types of package registry. In Redis they belong to modules.
+
+// unknownModule returns the name of the type of an entry, if that belongs to a module and redoubt does not have it.
+func unknownModule(e *rdb.Entry) string {
+	if e.Value == nil || registry.Named(e.Value.Module) != nil {
+		return ""
+	}
+	return e.Value.Module
+}
+
+// addRegistered reads the value of a module.
+func (c *content) addRegistered(v *rdb.Value) error {
+	t := registry.Named(v.Module)
+	if t == nil {
+		return fmt.Errorf("a value of the module type %s", v.Module)
+	}
+	var header []byte
+	data := xxhash.New()
+	addData := func(b []byte) {
+		c.bytes += int64(len(b))
+		_, _ = data.Write(b) // a Digest never fails
+	}
+	err := v.ReadModule(func(r *rdb.ModuleReader) {
+		if t.Content == nil {
+			r.Rest(addData)
+		} else {
+			header = t.Content(r, addData)
+		}
+	})
+	c.setRegistered(t, header, data)
+	return err
+}
+
+// setRegistered takes one hash of all data, because servers cut them into different chunks.
+func (c *content) setRegistered(t *datatype.Type, header []byte, data *xxhash.Digest) {
+	c.kind, c.header = t.Kind, header
+	c.add(hashOf(data.Sum64(), header))
+}
+
+// registered builds the value of a module.
+func (b *builder) registered(v *rdb.Value, header []byte) error {
+	t, name := registry.Named(v.Module), b.key.name
+	if t.LoadChunk == "" {
+		payload, err := v.ModulePayload()
+		if err == nil {
+			b.add("RESTORE", name, "0", string(payload))
+		}
+		return err
+	}
+	iterator := int64(1)
+	b.add(t.LoadChunk, name, decimal(iterator), string(header))
+	return v.ReadModule(func(r *rdb.ModuleReader) {
+		t.Content(r, func(chunk []byte) {
+			iterator += int64(len(chunk))
+			if bytes.Count(chunk, []byte{0}) < len(chunk) { // the new value has zeros already
+				b.add(t.LoadChunk, name, decimal(iterator), string(chunk))
+			}
+		})
+	})
+}
+
+// registered reads a value of a module. typeName is the reply of TYPE.
+func (r *longReader) registered(typeName string) {
+	t := registry.Named(typeName)
+	if t == nil {
+		r.found.isModule = true
+		return
+	}
+	if t.ScanDump != "" && r.chunks(t) {
+		return
+	}
+	if payload := r.get("DUMP", r.key.name); r.err == nil && !payload.Null {
+		r.found = contentOfPayload([]byte(payload.Str))
+	}
+}
+
+// chunks returns false if the server gives none. That is so for an empty cuckoo filter.
+func (r *longReader) chunks(t *datatype.Type) (ok bool) {
+	reply := r.get(t.ScanDump, r.key.name, "0")
+	header, data := at(reply, 1).Str, xxhash.New()
+	for at(reply, 0).Int != 0 {
+		reply = r.get(t.ScanDump, r.key.name, decimal(at(reply, 0).Int))
+		_, _ = data.WriteString(at(reply, 1).Str) // a Digest never fails
+	}
+	if header != "" {
+		r.found.setRegistered(t, []byte(header), data)
+	}
+	return header != ""
+}

@@ -1,0 +1,88 @@
+package datatype
+
+import "iter"
+
+// Call is one execution of a command. Any method may end the command because it has passed a limit. Then the engine
+// undoes its changes.
+type Call interface {
+	// Args returns the name of the command and its arguments. The caller must not change them.
+	Args() [][]byte
+	// Integer and Float parse an argument, or refuse the command with errText.
+	Integer(arg []byte, errText string) int64
+	Float(arg []byte, errText string) float64
+	// Refuse replies an error, and ends the command. It does not return.
+	Refuse(errText string)
+	RefuseIf(isWrong bool, errText string)
+
+	// Count counts work in advance. A step is about 100 ns.
+	Count(steps int)
+	// Allocate counts memory in advance. It counts until the command ends.
+	Allocate(bytes int)
+
+	// Read returns the value of a key. It refuses a key of another type.
+	Read(key []byte) Value
+	// TryRead is Read, but takes a key of another type for missing.
+	TryRead(key []byte) Value
+	// Edit is Read for a change. The engine stores the value when the command ends, if it has changed. It removes the
+	// key if the value is empty then. A second Edit stores the first one, and makes all earlier values invalid.
+	Edit(key []byte) Edit
+
+	Reply
+}
+
+// Reply writes the reply. A command writes exactly one. Array and Map write only the header, and the parts follow.
+type Reply interface {
+	IsRESP3() bool
+	OK()
+	Null()
+	Int(n int64)
+	Bool(b bool) // 0 or 1 in RESP2
+	Double(f float64)
+	Simple(text string)
+	Bulk(b []byte)
+	Error(text string) // unlike Refuse it returns, and it may be a part of an array
+	Array(length int)
+	Map(pairs int) // an array of twice that length in RESP2
+}
+
+// Value is the value of a key. It has either bytes or items. A missing key has neither.
+//
+// Bytes suit a table of fixed size: a change in place is cheap, and blocks of zeros take no memory. Items suit parts
+// that come and go, or differ in length. Each has a name and a value, and they are sorted by their names.
+//
+// Returned slices are read-only, and valid until the next change. An offset outside of the bytes is a bug, and panics.
+type Value interface {
+	Exists() bool
+
+	Len() int
+	// Uint reads a little-endian number of one to eight bytes.
+	Uint(at, bytes int) uint64
+	// Bytes returns the bytes from ≤ i < to. It may copy them.
+	Bytes(from, to int) []byte
+	// Chunks returns them in parts, without a copy.
+	Chunks(from, to int) iter.Seq[[]byte]
+
+	ItemCount() int
+	Item(name []byte) (value []byte, found bool)
+	// Rank returns the number of items before a name.
+	Rank(name []byte) int
+	// Items returns the names and values at the positions from ≤ i < to. The loop must not change the value.
+	Items(from, to int) iter.Seq2[[]byte, []byte]
+}
+
+// Edit is a Value that changes. Its methods copy their arguments.
+type Edit interface {
+	Value
+
+	// Resize adds zeros at the end, or removes bytes there.
+	Resize(length int)
+	// Write makes the value longer if that is necessary.
+	Write(at int, b []byte)
+	SetUint(at, bytes int, n uint64)
+
+	SetItem(name, value []byte)
+	RemoveItem(name []byte) (found bool)
+
+	// Clear removes all bytes or items. The key keeps its expiry if the command writes a new value.
+	Clear()
+}

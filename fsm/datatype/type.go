@@ -1,0 +1,55 @@
+package datatype
+
+import (
+	"redoubt/fsm/command"
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/rdb"
+)
+
+// Type describes a data type.
+type Type struct {
+	// Kind is stored with each value, so it never changes. It is above 7, and no other type has it.
+	Kind keyspace.Kind
+	// Name is the reply of TYPE, and the name in RDB files. It has nine letters, digits, - or _.
+	Name  string
+	Title string // for people, such as "Bloom filter"
+	Group string // of the commands; it is also their ACL category
+	Level uint64 // the first command level that has the type
+	// Module is the module of Redis that has the type, if any. Clients look for that name in INFO and MODULE LIST.
+	Module string
+
+	Commands []Command
+	// Info names a command that takes only a key, and replies pairs of a name and a value. The console shows them.
+	Info string
+	// Samples has usual values for random tests, by the name of an argument in a syntax. fsm/syntax/values.go has the
+	// defaults.
+	Samples map[string][]string
+	// Example is a Lua script for tests. It creates KEYS[1] with about ARGV[1] bytes, if the type can have so many.
+	Example string
+
+	// RDBVersion is that of the form that Save writes.
+	RDBVersion int
+	// Save writes a value for DUMP and for RDB files. The result must not be longer than twice the value, plus 200 bytes.
+	Save func(v Value, w *rdb.ModuleWriter)
+	// Load reads what Save or Redis has written, into an empty value. Its input is untrusted.
+	Load func(r *rdb.ModuleReader, e Edit)
+
+	// Content is for the comparison of two servers that have executed the same commands. It reads the RDB form, passes
+	// long parts to data, and returns the rest. It leaves out what may differ. With nil, all parts must be equal.
+	Content func(r *rdb.ModuleReader, data func([]byte)) (header []byte)
+	// ScanDump and LoadChunk name commands that move a value in chunks, like BF.SCANDUMP and BF.LOADCHUNK. The first
+	// chunk is the header of Content, and the others are its data. Without them, a value must fit into one RESTORE.
+	ScanDump, LoadChunk string
+}
+
+// Command is a row of the command table with its function. The engine has checked the arity, and the rights.
+type Command struct {
+	command.Spec
+	Run func(Call)
+}
+
+// MaxBytes is the longest value of a type with LoadChunk. Other values have the limit of a string, MaxWholeBytes.
+const (
+	MaxBytes      = 4 << 30
+	MaxWholeBytes = 512 << 20
+)

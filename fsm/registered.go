@@ -1,0 +1,356 @@
+package fsm
+
+import (
+	"encoding/binary"
+	"fmt"
+	"iter"
+
+	"redoubt/fsm/datatype"
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/rdb"
+	"redoubt/fsm/registry"
+	"redoubt/resp"
+)
+
+// This file implements package datatype. It is all that the engine knows about the types of package registry.
+
+// registeredCall implements datatype.Call.
+type registeredCall struct {
+	*call
+	dataType *datatype.Type
+	edited   registeredValue
+	// firstRead saves an allocation.
+	firstRead registeredValue
+}
+
+func registeredHandler(t *datatype.Type, run func(datatype.Call)) handler {
+	return func(c *call) {
+		r := &c.store.registered
+		defer func() { *r = registeredCall{} }() // it refers to values
+		r.call, r.dataType = c, t
+		run(r)
+		r.edited.finish()
+	}
+}
+
+func (c *registeredCall) Args() [][]byte     { return c.args }
+func (c *registeredCall) Count(steps int)    { c.count(steps) }
+func (c *registeredCall) Allocate(bytes int) { c.countMemory(bytes) }
+
+func (c *registeredCall) Integer(arg []byte, errText string) int64 { return c.integerOr(arg, errText) }
+
+func (c *registeredCall) Float(arg []byte, errText string) float64 {
+	c.countNumber(arg)
+	return c.floatOr(arg, errText)
+}
+
+func (c *registeredCall) Refuse(errText string) {
+	if c.edited.hasChanged {
+		panic(fmt.Sprintf("fsm: %s refuses after a change: %s", c.spec.Name, errText))
+	}
+	c.refuse(errText)
+}
+
+func (c *registeredCall) RefuseIf(isWrong bool, errText string) {
+	if isWrong {
+		c.Refuse(errText)
+	}
+}
+
+func (c *registeredCall) IsRESP3() bool    { return c.proto == 3 }
+func (c *registeredCall) OK()              { c.ok() }
+func (c *registeredCall) Null()            { c.null() }
+func (c *registeredCall) Int(n int64)      { c.int(n) }
+func (c *registeredCall) Double(f float64) { c.double(f) }
+func (c *registeredCall) Bulk(b []byte)    { c.bulk(b) }
+func (c *registeredCall) Array(length int) { c.array(length) }
+func (c *registeredCall) Map(pairs int)    { c.mapHeader(pairs) }
+
+func (c *registeredCall) Bool(b bool) {
+	c.countReply(0)
+	c.out = resp.AppendBool(c.out, b, c.proto)
+}
+
+func (c *registeredCall) Simple(text string) {
+	c.countReply(len(text))
+	c.simple(text)
+}
+
+func (c *registeredCall) Error(text string) {
+	c.countReply(len(text))
+	c.err(text)
+}
+
+func (c *registeredCall) Read(key []byte) datatype.Value {
+	r := c.lookup(key)
+	c.refuseOtherType(&r)
+	return c.valueOf(r)
+}
+
+func (c *registeredCall) TryRead(key []byte) datatype.Value {
+	r := c.lookup(key)
+	if r.Kind != c.dataType.Kind {
+		r = keyspace.Record{}
+	}
+	return c.valueOf(r)
+}
+
+func (c *registeredCall) refuseOtherType(r *keyspace.Record) {
+	c.RefuseIf(r.Exists() && r.Kind != c.dataType.Kind, resp.ErrWrongType)
+}
+
+func (c *registeredCall) valueOf(r keyspace.Record) *registeredValue {
+	v := &c.firstRead
+	if v.call != nil {
+		c.allocate(2 * openedBytes)
+		v = new(registeredValue)
+	}
+	v.open(edit{Record: r, call: c.call}, c.dataType)
+	return v
+}
+
+func (c *registeredCall) Edit(key []byte) datatype.Edit {
+	c.edited.finish()
+	e := c.edit(key)
+	c.refuseOtherType(&e.Record)
+	c.edited.open(e, c.dataType)
+	return &c.edited
+}
+
+// registeredValue implements datatype.Edit. For a read, only Record and call of the edit are set.
+type registeredValue struct {
+	edit
+	dataType   *datatype.Type
+	hasChanged bool
+	isRestored bool   // RESTORE builds it, so it has no key yet
+	mayBeCold  bool   // see countAccess
+	lastBlock  int    // of the newest access
+	itemKey    []byte // memory for keyOf
+}
+
+func (v *registeredValue) open(e edit, t *datatype.Type) {
+	*v = registeredValue{edit: e, dataType: t}
+	v.mayBeCold = v.Len() > keyspace.MaxWholeBytes && e.call.store.meter.mayBeCold()
+}
+
+// finish stores an edit. As for modules in Redis, the event is the name of the command.
+func (v *registeredValue) finish() {
+	switch {
+	case !v.hasChanged:
+	case v.isEmpty():
+		v.remove()
+	default:
+		v.done(v.call.spec.Name)
+	}
+}
+
+func (v *registeredValue) isEmpty() bool {
+	return len(v.Short) == 0 && v.Len() == 0 && (v.Record.Items == nil || v.Record.Items.Len() == 0)
+}
+
+func (v *registeredValue) Clear() {
+	if v.isLargeCollection && v.hasChanged {
+		v.call.store.meter.beginPinnedCount()
+	}
+	v.Record = keyspace.Record{Key: v.Key, ExpireAt: v.ExpireAt}
+	v.hasChanged = true
+}
+
+// beginChange gives a missing value its form.
+func (v *registeredValue) beginChange(form keyspace.Encoding) {
+	if !v.Exists() {
+		v.Kind, v.Encoding = v.dataType.Kind, form
+	}
+	if v.Encoding != form {
+		panic(fmt.Sprintf("fsm: a value of %s gets both bytes and items", v.dataType.Name))
+	}
+	v.hasChanged = true
+}
+
+// Values of bytes.
+
+func (v *registeredValue) Len() int {
+	if !v.HasBytes() {
+		return 0
+	}
+	return v.Record.Len()
+}
+
+// countAccess counts a read or a write of the bytes from ≤ i < to. Each access to a cold block checks its hash.
+func (v *registeredValue) countAccess(from, to int) {
+	const coldBlockSteps = 32
+	if from < 0 || from > to || to > v.Len() {
+		panic(fmt.Sprintf("fsm: the bytes from %d to %d of a %s with %d", from, to, v.dataType.Name, v.Len()))
+	}
+	m := v.call.store.meter
+	m.Count(1+(to-from)/copiedBytes, 0)
+	if !v.mayBeCold {
+		return
+	}
+	m.Count(coldBlockSteps, 0)
+	if block := from / keyspace.MaxWholeBytes; block != v.lastBlock {
+		v.lastBlock = block
+		m.countColdRead(v.ValueBytes())
+	}
+}
+
+func (v *registeredValue) Uint(at, bytes int) uint64 {
+	var b [8]byte
+	v.countAccess(at, at+bytes)
+	v.ReadAt(b[:bytes], at)
+	return binary.LittleEndian.Uint64(b[:])
+}
+
+func (v *registeredValue) Bytes(from, to int) []byte {
+	v.countAccess(from, to)
+	if v.Long == nil {
+		return v.Short[from:to:to]
+	}
+	v.call.countMemory(to - from)
+	b := make([]byte, to-from)
+	v.ReadAt(b, from)
+	return b
+}
+
+func (v *registeredValue) Chunks(from, to int) iter.Seq[[]byte] {
+	v.countAccess(from, to)
+	return v.Record.Chunks(from, to)
+}
+
+func (v *registeredValue) SetUint(at, bytes int, n uint64) {
+	var b [8]byte
+	binary.LittleEndian.PutUint64(b[:], n)
+	v.Write(at, b[:bytes])
+}
+
+func (v *registeredValue) Write(at int, b []byte) {
+	v.beginChange(keyspace.EncodingRaw)
+	v.checkLength(at + len(b))
+	if v.Long == nil { // the keyspace copies a short value, and does not count that
+		v.call.countBytes(2 * max(v.Len(), min(at+len(b), keyspace.MaxInlineBytes)))
+	}
+	v.writeBytes(at, b)
+	v.countAccess(at, at+len(b))
+}
+
+// checkLength ends a command whose value would be too long. Tests have a lower limit for strings.
+func (v *registeredValue) checkLength(length int) {
+	maxBytes := v.call.store.maxBulkBytes
+	if v.dataType.LoadChunk != "" {
+		maxBytes *= datatype.MaxBytes / datatype.MaxWholeBytes
+	}
+	if length > maxBytes {
+		panic(overLimit(resp.ErrStringTooLong))
+	}
+}
+
+func (v *registeredValue) Resize(length int) {
+	v.beginChange(keyspace.EncodingRaw)
+	switch {
+	case length < v.Len():
+		v.call.store.meter.countJournal(int64(v.Len() - length))
+		v.call.store.space.Truncate(&v.Record, length)
+	case length-v.Len() > keyspace.MaxWholeBytes && v.dataType.LoadChunk != "" && !v.isRestored:
+		v.extend(length)
+	default:
+		v.Write(length, nil)
+	}
+}
+
+// extend makes a value longer than the memory of one command. That is for types whose values can move in chunks.
+//
+// The zeros take no memory yet. The key gets them at once, because the limits for the next writes follow from the size
+// of the data.
+func (v *registeredValue) extend(length int) {
+	c := v.call
+	v.checkLength(length)
+	if m := c.store.meter; m.isOn && int64(length-v.Len()) > m.maxBytes-c.store.space.Bytes() {
+		panic(overLimit(resp.ErrTooMuchMemory))
+	}
+	c.store.space.Extend(&v.Record, length)
+	v.put(true)
+	v.notifyNew()
+	v.open(c.editIn(v.db, v.Key), v.dataType)
+	v.hasChanged = true
+}
+
+// Values of items.
+
+// keyOf returns the key of an item. The items of a stream begin with a tag, and these all have 0.
+func (v *registeredValue) keyOf(name []byte) []byte {
+	if len(name) >= cap(v.itemKey) {
+		v.call.countMemory(2 * len(name))
+	}
+	v.itemKey = append(append(v.itemKey[:0], 0), name...)
+	return v.itemKey
+}
+
+func (v *registeredValue) items() keyspace.Items {
+	if v.HasBytes() || !v.Exists() {
+		return v.call.store.space.Items(&keyspace.Record{Kind: v.dataType.Kind})
+	}
+	return v.call.store.space.Items(&v.Record)
+}
+
+func (v *registeredValue) editItems() *keyspace.Items {
+	v.beginChange(keyspace.EncodingItems)
+	if v.isRestored && v.Record.Items == nil {
+		return v.call.newItems(&v.Record, v.Kind)
+	}
+	return v.call.store.space.EditItems(&v.Record, v.Kind)
+}
+
+func (v *registeredValue) ItemCount() int {
+	items := v.items()
+	return items.Len()
+}
+
+func (v *registeredValue) Item(name []byte) (value []byte, found bool) {
+	var item keyspace.Record
+	items := v.items()
+	found = items.Get(v.keyOf(name), &item)
+	return v.call.bytes(&item), found
+}
+
+func (v *registeredValue) Rank(name []byte) int {
+	items := v.items()
+	return items.Rank(v.keyOf(name))
+}
+
+func (v *registeredValue) Items(from, to int) iter.Seq2[[]byte, []byte] {
+	return func(yield func(name, value []byte) bool) {
+		items := v.items()
+		items.Between(from, to, func(item *keyspace.Record) bool { return yield(item.Key[1:], v.call.bytes(item)) })
+	}
+}
+
+func (v *registeredValue) SetItem(name, value []byte) {
+	v.editItems().Put(&keyspace.Record{Kind: keyspace.String, Key: v.keyOf(name), Short: value})
+}
+
+func (v *registeredValue) RemoveItem(name []byte) (found bool) {
+	items := v.items()
+	return hasItem(&items, v.keyOf(name)) && v.editItems().Remove(v.keyOf(name))
+}
+
+// DUMP and RESTORE.
+
+func (c *call) dumpRegistered(w *rdb.Writer, r *keyspace.Record) {
+	var v registeredValue
+	t := registry.OfKind(r.Kind)
+	v.open(edit{Record: *r, call: c}, t)
+	w.Module(t.Name, t.RDBVersion, c.store.maxReplyBytes, func(w *rdb.ModuleWriter) { t.Save(&v, w) })
+}
+
+// restoredRegistered is restored for the type of a module. The new value has no key yet.
+func (c *call) restoredRegistered(payload *rdb.Value) (r keyspace.Record, ok bool) {
+	t := registry.Named(payload.Module)
+	if t == nil || t.Level > c.level() {
+		return r, false
+	}
+	var v registeredValue
+	v.open(edit{call: c}, t)
+	v.isRestored = true
+	err := payload.ReadModule(func(r *rdb.ModuleReader) { t.Load(r, &v) })
+	return v.Record, err == nil && !v.isEmpty()
+}
