@@ -149,7 +149,7 @@ bench-memory: build ## measure redoubt, Redis and Valkey side by side
 bench-disk: build ## measure a node whose data are larger than its memory (an hour; needs root for cgroups)
 	PATH="$(BENCH_PATH)" bin/redoubt bench disk --report docs/BENCHMARKS.md $(BENCHFLAGS)
 
-mutants: ## plant every known mistake and see it found (hours; ONLY=M1,M2 for some)
+mutants: ## plant each mutant; fail if the simulator misses one (hours; ONLY=M1,M2 for some)
 	nice $(GO) test -count=1 -timeout 0 -run '^TestMutants$$' -v ./lab/sim/mutant -mutants $(if $(ONLY),-only $(ONLY))
 
 exhaustive: ## try every order of events in small clusters, 10 million states

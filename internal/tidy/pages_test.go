@@ -28,7 +28,7 @@ func TestReferencesToPagesHaveTargets(t *testing.T) {
 }
 
 // forDevelopers lists the pages, and the directories of pages, that may use the words of the Raft paper and of the code.
-var forDevelopers = strings.Fields(`CONTRIBUTING.md docs/dev lab/sim lab/sim/mutant`)
+var forDevelopers = strings.Fields(`CONTRIBUTING.md docs/dev lab/sim`)
 
 // The pages for users have one word for one thing. Only a reader can tell whether a server or a
 // replica is ours, so this test has the words that need no such decision.

@@ -13,10 +13,8 @@ import (
 type Mutant struct {
 	Number  int
 	Title   string
-	Oracles []string // oracles of the simulator that may find it; "tests": only tests do
+	Oracles []string // oracles of the simulator that may find it
 	Only    string   // the only oracle that finds it; "": several or none
-	Why     string   // why only tests find it
-	Absent  string   // a feature that redoubt does not have; then there are no Edits
 	Edits   []Edit
 }
 
@@ -90,10 +88,6 @@ func parseLine(all []Mutant, line string) ([]Mutant, error) {
 		m.Oracles = strings.Split(text, ", ")
 	case "only":
 		m.Only = text
-	case "why":
-		m.Why = text
-	case "absent":
-		m.Absent = text
 	default:
 		return nil, fmt.Errorf("cannot be read: %q", line)
 	}

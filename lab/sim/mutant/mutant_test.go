@@ -31,18 +31,11 @@ func TestMutantsFit(t *testing.T) {
 		if _, err := m.Apply(os.DirFS(root)); err != nil {
 			t.Error(err)
 		}
-		switch {
-		case (m.Absent == "") == (len(m.Edits) == 0):
-			t.Errorf("%s needs either edits or a missing feature (absent)", m.Name())
-		case m.Absent == "" && len(m.Oracles) == 0:
-			t.Errorf("%s does not name its oracles", m.Name())
-		case slices.Contains(m.Oracles, "tests") != (m.Why != ""):
-			t.Errorf("%s needs a reason (why) if and only if its oracle is \"tests\"", m.Name())
+		if len(m.Edits) == 0 {
+			t.Errorf("%s changes nothing", m.Name())
 		}
-	}
-	for n := 1; n <= len(seen); n++ {
-		if !seen[n] {
-			t.Errorf("M%d is missing", n)
+		if len(m.Oracles) == 0 {
+			t.Errorf("%s does not name its oracles", m.Name())
 		}
 	}
 }
@@ -52,7 +45,7 @@ func TestOraclesExist(t *testing.T) {
 	known := append(oracles(t, "lab/sim"), oracles(t, "lab/sim/transfers")...)
 	for _, m := range load(t) {
 		for _, name := range append(slices.Clone(m.Oracles), m.Only) {
-			if name != "" && name != "tests" && !slices.Contains(known, name) {
+			if name != "" && !slices.Contains(known, name) {
 				t.Errorf("%s names the oracle %q, which the simulator does not have", m.Name(), name)
 			}
 		}
@@ -92,20 +85,6 @@ func oracles(t *testing.T, dir string) []string {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
-}
-
-// The results in README.md must belong to the present mutants.
-func TestPageIsAboutTheseMutants(t *testing.T) {
-	p := readPage(t)
-	rows := len(p.rows)
-	for _, m := range load(t) {
-		if p.row(&m) != "" {
-			rows--
-		}
-	}
-	if rows > 0 {
-		t.Errorf("README.md has %d rows for mutants that do not exist", rows)
-	}
 }
 
 func TestEdits(t *testing.T) {

@@ -18,73 +18,64 @@ import (
 )
 
 var (
-	runFlag   = flag.Bool("mutants", false, "run all mutants and write the table of README.md")
+	runFlag   = flag.Bool("mutants", false, "run the mutants and print how the simulator finds them")
 	onlyFlag  = flag.String("only", "", "mutants to run, separated by commas (default: all)")
-	seedsFlag = flag.Int("seeds", 20_000, "maximum number of seeds to find a mutant; 0: run only the tests")
+	seedsFlag = flag.Int("seeds", 20_000, "maximum number of seeds to find a mutant")
 	aloneFlag = flag.Int("alone", 2000, "number of seeds in which no other oracle may find it")
 )
 
-// TestMutants checks that every mutant is found.
+// TestMutants checks that the simulator finds every mutant.
 func TestMutants(t *testing.T) {
 	if !*runFlag {
 		t.Skip("takes hours: make mutants")
 	}
-	for _, m := range load(t) {
-		if *onlyFlag != "" && !slices.Contains(strings.Split(*onlyFlag, ","), m.Name()) {
-			continue
-		}
-		t.Run(m.Name(), func(t *testing.T) {
-			p := readPage(t)
-			p.note(&m, find(t, &m))
-			p.write(t)
-		})
-	}
-	p := readPage(t)
-	for _, m := range load(t) {
-		if p.row(&m) == "" {
-			t.Errorf("README.md has no result for %s: make mutants ONLY=%s", m.Name(), m.Name())
-		}
+	for _, m := range chosen(t) {
+		t.Run(m.Name(), func(t *testing.T) { find(t, &m) })
 	}
 }
 
-// finding describes how a mutant was found.
-type finding struct {
-	oracle string // of the simulator, or how it crashed; "": the simulator did not find it
-	seeds  int    // number of seeds; 0: it crashed
-	test   string // the test that found it, with its package
-	alone  string // the oracle that finds it when the only oracle is ignored
+// chosen returns the mutants that -only names, or else all.
+func chosen(t *testing.T) []Mutant {
+	all := load(t)
+	if *onlyFlag == "" {
+		return all
+	}
+	var some []Mutant
+	for name := range strings.SplitSeq(*onlyFlag, ",") {
+		i := slices.IndexFunc(all, func(m Mutant) bool { return m.Name() == name })
+		if i < 0 {
+			t.Fatalf("there is no mutant %q", name)
+		}
+		some = append(some, all[i])
+	}
+	return some
 }
 
-func find(t *testing.T, m *Mutant) finding {
-	if m.Absent != "" {
-		return finding{}
-	}
+// find runs the simulator with a mutant and prints the result.
+func find(t *testing.T, m *Mutant) {
 	o := newOverlay(t, m)
-	var f finding
-	if *seedsFlag > 0 {
-		f.oracle, f.seeds = o.simulate(m, *seedsFlag)
+	oracle, seeds := o.simulate(m, *seedsFlag)
+	if oracle == "" {
+		t.Fatalf("%s survives %d seeds: %s", m.Name(), *seedsFlag, m.Title)
 	}
-	if f.oracle == "" {
-		f.test = o.test(m)
-		if f.test == "" {
-			t.Errorf("%s is not found: %s", m.Name(), m.Title)
-		}
-	} else if !slices.Contains(m.Oracles, f.oracle) {
+	if !slices.Contains(m.Oracles, oracle) {
 		unchanged := &overlay{t, t.TempDir(), o.root, nil}
-		if oracle, seeds := unchanged.simulate(m, max(f.seeds, 1)); oracle != "" {
+		if oracle, seeds := unchanged.simulate(m, max(seeds, 1)); oracle != "" {
 			t.Fatalf("the code fails without %s, too: %q, after %d seeds", m.Name(), oracle, seeds)
 		}
-		t.Logf("%s: found by %q, expected was %q", m.Name(), f.oracle, m.Oracles)
+		t.Logf("%s: expected was %q", m.Name(), m.Oracles)
+	}
+	if seeds == 0 {
+		t.Logf("%s crashes the simulator with %q: %s", m.Name(), oracle, m.Title)
+	} else {
+		t.Logf("%s is found by %q at seed %d: %s", m.Name(), oracle, seeds, m.Title)
 	}
 	if m.Only != "" {
 		o.silence(m.Only)
-		seeds := 0
-		f.alone, seeds = o.simulate(m, *aloneFlag)
-		if f.alone != "" {
-			t.Errorf("%s: %q is not the only oracle that finds it: %q does, after %d seeds", m.Name(), m.Only, f.alone, seeds)
+		if other, seeds := o.simulate(m, *aloneFlag); other != "" {
+			t.Errorf("%s: not only %q finds it: %q does, after %d seeds", m.Name(), m.Only, other, seeds)
 		}
 	}
-	return f
 }
 
 // overlay is a changed source in the format of the go command.
@@ -165,7 +156,8 @@ func (o *overlay) run(command ...string) (output string, ok bool) {
 	return string(out), err == nil
 }
 
-// simulate runs seeds until an oracle reports a violation.
+// simulate runs seeds until an oracle reports a violation. If none does, oracle is "". After a
+// crash, oracle is the fatal error and took is 0.
 func (o *overlay) simulate(m *Mutant, seeds int) (oracle string, took int) {
 	o.t.Helper()
 	binary := filepath.Join(o.dir, "redoubt")
@@ -196,39 +188,6 @@ func (o *overlay) simulate(m *Mutant, seeds int) (oracle string, took int) {
 // of missing memory. No oracle can report anything then, but the mutant counts as found.
 func crash(output string) string {
 	return regexp.MustCompile(`(?m)^fatal error: .*$`).FindString(output)
-}
-
-// test runs the tests of the packages that the mutant changes, and of those whose rules it may
-// break.
-func (o *overlay) test(m *Mutant) string {
-	o.t.Helper()
-	var packages []string
-	for _, e := range m.Edits {
-		packages = append(packages, "./"+path.Dir(e.File))
-	}
-	list := o.store()
-	for i, name := range append(packages, "./raft", "./replica", "./wal", "./lab/sim") {
-		if slices.Contains(packages[:min(i, len(packages))], name) {
-			continue
-		}
-		args := []string{"go", "test", "-vet=off", "-overlay", list, "-count=1", "-failfast"}
-		if name == "./lab/sim" {
-			args = append(args, "-run", "^TestScenarios$") // its seeds were run before
-		}
-		out, ok := o.run(append(args, name)...)
-		if ok {
-			continue
-		}
-		why := crash(out)
-		if failed := regexp.MustCompile(`(?m)^--- FAIL: (\S+)`).FindStringSubmatch(out); failed != nil {
-			why = failed[1]
-		}
-		if why == "" {
-			o.t.Fatalf("the tests of %s fail without a failed test:\n%s", name, out)
-		}
-		return fmt.Sprintf("%s %s", strings.TrimPrefix(name, "./"), why)
-	}
-	return ""
 }
 
 // A mutant that uses memory without end is stopped and counts as found.
