@@ -160,9 +160,9 @@ func TestSystemdUnitKeepsSecrets(t *testing.T) {
 			}
 		}
 	}
-	// Lines from the unit and from docs/OPERATIONS.md.
+	// Lines from the unit and from docs/operations/START.md.
 	const secret = "cluster-secret-file /run/credentials/redoubt.service/secret\n"
-	if !strings.Contains(unit, secret) || !strings.Contains(readFile(t, "../../docs/OPERATIONS.md"), "\n"+secret) {
+	if !strings.Contains(unit, secret) || !strings.Contains(readFile(t, "../../docs/operations/START.md"), "\n"+secret) {
 		t.Errorf("the settings have to say %q", secret)
 	}
 }

@@ -88,7 +88,7 @@ func startDev(ctx context.Context, plan cluster.Config, stdout io.Writer) (err e
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	c.Follow(watching, d.note)
-	// Like the systemd unit in docs/OPERATIONS.md, dev does not restart a node whose exit code says that
+	// Like the systemd unit deploy/redoubt.service, dev does not restart a node whose exit code says that
 	// this is useless.
 	c.Supervise(ctx, devRestartDelay, []int{exitOK, exitUsage, exitRefused, exitDisk}, d.tell)
 	d.tell("stopping all nodes")

@@ -9,11 +9,15 @@ import (
 
 // pages are the functions that make the pages, by file.
 var pages = map[string]func() ([]byte, error){
-	"../COMMANDS.md":   commandsPage,
-	"../OPERATIONS.md": written("../OPERATIONS.md", table{"plan", planTable}),
-	"../PROBLEMS.md":   written("../PROBLEMS.md"),
+	"../COMMANDS.md": commandsPage,
+	"../PROBLEMS.md": written("../PROBLEMS.md"),
 	"../SETTINGS.md": written("../SETTINGS.md", table{"settings", settingsTable},
 		table{"parameters", parametersTable}, table{"metrics", metricsTable}),
+
+	"../operations/BACKUP.md":   written("../operations/BACKUP.md"),
+	"../operations/LIMITS.md":   written("../operations/LIMITS.md"),
+	"../operations/MEMORY.md":   written("../operations/MEMORY.md", table{"plan", planTable}),
+	"../operations/SECURITY.md": written("../operations/SECURITY.md"),
 }
 
 func main() {

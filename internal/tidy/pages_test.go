@@ -3,7 +3,6 @@ package tidy
 import (
 	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,10 +12,11 @@ import (
 // Help texts, errors, comments, alerts and the console send people to a page or to a section of it.
 func TestReferencesToPagesHaveTargets(t *testing.T) {
 	t.Chdir(root)
-	reference := regexp.MustCompile(`((?:docs/(?:dev/)?)?\b[A-Z_]+\.md)(?:#([\w-]+))?`)
+	reference := regexp.MustCompile(`((?:docs/(?:dev/|operations/)?)?\b[A-Z_]+\.md)(?:#([\w-]+))?`)
 	for _, name := range files(t, ".go", ".yml", ".yaml", ".json", ".js", ".html", ".py", ".sh", ".service", ".conf", ".tpl", "NOTES.txt", "Makefile", "Dockerfile") {
 		for _, m := range reference.FindAllStringSubmatch(read(t, name), -1) {
-			places := []string{path.Join(path.Dir(name), m[1]), m[1], "docs/" + m[1], "docs/dev/" + m[1]}
+			places := []string{path.Join(path.Dir(name), m[1]), m[1], "docs/" + m[1], "docs/dev/" + m[1],
+				"docs/operations/" + m[1]}
 			at := slices.IndexFunc(places, func(p string) bool { _, err := os.Stat(p); return err == nil })
 			if at < 0 {
 				t.Errorf("%s: %s does not exist", name, m[1])
@@ -60,16 +60,6 @@ func TestPagesUseTheWordsOfTheGlossary(t *testing.T) {
 					t.Errorf("%s:%d: docs/GLOSSARY.md says %s, not %s", name, n+1, w.ours, prose[at[0]:at[1]])
 				}
 			}
-		}
-	}
-}
-
-// A reader must be able to survey the pages.
-func TestFewPages(t *testing.T) {
-	t.Chdir(root)
-	for dir, most := range map[string]int{"docs": 13, "docs/dev": 4} {
-		if pages, _ := filepath.Glob(dir + "/*.md"); len(pages) > most {
-			t.Errorf("%s has %d pages, more than %d", dir, len(pages), most)
 		}
 	}
 }

@@ -27,11 +27,11 @@ func TestHTTPPage(t *testing.T) {
 	runPage(t, "../../docs/HTTP.md")
 }
 
-// TestRecoveryDrill loses a cluster and restores it with the steps in docs/OPERATIONS.md.
+// TestRecoveryDrill loses a cluster and restores it with the steps in docs/operations/BACKUP.md.
 func TestRecoveryDrill(t *testing.T) {
 	t.Parallel()
-	_, drill, _ := strings.Cut(readFile(t, "../../docs/OPERATIONS.md"), "### Recovery drill\n")
-	drill, _, _ = strings.Cut(drill, "\n### ")
+	_, drill, _ := strings.Cut(readFile(t, "../../docs/operations/BACKUP.md"), "\n## Recovery drill\n")
+	drill, _, _ = strings.Cut(drill, "\n## ")
 	runText(t, drill)
 }
 

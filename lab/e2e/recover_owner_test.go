@@ -58,11 +58,11 @@ func TestRecoverAsRootLeavesTheOwner(t *testing.T) {
 	})
 }
 
-// The commands of docs/OPERATIONS.md also work if the directory is a link, as systemd makes it for
+// The commands of docs/operations/BACKUP.md also work if the directory is a link, as systemd makes it for
 // a unit with DynamicUser=.
 func TestBackupOfALinkedDirectory(t *testing.T) {
 	t.Parallel()
-	commands := regexp.MustCompile(`(?m)^.*cp -a .*$`).FindAllString(readFile(t, "../../docs/OPERATIONS.md"), -1)
+	commands := regexp.MustCompile(`(?m)^.*cp -a .*$`).FindAllString(readFile(t, "../../docs/operations/BACKUP.md"), -1)
 	if len(commands) != 2 {
 		t.Fatalf("a backup and a restore should be %q", commands)
 	}

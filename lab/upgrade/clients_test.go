@@ -24,8 +24,8 @@ const (
 	patience        = time.Minute
 )
 
-// client has one request at a time. docs/CONSISTENCY.md and the section "Stopping and upgrading" of
-// docs/OPERATIONS.md say what a client may do if it gets no reply.
+// client has one request at a time. docs/CONSISTENCY.md and docs/operations/UPGRADE.md
+// say what a client may do if it gets no reply.
 type client struct {
 	addrs    []string
 	at       int // index of its node

@@ -108,7 +108,7 @@ func (r *running) must(err error) {
 	}
 }
 
-// replace restarts a node with another binary, as described in docs/OPERATIONS.md.
+// replace restarts a node with another binary, as described in docs/operations/UPGRADE.md.
 func (r *running) replace(n *cluster.Node, program string) {
 	r.Helper()
 	r.stop(n)
