@@ -444,7 +444,7 @@ func (n *Node) endReaders() {
 	n.wg.Go(n.config.values.Files.EndReaders)
 }
 
-// saveRuns carries out Effects.SaveRuns. It does not use the logger, so that no client waits for it.
+// saveRuns carries out Effects.SaveRuns. It does not use the log writer, so that no client waits for it.
 func (n *Node) saveRuns(runs *wal.Runs) {
 	n.wg.Go(func() { n.post(runsSavedEvent(n.writeRuns(runs))) })
 }

@@ -25,7 +25,7 @@ func TestNearlyFullDiskKeepsItsSpaceForTheLog(t *testing.T) {
 		}
 	}
 	g.want(0, "+OK\r\n", "SET b 1")
-	await.Until(t, "the ballast is gone", func() bool { // the logger may create it once more
+	await.Until(t, "the ballast is gone", func() bool { // the log writer may create it once more
 		disk.free.Store(wal.ReserveBytes)
 		g.want(0, "+OK\r\n", "SET b 1")
 		return os.IsNotExist(os.Remove(filepath.Join(g.dirs[0].Path, "BALLAST")))

@@ -8,15 +8,15 @@
 //	          turn (turn.go): it handles all waiting events, flushes the core once and starts the
 //	          effects. A turn never blocks, never uses the disk and never runs a command. These
 //	          goroutines do:
-//	  logger    writes the log: all waiting writes in one frame, with one fsync.
-//	  applier   owns the keyspace. It applies committed entries and answers confirmed reads, in
-//	            the order in which it gets them. The event loops of clients may run it, too
-//	            (apply_loop.go).
-//	  snapshot  writes a view of the keyspace to a file.
-//	  values    writes the values that the applier has spilled (package cold).
-//	  scrubber  checks the memory slowly, part by part.
-//	  fetch     reads old entries from the log files.
-//	  feed      writes the changes of keys for programs that follow them (package changes).
+//	  log writer  writes the log: all waiting writes in one frame, with one fsync.
+//	  applier     owns the keyspace. It applies committed entries and answers confirmed reads, in
+//	              the order in which it gets them. The event loops of clients may run it, too
+//	              (apply_loop.go).
+//	  snapshot    writes a view of the keyspace to a file.
+//	  values      writes the values that the applier has spilled (package cold).
+//	  scrubber    checks the memory slowly, part by part.
+//	  fetch       reads old entries from the log files.
+//	  feed        writes the changes of keys for programs that follow them (package changes).
 //
 // So a slow disk or a slow command never delays heartbeats.
 //

@@ -11,7 +11,7 @@ import (
 // fetchPause is the time between two attempts if the process has no free file descriptor.
 const fetchPause = 100 * time.Millisecond
 
-// fetch reads entries from the log files that are no longer in memory. The logger continues
+// fetch reads entries from the log files that are no longer in memory. The log writer continues
 // meanwhile.
 func (n *Node) fetch(f raft.Fetch) {
 	n.wg.Go(func() {

@@ -127,7 +127,7 @@ type Node struct {
 
 	turns     sync.Mutex       // held during a turn, see turn.go
 	machine   *machine.Machine // used only in a turn
-	wal       *wal.Log         // used by the logger
+	wal       *wal.Log         // used by the log writer
 	inbox     *queue[event]
 	writes    *queue[raft.Write]
 	applies   *queue[machine.ApplyItem]
@@ -142,8 +142,8 @@ type Node struct {
 	wroteEvents   pool[wroteEvent]
 	appliedEvents pool[appliedEvent]
 
-	compactTo  atomic.Uint64 // the logger may delete the entries up to here; 0 = nothing new
-	roomWanted time.Time     // when the logger last reported a full disk
+	compactTo  atomic.Uint64 // the log writer may delete the entries up to here; 0 = nothing new
+	roomWanted time.Time     // when the log writer last reported a full disk
 
 	abortedTrials abortedTrials
 	hasColdValues atomic.Bool
@@ -198,7 +198,7 @@ type Node struct {
 	wasApplierStuck   bool                       // guarded by applying
 	trialHadRoom      bool                       // on the disk; guarded by applying
 	applierProgress   atomic.Uint64              // see machine.Machine.ApplierProgress
-	noRoom            atomic.Bool                // the logger waits for room
+	noRoom            atomic.Bool                // the log writer waits for room
 	installed         atomic.Uint64              // newest entry of the last snapshot that the leader has sent
 	unfinishedAfter   atomic.Uint64              // last entry of the log when the newest transfer to this node ended
 	longestEntryBytes atomic.Int64               // see holdReserve
@@ -388,7 +388,7 @@ func (n *Node) start(rec *wal.Recovered, store *fsm.Store) {
 	c.Heap.OnAsked(n.watchTrial)
 	n.wg.Go(n.runValues)
 	n.wg.Go(n.runApplier)
-	n.wg.Go(n.runLogger)
+	n.wg.Go(n.runLogWriter)
 	n.wg.Go(n.watchDisk)
 	n.wg.Go(n.watchFiles)
 	n.wg.Go(n.runScrubber)

@@ -92,7 +92,7 @@ func (d *disk) copy() *disk {
 }
 
 // copied is a process that runs on a copy of a member's disk. It uses the links of the member. It needs
-// neither logger nor applier, because it must take no part until it has rejoined.
+// neither log writer nor applier, because it must take no part until it has rejoined.
 type copied struct {
 	of       *node
 	disk     *disk

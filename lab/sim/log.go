@@ -11,15 +11,15 @@ import (
 	"redoubt/wal"
 )
 
-// hasWrites reports whether the logger must run. A new commit index alone waits for the next frame.
+// hasWrites reports whether the log writer must run. A new commit index alone waits for the next frame.
 func (p *process) hasWrites() bool { return slices.ContainsFunc(p.writes, needsSync) || p.compact > 0 }
 
 func needsSync(w raft.Write) bool { return w.MustSync }
 
-// runLogger simulates one round of the replica's logger: all queued writes go into one frame.
+// runLogWriter simulates one round of the replica's log writer: all queued writes go into one frame.
 // The disk gets them immediately, or partly at a power cut. The loop is informed after the time
 // that the disk needs.
-func (n *node) runLogger() {
+func (n *node) runLogWriter() {
 	if n.writing || !n.hasWrites() {
 		return
 	}
@@ -52,7 +52,7 @@ func (n *node) runLogger() {
 			n.compactLog(compact)
 		}
 		if n.up() {
-			n.runLogger()
+			n.runLogWriter()
 		}
 	})
 }

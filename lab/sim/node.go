@@ -74,7 +74,7 @@ type process struct {
 	turning       bool        // a turn is scheduled
 	ticked        bool
 	tickDueUs     int64        // when the next tick is due; 0: there was none yet
-	writes        []raft.Write // for the next round of the logger
+	writes        []raft.Write // for the next round of the log writer
 	compact       uint64       // likewise; 0: none
 	writing       bool
 	readyWatch    readyWatch
@@ -449,7 +449,7 @@ func (n *node) turn() {
 			n.saveRuns(fx.SaveRuns)
 		}
 		n.runApplier()
-		n.runLogger()
+		n.runLogWriter()
 	}
 	n.wakeSessions()
 	if n.up() && m.Refusal() != nil {

@@ -66,7 +66,7 @@ func fitPlan(c *config.Settings, log *slog.Logger) {
 const maxEventLoops = 8
 
 // fitProcessors derives the number of event loops, and raises GOMAXPROCS by the threads that wait in system
-// calls: the loops and the logger. If one of Go's processors is idle, such a thread keeps its own. Otherwise
+// calls: the loops and the log writer. If one of Go's processors is idle, such a thread keeps its own. Otherwise
 // Go's monitor thread takes it away, and then wakes up every 20 µs. GOMAXPROCS in the environment has priority.
 func fitProcessors(c *config.Settings) {
 	processors, isFixed := runtime.GOMAXPROCS(0), os.Getenv("GOMAXPROCS") != ""
@@ -78,7 +78,7 @@ func fitProcessors(c *config.Settings) {
 	}
 }
 
-// eventLoops returns the default number of loops. A busy loop on the only processor would let the logger
+// eventLoops returns the default number of loops. A busy loop on the only processor would let the log writer
 // and the connections to other nodes run only every 10 ms.
 func eventLoops(processors int, isFixed bool) int {
 	if processors == 1 && !isFixed {

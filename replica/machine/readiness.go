@@ -132,7 +132,7 @@ func (m *Machine) sampleConfirmed(states []raft.ReadState, failed []uint64) {
 }
 
 // sampleWrite times the writes to the log. w is the write of this turn, or nil. A write that needs
-// no sync is not timed, because the logger takes it only with the next one.
+// no sync is not timed, because the log writer takes it only with the next one.
 func (m *Machine) sampleWrite(w *raft.Write) {
 	s := &m.writeSample
 	if w != nil && w.MustSync {

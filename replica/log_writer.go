@@ -9,9 +9,9 @@ import (
 // roomPause is the time between two attempts to write to a full disk.
 const roomPause = 100 * time.Millisecond
 
-// runLogger writes the log. Writes that arrive during an fsync share the next frame and its fsync.
+// runLogWriter writes the log. Writes that arrive during an fsync share the next frame and its fsync.
 // The first error stops the node, because nobody knows what is on the disk after a failed write.
-func (n *Node) runLogger() {
+func (n *Node) runLogWriter() {
 	n.wal.AwaitRoom(n.awaitRoom)
 	for last := false; !last; {
 		select {
