@@ -18,7 +18,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 	n.fanout.isNew = func() bool { return a.Index() > lastIndex || a.Term() > lastTerm }
 	n.fanout.index = func() uint64 { return a.Index() }
 	n.fanout.join(store)
-	store.TakeAccesses(n.config.accesses)
+	store.TakeAccesses(n.storage.accesses)
 	a = machine.NewApplier(store, rec.Snapshot, n.machine.Boot(), machine.ApplierHooks{
 		Applied: func(a machine.Applied) {
 			n.recordMemory(a.Fullness)
@@ -35,7 +35,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 			n.config.Latency(EventCommit, waited)
 		},
 		Load:    n.loadSnapshot,
-		Discard: n.config.values.Files.Discard,
+		Discard: n.storage.values.Files.Discard,
 		History: func(id string) { n.history.Store(id) },
 		Failed:  n.commandFailed,
 
@@ -70,7 +70,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 
 // loadSnapshot is ApplierHooks.Load.
 func (n *Node) loadSnapshot(m raft.SnapshotMeta) (*fsm.Store, error) {
-	began, loader := time.Now(), n.config.loader()
+	began, loader := time.Now(), n.storage.loader()
 	head, file, err := loader.LoadWithoutKeys(m)
 	if err != nil {
 		return nil, err

@@ -102,7 +102,7 @@ func (n *Node) ReadSnapshot(ctx context.Context, read func(StateHead, io.Reader)
 	if err := n.TakeSnapshot(ctx); err != nil {
 		return err
 	}
-	out, err := n.config.values.Files.SendExpanded()
+	out, err := n.storage.values.Files.SendExpanded()
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (n *Node) ReadSnapshot(ctx context.Context, read func(StateHead, io.Reader)
 		return err
 	}
 	defer raw.Close()
-	task := n.config.tasks.Begin(progress.Report{Task: TaskBackup, TotalBytes: out.Snapshot.Size})
+	task := n.storage.tasks.Begin(progress.Report{Task: TaskBackup, TotalBytes: out.Snapshot.Size})
 	defer task.End()
 	read(*head, fencingReader{task.Reader(raw), n})
 	return nil
@@ -137,7 +137,7 @@ var ErrNoFiles = errors.New("replica: the state has no value files that can trav
 
 // OpenFiles takes a snapshot, and holds its files until Close.
 func (n *Node) OpenFiles(ctx context.Context) (*StateFiles, error) {
-	files := n.config.values.Files
+	files := n.storage.values.Files
 	if files.Stats().Files == 0 || n.Recent().Level < fsm.LevelNewSnapshots {
 		return nil, ErrNoFiles
 	}
@@ -186,7 +186,7 @@ func (f *StateFiles) Missing(isStored map[valuefile.FileID]bool) (bytes int64, w
 		}
 	}
 	return bytes, func(w io.Writer) error {
-		task := f.node.config.tasks.Begin(progress.Report{Task: TaskBackup, TotalBytes: bytes})
+		task := f.node.storage.tasks.Begin(progress.Report{Task: TaskBackup, TotalBytes: bytes})
 		defer task.End()
 		r := pace.Reader(context.Background(), task.Reader(f.out.Missing(f.snapshot, stored)))
 		piece := make([]byte, snapshotPieceBytes)
@@ -224,7 +224,7 @@ func (r fencingReader) Read(p []byte) (int, error) {
 
 // LeaseView is for a view that may last long. The node calls stop if writes need the memory or the files that it holds.
 func (n *Node) LeaseView(stop func()) (release func()) {
-	releaseFiles := n.config.values.Files.LeaseView(stop)
+	releaseFiles := n.storage.values.Files.LeaseView(stop)
 	releasePages := n.config.Heap.OnExhausted(sync.OnceFunc(func() {
 		n.log.Warn("an export or a slow pipeline was ended, because the data that changed meanwhile took the last "+
 			"memory: use redoubt backup for exports, or give the node more memory", "event", "memory")

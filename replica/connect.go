@@ -89,10 +89,10 @@ func (n *Node) peerConfig() peer.Config {
 		Listener:      c.PeerListener,
 		TLS:           c.PeerTLS,
 		DataDir:       c.DataDir,
-		Values:        c.values.Files,
+		Values:        n.storage.values.Files,
 		MemoryBytes:   c.Heap.Plan().KeyBytes, // a state takes more than its file, and this share has room for that
 		QueueBytes:    int(min(c.Heap.Plan().MaxForwardedBytes(), peer.DefaultQueueBytes)),
-		Tasks:         c.tasks,
+		Tasks:         n.storage.tasks,
 		Log:           n.log,
 		Elsewhere:     n.elsewhere(),
 		Service:       c.PeerService,

@@ -44,7 +44,7 @@ func (n *Node) watchDisk() {
 		if n.Recent().Loading != nil || n.reloading.Load() != nil {
 			reserveBytes = report.ReplayReserveBytes()
 		}
-		n.config.values.Files.SetReserve(uint64(reserveBytes))
+		n.storage.values.Files.SetReserve(uint64(reserveBytes))
 		n.measured.Store(&report.DiskAccount)
 		if feed := n.config.Changes; feed != nil { // the log gets the other half
 			feed.SetRoom(max(0, n.accountWith(report).RoomBytes()/2))
@@ -119,20 +119,20 @@ func (n *Node) noteLongEntry(bytes int64) (isLongest bool) {
 
 // measureDisk reads the free space last. So files that grow meanwhile make it rather too low than too high.
 func (n *Node) measureDisk() (r machine.DiskReport, err error) {
-	dir, values := n.config.DataDir, n.config.values.Files.Stats()
+	dir, values := n.config.DataDir, n.storage.values.Files.Stats()
 	r.IsCleaning = n.compactTo.Load() > 0 || n.cleanings.Load() > 0
 	r.WriteSeq, r.SpilledBytes = n.wroteSeq.Load(), values.WrittenBytes
 	r.MinFreeBytes = int64(n.config.MinFreeBytes)
 	r.LogBytes, r.WritingBytes = n.wal.Stats().Bytes, n.writingBytes.Load()
-	r.AllSnapshotsBytes = dir.SnapshotsBytes() + n.config.values.Files.StagedBytes()
+	r.AllSnapshotsBytes = dir.SnapshotsBytes() + n.storage.values.Files.StagedBytes()
 	if feed := n.config.Changes; feed != nil {
 		r.FeedBytes = feed.Stats().Bytes
 	}
 	if n.config.Dumps != nil {
 		r.Dumps = n.config.Dumps()
 	}
-	r.ValueBytes, r.HeldBytes = n.config.values.Files.UnheldBytes(), n.config.values.Files.HeldBytes()
-	r.ClosingBytes, r.LargestFileBytes = n.config.values.Files.ClosingBytes(), n.config.values.Files.LargestBytes()
+	r.ValueBytes, r.HeldBytes = n.storage.values.Files.UnheldBytes(), n.storage.values.Files.HeldBytes()
+	r.ClosingBytes, r.LargestFileBytes = n.storage.values.Files.ClosingBytes(), n.storage.values.Files.LargestBytes()
 	if f := n.newest.Load(); f != nil {
 		r.SnapshotBytes = f.chain.Bytes()
 	}
@@ -182,7 +182,7 @@ func (n *Node) makeRoom(r machine.DiskReport) (_ machine.DiskReport, err error) 
 // removeUnfinished deletes the files of a broken transfer, if the log has grown since then. Another leader may have
 // the entries that the sender lacked, and then nobody continues the transfer.
 func (n *Node) removeUnfinished() error {
-	dir, files, after := n.config.DataDir, n.config.values.Files, n.unfinishedAfter.Load()
+	dir, files, after := n.config.DataDir, n.storage.values.Files, n.unfinishedAfter.Load()
 	if n.Recent().LastIndex <= after {
 		return nil
 	}
@@ -222,7 +222,7 @@ func (c *Config) removeFeed() error {
 // makeRoomForTransfer frees what the snapshot of the leader would make useless, the least valuable first. The leader
 // offers it again.
 func (n *Node) makeRoomForTransfer(offer raft.Message, bytes int64) {
-	dir, files := n.config.DataDir, n.config.values.Files
+	dir, files := n.config.DataDir, n.storage.values.Files
 	if n.fenceUnlessTransient(dir.RemoveOldSnapshots(n.newestSnapshot(), 1)) != nil {
 		return
 	}
@@ -247,7 +247,7 @@ func (n *Node) makeRoomForTransfer(offer raft.Message, bytes int64) {
 // after a snapshot without keys has replaced them.
 func (n *Node) discardableBytes() int64 {
 	const headBytes = 64 << 10
-	dir, bytes := n.config.DataDir, n.config.values.Files.Stats().FileBytes
+	dir, bytes := n.config.DataDir, n.storage.values.Files.Stats().FileBytes
 	free, err := dir.FreeBytes()
 	if err != nil || free+uint64(bytes) < headBytes {
 		return bytes
@@ -310,7 +310,7 @@ func (n *Node) lacksRoom(a *machine.Applier) bool {
 // awaitsCleaning reports whether garbage takes room that the next entry may need, and begins the next step to free it.
 func (n *Node) awaitsCleaning(a *machine.Applier) bool {
 	isCleaning := n.cleanings.Load() > 0 // first, so that the figures include a cleaning that has ended
-	store, files := a.Store(), n.config.values.Files
+	store, files := a.Store(), n.storage.values.Files
 	valueBytes, closingBytes := files.UnheldBytes(), files.ClosingBytes()
 	if store.HoldsViews() { // for a client that may never read
 		closingBytes = 0
@@ -347,7 +347,7 @@ func (n *Node) awaitsCleaning(a *machine.Applier) bool {
 // needsViewsFiles is ApplierHooks.NeedsViewsFiles.
 func (n *Node) needsViewsFiles() bool {
 	isShort := n.isApplierPaused.Load() || n.Recent().Disk.RoomBytes() < 0
-	return isShort && n.config.values.Files.ClosingBytes() > 0
+	return isShort && n.storage.values.Files.ClosingBytes() > 0
 }
 
 // accountOfApplier returns the newest measurement with the present values. The machine learns of them only after a
@@ -368,7 +368,7 @@ const (
 // awaitDisk stops the applier in the middle of an entry, where the kernel would otherwise kill the node. The leader
 // prevents that for its own disk, but this one may be fuller. The node still votes.
 func (n *Node) awaitDisk() (hasWaited bool) {
-	files := n.config.values.Files
+	files := n.storage.values.Files
 	if !files.IsFull() || n.applier.IsTrying() {
 		return false
 	}
@@ -431,7 +431,7 @@ func (n *Node) noteStuck(isStuck bool) {
 }
 
 func (n *Node) whyStuck() string {
-	if n.workingApplier().RepeatsTrial() && !n.config.values.Files.IsFull() {
+	if n.workingApplier().RepeatsTrial() && !n.storage.values.Files.IsFull() {
 		return lacksMemoryText
 	}
 	return stuckText
@@ -441,7 +441,7 @@ func (n *Node) whyStuck() string {
 func (n *Node) endReaders() {
 	n.log.Warn("the disk is short: a backup, export, save or transfer is ended, because it holds deleted files",
 		"event", "disk", "held_bytes", n.machine.DiskAccount().HeldBytes)
-	n.wg.Go(n.config.values.Files.EndReaders)
+	n.wg.Go(n.storage.values.Files.EndReaders)
 }
 
 // saveRuns carries out Effects.SaveRuns. It does not use the log writer, so that no client waits for it.

@@ -98,7 +98,7 @@ func TestALongEntryWaitsBrieflyForARecentMeasurement(t *testing.T) {
 		age, want  time.Duration
 	}{{5 << 20, time.Second, 2 * minDiskPause}, {3 << 20, time.Second, 0}, {5 << 20, minDiskPause, 0}} {
 		synctest.Test(t, func(t *testing.T) {
-			n := &Node{config: Config{MinFreeBytes: 128 << 20}, diskDue: make(chan struct{}, 1)}
+			n := &Node{config: &Config{MinFreeBytes: 128 << 20}, diskDue: make(chan struct{}, 1)}
 			n.newestReport.Store(newReportMark())
 			began := <-time.After(test.age)
 			n.measureDiskBefore(test.entryBytes) // the disk hangs

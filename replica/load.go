@@ -7,41 +7,53 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/progress"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
+// storage has what a start opens and loads, besides the log and the state. Its fields do not change after the start.
+type storage struct {
+	config    *Config // openValues completes its Heap and its Store
+	values    *cold.Store
+	valuesDue <-chan struct{}
+	loaded    wal.Chain          // the files of the state at the start
+	accesses  *fsm.SavedAccesses // until the applier takes them
+	tasks     *progress.Tracker
+}
+
 // load opens the log, and returns the state of the newest snapshot. If this version must not apply the
 // data, load changes no file. So the version that has written them can still start.
-func (c *Config) load(progress *loading) (log *wal.Log, rec wal.Recovered, store *fsm.Store, err error) {
-	options := c.logOptions()
+func (s *storage) load(progress *loading) (log *wal.Log, rec wal.Recovered, store *fsm.Store, err error) {
+	options := s.config.logOptions()
 	options.Accept = func(log *wal.Log, snapshot *wal.SnapshotFile) (err error) {
-		c.warnOfLessMemory(snapshot)
-		c.loadAccesses()
+		s.config.warnOfLessMemory(snapshot)
+		s.loadAccesses()
 		began := time.Now()
-		store, err = c.acceptedState(log, snapshot, progress)
+		store, err = s.acceptedState(log, snapshot, progress)
 		if snapshot != nil {
-			c.Metrics.Snapshot.Observe(metrics.SnapshotRestore, time.Since(began).Seconds(), err)
+			s.config.Metrics.Snapshot.Observe(metrics.SnapshotRestore, time.Since(began).Seconds(), err)
 		}
 		return err
 	}
 	progress.begin("reads the log", 0)
-	log, rec, err = wal.Open(c.DataDir, c.Identity, options)
+	log, rec, err = wal.Open(s.config.DataDir, s.config.Identity, options)
 	if err != nil {
 		return nil, rec, nil, err
 	}
 	if rec.TornBytes > 0 {
-		c.Log.Warn("torn tail cut off the log; a crash leaves such an unfinished write",
+		s.config.Log.Warn("torn tail cut off the log; a crash leaves such an unfinished write",
 			"event", "repair", "file", rec.TornFile, "bytes", rec.TornBytes)
-		c.Metrics.WAL.TornRecords.Inc()
+		s.config.Metrics.WAL.TornRecords.Inc()
 	}
 	if rec.Snapshot.Index == 0 {
-		rec.Snapshot.Config = c.Identity.Bootstrap
-		err = c.values.Files.UseNone()
+		rec.Snapshot.Config = s.config.Identity.Bootstrap
+		err = s.values.Files.UseNone()
 	} else {
-		err = c.loader().removeReplaced(*rec.SnapshotFile)
+		err = s.loader().removeReplaced(*rec.SnapshotFile)
 	}
 	if err != nil {
 		return nil, rec, nil, errors.Join(err, log.Close())
@@ -50,33 +62,33 @@ func (c *Config) load(progress *loading) (log *wal.Log, rec wal.Recovered, store
 }
 
 // acceptedState returns the state of the snapshot, which may be nil, if this version may apply the log after it.
-func (c *Config) acceptedState(log *wal.Log, snapshot *wal.SnapshotFile, progress *loading) (*fsm.Store, error) {
-	if err := c.openValues(); err != nil {
+func (s *storage) acceptedState(log *wal.Log, snapshot *wal.SnapshotFile, progress *loading) (*fsm.Store, error) {
+	if err := s.openValues(); err != nil {
 		return nil, err
 	}
 	if snapshot == nil {
-		store := fsm.New(c.Store)
+		store := fsm.New(s.config.Store)
 		return store, checkLevels(log, 0, store.Level())
 	}
 	progress.begin("loads the snapshot", 0)
-	loader := c.loader()
+	loader := s.loader()
 	loader.isStart = true
-	account := machine.DiskAccount{MinFreeBytes: int64(c.MinFreeBytes)}
-	c.values.Files.SetReserve(uint64(account.LogReserveBytes()))
+	account := machine.DiskAccount{MinFreeBytes: int64(s.config.MinFreeBytes)}
+	s.values.Files.SetReserve(uint64(account.LogReserveBytes()))
 	store, chain, err := loader.read(*snapshot)
 	if err != nil {
 		return nil, err
 	}
-	c.loaded = chain
+	s.loaded = chain
 	return store, checkLevels(log, snapshot.Meta.Index, store.Level())
 }
 
 // loadAccesses reads which keys were hot before the start. Without that the node only evicts worse keys. It comes
 // before the snapshot, whose values take all memory that is free.
-func (c *Config) loadAccesses() {
-	c.accesses = new(fsm.SavedAccesses)
-	if err := c.DataDir.LoadAccesses(c.accesses.Load); err != nil {
-		c.Log.Warn("LRU and LFU begin without the accesses before this start", "event", "disk", "err", err)
+func (s *storage) loadAccesses() {
+	s.accesses = new(fsm.SavedAccesses)
+	if err := s.config.DataDir.LoadAccesses(s.accesses.Load); err != nil {
+		s.config.Log.Warn("LRU and LFU begin without the accesses before this start", "event", "disk", "err", err)
 	}
 }
 

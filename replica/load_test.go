@@ -88,7 +88,7 @@ func TestAStartWarnsBeforeItLoadsTheStateOfALargerNode(t *testing.T) {
 		var lines strings.Builder
 		c := directoryWith(t, 2, fsm.LevelEntry(fsm.HighestLevel), limit)
 		c.Heap, c.Log = memory.NewHeap(heapBytes, nil), slog.New(slog.NewTextHandler(&lines, nil))
-		log, _, _, err := c.load(&loading{})
+		log, _, _, err := (&storage{config: c}).load(&loading{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -136,7 +136,7 @@ func TestWritesBelowTheLowestLevelAreRefusedAndNotTouched(t *testing.T) {
 		}
 		c := directoryWith(t, tt.covered, data...)
 		before := filesOf(t, c.DataDir.Path)
-		log, _, _, err := c.load(&loading{})
+		log, _, _, err := (&storage{config: c}).load(&loading{})
 		if err == nil {
 			err = log.Close()
 		}

@@ -38,5 +38,5 @@ func (n *Node) lostFile() string {
 			snapshots = append(snapshots, f.Path)
 		}
 	}
-	return cmp.Or(n.config.values.Files.LostFile(), n.config.DataDir.LostFile(snapshots...), n.wal.LostFile())
+	return cmp.Or(n.storage.values.Files.LostFile(), n.config.DataDir.LostFile(snapshots...), n.wal.LostFile())
 }

@@ -18,7 +18,6 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica/changes"
-	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/replica/memory"
 	"redoubt/replica/peer"
@@ -89,13 +88,6 @@ type Config struct {
 	ServeRPC func(ctx context.Context, method string, body []byte) (answer []byte, ok bool)
 	Metrics  *metrics.Metrics
 	Log      *slog.Logger
-
-	// Set by open and load.
-	values    *cold.Store
-	loaded    wal.Chain          // the files of the state at the start
-	accesses  *fsm.SavedAccesses // until the applier takes them
-	tasks     *progress.Tracker
-	valuesDue <-chan struct{}
 }
 
 // Events that a node waits for. They have Redis's names where Redis has them.
@@ -121,7 +113,8 @@ const (
 
 // Node is a running member. All methods are safe for concurrent use.
 type Node struct {
-	config  Config
+	config  *Config
+	storage *storage
 	log     *slog.Logger
 	metrics *metrics.Metrics
 
@@ -227,16 +220,17 @@ func Open(c Config) (*Node, error) { return open(c, &loading{}) }
 
 func open(c Config, l *loading) (_ *Node, err error) {
 	c.setDefaults()
-	c.useTasks(&l.tasks)
+	s := &storage{config: &c}
+	s.useTasks(&l.tasks)
 	defer func() {
 		if err != nil {
-			c.closeValues()
+			s.closeValues()
 		}
 	}()
 	if err := c.makeRoomForStart(); err != nil {
 		return nil, err
 	}
-	log, rec, store, err := c.load(l)
+	log, rec, store, err := s.load(l)
 	if err != nil {
 		return nil, err
 	}
@@ -255,12 +249,12 @@ func open(c Config, l *loading) (_ *Node, err error) {
 			return nil, errors.Join(err, log.Close())
 		}
 	}
-	n := newNode(c, log)
-	for i := range c.loaded {
-		n.noteSnapshot(&c.loaded[i])
+	n := newNode(&c, s, log)
+	for i := range s.loaded {
+		n.noteSnapshot(&s.loaded[i])
 	}
-	if len(c.loaded) == 1 { // deltas may need values that their base does not name
-		n.cleanable.Store(c.writerOf(rec.SnapshotFile))
+	if len(s.loaded) == 1 { // deltas may need values that their base does not name
+		n.cleanable.Store(s.writerOf(rec.SnapshotFile))
 	}
 	report, err := n.measureDisk()
 	if err != nil {
@@ -302,10 +296,11 @@ func (c *Config) setDefaults() {
 	}
 }
 
-func newNode(c Config, log *wal.Log) *Node {
+func newNode(c *Config, s *storage, log *wal.Log) *Node {
 	n := &Node{
 		fanout:        fanout{listener: c.Listener, feed: c.Changes},
 		config:        c,
+		storage:       s,
 		log:           c.Log,
 		metrics:       c.Metrics,
 		wal:           log,
@@ -363,12 +358,12 @@ func (n *Node) newMachine(rec *wal.Recovered, store *fsm.Store) (*machine.Machin
 	restart.LastIndex, restart.LastTerm = rec.Last()
 	if f := n.newest.Load(); f != nil {
 		restart.SnapshotAgeMs = max(0, time.Since(f.at).Milliseconds())
-		m.LoadedDeltas(c.loaded[0].Meta.Index, DeltasOf(c.loaded))
+		m.LoadedDeltas(n.storage.loaded[0].Meta.Index, DeltasOf(n.storage.loaded))
 	}
 	m.Restarted(restart)
 	m.Recovered(store, rec.Entries)
 	if store.LacksKeys() {
-		m.Discarded(c.values.Files.DiscardedUpTo())
+		m.Discarded(n.storage.values.Files.DiscardedUpTo())
 	}
 	return m, nil
 }
@@ -383,7 +378,7 @@ func (n *Node) start(rec *wal.Recovered, store *fsm.Store) {
 		go c.Changes.Run() // ends with Close, after the last change
 	}
 	n.applier = n.newApplier(rec, store)
-	c.values.Failed = n.fence
+	n.storage.values.Failed = n.fence
 	c.Heap.OnOverdraft(n.awaitDisk)
 	c.Heap.OnAsked(n.watchTrial)
 	n.wg.Go(n.runValues)
@@ -427,7 +422,7 @@ func (n *Node) Close() error {
 	if n.config.Changes != nil {
 		n.config.Changes.Close()
 	}
-	n.config.closeValues()
+	n.storage.closeValues()
 	return errors.Join(n.Err(), n.wal.Close())
 }
 

@@ -29,8 +29,9 @@ func Recover(
 		return id, err
 	}
 	c := Config{DataDir: dir, Store: fsm.Config{Databases: id.Databases}, Heap: processHeap()}
-	defer c.closeValues()
-	store, err := c.applyLog(log, &rec)
+	s := storage{config: &c}
+	defer s.closeValues()
+	store, err := s.applyLog(log, &rec)
 	if err := errors.Join(err, log.Close()); err != nil {
 		return id, err
 	}
@@ -41,11 +42,12 @@ func Recover(
 // are left to the recovery.
 func refuseOldLevel(dir wal.Dir, id wal.Identity) error {
 	c := Config{DataDir: dir, Store: fsm.Config{Databases: id.Databases}, Heap: processHeap()}
-	defer c.closeValues()
+	s := storage{config: &c}
+	defer s.closeValues()
 	options := c.logOptions()
 	options.Accept = func(log *wal.Log, snapshot *wal.SnapshotFile) (err error) {
 		if snapshot == nil || !snapshot.IsThin { // that has a newer level
-			_, err = c.acceptedState(log, snapshot, &loading{})
+			_, err = s.acceptedState(log, snapshot, &loading{})
 		}
 		return cmp.Or(err, errors.New("replica: the log was only checked"))
 	}
@@ -56,13 +58,13 @@ func refuseOldLevel(dir wal.Dir, id wal.Identity) error {
 }
 
 // applyLog returns the state after the last entry of a log.
-func (c *Config) applyLog(log *wal.Log, rec *wal.Recovered) (store *fsm.Store, err error) {
-	if err := c.openValues(); err != nil {
+func (s *storage) applyLog(log *wal.Log, rec *wal.Recovered) (store *fsm.Store, err error) {
+	if err := s.openValues(); err != nil {
 		return nil, err
 	}
 	if rec.Snapshot.Index == 0 {
-		store = fsm.New(c.Store)
-	} else if store, _, err = c.loader().Load(rec.Snapshot); err != nil {
+		store = fsm.New(s.config.Store)
+	} else if store, _, err = s.loader().Load(rec.Snapshot); err != nil {
 		return nil, err
 	}
 	a := machine.NewApplier(store, rec.Snapshot, 0, machine.ApplierHooks{})

@@ -30,7 +30,7 @@ func (n *Node) startSnapshot(job machine.SnapshotJob) {
 	}
 	dropped := make(chan struct{})
 	n.dropped = dropped
-	w := NewSnapshotWriter(n.config.DataDir, n.config.values.Files, job)
+	w := NewSnapshotWriter(n.config.DataDir, n.storage.values.Files, job)
 	head := HeadOf(meta.Index, view)
 	n.cleanings.Add(1)
 	n.wg.Go(func() {
@@ -211,7 +211,7 @@ func (n *Node) sendSnapshot(send machine.SnapshotSend) {
 		Incarnation: n.config.Identity.Incarnation,
 	}
 	n.wg.Go(func() {
-		out, err := SnapshotToSend(n.config.values.Files, send, n.isStopping)
+		out, err := SnapshotToSend(n.storage.values.Files, send, n.isStopping)
 		switch {
 		case wal.IsTransient(err):
 			n.log.Warn("snapshot not sent", "event", "snapshot", "peer", to, "err", err)

@@ -32,8 +32,8 @@ type Loader struct {
 	isStart bool // the node does not run yet, so it cannot wait for room on its disk
 }
 
-func (c *Config) loader() Loader {
-	return Loader{Dir: c.DataDir, Values: c.values, Store: c.Store, Tasks: c.tasks}
+func (s *storage) loader() Loader {
+	return Loader{Dir: s.config.DataDir, Values: s.values, Store: s.config.Store, Tasks: s.tasks}
 }
 
 // Load returns the state at an index, and its files. It deletes older files. Otherwise a node that often restarts or

@@ -150,7 +150,7 @@ func (n *Node) Status() Status {
 	a := n.applierState.Load()
 	s.StateHash, s.StateHashIndex, s.Store = a.Hash, a.Index, a.Stats
 	s.History, s.WAL, s.Links = n.History(), n.wal.Stats(), n.transport.Peers()
-	s.Values, s.Tasks = n.config.values.Stats(), n.config.tasks.Reports()
+	s.Values, s.Tasks = n.storage.values.Stats(), n.storage.tasks.Reports()
 	return s
 }
 

@@ -52,7 +52,7 @@ func TestAddressOfAMemberIsReused(t *testing.T) {
 	if err := dir.CreateIdentity(id); err != nil {
 		t.Fatal(err)
 	}
-	config := g.nodes[0].config
+	config := *g.nodes[0].config
 	config.DataDir, config.Identity, config.PeerListener, config.PeerAddr = dir, id, countedListener{l, accepted}, addr
 	config.Metrics = metrics.New(prometheus.NewRegistry())
 	other, err := Open(config)
@@ -109,7 +109,7 @@ func TestForgottenNodeOfAnEarlierCluster(t *testing.T) {
 
 // configBeside returns the settings of a node with another port.
 func (g *group) configBeside(i int) Config {
-	c := g.nodes[i].config
+	c := *g.nodes[i].config
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		g.t.Fatal(err)

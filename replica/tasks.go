@@ -9,9 +9,9 @@ const (
 	TaskBackup = "backup" // a backup reads a full state
 )
 
-func (c *Config) useTasks(tasks *progress.Tracker) {
-	log := c.Log
-	c.tasks = tasks
+func (s *storage) useTasks(tasks *progress.Tracker) {
+	log := s.config.Log
+	s.tasks = tasks
 	tasks.Announce(func(r progress.Report) {
 		log.Info(r.String(), "event", "progress", "task", r.Task,
 			"done_bytes", r.DoneBytes, "total_bytes", r.TotalBytes)
@@ -33,7 +33,7 @@ func (n *Node) showReplay(s *Status) {
 	if n.replay != nil {
 		n.replay.Set(n.replay.Report().TotalBytes - leftBytes)
 	} else if leftBytes >= minReplayBytes {
-		n.replay = n.config.tasks.Begin(progress.Report{Task: TaskReplay, TotalBytes: leftBytes})
+		n.replay = n.storage.tasks.Begin(progress.Report{Task: TaskReplay, TotalBytes: leftBytes})
 	}
 }
 
@@ -56,4 +56,4 @@ func (n *Node) logThrottle(s *Status) {
 }
 
 // Tasks returns what the status shows as in progress.
-func (n *Node) Tasks() *progress.Tracker { return n.config.tasks }
+func (n *Node) Tasks() *progress.Tracker { return n.storage.tasks }

@@ -38,7 +38,7 @@ func (n *Node) watchTrial(bytes int, fits bool) {
 }
 
 func (n *Node) failTrialIfShort(fits bool) {
-	switch isFull := n.config.values.Files.IsFull(); {
+	switch isFull := n.storage.values.Files.IsFull(); {
 	case isFull && (n.trialHadRoom || !fits): // a deletion on a short disk may go on in memory
 		n.applier.FailTrial(resp.ErrNoDiskInTrial)
 	case !fits:
@@ -101,7 +101,7 @@ func (a *abortedTrials) note(commands []fsm.Command, reply []byte) {
 // reload is ApplierHooks.Reload.
 func (n *Node) reload(index uint64) (*fsm.Store, error) {
 	began := time.Now()
-	r := &Reload{Loader: n.config.loader(), Entries: n.entriesToReload}
+	r := &Reload{Loader: n.storage.loader(), Entries: n.entriesToReload}
 	r.Check, r.Hooks = n.checkLoad, machine.ApplierHooks{Failed: func(fsm.Failure) {}, IsStopping: n.isStopping}
 	n.reloading.Store(r)
 	defer n.reloading.Store(nil)

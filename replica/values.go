@@ -19,8 +19,9 @@ const (
 	flushInterval = 50 * time.Millisecond
 )
 
-// openValues gives c.Store the value files of the directory, which must be locked.
-func (c *Config) openValues() (err error) {
+// openValues gives Config.Store the value files of the directory, which must be locked.
+func (s *storage) openValues() (err error) {
+	c := s.config
 	c.Heap = cmp.Or(c.Heap, memory.NewHeap(0, nil))
 	due := make(chan struct{}, 1)
 	options := valueOptions(c.Heap)
@@ -38,12 +39,12 @@ func (c *Config) openValues() (err error) {
 	if c.Metrics != nil {
 		options.Missed = func(took time.Duration) { c.Metrics.Values.ReadSeconds.Observe(took.Seconds()) }
 	}
-	if c.values, err = cold.Open(c.DataDir, options); err != nil {
+	if s.values, err = cold.Open(c.DataDir, options); err != nil {
 		return err
 	}
-	c.valuesDue, c.Store.Values = due, c.values.Values()
+	s.valuesDue, c.Store.Values = due, s.values.Values()
 	if !c.SpillsAll {
-		shareHeap(&c.Store, c.values, c.Heap)
+		shareHeap(&c.Store, s.values, c.Heap)
 		c.Store.IdleViews = c.Heap.IdleViews()
 	}
 	return nil
@@ -60,9 +61,9 @@ func shareHeap(store *fsm.Config, values *cold.Store, h *memory.Heap) {
 	store.Budget, store.MakeRoom, store.AwaitFree = h.UseCache(values), h.MakeRoomFor, h.AwaitFree
 }
 
-func (c *Config) closeValues() {
-	if c.values != nil {
-		c.values.Files.Close()
+func (s *storage) closeValues() {
+	if s.values != nil {
+		s.values.Files.Close()
 	}
 }
 
@@ -70,16 +71,16 @@ func (c *Config) closeValues() {
 func (n *Node) runValues() {
 	stopWatching := n.config.Heap.Watch(n.spillSoon)
 	defer stopWatching()
-	files := n.config.values.Files
+	files := n.storage.values.Files
 	var measuredBytes int64
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		select {
 		case <-n.quit:
-			n.config.values.EndScans()
+			n.storage.values.EndScans()
 			return
-		case <-n.config.valuesDue:
+		case <-n.storage.valuesDue:
 		case <-timer.C:
 		}
 		if err := files.Flush(); wal.IsFull(err) {
@@ -95,7 +96,7 @@ func (n *Node) runValues() {
 			continue
 		}
 		if files.Stats().Files == 0 {
-			n.config.values.SetCacheBytes(0)
+			n.storage.values.SetCacheBytes(0)
 			continue
 		}
 		timer.Reset(flushInterval)
@@ -141,9 +142,9 @@ func (n *Node) keptGarbageBytes() int64 {
 }
 
 // writerOf returns a committed writer for the snapshot of an earlier process, which can only clean.
-func (c *Config) writerOf(file *wal.SnapshotFile) *SnapshotWriter {
-	_, next := c.values.Files.NewestSnapshot()
-	return &SnapshotWriter{values: c.values.Files, isThin: file.IsThin, next: next, file: *file}
+func (s *storage) writerOf(file *wal.SnapshotFile) *SnapshotWriter {
+	_, next := s.values.Files.NewestSnapshot()
+	return &SnapshotWriter{values: s.values.Files, isThin: file.IsThin, next: next, file: *file}
 }
 
 // PrepareRestart takes a delta or a thin snapshot, and waits for it until ctx ends. That is much quicker to load than
@@ -153,7 +154,7 @@ func (n *Node) PrepareRestart(ctx context.Context) {
 	switch { // after an error, the log has everything
 	case n.Recent().HasShrunk:
 		_ = n.TakeSnapshot(ctx)
-	case n.config.values.Files.Stats().Files > 0:
+	case n.storage.values.Files.Stats().Files > 0:
 		indexOf := func(s *Status) uint64 { return s.SnapshotIndex }
 		_ = n.awaitSnapshot(ctx, quickSnapshotEvent{}, indexOf)
 	}
@@ -164,7 +165,7 @@ func (n *Node) checkValueFiles() {
 	if n.Recent().SnapshotFailed { // the machine knows when another attempt may succeed
 		return
 	}
-	if n.cleanings.Load() == 0 && n.config.values.Files.NeedsCleaning(n.memory.Load()) {
+	if n.cleanings.Load() == 0 && n.storage.values.Files.NeedsCleaning(n.memory.Load()) {
 		n.post(snapshotWantedEvent{})
 	}
 }

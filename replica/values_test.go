@@ -66,7 +66,7 @@ func TestNobodyWaitsForTheColdValuesOfAnother(t *testing.T) {
 			for i := range 100 { // they push it out of the cache
 				g.want(0, "+OK\r\n", fmt.Sprint("SET other", i, " ", value))
 			}
-			if err := g.nodes[0].config.values.Files.Sync(); err != nil {
+			if err := g.nodes[0].storage.values.Files.Sync(); err != nil {
 				t.Fatal(err)
 			}
 			disk.gate.Lock()
