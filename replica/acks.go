@@ -68,15 +68,15 @@ func acked(s *Status, reported matchIndexes, index uint64) (count int) {
 func (n *Node) AwaitAcked(ctx context.Context, index uint64, others int) int {
 	defer n.watchProgress()()
 	w := &ackWaiter{others: others, index: index, count: make(chan int, 1)}
-	n.post(w)
+	n.raft.post(w)
 	for ended := ctx.Done(); ; {
 		select {
 		case count := <-w.count:
 			return count
 		case <-ended:
 			ended = nil
-			n.post(ackWaitEnded{w})
-		case <-n.dead:
+			n.raft.post(ackWaitEnded{w})
+		case <-n.life.dead:
 			return acked(n.Recent(), nil, index)
 		}
 	}
@@ -89,18 +89,18 @@ type ackWaiter struct {
 	count  chan int // gets the result
 }
 
-func (w *ackWaiter) handle(n *Node) {
-	n.ackWaiters = slices.Insert(n.ackWaiters, n.ackWaiters.search(w.others, w.index+1), w)
+func (w *ackWaiter) handle(r *raftLoop) {
+	r.ackWaiters = slices.Insert(r.ackWaiters, r.ackWaiters.search(w.others, w.index+1), w)
 }
 
 // ackWaitEnded gives a waiter the count that there is now, unless it has its result.
 type ackWaitEnded struct{ waiter *ackWaiter }
 
-func (e ackWaitEnded) handle(n *Node) {
-	if i := slices.Index(n.ackWaiters, e.waiter); i >= 0 {
-		n.ackWaiters = slices.Delete(n.ackWaiters, i, i+1)
-		reported, _ := n.progress.get()
-		e.waiter.count <- acked(new(n.status()), reported, e.waiter.index)
+func (e ackWaitEnded) handle(r *raftLoop) {
+	if i := slices.Index(r.ackWaiters, e.waiter); i >= 0 {
+		r.ackWaiters = slices.Delete(r.ackWaiters, i, i+1)
+		reported, _ := r.progress.get()
+		e.waiter.count <- acked(new(r.status()), reported, e.waiter.index)
 	}
 }
 
@@ -135,14 +135,14 @@ func (list ackWaiters) wake(members int, acked func(index uint64) int) ackWaiter
 }
 
 // wakeAckWaiters is called at the end of each turn.
-func (n *Node) wakeAckWaiters() {
-	if len(n.ackWaiters) == 0 {
+func (r *raftLoop) wakeAckWaiters() {
+	if len(r.ackWaiters) == 0 {
 		return
 	}
-	s := n.status()
-	if reported, hasAsked := n.progress.get(); hasAsked || s.Role == raft.Leader {
+	s := r.status()
+	if reported, hasAsked := r.progress.get(); hasAsked || s.Role == raft.Leader {
 		count := func(index uint64) int { return acked(&s, reported, index) }
-		n.ackWaiters = n.ackWaiters.wake(len(s.Config.Members), count)
+		r.ackWaiters = r.ackWaiters.wake(len(s.Config.Members), count)
 	}
 }
 
@@ -213,7 +213,7 @@ func (n *Node) watchProgress() (stop func()) {
 // progressEvent causes a turn, at whose end the waiters count again.
 type progressEvent struct{}
 
-func (progressEvent) handle(*Node) {}
+func (progressEvent) handle(*raftLoop) {}
 
 func (n *Node) askForProgress(called <-chan struct{}) {
 	var known matchIndexes
@@ -221,7 +221,7 @@ func (n *Node) askForProgress(called <-chan struct{}) {
 		var ok bool
 		known, ok = n.askLeaderForProgress(known)
 		n.progress.set(known)
-		n.post(progressEvent{})
+		n.raft.post(progressEvent{})
 		if ok && n.progress.isUrgent() {
 			continue
 		}
@@ -232,7 +232,7 @@ func (n *Node) askForProgress(called <-chan struct{}) {
 		select {
 		case <-time.After(progressRetry):
 		case <-hurry:
-		case <-n.dead:
+		case <-n.life.dead:
 			return
 		}
 	}

@@ -77,7 +77,7 @@ func TestReplacedLeaderDoesNotCountItsOwnEntries(t *testing.T) {
 
 // Many clients may wait for a member that is down. Each write must not cost work for each of them.
 func TestTurnLooksAtFewWaitersForAcks(t *testing.T) {
-	var n Node
+	var n raftLoop
 	add := func(others int, index uint64) *ackWaiter {
 		w := &ackWaiter{others: others, index: index, count: make(chan int, 1)}
 		w.handle(&n)

@@ -2,6 +2,9 @@ package replica
 
 import (
 	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"redoubt/fsm"
@@ -11,101 +14,148 @@ import (
 	"redoubt/wal"
 )
 
+// applyLoop owns the applier, and runs its rounds.
+type applyLoop struct {
+	// These do not change after the start.
+	config    *Config
+	log       *slog.Logger
+	metrics   *metrics.Metrics
+	began     time.Time // see Node
+	wal       *wal.Log
+	storage   *storage
+	life      *lifecycle
+	raft      *raftLoop
+	snapshots *snapshotter
+	disk      *diskWatcher
+	fanout    fanout
+
+	// Any goroutine may use these.
+	applies      *queue[machine.ApplyItem]
+	showsFailure atomic.Bool // see commandFailed
+	saving       sync.Mutex  // held while saveState writes a file
+
+	// A round writes these, and any goroutine may read them.
+	history          atomic.Value // a string, see Node.History
+	memory           atomic.Int64
+	memoryPeak       atomic.Int64
+	memoryLimit      atomic.Int64
+	limitIsByPinned  atomic.Bool
+	memoryIsFull     atomic.Bool
+	hasColdValues    atomic.Bool
+	restrictsClients atomic.Bool // a client without a password may not do everything
+	isPaused         atomic.Bool
+	roundBegan       atomic.Int64  // in microseconds since began; 0: no round runs
+	viewsHeldSince   atomic.Int64  // see Node.ViewsHeldSince
+	progress         atomic.Uint64 // see machine.Machine.ApplierProgress
+	installed        atomic.Uint64 // newest entry of the last snapshot that the leader has sent
+
+	load      atomic.Pointer[machine.SnapshotLoad] // usually nil
+	reloading atomic.Pointer[Reload]               // the same; only the applier uses its fields
+
+	applying     sync.Mutex // held during a round; guards all fields below
+	applier      *machine.Applier
+	wasStuck     bool
+	trialHadRoom bool // on the disk
+	// lastingGarbageBytes is what no cleaning frees, and the error of the estimate. It is negative if keys share
+	// values.
+	lastingGarbageBytes int64
+}
+
 // newApplier connects the applier with the other parts of the node.
-func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier {
+func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64) *machine.Applier {
 	var a *machine.Applier
 	lastIndex, lastTerm := rec.Last()
-	n.fanout.isNew = func() bool { return a.Index() > lastIndex || a.Term() > lastTerm }
-	n.fanout.index = func() uint64 { return a.Index() }
-	n.fanout.join(store)
-	store.TakeAccesses(n.storage.accesses)
-	a = machine.NewApplier(store, rec.Snapshot, n.machine.Boot(), machine.ApplierHooks{
+	l.fanout.isNew = func() bool { return a.Index() > lastIndex || a.Term() > lastTerm }
+	l.fanout.index = func() uint64 { return a.Index() }
+	l.fanout.join(store)
+	store.TakeAccesses(l.storage.accesses)
+	a = machine.NewApplier(store, rec.Snapshot, boot, machine.ApplierHooks{
 		Applied: func(a machine.Applied) {
-			n.recordMemory(a.Fullness)
-			n.recordViews(a.HoldsViews)
-			n.hasColdValues.Store(a.HasColdValues)
-			n.config.Heap.NoteKeys(a.MaxPinnedBytes, a.PinnedBytes)
-			n.post(n.appliedEvents.of(appliedEvent(a)))
+			l.recordMemory(a.Fullness)
+			l.recordViews(a.HoldsViews)
+			l.hasColdValues.Store(a.HasColdValues)
+			l.config.Heap.NoteKeys(a.MaxPinnedBytes, a.PinnedBytes)
+			l.raft.post(l.raft.appliedEvents.of(appliedEvent(a)))
 		},
 		Answered: func(b *machine.Batch) {
 			// The next command of this client must already see the new memory use.
-			n.recordMemory(a.Store().Fullness())
+			l.recordMemory(a.Store().Fullness())
 			waited := duration(b.Committed - b.Began)
-			n.metrics.Raft.CommitSeconds.Observe(waited.Seconds())
-			n.config.Latency(EventCommit, waited)
+			l.metrics.Raft.CommitSeconds.Observe(waited.Seconds())
+			l.config.Latency(EventCommit, waited)
 		},
-		Load:    n.loadSnapshot,
-		Discard: n.storage.values.Files.Discard,
-		History: func(id string) { n.history.Store(id) },
-		Failed:  n.commandFailed,
+		Load:    l.loadSnapshot,
+		Discard: l.storage.values.Files.Discard,
+		History: func(id string) { l.history.Store(id) },
+		Failed:  l.commandFailed,
 
-		Trying: n.beginTrial,
-		Tried:  n.endTrial,
-		Reload: n.reload,
-		Polled: func() { n.applierProgress.Add(1) },
+		Trying: l.beginTrial,
+		Tried:  l.endTrial,
+		Reload: l.reload,
+		Polled: func() { l.progress.Add(1) },
 
-		Victims:  func(entry []byte) { n.post(victimsEvent(entry)) },
-		Accesses: func(report []byte) { n.post(accessesEvent(report)) },
+		Victims:  func(entry []byte) { l.raft.post(victimsEvent(entry)) },
+		Accesses: func(report []byte) { l.raft.post(accessesEvent(report)) },
 
-		LacksRoom:     func() bool { return n.lacksRoom(a) },
-		SnapshotIndex: n.newestSnapshot,
-		IsStopping:    n.isStopping,
+		LacksRoom:     func() bool { return l.lacksRoom(a) },
+		SnapshotIndex: l.snapshots.newestSnapshot,
+		IsStopping:    l.life.isStopping,
 
-		NowMs: func() int64 { return time.Since(n.began).Milliseconds() },
+		NowMs: func() int64 { return time.Since(l.began).Milliseconds() },
 		NeedsViewsMemory: func(isOldRead bool) bool {
-			return (isOldRead || n.isLoading()) && n.config.Heap.IsShort()
+			return (isOldRead || l.isLoading()) && l.config.Heap.IsShort()
 		},
-		NeedsViewsFiles: n.needsViewsFiles,
-		BeginLongRead:   n.config.Heap.BeginLongRead,
+		NeedsViewsFiles: l.needsViewsFiles,
+		BeginLongRead:   l.config.Heap.BeginLongRead,
 
-		Start:  n.startSnapshot,
-		Drop:   func() { close(n.dropped) },
-		Later:  func(item machine.ApplyItem) { n.applies.push(item) },
-		Beside: n.runBeside,
+		Start:  l.snapshots.startSnapshot,
+		Drop:   func() { close(l.snapshots.dropped) },
+		Later:  func(item machine.ApplyItem) { l.applies.push(item) },
+		Beside: l.runBeside,
 
-		EditQueued: n.applies.edit,
+		EditQueued: l.applies.edit,
 	})
 	return a
 }
 
 // loadSnapshot is ApplierHooks.Load.
-func (n *Node) loadSnapshot(m raft.SnapshotMeta) (*fsm.Store, error) {
-	began, loader := time.Now(), n.storage.loader()
+func (l *applyLoop) loadSnapshot(m raft.SnapshotMeta) (*fsm.Store, error) {
+	began, loader := time.Now(), l.storage.loader()
 	head, file, err := loader.LoadWithoutKeys(m)
 	if err != nil {
 		return nil, err
 	}
-	n.noteSnapshot(&file)
-	n.load.Store(&machine.SnapshotLoad{Index: m.Index, Level: head.Level()})
-	defer n.load.Store(nil)
-	loader.Check = n.checkLoad
+	l.snapshots.noteSnapshot(&file)
+	l.load.Store(&machine.SnapshotLoad{Index: m.Index, Level: head.Level()})
+	defer l.load.Store(nil)
+	loader.Check = l.checkLoad
 	s, _, err := loader.Install(m)
 	took := time.Since(began)
-	n.metrics.Snapshot.Observe(metrics.SnapshotRestore, took.Seconds(), err)
-	n.config.Latency(EventLoadSnapshot, took)
+	l.metrics.Snapshot.Observe(metrics.SnapshotRestore, took.Seconds(), err)
+	l.config.Latency(EventLoadSnapshot, took)
 	if err != nil {
 		return head, err
 	}
-	n.savedHead.Store(new(HeadOf(m.Index, s)))
-	n.installed.Store(m.Index)
-	n.fanout.reached(n.applier.Index())
-	n.fanout.missed(s.Index())
-	n.fanout.join(s)
+	l.snapshots.savedHead.Store(new(HeadOf(m.Index, s)))
+	l.installed.Store(m.Index)
+	l.fanout.reached(l.applier.Index())
+	l.fanout.missed(s.Index())
+	l.fanout.join(s)
 	return s, nil
 }
 
-func (n *Node) runBeside(read func() machine.ApplyItem) {
-	n.wg.Go(func() { n.applies.push(read()) })
+func (l *applyLoop) runBeside(read func() machine.ApplyItem) {
+	l.life.wg.Go(func() { l.applies.push(read()) })
 }
 
 // recordMemory records the memory use of the keyspace. Only the applier calls it.
-func (n *Node) recordMemory(f fsm.Fullness) {
-	n.memory.Store(f.UsedBytes)
-	n.memoryLimit.Store(f.LimitBytes)
-	n.limitIsByPinned.Store(f.IsByPinned)
-	n.memoryIsFull.Store(f.IsFull)
-	if f.UsedBytes > n.memoryPeak.Load() {
-		n.memoryPeak.Store(f.UsedBytes)
+func (l *applyLoop) recordMemory(f fsm.Fullness) {
+	l.memory.Store(f.UsedBytes)
+	l.memoryLimit.Store(f.LimitBytes)
+	l.limitIsByPinned.Store(f.IsByPinned)
+	l.memoryIsFull.Store(f.IsFull)
+	if f.UsedBytes > l.memoryPeak.Load() {
+		l.memoryPeak.Store(f.UsedBytes)
 	}
 }
 
@@ -113,28 +163,28 @@ func (n *Node) recordMemory(f fsm.Fullness) {
 // connections, because it must wake up for the replies anyway. A goroutine runs all others. The goroutines
 // that read messages or write the log never run a round, because a slow command would then delay heartbeats.
 
-// enqueueApply passes items to the applier, and wakes somebody who runs it.
-func (n *Node) enqueueApply(items []machine.ApplyItem) {
+// enqueue passes items to the applier, and wakes somebody who runs it.
+func (l *applyLoop) enqueue(items []machine.ApplyItem) {
 	waiter := waiterOf(items) // first, because a round changes the items
-	n.applies.add(items...)
+	l.applies.add(items...)
 	if waiter != nil {
 		waiter.Nudge()
 	} else {
-		n.applies.wake()
+		l.applies.wake()
 	}
 }
 
 // isQueued reports whether an item waits for the next round. It must be of a comparable type.
-func (n *Node) isQueued(item machine.ApplyItem) bool {
-	return n.applies.contains(func(queued machine.ApplyItem) bool { return queued == item })
+func (l *applyLoop) isQueued(item machine.ApplyItem) bool {
+	return l.applies.contains(func(queued machine.ApplyItem) bool { return queued == item })
 }
 
 // spillSoon may be called again and again while the applier is blocked.
-func (n *Node) spillSoon() {
-	if !n.isQueued(machine.Spill{}) {
-		n.applies.add(machine.Spill{})
+func (l *applyLoop) spillSoon() {
+	if !l.isQueued(machine.Spill{}) {
+		l.applies.add(machine.Spill{})
 	}
-	n.applies.wake()
+	l.applies.wake()
 }
 
 // waiterOf returns the Waiter of one of the batches in items, or nil.
@@ -158,38 +208,38 @@ func waiterOf(items []machine.ApplyItem) machine.Waiter {
 
 // applyRounds runs the applier, unless another goroutine is doing so: after its round that one looks for
 // more items.
-func (n *Node) applyRounds() {
+func (l *applyLoop) applyRounds() {
 	for range maxTurns {
-		if n.applies.isEmpty() || !n.applying.TryLock() {
+		if l.applies.isEmpty() || !l.applying.TryLock() {
 			return
 		}
-		n.applyRound()
-		n.applying.Unlock()
+		l.applyRound()
+		l.applying.Unlock()
 	}
-	if !n.applies.isEmpty() {
-		n.applies.wake()
+	if !l.applies.isEmpty() {
+		l.applies.wake()
 	}
 }
 
-// applyRound executes all waiting items. The caller holds n.applying.
-func (n *Node) applyRound() {
-	if isClosed(n.quit) {
+// applyRound executes all waiting items. The caller holds l.applying.
+func (l *applyLoop) applyRound() {
+	if isClosed(l.life.quit) {
 		return
 	}
 	began := time.Now()
-	n.applier.UpMs = began.Sub(n.began).Milliseconds()
-	n.roundBegan.Store(max(1, began.Sub(n.began).Microseconds()))
-	defer n.roundBegan.Store(0)
-	items := n.applies.take()
-	if err := n.applier.Round(items); err != nil {
+	l.applier.UpMs = began.Sub(l.began).Milliseconds()
+	l.roundBegan.Store(max(1, began.Sub(l.began).Microseconds()))
+	defer l.roundBegan.Store(0)
+	items := l.applies.take()
+	if err := l.applier.Round(items); err != nil {
 		if !errors.Is(err, machine.ErrInterrupted) {
-			n.fence(err)
+			l.life.fence(err)
 		}
 		return
 	}
-	n.notePause()
-	n.fanout.reached(n.applier.Index())
-	n.metrics.Raft.ApplySeconds.Observe(time.Since(began).Seconds())
+	l.notePause()
+	l.fanout.reached(l.applier.Index())
+	l.metrics.Raft.ApplySeconds.Observe(time.Since(began).Seconds())
 }
 
 // maxViewsAge: a client that reads slowly holds the views of its pipeline, which keep old data in memory. After
@@ -197,38 +247,38 @@ func (n *Node) applyRound() {
 const maxViewsAge = time.Second
 
 // ViewsHeldSince returns since when reads of pipelines have held views without a break; 0: they hold none.
-func (n *Node) ViewsHeldSince() machine.Micros { return machine.Micros(n.viewsHeldSince.Load()) }
+func (n *Node) ViewsHeldSince() machine.Micros { return machine.Micros(n.apply.viewsHeldSince.Load()) }
 
-func (n *Node) recordViews(areHeld bool) {
-	switch since := n.ViewsHeldSince(); {
+func (l *applyLoop) recordViews(areHeld bool) {
+	switch since := l.viewsHeldSince.Load(); {
 	case areHeld && since == 0:
-		n.viewsHeldSince.Store(max(1, time.Since(n.began).Microseconds()))
+		l.viewsHeldSince.Store(max(1, time.Since(l.began).Microseconds()))
 	case !areHeld && since != 0:
-		n.viewsHeldSince.Store(0)
+		l.viewsHeldSince.Store(0)
 	}
 }
 
-// runApplier runs the rounds that no event loop runs, until the node stops.
-func (n *Node) runApplier() {
+// run runs the rounds that no event loop runs, until the node stops.
+func (l *applyLoop) run() {
 	for {
 		select {
-		case <-n.quit:
-			n.applying.Lock() // no round follows
-			n.applier.DropSnapshot()
-			n.saveIfDiverged(n.applier)
-			n.saveAccesses()
+		case <-l.life.quit:
+			l.applying.Lock() // no round follows
+			l.applier.DropSnapshot()
+			l.saveIfDiverged(l.applier)
+			l.saveAccesses()
 			return
-		case <-n.applies.ready:
-			n.applyRounds()
+		case <-l.applies.ready:
+			l.applyRounds()
 		}
 	}
 }
 
-func (n *Node) saveAccesses() {
-	if n.Err() != nil {
+func (l *applyLoop) saveAccesses() {
+	if l.life.err() != nil {
 		return
 	}
-	if err := n.config.DataDir.SaveAccesses(n.applier.Store().AccessesToSave()); err != nil {
-		n.log.Warn("the accesses for LRU and LFU are not saved", "event", "disk", "err", err)
+	if err := l.config.DataDir.SaveAccesses(l.applier.Store().AccessesToSave()); err != nil {
+		l.log.Warn("the accesses for LRU and LFU are not saved", "event", "disk", "err", err)
 	}
 }

@@ -26,7 +26,7 @@ var ErrCut = errors.New("replica: the log no longer has the next entries")
 //
 // Errors: ErrCut, or those of the disk.
 func (n *Node) Committed(after, upTo uint64) ([]raft.Entry, error) {
-	if after < n.installed.Load() {
+	if after < n.apply.installed.Load() {
 		// The log may still have entries that the snapshot has replaced. Some of them were never
 		// committed.
 		return nil, ErrCut
@@ -91,7 +91,7 @@ func HeadOf(index uint64, state *fsm.Store) StateHead {
 // HasLargeState reports whether a view that lasts could take too much memory: it keeps each page that changes.
 func (n *Node) HasLargeState() bool {
 	poolBytes := n.config.Heap.Plan().Budget().PoolBytes
-	return poolBytes > 0 && 2*n.memory.Load() > poolBytes || n.config.SpillsAll
+	return poolBytes > 0 && 2*n.apply.memory.Load() > poolBytes || n.config.SpillsAll
 }
 
 var errNewerSnapshot = errors.New("replica: the snapshot was replaced")
@@ -107,7 +107,7 @@ func (n *Node) ReadSnapshot(ctx context.Context, read func(StateHead, io.Reader)
 		return err
 	}
 	defer out.Close()
-	head := n.savedHead.Load()
+	head := n.snapshots.savedHead.Load()
 	if head.Index != out.Snapshot.Meta.Index {
 		return errNewerSnapshot
 	}
@@ -144,10 +144,10 @@ func (n *Node) OpenFiles(ctx context.Context) (*StateFiles, error) {
 	if err := n.TakeSnapshot(ctx); err != nil {
 		return nil, err
 	}
-	head := n.savedHead.Load()
-	out, err := files.Send(func() bool { return ctx.Err() != nil || n.isStopping() })
+	head := n.snapshots.savedHead.Load()
+	out, err := files.Send(func() bool { return ctx.Err() != nil || n.life.isStopping() })
 	if err != nil {
-		return nil, n.fenceUnlessTransient(err)
+		return nil, n.life.fenceUnlessTransient(err)
 	}
 	f := &StateFiles{Head: *head, Values: out.Values, node: n, out: out}
 	switch {
@@ -165,9 +165,9 @@ func (n *Node) OpenFiles(ctx context.Context) (*StateFiles, error) {
 	return f, nil
 }
 
-func (n *Node) fenceUnlessTransient(err error) error {
+func (l *lifecycle) fenceUnlessTransient(err error) error {
 	if err != nil && !wal.IsTransient(err) {
-		n.fence(err)
+		l.fence(err)
 	}
 	return err
 }
@@ -193,7 +193,7 @@ func (f *StateFiles) Missing(isStored map[valuefile.FileID]bool) (bytes int64, w
 		for left := bytes; left > 0; left -= int64(len(piece)) {
 			piece = piece[:min(int64(len(piece)), left)]
 			if _, err := io.ReadFull(r, piece); err != nil {
-				return cmp.Or(f.node.fenceUnlessTransient(f.out.Check()), err)
+				return cmp.Or(f.node.life.fenceUnlessTransient(f.out.Check()), err)
 			}
 			if _, err := w.Write(piece); err != nil {
 				return err
@@ -206,7 +206,7 @@ func (f *StateFiles) Missing(isStored map[valuefile.FileID]bool) (bytes int64, w
 // HoldLog keeps the entries after an index for a time, while the disk has room. It replaces the earlier hold of the
 // same reader.
 func (n *Node) HoldLog(reader, index uint64, d time.Duration) {
-	n.post(holdEvent{reader, index, d.Milliseconds()})
+	n.raft.post(holdEvent{reader, index, d.Milliseconds()})
 }
 
 type fencingReader struct {
@@ -217,7 +217,7 @@ type fencingReader struct {
 func (r fencingReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
 	if err != nil && err != io.EOF && !errors.Is(err, valuefile.ErrReaderEnded) {
-		r.node.fence(err)
+		r.node.life.fence(err)
 	}
 	return n, err
 }

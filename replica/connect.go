@@ -15,13 +15,14 @@ import (
 // connect starts the transport.
 func (n *Node) connect() {
 	n.transport = peer.New(n.peerConfig())
-	for _, m := range n.others() {
-		n.transport.Send(n.machine.VersionsMessage(m.ID)) // for the first handshake
+	n.raft.transport = n.transport
+	for _, m := range n.raft.others() {
+		n.transport.Send(n.raft.machine.VersionsMessage(m.ID)) // for the first handshake
 	}
-	n.transport.SetMembers(n.others())
+	n.transport.SetMembers(n.raft.others())
 	n.transport.Start()
 	if n.listIsUnknown() {
-		n.wg.Go(n.watchListed)
+		n.life.wg.Go(n.watchListed)
 	}
 }
 
@@ -47,23 +48,23 @@ const (
 )
 
 // showSecrets raises and resolves the problems of the cluster secret.
-func (n *Node) showSecrets() {
-	if n.restrictsClients.Load() && n.transport.AcceptsAnybody() && !n.config.HasNoPeerPort {
-		n.machine.Raise(machine.Problem{
+func (r *raftLoop) showSecrets() {
+	if r.apply.restrictsClients.Load() && r.transport.AcceptsAnybody() && !r.config.HasNoPeerPort {
+		r.machine.Raise(machine.Problem{
 			Name: problemNoSecret,
 			Text: "users restrict the clients, but anybody who can connect to the port for nodes " +
 				"can read and change all data: set cluster-secret on all nodes",
 		})
 	} else {
-		n.machine.Resolve(problemNoSecret)
+		r.machine.Resolve(problemNoSecret)
 	}
-	if ids := n.transport.OtherSecrets(); len(ids) > 0 {
-		n.machine.Raise(machine.Problem{
+	if ids := r.transport.OtherSecrets(); len(ids) > 0 {
+		r.machine.Raise(machine.Problem{
 			Name: problemSecret,
 			Text: fmt.Sprintf("members with another cluster secret or, without one, another password: %v", ids),
 		})
 	} else {
-		n.machine.Resolve(problemSecret)
+		r.machine.Resolve(problemSecret)
 	}
 }
 
@@ -101,21 +102,21 @@ func (n *Node) peerConfig() peer.Config {
 		Heap:          n.config.Heap,
 		Handler: peer.Handler{
 			Message:  n.receive,
-			LinkDown: func(id raft.NodeID) { n.post(linkDownEvent(id)) },
+			LinkDown: func(id raft.NodeID) { n.raft.post(linkDownEvent(id)) },
 			ServeRPC: n.serveRPC,
 			Verify:   n.verify,
 			TrustsRefusal: func(id raft.NodeID) bool {
-				return trustsRefusal(&n.members.Load().config, c.Identity.NodeID, id)
+				return trustsRefusal(&n.raft.members.Load().config, c.Identity.NodeID, id)
 			},
-			Refused: func(by raft.NodeID, reason string) { n.fence(refusalOf(by, reason)) },
+			Refused: func(by raft.NodeID, reason string) { n.life.fence(refusalOf(by, reason)) },
 			OtherCluster: func(id raft.NodeID, reason string) {
-				n.post(otherClusterEvent{id, reason == peer.ReasonSuccessor})
+				n.raft.post(otherClusterEvent{id, reason == peer.ReasonSuccessor})
 			},
-			DiskFailed: n.fence,
+			DiskFailed: n.life.fence,
 			LacksRoom:  n.makeRoomForTransfer,
 			Ignores:    n.ignoresSnapshot,
 			SnapshotReceived: func(took time.Duration, err error) {
-				n.unfinishedAfter.Store(n.Recent().LastIndex)
+				n.disk.unfinishedAfter.Store(n.Recent().LastIndex)
 				n.metrics.Snapshot.Observe(metrics.SnapshotReceive, took.Seconds(), err)
 			},
 		},
@@ -140,6 +141,6 @@ func (n *Node) receive(m peer.Message) {
 	for _, forwarded := range m.Replica.Data {
 		entryBytes += len(forwarded)
 	}
-	n.measureDiskBefore(entryBytes)
-	n.post(n.messageEvents.of(messageEvent(m)))
+	n.disk.measureBefore(entryBytes)
+	n.raft.post(n.raft.messageEvents.of(messageEvent(m)))
 }

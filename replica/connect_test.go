@@ -25,8 +25,8 @@ func TestNodeWithAnotherPasswordStaysOutside(t *testing.T) {
 		for _, n := range g.nodes {
 			await.Until(t, "the problem is shown", func() bool { return n.Recent().Problems.Has(problemSecret) })
 		}
-		await.Until(t, "n1 and n2 are connected", func() bool { return slices.Equal(g.nodes[0].missing(), []raft.NodeID{"n3"}) })
-		if missing := g.nodes[2].missing(); len(missing) != 2 {
+		await.Until(t, "n1 and n2 are connected", func() bool { return slices.Equal(g.nodes[0].raft.missing(), []raft.NodeID{"n3"}) })
+		if missing := g.nodes[2].raft.missing(); len(missing) != 2 {
 			t.Errorf("password %q: n3 misses only %v", other, missing)
 		}
 

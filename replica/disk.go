@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"math"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/changes"
+	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/wal"
 )
@@ -24,40 +26,62 @@ const (
 	changesFraction = 4
 )
 
-// watchDisk measures the disk every second, and more often if somebody asks for it.
-func (n *Node) watchDisk() {
+// diskWatcher is the goroutine that measures the disk.
+type diskWatcher struct {
+	// These do not change after the start.
+	config    *Config
+	wal       *wal.Log
+	values    *cold.Store
+	life      *lifecycle
+	raft      *raftLoop
+	logWriter *logWriter
+	apply     *applyLoop
+	snapshots *snapshotter
+
+	// Any goroutine may use these.
+	due               chan struct{} // see measureSoon
+	longestEntryBytes atomic.Int64  // see holdReserve
+	unfinishedAfter   atomic.Uint64 // last entry of the log when the newest transfer to this node ended
+
+	// The watcher writes these, and any goroutine may read them.
+	newestReport atomic.Pointer[reportMark]
+	measured     atomic.Pointer[machine.DiskAccount]
+}
+
+// run measures the disk every second, and more often if somebody asks for it.
+func (d *diskWatcher) run() {
 	ticker := time.NewTicker(maxDiskPause)
 	defer ticker.Stop()
 	for {
-		report, err := n.measureDisk()
+		report, err := d.measure()
 		if err == nil {
-			report, err = n.makeRoom(report)
+			report, err = d.makeRoom(report)
 		}
 		if err == nil {
-			err = n.holdReserve(report)
+			err = d.holdReserve(report)
 		}
 		if err != nil {
-			n.fence(err)
+			d.life.fence(err)
 			return
 		}
 		reserveBytes := report.LogReserveBytes()
-		if n.Recent().Loading != nil || n.reloading.Load() != nil {
+		if d.raft.recent.Load().Loading != nil || d.apply.reloading.Load() != nil {
 			reserveBytes = report.ReplayReserveBytes()
 		}
-		n.storage.values.Files.SetReserve(uint64(reserveBytes))
-		n.measured.Store(&report.DiskAccount)
-		if feed := n.config.Changes; feed != nil { // the log gets the other half
-			feed.SetRoom(max(0, n.accountWith(report).RoomBytes()/2))
+		d.values.Files.SetReserve(uint64(reserveBytes))
+		d.measured.Store(&report.DiskAccount)
+		if feed := d.config.Changes; feed != nil { // the log gets the other half
+			feed.SetRoom(max(0, d.accountWith(report).RoomBytes()/2))
 		}
-		n.checkValueFiles()
-		n.post(diskEvent(report))
-		close(n.newestReport.Swap(newReportMark()).replaced)
-		if !n.sleep(minDiskPause) {
+		d.checkValueFiles()
+		d.raft.post(diskEvent(report))
+		close(d.newestReport.Swap(newReportMark()).replaced)
+		if !d.life.sleep(minDiskPause) {
 			return
 		}
 		select {
-		case <-n.quit:
-		case <-n.diskDue:
+		case <-d.life.quit:
+		case <-d.due:
 		case <-ticker.C:
 		}
 	}
@@ -65,16 +89,16 @@ func (n *Node) watchDisk() {
 
 // holdReserve leaves the file of the process before as it is, until the node knows its data again. A start after a
 // crash copies the last segment, and the ballast has no room for a long entry in it.
-func (n *Node) holdReserve(r machine.DiskReport) error {
-	if n.config.Reserve == nil || n.Recent().Loading != nil {
+func (d *diskWatcher) holdReserve(r machine.DiskReport) error {
+	if d.config.Reserve == nil || d.raft.recent.Load().Loading != nil {
 		return nil
 	}
-	return n.config.Reserve.Hold(max(n.accountWith(r).ReserveFileBytes(), n.longestEntryBytes.Load()))
+	return d.config.Reserve.Hold(max(d.accountWith(r).ReserveFileBytes(), d.longestEntryBytes.Load()))
 }
 
-func (n *Node) measureDiskSoon() {
+func (d *diskWatcher) measureSoon() {
 	select {
-	case n.diskDue <- struct{}{}:
+	case d.due <- struct{}{}:
 	default:
 	}
 }
@@ -87,19 +111,19 @@ type reportMark struct {
 
 func newReportMark() *reportMark { return &reportMark{time.Now(), make(chan struct{})} }
 
-// measureDiskBefore waits for a recent measurement before a long entry. Another program may just have filled the disk,
+// measureBefore waits for a recent measurement before a long entry. Another program may just have filled the disk,
 // and the ballast covers only short entries. The wait is short, because the disk may hang.
-func (n *Node) measureDiskBefore(entryBytes int) {
+func (d *diskWatcher) measureBefore(entryBytes int) {
 	const recent = 2 * minDiskPause
-	if int64(entryBytes) <= machine.ClosedBytes(int64(n.config.MinFreeBytes))/2 || n.config.MinFreeBytes == 0 {
+	if int64(entryBytes) <= machine.ClosedBytes(int64(d.config.MinFreeBytes))/2 || d.config.MinFreeBytes == 0 {
 		return
 	}
-	mark := n.newestReport.Load()
-	isLongest := n.noteLongEntry(min(int64(entryBytes), int64(n.config.MinFreeBytes)))
+	mark := d.newestReport.Load()
+	isLongest := d.noteLongEntry(min(int64(entryBytes), int64(d.config.MinFreeBytes)))
 	if !isLongest && time.Since(mark.at) < recent {
 		return
 	}
-	n.measureDiskSoon()
+	d.measureSoon()
 	select {
 	case <-mark.replaced:
 	case <-time.After(recent):
@@ -107,36 +131,36 @@ func (n *Node) measureDiskBefore(entryBytes int) {
 }
 
 // noteLongEntry reports whether the reserve must grow for an entry.
-func (n *Node) noteLongEntry(bytes int64) (isLongest bool) {
-	for n.config.Reserve != nil {
-		longest := n.longestEntryBytes.Load()
-		if bytes <= longest || n.longestEntryBytes.CompareAndSwap(longest, bytes) {
+func (d *diskWatcher) noteLongEntry(bytes int64) (isLongest bool) {
+	for d.config.Reserve != nil {
+		longest := d.longestEntryBytes.Load()
+		if bytes <= longest || d.longestEntryBytes.CompareAndSwap(longest, bytes) {
 			return bytes > longest
 		}
 	}
 	return false
 }
 
-// measureDisk reads the free space last. So files that grow meanwhile make it rather too low than too high.
-func (n *Node) measureDisk() (r machine.DiskReport, err error) {
-	dir, values := n.config.DataDir, n.storage.values.Files.Stats()
-	r.IsCleaning = n.compactTo.Load() > 0 || n.cleanings.Load() > 0
-	r.WriteSeq, r.SpilledBytes = n.wroteSeq.Load(), values.WrittenBytes
-	r.MinFreeBytes = int64(n.config.MinFreeBytes)
-	r.LogBytes, r.WritingBytes = n.wal.Stats().Bytes, n.writingBytes.Load()
-	r.AllSnapshotsBytes = dir.SnapshotsBytes() + n.storage.values.Files.StagedBytes()
-	if feed := n.config.Changes; feed != nil {
+// measure reads the free space last. So files that grow meanwhile make it rather too low than too high.
+func (d *diskWatcher) measure() (r machine.DiskReport, err error) {
+	dir, values := d.config.DataDir, d.values.Files.Stats()
+	r.IsCleaning = d.logWriter.compactTo.Load() > 0 || d.snapshots.cleanings.Load() > 0
+	r.WriteSeq, r.SpilledBytes = d.logWriter.wroteSeq.Load(), values.WrittenBytes
+	r.MinFreeBytes = int64(d.config.MinFreeBytes)
+	r.LogBytes, r.WritingBytes = d.wal.Stats().Bytes, d.snapshots.writingBytes.Load()
+	r.AllSnapshotsBytes = dir.SnapshotsBytes() + d.values.Files.StagedBytes()
+	if feed := d.config.Changes; feed != nil {
 		r.FeedBytes = feed.Stats().Bytes
 	}
-	if n.config.Dumps != nil {
-		r.Dumps = n.config.Dumps()
+	if d.config.Dumps != nil {
+		r.Dumps = d.config.Dumps()
 	}
-	r.ValueBytes, r.HeldBytes = n.storage.values.Files.UnheldBytes(), n.storage.values.Files.HeldBytes()
-	r.ClosingBytes, r.LargestFileBytes = n.storage.values.Files.ClosingBytes(), n.storage.values.Files.LargestBytes()
-	if f := n.newest.Load(); f != nil {
+	r.ValueBytes, r.HeldBytes = d.values.Files.UnheldBytes(), d.values.Files.HeldBytes()
+	r.ClosingBytes, r.LargestFileBytes = d.values.Files.ClosingBytes(), d.values.Files.LargestBytes()
+	if f := d.snapshots.newest.Load(); f != nil {
 		r.SnapshotBytes = f.chain.Bytes()
 	}
-	if n.noRoom.Load() { // the free space does not show a quota
+	if d.logWriter.noRoom.Load() { // the free space does not show a quota
 		return r, nil
 	}
 	r.BallastBytes = int64(dir.BallastBytes())
@@ -144,52 +168,52 @@ func (n *Node) measureDisk() (r machine.DiskReport, err error) {
 	r.FreeBytes = int64(min(free, math.MaxInt64/4))
 	// A commit deletes the old snapshot while WritingBytes still counts the new one. Writes must not get the freed
 	// room, because the next snapshot needs it.
-	if r.WritingBytes > 0 && (n.isCommitting.Load() || n.writingBytes.Load() < r.WritingBytes) {
-		r.FreeBytes = min(r.FreeBytes, n.measured.Load().FreeBytes)
+	if r.WritingBytes > 0 && (d.snapshots.isCommitting.Load() || d.snapshots.writingBytes.Load() < r.WritingBytes) {
+		r.FreeBytes = min(r.FreeBytes, d.measured.Load().FreeBytes)
 	}
 	return r, err
 }
 
 // accountWith returns the account for a measurement that the machine has not got yet.
-func (n *Node) accountWith(r machine.DiskReport) *machine.DiskAccount {
-	a, recent := r.DiskAccount, &n.Recent().Disk
+func (d *diskWatcher) accountWith(r machine.DiskReport) *machine.DiskAccount {
+	a, recent := r.DiskAccount, &d.raft.recent.Load().Disk
 	a.DataBytes, a.ColdBytes, a.NextSnapshotBytes = recent.DataBytes, recent.ColdBytes, recent.NextSnapshotBytes
 	return &a
 }
 
 // makeRoom deletes what the node does not need if room is short. It returns the measurement after that.
-func (n *Node) makeRoom(r machine.DiskReport) (_ machine.DiskReport, err error) {
-	a := n.accountWith(r)
+func (d *diskWatcher) makeRoom(r machine.DiskReport) (_ machine.DiskReport, err error) {
+	a := d.accountWith(r)
 	comfortBytes := max(a.MinFreeBytes, a.NextSnapshotBytes/2) / changesFraction
 	if a.RoomBytes() >= comfortBytes+a.LogBytes+a.SnapshotBytes { // the older snapshot causes no early one
 		return r, nil
 	}
-	err = cmp.Or(n.config.DataDir.RemoveOldSnapshots(n.newestSnapshot(), 1), n.removeUnfinished())
+	err = cmp.Or(d.config.DataDir.RemoveOldSnapshots(d.snapshots.newestSnapshot(), 1), d.removeUnfinished())
 	if err != nil && !wal.IsTransient(err) {
 		return r, err
 	}
-	if r, err = n.measureDisk(); err != nil || n.config.Changes == nil || r.IsCleaning {
+	if r, err = d.measure(); err != nil || d.config.Changes == nil || r.IsCleaning {
 		return r, err
 	}
-	lackingBytes := comfortBytes - n.accountWith(r).RoomBytes()
+	lackingBytes := comfortBytes - d.accountWith(r).RoomBytes()
 	if lackingBytes <= 0 {
 		return r, nil
 	}
-	n.config.Changes.MakeRoom(lackingBytes)
-	return n.measureDisk()
+	d.config.Changes.MakeRoom(lackingBytes)
+	return d.measure()
 }
 
 // removeUnfinished deletes the files of a broken transfer, if the log has grown since then. Another leader may have
 // the entries that the sender lacked, and then nobody continues the transfer.
-func (n *Node) removeUnfinished() error {
-	dir, files, after := n.config.DataDir, n.storage.values.Files, n.unfinishedAfter.Load()
-	if n.Recent().LastIndex <= after {
+func (d *diskWatcher) removeUnfinished() error {
+	dir, files, after := d.config.DataDir, d.values.Files, d.unfinishedAfter.Load()
+	if d.raft.recent.Load().LastIndex <= after {
 		return nil
 	}
 	if err := cmp.Or(dir.RemoveUnfinishedSnapshots(), files.RemoveAbandoned()); err != nil {
 		return err
 	}
-	n.unfinishedAfter.CompareAndSwap(after, math.MaxUint64)
+	d.unfinishedAfter.CompareAndSwap(after, math.MaxUint64)
 	return nil
 }
 
@@ -223,7 +247,7 @@ func (c *Config) removeFeed() error {
 // offers it again.
 func (n *Node) makeRoomForTransfer(offer raft.Message, bytes int64) {
 	dir, files := n.config.DataDir, n.storage.values.Files
-	if n.fenceUnlessTransient(dir.RemoveOldSnapshots(n.newestSnapshot(), 1)) != nil {
+	if n.life.fenceUnlessTransient(dir.RemoveOldSnapshots(n.snapshots.newestSnapshot(), 1)) != nil {
 		return
 	}
 	missingBytes := max(0, bytes-files.StagedBytes())
@@ -239,7 +263,7 @@ func (n *Node) makeRoomForTransfer(offer raft.Message, bytes int64) {
 		}
 	}
 	if !fitsWithout(0) {
-		n.post(lacksRoomEvent{offer, fitsWithout(n.discardableBytes()), n.load.Load()})
+		n.raft.post(lacksRoomEvent{offer, fitsWithout(n.discardableBytes()), n.apply.load.Load()})
 	}
 }
 
@@ -253,7 +277,7 @@ func (n *Node) discardableBytes() int64 {
 		return bytes
 	}
 	bytes += max(0, n.wal.Stats().Bytes-dir.SegmentBytes())
-	if f := n.newest.Load(); f != nil {
+	if f := n.snapshots.newest.Load(); f != nil {
 		bytes += f.chain.Bytes()
 	}
 	return bytes
@@ -269,91 +293,91 @@ func (n *Node) MakeDiskRoom(bytes int64) bool {
 		free, err := dir.FreeBytes()
 		return err == nil && free >= uint64(neededBytes)
 	}
-	return fits() || dir.RemoveOldSnapshots(n.newestSnapshot(), 1) == nil && fits()
+	return fits() || dir.RemoveOldSnapshots(n.snapshots.newestSnapshot(), 1) == nil && fits()
 }
 
 // SnapshotReserveBytes returns the room that is reserved for snapshots. Writes stop if another file takes it.
 func (s *Status) SnapshotReserveBytes() int64 { return s.Disk.WantedBytes() - s.Disk.MinFreeBytes }
 
 // diskSeen passes a measurement to the machine, and logs when the disk becomes full or has room again.
-func (n *Node) diskSeen(r machine.DiskReport) {
-	n.disk.Store(uint64(r.FreeBytes))
-	m := n.machine
+func (r *raftLoop) diskSeen(report machine.DiskReport) {
+	r.diskFree.Store(uint64(report.FreeBytes))
+	m := r.machine
 	wasFull := m.DiskFull()
-	m.Disk(r)
-	n.protectsSnapshot.Store(m.ProtectsSnapshot())
-	if n.isApplierPaused.Load() {
-		n.spillSoon() // it tries the value files again
+	m.Disk(report)
+	r.protectsSnapshot.Store(m.ProtectsSnapshot())
+	if r.apply.isPaused.Load() {
+		r.apply.spillSoon() // it tries the value files again
 	}
 	a := m.DiskAccount()
 	figures := []any{
-		"event", "disk", "dir", n.config.DataDir.Path, "free_bytes", r.FreeBytes, "wanted_bytes", a.WantedBytes(),
+		"event", "disk", "dir", r.config.DataDir.Path, "free_bytes", report.FreeBytes, "wanted_bytes", a.WantedBytes(),
 	}
 	switch {
 	case m.DiskFull() == wasFull:
 	case !m.DiskFull():
-		n.log.Info("the disk has room again: it takes writes", figures...)
-	case len(n.Members().Members) > 1:
-		n.log.Warn("the disk is almost full: writes are refused unless a majority of the members has room", figures...)
+		r.log.Info("the disk has room again: it takes writes", figures...)
+	case len(r.recent.Load().Config.Members) > 1:
+		r.log.Warn("the disk is almost full: writes are refused unless a majority of the members has room", figures...)
 	default:
-		n.log.Warn("the disk is almost full: writes are refused until there is room", figures...)
+		r.log.Warn("the disk is almost full: writes are refused until there is room", figures...)
 	}
 }
 
 // lacksRoom is ApplierHooks.LacksRoom.
-func (n *Node) lacksRoom(a *machine.Applier) bool {
+func (l *applyLoop) lacksRoom(a *machine.Applier) bool {
 	store := a.Store()
-	isShort := store.CannotSpill() || n.protectsSnapshot.Load() && store.HasColdValues()
-	return n.awaitsCleaning(a) || isShort && a.Index() > n.newestSnapshot()
+	isShort := store.CannotSpill() || l.raft.protectsSnapshot.Load() && store.HasColdValues()
+	return l.awaitsCleaning(a) || isShort && a.Index() > l.snapshots.newestSnapshot()
 }
 
 // awaitsCleaning reports whether garbage takes room that the next entry may need, and begins the next step to free it.
-func (n *Node) awaitsCleaning(a *machine.Applier) bool {
-	isCleaning := n.cleanings.Load() > 0 // first, so that the figures include a cleaning that has ended
-	store, files := a.Store(), n.storage.values.Files
+func (l *applyLoop) awaitsCleaning(a *machine.Applier) bool {
+	isCleaning := l.snapshots.cleanings.Load() > 0 // first, so that the figures include a cleaning that has ended
+	store, files := a.Store(), l.storage.values.Files
 	valueBytes, closingBytes := files.UnheldBytes(), files.ClosingBytes()
 	if store.HoldsViews() { // for a client that may never read
 		closingBytes = 0
 	}
 	if valueBytes+closingBytes == 0 {
-		n.lastingGarbageBytes = 0
+		l.lastingGarbageBytes = 0
 		return false
 	}
-	account := n.accountOfApplier(store, valueBytes)
+	account := l.accountOfApplier(store, valueBytes)
 	garbageBytes := valueBytes - account.ColdBytes
-	n.lastingGarbageBytes = min(n.lastingGarbageBytes, garbageBytes)
-	freeableBytes := garbageBytes - n.lastingGarbageBytes + closingBytes
+	l.lastingGarbageBytes = min(l.lastingGarbageBytes, garbageBytes)
+	freeableBytes := garbageBytes - l.lastingGarbageBytes + closingBytes
 	switch {
 	case !account.NeedsCleaning(store.MaxSpilledBytes(), freeableBytes):
 		return false
 	case isCleaning:
 		return true
-	case n.Recent().SnapshotFailed: // the entry may be the deletion that lets the next one fit
+	case l.raft.recent.Load().SnapshotFailed: // the entry may be the deletion that lets the next one fit
 		return false
-	case a.Index() > n.newestSnapshot():
-		n.post(snapshotWantedEvent{})
+	case a.Index() > l.snapshots.newestSnapshot():
+		l.raft.post(snapshotWantedEvent{})
 		return true
 	case closingBytes > 0: // a view holds them, and cannot end within an entry
 		return true
 	}
-	if w := n.cleanable.Swap(nil); w != nil && w.file.Meta.Index == a.Index() {
-		n.cleanValues(w, 0) // its first cleaning may have kept garbage, or a crash has ended it
+	if w := l.snapshots.cleanable.Swap(nil); w != nil && w.file.Meta.Index == a.Index() {
+		l.snapshots.cleanValues(w, 0) // its first cleaning may have kept garbage, or a crash has ended it
 		return true
 	}
-	n.lastingGarbageBytes = garbageBytes
+	l.lastingGarbageBytes = garbageBytes
 	return false
 }
 
 // needsViewsFiles is ApplierHooks.NeedsViewsFiles.
-func (n *Node) needsViewsFiles() bool {
-	isShort := n.isApplierPaused.Load() || n.Recent().Disk.RoomBytes() < 0
-	return isShort && n.storage.values.Files.ClosingBytes() > 0
+func (l *applyLoop) needsViewsFiles() bool {
+	isShort := l.isPaused.Load() || l.raft.recent.Load().Disk.RoomBytes() < 0
+	return isShort && l.storage.values.Files.ClosingBytes() > 0
 }
 
 // accountOfApplier returns the newest measurement with the present values. The machine learns of them only after a
 // round.
-func (n *Node) accountOfApplier(store *fsm.Store, valueBytes int64) machine.DiskAccount {
-	a := *n.measured.Load()
+func (l *applyLoop) accountOfApplier(store *fsm.Store, valueBytes int64) machine.DiskAccount {
+	a := *l.disk.measured.Load()
 	a.FreeBytes -= max(0, valueBytes-a.ValueBytes)
 	a.ValueBytes, a.DataBytes, a.ColdBytes = valueBytes, store.MemoryBytes(), store.ColdBytes()
 	a.NextSnapshotBytes = machine.EstimateSnapshot(a.DataBytes, a.ColdBytes, store.PinnedBytes(), store.KeptBytes())
@@ -367,93 +391,93 @@ const (
 
 // awaitDisk stops the applier in the middle of an entry, where the kernel would otherwise kill the node. The leader
 // prevents that for its own disk, but this one may be fuller. The node still votes.
-func (n *Node) awaitDisk() (hasWaited bool) {
-	files := n.storage.values.Files
-	if !files.IsFull() || n.applier.IsTrying() {
+func (l *applyLoop) awaitDisk() (hasWaited bool) {
+	files := l.storage.values.Files
+	if !files.IsFull() || l.applier.IsTrying() {
 		return false
 	}
-	n.waitWhileStuck(func() bool { return files.IsFull() && n.config.Heap.StillLacksRoom(0) })
+	l.waitWhileStuck(func() bool { return files.IsFull() && l.config.Heap.StillLacksRoom(0) })
 	return true
 }
 
 // waitWhileStuck also ends when a snapshot of the leader makes the entry unnecessary, see machine/stuck.go.
-func (n *Node) waitWhileStuck(isStuck func() bool) {
-	for n.noteStuck(true); isStuck(); n.noteStuck(true) {
-		if n.isStateEnding() {
-			n.workingApplier().AbandonEntry() // a load ends at its next read, see checkLoad
+func (l *applyLoop) waitWhileStuck(isStuck func() bool) {
+	for l.noteStuck(true); isStuck(); l.noteStuck(true) {
+		if l.isStateEnding() {
+			l.workingApplier().AbandonEntry() // a load ends at its next read, see checkLoad
 			return
 		}
-		if !n.sleep(maxDiskPause) {
+		if !l.life.sleep(maxDiskPause) {
 			return
 		}
 	}
 }
 
 // isStateEnding reports whether the applier will soon discard or replace its state. Only the applier calls it.
-func (n *Node) isStateEnding() bool {
-	return n.applies.contains(machine.EndsState) || n.applier.EndsStateLater()
+func (l *applyLoop) isStateEnding() bool {
+	return l.applies.contains(machine.EndsState) || l.applier.EndsStateLater()
 }
 
 // checkLoad is Loader.Check for a snapshot of the leader.
-func (n *Node) checkLoad() error {
+func (l *applyLoop) checkLoad() error {
 	switch {
-	case n.isStopping():
+	case l.life.isStopping():
 		return machine.ErrInterrupted
-	case n.wasApplierStuck && n.isStateEnding():
+	case l.wasStuck && l.isStateEnding():
 		return machine.ErrAbandoned
 	}
 	return nil
 }
 
 // notePause is called after each round of the applier.
-func (n *Node) notePause() {
-	n.isApplierPaused.Store(n.applier.IsPaused())
-	if n.applier.IsPaused() && !n.wasApplierStuck {
-		n.measureDiskSoon() // that causes the next round
+func (l *applyLoop) notePause() {
+	l.isPaused.Store(l.applier.IsPaused())
+	if l.applier.IsPaused() && !l.wasStuck {
+		l.disk.measureSoon() // that causes the next round
 	}
-	n.noteStuck(n.applier.IsPaused() && n.applier.Store().CannotSpill())
+	l.noteStuck(l.applier.IsPaused() && l.applier.Store().CannotSpill())
 }
 
 // noteStuck shows whether the applier waits for room that may never come. Its clients must not wait as long.
-func (n *Node) noteStuck(isStuck bool) {
+func (l *applyLoop) noteStuck(isStuck bool) {
 	switch {
-	case isStuck == n.wasApplierStuck:
+	case isStuck == l.wasStuck:
 	case isStuck:
-		n.Raise(machine.Problem{Name: machine.ProblemNoRoomForValues, Text: n.whyStuck(), Unready: true})
+		l.raft.post(raiseEvent{Name: machine.ProblemNoRoomForValues, Text: l.whyStuck(), Unready: true})
 	default:
-		n.Resolve(machine.ProblemNoRoomForValues)
+		l.raft.post(resolveEvent(machine.ProblemNoRoomForValues))
 	}
-	n.wasApplierStuck = isStuck
+	l.wasStuck = isStuck
 	if isStuck {
-		upMs := time.Since(n.began).Milliseconds()
-		n.applies.edit(func(queued []machine.ApplyItem) { n.applier.ExpireBatches(queued, upMs) })
+		upMs := time.Since(l.began).Milliseconds()
+		l.applies.edit(func(queued []machine.ApplyItem) { l.applier.ExpireBatches(queued, upMs) })
 	}
 }
 
-func (n *Node) whyStuck() string {
-	if n.workingApplier().RepeatsTrial() && !n.storage.values.Files.IsFull() {
+func (l *applyLoop) whyStuck() string {
+	if l.workingApplier().RepeatsTrial() && !l.storage.values.Files.IsFull() {
 		return lacksMemoryText
 	}
 	return stuckText
 }
 
 // endReaders carries out Effects.EndReaders.
-func (n *Node) endReaders() {
-	n.log.Warn("the disk is short: a backup, export, save or transfer is ended, because it holds deleted files",
-		"event", "disk", "held_bytes", n.machine.DiskAccount().HeldBytes)
-	n.wg.Go(n.storage.values.Files.EndReaders)
+func (r *raftLoop) endReaders() {
+	r.log.Warn("the disk is short: a backup, export, save or transfer is ended, because it holds deleted files",
+		"event", "disk", "held_bytes", r.machine.DiskAccount().HeldBytes)
+	r.life.wg.Go(r.values.Files.EndReaders)
 }
 
 // saveRuns carries out Effects.SaveRuns. It does not use the log writer, so that no client waits for it.
-func (n *Node) saveRuns(runs *wal.Runs) {
-	n.wg.Go(func() { n.post(runsSavedEvent(n.writeRuns(runs))) })
+func (r *raftLoop) saveRuns(runs *wal.Runs) {
+	r.life.wg.Go(func() { r.post(runsSavedEvent(r.writeRuns(runs))) })
 }
 
 // writeRuns reports whether runs is durable. On a full disk the old file stays valid.
-func (n *Node) writeRuns(runs *wal.Runs) bool {
-	err := n.config.DataDir.SaveRuns(runs)
+func (r *raftLoop) writeRuns(runs *wal.Runs) bool {
+	err := r.config.DataDir.SaveRuns(runs)
 	if err != nil && !wal.IsTransient(err) {
-		n.fence(err)
+		r.life.fence(err)
 	}
 	return err == nil
 }

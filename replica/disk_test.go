@@ -66,7 +66,7 @@ func TestTheRoomOfAReplacedSnapshotIsNotOfferedToWrites(t *testing.T) {
 	n := g.nodes[0]
 	disk.afterRemove = func() {
 		disk.free.Add(1 << 20)
-		report, _ := n.measureDisk()
+		report, _ := n.disk.measure()
 		reports <- report
 	}
 	for len(reports) == 0 {
@@ -98,12 +98,12 @@ func TestALongEntryWaitsBrieflyForARecentMeasurement(t *testing.T) {
 		age, want  time.Duration
 	}{{5 << 20, time.Second, 2 * minDiskPause}, {3 << 20, time.Second, 0}, {5 << 20, minDiskPause, 0}} {
 		synctest.Test(t, func(t *testing.T) {
-			n := &Node{config: &Config{MinFreeBytes: 128 << 20}, diskDue: make(chan struct{}, 1)}
-			n.newestReport.Store(newReportMark())
+			d := &diskWatcher{config: &Config{MinFreeBytes: 128 << 20}, due: make(chan struct{}, 1)}
+			d.newestReport.Store(newReportMark())
 			began := <-time.After(test.age)
-			n.measureDiskBefore(test.entryBytes) // the disk hangs
-			if waited := time.Since(began); waited != test.want || len(n.diskDue) > 0 != (test.want > 0) {
-				t.Errorf("%+v: it has waited %v, and asked %d times", test, waited, len(n.diskDue))
+			d.measureBefore(test.entryBytes) // the disk hangs
+			if waited := time.Since(began); waited != test.want || len(d.due) > 0 != (test.want > 0) {
+				t.Errorf("%+v: it has waited %v, and asked %d times", test, waited, len(d.due))
 			}
 		})
 	}

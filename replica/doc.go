@@ -3,22 +3,30 @@
 //
 // # The parts
 //
-//	machine   the rules, in package machine. They give each batch one honest outcome.
-//	Node      everything around the machine. A goroutine with an event for the machine takes a
-//	          turn (turn.go): it handles all waiting events, flushes the core once and starts the
-//	          effects. A turn never blocks, never uses the disk and never runs a command. These
-//	          goroutines do:
-//	  log writer  writes the log: all waiting writes in one frame, with one fsync.
-//	  applier     owns the keyspace. It applies committed entries and answers confirmed reads, in
-//	              the order in which it gets them. The event loops of clients may run it, too
-//	              (apply_loop.go).
-//	  snapshot    writes a view of the keyspace to a file.
-//	  values      writes the values that the applier has spilled (package cold).
-//	  scrubber    checks the memory slowly, part by part.
-//	  fetch       reads old entries from the log files.
-//	  feed        writes the changes of keys for programs that follow them (package changes).
+// Package machine has the rules. They give each batch one honest outcome. Node is everything around
+// the machine. It has the exported methods, and one part for each owner of state:
 //
-// So a slow disk or a slow command never delays heartbeats.
+//	raftLoop     owns the machine (turn.go). A goroutine with an event for the machine takes a
+//	             turn: it handles all waiting events, flushes the core once and starts the effects.
+//	logWriter    writes the log: all waiting writes in one frame, with one fsync (log_writer.go).
+//	applyLoop    owns the applier, and so the keyspace (apply_loop.go). It applies committed entries
+//	             and answers confirmed reads, in the order in which it gets them. The event loops of
+//	             clients may run it, too.
+//	snapshotter  writes a view of the keyspace to a file (snapshot.go).
+//	diskWatcher  measures the disk, and deletes what is not needed if room is short (disk.go).
+//	scrubber     checks the memory slowly, part by part (scrub.go).
+//
+// Each type groups its fields by what protects them. A part passes work to another one through a
+// queue, and reads the atomic fields that the other one publishes. No part has a pointer to Node.
+//
+// Some goroutines need no type here:
+//
+//	values  writes the values that the applier has spilled (package cold).
+//	fetch   reads old entries from the log files.
+//	feed    writes the changes of keys for programs that follow them (package changes).
+//
+// A turn never blocks, never uses the disk and never runs a command. So a slow disk or a slow
+// command never delays heartbeats.
 //
 // # Order
 //

@@ -9,7 +9,7 @@ import (
 )
 
 // event is an input for the machine. A turn calls handle.
-type event interface{ handle(n *Node) }
+type event interface{ handle(r *raftLoop) }
 
 // Each command causes these events, so they must not allocate memory. An interface holds a pointer
 // without an allocation. A batch is one already, and the others come from a pool.
@@ -20,22 +20,22 @@ type (
 	appliedEvent machine.Applied
 )
 
-func (e *batchEvent) handle(n *Node) { n.machine.Submit((*machine.Batch)(e)) }
+func (e *batchEvent) handle(r *raftLoop) { r.machine.Submit((*machine.Batch)(e)) }
 
-func (e *messageEvent) handle(n *Node) {
-	n.observeReceive(&e.Message)
-	n.machine.Receive(peer.Message(*e))
-	n.messageEvents.put(e)
+func (e *messageEvent) handle(r *raftLoop) {
+	r.observeReceive(&e.Message)
+	r.machine.Receive(peer.Message(*e))
+	r.messageEvents.put(e)
 }
 
-func (e *wroteEvent) handle(n *Node) {
-	n.machine.Wrote(uint64(*e))
-	n.wroteEvents.put(e)
+func (e *wroteEvent) handle(r *raftLoop) {
+	r.machine.Wrote(uint64(*e))
+	r.wroteEvents.put(e)
 }
 
-func (e *appliedEvent) handle(n *Node) {
-	n.machine.AppliedTo(machine.Applied(*e))
-	n.appliedEvents.put(e)
+func (e *appliedEvent) handle(r *raftLoop) {
+	r.machine.AppliedTo(machine.Applied(*e))
+	r.appliedEvents.put(e)
 }
 
 // pool reuses the memory of events.
@@ -112,34 +112,34 @@ type (
 	}
 )
 
-func (e linkDownEvent) handle(n *Node) {
-	n.dropRoundTrip(raft.NodeID(e))
-	n.machine.Core.PeerDown(raft.NodeID(e))
+func (e linkDownEvent) handle(r *raftLoop) {
+	r.dropRoundTrip(raft.NodeID(e))
+	r.machine.Core.PeerDown(raft.NodeID(e))
 }
 
-func (stoppingEvent) handle(n *Node)       { n.machine.IsStopping = true }
-func (e giveUpEvent) handle(n *Node)       { n.machine.GiveUp(uint64(e)) }
-func (e repliedEvent) handle(n *Node)      { n.machine.Replied(uint64(e)) }
-func (e runsSavedEvent) handle(n *Node)    { n.machine.RunsSaved(bool(e)) }
-func (snapshotWantedEvent) handle(n *Node) { n.machine.RequestSnapshot() }
-func (e statusEvent) handle(n *Node)       { e <- n.status() }
-func (e raiseEvent) handle(n *Node)        { n.machine.Raise(machine.Problem(e)) }
-func (e resolveEvent) handle(n *Node)      { n.machine.Resolve(string(e)) }
-func (e lacksRoomEvent) handle(n *Node) {
-	n.machine.LacksRoomFor(e.offer, e.fitsWithoutState, e.load)
+func (stoppingEvent) handle(r *raftLoop)       { r.machine.IsStopping = true }
+func (e giveUpEvent) handle(r *raftLoop)       { r.machine.GiveUp(uint64(e)) }
+func (e repliedEvent) handle(r *raftLoop)      { r.machine.Replied(uint64(e)) }
+func (e runsSavedEvent) handle(r *raftLoop)    { r.machine.RunsSaved(bool(e)) }
+func (snapshotWantedEvent) handle(r *raftLoop) { r.machine.RequestSnapshot() }
+func (e statusEvent) handle(r *raftLoop)       { e <- r.status() }
+func (e raiseEvent) handle(r *raftLoop)        { r.machine.Raise(machine.Problem(e)) }
+func (e resolveEvent) handle(r *raftLoop)      { r.machine.Resolve(string(e)) }
+func (e lacksRoomEvent) handle(r *raftLoop) {
+	r.machine.LacksRoomFor(e.offer, e.fitsWithoutState, e.load)
 }
-func (e diskEvent) handle(n *Node)         { n.diskSeen(machine.DiskReport(e)) }
-func (e fetchedEvent) handle(n *Node)      { n.machine.Core.Fetched(e.fetch, e.entries) }
-func (e snapshotDoneEvent) handle(n *Node) { n.machine.SnapshotDone(e.run, e.meta, e.ok) }
-func (quickSnapshotEvent) handle(n *Node)  { n.machine.RequestQuickSnapshot() }
-func (e deltaDoneEvent) handle(n *Node)    { n.machine.DeltaDone(e.run, e.meta, e.bytes) }
-func (e holdEvent) handle(n *Node)         { n.machine.HoldLog(e.reader, e.index, e.forMs) }
-func (e snapshotSentEvent) handle(n *Node) { n.machine.SnapshotSent(e.To, e.Run, e.ok) }
-func (e transferEvent) handle(n *Node)     { e.result <- n.machine.Core.TransferLeadership(e.to) }
-func (e otherClusterEvent) handle(n *Node) { n.machine.OtherCluster(e.at, e.isSuccessor) }
-func (e membershipEvent) handle(n *Node)   { n.machine.RequestMembership(e.request) }
-func (e copiedEvent) handle(n *Node)       { n.machine.Copied(e.entry) }
-func (e victimsEvent) handle(n *Node)      { n.machine.Evict(e) }
-func (e accessesEvent) handle(n *Node)     { n.machine.ReportAccesses(e) }
-func (e trialEndedEvent) handle(n *Node)   { n.machine.TrialEnded(string(e)) }
-func (w waiter) handle(n *Node)            { n.waiters = append(n.waiters, w) }
+func (e diskEvent) handle(r *raftLoop)         { r.diskSeen(machine.DiskReport(e)) }
+func (e fetchedEvent) handle(r *raftLoop)      { r.machine.Core.Fetched(e.fetch, e.entries) }
+func (e snapshotDoneEvent) handle(r *raftLoop) { r.machine.SnapshotDone(e.run, e.meta, e.ok) }
+func (quickSnapshotEvent) handle(r *raftLoop)  { r.machine.RequestQuickSnapshot() }
+func (e deltaDoneEvent) handle(r *raftLoop)    { r.machine.DeltaDone(e.run, e.meta, e.bytes) }
+func (e holdEvent) handle(r *raftLoop)         { r.machine.HoldLog(e.reader, e.index, e.forMs) }
+func (e snapshotSentEvent) handle(r *raftLoop) { r.machine.SnapshotSent(e.To, e.Run, e.ok) }
+func (e transferEvent) handle(r *raftLoop)     { e.result <- r.machine.Core.TransferLeadership(e.to) }
+func (e otherClusterEvent) handle(r *raftLoop) { r.machine.OtherCluster(e.at, e.isSuccessor) }
+func (e membershipEvent) handle(r *raftLoop)   { r.machine.RequestMembership(e.request) }
+func (e copiedEvent) handle(r *raftLoop)       { r.machine.Copied(e.entry) }
+func (e victimsEvent) handle(r *raftLoop)      { r.machine.Evict(e) }
+func (e accessesEvent) handle(r *raftLoop)     { r.machine.ReportAccesses(e) }
+func (e trialEndedEvent) handle(r *raftLoop)   { r.machine.TrialEnded(string(e)) }
+func (w waiter) handle(r *raftLoop)            { r.waiters = append(r.waiters, w) }

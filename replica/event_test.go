@@ -9,10 +9,10 @@ import (
 
 // The events that each command causes allocate nothing on their way to the machine.
 func TestFrequentEventsAllocateNothing(t *testing.T) {
-	n := &Node{inbox: newQueue[event]()}
+	n := &raftLoop{inbox: newQueue[event]()}
 	g := newGroup(t, 1, nil)
 	g.want(0, "+OK\r\n", "SET a 1")
-	n.machine = g.nodes[0].machine
+	n.machine = g.nodes[0].raft.machine
 	g.close(0) // now only this test uses the machine
 	last := n.machine.Status().Applied
 	b := batchOf("GET a")
@@ -36,14 +36,14 @@ func TestFrequentEventsAllocateNothing(t *testing.T) {
 func TestBrokenInvariantEndsTheProcess(t *testing.T) {
 	if os.Getenv("BREAK_INVARIANT") != "" {
 		defer func() { recover() }()
-		n := &Node{inbox: newQueue[event]()}
+		n := &raftLoop{life: &lifecycle{}, inbox: newQueue[event]()}
 		n.post(&batchEvent{}) // without a machine
 		return
 	}
 	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), "BREAK_INVARIANT=1")
 	out, err := cmd.CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "nil pointer") || !strings.Contains(string(out), "(*Node).turn") {
+	if err == nil || !strings.Contains(string(out), "nil pointer") || !strings.Contains(string(out), "(*raftLoop).turn") {
 		t.Errorf("%v; want a panic that names the turn:\n%s", err, out)
 	}
 }

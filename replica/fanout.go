@@ -11,7 +11,7 @@ import (
 // fanout receives the changes, messages and users that the log brings. Listener and feed are
 // optional. Only the applier's goroutine calls it.
 type fanout struct {
-	restrictsClients *atomic.Bool // of the Node
+	restrictsClients *atomic.Bool // of the applyLoop
 
 	listener Listener
 	feed     *changes.Feed

@@ -161,7 +161,7 @@ func TestInterruptedEntryIsAppliedOnceAfterARestart(t *testing.T) {
 	})
 	g.want(0, ":1\r\n", "INCR before")
 	stopped, failed := g.nodes[0], make(chan error)
-	quit <- stopped.quit
+	quit <- stopped.life.quit
 	big := "SET big " + strings.Repeat("x", 300<<10) // it fills a frame of the feed
 	go func() {
 		const script = "redis.call('incr','n')for--[[]]i=1,(5e6)do--[[]]end;redis.call('incr','n')"
@@ -169,7 +169,7 @@ func TestInterruptedEntryIsAppliedOnceAfterARestart(t *testing.T) {
 	}()
 	<-stalled
 	g.close(0)
-	if err := <-failed; err == nil || !stopped.applier.Store().WasInterrupted() {
+	if err := <-failed; err == nil || !stopped.apply.applier.Store().WasInterrupted() {
 		t.Fatalf("the entry was not interrupted: %v", err)
 	}
 

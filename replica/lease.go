@@ -24,9 +24,9 @@ func (c *Config) leaseTime() time.Duration {
 // leaseMicros returns the time for raft.Core.SetClock. It counts from when this process had the lock of
 // the data directory, so the process before it made no later promise. Without leases only the wait after
 // the start needs the time, and a clock that stops makes this wait longer.
-func (n *Node) leaseMicros() uint64 {
-	if n.config.LeaseClock == nil {
-		return uint64(n.machine.UpMicros)
+func (r *raftLoop) leaseMicros() uint64 {
+	if r.config.LeaseClock == nil {
+		return uint64(r.machine.UpMicros)
 	}
-	return uint64((n.config.LeaseClock() - n.leaseBegan).Microseconds())
+	return uint64((r.config.LeaseClock() - r.leaseBegan).Microseconds())
 }

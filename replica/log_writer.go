@@ -1,66 +1,105 @@
 package replica
 
 import (
+	"log/slog"
+	"sync/atomic"
 	"time"
 
+	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/wal"
 )
 
 // roomPause is the time between two attempts to write to a full disk.
 const roomPause = 100 * time.Millisecond
 
-// runLogWriter writes the log. Writes that arrive during an fsync share the next frame and its fsync.
+// logWriter is the goroutine that writes the log.
+type logWriter struct {
+	// These do not change after the start.
+	config    *Config
+	log       *slog.Logger
+	metrics   *metrics.Metrics
+	wal       *wal.Log
+	life      *lifecycle
+	raft      *raftLoop
+	disk      *diskWatcher
+	cleanings *atomic.Int64 // of the snapshotter
+
+	// A turn passes its work through these.
+	writes    *queue[raft.Write]
+	compactTo atomic.Uint64 // the log writer may delete the entries up to here; 0 = nothing new
+
+	// The log writer writes these, and any goroutine may read them.
+	wroteSeq atomic.Uint64 // the newest write that is in the log
+	noRoom   atomic.Bool   // the log writer waits for room
+
+	roomWanted time.Time // when the log writer last reported a full disk; only it uses this
+}
+
+func (w *logWriter) enqueue(write raft.Write) {
+	w.writes.add(write)
+	if write.MustSync { // a new commit index alone waits for the next frame
+		w.writes.wake()
+	}
+}
+
+func (w *logWriter) compactSoon(index uint64) {
+	w.compactTo.Store(index)
+	w.writes.wake()
+}
+
+// run writes the log. Writes that arrive during an fsync share the next frame and its fsync.
 // The first error stops the node, because nobody knows what is on the disk after a failed write.
-func (n *Node) runLogWriter() {
-	n.wal.AwaitRoom(n.awaitRoom)
+func (w *logWriter) run() {
+	w.wal.AwaitRoom(w.awaitRoom)
 	for last := false; !last; {
 		select {
-		case <-n.quit:
-			<-n.dead // no more writes will arrive
+		case <-w.life.quit:
+			<-w.life.dead // no more writes will arrive
 			last = true
-		case <-n.writes.ready:
+		case <-w.writes.ready:
 		}
-		if n.Err() != nil {
+		if w.life.err() != nil {
 			return
 		}
-		compactTo := n.compactTo.Load() // first, so that the writes of the same turn are in the batch
-		batch := n.writes.take()
-		err := n.writeLog(batch)
+		compactTo := w.compactTo.Load() // first, so that the writes of the same turn are in the batch
+		batch := w.writes.take()
+		err := w.writeLog(batch)
 		if err == nil {
-			err = n.wal.NoteLevel(n.recent.Load().Level)
+			err = w.wal.NoteLevel(w.raft.recent.Load().Level)
 		}
 		if err != nil {
-			n.fence(err)
+			w.life.fence(err)
 			return
 		}
-		n.noRoom.Store(false)
+		w.noRoom.Store(false)
 		clear(batch)
 		if compactTo == 0 {
 			continue
 		}
-		if err := n.cutLog(compactTo); err != nil {
-			n.fence(err)
+		if err := w.cutLog(compactTo); err != nil {
+			w.life.fence(err)
 			return
 		}
 	}
 }
 
 // cutLog deletes the segments up to an index, in another goroutine.
-func (n *Node) cutLog(index uint64) error {
-	n.cleanings.Add(1)
-	defer n.cleanings.Add(-1)
+func (w *logWriter) cutLog(index uint64) error {
+	w.cleanings.Add(1)
+	defer w.cleanings.Add(-1)
 	// If the index has changed, awaitRoom has done the work, or the next round does it.
-	if !n.compactTo.CompareAndSwap(index, 0) {
+	if !w.compactTo.CompareAndSwap(index, 0) {
 		return nil
 	}
-	if err := n.wal.Detach(index); err != nil {
+	if err := w.wal.Detach(index); err != nil {
 		return err
 	}
-	n.cleanings.Add(1)
-	n.wg.Go(func() {
-		defer n.cleanings.Add(-1)
-		if err := n.wal.RemoveDetached(); err != nil {
-			n.fence(err)
+	w.cleanings.Add(1)
+	w.life.wg.Go(func() {
+		defer w.cleanings.Add(-1)
+		if err := w.wal.RemoveDetached(); err != nil {
+			w.life.fence(err)
 		}
 	})
 	return nil
@@ -69,49 +108,49 @@ func (n *Node) cutLog(index uint64) error {
 // awaitRoom is called while the disk has no room for the next frame. The node then behaves as with
 // a slow disk: it confirms nothing and loses nothing. Room appears when old log files are deleted,
 // or when somebody deletes other files.
-func (n *Node) awaitRoom() bool {
-	if index := n.compactTo.Swap(0); index > 0 {
-		return n.wal.Compact(index) == nil
+func (w *logWriter) awaitRoom() bool {
+	if index := w.compactTo.Swap(0); index > 0 {
+		return w.wal.Compact(index) == nil
 	}
-	if !n.noRoom.Swap(true) {
-		n.measureDiskSoon()
+	if !w.noRoom.Swap(true) {
+		w.disk.measureSoon()
 	}
-	if time.Since(n.roomWanted) > time.Minute {
-		n.roomWanted = time.Now()
-		n.log.Error("the disk is full: nothing can be written until there is room",
-			"event", "disk", "dir", n.config.DataDir.Path)
+	if time.Since(w.roomWanted) > time.Minute {
+		w.roomWanted = time.Now()
+		w.log.Error("the disk is full: nothing can be written until there is room",
+			"event", "disk", "dir", w.config.DataDir.Path)
 	}
 	select {
-	case <-n.quit:
+	case <-w.life.quit:
 		return false
 	case <-time.After(roomPause):
 		return true
 	}
 }
 
-func (n *Node) writeLog(batch []raft.Write) error {
+func (w *logWriter) writeLog(batch []raft.Write) error {
 	if len(batch) == 0 {
 		return nil
 	}
 	// A new commit index alone needs no fsync. The next frame contains it, and after a crash the
 	// leader sends it again.
-	st, err := n.wal.Append(batch)
+	st, err := w.wal.Append(batch)
 	if err != nil {
 		return err
 	}
 	if st.Frames > 0 {
-		w := n.metrics.WAL
-		w.WriteSeconds.Observe(st.WriteSeconds)
-		w.FsyncSeconds.Observe(st.SyncSeconds)
-		n.config.Latency(EventWrite, seconds(st.WriteSeconds))
-		n.config.Latency(EventFsync, seconds(st.SyncSeconds))
-		w.WrittenBytes.Add(float64(st.Bytes))
+		m := w.metrics.WAL
+		m.WriteSeconds.Observe(st.WriteSeconds)
+		m.FsyncSeconds.Observe(st.SyncSeconds)
+		w.config.Latency(EventWrite, seconds(st.WriteSeconds))
+		w.config.Latency(EventFsync, seconds(st.SyncSeconds))
+		m.WrittenBytes.Add(float64(st.Bytes))
 	}
 	if st.Entries > 0 {
-		n.metrics.Raft.BatchEntries.Observe(float64(st.Entries))
+		w.metrics.Raft.BatchEntries.Observe(float64(st.Entries))
 	}
-	n.wroteSeq.Store(batch[len(batch)-1].Seq)
-	n.post(n.wroteEvents.of(wroteEvent(batch[len(batch)-1].Seq)))
+	w.wroteSeq.Store(batch[len(batch)-1].Seq)
+	w.raft.post(w.raft.wroteEvents.of(wroteEvent(batch[len(batch)-1].Seq)))
 	return nil
 }
 

@@ -15,7 +15,7 @@ const lostFilesPause = 2 * time.Second
 
 // watchFiles shows the problem if a file is missing in two searches. In one, the node may just have deleted it.
 func (n *Node) watchFiles() {
-	for before, isShown := "", false; n.sleep(lostFilesPause); {
+	for before, isShown := "", false; n.life.sleep(lostFilesPause); {
 		path := n.lostFile()
 		switch {
 		case path != "" && path == before:
@@ -33,7 +33,7 @@ func (n *Node) watchFiles() {
 // lostFile returns the path of a file that the next start needs and would not find, or "".
 func (n *Node) lostFile() string {
 	var snapshots []string
-	if newest := n.newest.Load(); newest != nil && !n.isLoading() { // a load deletes them first
+	if newest := n.snapshots.newest.Load(); newest != nil && !n.apply.isLoading() { // a load deletes them first
 		for _, f := range newest.chain {
 			snapshots = append(snapshots, f.Path)
 		}

@@ -20,7 +20,7 @@ func TestDeletedFileIsAProblemAndNoStop(t *testing.T) {
 	if err := n.TakeSnapshot(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	await.Until(t, "the cleaning has ended", func() bool { return n.cleanings.Load() == 0 })
+	await.Until(t, "the cleaning has ended", func() bool { return n.snapshots.cleanings.Load() == 0 })
 	rename := func(from, to string) {
 		if err := os.Rename(from, to); err != nil {
 			t.Fatal(err)
@@ -37,11 +37,11 @@ func TestDeletedFileIsAProblemAndNoStop(t *testing.T) {
 		if lost := n.lostFile(); lost != path {
 			t.Errorf("%q is lost, want %q", lost, path)
 		}
-		n.load.Store(&machine.SnapshotLoad{})
+		n.apply.load.Store(&machine.SnapshotLoad{})
 		if lost := n.lostFile(); (lost == "") != (pattern == "snap/*.snap") {
 			t.Errorf("%s: %q is lost during a load", pattern, lost)
 		}
-		n.load.Store(nil)
+		n.apply.load.Store(nil)
 		rename(away, path)
 	}
 	rename(path, away)

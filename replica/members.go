@@ -29,16 +29,16 @@ func member(c *raft.Configuration, id raft.NodeID) (raft.Member, bool) {
 }
 
 // others returns the members except this node.
-func (n *Node) others() []raft.Member {
-	return slices.DeleteFunc(slices.Clone(n.members.Load().config.Members), func(m raft.Member) bool {
-		return m.ID == n.config.Identity.NodeID
+func (r *raftLoop) others() []raft.Member {
+	return slices.DeleteFunc(slices.Clone(r.members.Load().config.Members), func(m raft.Member) bool {
+		return m.ID == r.config.Identity.NodeID
 	})
 }
 
 // verify decides whether a node may connect. The core decides which messages it accepts from a node
 // that is not a member.
 func (n *Node) verify(id raft.NodeID, incarnation uint64) error {
-	all := n.members.Load()
+	all := n.raft.members.Load()
 	if slices.Contains(all.removed, id) {
 		return peer.ErrRemoved
 	}
@@ -74,13 +74,13 @@ func (n *Node) TransferTo(ctx context.Context, to raft.NodeID) error {
 }
 
 func (n *Node) request(ctx context.Context, r *machine.Membership) error {
-	n.post(membershipEvent{r})
+	n.raft.post(membershipEvent{r})
 	select {
 	case err := <-r.Done():
 		return err
 	case <-ctx.Done():
 		return fmt.Errorf("%w: %w", machine.ErrUnclear, ctx.Err())
-	case <-n.dead:
+	case <-n.life.dead:
 	}
 	select {
 	case err := <-r.Done():
@@ -94,8 +94,8 @@ func (n *Node) request(ctx context.Context, r *machine.Membership) error {
 func (n *Node) Members() raft.Configuration { return n.Recent().Config }
 
 // missing returns the members without a connection to this node.
-func (n *Node) missing() (ids []raft.NodeID) {
-	for _, l := range n.transport.Peers() {
+func (r *raftLoop) missing() (ids []raft.NodeID) {
+	for _, l := range r.transport.Peers() {
 		if !l.Up {
 			ids = append(ids, l.ID)
 		}
@@ -149,10 +149,10 @@ func (n *Node) watchListed() {
 		if same, err := n.askListed(); same {
 			return
 		} else if err != nil {
-			n.fence(err)
+			n.life.fence(err)
 		}
 		select {
-		case <-n.quit:
+		case <-n.life.quit:
 			return
 		case <-time.After(250 * time.Millisecond):
 		}
@@ -169,7 +169,7 @@ func (n *Node) elsewhere() map[raft.NodeID]string {
 		addrs[m.ID] = m.PeerAddr
 	}
 	for _, m := range n.Members().Members {
-		if listed, ok := n.listed(m.ID); ok {
+		if listed, ok := n.config.listed(m.ID); ok {
 			addrs[m.ID] = listed.PeerAddr
 		}
 	}
@@ -178,10 +178,10 @@ func (n *Node) elsewhere() map[raft.NodeID]string {
 
 // listed returns the entry of a member in the settings. A node that has replaced its lost data has a
 // name such as n2.2, but the settings still call it n2.
-func (n *Node) listed(id raft.NodeID) (raft.Member, bool) {
-	m, ok := member(&n.config.Listed, id)
+func (c *Config) listed(id raft.NodeID) (raft.Member, bool) {
+	m, ok := member(&c.Listed, id)
 	if dot := strings.LastIndexByte(string(id), '.'); !ok && dot > 0 {
-		m, ok = member(&n.config.Listed, id[:dot])
+		m, ok = member(&c.Listed, id[:dot])
 	}
 	m.ID = id
 	return m, ok
@@ -190,19 +190,19 @@ func (n *Node) listed(id raft.NodeID) (raft.Member, bool) {
 // recordMoved asks the leader to record a new address of a member. This happens if the node reaches
 // the member at the address in the settings, and not at the one in the log. If the address in the
 // log has changed since the start, it is newer than the settings and stays.
-func (n *Node) recordMoved() {
-	now := n.Members()
-	for _, l := range n.transport.Peers() {
-		m, listed := n.listed(l.ID)
+func (r *raftLoop) recordMoved() {
+	now := r.recent.Load().Config
+	for _, l := range r.transport.Peers() {
+		m, listed := r.config.listed(l.ID)
 		old, known := member(&now, l.ID)
-		atStart, _ := member(&n.started, l.ID)
+		atStart, _ := member(&r.started, l.ID)
 		if !l.Up || !listed || !known || m.PeerAddr != l.Addr ||
 			old.PeerAddr == l.Addr || old.PeerAddr != atStart.PeerAddr {
 			continue
 		}
-		n.log.Info("a member has moved", "event", "members", "member", m.ID, "from", old.PeerAddr, "to", m.PeerAddr)
+		r.log.Info("a member has moved", "event", "members", "member", m.ID, "from", old.PeerAddr, "to", m.PeerAddr)
 		change := raft.MemberChange{Kind: raft.Readdress, ID: m.ID, Addr: m.Addr, PeerAddr: m.PeerAddr}
-		n.machine.RequestMembership(machine.NewMembership(change, false))
+		r.machine.RequestMembership(machine.NewMembership(change, false))
 		return // one change at a time
 	}
 }

@@ -19,67 +19,67 @@ type roundTrip struct {
 }
 
 // observeSend starts a measurement when an append leaves.
-func (n *Node) observeSend(m *raft.Message) {
+func (r *raftLoop) observeSend(m *raft.Message) {
 	if m.Type != raft.MsgAppend || len(m.Entries) == 0 {
 		return
 	}
-	p := n.roundTrips[m.To]
+	p := r.roundTrips[m.To]
 	if p == nil {
-		p = &roundTrip{seconds: n.metrics.Peer.RoundTripSeconds(string(m.To))}
-		n.roundTrips[m.To] = p
+		p = &roundTrip{seconds: r.metrics.Peer.RoundTripSeconds(string(m.To))}
+		r.roundTrips[m.To] = p
 	}
 	if p.index == 0 {
-		p.index, p.began = m.Entries[len(m.Entries)-1].Index, n.now
+		p.index, p.began = m.Entries[len(m.Entries)-1].Index, r.now
 	}
 }
 
 // observeReceive ends the measurement when the follower confirms the append.
-func (n *Node) observeReceive(m *raft.Message) {
+func (r *raftLoop) observeReceive(m *raft.Message) {
 	if m.Type != raft.MsgAppendReply {
 		return
 	}
-	p := n.roundTrips[m.From]
+	p := r.roundTrips[m.From]
 	switch {
 	case p == nil || p.index == 0:
 	case m.Reject:
 		p.index = 0
 	case m.Index >= p.index:
-		p.seconds.Observe(n.now.Sub(p.began).Seconds())
+		p.seconds.Observe(r.now.Sub(p.began).Seconds())
 		p.index = 0
 	}
 }
 
 // dropRoundTrip cancels a measurement that will get no reply.
-func (n *Node) dropRoundTrip(id raft.NodeID) {
-	if p := n.roundTrips[id]; p != nil {
+func (r *raftLoop) dropRoundTrip(id raft.NodeID) {
+	if p := r.roundTrips[id]; p != nil {
 		p.index = 0
 	}
 }
 
 // forget deletes the metrics of removed members.
-func (n *Node) forget(old, now []raft.Member) {
+func (r *raftLoop) forget(old, now []raft.Member) {
 	for _, m := range old {
 		if _, ok := member(&raft.Configuration{Members: now}, m.ID); !ok {
-			delete(n.roundTrips, m.ID)
-			n.metrics.Peer.Forget(string(m.ID))
+			delete(r.roundTrips, m.ID)
+			r.metrics.Peer.Forget(string(m.ID))
 		}
 	}
 }
 
 // observeApply records when a batch is committed or a read is confirmed.
-func (n *Node) observeApply(item machine.ApplyItem) {
-	now := machine.Micros(n.machine.UpMicros)
+func (r *raftLoop) observeApply(item machine.ApplyItem) {
+	now := machine.Micros(r.machine.UpMicros)
 	switch it := item.(type) {
 	case *machine.ApplyEntry:
 		if it.Batch != nil {
 			it.Batch.Committed = now
 		}
 	case *machine.ConfirmedReads:
-		path := n.followerReads
+		path := r.followerReads
 		if it.ByLease {
-			path = n.leaseReads
-		} else if n.machine.Leads() {
-			path = n.leaderReads
+			path = r.leaseReads
+		} else if r.machine.Leads() {
+			path = r.leaderReads
 		}
 		path.Observe(duration(now - it.Batches[0].Began).Seconds())
 	}
@@ -101,7 +101,7 @@ func (n *Node) count(b *machine.Batch) {
 	case resp.ErrorReply(failure.Refusal).Code() == "CLUSTERDOWN":
 		m.ReadIndexFailed.Inc()
 	}
-	if failure.Refusal != "" || n.recent.Load().Role == raft.Leader {
+	if failure.Refusal != "" || n.raft.recent.Load().Role == raft.Leader {
 		return
 	}
 	writes, reads := 0, 0
@@ -126,7 +126,7 @@ func (n *Node) local(b *machine.Batch) bool {
 }
 
 func (n *Node) whyFailed(f machine.Failure) string {
-	recent := n.recent.Load()
+	recent := n.raft.recent.Load()
 	switch {
 	case f.IsUncertain && recent.Term != f.Term:
 		return metrics.FailedLostLeadership

@@ -220,7 +220,7 @@ func TestStatusWhileTheApplierIsBusy(t *testing.T) {
 	g.want(0, "+OK\r\n", "SET a 1")
 	before := g.nodes[0].Status()
 	busy := make(chan machine.Applied) // no goroutine receives from it, so the applier blocks
-	g.nodes[0].applies.push(machine.StateRequest(busy))
+	g.nodes[0].apply.applies.push(machine.StateRequest(busy))
 	s := g.nodes[0].Status()
 	if s.StateHashIndex != before.StateHashIndex || s.StateHash != before.StateHash || s.Store.Keys != 1 {
 		t.Errorf("the status has hash %x at %d with %d keys, want %x at %d", s.StateHash, s.StateHashIndex, s.Store.Keys, before.StateHash, before.StateHashIndex)
@@ -244,13 +244,13 @@ func TestReplacedSnapshotIsNotNoted(t *testing.T) {
 	}
 	old := file
 	old.Meta.Index, old.Size = 0, 1
-	n.noteSnapshot(&old)
+	n.snapshots.noteSnapshot(&old)
 	if err := os.Remove(file.Path); err != nil {
 		t.Fatal(err)
 	}
 	gone := file
 	gone.Meta.Index, gone.Size = file.Meta.Index+1, 2
-	n.noteSnapshot(&gone)
+	n.snapshots.noteSnapshot(&gone)
 	if s := n.Status(); s.SnapshotBytes != file.Size {
 		t.Errorf("the status says that the newest snapshot has %d bytes, want %d", s.SnapshotBytes, file.Size)
 	}
@@ -268,25 +268,25 @@ func TestRoundTrips(t *testing.T) {
 	}
 	refusal := ack(20)
 	refusal.Reject = true
-	sends := func(m raft.Message) func(*Node) { return func(n *Node) { n.observeSend(&m) } }
-	gets := func(m raft.Message) func(*Node) { return func(n *Node) { n.observeReceive(&m) } }
+	sends := func(m raft.Message) func(*raftLoop) { return func(n *raftLoop) { n.observeSend(&m) } }
+	gets := func(m raft.Message) func(*raftLoop) { return func(n *raftLoop) { n.observeReceive(&m) } }
 	for _, tt := range []struct {
 		name  string
-		steps []func(*Node)
+		steps []func(*raftLoop)
 		want  float64
 	}{
-		{"acknowledged", []func(*Node){sends(entries(10)), gets(ack(10))}, 1},
-		{"acknowledged with a later one", []func(*Node){sends(entries(10)), sends(entries(12)), gets(ack(12)), gets(ack(12))}, 1},
-		{"one after the other", []func(*Node){sends(entries(10)), gets(ack(10)), sends(entries(12)), gets(ack(12))}, 2},
-		{"an older acknowledgement", []func(*Node){sends(entries(10)), gets(ack(9))}, 0},
-		{"nothing was sent", []func(*Node){gets(ack(10))}, 0},
-		{"an append without entries", []func(*Node){sends(raft.Message{Type: raft.MsgAppend, To: "n2"}), gets(ack(10))}, 0},
-		{"refused", []func(*Node){sends(entries(10)), gets(refusal), gets(ack(10))}, 0},
-		{"the link broke", []func(*Node){sends(entries(10)), func(n *Node) { n.dropRoundTrip("n2") }, gets(ack(10))}, 0},
-		{"another peer", []func(*Node){sends(entries(10)), gets(raft.Message{Type: raft.MsgAppendReply, From: "n3", Index: 10})}, 0},
+		{"acknowledged", []func(*raftLoop){sends(entries(10)), gets(ack(10))}, 1},
+		{"acknowledged with a later one", []func(*raftLoop){sends(entries(10)), sends(entries(12)), gets(ack(12)), gets(ack(12))}, 1},
+		{"one after the other", []func(*raftLoop){sends(entries(10)), gets(ack(10)), sends(entries(12)), gets(ack(12))}, 2},
+		{"an older acknowledgement", []func(*raftLoop){sends(entries(10)), gets(ack(9))}, 0},
+		{"nothing was sent", []func(*raftLoop){gets(ack(10))}, 0},
+		{"an append without entries", []func(*raftLoop){sends(raft.Message{Type: raft.MsgAppend, To: "n2"}), gets(ack(10))}, 0},
+		{"refused", []func(*raftLoop){sends(entries(10)), gets(refusal), gets(ack(10))}, 0},
+		{"the link broke", []func(*raftLoop){sends(entries(10)), func(n *raftLoop) { n.dropRoundTrip("n2") }, gets(ack(10))}, 0},
+		{"another peer", []func(*raftLoop){sends(entries(10)), gets(raft.Message{Type: raft.MsgAppendReply, From: "n3", Index: 10})}, 0},
 	} {
 		reg := prometheus.NewRegistry()
-		n := &Node{metrics: metrics.New(reg), roundTrips: map[raft.NodeID]*roundTrip{}, now: time.Now()}
+		n := &raftLoop{metrics: metrics.New(reg), roundTrips: map[raft.NodeID]*roundTrip{}, now: time.Now()}
 		for _, step := range tt.steps {
 			step(n)
 		}
@@ -320,7 +320,7 @@ func TestMembersThatLeftHaveNoFigures(t *testing.T) {
 	}
 
 	reg := prometheus.NewRegistry()
-	n := &Node{metrics: metrics.New(reg), roundTrips: map[raft.NodeID]*roundTrip{}, now: time.Now()}
+	n := &raftLoop{metrics: metrics.New(reg), roundTrips: map[raft.NodeID]*roundTrip{}, now: time.Now()}
 	for _, id := range []raft.NodeID{"n2", "n3"} {
 		n.observeSend(&raft.Message{Type: raft.MsgAppend, To: id, Entries: []raft.Entry{{Index: 1}}})
 		n.observeReceive(&raft.Message{Type: raft.MsgAppendReply, From: id, Index: 1})
@@ -361,7 +361,7 @@ func TestReconnectionIsNoLeaderChange(t *testing.T) {
 	leader := g.leader()
 	at := (leader + 1) % 3
 	for range 10 {
-		g.nodes[at].inbox.push(linkDownEvent(g.config.Members[leader].ID))
+		g.nodes[at].raft.inbox.push(linkDownEvent(g.config.Members[leader].ID))
 		g.want(at, "+OK\r\n", "SET a 1")
 	}
 	changes := figure(t, regs[g.config.Members[at].ID], "redoubt_raft_leader_changes_total", "")
@@ -384,7 +384,7 @@ func TestReasonOfARefusal(t *testing.T) {
 		{"", true, metrics.FailedNotLeader},
 	} {
 		n := &Node{}
-		n.recent.Store(&Status{Status: machine.Status{Status: raft.Status{Leader: test.leader}}})
+		n.raft.recent.Store(&Status{Status: machine.Status{Status: raft.Status{Leader: test.leader}}})
 		if got := n.whyFailed(machine.Failure{Refusal: resp.ErrClusterDown, WasBusy: test.busy}); got != test.want {
 			t.Errorf("leader %q, busy %v: %q, want %q", test.leader, test.busy, got, test.want)
 		}

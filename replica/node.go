@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/internal/progress"
 	"redoubt/internal/tlsconf"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -113,101 +112,33 @@ const (
 
 // Node is a running member. All methods are safe for concurrent use.
 type Node struct {
-	config  *Config
-	storage *storage
-	log     *slog.Logger
-	metrics *metrics.Metrics
-
-	turns     sync.Mutex       // held during a turn, see turn.go
-	machine   *machine.Machine // used only in a turn
-	wal       *wal.Log         // used by the log writer
-	inbox     *queue[event]
-	writes    *queue[raft.Write]
-	applies   *queue[machine.ApplyItem]
+	// These do not change after the start.
+	config    *Config
+	storage   *storage
+	log       *slog.Logger
+	metrics   *metrics.Metrics
+	began     time.Time // start of this process, for the monotonic clock
+	wal       *wal.Log  // only the log writer writes to it
 	transport *peer.Transport
-	applying  sync.Mutex       // held during a round of the applier, see apply_loop.go
-	applier   *machine.Applier // used only in such a round
-	fanout    fanout           // used by the applier
-	waiters   []waiter         // used only in a turn
-	dropped   chan struct{}    // closed to cancel the running snapshot; used by the applier
 
-	messageEvents pool[messageEvent]
-	wroteEvents   pool[wroteEvent]
-	appliedEvents pool[appliedEvent]
+	// Each part says what protects its fields.
+	life      lifecycle
+	raft      raftLoop
+	logWriter logWriter
+	apply     applyLoop
+	snapshots snapshotter
+	disk      diskWatcher
+	scrubber  scrubber
 
-	compactTo  atomic.Uint64 // the log writer may delete the entries up to here; 0 = nothing new
-	roomWanted time.Time     // when the log writer last reported a full disk
-
+	// The callers of the methods share these. progress has its own lock, and the others are atomic.
+	progress      progressWatch
 	abortedTrials abortedTrials
-	hasColdValues atomic.Bool
-	roundBegan    atomic.Int64 // of the applier, in microseconds since began; 0: no round runs
+	applierState  atomic.Pointer[machine.Applied] // the applier's newest answer to Status
+	stateQuery    atomic.Pointer[stateQuery]      // the newest one
+}
 
-	pauses         snapshotPauses
-	leader         leadership
-	logged         machine.Problems // those whose beginning is in the log
-	isImportLogged bool             // the log says that import-mode is on
-	led            leadership       // the newest known leader
-	contact        uint64           // tick of the last contact with the leader or, on the leader, with a majority
-
-	divergence   divergence
-	replay       *progress.Task // see showReplay
-	throttledFor raft.NodeID    // as in the log of the node
-	progress     progressWatch
-	ackWaiters   ackWaiters // used only in a turn
-
-	clock clock // used only in a turn
-
-	// Used only in a turn, for metrics.go:
-	now                                    time.Time     // of this turn
-	began                                  time.Time     // start of this process, for the monotonic clock
-	leaseBegan                             time.Duration // the same for Config.LeaseClock
-	roundTrips                             map[raft.NodeID]*roundTrip
-	leaderReads, followerReads, leaseReads interface{ Observe(float64) }
-
-	newest            atomic.Pointer[snapshotFiles]   // nil = no snapshot
-	savedHead         atomic.Pointer[StateHead]       // of the newest snapshot that this process has written or started with
-	recovered         uint64                          // commit index at the start
-	applierState      atomic.Pointer[machine.Applied] // the applier's newest answer to Status
-	history           atomic.Value                    // a string, see History
-	members           atomic.Pointer[membership]
-	started           raft.Configuration // the members at the start
-	recent            atomic.Pointer[Status]
-	memory            atomic.Int64
-	memoryPeak        atomic.Int64
-	memoryLimit       atomic.Int64
-	limitIsByPinned   atomic.Bool
-	restrictsClients  atomic.Bool // a client without a password may not do everything
-	showsFailure      atomic.Bool // see commandFailed
-	memoryIsFull      atomic.Bool
-	viewsHeldSince    atomic.Int64  // see ViewsHeldSince
-	disk              atomic.Uint64 // free bytes
-	diskDue           chan struct{} // see measureDiskSoon
-	newestReport      atomic.Pointer[reportMark]
-	wroteSeq          atomic.Uint64 // the newest write that is in the log
-	writingBytes      atomic.Int64  // of the snapshot that is being written
-	isCommitting      atomic.Bool   // that snapshot is complete, and replaces the older ones
-	protectsSnapshot  atomic.Bool   // see machine.Machine.ProtectsSnapshot
-	isApplierPaused   atomic.Bool
-	wasApplierStuck   bool                       // guarded by applying
-	trialHadRoom      bool                       // on the disk; guarded by applying
-	applierProgress   atomic.Uint64              // see machine.Machine.ApplierProgress
-	noRoom            atomic.Bool                // the log writer waits for room
-	installed         atomic.Uint64              // newest entry of the last snapshot that the leader has sent
-	unfinishedAfter   atomic.Uint64              // last entry of the log when the newest transfer to this node ended
-	longestEntryBytes atomic.Int64               // see holdReserve
-	stateQuery        atomic.Pointer[stateQuery] // the newest one
-	cleanings         atomic.Int64               // snapshots that run, and the deletions that follow them
-	scrubbedMs        atomic.Int64               // Unix time at which the last scrub of the memory ended; 0 = none
-
-	load      atomic.Pointer[machine.SnapshotLoad] // usually nil
-	reloading atomic.Pointer[Reload]               // the same; only the applier uses its fields
-
-	// For awaitsCleaning:
-	measured  atomic.Pointer[machine.DiskAccount]
-	cleanable atomic.Pointer[SnapshotWriter] // of the newest own snapshot; nil after the applier has used it
-	// lastingGarbageBytes is what no cleaning frees, and the error of the estimate. It is negative if keys share values.
-	lastingGarbageBytes int64 // guarded by applying
-
+// lifecycle ends the goroutines of a node. It is safe for concurrent use.
+type lifecycle struct {
 	wg      sync.WaitGroup
 	quit    chan struct{} // closed to end all goroutines
 	stop    sync.Once
@@ -251,28 +182,28 @@ func open(c Config, l *loading) (_ *Node, err error) {
 	}
 	n := newNode(&c, s, log)
 	for i := range s.loaded {
-		n.noteSnapshot(&s.loaded[i])
+		n.snapshots.noteSnapshot(&s.loaded[i])
 	}
 	if len(s.loaded) == 1 { // deltas may need values that their base does not name
-		n.cleanable.Store(s.writerOf(rec.SnapshotFile))
+		n.snapshots.cleanable.Store(s.writerOf(rec.SnapshotFile))
 	}
-	report, err := n.measureDisk()
+	report, err := n.disk.measure()
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
-	n.measured.Store(&report.DiskAccount)
-	n.history.Store(store.History())
-	n.savedHead.Store(new(HeadOf(rec.Snapshot.Index, store)))
-	n.recovered = rec.HardState.Commit
+	n.disk.measured.Store(&report.DiskAccount)
+	n.apply.history.Store(store.History())
+	n.snapshots.savedHead.Store(new(HeadOf(rec.Snapshot.Index, store)))
+	n.raft.recovered = rec.HardState.Commit
 	n.applierState.Store(&machine.Applied{Index: rec.Snapshot.Index, Hash: store.Hash(), Stats: store.Stats()})
-	n.recordMemory(store.Fullness())
-	if n.machine, err = n.newMachine(&rec, store); err != nil {
+	n.apply.recordMemory(store.Fullness())
+	if n.raft.machine, err = n.newMachine(&rec, store); err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
-	n.machine.BeginRun(runs)
-	n.publish()
-	n.unfinishedAfter.Store(n.Recent().LastIndex)
-	n.started = n.Members()
+	n.raft.machine.BeginRun(runs)
+	n.raft.publish()
+	n.disk.unfinishedAfter.Store(n.Recent().LastIndex)
+	n.raft.started = n.Members()
 	if n.listIsUnknown() {
 		if _, err := n.askListed(); err != nil {
 			return nil, errors.Join(err, log.Close())
@@ -296,21 +227,16 @@ func (c *Config) setDefaults() {
 	}
 }
 
+// newNode gives each part what it needs. The start adds the machine, the applier and the transport.
 func newNode(c *Config, s *storage, log *wal.Log) *Node {
-	n := &Node{
-		fanout:        fanout{listener: c.Listener, feed: c.Changes},
-		config:        c,
-		storage:       s,
-		log:           c.Log,
-		metrics:       c.Metrics,
-		wal:           log,
+	n := &Node{config: c, storage: s, log: c.Log, metrics: c.Metrics, began: time.Now(), wal: log}
+	n.life = lifecycle{quit: make(chan struct{}), dead: make(chan struct{})}
+	n.raft = raftLoop{
+		config: c, log: c.Log, metrics: c.Metrics, began: n.began, wal: log, values: s.values, tasks: s.tasks,
+		life: &n.life, logWriter: &n.logWriter, apply: &n.apply, snapshots: &n.snapshots, disk: &n.disk,
+		scrubber: &n.scrubber, progress: &n.progress,
+
 		inbox:         newQueue[event](),
-		writes:        newQueue[raft.Write](),
-		applies:       newQueue[machine.ApplyItem](),
-		quit:          make(chan struct{}),
-		diskDue:       make(chan struct{}, 1),
-		dead:          make(chan struct{}),
-		began:         time.Now(),
 		roundTrips:    map[raft.NodeID]*roundTrip{},
 		pauses:        snapshotPauses{last: map[raft.NodeID]time.Duration{}},
 		leaderReads:   c.Metrics.Raft.ReadIndexSeconds(metrics.ReadQuorum),
@@ -318,8 +244,31 @@ func newNode(c *Config, s *storage, log *wal.Log) *Node {
 		leaseReads:    c.Metrics.Raft.ReadIndexSeconds(metrics.ReadLease),
 		leaseBegan:    c.leaseTime(),
 	}
-	n.fanout.restrictsClients = &n.restrictsClients
-	n.newestReport.Store(newReportMark())
+	n.logWriter = logWriter{
+		config: c, log: c.Log, metrics: c.Metrics, wal: log,
+		life: &n.life, raft: &n.raft, disk: &n.disk, cleanings: &n.snapshots.cleanings,
+
+		writes: newQueue[raft.Write](),
+	}
+	n.apply = applyLoop{
+		config: c, log: c.Log, metrics: c.Metrics, began: n.began, wal: log, storage: s,
+		life: &n.life, raft: &n.raft, snapshots: &n.snapshots, disk: &n.disk,
+
+		applies: newQueue[machine.ApplyItem](),
+		fanout:  fanout{listener: c.Listener, feed: c.Changes, restrictsClients: &n.apply.restrictsClients},
+	}
+	n.snapshots = snapshotter{
+		config: c, log: c.Log, metrics: c.Metrics, values: s.values,
+		life: &n.life, raft: &n.raft, apply: &n.apply, disk: &n.disk,
+	}
+	n.disk = diskWatcher{
+		config: c, wal: log, values: s.values,
+		life: &n.life, raft: &n.raft, logWriter: &n.logWriter, apply: &n.apply, snapshots: &n.snapshots,
+
+		due: make(chan struct{}, 1),
+	}
+	n.disk.newestReport.Store(newReportMark())
+	n.scrubber = scrubber{life: &n.life, applies: n.apply.applies}
 	return n
 }
 
@@ -356,7 +305,7 @@ func (n *Node) newMachine(rec *wal.Recovered, store *fsm.Store) (*machine.Machin
 	})
 	restart := machine.Restart{SnapshotHash: store.Hash(), SuspectIndex: suspect}
 	restart.LastIndex, restart.LastTerm = rec.Last()
-	if f := n.newest.Load(); f != nil {
+	if f := n.snapshots.newest.Load(); f != nil {
 		restart.SnapshotAgeMs = max(0, time.Since(f.at).Milliseconds())
 		m.LoadedDeltas(n.storage.loaded[0].Meta.Index, DeltasOf(n.storage.loaded))
 	}
@@ -369,55 +318,57 @@ func (n *Node) newMachine(rec *wal.Recovered, store *fsm.Store) (*machine.Machin
 }
 
 func (n *Node) start(rec *wal.Recovered, store *fsm.Store) {
-	n.turns.Lock() // until everything has started
-	defer n.turns.Unlock()
+	n.raft.turns.Lock() // until everything has started
+	defer n.raft.turns.Unlock()
 	c := n.config
 	n.connect()
-	n.clock = clock{last: time.Now(), idle: 1, timer: time.NewTimer(c.Tick)}
+	n.raft.clock = clock{last: time.Now(), idle: 1, timer: time.NewTimer(c.Tick)}
 	if c.Changes != nil {
 		go c.Changes.Run() // ends with Close, after the last change
 	}
-	n.applier = n.newApplier(rec, store)
-	n.storage.values.Failed = n.fence
-	c.Heap.OnOverdraft(n.awaitDisk)
-	c.Heap.OnAsked(n.watchTrial)
-	n.wg.Go(n.runValues)
-	n.wg.Go(n.runApplier)
-	n.wg.Go(n.runLogWriter)
-	n.wg.Go(n.watchDisk)
-	n.wg.Go(n.watchFiles)
-	n.wg.Go(n.runScrubber)
-	n.wg.Go(n.run)
+	n.apply.applier = n.apply.newApplier(rec, store, n.raft.machine.Boot())
+	n.storage.values.Failed = n.life.fence
+	c.Heap.OnOverdraft(n.apply.awaitDisk)
+	c.Heap.OnAsked(n.apply.watchTrial)
+	n.life.wg.Go(n.runValues)
+	n.life.wg.Go(n.apply.run)
+	n.life.wg.Go(n.logWriter.run)
+	n.life.wg.Go(n.disk.run)
+	n.life.wg.Go(n.watchFiles)
+	n.life.wg.Go(n.scrubber.run)
+	n.life.wg.Go(n.raft.run)
 }
 
 // fence stops the node for good: it answers no client and votes no more. The process should end
 // with this error.
-func (n *Node) fence(err error) {
-	if n.failure.CompareAndSwap(nil, &err) {
-		n.stop.Do(func() { close(n.quit) })
+func (l *lifecycle) fence(err error) {
+	if l.failure.CompareAndSwap(nil, &err) {
+		l.stop.Do(func() { close(l.quit) })
 	}
 }
 
 // Err returns why the node stopped by itself. It returns nil while the node runs, and after Close.
-func (n *Node) Err() error {
-	if p := n.failure.Load(); p != nil {
+func (n *Node) Err() error { return n.life.err() }
+
+func (l *lifecycle) err() error {
+	if p := l.failure.Load(); p != nil {
 		return *p
 	}
 	return nil
 }
 
 // Done returns a channel that is closed when the node has stopped.
-func (n *Node) Done() <-chan struct{} { return n.dead }
+func (n *Node) Done() <-chan struct{} { return n.life.dead }
 
 // Close stops the node. Open batches get a reply with what is known about their outcome, and the
 // log is closed. It returns Err, or the error of closing the log.
 func (n *Node) Close() error {
-	n.stop.Do(func() { close(n.quit) })
+	n.life.stop.Do(func() { close(n.life.quit) })
 	n.transport.Close()
-	n.wg.Wait()
-	n.endReplay()
+	n.life.wg.Wait()
+	n.raft.endReplay()
 	if n.Err() == nil {
-		n.writeRuns(n.machine.RunsToSave())
+		n.raft.writeRuns(n.raft.machine.RunsToSave())
 	}
 	if n.config.Changes != nil {
 		n.config.Changes.Close()
@@ -443,10 +394,10 @@ func (n *Node) Execute(b *machine.Batch) error {
 		n.count(b)
 		return nil
 	}
-	n.measureDiskBefore(b.EntryBytes())
-	n.inbox.add((*batchEvent)(b))
+	n.disk.measureBefore(b.EntryBytes())
+	n.raft.inbox.add((*batchEvent)(b))
 	if b.Waiter == nil {
-		n.takeTurns()
+		n.raft.takeTurns()
 	}
 	if err := n.awaitAnswer(b); err != nil {
 		return err
@@ -462,11 +413,11 @@ func (n *Node) awaitAnswer(b *machine.Batch) error {
 		select {
 		case <-b.Done():
 			return nil
-		case <-n.dead:
+		case <-n.life.dead:
 		}
 	}
 	for {
-		stopped := isClosed(n.dead) // first, because the node may answer just before it stops
+		stopped := isClosed(n.life.dead) // first, because the node may answer just before it stops
 		switch {
 		case b.Answered():
 			return nil
@@ -477,8 +428,8 @@ func (n *Node) awaitAnswer(b *machine.Batch) error {
 	}
 }
 
-func (n *Node) isStopping() bool { return isClosed(n.quit) }
-func (n *Node) isLoading() bool  { return n.load.Load() != nil || n.reloading.Load() != nil }
+func (l *lifecycle) isStopping() bool { return isClosed(l.quit) }
+func (l *applyLoop) isLoading() bool  { return l.load.Load() != nil || l.reloading.Load() != nil }
 
 func isClosed(c <-chan struct{}) bool {
 	select {
@@ -492,8 +443,8 @@ func isClosed(c <-chan struct{}) bool {
 // Work handles the batches that have a Waiter: it takes a turn for all of them, and runs the applier if
 // nobody else does. So it takes as long as their commands.
 func (n *Node) Work() {
-	n.takeTurns()
-	n.applyRounds()
+	n.raft.takeTurns()
+	n.apply.applyRounds()
 }
 
 // Confirm returns when the node has applied all entries that a read with this consistency would see. It
@@ -512,26 +463,26 @@ func (n *Node) Confirm(reads machine.Consistency) error {
 }
 
 // Stopping reports that the process will end soon. The node then tells the leader that it is not ready.
-func (n *Node) Stopping() { n.post(stoppingEvent{}) }
+func (n *Node) Stopping() { n.raft.post(stoppingEvent{}) }
 
 // GiveUp reports that the client of a blocking command has disconnected. since is its Wait.Since.
 // An element that the client already got goes back.
-func (n *Node) GiveUp(since uint64) { n.post(giveUpEvent(since)) }
+func (n *Node) GiveUp(since uint64) { n.raft.post(giveUpEvent(since)) }
 
 // Replied reports that the client of a blocking command has got the reply of a Served.
-func (n *Node) Replied(since uint64) { n.post(repliedEvent(since)) }
+func (n *Node) Replied(since uint64) { n.raft.post(repliedEvent(since)) }
 
 // Transfer moves the leadership from this node to a voter, or to the best one if to is empty. It
 // waits until another node leads or ctx ends. On a follower it does nothing.
 func (n *Node) Transfer(ctx context.Context, to raft.NodeID) error {
 	result := make(chan error, 1)
-	n.post(transferEvent{to, result})
+	n.raft.post(transferEvent{to, result})
 	select {
 	case err := <-result:
 		if err != nil {
 			return fmt.Errorf("replica: transfer of leadership: %w", err)
 		}
-	case <-n.dead:
+	case <-n.life.dead:
 		return errStopped
 	}
 	self := n.config.Identity.NodeID
@@ -546,7 +497,7 @@ func (n *Node) TakeSnapshot(ctx context.Context) error {
 func (n *Node) awaitSnapshot(ctx context.Context, request event, indexOf func(*Status) uint64) error {
 	now := n.Status()
 	want := max(now.Applied, now.StateHashIndex) // the applier may be ahead of the machine
-	n.post(request)
+	n.raft.post(request)
 	hasFailed := false
 	err := n.await(ctx, func(s *Status) bool {
 		isDone := indexOf(s) >= want

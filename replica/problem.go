@@ -10,35 +10,35 @@ import (
 )
 
 // Raise is Machine.Raise for code that runs outside a turn.
-func (n *Node) Raise(p machine.Problem) { n.post(raiseEvent(p)) }
+func (n *Node) Raise(p machine.Problem) { n.raft.post(raiseEvent(p)) }
 
 // Resolve is Machine.Resolve for code that runs outside a turn.
-func (n *Node) Resolve(name string) { n.post(resolveEvent(name)) }
+func (n *Node) Resolve(name string) { n.raft.post(resolveEvent(name)) }
 
 // logProblems logs the problems that have begun or ended.
-func (n *Node) logProblems(old, now machine.Problems) {
+func (r *raftLoop) logProblems(old, now machine.Problems) {
 	for _, p := range now {
 		if !old.Has(p.Name) {
-			n.log.Warn(p.Text, "event", "problem", "problem", p.Name)
+			r.log.Warn(p.Text, "event", "problem", "problem", p.Name)
 		}
 	}
 	for _, p := range old {
 		if !now.Has(p.Name) {
-			n.log.Info("the problem has ended", "event", "problem", "problem", p.Name)
+			r.log.Info("the problem has ended", "event", "problem", "problem", p.Name)
 		}
 	}
 }
 
 // logImport logs the beginning and the end of import-mode. It leaves out those that a start repeats.
-func (n *Node) logImport(s *Status) {
-	if s.Loading != nil || s.ImportMode == n.isImportLogged {
+func (r *raftLoop) logImport(s *Status) {
+	if s.Loading != nil || s.ImportMode == r.isImportLogged {
 		return
 	}
-	n.isImportLogged = s.ImportMode
+	r.isImportLogged = s.ImportMode
 	if s.ImportMode {
-		n.log.Info("import-mode is on: no key expires or is evicted", "event", "import")
+		r.log.Info("import-mode is on: no key expires or is evicted", "event", "import")
 	} else {
-		n.log.Info("import-mode has ended: keys expire and are evicted again", "event", "import")
+		r.log.Info("import-mode has ended: keys expire and are evicted again", "event", "import")
 	}
 }
 
@@ -50,23 +50,23 @@ const ProblemCommandFailed = "command_failed"
 const failureShownFor = 10 * time.Minute
 
 // commandFailed is called during the panic of a command.
-func (n *Node) commandFailed(f fsm.Failure) {
-	if !n.showsFailure.CompareAndSwap(false, true) {
+func (l *applyLoop) commandFailed(f fsm.Failure) {
+	if !l.showsFailure.CompareAndSwap(false, true) {
 		return
 	}
-	n.log.Error("a command has failed with an internal error; please report this line", "event", "command_failed",
+	l.log.Error("a command has failed with an internal error; please report this line", "event", "command_failed",
 		"command", f.Command, "index", f.Index, "panic", fmt.Sprint(f.Cause), "stack", string(debug.Stack()))
-	n.Raise(machine.Problem{
+	l.raft.post(raiseEvent{
 		Name: ProblemCommandFailed,
 		Text: fmt.Sprintf("the command %q has failed with an internal error at index %d",
 			f.Command, f.Index),
 	})
-	n.wg.Go(func() {
+	l.life.wg.Go(func() {
 		select {
-		case <-n.quit:
+		case <-l.life.quit:
 		case <-time.After(failureShownFor):
-			n.Resolve(ProblemCommandFailed)
-			n.showsFailure.Store(false)
+			l.raft.post(resolveEvent(ProblemCommandFailed))
+			l.showsFailure.Store(false)
 		}
 	})
 }

@@ -12,7 +12,7 @@ import (
 func TestProblemIsLoggedWhenItBeginsAndEnds(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder
-	m, n := &machine.Machine{}, &Node{log: slog.New(slog.NewTextHandler(&log, nil))}
+	m, n := &machine.Machine{}, &raftLoop{log: slog.New(slog.NewTextHandler(&log, nil))}
 	a, b, newB := machine.Problem{Name: "a", Text: "one"}, machine.Problem{Name: "b", Text: "two"}, machine.Problem{Name: "b", Text: "three"}
 	for i, step := range []struct {
 		do   func()
@@ -42,7 +42,7 @@ func TestProblemIsLoggedWhenItBeginsAndEnds(t *testing.T) {
 func TestImportModeIsLoggedWhenItBeginsAndEnds(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder
-	n := &Node{log: slog.New(slog.NewTextHandler(&log, nil))}
+	n := &raftLoop{log: slog.New(slog.NewTextHandler(&log, nil))}
 	importing := machine.Status{ImportMode: true}
 	for i, step := range []struct {
 		status Status

@@ -97,7 +97,7 @@ func TestReadThatArrivesInAPauseUsesNoOldLease(t *testing.T) {
 		return g.do(leader, "GET a") == "$-1\r\n" && byLease() > 0
 	})
 	before, read := byLease(), batchOf("GET a")
-	arrive := func() { g.nodes[leader].inbox.add((*batchEvent)(read)) }
+	arrive := func() { g.nodes[leader].raft.inbox.add((*batchEvent)(read)) }
 	clocks[leader].inAPause.Store(&arrive)
 	await.Until(t, "the answer", read.Answered)
 	if byLease() > before {

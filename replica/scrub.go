@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"redoubt/fsm"
@@ -23,57 +24,67 @@ const (
 	scrubRest = 3 * time.Second
 )
 
-// runScrubber scrubs until the node stops.
-func (n *Node) runScrubber() {
-	for n.sleep(scrubRest) {
-		if n.scrub() {
-			n.scrubbedMs.Store(time.Now().UnixMilli())
+// scrubber is the goroutine that scrubs the memory.
+type scrubber struct {
+	life    *lifecycle
+	applies *queue[machine.ApplyItem] // of the applyLoop
+
+	scrubbedMs atomic.Int64 // Unix time at which the last scrub ended; 0 = none. Any goroutine may read it.
+}
+
+// run scrubs until the node stops.
+func (s *scrubber) run() {
+	for s.life.sleep(scrubRest) {
+		if s.scrub() {
+			s.scrubbedMs.Store(time.Now().UnixMilli())
 		}
 	}
 }
 
 // scrub makes one pass. It returns false if the node stops, or if a part had to give way to writes.
-func (n *Node) scrub() bool {
+func (s *scrubber) scrub() bool {
 	isComplete := true
 	for {
 		var took time.Duration
 		hasRun := make(chan bool, 1)
-		n.applies.push(machine.Scrub{MaxBytes: scrubPartBytes, Run: func(part func() error) {
+		s.applies.push(machine.Scrub{MaxBytes: scrubPartBytes, Run: func(part func() error) {
 			if part != nil {
 				began := time.Now()
 				err := part()
-				n.StopIfDamaged(err)
+				s.life.stopIfDamaged(err)
 				took, isComplete = time.Since(began), isComplete && err == nil
 			}
 			hasRun <- part != nil
 		}})
 		select {
-		case <-n.quit:
+		case <-s.life.quit:
 			return false
 		case more := <-hasRun:
 			if !more {
 				return isComplete
 			}
 		}
-		if !n.sleep(min(scrubPauseFactor*took, maxScrubPause)) {
+		if !s.life.sleep(min(scrubPauseFactor*took, maxScrubPause)) {
 			return false
 		}
 	}
 }
 
 // sleep returns false at once if the node stops.
-func (n *Node) sleep(d time.Duration) bool {
+func (l *lifecycle) sleep(d time.Duration) bool {
 	select {
-	case <-n.quit:
+	case <-l.quit:
 		return false
 	case <-time.After(d):
-		return !isClosed(n.quit)
+		return !isClosed(l.quit)
 	}
 }
 
 // StopIfDamaged stops the node if err is an fsm.ErrDamaged. Whoever reads a whole view calls it.
-func (n *Node) StopIfDamaged(err error) {
+func (n *Node) StopIfDamaged(err error) { n.life.stopIfDamaged(err) }
+
+func (l *lifecycle) stopIfDamaged(err error) {
 	if errors.Is(err, fsm.ErrDamaged) {
-		n.fence(fmt.Errorf("%w; test the memory of this machine; a restart loads the data from the disk", err))
+		l.fence(fmt.Errorf("%w; test the memory of this machine; a restart loads the data from the disk", err))
 	}
 }

@@ -2,15 +2,18 @@ package replica
 
 import (
 	"errors"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/replica/valuefile"
@@ -22,74 +25,99 @@ const snapshotPieceBytes = 256 << 10
 
 var errSnapshotDropped = errors.New("replica: snapshot given up")
 
+// snapshotter writes the snapshots of a node, and knows the newest one.
+type snapshotter struct {
+	// These do not change after the start.
+	config  *Config
+	log     *slog.Logger
+	metrics *metrics.Metrics
+	values  *cold.Store
+	life    *lifecycle
+	raft    *raftLoop
+	apply   *applyLoop
+	disk    *diskWatcher
+
+	// Any goroutine may use these.
+	newest    atomic.Pointer[snapshotFiles]  // nil = no snapshot
+	savedHead atomic.Pointer[StateHead]      // of the newest snapshot that this process has written or started with
+	cleanable atomic.Pointer[SnapshotWriter] // of the newest own snapshot; nil after awaitsCleaning has used it
+	cleanings atomic.Int64                   // snapshots that run, and the deletions that follow them
+
+	// The goroutine of a snapshot writes these, and any goroutine may read them.
+	writingBytes atomic.Int64 // of the snapshot that is being written
+	isCommitting atomic.Bool  // that snapshot is complete, and replaces the older ones
+
+	dropped chan struct{} // closed to cancel the running snapshot; guarded by applyLoop.applying
+}
+
 // startSnapshot writes a snapshot file in another goroutine.
-func (n *Node) startSnapshot(job machine.SnapshotJob) {
+func (s *snapshotter) startSnapshot(job machine.SnapshotJob) {
 	run, meta, view := job.Run, job.Meta, job.View
 	if !job.IsHead {
-		n.fanout.reached(meta.Index)
+		s.apply.fanout.reached(meta.Index)
 	}
 	dropped := make(chan struct{})
-	n.dropped = dropped
-	w := NewSnapshotWriter(n.config.DataDir, n.storage.values.Files, job)
+	s.dropped = dropped
+	w := NewSnapshotWriter(s.config.DataDir, s.values.Files, job)
 	head := HeadOf(meta.Index, view)
-	n.cleanings.Add(1)
-	n.wg.Go(func() {
-		defer n.cleanings.Add(-1)
+	s.cleanings.Add(1)
+	s.life.wg.Go(func() {
+		defer s.cleanings.Add(-1)
 		began := time.Now()
-		file, err := n.writeSnapshot(w, meta, dropped)
-		n.writingBytes.Store(0)
-		n.isCommitting.Store(false)
+		file, err := s.writeSnapshot(w, meta, dropped)
+		s.writingBytes.Store(0)
+		s.isCommitting.Store(false)
 		if !errors.Is(err, errSnapshotDropped) {
-			n.metrics.Snapshot.Observe(metrics.SnapshotCreate, time.Since(began).Seconds(), err)
+			s.metrics.Snapshot.Observe(metrics.SnapshotCreate, time.Since(began).Seconds(), err)
 		}
-		n.applies.push(machine.EndView(view))
+		s.apply.applies.push(machine.EndView(view))
 		roomMade := false
 		switch {
 		case err == nil:
-			n.log.Info("snapshot written", "event", "snapshot", "index", meta.Index, "term", meta.Term,
+			s.log.Info("snapshot written", "event", "snapshot", "index", meta.Index, "term", meta.Term,
 				"bytes", file.Size, "delta", file.IsDelta(), "seconds", time.Since(began).Seconds())
-			n.noteSnapshot(&file)
+			s.noteSnapshot(&file)
 			if file.IsDelta() {
-				n.post(deltaDoneEvent{run, meta, file.Size})
+				s.raft.post(deltaDoneEvent{run, meta, file.Size})
 				return
 			}
 			if !job.IsHead {
-				n.savedHead.Store(&head)
-				n.cleanable.Store(w)
-				n.cleanValues(w, n.keptGarbageBytes())
+				s.savedHead.Store(&head)
+				s.cleanable.Store(w)
+				s.cleanValues(w, s.keptGarbageBytes())
 			}
 		case errors.Is(err, errSnapshotDropped):
 		case wal.IsTransient(err):
 			// The log is not affected, and space may become free.
-			n.log.Error("snapshot not written", "event", "snapshot", "index", meta.Index, "err", err)
-			roomMade = wal.IsFull(err) && !errors.Is(err, errDoesNotFit) && n.releaseBallast()
+			s.log.Error("snapshot not written", "event", "snapshot", "index", meta.Index, "err", err)
+			roomMade = wal.IsFull(err) && !errors.Is(err, errDoesNotFit) && s.disk.releaseBallast()
 		default:
-			n.StopIfDamaged(err)
-			n.fence(err)
+			s.life.stopIfDamaged(err)
+			s.life.fence(err)
 		}
 		if roomMade { // first, so that TakeSnapshot waits for the second attempt
-			n.post(snapshotWantedEvent{})
+			s.raft.post(snapshotWantedEvent{})
 		}
-		n.post(snapshotDoneEvent{run, meta, err == nil})
+		s.raft.post(snapshotDoneEvent{run, meta, err == nil})
 	})
 }
 
 // releaseBallast deletes the reserve file. It reports whether there was one.
-func (n *Node) releaseBallast() bool {
-	had := n.config.DataDir.HasBallast()
-	if err := n.config.DataDir.ReleaseBallast(); err != nil {
-		n.fence(err)
+func (d *diskWatcher) releaseBallast() bool {
+	had := d.config.DataDir.HasBallast()
+	if err := d.config.DataDir.ReleaseBallast(); err != nil {
+		d.life.fence(err)
 		return false
 	}
 	return had
 }
 
-func (n *Node) writeSnapshot(
+func (s *snapshotter) writeSnapshot(
 	w *SnapshotWriter, meta raft.SnapshotMeta, dropped <-chan struct{},
 ) (wal.SnapshotFile, error) {
-	letGo := n.config.Heap.BeginSnapshot()
+	letGo := s.config.Heap.BeginSnapshot()
 	defer letGo()
-	if err := w.Create(meta, rand.Uint64(), n.newestSnapshot(), n.config.MinFreeBytes); err != nil {
+	if err := w.Create(meta, rand.Uint64(), s.newestSnapshot(), s.config.MinFreeBytes); err != nil {
 		return wal.SnapshotFile{}, err
 	}
 	for last := false; !last; {
@@ -98,15 +126,15 @@ func (n *Node) writeSnapshot(
 			last, err = w.WritePiece(snapshotPieceBytes)
 		}
 		if err != nil {
-			_ = n.fenceUnlessTransient(w.Abort()) // only a start would delete the file
+			_ = s.life.fenceUnlessTransient(w.Abort()) // only a start would delete the file
 			return wal.SnapshotFile{}, err
 		}
-		n.writingBytes.Add(w.pieceBytes())
-		n.config.Heap.SnapshotWrote(w.pieceBytes())
+		s.writingBytes.Add(w.pieceBytes())
+		s.config.Heap.SnapshotWrote(w.pieceBytes())
 	}
 	letGo()
-	n.fanout.keep() // the next start may begin with this snapshot
-	n.isCommitting.Store(true)
+	s.apply.fanout.keep() // the next start may begin with this snapshot
+	s.isCommitting.Store(true)
 	return w.Commit()
 }
 
@@ -130,25 +158,25 @@ type snapshotFiles struct {
 
 // noteSnapshot records the newest snapshot file. It is safe for concurrent use. Files may come in any order, but a
 // delta after the one that it follows.
-func (n *Node) noteSnapshot(f *wal.SnapshotFile) {
+func (s *snapshotter) noteSnapshot(f *wal.SnapshotFile) {
 	info, err := os.Stat(f.Path)
 	if err != nil {
 		return // a newer file has replaced it
 	}
 	for {
-		old, now := n.newest.Load(), &snapshotFiles{wal.Chain{*f}, info.ModTime()}
+		old, now := s.newest.Load(), &snapshotFiles{wal.Chain{*f}, info.ModTime()}
 		if old != nil && f.IsDelta() {
 			now.chain = slices.Concat(old.chain, now.chain)
 		}
-		if old != nil && old.chain.Last().Meta.Index > f.Meta.Index || n.newest.CompareAndSwap(old, now) {
+		if old != nil && old.chain.Last().Meta.Index > f.Meta.Index || s.newest.CompareAndSwap(old, now) {
 			return
 		}
 	}
 }
 
 // newestSnapshot returns the index of the newest full snapshot, or 0.
-func (n *Node) newestSnapshot() uint64 {
-	if f := n.newest.Load(); f != nil {
+func (s *snapshotter) newestSnapshot() uint64 {
+	if f := s.newest.Load(); f != nil {
 		return f.chain[0].Meta.Index
 	}
 	return 0
@@ -191,37 +219,37 @@ func SnapshotToSend(
 
 // sendSnapshot sends the newest snapshot file to a follower. After a failure the machine is
 // informed when the pause is over, because it starts the next attempt immediately.
-func (n *Node) sendSnapshot(send machine.SnapshotSend) {
+func (r *raftLoop) sendSnapshot(send machine.SnapshotSend) {
 	to, began := send.To, time.Now()
 	done := func(err error) {
 		if !errors.Is(err, peer.ErrGivenUp) {
-			n.metrics.Snapshot.Observe(metrics.SnapshotSend, time.Since(began).Seconds(), err)
+			r.metrics.Snapshot.Observe(metrics.SnapshotSend, time.Since(began).Seconds(), err)
 		}
-		tell := func() { n.post(snapshotSentEvent{send, err == nil}) }
-		if pause := n.pauses.after(to, err == nil); pause > 0 {
+		tell := func() { r.post(snapshotSentEvent{send, err == nil}) }
+		if pause := r.pauses.after(to, err == nil); pause > 0 {
 			time.AfterFunc(pause, tell)
 			return
 		}
 		tell()
 	}
-	core := n.machine.Core
+	core := r.machine.Core
 	_, term := core.Leader()
 	msg := raft.Message{
 		Type: raft.MsgSnapshot, From: core.ID(), To: to, Term: term,
-		Incarnation: n.config.Identity.Incarnation,
+		Incarnation: r.config.Identity.Incarnation,
 	}
-	n.wg.Go(func() {
-		out, err := SnapshotToSend(n.storage.values.Files, send, n.isStopping)
+	r.life.wg.Go(func() {
+		out, err := SnapshotToSend(r.values.Files, send, r.life.isStopping)
 		switch {
 		case wal.IsTransient(err):
-			n.log.Warn("snapshot not sent", "event", "snapshot", "peer", to, "err", err)
+			r.log.Warn("snapshot not sent", "event", "snapshot", "peer", to, "err", err)
 			done(err)
 		case err != nil:
-			n.fence(err)
+			r.life.fence(err)
 			done(err)
 		default:
 			msg.Snapshot = &out.Snapshot.Meta
-			n.transport.SendSnapshot(msg, out, func(err error) {
+			r.transport.SendSnapshot(msg, out, func(err error) {
 				out.Close()
 				done(err)
 			})

@@ -139,7 +139,7 @@ func TestNodeContinuesWithoutASnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		disk.full.Store(&trouble)
-		n.inbox.push(snapshotWantedEvent{})
+		n.raft.inbox.push(snapshotWantedEvent{})
 		await.Until(t, "the snapshot has failed", func() bool { return disk.tries.Load() > 0 && !n.Status().SnapshotRunning })
 		g.want(0, "+OK\r\n", "SET a 2")
 		if tries := disk.tries.Load(); tries != 1 || n.Err() != nil {
@@ -248,8 +248,8 @@ func TestDroppedSnapshotIsNoFailure(t *testing.T) {
 	g.want(0, "+OK\r\n", "SET a 1")
 	n := g.nodes[0]
 	begin := machine.BeginSnapshot{Run: 1 << 40, Meta: raft.SnapshotMeta{Index: 1, Term: 1, Config: g.config}}
-	n.startSnapshot(machine.SnapshotJob{BeginSnapshot: begin, View: fsm.New(fsm.Config{}).View()})
-	close(n.dropped) // as the applier does
+	n.snapshots.startSnapshot(machine.SnapshotJob{BeginSnapshot: begin, View: fsm.New(fsm.Config{}).View()})
+	close(n.snapshots.dropped) // as the applier does
 	g.close(0)
 	if got := figure(t, regs["n1"], "redoubt_raft_snapshots_total", "create error"); got != 0 {
 		t.Errorf("%v failures are counted", got)

@@ -47,83 +47,83 @@ type Status struct {
 // are set.
 func (s *Status) Opened() bool { return s.ClusterID != "" }
 
-func (n *Node) status() Status {
+func (r *raftLoop) status() Status {
 	s := Status{
-		Status:          n.machine.Status(),
-		ClusterID:       n.config.Identity.ClusterID,
-		Incarnation:     n.config.Identity.Incarnation,
-		MemoryPeakBytes: n.memoryPeak.Load(),
-		ContactTicks:    n.machine.Ticks() - n.contact,
-		DiskFree:        n.disk.Load(),
+		Status:          r.machine.Status(),
+		ClusterID:       r.config.Identity.ClusterID,
+		Incarnation:     r.config.Identity.Incarnation,
+		MemoryPeakBytes: r.apply.memoryPeak.Load(),
+		ContactTicks:    r.machine.Ticks() - r.contact,
+		DiskFree:        r.diskFree.Load(),
 	}
-	if f := n.newest.Load(); f != nil {
+	if f := r.snapshots.newest.Load(); f != nil {
 		s.LastSnapshot, s.SnapshotBytes = f.at, f.chain.Bytes()
 	}
-	if ms := n.scrubbedMs.Load(); ms > 0 {
+	if ms := r.scrubber.scrubbedMs.Load(); ms > 0 {
 		s.LastScrub = time.UnixMilli(ms)
 	}
-	if n.transport != nil && n.config.ClusterAddr != "" {
-		s.ClusterAddrs = n.transport.ClusterAddrs()
+	if r.transport != nil && r.config.ClusterAddr != "" {
+		s.ClusterAddrs = r.transport.ClusterAddrs()
 	}
-	if n.machine.LacksState() {
-		s.Loading = &Loading{Task: "waits for a snapshot of the leader", Since: n.began}
-	} else if s.Applied < n.recovered {
-		s.Loading = &Loading{Task: "applies its log", Since: n.began}
+	if r.machine.LacksState() {
+		s.Loading = &Loading{Task: "waits for a snapshot of the leader", Since: r.began}
+	} else if s.Applied < r.recovered {
+		s.Loading = &Loading{Task: "applies its log", Since: r.began}
 	}
 	return s
 }
 
 // publish updates the status for other goroutines, and reacts to a change of the members.
-func (n *Node) publish() {
-	s := n.status()
-	n.recent.Store(&s)
-	n.logProblems(n.logged, s.Problems)
-	n.logged = s.Problems
-	n.logImport(&s)
-	n.logThrottle(&s)
-	n.showReplay(&s)
-	now := &membership{s.Config, n.machine.Core.Tombstones()}
-	old := n.members.Load()
+func (r *raftLoop) publish() {
+	s := r.status()
+	r.recent.Store(&s)
+	r.logProblems(r.logged, s.Problems)
+	r.logged = s.Problems
+	r.logImport(&s)
+	r.logThrottle(&s)
+	r.showReplay(&s)
+	now := &membership{s.Config, r.machine.Core.Tombstones()}
+	old := r.members.Load()
 	if old != nil && slices.Equal(old.config.Members, now.config.Members) && slices.Equal(old.removed, now.removed) {
 		return
 	}
-	n.members.Store(now)
+	r.members.Store(now)
 	if old != nil {
-		n.forget(old.config.Members, now.config.Members)
+		r.forget(old.config.Members, now.config.Members)
 	}
-	if n.transport != nil {
-		n.transport.SetMembers(n.others())
+	if r.transport != nil {
+		r.transport.SetMembers(r.others())
 	}
 }
 
 // fenceIfRefused stops the node if it was removed or replaced.
-func (n *Node) fenceIfRefused() {
-	switch s := n.recent.Load(); {
+func (r *raftLoop) fenceIfRefused() {
+	switch s := r.recent.Load(); {
 	case s.Removed:
-		n.fence(ErrRemoved)
+		r.life.fence(ErrRemoved)
 	case s.Replaced:
-		n.fence(errReplaced)
-	case n.machine.Refusal() != nil:
-		n.fence(n.machine.Refusal())
+		r.life.fence(errReplaced)
+	case r.machine.Refusal() != nil:
+		r.life.fence(r.machine.Refusal())
 	}
 }
 
 // Recent returns the status as of the last tick. It costs nothing.
-func (n *Node) Recent() *Status { return n.recent.Load() }
+func (n *Node) Recent() *Status { return n.raft.recent.Load() }
 
 // History returns the history id of the state, see fsm.Store.History.
-func (n *Node) History() string { return n.history.Load().(string) }
+func (n *Node) History() string { return n.apply.history.Load().(string) }
 
 // Fullness includes every write that was answered. It does not wait for the applier.
 func (n *Node) Fullness() fsm.Fullness {
 	return fsm.Fullness{
-		UsedBytes: n.memory.Load(), LimitBytes: n.memoryLimit.Load(),
-		IsByPinned: n.limitIsByPinned.Load(), IsFull: n.memoryIsFull.Load(),
+		UsedBytes: n.apply.memory.Load(), LimitBytes: n.apply.memoryLimit.Load(),
+		IsByPinned: n.apply.limitIsByPinned.Load(), IsFull: n.apply.memoryIsFull.Load(),
 	}
 }
 
 // MemoryIsFull reports whether commands that need memory should be refused.
-func (n *Node) MemoryIsFull() bool { return n.memoryIsFull.Load() }
+func (n *Node) MemoryIsFull() bool { return n.apply.memoryIsFull.Load() }
 
 // applierTimeout is how long Status waits for the applier, which may load a snapshot or run a long
 // command. Afterwards it returns older values, because operators need the status above all when a
@@ -133,12 +133,12 @@ const applierTimeout = 2 * time.Second
 // Status returns the current status. It includes everything that was answered before the call,
 // unless the applier is busy for too long.
 func (n *Node) Status() Status {
-	s := *n.recent.Load()
+	s := *n.raft.recent.Load()
 	fromTurn := make(chan Status, 1)
-	n.post(statusEvent(fromTurn))
+	n.raft.post(statusEvent(fromTurn))
 	select {
 	case s = <-fromTurn:
-	case <-n.dead:
+	case <-n.life.dead:
 	}
 	switch {
 	case s.Loading != nil: // the applier is busy
@@ -163,7 +163,7 @@ func (n *Node) askApplier(patience time.Duration) {
 		close(q.stored)
 	case <-q.stored:
 	case <-time.After(patience):
-	case <-n.dead:
+	case <-n.life.dead:
 	}
 }
 
@@ -176,11 +176,11 @@ type stateQuery struct {
 // queueStateQuery returns the query that waits already, if there is one. A blocked applier would otherwise keep the
 // queries of all callers that have given up.
 func (n *Node) queueStateQuery() *stateQuery {
-	if q := n.stateQuery.Load(); q != nil && n.isQueued(machine.StateRequest(q.answer)) {
+	if q := n.stateQuery.Load(); q != nil && n.apply.isQueued(machine.StateRequest(q.answer)) {
 		return q
 	}
 	q := &stateQuery{make(chan machine.Applied, 1), make(chan struct{})}
-	n.applies.push(machine.StateRequest(q.answer))
+	n.apply.applies.push(machine.StateRequest(q.answer))
 	n.stateQuery.Store(q)
 	return q
 }
@@ -188,13 +188,13 @@ func (n *Node) queueStateQuery() *stateQuery {
 // await waits until ok returns true for the status.
 func (n *Node) await(ctx context.Context, ok func(*Status) bool) error {
 	done := make(chan struct{})
-	n.post(waiter{ctx, ok, done})
+	n.raft.post(waiter{ctx, ok, done})
 	select {
 	case <-done:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-n.dead:
+	case <-n.life.dead:
 		return errStopped
 	}
 }
@@ -206,12 +206,12 @@ type waiter struct {
 	done chan struct{}
 }
 
-func (n *Node) wakeWaiters() {
-	if len(n.waiters) == 0 {
+func (r *raftLoop) wakeWaiters() {
+	if len(r.waiters) == 0 {
 		return
 	}
-	s := n.status()
-	n.waiters = slices.DeleteFunc(n.waiters, func(w waiter) bool {
+	s := r.status()
+	r.waiters = slices.DeleteFunc(r.waiters, func(w waiter) bool {
 		if w.ctx.Err() != nil {
 			return true
 		}

@@ -7,14 +7,14 @@ import (
 )
 
 func TestRequestsDoNotPileUpBeforeABlockedApplier(t *testing.T) {
-	n := &Node{applies: newQueue[machine.ApplyItem]()}
-	n.applies.add(machine.LookAhead{}) // its type is not comparable
+	n := &Node{apply: applyLoop{applies: newQueue[machine.ApplyItem]()}}
+	n.apply.applies.add(machine.LookAhead{}) // its type is not comparable
 	for round := range 2 {
 		for range 100 {
 			n.askApplier(0)
-			n.spillSoon()
+			n.apply.spillSoon()
 		}
-		if items := n.applies.take(); len(items) != 3-round {
+		if items := n.apply.applies.take(); len(items) != 3-round {
 			t.Errorf("round %d has %d items", round, len(items))
 		}
 	}

@@ -197,7 +197,7 @@ func (g *group) copyOf(i int) wal.Dir {
 	}
 	original := g.nodes[i]
 	g.close(i)
-	copied := original.machine.Version()
+	copied := original.raft.machine.Version()
 	old := newDir(g.t)
 	if err := os.CopyFS(old.Path, os.DirFS(g.dirs[i].Path)); err != nil {
 		g.t.Fatal(err)
@@ -205,9 +205,9 @@ func (g *group) copyOf(i int) wal.Dir {
 	g.open(i)
 	for j, n := range g.nodes {
 		await.Until(g.t, "the second start is known", func() bool {
-			n.turns.Lock()
-			defer n.turns.Unlock()
-			return j == i || n.machine.RunsToSave().Seen[uint64(i+1)].Run > copied.Run
+			n.raft.turns.Lock()
+			defer n.raft.turns.Unlock()
+			return j == i || n.raft.machine.RunsToSave().Seen[uint64(i+1)].Run > copied.Run
 		})
 	}
 	return old

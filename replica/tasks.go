@@ -22,37 +22,37 @@ func (s *storage) useTasks(tasks *progress.Tracker) {
 const minReplayBytes = 16 << 20
 
 // showReplay has a task while the applier is far behind. Its rate is that at which the backlog shrinks.
-func (n *Node) showReplay(s *Status) {
-	leftBytes := int64(n.machine.Core.UnappliedBytes())
-	if s.CaughtUp || s.Applied < s.SnapshotIndex || n.machine.LacksState() {
+func (r *raftLoop) showReplay(s *Status) {
+	leftBytes := int64(r.machine.Core.UnappliedBytes())
+	if s.CaughtUp || s.Applied < s.SnapshotIndex || r.machine.LacksState() {
 		leftBytes = 0
 	}
-	if n.replay != nil && (leftBytes == 0 || leftBytes > n.replay.Report().TotalBytes) {
-		n.endReplay()
+	if r.replay != nil && (leftBytes == 0 || leftBytes > r.replay.Report().TotalBytes) {
+		r.endReplay()
 	}
-	if n.replay != nil {
-		n.replay.Set(n.replay.Report().TotalBytes - leftBytes)
+	if r.replay != nil {
+		r.replay.Set(r.replay.Report().TotalBytes - leftBytes)
 	} else if leftBytes >= minReplayBytes {
-		n.replay = n.storage.tasks.Begin(progress.Report{Task: TaskReplay, TotalBytes: leftBytes})
+		r.replay = r.tasks.Begin(progress.Report{Task: TaskReplay, TotalBytes: leftBytes})
 	}
 }
 
-func (n *Node) endReplay() {
-	if n.replay != nil {
-		n.replay.End()
-		n.replay = nil
+func (r *raftLoop) endReplay() {
+	if r.replay != nil {
+		r.replay.End()
+		r.replay = nil
 	}
 }
 
-func (n *Node) logThrottle(s *Status) {
+func (r *raftLoop) logThrottle(s *Status) {
 	switch s.ThrottledFor {
-	case n.throttledFor:
+	case r.throttledFor:
 	case "":
-		n.log.Info("writes are no longer throttled", "event", "snapshot", "peer", n.throttledFor)
+		r.log.Info("writes are no longer throttled", "event", "snapshot", "peer", r.throttledFor)
 	default:
-		n.log.Info("writes are throttled, so that a member catches up", "event", "snapshot", "peer", s.ThrottledFor)
+		r.log.Info("writes are throttled, so that a member catches up", "event", "snapshot", "peer", s.ThrottledFor)
 	}
-	n.throttledFor = s.ThrottledFor
+	r.throttledFor = s.ThrottledFor
 }
 
 // Tasks returns what the status shows as in progress.

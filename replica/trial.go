@@ -25,32 +25,34 @@ import (
 const reloadPause = 10 * time.Millisecond
 
 // watchTrial is called when the applier has asked for memory.
-func (n *Node) watchTrial(bytes int, fits bool) {
-	if n.applier.IsInEntry() {
-		n.applierProgress.Add(1)
+func (l *applyLoop) watchTrial(bytes int, fits bool) {
+	if l.applier.IsInEntry() {
+		l.progress.Add(1)
 	}
 	switch {
-	case n.applier.IsTrying():
-		n.failTrialIfShort(fits)
-	case n.workingApplier().RepeatsTrial() && !fits && n.Recent().Role != raft.Leader:
-		n.waitWhileStuck(func() bool { return n.Recent().Role != raft.Leader && n.config.Heap.StillLacksRoom(bytes) })
+	case l.applier.IsTrying():
+		l.failTrialIfShort(fits)
+	case l.workingApplier().RepeatsTrial() && !fits && l.raft.recent.Load().Role != raft.Leader:
+		l.waitWhileStuck(func() bool {
+			return l.raft.recent.Load().Role != raft.Leader && l.config.Heap.StillLacksRoom(bytes)
+		})
 	}
 }
 
-func (n *Node) failTrialIfShort(fits bool) {
-	switch isFull := n.storage.values.Files.IsFull(); {
-	case isFull && (n.trialHadRoom || !fits): // a deletion on a short disk may go on in memory
-		n.applier.FailTrial(resp.ErrNoDiskInTrial)
+func (l *applyLoop) failTrialIfShort(fits bool) {
+	switch isFull := l.storage.values.Files.IsFull(); {
+	case isFull && (l.trialHadRoom || !fits): // a deletion on a short disk may go on in memory
+		l.applier.FailTrial(resp.ErrNoDiskInTrial)
 	case !fits:
-		n.applier.FailTrial(resp.ErrNoMemoryInTrial)
+		l.applier.FailTrial(resp.ErrNoMemoryInTrial)
 	}
 }
 
 // beginTrial is ApplierHooks.Trying.
-func (n *Node) beginTrial() { n.trialHadRoom = !n.Recent().DiskFull }
+func (l *applyLoop) beginTrial() { l.trialHadRoom = !l.raft.recent.Load().DiskFull }
 
 // endTrial is ApplierHooks.Tried.
-func (n *Node) endTrial(errText string) {
+func (l *applyLoop) endTrial(errText string) {
 	result := metrics.TrialOverLimit
 	switch errText {
 	case "":
@@ -59,10 +61,10 @@ func (n *Node) endTrial(errText string) {
 		result = metrics.TrialNoRoom
 	}
 	if result == metrics.TrialNoRoom || errText == resp.ErrTooSlowInTrial {
-		n.log.Warn("a large command was refused in its trial", "event", "trial", "err", errText)
+		l.log.Warn("a large command was refused in its trial", "event", "trial", "err", errText)
 	}
-	n.metrics.Raft.Trials(result).Inc()
-	n.post(trialEndedEvent(errText))
+	l.metrics.Raft.Trials(result).Inc()
+	l.raft.post(trialEndedEvent(errText))
 }
 
 // abortedTrials has the first watched keys of large transactions that WATCH has aborted. The writes that wait behind a
@@ -99,40 +101,40 @@ func (a *abortedTrials) note(commands []fsm.Command, reply []byte) {
 }
 
 // reload is ApplierHooks.Reload.
-func (n *Node) reload(index uint64) (*fsm.Store, error) {
+func (l *applyLoop) reload(index uint64) (*fsm.Store, error) {
 	began := time.Now()
-	r := &Reload{Loader: n.storage.loader(), Entries: n.entriesToReload}
-	r.Check, r.Hooks = n.checkLoad, machine.ApplierHooks{Failed: func(fsm.Failure) {}, IsStopping: n.isStopping}
-	n.reloading.Store(r)
-	defer n.reloading.Store(nil)
-	n.measureDiskSoon()          // that lowers the reserve
-	for n.cleanings.Load() > 0 { // a snapshot may still become the newest one
-		if !n.sleep(reloadPause) {
+	r := &Reload{Loader: l.storage.loader(), Entries: l.entriesToReload}
+	r.Check, r.Hooks = l.checkLoad, machine.ApplierHooks{Failed: func(fsm.Failure) {}, IsStopping: l.life.isStopping}
+	l.reloading.Store(r)
+	defer l.reloading.Store(nil)
+	l.disk.measureSoon()                   // that lowers the reserve
+	for l.snapshots.cleanings.Load() > 0 { // a snapshot may still become the newest one
+		if !l.life.sleep(reloadPause) {
 			return nil, machine.ErrInterrupted
 		}
 	}
-	if f := n.newest.Load(); f != nil {
+	if f := l.snapshots.newest.Load(); f != nil {
 		r.Newest = f.chain
 	}
 	store, err := r.Run(index)
-	if err != nil && n.sleep(reloadPause) && n.isStateEnding() { // a snapshot of the leader has replaced the files
+	if err != nil && l.life.sleep(reloadPause) && l.isStateEnding() { // a snapshot of the leader has replaced the files
 		return nil, machine.ErrAbandoned
 	}
 	if err != nil {
 		return nil, err
 	}
-	n.log.Info("state loaded again after a trial", "event", "trial", "index", index,
+	l.log.Info("state loaded again after a trial", "event", "trial", "index", index,
 		"seconds", time.Since(began).Seconds())
-	n.config.Latency(EventLoadSnapshot, time.Since(began))
-	n.fanout.join(store)
+	l.config.Latency(EventLoadSnapshot, time.Since(began))
+	l.fanout.join(store)
 	return store, nil
 }
 
-func (n *Node) entriesToReload(after uint64) ([]raft.Entry, error) {
-	if n.isStateEnding() {
+func (l *applyLoop) entriesToReload(after uint64) ([]raft.Entry, error) {
+	if l.isStateEnding() {
 		return nil, machine.ErrAbandoned
 	}
-	return n.wal.EntriesIn(after, n.config.Heap.Allocate)
+	return l.wal.EntriesIn(after, l.config.Heap.Allocate)
 }
 
 // Reload is one attempt to get the state at an index again, from the own snapshot and log.
@@ -180,9 +182,9 @@ func (r *Reload) loadNewest() (*fsm.Store, raft.SnapshotMeta, error) {
 }
 
 // workingApplier returns the applier that executes entries at the moment.
-func (n *Node) workingApplier() *machine.Applier {
-	if r := n.reloading.Load(); r != nil && r.applier != nil {
+func (l *applyLoop) workingApplier() *machine.Applier {
+	if r := l.reloading.Load(); r != nil && r.applier != nil {
 		return r.applier
 	}
-	return n.applier
+	return l.applier
 }

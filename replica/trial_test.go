@@ -100,17 +100,17 @@ func (f shortFile) WriteAt(p []byte, offset int64) (int, error) {
 
 // watch follows the trials of a node.
 func (m *shortMachine) watch(n *Node) {
-	n.applying.Lock()
-	defer n.applying.Unlock()
+	n.apply.applying.Lock()
+	defer n.apply.applying.Unlock()
 	n.config.Heap.OnAsked(func(bytes int, fits bool) {
 		defer func() {
 			cause := recover() // it ends the command
-			m.isTrying.Store(cause == nil && (n.applier.IsTrying() || n.workingApplier().RepeatsTrial()))
+			m.isTrying.Store(cause == nil && (n.apply.applier.IsTrying() || n.apply.workingApplier().RepeatsTrial()))
 			if cause != nil {
 				panic(cause)
 			}
 		}()
-		n.watchTrial(bytes, fits)
+		n.apply.watchTrial(bytes, fits)
 	})
 }
 
@@ -186,7 +186,7 @@ func TestAFollowerThatCannotFinishALargeCommandGetsASnapshot(t *testing.T) {
 	if got := g.doScript(leader, "INCR n", largeScript, "INCR n"); got != ":1\r\n:2\r\n:3\r\n" {
 		t.Fatalf("the replies are %q", got)
 	}
-	await.Until(t, "the snapshot", func() bool { return g.nodes[follower].installed.Load() > 0 })
+	await.Until(t, "the snapshot", func() bool { return g.nodes[follower].apply.installed.Load() > 0 })
 	await.Until(t, "the follower is ready", func() bool { return g.nodes[follower].Status().Ready })
 	g.want(follower, "$1\r\n3\r\n", "GET n")
 }
@@ -291,7 +291,7 @@ func TestAReloadThatCannotFinishGetsASnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	finishSnapshot()
-	await.Until(t, "the snapshot", func() bool { return g.nodes[old].installed.Load() > 0 })
+	await.Until(t, "the snapshot", func() bool { return g.nodes[old].apply.installed.Load() > 0 })
 	await.Until(t, "the old leader is ready", func() bool { return g.nodes[old].Status().Ready })
 	g.want(old, "$1\r\n6\r\n", "GET n")
 }

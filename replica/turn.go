@@ -2,11 +2,19 @@ package replica
 
 import (
 	"fmt"
+	"log/slog"
 	"runtime/debug"
+	"sync"
+	"sync/atomic"
 	"time"
 
+	"redoubt/internal/progress"
+	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/cold"
 	"redoubt/replica/machine"
+	"redoubt/replica/peer"
+	"redoubt/wal"
 )
 
 // Everything that happens to a node is an event for its machine. A turn handles all waiting events
@@ -16,10 +24,65 @@ import (
 // the event to the goroutine that is taking one. So the write of a client reaches the log and the
 // followers without waking another goroutine.
 
+// raftLoop owns the machine, and takes the turns.
+type raftLoop struct {
+	// These do not change after the start.
+	config     *Config
+	log        *slog.Logger
+	metrics    *metrics.Metrics
+	began      time.Time     // see Node
+	leaseBegan time.Duration // the same for Config.LeaseClock
+	wal        *wal.Log
+	values     *cold.Store
+	tasks      *progress.Tracker
+	transport  *peer.Transport // nil before Node.connect
+	life       *lifecycle
+	logWriter  *logWriter
+	apply      *applyLoop
+	snapshots  *snapshotter
+	disk       *diskWatcher
+	scrubber   *scrubber
+	progress   *progressWatch
+	recovered  uint64             // commit index at the start
+	started    raft.Configuration // the members at the start
+
+	// Any goroutine may use these.
+	inbox         *queue[event]
+	messageEvents pool[messageEvent]
+	wroteEvents   pool[wroteEvent]
+	appliedEvents pool[appliedEvent]
+	pauses        snapshotPauses
+
+	// A turn writes these, and any goroutine may read them.
+	recent           atomic.Pointer[Status]
+	members          atomic.Pointer[membership]
+	diskFree         atomic.Uint64 // in bytes
+	protectsSnapshot atomic.Bool   // see machine.Machine.ProtectsSnapshot
+
+	turns          sync.Mutex // held during a turn; guards all fields below
+	machine        *machine.Machine
+	clock          clock
+	now            time.Time // of this turn
+	waiters        []waiter
+	ackWaiters     ackWaiters
+	leader         leadership
+	led            leadership       // the newest known leader
+	contact        uint64           // tick of the last contact with the leader or, on the leader, with a majority
+	disputed       bool             // as of the last turn
+	logged         machine.Problems // those whose beginning is in the log
+	isImportLogged bool             // the log says that import-mode is on
+	throttledFor   raft.NodeID      // as in the log of the node
+	replay         *progress.Task   // see showReplay
+
+	// For metrics.go:
+	roundTrips                             map[raft.NodeID]*roundTrip
+	leaderReads, followerReads, leaseReads interface{ Observe(float64) }
+}
+
 // post passes an event to the machine.
-func (n *Node) post(e event) {
-	n.inbox.add(e)
-	n.takeTurns()
+func (r *raftLoop) post(e event) {
+	r.inbox.add(e)
+	r.takeTurns()
 }
 
 // maxTurns is how many turns a goroutine takes before it continues its own work.
@@ -27,52 +90,52 @@ const maxTurns = 2
 
 // takeTurns handles all waiting events, unless another goroutine is doing so: after its turn that
 // one looks for more events. After a disk error there are no more turns.
-func (n *Node) takeTurns() {
+func (r *raftLoop) takeTurns() {
 	for range maxTurns {
-		if n.inbox.isEmpty() || n.Err() != nil || !n.turns.TryLock() {
+		if r.inbox.isEmpty() || r.life.err() != nil || !r.turns.TryLock() {
 			return
 		}
-		n.turn()
+		r.turn()
 	}
-	if !n.inbox.isEmpty() {
-		n.inbox.wake()
+	if !r.inbox.isEmpty() {
+		r.inbox.wake()
 	}
 }
 
 // run takes a turn when the clock requires it, and for events that are left.
-func (n *Node) run() {
+func (r *raftLoop) run() {
 	for {
 		select {
-		case <-n.quit:
-			n.lastTurn()
+		case <-r.life.quit:
+			r.lastTurn()
 			return
-		case <-n.clock.timer.C:
-		case <-n.inbox.ready:
+		case <-r.clock.timer.C:
+		case <-r.inbox.ready:
 		}
-		n.turns.Lock()
-		n.turn()
-		n.takeTurns()
+		r.turns.Lock()
+		r.turn()
+		r.takeTurns()
 	}
 }
 
-// turn handles all waiting events. The caller has locked n.turns, and turn unlocks it.
-func (n *Node) turn() {
+// turn handles all waiting events. The caller has locked r.turns, and turn unlocks it.
+func (r *raftLoop) turn() {
 	defer crash()
-	events := n.inbox.take()
-	n.refresh()
-	ticks, lost := n.clock.pass(n.now, n.config.Tick)
+	events := r.inbox.take()
+	r.refresh()
+	ticks, lost := r.clock.pass(r.now, r.config.Tick)
 	if lost > 0 {
-		n.machine.Stalled(lost)
+		r.machine.Stalled(lost)
 	}
 	for range ticks {
-		n.machine.Tick()
+		r.machine.Tick()
 	}
-	n.handle(events)
-	n.perform(n.machine.Flush())
-	n.afterTurn(ticks)
-	n.clock.await(n.now, n.config.Tick, n.machine.IdleTicks())
-	n.turns.Unlock()
-	n.transport.Flush()
+	r.handle(events)
+	r.perform(r.machine.Flush())
+	r.afterTurn(ticks)
+	r.clock.await(r.now, r.config.Tick, r.machine.IdleTicks())
+	r.turns.Unlock()
+	r.transport.Flush()
 }
 
 // clock counts ticks. Each turn counts those since the last turn. A timer makes sure that there is
@@ -103,14 +166,14 @@ func (c *clock) await(now time.Time, tick time.Duration, ticks int) {
 }
 
 // lastTurn answers all open batches. No turn follows.
-func (n *Node) lastTurn() {
-	n.turns.Lock()
-	n.refresh()
-	if n.Err() == nil {
-		n.handle(n.inbox.take())
-		n.machine.Stop()
+func (r *raftLoop) lastTurn() {
+	r.turns.Lock()
+	r.refresh()
+	if r.life.err() == nil {
+		r.handle(r.inbox.take())
+		r.machine.Stop()
 	}
-	close(n.dead)
+	close(r.life.dead)
 }
 
 // crash ends the process after a panic, which means a broken invariant. Without it a connection's
@@ -125,67 +188,63 @@ func crash() {
 
 // refresh gives the machine the current time, and what it must know about the disk and the clients. A turn
 // must take its events first: a lease counts only if the clock is read after the read has arrived.
-func (n *Node) refresh() {
-	n.now = time.Now()
-	n.machine.NowMs, n.machine.UpMicros = n.now.UnixMilli(), n.now.Sub(n.began).Microseconds()
-	n.machine.Core.SetClock(n.leaseMicros())
-	n.machine.HearsChanges = n.config.Listener != nil && n.config.Listener.HearsChanges()
-	n.machine.ApplierProgress = n.applierProgress.Load()
-	if !n.config.NoSync {
-		n.machine.DurableFrames = n.wal.Stats().LastSeq
+func (r *raftLoop) refresh() {
+	r.now = time.Now()
+	r.machine.NowMs, r.machine.UpMicros = r.now.UnixMilli(), r.now.Sub(r.began).Microseconds()
+	r.machine.Core.SetClock(r.leaseMicros())
+	r.machine.HearsChanges = r.config.Listener != nil && r.config.Listener.HearsChanges()
+	r.machine.ApplierProgress = r.apply.progress.Load()
+	if !r.config.NoSync {
+		r.machine.DurableFrames = r.wal.Stats().LastSeq
 	}
-	if f := n.newest.Load(); f != nil {
-		n.machine.SnapshotFileBytes = f.chain[0].Size
+	if f := r.snapshots.newest.Load(); f != nil {
+		r.machine.SnapshotFileBytes = f.chain[0].Size
 	}
 }
 
-func (n *Node) handle(events []event) {
+func (r *raftLoop) handle(events []event) {
 	for _, e := range events {
-		e.handle(n)
+		e.handle(r)
 	}
 }
 
 // perform passes the effects of a turn to the goroutines that carry them out. It never waits.
-func (n *Node) perform(fx machine.Effects) {
+func (r *raftLoop) perform(fx machine.Effects) {
 	for i := range fx.Sends {
-		n.observeSend(&fx.Sends[i].Message)
-		if !n.transport.Send(fx.Sends[i]) {
-			n.machine.Unsent(&fx.Sends[i])
+		r.observeSend(&fx.Sends[i].Message)
+		if !r.transport.Send(fx.Sends[i]) {
+			r.machine.Unsent(&fx.Sends[i])
 		}
 	}
 	for _, w := range fx.Writes {
-		n.writes.add(w)
-		if w.MustSync { // a new commit index alone waits for the next frame
-			n.writes.wake()
-		}
+		r.logWriter.enqueue(w)
 	}
 	if fx.SaveRuns != nil {
-		n.saveRuns(fx.SaveRuns)
+		r.saveRuns(fx.SaveRuns)
 	}
 	if t := fx.Transfer; t.To != "" {
-		n.log.Warn("the leader transfers its leadership, because "+t.Why, "event", "leader", "to", t.To)
+		r.log.Warn("the leader transfers its leadership, because "+t.Why, "event", "leader", "to", t.To)
 	}
 	if fx.EndReaders {
-		n.endReaders()
+		r.endReaders()
 	}
 	if fx.Compact > 0 {
-		n.compactTo.Store(fx.Compact)
-		n.writes.wake()
+		r.logWriter.compactSoon(fx.Compact)
 	}
 	for _, item := range fx.Apply {
-		n.observeApply(item)
+		r.observeApply(item)
 	}
 	if len(fx.Apply) > 0 {
-		n.enqueueApply(fx.Apply)
+		r.apply.enqueue(fx.Apply)
 	}
 	for _, s := range fx.SnapshotTo {
-		n.sendSnapshot(s)
+		r.sendSnapshot(s)
 	}
 	for _, f := range fx.Fetch {
-		n.fetch(f)
+		r.fetch(f)
 	}
 	for _, c := range fx.Copy {
-		n.copyEntry(c)
+		r.copyEntry(c)
 	}
 }
 
@@ -196,53 +255,53 @@ type leadership struct {
 }
 
 // afterTurn logs and publishes what has changed.
-func (n *Node) afterTurn(ticks int) {
+func (r *raftLoop) afterTurn(ticks int) {
 	ticked := ticks > 0
-	n.config.Turned(n.now)
-	core := n.machine.Core
+	r.config.Turned(r.now)
+	core := r.machine.Core
 	id, term := core.Leader()
-	changed := n.leader != leadership{id, term}
+	changed := r.leader != leadership{id, term}
 	if changed {
 		if id != "" {
-			if n.led != (leadership{id, term}) { // the same leader may have been unreachable for a moment
-				n.led = leadership{id, term}
-				n.metrics.Raft.LeaderChanges.Inc()
+			if r.led != (leadership{id, term}) { // the same leader may have been unreachable for a moment
+				r.led = leadership{id, term}
+				r.metrics.Raft.LeaderChanges.Inc()
 			}
-			n.log.Info("leader", "event", "leader", "leader", id, "term", term)
+			r.log.Info("leader", "event", "leader", "leader", id, "term", term)
 		} else {
-			n.log.Info("no leader", "event", "leader", "term", term)
+			r.log.Info("no leader", "event", "leader", "term", term)
 		}
-		n.leader = leadership{id, term}
-		clear(n.roundTrips)
+		r.leader = leadership{id, term}
+		clear(r.roundTrips)
 	}
 	if ticked && id != "" {
-		n.contact = n.machine.Ticks() - n.machine.ContactTicks()
+		r.contact = r.machine.Ticks() - r.machine.ContactTicks()
 	}
-	if s := n.recent.Load(); ticked || changed || n.machine.Ready() != s.Ready || n.machine.InDoubt() != s.InDoubt {
-		n.showSecrets()
-		n.publish()
-		n.fenceIfRefused()
+	if s := r.recent.Load(); ticked || changed || r.machine.Ready() != s.Ready || r.machine.InDoubt() != s.InDoubt {
+		r.showSecrets()
+		r.publish()
+		r.fenceIfRefused()
 	}
 	if changed && id != "" {
-		n.config.NewLeader(n.recent.Load())
+		r.config.NewLeader(r.recent.Load())
 	}
-	if id != "" && periodEnded(n.machine.Ticks(), ticks, recordMovedElections*n.config.ElectionTicks) {
-		n.recordMoved()
+	if id != "" && periodEnded(r.machine.Ticks(), ticks, recordMovedElections*r.config.ElectionTicks) {
+		r.recordMoved()
 	}
-	if term == 0 && periodEnded(n.machine.Ticks(), ticks, firstElectionEveryTicks) {
-		if len(n.Members().Members) == 0 {
-			n.log.Warn("waiting to be added to the cluster", "event", "members")
+	if term == 0 && periodEnded(r.machine.Ticks(), ticks, firstElectionEveryTicks) {
+		if len(r.recent.Load().Config.Members) == 0 {
+			r.log.Warn("waiting to be added to the cluster", "event", "members")
 		} else {
-			n.log.Warn("a new cluster elects its first leader when all its members are there",
-				"event", "leader", "missing", n.missing())
+			r.log.Warn("a new cluster elects its first leader when all its members are there",
+				"event", "leader", "missing", r.missing())
 		}
 	}
-	if n.machine.NeedsDiskReport() {
-		n.measureDiskSoon()
+	if r.machine.NeedsDiskReport() {
+		r.disk.measureSoon()
 	}
-	n.actOnHashes()
-	n.wakeWaiters()
-	n.wakeAckWaiters()
+	r.actOnHashes()
+	r.wakeWaiters()
+	r.wakeAckWaiters()
 }
 
 // periodEnded reports whether a period has ended within the ticks of this turn. An idle node counts several ticks

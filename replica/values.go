@@ -69,7 +69,7 @@ func (s *storage) closeValues() {
 
 // runValues writes the values that the applier has spilled.
 func (n *Node) runValues() {
-	stopWatching := n.config.Heap.Watch(n.spillSoon)
+	stopWatching := n.config.Heap.Watch(n.apply.spillSoon)
 	defer stopWatching()
 	files := n.storage.values.Files
 	var measuredBytes int64
@@ -77,20 +77,20 @@ func (n *Node) runValues() {
 	defer timer.Stop()
 	for {
 		select {
-		case <-n.quit:
+		case <-n.life.quit:
 			n.storage.values.EndScans()
 			return
 		case <-n.storage.valuesDue:
 		case <-timer.C:
 		}
 		if err := files.Flush(); wal.IsFull(err) {
-			n.releaseBallast()
+			n.disk.releaseBallast()
 		} else if err != nil {
-			n.fence(err)
+			n.life.fence(err)
 		}
 		if written := files.Stats().WrittenBytes; written-measuredBytes >= measuredValueBytes {
 			measuredBytes = written
-			n.measureDiskSoon()
+			n.disk.measureSoon()
 		}
 		if n.config.SpillsAll {
 			continue
@@ -109,36 +109,36 @@ const maxPrefetchDelay = 100 * time.Millisecond
 
 // prefetch returns when the values of a batch with writes are in the cache, see machine.Prefetch.
 func (n *Node) prefetch(b *machine.Batch) error {
-	if !n.hasColdValues.Load() || !b.NeedsPrefetch() {
+	if !n.apply.hasColdValues.Load() || !b.NeedsPrefetch() {
 		return nil
 	}
-	if began := machine.Micros(n.roundBegan.Load()); began != 0 && duration(b.Began-began) > maxPrefetchDelay {
+	if began := machine.Micros(n.apply.roundBegan.Load()); began != 0 && duration(b.Began-began) > maxPrefetchDelay {
 		return nil
 	}
-	n.applies.add(machine.Prefetch{Batch: b})
+	n.apply.applies.add(machine.Prefetch{Batch: b})
 	if b.Waiter == nil { // an event loop runs the applier itself
-		n.applies.wake()
+		n.apply.applies.wake()
 	}
 	return n.awaitAnswer(b)
 }
 
 // cleanValues deletes and compacts value files after a snapshot.
-func (n *Node) cleanValues(w *SnapshotWriter, keptBytes int64) {
-	n.cleanings.Add(1)
-	n.wg.Go(func() {
-		defer n.cleanings.Add(-1)
-		if err := w.Clean(keptBytes, n.isStopping); err != nil {
-			n.fence(err)
+func (s *snapshotter) cleanValues(w *SnapshotWriter, keptBytes int64) {
+	s.cleanings.Add(1)
+	s.life.wg.Go(func() {
+		defer s.cleanings.Add(-1)
+		if err := w.Clean(keptBytes, s.life.isStopping); err != nil {
+			s.life.fence(err)
 		}
 	})
 }
 
 // keptGarbageBytes returns what a cleaning may leave. A paused applier would soon pause again for that.
-func (n *Node) keptGarbageBytes() int64 {
-	if n.isApplierPaused.Load() {
+func (s *snapshotter) keptGarbageBytes() int64 {
+	if s.apply.isPaused.Load() {
 		return 0
 	}
-	return n.Recent().Disk.KeptGarbageBytes()
+	return s.raft.recent.Load().Disk.KeptGarbageBytes()
 }
 
 // writerOf returns a committed writer for the snapshot of an earlier process, which can only clean.
@@ -161,11 +161,11 @@ func (n *Node) PrepareRestart(ctx context.Context) {
 }
 
 // checkValueFiles asks for a snapshot if the files have much garbage. Deletions make it with few bytes of log.
-func (n *Node) checkValueFiles() {
-	if n.Recent().SnapshotFailed { // the machine knows when another attempt may succeed
+func (d *diskWatcher) checkValueFiles() {
+	if d.raft.recent.Load().SnapshotFailed { // the machine knows when another attempt may succeed
 		return
 	}
-	if n.cleanings.Load() == 0 && n.storage.values.Files.NeedsCleaning(n.memory.Load()) {
-		n.post(snapshotWantedEvent{})
+	if d.snapshots.cleanings.Load() == 0 && d.values.Files.NeedsCleaning(d.apply.memory.Load()) {
+		d.raft.post(snapshotWantedEvent{})
 	}
 }

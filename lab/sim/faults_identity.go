@@ -200,7 +200,7 @@ func (c *copied) rejoin() {
 	}
 }
 
-// saveRuns simulates replica.Node.saveRuns.
+// saveRuns simulates raftLoop.saveRuns of package replica.
 func (n *node) saveRuns(runs *wal.Runs) {
 	n.afterDisk(n.diskUs(), func() {
 		durable := false
