@@ -38,7 +38,7 @@ LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION)
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo start-3 start-5 watch build dist image release test check nightly long safety e2e race race-unit race-e2e lint packaging kubernetes seeds sim chaos proof bench bench-memory bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs clean
+.PHONY: help run demo start-3 start-5 watch build dist image release test check nightly long safety e2e race race-unit race-e2e lint packaging kubernetes seeds sim chaos proof bench bench-memory bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs dashboard clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## */\1\t/' | expand -t 12
@@ -75,9 +75,11 @@ release: ## make dist/, if the commit has the tag of its version and no file dif
 	@$(MAKE) --no-print-directory dist
 
 # Some tests read compiled packages. If those are built first, nothing is compiled twice at the same time.
+# The cache of "go test" does not watch the dashboard, because that file lies outside the module of its generator.
 test: ## the quick tests, which start no redoubt process; they need Go alone
 	$(GO) build ./...
 	$(GOTEST) $(UNIT_PACKAGES)
+	cd grafana/generate && $(GOTEST) -count=1 .
 
 # .ci/run has the same steps.
 check: test lint safety e2e race seeds ## everything a change must pass
@@ -187,6 +189,9 @@ faults: ## break disks and processes for real (Linux, strace; some need root)
 
 docs: ## write the generated tables of docs/
 	$(GO) generate ./...
+
+dashboard: ## write grafana/dashboards/redoubt.json
+	$(GO) -C grafana/generate run .
 
 clean: ## remove what the targets above leave behind
 	rm -rf bin dist

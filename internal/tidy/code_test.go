@@ -55,7 +55,7 @@ var layers = strings.Fields(`
 	lab/cluster lab/cluster/testprogram
 	lab/clients lab/kubernetes lab/upgrade lab/probe lab/chaos lab/prove lab/demo lab/e2e
 
-	bench grafana deploy/image deploy docs/generate
+	bench grafana/generate grafana deploy/image deploy docs/generate
 
 	cmd/redoubt`)
 
@@ -78,6 +78,7 @@ var libraryUsers = map[string][]string{
 	"github.com/cespare/xxhash":              {"fsm/keyspace", "replica/valuefile", "lab/sim", "admin/transfer"},
 	"github.com/charmbracelet/x":             {"admin/screen", "admin/watch", "lab/demo"},
 	"github.com/google/go-containerregistry": {"deploy/image"},
+	"github.com/grafana":                     {"grafana/generate"},
 	"github.com/minio/minio-go":              {"admin/backup"},
 	"github.com/pbnjay/memory":               {"server/stats"},
 	"github.com/prometheus":                  {"metrics", "server/stats", "node", "lab/sim", "node/web"},
