@@ -27,8 +27,9 @@ func (o *Options) render(v resp.Value) string {
 		return csvText(v) + "\n"
 	case formatJSON:
 		return jsonText(v) + "\n"
+	default:
+		return rawText(v, o.elementDelimiter) + o.replyDelimiter
 	}
-	return rawText(v, o.elementDelimiter) + o.replyDelimiter
 }
 
 // repliesWithText reports whether the reply to a command is lines for people. All formats print it as it is.

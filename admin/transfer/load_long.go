@@ -154,7 +154,12 @@ func (b *builder) value(v *rdb.Value, known *longValue) error {
 		return v.Chunks(maxBatchBytes/2, func(chunk []byte) { b.add("APPEND", b.key.name, string(chunk)) })
 	case keyspace.Stream:
 		return b.stream(v, known.pending)
+	default:
+		return b.collection(v)
 	}
+}
+
+func (b *builder) collection(v *rdb.Value) error {
 	return v.Items(func(item rdb.Item) {
 		text := string(item.Text)
 		switch v.Kind {
@@ -172,6 +177,7 @@ func (b *builder) value(v *rdb.Value, known *longValue) error {
 			if item.ExpireAt != 0 {
 				b.add("HPEXPIREAT", b.key.name, decimal(item.ExpireAt), "FIELDS", "1", text)
 			}
+		case keyspace.String, keyspace.Stream: // they do not come here
 		}
 	})
 }

@@ -22,6 +22,7 @@ func Release(ctx context.Context, o Options) error {
 		return refuse("%s follows no cluster: there is no key %s", t.addr, FollowKey)
 	case copying:
 		return refuse("%s has only a part of the data: its copy was not completed", t.addr)
+	case following, partial, releasing:
 	}
 	next := mark{position: t.mark.position, number: t.mark.number + 1, state: releasing, owner: t.owner}
 	v, err := t.askIn(0, "EVAL", beginReleaseScript, "1", t.key, next.String())

@@ -207,8 +207,9 @@ func Style(l monitor.Level, infoMark string) (style lipgloss.Style, mark string)
 		return screen.Warning, "▲"
 	case monitor.LevelError:
 		return screen.Bad, "✖"
+	default:
+		return screen.Good, infoMark
 	}
-	return screen.Good, infoMark
 }
 
 // newest returns the last point of a curve.

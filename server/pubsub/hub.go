@@ -94,6 +94,7 @@ func newSubscriberSet(k Kind, name string) *subscriberSet {
 		case Pattern:
 			a.heads[i].Bytes = resp.AppendBulkString(resp.AppendPush(nil, 4, proto), "pmessage")
 			a.heads[i].Bytes = resp.AppendBulkString(a.heads[i].Bytes, name)
+		case Monitor: // its lines have no head
 		}
 	}
 	return a
