@@ -123,6 +123,7 @@ func (c *call) dumpItems(w *rdb.Writer, kind keyspace.Kind, items *keyspace.Item
 			score, member := keyspace.ScoreOf(item)
 			w.Text(member)
 			w.Score(score)
+		case keyspace.String, keyspace.Stream: // they do not come here
 		}
 		return w.Len() <= c.store.maxReplyBytes && w.Err() == nil // a longer value is not replied
 	})
@@ -299,7 +300,12 @@ func (c *call) restored(v *rdb.Value) (r keyspace.Record, ok bool) {
 		return r, err == nil
 	case keyspace.Stream:
 		return c.restoredStream(v)
+	default:
+		return c.restoredCollection(v)
 	}
+}
+
+func (c *call) restoredCollection(v *rdb.Value) (r keyspace.Record, ok bool) {
 	items, n := c.newItems(&r, v.Kind), 0
 	ok = true
 	err := v.Items(func(item rdb.Item) {
@@ -320,6 +326,7 @@ func (c *call) restored(v *rdb.Value) (r keyspace.Record, ok bool) {
 			if ok = ok && err == nil && !math.IsNaN(score); ok {
 				c.setScore(&r, item.Text, score)
 			}
+		case keyspace.String, keyspace.Stream: // they do not come here
 		}
 	})
 	if v.Kind == keyspace.Set && r.Encoding == keyspace.EncodingRaw {

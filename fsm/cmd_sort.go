@@ -124,8 +124,9 @@ func (s *sortOptions) stored(c *call, r *keyspace.Record, items *keyspace.Items,
 				return yield(item.Bytes())
 			case keyspace.Set:
 				return yield(item.Key)
+			default:
+				return yield(memberOf(item))
 			}
-			return yield(memberOf(item))
 		})
 	}
 }

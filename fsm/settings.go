@@ -321,6 +321,7 @@ func parseSetting(setting int, text string) (n int64, why string) {
 			return int64(i), ""
 		}
 		return 0, errOneOf + strings.Join(words, ", ")
+	case number: // see below
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	switch {

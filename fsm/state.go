@@ -309,8 +309,9 @@ func describeItem(kind keyspace.Kind, item *keyspace.Record) string {
 	case keyspace.SortedSet:
 		score, member := keyspace.ScoreOf(item)
 		return fmt.Sprintf("%v %q", score, member)
+	default:
+		return fmt.Sprintf("%q", item.Key)
 	}
-	return fmt.Sprintf("%q", item.Key)
 }
 
 func describeRecord(space *keyspace.Space, r *keyspace.Record) (text string) {

@@ -370,6 +370,7 @@ func (op *fieldOp) run(c *call, e *edit) bool {
 			return false
 		case overflowSat:
 			next = op.limit(direction)
+		case overflowWrap:
 		}
 	}
 	op.store(e, next) // stores the low bits, as WRAP requires

@@ -380,8 +380,9 @@ func setEncoding(r *keyspace.Record) string {
 		return "hashtable"
 	case keyspace.EncodingListed:
 		return "listpack"
+	default:
+		return "intset"
 	}
-	return "intset"
 }
 
 // listEncoding depends only on the present elements. Redis also remembers that a list was larger,

@@ -447,8 +447,9 @@ func (c *call) parseSpan(by rangeBy, low, high []byte) span {
 		return scores
 	case byLex:
 		return lexSpan{c.parseLexEnd(low), c.parseLexEnd(high)}
+	default:
+		return rankSpan{c.parseIndexRange(low, high)}
 	}
-	return rankSpan{c.parseIndexRange(low, high)}
 }
 
 type rankSpan struct{ indexRange }

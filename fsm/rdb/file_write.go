@@ -34,8 +34,9 @@ func (d Dialect) magic() string {
 		return fmt.Sprintf("REDIS%04d", redis6Version)
 	case Valkey9:
 		return fmt.Sprintf("VALKEY%03d", valkeyVersion)
+	default:
+		return fmt.Sprintf("REDIS%04d", writtenVersion)
 	}
-	return fmt.Sprintf("REDIS%04d", writtenVersion)
 }
 
 // NewFileWriter returns a Writer for a whole file. The writer passes the file to send in pieces.
