@@ -119,10 +119,18 @@ packaging: ## test the Helm chart, the scripts of the Debian package and the bui
 kubernetes: ## follow docs/INSTALL.md under real kubelets while clients write (Linux with cgroup v1; needs root)
 	lab/kubernetes/run.sh $(VERSION) $(GOTESTFLAGS)
 
-lint: ## gofmt, go vet, staticcheck
+# golangci-lint takes minutes to build, so an installed one comes first. lab/tools.sh installs this version.
+GOLANGCI_VERSION = 2.12.2
+GOLANGCI_BINARY  = $(shell PATH="$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION)/bin:$$PATH"; command -v golangci-lint)
+GOLANGCI_SOURCE  = github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(GOLANGCI_VERSION)
+GOLANGCI        ?= $(or $(GOLANGCI_BINARY),$(GO) run $(GOLANGCI_SOURCE))
+
+lint: ## gofmt, go vet, staticcheck, golangci-lint
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "not gofmt'ed:"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet ./...
 	$(STATICCHECK) ./...
+	cd grafana/generate && $(GO) vet . && $(STATICCHECK) .
+	$(GOLANGCI) run
 
 # So few seeds do not reach every mark.
 seeds: ## run 1,000 simulated clusters and 300 transfers
@@ -165,7 +173,7 @@ fuzz: ## run every fuzz target for FUZZTIME (30s)
 		done; \
 	done
 
-tools: ## install the versions of Redis and Valkey that tests compare with, Kvrocks and Helm (needs micromamba)
+tools: ## install the versions of Redis and Valkey that tests compare with, golangci-lint, Kvrocks and Helm (needs micromamba)
 	lab/tools.sh
 
 compat: ## compare with a real redis-server 7.2 (COMMANDS, 300000 random ones), and run the tools of Redis against a node

@@ -30,6 +30,7 @@ func generate() []byte {
 			Text:  dashboard.StringOrArrayOfString{ArrayOfString: []string{"All"}},
 			Value: dashboard.StringOrArrayOfString{ArrayOfString: []string{"$__all"}},
 		})
+	//lint:ignore SA1019 The SDK prefers its second schema, but older versions of Grafana read only the classic one.
 	board := must(dashboard.NewDashboardBuilder("redoubt").
 		Uid("redoubt").
 		Description("Health, traffic, consensus and disks of a redoubt cluster.").
