@@ -466,7 +466,7 @@ func (c *call) flush(db int) {
 	c.changed(db, "flushdb", nil)
 	space := c.store.space
 	bytes, pinnedBytes := space.Bytes(), space.PinnedBytes()
-	space.Flush(db)
+	c.store.flushDatabase(db)
 	c.store.meter.countFlush(bytes-space.Bytes(), pinnedBytes-space.PinnedBytes())
 	c.databaseChanged(db)
 }
@@ -493,7 +493,7 @@ func (c *call) swap(a, b int) {
 	if a == b {
 		return
 	}
-	c.store.space.Swap(a, b)
+	c.store.swapDatabases(a, b)
 	c.store.touched = nil
 	c.store.swapped = slices.Clone(c.store.swapped)
 	c.store.swapped[a], c.store.swapped[b] = c.version, c.version

@@ -439,11 +439,11 @@ func (e *edit) putCountingPinned(valueBytes int64) {
 		if e.isLargeCollection || e.existed && isLarge {
 			m.beginPinnedCount()
 		}
-		space.Put(e.db, e.place, &e.Record)
+		e.call.store.putKey(e.db, e.place, &e.Record)
 		return
 	}
 	beforeBytes := space.PinnedBytes()
-	space.Put(e.db, e.place, &e.Record)
+	e.call.store.putKey(e.db, e.place, &e.Record)
 	addedBytes := space.PinnedBytes() - beforeBytes
 	switch {
 	case isLarge && e.isMoved:

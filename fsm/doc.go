@@ -21,7 +21,9 @@
 //	store.go       Store: applies entries, executes reads, makes views, prefetches keys
 //	state.go       the replicated state, its hash, its two times and its history id
 //	executor.go    runs commands and transactions, and undoes them
-//	call.go        what a command uses: keys, arguments, numbers, replies, refuse and edit
+//	call.go        what a command uses: keys, arguments, replies and refuse; float.go parses as C does
+//	edit.go        how a command changes a key
+//	keys.go        the only place where keys change
 //	entry.go       the format of log entries
 //	long_entry.go  entries that come in pieces
 //	snapshot.go    the format of snapshots, and the check of the memory
@@ -63,7 +65,7 @@
 //     recorded outside the replicated state.
 //  3. Every entry removes a bounded number of expired keys and fields, in the order of (expiry,
 //     database, key). They go before any key is evicted (expire.go).
-//  4. A command changes a key only through edit and done (call.go).
+//  4. A command changes a key only through edit and done (edit.go).
 //  5. Every change of a key gives it a new version (state.nextVersion). SWAPDB gives a new
 //     version to both databases. WATCH compares versions (executor.watchVersion).
 //  6. The order of keys is that of keyspace.Place. It depends on a secret, which is the seed of

@@ -183,7 +183,7 @@ func (s *executor) dropKey(db int, place keyspace.Place, key []byte, event strin
 	s.reportRemoval([][]byte{[]byte("DEL"), key}, db, event, key)
 	s.removed.nameBytes += int64(len(key) + nameOverheadBytes)
 	s.waiters.keyChanged(db, key)
-	s.space.Remove(db, place, key)
+	s.removeKey(db, place, key)
 }
 
 // reportRemoval reports expiry or eviction, with its plain command. If a command has found what has expired, the report
@@ -227,10 +227,10 @@ func (s *executor) expireFields(
 	s.removed.rewrittenBytes += int64(len(names)) * min(r.ValueBytes(), pageBytes)
 	if r.Items.Len() == 0 {
 		s.reportRemoval(nil, db, "del", r.Key)
-		s.space.Remove(db, place, r.Key)
+		s.removeKey(db, place, r.Key)
 	} else {
 		r.Version = s.nextVersion()
-		s.space.Put(db, place, r)
+		s.putKey(db, place, r)
 	}
 	return len(names)
 }
@@ -248,7 +248,7 @@ func (e *edit) expireFields() {
 	case !c.hasLiveField(&e.Record):
 		s.reportRemoval([][]byte{[]byte("DEL"), e.Key}, e.db, "hexpired", e.Key)
 		s.reportRemoval(nil, e.db, "del", e.Key)
-		s.space.Remove(e.db, e.place, e.Key)
+		s.removeKey(e.db, e.place, e.Key)
 	case c.spec.Categories&command.CategoryHash != 0:
 		e.expireFieldsAmong(c.args[2:]) // it does no harm if a value or an option is also the name of a field
 	}

@@ -362,6 +362,17 @@ func TestSlicesGrowInPieces(t *testing.T) {
 	}
 }
 
+// An index must see each change of a key. So only one file may change the keyspace.
+func TestKeysChangeInOnePlace(t *testing.T) {
+	t.Chdir(root)
+	change := regexp.MustCompile(`\bspace\.(Put|Remove|Flush|Swap)\(`)
+	for _, s := range sources(t) {
+		if s.dir == "fsm" && !s.isTest() && s.path != "fsm/keys.go" && change.Match(s.text) {
+			t.Errorf("%s: use the methods of fsm/keys.go in place of %s", s.path, change.Find(s.text))
+		}
+	}
+}
+
 func TestEveryPackageHasADocFile(t *testing.T) {
 	t.Chdir(root)
 	seen := map[string]bool{}
