@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"crypto/sha1"
 	"math"
 	"slices"
@@ -142,21 +141,7 @@ func (s *Store) noteCommand(c *Command) {
 
 // needsValue is false for a command that uses only call.peek, call.measureString and call.editKey.
 func (c *Command) needsValue() bool {
-	if c.Spec == nil || c.Settled != nil || len(c.Spec.KeySpecs) == 0 {
-		return false
-	}
-	switch c.Spec.Name {
-	case "set":
-		return slices.ContainsFunc(c.Args[3:], isOptionWithValue)
-	case "setnx", "setex", "psetex", "mset", "msetnx", "msetex", "restore", "del", "unlink",
-		"exists", "touch", "type", "ttl", "pttl", "expiretime", "pexpiretime", "watch", "memory|usage", "strlen":
-		return false
-	}
-	return true
-}
-
-func isOptionWithValue(option []byte) bool {
-	return bytes.EqualFold(option, []byte("get")) || len(option) > 2 && bytes.EqualFold(option[:2], []byte("if"))
+	return c.Spec != nil && c.Settled == nil && c.Spec.NeedsValue(c.Args)
 }
 
 // Missing returns how many values FetchMissing has to read.

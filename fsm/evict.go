@@ -689,7 +689,7 @@ func (s *Store) keysOfObject(keys []access.Hash, batch []Command) []access.Hash 
 		switch c := &batch[i]; {
 		case c.Exec != nil:
 			keys = s.keysOfObject(keys, c.Exec.Commands)
-		case c.Spec != nil && (c.Spec.Name == "object|idletime" || c.Spec.Name == "object|freq"):
+		case c.Spec != nil && c.Spec.ShowsAccesses:
 			keys = append(keys, s.accessHash(c.DB, c.Args[2]))
 		}
 	}

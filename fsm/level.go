@@ -98,13 +98,10 @@ func isOfNode(c *Command) bool {
 	case c.Spec == nil || c.User != acl.Node:
 		return false
 	}
-	switch c.Spec.Name {
-	case "redoubt|set":
+	if c.Spec.Name == "redoubt|set" {
 		return len(c.Args) == 4 && string(c.Args[2]) == settingRows[maxMemoryOfNodes].name
-	case "redoubt|users", "acl|setuser", "acl|deluser":
-		return true
 	}
-	return false
+	return c.Spec.ChangesUsers
 }
 
 // checkStateLevel is CheckEntryLevel for the state of a snapshot. Settings and users are no obstacle: they

@@ -25,7 +25,7 @@ func clientHandlers() []row {
 		{name: "client|no-touch", handle: clientNoTouch, local: true},
 		{name: "client|getredir", handle: clientGetRedir, local: true},
 		{name: "client|trackinginfo", handle: clientTrackingInfo, local: true},
-		{name: "client|tracking", handle: clientTracking, barrier: true, listens: true},
+		{name: "client|tracking", sometimesConfirmed: true, handle: clientTracking, barrier: true, listens: true},
 		{name: "client|caching", handle: clientCaching, quick: true, local: true},
 	}
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -111,11 +112,10 @@ func eachSecret(spec *command.Spec, args [][]byte, hide func(from, n int)) {
 		}
 		return
 	}
-	switch spec.Name {
-	case "auth":
-		hide(1, len(args))
-	case "acl|setuser", "redoubt|users":
-		hide(2, len(args))
+	if spec.SecretsAt > 0 {
+		hide(spec.SecretsAt, len(args))
+	}
+	switch cmp.Or(spec.LoggedFor, spec.Name) {
 	case "hello":
 		for i := 1; i < len(args); i++ {
 			if isWord(args[i], "auth") {
@@ -132,7 +132,7 @@ func eachSecret(spec *command.Spec, args [][]byte, hide func(from, n int)) {
 				hide(i+1, 2)
 			}
 		}
-	case "config|set", "redoubt|set":
+	case "config|set":
 		if len(args)%2 != 0 { // nobody knows which arguments are names
 			hide(3, len(args))
 		}
@@ -145,15 +145,7 @@ func eachSecret(spec *command.Spec, args [][]byte, hide func(from, n int)) {
 }
 
 // commandAt returns the position of the command among the arguments of a command; 0: there is none.
-func commandAt(spec *command.Spec) int {
-	switch spec.Name {
-	case "redoubt|once", "acl|dryrun":
-		return 3
-	case "command|getkeys", "command|getkeysandflags":
-		return 2
-	}
-	return 0
-}
+func commandAt(spec *command.Spec) int { return cmp.Or(spec.InnerAt, spec.QuotesAt) }
 
 // isPublic reports whether a setting exists and is no secret. An unknown name may be a misspelled
 // secret. As in Redis, masteruser is a secret, too.

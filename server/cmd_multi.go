@@ -50,7 +50,7 @@ func (t *transaction) abort() {
 func transactionHandlers() []row {
 	return []row{
 		{name: "multi", handle: multi, immediate: true, quick: true, local: true},
-		{name: "exec", immediate: true, local: true}, // conn.exec
+		{name: "exec", sometimesConfirmed: true, immediate: true, local: true}, // conn.exec
 		{name: "discard", handle: discard, immediate: true, quick: true, local: true},
 		{name: "watch", immediate: true}, // the state machine executes it
 		{name: "unwatch", handle: unwatch, quick: true, local: true},

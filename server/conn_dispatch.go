@@ -38,6 +38,8 @@ type row struct {
 	immediate bool
 	// subscribed: clients with subscriptions may send it in RESP2.
 	subscribed bool
+	// sometimesConfirmed: it depends on the arguments or on the transaction whether it needs confirmed users.
+	sometimesConfirmed bool
 	// quick: the handler is short and never waits, so it may run in an event loop.
 	quick bool
 	// report: the reply can be long, although the request is short. Only a few are built at a time. It is a barrier,

@@ -112,7 +112,7 @@ func (c *conn) isConfirmed(cmd *servedCommand, args [][]byte) bool {
 		return c.mayTryLogin(cmd, args)
 	}
 	p := c.confirmation.provisional.Load()
-	if p == nil && !cmd.confirmed && cmd.name != "exec" && cmd.name != "client|tracking" {
+	if p == nil && !cmd.confirmed && !cmd.sometimesConfirmed {
 		return true
 	}
 	if p != nil && cmd.listens {

@@ -259,10 +259,10 @@ func mayFail(spec *command.Spec, reply resp.ErrorReply) bool {
 		resp.ErrNoScript, resp.ScriptSyntax(""), resp.ErrScriptCommand, resp.ErrNotInScript, resp.ErrWriteFailed,
 		"ERR user_script:", // an error of Lua itself: Redis 6 has functions such as print, and lets scripts change _G
 	}
-	switch spec.Name {
-	case "script|load":
+	switch {
+	case spec.Name == "script|load":
 		return true
-	case "eval", "evalsha":
+	case spec.HasScript || spec.Name == "evalsha":
 		isInReply := func(text string) bool { return strings.Contains(string(reply), text) }
 		return resp.LimitOf([]byte(reply)) == "" && !slices.ContainsFunc(ofRedoubt, isInReply)
 	}

@@ -113,6 +113,19 @@ type Spec struct {
 	// NoTouch marks commands that are no access to their keys for LRU and LFU, such as TYPE.
 	NoTouch bool
 
+	// ShowsAccesses marks commands that reply what LRU and LFU know about their key.
+	ShowsAccesses bool
+	// NeedsNoValue marks commands that read no value of their keys, unless they have an option of ReadsValueWith. So no
+	// cold value is fetched for them.
+	NeedsNoValue   bool
+	ReadsValueWith []string
+	// ChangesUsers marks the commands with which a node itself may change users, at any command level.
+	ChangesUsers bool
+	// SecretsAt is the position from which on each argument may be a password; 0: there is none.
+	SecretsAt int
+	// QuotesAt is the position of another command that is only described, and not executed; 0: there is none.
+	QuotesAt int
+
 	// Trims marks commands that remove a part of one collection. They run to their end whatever the limits
 	// are, so that a collection of any size can shrink. The mark belongs to the command level.
 	Trims bool
@@ -208,6 +221,14 @@ func (s *Spec) Number() int { return s.number }
 
 // Container reports whether the command only groups subcommands.
 func (s *Spec) Container() bool { return len(s.Subcommands) > 0 }
+
+// NeedsValue reports whether the command may read the value of a key.
+func (s *Spec) NeedsValue(args [][]byte) bool {
+	if s.NeedsNoValue {
+		return s.ReadsValueWith != nil && hasWordFrom(args, -s.Arity, s.ReadsValueWith...)
+	}
+	return len(s.KeySpecs) > 0
+}
 
 // HasKeys reports whether any of KeySpecs describes keys. A shard channel has a slot like a
 // key, but is not a key.

@@ -5,11 +5,12 @@ package command
 var aclCommand = container("acl", "6.0.0", "Contains the commands on users and their permissions.", []*Spec{
 	{
 		Name: "deluser", Arity: -3, Class: Write, Flags: adminFlags, Tips: allNodesSucceeded, Frees: AtOnce,
-		Since: "6.0.0", Complexity: "O(N), N being the number of users", Syntax: "username ...",
+		ChangesUsers: true,
+		Since:        "6.0.0", Complexity: "O(N), N being the number of users", Syntax: "username ...",
 		Summary: "Deletes users and closes their connections, on all nodes.",
 	},
 	{
-		Name: "dryrun", Arity: -4, Class: Read, Flags: adminFlags,
+		Name: "dryrun", Arity: -4, Class: Read, Flags: adminFlags, QuotesAt: 3,
 		Since: "7.0.0", Complexity: "O(N), N being the number of rules of the user",
 		Syntax:  "username command [arg ...]",
 		Summary: "Replies whether a user may run a command. The command is not executed.",
@@ -28,6 +29,7 @@ var aclCommand = container("acl", "6.0.0", "Contains the commands on users and t
 	},
 	{
 		Name: "setuser", Arity: -3, Class: Write, Flags: adminFlags, Tips: allNodesSucceeded,
+		ChangesUsers: true, SecretsAt: 2,
 		Since: "6.0.0", Complexity: "O(N+M), N being the number of users and M the number of rules of the user",
 		Syntax:  "username [rule ...]",
 		Summary: "Creates or changes a user, on all nodes.",

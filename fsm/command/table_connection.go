@@ -10,7 +10,7 @@ const (
 
 var connectionCommands = []*Spec{
 	{
-		Name: "auth", Arity: -2, Flags: preAuthFlags,
+		Name: "auth", Arity: -2, Flags: preAuthFlags, SecretsAt: 1,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "[username] password",
 		Summary: "Authenticates the connection.",
 	},

@@ -47,7 +47,7 @@ var redoubtSubcommands = []*Spec{
 			"RENEW also needs the right to CONFIG SET, and FLUSH to FLUSHALL and FUNCTION FLUSH.",
 	},
 	{
-		Name: "users", Arity: -3, Class: Write, Flags: FlagAdmin | FlagNoScript,
+		Name: "users", Arity: -3, Class: Write, Flags: FlagAdmin | FlagNoScript, ChangesUsers: true, SecretsAt: 2,
 		StandsFor: func([][]byte) []string { return []string{"acl|setuser", "acl|deluser"} },
 		Since:     "redoubt 0.1.0", Complexity: "O(N), N being the number of users", Syntax: "<LOAD | INIT> [line ...]",
 		Summary: "Replaces all users. Each argument describes a user in the format of ACL LIST. " +

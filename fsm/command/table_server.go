@@ -31,7 +31,7 @@ var transactionCommands = []*Spec{
 		Summary: "Ends the watching of all keys.",
 	},
 	{
-		Name: "watch", Arity: -2, Class: Read, Flags: sessionFlags | FlagFast | FlagAllowBusy,
+		Name: "watch", Arity: -2, Class: Read, Flags: sessionFlags | FlagFast | FlagAllowBusy, NeedsNoValue: true,
 		KeySpecs: keysEvery(1, "RO"),
 		Since:    "2.2.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
 		Summary:     "Watches keys: the next EXEC executes nothing if one of them has changed.",
@@ -226,7 +226,8 @@ var memoryTips = []string{"nondeterministic_output", "request_policy:all_shards"
 var memoryCommand = container("memory", "4.0.0", "Contains the commands on memory.", []*Spec{
 	{
 		Name: "usage", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: keyAt(2, "RO"), NoTouch: true,
-		Since: "4.0.0", Complexity: "O(1)", Syntax: "key [SAMPLES count:integer]",
+		NeedsNoValue: true,
+		Since:        "4.0.0", Complexity: "O(1)", Syntax: "key [SAMPLES count:integer]",
 		Summary:     "Estimates the memory of a key in bytes.",
 		Differences: "The estimate differs from Redis's. There is no sampling.",
 	},
@@ -296,11 +297,13 @@ var commandCommand = &Spec{
 		},
 		{
 			Name: "getkeys", Arity: -3, Flags: commandFlags, Since: "2.8.13", Syntax: "command [arg ...]",
+			QuotesAt:   2,
 			Complexity: "O(N), N being the number of arguments",
 			Summary:    "Finds the keys in a command.",
 		},
 		{
 			Name: "getkeysandflags", Arity: -3, Flags: commandFlags, Since: "7.0.0", Syntax: "command [arg ...]",
+			QuotesAt:   2,
 			Complexity: "O(N), N being the number of arguments",
 			Summary:    "Finds the keys in a command and how it uses them.",
 		},

@@ -51,7 +51,7 @@ var stringCommands = []*Spec{
 		Summary: "Returns the strings at several keys.",
 	},
 	{
-		Name: "strlen", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO"),
+		Name: "strlen", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO"), NeedsNoValue: true,
 		Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the length of the string at a key.",
 	},
@@ -95,12 +95,13 @@ var stringCommands = []*Spec{
 	},
 	{
 		Name: "mset", Arity: -3, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keysEvery(2, "OW update"),
-		Since: "1.0.1", Complexity: "O(N), N being the number of keys", Syntax: "<key value> ...",
+		NeedsNoValue: true,
+		Since:        "1.0.1", Complexity: "O(N), N being the number of keys", Syntax: "<key value> ...",
 		Tips:    []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 		Summary: "Sets the strings at several keys at once.",
 	},
 	{
-		Name: "msetex", Arity: -4, Class: Write, Flags: FlagWrite | FlagDenyOOM,
+		Name: "msetex", Arity: -4, Class: Write, Flags: FlagWrite | FlagDenyOOM, NeedsNoValue: true,
 		KeySpecs: []KeySpec{{Flags: "OW update", Index: 1, Counted: true, Step: 2}}, Level: 3,
 		Since: "8.4.0", Complexity: "O(N), N being the number of keys",
 		Syntax:      "numkeys:integer <key value> ... [NX | XX] [" + expiryWords + " | KEEPTTL]",
@@ -110,17 +111,20 @@ var stringCommands = []*Spec{
 	},
 	{
 		Name: "msetnx", Arity: -3, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keysEvery(2, "OW insert"),
-		Since: "1.0.1", Complexity: "O(N), N being the number of keys", Syntax: "<key value> ...",
+		NeedsNoValue: true,
+		Since:        "1.0.1", Complexity: "O(N), N being the number of keys", Syntax: "<key value> ...",
 		Summary: "Sets the strings at several keys. Sets none if one of the keys exists.",
 	},
 	{
 		Name: "psetex", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: OneKey("OW update"),
-		Since: "2.6.0", Complexity: "O(1)", Syntax: "key milliseconds:integer value",
+		NeedsNoValue: true,
+		Since:        "2.6.0", Complexity: "O(1)", Syntax: "key milliseconds:integer value",
 		DeprecatedSince: "2.6.12", ReplacedBy: "`SET` with the `PX` argument",
 		Summary: "Sets the string at a key and its time to live in milliseconds.",
 	},
 	{
 		Name: "set", Arity: -3, Class: Write, Flags: FlagWrite | FlagDenyOOM,
+		NeedsNoValue: true, ReadsValueWith: append([]string{"get"}, ConditionWords...),
 		KeySpecs: OneKey("RW access update variable_flags"), keyFlags: setKeyFlags,
 		Since: "1.0.0", Complexity: "O(1)",
 		Syntax: "key value [NX | XX | " + conditionSyntax + "] [GET] [" + expiryWords + " | KEEPTTL]",
@@ -129,12 +133,13 @@ var stringCommands = []*Spec{
 	},
 	{
 		Name: "setex", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: OneKey("OW update"),
-		Since: "2.0.0", Complexity: "O(1)", Syntax: "key seconds:integer value",
+		NeedsNoValue: true,
+		Since:        "2.0.0", Complexity: "O(1)", Syntax: "key seconds:integer value",
 		DeprecatedSince: "2.6.12", ReplacedBy: "`SET` with the `EX` argument",
 		Summary: "Sets the string at a key and its time to live in seconds.",
 	},
 	{
-		Name: "setnx", Arity: 3, Class: Write, Flags: fastWrite, KeySpecs: OneKey("OW insert"),
+		Name: "setnx", Arity: 3, Class: Write, Flags: fastWrite, KeySpecs: OneKey("OW insert"), NeedsNoValue: true,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key value",
 		DeprecatedSince: "2.6.12", ReplacedBy: "`SET` with the `NX` argument",
 		Summary: "Sets the string at a key that does not exist.",
