@@ -97,11 +97,11 @@ func TestPermissionsWhileWaiting(t *testing.T) {
 	s.Apply(2, entryOf(1, 1, wait), nil)
 	s = restored(t, s) // a waiter contains its user
 	wait.Waiting = &Waiting{Since: 2}
-	reply := s.Apply(3, entryOf(1, 1, commandIn(0, "ACL", "SETUSER", "ann", "resetkeys"), commandIn(0, "RPUSH", "a", "1"), wait), nil)
+	reply := s.Apply(3, entryOf(1, 1, commandIn(0, "ACL", "SETUSER", "ann", "resetkeys"), commandIn(0, "RPUSH", "a", "1"), wait), nil).Replies
 	if want := "+OK\r\n:1\r\n-" + resp.ErrNoPermKey + "\r\n"; string(reply) != want {
 		t.Errorf("got %q, want %q", reply, want)
 	}
-	if reply := s.Apply(4, entryOf(1, 1, commandIn(0, "RPUSH", "a", "2")), nil); string(reply) != ":2\r\n" {
+	if reply := s.Apply(4, entryOf(1, 1, commandIn(0, "RPUSH", "a", "2")), nil).Replies; string(reply) != ":2\r\n" {
 		t.Errorf("the element is gone: %q", reply)
 	}
 }
@@ -113,8 +113,8 @@ func TestRefusedReadDoesNotWait(t *testing.T) {
 	pop.Waiting = &Waiting{}
 	s.Apply(1, entryOf(1, 1, commandIn(0, "ACL", "SETUSER", "ann", "on"), pop), nil)
 	read.User, read.Waiting = s.users.Named("ann").ID, &Waiting{Since: 1}
-	if reply := s.ReadBatch([]Command{read}, 1, nil); s.Wait() != nil {
-		t.Errorf("the read replies %q and waits: %+v", reply, s.Wait())
+	if reply := s.ReadBatch([]Command{read}, 1, nil); s.wait != nil {
+		t.Errorf("the read replies %q and waits: %+v", reply, s.wait)
 	}
 }
 
@@ -179,7 +179,7 @@ func TestRightsOfOtherNames(t *testing.T) {
 		s.Apply(1, entryOf(1, 1, commandIn(0, strings.Fields("ACL SETUSER ann on "+c.rules)...)), nil)
 		sent := commandIn(0, strings.Fields(c.line)...)
 		sent.User = s.users.Named("ann").ID
-		reply := string(s.Apply(2, entryOf(1, 1, sent), nil))
+		reply := string(s.Apply(2, entryOf(1, 1, sent), nil).Replies)
 		if c.missing == "" && strings.Contains(reply, "NOPERM") || c.missing != "" && reply != "-"+resp.NoPermCommand("ann", c.missing)+"\r\n" {
 			t.Errorf("%s: %s replies %q, want the missing right %q", c.rules, c.line, reply, c.missing)
 		}

@@ -29,7 +29,7 @@ import (
 // final after step 1, and the node may skip step 2: see Store.FinalReply.
 
 // Waiting allows a blocking command to wait. The command must be the last one of its batch. If
-// it waits, it replies nothing, and Store.Wait describes it. Without Waiting, a blocking
+// it waits, it replies nothing, and Result.Wait describes it. Without Waiting, a blocking
 // command replies immediately, as in a transaction.
 type Waiting struct {
 	// Since is the log index at which the client began to wait; 0 means that it begins now.
@@ -115,9 +115,6 @@ func (c *Change) addedEntry() streamID {
 	id, _ := parseStreamID(c.Command[at], 0)
 	return id
 }
-
-// Wait describes the last executed command if it waits; nil: it was answered.
-func (s *executor) Wait() *Wait { return s.wait }
 
 // orWait ends a blocking command that has found nothing under its keys. The client then waits
 // until one of the keys has a value of this kind. If it cannot wait, orWait calls reply.
@@ -226,7 +223,7 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 	}
 	w := &waiter{since: c.Waiting.Since}
 	w.command = Command{User: c.User, DB: c.DB, Proto: c.Proto, Spec: c.Spec, Args: c.Args}
-	dst = s.run(&w.command, w, seeds, logged, base, dst)
+	dst = s.invoke(&w.command, w, seeds, logged, base, dst)
 	if !w.waits {
 		return dst
 	}
@@ -355,10 +352,10 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 	} else {
 		var errText string
 		unserved, filledBytes := served, s.meters.waiters.filledBytes
-		reply, errText = s.withRoom(&s.meters.waiters, &w.command, seeds, func() []byte {
+		reply, errText = s.retryForRoom(&s.meters.waiters, &w.command, seeds, func(bool) []byte {
 			served = unserved
 			s.share.ceiling = s.ceilingOf(&w.command, s.isFarAboveLimit(s.space.Bytes()))
-			out := s.run(&served.command, &served, seeds, true, 0, nil)
+			out := s.invoke(&served.command, &served, seeds, true, 0, nil)
 			s.checkCeiling(s.share.ceiling)
 			if int64(len(out)+bytesOf(served.undo)) > s.storedBound(math.MaxInt64) { // no snapshot has room for it
 				panic(overLimit(resp.ErrMisconf))
@@ -397,7 +394,7 @@ func (s *executor) undoServed(w *waiter, seeds *seeds) {
 	if w.undo != nil && !s.hasLostLock(w) {
 		spec, _ := registry.Commands.Resolve(w.undo)
 		undo := Command{DB: w.command.DB, Proto: w.command.Proto, Spec: spec, Args: w.undo}
-		s.withoutLimits(func() { s.run(&undo, nil, seeds, true, 0, nil) })
+		s.withoutLimits(func() { s.invoke(&undo, nil, seeds, true, 0, nil) })
 	}
 }
 

@@ -142,7 +142,7 @@ func (q *queueWorld) send(name string, node uint64, c Command) {
 	entry := AppendEntry(nil, []Command{c})
 	SetOrigin(entry, Origin{Boot: node, Seq: 1})
 	reply := q.apply(entry)
-	if wait := q.store.Wait(); c.Waiting != nil && wait != nil {
+	if wait := q.store.wait; c.Waiting != nil && wait != nil {
 		c.Waiting = &Waiting{Since: wait.Since}
 		q.waiting[name] = waitingClient{node, c}
 		fmt.Fprintf(&q.out, "%s waits\n", name)
@@ -167,7 +167,7 @@ func (q *queueWorld) resume(name string, stop bool) {
 
 func (q *queueWorld) apply(entry []byte) []byte {
 	Stamp(entry, waitingAt+q.passedMs, 1)
-	reply := q.store.Apply(q.store.Index()+1, entry, nil)
+	reply := q.store.Apply(q.store.Index()+1, entry, nil).Replies
 	for _, woken := range q.store.Woken() {
 		for name, w := range q.waiting {
 			if w.command.Waiting.Since == woken {
@@ -300,7 +300,7 @@ func missedWaiter(s *Store) *waiter {
 			continue
 		}
 		v, again := s.View(), &waiter{since: w.since}
-		v.run(&w.command, again, &seeds{}, true, 0, nil)
+		v.invoke(&w.command, again, &seeds{}, true, 0, nil)
 		s.EndView(v)
 		if dueMs := s.waiters.nextDueMs(); !again.waits || earliest(dueMs, again.claim.dueMs) != dueMs {
 			return w
@@ -524,7 +524,7 @@ func (w *waitingWorld) run(c Command) string {
 	entry := AppendEntry(nil, []Command{c})
 	Stamp(entry, 1, 1)
 	SetOrigin(entry, Origin{Boot: 1, Seq: 1})
-	reply := w.store.Apply(w.store.Index()+1, entry, nil)
+	reply := w.store.Apply(w.store.Index()+1, entry, nil).Replies
 	if len(reply) == 0 {
 		return ""
 	}

@@ -43,10 +43,10 @@ func TestWritesThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
 			t.Fatal(err)
 		}
 		index, entry := origin.Index()+1, entryOf(step.stampMs, 1, step.batch...)
-		reply := string(origin.ApplyBatch(index, entry, step.batch, nil))
+		reply := string(origin.ApplyBatch(index, entry, step.batch, nil).Replies)
 		other.Apply(index, entry, nil)
-		if !strings.HasPrefix(reply, step.want) || origin.Postponed() != step.postponed || origin.Hash() != other.Hash() {
-			t.Errorf("step %d: %q, %d are postponed, or the hashes differ", i, reply, origin.Postponed())
+		if !strings.HasPrefix(reply, step.want) || origin.postponed != step.postponed || origin.Hash() != other.Hash() {
+			t.Errorf("step %d: %q, %d are postponed, or the hashes differ", i, reply, origin.postponed)
 		}
 	}
 }
@@ -80,7 +80,7 @@ func TestABurstCountsOnlyTheWorkThatWasDone(t *testing.T) {
 		applyAlone(s, commandIn(0, "SET", strings.Repeat("a", 200_000), "1"))
 		applyAlone(s, commandIn(0, "SETRANGE", "long", "9000000", "x"))
 		s.settings[commandMaxSteps], s.settings[scriptMaxSteps] = limitSteps, limitSteps/2
-		reply := s.Apply(s.Index()+1, entryOf(1000, 1, test.command), nil)
+		reply := s.Apply(s.Index()+1, entryOf(1000, 1, test.command), nil).Replies
 		if ms := s.burst.queuedUs / 1000; ms != test.wantMs {
 			t.Errorf("%s counts %d ms: %.80q", name, ms, reply)
 		}
@@ -133,7 +133,7 @@ func TestABurstCountsAWholeCompilationIfTheCacheMayLackIt(t *testing.T) {
 			applyAlone(s, commandIn(0, "SCRIPT", "LOAD", padded(fmt.Sprint("return -", i))))
 		}
 		s.burst = burst{}
-		reply := s.Apply(s.Index()+1, entryOf(1000, 1, test.command), nil)
+		reply := s.Apply(s.Index()+1, entryOf(1000, 1, test.command), nil).Replies
 		if s.burst.queuedUs >= wholeUs != test.countsWhole {
 			t.Errorf("%s counts %d µs: %.80q", name, s.burst.queuedUs, reply)
 		}
@@ -167,7 +167,7 @@ func TestCallsThatDisplaceEachOtherEndABatch(t *testing.T) {
 		} else {
 			s.ApplyBatch(s.Index()+1, entryOf(1, 1, calls...), calls, nil)
 		}
-		if done := len(calls) - s.Postponed(); done > maxLoaded+5 {
+		if done := len(calls) - s.postponed; done > maxLoaded+5 {
 			t.Errorf("one batch executes %d calls of %s", done, name)
 		}
 	}
@@ -228,11 +228,11 @@ func TestManyShortEntriesAreABurstToo(t *testing.T) {
 	merge := commandIn(0, append([]string{"PFMERGE", "h"}, slices.Repeat([]string{"x"}, 100)...)...)
 	for entriesPerMs, wantsPostponed := range map[int]bool{10: false, 10_000: true} {
 		s := storeWithHeap(Config{}, 1024, 0)
-		for i := 0; i < 4000 && s.Postponed() == 0; i++ {
+		for i := 0; i < 4000 && s.postponed == 0; i++ {
 			s.ApplyBatch(s.Index()+1, entryOf(int64(1000+i/entriesPerMs), 1, merge), []Command{merge}, nil)
 		}
-		if s.Postponed() > 0 != wantsPostponed {
-			t.Errorf("%d entries in a millisecond: %d are postponed", entriesPerMs, s.Postponed())
+		if s.postponed > 0 != wantsPostponed {
+			t.Errorf("%d entries in a millisecond: %d are postponed", entriesPerMs, s.postponed)
 		}
 	}
 }
@@ -241,7 +241,7 @@ func TestManyShortEntriesAreABurstToo(t *testing.T) {
 func TestShortPipelinesOfACrowdAreABurst(t *testing.T) {
 	const clients = 10_000
 	s, batch := storeWithHeap(Config{}, 1024, 0), slices.Repeat(commandsOf("PFMERGE h"), 30)
-	for i := 0; i < clients && s.Postponed() == 0; i++ {
+	for i := 0; i < clients && s.postponed == 0; i++ {
 		s.ApplyBatch(s.Index()+1, entryOf(1000, 1, batch...), batch, nil)
 	}
 	if steps := s.WorkSteps(); steps > 2*maxQueuedUs*fastestStepsPerUs {

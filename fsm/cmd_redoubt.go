@@ -145,9 +145,9 @@ func (r *onceRequest) owner() uint64 {
 	return r.user + 1
 }
 
-// executeAllOnce runs a transaction that begins with REDOUBT ONCE id. If a watched key has
+// executeTransactionOnce runs a transaction that begins with REDOUBT ONCE id. If a watched key has
 // changed, the transaction does not count as executed.
-func (s *executor) executeAllOnce(r *onceRequest, c *Command, seeds *seeds, base int, dst []byte) []byte {
+func (s *executor) executeTransactionOnce(r *onceRequest, c *Command, seeds *seeds, base int, dst []byte) []byte {
 	commands, isOld, hasChanged := c.Exec.Commands, true, false
 	dst = s.onceOnly(r, c.Proto, dst, func(dst []byte) []byte {
 		hasChanged = s.haveChanged(c.Exec.Watches)

@@ -19,7 +19,7 @@ import (
 func AppendCommandReply(dst []byte, proto int, args [][]byte, mustStop func() bool) []byte {
 	empty := &executor{maxReplyBytes: math.MaxInt, meter: unmetered()} // no data, no limits
 	c := &call{store: empty, proto: proto, args: args, out: dst}
-	c.run(func(c *call) { describeCommands(c, mustStop) })
+	c.untilRefusal(func(c *call) { describeCommands(c, mustStop) })
 	return c.out
 }
 

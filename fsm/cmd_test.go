@@ -71,7 +71,7 @@ func TestRandomKeyDoesNotDependOnHistory(t *testing.T) {
 		draw := Command{Proto: 2, Exec: &Exec{Commands: []Command{commandIn(0, "SET", "x", "1"), commandIn(0, "RANDOMKEY")}}}
 		for seed := range uint64(50) {
 			entry := entryOf(1, seed, draw)
-			one, other := a.Apply(a.Index()+1, entry, nil), b.Apply(b.Index()+1, entry, nil)
+			one, other := a.Apply(a.Index()+1, entry, nil).Replies, b.Apply(b.Index()+1, entry, nil).Replies
 			if string(one) != string(other) || a.Hash() != b.Hash() {
 				t.Fatalf("%d keys: one node replies %q, the other %q", keys, one, other)
 			}
@@ -293,7 +293,7 @@ func TestOnceUnderPressure(t *testing.T) {
 			id = fmt.Sprintf("%d-%d", nowMs+rng.Int64N(2*onceAheadMs)-onceAheadMs, len(ids))
 			ids = append(ids, id)
 		}
-		reply := string(s.Apply(s.Index()+1, entryOf(nowMs, rng.Uint64(), commandIn(0, "REDOUBT", "ONCE", id, "HINCRBY", "h", id, "1")), nil))
+		reply := string(s.Apply(s.Index()+1, entryOf(nowMs, rng.Uint64(), commandIn(0, "REDOUBT", "ONCE", id, "HINCRBY", "h", id, "1")), nil).Replies)
 		switch {
 		case reply == ":1\r\n":
 			executed++
@@ -373,7 +373,7 @@ func withChecksumOf(c Command, build func(bits uint64) Command) Command {
 func TestLockExpires(t *testing.T) {
 	s := newest(Config{})
 	reply := func(timeMs int64, cmds ...Command) string {
-		return string(s.Apply(s.Index()+1, entryOf(timeMs, s.Index(), cmds...), nil))
+		return string(s.Apply(s.Index()+1, entryOf(timeMs, s.Index(), cmds...), nil).Replies)
 	}
 	first := reply(1000, commandIn(0, "REDOUBT", "LOCK", "l", "anna", "500"))
 	waiting := commandIn(0, "REDOUBT", "LOCK", "l", "bob", "500", "BLOCK", "0")
@@ -651,7 +651,7 @@ func TestScriptsOfLongReadsAreKept(t *testing.T) {
 	batch := []Command{commandIn(0, "EVAL_RO", scripts[0], "0"), commandIn(0, "EVAL_RO", scripts[1], "0")}
 	batch = slices.Insert(batch, 0, commandIn(0, "EVALSHA_RO", string(scriptID([]byte(scripts[0]))), "0"))
 	s.ReadPart(batch, 1, ReadLimits{Steps: MaxReadSteps}, nil)
-	if s.Postponed() < len(batch) {
+	if s.postponed < len(batch) {
 		t.Fatal("the batch is short")
 	}
 	long := s.ViewFor(batch)
@@ -781,7 +781,7 @@ func TestLibrariesThatDisplaceEachOtherCount(t *testing.T) {
 		for i := range 10 * libraries {
 			calls.Commands = append(calls.Commands, commandIn(0, "FCALL", fmt.Sprint("f", i%libraries), "0"))
 		}
-		reply := s.Apply(s.index+1, entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "script-max-steps", "600000"), Command{Proto: 2, Exec: calls}), nil)
+		reply := s.Apply(s.index+1, entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "script-max-steps", "600000"), Command{Proto: 2, Exec: calls}), nil).Replies
 		if ended := strings.Contains(string(reply), resp.ScriptEnded(lua.ErrInstructions)); ended != wantEnd {
 			t.Errorf("%d libraries: the transaction passes the limit: %v, want %v", libraries, ended, wantEnd)
 		}
@@ -805,7 +805,7 @@ func BenchmarkEval(b *testing.B) {
 			var out []byte
 			b.ReportAllocs()
 			for b.Loop() {
-				out = s.Apply(s.Index()+1, entry, out[:0])
+				out = s.Apply(s.Index()+1, entry, out[:0]).Replies
 			}
 		})
 	}

@@ -201,7 +201,7 @@ func load(t *testing.T, file []byte) *Store {
 		spec, _ := registry.Commands.Resolve(args)
 		index++
 		entry := AppendEntry(nil, []Command{{DB: e.DB, Proto: 2, Spec: spec, Args: args}})
-		if reply := s.Apply(index, entry, nil); reply[0] == '-' {
+		if reply := s.Apply(index, entry, nil).Replies; reply[0] == '-' {
 			t.Fatalf("%s of %q: %s", args[0], e.Key, reply)
 		}
 	}
@@ -265,7 +265,7 @@ func (s *session) apply(t *testing.T, batch []Command) [][]byte {
 	Stamp(entry, s.now(), s.seed)
 	var replies []byte
 	if slices.ContainsFunc(batch, func(c Command) bool { return c.Class() == command.Write }) {
-		replies = s.origin.ApplyBatch(s.index, entry, batch, nil)
+		replies = s.origin.ApplyBatch(s.index, entry, batch, nil).Replies
 	} else {
 		s.origin.ApplyBatch(s.index, entry, nil, nil)
 		replies = s.origin.ReadBatch(batch, s.seed, nil)
@@ -274,7 +274,7 @@ func (s *session) apply(t *testing.T, batch []Command) [][]byte {
 	if s.origin.Hash() != s.replica.Hash() {
 		t.Fatalf("the replica differs after entry %d", s.index)
 	}
-	if left := s.origin.Postponed(); left > 0 {
+	if left := s.origin.postponed; left > 0 {
 		done := len(batch) - left
 		for ; done < len(batch) && batch[done].Settled != nil; done++ {
 			replies = s.origin.ReadBatch(batch[done:done+1], s.seed, replies)
@@ -282,9 +282,9 @@ func (s *session) apply(t *testing.T, batch []Command) [][]byte {
 		}
 		return append(splitReplies(t, replies, done), s.apply(t, batch[done:])...)
 	}
-	if last := len(batch) - 1; last >= 0 && batch[last].Waiting != nil && s.origin.Wait() != nil {
+	if last := len(batch) - 1; last >= 0 && batch[last].Waiting != nil && s.origin.wait != nil {
 		replies = resp.AppendNullArray(replies, s.proto) // it times out immediately
-		if wait := s.origin.Wait(); wait.Since != 0 {
+		if wait := s.origin.wait; wait.Since != 0 {
 			stop := batch[last]
 			stop.Waiting = &Waiting{Since: wait.Since, Stop: true}
 			s.index++

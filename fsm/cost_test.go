@@ -147,7 +147,7 @@ func runCounted(s *Store, c Command) (_ counts, reply []byte) {
 	s.index++
 	s.share, s.isExpiryBehind = share{}, s.space.SoonestMs() < s.now
 	s.resetMeters()
-	reply = s.executeLogged(&c, &seeds{}, nil)
+	reply = s.applyWrite(&c, &seeds{}, nil)
 	return counts{s.share.steps, 2*entryFreeBytes - s.meters.writes.freeBytes - s.meters.waiters.freeBytes}, reply
 }
 
@@ -534,7 +534,7 @@ var builtInShapes = []shape{
 func (sh *shape) store(level uint64, n int) *Store {
 	s := storeAt(level, Config{})
 	apply := func(c Command) (reply []byte) {
-		reply = s.Apply(s.Index()+1, entryOf(1000, 1, c), nil)
+		reply = s.Apply(s.Index()+1, entryOf(1000, 1, c), nil).Replies
 		if bytes.HasPrefix(reply, []byte("-")) {
 			panic(sh.name + ": " + string(reply))
 		}
@@ -631,7 +631,7 @@ func filledWith(n int, value string) *Store {
 		for j := i; j < min(i+perEntry, n); j++ {
 			cmds = append(cmds, commandIn(0, "SET", fmt.Sprintf("key:%012d", j), value))
 		}
-		out = s.Apply(s.Index()+1, entryOf(1, 1, cmds...), out[:0])
+		out = s.Apply(s.Index()+1, entryOf(1, 1, cmds...), out[:0]).Replies
 	}
 	return s
 }
@@ -708,7 +708,7 @@ func benchmarkBatch(b *testing.B, s *Store, keys, size int, words []string) {
 		if isRead {
 			out = s.ReadBatch(batch, 1, out[:0])
 		} else {
-			out = s.Apply(s.Index()+1, entry, out[:0])
+			out = s.Apply(s.Index()+1, entry, out[:0]).Replies
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(n), "ns/command")

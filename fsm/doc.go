@@ -12,6 +12,22 @@
 //	observer  the counters and reports of this node. The executor can only write to it
 //	Store     all of these, and the reads of this node
 //
+// # The way of a command
+//
+//	Store.Apply                Store.ApplyBatch                Store.ReadPart
+//	     │                           │                               │
+//	     │                     applyWithReads ─────────────┐         │     reads keep their place between the writes
+//	     ▼                           ▼                     ▼         ▼
+//	  applyWrite: the share of the entry, waiters           readOwn: the limits of this node
+//	  retryForRoom: another attempt if memory is short            │
+//	  atomically: the undo                                        │
+//	     ▼                                                        ▼
+//	  metered: a limit or a bug becomes an error reply
+//	  attemptWrite: the ceiling for the data (only writes)
+//	  execute: rights; for a transaction, the next two steps for each of its commands
+//	  dispatch: the stopwatch, and whether the command may wait
+//	  invoke: the version, the seed, and the handler. Scripts and waiters enter here
+//
 // # Files
 //
 // Package registry has the table of commands. handlers.go names the function of each command.

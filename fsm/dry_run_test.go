@@ -91,7 +91,7 @@ func TestColdValuesAreReadSideBySide(t *testing.T) {
 			inMemory := newest(Config{Values: newSlowDisk()})
 			inMemory.Apply(1, entryOf(1, 1, evalOf(test.fill)), nil)
 			entry := entryOf(2, 2, test.batch...)
-			got, want := s.Apply(2, entry, nil), inMemory.Apply(2, entry, nil)
+			got, want := s.Apply(2, entry, nil).Replies, inMemory.Apply(2, entry, nil).Replies
 			if string(got) != string(want) || s.Hash() != inMemory.Hash() || s.observer.counters != inMemory.observer.counters {
 				t.Errorf("the stores differ; replies %.100q, in memory %.100q", got, want)
 			}
@@ -108,7 +108,7 @@ func TestColdValuesAreReadSideBySide(t *testing.T) {
 // Each job names the next one, and the script never ends if one is missing.
 func TestUselessDryRunsAreRare(t *testing.T) {
 	s, _ := onSlowDisk(fillJobs)
-	reply := s.Apply(2, entryOf(2, 2, evalOf("local id = 1 repeat id = r('hget','job'..id,'next') or id until id == '200' return id")), nil)
+	reply := s.Apply(2, entryOf(2, 2, evalOf("local id = 1 repeat id = r('hget','job'..id,'next') or id until id == '200' return id")), nil).Replies
 	if string(reply) != "$3\r\n200\r\n" || s.DryRuns() > 3 {
 		t.Errorf("reply %q after %d dry runs", reply, s.DryRuns())
 	}
@@ -161,8 +161,8 @@ func TestAReadBetweenWritesWaitsForTheDiskOnAView(t *testing.T) {
 		s, disk := onSlowDisk(fillJobs)
 		s.settings[scriptMaxSteps] = maxSteps
 		batch := []Command{commandIn(0, "EVAL_RO", script, "0"), commandIn(0, "SET", "k", "v")}
-		reply := s.ApplyBatch(2, entryOf(2, 1, batch...), batch, nil)
-		if disk.reads > 100 || s.Postponed() != 2 {
+		reply := s.ApplyBatch(2, entryOf(2, 1, batch...), batch, nil).Replies
+		if disk.reads > 100 || s.postponed != 2 {
 			t.Fatalf("all clients wait for %d reads, and the reply is %q", disk.reads, reply)
 		}
 		if reply := s.ReadBatch(batch, 1, nil); string(reply) != ":7\r\n+OK\r\n" {

@@ -393,7 +393,7 @@ func TestMessagesReachEveryNode(t *testing.T) {
 	for receivers := range 3 {
 		s, l := newest(Config{}), &messageLog{receivers: receivers}
 		s.Listen(l)
-		reply := string(s.Apply(1, entry, nil))
+		reply := string(s.Apply(1, entry, nil).Replies)
 		if expected := fmt.Sprintf(":%d\r\n*2\r\n:%[1]d\r\n:%[1]d\r\n", receivers); reply != expected {
 			t.Errorf("with %d receivers the reply is %q", receivers, reply)
 		}

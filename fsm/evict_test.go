@@ -295,12 +295,12 @@ func (c *cache) send(at *Store, batch ...Command) string {
 		other = c.follower
 	}
 	entry := entryOf(c.nowMs, uint64(c.nowMs), batch...)
-	replies := at.ApplyBatch(at.Index()+1, entry, batch, nil)
+	replies := at.ApplyBatch(at.Index()+1, entry, batch, nil).Replies
 	other.Replay(other.Index()+1, entry, nil)
 	at.RecordAccesses()
 	other.MergeAccesses(at.AccessReport())
-	if at.Postponed() > 0 || at.Hash() != other.Hash() {
-		c.t.Fatalf("%d commands are postponed; the hashes are %x and %x", at.Postponed(), at.Hash(), other.Hash())
+	if at.postponed > 0 || at.Hash() != other.Hash() {
+		c.t.Fatalf("%d commands are postponed; the hashes are %x and %x", at.postponed, at.Hash(), other.Hash())
 	}
 	return string(replies)
 }

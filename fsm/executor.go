@@ -45,9 +45,9 @@ type executor struct {
 	within     int                     // nesting depth: the number of commands that contain the current one
 	savepoints int                     // the number of open ones
 	journals   [][3]keyspace.Savepoint // of the spaces, for each open savepoint
-	wait       *Wait                   // see Wait
+	wait       *Wait                   // see Result
 	importStep importStep
-	refusal    string // see Refusal
+	refusal    string // see Result
 	// isExpiryBehind: more keys and fields have expired than the entry has removed.
 	isExpiryBehind bool
 	needsNoUndo    bool // see dropLargeJournal
@@ -151,9 +151,9 @@ func (s *executor) serveFreed() {
 	}
 }
 
-// executeLogged executes a write, and then serves the clients that were waiting for its
+// applyWrite executes a write, and then serves the clients that were waiting for its
 // changes.
-func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
+func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
 	if s.share.hasFailed && c.Gone == nil {
 		s.stopwatch.skip(1)
 		return resp.AppendError(dst, resp.ErrWriteFailed)
@@ -170,7 +170,9 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 		return resp.AppendError(dst, s.memoryRefusal())
 	}
 	s.meters.writes.maxUntriedBytes, s.needsNoUndo = s.untriedBytes(c), c.NeedsTrial
-	out, errText := s.executeWithRoom(c, seeds, dst)
+	s.budget.begin()
+	attempt := func(isRepeated bool) []byte { return s.attemptWrite(c, isRepeated, seeds, dst) }
+	out, errText := s.retryForRoom(&s.meters.writes, c, seeds, attempt)
 	s.needsNoUndo = false
 	if errText != "" && s.isTrial {
 		s.refusal = errText
@@ -226,8 +228,12 @@ func (s *executor) serveAfterWrite(hasOutcome bool, seeds *seeds) {
 	s.meters.waiters.outerBytes = 0
 }
 
-// executeWrite is one attempt of executeLogged.
-func (s *executor) executeWrite(c *Command, seeds *seeds, dst []byte) []byte {
+// attemptWrite executes a write below the ceiling for the data.
+func (s *executor) attemptWrite(c *Command, isRepeated bool, seeds *seeds, dst []byte) []byte {
+	if isRepeated {
+		s.budget.begin()
+		s.stopwatch.repeats()
+	}
 	if c.Exec != nil {
 		s.noteSaved()
 		s.meter.hasInnerScripts = c.RunsScripts()
@@ -364,7 +370,7 @@ func NeedsMemory(spec *command.Spec, args [][]byte) bool {
 
 // Each command of an entry has the limits that it would have alone. The entry as a whole
 // has a small share of the cluster's time and memory. When its commands have used the share, the others
-// are postponed: no node executes them, and the client's node sends them again (Store.Postponed). So
+// are postponed: no node executes them, and the client's node sends them again (Result.Postponed). So
 // commands of other clients come between long commands, and a pipeline meets almost no limit of its own.
 
 const (
@@ -482,7 +488,7 @@ func (s *executor) execute(c *Command, seeds *seeds, logged bool, base int, dst 
 	}
 	switch {
 	case c.Exec != nil:
-		return s.executeAll(c, seeds, logged, base, dst)
+		return s.executeTransaction(c, seeds, logged, base, dst)
 	case c.Literal != nil:
 		s.stopwatch.skip(1)
 		return s.appendReply(dst, c.Literal)
@@ -495,7 +501,7 @@ func (s *executor) execute(c *Command, seeds *seeds, logged bool, base int, dst 
 		s.stopwatch.skip(1)
 		return resp.AppendError(dst, NoPermission(d, c.Spec))
 	}
-	return s.perform(c, seeds, logged, base, dst)
+	return s.dispatch(c, seeds, logged, base, dst)
 }
 
 // queuedBytes returns the memory of the decoded commands of a transaction, on the node of its client.
@@ -506,21 +512,21 @@ func (c *Command) queuedBytes() int64 {
 	return queuedCopies * QueuedBytes * int64(len(c.Exec.Commands))
 }
 
-// perform is execute for a single command. The caller has checked that the user may run it.
-func (s *executor) perform(c *Command, seeds *seeds, logged bool, base int, dst []byte) []byte {
+// dispatch executes a single command, which may wait, and times it. The caller has checked that the user may run it.
+func (s *executor) dispatch(c *Command, seeds *seeds, logged bool, base int, dst []byte) []byte {
 	start, before := len(dst), s.meter.progress()
 	s.meter.beginCommand()
 	if c.Waiting != nil {
 		dst = s.executeWaiting(c, seeds, logged, base, dst)
 	} else {
-		dst = s.run(c, nil, seeds, logged, base, dst)
+		dst = s.invoke(c, nil, seeds, logged, base, dst)
 	}
 	s.stopwatch.executed(s.meter.isOn && c.wasQuick(s.meter.progress()-before, len(dst)-start))
 	return dst
 }
 
-// run is execute for a single command. If it has a waiter, a blocking command may wait.
-func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base int, dst []byte) []byte {
+// invoke prepares the call of a command, and calls its handler. If it has a waiter, a blocking command may wait.
+func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base int, dst []byte) []byte {
 	if logged {
 		s.dropLargeJournal()
 		s.space.Sweep()
@@ -548,7 +554,7 @@ func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base in
 	if logged && s.settings[maxOnDisk] > 0 {
 		k.maxDataBytes = s.maxDataOnDiskBytes(c)
 	}
-	k.run(s.handlers[c.Spec.Number()])
+	k.untilRefusal(s.handlers[c.Spec.Number()])
 	if k.hasNewItems {
 		s.countUnstored()
 	}
@@ -570,20 +576,20 @@ func (c *call) nested(inner *Command, dst []byte) []byte {
 	if inner.Class() == command.Write && !logged {
 		panic(fmt.Sprintf("fsm: %s, which does not write, executes %s", c.spec.Name, inner.Spec.Name))
 	}
-	outer := *c // run reuses the same call
+	outer := *c // invoke reuses the same call
 	c.store.within++
-	dst = c.store.run(inner, nil, &outer.seeds, logged, len(dst), dst)
+	dst = c.store.invoke(inner, nil, &outer.seeds, logged, len(dst), dst)
 	c.store.within--
 	*c = outer
 	return dst
 }
 
-// executeAll runs a transaction. It replies an array with the replies of all commands. If a
+// executeTransaction runs a transaction. It replies an array with the replies of all commands. If a
 // watched key has changed, it replies a null array. As in Redis, the failure of one command
 // does not stop the next ones.
-func (s *executor) executeAll(c *Command, seeds *seeds, logged bool, base int, dst []byte) []byte {
+func (s *executor) executeTransaction(c *Command, seeds *seeds, logged bool, base int, dst []byte) []byte {
 	if r, ok := c.Exec.onceRequest(); ok {
-		return s.executeAllOnce(&r, c, seeds, base, dst)
+		return s.executeTransactionOnce(&r, c, seeds, base, dst)
 	}
 	if s.haveChanged(c.Exec.Watches) {
 		s.stopwatch.skip(len(c.Exec.Commands))
@@ -600,10 +606,10 @@ func (s *executor) executeAll(c *Command, seeds *seeds, logged bool, base int, d
 			s.stopwatch.skip(1)
 			dst = resp.AppendError(dst, NoPermissionInExec(d))
 		case logged: // other nodes do not have the earlier part of dst
-			dst = s.perform(queued, seeds, logged, len(dst), dst)
+			dst = s.dispatch(queued, seeds, logged, len(dst), dst)
 			s.endInnerWrite()
 		default:
-			dst = s.perform(queued, seeds, logged, base, dst)
+			dst = s.dispatch(queued, seeds, logged, base, dst)
 		}
 		dst = s.endQueued(dst, int64(len(dst))-start)
 	}

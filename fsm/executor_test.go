@@ -221,7 +221,7 @@ func executeAlone(s *Store, c Command) string {
 	s.resetReads()
 	s.resetMeters()
 	seeds := seeds{s.index}
-	return string(s.report(s.executeLogged(&c, &seeds, nil)))
+	return string(s.report(s.applyWrite(&c, &seeds, nil)))
 }
 
 // TestNested: a nested command has its own database, protocol and reply. The outer command then
@@ -262,8 +262,8 @@ func TestNestedVersions(t *testing.T) {
 // changes of the outer command are served after it has ended.
 func TestNestedDoesNotWait(t *testing.T) {
 	s := newest(Config{})
-	if reply := executeAlone(s, outerCommand(s, command.Write, commandIn(0, "BLPOP", "l", "0"))); reply != "*-1\r\n:7\r\n" || s.Wait() != nil {
-		t.Errorf("BLPOP replied %q, Wait is %v", reply, s.Wait())
+	if reply := executeAlone(s, outerCommand(s, command.Write, commandIn(0, "BLPOP", "l", "0"))); reply != "*-1\r\n:7\r\n" || s.wait != nil {
+		t.Errorf("BLPOP replied %q, Wait is %v", reply, s.wait)
 	}
 	waiting := commandIn(0, "BLPOP", "l", "0")
 	waiting.Waiting = &Waiting{}
@@ -393,7 +393,7 @@ func applyAlone(s *Store, batch ...Command) string {
 	if s.burst.queuedUs > maxQueuedUs { // no time passes here, so a burst would never end
 		s.burst = burst{}
 	}
-	return string(s.ApplyBatch(s.Index()+1, entryOf(1000, 1, batch...), batch, nil))
+	return string(s.ApplyBatch(s.Index()+1, entryOf(1000, 1, batch...), batch, nil).Replies)
 }
 
 // plantPanic makes a command panic after its work.

@@ -221,7 +221,7 @@ func TestNewValuesSpillAsSoonAsTheDataMayBeCold(t *testing.T) {
 	s.index++
 	s.share = s.newShare(0)
 	s.resetMeters()
-	reply := s.executeLogged(&Command{Proto: 2, Exec: &Exec{Commands: commands}}, &seeds{}, nil)
+	reply := s.applyWrite(&Command{Proto: 2, Exec: &Exec{Commands: commands}}, &seeds{}, nil)
 	if reply[0] == '-' || s.HotBytes() > 6<<20 {
 		t.Errorf("%d MB are in memory: %.50q", s.HotBytes()>>20, reply)
 	}

@@ -77,7 +77,7 @@ func TestCommandOfAHigherLevel(t *testing.T) {
 	} {
 		for _, level := range []uint64{LowestLevel, HighestLevel} {
 			batch := commandsOf(line)
-			reply := string(storeAt(level, Config{}).ApplyBatch(1, entryOf(1, 1, batch...), batch, nil))
+			reply := string(storeAt(level, Config{}).ApplyBatch(1, entryOf(1, 1, batch...), batch, nil).Replies)
 			if strings.Contains(reply, unknown) != (level == LowestLevel) {
 				t.Errorf("level %d: %s replies %q", level, line, reply)
 			}
@@ -342,7 +342,7 @@ func resultsAt(t *testing.T, level uint64) (results string) {
 func resultsOf(name string, s *Store, log [][]byte) (results string) {
 	sum := xxhash.New()
 	for i, entry := range log {
-		sum.Write(s.Apply(s.Index()+1, entry, nil))
+		sum.Write(s.Apply(s.Index()+1, entry, nil).Replies)
 		fmt.Fprint(sum, s.Hash(), s.share.scriptSteps, s.meters.writes.steps)
 		if (i+1)%(5*goldenInterval) == 0 {
 			results += fmt.Sprintf("%s %d %016x\n", name, i+1, sum.Sum64())

@@ -318,24 +318,10 @@ func (s *executor) withoutLimits(work func()) {
 	s.atomically(&m, work)
 }
 
-// withinLimits calls execute, which executes the logged command c and returns the replies. If c
-// fails or passes a limit of m, it has no effect, and withinLimits returns the text of an error.
-func (s *executor) withinLimits(m *meter, c *Command, execute func() []byte) (out []byte, errText string) {
-	switch {
-	case c.Gone != nil: // see undoServed
-		return execute(), ""
-	case m.isUsedUp():
-		return nil, resp.ErrPipelineOverLimit
-	}
-	m.onlyCounts = c.Spec != nil && c.Spec.Trims
-	errText = s.atomically(m, func() { out = execute() })
-	return out, errText
-}
-
 // meter counts the work and the memory of commands. It ends a command that passes a limit: it
 // panics with an overLimit. So no loop has to check for the end.
 //
-// Most work is counted in a few places: arguments in run, keys in lookup and edit, items in
+// Most work is counted in a few places: arguments in invoke, keys in lookup and edit, items in
 // package keyspace, and replies in call.go. A command counts only what it computes beyond that.
 // The tests in cost_test.go measure all commands.
 //

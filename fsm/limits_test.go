@@ -49,13 +49,13 @@ func (l *limited) set(setting int, value uint64) {
 // apply executes a pipeline on both nodes and returns the replies.
 func (l *limited) apply(batch ...Command) (replies string) {
 	l.t.Helper()
-	for left := len(batch); left > 0; left = l.origin.Postponed() {
+	for left := len(batch); left > 0; left = l.origin.postponed {
 		part := batch[len(batch)-left:]
 		if part[0].Settled == nil {
 			replies += l.applyEntry(part)
 			continue
 		}
-		replies += string(l.origin.ReadPart(part[:1], 1, ReadLimits{Steps: AllSteps}, nil))
+		replies += string(l.origin.ReadPart(part[:1], 1, ReadLimits{Steps: AllSteps}, nil).Replies)
 		part[0].Settled.Release()
 		return replies + l.apply(part[1:]...)
 	}
@@ -67,7 +67,7 @@ func (l *limited) applyEntry(batch []Command) string {
 	l.t.Helper()
 	index, entry := l.origin.Index()+1, entryOf(1000, 1, batch...)
 	l.reports = 0
-	replies := l.origin.ApplyBatch(index, entry, batch, nil)
+	replies := l.origin.ApplyBatch(index, entry, batch, nil).Replies
 	l.other.Replay(index, entry, nil)
 	if a, b := l.origin.meters.writes, l.other.meters.writes; l.origin.Hash() != l.other.Hash() || a.steps != b.steps || a.replyBytes != b.replyBytes || a.freeBytes != b.freeBytes {
 		l.t.Fatalf("the nodes differ after %.200q: %+v, %+v", replies, a, b)
@@ -151,7 +151,7 @@ func TestRepeatedWorkIsLimited(t *testing.T) {
 			once.Exec.Commands[0] = commandIn(0, "REDOUBT", "ONCE", "1000-a")
 			l.refuses(once, resp.ErrTooManySteps)
 			l.applyEntry(slices.Repeat([]Command{c}, 3*times))
-			if l.origin.Postponed() == 0 {
+			if l.origin.postponed == 0 {
 				t.Error("one entry has executed the whole pipeline")
 			}
 			if c.Class() == command.Write {
@@ -527,8 +527,8 @@ func TestLimitsOfReports(t *testing.T) {
 	l.set(scriptMaxMemory, 1<<20)
 	l.origin.maxReplyBytes, l.other.maxReplyBytes = 1<<20, 1<<20
 	copies := commandsOf("COPY s s DB 1 REPLACE")
-	if got := l.applyEntry(slices.Repeat(copies, 9)); got != strings.Repeat(":1\r\n", 5) || l.origin.Postponed() != 4 {
-		t.Errorf("the replies are %q, and %d commands are postponed", got, l.origin.Postponed())
+	if got := l.applyEntry(slices.Repeat(copies, 9)); got != strings.Repeat(":1\r\n", 5) || l.origin.postponed != 4 {
+		t.Errorf("the replies are %q, and %d commands are postponed", got, l.origin.postponed)
 	}
 	l.refuses(commandsOf("COPY l l DB 1")[0], resp.ErrTooManyChanges)
 }
@@ -897,7 +897,7 @@ func TestAReplyBeyondItsLimitAsksForRoomToo(t *testing.T) {
 		mostBytes := 0
 		s := storeWithHeap(Config{MakeRoom: func(_ *Requester, bytes int, _ bool) bool { mostBytes = max(mostBytes, bytes); return true }}, 800, 1)
 		mostBytes = 0
-		reply := s.ReadPart(commandsOf("MGET k k k k k k k k"), 1, ReadLimits{Steps: AllSteps, ReplyBytes: limitBytes}, nil)
+		reply := s.ReadPart(commandsOf("MGET k k k k k k k k"), 1, ReadLimits{Steps: AllSteps, ReplyBytes: limitBytes}, nil).Replies
 		if cap(reply) > mostBytes {
 			t.Errorf("with a limit of %d bytes, the reply takes %d, and has asked for %d", limitBytes, cap(reply), mostBytes)
 		}

@@ -79,7 +79,7 @@ func unaskedBehindALongReply(s *Store, c Command) int64 {
 	s.room = newRoom(func(bytes int, _ bool) bool { askedBytes += int64(bytes); return true }, true)
 	s.resetMeters()
 	beforeBytes := largeObjectBytes()
-	s.executeLogged(&c, &seeds{}, earlierReplies)
+	s.applyWrite(&c, &seeds{}, earlierReplies)
 	return largeObjectBytes() - beforeBytes - askedBytes
 }
 

@@ -84,10 +84,6 @@ func (e *longEntry) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Refusal returns the error for a piece that the state has refused, if that is the newest entry. The long
-// entry is then never executed. Otherwise Refusal returns "".
-func (s *executor) Refusal() string { return s.refusal }
-
 // takePiece applies a piece. It returns the long entry if that must be executed now.
 func (s *executor) takePiece(p Piece) (whole []byte, errText string) {
 	e := s.removeLongEntry(s.entry.origin.Boot)

@@ -27,7 +27,7 @@ func newCollector(t *testing.T) *collector {
 func (c *collector) apply(boot uint64, entry []byte) string {
 	Stamp(entry, c.nowMs, 1)
 	SetOrigin(entry, Origin{Boot: boot, Seq: c.Index() + 1})
-	return string(c.Apply(c.Index()+1, entry, nil))
+	return string(c.Apply(c.Index()+1, entry, nil).Replies)
 }
 
 func (c *collector) do(lines ...string) string {
@@ -37,7 +37,7 @@ func (c *collector) do(lines ...string) string {
 // send applies pieces of a process, and returns the replies and refusals.
 func (c *collector) send(boot uint64, all ...Piece) (replies string) {
 	for _, p := range all {
-		replies += c.apply(boot, PieceEntry(p)) + c.Refusal()
+		replies += c.apply(boot, PieceEntry(p)) + c.refusal
 	}
 	return replies
 }
@@ -108,8 +108,8 @@ func TestLongEntryWithAWrongPieceIsNeverExecuted(t *testing.T) {
 		} {
 			c := newCollector(t)
 			c.send(1, sent...)
-			if c.Refusal() != resp.ErrPiecesDropped || c.get("k") != "$3\r\nold\r\n" || c.LongEntryBytes() != 0 {
-				t.Errorf("piece %d is %s: refusal %q, value %q, %d bytes left", i, name, c.Refusal(), c.get("k"), c.LongEntryBytes())
+			if c.refusal != resp.ErrPiecesDropped || c.get("k") != "$3\r\nold\r\n" || c.LongEntryBytes() != 0 {
+				t.Errorf("piece %d is %s: refusal %q, value %q, %d bytes left", i, name, c.refusal, c.get("k"), c.LongEntryBytes())
 			}
 		}
 	}

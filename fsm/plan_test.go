@@ -123,9 +123,9 @@ func TestAWriteRunsAgainUntilValuesHaveGivenWay(t *testing.T) {
 func TestAReadSaysHowMuchRoomItWants(t *testing.T) {
 	s := storeWithHeap(Config{MakeRoom: func(*Requester, int, bool) bool { return false }}, 800, 3)
 	for _, c := range commandsOf("GET k", "EVAL_RO return#redis.call('get','k') 0", "EVAL_RO return#('x'):rep(3e6) 0") {
-		reply := s.ReadPart([]Command{c}, 1, ReadLimits{Steps: AllSteps, NeedsRoom: true}, nil)
-		if len(reply) > 0 || s.Postponed() != 1 || s.WantedBytes() < 3e6 {
-			t.Errorf("%q: %.50q, it wants %d bytes", c.Args, reply, s.WantedBytes())
+		reply := s.ReadPart([]Command{c}, 1, ReadLimits{Steps: AllSteps, NeedsRoom: true}, nil).Replies
+		if len(reply) > 0 || s.postponed != 1 || s.wantedBytes < 3e6 {
+			t.Errorf("%q: %.50q, it wants %d bytes", c.Args, reply, s.wantedBytes)
 		}
 		if reply := s.ReadBatch([]Command{c}, 1, nil); string(reply) != "-"+resp.ErrNoMemoryForRead+"\r\n" {
 			t.Errorf("%q in its last attempt: %.50q", c.Args, reply)
@@ -322,8 +322,8 @@ func TestAPipelineEndsWhenItHasRewrittenItsShare(t *testing.T) {
 			executeWords(s, []string{"EVAL", "for i = 1, 1000 do redis.call('rpush', 'list', ('v'):rep(900)) end", "0"})
 		}
 		s.ApplyBatch(s.Index()+1, entryOf(2, 2, batch...), batch, nil)
-		if s.Postponed() > 0 != isPostponed {
-			t.Errorf("level %d, %d bytes for keys: %d commands are postponed", s.Level(), s.MaxPinnedBytes(), s.Postponed())
+		if s.postponed > 0 != isPostponed {
+			t.Errorf("level %d, %d bytes for keys: %d commands are postponed", s.Level(), s.MaxPinnedBytes(), s.postponed)
 		}
 	}
 }
@@ -340,7 +340,7 @@ func TestAReadWithoutRoomRunsAgainAndGetsNoView(t *testing.T) {
 			executeWords(s, []string{"SET", "k", strings.Repeat("v", valueBytes)})
 			hasRoom = false
 			batch := slices.Repeat(commandsOf("GET k", "INCR n"), reads)
-			replies := string(s.ApplyBatch(s.Index()+1, entryOf(2, 2, batch...), batch, nil))
+			replies := string(s.ApplyBatch(s.Index()+1, entryOf(2, 2, batch...), batch, nil).Replies)
 			values, refusals := strings.Count(replies, "$"), strings.Count(replies, "-OOM")
 			if s.HoldsViews() || values+refusals != reads || refusals == 0 != waitHelps {
 				t.Errorf("%d bytes, %t: %d views, %d values, %d refusals", valueBytes, waitHelps, s.settledViews, values, refusals)

@@ -121,7 +121,7 @@ func (v *watchedValues) executeAndUndo(s *Store, c *Command, between func()) {
 	hash := s.Hash()
 	var before savepoint
 	s.save(&before)
-	v.reply = s.executeLogged(c, &seeds{}, v.reply[:0])
+	v.reply = s.applyWrite(c, &seeds{}, v.reply[:0])
 	between()
 	s.rollBack(&before)
 	if s.Hash() != hash {
@@ -541,7 +541,7 @@ func TestAllThatLuaKeepsIsCounted(t *testing.T) {
 	} {
 		s := newest(Config{})
 		s.settings[maxPinned] = 46 << 20
-		reply := string(s.Apply(1, entryOf(1, 1, test.command), nil))
+		reply := string(s.Apply(1, entryOf(1, 1, test.command), nil).Replies)
 		if !strings.Contains(reply, test.want) || len(reply) > 1000 {
 			t.Errorf("%s: the reply is %.200q", name, reply)
 		}
@@ -564,7 +564,7 @@ func TestLateElementsAndNumbersAreCounted(t *testing.T) {
 		s.Apply(1, entryOf(1, 1, evalOf(test.fill)), nil)
 		s.settings[maxPinned] = 12 << 20
 		commands := append(slices.Repeat([]Command{commandIn(0, strings.Fields(test.line)...)}, test.times), commandIn(0, "DEL", "k"))
-		reply := string(s.Apply(2, entryOf(2, 2, Command{Proto: 2, Exec: &Exec{Commands: commands}}), nil))
+		reply := string(s.Apply(2, entryOf(2, 2, Command{Proto: 2, Exec: &Exec{Commands: commands}}), nil).Replies)
 		if !strings.Contains(reply, resp.ErrTooMuchMemory) && !strings.Contains(reply, resp.ErrReplyTooLong) {
 			t.Errorf("%s: the reply is %.100q", test.line, reply)
 		}
@@ -579,7 +579,7 @@ func TestOneCommandPassesMaxmemoryOnlyIfTheDiskHasRoom(t *testing.T) {
 		s := newest(Config{})
 		s.Apply(1, entryOf(1, 1, evalOf("for i=1,20000 do r('rpush','l',('e'):rep(900)) end")), nil)
 		s.settings[maxPinned], s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = 200<<20, 20<<20, test.roomMB<<20
-		reply := s.Apply(2, entryOf(2, 2, commandIn(0, strings.Fields(test.line)...)), nil)
+		reply := s.Apply(2, entryOf(2, 2, commandIn(0, strings.Fields(test.line)...)), nil).Replies
 		if !s.HasLimitsOfDisks() || !bytes.HasPrefix(reply, []byte(test.want)) {
 			t.Errorf("%+v: the reply is %q, and the room matters: %t", test, reply, s.HasLimitsOfDisks())
 		}
@@ -608,7 +608,9 @@ func TestShortEntriesTogetherAddOnlyWhatTheDisksTake(t *testing.T) {
 			for i=1,30 do r('xgroup','create','stream',i,0) end`)), nil)
 		s.settings[maxPinned], s.settings[maxMemoryOfNodes] = 200<<20, 900<<20
 		s.Apply(2, MaxOnDiskEntry(8<<20), nil)
-		apply := func(c Command) string { return string(s.Apply(s.index+1, entryOf(int64(s.index)*1000, 2, c), nil)) }
+		apply := func(c Command) string {
+			return string(s.Apply(s.index+1, entryOf(int64(s.index)*1000, 2, c), nil).Replies)
+		}
 		var reply string
 		for i := range 30 {
 			reply = apply(commandOf(i + 1))
@@ -653,7 +655,7 @@ func TestAFunctionLeavesNoVariablesBehind(t *testing.T) {
 		name := fmt.Sprint("f", i)
 		code := fmt.Sprintf("#!lua name=%s\nredis.register_function('%[1]s', function() local s = ('x'):rep(2e6) return 1 end)", name)
 		entry := entryOf(1, 1, commandIn(0, "FUNCTION", "LOAD", code), commandIn(0, "FCALL", name, "0"))
-		if reply := s.Apply(s.index+1, entry, nil); !bytes.HasSuffix(reply, []byte(":1\r\n")) {
+		if reply := s.Apply(s.index+1, entry, nil).Replies; !bytes.HasSuffix(reply, []byte(":1\r\n")) {
 			t.Fatalf("%q", reply)
 		}
 	}

@@ -192,13 +192,13 @@ func applyBoth(t *rapid.T, origin, follower *Store, batch []Command, now int64, 
 	a := appliedEntry{index: origin.Index() + 1 + seed%2, entry: AppendEntry(nil, batch)}
 	Stamp(a.entry, now, seed)
 	SetOrigin(a.entry, Origin{7, seed})
-	replies := origin.ApplyBatch(a.index, a.entry, batch, []byte("before"))
-	a.replies = follower.Apply(a.index, bytes.Clone(a.entry), nil)
+	replies := origin.ApplyBatch(a.index, a.entry, batch, []byte("before")).Replies
+	a.replies = follower.Apply(a.index, bytes.Clone(a.entry), nil).Replies
 	a.hash = follower.Hash()
 	if origin.Hash() != a.hash {
 		t.Fatalf("entry %d: the nodes differ", a.index)
 	}
-	if n := countReplies(t, replies[len("before"):]); n != len(batch)-origin.Postponed() {
+	if n := countReplies(t, replies[len("before"):]); n != len(batch)-origin.postponed {
 		t.Fatalf("%d replies to %d commands: %q", n, len(batch), replies)
 	}
 
@@ -223,7 +223,7 @@ func replay(t *rapid.T, s *Store, log []appliedEntry) {
 		if a.index <= s.Index() {
 			continue
 		}
-		if replies := s.Apply(a.index, a.entry, nil); !bytes.Equal(replies, a.replies) || s.Hash() != a.hash {
+		if replies := s.Apply(a.index, a.entry, nil).Replies; !bytes.Equal(replies, a.replies) || s.Hash() != a.hash {
 			t.Fatalf("entry %d: replies %q, were %q", a.index, replies, a.replies)
 		}
 	}
@@ -647,7 +647,7 @@ func (n *busyNode) apply(entry []byte, batch []Command) (replies []byte) {
 	rng := rand.New(rand.NewPCG(n.Index(), 0))
 	n.room.makeRoom = func(int, bool) bool { return n.readScripts != nil || rng.IntN(8) > 0 } // writes run again
 	n.room.stepBytes = 0
-	rest := n.ApplyBatch(n.Index()+1, entry, batch, nil)
+	rest := n.ApplyBatch(n.Index()+1, entry, batch, nil).Replies
 	for _, c := range batch {
 		switch {
 		case c.Settled != nil: // it follows a long read
@@ -711,7 +711,7 @@ func compareStores(t *testing.T, seed uint64) (commands int, sum uint64) {
 			busy.Listen(&busyChanges)
 		}
 		batch, entry = c.entry(quiet)
-		want, got := quiet.Apply(index, entry, nil), busy.apply(entry, batch)
+		want, got := quiet.Apply(index, entry, nil).Replies, busy.apply(entry, batch)
 		replay.Replay(index, entry, nil)
 		f := figuresOf(quiet)
 		if a, b := figuresOf(busy.Store), figuresOf(replay); a != f || b != f || !bytes.Equal(got, want) {
@@ -760,7 +760,7 @@ func TestListenersDoNotCount(t *testing.T) {
 			l, with, without := &tally{hears: true}, newest(Config{}), newest(Config{})
 			with.Listen(l)
 			entry := entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "script-max-memory", "1mb", "notify-keyspace-events", events), commandIn(0, "EVAL", script, "0"))
-			if a, b := with.Apply(1, entry, nil), without.Apply(1, entry, nil); !bytes.Equal(a, b) || figuresOf(with) != figuresOf(without) {
+			if a, b := with.Apply(1, entry, nil).Replies, without.Apply(1, entry, nil).Replies; !bytes.Equal(a, b) || figuresOf(with) != figuresOf(without) {
 				t.Errorf("events %q: the listener changes %s: %q, %q", events, script, a, b)
 			}
 			if l.missed > 0 {
@@ -775,7 +775,7 @@ func TestIndexOfASortedSetIsInvisible(t *testing.T) {
 	s := newest(Config{})
 	s.Apply(1, entryOf(1, 1, commandIn(0, "EVAL", "for i=1,99 do redis.call('zadd','z',i,string.rep('m',30)..i) end redis.call('zpopmin','z',50)", "0")), nil)
 	entry := entryOf(1, 1, commandIn(0, "EVAL", "return {redis.call('zadd','z',0,'a'), redis.call('zscan','z',0), os.clock()*1e9}", "0"))
-	if a, b := restored(t, s).Apply(2, entry, nil), s.Apply(2, entry, nil); !bytes.Equal(a, b) {
+	if a, b := restored(t, s).Apply(2, entry, nil).Replies, s.Apply(2, entry, nil).Replies; !bytes.Equal(a, b) {
 		t.Errorf("after a restart the reply is %.200q, otherwise %.200q", a, b)
 	}
 }
@@ -851,8 +851,8 @@ func FuzzEntry(f *testing.F) {
 			t.Fatal("encoding is not a function")
 		}
 		a, b := newest(propertyConfig), newest(propertyConfig)
-		replies := a.Apply(1, again, nil)
-		if !bytes.Equal(replies, b.ApplyBatch(1, again, cmds, nil)) || a.Hash() != b.Hash() {
+		replies := a.Apply(1, again, nil).Replies
+		if !bytes.Equal(replies, b.ApplyBatch(1, again, cmds, nil).Replies) || a.Hash() != b.Hash() {
 			t.Fatal("Apply and ApplyBatch differ")
 		}
 		checkStore(t, a)

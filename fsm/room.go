@@ -1,5 +1,7 @@
 package fsm
 
+import "redoubt/resp"
+
 // The limits say what a command may take on every node. This file gets that memory on this node, whose values use all
 // that is free.
 //
@@ -110,34 +112,31 @@ func (s *executor) defragment() {
 	}
 }
 
-// executeWithRoom executes a logged command within its limits, as withinLimits does.
-func (s *executor) executeWithRoom(c *Command, seeds *seeds, dst []byte) (out []byte, errText string) {
-	s.budget.begin()
-	isRepeated := false
-	return s.withRoom(&s.meters.writes, c, seeds, func() []byte {
-		if isRepeated {
-			s.budget.begin()
-			s.stopwatch.repeats()
-		}
-		isRepeated = true
-		return s.executeWrite(c, seeds, dst)
-	})
-}
-
-// withRoom is withinLimits with as many attempts as c needs.
-func (s *executor) withRoom(m *meter, c *Command, seeds *seeds, attempt func() []byte) (out []byte, errText string) {
+// retryForRoom makes as many attempts at the logged command c as it needs. attempt returns the replies. If c fails or
+// passes a limit of m, it has no effect, and retryForRoom returns the text of an error.
+func (s *executor) retryForRoom(
+	m *meter, c *Command, seeds *seeds, attempt func(isRepeated bool) []byte,
+) (out []byte, errText string) {
 	unused, firstSeeds, arguments := m.meterCounts, *seeds, s.share.arguments
 	s.observer.saveCounters()
 	for wantedBytes, mayEnd := int64(0), c.Gone == nil; ; {
 		clear(s.touched)
 		s.room.beginAttempt(mayEnd)
-		out, errText = s.withinLimits(m, c, attempt)
+		switch {
+		case c.Gone != nil: // see undoServed
+			out = attempt(false)
+		case m.isUsedUp():
+			errText = resp.ErrPipelineOverLimit
+		default:
+			m.onlyCounts = c.Spec != nil && c.Spec.Trims
+			errText = s.atomically(m, func() { out = attempt(wantedBytes > 0) })
+		}
 		s.room.endAttempt()
 		if errText != errNoRoom {
 			return out, errText
 		}
 		m.meterCounts, *seeds, s.share.arguments = unused, firstSeeds, arguments
-		s.call = call{} // it has the reply of the attempt
+		out, s.call = nil, call{} // they have the reply of the attempt
 		s.observer.restoreCounters()
 		wantedBytes = max(2*wantedBytes, s.room.wantedBytes())
 		mayEnd = s.space.GiveWay(wantedBytes)

@@ -43,7 +43,7 @@ func newDated(t *testing.T, shifts ...int64) *dated {
 func (d *dated) at(ms int64, args ...string) []byte {
 	d.Store = restored(d.t, d.View())
 	c := commandIn(0, args...)
-	return d.ApplyBatch(d.Index()+1, entryOf(someDateMs+ms, 1, c), []Command{c}, nil)
+	return d.ApplyBatch(d.Index()+1, entryOf(someDateMs+ms, 1, c), []Command{c}, nil).Replies
 }
 
 func (d *dated) want(ms int64, line, reply string) {
@@ -78,7 +78,7 @@ func TestDatesAfterAClockWasAhead(t *testing.T) {
 		for i, d := range []*dated{right, wrong} {
 			d.Listen(&seen[i])
 			c := commandIn(0, args...)
-			reply = d.ApplyBatch(d.Index()+1, entryOf(someDateMs+ms, 1, c), []Command{c}, nil)
+			reply = d.ApplyBatch(d.Index()+1, entryOf(someDateMs+ms, 1, c), []Command{c}, nil).Replies
 			seen[i].text = append(seen[i].text, reply...)
 			_ = d.WriteRDB(RDBOptions{}, func(piece []byte) error { seen[i].text = append(seen[i].text, piece...); return nil })
 		}
@@ -233,7 +233,7 @@ func TestLogTimeAndRequestsFollowTheModel(t *testing.T) {
 					want = "*-1\r\n"
 				}
 			}
-			got := s.ApplyBatch(s.Index()+1, entryOf(clockMs, rng.Uint64(), c), []Command{c}, nil)
+			got := s.ApplyBatch(s.Index()+1, entryOf(clockMs, rng.Uint64(), c), []Command{c}, nil).Replies
 			if string(got) != want || s.Now() != m.nowMs {
 				t.Fatalf("seed %d, entry %d, %q: reply %q at %d, want %q at %d", seed, s.Index(), c.Args, got, s.Now(), want, m.nowMs)
 			}
@@ -408,7 +408,7 @@ func executeWords(s *Store, words []string) (reply string, cause any) {
 	if c.Class() != command.Write {
 		return string(s.ReadBatch([]Command{c}, 1, nil)), nil
 	}
-	return string(s.Apply(s.Index()+1, entryOf(2, 2, c), nil)), nil
+	return string(s.Apply(s.Index()+1, entryOf(2, 2, c), nil).Replies), nil
 }
 
 func TestCommandsThatReadNoValue(t *testing.T) {
@@ -445,9 +445,9 @@ func TestReadThatMayNotWaitIsPostponed(t *testing.T) {
 		s := onBrokenDisk()
 		s.OnFailure(func(f Failure) { t.Errorf("%s: %v", line, f.Cause) })
 		batch := []Command{commandIn(0, "GET", "missing"), commandIn(0, strings.Fields(line)...)}
-		reply := s.ReadPart(batch, 1, ReadLimits{Steps: MaxReadSteps, MayNotWait: true}, nil)
-		if len(reply) > 0 || s.Postponed() != 2 || s.Missing() == 0 || s.ReadFailure() != nil || s.Stats().KeyspaceMisses > 0 {
-			t.Errorf("%s: %q, %d are postponed, %v", line, reply, s.Postponed(), s.ReadFailure())
+		reply := s.ReadPart(batch, 1, ReadLimits{Steps: MaxReadSteps, MayNotWait: true}, nil).Replies
+		if len(reply) > 0 || s.postponed != 2 || s.Missing() == 0 || s.ReadFailure() != nil || s.Stats().KeyspaceMisses > 0 {
+			t.Errorf("%s: %q, %d are postponed, %v", line, reply, s.postponed, s.ReadFailure())
 		}
 	}
 }
@@ -489,7 +489,7 @@ func TestOneCommandLeavesLessGarbageThanTheDiskHolds(t *testing.T) {
 		s.Apply(2, MaxPinnedEntry(test.maxPinnedMB<<20), nil)
 		s.Apply(3, MaxMemoryEntry(32<<20), nil)
 		before := s.space.Digest()
-		reply := string(s.Apply(4, entryOf(2, 2, commandIn(0, test.args...)), nil))
+		reply := string(s.Apply(4, entryOf(2, 2, commandIn(0, test.args...)), nil).Replies)
 		if isRefused := reply[0] == '-'; isRefused != test.isRefused || isRefused != (s.space.Digest() == before) {
 			t.Errorf("%+v: %q", test, reply)
 		}
@@ -678,7 +678,7 @@ func TestTheBufferOfAReplyStaysWithinTheLimit(t *testing.T) {
 		for range count {
 			executeWords(s, []string{"RPUSH", "list", strings.Repeat("e", 10_000)})
 		}
-		reply := s.Apply(s.Index()+1, entryOf(2, 2, commandIn(0, "LPOP", "list", fmt.Sprint(count))), nil)
+		reply := s.Apply(s.Index()+1, entryOf(2, 2, commandIn(0, "LPOP", "list", fmt.Sprint(count))), nil).Replies
 		if reply[0] != '*' || cap(reply) > 10<<20 {
 			t.Errorf("%d elements: %.50q in a buffer of %d bytes", count, reply, cap(reply))
 		}
@@ -690,8 +690,8 @@ func TestAttemptTakesLittleMemory(t *testing.T) {
 	for _, args := range [][]string{{"GET", "k"}, {"DUMP", "k"}, {"EVAL_RO", "return #string.rep('x', 6e6)", "0"}} {
 		for heapMB, isPostponed := range map[int64]bool{80: true, 800: false} {
 			s := storeWithHeap(Config{}, heapMB, 6)
-			reply := s.ReadPart([]Command{commandIn(0, args...)}, 1, ReadLimits{Steps: 1e7, RepliesAreFree: true}, nil)
-			if s.Postponed() > 0 != isPostponed || bytes.HasPrefix(reply, []byte("-")) {
+			reply := s.ReadPart([]Command{commandIn(0, args...)}, 1, ReadLimits{Steps: 1e7, RepliesAreFree: true}, nil).Replies
+			if s.postponed > 0 != isPostponed || bytes.HasPrefix(reply, []byte("-")) {
 				t.Errorf("%q with a heap of %d MB: %.100q", args, heapMB, reply)
 			}
 		}

@@ -44,8 +44,8 @@ type Store struct {
 	config        Config
 	reads         meter       // of the commands that only this node executes
 	isReplaying   bool        // nobody reads the replies
-	wantedBytes   int64       // see WantedBytes
-	postponed     int         // see Postponed
+	wantedBytes   int64       // see Result
+	postponed     int         // see Result
 	onKill        func() bool // see OnKill
 	settledViews  int         // that were not released yet, see Settled
 	reportedUsers *acl.Users  // the listener knows them
@@ -94,13 +94,32 @@ func (s *Store) init(c Config, st state, readScripts *keyspace.Space, room *room
 	s.resetReaders()
 }
 
+// Result is the outcome of an entry or of a batch of reads.
+type Result struct {
+	Replies []byte // dst, with the replies appended
+	// Postponed is the number of commands at the end of the batch that have no replies yet. The caller must execute
+	// them next, as a new batch. The first ones may be Settled. No node has executed the others.
+	Postponed int
+	// Wait describes the last executed command if it waits; nil: it was answered.
+	Wait *Wait
+	// Refusal is the error for a piece that the state has refused. Its long entry is never executed.
+	Refusal string
+	// WantedBytes is the memory that GiveWay should free, if ReadPart has found no room.
+	WantedBytes int64
+}
+
+func (s *Store) resultOfEntry(replies []byte) Result {
+	return Result{Replies: replies, Postponed: s.postponed, Wait: s.wait, Refusal: s.refusal}
+}
+
 // Apply executes the commands of a committed entry and appends their replies to dst, up to
 // about MaxReplyBytes. The index must increase from call to call; gaps are allowed. Only
 // AppendEntry creates entries, so an entry that cannot be decoded breaks an invariant, and
 // Apply panics. The entry must have passed CheckEntryLevel. The store does not keep
 // references to entry.
-func (s *Store) Apply(index uint64, entry []byte, dst []byte) []byte {
+func (s *Store) Apply(index uint64, entry []byte, dst []byte) Result {
 	entry = s.beginEntry(index, entry)
+	s.postponed = 0
 	first, seeds := len(dst), seeds{s.entry.seed}
 	for block := s.nextWrites(); len(block) > 0; block = s.nextWrites() {
 		s.prefetchBlock(block)
@@ -110,7 +129,7 @@ func (s *Store) Apply(index uint64, entry []byte, dst []byte) []byte {
 			}
 			s.useHint(i)
 			start := len(dst)
-			dst = s.report(s.executeLogged(&block[i], &seeds, dst))
+			dst = s.report(s.applyWrite(&block[i], &seeds, dst))
 			if s.isReplaying || start-first > s.maxReplyBytes {
 				dst = dst[:start] // as in ApplyBatch
 			}
@@ -118,12 +137,12 @@ func (s *Store) Apply(index uint64, entry []byte, dst []byte) []byte {
 		clear(block) // a shorter block would keep the last commands
 	}
 	s.endEntry(entry)
-	return dst
+	return s.resultOfEntry(dst)
 }
 
-// Replay is Apply on a node where nobody reads the replies. It uses scratch for them, and returns it for
-// the next call.
-func (s *Store) Replay(index uint64, entry []byte, scratch []byte) []byte {
+// Replay is Apply on a node where nobody reads the replies. It uses scratch for them, and returns it as
+// Result.Replies for the next call.
+func (s *Store) Replay(index uint64, entry []byte, scratch []byte) Result {
 	s.isReplaying = true
 	defer func() { s.isReplaying = false }()
 	return s.Apply(index, entry, scratch[:0])
@@ -132,7 +151,7 @@ func (s *Store) Replay(index uint64, entry []byte, scratch []byte) []byte {
 // ApplyBatch is Apply on the node that made entry from batch. It appends the replies of the commands of
 // batch in order, except those that are Postponed. Commands that are not in the entry run at their position
 // between the writes. After a Refusal there are no replies.
-func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []byte) []byte {
+func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []byte) Result {
 	entry = s.beginEntry(index, entry)
 	if s.refusal != "" {
 		batch = nil
@@ -144,7 +163,7 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 	s.reads.steps = min(s.reads.steps, shareSteps)
 	s.reads.replyBytes, s.reads.longReply = min(s.reads.replyBytes, 2*shareBytes), longest{}
 	s.stopwatch.start()
-	dst = s.applyMixed(head, &own, dst)
+	dst = s.applyWithReads(head, &own, dst)
 	if len(s.nextWrites()) > 0 {
 		panic(fmt.Sprintf("fsm: entry %d has more writes than its batch", index))
 	}
@@ -155,15 +174,8 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 	}
 	s.stopwatch.stop()
 	s.endEntry(entry)
-	return dst
+	return s.resultOfEntry(dst)
 }
-
-// Postponed returns how many commands at the end of the newest batch have no replies yet. The caller must
-// execute them next, as a new batch. The first ones may be Settled. No node has executed the others.
-func (s *Store) Postponed() int { return s.postponed }
-
-// WantedBytes returns the memory that GiveWay should free, if the newest ReadPart has found no room. Otherwise it is 0.
-func (s *Store) WantedBytes() int64 { return s.wantedBytes }
 
 // EntrySteps returns the steps that the commands of the newest entry have counted. They decide what is postponed, so
 // they must be the same on all nodes.
@@ -188,8 +200,8 @@ type localReads struct {
 	lacksRoom bool // a wait for memory has failed, so later reads do not wait
 }
 
-// applyMixed executes the writes of the entry, and the reads of batch between them.
-func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte {
+// applyWithReads executes the writes of the entry, and the reads of batch between them.
+func (s *Store) applyWithReads(batch []Command, own *localReads, dst []byte) []byte {
 	logged, settled := seeds{s.entry.seed}, 0
 	for part := range slices.Chunk(batch, blockCommands) {
 		block := s.withWrites(part)
@@ -199,17 +211,17 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 			c, start := &block[i], len(dst)
 			switch isWrite := c.Class() == command.Write; {
 			case s.postponed > 0 && c.Gone != nil: // as in Apply; it may be repeated
-				dst = s.report(s.executeLogged(c, &logged, dst))
+				dst = s.report(s.applyWrite(c, &logged, dst))
 				fallthrough
 			case s.postponed > 0 || s.postpones(c):
 				s.postponed++
 			case isWrite && settled > 0:
-				if reply, hasReply := s.executeOwn(c, &part[i], &logged, nil); hasReply {
+				if reply, hasReply := s.applyOwnWrite(c, &part[i], &logged, nil); hasReply {
 					s.settleWrite(&part[i], reply)
 					settled++
 				}
 			case isWrite:
-				dst, _ = s.executeOwn(c, &part[i], &logged, dst)
+				dst, _ = s.applyOwnWrite(c, &part[i], &logged, dst)
 				if start-own.base > s.maxReplyBytes {
 					dst = dst[:start] // truncated already
 				}
@@ -230,12 +242,12 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 	return dst
 }
 
-// executeOwn executes c, a write of the entry. ofBatch is the same command in the batch. It may get NeedsTrial, and is
+// applyOwnWrite executes c, a write of the entry. ofBatch is the same command in the batch. It may get NeedsTrial, and is
 // then postponed.
-func (s *Store) executeOwn(c, ofBatch *Command, logged *seeds, dst []byte) (out []byte, hasReply bool) {
+func (s *Store) applyOwnWrite(c, ofBatch *Command, logged *seeds, dst []byte) (out []byte, hasReply bool) {
 	s.observer.beginOwn(ofBatch)
 	wasTried := c.NeedsTrial
-	out = s.report(s.executeLogged(c, logged, dst))
+	out = s.report(s.applyWrite(c, logged, dst))
 	if c.NeedsTrial && !wasTried {
 		ofBatch.NeedsTrial = true
 		s.postponed++
@@ -613,7 +625,7 @@ type ReadLimits struct {
 	RepliesAreFree bool
 	// MayNotWait: a cold value that is not in the cache ends the attempt, like too many steps. See FetchMissing.
 	MayNotWait bool
-	// NeedsRoom: with AllSteps, a lack of memory ends the attempt too, and causes no error. See WantedBytes.
+	// NeedsRoom: with AllSteps, a lack of memory ends the attempt too, and causes no error. See Result.WantedBytes.
 	NeedsRoom bool
 }
 
@@ -622,7 +634,7 @@ const AllSteps = -1
 
 // ReadPart executes commands on the current state and appends their replies to dst. None of them may
 // write, and the state does not change. When they have used the share of an entry, the others are Postponed.
-func (s *Store) ReadPart(batch []Command, seed uint64, limits ReadLimits, dst []byte) []byte {
+func (s *Store) ReadPart(batch []Command, seed uint64, limits ReadLimits, dst []byte) Result {
 	own := localReads{seeds: seeds{seed}, first: len(dst), base: len(dst)}
 	if limits.ReplyBytes > 0 {
 		own.base -= s.maxReplyBytes - limits.ReplyBytes
@@ -630,7 +642,7 @@ func (s *Store) ReadPart(batch []Command, seed uint64, limits ReadLimits, dst []
 	s.stopwatch.start()
 	dst = s.readPart(batch, &own, limits, dst)
 	s.stopwatch.stop()
-	return dst
+	return Result{Replies: dst, Postponed: s.postponed, Wait: s.wait, WantedBytes: s.wantedBytes}
 }
 
 // ReadBatch is ReadPart for all commands, however long they take.

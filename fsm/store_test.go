@@ -187,7 +187,7 @@ func TestCommandsOfABlockSeeEarlierChanges(t *testing.T) {
 			commandIn(0, "GET", key), commandIn(0, "SWAPDB", "0", "1"), commandIn(1, "GETDEL", "other"))
 		fmt.Fprintf(&want, "+OK\r\n$%d\r\n%s\r\n+OK\r\n$-1\r\n+OK\r\n$%d\r\n%s\r\n", len(value), value, len(value), value)
 	}
-	if got := s.ApplyBatch(1, entryOf(1, 1, batch...), batch, nil); !bytes.Equal(got, want.Bytes()) {
+	if got := s.ApplyBatch(1, entryOf(1, 1, batch...), batch, nil).Replies; !bytes.Equal(got, want.Bytes()) {
 		t.Fatalf("replies %q, want %q", got, want.Bytes())
 	}
 	checkStore(t, s)
@@ -297,11 +297,11 @@ func TestRepliesAreBounded(t *testing.T) {
 		}
 	}
 	entry := AppendEntry(nil, writes)
-	check("GETEX in a pipeline", origin.ApplyBatch(2, entry, writes, nil))
-	check("GETEX on a follower", follower.Apply(2, entry, nil))
+	check("GETEX in a pipeline", origin.ApplyBatch(2, entry, writes, nil).Replies)
+	check("GETEX on a follower", follower.Apply(2, entry, nil).Replies)
 	transaction := []Command{{Proto: 2, Exec: &Exec{Commands: writes}}}
 	entry = AppendEntry(nil, transaction)
-	for _, reply := range [][]byte{origin.ApplyBatch(3, entry, transaction, nil), follower.Apply(3, entry, nil)} {
+	for _, reply := range [][]byte{origin.ApplyBatch(3, entry, transaction, nil).Replies, follower.Apply(3, entry, nil).Replies} {
 		if string(reply) != "-"+resp.ErrReplyTooLong+"\r\n" {
 			t.Errorf("GETEX in a transaction: %.100q", reply)
 		}
@@ -351,8 +351,8 @@ func TestLongReadsAreAborted(t *testing.T) {
 		{"LCS a b", false},
 	} {
 		batch := []Command{commandIn(0, "GET", "key2"), commandIn(0, strings.Fields(test.text)...)}
-		got := s.ReadPart(batch, 1, ReadLimits{Steps: 100}, []byte("before"))
-		want, ok := []byte("before"), s.Postponed() == 0
+		got := s.ReadPart(batch, 1, ReadLimits{Steps: 100}, []byte("before")).Replies
+		want, ok := []byte("before"), s.postponed == 0
 		if ok {
 			want = s.ReadBatch(batch, 1, want)
 		}
@@ -374,7 +374,7 @@ func TestAbortedReadsCountOnce(t *testing.T) {
 	batch[1].Watched, batch[3].Watched = &noted, &noted
 	before := s.Stats()
 	s.ReadPart(batch, 1, ReadLimits{Steps: 100}, nil)
-	if s.Postponed() < len(batch) {
+	if s.postponed < len(batch) {
 		t.Fatal("the batch was not given up")
 	}
 	if len(noted) != 1 || fmt.Sprint(s.Stats()) != fmt.Sprint(before) {
@@ -422,7 +422,7 @@ func TestLongReadWithRefusedWatch(t *testing.T) {
 		batch := commandsOf("WATCH k", "WATCH secret", "LRANGE k 0 -1")
 		batch[0].Watched, batch[1].Watched = &watched, &watched
 		l.origin.ReadPart(batch, 1, ReadLimits{Steps: 100}, nil)
-		if ok := l.origin.Postponed() < len(batch); ok || len(watched) != earlier {
+		if ok := l.origin.postponed < len(batch); ok || len(watched) != earlier {
 			t.Errorf("answered: %v; %d keys are watched, want %d", ok, len(watched), earlier)
 		}
 	}
@@ -438,9 +438,9 @@ func TestPrefetchChangesNoReply(t *testing.T) {
 			commandIn(0, "DEL", fmt.Sprint("key", i*i)), commandIn(0, "EXISTS", key, "copy1"))
 	}
 	inBlocks, plain := newest(Config{}), newest(Config{})
-	got, want := inBlocks.ApplyBatch(1, entryOf(1, 1, batch...), batch, nil), []byte(nil)
+	got, want := inBlocks.ApplyBatch(1, entryOf(1, 1, batch...), batch, nil).Replies, []byte(nil)
 	for i := range batch {
-		want = plain.ApplyBatch(uint64(1+i), entryOf(1, 1, batch[i]), batch[i:i+1], want)
+		want = plain.ApplyBatch(uint64(1+i), entryOf(1, 1, batch[i]), batch[i:i+1], want).Replies
 	}
 	if !inBlocks.NeedsPrefetch() || string(got) != string(want) || inBlocks.space.Digest() != plain.space.Digest() {
 		t.Errorf("with %d bytes of keys, the replies or the keys differ", inBlocks.space.Bytes())
@@ -677,7 +677,7 @@ func appendWaiter(w *waiter, dst []byte) []byte {
 func TestAPauseHidesExpiredFieldsAndRemovesOnlyKeys(t *testing.T) {
 	s := newest(Config{})
 	apply := func(timeMs int64, lines ...string) string {
-		return string(s.Apply(s.Index()+1, entryOf(timeMs, 1, commandsOf(lines...)...), nil))
+		return string(s.Apply(s.Index()+1, entryOf(timeMs, 1, commandsOf(lines...)...), nil).Replies)
 	}
 	apply(1, "SET first v PX 5", "HSET h a 1 b 2", "HPEXPIRE h 10 FIELDS 1 a", "SET last v PX 20")
 	s.Apply(s.Index()+1, FieldExpiryPauseEntry(1), nil)

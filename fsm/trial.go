@@ -135,7 +135,7 @@ func (s *Store) tryCommand(c *Command, client *TrialClient) {
 	s.stopwatch.start()
 	s.trial.isPostponed = s.postpones(c)
 	if !s.trial.isPostponed {
-		s.trial.reply = s.executeLogged(c, &seeds{s.entry.seed}, nil)
+		s.trial.reply = s.applyWrite(c, &seeds{s.entry.seed}, nil)
 		s.trial.timing = s.stopwatch.timingOf(c)
 	}
 	*c, s.stopwatch = Command{}, nil
@@ -143,7 +143,7 @@ func (s *Store) tryCommand(c *Command, client *TrialClient) {
 
 // CommitTrial reports the changes of Try, and appends the reply. batch is as for ApplyBatch, or nil on a node where
 // nobody reads the reply.
-func (s *Store) CommitTrial(batch []Command, dst []byte) []byte {
+func (s *Store) CommitTrial(batch []Command, dst []byte) Result {
 	outcome := s.trial
 	s.isTrial, s.trial, s.isReplaying, s.postponed = false, trialOutcome{}, batch == nil, 0
 	outcome.reply = s.report(outcome.reply)
@@ -157,9 +157,9 @@ func (s *Store) CommitTrial(batch []Command, dst []byte) []byte {
 		s.stopwatch.add(&batch[0], outcome.timing)
 	}
 	if len(dst) == 0 && len(outcome.reply) > cap(dst) {
-		return outcome.reply
+		return s.resultOfEntry(outcome.reply)
 	}
-	return s.appendOutcome(dst, outcome.reply)
+	return s.resultOfEntry(s.appendOutcome(dst, outcome.reply))
 }
 
 // dropLargeJournal is called between the commands of a script or transaction. One with NeedsTrial can do without its

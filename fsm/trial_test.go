@@ -69,8 +69,8 @@ func TestOnlyLargeCommandsOfClientsNeedATrial(t *testing.T) {
 			batch := []Command{incr, c, incr}
 			entry, data := entryOfClient(1000, batch...), origin.space.RecordDigest(0, origin.space.Place([]byte("h")), []byte("h"))
 			scripts, index, stepsBefore := origin.code.Digest(), origin.Index()+1, origin.WorkSteps()
-			reply := string(origin.ApplyBatch(index, entry, batch, nil))
-			if string(other.Apply(index, entry, nil)) != reply || origin.Hash() != other.Hash() {
+			reply := string(origin.ApplyBatch(index, entry, batch, nil).Replies)
+			if string(other.Apply(index, entry, nil).Replies) != reply || origin.Hash() != other.Hash() {
 				t.Fatalf("the nodes differ: %.100q", reply)
 			}
 			if batch[1].NeedsTrial != test.needsTrial || strings.Contains(reply, "\n-") {
@@ -80,16 +80,16 @@ func TestOnlyLargeCommandsOfClientsNeedATrial(t *testing.T) {
 				return
 			}
 			isUndone := data == origin.space.RecordDigest(0, origin.space.Place([]byte("h")), []byte("h"))
-			if reply != ":1\r\n" || origin.Postponed() != 2 || !isUndone || scripts != origin.code.Digest() {
-				t.Fatalf("%d commands are postponed after %.100q, or something is left", origin.Postponed(), reply)
+			if reply != ":1\r\n" || origin.postponed != 2 || !isUndone || scripts != origin.code.Digest() {
+				t.Fatalf("%d commands are postponed after %.100q, or something is left", origin.postponed, reply)
 			}
 			if steps := origin.WorkSteps() - stepsBefore; steps > 2_000_000 {
 				t.Errorf("the first attempt counts %d steps for the next snapshot", steps)
 			}
 			entry = entryOfClient(1000, batch[1])
 			errText := origin.Try(index+1, entry, nil)
-			reply = string(origin.CommitTrial(nil, nil))
-			if errText != "" || string(other.Apply(index+1, entry, nil)) != reply || origin.Hash() != other.Hash() {
+			reply = string(origin.CommitTrial(nil, nil).Replies)
+			if errText != "" || string(other.Apply(index+1, entry, nil).Replies) != reply || origin.Hash() != other.Hash() {
 				t.Errorf("the trial ends with %q and %.100q, or the nodes differ", errText, reply)
 			}
 		})
@@ -138,7 +138,7 @@ func TestACommandThatMayTakeLongNeedsATrial(t *testing.T) {
 			c.Exec.Commands = append(c.Exec.Commands, commandIn(0, "INCR", "n"))
 		}
 		batch := []Command{c}
-		reply := string(s.ApplyBatch(s.Index()+1, entryOfClient(1000, c), batch, nil))
+		reply := string(s.ApplyBatch(s.Index()+1, entryOfClient(1000, c), batch, nil).Replies)
 		if batch[0].NeedsTrial != test.needsTrial || strings.Contains(reply, "-ERR") {
 			t.Errorf("%s needs a trial: %v; the reply is %.100q", name, batch[0].NeedsTrial, reply)
 		} else if test.needsTrial {
@@ -179,7 +179,7 @@ func TestATrialIsAnEntryOrNothing(t *testing.T) {
 			case len(ofLeader.changes)+len(ofLeader.messages)+ofLeader.ends > 0:
 				t.Fatalf("seed %d, step %d: the listener has heard of a trial", seed, step)
 			case errText == "":
-				reply, want = leader.CommitTrial([]Command{c}, []byte("+1\r\n")), follower.Apply(index, entry, []byte("+1\r\n"))
+				reply, want = leader.CommitTrial([]Command{c}, []byte("+1\r\n")).Replies, follower.Apply(index, entry, []byte("+1\r\n")).Replies
 			default:
 				refusals++
 			}
@@ -256,7 +256,7 @@ func TestACommandThatHasPassedItsTrialNeedsNoRoomForItsUndo(t *testing.T) {
 		if errText := roomy.Try(index, entry, nil); errText != "" && i > 0 {
 			continue
 		}
-		reply, want := short.Apply(index, entry, nil), roomy.CommitTrial(nil, nil)
+		reply, want := short.Apply(index, entry, nil).Replies, roomy.CommitTrial(nil, nil).Replies
 		if !bytes.Equal(reply, want) || short.Hash() != roomy.Hash() || scrubPass(short) != nil {
 			t.Errorf("cycle %d: the nodes differ: %.100q", i, reply)
 		}
@@ -296,13 +296,13 @@ func TestTheLastPieceOfALargeCommandHasItsTrial(t *testing.T) {
 		case IsTrialEntry(last):
 			got = s.Try(s.Index()+1, last, nil)
 			if got == "" {
-				got = string(s.CommitTrial(batch, nil))
+				got = string(s.CommitTrial(batch, nil).Replies)
 			} else if s.Hash() != before {
 				t.Errorf("%s: the refused trial has changed the state", name)
 			}
 		default:
-			got = string(s.ApplyBatch(s.Index()+1, last, batch, nil)) + s.Refusal()
-			if s.Postponed() == 1 && batch[0].NeedsTrial {
+			got = string(s.ApplyBatch(s.Index()+1, last, batch, nil).Replies) + s.refusal
+			if s.postponed == 1 && batch[0].NeedsTrial {
 				got += "postponed"
 			}
 		}

@@ -69,7 +69,7 @@ func TestClaimCostsTheSameWithAnyBacklog(t *testing.T) {
 				waiter := commandIn(0, strings.Fields(claim+"500 BLOCK 0 STREAMS k >")...)
 				waiter.Waiting = &Waiting{}
 				s.Apply(s.Index()+1, entryOf(1000, 1, waiter), nil)
-				if s.Wait() == nil {
+				if s.wait == nil {
 					t.Fatal("the client does not wait")
 				}
 				twin := restored(t, s)
@@ -132,7 +132,7 @@ func TestABlockedClaimPassesManyDeletedEntries(t *testing.T) {
 	if reply := applyAlone(s, claim); reply != "" {
 		t.Fatalf("the first search has passed all deleted entries: %.100q", reply)
 	}
-	since := s.Wait().Since
+	since := s.wait.Since
 	for entries := 0; s.FinalReply(since) == nil; entries++ {
 		dueMs, isDue := s.NextExpiry()
 		if !isDue || dueMs > s.now || entries == 10 {
@@ -213,7 +213,7 @@ func TestStreamsReplyLikeSimplerCode(t *testing.T) {
 		for step := range 80 {
 			c := commandIn(0, randomWords(rng, pickOf(rng, lines...), func() int { return rng.IntN(1 + step*n/80) })...)
 			entry := entryOf(int64(1000+step), 1, c)
-			sum.Write(s.ApplyBatch(s.Index()+1, entry, []Command{c}, nil))
+			sum.Write(s.ApplyBatch(s.Index()+1, entry, []Command{c}, nil).Replies)
 		}
 		if !bytes.Contains(want, fmt.Appendf(nil, "seed %d %016x\n", seed, sum.Sum64())) {
 			t.Fatalf("seed %d: a reply has changed", seed)
@@ -269,7 +269,7 @@ func streamWith(fill string, n int) (*Store, func(line string) string) {
 	s := (&shape{fill: fill}).store(HighestLevel, n)
 	return s, func(line string) string {
 		c := commandIn(0, strings.Fields(line)...)
-		return showReply(s.ApplyBatch(s.Index()+1, entryOf(1000, 1, c), []Command{c}, nil))
+		return showReply(s.ApplyBatch(s.Index()+1, entryOf(1000, 1, c), []Command{c}, nil).Replies)
 	}
 }
 

@@ -307,7 +307,7 @@ func (r *replay) applyEntry(commands ...fsm.Command) {
 func (r *replay) applyStamped(entry []byte) {
 	index := r.store.Index() + 1
 	fsm.Stamp(entry, r.nowMs, r.seed+index)
-	r.reply = r.store.Apply(index, entry, r.reply[:0])
+	r.reply = r.store.Apply(index, entry, r.reply[:0]).Replies
 	r.store.Spill()
 }
 

@@ -58,5 +58,5 @@ func (r *replay) evictSome() {
 		return
 	}
 	fsm.Stamp(entry, r.nowMs, index)
-	r.reply = r.store.Apply(index, entry, r.reply[:0])
+	r.reply = r.store.Apply(index, entry, r.reply[:0]).Replies
 }

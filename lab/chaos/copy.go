@@ -46,7 +46,7 @@ func (k *keyspaceCopy) do(db int, timeMs int64, args ...string) (resp.Value, err
 		entry := fsm.AppendEntry(nil, []fsm.Command{c})
 		fsm.Stamp(entry, timeMs, 0)
 		k.index++
-		reply = k.store.Apply(k.index, entry, nil)
+		reply = k.store.Apply(k.index, entry, nil).Replies
 	} else {
 		reply = k.store.ReadBatch([]fsm.Command{c}, 0, nil)
 	}

@@ -41,7 +41,8 @@ func (o *oracle) committedPiece(c *commit) {
 			HighestLevel: fsm.HighestLevel + 1,
 		})
 	}
-	(&reference{store: l.store}).apply(&c.Entry, nil)
+	applied := reference{store: l.store}
+	applied.apply(&c.Entry, nil)
 	p, ok := fsm.EntryPiece(c.Data)
 	if !ok || c.Type != raft.EntryCommand {
 		return
@@ -61,7 +62,7 @@ func (o *oracle) committedPiece(c *commit) {
 		return
 	}
 	delete(l.begun, origin.Boot)
-	if l.store.Refusal() == "" {
+	if applied.refusal == "" {
 		c.whole = e.data
 		o.w.Marks.LongEntry.reach()
 		o.w.Marks.LongEntryAcrossLeaders.reachIf(e.term != c.Term)

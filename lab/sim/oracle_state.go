@@ -15,9 +15,10 @@ import (
 // from the first one on. It never sees a disk, a snapshot or a view. The process must have the same
 // state and give the same replies. The tests of package fsm check that these replies are right.
 type reference struct {
-	store *fsm.Store
-	reads uint64 // number of batches of reads; the applier uses it as their seed
-	reply []byte
+	refusal string // of the newest entry
+	store   *fsm.Store
+	reads   uint64 // number of batches of reads; the applier uses it as their seed
+	reply   []byte
 	// settled has its own outcome for each one of the process.
 	settled map[*fsm.Settled]*fsm.Settled
 }
@@ -57,11 +58,13 @@ func (r *reference) apply(e *raft.Entry, batch []fsm.Command) (hasCommands bool)
 	if _, ok := fsm.EntryTime(e.Data); !ok {
 		return false // a checkpoint
 	}
+	var result fsm.Result
 	if batch == nil {
-		r.reply = r.store.Apply(e.Index, e.Data, r.reply[:0])
+		result = r.store.Apply(e.Index, e.Data, r.reply[:0])
 	} else {
-		r.reply = r.store.ApplyBatch(e.Index, e.Data, batch, r.reply[:0])
+		result = r.store.ApplyBatch(e.Index, e.Data, batch, r.reply[:0])
 	}
+	r.reply, r.refusal = result.Replies, result.Refusal
 	return true
 }
 

@@ -148,15 +148,15 @@ const codeTooLarge = "TOOLARGE"
 
 // read runs a command. If that needs more than maxSteps, it stops before it copies the reply.
 func (v *view) read(maxSteps int64, c fsm.Command) (resp.Value, *problem) {
-	reply := v.store.ReadPart([]fsm.Command{c}, 0, fsm.ReadLimits{Steps: maxSteps}, nil)
-	if v.store.Postponed() > 0 || !v.awaitRoom(reply) {
-		if v.store.Postponed() == 0 && v.server.config.Server.Heap().IsShort() {
+	result := v.store.ReadPart([]fsm.Command{c}, 0, fsm.ReadLimits{Steps: maxSteps}, nil)
+	if result.Postponed > 0 || !v.awaitRoom(result.Replies) {
+		if result.Postponed == 0 && v.server.config.Server.Heap().IsShort() {
 			return resp.Value{}, fromError(resp.ErrorReply(resp.ErrNoMemoryForRead))
 		}
 		return resp.Value{}, newProblem(http.StatusUnprocessableEntity, codeTooLarge,
 			"the next part is too large for a page: read it with %s", c.Args[0])
 	}
-	value := decode(reply, 1)[0]
+	value := decode(result.Replies, 1)[0]
 	p := fromError(value.Err())
 	if p != nil {
 		p.Executed = ""

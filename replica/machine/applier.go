@@ -499,12 +499,13 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 		a.mustSpill = a.store.SpillAfterEntry()
 		return nil
 	}
-	a.execute(e, nil)
+	result := a.execute(e, nil)
+	a.reply = result.Replies
 	if cap(a.reply) > maxScratchBytes && !a.KeepsReplies {
 		a.reply = nil
 	}
 	a.noteHistory()
-	a.waitsLate(e.Data)
+	a.waitsLate(e.Data, result.Wait)
 	a.wake()
 	a.mustSpill = a.store.SpillAfterEntry()
 	return nil
@@ -513,25 +514,26 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 // answer applies the entry of a batch of this node.
 func (a *Applier) answer(e raft.Entry, b *Batch) {
 	a.store.Time(b.Stopwatch)
-	a.execute(e, b)
+	result := a.execute(e, b)
+	b.Reply = result.Replies
 	a.store.Time(nil)
 	a.noteHistory()
-	if text := a.store.Refusal(); text != "" {
-		b.Fail(text)
+	if result.Refusal != "" {
+		b.Fail(result.Refusal)
 		return
 	}
 	b.Index, b.appliedMs = e.Index, a.UpMs
 	if len(b.Commands) > 0 { // otherwise it is a piece
 		a.hooks.Answered(b)
 	}
-	b.postpone(a.store.Postponed())
+	b.postpone(result.Postponed)
 	if len(b.Commands) == 0 && b.HasNext() && !b.IsNextSettled() && !b.Unanswered()[0].NeedsTrial {
 		b.postponedAt, a.postponedIndex = cmp.Or(b.postponedAt, e.Index), e.Index
 	} else {
 		b.postponedAt = 0
 	}
 	if len(b.Commands) > 0 {
-		a.waits(b)
+		a.waits(b, result.Wait)
 	}
 	b.finish()
 }

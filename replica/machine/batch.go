@@ -129,7 +129,7 @@ func (b *Batch) isAbandoned() bool { return b.IsAbandoned != nil && b.IsAbandone
 
 func (b *Batch) waitedMs(upMs int64) int64 { return upMs - int64(b.Began)/1000 + b.QueuedMs }
 
-// postpone shortens Commands by commands that were certainly not executed, see fsm.Store.Postponed.
+// postpone shortens Commands by commands that were certainly not executed, see fsm.Result.Postponed.
 func (b *Batch) postpone(commands int) {
 	if commands == 0 {
 		return

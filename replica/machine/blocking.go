@@ -126,29 +126,28 @@ type Served struct {
 }
 
 // waits records whether the last command of a batch is blocked.
-func (a *Applier) waits(b *Batch) {
+func (a *Applier) waits(b *Batch, w *fsm.Wait) {
 	if last := b.Commands[len(b.Commands)-1].Waiting; last != nil {
 		delete(a.waiting, last.Since)
 	}
-	b.Wait = waitOf(b, a.store)
+	b.Wait = waitOf(b, w)
 	if b.Wait != nil {
 		a.waiting[b.Wait.Since] = b.Wake
 	}
 }
 
-// waitOf returns how the last command of a batch waits, or nil. The store must have executed the
-// batch just before.
-func waitOf(b *Batch, store *fsm.Store) *fsm.Wait {
+// waitOf returns how the last command of a batch waits, or nil. w is from the result of the batch.
+func waitOf(b *Batch, w *fsm.Wait) *fsm.Wait {
 	if len(b.Commands) == 0 || b.Commands[len(b.Commands)-1].Waiting == nil {
 		return nil
 	}
-	return store.Wait()
+	return w
 }
 
 // waitsLate records a client of this node that waits in the state although it already got an
 // answer, because its timeout had ended.
-func (a *Applier) waitsLate(entry []byte) {
-	if w := a.store.Wait(); w != nil {
+func (a *Applier) waitsLate(entry []byte, w *fsm.Wait) {
+	if w != nil {
 		if o, _ := fsm.EntryOrigin(entry); o.Boot == a.boot {
 			a.unanswered = append(a.unanswered, w.Since)
 		}

@@ -44,8 +44,8 @@ type lane struct {
 type endRead struct {
 	lane    *lane
 	view    *fsm.Store
-	settled []*fsm.Settled // of the commands that were answered
-	tooLong *Batch         // that was not answered, or nil
+	tooLong *Batch // that was not answered, or nil
+	readOutcome
 }
 
 // read answers a batch of reads from the current state.
@@ -61,10 +61,10 @@ func (a *Applier) read(b *Batch) {
 func (a *Applier) tryRead(b *Batch, fetches int) {
 	a.seed++
 	limits := fsm.ReadLimits{Steps: int64(a.MaxReadSteps), MayNotWait: true}
-	switch settled, ok := b.read(a.store, a.seed, limits); {
-	case ok:
+	switch outcome := b.read(a.store, a.seed, limits); {
+	case outcome.isAnswered:
 		b.finish()
-		release(settled)
+		release(outcome.settled)
 	case a.stepAside(b, fetches):
 	case a.slow.isBusy || len(a.slow.queue) > 0:
 		a.enter(&a.fast, b)
@@ -73,21 +73,29 @@ func (a *Applier) tryRead(b *Batch, fetches int) {
 	}
 }
 
-// read gives the batch its replies, unless it needs more steps. It returns what the applier must release.
-func (b *Batch) read(store *fsm.Store, seed uint64, limits fsm.ReadLimits) (settled []*fsm.Settled, ok bool) {
+// readOutcome is what the applier must do after a read.
+type readOutcome struct {
+	isAnswered  bool
+	settled     []*fsm.Settled // of the commands that were answered; it must release them
+	wantedBytes int64          // see fsm.Result
+}
+
+// read gives the batch its replies, unless it needs more steps or more room.
+func (b *Batch) read(store *fsm.Store, seed uint64, limits fsm.ReadLimits) readOutcome {
 	limits.ReplyBytes = b.MaxReplyBytes
 	store.Time(b.Stopwatch)
-	replies := store.ReadPart(b.Commands, seed, limits, b.Reply)
+	result := store.ReadPart(b.Commands, seed, limits, b.Reply)
 	store.Time(nil)
-	if left := store.Postponed(); left > 0 && left == len(b.Commands) {
-		return nil, false
+	if result.Postponed > 0 && result.Postponed == len(b.Commands) {
+		return readOutcome{wantedBytes: result.WantedBytes}
 	}
-	b.postpone(store.Postponed())
+	b.postpone(result.Postponed)
+	outcome := readOutcome{isAnswered: true}
 	for rest := b.Commands; isSettled(rest); rest = rest[1:] {
-		settled = append(settled, rest[0].Settled)
+		outcome.settled = append(outcome.settled, rest[0].Settled)
 	}
-	b.Reply, b.Wait = replies, waitOf(b, store)
-	return settled, true
+	b.Reply, b.Wait = result.Replies, waitOf(b, result.Wait)
+	return outcome
 }
 
 func release(settled []*fsm.Settled) {
@@ -149,10 +157,8 @@ func (a *Applier) nextLongRead(l *lane) {
 	noteEnd := a.hooks.BeginLongRead()
 	a.hooks.Beside(func() ApplyItem {
 		defer noteEnd()
-		end := &endRead{lane: l, view: view}
-		var ok bool
-		end.settled, ok = b.read(view, seed, limits)
-		if ok {
+		end := &endRead{lane: l, view: view, readOutcome: b.read(view, seed, limits)}
+		if end.isAnswered {
 			b.finish()
 		} else {
 			end.tooLong = b
@@ -269,7 +275,7 @@ func (a *Applier) endRead(end *endRead) {
 		a.fast.takeTurns(a.UpMs)
 		a.enter(&a.slow, end.tooLong)
 	default: // It has found no room. Pages can give way only now, because its view had them.
-		a.slow.hasNoMoreRoom = !a.store.GiveWay(end.view.WantedBytes())
+		a.slow.hasNoMoreRoom = !a.store.GiveWay(end.wantedBytes)
 		a.slow.queue = slices.Insert(a.slow.queue, 0, end.tooLong)
 	}
 	a.nextLongRead(&a.slow)

@@ -132,21 +132,22 @@ func isSameEntry(a, b *raft.Entry) bool {
 }
 
 // execute applies an entry with commands. batch is nil if no client waits for the replies.
-func (a *Applier) execute(e raft.Entry, batch *Batch) {
+func (a *Applier) execute(e raft.Entry, batch *Batch) (result fsm.Result) {
 	a.isExecuting, a.trial.isRepeated = !a.IsAhead(), fsm.IsTrialEntry(e.Data)
 	switch {
 	case a.IsAhead() && batch != nil:
-		batch.Reply = a.store.CommitTrial(batch.Commands, batch.Reply)
+		result = a.store.CommitTrial(batch.Commands, batch.Reply)
 	case a.IsAhead():
-		a.reply = a.store.CommitTrial(nil, a.reply[:0])
+		result = a.store.CommitTrial(nil, a.reply[:0])
 	case batch != nil:
-		batch.Reply = a.store.ApplyBatch(e.Index, e.Data, batch.Commands, batch.Reply)
+		result = a.store.ApplyBatch(e.Index, e.Data, batch.Commands, batch.Reply)
 	case a.KeepsReplies:
-		a.reply = a.store.Apply(e.Index, e.Data, a.reply[:0])
+		result = a.store.Apply(e.Index, e.Data, a.reply[:0])
 	default:
-		a.reply = a.store.Replay(e.Index, e.Data, a.reply)
+		result = a.store.Replay(e.Index, e.Data, a.reply)
 	}
 	a.isExecuting, a.trial.passed = false, nil
+	return result
 }
 
 // reload replaces the state by that before the trial. It only drops the state if one of the next items ends it anyway.

@@ -92,7 +92,7 @@ func (s *server) apply(commands ...fsm.Command) []byte {
 	entry := fsm.AppendEntry(nil, commands)
 	fsm.Stamp(entry, s.w.now.UnixMilli(), s.w.rng.Uint64())
 	first := len(s.feed)
-	reply := s.store.ApplyBatch(uint64(len(s.log)+1), entry, commands, nil)
+	reply := s.store.ApplyBatch(uint64(len(s.log)+1), entry, commands, nil).Replies
 	s.propagate(s.feed[first:])
 	s.log = append(s.log, record{entry, len(s.stream)})
 	if s.data == nil || len(s.stale) > 0 {
