@@ -633,3 +633,7 @@ func isUnsentRequest(s *command.Spec, args [][]byte) bool {
 func findsOwnKeys(s *command.Spec) bool {
 	return slices.Contains([]string{"georadius", "georadiusbymember", "migrate", "sort", "xread", "xreadgroup"}, s.Name)
 }
+
+func isNewBitOperation(args [][]byte) bool {
+	return len(args) > 1 && wordAmong(args[1], []string{"DIFF", "DIFF1", "ANDOR", "ONE"}) >= 0
+}

@@ -35,6 +35,7 @@ type executor struct {
 	entry      entryReader
 	call       call
 	registered registeredCall
+	stringCall stringCall
 	host       scriptHost
 	budget     budget
 	touched    map[touchedKey]int64 // see countWritten

@@ -3,6 +3,8 @@ package fsm
 import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
+	"redoubt/fsm/types/bitmap"
+	"redoubt/fsm/types/hll"
 )
 
 // handler executes a command of the class Read or Write. The number of its arguments was checked.
@@ -32,13 +34,13 @@ var handlerByName = map[string]handler{
 	"acl|users":   userNames,
 
 	// command/table_bitmap.go
-	"bitcount":    bitCount,
-	"bitfield":    bitField,
-	"bitfield_ro": bitFieldReadOnly,
-	"bitop":       bitOp,
-	"bitpos":      bitPos,
-	"getbit":      getBit,
-	"setbit":      setBit,
+	"bitcount":    onStrings(bitmap.BitCount),
+	"bitfield":    onStrings(bitmap.BitField),
+	"bitfield_ro": onStrings(bitmap.BitFieldReadOnly),
+	"bitop":       onStrings(bitmap.BitOp),
+	"bitpos":      onStrings(bitmap.BitPos),
+	"getbit":      onStrings(bitmap.GetBit),
+	"setbit":      onStrings(bitmap.SetBit),
 
 	// command/table_cluster.go
 	"cluster|countkeysinslot": countKeysInSlot,
@@ -118,9 +120,9 @@ var handlerByName = map[string]handler{
 	"hvals":        hvals,
 
 	// command/table_hyperloglog.go
-	"pfadd":   pfadd,
-	"pfcount": pfcount,
-	"pfmerge": pfmerge,
+	"pfadd":   onStrings(hll.PFAdd),
+	"pfcount": onStrings(hll.PFCount),
+	"pfmerge": onStrings(hll.PFMerge),
 
 	// command/table_list.go
 	"blmove":     blmove,

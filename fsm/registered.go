@@ -14,9 +14,50 @@ import (
 
 // This file implements package datatype. It is all that the engine knows about the types of package registry.
 
+// typeContext implements datatype.Context.
+type typeContext struct{ *call }
+
+func (c *typeContext) Args() [][]byte     { return c.args }
+func (c *typeContext) Count(steps int)    { c.count(steps) }
+func (c *typeContext) Allocate(bytes int) { c.countMemory(bytes) }
+
+func (c *typeContext) Integer(arg []byte, errText string) int64 { return c.integerOr(arg, errText) }
+
+func (c *typeContext) Float(arg []byte, errText string) float64 {
+	c.countNumber(arg)
+	return c.floatOr(arg, errText)
+}
+
+func (c *typeContext) Refuse(errText string)                 { c.refuse(errText) }
+func (c *typeContext) RefuseIf(isWrong bool, errText string) { c.refuseIf(isWrong, errText) }
+
+func (c *typeContext) IsRESP3() bool    { return c.proto == 3 }
+func (c *typeContext) OK()              { c.ok() }
+func (c *typeContext) Null()            { c.null() }
+func (c *typeContext) Int(n int64)      { c.int(n) }
+func (c *typeContext) Double(f float64) { c.double(f) }
+func (c *typeContext) Bulk(b []byte)    { c.bulk(b) }
+func (c *typeContext) Array(length int) { c.array(length) }
+func (c *typeContext) Map(pairs int)    { c.mapHeader(pairs) }
+
+func (c *typeContext) Bool(b bool) {
+	c.countReply(0)
+	c.out = resp.AppendBool(c.out, b, c.proto)
+}
+
+func (c *typeContext) Simple(text string) {
+	c.countReply(len(text))
+	c.simple(text)
+}
+
+func (c *typeContext) Error(text string) {
+	c.countReply(len(text))
+	c.err(text)
+}
+
 // registeredCall implements datatype.Call.
 type registeredCall struct {
-	*call
+	typeContext
 	dataType *datatype.Type
 	edited   registeredValue
 	// firstRead saves an allocation.
@@ -33,17 +74,6 @@ func registeredHandler(t *datatype.Type, run func(datatype.Call)) handler {
 	}
 }
 
-func (c *registeredCall) Args() [][]byte     { return c.args }
-func (c *registeredCall) Count(steps int)    { c.count(steps) }
-func (c *registeredCall) Allocate(bytes int) { c.countMemory(bytes) }
-
-func (c *registeredCall) Integer(arg []byte, errText string) int64 { return c.integerOr(arg, errText) }
-
-func (c *registeredCall) Float(arg []byte, errText string) float64 {
-	c.countNumber(arg)
-	return c.floatOr(arg, errText)
-}
-
 func (c *registeredCall) Refuse(errText string) {
 	if c.edited.hasChanged {
 		panic(fmt.Sprintf("fsm: %s refuses after a change: %s", c.spec.Name, errText))
@@ -55,30 +85,6 @@ func (c *registeredCall) RefuseIf(isWrong bool, errText string) {
 	if isWrong {
 		c.Refuse(errText)
 	}
-}
-
-func (c *registeredCall) IsRESP3() bool    { return c.proto == 3 }
-func (c *registeredCall) OK()              { c.ok() }
-func (c *registeredCall) Null()            { c.null() }
-func (c *registeredCall) Int(n int64)      { c.int(n) }
-func (c *registeredCall) Double(f float64) { c.double(f) }
-func (c *registeredCall) Bulk(b []byte)    { c.bulk(b) }
-func (c *registeredCall) Array(length int) { c.array(length) }
-func (c *registeredCall) Map(pairs int)    { c.mapHeader(pairs) }
-
-func (c *registeredCall) Bool(b bool) {
-	c.countReply(0)
-	c.out = resp.AppendBool(c.out, b, c.proto)
-}
-
-func (c *registeredCall) Simple(text string) {
-	c.countReply(len(text))
-	c.simple(text)
-}
-
-func (c *registeredCall) Error(text string) {
-	c.countReply(len(text))
-	c.err(text)
 }
 
 func (c *registeredCall) Read(key []byte) datatype.Value {

@@ -11,6 +11,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"redoubt/fsm/command"
+	"redoubt/fsm/datatype"
 	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
@@ -390,33 +391,13 @@ func numberText(r *keyspace.Record) []byte {
 func getRange(c *call) {
 	start, end := c.integer(c.args[2]), c.integer(c.args[3])
 	r := c.lookupString(c.args[1])
-	if !r.Exists() || reversedFromEnd(start, end) {
+	if !r.Exists() || datatype.IsReversedFromEnd(start, end) {
 		c.bulk(nil)
 		return
 	}
-	from, to := clampRange(start, end, int64(r.Len()))
+	from, to := datatype.ClampRange(start, end, int64(r.Len()))
 	c.stringRange(&r, int(from), int(to))
 }
-
-// clampRange converts Redis's inclusive range to a Go range. Negative positions count from the
-// end. An empty range becomes 0, 0.
-func clampRange(start, end, length int64) (from, to int64) {
-	if start < 0 {
-		start = max(0, length+start)
-	}
-	if end < 0 {
-		end = max(0, length+end)
-	}
-	end = min(end, length-1)
-	if start > end {
-		return 0, 0
-	}
-	return start, end + 1
-}
-
-// reversedFromEnd reports whether a range is empty although clampRange may return the first
-// element.
-func reversedFromEnd(start, end int64) bool { return start < 0 && end < 0 && start > end }
 
 func appendValue(c *call) {
 	e, value := c.editString(c.args[1]), c.args[2]

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/fsm/hll"
 	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
+	"redoubt/fsm/types/hll"
 	"redoubt/resp"
 )
 

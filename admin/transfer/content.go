@@ -10,10 +10,10 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"redoubt/fsm/hll"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/registry"
+	"redoubt/fsm/types/hll"
 )
 
 // content is the digest of a key: its type, value and expiry. It does not depend on the encoding or

@@ -5,6 +5,19 @@ import "iter"
 // Call is one execution of a command. Any method may end the command because it has passed a limit. Then the engine
 // undoes its changes.
 type Call interface {
+	Context
+
+	// Read returns the value of a key. It refuses a key of another type.
+	Read(key []byte) Value
+	// TryRead is Read, but takes a key of another type for missing.
+	TryRead(key []byte) Value
+	// Edit is Read for a change. The engine stores the value when the command ends, if it has changed. It removes the
+	// key if the value is empty then. A second Edit stores the first one, and makes all earlier values invalid.
+	Edit(key []byte) Edit
+}
+
+// Context is the part of a call that needs no key: arguments, limits and the reply.
+type Context interface {
 	// Args returns the name of the command and its arguments. The caller must not change them.
 	Args() [][]byte
 	// Integer and Float parse an argument, or refuse the command with errText.
@@ -18,14 +31,6 @@ type Call interface {
 	Count(steps int)
 	// Allocate counts memory in advance. It counts until the command ends.
 	Allocate(bytes int)
-
-	// Read returns the value of a key. It refuses a key of another type.
-	Read(key []byte) Value
-	// TryRead is Read, but takes a key of another type for missing.
-	TryRead(key []byte) Value
-	// Edit is Read for a change. The engine stores the value when the command ends, if it has changed. It removes the
-	// key if the value is empty then. A second Edit stores the first one, and makes all earlier values invalid.
-	Edit(key []byte) Edit
 
 	Reply
 }

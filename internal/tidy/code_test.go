@@ -40,7 +40,7 @@ var layers = strings.Fields(`
 
 	fsm/keyspace fsm/rdb
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
-	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/murmur fsm/hll
+	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/murmur
 	fsm/datatype fsm/types/* fsm/registry fsm
 
 	replica/memory replica/changes replica/valuefile replica/cold replica/peer replica/machine replica
@@ -103,7 +103,7 @@ var pure = strings.Fields(`
 	raft
 	fsm/keyspace fsm/rdb
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
-	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/murmur fsm/hll
+	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/murmur
 	fsm/datatype fsm/types/* fsm/registry fsm
 	replica/machine`)
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/fsm/hll"
 	"redoubt/fsm/syntax"
+	"redoubt/fsm/types/hll"
 	"redoubt/internal/await"
 	"redoubt/resp"
 	"redoubt/resp/redistest"

@@ -1,0 +1,107 @@
+package hll
+
+import (
+	"slices"
+
+	"redoubt/fsm/datatype"
+	"redoubt/fsm/keyspace"
+	"redoubt/resp"
+)
+
+// PFAdd implements PFADD.
+func PFAdd(c datatype.StringCall) {
+	e := c.EditString(c.Args()[1])
+	h, changed := New(), true
+	if e.Record().Exists() {
+		h, changed = slices.Clone(sketch(c, e.Record())), false
+	}
+	for _, element := range c.Args()[2:] {
+		c.Count(raiseSteps(h))
+		next, raised, ok := h.Add(element, c.MaxSparseBytes())
+		c.RefuseIf(!ok, resp.ErrHLLDamaged)
+		h, changed = next, changed || raised
+	}
+	if !changed {
+		c.Int(0)
+		return
+	}
+	store(e, h)
+	c.Int(1)
+}
+
+// PFCount implements PFCOUNT. Redis stores the estimate in the value, but here a read changes nothing.
+func PFCount(c datatype.StringCall) {
+	if len(c.Args()) == 2 {
+		if r := c.ReadString(c.Args()[1]); r.Exists() {
+			if n, ok := sketch(c, &r).Cached(); ok {
+				c.Int(int64(n))
+				return
+			}
+		}
+	}
+	merged, _ := mergeKeys(c, c.Args()[1:])
+	c.Int(merged.Estimate())
+}
+
+// PFMerge implements PFMERGE.
+func PFMerge(c datatype.StringCall) {
+	merged, dense := mergeKeys(c, c.Args()[1:])
+	e, h := c.EditString(c.Args()[1]), New()
+	if e.Record().Exists() {
+		h = slices.Clone(Sketch(e.Record().Bytes()))
+	}
+	if dense {
+		h = merged.Dense(h)
+	} else {
+		for i, value := range merged {
+			if value > 0 {
+				c.Count(raiseSteps(h))
+				h, _, _ = h.Raise(i, value, c.MaxSparseBytes())
+			}
+		}
+	}
+	store(e, h)
+	c.OK()
+}
+
+// mergeSteps is the cost of reading all registers.
+const mergeSteps = 300
+
+// raiseSteps is the cost of raising a register. In the sparse form it must be searched.
+func raiseSteps(h Sketch) int {
+	if h.IsDense() {
+		return 1
+	}
+	return 1 + len(h)/32
+}
+
+// mergeKeys returns the maximum of each register over several keys, and whether one of the
+// HyperLogLogs is dense.
+func mergeKeys(c datatype.StringCall, keys [][]byte) (merged *Registers, dense bool) {
+	merged = new(Registers)
+	for _, key := range keys {
+		c.Count(mergeSteps)
+		if r := c.ReadString(key); r.Exists() {
+			h := sketch(c, &r)
+			c.RefuseIf(!merged.Merge(h), resp.ErrHLLDamaged)
+			dense = dense || h.IsDense()
+		}
+	}
+	return merged, dense
+}
+
+// sketch returns the HyperLogLog in a string. It refuses other strings.
+func sketch(c datatype.StringCall, r *keyspace.Record) Sketch {
+	var head [HeadBytes]byte
+	r.ReadAt(head[:], 0)
+	c.RefuseIf(!HasValidHead(head[:], r.Len()), resp.ErrNotHLL)
+	c.RefuseIf(r.Len() > MaxBytes, resp.ErrHLLDamaged)
+	c.CountBytes(r.Len())
+	return r.Bytes()
+}
+
+func store(e datatype.StringEdit, h Sketch) {
+	h.Outdate()
+	e.Set(h)
+	e.Done(true, "pfadd")
+}
