@@ -234,7 +234,7 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 		return resp.AppendError(dst, resp.ErrWaitersMemory)
 	}
 	if logged {
-		s.checkCeiling(s.share.ceiling) // no undo would remove the waiter
+		s.checkCeiling(s.quota.ceiling) // no undo would remove the waiter
 	}
 	s.wait = w.wait(0)
 	if logged {
@@ -354,9 +354,9 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 		unserved, filledBytes := served, s.meters.waiters.filledBytes
 		reply, errText = s.retryForRoom(&s.meters.waiters, &w.command, seeds, func(bool) []byte {
 			served = unserved
-			s.share.ceiling = s.ceilingOf(&w.command, s.isFarAboveLimit(s.space.Bytes()))
+			s.quota.ceiling = s.ceilingOf(&w.command, s.isFarAboveLimit(s.space.Bytes()))
 			out := s.invoke(&served.command, &served, seeds, true, 0, nil)
-			s.checkCeiling(s.share.ceiling)
+			s.checkCeiling(s.quota.ceiling)
 			if int64(len(out)+bytesOf(served.undo)) > s.storedBound(math.MaxInt64) { // no snapshot has room for it
 				panic(overLimit(resp.ErrMisconf))
 			}

@@ -26,7 +26,7 @@ const (
 	// each long reply also needs a read of the disk and a garbage collection.
 	filledBytesPerStep = 4
 	// fastestColdReadUs is little more than the access takes if the value is in memory. A disk needs a hundred times
-	// as long. A plain command has up to freeColdReads, so its rate has no limit.
+	// as long. A single command has up to freeColdReads, so its rate has no limit.
 	fastestColdReadUs, freeColdReads = 4, 2
 	// maxQueuedUs is about three seconds of usual work, or five seconds of a disk.
 	maxQueuedUs = 50_000
@@ -76,7 +76,7 @@ func (b *burst) endEntry(stampMs, steps int64) {
 
 // countBurst is called after a logged command and the clients that it has served, also if it has failed.
 func (s *executor) countBurst(c *Command, before usage, errText string) {
-	if !s.followsPlan() || c.User == acl.Node || s.share.hasFailed { // an import has one stamp for all entries
+	if !s.followsPlan() || c.User == acl.Node || s.quota.hasFailed { // an import has one stamp for all entries
 		return
 	}
 	after := s.meters.taken()
@@ -84,9 +84,9 @@ func (s *executor) countBurst(c *Command, before usage, errText string) {
 	if m := &s.meters.writes; errText != "" && m.lastChargeSteps >= advanceSteps {
 		steps -= m.lastChargeSteps
 	}
-	steps = max(steps, s.budget.stepsTaken) - s.budget.stepsForfeited + s.budget.burstSteps
+	steps = max(steps, s.scriptUsage.stepsTaken) - s.scriptUsage.stepsForfeited + s.scriptUsage.burstSteps
 	readSteps := (after.coldReads - before.coldReads - freeColdReads) * fastestColdReadUs * fastestStepsPerUs
-	s.share.burstSteps += max(steps, readSteps, (after.filledBytes-before.filledBytes)/filledBytesPerStep)
+	s.quota.burstSteps += max(steps, readSteps, (after.filledBytes-before.filledBytes)/filledBytesPerStep)
 }
 
 // waitsForBurst reports whether a burst postpones a command. Any write may be long, whatever its flags say. But a

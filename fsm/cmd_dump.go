@@ -86,12 +86,12 @@ func (c *call) dumpValue(w *rdb.Writer, r *keyspace.Record) {
 	}
 }
 
-// outcomeValue is outcome for a key that gets a new value. The plain command is RESTORE with
+// propagateValue is propagate for a key that gets a new value. The propagated command is RESTORE with
 // that value, so another server need not compute it.
-func (c *call) outcomeValue(key []byte, r *keyspace.Record) {
+func (c *call) propagateValue(key []byte, r *keyspace.Record) {
 	c.countValue(key, r)
-	c.store.observer.computeOutcome(func(c *call) {
-		c.outcome("RESTORE", key, c.store.dateOf(r.ExpireAt), c.payload(r), "REPLACE", "ABSTTL")
+	c.store.observer.computePropagated(func(c *call) {
+		c.propagate("RESTORE", key, c.store.dateOf(r.ExpireAt), c.payload(r), "REPLACE", "ABSTTL")
 	})
 }
 
@@ -230,7 +230,7 @@ func restore(c *call) {
 		e.remove()
 	} else {
 		e.existed = false // for Redis it is a new key
-		c.outcomeValue(e.Key, &e.Record)
+		c.propagateValue(e.Key, &e.Record)
 		e.done("restore")
 		c.store.observer.restored(c.store.accessKey(c.db, &e.Record), o.idleSeconds, o.frequency)
 	}

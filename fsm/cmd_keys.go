@@ -110,7 +110,7 @@ func copyKey(c *call) {
 	e.setRecord(&r)
 	e.existed = false // for Redis it is a new key
 	if destination != source {
-		c.outcomeValue(to, &r) // a plain command runs in the database of its key
+		c.propagateValue(to, &r) // a propagated command runs in the database of its key
 	}
 	e.done("copy_to")
 	c.int(1)
@@ -213,7 +213,7 @@ func (e *edit) expire(at int64) {
 		return
 	}
 	e.ExpireAt = at
-	e.call.outcome("PEXPIREAT", e.Key, e.call.store.dateOf(at))
+	e.call.propagate("PEXPIREAT", e.Key, e.call.store.dateOf(at))
 	e.done("expire")
 }
 
@@ -462,7 +462,7 @@ func flushAll(c *call) {
 // flush removes all keys of a database. It reports this even if the database is empty: clients
 // may have cached older values and must discard them.
 func (c *call) flush(db int) {
-	c.outcome("FLUSHDB")
+	c.propagate("FLUSHDB")
 	c.changed(db, "flushdb", nil)
 	space := c.store.space
 	bytes, pinnedBytes := space.Bytes(), space.PinnedBytes()

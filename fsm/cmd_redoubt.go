@@ -279,7 +279,7 @@ func lock(c *call) {
 		e.setString(owner, keyspace.EncodingAuto)
 		e.markLock()
 		e.doneSet("set")
-		e.report("expire")
+		e.emit("expire")
 		c.token(&e)
 	}
 }
@@ -351,7 +351,7 @@ func (e *edit) lastUntil(ms int64) {
 	}
 	e.ExpireAt = ms
 	e.markLock()
-	e.call.outcome("PEXPIREAT", e.Key, e.call.store.dateOf(ms))
+	e.call.propagate("PEXPIREAT", e.Key, e.call.store.dateOf(ms))
 	e.doneUnwatched("expire")
 }
 

@@ -67,13 +67,13 @@ func (c *call) scriptArguments(errNotInteger string) (keys, args [][]byte) {
 // for a long text, the copy would take longer than many scripts run.
 func (c *call) runScript(id []byte, text *keyspace.Record, keys, args [][]byte) {
 	s := c.store
-	isFirst, isNew := s.budget.isEmpty(), s.prepares(id, int64(text.Len()), 0)
+	isFirst, isNew := s.scriptUsage.isEmpty(), s.prepares(id, int64(text.Len()), 0)
 	c.needSteps()
 	c.countPreparation(text.Len(), isFirst)
 	s.meter.checkTextCopies(text)
 	p, err := s.compiler.program(c, id, text)
 	if err != nil || c.version == 0 { // the text is not stored, so it may be a new one each time
-		s.budget.burstSteps += int64(text.Len())
+		s.scriptUsage.burstSteps += int64(text.Len())
 	}
 	c.refuseOn(err)
 	if isNew {
@@ -143,8 +143,8 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	h.call = nil
 	h.dropReply()
 	taken := (limits.Instructions - m.InstructionsLeft()) / stepInstructions
-	s.meter.steps, s.budget.stepsTaken = steps-taken, s.budget.stepsTaken+taken
-	h.countWork(&s.budget, taken, m.InstructionsForfeited()/stepInstructions)
+	s.meter.steps, s.scriptUsage.stepsTaken = steps-taken, s.scriptUsage.stepsTaken+taken
+	h.countWork(&s.scriptUsage, taken, m.InstructionsForfeited()/stepInstructions)
 	errText := h.errText
 	switch {
 	case err == nil:
@@ -181,7 +181,7 @@ type scriptHost struct {
 	changesBefore int64  // of the keyspace
 	reservedBytes int64  // for its variables
 	longestBytes  int    // of the strings that it has written into; the zeros of a bitmap take no memory
-	reportBytes   int    // of its messages
+	eventBytes    int    // of its messages
 	calledSteps   int64  // that its commands have worked
 	errText       string // the reply if the script has passed a limit for memory or disk
 	hasMissed     bool   // it is a read that may not wait for a cold value
@@ -190,7 +190,7 @@ type scriptHost struct {
 }
 
 // countWork divides the steps of a script: those without work, those of its commands, and those of Lua itself.
-func (h *scriptHost) countWork(b *budget, takenSteps, forfeitedSteps int64) {
+func (h *scriptHost) countWork(b *scriptUsage, takenSteps, forfeitedSteps int64) {
 	if h.meter.hasWorkedToLimit() {
 		forfeitedSteps = 0
 	}
@@ -234,7 +234,7 @@ func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, i
 	return h.reply, instructions
 }
 
-// MemoryLeft implements script.Host. The reports of its own commands take memory from a script too.
+// MemoryLeft implements script.Host. The events of its own commands take memory from a script too.
 func (h *scriptHost) MemoryLeft() int64 {
 	s := h.call.store
 	if !s.followsPlan() || int64(s.settings[scriptMaxMemory]) != automatic {
@@ -253,7 +253,7 @@ func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
 		return left + 1
 	}
 	h.calledSteps += left/stepInstructions - s.meter.steps
-	added := s.space.Bytes() - h.bytesBefore + int64(h.reportBytes-h.longestBytes)
+	added := s.space.Bytes() - h.bytesBefore + int64(h.eventBytes-h.longestBytes)
 	if added > s.scriptMemoryBytes() {
 		h.errText = resp.ErrScriptMemory
 		return left + 1
@@ -283,7 +283,7 @@ func (h *scriptHost) runMetered(c *Command) bool {
 	if errText == resp.ErrCommandFailed {
 		panic(overLimit(errText)) // the script must not continue
 	}
-	s.meter.steps, s.meter.freeBytes, s.meter.reports = m.steps, m.freeBytes, m.reports
+	s.meter.steps, s.meter.freeBytes, s.meter.events = m.steps, m.freeBytes, m.events
 	s.meter.diskCounts, s.meter.filledBytes = m.diskCounts, m.filledBytes
 	if errText != "" {
 		*h.call, h.errText = outer, errorOfScript(errText)
@@ -532,7 +532,7 @@ func fcall(c *call) {
 	i := slices.IndexFunc(l.Functions, func(f script.Function) bool { return optionIs(c.args[1], f.Name) })
 	f := &l.Functions[i]
 	c.count(i / 8)
-	c.countPreparation(c.stepsToLoad(l), c.store.budget.isEmpty())
+	c.countPreparation(c.stepsToLoad(l), c.store.scriptUsage.isEmpty())
 	steps := int64(c.stepsToLoad(l) + loadSteps) // even an empty library needs its globals
 	libraryBytes := cachedBytes(l)
 	if c.level() < levelMemoryPlan {
@@ -541,7 +541,7 @@ func fcall(c *call) {
 	isNew := c.store.prepares(r.Bytes(), steps, libraryBytes)
 	if isNew {
 		c.store.countPossibleMiss(len(l.Code), libraryBytes, c.store.librariesBound())
-		c.store.budget.countLua(int64(c.stepsToLoad(l) - len(l.Code))) // a usual library executes almost nothing
+		c.store.scriptUsage.countLua(int64(c.stepsToLoad(l) - len(l.Code))) // a usual library executes almost nothing
 		defer c.store.countCompiled(libraryBytes, 0)
 	}
 	c.runIn(f.Flags, func(m *script.Machine, h script.Host) ([]byte, error) {
@@ -702,11 +702,11 @@ func functionRestore(c *call) {
 	c.refuseIf(!ok, resp.ErrDumpPayload)
 	payload.SetMeter(payloadMeter{c})
 	c.addLibraries(c.loadAll(payload), policy == replace, policy == flush)
-	c.countMemory(int(c.store.code.Bytes())) // for the report
-	c.countOutcome(c.store.code.Bytes())
+	c.countMemory(int(c.store.code.Bytes())) // for the event
+	c.countPropagated(c.store.code.Bytes())
 	// The payload itself may be of a version that others do not read.
-	c.store.observer.computeOutcome(func(c *call) {
-		c.outcome("FUNCTION", "RESTORE", c.store.dumpLibraries(), "FLUSH")
+	c.store.observer.computePropagated(func(c *call) {
+		c.propagate("FUNCTION", "RESTORE", c.store.dumpLibraries(), "FLUSH")
 	})
 	c.functionsChanged()
 	c.ok()
@@ -718,8 +718,8 @@ func (c *call) load(code []byte) *script.Library {
 	m := c.store.compiler.machine()
 	m.OnLoad(c.store.room.takeFunc)
 	l, err := m.LoadNew(bytes.Clone(code), c.level() >= levelMemoryPlan, c.store.loadBound())
-	c.store.budget.stepsTaken += m.LoadInstructions() / stepInstructions
-	c.store.budget.countLua(m.LoadInstructions() / stepInstructions)
+	c.store.scriptUsage.stepsTaken += m.LoadInstructions() / stepInstructions
+	c.store.scriptUsage.countLua(m.LoadInstructions() / stepInstructions)
 	c.refuseOn(err)
 	if c.store.followsPlan() {
 		for _, f := range l.Functions { // each is stored with the name of its library

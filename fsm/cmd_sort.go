@@ -293,7 +293,8 @@ func (t *topK[T]) sorted() []T {
 // valueByPattern inserts an element into a pattern of BY or GET and returns the value of this
 // key. After "->" the pattern names a field of a hash. The pattern # means the element itself.
 func (c *call) valueByPattern(pattern, element []byte) (value []byte, found bool) {
-	c.count(1 + len(pattern)/stepBytes)
+	const patternBytesPerStep = 1 << 10
+	c.count(1 + len(pattern)/patternBytesPerStep)
 	if len(pattern) == 1 && pattern[0] == '#' {
 		return element, true
 	}
@@ -343,6 +344,6 @@ func (s *sortOptions) store(c *call, elements iter.Seq[[]byte]) {
 	var result keyspace.Record
 	list := c.newItems(&result, keyspace.List)
 	s.each(c, elements, func(value []byte, _ bool) { addElement(list, right, element(value)) })
-	c.outcomeValue(s.destination, &result)
+	c.propagateValue(s.destination, &result)
 	c.storeItems(s.destination, &result, "sortstore")
 }

@@ -51,7 +51,7 @@ func (s *Store) defragmentRest(hasMore bool) bool {
 	if hasBegun {
 		s.waiters = s.waiters.copied()
 		s.users = s.users.Defragmented()
-		s.reportUsers()    // the listener has the old ones
+		s.deliverUsers()   // the listener has the old ones
 		s.compiler.reset() // the next use of a script or library makes new objects
 	}
 	for _, space := range [...]*keyspace.Space{s.code, s.requests, s.observer.readScripts} {
@@ -163,14 +163,14 @@ func (s *Store) DropKeys() {
 	}
 }
 
-// forgetCommands frees all that commands have left, such as the reply and the reports of a trial. The next snapshot may
+// forgetCommands frees all that commands have left, such as the reply and the events of a trial. The next snapshot may
 // need the whole memory. So the function resets all fields, and then restores those that must stay.
 func (s *Store) forgetCommands() {
 	old, kept := *s, *s.observer
 	s.init(old.config, old.state, kept.readScripts, old.room)
 	s.maxBulkBytes, s.maxReplyBytes, s.workSteps = old.maxBulkBytes, old.maxReplyBytes, old.workSteps
 	s.poll, s.pollScript, s.onKill = old.poll, old.pollScript, old.onKill
-	s.settledViews, s.reportedUsers = old.settledViews, old.reportedUsers
+	s.settledViews, s.deliveredUsers = old.settledViews, old.deliveredUsers
 	s.dryRuns = dryRuns{nextEntries: old.dryRuns.nextEntries, count: old.dryRuns.count}
 	o := s.observer
 	o.counters, o.accessLog, o.onFailure, o.listener = kept.counters, kept.accessLog, kept.onFailure, kept.listener
@@ -389,7 +389,7 @@ func (e *edit) withIndex(valueBytes int64) int64 {
 
 // countAdded counts new content of large values.
 func (s *executor) countAdded(bytes int64) {
-	m, grownBytes := s.meter, s.space.Bytes()-s.share.dataBytes-s.share.grownBytes
+	m, grownBytes := s.meter, s.space.Bytes()-s.quota.dataBytes-s.quota.grownBytes
 	m.addedBytes += max(0, bytes)
 	m.droppedBytes = m.addedBytes - max(0, grownBytes)
 	m.rewrite(0)
@@ -582,13 +582,13 @@ func (m *meter) countJournal(bytes int64) {
 	}
 }
 
-// MaxSpilledBytes estimates the most that the next entry adds to the value files: its share, and then one command that
+// MaxSpilledBytes estimates the most that the next entry adds to the value files: its quota, and then one command that
 // rewrites values and is undone, or that adds data up to the limit.
 func (s *Store) MaxSpilledBytes() int64 {
 	dataBytes := min(s.settings.dataCapacityBytes(), math.MaxInt64/4)
 	rewrittenBytes := lowerLimit(dataBytes, int64(s.settings[maxRewrite]))
 	newBytes := dataBytes + s.clientBytes() - s.space.Bytes()
-	return shareBytes + max(2*rewrittenBytes, newBytes)
+	return quotaBytes + max(2*rewrittenBytes, newBytes)
 }
 
 // hold counts a value that the command may use until its end. That takes memory if the value was cold.

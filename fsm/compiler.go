@@ -37,7 +37,7 @@ const (
 type compiled[T any] struct {
 	result T
 	text   []byte
-	stored *keyspace.Text // equals text; stored code never changes in place
+	stored *keyspace.Blob // equals text; stored code never changes in place
 }
 
 // isOf reports whether c was made from a text.

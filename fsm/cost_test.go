@@ -145,10 +145,10 @@ type cost struct {
 // runCounted executes a command as the only one of an entry, and serves the clients that wait.
 func runCounted(s *Store, c Command) (_ counts, reply []byte) {
 	s.index++
-	s.share, s.isExpiryBehind = share{}, s.space.SoonestMs() < s.now
+	s.quota, s.isExpiryBehind = quota{}, s.space.SoonestMs() < s.now
 	s.resetMeters()
 	reply = s.applyWrite(&c, &seeds{}, nil)
-	return counts{s.share.steps, 2*entryFreeBytes - s.meters.writes.freeBytes - s.meters.waiters.freeBytes}, reply
+	return counts{s.quota.steps, 2*entryFreeBytes - s.meters.writes.freeBytes - s.meters.waiters.freeBytes}, reply
 }
 
 func measure(s *Store, c Command) (k cost) {

@@ -9,7 +9,7 @@
 //
 //	state     what all nodes have in common
 //	executor  the state, and the budgets of the current entry. A command can reach nothing else
-//	observer  the counters and reports of this node. The executor can only write to it
+//	observer  the counters and events of this node. The executor can only write to it
 //	Store     all of these, and the reads of this node
 //
 // # The way of a command
@@ -18,7 +18,7 @@
 //	     │                           │                               │
 //	     │                     applyWithReads ─────────────┐         │     reads keep their place between the writes
 //	     ▼                           ▼                     ▼         ▼
-//	  applyWrite: the share of the entry, waiters           readOwn: the limits of this node
+//	  applyWrite: the quota of the entry, waiters           readOwn: the limits of this node
 //	  retryForRoom: another attempt if memory is short            │
 //	  atomically: the undo                                        │
 //	     ▼                                                        ▼
@@ -87,7 +87,7 @@
 //  6. The order of keys is that of keyspace.Place. It depends on a secret, which is the seed of
 //     the first entry. So clients cannot choose the order.
 //  7. Every change of a key is reported to the listener, if there is one (events.go). The state
-//     does not depend on the listener. So all nodes count the reports for their limit, also those
+//     does not depend on the listener. So all nodes count the events for their limit, also those
 //     without a listener (limits.go).
 //  8. Hash covers the state and not the replies. But a script can store a reply. So the replies
 //     and error texts of commands belong to the command level.

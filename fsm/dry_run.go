@@ -55,7 +55,7 @@ func (s *Store) dryRunIfDue() {
 	if reads.Unforeseen == d.reads.Unforeseen || allReads < d.dueReads || d.entry == nil {
 		return
 	}
-	steps := s.dryRun(shareSteps + 2*d.steps) // it must get further than the earlier ones
+	steps := s.dryRun(quotaSteps + 2*d.steps) // it must get further than the earlier ones
 	d.count++
 	d.steps += steps
 	d.failures = min(d.failures+1, freeFailures+maxBackoffs)
@@ -85,7 +85,7 @@ func (s *Store) dryRun(maxSteps int64) int64 {
 	r := s.newDryRunner(maxSteps)
 	work := func() {
 		d.lastIndex = s.index
-		r.applyEntry(d.entry, s.share.commands)
+		r.applyEntry(d.entry, s.quota.commands)
 		if d.nextEntries == nil {
 			return
 		}

@@ -133,10 +133,10 @@ func TestADryRunCopiesFewPages(t *testing.T) {
 	for i := range 3000 {
 		words = append(words, fmt.Sprint(i))
 	}
-	s.dryRuns.entry, s.share = entryOf(2, 2, commandIn(0, words...)), share{}
+	s.dryRuns.entry, s.quota = entryOf(2, 2, commandIn(0, words...)), quota{}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	s.dryRun(shareSteps)
+	s.dryRun(quotaSteps)
 	runtime.ReadMemStats(&after)
 	if bytes := int64(after.TotalAlloc - before.TotalAlloc); bytes > 2*s.plan().MaxDryRunBytes() {
 		t.Errorf("the dry run allocates %d bytes", bytes)
@@ -195,8 +195,8 @@ func TestADryRunKeepsFewLibraries(t *testing.T) {
 		name := fmt.Sprint("l", i)
 		code := fmt.Sprintf("#!lua name=%s\nlocal s=('x'):rep(3e6) redis.register_function('%[1]s', function() end)", name)
 		applyAlone(s, commandIn(0, "FUNCTION", "LOAD", code))
-		s.dryRuns.entry, s.share = entryOf(2, 2, commandIn(0, "FCALL", name, "0")), share{}
-		s.dryRun(shareSteps)
+		s.dryRuns.entry, s.quota = entryOf(2, 2, commandIn(0, "FCALL", name, "0")), quota{}
+		s.dryRun(quotaSteps)
 	}
 	kept := len(s.compiler.ofDryRuns.libraries)
 	if kept < 1 || kept > 5 {
@@ -218,8 +218,8 @@ func TestADryRunKeepsNoLibraryThatIsGone(t *testing.T) {
 	} {
 		s := newest(Config{})
 		applyAlone(s, commandIn(0, "FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() end)"))
-		s.dryRuns.entry, s.share = entryOf(2, 2, commandIn(0, "FCALL", "f", "0")), share{}
-		s.dryRun(shareSteps)
+		s.dryRuns.entry, s.quota = entryOf(2, 2, commandIn(0, "FCALL", "f", "0")), quota{}
+		s.dryRun(quotaSteps)
 		before := len(s.compiler.ofDryRuns.libraries)
 		drop(s)
 		if c := s.compiler.ofDryRuns; before != 1 || c != nil && len(c.libraries) > 0 {

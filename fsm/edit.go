@@ -142,8 +142,8 @@ func (e *edit) moveTo(to edit, fromEvent, toEvent string) {
 	to.put(true)
 	to.existed = false // for Redis it is a new key
 	to.notifyNew()
-	e.report(fromEvent)
-	to.report(toEvent)
+	e.emit(fromEvent)
+	to.emit(toEvent)
 }
 
 // done stores the changed record with a new version, and reports the event (events.go). It
@@ -156,9 +156,9 @@ func (e *edit) doneIf(changed bool, event string) {
 	isLeft := e.put(changed)
 	if changed {
 		e.notifyNew()
-		e.report(event)
+		e.emit(event)
 		if !isLeft {
-			e.report("del")
+			e.emit("del")
 		}
 	}
 }
@@ -166,7 +166,7 @@ func (e *edit) doneIf(changed bool, event string) {
 // doneUnwatched is done for a change that WATCH ignores.
 func (e *edit) doneUnwatched(event string) {
 	e.put(false)
-	e.report(event)
+	e.emit(event)
 }
 
 // put stores the record in the keyspace. If it is an empty collection, put removes the key and
@@ -191,7 +191,7 @@ func (e *edit) put(newVersion bool) (isLeft bool) {
 // store puts the record into the keyspace, and counts what that costs. All changes within a command must pass here.
 func (e *edit) store() {
 	m := e.call.store.meter
-	e.call.count(changeSteps)
+	e.call.count(recordWriteSteps)
 	e.checkName()
 	e.call.countMemory(len(e.Key) + len(e.Short))
 	valueBytes := e.ValueBytes()
@@ -240,8 +240,8 @@ func (e *edit) take() {
 func (e *edit) remove() {
 	if e.existed {
 		e.take()
-		e.call.outcome("DEL", e.Key)
-		e.report("del")
+		e.call.propagate("DEL", e.Key)
+		e.emit("del")
 	}
 }
 
@@ -255,16 +255,16 @@ func (c *call) setString(key, value []byte, expireAt int64) {
 	e.existed = c.store.notifies(classNew) && c.store.has(c.db, key) // only the notification needs it
 	e.doneSet("set")
 	if expireAt != 0 {
-		e.report("expire")
+		e.emit("expire")
 	}
 }
 
 // doneSet is done for a string that was completely replaced.
 func (e *edit) doneSet(event string) {
 	if e.ExpireAt == 0 {
-		e.call.outcome("SET", e.Key, &e.Record)
+		e.call.propagate("SET", e.Key, &e.Record)
 	} else {
-		e.call.outcome("SET", e.Key, &e.Record, "PXAT", e.call.store.dateOf(e.ExpireAt))
+		e.call.propagate("SET", e.Key, &e.Record, "PXAT", e.call.store.dateOf(e.ExpireAt))
 	}
 	e.done(event)
 }

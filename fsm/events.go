@@ -74,8 +74,8 @@ func (c *Change) Bytes() int {
 
 // Listen sets the listener for all later messages and changes; nil means none.
 func (s *Store) Listen(l Listener) {
-	s.observer.listener, s.reportedUsers = l, nil
-	s.report(nil)
+	s.observer.listener, s.deliveredUsers = l, nil
+	s.deliverEvents(nil)
 }
 
 // Failure is a panic in a command, which is a bug. The command had no effect on this node, and its client got
@@ -90,79 +90,79 @@ type Failure struct {
 // panic, so it can record the stack. Without OnFailure the panic continues, so that tests see it.
 func (s *Store) OnFailure(report func(Failure)) { s.observer.onFailure = report }
 
-func (s *Store) beginReports() {
+func (s *Store) beginEvents() {
 	o := s.observer
 	o.touchMode, o.entryUpMs = touchNothing, o.upMs
 	o.hearsChanges, o.change.Number = o.listener != nil && o.listener.HearsChanges(), -1
 }
 
-// listenerCopies is how often a listener may copy the reports.
+// listenerCopies is how often a listener may copy the events.
 const listenerCopies = 2
 
-func (s *Store) reportUsers() {
-	if listener := s.observer.listener; listener != nil && s.reportedUsers != s.users {
-		s.reportedUsers = s.users
+func (s *Store) deliverUsers() {
+	if listener := s.observer.listener; listener != nil && s.deliveredUsers != s.users {
+		s.deliveredUsers = s.users
 		listener.UsersChanged(s.users)
 	}
 }
 
-// report passes to the listener what has happened since the last call. For replies see
+// deliverEvents passes to the listener what has happened since the last call. For replies see
 // writeCounts.
-func (s *Store) report(replies []byte) []byte {
+func (s *Store) deliverEvents(replies []byte) []byte {
 	o := s.observer
 	if o.listener == nil || s.isTrial {
 		return replies
 	}
-	s.reportUsers()
-	if o.reports.mark() == (reportsMark{}) {
+	s.deliverUsers()
+	if o.events.mark() == (eventsMark{}) {
 		return replies
 	}
-	s.prepareRoom(listenerCopies*o.reports.bytes+o.reports.mostWords*sliceHeaderBytes, false)
+	s.prepareRoom(listenerCopies*o.events.bytes+o.events.mostWords*sliceHeaderBytes, false)
 	if counts := o.deliver(!s.isReplaying); len(counts) > 0 {
 		return s.writeCounts(replies, counts)
 	}
 	return replies
 }
 
-// endReports tells the listener that all changes of the entry were reported.
-func (s *Store) endReports() {
+// endEvents tells the listener that all changes of the entry were reported.
+func (s *Store) endEvents() {
 	if o := s.observer; o.change.Number >= 0 {
-		o.change = Change{} // it refers to the memory of the reports
+		o.change = Change{} // it refers to the memory of the events
 		o.listener.ChangesEnd()
 	}
 }
 
-// How changes are reported to the listener. A command names the event when it completes a
-// change (edit.done). Each change is also reported as a plain command. This is the command of
-// the client, unless the code has called outcome before.
+// How changes reach the listener. A command names the event when it completes a
+// change (edit.done). Each change also has a propagated command, as in Redis. This is the command of
+// the client, unless the code has called propagate before.
 
-// outcome sets the plain command for the next change. A command must call it if its own
+// propagate sets the propagated command for the next change. A command must call it if its own
 // arguments would not have the same effect elsewhere or later. This is so if the effect depends
-// on the time or on random numbers, or if the command changes several keys. plainCommand.add
+// on the time or on random numbers, or if the command changes several keys. commandBuilder.add
 // defines the valid types of args.
-func (c *call) outcome(name string, args ...any) {
-	c.countOutcome(plainBytes(name, args))
-	c.store.observer.outcome(name, args...)
+func (c *call) propagate(name string, args ...any) {
+	c.countPropagated(propagatedBytes(name, args))
+	c.store.observer.propagate(name, args...)
 }
 
-// extendOutcome appends a copy of a word to the plain command of the last outcome.
-func (c *call) extendOutcome(word []byte) {
+// extendPropagated appends a copy of a word to the command of the last call of propagate.
+func (c *call) extendPropagated(word []byte) {
 	c.store.meter.hold(len(word) + ArgumentBytes)
-	c.countOutcome(wordBytes(word))
-	c.store.observer.extendOutcome(word)
+	c.countPropagated(wordBytes(word))
+	c.store.observer.extendPropagated(word)
 }
 
-// plainCommand builds a command. It reuses its memory.
-type plainCommand struct {
+// commandBuilder builds a command. It reuses its memory.
+type commandBuilder struct {
 	words [][]byte
 	text  []byte // memory of the words that had to be formatted
 }
 
-// maxIdleWords bounds the memory that a plainCommand keeps.
+// maxIdleWords bounds the memory that a commandBuilder keeps.
 const maxIdleWords = 1 << 10
 
 // of returns a command. It is valid until the next call of of.
-func (p *plainCommand) of(room *room, name string, args ...any) [][]byte {
+func (p *commandBuilder) of(room *room, name string, args ...any) [][]byte {
 	p.reset()
 	words := 1
 	for _, arg := range args {
@@ -176,7 +176,7 @@ func (p *plainCommand) of(room *room, name string, args ...any) [][]byte {
 	return p.words
 }
 
-func (p *plainCommand) reset() {
+func (p *commandBuilder) reset() {
 	if cap(p.words) > maxIdleWords {
 		p.words, p.text = nil, nil
 	}
@@ -194,7 +194,7 @@ func wordsOf(arg any) int {
 	return 1
 }
 
-func (p *plainCommand) add(arg any) {
+func (p *commandBuilder) add(arg any) {
 	start := len(p.text)
 	switch arg := arg.(type) {
 	case []byte:
@@ -227,8 +227,8 @@ func (p *plainCommand) add(arg any) {
 	p.words = append(p.words, p.text[start:])
 }
 
-// report reports an event for a change that was made.
-func (e *edit) report(event string) { e.call.changed(e.db, event, e.Key) }
+// emit records an event for a change that was made.
+func (e *edit) emit(event string) { e.call.changed(e.db, event, e.Key) }
 
 // changed reports an event. For key see Change.Key.
 func (c *call) changed(db int, event string, key []byte) {
@@ -236,9 +236,9 @@ func (c *call) changed(db int, event string, key []byte) {
 	c.store.observer.changed(db, event, key, !c.isServed())
 }
 
-// observer is what this node records about the commands: counters, and reports for its listener.
+// observer is what this node records about the commands: counters, and events for its listener.
 // The executor only calls methods that return nothing. So it cannot find out whether somebody
-// listens. The reports wait until the command has ended, because it may be undone.
+// listens. The events wait until the command has ended, because it may be undone.
 type observer struct {
 	state *state
 	room  *room
@@ -251,10 +251,10 @@ type observer struct {
 
 	listener     Listener // nil: none
 	hearsChanges bool     // see Listener.HearsChanges
-	reports      reports
-	marks        []reportsMark // one for each open savepoint
-	effect       [][]byte      // Change.Command of the next change, see call.outcome
-	plain        plainCommand
+	events       eventBuffer
+	marks        []eventsMark // one for each open savepoint
+	propagated   [][]byte     // Change.Command of the next change, see call.propagate
+	builder      commandBuilder
 	change       Change // the last one that the listener got
 
 	counts [1]receiverCount // a single PUBLISH needs no allocation
@@ -266,12 +266,12 @@ func (o *observer) hit()  { o.hits++ }
 func (o *observer) miss() { o.misses++ }
 
 func (o *observer) saveCounters()    { o.earlierCounters = o.counters }
-func (o *observer) restoreCounters() { o.counters, o.effect = o.earlierCounters, nil }
+func (o *observer) restoreCounters() { o.counters, o.propagated = o.earlierCounters, nil }
 
 // begins is called before each command.
 func (o *observer) begins(c *Command) {
 	o.commands++
-	o.effect, o.touches = c.Args, o.touchMode == touchAll && !c.Spec.NoTouch
+	o.propagated, o.touches = c.Args, o.touchMode == touchAll && !c.Spec.NoTouch
 }
 
 // failed is called during a panic.
@@ -288,70 +288,70 @@ func (o *observer) failed(spec *command.Spec, cause any) {
 
 func (o *observer) scriptsFlushed() { o.readScripts.Flush(0) }
 
-func (o *observer) save(depth int)     { o.marks = append(o.marks[:depth], o.reports.mark()) }
-func (o *observer) rollBack(depth int) { o.reports.cut(o.marks[depth]) }
+func (o *observer) save(depth int)     { o.marks = append(o.marks[:depth], o.events.mark()) }
+func (o *observer) rollBack(depth int) { o.events.cut(o.marks[depth]) }
 
 // wantsChanges reports whether changes must be described. Without that they cost nothing.
 func (o *observer) wantsChanges() bool {
 	isHeard := o.hearsChanges || o.listener != nil && o.state.settings[notifyEvents] != 0
-	return isHeard && !o.reports.areLost
+	return isHeard && !o.events.areLost
 }
 
-// loseReports makes the listener get Missed in place of the reports that wait.
-func (o *observer) loseReports() { o.reports.areLost = o.reports.areLost || o.wantsChanges() }
+// loseEvents makes the listener get Missed in place of the reports that wait.
+func (o *observer) loseEvents() { o.events.areLost = o.events.areLost || o.wantsChanges() }
 
-// outcome implements call.outcome.
-func (o *observer) outcome(name string, args ...any) {
+// propagate implements call.propagate.
+func (o *observer) propagate(name string, args ...any) {
 	if o.wantsChanges() {
-		o.effect = o.plain.of(o.room, name, args...)
+		o.propagated = o.builder.of(o.room, name, args...)
 	}
 }
 
-// extendOutcome appends a copy of a word to the command of the last outcome.
-func (o *observer) extendOutcome(word []byte) {
+// extendPropagated appends a copy of a word to the command of the last call of propagate.
+func (o *observer) extendPropagated(word []byte) {
 	if o.wantsChanges() {
 		o.room.take(len(word))
-		o.plain.words = withRoomFor(o.plain.words, 1, o.room)
-		o.plain.text = bigbytes.NextBlock(o.plain.text, len(word))
-		o.plain.add(string(word))
-		o.effect = o.plain.words
+		o.builder.words = withRoomFor(o.builder.words, 1, o.room)
+		o.builder.text = bigbytes.NextBlock(o.builder.text, len(word))
+		o.builder.add(string(word))
+		o.propagated = o.builder.words
 	}
 }
 
-// computeOutcome calls compute, which reads the state and calls outcome, if changes are wanted.
+// computePropagated calls compute, which reads the state and calls propagate, if changes are wanted.
 // compute gets an executor of its own. So its work does not count for the command, and its failure
 // does not end the command.
-func (o *observer) computeOutcome(compute func(c *call)) {
+func (o *observer) computePropagated(compute func(c *call)) {
 	if !o.wantsChanges() {
 		return
 	}
-	beside := &executor{state: *o.state, maxReplyBytes: MaxReplyBytes, meter: unmetered(), observer: o}
-	beside.room, beside.meter.room = o.room, o.room
-	beside.space = o.state.space.Unmetered()
+	own := &executor{state: *o.state, maxReplyBytes: MaxReplyBytes, meter: unmetered(), observer: o}
+	own.room, own.meter.room = o.room, o.room
+	own.space = o.state.space.Unmetered()
 	defer func() {
 		switch cause := recover().(type) {
 		case nil:
 		case ReadError, noRoom, Interruption:
 			panic(cause)
 		default:
-			o.reports.areLost = true
+			o.events.areLost = true
 			o.failed(nil, cause)
 		}
 	}()
-	compute(&call{store: beside, now: beside.now})
+	compute(&call{store: own, now: own.now})
 }
 
 // changed records a change that a command has made. Only its first change carries the plain
 // command, which repeats all of them.
 func (o *observer) changed(db int, event string, key []byte, own bool) {
 	if o.wantsChanges() {
-		o.changedBy(o.effect, db, event, key, own)
-		o.effect = nil
-		o.plain.reset()
+		o.changedBy(o.propagated, db, event, key, own)
+		o.propagated = nil
+		o.builder.reset()
 	}
 }
 
-// changedBy records a change together with its plain command.
+// changedBy records a change together with its propagated command.
 func (o *observer) changedBy(command [][]byte, db int, event string, key []byte, own bool) {
 	if !o.wantsChanges() {
 		return
@@ -366,33 +366,33 @@ func (o *observer) changedBy(command [][]byte, db int, event string, key []byte,
 
 // published records a message. If replyEnd is not 0, the reply that ends there must show the
 // number of receivers.
-func (o *observer) published(kind reportKind, channelAndText [][]byte, replyEnd int) {
+func (o *observer) published(kind eventKind, channelAndText [][]byte, replyEnd int) {
 	o.record(kind, replyEnd, "", nil, channelAndText)
 }
 
-// record adds a report. reportMeter bounds their memory.
-func (o *observer) record(kind reportKind, number int, event string, key []byte, words [][]byte) {
-	if o.listener != nil && !o.reports.areLost {
+// record adds an event. eventMeter bounds their memory.
+func (o *observer) record(kind eventKind, number int, event string, key []byte, words [][]byte) {
+	if o.listener != nil && !o.events.areLost {
 		o.room.take(len(key) + bytesOf(words))
-		o.reports.add(kind, number, event, key, words)
+		o.events.add(kind, number, event, key, words)
 	}
 }
 
-// reports are the changes and messages of one command that wait for the listener. A script can
+// eventBuffer has the changes and messages of one command that wait for the listener. A script can
 // make millions, so they are packed into blocks.
-type reports struct {
+type eventBuffer struct {
 	blocks    [][]byte
 	bytes     int
 	areLost   bool     // their description has failed
-	events    []string // a report has the position of its event in this list
+	names     []string // an event has the position of its name in this list
 	words     [][]byte // memory that each reuses
-	mostWords int      // of one report, at most
+	mostWords int      // of one event, at most
 }
 
-type reportKind uint8
+type eventKind uint8
 
 const (
-	ownChange reportKind = iota // see Change.Own
+	ownChange eventKind = iota // see Change.Own
 	otherChange
 	keyspaceNotification
 	keyeventNotification
@@ -400,26 +400,26 @@ const (
 	shardMessage
 )
 
-type report struct {
-	kind   reportKind
+type bufferedEvent struct {
+	kind   eventKind
 	number int // the database; for a message see observer.published
 	event  string
 	key    []byte
 	words  [][]byte // Change.Command, or the channel and the text of a message
 }
 
-const reportBlockBytes = 64 << 10
+const eventBlockBytes = 64 << 10
 
-func (rs *reports) add(kind reportKind, number int, event string, key []byte, words [][]byte) {
-	at := slices.Index(rs.events, event)
+func (buffer *eventBuffer) add(kind eventKind, number int, event string, key []byte, words [][]byte) {
+	at := slices.Index(buffer.names, event)
 	if at < 0 {
-		at, rs.events = len(rs.events), append(rs.events, event)
+		at, buffer.names = len(buffer.names), append(buffer.names, event)
 	}
-	last, need := len(rs.blocks)-1, 5*binary.MaxVarintLen64+len(key)+bytesOf(words)
-	if last < 0 || cap(rs.blocks[last])-len(rs.blocks[last]) < need {
-		last = rs.addBlock(need)
+	last, need := len(buffer.blocks)-1, 5*binary.MaxVarintLen64+len(key)+bytesOf(words)
+	if last < 0 || cap(buffer.blocks[last])-len(buffer.blocks[last]) < need {
+		last = buffer.addBlock(need)
 	}
-	b := appendFlag(rs.blocks[last], key != nil)
+	b := appendFlag(buffer.blocks[last], key != nil)
 	for _, n := range [...]int{int(kind), number, at, len(words)} {
 		b = binary.AppendUvarint(b, uint64(n))
 	}
@@ -427,84 +427,84 @@ func (rs *reports) add(kind reportKind, number int, event string, key []byte, wo
 	for _, word := range words {
 		b = wire.AppendSized(b, word)
 	}
-	rs.bytes += len(b) - len(rs.blocks[last])
-	rs.blocks[last], rs.mostWords = b, max(rs.mostWords, len(words))
+	buffer.bytes += len(b) - len(buffer.blocks[last])
+	buffer.blocks[last], buffer.mostWords = b, max(buffer.mostWords, len(words))
 }
 
-// addBlock returns the index of a new block with room for a report. The limits count only the lengths of reports, so
-// blocks must be nearly full. Later blocks are larger, because they waste a smaller part for long reports.
-func (rs *reports) addBlock(needBytes int) int {
+// addBlock returns the index of a new block with room for an event. The limits count only the lengths of events, so
+// blocks must be nearly full. Later blocks are larger, because they waste a smaller part for long events.
+func (buffer *eventBuffer) addBlock(needBytes int) int {
 	const wastedPart, maxDoublings = 16, 3
-	if last := len(rs.blocks) - 1; last >= 0 {
-		switch b := rs.blocks[last]; {
+	if last := len(buffer.blocks) - 1; last >= 0 {
+		switch b := buffer.blocks[last]; {
 		case len(b) == 0:
-			rs.blocks = slices.Delete(rs.blocks, last, last+1)
+			buffer.blocks = slices.Delete(buffer.blocks, last, last+1)
 		case cap(b)-len(b) > cap(b)/wastedPart:
-			rs.blocks[last] = slices.Clone(b)
+			buffer.blocks[last] = slices.Clone(b)
 		}
 	}
-	blockBytes := reportBlockBytes << min(rs.bytes/longBytes, maxDoublings)
+	blockBytes := eventBlockBytes << min(buffer.bytes/longBytes, maxDoublings)
 	if needBytes <= blockBytes/4 {
 		needBytes = blockBytes
 	}
-	rs.blocks = append(rs.blocks, make([]byte, 0, needBytes))
-	return len(rs.blocks) - 1
+	buffer.blocks = append(buffer.blocks, make([]byte, 0, needBytes))
+	return len(buffer.blocks) - 1
 }
 
-// each calls visit for all reports, in order.
-func (rs *reports) each(visit func(r report)) {
-	rs.words, rs.mostWords = withRoomFor(rs.words[:0], rs.mostWords, nil), 0 // Store.report has asked
-	for _, b := range rs.blocks {
+// each calls visit for all events, in order.
+func (buffer *eventBuffer) each(visit func(r bufferedEvent)) {
+	buffer.words, buffer.mostWords = withRoomFor(buffer.words[:0], buffer.mostWords, nil), 0 // Store.deliverEvents has asked
+	for _, b := range buffer.blocks {
 		for d := (wire.Decoder{Rest: b}); len(d.Rest) > 0; {
 			hasKey := d.Byte() == 1
-			r := report{kind: reportKind(d.Uvarint()), number: int(d.Uvarint()), event: rs.events[d.Uvarint()]}
+			r := bufferedEvent{kind: eventKind(d.Uvarint()), number: int(d.Uvarint()), event: buffer.names[d.Uvarint()]}
 			words, key := int(d.Uvarint()), d.Sized()
 			if hasKey {
 				r.key = key
 			}
-			for rs.words = rs.words[:0]; len(rs.words) < words; r.words = rs.words {
-				rs.words = append(rs.words, d.Sized())
+			for buffer.words = buffer.words[:0]; len(buffer.words) < words; r.words = buffer.words {
+				buffer.words = append(buffer.words, d.Sized())
 			}
 			visit(r)
-			clear(rs.words)
+			clear(buffer.words)
 		}
 	}
-	if cap(rs.words) > maxIdleWords {
-		rs.words = nil
+	if cap(buffer.words) > maxIdleWords {
+		buffer.words = nil
 	}
 }
 
-// reportsMark is a position to which cut returns.
-type reportsMark struct {
+// eventsMark is a position to which cut returns.
+type eventsMark struct {
 	bytes   int
 	areLost bool
 }
 
-func (rs *reports) mark() reportsMark { return reportsMark{rs.bytes, rs.areLost} }
+func (buffer *eventBuffer) mark() eventsMark { return eventsMark{buffer.bytes, buffer.areLost} }
 
-// cut drops the reports after a mark. It keeps one block for the next ones.
-func (rs *reports) cut(m reportsMark) {
-	for rs.areLost = m.areLost; rs.bytes > m.bytes; {
-		last := len(rs.blocks) - 1
-		b := rs.blocks[last]
-		n := min(len(b), rs.bytes-m.bytes)
-		rs.blocks[last], rs.bytes = b[:len(b)-n], rs.bytes-n
-		if n == len(b) && (last > 0 || cap(b) != reportBlockBytes) {
-			rs.blocks = slices.Delete(rs.blocks, last, last+1)
+// cut drops the events after a mark. It keeps one block for the next ones.
+func (buffer *eventBuffer) cut(m eventsMark) {
+	for buffer.areLost = m.areLost; buffer.bytes > m.bytes; {
+		last := len(buffer.blocks) - 1
+		b := buffer.blocks[last]
+		n := min(len(b), buffer.bytes-m.bytes)
+		buffer.blocks[last], buffer.bytes = b[:len(b)-n], buffer.bytes-n
+		if n == len(b) && (last > 0 || cap(b) != eventBlockBytes) {
+			buffer.blocks = slices.Delete(buffer.blocks, last, last+1)
 		}
 	}
 }
 
-// deliver passes the reports to the listener. Only now the numbers of receivers are known, so it returns them for the
+// deliver passes the events to the listener. Only now the numbers of receivers are known, so it returns them for the
 // replies of PUBLISH. areRead is false if no client gets the replies.
 func (o *observer) deliver(areRead bool) (counts []receiverCount) {
-	defer o.reports.cut(reportsMark{})
-	if o.reports.areLost {
+	defer o.events.cut(eventsMark{})
+	if o.events.areLost {
 		o.listener.Missed()
 		return nil
 	}
 	counts = o.counts[:0]
-	o.reports.each(func(r report) {
+	o.events.each(func(r bufferedEvent) {
 		if n := o.pass(&r, areRead && r.number > 0); n > 0 && r.number > 0 {
 			counts = append(counts, receiverCount{r.number - len("0\r\n"), n})
 		}
@@ -539,8 +539,8 @@ func (s *Store) writeCounts(replies []byte, counts []receiverCount) []byte {
 	return replies
 }
 
-// pass passes one report to the listener. For PUBLISH it returns the number of receivers.
-func (o *observer) pass(r *report, isCounted bool) (receivers int) {
+// pass passes one event to the listener. For PUBLISH it returns the number of receivers.
+func (o *observer) pass(r *bufferedEvent, isCounted bool) (receivers int) {
 	switch r.kind {
 	case ownChange, otherChange:
 		o.change = Change{
@@ -655,7 +655,7 @@ func (o *observer) notify(db int, event string, key []byte) {
 	}
 	for i, class := range [...]eventClasses{classKeyspace, classKeyevent} {
 		if o.state.notifies(class) {
-			o.record(keyspaceNotification+reportKind(i), db, event, key, nil)
+			o.record(keyspaceNotification+eventKind(i), db, event, key, nil)
 		}
 	}
 }

@@ -258,7 +258,7 @@ func (s *executor) MemoryIsFull() bool {
 // Values beyond their limit only take more disk, but keys cannot leave the memory.
 func (s *executor) keysOutrunEviction() bool {
 	keyBytes := s.settings.MaxPinnedBytes()
-	return s.followsPlan() && keyBytes > 0 && s.PinnedBytes() > keyBytes+keyOvershootBytes(keyBytes)+shareBytes
+	return s.followsPlan() && keyBytes > 0 && s.PinnedBytes() > keyBytes+keyOvershootBytes(keyBytes)+quotaBytes
 }
 
 // canFree reports whether keys can make room. Expired keys go before any other.
@@ -292,7 +292,7 @@ func (s *state) sumOfDatabases(count func(db int) int) (sum int) {
 // entry is reached.
 func (s *executor) evictExcess() {
 	seeds, left := seeds{mix(s.entry.seed)}, maxEvictedPerEntry
-	left += int(min(max(0, s.space.Bytes()-s.share.dataBytes)/smallKeyBytes, maxEvictedForGrowth))
+	left += int(min(max(0, s.space.Bytes()-s.quota.dataBytes)/smallKeyBytes, maxEvictedForGrowth))
 	for quota := s.newRemovalQuota(); (left > 0 || s.hasPinnedMore()) && s.excessBytes() > 0 && quota.isLeft(); left-- {
 		switch {
 		case s.canExpire():
@@ -308,7 +308,7 @@ func (s *executor) evictExcess() {
 
 // hasPinnedMore reports whether the entry has raised the pinned bytes. Eviction then goes on, also among tiny keys.
 func (s *executor) hasPinnedMore() bool {
-	return s.followsPlan() && s.space.PinnedBytes() > s.share.pinnedBytes
+	return s.followsPlan() && s.space.PinnedBytes() > s.quota.pinnedBytes
 }
 
 func (s *executor) evictOne(seeds *seeds) {
@@ -398,9 +398,9 @@ const (
 	// The leader begins when less than 1/startDivisor of the limit is free, and frees 1/goalDivisor.
 	startDivisor = 128
 	goalDivisor  = 64
-	// The data may pass the limit by 1/overshootDivisor, or by minOvershootBytes: the share of some entries.
+	// The data may pass the limit by 1/overshootDivisor, or by minOvershootBytes: the quota of some entries.
 	overshootDivisor  = 16
-	minOvershootBytes = 4 * shareBytes
+	minOvershootBytes = 4 * quotaBytes
 
 	maxVictims = 4096 // of one entry; they take some milliseconds
 	// Keys are compared in samples of sampleRuns runs.
@@ -417,7 +417,7 @@ func (s *executor) waitsForVictims() bool {
 	if keyBytes := s.settings.MaxPinnedBytes(); s.followsPlan() {
 		isNear = isNear && s.PinnedBytes() <= keyBytes+keyOvershootBytes(keyBytes)/2
 	}
-	hasGrown := s.space.Bytes() > s.share.dataBytes || s.hasPinnedMore()
+	hasGrown := s.space.Bytes() > s.quota.dataBytes || s.hasPinnedMore()
 	return s.settings.policy().isByAge() && (isNear || !hasGrown)
 }
 

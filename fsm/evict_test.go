@@ -666,7 +666,7 @@ func TestTheKeysOfACacheStayNearTheirLimit(t *testing.T) {
 				}
 				reply := applyAlone(s, commandIn(0, args...))
 				isRefused := reply[0] == '-' && (tt.nameBytes == 1 || round == 0)
-				if isRefused || s.PinnedBytes() > keyBytes+keyOvershootBytes(keyBytes)+2*shareBytes {
+				if isRefused || s.PinnedBytes() > keyBytes+keyOvershootBytes(keyBytes)+2*quotaBytes {
 					t.Fatalf("%s, %+v: %d KB are pinned after %d writes: %.30q", policy, tt, s.PinnedBytes()>>10, round, reply)
 				}
 			}

@@ -32,23 +32,23 @@ type executor struct {
 	longestServedBytes int64
 
 	// These fields describe the current entry or command.
-	entry      entryReader
-	call       call
-	registered registeredCall
-	stringCall stringCall
-	host       scriptHost
-	budget     budget
-	touched    map[touchedKey]int64 // see countWritten
-	edited     recentPlaces
-	meter      currentMeter
-	meters     meters
-	share      share
-	within     int                     // nesting depth: the number of commands that contain the current one
-	savepoints int                     // the number of open ones
-	journals   [][3]keyspace.Savepoint // of the spaces, for each open savepoint
-	wait       *Wait                   // see Result
-	importStep importStep
-	refusal    string // see Result
+	entry       entryReader
+	call        call
+	registered  registeredCall
+	stringCall  stringCall
+	host        scriptHost
+	scriptUsage scriptUsage
+	touched     map[touchedKey]int64 // see countWritten
+	edited      recentPlaces
+	meter       currentMeter
+	meters      meters
+	quota       quota
+	within      int                     // nesting depth: the number of commands that contain the current one
+	savepoints  int                     // the number of open ones
+	journals    [][3]keyspace.Savepoint // of the spaces, for each open savepoint
+	wait        *Wait                   // see Result
+	importStep  importStep
+	refusal     string // see Result
 	// isExpiryBehind: more keys and fields have expired than the entry has removed.
 	isExpiryBehind bool
 	needsNoUndo    bool // see dropLargeJournal
@@ -93,7 +93,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	if end, ok := s.importEnd(); ok && s.now >= end {
 		s.endImportMode()
 	}
-	s.wait, s.share = nil, s.newShare(0)
+	s.wait, s.quota = nil, s.newQuota(0)
 	s.resetMeters()
 	s.removeDue(entry)
 	s.refusal = ""
@@ -109,9 +109,9 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	if list, ok := entryVictims(entry); ok {
 		s.withoutLimits(func() { s.evictVictims(list) })
 	}
-	s.share = s.newShare(len(entry))
-	s.share.isAfterBurst = s.burst.beginEntry(s.entry.timeMs, s.entry.seed)
-	s.meters.writes.reports.bytes += 2 * s.share.entryBytes
+	s.quota = s.newQuota(len(entry))
+	s.quota.isAfterBurst = s.burst.beginEntry(s.entry.timeMs, s.entry.seed)
+	s.meters.writes.events.bytes += 2 * s.quota.entryBytes
 	return entry
 }
 
@@ -134,9 +134,9 @@ func (s *executor) removeDue(entry []byte) {
 
 // end frees memory after the commands of an entry have run.
 func (s *executor) end() {
-	s.burst.endEntry(s.entry.timeMs, s.share.burstSteps)
+	s.burst.endEntry(s.entry.timeMs, s.quota.burstSteps)
 	if s.isExpiryBehind {
-		s.expireDue(s.share.arguments)
+		s.expireDue(s.quota.arguments)
 	}
 	if s.excessBytes() > 0 {
 		s.withoutLimits(s.evictExcess)
@@ -155,23 +155,23 @@ func (s *executor) serveFreed() {
 // applyWrite executes a write, and then serves the clients that were waiting for its
 // changes.
 func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
-	if s.share.hasFailed && c.Gone == nil {
+	if s.quota.hasFailed && c.Gone == nil {
 		s.stopwatch.skip(1)
 		return resp.AppendError(dst, resp.ErrWriteFailed)
 	}
-	if s.share.hasReturned && c.Gone == nil {
+	if s.quota.hasReturned && c.Gone == nil {
 		s.serveFreed()
 	}
 	s.renewLimits()
 	before := s.meters.taken()
 	s.stopwatch.begins(c)
-	s.share.isFarAboveLimit = s.isFarAboveLimit(s.share.dataBytes + s.share.grownBytes)
-	if s.share.isFarAboveLimit && s.deniesMemoryTo(c) {
+	s.quota.isFarAboveLimit = s.isFarAboveLimit(s.quota.dataBytes + s.quota.grownBytes)
+	if s.quota.isFarAboveLimit && s.deniesMemoryTo(c) {
 		s.stopwatch.ended(c)
 		return resp.AppendError(dst, s.memoryRefusal())
 	}
 	s.meters.writes.maxUntriedBytes, s.needsNoUndo = s.untriedBytes(c), c.NeedsTrial
-	s.budget.begin()
+	s.scriptUsage.begin()
 	attempt := func(isRepeated bool) []byte { return s.attemptWrite(c, isRepeated, seeds, dst) }
 	out, errText := s.retryForRoom(&s.meters.writes, c, seeds, attempt)
 	s.needsNoUndo = false
@@ -182,10 +182,10 @@ func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
 	if errText != "" {
 		out = s.endUndone(c, errText, dst)
 	}
-	scriptSteps, forfeitedSteps := s.budget.stepsTaken, s.budget.stepsForfeited
-	s.share.hot.add(&s.meters.writes.diskCounts, s.touched) // each waiter clears touched
-	s.share.hasReturned = c.Gone != nil && s.level >= levelMemoryPlan
-	if !s.share.hasReturned {
+	scriptSteps, forfeitedSteps := s.scriptUsage.stepsTaken, s.scriptUsage.stepsForfeited
+	s.quota.hot.add(&s.meters.writes.diskCounts, s.touched) // each waiter clears touched
+	s.quota.hasReturned = c.Gone != nil && s.level >= levelMemoryPlan
+	if !s.quota.hasReturned {
 		s.serveAfterWrite(errText == "", seeds)
 	}
 	s.countBurst(c, before, errText)
@@ -193,12 +193,12 @@ func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
 	if s.meters.writes.followsPlan { // the meter has not counted an error
 		after.bytes = max(after.bytes, before.bytes+int64(len(out)-len(dst)))
 	}
-	s.share.add(before, after, scriptSteps)
-	s.share.repliedBytes += int64(len(out) - len(dst))
+	s.quota.add(before, after, scriptSteps)
+	s.quota.repliedBytes += int64(len(out) - len(dst))
 	s.workSteps += max(after.steps-before.steps, scriptSteps) - forfeitedSteps
-	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes
+	s.quota.grownBytes = s.space.Bytes() - s.quota.dataBytes
 	if m := &s.meters.writes; m.followsPlan && m.mayBeCold() {
-		s.share.rewrittenBytes += m.garbageBytes()
+		s.quota.rewrittenBytes += m.garbageBytes()
 	}
 	return out
 }
@@ -208,9 +208,9 @@ func (s *executor) endUndone(c *Command, errText string, dst []byte) []byte {
 	s.meters.writes.dropAdded()
 	switch {
 	case errText == resp.ErrCommandFailed:
-		errText, s.share.hasFailed = resp.ErrWriteFailed, true
+		errText, s.quota.hasFailed = resp.ErrWriteFailed, true
 	case s.meters.writes.needsTrial:
-		c.NeedsTrial, s.share.hasEnded = true, true
+		c.NeedsTrial, s.quota.hasEnded = true, true
 		s.stopwatch.repeats()
 		s.observer.restoreCounters()
 		return dst
@@ -219,11 +219,11 @@ func (s *executor) endUndone(c *Command, errText string, dst []byte) []byte {
 	return resp.AppendError(dst, errText)
 }
 
-// serveAfterWrite serves the waiters while the reply and the reports of the write are still in memory. So they share
+// serveAfterWrite serves the waiters while the reply and the events of the write are still in memory. So they share
 // the plan with these.
-func (s *executor) serveAfterWrite(hasOutcome bool, seeds *seeds) {
-	if hasOutcome {
-		s.meters.waiters.outerBytes = s.meters.writes.outcomeBytes() + s.meters.writes.outerBytes
+func (s *executor) serveAfterWrite(hasPropagated bool, seeds *seeds) {
+	if hasPropagated {
+		s.meters.waiters.outerBytes = s.meters.writes.resultBytes() + s.meters.writes.outerBytes
 	}
 	s.serveWaiters(seeds)
 	s.meters.waiters.outerBytes = 0
@@ -232,19 +232,19 @@ func (s *executor) serveAfterWrite(hasOutcome bool, seeds *seeds) {
 // attemptWrite executes a write below the ceiling for the data.
 func (s *executor) attemptWrite(c *Command, isRepeated bool, seeds *seeds, dst []byte) []byte {
 	if isRepeated {
-		s.budget.begin()
+		s.scriptUsage.begin()
 		s.stopwatch.repeats()
 	}
 	if c.Exec != nil {
 		s.noteSaved()
 		s.meter.hasInnerScripts = c.RunsScripts()
 	}
-	s.share.ceiling = s.ceilingOf(c, s.share.isFarAboveLimit)
+	s.quota.ceiling = s.ceilingOf(c, s.quota.isFarAboveLimit)
 	s.beginImportStep()
 	out := s.execute(c, seeds, true, len(dst), dst)
 	s.undoWithScript()
 	s.endImportStep()
-	s.checkCeiling(s.share.ceiling)
+	s.checkCeiling(s.quota.ceiling)
 	return out
 }
 
@@ -259,7 +259,7 @@ func (s *executor) ceilingOf(c *Command, isFarAboveLimit bool) ceiling {
 		return s.ceilingOfDisk(c)
 	}
 	maxBytes := min(s.meter.maxBytes, math.MaxInt64/2)
-	maxBytes += maxBytes/16 + shareBytes
+	maxBytes += maxBytes/16 + quotaBytes
 	maxPinnedBytes := s.meter.maxPinnedBytes - s.borrowedBytes()
 	return ceiling{max(maxBytes, s.space.Bytes()), max(maxPinnedBytes, s.space.PinnedBytes())}
 }
@@ -276,7 +276,7 @@ func (s *executor) ceilingOfDisk(c *Command) ceiling {
 	}
 	dataBytes := s.space.Bytes()
 	if !s.MemoryIsFull() || c.frees() >= command.Items { // eviction may be late
-		dataBytes += shareBytes
+		dataBytes += quotaBytes
 	}
 	return ceiling{max(capacityBytes+max(roomBytes/2, capacityBytes/8), dataBytes), math.MaxInt64}
 }
@@ -289,7 +289,7 @@ func (s *executor) maxDataOnDiskBytes(c *Command) int64 {
 	if c.frees() >= command.Items || s.meter.onlyCounts || !s.meter.isOn { // see withoutLimits
 		return math.MaxInt64
 	}
-	ofEntry := s.share.dataBytes + entryCopies*s.share.entryBytes + pageBytes
+	ofEntry := s.quota.dataBytes + entryCopies*s.quota.entryBytes + pageBytes
 	return max(int64(s.settings[maxOnDisk]), ofEntry, s.space.Bytes())
 }
 
@@ -297,7 +297,7 @@ func (s *executor) maxDataOnDiskBytes(c *Command) int64 {
 func (c *call) growthBytes() int64 {
 	s := c.store
 	bytes := c.maxDataBytes - s.space.Bytes()
-	if ceiling := s.share.ceiling; ceiling.bytes > 0 {
+	if ceiling := s.quota.ceiling; ceiling.bytes > 0 {
 		bytes = min(bytes, ceiling.bytes-s.space.Bytes(), ceiling.pinnedBytes-s.space.PinnedBytes())
 	}
 	return bytes
@@ -319,11 +319,11 @@ func (s *executor) endInnerWrite() {
 // and checkCeiling runs only at the end. Both may pass the ceiling by twice command-max-rewrite.
 func (s *executor) checkHeldData() {
 	m, roomBytes := s.meter, 2*int64(s.settings[maxRewrite])
-	if s.share.ceiling.bytes == 0 || roomBytes == 0 || !m.mayBeCold() {
+	if s.quota.ceiling.bytes == 0 || roomBytes == 0 || !m.mayBeCold() {
 		return
 	}
-	heldBytes := s.share.dataBytes + s.share.grownBytes + min(m.writtenBytes, s.space.Bytes())
-	if heldBytes-roomBytes > s.share.ceiling.bytes {
+	heldBytes := s.quota.dataBytes + s.quota.grownBytes + min(m.writtenBytes, s.space.Bytes())
+	if heldBytes-roomBytes > s.quota.ceiling.bytes {
 		panic(overLimit(resp.ErrNoRoomForRewrites))
 	}
 }
@@ -332,7 +332,7 @@ func (s *executor) checkHeldData() {
 // items can raise the pinned bytes of its key, and has no ceiling. So a client that replaces such keys again and again
 // could raise the sum without end.
 func (s *executor) lowerCeiling() {
-	c := &s.share.ceiling
+	c := &s.quota.ceiling
 	if c.bytes == 0 || c.pinnedBytes == math.MaxInt64 {
 		return
 	}
@@ -370,17 +370,17 @@ func NeedsMemory(spec *command.Spec, args [][]byte) bool {
 }
 
 // Each command of an entry has the limits that it would have alone. The entry as a whole
-// has a small share of the cluster's time and memory. When its commands have used the share, the others
+// has a small quota of the cluster's time and memory. When its commands have used the quota, the others
 // are postponed: no node executes them, and the client's node sends them again (Result.Postponed). So
 // commands of other clients come between long commands, and a pipeline meets almost no limit of its own.
 
 const (
-	shareSteps = 250_000 // about 25 ms
-	shareBytes = 4 << 20 // of replies and reports; and of new data, for which the end of the entry makes room
+	quotaSteps = 250_000 // about 25 ms
+	quotaBytes = 4 << 20 // of replies and events; and of new data, for which the end of the entry makes room
 )
 
-// share is what the finished commands of the current entry have taken.
-type share struct {
+// quota is what the finished commands of the current entry have taken.
+type quota struct {
 	usage
 	commands     int
 	scriptSteps  int64 // the golden files of the levels record them
@@ -409,17 +409,17 @@ type share struct {
 	ceiling         ceiling // of the current command
 }
 
-func (s *state) newShare(entryBytes int) share {
-	return share{entryBytes: int64(entryBytes), dataBytes: s.space.Bytes(), pinnedBytes: s.space.PinnedBytes()}
+func (s *state) newQuota(entryBytes int) quota {
+	return quota{entryBytes: int64(entryBytes), dataBytes: s.space.Bytes(), pinnedBytes: s.space.PinnedBytes()}
 }
 
-// usage is an amount of work, and of replies and reports.
+// usage is an amount of work, and of replies and events.
 type usage struct{ steps, bytes, filledBytes, coldReads int64 }
 
-func (u usage) fillsShare() bool { return u.steps >= shareSteps || u.bytes >= shareBytes }
+func (u usage) fillsQuota() bool { return u.steps >= quotaSteps || u.bytes >= quotaBytes }
 
 // add counts a command. The steps of its scripts include their compilation, which no meter counts.
-func (s *share) add(before, after usage, scriptSteps int64) {
+func (s *quota) add(before, after usage, scriptSteps int64) {
 	s.commands++
 	s.scriptSteps += scriptSteps
 	s.steps += max(after.steps-before.steps, scriptSteps)
@@ -428,12 +428,12 @@ func (s *share) add(before, after usage, scriptSteps int64) {
 
 // postpones reports whether a command must wait for another entry. Nobody would send a Gone again.
 func (s *executor) postpones(c *Command) bool {
-	if s.share.isAfterBurst && s.waitsForBurst(c) {
-		s.share.hasEnded = true
+	if s.quota.isAfterBurst && s.waitsForBurst(c) {
+		s.quota.hasEnded = true
 	}
-	rewrittenBytes := s.share.rewrittenBytes + s.share.hot.garbageBytes()
-	isFull := s.share.fillsShare() || s.share.grownBytes >= shareBytes || rewrittenBytes >= shareBytes
-	return (isFull || s.share.hasEnded) && !s.share.hasFailed && c.Gone == nil && c.Literal == nil
+	rewrittenBytes := s.quota.rewrittenBytes + s.quota.hot.garbageBytes()
+	isFull := s.quota.fillsQuota() || s.quota.grownBytes >= quotaBytes || rewrittenBytes >= quotaBytes
+	return (isFull || s.quota.hasEnded) && !s.quota.hasFailed && c.Gone == nil && c.Literal == nil
 }
 
 // renewLimits gives a later command of the entry its own limits. The commands share two things:
@@ -441,15 +441,15 @@ func (s *executor) postpones(c *Command) bool {
 //   - The memory beyond all limits. Otherwise each command would add entryFreeBytes to the data.
 //   - The buffer of the replies. Otherwise it could pass maxmemory-clients, and the client would lose its pops.
 func (s *executor) renewLimits() {
-	if s.share.commands == 0 {
+	if s.quota.commands == 0 {
 		return
 	}
 	m := &s.meters.writes
 	*m = s.newMeter()
-	m.freeBytes -= max(0, s.share.grownBytes)
-	m.reports.bytes += 2 * s.share.entryBytes
+	m.freeBytes -= max(0, s.quota.grownBytes)
+	m.events.bytes += 2 * s.quota.entryBytes
 	if m.followsPlan {
-		m.replyBytes -= s.share.repliedBytes
+		m.replyBytes -= s.quota.repliedBytes
 	}
 }
 
@@ -484,7 +484,7 @@ const replyHeadBytes = 1 << 10
 // have the rest of dst.
 func (s *executor) execute(c *Command, seeds *seeds, logged bool, base int, dst []byte) []byte {
 	if s.within == 0 && c.Literal == nil { // a transaction may contain a Literal
-		s.budget.begin()
+		s.scriptUsage.begin()
 		s.meter.compiledBytes, s.meter.outerBytes = 0, c.queuedBytes()
 	}
 	switch {
@@ -538,7 +538,7 @@ func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base
 	k := &s.call // set field by field: a literal would be built elsewhere and copied
 	k.store, k.now, k.index = s, s.now, s.index
 	k.user, k.db, k.proto, k.spec, k.args, k.watched = c.User, c.DB, c.Proto, c.Spec, c.Args, c.Watched
-	k.waiter, k.logged, k.hasOutcome, k.requirePass = w, logged, false, c.RequirePass
+	k.waiter, k.logged, k.hasPropagated, k.requirePass = w, logged, false, c.RequirePass
 	k.level4, k.hasNewItems = level4Counts{}, false
 	k.seeds.last, k.version, k.base, k.out = seeds.next(), 0, base, dst
 	if s.meter.isOn {
@@ -546,7 +546,7 @@ func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base
 	}
 	if logged && c.Spec.Class == command.Write {
 		k.version = s.nextVersion()
-		s.share.arguments += len(c.Args)
+		s.quota.arguments += len(c.Args)
 		if s.isExpiryBehind {
 			k.expireKeys()
 		}

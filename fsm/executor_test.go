@@ -216,12 +216,12 @@ func madeUp(s *Store, class command.Class, handle handler) Command {
 // executeAlone runs a command in a separate entry.
 func executeAlone(s *Store, c Command) string {
 	s.index++
-	s.share.scriptSteps = 0
-	s.beginReports()
+	s.quota.scriptSteps = 0
+	s.beginEvents()
 	s.resetReads()
 	s.resetMeters()
 	seeds := seeds{s.index}
-	return string(s.report(s.applyWrite(&c, &seeds, nil)))
+	return string(s.deliverEvents(s.applyWrite(&c, &seeds, nil)))
 }
 
 // TestNested: a nested command has its own database, protocol and reply. The outer command then
@@ -425,8 +425,8 @@ func TestPanicIsUndone(t *testing.T) {
 			before := s.Hash()
 			failures = 0
 			replies := applyAlone(s, c, commandIn(0, "DEL", "k"), commandIn(0, "EXISTS", "k"))
-			if replies != uncertain+uncertain+":1\r\n" || s.Hash() != before || l.reports > 0 || failures != 1 {
-				t.Errorf("%s: same state %v, %d reports, %d failures", describeBatch([]Command{c}), s.Hash() == before, l.reports, failures)
+			if replies != uncertain+uncertain+":1\r\n" || s.Hash() != before || l.events > 0 || failures != 1 {
+				t.Errorf("%s: same state %v, %d reports, %d failures", describeBatch([]Command{c}), s.Hash() == before, l.events, failures)
 			}
 		}
 	}

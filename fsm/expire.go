@@ -27,12 +27,12 @@ type removalQuota struct {
 // minRoundBytes is how much of the cold hashes each round may write again.
 const minRoundBytes = maxExpiredPerEntry * pageBytes
 
-// nameOverheadBytes is what a report takes besides the name. Without it, millions of short names would fit a round.
+// nameOverheadBytes is what an event takes besides the name. Without it, millions of short names would fit a round.
 const nameOverheadBytes = 16
 
 // removals are the costs of expiry and eviction.
 type removals struct {
-	nameBytes      int64 // with nameOverheadBytes; each name may be in four reports
+	nameBytes      int64 // with nameOverheadBytes; each name may be in four events
 	rewrittenBytes int64 // each field may be in a cold leaf, which becomes garbage on the disk
 }
 
@@ -179,29 +179,29 @@ func (s *executor) expireKey(db int, place keyspace.Place, key []byte) {
 
 // dropKey removes a key without a command of a client.
 func (s *executor) dropKey(db int, place keyspace.Place, key []byte, event string) {
-	// The report comes before the removal, because key may point into the keyspace.
-	s.reportRemoval([][]byte{[]byte("DEL"), key}, db, event, key)
+	// The event comes before the removal, because key may point into the keyspace.
+	s.emitRemoval([][]byte{[]byte("DEL"), key}, db, event, key)
 	s.removed.nameBytes += int64(len(key) + nameOverheadBytes)
 	s.waiters.keyChanged(db, key)
 	s.removeKey(db, place, key)
 }
 
-// reportRemoval reports expiry or eviction, with its plain command. If a command has found what has expired, the report
+// emitRemoval reports expiry or eviction, with its propagated command. If a command has found what has expired, the event
 // counts for that command.
-func (s *executor) reportRemoval(plain [][]byte, db int, event string, key []byte) {
+func (s *executor) emitRemoval(propagated [][]byte, db int, event string, key []byte) {
 	if s.level >= levelMemoryPlan {
-		s.meter.report(wordBytes(plain...) + s.changeBytes(key))
+		s.meter.countEvent(wordBytes(propagated...) + s.changeBytes(key))
 	}
-	if s.isTooLongToReport(key, plain) {
-		s.observer.loseReports()
+	if s.isTooLongForEvent(key, propagated) {
+		s.observer.loseEvents()
 	}
-	s.observer.changedBy(plain, db, event, key, false)
+	s.observer.changedBy(propagated, db, event, key, false)
 }
 
-// isTooLongToReport reports whether the plan has no room for the report of a removal. That happens with names from a
-// time with more memory. Expiry and eviction cannot be refused, so the report is dropped.
-func (s *state) isTooLongToReport(key []byte, plain [][]byte) bool {
-	bytes := int64(max(len(key), bytesOf(plain)))
+// isTooLongForEvent reports whether the plan has no room for the event of a removal. That happens with names from a
+// time with more memory. Expiry and eviction cannot be refused, so the event is dropped.
+func (s *state) isTooLongForEvent(key []byte, propagated [][]byte) bool {
+	bytes := int64(max(len(key), bytesOf(propagated)))
 	if bytes < longBytes || !s.followsPlan() {
 		return false
 	}
@@ -222,11 +222,11 @@ func (s *executor) expireFields(
 		names = append(names, name)
 		leftBytes -= len(name) + nameOverheadBytes
 	}
-	s.reportExpiredFields(db, r.Key, names)
+	s.emitExpiredFields(db, r.Key, names)
 	s.removed.nameBytes += int64(len(r.Key) + bytesOf(names) + len(names)*nameOverheadBytes)
 	s.removed.rewrittenBytes += int64(len(names)) * min(r.ValueBytes(), pageBytes)
 	if r.Items.Len() == 0 {
-		s.reportRemoval(nil, db, "del", r.Key)
+		s.emitRemoval(nil, db, "del", r.Key)
 		s.removeKey(db, place, r.Key)
 	} else {
 		r.Version = s.nextVersion()
@@ -235,8 +235,8 @@ func (s *executor) expireFields(
 	return len(names)
 }
 
-func (s *executor) reportExpiredFields(db int, key []byte, names [][]byte) {
-	s.reportRemoval(append([][]byte{[]byte("HDEL"), key}, names...), db, "hexpired", key)
+func (s *executor) emitExpiredFields(db int, key []byte, names [][]byte) {
+	s.emitRemoval(append([][]byte{[]byte("HDEL"), key}, names...), db, "hexpired", key)
 }
 
 // expireFields removes those expired fields of a hash that the command could notice. The others may be millions, and
@@ -246,8 +246,8 @@ func (e *edit) expireFields() {
 	case c.level() < levelBoundedFieldExpiry:
 		s.expireFields(e.db, e.place, &e.Record, s.expiryCutoff(), math.MaxInt)
 	case !c.hasLiveField(&e.Record):
-		s.reportRemoval([][]byte{[]byte("DEL"), e.Key}, e.db, "hexpired", e.Key)
-		s.reportRemoval(nil, e.db, "del", e.Key)
+		s.emitRemoval([][]byte{[]byte("DEL"), e.Key}, e.db, "hexpired", e.Key)
+		s.emitRemoval(nil, e.db, "del", e.Key)
 		s.removeKey(e.db, e.place, e.Key)
 	case c.spec.Categories&command.CategoryHash != 0:
 		e.expireFieldsAmong(c.args[2:]) // it does no harm if a value or an option is also the name of a field
@@ -267,7 +267,7 @@ func (e *edit) expireFieldsAmong(names [][]byte) {
 		}
 	}
 	if len(expired) > 0 {
-		s.reportExpiredFields(e.db, e.Key, expired)
+		s.emitExpiredFields(e.db, e.Key, expired)
 		e.countedBytes = s.meter.countedBytes(&e.Record)
 		e.Version = s.nextVersion()
 		e.store()

@@ -40,11 +40,11 @@ func TestWritesToAHashWithExpiredFields(t *testing.T) {
 		for _, c := range commandsOf(writesOnAHash...) {
 			behind, current, target := fork(full), fork(removed), fork(full)
 			target.settings[importMode] = 1
-			reports := &heard{}
-			behind.Listen(reports)
+			events := &heard{}
+			behind.Listen(events)
 			got, want := applyAlone(behind, c), applyAlone(current, c)
 			words := 0
-			for _, change := range reports.changes {
+			for _, change := range events.changes {
 				words += len(change.Command)
 				if len(change.Command) > 0 {
 					applyAlone(target, commandIn(change.DB, texts(change.Command)...))
@@ -89,7 +89,7 @@ func TestOlderLevelRemovesAllExpiredFields(t *testing.T) {
 	}
 }
 
-// Each name may be in four reports, so their number is no bound for the memory.
+// Each name may be in four events, so their number is no bound for the memory.
 func TestAnEntryRemovesFewLongNames(t *testing.T) {
 	const keys, nameBytes = 1000, 10_000
 	for name, test := range map[string]struct{ write, policy string }{

@@ -390,7 +390,7 @@ func checkCycles(t *testing.T, cycles []writeCycle) {
 func checkCycle(t *testing.T, s *Store, disk *shortDisk, c *writeCycle) {
 	applyAlone(s, c.transaction())
 	m := &s.meters.writes
-	mostBytes := shareBytes + 2*m.maxRewrittenBytes + min(m.addedBytes, s.scriptMemoryBytes()+s.MemoryBytes())
+	mostBytes := quotaBytes + 2*m.maxRewrittenBytes + min(m.addedBytes, s.scriptMemoryBytes()+s.MemoryBytes())
 	if disk.peakBytes > mostBytes {
 		t.Errorf("%d MB are on the disk, %d MB may: %+v", disk.peakBytes>>20, mostBytes>>20, *c)
 	}

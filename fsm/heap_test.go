@@ -48,7 +48,7 @@ func checkKept(t *testing.T, name string, s *Store, c *Command) {
 		space.UseValues(nil, Budget{CommandBytes: 8 << 10})
 	}
 	s.Listen(idleFeed{})
-	s.beginReports()
+	s.beginEvents()
 	baseBytes := liveBytes()
 	s.save(&savepoint{})
 	_, reply := runCounted(s, *c)
@@ -90,7 +90,7 @@ func TestLongErrorsEndAPipeline(t *testing.T) {
 	const code = "redis.register_function(('f'):rep(3e5), function() end)"
 	s := smallestStore()
 	applyAlone(s, libraryOf("first", code))
-	if reply := applyAlone(s, slices.Repeat([]Command{libraryOf("second", code)}, 100)...); len(reply) > 2*shareBytes {
+	if reply := applyAlone(s, slices.Repeat([]Command{libraryOf("second", code)}, 100)...); len(reply) > 2*quotaBytes {
 		t.Errorf("the replies have %d bytes", len(reply))
 	}
 }
@@ -754,7 +754,7 @@ type measuringFeed struct {
 func (f measuringFeed) Changed(*Change) { f.measure() }
 
 // Only a node with a listener describes the changes. That must take no more memory than all nodes have counted.
-func TestReportsOfManyShortPartsTakeWhatTheyCount(t *testing.T) {
+func TestEventsOfManyShortPartsTakeWhatTheyCount(t *testing.T) {
 	needsValuesInPages(t)
 	const (
 		entries   = "r('xadd','k','9999999999999999999-9999999999999'..(1e5+i),'f',1) "
@@ -790,7 +790,7 @@ func TestReportsOfManyShortPartsTakeWhatTheyCount(t *testing.T) {
 }
 
 // A list of words takes far more memory than short words do.
-func TestReportsAskForTheirListsOfWords(t *testing.T) {
+func TestEventsAskForTheirListsOfWords(t *testing.T) {
 	const words = 80_000
 	for _, line := range []string{"SPOP set 79999", "HGETDEL hash FIELDS 80000 #…", "SREM set #…"} {
 		askedBytes := int64(0)
@@ -831,7 +831,7 @@ func TestThePayloadOfAStreamFitsIntoWhatWasCounted(t *testing.T) {
 			t.Errorf("%+v: the payload has %d KB, and counts %d", c, payloadBytes>>10, bytes>>10)
 		}
 		applyAlone(s, commandsOf("COPY s t DB 1")...)
-		if bytes := s.meters.writes.reports.reportedBytes; bytes < payloadBytes {
+		if bytes := s.meters.writes.events.emittedBytes; bytes < payloadBytes {
 			t.Errorf("%+v: the report has %d KB, and counts %d", c, payloadBytes>>10, bytes>>10)
 		}
 	}
@@ -868,9 +868,9 @@ func TestAFlushFreesTheCompiledScripts(t *testing.T) {
 	}
 }
 
-func TestReportsOfAnyLengthFillTheirBlocks(t *testing.T) {
+func TestEventsOfAnyLengthFillTheirBlocks(t *testing.T) {
 	for _, lengths := range [][]int{{100}, {17_000}, {22_000}, {32_800}, {1, 66_000}, {66_000, 1}, {1, 32_800, 33_000}} {
-		var rs reports
+		var rs eventBuffer
 		for round := range 2 { // the second one finds what the first has kept
 			for i := range 3000 / len(fmt.Sprint(lengths)) {
 				rs.add(plainMessage, 0, "", nil, [][]byte{make([]byte, lengths[i%len(lengths)])})
@@ -879,20 +879,20 @@ func TestReportsOfAnyLengthFillTheirBlocks(t *testing.T) {
 			for _, block := range rs.blocks {
 				heldBytes += cap(block)
 			}
-			if heldBytes > rs.bytes*4/3+reportBlockBytes {
+			if heldBytes > rs.bytes*4/3+eventBlockBytes {
 				t.Errorf("%v, round %d: %d KB take %d KB", lengths, round, rs.bytes>>10, heldBytes>>10)
 			}
-			rs.cut(reportsMark{})
-			if len(rs.blocks) > 1 || len(rs.blocks) == 1 && cap(rs.blocks[0]) != reportBlockBytes {
+			rs.cut(eventsMark{})
+			if len(rs.blocks) > 1 || len(rs.blocks) == 1 && cap(rs.blocks[0]) != eventBlockBytes {
 				t.Errorf("%v: %d blocks stay", lengths, len(rs.blocks))
 			}
 		}
 	}
 }
 
-func TestManyReportsTakeLittleMoreThanTheyCount(t *testing.T) {
+func TestManyEventsTakeLittleMoreThanTheyCount(t *testing.T) {
 	for _, lengths := range [][]int{{32_800}, {16_300, 32_900}, {66_000}, {132_000}, {40_000, 132_000}} {
-		var rs reports
+		var rs eventBuffer
 		before := liveBytes()
 		for i := 0; rs.bytes < 30<<20; i++ {
 			rs.add(plainMessage, 0, "", nil, [][]byte{make([]byte, lengths[i%len(lengths)])})

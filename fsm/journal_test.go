@@ -109,7 +109,7 @@ func TestNoCycleOfKeysFillsTheDisk(t *testing.T) {
 			s, disk := withPoolOnShortDisk(t, c.snapshot(), valueBytes)
 			s.settings[maxPinned], s.settings[maxRewrite] = keyBytes, roomBytes
 			reply := applyAlone(s, c.transaction())
-			if disk.peakBytes > shareBytes+2*roomBytes+s.MemoryBytes() {
+			if disk.peakBytes > quotaBytes+2*roomBytes+s.MemoryBytes() {
 				t.Errorf("%d MB are on the disk, with %d MB for values: %+v: %.30q", disk.peakBytes>>20, valueBytes>>20, c, reply)
 			}
 		}
@@ -185,7 +185,7 @@ func TestNoEntryWritesMoreThanItsRoom(t *testing.T) {
 		}
 		s, disk := onShortDisk(t, snapshotOf(s))
 		s.settings[maxPinned], s.settings[maxRewrite] = 8<<20, roomBytes
-		if reply := applyAlone(s, test.commands...); disk.peakBytes > shareBytes+2*roomBytes {
+		if reply := applyAlone(s, test.commands...); disk.peakBytes > quotaBytes+2*roomBytes {
 			t.Errorf("%s: %d MB are on the disk: %.30q", name, disk.peakBytes>>20, reply)
 		}
 	}
@@ -219,7 +219,7 @@ func TestNewValuesSpillAsSoonAsTheDataMayBeCold(t *testing.T) {
 		commands = append(commands, commandIn(0, "BITOP", "NOT", fmt.Sprint("new", i), "old9"))
 	}
 	s.index++
-	s.share = s.newShare(0)
+	s.quota = s.newQuota(0)
 	s.resetMeters()
 	reply := s.applyWrite(&Command{Proto: 2, Exec: &Exec{Commands: commands}}, &seeds{}, nil)
 	if reply[0] == '-' || s.HotBytes() > 6<<20 {
@@ -262,8 +262,8 @@ func TestScriptsOfATransactionPayForTheirClones(t *testing.T) {
 		s.settings[maxPinned] = 15 * listBytes // the journal just has no room for the list
 		trim := evalOf(fmt.Sprintf("r('ltrim','k',%d,-1)", removed))
 		applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{trim}, scripts)}})
-		if s.share.steps > (scripts-1)*listBytes/128 != isPaid {
-			t.Errorf("trims of %d elements take %d steps", removed, s.share.steps)
+		if s.quota.steps > (scripts-1)*listBytes/128 != isPaid {
+			t.Errorf("trims of %d elements take %d steps", removed, s.quota.steps)
 		}
 	}
 }
@@ -295,8 +295,8 @@ func TestAPipelineOnManyHotValuesNeedsSeveralEntries(t *testing.T) {
 		}
 		s.settings[maxPinned] = 16 << 20
 		applyAlone(s, pipeline...)
-		if s.share.commands > 5 {
-			t.Errorf("with %q, one entry has %d commands", last, s.share.commands)
+		if s.quota.commands > 5 {
+			t.Errorf("with %q, one entry has %d commands", last, s.quota.commands)
 		}
 	}
 }
@@ -306,8 +306,8 @@ func TestAPipelineOnOneSmallValueNeedsOneEntry(t *testing.T) {
 	applyAlone(s, evalOf("r('setrange','ballast',2e7,1) r('set','k',('v'):rep(1e6))"))
 	s.settings[maxPinned] = 16 << 20
 	applyAlone(s, slices.Repeat(commandsOf("SETBIT k 1 1"), 1000)...)
-	if s.share.commands != 1000 {
-		t.Errorf("the entry ends after %d commands", s.share.commands)
+	if s.quota.commands != 1000 {
+		t.Errorf("the entry ends after %d commands", s.quota.commands)
 	}
 }
 

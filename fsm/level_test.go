@@ -343,7 +343,7 @@ func resultsOf(name string, s *Store, log [][]byte) (results string) {
 	sum := xxhash.New()
 	for i, entry := range log {
 		sum.Write(s.Apply(s.Index()+1, entry, nil).Replies)
-		fmt.Fprint(sum, s.Hash(), s.share.scriptSteps, s.meters.writes.steps)
+		fmt.Fprint(sum, s.Hash(), s.quota.scriptSteps, s.meters.writes.steps)
 		if (i+1)%(5*goldenInterval) == 0 {
 			results += fmt.Sprintf("%s %d %016x\n", name, i+1, sum.Sum64())
 		}

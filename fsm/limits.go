@@ -23,7 +23,7 @@ func (m *meters) taken() usage {
 	w := &m.writes
 	return usage{
 		steps: w.progress() + m.waiters.progress(),
-		bytes: w.longReply.bytes - w.replyBytes + w.reports.long.bytes - w.reports.bytes,
+		bytes: w.longReply.bytes - w.replyBytes + w.events.long.bytes - w.events.bytes,
 
 		filledBytes: w.filledBytes + m.waiters.filledBytes,
 		coldReads:   w.coldReads + m.waiters.coldReads,
@@ -209,7 +209,7 @@ func (s *executor) newMeter() meter {
 	if s.settings.hasLimit() {
 		s.limitMemory(&m)
 	}
-	m.reports = reportMeter{
+	m.events = eventMeter{
 		isOn: true, bytes: m.replyBytes + min(s.scriptMemoryBytes(), math.MaxInt64/2),
 		long: longest{maxBytes: int64(s.maxReplyBytes)},
 	}
@@ -232,7 +232,7 @@ func (s *executor) limitMemory(m *meter) {
 		m.limitAsLevel4(l, capacity, spare)
 	} else if s.followsPlan() {
 		m.followsPlan, m.maxPinnedBytes = true, m.keyBytes+keyOvershootBytes(m.keyBytes)
-		m.entryDataBytes = s.share.dataBytes
+		m.entryDataBytes = s.quota.dataBytes
 	}
 }
 
@@ -369,7 +369,7 @@ type meterCounts struct {
 	repliedBytes int64
 	longestBytes int64 // of the replied values; it counts once, so a full node can pop all that it has taken
 	longReply    longest
-	reports      reportMeter
+	events       eventMeter
 	undoneScript string // the error of a script that has passed a limit, or ""
 	diskCounts
 }
@@ -381,15 +381,15 @@ func (c *meterCounts) beginCommand() { c.commandBytes, c.storedBytes, c.heldByte
 const replyCopies = 2
 
 // memoryBytes returns all memory of the command. The output of a transaction or script stays until its end.
-func (c *meterCounts) memoryBytes() int64 { return c.commandBytes + c.heldBytes + c.outcomeBytes() }
+func (c *meterCounts) memoryBytes() int64 { return c.commandBytes + c.heldBytes + c.resultBytes() }
 
-// outcomeBytes returns the part of memoryBytes that stays when the command has ended.
-func (c *meterCounts) outcomeBytes() int64 {
+// resultBytes returns the part of memoryBytes that stays when the command has ended.
+func (c *meterCounts) resultBytes() int64 {
 	replyBytes := replyCopies*c.repliedBytes - c.longestBytes
-	return c.compiledBytes + replyBytes + c.reports.reportedBytes
+	return c.compiledBytes + replyBytes + c.events.emittedBytes
 }
 
-// longest is the longest value of replies or reports. It does not count for their limit. So a command
+// longest is the longest value of replies or events. It does not count for their limit. So a command
 // can pop or move any one value.
 type longest struct{ bytes, maxBytes int64 }
 
@@ -410,11 +410,11 @@ func unmetered() currentMeter { return currentMeter{new(noMeter())} }
 type overLimit string
 
 const (
-	copiedBytes = 256 // the bytes that one step copies or compares
-	hashedBytes = 32  // the bytes of a key for which one step computes the slot and the hash
-	keySteps    = 2   // the cost of finding a key
-	changeSteps = 5   // the cost of writing a record and of undoing the write
-	doubleSteps = 4   // the cost of printing a floating-point number
+	copiedBytes      = 256 // the bytes that one step copies or compares
+	hashedBytes      = 32  // the bytes of a key for which one step computes the slot and the hash
+	keySteps         = 2   // the cost of finding a key
+	recordWriteSteps = 5   // the cost of writing a record and of undoing the write
+	doubleSteps      = 4   // the cost of printing a floating-point number
 )
 
 // These are powers of two.
@@ -524,13 +524,13 @@ func (m *meter) hasWorkedToLimit() bool { return m.steps < 0 && m.lastChargeStep
 func (m *meter) progress() int64 { return m.lentSteps - m.steps }
 
 // reserve is a part of each limit of a meter, which a command leaves for its end.
-type reserve struct{ steps, replyBytes, reportBytes, memoryBytes int64 }
+type reserve struct{ steps, replyBytes, eventBytes, memoryBytes int64 }
 
 // newReserve returns an eighth of what is left. The reply also stays within an eighth of the capacity, because
 // by default the replies of all clients may take no more than the whole.
 func (s *executor) newReserve() reserve {
 	m := s.meter
-	r := reserve{m.steps / 8, m.replyBytes / 8, m.reports.bytes / 8, int64(m.allowedBytes() / 8)}
+	r := reserve{m.steps / 8, m.replyBytes / 8, m.events.bytes / 8, int64(m.allowedBytes() / 8)}
 	if s.settings.hasLimit() {
 		r.replyBytes = max(r.replyBytes, m.replyBytes-s.capacityBytes()/8)
 	}
@@ -546,12 +546,12 @@ func (m *meter) keeps(r reserve, replyBytes int) bool {
 		return false // the remaining streams need the rest: the command changes a page in each
 	}
 	return m.steps >= r.steps && m.replyBytes-int64(replyBytes) >= r.replyBytes &&
-		m.reports.bytes >= r.reportBytes && int64(m.allowedBytes()) >= r.memoryBytes
+		m.events.bytes >= r.eventBytes && int64(m.allowedBytes()) >= r.memoryBytes
 }
 
-// isUsedUp reports whether a command has passed the limit of steps, of replies or of reports.
+// isUsedUp reports whether a command has passed the limit of steps, of replies or of events.
 func (m *meter) isUsedUp() bool {
-	return m.isOn && (m.steps < 0 || m.replyBytes < 0 || m.reports.bytes < 0)
+	return m.isOn && (m.steps < 0 || m.replyBytes < 0 || m.events.bytes < 0)
 }
 
 // count counts steps that the command is about to take.
@@ -810,23 +810,23 @@ func (c *call) lendSteps(steps int) (takeBack func()) {
 	return func() { m.steps = min(m.steps, before) }
 }
 
-// reportMeter bounds the memory that the reports of an entry take on a node with a listener.
+// eventMeter bounds the memory that the events of an entry take on a node with a listener.
 // A command that passes the limit is refused. So a listener gets all changes of the other commands.
 //
 // Invariant: every node counts the same, with or without a listener. So the count is an estimate from the
-// lengths of keys and values. TestReportsAreCounted compares it with the real reports.
+// lengths of keys and values. TestEventsAreCounted compares it with the real events.
 //
 // Expiry and eviction between commands are not counted, because no client could get the error. A removalQuota bounds
-// their reports.
-type reportMeter struct {
-	isOn          bool
-	bytes         int64 // that may still be reported
-	reportedBytes int64
-	long          longest
+// their events.
+type eventMeter struct {
+	isOn         bool
+	bytes        int64 // that may still be reported
+	emittedBytes int64
+	long         longest
 }
 
-func (m *meter) report(bytes int64) {
-	r := &m.reports
+func (m *meter) countEvent(bytes int64) {
+	r := &m.events
 	if !r.isOn {
 		return
 	}
@@ -834,48 +834,48 @@ func (m *meter) report(bytes int64) {
 	if r.bytes < 0 {
 		panic(overLimit(resp.ErrTooManyChanges))
 	}
-	r.reportedBytes += bytes
+	r.emittedBytes += bytes
 	m.checkMemory()
 }
 
-// countOutcome counts a plain command, or a part of it, before it is built.
-func (c *call) countOutcome(bytes int64) {
-	c.hasOutcome = true
-	c.store.meter.report(bytes)
+// countPropagated counts a propagated command, or a part of it, before it is built.
+func (c *call) countPropagated(bytes int64) {
+	c.hasPropagated = true
+	c.store.meter.countEvent(bytes)
 }
 
-// countChange counts a report and its notifications. Without an outcome, the first report of a command
+// countChange counts an event and its notifications. Without a call of propagate, the first event of a command
 // has its arguments.
 func (c *call) countChange(key []byte) {
-	if !c.hasOutcome {
-		c.countOutcome(wordBytes(c.args...))
+	if !c.hasPropagated {
+		c.countPropagated(wordBytes(c.args...))
 	}
-	c.store.meter.report(c.store.changeBytes(key))
+	c.store.meter.countEvent(c.store.changeBytes(key))
 }
 
-// changeBytes returns about the length of a report and its notifications, without the plain command.
+// changeBytes returns about the length of an event and its notifications, without the propagated command.
 func (s *executor) changeBytes(key []byte) int64 {
 	const headBytes = 8
-	reports := 1 + countPresent(s.notifies(classKeyspace), s.notifies(classKeyevent))
-	return int64(reports) * (headBytes + wordBytes(key))
+	events := 1 + countPresent(s.notifies(classKeyspace), s.notifies(classKeyevent))
+	return int64(events) * (headBytes + wordBytes(key))
 }
 
-// countValue counts the plain command of outcomeValue. The feed must be able to reply with it. Only a
+// countValue counts the propagated command of propagateValue. The feed must be able to reply with it. Only a
 // very large collection is serialized to check this.
 func (c *call) countValue(key []byte, r *keyspace.Record) {
-	c.countOutcome(plainBytes("RESTORE", []any{key, 0, "REPLACE", "ABSTTL"}) + r.ValueBytes())
+	c.countPropagated(propagatedBytes("RESTORE", []any{key, 0, "REPLACE", "ABSTTL"}) + r.ValueBytes())
 	if extraBytes := c.extraPayloadBytes(r); extraBytes > 0 { // it reads the value, so the first count must have passed
-		c.countOutcome(int64(extraBytes))
+		c.countPropagated(int64(extraBytes))
 	}
 	most := c.store.maxReplyBytes
 	mayBeTooLong := r.Kind != keyspace.String && len(r.Short) == 0 && r.ValueBytes() > int64(most/2)
-	if c.store.meter.reports.isOn && mayBeTooLong && len(c.payload(r)) > most {
+	if c.store.meter.events.isOn && mayBeTooLong && len(c.payload(r)) > most {
 		panic(overLimit(resp.ErrTooManyChanges))
 	}
 }
 
-// plainBytes returns about the length of the command that plainCommand.of builds.
-func plainBytes(name string, args []any) int64 {
+// propagatedBytes returns about the length of the command that commandBuilder.of builds.
+func propagatedBytes(name string, args []any) int64 {
 	const numberBytes, idBytes = 12, 24
 	n := int64(len(name))
 	for _, arg := range args {
@@ -897,7 +897,7 @@ func plainBytes(name string, args []any) int64 {
 	return n
 }
 
-// wordBytes returns about the length of words in a report.
+// wordBytes returns about the length of words in an event.
 func wordBytes(words ...[]byte) (n int64) {
 	for _, word := range words {
 		n += 1 + int64(len(word))

@@ -27,7 +27,7 @@ type level4Meter struct {
 }
 
 // level4Counts are those of one call.
-type level4Counts struct{ heldBytes, outcomeBytes int64 }
+type level4Counts struct{ heldBytes, resultBytes int64 }
 
 // limitAsLevel4 completes a new meter.
 func (m *meter) limitAsLevel4(l level4Limits, capacityBytes, spareBytes int64) {
@@ -51,8 +51,8 @@ func (c *call) holdAtLevel4(bytes int64) {
 
 // limitSPOPAtLevel4 limits the members that SPOP takes.
 func (c *call) limitSPOPAtLevel4(member []byte) {
-	c.level4.outcomeBytes += int64(len(member) + ArgumentBytes)
-	if l := c.store.meter.level4.limits; l > 0 && c.level4.outcomeBytes > max(int64(l)/6, minBoundBytes) {
+	c.level4.resultBytes += int64(len(member) + ArgumentBytes)
+	if l := c.store.meter.level4.limits; l > 0 && c.level4.resultBytes > max(int64(l)/6, minBoundBytes) {
 		panic(overLimit(resp.ErrTooManyChanges))
 	}
 }

@@ -6,10 +6,10 @@ import (
 	"redoubt/resp"
 )
 
-// budget counts the work of all scripts of one command or transaction. Together they may take
+// scriptUsage counts the work of all scripts of one command or transaction. Together they may take
 // only as many steps as a single script. So a transaction with many scripts does not delay
 // other clients longer.
-type budget struct {
+type scriptUsage struct {
 	stepsTaken int64
 	// stepsForfeited are those of stepsTaken for which no work was done, because a script met a limit.
 	stepsForfeited int64
@@ -19,7 +19,7 @@ type budget struct {
 	readyBytes int64               // the memory of these libraries
 }
 
-func (b *budget) begin() {
+func (b *scriptUsage) begin() {
 	b.stepsTaken, b.stepsForfeited, b.burstSteps, b.readyBytes = 0, 0, 0, 0
 	if len(b.ready) > 0 { // clear is a call even for an empty map
 		clear(b.ready)
@@ -27,9 +27,9 @@ func (b *budget) begin() {
 }
 
 // countLua applies luaWeight to steps that Lua has executed itself. The burst has counted them once already.
-func (b *budget) countLua(steps int64) { b.burstSteps += (luaWeight - 1) * max(0, steps) }
+func (b *scriptUsage) countLua(steps int64) { b.burstSteps += (luaWeight - 1) * max(0, steps) }
 
-func (b *budget) isEmpty() bool { return len(b.ready) == 0 }
+func (b *scriptUsage) isEmpty() bool { return len(b.ready) == 0 }
 
 // cachedSteps is the part of a preparation that the cache of the compiler usually saves.
 const cachedSteps = maxProgramBytes / maxLoaded
@@ -53,7 +53,7 @@ func (s *executor) countPossibleMiss(textBytes int, memoryBytes, maxBytes int64)
 	const margin = 2
 	allTextBytes := margin * (s.code.Bytes() + int64(s.code.Len(scriptCode))*minProgramBytes)
 	if allTextBytes > maxProgramBytes || allTextBytes*memoryBytes/int64(max(1, textBytes)) > maxBytes {
-		s.budget.burstSteps += int64(textBytes)
+		s.scriptUsage.burstSteps += int64(textBytes)
 	}
 }
 
@@ -69,7 +69,7 @@ func (c *call) countMiss(steps int) {
 // prepared, because other nodes may not. The first one is free: so a single call has the full
 // limit.
 func (s *executor) prepares(name []byte, steps, libraryBytes int64) (isNew bool) {
-	b := &s.budget
+	b := &s.scriptUsage
 	if _, paid := b.ready[string(name)]; paid && s.keepsAllReady() {
 		return false
 	}
@@ -87,12 +87,12 @@ func (s *executor) prepares(name []byte, steps, libraryBytes int64) (isNew bool)
 
 // keepsAllReady is false if the room for prepared code has shrunk, because the keys have grown.
 func (s *executor) keepsAllReady() bool {
-	return len(s.budget.ready) == 1 || !s.followsPlan() || s.budget.readyBytes <= s.librariesBound()
+	return len(s.scriptUsage.ready) == 1 || !s.followsPlan() || s.scriptUsage.readyBytes <= s.librariesBound()
 }
 
 // forgetPrepared is called when the compiler drops code. Its next use pays again, and is not the first one.
 func (s *executor) forgetPrepared() {
-	if b := &s.budget; s.level >= levelMemoryPlan && !b.isEmpty() {
+	if b := &s.scriptUsage; s.level >= levelMemoryPlan && !b.isEmpty() {
 		b.ready, b.readyBytes = map[string]struct{}{"": {}}, 0
 	}
 }
@@ -103,7 +103,7 @@ func (s *executor) prepared(id []byte, memoryBytes int) {
 	if !s.followsPlan() {
 		return
 	}
-	b, bytes := &s.budget, int64(memoryBytes/2)
+	b, bytes := &s.scriptUsage, int64(memoryBytes/2)
 	b.readyBytes += bytes
 	if b.readyBytes > s.librariesBound() {
 		b.ready, b.readyBytes = map[string]struct{}{string(id): {}}, bytes

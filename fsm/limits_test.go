@@ -20,11 +20,11 @@ import (
 type limited struct {
 	t             *testing.T
 	origin, other *Store
-	reports       int
+	events        int
 }
 
-func (l *limited) Published(*Message) int  { l.reports++; return 12 }
-func (l *limited) Changed(*Change)         { l.reports++ }
+func (l *limited) Published(*Message) int  { l.events++; return 12 }
+func (l *limited) Changed(*Change)         { l.events++ }
 func (l *limited) HearsChanges() bool      { return true }
 func (l *limited) UsersChanged(*acl.Users) {}
 func (l *limited) ChangesEnd()             {}
@@ -66,7 +66,7 @@ func (l *limited) apply(batch ...Command) (replies string) {
 func (l *limited) applyEntry(batch []Command) string {
 	l.t.Helper()
 	index, entry := l.origin.Index()+1, entryOf(1000, 1, batch...)
-	l.reports = 0
+	l.events = 0
 	replies := l.origin.ApplyBatch(index, entry, batch, nil).Replies
 	l.other.Replay(index, entry, nil)
 	if a, b := l.origin.meters.writes, l.other.meters.writes; l.origin.Hash() != l.other.Hash() || a.steps != b.steps || a.replyBytes != b.replyBytes || a.freeBytes != b.freeBytes {
@@ -79,8 +79,8 @@ func (l *limited) applyEntry(batch []Command) string {
 func (l *limited) refuses(c Command, errText string) {
 	l.t.Helper()
 	before := l.origin.Hash()
-	if reply := l.apply(c); reply != "-"+errText+"\r\n" || l.origin.Hash() != before || l.reports > 0 {
-		l.t.Errorf("the reply is %.100q, want %q; same state: %v; %d reports", reply, errText, l.origin.Hash() == before, l.reports)
+	if reply := l.apply(c); reply != "-"+errText+"\r\n" || l.origin.Hash() != before || l.events > 0 {
+		l.t.Errorf("the reply is %.100q, want %q; same state: %v; %d reports", reply, errText, l.origin.Hash() == before, l.events)
 	}
 }
 
@@ -178,8 +178,8 @@ func TestTransactionIsUndoneAtEveryStep(t *testing.T) {
 			}
 			break
 		}
-		if l.origin.Hash() != before || l.reports > 0 {
-			t.Fatalf("with %d steps the transaction has an effect (%d reports)", steps, l.reports)
+		if l.origin.Hash() != before || l.events > 0 {
+			t.Fatalf("with %d steps the transaction has an effect (%d reports)", steps, l.events)
 		}
 	}
 	checkStore(t, l.origin)
@@ -271,7 +271,7 @@ func TestSlowWorkOfScriptsCounts(t *testing.T) {
 		s := newest(Config{})
 		executeAlone(s, commandIn(0, "ACL", "SETUSER", "default", "resetkeys", "~*xxy"))
 		executeAlone(s, commandIn(0, "EVAL", "for i = 1, 100 do "+code+" end", "0", argument, argument))
-		return s.share.scriptSteps
+		return s.quota.scriptSteps
 	}
 	quickNumbers := strings.NewReplacer("e-310", "e-1", "e-308", "e-1")
 	for _, code := range []string{
@@ -385,14 +385,14 @@ func TestMembersAreNotCountedAsNumbers(t *testing.T) {
 	}
 }
 
-// weigher is a listener that adds up the memory of the reports of an entry.
+// weigher is a listener that adds up the memory of the events of an entry.
 type weigher struct {
 	limited
 	bytes int64
 }
 
 func (w *weigher) Changed(c *Change) {
-	w.reports++
+	w.events++
 	w.bytes += wordBytes(c.Key) + wordBytes(c.Command...)
 }
 
@@ -408,8 +408,8 @@ func newWeigher(t *testing.T, s *Store) *weigher {
 	return w
 }
 
-// For every write on every shape, the count covers the real reports. It is the same without a listener.
-func TestReportsAreCounted(t *testing.T) {
+// For every write on every shape, the count covers the real events. It is the same without a listener.
+func TestEventsAreCounted(t *testing.T) {
 	const n, shortBytes = 100, 200
 	long := strings.Repeat("k", 2000)
 	withLongKeys := func(c Command) Command {
@@ -436,9 +436,9 @@ func TestReportsAreCounted(t *testing.T) {
 				w := newWeigher(t, s)
 				classes, _ := parseEventClasses(events)
 				w.set(notifyEvents, uint64(classes))
-				limit := w.origin.newMeter().reports.bytes + 2*int64(len(entryOf(1000, 1, c)))
+				limit := w.origin.newMeter().events.bytes + 2*int64(len(entryOf(1000, 1, c)))
 				w.apply(c)
-				m := w.origin.meters.writes.reports
+				m := w.origin.meters.writes.events
 				if counted := limit - m.bytes + m.long.bytes; w.bytes > shortBytes+2*counted {
 					t.Errorf("%.12q on %s: %d bytes are counted, and %d reported", c.Args, sh.name, counted, w.bytes)
 				}
@@ -448,7 +448,7 @@ func TestReportsAreCounted(t *testing.T) {
 }
 
 // Entries remove few expired keys and fields, so a command may find many. It removes and reports those that it names.
-func TestReportsOfExpiryWithinACommandAreCounted(t *testing.T) {
+func TestEventsOfExpiryWithinACommandAreCounted(t *testing.T) {
 	const n = 10 * maxExpiredPerEntry
 	for name, c := range map[string]struct{ fill, find string }{
 		"keys":        {"r('set',k..i,1,'px',1)", "r('del',k..i)"},
@@ -462,20 +462,20 @@ func TestReportsOfExpiryWithinACommandAreCounted(t *testing.T) {
 		applyAlone(s, loop(c.fill))
 		s.now += 10
 		w := newWeigher(t, s)
-		limit := w.origin.newMeter().reports.bytes
+		limit := w.origin.newMeter().events.bytes
 		w.apply(loop(c.find))
-		m := w.origin.meters.writes.reports
+		m := w.origin.meters.writes.events
 		if counted := limit - m.bytes + m.long.bytes; w.bytes < n*2000 || w.bytes > 2*counted {
 			t.Errorf("%s: %d bytes are counted, and %d reported", name, counted, w.bytes)
 		}
 	}
 }
 
-// A short request can make very long reports. Then the listener gets all of them, or all nodes refuse the
+// A short request can make very long events. Then the listener gets all of them, or all nodes refuse the
 // request.
 func TestChangesAreReportedOrRefused(t *testing.T) {
 	const allowedMB, limitMB = 72, 80
-	key := strings.Repeat("k", 1<<19) // a report has it twice
+	key := strings.Repeat("k", 1<<19) // an event has it twice
 	const pending = "for i=1,n do r('xadd',KEYS[1],i,'a','b') end " +
 		"r('xgroup','create',KEYS[1],'g',0) r('xreadgroup','group','g','c','streams',KEYS[1],'>')"
 	const inGroups = "r('xadd',KEYS[1],1,'a','b') for i=1,n do " +
@@ -520,7 +520,7 @@ func TestChangesAreReportedOrRefused(t *testing.T) {
 
 // The changes of an entry are bounded, because the feed keeps them together. One change must fit into a
 // reply of the feed.
-func TestLimitsOfReports(t *testing.T) {
+func TestLimitsOfEvents(t *testing.T) {
 	l := &limited{t: t, origin: newest(Config{}), other: newest(Config{})}
 	l.origin.Listen(l)
 	l.apply(commandsOf("SETRANGE s 900000 x", "EVAL redis.call('rpush','l',('x'):rep(6e5),('y'):rep(6e5)) 0")...)

@@ -239,14 +239,14 @@ func TestATextFromLargerMembersIsNeverCopied(t *testing.T) {
 		for _, c := range sh.commands(100, 1) {
 			uses[fmt.Sprintf("%.12q", c.Args[:min(8, len(c.Args))])] = func(s *Store) {
 				_, reply := runCounted(s, c)
-				s.report(reply)
+				s.deliverEvents(reply)
 			}
 		}
 		for name, use := range uses {
 			s := fork(filled)
 			s.room.makeRoom = func(bytes int, _ bool) bool { return bytes < textBytes/2 }
 			s.Listen(hearsAll{})
-			s.beginReports()
+			s.beginEvents()
 			beforeBytes := largeObjectBytes()
 			use(s)
 			if bytes := largeObjectBytes() - beforeBytes; bytes > textBytes/2 {

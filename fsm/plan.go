@@ -81,7 +81,7 @@ func keyOvershootBytes(keyBytes int64) int64 { return max(keyBytes/keyParts, min
 // MaxAccessTableBytes limits the table for LRU and LFU. Keys of less than 64 bytes may reach that.
 func (p MemoryPlan) MaxAccessTableBytes() int64 { return p.OverheadBytes / 2 }
 
-// MaxCommandBytes limits the sum of what one command or transaction computes, replies and reports.
+// MaxCommandBytes limits the sum of what one command or transaction computes, replies and events.
 func (p MemoryPlan) MaxCommandBytes() int64 { return p.CommandBytes + commandParts*p.addedBytes() }
 
 // MaxKeptBytes limits each of these: blocked clients, scripts and functions, and the ids of REDOUBT ONCE. So together
@@ -101,7 +101,7 @@ const scriptCopies = 3
 // MaxScriptBytes limits the variables of a script.
 func (p MemoryPlan) MaxScriptBytes() int64 { return p.MaxCommandBytes() / scriptCopies }
 
-// MaxEntryBytes limits a write, with ArgumentBytes for each argument. It becomes values and reports. The log and the
+// MaxEntryBytes limits a write, with ArgumentBytes for each argument. It becomes values and events. The log and the
 // messages may have a few more entries of this length.
 func (p MemoryPlan) MaxEntryBytes() int64 {
 	return min(p.MaxCommandBytes()/2, p.InFlightBytes+p.addedBytes(), max(p.HeapBytes/12, 2*minPartBytes))

@@ -678,8 +678,8 @@ func TestEachLoadOfALibraryIsPaid(t *testing.T) {
 		calls = append(calls, commandIn(0, "FCALL", fmt.Sprint("f", i), "0"))
 	}
 	applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat(calls, rounds)}})
-	if len(s.compiler.libraries) < libraries && s.budget.stepsTaken < (rounds-1)*libraries*stepsToLoad {
-		t.Errorf("%d libraries stay loaded, and %d steps count", len(s.compiler.libraries), s.budget.stepsTaken)
+	if len(s.compiler.libraries) < libraries && s.scriptUsage.stepsTaken < (rounds-1)*libraries*stepsToLoad {
+		t.Errorf("%d libraries stay loaded, and %d steps count", len(s.compiler.libraries), s.scriptUsage.stepsTaken)
 	}
 }
 
@@ -719,8 +719,8 @@ func TestLibrariesThatNoLongerFitTogetherPayForEachLoad(t *testing.T) {
 		applyAlone(s, load("a", test.firstBytes), load("b", test.firstBytes), evalOf("r('sadd','one',('m'):rep(1e5))"))
 		commands := slices.Concat(calls, test.between, slices.Repeat(calls, rounds))
 		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}})
-		if reply[0] == '-' || s.budget.stepsTaken < 2*rounds*stepsToLoad {
-			t.Errorf("%s: %d steps count: %.50q", name, s.budget.stepsTaken, reply)
+		if reply[0] == '-' || s.scriptUsage.stepsTaken < 2*rounds*stepsToLoad {
+			t.Errorf("%s: %d steps count: %.50q", name, s.scriptUsage.stepsTaken, reply)
 		}
 	}
 }

@@ -115,7 +115,7 @@ const poolReplyBytes = 2 << 20
 // executeAndUndo calls between after the command.
 func (v *watchedValues) executeAndUndo(s *Store, c *Command, between func()) {
 	s.index++
-	s.share = share{}
+	s.quota = quota{}
 	s.resetMeters()
 	s.meters.writes.steps, s.meters.writes.replyBytes = v.steps, poolReplyBytes
 	hash := s.Hash()
@@ -162,13 +162,13 @@ func (v *watchedValues) growthAfterScrub(s *Store, c *Command) (grownBytes, boun
 	return v.growthOf(s, c)
 }
 
-// The reports have a limit of their own. They may take what they have counted for it, in buffers that double.
+// The events have a limit of their own. They may take what they have counted for it, in buffers that double.
 func (v *watchedValues) growthWithFeed(s *Store, c *Command) (grownBytes, boundBytes int64) {
 	s.Listen(idleFeed{})
-	s.beginReports()
+	s.beginEvents()
 	grownBytes, boundBytes = v.growthOf(s, c)
-	left := &s.meters.writes.reports
-	return grownBytes, boundBytes + 2*(s.newMeter().reports.bytes+left.long.bytes-left.bytes)
+	left := &s.meters.writes.events
+	return grownBytes, boundBytes + 2*(s.newMeter().events.bytes+left.long.bytes-left.bytes)
 }
 
 type idleFeed struct{ Listener }

@@ -546,19 +546,19 @@ var (
 
 // tally is a listener that counts.
 type tally struct {
-	hears           bool
-	reports, missed int
-	sum             uint64 // of the changes
+	hears          bool
+	events, missed int
+	sum            uint64 // of the changes
 }
 
-func (l *tally) Published(*Message) int  { l.reports++; return 0 }
+func (l *tally) Published(*Message) int  { l.events++; return 0 }
 func (l *tally) HearsChanges() bool      { return l.hears }
 func (l *tally) UsersChanged(*acl.Users) {}
 func (l *tally) ChangesEnd()             {}
 func (l *tally) Missed()                 { l.missed++ }
 
 func (l *tally) Changed(c *Change) {
-	l.reports++
+	l.events++
 	l.sum = mix(l.sum ^ xxhash.Sum64(c.Key) ^ xxhash.Sum64(bytes.Join(c.Command, []byte(" "))))
 }
 
@@ -577,7 +577,7 @@ func figuresOf(s *Store) figures {
 		woken = mix(woken ^ since)
 	}
 	return figures{s.Hash(), woken, s.MemoryBytes(), s.code.Bytes(), s.requests.Bytes(), next,
-		s.share.scriptSteps, m.steps, s.meters.waiters.steps, m.replyBytes, m.freeBytes, int64(s.waiters.bytes + s.waiters.replyBytes)}
+		s.quota.scriptSteps, m.steps, s.meters.waiters.steps, m.replyBytes, m.freeBytes, int64(s.waiters.bytes + s.waiters.replyBytes)}
 }
 
 // busyNode does between the entries everything that only one node does.

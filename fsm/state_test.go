@@ -744,7 +744,7 @@ func TestReplacedKeysDoNotRaiseThePinnedBytesWithoutEnd(t *testing.T) {
 				applyAlone(s, commandIn(0, "HDEL", fmt.Sprint(next), "b"))
 			}
 		}
-		if limit := keyBytes + keyOvershootBytes(keyBytes); first == 0 || s.PinnedBytes() > limit+shareBytes/4 {
+		if limit := keyBytes + keyOvershootBytes(keyBytes); first == 0 || s.PinnedBytes() > limit+quotaBytes/4 {
 			t.Errorf("after %d replaced keys, %d KB are pinned", first, s.PinnedBytes()>>10)
 		}
 		if reply := applyAlone(s, commandIn(0, "EVAL", remove, "0", "0", fmt.Sprint(first))); reply[0] == '-' {

@@ -41,19 +41,19 @@ const (
 // its counters. It belongs to one goroutine.
 type Store struct {
 	executor
-	config        Config
-	reads         meter       // of the commands that only this node executes
-	isReplaying   bool        // nobody reads the replies
-	wantedBytes   int64       // see Result
-	postponed     int         // see Result
-	onKill        func() bool // see OnKill
-	settledViews  int         // that were not released yet, see Settled
-	reportedUsers *acl.Users  // the listener knows them
-	scrubbing     int         // position in spaces, see NextScrub
-	dryRuns       dryRuns
-	trial         trialOutcome
-	diskWaits     int // of the reads between the writes of the current batch
-	countDiskWait func()
+	config         Config
+	reads          meter       // of the commands that only this node executes
+	isReplaying    bool        // nobody reads the replies
+	wantedBytes    int64       // see Result
+	postponed      int         // see Result
+	onKill         func() bool // see OnKill
+	settledViews   int         // that were not released yet, see Settled
+	deliveredUsers *acl.Users  // the listener knows them
+	scrubbing      int         // position in spaces, see NextScrub
+	dryRuns        dryRuns
+	trial          trialResult
+	diskWaits      int // of the reads between the writes of the current batch
+	countDiskWait  func()
 
 	// Memory that every entry reuses.
 	block          [blockCommands]Command // decoded commands that are executed next
@@ -129,7 +129,7 @@ func (s *Store) Apply(index uint64, entry []byte, dst []byte) Result {
 			}
 			s.useHint(i)
 			start := len(dst)
-			dst = s.report(s.applyWrite(&block[i], &seeds, dst))
+			dst = s.deliverEvents(s.applyWrite(&block[i], &seeds, dst))
 			if s.isReplaying || start-first > s.maxReplyBytes {
 				dst = dst[:start] // as in ApplyBatch
 			}
@@ -160,8 +160,8 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 	head, tail := splitAfterWrites(batch)
 	s.postponed, s.diskWaits = 0, 0
 	// Longer reads are settled, so that they delay nobody and their replies leave in parts.
-	s.reads.steps = min(s.reads.steps, shareSteps)
-	s.reads.replyBytes, s.reads.longReply = min(s.reads.replyBytes, 2*shareBytes), longest{}
+	s.reads.steps = min(s.reads.steps, quotaSteps)
+	s.reads.replyBytes, s.reads.longReply = min(s.reads.replyBytes, 2*quotaBytes), longest{}
 	s.stopwatch.start()
 	dst = s.applyWithReads(head, &own, dst)
 	if len(s.nextWrites()) > 0 {
@@ -179,7 +179,7 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 
 // EntrySteps returns the steps that the commands of the newest entry have counted. They decide what is postponed, so
 // they must be the same on all nodes.
-func (s *Store) EntrySteps() int64 { return s.share.steps }
+func (s *Store) EntrySteps() int64 { return s.quota.steps }
 
 // splitAfterWrites divides a batch after its last write. The reads of tail can be postponed if they take long.
 func splitAfterWrites(batch []Command) (head, tail []Command) {
@@ -211,7 +211,7 @@ func (s *Store) applyWithReads(batch []Command, own *localReads, dst []byte) []b
 			c, start := &block[i], len(dst)
 			switch isWrite := c.Class() == command.Write; {
 			case s.postponed > 0 && c.Gone != nil: // as in Apply; it may be repeated
-				dst = s.report(s.applyWrite(c, &logged, dst))
+				dst = s.deliverEvents(s.applyWrite(c, &logged, dst))
 				fallthrough
 			case s.postponed > 0 || s.postpones(c):
 				s.postponed++
@@ -242,12 +242,12 @@ func (s *Store) applyWithReads(batch []Command, own *localReads, dst []byte) []b
 	return dst
 }
 
-// applyOwnWrite executes c, a write of the entry. ofBatch is the same command in the batch. It may get NeedsTrial, and is
-// then postponed.
+// applyOwnWrite executes c, a write of the entry. ofBatch is the same command in the batch. It may get NeedsTrial,
+// and is then postponed.
 func (s *Store) applyOwnWrite(c, ofBatch *Command, logged *seeds, dst []byte) (out []byte, hasReply bool) {
 	s.observer.beginOwn(ofBatch)
 	wasTried := c.NeedsTrial
-	out = s.report(s.applyWrite(c, logged, dst))
+	out = s.deliverEvents(s.applyWrite(c, logged, dst))
 	if c.NeedsTrial && !wasTried {
 		ofBatch.NeedsTrial = true
 		s.postponed++
@@ -404,13 +404,13 @@ func (s *Store) appendSettled(dst []byte, d *Settled) []byte {
 	case d.ownsLongReply && len(dst) == 0:
 		return d.reply
 	}
-	return s.appendOutcome(dst, d.reply)
+	return s.appendFinalReply(dst, d.reply)
 }
 
-// appendOutcome appends the reply of a command that is executed already. No lack of memory may replace it by an error.
-func (s *Store) appendOutcome(dst, reply []byte) []byte {
+// appendFinalReply appends the reply of a command that is executed already. No lack of memory may replace it by an error.
+func (s *Store) appendFinalReply(dst, reply []byte) []byte {
 	if need := len(dst) + len(reply); need > cap(dst) && 2*need >= longBytes {
-		capacity := bigbytes.Capacity(dst, need, shareBytes)
+		capacity := bigbytes.Capacity(dst, need, quotaBytes)
 		s.room.take(capacity)
 		dst = bigbytes.WithCapacity(dst, capacity)
 	}
@@ -419,7 +419,7 @@ func (s *Store) appendOutcome(dst, reply []byte) []byte {
 
 // dropBuffers frees the memory that later commands would reuse.
 func (s *Store) dropBuffers() {
-	s.call, s.host, s.budget, s.observer.effect = call{}, scriptHost{}, budget{}, nil
+	s.call, s.host, s.scriptUsage, s.observer.propagated = call{}, scriptHost{}, scriptUsage{}, nil
 	s.compiler.reset()
 }
 
@@ -433,19 +433,19 @@ func (d *Settled) Release() {
 }
 
 func (s *Store) beginEntry(index uint64, entry []byte) (executed []byte) {
-	s.beginReports()
+	s.beginEvents()
 	executed = s.begin(index, entry)
 	s.dryRuns.entry = executed
 	s.resetReads()
-	s.report(nil)
+	s.deliverEvents(nil)
 	return executed
 }
 
 func (s *Store) endEntry(entry []byte) {
 	s.endDryRuns()
 	s.end()
-	s.report(nil)
-	s.endReports()
+	s.deliverEvents(nil)
+	s.endEvents()
 	s.forgetEntry(entry)
 }
 
@@ -453,7 +453,7 @@ func (s *Store) endEntry(entry []byte) {
 func (s *Store) forgetEntry(entry []byte) {
 	if bigbytes.IsLong(entry) {
 		s.call, s.prefetcher = call{}, keyspace.Prefetcher{}
-		s.observer.effect = nil
+		s.observer.propagated = nil
 		s.resetReaders()
 	}
 }
@@ -475,7 +475,7 @@ func (s *Store) readOwn(c *Command, own *localReads, dst []byte) (out []byte) {
 	}
 	if c.Literal != nil {
 		s.stopwatch.skip(1)
-		return s.appendOutcome(dst, c.Literal)
+		return s.appendFinalReply(dst, c.Literal)
 	}
 	s.observer.beginOwn(c)
 	s.stopwatch.begins(c)
@@ -606,9 +606,6 @@ func (c *Command) NeedsClock() bool {
 // not known before the execution. So the command starts normally and counts its steps. If it
 // passes a limit, it is aborted and runs again in another goroutine, on a view.
 
-// A step is about 100 ns of work: one visited key, or stepBytes of a value.
-const stepBytes = 1 << 10
-
 // MaxReadSteps is the maximum number of steps of a batch of reads in the main goroutine: about
 // one millisecond.
 const MaxReadSteps = 10_000
@@ -633,7 +630,7 @@ type ReadLimits struct {
 const AllSteps = -1
 
 // ReadPart executes commands on the current state and appends their replies to dst. None of them may
-// write, and the state does not change. When they have used the share of an entry, the others are Postponed.
+// write, and the state does not change. When they have used the quota of an entry, the others are Postponed.
 func (s *Store) ReadPart(batch []Command, seed uint64, limits ReadLimits, dst []byte) Result {
 	own := localReads{seeds: seeds{seed}, first: len(dst), base: len(dst)}
 	if limits.ReplyBytes > 0 {
@@ -677,7 +674,7 @@ func (s *Store) readPart(batch []Command, own *localReads, limits ReadLimits, ds
 			if c.Class() == command.Write && c.Settled == nil {
 				panic("fsm: a write in a batch of reads")
 			}
-			if (usage{steps: steps, bytes: int64(end - start)}).fillsShare() && c.Literal == nil {
+			if (usage{steps: steps, bytes: int64(end - start)}).fillsQuota() && c.Literal == nil {
 				return dst
 			}
 			if c.Settled != nil && c.Settled.ownsLongReply && end > start {
@@ -752,7 +749,7 @@ func (s *Store) undoReads(a *readAttempt, batch []Command) {
 }
 
 func (s *Store) endAttempt(a *readAttempt) {
-	s.call.args, s.call.out, s.observer.effect = nil, nil, nil // they may be long, and the next command needs room
+	s.call.args, s.call.out, s.observer.propagated = nil, nil, nil // they may be long, and the next command needs room
 	if a.scripts != nil {
 		s.observer.readScripts.Keep(a.scripts)
 	}
@@ -760,7 +757,7 @@ func (s *Store) endAttempt(a *readAttempt) {
 
 // KeepScriptsOf stores the scripts of all EVAL_RO. What a view stores is lost with the view. It forgets the rest if the
 // checks of rights take long.
-func (s *Store) KeepScriptsOf(batch []Command) { s.keepScriptsOf(batch, shareSteps) }
+func (s *Store) KeepScriptsOf(batch []Command) { s.keepScriptsOf(batch, quotaSteps) }
 
 func (s *Store) keepScriptsOf(batch []Command, steps int64) (leftSteps int64) {
 	for i := 0; i < len(batch) && steps > 0; i++ {

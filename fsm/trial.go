@@ -27,7 +27,7 @@ func (s *executor) untriedBytes(c *Command) int64 {
 		return 0
 	}
 	bytes := lowerLimit(s.settings.MaxPinnedBytes()/4, int64(s.settings[maxRewrite])/2)
-	return max(bytes, shareBytes) + s.share.entryBytes
+	return max(bytes, quotaBytes) + s.quota.entryBytes
 }
 
 // sizeOfStep is for work whose memory and disk nobody counts. The instructions of Lua are no such work.
@@ -68,7 +68,7 @@ func (s *executor) scriptStepsLeft() (steps int64, isUntried bool) {
 	if s.meter.maxUntriedBytes > 0 && steps > maxUntriedScriptSteps {
 		steps, isUntried = maxUntriedScriptSteps, true
 	}
-	return max(0, steps-s.budget.stepsTaken), isUntried
+	return max(0, steps-s.scriptUsage.stepsTaken), isUntried
 }
 
 // MaxTrialMs returns how long a trial may take. That is the usual time for the steps that a command may take.
@@ -97,8 +97,8 @@ type TrialClient struct {
 // TrialClient takes the command with NeedsTrial. w is the Stopwatch of its batch, and may be nil.
 func (w *Stopwatch) TrialClient(c *Command) *TrialClient { return &TrialClient{w.another(), c.NoTouch} }
 
-// trialOutcome is what a trial keeps for CommitTrial.
-type trialOutcome struct {
+// trialResult is what a trial keeps for CommitTrial.
+type trialResult struct {
 	reply       []byte
 	timing      timing
 	isPostponed bool
@@ -112,7 +112,7 @@ type trialOutcome struct {
 // other cases, drop the Store.
 func (s *Store) Try(index uint64, entry []byte, client *TrialClient) (errText string) {
 	indexBefore, burstBefore, longEntriesBefore := s.index, s.burst, slices.Clone(s.longEntries)
-	s.isTrial, s.trial = true, trialOutcome{}
+	s.isTrial, s.trial = true, trialResult{}
 	entry = s.beginEntry(index, entry)
 	if s.refusal == "" { // it may be a last piece whose earlier ones were dropped
 		s.tryCommand(&s.nextWrites()[0], client)
@@ -144,22 +144,22 @@ func (s *Store) tryCommand(c *Command, client *TrialClient) {
 // CommitTrial reports the changes of Try, and appends the reply. batch is as for ApplyBatch, or nil on a node where
 // nobody reads the reply.
 func (s *Store) CommitTrial(batch []Command, dst []byte) Result {
-	outcome := s.trial
-	s.isTrial, s.trial, s.isReplaying, s.postponed = false, trialOutcome{}, batch == nil, 0
-	outcome.reply = s.report(outcome.reply)
-	s.endReports()
+	result := s.trial
+	s.isTrial, s.trial, s.isReplaying, s.postponed = false, trialResult{}, batch == nil, 0
+	result.reply = s.deliverEvents(result.reply)
+	s.endEvents()
 	s.isReplaying, s.call.out = false, nil
 	s.stopwatch.start()
 	switch {
-	case outcome.isPostponed:
+	case result.isPostponed:
 		s.postponed = 1
 	case batch != nil:
-		s.stopwatch.add(&batch[0], outcome.timing)
+		s.stopwatch.add(&batch[0], result.timing)
 	}
-	if len(dst) == 0 && len(outcome.reply) > cap(dst) {
-		return s.resultOfEntry(outcome.reply)
+	if len(dst) == 0 && len(result.reply) > cap(dst) {
+		return s.resultOfEntry(result.reply)
 	}
-	return s.resultOfEntry(s.appendOutcome(dst, outcome.reply))
+	return s.resultOfEntry(s.appendFinalReply(dst, result.reply))
 }
 
 // dropLargeJournal is called between the commands of a script or transaction. One with NeedsTrial can do without its

@@ -260,7 +260,7 @@ func TestACommandThatHasPassedItsTrialNeedsNoRoomForItsUndo(t *testing.T) {
 		if !bytes.Equal(reply, want) || short.Hash() != roomy.Hash() || scrubPass(short) != nil {
 			t.Errorf("cycle %d: the nodes differ: %.100q", i, reply)
 		}
-		if disk.peakBytes > shareBytes+short.MemoryBytes() {
+		if disk.peakBytes > quotaBytes+short.MemoryBytes() {
 			t.Errorf("cycle %d: %d MB are on the disk", i, disk.peakBytes>>20)
 		}
 	}

@@ -164,7 +164,7 @@ func (c *call) searchGeo(key []byte, options [][]byte, allowed geoOptions, s *ge
 	if s.fixed == nil {
 		event = "geosearchstore"
 	}
-	c.outcomeValue(s.destination, &result)
+	c.propagateValue(s.destination, &result)
 	c.storeItems(s.destination, &result, event)
 }
 

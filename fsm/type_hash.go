@@ -144,9 +144,9 @@ func hincrbyfloat(c *call) {
 	text := c.longDoubleSum(old, by)
 	c.setFieldUntil(&e.Record, c.args[2], text, r.ExpireAt)
 	if r.ExpireAt == 0 {
-		c.outcome("HSET", e.Key, c.args[2], text)
+		c.propagate("HSET", e.Key, c.args[2], text)
 	} else {
-		c.outcome("HSETEX", e.Key, "KEEPTTL", "FIELDS", 1, c.args[2], text)
+		c.propagate("HSETEX", e.Key, "KEEPTTL", "FIELDS", 1, c.args[2], text)
 	}
 	e.done("hincrbyfloat")
 	c.bulk(text)
@@ -272,12 +272,12 @@ func (e *edit) doneExpiry(fields [][]byte, at int64) {
 	switch {
 	case at == 0:
 		event = "hpersist"
-		e.call.outcome("HPERSIST", e.Key, "FIELDS", len(fields), fields)
+		e.call.propagate("HPERSIST", e.Key, "FIELDS", len(fields), fields)
 	case at <= e.call.store.expiryCutoff():
 		event = "hdel"
-		e.call.outcome("HDEL", e.Key, fields)
+		e.call.propagate("HDEL", e.Key, fields)
 	default:
-		e.call.outcome("HPEXPIREAT", e.Key, e.call.store.dateOf(at), "FIELDS", len(fields), fields)
+		e.call.propagate("HPEXPIREAT", e.Key, e.call.store.dateOf(at), "FIELDS", len(fields), fields)
 	}
 	e.doneIf(len(fields) > 0, event)
 }
@@ -382,7 +382,7 @@ func hgetdel(c *call) {
 		c.field(e.Items, name)
 		changed = e.Items.Remove(name) || changed
 	}
-	c.outcome("HDEL", e.Key, names)
+	c.propagate("HDEL", e.Key, names)
 	e.doneIf(changed, "hdel")
 }
 
@@ -489,20 +489,20 @@ func (s *fieldSetting) done(e *edit) {
 		for i := 0; i < len(s.fields); i += 2 {
 			names = append(names, s.fields[i])
 		}
-		c.outcome("HDEL", e.Key, names)
-		e.report("hset")
+		c.propagate("HDEL", e.Key, names)
+		e.emit("hset")
 		e.done("hdel")
 		return
 	case s.hasExpiry:
-		c.outcome("HSETEX", e.Key, "PXAT", c.store.dateOf(s.expireAt), "FIELDS", len(s.fields)/2, s.fields)
+		c.propagate("HSETEX", e.Key, "PXAT", c.store.dateOf(s.expireAt), "FIELDS", len(s.fields)/2, s.fields)
 	case s.keepExpiry:
-		c.outcome("HSETEX", e.Key, "KEEPTTL", "FIELDS", len(s.fields)/2, s.fields)
+		c.propagate("HSETEX", e.Key, "KEEPTTL", "FIELDS", len(s.fields)/2, s.fields)
 	default:
-		c.outcome("HSET", e.Key, s.fields)
+		c.propagate("HSET", e.Key, s.fields)
 	}
 	e.done("hset")
 	if s.hasExpiry {
-		e.report("hexpire")
+		e.emit("hexpire")
 	}
 }
 

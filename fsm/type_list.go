@@ -129,7 +129,7 @@ func (c *call) popElements(e *edit, side direction, count int64) {
 	c.array(to - from)
 	c.elements(e.Items, from, to, side)
 	e.Items.RemoveBetween(from, to)
-	c.outcome(side.popEvent(), e.Key, count)
+	c.propagate(side.popEvent(), e.Key, count)
 	e.doneIf(from < to, side.popEvent())
 }
 
@@ -175,13 +175,13 @@ func (c *call) moveElement(from, to direction, timeoutMs int64) {
 	r.Short = slices.Clone(r.Short) // its memory in the keyspace may be reused
 	source.Items.RemoveBetween(at, at+1)
 	addElement(destination.Items, to, &r)
-	c.outcome(to.pushEvent(), destination.Key, &r)
+	c.propagate(to.pushEvent(), destination.Key, &r)
 	destination.done(to.pushEvent())
-	c.outcome(from.popEvent(), source.Key)
+	c.propagate(from.popEvent(), source.Key)
 	if isOther {
 		source.done(from.popEvent())
 	} else {
-		source.report(from.popEvent())
+		source.emit(from.popEvent())
 	}
 }
 
@@ -332,7 +332,7 @@ func (c *call) popElementOrWait(side direction) {
 		from, to := side.first(1, e.Items.Len())
 		c.elements(e.Items, from, to, side)
 		e.Items.RemoveBetween(from, to)
-		c.outcome(side.popEvent(), e.Key)
+		c.propagate(side.popEvent(), e.Key)
 		e.done(side.popEvent())
 	})
 }

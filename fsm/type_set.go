@@ -44,9 +44,9 @@ func smove(c *call) {
 	from.Items.Remove(member)
 	c.prepareSet(&to.Record, c.args[3:])
 	c.addMember(&to.Record, member)
-	c.outcome("SREM", from.Key, member)
+	c.propagate("SREM", from.Key, member)
 	from.done("srem")
-	c.outcome("SADD", to.Key, member)
+	c.propagate("SADD", to.Key, member)
 	to.doneIf(isNew, "sadd")
 }
 
@@ -60,9 +60,9 @@ func spop(c *call) {
 		c.members(e.Items)
 		if e.existed {
 			e.take()
-			c.outcome("DEL", e.Key)
-			e.report("spop")
-			e.report("del")
+			c.propagate("DEL", e.Key)
+			e.emit("spop")
+			e.emit("del")
 		}
 		return
 	case isCounted:
@@ -70,12 +70,12 @@ func spop(c *call) {
 	case n == 0:
 		c.null()
 	}
-	c.outcome("SREM", e.Key)
+	c.propagate("SREM", e.Key)
 	for range n {
 		r := e.Items.At(c.randomBelow(e.Items.Len()))
 		c.bulk(r.Key)
 		c.limitSPOPAtLevel4(r.Key)
-		c.extendOutcome(r.Key)
+		c.extendPropagated(r.Key)
 		e.Items.Remove(r.Key)
 	}
 	e.doneIf(n > 0, "spop")

@@ -454,15 +454,15 @@ func xadd(c *call) {
 	trimmed, gap := c.trim(&e, s, &t)
 	s.writeHead()
 	if trimmed == 0 || gap != nil {
-		c.outcome("XADD", e.Key, given, fields)
+		c.propagate("XADD", e.Key, given, fields)
 	} else {
-		c.outcome("XADD", e.Key, "MAXLEN", s.entries, given, fields)
+		c.propagate("XADD", e.Key, "MAXLEN", s.entries, given, fields)
 	}
 	e.done("xadd")
 	if gap != nil {
-		e.reportGap(gap, e.report)
+		e.emitGap(gap, e.emit)
 	} else if trimmed > 0 {
-		e.report("xtrim")
+		e.emit("xtrim")
 	}
 	c.id(given)
 }
@@ -507,22 +507,22 @@ func xtrim(c *call) {
 	if n > 0 {
 		s.writeHead()
 		if gap != nil {
-			e.reportGap(gap, e.done)
+			e.emitGap(gap, e.done)
 		} else {
-			c.outcome("XTRIM", e.Key, "MAXLEN", s.entries)
+			c.propagate("XTRIM", e.Key, "MAXLEN", s.entries)
 			e.done("xtrim")
 		}
 	}
 	c.int(int64(n))
 }
 
-// reportGap reports a trim that has left older entries. A long one comes in parts, because each id of the current
+// emitGap reports a trim that has left older entries. A long one comes in parts, because each id of the current
 // report takes several times its length.
-func (e *edit) reportGap(ids []streamID, report func(event string)) {
+func (e *edit) emitGap(ids []streamID, emit func(event string)) {
 	const wordBytes = 128
 	for part := range slices.Chunk(ids, e.call.store.maxBatchBytes()/wordBytes) {
-		e.call.outcome("XDEL", e.Key, part)
-		report("xtrim")
+		e.call.propagate("XDEL", e.Key, part)
+		emit("xtrim")
 	}
 }
 
@@ -635,7 +635,7 @@ func (d *deletion) release(id streamID) bool {
 		case d.refs == onlyAcked && g.last.less(id):
 			return false
 		case d.nextPending != nil && id.less(d.nextPending[i]):
-		case d.refs == deleteRefs && g.reportAcknowledged(d.e, id):
+		case d.refs == deleteRefs && g.emitAcknowledged(d.e, id):
 		case d.refs == onlyAcked && hasItem(d.s.items, id.append(g.pendingKey())):
 			return false
 		case d.nextPending != nil:
@@ -661,16 +661,16 @@ func (d *deletion) done() {
 		return
 	}
 	d.s.writeHead()
-	d.e.call.outcome("XDEL", d.e.Key, d.ids)
+	d.e.call.propagate("XDEL", d.e.Key, d.ids)
 	d.e.done("xdel")
 }
 
-// reportAcknowledged is acknowledge, and also reports the change to the listener.
-func (g *streamGroup) reportAcknowledged(e *edit, id streamID) bool {
+// emitAcknowledged is acknowledge, and also reports the change to the listener.
+func (g *streamGroup) emitAcknowledged(e *edit, id streamID) bool {
 	wasPending := g.acknowledge(id)
 	if wasPending {
-		e.call.outcome("XACK", e.Key, g.name, id)
-		e.report("xack")
+		e.call.propagate("XACK", e.Key, g.name, id)
+		e.emit("xack")
 	}
 	return wasPending
 }
@@ -716,7 +716,7 @@ func xackDel(c *call) {
 	c.array(len(ids))
 	for _, id := range ids {
 		switch {
-		case !g.reportAcknowledged(&e, id):
+		case !g.emitAcknowledged(&e, id):
 			c.int(entryNotFound)
 		case !d.release(id):
 			c.int(entryKept)
@@ -798,7 +798,7 @@ func (c *call) trimReferenced(e *edit, s *stream, t *trimOptions) (removed int, 
 
 // trimAndAcknowledge removes the n oldest entries, and their pending entries in all groups.
 func (c *call) trimAndAcknowledge(e *edit, s *stream, n int) {
-	const batchEntries = 1024 // bounds the memory, and the length of a report
+	const batchEntries = 1024 // bounds the memory, and the length of an event
 	groups := c.groups(s)
 	changes := make([]int, len(groups)) // the batches that have changed each group
 	for ; n > 0; n -= batchEntries {
@@ -836,8 +836,8 @@ func (c *call) acknowledgeInBatches(e *edit, g *streamGroup, ids []streamID) {
 		var acknowledged []streamID
 		acknowledged, ids = g.acknowledgeSorted(c, ids, c.store.maxBatchBytes())
 		if acknowledged != nil {
-			c.outcome("XACK", e.Key, g.name, acknowledged)
-			e.report("xack")
+			c.propagate("XACK", e.Key, g.name, acknowledged)
+			e.emit("xack")
 		}
 	}
 }

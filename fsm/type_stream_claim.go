@@ -34,12 +34,12 @@ func xclaim(c *call) {
 	o := c.xclaimOptions(args)
 	if g.last.less(o.last) {
 		g.last = o.last
-		g.reportRead(&e)
+		g.emitRead(&e)
 	}
 	if o.deliveredMs < 0 || o.deliveredMs > c.now {
 		o.deliveredMs = c.now
 	}
-	g.reportSeen(&e, c.args[3], false)
+	g.emitSeen(&e, c.args[3], false)
 	var claimed []streamID
 	for _, id := range ids {
 		if c.claim(&e, g, id, minIdleMs, &o) {
@@ -57,9 +57,9 @@ func (c *call) claim(e *edit, g *streamGroup, id streamID, minIdleMs int64, o *x
 	switch {
 	case !g.s.has(id): // the entry was deleted
 		if g.acknowledge(id) {
-			c.countMemory(len(e.Key)) // for the report
-			c.outcome("XACK", e.Key, g.name, id)
-			e.report(c.spec.Name)
+			c.countMemory(len(e.Key)) // for the event
+			c.propagate("XACK", e.Key, g.name, id)
+			e.emit(c.spec.Name)
 		}
 		return false
 	case !isPending && !o.force:
@@ -70,7 +70,7 @@ func (c *call) claim(e *edit, g *streamGroup, id streamID, minIdleMs int64, o *x
 	if !isPending {
 		p.deliveries = 1 // Redis creates a pending entry with one delivery, and then claims it
 	}
-	g.reportSeen(e, c.args[3], true)
+	g.emitSeen(e, c.args[3], true)
 	p.consumer, p.deliveredMs = c.args[3], o.deliveredMs
 	switch {
 	case o.retryCount >= 0:
@@ -78,7 +78,7 @@ func (c *call) claim(e *edit, g *streamGroup, id streamID, minIdleMs int64, o *x
 	case !o.justID:
 		p.deliveries++
 	}
-	g.reportPending(e, p)
+	g.emitPending(e, p)
 	return true
 }
 
@@ -145,7 +145,7 @@ func xautoclaim(c *call) {
 	}
 	e, s := c.editStream(c.args[1])
 	g := c.groupOf(s)
-	g.reportSeen(&e, c.args[3], false)
+	g.emitSeen(&e, c.args[3], false)
 	var candidates []streamID
 	attempts := count * attemptsPerCount
 	next := streamID{}
@@ -429,5 +429,5 @@ func (c *call) claimIdle(e *edit, g *streamGroup, id streamID, consumer []byte) 
 	g.s.items.Get(entryKey(id), &r)
 	c.entryWith(&r, c.now-p.deliveredMs, int64(p.deliveries))
 	p.consumer, p.deliveredMs, p.deliveries = consumer, c.now, p.deliveries+1
-	g.reportPending(e, p)
+	g.emitPending(e, p)
 }

@@ -103,25 +103,25 @@ func (s *stream) countOf(prefix []byte) int {
 	return to - from
 }
 
-// reportBytes is the memory of one report. A node with a listener keeps it until the command has ended.
-const reportBytes = 256
+// eventBytes is the memory of one event. A node with a listener keeps it until the command has ended.
+const eventBytes = 256
 
-// reportPending is setPending, and also reports the change to the listener.
-func (g *streamGroup) reportPending(e *edit, p pendingEntry) {
-	e.call.countMemory(reportBytes + len(e.Key))
+// emitPending is setPending, and also reports the change to the listener.
+func (g *streamGroup) emitPending(e *edit, p pendingEntry) {
+	e.call.countMemory(eventBytes + len(e.Key))
 	g.setPending(p)
 	if g.hasIndex { // otherwise no client waits with CLAIM
 		e.group = g
 	}
-	e.call.outcome("XCLAIM", e.Key, g.name, p.consumer, 0, p.id,
+	e.call.propagate("XCLAIM", e.Key, g.name, p.consumer, 0, p.id,
 		"TIME", e.call.store.dateOf(p.deliveredMs), "RETRYCOUNT", int64(p.deliveries), "FORCE", "JUSTID")
-	e.report(e.call.spec.Name)
+	e.emit(e.call.spec.Name)
 }
 
-// reportRead reports the last delivered id of the group to the listener.
-func (g *streamGroup) reportRead(e *edit) {
-	e.call.outcome("XGROUP", "SETID", e.Key, g.name, g.last, "ENTRIESREAD", g.read)
-	e.report(e.call.spec.Name)
+// emitRead reports the last delivered id of the group to the listener.
+func (g *streamGroup) emitRead(e *edit) {
+	e.call.propagate("XGROUP", "SETID", e.Key, g.name, g.last, "ENTRIESREAD", g.read)
+	e.emit(e.call.spec.Name)
 }
 
 // idOf returns the id at the end of the key of a record.
@@ -375,11 +375,11 @@ func (c *call) seen(g *streamGroup, name []byte, isActive bool) (created bool) {
 	return !existed
 }
 
-// reportSeen is seen, and also reports a new consumer to the listener.
-func (g *streamGroup) reportSeen(e *edit, name []byte, isActive bool) {
+// emitSeen is seen, and also reports a new consumer to the listener.
+func (g *streamGroup) emitSeen(e *edit, name []byte, isActive bool) {
 	if e.call.seen(g, name, isActive) {
-		e.call.outcome("XGROUP", "CREATECONSUMER", e.Key, g.name, name)
-		e.report("xgroup-createconsumer")
+		e.call.propagate("XGROUP", "CREATECONSUMER", e.Key, g.name, name)
+		e.emit("xgroup-createconsumer")
 	}
 }
 
@@ -555,7 +555,7 @@ func xack(c *call) {
 	}
 	e.put(false)
 	if n > 0 {
-		e.report("xack")
+		e.emit("xack")
 	}
 	c.int(n)
 }
@@ -619,7 +619,7 @@ func (c *call) readStreams(o *xreadOptions, reads []groupRead, served int) {
 		} else {
 			e, s := c.editStream(key)
 			g, _ := s.group(o.group)
-			g.reportSeen(&e, o.consumer, false)
+			g.emitSeen(&e, o.consumer, false)
 			e.put(false)
 		}
 	}
@@ -632,7 +632,7 @@ func (c *call) readStreams(o *xreadOptions, reads []groupRead, served int) {
 func (c *call) readForGroup(key []byte, o *xreadOptions, read groupRead) {
 	e, s := c.editStream(key) // open the edit again, because a key may be named twice
 	g, _ := s.group(o.group)
-	g.reportSeen(&e, o.consumer, !read.history && !o.noAck)
+	g.emitSeen(&e, o.consumer, !read.history && !o.noAck)
 	defer func() {
 		g.write()
 		e.put(false)
@@ -656,7 +656,7 @@ func (c *call) deliver(e *edit, g *streamGroup, o *xreadOptions) {
 		history = []int64{0, 0}
 	}
 	if len(idle) > 0 {
-		g.reportSeen(e, o.consumer, true)
+		g.emitSeen(e, o.consumer, true)
 	}
 	from, to := 0, 0
 	if next, ok := g.last.next(); ok {
@@ -673,11 +673,11 @@ func (c *call) deliver(e *edit, g *streamGroup, o *xreadOptions) {
 		id := readStreamID(r.Key[1:])
 		g.delivered(id)
 		if !o.noAck {
-			g.reportPending(e, pendingEntry{id: id, consumer: o.consumer, deliveredMs: c.now, deliveries: 1})
+			g.emitPending(e, pendingEntry{id: id, consumer: o.consumer, deliveredMs: c.now, deliveries: 1})
 		}
 	})
 	if delivered > len(idle) {
-		g.reportRead(e)
+		g.emitRead(e)
 	}
 }
 
@@ -733,7 +733,7 @@ func (c *call) consumerHistory(e *edit, g *streamGroup, o *xreadOptions, from st
 		}
 		p, _ := g.pending(id)
 		p.deliveredMs, p.deliveries = c.now, p.deliveries+1
-		g.reportPending(e, p)
+		g.emitPending(e, p)
 	})
 }
 

@@ -81,7 +81,7 @@ func (e *edit) replace(value []byte, expireAt int64, keepTTL bool) {
 	e.setString(value, keyspace.EncodingAuto)
 	e.doneSet("set")
 	if expireAt != 0 {
-		e.report("expire")
+		e.emit("expire")
 	}
 }
 

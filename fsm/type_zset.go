@@ -202,7 +202,7 @@ func (c *call) countIndex(bytes int) {
 // nodes have no memory or disk.
 func (s *executor) hasRoomForIndex(bytes int64) bool {
 	keyBytes, diskBytes := s.settings.MaxPinnedBytes(), int64(s.settings[maxRewrite])
-	grownBytes := s.space.Bytes() - s.share.dataBytes
+	grownBytes := s.space.Bytes() - s.quota.dataBytes
 	fitsOnDisk := diskBytes == 0 || grownBytes+bytes <= diskBytes
 	return fitsOnDisk && s.PinnedBytes()+bytes <= keyBytes+keyOvershootBytes(keyBytes)
 }
@@ -585,7 +585,7 @@ func (c *call) popScored(e *edit, end direction, count int64, scores scoreLayout
 	from, to := end.first(count, e.Items.Len())
 	c.scoredMembers(e.Items, from, to, end, scores)
 	e.Items.RemoveBetween(from, to)
-	c.outcome(end.popScoredEvent(), e.Key, count)
+	c.propagate(end.popScoredEvent(), e.Key, count)
 	e.doneIf(from < to, end.popScoredEvent())
 }
 
@@ -625,7 +625,7 @@ func (c *call) popMemberOrWait(end direction) {
 		c.bulk(member)
 		c.double(score)
 		e.Items.RemoveBetween(from, to)
-		c.outcome(end.popScoredEvent(), e.Key)
+		c.propagate(end.popScoredEvent(), e.Key)
 		e.done(end.popScoredEvent())
 	})
 }

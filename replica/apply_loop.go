@@ -108,10 +108,10 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 		NeedsViewsFiles: l.needsViewsFiles,
 		BeginLongRead:   l.config.Heap.BeginLongRead,
 
-		Start:  l.snapshots.startSnapshot,
-		Drop:   func() { close(l.snapshots.dropped) },
-		Later:  func(item machine.ApplyItem) { l.applies.push(item) },
-		Beside: l.runBeside,
+		Start:      l.snapshots.startSnapshot,
+		Drop:       func() { close(l.snapshots.dropped) },
+		Later:      func(item machine.ApplyItem) { l.applies.push(item) },
+		Background: l.runInBackground,
 
 		EditQueued: l.applies.edit,
 	})
@@ -144,7 +144,7 @@ func (l *applyLoop) loadSnapshot(m raft.SnapshotMeta) (*fsm.Store, error) {
 	return s, nil
 }
 
-func (l *applyLoop) runBeside(read func() machine.ApplyItem) {
+func (l *applyLoop) runInBackground(read func() machine.ApplyItem) {
 	l.life.wg.Go(func() { l.applies.push(read()) })
 }
 

@@ -3,7 +3,7 @@ package datatype
 import "redoubt/fsm/keyspace"
 
 // StringCall is Call for the types that Redis stores in strings: bitmaps and HyperLogLogs. Their commands are rows of
-// package command, and they name their own events. Unlike Call it counts only the access to a key, and not to its bytes.
+// package command, and they name their own events. Unlike Call it does not count the access to the bytes of a value.
 type StringCall interface {
 	Context
 

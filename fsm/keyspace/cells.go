@@ -8,7 +8,7 @@ import "bytes"
 
 const cellBytes = 128
 
-// sumOfCells returns the sum for bytes of a Text that begin with a cell, at offset at.
+// sumOfCells returns the sum for bytes of a Blob that begin with a cell, at offset at.
 func sumOfCells(data []byte, at int) (sum uint64) {
 	for i := at / cellBytes; len(data) > 0; i++ {
 		n := min(len(data), cellBytes)
@@ -20,13 +20,13 @@ func sumOfCells(data []byte, at int) (sum uint64) {
 
 // isPatch reports whether a write is short, and within one block whose hash is the sum of its cells. A hash of 1 may
 // stand for the sum 0.
-func (t *Text) isPatch(at, length int) bool {
+func (t *Blob) isPatch(at, length int) bool {
 	isShort := length > 0 && length <= maxInline && at%blockBytes+length <= blockBytes
 	return t.hasCells && isShort && t.blocks[at/blockBytes].hash > 1
 }
 
 // patch writes b, and keeps the hash of its block up to date.
-func (t *Text) patch(g *generations, at int, b []byte) {
+func (t *Blob) patch(g *generations, at int, b []byte) {
 	i, first := at/blockBytes, at-at%cellBytes
 	changed := t.ownBlock(g, i)
 	length := (at - first + len(b) + cellBytes - 1) / cellBytes * cellBytes

@@ -212,7 +212,7 @@ func (l *leaf) freshTotals(d *disk, i int) totals {
 	if r.Items != nil {
 		big.items = r.Items.fresh(d)
 	} else {
-		big.text = r.Long.fresh(d)
+		big.blob = r.Long.fresh(d)
 	}
 	return largeTotals(appendRecord(nil, &r, 0), &big)
 }
@@ -228,9 +228,9 @@ func (it *Items) fresh(d *disk) *Items {
 	return f
 }
 
-// fresh returns a Text with the same blocks whose sums are computed from the content.
-func (t *Text) fresh(d *disk) *Text {
-	f := &Text{length: t.length, blocks: t.blocks, hasCells: t.hasCells}
+// fresh returns a Blob with the same blocks whose sums are computed from the content.
+func (t *Blob) fresh(d *disk) *Blob {
+	f := &Blob{length: t.length, blocks: t.blocks, hasCells: t.hasCells}
 	for i := range t.blocks {
 		switch b := &t.blocks[i]; {
 		case b.data != nil:

@@ -10,7 +10,7 @@ import (
 func TestImageFindsDamage(t *testing.T) {
 	for name, flip := range map[string]func(l *leaf){
 		"page":       func(l *leaf) { l.page[len(l.page)-1] ^= 4 },
-		"long value": func(l *leaf) { l.larges()[0].text.blocks[1].data[7] ^= 4 },
+		"long value": func(l *leaf) { l.larges()[0].blob.blocks[1].data[7] ^= 4 },
 	} {
 		s := New(1, Secret{1, 2})
 		for i, value := range []string{"value", strings.Repeat("x", 3*blockBytes)} { // the first value is at the end of the page

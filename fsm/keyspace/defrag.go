@@ -37,7 +37,7 @@ func (d *copier) spares(made uint64) bool {
 	return d.entry != nil && d.entry.frozen(made)
 }
 
-// isInJournal reports whether an undo may need this very Items or Text. Then only its parts can move.
+// isInJournal reports whether an undo may need this very Items or Blob. Then only its parts can move.
 func (d *copier) isInJournal(made uint64) bool {
 	return d.entry != nil && made <= d.entry.journal.epoch
 }
@@ -190,16 +190,16 @@ func (d *copier) copyLeaf(l *leaf) {
 func (d *copier) copyLarge(big *large) {
 	big.key = d.copyOf(big.key)
 	switch isInJournal := d.isInJournal(big.made()); {
-	case big.text != nil && isInJournal:
-		*big.text = *d.copyText(big.text)
-	case big.text != nil:
-		big.text = d.copyText(big.text)
+	case big.blob != nil && isInJournal:
+		*big.blob = *d.copyBlob(big.blob)
+	case big.blob != nil:
+		big.blob = d.copyBlob(big.blob)
 	case !isInJournal:
 		big.items = new(*big.items)
 	}
 }
 
-func (d *copier) copyText(t *Text) *Text {
+func (d *copier) copyBlob(t *Blob) *Blob {
 	c := *t
 	c.blocks = slices.Clone(t.blocks)
 	for i := range c.blocks {

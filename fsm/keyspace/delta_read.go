@@ -213,12 +213,12 @@ func (c *cursor) skipLarge(isItem bool) error {
 	case err != nil:
 		return err
 	case Kind(head&7) == String || isItem:
-		return c.skipText()
+		return c.skipBlob()
 	}
 	return c.skipItems()
 }
 
-func (c *cursor) skipText() error {
+func (c *cursor) skipBlob() error {
 	length, err := binary.ReadUvarint(c.r)
 	for at := uint64(0); at < length && err == nil; at += blockBytes {
 		var form byte

@@ -15,7 +15,7 @@ import (
 //	             the key, and the Kind. Then for a string: the length n, and for each block
 //	             0 for zeros, or 1 and its bytes. For a collection: its pages, then 0.
 //	             The byte of the Kind has EncodingListed or EncodingNumeric in bits 3-4.
-//	             A registered type has Stream there, or imageTextWithCells
+//	             A registered type has Stream there, or imageBlobWithCells
 //	3  end       digest 8
 //
 // An image keeps what is cold in that form:
@@ -44,8 +44,8 @@ const (
 	imageColdBlock = 2
 )
 
-// imageTextWithCells is the Kind String with bit 3.
-const imageTextWithCells = 9
+// imageBlobWithCells is the Kind String with bit 3.
+const imageBlobWithCells = 9
 
 // coldBlockHeadBytes is the size of the offset and the hash.
 const coldBlockHeadBytes = 16
@@ -303,11 +303,11 @@ func (m *Image) large(big *large) {
 		return
 	}
 	kind := byte(String)
-	if big.text.hasCells {
-		kind = imageTextWithCells
+	if big.blob.hasCells {
+		kind = imageBlobWithCells
 	}
-	m.add(binary.AppendUvarint(append(head, kind), uint64(big.text.length))...)
-	for i, b := range big.text.blocks {
+	m.add(binary.AppendUvarint(append(head, kind), uint64(big.blob.length))...)
+	for i, b := range big.blob.blocks {
 		switch {
 		case b.data != nil:
 			m.add(imageBlock)
@@ -317,7 +317,7 @@ func (m *Image) large(big *large) {
 		default:
 			head := binary.LittleEndian.AppendUint64([]byte{imageColdBlock}, b.offset)
 			m.add(binary.LittleEndian.AppendUint64(head, b.hash)...)
-			m.todo = append(m.todo, task{cold: big.text.address(i)})
+			m.todo = append(m.todo, task{cold: big.blob.address(i)})
 		}
 	}
 }

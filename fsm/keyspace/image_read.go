@@ -351,8 +351,8 @@ func (in *reader) large(isItem bool) (large, error) {
 	switch f := (form{Kind(head & 7), Encoding(head >> 3)}); {
 	case err != nil:
 		return large{}, err
-	case head == imageTextWithCells:
-		big.text, err = in.text(true)
+	case head == imageBlobWithCells:
+		big.blob, err = in.blob(true)
 		return big, err
 	case !f.kind.isBuiltIn() || f.kind != String && isItem || f != formOf(f.kind, f.ordering):
 		return large{}, fmt.Errorf("unknown kind %d of a value", head)
@@ -360,7 +360,7 @@ func (in *reader) large(isItem bool) (large, error) {
 		big.items, err = in.items(f)
 		return big, err
 	}
-	big.text, err = in.text(false)
+	big.blob, err = in.blob(false)
 	return big, err
 }
 
@@ -403,9 +403,9 @@ func (in *reader) spillDatabases(bytes int64) {
 }
 
 // text reads a long string.
-func (in *reader) text(hasCells bool) (*Text, error) {
+func (in *reader) blob(hasCells bool) (*Blob, error) {
 	length, err := binary.ReadUvarint(in.r)
-	t := &Text{made: in.space.current, hasCells: hasCells}
+	t := &Blob{made: in.space.current, hasCells: hasCells}
 	for at := uint64(0); at < length && err == nil; at += blockBytes {
 		t.length = int(min(at+blockBytes, length))
 		t.stale = append(t.stale, len(t.blocks))
@@ -419,7 +419,7 @@ func (in *reader) text(hasCells bool) (*Text, error) {
 	return t, err
 }
 
-func (in *reader) block(t *Text, i int) error {
+func (in *reader) block(t *Blob, i int) error {
 	b := &t.blocks[i]
 	form, err := in.r.ReadByte()
 	switch {

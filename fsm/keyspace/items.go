@@ -283,7 +283,7 @@ func (it *Items) Remove(key []byte) bool {
 	} else if old.isStub && stub(old.Short).isLarge() {
 		it.space.count(0, stub(old.Short).address().Length)
 	}
-	it.space.count(changeSteps, len(key))
+	it.space.count(itemWriteSteps, len(key))
 	it.countRewrite(1)
 	it.saveItem(&it.tree, place, key, &old)
 	it.removeAt(it.generations(), to)
@@ -315,9 +315,9 @@ func (it *Items) Backwards(from, to int, visit func(r *Record) bool) {
 
 // RemoveBetween removes the items at positions from ≤ i < to.
 func (it *Items) RemoveBetween(from, to int) {
-	it.space.count(changeSteps+to-from, 0)
+	it.space.count(itemWriteSteps+to-from, 0)
 	if it.kind == SortedSet { // each member is also removed from the index
-		it.space.count((to-from)*changeSteps, 0)
+		it.space.count((to-from)*itemWriteSteps, 0)
 		changes := min(to-from, it.Len()-(to-from)) // see unindex
 		it.countPasses(changes, min(to-from, maxSavedAtOnce), 1)
 		it.countEdge(to - from)
@@ -349,7 +349,7 @@ func (it *Items) RemoveEach(positions []int) {
 	if len(positions) == 0 {
 		return
 	}
-	it.space.count(len(positions)*(changeSteps+1), 0)
+	it.space.count(len(positions)*(itemWriteSteps+1), 0)
 	it.countThinning(positions)
 	it.saveEach(positions)
 	from, to := positions[0], positions[len(positions)-1]+1

@@ -31,11 +31,11 @@ func (n *naiveItems) clone() *naiveItems {
 // change makes the same random change in both.
 func (n *naiveItems) change(t *rapid.T, it *Items) {
 	name := func(what string) []byte {
-		text := fmt.Sprint(rapid.IntRange(0, 120).Draw(t, what))
+		blob := fmt.Sprint(rapid.IntRange(0, 120).Draw(t, what))
 		if rapid.IntRange(0, 40).Draw(t, "long") == 0 {
-			text = string(bytes.Repeat([]byte(text), 2*maxInline/len(text)))
+			blob = string(bytes.Repeat([]byte(blob), 2*maxInline/len(blob)))
 		}
-		return []byte(text)
+		return []byte(blob)
 	}
 	add := rapid.IntRange(0, 3).Draw(t, "add") > 0
 	switch n.kind {

@@ -76,7 +76,7 @@ func (it *Items) hashAt(i int) uint64 {
 // elementHash also takes a long element with a stub. So removing that, or changing its neighbour, does not read it.
 func elementHash(r *Record) uint64 {
 	if r.isStub {
-		t := r.textOfStub()
+		t := r.blobOfStub()
 		return t.sum + uint64(t.length)
 	}
 	if r.Long != nil {

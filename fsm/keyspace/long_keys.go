@@ -18,7 +18,7 @@ const maxColdLeafBytes = 2 * maxPage
 
 // fitsColdLeaf reports whether the large part of an item can be in a cold leaf. This depends only on the content.
 func (l large) fitsColdLeaf() bool {
-	return l.key != nil && l.text != nil && len(l.key)+l.text.length <= MaxWholeBytes
+	return l.key != nil && l.blob != nil && len(l.key)+l.blob.length <= MaxWholeBytes
 }
 
 // wantsLongKeys reports whether a leaf of a collection has long keys to spill.
@@ -51,8 +51,8 @@ func (s *Space) coldBytesOf(c *child) (b []byte, flags uint16) {
 	}
 	whole := child{leaf: c.excerpt(&s.generations, 0, c.count, 0)}
 	for i, big := range whole.larges() {
-		if big.text.coldBytes > 0 { // it was spilled before PinLess, and cold bytes contain no address
-			whole.larges()[i].text = borrowedText(&s.generations, String, big.text.blockData(s.disk, 0))
+		if big.blob.coldBytes > 0 { // it was spilled before PinLess, and cold bytes contain no address
+			whole.larges()[i].blob = borrowedBlob(&s.generations, String, big.blob.blockData(s.disk, 0))
 		}
 	}
 	m := Image{space: s, todo: []task{{tree: &whole, items: true}}, ended: true}

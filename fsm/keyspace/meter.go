@@ -50,17 +50,17 @@ type lastCounted struct {
 func (s *Space) SetMeter(m Meter) { s.meter, s.counted = m, lastCounted{} }
 
 const (
-	findSteps   = 3   // to find an item by its key or position
-	changeSteps = 6   // to write or remove an item
-	stepBytes   = 128 // hashed or copied to new memory in one step
-	// tableShare is the length of a Text divided by the size of its table of blocks.
+	findSteps          = 3   // to find an item by its key or position
+	itemWriteSteps     = 6   // to write or remove an item
+	hashedBytesPerStep = 128 // hashed or copied to new memory in one step
+	// tableShare is the length of a Blob divided by the size of its table of blocks.
 	tableShare = blockBytes / 40
 )
 
 // count counts steps, and bytes that are read.
 func (s *Space) count(steps, bytes int) {
 	if s.meter != nil {
-		s.meter.Count(steps+bytes/stepBytes, 0)
+		s.meter.Count(steps+bytes/hashedBytesPerStep, 0)
 	}
 }
 
@@ -104,7 +104,7 @@ func (it *Items) countSearch(place uint32) {
 // A cold leaf is read as a whole.
 func (it *Items) countColdItems(n int) {
 	if m := it.space.meter; m != nil && n > 0 {
-		m.CountIfCold(int(int64(n) * min(it.totals.bytes/int64(it.Len()), MaxWholeBytes) / stepBytes))
+		m.CountIfCold(int(int64(n) * min(it.totals.bytes/int64(it.Len()), MaxWholeBytes) / hashedBytesPerStep))
 	}
 }
 
@@ -125,7 +125,7 @@ func (it *Items) decodingSteps() int {
 // countWrite counts a change that writes bytes.
 func (s *Space) countWrite(bytes int) {
 	if s.meter != nil {
-		s.meter.Count(changeSteps+bytes/stepBytes, recordBytes+bytes)
+		s.meter.Count(itemWriteSteps+bytes/hashedBytesPerStep, recordBytes+bytes)
 	}
 }
 

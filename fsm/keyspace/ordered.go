@@ -51,7 +51,7 @@ func (r *Record) SetEncoding(e Encoding) {
 	old := it.tree
 	it.tree, it.form, it.order = newTree(), next, 0
 	old.between(it.space.disk, 0, old.root.count, func(item *Record) bool {
-		it.space.count(changeSteps, len(item.Key)+len(item.Short)) // a long value is not copied
+		it.space.count(itemWriteSteps, len(item.Key)+len(item.Short)) // a long value is not copied
 		it.store(item)
 		return true
 	})

@@ -334,7 +334,7 @@ func (r *Record) fitsOver(old []byte, at layout, size int) bool {
 // addLarge stores the large value of r outside the page and returns its position. oldKey is the long key of the
 // replaced record, or nil. No long key ever changes, so the new record can share it.
 func (l *leaf) addLarge(r *Record, oldKey []byte) uint16 {
-	big := large{text: r.Long, items: r.Items}
+	big := large{blob: r.Long, items: r.Items}
 	switch {
 	case len(r.Key) <= maxInline:
 	case bytes.Equal(r.Key, oldKey):
@@ -444,7 +444,7 @@ func (l *large) check(inlineKey int) error {
 	if (len(l.key) > maxInline) != (l.key != nil) || l.key != nil && inlineKey > 0 {
 		return errors.New("its key is stored in the wrong place")
 	}
-	if l.key == nil && l.text != nil && l.text.length <= maxInline {
+	if l.key == nil && l.blob != nil && l.blob.length <= maxInline {
 		return errors.New("it is not large")
 	}
 	return nil

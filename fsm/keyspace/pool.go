@@ -6,7 +6,7 @@ import "cmp"
 //
 //   - Between entries, Spill moves values out until the content fits into its share of the pool.
 //   - Within an entry, each place that allocates counts its bytes. When the entry has used up its room, a change
-//     spills what it has changed. Trees do that in makeRoom, strings in Text.makeRoom, and keys in Space.write. An undo
+//     spills what it has changed. Trees do that in makeRoom, strings in Blob.makeRoom, and keys in Space.write. An undo
 //     goes through the same functions.
 //
 // A change spills only its own value, because the command may be in the middle of reading any other.
@@ -363,9 +363,9 @@ func (t *tree) mustSpill(d *disk) bool {
 	return d.hasNoRoomForParts() && !t.isDatabase && !d.isStubSized(t)
 }
 
-// makeRoom spills blocks of a Text if the entry has no room left. It is called after each change of the Text.
-// It skips a Text of one block, because Space.write spills that as a whole.
-func (t *Text) makeRoom(g *generations) {
+// makeRoom spills blocks of a Blob if the entry has no room left. It is called after each change of the Blob.
+// It skips a Blob of one block, because Space.write spills that as a whole.
+func (t *Blob) makeRoom(g *generations) {
 	if g.disk.hasNoRoomForParts() && t.length > blockBytes {
 		spillerOfChange(g.disk).blocks(t, g)
 	}

@@ -57,8 +57,8 @@ func (r *readAhead) take(a Address) []byte {
 	return b
 }
 
-// block returns block i of a Text, for a walk that ends before byte to.
-func (r *readAhead) block(t *Text, i, to int) []byte {
+// block returns block i of a Blob, for a walk that ends before byte to.
+func (r *readAhead) block(t *Blob, i, to int) []byte {
 	if t.blocks[i].offset == 0 {
 		return t.blockData(nil, i)
 	}
@@ -70,7 +70,7 @@ func (r *readAhead) block(t *Text, i, to int) []byte {
 }
 
 // coldBlocks returns the addresses from block i on that have bytes before to.
-func (t *Text) coldBlocks(i, to int) (addresses []Address) {
+func (t *Blob) coldBlocks(i, to int) (addresses []Address) {
 	for ; i*blockBytes < to; i++ {
 		if t.blocks[i].offset != 0 {
 			addresses = append(addresses, t.address(i))

@@ -74,7 +74,7 @@ type Record struct {
 	// Short or Long is the value of a string. Short may point into a page, so it is valid only
 	// until the next change of the Space.
 	Short []byte
-	Long  *Text
+	Long  *Blob
 	// Items is the content of a large collection. The content of a small one is in Short.
 	Items *Items
 
@@ -113,8 +113,8 @@ const maxInline = 1000
 // is too long. The value is always here, even if only the key is too long.
 type large struct {
 	key   []byte // nil: the key is in the page
-	text  *Text
-	items *Items // instead of text
+	blob  *Blob
+	items *Items // instead of blob
 	// Values that the page needs to know about the record, computed when it was written.
 	totals  totals
 	soonest int64 // earliest expiry of the key and its items
@@ -134,11 +134,11 @@ func (l *large) made() uint64 {
 	if l.items != nil {
 		return l.items.made
 	}
-	return l.text.made
+	return l.blob.made
 }
 
 // isGap reports whether the record was removed.
-func (l large) isGap() bool { return l.text == nil && l.items == nil }
+func (l large) isGap() bool { return l.blob == nil && l.items == nil }
 
 // The encoding of a record in a page. The digest of the keyspace is computed from these bytes.
 // Invariant: they depend only on the content.
@@ -218,7 +218,7 @@ func (l *leaf) decode(b []byte, r *Record) {
 		if big.key != nil {
 			r.Key = big.key
 		}
-		r.Short, r.Long, r.Items = nil, big.text, big.items
+		r.Short, r.Long, r.Items = nil, big.blob, big.items
 	}
 }
 
@@ -337,7 +337,7 @@ type totals struct {
 	shortValues int64
 	// structure is what Space.PinLess adds to overhead: the parts of a large record that no estimate of level 4 has.
 	structure int64
-	// unallocated is the part of bytes that takes no memory, and no room in Values. See Text.unallocatedBytes.
+	// unallocated is the part of bytes that takes no memory, and no room in Values. See Blob.unallocatedBytes.
 	unallocated int64
 	// cold is the part of bytes that is not in memory. In a collection, it is at least 1 for each cold thing. In a
 	// database it is only an estimate, because a change that is rolled back may have moved parts of a large value.
@@ -441,10 +441,10 @@ func largeTotals(b []byte, l *large) totals {
 		t.digest += (l.items.totals.digest ^ l.items.order ^ digestFactor) * digestFactor
 		t.unallocated = l.items.totals.unallocated
 	} else {
-		t.bytes += l.text.bytes()
-		t.digest += l.text.digest()
-		if l.text.length > blockBytes || l.key != nil && isKey(b) { // a stub would not know that figure
-			t.unallocated = l.text.unallocatedBytes()
+		t.bytes += l.blob.bytes()
+		t.digest += l.blob.digest()
+		if l.blob.length > blockBytes || l.key != nil && isKey(b) { // a stub would not know that figure
+			t.unallocated = l.blob.unallocatedBytes()
 		}
 	}
 	t.pinned, t.cold = l.pinnedBytes(b, 0), l.coldBytes()
@@ -485,7 +485,7 @@ func (it *Items) structureBytes() (n int64) {
 
 // The memory of a large value with cold content, about.
 const (
-	emptyTextBytes  = 256
+	emptyBlobBytes  = 256
 	emptyItemsBytes = 512
 	rootNodeBytes   = 256 // with one leaf
 	indexBytes      = 192 // of a sorted set, with one leaf
@@ -510,7 +510,7 @@ func (l *large) pinnedBytes(b []byte, freedBytes int64) int64 {
 	}
 	own := memoryOf(len(b)) + int64(len(l.key))
 	if l.items == nil {
-		return own + l.text.pinnedBytes()
+		return own + l.blob.pinnedBytes()
 	}
 	return own + l.items.pinnedBytes(freedBytes)
 }
@@ -520,11 +520,11 @@ func (r *Record) PinnedBytes() int64 {
 	if it := r.Items; it != nil {
 		return it.pinnedBytes(it.totals.longKeys)
 	}
-	return (&Text{length: r.Len()}).pinnedBytes()
+	return (&Blob{length: r.Len()}).pinnedBytes()
 }
 
-func (t *Text) pinnedBytes() int64 {
-	return min(t.bytes(), emptyTextBytes+coldBlockBytes*int64(t.length/blockBytes))
+func (t *Blob) pinnedBytes() int64 {
+	return min(t.bytes(), emptyBlobBytes+coldBlockBytes*int64(t.length/blockBytes))
 }
 
 func (it *Items) pinnedBytes(freedBytes int64) int64 {
@@ -542,7 +542,7 @@ func (it *Items) pinnedBytes(freedBytes int64) int64 {
 
 func (l *large) coldBytes() int64 {
 	if l.items == nil {
-		return int64(l.text.coldBytes)
+		return int64(l.blob.coldBytes)
 	}
 	return l.items.coldBytes()
 }

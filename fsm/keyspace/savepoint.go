@@ -389,7 +389,7 @@ func (r *Record) largeValue() any {
 
 // made returns the generation of the large value, or 0.
 func (r *Record) made() uint64 {
-	if big := (large{text: r.Long, items: r.Items}); !big.isGap() {
+	if big := (large{blob: r.Long, items: r.Items}); !big.isGap() {
 		return big.made()
 	}
 	return 0
@@ -402,7 +402,7 @@ func (r *Record) takesLittleMemory() bool { return r.largeMemoryBytes() <= maxSt
 func (r *Record) largeMemoryBytes() int64 {
 	switch it := r.Items; {
 	case r.Long != nil:
-		return emptyTextBytes + r.Long.bytes() - int64(r.Long.coldBytes)
+		return emptyBlobBytes + r.Long.bytes() - int64(r.Long.coldBytes)
 	case it == nil:
 		return 0
 	case it.members == nil:

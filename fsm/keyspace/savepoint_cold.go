@@ -62,7 +62,7 @@ const (
 	savedShort savedForm = iota
 	savedStub
 	savedRef
-	savedText
+	savedBlob
 	savedItems
 )
 
@@ -180,7 +180,7 @@ func (j *journal) dropRefsAfter(from int) {
 
 // setLargeValue takes a result of largeValue.
 func (r *Record) setLargeValue(value any) {
-	r.Long, _ = value.(*Text)
+	r.Long, _ = value.(*Blob)
 	r.Items, _ = value.(*Items)
 }
 
@@ -357,8 +357,8 @@ func (w *runWriter) record(r *Record, isDropped bool) {
 			w.space.take(min(r.largeMemoryBytes(), maxStubLength))
 		}
 	case r.Long != nil:
-		w.numbers(savedText)
-		w.apart(func() { w.image(task{large: &large{text: r.Long}}) })
+		w.numbers(savedBlob)
+		w.apart(func() { w.image(task{large: &large{blob: r.Long}}) })
 	default:
 		w.numbers(savedItems)
 		w.apart(func() {
@@ -468,9 +468,9 @@ func (in *runReader) record(r *Record, isNeeded bool) {
 		r.isStub = true
 	case savedRef:
 		r.setLargeValue(in.ref())
-	case savedText:
+	case savedBlob:
 		if image := in.apart(); isNeeded {
-			r.Long = must(image.large(true)).text
+			r.Long = must(image.large(true)).blob
 		}
 	case savedItems:
 		if image := in.apart(); isNeeded {

@@ -15,7 +15,7 @@ type changer struct {
 	rng *rand.Rand
 }
 
-func (c changer) text() []byte {
+func (c changer) blob() []byte {
 	return bytes.Repeat([]byte{byte(c.rng.IntN(3))}, []int{1, 20, 20, 70, 300, 1200}[c.rng.IntN(6)])
 }
 
@@ -38,7 +38,7 @@ func (c changer) edit() (put func()) {
 	case n > 55 && existed:
 		r, key = c.DeepCopy(&r), other
 	case r.Kind == String:
-		c.Write(&r, c.rng.IntN(r.Len()+20_000), c.text())
+		c.Write(&r, c.rng.IntN(r.Len()+20_000), c.blob())
 	case r.HasBytes():
 		c.editRegistered(&r)
 	default:
@@ -76,7 +76,7 @@ func (c changer) editRegistered(r *Record) {
 		case 1:
 			c.Truncate(r, at)
 		case 2:
-			c.Write(r, at, c.text())
+			c.Write(r, at, c.blob())
 		case 3, 4, 5:
 			c.Write(r, at, bytes.Repeat([]byte{byte(c.rng.Uint32())}, 1+c.rng.IntN(300)))
 		default:
@@ -94,15 +94,15 @@ func (c changer) editItem(it *Items) {
 	name, adds := fmt.Appendf(nil, "%0*d", length, n), c.rng.IntN(4) > 0 || it.Len() == 0
 	switch {
 	case it.kind == List && adds:
-		it.Insert(c.rng.IntN(it.Len()+1), &Record{Kind: String, Short: c.text()})
+		it.Insert(c.rng.IntN(it.Len()+1), &Record{Kind: String, Short: c.blob()})
 	case it.kind == List:
-		it.Replace(c.rng.IntN(it.Len()), &Record{Kind: String, Short: c.text()})
+		it.Replace(c.rng.IntN(it.Len()), &Record{Kind: String, Short: c.blob()})
 	case it.kind == Hash && adds:
-		it.Put(&Record{Kind: String, Key: name, Short: c.text(), ExpireAt: c.rng.Int64N(3)})
+		it.Put(&Record{Kind: String, Key: name, Short: c.blob(), ExpireAt: c.rng.Int64N(3)})
 	case it.kind == Hash:
 		it.Remove(name)
 	case it.kind == Stream && adds:
-		it.Put(&Record{Kind: String, Key: append([]byte{0}, name...), Short: c.text()})
+		it.Put(&Record{Kind: String, Key: append([]byte{0}, name...), Short: c.blob()})
 	case it.kind == Stream:
 		it.Remove(append([]byte{0}, name...))
 	case adds:

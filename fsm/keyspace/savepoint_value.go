@@ -175,7 +175,7 @@ func (it *Items) checkRange(from, to int) {
 }
 
 // saveBytes saves n bytes of a string from offset at on, and its length.
-func (s *Space) saveBytes(t *Text, at, n int) {
+func (s *Space) saveBytes(t *Blob, at, n int) {
 	j := &s.journal
 	if !j.isOpen || j.isCovered || t.made > j.epoch {
 		return
@@ -197,8 +197,8 @@ func (s *Space) saveBytes(t *Text, at, n int) {
 	}
 }
 
-// truncate shortens the Text to n bytes.
-func (t *Text) truncate(g *generations, n int) {
+// truncate shortens the Blob to n bytes.
+func (t *Blob) truncate(g *generations, n int) {
 	t.digest()
 	blocks := (n + blockBytes - 1) / blockBytes
 	for i, b := range t.blocks[blocks:] {

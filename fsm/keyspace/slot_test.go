@@ -46,15 +46,15 @@ func TestSlot(t *testing.T) {
 // TestHashIsSipHash13 compares with the hash of bytes in CPython. It is the same function with
 // the key 0 if hash randomisation is off.
 func TestHashIsSipHash13(t *testing.T) {
-	for text, want := range map[string]uint64{
+	for blob, want := range map[string]uint64{
 		"a":                 0x407448d2b89b1813,
 		"abcdefg":           0x6db12aae9070f506,
 		"abcdefgh":          0x3f7b849c0b8e35ea,
 		"abcdefghi":         0xf89b34a3d11eb6e5,
 		"0123456789abcdef0": 0xf738bb4f30801228,
 	} {
-		if got := (Secret{}).hash([]byte(text)); got != want {
-			t.Errorf("%q: %#x, want %#x", text, got, want)
+		if got := (Secret{}).hash([]byte(blob)); got != want {
+			t.Errorf("%q: %#x, want %#x", blob, got, want)
 		}
 	}
 }

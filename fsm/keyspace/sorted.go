@@ -130,7 +130,7 @@ func (it *Items) RemoveMember(member []byte) bool {
 	if !found {
 		return false
 	}
-	it.space.count(2*changeSteps, 2*len(member))
+	it.space.count(2*itemWriteSteps, 2*len(member))
 	it.countRewrite(2)
 	it.removeItem(scoredItem(score, member))
 	if it.members != nil {

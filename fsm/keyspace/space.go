@@ -196,11 +196,11 @@ func canonical(g *generations, r *Record) *Record {
 	case inline:
 		return r.with(r.Bytes(), nil)
 	}
-	return r.with(nil, newText(g, r.Kind, r.Short))
+	return r.with(nil, newBlob(g, r.Kind, r.Short))
 }
 
 // with returns a copy of r with another value.
-func (r *Record) with(short []byte, long *Text) *Record {
+func (r *Record) with(short []byte, long *Blob) *Record {
 	c := *r
 	c.Short, c.Long, c.Items = short, long, nil
 	return &c

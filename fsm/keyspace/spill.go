@@ -46,15 +46,15 @@ func (s *Space) Spill() (hasMore bool) { return s.spillStep(spillStepBytes) }
 // SpillAfterEntry is a Spill that does little more than keep up with the writes.
 func (s *Space) SpillAfterEntry() (hasMore bool) { return s.spillStep(entryStepBytes) }
 
-func (s *Space) spillStep(stepBytes int64) (hasMore bool) {
+func (s *Space) spillStep(hashedBytesPerStep int64) (hasMore bool) {
 	s.beginFreeing()
 	defer s.endFreeing()
 	grownBytes := max(0, s.disk.grownBytes)
-	isDefragmenting := s.defragment(stepBytes + 3*grownBytes)
-	return s.spillExcess(stepBytes, grownBytes) || isDefragmenting
+	isDefragmenting := s.defragment(hashedBytesPerStep + 3*grownBytes)
+	return s.spillExcess(hashedBytesPerStep, grownBytes) || isDefragmenting
 }
 
-func (s *Space) spillExcess(stepBytes, grownBytes int64) (hasMore bool) {
+func (s *Space) spillExcess(hashedBytesPerStep, grownBytes int64) (hasMore bool) {
 	d, h := s.disk, &s.hand
 	excess := s.openAccount()
 	h.restBytes = max(0, min(h.restBytes, excess+d.budget.BufferBytes/8))
@@ -64,7 +64,7 @@ func (s *Space) spillExcess(stepBytes, grownBytes int64) (hasMore bool) {
 		h.cannotSpill = false
 		return false
 	}
-	p := spiller{space: s, leftBytes: stepBytes + min(excess, 3*grownBytes), within: h.within}
+	p := spiller{space: s, leftBytes: hashedBytesPerStep + min(excess, 3*grownBytes), within: h.within}
 	p.sparesShort, p.isBetweenEntries = !d.spillsShort, true
 	isAtEnd := p.toEnd()
 	h.within, h.hasSpilled = p.within, h.hasSpilled || p.hasSpilled
@@ -237,7 +237,7 @@ func (p *spiller) wantsRecord(l *leaf, i int) bool {
 		}
 		return p.within > 0 || p.wantsTree(&it.tree) || it.members != nil && p.wantsTree(it.members)
 	}
-	return slices.ContainsFunc(big.text.blocks, p.wantsBlock)
+	return slices.ContainsFunc(big.blob.blocks, p.wantsBlock)
 }
 
 func (p *spiller) spillsShort() bool { return p.space.disk.pinsLess && !p.sparesShort }
@@ -294,7 +294,7 @@ func (s *Space) toStore(r *Record) *Record {
 		d.stubbedBytes += len(r.Short)
 		stubbed := *r
 		if len(r.Short) > maxInline {
-			stubbed.Short, stubbed.Long = nil, borrowedText(&s.generations, r.Kind, r.Short)
+			stubbed.Short, stubbed.Long = nil, borrowedBlob(&s.generations, r.Kind, r.Short)
 		}
 		(&spiller{space: s}).giveStub(&stubbed, stubbed.totals())
 		if stubbed.isStub {
@@ -329,7 +329,7 @@ func (p *spiller) collection(it *Items) (isFinished bool) {
 	return isFinished
 }
 
-func (p *spiller) blocks(t *Text, g *generations) (isFinished bool) {
+func (p *spiller) blocks(t *Blob, g *generations) (isFinished bool) {
 	t.digest()
 	for i := range t.blocks {
 		b := &t.blocks[i]

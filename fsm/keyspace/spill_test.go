@@ -281,7 +281,7 @@ func eachShape(t *testing.T, test func(t *testing.T, s *Space, v *testValues)) {
 
 // heapOf adds up the memory of a tree, without what the allocator adds.
 func heapOf(c *child) (n int) {
-	const textBytes, itemsBytes = 88, 200
+	const blobBytes, itemsBytes = 88, 200
 	if c.node != nil {
 		for i := range c.node.children {
 			n += childBytes + heapOf(&c.node.children[i])
@@ -294,8 +294,8 @@ func heapOf(c *child) (n int) {
 			if it.members != nil {
 				n += heapOf(&it.members.root)
 			}
-		} else if big.text != nil {
-			n += textBytes + len(big.text.blocks)*coldBlockBytes + big.text.length - big.text.coldBytes
+		} else if big.blob != nil {
+			n += blobBytes + len(big.blob.blocks)*coldBlockBytes + big.blob.length - big.blob.coldBytes
 		}
 	}
 	return n + len(c.page)

@@ -11,7 +11,7 @@ import (
 )
 
 // Three things can be cold, that is in Values and not in the Space: the value of a record, a leaf of a collection,
-// and a block of a Text (text.go). A stub takes the place of the first two. It has all that the totals need, so a
+// and a block of a Blob (blob.go). A stub takes the place of the first two. It has all that the totals need, so a
 // cold thing is replaced or removed without a read. It also has a digest, which each read checks.
 //
 // Invariant: cold bytes contain no address. So the Space alone says which bytes are still needed.
@@ -24,7 +24,7 @@ import (
 //	    10     8  totals.digest of the record
 //	    18     2  totals.bytes
 //
-// The cold bytes are Record.Short, the bytes of a Text, or the image of a collection.
+// The cold bytes are Record.Short, the bytes of a Blob, or the image of a collection.
 type stub []byte
 
 const (
@@ -116,7 +116,7 @@ func (l *large) fitsStub() bool {
 	if it := l.items; it != nil {
 		return l.key == nil && it.totals.bytes <= maxStubItemsBytes && it.root.soonest == never && !it.needsIndex()
 	}
-	return l.key == nil && l.text.length <= blockBytes
+	return l.key == nil && l.blob.length <= blockBytes
 }
 
 // DecodedItems returns how many items each lookup of r decodes while it is cold.
@@ -196,7 +196,7 @@ func (s *Space) fill(r *Record, b []byte) (err error) {
 	case !was.isLarge():
 		r.Short = b
 	case r.HasBytes():
-		r.Long = borrowedText(&s.generations, r.Kind, b)
+		r.Long = borrowedBlob(&s.generations, r.Kind, b)
 	default:
 		in := &reader{r: bytes.NewReader(b), space: s, isStub: true}
 		if r.Items, err = in.items(formOf(r.Kind, r.Encoding)); err != nil {
@@ -209,11 +209,11 @@ func (s *Space) fill(r *Record, b []byte) (err error) {
 	return nil
 }
 
-// textOfStub returns the length and the sum of a long string with a stub, but no block. The digest of a record is the
-// sum of its Text plus a number that does not depend on the bytes, see largeTotals.
-func (r *Record) textOfStub() *Text {
+// blobOfStub returns the length and the sum of a long string with a stub, but no block. The digest of a record is the
+// sum of its Blob plus a number that does not depend on the bytes, see largeTotals.
+func (r *Record) blobOfStub() *Blob {
 	s, blank := stub(r.Short), *r
-	t := &Text{length: s.address().Length}
+	t := &Blob{length: s.address().Length}
 	blank.Short, blank.Long, blank.isStub = nil, t, false
 	t.sum = s.digest() - blank.totals().digest
 	return t
@@ -222,7 +222,7 @@ func (r *Record) textOfStub() *Text {
 // totals returns the totals of a canonical record with a short key.
 func (r *Record) totals() totals {
 	if r.isLarge() {
-		big := large{text: r.Long, items: r.Items}
+		big := large{blob: r.Long, items: r.Items}
 		big.note(r)
 		return big.totals
 	}

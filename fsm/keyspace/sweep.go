@@ -239,7 +239,7 @@ func (m *marker) child(c *child) {
 		}
 	}
 	for _, big := range c.larges() {
-		r := Record{Long: big.text, Items: big.items}
+		r := Record{Long: big.blob, Items: big.items}
 		m.value(r.largeValue())
 	}
 }

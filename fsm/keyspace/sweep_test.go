@@ -17,7 +17,7 @@ type sweptChanger struct {
 func (c sweptChanger) change() {
 	switch key := fmt.Append(nil, c.rng.IntN(4)); c.rng.IntN(12) {
 	case 0, 1, 2:
-		putKey(c.Space, string(key), Record{Kind: String, Short: fmt.Append(c.text(), c.rng.Int())})
+		putKey(c.Space, string(key), Record{Kind: String, Short: fmt.Append(c.blob(), c.rng.Int())})
 	case 3:
 		if !c.journal.isCovered {
 			c.spillJournal()

@@ -275,7 +275,7 @@ func (w *writer) beginLeaf(c *child) {
 // A large value counts its parts itself.
 func (l *leaf) grownBy(b []byte, t totals) int64 {
 	if t.bytes > MaxWholeBytes && holdsLarge(b) {
-		if text := l.largeOf(b, layoutOf(b)).text; text == nil || text.length > blockBytes {
+		if blob := l.largeOf(b, layoutOf(b)).blob; blob == nil || blob.length > blockBytes {
 			return 0
 		}
 	}

@@ -90,7 +90,7 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 	}
 	if grown := length - r.Len(); s.meter != nil {
 		hashed := min(length, blockBytes) / 8 // hashing is faster than copying
-		s.meter.Count((len(b)+hashed+grown/tableShare)/stepBytes, recordBytes+max(grown, len(b)))
+		s.meter.Count((len(b)+hashed+grown/tableShare)/hashedBytesPerStep, recordBytes+max(grown, len(b)))
 		if grown == 0 {
 			s.meter.CountRewrite(Rewrite{ValueBytes: int64(length), PartsBytes: blockBytes, MostBytes: blockBytes})
 		}
@@ -98,14 +98,14 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 			s.meter.CountRewrite(Rewrite{ValueBytes: int64(length), MostBytes: blockBytes})
 		}
 	}
-	s.editText(r, at, len(b)).write(&s.generations, at, b)
+	s.editBlob(r, at, len(b)).write(&s.generations, at, b)
 }
 
-// editText returns r.Long for a change of n bytes from offset at on.
-func (s *Space) editText(r *Record, at, n int) *Text {
+// editBlob returns r.Long for a change of n bytes from offset at on.
+func (s *Space) editBlob(r *Record, at, n int) *Blob {
 	r.disk = s.disk
 	if r.Long == nil {
-		r.Short, r.Long = nil, newText(&s.generations, r.Kind, r.Short)
+		r.Short, r.Long = nil, newBlob(&s.generations, r.Kind, r.Short)
 		return r.Long
 	}
 	r.isCopy = r.isCopy || s.frozen(r.Long.made)
@@ -122,9 +122,9 @@ func (s *Space) editText(r *Record, at, n int) *Text {
 func (s *Space) Extend(r *Record, length int) {
 	if s.meter != nil {
 		tableBytes := length / tableShare
-		s.meter.Count((blockBytes+tableBytes)/stepBytes, blockBytes+tableBytes)
+		s.meter.Count((blockBytes+tableBytes)/hashedBytesPerStep, blockBytes+tableBytes)
 	}
-	s.editText(r, length, 0).grow(&s.generations, length)
+	s.editBlob(r, length, 0).grow(&s.generations, length)
 }
 
 // Truncate shortens the string of r. The change takes effect when r is passed to Put.
@@ -135,7 +135,7 @@ func (s *Space) Truncate(r *Record, length int) {
 	}
 	removed := r.Len() - length
 	s.count(0, removed+blockBytes)
-	s.editText(r, length, removed).truncate(&s.generations, length)
+	s.editBlob(r, length, removed).truncate(&s.generations, length)
 }
 
 // Copy returns a record with the content of r, for another key. Long values are shared until
@@ -162,7 +162,7 @@ func (s *Space) DeepCopy(r *Record) Record {
 		return s.Copy(r)
 	case r.Long != nil:
 		r.Long.digest()
-		c.Long = d.copyText(r.Long)
+		c.Long = d.copyBlob(r.Long)
 		c.Long.made, c.Long.shared = s.current, 0
 	default:
 		c.Items = r.Items.copied(s)

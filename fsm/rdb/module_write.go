@@ -11,7 +11,8 @@ type ModuleWriter struct {
 	maxBytes int
 }
 
-// Module writes the value of a module's type. The name has nine characters. A payload that passes maxBytes is incomplete.
+// Module writes the value of a module's type. The name has nine characters. A payload that passes maxBytes is
+// incomplete.
 func (w *Writer) Module(name string, version, maxBytes int, write func(*ModuleWriter)) {
 	w.form(formModule)
 	w.number(moduleID(name, version))

@@ -36,16 +36,16 @@ func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Appli
 			}
 			return store, err
 		},
-		Discard:  n.values.Files.Discard,
-		Victims:  func(entry []byte) { n.postSoon(func(m *machine.Machine) { m.Evict(entry) }) },
-		Accesses: func(report []byte) { n.postSoon(func(m *machine.Machine) { m.ReportAccesses(report) }) },
-		Trying:   n.mayFailTrial,
-		Tried:    n.tried,
-		Reload:   n.reload,
-		Start:    n.startSnapshot,
-		Drop:     n.snapshotDropped,
-		Later:    func(item machine.ApplyItem) { n.applies = append(n.applies, item) },
-		Beside:   func(read func() machine.ApplyItem) { n.afterRead(a, read()) },
+		Discard:    n.values.Files.Discard,
+		Victims:    func(entry []byte) { n.postSoon(func(m *machine.Machine) { m.Evict(entry) }) },
+		Accesses:   func(report []byte) { n.postSoon(func(m *machine.Machine) { m.ReportAccesses(report) }) },
+		Trying:     n.mayFailTrial,
+		Tried:      n.tried,
+		Reload:     n.reload,
+		Start:      n.startSnapshot,
+		Drop:       n.snapshotDropped,
+		Later:      func(item machine.ApplyItem) { n.applies = append(n.applies, item) },
+		Background: func(read func() machine.ApplyItem) { n.afterRead(a, read()) },
 	})
 	a.KeepsReplies = true
 	if n.w.plan.Knobs.LongReads {

@@ -84,9 +84,9 @@ type ApplierHooks struct {
 	Failed func(fsm.Failure)
 	// History is called with a new history id, before any reply depends on it. It may be nil.
 	History func(id string)
-	// Beside runs a read in another goroutine, and passes its result to a Round.
-	Beside func(read func() ApplyItem)
-	// BeginLongRead is called before Beside for a long read or a scrub, which calls end when it is over. It may be nil.
+	// Background runs a read in another goroutine, and passes its result to a Round.
+	Background func(read func() ApplyItem)
+	// BeginLongRead is called before Background for a long read or a scrub, which calls end when it is over. It may be nil.
 	BeginLongRead func() (end func())
 	// Later passes an item to a later Round. It may be nil.
 	Later func(ApplyItem)
@@ -565,7 +565,7 @@ func (a *Applier) scrub(s Scrub) {
 		run = func() error { return part.Run(mustStop) }
 	}
 	noteEnd := a.hooks.BeginLongRead()
-	a.hooks.Beside(func() ApplyItem {
+	a.hooks.Background(func() ApplyItem {
 		defer noteEnd()
 		s.Run(run)
 		return EndView(view)

@@ -120,7 +120,7 @@ func (a *Applier) prefetch(b *Batch) {
 func (a *Applier) fetch(then func() ApplyItem) {
 	a.fetches.values += a.store.Missing()
 	wait := a.store.FetchMissing(forOneClient)
-	a.hooks.Beside(func() ApplyItem {
+	a.hooks.Background(func() ApplyItem {
 		wait()
 		return then()
 	})

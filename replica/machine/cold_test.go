@@ -71,7 +71,7 @@ func TestEntriesForABusyApplierStayOnTheDisk(t *testing.T) {
 }
 
 // coldApplier has the cold keys 0 to keys-1. Its work beside waits in a list.
-func coldApplier(t *testing.T, keys uint64) (a *Applier, beside *[]func() ApplyItem) {
+func coldApplier(t *testing.T, keys uint64) (a *Applier, background *[]func() ApplyItem) {
 	values := &fetchedValues{cache: map[fsm.Address][]byte{}}
 	store := fsm.New(fsm.Config{Values: values, Budget: fsm.Budget{PoolBytes: 1, SpillsAll: true}})
 	if err := store.RaiseLevel(fsm.LowestLevel); err != nil {
@@ -80,16 +80,16 @@ func coldApplier(t *testing.T, keys uint64) (a *Applier, beside *[]func() ApplyI
 	for i := range keys {
 		store.Apply(1+i, batchOf(fmt.Sprintf("SET %d %0200d", i, 0)).entry, nil)
 	}
-	beside = new([]func() ApplyItem)
-	hooks := ApplierHooks{Beside: func(f func() ApplyItem) { *beside = append(*beside, f) }}
-	return NewApplier(store, raft.SnapshotMeta{}, 1, hooks), beside
+	background = new([]func() ApplyItem)
+	hooks := ApplierHooks{Background: func(f func() ApplyItem) { *background = append(*background, f) }}
+	return NewApplier(store, raft.SnapshotMeta{}, 1, hooks), background
 }
 
 func (v *fetchedValues) Hold() fsm.Values { return v }
 
 func TestBatchesWaitForTheirFetchAndLeaveIfTheirClientsDo(t *testing.T) {
 	const clients = 2 * maxFetchedValues
-	a, beside := coldApplier(t, clients)
+	a, background := coldApplier(t, clients)
 	var batches []*Batch
 	var items []ApplyItem
 	for i := range clients {
@@ -97,12 +97,12 @@ func TestBatchesWaitForTheirFetchAndLeaveIfTheirClientsDo(t *testing.T) {
 		b.HasHungUp = func() bool { return i%3 == 0 }
 		batches, items = append(batches, b), append(items, []ApplyItem{LocalRead{b}, Prefetch{b}}[i%2])
 	}
-	if err := a.Round(items); err != nil || len(*beside) != maxFetchedValues {
-		t.Fatalf("%d fetches, %v", len(*beside), err)
+	if err := a.Round(items); err != nil || len(*background) != maxFetchedValues {
+		t.Fatalf("%d fetches, %v", len(*background), err)
 	}
 	a.UpMs = HungUpPatienceMs + 1
-	for i := 0; i < len(*beside); i++ {
-		if err := a.Round([]ApplyItem{(*beside)[i]()}); err != nil {
+	for i := 0; i < len(*background); i++ {
+		if err := a.Round([]ApplyItem{(*background)[i]()}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -117,18 +117,18 @@ func TestBatchesWaitForTheirFetchAndLeaveIfTheirClientsDo(t *testing.T) {
 }
 
 func TestALongReadCanEndAtEachWaitForTheDisk(t *testing.T) {
-	a, beside := coldApplier(t, 1)
+	a, background := coldApplier(t, 1)
 	a.hooks.NeedsViewsMemory = func(bool) bool { return true }
 	b := batchOf("GET 0")
 	a.enter(&a.slow, b)
-	(*beside)[0]()
+	(*background)[0]()
 	if !strings.HasPrefix(string(b.Reply), "-OOM") {
 		t.Errorf("the reply is %q", b.Reply)
 	}
 }
 
 func TestExpiredReadsGiveBackTheirPlacesAmongTheFetches(t *testing.T) {
-	a, beside := coldApplier(t, maxFetchedValues+1)
+	a, background := coldApplier(t, maxFetchedValues+1)
 	var items, fetched []ApplyItem
 	for i := range maxFetchedValues + 1 {
 		b := batchOf(fmt.Sprint("GET ", i))
@@ -138,7 +138,7 @@ func TestExpiredReadsGiveBackTheirPlacesAmongTheFetches(t *testing.T) {
 	if err := a.Round(items); err != nil {
 		t.Fatal(err)
 	}
-	for _, fetch := range *beside {
+	for _, fetch := range *background {
 		fetched = append(fetched, fetch())
 	}
 	a.ExpireBatches(fetched, 1)

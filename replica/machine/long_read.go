@@ -112,7 +112,7 @@ func (a *Applier) readView(b *Batch) {
 	}
 	view := a.store.View()
 	b.Index, b.Term, b.Members = a.index, a.term, a.members
-	a.hooks.Beside(func() ApplyItem {
+	a.hooks.Background(func() ApplyItem {
 		b.View(view)
 		defer b.finish()
 		return EndView(view)
@@ -155,7 +155,7 @@ func (a *Applier) nextLongRead(l *lane) {
 	}
 	view.OnPoll(a.pollOfRead(b, l.kill, l.contended))
 	noteEnd := a.hooks.BeginLongRead()
-	a.hooks.Beside(func() ApplyItem {
+	a.hooks.Background(func() ApplyItem {
 		defer noteEnd()
 		end := &endRead{lane: l, view: view, readOutcome: b.read(view, seed, limits)}
 		if end.isAnswered {

@@ -18,11 +18,11 @@ import (
 // A long read runs beside the applier on a clone of the state, while the applier continues with
 // entries and short reads. The next long read sees the writes made in between.
 func TestLongReadsRunBesideTheApplier(t *testing.T) {
-	var beside []func() ApplyItem
+	var background []func() ApplyItem
 	a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{
-		Applied:  func(Applied) {},
-		Answered: func(*Batch) {},
-		Beside:   func(read func() ApplyItem) { beside = append(beside, read) },
+		Applied:    func(Applied) {},
+		Answered:   func(*Batch) {},
+		Background: func(read func() ApplyItem) { background = append(background, read) },
 	})
 	a.MaxReadSteps = 50
 	write := func(index uint64, words ...string) {
@@ -46,8 +46,8 @@ func TestLongReadsRunBesideTheApplier(t *testing.T) {
 		write(uint64(i+1), "SET", fmt.Sprint("key", i), "value")
 	}
 	first, second, third := read("KEYS", "*"), read("KEYS", "*"), read("KEYS", "*")
-	if first.Answered() || second.Answered() || len(beside) != 2 {
-		t.Fatalf("three long reads: %d run beside the applier, want two, and no reply yet", len(beside))
+	if first.Answered() || second.Answered() || len(background) != 2 {
+		t.Fatalf("three long reads: %d run beside the applier, want two, and no reply yet", len(background))
 	}
 	write(101, "SET", "new", "value")
 	write(102, "DEL", "key1", "key2", "key3")
@@ -55,7 +55,7 @@ func TestLongReadsRunBesideTheApplier(t *testing.T) {
 		t.Fatalf("a short read waits, or has the reply %q", short.Reply)
 	}
 	for i, b := range []*Batch{first, second, third} {
-		ended := beside[i]()
+		ended := background[i]()
 		if want := fmt.Sprintf("*%d\r\n", [3]int{100, 100, 98}[i]); !b.Answered() || !bytes.HasPrefix(b.Reply, []byte(want)) {
 			t.Errorf("long read %d has the reply %.10q, want %q", i+1, b.Reply, want)
 		}
@@ -63,8 +63,8 @@ func TestLongReadsRunBesideTheApplier(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if left := len(a.slow.queue) + len(a.fast.queue); len(beside) != 3 || left != 0 {
-		t.Errorf("%d long reads ran and %d are left, want 3 and 0", len(beside), left)
+	if left := len(a.slow.queue) + len(a.fast.queue); len(background) != 3 || left != 0 {
+		t.Errorf("%d long reads ran and %d are left, want 3 and 0", len(background), left)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestALaneDropsOldReadsOfClientsThatHaveHungUp(t *testing.T) {
 		waitedMs             int64
 		hasHungUp, isDropped bool
 	}{{HungUpPatienceMs, true, false}, {HungUpPatienceMs + 1, false, false}, {HungUpPatienceMs + 1, true, true}} {
-		a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Beside: func(read func() ApplyItem) { read() }})
+		a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Background: func(read func() ApplyItem) { read() }})
 		first, second := batchOf("KEYS *"), batchOf("KEYS *")
 		first.HasHungUp = func() bool { return test.hasHungUp }
 		a.slow.queue, a.UpMs = []*Batch{first, second}, test.waitedMs
@@ -87,7 +87,7 @@ func TestALaneDropsOldReadsOfClientsThatHaveHungUp(t *testing.T) {
 // On a full node each read that begins may cost a garbage collection, and hundreds may wait.
 func TestALaneBeginsNoReadOfAClosedClient(t *testing.T) {
 	begun := 0
-	a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Beside: func(func() ApplyItem) { begun++ }})
+	a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Background: func(func() ApplyItem) { begun++ }})
 	b := batchOf("KEYS *")
 	b.IsAbandoned = func() bool { return true }
 	a.enter(&a.slow, b)
@@ -99,7 +99,7 @@ func TestALaneBeginsNoReadOfAClosedClient(t *testing.T) {
 // The measured time of a long read is the time that it runs beside the applier.
 func TestLongReadsAreTimed(t *testing.T) {
 	nowNs := int64(0)
-	a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Beside: func(read func() ApplyItem) { nowNs = 1e9; read() }})
+	a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Background: func(read func() ApplyItem) { nowNs = 1e9; read() }})
 	a.MaxReadSteps = 0
 	b := batchOf("GET k", "KEYS *")
 	b.Stopwatch = &fsm.Stopwatch{NowNs: func() int64 { nowNs++; return nowNs }}
@@ -117,7 +117,7 @@ func TestLongReadsAreTimed(t *testing.T) {
 type lanes struct {
 	*Applier
 	t          *testing.T
-	beside     []func() ApplyItem
+	background []func() ApplyItem
 	isStopping bool
 }
 
@@ -126,7 +126,7 @@ func newLanes(t *testing.T) *lanes {
 	l.Applier = NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{
 		Applied:    func(Applied) {},
 		Answered:   func(*Batch) {},
-		Beside:     func(read func() ApplyItem) { l.beside = append(l.beside, read) },
+		Background: func(read func() ApplyItem) { l.background = append(l.background, read) },
 		IsStopping: func() bool { return l.isStopping },
 	})
 	return l
@@ -172,8 +172,8 @@ func TestLongValuePassesAScript(t *testing.T) {
 	l.write("SETRANGE long 100000000 x")
 	l.begin("EVAL_RO while(1)do--[[]]end 0")
 	second, get := l.begin("EVAL_RO while(1)do--[[]]end 0"), l.begin("GET long")
-	l.round(l.beside[1]())
-	l.round(l.beside[2]())
+	l.round(l.background[1]())
+	l.round(l.background[2]())
 	l.expect(get, "$100000001")
 	if second.Answered() || len(l.slow.queue) != 1 {
 		t.Errorf("the second script has the reply %q, and %d reads wait", second.Reply, len(l.slow.queue))
@@ -189,7 +189,7 @@ func TestLongScriptsEndWhenNobodyWantsThem(t *testing.T) {
 				t.Helper()
 				b := l.begin("EVAL_RO " + script + " 0")
 				end(b)
-				l.round(l.beside[len(l.beside)-1]())
+				l.round(l.background[len(l.background)-1]())
 				l.expect(b, "-"+reply)
 				l.expect(l.begin("SCRIPT KILL"), "-NOTBUSY")
 				l.expect(l.begin("EVAL_RO return(1) 0"), ":1")
@@ -209,7 +209,7 @@ func TestALongReadEndsWhenALoadNeedsItsMemory(t *testing.T) {
 	l := newLanes(t)
 	script := l.begin("EVAL_RO while(1)do--[[]]end 0")
 	l.hooks.NeedsViewsMemory = func(bool) bool { return true }
-	l.round(l.beside[0]())
+	l.round(l.background[0]())
 	l.expect(script, "-OOM The node has no memory")
 }
 
@@ -222,7 +222,7 @@ func TestOnlyAnOldReadEndsWhenWritesNeedItsMemory(t *testing.T) {
 		script, nowMs := l.begin(line), int64(0)
 		l.hooks.NowMs = func() int64 { nowMs += 7; return nowMs }
 		l.hooks.NeedsViewsMemory = func(isOldRead bool) bool { return isOldRead }
-		l.round(l.beside[0]())
+		l.round(l.background[0]())
 		l.expect(script, want)
 	}
 }
@@ -232,7 +232,7 @@ func TestAnOldReadEndsWhenWritesNeedItsFiles(t *testing.T) {
 	script := l.begin("EVAL_RO for--[[]]i=1,3e6--[[]]do--[[]]end 0")
 	l.hooks.NowMs = func() int64 { return oldReadMs + 1 }
 	l.hooks.NeedsViewsFiles = func() bool { return true }
-	l.round(l.beside[0]())
+	l.round(l.background[0]())
 	l.expect(script, "-"+resp.ErrNoDiskForRead)
 }
 
@@ -241,7 +241,7 @@ func TestTheScriptOfALongReadIsKnownFromItsReplyOn(t *testing.T) {
 	byHash := fmt.Sprintf("EVALSHA_RO %x 0", sha1.Sum([]byte(script)))
 	n := newAlone(t)
 	var ends []ApplyItem
-	n.applier.hooks.Beside = func(read func() ApplyItem) { ends = append(ends, read()) }
+	n.applier.hooks.Background = func(read func() ApplyItem) { ends = append(ends, read()) }
 	long := batchOf("EVAL_RO " + script + " 0")
 	n.Submit(long)
 	n.rest()
@@ -260,7 +260,7 @@ func TestLongReadsLeaveAMomentForTheDefragmentation(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := NewApplier(store, raft.SnapshotMeta{}, 1, ApplierHooks{
-		Beside: func(read func() ApplyItem) { running = append(running, read) },
+		Background: func(read func() ApplyItem) { running = append(running, read) },
 	})
 	for range 10 {
 		a.enter(&a.slow, batchOf("KEYS *"))
@@ -291,7 +291,7 @@ func TestReadsBetweenWritesGiveUpTheirViews(t *testing.T) {
 		var next []ApplyItem
 		a := NewApplier(store, raft.SnapshotMeta{}, 1, ApplierHooks{
 			Applied: func(Applied) {}, Answered: func(*Batch) {},
-			Beside:           func(read func() ApplyItem) { next = append(next, read()) },
+			Background:       func(read func() ApplyItem) { next = append(next, read()) },
 			NeedsViewsMemory: func(isOldRead bool) bool { return isOldRead && test.isShort },
 		})
 		b := batchOf("INCR k", long, "INCR k")
@@ -329,10 +329,10 @@ func TestOnlyAnOldReadThatBlocksOthersNeedsAClient(t *testing.T) {
 		b.IsAbandoned = func() bool { return isClosed || nowMs >= test.endsAfterMs }
 		if test.othersWait {
 			l.begin(endless)
-			l.round(l.beside[1]()) // it leaves the fast lane
+			l.round(l.background[1]()) // it leaves the fast lane
 		}
 		l.hooks.NowMs = func() int64 { nowMs += oldReadMs / 4; return nowMs }
-		l.beside[0]()
+		l.background[0]()
 		if isClosed != test.isClosed {
 			t.Errorf("%s: the client is closed is %t", test.name, isClosed)
 		}
@@ -358,8 +358,8 @@ func TestAStaleLaneServesItsOldestAndNewestReadInTurns(t *testing.T) {
 			batches[len(batches)-1].QueuedMs = queuedMs
 		}
 		var order []int
-		for run := 1; run < len(l.beside); run++ {
-			l.round(l.beside[run]())
+		for run := 1; run < len(l.background); run++ {
+			l.round(l.background[run]())
 			for i, b := range batches {
 				if b.Answered() && !slices.Contains(order, i) {
 					order = append(order, i)

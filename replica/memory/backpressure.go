@@ -13,8 +13,8 @@ import (
 // it is over its limit, a shortage begins: the node takes no new input until there is room. Meanwhile commands end,
 // replies leave, values are spilled, and at last the largest holders are closed.
 
-// reliefBytes is the room with which a shortage ends, so that the next one does not follow at once.
-const reliefBytes = 4 << 20
+// recoveryBytes is the room with which a shortage ends, so that the next one does not follow at once.
+const recoveryBytes = 4 << 20
 
 // socketBytes is what the kernel charges to the container for an idle socket.
 const socketBytes = 2 << 10
@@ -150,24 +150,24 @@ func (h *Heap) beginShortage() {
 		return
 	}
 	go func() {
-		h.relieve()
+		h.endShortage()
 		h.shortage.Store(nil)
 		close(ended)
 	}()
 }
 
-func (h *Heap) relieve() {
+func (h *Heap) endShortage() {
 	if h.isGroupFull() {
 		h.runtime.Collect()
 	}
 	h.groupBytes.Store(0)
 	poolCalls := h.poolCalls.Load()
 	switch {
-	case h.tryAllocate(reliefBytes, func() {}):
+	case h.tryAllocate(recoveryBytes, func() {}):
 		return
 	case h.isOverdrawn.Load():
 		h.askOthers(true)
-	case !h.await(reliefBytes, func() {}):
+	case !h.await(recoveryBytes, func() {}):
 		h.overdraw()
 		h.askOthers(true)
 	}

@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-// TestTextsShareBlocks changes strings of all lengths while copies and clones of the keyspace
+// TestBlobsShareBlocks changes strings of all lengths while copies and clones of the keyspace
 // share their blocks. All must keep their own content.
-func TestTextsShareBlocks(t *testing.T) {
+func TestBlobsShareBlocks(t *testing.T) {
 	seed := rand.Uint64()
 	rng := rand.New(rand.NewPCG(seed, 1))
-	type text struct {
+	type blob struct {
 		record Record
 		want   []byte
 	}
@@ -20,12 +20,12 @@ func TestTextsShareBlocks(t *testing.T) {
 		start := bytes.Repeat([]byte("s"), maxInline+1+rng.IntN(3*blockBytes/2))
 		first := Record{Kind: String}
 		s.Write(&first, 0, start)
-		texts, clones := []text{{first, start}}, []*Space{}
+		blobs, clones := []blob{{first, start}}, []*Space{}
 		for range 40 {
-			x := &texts[rng.IntN(len(texts))]
+			x := &blobs[rng.IntN(len(blobs))]
 			switch rng.IntN(8) {
 			case 0:
-				texts = append(texts, text{s.Copy(&x.record), bytes.Clone(x.want)})
+				blobs = append(blobs, blob{s.Copy(&x.record), bytes.Clone(x.want)})
 			case 1:
 				clones = append(clones, s.Clone())
 			default:
@@ -37,9 +37,9 @@ func TestTextsShareBlocks(t *testing.T) {
 				x.want = append(x.want, make([]byte, max(0, at+len(b)-len(x.want)))...)
 				copy(x.want[at:], b)
 			}
-			for i := range texts {
-				if !texts[i].record.Equals(texts[i].want) {
-					t.Fatalf("seed %d: string %d of %d has another content", seed, i, len(texts))
+			for i := range blobs {
+				if !blobs[i].record.Equals(blobs[i].want) {
+					t.Fatalf("seed %d: string %d of %d has another content", seed, i, len(blobs))
 				}
 			}
 		}

@@ -9,11 +9,11 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// Text is a string that is too long for a page. It consists of blocks. A write copies at most
+// Blob is a string that is too long for a page. It consists of blocks. A write copies at most
 // the blocks that it changes, and no single copy is long enough to delay Go's garbage
 // collector. A block without data contains zeros, so SETRANGE and SETBIT far after the end need
 // little memory.
-type Text struct {
+type Blob struct {
 	length int
 	blocks []block
 	sum    uint64 // sum of the hashes of the blocks
@@ -21,28 +21,28 @@ type Text struct {
 	// stale are blocks that have changed since sum was computed. A block may occur twice.
 	stale []int
 	made  uint64 // generation, as in leaf
-	// shared: blocks of this generation or older may also belong to another Text.
+	// shared: blocks of this generation or older may also belong to another Blob.
 	shared    uint64
 	coldBytes int  // length of the cold blocks
 	hasCells  bool // see cells.go
 }
 
-// block is a part of a Text. All blocks have blockBytes, except the last one.
+// block is a part of a Blob. All blocks have blockBytes, except the last one.
 type block struct {
 	data   []byte // nil: the block is cold, or has only zeros
 	made   uint64
-	hash   uint64 // 0: not included in Text.sum; a cold block is
+	hash   uint64 // 0: not included in Blob.sum; a cold block is
 	offset uint64 // of its Address if it is cold, and otherwise 0
 }
 
 func (b *block) isZeros() bool { return b.data == nil && b.offset == 0 }
 
-func (t *Text) blockLength(i int) int { return min(blockBytes, t.length-i*blockBytes) }
+func (t *Blob) blockLength(i int) int { return min(blockBytes, t.length-i*blockBytes) }
 
-func (t *Text) address(i int) Address { return Address{t.blocks[i].offset, t.blockLength(i)} }
+func (t *Blob) address(i int) Address { return Address{t.blocks[i].offset, t.blockLength(i)} }
 
 // blockData returns the bytes of block i. Zeros are longer than the last block.
-func (t *Text) blockData(d *disk, i int) []byte {
+func (t *Blob) blockData(d *disk, i int) []byte {
 	b := &t.blocks[i]
 	if b.data != nil {
 		return b.data
@@ -53,22 +53,22 @@ func (t *Text) blockData(d *disk, i int) []byte {
 	return t.checkedBlock(d, i, d.read(t.address(i)))
 }
 
-func (t *Text) checkedBlock(d *disk, i int, data []byte) []byte {
+func (t *Blob) checkedBlock(d *disk, i int, data []byte) []byte {
 	if t.blockHash(data, i) != t.blocks[i].hash {
 		d.damaged(t.address(i))
 	}
 	return data
 }
 
-// grown counts new memory in the account. A Text of one block counts with its record, see leaf.grownBy.
-func (t *Text) grown(g *generations, bytes int) {
+// grown counts new memory in the account. A Blob of one block counts with its record, see leaf.grownBy.
+func (t *Blob) grown(g *generations, bytes int) {
 	if t.length > blockBytes {
 		g.take(int64(bytes))
 	}
 }
 
 // thaw brings block i back into memory if it is cold.
-func (t *Text) thaw(g *generations, i int) {
+func (t *Blob) thaw(g *generations, i int) {
 	if b := &t.blocks[i]; b.offset != 0 {
 		a := t.address(i)
 		b.data, b.made, b.offset = slices.Clone(t.blockData(g.disk, i)), g.current, 0
@@ -80,37 +80,37 @@ func (t *Text) thaw(g *generations, i int) {
 
 const blockBytes = 16 << 10
 
-// newText returns a Text with a copy of b, for a record of a kind.
-func newText(g *generations, kind Kind, b []byte) *Text {
-	t := &Text{made: g.current, hasCells: kind.IsRegistered()}
+// newBlob returns a Blob with a copy of b, for a record of a kind.
+func newBlob(g *generations, kind Kind, b []byte) *Blob {
+	t := &Blob{made: g.current, hasCells: kind.IsRegistered()}
 	t.write(g, 0, b)
 	return t
 }
 
-// borrowedText returns a Text of one block that uses b. Its generation is 0, so a write copies it. It must not be
+// borrowedBlob returns a Blob of one block that uses b. Its generation is 0, so a write copies it. It must not be
 // stored, because b may be a small part of much memory: see canonical.
-func borrowedText(g *generations, kind Kind, b []byte) *Text {
+func borrowedBlob(g *generations, kind Kind, b []byte) *Blob {
 	t := &struct {
-		Text
+		Blob
 		block [1]block
 		stale [1]int
 	}{block: [1]block{{data: b}}}
-	t.Text = Text{length: len(b), blocks: t.block[:], stale: t.stale[:], made: g.current, hasCells: kind.IsRegistered()}
-	return &t.Text
+	t.Blob = Blob{length: len(b), blocks: t.block[:], stale: t.stale[:], made: g.current, hasCells: kind.IsRegistered()}
+	return &t.Blob
 }
 
-func (t *Text) isBorrowed() bool {
+func (t *Blob) isBorrowed() bool {
 	return t != nil && len(t.blocks) > 0 && t.blocks[0].made == 0 && t.blocks[0].data != nil
 }
 
 // Len returns the length in bytes.
-func (t *Text) Len() int { return t.length }
+func (t *Blob) Len() int { return t.length }
 
 // bytes estimates the memory that Redis would need for the string.
-func (t *Text) bytes() int64 { return int64(t.length + t.length/64 + 64) }
+func (t *Blob) bytes() int64 { return int64(t.length + t.length/64 + 64) }
 
 // digest returns a hash of the content. It reads only the blocks that have changed.
-func (t *Text) digest() uint64 {
+func (t *Blob) digest() uint64 {
 	for _, i := range t.stale {
 		b := &t.blocks[i]
 		if b.hash != 0 || b.data == nil {
@@ -129,9 +129,9 @@ func (t *Text) digest() uint64 {
 	return t.sum + uint64(t.length)*digestFactor
 }
 
-func (t *Text) addToSum(hash uint64) { t.sum, t.summed = t.sum+hash, t.summed+1 }
+func (t *Blob) addToSum(hash uint64) { t.sum, t.summed = t.sum+hash, t.summed+1 }
 
-func (t *Text) removeFromSum(hash uint64) {
+func (t *Blob) removeFromSum(hash uint64) {
 	if hash != 0 {
 		t.sum, t.summed = t.sum-hash, t.summed-1
 	}
@@ -139,7 +139,7 @@ func (t *Text) removeFromSum(hash uint64) {
 
 // unallocatedBytes returns the part of bytes that only Redis would need: the empty blocks, and the waste of its
 // allocator. Call digest first.
-func (t *Text) unallocatedBytes() int64 {
+func (t *Blob) unallocatedBytes() int64 {
 	dataBytes := t.summed * blockBytes
 	if last := len(t.blocks) - 1; last >= 0 && !t.blocks[last].isZeros() {
 		dataBytes -= blockBytes - t.blockLength(last)
@@ -153,7 +153,7 @@ const digestFactor = 0x9e3779b97f4a7c15 // odd, with random-looking bits
 // and not in assembly. Otherwise the garbage collector, and so the heartbeats, would wait for all blocks.
 //
 //go:noinline
-func (t *Text) blockHash(data []byte, i int) uint64 {
+func (t *Blob) blockHash(data []byte, i int) uint64 {
 	if t.hasCells {
 		return max(sumOfCells(data, i*blockBytes), 1)
 	}
@@ -165,7 +165,7 @@ func hashAtPosition(data []byte, i int) uint64 {
 }
 
 // chunks implements Record.Chunks.
-func (t *Text) chunks(d *disk, from, to int) iter.Seq[[]byte] {
+func (t *Blob) chunks(d *disk, from, to int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		ahead := readAhead{disk: d}
 		for from < to {
@@ -181,31 +181,31 @@ func (t *Text) chunks(d *disk, from, to int) iter.Seq[[]byte] {
 
 var zeros [blockBytes]byte
 
-// clone returns a Text with the same content. Both share their blocks; a write copies a block
+// clone returns a Blob with the same content. Both share their blocks; a write copies a block
 // first.
-func (t *Text) clone(g *generations) *Text {
+func (t *Blob) clone(g *generations) *Blob {
 	t.digest()
 	t.shared = g.next()
 	return t.copied(g)
 }
 
 // writable returns t, or a copy if a clone of the keyspace uses t.
-func (t *Text) writable(g *generations) *Text {
+func (t *Blob) writable(g *generations) *Blob {
 	if !g.frozen(t.made) {
 		return t
 	}
 	return t.copied(g)
 }
 
-func (t *Text) copied(g *generations) *Text {
+func (t *Blob) copied(g *generations) *Blob {
 	t.grown(g, coldBlockBytes*len(t.blocks))
 	c := *t
 	c.blocks, c.stale, c.made = slices.Clone(t.blocks), nil, g.current
 	return &c
 }
 
-// write writes b at offset at. If necessary the Text grows, with zeros before at.
-func (t *Text) write(g *generations, at int, b []byte) {
+// write writes b at offset at. If necessary the Blob grows, with zeros before at.
+func (t *Blob) write(g *generations, at int, b []byte) {
 	t.grow(g, at+len(b))
 	if t.isPatch(at, len(b)) {
 		t.patch(g, at, b)
@@ -219,8 +219,8 @@ func (t *Text) write(g *generations, at int, b []byte) {
 	}
 }
 
-// grow extends the Text with zeros to at least n bytes.
-func (t *Text) grow(g *generations, n int) {
+// grow extends the Blob with zeros to at least n bytes.
+func (t *Blob) grow(g *generations, n int) {
 	if n <= t.length {
 		return
 	}
@@ -241,23 +241,23 @@ func (t *Text) grow(g *generations, n int) {
 		old := t.blocks
 		t.blocks = fitted(old, need-len(old))[:need]
 		if cap(t.blocks) != cap(old) {
-			clear(old) // a borrowedText contains this array, and would keep its block for ever
+			clear(old) // a borrowedBlob contains this array, and would keep its block for ever
 		}
 	}
 }
 
-// isShared reports whether a clone of the keyspace or another Text uses the data of a block.
-func (t *Text) isShared(g *generations, b *block) bool { return g.frozen(b.made) || b.made <= t.shared }
+// isShared reports whether a clone of the keyspace or another Blob uses the data of a block.
+func (t *Blob) isShared(g *generations, b *block) bool { return g.frozen(b.made) || b.made <= t.shared }
 
 // writableBlock returns the data of block i for writing.
-func (t *Text) writableBlock(g *generations, i int) []byte {
+func (t *Blob) writableBlock(g *generations, i int) []byte {
 	b := t.ownBlock(g, i)
 	t.markStale(i)
 	return b.data
 }
 
 // ownBlock returns block i with data that nobody else uses.
-func (t *Text) ownBlock(g *generations, i int) *block {
+func (t *Blob) ownBlock(g *generations, i int) *block {
 	t.thaw(g, i)
 	b := &t.blocks[i]
 	switch {
@@ -271,7 +271,7 @@ func (t *Text) ownBlock(g *generations, i int) *block {
 	return b
 }
 
-func (t *Text) markStale(i int) {
+func (t *Blob) markStale(i int) {
 	t.removeFromSum(t.blocks[i].hash)
 	t.blocks[i].hash = 0
 	if n := len(t.stale); n == 0 || t.stale[n-1] != i {

@@ -15,14 +15,14 @@ func TestDigestCanBeInterrupted(t *testing.T) {
 	data := make([]byte, blockBytes)
 	data[blockBytes-1] = 1
 	await.Until(t, "a digest within which all goroutines are stopped 20 times", func() bool {
-		var text Text
+		var blob Blob
 		for i := range 512 << 20 / blockBytes {
-			text.blocks, text.stale = append(text.blocks, block{data: data}), append(text.stale, i)
+			blob.blocks, blob.stale = append(blob.blocks, block{data: data}), append(blob.stale, i)
 		}
 		var hasBegun, isDone atomic.Bool
 		go func() {
 			hasBegun.Store(true)
-			text.digest()
+			blob.digest()
 			isDone.Store(true)
 		}()
 		stops := 0
