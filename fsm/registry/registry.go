@@ -7,11 +7,13 @@ import (
 	"redoubt/fsm/datatype"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/types/bloom"
+	"redoubt/fsm/types/cuckoo"
 )
 
 // Types has one line for each type. The caller must not change it.
 var Types = []*datatype.Type{
 	bloom.Type(),
+	cuckoo.Type(),
 }
 
 // Commands has all commands.
