@@ -7,6 +7,7 @@ import (
 	"redoubt/fsm/datatype"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/types/bloom"
+	"redoubt/fsm/types/cms"
 	"redoubt/fsm/types/cuckoo"
 )
 
@@ -14,6 +15,7 @@ import (
 var Types = []*datatype.Type{
 	bloom.Type(),
 	cuckoo.Type(),
+	cms.Type(),
 }
 
 // Commands has all commands.
