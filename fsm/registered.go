@@ -202,9 +202,13 @@ func (v *registeredValue) countAccess(from, to int) {
 
 func (v *registeredValue) Uint(at, bytes int) uint64 {
 	var b [8]byte
-	v.countAccess(at, at+bytes)
 	v.ReadAt(b[:bytes], at)
 	return binary.LittleEndian.Uint64(b[:])
+}
+
+func (v *registeredValue) ReadAt(b []byte, at int) {
+	v.countAccess(at, at+len(b))
+	v.Record.ReadAt(b, at)
 }
 
 func (v *registeredValue) Bytes(from, to int) []byte {
@@ -214,7 +218,7 @@ func (v *registeredValue) Bytes(from, to int) []byte {
 	}
 	v.call.countMemory(to - from)
 	b := make([]byte, to-from)
-	v.ReadAt(b, from)
+	v.Record.ReadAt(b, from)
 	return b
 }
 

@@ -12,7 +12,8 @@ type Call interface {
 	// TryRead is Read, but takes a key of another type for missing.
 	TryRead(key []byte) Value
 	// Edit is Read for a change. The engine stores the value when the command ends, if it has changed. It removes the
-	// key if the value is empty then. A second Edit stores the first one, and makes all earlier values invalid.
+	// key if the value is empty then. A second Edit stores the first one, and makes all earlier values invalid. So does
+	// a change for a value that Read has returned for the same key.
 	Edit(key []byte) Edit
 }
 
@@ -62,7 +63,9 @@ type Value interface {
 	Len() int
 	// Uint reads a little-endian number of one to eight bytes.
 	Uint(at, bytes int) uint64
-	// Bytes returns the bytes from ≤ i < to. It may copy them.
+	// ReadAt fills b with the bytes from at on.
+	ReadAt(b []byte, at int)
+	// Bytes returns the bytes from ≤ i < to. It may copy them, and the copy counts until the command ends.
 	Bytes(from, to int) []byte
 	// Chunks returns them in parts, without a copy.
 	Chunks(from, to int) iter.Seq[[]byte]
@@ -75,7 +78,8 @@ type Value interface {
 	Items(from, to int) iter.Seq2[[]byte, []byte]
 }
 
-// Edit is a Value that changes. Its methods copy their arguments.
+// Edit is a Value that changes. Its methods copy their arguments. Each call is a change for WATCH and the feed, even
+// if the bytes stay the same.
 type Edit interface {
 	Value
 

@@ -105,12 +105,10 @@ func newMerger(c datatype.Call, sources []source, length int) *merger {
 	return &merger{c, sources, make([]byte, length), make([]byte, length), make([]int64, length/counterBytes)}
 }
 
-// read returns a piece of a sketch, which is valid until the next call. Value.Bytes would allocate each time.
+// read returns a piece of a sketch, which is valid until the next call.
 func (m *merger) read(v datatype.Value, at int) []byte {
-	piece := m.input[:0]
-	for chunk := range v.Chunks(at, min(at+pieceBytes, v.Len())) {
-		piece = append(piece, chunk...)
-	}
+	piece := m.input[:min(pieceBytes, v.Len()-at)]
+	v.ReadAt(piece, at)
 	return piece
 }
 

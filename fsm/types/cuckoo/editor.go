@@ -13,6 +13,8 @@ type editor struct {
 	edit   datatype.Edit
 	stored head
 	plan   plan
+	// compactionWork counts the buckets that a compaction has read, and its pieces.
+	compactionWork int
 }
 
 func newEditor(c datatype.Call, key []byte) *editor {
@@ -139,8 +141,11 @@ func (f *editor) remove(e entry) (found bool) {
 	return true
 }
 
+// maxDeletionWork bounds the compaction after a deletion, so that the deletion stays within the limits of a command.
+const maxDeletionWork = 200_000
+
 // compact moves fingerprints to older tables, and drops the empty tables at the end of the chain. Unless it is
-// thorough, it ends with the first table that stays.
+// thorough, it ends with the first table that stays, or after maxDeletionWork. A table that is partly moved is valid.
 func (f *editor) compact(isThorough bool) {
 	const pieceBytes = 4 << 10
 	f.call.Allocate(pieceBytes)
@@ -148,6 +153,10 @@ func (f *editor) compact(isThorough bool) {
 	for table := f.tables - 1; table > 0; table-- {
 		isEmpty := true
 		for at, end := f.tableAt(table), f.tableAt(table+1); at < end; at += pieceBytes {
+			if !isThorough && f.compactionWork > maxDeletionWork {
+				isEmpty = false
+				break
+			}
 			isEmpty = f.drain(table, at, buffer[:min(pieceBytes, end-at)]) && isEmpty
 		}
 		if isEmpty && table == f.tables-1 {
@@ -162,10 +171,8 @@ func (f *editor) compact(isThorough bool) {
 // drain moves the fingerprints in a piece of a table to older tables. It reads and writes the piece only once.
 func (f *editor) drain(table, at int, piece []byte) (isEmpty bool) {
 	f.call.Count(1 + len(piece)/64)
-	copied := 0
-	for chunk := range f.value.Chunks(at, at+len(piece)) {
-		copied += copy(piece[copied:], chunk)
-	}
+	f.compactionWork += 1 + len(piece)/1024
+	f.value.ReadAt(piece, at)
 	firstSlot := at - f.tableAt(table)
 	isEmpty, hasChanged := true, false
 	for i, fingerprint := range piece {
@@ -186,6 +193,7 @@ func (f *editor) drain(table, at int, piece []byte) (isEmpty bool) {
 // addBefore stores an entry in the oldest table that has a free slot for it.
 func (f *editor) addBefore(table int, e entry) (ok bool) {
 	for older := range table {
+		f.compactionWork += 2
 		if at, found := f.findInTable(older, e, free); found {
 			f.setSlot(at, e.fingerprint)
 			return true

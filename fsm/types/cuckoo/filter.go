@@ -2,7 +2,6 @@ package cuckoo
 
 import (
 	"bytes"
-	"encoding/binary"
 
 	"redoubt/fsm/datatype"
 	"redoubt/fsm/murmur"
@@ -30,14 +29,12 @@ func (e entry) otherHash() uint64 { return e.hash ^ uint64(e.fingerprint)*0x5bd1
 type filter struct {
 	head
 	value  datatype.Value
-	buffer [maxBucketSize + 1]byte
+	buffer [maxBucketSize]byte
 }
 
-// bucket returns the slots of a bucket. They are valid until the next call. Value.Bytes would allocate each time.
+// bucket returns the slots of a bucket. They are valid until the next call.
 func (f *filter) bucket(at int) []byte {
-	for i := 0; i < f.bucketSize; i += 8 { // the head follows the slots, so no read passes the end
-		binary.LittleEndian.PutUint64(f.buffer[i:], f.value.Uint(at+i, 8))
-	}
+	f.value.ReadAt(f.buffer[:f.bucketSize], at)
 	return f.buffer[:f.bucketSize]
 }
 

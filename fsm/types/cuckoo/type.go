@@ -73,7 +73,7 @@ func writes() []datatype.Command {
 			KeySpecs: command.OneKey("RW access delete"), Frees: command.Items,
 			Since: since, Complexity: ofOne + ", unless it compacts the filter", Syntax: "key item",
 			Summary:     "Deletes an item from a cuckoo filter once. After many deletions it compacts the filter.",
-			Differences: "It fails if the compaction passes the limits of a command.",
+			Differences: "In a large filter it compacts only a part, so that its time has a bound.",
 		}},
 		{Run: compact, Spec: command.Spec{
 			Name: "cf.compact", Arity: 2, Class: command.Write, Flags: command.FlagWrite,
