@@ -9,6 +9,7 @@ import (
 	"redoubt/fsm/types/bloom"
 	"redoubt/fsm/types/cms"
 	"redoubt/fsm/types/cuckoo"
+	"redoubt/fsm/types/topk"
 )
 
 // Types has one line for each type. The caller must not change it.
@@ -16,6 +17,7 @@ var Types = []*datatype.Type{
 	bloom.Type(),
 	cuckoo.Type(),
 	cms.Type(),
+	topk.Type(),
 }
 
 // Commands has all commands.
