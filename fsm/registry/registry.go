@@ -9,6 +9,7 @@ import (
 	"redoubt/fsm/types/bloom"
 	"redoubt/fsm/types/cms"
 	"redoubt/fsm/types/cuckoo"
+	"redoubt/fsm/types/tdigest"
 	"redoubt/fsm/types/topk"
 )
 
@@ -18,6 +19,7 @@ var Types = []*datatype.Type{
 	cuckoo.Type(),
 	cms.Type(),
 	topk.Type(),
+	tdigest.Type(),
 }
 
 // Commands has all commands.
