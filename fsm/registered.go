@@ -162,6 +162,8 @@ func (v *registeredValue) Clear() {
 	v.hasChanged = true
 }
 
+func (v *registeredValue) RemoveExpiry() { v.ExpireAt = 0 }
+
 // beginChange gives a missing value its form.
 func (v *registeredValue) beginChange(form keyspace.Encoding) {
 	if !v.Exists() {

@@ -94,4 +94,6 @@ type Edit interface {
 
 	// Clear removes all bytes or items. The key keeps its expiry if the command writes a new value.
 	Clear()
+	// RemoveExpiry makes a key persistent that the command changes.
+	RemoveExpiry()
 }

@@ -87,8 +87,8 @@ func add(c datatype.Call) {
 
 // merge reads all sources before it changes the destination, which may be one of them.
 func merge(c datatype.Call) {
-	destination := c.Read(c.Args()[1])
 	keys, compression, overrides := mergeArguments(c)
+	destination := c.Read(c.Args()[1])
 	c.Allocate(16 * len(keys))
 	sources := make([]datatype.Value, 0, 1+len(keys))
 	if destination.Exists() && !overrides {
@@ -114,7 +114,9 @@ func merge(c datatype.Call) {
 		d.countAndCompress(c)
 		d.add(c, source.centroids)
 	}
-	d.write(c.Edit(c.Args()[1]), 0)
+	e := c.Edit(c.Args()[1])
+	d.write(e, 0)
+	e.RemoveExpiry() // as in RedisBloom
 	c.OK()
 }
 

@@ -51,9 +51,8 @@ func writes() []datatype.Command {
 			Name: "tdigest.merge", Arity: -4, Class: command.Write, Flags: flags,
 			KeySpecs: []command.KeySpec{key[0], {Flags: "RO access", Index: 2, Counted: true, Step: 1}},
 			Since:    since, Complexity: "O(C*log(C)) for each key, C being the compression",
-			Syntax:      "destination:key numkeys:integer source:key ... [COMPRESSION compression:integer] [OVERRIDE]",
-			Summary:     "Adds the observations of t-digests to another one. Creates it if necessary.",
-			Differences: "The destination keeps its expiry.",
+			Syntax:  "destination:key numkeys:integer source:key ... [COMPRESSION compression:integer] [OVERRIDE]",
+			Summary: "Adds the observations of t-digests to another one. Creates it if necessary.",
 		}},
 	}
 }
