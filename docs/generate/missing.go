@@ -11,7 +11,7 @@ import (
 var missing = []struct{ commands, why string }{
 	{"debug", "Is for tests of Redis itself, which refuses it by default, too."},
 	{"pfdebug pfselftest", "Are for tests of Redis's own HyperLogLogs."},
-	{"module|load module|loadex module|unload", "There are no modules: nothing is loaded into a node."},
+	{"module|load module|loadex module|unload", "A node loads no code. The commands of RedisBloom are built in."},
 	{"restore-asking", "Moves slots between nodes of a Redis Cluster. Here each node has all slots."},
 
 	// What is being built.
