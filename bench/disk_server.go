@@ -22,7 +22,7 @@ type server struct {
 	*cluster.Node
 	cluster    *cluster.Cluster // nil: it is not redoubt
 	term       float64          // in which it was started
-	isPrevious bool             // see DiskOptions.Previous
+	isPrevious bool             // it runs the release before, for comparison
 }
 
 // noLimit is the memory of a server without a cgroup.

@@ -140,7 +140,7 @@ func (c *call) setUndo(args ...[]byte) {
 }
 
 // newUndo returns the first arguments for setUndo, with room for as many more as the limit may allow. With a plan, a
-// command that cannot succeed ends here, before it has filled its whole share.
+// command that cannot succeed ends here, before it has filled all the memory that the plan gives it.
 func (c *call) newUndo(more int, first ...[]byte) [][]byte {
 	allowed := c.store.meter.allowedBytes() / (2 * sliceHeaderBytes)
 	if more > allowed && more > entryFreeBytes && c.store.meter.followsPlan {
@@ -435,13 +435,13 @@ type waiters struct {
 	groupKeys  int          // those of them for which a consumer of a group waits
 	bytes      int          // approximate memory
 	extraBytes int          // what bytes leaves out
-	smallBytes int          // see waiter.smallBytes
+	smallBytes int          // the memory of the waiters with few keys
 	replyBytes int          // of the stored replies
 	undoBytes  int          // of their undo commands
 	undoPages  int          // that the undo commands may write again
 	digest     uint64       // the sum of their hashes; part of Store.Hash
 	changed    []changedKey // their waiters were not served yet
-	woken      []uint64     // see Store.Woken
+	woken      []uint64     // clients that were served or removed, by Waiting.Since
 
 	// noted has most elements of a long list of changes. So a script that changes one key for ever does not fill it.
 	noted map[changedKey]bool

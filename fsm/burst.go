@@ -10,12 +10,13 @@ import (
 // Nobody knows the work of a command before it runs. So hundreds of endless scripts can reach the log before the first
 // has ended, and all nodes would execute them for hours, also after their clients have left.
 //
-// So the state adds up the least time that the entries can have taken, and subtracts the time between their stamps.
-// A large rest means that the next entry has waited in the log. Its writes are postponed. Their node sends them again
-// with a later stamp, if their client still waits.
+// So the state adds up the least time that the entries can have taken, and subtracts the time between their stamps. If
+// much time remains, the next entry must have waited in the log, and its writes are postponed. The client's node sends
+// the writes again with a later stamp, if the client still waits.
 //
-// The real time may be hundreds of times the least time. So the stamps of a tenth of a second could admit a minute of
-// work. Therefore the leader marks the entries that it appends while its applier is behind. Their time counts less.
+// The real time may be hundreds of times the least time. So entries that were stamped within a tenth of a second could
+// bring a minute of work. Therefore the leader marks the entries that it appends while its applier is behind. For a
+// marked entry, the state subtracts only a small part of the time between the stamps.
 
 const (
 	// fastestStepsPerUs is about fifty times the usual speed.
@@ -41,7 +42,8 @@ const (
 // burst is a leaky bucket. Entries fill it with their least time, and stamps empty it. An empty one is the zero value.
 type burst struct{ queuedUs, stampMs uint64 }
 
-// behindBit is that mark. It is a bit of the seed, so nodes of any level can read the entry.
+// behindBit marks an entry that the leader has appended while its applier was behind. The mark is a bit of the seed, so
+// nodes of any level can read the entry.
 const behindBit = 1 << 63
 
 // MarkSeed returns the seed for Stamp. isBehind says whether the applier of the leader is behind its log.

@@ -53,7 +53,7 @@ func TestWritesThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
 
 func TestABurstCountsOnlyTheWorkThatWasDone(t *testing.T) {
 	const limitSteps = 4_000_000
-	merge := commandIn(0, append([]string{"PFMERGE", "h"}, slices.Repeat([]string{"x"}, 830)...)...) // about a share
+	merge := commandIn(0, append([]string{"PFMERGE", "h"}, slices.Repeat([]string{"x"}, 830)...)...) // about a quota
 	keys := commandIn(0, "KEYS", "*"+strings.Repeat("a", 2000)+"b")
 	merges, tooLong := slices.Repeat([]Command{merge}, 10), commandIn(0, "SETRANGE", "k", "500000000", "x")
 	gets := slices.Repeat([]Command{commandIn(0, "GET", "long")}, 30)

@@ -94,7 +94,7 @@ func copyKey(c *call) {
 	c.store.meter.Count(2*r.CopyBytes()/copiedBytes, size)
 	const pathBytes = 16 << 10 // the next change of either key copies the pages on one path of the tree
 	c.count(2 * min(size, pathBytes) / copiedBytes)
-	if destination != source { // a node that reports changes serializes the value
+	if destination != source { // a node that emits events serializes the value
 		c.count(size / hashedBytes)
 	}
 	r = c.store.space.Copy(&r)
@@ -459,8 +459,8 @@ func flushAll(c *call) {
 	c.ok()
 }
 
-// flush removes all keys of a database. It reports this even if the database is empty: clients
-// may have cached older values and must discard them.
+// flush removes all keys of a database. It emits an event even if the database is empty:
+// clients may have cached older values and must discard them.
 func (c *call) flush(db int) {
 	c.propagate("FLUSHDB")
 	c.changed(db, "flushdb", nil)

@@ -630,7 +630,7 @@ func functionLoad(c *call) {
 	c.bulkString(l.Name)
 }
 
-// functionsChanged reports what was done to the libraries.
+// functionsChanged emits an event for what was done to the libraries.
 func (c *call) functionsChanged() {
 	c.store.compiler.forgetRemovedLibraries(c.store)
 	c.store.forgetPrepared()

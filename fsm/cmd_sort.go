@@ -240,7 +240,7 @@ func withoutPage(text []byte) []byte {
 type topK[T any] struct {
 	k       int
 	compare func(a, b T) int
-	poll    func() // see call.poll
+	poll    func() // lets others end the command
 	items   []T
 	isCut   bool // the first k items are sorted, and later ones were dropped
 

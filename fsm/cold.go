@@ -208,8 +208,8 @@ func (s *state) warmBytes() int64 {
 
 // diskCounts say how much garbage a command leaves in the value files.
 type diskCounts struct {
-	rewrittenBytes int64 // see meter.rewrite
-	// The others are about values that are not cold as a whole. They stay 0 at level 4.
+	rewrittenBytes int64 // output that replaces cold values
+	// The next three fields are about values that are not cold as a whole. They stay 0 at level 4.
 	touchedBytes int64 // the size of those that it has changed
 	addedBytes   int64 // their new content
 	droppedBytes int64 // the part of that by which the data have not grown
@@ -217,26 +217,26 @@ type diskCounts struct {
 	hotUndoBytes int64 // what the undo of the changes of hot values would write, if these did not stay in memory
 
 	writtenBytes int64 // the new content of all values, also if it was replaced since
-	journalBytes int64 // see countJournal
+	journalBytes int64 // old values that the undo saves
 
 	clonedBytes     int64 // by the current script
 	unpaidSteps     int   // of the previous script, see cloneSteps
 	hotEndBytes     int64 // for partly changed blocks, see countHotChange
-	hotChangedBytes int64 // see countHotChange
-	// hasInnerScripts: it is a transaction with scripts. The undo of each may save what the others have written, and
-	// its part on the disk may stay until the end of the transaction.
+	hotChangedBytes int64 // changed and new parts of large values that were hot
+	// hasInnerScripts: the command is a transaction with scripts. The undo of each script may save what the earlier
+	// commands have written. The part of that undo that is on the disk may stay until the transaction ends.
 	hasInnerScripts bool
 	// savedVersion is the newest version of a key before the current script or transaction; 0: none is running.
 	savedVersion     uint64
 	savedPinnedBytes int64 // the highest PinnedBytes at the beginning of a script or transaction
 	savedKeptBytes   int64 // the same for KeptBytes
 
-	firstPinnedBytes, addedPinnedBytes int64 // see putCountingPinned
+	firstPinnedBytes, addedPinnedBytes int64 // before and since the first change of a large value
 	storedPinnedBytes                  int64 // of the large values that it has stored, see countFlush
 
-	sizeBytes  int64 // see countSize
-	timeSteps  int64 // see countTime
-	coldReads  int64 // see countColdRead
+	sizeBytes  int64 // the rough size of the command, see countSize
+	timeSteps  int64 // the time that the command may need
+	coldReads  int64 // accesses that may wait for the disk
 	needsTrial bool
 }
 
@@ -262,7 +262,8 @@ func (m *meter) dropAdded() {
 // searchedBytes is the part of a string in which one step looks for blocks to spill.
 const searchedBytes = 64 * keyspace.MaxWholeBytes
 
-// touchedKey stands for a value in meter.touchedBytes. If the key gets another value, that one must count too.
+// touchedKey identifies a key whose value is counted in meter.touchedBytes. If the key gets another value, the new
+// value must count too.
 type touchedKey struct {
 	db   int
 	name [sha1.Size]byte // a name may have megabytes, and clients can find names with the same place
@@ -306,9 +307,9 @@ func (s *executor) noteSaved() {
 // still take time.
 const rewrittenPerStep = 32
 
-// countedBytes returns the size of a small value that the current script or transaction has written, and otherwise 0.
-// To write it again takes no more room, because a sweep frees the earlier version. But the journal copies the values
-// that are in their page.
+// countedBytes returns the size of r if r is a small value that the current script or transaction has written.
+// Otherwise it returns 0. A second write of such a value takes no more room, because a sweep frees the earlier version.
+// A value that is short enough to be inside its page gives 0 too, because the journal copies such values.
 func (m *meter) countedBytes(r *keyspace.Record) int64 {
 	if r.Version <= m.savedVersion || m.savedVersion == 0 || !m.followsPlan {
 		return 0
@@ -324,9 +325,9 @@ func (m *meter) newBytes(valueBytes int64) int64 {
 	return min(m.commandBytes-m.storedBytes, valueBytes)
 }
 
-// countWritten is called when a key is stored. Many values of medium size, or one that is made again and again, go to
-// the disk like a single large one.
-// wasHot is true if the data were hot before this store. The value may then be in memory as a whole.
+// countWritten counts what the store of a key may write to the disk. A large value is not the only cause: many values
+// of medium size go to the disk too, and so does one value that is made again and again. wasHot is true if the data
+// were hot before this store. The value may then be in memory as a whole.
 func (e *edit) countWritten(valueBytes int64, wasHot bool) {
 	s := e.call.store
 	m := s.meter
@@ -410,8 +411,9 @@ func (s *executor) countUnstored() {
 	}
 }
 
-// The undo keeps a changed large value even after its deletion, and restores it before it removes new keys. So from
-// the first such change on, deletions make no room for what must stay in memory.
+// The undo keeps a changed large value in memory, even if the command deletes the value later. A rollback restores that
+// value before it removes the new keys, so both are in memory at once. Therefore, after the first change of a large
+// value, a deletion makes no room for new pinned bytes.
 
 // putCountingPinned puts the record. After the first change of a large value, it counts the new pinned bytes.
 func (e *edit) putCountingPinned(valueBytes int64) {
@@ -498,8 +500,9 @@ func (m *meter) CountRewrite(r keyspace.Rewrite) {
 	}
 }
 
-// keepHot gets the memory for values whose changes count no garbage. Other values may have all the memory of this node.
-// Then the command is undone, they give way, and it runs again.
+// keepHot keeps the changed values in memory if their changes count no garbage on the disk. It asks the node for that
+// memory. If other values fill the memory of this node, the command is undone, the other values are spilled, and the
+// command runs again.
 func (m *meter) keepHot(valueBytes int64) {
 	if m.keyBytes == 0 || !m.state.space.SpillsParts() {
 		return
@@ -535,15 +538,17 @@ func (m *meter) unspillableBytes() int64 {
 	return hotBytes + max(0, m.savedKeptBytes-m.state.KeptBytes())
 }
 
-// keepHotForUndo is for more changes than the disk has room for. They were allowed because their values were in memory.
+// keepHotForUndo keeps the changed values in memory during an undo, if the disk has no room for all that the undo would
+// write. The command was allowed to make so many changes only because the values were in memory.
 func (m *meter) keepHotForUndo() {
 	if m.keyBytes > 0 && m.hotUndoBytes > 2*m.maxRewrittenBytes {
 		m.state.space.KeepPartsForUndo(m.hotBytes())
 	}
 }
 
-// rewrite counts output that replaces cold values. Only a snapshot frees those of earlier entries, and none can be
-// taken within an entry. Within a single command, a sweep frees only leaves of collections.
+// rewrite counts bytes that replace cold values, and ends a command that leaves too much garbage on the disk. The
+// garbage needs a limit because it stays for a while. Only a snapshot frees the values of earlier entries, and no
+// snapshot can be taken within an entry. Within a single command, a sweep frees only leaves of collections.
 func (m *meter) rewrite(bytes int64) {
 	m.rewrittenBytes += bytes
 	switch {
@@ -624,8 +629,9 @@ func (m *meter) cloneSteps() int {
 	return int(min(m.clonedBytes, m.keyBytes, m.oldAndNewBytes()) / bytesPerStep)
 }
 
-// CountSearch implements keyspace.Meter. If a value is larger than the heap, most of its searches read the disk. The
-// count is for a quick one, because the search may also hit a hot leaf. Reads delay no other client.
+// CountSearch implements keyspace.Meter. If a value is larger than the heap, most searches in the value read the disk.
+// CountSearch charges only the price of a quick disk read, because the search may also hit a hot leaf. A command that
+// is not logged pays nothing, because it delays no other client.
 func (m *meter) CountSearch(valueBytes int64) {
 	const readSteps = 300
 	if m.followsPlan && !m.isLocal && valueBytes > 2*m.keyBytes {

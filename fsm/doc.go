@@ -86,13 +86,13 @@
 //     version to both databases. WATCH compares versions (executor.watchVersion).
 //  6. The order of keys is that of keyspace.Place. It depends on a secret, which is the seed of
 //     the first entry. So clients cannot choose the order.
-//  7. Every change of a key is reported to the listener, if there is one (events.go). The state
+//  7. Every change of a key emits an event for the listener, if there is one (events.go). The state
 //     does not depend on the listener. So all nodes count the events for their limit, also those
 //     without a listener (limits.go).
 //  8. Hash covers the state and not the replies. But a script can store a reply. So the replies
 //     and error texts of commands belong to the command level.
 //  9. If a command passes its limits or panics, its changes are undone (executor.go). So its
-//     changes are reported only after it has ended.
+//     events are delivered only after it has ended.
 //  10. A command that finds a wrong argument or value calls refuse, which replies the error and ends
 //     the command (call.go). It must do so before it replies or changes anything.
 //

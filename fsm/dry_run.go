@@ -29,7 +29,7 @@ const (
 // dryRuns is what a Store needs for its dry runs.
 type dryRuns struct {
 	entry       []byte                    // that is being applied, or nil
-	nextEntries iter.Seq2[uint64, []byte] // see OnDryRun
+	nextEntries iter.Seq2[uint64, []byte] // the entries after the current one, with their indexes
 
 	count     uint64
 	reads     keyspace.ColdReads // before the newest one

@@ -23,7 +23,7 @@ type edit struct {
 	existed           bool
 	isLargeCollection bool  // the command may change it in place, see beginPinnedCount
 	isMoved           bool  // the value comes from another key
-	countedBytes      int64 // see meter.countedBytes
+	countedBytes      int64 // of the old value, if this script or transaction has written it
 	itemsBytes        int64 // of a collection before the change
 
 	// For wake.
@@ -127,8 +127,7 @@ func (e *edit) setRecord(r *keyspace.Record) {
 	}
 }
 
-// moveTo removes the key and stores its value under the key of another edit. It reports both
-// events after the change.
+// moveTo removes the key and stores its value under the key of another edit. It emits both events after the change.
 func (e *edit) moveTo(to edit, fromEvent, toEvent string) {
 	r := e.Record
 	r.Short = slices.Clone(r.Short) // its memory in the keyspace may be reused
@@ -146,12 +145,11 @@ func (e *edit) moveTo(to edit, fromEvent, toEvent string) {
 	to.emit(toEvent)
 }
 
-// done stores the changed record with a new version, and reports the event (events.go). It
-// removes an empty collection.
+// done stores the changed record with a new version, and emits the event (events.go). It removes an empty collection.
 func (e *edit) done(event string) { e.doneIf(true, event) }
 
-// doneIf is done if changed is true. Otherwise it reports nothing, and the key keeps its
-// version: for WATCH the key has not changed, even if its encoding has.
+// doneIf is done if changed is true. Otherwise it emits no event, and the key keeps its version: for WATCH the key has
+// not changed, even if its encoding has.
 func (e *edit) doneIf(changed bool, event string) {
 	isLeft := e.put(changed)
 	if changed {
@@ -236,7 +234,7 @@ func (e *edit) take() {
 	}
 }
 
-// remove removes the key, if it existed, and reports the event del.
+// remove removes the key, if it existed, and emits the event del.
 func (e *edit) remove() {
 	if e.existed {
 		e.take()

@@ -228,8 +228,8 @@ type entryReader struct {
 	timeMs     int64
 	seed       uint64
 	origin     Origin
-	isDiskFull bool  // see ForFullDisk
-	needsTrial bool  // see Command.NeedsTrial
+	isDiskFull bool  // the entry says that the disks are full
+	needsTrial bool  // the command was postponed for a trial
 	cause      error // why it has failed; nil: the entry is too short
 	databases  int
 	args       [][]byte // of the commands since the last forget

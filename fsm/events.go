@@ -24,7 +24,7 @@ type Listener interface {
 	// Changed is called for every change of a key.
 	Changed(c *Change)
 	// HearsChanges is called before each entry. If it returns false, Changed may be omitted for
-	// this entry. Changes are cheaper if they need not be reported.
+	// this entry. Changes are cheaper if they need no events.
 	HearsChanges() bool
 	// UsersChanged is called with the new users after each change. Listen calls it, too.
 	UsersChanged(*acl.Users)
@@ -50,7 +50,7 @@ const FunctionEvent = "function"
 type Change struct {
 	Index  uint64 // of the log entry
 	Number int    // within the entry, from 0
-	TimeMs int64  // see Store.Date
+	TimeMs int64  // the date, which may differ from log time
 	DB     int
 	Event  string // the name in keyspace notifications, such as set, lpush or expired; see classOfEvent
 	Key    []byte // nil: all keys, for flushdb or swapdb, or none, for function
@@ -124,7 +124,7 @@ func (s *Store) deliverEvents(replies []byte) []byte {
 	return replies
 }
 
-// endEvents tells the listener that all changes of the entry were reported.
+// endEvents tells the listener that it has got all events of the entry.
 func (s *Store) endEvents() {
 	if o := s.observer; o.change.Number >= 0 {
 		o.change = Change{} // it refers to the memory of the events
@@ -230,7 +230,7 @@ func (p *commandBuilder) add(arg any) {
 // emit records an event for a change that was made.
 func (e *edit) emit(event string) { e.call.changed(e.db, event, e.Key) }
 
-// changed reports an event. For key see Change.Key.
+// changed emits an event. For key see Change.Key.
 func (c *call) changed(db int, event string, key []byte) {
 	c.countChange(key)
 	c.store.observer.changed(db, event, key, !c.isServed())
@@ -245,12 +245,12 @@ type observer struct {
 	counters
 	earlierCounters counters // before the current write
 	accessLog
-	onFailure func(Failure) // see Store.OnFailure
+	onFailure func(Failure) // gets the panics of commands
 	// readScripts are the scripts of EVAL_RO, which cannot store them in the state.
 	readScripts *keyspace.Space
 
 	listener     Listener // nil: none
-	hearsChanges bool     // see Listener.HearsChanges
+	hearsChanges bool     // the listener wants the changes of this entry
 	events       eventBuffer
 	marks        []eventsMark // one for each open savepoint
 	propagated   [][]byte     // Change.Command of the next change, see call.propagate
@@ -297,7 +297,7 @@ func (o *observer) wantsChanges() bool {
 	return isHeard && !o.events.areLost
 }
 
-// loseEvents makes the listener get Missed in place of the reports that wait.
+// loseEvents makes the listener get Missed in place of the events that wait.
 func (o *observer) loseEvents() { o.events.areLost = o.events.areLost || o.wantsChanges() }
 
 // propagate implements call.propagate.
@@ -392,7 +392,7 @@ type eventBuffer struct {
 type eventKind uint8
 
 const (
-	ownChange eventKind = iota // see Change.Own
+	ownChange eventKind = iota // a command of the entry made the change
 	otherChange
 	keyspaceNotification
 	keyeventNotification

@@ -24,8 +24,9 @@ type executor struct {
 	maxBulkBytes  int // DefaultMaxBulkBytes, except in tests
 	maxReplyBytes int // MaxReplyBytes, except in tests
 
-	workSteps int64 // see Store.WorkSteps
-	// removed differs between nodes. Only its growth within a removalQuota is the same on all.
+	workSteps int64 // about how many steps all entries have taken here
+	// removed counts what expiry and eviction have removed. The total differs between nodes. Only its growth within a
+	// removalQuota is the same on all nodes.
 	removed removals
 	// longestServedBytes is the length of the longest recent reply to a waiter. It restarts at 0 when no reply is
 	// stored. It may differ between nodes, so only Store.ExpectedReplyBytes may use it.
@@ -38,7 +39,7 @@ type executor struct {
 	stringCall  stringCall
 	host        scriptHost
 	scriptUsage scriptUsage
-	touched     map[touchedKey]int64 // see countWritten
+	touched     map[touchedKey]int64 // the sizes of the large values that the command has changed
 	edited      recentPlaces
 	meter       currentMeter
 	meters      meters
@@ -46,12 +47,12 @@ type executor struct {
 	within      int                     // nesting depth: the number of commands that contain the current one
 	savepoints  int                     // the number of open ones
 	journals    [][3]keyspace.Savepoint // of the spaces, for each open savepoint
-	wait        *Wait                   // see Result
+	wait        *Wait                   // set if the last command waits
 	importStep  importStep
-	refusal     string // see Result
+	refusal     string // the error for a refused piece of a long entry
 	// isExpiryBehind: more keys and fields have expired than the entry has removed.
 	isExpiryBehind bool
-	needsNoUndo    bool // see dropLargeJournal
+	needsNoUndo    bool // the command has NeedsTrial, so a large journal may be dropped
 	isTrial        bool // the current entry is not in the log yet, see Store.Try
 
 	// The executor writes to these, and gets nothing back.
@@ -61,7 +62,7 @@ type executor struct {
 	room *room // decides only how often a command runs
 
 	poll, pollScript func() // see Store.OnPoll; they may be nil
-	beforeLogged     func() // see Store.dryRunIfDue
+	beforeLogged     func() // starts a dry run before a logged command, if one is due
 
 	compiler compiler
 	// readScripts is observer.readScripts during a read of this node, and nil during a logged command.
@@ -70,7 +71,7 @@ type executor struct {
 	killScript func() bool
 	// readAccesses is for the commands that are not logged, see call.accesses.
 	readAccesses  func() *access.Table
-	isInterrupted bool // see Store.WasInterrupted
+	isInterrupted bool // an Interruption has ended a logged command
 }
 
 // begin advances log time to that of an entry, and removes expired keys. It returns the entry whose
@@ -115,8 +116,9 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	return entry
 }
 
-// removeDue removes what has expired before the commands of an entry. A trial that is refused must change nothing. So
-// it leaves that to the entry before it, which has the same time.
+// removeDue removes what has expired, before the commands of an entry run. For a trial entry it removes nothing,
+// because a refused trial must leave the state unchanged. The entry before the trial has the same time, and does the
+// removal.
 func (s *executor) removeDue(entry []byte) {
 	if IsTrialEntry(entry) {
 		s.isExpiryBehind = s.space.SoonestMs() < s.now
@@ -144,8 +146,8 @@ func (s *executor) end() {
 	s.serveFreed()
 }
 
-// serveFreed serves clients that wait for a key that expired or was evicted, such as a lock, and those
-// that are due.
+// serveFreed serves the clients that wait for a key that has expired or was evicted, such as a lock. It also serves the
+// waiting clients that are due.
 func (s *executor) serveFreed() {
 	if len(s.waiters.changed) > 0 {
 		s.serveWaiters(&seeds{^mix(s.entry.seed)})
@@ -203,7 +205,8 @@ func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
 	return out
 }
 
-// endUndone appends the error of a command that was undone. One that needs a trial is postponed, and has no reply.
+// endUndone appends the error of a command that was undone. If the command needs a trial, endUndone postpones the
+// command and appends no reply.
 func (s *executor) endUndone(c *Command, errText string, dst []byte) []byte {
 	s.meters.writes.dropAdded()
 	switch {
@@ -219,8 +222,8 @@ func (s *executor) endUndone(c *Command, errText string, dst []byte) []byte {
 	return resp.AppendError(dst, errText)
 }
 
-// serveAfterWrite serves the waiters while the reply and the events of the write are still in memory. So they share
-// the plan with these.
+// serveAfterWrite serves the waiting clients after a write. The reply and the events of the write are still in memory.
+// So their bytes reduce the memory that the plan gives to the waiters.
 func (s *executor) serveAfterWrite(hasPropagated bool, seeds *seeds) {
 	if hasPropagated {
 		s.meters.waiters.outerBytes = s.meters.writes.resultBytes() + s.meters.writes.outerBytes
@@ -251,9 +254,11 @@ func (s *executor) attemptWrite(c *Command, isRepeated bool, seeds *seeds, dst [
 // ceiling is the size that a command must not leave the data above. The zero value is none.
 type ceiling struct{ bytes, pinnedBytes int64 }
 
-// ceilingOf returns one on a short disk, and far above the limits. As in Redis, a full node takes commands such as
-// EXPIRE and XREADGROUP, although they make keys larger. Other writes may have reached maxBytes, so these get a little
-// more.
+// ceilingOf returns the ceiling for a command. A command has a ceiling only if the disk is short, or if the data are
+// far above the limits.
+//
+// As in Redis, a full node accepts commands such as EXPIRE and XREADGROUP, although they make keys larger. Other writes
+// may have filled the data up to maxBytes already. So the ceiling is a little above maxBytes.
 func (s *executor) ceilingOf(c *Command, isFarAboveLimit bool) ceiling {
 	if !isFarAboveLimit || !s.followsPlan() || !s.MemoryIsFull() || c.frees() >= command.Items {
 		return s.ceilingOfDisk(c)
@@ -281,19 +286,21 @@ func (s *executor) ceilingOfDisk(c *Command) ceiling {
 	return ceiling{max(capacityBytes+max(roomBytes/2, capacityBytes/8), dataBytes), math.MaxInt64}
 }
 
-// maxDataOnDiskBytes returns the size above which a command must not leave the data, see MaxOnDiskBytes. The leader
-// sees only the length of an entry, and hundreds of short ones can be in the log before the first has run. So each
-// entry may add a little more than its own length, and all together may add what the leader has allowed.
+// maxDataOnDiskBytes returns the largest size that the data may have after a command, see MaxOnDiskBytes. The leader
+// sees only the length of an entry, and not how much data the entry adds. Hundreds of short entries can be in the log
+// before the first one has run. So an entry may always add about three times its own length. Beyond that, the data may
+// grow only up to the size that the leader has allowed.
 func (s *executor) maxDataOnDiskBytes(c *Command) int64 {
 	const entryCopies = 3
-	if c.frees() >= command.Items || s.meter.onlyCounts || !s.meter.isOn { // see withoutLimits
+	if c.frees() >= command.Items || s.meter.onlyCounts || !s.meter.isOn { // no client could get the error
 		return math.MaxInt64
 	}
 	ofEntry := s.quota.dataBytes + entryCopies*s.quota.entryBytes + pageBytes
 	return max(int64(s.settings[maxOnDisk]), ofEntry, s.space.Bytes())
 }
 
-// growthBytes returns how much the current command may add to the data. It is for commands that can do less.
+// growthBytes returns how much the current command may add to the data. A command that can do a part of its work uses
+// this number to stay within the limits.
 func (c *call) growthBytes() int64 {
 	s := c.store
 	bytes := c.maxDataBytes - s.space.Bytes()
@@ -315,8 +322,9 @@ func (s *executor) endInnerWrite() {
 	s.lowerCeiling()
 }
 
-// checkHeldData ends a command whose old and new data together do not fit on a short disk. The undo keeps the old data,
-// and checkCeiling runs only at the end. Both may pass the ceiling by twice command-max-rewrite.
+// checkHeldData ends a command whose old and new data together do not fit on a short disk. checkCeiling is not enough,
+// because it runs only at the end and does not count the old data that the undo keeps. The sum of old and new data may
+// pass the ceiling by twice command-max-rewrite.
 func (s *executor) checkHeldData() {
 	m, roomBytes := s.meter, 2*int64(s.settings[maxRewrite])
 	if s.quota.ceiling.bytes == 0 || roomBytes == 0 || !m.mayBeCold() {
@@ -328,9 +336,11 @@ func (s *executor) checkHeldData() {
 	}
 }
 
-// lowerCeiling keeps a write above the limit from using the pinned bytes that an earlier one has freed. A deletion of
-// items can raise the pinned bytes of its key, and has no ceiling. So a client that replaces such keys again and again
-// could raise the sum without end.
+// lowerCeiling runs between the writes of a script or transaction. While the pinned bytes are above their limit, a
+// write must not reuse the pinned bytes that an earlier write has freed.
+//
+// The reason: a deletion of items can raise the pinned bytes of its key, and a deletion has no ceiling. A client could
+// delete items, replace the key by a new one, and repeat both steps. The pinned bytes would grow without end.
 func (s *executor) lowerCeiling() {
 	c := &s.quota.ceiling
 	if c.bytes == 0 || c.pinnedBytes == math.MaxInt64 {
@@ -346,8 +356,10 @@ func (s *executor) isFarAboveLimit(dataBytes int64) bool {
 	return dataBytes > m.maxBytes || mayBePinned && s.PinnedBytes() > m.maxPinnedBytes
 }
 
-// deniesMemoryTo is asked when the data is far above the limit. The node of a client has seen a state that was
-// not full yet. That may be long ago for a later part of a pipeline, and each entry may add entryFreeBytes.
+// deniesMemoryTo reports whether a logged command gets -OOM. applyWrite calls it when the data are far above the limit.
+//
+// The client's node has checked the command already, but against an older state that was not full. For a late part of a
+// pipeline, that check may be long ago. Without a second check, each entry could add entryFreeBytes to the data.
 func (s *executor) deniesMemoryTo(c *Command) bool {
 	return c.needsMemory() && s.MemoryIsFull()
 }
@@ -369,10 +381,10 @@ func NeedsMemory(spec *command.Spec, args [][]byte) bool {
 	return spec.Flags&command.FlagDenyOOM != 0
 }
 
-// Each command of an entry has the limits that it would have alone. The entry as a whole
-// has a small quota of the cluster's time and memory. When its commands have used the quota, the others
-// are postponed: no node executes them, and the client's node sends them again (Result.Postponed). So
-// commands of other clients come between long commands, and a pipeline meets almost no limit of its own.
+// Each command of an entry has the limits that it would have alone. The entry as a whole has a small quota of the
+// cluster's time and memory. When the first commands have used up the quota, the remaining commands are postponed: no
+// node executes them, and the client's node sends them again (Result.Postponed). So other clients get a turn between
+// the long commands of a pipeline, and a pipeline as a whole has almost no limit.
 
 const (
 	quotaSteps = 250_000 // about 25 ms
@@ -384,7 +396,7 @@ type quota struct {
 	usage
 	commands     int
 	scriptSteps  int64 // the golden files of the levels record them
-	burstSteps   int64 // see countBurst
+	burstSteps   int64 // what the entry adds to the leaky bucket of burst.go
 	arguments    int   // of the writes, also within scripts
 	entryBytes   int64
 	repliedBytes int64 // the real length of the replies, see renewLimits
@@ -394,15 +406,15 @@ type quota struct {
 	// rewrittenBytes of cold values, also by commands that were undone. It stays 0 at level 4.
 	rewrittenBytes int64
 	hot            hotChanges
-	// hasFailed: a command has met a bug. Other nodes may not meet it, so this one cannot know which of the
-	// later writes they execute. It executes none, and calls them uncertain.
+	// hasFailed: a command has met a bug. Other nodes may not meet the bug, so this node cannot know which of the later
+	// writes they execute. This node executes no later write of the entry, and replies that the result is uncertain.
 	hasFailed bool
 	// isAfterBurst: the entry has waited behind much work, see burst.go.
 	// hasEnded: one of its commands was postponed for that reason or for a trial, so all later ones are too.
 	isAfterBurst, hasEnded bool
 
-	// hasReturned: the last command was a Gone. What it has returned is served after all Gones that follow, or each of
-	// these clients would get it and return it again.
+	// hasReturned: the last command was a Gone, which may have put popped items back. Waiters get these items only
+	// after the last Gone in a row. Otherwise each client that is about to leave would get the items and return them.
 	hasReturned bool
 
 	isFarAboveLimit bool    // before the current command
@@ -426,7 +438,8 @@ func (s *quota) add(before, after usage, scriptSteps int64) {
 	s.bytes += after.bytes - before.bytes
 }
 
-// postpones reports whether a command must wait for another entry. Nobody would send a Gone again.
+// postpones reports whether a command must wait for another entry. A Gone is never postponed: its client has left, so
+// nobody would send the Gone again.
 func (s *executor) postpones(c *Command) bool {
 	if s.quota.isAfterBurst && s.waitsForBurst(c) {
 		s.quota.hasEnded = true
@@ -565,10 +578,9 @@ func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base
 	return k.out
 }
 
-// nested executes another command as a part of c, and appends its reply to dst. After that, c
-// continues. The inner command behaves like a separate command after c: it has its own
-// database, protocol, seed and version, and its changes are reported as its own. But it does
-// not wait, and clients that wait for its changes are served only after c.
+// nested executes another command as a part of c, and appends its reply to dst. After that, c continues. The inner
+// command behaves like a separate command after c: it has its own database, protocol, seed and version, and it emits
+// its own events. But it does not wait, and clients that wait for its changes are served only after c.
 //
 // Only a Write may execute a Write. The caller must check with executor.denied whether the user
 // may run the command.

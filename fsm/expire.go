@@ -186,8 +186,8 @@ func (s *executor) dropKey(db int, place keyspace.Place, key []byte, event strin
 	s.removeKey(db, place, key)
 }
 
-// emitRemoval reports expiry or eviction, with its propagated command. If a command has found what has expired, the event
-// counts for that command.
+// emitRemoval emits the event of an expiry or eviction, with its propagated command. If a command has found the expired
+// key or field, the event counts for that command.
 func (s *executor) emitRemoval(propagated [][]byte, db int, event string, key []byte) {
 	if s.level >= levelMemoryPlan {
 		s.meter.countEvent(wordBytes(propagated...) + s.changeBytes(key))

@@ -5,7 +5,7 @@ import "redoubt/resp"
 // Fullness says how near the data are to the limit that binds. Everything that shows this to users takes it from here.
 // It is the same on all nodes.
 type Fullness struct {
-	UsedBytes int64 // see Store.MemoryBytes
+	UsedBytes int64 // the estimated memory of the data
 	// LimitBytes is maxmemory, or the size at which data of the present shape reach the limit for pinned data if that
 	// is lower. 0: there is no limit.
 	LimitBytes int64

@@ -30,9 +30,9 @@ const FirstLevel = 1
 // LowestLevel remains only if it matters for the entries of nodes, or for a snapshot without data.
 const (
 	levelDateGoesBack        = 2 // the state has aheadMs and the numbers that came with it
-	levelLimitStaysAboveData = 2 // see keepAboveData
+	levelLimitStaysAboveData = 2 // a limit entry cannot lower a limit below what is used
 	levelLongEntries         = 3 // a snapshot has a part for them
-	levelHigherDefaults      = 4 // see higherDefaults
+	levelHigherDefaults      = 4 // job queues with a million jobs pass the default limits
 	levelNewerCommandNames   = 4 // the rules of users may name newerCommands
 
 	levelBoundedFieldExpiry = 5 // a write removes only the expired fields that it names
@@ -42,9 +42,9 @@ const (
 	levelShortCursors       = 5 // they have 31 bits
 	levelRefusalNamesLimit  = 5 // OOM says if the limit for pinned data has caused it
 	levelNewerPayloads      = 5 // RESTORE takes payloads of any version
-	levelScriptsOnFullDisk  = 5 // see ForFullDisk
+	levelScriptsOnFullDisk  = 5 // on a full disk, a script must first delete or consume
 	levelFlushIsAChange     = 5 // a script that has flushed a full database may write
-	levelLessIsPinned       = 5 // see keyspace.Space.PinLess
+	levelLessIsPinned       = 5 // long keys of items and short values may leave the memory
 	levelMemoryPlan         = 5 // the limits of commands follow from a MemoryPlan
 
 	// LevelNewSnapshots changes no entry. From it on, all members take value files, and none goes back to 0.2.0.

@@ -108,8 +108,9 @@ func (s *state) keptBytes() int64 {
 	return s.waitersBytes() + s.waiters.servedBytes() + s.code.Bytes() + s.requests.Bytes() + s.stalledEntryBytes()
 }
 
-// borrowedBytes returns what commands have left behind in the share of the keys. They could keep it while there were
-// few keys or larger members, and nothing frees it when that changes. So it counts as pinned.
+// borrowedBytes returns the memory that waiters, scripts, users and the like take from the share of the keys. They were
+// allowed to take that memory while there were few keys, or while the members had more memory. Nothing frees the memory
+// when the keys grow or a smaller member joins. So it counts as pinned.
 func (s *state) borrowedBytes() int64 { return s.borrowedKeptBytes() + s.borrowedUserBytes() }
 
 func (s *state) borrowedUserBytes() int64 {
@@ -151,9 +152,10 @@ func (s *state) bound(maxBytes, divisor int64) int64 {
 	return min(maxBytes, max(capacity/divisor, minBoundBytes))
 }
 
-// storedBound lowers a limit on a short disk. It is for what each snapshot has, and what no deletion of keys frees.
-// That stays when the data grow to maxmemory, so only the room that is left then counts. If no room is left, each
-// limit is a sixteenth of maxmemory, between 1 and 4 MB.
+// storedBound lowers a limit when the disk is short. It applies to things that each snapshot contains and that no
+// deletion of keys frees, such as scripts and users. These things stay while the data grow to maxmemory. So storedBound
+// counts only the room that will be left after that growth. If no room will be left, each limit is a sixteenth of
+// maxmemory, between 1 and 4 MB.
 func (s *state) storedBound(maxBytes int64) int64 {
 	roomBytes := int64(s.settings[maxRewrite]) // about a quarter of the free space
 	if roomBytes == 0 || !s.followsPlan() {
@@ -179,8 +181,9 @@ func (s *state) requestsBound() int64  { return s.bound(s.storedBound(maxOnceByt
 func (s *state) codeBound() int64      { return s.bound(s.storedBound(maxCodeBytes), 4) }
 func (s *state) librariesBound() int64 { return s.bound(maxLibraryBytes, 4) }
 
-// loadBound limits what a new library allocates while it loads; 0: no limit. Its gaps in the heap stay with it. The
-// bound is for keys at their limit, because a later load must not fail.
+// loadBound limits what a new library allocates while it loads; 0: no limit. Garbage counts too, because the gaps that
+// it leaves in the heap stay as long as the library. The bound assumes that the keys are at their limit, because a
+// later load of the same library must not fail.
 func (s *state) loadBound() int64 {
 	const maxBytes = 24 << 20
 	switch {
@@ -192,7 +195,8 @@ func (s *state) loadBound() int64 {
 	return min(maxBytes, s.settings.leastPlan().MaxCommandBytes()/2)
 }
 
-// usersBound is for keys at their limit, because users stay when the keys grow.
+// usersBound limits the memory of the users. It assumes that the keys are at their limit, because users stay when the
+// keys grow.
 func (s *state) usersBound() int64 { return s.storedBound(s.settings.leastPlan().MaxUserBytes()) }
 
 func (s *state) maxSteps() int64 {
@@ -311,8 +315,8 @@ func (s *executor) atomically(m *meter, work func()) (errText string) {
 	return errText
 }
 
-// withoutLimits is atomically for work that has bounds of its own, and no client who could get an
-// error.
+// withoutLimits runs work like atomically, but with the meter off. Use it for work that bounds itself and has no client
+// who could get an error, such as eviction.
 func (s *executor) withoutLimits(work func()) {
 	m := noMeter()
 	s.atomically(&m, work)
@@ -331,10 +335,10 @@ type meter struct {
 	meterCounts
 	isOn           bool
 	isLocal        bool   // it counts a read that only this node executes
-	repliesAreFree bool   // see ReadLimits
+	repliesAreFree bool   // copying values into the replies takes no steps
 	onlyCounts     bool   // the current command runs to its end, see Spec.Trims
-	followsPlan    bool   // see checkMemory
-	poll           func() // see executor.poll
+	followsPlan    bool   // the memory plan limits the command
+	poll           func() // lets others end a long command; it may be nil
 	room           *room
 	state          *state
 
@@ -363,7 +367,7 @@ type meterCounts struct {
 	outerBytes   int64 // of its transaction, of the script that has called it, or of the write that serves it
 	freeBytes    int64 // that commands may still take before maxBytes applies
 
-	compiledBytes int64 // see countCompiled
+	compiledBytes int64 // of compiled code, which stays until the transaction ends
 
 	replyBytes   int64 // that may still be replied
 	repliedBytes int64
@@ -389,8 +393,9 @@ func (c *meterCounts) resultBytes() int64 {
 	return c.compiledBytes + replyBytes + c.events.emittedBytes
 }
 
-// longest is the longest value of replies or events. It does not count for their limit. So a command
-// can pop or move any one value.
+// longest tracks the longest single value in the replies, or in the events. That one value does not count towards the
+// limit for replies or events. So a command can always pop or move one value. For example, LPOP can reply an element of
+// 100 MB although the limit for replies is 64 MB.
 type longest struct{ bytes, maxBytes int64 }
 
 // grow notes a value, and returns by how much the limit rises.
@@ -594,8 +599,8 @@ func (m *meter) Borrow(bytes int) {
 	m.hold(-bytes)
 }
 
-// copied returns a text that is usually short: a number, a name, or what an error quotes. It counts the copies that
-// the command is about to make.
+// copied returns text unchanged, and counts the copies that the command is about to make of it. The text is usually
+// short: a number, a name, or an argument that an error quotes. Only a long text is counted.
 func (c *call) copied(text []byte) []byte {
 	const copies = 6
 	if len(text) > entryFreeBytes {
@@ -697,9 +702,9 @@ func (c *call) countNumberReply(length int) {
 	}
 }
 
-// growReply gives long replies a larger buffer. Its whole capacity counts for maxmemory-clients. If it doubled beyond
-// the limit for replies, the server would close a client whose write was executed.
-// For base, see execute.
+// growReply gives long replies a larger buffer. The whole capacity of the buffer counts for maxmemory-clients. So the
+// buffer must not double beyond the limit for replies: the server would close a client whose write was executed. For
+// base, see execute.
 func (s *executor) growReply(out []byte, need, base int) []byte {
 	if 2*need < longBytes {
 		s.meter.room.take(need)
@@ -779,8 +784,8 @@ func (s *executor) endQueued(dst []byte, repliedBytes int64) []byte {
 	return s.withSpare(dst)
 }
 
-// catchUp counts what the commands have not, such as errors and the heads of arrays. It also notices the steps of
-// denied commands.
+// catchUp counts the bytes of the replies that the commands have not counted themselves, such as errors and the heads
+// of arrays. It then also checks the limit of steps, which denied commands may have passed.
 func (m *meter) catchUp(repliedBytes int64) {
 	missingBytes := int(repliedBytes - m.repliedBytes)
 	if missingBytes > replyHeadBytes && (m.followsPlan || m.isLocal) {
@@ -820,7 +825,7 @@ func (c *call) lendSteps(steps int) (takeBack func()) {
 // their events.
 type eventMeter struct {
 	isOn         bool
-	bytes        int64 // that may still be reported
+	bytes        int64 // that may still be emitted
 	emittedBytes int64
 	long         longest
 }
@@ -844,8 +849,8 @@ func (c *call) countPropagated(bytes int64) {
 	c.store.meter.countEvent(bytes)
 }
 
-// countChange counts an event and its notifications. Without a call of propagate, the first event of a command
-// has its arguments.
+// countChange counts an event and its notifications. If the command has not called propagate, its own arguments are the
+// propagated command. countChange counts them with the first event.
 func (c *call) countChange(key []byte) {
 	if !c.hasPropagated {
 		c.countPropagated(wordBytes(c.args...))

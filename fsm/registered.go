@@ -129,7 +129,7 @@ type registeredValue struct {
 	dataType   *datatype.Type
 	hasChanged bool
 	isRestored bool   // RESTORE builds it, so it has no key yet
-	mayBeCold  bool   // see countAccess
+	mayBeCold  bool   // an access may read the disk
 	lastBlock  int    // of the newest access
 	itemKey    []byte // memory for keyOf
 }

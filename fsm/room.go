@@ -2,8 +2,8 @@ package fsm
 
 import "redoubt/resp"
 
-// The limits say what a command may take on every node. This file gets that memory on this node, whose values use all
-// that is free.
+// The limits say how much memory a command may take, and are the same on every node. The code in this file gets that
+// memory on this node. Values fill all free memory, so some values must leave first.
 //
 // The cache can give way at any time. Pages cannot, because the command may be reading any of them. So a command that
 // finds no room is undone, pages are spilled, and the command runs again. Its last attempt goes on in any case.
@@ -15,8 +15,8 @@ const askStepBytes = 256 << 10
 
 // room asks the node for the memory of commands. A nil room asks for nothing.
 type room struct {
-	makeRoom     func(bytes int, isNeeded bool) (fits bool) // see Config
-	awaitFree    func(bytes int) (fits bool)                // see Config
+	makeRoom     func(bytes int, isNeeded bool) (fits bool) // from Config.MakeRoom; it may be nil
+	awaitFree    func(bytes int) (fits bool)                // Config.AwaitFree; it may be nil
 	takeFunc     func(bytes int)                            // takeForScript, bound once to save an allocation
 	stepBytes    int
 	unaskedBytes int
@@ -28,7 +28,7 @@ type room struct {
 // Requester stands for one goroutine that asks for room. When it asks again, it has allocated what it wanted before.
 // That may be less than it has asked for.
 type Requester struct {
-	IsView bool // it only reads, beside the applier
+	IsView bool // it only reads, in the background
 }
 
 // makeRoomForOne returns MakeRoom for a new Requester, or nil.
@@ -76,14 +76,16 @@ func (r *room) takeForScript(bytes int) {
 	}
 }
 
-// look lets the node collect garbage if it must. It ends no attempt: only an allocation can say how much room it wants.
+// look lets the node collect garbage if the node needs to. look never ends an attempt: the next attempt must know how
+// much room to make, and only an allocation can tell that.
 func (r *room) look() {
 	if r != nil {
 		r.fits(0)
 	}
 }
 
-// ask also finds memory that nobody has counted, because the node measures its heap.
+// ask asks the node for the bytes that were taken since the last call. The node measures its heap to answer. So ask
+// also notices memory that nobody has counted.
 func (r *room) ask() {
 	if r == nil || r.makeRoom == nil {
 		return
@@ -100,7 +102,8 @@ func (r *room) ask() {
 func (r *room) beginAttempt(mayEnd bool) { r.askedBytes, r.pacedBytes, r.mayEnd = 0, 0, mayEnd }
 func (r *room) endAttempt()              { r.mayEnd = false }
 
-// wantedBytes returns the memory to free after noRoom. It doubles, so all attempts cost about twice the last one.
+// wantedBytes returns the memory to free after noRoom: twice what the attempt has asked for. So each attempt gets about
+// twice as far as the one before, and all attempts together cost about twice as much as the last one.
 func (r *room) wantedBytes() int64 { return 2 * max(r.askedBytes, askStepBytes) }
 
 // defragment is called between the commands of a script or transaction. A second attempt would leave the same gaps in
@@ -123,7 +126,7 @@ func (s *executor) retryForRoom(
 		clear(s.touched)
 		s.room.beginAttempt(mayEnd)
 		switch {
-		case c.Gone != nil: // see undoServed
+		case c.Gone != nil: // no limit may refuse the return of popped items
 			out = attempt(false)
 		case m.isUsedUp():
 			errText = resp.ErrPipelineOverLimit
@@ -143,8 +146,10 @@ func (s *executor) retryForRoom(
 	}
 }
 
-// readWithRoom is readOwn for a read between writes. It cannot run later, and a view would keep the values that must
-// give way. So it runs again like a write. It gets an error if the node has waited for its memory in vain.
+// readWithRoom is readOwn for a read between the writes of a batch. If the read finds no room, values are spilled and
+// the read runs again, like a write. The read cannot run later, because the next write changes the state. A view does
+// not help, because the view would keep the values that must leave the memory. The read gets an error if the node has
+// waited for memory in vain.
 func (s *Store) readWithRoom(c *Command, own *localReads, dst []byte) []byte {
 	const maxWaits = 3
 	unused, seeds, counters := s.reads.meterCounts, own.seeds, s.observer.counters

@@ -30,7 +30,7 @@ const (
 	hllMaxSparseBytes = 8
 	scriptMaxSteps    = 9
 	scriptMaxMemory   = 10
-	maxMemory         = 11 // see Settings.MaxMemoryBytes
+	maxMemory         = 11 // the limit for the data
 	maxMemoryOfNodes  = 12
 	maxMemoryPolicy   = 13
 	notifyEvents      = 14 // eventClasses
@@ -41,10 +41,10 @@ const (
 	setMaxValue       = 19
 	lfuLogFactor      = 20
 	lfuDecayTime      = 21 // in minutes
-	maxPinned         = 22 // see Settings.MaxPinnedBytes
-	maxRewrite        = 23 // see MaxRewriteEntry
-	fieldExpiryPaused = 24 // see FieldExpiryPauseEntry
-	maxOnDisk         = 25 // see MaxOnDiskEntry
+	maxPinned         = 22 // the limit for what must stay in memory
+	maxRewrite        = 23 // how much of the cold values one command may write again
+	fieldExpiryPaused = 24 // 1: fields neither expire nor are evicted, because the disks are short
+	maxOnDisk         = 25 // up to which size short entries may make the data larger
 )
 
 // settingCount is the number of settings. A new one comes last, and has a level.
@@ -321,7 +321,7 @@ func parseSetting(setting int, text string) (n int64, why string) {
 			return int64(i), ""
 		}
 		return 0, errOneOf + strings.Join(words, ", ")
-	case number: // see below
+	case number: // parsed after the switch
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	switch {

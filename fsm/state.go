@@ -39,8 +39,8 @@ type state struct {
 	forgotten uint64          // time of the newest request that was forgotten early
 
 	// From levelDateGoesBack on.
-	aheadMs        uint64 // see AheadMs
-	forgottenAhead uint64 // see setRequestsBack
+	aheadMs        uint64 // how far log time is ahead of the date
+	forgottenAhead uint64 // forgotten, as it was before the date was set back
 	imports        importState
 
 	burst burst // from levelMemoryPlan on
@@ -213,7 +213,7 @@ func historyID(clusterID string, secret keyspace.Secret) string {
 type Head struct {
 	Databases int
 	Index     uint64 // of the last entry with a time
-	KeyBytes  int64  // see Settings.MaxPinnedBytes
+	KeyBytes  int64  // the limit for what must stay in memory
 	secret    keyspace.Secret
 }
 

@@ -44,9 +44,9 @@ type Store struct {
 	config         Config
 	reads          meter       // of the commands that only this node executes
 	isReplaying    bool        // nobody reads the replies
-	wantedBytes    int64       // see Result
-	postponed      int         // see Result
-	onKill         func() bool // see OnKill
+	wantedBytes    int64       // the memory that a read has lacked
+	postponed      int         // commands at the end of the batch that have no replies yet
+	onKill         func() bool // for SCRIPT KILL and FUNCTION KILL
 	settledViews   int         // that were not released yet, see Settled
 	deliveredUsers *acl.Users  // the listener knows them
 	scrubbing      int         // position in spaces, see NextScrub
@@ -58,10 +58,10 @@ type Store struct {
 	// Memory that every entry reuses.
 	block          [blockCommands]Command // decoded commands that are executed next
 	prefetcher     keyspace.Prefetcher
-	prefetchReader entryReader                   // see QueueEntryPrefetch
+	prefetchReader entryReader                   // decodes entries before their turn
 	hints          [blockCommands]*keyspace.Hint // for the commands of the block
 
-	lacksKeys bool // see DropKeys
+	lacksKeys bool // DropKeys was called, so reads get -LOADING
 }
 
 // blockCommands is the number of commands that are decoded and executed together.
@@ -195,7 +195,7 @@ func splitAfterWrites(batch []Command) (head, tail []Command) {
 type localReads struct {
 	seeds seeds
 	first int // the position of their first reply
-	base  int // see executor.execute
+	base  int // the position in the replies from which MaxReplyBytes counts
 
 	lacksRoom bool // a wait for memory has failed, so later reads do not wait
 }
@@ -256,8 +256,9 @@ func (s *Store) applyOwnWrite(c, ofBatch *Command, logged *seeds, dst []byte) (o
 	return out, true
 }
 
-// endAfterManyWaits moves the reads between writes to views, see Settled. A wait for the disk takes no steps, but it
-// delays all clients.
+// endAfterManyWaits counts a wait for the disk by a read between the writes of a batch. After too many waits it ends
+// the read, and the remaining reads run on views, see Settled. The limit of steps cannot do this: a wait takes no
+// steps, although it delays all clients.
 func (s *Store) endAfterManyWaits() {
 	const maxDiskWaits = 64
 	s.diskWaits++
@@ -283,9 +284,9 @@ type Settled struct {
 	ownsLongReply bool
 }
 
-// IdleViews has the Settled reads that do not run at the moment, and the writes with long replies. Between Add and
-// Remove, it may call DropView in any goroutine. The applier cannot do that, because it may wait for this very memory
-// in the middle of an entry or a load.
+// IdleViews holds the Settled reads that are not running, and the Settled writes with long replies. Between Add and
+// Remove, IdleViews may call DropView from any goroutine to free memory. The applier cannot drop the views itself: it
+// may be in the middle of an entry or a load, and wait there for the memory that the views hold.
 type IdleViews interface {
 	Add(*Settled)
 	Remove(*Settled)
@@ -449,7 +450,8 @@ func (s *Store) endEntry(entry []byte) {
 	s.forgetEntry(entry)
 }
 
-// forgetEntry drops the references to a long entry. The memory that entries reuse would keep it, perhaps for long.
+// forgetEntry drops the references to a long entry. The buffers that all entries reuse point into the entry. They would
+// keep it in memory until a later entry overwrites them.
 func (s *Store) forgetEntry(entry []byte) {
 	if bigbytes.IsLong(entry) {
 		s.call, s.prefetcher = call{}, keyspace.Prefetcher{}
@@ -714,7 +716,7 @@ func (s *Store) limitReads(limits ReadLimits) {
 	}
 }
 
-// readAttempt has what reads change, as it was before them.
+// readAttempt saves the things that reads can change, so that undoReads can restore them.
 type readAttempt struct {
 	counters counters
 	watched  []watchedLength
@@ -755,8 +757,9 @@ func (s *Store) endAttempt(a *readAttempt) {
 	}
 }
 
-// KeepScriptsOf stores the scripts of all EVAL_RO. What a view stores is lost with the view. It forgets the rest if the
-// checks of rights take long.
+// KeepScriptsOf stores the script of each EVAL_RO of a batch in this Store. A view that runs the batch cannot keep the
+// scripts, because what a view stores is lost with the view. If the checks of rights take too many steps, KeepScriptsOf
+// skips the remaining commands.
 func (s *Store) KeepScriptsOf(batch []Command) { s.keepScriptsOf(batch, quotaSteps) }
 
 func (s *Store) keepScriptsOf(batch []Command, steps int64) (leftSteps int64) {
@@ -820,8 +823,8 @@ type Stats struct {
 	Databases   []DatabaseStats // only those with keys, by number
 	Keys        int             // of all databases, including expired keys that were not removed yet
 	Expires     int             // keys with an expiry
-	MemoryBytes int64           // see Store.MemoryBytes
-	PinnedBytes int64           // see Store.PinnedBytes
+	MemoryBytes int64           // estimated size of the data, hot and cold
+	PinnedBytes int64           // estimate of what must stay in memory
 	Fullness    Fullness
 	Settings    Settings
 	Import      ImportStats

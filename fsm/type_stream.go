@@ -516,8 +516,8 @@ func xtrim(c *call) {
 	c.int(int64(n))
 }
 
-// emitGap reports a trim that has left older entries. A long one comes in parts, because each id of the current
-// report takes several times its length.
+// emitGap emits the events of a trim that has left older entries. A long trim is emitted in parts, because each id of
+// the current event takes several times its length in memory.
 func (e *edit) emitGap(ids []streamID, emit func(event string)) {
 	const wordBytes = 128
 	for part := range slices.Chunk(ids, e.call.store.maxBatchBytes()/wordBytes) {
@@ -665,7 +665,7 @@ func (d *deletion) done() {
 	d.e.done("xdel")
 }
 
-// emitAcknowledged is acknowledge, and also reports the change to the listener.
+// emitAcknowledged is acknowledge, and also emits an event for the listener.
 func (g *streamGroup) emitAcknowledged(e *edit, id streamID) bool {
 	wasPending := g.acknowledge(id)
 	if wasPending {

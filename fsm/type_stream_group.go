@@ -106,7 +106,7 @@ func (s *stream) countOf(prefix []byte) int {
 // eventBytes is the memory of one event. A node with a listener keeps it until the command has ended.
 const eventBytes = 256
 
-// emitPending is setPending, and also reports the change to the listener.
+// emitPending is setPending, and also emits an event for the listener.
 func (g *streamGroup) emitPending(e *edit, p pendingEntry) {
 	e.call.countMemory(eventBytes + len(e.Key))
 	g.setPending(p)
@@ -118,7 +118,7 @@ func (g *streamGroup) emitPending(e *edit, p pendingEntry) {
 	e.emit(e.call.spec.Name)
 }
 
-// emitRead reports the last delivered id of the group to the listener.
+// emitRead emits an event with the last delivered id of the group.
 func (g *streamGroup) emitRead(e *edit) {
 	e.call.propagate("XGROUP", "SETID", e.Key, g.name, g.last, "ENTRIESREAD", g.read)
 	e.emit(e.call.spec.Name)
@@ -375,7 +375,7 @@ func (c *call) seen(g *streamGroup, name []byte, isActive bool) (created bool) {
 	return !existed
 }
 
-// emitSeen is seen, and also reports a new consumer to the listener.
+// emitSeen is seen, and also emits an event for a new consumer.
 func (g *streamGroup) emitSeen(e *edit, name []byte, isActive bool) {
 	if e.call.seen(g, name, isActive) {
 		e.call.propagate("XGROUP", "CREATECONSUMER", e.Key, g.name, name)

@@ -74,7 +74,7 @@ type Node struct {
 	notingRequirePass   sync.Mutex
 	isHandingOver       atomic.Bool
 
-	isRestored   bool         // see wal.Identity
+	isRestored   bool         // the first state came from a backup
 	isFounder    bool         // this start has created the data directory, for a new cluster of several
 	closeReplica func() error // may be called again
 

@@ -72,8 +72,8 @@ type Core struct {
 	lead      *leadership // nil unless role is Leader
 
 	removed    bool // another member has answered that this node was removed
-	lowDisk    bool // see SetLowDisk
-	lacksState bool // see LoseState
+	lowDisk    bool // this node has too little free disk space
+	lacksState bool // the state machine is gone until a snapshot comes
 
 	votes map[NodeID]bool   // replies in the current election, by voter
 	heard map[NodeID]uint64 // incarnations received, of members whose incarnation the log does not record yet
@@ -81,7 +81,7 @@ type Core struct {
 	ticks        uint64
 	elapsedTicks int // since the last message of the leader, the last granted vote or the last lost election
 	timeoutTicks int // length of the current election timeout
-	extraTicks   int // see SetExtraTicks
+	extraTicks   int // lengthens the timeouts while machines or messages are late
 	graceTicks   int // what is left of them before elapsedTicks begins to count
 
 	nowMicros        uint64 // see SetClock

@@ -32,7 +32,7 @@ type progress struct {
 	fetchBuffer    fetchBuffer
 	window         []inflight // unacknowledged appends, oldest first
 	windowBytes    int
-	maxWindowBytes int // see Core.SetWindow
+	maxWindowBytes int // lowers Config.MaxInflightBytes for this member; 0: no lower limit
 	throttled      bool
 
 	// If match does not move from one heartbeat to the next, the appends in the window may be
@@ -43,7 +43,7 @@ type progress struct {
 
 	commitSent uint64 // highest commit index sent to the member
 	notify     uint64 // send the commit index immediately when it reaches this value
-	eager      bool   // see Core.SetEager
+	eager      bool   // the member gets each new commit index at once
 
 	round          uint64 // highest read round that the member has confirmed
 	roundSent      uint64
@@ -52,7 +52,7 @@ type progress struct {
 	heardTick uint64
 	down      bool // the connection broke, and no message has arrived since
 	lowDisk   bool // as in its last reply
-	behind    bool // see Core.SetBehind
+	behind    bool // its state machine is far behind, or has no room
 
 	// Catching up of a Joining member is measured in rounds (thesis §4.2.1): the entries up to
 	// goal must arrive within an election timeout after goalTick.

@@ -20,7 +20,7 @@ type applyLoop struct {
 	config    *Config
 	log       *slog.Logger
 	metrics   *metrics.Metrics
-	began     time.Time // see Node
+	began     time.Time // start of this process, for the monotonic clock
 	wal       *wal.Log
 	storage   *storage
 	life      *lifecycle
@@ -31,7 +31,7 @@ type applyLoop struct {
 
 	// Any goroutine may use these.
 	applies      *queue[machine.ApplyItem]
-	showsFailure atomic.Bool // see commandFailed
+	showsFailure atomic.Bool // a panic of a command was shown recently
 	saving       sync.Mutex  // held while saveState writes a file
 
 	// A round writes these, and any goroutine may read them.
@@ -45,8 +45,8 @@ type applyLoop struct {
 	restrictsClients atomic.Bool // a client without a password may not do everything
 	isPaused         atomic.Bool
 	roundBegan       atomic.Int64  // in microseconds since began; 0: no round runs
-	viewsHeldSince   atomic.Int64  // see Node.ViewsHeldSince
-	progress         atomic.Uint64 // see machine.Machine.ApplierProgress
+	viewsHeldSince   atomic.Int64  // since when reads of pipelines have held views; 0: they hold none
+	progress         atomic.Uint64 // grows while the applier works within an entry
 	installed        atomic.Uint64 // newest entry of the last snapshot that the leader has sent
 
 	load      atomic.Pointer[machine.SnapshotLoad] // usually nil

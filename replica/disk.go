@@ -39,8 +39,8 @@ type diskWatcher struct {
 	snapshots *snapshotter
 
 	// Any goroutine may use these.
-	due               chan struct{} // see measureSoon
-	longestEntryBytes atomic.Int64  // see holdReserve
+	due               chan struct{} // asks for a measurement soon
+	longestEntryBytes atomic.Int64  // the reserve is at least as large
 	unfinishedAfter   atomic.Uint64 // last entry of the log when the newest transfer to this node ended
 
 	// The watcher writes these, and any goroutine may read them.

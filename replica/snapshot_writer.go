@@ -23,7 +23,7 @@ type SnapshotWriter struct {
 	dir    wal.Dir
 	values *valuefile.Files
 	isThin bool
-	isHead bool   // see machine.BeginSnapshot
+	isHead bool   // the state is discarded, and the snapshot only replaces the old files
 	next   uint64 // the offset of the first value that is newer than the view
 
 	previousID string // of the snapshot that a delta follows

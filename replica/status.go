@@ -34,7 +34,7 @@ type Status struct {
 	Loading *Loading
 
 	// The following fields are set by Status and not by Recent.
-	History        string // see Node.History
+	History        string // the history id of the state
 	StateHash      uint64
 	StateHashIndex uint64 // index of StateHash
 	Store          fsm.Stats

@@ -30,7 +30,7 @@ type raftLoop struct {
 	config     *Config
 	log        *slog.Logger
 	metrics    *metrics.Metrics
-	began      time.Time     // see Node
+	began      time.Time     // start of this process, for the monotonic clock
 	leaseBegan time.Duration // the same for Config.LeaseClock
 	wal        *wal.Log
 	values     *cold.Store
@@ -57,7 +57,7 @@ type raftLoop struct {
 	recent           atomic.Pointer[Status]
 	members          atomic.Pointer[membership]
 	diskFree         atomic.Uint64 // in bytes
-	protectsSnapshot atomic.Bool   // see machine.Machine.ProtectsSnapshot
+	protectsSnapshot atomic.Bool   // the log and the values must not grow now
 
 	turns          sync.Mutex // held during a turn; guards all fields below
 	machine        *machine.Machine
@@ -72,7 +72,7 @@ type raftLoop struct {
 	logged         machine.Problems // those whose beginning is in the log
 	isImportLogged bool             // the log says that import-mode is on
 	throttledFor   raft.NodeID      // as in the log of the node
-	replay         *progress.Task   // see showReplay
+	replay         *progress.Task   // shown while the applier is far behind
 
 	// For metrics.go:
 	roundTrips                             map[raft.NodeID]*roundTrip

@@ -15,7 +15,7 @@ type Reader struct {
 	spans    []span
 	commands []frame
 
-	long *bigbytes.Padded // see TakeLong
+	long *bigbytes.Padded // an argument that fills nearly all of its block, for TakeLong
 	pool *Pool            // nil: none
 	lent *memory          // of the newest pipeline, if it came from the pool
 

@@ -28,7 +28,7 @@ func (s *Server) isMonitored() bool { return s.subscribers.IsMonitored() }
 // showBatch shows the executed commands of a batch. The commands of a transaction come before their
 // EXEC.
 func (c *conn) showBatch() {
-	number := 0 // see fsm.Stopwatch
+	number := 0 // of the command, as fsm.Stopwatch counts them
 	for f, reply := range withReplies(c.batch) {
 		switch {
 		case f.Waiting != nil && f.Waiting.Since != 0: // a blocking command that was already shown

@@ -54,17 +54,17 @@ type shared struct {
 
 	unblocker chan<- bool // of the CLIENT UNBLOCK that waits for endWait; mu guards it
 
-	served atomic.Pointer[machine.Served] // see wake
+	served atomic.Pointer[machine.Served] // what the node has served to the blocked client
 
 	followsPauses atomic.Bool // each change of the pause wakes it, see cmd_pause.go
 
 	// awaitsLongEntry is true while the node executes a long request. A closed connection would free no memory then.
 	awaitsLongEntry atomic.Bool
-	sessionBytes    atomic.Int64 // see suspectedBytes
+	sessionBytes    atomic.Int64 // the memory of the session
 
 	resentSince atomic.Pointer[time.Time] // the beginning of a batch that was postponed as a whole, or nil
 
-	revoked atomic.Bool // see revoke
+	revoked atomic.Bool // the connection ends after its current commands
 	bcast   atomic.Bool // it uses CLIENT TRACKING with BCAST
 	// These stay true after the end of the subscriptions. See recheckSubscribers.
 	hasSubscribed, needsCommandRight atomic.Bool

@@ -26,7 +26,7 @@ const (
 	mediumRequestBytes = 192 << 10
 	longRequestBytes   = 1 << 20
 	reportBytes        = 2 << 20   // a guess, because the length is known only afterwards
-	costlyBytes        = 512 << 10 // see row.costly
+	costlyBytes        = 512 << 10 // counted for a handler with row.costly
 	handlerBytes       = 16 << 10  // its stack, and what it makes of a short request
 	minCapacityBytes   = 2 << 20   // of each semaphore but that for long requests
 
@@ -42,9 +42,9 @@ const (
 type admission struct {
 	short, medium, long *memory.Semaphore // requests, see semaphoreFor
 	changes             *memory.Semaphore // readers of the feed
-	woken               *memory.Semaphore // see admitWoken
-	reports             *memory.Semaphore // see row.report
-	handlers            *memory.Semaphore // see forHandler
+	woken               *memory.Semaphore // for blocked clients that send their commands again
+	reports             *memory.Semaphore // for long replies to short requests
+	handlers            *memory.Semaphore // for session commands that need much memory
 }
 
 func (s *Server) newAdmission() admission {

@@ -84,7 +84,7 @@ type clientMemory struct {
 // holding is the memory that one client holds.
 type holding struct {
 	own       int64
-	inherited int64 // see pubsub.Receiver.Inherit
+	inherited int64 // counts for this client because others have left
 	queued    int64 // in its outbox, where others may share it
 	share     int64 // see sendQueue.shareBytes; 0 unless the outbox waits
 

@@ -21,7 +21,7 @@ import (
 
 // These commands count many steps, but take little time.
 var (
-	longWrite = "PFMERGE long" + strings.Repeat(" x", 830) // it uses the share of its entry
+	longWrite = "PFMERGE long" + strings.Repeat(" x", 830) // it uses the quota of its entry
 	longRead  = "PFCOUNT long" + strings.Repeat(" x", 860) // it is settled between two writes
 )
 

@@ -24,7 +24,7 @@ type input struct {
 	framed        *values        // the limits that the guard uses; nil = those before AUTH
 	answeredBytes int64          // bytes of all earlier pipelines
 	permit        *memory.Permit // conn_admission.go
-	hasWaited     bool           // see readmit
+	hasWaited     bool           // the connection has waited, so it must be admitted again
 	gate          *memory.Gate   // in front of TLS; nil without it
 }
 

@@ -53,7 +53,7 @@ type Node interface {
 	TransferTo(ctx context.Context, to raft.NodeID) error
 	AwaitAcked(ctx context.Context, index uint64, others int) int
 	Call(ctx context.Context, to raft.NodeID, method string, body []byte) ([]byte, error)
-	GiveUp(since uint64) // see replica.Node
+	GiveUp(since uint64) // the client of a blocking command has disconnected
 	Replied(since uint64)
 	Committed(after, upTo uint64) ([]raft.Entry, error)
 	CommittedBytes(after uint64) int64
@@ -102,7 +102,7 @@ type Server struct {
 	started   time.Time
 	runID     string
 	stats     *stats.Counters
-	uncounted sync.Once // see survive
+	uncounted sync.Once // only the first panic in the statistics is logged
 	buffers   clientMemory
 	slowlog   stats.Slowlog
 	users     atomic.Pointer[acl.Users]
@@ -113,8 +113,8 @@ type Server struct {
 	pause     atomic.Pointer[pause]
 	writers   atomic.Int64 // number of clients whose writes a new pause would not stop, see cmd_pause.go
 
-	isHeld        atomic.Bool      // see HoldClients
-	startDeadline func() time.Time // see awaitStart
+	isHeld        atomic.Bool      // clients get -LOADING
+	startDeadline func() time.Time // one end for all waits for the values of the start
 
 	timedWaiters atomic.Int64 // number of blocked clients that time alone can serve, see cmd_pause.go
 
@@ -129,7 +129,7 @@ type Server struct {
 	awaited     awaitedEntries
 
 	recheckBudget  recheckBudget // only the applier uses it
-	uncountedReply sync.Mutex    // see conn.writeBeforeLongReply
+	uncountedReply sync.Mutex    // only one long reply may wait uncounted
 
 	tracking    *pubsub.Tracking
 	led         formerLeader
@@ -145,10 +145,10 @@ type Server struct {
 
 	loops      []*netpoll.Loop // never changes after loopsStart
 	loopsStart sync.Once
-	stallTime  time.Duration // see netpoll.NewLoop
+	stallTime  time.Duration // after so long in one step, another goroutine continues a loop
 	ended      chan struct{} // closed when all connections have ended after Shutdown
 
-	stopping     atomic.Bool     // see Stopping
+	stopping     atomic.Bool     // the process will end soon, so the node is not ready
 	alive        context.Context // ends when Shutdown begins
 	closing      <-chan struct{} // of alive
 	beginClosing context.CancelFunc

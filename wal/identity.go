@@ -17,8 +17,8 @@ const FormatVersion = 1
 
 const (
 	identityName  = "IDENTITY"
-	pendingName   = "NEW-IDENTITY" + tempSuffix // see CreateWithFiles
-	restoringName = "RESTORING"                 // see BeginRestore
+	pendingName   = "NEW-IDENTITY" + tempSuffix // the identity while the first snapshot is written
+	restoringName = "RESTORING"                 // marks a restore that has not ended
 	highWaterName = "HIGHWATER"
 	lockName      = "LOCK"
 	ballastName   = "BALLAST"

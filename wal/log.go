@@ -99,7 +99,7 @@ type Log struct {
 	base      uint64         // index of the snapshot before the log; entries up to it are never replaced
 	lastIndex uint64
 	lastTerm  uint64
-	level     uint64    // see NoteLevel
+	level     uint64    // the command level that the entries need
 	highWater highWater // the stored one
 
 	awaitRoom func() bool // may be nil

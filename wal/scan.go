@@ -76,7 +76,7 @@ type scan struct {
 	// taken from a snapshot.
 	durable raft.HardState
 
-	buffer      []byte // see read
+	buffer      []byte // shared by long segments
 	bufferBytes int64
 }
 

@@ -41,7 +41,7 @@ type SnapshotFile struct {
 	Size int64 // of the file
 	// IsThin: the payload needs the value files, see package valuefile.
 	IsThin   bool
-	previous uint64 // see snapshotHeader
+	previous uint64 // the index of the snapshot that a delta follows; otherwise 0
 	fs       FS
 	// Filter, if not nil, gets each opened file, and returns what is read in its place.
 	Filter func(RawSnapshot) (RawSnapshot, error)

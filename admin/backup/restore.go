@@ -116,7 +116,7 @@ func (b *Backup) indexAt(ctx context.Context, until Until) (uint64, error) {
 // its only member. Values cannot be read afterwards.
 func (r *Replay) Write(dir wal.Dir, id wal.Identity) error {
 	meta := raft.SnapshotMeta{Index: r.applier.Index(), Term: r.applier.Term(), Config: id.Bootstrap}
-	if meta.Term >= machine.MaxTermJump { // see replica.Recover
+	if meta.Term >= machine.MaxTermJump { // such a term was forged, see replica.Recover
 		meta.Term = 1
 	}
 	id.IsRestored = true

@@ -89,7 +89,7 @@ type Answer struct {
 	Page *status.Page
 	Err  error
 
-	Requests uint64 // see Figures
+	Requests uint64 // that the monitor has sent for this answer
 }
 
 // Assemble combines the answers. Members without an answer are only included if members lists them.

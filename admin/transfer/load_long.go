@@ -93,7 +93,7 @@ func (w *tempWriter) send(commands []dbCommand) error {
 // builder makes the commands that build a long value.
 type builder struct {
 	key       key
-	isStandby bool // see snapshot
+	isStandby bool // the file is from a target of Follow
 	write     func([]dbCommand) error
 
 	commands []dbCommand

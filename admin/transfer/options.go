@@ -116,7 +116,7 @@ type process struct {
 	// cleanValues is the newest result of UseDisk, or nil.
 	cleanValues func(*fsm.Store) error
 
-	copies      []*spool // see seekable
+	copies      []*spool // of files that can be read only once
 	differences names
 	shownAt     time.Time
 	waitedAt    time.Time // time of the last line about a server that fails

@@ -32,7 +32,7 @@ type replay struct {
 	doneBytes, totalBytes int64 // of the files; done are those before the current one
 	leftOut               int64 // keys and commands of modules
 	measuredBytes         int64 // the pinned data at the newest call of isHeapFull
-	ignoresAccesses       bool  // see limitAccesses
+	ignoresAccesses       bool  // the data need the memory of the hints for LRU and LFU
 }
 
 type replayOptions struct {

@@ -45,8 +45,8 @@ type Table struct {
 	pages []*page
 	used  int // cells that are not free
 
-	queued []Hash // see Touch
-	report []byte // see TakeReport
+	queued []Hash // accesses that the next Update records
+	report []byte // the changes since the last TakeReport
 	random uint64
 	sink   cell // makes the loads of a prefetch necessary
 }

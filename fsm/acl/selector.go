@@ -210,7 +210,7 @@ func (s *selector) applyToCommands(e *editor, rule string) (why string) {
 // The command levels from which on a rule holds. The first users of a cluster may be loaded at any level.
 const (
 	levelUnicodeSpaces    = 2 // they do not separate rules
-	levelNestedSelectors  = 3 // see joinSelectors
+	levelNestedSelectors  = 3 // a selector inside a selector is an error
 	levelModules          = 4 // rules may have the words of Redis 8 and Valkey 9
 	levelRulesOfSelectors = 5 // they count for the limit of modifiers
 )

@@ -26,7 +26,7 @@ type User struct {
 	passwords [][sha256.Size]byte
 	selectors []*selector // the first one contains the rules outside parentheses
 
-	endsRequirePass bool // see requirepass.go
+	endsRequirePass bool // the requirepass of a node no longer counts for the default user
 
 	digest, bytes uint64
 }
@@ -48,7 +48,7 @@ type editor struct {
 	level       uint64                // commands of higher levels are unknown
 	allChannels bool                  // for new selectors: acl-pubsub-default
 	isRestoring bool                  // the limits are for input, and the stored form of a user may be longer than that
-	count       func(comparisons int) // see Options.Count
+	count       func(comparisons int) // gets the cost of each modifier; it may be nil
 }
 
 func (e *editor) newUser(name string, id uint64) *User {

@@ -20,7 +20,7 @@ type Table struct {
 type Family struct {
 	Group   string
 	Rows    []*Spec
-	Samples map[string][]string // see syntax.Form
+	Samples map[string][]string // usual values for generated commands, by the name of an argument
 }
 
 // NewTable returns a table with the rows of this package and those of the families. It copies the rows.

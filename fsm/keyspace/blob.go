@@ -24,7 +24,7 @@ type Blob struct {
 	// shared: blocks of this generation or older may also belong to another Blob.
 	shared    uint64
 	coldBytes int  // length of the cold blocks
-	hasCells  bool // see cells.go
+	hasCells  bool // the hash of a block is a sum over small cells, see cells.go
 }
 
 // block is a part of a Blob. All blocks have blockBytes, except the last one.

@@ -8,7 +8,7 @@ package keyspace
 // leafShape describes a leaf of a collection by its content, whatever is cold.
 type leafShape struct {
 	bytes         int  // of its page with the values that fit there, and of its long keys
-	hasLongKeys   bool // see fitsColdLeaf
+	hasLongKeys   bool // it has items with long keys
 	hasSmallStubs bool
 	isResident    bool // it has an item that cannot be in a cold leaf
 }

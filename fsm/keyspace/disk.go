@@ -76,16 +76,16 @@ type disk struct {
 	pool   poolUse
 	account
 	appended appended
-	pinsLess bool // see Space.PinLess
+	pinsLess bool // long keys of items and short values may leave the memory
 
 	mayNotWait bool
 	onWait     func()
-	missing    []Address // see Space.FetchMissing
+	missing    []Address // what FetchMissing will read
 	isScan     bool      // values are read once, so the cache must not take them
-	waits      int       // see Space.Waits
+	waits      int       // how often a method has waited for the disk
 	failure    error
 
-	isDry       bool // see Space.DryRun
+	isDry       bool // a dry run is in progress
 	maxDryBytes int64
 	forecast    forecast
 	coldReads   ColdReads

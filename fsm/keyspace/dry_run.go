@@ -50,7 +50,7 @@ func (v dryValues) Cached(a Address) []byte {
 type forecast struct {
 	addresses []Address      // in the order of their first use
 	positions map[uint64]int // by offset; only of those that were not read yet
-	repeated  []Address      // see isFirstRepeat
+	repeated  []Address      // addresses that a second command has lacked
 }
 
 // fetched replaces the position of an address that take has returned.

@@ -11,7 +11,7 @@ type generations struct {
 	clones  []uint64 // generations of the clones in use, ascending
 
 	// Every change needs these two.
-	changes *int64 // see Space.Changes
+	changes *int64 // the number of records written or removed so far
 	disk    *disk
 }
 

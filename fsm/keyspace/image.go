@@ -67,14 +67,14 @@ type Image struct {
 	dirty   *DirtySet // not nil: it is a delta
 	letsGo  bool
 	omitted []Address
-	buffer  []byte // see pack
+	buffer  []byte // one for all pages, so that they leave no garbage
 }
 
 // task is something to write: bytes, cold bytes, a large value, a tree or the changes of one.
 type task struct {
 	bytes []byte
 	cold  Address
-	large *large // see openLarge
+	large *large // openLarge replaces it by its parts
 	tree  *child
 	items bool // the tree is a collection
 	dirty *dirtyPlaces

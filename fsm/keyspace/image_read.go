@@ -402,7 +402,7 @@ func (in *reader) spillDatabases(bytes int64) {
 	s.hand.within = p.within
 }
 
-// text reads a long string.
+// blob reads a long string.
 func (in *reader) blob(hasCells bool) (*Blob, error) {
 	length, err := binary.ReadUvarint(in.r)
 	t := &Blob{made: in.space.current, hasCells: hasCells}

@@ -26,8 +26,9 @@ type Items struct {
 	made  uint64 // generation, as in leaf
 	// shared: pages of this generation or older may also belong to another collection.
 	shared uint64
-	// members is an index from member to score, for large sorted sets. Space.Put drops that of a set that has shrunk:
-	// no image would name its cold leaves.
+	// members is an index from member to score. Only large sorted sets need it. When a set has become small, Space.Put
+	// drops the index. The reason: an image has no index for a small set, so no image would refer to the cold leaves of
+	// the index.
 	members *tree
 	// order is a hash of the order of a list or of EncodingListed, see list.go.
 	order uint64
@@ -129,7 +130,7 @@ func (it *Items) generations() *generations {
 	return &g
 }
 
-// needsIndex reports whether the collection has members when it is stored.
+// needsIndex reports whether the collection must have the index Items.members when it is stored.
 func (it *Items) needsIndex() bool { return it.kind == SortedSet && it.root.count > maxSearched }
 
 func (it *Items) coldBytes() int64 {
@@ -318,7 +319,7 @@ func (it *Items) RemoveBetween(from, to int) {
 	it.space.count(itemWriteSteps+to-from, 0)
 	if it.kind == SortedSet { // each member is also removed from the index
 		it.space.count((to-from)*itemWriteSteps, 0)
-		changes := min(to-from, it.Len()-(to-from)) // see unindex
+		changes := min(to-from, it.Len()-(to-from)) // unindex may build a new index from the rest
 		it.countPasses(changes, min(to-from, maxSavedAtOnce), 1)
 		it.countEdge(to - from)
 		it.Between(from, to, func(*Record) bool { return true })

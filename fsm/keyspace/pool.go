@@ -30,13 +30,14 @@ type Budget struct {
 	Collect func()
 	// WantsDefrag reports whether a pass of defrag.go should begin. Optional.
 	WantsDefrag func() bool
-	// SlopeBytes is the size of the content from which on its pages leave a part of the pool to the cache of Values.
-	// 0: PoolBytes. It must not follow the pool: a spill leaves gaps in the heap, which would cause more spills.
+	// SlopeBytes is a size of the content. Above this size, the pages leave a part of the pool to the cache of Values.
+	// 0 means PoolBytes. SlopeBytes must not follow the changes of the pool: a spill leaves gaps in the heap, the gaps
+	// make the pool smaller, and that would cause more spills.
 	SlopeBytes int64
 	// BufferBytes is the memory that values keep however large the content is. So many changes of one value cause
 	// one write.
 	BufferBytes int64
-	// CommandBytes is how far one entry may pass these two. 0: by defaultCommandBytes.
+	// CommandBytes is how far one entry may pass PoolBytes and BufferBytes. 0 means defaultCommandBytes.
 	CommandBytes int64
 	// SpillsAll is for tests. It also spills values that are too short to gain anything, and each write spills its own.
 	// BufferBytes then only lets the search for other values rest.
@@ -193,9 +194,12 @@ func (s *Space) SpillsParts() bool {
 
 func (d *disk) needsLargerGrant() bool { return d.grant.spilledBytes > d.budget.commandBytes()/2 }
 
-// KeepParts stops these spills for the next change. valueBytes is the size of all large values that the command has
-// changed. The count of the entry is too high after many changes, so only the measurement of the node still binds. The
-// entry may pass that by the values, and later by a copy of them. If needsRoom, the caller must ask the node for them.
+// KeepParts keeps the next change from spilling leaves and blocks of the command's large values. valueBytes is the size
+// of all large values that the command has changed.
+//
+// After many changes, the entry has counted more memory than it really uses. So KeepParts lifts the counted limit, and
+// only the node's measurement of the heap still limits the entry. The entry may pass the measured limit by valueBytes,
+// and after a further call by twice as much. If needsRoom is true, the caller must ask the node for valueBytes.
 func (s *Space) KeepParts(valueBytes int64) (needsRoom bool) {
 	g := &s.disk.grant
 	g.countedBytes = max(0, s.disk.aboveFreeBytes()) + valueBytes
@@ -210,7 +214,8 @@ func (s *Space) KeepParts(valueBytes int64) (needsRoom bool) {
 // StopKeepingParts ends the effect of KeepParts. The parts that are in memory stay there until their next change.
 func (s *Space) StopKeepingParts() { s.disk.grant = grant{} }
 
-// KeepPartsForUndo is KeepParts before a RollBack. That restores the changed values first, and frees the new ones last.
+// KeepPartsForUndo is KeepParts before a RollBack. A RollBack needs more memory for a while, because it restores the
+// changed values first and frees the new values last.
 func (s *Space) KeepPartsForUndo(valueBytes int64) {
 	if d := s.disk; d.budget.Pool != nil {
 		d.grant.countedBytes = max(0, d.aboveFreeBytes()) + valueBytes
@@ -233,8 +238,9 @@ func (d *disk) reserveClone() {
 	}
 }
 
-// hasRoomForJournal takes the fields of a span. The journal needs twice its size while its slices grow. What it holds
-// was in memory before, so that matters only as far as spills cannot keep the entry within its room.
+// hasRoomForJournal reports whether a journal may stay in memory. size and heldBytes are the fields of a span. The
+// journal needs twice its size while its slices grow. The old values that the journal holds were in memory before. So
+// heldBytes counts only as far as spills cannot keep the entry within its room.
 func (d *disk) hasRoomForJournal(size, heldBytes int64) bool {
 	lackingBytes := max(0, -d.roomBytes()-d.budget.commandBytes())
 	return size+min(heldBytes, lackingBytes) <= d.budget.journalBytes()+max(0, d.roomBytes())/2
@@ -394,8 +400,9 @@ func (s *Space) erase(db int, to route) {
 	s.disk.settle(&before, &t.totals)
 }
 
-// settle makes the change of a key count at least what its database has gained. A value that comes from a stub was
-// never counted, so the removal of its items must free nothing. A larger value has counted its parts itself.
+// settle corrects grownBytes after the change of a key. The change must count at least the memory that the database has
+// gained, up to maxStubLength. For example, a collection that was read from a stub was never counted, so the removal of
+// its items must not count as freed memory. A value above maxStubLength has counted its parts itself.
 func (d *disk) settle(before, after *totals) {
 	d.pinnedBytes += d.pinnedOf(after) - d.pinnedOf(before)
 	gainedBytes := after.memoryBytes() - before.memoryBytes()

@@ -329,9 +329,11 @@ type totals struct {
 	pinned    int64  // the part of bytes that stays in memory if all values are cold
 	// resident is what large records keep in the memory of a collection: their long keys, and their leaves.
 	resident int64
-	// overhead stays in memory besides pinned. bytes lacks it, because level 4 has frozen that estimate.
+	// overhead is memory that stays in use in addition to pinned. The field bytes does not include overhead, because
+	// command level 4 has frozen the formula for bytes.
 	overhead int64
-	// longKeys is the part of resident, or in a database of pinned, that Space.PinLess frees (long_keys.go).
+	// longKeys is the memory that Space.PinLess frees by letting long keys of items become cold (long_keys.go). In a
+	// collection, longKeys is a part of resident. In a database, it is a part of pinned.
 	longKeys int64
 	// shortValues is the other part of pinned that Space.PinLess frees, see minShortBytes.
 	shortValues int64
@@ -355,7 +357,7 @@ func (t totals) withoutCold() totals {
 	return t
 }
 
-// oneLock lets two numbers share a field.
+// oneLock lets totals.expires hold two counts: expiries in the low 32 bits, and locks in the high 32 bits.
 const oneLock = 1 << 32
 
 func (t *totals) add(o totals) {
@@ -493,8 +495,9 @@ const (
 	coldItemBytes   = 32 // the share of an item in a cold leaf may exceed a stub by this much
 )
 
-// A hash with a field that expires is neither packed nor a stub. Below minColdItemsBytes, its leaf is like a short
-// value: it leaves only if the pool has no other way. If it were pinned, deletions of fields could double PinnedBytes.
+// A hash with a field that expires is neither packed nor replaced by a stub. If such a hash is smaller than
+// minColdItemsBytes, its leaf is treated like a short value: the leaf leaves the memory only if the pool has no other
+// way to make room. If the leaf counted as pinned, deletions of fields could double PinnedBytes.
 const (
 	minColdItemsBytes  = 5 * minColdBytes
 	minShortItemsBytes = 3 * minColdBytes / 2 // such a leaf is long enough to be cold

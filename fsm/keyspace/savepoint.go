@@ -286,7 +286,7 @@ func (s *Space) saveKey(db int, place Place, key []byte, l *leaf, old []byte, ne
 	if !s.mustSave() {
 		return
 	}
-	if old != nil && isStub(old) && j.offsets.contains(stubOf(old).address()) { // see span.offsets
+	if old != nil && isStub(old) && j.offsets.contains(stubOf(old).address()) { // saved already
 		return
 	}
 	var big *large

@@ -15,13 +15,13 @@ type Space struct {
 	meter       Meter
 	counted     lastCounted
 	journal     journal
-	hint        *Hint // see UseHint
+	hint        *Hint // for the key that is used next; may be nil
 	scrub       scrub
 	hand        hand
 	defrag      defrag
 	entryDefrag defrag
 
-	hasBegunDefrag bool      // see HasBegunDefrag
+	hasBegunDefrag bool      // since the last call of HasBegunDefrag
 	dirty          *DirtySet // nil: the changes are not known
 
 	parallel Parallel // nil: a load has only one goroutine

@@ -114,7 +114,7 @@ type spiller struct {
 	space       *Space
 	leftBytes   int64
 	within      int  // as in hand; the next collection takes it
-	sparesShort bool // see minShortBytes
+	sparesShort bool // short values stay in memory, see minShortBytes
 	isFull      bool // Values has no room
 	hasSpilled  bool
 	// sparesFrozen: it passes the leaves of collections that a clone has. Their spill would take memory and free none.

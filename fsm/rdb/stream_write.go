@@ -183,7 +183,7 @@ const countOffset = listpackHeadBytes
 
 func (b *streamBlock) begin(first StreamID, fields [][]byte) {
 	b.first = first
-	b.number(0) // see countOffset
+	b.number(0) // the number of entries, at countOffset
 	b.number(0) // number of deleted entries
 	b.number(int64(len(fields) / 2))
 	for i := 0; i < len(fields); i += 2 {

@@ -25,7 +25,7 @@ type environment struct {
 type run struct {
 	host        Host
 	limit       int64 // of instructions
-	replyBytes  int64 // see Limits.ReplyBytes
+	replyBytes  int64 // the longest buffer of replies that the caller can deliver
 	proto       int   // of the client
 	scriptProto int   // of the replies that redis.call gives
 	random      random

@@ -44,9 +44,9 @@ const (
 // Machine runs scripts. It belongs to one goroutine.
 type Machine struct {
 	limits    Limits
-	left      int64        // see InstructionsLeft
-	forfeited int64        // see InstructionsForfeited
-	loading   int64        // see LoadInstructions
+	left      int64        // instructions that the last run did not use
+	forfeited int64        // instructions that the last run lost when it passed its limit
+	loading   int64        // instructions that the last Load has used
 	scripts   *environment // nil if the next script needs a new environment
 }
 

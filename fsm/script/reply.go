@@ -16,7 +16,7 @@ const maxReplyDepth = 7995
 type replyWriter struct {
 	m           *lua.Machine
 	dst         []byte
-	maxBytes    int64 // see Limits.ReplyBytes
+	maxBytes    int64 // bounds only the spare capacity of dst
 	proto       int   // of the client
 	scriptProto int   // the version that the script selected with redis.setresp
 

@@ -12,7 +12,7 @@ import (
 
 // These commands count many steps, but take little time: a HyperLogLog counts 300 steps even if it is missing.
 var (
-	// longWrite uses the whole share of its entry, so the commands after it are postponed.
+	// longWrite uses the whole quota of its entry, so the commands after it are postponed.
 	longWrite = append(words("PFMERGE", "long"), slices.Repeat(words(""), 830)...)
 	// longRead passes the limit of lowLimits. So it is settled if a write follows it.
 	longRead  = append(words("PFCOUNT", "long"), slices.Repeat(words(""), 860)...)

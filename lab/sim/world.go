@@ -25,7 +25,7 @@ type World struct {
 	ordinal               uint64 // number of the newest event
 	healed                bool
 	huntMs, cutAtSnapshot int64   // see FaultHunt, FaultCutAtSnapshot
-	atJoint               []Fault // see Fault.AtJoint
+	atJoint               []Fault // they wait until a leader appends a joint configuration
 
 	Marks   Marks
 	Stats   Stats

@@ -49,7 +49,7 @@ func (b *countingBody) Read(p []byte) (int, error) {
 		b.server.AdmitValue(&b.permit, bytes, b.request.Context().Done())
 	}
 	n, err := b.ReadCloser.Read(p)
-	b.request.Trailer = nil // see endHeader
+	b.request.Trailer = nil // nothing counts its memory, see endHeader
 	b.bytes += n
 	b.buffers.Hold(max(b.bytes, b.bufferBytes))
 	b.permit.SetBusy(err != nil)

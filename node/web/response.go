@@ -46,7 +46,7 @@ type stream struct {
 	timeout time.Duration
 	buffers *server.Buffers // optional: counts the text while it is sent
 
-	sourceBytes int   // see holdSource
+	sourceBytes int   // the memory from which more text will be made
 	err         error // of the first send that has failed; nothing is sent after it
 }
 

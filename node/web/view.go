@@ -228,7 +228,7 @@ func (v *view) ttlMs(c fsm.Command) *int64 {
 
 // preview is a name or a value, or its beginning.
 type preview struct {
-	Data any  `json:"data"` // see jsonText
+	Data any  `json:"data"` // a string, or an object with bytes that are not UTF-8
 	Cut  bool `json:"cut,omitempty"`
 }
 

@@ -43,9 +43,9 @@ type Server struct {
 	openConns    atomic.Int64
 
 	views         chan struct{} // has an element for each request that reads a view
-	encoding      sync.Mutex    // see encodePage
-	decoding      sync.Mutex    // see readEdit
-	longPage      sync.Mutex    // see view.awaitRoom
+	encoding      sync.Mutex    // one page is encoded at a time
+	decoding      sync.Mutex    // one body is decoded at a time
+	longPage      sync.Mutex    // one page at a time decodes long replies
 	changeReaders atomic.Int64
 	progressEvery time.Duration
 	// loopback: only this machine can connect to the listener.

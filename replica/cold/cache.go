@@ -15,7 +15,7 @@ import (
 // value never change, and no segment is used twice. So a reader needs no copy and no lock for them.
 type cache struct {
 	segmentBytes int
-	allocated    func() // see Options.Allocated
+	allocated    func() // called after about a segment of garbage
 
 	mu        sync.Mutex
 	maxBytes  int64

@@ -33,27 +33,27 @@ type Applier struct {
 	history     string
 	slow, fast  lane                     // of long reads
 	waiting     map[uint64]func(*Served) // Batch.Wake of blocking commands that wait, by Waiting.Since
-	unanswered  []uint64                 // see Applied
+	unanswered  []uint64                 // waiters whose clients already got an answer, such as a timeout
 
 	paused  []ApplyItem // see disk_pause.go
 	fetches clientFetches
 	trial   appliedTrial
 
 	nextReportMs       int64 // of accesses
-	mergedBytes        int   // see mergeAccesses
+	mergedBytes        int   // of the reports of accesses from other members
 	abandonedCheckedMs int64
-	postponedIndex     uint64 // see Applied
+	postponedIndex     uint64 // newest entry of this node that was postponed as a whole
 
 	mustSpill, isSpillQueued bool
 	hasMoved                 bool // in this round, see report
 	current                  ApplyItem
 	next                     []ApplyItem // the rest of the round
 	termBefore               uint64      // of the entry before index
-	isExecuting, isAbandoned bool        // see AbandonEntry
+	isExecuting, isAbandoned bool        // an entry runs; AbandonEntry has ended one
 
 	checkpoints   checkpoints
 	compared      int
-	contradicted  uint64 // see Applied
+	contradicted  uint64 // newest index at which the log has another hash than the state had
 	contradiction error
 }
 
@@ -86,7 +86,8 @@ type ApplierHooks struct {
 	History func(id string)
 	// Background runs a read in another goroutine, and passes its result to a Round.
 	Background func(read func() ApplyItem)
-	// BeginLongRead is called before Background for a long read or a scrub, which calls end when it is over. It may be nil.
+	// BeginLongRead is called before Background runs a long read or a scrub. The read or scrub calls end when it is
+	// over. BeginLongRead may be nil.
 	BeginLongRead func() (end func())
 	// Later passes an item to a later Round. It may be nil.
 	Later func(ApplyItem)
@@ -116,9 +117,9 @@ type Applied struct {
 	Index       uint64
 	Hash        uint64
 	Level       uint64 // of commands
-	DateMs      int64  // see fsm.Store.Date
+	DateMs      int64  // the date, which may differ from log time
 	DateIndex   uint64 // the newest entry with a time
-	AheadMs     int64  // see fsm.Store.AheadMs
+	AheadMs     int64  // how far log time is ahead of the date
 	ExpiryMs    int64  // date at which the next key expires, 0 = none
 	Import      fsm.ImportStats
 	MemoryBytes int64
@@ -130,7 +131,7 @@ type Applied struct {
 	MaxRewriteBytes    int64
 	MaxOnDiskBytes     int64
 	HasLimitsOfDisks   bool
-	IsExpiryPaused     bool // see fsm.FieldExpiryPauseEntry
+	IsExpiryPaused     bool // fields neither expire nor are evicted, because the disks are short
 	HasColdValues      bool
 	Fullness           fsm.Fullness
 	NeedsVictims       bool

@@ -32,7 +32,7 @@ type ownBacklog struct {
 	timedMs int64
 	isLong  bool // until it is empty
 
-	returnEndsMs int64 // see postponedReturnMs
+	returnEndsMs int64 // until then, postponed batches are expected back
 }
 
 func (m *Machine) newSeed() uint64 { return fsm.MarkSeed(m.rng.Uint64(), m.isApplierBehind(behindMs)) }

@@ -79,7 +79,7 @@ type Batch struct {
 
 	// postponedAt is the index of the first entry in a row that was postponed as a whole, or 0. See backlog.go.
 	postponedAt  uint64
-	lostLeaders  int // see retryAfterLostLeader
+	lostLeaders  int // how many leaders were lost before they committed the batch
 	isPrefetched bool
 	appliedMs    int64 // upMs when its newest entry was applied; its settled reads got their views then
 }

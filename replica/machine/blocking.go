@@ -117,7 +117,7 @@ func (m *Machine) tickWaiters() {
 
 // Served is what an entry has done for a blocking command. A connection that uses Reply must call Node.Replied.
 type Served struct {
-	Since uint64 // see fsm.Waiting
+	Since uint64 // the log index at which the client began to wait
 	Index uint64 // of the entry that has served the client
 	// Reply is fsm.Store.FinalReply. It belongs to the state; do not change it. nil: send the command again.
 	Reply []byte

@@ -93,7 +93,7 @@ func (m *Machine) tickDate() {
 		return
 	}
 	if m.aheadMs > fsm.ClockStepMs && m.expiryMs != 0 && m.upMs()-m.logged.upMs > m.aheadMs/4 {
-		m.tickClock() // see fsm.Store.AheadMs
+		m.tickClock() // a longer pause would shrink aheadMs, see fsm.Store.AheadMs
 	}
 }
 

@@ -26,7 +26,7 @@ type deltaState struct {
 	deltas        Deltas
 	fullIndex     uint64 // of the newest full snapshot
 	previousIndex uint64 // of the snapshot before the newest delta
-	hasDirtySet   bool   // see fsm.Store
+	hasDirtySet   bool   // the store tracks the changes for a delta
 	isAnyWanted   bool
 	// Of the newest attempt.
 	isDelta      bool

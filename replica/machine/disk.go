@@ -68,7 +68,7 @@ type diskState struct {
 	windows byMember[logWindow] // of the followers
 
 	coldBytes   int64
-	keptBytes   int64 // see fsm.Store.KeptBytes
+	keptBytes   int64 // what a snapshot has besides the keys
 	handedBytes int64 // of all entries that the applier got, or of the deltas that have replaced them
 
 	// A cycle is a snapshot and the deletions that follow it.
@@ -265,7 +265,7 @@ func (m *Machine) expectsRoom(a *DiskAccount, bytes int64) bool {
 	if m.upMs() < d.freeingEndsMs {
 		return true
 	}
-	if a.ClosingBytes > 0 && a.RoomBytes()+a.ClosingBytes >= bytes { // see ApplierHooks.NeedsViewsFiles
+	if a.ClosingBytes > 0 && a.RoomBytes()+a.ClosingBytes >= bytes { // the room comes when deleted files are closed
 		return true
 	}
 	if d.isInCycle { // for a moment, the new snapshot is complete and the old one is still there

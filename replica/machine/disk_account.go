@@ -27,7 +27,7 @@ type DiskAccount struct {
 	// The machine takes these from the state.
 	DataBytes         int64
 	ColdBytes         int64 // the part of the data that is in the value files
-	NextSnapshotBytes int64 // see EstimateSnapshot
+	NextSnapshotBytes int64 // an estimate, rather too high than too low
 }
 
 // Dumps are the files that a node in the place of Redis writes at its stop. Each has all data.

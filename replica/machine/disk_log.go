@@ -58,7 +58,7 @@ func (m *Machine) ownWindow() logWindow {
 	}
 	spare := a.spareBytes()
 	if spare >= 0 && !m.snapshot.failed {
-		spare += m.freeableBytes(&a) // see needsSnapshotBefore
+		spare += m.freeableBytes(&a) // a snapshot can free this room, see needsSnapshotBefore
 	}
 	w.deletionBytes = a.usableBytes() - ClosedBytes(a.MinFreeBytes)
 	if !m.hasRoomForRewrites(&a) {

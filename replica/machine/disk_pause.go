@@ -92,7 +92,7 @@ func expireItem(item ApplyItem, upMs int64) (isDone bool) {
 	const why = "the disk of this node has no room for values"
 	notExecuted := resp.ClusterDown("Not ready: " + why)
 	expireRead := func(b *Batch) bool {
-		mayFail := b.deadlineMs > 0 && !isSettled(b.Commands) // see Machine.Submit
+		mayFail := b.deadlineMs > 0 && !isSettled(b.Commands) // the writes of a settled batch are executed
 		return mayFail && len(failLate([]*Batch{b}, upMs, notExecuted)) == 0
 	}
 	switch it := item.(type) {

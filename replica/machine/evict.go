@@ -20,7 +20,7 @@ const (
 
 // eviction is the state for these rules.
 type eviction struct {
-	isDue   bool // see fsm.Store.NeedsVictims
+	isDue   bool // the leader should append an entry with victims
 	isAsked bool // the applier chooses victims
 	// The newest entry with victims. The next choice waits for it, or it would name keys that are gone.
 	term, entry uint64

@@ -14,7 +14,7 @@ type fitness struct {
 	appliers   byMember[applierProgress]
 	transferMs int64 // when this node became the leader, or last tried a transfer
 
-	writingBytes    int64 // see DiskAccount
+	writingBytes    int64 // of the snapshot that is being written
 	snapshotMovedMs int64 // when writingBytes last changed, or no write waited for a snapshot
 }
 

@@ -41,7 +41,7 @@ type hashes struct {
 
 	confirmed    uint64 // newest index at which a majority had the hash of this node
 	shared       uint64 // index of the newest checkpoint that this node has written into the log
-	contradicted uint64 // see Applied
+	contradicted uint64 // newest index at which the log has another hash than the state had
 	suspect      uint64 // index at which the state differed before this process began; 0 = never
 
 	disputed   uint64 // index at which the dispute began; 0 = there is none

@@ -77,7 +77,7 @@ func (a *Applier) tryRead(b *Batch, fetches int) {
 type readOutcome struct {
 	isAnswered  bool
 	settled     []*fsm.Settled // of the commands that were answered; it must release them
-	wantedBytes int64          // see fsm.Result
+	wantedBytes int64          // the memory that the read has lacked
 }
 
 // read gives the batch its replies, unless it needs more steps or more room.

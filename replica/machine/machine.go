@@ -22,7 +22,7 @@ type Effects struct {
 	Fetch      []raft.Fetch // entries to read from the log files
 	Copy       []*EntryCopy
 	Compact    uint64    // entries up to here may be deleted from the log
-	EndReaders bool      // see valuefile.Files.EndReaders
+	EndReaders bool      // end the readers of value files that keep room from being freed
 	Transfer   Transfer  // only for the log of the node; usually empty
 	SaveRuns   *wal.Runs // save this and call RunsSaved; nil = nothing
 }
@@ -106,7 +106,7 @@ type Machine struct {
 
 	stamp    clockStamp
 	logged   clockStamp // the newest time in the log, of any leader
-	aheadMs  int64      // see fsm.Store.AheadMs
+	aheadMs  int64      // how far log time is ahead of the date
 	clocks   clocks
 	applied  uint64
 	expiryMs int64 // when the next key expires; 0 = never

@@ -22,15 +22,15 @@ type memoryLimits struct {
 	ofClientsBytes   uint64      // replaces data.inForce, unless it is 0
 	onDisk           memoryLimit // for what short entries add, see limitOnDisk
 	hasLimitsOfDisks bool
-	isExpiryPaused   bool // see fsm.FieldExpiryPauseEntry
+	isExpiryPaused   bool // fields neither expire nor are evicted
 	hasColdValues    bool
 	lookAheadBytes   int // since the newest report of the applier
 	isFull           bool
-	evicts           bool   // see fsm.Store.EvictsForDisks
+	evicts           bool   // short disks may lower the limit below the data, so that keys are evicted
 	loweredIndex     uint64 // entries up to it may need much more memory than the present limit gives
 	loweredFrom      uint64 // the highest pinned.inForce before that
 	peakKeyBytes     uint64 // the highest one since then
-	neededBytes      uint64 // see fsm.NeededKeyBytes
+	neededBytes      uint64 // the least KeyBytes of a plan that can take over this state
 	peakNeededBytes  uint64 // since the newest full snapshot began
 
 	// Only used by the leader.
@@ -38,7 +38,7 @@ type memoryLimits struct {
 	term        uint64
 	termOfDisks uint64 // of the newest writeLimitsOfDisks
 	entry       uint64 // the state must have this index before a limit changes
-	isFirst     bool   // see awaitsFirstLimits
+	isFirst     bool   // a new cluster holds writes back until it has its limits
 }
 
 // memoryLimit is one limit in the state, and what the state uses of it.
@@ -61,7 +61,7 @@ func (l *memoryLimits) applied(a *Applied) {
 	}
 	l.data = memoryLimit{uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)}
 	if bytes := uint64(a.MaxMemoryOfClients); bytes != l.ofClientsBytes {
-		l.ofClientsBytes, l.termOfDisks = bytes, 0 // see renewLimitsOfDisks
+		l.ofClientsBytes, l.termOfDisks = bytes, 0 // renewLimitsOfDisks runs again before the next write
 	}
 	l.pinned = memoryLimit{uint64(a.MaxPinnedBytes), uint64(a.PinnedBytes)}
 	l.neededBytes = uint64(fsm.NeededKeyBytes(a.PinnedBytes, a.KeptBytes))

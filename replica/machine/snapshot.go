@@ -24,7 +24,7 @@ type snapshotState struct {
 	covered            int   // how many of them the running snapshot has
 	deltaState
 	holds       []logHold
-	graceEndsMs int64 // see snapshotGraceMs
+	graceEndsMs int64 // until then, batches may wait beyond their timeout
 	// receiving has the index of the snapshot that a follower receives or has received, until the
 	// follower has caught up.
 	receiving map[raft.NodeID]uint64

@@ -11,7 +11,7 @@ type Status struct {
 	raft.Status
 	SnapshotIndex     uint64
 	FullSnapshotIndex uint64      // SnapshotIndex may be that of a delta
-	ThrottledFor      raft.NodeID // see Machine.ThrottledFor
+	ThrottledFor      raft.NodeID // the member for which this leader throttles writes, or ""
 	SnapshotRunning   bool
 	SnapshotRun       uint64 // number of the newest attempt
 	SnapshotFailed    bool   // the newest attempt failed
@@ -30,7 +30,7 @@ type Status struct {
 	Wanted            uint64        // the newest entry that reads are known to need
 	Unready           []raft.NodeID // the members that are known not to be ready
 	Problems          Problems
-	InDoubt           bool // see Machine.InDoubt
+	InDoubt           bool // the state may be wrong, so commands wait or are refused
 	ImportMode        bool
 }
 

@@ -162,7 +162,7 @@ func (m *Machine) appendTrial() {
 	}
 	t.phase = trialAppended
 	m.disk.appendedBytes += loggedBytes(data)
-	m.tickClockNow() // see clockIndex
+	m.tickClockNow() // reads may wait for an entry with the time, see clockIndex
 	m.Core.NotifyCommit(t.from)
 }
 

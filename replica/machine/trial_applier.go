@@ -33,8 +33,8 @@ func (CancelTrial) isApplyItem() {}
 // appliedTrial is what the applier knows about a trial.
 type appliedTrial struct {
 	isRunning  bool
-	isRepeated bool        // see RepeatsTrial
-	failure    string      // see FailTrial
+	isRepeated bool        // the running entry is committed, and has passed a trial before
+	failure    string      // the error with which FailTrial has ended the trial
 	passed     *raft.Entry // not nil: the state is ahead
 	hashBefore uint64
 	deadlineMs int64       // by ApplierHooks.NowMs
@@ -184,7 +184,7 @@ func (a *Applier) ReplayUpTo(index uint64, read func(after uint64) ([]raft.Entry
 		if err := a.ReplayEach(entries[:min(uint64(len(entries)), index-a.index)], after); err != nil {
 			return err
 		}
-		if a.store.LacksKeys() { // see AbandonEntry
+		if a.store.LacksKeys() { // an entry was abandoned
 			return ErrAbandoned
 		}
 	}

@@ -22,7 +22,7 @@ const socketBytes = 2 << 10
 type backpressure struct {
 	sockets        atomic.Int64
 	uncheckedBytes atomic.Int64
-	groupBytes     atomic.Int64                  // see Admit
+	groupBytes     atomic.Int64                  // of the callers that Admit has let go on together
 	shortage       atomic.Pointer[chan struct{}] // nil: there is none
 
 	startsMu sync.Mutex

@@ -68,18 +68,18 @@ type Heap struct {
 
 	backpressure
 	gates       gates
-	isOverdrawn atomic.Bool // see overdraw
+	isOverdrawn atomic.Bool // a wait was in vain, so nobody waits for a while
 
 	// isThrashing: so little is free that the collector runs all the time. A second attempt costs less. Only one
 	// command learns that for each collection, because the figure is old after its spill.
 	isThrashing atomic.Bool
-	isExhausted atomic.Bool // see IsExhausted
+	isExhausted atomic.Bool // the newest collection has left the heap above its limit
 
 	gaps      gapWatch
 	awaitDisk func() bool
-	asked     func(bytes int, fits bool) // see OnAsked
+	asked     func(bytes int, fits bool) // called after each request that the applier cannot do without
 
-	keyBytes, pinnedBytes atomic.Int64 // see NoteKeys
+	keyBytes, pinnedBytes atomic.Int64 // the limit of the keys, and what they take
 
 	mu            sync.Mutex
 	cache         Cache // nil before UseCache

@@ -59,7 +59,7 @@ type Permit struct {
 	// Guarded by semaphore.mu:
 	bytes, wantedBytes   int64
 	place                *list.Element // among the waiters, or nil
-	queuedAt             time.Duration // see Semaphore.clock
+	queuedAt             time.Duration // by Semaphore.clock
 	wake                 func()
 	ageTicks             int
 	isExpired, isRenewed bool

@@ -113,7 +113,7 @@ type hello struct {
 	from, to    raft.NodeID
 	incarnation uint64
 	addr        string // address of the sender; the other side may not know it
-	clusterAddr string // see Identity
+	clusterAddr string // the address for clients of Redis Cluster, or ""
 	version     string
 	lane        lane
 	nonce       string

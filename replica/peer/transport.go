@@ -139,7 +139,7 @@ type Transport struct {
 	membership  atomic.Uint64
 	callID      atomic.Uint64 // begins at random, so that answers to an earlier process fit no RPC
 	serving     atomic.Int64
-	overdrawing atomic.Pointer[inbound] // see allocator
+	overdrawing atomic.Pointer[inbound] // the one connection whose message need not fit into memory
 
 	mu       sync.Mutex
 	closed   bool

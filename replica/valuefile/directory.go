@@ -34,7 +34,7 @@ type valueFile struct {
 	first, end uint64
 	size       int64
 	pending    []*valueBuffer // not written, in order
-	hash       uint64         // see FileID
+	hash       uint64         // a part of its FileID
 	hasHash    bool
 	sets       int  // that have the file
 	isUnused   bool // it is from an earlier state, and the loaded snapshot has not named it

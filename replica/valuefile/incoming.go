@@ -21,7 +21,7 @@ type Incoming struct {
 	snapshotID string
 	snapshot   *wal.SnapshotReceiver
 	values     Manifest
-	stored     []int64 // see Stored
+	stored     []int64 // the bytes that are here already: of each value file, then of the snapshot
 	offset     int64   // their sum
 
 	// The value file that is being written.

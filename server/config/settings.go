@@ -147,7 +147,7 @@ type Derived struct {
 	ofRedis map[string]string // name of a Parameter → the value that was set; store replaces the map
 	leveler *slog.LevelVar    // all copies of the settings share it
 
-	ofCluster    map[string]string // see ClusterSettings
+	ofCluster    map[string]string // the settings of the cluster that were given at the start
 	userLines    [][]byte          // with hashes in place of passwords
 	imageHasAOF  bool              // the image that the node replaces has appendonly yes by default
 	notes        []string          // warnings that arise while the settings are read

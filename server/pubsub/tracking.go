@@ -45,7 +45,7 @@ type Tracking struct {
 // invalidation is a message that keys have changed.
 type invalidation struct {
 	message *Message
-	index   uint64 // see changedKeys
+	index   uint64 // the entry that has changed the keys; 0 for other reasons
 }
 
 // hold and release return how much memory a client's invalidation adds or frees. Clients share its text, which is

@@ -72,7 +72,7 @@ var reserved = func() map[string]token {
 // lexer splits source text into tokens. It reports errors by a panic with a syntaxError.
 type lexer struct {
 	m         *Machine // for its limits
-	paidBytes int      // see compiler.take
+	paidBytes int      // memory that Compile has counted in advance and that is still unused
 
 	source   string
 	name     string // for messages

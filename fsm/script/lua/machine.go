@@ -15,7 +15,7 @@ type Machine struct {
 
 	instructions int64 // that may be executed until the next poll
 	reserve      int64 // the rest of the limit
-	waived       int64 // see WaivedInstructions
+	waived       int64 // instructions that the run did not have to pay
 	poll         func()
 	makeRoom     func(bytes int)
 	surcharges   bool
@@ -34,7 +34,7 @@ const maxGoDepth = 199
 type Limits struct {
 	Instructions int64
 	MemoryBytes  int64
-	Surcharges   bool // see Machine.Surcharge
+	Surcharges   bool // Machine.Surcharge has an effect
 	// AllocatedBytes limits the sum of all allocations, also of garbage. 0: no limit. Phase Load needs it, because
 	// nothing closes its gaps in the heap.
 	AllocatedBytes int64

@@ -15,11 +15,11 @@ type memory struct {
 	phase   Phase
 	unmoved int64 // allocated since the last defrag
 
-	countsAll bool    // see Limits
-	kept      []Value // see Call.Keep
+	countsAll bool    // the limits also cover what level 4 has missed
+	kept      []Value // the host holds them until the run ends
 
-	unannounced             int   // see Limits.MakeRoom
-	allocated, maxAllocated int64 // see Limits.AllocatedBytes
+	unannounced             int   // bytes that Limits.MakeRoom has not got yet
+	allocated, maxAllocated int64 // the sum of all allocations, also of garbage, and its limit
 }
 
 const (

@@ -20,7 +20,7 @@ type frame struct {
 	base     int32 // the first register
 	at       int32 // the position of the function; the results go there
 	pc       int32 // the next instruction
-	paid     int32 // see payEarly
+	paid     int32 // the instructions before this pc are charged already
 	want     int32 // the number of results that the caller wants; -1 means all
 	extra    int32 // the number of extra arguments, which are before the first register
 	replaced int32 // calls that ended in a tail call to this one
