@@ -36,6 +36,14 @@ var otherGroups = []group{
 	{"sentinel", "Sentinel"},
 }
 
+func allGroups() []group {
+	groups := slices.Clone(groupsOfTypes)
+	for _, t := range registry.Types {
+		groups = append(groups, group{t.Group, strings.ToUpper(t.Title[:1]) + t.Title[1:]})
+	}
+	return append(groups, otherGroups...)
+}
+
 // commandsPage returns docs/COMMANDS.md.
 func commandsPage() ([]byte, error) {
 	var b bytes.Buffer
@@ -77,11 +85,7 @@ docs/CONSISTENCY.md says what they promise. Expiry follows the time of the log, 
 In the syntax, capitals are literal, [ ] may be left out, < > groups, | separates alternatives and ... repeats.
 *Since* is the release of Redis that brought the command, or of redoubt for those that only it has.
 `, count)
-	groups := slices.Clone(groupsOfTypes)
-	for _, t := range registry.Types {
-		groups = append(groups, group{t.Group, t.Title})
-	}
-	for _, g := range append(groups, otherGroups...) {
+	for _, g := range allGroups() {
 		writeGroup(&b, g.name, g.title)
 	}
 	writeMissing(&b)

@@ -23,8 +23,8 @@ func TestPagesAreGenerated(t *testing.T) {
 
 func TestEveryGroupIsDocumented(t *testing.T) {
 	eachCommand(func(s *command.Spec) {
-		for _, g := range groups {
-			if g.group == s.Group {
+		for _, g := range allGroups() {
+			if g.name == s.Group {
 				return
 			}
 		}
