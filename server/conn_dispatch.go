@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -267,6 +268,9 @@ func (c *conn) lacksLevel(level uint64) (errText string) {
 	_, err := c.server.view(machine.ReadsLinearizable, c.isDead, look)
 	c.readClock()
 	switch {
+	case errors.Is(err, errStopped):
+		c.enter(closing)
+		return resp.ErrStopping
 	case err != nil:
 		return err.Error()
 	case inForce < level:

@@ -26,8 +26,8 @@ var onlyInMemory = map[string]string{
 	"raft":         "Role outcome",
 	"fsm/keyspace": "savedForm Subset undoKind",
 	"fsm/acl":      "Access Reason",
-	"fsm": `aggregation combinationOptions direction evictionOrder fieldAction geoOptions optionSet overflowMode
-		rangeBy references reportKind scoreLayout settingForm touchMode`,
+	"fsm": `aggregation combinationOptions direction eventKind evictionOrder geoOptions optionSet
+		rangeBy references scoreLayout settingForm touchMode`,
 	"replica/changes": "GapReason",
 	"replica/peer":    "Affiliation lane",
 	"replica/machine": "Consistency trialPhase",

@@ -79,8 +79,8 @@ func mayFindNoRoom(item machine.ApplyItem) bool {
 	return !isEntry || e.Batch == nil || !slices.ContainsFunc(e.Batch.Commands, isRead)
 }
 
-// afterRead passes the result of ApplierHooks.Background back. Values take as long as any other use of the disk, so entries
-// and other reads overtake the batch that waits for them.
+// afterRead passes the result of ApplierHooks.Background back. Values take as long as any other use of the disk, so
+// entries and other reads overtake the batch that waits for them.
 func (n *node) afterRead(a *machine.Applier, result machine.ApplyItem) {
 	fetched, ok := result.(machine.FetchedRead)
 	if !ok {

@@ -43,14 +43,14 @@ func writes() []datatype.Command {
 		}},
 		{Run: add, Spec: command.Spec{
 			Name: "tdigest.add", Arity: -3, Class: command.Write, Flags: flags, KeySpecs: key,
-			Since: since, Complexity: "O(log(C)) on average for each value, C being the compression",
+			Since: since, Complexity: "O(log(N)) on average for each value, N being the size of the digest",
 			Syntax:  "key value:double ...",
 			Summary: "Adds observations to a t-digest.", Differences: "A digest has at most 2^53 observations.",
 		}},
 		{Run: merge, Spec: command.Spec{
 			Name: "tdigest.merge", Arity: -4, Class: command.Write, Flags: flags,
 			KeySpecs: []command.KeySpec{key[0], {Flags: "RO access", Index: 2, Counted: true, Step: 1}},
-			Since:    since, Complexity: "O(C*log(C)) for each key, C being the compression",
+			Since:    since, Complexity: "O(N*log(N)) for each key, N being the size of the digest",
 			Syntax:  "destination:key numkeys:integer source:key ... [COMPRESSION compression:integer] [OVERRIDE]",
 			Summary: "Adds the observations of t-digests to another one. Creates it if necessary.",
 		}},
@@ -60,7 +60,7 @@ func writes() []datatype.Command {
 func reads() []datatype.Command {
 	const (
 		flags      = command.FlagReadonly | command.FlagFast
-		complexity = "O(C*log(C)), and O(C) for each argument, C being the compression"
+		complexity = "O(N*log(N)), and O(N) for each argument, N being the size of the digest"
 		ofOne      = "A digest with only one observation gives an estimate too."
 	)
 	key := command.OneKey("RO access")
@@ -107,7 +107,7 @@ func reads() []datatype.Command {
 		}},
 		{Run: trimmedMean, Spec: command.Spec{
 			Name: "tdigest.trimmed_mean", Arity: 4, Class: command.Read, Flags: command.FlagReadonly, KeySpecs: key,
-			Since: since, Complexity: "O(C*log(C)), C being the compression",
+			Since: since, Complexity: "O(N*log(N)), N being the size of the digest",
 			Syntax:  "key low-cut-quantile:double high-cut-quantile:double",
 			Summary: "Estimates the mean of the observations between two quantiles.", Differences: ofOne,
 		}},
