@@ -89,7 +89,7 @@ func (u *oracle) allows(line string) bool {
 	return u.verdicts[line]
 }
 
-// selectorAllows reads rules whose patterns are * or one key. The command has at most one key.
+// selectorAllows reads rules whose patterns are * or one key. All keys after the first have the last key spec.
 func selectorAllows(selector string, r request) (allowed bool) {
 	rules := strings.Fields(selector)
 	container := registry.Commands.Lookup([]byte(r.args()[0])) // as in Redis, its categories count for its subcommands
@@ -104,14 +104,15 @@ func selectorAllows(selector string, r request) (allowed bool) {
 			return slices.Contains([]string{"~*", "~" + key, "%" + access + "~*", "%" + access + "~" + key}, rule)
 		})
 	}
-	if keys, _ := r.spec.Keys(bytesOf(r.args())); len(keys) > 0 {
+	keys, _ := r.spec.Keys(bytesOf(r.args()))
+	for i, key := range keys {
 		access := "W"
-		if flags := r.spec.KeySpecs[0].Flags; strings.HasPrefix(flags, "RO") {
+		if flags := r.spec.KeySpecs[min(i, len(r.spec.KeySpecs)-1)].Flags; strings.HasPrefix(flags, "RO") {
 			access = "R"
 		} else if strings.Contains(flags, "access") {
 			access = "RW"
 		}
-		allowed = allowed && may(access, string(keys[0]))
+		allowed = allowed && may(access, string(key))
 	}
 	return r.spec.Flags&command.FlagNoAuth != 0 || allowed && (!r.readsAll || may("R", "*"))
 }
