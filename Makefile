@@ -38,7 +38,7 @@ LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION)
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo start-3 start-5 watch build dist image release test check nightly long safety e2e race race-unit race-e2e lint packaging kubernetes seeds sim chaos proof bench bench-memory bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs dashboard clean
+.PHONY: help run demo start-3 start-5 watch build dist image release test slow check nightly long safety e2e race race-unit race-e2e lint packaging kubernetes seeds sim chaos proof bench bench-memory bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs dashboard clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## */\1\t/' | expand -t 12
@@ -81,8 +81,11 @@ test: ## the quick tests, which start no redoubt process; they need Go alone
 	$(GOTEST) $(UNIT_PACKAGES)
 	cd grafana/generate && $(GOTEST) -count=1 .
 
+slow: ## the quick tests, and those that take seconds
+	TEST_SLOW=1 $(MAKE) --no-print-directory test
+
 # .ci/run has the same steps.
-check: test lint safety e2e race seeds ## everything a change must pass
+check: slow lint safety e2e race seeds ## everything a change must pass
 
 nightly: TIMEOUT = 3h
 nightly: RACE_E2E = .
@@ -91,7 +94,7 @@ nightly: race-e2e long packaging race-unit sim ## all tests in their long forms,
 
 long: SHORT =
 long: e2e test
-	$(GOTEST) -short ./fsm -cold
+	TEST_SLOW=1 $(GOTEST) -short ./fsm -cold
 
 safety: SHORT =
 safety: ## the long forms of the tests of Raft and of the log
@@ -104,7 +107,7 @@ e2e: ## the tests that start redoubt processes
 race: race-unit race-e2e ## the race detector, in packages with goroutines and in real nodes (needs a C compiler)
 
 race-unit:
-	$(GOTEST) -race -parallel 2 -skip '$(RACE_SKIP)' $(RACE_PACKAGES)
+	TEST_SLOW=1 $(GOTEST) -race -parallel 2 -skip '$(RACE_SKIP)' $(RACE_PACKAGES)
 
 race-e2e:
 	$(GO) build -race -o bin/race/redoubt ./cmd/redoubt

@@ -13,6 +13,7 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -229,6 +230,7 @@ func TestPermissionsToKeysOfOptions(t *testing.T) {
 // this data. Commands that name no key are omitted: as in Redis, they are either completely
 // allowed or denied.
 func TestPermissionsHideData(t *testing.T) {
+	slow.Test(t)
 	const rules = "ACL SETUSER ann on ~a* %R~r* +@all -@dangerous -scan -dbsize -randomkey -acl"
 	allowed, denied := 0, 0
 	for seed := range uint64(runsOf(100)) {
@@ -331,6 +333,7 @@ func TestALaterRuleTakesAFirstArgumentAway(t *testing.T) {
 
 // Each check of this user takes about a million steps. They count wherever a node checks rights.
 func TestAllChecksOfRightsCount(t *testing.T) {
+	slow.Test(t)
 	key := strings.Repeat("a", 1000)
 	costly := ""
 	for i := range 100 {
@@ -394,6 +397,7 @@ func TestRulesThatACheckPassesCount(t *testing.T) {
 
 // The users stay when a smaller member joins, or when a node starts with less memory.
 func TestUsersFromLargerMembersCountAndNeedNoCopy(t *testing.T) {
+	slow.Test(t)
 	s := newest(Config{})
 	for i := range 150 {
 		args := []string{"ACL", "SETUSER", fmt.Sprint("u", i)}

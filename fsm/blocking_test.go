@@ -15,6 +15,7 @@ import (
 
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -256,6 +257,7 @@ func TestWaitersDoNotRunInVain(t *testing.T) {
 
 // After any command, no client waits although it would get a reply, and the next entry is not due too late.
 func TestNoWakeUpIsMissed(t *testing.T) {
+	slow.Test(t)
 	lines := []string{
 		"XREADGROUP GROUP g|h a|b COUNT 1 BLOCK 0 STREAMS s t > >", "XREADGROUP GROUP g|h a|b BLOCK 0 STREAMS s|t >",
 		"XREADGROUP GROUP g|h a|b COUNT 1|2 BLOCK 0 CLAIM 3|7|20 STREAMS t s > >",
@@ -312,6 +314,7 @@ func missedWaiter(s *Store) *waiter {
 // The data of waiting clients takes memory on every node. This memory is bounded, and it is
 // released when the clients leave.
 func TestMemoryOfWaiters(t *testing.T) {
+	slow.Test(t)
 	q := &queueWorld{t: t, store: newest(Config{}), waiting: map[string]waitingClient{}}
 	long := strings.Repeat("k", 1<<20)
 	refused := "-" + resp.ErrWaitersMemory
@@ -360,6 +363,7 @@ func TestItemsReturnWhateverTheLimits(t *testing.T) {
 
 // No limit can refuse a return, and the keys may have other values by then. So the pop must allow for the worst.
 func TestItemsThatReturnToColdValuesFitOnTheDisk(t *testing.T) {
+	slow.Test(t)
 	const rewriteBytes, items = 1 << 20, 600
 	for _, test := range []struct {
 		pop, add string
@@ -461,6 +465,7 @@ func TestMayCome(t *testing.T) {
 // and to a simple model. The client that has waited longest must get an element, for any of its
 // keys. If a client has disconnected, its element must return to its end of the list.
 func TestFirstComeFirstServed(t *testing.T) {
+	slow.Test(t)
 	for range runsOf(300) {
 		seed := uint64(time.Now().UnixNano())
 		w := waitingWorld{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), store: newest(Config{}), lists: map[string][]string{}}
@@ -604,6 +609,7 @@ func (w *waitingWorld) end(i int, gone bool) {
 }
 
 func TestWaitersThatHaveLeftKeepNoMemory(t *testing.T) {
+	slow.Test(t)
 	const clients, keys = 200, 500
 	q := &queueWorld{t: t, store: newest(Config{}), waiting: map[string]waitingClient{}}
 	baseBytes := liveBytes()

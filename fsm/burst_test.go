@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 func TestWritesThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
@@ -52,6 +54,7 @@ func TestWritesThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
 }
 
 func TestABurstCountsOnlyTheWorkThatWasDone(t *testing.T) {
+	slow.Test(t)
 	const limitSteps = 4_000_000
 	merge := commandIn(0, append([]string{"PFMERGE", "h"}, slices.Repeat([]string{"x"}, 830)...)...) // about a quota
 	keys := commandIn(0, "KEYS", "*"+strings.Repeat("a", 2000)+"b")
@@ -149,6 +152,7 @@ func slowLibrary(name string) Command {
 
 // Each call may miss the cache, so one batch must not execute all of them.
 func TestCallsThatDisplaceEachOtherEndABatch(t *testing.T) {
+	slow.Test(t)
 	for _, name := range []string{"FCALL", "FCALL_RO", "EVALSHA", "EVALSHA_RO"} {
 		s := newest(Config{})
 		var calls []Command
@@ -239,6 +243,7 @@ func TestManyShortEntriesAreABurstToo(t *testing.T) {
 
 // Each node may have ten thousand clients.
 func TestShortPipelinesOfACrowdAreABurst(t *testing.T) {
+	slow.Test(t)
 	const clients = 10_000
 	s, batch := storeWithHeap(Config{}, 1024, 0), slices.Repeat(commandsOf("PFMERGE h"), 30)
 	for i := 0; i < clients && s.postponed == 0; i++ {
@@ -267,6 +272,7 @@ func TestAValueDoesNotVisitEachClientOfACrowdThatHasLeft(t *testing.T) {
 }
 
 func TestOneEntryTriesOnlyAFewLongCommandsOfWaiters(t *testing.T) {
+	slow.Test(t)
 	const clients = 200
 	s := storeWithHeap(Config{}, 128, 0)
 	for range 8 {
@@ -284,6 +290,7 @@ func TestOneEntryTriesOnlyAFewLongCommandsOfWaiters(t *testing.T) {
 }
 
 func TestAPopWhoseUndoCannotFitEndsAtOnce(t *testing.T) {
+	slow.Test(t)
 	s := storeWithHeap(Config{}, 128, 0)
 	for range 20 {
 		applyAlone(s, commandIn(0, append([]string{"RPUSH", "long"}, slices.Repeat([]string{"x"}, 100_000)...)...))

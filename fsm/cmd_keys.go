@@ -109,8 +109,9 @@ func copyKey(c *call) {
 	}
 	e.setRecord(&r)
 	e.existed = false // for Redis it is a new key
-	if destination != source {
-		c.propagateValue(to, &r) // a propagated command runs in the database of its key
+	// A propagated command runs in the database of its key. And the modules of Redis refuse COPY.
+	if destination != source || r.Kind.IsRegistered() {
+		c.propagateValue(to, &r)
 	}
 	e.done("copy_to")
 	c.int(1)

@@ -19,6 +19,7 @@ import (
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/registry"
 	"redoubt/fsm/script/lua"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -124,6 +125,7 @@ const longValueBytes = minSpareBytes + 2<<20
 
 // However a value was built, a write can reply with it if it is no longer than maxmemory.
 func TestLongValuesCanBePopped(t *testing.T) {
+	slow.Test(t)
 	long := strings.Repeat("x", longValueBytes)
 	half := long[:len(long)/2]
 	for _, tc := range []struct {
@@ -171,6 +173,7 @@ func TestOneLongValueInAReply(t *testing.T) {
 
 // No command makes a value that is longer than maxmemory, although the data may exceed that limit.
 func TestValueIsNoLongerThanMaxmemory(t *testing.T) {
+	slow.Test(t)
 	source := newest(Config{})
 	executeAlone(source, commandIn(0, "RPUSH", "k", strings.Repeat("x", longValueBytes)))
 	_, payload, _ := strings.Cut(strings.TrimSuffix(executeAlone(source, commandIn(0, "DUMP", "k")), "\r\n"), "\r\n")
@@ -595,6 +598,7 @@ func TestOldScriptsAreRemoved(t *testing.T) {
 // TestStoppedScriptsAreUndone stops random scripts after random numbers of steps. At every point, all
 // changes of the script must be undone.
 func TestStoppedScriptsAreUndone(t *testing.T) {
+	slow.Test(t)
 	cut := 0
 	for range 50 {
 		seed := rand.Uint64()
@@ -732,6 +736,7 @@ func heapBytes() int64 {
 // Short code can take much memory when it is compiled or loaded. All nodes keep it, and maxmemory
 // does not count it. So it has bounds of its own.
 func TestMemoryOfCompiledCode(t *testing.T) {
+	slow.Test(t)
 	const libraries = 40
 	for name, tc := range map[string]struct {
 		maxBytes int64

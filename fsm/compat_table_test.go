@@ -14,6 +14,7 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
 )
@@ -230,6 +231,7 @@ var newerUnsent = []struct {
 
 // TestCompatNewerRandom is TestCompatRandom for the newer commands.
 func TestCompatNewerRandom(t *testing.T) {
+	slow.Test(t)
 	for _, f := range newerFamilies {
 		t.Run(f.name, func(t *testing.T) {
 			dial := startRedisVersion(t, f.version)
@@ -251,6 +253,7 @@ func TestCompatNewerRandom(t *testing.T) {
 // TestNewerChangesAreOldCommands: a Redis 7.2 that executes the commands of all changes gets the
 // same data.
 func TestNewerChangesAreOldCommands(t *testing.T) {
+	slow.Test(t)
 	redis := startRedis(t)(2)
 	for _, f := range newerFamilies {
 		for seed := range uint64(*newerSeeds) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"redoubt/fsm/keyspace"
+	"redoubt/internal/slow"
 )
 
 // slowDisk has a cache for the 1,000 values that it has read last.
@@ -59,6 +60,7 @@ func onSlowDisk(fill string) (*Store, *slowDisk) {
 const fillJobs = "for i=1,5000 do r('hset','job'..i,'next',i+1,'data',('x'):rep(1500)) r('rpush','wait',i) end"
 
 func TestColdValuesAreReadSideBySide(t *testing.T) {
+	slow.Test(t)
 	pipeline := func(format string) (batch []Command) {
 		for i := range 400 {
 			batch = append(batch, commandIn(0, strings.Fields(fmt.Sprintf(format, i*47+1))...))

@@ -406,3 +406,38 @@ func TestMessagesReachEveryNode(t *testing.T) {
 		hash = s.Hash()
 	}
 }
+
+func TestEventsOfAnyLengthFillTheirBlocks(t *testing.T) {
+	for _, lengths := range [][]int{{100}, {17_000}, {22_000}, {32_800}, {1, 66_000}, {66_000, 1}, {1, 32_800, 33_000}} {
+		var rs eventBuffer
+		for round := range 2 { // the second one finds what the first has kept
+			for i := range 3000 / len(fmt.Sprint(lengths)) {
+				rs.add(plainMessage, 0, "", nil, [][]byte{make([]byte, lengths[i%len(lengths)])})
+			}
+			heldBytes := 0
+			for _, block := range rs.blocks {
+				heldBytes += cap(block)
+			}
+			if heldBytes > rs.bytes*4/3+eventBlockBytes {
+				t.Errorf("%v, round %d: %d KB take %d KB", lengths, round, rs.bytes>>10, heldBytes>>10)
+			}
+			rs.cut(eventsMark{})
+			if len(rs.blocks) > 1 || len(rs.blocks) == 1 && cap(rs.blocks[0]) != eventBlockBytes {
+				t.Errorf("%v: %d blocks stay", lengths, len(rs.blocks))
+			}
+		}
+	}
+}
+
+func TestManyEventsTakeLittleMoreThanTheyCount(t *testing.T) {
+	for _, lengths := range [][]int{{32_800}, {16_300, 32_900}, {66_000}, {132_000}, {40_000, 132_000}} {
+		var rs eventBuffer
+		before := liveBytes()
+		for i := 0; rs.bytes < 30<<20; i++ {
+			rs.add(plainMessage, 0, "", nil, [][]byte{make([]byte, lengths[i%len(lengths)])})
+		}
+		if taken := liveBytes() - before; taken > int64(rs.bytes+rs.bytes/8) {
+			t.Errorf("%v: %d KB take %d KB", lengths, rs.bytes>>10, taken>>10)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"redoubt/fsm/keyspace"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -22,6 +23,7 @@ func keysWith(s *Store, prefix string) int {
 // TestEviction: each policy evicts only the keys that it applies to, until the data is within
 // the limit. A node that was restored from a snapshot evicts the same keys.
 func TestEviction(t *testing.T) {
+	slow.Test(t)
 	const perEntry, limit = 100, 200_000
 	for _, c := range []struct {
 		policy                string
@@ -90,6 +92,7 @@ func splitPages(s *keyspace.Space) {
 
 // The pages of two nodes may begin at other keys. No choice of a key may depend on that.
 func TestKeysWithTheLatestExpiryAreEvictedAlikeOnAllNodes(t *testing.T) {
+	slow.Test(t)
 	for _, policy := range policyNames()[1:] {
 		c := newCache(t, policy)
 		c.each(20_000, "SET lasting# v")
@@ -320,6 +323,7 @@ func (c *cache) limitTo(bytes int64) { c.do(c.leader, fmt.Sprint("REDOUBT SET ma
 
 // Only the follower is read. The limit has room for a quarter of the keys.
 func TestVictimsAreTheColdKeys(t *testing.T) {
+	slow.Test(t)
 	for policy, survivors := range map[string]string{
 		"allkeys-lru": "recent", "volatile-lru": "recent", "allkeys-lfu": "frequent", "volatile-lfu": "frequent",
 		"allkeys-lrm": "written", "volatile-lrm": "written",
@@ -654,6 +658,7 @@ func TestASavedTableOfAnotherPolicyIsDropped(t *testing.T) {
 
 // The leader names no victims here. Tiny keys must make room for each other, and long ones may be refused.
 func TestTheKeysOfACacheStayNearTheirLimit(t *testing.T) {
+	slow.Test(t)
 	const keyBytes = 8 << 20
 	for _, policy := range []string{"allkeys-lru", "allkeys-random"} {
 		for _, tt := range []struct{ nameBytes, keys int }{{1, 20_000}, {1100, 2000}} {
@@ -675,6 +680,7 @@ func TestTheKeysOfACacheStayNearTheirLimit(t *testing.T) {
 }
 
 func TestTinyKeysGiveWayToLongOnesAndHaveASmallTable(t *testing.T) {
+	slow.Test(t)
 	const keyBytes = 8 << 20
 	s := storeWithKeyLimit(newest(Config{}), keyBytes, 0)
 	applyAlone(s, commandsOf("REDOUBT SET maxmemory-policy allkeys-lru")...)
@@ -702,6 +708,7 @@ func TestTinyKeysGiveWayToLongOnesAndHaveASmallTable(t *testing.T) {
 
 // The values of the evicted keys free as many bytes as the new names take, but they were not pinned.
 func TestLongNamesEvictUntilThePinnedBytesAreFree(t *testing.T) {
+	slow.Test(t)
 	const keyBytes = 8 << 20
 	s := storeWithKeyLimit(newest(Config{}), keyBytes, 0)
 	applyAlone(s, commandsOf("REDOUBT SET maxmemory-policy allkeys-lru")...)

@@ -19,6 +19,7 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/registry"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -452,6 +453,7 @@ var extremeArguments = append(strings.Fields(`0 1 -1 2 64 -2147483649 2147483647
 // No command panics with wrong, missing or extreme arguments, whichever way it comes in, on any
 // type of value, and for a user whose rights must be checked.
 func TestHostileArguments(t *testing.T) {
+	slow.Test(t)
 	seed := rand.Uint64()
 	c, forms := newTraffic(seed), registry.Commands.Forms()
 	c.g = generatorOfShapes(c.rng)
@@ -693,6 +695,7 @@ func FuzzParseLongDouble(f *testing.F) {
 // A node without room runs a command again, and the node of the client runs it from its own copy. So a command that
 // changed its arguments would have another effect there.
 func TestNoCommandChangesItsArguments(t *testing.T) {
+	slow.Test(t)
 	more := commandsOf("XREAD STREAMS k $", "XREAD BLOCK 0 STREAMS k m + +", "XADD k * a b", "XGROUP SETID k g1 $", "SET k 1 EX 9")
 	for _, sh := range shapes {
 		s := sh.store(HighestLevel, 20)

@@ -6,9 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 func TestAnExportNeedsNoMemoryForAValue(t *testing.T) {
+	slow.Test(t)
 	const (
 		withGroup  = "redis.pcall('xgroup','create',k,'g',0,'mkstream') "
 		boundBytes = 2 << 20

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"redoubt/fsm/keyspace"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -120,6 +121,7 @@ func seedsOfCycles() []int {
 // Each replay of an entry needs its room on the disk again. So whatever a command repeats, it must end within the room
 // that a node keeps for it.
 func TestNoCycleOfWritesFillsTheDisk(t *testing.T) {
+	slow.Test(t)
 	var cycles []writeCycle
 	for _, seed := range seedsOfCycles() {
 		cycles = append(cycles, newWriteCycle(rand.New(rand.NewPCG(uint64(seed), 0))))
@@ -158,6 +160,7 @@ func readsEach(consumer string) string {
 
 // The count of a single command must cover all that it writes, in whatever order. No sweep helps it here.
 func TestNoCommandWithScatteredItemsFillsTheDisk(t *testing.T) {
+	slow.Test(t)
 	for _, test := range scatteredWrites {
 		cycle := writeCycle{keys: test.keys, items: test.items, itemBytes: 20, fill: test.fill}
 		snapshot := cycle.snapshot()
@@ -182,6 +185,7 @@ func TestNoCommandWithScatteredItemsFillsTheDisk(t *testing.T) {
 
 // A command removes the expired fields that it names, also if it changes nothing else.
 func TestNoRemovalOfExpiredFieldsFillsTheDisk(t *testing.T) {
+	slow.Test(t)
 	const fill = "r('hset',k,i,pad) if i%4==0 then r('hpexpire',k,1,'fields',1,i) end"
 	for _, items := range []int{12, 200, 1000} { // small hashes, hot ones, and cold ones
 		cycle := writeCycle{keys: 16_000 / items, items: items, itemBytes: 900, fill: fill}
@@ -231,6 +235,7 @@ func TestNoValueHidesItsChangesBehindAnotherOne(t *testing.T) {
 
 // Each batch of entries changes the leaves of all groups. Idle groups and consumers must count nothing.
 func TestAStreamWithManyGroupsIsTrimmedAndRestoredOnAShortDisk(t *testing.T) {
+	slow.Test(t)
 	const groups = "r('xadd',k,n,'f',1) if n==2e4 then for g=1,%d do r('xgroup','create',k,g,0) %s end end"
 	for fill, line := range map[string]string{
 		fmt.Sprintf(groups, 100, "for i=1,2e4,100 do r('xclaim',k,g,'c',0,i,'force') end"): "XTRIM k1 MAXLEN 0 DELREF",
@@ -252,6 +257,7 @@ func TestAStreamWithManyGroupsIsTrimmedAndRestoredOnAShortDisk(t *testing.T) {
 
 // The entries that a group reads again lie between the pending entries of deleted ones.
 func TestNoDeliveryBetweenPendingEntriesFillsTheDisk(t *testing.T) {
+	slow.Test(t)
 	const leavesFew = "if n%10==0 then r('xack',k,'g',n) else r('xdel',k,n) end if n==3e4 then r('xgroup','setid',k,'g',0) end"
 	cycle := writeCycle{keys: 1, items: 30_000, fill: readsEach("('c'):rep(300)") + leavesFew}
 	s, disk := onShortDisk(t, cycle.snapshot())
@@ -264,6 +270,7 @@ func TestNoDeliveryBetweenPendingEntriesFillsTheDisk(t *testing.T) {
 
 // A worker names all its streams in each read. It must get some entries, however many streams have them.
 func TestAConsumerOfManyColdStreamsGetsItsEntriesInParts(t *testing.T) {
+	slow.Test(t)
 	const streams = 300
 	cycle := writeCycle{keys: streams, items: 250, itemBytes: 20, fill: readsEach("'c'") + addsBacklog}
 	s, _ := onShortDisk(t, cycle.snapshot())
@@ -291,6 +298,7 @@ func scattered(line string) (words []string) {
 
 // A value spills while it is built, also if no key gets it.
 func TestNoValueThatIsNeverStoredFillsTheDisk(t *testing.T) {
+	slow.Test(t)
 	var cycles []writeCycle
 	for i, own := range []string{
 		"r('lcs',k,o)", "r('sort',k,'alpha','limit',0,1)", "r('hrandfield',k,2)",
@@ -500,6 +508,7 @@ func TestRemovalsBetweenLongItemsCountTheirLeaves(t *testing.T) {
 // A search at a random place of a value that is larger than the memory reads the disk. Otherwise a transaction within
 // the limit of steps could read for an hour.
 func TestStepsCoverRandomReadsOfALargeValue(t *testing.T) {
+	slow.Test(t)
 	const members = "local m={} for i=1,5000 do m[i]=(i*3)..('v'):rep(200) end "
 	for _, c := range []struct {
 		fill, script string
@@ -571,6 +580,7 @@ var repeatedItems = []string{
 
 // The journal goes to the disk long before any value is cold: as soon as the memory has no room for a clone.
 func TestNoCycleOfWritesToHotDataFillsTheDisk(t *testing.T) {
+	slow.Test(t)
 	const poolBytes, keyBytes, roomBytes = 5 << 20, 8 << 20, 2 << 20
 	longNames := func(bytes int) string { return fmt.Sprintf("k=k..('k'):rep(%d) o=k..'o' ", bytes) }
 	cycles := []writeCycle{

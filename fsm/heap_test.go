@@ -10,6 +10,7 @@ import (
 
 	"redoubt/fsm/rdb"
 	"redoubt/internal/heap"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -19,6 +20,7 @@ const smallestKeyBytes = 4 << 20
 // TestRepeatedCommandsKeepWhatTheyCount repeats each command, also one that fails or only reads, on each shape. Before
 // the undo ends, it compares the real heap with the count. In the short form the commands take turns.
 func TestRepeatedCommandsKeepWhatTheyCount(t *testing.T) {
+	slow.Test(t)
 	needsValuesInPages(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // collections of a small heap are faster
 	turn := 0
@@ -462,6 +464,7 @@ func allocatedBy(work func()) int64 {
 
 // One client waits on, and the others are served.
 func TestRepliesOfWaitersGoThroughASnapshotWithoutASecondCopy(t *testing.T) {
+	slow.Test(t)
 	for _, shape := range []struct{ clients, elements int }{{1, 1}, {1, 200}, {20, 1}} {
 		s := newest(Config{})
 		for key := range shape.clients + 1 {
@@ -558,6 +561,7 @@ func TestADroppedViewFreesItsPagesAndFailsOnlyItsRead(t *testing.T) {
 
 // A list that grows with the data is copied again and again. The node must know that before, so that values give way.
 func TestCommandsAskForTheirLongLists(t *testing.T) {
+	slow.Test(t)
 	needsValuesInPages(t)
 	const items, maxBytesPerItem = 30_000, 3 * sliceHeaderBytes
 	for _, sh := range shapes {
@@ -578,6 +582,7 @@ func TestCommandsAskForTheirLongLists(t *testing.T) {
 // Small objects add up too, and the collector may be slower than a command. So the node must look at its heap before a
 // command has allocated a third of what the smallest node keeps for garbage. The journal may grow by nearly that at once.
 func TestTheNodeLooksAtItsHeapDuringACommand(t *testing.T) {
+	slow.Test(t)
 	needsValuesInPages(t)
 	const manyItems, maxUnaskedBytes = 39_000, 4 << 20
 	var askedUntilBytes, mostBytes int64
@@ -755,6 +760,7 @@ func (f measuringFeed) Changed(*Change) { f.measure() }
 
 // Only a node with a listener describes the changes. That must take no more memory than all nodes have counted.
 func TestEventsOfManyShortPartsTakeWhatTheyCount(t *testing.T) {
+	slow.Test(t)
 	needsValuesInPages(t)
 	const (
 		entries   = "r('xadd','k','9999999999999999999-9999999999999'..(1e5+i),'f',1) "
@@ -791,6 +797,7 @@ func TestEventsOfManyShortPartsTakeWhatTheyCount(t *testing.T) {
 
 // A list of words takes far more memory than short words do.
 func TestEventsAskForTheirListsOfWords(t *testing.T) {
+	slow.Test(t)
 	const words = 80_000
 	for _, line := range []string{"SPOP set 79999", "HGETDEL hash FIELDS 80000 #…", "SREM set #…"} {
 		askedBytes := int64(0)
@@ -817,6 +824,7 @@ func TestEventsAskForTheirListsOfWords(t *testing.T) {
 
 // A field takes more bytes in a payload than in a stream. If the buffer were too short, it would double.
 func TestThePayloadOfAStreamFitsIntoWhatWasCounted(t *testing.T) {
+	slow.Test(t)
 	for _, c := range []struct{ entries, fields, fieldBytes int }{
 		{3000, 900, 0}, {50, 7000, 1}, {100, 400, 70}, {100, 100, 300}, {100, 4, 5000}, {30_000, 2, 0},
 	} {
@@ -865,41 +873,6 @@ func TestAFlushFreesTheCompiledScripts(t *testing.T) {
 	applyAlone(s, commandIn(0, "EVAL", "return 1", "0"), commandIn(0, "SCRIPT", "FLUSH"))
 	if kept := len(s.compiler.programs); kept > 0 {
 		t.Errorf("%d scripts stay", kept)
-	}
-}
-
-func TestEventsOfAnyLengthFillTheirBlocks(t *testing.T) {
-	for _, lengths := range [][]int{{100}, {17_000}, {22_000}, {32_800}, {1, 66_000}, {66_000, 1}, {1, 32_800, 33_000}} {
-		var rs eventBuffer
-		for round := range 2 { // the second one finds what the first has kept
-			for i := range 3000 / len(fmt.Sprint(lengths)) {
-				rs.add(plainMessage, 0, "", nil, [][]byte{make([]byte, lengths[i%len(lengths)])})
-			}
-			heldBytes := 0
-			for _, block := range rs.blocks {
-				heldBytes += cap(block)
-			}
-			if heldBytes > rs.bytes*4/3+eventBlockBytes {
-				t.Errorf("%v, round %d: %d KB take %d KB", lengths, round, rs.bytes>>10, heldBytes>>10)
-			}
-			rs.cut(eventsMark{})
-			if len(rs.blocks) > 1 || len(rs.blocks) == 1 && cap(rs.blocks[0]) != eventBlockBytes {
-				t.Errorf("%v: %d blocks stay", lengths, len(rs.blocks))
-			}
-		}
-	}
-}
-
-func TestManyEventsTakeLittleMoreThanTheyCount(t *testing.T) {
-	for _, lengths := range [][]int{{32_800}, {16_300, 32_900}, {66_000}, {132_000}, {40_000, 132_000}} {
-		var rs eventBuffer
-		before := liveBytes()
-		for i := 0; rs.bytes < 30<<20; i++ {
-			rs.add(plainMessage, 0, "", nil, [][]byte{make([]byte, lengths[i%len(lengths)])})
-		}
-		if taken := liveBytes() - before; taken > int64(rs.bytes+rs.bytes/8) {
-			t.Errorf("%v: %d KB take %d KB", lengths, rs.bytes>>10, taken>>10)
-		}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"redoubt/fsm/keyspace"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -94,6 +95,7 @@ func (c *keyCycle) transaction() Command {
 
 // The undo may write a value as a whole each time that a key loses it.
 func TestNoCycleOfKeysFillsTheDisk(t *testing.T) {
+	slow.Test(t)
 	const roomBytes = 2 << 20
 	var cycles []keyCycle
 	for _, value := range valuesOfKeys {
@@ -149,6 +151,7 @@ func TestValuesThatATransactionKeepsHotTakeTheRoomOfKeys(t *testing.T) {
 
 // Each of these entries has once written many times what it had counted.
 func TestNoEntryWritesMoreThanItsRoom(t *testing.T) {
+	slow.Test(t)
 	const (
 		roomBytes = 2 << 20
 		values    = "for i=1,%d do r('set',n..':'..i,('v'):rep(%d)) end"
@@ -351,6 +354,7 @@ func TestValuesWithTheSamePlaceCountApart(t *testing.T) {
 
 // The journal copies the items of a short trim, and only refers to those of a long one.
 func TestManyShortTrimsCountForTheJournal(t *testing.T) {
+	slow.Test(t)
 	for script, isRefused := range map[string]bool{
 		"for i=1,100 do r('ltrim','list',127,-1) end":            true,
 		"for i=1,100 do r('xtrim','stream','minid',127*i+1) end": true,

@@ -13,6 +13,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/script/lua"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -474,6 +475,7 @@ func TestEventsOfExpiryWithinACommandAreCounted(t *testing.T) {
 // A short request can make very long events. Then the listener gets all of them, or all nodes refuse the
 // request.
 func TestChangesAreReportedOrRefused(t *testing.T) {
+	slow.Test(t)
 	const allowedMB, limitMB = 72, 80
 	key := strings.Repeat("k", 1<<19) // an event has it twice
 	const pending = "for i=1,n do r('xadd',KEYS[1],i,'a','b') end " +
@@ -863,6 +865,7 @@ func TestNoScriptWritesWithoutEnd(t *testing.T) {
 
 // A full node takes these commands. Each may add a little.
 func TestNoCommandGrowsAFullNodeWithoutEnd(t *testing.T) {
+	slow.Test(t)
 	for name, test := range map[string]struct {
 		keyBytes, maxBytes int64
 		nameBytes          int
@@ -905,6 +908,7 @@ func TestAReplyBeyondItsLimitAsksForRoomToo(t *testing.T) {
 }
 
 func TestScatteredRemovalsFromAStreamCountAsRewrites(t *testing.T) {
+	slow.Test(t)
 	const fill = `for i=1,ARGV[1] do redis.call('xadd','s','*','f',1)
 		redis.call('xreadgroup','group','g',i%ARGV[2],'streams','s','>') end`
 	for consumers, isRefused := range map[string]bool{"1": false, "2000": true} {

@@ -9,6 +9,7 @@ import (
 
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
+	"redoubt/internal/slow"
 )
 
 const longArgumentBytes = 128 << 10
@@ -25,6 +26,7 @@ func longArguments() (all [][]byte) {
 // Each argument of each command gets a long text. The plan has room for one copy of a write. A command must ask for
 // all other copies, because an entry that kills a node kills all nodes, and again at each start.
 func TestCommandsAskForTheCopiesOfALongArgument(t *testing.T) {
+	slow.Test(t)
 	tries, texts := 8, longArguments()
 	if testing.Short() {
 		tries = 1
@@ -112,6 +114,7 @@ var lopsidedShapes = []shape{
 // The long text may also be in the state, where no limit of an entry covers it. On the smallest node it can take a
 // quarter of the memory. So each use of the state must ask for each copy.
 func TestEachUseAsksForTheCopiesOfALongStoredText(t *testing.T) {
+	slow.Test(t)
 	needsValuesInPages(t)
 	const textBytes = longBytes // the buffer of a shorter reply grows without a plan
 	for _, sh := range slices.Concat(shapes, lopsidedShapes) {

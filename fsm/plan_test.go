@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"redoubt/fsm/keyspace"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -86,6 +87,7 @@ func TestCommandsGetTheMemoryThatTheKeysLeave(t *testing.T) {
 }
 
 func TestAWriteRunsAgainUntilValuesHaveGivenWay(t *testing.T) {
+	slow.Test(t)
 	for _, line := range []string{
 		"SORT list ALPHA STORE result", "LPOP list 2000", "EVAL return#('x'):rep(2e6) 0", "RENAME list awaited",
 	} {
@@ -258,6 +260,7 @@ func TestALibraryLoadsOnlyIfAFullNodeCanLoadItAgain(t *testing.T) {
 }
 
 func TestUsersStayWithinThePlan(t *testing.T) {
+	slow.Test(t)
 	for _, tt := range []struct {
 		rule            string
 		rules, minUsers int
@@ -364,6 +367,7 @@ func TestAViewThatHasLetGoKeepsNoDroppedKeys(t *testing.T) {
 
 // Each of these stays in memory, and is allowed while there are no keys. The keys come afterwards.
 func TestKeysDoNotGrowIntoWhatCommandsHaveKept(t *testing.T) {
+	slow.Test(t)
 	const keyBytes = 32 << 20
 	long := strings.Repeat("x", 500_000)
 	wait := func(s *Store, key string) {
@@ -404,6 +408,7 @@ func TestKeysDoNotGrowIntoWhatCommandsHaveKept(t *testing.T) {
 
 // XGROUP SETID adds nothing, but the client that it serves adds pending entries.
 func TestServedClientsDoNotGrowAFullNodeWithoutEnd(t *testing.T) {
+	slow.Test(t)
 	const groups = 1500
 	s := storeWithKeyLimit(newest(Config{}), 16<<20, 0)
 	for range 300 {
@@ -521,6 +526,7 @@ func TestLargeWaitersLeaveRoomForSmallOnes(t *testing.T) {
 
 // No node fetches the replies.
 func TestRepliesOfServedClientsCountAsTheyAreInTheHeap(t *testing.T) {
+	slow.Test(t)
 	for wait, add := range map[string]string{
 		"BLMPOP 0 1 KEY LEFT COUNT 1000000":                "'rpush', KEYS[1], item",
 		"BZMPOP 0 1 KEY MIN COUNT 1000000":                 "'zadd', KEYS[1], i, item",

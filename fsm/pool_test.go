@@ -17,6 +17,7 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -81,7 +82,10 @@ var poolCases = []struct {
 
 // TestOneEntryStaysWithinThePool repeats each write in one transaction, at random places of each shape. It compares the
 // real heap with the bound, during the transaction and during its undo. In the short form, the last cases take turns.
-func TestOneEntryStaysWithinThePool(t *testing.T) { checkPool(t, coldShapes) }
+func TestOneEntryStaysWithinThePool(t *testing.T) {
+	slow.Test(t)
+	checkPool(t, coldShapes)
+}
 
 func checkPool(t *testing.T, shapes []coldShape) {
 	values := &watchedValues{t: t, steps: 300_000, valuesElsewhere: valuesElsewhere{all: make([]byte, 0, 256<<20)}}
@@ -330,6 +334,7 @@ func (sh *coldShape) transactions() map[string]Command {
 
 // A job that trims a sorted set would fail for ever if it had failed once, because its range only grows.
 func TestRemovalOfARangeWritesTheIndexOnce(t *testing.T) {
+	slow.Test(t)
 	const heapBytes, members = 4 << 20, 20_000
 	for level, isRefused := range map[uint64]bool{LowestLevel: true, HighestLevel: false} {
 		values := &valuesElsewhere{}
@@ -377,6 +382,7 @@ func TestLessIsPinnedFromItsLevelOn(t *testing.T) {
 
 // Pinned data cannot leave the memory, so the undo must not need a second copy of them.
 func TestAChangeOfAllKeysNeedsNoSecondCopy(t *testing.T) {
+	slow.Test(t)
 	const (
 		keys    = "for i=1,30000 do r('set',i,v(40)) end "
 		list    = "for i=1,30000 do r('rpush','k',v(900)) end "
@@ -468,6 +474,7 @@ func TestAScriptMayWriteAfterItsFlush(t *testing.T) {
 
 // The names alone are larger than the memory for a command.
 func TestCommandsCountTheNamesThatTheyCollect(t *testing.T) {
+	slow.Test(t)
 	const deliver = "r('xadd',k,i,'f',1) redis.pcall('xgroup','create',k,'g',0) r('xreadgroup','group','g',v(12000),'streams',k,'>')"
 	const lines = "XINFO GROUPS k1,XINFO STREAM k1 FULL,XINFO CONSUMERS k1 g,XPENDING k1 g,XPENDING k1 g - + 9999," +
 		"XDELEX k1 DELREF IDS 1 1,XTRIM k1 MAXLEN 0 ACKED,XTRIM k1 MAXLEN 0 DELREF"
@@ -499,6 +506,7 @@ func TestCommandsCountTheNamesThatTheyCollect(t *testing.T) {
 
 // The room on the disk follows from this count, see MaxSpilledBytes. A count that is too low lets a node stick.
 func TestAnEntrySpillsNoMoreThanItCounts(t *testing.T) {
+	slow.Test(t)
 	values := &watchedValues{t: t, steps: 300_000}
 	for _, sh := range coldShapes {
 		disk := &shortDisk{}
@@ -549,6 +557,7 @@ func TestAllThatLuaKeepsIsCounted(t *testing.T) {
 }
 
 func TestLateElementsAndNumbersAreCounted(t *testing.T) {
+	slow.Test(t)
 	const short, long = "for i=1,60000 do r('rpush','l','z') end ", "for i=1,60000 do r('rpush','l',('a'):rep(900)) end"
 	for _, test := range []struct {
 		fill, line string
@@ -587,6 +596,7 @@ func TestOneCommandPassesMaxmemoryOnlyIfTheDiskHasRoom(t *testing.T) {
 }
 
 func TestShortEntriesTogetherAddOnlyWhatTheDisksTake(t *testing.T) {
+	slow.Test(t)
 	bitop := func(i int) Command { return commandIn(0, "BITOP", "NOT", fmt.Sprint(i), "source") }
 	for name, commandOf := range map[string]func(i int) Command{
 		"a command":  bitop,
@@ -688,6 +698,7 @@ var scatteredChanges = []string{
 }
 
 func TestAValueThatCountsAsHotStaysInMemory(t *testing.T) {
+	slow.Test(t)
 	const journalBytes = 10_000 * 2 * 256 // it gets up to two items for each change
 	for _, change := range scatteredChanges {
 		config, values := measuredConfig(1)
@@ -842,6 +853,7 @@ func TestZerosCountAsNoMemory(t *testing.T) {
 
 // An import believes this count.
 func TestWhatHasLeftTheMemoryDoesNotCount(t *testing.T) {
+	slow.Test(t)
 	shapes := append([]coldShape{
 		{"bitmaps with a short last block", "", 500, 1, "r('setbit',k,131072,1)", ""},
 		{"zeros under long keys", "", 500, 1, "r('setbit',k..v(1001),131000,0)", ""},
@@ -864,6 +876,7 @@ func TestWhatHasLeftTheMemoryDoesNotCount(t *testing.T) {
 
 // A command that ends in the middle of a change has moved parts of its value, and has not stored its key.
 func TestTheCountOfColdBytesSurvivesARefusal(t *testing.T) {
+	slow.Test(t)
 	words := strings.NewReplacer(" K", " k1", "#", "1", " V", " "+strings.Repeat("v", 199)+"1")
 	for _, shape := range coldShapes {
 		config, _ := measuredConfig(1)

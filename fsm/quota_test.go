@@ -9,6 +9,8 @@ import (
 	"sort"
 	"strings"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 // The memory of a command has many parts, and each has its own count. This file tests that they fit together.
@@ -134,6 +136,7 @@ func peakOfParts(s *Store, commands []Command) (peakBytes int64) {
 
 // Each part gets all that another one leaves. In the short form the pairs take turns.
 func TestThePartsOfACommandFitIntoItsShare(t *testing.T) {
+	slow.Test(t)
 	needsValuesInPages(t)
 	s, turn := shareStore(), 0
 	maxBytes := s.plan().MaxCommandBytes() + s.plan().InFlightBytes/2 // the reply is in flight
@@ -158,6 +161,7 @@ func TestThePartsOfACommandFitIntoItsShare(t *testing.T) {
 
 // An entry removes a key for each of its arguments, and a script can have millions.
 func TestTheExpiryOfShortNamesFitsIntoTheShare(t *testing.T) {
+	slow.Test(t)
 	s := storeWithKeyLimit(newest(Config{}), 32<<20, 0)
 	applyAlone(s, commandsOf("REDOUBT SET notify-keyspace-events KEA")...)
 	for first := 0; first < 400_000; first += 20_000 {

@@ -19,6 +19,7 @@ import (
 	"redoubt/fsm/datatype"
 	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
 )
@@ -39,6 +40,7 @@ func TestRegisteredTypes(t *testing.T) {
 				{"transcripts", (*typeTest).transcripts},
 				{"undo, cold values, snapshots and the feed", (*typeTest).randomCommands},
 				{"DUMP, export and import", (*typeTest).dumps},
+				{"COPY", (*typeTest).copying},
 				{"damaged dumps", (*typeTest).damagedDumps},
 				{"commands of other types", (*typeTest).otherCommands},
 				{"large sizes", (*typeTest).largeSizes},
@@ -346,8 +348,20 @@ func (t *typeTest) otherCommands() {
 	}
 }
 
+// copying: the modules of Redis refuse COPY, so the feed must have the value.
+func (t *typeTest) copying() {
+	s, listener := newest(Config{}), &heard{}
+	t.must(s, t.example("k", 200))
+	s.Listen(listener)
+	t.must(s, commandIn(0, "COPY", "k", "copy"))
+	if got := listener.changes[0].Command; string(got[0]) != "RESTORE" || string(got[3]) != payloadOfKey(s, "k") {
+		t.Errorf("the feed has %s", quoteCommand(got))
+	}
+}
+
 // pool is TestOneEntryStaysWithinThePool for the type.
 func (t *typeTest) pool() {
+	slow.Test(t)
 	for _, size := range []struct{ keys, bytes int }{{250, 8000}, {1, 2_000_000}} {
 		fill := fmt.Sprintf("(function(KEYS, ARGV) %s end)({k}, {%d})", t.dataType.Example, size.bytes)
 		shape := coldShape{fmt.Sprint(size.keys, " keys"), t.dataType.Group, size.keys, 1, fill, ""}

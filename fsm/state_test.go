@@ -18,6 +18,7 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -259,12 +260,11 @@ func TestRepliesThatShowAnAge(t *testing.T) {
 	for _, key := range keys {
 		writes = append(writes, commandIn(0, "EXPIRE", key, "9000"))
 	}
-	later := newest(Config{})
-	later.Apply(1, entryOf(1000, 1, writes...), nil)
-	earlier := later.View()
-	later.Apply(2, entryOf(3_000_000, 1), nil)
-
 	for _, form := range registry.Commands.Forms() {
+		later := newest(Config{}) // a new one, because an earlier TOUCH would end the idle time
+		later.Apply(1, entryOf(1000, 1, writes...), nil)
+		earlier := later.View()
+		later.Apply(2, entryOf(3_000_000, 1), nil)
 		var c Command
 		var aging [][]byte
 		for _, key := range keys {
@@ -453,6 +453,7 @@ func TestReadThatMayNotWaitIsPostponed(t *testing.T) {
 }
 
 func TestOneCommandLeavesLessGarbageThanTheDiskHolds(t *testing.T) {
+	slow.Test(t)
 	const members = 30_000 // 12 MB with the index
 	remove := func(last string) []string { return []string{"ZREMRANGEBYRANK", "z", "0", last} }
 	removeEach := func(members string) []string {
@@ -497,6 +498,7 @@ func TestOneCommandLeavesLessGarbageThanTheDiskHolds(t *testing.T) {
 }
 
 func TestOneCommandAtLevel4HoldsFewerValuesThanTheMemoryHas(t *testing.T) {
+	slow.Test(t)
 	const keys, mb = 600, 1 << 20 // 9 MB of strings, and as much in a list
 	var names []string
 	for i := range keys {
@@ -558,6 +560,7 @@ func (v *valuesElsewhere) Read(a Address, _ bool) ([]byte, error) { return v.Cac
 
 // The pinned data may take half of the heap. So the estimate must not be much too low for any shape.
 func TestPinnedBytesAreNearTheHeap(t *testing.T) {
+	slow.Test(t)
 	itemsPerKey := []int{1, 4000, 4, 70}
 	if testing.Short() {
 		itemsPerKey = itemsPerKey[:2]
@@ -650,6 +653,7 @@ func TestSPOPAtLevel4TakesNoMoreThanAnSREMCouldName(t *testing.T) {
 }
 
 func TestHGETEXStopsFarAboveTheLimitForPinnedData(t *testing.T) {
+	slow.Test(t)
 	testHGETEXStops(t, storeWithHeap(Config{}, 20, 0))
 	testHGETEXStops(t, level4WithHeap(16, 0))
 }
@@ -722,6 +726,7 @@ func TestOnlyReadsFailWithoutRoom(t *testing.T) {
 
 // The deletion of the long field makes a hash count more.
 func TestReplacedKeysDoNotRaiseThePinnedBytesWithoutEnd(t *testing.T) {
+	slow.Test(t)
 	const keyBytes = 8 << 20
 	const create = `for i = ARGV[1], ARGV[1] + 47 do
 		redis.call('hsetex', i, 'ex', 9999, 'fields', 3, 'a', ('v'):rep(85), 'c', ('v'):rep(60), 'b', ('v'):rep(420)) end `

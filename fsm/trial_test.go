@@ -11,6 +11,7 @@ import (
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -151,6 +152,7 @@ func TestACommandThatMayTakeLongNeedsATrial(t *testing.T) {
 
 // One node tries each command that may be large, and the other one gets it only if it has passed.
 func TestATrialIsAnEntryOrNothing(t *testing.T) {
+	slow.Test(t)
 	refusals := 0
 	for seed := range uint64(runsOf(60)) {
 		traffic, leader, follower := newTraffic(seed), newest(propertyConfig), newest(propertyConfig)
@@ -232,6 +234,7 @@ func TestTheCommandOfATrialIsAloneInItsEntry(t *testing.T) {
 
 // A node with a short disk drops its journal, and one with all in memory keeps it.
 func TestACommandThatHasPassedItsTrialNeedsNoRoomForItsUndo(t *testing.T) {
+	slow.Test(t)
 	const tinyItems = "local t = {} for i = 1, 120 do t[i] = '' end r('rpush', 'l', unpack(t)) r('ltrim', 'l', 0, 19999) "
 	filled := newest(Config{})
 	applyAlone(filled, evalOf("r('setrange', 'ballast', 2e6, 'x') for i = 1, 20000 do r('rpush', 'l', ('v'):rep(100)) end"))
@@ -314,6 +317,7 @@ func TestTheLastPieceOfALargeCommandHasItsTrial(t *testing.T) {
 
 // A command may have taken the share of keys that the next snapshot needs again.
 func TestAStoreWithoutKeysKeepsNothingOfItsLastCommand(t *testing.T) {
+	slow.Test(t)
 	const maxKeptBytes = 1 << 20
 	repeated := func(n int, words ...string) Command {
 		return Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{commandIn(0, words...)}, n)}}

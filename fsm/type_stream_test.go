@@ -14,6 +14,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"redoubt/fsm/rdb"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -88,6 +89,7 @@ func TestClaimCostsTheSameWithAnyBacklog(t *testing.T) {
 
 // The memory of a command is too small for a list of the whole backlog.
 func TestClaimWorksThroughALongBacklogInParts(t *testing.T) {
+	slow.Test(t)
 	const n, claim = 250_000, "XREADGROUP GROUP g c CLAIM 0 STREAMS k >"
 	for name, before := range map[string]string{
 		"entries":         "",
@@ -121,6 +123,7 @@ func TestClaimWorksThroughALongBacklogInParts(t *testing.T) {
 
 // No command of a client continues the search. So the leader must learn that it has to write more entries.
 func TestABlockedClaimPassesManyDeletedEntries(t *testing.T) {
+	slow.Test(t)
 	s := newest(Config{})
 	applyAlone(s, evalOf("r('xgroup','create','k','g',0,'mkstream') r('xreadgroup','group','g','c','claim',1e9,'streams','k','>')"))
 	for range 3 {
@@ -301,6 +304,7 @@ func TestRoughTrimmingPassesFewPendingEntries(t *testing.T) {
 // after any earlier removals. There is one exception: in a stream that was empty in between,
 // the nodes begin elsewhere.
 func TestCompatStreamTrimming(t *testing.T) {
+	slow.Test(t)
 	redis, ours := startRedis(t)(2), newSession(2, wallClock)
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))

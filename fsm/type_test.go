@@ -12,6 +12,7 @@ import (
 	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 	"redoubt/fsm/types/hll"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -521,6 +522,7 @@ func TestRankWithScore(t *testing.T) {
 // and redoubt store it in another format than small ones. Ranges by name are only defined if
 // all scores are equal.
 func TestCompatLargeSortedSet(t *testing.T) {
+	slow.Test(t)
 	dial := startRedis(t)
 	redis, subscriber := dial(2), dial(2)
 	subscriber.subscribe(t)

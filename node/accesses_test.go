@@ -5,10 +5,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 // A single node has no other member that could tell it which keys are hot.
 func TestAccessesSurviveAnImportAndARestart(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	const fill = `for i=1,20000 do redis.call('set',i,i) end
 		for i=1,2000 do redis.call('restore',i,0,redis.call('dump',i),'replace',unpack(ARGV)) end`

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 	"redoubt/wal"
 )
@@ -92,6 +93,7 @@ func TestStartedNodeTellsItsRealAddresses(t *testing.T) {
 }
 
 func TestEveryStopFreesEverythingAndKeepsTheData(t *testing.T) {
+	slow.Test(t)
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	dir, runs := t.TempDir(), int64(0)
 	for name, stop := range map[string]func(*Node){

@@ -4,11 +4,14 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 // A follower catches up over a network that reorders, repeats and loses messages. Whatever it answers,
 // only a heartbeat lets the leader send a window again.
 func TestAppendsOnTheWayAreBounded(t *testing.T) {
+	slow.Test(t)
 	const entries, window = 400, 40
 	for seed := range uint64(40) {
 		rng := rand.New(rand.NewPCG(seed, 0))

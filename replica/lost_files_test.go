@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/replica/machine"
 )
 
 func TestDeletedFileIsAProblemAndNoStop(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	g := newGroup(t, 1, func(c *Config) { c.SpillsAll = true })
 	n := g.nodes[0]

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/replica/machine"
 )
@@ -171,6 +172,7 @@ func TestNodeLearnsOfANewMember(t *testing.T) {
 }
 
 func TestRefusedChanges(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	g := newGroup(t, 3, func(c *Config) { c.CommandTimeout = 5 * time.Second })
 	g.want(0, "+OK\r\n", "SET a 1")

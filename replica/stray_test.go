@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica/machine"
@@ -236,6 +237,7 @@ func TestOldCopyIsRefusedAfterAllHaveRestarted(t *testing.T) {
 
 // Nobody dials the clone, because the original answers at the member's address.
 func TestCloneStopsAndTheOriginalContinues(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	g := newGroup(t, 3, nil)
 	clone := g.openBeside(2, func(c *Config) { c.DataDir = g.copyOf(2) })

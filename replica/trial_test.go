@@ -17,6 +17,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/internal/heap"
+	"redoubt/internal/slow"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica/changes"
@@ -177,6 +178,7 @@ func TestTheRetryOfALargeTransactionIsNotAbortedByItsOwnFirstAttempt(t *testing.
 }
 
 func TestAFollowerThatCannotFinishALargeCommandGetsASnapshot(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	g, machines, _ := newShortGroup(t)
 	leader := g.leader()
@@ -248,6 +250,7 @@ func (g *group) wantEqualFeeds() {
 
 // A reload deletes the values that the newest snapshot does not need. One that is about to become the newest needs more.
 func TestAReloadWaitsForASnapshotThatRuns(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	g, machines, _ := newShortGroup(t)
 	leader := g.leader()
@@ -275,6 +278,7 @@ func TestAReloadWaitsForASnapshotThatRuns(t *testing.T) {
 
 // The old leader has no memory for an earlier large command, which its reload must repeat.
 func TestAReloadThatCannotFinishGetsASnapshot(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	g, machines, _ := newShortGroup(t)
 	old := g.leader()

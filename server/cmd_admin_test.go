@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/internal/slow"
 	"redoubt/resp/redistest"
 	"redoubt/server/config"
 )
@@ -58,6 +59,7 @@ func TestMinReplicasToWriteIsLimitedByTheMajority(t *testing.T) {
 // redoubt knows every parameter of Redis. Those without effect have the same defaults, accept the same
 // values, and show them in the same way.
 func TestParametersAreThoseOfRedis(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	theirs := dial(t, "unix", redistest.StartVersion(t, redistest.Redis72))
 	ours := dial(t, "tcp", start(t, nil).addr)

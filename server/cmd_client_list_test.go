@@ -21,6 +21,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/internal/heap"
+	"redoubt/internal/slow"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
@@ -183,6 +184,7 @@ func TestRedirectToAnotherNodeIsRefused(t *testing.T) {
 
 // Nobody knows whether a node is down or cut off. In the second case it still has its clients.
 func TestClientCommandsWhileANodeIsDown(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	nodes := startConnected(t, waitsForReports)
 	a, b, c := named(t, nodes[0], "a"), named(t, nodes[1], "b"), named(t, nodes[2], "c")
@@ -298,6 +300,7 @@ func (r *garbageRuntime) Collect()               { r.usedBytes.Store(0) }
 func (r *garbageRuntime) AfterCollection(func()) {}
 
 func TestEachPageWaitsForTheHeap(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	var runtime garbageRuntime
 	pages := 0

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
+	"redoubt/internal/slow"
 	"redoubt/replica"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
@@ -136,6 +137,7 @@ func TestMigrateKeepsChangedKeys(t *testing.T) {
 
 // TestLargeMigrate moves more keys, and longer values, than one read may return.
 func TestLargeMigrate(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	from, to := start(t, nil), start(t, nil)
 	source, target := connect(t, from.addr), connect(t, to.addr)
@@ -449,6 +451,7 @@ func eachMigration(visit func(r race)) {
 
 // Other clients write at the source, at the target, or at both, between any two steps of a MIGRATE.
 func TestMigrateWhileOthersWrite(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	from, to := startUnsynced(t), startUnsynced(t)
 	writes, count := []string{"", "SET a new", "DEL a", "EXPIRE a 100000", "APPEND a x"}, 0
@@ -489,6 +492,7 @@ func (r *race) run(t *testing.T, source *wire, others [2]*wire, targetAddr strin
 
 // The link breaks after every byte. No key is lost, and none is overwritten without REPLACE.
 func TestMigrateOverBrokenLink(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	from, to := startUnsynced(t), startUnsynced(t)
 	eachMigration(func(r race) {

@@ -16,6 +16,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/metrics"
 	"redoubt/replica/machine"
 	"redoubt/server/config"
@@ -76,6 +77,7 @@ func TestPauseDoesNotDelayAuth(t *testing.T) {
 
 // A client can wait longer than its read deadlines. The connection stays open.
 func TestWaitOutlastsDeadlines(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name  string

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/resp/redistest"
 	"redoubt/server/config"
 	"redoubt/server/pubsub"
@@ -165,6 +166,7 @@ func TestRepliesBetweenMessages(t *testing.T) {
 // If a subscriber does not read, it is closed when it reaches its limit. The others get all messages,
 // and do not wait for it.
 func TestSlowSubscriberIsClosed(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for _, limit := range []string{"pubsub 5mb 0 0", "pubsub 0 1mb 1"} {
 		t.Run(limit, func(t *testing.T) {
@@ -316,6 +318,7 @@ func TestSlowSubscriberCatchesUp(t *testing.T) {
 
 // After the reply to PUBLISH, a subscriber gets the message before the replies to its later commands.
 func TestMessageComesBeforeLaterReplies(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	in := start(t, nil)
 	w, publisher := subscriber(t, in, "c"), dial(t, "tcp", in.addr)
@@ -444,6 +447,7 @@ func TestConfirmedSubscriptionCountsAtOnce(t *testing.T) {
 }
 
 func TestSubscribersOfADeadNodeAreForgotten(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	nodes := startConnected(t, nil)
 	subscriber(t, nodes[0], "c")

@@ -12,6 +12,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/replica/changes"
@@ -417,6 +418,7 @@ func TestLongChangeHasItsOwnReply(t *testing.T) {
 
 // Short arguments take much more memory than their text, and a change keeps all that was read with it.
 func TestAPageOfChangesCountsTheMemoryThatItKeeps(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	const entries = 100
 	for name, add := range map[string]func(feed *changes.Feed, index uint64){

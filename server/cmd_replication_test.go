@@ -15,6 +15,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/rdb"
+	"redoubt/internal/slow"
 	"redoubt/replica"
 	"redoubt/server/config"
 	"redoubt/wal"
@@ -277,6 +278,7 @@ func TestWaitOutlastsTheLeader(t *testing.T) {
 
 // A connection without writes waits for no entry, but only nodes that run count.
 func TestWaitDoesNotCountAStoppedNode(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	nodes := startNodes(t, 3, nil, patient)
 	leader := leaderOf(t, nodes)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/server/config"
 )
 
@@ -245,6 +246,7 @@ func (w *wire) wantMessage(t *testing.T, message string) {
 // Clients get invalidations for writes through any node. If their node loses the leader, they must
 // delete all kept values.
 func TestTrackingOnAllNodes(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	nodes := startNodes(t, 3, nil, patient)
 	leader := leaderOf(t, nodes)

@@ -19,6 +19,7 @@ import (
 	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/internal/heap"
+	"redoubt/internal/slow"
 	"redoubt/replica"
 	"redoubt/replica/memory"
 	"redoubt/server/config"
@@ -231,6 +232,7 @@ func (c *crowd) disperse() {
 
 // Each habit comes alone, and then random ones come together.
 func TestCountOfClientMemoryAgreesWithTheHeap(t *testing.T) {
+	slow.Test(t)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	c := &crowd{T: t, rng: rand.New(rand.NewPCG(seed, 0))}
@@ -265,6 +267,7 @@ func TestCountOfClientMemoryAgreesWithTheHeap(t *testing.T) {
 
 // It is not parallel, because it measures the heap.
 func TestReportsKeepOnlyTheBeginningOfLongTexts(t *testing.T) {
+	slow.Test(t)
 	const rounds, textBytes = 24, 1 << 20
 	in := start(t, nil)
 	admin := dial(t, "tcp", in.addr)
@@ -326,6 +329,7 @@ func TestAListOfChannelsCountsWhileASlowPatternRuns(t *testing.T) {
 
 // A closed client no longer counts. So its command must not go on for minutes, and keep the request meanwhile.
 func TestASlowPatternEndsWithItsClient(t *testing.T) {
+	slow.Test(t)
 	const requestBytes = 24 << 20
 	class := func(bytes int) string { return "*[" + strings.Repeat("~", bytes) + "]*" }
 	long, channel := class(requestBytes), strings.Repeat("a", 60_000)

@@ -14,6 +14,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/internal/heap"
+	"redoubt/internal/slow"
 	"redoubt/replica"
 	"redoubt/replica/machine"
 	"redoubt/replica/memory"
@@ -419,6 +420,7 @@ func awaitMaxMemory(t *testing.T, c *resp.Client) {
 }
 
 func TestAClientThatHasLeftIsClosedAfterALongWaitForAPermit(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 1 << 20} })
 	a := &in.admission

@@ -12,6 +12,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -51,6 +52,7 @@ func hostileCommands(spec *command.Spec) (all [][]string) {
 
 // What a command makes of its arguments is a few copies, or parseBytes covers it.
 func TestParsingTakesTheMemoryThatItCounts(t *testing.T) {
+	slow.Test(t)
 	words := strings.Repeat("a ", 100_000)
 	commands := [][]string{
 		{"config", "set", "client-output-buffer-limit", words}, {"config", "set", "save", words},

@@ -15,6 +15,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/internal/tlsconf"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
@@ -47,6 +48,7 @@ func bothProtocols(t *testing.T, edit func(*config.Settings), test func(t *testi
 
 // Most client libraries send a whole pipeline before they read the first reply.
 func TestClientSendsEverythingBeforeItReads(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	pipeline, replies := echoes()
 	bothProtocols(t, nil, func(t *testing.T, _ *instance, connect func() *wire) {
@@ -109,6 +111,7 @@ func TestClientThatOnlySendsIsClosed(t *testing.T) {
 
 // The client needs the replies to know which commands were executed.
 func TestConnectionEndsWhileTheClientSends(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	pipeline, replies := echoes()
 	for name, c := range map[string]struct {
@@ -198,6 +201,7 @@ func TestTooManyCommandsBehindOneThatWaits(t *testing.T) {
 // TestRandomPipelinesAgreeWithRedis sends random pipelines to redoubt and to Redis, over two
 // connections each. All replies must be identical.
 func TestRandomPipelinesAgreeWithRedis(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	socket := redistest.Start(t)
 	in := start(t, nil)
@@ -247,6 +251,7 @@ func TestRandomPipelinesAgreeWithRedis(t *testing.T) {
 // Commands that each pass alone also pass in one pipeline, with the same replies, however low the limits
 // are. A follower gets the pipeline, and another cluster gets one command at a time.
 func TestPipelineDoesWhatItsCommandsDoAlone(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	const fill = `EVAL "for i=1,1500 do redis.call('zadd','a',i,i) redis.call('rpush','l',i) end" 0`
 	// Each of the 110 keys counts 300 steps, and takes little time.
@@ -292,6 +297,7 @@ func TestPipelineDoesWhatItsCommandsDoAlone(t *testing.T) {
 
 // The replies of a pipeline may be longer than all that a node keeps for its clients.
 func TestRepliesOfAPipelineLeaveInParts(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	s := start(t, func(v *config.Settings) { v.MaxMemoryBytes = 32 << 20 })
 	w := dial(t, "tcp", s.addr)

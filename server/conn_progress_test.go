@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/server/config"
 	"redoubt/server/netpoll"
 	"redoubt/server/pubsub"
@@ -55,6 +56,7 @@ func TestSlowReaderIsClosedOnlyWhenItStops(t *testing.T) {
 
 // A subscriber may pause for longer than other clients, as long as it is within its limits and subscribed.
 func TestSubscriberThatPauses(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	text := strings.Repeat("x", 7<<20) // more than the kernel buffers
 	edit := func(v *config.Settings) { v.WriteTimeout = 100 * time.Millisecond }
@@ -83,6 +85,7 @@ func TestSubscriberThatPauses(t *testing.T) {
 
 // The replies of each pipeline are much larger than the memory for clients. A closed client would lose what it has popped.
 func TestAPipelineKeepsPaceWithItsReader(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for _, c := range []struct {
 		commands       string

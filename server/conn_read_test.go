@@ -17,6 +17,7 @@ import (
 	"redoubt/admin/transfer"
 	"redoubt/fsm"
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/internal/tlsconf"
 	"redoubt/raft"
 	"redoubt/replica"
@@ -459,6 +460,7 @@ func startOtherCluster(t *testing.T) *instance {
 }
 
 func TestCutOverWaitsForALongWrite(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	target, c := startOtherCluster(t), startInPieces(t)
 	writer, hasWaited := c.begin("SET k "+oldValue), false

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
+	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/replica/machine"
@@ -59,6 +60,7 @@ func (w *wire) errorCodes(t *testing.T, replies int) string {
 }
 
 func TestNoErrorMakesALibraryRepeatAWrite(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	const (
 		cut  = "CLIENT INFO," // ends a batch

@@ -15,6 +15,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/metrics"
 	"redoubt/replica"
 	"redoubt/replica/machine"
@@ -168,6 +169,7 @@ func TestBlockedClientLosesItsPermission(t *testing.T) {
 
 // If the node of a blocked client has stopped, the next client gets the element.
 func TestNodeOfABlockedClientStops(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	nodes := startNodes(t, 3, nil, func(c *replica.Config) { c.CommandTimeout = 3 * time.Second })
 	leader := leaderOf(t, nodes)

@@ -19,6 +19,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
@@ -206,6 +207,7 @@ func TestFirstUsers(t *testing.T) {
 
 // While a node starts, it shows nothing to a client that the users of the start would refuse.
 func TestStatusNeedsTheLoginOfTheStart(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for users, want := range map[string]string{
 		"user default on >pw +@all": "-LOADING",
@@ -649,6 +651,7 @@ const clusterDown = "-" + resp.ErrClusterDown + "\r\n"
 
 // All commands of the table are sent to a node that cannot confirm its users.
 func TestWithoutALeaderOnlyTheStatus(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	// Administrators may look at these. Each other command in @admin or @dangerous must be refused.
 	const shown = " info role lastsave replconf redoubt|status module|list slowlog|len cluster|count-failure-reports cluster|replicas " +
@@ -859,6 +862,7 @@ func startWithSubscriber(t *testing.T) (admin, subscriber *wire) {
 
 // The applier checks the subscriptions after each change of rights. One change fits into its time, but not ten.
 func TestSubscribersWhoseChecksTakeTooLongAreDisconnected(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	admin, subscriber := startWithSubscriber(t)
 	var channels, rules []string
@@ -879,6 +883,7 @@ func TestSubscribersWhoseChecksTakeTooLongAreDisconnected(t *testing.T) {
 
 // A pattern is compared in another way than a channel, and that takes time too.
 func TestSubscribersWhosePatternsTakeTooLongAreDisconnected(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	admin, subscriber := startWithSubscriber(t)
 	var patterns, rules []string

@@ -21,6 +21,7 @@ import (
 	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/internal/connlimit"
+	"redoubt/internal/slow"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
@@ -60,6 +61,7 @@ func (n slowNode) Call(ctx context.Context, to raft.NodeID, method string, body 
 // The watchdog is off here. So a command that waits without Detach stops the loop, and the PING of another
 // client gets no reply.
 func TestNoCommandWaitsInTheLoop(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	nodes := startNodes(t, 3, nil, patient)
 	var pinging sync.Mutex
@@ -152,6 +154,7 @@ func TestLoopContinuesWhileTheApplierIsHeld(t *testing.T) {
 
 // Clients on several loops, and on none, count together. Each one sees its own increments in order.
 func TestAnyNumberOfLoops(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for _, loops := range []int{0, 1, 4} {
 		t.Run(fmt.Sprint(loops), func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
@@ -145,6 +146,7 @@ func (d *discoverable) lead(t *testing.T, i int) {
 //	run        steps as in TestTranscripts
 //	lead n2    n2 becomes the leader
 func TestDiscovery(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	datadriven.Walk(t, "testdata/discovery", func(t *testing.T, path string) {
 		d := startDiscoverable(t)

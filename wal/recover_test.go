@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"redoubt/internal/slow"
 	"redoubt/raft"
 )
 
@@ -181,6 +182,7 @@ func (noRoom) FreeBytes(string) (uint64, error) { return 0, nil }
 // the process were killed there. Afterwards the directory belongs either to the old cluster,
 // and the next attempt succeeds, or to the new one.
 func TestEveryOperationOfARecoveryFails(t *testing.T) {
+	slow.Test(t)
 	dir, before := lostQuorum(t)
 	_, seen := mustInspect(t, dir)
 	prepared := readFiles(t, dir.Path)

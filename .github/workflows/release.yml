@@ -24,7 +24,7 @@ jobs:
           go-version-file: go.mod
           cache: false
       # With CI=true, tests fail if the versions of Redis that they compare with are not installed.
-      - run: CI=false make test
+      - run: CI=false make slow
       - run: sudo apt-get update && sudo apt-get install -y debian-archive-keyring # for the BusyBox of the image
       - run: make release TAG="$GITHUB_REF_NAME"
       - name: Install the package, and ask its node

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/wal"
 )
@@ -19,6 +20,7 @@ import (
 // TestRestoreAnyMoment: a restored state is always a state that the cluster really had at that
 // time, no matter what happened between the backups.
 func TestRestoreAnyMoment(t *testing.T) {
+	slow.Test(t)
 	for round := range 36 {
 		seed := rand.Uint64()
 		c := newCluster(seed)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
+	"redoubt/internal/slow"
 )
 
 func (c *cluster) writes(count int) {
@@ -37,6 +38,7 @@ func (c *cluster) fork(index uint64) *cluster {
 // A cluster with the same id and other data never writes to a place, however long its log is. This
 // also holds if the file BACKUP is missing.
 func TestAnotherHistoryIsRefused(t *testing.T) {
+	slow.Test(t)
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		c, place := newCluster(seed), newPlace()

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/slow"
 	"redoubt/wal"
 )
 
@@ -67,6 +68,7 @@ func wantIntact(t *testing.T, c *cluster, p Place) {
 // Any set of files is deleted while a backup runs, or between two runs. A restore gives the newest state
 // or refuses, as long as the last file is there. The next backup repairs the place.
 func TestAnyFilesAreLost(t *testing.T) {
+	slow.Test(t)
 	c, whole := smallBackup(t)
 	names := whole.names()
 	last := reopened(t, whole).logs[4].name()
@@ -227,6 +229,7 @@ func (b *breaking) Remove(_ context.Context, name string) error {
 }
 
 func TestConnectionToThePlaceBreaksAfterAnyByte(t *testing.T) {
+	slow.Test(t)
 	c, whole := smallBackup(t)
 	for left, isCut := 0, true; isCut; left += byteStep() {
 		place := &breaking{whole, left}

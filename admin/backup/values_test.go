@@ -11,6 +11,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/keyspace"
+	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/replica/cold"
@@ -132,6 +133,7 @@ func TestAValueFileThatIsLostIsStoredAgain(t *testing.T) {
 }
 
 func TestDamageOfAThinBackupIsNamed(t *testing.T) {
+	slow.Test(t)
 	_, place, _ := thinBackup(t)
 	for _, name := range append(place.named(thinSuffix), place.named(valuesSuffix)...) {
 		intact := place.files[name]
@@ -162,6 +164,7 @@ func (p *peakValues) Append(b []byte) (keyspace.Address, bool) {
 }
 
 func TestAReplayCleansItsValuesWithinAFileOfTheLog(t *testing.T) {
+	slow.Test(t)
 	c, place := newCluster(1), newPlace()
 	run := newRun(c, place)
 	c.writes(10)

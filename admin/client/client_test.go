@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"redoubt/internal/freeport"
+	"redoubt/internal/slow"
 	"redoubt/internal/tlsconf"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
@@ -140,6 +141,7 @@ func (r testRedis) compare(t *testing.T, name string, in invocation) {
 }
 
 func TestRepliesLookAsInRedisCli(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	redis := startRedis(t)
 	const commands = `ping
@@ -180,6 +182,7 @@ func TestRepliesLookAsInRedisCli(t *testing.T) {
 }
 
 func TestOptionsAndExitCodesAreThoseOfRedisCli(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	redis := startRedis(t)
 	const tracking = "client tracking on\nget k\nset k 1\nping\n"

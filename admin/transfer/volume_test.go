@@ -16,6 +16,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -356,6 +357,7 @@ func TestDataMustFit(t *testing.T) {
 }
 
 func TestWhatIsTooLongForTheMemoryIsRefusedBeforeItIsRead(t *testing.T) {
+	slow.Test(t)
 	const refusal = "error: too long for the memory"
 	long, short := strings.Repeat("x", 7<<20), " "+strings.Repeat("x", 1<<20)
 	element := func(w *rdb.Writer) {
@@ -430,6 +432,7 @@ func TestCommandsOfAFileHaveTheLimitsOfTheNode(t *testing.T) {
 }
 
 func TestFullCacheIsEvictedByItsPolicy(t *testing.T) {
+	slow.Test(t)
 	const lasting, volatile = 300, 6000 // more than one entry evicts
 	value, commands := strings.Repeat("x", 100), []string{}
 	for i := range lasting {
@@ -580,6 +583,7 @@ func TestKeysAboveTheirLimitMustFitTheRealHeap(t *testing.T) {
 }
 
 func TestIdleTimesAreLeftOutIfTheyDoNotFit(t *testing.T) {
+	slow.Test(t)
 	file := []byte("REDIS0009")
 	for i := range 50_000 {
 		file = append(file, 0xf8, 60, 0, 2, byte(i>>8), byte(i), 1, '1')

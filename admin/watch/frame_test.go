@@ -13,6 +13,7 @@ import (
 
 	"redoubt/admin/monitor"
 	"redoubt/admin/monitor/monitortest"
+	"redoubt/internal/slow"
 
 	"charm.land/lipgloss/v2"
 	"github.com/charmbracelet/x/ansi"
@@ -114,6 +115,7 @@ func TestFrames(t *testing.T) {
 
 // TestFramesFit: a frame always has the height of the terminal, and no line is wider than the terminal.
 func TestFramesFit(t *testing.T) {
+	slow.Test(t)
 	for name, h := range scenes() {
 		for _, width := range []int{1, 20, 40, 79, 80, 99, 100, 117, 118, 128, 138, 140, 160, 168, 250} {
 			for _, height := range []int{1, 2, 5, 10, 24, 45, 100} {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"redoubt/internal/cli"
+	"redoubt/internal/slow"
 	"redoubt/server/config"
 )
 
@@ -27,6 +28,7 @@ func completionScript(t *testing.T, shell string) string {
 
 // A real bash offers these words. "_" is the cursor after a space.
 func TestBashCompletion(t *testing.T) {
+	slow.Test(t)
 	bash := tool(t, "bash")
 	script := completionScript(t, "bash")
 	dir := t.TempDir()

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 const nowhere = "127.0.0.1:1"
@@ -34,6 +36,7 @@ func helpExamples(t *testing.T, path string) (all [][]string) {
 
 // Each subcommand and each of its verbs has an example, and the program accepts its arguments.
 func TestHelpEndsWithAnExample(t *testing.T) {
+	slow.Test(t)
 	t.Chdir(t.TempDir())
 	t.Setenv("REDOUBT_ADDR", nowhere)
 	if err := os.WriteFile("redoubt.conf", nil, 0o600); err != nil {

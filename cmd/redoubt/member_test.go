@@ -6,6 +6,8 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 func TestMemberUsage(t *testing.T) {
@@ -34,6 +36,7 @@ func TestMemberUsage(t *testing.T) {
 // TestOutcomeOfAChangeIsNotKnown: if the connection breaks, the node may have begun the change. The
 // replies of the next nodes do not tell the outcome.
 func TestOutcomeOfAChangeIsNotKnown(t *testing.T) {
+	slow.Test(t)
 	for _, tt := range []struct{ name, timeout, want string }{
 		{"out of time", "3s", "outcome unknown within 3s: "},
 		{"interrupted", "1m", "outcome unknown when interrupted: "},

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 // leafChanges are changes by a client that knows the leaves. Each gets the items from ≤ i < to of one leaf.
@@ -50,6 +52,7 @@ func changeLeaves(it *Items, every, first int, change func(it *Items, from, to i
 
 // The hand does not run here, because it rests while the count is within the budget. COPY multiplies any difference.
 func TestLeavesTakeAboutTheMemoryThatTheyCount(t *testing.T) {
+	slow.Test(t)
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		s, _ := spilling(Budget{PoolBytes: 1 << 40})

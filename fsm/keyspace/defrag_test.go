@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 func spanBytes() int64 {
@@ -29,6 +31,7 @@ func leaveGaps(s *Space) {
 }
 
 func TestDefragFreesTheSpansOfRemovedKeys(t *testing.T) {
+	slow.Test(t)
 	isWanted, base := false, spanBytes()
 	s, _ := spilling(Budget{WantsDefrag: func() bool { return isWanted }})
 	leaveGaps(s)
@@ -41,6 +44,7 @@ func TestDefragFreesTheSpansOfRemovedKeys(t *testing.T) {
 }
 
 func TestAnEntryClosesItsOwnGaps(t *testing.T) {
+	slow.Test(t)
 	for _, hasClone := range []bool{false, true} {
 		base := spanBytes()
 		s, _ := spilling(Budget{PoolBytes: 100 << 20, CommandBytes: 64 << 10, WantsDefrag: func() bool { return true }})

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 // chain has a thin image and its deltas.
@@ -55,6 +57,7 @@ func inGoroutines(n int, work func(int)) {
 }
 
 func TestAParallelLoadGivesTheContentAndFindsDamage(t *testing.T) {
+	slow.Test(t)
 	s, _ := spilling(Budget{})
 	var hash Record
 	for i := range 100_000 {
@@ -88,6 +91,7 @@ func TestAParallelLoadGivesTheContentAndFindsDamage(t *testing.T) {
 
 // The changes include all types, undo and spills. The next ones go to the loaded Space now and then.
 func TestDeltasGiveTheContent(t *testing.T) {
+	slow.Test(t)
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	for _, budget := range []Budget{{}, spillsAll, {PoolBytes: 1}} {
@@ -117,6 +121,7 @@ func TestDeltasGiveTheContent(t *testing.T) {
 
 // The keys have one slot, so many share their place, also across pages and nodes.
 func TestADeltaHasOnlyTheChangedPlaces(t *testing.T) {
+	slow.Test(t)
 	const keys = 150_000
 	s, _ := spilling(Budget{})
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -152,6 +157,7 @@ func TestADeltaHasOnlyTheChangedPlaces(t *testing.T) {
 }
 
 func TestADamagedDeltaCausesNoPanic(t *testing.T) {
+	slow.Test(t)
 	s, _ := spilling(Budget{})
 	putItems(s, "list", List, 8, 200)
 	putString(s, 0, "long", strings.Repeat("v", 1100))
@@ -194,6 +200,7 @@ func (v *orderedValues) ReadMany(addresses []Address, passedBytes int) ([][]byte
 }
 
 func TestAScanReadsInTheOrderOfTheDisk(t *testing.T) {
+	slow.Test(t)
 	const keys = 3 * minPassStubs
 	s, values := spilling(spillsAll)
 	for i := range keys {

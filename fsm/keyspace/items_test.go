@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"redoubt/internal/slow"
 )
 
 // naiveItems is a collection made of Go's slices and maps.
@@ -317,6 +319,7 @@ func TestItems(t *testing.T) {
 // TestRemoveBetweenInDeepTree removes ranges and scattered elements of a list whose tree has several levels of nodes.
 // A clone must keep its content.
 func TestRemoveBetweenInDeepTree(t *testing.T) {
+	slow.Test(t)
 	const length = maxChildren * 5 // four elements fill a page
 	rapid.Check(t, func(t *rapid.T) {
 		s, r, want := New(1, Secret{1, 2}), Record{Key: []byte("list")}, naiveItems{kind: List}

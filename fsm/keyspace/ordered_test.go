@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 // naiveOrder is a hash or a set of integers in a slice.
@@ -81,6 +83,7 @@ func (n *naiveOrder) compare(t *testing.T, s *Space, key []byte) {
 
 // The order survives changes, clones, images and RollBack, in a record and in a tree.
 func TestOrder(t *testing.T) {
+	slow.Test(t)
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	rng, key := rand.New(rand.NewPCG(seed, 0)), []byte("k")

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 var histories = flag.Uint64("histories", 100, "number of seeds for TestAnyHistoryLeavesOnlyThePinnedBytes")
@@ -157,6 +159,7 @@ func checkOnlyPinnedBytesStay(t *testing.T, s *Space) {
 }
 
 func TestAnyHistoryLeavesOnlyThePinnedBytes(t *testing.T) {
+	slow.Test(t)
 	for seed := range *histories {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			h := newHistory(seed)

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/cespare/xxhash/v2"
+
+	"redoubt/internal/slow"
 )
 
 // walks has each way through a collection. Each begins after some items.
@@ -27,6 +29,7 @@ func itemsOfKey(s *Space, key string) *Items {
 }
 
 func TestAWalkReadsInLargePieces(t *testing.T) {
+	slow.Test(t)
 	eachShape(t, func(t *testing.T, s *Space, v *testValues) {
 		v.isSlow = true
 		expect := func(walk string) {
@@ -195,6 +198,7 @@ func TestChangesOfAListReadNoLongElement(t *testing.T) {
 }
 
 func TestMeasureReadsNoString(t *testing.T) {
+	slow.Test(t)
 	eachShape(t, func(t *testing.T, s *Space, v *testValues) {
 		var r Record
 		bytes := s.Measure(0, []byte("k0"), &r)

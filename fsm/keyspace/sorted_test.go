@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 // sortedSet returns a Space with a sorted set of the given size at the key "z".
@@ -151,6 +153,7 @@ func TestRemovalOfMostMembers(t *testing.T) {
 }
 
 func TestARemovalLeavesTheRestInAColdIndex(t *testing.T) {
+	slow.Test(t)
 	const members = 3000
 	for _, cut := range [][2]int{{0, 1}, {5, 60}, {0, 1400}, {700, 2300}, {900, members}, {1, members - 1}} {
 		s, _ := spilling(Budget{PoolBytes: 1, CommandBytes: 16 << 10, SpillsAll: true})

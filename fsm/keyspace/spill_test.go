@@ -10,6 +10,8 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 // testValues count their reads, and have faults on request.
@@ -137,6 +139,7 @@ func (m *sumMeter) CountRewrite(r Rewrite) { m.bytes += int(r.ValueBytes + r.Par
 
 // Two Spaces get the same changes. One of them spills, has no room at times, and is loaded from its images.
 func TestNothingDependsOnWhatIsCold(t *testing.T) {
+	slow.Test(t)
 	budgets := []Budget{spillsAll, {PoolBytes: 1}, {PoolBytes: 50_000, BufferBytes: 10_000}, {PoolBytes: 200_000, CommandBytes: 3000}}
 	budgets[2].WantsDefrag = func() bool { return true }
 	budgets[3].WantsDefrag = budgets[2].WantsDefrag
@@ -302,6 +305,7 @@ func heapOf(c *child) (n int) {
 }
 
 func TestOnlyThePinnedBytesStayInMemory(t *testing.T) {
+	slow.Test(t)
 	eachShape(t, func(t *testing.T, s *Space, _ *testValues) {
 		heap, pinned := int64(heapOf(&s.databases[0].root)), s.PinnedBytes()
 		if heap > pinned*5/4 || heap < pinned/3 || pinned > s.Bytes()/12 {
@@ -311,6 +315,7 @@ func TestOnlyThePinnedBytesStayInMemory(t *testing.T) {
 }
 
 func TestAnImageIsSpilledWhileItIsLoaded(t *testing.T) {
+	slow.Test(t)
 	for name, fill := range shapes {
 		whole := New(2, Secret{1, 2})
 		whole.PinLess()
@@ -324,6 +329,7 @@ func TestAnImageIsSpilledWhileItIsLoaded(t *testing.T) {
 }
 
 func TestWhatNeedsNoValueReadsNone(t *testing.T) {
+	slow.Test(t)
 	eachShape(t, func(t *testing.T, s *Space, v *testValues) {
 		key := []byte("k0")
 		s.Peek(0, key, new(Record))
@@ -354,6 +360,7 @@ func readAll(s *Space) (err error) {
 }
 
 func TestBadReadsAreNeverServed(t *testing.T) {
+	slow.Test(t)
 	faults := map[string]func(v *testValues){
 		"failed": func(v *testValues) { v.isSlow, v.err = true, errors.New("EIO") },
 		"damaged": func(v *testValues) {
@@ -378,6 +385,7 @@ func TestBadReadsAreNeverServed(t *testing.T) {
 }
 
 func TestAReadThatMayNotWaitNamesWhatItLacks(t *testing.T) {
+	slow.Test(t)
 	eachShape(t, func(t *testing.T, s *Space, v *testValues) {
 		v.isSlow = true
 		s.SetMayWait(false)
@@ -403,6 +411,7 @@ func TestAReadThatMayNotWaitNamesWhatItLacks(t *testing.T) {
 }
 
 func TestOneLongChangeStaysWithinTheBudget(t *testing.T) {
+	slow.Test(t)
 	s, _ := spilling(Budget{PoolBytes: 1})
 	putItems(s, "k0", Hash, 40_000, 200)
 	spillFully(s)
@@ -543,6 +552,7 @@ func TestASearchInASmallSortedSetPassesColdLeaves(t *testing.T) {
 
 // At its start, a node measures its heap only when the Space reports new memory.
 func TestALoadReportsItsMemory(t *testing.T) {
+	slow.Test(t)
 	const totalBytes = 32 << 20
 	for _, valueBytes := range []int{500, 2000, blockBytes, 100_000} {
 		s := New(2, Secret{1, 2})
@@ -562,6 +572,7 @@ func TestALoadReportsItsMemory(t *testing.T) {
 
 // Budget.Pool may wait for room. A spill that did so would wait for itself.
 func TestASpillWaitsForRoomOnlyIfACloneKeepsItsPages(t *testing.T) {
+	slow.Test(t)
 	const keys, valueBytes = 4000, 4000
 	var poolBytes int64
 	for name, spill := range map[string]func(*Space){
@@ -626,6 +637,7 @@ func TestShortValuesLeaveOnlyIfTheyMust(t *testing.T) {
 
 // The pool of a node is the count plus what is really free. Here the count is too high.
 func TestShortValuesLeaveWhateverTheErrorOfTheCount(t *testing.T) {
+	slow.Test(t)
 	const keys, roomBytes, errorBytes = 20_000, 2 << 20, 8 << 20
 	for _, longEvery := range []int{1, 100, keys} {
 		pool := func(int64, int64) int64 { return roomBytes + errorBytes }
@@ -784,6 +796,7 @@ func TestAnUndoMakesNoSecondCopyOfAValueThatTheJournalHas(t *testing.T) {
 }
 
 func TestKeysThatBeginAlikeAreFoundInColdLeaves(t *testing.T) {
+	slow.Test(t)
 	const members = 600
 	for _, shared := range []int{0, 20, 21, 24, 25, 85, 86, 900} {
 		for _, tail := range []int{0, 100} {
@@ -805,6 +818,7 @@ func TestKeysThatBeginAlikeAreFoundInColdLeaves(t *testing.T) {
 // A round over many keys takes several steps. Writes between them, whose values get their stubs at once, must not keep
 // the hand from its rest. Otherwise each write would pay for a search that finds nothing.
 func TestTheHandRestsWhileWritesSpillThemselves(t *testing.T) {
+	slow.Test(t)
 	s, _ := spilling(Budget{PoolBytes: 1, BufferBytes: 256 << 10, SpillsAll: true})
 	stringKeys(100_000, 8)(s)
 	const writes = 2000
@@ -841,6 +855,7 @@ func TestARecordThatShrinksAndGainsAFieldKeepsItsKey(t *testing.T) {
 }
 
 func TestValuesThatFitGiveWayOnlyOnRequest(t *testing.T) {
+	slow.Test(t)
 	for name, fill := range shapes {
 		s, _ := spilling(Budget{PoolBytes: 1 << 30})
 		fill(s)

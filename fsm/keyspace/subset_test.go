@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 var subsets = []Subset{AllButLocks, ExpiringButLocks}
@@ -41,6 +43,7 @@ func firstKeys(u Subset, n int, walk func(visit func(Place, *Record) bool)) (key
 }
 
 func TestWalkSubsetFindsWhatWalkFinds(t *testing.T) {
+	slow.Test(t)
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	s, rng := New(1, Secret{seed, 2}), rand.New(rand.NewPCG(seed, 0))

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 // sweptChanger has few keys, so that one entry changes each of them several times.
@@ -52,6 +54,7 @@ func (c sweptChanger) transaction(depth int) {
 }
 
 func TestASweepKeepsWhatTheContentTheUndoAndASnapshotNeed(t *testing.T) {
+	slow.Test(t)
 	budgets := []Budget{spillsAll, {PoolBytes: 1, CommandBytes: 3000}, {PoolBytes: 1, CommandBytes: 60_000}}
 	seeds := []uint64{12536164097182379022, 13213164190872168429} // each has failed once
 	for range 6 {
@@ -92,6 +95,7 @@ func TestOnlyTheLastVersionOfAValueSurvivesASweep(t *testing.T) {
 
 // Nobody calls Sweep here, so all changes belong to one command.
 func TestOneCommandKeepsOnlyTheLeavesThatItNeeds(t *testing.T) {
+	slow.Test(t)
 	t.Run("Copy", func(t *testing.T) { checkLeavesOfCommand(t, (*Space).Copy) })
 	t.Run("DeepCopy", func(t *testing.T) { checkLeavesOfCommand(t, (*Space).DeepCopy) })
 }

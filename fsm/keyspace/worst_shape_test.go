@@ -7,6 +7,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 var worstShapes = flag.Uint64("shapes", 100, "number of seeds for TestTheWorstShapeOfAnyValueFitsThePlan")
@@ -121,6 +123,7 @@ func (w worstShape) reshape(t *tree, g *generations) {
 }
 
 func TestTheWorstShapeOfAnyValueFitsThePlan(t *testing.T) {
+	slow.Test(t)
 	for seed := range *worstShapes {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := newWorstShape(seed)

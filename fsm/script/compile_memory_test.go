@@ -5,10 +5,13 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 // Each case is a construct that makes much code from little source.
 func TestCompilingAllocatesNoMoreThanItCounts(t *testing.T) {
+	slow.Test(t)
 	const sourceBytes = 400_000
 	repeated := func(part func(i int) string) string {
 		var b strings.Builder

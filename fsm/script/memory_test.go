@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"redoubt/internal/slow"
 )
 
 func liveBytes() int64 {
@@ -90,6 +92,7 @@ var keepers = []string{
 }
 
 func TestTheLimitCoversTheHeap(t *testing.T) {
+	slow.Test(t)
 	const helpers = `local t = {}
 		local function long() return ('1'):rep(24000) end
 		local function fill(n, f) for i=1,n do t[i] = f(i) end end
@@ -136,6 +139,7 @@ func (h *marksHost) Log(_ int, message string) {
 // Only an allocation that counts begins the next count. A script can make its tables first, and then fill them with
 // results. So the shortest result must count, also that of an error.
 func TestEachResultThatAScriptKeepsCounts(t *testing.T) {
+	slow.Test(t)
 	const results, noiseBytes = 600, 6 << 10
 	const script = `local a,b,c = {},{},{} for i=1,%d do a[i],b[i],c[i] = 0,0,0 end
 		local s, n, yes, dead = ('ab'):rep(20), 1.2345678901234e100, function() return true end, coroutine.create(function() end)
@@ -307,6 +311,7 @@ func TestInstructionsCoverHiddenWork(t *testing.T) {
 
 // The values may have all the free memory, so even one copy must ask for room.
 func TestScriptsAskForTheCopiesOfALongString(t *testing.T) {
+	slow.Test(t)
 	const length = 256 << 10
 	calls := []string{"_G[s]", "s+1", "{err=s}", "{ok=s}", "{big_number=s}", "loadstring('error(1)',s)()", "error{err=s}"}
 	calls = append(calls, "('b'):gmatch(s)()", "s:gmatch(s)()", "('b'):gsub(s,'')", "('b'):gsub('b',s)", "s:find(s)", "s:match(s)")
@@ -352,6 +357,7 @@ func allocatedBytes() int {
 
 // A loop must not pile up such copies, because values may have all the free memory until somebody asks for it.
 func TestTheHostLooksAtItsHeapBetweenCopies(t *testing.T) {
+	slow.Test(t)
 	const length, rounds = 600 << 10, 5
 	calls := append(libraryCalls(), "pcall(function() return s+1 end)", "('b'):gmatch(s)()", "pcall(next,{},s)", "pcall(rawset,{},s,1)")
 	for _, text := range []string{"\xff\n", "11", "^^"} {
@@ -385,6 +391,7 @@ const maxUnaskedBytes = 1 << 20
 // The machine makes lists and maps of the values of a script: for its count, for its defragmentation, in functions, and
 // for the reply. They grow with the number of values, and not with their length.
 func TestScriptsAskForWhatManyValuesNeed(t *testing.T) {
+	slow.Test(t)
 	const fill = "local t, pad = {}, ('x'):rep(60) for i=1,8e4 do %s end "
 	uses := []string{"for i=1,3e4 do pad:rep(20) end", "return t", "return {map=t}", "return {set=t}", "error(t)",
 		"cjson.decode(cjson.encode(t))", "cmsgpack.unpack(cmsgpack.pack(t))", "for k in pairs(t) do t[k] = nil end t.a = 1"}
@@ -481,6 +488,7 @@ func TestALibraryMakesLittleGarbageWhileItLoads(t *testing.T) {
 
 // With these limits, a defragmentation begins in each kind of allocation.
 func TestNoResultDependsOnADefragmentation(t *testing.T) {
+	slow.Test(t)
 	const source = `local long, out = ('l'):rep(300), ''
 		for round = 1, 40 do
 			local t, text = {[long] = long}, long .. round

@@ -27,7 +27,7 @@ const (
 
 // layers lists the packages from the lowest to the highest. A package may import only those before it.
 var layers = strings.Fields(`
-	internal/await internal/bigbytes internal/wire internal/glob internal/humanize internal/heap
+	internal/await internal/slow internal/bigbytes internal/wire internal/glob internal/humanize internal/heap
 	internal/pace internal/shrink internal/progress internal/connlimit internal/tlsconf internal/freeport internal/cli internal/tidy
 
 	metrics

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"redoubt/internal/slow"
 )
 
 var (
@@ -23,6 +25,7 @@ const defaultScenarioSeeds = 2
 //
 //	go test ./lab/sim -run TestScenarios/s79 -scenario-seed 1 -v
 func TestScenarios(t *testing.T) {
+	slow.Test(t)
 	files, err := filepath.Glob(scenarioDir + "/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)

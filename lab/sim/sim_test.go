@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 var (
@@ -37,6 +39,7 @@ func TestSeeds(t *testing.T) {
 
 // TestSameSeedSameRun: a run depends only on its plan, and not on earlier runs of the same runner.
 func TestSameSeedSameRun(t *testing.T) {
+	slow.Test(t)
 	used := &Runner{}
 	for seed := uint64(1000); seed < 1010; seed++ {
 		a, b := used.Run(NewPlan(seed)), (&Runner{}).Run(NewPlan(seed))
@@ -48,6 +51,7 @@ func TestSameSeedSameRun(t *testing.T) {
 
 // TestTraceChangesNothing: a run with a trace is the same as one without.
 func TestTraceChangesNothing(t *testing.T) {
+	slow.Test(t)
 	for seed := uint64(1); seed < 10; seed++ {
 		var text bytes.Buffer
 		silent, traced := (&Runner{}).Run(NewPlan(seed)), (&Runner{Trace: &text}).Run(NewPlan(seed))
@@ -62,6 +66,7 @@ func TestTraceChangesNothing(t *testing.T) {
 
 // TestPlansSurviveFiles: a plan that was written to a file and read again gives the same run.
 func TestPlansSurviveFiles(t *testing.T) {
+	slow.Test(t)
 	for seed := uint64(1); seed < 10; seed++ {
 		p := NewPlan(seed)
 		file, err := p.Encode()

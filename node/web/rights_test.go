@@ -9,6 +9,7 @@ import (
 
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
 )
@@ -17,6 +18,7 @@ import (
 // refused if the rules forbid it, and only then. The test is here because this package can reach all
 // ports.
 func TestRights(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	redis := resp.NewClient(redistest.Dial(t, redistest.Start(t)), patience)
 	requests := allRequests()

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
+	"redoubt/internal/slow"
 	"redoubt/raft"
 )
 
@@ -39,6 +40,7 @@ func TestAClosedClientDoesNotWaitForALeader(t *testing.T) {
 }
 
 func TestASlowEntryDoesNotKeepBatchesThatNobodyWants(t *testing.T) {
+	slow.Test(t)
 	yes := func() bool { return true }
 	entryOf := func(index uint64, b *Batch) *ApplyEntry {
 		b.Prepare()

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
+	"redoubt/internal/slow"
 )
 
 func TestWritesWaitOutsideTheLogWhileTheApplierIsLate(t *testing.T) {
@@ -73,6 +74,7 @@ func aloneWithLongValue(t *testing.T) *alone {
 
 // Each client sends its next command as soon as it has a reply. Only a part of them fits into a burst.
 func TestACrowdOfLongWritesStarvesNobody(t *testing.T) {
+	slow.Test(t)
 	const clients, rounds = 150, 16
 	n := aloneWithLongValue(t)
 	batches, replies := make([]*Batch, clients), make([]int, clients)

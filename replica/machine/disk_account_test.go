@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/resp"
 )
@@ -271,6 +272,7 @@ func TestDeletionsDoNotUseUpTheReserve(t *testing.T) {
 
 // One long entry, or many at once, can pass the moment at which a snapshot is due.
 func TestNoLengthOfDeletionsTakesTheRoomOfTheSnapshot(t *testing.T) {
+	slow.Test(t)
 	const bytes = 24 << 20
 	for _, test := range []struct {
 		nameBytes, clients int

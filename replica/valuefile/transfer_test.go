@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"redoubt/internal/slow"
 	"redoubt/wal"
 )
 
@@ -192,6 +193,7 @@ func TestTheReplacementOfFilesMayEndAtAnyStep(t *testing.T) {
 
 // A damaged value stops the sender. Damaged garbage, a lost list of hashes or a damaged copy costs another attempt.
 func TestNoDamageTravels(t *testing.T) {
+	slow.Test(t)
 	for round := range 90 {
 		from, to := twoScenes(t, unsynced{wal.OS()})
 		paths, _ := from.onDisk()

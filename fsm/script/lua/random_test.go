@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 // writer writes random programs. All of them end, because loops have few rounds and functions call
@@ -213,6 +215,7 @@ var (
 )
 
 func TestRandomProgramsAgainstRedis(t *testing.T) {
+	slow.Test(t)
 	redis := startRedis(t)
 	failures := 0
 	for seed := range *programs {

@@ -14,10 +14,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 // A patch may still fit although its new lines use a name that no longer exists.
 func TestMutantsCompile(t *testing.T) {
+	slow.Test(t)
 	c := newChecker(t)
 	for _, m := range load(t) {
 		changed, err := m.Apply(os.DirFS(root))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/slow"
 )
 
 var everyByte = flag.Bool("every-byte", false, "cut connections also inside commands and replies that move no data; takes minutes")
@@ -77,6 +78,7 @@ func (c *cuts) add(b []byte, isEveryByte bool, types string) {
 // Connections are cut after every byte where data moves: in the snapshot, the stream, the feed, and the
 // transactions with data and their replies. Elsewhere they are cut before every command and reply.
 func TestEveryInterruption(t *testing.T) {
+	slow.Test(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // each run allocates buffers that it hardly uses
 	hasData := regexp.MustCompile(`(?s)(RESTORE|RPUSH|LPOP).*\nEXEC\r\n$|SYNC\r|\nBLOCK\r`)
 	for _, j := range []job{load, migrate, follow, export} {
