@@ -26,6 +26,7 @@ func dump(c *call) {
 	if extraBytes := c.extraPayloadBytes(&r); extraBytes > 0 {
 		c.countMemory(extraBytes)
 		size += extraBytes
+		c.store.room.take(size) // the node has not kept the room from the first count, because nothing was allocated
 	}
 	if c.hasExpiredFields(&r) {
 		r = c.withoutExpired(&r)
@@ -37,11 +38,11 @@ func dump(c *call) {
 }
 
 // extraPayloadBytes returns by how much a payload may be longer than its value. A listpack of a stream has the length
-// of each field twice. For registered types, see datatype.Type.Save.
+// of each field twice.
 func (c *call) extraPayloadBytes(r *keyspace.Record) (bytes int) {
 	const bytesPerField, longFieldDivisor = 2, 512
 	if r.Kind.IsRegistered() {
-		return int(r.ValueBytes()) + 200
+		return max(0, c.registeredPayloadBytes(r)-int(r.ValueBytes()))
 	}
 	if r.Kind != keyspace.Stream || c.dumpsAsLevel4() {
 		return 0

@@ -225,7 +225,7 @@ func (tr trial) allowedGrowth() float64 {
 	if hasLargerArguments || tr.shape.grows != itemCount {
 		factor = growth
 	}
-	return max(factor, math.Pow(growth, float64(degreeOf(tr.large.command))))
+	return max(factor, math.Pow(growth, float64(degreeOf(tr.large.command, registry.OfGroup(tr.shape.groups) != nil))))
 }
 
 // The parts of a complexity, such as "O(1); with FULL O(N*log(M)), N being the number of groups and M …".
@@ -240,12 +240,16 @@ var (
 )
 
 // degreeOf returns 0 if the complexity of a command is constant in the size of the state, 1 if it is linear,
-// and 2 if it is quadratic. Logarithms do not count. A clause that names options applies only with one of them.
-func degreeOf(c Command) (degree int) {
+// and 2 if it is quadratic. Logarithms do not count. A clause that names options applies only with one of them,
+// and one that names sketches only to registered types.
+func degreeOf(c Command, isRegistered bool) (degree int) {
 	if strings.HasPrefix(c.Spec.Complexity, "That of") { // the commands that it runs
 		return 1
 	}
 	for clause := range strings.SplitSeq(c.Spec.Complexity, ";") {
+		if strings.Contains(clause, "for sketches") && !isRegistered {
+			continue
+		}
 		options := optionInComplexity.FindAllString(clause, -1)
 		isOption := func(arg []byte) bool { return wordAmong(arg, options) >= 0 }
 		if options == nil || slices.ContainsFunc(c.Args[1:], isOption) {

@@ -354,6 +354,13 @@ func (c *call) dumpRegistered(w *rdb.Writer, r *keyspace.Record) {
 	w.Module(t.Name, t.RDBVersion, c.store.maxReplyBytes, func(w *rdb.ModuleWriter) { t.Save(&v, w) })
 }
 
+func (c *call) registeredPayloadBytes(r *keyspace.Record) int {
+	var v registeredValue
+	t := registry.OfKind(r.Kind)
+	v.open(edit{Record: *r, call: c}, t)
+	return payloadFrameBytes + rdb.ModuleBytes(func(w *rdb.ModuleWriter) { t.Save(&v, w) })
+}
+
 // restoredRegistered is restored for the type of a module. The new value has no key yet.
 func (c *call) restoredRegistered(payload *rdb.Value) (r keyspace.Record, ok bool) {
 	t := registry.Named(payload.Module)

@@ -214,7 +214,12 @@ func (t *typeTest) randomCommands() {
 		for range 150 {
 			apply(next())
 			if t.rng.IntN(20) == 0 {
-				apply(commandIn(0, pickOf(t.rng, "RENAME", "COPY", "DEL"), pickOf(t.rng, keys...), pickOf(t.rng, keys...)))
+				to := pickOf(t.rng, keys...)
+				apply(commandIn(0, pickOf(t.rng, "RENAME", "COPY", "DEL"), pickOf(t.rng, keys...), to))
+				// The feed has a COPY as RESTORE, and a restored t-digest compresses at other moments than its original.
+				if payload, ok := payloads(warm)[to]; ok && t.dataType.Group == "tdigest" {
+					apply(commandIn(0, "RESTORE", to, "0", payload, "REPLACE"))
+				}
 			}
 		}
 		t.wantSame("a view", payloads(view), before)
@@ -236,8 +241,10 @@ func (t *typeTest) dumps() {
 	want, copies := payloads(s), newest(withColdValues(Config{}))
 	for key, payload := range want {
 		t.must(copies, commandIn(0, "RESTORE", key, "0", payload))
-		if r := (&call{store: &s.executor}).lookup([]byte(key)); int64(len(payload)) > 2*r.ValueBytes()+200 {
-			t.Errorf("a value of %d bytes has a payload of %d", r.ValueBytes(), len(payload))
+		c := &call{store: &s.executor}
+		r := c.lookup([]byte(key))
+		if counted := c.registeredPayloadBytes(&r); len(payload) > counted {
+			t.Errorf("a payload of %d bytes counts as %d", len(payload), counted)
 		}
 	}
 	for copies.Spill() {

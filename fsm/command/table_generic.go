@@ -11,7 +11,7 @@ var genericCommands = []*Spec{
 	{
 		Name: "copy", Arity: -3, Class: Write, Flags: FlagWrite | FlagDenyOOM,
 		KeySpecs: slices.Concat(keyAt(1, "RO access"), keyAt(2, "OW update")),
-		Since:    "6.2.0", Complexity: "O(1) for strings",
+		Since:    "6.2.0", Complexity: "O(1) for strings; O(N) for sketches, N being the size of the value",
 		Syntax:  "source:key destination:key [DB destination-db:integer] [REPLACE]",
 		Summary: "Copies a key with its expiration.",
 	},

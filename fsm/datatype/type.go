@@ -29,7 +29,7 @@ type Type struct {
 
 	// RDBVersion is that of the form that Save writes.
 	RDBVersion int
-	// Save writes a value for DUMP and for RDB files. The result has at most twice its length, plus 200 bytes.
+	// Save writes a value for DUMP and for RDB files. The engine may call it once more, only to count the bytes.
 	Save func(v Value, w *rdb.ModuleWriter)
 	// Load reads what Save or Redis has written, into an empty value. Its input is untrusted.
 	Load func(r *rdb.ModuleReader, e Edit)

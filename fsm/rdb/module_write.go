@@ -7,8 +7,28 @@ import (
 
 // ModuleWriter writes the parts of a module's value.
 type ModuleWriter struct {
-	out      *Writer
+	out      *Writer // nil: it only counts
 	maxBytes int
+	bytes    int
+}
+
+// maxPartHeadBytes is the longest type of a part with its number or length.
+const maxPartHeadBytes = 10
+
+// ModuleBytes returns a bound for the length of the parts that write gives. It reads no chunks.
+func ModuleBytes(write func(*ModuleWriter)) int {
+	var w ModuleWriter
+	write(&w)
+	return w.bytes
+}
+
+// begin counts a part, and writes its type. It returns false if w only counts.
+func (w *ModuleWriter) begin(part uint64, textBytes int) bool {
+	w.bytes += maxPartHeadBytes + textBytes
+	if w.out != nil {
+		w.out.number(part)
+	}
+	return w.out != nil
 }
 
 // Module writes the value of a module's type. The name has nine characters. A payload that passes maxBytes is
@@ -16,31 +36,36 @@ type ModuleWriter struct {
 func (w *Writer) Module(name string, version, maxBytes int, write func(*ModuleWriter)) {
 	w.form(formModule)
 	w.number(moduleID(name, version))
-	write(&ModuleWriter{w, maxBytes})
+	write(&ModuleWriter{out: w, maxBytes: maxBytes})
 	w.number(partEnd)
 }
 
 // Unsigned writes an integer. For a signed one, pass its two's complement.
 func (w *ModuleWriter) Unsigned(n uint64) {
-	w.out.number(partUnsigned)
-	w.out.number(n)
+	if w.begin(partUnsigned, 0) {
+		w.out.number(n)
+	}
 }
 
 // Double writes a floating-point number.
 func (w *ModuleWriter) Double(f float64) {
-	w.out.number(partDouble)
-	w.out.uint64(math.Float64bits(f))
+	if w.begin(partDouble, 0) {
+		w.out.uint64(math.Float64bits(f))
+	}
 }
 
 // Text writes a string.
 func (w *ModuleWriter) Text(text []byte) {
-	w.out.number(partText)
-	w.out.Text(text)
+	if w.begin(partText, len(text)) {
+		w.out.Text(text)
+	}
 }
 
 // Chunks writes a string of this length, which comes in chunks.
 func (w *ModuleWriter) Chunks(length int, chunks iter.Seq[[]byte]) {
-	w.out.number(partText)
+	if !w.begin(partText, length) {
+		return
+	}
 	w.out.number(uint64(length))
 	for chunk := range chunks {
 		if w.out.Err() != nil || w.out.file == nil && w.out.Len() > w.maxBytes {

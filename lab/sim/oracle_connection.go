@@ -158,6 +158,8 @@ func (c *client) compare(op *operation) {
 		c.session(failed, op, "the command must not enter the log")
 	case string(op.reply) == "-"+resp.ErrLevel+"\r\n":
 		c.session(needsLevel(op.args), op, "every level has the command")
+	case failed && c.s.failedLevelChecks > 0 && needsLevel(op.args) && !c.isNextExecuted(op):
+		c.s.failedLevelChecks--
 	case sessionCommand(name):
 		s.alone(name, op)
 	case c.w.plan.Queues && isNullArray(op.reply): // the waiting time is over
@@ -166,6 +168,10 @@ func (c *client) compare(op *operation) {
 	default:
 		c.took(op, func(e *execution) bool { return sameCommand(e.args, op.args) && e.db == s.db })
 	}
+}
+
+func (c *client) isNextExecuted(op *operation) bool {
+	return len(c.ran) > 0 && sameCommand(c.ran[0].args, op.args) && c.ran[0].gives(op.reply)
 }
 
 // malformed reports whether the command is one that clients send only to have it refused.

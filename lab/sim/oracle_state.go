@@ -157,10 +157,13 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *machine.Batch) {
 }
 
 func (o *oracle) read(n *node, b *machine.Batch) {
-	if b.View != nil {
-		return // the server only looks at the state, for example at its command level
-	}
 	r, index := &n.reference, n.applier.Store().Index()
+	if b.View != nil { // the server only looks at the command level, so there is no reply
+		if c := o.calls[b]; c != nil {
+			c.point = index
+		}
+		return
+	}
 	_, hasFailed := b.Failure()
 	isDropped := hasFailed && b.IsAbandoned != nil && b.IsAbandoned() // its client is closed, and it has not begun
 	if n.values.fetching[b] || isDropped {

@@ -28,6 +28,8 @@ type session struct {
 	number    int // of the client's connection
 	rng       interface{ IntN(int) int }
 
+	failedLevelChecks int // the node could not say whether the cluster has the level of a command
+
 	resume   func() (struct{}, bool)
 	stop     func()
 	yield    func(struct{}) bool

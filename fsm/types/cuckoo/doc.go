@@ -12,9 +12,8 @@
 //
 // The slots come first, so that they stay where they are when the chain grows. Numbers are little endian.
 //
-//	slots    of all tables, oldest first; 0 is a free slot
-//	padding  two zeros for each table
-//	head     items 8, buckets 8, deletes 8, tables 8, bucket size 2, max kicks 2, expansion 2
+//	slots  of all tables, oldest first; 0 is a free slot
+//	head   items 8, buckets 8, deletes 8, tables 8, bucket size 2, max kicks 2, expansion 2
 //
 // The first chunk of CF.SCANDUMP is the head.
 package cuckoo

@@ -13,8 +13,6 @@ type editor struct {
 	edit   datatype.Edit
 	stored head
 	plan   plan
-	// compactionWork counts the buckets that a compaction has read, and its pieces.
-	compactionWork int
 }
 
 func newEditor(c datatype.Call, key []byte) *editor {
@@ -127,6 +125,10 @@ func (p *plan) clear() {
 	p.slots = p.slots[:0]
 }
 
+// maxCompactedByDeletion bounds the slots times the tables of a filter that a deletion compacts. A compaction may write
+// the whole filter again, and a deletion must pass the limits of a command even on a full node.
+const maxCompactedByDeletion = 1 << 20
+
 func (f *editor) remove(e entry) (found bool) {
 	at, found := f.find(e, e.fingerprint)
 	if !found {
@@ -135,17 +137,14 @@ func (f *editor) remove(e entry) (found bool) {
 	f.setSlot(at, free)
 	f.items -= min(f.items, 1) // a head from outside may count too few
 	f.deletes++
-	if f.tables > 1 && f.deletes > f.items/10 {
+	if f.tables > 1 && f.deletes > f.items/10 && f.slotsEnd()*f.tables <= maxCompactedByDeletion {
 		f.compact(false)
 	}
 	return true
 }
 
-// maxDeletionWork bounds the compaction after a deletion, so that the deletion stays within the limits of a command.
-const maxDeletionWork = 200_000
-
 // compact moves fingerprints to older tables, and drops the empty tables at the end of the chain. Unless it is
-// thorough, it ends with the first table that stays, or after maxDeletionWork. A table that is partly moved is valid.
+// thorough, it ends with the first table that stays.
 func (f *editor) compact(isThorough bool) {
 	const pieceBytes = 4 << 10
 	f.call.Allocate(pieceBytes)
@@ -153,10 +152,6 @@ func (f *editor) compact(isThorough bool) {
 	for table := f.tables - 1; table > 0; table-- {
 		isEmpty := true
 		for at, end := f.tableAt(table), f.tableAt(table+1); at < end; at += pieceBytes {
-			if !isThorough && f.compactionWork > maxDeletionWork {
-				isEmpty = false
-				break
-			}
 			isEmpty = f.drain(table, at, buffer[:min(pieceBytes, end-at)]) && isEmpty
 		}
 		if isEmpty && table == f.tables-1 {
@@ -171,7 +166,6 @@ func (f *editor) compact(isThorough bool) {
 // drain moves the fingerprints in a piece of a table to older tables. It reads and writes the piece only once.
 func (f *editor) drain(table, at int, piece []byte) (isEmpty bool) {
 	f.call.Count(1 + len(piece)/64)
-	f.compactionWork += 1 + len(piece)/1024
 	f.value.ReadAt(piece, at)
 	firstSlot := at - f.tableAt(table)
 	isEmpty, hasChanged := true, false
@@ -193,7 +187,6 @@ func (f *editor) drain(table, at int, piece []byte) (isEmpty bool) {
 // addBefore stores an entry in the oldest table that has a free slot for it.
 func (f *editor) addBefore(table int, e entry) (ok bool) {
 	for older := range table {
-		f.compactionWork += 2
 		if at, found := f.findInTable(older, e, free); found {
 			f.setSlot(at, e.fingerprint)
 			return true

@@ -10,8 +10,6 @@ import (
 
 const (
 	headBytes = 38
-	// paddingBytes keeps the RDB form of many tiny tables within the bound of datatype.Type.Save.
-	paddingBytes = 2
 
 	maxTables     = math.MaxUint16
 	maxBucketSize = math.MaxUint8
@@ -55,7 +53,7 @@ func (h *head) bucketAt(table int, hash uint64) int {
 
 func (h *head) slotsEnd() int { return h.tableAt(h.tables) }
 
-func (h *head) valueBytes() int { return h.slotsEnd() + h.tables*paddingBytes + headBytes }
+func (h *head) valueBytes() int { return h.slotsEnd() + headBytes }
 
 // isValid reports whether the commands can work with a head. Each check keeps the later ones from an overflow.
 func (h *head) isValid() bool {

@@ -73,7 +73,7 @@ func writes() []datatype.Command {
 			KeySpecs: command.OneKey("RW access delete"), Frees: command.Items,
 			Since: since, Complexity: ofOne + ", unless it compacts the filter", Syntax: "key item",
 			Summary:     "Deletes an item from a cuckoo filter once. After many deletions it compacts the filter.",
-			Differences: "In a large filter it compacts only a part, so that its time has a bound.",
+			Differences: "If the slots times the tables are more than 2^20, only CF.COMPACT compacts the filter.",
 		}},
 		{Run: compact, Spec: command.Spec{
 			Name: "cf.compact", Arity: 2, Class: command.Write, Flags: command.FlagWrite,

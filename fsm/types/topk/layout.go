@@ -11,8 +11,7 @@ import (
 const (
 	partBytes   = 256
 	bucketBytes = 8
-	// With a shorter entry, the dump of an empty heap would be more than twice as long as the value.
-	entryBytes = 16
+	entryBytes  = 16
 )
 
 type settings struct {
