@@ -123,6 +123,8 @@ func (c *registeredCall) Edit(key []byte) datatype.Edit {
 	return &c.edited
 }
 
+func (c *registeredCall) Propagate(arguments int) { c.propagate(c.spec.Name, c.args[1:arguments]) }
+
 // registeredValue implements datatype.Edit. For a read, only Record and call of the edit are set.
 type registeredValue struct {
 	edit

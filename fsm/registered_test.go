@@ -366,6 +366,18 @@ func (t *typeTest) copying() {
 	}
 }
 
+// RedisBloom sends an incomplete reply to such a command, and redoubt follow would wait for the rest.
+func TestTheFeedHasNoWrongIncrement(t *testing.T) {
+	s, listener := newest(Config{}), &heard{}
+	applyAlone(s, commandIn(0, "TOPK.RESERVE", "k", "3"))
+	s.Listen(listener)
+	applyAlone(s, commandIn(0, "TOPK.INCRBY", "k", "a", "x", "b", "1"))
+	applyAlone(s, commandIn(0, "TOPK.INCRBY", "k", "a", "1", "b", "x", "c", "1"))
+	if len(listener.changes) != 1 || string(bytes.Join(listener.changes[0].Command, []byte(" "))) != "topk.incrby k a 1" {
+		t.Errorf("the feed has %v", listener.changes)
+	}
+}
+
 // pool is TestOneEntryStaysWithinThePool for the type.
 func (t *typeTest) pool() {
 	slow.Test(t)

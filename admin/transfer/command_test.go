@@ -93,3 +93,20 @@ func TestOnlyAFullTargetGetsAHint(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyErrorsThatRedisReplicatesAreAccepted(t *testing.T) {
+	for _, c := range []struct {
+		name, errText string
+		want          bool
+	}{
+		{"BF.ADD", "ERR non scaling filter is full", true},
+		{"cf.addnx", "Filter is full", true},
+		{"BF.ADD", resp.ErrWrongType, false},
+		{"EVAL", "Filter is full", false},
+		{"UNKNOWN", "Filter is full", false},
+	} {
+		if got := isReplicatedError(c.name, c.errText); got != c.want {
+			t.Errorf("%s with %q: %v", c.name, c.errText, got)
+		}
+	}
+}

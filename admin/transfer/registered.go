@@ -3,6 +3,7 @@ package transfer
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -19,6 +20,16 @@ func unknownModule(e *rdb.Entry) string {
 		return ""
 	}
 	return e.Value.Module
+}
+
+// isReplicatedError reports whether a command may have failed at the source in the same way.
+func isReplicatedError(name, errText string) bool {
+	spec := registry.Commands.Lookup([]byte(name))
+	if spec == nil {
+		return false
+	}
+	t := registry.OfGroup(spec.Group)
+	return t != nil && slices.Contains(t.ReplicatedErrors, errText)
 }
 
 // addRegistered reads the value of a module.

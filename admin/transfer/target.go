@@ -246,7 +246,8 @@ func (t *target) execute(all [][]string, positions []int) ([]resp.Value, error) 
 		return nil, temporary{errors.New("another connection has written the position")}
 	}
 	for i, v := range results {
-		if _, ok := slices.BinarySearch(positions, i); !ok && v.Err() != nil {
+		_, isPosition := slices.BinarySearch(positions, i)
+		if !isPosition && v.Err() != nil && !isReplicatedError(all[i][0], v.Str) {
 			return nil, describeRefusal(all[i], v.Err())
 		}
 	}

@@ -15,6 +15,8 @@ type Call interface {
 	// key if the value is empty then. A second Edit stores the first one, and makes all earlier values invalid. So does
 	// a change for a value that Read has returned for the same key.
 	Edit(key []byte) Edit
+	// Propagate gives the feed only the first arguments of the command. The name counts as one.
+	Propagate(arguments int)
 }
 
 // Context is the part of a call that needs no key: arguments, limits and the reply.

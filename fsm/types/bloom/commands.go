@@ -11,6 +11,7 @@ import (
 
 // The texts of errors are those of RedisBloom.
 const (
+	errFull     = "ERR non scaling filter is full"
 	errNotFound = "ERR not found"
 	errExists   = "ERR item exists"
 	errTooLarge = "ERR Insufficient memory to create filter"
@@ -167,7 +168,7 @@ func reply(c datatype.Call, result addResult) {
 	case wasPresent, wasAdded:
 		c.Bool(result == wasAdded)
 	case isFull:
-		c.Error("ERR non scaling filter is full")
+		c.Error(errFull)
 	case cannotGrow:
 		c.Error("ERR problem inserting into filter")
 	}

@@ -10,7 +10,7 @@ func Type() *datatype.Type {
 	return &datatype.Type{
 		Kind: 8, Name: "MBbloom--", Title: "Bloom filter", Group: "bloom", Level: 5, Module: "bf",
 		Commands: append(writes(), reads()...), Info: "bf.info",
-		RDBVersion: rdbVersion, Save: save, Load: load,
+		RDBVersion: rdbVersion, Save: save, Load: load, ReplicatedErrors: []string{errFull},
 		Content: content, ScanDump: "bf.scandump", LoadChunk: "bf.loadchunk",
 		Samples: map[string][]string{
 			"item":       {"a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"},

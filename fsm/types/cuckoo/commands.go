@@ -10,6 +10,7 @@ import (
 
 // The texts of errors are those of RedisBloom.
 const (
+	errFull        = "Filter is full"
 	errNotFound    = "ERR not found"
 	errExists      = "ERR item exists"
 	errBadCapacity = "Bad capacity"
@@ -93,7 +94,7 @@ func addOne(c datatype.Call, onlyIfNew bool) {
 	case wasPresent, wasAdded:
 		c.Bool(result == wasAdded)
 	case isFull:
-		c.Error("Filter is full")
+		c.Error(errFull)
 	case cannotGrow:
 		c.Error("ERR Insufficient memory")
 	}

@@ -10,7 +10,7 @@ func Type() *datatype.Type {
 	return &datatype.Type{
 		Kind: 9, Name: "MBbloomCF", Title: "cuckoo filter", Group: "cuckoo", Level: 5, Module: "bf",
 		Commands: append(writes(), reads()...), Info: "cf.info",
-		RDBVersion: rdbVersion, Save: save, Load: load,
+		RDBVersion: rdbVersion, Save: save, Load: load, ReplicatedErrors: []string{errFull},
 		Content: content, ScanDump: "cf.scandump", LoadChunk: "cf.loadchunk",
 		Samples: map[string][]string{
 			"item":           {"a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"},

@@ -90,8 +90,11 @@ func incrBy(c datatype.Call) {
 	}
 	if len(increments) < len(pairs)/2 {
 		c.Error(errIncrement)
+		c.Propagate(2 + 2*len(increments)) // RedisBloom would send an incomplete reply
 	}
-	s.finish()
+	if len(increments) > 0 {
+		s.finish()
+	}
 }
 
 func (s *editor) addAndReply(item []byte, increment uint32) {
