@@ -67,23 +67,20 @@ type registeredCall struct {
 func registeredHandler(t *datatype.Type, run func(datatype.Call)) handler {
 	return func(c *call) {
 		r := &c.store.registered
-		defer func() { *r = registeredCall{} }() // it refers to values
+		defer r.end()
 		r.call, r.dataType = c, t
 		run(r)
 		r.edited.finish()
 	}
 }
 
-func (c *registeredCall) Refuse(errText string) {
-	if c.edited.hasChanged {
-		panic(fmt.Sprintf("fsm: %s refuses after a change: %s", c.spec.Name, errText))
-	}
-	c.refuse(errText)
-}
-
-func (c *registeredCall) RefuseIf(isWrong bool, errText string) {
-	if isWrong {
-		c.Refuse(errText)
+// end forgets the values of a command. It runs also if the command has refused, which undoes nothing.
+func (c *registeredCall) end() {
+	call, hasChanged := c.call, c.edited.hasChanged
+	*c = registeredCall{}
+	if call.isRefused && hasChanged {
+		call.isRefused = false // or this panic would count as the refusal
+		panic(fmt.Sprintf("fsm: %s refuses after a change", call.spec.Name))
 	}
 }
 

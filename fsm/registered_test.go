@@ -30,6 +30,9 @@ import (
 func TestRegisteredTypes(t *testing.T) {
 	for _, dataType := range registry.Types {
 		t.Run(dataType.Group, func(t *testing.T) {
+			if dataType.Info == "" || dataType.Example == "" {
+				t.Fatal("Type.Info or Type.Example is missing")
+			}
 			seed := cmp.Or(*compatSeed, rand.Uint64())
 			t.Logf("replay with -compat.seed=%d", seed)
 			for _, part := range []struct {
@@ -139,7 +142,7 @@ func (t *typeTest) wantSame(what string, got, want map[string]string) {
 func (t *typeTest) description() {
 	d := t.dataType
 	if !d.Kind.IsRegistered() || registry.OfKind(d.Kind) != d || registry.Named(d.Name) != d {
-		t.Error("the Kind is below 8, or another type has the Kind or the Name")
+		t.Error("the Kind is below 8, or another type has the Kind or the Name: see grep -r Kind: fsm/types")
 	}
 	if !regexp.MustCompile(`^[-\w]{9}$`).MatchString(d.Name) || d.Title == "" || d.Level < 5 {
 		t.Fatal("the Name has not nine characters, or Title or Level is missing")
@@ -271,6 +274,9 @@ func (t *typeTest) damagedDumps() {
 	for range 20 {
 		applyAlone(s, next())
 	}
+	if applyAlone(s, commandIn(0, "EXISTS", "k2")) == ":0\r\n" { // a command has removed it
+		t.must(s, t.example("k2", 100))
+	}
 	intact := payloadOfKey(s, "k2")
 	for range 100 * runsOf(30) {
 		payload := []byte(intact)
@@ -363,6 +369,15 @@ func (t *typeTest) copying() {
 	t.must(s, commandIn(0, "COPY", "k", "copy"))
 	if got := listener.changes[0].Command; string(got[0]) != "RESTORE" || string(got[3]) != payloadOfKey(s, "k") {
 		t.Errorf("the feed has %s", quoteCommand(got))
+	}
+}
+
+func TestEveryPackageWithATypeIsRegistered(t *testing.T) {
+	paths, _ := filepath.Glob("types/*/type.go") // the pattern is valid
+	for _, path := range paths {
+		if group := filepath.Base(filepath.Dir(path)); registry.OfGroup(group) == nil {
+			t.Errorf("%s: package registry has no type with the Group %s", path, group)
+		}
 	}
 }
 

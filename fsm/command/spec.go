@@ -91,7 +91,7 @@ type Spec struct {
 	FirstKey, LastKey, Step int
 
 	Group           string // Redis's group: string, generic, connection, …
-	Since           string // the first Redis release with the command
+	Since           string // the first Redis release with the command, or a text like "redoubt 0.3.0"
 	DeprecatedSince string // the Redis release that deprecated it, if any
 	ReplacedBy      string
 	Summary         string

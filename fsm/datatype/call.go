@@ -13,7 +13,7 @@ type Call interface {
 	TryRead(key []byte) Value
 	// Edit is Read for a change. The engine stores the value when the command ends, if it has changed. It removes the
 	// key if the value is empty then. A second Edit stores the first one, and makes all earlier values invalid. So does
-	// a change for a value that Read has returned for the same key.
+	// a change for a value that Read has returned for the same key. The keyspace event is the name of the command.
 	Edit(key []byte) Edit
 	// Propagate gives the feed only the first arguments of the command. The name counts as one.
 	Propagate(arguments int)
@@ -23,7 +23,7 @@ type Call interface {
 type Context interface {
 	// Args returns the name of the command and its arguments. The caller must not change them.
 	Args() [][]byte
-	// Integer and Float parse an argument, or refuse the command with errText.
+	// Integer and Float parse an argument, or refuse the command with errText. Float accepts inf, but not nan.
 	Integer(arg []byte, errText string) int64
 	Float(arg []byte, errText string) float64
 	// Refuse replies an error, and ends the command. It does not return.

@@ -1,5 +1,5 @@
 // Package datatype is all that a data type in a package of its own needs. Such a package lies in fsm/types, and
-// package registry lists it. fsm/types/bloom is an example, and CONTRIBUTING.md has the steps.
+// package registry lists it. fsm/types/cms is an example, and CONTRIBUTING.md has the steps.
 //
 // Invariant: a type owns no memory. Its value is bytes or items in the keyspace, and never a Go object. So the engine
 // gives it undo, views, the state hash, snapshots, expiry, eviction, the feed and the disk.

@@ -6,14 +6,14 @@ import (
 	"redoubt/fsm/rdb"
 )
 
-// Type describes a data type.
+// Type describes a data type. Module, Samples, Content, ReplicatedErrors, ScanDump and LoadChunk are optional.
 type Type struct {
 	// Kind is stored with each value, so it never changes. It is above 7, and no other type has it.
 	Kind keyspace.Kind
-	// Name is the reply of TYPE, and the name in RDB files. It has nine letters, digits, - or _.
+	// Name is the reply of TYPE, and the name in RDB files. It has exactly nine letters, digits, - or _.
 	Name  string
 	Title string // for people, such as "Bloom filter"
-	Group string // of the commands; it is also their ACL category
+	Group string // of the commands; it is also their ACL category, and the name of the package
 	Level uint64 // the first command level that has the type
 	// Module is the module of Redis that has the type, if any. Clients look for that name in INFO and MODULE LIST.
 	Module string

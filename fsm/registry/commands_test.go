@@ -133,7 +133,7 @@ func TestWritesThatFreeRoomAreMarked(t *testing.T) {
 			frees := s.Class == command.Write && s.Flags&command.FlagDenyOOM == 0 && !slices.Contains(freeNothing, s.Name)
 			frees = frees || slices.Contains(freeDespiteFlag, s.Name)
 			if frees != (s.Frees != command.Never) {
-				t.Errorf("%s: Frees is %d", s.Name, s.Frees)
+				t.Errorf("%s: Frees is %d; a write needs FlagDenyOOM, or Frees if it only removes data", s.Name, s.Frees)
 			}
 			if s.Flags&command.FlagDenyOOM != 0 && s.Frees >= command.Items {
 				t.Errorf("%s: it may add data, so it does not free room at once", s.Name)
