@@ -189,7 +189,10 @@ var errGone = errors.New("sim: the process is gone")
 func (f *frontEnd) Execute(b *machine.Batch) error {
 	s := f.current
 	n := s.node
-	if n.w.plan.Parts && n.up() && n.applier.Store().HoldsViews() { // a real node waits a second before it does so
+	if !n.up() { // the connection still had commands when it noticed the end
+		return errGone
+	}
+	if n.w.plan.Parts && n.applier.Store().HoldsViews() { // a real node waits a second before it does so
 		b.SeparateReads()
 	}
 	n.markLarge(b)
