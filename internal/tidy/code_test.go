@@ -41,6 +41,7 @@ var layers = strings.Fields(`
 	fsm/keyspace fsm/rdb
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
 	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/murmur
+	fsm/search/text fsm/search/expr fsm/search/vector
 	fsm/datatype fsm/types/* fsm/registry fsm
 
 	replica/memory replica/changes replica/valuefile replica/cold replica/peer replica/machine replica
@@ -75,6 +76,7 @@ var libraryUsers = map[string][]string{
 	"github.com/HdrHistogram":                {"bench"},
 	"github.com/KimMachineGun":               {"node/tuning"},
 	"github.com/anishathalye":                {"lab/sim", "lab/probe"},
+	"github.com/blevesearch/snowballstem":    {"fsm/search/text"},
 	"github.com/cespare/xxhash":              {"fsm/keyspace", "replica/valuefile", "lab/sim", "admin/transfer"},
 	"github.com/charmbracelet/x":             {"admin/screen", "admin/watch", "lab/demo"},
 	"github.com/google/go-containerregistry": {"deploy/image"},
@@ -93,6 +95,7 @@ var libraryUsers = map[string][]string{
 	"golang.org/x/term":                      {"admin/client"},
 	"golang.org/x/sys": {
 		"wal", "server/netpoll", "server/config", "replica/peer", "node", "node/tuning", "lab/cluster", "bench",
+		"fsm/search/vector",
 	},
 }
 
@@ -104,6 +107,7 @@ var pure = strings.Fields(`
 	fsm/keyspace fsm/rdb
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
 	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/murmur
+	fsm/search/text fsm/search/expr fsm/search/vector
 	fsm/datatype fsm/types/* fsm/registry fsm
 	replica/machine`)
 
