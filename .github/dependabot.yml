@@ -10,7 +10,7 @@ updates:
     groups:
       modules:
         patterns: ["*"]
-        exclude-patterns: [github.com/cespare/xxhash/*, github.com/zeebo/xxh3] # fsm uses them
+        exclude-patterns: [github.com/blevesearch/snowballstem, github.com/cespare/xxhash/*, github.com/zeebo/xxh3] # fsm uses them
 
   - package-ecosystem: github-actions
     directory: /
