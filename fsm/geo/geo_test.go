@@ -102,12 +102,12 @@ func TestTrigonometry(t *testing.T) {
 }
 
 // TestNoFusedArithmetic checks the compiler's output for a processor that can round x*y + z
-// only once.
+// only once. It covers all packages of fsm, and both float64 and float32.
 func TestNoFusedArithmetic(t *testing.T) {
 	if testing.Short() {
 		t.Skip("compiles for another processor")
 	}
-	build := exec.Command("go", "build", "-gcflags=-S", ".", "..", "../types/...")
+	build := exec.Command("go", "build", "-gcflags=-S", "../...")
 	build.Env = append(os.Environ(), "GOARCH=arm64", "GOOS=linux", "CGO_ENABLED=0")
 	code, err := build.CombinedOutput()
 	if err != nil {
@@ -116,7 +116,7 @@ func TestNoFusedArithmetic(t *testing.T) {
 	if !regexp.MustCompile(`\bFMULD\b`).Match(code) {
 		t.Fatal("the compiler's output has no multiplication")
 	}
-	for _, line := range regexp.MustCompile(`(?m)^.*\bFN?M(ADD|SUB)D\b.*$`).FindAll(code, 10) {
+	for _, line := range regexp.MustCompile(`(?m)^.*\bFN?M(ADD|SUB)[DS]\b.*$`).FindAll(code, 10) {
 		t.Errorf("rounds once: %s", line)
 	}
 }

@@ -1,0 +1,98 @@
+package vector
+
+import "math"
+
+// slack covers all rounding errors in a cosine, and the relative ones in a length. A sum of MaxDimensions products
+// is off by at most 2^-38 of the sum of their magnitudes, and no result depends on more than ten such sums.
+const slack = 0x1p-34
+
+// Query is a vector whose neighbours are wanted. It never changes, so goroutines may share it.
+type Query struct {
+	space    Space
+	elements []float64
+	squares  float64 // the sum of the squares of the elements
+	integers []int16
+	head     head
+	sine     float64 // at least that between the elements and the integers
+}
+
+// NewQuery returns the query for a blob, which has BlobBytes. Any bits are valid. The query takes 10 bytes for
+// each dimension, and does not refer to the blob.
+func (s Space) NewQuery(blob []byte) *Query {
+	q := &Query{space: s, elements: make([]float64, s.Dimensions), integers: make([]int16, s.Dimensions)}
+	for i := range q.elements {
+		x := s.Type.element(blob, i)
+		q.elements[i] = x
+		q.squares += float64(x * x)
+	}
+	q.head = quantize(s.Type, blob, q.integers, math.MaxInt16)
+	q.sine = math.Sqrt(squaredSine(q.head.cosine))
+	return q
+}
+
+// Distance returns the distance to a blob by the metric. It has the precision of a float32, unless the type is
+// Float64. An undefined distance is +Inf, such as the Cosine distance of a zero vector.
+func (q *Query) Distance(blob []byte) float64 {
+	var differences, products, squares float64
+	for i, y := range q.elements {
+		x := q.space.Type.element(blob, i)
+		differences += float64((x - y) * (x - y))
+		products += float64(x * y)
+		squares += float64(x * x)
+	}
+	distance := differences
+	switch q.space.Metric {
+	case IP:
+		distance = 1 - products
+	case Cosine:
+		distance = 1 - products/math.Sqrt(squares*q.squares)
+	}
+	if math.IsNaN(distance) {
+		return math.Inf(1)
+	}
+	return q.round(distance)
+}
+
+// Bounds returns numbers with low ≤ Distance(blob) ≤ high, where code is that of the blob. They are never NaN.
+// They are -Inf and +Inf if a vector is not finite, or if its largest magnitude lies beyond 2^±200.
+func (q *Query) Bounds(code []byte) (low, high float64) {
+	h := headOf(code)
+	if h.length > math.MaxFloat64 || q.head.length > math.MaxFloat64 {
+		return math.Inf(-1), math.Inf(1)
+	}
+	lowCosine, highCosine := q.cosineBounds(h, code[headBytes:])
+	switch lengths := float64(h.length * q.head.length); {
+	case q.space.Metric == L2:
+		squares := float64(h.length*h.length) + q.squares
+		low = max(0, float64(squares*(1-slack))-float64(2*lengths*highCosine))
+		high = float64(squares*(1+slack)) - float64(2*lengths*lowCosine)
+	case q.space.Metric == IP:
+		low, high = 1-float64(lengths*highCosine), 1-float64(lengths*lowCosine)
+	case lengths == 0:
+		low, high = math.Inf(1), math.Inf(1)
+	default:
+		low, high = 1-highCosine, 1-lowCosine
+	}
+	// Rounding keeps the order of numbers.
+	return q.round(low), q.round(high)
+}
+
+// cosineBounds bounds the cosine between the query and the vector of a code, as the package's documentation says.
+func (q *Query) cosineBounds(h head, integers []byte) (low, high float64) {
+	// The integers of the query stand in for it, so p is off by at most q.sine.
+	p := float64(float64(dot(integers, q.integers)) * h.reciprocal * q.head.reciprocal * q.head.cosine)
+	leastP := max(0, math.Abs(p)-q.sine)
+	middle := float64(p * h.cosine)
+	radius := math.Sqrt(squaredSine(leastP)*squaredSine(h.cosine)) + q.sine + slack
+	return middle - radius, middle + radius
+}
+
+// squaredSine returns at least the square of the sine, even if the cosine has a rounding error.
+func squaredSine(cosine float64) float64 { return 1 + slack - float64(cosine*cosine) }
+
+func (q *Query) round(distance float64) float64 {
+	if q.space.Type == Float64 {
+		return distance
+	}
+	return float64(float32(distance))
+}
