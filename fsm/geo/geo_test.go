@@ -5,6 +5,8 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"strconv"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -116,7 +118,21 @@ func TestNoFusedArithmetic(t *testing.T) {
 	if !regexp.MustCompile(`\bFMULD\b`).Match(code) {
 		t.Fatal("the compiler's output has no multiplication")
 	}
-	for _, line := range regexp.MustCompile(`(?m)^.*\bFN?M(ADD|SUB)[DS]\b.*$`).FindAll(code, 10) {
-		t.Errorf("rounds once: %s", line)
+	fused := regexp.MustCompile(`(?m)^.*?(?:\((.+):(\d+)\))?\s+FN?M(?:ADD|SUB)[DS]\b.*$`)
+	for line := range strings.Lines(string(code)) {
+		if !strings.Contains(line, "MADD") && !strings.Contains(line, "MSUB") {
+			continue // much quicker than the regular expression
+		}
+		if match := fused.FindStringSubmatch(line); match != nil && !callsFMA(match[1], match[2]) {
+			t.Errorf("rounds once: %s", match[0])
+		}
 	}
+}
+
+// callsFMA reports whether a line of source code asks to round once. This gives the same bits on every processor.
+func callsFMA(file, line string) bool {
+	source, _ := os.ReadFile(file) // without a source, the answer is no
+	number, _ := strconv.Atoi(line)
+	lines := strings.Split(string(source), "\n")
+	return 1 <= number && number <= len(lines) && strings.Contains(lines[number-1], "math.FMA(")
 }
