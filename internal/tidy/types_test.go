@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"go/ast"
+	"go/build"
 	"go/importer"
 	"go/parser"
 	"go/token"
@@ -66,7 +67,11 @@ func loadTypes(t *testing.T, dir string) *typedPackage {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		if strings.HasSuffix(name, "_test.go") {
+		isForThisProcessor, err := build.Default.MatchFile(dir, filepath.Base(name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !isForThisProcessor || strings.HasSuffix(name, "_test.go") {
 			continue
 		}
 		f, err := parser.ParseFile(p.fset, name, nil, parser.ParseComments|parser.SkipObjectResolution)
