@@ -673,7 +673,7 @@ func (ws *waiters) node(boot uint64) (i int, ok bool) {
 	})
 }
 
-func search(list []*waiter, since uint64) (i int, ok bool) {
+func searchWaiters(list []*waiter, since uint64) (i int, ok bool) {
 	return slices.BinarySearchFunc(list, since, func(w *waiter, since uint64) int {
 		return cmp.Compare(w.since, since)
 	})
@@ -681,7 +681,7 @@ func search(list []*waiter, since uint64) (i int, ok bool) {
 
 // find returns nil if there is no such waiter.
 func (ws *waiters) find(since uint64) *waiter {
-	if i, ok := search(ws.all, since); ok {
+	if i, ok := searchWaiters(ws.all, since); ok {
 		return ws.all[i]
 	}
 	return nil
@@ -702,7 +702,7 @@ func (ws *waiters) remove(w *waiter) {
 	ws.replyBytes -= len(w.reply)
 	ws.undoBytes -= bytesOf(w.undo)
 	ws.undoPages -= w.undoPages()
-	i, _ := search(ws.all, w.since)
+	i, _ := searchWaiters(ws.all, w.since)
 	ws.all = deleteAt(ws.all, i)
 	i, _ = ws.node(w.boot)
 	ws.nodes[i].count--
@@ -714,7 +714,7 @@ func (ws *waiters) remove(w *waiter) {
 // serve replaces w by served, which has a reply.
 func (ws *waiters) serve(w, served *waiter) {
 	ws.leaveKeys(w)
-	i, _ := search(ws.all, w.since)
+	i, _ := searchWaiters(ws.all, w.since)
 	ws.all[i] = served
 	ws.replyBytes += len(served.reply)
 	ws.undoBytes += bytesOf(served.undo)
@@ -739,7 +739,7 @@ func (ws *waiters) noteLock(w *waiter) {
 
 // keepLock ensures that the waiter with this reply does not release its lock.
 func (ws *waiters) keepLock(reply string) {
-	if i, ok := search(ws.all, ws.locks[reply]); ok {
+	if i, ok := searchWaiters(ws.all, ws.locks[reply]); ok {
 		kept := *ws.all[i] // a copy, because views may be reading the waiter
 		ws.undoBytes -= bytesOf(kept.undo)
 		kept.undo, ws.all[i] = nil, &kept
@@ -752,7 +752,7 @@ func (ws *waiters) leaveKeys(w *waiter) {
 		k := w.waitedKey(key)
 		lines := ws.byKey.Get(k)
 		i, _ := findQueue(lines, w.group)
-		at, _ := search(lines[i].waiters, w.since)
+		at, _ := searchWaiters(lines[i].waiters, w.since)
 		lines[i].waiters = deleteAt(lines[i].waiters, at)
 		if len(lines[i].waiters) > 0 {
 			continue
@@ -916,12 +916,12 @@ func (ws *waiters) setDue(w *waiter, dueMs int64) {
 	}
 	changed := *w // a copy, because views may be reading w
 	changed.claim.dueMs = dueMs
-	i, _ := search(ws.all, w.since)
+	i, _ := searchWaiters(ws.all, w.since)
 	ws.all[i] = &changed
 	for _, key := range w.keys {
 		lines := ws.byKey.Get(w.waitedKey(key))
 		i, _ := findQueue(lines, w.group)
-		at, _ := search(lines[i].waiters, w.since)
+		at, _ := searchWaiters(lines[i].waiters, w.since)
 		lines[i].waiters[at] = &changed
 	}
 	ws.digest += changed.hash() - w.hash()

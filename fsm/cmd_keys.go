@@ -453,7 +453,7 @@ func flushDB(c *call) {
 func flushAll(c *call) {
 	c.flushOption(c.from(1), resp.ErrSyntax)
 	for db := range c.store.databases() {
-		if db == c.db || c.store.space.Len(db) > 0 {
+		if db == c.db || c.store.space.Len(db) > 0 || c.store.hasIndexesOn(db) {
 			c.flush(db)
 		}
 	}

@@ -236,7 +236,7 @@ var (
 	meaningOfLetters   = regexp.MustCompile(`\b([A-Z](?: and [A-Z])?) (?:being )?the ([a-z ]*?)(?:$|,| and )`)
 	storedAmount       = regexp.MustCompile(`(size|lengths?) of the|(in|of) all|in the (database|slot)|looked at|` +
 		`before the pivot|near the area|clients wait|number of (elements|consumers|groups|functions|scripts|users)$|` +
-		`rules of the user`)
+		`rules of the user|number of (documents|indexes|postings)`)
 )
 
 // degreeOf returns 0 if the complexity of a command is constant in the size of the state, 1 if it is linear,
@@ -414,6 +414,16 @@ const (
 	addEntries = "for i=1,n do r('xadd','k',i,'a','b') end r('xgroup','create','k','g1',0) "
 	readAll    = "r('xreadgroup','group','g1','c1','streams','k','>') "
 
+	createIndexes = `for _,name in ipairs{'i1','i2'} do r('ft.create',name,'prefix',1,'k','schema','a','tag','indexmissing',
+		'b','numeric','c','text','d','geo','v','vector','flat',6,'type','int8','dim',4,'distance_metric','l2') end
+		r('ft.aliasadd','other','i1') `
+	ofIndexes = "FT.SEARCH i1 * LIMIT 0 1000000,FT.SEARCH i1 b WITHSCORES SORTBY a LIMIT 0 1000000,FT.SEARCH i1 * SORTBY b," +
+		`FT.SEARCH i1 "b.c",FT.SEARCH i1 %%word%%,FT.SEARCH i1 *rd*|-@a:{t*} SCORER TFIDF,FT.TAGVALS i1 a,FT.INFO i1,` +
+		"FT.SEARCH i1 * GEOFILTER d 13 38 9 km INKEYS 2 k1 k2,FT.AGGREGATE i1 * LOAD * SORTBY 2 @c DESC MAX 1000000," +
+		"FT.AGGREGATE i1 * GROUPBY 1 @a REDUCE TOLIST 1 @c REDUCE QUANTILE 2 @b 0.5 APPLY split(@a) AS s GROUPBY 1 @s," +
+		"FT.CREATE new SCHEMA f#…,FT.CREATE new SCHEMA a TAG,FT.ALTER i1 SCHEMA ADD e TAG,FT._ALTERIFNX i1 SCHEMA ADD e TAG," +
+		"FT.ALIASADD new i1,FT._ALIASADDIFNX new i1,FT.ALIASUPDATE other i2,FT.ALIASDEL other,FT.DROPINDEX i1 DD,FT.DROP i1"
+
 	ofHashes = "HGET k 1,HLEN k,HRANDFIELD k 5,HRANDFIELD k 1000000,HSCAN k 0,HSCAN k 0 COUNT 1000000,HGETALL k"
 	ofLists  = "LPOS k a COUNT 0,LTRIM k 1 1,LPOP k 1000000,LRANGE k 0 -1,LREM k 0 a," +
 		"SORT k ALPHA,SORT k ALPHA LIMIT 0 5,SORT k BY x LIMIT 1 2,SORT k BY * GET * GET x STORE m"
@@ -517,6 +527,16 @@ var builtInShapes = []shape{
 		for j=1,2 do later('xreadgroup','group','g'..i,'c'..j,'block',0,'claim',9000,'streams','k','>') end end`,
 		"XADD k * a b,XACK k g1 1,XREADGROUP GROUP g1 c2 STREAMS k >,XCLAIM k g1 c2 0 1 FORCE," +
 			"XGROUP DESTROY k g1,XTRIM k MAXLEN 0"},
+
+	{"many documents", itemCount, "search hash", createIndexes + `for i=1,n do
+		r('hset','k'..i,'a','b,t'..i,'b',i%50,'c','b c d word'..i,'d','13,38','v',('%04d'):format(i)) end
+		r('hset','k','a','b','c','b c')`, ofIndexes},
+	{"a backfill", itemCount, "search", "for i=1,n do r('hset','k'..i,'a','b','b',i,'c','b c d') end " + createIndexes +
+		"for i=1,20 do r('ft.create','x'..i,'schema','c','text') end", ofIndexes},
+	{"long documents", itemLength, "search hash", createIndexes + `local t={} for i=1,n do t[i]='word'..i end
+		r('hset','k','a',long,'c',table.concat(t,' ')) r('hset','k1','a',table.concat(t,','),'c',('b c '):rep(n))`, ofIndexes},
+	{"many indexes", itemCount, "search", createIndexes +
+		"for i=1,n/10 do r('ft.create','x'..i,'prefix',1,i,'skipinitialscan','schema','c','text') end", "HSET 1 c b"},
 
 	{"functions", itemCount, "scripting", `for i=1,n/100 do later('function','load','#!lua name=l'..i..
 		'\nfor j=1,100 do redis.register_function("l'..i..'_"..j, function() end) end') end

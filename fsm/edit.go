@@ -235,11 +235,14 @@ func (e *edit) take() {
 }
 
 // remove removes the key, if it existed, and emits the event del.
-func (e *edit) remove() {
+func (e *edit) remove() { e.removeAs("del") }
+
+// removeAs is remove with another event.
+func (e *edit) removeAs(event string) {
 	if e.existed {
 		e.take()
 		e.call.propagate("DEL", e.Key)
-		e.emit("del")
+		e.emit(event)
 	}
 }
 

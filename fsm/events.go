@@ -43,17 +43,20 @@ type Message struct {
 	IsCounted     bool // a client of this node gets the number of receivers
 }
 
-// FunctionEvent is the event of a change that concerns no key, but the libraries of functions.
-const FunctionEvent = "function"
+// These events belong to changes that concern no key.
+const (
+	FunctionEvent = "function" // of the libraries of functions
+	IndexEvent    = "index"    // of the definitions of indexes
+)
 
-// Change is one change of one key, or of a whole database, or of the functions.
+// Change is one change of one key, or of a whole database, of the functions, or of an index.
 type Change struct {
 	Index  uint64 // of the log entry
 	Number int    // within the entry, from 0
 	TimeMs int64  // the date, which may differ from log time
 	DB     int
 	Event  string // the name in keyspace notifications, such as set, lpush or expired; see classOfEvent
-	Key    []byte // nil: all keys, for flushdb or swapdb, or none, for function
+	Key    []byte // nil: all keys, for flushdb or swapdb, or none, for function and index
 	// Own means that a command of the entry made the change. Otherwise the reason is the time,
 	// or the command of a client that has waited.
 	Own bool
@@ -580,7 +583,7 @@ const (
 )
 
 // classOfEvent contains all events that Redis has, and those of registered types. There are more, but clients get no
-// notifications for them: flushdb, swapdb and function, and the events of pending entries xack,
+// notifications for them: flushdb, swapdb, function and index, and the events of pending entries xack,
 // xreadgroup, xclaim and xautoclaim.
 var classOfEvent = indexEvents([][2]string{
 	{"g", "del expire persist rename_from rename_to move_from move_to copy_to restore"},

@@ -103,7 +103,7 @@ func TestAListenerHearsTheWritesAroundALongReadOnce(t *testing.T) {
 }
 
 // silentEvents are the events for which Redis sends no notifications.
-var silentEvents = []string{"flushdb", "swapdb", "function", "xack", "xreadgroup", "xclaim", "xautoclaim"}
+var silentEvents = []string{"flushdb", "swapdb", "function", "index", "xack", "xreadgroup", "xclaim", "xautoclaim"}
 
 // TestChangesReproduceTheData: another server that executes the commands of all changes, at any
 // later time, gets the same data.

@@ -303,6 +303,7 @@ func (s *executor) evictExcess() {
 			s.evictOne(&seeds)
 			s.evicted++
 		}
+		s.unindexRemoved()
 	}
 }
 
@@ -452,6 +453,7 @@ func (s *executor) evictVictims(list []byte) {
 		v := victim{int(d.Uvarint() % uint64(s.databases())), keyspace.Place(d.Uvarint()), d.Uvarint()}
 		if key, ok := s.findVictim(v); ok {
 			s.dropKey(v.db, v.place, key, "evicted")
+			s.unindexRemoved()
 			s.evicted++
 		}
 	}

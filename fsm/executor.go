@@ -37,6 +37,8 @@ type executor struct {
 	call        call
 	registered  registeredCall
 	stringCall  stringCall
+	indexEngine indexEngine
+	changedKeys [][]byte // that the indexes have not followed yet
 	host        scriptHost
 	scriptUsage scriptUsage
 	touched     map[touchedKey]int64 // the sizes of the large values that the command has changed
@@ -112,6 +114,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	}
 	s.quota = s.newQuota(len(entry))
 	s.quota.isAfterBurst = s.burst.beginEntry(s.entry.timeMs, s.entry.seed)
+	s.quota.movesBackfill = !HasCommands(entry)
 	s.meters.writes.events.bytes += 2 * s.quota.entryBytes
 	return entry
 }
@@ -139,6 +142,9 @@ func (s *executor) end() {
 	s.burst.endEntry(s.entry.timeMs, s.quota.burstSteps)
 	if s.isExpiryBehind {
 		s.expireDue(s.quota.arguments)
+	}
+	if s.quota.movesBackfill {
+		s.backfill()
 	}
 	if s.excessBytes() > 0 {
 		s.withoutLimits(s.evictExcess)
@@ -406,6 +412,8 @@ type quota struct {
 	// rewrittenBytes of cold values, also by commands that were undone. It stays 0 at level 4.
 	rewrittenBytes int64
 	hot            hotChanges
+	indexSteps     int64 // of the updates of indexes
+	movesBackfill  bool  // the end of the entry advances the backfills
 	// hasFailed: a command has met a bug. Other nodes may not meet the bug, so this node cannot know which of the later
 	// writes they execute. This node executes no later write of the entry, and replies that the result is uncertain.
 	hasFailed bool
@@ -509,6 +517,7 @@ func (s *executor) execute(c *Command, seeds *seeds, logged bool, base int, dst 
 	case c.Gone != nil:
 		s.stopwatch.skip(1)
 		s.cancelWaiters(c.Gone, seeds)
+		s.unindexRemoved() // a list may have replaced a key that had expired
 		return dst
 	}
 	if d := s.deniedInBatch(c); d.Reason != acl.Allowed {
@@ -562,6 +571,7 @@ func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base
 		s.quota.arguments += len(c.Args)
 		if s.isExpiryBehind {
 			k.expireKeys()
+			s.unindexRemoved() // the command may be a script, whose undo must not forget these keys
 		}
 	}
 	k.maxDataBytes = math.MaxInt64
@@ -572,6 +582,7 @@ func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base
 	if k.hasNewItems {
 		s.countUnstored()
 	}
+	k.updateIndexes()
 	if k.maxDataBytes < math.MaxInt64 && s.space.Bytes() > k.maxDataBytes {
 		panic(overLimit(resp.ErrMisconf))
 	}
@@ -734,7 +745,7 @@ func (s *executor) rollBack(p *savepoint) {
 	for i, space := range s.spaces() {
 		space.RollBack(&s.journals[p.depth][i])
 	}
-	s.state, s.savepoints = p.state, p.depth
+	s.state, s.savepoints, s.changedKeys = p.state, p.depth, nil
 	for _, place := range s.edited.take() {
 		s.space.Recount(place)
 	}

@@ -19,6 +19,7 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/registry"
+	"redoubt/fsm/search"
 	"redoubt/internal/slow"
 	"redoubt/resp"
 )
@@ -147,7 +148,7 @@ func TestEveryRowHasExactlyOneHandler(t *testing.T) {
 		if hasHandler := handlerByNumber[s.Number()] != nil; hasHandler != isExecuted {
 			t.Errorf("%s has the class %s; has a handler: %t", s.Name, s.Class, hasHandler)
 		}
-		if isExecuted && registry.OfGroup(s.Group) == nil {
+		if isExecuted && registry.OfGroup(s.Group) == nil && s.Group != search.Group {
 			rows++
 		}
 	})

@@ -34,6 +34,7 @@ const nameOverheadBytes = 16
 type removals struct {
 	nameBytes      int64 // with nameOverheadBytes; each name may be in four events
 	rewrittenBytes int64 // each field may be in a cold leaf, which becomes garbage on the disk
+	indexSteps     int64
 }
 
 func (s *executor) newRemovalQuota() removalQuota {
@@ -43,6 +44,9 @@ func (s *executor) newRemovalQuota() removalQuota {
 
 func (q removalQuota) isLeft() bool {
 	s := q.executor
+	if s.removed.indexSteps-q.before.indexSteps >= quotaSteps/2+2*s.quota.indexSteps { // it keeps up with the writes
+		return false
+	}
 	if !s.followsPlan() {
 		return true
 	}
@@ -114,6 +118,7 @@ func (s *executor) expireWithin(quota removalQuota, most int) {
 	s.withoutLimits(func() {
 		for most > 0 && s.canExpire() && quota.isLeft() {
 			most -= s.expireSoonest(min(most, quota.fieldsLeft()))
+			s.unindexRemoved()
 		}
 	})
 }
@@ -128,6 +133,7 @@ func (s *executor) expireSample(quota removalQuota, seeds *seeds) {
 		for i := 0; i < maxExpiredPerEntry && quota.isLeft(); i++ {
 			if db, r := s.sampleKey(seeds); r.Expired(s.expiryCutoff()) {
 				s.expireKey(db, s.space.Place(r.Key), r.Key)
+				s.unindexRemoved()
 			}
 		}
 	})
@@ -275,9 +281,12 @@ func (e *edit) expireFieldsAmong(names [][]byte) {
 }
 
 // NextExpiry returns the log time in ms at which an entry is needed even if no client writes: for
-// nextRemoval, for nextDrop, or for a waiting client that is due. ok is false if there is no such time.
+// nextRemoval, for a backfill, for nextDrop, or for a waiting client that is due. ok is false if there is no such time.
 func (s *executor) NextExpiry() (ms int64, ok bool) {
 	ms, ok = s.nextRemoval()
+	if s.canBackfill() && (!ok || s.now < ms) {
+		ms, ok = s.now, true
+	}
 	if dropMs, drops := s.nextDrop(); drops && (!ok || dropMs < ms) {
 		ms, ok = dropMs, true
 	}

@@ -53,7 +53,7 @@ func (s *Store) WriteRDB(o RDBOptions, send func(piece []byte) error) error {
 	if err := s.code.Verify(libraryCode, nil); err != nil {
 		return err
 	}
-	for db := 0; db < s.space.Databases() && !o.OnlyFunctions; db++ {
+	for db := 0; db < s.databases() && !o.OnlyFunctions; db++ {
 		if err := s.writeDatabase(w, db, o); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
+	"redoubt/fsm/search"
 	"redoubt/fsm/types/bitmap"
 	"redoubt/fsm/types/hll"
 )
@@ -18,6 +19,11 @@ func byNumber(byName map[string]handler) (list []handler) {
 	for _, t := range registry.Types {
 		for _, c := range t.Commands {
 			list[registry.Commands.Lookup([]byte(c.Name)).Number()] = registeredHandler(t, c.Run)
+		}
+	}
+	for _, c := range search.Commands() {
+		if c.Run != nil {
+			list[registry.Commands.Lookup([]byte(c.Name)).Number()] = searchHandler(c.Run)
 		}
 	}
 	return list

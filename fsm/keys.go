@@ -1,16 +1,37 @@
 package fsm
 
-import "redoubt/fsm/keyspace"
+import (
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/search/index"
+)
 
-// Invariant: keys change only here, whether a command, expiry or eviction is the cause. So whatever must follow each
-// change has one place. Only an undo passes by: it restores the whole state.
+// Invariant: keys change only here, whether a command, expiry or eviction is the cause. So the indexes learn of each
+// change (index.go). Only an undo passes by: it restores the whole state.
 
 // putKey adds or replaces a key.
-func (s *state) putKey(db int, place keyspace.Place, r *keyspace.Record) { s.space.Put(db, place, r) }
+func (s *executor) putKey(db int, place keyspace.Place, r *keyspace.Record) {
+	s.noteChange(db, r.Key)
+	s.space.Put(db, place, r)
+}
 
 // removeKey removes a key that exists.
-func (s *state) removeKey(db int, place keyspace.Place, key []byte) { s.space.Remove(db, place, key) }
+func (s *executor) removeKey(db int, place keyspace.Place, key []byte) {
+	s.noteChange(db, key)
+	s.space.Remove(db, place, key)
+}
 
-func (s *state) flushDatabase(db int) { s.space.Flush(db) }
+func (s *executor) flushDatabase(db int) {
+	s.space.Flush(db)
+	if s.hasIndexesOn(db) {
+		s.dropIndexes()
+	}
+}
 
-func (s *state) swapDatabases(a, b int) { s.space.Swap(a, b) }
+func (s *executor) swapDatabases(a, b int) {
+	s.space.Swap(a, b)
+	if s.hasIndexesOn(a) || s.hasIndexesOn(b) {
+		s.rebuildIndexes()
+	}
+}
+
+func (s *state) hasIndexesOn(db int) bool { return s.indexes != nil && db == index.DocumentsDB }

@@ -111,7 +111,9 @@ func (s *state) keptBytes() int64 {
 // borrowedBytes returns the memory that waiters, scripts, users and the like take from the share of the keys. They were
 // allowed to take that memory while there were few keys, or while the members had more memory. Nothing frees the memory
 // when the keys grow or a smaller member joins. So it counts as pinned.
-func (s *state) borrowedBytes() int64 { return s.borrowedKeptBytes() + s.borrowedUserBytes() }
+func (s *state) borrowedBytes() int64 {
+	return s.borrowedKeptBytes() + s.borrowedUserBytes() + s.indexes.MemoryBytes()
+}
 
 func (s *state) borrowedUserBytes() int64 {
 	bytes := s.users.MemoryBytes()

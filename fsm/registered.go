@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"iter"
@@ -114,19 +115,30 @@ func (c *registeredCall) valueOf(r keyspace.Record) *registeredValue {
 
 func (c *registeredCall) Edit(key []byte) datatype.Edit {
 	c.edited.finish()
-	e := c.edit(key)
+	return c.beginEdit(c.edit(key))
+}
+
+func (c *registeredCall) Replace(key []byte) datatype.Edit {
+	c.edited.finish()
+	return c.beginEdit(c.editKey(key))
+}
+
+func (c *registeredCall) beginEdit(e edit) datatype.Edit {
 	c.refuseOtherType(&e.Record)
 	c.edited.open(e, c.dataType)
 	return &c.edited
 }
 
-func (c *registeredCall) Propagate(arguments int) { c.propagate(c.spec.Name, c.args[1:arguments]) }
+func (c *registeredCall) Propagate(arguments int) { c.PropagateRange(1, arguments) }
+
+func (c *registeredCall) PropagateRange(from, to int) { c.propagate(c.spec.Name, c.args[from:to]) }
 
 // registeredValue implements datatype.Edit. For a read, only Record and call of the edit are set.
 type registeredValue struct {
 	edit
 	dataType   *datatype.Type
 	hasChanged bool
+	event      string // empty: the usual one
 	isRestored bool   // RESTORE builds it, so it has no key yet
 	mayBeCold  bool   // an access may read the disk
 	lastBlock  int    // of the newest access
@@ -143,9 +155,9 @@ func (v *registeredValue) finish() {
 	switch {
 	case !v.hasChanged:
 	case v.isEmpty():
-		v.remove()
+		v.removeAs(cmp.Or(v.event, "del"))
 	default:
-		v.done(v.call.spec.Name)
+		v.done(cmp.Or(v.event, v.call.spec.Name))
 	}
 }
 
@@ -161,7 +173,26 @@ func (v *registeredValue) Clear() {
 	v.hasChanged = true
 }
 
-func (v *registeredValue) RemoveExpiry() { v.ExpireAt = 0 }
+func (v *registeredValue) RemoveExpiry()        { v.ExpireAt = 0 }
+func (v *registeredValue) SetEvent(name string) { v.event = name }
+func (v *registeredValue) Count(steps int)      { v.call.count(steps) }
+func (v *registeredValue) Allocate(bytes int)   { v.call.countMemory(bytes) }
+
+func (v *registeredValue) HasRoom(steps, bytes int) bool {
+	const share = 4 // the undo and the rest of the command need room, too
+	s := v.call.store
+	if s.MemoryIsFull() {
+		return false
+	}
+	roomBytes := min(v.call.growthBytes(), int64(s.meter.allowedBytes()), int64(s.maxBulkBytes)-v.ValueBytes())
+	if s.limitBytes() > 0 && !s.canFree() {
+		roomBytes = min(roomBytes, -s.excessBytes())
+	}
+	if s.MaxRewriteBytes() > 0 {
+		roomBytes = min(roomBytes, s.MaxRewriteBytes())
+	}
+	return int64(bytes) <= roomBytes/share && int64(steps) <= s.meter.steps/share
+}
 
 // beginChange gives a missing value its form.
 func (v *registeredValue) beginChange(form keyspace.Encoding) {
@@ -217,6 +248,9 @@ func (v *registeredValue) Bytes(from, to int) []byte {
 	if v.Long == nil {
 		return v.Short[from:to:to]
 	}
+	if to-from == v.Len() {
+		return v.call.bytes(&v.Record)
+	}
 	v.call.countMemory(to - from)
 	b := make([]byte, to-from)
 	v.Record.ReadAt(b, from)
@@ -226,6 +260,13 @@ func (v *registeredValue) Bytes(from, to int) []byte {
 func (v *registeredValue) Chunks(from, to int) iter.Seq[[]byte] {
 	v.countAccess(from, to)
 	return v.Record.Chunks(from, to)
+}
+
+func (v *registeredValue) Set(b []byte) {
+	v.checkLength(len(b))
+	v.Clear()
+	v.beginChange(keyspace.EncodingRaw)
+	v.Short, v.mayBeCold = b, false
 }
 
 func (v *registeredValue) SetUint(at, bytes int, n uint64) {
@@ -337,6 +378,7 @@ func (v *registeredValue) Items(from, to int) iter.Seq2[[]byte, []byte] {
 
 func (v *registeredValue) SetItem(name, value []byte) {
 	v.editItems().Put(&keyspace.Record{Kind: keyspace.String, Key: v.keyOf(name), Short: value})
+	v.checkLength(int(v.ValueBytes()))
 }
 
 func (v *registeredValue) RemoveItem(name []byte) (found bool) {

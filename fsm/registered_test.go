@@ -30,8 +30,8 @@ import (
 func TestRegisteredTypes(t *testing.T) {
 	for _, dataType := range registry.Types {
 		t.Run(dataType.Group, func(t *testing.T) {
-			if dataType.Info == "" || dataType.Example == "" {
-				t.Fatal("Type.Info or Type.Example is missing")
+			if (dataType.Info == "") == (dataType.Text == "") || dataType.Example == "" {
+				t.Fatal("a type needs Example, and either Info or Text")
 			}
 			seed := cmp.Or(*compatSeed, rand.Uint64())
 			t.Logf("replay with -compat.seed=%d", seed)
@@ -160,8 +160,12 @@ func (t *typeTest) description() {
 			t.Errorf("%s replies %q, want %s", line, reply, want)
 		}
 	}
-	if pairs, _ := decodeReply([]byte(t.must(s, commandIn(0, d.Info, "large")))).([]any); len(pairs) == 0 || len(pairs)%2 != 0 {
+	reply := decodeReply([]byte(t.must(s, commandIn(0, cmp.Or(d.Info, d.Text), "large"))))
+	if pairs, _ := reply.([]any); d.Info != "" && (len(pairs) == 0 || len(pairs)%2 != 0) {
 		t.Errorf("%s replies %q, and not pairs", d.Info, pairs)
+	}
+	if text, _ := reply.(string); d.Text != "" && text == "" {
+		t.Errorf("%s replies %q, and not a text", d.Text, reply)
 	}
 }
 
@@ -412,6 +416,9 @@ func (t *typeTest) rights() {
 	}
 	for _, form := range t.forms {
 		c := t.generator([]syntax.Form{form}, 0, "k")()
+		for len(c.Spec.AccessedKeys(c.Args)) == 0 { // such as JSON.DEBUG HELP
+			c = t.generator([]syntax.Form{form}, 0, "k")()
+		}
 		for rules, isAllowed := range map[string]bool{
 			"~* +@all": true, "~* +@" + group: true, "~* +" + form.Name: true, "~k +@read +@write": true,
 			"~* +@all -@" + group: false, "~* +@all -" + form.Name: false, "~other +@all": false,
@@ -445,7 +452,7 @@ func (t *typeTest) lowerLevel() {
 	}{
 		{t.example("k", 200), resp.ErrScriptCommand},
 		{commandIn(0, "RESTORE", "k", "0", payload), resp.ErrBadDataFormat},
-		{commandIn(0, "ACL", "SETUSER", "ann", "+"+t.dataType.Info+"|k"), resp.ACLUnknown},
+		{commandIn(0, "ACL", "SETUSER", "ann", "+"+t.forms[0].Name+"|k"), resp.ACLUnknown},
 	} {
 		if reply := applyAlone(s, test.command); !strings.Contains(reply, test.want) {
 			t.Errorf("%.100s replies %q, want %s", quoteCommand(test.command.Args), reply, test.want)

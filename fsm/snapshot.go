@@ -10,6 +10,7 @@ import (
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/keyspace"
+	"redoubt/fsm/search/index"
 )
 
 const snapshotMagic = "redoubt-fsm\x06"
@@ -282,6 +283,9 @@ func (s *Store) restoreKeys(images []*bufio.Reader, isThin bool) (err error) {
 		if _, err = in.ReadByte(); err != io.EOF {
 			return cmp.Or(err, errors.New("something follows the end"))
 		}
+	}
+	if s.indexes, err = index.LoadCatalog(s.space, s.indexDB()); err != nil {
+		return err
 	}
 	return s.checkStateLevel()
 }

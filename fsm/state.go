@@ -12,6 +12,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/registry"
+	"redoubt/fsm/search/index"
 )
 
 // state is the replicated state. It depends only on the log. Hash covers it, and a snapshot
@@ -32,6 +33,7 @@ type state struct {
 	code     *keyspace.Space // of scripts and functions, see cmd_script.go
 	scripts  uint64          // number of scripts that EVAL has ever received
 	users    *acl.Users
+	indexes  *index.Catalog // it follows from the hidden database of space, see index.go
 
 	checksDefault bool // the default user does not have all permissions
 
@@ -53,14 +55,14 @@ func newState(databases int) state {
 		level: FirstLevel, settings: defaultSettings(), users: NewUsers(),
 		waiters: &waiters{}, swapped: make([]uint64, databases),
 	}
-	s.space = keyspace.New(databases, s.secret)
+	s.space = keyspace.New(s.indexDB()+1, s.secret)
 	s.createSpaces()
 	return s
 }
 
 // createSpaces creates the empty keyspaces, with the current secret.
 func (s *state) createSpaces() {
-	s.space = s.space.Empty(s.secret)
+	s.space, s.indexes = s.space.Empty(s.secret), nil
 	s.code = keyspace.New(codeDatabases, s.secret)
 	s.code.UseValues(nil, codeBudget())
 	s.requests = keyspace.New(1, s.secret)

@@ -875,7 +875,7 @@ func (s *Store) Stats() Stats {
 		ColdWaits:        uint64(s.space.Waits()),
 		AccessTableBytes: s.AccessTableBytes(),
 	}
-	for db := range s.space.Databases() {
+	for db := range s.databases() {
 		keys := s.space.Len(db)
 		if keys == 0 {
 			continue

@@ -451,8 +451,8 @@ func (s *Server) Published(m *fsm.Message) (receivers int) { return s.subscriber
 
 // Changed implements replica.Listener.
 func (s *Server) Changed(c *fsm.Change) {
-	if c.Event == fsm.FunctionEvent {
-		return // clients neither wait for functions nor keep them
+	if c.Event == fsm.FunctionEvent || c.Event == fsm.IndexEvent {
+		return // clients neither wait for functions and definitions, nor keep them
 	}
 	s.awaited.changed(c)
 	if s.tracking.IsOn() {

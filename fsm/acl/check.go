@@ -2,6 +2,7 @@ package acl
 
 import (
 	"slices"
+	"strings"
 
 	"redoubt/internal/glob"
 )
@@ -147,6 +148,23 @@ func (u *Users) ReadsAllKeys(user *User, r *Request) (isAllowed bool, comparison
 	return isAllowed, min(maxSteps-steps, maxSteps)
 }
 
+// HasPrefixes reports whether a user may run a command, and has an access to all keys that begin with one of the
+// prefixes. One selector must allow all that. Only a pattern of the form text* counts, because no other one is sure to
+// match all such keys.
+func (u *Users) HasPrefixes(
+	user *User, r *Request, prefixes []string, access Access,
+) (isAllowed bool, comparisons int) {
+	if user == nil {
+		return false, 0
+	}
+	steps := maxSteps
+	isAllowed = slices.ContainsFunc(user.selectors, func(s *selector) bool {
+		lacksOne := slices.ContainsFunc(prefixes, func(prefix string) bool { return !s.hasPrefix(prefix, access, &steps) })
+		return !lacksOne && s.check(u.catalog, r, &steps).Reason == Allowed
+	})
+	return isAllowed, min(maxSteps-steps, maxSteps)
+}
+
 func (s *selector) readsAll() bool {
 	for i := range s.keys {
 		if k := &s.keys[i]; k.access&Read != 0 && string(k.text) == "*" {
@@ -154,6 +172,34 @@ func (s *selector) readsAll() bool {
 		}
 	}
 	return s.allKeys
+}
+
+// hasPrefix reports whether one pattern gives an access to all keys with a prefix. It returns false when the steps are
+// used up.
+func (s *selector) hasPrefix(prefix string, access Access, steps *int) bool {
+	for i := 0; i < len(s.keys) && *steps > 0; i++ {
+		k := &s.keys[i]
+		*steps -= 1 + min(len(k.text), len(prefix))/16
+		if k.access&access == access && coversPrefix(k.text, prefix) {
+			return true
+		}
+	}
+	return s.allKeys
+}
+
+// coversPrefix reports whether a pattern is a beginning of the prefix, and then a star.
+func coversPrefix(pattern []byte, prefix string) bool {
+	for ; len(pattern) > 1 && prefix != ""; pattern, prefix = pattern[1:], prefix[1:] {
+		if pattern[0] == '\\' {
+			pattern = pattern[1:]
+		} else if strings.IndexByte("*?[", pattern[0]) >= 0 {
+			return false
+		}
+		if pattern[0] != prefix[0] {
+			return false
+		}
+	}
+	return string(pattern) == "*"
 }
 
 func (s *selector) check(c *Catalog, r *Request, steps *int) Denial {

@@ -66,7 +66,7 @@ func (s *Spec) FindKeys(args [][]byte) ([]Key, error) {
 			last, ok = k.end(args, &first)
 		}
 		switch {
-		case !ok && i > 0 && k.Keyword != "":
+		case !ok && k.Keyword != "" && (i > 0 || s.Flags&FlagNoMandatoryKeys != 0):
 			continue // an optional part that is not present
 		case !ok:
 			return nil, errors.New(resp.ErrInvalidArguments)

@@ -119,6 +119,8 @@ type Spec struct {
 	// cold value is fetched for them.
 	NeedsNoValue   bool
 	ReadsValueWith []string
+	// SkipsValue reports whether a command without NeedsNoValue reads no value with these arguments. It may be nil.
+	SkipsValue func(args [][]byte) bool
 	// ChangesUsers marks the commands with which a node itself may change users, at any command level.
 	ChangesUsers bool
 	// SecretsAt is the position from which on each argument may be a password; 0: there is none.
@@ -227,7 +229,7 @@ func (s *Spec) NeedsValue(args [][]byte) bool {
 	if s.NeedsNoValue {
 		return s.ReadsValueWith != nil && hasWordFrom(args, -s.Arity, s.ReadsValueWith...)
 	}
-	return len(s.KeySpecs) > 0
+	return len(s.KeySpecs) > 0 && (s.SkipsValue == nil || !s.SkipsValue(args))
 }
 
 // HasKeys reports whether any of KeySpecs describes keys. A shard channel has a slot like a

@@ -15,8 +15,14 @@ type Call interface {
 	// key if the value is empty then. A second Edit stores the first one, and makes all earlier values invalid. So does
 	// a change for a value that Read has returned for the same key. The keyspace event is the name of the command.
 	Edit(key []byte) Edit
+	// Replace is Edit for a command that does not look at the old value, so it never waits for a cold one. Until Set or
+	// Clear, the command may ask only whether the value exists. See also command.Spec.SkipsValue.
+	Replace(key []byte) Edit
 	// Propagate gives the feed only the first arguments of the command. The name counts as one.
 	Propagate(arguments int)
+	// PropagateRange gives the feed the name and the arguments from ≤ i < to. A command that changes several keys
+	// calls it after the change of each.
+	PropagateRange(from, to int)
 }
 
 // Context is the part of a call that needs no key: arguments, limits and the reply.
@@ -30,11 +36,7 @@ type Context interface {
 	Refuse(errText string)
 	RefuseIf(isWrong bool, errText string)
 
-	// Count counts work in advance. A step is about 100 ns.
-	Count(steps int)
-	// Allocate counts memory in advance. It counts until the command ends.
-	Allocate(bytes int)
-
+	Counter
 	Reply
 }
 
@@ -84,7 +86,10 @@ type Value interface {
 // if the bytes stay the same.
 type Edit interface {
 	Value
+	Counter
 
+	// Set replaces the value by these bytes. It makes no copy, so the caller must not change b afterwards.
+	Set(b []byte)
 	// Resize adds zeros at the end, or removes bytes there.
 	Resize(length int)
 	// Write makes the value longer if that is necessary.
@@ -98,4 +103,10 @@ type Edit interface {
 	Clear()
 	// RemoveExpiry makes a key persistent that the command changes.
 	RemoveExpiry()
+	// SetEvent names the keyspace event of the change, also if the change removes the key. It is the name of a command.
+	SetEvent(name string)
+
+	// HasRoom reports whether the limits easily allow so much more work and data. It is for work that the command can
+	// leave out. The answer depends only on the log.
+	HasRoom(steps, bytes int) bool
 }

@@ -21,6 +21,8 @@ type Type struct {
 	Commands []Command
 	// Info names a command that takes only a key, and replies pairs of a name and a value. The console shows them.
 	Info string
+	// Text takes the place of Info if a value is a text. It names a command that takes a key, and replies the text.
+	Text string
 	// Samples has usual values for random tests, by the name of an argument in a syntax. fsm/syntax/values.go has the
 	// defaults.
 	Samples map[string][]string

@@ -136,6 +136,21 @@ func (s *Space) NoteKey(db int, key []byte) (isNoted bool) {
 	return isStub(b) && s.disk.note(stubOf(b).address())
 }
 
+// Fetch reads the cold values of some keys side by side, so that their next use need not wait. If the Space may not
+// wait, it only notes them for FetchMissing.
+func (s *Space) Fetch(db int, keys [][]byte) {
+	if s.databases[db].totals.cold == 0 {
+		return
+	}
+	for _, key := range keys {
+		s.NoteKey(db, key)
+	}
+	if d := s.disk; len(d.missing) > 0 && !d.mayNotWait && !d.isDry {
+		d.beginWait()
+		s.FetchMissing(s.origin == nil)()
+	}
+}
+
 // maxMissing bounds the reads that one prefetch begins.
 const maxMissing = 256
 

@@ -15,7 +15,7 @@ import (
 //	             the key, and the Kind. Then for a string: the length n, and for each block
 //	             0 for zeros, or 1 and its bytes. For a collection: its pages, then 0.
 //	             The byte of the Kind has EncodingListed or EncodingNumeric in bits 3-4.
-//	             A registered type has Stream there, or imageBlobWithCells
+//	             A registered type has Stream there, imageBlobWithCells or imagePinnedItems
 //	3  end       digest 8
 //
 // An image keeps what is cold in that form:
@@ -46,6 +46,9 @@ const (
 
 // imageBlobWithCells is the Kind String with bit 3.
 const imageBlobWithCells = 9
+
+// imagePinnedItems is the Kind Stream with bit 3.
+const imagePinnedItems = 14
 
 // coldBlockHeadBytes is the size of the offset and the hash.
 const coldBlockHeadBytes = 16
@@ -282,6 +285,21 @@ func (m *Image) pack(l *leaf) (packed leaf, encoded []byte) {
 
 func (m *Image) add(b ...byte) { m.todo = append(m.todo, task{bytes: b}) }
 
+func (f form) imageByte() byte {
+	if f.isPinned {
+		return imagePinnedItems
+	}
+	return byte(f.kind) | byte(f.ordering)<<3
+}
+
+// formOfImage is the inverse of imageByte. The result may be no valid form.
+func formOfImage(b byte) form {
+	if b == imagePinnedItems {
+		return formOf(Pinned, EncodingItems)
+	}
+	return form{kind: Kind(b & headKind), ordering: Encoding(b >> 3)}
+}
+
 // large adds the tasks for a large value, the first one first.
 func (m *Image) large(big *large) {
 	head := binary.AppendUvarint(nil, uint64(len(big.key)))
@@ -291,7 +309,7 @@ func (m *Image) large(big *large) {
 		head = nil
 	}
 	if it := big.items; it != nil {
-		m.add(append(head, byte(it.kind)|byte(it.ordering)<<3)...)
+		m.add(append(head, it.imageByte())...)
 		m.todo = append(m.todo, task{tree: &it.root, items: true})
 		if it.coldBytes() > 0 || it.needsIndex() && it.totals.bytes > maxReindexedBytes {
 			m.add(binary.LittleEndian.AppendUint64([]byte{imageSums}, it.order)...)

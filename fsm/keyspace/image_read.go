@@ -348,13 +348,13 @@ func (in *reader) large(isItem bool) (large, error) {
 		}
 	}
 	head, err := in.r.ReadByte()
-	switch f := (form{Kind(head & 7), Encoding(head >> 3)}); {
+	switch f := formOfImage(head); {
 	case err != nil:
 		return large{}, err
 	case head == imageBlobWithCells:
 		big.blob, err = in.blob(true)
 		return big, err
-	case !f.kind.isBuiltIn() || f.kind != String && isItem || f != formOf(f.kind, f.ordering):
+	case !f.kind.isBuiltIn() || f.kind != String && isItem || f != formOf(f.kind, f.ordering) && !f.isPinned:
 		return large{}, fmt.Errorf("unknown kind %d of a value", head)
 	case f.kind != String:
 		big.items, err = in.items(f)
@@ -449,7 +449,7 @@ func (in *reader) block(t *Blob, i int) error {
 
 // items reads a collection.
 func (in *reader) items(f form) (*Items, error) {
-	it := &Items{tree: newTree(), form: f, space: in.space, made: in.space.current}
+	it := &Items{tree: f.emptyTree(), form: f, space: in.space, made: in.space.current}
 	end, err := in.pages(&it.tree, f)
 	switch {
 	case err != nil:

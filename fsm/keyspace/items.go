@@ -55,7 +55,8 @@ func (s *Space) EditItems(r *Record, kind Kind) *Items {
 	switch it := r.Items; {
 	case it == nil:
 		r.Kind = kind
-		it = &Items{tree: newTree(), form: formOf(kind, r.Encoding), space: s, made: s.current}
+		f := formOf(kind, r.Encoding)
+		it = &Items{tree: f.emptyTree(), form: f, space: s, made: s.current}
 		if len(r.Short) > 0 {
 			const spare = 64 // room for items to be added
 			it.root.leaf = leaf{page: s.unpack(it.form, r.Short, spare), made: s.current}

@@ -81,7 +81,7 @@ func (s *Space) borrow(key []byte) {
 // countFind counts the search for an item, and bytes that are read.
 func (it *Items) countFind(bytes int) {
 	it.space.count(findSteps, bytes)
-	if m := it.space.meter; m != nil && it.totals.bytes > maxStubItemsBytes {
+	if m := it.space.meter; m != nil && it.totals.bytes > maxStubItemsBytes && !it.isPinned {
 		m.CountIfCold(it.decodingSteps())
 	}
 }
@@ -136,7 +136,7 @@ func (it *Items) countRewrite(changes int) { it.countPasses(changes, changes, in
 // so many items.
 func (it *Items) countPasses(changes, restored int, passes int64) {
 	m := it.space.meter
-	if m == nil {
+	if m == nil || it.isPinned {
 		return
 	}
 	r := Rewrite{ValueBytes: it.totals.bytes, PartsBytes: int64(changes) * maxPage, UndoBytes: int64(restored) * maxPage}
@@ -193,7 +193,7 @@ func (it *Items) CountLeaves(n int) {
 
 // countLeafBytes is for streams and for a new encoding. Level 4 does not count these, so there are no PartsBytes.
 func (it *Items) countLeafBytes(bytes int64) {
-	if m := it.space.meter; m != nil && bytes > 0 {
+	if m := it.space.meter; m != nil && bytes > 0 && !it.isPinned {
 		m.CountRewrite(Rewrite{ValueBytes: it.totals.bytes, MostBytes: bytes})
 	}
 }

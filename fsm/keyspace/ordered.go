@@ -22,16 +22,23 @@ const (
 type form struct {
 	kind     Kind
 	ordering Encoding // EncodingListed, EncodingNumeric, or 0 for the usual order of the kind
+	isPinned bool     // see Pinned
 }
 
 func formOf(kind Kind, e Encoding) form {
 	if kind == Set && e == EncodingNumeric || (kind == Set || kind == Hash) && e == EncodingListed {
-		return form{kind, e}
+		return form{kind: kind, ordering: e}
 	}
 	if kind.IsRegistered() {
-		return form{kind: Stream}
+		return form{kind: Stream, isPinned: kind == Pinned}
 	}
 	return form{kind: kind}
+}
+
+func (f form) emptyTree() tree {
+	t := newTree()
+	t.neverSpills = f.isPinned
+	return t
 }
 
 func (f form) isOrdered() bool { return f.ordering != 0 }

@@ -366,7 +366,7 @@ func (t *tree) makeRoom(g *generations) {
 }
 
 func (t *tree) mustSpill(d *disk) bool {
-	return d.hasNoRoomForParts() && !t.isDatabase && !d.isStubSized(t)
+	return d.hasNoRoomForParts() && !t.isDatabase && !t.neverSpills && !d.isStubSized(t)
 }
 
 // makeRoom spills blocks of a Blob if the entry has no room left. It is called after each change of the Blob.

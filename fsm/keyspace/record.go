@@ -25,6 +25,10 @@ const (
 
 	// coldLeaf is no type. It marks the only record of a cold leaf, see stub.go.
 	coldLeaf Kind = 7
+
+	// Pinned is a registered kind whose collections never leave the memory, unless they are small enough for their page.
+	// It suits items of which each write changes many at random places, such as the postings of an index.
+	Pinned Kind = 255
 )
 
 // isBuiltIn reports whether this is a type of Redis.
@@ -461,7 +465,7 @@ func largeTotals(b []byte, l *large) totals {
 	}
 	if l.items != nil && !l.fitsStub() {
 		t.overhead, t.structure = emptyItemsBytes, l.items.structureBytes()
-		if bytes := l.items.totals.bytes; bytes < minColdItemsBytes {
+		if bytes := l.items.totals.bytes; bytes < minColdItemsBytes && !l.items.isPinned {
 			t.shortValues = max(0, bytes-minShortItemsBytes)
 		}
 	} else if l.key != nil && isKey(b) {
@@ -532,7 +536,7 @@ func (t *Blob) pinnedBytes() int64 {
 
 func (it *Items) pinnedBytes(freedBytes int64) int64 {
 	t := &it.totals
-	if t.bytes < minColdItemsBytes {
+	if t.bytes < minColdItemsBytes || it.isPinned {
 		return t.bytes
 	}
 	smallItems := max(0, int64(it.Len())-t.resident/maxPage)

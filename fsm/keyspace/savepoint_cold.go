@@ -362,7 +362,7 @@ func (w *runWriter) record(r *Record, isDropped bool) {
 	default:
 		w.numbers(savedItems)
 		w.apart(func() {
-			w.numbers(uint64(r.Items.kind), uint64(r.Items.ordering), r.Items.order)
+			w.numbers(uint64(r.Items.imageByte()), r.Items.order)
 			w.tree(&r.Items.tree)
 			w.tree(r.Items.members)
 		})
@@ -490,7 +490,7 @@ func (in *runReader) apart() *runReader {
 }
 
 func (in *runReader) collection() *Items {
-	f := form{Kind(in.number()), Encoding(in.number())}
+	f := formOfImage(byte(in.number()))
 	it := &Items{form: f, space: in.space, made: in.space.current, order: in.number()}
 	it.tree = *in.tree(f)
 	it.members = in.tree(form{kind: Hash})
@@ -502,7 +502,7 @@ func (in *runReader) tree(f form) *tree {
 	if !in.flag() {
 		return nil
 	}
-	t := newTree()
+	t := f.emptyTree()
 	t.isDatabase = f.kind == Missing
 	must(in.pages(&t, f))
 	return &t

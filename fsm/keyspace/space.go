@@ -370,6 +370,19 @@ func (s *Space) SoonestMs() int64 {
 	return at
 }
 
+// WalkExpired calls visit for the keys that have expired or have an item that has, in order. The Space must not change
+// during the walk. The records are as from Peek.
+func (s *Space) WalkExpired(db int, nowMs int64, visit func(Place, *Record)) {
+	t := &s.databases[db]
+	if t.root.soonest >= nowMs {
+		return
+	}
+	t.root.expired(s.disk, nowMs, 0, func(position int) {
+		place, r := t.at(nil, position)
+		visit(Place(place), &r)
+	})
+}
+
 // At returns the record at a position in the order of a database, as from Peek.
 func (s *Space) At(db, position int) Record {
 	_, r := s.databases[db].at(nil, position)

@@ -232,7 +232,7 @@ func (p *spiller) wantsRecord(l *leaf, i int) bool {
 	}
 	if it := big.items; it != nil {
 		wantsShort := p.spillsShort() && big.totals.shortValues > 0
-		if it.totals.bytes < minColdItemsBytes && !wantsShort && !p.space.disk.budget.SpillsAll {
+		if it.isPinned || it.totals.bytes < minColdItemsBytes && !wantsShort && !p.space.disk.budget.SpillsAll {
 			return false
 		}
 		return p.within > 0 || p.wantsTree(&it.tree) || it.members != nil && p.wantsTree(it.members)

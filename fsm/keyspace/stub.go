@@ -114,7 +114,8 @@ func (at layout) pinnedBytes(valueBytes int) int64 {
 // an index cannot: each use would have to build that.
 func (l *large) fitsStub() bool {
 	if it := l.items; it != nil {
-		return l.key == nil && it.totals.bytes <= maxStubItemsBytes && it.root.soonest == never && !it.needsIndex()
+		isSmall := l.key == nil && it.totals.bytes <= maxStubItemsBytes
+		return isSmall && it.root.soonest == never && !it.needsIndex() && !it.isPinned
 	}
 	return l.key == nil && l.blob.length <= blockBytes
 }
@@ -141,7 +142,7 @@ func (it *Items) hasOversizedPage() bool {
 
 // inMemory returns a copy of a collection without an index, of which nothing is cold.
 func (it *Items) inMemory(s *Space) *Items {
-	c := &Items{tree: newTree(), form: it.form, space: s, made: s.current, order: it.order}
+	c := &Items{tree: it.emptyTree(), form: it.form, space: s, made: s.current, order: it.order}
 	for i := range it.root.count {
 		l, at := it.leafAt(s.disk, i)
 		var r Record

@@ -6,9 +6,10 @@ import "slices"
 // computes the place from the key. A clone copies only the root. Everything below the root is
 // copied before it changes.
 type tree struct {
-	root       child
-	totals     totals
-	isDatabase bool // otherwise it belongs to a collection
+	root        child
+	totals      totals
+	isDatabase  bool // otherwise it belongs to a collection
+	neverSpills bool // its collection is Pinned
 }
 
 // The methods that take a *disk read cold leaves and values with it. For a database it may be nil, see disk.decode.

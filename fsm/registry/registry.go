@@ -6,9 +6,11 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/datatype"
 	"redoubt/fsm/keyspace"
+	"redoubt/fsm/search"
 	"redoubt/fsm/types/bloom"
 	"redoubt/fsm/types/cms"
 	"redoubt/fsm/types/cuckoo"
+	"redoubt/fsm/types/json"
 	"redoubt/fsm/types/tdigest"
 	"redoubt/fsm/types/topk"
 )
@@ -20,6 +22,7 @@ var Types = []*datatype.Type{
 	cms.Type(),
 	topk.Type(),
 	tdigest.Type(),
+	json.Type(),
 }
 
 // Commands has all commands.
@@ -34,7 +37,11 @@ func families() (all []command.Family) {
 		}
 		all = append(all, f)
 	}
-	return all
+	f := command.Family{Group: search.Group, Samples: search.Samples()}
+	for _, c := range search.Commands() {
+		f.Rows = append(f.Rows, &c.Spec)
+	}
+	return append(all, f)
 }
 
 // OfKind returns nil for a type of Redis.
@@ -64,14 +71,14 @@ func find(isWanted func(*datatype.Type) bool) *datatype.Type {
 // ModuleVersion is the version that each of Modules reports: that of Redis 8.0.
 const ModuleVersion = 80000
 
-// Modules lists the modules of Redis whose types redoubt has.
+// Modules lists the modules of Redis that redoubt has.
 func Modules() (names []string) {
 	for _, t := range Types {
 		if t.Module != "" && !slices.Contains(names, t.Module) {
 			names = append(names, t.Module)
 		}
 	}
-	return names
+	return append(names, search.Group)
 }
 
 // NameOf returns what TYPE replies.

@@ -41,8 +41,9 @@ var layers = strings.Fields(`
 	fsm/keyspace fsm/rdb
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
 	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/murmur
-	fsm/search/text fsm/search/expr fsm/search/vector
-	fsm/datatype fsm/types/* fsm/registry fsm
+	fsm/datatype fsm/document fsm/types/*
+	fsm/search/text fsm/search/expr fsm/search/vector fsm/search/schema fsm/search/query fsm/search/index fsm/search
+	fsm/registry fsm
 
 	replica/memory replica/changes replica/valuefile replica/cold replica/peer replica/machine replica
 
@@ -79,6 +80,7 @@ var libraryUsers = map[string][]string{
 	"github.com/blevesearch/snowballstem":    {"fsm/search/text"},
 	"github.com/cespare/xxhash":              {"fsm/keyspace", "replica/valuefile", "lab/sim", "admin/transfer"},
 	"github.com/charmbracelet/x":             {"admin/screen", "admin/watch", "lab/demo"},
+	"github.com/go-json-experiment/json":     {"fsm/document"},
 	"github.com/google/go-containerregistry": {"deploy/image"},
 	"github.com/grafana":                     {"grafana/generate"},
 	"github.com/minio/minio-go":              {"admin/backup"},
@@ -107,14 +109,15 @@ var pure = strings.Fields(`
 	fsm/keyspace fsm/rdb
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
 	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/murmur
-	fsm/search/text fsm/search/expr fsm/search/vector
-	fsm/datatype fsm/types/* fsm/registry fsm
+	fsm/datatype fsm/document fsm/types/*
+	fsm/search/text fsm/search/expr fsm/search/vector fsm/search/schema fsm/search/query fsm/search/index fsm/search
+	fsm/registry fsm
 	replica/machine`)
 
 // allowedInPure lists the packages of the standard library that pure packages may import.
 // math/rand/v2 is only allowed for its types, because the source of randomness is an argument.
 var allowedInPure = strings.Fields(`bufio bytes cmp crypto/sha1 crypto/sha256 crypto/subtle encoding/binary encoding/hex errors fmt hash/crc32 hash/crc64 io iter maps math math/big
-	math/bits math/rand/v2 slices sort strconv strings unicode unicode/utf8 unsafe`)
+	math/bits math/rand/v2 regexp regexp/syntax slices sort strconv strings unicode unicode/utf8 unsafe`)
 
 // mayStartGoroutines lists the directories that may contain go statements.
 var mayStartGoroutines = strings.Fields(`

@@ -20,7 +20,7 @@ const (
 // valuePage is the response of /v1/value. Fields that the user may not read are missing.
 type valuePage struct {
 	Type   string  `json:"type"`
-	Title  string  `json:"title,omitempty"` // of a registered type; its items only describe the value
+	Title  string  `json:"title,omitempty"` // of a registered type; its items are read-only
 	Size   *int64  `json:"size,omitempty"`  // the bytes of a string, or the number of items
 	TTLMs  *int64  `json:"ttl_ms,omitempty"`
 	Token  uint64  `json:"token,omitempty,string"` // the fencing token of a lock
@@ -56,7 +56,10 @@ type valueType struct {
 }
 
 func valueTypeOf(name string) valueType {
-	if t := registry.Named(name); t != nil {
+	switch t := registry.Named(name); {
+	case t != nil && t.Text != "":
+		return valueType{needs: []string{t.Text}, read: (*view).readText}
+	case t != nil:
 		return valueType{needs: []string{t.Info}, read: (*view).readInfo}
 	}
 	return map[string]valueType{
@@ -128,6 +131,17 @@ func (v *view) readString(page *valuePage, _ string) *problem {
 	page.Items = append(page.Items, item{Value: v.preview(text.Str, stringBytes)})
 	page.Token = v.store.LockToken(v.db, v.key)
 	return p
+}
+
+// readText shows a value of a registered type that is a text.
+func (v *view) readText(page *valuePage, _ string) *problem {
+	text, p := v.read(maxPageSteps, v.command(registry.Named(page.Type).Text))
+	if p != nil {
+		return p
+	}
+	page.Size = new(int64(len(text.Str)))
+	page.Items = append(page.Items, item{Value: v.preview(text.Str, stringBytes)})
+	return nil
 }
 
 // readInfo shows what a registered type says about a value.

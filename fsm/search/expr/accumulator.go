@@ -176,6 +176,7 @@ func (a *distinctList) Add(properties []Value) {
 	a.seen.counter.Count(1)
 	for _, item := range itemsOf(properties) {
 		if item.Kind != Missing && a.seen.add(item) {
+			a.seen.counter.Allocate(len(item.Text))
 			a.items = appendCounted(a.seen.counter, a.items, item, valueBytes)
 		}
 	}
@@ -189,6 +190,7 @@ type firstValue struct {
 	isDescending bool
 	hasRow       bool
 	value, rank  Value
+	keptBytes    int // the most that these two have had
 }
 
 func (a *firstValue) Add(properties []Value) {
@@ -199,6 +201,9 @@ func (a *firstValue) Add(properties []Value) {
 	measure(a.counter, rank)
 	if !a.hasRow || a.isBetter(rank) {
 		a.hasRow, a.value, a.rank = true, properties[0], rank
+		bytes := measure(a.counter, a.value) + measure(a.counter, rank)
+		a.counter.Allocate(max(0, bytes-a.keptBytes))
+		a.keptBytes = max(a.keptBytes, bytes)
 	}
 }
 
@@ -234,14 +239,13 @@ func (a *randomSample) Add(properties []Value) {
 	if v.Kind == Missing {
 		return
 	}
-	if v.Kind == List {
-		// Lists of shared lists could grow exponentially from group to group. So they count as copies.
-		a.counter.Allocate(measure(a.counter, v))
-	}
 	a.seen++
+	// A value counts as a copy. Otherwise lists of shared lists could grow exponentially from group to group.
 	if len(a.items) < a.size {
+		a.counter.Allocate(measure(a.counter, v))
 		a.items = appendCounted(a.counter, a.items, v, valueBytes)
 	} else if position := a.random() % a.seen; position < uint64(a.size) {
+		a.counter.Allocate(measure(a.counter, v))
 		a.items[position] = v
 	}
 }

@@ -43,7 +43,7 @@ func stringLength(_ Counter, args []Value) (Value, error) {
 }
 
 // substring takes an offset and a length in bytes. If negative, they count from the end.
-func substring(_ Counter, args []Value) (Value, error) {
+func substring(c Counter, args []Value) (Value, error) {
 	if args[0].Kind != String {
 		return Value{}, errSubstrType
 	}
@@ -58,8 +58,11 @@ func substring(_ Counter, args []Value) (Value, error) {
 	if length < 0 {
 		length = max(0, len(s)+length)
 	}
-	return StringOf(s[:min(length, len(s))]), nil
+	return copyOf(c, s[:min(length, len(s))]), nil
 }
+
+// copyOf returns a part of a text. Without the copy, a row with a short part would keep the whole text in memory.
+func copyOf(c Counter, part []byte) Value { return StringOf(append(newText(c, len(part)), part...)) }
 
 // saturate returns the integer part of f within 32 bits. Go's conversion of other numbers depends on the processor.
 func saturate(f float64) int {
@@ -144,7 +147,7 @@ func split(c Counter, args []Value) (Value, error) {
 			item = item[:len(item)-1]
 		}
 		if len(item) > 0 {
-			items = appendCounted(c, items, StringOf(item), valueBytes)
+			items = appendCounted(c, items, copyOf(c, item), valueBytes)
 		}
 		start = end + 1
 	}

@@ -21,7 +21,7 @@ func TestWords(t *testing.T) {
 		"Hello, World!":           {"hello", "world"},
 		"a_b c-d\te@f.g 3.14":     {"a_b", "c", "d", "e", "f", "g", "3", "14"},
 		`a\-b c\ d \E f\\g h\\-i`: {"a-b", "c d", "e", `f\g`, `h\`, "i"},
-		"a\nb c\x00\x7Fd e\\\tf":  {"ab", "cd", "ef"},
+		"a\nb c\x00\x7Fd e\\\tf":  {"a", "b", "cd", "ef"},
 		"ÄRGER—Ωμέγα Ж\xFF":       {"ärger—ωμέγα", "ж\xFF"},
 		long + " x":               {long, "x"},
 	} {

@@ -15,8 +15,8 @@ var DefaultStopWords = []string{
 
 // Words yields the words of a text in lower case. A word is never empty, and is valid until the next one.
 //
-// Blanks, tabs and all ASCII signs but the underscore separate words. A backslash makes the next sign a part of
-// the word. Control characters are dropped. As in Redis, they do not separate words, not even a line feed.
+// White space and all ASCII signs but the underscore separate words. A backslash makes the next sign a part of the
+// word. Other control characters are dropped. Redis also drops a line feed, and so joins the words at both its sides.
 func Words(text []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		word := make([]byte, 0, 64)
@@ -49,7 +49,7 @@ func cutWord(dst, text []byte) (word, rest []byte) {
 	return dst, nil
 }
 
-var isSeparator = asciiSet("\t !\"#$%&'()*+,-./:;<=>?@[]^`{|}~")
+var isSeparator = asciiSet("\t\n\v\f\r !\"#$%&'()*+,-./:;<=>?@[]^`{|}~")
 
 func asciiSet(members string) (set [utf8.RuneSelf]bool) {
 	for _, c := range members {

@@ -21,8 +21,10 @@ const types = {
   none: {title: 'no such key'},
 };
 
-// The other types have a title from the server. Their items only describe the value, so nobody can edit them.
-const typeOf = page => types[page.type] ?? {title: page.title, name: 'Property', value: 'Value', isReadOnly: true};
+// The other types have a title from the server, and nobody can edit them. They show a text, or a table of properties.
+const isText = page => page.items.length === 1 && !page.items[0].name;
+const typeOf = page => types[page.type] ??
+  {title: page.title, isReadOnly: true, ...(isText(page) ? {} : {name: 'Property', value: 'Value'})};
 
 let opened = null; // {db, key}
 let shown = null;  // {db, key, cursor, page, etag, at}
@@ -85,10 +87,10 @@ function show(highlight) {
   byId('value').dataset.type = page.type;
   setText(byId('value-type'), type.title);
   setText(byId('value-size'), sizeOf(page, type));
-  const text = page.type === 'string' ? page.items[0].value : null;
+  const text = !type.name && isText(page) ? page.items[0].value : null;
   byId('value-text').hidden = !text;
   byId('value-table').hidden = !type.name;
-  byId('value-edit').hidden = !text;
+  byId('value-edit').hidden = !text || Boolean(type.isReadOnly);
   byId('value-edit').disabled = Boolean(text?.cut);
   byId('value-edit').title = text?.cut ? 'Only the beginning is shown, so it cannot be edited here.' : '';
   byId('value-add').hidden = !type.name || page.type === 'stream' || Boolean(type.isReadOnly);

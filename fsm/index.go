@@ -1,0 +1,269 @@
+package fsm
+
+import (
+	"slices"
+
+	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
+	"redoubt/fsm/document"
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/registry"
+	"redoubt/fsm/search"
+	"redoubt/fsm/search/index"
+	"redoubt/fsm/search/schema"
+)
+
+// This file connects the indexes of package search/index with the engine. keys.go notes each changed key that an index
+// covers. The indexes follow when the command ends, or after each removal by expiry or eviction. So they never change
+// while an edit is open, and a command that changes a key twice pays once.
+
+// indexDB returns the hidden database. It comes after those of the clients, so no command can name it.
+func (s *state) indexDB() int { return s.databases() }
+
+// indexEngine implements index.Engine.
+type indexEngine struct {
+	typeContext
+	store     index.Store
+	ownCall   call  // for work that is no search command
+	keptBytes int64 // the sum of all calls of Keep
+}
+
+// openIndexes returns the Store for work without a reply. It is valid until the next call.
+func (s *executor) openIndexes() *index.Store {
+	e := &s.indexEngine
+	e.ownCall.store = s
+	return e.open(&e.ownCall)
+}
+
+func (e *indexEngine) open(c *call) *index.Store {
+	s := c.store
+	e.call = c
+	e.store = index.Store{Engine: e, Space: s.space, DB: s.indexDB(), Catalog: s.indexes, CutoffMs: s.expiryCutoff()}
+	return &e.store
+}
+
+func (e *indexEngine) Keep(bytes int) {
+	e.keptBytes += int64(bytes)
+	e.allocate(bytes)
+}
+
+func (e *indexEngine) Temporarily(work func()) {
+	m := e.call.store.meter
+	commandBytes, freeBytes, heldBytes := m.commandBytes, m.freeBytes, m.heldBytes-e.keptBytes
+	work()
+	m.commandBytes, m.freeBytes, m.heldBytes = commandBytes, freeBytes, heldBytes+e.keptBytes
+}
+
+func (e *indexEngine) Attempt(work func()) (ok bool) {
+	const maxSteps = 4 * quotaSteps
+	s := e.call.store
+	m := s.newMeter()
+	m.steps = maxSteps
+	ok = s.metered(&m, work) == ""
+	steps := min(maxSteps-m.steps, maxSteps)
+	s.removed.indexSteps += steps
+	e.count(int(steps))
+	return ok
+}
+
+func (e *indexEngine) Editing(place keyspace.Place) { e.call.store.edited.add(place) }
+
+func (e *indexEngine) JSON(r *keyspace.Record) document.Node {
+	v := new(registeredValue)
+	v.open(edit{Record: *r, call: e.call}, registry.OfKind(document.Kind))
+	return document.Root(e, v)
+}
+
+func (e *indexEngine) CountLookup(key []byte, r *keyspace.Record) {
+	e.countKey(key)
+	e.countValueRead(r)
+}
+
+// Changes of keys.
+
+// noteChange is called before a key changes.
+func (s *executor) noteChange(db int, key []byte) {
+	if !s.hasIndexesOn(db) {
+		return
+	}
+	s.meter.Count(s.indexes.LookupSteps(key), 0)
+	if n := len(s.changedKeys); n > 0 && slices.Equal(s.changedKeys[n-1], key) {
+		return
+	}
+	for range s.indexes.Covering(key) {
+		s.meter.MakeRoom(len(key))
+		s.changedKeys = append(withRoomFor(s.changedKeys, 1, s.meter.room), slices.Clone(key))
+		return
+	}
+}
+
+// updateIndexes follows the keys that a command has changed.
+func (c *call) updateIndexes() {
+	if len(c.store.changedKeys) > 0 {
+		c.store.quota.indexSteps += c.store.followChanges(c.spec.Frees >= command.Later)
+	}
+}
+
+// unindexRemoved follows the keys that expiry or eviction have changed.
+func (s *executor) unindexRemoved() {
+	if len(s.changedKeys) > 0 {
+		steps := s.followChanges(true)
+		s.removed.indexSteps += steps
+	}
+}
+
+// followChanges returns about the steps that it has taken, also if no meter counts them. With isForced, no limit refuses
+// the update for one key. The limit of steps still ends a command between two keys.
+func (s *executor) followChanges(isForced bool) (steps int64) {
+	const documentSteps, termSteps = 150, 25
+	keys := s.changedKeys
+	s.changedKeys = nil
+	for i := 0; i < len(keys) && s.indexes != nil; i++ {
+		s.meter.Count(0, 0)
+		for d := range s.indexes.Covering(keys[i]) {
+			steps += documentSteps + termSteps*int64(s.updateIndex(d, keys[i], isForced))
+		}
+	}
+	return steps
+}
+
+// updateIndex returns the result of index.Store.Update.
+func (s *executor) updateIndex(d *schema.Definition, key []byte, isForced bool) (terms int) {
+	store, m, dataBytes := s.openIndexes(), s.meter, s.space.Bytes()
+	update := store.Update
+	if isForced {
+		defer func(before bool) { m.onlyCounts = before }(m.onlyCounts)
+		update, m.onlyCounts = store.UpdateForced, true
+	}
+	store.Temporarily(func() { terms = update(d, key) })
+	m.freeBytes -= max(0, s.space.Bytes()-dataBytes)
+	return terms
+}
+
+// dropIndexes is for a flush of the documents. As in Redis, the indexes go with them.
+func (s *executor) dropIndexes() {
+	s.openIndexes().DropAll()
+	s.indexes = nil
+}
+
+// rebuildIndexes is for a swap of the documents.
+func (s *executor) rebuildIndexes() {
+	store := s.openIndexes()
+	store.Rebuild()
+	s.indexes, s.quota.movesBackfill = store.Catalog, true
+}
+
+// Backfills. They advance in entries without commands, which NextExpiry asks for. So the writes of clients come in
+// between. The entry that begins a backfill also advances it, and that is enough for a small database.
+
+// canBackfill is false while the memory or the disks are full. Searches are complete meanwhile, but slower.
+func (s *executor) canBackfill() bool {
+	if len(s.indexes.Backfills()) == 0 {
+		return false
+	}
+	hasDiskRoom := s.MaxOnDiskBytes() == 0 || s.space.Bytes() < s.MaxOnDiskBytes()
+	return hasDiskRoom && !s.IsFieldExpiryPaused() && !s.MemoryIsFull()
+}
+
+// backfill indexes keys for about maxSteps.
+func (s *executor) backfill() {
+	const maxSteps = quotaSteps / 4 // a step of an index takes longer than others
+	for leftSteps := int64(maxSteps); leftSteps > 0 && s.canBackfill(); {
+		steps := s.backfillSome(s.indexes.Backfills()[0], leftSteps)
+		leftSteps -= steps
+		s.workSteps += steps
+	}
+}
+
+// backfillSome returns the steps that it has taken.
+func (s *executor) backfillSome(b index.Backfill, maxSteps int64) (steps int64) {
+	const visitedKeys = 4096
+	d := s.indexes.Named(b.Name)
+	var keys [][]byte
+	var next keyspace.Place
+	var isAtEnd bool
+	s.withoutLimits(func() { keys, next, isAtEnd = s.openIndexes().Open(d).NextKeys(b.Cursor, visitedKeys) })
+	for _, key := range keys {
+		place := s.space.Place(key)
+		if place != b.Cursor && (steps >= maxSteps || !s.canBackfill()) {
+			next, isAtEnd = place, false
+			break
+		}
+		b.Cursor = place
+		steps += s.backfillKey(d, key)
+	}
+	s.withoutLimits(func() {
+		store := s.openIndexes()
+		if isAtEnd {
+			store.EndBackfill(d)
+		} else {
+			store.SetCursor(d, next)
+		}
+		s.indexes = store.Catalog
+	})
+	return steps + int64(visitedKeys/(1+len(keys))+len(s.indexes.Backfills()))
+}
+
+// backfillKey has the limits of a command. A document that passes them stays unindexed.
+func (s *executor) backfillKey(d *schema.Definition, key []byte) (steps int64) {
+	m := s.newMeter()
+	m.steps = min(m.steps, maxUntriedSteps)
+	_, errText := s.retryForRoom(&m, &Command{}, &seeds{}, func(bool) []byte {
+		s.updateIndex(d, key, false)
+		return nil
+	})
+	if errText != "" {
+		s.withoutLimits(func() { s.openIndexes().Skip(d, key) })
+	}
+	return m.timeSteps
+}
+
+// Commands.
+
+// searchCall implements search.Call.
+type searchCall struct {
+	typeContext
+	indexes *index.Store
+}
+
+func searchHandler(run func(search.Call)) handler {
+	return func(c *call) {
+		e := new(indexEngine)
+		run(&searchCall{typeContext{c}, e.open(c)})
+	}
+}
+
+func (c *searchCall) Indexes() *index.Store { return c.indexes }
+func (c *searchCall) DB() int               { return c.db }
+func (c *searchCall) Steps() int64          { return c.store.meter.progress() }
+func (c *searchCall) Random() uint64        { return c.random() }
+
+func (c *searchCall) MayRead(prefixes []string) bool { return c.mayAccess(prefixes, acl.Read) }
+func (c *searchCall) MayDelete(prefixes []string) bool {
+	return c.mayAccess(prefixes, acl.Read|acl.Write)
+}
+
+func (c *searchCall) mayAccess(prefixes []string, access acl.Access) bool {
+	if c.store.mayAll(c.user) {
+		return true
+	}
+	users := c.store.users
+	isAllowed, comparisons := users.HasPrefixes(users.ByID(c.user), aclRequest(c.spec, c.args), prefixes, access)
+	c.count(comparisons / ruleComparisons)
+	return isAllowed
+}
+
+func (c *searchCall) Delete(key []byte) {
+	db := c.db
+	c.db = index.DocumentsDB
+	c.delete(key)
+	c.db = db
+}
+
+func (c *searchCall) Changed(args [][]byte) {
+	s := c.store
+	s.indexes, s.quota.movesBackfill = c.indexes.Catalog, true
+	s.dataChanged()
+	c.propagate(string(args[0]), args[1:])
+	c.changed(index.DocumentsDB, IndexEvent, nil)
+}

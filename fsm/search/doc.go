@@ -1,0 +1,16 @@
+// Package search has the commands FT.*: indexes on hashes and JSON documents. docs/SEARCH.md describes them for users.
+//
+//	FT.CREATE ──► schema.Definition ──► index.Store ◄── each change of a key (fsm/index.go)
+//	                                         │
+//	FT.SEARCH ──► query.Query ──────► index.Search ──► order, page, content     search.go
+//	FT.AGGREGATE ─┘                          └───────► stages, with package expr   aggregate.go, stage.go
+//
+// Package text finds words and stems, and package vector compares vectors.
+//
+// A script can store the result of a search. So its order, its scores and its steps belong to the command level. The
+// rules of package datatype hold here too.
+//
+// No FT command names a key. So each one checks that its user may read all keys that the index can cover.
+//
+// The texts of errors are those of Redis Stack, because clients compare them.
+package search

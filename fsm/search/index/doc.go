@@ -1,0 +1,53 @@
+// Package index keeps the indexes of FT.CREATE, and finds documents with them. A document is a hash or a JSON value in
+// database 0.
+//
+// Invariant: an index is replicated state. It lies in a hidden database of the keyspace, and changes in the same
+// command as its documents. So undo, views, the state hash and snapshots cover it, and no start builds it again.
+//
+// Invariant: a search is always complete. It takes the documents that the index does not have yet from their keys
+// (stale.go).
+//
+// # Rows and postings
+//
+// The row of a document is a copy of its indexed values. An update compares the new row with the old one, and changes
+// the postings of the terms that differ. Only the row knows what to remove, because a hash changes in place and a
+// document may be on the disk. Rows also serve phrases and SORTBY. They may be cold.
+//
+// A posting says that a document has a term in a field. A term is a word, a tag, or a number or place in a form that
+// sorts as bytes. So one kind of list serves all these types. Postings are pinned: one write changes many of them at
+// random places, and each would write a page to the disk again.
+//
+// # Keys of the hidden database
+//
+//	d + name   the definition: the aliases, then the arguments of FT.CREATE
+//	r + name   the rows, by the ID of the document
+//	p + name   the items below
+//	b          the cursors of the backfills
+//
+// An ID has 6 bytes, a field 2, both big endian. A term is escaped and ends with 0 and its language. A block of postings
+// is named by the highest ID that it may have; the last one by 0xff.
+//
+//	0                      the head, see type Stats
+//	1  hash of a key       the IDs of the keys with that hash
+//	2  field term block    postings: the difference to the ID before, and a count
+//	3  field stem term     nothing; the field has this form of the stem
+//	4  field ID number     the code of a vector
+//	5  block               postings of all documents; the count is their number of words
+//	6  field block         postings of the documents that lack the field
+//	7  key                 nothing; the document was too large for the limits, so each search reads it
+//
+// # Files
+//
+//	catalog.go   the definitions, and their cursors
+//	store.go     opens an index; its head and its IDs
+//	document.go  reads the values of a document
+//	row.go       rows and their terms
+//	postings.go  lists of postings
+//	update.go    follows the change of a key
+//	match.go     decides with a row alone; the reference for plan.go
+//	plan.go      decides with postings
+//	stale.go     the documents that an index does not describe
+//	search.go    joins these into a result
+//	nearest.go   vectors
+//	score.go     BM25 and the other scorers
+package index

@@ -1,0 +1,234 @@
+package index
+
+import (
+	"cmp"
+	"slices"
+
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/search/query"
+	"redoubt/fsm/search/schema"
+)
+
+// The planner has two operations. find lists the documents of a node. filter keeps those of a list that a node finds.
+// An And uses find for its cheapest child, and filter for the others. All lists ascend.
+//
+// Invariant: for the documents of the index, both give what Search.matches gives.
+
+// eachRange calls visit with the positions of the blocks that may belong to a set. Only the filter is not applied yet.
+func (s *Search) eachRange(set *termSet, visit func(f *schema.Field, from, to int)) {
+	for _, f := range set.fields {
+		for _, sp := range set.spans {
+			from, to := s.positionsOf(f, sp)
+			visit(f, from, to)
+		}
+		if set.stem == nil {
+			continue
+		}
+		prefix := formsName(f, set.stem)
+		first, end := s.pinned.span(prefix)
+		s.pinned.Between(first, end, func(form *keyspace.Record) bool {
+			from, to := s.pinned.span(append(fieldItem(termItem, f), form.Key[len(prefix):]...))
+			visit(f, from, to)
+			return true
+		})
+	}
+}
+
+func (x *Index) positionsOf(f *schema.Field, sp span) (from, to int) {
+	end := successor(fieldItem(termItem, f))
+	if sp.to != nil {
+		end = appendEscaped(fieldItem(termItem, f), sp.to)
+	}
+	return x.pinned.Rank(appendEscaped(fieldItem(termItem, f), sp.from)), x.pinned.Rank(end)
+}
+
+// eachBlock calls visit with all postings of a set.
+func (s *Search) eachBlock(set *termSet, visit func(f *schema.Field, postings []posting)) {
+	var term []byte
+	s.eachRange(set, func(f *schema.Field, from, to int) {
+		s.pinned.Between(from, to, func(block *keyspace.Record) bool {
+			if set.filter != nil {
+				term = termOf(term[:0], block.Key)
+			}
+			if set.filter == nil || set.filter(term) {
+				visit(f, s.decode(block.Bytes()))
+			}
+			return true
+		})
+	})
+}
+
+// cost estimates the work of find, in blocks.
+func (s *Search) cost(n *node) int {
+	if !n.hasCost {
+		n.blocks, n.hasCost = s.estimate(n), true
+	}
+	return n.blocks
+}
+
+func (s *Search) estimate(n *node) (blocks int) {
+	switch n.Op {
+	case query.All, query.Optional, query.Not, query.VectorRange:
+		return s.Documents // the result may be long, so any other child of an And should come first
+	case query.Keys:
+		return rowBlocks * len(n.Keys)
+	case query.Missing:
+		return s.countItems(fieldItem(missingItem, n.Fields[0]))
+	case query.And:
+		return s.cost(s.byCost(n.children)[0])
+	default:
+		for _, child := range n.children {
+			blocks += s.cost(child)
+		}
+		for _, set := range n.sets {
+			s.eachRange(set, func(_ *schema.Field, from, to int) { blocks += to - from })
+		}
+		return blocks
+	}
+}
+
+// rowBlocks is the work for one row, in blocks.
+const rowBlocks = 8
+
+func (s *Search) byCost(nodes []*node) []*node {
+	s.countSort(len(nodes))
+	for _, n := range nodes { // Go's sort may compare other pairs in another version, but the steps must be the same
+		s.cost(n)
+	}
+	return slices.SortedStableFunc(slices.Values(nodes), func(a, b *node) int { return cmp.Compare(a.blocks, b.blocks) })
+}
+
+// find returns a list that the caller owns.
+func (s *Search) find(n *node) (ids []ID) {
+	s.Temporarily(func() { ids = s.findAny(n) })
+	s.Allocate(idSize * len(ids))
+	return ids
+}
+
+func (s *Search) findAny(n *node) (ids []ID) {
+	switch n.Op {
+	case query.All, query.Optional, query.Not, query.VectorRange:
+		return s.filter(s.list([]byte{allItem}), n)
+	case query.Missing:
+		return s.list(fieldItem(missingItem, n.Fields[0]))
+	case query.And:
+		children := s.byCost(n.children)
+		return s.filterAll(s.find(children[0]), n, children[1:])
+	case query.Keys:
+		for _, key := range n.Keys {
+			if id, row := s.Index.find(key); row != nil {
+				ids = append(ids, id)
+			}
+		}
+	default:
+		for _, child := range n.children {
+			var more []ID
+			s.Temporarily(func() { more = s.find(child) })
+			ids = append(s.withRoom(ids, len(more)), more...)
+		}
+		for _, set := range n.sets {
+			s.eachBlock(set, func(_ *schema.Field, postings []posting) { ids = s.appendIDs(ids, postings) })
+		}
+	}
+	return s.sorted(ids)
+}
+
+// list returns the IDs of one list of postings.
+func (s *Search) list(name []byte) (ids []ID) {
+	from, to := s.pinned.span(name)
+	s.pinned.Between(from, to, func(block *keyspace.Record) bool {
+		ids = s.appendIDs(ids, s.decode(block.Bytes()))
+		return true
+	})
+	return ids
+}
+
+func (s *Search) appendIDs(ids []ID, postings []posting) []ID {
+	ids = s.withRoom(ids, len(postings))
+	for _, p := range postings {
+		ids = append(ids, p.id)
+	}
+	return ids
+}
+
+// withRoom drops repeats before the list grows far beyond the number of documents.
+func (s *Search) withRoom(ids []ID, more int) []ID {
+	if len(ids)+more > cap(ids) && len(ids) > 2*s.Documents {
+		ids = s.sorted(ids)
+	}
+	return grown(s.Allocate, ids, more, idSize)
+}
+
+func (s *Search) sorted(ids []ID) []ID {
+	s.Count(len(ids) / 32)
+	if !slices.IsSorted(ids) {
+		s.countSort(len(ids) / 2)
+		slices.Sort(ids)
+	}
+	return slices.Compact(ids)
+}
+
+// filter may change ids.
+func (s *Search) filter(ids []ID, n *node) []ID {
+	switch {
+	case len(ids) == 0 || n.Op == query.All || n.Op == query.Optional:
+		return ids
+	case n.Op == query.And:
+		return s.filterAll(ids, n, s.byCost(n.children))
+	case n.Op == query.Not:
+		s.Temporarily(func() {
+			s.Allocate(idSize * len(ids))
+			ids = s.keepIf(ids, s.filter(slices.Clone(ids), n.children[0]), false)
+		})
+		return ids
+	case n.Op == query.VectorRange:
+		return n.vectors.within(ids, n.Max)
+	case n.Op == query.Term && len(n.Fields) == 1 && n.Fields[0].Type == schema.Tag:
+		kept := ids[:0]
+		s.probe(listName(n.Fields[0], n.Text, 0), ids, func(position, _ int) { kept = append(kept, ids[position]) })
+		return kept
+	case rowBlocks*len(ids) < s.cost(n):
+		return s.filterRows(ids, func(id ID, r Row) bool { return s.matches(n, id, r) })
+	}
+	s.Temporarily(func() { ids = s.keepIf(ids, s.find(n), true) })
+	return ids
+}
+
+// filterAll applies some children of an And, and then its rules for positions.
+func (s *Search) filterAll(ids []ID, and *node, children []*node) []ID {
+	for _, child := range children {
+		ids = s.filter(ids, child)
+	}
+	if !and.needsPositions() {
+		return ids
+	}
+	return s.filterRows(ids, func(_ ID, r Row) bool { return s.areNear(and, r) })
+}
+
+func (s *Search) filterRows(ids []ID, isWanted func(ID, Row) bool) []ID {
+	kept := ids[:0]
+	for _, id := range ids {
+		s.Temporarily(func() {
+			if isWanted(id, s.storedRow(id)) {
+				kept = append(kept, id)
+			}
+		})
+	}
+	return kept
+}
+
+// keepIf keeps those of ids that others has, or those that it does not have.
+func (s *Search) keepIf(ids, others []ID, isAmong bool) []ID {
+	const idsPerStep = 16
+	s.Count((len(ids) + len(others)) / idsPerStep)
+	kept := ids[:0]
+	for _, id := range ids {
+		for len(others) > 0 && others[0] < id {
+			others = others[1:]
+		}
+		if (len(others) > 0 && others[0] == id) == isAmong {
+			kept = append(kept, id)
+		}
+	}
+	return kept
+}

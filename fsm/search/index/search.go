@@ -1,0 +1,161 @@
+package index
+
+import (
+	"iter"
+	"slices"
+
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/search/query"
+	"redoubt/fsm/search/schema"
+)
+
+// Search is the result of a query. It is valid until the keyspace changes.
+type Search struct {
+	*Index
+	// Hits are the documents that the query finds, in ascending order.
+	Hits []ID
+
+	scored  []*termSet
+	vectors map[*query.Node]*vectorSearch
+
+	stale            []ID // what the index says of these does not count
+	fresh            map[ID]freshHit
+	documents, words int // as in Stats, but with the stale documents as they are
+}
+
+// Search runs a query.
+func (x *Index) Search(q *query.Query) *Search {
+	s := &Search{
+		Index: x, documents: x.Documents, words: x.Words,
+		vectors: map[*query.Node]*vectorSearch{}, fresh: map[ID]freshHit{},
+	}
+	root := s.prepare(q.Root, 1)
+	fresh := s.readStale(root)
+	s.Hits = s.keepIf(s.find(root), s.stale, false)
+	if q.Nearest != nil {
+		s.Hits = s.vectorSearchOf(q.Nearest).nearest(s.Hits, fresh, q.K)
+	} else if len(fresh) > 0 {
+		s.Hits = s.sorted(append(grown(s.Allocate, s.Hits, len(fresh), idSize), fresh...))
+	}
+	return s
+}
+
+// Keys returns those of all documents. The caller owns them.
+func (x *Index) Keys() (keys [][]byte) {
+	const headerBytes = 24
+	s := x.Search(&query.Query{Root: &query.Node{Op: query.All}})
+	x.Allocate(headerBytes * len(s.Hits))
+	keys = make([][]byte, len(s.Hits))
+	for i, id := range s.Hits {
+		keys[i] = s.Key(id)
+	}
+	return keys
+}
+
+// Row returns the row of a hit.
+func (s *Search) Row(id ID) Row {
+	if hit, isFresh := s.fresh[id]; isFresh {
+		return s.versionOf(s.Document(hit.key)).row
+	}
+	return s.storedRow(id)
+}
+
+// Key returns the key of a hit. The caller owns it, and Allocate has counted it.
+func (s *Search) Key(id ID) (key []byte) {
+	if hit, isFresh := s.fresh[id]; isFresh {
+		key = hit.key
+	} else {
+		s.Temporarily(func() { key = s.storedRow(id).Key() })
+	}
+	s.Allocate(len(key))
+	return slices.Clone(key)
+}
+
+// Each calls visit with the position and the key of some hits, until it returns false. It reads their cold documents
+// side by side if they are needed. What visit allocates counts only during its call.
+func (s *Search) Each(ids []ID, needsDocuments bool, visit func(position int, key []byte) bool) {
+	goesOn := true
+	for first := 0; first < len(ids) && goesOn; first += fetchedKeys {
+		s.Temporarily(func() {
+			var keys [][]byte
+			for _, id := range ids[first:min(first+fetchedKeys, len(ids))] {
+				keys = append(keys, s.Key(id))
+			}
+			if needsDocuments {
+				s.Space.Fetch(DocumentsDB, keys)
+			}
+			for i := 0; i < len(keys) && goesOn; i++ {
+				s.Temporarily(func() { goesOn = visit(first+i, keys[i]) })
+			}
+		})
+	}
+}
+
+// FirstByNumber returns the first hits in the order of a field. Equal values are in the order of their IDs, and hits
+// without a value come last. It walks through the postings and reads no row. ok is false if that is not possible, or
+// probably more work than sorting.
+func (s *Search) FirstByNumber(f *schema.Field, isDescending bool, most int) (ids []ID, ok bool) {
+	most = min(most, len(s.Hits))
+	isPossible := f.Type == schema.Numeric && !f.Has(schema.NoIndex) && len(s.stale)+len(s.fresh) == 0
+	if !isPossible || most == 0 || s.Documents/len(s.Hits) >= rowBlocks*len(s.Hits)/most {
+		return nil, false
+	}
+	s.Allocate(idSize * most)
+	ids = make([]ID, 0, most)
+	walk := s.pinned.Between
+	if isDescending {
+		walk = s.pinned.Backwards
+	}
+	from, to := s.positionsOf(f, span{})
+	walk(from, to, func(block *keyspace.Record) bool {
+		for _, p := range inDirection(s.decode(block.Bytes()), isDescending) {
+			s.Count(1)
+			if _, isHit := slices.BinarySearch(s.Hits, p.id); isHit && p.count == firstValue && len(ids) < most {
+				ids = append(ids, p.id)
+			}
+		}
+		return len(ids) < most
+	})
+	return ids, len(ids) == most
+}
+
+func inDirection[T any](list []T, isDescending bool) iter.Seq2[int, T] {
+	if isDescending {
+		return slices.Backward(list)
+	}
+	return slices.All(list)
+}
+
+// TagValues returns the different tags of a field, sorted.
+func (x *Index) TagValues(f *schema.Field) (tags [][]byte) {
+	const tagBytes = 48
+	add := func(tag []byte) {
+		if len(tags) == 0 || !slices.Equal(tags[len(tags)-1], tag) {
+			x.Keep(tagBytes + len(tag))
+			tags = append(tags, slices.Clone(tag))
+		}
+	}
+	s := x.Search(&query.Query{Root: &query.Node{Op: query.Or}})
+	from, to := x.positionsOf(f, span{})
+	x.pinned.Between(from, to, func(block *keyspace.Record) bool {
+		if slices.ContainsFunc(x.decode(block.Bytes()), func(p posting) bool { return !s.isStale(p.id) }) {
+			add(termOf([]byte{}, block.Key))
+		}
+		return true
+	})
+	for key := range x.Fetched(x.staleKeys()) {
+		x.Temporarily(func() {
+			for _, tag := range x.terms(f, x.column(x.versionOf(x.Document(key)).row, f)) {
+				add(tag)
+			}
+		})
+	}
+	x.countSort(len(tags))
+	slices.SortFunc(tags, slices.Compare)
+	return slices.CompactFunc(tags, slices.Equal)
+}
+
+func (s *Search) isStale(id ID) bool {
+	_, isStale := slices.BinarySearch(s.stale, id)
+	return isStale
+}

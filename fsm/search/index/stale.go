@@ -1,0 +1,105 @@
+package index
+
+import (
+	"iter"
+	"slices"
+
+	"redoubt/fsm/keyspace"
+)
+
+// An index does not describe a stale key as a search must see it. There are three reasons:
+//
+//   - The backfill has not reached the key.
+//   - The key or one of its fields has expired, and was not removed yet.
+//   - The document was too large for the limits, see Store.Skip.
+//
+// A search ignores what the index says of such a key, and makes a row of its document. That is slower, but gives the
+// same result.
+
+// staleKeys returns each stale key once. The keys are valid until the keyspace changes.
+func (x *Index) staleKeys() iter.Seq[[]byte] {
+	return func(yield func(key []byte) bool) {
+		cursor, isBackfilling := x.Catalog.Cursor(x.Name)
+		isAhead := func(place keyspace.Place) bool { return isBackfilling && place >= cursor }
+		goesOn := true
+		visit := func(key []byte) bool {
+			x.Count(1 + len(x.Prefixes)/8)
+			goesOn = goesOn && (!x.Covers(key) || yield(key))
+			return goesOn
+		}
+		x.Space.WalkExpired(DocumentsDB, x.CutoffMs, func(place keyspace.Place, r *keyspace.Record) {
+			if !isAhead(place) && !x.isUnindexed(r.Key) {
+				visit(r.Key)
+			}
+		})
+		from, to := x.pinned.span([]byte{unindexedItem})
+		x.pinned.Between(from, to, func(mark *keyspace.Record) bool {
+			return isAhead(x.Space.Place(mark.Key[1:])) || visit(mark.Key[1:])
+		})
+		if isBackfilling {
+			x.Space.Walk(DocumentsDB, cursor, func(_ keyspace.Place, r *keyspace.Record) bool { return visit(r.Key) })
+		}
+	}
+}
+
+func (x *Index) isUnindexed(key []byte) bool {
+	var mark keyspace.Record
+	return x.pinned.Get(append([]byte{unindexedItem}, key...), &mark)
+}
+
+// freshHit is a stale document that the query finds.
+type freshHit struct {
+	key   []byte
+	words int
+}
+
+// readStale lets the search see the stale keys as they are. It returns the IDs of those that the query finds. A
+// document that is new to the index gets the ID that a backfill would give it.
+func (s *Search) readStale(root *node) (hits []ID) {
+	const hitBytes = 96
+	lastID := s.LastID
+	for key := range s.Fetched(s.staleKeys()) {
+		s.Temporarily(func() {
+			id, old := s.Index.find(key)
+			if old != nil {
+				s.stale = append(grown(s.Keep, s.stale, 1, idSize), id)
+				s.documents, s.words = s.documents-1, s.words-s.length(old)
+			}
+			row := s.versionOf(s.Document(key)).row
+			if row == nil {
+				return
+			}
+			if old == nil {
+				lastID++
+				id = lastID
+			}
+			words := s.length(row)
+			s.documents, s.words = s.documents+1, s.words+words
+			s.countFresh(id, row)
+			if s.matches(root, id, row) {
+				s.Keep(hitBytes)
+				s.fresh[id], hits = freshHit{key, words}, append(hits, id)
+			}
+		})
+	}
+	s.stale = s.sorted(s.stale)
+	return hits
+}
+
+// NextKeys returns some keys from a cursor on that a backfill has to index, and the cursor after them. It looks at about
+// most keys, and fetches the cold values of those that it returns. The caller owns them.
+func (x *Index) NextKeys(cursor keyspace.Place, most int) (keys [][]byte, next keyspace.Place, isAtEnd bool) {
+	isAtEnd = true
+	x.Space.Walk(DocumentsDB, cursor, func(place keyspace.Place, r *keyspace.Record) bool {
+		isAtEnd = place == next || most > 0 && len(keys) < fetchedKeys // a cursor cannot part the keys of one place
+		next = place
+		if isAtEnd && r.Kind == x.kind() && x.Covers(r.Key) {
+			keys = append(keys, slices.Clone(r.Key))
+			most -= len(r.Key) / 256
+		}
+		most -= 1 + len(x.Prefixes)/8
+		return isAtEnd
+	})
+	x.Space.Fetch(DocumentsDB, keys)
+	return keys, next, isAtEnd
+}

@@ -1,0 +1,277 @@
+package index
+
+import (
+	"bytes"
+	"slices"
+
+	"redoubt/fsm/search/schema"
+	"redoubt/fsm/search/text"
+)
+
+// Update lets an index follow the change of a key. It returns how many terms it has looked at.
+func (s *Store) Update(d *schema.Definition, key []byte) (terms int) {
+	x := s.Open(d)
+	id, old := x.find(key)
+	return x.replace(key, id, old, x.versionOf(x.documentAt(key, 0)), false)
+}
+
+// maxForcedGrowthBytes is how much a row may grow in UpdateForced.
+const maxForcedGrowthBytes = 4 << 10
+
+// UpdateForced is Update for a change that no limit may refuse: a deletion, an expiry or an eviction. Such a change
+// seldom adds terms. But the loss of a wrong field lets a whole document in. If that is much work, the document stays
+// unindexed.
+func (s *Store) UpdateForced(d *schema.Definition, key []byte) (terms int) {
+	x := s.Open(d)
+	id, old := x.find(key)
+	var v version
+	isRead := s.Attempt(func() { v = x.versionOf(x.documentAt(key, 0)) })
+	if !isRead || len(v.row) > len(old)+maxForcedGrowthBytes {
+		return x.replace(key, id, old, version{}, true)
+	}
+	return x.replace(key, id, old, v, false)
+}
+
+// Skip leaves a document unindexed, because Update has passed a limit. Each search reads it, until its next change.
+func (s *Store) Skip(d *schema.Definition, key []byte) {
+	x := s.Open(d)
+	id, old := x.find(key)
+	x.replace(key, id, old, version{}, true)
+}
+
+// change is the update of one document.
+type change struct {
+	*Index
+	id        ID
+	terms     int
+	wordsDiff int // by which the document grows
+}
+
+func (x *Index) replace(key []byte, id ID, old Row, v version, isUnindexed bool) (terms int) {
+	x.Allocate(len(key) + len(old))
+	mark := append([]byte{unindexedItem}, key...)
+	wasUnindexed := old == nil && x.item(&x.pinned, mark) != nil
+	if bytes.Equal(old, v.row) && v.err == nil && isUnindexed == wasUnindexed {
+		return 0
+	}
+	old = slices.Clone(old)
+	x.edit()
+	switch {
+	case isUnindexed:
+		x.pinned.set(mark, []byte{1})
+	case wasUnindexed:
+		x.pinned.Remove(mark)
+	}
+	if v.err != nil {
+		x.Failures++
+		x.LastError, x.LastErrorKey = v.err.Error(), schema.Quoted(key)
+	}
+	c := change{Index: x, id: id}
+	if old != nil || v.row != nil {
+		c.replaceRow(key, old, v)
+	}
+	x.save()
+	return c.terms
+}
+
+func (c *change) replaceRow(key []byte, old Row, v version) {
+	if old == nil {
+		c.addID(key)
+	}
+	before, after := old.columns(), v.row.columns()
+	for i, f := range c.Fields[:max(len(before), len(after))] {
+		from, to := sideOf(old, before, i), sideOf(v.row, after, i)
+		switch {
+		case from.equals(to, f):
+		case f.Type == schema.Embedding:
+			c.replaceCodes(f, from, v.vectors[f.Number])
+		default:
+			c.replaceTerms(f, from, to)
+		}
+		if f.Has(schema.IndexMissing) && from.isMissing() != to.isMissing() {
+			c.setMissing(f, to.isMissing())
+		}
+	}
+	c.Words += c.wordsDiff
+	if v.row == nil {
+		c.removeID(key)
+		return
+	}
+	c.rows.set(rowName(c.id), v.row)
+	if old == nil || c.wordsDiff != 0 {
+		c.changeLength()
+	}
+}
+
+// side is a column before or after a change. The zero value stands for a row that does not have it.
+type side struct {
+	exists   bool
+	column   []byte
+	language text.Language
+}
+
+func sideOf(r Row, columns [][]byte, number int) side {
+	if number >= len(columns) {
+		return side{}
+	}
+	return side{true, columns[number], r.language()}
+}
+
+func (s side) isMissing() bool { return s.exists && len(s.column) == 0 }
+
+func (s side) equals(o side, f *schema.Field) bool {
+	return bytes.Equal(s.column, o.column) && (s.language == o.language || f.Type != schema.Text)
+}
+
+func (c *change) addID(key []byte) {
+	c.LastID++
+	c.Documents++
+	c.id = c.LastID
+	name := c.idsName(key)
+	c.pinned.set(name, appendID(slices.Clone(c.item(&c.pinned, name)), c.id))
+}
+
+func (c *change) removeID(key []byte) {
+	c.Documents--
+	c.rows.Remove(rowName(c.id))
+	c.unpost([]byte{allItem}, c.id)
+	name := c.idsName(key)
+	var others []byte
+	for b := range slices.Chunk(c.item(&c.pinned, name), idBytes) {
+		if idAt(b) != c.id {
+			others = append(others, b...)
+		}
+	}
+	if others == nil {
+		c.pinned.Remove(name)
+	} else {
+		c.pinned.set(name, others)
+	}
+}
+
+// changeLength stores the number of words plus one. So a document without words has the shortest posting.
+func (c *change) changeLength() {
+	p := posting{c.id, 1}
+	_, postings := c.blockOf([]byte{allItem}, c.id)
+	if at, found := positionOf(postings, c.id); found {
+		p = postings[at]
+	}
+	p.count += c.wordsDiff
+	c.post([]byte{allItem}, p)
+}
+
+func (c *change) setMissing(f *schema.Field, isMissing bool) {
+	if isMissing {
+		c.post(fieldItem(missingItem, f), posting{c.id, 1})
+	} else {
+		c.unpost(fieldItem(missingItem, f), c.id)
+	}
+}
+
+// replaceTerms walks through the sorted terms of both sides.
+func (c *change) replaceTerms(f *schema.Field, from, to side) {
+	before, after := c.distinctTerms(f, from.column), c.distinctTerms(f, to.column)
+	c.terms += len(before) + len(after)
+	c.Postings += len(after) - len(before)
+	if f.Type == schema.Text {
+		c.wordsDiff += sumOfCounts(after) - sumOfCounts(before)
+	}
+	sharesLists := from.language == to.language || f.Type != schema.Text
+	for _, old := range before {
+		for len(after) > 0 && bytes.Compare(after[0].term, old.term) < 0 {
+			c.addTerm(f, after[0], to.language)
+			after = after[1:]
+		}
+		switch {
+		case len(after) == 0 || !bytes.Equal(after[0].term, old.term) || !sharesLists:
+			c.removeTerm(f, old.term, from.language)
+		case after[0].count == old.count:
+			after = after[1:]
+		}
+	}
+	for _, added := range after {
+		c.addTerm(f, added, to.language)
+	}
+}
+
+func sumOfCounts(list []counted) (sum int) {
+	for _, c := range list {
+		sum += c.count
+	}
+	return sum
+}
+
+func (c *change) addTerm(f *schema.Field, t counted, language text.Language) {
+	isNew := c.post(listName(f, t.term, language), posting{c.id, t.count})
+	if !isNew || f.Type != schema.Text {
+		return
+	}
+	c.Terms++
+	if name := c.formName(f, t.term, language); name != nil {
+		c.pinned.set(name, nil)
+	}
+}
+
+func (c *change) removeTerm(f *schema.Field, term []byte, language text.Language) {
+	isGone := c.unpost(listName(f, term, language), c.id)
+	if !isGone || f.Type != schema.Text {
+		return
+	}
+	c.Terms--
+	if name := c.formName(f, term, language); name != nil {
+		c.pinned.Remove(name)
+	}
+}
+
+// formName returns the name of the item that leads from a stem to a word, or nil. So only a word that is new to the
+// field needs the stemmer, and a stem needs no postings.
+func (x *Index) formName(f *schema.Field, word []byte, language text.Language) []byte {
+	stem := x.stemOf(f, word, language)
+	if stem == nil {
+		return nil
+	}
+	return appendTerm(formsName(f, stem), word, language)
+}
+
+// formsName returns what the names of all forms of a stem begin with.
+func formsName(f *schema.Field, stem []byte) []byte {
+	return append(appendEscaped(fieldItem(stemItem, f), stem), 0)
+}
+
+// stemOf returns nil for a word that is no form of another one.
+func (x *Index) stemOf(f *schema.Field, word []byte, language text.Language) []byte {
+	const minBytes, stemSteps = 4, 20 // as in Redis, short words have no stem
+	if len(word) < minBytes || f.Has(schema.NoStem) {
+		return nil
+	}
+	x.Count(stemSteps)
+	if stem := language.Stem(word); !bytes.Equal(stem, word) {
+		return stem
+	}
+	return nil
+}
+
+// codeName names the code of one of the vectors that a document has in a field.
+func codeName(f *schema.Field, id ID, number int) []byte {
+	name := appendID(fieldItem(codeItem, f), id)
+	if number == 0 {
+		return name
+	}
+	return appendID(name, ID(number))
+}
+
+func (c *change) replaceCodes(f *schema.Field, from side, blobs [][]byte) {
+	const dimensionsPerStep, dimensionsPerTerm = 8, 256
+	number := 0
+	for range parts(from.column) {
+		if number >= len(blobs) {
+			c.pinned.Remove(codeName(f, c.id, number))
+		}
+		number++
+	}
+	c.terms += max(number, len(blobs)) * (1 + f.Vector.Dimensions/dimensionsPerTerm)
+	for number, blob := range blobs {
+		c.Count(f.Vector.Dimensions / dimensionsPerStep)
+		c.pinned.set(codeName(f, c.id, number), f.Vector.AppendCode(nil, blob))
+	}
+}

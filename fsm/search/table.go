@@ -1,0 +1,179 @@
+package search
+
+import (
+	"slices"
+
+	"redoubt/fsm/command"
+)
+
+const (
+	since = "8.0.0"
+	// level is the first command level with indexes.
+	level = 5
+
+	readFlags  = command.FlagReadonly
+	writeFlags = command.FlagWrite | command.FlagDenyOOM
+)
+
+// Commands returns the rows of the commands.
+func Commands() []Command {
+	all := slices.Concat(definitionCommands(), idempotentCommands(), queryCommands())
+	for i := range all {
+		all[i].Since, all[i].Level = since, level
+	}
+	return all
+}
+
+const (
+	fieldSyntax = "identifier [AS attribute] <TEXT [NOSTEM] [WEIGHT weight:double] | " +
+		"TAG [SEPARATOR separator] [CASESENSITIVE] | NUMERIC | GEO | " +
+		"VECTOR <FLAT | HNSW> six TYPE element-type DIM dimensions:integer DISTANCE_METRIC metric> " +
+		"[INDEXMISSING] [SORTABLE [UNF]] [NOINDEX]"
+	createSyntax = "index [ON <HASH | JSON>] [PREFIX one prefix] [FILTER expression] [LANGUAGE language] " +
+		"[SCORE_FIELD score-field] [STOPWORDS one word] [SKIPINITIALSCAN] SCHEMA <" + fieldSyntax + "> ..."
+	alterSyntax = "index [SKIPINITIALSCAN] SCHEMA ADD <" + fieldSyntax + "> ..."
+
+	ofBackfill = "O(1). The existing keys are indexed in the background"
+	ofCatalog  = "O(N), N being the number of indexes"
+)
+
+func definitionCommands() []Command {
+	return []Command{
+		{Run: create, Spec: command.Spec{
+			Name: "ft.create", Arity: -2, Class: command.Write, Flags: writeFlags,
+			Complexity: ofBackfill, Syntax: createSyntax, Summary: "Creates an index on hashes or JSON documents.",
+			Differences: "A search is complete while the existing keys are indexed. HNSW is accepted, and scanned like " +
+				"FLAT. TEMPORARY, PHONETIC, GEOSHAPE and SVS-VAMANA are refused.",
+		}},
+		{Run: alter, Spec: command.Spec{
+			Name: "ft.alter", Arity: -5, Class: command.Write, Flags: writeFlags,
+			Complexity: ofBackfill, Syntax: alterSyntax, Summary: "Adds fields to an index.",
+		}},
+		{Run: dropIndex, Spec: command.Spec{
+			Name: "ft.dropindex", Arity: -2, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
+			Complexity: "O(1), or with DD O(N), N being the number of documents", Syntax: "index [DD]",
+			Summary: "Removes an index, and with DD its documents.",
+		}},
+		{Run: drop, Spec: command.Spec{
+			Name: "ft.drop", Arity: -2, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
+			Complexity: "O(N), N being the number of documents", Syntax: "index [KEEPDOCS]",
+			Summary: "Removes an index and its documents.", DeprecatedSince: since, ReplacedBy: "FT.DROPINDEX",
+		}},
+		{Run: aliasAdd, Spec: command.Spec{
+			Name: "ft.aliasadd", Arity: 3, Class: command.Write, Flags: writeFlags,
+			Complexity: ofCatalog, Syntax: "alias index", Summary: "Gives an index another name.",
+		}},
+		{Run: aliasUpdate, Spec: command.Spec{
+			Name: "ft.aliasupdate", Arity: 3, Class: command.Write, Flags: writeFlags,
+			Complexity: ofCatalog, Syntax: "alias index", Summary: "Gives an index an alias that another one may have.",
+		}},
+		{Run: aliasDelete, Spec: command.Spec{
+			Name: "ft.aliasdel", Arity: 2, Class: command.Write, Flags: command.FlagWrite,
+			Complexity: ofCatalog, Syntax: "alias", Summary: "Removes an alias.",
+		}},
+		{Run: list, Spec: command.Spec{
+			Name: "ft._list", Arity: 1, Class: command.Read, Flags: readFlags,
+			Complexity: ofCatalog, Summary: "Lists the indexes whose documents the user may read.",
+		}},
+		{Run: info, Spec: command.Spec{
+			Name: "ft.info", Arity: 2, Class: command.Read, Flags: readFlags,
+			Complexity: "O(F), F being the number of fields", Syntax: "index",
+			Summary:     "Describes an index.",
+			Differences: "Numbers about the garbage collector, cursors and dialects are 0.",
+		}},
+		{Run: config, Spec: command.Spec{
+			Name: "ft.config", Arity: -3, Class: command.Read, Flags: readFlags,
+			Complexity: "O(1)", Syntax: "<GET option | SET option setting>",
+			Summary: "Returns the settings of search.", Differences: "SET accepts only the value that is in force.",
+		}},
+	}
+}
+
+// idempotentCommands are those that Redis sends to its replicas and writes to its append-only file.
+func idempotentCommands() []Command {
+	return []Command{
+		{Run: createIfMissing, Spec: command.Spec{
+			Name: "ft._createifnx", Arity: -2, Class: command.Write, Flags: writeFlags,
+			Complexity: ofBackfill, Syntax: createSyntax, Summary: "FT.CREATE, unless the index exists.",
+		}},
+		{Run: alterIfMissing, Spec: command.Spec{
+			Name: "ft._alterifnx", Arity: -5, Class: command.Write, Flags: writeFlags,
+			Complexity: ofBackfill, Syntax: alterSyntax, Summary: "FT.ALTER, unless the first field exists.",
+		}},
+		{Run: ifExists(dropIndex), Spec: command.Spec{
+			Name: "ft._dropindexifx", Arity: -2, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
+			Complexity: "As FT.DROPINDEX", Syntax: "index [DD]", Summary: "FT.DROPINDEX, if the index exists.",
+		}},
+		{Run: ifExists(drop), Spec: command.Spec{
+			Name: "ft._dropifx", Arity: -2, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
+			Complexity: "As FT.DROP", Syntax: "index [KEEPDOCS]", Summary: "FT.DROP, if the index exists.",
+		}},
+		{Run: aliasAddIfMissing, Spec: command.Spec{
+			Name: "ft._aliasaddifnx", Arity: 3, Class: command.Write, Flags: writeFlags,
+			Complexity: ofCatalog, Syntax: "alias index", Summary: "FT.ALIASADD, unless the alias exists.",
+		}},
+		{Run: ifExists(aliasDelete), Spec: command.Spec{
+			Name: "ft._aliasdelifx", Arity: 2, Class: command.Write, Flags: command.FlagWrite,
+			Complexity: ofCatalog, Syntax: "alias", Summary: "FT.ALIASDEL, if the alias exists.",
+		}},
+	}
+}
+
+func queryCommands() []Command {
+	const (
+		ofQuery = "O(N), N being the number of postings of the terms, or of vectors"
+		options = "[TIMEOUT timeout-ms:integer] [PARAMS two name param-value] [DIALECT dialect:integer]"
+	)
+	return []Command{
+		{Run: search, Spec: command.Spec{
+			Name: "ft.search", Arity: -3, Class: command.Read, Flags: readFlags, Complexity: ofQuery,
+			Syntax: "index query [NOCONTENT] [VERBATIM] [NOSTOPWORDS] [WITHSCORES] [WITHPAYLOADS] [WITHSORTKEYS] " +
+				"[INKEYS one document] [INFIELDS one attribute] [RETURN one attribute] [SLOP slop:integer] [INORDER] " +
+				"[LANGUAGE language] [SCORER scorer] [SORTBY attribute [ASC | DESC]] " +
+				"[LIMIT first:integer count:integer] " + options,
+			Summary: "Finds documents.",
+			Differences: "The result is never stale and never a part of the whole. TIMEOUT counts work, and gives an " +
+				"error. The hits of KNN are sorted by distance. HIGHLIGHT, SUMMARIZE and EXPLAINSCORE are refused.",
+		}},
+		{Run: aggregate, Spec: command.Spec{
+			Name: "ft.aggregate", Arity: -3, Class: command.Read, Flags: readFlags, Complexity: ofQuery,
+			Syntax: "index query [VERBATIM] [ADDSCORES] [LOAD <* | one property>] " +
+				"[GROUPBY one property [REDUCE reducer one property [AS name]]] [APPLY expression AS name] " +
+				"[FILTER expression] [SORTBY one property [MAX count:integer]] [LIMIT first:integer count:integer] " +
+				"[WITHCURSOR [COUNT count:integer] [MAXIDLE idle-ms:integer]] " + options,
+			Summary: "Finds documents, and groups, computes and sorts their values.",
+			Differences: "A cursor lives on the node that has made it. In a transaction or a script, the first reply " +
+				"has all rows.",
+		}},
+		{Run: tagValues, Spec: command.Spec{
+			Name: "ft.tagvals", Arity: 3, Class: command.Read, Flags: readFlags, Categories: command.CategoryDangerous,
+			Complexity: "O(N), N being the number of postings of the field", Syntax: "index attribute",
+			Summary: "Returns the different tags of a field.",
+		}},
+		{Spec: command.Spec{
+			Name: "ft.cursor", Arity: -4, Flags: readFlags | command.FlagNoScript,
+			Complexity: "O(N), N being the number of rows returned",
+			Syntax:     "<READ | DEL> index cursor:integer [COUNT count:integer]",
+			Summary:    "Returns more rows of FT.AGGREGATE, or drops the rest.",
+		}},
+	}
+}
+
+// Samples has usual values for random tests, by the name of an argument in a syntax.
+func Samples() map[string][]string {
+	return map[string][]string{
+		"index": {"i1", "i1", "i2", "other"}, "alias": {"other", "i2"}, "prefix": {"", "k", "h"},
+		"one": {"1"}, "two": {"2"}, "six": {"6"},
+		"identifier": {"a", "b", "c", "1"}, "attribute": {"a", "b", "c", "1"}, "score-field": {"2"},
+		"separator": {",", "1"}, "weight": {"1", "2.5"}, "word": {"a", "b"}, "language": {"english", "german"},
+		"element-type": {"INT8", "FLOAT16"}, "dimensions": {"1", "2"}, "metric": {"L2", "IP", "COSINE"},
+		"option": {"*", "TIMEOUT"}, "setting": {"0"},
+		"query": {
+			"*", "*", "b", "c*", "-d", "@a:{b|c}", "@b:[-5 5]", "@c:(%b% | \"c d\")", "*=>[KNN 2 @c $p]", "ismissing(@a)",
+		},
+		"document": {"k1", "k2"}, "slop": {"0", "1"}, "scorer": {"BM25STD", "TFIDF"}, "first": {"0", "0", "1"},
+		"timeout-ms": {"0", "1000"}, "name": {"p", "q"}, "param-value": {"b", "12"}, "dialect": {"1", "2", "2", "3"},
+		"property": {"@a", "@b", "@__key"}, "reducer": {"SUM", "TOLIST", "MAX", "COUNT_DISTINCT"},
+		"expression": {"1", "exists(@a)", "@b > 0", "upper(@__key)"}, "idle-ms": {"1000"},
+	}
+}
