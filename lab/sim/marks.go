@@ -77,6 +77,7 @@ type Marks struct {
 	CommittedWithoutLeadersDisk Mark `is:"an entry is committed that the leader's disk does not have yet"`
 	FollowerAppliesFirst        Mark `is:"a follower applies an entry before the leader"`
 	ConfigCommitted             Mark `is:"a configuration is committed"`
+	IndexCompared               Mark `is:"a script compares an index with its keys"`
 	BigEntry                    Mark `is:"an entry of more than 100 kB is committed"`
 	LongEntry                   Mark `is:"an entry that was sent in pieces is executed"`
 	LongEntryAcrossLeaders      Mark `is:"the pieces of an executed entry are from several leaders"`

@@ -206,6 +206,7 @@ func (o *oracle) sameReplies(n *node, b *machine.Batch, sent []fsm.Command, inde
 		o.w.fail("equal states", "%s at index %d%s: %s",
 			n.id, index, describeCommands(batch), describeDifference(b.Reply, want))
 	}
+	o.checkIndex(n, b.Reply)
 	for _, w := range watches {
 		if !o.isWatched(w) {
 			_, o.watchTerms[idOf(w)] = n.machine.Core.Leader()

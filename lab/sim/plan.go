@@ -41,6 +41,8 @@ type ClientPlan struct {
 	Pipeline   int // maximum number of commands in one pipeline, for Registers
 	// Bursts: it sends only heavy scripts (bursts.go).
 	Bursts bool `json:",omitempty"`
+	// Documents: it writes and searches documents (documents.go).
+	Documents bool `json:",omitempty"`
 }
 
 // Knobs are the settings of a run. Times without another unit are in µs. Those of network, disk
@@ -157,6 +159,9 @@ func NewPlan(seed uint64) *Plan {
 	}
 	if p.stream(streamPlan, 12, 0).IntN(12) == 0 && !p.Registers && !p.Parts && !p.Starved {
 		p.addBursts()
+	}
+	if p.stream(streamPlan, 13, 0).IntN(4) == 0 && !p.Registers && !p.Queues && !p.Parts && !p.Starved {
+		p.addDocuments()
 	}
 	p.Evicts = p.stream(streamPlan, 10, 0).IntN(3) == 0 && !p.Registers && !p.Queues
 	// A failed trial refuses a write, and the reload after it would repair an altered state.

@@ -99,6 +99,8 @@ func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 		switch {
 		case cp.Bursts:
 			c.work = &burstUser{left: cp.Operations}
+		case cp.Documents:
+			c.work = &documentUser{left: cp.Operations}
 		case p.Registers:
 			c.work = &registers{user: cp.Index, keys: 1 + int(p.Seed%5), left: cp.Operations, pipeline: cp.Pipeline}
 		case p.Queues:
