@@ -86,6 +86,7 @@ const (
 	WrongQueue      = "wrong queue"
 	WrongRequest    = "wrong request" // a request with REDOUBT ONCE
 	WrongScript     = "wrong script"
+	WrongSearch     = "wrong search"
 	WrongMessage    = "wrong message"
 	WrongChanges    = "wrong changes"
 	WrongCopy       = "wrong copy" // the copy made by redoubt follow

@@ -30,12 +30,14 @@ func TestWorkloadsNoticeWrongData(t *testing.T) {
 		case *follower:
 			_, err := w.copied.do(0, 0, "SET", "only in the copy", "1")
 			must(t, err)
+		case *documents:
+			w.compare(&owner{confirmed: []string{"a", "b"}}, resp.Value{Array: []resp.Value{{Int: 1}, {Str: "a"}}})
 		case *listeners:
 			w.note("n1", "SUBSCRIBE", resp.Value{Array: []resp.Value{{Str: "message"}, {Str: "scripts:1"}, {Str: "3"}}}, 1)
 		}
 	}
 	r.verifyOthers(t.Context(), nil)
-	for _, kind := range []string{WrongRequest, WrongQueue, WrongScript, WrongMessage, WrongChanges} {
+	for _, kind := range []string{WrongRequest, WrongQueue, WrongScript, WrongSearch, WrongMessage, WrongChanges} {
 		if !slices.ContainsFunc(r.report.Violations, func(v Violation) bool { return v.Kind == kind }) {
 			t.Errorf("no %q in %+v", kind, r.report.Violations)
 		}

@@ -28,6 +28,7 @@ func newWorkloads(seed uint64, now func() int64) []workload {
 	return []workload{
 		&requests{notes: newNotes("requests", WrongRequest)},
 		&scripts{notes: newNotes("scripts", WrongScript)},
+		&documents{notes: newNotes("documents", WrongSearch)},
 		&listeners{newNotes("listeners", WrongMessage)},
 		&queue{notes: newNotes("queue", WrongQueue), now: now, follower: f},
 		f, // last, because the queue uses it
