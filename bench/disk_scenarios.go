@@ -30,6 +30,9 @@ func diskScenarios() []diskScenario {
 		{"restart", (*trial).restart},
 		{"heal", (*trial).heal},
 		{"broken-transfer", (*trial).brokenTransfer},
+		{"documents", (*trial).documents},
+		{"cold-documents", (*trial).coldDocuments},
+		{"vectors", (*trial).vectors},
 	}
 }
 

@@ -199,7 +199,7 @@ func (t *trial) fill(s *server, o Options) {
 
 // runResult is the result of one run.
 type runResult struct {
-	perSecond, p99Us, cpuUs, requests float64
+	perSecond, p99Us, maxUs, cpuUs, requests float64
 }
 
 func (t *trial) run(s *server, o Options) runResult { return t.begin(t.ctx, s, o)() }
@@ -228,7 +228,8 @@ func (t *trial) begin(ctx context.Context, s *server, o Options) (wait func() ru
 			t.failed += failed
 		}
 		requests := float64(cmp.Or(res.Sent, 1))
-		return runResult{res.OKPerSecond, res.Latency.P99, 1e6 * (s.cpuSeconds() - before) / requests, requests}
+		cpuUs := 1e6 * (s.cpuSeconds() - before) / requests
+		return runResult{res.OKPerSecond, res.Latency.P99, res.Latency.Max, cpuUs, requests}
 	}
 }
 
