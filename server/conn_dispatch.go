@@ -96,7 +96,7 @@ func argumentBytes(args [][]byte) (bytes int) {
 func handlers() []row {
 	return slices.Concat(infoHandlers(), aclHandlers(), connectionHandlers(),
 		transactionHandlers(), clientHandlers(), pubsubHandlers(), adminHandlers(), saveHandlers(),
-		commandHandlers(), helpHandlers(), redoubtHandlers(),
+		commandHandlers(), helpHandlers(), redoubtHandlers(), cursorHandlers(),
 		failoverHandlers(), syncHandlers(), listingMembers(sentinelHandlers()), listingMembers(clusterHandlers()))
 }
 
@@ -240,6 +240,8 @@ func (c *conn) run(args [][]byte) {
 		c.reject(cmd, c.server.node.Fullness().Refusal())
 	case fsm.MayWait(spec, args):
 		c.runBlocking(cmd, args)
+	case spec.Name == "ft.aggregate":
+		c.aggregate(cmd, args)
 	case spec.Class != command.Session:
 		c.mayKeep--
 		c.add(cmd, fsm.Command{User: c.user.Load(), DB: c.db, Proto: c.proto, Spec: spec, Args: args})

@@ -19,6 +19,7 @@ import (
 //   - A connection counts its buffers with their capacity, and what its session keeps. Up to smallClientBytes it
 //     counts nothing, because maxclients limits that. The same holds for its socket, its stack and TLS.
 //   - A text that waits in outboxes counts once, however many clients wait for it (conn_queue.go).
+//   - Each cursor of FT.AGGREGATE counts as a client (cursor.go).
 //   - The keys of CLIENT TRACKING count too. They belong to no client, and have a limit of their own.
 //
 // If the sum is too large, the clients that hold the most are closed. Here a shared text counts fully for each
@@ -154,6 +155,9 @@ func (b *Buffers) noteQueue(bytes int64) {
 		})
 	}
 }
+
+// noteActivity shows that a client is not idle, although its memory stays the same.
+func (b *Buffers) noteActivity() { b.update(func(h *holding) { h.changedAt = time.Now() }) }
 
 func (b *Buffers) noteShare(bytes int64) { b.update(func(h *holding) { h.share = bytes }) }
 

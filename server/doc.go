@@ -4,7 +4,8 @@
 // The prefix of a file says what it has: conn_ the path of a request through its connection, login who a
 // client is, and cmd_ the handlers of the commands that do not need the keyspace. Package fsm has the others.
 // stats.go and status.go gather the values of a running server for the packages with these names.
-// settings.go applies the settings that package config defines.
+// settings.go applies the settings that package config defines. cursor.go keeps the results of FT.AGGREGATE for
+// FT.CURSOR.
 //
 // # One connection
 //

@@ -104,6 +104,7 @@ type Server struct {
 	stats     *stats.Counters
 	uncounted sync.Once // only the first panic in the statistics is logged
 	buffers   clientMemory
+	cursors   cursors
 	slowlog   stats.Slowlog
 	users     atomic.Pointer[acl.Users]
 	starting  *acl.Users // used until the node knows the cluster's users
@@ -171,6 +172,7 @@ func New(c Config) *Server {
 		conns:          map[int64]*conn{},
 		listeners:      map[net.Listener]bool{},
 		buffers:        clientMemory{held: map[*Buffers]holding{}},
+		cursors:        cursors{byID: map[int64]*cursor{}},
 	}
 	s.firstID = firstClientID()
 	s.nextID = s.firstID
@@ -358,6 +360,7 @@ func (s *Server) unregister(c *conn) {
 // it has read. If ctx ends earlier, Shutdown closes the remaining connections at once and returns the
 // error of ctx.
 func (s *Server) Shutdown(ctx context.Context) error {
+	defer s.cursors.dropAll()
 	s.mu.Lock()
 	if !s.isClosing() {
 		defer s.endLoops()

@@ -66,6 +66,7 @@ func existing(c Call, errText string) *schema.Definition {
 }
 
 // queried is existing for a query.
-func queried(c Call) *schema.Definition {
-	return existing(c, schema.Quoted(c.Args()[1])+": no such index")
-}
+func queried(c Call) *schema.Definition { return existing(c, NoSuchIndex(c.Args()[1])) }
+
+// NoSuchIndex returns the error of a query for an unknown name.
+func NoSuchIndex(name []byte) string { return schema.Quoted(name) + ": no such index" }

@@ -155,6 +155,8 @@ func queryCommands() []Command {
 			Complexity: "O(N), N being the number of rows returned",
 			Syntax:     "<READ | DEL> index cursor:integer [COUNT count:integer]",
 			Summary:    "Returns more rows of FT.AGGREGATE, or drops the rest.",
+			Differences: "Only the user who has made a cursor can use it, with the same node, name of the index and " +
+				"protocol. Cursors count for maxmemory-clients. Each page repeats the total.",
 		}},
 	}
 }
