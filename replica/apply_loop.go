@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"log/slog"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -115,6 +116,7 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 
 		EditQueued: l.applies.edit,
 	})
+	a.MaxSlowReads = min(runtime.NumCPU(), runtime.GOMAXPROCS(0), l.config.Heap.MaxLongReads())
 	return a
 }
 

@@ -17,6 +17,8 @@ type Applier struct {
 	// MaxReadSteps limits the work of a batch of reads before it becomes a long read, see
 	// fsm.ReadLimits.
 	MaxReadSteps int
+	// MaxSlowReads is how many long reads of any length run side by side. NewApplier sets it to 1.
+	MaxSlowReads int
 	// KeepsReplies is for the simulator, which checks the replies on all nodes; see Reply.
 	KeepsReplies bool
 	// UpMs is the time since the process began. The node sets it before each round. No state depends on it.
@@ -175,6 +177,7 @@ func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Appli
 	}
 	a := &Applier{
 		MaxReadSteps: fsm.MaxReadSteps,
+		MaxSlowReads: 1,
 		boot:         boot,
 		index:        at.Index,
 		term:         at.Term,

@@ -12,9 +12,12 @@ import (
 // stops a read that takes too many steps. It then runs again on a view of the state, in another
 // goroutine. Its connection waits for it, so replies keep their order.
 //
-// Long reads run in two lanes, because more would use all processors. The slow lane takes any read. While it
-// is busy, a read first tries the fast lane. There it has few steps, but copying its reply is free. So a large
-// GET does not wait for a script that never ends.
+// Long reads run in two lanes. The slow lane takes any read, and runs about one for each processor. While it is full,
+// a read first tries the fast lane, which runs one. There it has few steps, but copying its reply is free. So a large
+// GET does not wait for scripts that never end.
+//
+// A long read has no share of the memory: it takes what is free. One that finds no room runs again, alone in its lane.
+// So no read gets an error because others have run beside it.
 //
 // A queue may hold hours of reads whose clients have left, and a full socket hides that. So a stale queue serves its
 // oldest and its newest read in turns, as memory.Semaphore does. An old read that blocks others ends if its
@@ -29,20 +32,26 @@ const oldReadMs = 1000
 // contendedPatienceMs is the age from which a read that blocks others calls Batch.CloseIfGone.
 const contendedPatienceMs = 2 * HungUpPatienceMs
 
-// lane runs one long read at a time.
+// lane runs long reads.
 type lane struct {
-	queue     []*Batch // that have not started
-	isBusy    bool
-	kill      chan struct{} // ends the script of the read that runs; nil if it has none
-	contended chan struct{} // has a token if others wait for the read that runs
+	queue   []*Batch    // that have not started
+	running []*longRead // the oldest first
 
-	hasNoMoreRoom bool // no more values can give way to the next read
+	wantedBytes   int64 // the memory that the first read of the queue has lacked
 	isNewestsTurn bool
 }
 
-// endRead reports that a lane is free.
+// longRead is a read that runs.
+type longRead struct {
+	kill      chan struct{} // ends its script; nil if it has none
+	contended chan struct{} // has a token if others wait for it
+	isAlone   bool          // it has lacked memory, so no other read of its lane begins
+}
+
+// endRead reports that a read has left its lane.
 type endRead struct {
 	lane    *lane
+	read    *longRead
 	view    *fsm.Store
 	tooLong *Batch // that was not answered, or nil
 	readOutcome
@@ -66,7 +75,7 @@ func (a *Applier) tryRead(b *Batch, fetches int) {
 		b.finish()
 		release(outcome.settled)
 	case a.stepAside(b, fetches):
-	case a.slow.isBusy || len(a.slow.queue) > 0:
+	case len(a.slow.queue) > 0 || len(a.slow.running) > 0 && !a.mayBeginRead(&a.slow):
 		a.enter(&a.fast, b)
 	default:
 		a.enter(&a.slow, b)
@@ -125,39 +134,49 @@ func (a *Applier) enter(l *lane, b *Batch) {
 	a.nextLongRead(l)
 }
 
-// nextLongRead starts the first read of a lane if none is running. It reads the current state, which is
-// at least as new as the read requires.
+// nextLongRead starts as many reads as a lane has room for.
 func (a *Applier) nextLongRead(l *lane) {
-	defer l.noteContention()
-	if l.isBusy || a.fast.isBusy && a.store.DefragWaits() { // or the views of both lanes could overlap for ever
-		return
-	}
-	for len(l.queue) > 0 {
-		errText := a.reasonToCancel(l.queue[0])
-		if errText == "" {
-			break
+	for len(l.queue) > 0 && a.mayBeginRead(l) {
+		b, wantedBytes := l.next(), l.wantedBytes
+		l.wantedBytes = 0
+		if errText := a.reasonToCancel(b); errText != "" {
+			a.cancel(b, errText)
+		} else {
+			a.beginRead(l, b, wantedBytes)
 		}
-		a.cancel(l.next(), errText)
-		l.hasNoMoreRoom = false
 	}
-	if len(l.queue) == 0 {
-		return
+	l.noteContention()
+}
+
+// mayBeginRead reports whether a lane has room for its next read.
+func (a *Applier) mayBeginRead(l *lane) bool {
+	switch {
+	case len(l.running) == 0:
+		return len(a.fast.running) == 0 || !a.store.DefragWaits() // or the views could overlap for ever
+	case l == &a.fast, l.wantedBytes > 0, l.running[0].isAlone, a.store.DefragWaits():
+		return false
 	}
-	b := l.next()
+	return len(l.running) < a.MaxSlowReads
+}
+
+// beginRead reads the current state, which is at least as new as the read requires. wantedBytes is the memory that an
+// earlier attempt has lacked. Pages can give way only now, because the views of the lane had them.
+func (a *Applier) beginRead(l *lane, b *Batch, wantedBytes int64) {
+	r := &longRead{contended: make(chan struct{}, 1), isAlone: wantedBytes > 0}
+	l.running = append(l.running, r)
+	limits := fsm.ReadLimits{Steps: fsm.AllSteps, NeedsRoom: !r.isAlone || a.store.GiveWay(wantedBytes)}
 	view, seed := a.store.ViewFor(b.Commands), a.seed
 	a.store.KeepScriptsOf(b.Commands) // an EVALSHA_RO may follow the reply at once
-	l.isBusy, l.contended = true, make(chan struct{}, 1)
-	limits := fsm.ReadLimits{Steps: fsm.AllSteps, NeedsRoom: !l.hasNoMoreRoom}
 	if l == &a.fast {
 		limits = fsm.ReadLimits{Steps: fastLaneSteps, RepliesAreFree: true}
 	} else if slices.ContainsFunc(b.Commands, func(c fsm.Command) bool { return c.RunsScripts() }) {
-		l.kill = make(chan struct{}, 1)
+		r.kill = make(chan struct{}, 1)
 	}
-	view.OnPoll(a.pollOfRead(b, l.kill, l.contended))
+	view.OnPoll(a.pollOfRead(b, r.kill, r.contended))
 	noteEnd := a.hooks.BeginLongRead()
 	a.hooks.Background(func() ApplyItem {
 		defer noteEnd()
-		end := &endRead{lane: l, view: view, readOutcome: b.read(view, seed, limits)}
+		end := &endRead{lane: l, read: r, view: view, readOutcome: b.read(view, seed, limits)}
 		if end.isAnswered {
 			b.finish()
 		} else {
@@ -212,14 +231,20 @@ func (l *lane) next() *Batch {
 }
 
 func (l *lane) noteContention() {
-	if l.isBusy && len(l.queue) > 0 && len(l.contended) == 0 {
-		l.contended <- struct{}{}
+	if len(l.queue) == 0 {
+		return
+	}
+	for _, r := range l.running {
+		giveToken(r.contended)
 	}
 }
 
 // takeTurns moves the newest read to the front of a stale queue, every second time. The newest read need not be
 // the last one, because old reads still arrive from other queues.
 func (l *lane) takeTurns(upMs int64) {
+	if l.wantedBytes > 0 { // the lane empties for its first read
+		return
+	}
 	l.isNewestsTurn = !l.isNewestsTurn
 	if !l.isNewestsTurn || len(l.queue) == 0 || l.queue[0].waitedMs(upMs) <= HungUpPatienceMs {
 		return
@@ -251,14 +276,22 @@ func (a *Applier) pollOfRead(b *Batch, kill, contended <-chan struct{}) func(inS
 	}
 }
 
-// killScript ends the script that runs in the slow lane, and reports whether there is one. No other node
+// killScript ends the oldest script that runs in the slow lane, and reports whether there is one. No other node
 // runs it. A script in the fast lane ends soon by itself, or moves to the slow lane.
 func (a *Applier) killScript() bool {
+	i := slices.IndexFunc(a.slow.running, func(r *longRead) bool { return r.kill != nil })
+	if i >= 0 {
+		giveToken(a.slow.running[i].kill)
+	}
+	return i >= 0
+}
+
+// giveToken does nothing if the channel has one.
+func giveToken(c chan<- struct{}) {
 	select {
-	case a.slow.kill <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
-	return a.slow.kill != nil
 }
 
 func (a *Applier) endRead(end *endRead) {
@@ -267,16 +300,16 @@ func (a *Applier) endRead(end *endRead) {
 	if a.store.DefragWaits() {
 		a.mustSpill = a.store.Spill()
 	}
-	end.lane.isBusy, end.lane.kill, end.lane.hasNoMoreRoom = false, nil, false
+	l := end.lane
+	l.running = slices.DeleteFunc(l.running, func(r *longRead) bool { return r == end.read })
 	switch {
 	case end.tooLong == nil:
-		end.lane.takeTurns(a.UpMs)
-	case end.lane == &a.fast:
-		a.fast.takeTurns(a.UpMs)
+		l.takeTurns(a.UpMs)
+	case l == &a.fast:
+		l.takeTurns(a.UpMs)
 		a.enter(&a.slow, end.tooLong)
-	default: // It has found no room. Pages can give way only now, because its view had them.
-		a.slow.hasNoMoreRoom = !a.store.GiveWay(end.wantedBytes)
-		a.slow.queue = slices.Insert(a.slow.queue, 0, end.tooLong)
+	default: // it has found no room
+		l.queue, l.wantedBytes = slices.Insert(l.queue, 0, end.tooLong), max(end.wantedBytes, 1)
 	}
 	a.nextLongRead(&a.slow)
 	a.nextLongRead(&a.fast)

@@ -180,6 +180,61 @@ func TestLongValuePassesAScript(t *testing.T) {
 	}
 }
 
+// It takes more steps than the fast lane has.
+const slowScript = "EVAL_RO for--[[]]i=1,3e7--[[]]do--[[]]end--[[]]return(1) 0"
+
+func TestSlowReadsRunSideBySide(t *testing.T) {
+	l := newLanes(t)
+	l.MaxSlowReads = 2
+	l.begin(slowScript) // it never gets the processor
+	second, third := l.begin(slowScript), l.begin(slowScript)
+	l.round(l.background[2]()) // the third leaves the fast lane
+	if len(l.background) != 3 || third.Answered() {
+		t.Fatalf("%d reads have begun in a full lane, and the third has the reply %q", len(l.background), third.Reply)
+	}
+	l.round(l.background[1]())
+	l.expect(second, ":1")
+	l.round(l.background[3]())
+	l.expect(third, ":1")
+}
+
+func TestScriptKillEndsTheOldestScript(t *testing.T) {
+	l := newLanes(t)
+	l.MaxSlowReads = 2
+	first, second := l.begin(slowScript), l.begin(slowScript)
+	l.expect(l.begin("SCRIPT KILL"), "+OK")
+	l.round(l.background[1]())
+	l.round(l.background[0]())
+	l.expect(first, "-"+resp.ErrScriptKilled)
+	l.expect(second, ":1")
+}
+
+// Here the memory is enough for one read.
+func TestAReadThatLacksMemoryRunsAgainAlone(t *testing.T) {
+	l := newLanes(t)
+	store := fsm.New(fsm.Config{MakeRoom: func(*fsm.Requester, int, bool) bool { return len(l.slow.running) < 2 }})
+	if err := store.RaiseLevel(fsm.LowestLevel); err != nil {
+		t.Fatal(err)
+	}
+	l.use(store)
+	l.write("SETRANGE long 1000000 x")
+	l.MaxSlowReads, l.MaxReadSteps = 3, 0
+	var reads []*Batch
+	for range 5 {
+		reads = append(reads, batchOf("GET long"))
+		l.enter(&l.slow, reads[len(reads)-1])
+	}
+	for i := 0; i < len(l.background); i++ {
+		l.round(l.background[i]())
+	}
+	for _, b := range reads {
+		l.expect(b, "$1000001")
+	}
+	if len(l.background) == len(reads) {
+		t.Error("no read has lacked memory")
+	}
+}
+
 func TestLongScriptsEndWhenNobodyWantsThem(t *testing.T) {
 	for _, script := range endlessScripts {
 		t.Run(script, func(t *testing.T) {
@@ -262,6 +317,7 @@ func TestLongReadsLeaveAMomentForTheDefragmentation(t *testing.T) {
 	a := NewApplier(store, raft.SnapshotMeta{}, 1, ApplierHooks{
 		Background: func(read func() ApplyItem) { running = append(running, read) },
 	})
+	a.MaxSlowReads = 2
 	for range 10 {
 		a.enter(&a.slow, batchOf("KEYS *"))
 		a.enter(&a.fast, batchOf("KEYS *"))

@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -278,6 +279,15 @@ func (h *Heap) BeginLongRead() (end func()) {
 			h.hasHungReader.Store(false)
 		}
 	}
+}
+
+// MaxLongReads returns how many readers may run side by side. Each one allocates a little before it asks for room, and
+// the margin of the heap must hold that.
+func (h *Heap) MaxLongReads() int {
+	if h.plan.HeapBytes == 0 {
+		return math.MaxInt
+	}
+	return cap(h.gates.turns)
 }
 
 // awaitLongReads lets the applier wait for room while long reads run. Their memory will soon be free, so the node must
