@@ -7,6 +7,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/registry"
+	"redoubt/fsm/search"
 )
 
 // everything is a client that uses all commands, databases, transactions and both protocol
@@ -61,8 +62,9 @@ func (e *everything) pipeline(rng *rand.Rand) [][][]byte {
 			out = append(out, words("HELLO", strconv.Itoa(e.proto)))
 		}
 		// Waiting clients belong to another workload. Within a transaction these commands do
-		// not wait, but an odd session may end the transaction too early.
-		if slices.ContainsFunc(g.commands, mayWait) {
+		// not wait, but an odd session may end the transaction too early. A transaction also opens no
+		// cursor, whose ID would be random.
+		if slices.ContainsFunc(g.commands, mayWait) || slices.ContainsFunc(g.commands, opensCursor) {
 			if e.w.plan.OddSessions {
 				continue
 			}
@@ -95,6 +97,11 @@ func (e *everything) pipeline(rng *rand.Rand) [][][]byte {
 func mayWait(args [][]byte) bool {
 	spec, _ := registry.Commands.Resolve(args)
 	return spec != nil && fsm.MayWait(spec, args)
+}
+
+func opensCursor(args [][]byte) bool {
+	spec, _ := registry.Commands.Resolve(args)
+	return spec != nil && spec.Name == "ft.aggregate" && search.CursorOptionsOf(args).IsWanted
 }
 
 // watchBefore adds WATCH commands for keys of the following transaction. Sometimes it watches a
