@@ -11,6 +11,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
+	"redoubt/fsm/search"
 	"redoubt/replica/machine"
 	"redoubt/replica/memory"
 	"redoubt/resp"
@@ -183,7 +184,7 @@ func (c *conn) dispatch(args [][]byte) {
 func (c *conn) run(args [][]byte) {
 	spec, errText := registry.Commands.Resolve(args)
 	if spec == nil {
-		c.reject(c.server.commands.of(registry.Commands.Lookup(args[0])), errText)
+		c.rejectMalformed(args, errText)
 		return
 	}
 	cmd := c.server.commands.of(spec)
@@ -225,7 +226,7 @@ func (c *conn) run(args [][]byte) {
 		c.reject(cmd, resp.OnlySubscribed(spec.Name))
 		return
 	}
-	if text := c.lacksLevel(fsm.LevelOf(spec, args)); text != "" {
+	if text := c.refusalForLevel(spec, args); text != "" {
 		c.reject(cmd, text)
 		return
 	}
@@ -256,6 +257,28 @@ func (c *conn) run(args [][]byte) {
 	default:
 		c.answer(cmd, args)
 	}
+}
+
+// isProbed reports whether libraries send a command to find out if the server has its module. They take any reply but
+// that for an unknown command as a yes, also the error for missing arguments.
+func isProbed(spec *command.Spec) bool { return spec.Group == "json" || spec.Group == search.Group }
+
+// rejectMalformed refuses a command that does not exist, or has the wrong number of arguments.
+func (c *conn) rejectMalformed(args [][]byte, errText string) {
+	spec := registry.Commands.Lookup(args[0])
+	if spec != nil && isProbed(spec) && c.isLoggedIn() && c.lacksLevel(spec.Level) == resp.ErrLevel {
+		errText = resp.UnknownCommand(args)
+	}
+	c.reject(c.server.commands.of(spec), errText)
+}
+
+// refusalForLevel is lacksLevel for a command.
+func (c *conn) refusalForLevel(spec *command.Spec, args [][]byte) (errText string) {
+	errText = c.lacksLevel(fsm.LevelOf(spec, args))
+	if errText == resp.ErrLevel && isProbed(spec) {
+		return resp.UnknownCommand(args)
+	}
+	return errText
 }
 
 // lacksLevel returns the text of an error if the cluster is below a command level. The node may be behind, or its

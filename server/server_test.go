@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -616,6 +617,16 @@ func TestNewCommandsBelowTheirLevel(t *testing.T) {
 		w.want(t, line, "-"+resp.ErrLevel+"\r\n")
 	}
 	w.want(t, "SET DIGEST DIGEST", "+OK\r\n")
+}
+
+// Libraries must not take JSON or search for present in the middle of an upgrade.
+func TestJSONAndSearchAreUnknownBelowTheirLevel(t *testing.T) {
+	t.Parallel()
+	w := dial(t, "tcp", startNodes(t, 1, nil, func(c *replica.Config) { c.Store.HighestLevel = 4 })[0].addr)
+	for _, line := range []string{"JSON.GET", "JSON.GET k", "JSON.SET k $ 1", "FT._LIST", "FT.INFO", "FT.CURSOR DEL i 1"} {
+		w.want(t, line, "-"+resp.UnknownCommand(bytes.Fields([]byte(line)))+"\r\n")
+	}
+	dial(t, "tcp", start(t, nil).addr).want(t, "JSON.GET", "-"+resp.WrongArity("json.get")+"\r\n")
 }
 
 // The status of a node that is new or behind lacks the level of the cluster. That refuses no command. The test

@@ -277,6 +277,7 @@ func TestInfoHasTheFieldsOfRedis(t *testing.T) {
 			t.Errorf("INFO has %s: %t, want %t", name, has, !has)
 		}
 	}
+	ours = slices.DeleteFunc(ours, func(name string) bool { return name == "module" }) // as in Redis, one for each
 	if distinct := slices.Compact(slices.Sorted(slices.Values(ours))); len(distinct) != len(ours) {
 		t.Errorf("INFO has a field twice: %v", ours)
 	}

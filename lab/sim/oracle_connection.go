@@ -156,7 +156,7 @@ func (c *client) compare(op *operation) {
 		c.session(failed, op, "there is no such command")
 	case notForLog(op.args):
 		c.session(failed, op, "the command must not enter the log")
-	case string(op.reply) == "-"+resp.ErrLevel+"\r\n":
+	case string(op.reply) == "-"+resp.ErrLevel+"\r\n", bytes.HasPrefix(op.reply, []byte("-ERR unknown command")):
 		c.session(needsLevel(op.args), op, "every level has the command")
 	case failed && c.s.failedLevelChecks > 0 && needsLevel(op.args) && !c.isNextExecuted(op):
 		c.s.failedLevelChecks--
