@@ -64,6 +64,9 @@ func assignmentOf(words []string, origin, label string) (assignment, error) {
 	if name == "user" { // a password may have spaces
 		values = slices.Concat(values[:1], hashPasswords(values[1:]))
 	}
+	if name == "loadmodule" { // the name of its file may have spaces
+		values = values[:1]
+	}
 	return assignment{name: name, value: strings.Join(values, " "), origin: origin, label: label}, nil
 }
 

@@ -117,6 +117,8 @@ func (s *Settings) assign(a assignment) error {
 		return nil
 	case "include":
 		return s.include(a)
+	case "loadmodule":
+		return s.loadModule(a.value, a.label)
 	}
 	a.name = cmp.Or(namesOfValkey[a.name], a.name)
 	row, ok := Find(a.name)
@@ -164,6 +166,8 @@ func cutFlagsOfRedis(args []string) (cut []assignment, rest []string, err error)
 			rest = append(rest, args[:end]...)
 		case len(words) != 1 && !takesList(name):
 			return nil, nil, fmt.Errorf("%s takes one value, not %d", flag, len(words))
+		case name == "loadmodule" && len(words) > 0:
+			cut = append(cut, flagAssignment(name, words[0]))
 		default:
 			cut = append(cut, flagAssignment(name, strings.Join(words, " ")))
 		}

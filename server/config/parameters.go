@@ -382,7 +382,6 @@ func ofOtherVersions() []*Family {
 // rename-command, because that protects data.
 var directives = map[string]string{
 	"rename-command":   `deny the command with a rule, such as: user default on >PASSWORD ~* &* +@all -flushall`,
-	"loadmodule":       "redoubt has no modules: remove the line if the application uses only filters and sketches of them",
 	"active-replica":   "all nodes of a cluster accept writes: see cluster and join",
 	"multi-master":     "all nodes of a cluster accept writes: see cluster and join",
 	"storage-provider": "redoubt cannot read the files of KeyDB FLASH: copy the data with redoubt import --from",

@@ -196,7 +196,7 @@ func (s *Settings) exceededWarning() string {
 // also be in several lines of a file.
 func takesList(name string) bool {
 	row, isRow := Find(name)
-	return isRow && row.Has("list") || parameters()[name].form.isList || name == "user"
+	return isRow && row.Has("list") || parameters()[name].form.isList || name == "user" || name == "loadmodule"
 }
 
 // exists reports whether a user may give this name at the start.
@@ -204,7 +204,7 @@ func exists(name string) bool {
 	_, isRow := Find(name)
 	_, isParameter := parameters()[name]
 	return isRow || isParameter || fsm.IsSetting([]byte(name)) ||
-		name == "user" || name == "include" || namesOfValkey[name] != ""
+		name == "user" || name == "include" || name == "loadmodule" || namesOfValkey[name] != ""
 }
 
 // namesOfValkey has the settings for which Valkey has another name.
