@@ -828,6 +828,7 @@ type Stats struct {
 	Fullness    Fullness
 	Settings    Settings
 	Import      ImportStats
+	Indexes     []IndexStats
 	Scripts     int    // that EVALSHA can find
 	Libraries   int    // of functions
 	Functions   int    // in them
@@ -851,11 +852,12 @@ type DatabaseStats struct {
 	AverageTTLMs      int64
 }
 
-// Stats returns the current numbers. It visits each database.
+// Stats returns the current numbers. It visits each database and each index.
 func (s *Store) Stats() Stats {
 	st := Stats{
 		Settings:       s.settings,
 		Import:         s.Import(),
+		Indexes:        s.indexStats(),
 		Scripts:        s.code.Len(scriptCode),
 		Libraries:      s.code.Len(libraryCode),
 		Functions:      s.code.Len(functionNames),

@@ -74,7 +74,7 @@ func TestInfo(t *testing.T) {
 	do(t, c, "NOSUCH")
 	do(t, c, "INCR k")
 	fields, titles := infoFields(t, c, "")
-	if got, want := strings.Join(titles, " "), "Server Clients Memory Persistence Stats Replication CPU Modules Errorstats Cluster Keyspace Raft"; got != want {
+	if got, want := strings.Join(titles, " "), "Server Clients Memory Persistence Stats Replication CPU Modules Search Errorstats Cluster Keyspace Raft"; got != want {
 		t.Errorf("sections %s, want %s", got, want)
 	}
 	_, port, _ := strings.Cut(in.addr, ":")

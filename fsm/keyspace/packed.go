@@ -22,7 +22,7 @@ import (
 // the distribution of items over leaves is not: that also depends on earlier clones.
 func (it *Items) packed(d *disk) (b []byte, ok bool) {
 	const maxTotalBytes = 6 * maxInline // the shortest item takes 2 bytes here, and 9 in the totals
-	if it.SoonestMs() != never || it.totals.bytes > maxTotalBytes {
+	if it.isPinned || it.SoonestMs() != never || it.totals.bytes > maxTotalBytes {
 		return nil, false
 	}
 	if it.totals.cold > 0 {

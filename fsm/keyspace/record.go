@@ -26,7 +26,7 @@ const (
 	// coldLeaf is no type. It marks the only record of a cold leaf, see stub.go.
 	coldLeaf Kind = 7
 
-	// Pinned is a registered kind whose collections never leave the memory, unless they are small enough for their page.
+	// Pinned is a registered kind whose collections never leave the memory, however small they are.
 	// It suits items of which each write changes many at random places, such as the postings of an index.
 	Pinned Kind = 255
 )

@@ -9,6 +9,7 @@ func rows() []row {
 		{"Peers", []grid{peers(), replication(), peerTraffic()}},
 		{"Disk", []grid{writeAheadLog(), backgroundWork()}},
 		{"Larger than memory", []grid{valueFiles()}},
+		{"Search", []grid{searches(), indexes()}},
 		{"Process", []grid{process()}},
 	}
 }
@@ -464,6 +465,40 @@ func valueFiles() grid {
 			query("{{instance}} freed", `rate(redoubt_value_freed_bytes_total{@nodes}[@rate])`),
 		graph("Value files", "short", "Each file takes one file descriptor.").
 			query("{{instance}}", `redoubt_value_files{@nodes}`),
+	)
+}
+
+func searches() grid {
+	const queries = `{@nodes,cmd=~"ft.search|ft.aggregate|ft.cursor"}[@rate]`
+	const calls = `sum by (cmd) (rate(redoubt_commands_total` + queries + `))`
+	return newGrid(2, 7,
+		graph("Searches", "ops", "Searches, aggregations and reads of their cursors.").
+			query("{{cmd}}", calls).
+			query("{{cmd}} failed", `sum by (cmd) (rate(redoubt_commands_failed_total`+queries+`)) > 0`),
+		graph("Mean time of a search", "s", "Each command of a pipeline counts with its share of the pipeline's time.").
+			query("{{cmd}}", `sum by (cmd) (rate(redoubt_commands_duration_seconds_total`+queries+`)) / (`+calls+` > 0)`).
+			whenEmpty("No searches"),
+	)
+}
+
+// indexes takes the maximum of the nodes, because all have the same indexes.
+func indexes() grid {
+	return newGrid(4, 7,
+		graph("Documents", "short", "An unindexed document was too large for the limits. Each search reads it.").
+			query("{{index}}", `max by (index) (redoubt_index_documents{@nodes})`).
+			query("{{index}} unindexed", `max by (index) (redoubt_index_unindexed_documents{@nodes}) > 0`).
+			whenEmpty("No indexes"),
+		graph("Size of indexes", "bytes", "The pinned part stays in memory. Rows may be on the disk.").
+			query("{{index}} pinned", `max by (index) (redoubt_index_pinned_bytes{@nodes})`).
+			query("{{index}} rows", `max by (index) (redoubt_index_row_bytes{@nodes})`).
+			whenEmpty("No indexes"),
+		graph("Indexing failures", "ops", "Writes that have left a document out. FT.INFO has the last error.").
+			query("{{index}}", `max by (index) (rate(redoubt_index_failures_total{@nodes}[@rate])) > 0`).
+			whenEmpty("No failures"),
+		graph("Backfills", "percentunit",
+			"The share of the existing keys that a new index has seen. Meanwhile searches are complete, but slower.").
+			query("{{index}}", `max by (index) (redoubt_index_backfill_progress_ratio{@nodes}) < 1`).
+			max(1).whenEmpty("No backfill runs"),
 	)
 }
 

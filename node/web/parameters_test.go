@@ -10,7 +10,7 @@ import (
 // Each of these separators lets some parser make a list.
 func TestAURLTakesAFewCopiesOfItsLength(t *testing.T) {
 	p := start(t, options{})
-	for _, path := range []string{"/readyz?", "/v1/search?", "/v1/value?", "/v1/changes?", "/v1/keys/a?", "/v1/keys/", "/"} {
+	for _, path := range []string{"/readyz?", "/v1/search?", "/v1/value?", "/v1/indexes?", "/v1/query?", "/v1/changes?", "/v1/keys/a?", "/v1/keys/", "/"} {
 		for _, separator := range []string{"&", "=&", ";", "/"} {
 			var url strings.Builder
 			for i := range 9000 {

@@ -235,10 +235,7 @@ func (v *view) readSet(page *valuePage, cursor string) *problem {
 func (v *view) readGroups() (groups []group) {
 	reply, _ := v.read(maxItemSteps, v.commandOf("XINFO", "GROUPS", string(v.key)))
 	for _, pairs := range reply.Array[:min(len(reply.Array), pageItems)] {
-		fields := map[string]resp.Value{}
-		for pair := range slices.Chunk(pairs.Array, 2) {
-			fields[pair[0].Str] = pair[1]
-		}
+		fields := byName(pairs.Array)
 		g := group{
 			Name: v.preview(fields["name"].Str, groupNameBytes), LastDeliveredID: fields["last-delivered-id"].Str,
 			Consumers: fields["consumers"].Int, Pending: fields["pending"].Int,

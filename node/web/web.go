@@ -100,6 +100,8 @@ func (s *Server) handler() http.Handler {
 	mux.Handle("GET /v1/changes", handler(s.serveChanges))
 	mux.Handle("GET /v1/search", handler(s.serveSearch))
 	mux.Handle("GET /v1/value", handler(s.serveValue))
+	mux.Handle("GET /v1/indexes", handler(s.serveIndexes))
+	mux.Handle("GET /v1/query", handler(s.serveQuery))
 	mux.Handle("POST /v1/actions/edit", handler(s.serveEdit))
 	mux.Handle("GET /events", handler(s.serveEvents))
 	mux.Handle("POST /v1/actions/{action}", handler(s.serveAction))

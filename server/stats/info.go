@@ -34,6 +34,7 @@ func sections() []section {
 		{"replication", false, infoReplication},
 		{"cpu", false, infoCPU},
 		{"modules", false, infoModules},
+		{"search", false, infoSearch},
 		{"commandstats", true, infoCommandStats},
 		{"latencystats", true, infoLatencyStats},
 		{"errorstats", false, infoErrorStats},

@@ -49,6 +49,7 @@ func scrape(f *Figures, p Process) []*metrics.Scraped {
 	t.process(f, &p)
 	t.clients(&f.Clients)
 	t.keyspace(&f.Node.Store)
+	t.indexes(f.Node.Store.Indexes)
 	t.values(&f.Node.Values)
 	t.raft(&f.Node, p.Tick)
 	t.peers(&f.Node)

@@ -39,6 +39,10 @@ func full() (*Figures, Process) {
 	s.Tasks = slices.Repeat([]progress.Report{{Task: "backup", SecondsLeft: 1}}, 2)
 	s.Links = []peer.PeerState{{ID: "n2", Up: true}, {ID: "n3"}}
 	s.Store.Databases = []fsm.DatabaseStats{{DB: 0, Keys: 7, Expires: 2}, {DB: 9, Keys: 1}}
+	s.Store.Indexes = []fsm.IndexStats{
+		{Name: "\xff", Indexes: 1, Backfills: 1, ShareLeft: 0.25, Documents: 10, PinnedBytes: 100, RowBytes: 400},
+		{Name: `\xff`, Indexes: 1, Documents: 20, Failures: 3, Unindexed: 1, PinnedBytes: 200},
+	}
 	return f, Process{
 		Revision: "abc", Certificate: tlsconf.State{Expiry: time.Unix(1_700_000_000, 0)},
 		Changes: &changes.Stats{Records: 5, Bytes: 1000, Since: time.UnixMilli(1_700_000_000_500)},

@@ -252,6 +252,17 @@ func SizeOf(space *keyspace.Space, db int, d *schema.Definition) Size {
 	return Size{bytesOf([]byte(postingsKey + d.Name)), bytesOf([]byte(rowsKey + d.Name))}
 }
 
+// StatsOf returns the head of an index, and the result of Unindexed. It reads nothing that may be cold.
+func StatsOf(space *keyspace.Space, db int, d *schema.Definition) (_ Stats, unindexed int) {
+	var pinned collection
+	space.Peek(db, []byte(postingsKey+d.Name), &pinned.record)
+	pinned.Items = new(space.Items(&pinned.record))
+	var head keyspace.Record
+	pinned.Get([]byte{headItem}, &head)
+	from, to := pinned.span([]byte{unindexedItem})
+	return decodeStats(head.Bytes()), to - from
+}
+
 // Unindexed returns the number of documents that were too large for the limits.
 func (x *Index) Unindexed() int { return x.countItems([]byte{unindexedItem}) }
 

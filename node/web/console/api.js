@@ -45,6 +45,14 @@ export function value({db, key, cursor}, etag, signal) {
   return request('/v1/value', {db, key, cursor}, {headers: etag ? {'If-None-Match': etag} : {}, signal});
 }
 
+export function indexes(cursor, signal) {
+  return request('/v1/indexes', {cursor}, {headers: {}, signal});
+}
+
+export function query(index, query, cursor, signal) {
+  return request('/v1/query', {index, query, cursor}, {headers: {}, signal});
+}
+
 // A browser repeats a request by itself if the connection breaks. Because of the id, the repeat gets the
 // outcome of the first request. Without an etag the key must be new.
 export function edit({db, key}, etag, what, name = '', value = '') {

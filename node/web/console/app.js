@@ -3,6 +3,7 @@
 import * as actions from './actions.js';
 import * as cards from './cards.js';
 import * as charts from './charts.js';
+import './indexes.js';
 import * as keys from './keys.js';
 import * as log from './log.js';
 import * as strip from './strip.js';

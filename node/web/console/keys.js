@@ -1,7 +1,9 @@
-// The tab with the keys: the search, its results and the login.
+// The tab with the keys: the search and its results.
 
 import * as api from './api.js';
 import * as bytes from './bytes.js';
+import * as login from './login.js';
+import * as tabs from './tabs.js';
 import * as value from './value.js';
 import {Pager, follower, updateRows} from './follow.js';
 import {count, setText} from './format.js';
@@ -49,7 +51,7 @@ async function load(signal) {
     const {status, page, problem} = await api.search(query.db, query.match, cursor, signal);
     if (signal.aborted) return 0;
     if (problem) return fail(status, problem, found) ? requests : 0;
-    showLogin(Boolean(byId('login').dataset.wanted));
+    login.show(false);
     openLink();
     byId('db').max = page.databases - 1;
     showDatabases(page.in_use ?? []);
@@ -101,7 +103,7 @@ function fail(status, problem, found) {
     api.logOut();
     value.close();
   }
-  if (status === 401 || problem.code === 'NOPERM') showLogin(true);
+  if (status === 401 || problem.code === 'NOPERM') login.show(true);
   if (problem.code === 'NOPERM') openLink();
   note(api.sentence(problem.message) + (problem.code === 'NOPERM' ? ' To open a key, type its name and press Enter.' : ''), true);
   return mayPass;
@@ -176,7 +178,7 @@ document.addEventListener('keydown', event => {
   if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.closest('input, textarea, dialog')) return;
   event.preventDefault();
   if (byId('keys-tab').hidden) location.hash = 'keys';
-  showTab();
+  tabs.show();
   byId('pattern').focus();
   byId('pattern').select();
 });
@@ -196,55 +198,24 @@ byId('search').onsubmit = event => {
   if (text && !/[*?[\\]/.test(text)) open(bytes.fromText(text));
 };
 
-function showLogin(hasForm) {
-  const {user} = api.session;
-  byId('login').hidden = !hasForm;
-  byId('login-button').hidden = hasForm && !user;
-  setText(byId('login-button'), user ? 'Log out' : 'Log in');
-  setText(byId('login-name'), user && `Logged in as ${user}`);
-}
-
-byId('login-button').onclick = () => {
-  if (api.session.user) {
-    api.logOut();
-    close();
-    showKeys([]);
-    showLogin(false);
-    search();
-    return;
-  }
-  byId('login').dataset.wanted = 'yes';
-  showLogin(true);
-  byId('login-user').focus();
-};
-
-byId('login').onsubmit = event => {
-  event.preventDefault();
-  api.logIn(byId('login-user').value, byId('login-password').value);
-  byId('login-password').value = byId('login').dataset.wanted = '';
-  showLogin(false);
+login.onChange(isLogin => {
   value.close();
+  if (!isLogin || byId('keys-tab').hidden) showKeys([]);
+  if (!isLogin && link()) close();
+  if (byId('keys-tab').hidden) return;
   search();
-  byId('pattern').focus();
-};
+  if (isLogin) byId('pattern').focus();
+});
 
-function showTab() {
-  const isKeys = /^#keys($|\/)/.test(location.hash);
-  const wasHidden = byId('keys-tab').hidden;
-  byId('keys-tab').hidden = !isKeys;
-  byId('page').hidden = isKeys;
-  byId('tab-keys').setAttribute('aria-current', isKeys && 'page');
-  byId('tab-cluster').setAttribute('aria-current', !isKeys && 'page');
+tabs.onShow('keys', wasHidden => {
+  login.moveTo(byId('search'));
   const linked = link();
   if (linked && linked.db !== query.db) {
     value.close();
     byId('db').value = linked.db;
     query = {...query, db: linked.db};
     pager.turn([''], restart);
-  } else if (linked || isKeys && wasHidden) {
+  } else if (linked || wasHidden) {
     reload();
   }
-}
-
-addEventListener('hashchange', showTab);
-showTab();
+});

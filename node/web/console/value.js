@@ -18,6 +18,7 @@ const types = {
   set: {title: 'set', one: 'member', name: 'Member'},
   zset: {title: 'sorted set', one: 'member', name: 'Member', value: 'Score'},
   stream: {title: 'stream', one: 'entry', many: 'entries, newest first', name: 'ID', value: 'Fields'},
+  'ReJSON-RL': {title: 'JSON document', isDocument: true, isReadOnly: true},
   none: {title: 'no such key'},
 };
 
@@ -97,7 +98,7 @@ function show(highlight) {
   byId('value-edits').hidden = page.type === 'none';
   byId('value-new').hidden = page.type !== 'none';
   setText(byId('value-token'), page.token ? `lock, fencing token ${page.token}` : '');
-  showText(text);
+  showText(text, type);
   showGroups(page.groups ?? []);
   if (text && highlight) lightUp(byId('value-text'));
   const heads = byId('value-table').querySelectorAll('th');
@@ -111,9 +112,9 @@ function show(highlight) {
   countDown();
 }
 
-function showText(text) {
+function showText(text, type) {
   const content = text ? bytes.fromPreview(text) : '';
-  const json = indent(content);
+  const json = indent(content, type.isDocument);
   byId('value-json').hidden = json === null;
   if (content.startsWith('HYLL')) setText(byId('value-type'), 'string: HyperLogLog');
   const isFormatted = json !== null && byId('value-json').firstElementChild.checked;
