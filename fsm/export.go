@@ -9,6 +9,7 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/script"
+	"redoubt/fsm/search/schema"
 )
 
 // An export has no limit for its memory, as DUMP has, and one value may be larger than the memory. So it collects
@@ -36,11 +37,12 @@ type RDBOptions struct {
 
 var errNoMemoryForExport = errors.New("the node has no memory for a long entry or name of a stream")
 
-// WriteRDB writes the state as an RDB file, which contains the function libraries and the keys. It passes the file to
-// send in pieces. WriteRDB returns the first error, such as that of send or ErrDamaged. Then the file lacks its end,
-// so no reader accepts it. Use a View if entries are applied at the same time.
+// WriteRDB writes the state as an RDB file, which contains the function libraries, the definitions of indexes and the
+// keys. It passes the file to send in pieces. WriteRDB returns the first error, such as that of send or ErrDamaged.
+// Then the file lacks its end, so no reader accepts it. Use a View if entries are applied at the same time.
 func (s *Store) WriteRDB(o RDBOptions, send func(piece []byte) error) error {
-	if o.Dialect == rdb.Redis6 && s.code.Len(libraryCode) > 0 {
+	definitions := s.indexes.Definitions()
+	if o.Dialect == rdb.Redis6 && s.code.Len(libraryCode) > 0 || !schema.SuitsDialect(definitions, o.Dialect) {
 		o.Dialect = rdb.Redis7
 	}
 	w := rdb.NewFileWriter(o.Dialect, send)
@@ -53,7 +55,11 @@ func (s *Store) WriteRDB(o RDBOptions, send func(piece []byte) error) error {
 	if err := s.code.Verify(libraryCode, nil); err != nil {
 		return err
 	}
-	for db := 0; db < s.databases() && !o.OnlyFunctions; db++ {
+	if o.OnlyFunctions {
+		return w.End()
+	}
+	schema.WriteRDB(w, definitions)
+	for db := range s.databases() {
 		if err := s.writeDatabase(w, db, o); err != nil {
 			return err
 		}

@@ -31,6 +31,8 @@ func (r *live) follow() (err error) {
 		switch {
 		case r.suspects.len() > 0 && r.skip == 0:
 			err = r.compareSuspects()
+		case r.doubtsIndexes && r.skip == 0:
+			err = r.compareIndexes()
 		case r.UntilCaughtUp && r.applied.offset >= r.endAt && r.skip == 0:
 			r.say("%d changes, in step", r.changes)
 			if err = r.confirm(); err == nil {
@@ -101,7 +103,7 @@ func (r *live) confirm() error {
 
 // moveBase lets the next mark forget the commands so far, unless their results are unknown.
 func (r *live) moveBase() {
-	if !r.target.isStandby || r.suspects.len() == 0 && r.skip == 0 && r.verdict() == nil {
+	if !r.target.isStandby || r.suspects.len() == 0 && !r.doubtsIndexes && r.skip == 0 && r.verdict() == nil {
 		r.base, r.done = r.applied, 0
 	}
 }
@@ -177,11 +179,16 @@ func (r *live) execute(commands []dbCommand, next mark) error {
 		r.suspect(commands)
 	}
 	for i, c := range commands {
-		if replies != nil && replies[i].Err() != nil {
+		switch {
+		case replies == nil || replies[i].Err() == nil:
+		case c.isOfIndex():
+			r.noteIndexDifference(describeIndexRefusal(c, replies[i].Err()))
+		default:
 			r.differences.add("a key of database %d (%v)", c.db, describeRefusal(c.args, replies[i].Err()))
 		}
 		if name := c.name(); name == "FLUSHALL" || name == "FLUSHDB" {
 			r.say("a client of the source has sent %s, so the target has deleted these keys too", name)
+			r.doubtsIndexes = r.doubtsIndexes || c.db != 0 // Redis drops them with any database, and redoubt only with 0
 		}
 	}
 	return nil
@@ -190,6 +197,7 @@ func (r *live) execute(commands []dbCommand, next mark) error {
 // suspect notes that commands were executed, but may have failed.
 func (r *live) suspect(commands []dbCommand) {
 	for _, c := range commands {
+		r.doubtsIndexes = r.doubtsIndexes || c.changesIndexes()
 		for _, k := range c.keys() {
 			r.suspects.add(k)
 		}

@@ -17,7 +17,8 @@ import (
 // executed. Without a right, a transfer could fail after hours.
 const (
 	readRights = "SELECT 0, SCAN 0, TIME, EXISTS k, TYPE k, DUMP k, PTTL k, PEXPIRETIME k, FUNCTION LIST, GETRANGE k 0 0, " +
-		"LRANGE k 0 0, SSCAN k 0, HSCAN k 0, ZSCAN k 0, XRANGE k - +, XINFO STREAM k, XINFO GROUPS k, XPENDING k g"
+		"LRANGE k 0 0, SSCAN k 0, HSCAN k 0, ZSCAN k 0, XRANGE k - +, XINFO STREAM k, XINFO GROUPS k, XPENDING k g, " +
+		"FT._LIST, FT.INFO v"
 	loadRights = readRights +
 		", GET k, SET k v, DEL k, RESTORE k 0 v, APPEND k v, RPUSH k v, SADD k v, ZADD k 0 v, HSET k f v, " +
 		"XADD k 0-1 f v, PEXPIRE k 1, PEXPIREAT k 1, PERSIST k, RENAME k k, RENAMENX k k"

@@ -9,11 +9,19 @@ import (
 type holdings struct {
 	keys      int64
 	libraries int
-	sum       uint64      // of the libraries, and of the keys that were read
+	indexes   int
+	sum       uint64      // of the libraries, the names of the indexes, and the keys that were read
 	temporary []dbCommand // delete what an unfinished copy has left
 }
 
-func (h holdings) isEmpty() bool { return h.keys == 0 && h.libraries == 0 }
+func (h holdings) isEmpty() bool { return h.keys == 0 && h.libraries == 0 && h.indexes == 0 }
+
+func (h holdings) String() string {
+	if h.indexes > 0 {
+		return fmt.Sprintf("%d keys, %d libraries and %d indexes", h.keys, h.libraries, h.indexes)
+	}
+	return fmt.Sprintf("%d keys and %d libraries", h.keys, h.libraries)
+}
 
 // nameOf returns what a person must give to delete the data. It changes with the position, when keys
 // come or go, and when one of the keys that were read changes. So a flag that stays in a script does
@@ -23,8 +31,8 @@ func (t *target) nameOf(h holdings) string {
 	return fmt.Sprintf("%08x", uint32(hash))
 }
 
-// survey reads the libraries and all keys, or only the first page of each database. Of that
-// page, it reads only the names of long values.
+// survey reads the libraries, the indexes and all keys, or only the first page of each database. Of
+// that page, it reads only the names of long values.
 func (t *target) survey(readsAll bool) (h holdings, err error) {
 	restarts := t.restarts
 	libraries, err := t.libraries()
@@ -34,6 +42,14 @@ func (t *target) survey(readsAll bool) (h holdings, err error) {
 	for _, code := range libraries {
 		h.libraries++
 		h.sum += hashOf(0, []byte(code))
+	}
+	indexes, err := t.indexNames()
+	if err != nil {
+		return h, err
+	}
+	for _, name := range indexes {
+		h.indexes++
+		h.sum += indexShare(name)
 	}
 	now, err := t.askInfo()
 	if err != nil {
@@ -123,8 +139,7 @@ func (t *target) clearing(why string, isOurs bool) ([]dbCommand, error) {
 		}
 		why += ", and its keys were changed since"
 	}
-	if t.Confirm != nil &&
-		t.Confirm(fmt.Sprintf("%s: %s. Delete its %d keys and %d libraries?", t.addr, why, h.keys, h.libraries)) {
+	if t.Confirm != nil && t.Confirm(fmt.Sprintf("%s: %s. Delete its %s?", t.addr, why, h)) {
 		t.Replace = t.nameOf(h)
 		return flush, nil
 	}
@@ -132,8 +147,8 @@ func (t *target) clearing(why string, isOurs bool) ([]dbCommand, error) {
 }
 
 func (t *target) refuseToDelete(why string, h holdings) error {
-	return refuse("%s: %s. Nothing was deleted. The target has %d keys and %d libraries: --replace=%s deletes exactly these and copies the source",
-		t.addr, why, h.keys, h.libraries, t.nameOf(h))
+	return refuse("%s: %s. Nothing was deleted. The target has %s: --replace=%s deletes exactly these and copies the source",
+		t.addr, why, h, t.nameOf(h))
 }
 
 // isNamed reports whether the user has named the data of the target, to get a new copy.

@@ -61,6 +61,11 @@ func (c dbCommand) keys() (keys []key) {
 	return keys
 }
 
+// ofReplica converts a command that Redis has written for its replicas or its AOF, so that a client can send it.
+func ofReplica(args []string) []string {
+	return withPortablePayload(withoutLimit(withPublicName(args)))
+}
+
 // withoutLimit removes LIMIT from XADD and XTRIM with an exact trim. A Redis sends it to its
 // replicas, which ignore it, but refuses it from clients.
 func withoutLimit(args []string) []string {

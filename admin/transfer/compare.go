@@ -8,8 +8,9 @@ import (
 
 // window has what changed between reading keys at the source and at the target.
 type window struct {
-	keys map[key]bool
-	all  bool // a command has changed a whole database
+	keys       map[key]bool
+	all        bool // a command has changed a whole database
+	hasIndexes bool // a command may have changed the definition of an index
 }
 
 // comparison is the state of a comparison of all keys while clients write. It scans both sides.
@@ -47,6 +48,7 @@ func (r *live) noteChanges(commands []dbCommand) {
 		name := command.name()
 		c.isWritten = c.isWritten || !slices.Contains([]string{"DEL", "UNLINK", "HDEL", "PUBLISH", "SPUBLISH"}, name)
 		w.all = w.all || name == "FLUSHALL" || name == "FLUSHDB" || name == "SWAPDB"
+		w.hasIndexes = w.hasIndexes || command.changesIndexes()
 		if name == "SWAPDB" { // the cursors no longer say which keys were seen
 			c.scans = nil
 		}
@@ -145,7 +147,7 @@ func (r *live) beginScans() error {
 			c.scans = append(c.scans, scan{ofTarget: i == 1, db: db, cursor: "0"})
 		}
 	}
-	c.restarts = r.restarts()
+	c.restarts, r.doubtsIndexes = r.restarts(), true
 	return nil
 }
 

@@ -103,6 +103,9 @@ func (r *live) compareInPause(began time.Time) (unread int, err error) {
 	if err := r.compareLibraries(); err != nil {
 		return 0, err
 	}
+	if err := r.compareIndexes(); err != nil {
+		return 0, err
+	}
 	switch {
 	case c.isWritten:
 		return 0, fmt.Errorf("clients still write to the source: %w", errNotQuiet)

@@ -60,12 +60,14 @@ type live struct {
 	done    int      // number of commands between base and applied
 	skip    int      // number of next commands that the target already has
 
-	suspects keyQueue    // keys of transactions whose replies were not seen
-	window   *window     // while some keys are compared
-	compare  *comparison // from the request of a cut-over on
-	lag      lag
+	suspects      keyQueue    // keys of transactions whose replies were not seen
+	doubtsIndexes bool        // the definitions must be compared
+	window        *window     // while some keys are compared
+	compare       *comparison // from the request of a cut-over on
+	lag           lag
 
 	changes, leftOut int64
+	leftOutIndexes   []string // the lines that were shown
 	named            int      // number of differences that were shown
 	stays            []string // lines about users and settings
 }
@@ -134,7 +136,7 @@ func (r *live) check() error {
 	}
 	var err error
 	r.stays, err = nameWhatStays(from, &to.link)
-	r.say("Keys and functions are copied. Users and settings are not.")
+	r.say("Keys, functions and indexes are copied. Users and settings are not.")
 	for _, line := range r.stays {
 		r.Output.Say(line)
 	}
@@ -144,7 +146,7 @@ func (r *live) check() error {
 // begin reads the mark, and continues from it or makes a new copy.
 func (r *live) begin() error {
 	t, last := r.target, r.target.mark
-	r.suspects, r.compare, r.skip = keyQueue{}, nil, 0
+	r.suspects, r.doubtsIndexes, r.compare, r.skip = keyQueue{}, false, nil, 0
 	r.source.stop()
 	if err := t.readMark(); err != nil {
 		return err
@@ -249,7 +251,7 @@ func (r *live) copy(why string, isOurs bool) error {
 	if err != nil {
 		return err
 	}
-	if s.keys == 0 && s.libraries == 0 {
+	if s.keys == 0 && s.libraries == 0 && len(s.indexes) == 0 {
 		r.say("the source has no data")
 		why, isOurs = why+", but the source is empty", false
 	}

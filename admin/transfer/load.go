@@ -16,9 +16,9 @@ import (
 	"redoubt/resp"
 )
 
-// Load writes the keys and libraries of an RDB file or an AOF to o.Target, which may serve clients meanwhile.
-// It reads each key back and compares it with the file. Without o.Overwrite it leaves existing keys
-// as they are. A damaged file changes nothing. A file that is no io.Seeker is first copied to a
+// Load writes the keys, libraries and indexes of an RDB file or an AOF to o.Target, which may serve clients
+// meanwhile. It reads each key back and compares it with the file. Without o.Overwrite it leaves existing
+// keys as they are. A damaged file changes nothing. A file that is no io.Seeker is first copied to a
 // temporary file.
 func Load(ctx context.Context, o Options, file io.Reader) error {
 	return load(ctx, o, func(t *target) (*snapshot, error) { return t.snapshotOfFile(file) })
@@ -173,8 +173,9 @@ type loader struct {
 	batchBytes int
 	tempDB     int // database of the temporary key
 
-	keys, modules               int64
-	existing, existingLibraries names
+	keys, modules                                int64
+	indexes                                      names
+	existing, existingLibraries, existingIndexes names
 }
 
 // shortValue is a key that one RESTORE can write.
@@ -207,7 +208,7 @@ func (l *loader) run(verb string) error {
 	}
 	err := l.snapshot.each(func(f *rdb.File, e *rdb.Entry) error {
 		if e == nil {
-			return l.send()
+			return l.finish()
 		}
 		if err := l.entry(f, e); err != nil {
 			return err
@@ -217,7 +218,23 @@ func (l *loader) run(verb string) error {
 	if err == nil {
 		l.say("%s %s", verb, progress())
 	}
+	if l.indexes.count > 0 {
+		l.say("%s the definitions of indexes, which the target builds in the background: %s", verb, &l.indexes)
+	}
 	return err
+}
+
+// finish creates the indexes after the keys, so that they never see a temporary key.
+func (l *loader) finish() error {
+	if err := l.send(); err != nil {
+		return err
+	}
+	for _, d := range l.snapshot.indexes {
+		if err := l.index(d); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (l *loader) entry(f *rdb.File, e *rdb.Entry) error {
@@ -399,6 +416,9 @@ func (l *loader) report() {
 	}
 	if l.existingLibraries.count > 0 {
 		l.Output.Result(fmt.Sprintf("%d libraries %s: %s", l.existingLibraries.count, what, &l.existingLibraries))
+	}
+	if l.existingIndexes.count > 0 {
+		l.Output.Result(fmt.Sprintf("%d indexes %s: %s", l.existingIndexes.count, what, &l.existingIndexes))
 	}
 	if l.modules > 0 {
 		l.Output.Result(fmt.Sprintf("%d keys of modules were left out", l.modules))

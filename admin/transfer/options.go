@@ -23,15 +23,15 @@ type Options struct {
 	// of an earlier call is no longer used then. clean is called after each command, and its error ends the transfer.
 	UseDisk func(*fsm.Config) (clean func(*fsm.Store) error)
 
-	// Match chooses the keys of Migrate and Follow. Libraries are always copied.
+	// Match chooses the keys of Migrate and Follow. Libraries and indexes are always copied.
 	Match Patterns
-	// Overwrite lets Load replace existing keys and libraries.
+	// Overwrite lets Load replace existing keys, libraries and indexes.
 	Overwrite bool
 	// Replace is the name of the data that may be deleted at the target. A refusal shows this name.
 	Replace string
 	// Confirm asks a person whether data may be deleted. nil: nobody can be asked.
 	Confirm func(prompt string) bool
-	// SkipModules leaves out keys, commands and other data of Redis modules.
+	// SkipModules leaves out keys, commands and other data of Redis modules, and indexes that redoubt cannot have.
 	SkipModules bool
 	// IgnoreDifferences names keys that differ, but does not stop for them.
 	IgnoreDifferences bool
@@ -180,5 +180,6 @@ func (p *process) verdict() error {
 }
 
 func (p *process) describeDifferences() string {
-	return fmt.Sprintf("%d keys or libraries differ from the source: %s", p.differences.count, &p.differences)
+	return fmt.Sprintf("%d keys, libraries or indexes differ from the source: %s",
+		p.differences.count, &p.differences)
 }

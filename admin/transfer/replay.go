@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/registry"
+	"redoubt/fsm/search/schema"
 	"redoubt/resp"
 )
 
@@ -106,6 +108,7 @@ func (r *replay) loadSnapshot(s *snapshot) error {
 	return s.each(func(f *rdb.File, e *rdb.Entry) (err error) {
 		switch {
 		case e == nil:
+			err = r.createIndexes(s.indexes)
 		case e.Library != nil:
 			err = r.executeOfFile(in(0, "FUNCTION", "LOAD", string(e.Library)))
 		case e.Script != nil:
@@ -126,6 +129,21 @@ func (r *replay) loadSnapshot(s *snapshot) error {
 		}
 		return r.stepAt(int64(f.Offset()))
 	})
+}
+
+func (r *replay) createIndexes(definitions []*schema.Definition) error {
+	for _, d := range definitions {
+		commands := []dbCommand{createIndex(d)}
+		for _, alias := range d.Aliases {
+			commands = append(commands, in(0, "FT.ALIASADD", alias, d.Name))
+		}
+		for _, c := range commands {
+			if err := r.executeOfFile(c); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (r *replay) restoreLong(s *snapshot, f *rdb.File, e *rdb.Entry) (err error) {
@@ -220,6 +238,8 @@ func (r *replay) executeOfFile(c dbCommand) error {
 		return nil
 	case ok && reply == resp.ErrStreamBelowOwnDeleted:
 		return r.setIDBelowDeleted(c)
+	case ok && c.isOfIndex() && resp.ErrorCode(reply) != "OOM":
+		return r.leaveOut(describeIndexRefusal(c, reply))
 	}
 	return err
 }
@@ -288,6 +308,11 @@ func (r *replay) apply(c dbCommand, spec *command.Spec, args [][]byte) error {
 	if text, isError := bytes.CutPrefix(r.reply, []byte("-")); isError {
 		return refusal(c, resp.ErrorReply(bytes.TrimSpace(text)))
 	}
+	return r.makeRoom()
+}
+
+// makeRoom is called after each entry.
+func (r *replay) makeRoom() error {
 	if r.cleanValues != nil {
 		if err := r.cleanValues(r.store); err != nil {
 			return fmt.Errorf("the disk does not take the values that do not fit into the memory: %w", err)
@@ -329,7 +354,7 @@ func (r *replay) stepAt(offset int64) error {
 	})
 }
 
-// expire ends the import mode, and removes what has expired.
+// expire ends the import mode, and removes what has expired. The same entries build the indexes.
 func (r *replay) expire() error {
 	if err := r.execute(in(0, "REDOUBT", "SET", "import-mode", "no")); err != nil {
 		return err
@@ -339,6 +364,9 @@ func (r *replay) expire() error {
 			break
 		}
 		r.applyEntry()
+		if err := cmp.Or(r.makeRoom(), r.stepAt(0)); err != nil {
+			return err
+		}
 	}
 	return r.ctx.Err()
 }

@@ -28,7 +28,7 @@ func (p *process) fileLimits() rdb.Limits {
 	return rdb.Limits{ItemBytes: p.spareBytes / commandCopies, GroupBytes: p.spareBytes / 2}
 }
 
-// checkMemory is called after each command.
+// checkMemory is called after each entry.
 func (r *replay) checkMemory() error {
 	usedBytes := r.store.HotBytes() + r.store.KeptBytes()
 	r.limitAccesses(usedBytes)

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"redoubt/fsm/rdb"
+	"redoubt/fsm/search/schema"
 )
 
 // snapshot is an RDB file that was read once and is intact.
@@ -19,6 +19,7 @@ type snapshot struct {
 	info      map[string]string     // its auxiliary fields
 	keys      int64
 	libraries int
+	indexes   []*schema.Definition
 	highestDB int
 	bytes     int64 // of all names and values, without compression
 	// isStandby: the file is from a target of Follow, so its expiries are delayed.
@@ -47,8 +48,9 @@ func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snaps
 		s.info = f.Info
 		switch {
 		case e == nil:
-			s.end = f.End
-			return p.leaveOutModuleData(f.ModuleData)
+			indexes, lacking := definitionsIn(f.ModuleData)
+			s.end, s.indexes = f.End, indexes
+			return p.leaveOut(lacking...)
 		case e.Library != nil:
 			s.libraries++
 		case unknownModule(e) != "" && !p.SkipModules:
@@ -64,28 +66,20 @@ func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snaps
 	return s, err
 }
 
-// leaveOutModuleData names what modules have stored outside of keys. It refuses unless the user allows the loss.
-func (p *process) leaveOutModuleData(all []rdb.ModuleData) error {
-	if len(all) == 0 {
-		return nil
+// leaveOut names data of modules that redoubt cannot have. It refuses unless the user allows the loss.
+func (p *process) leaveOut(lacking ...string) error {
+	if len(lacking) > 0 && !p.SkipModules {
+		return refuse("%s: %s", describeLacking(lacking), skipModulesHint)
 	}
-	if !p.SkipModules {
-		return refuse("the data include %s, which redoubt does not have: %s", describeModuleData(all), skipModulesHint)
+	for _, what := range lacking {
+		p.Output.Result("left out: " + what)
 	}
-	p.Output.Result("left out: " + describeModuleData(all))
 	return nil
 }
 
-func describeModuleData(all []rdb.ModuleData) string {
-	var names []string
-	for _, data := range all {
-		what := "data of the module type " + data.Type
-		if data.Type == "ft_index0" {
-			what = "search indexes"
-		}
-		names = append(names, fmt.Sprintf("%s (such as %q)", what, data.FirstText))
-	}
-	return strings.Join(names, " and ")
+func describeLacking(lacking []string) string {
+	first := names{count: len(lacking), first: lacking[:min(len(lacking), maxNames)]}
+	return "the data include " + first.String()
 }
 
 func (s *snapshot) add(e *rdb.Entry) error {

@@ -194,6 +194,9 @@ func (t *target) adapt(c dbCommand) []string {
 	if t.isStandby {
 		args = delayExpiry(args)
 	}
+	if !t.info.isRedoubt() {
+		args = withoutCondition(args)
+	}
 	if t.info.valkeyVersion() >= 9 && c.name() == "RESTORE" {
 		args = slices.Clone(args)
 		args[3] = string(rdb.ForValkey([]byte(args[3])))
@@ -264,6 +267,8 @@ func describeRefusal(args []string, why error) error {
 	case name == "HSETEX", name == "HPEXPIREAT", name == "HPERSIST",
 		name == "RESTORE" && strings.Contains(why.Error(), "version"):
 		hint = ". Fields of hashes that expire need Redis 8.0, Valkey 9.0 or redoubt"
+	case isUnknown(why) && (strings.HasPrefix(name, "FT.") || strings.HasPrefix(name, "JSON.")):
+		hint = ". JSON and search need Redis 8, Redis Stack or redoubt"
 	}
 	return fmt.Errorf("the target refuses %.100q: %w%s", args[:min(len(args), 2)], why, hint)
 }

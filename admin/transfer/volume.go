@@ -320,7 +320,7 @@ type rival struct {
 
 // summary describes the data of an RDB file.
 type summary struct {
-	digest uint64 // of the libraries, and of the keys that have not expired
+	digest uint64 // of the libraries, the indexes, and the keys that have not expired
 	keys   int    // with those that have expired
 }
 
@@ -491,9 +491,9 @@ func (p *process) summaryOf(file io.ReadCloser, nowMs int64) (s summary, err err
 	defer file.Close()
 	err = p.eachEntry(file, false, func(f *rdb.File, e *rdb.Entry) error {
 		switch {
-		case e == nil && f.ModuleData != nil:
-			return fmt.Errorf("it has %s", describeModuleData(f.ModuleData))
-		case e == nil, e.Script != nil:
+		case e == nil:
+			return s.addIndexes(f.ModuleData)
+		case e.Script != nil:
 		case e.ExpireAt != 0 && e.ExpireAt < nowMs:
 			s.keys++
 		case unknownModule(e) != "":
@@ -511,6 +511,23 @@ func (p *process) summaryOf(file io.ReadCloser, nowMs int64) (s summary, err err
 		return p.step(func() string { return fmt.Sprintf("comparing %d keys", s.keys) })
 	})
 	return s, err
+}
+
+// addIndexes takes only names. An RDB file of an old version has defaults that the command in an AOF lacks.
+func (s *summary) addIndexes(all []rdb.ModuleData) error {
+	definitions, lacking := definitionsIn(all)
+	if lacking != nil {
+		return errors.New(describeLacking(lacking))
+	}
+	for _, d := range definitions {
+		for _, alias := range d.Aliases {
+			s.digest += hashOf(indexShare(d.Name), []byte("alias"), []byte(alias))
+		}
+		for _, f := range d.Fields {
+			s.digest += hashOf(indexShare(d.Name), []byte(f.Name))
+		}
+	}
+	return nil
 }
 
 // roughContentOf leaves out what may differ between an AOF and the RDB file of the same moment. Redis 6 may log

@@ -44,7 +44,7 @@ const envFromPassword = config.EnvPrefix + "FROM_PASSWORD"
 
 type importCommand struct {
 	File        string  `arg:"" optional:""`
-	SkipModules bool    `help:"Ignore keys, commands and other data of Redis modules, such as search indexes. Otherwise the import stops at the first one."`
+	SkipModules bool    `help:"Leave out keys, commands and indexes of Redis modules that redoubt lacks. Otherwise the import stops at the first one."`
 	Backup      string  `group:"From a backup" placeholder:"PLACE" help:"A backup, as for redoubt restore --from."`
 	Until       *string `placeholder:"TIME|INDEX" help:"The moment of the backup, as for redoubt restore."`
 	s3Flags

@@ -42,9 +42,9 @@ func (d Dialect) magic() string {
 // NewFileWriter returns a Writer for a whole file. The writer passes the file to send in pieces.
 // After an error it does not call send again.
 //
-// The caller writes Info fields first, then libraries, then the databases, and at the end calls
-// End. A database consists of keys: each is a call of Key, followed by the calls for the value as
-// in a payload.
+// The caller writes Info fields first, then libraries and indexes, then the databases, and at the end
+// calls End. A database consists of keys: each is a call of Key, followed by the calls for the value
+// as in a payload.
 func NewFileWriter(d Dialect, send func(piece []byte) error) *Writer {
 	w := &Writer{b: make([]byte, 0, pieceBytes), file: &output{send: send}, dialect: d, dropsActive: true}
 	w.append([]byte(d.magic()))

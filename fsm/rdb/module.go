@@ -16,31 +16,48 @@ const (
 	partText     = 5
 )
 
+// IndexesType is the name of the data in which Redis stores the definitions of search indexes.
+const IndexesType = "ft_index0"
+
 // ModuleData describes data that a module has stored outside of keys, such as the definitions of search indexes.
 type ModuleData struct {
 	Type string // the name that the module gives to such data
 	// FirstText is the beginning of the first string in the data. For search indexes it is the name of one.
 	FirstText string
+	// Payload has the data in the format of DUMP, if Type is IndexesType.
+	Payload []byte
 }
 
-// moduleData skips such data. Modules that nobody uses store only numbers there, such as "0 indexes". Whatever a
+// moduleData reads such data. Modules that nobody uses store only numbers there, such as "0 indexes". Whatever a
 // user creates has a name. So data without a string do not count.
 func (r *reader) moduleData() (data ModuleData, hasData bool) {
-	const maxNameBytes = 100
-	data.Type = moduleName(r.number())
+	id := r.number()
+	data.Type = moduleName(id)
 	r.skipShape("nn") // operation code, and when the module reads the data
+	if data.Type == IndexesType {
+		data.Payload = r.modulePayload(id)
+		r = &reader{b: data.Payload[1:]}
+		r.number() // the id
+	}
+	data.FirstText, hasData = r.firstText()
+	return data, hasData
+}
+
+// firstText skips all parts, and returns the beginning of the first string.
+func (r *reader) firstText() (first string, hasText bool) {
+	const maxNameBytes = 100
 	for r.canContinue() {
 		switch part := r.number(); {
 		case part == partEnd:
-			return data, hasData
-		case part == partText && !hasData:
+			return first, hasText
+		case part == partText && !hasText:
 			text := bytes.TrimSuffix(r.text(), []byte{0})
-			data.FirstText, hasData = string(text[:min(len(text), maxNameBytes)]), true
+			first, hasText = string(text[:min(len(text), maxNameBytes)]), true
 		default:
 			r.skipPart(part)
 		}
 	}
-	return data, false
+	return "", false
 }
 
 func (r *reader) skipModule() {

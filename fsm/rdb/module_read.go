@@ -112,24 +112,29 @@ func (r *ModuleReader) Rest(visit func(b []byte)) {
 
 // ModulePayload returns the value of a module in the format of DUMP. The limits of its file apply to the whole payload.
 func (v *Value) ModulePayload() ([]byte, error) {
+	payload := v.in.modulePayload(v.in.number())
+	return payload, v.end()
+}
+
+// modulePayload reads the parts after an id.
+func (r *reader) modulePayload(id uint64) []byte {
 	var w Writer
-	in := v.in
 	w.form(formModule)
-	w.number(in.number())
-	for part := uint64(partText); part != partEnd && in.mayHold(uint64(w.Len())); {
-		part = in.number()
+	w.number(id)
+	for part := uint64(partText); part != partEnd && r.mayHold(uint64(w.Len())); {
+		part = r.number()
 		w.number(part)
 		switch part {
 		case partEnd:
 		case partSigned, partUnsigned:
-			w.number(in.number())
+			w.number(r.number())
 		case partDouble:
-			w.append(in.take(8))
+			w.append(r.take(8))
 		case partText:
-			w.Text(in.text())
+			w.Text(r.text())
 		default:
-			in.fail("a module's value has a part of type %d", part)
+			r.fail("a module's value has a part of type %d", part)
 		}
 	}
-	return w.Payload(), v.end()
+	return w.Payload()
 }

@@ -40,6 +40,17 @@ func (w *Writer) Module(name string, version, maxBytes int, write func(*ModuleWr
 	w.number(partEnd)
 }
 
+// Indexes writes the definitions of search indexes into a file, before its databases.
+func (w *Writer) Indexes(version int, write func(*ModuleWriter)) {
+	const beforeKeys = 1
+	w.byte(opModule)
+	w.number(moduleID(IndexesType, version))
+	parts := &ModuleWriter{out: w}
+	parts.Unsigned(beforeKeys)
+	write(parts)
+	w.number(partEnd)
+}
+
 // Unsigned writes an integer. For a signed one, pass its two's complement.
 func (w *ModuleWriter) Unsigned(n uint64) {
 	if w.begin(partUnsigned, 0) {

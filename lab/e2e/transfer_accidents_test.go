@@ -73,7 +73,7 @@ func TestIgnoredDifferencesAreNamed(t *testing.T) {
 	p := newTwoServers(t)
 	follow := []string{"follow", "--to", "redis://" + p.redisAddr, "--ignore-differences"}
 	must(t, p.node, "HSETEX", "in the copy", "EX", "1000", "FIELDS", "1", "f", "v")
-	p.begin(append(follow, "--until-caught-up")...).ends(exitOK, `"in the copy"`, "1 keys or libraries differ")
+	p.begin(append(follow, "--until-caught-up")...).ends(exitOK, `"in the copy"`, "1 keys, libraries or indexes differ")
 	must(t, p.redis, "SET", "later", "x")
 	r := p.begin(follow...).says("in step")
 	must(t, p.node, "RPUSH", "later", "a")

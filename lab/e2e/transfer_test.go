@@ -285,7 +285,7 @@ func TestComparisonFindsEveryDifference(t *testing.T) {
 	must(t, p.node, "FUNCTION", "LOAD", "REPLACE", "#!lua name=l\nredis.register_function('f', function() return 2 end)")
 	p.migrate("--cut-over").ends(exitError, `the library "l"`)
 	must(t, p.redis, "SET", "the pause has ended", "1")
-	p.migrate("--cut-over", "--ignore-differences").ends(exitOK, `1 keys or libraries differ from the source: the library "l"`)
+	p.migrate("--cut-over", "--ignore-differences").ends(exitOK, `1 keys, libraries or indexes differ from the source: the library "l"`)
 }
 
 // TestLongTransactionsPass sends one script through a migration, the feed and follow. No target
@@ -440,7 +440,7 @@ func TestImportNamesWhatIsRefused(t *testing.T) {
 	if err := os.WriteFile(file, []byte("REDIS0009\x02\x03bad\x02\x01m\x01m\x00\x04good\x01v\xff\x00\x00\x00\x00\x00\x00\x00\x00"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p.begin("import", file).ends(exitError, `1 keys or libraries differ from the source: "bad" of database 0`)
+	p.begin("import", file).ends(exitError, `1 keys, libraries or indexes differ from the source: "bad" of database 0`)
 	wantReply(t, p.node, "GET good", `"v"`)
 }
 

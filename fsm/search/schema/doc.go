@@ -6,5 +6,6 @@
 //	definition.go  the types, and the arguments of a definition
 //	parse.go       FT.CREATE and FT.ALTER
 //	args.go        reads the arguments of any FT command
-//	rdb.go         the form that Redis has in RDB files
+//	rdb.go         reads the form that Redis has in RDB files
+//	rdb_write.go   writes it
 package schema

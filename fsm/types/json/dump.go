@@ -1,9 +1,7 @@
 package json
 
 import (
-	"bytes"
 	"math"
-	"slices"
 	"strconv"
 	"unicode/utf8"
 
@@ -20,7 +18,8 @@ const (
 	versionCBOR      = 4
 )
 
-// uncounted is the Counter for save, whose reads the engine counts, and for content, which runs outside of a node.
+// uncounted is the Counter for content, which no node runs, and for save. That only reads pieces, which the engine
+// counts.
 type uncounted struct{}
 
 func (uncounted) Count(int)    {}
@@ -35,38 +34,10 @@ func save(v datatype.Value, w *rdb.ModuleWriter) {
 	w.Chunks(root.Size(), root.Chunks())
 }
 
-func load(r *rdb.ModuleReader, e datatype.Edit) { e.Set(readDocument(e, r).JSON()) }
+func load(r *rdb.ModuleReader, e datatype.Edit) { e.Set(read(r, e).JSON()) }
 
-// content is the same for each version of the form. It ignores the order of members, because a deletion changes that
-// in RedisJSON.
-func content(r *rdb.ModuleReader, data func([]byte)) (header []byte) {
-	data(appendSorted(nil, readDocument(uncounted{}, r)))
-	return nil
-}
-
-// appendSorted appends a text that is equal for equal values. It is no JSON.
-func appendSorted(dst []byte, n document.Node) []byte {
-	if !n.IsContainer() {
-		return append(n.AppendJSON(dst), ',')
-	}
-	if n.Type() == document.Array {
-		dst = append(dst, '[')
-		for element := range n.Children() {
-			dst = appendSorted(dst, element)
-		}
-		return append(dst, ']')
-	}
-	dst = append(dst, '{')
-	byName := func(a, b document.Node) int { return bytes.Compare(a.Name(), b.Name()) }
-	for _, member := range slices.SortedFunc(n.Children(), byName) {
-		dst = document.AppendString(uncounted{}, dst, member.Name())
-		dst = appendSorted(dst, member)
-	}
-	return append(dst, '}')
-}
-
-// readDocument turns each form into JSON text, and lets Parse check that.
-func readDocument(c datatype.Counter, r *rdb.ModuleReader) document.Node {
+// read turns each form into JSON text, and lets Parse check that.
+func read(r *rdb.ModuleReader, c datatype.Counter) document.Node {
 	t := translator{counter: c, require: r.Require}
 	switch r.Version {
 	case versionTree:

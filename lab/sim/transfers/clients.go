@@ -23,7 +23,11 @@ func (w *world) startClients() {
 		DurationMs: duration,
 		MomentMs:   func() int64 { return w.now.UnixMilli() + 1000 + duration() },
 	})
+	documentShare := pick(w.rng, 0, 0.1, 0.3)
 	next := func() fsm.Command {
+		if w.oldRedis == "" && w.chance(documentShare) {
+			return parse(0, w.documentCommand(keys))
+		}
 		args := g.Command()
 		if w.chance(0.3) { // the effect of this command shows how often it was executed
 			args = words("RPUSH", pick(w.rng, "list", "queue"), fmt.Sprint(w.rng.IntN(1000)))
@@ -56,6 +60,20 @@ func (w *world) startClients() {
 		}
 		w.writeAsClient(queue)
 	}
+}
+
+// documentCommand returns a change of an index or a document. Few of the commands of the generator find their index.
+func (w *world) documentCommand(keys []string) string {
+	index, alias, key := pick(w.rng, "i1", "i2", "i3"), pick(w.rng, "x", "y"), pick(w.rng, keys...)
+	field := fmt.Sprint("$.n AS f", w.rng.IntN(100), " ", pick(w.rng,
+		"NUMERIC SORTABLE", "TAG CASESENSITIVE", "TEXT WEIGHT 2 INDEXMISSING", "GEO",
+		"VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2", "VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC IP"))
+	create := " " + index + " ON " + pick(w.rng, "JSON", "HASH", "JSON PREFIX 2 a b LANGUAGE german") + " SCHEMA " + field
+	return pick(w.rng,
+		"FT.CREATE"+create, "FT._CREATEIFNX"+create, "FT.ALTER "+index+" SCHEMA ADD "+field,
+		"FT.DROPINDEX "+index+pick(w.rng, "", " DD"),
+		"FT.ALIASADD "+alias+" "+index, "FT.ALIASUPDATE "+alias+" "+index, "FT.ALIASDEL "+alias,
+		"JSON.SET "+key+` $ {"n":1,"a":[0.5]}`, "JSON.NUMINCRBY "+key+" $.n 1", "JSON.ARRAPPEND "+key+" $.a 2")
 }
 
 // isLeftOut reports whether the clients do not use a command.

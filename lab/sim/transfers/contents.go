@@ -13,11 +13,14 @@ import (
 	"redoubt/resp"
 )
 
-// key is a key in a database. Libraries of functions have the database -1.
+// key is a key in a database.
 type key struct {
 	db   int
 	name string
 }
+
+// Libraries of functions and indexes count as keys of these databases.
+const librariesDB, indexesDB = -1, -2
 
 // isOwn reports whether a transfer has made the key for itself.
 func (k key) isOwn() bool { return strings.HasPrefix(k.name, "redoubt:") }
@@ -43,8 +46,11 @@ func (s *server) contents() contents {
 	if s.data == nil {
 		s.data, s.stale = contents{}, s.keys()
 		for _, library := range s.do(0, "FUNCTION", "LIST", "WITHCODE").Array {
-			k := key{-1, library.Array[1].Str}
+			k := key{librariesDB, library.Array[1].Str}
 			s.data[k] = newValue(k, library.Array[len(library.Array)-1].Str, 0)
+		}
+		for _, name := range texts(s.do(0, "FT._LIST")) {
+			s.readIndex(key{indexesDB, name})
 		}
 	}
 	for _, k := range s.stale {
@@ -55,6 +61,17 @@ func (s *server) contents() contents {
 	}
 	s.stale = nil
 	return s.data
+}
+
+// readIndex adds a definition with its aliases to s.data.
+func (s *server) readIndex(k key) {
+	var parts []string
+	for pair := range slices.Chunk(s.do(0, "FT.INFO", k.name).Array, 2) {
+		if slices.Contains([]string{"aliases", "attributes", "index_definition", "stopwords_list"}, pair[0].Str) {
+			parts = append(parts, pair[1].String())
+		}
+	}
+	s.data[k] = newValue(k, "index "+strings.Join(parts, "|"), 0)
 }
 
 func (s *server) keys() (all []key) {
@@ -83,6 +100,8 @@ func (s *server) read(k key) {
 			text = text[:8] + text[16:]
 		}
 		parts = []string{`"` + text}
+	case "ReJSON-RL":
+		parts = []string{ask("JSON.GET").Str}
 	case "list":
 		parts = texts(ask("LRANGE", "0", "-1"))
 	case "set":

@@ -7,6 +7,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
+	"redoubt/fsm/search"
 )
 
 // faults has the faults that are still to come.
@@ -201,11 +202,17 @@ func (w *world) failCommand(queue []fsm.Command) {
 		return
 	}
 	c := &queue[w.rng.IntN(len(queue))]
-	if c.Spec == nil || c.Spec.FirstKey != 1 || c.Spec.Class != command.Write || (key{name: string(c.Args[1])}).isOwn() {
+	if c.Spec == nil || c.Spec.Class != command.Write || c.Spec.FirstKey != 1 && c.Spec.Group != search.Group {
+		return
+	}
+	k := key{c.DB, string(c.Args[1])}
+	if c.Spec.Group == search.Group {
+		k.db = indexesDB
+	}
+	if k.isOwn() {
 		return
 	}
 	w.tracef("this command fails: %v", transaction{*c})
-	k := key{c.DB, string(c.Args[1])}
 	w.failed[k] = w.source.contents()[k]
 	*c = fsm.Command{Literal: errorReply("ERR the simulator refuses this")}
 	w.isFailing = false

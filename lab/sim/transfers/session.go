@@ -43,6 +43,9 @@ func errorReply(text string) []byte { return resp.AppendError(nil, text) }
 
 func (c *session) execute(args [][]byte) (reply []byte, isAnswered bool) {
 	s, w := c.s, c.s.w
+	if s.isRedis && string(args[0]) == "FT.ALIASLIST" { // redoubt does not have it
+		return resp.AppendCommand(nil, s.aliases(string(args[1]))...), true
+	}
 	cmd := commandIn(c.db, args)
 	name := cmd.Spec.Name
 	switch {
@@ -76,6 +79,14 @@ func (c *session) execute(args [][]byte) (reply []byte, isAnswered bool) {
 		return c.answer(name, args), true
 	}
 	return c.submit(cmd), true
+}
+
+func (s *server) aliases(index string) []string {
+	info := s.do(0, "FT.INFO", index)
+	if i := slices.Index(texts(info), "aliases"); i >= 0 {
+		return texts(info.Array[i+1])
+	}
+	return nil
 }
 
 // seemsLong is true for some values, so that they are read in parts.
