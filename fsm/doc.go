@@ -53,6 +53,7 @@
 //	expire.go      expiry
 //	evict.go       eviction, and the accesses that LRU and LFU need
 //	evict_saved.go the accesses across a restart or an import
+//	index.go       keeps the indexes of package search up to date; index_report.go has their numbers
 //	blocking.go    clients that wait; blocking_snapshot.go has their format
 //	acl.go         the check of rights, and the commands on users
 //	events.go      what this node learns about changes, and keyspace notifications
@@ -146,7 +147,7 @@
 //	           total, time of its newest piece, CRC-32 and length of its bytes, 8 each; its bytes
 //	code       scripts and functions (cmd_script.go), see keyspace.Image
 //	requests   those executed by REDOUBT ONCE, see keyspace.Image
-//	keyspace   see keyspace.Image
+//	keyspace   see keyspace.Image; a further database has the indexes, and is empty below level 5
 //
 // The file that contains the snapshot has checksums (package wal). The digest at the end of the
 // keyspace detects an error in the creation of the snapshot.

@@ -26,6 +26,7 @@ var groupsOfTypes = []group{
 }
 
 var otherGroups = []group{
+	{"search", "Search"},
 	{"generic", "Keys"},
 	{"transactions", "Transactions"},
 	{"scripting", "Scripts and functions"},
@@ -61,7 +62,7 @@ redoubt answers %d commands, byte for byte as Redis 7.2 does unless a difference
 that it [does not have](#what-redoubt-does-not-have) gets Redis's error for an unknown command. The same facts are served by COMMAND,
 COMMAND DOCS and HELP.
 
-**There are no commands for JSON, search, vectors or time series.**
+[SEARCH.md](SEARCH.md) explains JSON and search. **There are no commands for time series or vector sets.**
 
 The class says who executes a command:
 

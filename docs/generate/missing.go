@@ -11,7 +11,7 @@ import (
 var missing = []struct{ commands, why string }{
 	{"debug", "Is for tests of Redis itself, which refuses it by default, too."},
 	{"pfdebug pfselftest", "Are for tests of Redis's own HyperLogLogs."},
-	{"module|load module|loadex module|unload", "A node loads no code. The commands of RedisBloom are built in."},
+	{"module|load module|loadex module|unload", "A node loads no code. JSON, search and the filters are built in."},
 	{"restore-asking", "Moves slots between nodes of a Redis Cluster. Here each node has all slots."},
 
 	// What is being built.
@@ -20,7 +20,7 @@ var missing = []struct{ commands, why string }{
 const newerMissing = `
 Of later releases, redoubt has only the commands and options that are listed above. It does not have:
 
-- JSON, search, vectors and time series.
+- Time series, vector sets, and [some parts of search](SEARCH.md#what-is-left-out).
 - What Redis 8.6 and later have added, such as HOTKEYS, XCFGSET and XADD with IDMP.
 - The statistics and the migration of slots: CLUSTER SLOT-STATS and CLUSTER MIGRATION.
 `

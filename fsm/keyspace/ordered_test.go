@@ -88,7 +88,7 @@ func TestOrder(t *testing.T) {
 	t.Log("seed", seed)
 	rng, key := rand.New(rand.NewPCG(seed, 0)), []byte("k")
 	for round := range 18 {
-		f := []form{{Hash, EncodingListed}, {Set, EncodingListed}, {Set, EncodingNumeric}}[round%3]
+		f := []form{formOf(Hash, EncodingListed), formOf(Set, EncodingListed), formOf(Set, EncodingNumeric)}[round%3]
 		s, want, names := New(1, Secret{1, 2}), naiveOrder{encoding: f.ordering}, []int{4, 30, 500}[round/3%3]
 		for range 30 {
 			before, clone := naiveOrder{want.encoding, slices.Clone(want.items)}, s.Clone()

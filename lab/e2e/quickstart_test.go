@@ -27,6 +27,12 @@ func TestHTTPPage(t *testing.T) {
 	runPage(t, "../../docs/HTTP.md")
 }
 
+// TestSearchPage does the same with docs/SEARCH.md.
+func TestSearchPage(t *testing.T) {
+	t.Parallel()
+	runPage(t, "../../docs/SEARCH.md")
+}
+
 // TestRecoveryDrill loses a cluster and restores it with the steps in docs/operations/BACKUP.md.
 func TestRecoveryDrill(t *testing.T) {
 	t.Parallel()
