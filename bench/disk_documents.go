@@ -171,7 +171,8 @@ func (t *trial) coldDocuments() {
 	t.call(s, createIndex(sixFields)...)
 	t.send(s, count, func(i int) []string { return setDocument(i, extraBytes) })
 	allBytes := float64(count * len(setDocument(0, extraBytes)[3]))
-	t.note("bytes written to value files ÷ bytes of the documents", t.info(s, "value_written_bytes")/allBytes, atMost(3))
+	writtenBytes := t.info(s, "value_written_bytes")
+	t.note("bytes written to value files ÷ bytes of the documents", writtenBytes/allBytes, atMost(3))
 	t.note("CPU to find the newest of 20 documents by two tags, µs", t.findNewest(s, count), atMost(200))
 	t.note("peak of resident memory, MB", s.peakBytes()/(1<<20), nil)
 	t.terminate(s)
@@ -265,6 +266,7 @@ func (t *trial) besideVectorSets(insertUs, usPerVector float64) {
 		return cpuUs
 	}
 	t.note("CPU of an insert ÷ that of Redis's VADD", insertUs/addUs, atMost(0.1))
-	t.note("CPU of a search for each vector ÷ that of VSIM TRUTH", usPerVector*float64(count)/search("TRUTH"), atMost(1))
+	exactUs := search("TRUTH") / float64(count)
+	t.note("CPU of a search for each vector ÷ that of VSIM TRUTH", usPerVector/exactUs, atMost(1))
 	t.note("vectors from which the approximate VSIM needs less CPU", search()/usPerVector, nil)
 }

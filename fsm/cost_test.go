@@ -18,6 +18,7 @@ import (
 
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
+	"redoubt/fsm/search"
 	"redoubt/fsm/syntax"
 	"redoubt/resp"
 )
@@ -139,6 +140,7 @@ type cost struct {
 	allocated      int64 // bytes
 	inLargeObjects int64 // the part of allocated that is in long slices
 	moved          int64 // the bytes of arguments and replies, of served clients, and by which the data changed
+	held           int64 // the memory that a search has asked for; its reply may be much shorter than its work
 	isError        bool
 }
 
@@ -160,6 +162,9 @@ func measure(s *Store, c Command) (k cost) {
 	runtime.ReadMemStats(&after)
 	k.isError = bytes.HasPrefix(reply, []byte("-")) && string(reply) != "-"+resp.ErrNotBusy+"\r\n"
 	k.allocated = int64(after.TotalAlloc - before.TotalAlloc)
+	if c.Spec != nil && c.Spec.Group == search.Group {
+		k.held = s.meters.writes.heldBytes
+	}
 	k.inLargeObjects = k.allocated
 	for i, class := range after.BySize {
 		k.inLargeObjects -= int64(class.Size) * int64(class.Mallocs-before.BySize[i].Mallocs)
@@ -188,7 +193,7 @@ func fork(s *Store) *Store {
 func (tr trial) checkMemory(t *testing.T, where string, k cost) {
 	const bytesPerStep = 2 << 10
 	const appendFactor = 6 // append allocates five times the final length of a slice
-	limited := firstBytes/2 + appendFactor*(k.bytes+k.moved) + 2*int64(tr.large.state.waiters.bytes)
+	limited := firstBytes/2 + appendFactor*(k.bytes+k.held+k.moved) + 2*int64(tr.large.state.waiters.bytes)
 	isUnlimited := k.inLargeObjects > limited && !tr.large.command.RunsScripts() && tr.shape.grows != itemLength
 	if isUnlimited || k.allocated > firstBytes+k.steps*bytesPerStep {
 		t.Errorf("%s%s: the counts do not cover the memory: %+v", tr, where, k)
@@ -578,6 +583,9 @@ func (sh *shape) store(level uint64, n int) *Store {
 			c.Waiting = &Waiting{}
 		}
 		apply(c)
+	}
+	for sh.name != "a backfill" && s.canBackfill() {
+		s.Apply(s.Index()+1, entryOf(1000, 1), nil)
 	}
 	s.now += result[1].(int64)
 	return s

@@ -195,7 +195,7 @@ func firstDifference(a, b []string) string {
 // contentOf lists the content of a store, without expired keys and without the times of
 // consumers.
 func contentOf(s *Store) (all []string) {
-	for db := range s.space.Databases() {
+	for db := range s.databases() {
 		c := call{store: &s.executor, db: db, now: s.now}
 		s.space.Walk(db, 0, func(_ keyspace.Place, r *keyspace.Record) bool {
 			if r.ExpireAt != 0 && r.ExpireAt <= s.now+1_000_000 {

@@ -54,13 +54,13 @@ func (e *indexEngine) Temporarily(work func()) {
 	m.commandBytes, m.freeBytes, m.heldBytes = commandBytes, freeBytes, heldBytes+e.keptBytes
 }
 
-func (e *indexEngine) Attempt(work func()) (ok bool) {
-	const maxSteps = 4 * quotaSteps
+func (e *indexEngine) Attempt(leftSteps *int64, work func()) (ok bool) {
 	s := e.call.store
 	m := s.newMeter()
-	m.steps = maxSteps
+	m.steps = *leftSteps
 	ok = s.metered(&m, work) == ""
-	steps := min(maxSteps-m.steps, maxSteps)
+	steps := *leftSteps - max(m.steps, 0)
+	*leftSteps -= steps
 	s.removed.indexSteps += steps
 	e.count(int(steps))
 	return ok
@@ -112,30 +112,45 @@ func (s *executor) unindexRemoved() {
 	}
 }
 
-// followChanges returns about the steps that it has taken, also if no meter counts them. With isForced, no limit refuses
-// the update for one key. The limit of steps still ends a command between two keys.
+// followChanges returns about the steps that it has taken, also if no meter counts them. With isForced, no limit
+// refuses the update for one key. The limit of steps still ends a command between two keys.
 func (s *executor) followChanges(isForced bool) (steps int64) {
 	const documentSteps, termSteps = 150, 25
 	keys := s.changedKeys
 	s.changedKeys = nil
 	for i := 0; i < len(keys) && s.indexes != nil; i++ {
 		s.meter.Count(0, 0)
+		var allowance *index.Allowance
+		if isForced {
+			allowance = s.allowanceOfKey()
+		}
 		for d := range s.indexes.Covering(keys[i]) {
-			steps += documentSteps + termSteps*int64(s.updateIndex(d, keys[i], isForced))
+			steps += documentSteps + termSteps*int64(s.updateIndex(d, keys[i], allowance))
 		}
 	}
 	return steps
 }
 
-// updateIndex returns the result of index.Store.Update.
-func (s *executor) updateIndex(d *schema.Definition, key []byte, isForced bool) (terms int) {
-	store, m, dataBytes := s.openIndexes(), s.meter, s.space.Bytes()
-	update := store.Update
-	if isForced {
-		defer func(before bool) { m.onlyCounts = before }(m.onlyCounts)
-		update, m.onlyCounts = store.UpdateForced, true
+// allowanceOfKey lets no removal make the indexes of a full node larger.
+func (s *executor) allowanceOfKey() *index.Allowance {
+	const maxSteps, maxBytes = 4 * quotaSteps, 64 << 10
+	if !s.hasRoomForIndexes() {
+		return &index.Allowance{Steps: maxSteps}
 	}
-	store.Temporarily(func() { terms = update(d, key) })
+	return &index.Allowance{Steps: maxSteps, Bytes: maxBytes}
+}
+
+// updateIndex returns the result of index.Store.Update. With an allowance, the update is forced.
+func (s *executor) updateIndex(d *schema.Definition, key []byte, allowance *index.Allowance) (terms int) {
+	store, m, dataBytes := s.openIndexes(), s.meter, s.space.Bytes()
+	if allowance == nil {
+		store.Temporarily(func() { terms = store.Update(d, key) })
+	} else {
+		defer func(before bool) { m.onlyCounts = before }(m.onlyCounts)
+		m.onlyCounts = true
+		store.Temporarily(func() { terms = store.UpdateForced(d, key, allowance) })
+		s.indexes = store.Catalog
+	}
 	m.freeBytes -= max(0, s.space.Bytes()-dataBytes)
 	return terms
 }
@@ -157,10 +172,9 @@ func (s *executor) rebuildIndexes() {
 // between. The entry that begins a backfill also advances it, and that is enough for a small database.
 
 // canBackfill is false while the memory or the disks are full. Searches are complete meanwhile, but slower.
-func (s *executor) canBackfill() bool {
-	if len(s.indexes.Backfills()) == 0 {
-		return false
-	}
+func (s *executor) canBackfill() bool { return len(s.indexes.Backfills()) > 0 && s.hasRoomForIndexes() }
+
+func (s *executor) hasRoomForIndexes() bool {
 	hasDiskRoom := s.MaxOnDiskBytes() == 0 || s.space.Bytes() < s.MaxOnDiskBytes()
 	return hasDiskRoom && !s.IsFieldExpiryPaused() && !s.MemoryIsFull()
 }
@@ -209,7 +223,7 @@ func (s *executor) backfillKey(d *schema.Definition, key []byte) (steps int64) {
 	m := s.newMeter()
 	m.steps = min(m.steps, maxUntriedSteps)
 	_, errText := s.retryForRoom(&m, &Command{}, &seeds{}, func(bool) []byte {
-		s.updateIndex(d, key, false)
+		s.updateIndex(d, key, nil)
 		return nil
 	})
 	if errText != "" {

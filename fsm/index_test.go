@@ -393,6 +393,38 @@ func TestADocumentBeyondTheLimitsIsFoundWithoutTheIndex(t *testing.T) {
 	}
 }
 
+// Each index alone would take little of it.
+func TestARemovalAddsLittleToAllIndexesTogether(t *testing.T) {
+	const indexes = 100
+	var text strings.Builder
+	for i := range 500 {
+		fmt.Fprint(&text, "w", i, " ")
+	}
+	for _, removal := range []string{"HDEL h n", "HPEXPIREAT h 1500 FIELDS 1 n"} {
+		for maxmemory, maxGrowthBytes := range map[string]int64{"0": 200_000, "1": 2000} {
+			s := newest(Config{})
+			applyAlone(s, commandIn(0, "HSET", "h", "t", text.String(), "n", "wrong"), createIndex("i", "hashes"))
+			for i := range indexes - 1 {
+				applyAlone(s, createIndex(fmt.Sprint("a", i), "hashes"))
+			}
+			applyAlone(s, commandIn(0, "REDOUBT", "SET", "maxmemory", maxmemory))
+			before := s.MemoryBytes()
+			applyAlone(s, commandIn(0, strings.Fields(removal)...))
+			s.Apply(s.Index()+1, entryOf(2000, 1, commandIn(0, "DEL", "other")), nil)
+			if grown := s.MemoryBytes() - before; grown > maxGrowthBytes || countOf(t, s, "w499") != 1 {
+				t.Errorf("%s with maxmemory %s adds %d bytes, or the document is not found", removal, maxmemory, grown)
+			}
+			applyAlone(s, commandIn(0, "REDOUBT", "SET", "maxmemory", "0"))
+			for s.canBackfill() {
+				tick(s, 2000)
+			}
+			if documentsOf(s) != 1 {
+				t.Errorf("%s: no backfill has indexed the document", removal)
+			}
+		}
+	}
+}
+
 func TestPostingsStayInMemoryAndRowsDoNot(t *testing.T) {
 	s := newest(withColdValues(Config{}))
 	applyAlone(s, createIndex("i", "hashes"))

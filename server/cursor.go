@@ -111,7 +111,8 @@ type cursors struct {
 // keepCursor gives a cursor its ID, and counts its memory. It returns false if maxmemory-clients has no room for that.
 func (s *Server) keepCursor(cu *cursor, client string, replyBytes int) (isKept bool) {
 	cu.buffers = s.Buffers("a cursor of "+client, func() { s.cursors.drop(cu) })
-	cu.buffers.Hold(smallClientBytes + replyBytes + len(cu.index)) // a small one counts too: maxclients does not limit it
+	// A small cursor counts too, because maxclients does not limit their number.
+	cu.buffers.Hold(smallClientBytes + replyBytes + len(cu.index))
 	return s.cursors.add(cu, s.node.Recent().ID)
 }
 

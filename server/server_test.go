@@ -119,7 +119,7 @@ func TestInfo(t *testing.T) {
 		t.Errorf("sections %v", titles)
 	}
 	_, titles = infoFields(t, c, "everything")
-	if len(titles) != 14 {
+	if len(titles) != 15 {
 		t.Errorf("sections %v", titles)
 	}
 	fields, _ = infoFields(t, c, "stats")

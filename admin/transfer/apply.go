@@ -188,7 +188,8 @@ func (r *live) execute(commands []dbCommand, next mark) error {
 		}
 		if name := c.name(); name == "FLUSHALL" || name == "FLUSHDB" {
 			r.say("a client of the source has sent %s, so the target has deleted these keys too", name)
-			r.doubtsIndexes = r.doubtsIndexes || c.db != 0 // Redis drops them with any database, and redoubt only with 0
+			// Redis drops the indexes with any database, and redoubt only with 0.
+			r.doubtsIndexes = r.doubtsIndexes || c.db != 0
 		}
 	}
 	return nil

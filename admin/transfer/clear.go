@@ -147,8 +147,8 @@ func (t *target) clearing(why string, isOurs bool) ([]dbCommand, error) {
 }
 
 func (t *target) refuseToDelete(why string, h holdings) error {
-	return refuse("%s: %s. Nothing was deleted. The target has %s: --replace=%s deletes exactly these and copies the source",
-		t.addr, why, h, t.nameOf(h))
+	return refuse("%s: %s. Nothing was deleted. The target has %s: "+
+		"--replace=%s deletes exactly these and copies the source", t.addr, why, h, t.nameOf(h))
 }
 
 // isNamed reports whether the user has named the data of the target, to get a new copy.

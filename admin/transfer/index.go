@@ -19,13 +19,14 @@ import (
 func definitionsIn(all []rdb.ModuleData) (definitions []*schema.Definition, lacking []string) {
 	for _, data := range all {
 		if data.Type != rdb.IndexesType {
-			lacking = append(lacking,
-				fmt.Sprintf("data of the module type %s (such as %q), which redoubt does not have", data.Type, data.FirstText))
+			const format = "data of the module type %s (such as %q), which redoubt does not have"
+			lacking = append(lacking, fmt.Sprintf(format, data.Type, data.FirstText))
 			continue
 		}
 		indexes, err := schema.ReadRDB(data.Payload)
 		if err != nil {
-			lacking = append(lacking, fmt.Sprintf("search indexes (such as %q) that cannot be read: %v", data.FirstText, err))
+			const format = "search indexes (such as %q) that cannot be read: %v"
+			lacking = append(lacking, fmt.Sprintf(format, data.FirstText, err))
 		}
 		for _, index := range indexes {
 			if index.Err != nil {
@@ -73,8 +74,8 @@ func withPublicName(args []string) []string {
 	return args
 }
 
-// withoutCondition turns a command such as FT._CREATEIFNX into FT.CREATE, because Redis 8 accepts the first only from its
-// master. A cluster has it in its feed only if the condition was met.
+// withoutCondition turns a command such as FT._CREATEIFNX into FT.CREATE, because Redis 8 accepts the first only from
+// its master. A cluster has it in its feed only if the condition was met.
 func withoutCondition(args []string) []string {
 	name, isConditional := strings.CutPrefix(strings.ToUpper(args[0]), "FT._")
 	if !isConditional {

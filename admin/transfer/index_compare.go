@@ -15,7 +15,7 @@ import (
 type outline struct {
 	name    string
 	aliases []string // only redoubt shows them
-	// parts has texts by their titles. Old versions of Redis show fewer parts, so only those of both sides are compared.
+	// parts has texts by their titles. Old versions of Redis show fewer, so only those of both sides are compared.
 	parts map[string]string
 }
 
@@ -26,7 +26,8 @@ const comparedFlags = schema.CaseSensitive | schema.NoStem | schema.NoIndex | sc
 
 func newOutline(name, keyType string, prefixes []string, filter, language string) outline {
 	return outline{name: name, parts: map[string]string{
-		"type of keys": keyType, "list of prefixes": fmt.Sprintf("%q", prefixes), "filter": filter, "language": language,
+		"type of keys": keyType, "list of prefixes": fmt.Sprintf("%q", prefixes),
+		"filter": filter, "language": language,
 	}}
 }
 
@@ -59,7 +60,8 @@ func parseOutline(info resp.Value) outline {
 	for _, f := range field(info, "attributes").Array {
 		const namingWords = 4 // an identifier or a name may look like a flag
 		name, words := field(f, "attribute").Str, texts(f)[min(namingWords, len(f.Array)):]
-		flags := slices.DeleteFunc(comparedFlags.Names(), func(flag string) bool { return !slices.Contains(words, flag) })
+		isAbsent := func(flag string) bool { return !slices.Contains(words, flag) }
+		flags := slices.DeleteFunc(comparedFlags.Names(), isAbsent)
 		o.addField(field(f, "identifier").Str, name, field(f, "type").Str, flags)
 		if dimensions := field(f, "dim").Int; dimensions > 0 {
 			o.addVector(name, field(f, "data_type").Str, dimensions, field(f, "distance_metric").Str)
@@ -195,8 +197,8 @@ func (r *live) namesOfBothSides() ([]string, error) {
 	return slices.Compact(slices.Sorted(slices.Values(append(source, target...)))), err
 }
 
-// noteIndexDifference only names it if the user lets the transfer leave out indexes. A process cannot know which ones an
-// earlier process has left out.
+// noteIndexDifference only names it if the user lets the transfer leave out indexes. A process cannot know which ones
+// an earlier process has left out.
 func (r *live) noteIndexDifference(text string) {
 	if !r.SkipModules {
 		r.differences.add("%s", text)

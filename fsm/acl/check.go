@@ -159,7 +159,8 @@ func (u *Users) HasPrefixes(
 	}
 	steps := maxSteps
 	isAllowed = slices.ContainsFunc(user.selectors, func(s *selector) bool {
-		lacksOne := slices.ContainsFunc(prefixes, func(prefix string) bool { return !s.hasPrefix(prefix, access, &steps) })
+		lacks := func(prefix string) bool { return !s.hasPrefix(prefix, access, &steps) }
+		lacksOne := slices.ContainsFunc(prefixes, lacks)
 		return !lacksOne && s.check(u.catalog, r, &steps).Reason == Allowed
 	})
 	return isAllowed, min(maxSteps-steps, maxSteps)

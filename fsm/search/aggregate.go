@@ -272,7 +272,7 @@ func (r *aggregateRequest) addGroupStage(keys []string, reducers []*expr.Reducer
 	r.addStage(g)
 }
 
-// sortStage returns the stage for SORTBY or LIMIT. As in Redis, the two share one stage unless a GROUPBY is between them.
+// sortStage returns the stage for SORTBY or LIMIT. As in Redis, they share one unless a GROUPBY is between them.
 func (r *aggregateRequest) sortStage() *sortStage {
 	if r.lastSort == nil {
 		s := &sortStage{request: r}

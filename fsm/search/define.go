@@ -145,7 +145,8 @@ func addAlias(c Call, d *schema.Definition) {
 
 func removeAlias(c Call, d *schema.Definition) {
 	changed := *d
-	changed.Aliases = slices.DeleteFunc(slices.Clone(d.Aliases), func(a string) bool { return a == string(c.Args()[1]) })
+	isRemoved := func(alias string) bool { return alias == string(c.Args()[1]) }
+	changed.Aliases = slices.DeleteFunc(slices.Clone(d.Aliases), isRemoved)
 	c.Indexes().Define(&changed)
 }
 

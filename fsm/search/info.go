@@ -69,7 +69,8 @@ func info(c Call) {
 		attributes = append(attributes, attributeInfo(f, c.IsRESP3()))
 	}
 	reply := pairs{
-		"index_name", d.Name, "index_options", d.Options, "index_definition", definitionInfo(d), "attributes", attributes,
+		"index_name", d.Name, "index_options", d.Options, "index_definition", definitionInfo(d),
+		"attributes", attributes,
 	}
 	reply = slices.Concat(reply, sizeInfo(x), progressInfo(x), unusedInfo())
 	if d.HasOwnStopWords {

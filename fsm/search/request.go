@@ -318,7 +318,8 @@ func beginResults(c Call, total, results, parts int) {
 		return
 	}
 	c.Map(5)
-	replyEach(c, pairs{"attributes", []any{}, "format", "STRING", "warning", []any{}, "total_results", total, "results"})
+	head := pairs{"attributes", []any{}, "format", "STRING", "warning", []any{}, "total_results", total, "results"}
+	replyEach(c, head)
 	c.Array(results)
 }
 

@@ -35,28 +35,30 @@ const (
 
 	ofBackfill = "O(1). The existing keys are indexed in the background"
 	ofCatalog  = "O(N), N being the number of indexes"
+	ofDeletion = "O(N), N being the number of documents"
+	ofDrop     = ofCatalog + "; with DD " + ofDeletion
 )
 
 func definitionCommands() []Command {
 	return []Command{
 		{Run: create, Spec: command.Spec{
-			Name: "ft.create", Arity: -2, Class: command.Write, Flags: writeFlags,
+			Name: "ft.create", Arity: -5, Class: command.Write, Flags: writeFlags,
 			Complexity: ofBackfill, Syntax: createSyntax, Summary: "Creates an index on hashes or JSON documents.",
-			Differences: "A search is complete while the existing keys are indexed. HNSW is accepted, and scanned like " +
-				"FLAT. TEMPORARY, PHONETIC, GEOSHAPE and SVS-VAMANA are refused.",
+			Differences: "A search is complete while the existing keys are indexed. HNSW is accepted, and scanned " +
+				"like FLAT. TEMPORARY, PHONETIC, GEOSHAPE and SVS-VAMANA are refused.",
 		}},
 		{Run: alter, Spec: command.Spec{
-			Name: "ft.alter", Arity: -5, Class: command.Write, Flags: writeFlags,
+			Name: "ft.alter", Arity: -6, Class: command.Write, Flags: writeFlags,
 			Complexity: ofBackfill, Syntax: alterSyntax, Summary: "Adds fields to an index.",
 		}},
 		{Run: dropIndex, Spec: command.Spec{
 			Name: "ft.dropindex", Arity: -2, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
-			Complexity: "O(1), or with DD O(N), N being the number of documents", Syntax: "index [DD]",
+			Complexity: ofDrop, Syntax: "index [DD]",
 			Summary: "Removes an index, and with DD its documents.",
 		}},
 		{Run: drop, Spec: command.Spec{
 			Name: "ft.drop", Arity: -2, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
-			Complexity: "O(N), N being the number of documents", Syntax: "index [KEEPDOCS]",
+			Complexity: ofDeletion, Syntax: "index [KEEPDOCS]",
 			Summary: "Removes an index and its documents.", DeprecatedSince: since, ReplacedBy: "FT.DROPINDEX",
 		}},
 		{Run: aliasAdd, Spec: command.Spec{
@@ -68,7 +70,7 @@ func definitionCommands() []Command {
 			Complexity: ofCatalog, Syntax: "alias index", Summary: "Gives an index an alias that another one may have.",
 		}},
 		{Run: aliasDelete, Spec: command.Spec{
-			Name: "ft.aliasdel", Arity: 2, Class: command.Write, Flags: command.FlagWrite,
+			Name: "ft.aliasdel", Arity: 2, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
 			Complexity: ofCatalog, Syntax: "alias", Summary: "Removes an alias.",
 		}},
 		{Run: list, Spec: command.Spec{
@@ -93,27 +95,27 @@ func definitionCommands() []Command {
 func idempotentCommands() []Command {
 	return []Command{
 		{Run: createIfMissing, Spec: command.Spec{
-			Name: "ft._createifnx", Arity: -2, Class: command.Write, Flags: writeFlags,
+			Name: "ft._createifnx", Arity: -5, Class: command.Write, Flags: writeFlags,
 			Complexity: ofBackfill, Syntax: createSyntax, Summary: "FT.CREATE, unless the index exists.",
 		}},
 		{Run: alterIfMissing, Spec: command.Spec{
-			Name: "ft._alterifnx", Arity: -5, Class: command.Write, Flags: writeFlags,
+			Name: "ft._alterifnx", Arity: -6, Class: command.Write, Flags: writeFlags,
 			Complexity: ofBackfill, Syntax: alterSyntax, Summary: "FT.ALTER, unless the first field exists.",
 		}},
 		{Run: ifExists(dropIndex), Spec: command.Spec{
 			Name: "ft._dropindexifx", Arity: -2, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
-			Complexity: "As FT.DROPINDEX", Syntax: "index [DD]", Summary: "FT.DROPINDEX, if the index exists.",
+			Complexity: ofDrop, Syntax: "index [DD]", Summary: "FT.DROPINDEX, if the index exists.",
 		}},
 		{Run: ifExists(drop), Spec: command.Spec{
 			Name: "ft._dropifx", Arity: -2, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
-			Complexity: "As FT.DROP", Syntax: "index [KEEPDOCS]", Summary: "FT.DROP, if the index exists.",
+			Complexity: ofDeletion, Syntax: "index [KEEPDOCS]", Summary: "FT.DROP, if the index exists.",
 		}},
 		{Run: aliasAddIfMissing, Spec: command.Spec{
 			Name: "ft._aliasaddifnx", Arity: 3, Class: command.Write, Flags: writeFlags,
 			Complexity: ofCatalog, Syntax: "alias index", Summary: "FT.ALIASADD, unless the alias exists.",
 		}},
 		{Run: ifExists(aliasDelete), Spec: command.Spec{
-			Name: "ft._aliasdelifx", Arity: 2, Class: command.Write, Flags: command.FlagWrite,
+			Name: "ft._aliasdelifx", Arity: 2, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
 			Complexity: ofCatalog, Syntax: "alias", Summary: "FT.ALIASDEL, if the alias exists.",
 		}},
 	}
@@ -151,7 +153,7 @@ func queryCommands() []Command {
 			Summary: "Returns the different tags of a field.",
 		}},
 		{Spec: command.Spec{
-			Name: "ft.cursor", Arity: -4, Flags: readFlags | command.FlagNoScript,
+			Name: "ft.cursor", Arity: -4, Flags: command.FlagNoScript, Categories: command.CategoryRead,
 			Complexity: "O(N), N being the number of rows returned",
 			Syntax:     "<READ | DEL> index cursor:integer [COUNT count:integer]",
 			Summary:    "Returns more rows of FT.AGGREGATE, or drops the rest.",
@@ -171,7 +173,8 @@ func Samples() map[string][]string {
 		"element-type": {"INT8", "FLOAT16"}, "dimensions": {"1", "2"}, "metric": {"L2", "IP", "COSINE"},
 		"option": {"*", "TIMEOUT"}, "setting": {"0"},
 		"query": {
-			"*", "*", "b", "c*", "-d", "@a:{b|c}", "@b:[-5 5]", "@c:(%b% | \"c d\")", "*=>[KNN 2 @c $p]", "ismissing(@a)",
+			"*", "*", "b", "c*", "-d", "@a:{b|c}", "@b:[-5 5]", "@c:(%b% | \"c d\")", "*=>[KNN 2 @c $p]",
+			"ismissing(@a)",
 		},
 		"document": {"k1", "k2"}, "slop": {"0", "1"}, "scorer": {"BM25STD", "TFIDF"}, "first": {"0", "0", "1"},
 		"timeout-ms": {"0", "1000"}, "name": {"p", "q"}, "param-value": {"b", "12"}, "dialect": {"1", "2", "2", "3"},

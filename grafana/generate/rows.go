@@ -471,12 +471,13 @@ func valueFiles() grid {
 func searches() grid {
 	const queries = `{@nodes,cmd=~"ft.search|ft.aggregate|ft.cursor"}[@rate]`
 	const calls = `sum by (cmd) (rate(redoubt_commands_total` + queries + `))`
+	const seconds = `sum by (cmd) (rate(redoubt_commands_duration_seconds_total` + queries + `))`
 	return newGrid(2, 7,
 		graph("Searches", "ops", "Searches, aggregations and reads of their cursors.").
 			query("{{cmd}}", calls).
 			query("{{cmd}} failed", `sum by (cmd) (rate(redoubt_commands_failed_total`+queries+`)) > 0`),
 		graph("Mean time of a search", "s", "Each command of a pipeline counts with its share of the pipeline's time.").
-			query("{{cmd}}", `sum by (cmd) (rate(redoubt_commands_duration_seconds_total`+queries+`)) / (`+calls+` > 0)`).
+			query("{{cmd}}", seconds+` / (`+calls+` > 0)`).
 			whenEmpty("No searches"),
 	)
 }

@@ -121,7 +121,8 @@ func (v *view) describeIndex(name string) foundIndex {
 	attributes := info["attributes"].Array
 	for _, attribute := range attributes[:min(len(attributes), pageItems)] {
 		field := byName(attribute.Array)
-		found.Fields = append(found.Fields, indexField{v.preview(field["attribute"].Str, hitFieldBytes), field["type"].Str})
+		name := v.preview(field["attribute"].Str, hitFieldBytes)
+		found.Fields = append(found.Fields, indexField{name, field["type"].Str})
 	}
 	return found
 }

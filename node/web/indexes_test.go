@@ -14,9 +14,11 @@ func TestIndexesAndQueriesHaveTheRightsOfTheirUser(t *testing.T) {
 	p.lines(
 		"FT.CREATE books PREFIX 1 book: SCHEMA title TEXT SORTABLE", "HSET book:1 title <b>Emma", "HSET book:2 title Ulysses",
 		"FT.CREATE people ON JSON PREFIX 1 person: SCHEMA $.age AS age NUMERIC", `JSON.SET person:1 $ {"age":36}`,
-		"ACL SETUSER all on >pw ~* +@all", "ACL SETUSER reader on >pw ~book:* +@all",
-		"ACL SETUSER finder on >pw ~* +ft._list +ft.search", "ACL SETUSER other on >pw ~* +@all -@search",
 	)
+	rules := map[string]string{
+		"all": "~* +@all", "reader": "~book:* +@all", "finder": "~* +ft._list +ft.search", "other": "~* +@all -@search",
+		"nobody": "off",
+	}
 	const books = `{"name":{"data":"books"},"documents":2,"fields":[{"name":{"data":"title"},"type":"TEXT"}]}`
 	versions := regexp.MustCompile(`,"version":"\d+"`)
 	for _, test := range []struct{ user, uri, want string }{
@@ -37,7 +39,8 @@ func TestIndexesAndQueriesHaveTheRightsOfTheirUser(t *testing.T) {
 		{"all", "/v1/query?index=books&query=(", `400 {"code":"BADREQUEST","message":"Syntax error`},
 		{"all", "/v1/query?index=books&cursor=-1", `400 {"code":"BADREQUEST","message":"cursor`},
 	} {
-		w := p.do("GET", test.uri, "", "Authorization: Basic "+base64.StdEncoding.EncodeToString([]byte(test.user+":pw")))
+		p.setUser("u", "reset on >pw "+rules[test.user])
+		w := p.do("GET", test.uri, "", "Authorization: Basic "+base64.StdEncoding.EncodeToString([]byte("u:pw")))
 		if got := fmt.Sprint(w.Code, " ", versions.ReplaceAllString(w.Body.String(), "")); !strings.HasPrefix(got, test.want) {
 			t.Errorf("%s, %s:\ngot  %swant %s", test.user, test.uri, got, test.want)
 		}

@@ -30,7 +30,7 @@ func (s *Settings) loadModule(file, label string) error {
 	case slices.Contains(registry.Modules(), module):
 		s.notes = append(s.notes, fmt.Sprintf("loadmodule %s has no effect: the module %s is built in", file, module))
 	case slices.Contains(bundledModules, path.Clean(file)):
-		s.notes = append(s.notes, fmt.Sprintf("loadmodule %s has no effect: redoubt lacks the commands of this module", file))
+		s.notes = append(s.notes, fmt.Sprintf("loadmodule %s has no effect: redoubt lacks its commands", file))
 	default:
 		return fmt.Errorf("%s: redoubt has no modules besides the built-in JSON, search and filters: "+
 			"remove %s if the application does not need it", label, file)

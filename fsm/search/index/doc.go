@@ -24,8 +24,8 @@
 //	p + name   the items below
 //	b          the cursors of the backfills
 //
-// An ID has 6 bytes, a field 2, both big endian. A term is escaped and ends with 0 and its language. A block of postings
-// is named by the highest ID that it may have; the last one by 0xff.
+// An ID has 6 bytes, a field 2, both big endian. A term is escaped and ends with 0 and its language. A block of
+// postings is named by the highest ID that it may have; the last one by 0xff.
 //
 //	0                      the head, see type Stats
 //	1  hash of a key       the IDs of the keys with that hash

@@ -191,7 +191,8 @@ func (s *Search) areNear(n *node, r Row) (areNear bool) {
 		var lists [][]int
 		starts := s.fieldStarts(r)
 		for _, child := range n.children {
-			if positions := s.appendPositions(nil, child, r, starts); len(positions) > 0 { // a tag or a negation has none
+			positions := s.appendPositions(nil, child, r, starts)
+			if len(positions) > 0 { // a tag or a negation has none
 				s.countSort(len(positions))
 				slices.Sort(positions)
 				lists = append(lists, positions)

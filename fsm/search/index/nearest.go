@@ -126,7 +126,7 @@ func (v *vectorSearch) within(ids []ID, radius float64) []ID {
 	return v.sorted(kept)
 }
 
-// nearest returns the k nearest of the stored and the fresh hits, in ascending order. Of equal ones it takes the oldest.
+// nearest returns the k nearest of the stored and the fresh hits, in ascending order. Of equal ones, the oldest wins.
 func (v *vectorSearch) nearest(stored, fresh []ID, k int) (ids []ID) {
 	if k == 0 {
 		return nil
@@ -187,7 +187,8 @@ func (c *candidates) add(b bounds) {
 // prune lowers the limit, and sorts the list by the upper bounds.
 func (c *candidates) prune() {
 	c.countSort(len(c.list))
-	slices.SortFunc(c.list, func(a, b bounds) int { return cmp.Or(cmp.Compare(a.high, b.high), cmp.Compare(a.id, b.id)) })
+	byHigh := func(a, b bounds) int { return cmp.Or(cmp.Compare(a.high, b.high), cmp.Compare(a.id, b.id)) }
+	slices.SortFunc(c.list, byHigh)
 	if len(c.list) >= c.k {
 		c.limit = c.list[c.k-1].high
 		c.list = slices.DeleteFunc(c.list, func(b bounds) bool { return b.low > c.limit })

@@ -95,7 +95,8 @@ func (s *Search) byCost(nodes []*node) []*node {
 	for _, n := range nodes { // Go's sort may compare other pairs in another version, but the steps must be the same
 		s.cost(n)
 	}
-	return slices.SortedStableFunc(slices.Values(nodes), func(a, b *node) int { return cmp.Compare(a.blocks, b.blocks) })
+	byBlocks := func(a, b *node) int { return cmp.Compare(a.blocks, b.blocks) }
+	return slices.SortedStableFunc(slices.Values(nodes), byBlocks)
 }
 
 // find returns a list that the caller owns.
@@ -185,7 +186,8 @@ func (s *Search) filter(ids []ID, n *node) []ID {
 		return n.vectors.within(ids, n.Max)
 	case n.Op == query.Term && len(n.Fields) == 1 && n.Fields[0].Type == schema.Tag:
 		kept := ids[:0]
-		s.probe(listName(n.Fields[0], n.Text, 0), ids, func(position, _ int) { kept = append(kept, ids[position]) })
+		list := s.listName(n.Fields[0], n.Text, 0)
+		s.probe(list, ids, func(position, _ int) { kept = append(kept, ids[position]) })
 		return kept
 	case rowBlocks*len(ids) < s.cost(n):
 		return s.filterRows(ids, func(id ID, r Row) bool { return s.matches(n, id, r) })

@@ -30,6 +30,7 @@ type posting struct {
 
 // appendEscaped appends a term so that it has no zero, and sorts as before.
 func appendEscaped(dst, term []byte) []byte {
+	dst = slices.Grow(dst, len(term)+2)
 	for _, b := range term {
 		if b <= 1 {
 			dst = append(dst, 1)
@@ -62,10 +63,12 @@ func termOf(dst, name []byte) []byte {
 }
 
 // listName returns the name of the list of a term. Only words have a language.
-func listName(f *schema.Field, term []byte, language text.Language) []byte {
+func (s *Store) listName(f *schema.Field, term []byte, language text.Language) []byte {
+	const copies = 4 // the names of its blocks follow
 	if f.Type != schema.Text {
 		language = 0
 	}
+	s.borrow(copies * len(term))
 	return appendTerm(fieldItem(termItem, f), term, language)
 }
 
@@ -199,6 +202,14 @@ func (x *Index) postingsAt(position int, list []byte) (postings []posting) {
 		return false
 	})
 	return postings
+}
+
+// borrow asks for memory that is garbage a moment later. Only a long value needs that.
+func (s *Store) borrow(bytes int) {
+	const minBytes = 16 << 10
+	if bytes >= minBytes {
+		s.Temporarily(func() { s.Allocate(bytes) })
+	}
 }
 
 // countSort counts the sorting of n things.

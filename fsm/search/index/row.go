@@ -136,6 +136,8 @@ func (x *Index) versionOf(d *Document) (v version) {
 	return v
 }
 
+const vectorHashBytes = 8
+
 // addVector returns the hash of the vector.
 func (v *version) addVector(x *Index, f *schema.Field, blob []byte) []byte {
 	if v.vectors == nil {
@@ -274,6 +276,7 @@ func (x *Index) terms(f *schema.Field, column []byte) iter.Seq2[int, []byte] {
 		x.Count(len(column) / bytesPerStep)
 		position := 0
 		for value := range parts(column) {
+			x.borrow(len(value)) // for its lower case
 			for term := range x.termsOfValue(f, value) {
 				position++
 				if (len(term) > 0 || f.Has(schema.IndexEmpty)) && !yield(position, term) {
@@ -338,6 +341,8 @@ type counted struct {
 
 const firstValue, laterValue = 1, 2
 
+func compareTerms(a, b counted) int { return bytes.Compare(a.term, b.term) }
+
 // distinctTerms returns the terms of a column, sorted.
 func (x *Index) distinctTerms(f *schema.Field, column []byte) (list []counted) {
 	const countedBytes = 32
@@ -361,7 +366,7 @@ func (x *Index) distinctTerms(f *schema.Field, column []byte) (list []counted) {
 
 func (x *Index) compact(f *schema.Field, list []counted) (distinct []counted) {
 	x.countSort(len(list))
-	slices.SortFunc(list, func(a, b counted) int { return bytes.Compare(a.term, b.term) })
+	slices.SortFunc(list, compareTerms)
 	distinct = list[:0]
 	for _, c := range list {
 		switch last := len(distinct) - 1; {

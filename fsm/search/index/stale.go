@@ -86,8 +86,8 @@ func (s *Search) readStale(root *node) (hits []ID) {
 	return hits
 }
 
-// NextKeys returns some keys from a cursor on that a backfill has to index, and the cursor after them. It looks at about
-// most keys, and fetches the cold values of those that it returns. The caller owns them.
+// NextKeys returns some keys from a cursor on that a backfill has to index, and the cursor after them. It looks at
+// about most keys, and fetches the cold values of those that it returns. The caller owns them.
 func (x *Index) NextKeys(cursor keyspace.Place, most int) (keys [][]byte, next keyspace.Place, isAtEnd bool) {
 	isAtEnd = true
 	x.Space.Walk(DocumentsDB, cursor, func(place keyspace.Place, r *keyspace.Record) bool {

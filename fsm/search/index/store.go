@@ -10,7 +10,7 @@ import (
 	"redoubt/internal/wire"
 )
 
-// Engine is what indexes need of the state machine. Count, Allocate and Keep may end the work, if it has passed a limit.
+// Engine is what indexes need of the state machine. Count, Allocate and Keep end the work if it has passed a limit.
 // Then the engine undoes its changes.
 type Engine interface {
 	schema.Context
@@ -19,7 +19,8 @@ type Engine interface {
 	// Keep is Allocate for memory that stays after Temporarily.
 	Keep(bytes int)
 	// Attempt calls work, which must change nothing, with limits of its own. It returns false if work has passed one.
-	Attempt(work func()) (ok bool)
+	// It subtracts the steps that work has taken.
+	Attempt(leftSteps *int64, work func()) (ok bool)
 	// Editing is called before a large value of the hidden database changes.
 	Editing(place keyspace.Place)
 	// JSON returns the root of a value with the Kind document.Kind.

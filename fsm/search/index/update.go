@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"redoubt/fsm/keyspace"
 	"redoubt/fsm/search/schema"
 	"redoubt/fsm/search/text"
 )
@@ -15,21 +16,63 @@ func (s *Store) Update(d *schema.Definition, key []byte) (terms int) {
 	return x.replace(key, id, old, x.versionOf(x.documentAt(key, 0)), false)
 }
 
-// maxForcedGrowthBytes is how much a row may grow in UpdateForced.
-const maxForcedGrowthBytes = 4 << 10
+// Allowance is what UpdateForced may take for one key, in all indexes together.
+type Allowance struct {
+	Steps int64 // to read the document
+	Bytes int   // by which the indexes may grow
+}
 
 // UpdateForced is Update for a change that no limit may refuse: a deletion, an expiry or an eviction. Such a change
-// seldom adds terms. But the loss of a wrong field lets a whole document in. If that is much work, the document stays
-// unindexed.
-func (s *Store) UpdateForced(d *schema.Definition, key []byte) (terms int) {
+// seldom adds terms. But the loss of a wrong field lets a whole document in. Beyond the allowance, the key becomes
+// stale in a way that takes no memory. So the Catalog may change.
+func (s *Store) UpdateForced(d *schema.Definition, key []byte, left *Allowance) (terms int) {
 	x := s.Open(d)
 	id, old := x.find(key)
+	var r keyspace.Record
+	place, _ := s.Space.Peek(DocumentsDB, key, &r)
+	if r.Kind != x.kind() {
+		return x.replace(key, id, old, version{}, false)
+	}
 	var v version
-	isRead := s.Attempt(func() { v = x.versionOf(x.documentAt(key, 0)) })
-	if !isRead || len(v.row) > len(old)+maxForcedGrowthBytes {
+	var addedBytes int
+	isRead := s.Attempt(&left.Steps, func() {
+		v = x.versionOf(x.documentAt(key, 0))
+		addedBytes = x.addedBytes(old, v.row)
+	})
+	switch {
+	case isRead && addedBytes <= left.Bytes:
+		left.Bytes -= addedBytes
+		return x.replace(key, id, old, v, false)
+	case old != nil || x.isUnindexed(key):
 		return x.replace(key, id, old, version{}, true)
 	}
-	return x.replace(key, id, old, v, false)
+	if cursor, isRunning := s.Catalog.Cursor(d.Name); !isRunning || cursor > place {
+		s.SetCursor(d, place)
+	}
+	return len(s.Catalog.Backfills()) / 64
+}
+
+// addedBytes estimates by how much an index grows if a row replaces another one. What it loses does not count.
+func (x *Index) addedBytes(old, row Row) int {
+	const postingBytes = 32
+	added := max(0, len(row)-len(old))
+	before, after := old.columns(), row.columns()
+	for i, f := range x.Fields[:len(after)] {
+		from, to := sideOf(old, before, i), sideOf(row, after, i)
+		if from.equals(to, f) {
+			continue
+		}
+		if f.Type == schema.Embedding {
+			added += max(0, len(to.column)-len(from.column)) / vectorHashBytes * f.Vector.Dimensions
+		}
+		known := x.distinctTerms(f, from.column)
+		for _, t := range x.distinctTerms(f, to.column) {
+			if _, isKnown := slices.BinarySearchFunc(known, t, compareTerms); !isKnown {
+				added += postingBytes + len(t.term)
+			}
+		}
+	}
+	return added
 }
 
 // Skip leaves a document unindexed, because Update has passed a limit. Each search reads it, until its next change.
@@ -202,7 +245,7 @@ func sumOfCounts(list []counted) (sum int) {
 }
 
 func (c *change) addTerm(f *schema.Field, t counted, language text.Language) {
-	isNew := c.post(listName(f, t.term, language), posting{c.id, t.count})
+	isNew := c.post(c.listName(f, t.term, language), posting{c.id, t.count})
 	if !isNew || f.Type != schema.Text {
 		return
 	}
@@ -213,7 +256,7 @@ func (c *change) addTerm(f *schema.Field, t counted, language text.Language) {
 }
 
 func (c *change) removeTerm(f *schema.Field, term []byte, language text.Language) {
-	isGone := c.unpost(listName(f, term, language), c.id)
+	isGone := c.unpost(c.listName(f, term, language), c.id)
 	if !isGone || f.Type != schema.Text {
 		return
 	}

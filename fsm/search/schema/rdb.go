@@ -253,7 +253,8 @@ func (r *indexReader) vector() {
 		algorithm = r.Unsigned()
 		r.Unsigned() // a threshold of the buffer
 	}
-	args := []string{"TYPE", r.oneOf(storedElements[:]), "DIM", r.integer(), "DISTANCE_METRIC", r.oneOf(storedMetrics[:])}
+	args := []string{"TYPE", r.oneOf(storedElements[:]), "DIM", r.integer()}
+	args = append(args, "DISTANCE_METRIC", r.oneOf(storedMetrics[:]))
 	if r.Version >= multiVersion {
 		r.Unsigned()
 	}

@@ -20,6 +20,9 @@ var DefaultStopWords = []string{
 func Words(text []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		word := make([]byte, 0, 64)
+		if len(text) >= longTextBytes {
+			word = make([]byte, 0, len(text))
+		}
 		for rest := text; len(rest) > 0; {
 			word, rest = cutWord(word[:0], rest)
 			if len(word) > 0 && !yield(word) {
@@ -28,6 +31,10 @@ func Words(text []byte) iter.Seq[[]byte] {
 		}
 	}
 }
+
+// longTextBytes is the length from which Words makes room for the longest possible word. Otherwise that would grow in
+// many steps.
+const longTextBytes = 16 << 10
 
 // cutWord appends the word before the first separator to dst. It also returns the text after this separator.
 func cutWord(dst, text []byte) (word, rest []byte) {

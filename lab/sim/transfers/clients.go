@@ -68,7 +68,8 @@ func (w *world) documentCommand(keys []string) string {
 	field := fmt.Sprint("$.n AS f", w.rng.IntN(100), " ", pick(w.rng,
 		"NUMERIC SORTABLE", "TAG CASESENSITIVE", "TEXT WEIGHT 2 INDEXMISSING", "GEO",
 		"VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2", "VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC IP"))
-	create := " " + index + " ON " + pick(w.rng, "JSON", "HASH", "JSON PREFIX 2 a b LANGUAGE german") + " SCHEMA " + field
+	rule := pick(w.rng, "JSON", "HASH", "JSON PREFIX 2 a b LANGUAGE german")
+	create := " " + index + " ON " + rule + " SCHEMA " + field
 	return pick(w.rng,
 		"FT.CREATE"+create, "FT._CREATEIFNX"+create, "FT.ALTER "+index+" SCHEMA ADD "+field,
 		"FT.DROPINDEX "+index+pick(w.rng, "", " DD"),
