@@ -13,6 +13,7 @@ import (
 
 	"redoubt/fsm/registry"
 	"redoubt/fsm/search/index"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -509,4 +510,12 @@ func TestAFollowerOfTheFeedGetsTheIndexes(t *testing.T) {
 	if got, want := follower.ReadBatch(reads, 1, nil), s.ReadBatch(reads, 1, nil); string(got) != string(want) {
 		t.Errorf("the follower replies %q, want %q", got, want)
 	}
+}
+
+func TestUpdatesOfIndexesStayWithinThePool(t *testing.T) {
+	slow.Test(t)
+	const create = "redis.pcall('ft.create','i','schema','1','text','2','tag','3','numeric') "
+	checkPool(t, []coldShape{
+		{"indexed hashes", "hash", 1000, 2, create + "r('hset',k,i,v(900),3,#k)", "HSET K 1 V,HDEL K 2,DEL K,HSET K 3 #"},
+	})
 }
