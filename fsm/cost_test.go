@@ -97,7 +97,9 @@ func twinsOf(t *testing.T, s *Store) map[string]*Store {
 var freshCopy = commandIn(0, "COPY", "l", "k", "REPLACE")
 
 // isAtRest reports whether an entry without commands would change nothing, and no client waits.
-func isAtRest(s *Store) bool { return len(s.waiters.all) == 0 && s.space.SoonestMs() >= s.now }
+func isAtRest(s *Store) bool {
+	return len(s.waiters.all) == 0 && s.space.SoonestMs() >= s.now && !s.canBackfill()
+}
 
 // trial is one command on both states of a shape.
 type trial struct {

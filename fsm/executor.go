@@ -114,7 +114,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	}
 	s.quota = s.newQuota(len(entry))
 	s.quota.isAfterBurst = s.burst.beginEntry(s.entry.timeMs, s.entry.seed)
-	s.quota.movesBackfill = !HasCommands(entry)
+	s.quota.movesBackfill = !HasCommands(entry) && s.entry.seed&behindBit == 0
 	s.meters.writes.events.bytes += 2 * s.quota.entryBytes
 	return entry
 }

@@ -113,13 +113,12 @@ func (s *executor) unindexRemoved() {
 }
 
 // followChanges returns about the steps that it has taken, also if no meter counts them. With isForced, no limit
-// refuses the update for one key. The limit of steps still ends a command between two keys.
+// refuses the update for one key. The limit of steps still ends a command after each key.
 func (s *executor) followChanges(isForced bool) (steps int64) {
 	const documentSteps, termSteps = 150, 25
 	keys := s.changedKeys
 	s.changedKeys = nil
 	for i := 0; i < len(keys) && s.indexes != nil; i++ {
-		s.meter.Count(0, 0)
 		var allowance *index.Allowance
 		if isForced {
 			allowance = s.allowanceOfKey()
@@ -127,6 +126,7 @@ func (s *executor) followChanges(isForced bool) (steps int64) {
 		for d := range s.indexes.Covering(keys[i]) {
 			steps += documentSteps + termSteps*int64(s.updateIndex(d, keys[i], allowance))
 		}
+		s.meter.Count(0, 0)
 	}
 	return steps
 }
@@ -170,6 +170,7 @@ func (s *executor) rebuildIndexes() {
 
 // Backfills. They advance in entries without commands, which NextExpiry asks for. So the writes of clients come in
 // between. The entry that begins a backfill also advances it, and that is enough for a small database.
+// A leader also adds such entries while its applier is behind. Those advance nothing, or it would never catch up.
 
 // canBackfill is false while the memory or the disks are full. Searches are complete meanwhile, but slower.
 func (s *executor) canBackfill() bool { return len(s.indexes.Backfills()) > 0 && s.hasRoomForIndexes() }

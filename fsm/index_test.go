@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -327,6 +328,49 @@ func TestASearchIsCompleteDuringABackfill(t *testing.T) {
 	}
 	if entries < 3 || documentsOf(s) != hashes {
 		t.Errorf("%d entries have indexed %d documents", entries, documentsOf(s))
+	}
+}
+
+func TestABackfillWaitsWhileTheApplierIsBehind(t *testing.T) {
+	s := withHashes(newest(Config{}), 3000)
+	applyAlone(s, createIndex("i", "hashes"))
+	for _, isBehind := range []bool{true, false} {
+		before := documentsOf(s)
+		s.Apply(s.Index()+1, entryOf(1000, MarkSeed(1, isBehind)), nil)
+		if hasWaited := documentsOf(s) == before; hasWaited != isBehind {
+			t.Errorf("behind is %v, and the backfill has waited: %v", isBehind, hasWaited)
+		}
+	}
+}
+
+func TestDefinitionsCountTheirMemory(t *testing.T) {
+	for name, options := range map[string]string{
+		"a filter":     "FILTER " + strings.Repeat("1+", 5000) + "1 SCHEMA f TAG",
+		"calls":        "FILTER " + strings.Repeat("abs(@a)+", 2000) + "1 SCHEMA f TAG",
+		"a path":       "ON JSON SCHEMA $" + strings.Repeat(".a", 5000) + " AS f TAG",
+		"a union":      "ON JSON SCORE_FIELD $[" + strings.Repeat("1,", 5000) + "1] SCHEMA f TAG",
+		"a condition":  "ON JSON SCHEMA $[?(" + strings.Repeat("@.a<1||", 2000) + "@.b)] AS f TAG",
+		"a pattern":    `ON JSON SCHEMA $[?(@=~"a{1000}a{1000}a{1000}")] AS f TAG`,
+		"a short one":  "ON JSON SCHEMA $.a AS f TAG",
+		"prefixes":     "PREFIX 5000 " + strings.Repeat("p# ", 5000) + "SCHEMA f TAG",
+		"stop words":   "STOPWORDS 5000 " + strings.Repeat("w# ", 5000) + "SCHEMA f TAG",
+		"short fields": "SCHEMA " + strings.Repeat("f# TAG ", 999) + "f TAG",
+	} {
+		s := newest(Config{})
+		before := liveBytes()
+		for i := range 20 {
+			args := strings.Fields("FT.CREATE i# " + options)
+			for at := range args {
+				args[at] = strings.Replace(args[at], "#", fmt.Sprint(i, "-", at), 1)
+			}
+			if reply := applyAlone(s, commandIn(0, args...)); reply[0] == '-' {
+				t.Fatalf("%s: %s", name, reply)
+			}
+		}
+		if grown, counted := liveBytes()-before, s.space.Bytes()+s.indexes.MemoryBytes(); grown > counted+4*slackBytes {
+			t.Errorf("%s: the heap has grown by %d bytes, and %d are counted", name, grown, counted)
+		}
+		runtime.KeepAlive(s)
 	}
 }
 

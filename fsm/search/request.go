@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"redoubt/fsm/command"
+	"redoubt/fsm/datatype"
 	"redoubt/fsm/document"
 	"redoubt/fsm/search/expr"
 	"redoubt/fsm/search/index"
@@ -213,7 +214,7 @@ func (r *request) fromJSON(s schema.Source) func(*hit) expr.Value {
 	return func(h *hit) expr.Value {
 		first := h.open().Value(s)
 		if r.options.Dialect >= 3 && first.Kind != expr.Missing {
-			first.Text = allValues(s.Path, h.open().Root()) // a number still computes as the first value
+			first.Text = r.allValues(s.Path, h.open().Root()) // a number still computes as the first value
 			if first.Kind == expr.Null {
 				first.Kind = expr.String
 			}
@@ -222,9 +223,12 @@ func (r *request) fromJSON(s schema.Source) func(*hit) expr.Value {
 	}
 }
 
-func allValues(path *document.Path, root document.Node) (array []byte) {
+func (r *request) allValues(path *document.Path, root document.Node) (array []byte) {
 	for n := range path.Select(root) {
-		array = n.AppendJSON(append(array, ','))
+		array = append(datatype.Grow(r, array, len(",]")+n.Size(), 1), ',')
+		for chunk := range n.Chunks() {
+			array = append(array, chunk...)
+		}
 	}
 	array[0] = '['
 	return append(array, ']')

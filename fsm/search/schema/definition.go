@@ -17,8 +17,9 @@ type Definition struct {
 	IsJSON   bool     // otherwise it covers hashes
 	Prefixes []string // of the keys; at least one, which may be empty
 
-	FilterText string
-	Filter     *expr.Expression // nil: all documents with a prefix are covered
+	FilterText  string
+	Filter      *expr.Expression // nil: all documents with a prefix are covered
+	filterBytes int              // the memory of Filter
 
 	Language text.Language
 	Score    float64
@@ -39,6 +40,7 @@ type Definition struct {
 type Source struct {
 	Identifier string         // a field of a hash, or a JSON path
 	Path       *document.Path // nil for a hash
+	pathBytes  int            // the memory of Path
 }
 
 // Field is one attribute of an index.
@@ -159,15 +161,14 @@ func (d *Definition) IsStopWord(word []byte) bool {
 
 // MemoryBytes estimates the memory of the definition.
 func (d *Definition) MemoryBytes() int {
-	const definitionBytes, argumentBytes, parsedCopies = 512, 48, 16 // a path or a filter grows when it is parsed
-	bytes := definitionBytes + parsedCopies*len(d.FilterText)
+	const definitionBytes, argumentBytes = 512, 48
+	bytes := definitionBytes + d.filterBytes
+	bytes += d.LanguageField.pathBytes + d.ScoreField.pathBytes + d.PayloadField.pathBytes
 	for _, arg := range slices.Concat(d.Args(), d.Aliases) {
 		bytes += argumentBytes + len(arg)
 	}
 	for _, f := range d.Fields {
-		if f.Path != nil {
-			bytes += parsedCopies * len(f.Identifier)
-		}
+		bytes += f.pathBytes
 	}
 	return bytes
 }

@@ -95,7 +95,9 @@ func texts(c Context, args [][]byte) (list []string) {
 func (d *Definition) parseFilter(a *Args) {
 	var err error
 	d.FilterText = a.String("FILTER")
-	d.Filter, err = expr.Parse(a, []byte(d.FilterText))
+	counted := &tally{Context: a}
+	d.Filter, err = expr.Parse(counted, []byte(d.FilterText))
+	d.filterBytes = counted.bytes
 	if err != nil {
 		a.Refuse(err.Error())
 	}
@@ -127,11 +129,23 @@ func (d *Definition) SourceOf(c Context, identifier string) Source {
 	if !d.IsJSON {
 		return Source{Identifier: identifier}
 	}
-	path, err := document.ParsePath(c, []byte(identifier))
+	counted := &tally{Context: c}
+	path, err := document.ParsePath(counted, []byte(identifier))
 	if err != nil {
 		c.Refuse("Invalid JSONPath '" + Quoted(identifier) + "' in index '" + Quoted(d.Name) + "'")
 	}
-	return Source{identifier, path}
+	return Source{identifier, path, counted.bytes}
+}
+
+// tally sums what a parser allocates. A definition keeps that, and it may be thousands of times its text.
+type tally struct {
+	Context
+	bytes int
+}
+
+func (t *tally) Allocate(bytes int) {
+	t.bytes += bytes
+	t.Context.Allocate(bytes)
 }
 
 func (d *Definition) parseFields(a *Args) {
