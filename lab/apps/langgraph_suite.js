@@ -1,10 +1,11 @@
-// What LangGraph's validation suite needs to test its checkpointer for Redis. See langgraph.js.
+// LangGraph's validation suite with its checkpointer for Redis. langgraph.js gives this file to vitest,
+// because the suite's own command does not start.
 import { RedisSaver } from '@langchain/langgraph-checkpoint-redis';
+import { validate } from '@langchain/langgraph-checkpoint-validation';
 import { createClient } from 'redis';
+import { url } from './program.js';
 
-const url = process.env.REDIS_URL;
-
-export default {
+validate({
   checkpointerName: '@langchain/langgraph-checkpoint-redis',
 
   async createCheckpointer() {
@@ -15,4 +16,4 @@ export default {
   },
 
   destroyCheckpointer: (saver) => saver.end(),
-};
+});

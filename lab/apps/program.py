@@ -32,12 +32,12 @@ def noted():
         return collections.Counter(ledger.read().splitlines())
 
 
-def insist(call, *args, **options):
-    """Repeats a call after an error of the server or the connection."""
+def insist(call, *args, errors=(), **options):
+    """Repeats a call after an error of the server or the connection. A library may wrap these in its own errors."""
     while True:
         try:
             return call(*args, **options)
-        except RedisError as error:
+        except (RedisError, *errors) as error:
             print(error, file=sys.stderr)
             time.sleep(0.2)
 
