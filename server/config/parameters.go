@@ -316,6 +316,8 @@ func fixed() []*Family {
 			parameter("replicaof slaveof", "", primary)),
 		family(Fixed, "Every node has all keys. For clients of Redis Cluster, use cluster-addr.",
 			parameter("cluster-enabled", "no", yesOrNo)),
+		family(Fixed, "A search that reaches its TIMEOUT gives an error, never a part of the result.",
+			parameter("search-on-timeout", "fail", oneOf("fail return"))),
 		family(Fixed, "A node has no RDMA, and it sets neither a source address nor a mark for a firewall.",
 			parameter("rdma-port", "0", portNumber),
 			parameter("bind-source-addr", "", anyText),
