@@ -122,6 +122,7 @@ func (w *indexWorld) randomWrite() Command {
 			{"HINCRBY", key, "n", "1"}, {"DEL", key, w.key()}, {"SET", key, "text"}, {"RENAME", key, w.key()},
 			{"COPY", key, w.key(), "REPLACE"}, {"MOVE", key, "1"}, {"PEXPIRE", key, soon},
 			{"HPEXPIRE", key, soon, "FIELDS", "1", field},
+			{"FT.DEL", "hashes", key}, {"FT.MGET", "hashes", key, w.key()},
 			{"EVAL", "redis.call('HSET', KEYS[1], 't', 'undone') string.rep('x', 2^31)", "1", key},
 			{"EVAL", "redis.call('DEL', KEYS[1]) return redis.pcall('FT.SEARCH', 'hashes', 'run*', 'WITHSCORES')", "1", key},
 		}
@@ -490,12 +491,14 @@ func TestPostingsStayInMemoryAndRowsDoNot(t *testing.T) {
 
 // No FT command names a key, so the usual check would let every document out.
 func TestIndexesNeedTheRightToAllTheirKeys(t *testing.T) {
-	reads := []string{"FT.SEARCH i *", "FT.SEARCH alias *", "FT.AGGREGATE i * LOAD *", "FT.INFO i", "FT.TAGVALS i g"}
+	reads := []string{
+		"FT.SEARCH i *", "FT.SEARCH alias *", "FT.AGGREGATE i * LOAD *", "FT.INFO i", "FT.TAGVALS i g", "FT.MGET i k0",
+	}
 	writes := []string{
 		"FT.CREATE j PREFIX 2 k h SCHEMA a TAG", "FT.ALTER i SCHEMA ADD x TAG", "FT.ALIASADD other i",
 		"FT.ALIASUPDATE alias i", "FT.ALIASDEL alias", "FT.DROPINDEX i", "FT.DROP i KEEPDOCS", "FT._DROPINDEXIFX i",
 	}
-	deletions := []string{"FT.DROPINDEX i DD", "FT.DROP i", "FT._DROPIFX i"}
+	deletions := []string{"FT.DROPINDEX i DD", "FT.DROP i", "FT._DROPIFX i", "FT.DEL i k0"}
 	for rules, allowed := range map[string][]string{
 		"+@all ~*":                    slices.Concat(reads, writes, deletions),
 		"+@search ~k* ~h*":            slices.Concat(reads, writes, deletions),

@@ -64,9 +64,12 @@ func info(c Call) {
 	d := existing(c, errUnknownIndex)
 	x := c.Indexes().Open(d)
 	c.Allocate(2 * d.MemoryBytes())
-	var attributes []any
+	var attributes, statistics []any
 	for _, f := range d.Fields {
 		attributes = append(attributes, attributeInfo(f, c.IsRESP3()))
+		statistics = append(statistics, pairs{ // errors are counted only for the whole index
+			"identifier", f.Identifier, "attribute", f.Name, "Index Errors", errorInfo(index.Stats{}),
+		})
 	}
 	reply := pairs{
 		"index_name", d.Name, "index_options", d.Options, "index_definition", definitionInfo(d),
@@ -76,7 +79,7 @@ func info(c Call) {
 	if d.HasOwnStopWords {
 		reply = append(reply, "stopwords_list", d.StopWords)
 	}
-	replyTree(c, append(reply, "Index Errors", errorInfo(x), "aliases", d.Aliases))
+	replyTree(c, append(reply, "Index Errors", errorInfo(x.Stats), "field statistics", statistics, "aliases", d.Aliases))
 }
 
 func definitionInfo(d *schema.Definition) pairs {
@@ -131,10 +134,18 @@ func sizeInfo(x *index.Index) pairs {
 		"total_inverted_index_blocks", x.Blocks(), "offset_vectors_sz_mb", 0.0,
 		"doc_table_size_mb", rows / megabyte, "sortable_values_size_mb", 0.0, "key_table_size_mb", 0.0,
 		"total_index_memory_sz_mb", (pinned + rows) / megabyte,
-		"records_per_doc_avg", float64(x.Postings) / float64(max(1, x.Documents)),
-		"bytes_per_record_avg", pinned / float64(max(1, x.Postings)),
-		"offsets_per_term_avg", 0.0, "offset_bits_per_record_avg", 0.0,
+		"records_per_doc_avg", average(float64(x.Postings), x.Documents),
+		"bytes_per_record_avg", average(pinned, x.Postings),
+		"offsets_per_term_avg", average(0, x.Postings), "offset_bits_per_record_avg", average(0, x.Postings),
 	}
+}
+
+// average is NaN for nothing, as in Redis.
+func average(sum float64, count int) float64 {
+	if count == 0 {
+		return math.NaN()
+	}
+	return sum / float64(count)
 }
 
 func progressInfo(x *index.Index) pairs {
@@ -151,13 +162,13 @@ func progressInfo(x *index.Index) pairs {
 // unusedInfo has what describes only Redis. Some clients fail without it.
 func unusedInfo() pairs {
 	return pairs{
-		"gc_stats", pairs{"bytes_collected", 0.0},
+		"gc_stats", pairs{"bytes_collected", 0.0, "average_cycle_time_ms", math.NaN()},
 		"cursor_stats", pairs{"global_idle", 0, "global_total", 0, "index_capacity", 0, "index_total", 0},
 		"dialect_stats", pairs{"dialect_1", 0, "dialect_2", 0, "dialect_3", 0, "dialect_4", 0},
 	}
 }
 
-func errorInfo(x *index.Index) pairs {
+func errorInfo(x index.Stats) pairs {
 	lastError, lastKey := "N/A", "N/A"
 	if x.Failures > 0 {
 		lastError, lastKey = x.LastError, x.LastErrorKey

@@ -179,10 +179,14 @@ func distanceProperty(n *query.Node) property {
 }
 
 func (r *request) distance(n *query.Node, id index.ID) expr.Value {
-	if distance, ok := r.found.Distance(n, id); ok {
+	switch distance, ok := r.found.Distance(n, id); {
+	case !ok:
+		return expr.Value{}
+	case math.IsNaN(distance): // a NaN would sort before the nearest hit
+		return expr.Value{Kind: expr.Number, Number: math.Inf(1), Text: []byte("nan")}
+	default:
 		return expr.NumberOf(distance)
 	}
-	return expr.Value{}
 }
 
 // loaded returns the property for an argument of RETURN or LOAD: a distance, the key, a field of the index, a field of

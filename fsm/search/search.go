@@ -36,7 +36,11 @@ func defaultPage() page { return page{count: 10} }
 
 func parsePage(a *schema.Args) page {
 	offset := a.Int("LIMIT", 0, math.MaxInt)
-	return page{offset, a.Int("LIMIT", 0, math.MaxInt)}
+	count := a.Int("LIMIT", 0, math.MaxInt)
+	if offset > 0 && count == 0 {
+		a.Refuse("The `offset` of the LIMIT must be 0 when `num` is 0")
+	}
+	return page{offset, count}
 }
 
 // end returns how many results the page needs.
@@ -99,6 +103,8 @@ func (r *searchRequest) chooseOrder() {
 	switch {
 	case r.sortBy == "":
 		distance = r.query.Nearest
+	case f != nil && f.Type == schema.Embedding: // the row has only a hash of the vector
+		r.sortValue = func(id index.ID) expr.Value { return r.found.Document(r.found.Key(id)).Value(f.Source) }
 	case f != nil:
 		r.sortValue = func(id index.ID) expr.Value { return r.found.SortValue(r.found.Row(id), f) }
 	case distance == nil:
@@ -140,7 +146,7 @@ func (r *searchRequest) first(most int) []index.ID {
 	switch f := r.field(r.sortBy); {
 	case most == 0:
 		return nil
-	case r.sortValue == nil && r.found.HasEqualScores():
+	case r.sortValue == nil && r.found.HasEqualScores(r.scorer):
 		return hits[:min(most, len(hits))]
 	case r.sortValue == nil:
 		r.computeScores()

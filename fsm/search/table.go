@@ -17,7 +17,7 @@ const (
 
 // Commands returns the rows of the commands.
 func Commands() []Command {
-	all := slices.Concat(definitionCommands(), idempotentCommands(), queryCommands())
+	all := slices.Concat(definitionCommands(), idempotentCommands(), queryCommands(), documentCommands())
 	for i := range all {
 		all[i].Since, all[i].Level = since, level
 	}
@@ -81,7 +81,7 @@ func definitionCommands() []Command {
 			Name: "ft.info", Arity: 2, Class: command.Read, Flags: readFlags,
 			Complexity: "O(F), F being the number of fields", Syntax: "index",
 			Summary:     "Describes an index.",
-			Differences: "Numbers about the garbage collector, cursors and dialects are 0.",
+			Differences: "Numbers about the garbage collector, cursors, dialects and single fields are 0 or nan.",
 		}},
 		{Run: config, Spec: command.Spec{
 			Name: "ft.config", Arity: -3, Class: command.Read, Flags: readFlags,
@@ -159,6 +159,22 @@ func queryCommands() []Command {
 			Summary:    "Returns more rows of FT.AGGREGATE, or drops the rest.",
 			Differences: "Only the user who has made a cursor can use it, with the same node, name of the index and " +
 				"protocol. Cursors count for maxmemory-clients. Each page repeats the total.",
+		}},
+	}
+}
+
+func documentCommands() []Command {
+	const ofDocuments = "O(N), N being the size of the documents"
+	return []Command{
+		{Run: getDocuments, Spec: command.Spec{
+			Name: "ft.mget", Arity: -3, Class: command.Read, Flags: readFlags,
+			Complexity: ofDocuments, Syntax: "index document ...", Summary: "Returns hashes of an index.",
+			DeprecatedSince: since, ReplacedBy: "HGETALL",
+		}},
+		{Run: deleteDocument, Spec: command.Spec{
+			Name: "ft.del", Arity: -3, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
+			Complexity: ofDocuments, Syntax: "index document [DD]", Summary: "Deletes a document of an index.",
+			DeprecatedSince: since, ReplacedBy: "DEL", Differences: "It deletes no key that is not in the index.",
 		}},
 	}
 }

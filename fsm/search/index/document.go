@@ -25,6 +25,18 @@ type Document struct {
 // Document opens the value of a key for a search. It returns nil if the key has no document of the type of the index.
 func (x *Index) Document(key []byte) *Document { return x.documentAt(key, x.CutoffMs) }
 
+// Member is Document, but it also returns nil for a document that a search would never find.
+func (x *Index) Member(key []byte) *Document {
+	x.Count(1 + len(x.Prefixes)/8)
+	if !x.Covers(key) {
+		return nil
+	}
+	if d := x.Document(key); x.versionOf(d).row != nil {
+		return d
+	}
+	return nil
+}
+
 func (x *Index) documentAt(key []byte, cutoffMs int64) *Document {
 	var r keyspace.Record
 	place, _ := x.Space.Peek(DocumentsDB, key, &r) // a value of another type stays on the disk

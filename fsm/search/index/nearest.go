@@ -19,7 +19,7 @@ type vectorSearch struct {
 	*Search
 	field     *schema.Field
 	target    *vector.Query
-	distances map[ID]float64 // that are known
+	distances map[ID]float64 // that are known, as measure returns them
 }
 
 func (s *Search) vectorSearchOf(q *query.Node) *vectorSearch {
@@ -33,18 +33,25 @@ func (s *Search) vectorSearchOf(q *query.Node) *vectorSearch {
 	return s.vectors[q]
 }
 
-// Distance returns the distance of a hit from the vector of a node. ok is false if the document has no vector.
+// Distance returns the distance of a hit from the vector of a node, or NaN if it is undefined. ok is false if the
+// document has no vector.
 func (s *Search) Distance(q *query.Node, id ID) (distance float64, ok bool) {
-	return s.vectorSearchOf(q).distance(id, nil)
+	return s.vectorSearchOf(q).measure(id, nil)
 }
 
-// distance reads the document. Its row may be nil.
+// distance is never NaN, so it can be compared.
 func (v *vectorSearch) distance(id ID, r Row) (least float64, hasVector bool) {
+	least, hasVector = v.measure(id, r)
+	return vector.Ordered(least), hasVector
+}
+
+// measure reads the document. Its row may be nil.
+func (v *vectorSearch) measure(id ID, r Row) (least float64, hasVector bool) {
 	const dimensionsPerStep, knownBytes = 32, 48
 	if known, isKnown := v.distances[id]; isKnown {
 		return known, true
 	}
-	least = math.Inf(1)
+	least = math.NaN()
 	v.Temporarily(func() {
 		key := r.Key()
 		if r == nil {
@@ -56,7 +63,10 @@ func (v *vectorSearch) distance(id ID, r Row) (least float64, hasVector bool) {
 		}
 		_ = v.eachValue(d, v.field, func(blob []byte) { // a document with a wrong value is no hit
 			v.Count(v.field.Vector.Dimensions / dimensionsPerStep)
-			least, hasVector = min(least, v.target.Distance(blob)), true
+			if measured := v.target.Measure(blob); measured < least || math.IsNaN(least) {
+				least = measured
+			}
+			hasVector = true
 		})
 	})
 	if hasVector {

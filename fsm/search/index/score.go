@@ -41,7 +41,9 @@ func (s *Search) countFresh(id ID, r Row) {
 }
 
 // HasEqualScores reports whether all hits have the score of the index, so that Scores is not needed.
-func (s *Search) HasEqualScores() bool { return len(s.scored) == 0 && s.ScoreField.Identifier == "" }
+func (s *Search) HasEqualScores(scorer Scorer) bool {
+	return len(s.scored) == 0 && s.ScoreField.Identifier == "" && scorer != TFIDF
+}
 
 // Scores returns the score of each of Hits.
 func (s *Search) Scores(scorer Scorer) []float64 {
@@ -59,7 +61,7 @@ func (s *Search) Scores(scorer Scorer) []float64 {
 		if !hasWords {
 			scores[i] = 1
 		}
-		scores[i] *= s.factor(id, scorer, hasWords)
+		scores[i] *= s.factor(id, scorer)
 	}
 	return scores
 }
@@ -76,9 +78,10 @@ func (s *Search) lengths() []int {
 	return lengths
 }
 
-// factor returns the part of a score that does not depend on the query.
-func (s *Search) factor(id ID, scorer Scorer, hasWords bool) float64 {
-	factor, isDivided := s.Score, scorer == TFIDF && hasWords
+// factor returns the part of a score that does not depend on the query. As in Redis, TFIDF divides even if the query
+// has no words.
+func (s *Search) factor(id ID, scorer Scorer) float64 {
+	factor, isDivided := s.Score, scorer == TFIDF
 	if scorer == DisMax {
 		return 1
 	}
@@ -163,8 +166,8 @@ func (s *Search) formula(scorer Scorer, documents int) func(frequency, length fl
 	case TFIDFDocNorm:
 		return func(f, length float64) float64 { return f * roughIDF / length }
 	case OldBM25:
-		const b = 0.5
-		saturation := float64(k1 * (1 - b + float64(b*averageLength)))
+		const b, shortK1 = 0.5, float64(float32(k1)) // Redis has k1 in 32 bits, and clients compare all digits
+		saturation := float64(shortK1 * (1 - b + float64(b*averageLength)))
 		return func(f, _ float64) float64 { return roughIDF * f / (f + saturation) }
 	case BM25:
 		const b = 0.75

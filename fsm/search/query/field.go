@@ -61,8 +61,10 @@ func (p *parser) fieldOperand() *Node {
 		return n
 	}
 	p.expect(":")
+	p.skipSpaces()
 	switch {
 	case len(names) > 1:
+	case p.Dialect > 1 && p.has("''"): // the empty text; take would skip the quotes as separators
 	case p.take("{"):
 		return p.tags(p.field(names[0], schema.Tag))
 	case p.take("["):
@@ -85,6 +87,9 @@ func (p *parser) words(names []fieldName) *Node {
 	}
 	if p.Dialect == 1 {
 		return p.unionOfOperands()
+	}
+	if p.takeAdjacent("''") {
+		return p.term(nil, false)
 	}
 	return p.operand()
 }

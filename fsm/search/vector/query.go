@@ -32,7 +32,18 @@ func (s Space) NewQuery(blob []byte) *Query {
 
 // Distance returns the distance to a blob by the metric. It has the precision of a float32, unless the type is
 // Float64. An undefined distance is +Inf, such as the Cosine distance of a zero vector.
-func (q *Query) Distance(blob []byte) float64 {
+func (q *Query) Distance(blob []byte) float64 { return Ordered(q.Measure(blob)) }
+
+// Ordered turns a result of Measure into that of Distance, so that an undefined distance sorts last.
+func Ordered(measured float64) float64 {
+	if math.IsNaN(measured) {
+		return math.Inf(1)
+	}
+	return measured
+}
+
+// Measure is Distance, but an undefined distance is NaN.
+func (q *Query) Measure(blob []byte) float64 {
 	var differences, products, squares float64
 	for i, y := range q.elements {
 		x := q.space.Type.element(blob, i)
@@ -46,9 +57,6 @@ func (q *Query) Distance(blob []byte) float64 {
 		distance = 1 - products
 	case Cosine:
 		distance = 1 - products/math.Sqrt(squares*q.squares)
-	}
-	if math.IsNaN(distance) {
-		return math.Inf(1)
 	}
 	return q.round(distance)
 }
