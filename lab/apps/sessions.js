@@ -13,9 +13,10 @@ await client.connect();
 const store = new RedisStore({ client, ttl: 60 });
 const shop = express();
 shop.use(session({ store, secret: 'a secret', resave: false, saveUninitialized: false }));
-shop.post('/basket/:item', (request, response) => {
+shop.post('/basket/:item', (request, response, next) => {
   request.session.basket = [...(request.session.basket ?? []), request.params.item];
-  response.json(request.session.basket);
+  // On its own, express-session saves after it has sent the status 200, and a failure reaches no visitor.
+  request.session.save((error) => (error ? next(error) : response.json(request.session.basket)));
 });
 shop.get('/basket', (request, response) => response.json(request.session.basket ?? []));
 shop.post('/leave', (request, response) => request.session.destroy(() => response.json([])));
