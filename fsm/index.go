@@ -42,6 +42,15 @@ func (e *indexEngine) open(c *call) *index.Store {
 	return &e.store
 }
 
+// Allocate asks for room also if no limit applies, as in a deletion or an expiry.
+func (e *indexEngine) Allocate(bytes int) {
+	s := e.call.store
+	if !s.meter.isOn || s.meter.onlyCounts {
+		s.room.take(bytes)
+	}
+	e.typeContext.Allocate(bytes)
+}
+
 func (e *indexEngine) Keep(bytes int) {
 	e.keptBytes += int64(bytes)
 	e.allocate(bytes)

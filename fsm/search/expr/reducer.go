@@ -3,6 +3,7 @@ package expr
 import (
 	"bytes"
 	"math"
+	"slices"
 )
 
 // maxSampleSize bounds the size of RANDOM_SAMPLE and the resolution of QUANTILE, as in Redis.
@@ -33,7 +34,7 @@ func ParseReducer(name []byte, args [][]byte) (*Reducer, error) {
 	p := reducerParser{name: name, args: args}
 	start := p.reducer()
 	if p.taken < len(args) {
-		p.fail(errorf("Unknown argument `%s` at position %d for %s", excerpt(args[p.taken]), p.taken, name))
+		p.fail(errorf("Unknown argument `%s` at position %d for %s", excerpt(args[p.taken]), p.taken, excerpt(name)))
 	}
 	if p.err != nil {
 		return nil, p.err
@@ -43,7 +44,7 @@ func ParseReducer(name []byte, args [][]byte) (*Reducer, error) {
 		if i > 0 {
 			defaultName = append(defaultName, ',')
 		}
-		defaultName = appendLowerASCII(defaultName, bytes.TrimLeft(arg, "@"))
+		defaultName = appendLowerASCII(slices.Grow(defaultName, len(arg)), bytes.TrimLeft(arg, "@"))
 	}
 	return &Reducer{p.properties, string(defaultName), start}, nil
 }

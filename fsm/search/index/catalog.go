@@ -200,8 +200,9 @@ func decodeBackfills(b []byte) (backfills []Backfill) {
 
 // Define adds an index, or replaces the definition with the same name. It changes no content.
 func (s *Store) Define(d *schema.Definition) {
+	const copies = 4 // the encoded form grows, and its key is copied too
+	s.Allocate(d.MemoryBytes() + copies*d.ArgumentBytes())
 	encoded := encodeDefinition(d)
-	s.Allocate(d.MemoryBytes() + 2*len(encoded))
 	s.put(keyspace.Record{Kind: keyspace.String, Key: []byte(definitionKey + d.Name), Short: encoded})
 	s.replaceDefinition(s.Catalog.Named(d.Name), d)
 }

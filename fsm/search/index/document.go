@@ -72,6 +72,7 @@ func (d *Document) Root() document.Node { return d.root }
 // Field returns a field of a hash.
 func (d *Document) Field(name string) (value []byte, found bool) {
 	var r keyspace.Record
+	d.store.borrow(len(name))
 	if !d.fields.Get([]byte(name), &r) || r.Expired(d.cutoffMs) {
 		return nil, false
 	}

@@ -48,7 +48,7 @@ func (s *Search) eachBlock(set *termSet, visit func(f *schema.Field, postings []
 	s.eachRange(set, func(f *schema.Field, from, to int) {
 		s.pinned.Between(from, to, func(block *keyspace.Record) bool {
 			if set.filter != nil {
-				term = termOf(term[:0], block.Key)
+				term = s.termOf(term[:0], block.Key)
 			}
 			if set.filter == nil || set.filter(term) {
 				visit(f, s.decode(block.Bytes()))

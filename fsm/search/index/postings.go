@@ -50,7 +50,9 @@ func appendTerm(dst, term []byte, language text.Language) []byte {
 const fieldItemBytes = 3
 
 // termOf decodes the name of a block. It appends the term to dst.
-func termOf(dst, name []byte) []byte {
+func (s *Store) termOf(dst, name []byte) []byte {
+	s.borrow(len(name))
+	dst = slices.Grow(dst, len(name))
 	for i := fieldItemBytes; name[i] != 0; i++ {
 		b := name[i]
 		if b == 1 {
@@ -208,7 +210,7 @@ func (x *Index) postingsAt(position int, list []byte) (postings []posting) {
 func (s *Store) borrow(bytes int) {
 	const minBytes = 16 << 10
 	if bytes >= minBytes {
-		s.Temporarily(func() { s.Allocate(bytes) })
+		s.Temporarily(func() { s.Allocate(bytes + minBytes) }) // Go rounds a long slice up
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 
+	"redoubt/fsm/datatype"
 	"redoubt/fsm/document"
 	"redoubt/fsm/geo"
 	"redoubt/fsm/keyspace"
@@ -112,9 +113,8 @@ func (x *Index) versionOf(d *Document) (v version) {
 	if d == nil || !x.passesFilter(d) {
 		return version{}
 	}
-	x.Allocate(2 * len(d.Key))
-	row := wire.AppendSized(make([]byte, 0, 256), d.Key)
-	row = wire.AppendSized(row, x.traits(d))
+	row := x.appendPart(make([]byte, 0, 256), d.Key)
+	row = x.appendPart(row, x.traits(d))
 	column := make([]byte, 0, 64)
 	for _, f := range x.Fields {
 		x.Count(2)
@@ -124,16 +124,19 @@ func (x *Index) versionOf(d *Document) (v version) {
 				value = v.addVector(x, f, value)
 			}
 			x.Count(1 + len(value)/128)
-			x.Allocate(3 * len(value))
-			column = wire.AppendSized(column, value)
+			column = x.appendPart(column, value)
 		})
 		if err != nil {
 			return version{err: err}
 		}
-		row = wire.AppendSized(row, column)
+		row = x.appendPart(row, column)
 	}
 	v.row = row
 	return v
+}
+
+func (x *Index) appendPart(list, part []byte) []byte {
+	return wire.AppendSized(datatype.Grow(x, list, binary.MaxVarintLen32+len(part), 1), part)
 }
 
 const vectorHashBytes = 8

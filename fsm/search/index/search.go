@@ -128,18 +128,18 @@ func inDirection[T any](list []T, isDescending bool) iter.Seq2[int, T] {
 
 // TagValues returns the different tags of a field, sorted.
 func (x *Index) TagValues(f *schema.Field) (tags [][]byte) {
-	const tagBytes = 48
+	const headerBytes = 24
 	add := func(tag []byte) {
 		if len(tags) == 0 || !slices.Equal(tags[len(tags)-1], tag) {
-			x.Keep(tagBytes + len(tag))
-			tags = append(tags, slices.Clone(tag))
+			x.Keep(len(tag))
+			tags = append(grown(x.Keep, tags, 1, headerBytes), slices.Clone(tag))
 		}
 	}
 	s := x.Search(&query.Query{Root: &query.Node{Op: query.Or}})
 	from, to := x.positionsOf(f, span{})
 	x.pinned.Between(from, to, func(block *keyspace.Record) bool {
 		if slices.ContainsFunc(x.decode(block.Bytes()), func(p posting) bool { return !s.isStale(p.id) }) {
-			add(termOf([]byte{}, block.Key))
+			add(x.termOf([]byte{}, block.Key))
 		}
 		return true
 	})

@@ -91,7 +91,8 @@ type change struct {
 }
 
 func (x *Index) replace(key []byte, id ID, old Row, v version, isUnindexed bool) (terms int) {
-	x.Allocate(len(key) + len(old))
+	x.Allocate(len(old))
+	x.borrow(2 * len(key)) // for the mark
 	mark := append([]byte{unindexedItem}, key...)
 	wasUnindexed := old == nil && x.item(&x.pinned, mark) != nil
 	if bytes.Equal(old, v.row) && v.err == nil && isUnindexed == wasUnindexed {

@@ -161,14 +161,20 @@ func (d *Definition) IsStopWord(word []byte) bool {
 
 // MemoryBytes estimates the memory of the definition.
 func (d *Definition) MemoryBytes() int {
-	const definitionBytes, argumentBytes = 512, 48
-	bytes := definitionBytes + d.filterBytes
+	const definitionBytes = 512
+	bytes := definitionBytes + d.ArgumentBytes() + d.filterBytes
 	bytes += d.LanguageField.pathBytes + d.ScoreField.pathBytes + d.PayloadField.pathBytes
-	for _, arg := range slices.Concat(d.Args(), d.Aliases) {
-		bytes += argumentBytes + len(arg)
-	}
 	for _, f := range d.Fields {
 		bytes += f.pathBytes
+	}
+	return bytes
+}
+
+// ArgumentBytes estimates the memory of Args and of the aliases.
+func (d *Definition) ArgumentBytes() (bytes int) {
+	const argumentBytes = 48
+	for _, arg := range slices.Concat(d.Args(), d.Aliases) {
+		bytes += argumentBytes + len(arg)
 	}
 	return bytes
 }
