@@ -18,7 +18,10 @@ import (
 	"redoubt/resp"
 )
 
-var indexEntries = flag.Int("index.entries", 0, "the number of entries of TestIndexEqualsScan")
+var (
+	indexEntries = flag.Int("index.entries", 0, "the number of entries of TestIndexEqualsScan")
+	indexSparse  = flag.Int("index.sparse", 1, "TestIndexEqualsScan scans so many times less often")
+)
 
 // indexSchemas are the arguments of FT.CREATE after the name. Both have the attributes t, u, g, n, p and v.
 var indexSchemas = map[string]string{
@@ -50,7 +53,7 @@ func TestIndexEqualsScan(t *testing.T) {
 			w.keys = pickOf(w.rng, 8, 30, 30, 600)
 		}
 		w.apply(w.randomEntry()...)
-		if w.rng.IntN(1+w.keys/10) == 0 {
+		if w.rng.IntN(*indexSparse*(1+w.keys/10)) == 0 {
 			w.compareWithScan(pickOf(w.rng, "hashes", "documents"))
 		}
 		if i%200 == 199 {

@@ -3,7 +3,8 @@ package expr
 import (
 	"bytes"
 	"math"
-	"slices"
+
+	"redoubt/internal/bigbytes"
 )
 
 // maxSampleSize bounds the size of RANDOM_SAMPLE and the resolution of QUANTILE, as in Redis.
@@ -44,7 +45,7 @@ func ParseReducer(name []byte, args [][]byte) (*Reducer, error) {
 		if i > 0 {
 			defaultName = append(defaultName, ',')
 		}
-		defaultName = appendLowerASCII(slices.Grow(defaultName, len(arg)), bytes.TrimLeft(arg, "@"))
+		defaultName = appendLowerASCII(bigbytes.Grow(defaultName, len(arg)), bytes.TrimLeft(arg, "@"))
 	}
 	return &Reducer{p.properties, string(defaultName), start}, nil
 }

@@ -10,6 +10,7 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/search/schema"
 	"redoubt/fsm/search/text"
+	"redoubt/internal/bigbytes"
 )
 
 // A list of postings is sorted by ID, and cut into blocks. Each block is one item, whose name is that of the list and
@@ -30,7 +31,7 @@ type posting struct {
 
 // appendEscaped appends a term so that it has no zero, and sorts as before.
 func appendEscaped(dst, term []byte) []byte {
-	dst = slices.Grow(dst, len(term)+2)
+	dst = bigbytes.Grow(dst, len(term)+2)
 	for _, b := range term {
 		if b <= 1 {
 			dst = append(dst, 1)
@@ -52,7 +53,7 @@ const fieldItemBytes = 3
 // termOf decodes the name of a block. It appends the term to dst.
 func (s *Store) termOf(dst, name []byte) []byte {
 	s.borrow(len(name))
-	dst = slices.Grow(dst, len(name))
+	dst = bigbytes.Grow(dst, len(name))
 	for i := fieldItemBytes; name[i] != 0; i++ {
 		b := name[i]
 		if b == 1 {

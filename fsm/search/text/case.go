@@ -1,15 +1,16 @@
 package text
 
 import (
-	"slices"
 	"sort"
 	"unicode/utf8"
+
+	"redoubt/internal/bigbytes"
 )
 
 // AppendLower appends text in lower case, by the simple mapping of Unicode. Invalid UTF-8 stays as it is.
 // The result may be shorter than text, or longer by up to a half.
 func AppendLower(dst, text []byte) []byte {
-	dst = slices.Grow(dst, len(text))
+	dst = bigbytes.Grow(dst, len(text))
 	for len(text) > 0 {
 		size := 1
 		if text[0] < utf8.RuneSelf {
