@@ -246,6 +246,9 @@ func (c *child) between(w *walker, from, to int, visit func(r *Record) bool) boo
 	}
 	var r Record
 	l := w.leaf(c)
+	if from == 0 && to == c.count {
+		prefetch(l.page)
+	}
 	for i := from; i < to; i++ {
 		w.decode(l, i, &r)
 		if !visit(&r) {
@@ -253,6 +256,18 @@ func (c *child) between(w *walker, from, to int, visit func(r *Record) bool) boo
 		}
 	}
 	return true
+}
+
+// prefetch loads a page into the cache of the processor. These loads overlap, and those of a walk would wait for each
+// other. It is not inlined, so that the compiler keeps them.
+//
+//go:noinline
+func prefetch(p page) (sum byte) {
+	const cacheLineBytes = 64
+	for i := 0; i < min(len(p), maxPage); i += cacheLineBytes {
+		sum += p[i]
+	}
+	return sum
 }
 
 // backwards is like between, but begins with the last record.
