@@ -59,6 +59,7 @@ func TestIndexEqualsScan(t *testing.T) {
 		if i%200 == 199 {
 			checkStore(t, w.warm)
 			checkStore(t, w.cold)
+			w.cold.config = withColdValues(Config{}) // the old disk frees nothing
 			w.cold = restored(t, w.cold)
 		}
 	}
@@ -471,6 +472,21 @@ func TestARemovalAddsLittleToAllIndexesTogether(t *testing.T) {
 				t.Errorf("%s: no backfill has indexed the document", removal)
 			}
 		}
+	}
+}
+
+// Rows may be cold, so the copies of a key in them are cheap.
+func TestNoIndexPinsACopyOfAKey(t *testing.T) {
+	s, key := newest(withColdValues(Config{})), strings.Repeat("k", 500_000)
+	applyAlone(s, commandIn(0, "HSET", key, "n", "1", "x", "1"))
+	for i := range 100 {
+		applyAlone(s, createIndex(fmt.Sprint("a", i), "hashes"))
+	}
+	applyAlone(s, createIndex("i", "hashes"))
+	before := s.PinnedBytes()
+	applyAlone(s, commandIn(0, "HDEL", key, "x"))
+	if grown := s.PinnedBytes() - before; grown > 100_000 || documentsOf(s) != 0 || countOf(t, s, "@n:[1 1]") != 1 {
+		t.Errorf("%d more bytes are pinned, %d documents are indexed, or the document is not found", grown, documentsOf(s))
 	}
 }
 

@@ -34,7 +34,7 @@
 //	4  field ID number     the code of a vector
 //	5  block               postings of all documents; the count is their number of words
 //	6  field block         postings of the documents that lack the field
-//	7  key                 nothing; the document was too large for the limits, so each search reads it
+//	7  place, hash of key  nothing; the document was too large for the limits, so each search reads it
 //
 // # Files
 //

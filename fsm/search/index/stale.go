@@ -1,6 +1,7 @@
 package index
 
 import (
+	"encoding/binary"
 	"iter"
 	"slices"
 
@@ -34,7 +35,10 @@ func (x *Index) staleKeys() iter.Seq[[]byte] {
 		})
 		from, to := x.pinned.span([]byte{unindexedItem})
 		x.pinned.Between(from, to, func(mark *keyspace.Record) bool {
-			return isAhead(x.Space.Place(mark.Key[1:])) || visit(mark.Key[1:])
+			if place := keyspace.Place(binary.BigEndian.Uint32(mark.Key[1:])); !isAhead(place) {
+				x.eachMarked(place, mark.Key, visit)
+			}
+			return goesOn
 		})
 		if isBackfilling {
 			x.Space.Walk(DocumentsDB, cursor, func(_ keyspace.Place, r *keyspace.Record) bool { return visit(r.Key) })
@@ -42,9 +46,24 @@ func (x *Index) staleKeys() iter.Seq[[]byte] {
 	}
 }
 
+// markOf returns the name of the item that says that a document is unindexed. It is pinned, so it has no copy of the
+// key.
+func (x *Index) markOf(key []byte) []byte {
+	x.Count(1 + len(key)/32)
+	mark := binary.BigEndian.AppendUint32(append(make([]byte, 0, 16), unindexedItem), uint32(x.Space.Place(key)))
+	return binary.BigEndian.AppendUint64(mark, x.Space.Hash(key))
+}
+
+// eachMarked calls visit for the key of a mark.
+func (x *Index) eachMarked(place keyspace.Place, mark []byte, visit func(key []byte) bool) {
+	x.Space.Walk(DocumentsDB, place, func(at keyspace.Place, r *keyspace.Record) bool {
+		return at == place && (!slices.Equal(x.markOf(r.Key), mark) || visit(r.Key))
+	})
+}
+
 func (x *Index) isUnindexed(key []byte) bool {
 	var mark keyspace.Record
-	return x.pinned.Get(append([]byte{unindexedItem}, key...), &mark)
+	return x.pinned.Get(x.markOf(key), &mark)
 }
 
 // freshHit is a stale document that the query finds.

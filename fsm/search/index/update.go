@@ -92,9 +92,7 @@ type change struct {
 
 func (x *Index) replace(key []byte, id ID, old Row, v version, isUnindexed bool) (terms int) {
 	x.Allocate(len(old))
-	x.borrow(2 * len(key)) // for the mark
-	mark := append([]byte{unindexedItem}, key...)
-	wasUnindexed := old == nil && x.item(&x.pinned, mark) != nil
+	wasUnindexed := old == nil && x.isUnindexed(key)
 	if bytes.Equal(old, v.row) && v.err == nil && isUnindexed == wasUnindexed {
 		return 0
 	}
@@ -102,9 +100,9 @@ func (x *Index) replace(key []byte, id ID, old Row, v version, isUnindexed bool)
 	x.edit()
 	switch {
 	case isUnindexed:
-		x.pinned.set(mark, []byte{1})
+		x.pinned.set(x.markOf(key), []byte{1})
 	case wasUnindexed:
-		x.pinned.Remove(mark)
+		x.pinned.Remove(x.markOf(key))
 	}
 	if v.err != nil {
 		x.Failures++
