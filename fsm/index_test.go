@@ -47,7 +47,9 @@ func TestIndexEqualsScan(t *testing.T) {
 	seed := cmp.Or(*compatSeed, rand.Uint64())
 	t.Logf("replay with -compat.seed=%d", seed)
 	w := &indexWorld{T: t, rng: rand.New(rand.NewPCG(seed, 0)), nowMs: 1000, keys: 30}
-	w.warm, w.cold = newest(Config{}), newest(withColdValues(Config{}))
+	luck := rand.New(rand.NewPCG(seed, 1))
+	isShort := Config{MakeRoom: func(*Requester, int, bool) bool { return luck.IntN(200) > 0 }} // so it repeats commands
+	w.warm, w.cold = newest(Config{}), newest(withColdValues(isShort))
 	for i := range cmp.Or(*indexEntries, runsOf(4000)) {
 		if i%1000 == 0 {
 			w.keys = pickOf(w.rng, 8, 30, 30, 600)
@@ -59,7 +61,7 @@ func TestIndexEqualsScan(t *testing.T) {
 		if i%200 == 199 {
 			checkStore(t, w.warm)
 			checkStore(t, w.cold)
-			w.cold.config = withColdValues(Config{}) // the old disk frees nothing
+			w.cold.config = withColdValues(isShort) // the old disk frees nothing
 			w.cold = restored(t, w.cold)
 		}
 	}
@@ -75,7 +77,8 @@ func (w *indexWorld) apply(batch ...Command) string {
 		s.burst = burst{}
 		replies[i] = string(s.ApplyBatch(s.Index()+1, entryOf(w.nowMs, seed, batch...), batch, nil).Replies)
 	}
-	if replies[0] != replies[1] || w.warm.Hash() != w.cold.Hash() || w.warm.EntrySteps() != w.cold.EntrySteps() {
+	hasSameCounts := w.warm.EntrySteps() == w.cold.EntrySteps() && w.warm.quota.indexSteps == w.cold.quota.indexSteps
+	if replies[0] != replies[1] || w.warm.Hash() != w.cold.Hash() || !hasSameCounts {
 		w.Fatalf("warm and cold differ: %.300q, %.300q", replies[0], replies[1])
 	}
 	for w.cold.Spill() {
@@ -126,7 +129,7 @@ func (w *indexWorld) randomWrite() Command {
 			{"HINCRBY", key, "n", "1"}, {"DEL", key, w.key()}, {"SET", key, "text"}, {"RENAME", key, w.key()},
 			{"COPY", key, w.key(), "REPLACE"}, {"MOVE", key, "1"}, {"PEXPIRE", key, soon},
 			{"HPEXPIRE", key, soon, "FIELDS", "1", field},
-			{"FT.DEL", "hashes", key}, {"FT.MGET", "hashes", key, w.key()},
+			{"FT.DEL", "hashes", key}, {"EVAL", "return redis.pcall('FT.MGET', 'hashes', KEYS[1])", "1", key},
 			{"EVAL", "redis.call('HSET', KEYS[1], 't', 'undone') string.rep('x', 2^31)", "1", key},
 			{"EVAL", "redis.call('DEL', KEYS[1]) return redis.pcall('FT.SEARCH', 'hashes', 'run*', 'WITHSCORES')", "1", key},
 		}

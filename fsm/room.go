@@ -120,7 +120,7 @@ func (s *executor) defragment() {
 func (s *executor) retryForRoom(
 	m *meter, c *Command, seeds *seeds, attempt func(isRepeated bool) []byte,
 ) (out []byte, errText string) {
-	unused, firstSeeds, arguments := m.meterCounts, *seeds, s.quota.arguments
+	unused, firstSeeds, arguments, indexSteps := m.meterCounts, *seeds, s.quota.arguments, s.quota.indexSteps
 	s.observer.saveCounters()
 	for wantedBytes, mayEnd := int64(0), c.Gone == nil; ; {
 		clear(s.touched)
@@ -138,7 +138,7 @@ func (s *executor) retryForRoom(
 		if errText != errNoRoom {
 			return out, errText
 		}
-		m.meterCounts, *seeds, s.quota.arguments = unused, firstSeeds, arguments
+		m.meterCounts, *seeds, s.quota.arguments, s.quota.indexSteps = unused, firstSeeds, arguments, indexSteps
 		out, s.call = nil, call{} // they have the reply of the attempt
 		s.observer.restoreCounters()
 		wantedBytes = max(2*wantedBytes, s.room.wantedBytes())

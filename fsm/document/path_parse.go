@@ -67,6 +67,7 @@ type pathParser struct {
 
 func (p *pathParser) fail(reason string) {
 	if p.err == nil {
+		//lint:ignore ST1005 the text of Redis
 		p.err = fmt.Errorf("Error occurred at position %d, %s", p.at+1, reason)
 	}
 	p.at = len(p.text)

@@ -1,3 +1,5 @@
+//lint:file-ignore ST1005 the texts of Redis
+
 package index
 
 import (

@@ -145,6 +145,7 @@ func (a *assignment) replace(editor *document.Editor) (found bool) {
 // add makes the last name of the path a new member.
 func (a *assignment) add(c datatype.Call, editor *document.Editor) (isAdded bool, err error) {
 	if !a.path.IsSingular() {
+		//lint:ignore ST1005 the text of Redis
 		return false, errors.New("Err wrong static path")
 	}
 	if _, exists := a.path.First(editor.Root()); exists {
