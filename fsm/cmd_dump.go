@@ -124,7 +124,7 @@ func (c *call) dumpItems(w *rdb.Writer, kind keyspace.Kind, items *keyspace.Item
 			score, member := keyspace.ScoreOf(item)
 			w.Text(member)
 			w.Score(score)
-		case keyspace.String, keyspace.Stream: // they do not come here
+		case keyspace.String, keyspace.Stream, keyspace.Pinned: // they do not come here
 		}
 		return w.Len() <= c.store.maxReplyBytes && w.Err() == nil // a longer value is not replied
 	})
@@ -327,7 +327,7 @@ func (c *call) restoredCollection(v *rdb.Value) (r keyspace.Record, ok bool) {
 			if ok = ok && err == nil && !math.IsNaN(score); ok {
 				c.setScore(&r, item.Text, score)
 			}
-		case keyspace.String, keyspace.Stream: // they do not come here
+		case keyspace.String, keyspace.Stream, keyspace.Pinned: // they do not come here
 		}
 	})
 	if v.Kind == keyspace.Set && r.Encoding == keyspace.EncodingRaw {

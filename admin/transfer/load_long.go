@@ -177,7 +177,7 @@ func (b *builder) collection(v *rdb.Value) error {
 			if item.ExpireAt != 0 {
 				b.add("HPEXPIREAT", b.key.name, decimal(item.ExpireAt), "FIELDS", "1", text)
 			}
-		case keyspace.String, keyspace.Stream: // they do not come here
+		case keyspace.String, keyspace.Stream, keyspace.Pinned: // they do not come here
 		}
 	})
 }

@@ -62,6 +62,7 @@ func (c *condition) holds(root, current Node) bool {
 			}
 		}
 		return !decisive
+	case equal, less, lessOrEqual, greater, greaterOrEqual, matches: // they follow
 	}
 	return c.left.any(root, current, func(a Node) bool {
 		return c.right.any(root, current, func(b Node) bool { return c.relates(a, b) })

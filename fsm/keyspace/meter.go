@@ -147,7 +147,7 @@ func (it *Items) countPasses(changes, restored int, passes int64) {
 		r.ValueBytes *= 2
 	case Stream: // level 4 does not count it
 		r.PartsBytes = 0
-	case String, List, Set, Hash:
+	case String, List, Set, Hash, Pinned:
 	}
 	m.CountRewrite(r)
 }

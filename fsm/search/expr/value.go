@@ -96,6 +96,7 @@ func (v Value) IsTrue() bool {
 		return len(v.Text) > 0
 	case List:
 		return len(v.List) > 0
+	case Missing, Null:
 	}
 	return false
 }
@@ -130,6 +131,7 @@ func Compare(a, b Value) int {
 		return bytes.Compare(a.Text, b.Text)
 	case List:
 		return slices.CompareFunc(a.List, b.List, Compare)
+	case Missing, Null:
 	}
 	return 0
 }
@@ -149,6 +151,7 @@ func AppendKey(dst []byte, v Value) []byte {
 		for _, item := range v.List {
 			dst = AppendKey(dst, item)
 		}
+	case Missing, Null:
 	}
 	return dst
 }

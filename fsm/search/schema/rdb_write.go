@@ -153,7 +153,7 @@ func (w *indexWriter) field(f *Field) {
 		w.word(cmp.Or(f.Separator, "\x00"))
 	case Embedding:
 		w.vector(&f.Vector, f.Path != nil && !f.Path.IsSingular())
-	case Numeric, Geo:
+	case Numeric, Geo, geoShape:
 	}
 }
 

@@ -57,6 +57,7 @@ func (q *Query) Measure(blob []byte) float64 {
 		distance = 1 - products
 	case Cosine:
 		distance = 1 - products/math.Sqrt(squares*q.squares)
+	case L2:
 	}
 	return q.round(distance)
 }

@@ -89,6 +89,7 @@ func (s Space) AppendElement(blob []byte, f float64) []byte {
 		return binary.LittleEndian.AppendUint16(blob, shortFloatBits(f, 7))
 	case Int8:
 		return append(blob, byte(nearestInteger(f, math.MinInt8, math.MaxInt8)))
+	case Uint8:
 	}
 	return append(blob, byte(nearestInteger(f, 0, math.MaxUint8)))
 }
@@ -106,6 +107,7 @@ func (t Type) element(blob []byte, i int) float64 {
 		return float64(math.Float32frombits(uint32(binary.LittleEndian.Uint16(blob[2*i:])) << 16))
 	case Int8:
 		return float64(int8(blob[i]))
+	case Uint8:
 	}
 	return float64(blob[i])
 }
