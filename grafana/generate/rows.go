@@ -475,7 +475,8 @@ func searches() grid {
 	return newGrid(2, 7,
 		graph("Searches", "ops", "Searches, aggregations and reads of their cursors.").
 			query("{{cmd}}", calls).
-			query("{{cmd}} failed", `sum by (cmd) (rate(redoubt_commands_failed_total`+queries+`)) > 0`),
+			query("{{cmd}} failed", `sum by (cmd) (rate(redoubt_commands_failed_total`+queries+`))`).
+			whenEmpty("No searches"),
 		graph("Mean time of a search", "s", "Each command of a pipeline counts with its share of the pipeline's time.").
 			query("{{cmd}}", seconds+` / (`+calls+` > 0)`).
 			whenEmpty("No searches"),
@@ -487,19 +488,19 @@ func indexes() grid {
 	return newGrid(4, 7,
 		graph("Documents", "short", "An unindexed document was too large for the limits. Each search reads it.").
 			query("{{index}}", `max by (index) (redoubt_index_documents{@nodes})`).
-			query("{{index}} unindexed", `max by (index) (redoubt_index_unindexed_documents{@nodes}) > 0`).
+			query("{{index}} unindexed", `max by (index) (redoubt_index_unindexed_documents{@nodes})`).
 			whenEmpty("No indexes"),
 		graph("Size of indexes", "bytes", "The pinned part stays in memory. Rows may be on the disk.").
 			query("{{index}} pinned", `max by (index) (redoubt_index_pinned_bytes{@nodes})`).
 			query("{{index}} rows", `max by (index) (redoubt_index_row_bytes{@nodes})`).
 			whenEmpty("No indexes"),
 		graph("Indexing failures", "ops", "Writes that have left a document out. FT.INFO has the last error.").
-			query("{{index}}", `max by (index) (rate(redoubt_index_failures_total{@nodes}[@rate])) > 0`).
-			whenEmpty("No failures"),
+			query("{{index}}", `max by (index) (rate(redoubt_index_failures_total{@nodes}[@rate]))`).
+			whenEmpty("No indexes"),
 		graph("Backfills", "percentunit",
 			"The share of the existing keys that a new index has seen. Meanwhile searches are complete, but slower.").
-			query("{{index}}", `max by (index) (redoubt_index_backfill_progress_ratio{@nodes}) < 1`).
-			max(1).whenEmpty("No backfill runs"),
+			query("{{index}}", `max by (index) (redoubt_index_backfill_progress_ratio{@nodes})`).
+			max(1).whenEmpty("No indexes"),
 	)
 }
 

@@ -129,6 +129,8 @@ func (c *testCluster) keepBusy() {
 				client.Do(ctx, "INCR", "n", "too", "many")
 				client.Append(ctx, "text", "x")
 				client.Incr(ctx, "text") // not a number
+				client.Do(ctx, "FT.CREATE", "books", "PREFIX", 1, "book:", "SCHEMA", "year", "NUMERIC")
+				client.Do(ctx, "FT.SEARCH", "books", "*")
 				if i%100 == 0 {
 					client.Do(ctx, "BGSAVE")
 				}
