@@ -18,8 +18,6 @@ linters:
       ignore-enum-members: 'keyspace\.(Missing|coldLeaf)$|pubsub\.kinds$'
       # Code picks a few of these messages, roles, tokens and classes on purpose.
       ignore-enum-types: '^(net/http|redoubt/(raft|replica/peer|server/netpoll|fsm/(acl|command|script/lua)))\.'
-  exclusions:
-    paths: [^lab/] # it picks a few of its faults in the same way
 
 issues:
   max-issues-per-linter: 0

@@ -128,12 +128,16 @@ GOLANGCI_BINARY  = $(shell PATH="$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION)/bin:
 GOLANGCI_SOURCE  = github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(GOLANGCI_VERSION)
 GOLANGCI        ?= $(or $(GOLANGCI_BINARY),$(GO) run $(GOLANGCI_SOURCE))
 
+# The switches in lab/ pick a few of its faults on purpose. An exclusion by path would not do: the cache of
+# golangci-lint returns the paths of the checkout that filled it.
+GOLANGCI_PACKAGES = $(patsubst redoubt/%,./%,$(filter-out redoubt/lab/%,$(shell $(GO) list ./...)))
+
 lint: ## gofmt, go vet, staticcheck, golangci-lint
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "not gofmt'ed:"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet ./...
 	$(STATICCHECK) ./...
 	cd grafana/generate && $(GO) vet . && $(STATICCHECK) .
-	$(GOLANGCI) run
+	$(GOLANGCI) run $(GOLANGCI_PACKAGES)
 
 # So few seeds do not reach every mark.
 seeds: ## run 1,000 simulated clusters and 300 transfers
