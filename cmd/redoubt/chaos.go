@@ -20,7 +20,7 @@ const chaosUsage = `Test a real cluster with every kind of fault while clients u
 Usage: redoubt chaos [--rounds N] [--seed S] [--nodes N] [--round DURATION]
                      [--faults LIST] [--canary NAME] [--netns] [--tls] [--follow]
                      [--leases] [--cold] [--duration DURATION] [--out DIR] [--plan]
-                     [--json]
+                     [--link-delay DURATION] [--json]
        redoubt chaos node|cold-node [--name value]…
 
 It starts nodes of this program on this machine. In each round, clients write and
@@ -28,9 +28,9 @@ read through all nodes, while nodes are killed, paused, disconnected, slowed dow
 run out of disk space. Then all faults end, and five things are checked: every node
 accepts writes again; all nodes have the same state; every confirmed write is
 there; all replies are linearizable; and a queue, the feed of changes, scripts,
-subscribers and repeated requests have neither lost nor repeated anything. The seed
-determines the faults, but not how the processes react to them. The report counts the
-elections that no fault has caused.
+subscribers, pipelines and repeated requests have neither lost nor repeated anything.
+The seed determines the faults, but not how the processes react to them. The report
+counts the elections that no fault has caused.
 
 After the first violation, it stops with exit code 1 and keeps histories, logs and
 data. If a history cannot be checked in time, the report says so, and the run does
@@ -49,6 +49,7 @@ type chaosCommand struct {
 	Round    time.Duration `placeholder:"DURATION" default:"2s" help:"Time with faults in each round."`
 	Faults   string        `placeholder:"LIST" help:"Kinds of faults, separated by commas." shown:"all"`
 	Canary   string        `placeholder:"NAME" help:"Deliberately misconfigure the nodes, and succeed only if a violation is found. nofsync: nothing is synced, and all nodes lose power. stale-reads: each node reads its own state."`
+	Delay    time.Duration `name:"link-delay" placeholder:"DURATION" help:"Delay between nodes, each way."`
 	Netns    bool          `help:"Give each node a network namespace and lose packets, instead of using proxies between the nodes. Needs Linux and root, and has no slow links."`
 	TLS      bool          `help:"Use TLS for clients, and with --netns also between the nodes."`
 	Follow   bool          `help:"Run \"redoubt follow\" to another node, sometimes kill both, and compare all keys after each round."`
@@ -64,7 +65,7 @@ func (c *chaosCommand) config() (o chaos.Config, err error) {
 	o = chaos.Config{
 		Rounds: c.Rounds, Duration: c.Duration, Seed: c.Seed, Nodes: c.Nodes, Length: c.Round,
 		Canary: c.Canary, Namespaces: c.Netns, TLS: c.TLS, Follow: c.Follow, Leases: c.Leases, Dir: c.Out,
-		Cold: c.Cold,
+		Cold: c.Cold, LinkDelay: c.Delay,
 	}
 	switch {
 	case c.Rounds < 1:
@@ -75,6 +76,8 @@ func (c *chaosCommand) config() (o chaos.Config, err error) {
 		return o, errors.New("--nodes must be between 3 and 9")
 	case c.Round < 500*time.Millisecond:
 		return o, errors.New("--round must be at least 500ms")
+	case c.Delay < 0 || c.Delay > 0 && c.Netns:
+		return o, errors.New("--link-delay must not be negative, and excludes --netns")
 	case c.Canary != "" && c.Canary != chaos.CanaryNoFsync && c.Canary != chaos.CanaryStaleReads:
 		return o, fmt.Errorf("--canary is %s or %s", chaos.CanaryNoFsync, chaos.CanaryStaleReads)
 	case c.Faults != "":

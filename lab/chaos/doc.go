@@ -13,7 +13,7 @@
 //  5. porcupine checks the history of each key. There must be an order of the operations that explains
 //     all replies and agrees with real time. porcupine knows nothing about Raft.
 //  6. The other workloads check their results, for example those of a queue and of a consumer of the
-//     change feed.
+//     change feed. One of them sends pipelines without waiting for replies. transcript.go has its rules.
 //
 // Package probe has the clients' connections, the outcomes of operations and the checker. If a history
 // cannot be checked in time, it is reported as undecided, and the run is not successful.

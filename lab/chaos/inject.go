@@ -15,8 +15,9 @@ import (
 
 // injector causes faults and ends them. Several can be active at the same time.
 type injector struct {
-	cluster *cluster.Cluster
-	now     func() int64
+	cluster   *cluster.Cluster
+	now       func() int64
+	linkDelay time.Duration // of all links, also without a fault
 
 	mu       sync.Mutex              // held during each change
 	effects  []*effect               // effects on links
@@ -51,6 +52,7 @@ func newInjector(c *cluster.Cluster, now func() int64) *injector {
 func (x *injector) run(ctx context.Context, r Round) {
 	x.mu.Lock()
 	x.exits, x.lost = map[*cluster.Node][]int{}, nil
+	x.setLinks() // a node that joins has new links
 	x.mu.Unlock()
 	var wg sync.WaitGroup
 	for _, f := range r.Faults {

@@ -58,7 +58,7 @@ func (x *injector) setLinks() {
 			if from == to {
 				continue
 			}
-			var s cluster.LinkState
+			s := cluster.LinkState{Delay: x.linkDelay}
 			for _, e := range x.effects {
 				if e.hits(from, to) {
 					s = worse(s, e.state)

@@ -85,6 +85,7 @@ const (
 	WrongReply      = "wrong reply"
 	WrongQueue      = "wrong queue"
 	WrongRequest    = "wrong request" // a request with REDOUBT ONCE
+	WrongPipeline   = "wrong pipeline"
 	WrongScript     = "wrong script"
 	WrongSearch     = "wrong search"
 	WrongMessage    = "wrong message"

@@ -23,6 +23,8 @@ type Config struct {
 	Length   time.Duration // duration of a round until the faults are healed
 	Duration time.Duration // no round begins after this time; 0 = no limit
 	Canary   string        // "", CanaryNoFsync or CanaryStaleReads
+	// LinkDelay delays all data between nodes, in each direction. It excludes Namespaces.
+	LinkDelay time.Duration
 	// Namespaces uses network namespaces and packet filters instead of proxies. It does not support slow
 	// links.
 	Namespaces bool
@@ -119,6 +121,7 @@ type run struct {
 func newRun(config Config, c *cluster.Cluster) *run {
 	recorder := probe.NewRecorder()
 	x := newInjector(c, recorder.Now)
+	x.linkDelay = config.LinkDelay
 	report := &Report{
 		Seed:       config.Seed,
 		Nodes:      config.Nodes,

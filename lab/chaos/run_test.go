@@ -56,8 +56,9 @@ func TestChaos(t *testing.T) {
 		someRounds(t, Config{Namespaces: true})
 	})
 	t.Run("with TLS and redoubt follow", func(t *testing.T) { someRounds(t, Config{TLS: true, Follow: true}) })
-	t.Run("members change", func(t *testing.T) {
-		someRounds(t, Config{Kinds: []Kind{ReplaceLeader, ReplaceDead, KillLeader, PauseOne}})
+	t.Run("members change behind delayed links", func(t *testing.T) {
+		kinds := []Kind{ReplaceLeader, ReplaceDead, KillLeader, PauseOne}
+		someRounds(t, Config{Kinds: kinds, LinkDelay: time.Millisecond})
 	})
 }
 

@@ -27,6 +27,7 @@ func newWorkloads(seed uint64, now func() int64) []workload {
 	f := newFollower(seed)
 	return []workload{
 		&requests{notes: newNotes("requests", WrongRequest)},
+		&pipelines{notes: newNotes("pipelines", WrongPipeline)},
 		&scripts{notes: newNotes("scripts", WrongScript)},
 		&documents{notes: newNotes("documents", WrongSearch)},
 		&listeners{newNotes("listeners", WrongMessage)},
