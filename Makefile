@@ -38,7 +38,7 @@ LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION)
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo start-3 start-5 watch build dist image release test slow check nightly long safety e2e race race-unit race-e2e lint packaging kubernetes seeds sim chaos proof bench bench-memory bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs dashboard clean
+.PHONY: help run demo start-3 start-5 watch build dist image release test slow check nightly long safety e2e race race-unit race-e2e lint packaging kubernetes seeds sim chaos proof bench bench-memory bench-apps bench-zones bench-shapes bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs dashboard clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## */\1\t/' | expand -t 12
@@ -153,8 +153,8 @@ chaos: ## break a cluster of real processes for ROUNDS (20) and check it; CHAOSF
 proof: build ## give redoubt, Redis and Valkey the same faults and count what they lose (Linux; needs "make tools")
 	lab/prove.sh
 
-bench: ## run bench-memory and bench-disk, which write docs/BENCHMARKS.md (BENCHFLAGS='--rounds 1')
-	$(MAKE) --no-print-directory -j1 bench-memory bench-disk
+bench: ## run all targets bench-…, which write docs/BENCHMARKS.md (BENCHFLAGS='--rounds 1')
+	$(MAKE) --no-print-directory -j1 bench-memory bench-apps bench-zones bench-shapes bench-disk
 
 # The programs of "make tools" come first.
 TOOLS      = $${REDIS_TOOLS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/redoubt/tools}
@@ -162,6 +162,15 @@ BENCH_PATH = $(TOOLS)/redis-8.6/bin:$(TOOLS)/valkey-9.1/bin:$(TOOLS)/kvrocks/bin
 
 bench-memory: build ## measure redoubt, Redis and Valkey side by side
 	PATH="$(BENCH_PATH)" bin/redoubt bench suite --report docs/BENCHMARKS.md $(BENCHFLAGS)
+
+bench-apps: build ## measure the CPU time for what applications send, beside Redis
+	PATH="$(BENCH_PATH)" bin/redoubt bench apps --report docs/BENCHMARKS.md $(BENCHFLAGS)
+
+bench-zones: build ## measure the latency of three nodes with delayed links
+	PATH="$(BENCH_PATH)" bin/redoubt bench zones --report docs/BENCHMARKS.md $(BENCHFLAGS)
+
+bench-shapes: build ## measure the memory for small collections, beside Redis
+	PATH="$(BENCH_PATH)" bin/redoubt bench shapes --report docs/BENCHMARKS.md $(BENCHFLAGS)
 
 bench-disk: build ## measure a node whose data are larger than its memory (an hour; needs root for cgroups)
 	PATH="$(BENCH_PATH)" bin/redoubt bench disk --report docs/BENCHMARKS.md $(BENCHFLAGS)

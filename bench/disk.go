@@ -48,12 +48,16 @@ type Aim struct {
 func atLeast(value float64) *Aim { return &Aim{value, false} }
 func atMost(value float64) *Aim  { return &Aim{value, true} }
 
+func figureText(value float64) string {
+	if value >= 100 || value == 0 {
+		return number(value)
+	}
+	return ratioText(value)
+}
+
 // cells returns the columns of a figure in the report.
 func (f *Figure) cells() []string {
-	value := ratioText(f.Value)
-	if f.Value >= 100 || f.Value == 0 {
-		value = number(f.Value)
-	}
+	value := figureText(f.Value)
 	if f.Aim == nil {
 		return []string{f.Scenario, f.What, value, "", ""}
 	}

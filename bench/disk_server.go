@@ -88,7 +88,12 @@ func (t *trial) start(s *server) (seconds float64) {
 
 // other starts Redis or Kvrocks.
 func (t *trial) other(program string, memoryBytes int64, args ...string) *server {
-	s := &server{Node: &cluster.Node{ID: filepath.Base(program), DataDir: t.newDir()}}
+	return t.otherIn(t.newDir(), program, memoryBytes, args...)
+}
+
+// otherIn starts a program with the command line of Redis in dir.
+func (t *trial) otherIn(dir, program string, memoryBytes int64, args ...string) *server {
+	s := &server{Node: &cluster.Node{ID: filepath.Base(program), DataDir: dir}}
 	ports, claim, err := freeport.Reserve(1)
 	if !t.check(err) {
 		return s
@@ -199,7 +204,7 @@ func (t *trial) fill(s *server, o Options) {
 
 // runResult is the result of one run.
 type runResult struct {
-	perSecond, p99Us, maxUs, cpuUs, requests float64
+	perSecond, p50Us, p99Us, maxUs, cpuUs, requests float64
 }
 
 func (t *trial) run(s *server, o Options) runResult { return t.begin(t.ctx, s, o)() }
@@ -229,7 +234,7 @@ func (t *trial) begin(ctx context.Context, s *server, o Options) (wait func() ru
 		}
 		requests := float64(cmp.Or(res.Sent, 1))
 		cpuUs := 1e6 * (s.cpuSeconds() - before) / requests
-		return runResult{res.OKPerSecond, res.Latency.P99, res.Latency.Max, cpuUs, requests}
+		return runResult{res.OKPerSecond, res.Latency.P50, res.Latency.P99, res.Latency.Max, cpuUs, requests}
 	}
 }
 

@@ -25,6 +25,9 @@
 // become due during that time wait, and then up to Pipeline of them are sent together. Requests that
 // could not be sent within Timeout after the end are reported as Unsent.
 //
+// With Options.NoWait, a connection sends each request when it is due, and may have many in flight.
+// Libraries do this if all threads of an application share one connection.
+//
 // With Options.Compat, the same requests are sent through go-redis, without retries.
 //
 // # Comparison
@@ -33,6 +36,10 @@
 // them in turn. [Suite.Markdown] writes the report. [RunDisk] does the same for data that are larger
 // than the memory.
 //
-// During a Run there is one goroutine per connection. The suite runs its processes with
-// package cluster. All of them end before the call returns.
+// [RunApps], [RunZones] and [RunShapes] each measure one [Table]: the CPU time for what applications
+// send, the latency across zones, and the memory for small collections. Each row has new servers,
+// which take turns.
+//
+// During a Run there is one goroutine per connection, or two with NoWait. The suite runs its processes
+// with package cluster. All of them end before the call returns.
 package bench

@@ -50,7 +50,8 @@ func newGenerator(o *Options, connection int, random []byte) *generator {
 	}
 	for i, s := range o.Commands {
 		g.commands = append(g.commands, lookupCommand(s.Command))
-		g.names = append(g.names, []byte(strings.ToUpper(s.Command)))
+		name, _, _ := strings.Cut(s.Command, " ")
+		g.names = append(g.names, []byte(strings.ToUpper(name)))
 		for range s.Weight {
 			g.chosen = append(g.chosen, i)
 		}

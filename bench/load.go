@@ -71,7 +71,9 @@ func Run(ctx context.Context, o Options, progress func(Point)) (*Result, error) 
 		workers = append(workers, w)
 	}
 	loop := (*worker).closedLoop
-	if o.Rate > 0 {
+	if o.NoWait {
+		loop = (*worker).noWaitLoop
+	} else if o.Rate > 0 {
 		loop = (*worker).openLoop
 	}
 	r.schedule()

@@ -23,6 +23,7 @@ type Options struct {
 	Connections int     `json:"connections" group:"Load" placeholder:"N" help:"Number of connections."`
 	Pipeline    int     `json:"pipeline" placeholder:"N" help:"Requests that a connection sends together."`
 	Rate        float64 `json:"rate_per_second" placeholder:"N" default:"0" help:"Open loop: requests per second of all connections together. The latency includes the delay of late requests. 0 is a closed loop."`
+	NoWait      bool    `json:"no_wait,omitempty" help:"With --rate: do not wait for replies before sending more."`
 	WaitAOF     bool    `json:"wait_aof,omitempty" name:"wait-aof" help:"End each pipeline with WAITAOF 1 1 0. So Redis confirms a write only when it is also on the disk of a replica."`
 	Compat      bool    `json:"compat" help:"Use go-redis instead of raw connections."`
 
@@ -73,6 +74,9 @@ func (o *Options) Check() error {
 	}
 	if o.WaitAOF && o.Compat {
 		refuse("wait-aof needs raw connections, so it excludes compat")
+	}
+	if o.NoWait && (o.Rate == 0 || o.WaitAOF || o.Compat) {
+		refuse("no-wait needs a rate, and excludes wait-aof and compat")
 	}
 	if o.Rate < 0 {
 		refuse("rate %v is negative", o.Rate)

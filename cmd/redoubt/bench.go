@@ -18,6 +18,7 @@ func benchUsage() string {
 Usage: redoubt bench [--addr LIST] [--name value]…
        redoubt bench suite [--name value]…   (redoubt bench suite --help)
        redoubt bench disk [--name value]…    (redoubt bench disk --help)
+       redoubt bench apps|zones|shapes [--name value]…
 
 It writes and reads keys with prefixes such as bench: and may overwrite data, so
 do not use it on a server with important data. Errors are counted by kind, and
