@@ -125,6 +125,7 @@
 //	8  full disk    nothing; only before all commands (see ForFullDisk)
 //	9  trial        nothing; only before the only command, which is of kind 1 or 2, or before
 //	                its last piece (trial.go)
+//	10 predecessor  seq 8; only before all commands, after kind 8 (predecessor.go)
 //
 // The commands of an entry are writes. Only a transaction may also contain reads.
 //
@@ -140,7 +141,8 @@
 //	           evicted so far 8 each, number of scripts so far 8, time of the newest request
 //	           that was forgotten early 8, secret 16, settings 8 each, for each database the
 //	           version of its last SWAPDB 8; from level 2 on: aheadMs 8, forgottenAhead 8,
-//	           and the three numbers of importState, 8 each; from level 5 on: burst 16
+//	           and the three numbers of importState, 8 each; from level 5 on: burst 16,
+//	           and eight sequences, each boot 8, first seq 8 and last seq 8
 //	users      their length in bytes 8, then the format of acl.Users.AppendTo
 //	waiters    their length in bytes 8, then the format in blocking_snapshot.go
 //	long       from level 3 on: the number of unfinished long entries 8; for each: boot, id,

@@ -38,6 +38,8 @@ const (
 	tagVictims  = 7 // the same
 	tagFullDisk = 8 // before all commands of its entry
 	tagTrial    = 9 // before the only command of its entry
+
+	tagPredecessor = 10 // before all commands of its entry, after tagFullDisk
 )
 
 // Origin identifies the pending batch from which a node made an entry. Boot is the number of
@@ -48,14 +50,19 @@ type Origin struct{ Boot, Seq uint64 }
 // AppendEntry appends to dst the log entry for the writes among cmds. Time, seed and origin are
 // zero and are set later. Without a write, the entry only advances log time.
 func AppendEntry(dst []byte, cmds []Command) []byte {
+	dst = bigbytes.Grow(dst, entryBytes(cmds)) // the log keeps the entry in memory, including unused capacity
+	return appendWrites(appendHeader(dst), cmds, nil)
+}
+
+// entryBytes estimates the length of an entry.
+func entryBytes(cmds []Command) int {
 	n := headerLength
 	for i := range cmds {
 		if cmds[i].Class() == command.Write {
 			n += commandBytes(&cmds[i])
 		}
 	}
-	dst = bigbytes.Grow(dst, n) // the log keeps the entry in memory, including unused capacity
-	return appendWrites(dst, cmds, nil)
+	return n
 }
 
 // NewEntry returns the same bytes as AppendEntry. If long is an argument of a write, NewEntry builds the
@@ -64,7 +71,7 @@ func AppendEntry(dst []byte, cmds []Command) []byte {
 func NewEntry(cmds []Command, long *bigbytes.Padded) []byte {
 	if long != nil {
 		g := gap{long: long}
-		if rest := appendWrites(nil, cmds, &g); g.at > 0 {
+		if rest := appendWrites(appendHeader(nil), cmds, &g); g.at > 0 {
 			if entry := long.Surround(rest[:g.at], rest[g.at:]); entry != nil {
 				return entry
 			}
@@ -92,10 +99,12 @@ func (g *gap) appendArgs(dst []byte, args [][]byte) []byte {
 	return dst
 }
 
+func appendHeader(dst []byte) []byte {
+	header := [headerLength]byte{entryVersion}
+	return append(dst, header[:]...)
+}
+
 func appendWrites(dst []byte, cmds []Command, g *gap) []byte {
-	var header [headerLength]byte
-	header[0] = entryVersion
-	dst = append(dst, header[:]...)
 	for i := range cmds {
 		if cmds[i].Class() == command.Write {
 			dst = appendCommand(dst, &cmds[i], g)
@@ -225,14 +234,17 @@ var (
 // memory of the entry. After an error, all that it reads is zero.
 type entryReader struct {
 	wire.Decoder
-	timeMs     int64
-	seed       uint64
-	origin     Origin
-	isDiskFull bool  // the entry says that the disks are full
-	needsTrial bool  // the command was postponed for a trial
-	cause      error // why it has failed; nil: the entry is too short
-	databases  int
-	args       [][]byte // of the commands since the last forget
+	timeMs int64
+	seed   uint64
+	origin Origin
+	// predecessor is the Origin.Seq that must have been executed, see predecessor.go; 0: none.
+	predecessor uint64
+	isSuccessor bool  // the entry is from NewSuccessorEntry
+	isDiskFull  bool  // the entry says that the disks are full
+	needsTrial  bool  // the command was postponed for a trial
+	cause       error // why it has failed; nil: the entry is too short
+	databases   int
+	args        [][]byte // of the commands since the last forget
 	// makeRoom is called before a long list is allocated. If it returns false, the reader fails. It may be nil.
 	makeRoom func(bytes int) bool
 }
@@ -259,6 +271,7 @@ func (r *entryReader) reset(entry []byte, databases int) error {
 // beginCommands takes what follows the header of an entry.
 func (r *entryReader) beginCommands(commands []byte) {
 	commands, r.isDiskFull = bytes.CutPrefix(commands, []byte{tagFullDisk})
+	commands, r.predecessor, r.isSuccessor = cutPredecessor(commands)
 	commands, r.needsTrial = bytes.CutPrefix(commands, []byte{tagTrial})
 	r.Decoder, r.cause = wire.Decoder{Rest: commands}, nil
 }

@@ -114,6 +114,8 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	}
 	s.quota = s.newQuota(len(entry))
 	s.quota.isAfterBurst = s.burst.beginEntry(s.entry.timeMs, s.entry.seed)
+	s.quota.lacksPredecessor = !s.sequences.allows(s.entry.origin, s.entry.predecessor)
+	s.quota.hasEnded = s.quota.lacksPredecessor
 	s.quota.movesBackfill = !HasCommands(entry) && s.entry.seed&behindBit == 0
 	s.meters.writes.events.bytes += 2 * s.quota.entryBytes
 	return entry
@@ -139,6 +141,7 @@ func (s *executor) removeDue(entry []byte) {
 
 // end frees memory after the commands of an entry have run.
 func (s *executor) end() {
+	s.endSequence()
 	s.burst.endEntry(s.entry.timeMs, s.quota.burstSteps)
 	if s.isExpiryBehind {
 		s.expireDue(s.quota.arguments)
@@ -420,6 +423,8 @@ type quota struct {
 	// isAfterBurst: the entry has waited behind much work, see burst.go.
 	// hasEnded: one of its commands was postponed for that reason or for a trial, so all later ones are too.
 	isAfterBurst, hasEnded bool
+	// For these, see predecessor.go.
+	lacksPredecessor, stopsSuccessors bool
 
 	// hasReturned: the last command was a Gone, which may have put popped items back. Waiters get these items only
 	// after the last Gone in a row. Otherwise each client that is about to leave would get the items and return them.
@@ -452,9 +457,12 @@ func (s *executor) postpones(c *Command) bool {
 	if s.quota.isAfterBurst && s.waitsForBurst(c) {
 		s.quota.hasEnded = true
 	}
-	rewrittenBytes := s.quota.rewrittenBytes + s.quota.hot.garbageBytes()
-	isFull := s.quota.fillsQuota() || s.quota.grownBytes >= quotaBytes || rewrittenBytes >= quotaBytes
-	return (isFull || s.quota.hasEnded) && !s.quota.hasFailed && c.Gone == nil && c.Literal == nil
+	return (s.quota.isFull() || s.quota.hasEnded) && !s.quota.hasFailed && c.Gone == nil && c.Literal == nil
+}
+
+func (s *quota) isFull() bool {
+	rewrittenBytes := s.rewrittenBytes + s.hot.garbageBytes()
+	return s.fillsQuota() || s.grownBytes >= quotaBytes || rewrittenBytes >= quotaBytes
 }
 
 // renewLimits gives a later command of the entry its own limits. The commands share two things:

@@ -47,6 +47,8 @@ const (
 	levelLessIsPinned       = 5 // long keys of items and short values may leave the memory
 	levelMemoryPlan         = 5 // the limits of commands follow from a MemoryPlan
 
+	// LevelPredecessors: an entry may name another one that must run before it, see predecessor.go.
+	LevelPredecessors = 5
 	// LevelNewSnapshots changes no entry. From it on, all members take value files, and none goes back to 0.2.0.
 	LevelNewSnapshots = 5
 	// The gate acl.LevelEndsRequirePass is in the package that uses it.

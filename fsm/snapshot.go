@@ -161,6 +161,9 @@ func (s *Store) fields() []*uint64 {
 	if s.level >= levelMemoryPlan {
 		fields = append(fields, &s.burst.queuedUs, &s.burst.stampMs)
 	}
+	if s.level >= LevelPredecessors {
+		fields = append(fields, s.sequences.fields()...)
+	}
 	return fields
 }
 

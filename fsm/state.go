@@ -45,7 +45,8 @@ type state struct {
 	forgottenAhead uint64 // forgotten, as it was before the date was set back
 	imports        importState
 
-	burst burst // from levelMemoryPlan on
+	burst     burst     // from levelMemoryPlan on
+	sequences sequences // from LevelPredecessors on
 
 	longEntries []longEntry // in the order of their newest pieces
 }
@@ -109,6 +110,7 @@ func (s *state) Hash() uint64 {
 	if s.burst != (burst{}) {
 		h = mix(mix(h^s.burst.queuedUs) ^ s.burst.stampMs)
 	}
+	h = s.sequences.hash(h)
 	for i := range s.longEntries {
 		for _, n := range s.longEntries[i].numbers() {
 			h = mix(h ^ n)
@@ -277,6 +279,7 @@ func Diff(a, b *Store, report func(line string)) {
 		{"settings", a.settings != b.settings},
 		{"the state of the import", a.index == b.index && a.imports != b.imports},
 		{"the work of recent commands", a.index == b.index && a.burst != b.burst},
+		{"the numbers of recent proposals", a.index == b.index && a.sequences != b.sequences},
 		{"the pieces of long entries", a.index == b.index && !slices.EqualFunc(a.longEntries, b.longEntries,
 			func(x, y longEntry) bool { return x.numbers() == y.numbers() })},
 		{"waiting clients", a.index == b.index && a.waiters.digest != b.waiters.digest},

@@ -104,12 +104,17 @@ type Result struct {
 	Wait *Wait
 	// Refusal is the error for a piece that the state has refused. Its long entry is never executed.
 	Refusal string
+	// StopsSuccessors: the state will postpone each entry that names this one as its predecessor.
+	StopsSuccessors bool
 	// WantedBytes is the memory that GiveWay should free, if ReadPart has found no room.
 	WantedBytes int64
 }
 
 func (s *Store) resultOfEntry(replies []byte) Result {
-	return Result{Replies: replies, Postponed: s.postponed, Wait: s.wait, Refusal: s.refusal}
+	return Result{
+		Replies: replies, Postponed: s.postponed, Wait: s.wait, Refusal: s.refusal,
+		StopsSuccessors: s.quota.stopsSuccessors,
+	}
 }
 
 // Apply executes the commands of a committed entry and appends their replies to dst, up to
@@ -167,7 +172,7 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 	if len(s.nextWrites()) > 0 {
 		panic(fmt.Sprintf("fsm: entry %d has more writes than its batch", index))
 	}
-	if s.postponed > 0 {
+	if s.postponed > 0 || len(tail) > 0 && tail[0].NeedsView {
 		s.postponed += len(tail)
 	} else if len(tail) > 0 {
 		dst = s.readPart(tail, &own, ReadLimits{Steps: MaxReadSteps}, dst)
@@ -213,7 +218,7 @@ func (s *Store) applyWithReads(batch []Command, own *localReads, dst []byte) []b
 			case s.postponed > 0 && c.Gone != nil: // as in Apply; it may be repeated
 				dst = s.deliverEvents(s.applyWrite(c, &logged, dst))
 				fallthrough
-			case s.postponed > 0 || s.postpones(c):
+			case s.postponed > 0 || s.quota.lacksPredecessor || s.postpones(c):
 				s.postponed++
 			case isWrite && settled > 0:
 				if reply, hasReply := s.applyOwnWrite(c, &part[i], &logged, nil); hasReply {
@@ -226,10 +231,11 @@ func (s *Store) applyWithReads(batch []Command, own *localReads, dst []byte) []b
 					dst = dst[:start] // truncated already
 				}
 			default:
-				if settled == 0 {
+				needsView := settled > 0 || c.NeedsView
+				if !needsView {
 					dst = s.readWithRoom(c, own, dst)
 				}
-				if settled > 0 || s.reads.isUsedUp() {
+				if needsView || s.reads.isUsedUp() {
 					s.settle(&part[i], own)
 					dst = dst[:start]
 					settled++
@@ -329,6 +335,17 @@ func (s *Store) settleWrite(c *Command, reply []byte) {
 	}
 }
 
+// Settle gives postponed reads a view of the present state, unless they have one. So later entries cannot change their
+// replies. All writes among the commands must be Settled.
+func (s *Store) Settle(commands []Command) {
+	var own localReads
+	for i := range commands {
+		if commands[i].Settled == nil {
+			s.settle(&commands[i], &own)
+		}
+	}
+}
+
 // settle is settleWrite for a read or a Literal.
 func (s *Store) settle(c *Command, own *localReads) {
 	if c.Class() == command.Session {
@@ -387,6 +404,7 @@ func (s *Store) readSettled(c *Command, own *localReads, dst []byte) []byte {
 	read.Settled = nil
 	v.reads, v.room, v.stopwatch, v.pollScript = s.reads, s.room, s.stopwatch, s.pollScript
 	v.space.OnWait(s.poll)
+	v.space.SetMayWait(s.space.MayWait())
 	dst = v.readOwn(&read, own, dst)
 	s.reads, s.wantedBytes, v.wantedBytes = v.reads, v.wantedBytes, 0
 	v.dropBuffers() // the batch keeps the view
@@ -548,6 +566,8 @@ type Command struct {
 	Watched *[]Watch
 	// Settled is set by ApplyBatch.
 	Settled *Settled
+	// NeedsView: ApplyBatch does not try the read, but settles or postpones it.
+	NeedsView bool
 	// NoTouch: the command is no access for LRU and LFU, see CLIENT NO-TOUCH. It is not in the log.
 	NoTouch bool
 	// NeedsTrial is set by ApplyBatch for a command that it has postponed because it is large. The command must be

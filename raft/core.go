@@ -71,6 +71,9 @@ type Core struct {
 	seenRound uint64      // highest read round received in this term; see read.go
 	lead      *leadership // nil unless role is Leader
 
+	leaderDurable uint64 // highest index that the leader of this term has announced as durable
+	isFar         bool   // see SetFar
+
 	removed    bool // another member has answered that this node was removed
 	lowDisk    bool // this node has too little free disk space
 	lacksState bool // the state machine is gone until a snapshot comes
@@ -234,6 +237,8 @@ func (c *Core) Persisted(seq uint64) {
 	c.persistedSeq = seq
 	c.log.persisted(seq)
 	switch c.role {
+	case Follower:
+		c.commitAnnounced()
 	case Candidate:
 		c.countOwnVote()
 	case Leader:
@@ -296,7 +301,7 @@ func (c *Core) setTerm(term uint64, vote NodeID) {
 	c.setLeader("")
 	c.term, c.vote = term, vote
 	c.hardSeq = c.seq + 1
-	c.seenRound = 0
+	c.seenRound, c.leaderDurable = 0, 0
 	clear(c.heard)
 }
 

@@ -89,7 +89,7 @@ func (f *fingerprint) message(m *Message) {
 	f.number(uint64(m.Type))
 	f.text(string(m.From))
 	f.text(string(m.To))
-	for _, v := range []uint64{m.Incarnation, m.Term, m.LogIndex, m.LogTerm, m.Commit, m.Round, m.PromiseMicros, m.Nonce, m.Index, m.ID} {
+	for _, v := range []uint64{m.Incarnation, m.Term, m.LogIndex, m.LogTerm, m.Commit, m.Round, m.Durable, m.PromiseMicros, m.Nonce, m.Index, m.ID} {
 		f.number(v)
 	}
 	f.flag(m.Reject)
@@ -113,6 +113,8 @@ func (f *fingerprint) core(c *Core) {
 	f.number(uint64(c.role))
 	f.text(string(c.leader))
 	f.number(c.seenRound)
+	f.number(c.leaderDurable)
+	f.flag(c.isFar)
 	f.coreLog(c)
 	f.number(uint64(len(c.configs)))
 	for _, p := range c.configs {
@@ -140,6 +142,7 @@ func (f *fingerprint) core(c *Core) {
 	f.number(uint64(len(c.forwarded)))
 	for _, a := range c.forwarded {
 		f.number(a.id)
+		f.number(a.index)
 		f.number(min(c.ticks-a.tick, uint64(c.cfg.ElectionTicks)))
 	}
 	f.number(c.seq - c.persistedSeq)
@@ -218,6 +221,7 @@ func (f *fingerprint) coreOutput(c *Core) {
 func (f *fingerprint) leadership(c *Core) {
 	ld := c.lead
 	f.number(ld.noOp)
+	f.number(ld.announced)
 	f.number(uint64(ld.beatTicks))
 	f.flag(ld.beatDue)
 	f.number(ld.reads.round)
@@ -232,6 +236,7 @@ func (f *fingerprint) leadership(c *Core) {
 			f.number(r.nonce)
 			f.text(string(r.from))
 			f.number(r.index)
+			f.number(r.announced)
 		}
 	}
 	f.text(string(ld.transferee))
@@ -256,6 +261,9 @@ func (f *fingerprint) progress(c *Core, p *progress) {
 	for _, v := range []uint64{p.match, p.next, p.beatMatch, p.commitSent, p.notify, p.round, p.roundSent, p.leaseEndMicros} {
 		f.number(v)
 	}
+	for _, v := range []uint64{p.announced, p.announcedSent, p.durable} {
+		f.number(v)
+	}
 	f.flag(p.probing)
 	if p.probing {
 		f.number(min(c.ticks-p.probeTick, uint64(c.cfg.HeartbeatTicks)))
@@ -265,6 +273,7 @@ func (f *fingerprint) progress(c *Core, p *progress) {
 	for _, w := range p.window {
 		f.number(w.last)
 		f.number(uint64(w.bytes))
+		f.number(min(c.ticks-w.tick, uint64(c.cfg.ElectionTicks/2)))
 	}
 	f.number(min(c.ticks-p.beatTick, uint64(c.cfg.HeartbeatTicks)))
 	f.flag(p.verify)

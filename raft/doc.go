@@ -31,6 +31,7 @@
 //	LoseState()               the state machine is gone, and needs a snapshot
 //	LearnCommitted(index)     such a follower knows more of the commit index than its leader
 //	SetBehind(id, behind)     whether the state machine of a member is far behind
+//	SetFar(far)               whether a round trip to a majority takes long
 //
 //	output                    what the runtime must do
 //	Write                     write to disk, in the order of Seq; fsync if MustSync
@@ -80,7 +81,7 @@
 // A nonce is a random number that a process chooses when it starts. Requests carry it and
 // replies repeat it, so that replies to an earlier process can be ignored. A read round is a
 // number with which the leader confirms that it still leads (see readQueue). A reply with a
-// Round also has PromiseMicros.
+// Round also has PromiseMicros. Appends, heartbeats and their replies also have Durable.
 //
 //	type               fields
 //	MsgPreVote         Term = own term + 1 (proposed); LogIndex, LogTerm: last entry; Nonce
@@ -94,7 +95,7 @@
 //	MsgHeartbeatReply  Round: highest read round received in this term
 //	MsgTimeoutNow      –
 //	MsgReadIndex       ID; Index: lowest index accepted; Nonce
-//	MsgReadIndexReply  ID; Index; Nonce; Reject
+//	MsgReadIndexReply  ID; Index; Commit; Nonce; Reject
 //	MsgSnapshot        Snapshot
 //	MsgRemoved         –
 //
@@ -162,6 +163,7 @@
 //   - Reads need no heartbeats of their own (§8). Every append and heartbeat carries the number
 //     of the newest read round, and the replies repeat it.
 //   - A follower's read needs no round if the follower and the leader are a majority.
+//   - Such a follower also commits entries by itself, see "Commits on followers".
 //   - Every change of the voters uses a joint configuration, even if only one voter changes. So
 //     there is only one rule, and a failed voter can be replaced in one step, without a time
 //     with four voters.
@@ -236,6 +238,44 @@
 // This is all that a read round proves. A forced vote in term T+1 needs a MsgTimeoutNow of the
 // leader of T. That leader has no lease any more, and all earlier leases had ended when it was
 // elected.
+//
+// # Commits on followers
+//
+// A write through a follower would take two round trips: to the leader and back with the entry, then the
+// acknowledgement and back with the commit index. But an entry is committed as soon as a quorum has it on disk, whoever
+// knows that. With three voters, the leader and one follower are a quorum. So the leader announces its durable index
+// to a follower that waits, and the follower commits what both have (follower_commit.go). The rules:
+//
+//  1. The leader announces only entries that are durable on its disk.
+//  2. It announces them only to a member with which it forms a quorum, in the configuration in force.
+//  3. It announces nothing while a configuration or the first entry of its term is not committed.
+//  4. The follower commits only entries that are durable on its own disk, and only up to an entry of the leader's term.
+//  5. An announcement counts only in its term.
+//  6. A read covers each index that a follower can have committed before the read began. This is all that was announced
+//     by then, unless the follower reports a lower durable index in the round of the read.
+//  7. A leader with leases announces nothing, because its reads would have to wait for rule 6.
+//
+// Why this is safe: by rules 1, 4 and 5, both nodes have stored the entry while they were in its term. By rule 2 they
+// are a quorum. The leader would commit the entry with the same facts (§5.4.2), and the proof for that does not need
+// the leader to learn them. So every later leader has the entry, and reads wait for the first entry of that leader.
+// Within the term, rule 6 replaces the commit index of §8, which may now lack an answered write.
+//
+// Changes of the members: the follower may commit long after the announcement, when the leader has appended another
+// configuration. If that one is not committed, it is adjacent to the configuration of the announcement, and their
+// majorities overlap. If it is committed, so are the entries before it.
+//
+// Lost disks: the entry is on a majority, as any other. A member with a new data directory may get announcements that
+// are meant for the old one. But it takes no part once it has the configuration that records its incarnation, and by
+// rule 3 all entries before that one are committed anyway.
+//
+// Mixed versions: an older leader announces nothing. An older follower reports no durable index, so it gets no
+// announcement, and its replies never lower the index of a read. If it becomes the leader, the term is a new one.
+//
+// The exception in rule 6 keeps reads available while the disks of all followers hang. Reads stop only if a follower
+// fails just after an announcement, and the other one cannot store the entry. Then nobody knows what was committed.
+//
+// The read of a follower takes one round trip, too: the leader answers with the announced index at once, and announces
+// it to that follower. If the follower is slow to acknowledge, its reads take a round instead.
 //
 // # Incarnations
 //

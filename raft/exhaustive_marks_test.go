@@ -41,6 +41,7 @@ const (
 	markLeaderLeft
 	markUnknownLeader
 	markRemovedAnswered
+	markCommittedOnFollower
 	numMarks = iota
 )
 
@@ -55,7 +56,7 @@ var markNames = [numMarks]string{
 	"such an entry is overridden (Figure 8d)", "a snapshot is installed", "a snapshot is installed over conflicting entries",
 	"a joint configuration is committed", "the configuration after a joint one is committed", "a learner has become a voter",
 	"a configuration is taken back", "a leader that is no voter any more steps down", "a node follows a leader that it does not know",
-	"a removed node gets MsgRemoved",
+	"a removed node gets MsgRemoved", "a follower commits an announced entry",
 }
 
 func (m marks) String() string {
@@ -109,6 +110,7 @@ func (x *explorer) stepMarks(before, after *node, e event) marks {
 		commands := slices.ContainsFunc(b.log.between(from, b.log.commit), func(e Entry) bool { return e.Type == EntryCommand })
 		set(commands, markCommitted)
 	}
+	set(e.kind() == evPersist && b.role == Follower && b.log.commit > a.log.commit, markCommittedOnFollower)
 	installed := b.log.base() > a.log.base() && e.kind() == evDeliver
 	set(installed, markInstalled)
 	set(installed && a.log.last() > b.log.base() && b.log.last() == b.log.base(), markInstalledOverConflict)

@@ -146,6 +146,9 @@ func (x *explorer) act(n *node, e event) {
 		n.core.Tick()
 	case evPropose:
 		_, _ = n.core.Propose([]byte{byte(arg)})
+		if arg == forwardedCommand {
+			n.core.NotifyCommit("2")
+		}
 	case evRead:
 		n.readID++
 		n.reads[n.readID] = uint64(arg)

@@ -123,6 +123,16 @@ func (s *script) started() {
 	s.keep()
 }
 
+// forwardedCommand is a command for which a client of node 2 waits.
+const forwardedCommand = 12
+
+// announced: node 1 has such a command on its disk, and has announced that. No other node has received it yet.
+func (s *script) announced() {
+	s.started()
+	s.do(evPropose, 1, forwardedCommand)
+	s.settle(1)
+}
+
 // lagging: 1 and 2 have committed a command that 3 lacks.
 func (s *script) lagging() {
 	s.started()

@@ -109,6 +109,12 @@ func roots() []root {
 			name: "reads", promptDisks: true, script: (*script).asked,
 			limits: limits{timeouts: 1, ticks: 1, crashes: 1, proposals: 1, reads: 2}, must: markRead | markFollowerRead,
 		}, {
+			name: "commit on a follower", script: (*script).announced, limits: limits{timeouts: 1, crashes: 1, wipes: 1},
+			must: markCommittedOnFollower | markElected,
+		}, {
+			name: "reads after an announcement", script: (*script).announced, limits: limits{ticks: 1, crashes: 1, reads: 2},
+			must: markCommittedOnFollower | markRead | markFollowerRead,
+		}, {
 			name: "stale reads", promptDisks: true, script: (*script).confirmed, limits: limits{ticks: 2, proposals: 1, reads: 2},
 			must: markStaleReadAsked | markReadFailed | markSteppedDown | markRead,
 		}, {

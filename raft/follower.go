@@ -39,6 +39,8 @@ func (c *Core) handleLeader(m *Message) {
 	case MsgSnapshot:
 		c.handleSnapshot(m)
 	}
+	c.leaderDurable = max(c.leaderDurable, m.Durable)
+	c.commitAnnounced()
 }
 
 // handleAppend implements AppendEntries (Figure 2).

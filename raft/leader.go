@@ -10,7 +10,8 @@ type leadership struct {
 	beatTicks int  // since the last heartbeat
 	beatDue   bool // send heartbeats at the next Flush
 
-	reads readQueue
+	reads     readQueue
+	announced uint64 // highest progress.announced
 
 	transferee    NodeID // who gets the leadership; "": none
 	transferTicks int
@@ -150,7 +151,7 @@ func (c *Core) handleFollower(m *Message) {
 	if m.Round > c.lead.reads.round {
 		return
 	}
-	p.heard(c.ticks, m.Round)
+	p.heard(c.ticks, m)
 	c.heardPromise(p, m)
 	p.lowDisk = m.LowDisk
 	switch {
@@ -195,11 +196,12 @@ func (c *Core) flushLeader() {
 		if p == nil {
 			continue
 		}
+		c.announce(m.ID, p)
 		if ld.beatDue {
 			c.sendHeartbeat(m.ID, p)
 		}
 		c.replicate(m.ID, p)
-		if p.roundSent < ld.reads.round && m.votes() {
+		if p.roundSent < ld.reads.round && m.votes() || p.announcedSent < p.announced {
 			c.sendHeartbeat(m.ID, p)
 		}
 		c.sendNotifiedCommit(m.ID, p)
@@ -249,7 +251,7 @@ func (c *Core) replicate(id NodeID, p *progress) {
 			break // the entries are being fetched, or the window is full
 		}
 		c.sendAppend(id, p, entries)
-		p.sent(entries[len(entries)-1].Index, bytes)
+		p.sent(entries[len(entries)-1].Index, bytes, c.ticks)
 		p.verify = false
 	}
 	if p.verify {
@@ -265,10 +267,10 @@ func (c *Core) sendAppend(id NodeID, p *progress, entries []Entry) {
 		c.broken("append to %s behind %d, which the log does not have", id, prev)
 	}
 	p.commitSent = max(p.commitSent, min(c.log.commit, prev+uint64(len(entries))))
-	p.roundSent = c.lead.reads.round
+	p.roundSent, p.announcedSent = c.lead.reads.round, p.announced
 	c.send(Message{
 		Type: MsgAppend, To: id, LogIndex: prev, LogTerm: prevTerm, Entries: entries,
-		Commit: c.log.commit, Round: p.roundSent,
+		Commit: c.log.commit, Round: p.roundSent, Durable: p.announced,
 	})
 }
 
@@ -281,8 +283,8 @@ func (c *Core) sendHeartbeat(id NodeID, p *progress) {
 		commit = 0
 	}
 	p.commitSent = max(p.commitSent, commit)
-	p.roundSent = c.lead.reads.round
-	c.send(Message{Type: MsgHeartbeat, To: id, Commit: commit, LogTerm: term, Round: p.roundSent})
+	p.roundSent, p.announcedSent = c.lead.reads.round, p.announced
+	c.send(Message{Type: MsgHeartbeat, To: id, Commit: commit, LogTerm: term, Round: p.roundSent, Durable: p.announced})
 }
 
 // sendNotifiedCommit sends the commit index that NotifyCommit or a forwarded read asked for.
@@ -290,7 +292,7 @@ func (c *Core) sendNotifiedCommit(id NodeID, p *progress) {
 	switch {
 	case p.notify == 0 || c.log.commit < p.notify:
 		return
-	case p.commitSent >= p.notify:
+	case max(p.commitSent, p.announced) >= p.notify:
 	case p.match >= p.notify:
 		c.sendHeartbeat(id, p)
 	case p.state == StateReplicate && p.next > p.notify && p.next > c.log.base():

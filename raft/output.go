@@ -11,6 +11,9 @@ func (c *Core) sendAfter(m Message, after uint64) {
 	if m.Round > 0 && !m.fromLeader() {
 		m.PromiseMicros = c.cfg.PromiseMicros
 	}
+	if m.Type == MsgAppendReply || m.Type == MsgHeartbeatReply {
+		m.Durable = c.log.durable
+	}
 	c.sends = append(c.sends, Send{Msg: m, After: max(after, c.hardSeq)})
 }
 
@@ -32,6 +35,7 @@ func (c *Core) Flush() Output {
 		c.flushLeader()
 	}
 	c.flushAck()
+	c.releaseForwarded()
 	out := Output{Install: c.snapshot}
 	out.Write = c.takeWrite()
 	for i := range c.sends {

@@ -45,6 +45,10 @@ type progress struct {
 	notify     uint64 // send the commit index immediately when it reaches this value
 	eager      bool   // the member gets each new commit index at once
 
+	announced     uint64 // the member may commit up to here by itself, see follower_commit.go
+	announcedSent uint64
+	durable       uint64 // as in a reply to round; 0: unknown
+
 	round          uint64 // highest read round that the member has confirmed
 	roundSent      uint64
 	leaseEndMicros uint64 // the member does not vote before this time of the leader's clock
@@ -63,6 +67,7 @@ type progress struct {
 type inflight struct {
 	last  uint64
 	bytes int
+	tick  uint64 // when it was sent
 }
 
 func newProgress(next, now uint64) *progress {
@@ -97,9 +102,9 @@ func (p *progress) fits(bytes, maxWindowBytes int) bool {
 	return len(p.window) == 0 || !p.throttled && p.windowBytes+bytes <= maxWindowBytes
 }
 
-func (p *progress) sent(last uint64, bytes int) {
+func (p *progress) sent(last uint64, bytes int, now uint64) {
 	p.next = last + 1
-	p.window = append(p.window, inflight{last, bytes})
+	p.window = append(p.window, inflight{last, bytes, now})
 	p.windowBytes += bytes
 }
 
@@ -157,9 +162,11 @@ func (p *progress) heartbeat(now uint64, everyTicks int) {
 	p.beatMatch, p.beatTick = p.match, now
 }
 
-func (p *progress) heard(now uint64, round uint64) {
+func (p *progress) heard(now uint64, reply *Message) {
 	p.heardTick, p.down = now, false
-	p.round = max(p.round, round)
+	if reply.Round >= p.round {
+		p.round, p.durable = reply.Round, reply.Durable
+	}
 }
 
 func (p *progress) active(now uint64, withinTicks int) bool {

@@ -124,6 +124,9 @@ func (c *chaos) step() {
 			c.proposed++
 			_, _ = n.propose(fmt.Sprintf("%0*d", 1+c.rng.IntN(60), c.proposed))
 		}
+		if p < 840 { // a follower has forwarded them
+			n.core.NotifyCommit(c.anyID(false))
+		}
 	case p < 930:
 		_, _ = n.read(c.rng.Uint64N(n.core.log.commit + 1))
 	case p < 945:
@@ -136,6 +139,7 @@ func (c *chaos) step() {
 		n.core.PeerDown(c.anyID(false))
 	case p < 970:
 		n.core.NotifyCommit(c.anyID(false))
+		n.core.SetFar(p < 965)
 	case p < 980:
 		c.partition()
 	case p < 980+c.crashPermille:

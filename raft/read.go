@@ -10,6 +10,8 @@ type read struct {
 	from  NodeID
 	index uint64
 	round uint64 // the read round that confirms it
+	// announced is the highest index that followers could commit by themselves when the read arrived.
+	announced uint64
 }
 
 // readQueue confirms reads (§8). Every append and heartbeat carries the number of the newest
@@ -44,6 +46,7 @@ type forwardedRead struct {
 	id     uint64
 	tick   uint64
 	commit uint64 // at that time; see Contradiction
+	index  uint64 // the leader's answer, which was not committed then; 0: none
 }
 
 // Read asks for the index at which a linearizable read may be served, which is at least
@@ -55,7 +58,8 @@ func (c *Core) Read(id, minIndex uint64) error {
 		c.reads = append(c.reads, ReadState{ID: id, Index: c.readIndex(minIndex)})
 		return nil
 	case c.role == Leader:
-		c.lead.reads.open = append(c.lead.reads.open, read{id: id, index: c.readIndex(minIndex)})
+		r := read{id: id, index: c.readIndex(minIndex), announced: c.lead.announced}
+		c.lead.reads.open = append(c.lead.reads.open, r)
 		return nil
 	case c.leader == "":
 		return ErrNoLeader
@@ -72,12 +76,18 @@ func (c *Core) readIndex(minIndex uint64) uint64 {
 	return max(c.log.commit, c.lead.noOp, minIndex)
 }
 
-// startRound begins a round for the open reads or for the lease. While a round is in progress,
-// the next one for reads begins only after a tick. This limits the number of messages, and if the
-// followers are far away, a read still does not wait for two round trips.
+// SetFar tells the core whether a round trip to a majority takes long. Read rounds then overlap.
+func (c *Core) SetFar(isFar bool) { c.isFar = isFar }
+
+// maxOverlappingReads limits the rounds that are in progress while followers do not answer.
+const maxOverlappingReads = 256
+
+// startRound begins a round for the open reads or for the lease. While a round is in progress, the next one for reads
+// begins only after a tick, which saves messages. But if the followers are far away, a read must not wait for that.
 func (c *Core) startRound() {
 	q := &c.lead.reads
-	if (len(q.open) == 0 || len(q.asked) > 0 && !q.ticked) && !c.leaseNeedsRound() {
+	mayBegin := len(q.asked) == 0 || q.ticked || c.isFar && len(q.asked) < maxOverlappingReads
+	if (len(q.open) == 0 || !mayBegin) && !c.leaseNeedsRound() {
 		return
 	}
 	q.round = c.nextRound()
@@ -104,7 +114,13 @@ func (c *Core) confirmReads() {
 	})
 	n := 0
 	for ; n < len(q.asked) && q.asked[n].round <= echoed; n++ {
-		if r := q.asked[n]; r.from == "" {
+		r := q.asked[n]
+		possible := c.possibleCommit(&r)
+		if possible > c.log.commit {
+			break
+		}
+		r.index = max(r.index, possible)
+		if r.from == "" {
 			c.reads = append(c.reads, ReadState{ID: r.id, Index: r.index})
 		} else {
 			q.await(r)
@@ -125,12 +141,16 @@ func (c *Core) answerForwarded() {
 		if r.index > c.log.commit {
 			return false
 		}
-		c.send(Message{Type: MsgReadIndexReply, To: r.from, ID: r.id, Index: r.index, Nonce: r.nonce})
-		if p := c.lead.progress[r.from]; p != nil && p.commitSent < r.index { // nil: the member has left
-			p.notify = max(p.notify, r.index)
-		}
+		c.answerRead(&r)
 		return true
 	})
+}
+
+func (c *Core) answerRead(r *read) {
+	c.send(Message{Type: MsgReadIndexReply, To: r.from, ID: r.id, Index: r.index, Nonce: r.nonce, Commit: c.log.commit})
+	if p := c.lead.progress[r.from]; p != nil && p.commitSent < r.index { // nil: the member has left
+		p.notify = max(p.notify, r.index)
+	}
 }
 
 func (c *Core) handleReadIndex(m *Message) {
@@ -138,13 +158,20 @@ func (c *Core) handleReadIndex(m *Message) {
 		c.refuseRead(m.From, m.ID, m.Nonce)
 		return
 	}
-	q, r := &c.lead.reads, read{id: m.ID, nonce: m.Nonce, from: m.From, index: c.readIndex(m.Index)}
-	if !c.isQuorumWith(m.From) && !c.HasLease() {
+	q := &c.lead.reads
+	r := read{id: m.ID, nonce: m.Nonce, from: m.From, index: c.readIndex(m.Index), announced: c.lead.announced}
+	switch index := max(r.index, r.announced); {
+	case !c.isQuorumWith(m.From) && !c.HasLease():
 		q.open = append(q.open, r)
-		return
+	case index > c.log.commit && c.commitsSoon(m.From, index):
+		r.index = index
+		c.answerRead(&r)
+	case r.announced > c.log.commit: // the round shows whether a follower has used the announcement
+		q.open = append(q.open, r)
+	default:
+		q.await(r)
+		c.answerForwarded()
 	}
-	q.await(r)
-	c.answerForwarded()
 }
 
 // isQuorumWith reports whether this leader and one other member are a quorum. Then a read of that
@@ -160,12 +187,28 @@ func (c *Core) handleReadIndexReply(m *Message) {
 	if i < 0 || m.Nonce != c.nonce || m.From != c.leader {
 		return
 	}
+	if m.Commit > 0 && m.Commit < m.Index { // older versions send no commit index
+		c.forwarded[i].index = m.Index
+		return
+	}
 	c.forwarded = slices.Delete(c.forwarded, i, i+1)
 	if m.Reject {
 		c.failed = append(c.failed, m.ID)
 		return
 	}
 	c.reads = append(c.reads, ReadState{ID: m.ID, Index: m.Index})
+}
+
+// releaseForwarded answers the reads whose index this follower has committed meanwhile. They have waited here and not
+// in the runtime, because they must fail if the log never reaches their index.
+func (c *Core) releaseForwarded() {
+	c.forwarded = slices.DeleteFunc(c.forwarded, func(r forwardedRead) bool {
+		if r.index == 0 || r.index > c.log.commit {
+			return false
+		}
+		c.reads = append(c.reads, ReadState{ID: r.id, Index: r.index})
+		return true
+	})
 }
 
 // expireForwarded fails the reads whose request or reply was lost.

@@ -70,6 +70,22 @@ func TestReadDoesNotWaitLongForTheRoundBefore(t *testing.T) {
 	}
 }
 
+func TestReadRoundsOverlapIfFollowersAreFar(t *testing.T) {
+	s := newSolo(t, 3, HardState{}, nil)
+	s.win()
+	s.ack(1, "2")
+	s.turn()
+	s.SetFar(true)
+	rounds := 0
+	for id := range uint64(2 * maxOverlappingReads) {
+		_ = s.Read(id, 0)
+		rounds += len(s.turn().sent(MsgHeartbeat)) / 2
+	}
+	if rounds != maxOverlappingReads {
+		t.Errorf("%d rounds without a tick or a reply, want %d", rounds, maxOverlappingReads)
+	}
+}
+
 func TestAppendsCarryTheReadRound(t *testing.T) {
 	s := newSolo(t, 3, HardState{}, nil)
 	s.win()

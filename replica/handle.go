@@ -114,6 +114,12 @@ func (h *Handle) Execute(b *machine.Batch) error {
 	return nil
 }
 
+// Submit begins to execute a batch, see Node.Submit. The node must be open.
+func (h *Handle) Submit(b *machine.Batch) { h.node.Load().Submit(b) }
+
+// Await waits for such a batch, see Node.Await.
+func (h *Handle) Await(b *machine.Batch) error { return h.node.Load().Await(b) }
+
 // Work handles the batches of event loops, see Node.Work.
 func (h *Handle) Work() {
 	if n := h.node.Load(); n != nil {

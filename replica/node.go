@@ -380,25 +380,44 @@ func (n *Node) Close() error {
 // Execute executes a batch in the cluster, and returns when the batch has its replies. After an
 // error the node has stopped without an answer, and the batch must not be used again.
 func (n *Node) Execute(b *machine.Batch) error {
-	b.Began = machine.Micros(time.Since(n.began).Microseconds())
-	if since := n.ViewsHeldSince(); since != 0 && duration(b.Began-since) > maxViewsAge {
-		b.SeparateReads()
-	}
-	b.SkipFirstAttempt(n.abortedTrials.has)
-	b.Prepare()
 	replyStart := len(b.Reply)
-	if err := n.prefetch(b); err != nil {
+	if err := n.submit(b); err != nil {
 		return err
 	}
-	if _, hasFailed := b.Failure(); hasFailed { // its client has left during the prefetch
-		n.count(b)
-		return nil
+	return n.awaitReplies(b, replyStart)
+}
+
+// Submit begins to execute a batch of a machine.Chain, whose Reply must be empty. Await must follow.
+func (n *Node) Submit(b *machine.Batch) {
+	if n.submit(b) == nil && b.Waiter != nil { // Await meets the error again
+		b.Waiter.Nudge()
+	}
+}
+
+// Await is the rest of Execute after Submit.
+func (n *Node) Await(b *machine.Batch) error { return n.awaitReplies(b, 0) }
+
+func (n *Node) submit(b *machine.Batch) error {
+	b.Began = machine.Micros(time.Since(n.began).Microseconds())
+	if b.Chain == nil { // otherwise the next batch would overtake the rest of this one
+		if since := n.ViewsHeldSince(); since != 0 && duration(b.Began-since) > maxViewsAge {
+			b.SeparateReads()
+		}
+		b.SkipFirstAttempt(n.abortedTrials.has)
+	}
+	b.Prepare()
+	if err := n.prefetch(b); err != nil {
+		return err
 	}
 	n.disk.measureBefore(b.EntryBytes())
 	n.raft.inbox.add((*batchEvent)(b))
 	if b.Waiter == nil {
 		n.raft.takeTurns()
 	}
+	return nil
+}
+
+func (n *Node) awaitReplies(b *machine.Batch, replyStart int) error {
 	if err := n.awaitAnswer(b); err != nil {
 		return err
 	}

@@ -121,7 +121,7 @@ func configSet(c *conn, args [][]byte, dst []byte) []byte {
 		c.socket.Detach() // it writes a file
 		c.server.newRequirePass(after.RequirePass)
 	}
-	c.server.applyTimeout()
+	c.server.wakeReaders()
 	c.server.limitClientMemory()
 	c.server.tracking.ApplyLimit()
 	return resp.AppendOK(dst)

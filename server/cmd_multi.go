@@ -350,6 +350,7 @@ func (c *conn) addWatch(cmd *servedCommand, f *fsm.Command) (ok bool) {
 		c.addError(cmd, resp.ErrWatchInsideMulti)
 		return false
 	}
+	c.finishSent() // their answers would end w.pending
 	w := c.watch
 	limit := c.server.settings.load().MaxQueryBytes
 	fresh := f.Args[:1:1]

@@ -117,7 +117,7 @@ func (c *conn) waitWhilePartIsPaused() bool {
 	if commands[0].Settled != nil {
 		return true
 	}
-	writes := slices.ContainsFunc(commands, func(f fsm.Command) bool { return f.Class() == command.Write })
+	writes := hasClass(commands, command.Write)
 	isAnswered := !slices.ContainsFunc(commands, func(f fsm.Command) bool { return f.Class() != command.Session })
 	current := func() *pause { return c.pauseFor(isAnswered, writes) }
 	if current() == nil {
@@ -205,7 +205,7 @@ func (c *conn) beginWriting() {
 
 // endWriting is called before the connection may wait for long. All its writes must have their answers.
 func (c *conn) endWriting() {
-	if c.isWriter {
+	if c.isWriter && c.openWrites == 0 {
 		c.isWriter = false
 		c.server.writers.Add(-1)
 	}

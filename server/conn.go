@@ -20,6 +20,7 @@ type conn struct {
 	session  // conn_session.go
 	login    // login.go
 	pipeline // conn_pipeline.go
+	overlap  // conn_overlap.go
 	input    // conn_read.go
 
 	server  *Server
@@ -78,12 +79,10 @@ func newConn(s *Server, socket netpoll.Conn) *conn {
 	c.addrs, c.began, c.dead = socket.Addrs(), time.Now(), make(chan struct{})
 	c.signalled = make(chan struct{}, 1)
 	c.options, c.waitsSince = defaultOptions(), c.began
-	c.pipeline = pipeline{since: c.began, batch: machine.NewBatch(), lit: newLiterals()}
-	c.batch.Wake, c.batch.IsAbandoned = c.wake, c.isDead
-	c.batch.HasHungUp, c.batch.CloseIfGone = c.mayHaveHungUp, c.closeIfGone
+	c.work = work{since: c.began, batch: c.newBatch(), lit: newLiterals()}
 	c.permit, c.resume = &memory.Permit{}, func() {}
-	if waiter, ok := socket.(*netpoll.PolledConn); ok {
-		c.batch.Waiter, c.resume = waiter, waiter.Resume
+	if waiter := c.batch.Waiter; waiter != nil {
+		c.resume = waiter.Resume
 	}
 	c.buffers, c.outbox = c.newBuffers(), newOutbox(c)
 	c.guard = resp.NewGuard(requests{c}, resp.UnauthenticatedLimits())
@@ -161,7 +160,7 @@ func (c *conn) serveCommands() (rests bool) {
 				break
 			}
 		}
-		c.flush()
+		c.submitOrFlush()
 		c.endPipeline(commands[len(commands)-1])
 		c.endAdmission(len(commands))
 	}
@@ -170,7 +169,7 @@ func (c *conn) serveCommands() (rests bool) {
 
 // mayRest reports whether the connection would now wait for a new command.
 func (c *conn) mayRest() bool {
-	return c.guard.Buffered() == 0 && !c.server.isClosing() && !c.isRevoked()
+	return c.guard.Buffered() == 0 && len(c.sent) == 0 && !c.server.isClosing() && !c.isRevoked()
 }
 
 // discardFor is the time between two checks whether the last replies are written.
@@ -179,6 +178,7 @@ const discardFor = 50 * time.Millisecond
 // close ends the connection after the client could read the last reply.
 func (c *conn) close() {
 	c.enter(ended)
+	c.dropSent()
 	c.endWriting() // after a panic
 	c.permit.Release()
 	c.publishPhase()

@@ -356,7 +356,7 @@ func (c *conn) answer(cmd *servedCommand, args [][]byte) {
 	}
 	start := len(c.lit)
 	c.lit = cmd.call(c, args, c.lit)
-	began, timed := c.clocked, len(c.batch.Commands) == 0
+	began, timed := c.clocked, !c.hasOpenCommands()
 	c.addReply(cmd, start)
 	if timed {
 		c.took(cmd.spec, args, c.clocked-began)
@@ -366,6 +366,9 @@ func (c *conn) answer(cmd *servedCommand, args [][]byte) {
 	}
 }
 
+// hasOpenCommands reports whether the replies of earlier commands are not queued yet.
+func (c *conn) hasOpenCommands() bool { return len(c.batch.Commands) > 0 || len(c.sent) > 0 }
+
 // addReply adds the reply c.lit[start:] after the commands in the batch. cmd is nil for a command that
 // was refused or queued. If there are too many bytes of such replies, they are written at once,
 // because the output limit counts only queued replies.
@@ -374,7 +377,7 @@ func (c *conn) addReply(cmd *servedCommand, start int) {
 		return
 	}
 	reply := c.lit[start:len(c.lit):len(c.lit)]
-	if len(c.batch.Commands) > 0 {
+	if c.hasOpenCommands() {
 		c.add(cmd, fsm.Command{Literal: reply})
 		if len(c.lit) > maxBatchBytes {
 			c.flush()

@@ -390,7 +390,7 @@ func (c *conn) countMemory() {
 	if int64(n) != c.sessionBytes.Load() { // a load is much cheaper than a store
 		c.sessionBytes.Store(int64(n))
 	}
-	n += c.bufferBytes() + c.reader.PipelineBytes() + c.hashBytes + c.awaitedBytes
+	n += c.bufferBytes() + c.reader.PipelineBytes() + c.hashBytes + c.awaitedBytes + c.sentBytes
 	// The transaction is committed. So its memory alone must not close the client.
 	n += min(c.executedBytes, max(0, c.maxOutput/4*3-n))
 	if t := c.multi; t != nil && t.long != nil && t.long == c.long {

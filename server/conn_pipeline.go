@@ -11,6 +11,7 @@ import (
 	"redoubt/internal/bigbytes"
 	"redoubt/replica/machine"
 	"redoubt/resp"
+	"redoubt/server/netpoll"
 )
 
 const (
@@ -22,19 +23,28 @@ const (
 	maxIdleBytes = 64 << 10
 )
 
+// work is a batch, with what the connection needs for its answer.
+type work struct {
+	batch     *machine.Batch
+	inBatch   []*servedCommand // the commands of batch, in the same order; nil for a refused or a queued one
+	lit       []byte           // memory for the literals in the batch
+	hashBytes int              // that the commands of batch have got for their passwords
+
+	since     time.Time      // when the commands were read
+	clocked   time.Duration  // from since to the end of the newest finished command
+	stopwatch *fsm.Stopwatch // nil before the first batch
+}
+
 // pipeline has the commands that a connection has read together, and their replies.
 type pipeline struct {
-	batch   *machine.Batch
-	long    *bigbytes.Padded // the argument that has memory of its own, or nil
-	inBatch []*servedCommand // the commands of batch, in the same order; nil for a refused or a queued one
-	lit     []byte           // memory for the literals in the batch
-	out     []byte           // replies that are not written yet
-	behind  bool             // the last write has left replies in the outbox
-	retry   retryUnit        // conn_retry.go
+	work
+	long   *bigbytes.Padded // the argument that has memory of its own, or nil
+	out    []byte           // replies that are not written yet
+	behind bool             // the last write has left replies in the outbox
+	retry  retryUnit        // conn_retry.go
 
 	keepsUntil    time.Time // when the connection gives its large buffers back; zero = it has none
 	executedBytes int       // of the transaction whose session commands run
-	hashBytes     int       // that the commands of batch have got for their passwords
 	awaitedBytes  int       // the memory of the entries that it waits for, or of the reply that it will build
 
 	isWriter bool // Server.writers counts the connection
@@ -45,14 +55,20 @@ type pipeline struct {
 	// those that only a batch has got.
 	mayKeep int
 
-	since     time.Time      // when the commands were read
-	clocked   time.Duration  // from since to the end of the newest finished command
-	stopwatch *fsm.Stopwatch // of batches; nil before the first one
-
 	// The same for all commands of the pipeline:
 	oom       bool // maxmemory was reached, see isMemoryFull
 	loading   bool // the node is not open yet
 	maxOutput int  // how many bytes of replies may wait
+}
+
+func (c *conn) newBatch() *machine.Batch {
+	b := machine.NewBatch()
+	b.Wake, b.IsAbandoned = c.wake, c.isDead
+	b.HasHungUp, b.CloseIfGone = c.mayHaveHungUp, c.closeIfGone
+	if waiter, ok := c.socket.(*netpoll.PolledConn); ok {
+		b.Waiter = waiter
+	}
+	return b
 }
 
 // newLiterals never returns nil, because nil means "no literal".
@@ -102,18 +118,31 @@ func (c *conn) endPipeline(last [][]byte) {
 	c.beginIdle()
 }
 
-// flush executes the batch and queues its replies.
+// flush executes the batch and queues its replies, after those of the batches that are sent already.
 func (c *conn) flush() {
-	b := c.batch
-	if len(b.Commands) == 0 {
-		return
+	c.finishSent()
+	switch {
+	case len(c.batch.Commands) == 0:
+	case c.hasHole:
+		c.endBatch()
+	default:
+		c.executeAll()
 	}
-	if bytes := b.ViewBytes(); bytes > handlerBytes {
+}
+
+// executeAll executes all parts of the batch.
+func (c *conn) executeAll() {
+	if bytes := c.batch.ViewBytes(); bytes > handlerBytes {
 		c.raisePermit(bytes, true)
 	}
-	if !c.execute() {
-		return
+	if c.execute() {
+		c.finishParts()
 	}
+}
+
+// finishParts does the rest, after the first part of the batch was executed.
+func (c *conn) finishParts() {
+	b := c.batch
 	c.queueReplies()
 	for c.nextPart() {
 		if !c.execute() {
@@ -132,9 +161,14 @@ func (c *conn) flush() {
 
 // flushIfAny executes the batch if it has a command of this class.
 func (c *conn) flushIfAny(class command.Class) {
-	if slices.ContainsFunc(c.batch.Commands, func(f fsm.Command) bool { return f.Class() == class }) {
+	c.finishSent()
+	if hasClass(c.batch.Commands, class) {
 		c.flush()
 	}
+}
+
+func hasClass(commands []fsm.Command, class command.Class) bool {
+	return slices.ContainsFunc(commands, func(f fsm.Command) bool { return f.Class() == class })
 }
 
 // nextPart prepares the commands that the node has postponed. It returns false if there are none, or if the
@@ -155,14 +189,15 @@ func (c *conn) nextPart() bool {
 		// The next part may be as long as this one, and a buffer is free only when all of it is written.
 		c.writeUntil(max(c.maxOutput/2-2*len(c.out), 1))
 	}
-	if c.isDead() && !b.IsNextSettled() {
+	if (c.isDead() || c.hasHole) && !b.IsNextSettled() {
 		c.hasHole = true
 		return false
 	}
 	c.inBatch = slices.Delete(c.inBatch, 0, len(b.Commands))
 	b.Next()
-	c.hasHole = !c.waitWhilePartIsPaused()
-	return !c.hasHole
+	goesOn := c.waitWhilePartIsPaused()
+	c.hasHole = c.hasHole || !goesOn
+	return goesOn
 }
 
 // queueReplies takes the replies of the batch.
@@ -201,8 +236,8 @@ func (c *conn) executeBatch() bool {
 		c.write() // the confirmation of a subscription must come first
 	}
 	c.handOverReplies()
+	c.prepareBatch()
 	b := c.batch
-	b.MaxReplyBytes, b.Stopwatch, b.Reads = c.maxOutput, c.timed(), c.consistency()
 	if c.server.isMonitored() && slices.ContainsFunc(b.Commands, func(f fsm.Command) bool { return f.RunsScripts() }) {
 		c.raisePermit(longRequestBytes, true) // the stopwatch copies so much of what the scripts call
 	}
@@ -218,6 +253,18 @@ func (c *conn) executeBatch() bool {
 		c.failBatch()
 		return false
 	}
+	c.noteAnswer()
+	return true
+}
+
+func (c *conn) prepareBatch() {
+	b := c.batch
+	b.MaxReplyBytes, b.Stopwatch, b.Reads = c.maxOutput, c.timed(), c.consistency()
+}
+
+// noteAnswer updates the session and the statistics after a part of the batch was executed.
+func (c *conn) noteAnswer() {
+	b := c.batch
 	failure, _ := b.Failure()
 	if failure.Refusal == resp.ErrClosedInQueue { // its later commands would queue again
 		c.enter(closing)
@@ -245,7 +292,6 @@ func (c *conn) executeBatch() bool {
 	if c.server.isMonitored() {
 		c.showBatch()
 	}
-	return true
 }
 
 // executeSome repeats a batch that was postponed as a whole, as long as its client waits. See fsm/burst.go.

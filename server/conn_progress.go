@@ -29,6 +29,7 @@ func (c *conn) keepPaceWithReader() (isAlive bool) {
 	if !c.behind && len(c.out) <= maxQueuedBytes || len(c.batch.Commands) > 0 {
 		return true
 	}
+	c.finishSent()
 	c.endWriting()
 	if len(c.out) > maxQueuedBytes {
 		c.write()

@@ -28,8 +28,8 @@ type input struct {
 	gate          *memory.Gate   // in front of TLS; nil without it
 }
 
-// readPipeline waits for commands. It returns none after it has given the buffers back, so that the connection can
-// rest.
+// readPipeline waits for commands. It returns none after it has given the buffers back or has taken answers, so that
+// the connection can rest.
 func (c *conn) readPipeline() ([][][]byte, error) {
 	maxCommands, maxBytes := maxBatchCommands, maxBatchBytes
 	if !c.isLoggedIn() { // after AUTH the guard uses other limits
@@ -40,6 +40,12 @@ func (c *conn) readPipeline() ([][][]byte, error) {
 		if errors.Is(err, errBuffersAreIdle) {
 			c.releaseBuffers()
 			return nil, nil
+		}
+		if err != nil && len(c.sent) > 0 { // earlier replies come before an error, and a client that waits is not idle
+			c.takeAnswers(!errors.Is(err, errHasAnswer))
+			if errors.Is(err, os.ErrDeadlineExceeded) || c.isClosing() {
+				return nil, nil
+			}
 		}
 		if c.behind && errors.Is(err, os.ErrDeadlineExceeded) && !c.server.isClosing() && !c.isRevoked() {
 			c.drain() // a client that still gets replies is not idle
@@ -131,6 +137,9 @@ func (r requests) Read(p []byte) (int, error) {
 		return c.read(p, c.until) // park handles the errors
 	}
 	for !c.server.isClosing() && !c.isRevoked() {
+		if c.hasAnswer() {
+			return 0, errHasAnswer
+		}
 		until := c.readDeadline()
 		n, err := c.read(p, until)
 		if errors.Is(err, os.ErrDeadlineExceeded) && !until.IsZero() && until.Equal(c.keepsUntil) {
@@ -180,8 +189,8 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// applyTimeout applies a changed idle timeout to the connections that wait for a command.
-func (s *Server) applyTimeout() {
+// wakeReaders lets the connections that wait for a command look again, for example at a changed idle timeout.
+func (s *Server) wakeReaders() {
 	for _, c := range s.connections() {
 		if v := c.loadView(); v.authenticated && v.phase == running { // Wake would end a TLS handshake
 			c.socket.Wake()

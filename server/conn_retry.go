@@ -60,6 +60,8 @@ func (c *conn) endPiece(bytes int64) {
 	u.unbrokenBytes += bytes
 	isLong := u.unbrokenBytes > packetBytes
 	switch {
+	case len(c.sent) > 0: // they may still write
+		return
 	case c.isClosing():
 		u.hasEnded = true
 	case c.guard.Buffered() > 0:

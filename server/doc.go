@@ -10,13 +10,14 @@
 // # One connection
 //
 // Each connection runs in an event loop (server.go) or in its own goroutine. Its code is the same in both
-// cases, and "its goroutine" means either. It has one [replica.Batch]:
+// cases, and "its goroutine" means either. It has one [machine.Batch]:
 //
 //	guard → reader → pipeline of commands → dispatch → batch → Execute → one write
 //
 // The guard ([resp.Guard]) checks the lengths in untrusted requests.
 // The connection reads the next pipeline when it has answered the last one. So each client has at most
-// one batch in progress, and its size is limited. Further commands wait in the kernel's socket buffer.
+// one batch in progress, and its size is limited. Further commands wait in the kernel's socket buffer. Only if the
+// other nodes are far away, it has several (conn_overlap.go).
 // It does not wait until the client has read the replies (conn_write.go). The node may execute a batch in
 // parts. The connection then sends the long replies of each part before it continues (conn_pipeline.go).
 //

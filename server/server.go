@@ -35,6 +35,8 @@ import (
 type Node interface {
 	History() string
 	Execute(*machine.Batch) error
+	Submit(*machine.Batch)
+	Await(*machine.Batch) error
 	Work()
 	Done() <-chan struct{}
 	Confirm(machine.Consistency) error
@@ -115,6 +117,7 @@ type Server struct {
 	writers   atomic.Int64 // number of clients whose writes a new pause would not stop, see cmd_pause.go
 
 	isHeld        atomic.Bool      // clients get -LOADING
+	hasStopped    atomic.Bool      // the node has stopped
 	startDeadline func() time.Time // one end for all waits for the values of the start
 
 	timedWaiters atomic.Int64 // number of blocked clients that time alone can serve, see cmd_pause.go
@@ -429,9 +432,11 @@ func (s *Server) resumeAfterStop() {
 	select {
 	case <-s.ended:
 	case <-s.node.Done():
+		s.hasStopped.Store(true)
 		for _, l := range s.loops {
 			l.ResumeAll()
 		}
+		s.wakeReaders() // they may have sent batches
 	}
 }
 

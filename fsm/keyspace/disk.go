@@ -104,6 +104,9 @@ func (s *Space) UseValues(v Values, b Budget) {
 // SetMayWait(false) makes reads panic with a Miss where they would wait for the disk. No key may change meanwhile.
 func (s *Space) SetMayWait(may bool) { s.disk.mayNotWait = !may }
 
+// MayWait returns what SetMayWait has set.
+func (s *Space) MayWait() bool { return !s.disk.mayNotWait }
+
 // OnWait makes reads call f, which may be nil, before they wait for the disk. Verify also calls it for each page of a
 // large value. f may panic if no key changes meanwhile.
 func (s *Space) OnWait(f func()) { s.disk.onWait = f }

@@ -86,6 +86,7 @@ func (n *node) apply() {
 		if !n.onDisk(func() error { return cmp.Or(n.applier.Round(n.altered(items[i:i+1])), n.values.failure) }) {
 			return
 		}
+		n.checkAlteration()
 		n.values.mayBeFull = false // the oracle reads the store too
 		n.w.oracle.limited(n, store, limit)
 		n.w.oracle.applied(n, items[i])

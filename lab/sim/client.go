@@ -137,15 +137,24 @@ func (c *client) send() {
 		out = resp.AppendCommand(out, args...)
 		c.waiting = append(c.waiting, &operation{user: c.index, args: args, call: c.w.moment()})
 	}
+	if c.w.plan.Overlap {
+		c.trickle(ops)
+	} else {
+		c.write(out)
+	}
 	s := c.s
-	at := max(c.w.nowUs+c.delayUs(), c.last[0])
-	c.last[0] = at
-	c.w.after(at-c.w.nowUs, func() { c.deliver(s, out) })
 	c.w.after(c.w.plan.Knobs.ClientTimeoutMs*1000, func() {
 		if c.s == s && len(c.waiting) > 0 {
 			c.timeout(s)
 		}
 	})
+}
+
+// write sends bytes, which arrive after the earlier ones.
+func (c *client) write(out []byte) {
+	s, at := c.s, max(c.w.nowUs+c.delayUs(), c.last[0])
+	c.last[0] = at
+	c.w.after(at-c.w.nowUs, func() { c.deliver(s, out) })
 }
 
 // deliver passes bytes to the server, in one or two pieces.

@@ -72,11 +72,20 @@ func (n *node) hasRoom(v *coldValues) bool {
 	return false
 }
 
-// mayFindNoRoom is false for an entry with reads of this node. They would be postponed, and those of the reference not.
+// mayFindNoRoom is false for reads that cannot wait: those of an entry, and those of a chain. They would be postponed
+// or refused, and those of the reference not.
 func mayFindNoRoom(item machine.ApplyItem) bool {
-	e, isEntry := item.(*machine.ApplyEntry)
 	isRead := func(c fsm.Command) bool { return c.Class() != command.Write }
-	return !isEntry || e.Batch == nil || !slices.ContainsFunc(e.Batch.Commands, isRead)
+	isChained := func(b *machine.Batch) bool { return b.Chain != nil }
+	switch it := item.(type) {
+	case *machine.ApplyEntry:
+		return it.Batch == nil || !slices.ContainsFunc(it.Batch.Commands, isRead)
+	case *machine.ConfirmedReads:
+		return !slices.ContainsFunc(it.Batches, isChained)
+	case machine.LocalRead:
+		return !isChained(it.Batch)
+	}
+	return true
 }
 
 // afterRead passes the result of ApplierHooks.Background back. Values take as long as any other use of the disk, so

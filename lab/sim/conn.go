@@ -69,7 +69,7 @@ func (s *session) TryWrite(b []byte, _ bool) int {
 func (s *session) Write(b []byte) (int, error)      { return s.TryWrite(b, true), nil }
 func (s *session) SetWriteDeadline(time.Time) error { return nil }
 func (s *session) HasHungUp() bool                  { return false }
-func (s *session) Unread() int                      { return 0 }
+func (s *session) Unread() int                      { return len(s.in) }
 func (s *session) Unsent() int                      { return 0 }
 func (s *session) Discard(time.Duration) bool       { return false }
 func (s *session) Rest(time.Time) bool              { return false }

@@ -28,7 +28,7 @@
 //	linearizable          the replies fit one order of all commands that respects real time
 //	session               executed commands match what the client has sent: its database, its
 //	                      transaction, its watches
-//	order of a pipeline   the parts of a pipeline run once and in order
+//	order of a pipeline   the parts of a pipeline, and the batches of a connection, run once and in order
 //	honest outcomes       a refused command is never executed, and none is executed twice
 //	changes of members    an operator gets true answers
 //	liveness              after all faults end, there is a leader and all nodes become equal

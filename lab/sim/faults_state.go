@@ -60,6 +60,13 @@ func (n *node) altered(round []machine.ApplyItem) []machine.ApplyItem {
 	return []machine.ApplyItem{&machine.ApplyEntry{Entry: e}}
 }
 
+// checkAlteration waits for another entry if the state has postponed the altered one.
+func (n *node) checkAlteration() {
+	if store := n.applier.Store(); n.alteration.index == store.Index() && store.Index() > 0 && store.EntrySteps() == 0 {
+		n.alteration = alteration{wanted: true}
+	}
+}
+
 // endIfDiverged ends the process as replica.Node does. A replay of the log makes its state right.
 func (n *node) endIfDiverged() {
 	if !n.up() || n.machine.Diverged() == nil {

@@ -12,6 +12,7 @@ import (
 type seen struct {
 	verb, arg, reply string
 	known            bool
+	user, position   int // among the known operations of that user on the key, from 0
 }
 
 // momentBits leaves room for many commits within one moment.
@@ -28,6 +29,11 @@ const porcupineTimeout = 30 * time.Second
 func (w *World) checkHistory() {
 	var keys []string
 	byKey := map[string][]porcupine.Operation{}
+	type userKey struct {
+		user int
+		key  string
+	}
+	positions := map[userKey]int{}
 	add := func(user int, args [][]byte, reply string, known bool, call, ret int64) {
 		if sameCommand(args, longWrite) || sameCommand(args, longRead) || sameCommand(args, lowLimits) {
 			return
@@ -37,6 +43,10 @@ func (w *World) checkHistory() {
 			in.arg = string(args[2])
 		}
 		key := string(args[1])
+		if known {
+			in.user, in.position = user, positions[userKey{user, key}]
+			positions[userKey{user, key}]++
+		}
 		if byKey[key] == nil {
 			keys = append(keys, key)
 		}
@@ -58,14 +68,41 @@ func (w *World) checkHistory() {
 	}
 	for _, key := range keys {
 		ops := byKey[key]
-		if result := porcupine.CheckOperationsTimeout(register, ops, porcupineTimeout); result != porcupine.Ok {
+		if result := porcupine.CheckOperationsTimeout(orderedRegister, ops, porcupineTimeout); result != porcupine.Ok {
 			w.fail("history", "the %d operations on %s: %v", len(ops), key, result)
 			w.picture = func(path string) error {
-				_, info := porcupine.CheckOperationsVerbose(register, ops, porcupineTimeout)
-				return porcupine.VisualizePath(register, info, path)
+				_, info := porcupine.CheckOperationsVerbose(orderedRegister, ops, porcupineTimeout)
+				return porcupine.VisualizePath(orderedRegister, info, path)
 			}
 		}
 	}
+}
+
+// maxRegisterClients is the most clients of a plan with Registers.
+const maxRegisterClients = 5
+
+// orderedRegister is register for clients whose commands take effect in the order in which they were sent. Without this
+// rule, porcupine would also try all orders within a long pipeline.
+var orderedRegister = porcupine.Model{
+	Init: func() any { return orderedState{} },
+	Step: func(state, input, _ any) (bool, any) {
+		next, op := state.(orderedState), input.(seen)
+		if op.known && op.user < maxRegisterClients {
+			if op.position != next.positions[op.user] {
+				return false, nil
+			}
+			next.positions[op.user]++
+		}
+		ok, value := register.Step(next.value, op, nil)
+		next.value = value.(string)
+		return ok, next
+	},
+	DescribeOperation: register.DescribeOperation,
+}
+
+type orderedState struct {
+	value     string
+	positions [maxRegisterClients]int
 }
 
 // register is the model of one key with SET, GET, GETSET, APPEND and INCR. "" is a missing key,

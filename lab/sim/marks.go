@@ -218,4 +218,10 @@ type Marks struct {
 	ChangeAnswered              Mark `is:"an operator gets the answer that a change of the members is done"`
 	ChangeRefused               Mark `is:"an operator gets the answer that a change of the members is refused"`
 	RemovedStops                Mark `is:"a removed node stops"`
+
+	CommittedOnFollower Mark `is:"a follower applies an entry before its leader knows of the commit"`
+	BatchesOverlap      Mark `is:"a connection submits a batch while another one is in flight"`
+	ChainCut            Mark `is:"the state postpones an entry because of its predecessor"`
+	ChainLostWrite      Mark `is:"a lost write of a chain returns to its connection"`
+	ChainSettled        Mark `is:"a batch of reads in a chain gets views"`
 }

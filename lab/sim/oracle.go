@@ -328,6 +328,9 @@ func (o *oracle) committed(n *node, v *knownNode, e *raft.Entry) {
 	if e.Type == raft.EntryConfig {
 		o.committedConfig(e)
 	}
+	if leader, ok := o.leaders[e.Term]; ok && o.known[leader].term == e.Term {
+		o.w.Marks.CommittedOnFollower.reachIf(o.w.nodes[leader].machine.Core.Status().Commit < e.Index)
+	}
 	o.committedOrigin(e)
 	o.committedMarks(n, v, e, copies)
 }

@@ -18,6 +18,7 @@ type call struct {
 	batch       *machine.Batch
 	sent        []fsm.Command // batch.Commands before the node has postponed any
 	isSettled   bool          // it only collects replies of an earlier call, see fsm.Settled
+	isChained   bool          // its session has not waited for it at once, see machine.Chain
 	replies     int           // how many of sent have their replies
 	floor       uint64        // highest position in the log of all commands that were answered before it began
 	point       uint64        // its own position in the log
@@ -36,7 +37,7 @@ type call struct {
 func (o *oracle) called(n *node, s *session, b *machine.Batch) *call {
 	leads, term := n.leads()
 	c := &call{session: s, batch: b, sent: b.Commands, floor: o.settled, term: term}
-	c.isSettled = b.Commands[0].Settled != nil
+	c.isSettled, c.isChained = b.Commands[0].Settled != nil, b.Chain != nil
 	o.w.Marks.StaleLeaderAsked.reachIf(leads && term < o.newestLed)
 	for i := range b.Commands {
 		if o.w.plan.Registers {
@@ -102,12 +103,12 @@ func (o *oracle) answered(n *node, c *call) {
 	b := c.batch
 	delete(o.calls, b)
 	c.outcome = o.outcomeOf(b, c)
-	if c.outcome != outcomeDone {
+	if c.outcome != outcomeDone && !b.IsReturned() {
 		o.failed++
 	}
 	switch c.outcome {
 	case outcomeDone:
-		if c.isSettled { // its position is that of its entry
+		if c.isSettled || b.IsReturned() && !c.writes { // its position is that of its entry, or it has none
 			break
 		}
 		if c.point == 0 && !slices.ContainsFunc(b.Commands, usesState) { // it failed, and has only replies like OK
@@ -133,8 +134,7 @@ func (o *oracle) answered(n *node, c *call) {
 		}
 		return
 	}
-	c.session.user.executed(c.session, b)
-	o.answeredPart(c)
+	o.awaited(c)
 	o.answeredMarks(n, c)
 }
 
@@ -142,6 +142,9 @@ func usesState(c fsm.Command) bool { return c.Class() != command.Session }
 
 // outcomeOf returns the outcome of a batch, as stated by its replies.
 func (o *oracle) outcomeOf(b *machine.Batch, c *call) outcome {
+	if b.IsReturned() && c.writes && b.Index == 0 { // its proposal was lost
+		return outcomeNever
+	}
 	if c.point > 0 || b.Index > 0 {
 		return outcomeDone
 	}

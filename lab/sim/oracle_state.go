@@ -133,6 +133,7 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *machine.Batch) {
 			sent = c.sent
 		}
 		o.sameReplies(n, b, sent, e.Index, func(batch []fsm.Command) { r.applyBatch(e, sent, batch) })
+		r.settleLikeProcess(sent)
 		o.w.Marks.EntryCut.reachIf(hasPostponedWrite(sent[len(b.Commands):]))
 		o.w.Marks.BatchPostponed.reachIf(len(b.Commands) == 0)
 		o.queues.applied(o.w, e, b.Reply, r.store)
@@ -174,6 +175,9 @@ func (o *oracle) read(n *node, b *machine.Batch) {
 		o.w.tracef("%s reads at index %d:%s -> %.100q", n.id, index, describeCommands(b.Commands), b.Reply)
 	}
 	o.sameReplies(n, b, b.Commands, index, r.read)
+	if c := o.calls[b]; c != nil && c.isChained {
+		r.settleLikeProcess(c.sent)
+	}
 }
 
 // describeDifference shows two replies from a little before the first byte that differs.

@@ -74,7 +74,7 @@ func (w *World) checkPipelines() {
 // answeredPart is called when a part of a pipeline has its replies.
 func (o *oracle) answeredPart(c *call) {
 	b, s := c.batch, c.session
-	if c.outcome != outcomeDone && b.HasNext() {
+	if c.outcome != outcomeDone && b.HasNext() && !b.IsReturned() {
 		o.w.fail("order of a pipeline", "%s continues a pipeline after the reply %.100q", s.node.id, b.Reply)
 	}
 	if c.outcome != outcomeDone && c.isSettled {
@@ -86,7 +86,7 @@ func (o *oracle) answeredPart(c *call) {
 	if !c.isSettled {
 		s.unsettled = c
 		if b.IsNextSettled() { // the connection may end before it has the replies of these writes
-			o.unknown = append(o.unknown, c)
+			o.mayStayUnanswered(c)
 		}
 	}
 	if c.outcome == outcomeDone {
@@ -96,6 +96,9 @@ func (o *oracle) answeredPart(c *call) {
 
 // unanswered returns the commands of a committed call that its entry has executed, and that have no replies.
 func (o *oracle) unanswered(c *call) [][][]byte {
+	if o.commits[c.index-1].steps == 0 { // the whole entry was postponed
+		return nil
+	}
 	executed := c.commands
 	i := slices.IndexFunc(executed, func(args [][]byte) bool { return sameCommand(args, longWrite) })
 	if i >= 0 {

@@ -23,6 +23,7 @@ type Plan struct {
 	Parts     bool `json:",omitempty"` // some pipelines are executed in parts (parts.go)
 	Evicts    bool `json:",omitempty"` // the memory is too small, and keys are evicted (evict.go)
 	Trials    bool `json:",omitempty"` // the leader executes some commands before it appends them (trials.go)
+	Overlap   bool `json:",omitempty"` // clients do not wait for replies (overlap.go)
 	Cold      bool `json:",omitempty"` // nodes keep values on their disks (cold.go)
 	// For the other clients: Pieces splits pipelines, so that transactions arrive in several
 	// parts. OddSessions adds commands that disturb transactions (workload_everything.go).
@@ -105,7 +106,7 @@ func NewPlan(seed uint64) *Plan {
 	p.Knobs = newKnobs(rng)
 	clients, operations := pick(rng, 1, 3, 5, 8, 12, 40), pick(rng, 100, 300, 300)
 	if p.Registers {
-		clients, operations = min(clients, 5), min(operations, 200)
+		clients, operations = min(clients, maxRegisterClients), min(operations, 200)
 	}
 	p.Knobs.ThinkUs = max(1, p.DurationMs*1000*int64(clients)/int64(operations)/2)
 	for i := range clients {
@@ -170,6 +171,9 @@ func NewPlan(seed uint64) *Plan {
 	p.Cold = p.stream(streamPlan, 11, 0).IntN(2) == 0
 	if long := p.stream(streamPlan, 8, 0); long.IntN(4) == 0 {
 		p.splitEntries(long)
+	}
+	if p.stream(streamPlan, 41, 0).IntN(3) == 0 && !needsAllWrites {
+		p.useOverlap()
 	}
 	return p
 }

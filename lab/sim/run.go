@@ -108,6 +108,9 @@ func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 		default:
 			c.work = &everything{w: w, generator: generator, author: author{user: cp.Index}, left: cp.Operations}
 		}
+		if p.Overlap && !p.Queues && !cp.Bursts {
+			c.work = joined{c.work}
+		}
 		if p.Evicts {
 			c.work = &withCache{workload: c.work, user: cp.Index}
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"log/slog"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -30,17 +31,21 @@ type session struct {
 
 	failedLevelChecks int // the node could not say whether the cluster has the level of a command
 
-	resume   func() (struct{}, bool)
-	stop     func()
-	yield    func(struct{}) bool
-	over     bool
-	in       []byte
-	eof      bool
-	reading  bool
-	woken    bool  // Wake was called since the last read
-	reads    int   // counter; a timer ends only the read that has set it
-	call     *call // the batch that it waits for
-	answered bool
+	resume  func() (struct{}, bool)
+	stop    func()
+	yield   func(struct{}) bool
+	over    bool
+	in      []byte
+	eof     bool
+	reading bool
+	woken   bool    // Wake was called since the last read
+	reads   int     // counter; a timer ends only the read that has set it
+	call    *call   // the batch that it waits for
+	sent    []*call // that it has submitted, and not awaited yet
+
+	early           []*call // awaited while an earlier batch has further parts
+	lastWasReturned bool
+	point           uint64 // position in the log of its newest batch
 
 	isInParts bool  // the call continues a pipeline
 	unsettled *call // the newest one that was answered and is not settled
@@ -149,17 +154,16 @@ func (n *node) wakeSessions() {
 	if !n.up() || len(n.calls) == 0 || n.w.inSession() {
 		return
 	}
-	for i := 0; n.up() && i < len(n.calls); i++ {
-		c := n.calls[i]
-		if !c.batch.Answered() {
-			continue
+	for n.up() {
+		i := slices.IndexFunc(n.calls, func(c *call) bool { return c.batch.HasAnswer() })
+		if i < 0 {
+			return
 		}
-		n.calls = append(n.calls[:i], n.calls[i+1:]...)
-		i--
+		c := n.calls[i]
+		n.calls = slices.Delete(n.calls, i, i+1)
 		if c.session.call == c {
-			c.session.answered = true
 			c.session.run()
-		} else {
+		} else if !c.isChained {
 			n.giveUp(c.batch)
 		}
 	}
@@ -196,20 +200,46 @@ func (f *frontEnd) Execute(b *machine.Batch) error {
 		b.SeparateReads()
 	}
 	n.markLarge(b)
+	return s.await(s.submit(b))
+}
+
+// Submit implements server.Node.
+func (f *frontEnd) Submit(b *machine.Batch) {
+	s := f.current
+	s.node.w.Marks.BatchesOverlap.reachIf(len(s.sent) > 0)
+	s.sent = append(s.sent, s.submit(b))
+}
+
+// Await implements server.Node. A connection awaits its batches in order.
+func (f *frontEnd) Await(*machine.Batch) error {
+	s := f.current
+	oldest := s.sent[0]
+	s.sent = s.sent[1:]
+	return s.await(oldest)
+}
+
+func (s *session) submit(b *machine.Batch) *call {
+	n := s.node
 	b.Prepare()
-	s.answered = false
-	s.call = n.w.oracle.called(n, s, b)
-	n.calls = append(n.calls, s.call)
+	c := n.w.oracle.called(n, s, b)
+	n.calls = append(n.calls, c)
 	n.post(func(m *machine.Machine) { m.Submit(b) })
-	for !s.answered {
-		if !s.park() {
-			n.w.oracle.abandoned(s.call)
-			s.call = nil
+	return c
+}
+
+func (s *session) await(c *call) error {
+	n := s.node
+	s.call = c
+	defer func() { s.call = nil }()
+	for !c.batch.HasAnswer() || s.eof {
+		if s.eof || !s.park() {
+			n.w.oracle.abandoned(c)
 			return errGone
 		}
 	}
-	n.w.oracle.answered(n, s.call)
-	s.call = nil
+	c.batch.Answered()
+	n.calls = slices.DeleteFunc(n.calls, func(other *call) bool { return other == c })
+	n.w.oracle.answered(n, c)
 	return nil
 }
 
@@ -221,8 +251,12 @@ func (f *frontEnd) Status() replica.Status { return *f.Recent() }
 
 // Recent implements server.Node.
 func (f *frontEnd) Recent() *replica.Status {
+	if !f.current.node.up() { // the connection has not noticed the end yet
+		return &replica.Status{}
+	}
 	m, level := f.current.node.machine, f.current.node.applier.Store().Level()
-	return &replica.Status{Status: machine.Status{Status: m.Core.Status(), InDoubt: m.InDoubt(), Level: level}}
+	status := machine.Status{Status: m.Core.Status(), InDoubt: m.InDoubt(), Level: level, IsFar: m.IsFar()}
+	return &replica.Status{Status: status}
 }
 
 // Fullness implements server.Node.
@@ -261,7 +295,7 @@ func (h panicWatch) WithGroup(string) slog.Handler            { return h }
 func (h panicWatch) Handle(_ context.Context, r slog.Record) error {
 	r.Attrs(func(a slog.Attr) bool {
 		if a.Key == "panic" {
-			h.f.node.w.fail("no panic", "a session panicked: %v", a.Value)
+			h.f.node.w.fail("no panic", "a session panicked: %v\n%s", a.Value, debug.Stack())
 		}
 		return true
 	})

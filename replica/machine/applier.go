@@ -518,7 +518,12 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 // answer applies the entry of a batch of this node.
 func (a *Applier) answer(e raft.Entry, b *Batch) {
 	a.store.Time(b.Stopwatch)
-	result := a.execute(e, b)
+	var result fsm.Result
+	if b.Chain != nil {
+		result = a.applyInChain(e, b)
+	} else {
+		result = a.execute(e, b)
+	}
 	b.Reply = result.Replies
 	a.store.Time(nil)
 	a.noteHistory()
@@ -531,9 +536,12 @@ func (a *Applier) answer(e raft.Entry, b *Batch) {
 		a.hooks.Answered(b)
 	}
 	b.postpone(result.Postponed)
-	if len(b.Commands) == 0 && b.HasNext() && !b.IsNextSettled() && !b.Unanswered()[0].NeedsTrial {
+	switch {
+	case b.Chain != nil:
+		a.endInChain(b)
+	case b.IsReturned():
 		b.postponedAt, a.postponedIndex = cmp.Or(b.postponedAt, e.Index), e.Index
-	} else {
+	default:
 		b.postponedAt = 0
 	}
 	if len(b.Commands) > 0 {
@@ -598,11 +606,12 @@ type ApplyEntry struct {
 type ConfirmedReads struct {
 	Batches    []*Batch
 	needsClock bool
+	hasChains  bool
 	index      uint64 // the applier gets them after this entry
 	ByLease    bool   // the leader has asked nobody
 }
 
-// LocalRead answers a read-only batch that needs no leader.
+// LocalRead answers a read-only batch that needs no leader. It also returns a lost write of a Chain.
 type LocalRead struct{ Batch *Batch }
 
 // BeginSnapshot begins a snapshot of the current state.

@@ -10,8 +10,8 @@ import (
 	"redoubt/resp"
 )
 
-// Batch has the commands of one pipeline, in order, and their replies. Each connection has one
-// batch and reuses it.
+// Batch has the commands of one pipeline, in order, and their replies. A connection reuses its batch, unless
+// it has several in a Chain.
 //
 // The connection fills Commands and calls Node.Execute. Until Execute returns, the batch and all
 // its data belong to the node. If the commands take long, Execute returns after a part of them, and Commands
@@ -41,6 +41,11 @@ type Batch struct {
 	CloseIfGone func()
 	// Waiter is set if the connection is in an event loop. It must not change.
 	Waiter Waiter
+	// Chain is set if the connection may submit further batches before this one has its answer. Such a batch must be
+	// short and must not block. Chain must be nil again before the next part.
+	Chain *Chain
+	// Notify is called by any goroutine when the batch has its answer. It may be nil, and must not block.
+	Notify func()
 	// Wait is set if the last command is blocked and has no reply yet. It is valid after Execute.
 	Wait *fsm.Wait
 	// View, if set, gets the state instead of Commands, which must be one read. It runs in its own
@@ -68,7 +73,8 @@ type Batch struct {
 	entry      []byte     // the writes, encoded as a log entry; nil when there are none
 	copying    *EntryCopy // of entry, for the next proposal
 	needsClock bool
-	seq        uint64 // number of the batch in this process
+	seq        uint64 // number of its newest proposal in this process; 0: none
+	link       link
 	deadlineMs int64
 	proposed   bool   // a leader may have appended these bytes of entry in term
 	term       uint64 // of the leader it was proposed to
@@ -111,7 +117,7 @@ func (b *Batch) resetOutcome() {
 	b.Long, b.copying, b.Wait, b.wasShort = nil, nil, nil, false
 	b.Index, b.Term = 0, 0
 	b.entry, b.needsClock, b.isPrefetched = nil, false, false
-	b.proposed, b.term, b.lostLeaders = false, 0, 0
+	b.proposed, b.term, b.lostLeaders, b.seq, b.link = false, 0, 0, 0, link{}
 	b.refused, b.unknown, b.busy = "", false, false
 }
 
@@ -215,6 +221,17 @@ func (b *Batch) Next() bool {
 	return true
 }
 
+// IsReturned reports whether all commands were postponed, and may be submitted again as they are.
+func (b *Batch) IsReturned() bool {
+	return len(b.Commands) == 0 && b.HasNext() && !b.IsNextSettled() && !b.Unanswered()[0].NeedsTrial
+}
+
+// Restore gives a returned batch its commands again.
+func (b *Batch) Restore() {
+	b.join()
+	b.resetOutcome()
+}
+
 // IsNextSettled reports whether the next part only collects the replies of an entry that is applied. The caller
 // must execute it even if nobody wants these, see fsm.Settled.
 func (b *Batch) IsNextSettled() bool {
@@ -259,6 +276,9 @@ func (b *Batch) Answered() bool {
 	}
 }
 
+// HasAnswer reports whether Answered would return true.
+func (b *Batch) HasAnswer() bool { return len(b.done) > 0 }
+
 // Done returns a channel that receives a value when the batch has its replies. It is the blocking form
 // of Answered.
 func (b *Batch) Done() <-chan struct{} { return b.done }
@@ -298,7 +318,11 @@ func (b *Batch) Prepare() {
 		}
 		b.needsClock = b.needsClock || b.Commands[i].NeedsClock()
 	}
-	if writes && !isSettled(b.Commands) {
+	switch {
+	case !writes || isSettled(b.Commands):
+	case b.Chain != nil:
+		b.entry = fsm.NewSuccessorEntry(b.Commands)
+	default:
 		b.entry = fsm.NewEntry(b.Commands, b.Long)
 	}
 }
@@ -345,10 +369,15 @@ func (b *Batch) uncertain(why string) {
 }
 
 func (b *Batch) finish() {
+	b.leaveChain()
+	notify := b.Notify
 	select {
 	case b.done <- struct{}{}:
 		if b.Waiter != nil {
 			b.Waiter.Resume()
+		}
+		if notify != nil {
+			notify()
 		}
 	default: // the connection may already reuse the batch
 		panic(fmt.Sprintf("replica: a batch of %d commands is answered twice, now with %.100q",

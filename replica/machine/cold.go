@@ -93,11 +93,13 @@ func (a *Applier) noteEntry(e *raft.Entry) {
 	}
 }
 
-// NeedsPrefetch reports whether a batch has writes, and uses the values of keys. It is valid after Prepare.
+// NeedsPrefetch reports whether a batch uses the values of keys, and cannot step aside. It is valid after Prepare.
 // A postponed batch must not miss its turn.
 func (b *Batch) NeedsPrefetch() bool {
-	return b.HasWrites() && b.postponedAt == 0 && fsm.NeedsValues(b.Commands)
+	return b.keepsItsPlace() && b.postponedAt == 0 && fsm.NeedsValues(b.Commands)
 }
+
+func (b *Batch) keepsItsPlace() bool { return b.HasWrites() || b.Chain != nil }
 
 func (a *Applier) prefetch(b *Batch) {
 	b.isPrefetched = true
@@ -141,7 +143,7 @@ func (a *Applier) endFetch(values int) {
 		switch {
 		case b.isGivenUp(a.UpMs):
 			a.cancel(b, resp.ErrClosedInQueue)
-		case b.HasWrites():
+		case b.keepsItsPlace():
 			a.prefetch(b)
 		default:
 			a.tryRead(b, 0)

@@ -81,7 +81,7 @@ const ProblemNoRoomForValues = "no_room_for_values"
 func (a *Applier) ExpireBatches(queued []ApplyItem, upMs int64) {
 	a.endItems(queued, func(item ApplyItem) bool { return expireItem(item, upMs) })
 	a.fetches.waiting = slices.DeleteFunc(a.fetches.waiting, func(b *Batch) bool {
-		if b.HasWrites() {
+		if b.keepsItsPlace() {
 			return expireItem(Prefetch{b}, upMs)
 		}
 		return expireItem(LocalRead{b}, upMs)

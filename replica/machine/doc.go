@@ -4,6 +4,7 @@
 //
 //	machine.go     a turn: Submit, Receive, Tick, Flush
 //	batch.go       the commands of one pipeline, and their outcome
+//	chain.go       several batches of one connection at a time; distance.go says when that is worth it
 //	round.go       writes that share an fsync
 //	backlog.go     new writes wait while the applier is late
 //	forward.go     a follower passes its writes to the leader

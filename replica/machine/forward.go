@@ -59,10 +59,7 @@ func (m *Machine) skipped(seq uint64) {
 func (m *Machine) probeForwards() {
 	quiet := len(m.forwards) == 0 && m.ticks-m.losses.sentTick >= uint64(m.Core.ConfiguredElectionTicks())
 	if quiet && len(m.pending) > 0 && m.canPropose() && !m.Leads() {
-		m.seq++
-		probe := fsm.AppendEntry(nil, nil)
-		fsm.SetOrigin(probe, fsm.Origin{Boot: m.boot, Seq: m.seq})
-		m.forwards = append(m.forwards, probe)
+		_ = m.proposeEntry(fsm.AppendEntry(nil, nil)) // only a leader can fail
 	}
 	if len(m.forwards) > 0 {
 		m.losses.sentTick = m.ticks

@@ -59,11 +59,14 @@ type endRead struct {
 
 // read answers a batch of reads from the current state.
 func (a *Applier) read(b *Batch) {
-	if b.View != nil {
+	switch {
+	case b.View != nil:
 		a.readView(b)
-		return
+	case b.Chain != nil:
+		a.readInChain(b)
+	default:
+		a.tryRead(b, 0)
 	}
-	a.tryRead(b, 0)
 }
 
 // tryRead answers a batch if that is quick. fetches is how often the batch has stepped aside.

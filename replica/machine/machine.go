@@ -133,6 +133,7 @@ type Machine struct {
 	levels     levels
 	waiters    waiters
 	timing     timing
+	roundTrips roundTrips
 	problems   Problems
 	diskFull   bool // no room for writes: this node should not be the leader
 	diskClosed bool // almost no free space: this node also refuses writes from the leader
@@ -175,6 +176,13 @@ func (m *Machine) Submit(b *Batch) {
 		m.fx.Apply = append(m.fx.Apply, LocalRead{b})
 		return
 	}
+	if b.refused != "" { // its client has left during the Prefetch
+		b.finish()
+		return
+	}
+	if b.Chain != nil {
+		b.joinChain()
+	}
 	if !m.memory.takesEntry(b) {
 		b.Fail(resp.ErrTooLongForNodes)
 		return
@@ -184,7 +192,7 @@ func (m *Machine) Submit(b *Batch) {
 		b.Fail(notExecuted) // or a long queue would get a few refusals for each timeout
 		return
 	}
-	if len(b.entry) > m.limits.LongEntryBytes {
+	if len(b.entry) > m.limits.LongEntryBytes && b.Chain == nil {
 		m.submitLong(b)
 		return
 	}
@@ -235,7 +243,6 @@ const maxForwardBytes = 1 << 20
 
 // propose sends the batch's entry to the leader, which may be this node.
 func (m *Machine) propose(b *Batch) {
-	leader, term := m.Core.Leader()
 	if m.Disputed() {
 		b.Fail(resp.ErrDiverged)
 		return
@@ -244,27 +251,42 @@ func (m *Machine) propose(b *Batch) {
 		m.waiting = append(m.waiting, b)
 		return
 	}
+	if b.Chain != nil && !m.mayProposeInChain(b) {
+		return
+	}
 	if b.proposed && !m.renewEntry(b) {
 		m.waiting = append(m.waiting, b)
 		return
 	}
-	m.seq++
-	fsm.SetOrigin(b.entry, fsm.Origin{Boot: m.boot, Seq: m.seq})
-	b.busy = false
-	if leader == m.Core.ID() {
-		if err := m.appendWrite(b.entry, leader); errors.Is(err, raft.ErrNoRoom) {
-			b.Fail(resp.ErrMisconf)
-			return
-		} else if err != nil {
-			b.busy = true
-			m.waiting = append(m.waiting, b)
-			return
-		}
-	} else {
-		m.forwards = append(m.forwards, b.entry)
+	if b.Chain != nil {
+		m.namePredecessor(b)
 	}
+	b.busy = false
+	if err := m.proposeEntry(b.entry); errors.Is(err, raft.ErrNoRoom) {
+		b.Fail(resp.ErrMisconf)
+		return
+	} else if err != nil {
+		b.busy = true
+		m.waiting = append(m.waiting, b)
+		return
+	}
+	_, term := m.Core.Leader()
 	b.seq, b.term, b.proposed = m.seq, term, true
 	m.pending[b.seq] = b
+	if b.Chain != nil {
+		b.Chain.seq = b.seq
+	}
+}
+
+// proposeEntry gives an entry the next number of this process, and appends or forwards it.
+func (m *Machine) proposeEntry(entry []byte) error {
+	m.seq++
+	fsm.SetOrigin(entry, fsm.Origin{Boot: m.boot, Seq: m.seq})
+	if m.Leads() {
+		return m.appendWrite(entry, m.Core.ID())
+	}
+	m.forwards = append(m.forwards, entry)
+	return nil
 }
 
 // Leads reports whether this node is the leader.
@@ -498,7 +520,9 @@ func (m *Machine) Flush() Effects {
 	m.handOver(out.Committed)
 	m.handOverTrial()
 	m.sampleApply()
-	m.round.committed(m.handed, m.UpMicros)
+	if micros, ok := m.round.committed(m.handed, m.UpMicros); ok && m.Core.HasLease() { // its reads ask nobody
+		m.noteRoundTrip(micros)
+	}
 	if out.Write != nil {
 		m.round.written(out.Write, m.UpMicros)
 	}
@@ -594,6 +618,9 @@ func (m *Machine) handOver(committed []raft.Entry) {
 			if o, ok := fsm.EntryOrigin(e.Data); ok && o.Boot == m.boot {
 				item.Batch = m.pending[o.Seq]
 				delete(m.pending, o.Seq)
+				if item.Batch != nil && item.Batch.Chain != nil {
+					m.handOverEarlierReads(item.Batch)
+				}
 				m.skipped(o.Seq)
 				m.addToBacklog(e.Index)
 			}
@@ -635,9 +662,10 @@ func (m *Machine) expire() {
 	for _, seq := range sortedKeys(m.pending) {
 		if b := m.pending[seq]; expiredMs >= b.deadlineMs {
 			delete(m.pending, seq)
-			b.uncertain(unknown)
+			m.answerUncertain(b, unknown)
 		}
 	}
+	m.extendChainedReads()
 	m.reads.expire(expiredMs, notExecuted)
 }
 
@@ -655,7 +683,7 @@ func failLate(batches []*Batch, upMs int64, text string) []*Batch {
 // Stop answers all open batches, because the node stops.
 func (m *Machine) Stop() {
 	for _, seq := range sortedKeys(m.pending) {
-		m.pending[seq].uncertain("the node is stopping")
+		m.answerUncertain(m.pending[seq], "the node is stopping")
 	}
 	clear(m.pending)
 	for _, b := range slices.Concat(m.waiting, m.refused, m.long.queue) {

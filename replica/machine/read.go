@@ -33,11 +33,25 @@ type reads struct {
 // readLocally answers a batch from the local state, but not before the state is as new as before the
 // restart.
 func (m *Machine) readLocally(b *Batch) {
-	if m.asNewAsBefore() {
+	switch {
+	case !m.asNewAsBefore():
+		m.reads.early = append(m.reads.early, b)
+	case b.Chain != nil: // it must wait for its turn
+		m.reads.confirmed = append(m.reads.confirmed, newGroup([]*Batch{b}))
+	default:
 		m.fx.Apply = append(m.fx.Apply, LocalRead{b})
-		return
 	}
-	m.reads.early = append(m.reads.early, b)
+}
+
+func newGroup(batches []*Batch) *ConfirmedReads {
+	g := &ConfirmedReads{Batches: batches}
+	for _, b := range batches {
+		g.needsClock = g.needsClock || b.needsClock
+		if b.Chain != nil {
+			g.hasChains, b.link.group = true, g
+		}
+	}
+	return g
 }
 
 // asNewAsBefore reports whether the applier has everything that clients may have seen before the
@@ -57,10 +71,8 @@ func (m *Machine) startReads() uint64 {
 	if len(batches) == 0 {
 		return 0
 	}
-	g := &ConfirmedReads{Batches: batches, ByLease: m.Core.HasLease()}
-	for _, b := range g.Batches {
-		g.needsClock = g.needsClock || b.needsClock
-	}
+	g := newGroup(batches)
+	g.ByLease = m.Core.HasLease()
 	minIndex := uint64(0)
 	if leader, _ := m.Core.Leader(); leader == m.Core.ID() {
 		minIndex = m.clockIndex(g.needsClock)
@@ -68,11 +80,18 @@ func (m *Machine) startReads() uint64 {
 	m.reads.id++
 	m.reads.asked[m.reads.id] = g
 	if err := m.Core.Read(m.reads.id, minIndex); err != nil {
-		delete(m.reads.asked, m.reads.id)
-		m.waiting = append(m.waiting, g.Batches...)
+		m.askAgain(m.reads.id)
 		return 0
 	}
 	return m.reads.id
+}
+
+// askAgain lets the reads of a request that has failed wait for a leader.
+func (m *Machine) askAgain(id uint64) {
+	if g := m.reads.asked[id]; g != nil {
+		delete(m.reads.asked, id)
+		m.waiting, g.Batches = append(m.waiting, g.Batches...), nil
+	}
 }
 
 // holdBack refuses a read of a state that is in doubt, or keeps it for the next turn. It returns false if
@@ -183,10 +202,7 @@ func (m *Machine) hasOnlyRoomForFlush() bool {
 // confirmed handles the core's answers to reads. A read of a follower that is behind waits here for its index.
 func (m *Machine) confirmed(states []raft.ReadState, failed []uint64) {
 	for _, id := range failed {
-		if g := m.reads.asked[id]; g != nil {
-			delete(m.reads.asked, id)
-			m.waiting = append(m.waiting, g.Batches...)
-		}
+		m.askAgain(id)
 	}
 	for _, s := range states {
 		if g := m.reads.asked[s.ID]; g != nil {
@@ -195,19 +211,15 @@ func (m *Machine) confirmed(states []raft.ReadState, failed []uint64) {
 			m.reads.confirmed = append(m.reads.confirmed, g)
 		}
 	}
-	m.reads.confirmed = slices.DeleteFunc(m.reads.confirmed, func(r *ConfirmedReads) bool {
-		if r.index > m.handed {
-			return false
-		}
-		m.fx.Apply = append(m.fx.Apply, r)
-		return true
-	})
 	if m.asNewAsBefore() {
 		for _, b := range m.reads.early {
 			m.readLocally(b)
 		}
 		m.reads.early = nil
 	}
+	m.reads.confirmed = slices.DeleteFunc(m.reads.confirmed, func(g *ConfirmedReads) bool {
+		return g.index <= m.handed && m.handOverReads(g)
+	})
 }
 
 // batches returns the reads that wait for the leader.

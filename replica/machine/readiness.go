@@ -43,11 +43,12 @@ func (m *Machine) updateSample(s *sample, done bool) {
 // readSample is a linearizable read without a command.
 type readSample struct {
 	sample
-	served    bool       // a read has ended in time since the start, or since a long time without a leader
-	leader    leadership // confirms the read
-	id        uint64     // of the request for the read index; 0 = none is open
-	retryTick uint64     // no request before this tick
-	index     uint64     // the read ends when this entry is applied; 0 = not known yet
+	served      bool       // a read has ended in time since the start, or since a long time without a leader
+	leader      leadership // confirms the read
+	id          uint64     // of the request for the read index; 0 = none is open
+	askedMicros int64      // UpMicros of that request; 0: a lease answers it
+	retryTick   uint64     // no request before this tick
+	index       uint64     // the read ends when this entry is applied; 0 = not known yet
 }
 
 // writeSample is a write to the log.
@@ -95,7 +96,10 @@ func (m *Machine) sampleRead(clients uint64) {
 	if !s.running || s.id > 0 || s.index > 0 {
 		return
 	}
-	s.id = clients
+	s.id, s.askedMicros = clients, m.UpMicros
+	if m.Core.HasLease() {
+		s.askedMicros = 0
+	}
 	if s.id == 0 && m.ticks >= s.retryTick && m.canPropose() {
 		m.reads.id++
 		s.id = m.reads.id
@@ -122,6 +126,9 @@ func (m *Machine) sampleConfirmed(states []raft.ReadState, failed []uint64) {
 	for _, state := range states {
 		if state.ID != s.id {
 			continue
+		}
+		if s.askedMicros > 0 {
+			m.noteRoundTrip(m.UpMicros - s.askedMicros)
 		}
 		s.id, s.index = 0, state.Index
 		if m.stamp.term == s.leader.term { // a leader must also be able to commit its writes

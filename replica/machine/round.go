@@ -145,10 +145,13 @@ func (r *round) durable(seq uint64, nowMicros int64) {
 	}
 }
 
-// committed records that the entries up to index are committed and on the disk.
-func (r *round) committed(index uint64, nowMicros int64) {
-	if p := &r.probe; p.seq != 0 && p.diskMicros > 0 && p.last <= index {
-		r.far = nowMicros-p.beganMicros > farAway*p.diskMicros
-		p.seq = 0
+// committed records that the entries up to index are committed and on the disk. If that ends a measurement, it
+// returns how much longer the commit has taken than the disk.
+func (r *round) committed(index uint64, nowMicros int64) (micros int64, ok bool) {
+	p := &r.probe
+	if p.seq == 0 || p.diskMicros == 0 || p.last > index {
+		return 0, false
 	}
+	p.seq, r.far = 0, nowMicros-p.beganMicros > farAway*p.diskMicros
+	return nowMicros - p.beganMicros - p.diskMicros, true
 }

@@ -198,7 +198,7 @@ func (m *Machine) SnapshotDone(run uint64, meta raft.SnapshotMeta, ok bool) {
 // node's clients. Nobody can tell, so these clients get -UNCERTAIN.
 func (m *Machine) install(meta raft.SnapshotMeta) {
 	for _, seq := range sortedKeys(m.pending) {
-		m.pending[seq].uncertain("the node was brought up to date by a snapshot")
+		m.answerUncertain(m.pending[seq], "the node was brought up to date by a snapshot")
 	}
 	clear(m.pending)
 	m.handed, m.handedTerm, m.discardedUpTo = meta.Index, meta.Term, 0

@@ -32,6 +32,7 @@ type Status struct {
 	Problems          Problems
 	InDoubt           bool // the state may be wrong, so commands wait or are refused
 	ImportMode        bool
+	IsFar             bool // a round trip to a majority takes long
 }
 
 // Status returns the current status. Later events do not change it.
@@ -59,6 +60,7 @@ func (m *Machine) Status() Status {
 		Problems:          m.problems,
 		InDoubt:           m.InDoubt(),
 		ImportMode:        m.imports.IsOn,
+		IsFar:             m.IsFar(),
 	}
 	s.Wanted = max(s.Commit, m.readSample.index)
 	for _, member := range s.Config.Members {

@@ -40,7 +40,7 @@ var errMalformed = errors.New("malformed message")
 
 // optionalNumbers returns the numbers that are sent only if they are not 0, in the order of their
 // flags. Add a new one at the end. Older versions skip it.
-func optionalNumbers(m *Message) [23]*uint64 {
+func optionalNumbers(m *Message) [24]*uint64 {
 	return [...]*uint64{
 		0:  &m.MaxMemory,
 		1:  &m.Level,
@@ -65,6 +65,7 @@ func optionalNumbers(m *Message) [23]*uint64 {
 		20: &m.Windows[1],
 		21: &m.Windows[2],
 		22: &m.Windows[3],
+		23: &m.Durable,
 	}
 }
 

@@ -83,6 +83,7 @@ func infoRaft(p *page) {
 	p.field("raft_state_hash", fmt.Sprintf("%016x", s.StateHash))
 	p.field("raft_command_level", s.Level)
 	p.field("raft_delay_ms", s.Timeouts.Delay.Milliseconds())
+	p.field("raft_majority_is_far", Flag(s.IsFar))
 	p.field("raft_election_timeout_ms", s.Timeouts.Election.Milliseconds())
 	p.field("raft_command_timeout_ms", s.Timeouts.Command.Milliseconds())
 	p.field("raft_clock_offset_ms", s.ClockOffsetMs)
