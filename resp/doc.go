@@ -39,7 +39,8 @@
 //
 //  1. The slices that ReadPipeline returns belong to the caller. All arguments of one call share a
 //     block of memory. Clone an argument that is kept longer than the others. The argument of
-//     Reader.TakeLong has a block of its own. With a Pool, the caller may give memory back.
+//     Reader.TakeLong has a block of its own. With Reader.Done, the caller may give memory back (pool.go,
+//     spare.go).
 //  2. The Append functions keep no reference to dst.
 //  3. Guard and Reader belong to the goroutine that reads the connection. They never write to the
 //     connection, close it or set its deadlines.

@@ -13,7 +13,8 @@ import (
 
 // Guard reads from an untrusted socket and finds the commands in the bytes. It checks each length
 // before it allocates memory for it, and examines each byte once. Its buffer is at most three times
-// as large as the bytes that have arrived, or maxIdleBytes. Before it there may be paddingBytes.
+// as large as the bytes that have arrived, or maxIdleBytes. Before it there may be paddingBytes. The buffer
+// may also lie in the larger memory of an earlier request, see spare.go.
 //
 // Only one goroutine may use it, but any goroutine may call BytesRead.
 type Guard struct {
@@ -33,6 +34,7 @@ type Guard struct {
 	// buf[start:end] has been read and not returned yet. The current command begins at start.
 	buf        []byte
 	block      []byte // the memory that ends with buf, if there is padding before buf
+	spare      []byte // the buffer of a pipeline that has ended, or nil
 	start, end int
 	reach      int   // end after the last read
 	lastReach  int   // the same for the last read that got bytes
@@ -76,18 +78,19 @@ func (g *Guard) BytesRead() int64 { return g.bytesRead.Load() }
 func (g *Guard) Buffered() int { return g.end - g.start }
 
 // BufferBytes returns the size of the buffer.
-func (g *Guard) BufferBytes() int { return len(g.buf) }
+func (g *Guard) BufferBytes() int { return cap(g.buf) }
 
 // release gives back a buffer that is mostly empty. A client with short commands keeps room for one of them. Others get
 // room for one byte, because the next read may wait for long. After that the buffer has its usual size again, so that a
 // pipeline is not read in many parts.
 func (g *Guard) release() {
+	g.spare = nil
 	rest := g.buf[g.start:g.end]
 	size := len(rest) + 1
 	if g.lastReach < smallBufferBytes {
 		size = smallBufferBytes
 	}
-	if g.buf != nil && size > len(g.buf)/2 {
+	if g.buf != nil && size > cap(g.buf)/2 {
 		return
 	}
 	g.usualBytes = min(max(len(g.buf), g.usualBytes, minBufferBytes), maxIdleBytes)
@@ -170,6 +173,10 @@ func (g *Guard) resize() error {
 			return err
 		}
 	}
+	if len(g.buf) < size && size <= cap(g.buf) {
+		g.buf = g.buf[:size]
+		return nil
+	}
 	block := g.allocate(padding + size)
 	if block == nil {
 		return io.ErrShortBuffer
@@ -190,6 +197,9 @@ func (g *Guard) reserve(bytes, commands, arguments int) error {
 }
 
 func (g *Guard) allocate(bytes int) []byte {
+	if spare := g.takeSpare(bytes); spare != nil {
+		return spare
+	}
 	if bytes > maxIdleBytes && g.Allocate != nil {
 		return g.Allocate(bytes)
 	}
@@ -219,25 +229,29 @@ func (g *Guard) grown() (size, padding int) {
 
 // take returns the bytes of a batch, which begins at buf[from:]. They belong to the caller. If the
 // batch fills most of the buffer, the caller gets the buffer itself. Otherwise take copies the
-// batch to dst, so that a small batch does not keep a large buffer in memory. If the caller gets a buffer
-// with padding, block is all of its memory.
-func (g *Guard) take(from int, dst []byte) (batch, block []byte) {
+// batch to dst, so that a small batch does not keep a large buffer in memory, and buffer is nil. If the caller gets a
+// buffer with padding, block is all of its memory.
+func (g *Guard) take(from int, dst []byte) (batch, buffer, block []byte) {
 	batch = g.buf[from:g.start:g.start]
-	if len(batch) < maxIdleBytes/2 || len(batch) < len(g.buf)/2 {
+	if len(batch) < minTakenBytes || len(batch) < len(g.buf)/2 {
 		batch = bigbytes.Append(dst, batch)
 		g.takenBytes = cap(batch)
-		return batch, nil
+		return batch, nil, nil
 	}
 	size := len(g.buf)
-	g.takenBytes = size
+	g.takenBytes = cap(g.buf)
 	if size > maxIdleBytes {
 		size = minBufferBytes
 	}
 	rest := g.buf[g.start:g.end]
-	block = g.block
-	g.buf, g.block = make([]byte, max(len(rest), size)), nil
+	size = max(len(rest), size)
+	buffer, block = g.buf, g.block
+	g.buf, g.block = g.takeSpare(size), nil
+	if g.buf == nil {
+		g.buf = make([]byte, size)
+	}
 	g.start, g.end = 0, bigbytes.Copy(g.buf, rest)
-	return batch, block
+	return batch, buffer, block
 }
 
 // rewind resets the state of the current command.

@@ -55,5 +55,8 @@ func (r *Reader) Done(isUnused bool) {
 	if r.lent != nil && isUnused {
 		r.lent.home.Put(r.lent)
 	}
-	r.lent, r.pipelineBytes = nil, 0
+	if isUnused {
+		r.guard.keepSpare(r.taken)
+	}
+	r.lent, r.taken, r.pipelineBytes = nil, nil, 0
 }

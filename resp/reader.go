@@ -19,6 +19,7 @@ type Reader struct {
 	pool *Pool            // nil: none
 	lent *memory          // of the newest pipeline, if it came from the pool
 
+	taken         []byte // the buffer of the guard that the newest pipeline has got, or nil
 	pipelineBytes int
 }
 
@@ -42,7 +43,7 @@ func NewReader(g *Guard) *Reader { return &Reader{guard: g} }
 // io.ErrUnexpectedEOF if the connection ended inside a command. After a deadline error the caller
 // may read on.
 func (r *Reader) ReadPipeline(maxCommands, maxBytes int) ([][][]byte, error) {
-	r.long = nil
+	r.long, r.taken = nil, nil
 	if bytes := r.guard.Buffered(); bytes > minBufferBytes { // it was read ahead, and its spans take memory too
 		if err := r.guard.reserve(min(bytes, maxIdleBytes/2), 0, 0); err != nil {
 			return nil, err
@@ -64,7 +65,8 @@ func (r *Reader) ReadPipeline(maxCommands, maxBytes int) ([][][]byte, error) {
 
 // BufferBytes returns the memory that the Reader and its Guard keep between pipelines.
 func (r *Reader) BufferBytes() int {
-	return len(r.guard.buf) + cap(r.spans)*int(unsafe.Sizeof(span{})) + cap(r.commands)*int(unsafe.Sizeof(frame{}))
+	listBytes := cap(r.spans)*int(unsafe.Sizeof(span{})) + cap(r.commands)*int(unsafe.Sizeof(frame{}))
+	return cap(r.guard.buf) + cap(r.guard.spare) + listBytes
 }
 
 // PipelineBytes returns the memory of the newest pipeline, or 0 after Done.
@@ -118,7 +120,8 @@ func (r *Reader) take() ([][][]byte, error) {
 	if r.lent != nil {
 		m = *r.lent
 	}
-	batch, block := r.guard.take(first.start, m.bytes[:0])
+	batch, buffer, block := r.guard.take(first.start, m.bytes[:0])
+	r.taken = buffer
 	args, commands := sized(m.args, last.spansEnd), sized(m.commands, len(r.commands))
 	if r.lent != nil {
 		*r.lent = memory{batch, args, commands, m.home}
