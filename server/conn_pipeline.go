@@ -19,7 +19,7 @@ const (
 	// its own.
 	maxBatchCommands = 1024
 	maxBatchBytes    = 1 << 20
-	// maxIdleBytes is the largest buffer that a connection keeps for the next pipeline.
+	// maxIdleBytes is the largest buffer that a connection keeps for the next pipeline, besides one for replies.
 	maxIdleBytes = 64 << 10
 )
 
@@ -135,6 +135,7 @@ func (c *conn) executeAll() {
 	if bytes := c.batch.ViewBytes(); bytes > handlerBytes {
 		c.raisePermit(bytes, true)
 	}
+	c.lendReplyBuffer(c.batch)
 	if c.execute() {
 		c.finishParts()
 	}
@@ -361,7 +362,7 @@ func (c *conn) endBatch() {
 
 // shrink releases large buffers after a large pipeline.
 func (c *conn) shrink() {
-	if cap(c.out) > maxIdleBytes {
+	if cap(c.out) > maxKeptReplyBytes {
 		c.out = nil
 	}
 	if c.stopwatch != nil {

@@ -8,6 +8,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/bigbytes"
+	"redoubt/replica/machine"
 	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/config"
@@ -25,6 +26,18 @@ const maxUnauthOutputBytes = 64 << 10
 func (c *conn) reply(b []byte) {
 	if !c.replies.mutes() && c.grow(&c.out, len(b)) {
 		c.out = bigbytes.Append(c.out, b)
+	}
+}
+
+// maxKeptReplyBytes limits the one large buffer that a connection keeps for its next replies. It counts and is given
+// back like the other buffers, see beginIdle.
+const maxKeptReplyBytes = 2 << 20
+
+// lendReplyBuffer gives that buffer to a batch, so that a long reply needs no new memory. An empty c.out belongs to the
+// connection alone: the socket has taken all of its bytes, or else writeUntil has left it to the outbox.
+func (c *conn) lendReplyBuffer(b *machine.Batch) {
+	if cap(c.out) > max(maxIdleBytes, cap(b.Reply)) && len(c.out) == 0 && len(b.Reply) == 0 {
+		c.out, b.Reply = b.Reply, c.out
 	}
 }
 
