@@ -222,6 +222,11 @@ func TestDeletedFilesCountUntilTheyAreClosed(t *testing.T) {
 	}
 }
 
+func TestWithoutFilesACleaningReadsNoState(t *testing.T) {
+	s := newValuesScene(t, unsynced{wal.OS()})
+	s.check(s.Sweep(func(func(Extent) error) error { return errors.New("the state was read") }, s.Next()))
+}
+
 // The older snapshot names values that are gone. Its cleaning would need them, to merge files that are small by now.
 func TestAnOlderSnapshotCleansNothing(t *testing.T) {
 	s := newValuesScene(t, unsynced{wal.OS()})

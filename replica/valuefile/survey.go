@@ -39,6 +39,9 @@ type fileUse struct {
 
 // count sets the figures of the uses.
 func (s *survey) count() error {
+	if len(s.uses) == 0 { // all data are in memory, and the pass would read them all
+		return nil
+	}
 	return s.eachValue(s.uses, func(i int, e Extent) {
 		s.uses[i].liveBytes += int64(e.stored())
 		s.uses[i].values++
