@@ -137,19 +137,29 @@ const (
 	minHeadroomBytes = 8 << 20
 	headroomFraction = 8 // of the heap
 	gcCheckInterval  = time.Second
+
+	// A node that allocates fast gets more headroom, so that it collects only busyCollections times in an interval.
+	busyCollections      = 8
+	maxBusyHeadroomBytes = 64 << 20
 )
 
 // PaceGC makes the garbage collector run when the garbage reaches an eighth of the heap, or 8
 // MB. By default Go waits until the heap has doubled. Collections are cheap here, because most of
-// the heap has no pointers. GOGC in the environment has priority. It returns when ctx ends.
+// the heap has no pointers. But each takes milliseconds, and large values fill 8 MB just as fast. So the
+// headroom also follows the allocations. GOGC in the environment has priority. PaceGC returns when ctx ends.
 func PaceGC(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	plan := fsm.PlanMemory(heap.LimitBytes())
+	var busyBytes, allocatedBytes int64
 	for set := 100; ctx.Err() == nil; {
+		newBytes := heap.Runtime{}.Usage().AllocatedBytes - allocatedBytes
+		allocatedBytes += newBytes
+		busyBytes = busyHeadroomBytes(plan, busyBytes, newBytes)
 		live, _ := heap.Live()
-		if percent := gcPercent(uint64(live)); percent < set*9/10 || percent > set*11/10 {
+		if percent := gcPercent(uint64(live), uint64(busyBytes)); percent < set*9/10 || percent > set*11/10 {
 			debug.SetGCPercent(percent)
 			set = percent
 		}
@@ -157,8 +167,19 @@ func PaceGC(ctx context.Context) {
 	}
 }
 
+// busyHeadroomBytes returns the headroom after an interval in which the node has allocated newBytes. It stays within
+// the plan, and falls by at most half, because load comes in bursts.
+func busyHeadroomBytes(plan fsm.MemoryPlan, earlierBytes, newBytes int64) int64 {
+	bytes := min(max(newBytes/busyCollections, earlierBytes/2), maxBusyHeadroomBytes)
+	if plan.HeapBytes > 0 {
+		return min(bytes, plan.GarbageBytes())
+	}
+	return bytes
+}
+
 // gcPercent returns by how much a heap with this many live bytes may grow until the next
 // collection.
-func gcPercent(liveBytes uint64) int {
-	return int(100 * max(minHeadroomBytes, liveBytes/headroomFraction) / max(liveBytes, minHeadroomBytes/4))
+func gcPercent(liveBytes, busyBytes uint64) int {
+	headroomBytes := max(minHeadroomBytes, liveBytes/headroomFraction, busyBytes)
+	return int(100 * headroomBytes / max(liveBytes, minHeadroomBytes/4))
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm"
 	"redoubt/internal/heap"
 	"redoubt/server/config"
 )
@@ -66,8 +67,25 @@ func TestMaxmemoryFitsTheMemory(t *testing.T) {
 
 func TestHeadroomFollowsTheHeap(t *testing.T) {
 	for liveMB, wantMB := range map[uint64]uint64{8: 8, 60: 8, 400: 50, 8000: 1000} {
-		if got := liveMB * uint64(gcPercent(liveMB<<20)) / 100; got < wantMB*9/10 || got > wantMB {
+		if got := liveMB * uint64(gcPercent(liveMB<<20, 0)) / 100; got < wantMB*9/10 || got > wantMB {
 			t.Errorf("a heap of %d MB may grow by %d MB, want %d", liveMB, got, wantMB)
+		}
+	}
+}
+
+func TestHeadroomFollowsTheAllocations(t *testing.T) {
+	for _, tt := range []struct{ heapMB, earlierMB, newMB, wantMB int64 }{
+		{0, 0, 10, 8},
+		{0, 0, 320, 40},
+		{0, 0, 5000, 64},
+		{0, 64, 0, 32},
+		{512, 0, 5000, 32},
+		{115, 0, 5000, 11},
+	} {
+		const liveMB = 50
+		busyBytes := busyHeadroomBytes(fsm.PlanMemory(tt.heapMB<<20), tt.earlierMB<<20, tt.newMB<<20)
+		if got := int64(liveMB * gcPercent(liveMB<<20, uint64(busyBytes)) / 100); got != tt.wantMB {
+			t.Errorf("%+v: the heap may grow by %d MB", tt, got)
 		}
 	}
 }
