@@ -1,10 +1,6 @@
 package rdb
 
-import (
-	"hash/crc64"
-
-	"redoubt/fsm/keyspace"
-)
+import "redoubt/fsm/keyspace"
 
 // The first byte of a payload: the type of the value and its form.
 const (
@@ -88,12 +84,3 @@ const (
 	textInt32 = 2
 	textLZF   = 3
 )
-
-// jones is the polynomial of the checksum, with its bits reversed.
-var jones = crc64.MakeTable(0x95ac9329ac4bc9b5)
-
-// checksum is a CRC-64 without the inversions that package crc64 makes at the start and the end.
-func checksum(b []byte) uint64 { return addToChecksum(0, b) }
-
-// addToChecksum returns the checksum of b after bytes whose checksum is sum.
-func addToChecksum(sum uint64, b []byte) uint64 { return ^crc64.Update(^sum, jones, b) }
