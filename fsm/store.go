@@ -130,6 +130,7 @@ func (s *Store) Apply(index uint64, entry []byte, dst []byte) Result {
 		s.prefetchBlock(block)
 		for i := range block {
 			if s.postpones(&block[i]) {
+				s.postponed++
 				continue
 			}
 			s.useHint(i)

@@ -19,6 +19,9 @@ var errTorn = errors.New("the file ends inside a command or a transaction")
 // argumentOverheadBytes is the memory that an argument takes beyond its bytes.
 const argumentOverheadBytes = 32
 
+// trustedArguments is how many arguments get their place before they are read.
+const trustedArguments = 64
+
 // aofReader reads the commands of an AOF.
 type aofReader struct {
 	in       *bufio.Reader
@@ -74,6 +77,7 @@ func (r *aofReader) command() (args []string, err error) {
 	if err == nil && count == 0 {
 		err = r.damage("a command is empty")
 	}
+	args = make([]string, 0, min(count, trustedArguments))
 	for ; count > 0 && err == nil; count-- {
 		var arg string
 		arg, err = r.argument()
@@ -140,8 +144,8 @@ func (r *aofReader) argument() (string, error) {
 		return "", refuse("the command or transaction after byte %d is too long for the memory: "+
 			"give the node more, or let Redis rewrite the file with BGREWRITEAOF", r.complete)
 	}
-	text := make([]byte, n+2)
-	if _, err := io.ReadFull(r.in, text); err != nil {
+	text, err := r.take(int(n) + 2)
+	if err != nil {
 		return "", r.damage("%v", err) // the file has become shorter, or the disk has failed
 	}
 	r.offset += n + 2
@@ -149,6 +153,18 @@ func (r *aofReader) argument() (string, error) {
 		return "", r.damage("an argument is longer than its length")
 	}
 	return string(text[:n]), nil
+}
+
+// take returns the next bytes, which are valid until the next read.
+func (r *aofReader) take(n int) ([]byte, error) {
+	if n > r.in.Size() {
+		text := make([]byte, n)
+		_, err := io.ReadFull(r.in, text)
+		return text, err
+	}
+	text, err := r.in.Peek(n)
+	_, _ = r.in.Discard(len(text)) // they are in the buffer
+	return text, err
 }
 
 func (r *aofReader) damage(format string, args ...any) error {

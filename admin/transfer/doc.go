@@ -25,8 +25,9 @@
 // Migrate and Follow can be limited to some keys (match.go). Of a search index only the definition
 // travels (index.go), and FT.INFO shows whether it has arrived (index_compare.go).
 //
-// An AOF (aof.go) is first executed in memory (replay.go), and Load gets the result as a snapshot. Volume.Load
-// (volume.go) chooses files as Redis does, and returns the result itself. So it has no target and no mark.
+// An AOF (aof.go) is first executed in memory (replay*.go), and Load gets the result as a snapshot. Volume.Load
+// (volume.go) chooses files as Redis does, and returns the result itself. So it has no target and no mark, and it
+// reads an intact RDB file only once.
 //
 // A transfer runs in one goroutine. Clock, files and connections come from a World and a Server, so
 // the simulator in lab/sim/transfers runs the same code. Only system.go uses the real ones.

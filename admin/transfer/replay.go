@@ -29,6 +29,7 @@ type replay struct {
 	store *fsm.Store
 	seed  uint64
 
+	queue        commandQueue
 	entry, reply []byte // memory that each command reuses
 
 	doneBytes, totalBytes int64 // of the files; done are those before the current one
@@ -91,44 +92,82 @@ func (r *replay) load(p part, isLast bool) error {
 	if p.isAOF && (p.file.Size() == 0 || beginsWithCommand(p.file)) {
 		return r.loadCommands(p, 0, isLast)
 	}
-	s, err := r.checkSnapshot(p.file, p.isAOF)
-	if err == nil {
-		err = r.loadSnapshot(s)
+	s := r.newSnapshot(p.file, p.isAOF)
+	if err := s.each(func(f *rdb.File, e *rdb.Entry) error { return r.loadEntry(s, f, e) }); err != nil {
+		// A failed replay leaves nothing behind, so only it needs the check. Damage may be the cause of any error.
+		checked, damage := r.checkSnapshot(p.file, p.isAOF)
+		return cmp.Or(damage, r.needsDatabase(checked.highestDB), err)
 	}
-	if err != nil || !p.isAOF {
-		return err
+	if !p.isAOF {
+		return nil
 	}
 	return r.loadCommands(p, s.end, isLast)
 }
 
-func (r *replay) loadSnapshot(s *snapshot) error {
-	if err := r.needsDatabase(s.highestDB); err != nil {
+// loadEntry gets each entry of an RDB file, and then nil.
+func (r *replay) loadEntry(s *snapshot, f *rdb.File, e *rdb.Entry) (err error) {
+	switch {
+	case e == nil || e.Value == nil:
+		err = r.loadDefinitions(s, f, e)
+	case unknownModule(e) != "" && !r.SkipModules:
+		err = refuseModule(e)
+	case unknownModule(e) != "":
+		r.leftOut++
+	case e.DB >= r.databases:
+		err = r.needsDatabase(e.DB)
+	case !s.isPreamble && e.ExpireAt != 0 && e.ExpireAt < r.nowMs: // no command follows that could save it
+	case e.Long() || len(e.Key)+len(e.Payload) > maxQueuedBytes || e.Value.Kind == keyspace.Stream:
+		err = r.restoreAlone(s, f, e)
+	default:
+		err = r.queueRestore(e)
+	}
+	if err != nil {
 		return err
 	}
-	return s.each(func(f *rdb.File, e *rdb.Entry) (err error) {
-		switch {
-		case e == nil:
-			err = r.createIndexes(s.indexes)
-		case e.Library != nil:
-			err = r.executeOfFile(in(0, "FUNCTION", "LOAD", string(e.Library)))
-		case e.Script != nil:
-			err = r.executeOfFile(in(0, "SCRIPT", "LOAD", string(e.Script)))
-		case unknownModule(e) != "":
-			r.leftOut++
-		case !s.isPreamble && e.ExpireAt != 0 && e.ExpireAt < r.nowMs: // no command follows that could save it
-		case e.Long():
-			err = r.restoreLong(s, f, e)
-		default:
-			err = r.executeOfFile(in(e.DB, "RESTORE", string(e.Key), decimal(e.ExpireAt), string(e.Payload), "ABSTTL"))
-		}
-		if err != nil {
-			return err
-		}
-		if e != nil && !r.ignoresAccesses {
-			r.store.ImportAccess(e.DB, e.Key, e.IdleSeconds, e.Frequency)
-		}
-		return r.stepAt(int64(f.Offset()))
-	})
+	return r.stepAt(int64(f.Offset()))
+}
+
+// loadDefinitions loads a library or a script, or the indexes at the end of the file.
+func (r *replay) loadDefinitions(s *snapshot, f *rdb.File, e *rdb.Entry) error {
+	if err := r.flush(); err != nil {
+		return err
+	}
+	switch {
+	case e != nil && e.Library != nil:
+		return r.executeOfFile(in(0, "FUNCTION", "LOAD", string(e.Library)))
+	case e != nil:
+		return r.executeOfFile(in(0, "SCRIPT", "LOAD", string(e.Script)))
+	}
+	if err := s.noteEnd(f); err != nil {
+		return err
+	}
+	return r.createIndexes(s.indexes)
+}
+
+// restoreAlone loads a key that may be too large for the queue. Even a short stream may have parts that pass the
+// limits of the file, which snapshot.add finds.
+func (r *replay) restoreAlone(s *snapshot, f *rdb.File, e *rdb.Entry) error {
+	err := r.flush()
+	if err == nil && !e.Long() && e.Value.Kind == keyspace.Stream {
+		err = s.add(e)
+	}
+	switch {
+	case err != nil:
+	case e.Long():
+		err = r.restoreLong(s, f, e)
+	default:
+		err = r.executeOfFile(in(e.DB, "RESTORE", string(e.Key), decimal(e.ExpireAt), string(e.Payload), "ABSTTL"))
+	}
+	if err == nil {
+		r.importAccess(e.DB, e.Key, e.IdleSeconds, e.Frequency)
+	}
+	return err
+}
+
+func (r *replay) importAccess(db int, key []byte, idleSeconds, frequency int64) {
+	if !r.ignoresAccesses {
+		r.store.ImportAccess(db, key, idleSeconds, frequency)
+	}
 }
 
 func (r *replay) createIndexes(definitions []*schema.Definition) error {
@@ -182,20 +221,23 @@ func (r *replay) loadCommands(p part, offset int64, isLast bool) error {
 		commands, err := file.next(r.spareBytes)
 		switch {
 		case err == io.EOF:
-			return nil
+			return r.flush()
 		case err == errTorn:
-			return r.acceptTorn(p, begin, isLast)
+			return cmp.Or(r.flush(), r.acceptTorn(p, begin, isLast))
 		case err != nil:
-			return err
+			return cmp.Or(r.flush(), err)
 		}
 		if r.beforeCommand != nil {
+			if err := r.flush(); err != nil {
+				return err
+			}
 			if err := r.beforeCommand(r.store); err != nil {
 				return err
 			}
 		}
 		for _, c := range commands {
-			if err := r.executeOfFile(c); err != nil {
-				return fmt.Errorf("byte %d: %w", begin, err)
+			if err := r.queueOrExecute(c, begin); err != nil {
+				return err
 			}
 		}
 		if err := r.stepAt(file.complete); err != nil {
@@ -217,7 +259,7 @@ func (r *replay) acceptTorn(p part, complete int64, isLast bool) error {
 }
 
 // executeOfFile executes a command that a Redis has logged. It has succeeded there, so an error means that the
-// data would differ. A file cannot change users or settings.
+// data would differ. A file cannot change users or settings. A command with a rule here must not be isPlainWrite.
 func (r *replay) executeOfFile(c dbCommand) error {
 	args := c.argBytes()
 	spec, errText := registry.Commands.Resolve(args)
@@ -321,19 +363,23 @@ func (r *replay) makeRoom() error {
 	return r.checkMemory()
 }
 
-func (r *replay) applyEntry(commands ...fsm.Command) {
+// applyEntry returns how many commands at the end were not executed. The first one always is.
+func (r *replay) applyEntry(commands ...fsm.Command) (postponed int) {
 	r.entry = fsm.AppendEntry(r.entry[:0], commands)
-	r.applyStamped(r.entry)
+	postponed = r.applyStamped(r.entry)
 	if cap(r.entry) > 2*maxBatchBytes {
 		r.entry = nil
 	}
+	return postponed
 }
 
-func (r *replay) applyStamped(entry []byte) {
+func (r *replay) applyStamped(entry []byte) (postponed int) {
 	index := r.store.Index() + 1
 	fsm.Stamp(entry, r.nowMs, r.seed+index)
-	r.reply = r.store.Apply(index, entry, r.reply[:0]).Replies
+	result := r.store.Apply(index, entry, r.reply[:0])
+	r.reply = result.Replies
 	r.store.Spill()
+	return result.Postponed
 }
 
 func (r *replay) needsDatabase(db int) error {

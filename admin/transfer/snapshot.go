@@ -10,7 +10,7 @@ import (
 	"redoubt/fsm/search/schema"
 )
 
-// snapshot is an RDB file that was read once and is intact.
+// snapshot is an RDB file. After checkSnapshot it was read once and is intact.
 type snapshot struct {
 	process   *process
 	file      *io.SectionReader
@@ -37,25 +37,27 @@ type longValue struct {
 	pending []rdb.StreamID // of all groups, in order
 }
 
-// checkSnapshot reads a whole file. So damage and data of modules are found before the target
-// changes.
-func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snapshot, error) {
+func (p *process) newSnapshot(file *io.SectionReader, isPreamble bool) *snapshot {
 	s := &snapshot{process: p, file: file, match: p.Match, isPreamble: isPreamble}
 	s.skipped = func(f *rdb.File) error {
 		return p.step(func() string { return fmt.Sprintf("%3d%%  skipping keys outside of --match", s.percent(f)) })
 	}
+	return s
+}
+
+// checkSnapshot reads a whole file. So damage and data of modules are found before the target
+// changes.
+func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snapshot, error) {
+	s := p.newSnapshot(file, isPreamble)
 	err := s.each(func(f *rdb.File, e *rdb.Entry) error {
 		s.info = f.Info
 		switch {
 		case e == nil:
-			indexes, lacking := definitionsIn(f.ModuleData)
-			s.end, s.indexes = f.End, indexes
-			return p.leaveOut(lacking...)
+			return s.noteEnd(f)
 		case e.Library != nil:
 			s.libraries++
 		case unknownModule(e) != "" && !p.SkipModules:
-			return refuse("the key %q has a value of the module type %s, which redoubt does not have: %s",
-				e.Key, unknownModule(e), skipModulesHint)
+			return refuseModule(e)
 		case e.Value != nil && unknownModule(e) == "":
 			if err := s.add(e); err != nil {
 				return err
@@ -64,6 +66,18 @@ func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snaps
 		return p.step(func() string { return fmt.Sprintf("%3d%%  checking %d keys", s.percent(f), s.keys) })
 	})
 	return s, err
+}
+
+// noteEnd takes what is known only at the end of the file.
+func (s *snapshot) noteEnd(f *rdb.File) error {
+	indexes, lacking := definitionsIn(f.ModuleData)
+	s.end, s.indexes = f.End, indexes
+	return s.process.leaveOut(lacking...)
+}
+
+func refuseModule(e *rdb.Entry) error {
+	return refuse("the key %q has a value of the module type %s, which redoubt does not have: %s",
+		e.Key, unknownModule(e), skipModulesHint)
 }
 
 // leaveOut names data of modules that redoubt cannot have. It refuses unless the user allows the loss.

@@ -134,6 +134,10 @@ func TestCommandsOfAnAOF(t *testing.T) {
 		{"only a preamble", rdbFile("1", 0), "0/a=1"},
 		{"40 bytes after a preamble", rdbFile("1", 0) + aof("SET a 0123456789abc"), "0/a=0123456789abc"},
 
+		{"more than a queue", aof(strings.Repeat("INCR a; ", 2*maxQueuedCommands) + "INCR a"), "0/a=129"},
+		{"postponed commands", aof(strings.Repeat("INCR a; SETRANGE b 5000000 x; DEL b; ", 3) + "INCR a"), "0/a=4"},
+		{"a script between queued commands", aof("SET a 1; EVAL " + incrementsA + " 0; APPEND a 0"), "0/a=20"},
+
 		{"relative expiry", aof("SETEX a 5 1; SET b 1; EXPIRE b 7"), "0/a=1+5s 0/b=1+7s"},
 		{"absolute expiry", aof("SET a 1; PEXPIREAT a 1893456009000; SET b 1 PXAT 5"), "0/a=1+9s"},
 		{"a change does not revive a key", aof("SET a 1; PEXPIREAT a 5; INCR a"), ""},
@@ -154,6 +158,7 @@ func TestCommandsOfAnAOF(t *testing.T) {
 
 		{"unknown command", setA + aof("XCFGSET s"), `error: appendonly.aof: byte 27: redoubt refuses ["XCFGSET" "s"] in database 0: ERR unknown command`},
 		{"refused command", setA + aof("LPUSH a 1"), "error: WRONGTYPE"},
+		{"refused among others", setA + aof("LPUSH a 1; SET b 1"), `error: aof: byte 27: redoubt refuses ["LPUSH" "a"]`},
 		{"command of a module", aof("TS.ADD a 1 1"), `error: "TS.ADD" is a command of a module`},
 		{"users", aof("ACL SETUSER u on"), "error: it does not belong into such a file"},
 		{"settings", aof("REDOUBT SET import-mode no"), "error: it does not belong into such a file"},
@@ -476,12 +481,22 @@ func TestFullCacheIsEvictedByItsPolicy(t *testing.T) {
 func TestKeysOfAnRDBFile(t *testing.T) {
 	long := strings.Repeat("x", rdb.MaxPayloadBytes+1)
 	inDatabase16 := func(w *rdb.Writer) { w.Database(16, 1, 0) }
+	inDatabase20 := func(w *rdb.Writer) { w.Database(20, 1, 0) }
+	oneKey := func(w *rdb.Writer) {
+		w.Key([]byte("k"), 0)
+		w.String(1, slices.Values([][]byte{[]byte("v")}))
+	}
+	longKey := func(w *rdb.Writer) {
+		w.Key([]byte("l"), 0)
+		w.String(len(long), slices.Values([][]byte{[]byte(long)}))
+	}
 	twice := func(w *rdb.Writer) {
 		w.Key([]byte("s"), 0)
 		w.Collection(keyspace.Set, 2)
 		w.Text([]byte("m"))
 		w.Text([]byte("m"))
 	}
+	damaged := strings.Replace(rdbFile("1", 0, twice, longKey), "\x01s", "\x01t", 1)
 	const searchData = "\xf7\x81\x7e\xdf\xe2\x9d\xd7\xb1\xd0\x11\x02\x01"
 	const fileEnd = "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
 	const module = "REDIS0009\x07\x01m\x81\x4d\x20\xc1\xf9\x36\x0f\x10\x03\x00\xff\x00\x00\x00\x00\x00\x00\x00\x00"
@@ -490,6 +505,8 @@ func TestKeysOfAnRDBFile(t *testing.T) {
 		{"long", rdbFile(long, 1000*nowSeconds+3000), "0/a=" + long + "+3s"},
 		{"too few databases", rdbFile("1", 0, inDatabase16), "error: needs the setting databases 17 or more"},
 		{"refused", rdbFile("1", 0, twice), `error: redoubt refuses ["RESTORE" "s"]`},
+		{"refused because of damage", damaged, "error: the checksum is wrong"},
+		{"the highest database", rdbFile("1", 0, inDatabase16, oneKey, inDatabase20), "error: databases 21 or more"},
 		{"a module without keys", "REDIS0009\xf7\x01\x02\x02\x00\x00\x01a\x011\xff\x00\x00\x00\x00\x00\x00\x00\x00", "0/a=1"},
 		{"an unused module for search", "REDIS0009" + searchData + "\x02\x00\x00\x00\x01a\x011" + fileEnd, "0/a=1"},
 		{"a search index", "REDIS0009" + searchData + "\x02\x01\x05\x04idx\x00\x05\x01f\x00" + fileEnd, `error: search indexes (such as "idx")`},
