@@ -173,7 +173,7 @@ func TestOverlappingBatchesHaveTheRepliesOfOneBatchAfterTheOther(t *testing.T) {
 }
 
 func TestOverlappingWriteThatNeedsATrialRunsAlone(t *testing.T) {
-	const loop = `EVAL "local i = 0 while i < 5000000 do i = i + 1 end return redis.call(unpack(ARGV))" 0 INCR n`
+	const loop = `EVAL "local i = 0 while i < 20000000 do i = i + 1 end return redis.call(unpack(ARGV))" 0 INCR n`
 	forOverlap(t, func(s *overlapScene) {
 		s.other.want(s.t, "CONFIG SET command-max-steps 100000000 script-max-steps 100000000", "+OK\r\n")
 		s.connect()
