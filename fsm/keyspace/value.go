@@ -64,7 +64,12 @@ func (r *Record) beginsWith(b []byte) bool {
 
 // ReadAt fills b with the bytes of the string from offset at on, and with zeros after its end.
 func (r *Record) ReadAt(b []byte, at int) {
-	if in := at % blockBytes; r.Long != nil && len(b) > 0 && at+len(b) <= r.Long.length && in+len(b) <= blockBytes {
+	if r.Long == nil {
+		n := copy(b, r.Short[min(at, len(r.Short)):])
+		clear(b[n:])
+		return
+	}
+	if in := at % blockBytes; len(b) > 0 && at+len(b) <= r.Long.length && in+len(b) <= blockBytes {
 		if data := r.Long.blocks[at/blockBytes].data; data != nil { // the usual case needs no iterator
 			copy(b, data[in:])
 			return
