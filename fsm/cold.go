@@ -31,6 +31,7 @@ func (s *Store) useValues() {
 	if s.level >= levelLessIsPinned {
 		s.space.PinLess()
 	}
+	s.space.UseDenseForm(s.level >= levelDenseCollections)
 	s.code.UseValues(nil, codeBudget())
 	if s.config.Values != nil {
 		s.space.UseValues(s.config.Values, s.config.Budget)
@@ -309,7 +310,7 @@ const rewrittenPerStep = 32
 
 // countedBytes returns the size of r if r is a small value that the current script or transaction has written.
 // Otherwise it returns 0. A second write of such a value takes no more room, because a sweep frees the earlier version.
-// A value that is short enough to be inside its page gives 0 too, because the journal copies such values.
+// A value of up to MaxInlineBytes gives 0 too, because the journal copies each version of it.
 func (m *meter) countedBytes(r *keyspace.Record) int64 {
 	if r.Version <= m.savedVersion || m.savedVersion == 0 || !m.followsPlan {
 		return 0
@@ -344,6 +345,10 @@ func (e *edit) countWritten(valueBytes int64, wasHot bool) {
 	}
 	if e.existed && (e.Kind == keyspace.List || e.Kind == keyspace.Stream) { // their removals count no leaves
 		m.countJournal(min(max(0, e.itemsBytes-valueBytes), keyspace.MaxRemovedBytes))
+	}
+	if e.IsDense() {
+		m.countJournal(max(0, valueBytes-e.countedBytes))
+		return
 	}
 	if valueBytes <= keyspace.MaxWholeBytes || !m.followsPlan {
 		m.countJournal(min(max(0, valueBytes-e.countedBytes), keyspace.MaxInlineBytes))

@@ -46,6 +46,7 @@ const (
 	levelFlushIsAChange     = 5 // a script that has flushed a full database may write
 	levelLessIsPinned       = 5 // long keys of items and short values may leave the memory
 	levelMemoryPlan         = 5 // the limits of commands follow from a MemoryPlan
+	levelDenseCollections   = 5 // small collections store numbers as numbers, and change without a page
 
 	// LevelPredecessors: an entry may name another one that must run before it, see predecessor.go.
 	LevelPredecessors = 5

@@ -351,10 +351,13 @@ func TestIntermediateResultsCount(t *testing.T) {
 	}
 }
 
-// A command unpacks a small collection again for each time that it names the key.
+// A command unpacks a small collection again for each time that it names the key. A sorted set is packed, and not
+// dense, after it has lost a long member.
 func TestUnpackedCollectionsCount(t *testing.T) {
 	l, long := nearlyFull(t), strings.Repeat("x", 700)
-	l.apply(commandsOf("ZADD one 1 a", "ZADD z 1 a 2 "+long, "XADD s 1 a "+long, "XGROUP CREATE s g $")...)
+	longer := strings.Repeat(long, 3)
+	l.apply(commandsOf("ZADD z 1 a 2 "+long+" 3 "+longer, "ZREM z "+longer)...)
+	l.apply(commandsOf("ZADD one 1 a", "XADD s 1 a "+long, "XGROUP CREATE s g $")...)
 	for _, c := range commandsOf(
 		"ZINTERSTORE m 3001 one"+strings.Repeat(" z", 3000),
 		"XREADGROUP GROUP g c STREAMS"+strings.Repeat(" s", 3000)+strings.Repeat(" >", 3000),

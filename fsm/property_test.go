@@ -129,7 +129,10 @@ func TestEveryNodeAgrees(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		origin, follower := newest(propertyConfig), newest(propertyConfig)
 		silent, level := newest(propertyConfig), rapid.Uint64Range(LowestLevel, HighestLevel).Draw(t, "level")
-		origin.level, follower.level, silent.level = level, level, level
+		for _, s := range []*Store{origin, follower, silent} {
+			s.level = level
+			s.useValues()
+		}
 		batches := batchGenerator(origin)
 		var log []appliedEntry
 		var view *Store // the source of a snapshot

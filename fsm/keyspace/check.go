@@ -155,6 +155,9 @@ func (c *checker) value(r *Record) error {
 		}
 		return inner.tree(&r.Items.tree)
 	}
+	if r.IsDense() {
+		return inner.dense(r.Short)
+	}
 	if err := checkPacked(inner.of.kind, r.Short); err != nil {
 		return err
 	}
@@ -166,8 +169,8 @@ func (c *checker) value(r *Record) error {
 // stub checks the cold bytes of a record. They are untrusted input.
 func (c *checker) stub(r Record, b []byte) error {
 	isLarge := stub(r.Short).isLarge()
-	if r.HasBytes() && (len(b) > maxInline) != isLarge || !isLarge && len(b) > maxInline || len(b) > maxStubLength ||
-		r.HasBytes() && len(b) > blockBytes {
+	if r.HasBytes() && (len(b) > maxInline) != isLarge || !isLarge && len(b) > r.Kind.maxShortBytes() ||
+		len(b) > maxStubLength || r.HasBytes() && len(b) > blockBytes {
 		return fmt.Errorf("%d bytes are not in their usual form", len(b))
 	}
 	if err := c.space.fill(&r, b); err != nil {

@@ -20,9 +20,9 @@
 // place of a key never changes, so a scan can stop and continue later.
 //
 // Lists, hashes, sets, sorted sets and streams are collections of items (type Items). A small
-// collection is stored inside the record of its key (packed.go). A larger one has a tree of its
-// own (items.go). The encoding of a hash or a set can ask for the order of insertion, or for the
-// order of numbers (ordered.go).
+// collection is stored inside the record of its key (packed.go), where it stores numbers as numbers
+// (dense.go). A larger one has a tree of its own (items.go).
+// The encoding of a hash or a set can ask for the order of insertion, or for the order of numbers (ordered.go).
 //
 // The value of a registered type is stored like a string or like a stream. Only the Kind differs, and how a long
 // string is hashed (cells.go).

@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"iter"
@@ -9,7 +10,7 @@ import (
 
 // Items is the content of a collection: the fields of a hash, the members of a set or sorted
 // set, the elements of a list or the entries of a stream. Each item is a record. A small
-// collection is stored inside the record of its key (packed.go), a larger one in a tree like
+// collection is stored inside the record of its key (packed.go, dense.go), a larger one in a tree like
 // that of a database. The order of items is:
 //
 //	hash, set   by a secret hash of the key, or as the encoding says (ordered.go)
@@ -19,8 +20,9 @@ import (
 type Items struct {
 	tree
 	form
-	space *Space
-	// small is a small collection as stored in its record. open converts it to the tree when
+	isDense bool // the items are in small, and the tree has only their number (dense.go)
+	space   *Space
+	// small is a small collection as stored in its record. open converts a packed one to the tree when
 	// more than one item is read.
 	small []byte
 	made  uint64 // generation, as in leaf
@@ -40,9 +42,15 @@ type Items struct {
 // result is valid until the next Put.
 func (s *Space) Items(r *Record) Items {
 	if it := r.Items; it != nil { // not a full copy: shared may be written while a clone is read
-		return Items{tree: it.tree, form: it.form, space: s, members: it.members, order: it.order}
+		return Items{
+			tree: it.tree, form: it.form, isDense: it.isDense, space: s, small: it.small, members: it.members, order: it.order,
+		}
 	}
 	it := Items{tree: newTree(), form: formOf(r.Kind, r.Encoding), space: s, small: r.Short}
+	if r.IsDense() {
+		it.isDense, it.root.count = true, denseCount(r.Short)
+		return it
+	}
 	it.root.count = countPacked(r.Short)
 	s.count(it.root.count/16, 0)
 	return it
@@ -53,6 +61,8 @@ func (s *Space) Items(r *Record) Items {
 // collection must be removed instead.
 func (s *Space) EditItems(r *Record, kind Kind) *Items {
 	switch it := r.Items; {
+	case it == nil && kind.mayBeDense() && (s.usesDenseForm || isDense(r.Short)):
+		r.Kind, r.Short, r.Items = kind, nil, s.editDense(formOf(kind, r.Encoding), r.Short)
 	case it == nil:
 		r.Kind = kind
 		f := formOf(kind, r.Encoding)
@@ -147,6 +157,9 @@ func (it *Items) Len() int { return it.root.count }
 // Get reads the item with the given key into r and reports whether it exists, like Space.Get.
 // Not for lists.
 func (it *Items) Get(key []byte, r *Record) (found bool) {
+	if it.isDense {
+		return it.getDense(key, r)
+	}
 	if len(it.small) > 0 {
 		it.space.count(1+it.Len()/16, 0)
 		return findPacked(it.small, key, r)
@@ -173,6 +186,9 @@ func (it *Items) Put(r *Record) {
 	it.space.countWrite(r.size())
 	if it.kind == Stream {
 		it.putInStream(r)
+		return
+	}
+	if it.isDense && it.putDense(r) {
 		return
 	}
 	it.countRewrite(1)
@@ -258,6 +274,10 @@ func (it *Items) HasLive(nowMs int64) bool {
 // Rank returns the number of items before key in a sorted set or a stream.
 func (it *Items) Rank(key []byte) int {
 	it.countFind(len(key))
+	if it.isDense {
+		position, _, _ := it.rankDense(key)
+		return position
+	}
 	it.open()
 	position, _ := it.rank(it.space.disk, it.place(key), key)
 	return position
@@ -266,6 +286,9 @@ func (it *Items) Rank(key []byte) int {
 // Remove removes an item and reports whether it existed. For hashes, sets and streams only.
 func (it *Items) Remove(key []byte) bool {
 	it.countFind(len(key))
+	if it.isDense {
+		return it.removeDense(key)
+	}
 	if it.isOrdered() {
 		position, found := it.position(key)
 		if found {
@@ -293,24 +316,38 @@ func (it *Items) Remove(key []byte) bool {
 }
 
 // At returns the item at a position.
-func (it *Items) At(position int) Record {
+func (it *Items) At(position int) (r Record) {
+	if it.isDense {
+		d := it.reader(it.offsetOf(position))
+		d.read(&r)
+		it.countFind(r.size())
+		return r
+	}
 	it.open()
 	if d := it.space.disk; d.isDry { // only a walk can forecast a queue
 		it.between(d, position, position+1, func(*Record) bool { return false })
 	}
-	_, r := it.at(it.space.disk, position)
+	_, r = it.at(it.space.disk, position)
 	it.countFind(r.size())
 	return r
 }
 
 // Between calls visit for the items at positions from ≤ i < to, until visit returns false.
 func (it *Items) Between(from, to int, visit func(r *Record) bool) {
+	if it.isDense {
+		it.betweenDense(from, to, visit)
+		return
+	}
 	it.open()
 	it.between(it.space.disk, from, to, it.space.counting(visit))
 }
 
 // Backwards is like Between, but begins with the last item.
 func (it *Items) Backwards(from, to int, visit func(r *Record) bool) {
+	if it.isDense {
+		it.backwardsDense(from, to, visit)
+		return
+	}
 	it.open()
 	it.backwards(it.space.disk, from, to, it.space.counting(visit))
 }
@@ -318,6 +355,10 @@ func (it *Items) Backwards(from, to int, visit func(r *Record) bool) {
 // RemoveBetween removes the items at positions from ≤ i < to.
 func (it *Items) RemoveBetween(from, to int) {
 	it.space.count(itemWriteSteps+to-from, 0)
+	if it.isDense {
+		it.removeBetweenDense(from, to)
+		return
+	}
 	if it.kind == SortedSet { // each member is also removed from the index
 		it.space.count((to-from)*itemWriteSteps, 0)
 		changes := min(to-from, it.Len()-(to-from)) // unindex may build a new index from the rest
@@ -352,6 +393,10 @@ func (it *Items) RemoveEach(positions []int) {
 		return
 	}
 	it.space.count(len(positions)*(itemWriteSteps+1), 0)
+	if it.isDense {
+		it.removeEachDense(positions)
+		return
+	}
 	it.countThinning(positions)
 	it.saveEach(positions)
 	from, to := positions[0], positions[len(positions)-1]+1
@@ -381,6 +426,10 @@ func (it *Items) RemoveSorted(keys iter.Seq[[]byte], visit func(r *Record)) {
 // place of an item never changes, so a scan can stop and continue later. A collection
 // without places is visited completely.
 func (it *Items) Walk(from uint32, visit func(place uint32, r *Record) bool) {
+	if it.isDense {
+		it.walkDense(from, visit)
+		return
+	}
 	it.open()
 	counted := func(place uint32, r *Record) bool {
 		it.space.count(1, r.size())
@@ -405,7 +454,7 @@ func (it *Items) clone(s *Space) *Items {
 
 func (it *Items) copied(s *Space) *Items {
 	c := *it
-	c.space, c.made = s, s.current
+	c.space, c.made, c.small = s, s.current, bytes.Clone(it.small)
 	if it.members != nil {
 		members := *it.members
 		c.members = &members

@@ -12,6 +12,11 @@ import (
 // too. It handles r like Space.Put.
 func (it *Items) Insert(position int, r *Record) {
 	it.space.countWrite(r.size())
+	if it.isDense {
+		if at := it.offsetOf(position); it.writeDense(at, at, r) {
+			return
+		}
+	}
 	it.insertAt(position, r)
 }
 
@@ -26,6 +31,11 @@ func (it *Items) insertAt(position int, r *Record) {
 // Replace replaces the list element at position.
 func (it *Items) Replace(position int, r *Record) {
 	it.space.countWrite(r.size())
+	if it.isDense {
+		if at := it.offsetOf(position); it.writeDense(at, it.skip(at, 1), r) {
+			return
+		}
+	}
 	it.countRewrite(1)
 	it.saveBetween(replaceElement, position, position+1)
 	it.order -= it.links(position, position+1)

@@ -123,9 +123,12 @@ func (it *Items) decodingSteps() int {
 }
 
 // countWrite counts a change that writes bytes.
-func (s *Space) countWrite(bytes int) {
+func (s *Space) countWrite(bytes int) { s.countWrites(1, bytes) }
+
+// countWrites counts n changes that write bytes together.
+func (s *Space) countWrites(n, bytes int) {
 	if s.meter != nil {
-		s.meter.Count(itemWriteSteps+bytes/hashedBytesPerStep, recordBytes+bytes)
+		s.meter.Count(n*itemWriteSteps+bytes/hashedBytesPerStep, n*recordBytes+bytes)
 	}
 }
 
@@ -244,7 +247,7 @@ func (r *Record) size() int { return len(r.Key) + r.Len() }
 // ValueBytes returns the length of a string, or the estimated memory of the items of a collection.
 func (r *Record) ValueBytes() int64 {
 	if r.Items != nil {
-		return r.Items.totals.bytes
+		return r.Items.totals.bytes + int64(len(r.Items.small))
 	}
 	return int64(r.Len())
 }

@@ -53,6 +53,10 @@ func (r *Record) SetEncoding(e Encoding) {
 	if it.form == next {
 		return
 	}
+	if it.isDense {
+		it.reorderDense(next)
+		return
+	}
 	it.countLeafBytes(it.totals.bytes)
 	it.mustSave(maxSavedAtOnce) // saves the whole collection
 	old := it.tree

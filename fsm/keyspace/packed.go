@@ -2,7 +2,7 @@ package keyspace
 
 import (
 	"bytes"
-	"errors"
+	"fmt"
 )
 
 // A small collection is stored inside the record of its key. Its items follow each other:
@@ -13,7 +13,7 @@ import (
 //	   value
 //
 // This takes a third less memory than a page. Single items are searched in this form. For
-// everything else it is converted to a page.
+// everything else it is converted to a page. After Space.UseDenseForm, a change converts it to the dense form.
 
 // packed returns the items in this form. ok is false if they do not fit into a record, or if
 // items have an expiry: only a page stores the earliest expiry.
@@ -112,6 +112,14 @@ func findPacked(b, key []byte, r *Record) bool {
 	return false
 }
 
+// readPacked reads the first item of b into r, and returns the other items.
+func readPacked(b []byte, r *Record) (rest []byte) {
+	keyLen, n := uvarint(b, 0)
+	valueLen, n := uvarint(b, n)
+	*r = Record{Kind: String, Key: b[n : n+keyLen], Short: b[n+keyLen : n+keyLen+valueLen]}
+	return b[n+keyLen+valueLen:]
+}
+
 // packedSize returns the size of the first item of b.
 func packedSize(b []byte) int {
 	key, n := uvarint(b, 0)
@@ -122,11 +130,11 @@ func packedSize(b []byte) int {
 // checkPacked returns an error if b is not a valid small collection of the given kind. b is
 // untrusted input.
 func checkPacked(kind Kind, b []byte) error {
-	if len(b) == 0 {
-		return errors.New("a collection without items")
+	if len(b) == 0 || len(b) > maxInline {
+		return fmt.Errorf("a packed collection of %d bytes", len(b))
 	}
 	for len(b) > 0 {
-		key, value, n, err := checkLengths(b)
+		key, value, n, err := checkLengths(b, maxInline)
 		if err == nil && n+key+value > len(b) {
 			err = errRecord
 		}

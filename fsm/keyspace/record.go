@@ -113,6 +113,14 @@ func (r *Record) Len() int {
 // maxInline is the maximum length of a key or value inside a page.
 const maxInline = 1000
 
+// maxShortBytes returns the maximum length of Record.Short in a page. Only a dense collection passes maxInline.
+func (k Kind) maxShortBytes() int {
+	if k.mayBeDense() {
+		return MaxDenseBytes
+	}
+	return maxInline
+}
+
 // large is the part of a record that is stored outside the page, because the key or the value
 // is too long. The value is always here, even if only the key is too long.
 type large struct {
@@ -562,7 +570,7 @@ func checkRecord(b []byte) error {
 	if len(b) == 0 {
 		return errRecord
 	}
-	if _, _, _, err := checkLengths(b[1:]); err != nil {
+	if _, _, _, err := checkLengths(b[1:], Kind(b[0]&headKind).maxShortBytes()); err != nil {
 		return err
 	}
 	at := layoutOf(b)
@@ -582,13 +590,13 @@ func hasValidType(b []byte, at layout) bool {
 
 // checkLengths decodes the lengths of a key and a value from untrusted input. It returns the
 // offset after them.
-func checkLengths(b []byte) (key, value, next int, err error) {
+func checkLengths(b []byte, maxValueBytes int) (key, value, next int, err error) {
 	keyLen, n := binary.Uvarint(b)
 	if n <= 0 || n > 2 || keyLen > maxInline {
 		return 0, 0, 0, errRecord
 	}
 	valueLen, m := binary.Uvarint(b[n:])
-	if m <= 0 || m > 2 || valueLen > maxInline {
+	if m <= 0 || m > 2 || valueLen > uint64(maxValueBytes) || keyLen+valueLen > MaxDenseBytes {
 		return 0, 0, 0, errRecord
 	}
 	return int(keyLen), int(valueLen), n + m, nil

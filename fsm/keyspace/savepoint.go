@@ -21,6 +21,14 @@ type journal struct {
 	refPositions map[any]int
 	writtenBytes int64        // to Values
 	copies       map[any]bool // large values that share their pages with a saved one, see Record.isCopy
+	// denseKeys has the generation in which a key was saved before it got a long dense value. A script may change
+	// that value many times, and the journal needs only the first version.
+	denseKeys map[denseKey]uint64
+}
+
+type denseKey struct {
+	db  int
+	key string
 }
 
 // span describes the changes since the newest open savepoint.
@@ -228,7 +236,7 @@ func (j *journal) cut(p *Savepoint) {
 		return
 	}
 	if !j.isOpen {
-		j.refs, j.refPositions, j.copies, j.writtenBytes = nil, nil, nil, 0
+		j.refs, j.refPositions, j.copies, j.denseKeys, j.writtenBytes = nil, nil, nil, nil, 0
 	}
 	j.releaseClones(p)
 	j.keys, j.values = truncate(j.keys, p.keys), truncate(j.values, p.values)
@@ -286,6 +294,12 @@ func (s *Space) saveKey(db int, place Place, key []byte, l *leaf, old []byte, ne
 	if !s.mustSave() {
 		return
 	}
+	if len(j.denseKeys) > 0 && old != nil && !holdsLarge(old) && j.denseKeys[denseKey{db, string(key)}] > j.epoch {
+		return
+	}
+	if len(next.Short) > maxInline && next.IsDense() {
+		j.noteDense(denseKey{db, string(key)}, s.current)
+	}
 	if old != nil && isStub(old) && j.offsets.contains(stubOf(old).address()) { // saved already
 		return
 	}
@@ -315,6 +329,14 @@ func (s *Space) saveKey(db int, place Place, key []byte, l *leaf, old []byte, ne
 	if saved.isDropped {
 		j.hold(r)
 	}
+}
+
+func (j *journal) noteDense(key denseKey, generation uint64) {
+	if j.denseKeys == nil {
+		j.denseKeys = map[denseKey]uint64{}
+	}
+	j.denseKeys[key] = generation
+	j.size += int64(savedBytes + len(key.key))
 }
 
 func (j *journal) noteCopy(value any) {
@@ -350,6 +372,7 @@ func (j *journal) hold(r *Record) {
 
 // saveDatabases saves a flush or a swap.
 func (s *Space) saveDatabases(old oldKey, heldBytes int64) {
+	s.journal.denseKeys = nil // the names mean other keys now
 	if j := &s.journal; s.mustSave() {
 		j.keys = append(j.keys, old)
 		j.size, j.heldBytes = j.size+2*savedBytes, j.heldBytes+heldBytes

@@ -75,7 +75,7 @@ func (s *Space) spillJournal() {
 	j.hasSpilled, j.isRefused = true, w.isFull
 	if !w.isFull {
 		j.firstKey, j.firstValue, j.size, j.heldBytes = len(j.keys), len(j.values), 0, 0
-		j.bytes = nil
+		j.bytes, j.denseKeys = nil, nil
 	}
 }
 

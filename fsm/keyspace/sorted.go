@@ -66,6 +66,14 @@ func itemOf(r *Record) *Record {
 // Score returns the score of a member and whether the member exists.
 func (it *Items) Score(member []byte) (score float64, found bool) {
 	it.countFind(len(member))
+	if it.isDense {
+		var r Record
+		if !it.getDense(member, &r) {
+			return 0, false
+		}
+		score, _ = ScoreOf(&r)
+		return score, true
+	}
 	it.open()
 	if it.members != nil {
 		var r Record
@@ -91,6 +99,15 @@ func (it *Items) Score(member []byte) (score float64, found bool) {
 // SetScore adds a member to a sorted set or changes its score.
 func (it *Items) SetScore(member []byte, score float64) {
 	it.space.countWrite(len(member))
+	if it.isDense && len(member) > MaxDenseBytes { // it is not copied for an attempt
+		it.becomeTree()
+	}
+	if it.isDense {
+		it.removeDense(member)
+		if it.putDense(scoredItem(score, member)) {
+			return
+		}
+	}
 	it.space.countWrite(len(member)) // for the index
 	it.countRewrite(2)
 	old, found := it.Score(member)
@@ -115,7 +132,7 @@ func (it *Items) SetScore(member []byte, score float64) {
 // The result does not depend on whether this node has the index already. The meter does not count that
 // work, because older levels do not.
 func (it *Items) IndexBytes(member []byte) (n int) {
-	if it.Len() != maxSearched {
+	if it.isDense || it.Len() != maxSearched {
 		return 0
 	}
 	if _, found := it.Score(member); found {
@@ -126,6 +143,9 @@ func (it *Items) IndexBytes(member []byte) (n int) {
 
 // RemoveMember removes a member from a sorted set and reports whether it existed.
 func (it *Items) RemoveMember(member []byte) bool {
+	if it.isDense {
+		return it.removeDense(member)
+	}
 	score, found := it.Score(member)
 	if !found {
 		return false

@@ -24,7 +24,8 @@ type Space struct {
 	hasBegunDefrag bool      // since the last call of HasBegunDefrag
 	dirty          *DirtySet // nil: the changes are not known
 
-	parallel Parallel // nil: a load has only one goroutine
+	usesDenseForm bool
+	parallel      Parallel // nil: a load has only one goroutine
 }
 
 // New returns a Space with empty databases.
@@ -40,7 +41,7 @@ func New(databases int, secret Secret) *Space {
 // Empty returns a Space with empty databases and another secret. It takes over the Values of s.
 func (s *Space) Empty(secret Secret) *Space {
 	e := New(len(s.databases), secret)
-	e.disk.pinsLess = s.disk.pinsLess
+	e.disk.pinsLess, e.usesDenseForm = s.disk.pinsLess, s.usesDenseForm
 	e.UseValues(s.disk.values, s.disk.budget)
 	return e
 }
@@ -140,6 +141,9 @@ func (s *Space) Put(db int, place Place, r *Record) {
 	if !r.HasBytes() && r.Items == nil && len(r.Key) > maxInline { // it was packed under a short key
 		r = r.with(r.Short, nil)
 		s.EditItems(r, r.Kind)
+	}
+	if r.IsDense() {
+		r = s.storedDense(r)
 	}
 	if r.Items != nil {
 		r = s.shrunk(r)
@@ -242,7 +246,7 @@ func (s *Space) Swap(a, b int) {
 // shared pages first. Release ends this copying.
 func (s *Space) Clone() *Space {
 	held := s.hold()
-	c := &Space{databases: slices.Clone(s.databases), secret: s.secret, origin: s}
+	c := &Space{databases: slices.Clone(s.databases), secret: s.secret, origin: s, usesDenseForm: s.usesDenseForm}
 	c.current, c.newest, c.clones, c.changes = s.current, held, []uint64{held}, new(int64)
 	c.disk = &disk{space: c, pinsLess: s.disk.pinsLess}
 	if s.disk.values != nil {

@@ -35,7 +35,8 @@ const (
 
 	// MaxWholeBytes is the largest value that may be cold as a whole.
 	MaxWholeBytes = blockBytes
-	// MaxInlineBytes is the longest value that is in its page, and that the journal copies for each change.
+	// MaxInlineBytes is the longest value that the journal copies for each change. Of the longer ones, only a dense
+	// collection is in its page.
 	MaxInlineBytes = maxInline
 	// minColdBytes is the shortest value for which a stub pays.
 	minColdBytes = 128
@@ -386,7 +387,7 @@ func (l *leaf) checkCold() error {
 		return errColdLeaf
 	}
 	b := p.record(0)
-	key, value, n, err := checkLengths(b[1:])
+	key, value, n, err := checkLengths(b[1:], maxInline)
 	if err != nil || b[0] != byte(coldLeaf) || 1+n+key+value != len(b) || value <= stubHeadBytes {
 		return errColdLeaf
 	}
