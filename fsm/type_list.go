@@ -192,15 +192,11 @@ func (c *call) moveElement(from, to direction, timeoutMs int64) {
 func (c *call) search(
 	items *keyspace.Items, element []byte, from, to int, dir direction, visit func(position int) bool,
 ) {
-	position, step := from, 1
 	if dir == backwards {
-		position, step = to-1, -1
+		items.Search(element, to-1, from-1, -1, visit)
+	} else {
+		items.Search(element, from, to, 1, visit)
 	}
-	c.walkItems(items, from, to, dir, func(r *keyspace.Record) bool {
-		at := position
-		position += step
-		return !r.Equals(element) || visit(at)
-	})
 }
 
 // linsert adds an element before or after the first element that equals the pivot.

@@ -122,9 +122,14 @@ func (it *Items) appendOffsets(offsets []uint16, n int) []uint16 {
 	return append(offsets, uint16(at))
 }
 
-// findDense returns the offsets from ≤ i < to of the item with a name or a member. If there is none, both are the end.
+// findDense returns the offsets from ≤ i < to of the item with a name or a member. If there is none, they are equal.
+// With EncodingListed or isAmongNumbers, the item then belongs there.
 func (it *Items) findDense(name []byte) (from, to int) {
 	b := it.small
+	if n, ok := it.isAmongNumbers(name); ok {
+		it.space.count(findSteps, 0)
+		return searchNumbers(b, n)
+	}
 	it.space.count(1+it.Len()/16, 0)
 	if len(name) > MaxDenseBytes {
 		return len(b), len(b)
@@ -146,6 +151,14 @@ func (it *Items) findDense(name []byte) (from, to int) {
 		}
 	}
 	return len(b), len(b)
+}
+
+// isAmongNumbers reports whether a member and all members of a set are stored as numbers, in ascending order.
+func (it *Items) isAmongNumbers(member []byte) (n uint64, ok bool) {
+	if it.ordering != EncodingNumeric || it.Len() > 0 && it.small[denseHeadBytes]&1 == 0 { // negative ones come first
+		return 0, false
+	}
+	return parseNatural(member)
 }
 
 // getDense is Get. In a sorted set it takes a member.
@@ -193,7 +206,8 @@ func (it *Items) betweenDense(from, to int, visit func(r *Record) bool) {
 
 // backwardsDense is Backwards.
 func (it *Items) backwardsDense(from, to int, visit func(r *Record) bool) {
-	if from >= to {
+	if to-from <= 1 {
+		it.betweenDense(from, to, visit)
 		return
 	}
 	var r Record
@@ -203,6 +217,21 @@ func (it *Items) backwardsDense(from, to int, visit func(r *Record) bool) {
 		d.read(&r)
 		it.space.count(1, r.size())
 		if !visit(&r) {
+			return
+		}
+	}
+}
+
+// searchDense is Search.
+func (it *Items) searchDense(element []byte, first, end, step int, visit func(position int) bool) {
+	if first == end || len(element) > MaxDenseBytes {
+		return
+	}
+	want := appendField(make([]byte, 0, 64), element)
+	offsets := it.appendOffsets(make([]uint16, 0, maxDenseItems+1), max(first+1, end))
+	for i := first; i != end; i += step {
+		it.space.count(1, 0)
+		if bytes.Equal(it.small[offsets[i]:offsets[i+1]], want) && !visit(i) {
 			return
 		}
 	}
@@ -221,7 +250,7 @@ func (it *Items) walkDense(from uint32, visit func(place uint32, r *Record) bool
 
 // putDense is store. It returns false like writeDense.
 func (it *Items) putDense(r *Record) (ok bool) {
-	if it.ordering == EncodingListed {
+	if _, isNumber := it.isAmongNumbers(r.Key); isNumber || it.ordering == EncodingListed {
 		from, to := it.findDense(r.Key)
 		return it.writeDense(from, to, r)
 	}
@@ -232,8 +261,8 @@ func (it *Items) putDense(r *Record) (ok bool) {
 	return it.writeDense(from, from, r)
 }
 
-// writeDense replaces the item at the offsets from ≤ i < to by r. If these are equal, it inserts r. If r does not fit,
-// the collection becomes a tree without this change, and writeDense returns false.
+// writeDense replaces the item at the offsets from ≤ i < to by r. If these are equal, it inserts r. If r does not
+// fit, the collection becomes a tree without this change, and writeDense returns false.
 func (it *Items) writeDense(from, to int, r *Record) (ok bool) {
 	count := it.Len()
 	if from == to {

@@ -58,7 +58,8 @@ func appendField(dst, text []byte) []byte {
 }
 
 func appendScoreField(dst []byte, r *Record) []byte {
-	if score, _ := ScoreOf(r); !math.Signbit(score) && score < 1<<63 && score == math.Trunc(score) {
+	score, _ := ScoreOf(r)
+	if !math.Signbit(score) && score < 1<<63 && score == math.Trunc(score) {
 		return binary.AppendUvarint(dst, 2*uint64(score)+1)
 	}
 	dst = append(dst, byte(2*(scoreBytes+len(r.Short))))
@@ -98,6 +99,27 @@ func skipFields(b []byte, at, n int) int {
 		at = fieldEnd(b, at)
 	}
 	return at
+}
+
+// searchNumbers returns the offsets from ≤ i < to of n among fields that are ascending numbers. If n is missing, both
+// are the offset at which it belongs.
+func searchNumbers(b []byte, n uint64) (from, to int) {
+	low, high := denseHeadBytes, len(b)
+	for low < high {
+		at := (low + high) / 2
+		for at > low && b[at-1] >= 0x80 { // only the last byte of a number is lower
+			at--
+		}
+		switch _, number, next := readField(b, at); {
+		case number < n:
+			low = next
+		case number > n:
+			high = at
+		default:
+			return at, next
+		}
+	}
+	return low, low
 }
 
 // readField returns the text of the field at an offset, or else its number.

@@ -23,7 +23,10 @@ func newDenseChanger(seed uint64, isDense bool) denseChanger {
 	return c
 }
 
-func (c denseChanger) number() []byte { return fmt.Append(nil, c.rng.IntN(700)-20) }
+func (c denseChanger) number() []byte {
+	n := c.rng.IntN(700) - 3
+	return fmt.Append(nil, n*n*n)
+}
 
 func (c denseChanger) text() []byte {
 	switch n := c.rng.IntN(400); {
@@ -132,6 +135,14 @@ func (c denseChanger) read(key []byte) (results []string) {
 	it.Backwards(at/2, at+1, collect)
 	items = append(items, it.At(at))
 	switch from := c.rng.Uint32(); r.Kind {
+	case List:
+		element := it.At(at)
+		for _, walk := range [][3]int{{at / 2, it.Len(), 1}, {at, at/2 - 1, -1}} {
+			it.Search(element.Bytes(), walk[0], walk[1], walk[2], func(position int) bool {
+				results = append(results, fmt.Sprint(position))
+				return true
+			})
+		}
 	case SortedSet:
 		score, found := it.Score(c.text())
 		results = append(results, fmt.Sprint(score, found, it.Rank(scoredItem(c.score(), c.text()).Key)))

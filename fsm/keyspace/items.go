@@ -43,7 +43,8 @@ type Items struct {
 func (s *Space) Items(r *Record) Items {
 	if it := r.Items; it != nil { // not a full copy: shared may be written while a clone is read
 		return Items{
-			tree: it.tree, form: it.form, isDense: it.isDense, space: s, small: it.small, members: it.members, order: it.order,
+			tree: it.tree, form: it.form, isDense: it.isDense, space: s,
+			small: it.small, members: it.members, order: it.order,
 		}
 	}
 	it := Items{tree: newTree(), form: formOf(r.Kind, r.Encoding), space: s, small: r.Short}

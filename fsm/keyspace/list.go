@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"bytes"
 	"math/bits"
 
 	"github.com/cespare/xxhash/v2"
@@ -42,6 +43,38 @@ func (it *Items) Replace(position int, r *Record) {
 	g := it.generations()
 	it.replace(g, position, canonical(g, r))
 	it.order += it.links(position, position+1)
+}
+
+// Search calls visit with the position of each list element that equals element, until visit returns false. It goes
+// from the position first in steps of 1 or −1, and stops before end.
+func (it *Items) Search(element []byte, first, end, step int, visit func(position int) bool) {
+	if it.isDense {
+		it.searchDense(element, first, end, step, visit)
+		return
+	}
+	it.open()
+	w := it.walker(it.space.disk, first, end, step)
+	for w.position != end {
+		c, i := it.childAt(w.position)
+		for l := w.leaf(c); 0 <= i && i < c.count && w.position != end; i += step {
+			if position := w.position; it.nextEquals(&w, l, i, element) && !visit(position) {
+				return
+			}
+		}
+	}
+}
+
+// nextEquals compares the next element of a walk, which is record i of l. A short one needs no decoding.
+func (it *Items) nextEquals(w *walker, l *leaf, i int, element []byte) bool {
+	if b := l.page.record(i); b[0] == byte(String) && b[2] < 0x80 { // it has no key, and begins at offset 3
+		w.position += w.step
+		it.space.count(1, int(b[2]))
+		return bytes.Equal(b[3:3+int(b[2])], element)
+	}
+	var r Record
+	w.decode(l, i, &r)
+	it.space.count(1, r.size())
+	return r.Equals(element)
 }
 
 // The digest of a list must depend on the order of its elements, but LPUSH must not read the
