@@ -241,6 +241,22 @@ func TestTheJournalSavesALongDenseCollectionOnce(t *testing.T) {
 	}
 }
 
+func TestADenseCollectionGrowsInItsPage(t *testing.T) {
+	c, newPages := newDenseChanger(1, true), 0
+	for range maxDenseItems {
+		r, before := Record{Key: []byte("list")}, c.databases[0].root.page
+		c.Get(0, c.Place(r.Key), r.Key, &r)
+		c.EditItems(&r, List).Insert(0, &Record{Kind: String, Short: []byte("a")})
+		c.Put(0, c.Place(r.Key), &r)
+		if before == nil || &before[0] != &c.databases[0].root.page[0] {
+			newPages++
+		}
+	}
+	if newPages > maxDenseItems/10 {
+		t.Errorf("%d new pages for %d items", newPages, maxDenseItems)
+	}
+}
+
 func TestMalformedDenseCollectionsAreRefused(t *testing.T) {
 	numeric := form{kind: Set, ordering: EncodingNumeric}
 	for _, test := range []struct {

@@ -323,6 +323,32 @@ func (l *leaf) put(i int, replace bool, place uint32, r *Record) {
 	p.setIndex(i, place, used)
 }
 
+// widen replaces record i by r, which must pass mayWiden. The records before it in memory move into the free space.
+func (p page) widen(i int, r *Record) {
+	distance, used := p.distance(i), p.used()
+	more := encodedSize(r) - layoutOf(p.record(i)).size
+	copy(p[len(p)-used-more:], p[len(p)-used:len(p)-distance])
+	for j := range p.count() {
+		if d := p.distance(j); d >= distance {
+			binary.LittleEndian.PutUint16(p[p.index(j):], uint16(d+more))
+		}
+	}
+	p.setUsed(used + more)
+	appendRecord(p.record(i)[:0], r, 0)
+}
+
+// mayWiden reports whether r is a dense collection that is longer than record i, and the page has room for the
+// difference. Otherwise nearly each new item would need a new page, because few pages have room for a second copy.
+func (p page) mayWiden(i int, r *Record) bool {
+	if !r.IsDense() || r.isStub {
+		return false
+	}
+	old := p.record(i)
+	at := layoutOf(old)
+	more := encodedSize(r) - at.size
+	return 0 < more && more <= p.free() && old[0]&headLarge == 0 && r.fitsOver(old, at, at.size)
+}
+
 // fitsOver reports whether r, which takes size bytes, may overwrite an encoded record. r may point into that record, so
 // its key must not move to the right. And a command may still use a value that gets a stub.
 func (r *Record) fitsOver(old []byte, at layout, size int) bool {

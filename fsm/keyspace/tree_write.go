@@ -243,7 +243,7 @@ func (w *writer) putLeaf(c *child, place uint32, r *Record) (right *child) {
 	size, fitsOver := encodedSize(r), false
 	if replace {
 		old := c.page.record(i)
-		fitsOver = r.fitsOver(old, layoutOf(old), size)
+		fitsOver = r.fitsOver(old, layoutOf(old), size) || w.widens(c, i, r)
 		if r.isStub && isStub(old) {
 			w.g.disk.values.Inherit(stub(r.Short).address(), stubOf(old).address())
 		}
@@ -260,6 +260,10 @@ func (w *writer) putLeaf(c *child, place uint32, r *Record) (right *child) {
 	}
 	w.write(c, i, replace, place, r)
 	return right
+}
+
+func (w *writer) widens(c *child, i int, r *Record) bool {
+	return c.page.mayWiden(i, r) && !w.g.frozen(c.made)
 }
 
 // beginLeaf is called before a change of a leaf.
@@ -324,24 +328,29 @@ func (w *writer) splitAt(c *child, cut int) *child {
 
 // write writes a record to a leaf. If necessary, the leaf gets a larger page.
 func (w *writer) write(c *child, i int, replace bool, place uint32, r *Record) {
-	old, need := int64(never), encodedSize(r)
+	old, need, widens := int64(never), encodedSize(r), false
 	if replace {
 		b := c.page.record(i)
 		old = c.expiryOf(b)
 		if r.fitsOver(b, layoutOf(b), need) {
 			need = 0 // the new record replaces the old one in place
 		}
+		widens = w.widens(c, i, r)
 	} else {
 		need += entryOf(w.hasPlaces())
 		c.count++
 	}
-	if w.g.frozen(c.made) || c.page.free() < need {
+	if !widens && (w.g.frozen(c.made) || c.page.free() < need) {
 		c.resize(w.g, need)
 	}
 	if c.page.count() == 0 {
 		c.page.begin(w.hasPlaces())
 	}
-	c.leaf.put(i, replace, place, r)
+	if widens {
+		c.page.widen(i, r)
+	} else {
+		c.leaf.put(i, replace, place, r)
+	}
 	t := c.totalsOf(c.page.record(i))
 	w.totals.add(t)
 	w.g.take(c.grownBy(c.page.record(i), t))
