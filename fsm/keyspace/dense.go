@@ -77,7 +77,7 @@ func (s *Space) storedDense(r *Record) *Record {
 
 // becomeTree ends the dense form. Items that were read from it stay valid.
 func (it *Items) becomeTree() {
-	d, n := it.reader(denseHeadBytes), it.Len()
+	d, n := it.reader(denseHeadBytes, it.Len()), it.Len()
 	it.space.countWrites(n, len(it.small))
 	it.tree, it.small, it.isDense = newTree(), nil, false
 	var r Record
@@ -95,7 +95,14 @@ func (it *Items) becomeTree() {
 	}
 }
 
-func (it *Items) reader(at int) denseReader { return denseReader{kind: it.kind, b: it.small, at: at} }
+// reader returns a reader for about n items from an offset on.
+func (it *Items) reader(at, n int) denseReader {
+	d := denseReader{kind: it.kind, b: it.small, at: at}
+	if it.kind == SortedSet { // each key is a copy
+		d.texts = make([]byte, 0, n*(2*scoreBytes+len(it.small)/max(1, it.Len())))
+	}
+	return d
+}
 
 // skip returns the offset that is n items after an offset.
 func (it *Items) skip(at, n int) int {
@@ -165,7 +172,7 @@ func (it *Items) isAmongNumbers(member []byte) (n uint64, ok bool) {
 func (it *Items) getDense(name []byte, r *Record) (found bool) {
 	from, to := it.findDense(name)
 	if from < to {
-		d := it.reader(from)
+		d := it.reader(from, 1)
 		d.read(r)
 	}
 	return from < to
@@ -175,7 +182,7 @@ func (it *Items) getDense(name []byte, r *Record) (found bool) {
 func (it *Items) rankDense(key []byte) (position, offset int, found bool) {
 	offsets := it.appendOffsets(make([]uint16, 0, maxDenseItems+1), it.Len())
 	it.space.count(findSteps, 0)
-	place, d := it.place(key), it.reader(0)
+	place, d := it.place(key), it.reader(0, 1)
 	position, found = sort.Find(it.Len(), func(i int) int {
 		var r Record
 		d.at, d.texts = int(offsets[i]), d.texts[:0]
@@ -194,7 +201,7 @@ func (it *Items) betweenDense(from, to int, visit func(r *Record) bool) {
 		return
 	}
 	var r Record
-	d := it.reader(it.offsetOf(from))
+	d := it.reader(it.offsetOf(from), to-from)
 	for range to - from {
 		d.read(&r)
 		it.space.count(1, r.size())
@@ -211,7 +218,7 @@ func (it *Items) backwardsDense(from, to int, visit func(r *Record) bool) {
 		return
 	}
 	var r Record
-	d, offsets := it.reader(0), it.appendOffsets(make([]uint16, 0, maxDenseItems+1), to)
+	d, offsets := it.reader(0, to-from), it.appendOffsets(make([]uint16, 0, maxDenseItems+1), to)
 	for i := to - 1; i >= from; i-- {
 		d.at = int(offsets[i])
 		d.read(&r)

@@ -319,7 +319,7 @@ func (it *Items) Remove(key []byte) bool {
 // At returns the item at a position.
 func (it *Items) At(position int) (r Record) {
 	if it.isDense {
-		d := it.reader(it.offsetOf(position))
+		d := it.reader(it.offsetOf(position), 1)
 		d.read(&r)
 		it.countFind(r.size())
 		return r
