@@ -79,7 +79,8 @@ func readStreamID(b []byte) streamID {
 }
 
 func (id streamID) String() string {
-	return strconv.FormatUint(id.Ms, 10) + "-" + strconv.FormatUint(id.Seq, 10)
+	ms := strconv.AppendUint(make([]byte, 0, 48), id.Ms, 10)
+	return string(strconv.AppendUint(append(ms, '-'), id.Seq, 10))
 }
 
 // stream is a stream that a command reads or changes.
@@ -112,7 +113,7 @@ func (s *stream) count() {
 
 // writeHead stores the head after a change.
 func (s *stream) writeHead() {
-	b := s.deleted.append(s.last.append(nil))
+	b := s.deleted.append(s.last.append(make([]byte, 0, 2*idBytes+8)))
 	s.put([]byte{tagHead}, binary.BigEndian.AppendUint64(b, s.added))
 }
 
@@ -126,7 +127,7 @@ func (s *stream) allocate(bytes int) []byte {
 	return make([]byte, 0, bytes)
 }
 
-func entryKey(id streamID) []byte { return id.append([]byte{tagEntry}) }
+func entryKey(id streamID) []byte { return id.append(append(make([]byte, 0, 1+idBytes), tagEntry)) }
 
 // at returns the id of entry number i.
 func (s *stream) at(i int) streamID {

@@ -134,7 +134,7 @@ type large struct {
 
 // note computes totals and soonest.
 func (l *large) note(r *Record) {
-	b := appendRecord(nil, r, 0)
+	b := appendRecord(make([]byte, 0, 128), r, 0)
 	l.totals, l.soonest = largeTotals(b, l), keyExpiry(b)
 	if l.items != nil {
 		l.soonest = min(l.soonest, l.items.root.soonest)
