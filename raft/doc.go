@@ -266,7 +266,9 @@
 //
 // Lost disks: the entry is on a majority, as any other. A member with a new data directory may get announcements that
 // are meant for the old one. But it takes no part once it has the configuration that records its incarnation, and by
-// rule 3 all entries before that one are committed anyway.
+// rule 3 all entries before that one are committed anyway. An old copy of a data directory is as unsafe as ever.
+// Package machine notices one by the acknowledgements that it lacks, so it misses one that lacks only the newest write
+// if the acknowledgement of that write was lost.
 //
 // Mixed versions: an older leader announces nothing. An older follower reports no durable index, so it gets no
 // announcement, and its replies never lower the index of a read. If it becomes the leader, the term is a new one.

@@ -151,6 +151,9 @@ func (c *conn) takeAnswers(waits bool) {
 	c.endPiece(0)
 	c.write()
 	c.beginIdle()
+	if c.guard.Buffered() == 0 { // a batch that was repeated may have needed a permit
+		c.endAdmission(0)
+	}
 }
 
 // takeOldest queues the replies of the oldest batch, which is awaited. If they are unusual, it finishes all batches.
