@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"redoubt/admin"
-	"redoubt/fsm"
-	"redoubt/fsm/registry"
 	"redoubt/replica"
 	"redoubt/resp"
 	"redoubt/wal"
@@ -37,10 +35,13 @@ func (c *testCluster) diverge(n *testNode) {
 	})
 	store, meta := before.Store, after.Meta
 	n.Kill()
-	set := fsm.Command{Proto: 2, Args: bytes.Fields([]byte("SET k wrong"))}
-	set.Spec, _ = registry.Commands.Resolve(set.Args)
-	store.Apply(meta.Index, fsm.AppendEntry(nil, []fsm.Command{set}), nil)
 	dir := wal.Dir{Path: n.DataDir, FS: wal.OS()}
+	_, found, err := dir.Inspect()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	set := found.Entries[meta.Index-found.Entries[0].Index].Data // the state also remembers its origin
+	store.Apply(meta.Index, bytes.Replace(set, []byte("right"), []byte("wrong"), 1), nil)
 	// Of two snapshots at one index, a node would load this one.
 	if err := dir.ReplaceState(meta, math.MaxUint64, func(w io.Writer) error { return replica.Encode(w, store) }); err != nil {
 		c.t.Fatal(err)
