@@ -220,6 +220,7 @@ type Marks struct {
 	RemovedStops                Mark `is:"a removed node stops"`
 
 	CommittedOnFollower Mark `is:"a follower applies an entry before its leader knows of the commit"`
+	AnnouncedEntryLost  Mark `is:"a leader is killed after it has announced an entry that only it has"`
 	BatchesOverlap      Mark `is:"a connection submits a batch while another one is in flight"`
 	ChainCut            Mark `is:"the state postpones an entry because of its predecessor"`
 	ChainLostWrite      Mark `is:"a lost write of a chain returns to its connection"`

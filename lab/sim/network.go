@@ -72,7 +72,7 @@ func (net *network) send(from *node, msg *peer.Message) bool {
 	w.Stats.Messages++
 	w.Marks.RemovedAnswered.reachIf(msg.Type == raft.MsgRemoved)
 	l := net.link(from, to)
-	if l.lost(k) {
+	if l.lost(k) || from.losesAppend(msg) {
 		return l.rng.IntN(2) == 0
 	}
 	lane := 0

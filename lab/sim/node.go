@@ -90,6 +90,8 @@ type process struct {
 	sending       map[int]*shipment // snapshots being sent, by index of the receiver
 	sessions      []*session
 	calls         []*call // batches in progress
+
+	isDoomed bool // see announce.go
 }
 
 func (n *node) up() bool { return n.process != nil }

@@ -30,6 +30,7 @@ type Plan struct {
 	Pieces, OddSessions bool `json:",omitempty"`
 	// Leases turns lease reads on. With MixedLeases, some processes promise less or nothing.
 	Leases, MixedLeases bool `json:",omitempty"`
+	LosesAnnounced      bool `json:",omitempty"` // see announce.go
 	Clients             []ClientPlan
 	Knobs               Knobs
 	Faults              []Fault
@@ -172,10 +173,19 @@ func NewPlan(seed uint64) *Plan {
 	if long := p.stream(streamPlan, 8, 0); long.IntN(4) == 0 {
 		p.splitEntries(long)
 	}
-	if p.stream(streamPlan, 41, 0).IntN(3) == 0 && !needsAllWrites {
-		p.useOverlap()
+	if !needsAllWrites {
+		p.chooseForZones(alters)
 	}
 	return p
+}
+
+// chooseForZones adds what matters if the nodes are far from each other.
+func (p *Plan) chooseForZones(altersState bool) {
+	if p.stream(streamPlan, 41, 0).IntN(3) == 0 {
+		p.useOverlap()
+	}
+	mayKill := len(p.Faults) > 0 && !altersState
+	p.LosesAnnounced = p.stream(streamPlan, 42, 0).IntN(20) == 0 && p.Nodes == 3 && mayKill
 }
 
 // changeMembers adds changes of the members to the plan.
