@@ -48,14 +48,18 @@ func scrape(f *Figures, p Process) []*metrics.Scraped {
 	var t table
 	t.process(f, &p)
 	t.clients(&f.Clients)
-	t.keyspace(&f.Node.Store)
-	t.indexes(f.Node.Store.Indexes)
-	t.values(&f.Node.Values)
 	t.raft(&f.Node, p.Tick)
 	t.peers(&f.Node)
-	t.disk(&f.Node, &p)
 	t.tasks(&f.Node)
-	return t
+	var data table
+	data.keyspace(&f.Node.Store)
+	data.indexes(f.Node.Store.Indexes)
+	data.values(&f.Node.Values)
+	data.disk(&f.Node, &p)
+	for _, s := range data {
+		s.OnlyIf(f.Node.Opened())
+	}
+	return append(t, data...)
 }
 
 // table has the series of one scrape.

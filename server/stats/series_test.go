@@ -16,6 +16,7 @@ import (
 	"redoubt/internal/tlsconf"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica"
 	"redoubt/replica/changes"
 	"redoubt/replica/machine"
 	"redoubt/replica/peer"
@@ -32,7 +33,7 @@ func full() (*Figures, Process) {
 	f.LastBackupMs.Store(1_700_000_000_000)
 	s := &f.Node
 	s.Role, s.Leader, s.LastIndex, s.LastSnapshot = raft.Leader, "n1", 100, time.UnixMilli(1_700_000_000_500)
-	s.LastScrub = s.LastSnapshot
+	s.ClusterID, s.LastScrub = "c1", s.LastSnapshot
 	s.Elections.Won, s.Elections.Lost, s.Elections.PreVoteLost = 1, 2, 3
 	s.Problems = machine.Problems{{Name: "disk_full"}}
 	s.Peers = []raft.PeerStatus{{ID: "n2", Match: 99}, {ID: "n3", Match: 120}}
@@ -221,6 +222,22 @@ func TestUnknownValuesAreLeftOut(t *testing.T) {
 		}
 		if n != 0 {
 			t.Errorf("%s has %d samples, want none", name, n)
+		}
+	}
+}
+
+// A node that reads its snapshot knows neither its data nor its disk. With 0, RedoubtDiskFull would fire.
+func TestANodeThatLoadsHasNoSeriesOfItsData(t *testing.T) {
+	f, p := full()
+	f.Node = replica.Status{Loading: &replica.Loading{}}
+	reg := prometheus.NewPedanticRegistry()
+	Register(reg, func() (*Figures, Process) { return f, p })
+	for name, want := range map[string]int{
+		"redoubt_disk_free_bytes": 0, "redoubt_memory_used_bytes": 0, "redoubt_value_file_bytes": 0,
+		"redoubt_raft_has_leader": 1, "redoubt_connected_clients": 1,
+	} {
+		if n, err := testutil.GatherAndCount(reg, name); err != nil || n != want {
+			t.Errorf("%s has %d samples, want %d: %v", name, n, want, err)
 		}
 	}
 }
