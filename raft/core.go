@@ -188,9 +188,11 @@ func (c *Core) AllCommitted() bool { return c.log.commit == c.log.last() }
 // UncommittedBytes returns Status.Uncommitted of a leader, and allocates nothing.
 func (c *Core) UncommittedBytes() int { return c.log.uncommitted }
 
-// LogBytes returns the approximate size of the log since the newest compaction, in memory and
+// LogBytesAfter returns the approximate size of the entries after an index that the log still has, in memory and
 // on disk.
-func (c *Core) LogBytes() int { return c.log.size() }
+func (c *Core) LogBytesAfter(index uint64) int {
+	return c.log.size() - c.log.bytesBetween(0, max(index, c.log.base()))
+}
 
 // UnappliedBytes returns about the size of the committed entries that are not applied.
 func (c *Core) UnappliedBytes() int { return c.log.bytesBetween(c.log.applied, c.log.commit) }

@@ -86,8 +86,8 @@ func TestAccessorsAgreeWithStatus(t *testing.T) {
 		move()
 		st := s.Status()
 		leader, term := s.Leader()
-		if s.ID() != st.ID || leader != st.Leader || term != st.Term || s.TermSeq() != st.TermSeq || s.LogBytes() != st.LogBytes {
-			t.Errorf("%s, %q, %d, %d, %d: %+v", s.ID(), leader, term, s.TermSeq(), s.LogBytes(), st)
+		if s.ID() != st.ID || leader != st.Leader || term != st.Term || s.TermSeq() != st.TermSeq || s.LogBytesAfter(0) != st.LogBytes {
+			t.Errorf("%s, %q, %d, %d, %d: %+v", s.ID(), leader, term, s.TermSeq(), s.LogBytesAfter(0), st)
 		}
 	}
 	for role, name := range map[Role]string{

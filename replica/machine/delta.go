@@ -23,11 +23,10 @@ type Deltas struct {
 }
 
 type deltaState struct {
-	deltas        Deltas
-	fullIndex     uint64 // of the newest full snapshot
-	previousIndex uint64 // of the snapshot before the newest delta
-	hasDirtySet   bool   // the store tracks the changes for a delta
-	isAnyWanted   bool
+	deltas      Deltas
+	fullIndex   uint64 // of the newest full snapshot
+	hasDirtySet bool   // the store tracks the changes for a delta
+	isAnyWanted bool
 	// Of the newest attempt.
 	isDelta      bool
 	coveredBytes int

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -124,6 +125,40 @@ func TestABackupHoldsItsPlaceInTheLog(t *testing.T) {
 	}
 }
 
+// A follower does not know the places of the others. If it becomes the leader just after its snapshot, a member that
+// lacks a few entries must not need all data.
+func TestTheLogSinceTheSnapshotBeforeStaysIfTheDataAreLarge(t *testing.T) {
+	for name, test := range map[string]struct {
+		isAlone   bool
+		dataBytes int
+		isKept    bool
+	}{
+		"large data":    {false, 1_000_000, true},
+		"small data":    {false, 1_000, false},
+		"a single node": {true, 1_000_000, false},
+	} {
+		n := newLarge(t, fsm.LevelNewSnapshots)
+		n.want("SETRANGE data "+strconv.Itoa(test.dataBytes)+" x", ":"+strconv.Itoa(test.dataBytes+1)+"\r\n")
+		n.RequestSnapshot()
+		n.rest()
+		before := n.snapshot.meta.Index
+		n.write(1)
+		if !test.isAlone {
+			learner := raft.MemberChange{Kind: raft.AddLearner, ID: "n2", Addr: "a:1", PeerAddr: "a:2"}
+			if _, err := n.Core.ChangeMembers(learner); err != nil {
+				t.Fatal(err)
+			}
+			n.rest()
+			n.limits.Tick, n.ticks = 10*millisecond, n.ticks+61_000 // it is silent, so it holds nothing itself
+		}
+		n.RequestSnapshot()
+		n.rest()
+		if first := n.Core.Status().FirstIndex; (first == before+1) != test.isKept {
+			t.Errorf("%s: the snapshot before is of entry %d, and the log begins at %d", name, before, first)
+		}
+	}
+}
+
 func TestManyChangesOfMembersCompactTheLog(t *testing.T) {
 	n := newLarge(t, fsm.LevelNewSnapshots)
 	n.limits.SnapshotBytes = 1 << 30
@@ -163,7 +198,7 @@ func TestAReceiverHoldsItsPlaceUntilItHasCaughtUp(t *testing.T) {
 		n.heard.set("n2", n.ticks)
 		n.ticks += test.silentTicks
 		n.forgetReceivers([]raft.PeerStatus{test.peer})
-		if _, holds := n.placeOf(&test.peer); holds != test.holds {
+		if index, holds := n.placeOf(&test.peer); (holds && index < n.handed) != test.holds {
 			t.Errorf("%+v", test)
 		}
 	}

@@ -13,6 +13,8 @@ import (
 //     takes.
 //   - A backup holds what it has read last.
 //   - Any other member holds its place while the log is cheaper than a transfer.
+//   - A follower knows no places, but it may be the next leader, or serve the next request of a backup. So the log since
+//     the snapshot before stays, if that is cheaper than a transfer, or if the newest one is only a delta.
 
 const (
 	// HoldMs is how long a reader may be silent.
@@ -51,7 +53,7 @@ func (m *Machine) compactLog() {
 			upTo = min(upTo, index)
 		}
 	}
-	if s.deltas.Count > 0 { // they are frequent, and the next leader may need to serve a member that is a little behind
+	if s.deltas.Count > 0 || len(status.Config.Members) > 1 && m.isCheaperThanTransfer(s.previousIndex) {
 		hold(s.previousIndex)
 	}
 	for _, h := range s.holds {
@@ -78,11 +80,13 @@ func (m *Machine) placeOf(p *raft.PeerStatus) (index uint64, holds bool) {
 	if received, isReceiver := m.snapshot.receiving[p.ID]; isReceiver {
 		return max(p.Match, received), true
 	}
-	maxBytes := int(m.memory.data.used/2) - m.limits.SnapshotBytes // a small state is sent at once
-	if p.Active {
-		maxBytes = max(maxBytes, laggingKeepFactor*m.dueBytes())
-	}
-	return p.Match, m.Core.LogBytes() < maxBytes && !m.isSilent(p.ID)
+	isNear := p.Active && m.Core.LogBytesAfter(p.Match) < laggingKeepFactor*m.dueBytes()
+	return p.Match, (isNear || m.isCheaperThanTransfer(p.Match)) && !m.isSilent(p.ID)
+}
+
+// isCheaperThanTransfer compares the log after an index with the data. A small state is sent at once.
+func (m *Machine) isCheaperThanTransfer(index uint64) bool {
+	return m.Core.LogBytesAfter(index) < int(m.memory.data.used/2)-m.limits.SnapshotBytes
 }
 
 func (m *Machine) isSilent(id raft.NodeID) bool {

@@ -11,6 +11,7 @@ const entryOverheadBytes = 64
 // snapshotState has what the machine knows about snapshots.
 type snapshotState struct {
 	meta               raft.SnapshotMeta // the newest durable snapshot
+	previousIndex      uint64            // of the one before it
 	madeMs             int64             // upMs of the newest full attempt; negative: before this process began
 	run                uint64            // number of the newest attempt
 	askedIndex         uint64            // for which it was begun; a paused applier takes an earlier state
@@ -190,6 +191,7 @@ func (m *Machine) SnapshotDone(run uint64, meta raft.SnapshotMeta, ok bool) {
 		s.wanted, s.covered = true, 0
 	}
 	s.writes -= s.covered
+	s.previousIndex = s.meta.Index
 	s.meta, s.fullIndex, s.deltas = meta, meta.Index, Deltas{NewestBytes: s.deltas.NewestBytes}
 	m.compactLog()
 }

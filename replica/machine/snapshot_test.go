@@ -100,7 +100,7 @@ func TestSnapshotIsDueByTheSizeOfTheLog(t *testing.T) {
 		written := 0
 		for begun := false; !begun; {
 			m.want("SET a "+strings.Repeat("x", 100), "+OK\r\n")
-			written = m.Core.LogBytes()
+			written = m.Core.LogBytesAfter(0)
 			begun = m.snapshot.running
 		}
 		if written <= due || written > due+400 {
