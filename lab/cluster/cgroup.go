@@ -55,6 +55,15 @@ func (g Cgroup) forDisk() Cgroup {
 
 // LimitReads limits the reads from the disk of a directory, for the processes that start afterwards.
 func (g Cgroup) LimitReads(dir string, iops, bytesPerSecond int64) error {
+	return g.limitDisk("read", dir, iops, bytesPerSecond)
+}
+
+// LimitWrites does the same for writes.
+func (g Cgroup) LimitWrites(dir string, iops, bytesPerSecond int64) error {
+	return g.limitDisk("write", dir, iops, bytesPerSecond)
+}
+
+func (g Cgroup) limitDisk(direction, dir string, iops, bytesPerSecond int64) error {
 	var stat unix.Stat_t
 	if err := unix.Stat(dir, &stat); err != nil {
 		return err
@@ -65,11 +74,22 @@ func (g Cgroup) LimitReads(dir string, iops, bytesPerSecond int64) error {
 	}
 	disk := g.forDisk()
 	if disk == g {
-		return g.set("io.max", fmt.Sprintf("%s riops=%d rbps=%d", device, iops, bytesPerSecond))
+		return g.set("io.max", fmt.Sprintf("%s %ciops=%d %[2]cbps=%[4]d", device, direction[0], iops, bytesPerSecond))
 	}
-	return cmp.Or(os.Mkdir(string(disk), 0o700),
-		disk.set("blkio.throttle.read_iops_device", fmt.Sprint(device, " ", iops)),
-		disk.set("blkio.throttle.read_bps_device", fmt.Sprint(device, " ", bytesPerSecond)))
+	return cmp.Or(os.MkdirAll(string(disk), 0o700),
+		disk.set("blkio.throttle."+direction+"_iops_device", fmt.Sprint(device, " ", iops)),
+		disk.set("blkio.throttle."+direction+"_bps_device", fmt.Sprint(device, " ", bytesPerSecond)))
+}
+
+// HasKilled reports whether the kernel has killed a process of the group, because it needed too much memory.
+func (g Cgroup) HasKilled() bool {
+	for _, name := range []string{"memory.events", "memory.oom_control"} { // v2 and v1
+		text, _ := os.ReadFile(filepath.Join(string(g), name)) // only one of them exists
+		if regexp.MustCompile(`(?m)^oom_kill [1-9]`).Match(text) {
+			return true
+		}
+	}
+	return false
 }
 
 func (g Cgroup) set(name string, value any) error {

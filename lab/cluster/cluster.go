@@ -30,6 +30,7 @@ type Config struct {
 	// Namespaces gives each node its own network namespace, with links that need no proxies. It
 	// requires Linux and root.
 	Namespaces bool
+	Machine    *Machine // of each node; nil = they share this one. It requires Linux and root
 }
 
 // Cluster is a set of processes that form one cluster.
@@ -206,19 +207,19 @@ func (c *Cluster) Stop(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Close kills all nodes, and removes proxies, namespaces and a temporary directory. It may be
-// called again.
+// Close kills all nodes, and removes proxies, namespaces, cgroups, mounts and a temporary directory.
+// It may be called again.
 func (c *Cluster) Close() error {
 	for _, n := range c.Nodes {
 		n.Kill()
 	}
+	var errs []error
 	for _, n := range c.Nodes {
-		n.release()
+		errs = append(errs, n.release())
 	}
 	if c.claim != nil {
 		c.claim.Close()
 	}
-	var errs []error
 	if c.networks != nil {
 		errs = append(errs, c.networks.close())
 		c.networks = nil

@@ -65,6 +65,12 @@
 // TCP hides reordered and duplicated packets, so a proxy cannot produce them. The simulator, package
 // sim, can reorder and duplicate messages.
 //
+// # Machines
+//
+// With Machine, each node has its own memory cgroup, and DIR/n1 is an ext4 volume with a limited speed.
+// Its image is DIR/n1.ext4. Node.CutPower is then a real power cut for the file system. After a SIGKILL
+// of the parent the volumes remain; `losetup` lists them.
+//
 // # Namespaces
 //
 // With Namespaces, each node has its own network namespace and address, and the nodes connect to each

@@ -33,6 +33,11 @@ func (c *Cluster) place(p nodePorts) (n *Node, err error) {
 			return nil, err
 		}
 	}
+	if m := c.config.Machine; m != nil {
+		if err := n.moveTo(*m); err != nil {
+			return nil, errors.Join(err, n.release())
+		}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, other := range c.Nodes {
@@ -95,8 +100,7 @@ func (c *Cluster) Forget(n *Node) error {
 	c.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), func(other *Node) bool { return other == n })
 	maps.DeleteFunc(c.links, func(ends [2]string, _ *Link) bool { return slices.Contains(ends[:], n.ID) })
 	c.mu.Unlock()
-	n.release()
-	errs := []error{os.RemoveAll(n.DataDir)}
+	errs := []error{n.release(), os.RemoveAll(n.DataDir), os.RemoveAll(n.image())}
 	if c.networks != nil {
 		for _, other := range c.Nodes {
 			errs = append(errs, other.namespace.forget(n.namespace))
@@ -106,12 +110,13 @@ func (c *Cluster) Forget(n *Node) error {
 	return errors.Join(errs...)
 }
 
-// release frees the ports of the node.
-func (n *Node) release() {
+// release frees the ports and the machine of the node.
+func (n *Node) release() error {
 	if n.proxy != nil {
 		n.proxy.close()
 	}
 	if n.claim != nil {
 		n.claim.Close()
 	}
+	return n.leaveMachine()
 }

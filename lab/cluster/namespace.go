@@ -160,10 +160,18 @@ func (s *namespaces) close() error {
 
 // tool runs a program and waits for it.
 func tool(input, name string, args ...string) error {
+	_, err := toolOutput(input, name, args...)
+	return err
+}
+
+// toolOutput also returns what the program has printed.
+func toolOutput(input, name string, args ...string) (string, error) {
 	cmd := exec.Command(name, args...)
 	cmd.Stdin = strings.NewReader(input)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s %s: %w: %s", name, strings.Join(args, " "), err, strings.TrimSpace(string(out)))
+	out, err := cmd.CombinedOutput()
+	text := strings.TrimSpace(string(out))
+	if err != nil {
+		return "", fmt.Errorf("%s %s: %w: %s", name, strings.Join(args, " "), err, text)
 	}
-	return nil
+	return text, nil
 }

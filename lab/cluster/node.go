@@ -38,6 +38,7 @@ type Node struct {
 	proxyAddr string          // address for the other nodes; "" = PeerAddr
 	proxy     *proxy          // nil without Config.Links
 	namespace namespace
+	volume    *Volume      // nil without Config.Machine
 	claim     net.Listener // reserves its block of ports; nil = Cluster.claim does
 
 	run    atomic.Pointer[run] // the newest one

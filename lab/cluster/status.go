@@ -15,6 +15,7 @@ import (
 // Status has some of the fields of a node's /status.
 type Status struct {
 	Tasks         []progress.Report `json:"tasks"`
+	Problems      []json.RawMessage `json:"problems"`
 	SnapshotIndex uint64            `json:"snapshot_index"`
 
 	Version        string `json:"version"`

@@ -22,7 +22,7 @@ import (
 
 var allCells = flag.Bool("all-cells", false, "TestFullNode runs all its combinations, which takes hours")
 
-// onExt4 gives every node a volume of its own. Unlike a tmpfs, it takes no memory of the node, and frees blocks late.
+// onExt4 gives every node a volume of its own.
 func (c *testCluster) onExt4(megabytes int64) {
 	c.t.Helper()
 	for _, n := range c.nodes {
@@ -32,19 +32,13 @@ func (c *testCluster) onExt4(megabytes int64) {
 
 func (n *testNode) onExt4(t testing.TB, megabytes int64) {
 	t.Helper()
-	image := filepath.Join(t.TempDir(), "volume")
-	check(t, os.MkdirAll(n.DataDir, 0o700))
-	for _, line := range [][]string{
-		{"mkfs.ext4", "-q", "-m", "0", image, fmt.Sprint(megabytes, "M")}, // no reserve for root
-		{"mount", "-o", "loop", image, n.DataDir},
-	} {
-		if output, err := exec.Command(line[0], line[1:]...).CombinedOutput(); err != nil {
-			t.Skipf("%s: %v: %s", line[0], err, output)
-		}
+	volume, err := cluster.NewVolume(filepath.Join(t.TempDir(), "volume"), n.DataDir, megabytes<<20)
+	if err != nil {
+		t.Skip(err)
 	}
 	t.Cleanup(func() {
 		n.Kill()
-		check(t, syscall.Unmount(n.DataDir, syscall.MNT_DETACH))
+		check(t, volume.Close())
 	})
 }
 
