@@ -8,6 +8,7 @@ SEEDS       ?= 10000
 TRANSFERS   ?= 3000
 SIMFLAGS    ?= --require-marks
 ROUNDS      ?= 20
+DURATION    ?= 2h
 COMMANDS    ?= 300000
 VIA         ?= leader
 ADDR        ?= 127.0.0.1:7001
@@ -38,7 +39,7 @@ LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION)
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo start-3 start-5 watch build dist image release test slow check nightly long safety e2e race race-unit race-e2e lint packaging kubernetes seeds sim chaos proof bench bench-memory bench-apps bench-zones bench-shapes bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs dashboard clean
+.PHONY: help run demo start-3 start-5 watch build dist image release test slow check nightly long safety e2e race race-unit race-e2e lint packaging kubernetes seeds sim chaos soak proof bench bench-memory bench-apps bench-zones bench-shapes bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs dashboard clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## */\1\t/' | expand -t 12
@@ -149,6 +150,14 @@ sim: ## run 10,000 simulated clusters and 3,000 transfers through every kind of 
 
 chaos: ## break a cluster of real processes for ROUNDS (20) and check it; CHAOSFLAGS='--seed 7' for more settings
 	$(GO) run ./cmd/redoubt chaos --rounds $(ROUNDS) $(CHAOSFLAGS)
+
+# The picture is also drawn after a violation.
+soak: build ## run all parts together on full nodes, with faults (DURATION=2h; needs Linux, root, 25 GB, Node and gnuplot)
+	gnuplot --version
+	npm install --prefix lab/apps
+	rm -rf bin/soak
+	bin/redoubt chaos --soak lab/apps --nodes 3 --link-delay 1ms --round 1m --duration $(DURATION) --out bin/soak $(CHAOSFLAGS); \
+		code=$$?; cd bin/soak && gnuplot ../../lab/chaos/soak.gnuplot && echo 'see bin/soak/soak.png' && exit $$code
 
 proof: build ## give redoubt, Redis and Valkey the same faults and count what they lose (Linux; needs "make tools")
 	lab/prove.sh

@@ -20,7 +20,7 @@ const chaosUsage = `Test a real cluster with every kind of fault while clients u
 Usage: redoubt chaos [--rounds N] [--seed S] [--nodes N] [--round DURATION]
                      [--faults LIST] [--canary NAME] [--netns] [--tls] [--follow]
                      [--leases] [--cold] [--duration DURATION] [--out DIR] [--plan]
-                     [--link-delay DURATION] [--json]
+                     [--link-delay DURATION] [--soak APPS] [--json]
        redoubt chaos node|cold-node [--name value]…
 
 It starts nodes of this program on this machine. In each round, clients write and
@@ -55,6 +55,7 @@ type chaosCommand struct {
 	Follow   bool          `help:"Run \"redoubt follow\" to another node, sometimes kill both, and compare all keys after each round."`
 	Leases   bool          `help:"Run the nodes with --reads lease."`
 	Cold     bool          `help:"Give the nodes little memory, and keep even short values on the disk."`
+	Soak     string        `placeholder:"APPS" help:"Fill nodes with default settings on small machines, with a backup and the BullMQ of this directory, lab/apps. Needs Linux and root. Use \"make soak\"."`
 	Out      string        `placeholder:"DIR" help:"Directory for data, logs and histories." shown:"a temporary one, deleted unless there was a violation"`
 	Plan     bool          `help:"Print the planned faults as JSON, and stop."`
 	JSON     bool          `help:"Print the report as JSON."`
@@ -65,7 +66,7 @@ func (c *chaosCommand) config() (o chaos.Config, err error) {
 	o = chaos.Config{
 		Rounds: c.Rounds, Duration: c.Duration, Seed: c.Seed, Nodes: c.Nodes, Length: c.Round,
 		Canary: c.Canary, Namespaces: c.Netns, TLS: c.TLS, Follow: c.Follow, Leases: c.Leases, Dir: c.Out,
-		Cold: c.Cold, LinkDelay: c.Delay,
+		Cold: c.Cold, LinkDelay: c.Delay, Soak: c.Soak != "", Apps: c.Soak,
 	}
 	switch {
 	case c.Rounds < 1:
@@ -80,6 +81,8 @@ func (c *chaosCommand) config() (o chaos.Config, err error) {
 		return o, errors.New("--link-delay must not be negative, and excludes --netns")
 	case c.Canary != "" && c.Canary != chaos.CanaryNoFsync && c.Canary != chaos.CanaryStaleReads:
 		return o, fmt.Errorf("--canary is %s or %s", chaos.CanaryNoFsync, chaos.CanaryStaleReads)
+	case o.Soak && (c.Canary != "" || c.Netns || c.TLS || c.Follow || c.Leases || c.Cold):
+		return o, errors.New("--soak excludes --canary, --netns, --tls, --follow, --leases and --cold")
 	case c.Faults != "":
 		o.Kinds, err = chaos.ParseKinds(c.Faults)
 	}

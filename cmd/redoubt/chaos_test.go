@@ -13,6 +13,7 @@ func TestChaosUsage(t *testing.T) {
 	for _, args := range []string{
 		"--rounds 0", "--nodes 2", "--nodes 10", "--round 1ms", "--canary bird", "--faults meteor",
 		"--netns --faults slow,lossy", "--link-delay -1ms", "--netns --link-delay 5ms", "--no-such", "extra",
+		"--soak lab/apps --cold",
 	} {
 		var stdout, stderr bytes.Buffer
 		if code := runCommand(t.Context(), "chaos", strings.Fields(args), &stdout, &stderr); code != exitUsage || stderr.Len() == 0 {

@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"cmp"
+	"strings"
 
 	"redoubt/lab/cluster"
 	"redoubt/lab/probe"
@@ -21,4 +22,13 @@ func ask(n *cluster.Node, args ...string) (resp.Value, error) {
 	c.SetTimeout(probe.ReplyTimeout)
 	v, err := c.Do(args...)
 	return v, cmp.Or(err, v.Err())
+}
+
+// addresses returns the addresses for clients, separated by commas.
+func addresses(nodes []*cluster.Node) string {
+	var addrs []string
+	for _, n := range nodes {
+		addrs = append(addrs, n.Addr)
+	}
+	return strings.Join(addrs, ",")
 }

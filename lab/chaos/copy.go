@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
@@ -81,16 +83,7 @@ var errDifferent = errors.New("the copy differs")
 // compare returns the number of keys, or an error with the first difference. It ignores the key in
 // which redoubt follow keeps its position.
 func compare(ctx context.Context, original, copied keyspace) (int, error) {
-	both := func(commands ...[]string) (a, b []resp.Value, err error) {
-		if a, err = original(ctx, commands...); err == nil {
-			b, err = copied(ctx, commands...)
-		}
-		if err != nil {
-			err = fmt.Errorf("%s: %w", commands[0][0], err)
-		}
-		return a, b, err
-	}
-	a, b, err := both([]string{"KEYS", "*"})
+	a, b, err := readBoth(ctx, original, copied, []string{"KEYS", "*"})
 	if err != nil {
 		return 0, err
 	}
@@ -103,20 +96,67 @@ func compare(ctx context.Context, original, copied keyspace) (int, error) {
 			errDifferent, len(keys), len(copies), firstDifference(keys, copies))
 	}
 	for some := range slices.Chunk(keys, batchKeys) {
-		var dumps [][]string
-		for _, key := range some {
-			dumps = append(dumps, []string{"DUMP", key})
-		}
-		if a, b, err = both(dumps...); err != nil {
+		if err := compareValues(ctx, original, copied, some); err != nil {
 			return 0, err
-		}
-		for i, key := range some {
-			if a[i].Str != b[i].Str {
-				return 0, fmt.Errorf("%w: %s is %q, but %q in the copy", errDifferent, key, a[i].Str, b[i].Str)
-			}
 		}
 	}
 	return len(keys), nil
+}
+
+func readBoth(ctx context.Context, original, copied keyspace, commands ...[]string) (a, b []resp.Value, err error) {
+	if len(commands) == 0 {
+		return nil, nil, nil
+	}
+	if a, err = original(ctx, commands...); err == nil {
+		b, err = copied(ctx, commands...)
+	}
+	if err != nil {
+		err = fmt.Errorf("%s: %w", commands[0][0], err)
+	}
+	return a, b, err
+}
+
+// rdbHash begins the DUMP of a hash.
+const rdbHash = "\x04"
+
+// compareValues compares the DUMP of each key. Each cluster has its own order for the fields of a hash, so hashes
+// that seem to differ are read again.
+func compareValues(ctx context.Context, original, copied keyspace, keys []string) error {
+	var dumps, hashes [][]string
+	for _, key := range keys {
+		dumps = append(dumps, []string{"DUMP", key})
+	}
+	a, b, err := readBoth(ctx, original, copied, dumps...)
+	if err != nil {
+		return err
+	}
+	for i, key := range keys {
+		switch {
+		case a[i].Str == b[i].Str:
+		case strings.HasPrefix(a[i].Str, rdbHash) && strings.HasPrefix(b[i].Str, rdbHash):
+			hashes = append(hashes, []string{"HGETALL", key})
+		default:
+			return fmt.Errorf("%w: %s is %.200q, but %.200q in the copy", errDifferent, key, a[i].Str, b[i].Str)
+		}
+	}
+	if a, b, err = readBoth(ctx, original, copied, hashes...); err != nil {
+		return err
+	}
+	for i, command := range hashes {
+		if !maps.Equal(fields(a[i]), fields(b[i])) {
+			return fmt.Errorf("%w: %s is %.200s, but %.200s in the copy", errDifferent, command[1], a[i], b[i])
+		}
+	}
+	return nil
+}
+
+// fields converts a reply to HGETALL.
+func fields(v resp.Value) map[string]string {
+	values := map[string]string{}
+	for pair := range slices.Chunk(v.Array, 2) {
+		values[pair[0].Str] = pair[1].Str
+	}
+	return values
 }
 
 // firstDifference names a key that only one of two sorted lists contains.

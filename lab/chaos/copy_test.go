@@ -30,3 +30,17 @@ func TestCompare(t *testing.T) {
 		}
 	}
 }
+
+func TestCompareIgnoresTheOrderOfFields(t *testing.T) {
+	withHash := func(fields string) keyspace {
+		k := newCopy()
+		_, err := k.do(0, 1000, strings.Fields("HSET h "+fields)...)
+		must(t, err)
+		return k.read
+	}
+	for fields, want := range map[string]error{"b 2 a 1": nil, "a 2 b 1": errDifferent, "a 1": errDifferent} {
+		if _, err := compare(t.Context(), withHash("a 1 b 2"), withHash(fields)); !errors.Is(err, want) {
+			t.Errorf("%s: %v, want %v", fields, err, want)
+		}
+	}
+}

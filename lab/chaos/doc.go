@@ -29,6 +29,11 @@
 // Some faults are not possible here: partly written blocks, lost file names, clock jumps and damaged
 // data. The simulator, package sim, has all of them, and can replay them.
 //
+// # Soak
+//
+// With Config.Soak the nodes run `redoubt serve` on small machines, and more workloads fill them. soak.go
+// has the list. Checks that read all data run only once, after the last round.
+//
 // # Canaries
 //
 // Checks that never find anything prove nothing. With Config.Canary the nodes are deliberately

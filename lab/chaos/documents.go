@@ -70,15 +70,6 @@ func (d *documents) write(c *client, o *owner) {
 	}
 }
 
-func (d *documents) isAcknowledged(out probe.Outcome) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if out.Result == probe.UnexpectedReply {
-		d.mistake("%s", out.Why)
-	}
-	return out.Result == probe.Acknowledged
-}
-
 func (d *documents) search(owner int) []string {
 	query := fmt.Sprintf("@owner:[%d %d] searches", owner, owner)
 	return []string{"FT.SEARCH", d.index, query, "NOCONTENT", "LIMIT", "0", "1000000"}

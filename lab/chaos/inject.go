@@ -179,6 +179,11 @@ func (x *injector) kill(silence *effect, nodes []*cluster.Node) {
 		wg.Go(n.Kill)
 	}
 	wg.Wait()
+	for _, n := range nodes {
+		if err := n.CutPower(); err != nil {
+			x.failures = append(x.failures, err)
+		}
+	}
 }
 
 // start checks how each node has ended and starts it, unless it is running or leaving the cluster.
@@ -200,6 +205,9 @@ func (x *injector) start(nodes ...*cluster.Node) (err error) {
 
 // verifyExit returns an error if the node has ended without a fault that explains it.
 func (x *injector) verifyExit(n *cluster.Node) error {
+	if n.Cgroup != "" && n.Cgroup.HasKilled() {
+		return &cluster.ExitError{Node: n.ID, Code: exitKilled, Last: "the kernel has killed it for lack of memory"}
+	}
 	if code := n.ExitCode(); n.Started() && !n.Running() && !slices.Contains(x.exits[n], code) {
 		return &cluster.ExitError{Node: n.ID, Code: code, Last: "see " + n.LogFile}
 	}

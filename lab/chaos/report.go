@@ -91,6 +91,10 @@ const (
 	WrongMessage    = "wrong message"
 	WrongChanges    = "wrong changes"
 	WrongCopy       = "wrong copy" // the copy made by redoubt follow
+	WrongProduct    = "wrong product"
+	WrongSession    = "wrong session"
+	WrongBackup     = "wrong backup"
+	RisingCurve     = "rising curve"
 )
 
 // sliceLength is the unit for measuring availability.
@@ -131,8 +135,8 @@ type Times struct {
 	all []time.Duration
 }
 
-func (t *Times) add(d time.Duration) {
-	t.all = append(t.all, d)
+func (t *Times) add(times ...time.Duration) {
+	t.all = append(t.all, times...)
 	sorted := slices.Sorted(slices.Values(t.all))
 	ms := func(share float64) float64 {
 		i := min(int(share*float64(len(sorted))), len(sorted)-1)

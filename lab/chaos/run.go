@@ -31,9 +31,12 @@ type Config struct {
 	TLS        bool // for clients, and between the nodes only with Namespaces
 	// Follow runs redoubt follow, which copies all changes to another node. Both are also killed.
 	Follow bool
-	Leases bool   // the nodes run with --reads lease
-	Cold   bool   // the nodes run `redoubt chaos cold-node`
-	Dir    string // data, logs and histories; "" = a temporary directory
+	Leases bool // the nodes run with --reads lease
+	Cold   bool // the nodes run `redoubt chaos cold-node`
+	// Soak runs full nodes with default settings on small machines. It requires Linux and root.
+	Soak bool
+	Apps string // for Soak: the directory lab/apps, with its packages installed
+	Dir  string // data, logs and histories; "" = a temporary directory
 	// Progress is called when a round begins and after its check. It may be nil.
 	Progress func(Progress)
 }
@@ -74,17 +77,40 @@ func (c *Config) Plan() []Round {
 		kinds = []Kind{KillAll}
 	case c.Canary == CanaryStaleReads:
 		kinds = []Kind{Partition, CutOffLeader, MuteLeader}
+	case kinds == nil && c.Soak:
+		return soakPlan(c.Seed, c.Rounds, c.Nodes, c.Length)
 	case kinds == nil:
 		kinds = slices.DeleteFunc(Kinds(), func(k Kind) bool { return k == Slow && c.Namespaces })
 	}
 	return NewPlan(c.Seed, c.Rounds, c.Nodes, kinds, c.Length)
 }
 
-func (c *Config) command() []string {
-	if c.Cold {
-		return []string{"chaos", "cold-node", "--max-process-memory", "512mb"}
+// patience returns a timeout for this run.
+func (c *Config) patience(timeout time.Duration) time.Duration {
+	if c.Soak {
+		return slowerWhenFull * timeout
 	}
-	return []string{"chaos", "node"}
+	return timeout
+}
+
+func (c *Config) cluster() cluster.Config {
+	config := cluster.Config{
+		Program:    c.Program,
+		Command:    []string{"chaos", "node"},
+		Nodes:      c.Nodes,
+		Dir:        c.Dir,
+		Args:       c.args(),
+		Links:      !c.Namespaces,
+		Namespaces: c.Namespaces,
+		TLS:        c.TLS,
+	}
+	switch {
+	case c.Soak:
+		config.Command, config.Args, config.Machine = []string{"serve"}, soakArgs(), &soakMachine
+	case c.Cold:
+		config.Command = []string{"chaos", "cold-node", "--max-process-memory", "512mb"}
+	}
+	return config
 }
 
 // args returns more flags for the nodes.
@@ -134,11 +160,15 @@ func newRun(config Config, c *cluster.Cluster) *run {
 		Violations: []Violation{},
 		Undecided:  []string{},
 	}
+	others := newWorkloads(config.Seed, recorder.Now)
+	if config.Soak {
+		others = newSoakWorkloads(config, c.Dir, recorder.Now)
+	}
 	return &run{
 		config:    config,
 		cluster:   c,
 		load:      &load{recorder: recorder, report: report},
-		others:    newWorkloads(config.Seed, recorder.Now),
+		others:    others,
 		inject:    x,
 		report:    report,
 		everyNode: slices.Clone(c.Nodes),
@@ -148,16 +178,7 @@ func newRun(config Config, c *cluster.Cluster) *run {
 // Run runs all rounds. It stops after the first violation and when ctx ends. Violations are in the
 // report. An error means that the run itself failed.
 func Run(ctx context.Context, config Config) (report *Report, err error) {
-	c, err := cluster.New(cluster.Config{
-		Program:    config.Program,
-		Command:    config.command(),
-		Nodes:      config.Nodes,
-		Dir:        config.Dir,
-		Args:       config.args(),
-		Links:      !config.Namespaces,
-		Namespaces: config.Namespaces,
-		TLS:        config.TLS,
-	})
+	c, err := cluster.New(config.cluster())
 	if err != nil {
 		return nil, err
 	}
@@ -170,6 +191,7 @@ func Run(ctx context.Context, config Config) (report *Report, err error) {
 		return nil, fmt.Errorf("start: %w", err)
 	}
 	r := newRun(config, c)
+	defer r.closeWorkloads()
 	if config.Follow {
 		target, failed := cluster.New(cluster.Config{Program: config.Program, Nodes: 1})
 		if failed != nil {
@@ -198,14 +220,10 @@ func (r *run) rounds(ctx context.Context) error {
 		r.reportProgress(round, false)
 		err := r.round(ctx, round)
 		r.report.Seconds = time.Since(began).Seconds()
-		switch {
-		case err != nil && ctx.Err() == nil:
+		if err != nil && ctx.Err() == nil {
 			return err
-		case len(r.report.Violations) > 0:
-			r.report.Verdict = Violated
-		case ctx.Err() != nil:
-			r.report.Verdict = Interrupted
 		}
+		r.judge(ctx)
 		if r.report.Verdict != Interrupted {
 			r.report.Rounds++
 			r.reportProgress(round, true)
@@ -213,6 +231,10 @@ func (r *run) rounds(ctx context.Context) error {
 		if d := r.config.Duration; r.report.Verdict != NoViolation || d > 0 && time.Since(began) >= d {
 			break
 		}
+	}
+	if r.report.Verdict == NoViolation {
+		r.finish(ctx)
+		r.judge(ctx)
 	}
 	r.report.Elections = countElections(readElections(r.everyNode), r.disturbances, r.report.Seconds)
 	undecided := len(r.report.Undecided) > 0
@@ -224,6 +246,16 @@ func (r *run) rounds(ctx context.Context) error {
 		r.report.Kept = r.cluster.Dir
 	}
 	return nil
+}
+
+// judge sets the verdict, if the run must end.
+func (r *run) judge(ctx context.Context) {
+	switch {
+	case len(r.report.Violations) > 0:
+		r.report.Verdict = Violated
+	case ctx.Err() != nil:
+		r.report.Verdict = Interrupted
+	}
 }
 
 func (r *run) reportProgress(round Round, done bool) {
@@ -276,6 +308,9 @@ func (r *run) round(ctx context.Context, round Round) error {
 	if whole {
 		history = append(history, r.readBack(ctx, history)...)
 		r.verifyOthers(ctx, history)
+	}
+	if whole && r.config.Soak && len(r.report.Violations) == 0 {
+		r.blame(ctx, r.deleteOldRounds(ctx))
 	}
 	return r.verify(ctx, history)
 }

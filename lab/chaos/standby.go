@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
-	"strings"
 	"time"
 
 	"redoubt/internal/await"
@@ -26,11 +25,7 @@ const longestFollow = 3 * time.Second
 
 // follow returns the command. The end of ctx kills it.
 func (s *standby) follow(ctx context.Context, nodes []*cluster.Node, more ...string) *exec.Cmd {
-	var addrs []string
-	for _, n := range withFeed(nodes) {
-		addrs = append(addrs, n.Addr)
-	}
-	args := []string{"follow", "--to", "redis://" + s.target.Nodes[0].Addr, "--addr", strings.Join(addrs, ",")}
+	args := []string{"follow", "--to", "redis://" + s.target.Nodes[0].Addr, "--addr", addresses(withFeed(nodes))}
 	if s.authority != "" {
 		args = append(args, "--cacert", s.authority)
 	}

@@ -45,10 +45,10 @@ func (r *run) heal(ctx context.Context) (bool, error) {
 	return err == nil && ctx.Err() == nil, nil
 }
 
-// awaitRecovery waits until each node is ready and has confirmed a write, and the members have
-// changed.
+// awaitRecovery waits until each node is ready and has confirmed a write, the members have
+// changed, and no node reports a problem.
 func (r *run) awaitRecovery(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, healTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.config.patience(healTimeout))
 	defer cancel()
 	for _, n := range r.cluster.Nodes {
 		if r.inject.isLeaving(n) {
@@ -61,10 +61,26 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 			return fmt.Errorf("no write through %s was confirmed: %w", n.ID, err)
 		}
 	}
-	if r.inject.exchange.leaving == nil {
-		return nil
+	if r.inject.exchange.leaving != nil {
+		if err := r.inject.completeExchange(ctx); err != nil {
+			return err
+		}
 	}
-	return r.inject.completeExchange(ctx)
+	return retry(ctx, r.findProblem)
+}
+
+// findProblem returns an error if a node reports a problem to its operator.
+func (r *run) findProblem() error {
+	for _, n := range r.cluster.Nodes {
+		s, err := n.Status()
+		if err != nil {
+			return err
+		}
+		if len(s.Problems) > 0 {
+			return fmt.Errorf("%s has the problem %s", n.ID, s.Problems[0])
+		}
+	}
+	return nil
 }
 
 func askUntilDone(ctx context.Context, n *cluster.Node, args ...string) (v resp.Value, err error) {
@@ -91,7 +107,7 @@ func (r *run) blame(ctx context.Context, err error) {
 // readBack compares the nodes with each other and with the confirmed writes. It returns reads of
 // all keys of the round through all nodes.
 func (r *run) readBack(ctx context.Context, history []probe.Operation) []probe.Operation {
-	healing, cancel := context.WithTimeout(ctx, healTimeout)
+	healing, cancel := context.WithTimeout(ctx, r.config.patience(healTimeout))
 	defer cancel()
 	r.load.readAll(healing, r.cluster.Nodes, history)
 	err := r.cluster.AwaitEqualState(healing)
@@ -105,7 +121,7 @@ func (r *run) readBack(ctx context.Context, history []probe.Operation) []probe.O
 // checkLedger reads each confirmed write of the run. Each round uses another node. It returns an
 // error if that node does not reply in time.
 func (r *run) checkLedger(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.config.patience(compareTimeout))
 	defer cancel()
 	n := r.cluster.Nodes[r.number%len(r.cluster.Nodes)]
 	audit, err := r.load.ledger.Audit(func(args ...string) (resp.Value, error) {
@@ -141,26 +157,31 @@ func (r *run) verify(ctx context.Context, history []probe.Operation) error {
 
 // verifyOthers checks the results of the other workloads.
 func (r *run) verifyOthers(ctx context.Context, history []probe.Operation) {
-	timeout := compareTimeout
+	for _, w := range r.others {
+		r.check(ctx, w.noted(), func(ctx context.Context, c *caller) error { return w.verify(ctx, c, history) })
+	}
+}
+
+// check runs a check of a workload, and records its mistakes as violations.
+func (r *run) check(ctx context.Context, found *notes, verify func(context.Context, *caller) error) {
+	timeout := r.config.patience(compareTimeout)
 	if len(r.report.Violations) > 0 {
 		timeout = violatedTimeout
 	}
-	for _, w := range r.others {
-		limited, cancel := context.WithTimeout(ctx, timeout)
-		c, found := &caller{Nodes: r.cluster.Nodes}, w.noted()
-		if err := w.verify(limited, c, history); err != nil {
-			found.mistake("%v", err)
-		}
-		cancel()
-		c.Disconnect()
-		if ctx.Err() != nil {
-			return
-		}
-		for _, m := range found.mistakes {
-			r.violate(found.violation, "%s", m)
-		}
-		found.mistakes = nil
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	c := &caller{Nodes: r.cluster.Nodes}
+	defer c.Disconnect()
+	if err := verify(limited, c); err != nil {
+		found.mistake("%v", err)
 	}
+	if ctx.Err() != nil {
+		return
+	}
+	for _, m := range found.mistakes {
+		r.violate(found.violation, "%s", m)
+	}
+	found.mistakes = nil
 }
 
 // pictures limits the number of keys whose history is drawn.

@@ -13,7 +13,7 @@ import (
 )
 
 // workload is a kind of clients besides those whose histories are checked. To add one, embed notes,
-// write run and judge, and add it to newWorkloads.
+// write run and verify, and add it to newWorkloads.
 type workload interface {
 	// run runs the clients until ctx ends. Faults happen during that time.
 	run(ctx context.Context, all clients)
@@ -54,6 +54,38 @@ func (n *notes) noted() *notes { return n }
 
 func (n *notes) mistake(format string, args ...any) {
 	n.mistakes = append(n.mistakes, fmt.Sprintf(format, args...))
+}
+
+// blame records a mistake. Unlike mistake, it takes the lock.
+func (n *notes) blame(format string, args ...any) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.mistake(format, args...)
+}
+
+// count adds to a count, and returns it. It takes the lock.
+func (n *notes) count(name string, more int) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.counts[name] += more
+	return n.counts[name]
+}
+
+// isAcknowledged also records a reply that is never allowed. It takes the lock.
+func (n *notes) isAcknowledged(out probe.Outcome) bool {
+	if out.Result == probe.UnexpectedReply {
+		n.blame("%s", out.Why)
+	}
+	return out.Result == probe.Acknowledged
+}
+
+// closeWorkloads kills the processes of workloads.
+func (r *run) closeWorkloads() {
+	for _, w := range r.others {
+		if c, ok := w.(interface{ close() }); ok {
+			c.close()
+		}
+	}
 }
 
 // clients are the clients of a round.
