@@ -140,6 +140,10 @@ type Spec struct {
 	HasScript bool
 	// InScripts marks the Session commands that scripts may call, because all nodes reply the same.
 	InScripts bool
+	// NeedsConnection marks the commands that are of no use on a connection that ends after one reply.
+	NeedsConnection bool
+	// OnlyReports marks the Session commands with FlagAdmin that change nothing.
+	OnlyReports bool
 	// Channels says which arguments are channels, for the rights of users.
 	Channels Channels
 

@@ -7,18 +7,18 @@ const onlyOnClusterPort = "Has an effect only on `--cluster-addr`. " +
 // a cluster with one shard.
 var clusterCommands = []*Spec{
 	{
-		Name: "asking", Arity: 1, Flags: FlagFast, Categories: CategoryConnection,
+		Name: "asking", Arity: 1, Flags: FlagFast, Categories: CategoryConnection, NeedsConnection: true,
 		Since: "3.0.0", Complexity: "O(1)",
 		Summary: "Has no effect, because slots never move.",
 	},
 	{
-		Name: "readonly", Arity: 1, Flags: sessionFastFlags, Categories: CategoryConnection,
+		Name: "readonly", Arity: 1, Flags: sessionFastFlags, Categories: CategoryConnection, NeedsConnection: true,
 		Since: "3.0.0", Complexity: "O(1)",
 		Summary:     "Allows a follower to answer reads from its own state, which may be old.",
 		Differences: onlyOnClusterPort,
 	},
 	{
-		Name: "readwrite", Arity: 1, Flags: sessionFastFlags, Categories: CategoryConnection,
+		Name: "readwrite", Arity: 1, Flags: sessionFastFlags, Categories: CategoryConnection, NeedsConnection: true,
 		Since: "3.0.0", Complexity: "O(1)",
 		Summary:     "Cancels READONLY.",
 		Differences: "Makes the reads of the connection linearizable, also on a node with `--reads local`.",

@@ -10,7 +10,7 @@ const (
 
 var connectionCommands = []*Spec{
 	{
-		Name: "auth", Arity: -2, Flags: preAuthFlags, SecretsAt: 1,
+		Name: "auth", Arity: -2, Flags: preAuthFlags, SecretsAt: 1, NeedsConnection: true,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "[username] password",
 		Summary: "Authenticates the connection.",
 	},
@@ -20,7 +20,7 @@ var connectionCommands = []*Spec{
 		Summary: "Returns the given string.",
 	},
 	{
-		Name: "hello", Arity: -1, Flags: preAuthFlags,
+		Name: "hello", Arity: -1, Flags: preAuthFlags, NeedsConnection: true,
 		Since: "6.0.0", Complexity: "O(1)", Syntax: "[protover:integer [AUTH username password] [SETNAME clientname]]",
 		Summary: "Selects the protocol version, authenticates, names the connection and describes the server.",
 	},
@@ -31,18 +31,18 @@ var connectionCommands = []*Spec{
 		Summary: "Returns PONG or the given string.",
 	},
 	{
-		Name: "quit", Arity: -1, Flags: preAuthFlags,
+		Name: "quit", Arity: -1, Flags: preAuthFlags, NeedsConnection: true,
 		Since: "1.0.0", Complexity: "O(1)",
 		DeprecatedSince: "7.2.0", ReplacedBy: "just closing the connection",
 		Summary: "Closes the connection.",
 	},
 	{
-		Name: "reset", Arity: 1, Flags: preAuthFlags,
+		Name: "reset", Arity: 1, Flags: preAuthFlags, NeedsConnection: true,
 		Since: "6.2.0", Complexity: "O(1)",
 		Summary: "Resets the connection to its initial state.",
 	},
 	{
-		Name: "select", Arity: 2, Flags: sessionFastFlags, InScripts: true,
+		Name: "select", Arity: 2, Flags: sessionFastFlags, InScripts: true, NeedsConnection: true,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "index:integer",
 		Summary: "Selects the database of the connection.",
 	},
@@ -58,25 +58,25 @@ const (
 var clientCommand = container("client", "2.4.0", "Contains the commands on connections.", []*Spec{
 	// The commands on the connection that sends them.
 	{
-		Name: "getname", Arity: 2, Flags: sessionFlags,
+		Name: "getname", Arity: 2, Flags: sessionFlags, NeedsConnection: true,
 		Since: "2.6.9", Complexity: "O(1)",
 		Summary: "Returns the name of the connection.",
 	},
 	{
-		Name: "id", Arity: 2, Flags: sessionFlags,
+		Name: "id", Arity: 2, Flags: sessionFlags, NeedsConnection: true,
 		Since: "5.0.0", Complexity: "O(1)",
 		Summary: "Returns the id of the connection.",
 		Differences: "The id is unique in the cluster, and has 16 digits. " +
 			"A higher id means a later connection only within one run of one node.",
 	},
 	{
-		Name: "info", Arity: 2, Flags: sessionFlags,
+		Name: "info", Arity: 2, Flags: sessionFlags, NeedsConnection: true,
 		Since: "6.2.0", Complexity: "O(1)",
 		Tips:    varyingOutput,
 		Summary: "Describes the connection.",
 	},
 	{
-		Name: "maint_notifications", Arity: -3, Flags: sessionFlags, Level: 3,
+		Name: "maint_notifications", Arity: -3, Flags: sessionFlags, Level: 3, NeedsConnection: true,
 		Since: "8.0.0", Complexity: "O(1)", Syntax: "<ON | OFF> [MOVING-ENDPOINT-TYPE type]",
 		Summary: "Asks for messages about planned maintenance. Client libraries send it when they connect.",
 		Differences: "Only the commercial editions of Redis have it. " +
@@ -84,28 +84,28 @@ var clientCommand = container("client", "2.4.0", "Contains the commands on conne
 			"A user without the right gets NOPERM, but ACL LOG does not list that.",
 	},
 	{
-		Name: "no-evict", Arity: 3, Flags: adminFlags,
+		Name: "no-evict", Arity: 3, Flags: adminFlags, NeedsConnection: true,
 		Since: "7.0.0", Complexity: "O(1)", Syntax: "<ON | OFF>",
 		Summary: "Protects the connection from being closed when memory is low.",
 	},
 	{
-		Name: "no-touch", Arity: 3, Flags: sessionFlags,
+		Name: "no-touch", Arity: 3, Flags: sessionFlags, NeedsConnection: true,
 		Since: "7.2.0", Complexity: "O(1)", Syntax: "<ON | OFF>",
 		Summary:     "Sets whether the connection's commands update access times.",
 		Differences: "A change of a key is always an access.",
 	},
 	{
-		Name: "reply", Arity: 3, Flags: sessionFlags,
+		Name: "reply", Arity: 3, Flags: sessionFlags, NeedsConnection: true,
 		Since: "3.2.0", Complexity: "O(1)", Syntax: "<ON | OFF | SKIP>",
 		Summary: "Turns the replies to the connection on or off.",
 	},
 	{
-		Name: "setinfo", Arity: 4, Flags: sessionFlags, Tips: allNodesSucceeded,
+		Name: "setinfo", Arity: 4, Flags: sessionFlags, Tips: allNodesSucceeded, NeedsConnection: true,
 		Since: "7.2.0", Complexity: "O(1)", Syntax: "<LIB-NAME libname | LIB-VER libver>",
 		Summary: "Records the name or version of the client library.",
 	},
 	{
-		Name: "setname", Arity: 3, Flags: sessionFlags, Tips: allNodesSucceeded,
+		Name: "setname", Arity: 3, Flags: sessionFlags, Tips: allNodesSucceeded, NeedsConnection: true,
 		Since: "2.6.9", Complexity: "O(1)", Syntax: "connection-name",
 		Summary: "Names the connection.",
 	},
@@ -122,7 +122,7 @@ var clientCommand = container("client", "2.4.0", "Contains the commands on conne
 			"unless another node has had the given ID.",
 	},
 	{
-		Name: "list", Arity: -2, Flags: adminFlags,
+		Name: "list", Arity: -2, Flags: adminFlags, OnlyReports: true,
 		Since: "2.4.0", Complexity: "O(N), N being the number of connections",
 		Syntax:  "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID <client-id:integer ...>] [NODE node-id]",
 		Tips:    varyingOutput,
@@ -152,17 +152,17 @@ var clientCommand = container("client", "2.4.0", "Contains the commands on conne
 
 	// The commands for client-side caching.
 	{
-		Name: "caching", Arity: 3, Flags: sessionFlags,
+		Name: "caching", Arity: 3, Flags: sessionFlags, NeedsConnection: true,
 		Since: "6.0.0", Complexity: "O(1)", Syntax: "<YES | NO>",
 		Summary: "Sets whether the keys of the next command are tracked.",
 	},
 	{
-		Name: "getredir", Arity: 2, Flags: sessionFlags,
+		Name: "getredir", Arity: 2, Flags: sessionFlags, NeedsConnection: true,
 		Since: "6.0.0", Complexity: "O(1)",
 		Summary: "Returns the id of the connection that receives the invalidations of this connection.",
 	},
 	{
-		Name: "tracking", Arity: -3, Flags: sessionFlags,
+		Name: "tracking", Arity: -3, Flags: sessionFlags, NeedsConnection: true,
 		Since: "6.0.0", Complexity: "O(1), O(N) with N prefixes",
 		Syntax:  "<ON | OFF> [REDIRECT client-id:integer] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
 		Summary: "Turns the tracking of keys for client-side caching on or off.",
@@ -171,7 +171,7 @@ var clientCommand = container("client", "2.4.0", "Contains the commands on conne
 			"and when its node has no connection to the other nodes. REDIRECT refuses a connection of another node.",
 	},
 	{
-		Name: "trackinginfo", Arity: 2, Flags: sessionFlags,
+		Name: "trackinginfo", Arity: 2, Flags: sessionFlags, NeedsConnection: true,
 		Since: "6.2.0", Complexity: "O(1)",
 		Summary: "Describes the tracking of the connection.",
 	},

@@ -270,7 +270,7 @@ var waitCommands = []*Spec{
 			"and a hash whose fields expire in the format of Valkey 9.",
 	},
 	{
-		Name: "wait", Arity: 3, Categories: CategoryConnection, InScripts: true,
+		Name: "wait", Arity: 3, Categories: CategoryConnection, InScripts: true, NeedsConnection: true,
 		Since: "3.0.0", Complexity: "O(1)", Syntax: "numreplicas:integer timeout:integer",
 		Tips:    []string{"request_policy:all_shards", "response_policy:agg_min"},
 		Summary: "Waits until the connection's writes are stored on a number of other nodes.",
@@ -279,7 +279,7 @@ var waitCommands = []*Spec{
 			"A follower asks the leader for the number. In a script it replies 0.",
 	},
 	{
-		Name: "waitaof", Arity: 4, Flags: FlagNoScript, Categories: CategoryConnection,
+		Name: "waitaof", Arity: 4, Flags: FlagNoScript, Categories: CategoryConnection, NeedsConnection: true,
 		Since: "7.2.0", Complexity: "O(1)", Syntax: "numlocal:integer numreplicas:integer timeout:integer",
 		Tips:    []string{"request_policy:all_shards", "response_policy:agg_min"},
 		Summary: "Waits until the connection's writes are fsynced here and on a number of other nodes.",

@@ -5,35 +5,38 @@ const subscribeFlags = FlagPubSub | sessionFlags
 var pubsubCommands = []*Spec{
 	{
 		Name: "psubscribe", Arity: -2, Flags: subscribeFlags, Syntax: "pattern:pattern ...", Channels: AllPatterns,
-		Since: "2.0.0", Complexity: "O(N), N being the number of patterns",
+		NeedsConnection: true,
+		Since:           "2.0.0", Complexity: "O(N), N being the number of patterns",
 		Summary: "Subscribes to the channels that match glob patterns.",
 		Differences: "A pattern never matches a channel if the product of their lengths is above 262,144. " +
 			"A client whose patterns take too much time is disconnected.",
 	},
 	{
-		Name: "punsubscribe", Arity: -1, Flags: subscribeFlags, Syntax: "[pattern:pattern ...]",
+		Name: "punsubscribe", Arity: -1, Flags: subscribeFlags, Syntax: "[pattern:pattern ...]", NeedsConnection: true,
 		Since: "2.0.0", Complexity: "O(N), N being the number of patterns",
 		Summary: "Ends subscriptions to patterns. Without arguments, ends all of them.",
 	},
 	{
-		Name: "ssubscribe", Arity: -2, Flags: subscribeFlags, KeySpecs: keysEvery(1, "not_key"),
+		Name: "ssubscribe", Arity: -2, Flags: subscribeFlags, KeySpecs: keysEvery(1, "not_key"), NeedsConnection: true,
 		Syntax: "shardchannel ...", Channels: AllChannels,
 		Since: "7.0.0", Complexity: "O(N), N being the number of channels",
 		Summary: "Subscribes to shard channels.",
 	},
 	{
 		Name: "subscribe", Arity: -2, Flags: subscribeFlags, Syntax: "channel ...", Channels: AllChannels,
-		Since: "2.0.0", Complexity: "O(N), N being the number of channels",
+		NeedsConnection: true,
+		Since:           "2.0.0", Complexity: "O(N), N being the number of channels",
 		Summary: "Subscribes to channels.",
 	},
 	{
 		Name: "sunsubscribe", Arity: -1, Flags: subscribeFlags, KeySpecs: keysEvery(1, "not_key"),
-		Syntax: "[shardchannel ...]",
-		Since:  "7.0.0", Complexity: "O(N), N being the number of channels",
+		NeedsConnection: true,
+		Syntax:          "[shardchannel ...]",
+		Since:           "7.0.0", Complexity: "O(N), N being the number of channels",
 		Summary: "Ends subscriptions to shard channels. Without arguments, ends all of them.",
 	},
 	{
-		Name: "unsubscribe", Arity: -1, Flags: subscribeFlags, Syntax: "[channel ...]",
+		Name: "unsubscribe", Arity: -1, Flags: subscribeFlags, Syntax: "[channel ...]", NeedsConnection: true,
 		Since: "2.0.0", Complexity: "O(N), N being the number of channels",
 		Summary: "Ends subscriptions to channels. Without arguments, ends all of them.",
 	},

@@ -7,7 +7,7 @@ var redoubtCommand = container("redoubt", "redoubt 0.1.0",
 
 var redoubtSubcommands = []*Spec{
 	{
-		Name: "status", Arity: 2, Flags: FlagAdmin | FlagLoading | FlagStale,
+		Name: "status", Arity: 2, Flags: FlagAdmin | FlagLoading | FlagStale, OnlyReports: true,
 		Since: "redoubt 0.1.0", Complexity: "O(N), N being the number of members",
 		Tips:    []string{"nondeterministic_output", "request_policy:all_nodes", "response_policy:special"},
 		Summary: "Returns the status of the node and of the members as JSON, like the HTTP path /status.",
@@ -70,7 +70,7 @@ var redoubtSubcommands = []*Spec{
 			"Any node accepts the command.",
 	},
 	{
-		Name: "changes", Arity: -4, Flags: FlagBlocking | FlagNoScript | FlagNoMulti,
+		Name: "changes", Arity: -4, Flags: FlagBlocking | FlagNoScript | FlagNoMulti, NeedsConnection: true,
 		Categories: CategoryKeyspace | CategoryRead | CategoryDangerous,
 		Since:      "redoubt 0.1.0", Complexity: "O(N), N being the number of changes looked at",
 		Syntax: "AFTER position [COUNT count] [BLOCK milliseconds] [MATCH pattern] [DB index]",
@@ -81,7 +81,7 @@ var redoubtSubcommands = []*Spec{
 			"and to SELECT each database but 0 that the reply may show.",
 	},
 	{
-		Name: "backup", Arity: -3, Flags: FlagAdmin | FlagNoScript | FlagNoMulti,
+		Name: "backup", Arity: -3, Flags: FlagAdmin | FlagNoScript | FlagNoMulti, NeedsConnection: true,
 		Since: "redoubt 0.1.0", Complexity: "O(N), N being the size of what is returned",
 		Syntax: "<STATE [LOCAL] | FILES [id [id ...]] | AFTER index | HISTORY | DONE>",
 		Tips:   varyingOutput,

@@ -62,7 +62,7 @@ var scriptingCommands = []*Spec{
 
 var scriptCommand = container("script", "2.6.0", "Contains the commands on stored scripts.", []*Spec{
 	{
-		Name: "debug", Arity: 3, Class: Read, Flags: FlagNoScript, Syntax: "<YES | SYNC | NO>",
+		Name: "debug", Arity: 3, Class: Read, Flags: FlagNoScript, Syntax: "<YES | SYNC | NO>", NeedsConnection: true,
 		Since: "3.2.0", Complexity: "O(1)",
 		Summary: "Sets the mode of the script debugger.", Differences: "There is no debugger: only NO is accepted.",
 	},

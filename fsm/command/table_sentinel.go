@@ -17,12 +17,13 @@ var replicationCommands = []*Spec{
 	},
 	{
 		Name: "psync", Arity: -3, Flags: FlagAdmin | FlagNoScript | FlagNoAsyncLoading | FlagNoMulti,
-		Syntax: "replicationid offset:integer [FAILOVER]",
-		Since:  "2.8.0", Complexity: "O(N), N being the number of keys in all databases",
+		NeedsConnection: true,
+		Syntax:          "replicationid offset:integer [FAILOVER]",
+		Since:           "2.8.0", Complexity: "O(N), N being the number of keys in all databases",
 		Summary: "Sends the whole state as an RDB file.", Differences: sendsNoStream,
 	},
 	{
-		Name: "replconf", Arity: -1, Flags: replicationFlags | FlagLoading | FlagAllowBusy,
+		Name: "replconf", Arity: -1, Flags: replicationFlags | FlagLoading | FlagAllowBusy, NeedsConnection: true,
 		Syntax: "[<option value> ...]",
 		Since:  "3.0.0", Complexity: "O(1)",
 		Summary: "Sets the options of a client of SYNC.",
@@ -37,7 +38,8 @@ var replicationCommands = []*Spec{
 	},
 	{
 		Name: "sync", Arity: 1, Flags: FlagAdmin | FlagNoScript | FlagNoAsyncLoading | FlagNoMulti,
-		Since: "1.0.0", Complexity: "O(N), N being the number of keys in all databases",
+		NeedsConnection: true,
+		Since:           "1.0.0", Complexity: "O(N), N being the number of keys in all databases",
 		Summary: "Sends the whole state as an RDB file, as `redis-cli --rdb` requires.", Differences: sendsNoStream,
 	},
 	{

@@ -11,29 +11,30 @@ var (
 
 var transactionCommands = []*Spec{
 	{
-		Name: "discard", Arity: 1, Flags: sessionFlags | FlagFast | FlagAllowBusy,
+		Name: "discard", Arity: 1, Flags: sessionFlags | FlagFast | FlagAllowBusy, NeedsConnection: true,
 		Since: "2.0.0", Complexity: "O(N), N being the number of queued commands",
 		Summary: "Discards the commands queued since MULTI.",
 	},
 	{
-		Name: "exec", Arity: 1, Flags: sessionFlags | FlagSkipSlowlog,
+		Name: "exec", Arity: 1, Flags: sessionFlags | FlagSkipSlowlog, NeedsConnection: true,
 		Since: "1.2.0", Complexity: "That of the queued commands",
 		Summary: "Executes the commands queued since MULTI, unless a watched key has changed.",
 	},
 	{
-		Name: "multi", Arity: 1, Flags: sessionFlags | FlagFast | FlagAllowBusy,
+		Name: "multi", Arity: 1, Flags: sessionFlags | FlagFast | FlagAllowBusy, NeedsConnection: true,
 		Since: "1.2.0", Complexity: "O(1)",
 		Summary: "Starts a transaction: commands are queued until EXEC.",
 	},
 	{
-		Name: "unwatch", Arity: 1, Flags: sessionFlags | FlagFast | FlagAllowBusy,
+		Name: "unwatch", Arity: 1, Flags: sessionFlags | FlagFast | FlagAllowBusy, NeedsConnection: true,
 		Since: "2.2.0", Complexity: "O(1)",
 		Summary: "Ends the watching of all keys.",
 	},
 	{
 		Name: "watch", Arity: -2, Class: Read, Flags: sessionFlags | FlagFast | FlagAllowBusy, NeedsNoValue: true,
-		KeySpecs: keysEvery(1, "RO"),
-		Since:    "2.2.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
+		NeedsConnection: true,
+		KeySpecs:        keysEvery(1, "RO"),
+		Since:           "2.2.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
 		Summary:     "Watches keys: the next EXEC executes nothing if one of them has changed.",
 		Differences: "A key that was missing and is missing again has not changed, even if it existed in between.",
 	},
@@ -112,10 +113,10 @@ var introspectionCommands = []*Spec{
 		Summary: "Returns the Unix time of the last save.",
 	},
 	{
-		Name: "monitor", Arity: 1, Flags: adminFlags,
+		Name: "monitor", Arity: 1, Flags: adminFlags, NeedsConnection: true,
 		Since: "1.0.0", Complexity: "O(1) for each command of the node",
 		Summary: "Shows the commands of all clients as they are executed.",
-		Differences: "Shows the clients of the node that receives the command, without commands over HTTP. " +
+		Differences: "Shows the clients of the node that receives the command, without HTTP calls for keys. " +
 			"Of the commands that scripts call, it shows up to 1,000 per script and 1 MB per pipeline. " +
 			"It shortens a command after 256 KB.",
 	},
@@ -148,7 +149,7 @@ var introspectionCommands = []*Spec{
 
 var configCommand = container("config", "2.0.0", "Contains the commands on the node's configuration.", []*Spec{
 	{
-		Name: "get", Arity: -3, Flags: adminFlags,
+		Name: "get", Arity: -3, Flags: adminFlags, OnlyReports: true,
 		Since: "2.0.0", Complexity: "O(N), N being the number of parameters", Syntax: "parameter ...",
 		Summary: "Returns the parameters that match glob patterns.",
 	},
@@ -179,27 +180,27 @@ var latencyTips = []string{"nondeterministic_output", "request_policy:all_nodes"
 
 var latencyCommand = container("latency", "2.8.13", "Contains the commands on latencies.", []*Spec{
 	{
-		Name: "doctor", Arity: 2, Flags: adminFlags, Tips: latencyTips,
+		Name: "doctor", Arity: 2, Flags: adminFlags, Tips: latencyTips, OnlyReports: true,
 		Since: "2.8.13", Complexity: "O(1)",
 		Summary: "Describes the recorded latencies and gives advice.",
 	},
 	{
-		Name: "graph", Arity: 3, Flags: adminFlags, Tips: latencyTips,
+		Name: "graph", Arity: 3, Flags: adminFlags, Tips: latencyTips, OnlyReports: true,
 		Since: "2.8.13", Complexity: "O(1)", Syntax: "event",
 		Summary: "Draws a graph of the recorded latencies of an event.",
 	},
 	{
-		Name: "histogram", Arity: -2, Flags: adminFlags, Tips: latencyTips,
+		Name: "histogram", Arity: -2, Flags: adminFlags, Tips: latencyTips, OnlyReports: true,
 		Since: "7.0.0", Complexity: "O(N), N being the number of commands", Syntax: "[command ...]",
 		Summary: "Returns the distribution of the latencies of commands.",
 	},
 	{
-		Name: "history", Arity: 3, Flags: adminFlags, Tips: latencyTips,
+		Name: "history", Arity: 3, Flags: adminFlags, Tips: latencyTips, OnlyReports: true,
 		Since: "2.8.13", Complexity: "O(1)", Syntax: "event",
 		Summary: "Returns the recorded latencies of an event.",
 	},
 	{
-		Name: "latest", Arity: 2, Flags: adminFlags, Tips: latencyTips,
+		Name: "latest", Arity: 2, Flags: adminFlags, Tips: latencyTips, OnlyReports: true,
 		Since: "2.8.13", Complexity: "O(1)",
 		Summary: "Returns the newest latency of each kind of event.",
 	},
@@ -214,7 +215,7 @@ var latencyCommand = container("latency", "2.8.13", "Contains the commands on la
 
 var moduleCommand = container("module", "4.0.0", "Contains the commands on modules.", []*Spec{
 	{
-		Name: "list", Arity: 2, Flags: FlagAdmin | FlagNoScript,
+		Name: "list", Arity: 2, Flags: FlagAdmin | FlagNoScript, OnlyReports: true,
 		Since: "4.0.0", Complexity: "O(1)", Tips: varyingOrder,
 		Summary: "Lists the modules of Redis whose commands are built in. No other module can be loaded.",
 	},
@@ -258,7 +259,7 @@ const slowlogFlags = FlagAdmin | FlagLoading | FlagStale
 
 var slowlogCommand = container("slowlog", "2.2.12", "Contains the commands on the log of slow commands.", []*Spec{
 	{
-		Name: "get", Arity: -2, Flags: slowlogFlags,
+		Name: "get", Arity: -2, Flags: slowlogFlags, OnlyReports: true,
 		Since: "2.2.12", Complexity: "O(N), N being the number of entries", Syntax: "[count:integer]",
 		Tips:    []string{"request_policy:all_nodes", "nondeterministic_output"},
 		Summary: "Returns the most recent slow commands.",
@@ -266,7 +267,7 @@ var slowlogCommand = container("slowlog", "2.2.12", "Contains the commands on th
 			"The time is only that of the execution, without the waiting time for the disk and for a majority.",
 	},
 	{
-		Name: "len", Arity: 2, Flags: slowlogFlags,
+		Name: "len", Arity: 2, Flags: slowlogFlags, OnlyReports: true,
 		Since: "2.2.12", Complexity: "O(1)",
 		Tips:    []string{"request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"},
 		Summary: "Counts the recorded slow commands.",
