@@ -81,5 +81,5 @@
 // # Other protocols
 //
 // Clients that do not use RESP, such as the REST interface of package web, use [Server.Execute] and
-// [Server.Authenticate]. The same rules apply to them.
+// [Server.Authenticate]. The same rules apply to them. [Server.StartCommand] also runs session commands.
 package server

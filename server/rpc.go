@@ -21,6 +21,7 @@ const (
 	methodStatus   = "status"   // the answer is a StatusPage as JSON
 	methodSnapshot = "snapshot" // the answer is empty, or the text of an error
 	methodClients  = "clients"  // see cmd_client_list.go
+	methodSlowlog  = "slowlog"  // the answer is a reply to SLOWLOG GET in RESP2
 )
 
 // ServeRPC answers an RPC of another node. It is for replica.Config.
@@ -36,6 +37,8 @@ func (s *Server) ServeRPC(ctx context.Context, method string, body []byte) (answ
 		return nil, true
 	case methodClients:
 		return s.serveQuery(body)
+	case methodSlowlog:
+		return s.newestSlowCommands(), true
 	case pubsub.RPCMethod:
 		return s.subscribers.TakeReport(body)
 	}
@@ -94,6 +97,24 @@ func (s *Server) SnapshotOn(ctx context.Context, id raft.NodeID) error {
 		return resp.ErrorReply(answer)
 	}
 	return err
+}
+
+// SlowlogOf returns the newest slow commands of any member, as a reply to SLOWLOG GET in RESP2.
+func (s *Server) SlowlogOf(ctx context.Context, id raft.NodeID) ([]byte, error) {
+	if id == s.node.Recent().ID {
+		return s.newestSlowCommands(), nil
+	}
+	return s.node.Call(ctx, id, methodSlowlog, nil)
+}
+
+// newestSlowCommands returns fewer commands if they are too long for an RPC.
+func (s *Server) newestSlowCommands() []byte {
+	const maxCommands = 128 // the default of slowlog-max-len
+	commands := s.slowlog.Newest(maxCommands)
+	for resp.MaxAnyBytes(commands) > maxPageBytes {
+		commands = commands[:len(commands)/2]
+	}
+	return resp.AppendAny(nil, 2, commands)
 }
 
 // maxRPCTimeoutMs limits how long a client can make a node wait for the others.

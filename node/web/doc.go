@@ -9,6 +9,8 @@
 //	/v1/value           value.go: a page of a value of any type; view.go bounds all pages
 //	/v1/indexes         indexes.go: a page of the indexes
 //	/v1/query           indexes.go: a page of the hits of FT.SEARCH
+//	/v1/command         command.go: one command, with the rights of the user
+//	/v1/slowlog         slowlog.go: the slow commands of a member
 //	/v1/changes         changes.go: changes of keys, from a position on
 //	/v1/cluster         cluster.go: all members, as this node sees them
 //	/v1/actions/…       actions.go: transfer, snapshot; edit.go: edit
@@ -25,8 +27,8 @@
 //  2. Before a request is authorized, it uses a bounded amount of memory and time. The guard
 //     (guard.go) runs before the body is read. Until then a newer connection may take the place
 //     (connections.go). Package server slows down wrong passwords.
-//  3. The guard protects keys, changes and actions. All other paths only show figures of the nodes
-//     and names of indexes, and never a key, a value or the address of a client.
+//  3. The guard protects keys, changes, commands, the slow log and actions. All other paths only show
+//     figures of the nodes and names of indexes, and never a key, a value or the address of a client.
 //  4. An error says whether the request had an effect. With 504, and with 502 of an action, this is
 //     unknown. With all other errors nothing was changed.
 //  5. A page of another origin can neither read nor change anything, with or without a password.

@@ -68,8 +68,7 @@ func (s *Server) authorizeOperator(r *http.Request, name, token string) *problem
 	case s.config.Token == "" && s.loopback.Load():
 		return nil
 	case s.config.Token == "":
-		return newProblem(http.StatusForbidden, "FORBIDDEN",
-			"actions are off: other machines can reach this port and --http-token is not set")
+		return actionsOff()
 	case token == "":
 		return unauthorized("the token of --http-token is needed")
 	}
@@ -137,6 +136,11 @@ func bearer(r *http.Request) (secret string, ok bool) {
 
 func unauthorized(why string) *problem {
 	return newProblem(http.StatusUnauthorized, "NOAUTH", "%s", why)
+}
+
+func actionsOff() *problem {
+	return newProblem(http.StatusForbidden, "FORBIDDEN",
+		"actions are off: other machines can reach this port and --http-token is not set")
 }
 
 func crossOrigin(err error) *problem {

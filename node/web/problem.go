@@ -21,6 +21,8 @@ type problem struct {
 	Executed string `json:"executed,omitempty"`
 	// First is the position after a gap, where a reader of changes can continue.
 	First string `json:"first,omitempty"`
+	// Ticket confirms a command that may change something.
+	Ticket string `json:"ticket,omitempty"`
 }
 
 const (

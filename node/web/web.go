@@ -41,6 +41,7 @@ type Server struct {
 	slots        connlimit.Pool
 	largeHeaders connlimit.Pool
 	openConns    atomic.Int64
+	tickets      tickets
 
 	views         chan struct{} // has an element for each request that reads a view
 	encoding      sync.Mutex    // one page is encoded at a time
@@ -102,6 +103,8 @@ func (s *Server) handler() http.Handler {
 	mux.Handle("GET /v1/value", handler(s.serveValue))
 	mux.Handle("GET /v1/indexes", handler(s.serveIndexes))
 	mux.Handle("GET /v1/query", handler(s.serveQuery))
+	mux.Handle("GET /v1/slowlog", handler(s.serveSlowlog))
+	mux.Handle("POST /v1/command", handler(s.serveCommand))
 	mux.Handle("POST /v1/actions/edit", handler(s.serveEdit))
 	mux.Handle("GET /events", handler(s.serveEvents))
 	mux.Handle("POST /v1/actions/{action}", handler(s.serveAction))

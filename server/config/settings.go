@@ -44,7 +44,7 @@ type Settings struct {
 	MasterUser        string `name:"masteruser" placeholder:"NAME" help:"User with which a node without data logs in to join, if that is not the default user."`
 	MasterAuth        string `name:"masterauth" placeholder:"PASSWORD" secret:"" help:"Password of --masteruser."`
 	ProtectedMode     bool   `name:"protected-mode" placeholder:"yes|no" default:"yes" live:"" help:"Refuse to listen on addresses that other machines can reach, unless --requirepass protects clients and HTTP, and --cluster-secret protects the nodes."`
-	HTTPToken         string `name:"http-token" placeholder:"TEXT" secret:"" help:"Token for the actions of the console: transfer leadership, take a snapshot, edit keys. Without a token they work only if --http-addr is a loopback address."`
+	HTTPToken         string `name:"http-token" placeholder:"TEXT" secret:"" help:"Token for the actions of the console: transfer leadership, take a snapshot, edit keys, run commands that change something. Without a token they work only if --http-addr is a loopback address."`
 
 	TLS            string      `name:"tls" group:"TLS" enum:"no,optional,yes" default:"no" help:"TLS for clients, on --addr and --cluster-addr. optional also accepts plain text on the same port. Use it while you change the clients."`
 	TLSReplication string      `name:"tls-replication" enum:"no,optional,yes" default:"no" shown:"as --tls" help:"TLS between the nodes. Each node must have a certificate of the authority. With optional, nodes use TLS where both support it."`

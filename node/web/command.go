@@ -1,0 +1,172 @@
+package web
+
+import (
+	"crypto/rand"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
+	"redoubt/resp"
+	"redoubt/server"
+)
+
+const (
+	// maxCommandBytes limits the line of a command.
+	maxCommandBytes = 64 << 10
+	// maxReplyBytes is where a reply is cut. CLIENT LIST has that length with about 12,000 clients.
+	maxReplyBytes = 4 << 20
+
+	ticketHeader = "Redoubt-Ticket"
+	maxTickets   = 256
+)
+
+// serveCommand handles POST /v1/command. The body is a line as for redis-cli, and the response is the reply in RESP2.
+func (s *Server) serveCommand(w http.ResponseWriter, r *http.Request) *problem {
+	// The ticket comes first. So no other error can hide that an earlier attempt has run the command.
+	if ticket := r.Header.Get(ticketHeader); ticket != "" && !s.tickets.use(ticket) {
+		return uncertain("the ticket was used before, or this node does not know it")
+	}
+	q, _, p := s.authorizeQuery(r)
+	if p != nil {
+		return p
+	}
+	body := s.bodyOf(w, r, maxCommandBytes)
+	line, p := body.all(newProblem(http.StatusRequestEntityTooLarge, codeTooLarge,
+		"a command has at most %d bytes", maxCommandBytes))
+	body.release() // the command needs a permit of its own
+	if p != nil {
+		return p
+	}
+	spec, args, p := parseCommand(line)
+	if p != nil {
+		return p
+	}
+	if !onlyReads(spec, args) {
+		if p := s.authorizeChange(r); p != nil {
+			return p
+		}
+		s.config.Log.Info("command requested over HTTP", // the arguments may be passwords
+			"event", "action", "action", "command", "command", spec.Name, "client", r.RemoteAddr)
+	}
+	endTurn(r)
+	allow(w, time.Now().Add(actionTimeout+bodyTimeout))
+	conn := s.config.Server.StartCommand(server.SingleCommand{User: q.user, DB: q.db, From: remoteAddr(r), Args: args})
+	buffers := s.buffersOf(w, r)
+	defer buffers.Hold(0)
+	reply, err := s.readReply(conn, buffers)
+	if err != nil {
+		return uncertain("the command got no reply")
+	}
+	writeReply(w, reply)
+	return nil
+}
+
+func parseCommand(line []byte) (*command.Spec, [][]byte, *problem) {
+	args, ok := resp.SplitWords(line)
+	if !ok || len(args) == 0 {
+		return nil, nil, badRequest("the command is empty, or its quotes are wrong")
+	}
+	spec, errText := registry.Commands.Resolve(args)
+	if spec == nil {
+		return nil, nil, fromError(resp.ErrorReply(errText))
+	}
+	if spec.NeedsConnection || fsm.MayWait(spec, args) {
+		name := strings.ToUpper(strings.ReplaceAll(spec.Name, "|", " "))
+		return nil, nil, badRequest("%s needs a connection that stays open", name)
+	}
+	return spec, args, nil
+}
+
+// onlyReads reports whether a command is known to change nothing. All others are actions.
+func onlyReads(spec *command.Spec, args [][]byte) bool {
+	switch {
+	case spec.Class != command.Session:
+		return spec.Class == command.Read
+	case spec.Name == "redoubt|member":
+		return command.OptionIs(args[2], "list")
+	}
+	return spec.OnlyReports || spec.Flags&(command.FlagAdmin|command.FlagWrite) == 0
+}
+
+// authorizeChange has the checks of an edit. The first request only gets a ticket, so that the page can ask its user.
+func (s *Server) authorizeChange(r *http.Request) *problem {
+	if s.actions() == "off" {
+		return actionsOff()
+	}
+	if r.Header.Get(ticketHeader) != "" { // serveCommand has checked it
+		return s.authorizeOperator(r, "command", r.Header.Get(tokenHeader))
+	}
+	p := newProblem(http.StatusPreconditionRequired, "CONFIRM",
+		"the command may change something: send it again with the header %s", ticketHeader)
+	p.Ticket = s.tickets.issue()
+	return p
+}
+
+// readReply returns a reply, or its beginning if it is long or the memory is short. It closes conn.
+func (s *Server) readReply(conn net.Conn, buffers *server.Buffers) ([]byte, error) {
+	defer conn.Close()
+	_ = conn.SetReadDeadline(time.Now().Add(actionTimeout)) // if this fails, the read fails too
+	var reply []byte
+	for len(reply) < maxReplyBytes {
+		if len(reply) == cap(reply) {
+			bytes := max(2*len(reply), 4<<10)
+			buffers.Hold(bytes)
+			if buffers.IsClosed() || bytes > pageBytes && !s.config.Server.Heap().AwaitRoom(bytes) {
+				return reply, nil
+			}
+			reply = append(make([]byte, 0, bytes), reply...)
+		}
+		n, err := conn.Read(reply[len(reply):cap(reply)])
+		if err != nil {
+			return nil, err
+		}
+		reply = reply[:len(reply)+n]
+		if first, _, isComplete := resp.CutReply(reply); isComplete {
+			return first, nil
+		}
+	}
+	return reply, nil
+}
+
+// writeReply sends RESP. The browser decodes it, because a decoded reply may take forty times the memory.
+func writeReply(w http.ResponseWriter, reply []byte) {
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Cache-Control", "no-store")
+	_, _ = w.Write(reply) // a client that has left needs no response
+}
+
+func uncertain(why string) *problem {
+	return &problem{status: http.StatusGatewayTimeout, Code: "UNCERTAIN", Message: why, Executed: executedUnknown}
+}
+
+// tickets let a command run at most once, although browsers repeat a request when its connection breaks.
+// REDOUBT ONCE would only cover the commands that go through the log.
+type tickets struct {
+	mu     sync.Mutex
+	unused []string // the newest, oldest first
+}
+
+func (t *tickets) issue() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	ticket := rand.Text()
+	t.unused = lastOf(append(t.unused, ticket), maxTickets)
+	return ticket
+}
+
+// use reports whether the ticket was valid until now.
+func (t *tickets) use(ticket string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	i := slices.Index(t.unused, ticket)
+	if i >= 0 {
+		t.unused = slices.Delete(t.unused, i, i+1)
+	}
+	return i >= 0
+}
