@@ -1,11 +1,15 @@
 // The console shows one stream of events from the node that serves this page.
 
 import * as actions from './actions.js';
+import * as api from './api.js';
 import * as cards from './cards.js';
 import * as charts from './charts.js';
+import './clients.js';
+import './command.js';
 import './indexes.js';
 import * as keys from './keys.js';
 import * as log from './log.js';
+import './slowlog.js';
 import * as strip from './strip.js';
 import {count, duration, latency, setText} from './format.js';
 import {colourIndex} from './palette.js';
@@ -58,6 +62,8 @@ function show() {
   setText(byId('version'), `served by ${state.node}` + (self?.status ? `, redoubt ${self.status.version}` : ''));
   document.title = `${state.leader ? state.leader + ' leads' : 'no leader'} · redoubt`;
   keys.setActions(state.actions);
+  byId('clients-tab').dataset.actions = state.actions;
+  api.session.node = state.node;
   summary();
   cards.update(byId('cards'), state, (name, member) => actions.ask(name, member, state, cluster => {
     state = cluster;

@@ -1,10 +1,11 @@
 // The tabs. The URL names the one that is shown.
 
 const byId = id => document.getElementById(id);
-const pages = {cluster: byId('page'), keys: byId('keys-tab'), indexes: byId('indexes-tab')};
+const names = ['keys', 'indexes', 'clients', 'slowlog', 'command'];
+const pages = {cluster: byId('page'), ...Object.fromEntries(names.map(name => [name, byId(`${name}-tab`)]))};
 const listeners = {};
 
-const current = () => location.hash.match(/^#(keys|indexes)($|\/)/)?.[1] ?? 'cluster';
+const current = () => names.find(name => location.hash.split('/')[0] === `#${name}`) ?? 'cluster';
 
 // onShow calls listener each time the URL names this tab. It tells whether the tab was hidden before.
 export function onShow(tab, listener) {
