@@ -276,3 +276,36 @@ func TestConsoleShowsTheProgressOfABackup(t *testing.T) {
 	client.Close()
 	page.await("the end of the backup", "!"+showsTask)
 }
+
+func TestConsoleChartsKeepTheirPast(t *testing.T) {
+	t.Parallel()
+	nightly(t)
+	c := newCluster(t, 1)
+	c.startAll()
+	n := c.leader()
+	stop := c.work()
+	page := openConsole(c, n)
+	page.await("operations drawn", fmt.Sprintf(drawn, "ops"))
+	stop()
+	n.Kill()
+	killedAt := time.Now().UnixMilli()
+	c.start(n)
+	c.awaitReady(n)
+
+	// The page builds its charts when their tab is shown. Until then the test can replace uPlot.
+	page.await("another tab", `(location.hash = "#keys", true)`)
+	page.do(chromedp.Reload())
+	page.await("the tab with the charts", `(Plot => {
+		window.plots = [];
+		window.uPlot = function(...args) { return plots[plots.length] = new Plot(...args); };
+		location.hash = "";
+		return true;
+	})(uPlot)`)
+	page.await("the past, a gap, and no spike", fmt.Sprintf(`(([times, ops]) => {
+		const start = times.findIndex(t => 1000 * t > %d);
+		const isIdle = ops.at(-1) !== null && ops.slice(start).every(n => n < 20);
+		return ops.slice(0, start).some(n => n > 0) && ops[start] === null && isIdle;
+	})(plots[0]?.data ?? [[], []])`, killedAt))
+	page.shoot("charts-past")
+	page.checkMessages()
+}

@@ -37,6 +37,7 @@ function open() {
     state = JSON.parse(e.data);
     heardAt = Date.now();
     isBroken = false;
+    charts.store(state.cluster_id);
     show();
   });
   // The browser reconnects by itself, except after an error response.

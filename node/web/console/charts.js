@@ -20,6 +20,24 @@ export function add(sample) {
   while (samples.length > 0 && samples[0].t < sample.t - windowSeconds * 1000) samples.shift();
 }
 
+let isRestored = false;
+
+// store keeps the samples in the browser, so that they also outlast a reload. Its first call takes the stored ones.
+export function store(cluster) {
+  if (!cluster) return; // the node is loading
+  try {
+    const stored = isRestored ? null : JSON.parse(localStorage.getItem('charts'));
+    isRestored = true;
+    if (stored?.cluster === cluster) {
+      const recent = samples.splice(0, samples.length, ...stored.samples);
+      merge(recent);
+    }
+    localStorage.setItem('charts', JSON.stringify({cluster, samples}));
+  } catch {
+    // The browser may forbid storage. The charts work without it.
+  }
+}
+
 // chart creates one chart. value(figures) returns a number or null, and text(value) formats it. The axis
 // reaches at least leastTop, so that an idle cluster has whole numbers on it.
 function chart(name, value, text, leastTop) {
