@@ -38,7 +38,10 @@ type oracle struct {
 
 func newOracle(t *testing.T, redis *resp.Client, name string, selectors []string, requests []request) *oracle {
 	u := &oracle{t, redis, name, selectors, map[string]bool{}}
-	known := map[string]bool{"select|0": true, "select|1": true}
+	known := map[string]bool{"select|0": true, "select|1": true, "@all": true}
+	for _, v := range mustDo(t, redis, "ACL", "CAT").Array {
+		known["@"+v.Str] = true
+	}
 	for _, v := range mustDo(t, redis, "COMMAND", "LIST").Array {
 		known[v.Str] = true
 	}
@@ -67,12 +70,12 @@ func newOracle(t *testing.T, redis *resp.Client, name string, selectors []string
 	return u
 }
 
-// setUser returns the ACL SETUSER for a server that knows some commands.
+// setUser returns the ACL SETUSER for a server that knows some commands and categories.
 func (u *oracle) setUser(knows func(command string) bool) []string {
 	args := []string{"ACL", "SETUSER", u.name, "reset", "on", ">x"}
 	for i, selector := range u.selectors {
 		rules := slices.DeleteFunc(strings.Fields(selector), func(rule string) bool {
-			return (rule[0] == '+' || rule[0] == '-') && rule[1] != '@' && !knows(rule[1:])
+			return (rule[0] == '+' || rule[0] == '-') && !knows(rule[1:])
 		})
 		if i > 0 {
 			rules = []string{"(" + strings.Join(rules, " ") + ")"}
