@@ -1,7 +1,7 @@
 // Package kubernetes tests the Helm chart under real kubelets: "make kubernetes". The test runs the commands of
 // docs/INSTALL.md as they are written there, while a client writes. After each trial it reads all confirmed writes.
 //
-//	run.sh      builds this version and the oldest release, and runs the test inside cluster.sh
+//	run.sh      builds this version and the release before, and runs the test inside cluster.sh
 //	tools.sh    unpacks Kubernetes, etcd, CoreDNS, containerd and Helm into the user's cache
 //	cluster.sh  runs a command beside a Kubernetes with five machines, all in namespaces of their own
 //

@@ -12,7 +12,7 @@ work=$(mktemp -d /var/tmp/redoubt-kubernetes-XXXXXX)
 
 lab/kubernetes/tools.sh "$cache/tools"
 
-read -r old commit < <(grep -v '^#' lab/upgrade/releases)
+read -r old commit < <(grep -v -e '^#' -e "^$version " lab/upgrade/releases | tail -n 1)
 if [ ! -e "$cache/$old/SHA256SUMS" ]; then
 	git clone --quiet . "$work/source"
 	git -C "$work/source" checkout --quiet "$commit"
