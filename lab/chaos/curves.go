@@ -48,8 +48,8 @@ func allCurves() []curve {
 	return []curve{
 		{"data_mb", 0, metric("redoubt_memory_used_bytes", mb)},
 		{"limit_mb", 0, metric("redoubt_memory_max_bytes", mb)},
-		{"memory_mb", 1.1, metric("process_resident_memory_bytes", mb)},
-		// The cache takes what is free. So a leak does not show in the memory of the process.
+		{"memory_mb", 0, metric("process_resident_memory_bytes", mb)},
+		// The cache takes what is free, some minutes after each start. So only the rest can show a leak.
 		{"heap_without_cache_mb", 1.25, func(m map[string]float64) float64 {
 			return (m["go_memstats_heap_alloc_bytes"] - m["redoubt_value_cache_bytes"]) / mb
 		}},

@@ -36,9 +36,9 @@ const (
 	// pressTime is how long a client goes on writing after its first -OOM.
 	pressTime = 10 * time.Second
 	// surplusShare is the share of the products that are then deleted.
-	surplusShare = 0.1
+	surplusShare = 0.08
 	// Until the cluster has been full, most steps add products. Later few do, so that it stays near its limit.
-	firstAddPercent, laterAddPercent = 60, 4
+	firstAddPercent, laterAddPercent = 60, 12
 	shopPause                        = 10 * time.Millisecond
 )
 
