@@ -85,10 +85,11 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 			l.metrics.Raft.CommitSeconds.Observe(waited.Seconds())
 			l.config.Latency(EventCommit, waited)
 		},
-		Load:    l.loadSnapshot,
-		Discard: l.storage.values.Files.Discard,
-		History: func(id string) { l.history.Store(id) },
-		Failed:  l.commandFailed,
+		Confirmed: func() { l.recordMemory(a.Store().Fullness()) },
+		Load:      l.loadSnapshot,
+		Discard:   l.storage.values.Files.Discard,
+		History:   func(id string) { l.history.Store(id) },
+		Failed:    l.commandFailed,
 
 		Trying: l.beginTrial,
 		Tried:  l.endTrial,

@@ -336,6 +336,25 @@ func TestMaxmemoryAppliesToAllNodes(t *testing.T) {
 	shows(1 << 30)
 }
 
+// A node may not yet have applied a deletion that another one has confirmed.
+func TestNoNodeRefusesAWriteAfterRoomWasMade(t *testing.T) {
+	t.Parallel()
+	var clients []*wire
+	for _, in := range startCluster(t, 3, nil) {
+		clients = append(clients, dial(t, "tcp", in.addr))
+	}
+	clients[0].want(t, "CONFIG SET maxmemory 50000", "+OK\r\n")
+	for i := range 120 {
+		deleter, writer := clients[i%3], clients[(i+1+i/3%2)%3]
+		deleter.want(t, "SETRANGE large 99999 x", ":100000\r\n")
+		awaitField(t, writer, "SET small v", "-OOM ")
+		writer.want(t, "MULTI", "+OK\r\n")
+		deleter.want(t, "DEL large", ":1\r\n")
+		writer.want(t, "SET small v", "+QUEUED\r\n")
+		writer.want(t, "EXEC", "*1\r\n+OK\r\n")
+	}
+}
+
 // Tools for Redis divide used_memory by maxmemory.
 func TestEachAnswerShowsTheLimitThatBinds(t *testing.T) {
 	t.Parallel()

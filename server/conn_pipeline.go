@@ -56,9 +56,10 @@ type pipeline struct {
 	mayKeep int
 
 	// The same for all commands of the pipeline:
-	oom       bool // maxmemory was reached, see isMemoryFull
-	loading   bool // the node is not open yet
-	maxOutput int  // how many bytes of replies may wait
+	oom            bool // maxmemory was reached, see isMemoryFull
+	isOOMConfirmed bool
+	loading        bool // the node is not open yet
+	maxOutput      int  // how many bytes of replies may wait
 }
 
 func (c *conn) newBatch() *machine.Batch {
@@ -86,7 +87,7 @@ func (c *conn) beginPipeline() {
 	if c.tracker != nil {
 		c.server.tracking.CatchUp() // earlier invalidations come before the replies
 	}
-	c.oom = c.server.node.MemoryIsFull()
+	c.oom, c.isOOMConfirmed = c.server.node.MemoryIsFull(), false
 	c.maxOutput = c.maxOutputBytes()
 	c.loading = c.server.node.Recent().Loading != nil || c.server.isStarting()
 }
@@ -99,7 +100,18 @@ func (c *conn) isMemoryFull() bool {
 	}
 	c.flushIfAny(command.Write)
 	c.oom = c.server.node.MemoryIsFull()
+	if c.oom && !c.isOOMConfirmed {
+		c.socket.Detach()
+		c.oom, c.isOOMConfirmed = c.server.isSurelyFull(), true
+		c.readClock()
+	}
 	return c.oom
+}
+
+// isSurelyFull waits as a read does, because this node may not have applied a deletion that is confirmed. If it cannot
+// find out, the write goes to the log, where the state machine decides.
+func (s *Server) isSurelyFull() bool {
+	return s.node.MemoryIsFull() && s.confirmsNow() && s.node.MemoryIsFull()
 }
 
 // endPipeline writes the replies. last is the last command.

@@ -123,7 +123,7 @@ func (s *Server) Execute(ctx context.Context, b *machine.Batch) error {
 	switch {
 	case s.isStarting():
 		refused = resp.ErrLoading
-	case flags&command.FlagDenyOOM != 0 && s.node.MemoryIsFull():
+	case flags&command.FlagDenyOOM != 0 && s.isSurelyFull():
 		refused = s.node.Fullness().Refusal()
 	}
 	if refused != "" {

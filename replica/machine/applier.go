@@ -66,6 +66,8 @@ type ApplierHooks struct {
 	// Answered is called for a batch of this node that was in the log, before its client gets the
 	// reply.
 	Answered func(*Batch)
+	// Confirmed is called for a batch with OnlyLog, before its client goes on.
+	Confirmed func()
 	// Load reads the keyspace from an installed snapshot.
 	Load func(raft.SnapshotMeta) (*fsm.Store, error)
 	// Discard deletes the value files, see DiscardState.
@@ -168,6 +170,9 @@ func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Appli
 	}
 	if hooks.Trying == nil {
 		hooks.Trying = func() {}
+	}
+	if hooks.Confirmed == nil {
+		hooks.Confirmed = func() {}
 	}
 	if hooks.Polled == nil {
 		hooks.Polled = func() {}

@@ -59,6 +59,9 @@ type endRead struct {
 
 // read answers a batch of reads from the current state.
 func (a *Applier) read(b *Batch) {
+	if b.OnlyLog {
+		a.hooks.Confirmed()
+	}
 	switch {
 	case b.View != nil:
 		a.readView(b)
