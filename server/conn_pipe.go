@@ -4,23 +4,22 @@ import (
 	"bytes"
 	"net"
 
-	"redoubt/resp"
 	"redoubt/server/netpoll"
 )
 
 // SingleCommand is a command of a client that does not use RESP, and that has logged in.
 type SingleCommand struct {
-	User uint64 // from Authenticate
-	DB   int    // the caller has checked MayUse
-	From net.Addr
-	Args [][]byte
+	User    uint64 // from Authenticate
+	DB      int    // the caller has checked MayUse
+	From    net.Addr
+	Request []byte // one command in RESP
 }
 
 // StartCommand runs a command on a connection of its own, so that it passes the same checks as the commands of other
 // clients. The caller reads the reply in RESP2 from the result, and must close it.
 func (s *Server) StartCommand(command SingleCommand) net.Conn {
 	near, far := net.Pipe()
-	request := bytes.NewReader(resp.AppendCommand(nil, command.Args...))
+	request := bytes.NewReader(command.Request)
 	go func() {
 		c := s.admit(netpoll.NewBlockingConn(&pipeConn{Conn: far, request: request, from: command.From}))
 		if c == nil {

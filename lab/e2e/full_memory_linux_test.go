@@ -204,6 +204,7 @@ func crowds() []crowd {
 		{"HTTP replies", 200, http("GET /v1/keys/other", "\r\n"), 0, nil},
 		{"HTTP pages", 100, http("GET /v1/value?key=other", "\r\n"), 0, nil},
 		{"HTTP pages with many strings", 20, http("GET /v1/value?key=stream", "\r\n"), 0, nil},
+		{"HTTP commands", 470, http("POST /v1/command", "Content-Length: 64006\r\n\r\n") + "EXISTS" + strings.Repeat(" a", 32_000), 0, nil},
 		{"HTTP headers", 500, http("GET /livez", lines.String()), 0, nil},
 	}
 }

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"crypto/rand"
 	"net"
 	"net/http"
@@ -36,27 +37,27 @@ func (s *Server) serveCommand(w http.ResponseWriter, r *http.Request) *problem {
 	if p != nil {
 		return p
 	}
-	body := s.bodyOf(w, r, maxCommandBytes)
-	line, p := body.all(newProblem(http.StatusRequestEntityTooLarge, codeTooLarge,
-		"a command has at most %d bytes", maxCommandBytes))
-	body.release() // the command needs a permit of its own
+	c, p := s.readCommand(w, r)
 	if p != nil {
 		return p
 	}
-	spec, args, p := parseCommand(line)
-	if p != nil {
-		return p
-	}
-	if !onlyReads(spec, args) {
+	requestBuffers := s.buffersOf(w, r)
+	requestBuffers.Hold(cap(c.request))
+	defer requestBuffers.Hold(0)
+	if c.isAction {
 		if p := s.authorizeChange(r); p != nil {
 			return p
 		}
 		s.config.Log.Info("command requested over HTTP", // the arguments may be passwords
-			"event", "action", "action", "command", "command", spec.Name, "client", r.RemoteAddr)
+			"event", "action", "action", "command", "command", c.name, "client", r.RemoteAddr)
 	}
 	endTurn(r)
 	allow(w, time.Now().Add(actionTimeout+bodyTimeout))
-	conn := s.config.Server.StartCommand(server.SingleCommand{User: q.user, DB: q.db, From: remoteAddr(r), Args: args})
+	conn := s.config.Server.StartCommand(server.SingleCommand{
+		User: q.user, DB: q.db, From: remoteAddr(r), Request: c.request,
+	})
+	stop := context.AfterFunc(r.Context(), func() { conn.Close() })
+	defer stop()
 	buffers := s.buffersOf(w, r)
 	defer buffers.Hold(0)
 	reply, err := s.readReply(conn, buffers)
@@ -67,20 +68,37 @@ func (s *Server) serveCommand(w http.ResponseWriter, r *http.Request) *problem {
 	return nil
 }
 
-func parseCommand(line []byte) (*command.Spec, [][]byte, *problem) {
+// parsedCommand has no list of arguments, because that may take twelve times the memory of the line.
+type parsedCommand struct {
+	name     string
+	isAction bool
+	request  []byte // in RESP
+}
+
+// readCommand parses one line at a time, because nothing counts that memory.
+func (s *Server) readCommand(w http.ResponseWriter, r *http.Request) (*parsedCommand, *problem) {
+	body := s.bodyOf(w, r, maxCommandBytes)
+	defer body.release() // the command needs a permit of its own
+	line, p := body.all(newProblem(http.StatusRequestEntityTooLarge, codeTooLarge,
+		"a command has at most %d bytes", maxCommandBytes))
+	if p != nil {
+		return nil, p
+	}
+	s.encoding.Lock()
+	defer s.encoding.Unlock()
 	args, ok := resp.SplitWords(line)
 	if !ok || len(args) == 0 {
-		return nil, nil, badRequest("the command is empty, or its quotes are wrong")
+		return nil, badRequest("the command is empty, or its quotes are wrong")
 	}
 	spec, errText := registry.Commands.Resolve(args)
 	if spec == nil {
-		return nil, nil, fromError(resp.ErrorReply(errText))
+		return nil, fromError(resp.ErrorReply(errText))
 	}
 	if spec.NeedsConnection || fsm.MayWait(spec, args) {
 		name := strings.ToUpper(strings.ReplaceAll(spec.Name, "|", " "))
-		return nil, nil, badRequest("%s needs a connection that stays open", name)
+		return nil, badRequest("%s needs a connection that stays open", name)
 	}
-	return spec, args, nil
+	return &parsedCommand{spec.Name, !onlyReads(spec, args), resp.AppendCommand(nil, args...)}, nil
 }
 
 // onlyReads reports whether a command is known to change nothing. All others are actions.

@@ -44,7 +44,7 @@ type Server struct {
 	tickets      tickets
 
 	views         chan struct{} // has an element for each request that reads a view
-	encoding      sync.Mutex    // one page is encoded at a time
+	encoding      sync.Mutex    // one page or command is encoded at a time
 	decoding      sync.Mutex    // one body is decoded at a time
 	longPage      sync.Mutex    // one page at a time decodes long replies
 	changeReaders atomic.Int64
