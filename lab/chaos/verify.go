@@ -76,8 +76,10 @@ func (r *run) findProblem() error {
 		if err != nil {
 			return err
 		}
-		if len(s.Problems) > 0 {
-			return fmt.Errorf("%s has the problem %s", n.ID, s.Problems[0])
+		for _, p := range s.Problems {
+			if p.Name != "slow" { // all nodes and clients share one machine
+				return fmt.Errorf("%s has the problem %s: %s", n.ID, p.Name, p.Text)
+			}
 		}
 	}
 	return nil

@@ -15,7 +15,7 @@ import (
 // Status has some of the fields of a node's /status.
 type Status struct {
 	Tasks         []progress.Report `json:"tasks"`
-	Problems      []json.RawMessage `json:"problems"`
+	Problems      []Problem         `json:"problems"`
 	SnapshotIndex uint64            `json:"snapshot_index"`
 
 	Version        string `json:"version"`
@@ -33,6 +33,9 @@ type Status struct {
 	Pending        int    `json:"pending"`
 	CommandLevel   uint64 `json:"command_level"`
 }
+
+// Problem is a state that a node reports to its operator.
+type Problem struct{ Name, Text string }
 
 // Status requests the status of the node.
 func (n *Node) Status() (Status, error) { return n.status(httpTimeout) }
