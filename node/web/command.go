@@ -104,6 +104,8 @@ func (s *Server) readCommand(w http.ResponseWriter, r *http.Request) (*parsedCom
 // onlyReads reports whether a command is known to change nothing. All others are actions.
 func onlyReads(spec *command.Spec, args [][]byte) bool {
 	switch {
+	case strings.HasSuffix(spec.Name, "|kill"): // for scripts and functions, these are reads
+		return false
 	case spec.Class != command.Session:
 		return spec.Class == command.Read
 	case spec.Name == "redoubt|member":

@@ -60,6 +60,7 @@ func TestAChangeNeedsATicketAndRunsOnce(t *testing.T) {
 		"INCR n", "FLUSHALL", "EVAL 'return 1' 0", "FCALL f 0", "PUBLISH c m", "CONFIG SET maxmemory 1", "SHUTDOWN",
 		"ACL SETUSER eve", "ACL LOG RESET", "CLIENT KILL ID 1", "CLIENT PAUSE 1", "SLOWLOG RESET", "SAVE",
 		"REDOUBT MEMBER REMOVE n1", "REDOUBT ONCE 1-a INCR n", "MIGRATE localhost 1 n 0 1",
+		"SCRIPT KILL", "FUNCTION KILL",
 	} {
 		p.run([]step{{request: "POST /v1/command " + line, code: 428, want: `~"executed":"no"`}})
 	}
