@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 
 	"redoubt/fsm"
+	"redoubt/replica/machine"
 )
 
 const yearMs = 365 * 24 * 3_600_000
@@ -26,6 +27,20 @@ func (p *Plan) misconfigure(rng *rand.Rand) {
 			f.Kind, f.Arg = FaultMemoryLimit, pick[int64](rng, 0, 100, 3000, 1<<30)
 		}
 		p.add(f)
+	}
+}
+
+// enlargeJoiningNodes restarts each joining member without its memory limit, if the leader shows the problem. An
+// operator would do the same. The member gets no vote until then, and its promotion may be committed after the healing.
+func (w *World) enlargeJoiningNodes() {
+	showsProblem := func(o *node) bool {
+		return o.up() && o.machine.Leads() && o.machine.Problems().Has(machine.ProblemMemory)
+	}
+	for _, n := range w.nodes {
+		if n.up() && n.hasMemoryLimit && w.isJoining(n.id) && w.count(showsProblem) > 0 {
+			n.kill()
+			n.start()
+		}
 	}
 }
 

@@ -91,7 +91,8 @@ type process struct {
 	sessions      []*session
 	calls         []*call // batches in progress
 
-	isDoomed bool // see announce.go
+	isDoomed       bool // see announce.go
+	hasMemoryLimit bool
 }
 
 func (n *node) up() bool { return n.process != nil }
@@ -200,6 +201,8 @@ func (n *node) boot() error {
 		sending: map[int]*shipment{},
 
 		reference: reference{settled: map[*fsm.Settled]*fsm.Settled{}},
+
+		hasMemoryLimit: n.faults.memoryBytes > 0,
 	}
 	n.machine = n.newMachine(rec)
 	if chain != nil {

@@ -163,9 +163,6 @@ func (w *World) heal() {
 	k.ChunkBytes, k.PieceBytes = max(k.ChunkBytes, 64<<10), max(k.PieceBytes, 64<<10)
 	k.DiskUs = min(k.DiskUs, k.electionUs()/100)
 	for _, n := range w.nodes {
-		if n.faults.memoryBytes > 0 && w.isJoining(n.id) { // it gets its vote only with more memory
-			n.kill()
-		}
 		n.faults = nodeFaults{clockMs: n.faults.clockMs}
 		n.disk.failOp, n.disk.cutIn, n.disk.capacity = nil, 0, 0
 		n.releaseEvents()
@@ -190,6 +187,7 @@ func (w *World) recover() {
 	for w.failure == nil && w.nowUs < limit {
 		w.runUntil(w.nowUs + 100_000)
 		w.giveUpWaitingNodes()
+		w.enlargeJoiningNodes()
 		led = led || w.leaderKnown()
 		if !led && w.nowUs > leaderBy && w.Stats.Elections > 0 {
 			w.fail("liveness", "no leader %d election timeouts after healing: %s", 10, w.describeNodes())

@@ -382,7 +382,7 @@ func (m *Machine) lacksRoomToVote(id raft.NodeID) bool {
 }
 
 const (
-	problemMemory = "memory_too_small"
+	ProblemMemory = "memory_too_small"
 	problemPinned = "keys_fill_memory"
 )
 
@@ -393,23 +393,23 @@ func (m *Machine) reportMemory() {
 	short := slices.IndexFunc(members, func(member raft.Member) bool { return m.lacksRoomToVote(member.ID) })
 	switch {
 	case waiting >= 0:
-		m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
+		m.Raise(Problem{Name: ProblemMemory, Text: fmt.Sprintf(
 			"the new member %s has too little memory for %d bytes of keys, short values, scripts and users, so it "+
 				"gets no data: give it more memory, or delete some of them", members[waiting].ID, l.neededBytes)})
 	case short >= 0:
-		m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
+		m.Raise(Problem{Name: ProblemMemory, Text: fmt.Sprintf(
 			"the new member %s has too little room on its disk for %d bytes of data, so it gets no vote: "+
 				"give it a larger volume or maxmemory, or delete data", members[short].ID, l.data.used)})
 	case m.tooSmall(l.keysUnder(own.pinned), own.pinned):
-		m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
+		m.Raise(Problem{Name: ProblemMemory, Text: fmt.Sprintf(
 			"this node has memory for %d bytes of keys, short values, scripts and users, and these take %d, so the "+
 				"cluster keeps its limit: give the node more memory", own.pinned, l.keysUnder(own.pinned).used)})
 	case m.tooSmall(l.data, own.data):
-		m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
+		m.Raise(Problem{Name: ProblemMemory, Text: fmt.Sprintf(
 			"maxmemory of this node is %d bytes and the data takes %d, so the cluster keeps its limit: "+
 				"give the node more memory or a larger volume", own.data, l.data.used)})
 	default:
-		m.Resolve(problemMemory)
+		m.Resolve(ProblemMemory)
 	}
 	if !l.isFull || l.pinned.inForce == 0 || l.pinned.used <= l.pinned.inForce {
 		m.Resolve(problemPinned)

@@ -98,7 +98,7 @@ func TestSmallLeaderKeepsTheLimit(t *testing.T) {
 	m.tickMemory()
 	m.applied, m.memory.data.used = 1000, 40
 	m.tickMemory()
-	if m.stamp.index != 0 || !m.Problems().Has(problemMemory) {
+	if m.stamp.index != 0 || !m.Problems().Has(ProblemMemory) {
 		t.Errorf("wrote entry %d and shows %v, want no entry and a problem", m.stamp.index, m.Problems())
 	}
 }
@@ -246,7 +246,7 @@ func TestASmallerNewMemberGetsNoEntryOfTheLargerLimit(t *testing.T) {
 	expect("an equal member", 400, false)
 	expect("a member that cannot lower the limit", 50, true)
 	m.reportMemory()
-	if !m.Problems().Has(problemMemory) {
+	if !m.Problems().Has(ProblemMemory) {
 		t.Error("the leader does not say why the member waits")
 	}
 	m.limits.MaxPinnedBytes = 50

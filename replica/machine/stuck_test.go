@@ -89,7 +89,7 @@ func TestANewMemberWithoutRoomGetsNoVote(t *testing.T) {
 		reply.Type, reply.From, reply.LowDisk = raft.MsgHeartbeatReply, "n2", test.isFull
 		m.heardMaxMemory(&reply)
 		m.reportMemory()
-		if m.lacksRoomToVote("n2") != test.want || m.Problems().Has(problemMemory) != test.want {
+		if m.lacksRoomToVote("n2") != test.want || m.Problems().Has(ProblemMemory) != test.want {
 			t.Errorf("%+v: the problems are %v", test, m.Problems())
 		}
 	}
