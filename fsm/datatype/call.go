@@ -62,6 +62,8 @@ type Reply interface {
 //
 // Returned slices are read-only, and valid until the next change. An offset outside of the bytes is a bug, and panics.
 type Value interface {
+	Counter
+
 	Exists() bool
 
 	Len() int
@@ -86,7 +88,6 @@ type Value interface {
 // if the bytes stay the same.
 type Edit interface {
 	Value
-	Counter
 
 	// Set replaces the value by these bytes. It makes no copy, so the caller must not change b afterwards.
 	Set(b []byte)

@@ -137,7 +137,7 @@ func mergeArguments(c datatype.Call) (keys [][]byte, compression int64, override
 }
 
 // compressed returns a compressed copy of a value.
-func compressed(c datatype.Call, v datatype.Value) digest {
+func compressed(c datatype.Counter, v datatype.Value) digest {
 	c.Allocate(v.Len())
 	d := readDigest(v)
 	d.countAndCompress(c)

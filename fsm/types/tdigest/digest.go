@@ -118,7 +118,7 @@ func (d *digest) add(c datatype.Call, more []centroid) {
 	}
 }
 
-func (d *digest) countAndCompress(c datatype.Call) {
+func (d *digest) countAndCompress(c datatype.Counter) {
 	const logSteps, comparisonsPerStep = 20, 4
 	if n := len(d.centroids); n > d.merged {
 		c.Count(logSteps + n*bits.Len(uint(n))/comparisonsPerStep)

@@ -11,8 +11,7 @@ const rdbVersion = 0
 
 // save compresses a copy, because the RDB form has no place for centroids that wait.
 func save(v datatype.Value, w *rdb.ModuleWriter) {
-	d := readDigest(v)
-	d.compress()
+	d := compressed(v, v)
 	w.Double(float64(d.compression))
 	w.Double(d.min)
 	w.Double(d.max)
