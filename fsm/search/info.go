@@ -215,6 +215,7 @@ func config(c Call) {
 	var asPairs pairs
 	var asLists []any
 	for _, s := range found {
+		c.Count(len(s))
 		asPairs, asLists = append(asPairs, s[0], s[1]), append(asLists, s[:])
 	}
 	if c.IsRESP3() {
