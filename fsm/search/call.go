@@ -47,7 +47,7 @@ func argsFrom(c Call, position int) *schema.Args {
 // lookup returns the index with a name or an alias, or nil. It refuses a user who may not read its documents.
 func lookup(c Call, name []byte) *schema.Definition {
 	c.Count(1 + len(name)/64)
-	d := c.Indexes().Catalog.Named(string(name))
+	d := c.Indexes().Catalog.Find(name)
 	if d != nil {
 		checkRights(c, d)
 	}

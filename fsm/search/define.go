@@ -36,7 +36,7 @@ func done(c Call) {
 
 func isTaken(c Call, name []byte) bool {
 	c.Count(len(name) / 64)
-	return c.Indexes().Catalog.Named(string(name)) != nil
+	return c.Indexes().Catalog.Find(name) != nil
 }
 
 func createIfMissing(c Call) {

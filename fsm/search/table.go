@@ -36,7 +36,8 @@ const (
 	ofBackfill = "O(1). The existing keys are indexed in the background"
 	ofCatalog  = "O(N), N being the number of indexes"
 	ofDeletion = "O(N), N being the number of documents"
-	ofDrop     = ofCatalog + "; with DD " + ofDeletion
+	ofDrop     = "O(1); with DD " + ofDeletion
+	ofAlias    = "O(A), A being the number of aliases of the index"
 )
 
 func definitionCommands() []Command {
@@ -63,15 +64,15 @@ func definitionCommands() []Command {
 		}},
 		{Run: aliasAdd, Spec: command.Spec{
 			Name: "ft.aliasadd", Arity: 3, Class: command.Write, Flags: writeFlags,
-			Complexity: ofCatalog, Syntax: "alias index", Summary: "Gives an index another name.",
+			Complexity: ofAlias, Syntax: "alias index", Summary: "Gives an index another name.",
 		}},
 		{Run: aliasUpdate, Spec: command.Spec{
 			Name: "ft.aliasupdate", Arity: 3, Class: command.Write, Flags: writeFlags,
-			Complexity: ofCatalog, Syntax: "alias index", Summary: "Gives an index an alias that another one may have.",
+			Complexity: ofAlias, Syntax: "alias index", Summary: "Gives an index an alias that another one may have.",
 		}},
 		{Run: aliasDelete, Spec: command.Spec{
 			Name: "ft.aliasdel", Arity: 2, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
-			Complexity: ofCatalog, Syntax: "alias", Summary: "Removes an alias.",
+			Complexity: ofAlias, Syntax: "alias", Summary: "Removes an alias.",
 		}},
 		{Run: list, Spec: command.Spec{
 			Name: "ft._list", Arity: 1, Class: command.Read, Flags: readFlags,
@@ -112,11 +113,11 @@ func idempotentCommands() []Command {
 		}},
 		{Run: aliasAddIfMissing, Spec: command.Spec{
 			Name: "ft._aliasaddifnx", Arity: 3, Class: command.Write, Flags: writeFlags,
-			Complexity: ofCatalog, Syntax: "alias index", Summary: "FT.ALIASADD, unless the alias exists.",
+			Complexity: ofAlias, Syntax: "alias index", Summary: "FT.ALIASADD, unless the alias exists.",
 		}},
 		{Run: ifExists(aliasDelete), Spec: command.Spec{
 			Name: "ft._aliasdelifx", Arity: 2, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
-			Complexity: ofCatalog, Syntax: "alias", Summary: "FT.ALIASDEL, if the alias exists.",
+			Complexity: ofAlias, Syntax: "alias", Summary: "FT.ALIASDEL, if the alias exists.",
 		}},
 	}
 }

@@ -1,10 +1,12 @@
 package index
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
+	"math/bits"
 	"slices"
 	"strings"
 
@@ -15,13 +17,14 @@ import (
 
 // Catalog has the parsed definitions of a hidden database. It never changes: a Store replaces it. nil has no index.
 type Catalog struct {
-	definitions   []*schema.Definition // sorted by name
-	byName        map[string]*schema.Definition
-	byPrefix      map[string][]*schema.Definition
-	prefixLengths []int // ascending
-	memoryBytes   int64
-	backfills     []Backfill
+	byName, byAlias *named
+	byPrefix        *tree[string, *named]
+	prefixLengths   *tree[int, int] // how many prefixes of the definitions have each length
+	memoryBytes     int64
+	backfills       []Backfill
 }
+
+type named = tree[string, *schema.Definition]
 
 // Backfill describes an index that has not seen all keys yet.
 type Backfill struct {
@@ -29,25 +32,22 @@ type Backfill struct {
 	Cursor keyspace.Place // the keys from this place on are left
 }
 
-func newCatalog(definitions []*schema.Definition, backfills []Backfill, memoryBytes int64) *Catalog {
-	if len(definitions) == 0 {
-		return nil
+// add changes a catalog that nobody else has yet.
+func (c *Catalog) add(d *schema.Definition) { c.set(d, d, 1) }
+
+// remove is the opposite of add.
+func (c *Catalog) remove(d *schema.Definition) { c.set(d, nil, -1) }
+
+func (c *Catalog) set(d, value *schema.Definition, sign int) {
+	c.byName = c.byName.with(d.Name, value)
+	for _, alias := range d.Aliases {
+		c.byAlias = c.byAlias.with(alias, value)
 	}
-	slices.SortFunc(definitions, func(a, b *schema.Definition) int { return strings.Compare(a.Name, b.Name) })
-	c := &Catalog{definitions: definitions, backfills: backfills, memoryBytes: memoryBytes}
-	c.byName, c.byPrefix = map[string]*schema.Definition{}, map[string][]*schema.Definition{}
-	for _, d := range definitions {
-		for _, name := range append([]string{d.Name}, d.Aliases...) {
-			c.byName[name] = d
-		}
-		for _, prefix := range withoutLonger(d.Prefixes) {
-			c.byPrefix[prefix] = append(c.byPrefix[prefix], d)
-			c.prefixLengths = append(c.prefixLengths, len(prefix))
-		}
+	for _, prefix := range withoutLonger(d.Prefixes) {
+		c.byPrefix = c.byPrefix.with(prefix, c.byPrefix.get(prefix).with(d.Name, value))
+		c.prefixLengths = c.prefixLengths.with(len(prefix), c.prefixLengths.get(len(prefix))+sign)
 	}
-	slices.Sort(c.prefixLengths)
-	c.prefixLengths = slices.Compact(c.prefixLengths)
-	return c
+	c.memoryBytes += int64(sign * d.MemoryBytes())
 }
 
 // withoutLonger drops each prefix that begins with another one. So a key has at most one of the rest.
@@ -60,12 +60,15 @@ func withoutLonger(prefixes []string) (shortest []string) {
 	return shortest
 }
 
-// Definitions lists the indexes by name. The caller must not change the list.
-func (c *Catalog) Definitions() []*schema.Definition {
+// Definitions lists the indexes by name.
+func (c *Catalog) Definitions() (all []*schema.Definition) {
 	if c == nil {
 		return nil
 	}
-	return c.definitions
+	for _, d := range c.byName.all() {
+		all = append(all, d)
+	}
+	return all
 }
 
 // Named returns the index with a name or an alias, or nil.
@@ -73,7 +76,15 @@ func (c *Catalog) Named(name string) *schema.Definition {
 	if c == nil {
 		return nil
 	}
-	return c.byName[name]
+	return cmp.Or(c.byName.get(name), c.byAlias.get(name))
+}
+
+// Find is Named for an argument, which may be too long for a copy.
+func (c *Catalog) Find(name []byte) *schema.Definition {
+	if c == nil {
+		return nil
+	}
+	return cmp.Or(getBytes(c.byName, name), getBytes(c.byAlias, name))
 }
 
 // Backfills lists those that are running, the oldest first. The caller must not change the list.
@@ -104,11 +115,11 @@ func (c *Catalog) MemoryBytes() int64 {
 // Covering returns the indexes that have a prefix of a key. c must not be nil.
 func (c *Catalog) Covering(key []byte) iter.Seq[*schema.Definition] {
 	return func(yield func(*schema.Definition) bool) {
-		for _, length := range c.prefixLengths {
+		for length := range c.prefixLengths.all() {
 			if length > len(key) {
 				return
 			}
-			for _, d := range c.byPrefix[string(key[:length])] {
+			for _, d := range getBytes(c.byPrefix, key[:length]).all() {
 				if !yield(d) {
 					return
 				}
@@ -119,10 +130,15 @@ func (c *Catalog) Covering(key []byte) iter.Seq[*schema.Definition] {
 
 // LookupSteps returns the work of Covering for a key, without its results.
 func (c *Catalog) LookupSteps(key []byte) int {
-	const hashedBytesPerStep = 512
-	lengths, _ := slices.BinarySearch(c.prefixLengths, len(key)+1)
-	longest := min(len(key), c.prefixLengths[len(c.prefixLengths)-1])
-	return lengths/4 + lengths*longest/hashedBytesPerStep
+	const nodeBytes, bytesPerStep = 128, 512
+	bytes := 0
+	for length := range c.prefixLengths.all() {
+		if length > len(key) {
+			break
+		}
+		bytes += nodeBytes + length
+	}
+	return c.byPrefix.depth() * bytes / bytesPerStep
 }
 
 // The first byte of a key in the hidden database.
@@ -138,30 +154,33 @@ var errDamaged = errors.New("the definition of an index is damaged")
 // LoadCatalog parses the definitions in a hidden database.
 func LoadCatalog(space *keyspace.Space, db int) (c *Catalog, err error) {
 	defer keyspace.CatchReadError(&err)
-	var definitions []*schema.Definition
-	var backfills []Backfill
-	var memoryBytes int64
+	c = &Catalog{}
 	space.Walk(db, 0, func(place keyspace.Place, r *keyspace.Record) bool {
 		if r.Kind != keyspace.String {
 			return true
 		}
 		space.Get(db, place, r.Key, r)
 		if string(r.Key) == backfillsKey {
-			backfills = decodeBackfills(r.Bytes())
+			c.backfills = decodeBackfills(r.Bytes())
 			return true
 		}
 		var d *schema.Definition
 		if d, err = decodeDefinition(r.Bytes()); err == nil {
-			definitions = append(definitions, d)
-			memoryBytes += int64(d.MemoryBytes())
+			c.add(d)
 		}
 		return err == nil
 	})
-	c = newCatalog(definitions, backfills, memoryBytes)
-	if err == nil && slices.ContainsFunc(backfills, func(b Backfill) bool { return c.Named(b.Name) == nil }) {
+	if err == nil && slices.ContainsFunc(c.backfills, func(b Backfill) bool { return c.Named(b.Name) == nil }) {
 		err = errDamaged
 	}
-	return c, err
+	return c.orNil(), err
+}
+
+func (c *Catalog) orNil() *Catalog {
+	if c.byName == nil {
+		return nil
+	}
+	return c
 }
 
 func encodeDefinition(d *schema.Definition) []byte {
@@ -217,17 +236,30 @@ func (s *Store) Drop(d *schema.Definition) {
 
 // replaceDefinition takes nil for an index that is new or dropped.
 func (s *Store) replaceDefinition(old, d *schema.Definition) {
-	const bytesPerStep = 128
-	memoryBytes := s.Catalog.MemoryBytes()
-	s.Count(int(memoryBytes / bytesPerStep))
-	all := slices.DeleteFunc(slices.Clone(s.Catalog.Definitions()), func(d *schema.Definition) bool { return d == old })
+	c := *cmp.Or(s.Catalog, &Catalog{})
 	if old != nil {
-		memoryBytes -= int64(old.MemoryBytes())
+		s.Count(c.changeSteps(old))
+		c.remove(old)
 	}
 	if d != nil {
-		all, memoryBytes = append(all, d), memoryBytes+int64(d.MemoryBytes())
+		s.Count(c.changeSteps(d))
+		c.add(d)
 	}
-	s.Catalog = newCatalog(all, s.Catalog.Backfills(), memoryBytes)
+	s.Catalog = c.orNil()
+}
+
+// changeSteps returns the work of add or remove. Each name and each prefix copies paths of the trees.
+func (c *Catalog) changeSteps(d *schema.Definition) int {
+	const bytesPerStep = 128
+	nameSteps := (1 + len(d.Name)/bytesPerStep) * (1 + c.byName.depth())
+	steps := nameSteps + d.MemoryBytes()/bytesPerStep
+	for _, alias := range d.Aliases {
+		steps += (1 + len(alias)/bytesPerStep) * bits.Len(uint(c.byAlias.len()+len(d.Aliases)))
+	}
+	for _, prefix := range d.Prefixes {
+		steps += nameSteps + (2+len(prefix)/bytesPerStep)*bits.Len(uint(c.byPrefix.len()+len(d.Prefixes)))
+	}
+	return steps
 }
 
 func (s *Store) clear(d *schema.Definition) {

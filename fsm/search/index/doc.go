@@ -39,6 +39,7 @@
 // # Files
 //
 //	catalog.go   the definitions, and their cursors
+//	tree.go      the sorted map of the catalog
 //	store.go     opens an index; its head and its IDs
 //	document.go  reads the values of a document
 //	row.go       rows and their terms
