@@ -142,7 +142,7 @@ type cost struct {
 	allocated      int64 // bytes
 	inLargeObjects int64 // the part of allocated that is in long slices
 	moved          int64 // the bytes of arguments and replies, of served clients, and by which the data changed
-	held           int64 // the memory that a search has asked for; its reply may be much shorter than its work
+	held           int64 // what a search has counted at its peak, beyond bytes; it takes back the counts of temporaries
 	isError        bool
 }
 
@@ -158,15 +158,22 @@ func runCounted(s *Store, c Command) (_ counts, reply []byte) {
 func measure(s *Store, c Command) (k cost) {
 	var before, after runtime.MemStats
 	var reply []byte
+	var peakBytes int64
 	dataBytes := s.space.Bytes()
+	if c.Spec != nil && c.Spec.Group == search.Group {
+		outer := s.room
+		s.room = newRoom(func(bytes int, _ bool) bool {
+			peakBytes = max(peakBytes, s.meter.commandBytes+s.meter.heldBytes)
+			outer.take(bytes)
+			return true
+		}, true)
+	}
 	runtime.ReadMemStats(&before)
 	k.counts, reply = runCounted(s, c)
 	runtime.ReadMemStats(&after)
 	k.isError = bytes.HasPrefix(reply, []byte("-")) && string(reply) != "-"+resp.ErrNotBusy+"\r\n"
 	k.allocated = int64(after.TotalAlloc - before.TotalAlloc)
-	if c.Spec != nil && c.Spec.Group == search.Group {
-		k.held = s.meters.writes.heldBytes
-	}
+	k.held = max(0, peakBytes-k.bytes)
 	k.inLargeObjects = k.allocated
 	for i, class := range after.BySize {
 		k.inLargeObjects -= int64(class.Size) * int64(class.Mallocs-before.BySize[i].Mallocs)
@@ -374,7 +381,9 @@ func (e *execution) nsPerStep() int64 {
 		for _, c := range append(commandsOf(ownValues...), round...) {
 			runCounted(s, c)
 		}
-		rounds := max(loopSteps/e.steps, 20)
+		// A repetition may take far more steps than the first run, because of the copy, or far fewer.
+		once, _ := runCounted(s, Command{Proto: 2, Exec: &Exec{Commands: round}})
+		rounds := max(loopSteps/max(once.steps, 1), 20)
 		ns, steps := timeOf(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat(round, int(rounds))}})
 		worst = max(worst, ns/max(steps, rounds)) // REDOUBT ONCE may end the transaction at once
 	}
