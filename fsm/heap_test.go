@@ -45,11 +45,16 @@ func TestRepeatedCommandsKeepWhatTheyCount(t *testing.T) {
 	}
 }
 
-func checkKept(t *testing.T, name string, s *Store, c *Command) {
-	for _, space := range s.spaces() { // TestOneEntryStaysWithinThePool covers the journal
+// withShortJournal leaves out the journal, which has its own budget. TestOneEntryStaysWithinThePool covers that.
+func withShortJournal(s *Store) *Store {
+	for _, space := range s.spaces() {
 		space.UseValues(nil, Budget{CommandBytes: 8 << 10})
 	}
-	s.Listen(idleFeed{})
+	return s
+}
+
+func checkKept(t *testing.T, name string, s *Store, c *Command) {
+	withShortJournal(s).Listen(idleFeed{})
 	s.beginEvents()
 	baseBytes := liveBytes()
 	s.save(&savepoint{})
@@ -572,7 +577,7 @@ func TestCommandsAskForTheirLongLists(t *testing.T) {
 		filled := sh.store(HighestLevel, items)
 		filled.settings[maxPinned] = 1 << 30
 		for _, c := range append(sh.commands(items, 2), commandIn(0, "RESTORE", "restored", "0", payloadOfKey(filled, "k"))) {
-			if bytes := unaskedBytes(filled, c) / items; bytes > maxBytesPerItem {
+			if bytes := unaskedBytes(withShortJournal(fork(filled)), c) / items; bytes > maxBytesPerItem {
 				t.Errorf("%.12q on %s: %d bytes for each item", c.Args[:min(8, len(c.Args))], sh.name, bytes)
 			}
 		}
@@ -639,7 +644,7 @@ func TestCommandsAskForTheirCopiesOfALongValue(t *testing.T) {
 		"SORT list ALPHA LIMIT 1 1", "SORT set BY w* LIMIT 1 1", "SORT list BY nosort GET w* STORE d",
 		"GEOSEARCHSTORE d places FROMLONLAT 1 1 BYRADIUS 1 km",
 	} {
-		if bytes := unaskedBytes(filled, commandIn(0, strings.Fields(line)...)); bytes > valueBytes/2 {
+		if bytes := unaskedBytes(fork(filled), commandIn(0, strings.Fields(line)...)); bytes > valueBytes/2 {
 			t.Errorf("%s takes %d MB for which it has not asked", line, bytes>>20)
 		}
 	}
@@ -659,7 +664,7 @@ func TestLongCodeAsksForItsCopies(t *testing.T) {
 	id := strings.Fields(applyAlone(s, commandIn(0, "SCRIPT", "LOAD", "return --"+long)))[1]
 	for _, c := range append(commandsOf("FCALL f 0", "FUNCTION LIST", "EVALSHA "+id+" 0"), restore(library), restore("#!lua "+long+"\n")) {
 		s.compiler.reset()
-		if bytes := unaskedBytes(s, c); bytes > codeBytes/2 {
+		if bytes := unaskedBytes(fork(s), c); bytes > codeBytes/2 {
 			t.Errorf("%.30q takes %d MB for which it has not asked", c.Args, bytes>>20)
 		}
 	}

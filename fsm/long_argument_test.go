@@ -69,7 +69,7 @@ func unaskedCopies(s *Store, c Command) int64 {
 	if spec, _ := registry.Commands.Resolve(c.Args); spec != c.Spec || isCountedByServer {
 		return 0
 	}
-	return max(unaskedBytes(s, c), unaskedBehindALongReply(s, c)) / longArgumentBytes
+	return max(unaskedBytes(fork(s), c), unaskedBehindALongReply(s, c)) / longArgumentBytes
 }
 
 // earlierReplies have room for a short reply, but not for one that quotes a long argument.
@@ -85,9 +85,9 @@ func unaskedBehindALongReply(s *Store, c Command) int64 {
 	return largeObjectBytes() - beforeBytes - askedBytes
 }
 
-// unaskedBytes returns how much more c allocates in large objects than it asks for.
+// unaskedBytes returns how much more c allocates in large objects than it asks for. It changes s.
 func unaskedBytes(s *Store, c Command) int64 {
-	s, askedBytes := fork(s), int64(0)
+	askedBytes := int64(0)
 	s.room = newRoom(func(bytes int, _ bool) bool { askedBytes += int64(bytes); return true }, true)
 	k := measure(s, c)
 	return k.inLargeObjects - askedBytes

@@ -75,7 +75,7 @@ type freshHit struct {
 // readStale lets the search see the stale keys as they are. It returns the IDs of those that the query finds. A
 // document that is new to the index gets the ID that a backfill would give it.
 func (s *Search) readStale(root *node) (hits []ID) {
-	const hitBytes = 96
+	const hitBytes = 128 // a map may be less than half full
 	lastID := s.LastID
 	for key := range s.Fetched(s.staleKeys()) {
 		s.Temporarily(func() {
@@ -97,7 +97,8 @@ func (s *Search) readStale(root *node) (hits []ID) {
 			s.countFresh(id, row)
 			if s.matches(root, id, row) {
 				s.Keep(hitBytes)
-				s.fresh[id], hits = freshHit{key, words}, append(hits, id)
+				s.fresh[id] = freshHit{key, words}
+				hits = append(grown(s.Keep, hits, 1, idSize), id)
 			}
 		})
 	}
