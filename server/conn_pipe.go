@@ -2,6 +2,8 @@ package server
 
 import (
 	"bytes"
+	"context"
+	"io"
 	"net"
 
 	"redoubt/server/netpoll"
@@ -16,12 +18,14 @@ type SingleCommand struct {
 }
 
 // StartCommand runs a command on a connection of its own, so that it passes the same checks as the commands of other
-// clients. The caller reads the reply in RESP2 from the result, and must close it.
-func (s *Server) StartCommand(command SingleCommand) net.Conn {
+// clients. The caller reads the reply in RESP2 from the result. It must end ctx, which is like a client that leaves.
+func (s *Server) StartCommand(ctx context.Context, command SingleCommand) io.Reader {
 	near, far := net.Pipe()
+	context.AfterFunc(ctx, func() { near.Close() })
 	request := bytes.NewReader(command.Request)
 	go func() {
-		c := s.admit(netpoll.NewBlockingConn(&pipeConn{Conn: far, request: request, from: command.From}))
+		socket := netpoll.NewBlockingConn(&pipeConn{Conn: far, request: request, from: command.From})
+		c := s.admit(&pipeSocket{socket, ctx.Done()})
 		if c == nil {
 			return
 		}
@@ -48,4 +52,19 @@ func (p *pipeConn) Read(b []byte) (int, error) {
 		return p.request.Read(b)
 	}
 	return p.Conn.Read(b)
+}
+
+// pipeSocket tells when its client has left, as the kernel does for TCP. So a busy node drops the command.
+type pipeSocket struct {
+	*netpoll.BlockingConn
+	left <-chan struct{}
+}
+
+func (p *pipeSocket) HasHungUp() bool {
+	select {
+	case <-p.left:
+		return true
+	default:
+		return false
+	}
 }

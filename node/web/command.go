@@ -3,7 +3,7 @@ package web
 import (
 	"context"
 	"crypto/rand"
-	"net"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -53,17 +53,18 @@ func (s *Server) serveCommand(w http.ResponseWriter, r *http.Request) *problem {
 	}
 	endTurn(r)
 	allow(w, time.Now().Add(actionTimeout+bodyTimeout))
-	conn := s.config.Server.StartCommand(server.SingleCommand{
+	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
+	defer cancel()
+	conn := s.config.Server.StartCommand(ctx, server.SingleCommand{
 		User: q.user, DB: q.db, From: remoteAddr(r), Request: c.request,
 	})
-	stop := context.AfterFunc(r.Context(), func() { conn.Close() })
-	defer stop()
 	buffers := s.buffersOf(w, r)
 	defer buffers.Hold(0)
 	reply, err := s.readReply(conn, buffers)
 	if err != nil {
 		return uncertain("the command got no reply")
 	}
+	cancel() // frees the rest of a long reply
 	writeReply(w, reply)
 	return nil
 }
@@ -128,10 +129,8 @@ func (s *Server) authorizeChange(r *http.Request) *problem {
 	return p
 }
 
-// readReply returns a reply, or its beginning if it is long or the memory is short. It closes conn.
-func (s *Server) readReply(conn net.Conn, buffers *server.Buffers) ([]byte, error) {
-	defer conn.Close()
-	_ = conn.SetReadDeadline(time.Now().Add(actionTimeout)) // if this fails, the read fails too
+// readReply returns a reply, or its beginning if it is long or the memory is short.
+func (s *Server) readReply(conn io.Reader, buffers *server.Buffers) ([]byte, error) {
 	var reply []byte
 	for len(reply) < maxReplyBytes {
 		if len(reply) == cap(reply) {
