@@ -529,9 +529,17 @@ func TestAFollowerWithoutRoomAnswersAndRecovers(t *testing.T) {
 	must(t, reader, "LLEN", "list")
 	must(t, reader, "SAVE")
 	free := short.fill(t, 5<<20)
-	_, _ = client.Call("EVAL", "for i = 1, 36000 do redis.call('LSET', 'list', i * 8 % 300000, 'x') end", "0")
-	if _, err := reader.Call("LLEN", "list"); resp.ErrorCode(err) != "CLUSTERDOWN" {
-		t.Fatalf("a read behind the entry: %v", err)
+	// How much fits into the memory depends on the garbage collector. So the follower may finish the first script.
+	const script = "for i = 1, 36000 do redis.call('LSET', 'list', i * 8 % 300000, ARGV[1]) end"
+	for round := 1; ; round++ {
+		_, scriptErr := client.Call("EVAL", script, "0", fmt.Sprint(round))
+		v, err := reader.Call("LINDEX", "list", "8")
+		if resp.ErrorCode(err) == "CLUSTERDOWN" {
+			break
+		}
+		if v.Str != fmt.Sprint(round) || round == 3 {
+			t.Fatalf("a read behind script %d: %.20v, %v; the reply to the script: %v", round, v, err, scriptErr)
+		}
 	}
 	hasProblem := func() bool {
 		s, _ := short.status()
