@@ -45,8 +45,8 @@ func (r *run) heal(ctx context.Context) (bool, error) {
 	return err == nil && ctx.Err() == nil, nil
 }
 
-// awaitRecovery waits until each node is ready and has confirmed a write, the members have
-// changed, and no node reports a problem.
+// awaitRecovery waits until each node is ready and has confirmed a write, and the members have
+// changed. In a soak, no node may report a problem either.
 func (r *run) awaitRecovery(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.config.patience(healTimeout))
 	defer cancel()
@@ -65,6 +65,9 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 		if err := r.inject.completeExchange(ctx); err != nil {
 			return err
 		}
+	}
+	if !r.config.Soak { // the workload scripts causes the problem limit_reached on purpose
+		return nil
 	}
 	return retry(ctx, r.findProblem)
 }
