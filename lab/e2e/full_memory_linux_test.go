@@ -204,7 +204,6 @@ func crowds() []crowd {
 		{"HTTP replies", 200, http("GET /v1/keys/other", "\r\n"), 0, nil},
 		{"HTTP pages", 100, http("GET /v1/value?key=other", "\r\n"), 0, nil},
 		{"HTTP pages with many strings", 20, http("GET /v1/value?key=stream", "\r\n"), 0, nil},
-		{"HTTP commands", 470, http("POST /v1/command", "Content-Length: 64006\r\n\r\n") + "EXISTS" + strings.Repeat(" a", 32_000), 0, nil},
 		{"HTTP headers", 500, http("GET /livez", lines.String()), 0, nil},
 	}
 }
@@ -283,6 +282,24 @@ func TestFullMemorySurvivesEachCrowd(t *testing.T) {
 			}
 		})
 	}
+}
+
+// This crowd has its own node. INFO does not show its requests that wait, so they would run into the next crowd.
+func TestFullMemorySurvivesACrowdOfHTTPCommands(t *testing.T) {
+	c, client := smallNode(t)
+	fullMemories[0].fillNode(t, client)
+	line := "EXISTS" + strings.Repeat(" a", 32_000)
+	head := fmt.Sprintf("POST /v1/command HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n", len(line))
+	clients := (&crowd{clients: 470, request: head + line}).send(t, c.nodes[0].HTTPAddr)
+	awaitFirstBytes(clients)
+	for _, client := range clients {
+		client.Close()
+	}
+	c.await("a reply to a new client", func() bool {
+		c.wantAllRunning()
+		_, err := dialRedis(t, c.nodes[0].Addr).Call("EXISTS", "a")
+		return err == nil
+	})
 }
 
 // Each of these commands has the lines of its own node while it waits for the others.
