@@ -21,7 +21,7 @@ type backup struct {
 	dir     string // for the backup and its log
 
 	process *cluster.Node
-	addrs   string // that the process has got
+	addrs   string // its value of --addr
 }
 
 func (b *backup) place() string { return filepath.Join(b.dir, "backup") }
@@ -86,7 +86,7 @@ func (b *backup) finish(ctx context.Context, c *caller) (err error) {
 	return compareIndexes(ctx, c, restored)
 }
 
-// execute runs a subcommand of redoubt, in a cgroup unless that is "".
+// execute runs a subcommand of redoubt in a cgroup. "" means the cgroup of this process.
 func (b *backup) execute(ctx context.Context, group cluster.Cgroup, args ...string) error {
 	program, words := b.program, args
 	if group != "" {

@@ -21,14 +21,14 @@ func soakArgs() []string { return []string{"--changes-retention", "256mb"} }
 const (
 	// slowerWhenFull multiplies the timeouts of a soak. A new member must copy a full volume.
 	slowerWhenFull = 5
-	// stretchRounds is the length of a stretch of the plan.
+	// stretchRounds is how many rounds with kills, or without them, follow each other.
 	stretchRounds = 20
 	// keptRounds is the number of rounds whose keys remain. With all of them, the data would grow forever.
 	keptRounds = 5
 )
 
 // soakPlan alternates between two stretches of rounds. In the second one no process ends, because a restart
-// hides a leak. There are no faults of disks, because they need a [Disk].
+// hides a leak. The plan has no disk faults, because those need a [Disk].
 func soakPlan(seed uint64, rounds, nodes int, length time.Duration) []Round {
 	survivable := []Kind{PauseLeader, PauseOne, Partition, CutOffLeader, MuteLeader, DeafenLeader,
 		OneWay, Slow, Lossy, None}
