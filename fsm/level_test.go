@@ -9,11 +9,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/cockroachdb/datadriven"
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
@@ -172,8 +174,7 @@ const (
 	goldenLog      = "testdata/level4/every_command.gz"
 	goldenHashes   = "testdata/level4/hashes.txt"  // of the state, at regular intervals of goldenLog
 	goldenSnapshot = "testdata/level4/snapshot.gz" // of its last state
-	goldenCommands = "testdata/level4/commands.txt"
-	goldenInterval = 10 // entries between two hashes
+	goldenInterval = 10                            // entries between two hashes
 )
 
 // TestGoldenLog applies a log with commands of every kind. Every later version must reach the same state.
@@ -233,33 +234,38 @@ func TestGoldenSnapshot(t *testing.T) {
 	}
 }
 
-// TestGoldenCommands: every command that is newer than 0.2.0 has a Level, because older nodes can
-// neither apply it nor use it in the rules of users. The commands of 0.2.0 keep their class, categories
-// and level.
+// TestGoldenCommands: a new command needs a new Level, because older nodes can neither apply it nor use it in the
+// rules of users. The commands of a released level keep their class, categories and level.
 func TestGoldenCommands(t *testing.T) {
+	for level := uint64(LowestLevel); level <= HighestLevel; level++ {
+		text, err := os.ReadFile(levelFile(level, "commands.txt"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		now, then := strings.Split(commandsAt(level), "\n"), strings.Split(string(text), "\n")
+		for _, line := range then {
+			if !slices.Contains(now, line) {
+				t.Errorf("level %d has: %s", level, line)
+			}
+		}
+		for _, line := range now {
+			if !slices.Contains(then, line) {
+				t.Errorf("level %d does not have: %s", level, line)
+			}
+		}
+	}
+}
+
+func commandsAt(level uint64) string {
 	var list strings.Builder
 	for _, s := range registry.Commands.Rows() {
 		for _, s := range append([]*command.Spec{s}, s.Subcommands...) {
-			if s.Level <= 4 {
+			if s.Level <= level {
 				fmt.Fprintf(&list, "%s class %d categories %06x level %d\n", s.Name, s.Class, s.Categories, s.Level)
 			}
 		}
 	}
-	text, err := os.ReadFile(goldenCommands)
-	if err != nil {
-		t.Fatal(err)
-	}
-	now, then := strings.Split(list.String(), "\n"), strings.Split(string(text), "\n")
-	for _, line := range then {
-		if !slices.Contains(now, line) {
-			t.Errorf("0.2.0 has: %s", line)
-		}
-	}
-	for _, line := range now {
-		if !slices.Contains(then, line) {
-			t.Errorf("0.2.0 does not have: %s", line)
-		}
-	}
+	return list.String()
 }
 
 func goldenEntries(t *testing.T, path string) (log [][]byte) {
@@ -302,6 +308,7 @@ var levelLogs = []struct {
 	{4, "traffic_2", propertyConfig},
 	{4, "traffic", propertyConfig},
 	{5, "traffic", propertyConfig},
+	{5, "types", Config{}},
 }
 
 func levelFile(level uint64, name string) string {
@@ -320,8 +327,7 @@ func TestGoldenLevels(t *testing.T) {
 		if HighestLevel <= releasedLevel {
 			t.Fatalf("level %d is released, so its files never change: raise HighestLevel", HighestLevel)
 		}
-		writeLevelLog(t)
-		writeFile(t, levelFile(HighestLevel, "results.txt"), []byte(resultsAt(t, HighestLevel)))
+		writeLevelFiles(t)
 	}
 	for level := uint64(LowestLevel); level <= HighestLevel; level++ {
 		expectResults(t, levelFile(level, "results.txt"), resultsAt(t, level))
@@ -365,6 +371,26 @@ func expectResults(t *testing.T, path, results string) {
 	if len(results) != len(want) {
 		t.Errorf("%s has results that the test did not compute", path)
 	}
+}
+
+// TestGoldenTypes loads a snapshot of level 5, with indexes and with values of all registered types.
+func TestGoldenTypes(t *testing.T) {
+	s, err := Restore(bytes.NewReader(unpackFile(t, levelFile(5, "types_snapshot.gz"))), Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkStore(t, s)
+	if s.Hash() != afterTypes(t, 5).Hash() {
+		t.Error("the snapshot does not have the state of its log")
+	}
+}
+
+func afterTypes(t *testing.T, level uint64) *Store {
+	s := storeAt(level, Config{})
+	for _, entry := range goldenEntries(t, levelFile(level, "types.gz")) {
+		s.Apply(s.Index()+1, entry, nil)
+	}
+	return s
 }
 
 // TestGoldenFormerPreview loads snapshots of clusters that got their data at levels 1 and 2, and have just
@@ -457,17 +483,62 @@ func entriesOfNodes() [][]byte {
 	}
 }
 
-// writeLevelLog writes the log of a new level. It needs a row in levelLogs.
-func writeLevelLog(t *testing.T) {
-	var file bytes.Buffer
-	w, s, c := gzip.NewWriter(&file), newest(propertyConfig), newTraffic(1)
+// writeLevelFiles writes the golden files of a new level. Its logs need rows in levelLogs.
+func writeLevelFiles(t *testing.T) {
+	var traffic [][]byte
+	s, c := newest(propertyConfig), newTraffic(1)
 	for index := range uint64(1000) {
 		_, entry := c.entry(s)
 		s.Apply(index+1, entry, nil)
-		w.Write(append(binary.AppendUvarint(nil, uint64(len(entry))), entry...))
+		traffic = append(traffic, entry)
 	}
+	writeEntries(t, levelFile(HighestLevel, "traffic.gz"), traffic)
+	writeEntries(t, levelFile(HighestLevel, "types.gz"), entriesOfTypes(t))
+	writePacked(t, levelFile(HighestLevel, "types_snapshot.gz"), snapshotOf(afterTypes(t, HighestLevel)))
+	writeFile(t, levelFile(HighestLevel, "results.txt"), []byte(resultsAt(t, HighestLevel)))
+	writeFile(t, levelFile(HighestLevel, "commands.txt"), []byte(commandsAt(HighestLevel)))
+}
+
+// entriesOfTypes returns the commands of the transcripts of registered types and of search. Random traffic seldom
+// gets further than their errors. The log ends with indexes, and with values of each type and size.
+func entriesOfTypes(t *testing.T) (log [][]byte) {
+	add := func(c Command) { log = append(log, entryOf(transcriptAt, uint64(len(log)), c)) }
+	paths, _ := filepath.Glob("types/*/testdata/*.txt") // the pattern is valid
+	for _, path := range append(paths, "testdata/engine/search.txt") {
+		add(commandIn(0, "FLUSHALL"))
+		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+			for _, args := range parseTranscript(t, d.Input) {
+				if spec, _ := registry.Commands.Resolve(args); spec != nil && spec.Class != command.Session {
+					c := Command{Proto: 2}
+					c.Spec, c.Args, _ = ForLog(spec, args)
+					add(c)
+				}
+			}
+			return d.Expected
+		})
+	}
+	for _, dataType := range registry.Types {
+		for _, bytes := range []string{"200", "6000", "40000"} {
+			add(commandIn(0, "EVAL", dataType.Example, "1", dataType.Group+bytes, bytes))
+		}
+	}
+	return log
+}
+
+func writeEntries(t *testing.T, path string, log [][]byte) {
+	var content []byte
+	for _, entry := range log {
+		content = append(binary.AppendUvarint(content, uint64(len(entry))), entry...)
+	}
+	writePacked(t, path, content)
+}
+
+func writePacked(t *testing.T, path string, content []byte) {
+	var file bytes.Buffer
+	w := gzip.NewWriter(&file)
+	w.Write(content)
 	w.Close()
-	writeFile(t, levelFile(HighestLevel, "traffic.gz"), file.Bytes())
+	writeFile(t, path, file.Bytes())
 }
 
 func writeFile(t *testing.T, path string, content []byte) {

@@ -12,16 +12,14 @@ import (
 	"testing"
 )
 
-const frozenTexts = "fsm/testdata/level4/texts.txt"
-
-var updateTexts = flag.Bool("update", false, "write "+frozenTexts+" anew, before its level is released")
+var updateTexts = flag.Bool("update", false, "write the texts of the highest level anew, before it is released")
 
 // A script can store the text of an error. So the texts of commands and of Lua belong to the command
 // level: a later level may use another text, but the old one must stay for the old levels.
 func TestTextsThatScriptsSeeAreFrozen(t *testing.T) {
 	t.Chdir(root)
 	used := map[string]bool{} // names of package resp
-	for _, pattern := range []string{"fsm/*.go", "fsm/command/*.go", "fsm/script/*.go", "fsm/types/*/*.go"} {
+	for _, pattern := range []string{"fsm/*.go", "fsm/*/*.go", "fsm/*/*/*.go"} {
 		inspectFiles(t, pattern, func(n ast.Node) bool {
 			if use, ok := n.(*ast.SelectorExpr); ok && isName(use.X, "resp") {
 				used[use.Sel.Name] = true
@@ -39,11 +37,9 @@ func TestTextsThatScriptsSeeAreFrozen(t *testing.T) {
 	}
 	inspectFiles(t, "fsm/script/*.go", collect)
 	inspectFiles(t, "fsm/script/*/*.go", collect)
-	inspectFiles(t, "fsm/types/*/*.go", func(n ast.Node) bool {
-		field, ok := n.(*ast.KeyValueExpr)
-		isRow := ok && isName(field.Key, "Spec") // its texts only describe a command
-		return !isRow && collect(n)
-	})
+	for _, pattern := range []string{"fsm/types/*/*.go", "fsm/search/*.go", "fsm/search/*/*.go"} {
+		inspectFiles(t, pattern, collect, "type.go", "table.go") // their texts only describe commands
+	}
 	inspectFiles(t, "resp/errors*.go", func(n ast.Node) bool {
 		switch d := n.(type) {
 		case *ast.ValueSpec:
@@ -54,18 +50,22 @@ func TestTextsThatScriptsSeeAreFrozen(t *testing.T) {
 		return collect(n)
 	})
 	slices.Sort(texts)
+	levels, _ := filepath.Glob("fsm/testdata/level*") // the pattern is valid
 	if *updateTexts {
-		if err := os.WriteFile(frozenTexts, []byte(strings.Join(slices.Compact(slices.Clone(texts)), "")), 0o644); err != nil {
+		content := strings.Join(slices.Compact(slices.Clone(texts)), "")
+		if err := os.WriteFile(levels[len(levels)-1]+"/texts.txt", []byte(content), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	frozen, err := os.ReadFile(frozenTexts)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for text := range strings.Lines(string(frozen)) {
-		if !slices.Contains(texts, text) {
-			t.Errorf("this text has changed: %s", text)
+	for _, level := range levels {
+		frozen, err := os.ReadFile(level + "/texts.txt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for text := range strings.Lines(string(frozen)) {
+			if !slices.Contains(texts, text) {
+				t.Errorf("%s: this text has changed: %s", level, text)
+			}
 		}
 	}
 }
@@ -75,11 +75,11 @@ func isName(e ast.Expr, name string) bool {
 	return ok && id.Name == name
 }
 
-// inspectFiles calls ast.Inspect for the files that match a pattern, except tests.
-func inspectFiles(t *testing.T, pattern string, visit func(ast.Node) bool) {
+// inspectFiles calls ast.Inspect for the files that match a pattern, except tests and the named files.
+func inspectFiles(t *testing.T, pattern string, visit func(ast.Node) bool, except ...string) {
 	names, _ := filepath.Glob(pattern) // the pattern is valid
 	for _, name := range names {
-		if strings.HasSuffix(name, "_test.go") {
+		if strings.HasSuffix(name, "_test.go") || slices.Contains(except, filepath.Base(name)) {
 			continue
 		}
 		f, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
