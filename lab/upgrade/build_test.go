@@ -6,11 +6,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"redoubt/lab/cluster/testprogram"
+	"redoubt/node"
 )
 
 // present is the binary of this version.
@@ -44,6 +46,12 @@ func releases(t *testing.T) []release { return parseReleases(t, readFile(t, "rel
 
 func newestRelease(t *testing.T) release {
 	all := releases(t)
+	return all[len(all)-1]
+}
+
+// previousRelease returns the newest release that has another number than this version.
+func previousRelease(t *testing.T) release {
+	all := slices.DeleteFunc(releases(t), func(r release) bool { return r.version == node.Version })
 	return all[len(all)-1]
 }
 

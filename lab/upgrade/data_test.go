@@ -31,6 +31,31 @@ var data = []struct{ write, read string }{
 	{"CONFIG SET hash-max-listpack-entries 100", "CONFIG GET hash-max-listpack-entries"},
 }
 
+// typeData need command level 5.
+var typeData = []struct{ write, read string }{
+	{`JSON.SET doc:1 $ {"tag":"red","body":"running","v":[1,2]}`, "JSON.GET doc:1"},
+	{"FT.CREATE docs ON JSON PREFIX 1 doc: SCHEMA $.tag AS tag TAG $.body AS body TEXT " +
+		"$.v AS v VECTOR HNSW 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2", "FT.SEARCH docs runs NOCONTENT WITHSCORES"},
+	{`JSON.SET doc:2 $ {"tag":"blue","v":[97,99],"long":"` + strings.Repeat("x", 50_000) + `"}`,
+		"JSON.STRLEN doc:2 $.long"},
+	{"FT.ALIASADD alias docs", "FT.SEARCH alias @v:[VECTOR_RANGE\t9\t$q] NOCONTENT PARAMS 2 q ab DIALECT 2"},
+	{"BF.INSERT bloom CAPACITY 50000 ITEMS a b", "BF.MEXISTS bloom a b c"},
+	{"CF.INSERT cuckoo CAPACITY 50000 ITEMS a a b", "CF.COUNT cuckoo a"},
+	{"CMS.INITBYDIM sketch 2000 5", "CMS.INFO sketch"},
+	{"CMS.INCRBY sketch a 7", "CMS.QUERY sketch a b"},
+	{"TOPK.RESERVE top 2", "TOPK.INFO top"},
+	{"TOPK.ADD top a a b", "TOPK.LIST top WITHCOUNT"},
+	{"TDIGEST.CREATE digest", "TYPE digest"},
+	{"TDIGEST.ADD digest 1 2 3 40", "TDIGEST.QUANTILE digest 0.5 1"},
+}
+
+func addTypes(t *testing.T, addr string) {
+	t.Helper()
+	for _, d := range typeData {
+		ask(t, addr, d.write)
+	}
+}
+
 // begin writes the data and the shapes, and returns the replies to the reads.
 func begin(t *testing.T, addr string) (replies []string) {
 	t.Helper()
@@ -43,7 +68,11 @@ func begin(t *testing.T, addr string) (replies []string) {
 
 func readAll(t *testing.T, addr string) (replies []string) {
 	t.Helper()
-	for _, d := range data {
+	all := data
+	if ask(t, addr, "EXISTS doc:1") == "1" {
+		all = slices.Concat(data, typeData)
+	}
+	for _, d := range all {
 		replies = append(replies, fmt.Sprintf("%s: %q", d.read, ask(t, addr, d.read)))
 	}
 	return append(replies, readShapes(t, addr)...)
@@ -62,7 +91,7 @@ func check(t *testing.T, addr string, replies []string) {
 
 func ask(t *testing.T, addr, command string) string {
 	t.Helper()
-	return call(t, addr, strings.Fields(command)...)
+	return call(t, addr, strings.Split(command, " ")...)
 }
 
 func call(t *testing.T, addr string, command ...string) string {

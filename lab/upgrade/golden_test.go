@@ -35,10 +35,18 @@ func goldenVersions(t *testing.T) (versions []string) {
 }
 
 func TestGoldenData(t *testing.T) {
-	newest := newestRelease(t)
 	if *record {
-		recordGolden(t, newest)
+		recordGolden(t, newestRelease(t))
 	}
+	for _, version := range goldenVersions(t) {
+		t.Run(version, func(t *testing.T) { testGoldenData(t, version) })
+	}
+	if newest := newestRelease(t).version; !slices.Contains(goldenVersions(t), newest) {
+		t.Errorf("release %s has no golden data: run this test with -record", newest)
+	}
+}
+
+func testGoldenData(t *testing.T, version string) {
 	for name, prepare := range map[string]func(r *running, n *cluster.Node, unpacked string){
 		"directory": func(r *running, n *cluster.Node, unpacked string) { n.DataDir = filepath.Join(unpacked, "directory") },
 		"backup": func(r *running, n *cluster.Node, unpacked string) {
@@ -48,11 +56,11 @@ func TestGoldenData(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			unpacked := t.TempDir()
-			run(t, ".", "tar", "-xzf", goldenPath(newest.version, "data.tar.gz"), "-C", unpacked)
+			run(t, ".", "tar", "-xzf", goldenPath(version, "data.tar.gz"), "-C", unpacked)
 			r := layOut(t, cluster.Config{Program: present, Nodes: 1})
 			n := r.cluster.Nodes[0]
 			prepare(r, n, unpacked)
-			r.replies = strings.Split(readFile(t, goldenPath(newest.version, "replies")), "\n")
+			r.replies = strings.Split(readFile(t, goldenPath(version, "replies")), "\n")
 			r.must(r.cluster.Start(r.ctx))
 			check(t, n.Addr, r.replies)
 			ask(t, n.Addr, "SAVE")
@@ -71,6 +79,7 @@ func recordGolden(t *testing.T, from release) {
 	n.DataDir = filepath.Join(dir, "directory")
 	r.must(r.cluster.Start(r.ctx))
 	begin(t, n.Addr)
+	addTypes(t, n.Addr)
 	// A filler in another database pushes the shapes to the disk. Scripts make it, so that the log stays short.
 	for round := range 100 {
 		runOn(t, n.Addr, fmt.Sprint(round), "r('select',1) for i=1,100 do r('set',k..':'..i,('x'):rep(9000)) end")

@@ -154,11 +154,11 @@ func (r *running) awaitLevel(level uint64) {
 	}
 }
 
-// TestUpgrade upgrades a cluster from the newest release to this version, and then to a version with a
+// TestUpgrade upgrades a cluster from the previous release to this version, and then to a version with a
 // higher command level, while clients use it. Before the level rises, a downgrade is possible.
 // After that, the older version must refuse to start and must not change any data.
 func TestUpgrade(t *testing.T) {
-	released := newestRelease(t).build(t)
+	released := previousRelease(t).build(t)
 	later, highest := next(t)
 	r := start(t, released, fsm.LowestLevel)
 	clients := r.startLoad()
@@ -167,6 +167,8 @@ func TestUpgrade(t *testing.T) {
 	r.replace(r.cluster.Nodes[1], released)
 	r.replaceAll(present, scripts)
 	r.awaitLevel(fsm.HighestLevel)
+	addTypes(t, r.cluster.Nodes[0].Addr)
+	r.replies = readAll(t, r.cluster.Nodes[0].Addr)
 	r.replaceAll(later, scripts)
 	r.awaitLevel(highest)
 	clients.end(t)
@@ -179,7 +181,7 @@ func TestUpgrade(t *testing.T) {
 // TestUpgradeWithColdValues gives the nodes less memory than the data need. The release writes the value files, and
 // snapshots that refer to them.
 func TestUpgradeWithColdValues(t *testing.T) {
-	released := newestRelease(t).build(t)
+	released := previousRelease(t).build(t)
 	r := start(t, released, fsm.LowestLevel, littleMemory...)
 	nodes := r.cluster.Nodes
 	const keys = 5000
@@ -289,7 +291,7 @@ func TestWritesOfTheReleaseBelowItsLevel(t *testing.T) {
 }
 
 func TestFoundersOfTwoVersions(t *testing.T) {
-	released := newestRelease(t).build(t)
+	released := previousRelease(t).build(t)
 	r := layOut(t, cluster.Config{Program: present, Nodes: 3})
 	nodes := r.cluster.Nodes
 	nodes[2].Program = released
@@ -348,7 +350,7 @@ func files(t *testing.T, dir string) (list []string) {
 
 // At level 4, the leader sends the values within the snapshot. Backups work in the same way.
 func TestMixedVersionsHealEachOther(t *testing.T) {
-	released := newestRelease(t).build(t)
+	released := previousRelease(t).build(t)
 	for _, versions := range [][2]string{{released, present}, {present, released}} {
 		sender, receiver := versions[0], versions[1]
 		r := start(t, released, fsm.LowestLevel, append([]string{"--snapshot-bytes", "8mb"}, littleMemory...)...)
