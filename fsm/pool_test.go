@@ -105,10 +105,46 @@ func checkPool(t *testing.T, shapes []coldShape) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if grown, bound := c.run(values, s, new(transactions[name])); grown > bound {
+				grown, bound := c.run(values, s, new(transactions[name]))
+				if name == "sort" { // It keeps all elements. It must count them for the command, and not for the pool.
+					bound += values.mostHeldBytes
+				}
+				if grown > bound {
 					t.Errorf("%s: the heap grows by %d KB, and may by %d", values.name, grown>>10, bound>>10)
 				}
 			}
+		}
+	}
+}
+
+// An undo restores all values before it writes the first key. So the write of a key cannot make room for them.
+func TestAnUndoOfManyValuesStaysWithinThePool(t *testing.T) {
+	slow.Test(t)
+	const keys = 800
+	values := &watchedValues{t: t, steps: 1e9, intervalBytes: 512 << 10}
+	values.all = make([]byte, 0, 256<<20)
+	for _, sh := range []coldShape{
+		{"strings of a block", "", keys, 1, "r('set',k,v(8000))", "SETBIT K 9 0"},
+		{"strings of a few blocks", "", keys, 1, "r('set',k,v(40000))", "SETBIT K 9 0"},
+		{"lists", "", keys, 70, "r('rpush',k,v(200))", "LSET K 30 x"},
+		{"hashes", "", keys, 70, "r('hset',k,i,v(200))", "HDEL K 30"},
+		{"sets", "", keys, 70, "r('sadd',k,v(200))", "SPOP K"},
+		{"sorted sets", "", keys, 70, "r('zadd',k,i,v(200))", "ZPOPMIN K"},
+		{"small sorted sets with an index", "", keys, 70, "r('zadd',k,i,v(36))", "ZPOPMIN K"},
+		{"streams", "", keys, 55, addEntry, "XACK K g 30"},
+	} {
+		values.all, values.name = values.all[:0], sh.name
+		config := Config{Values: values, Budget: Budget{PoolBytes: 1, CommandBytes: 256 << 10}}
+		s, err := RestoreThin(bytes.NewReader(sh.thinImage(t, config)), config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var lines []string
+		for key := range keys {
+			lines = append(lines, strings.Replace(sh.lines, " K", fmt.Sprint(" k", 1+key), 1))
+		}
+		if grown, bound := values.growthOf(s, new(transactionOf(1, lines...))); grown > bound {
+			t.Errorf("%s: the heap grows by %d KB, and may by %d", sh.name, grown>>10, bound>>10)
 		}
 	}
 }
@@ -139,7 +175,7 @@ const slackBytes = 128 << 10
 // watch returns how much the heap grows at most during work, and the bound for that.
 func (v *watchedValues) watch(s *Store, work func()) (grownBytes, boundBytes int64) {
 	v.reply = slices.Grow(v.reply[:0], 8*poolReplyBytes)
-	v.store, v.readBytes, v.mostBytes, v.mostPinnedBytes = s, 0, 0, s.PinnedBytes()
+	v.store, v.readBytes, v.mostBytes, v.mostHeldBytes, v.mostPinnedBytes = s, 0, 0, 0, s.PinnedBytes()
 	baseBytes, pinnedBytes := liveBytes(), s.PinnedBytes()
 	work()
 	v.measure()
@@ -239,11 +275,14 @@ type watchedValues struct {
 	steps    int64 // that a command may take
 	maxBytes int   // of the disk; 0: it has no limit
 
-	readBytes, mostBytes, mostPinnedBytes int64
+	intervalBytes int64 // that are read between two measurements; 0: 4 MB
+
+	readBytes, mostBytes, mostHeldBytes, mostPinnedBytes int64
 }
 
 func (v *watchedValues) measure() {
 	v.readBytes, v.mostBytes = 0, max(v.mostBytes, liveBytes())
+	v.mostHeldBytes = max(v.mostHeldBytes, v.store.meters.writes.heldBytes)
 	v.mostPinnedBytes = max(v.mostPinnedBytes, v.store.PinnedBytes())
 }
 
@@ -256,7 +295,7 @@ func (v *watchedValues) Append(b []byte) (Address, bool) {
 
 func (v *watchedValues) Cached(a Address) []byte {
 	v.readBytes += int64(a.Length)
-	if v.store != nil && v.maxBytes == 0 && v.readBytes > 4<<20 {
+	if v.store != nil && v.maxBytes == 0 && v.readBytes > cmp.Or(v.intervalBytes, 4<<20) {
 		v.measure()
 	}
 	return slices.Clone(v.valuesElsewhere.Cached(a))

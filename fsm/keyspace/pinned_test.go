@@ -246,6 +246,21 @@ func TestAnUndoneWriteLeavesOnlyThePinnedBytes(t *testing.T) {
 	}
 }
 
+func TestAnUndoWithoutRoomKeepsPinnedCollectionsInMemory(t *testing.T) {
+	for _, items := range []int{20, 2000} {
+		s, _ := spilling(Budget{PoolBytes: 1, CommandBytes: 64 << 20})
+		putItems(s, "k", Pinned, items, 100)
+		p, r := savepointOf(s), s.At(0, 0)
+		s.EditItems(&r, Pinned).Put(&Record{Kind: String, Key: []byte{1, 0}, Short: []byte("v")})
+		putKey(s, "k", r)
+		s.disk.overdrawnBytes = 1
+		s.RollBack(&p)
+		if s.ColdBytes() > 0 {
+			t.Errorf("%d items: %d bytes are cold", items, s.ColdBytes())
+		}
+	}
+}
+
 // No two such leaves fit into one.
 func TestHalfFullColdLeavesKeepShortKeys(t *testing.T) {
 	h := newHistory(0)

@@ -21,6 +21,7 @@ type journal struct {
 	refPositions map[any]int
 	writtenBytes int64        // to Values
 	copies       map[any]bool // large values that share their pages with a saved one, see Record.isCopy
+	restoring    *Items       // the collection that RollBack has changed last
 	// denseKeys has the generation in which a key was saved before it got a long dense value. A script may change
 	// that value many times, and the journal needs only the first version.
 	denseKeys map[denseKey]uint64
@@ -162,6 +163,7 @@ func (s *Space) RollBack(p *Savepoint) {
 	j.isOpen = false
 	// Values come first, because a page stores the totals of a value when its key is written.
 	restoreAll(s, j.values[p.values:])
+	j.restoring = nil
 	// The clones must end first. Otherwise a spill would copy a restored value, and change pages that both have.
 	j.releaseClones(p)
 	restoreAll(s, j.keys[p.keys:])

@@ -34,6 +34,7 @@ const (
 
 func (old *oldValue) restore(s *Space) {
 	it, r := old.items, &old.record
+	s.beginRestore(it)
 	switch old.undo {
 	case restoreBytes:
 		r.Long.write(&s.generations, old.position, r.Short)
@@ -56,9 +57,19 @@ func (old *oldValue) restore(s *Space) {
 	if !old.hadIndex {
 		it.members = nil
 	}
-	// tree.makeRoom leaves a small collection to the write of its key, but that comes only after all values.
-	if d := s.disk; d.hasNoRoom() && d.isStubSized(&it.tree) && !(&large{items: it}).fitsStub() {
-		spillerOfChange(d).collection(it)
+}
+
+// beginRestore is called before each step of an undo, with its collection or nil. When the undo goes on to another
+// value, the last one must make room. A command leaves this to the write of the key, but an undo writes keys only after
+// all values.
+func (s *Space) beginRestore(next *Items) {
+	last := s.journal.restoring
+	s.journal.restoring = next
+	if last == nil || last == next || last.isPinned || (&large{items: last}).fitsStub() {
+		return
+	}
+	if s.disk.hasNoRoomFor(&Record{Items: last}) {
+		spillerOfChange(s.disk).collection(last)
 	}
 }
 
