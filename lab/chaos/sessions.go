@@ -58,13 +58,13 @@ func (s *sessions) visit(c *client, visited session) {
 	switch {
 	case !s.isAcknowledged(out):
 	case v.Null && time.Until(visited.end) > expiryMargin:
-		s.blame("%s is gone at %s, %v before its time", visited.key, c.Node().ID, time.Until(visited.end))
+		s.mistake("%s is gone at %s, %v before its time", visited.key, c.Node().ID, time.Until(visited.end))
 	case v.Null:
 		s.count("expired", 1)
 	case v.Str != visited.value:
-		s.blame("%s has another value at %s", visited.key, c.Node().ID)
+		s.mistake("%s has another value at %s", visited.key, c.Node().ID)
 	case called.Sub(visited.end) > expiryMargin:
-		s.blame("%s exists at %s, %v after its time", visited.key, c.Node().ID, called.Sub(visited.end))
+		s.mistake("%s exists at %s, %v after its time", visited.key, c.Node().ID, called.Sub(visited.end))
 	default:
 		s.count("alive", 1)
 	}

@@ -110,7 +110,7 @@ func (s *shop) write(c *client, own *shelf, products []product, commands ...[]st
 	case s.isAcknowledged(out):
 		for _, reply := range values[len(values)-1].Array {
 			if reply.Err() != nil {
-				s.blame("a transaction has the reply %v", reply)
+				s.mistake("a transaction has the reply %v", reply)
 			}
 		}
 	case out.Result == probe.UnknownOutcome:
@@ -169,7 +169,7 @@ func (s *shop) delete(c *client, own *shelf) {
 	if p := products[0]; p.isDocument() && !slices.Contains(own.doubtful, p) {
 		c.Next()
 		if found, out := c.Command(probe.ReplyTimeout, p.search()...); s.isAcknowledged(out) && found.Array[0].Int > 0 {
-			s.blame("a search at %s finds %s, which was deleted", c.Node().ID, p.key())
+			s.mistake("a search at %s finds %s, which was deleted", c.Node().ID, p.key())
 		}
 	}
 }
@@ -185,7 +185,7 @@ func (s *shop) read(c *client, p product) {
 	if found, out := c.Command(probe.ReplyTimeout, p.search()...); s.isAcknowledged(out) {
 		s.count("searches", 1)
 		if !slices.Equal(probe.Texts(found)[1:], []string{p.key()}) {
-			s.blame("a search at %s for version %d of %s finds %v", c.Node().ID, p.version, p.key(), found)
+			s.mistake("a search at %s for version %d of %s finds %v", c.Node().ID, p.version, p.key(), found)
 		}
 	}
 }
@@ -193,7 +193,7 @@ func (s *shop) read(c *client, p product) {
 func (s *shop) compare(node string, p product, reply resp.Value) {
 	s.count("compared", 1)
 	if !p.matches(reply) {
-		s.blame("%s at %s does not have its confirmed version %d, but %.100s", p.key(), node, p.version, reply)
+		s.mistake("%s at %s does not have its confirmed version %d, but %.100s", p.key(), node, p.version, reply)
 	}
 }
 

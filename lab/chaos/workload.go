@@ -41,9 +41,11 @@ type notes struct {
 	name      string
 	violation string // kind of violation that a mistake is
 
-	mu       sync.Mutex     // held by a workload while several of its clients run, also for its other fields
-	counts   map[string]int // since the start of the run
-	mistakes []string       // of this round
+	mu     sync.Mutex     // held by a workload while several of its clients run, also for its other fields
+	counts map[string]int // since the start of the run
+
+	mistakesMu sync.Mutex // held while several clients may add one
+	mistakes   []string   // of this round
 }
 
 func newNotes(name, violation string) *notes {
@@ -53,14 +55,9 @@ func newNotes(name, violation string) *notes {
 func (n *notes) noted() *notes { return n }
 
 func (n *notes) mistake(format string, args ...any) {
+	n.mistakesMu.Lock()
+	defer n.mistakesMu.Unlock()
 	n.mistakes = append(n.mistakes, fmt.Sprintf(format, args...))
-}
-
-// blame records a mistake. Unlike mistake, it takes the lock.
-func (n *notes) blame(format string, args ...any) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.mistake(format, args...)
 }
 
 // count adds to a count, and returns it. It takes the lock.
@@ -71,10 +68,10 @@ func (n *notes) count(name string, more int) int {
 	return n.counts[name]
 }
 
-// isAcknowledged also records a reply that is never allowed. It takes the lock.
+// isAcknowledged also records a reply that is never allowed.
 func (n *notes) isAcknowledged(out probe.Outcome) bool {
 	if out.Result == probe.UnexpectedReply {
-		n.blame("%s", out.Why)
+		n.mistake("%s", out.Why)
 	}
 	return out.Result == probe.Acknowledged
 }
