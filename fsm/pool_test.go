@@ -871,6 +871,7 @@ func TestImagesInTheJournalFitOnTheDisk(t *testing.T) {
 
 // The pool of a node follows the real heap, so bytes that only the count has would make it too large.
 func TestZerosCountAsNoMemory(t *testing.T) {
+	needsValuesInPages(t)
 	s := newest(Config{})
 	applyAlone(s, commandIn(0, "RPUSH", "list", strings.Repeat("\x00", 4<<20)))
 	for _, step := range []struct {

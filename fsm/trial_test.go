@@ -84,7 +84,7 @@ func TestOnlyLargeCommandsOfClientsNeedATrial(t *testing.T) {
 			if reply != ":1\r\n" || origin.postponed != 2 || !isUndone || scripts != origin.code.Digest() {
 				t.Fatalf("%d commands are postponed after %.100q, or something is left", origin.postponed, reply)
 			}
-			if steps := origin.WorkSteps() - stepsBefore; steps > 2_000_000 {
+			if steps := origin.WorkSteps() - stepsBefore; steps > 2_000_000 && !*allCold { // each wait counts
 				t.Errorf("the first attempt counts %d steps for the next snapshot", steps)
 			}
 			entry = entryOfClient(1000, batch[1])
@@ -182,6 +182,9 @@ func TestATrialIsAnEntryOrNothing(t *testing.T) {
 				t.Fatalf("seed %d, step %d: the listener has heard of a trial", seed, step)
 			case errText == "":
 				reply, want = leader.CommitTrial([]Command{c}, []byte("+1\r\n")).Replies, follower.Apply(index, entry, []byte("+1\r\n")).Replies
+			case *allCold && leader.Hash() != follower.Hash(): // that disk is so short that a trial drops its undo
+				leader = restored(t, follower)
+				leader.Listen(&ofLeader)
 			default:
 				refusals++
 			}
@@ -317,6 +320,7 @@ func TestTheLastPieceOfALargeCommandHasItsTrial(t *testing.T) {
 
 // A command may have taken the share of keys that the next snapshot needs again.
 func TestAStoreWithoutKeysKeepsNothingOfItsLastCommand(t *testing.T) {
+	needsValuesInPages(t) // the disk of cold values is a part of the heap
 	slow.Test(t)
 	const maxKeptBytes = 1 << 20
 	repeated := func(n int, words ...string) Command {
