@@ -35,7 +35,7 @@ type sample struct {
 // curve is a column of nodes.tsv.
 type curve struct {
 	name string
-	// maxGrowth is how far the median of the last third of the run may be above that of the middle third. 0 = any.
+	// maxGrowth is how far the height of the last third of the run may be above that of the middle third. 0 = any.
 	maxGrowth float64
 	value     func(metrics map[string]float64) float64
 }
@@ -142,7 +142,7 @@ func (v *curves) finish(context.Context, *caller) error {
 		return nil
 	}
 	for _, c := range allCurves() {
-		middle, last := v.median(c, end/3, end*2/3), v.median(c, end*2/3, end)
+		middle, last := v.height(c, end/3, end*2/3), v.height(c, end*2/3, end)
 		if c.maxGrowth > 0 && last > c.maxGrowth*middle {
 			v.mistake("%s has risen from %.0f in the middle third of the run to %.0f in the last", c.name, middle, last)
 		}
@@ -150,7 +150,8 @@ func (v *curves) finish(context.Context, *caller) error {
 	return nil
 }
 
-func (v *curves) median(c curve, fromSeconds, toSeconds float64) float64 {
+// height returns the upper quartile. A median would follow the number of restarts, because a new process begins low.
+func (v *curves) height(c curve, fromSeconds, toSeconds float64) float64 {
 	var values []float64
 	for _, s := range v.samples {
 		if s.seconds > fromSeconds && s.seconds <= toSeconds {
@@ -161,5 +162,5 @@ func (v *curves) median(c curve, fromSeconds, toSeconds float64) float64 {
 		return 0
 	}
 	slices.Sort(values)
-	return values[len(values)/2]
+	return values[len(values)*3/4]
 }

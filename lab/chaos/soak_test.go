@@ -57,6 +57,7 @@ func TestRisingCurves(t *testing.T) {
 		{"flat", func(float64) float64 { return 100 }, false},
 		{"it rises while the cluster fills", func(minute float64) float64 { return 10 + 3*min(minute, 30) }, false},
 		{"one peak", func(minute float64) float64 { return max(100, 1000-200*max(minute-110, 110-minute)) }, false},
+		{"a dip", func(minute float64) float64 { return min(100, 70+30*max(0, minute-78, 53-minute)) }, false},
 		{"a leak", func(minute float64) float64 { return 50 + minute }, true},
 	} {
 		v := &curves{notes: newNotes("curves", RisingCurve)}
