@@ -508,7 +508,13 @@ func entriesOfTypes(t *testing.T) (log [][]byte) {
 		add(commandIn(0, "FLUSHALL"))
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			for _, args := range parseTranscript(t, d.Input) {
-				if spec, _ := registry.Commands.Resolve(args); spec != nil && spec.Class != command.Session {
+				switch spec, _ := registry.Commands.Resolve(args); {
+				case spec == nil || spec.Class == command.Session:
+				case spec.Class == command.Read: // only a script makes all nodes execute it
+					c := commandIn(0, "EVAL", "return redis.pcall(unpack(ARGV))", "0")
+					c.Args = append(c.Args, args...)
+					add(c)
+				default:
 					c := Command{Proto: 2}
 					c.Spec, c.Args, _ = ForLog(spec, args)
 					add(c)
