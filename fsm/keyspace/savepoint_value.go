@@ -59,9 +59,8 @@ func (old *oldValue) restore(s *Space) {
 	}
 }
 
-// beginRestore is called before each step of an undo, with its collection or nil. When the undo goes on to another
-// value, the last one must make room. A command leaves this to the write of the key, but an undo writes keys only after
-// all values.
+// beginRestore spills the previous collection if the undo goes on to another value and has no room. next is nil for a
+// string. A command spills when it writes the key, but an undo writes its keys only after all values.
 func (s *Space) beginRestore(next *Items) {
 	last := s.journal.restoring
 	s.journal.restoring = next

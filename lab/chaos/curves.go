@@ -35,7 +35,7 @@ type sample struct {
 // curve is a column of nodes.tsv.
 type curve struct {
 	name string
-	// maxGrowth is how far the height of the last third of the run may be above that of the middle third. 0 = any.
+	// maxGrowth limits the ratio of the upper quartiles of the last and the middle third of the run. 0 = any.
 	maxGrowth float64
 	value     func(metrics map[string]float64) float64
 }
@@ -142,7 +142,7 @@ func (v *curves) finish(context.Context, *caller) error {
 		return nil
 	}
 	for _, c := range allCurves() {
-		middle, last := v.height(c, end/3, end*2/3), v.height(c, end*2/3, end)
+		middle, last := v.upperQuartile(c, end/3, end*2/3), v.upperQuartile(c, end*2/3, end)
 		if c.maxGrowth > 0 && last > c.maxGrowth*middle {
 			v.mistake("%s has risen from %.0f in the middle third of the run to %.0f in the last", c.name, middle, last)
 		}
@@ -150,8 +150,8 @@ func (v *curves) finish(context.Context, *caller) error {
 	return nil
 }
 
-// height returns the upper quartile. A median would follow the number of restarts, because a new process begins low.
-func (v *curves) height(c curve, fromSeconds, toSeconds float64) float64 {
+// upperQuartile is used because a new process begins low. So a median would follow the number of restarts.
+func (v *curves) upperQuartile(c curve, fromSeconds, toSeconds float64) float64 {
 	var values []float64
 	for _, s := range v.samples {
 		if s.seconds > fromSeconds && s.seconds <= toSeconds {
