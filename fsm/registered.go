@@ -129,9 +129,7 @@ func (c *registeredCall) beginEdit(e edit) datatype.Edit {
 	return &c.edited
 }
 
-func (c *registeredCall) Propagate(arguments int) { c.PropagateRange(1, arguments) }
-
-func (c *registeredCall) PropagateRange(from, to int) { c.propagate(c.spec.Name, c.args[from:to]) }
+func (c *registeredCall) Propagate(args [][]byte) { c.propagate(c.spec.Name, args) }
 
 // registeredValue implements datatype.Edit. For a read, only Record and call of the edit are set.
 type registeredValue struct {

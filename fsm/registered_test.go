@@ -202,8 +202,12 @@ func (t *typeTest) randomCommands() {
 			t.Fatalf("%.200s: the replies are %.200q and %.200q, or a state is wrong", quoteCommand(c.Args), a, b)
 		}
 		for _, change := range feed.changes {
-			if change.Command != nil {
-				applyAlone(follower, Command{Proto: 2, Spec: registry.Commands.LookupArgs(change.Command), Args: change.Command})
+			if change.Command == nil {
+				continue
+			}
+			fed := Command{Proto: 2, Spec: registry.Commands.LookupArgs(change.Command), Args: change.Command}
+			if reply := applyAlone(follower, fed); reply[0] == '-' && a[0] != '-' {
+				t.Fatalf("the follower of the feed replies %q to %.200s", reply, quoteCommand(fed.Args))
 			}
 		}
 		feed.changes = nil
@@ -394,6 +398,25 @@ func TestTheFeedHasNoWrongIncrement(t *testing.T) {
 	applyAlone(s, commandIn(0, "TOPK.INCRBY", "k", "a", "1", "b", "x", "c", "1"))
 	if len(listener.changes) != 1 || string(bytes.Join(listener.changes[0].Command, []byte(" "))) != "topk.incrby k a 1" {
 		t.Errorf("the feed has %v", listener.changes)
+	}
+}
+
+// A reader of the feed may speak RESP2 to its server, which refuses FORMAT then.
+func TestTheFeedHasNoFormatOfAReply(t *testing.T) {
+	for line, want := range map[string]string{
+		"JSON.ARRPOP k FORMAT STRINGS":      "json.arrpop k",
+		"JSON.ARRPOP k format EXPAND $":     "json.arrpop k $",
+		"JSON.ARRPOP k FORMAT EXPAND1 $ -2": "json.arrpop k $ -2",
+	} {
+		s, listener := newest(Config{}), &heard{}
+		applyAlone(s, commandIn(0, "JSON.SET", "k", "$", "[1,2,3]"))
+		s.Listen(listener)
+		pop := commandIn(0, strings.Fields(line)...)
+		pop.Proto = 3
+		applyAlone(s, pop)
+		if len(listener.changes) != 1 || string(bytes.Join(listener.changes[0].Command, []byte(" "))) != want {
+			t.Errorf("%s: the feed has %q, want %s", line, listener.changes[0].Command, want)
+		}
 	}
 }
 

@@ -18,11 +18,9 @@ type Call interface {
 	// Replace is Edit for a command that does not look at the old value, so it never waits for a cold one. Until Set or
 	// Clear, the command may ask only whether the value exists. See also command.Spec.SkipsValue.
 	Replace(key []byte) Edit
-	// Propagate gives the feed only the first arguments of the command. The name counts as one.
-	Propagate(arguments int)
-	// PropagateRange gives the feed the name and the arguments from ≤ i < to. A command that changes several keys
-	// calls it after the change of each.
-	PropagateRange(from, to int)
+	// Propagate gives the feed the name of the command with these arguments, in place of the client's. A command that
+	// changes several keys calls it after the change of each.
+	Propagate(args [][]byte)
 }
 
 // Context is the part of a call that needs no key: arguments, limits and the reply.

@@ -14,6 +14,7 @@
 //  4. The engine counts the access to arguments, values and replies. Count other work and memory with Call.Count and
 //     Call.Allocate. A value may be larger than the memory of a command, so work on it in pieces.
 //  5. Only Load and the commands write a value. So they can trust it, if Load has checked all that they rely on.
-//  6. The feed has each write as the client has sent it. It must have the same effect on another server.
+//  6. The feed has each write as the client has sent it. It must have the same effect on another server, in both
+//     versions of RESP. If it has not, call Propagate.
 //  7. After a release, the layout of values, the replies and the counts belong to its command level.
 package datatype

@@ -1,6 +1,8 @@
 package json
 
 import (
+	"slices"
+
 	"redoubt/fsm/command"
 	"redoubt/fsm/datatype"
 	"redoubt/fsm/document"
@@ -84,7 +86,8 @@ func arrInsert(c datatype.Call) {
 
 func arrPop(c datatype.Call) {
 	args, at, format := c.Args(), 2, asText
-	if len(args) > 3 && command.OptionIs(args[2], "FORMAT") {
+	hasFormat := len(args) > 3 && command.OptionIs(args[2], "FORMAT")
+	if hasFormat {
 		at, format = 4, parseFormat(c, args[3], "STRINGS")
 	}
 	path, index := pathAt(c, at), integerAt(c, at+1, -1)
@@ -105,6 +108,9 @@ func arrPop(c datatype.Call) {
 			p.replyAs(format, *element)
 		}
 	})
+	if hasFormat { // a reader of the feed may speak RESP2, which refuses the option
+		c.Propagate(slices.Concat(args[1:2], args[at:]))
+	}
 }
 
 func arrTrim(c datatype.Call) {

@@ -89,7 +89,7 @@ func mset(c datatype.Call) {
 			continue
 		}
 		apply()
-		c.PropagateRange(1+3*i, 4+3*i)
+		c.Propagate(c.Args()[1+3*i : 4+3*i])
 	}
 	if isComplete {
 		c.OK()

@@ -90,7 +90,7 @@ func incrBy(c datatype.Call) {
 	}
 	if len(increments) < len(pairs)/2 {
 		c.Error(errIncrement)
-		c.Propagate(2 + 2*len(increments)) // RedisBloom would send an incomplete reply
+		c.Propagate(c.Args()[1 : 2+2*len(increments)]) // RedisBloom would send an incomplete reply
 	}
 	if len(increments) > 0 {
 		s.finish()
