@@ -38,11 +38,12 @@ func dialRedis(t *testing.T, addr string) *resp.Client {
 	t.Helper()
 	var c *resp.Client
 	await.Until(t, "redis-server answers at "+addr, func() bool {
-		var err error
-		if c, err = resp.Dial(addr, await.Patience); err != nil {
+		dialed, err := resp.Dial(addr, await.Patience)
+		if err != nil {
 			return false
 		}
-		t.Cleanup(func() { c.Close() })
+		t.Cleanup(func() { dialed.Close() })
+		c = dialed
 		v, _ := c.Do("PING")
 		return v.Str == "PONG"
 	})
