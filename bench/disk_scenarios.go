@@ -143,7 +143,7 @@ func (t *trial) slowDisk() {
 	cold := t.options(int(2*memoryBytes/4096), 4096, Share{"get", 1}, Share{"set", 1})
 	hot := t.options(cold.Keys/100, 4096)
 	cold.Pipeline, cold.Rate = 1, 1000
-	s := t.redoubt(memoryBytes, "chaos", "node")
+	s := t.redoubt(memoryBytes, "chaos", "slow-node")
 	t.fill(s, cold)
 	t.run(s, hot)
 	hot.Pipeline, hot.Rate, hot.Connections = 1, 2000, 10
@@ -153,7 +153,7 @@ func (t *trial) slowDisk() {
 		return t.run(s, hot).p99Us
 	}
 	var usual, slow []float64
-	for fault := chaos.DiskSlowReads.File(s.DataDir); len(slow) < t.Rounds && t.err == nil; {
+	for fault := chaos.DiskSlow.File(s.DataDir); len(slow) < t.Rounds && t.err == nil; {
 		usual = append(usual, measure())
 		t.check(os.WriteFile(fault, nil, 0o600))
 		slow = append(slow, measure())

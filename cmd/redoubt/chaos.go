@@ -21,7 +21,7 @@ Usage: redoubt chaos [--rounds N] [--seed S] [--nodes N] [--round DURATION]
                      [--faults LIST] [--canary NAME] [--netns] [--tls] [--follow]
                      [--leases] [--cold] [--duration DURATION] [--out DIR] [--plan]
                      [--link-delay DURATION] [--soak APPS] [--json]
-       redoubt chaos node|cold-node [--name value]…
+       redoubt chaos node|cold-node|slow-node [--name value]…
 
 It starts nodes of this program on this machine. In each round, clients write and
 read through all nodes, while nodes are killed, paused, disconnected, slowed down or
@@ -39,6 +39,8 @@ not count as a success.
 "redoubt chaos node" runs one node like "redoubt serve" and has the same settings.
 Its disk loses all data that was not synced when the process is killed, as in a power
 failure. "redoubt chaos cold-node" also keeps nearly all values on the disk.
+"redoubt chaos slow-node" has a normal disk. But while a file with the name of its data
+directory and the ending .disk-slow exists, each read of a value takes 10 ms longer.
 `
 
 type chaosCommand struct {

@@ -131,6 +131,7 @@ func labExamples() map[string][]example {
 		"chaos":           {{"Break a cluster of three nodes in ten rounds", "redoubt chaos --nodes 3 --rounds 10"}, node},
 		"chaos node":      {node},
 		"chaos cold-node": {{"Run a node that keeps nearly all values on the disk", "redoubt chaos cold-node --data-dir scratch"}},
+		"chaos slow-node": {{"Run a node whose reads can be delayed", "redoubt chaos slow-node --data-dir scratch"}},
 		"prove": {
 			{"Test Redis through its Sentinels, while you kill nodes by hand",
 				"redoubt prove --sentinel mymaster --addr 10.0.0.1:26379,10.0.0.2:26379"},

@@ -97,6 +97,7 @@ func commands() []command {
 			&chaosCommand{Seed: uint64(rand.Uint32())}},
 		{"chaos node", "", serveUsage, &serveCommand{disk: chaos.NewDisk}},
 		{"chaos cold-node", "", serveUsage, &serveCommand{disk: chaos.NewDisk, spillsAll: true}},
+		{"chaos slow-node", "", serveUsage, &serveCommand{disk: chaos.NewSlowDisk}},
 		{"prove", "count what redoubt, Redis or any such server loses when nodes fail", proveUsage, &proveCommand{}},
 		{"recover", "create a new cluster from one surviving node", recoverUsage, &recoverCommand{}},
 		{"reset-user", "create an administrator, if nobody can log in any more", resetUserUsage, &resetUserCommand{}},

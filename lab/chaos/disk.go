@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
@@ -21,20 +20,21 @@ type DiskTrouble string
 const (
 	DiskLow  DiskTrouble = "low"  // the disk reports no free space, but writes succeed
 	DiskFull DiskTrouble = "full" // writes fail
-	DiskSlow DiskTrouble = "slow" // each sync takes slowSync longer
-
-	DiskSlowReads DiskTrouble = "slow-reads" // each read of a value takes slowRead longer; DiskSlow includes this
+	DiskSlow DiskTrouble = "slow" // each sync takes slowSync longer, and each read of a value slowRead
 )
 
 // slowSync extends the time in which written bytes are not yet durable.
 const slowSync = 25 * time.Millisecond
 
-const slowRead = 10 * time.Millisecond
-
 func diskTroubles() []DiskTrouble { return []DiskTrouble{DiskLow, DiskFull, DiskSlow} }
 
 // File returns the file that activates the fault for a data directory.
 func (t DiskTrouble) File(dataDir string) string { return dataDir + ".disk-" + string(t) }
+
+func (t DiskTrouble) isActive(dataDir string) bool {
+	_, err := os.Stat(t.File(dataDir))
+	return err == nil
+}
 
 // begin activates the fault.
 func (t DiskTrouble) begin(dataDir string) error { return os.WriteFile(t.File(dataDir), nil, 0o600) }
@@ -77,13 +77,10 @@ type Disk struct {
 
 // NewDisk returns the disk for a data directory.
 func NewDisk(dataDir string) wal.FS {
-	return &Disk{FS: wal.OS(), dataDir: dataDir}
+	return &Disk{FS: NewSlowDisk(dataDir), dataDir: dataDir}
 }
 
-func (d *Disk) suffers(t DiskTrouble) bool {
-	_, err := os.Stat(t.File(d.dataDir))
-	return err == nil
-}
+func (d *Disk) suffers(t DiskTrouble) bool { return t.isActive(d.dataDir) }
 
 // FreeBytes implements wal.FS.
 func (d *Disk) FreeBytes(path string) (uint64, error) {
@@ -114,7 +111,7 @@ func (d *Disk) OpenFile(path string, flag int, perm fs.FileMode) (wal.File, erro
 	if err != nil {
 		return nil, err
 	}
-	file := &unsyncedFile{File: f, disk: d, path: path, hasValues: filepath.Base(filepath.Dir(path)) == "values"}
+	file := &unsyncedFile{File: f, disk: d, path: path}
 	d.open = append(d.open, file)
 	return file, nil
 }
@@ -149,8 +146,6 @@ type unsyncedFile struct {
 	path    string
 	offset  int64 // for Write; Read uses the offset of File
 	pending []change
-
-	hasValues bool
 }
 
 // change is a write, or a truncation if data is nil.
@@ -192,9 +187,6 @@ func (f *unsyncedFile) Read(p []byte) (int, error) {
 }
 
 func (f *unsyncedFile) ReadAt(p []byte, offset int64) (int, error) {
-	if f.hasValues && (f.disk.suffers(DiskSlowReads) || f.disk.suffers(DiskSlow)) {
-		time.Sleep(slowRead)
-	}
 	if err := f.flush(); err != nil {
 		return 0, err
 	}
