@@ -72,7 +72,9 @@ func (c *testCluster) restoreVolumes(copies ...string) {
 
 func TestSnapshotsOfVolumesThatLackNothingStart(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, "--election-timeout", "2s") // no election between the snapshots
+	// No entry may come between the snapshots. An election would write one. So would the default maxmemory, when other
+	// tests change the free space of the disk.
+	c := newCluster(t, 3, "--election-timeout", "2s", "--maxmemory", "64mb")
 	c.startAll()
 	c.set("a", "1")
 	c.awaitEqualState()
