@@ -316,7 +316,7 @@ func levelFile(level uint64, name string) string {
 }
 
 // releasedLevel is the HighestLevel of the newest release.
-const releasedLevel = 4
+const releasedLevel = 5
 
 var updateLevel = flag.Bool("update", false, "write the golden files of the highest level anew, before it is released")
 
