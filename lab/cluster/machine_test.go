@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 )
@@ -36,6 +37,27 @@ func TestAPowerCutKeepsOnlyWhatIsSynced(t *testing.T) {
 		if got, _ := os.ReadFile(path); string(got) != want {
 			t.Errorf("%s has %q, want %q", path, got, want)
 		}
+	}
+}
+
+// A container that starts beside the cluster gets a copy of each mount.
+func TestAVolumeWorksAfterAPowerCutBesideAContainer(t *testing.T) {
+	_, n := onMachine(t)
+	const script = "echo started && exec tail -f /dev/null"
+	container := exec.CommandContext(t.Context(), "unshare", "--mount", "sh", "-c", script)
+	output, err := container.StdoutPipe()
+	if err = errors.Join(err, container.Start()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = container.Wait() }) // the context has killed it
+	if _, err := output.Read(make([]byte, 1)); err != nil {
+		t.Fatalf("the container has not started: %v", err)
+	}
+	if err := n.CutPower(); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(n.DataDir, "new"), []byte("data"), 0o600); err != nil {
+		t.Error(err)
 	}
 }
 

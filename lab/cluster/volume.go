@@ -54,6 +54,14 @@ func (v *Volume) CutPower() error {
 	if err := tool("", "umount", v.dir); err != nil {
 		return err
 	}
+	// Each newer mount namespace has a copy of the mount. It would keep the file system, and mount would find that
+	// still shut down. Linux drops the copies with their directory (mount_namespaces(7)).
+	if err := os.Remove(v.dir); err != nil {
+		return err
+	}
+	if err := os.Mkdir(v.dir, 0o700); err != nil {
+		return err
+	}
 	return tool("", "mount", v.device, v.dir)
 }
 
