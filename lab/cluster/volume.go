@@ -54,8 +54,8 @@ func (v *Volume) CutPower() error {
 	if err := tool("", "umount", v.dir); err != nil {
 		return err
 	}
-	// Each newer mount namespace has a copy of the mount. It would keep the file system, and mount would find that
-	// still shut down. Linux drops the copies with their directory (mount_namespaces(7)).
+	// Another mount namespace may have a copy of the mount. The file system stays shut down while a copy exists.
+	// Linux unmounts all copies when the mount point is removed (mount_namespaces(7)).
 	if err := os.Remove(v.dir); err != nil {
 		return err
 	}
