@@ -56,3 +56,14 @@ func TestComparingAShortStringAllocatesNothing(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+// A sketch reads millions of counters in one command, also in blocks that have only zeros.
+func TestReadingAFewBytesAllocatesNothing(t *testing.T) {
+	s, r, b := New(1, Secret{1, 2}), Record{Kind: String}, make([]byte, 4)
+	s.Write(&r, blockBytes, []byte("written"))
+	for _, at := range []int{0, blockBytes} {
+		if n := testing.AllocsPerRun(10, func() { r.ReadAt(b, at) }); n > 0 {
+			t.Errorf("%v allocations at offset %d", n, at)
+		}
+	}
+}

@@ -70,13 +70,13 @@ func (r *Record) ReadAt(b []byte, at int) {
 		return
 	}
 	if in := at % blockBytes; len(b) > 0 && at+len(b) <= r.Long.length && in+len(b) <= blockBytes {
-		if data := r.Long.blocks[at/blockBytes].data; data != nil { // the usual case needs no iterator
-			copy(b, data[in:])
+		if i := at / blockBytes; r.Long.blocks[i].offset == 0 { // the usual case needs no iterator
+			copy(b, r.Long.blockData(nil, i)[in:])
 			return
 		}
 	}
 	n := 0
-	for chunk := range r.Chunks(min(at, r.Len()), min(at+len(b), r.Len())) {
+	for chunk := range r.Long.chunks(r.disk, min(at, r.Len()), min(at+len(b), r.Len())) {
 		n += copy(b[n:], chunk)
 	}
 	clear(b[n:])
