@@ -341,6 +341,40 @@ func (t *typeTest) largeSizes() {
 	}
 }
 
+// The undo saves each write into a long value, and that takes far more memory than the written bytes.
+func TestOneCommandWithVeryManyWritesFitsIntoTheHeap(t *testing.T) {
+	slow.Test(t)
+	for _, test := range []struct {
+		create, change string
+		repeated       string // %d counts from 0
+		times          int
+	}{
+		{"CMS.INITBYDIM k 1 2000000", "CMS.INCRBY k", " %d 1", 1},
+		{"CMS.INITBYDIM k 1000 50", "CMS.INCRBY k", " %d 1", 20_000},
+		{"BF.RESERVE k 1e-9 100000", "BF.MADD k", " %d", 40_000},
+		{"SETRANGE k 200000 x", "BITFIELD k", " SET u8 #%d 1", 150_000},
+	} {
+		t.Run(test.create, func(t *testing.T) {
+			line := []byte(test.change)
+			for i := range test.times {
+				line = fmt.Appendf(line, test.repeated, i)
+			}
+			s, tt := storeWithHeap(Config{}, 100, 0), &typeTest{T: t}
+			tt.must(s, commandsOf("DEL k")[0])
+			tt.must(s, commandsOf(test.create)[0])
+			before, change := payloadOfKey(s, "k"), commandsOf(string(line))[0]
+			executeAlone(s, undone(s, []Command{change}))
+			if payloadOfKey(s, "k") != before {
+				t.Error("the command is not undone")
+			}
+			if reply := tt.withinMemory(s, change); reply[0] != '*' {
+				t.Errorf("the reply is %.100q", reply)
+			}
+			checkStore(t, s)
+		})
+	}
+}
+
 // otherCommands never change a value of the type, and the commands of the type change no other value.
 func (t *typeTest) otherCommands() {
 	others := slices.DeleteFunc(registry.Commands.Forms(), func(f syntax.Form) bool {

@@ -70,6 +70,9 @@ func (c changer) edit() (put func()) {
 // editRegistered makes many short changes. Some of them leave only zeros in their block.
 func (c changer) editRegistered(r *Record) {
 	for range 1 + c.rng.IntN(8) {
+		if c.rng.IntN(20) == 0 {
+			c.journal.size += maxJournalBytes / 2
+		}
 		switch at := c.rng.IntN(r.Len() + 1); c.rng.IntN(12) {
 		case 0:
 			c.Extend(r, r.Len()+1+c.rng.IntN(3*blockBytes))
@@ -205,6 +208,32 @@ func TestFullJournalDoesNotGrow(t *testing.T) {
 	s.RollBack(&outer)
 	if s.Len(0) != 0 {
 		t.Error("RollBack has not removed the key")
+	}
+}
+
+// One command may change a value millions of times before it stores the key.
+func TestFullJournalDoesNotGrowWithinOneValue(t *testing.T) {
+	for name, change := range map[string]func(s *Space, r *Record, i int){
+		"Write":    func(s *Space, r *Record, i int) { s.Write(r, i, []byte{1}) },
+		"Extend":   func(s *Space, r *Record, i int) { s.Extend(r, blockBytes+i) },
+		"Truncate": func(s *Space, r *Record, i int) { s.Truncate(r, r.Len()-1) },
+	} {
+		s, r := New(1, Secret{1, 2}), Record{Kind: 8, Encoding: EncodingRaw, Key: []byte("k"), Version: 1}
+		s.Write(&r, 0, bytes.Repeat([]byte{2}, blockBytes))
+		s.Put(0, s.Place(r.Key), &r)
+		before, p := contentOfSpace(t, s), savepointOf(s)
+		s.journal.size += maxJournalBytes/4 - 5*savedBytes
+		for i := range 100 {
+			change(s, &r, 1+i)
+		}
+		s.Put(0, s.Place(r.Key), &r)
+		if n := len(s.journal.values); n == 0 || n > 10 {
+			t.Errorf("%s: the journal has %d values", name, n)
+		}
+		s.RollBack(&p)
+		if contentOfSpace(t, s) != before {
+			t.Errorf("%s: RollBack has not restored the content", name)
+		}
 	}
 }
 

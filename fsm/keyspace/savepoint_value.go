@@ -184,10 +184,24 @@ func (it *Items) checkRange(from, to int) {
 	}
 }
 
+// mustSave reports whether an undo needs the bytes that a change of t replaces.
+func (j *journal) mustSave(t *Blob) bool { return j.isOpen && !j.isCovered && t.made <= j.epoch }
+
+// needsCloneOf reports whether the next changes must go to a clone of t. One command may change a string millions of
+// times. The journal saves none of the changes of the clone, and saves t with its key. A clone of one string is cheaper
+// than a clone of the Space, so it comes earlier if there is room.
+func (s *Space) needsCloneOf(t *Blob) bool {
+	j := &s.journal
+	if !j.mustSave(t) {
+		return false
+	}
+	return s.fitJournal() || j.size > maxJournalBytes/4 && s.disk.hasRoomForClone()
+}
+
 // saveBytes saves n bytes of a string from offset at on, and its length.
 func (s *Space) saveBytes(t *Blob, at, n int) {
 	j := &s.journal
-	if !j.isOpen || j.isCovered || t.made > j.epoch {
+	if !j.mustSave(t) {
 		return
 	}
 	save := func(position int, b []byte) {

@@ -115,7 +115,7 @@ func (s *Space) editBlob(r *Record, at, n int) *Blob {
 	}
 	r.isCopy = r.isCopy || s.frozen(r.Long.made)
 	r.Long = r.Long.writable(&s.generations)
-	if s.editsCopy(r) {
+	if s.editsCopy(r) || s.needsCloneOf(r.Long) {
 		r.Long = r.Long.clone(&s.generations)
 	}
 	s.saveBytes(r.Long, at, n)
