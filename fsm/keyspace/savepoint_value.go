@@ -188,8 +188,10 @@ func (it *Items) checkRange(from, to int) {
 func (j *journal) mustSave(t *Blob) bool { return j.isOpen && !j.isCovered && t.made <= j.epoch }
 
 // needsCloneOf reports whether the next changes must go to a clone of t. One command may change a string millions of
-// times. The journal saves none of the changes of the clone, and saves t with its key. A clone of one string is cheaper
-// than a clone of the Space, so it comes earlier if there is room.
+// times. After the clone, the journal saves no more of these changes. It keeps t as the old value of the key.
+//
+// A clone of one string is cheaper than a clone of the Space. So if there is room, a quarter of a full journal is
+// enough to cause it.
 func (s *Space) needsCloneOf(t *Blob) bool {
 	j := &s.journal
 	if !j.mustSave(t) {
