@@ -285,6 +285,12 @@ func writeSome(c *resp.Client, rng *rand.Rand, n int, random func() [][]byte) (c
 			send("PFADD", "visitors", number)
 			args = []string{"PFCOUNT", "visitors"}
 		}
+		// SETRANGE may have damaged the key. If PFADD then fails at a later element, Redis keeps the
+		// earlier ones, but does not send them to its replicas.
+		if strings.EqualFold(args[0], "PFADD") && len(args) > 3 {
+			send(append([]string{"PFADD", "visitors"}, args[2:]...)...)
+			args = args[:3]
+		}
 		// Redis 7.0 accepts an id below a deleted one. Redis 7.2 and the cluster refuse it.
 		if strings.Contains(strings.ToUpper(strings.Join(args, " ")), "XSETID") {
 			send("XADD", "ids", number+"-1", "n", number)
