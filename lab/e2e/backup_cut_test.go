@@ -65,6 +65,10 @@ func TestBackupWhoseConnectionBreaks(t *testing.T) {
 		if code != exitOK && code != exitError {
 			t.Fatalf("after %d bytes: code %d: %s", length, code, &out)
 		}
+		before, ok := n.status()
+		if !ok {
+			t.Fatalf("after %d bytes: the node shows no status", length)
+		}
 		if text := say(t, exitOK, "backup", "--to", place, "--addr", n.Addr); strings.Contains(text, "LOST") {
 			t.Fatalf("after %d bytes: %s", length, text)
 		}
@@ -75,8 +79,12 @@ func TestBackupWhoseConnectionBreaks(t *testing.T) {
 			t.Fatal(err)
 		}
 		replay, err := b.At(t.Context(), backup.Until{})
-		if s, _ := n.status(); err != nil || fmt.Sprintf("%016x", replay.Store().Hash()) != s.StateHash {
-			t.Fatalf("after %d bytes: the backup has another state than the node: %v", length, err)
+		check(t, err)
+		// An idle node also appends entries: it logs a new limit when other programs fill its disk.
+		index, hash := replay.Now().Index, fmt.Sprintf("%016x", replay.Store().Hash())
+		if index < before.StateHashAt || index == before.StateHashAt && hash != before.StateHash {
+			t.Fatalf("after %d bytes: the backup has state %s at entry %d, the node had %s at entry %d",
+				length, hash, index, before.StateHash, before.StateHashAt)
 		}
 	}
 }
