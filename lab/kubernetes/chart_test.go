@@ -77,7 +77,11 @@ func (o *operator) growAndShrink() {
 }
 
 // loseTwoVolumes pauses the load, so that the last volume has all writes. Otherwise a recovery may lose some.
+// It leaves no spare machine, so the pods with new volumes compete for the machine of the last one.
 func (o *operator) loseTwoVolumes(l *load) {
+	o.run("kubectl cordon -l kubernetes.io/hostname")
+	defer o.run("kubectl uncordon -l kubernetes.io/hostname")
+	o.run("kubectl uncordon $(kubectl get pod " + nodePods + " -o jsonpath={..spec.nodeName})")
 	l.paused.Lock()
 	defer l.paused.Unlock()
 	o.cli("redoubt-2", "dbsize") // a read waits until this node has all writes
@@ -91,6 +95,7 @@ func (o *operator) loseTwoVolumes(l *load) {
 	if out := o.follow("recover"); !strings.Contains(out, "What may be lost") {
 		o.t.Errorf("the recovery does not say what may be lost:\n%s", out)
 	}
+	o.follow("start after recovery")
 }
 
 // turnDefaultUserOff loses a volume while only another user can log in.
