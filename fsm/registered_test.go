@@ -323,6 +323,7 @@ func (t *typeTest) withinMemory(s *Store, c Command) (reply string) {
 
 // largeSizes gives each argument in turn numbers that would take much memory.
 func (t *typeTest) largeSizes() {
+	needsValuesInPages(t.T)
 	s := storeWithHeap(Config{}, 100, 0)
 	next := t.generator(t.forms, 0, "a", "b")
 	for range 20 * runsOf(30) {
@@ -343,6 +344,7 @@ func (t *typeTest) largeSizes() {
 
 // The undo saves each write into a long value, and that takes far more memory than the written bytes.
 func TestOneCommandWithVeryManyWritesFitsIntoTheHeap(t *testing.T) {
+	needsValuesInPages(t)
 	slow.Test(t)
 	for _, test := range []struct {
 		create, change string
