@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"golang.org/x/sys/unix"
 	"slices"
 	"strings"
 )
@@ -98,15 +100,21 @@ func MakeDir(f FS, path string) error {
 }
 
 // syncParents makes all directories of the path durable, because an earlier attempt may have
-// stopped between creating one and syncing its parent. Directories without read permission are
-// skipped: this program did not create them.
+// stopped between creating one and syncing its parent. Directories that cannot be synced are
+// skipped: this program did not create them. If the data directory itself is one, its first file fails.
 func syncParents(f FS, path string) error {
 	for path = filepath.Clean(path); path != filepath.Dir(path); path = filepath.Dir(path) {
-		if err := f.SyncDir(filepath.Dir(path)); err != nil && !errors.Is(err, fs.ErrPermission) {
+		if err := f.SyncDir(filepath.Dir(path)); err != nil && !refusesSync(err) {
 			return err
 		}
 	}
 	return nil
+}
+
+// refusesSync reports whether a directory is not readable, or on a file system without fsync, such as squashfs.
+func refusesSync(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) ||
+		errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EROFS)
 }
 
 // ListDir returns the names in a directory, and none if it does not exist.

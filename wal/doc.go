@@ -139,7 +139,8 @@
 //     frame with the hard state, nor an entry that no snapshot covers.
 //  7. After the first error of a write, an fsync or a removal, the log does nothing more; it is
 //     poisoned. There is no second attempt, because an fsync that succeeds after a failed one
-//     does not prove that the lost pages are on the disk.
+//     does not prove that the lost pages are on the disk. A write that finds no room is no
+//     such error: see "A full disk".
 //
 // # A new cluster from one node
 //
@@ -188,9 +189,9 @@
 //
 // The caller watches FreeBytes and refuses writes early. ReceiveSnapshot fails if less than
 // ReserveBytes would remain free. Before Append writes a frame, it writes zeros to reserve the
-// space. If they do not fit, it releases the ballast. If that is not enough, the caller decides
-// whether to wait; nothing of the frame is written yet. If the disk is full when the frame
-// itself is written or synced, write rule 7 applies. Open may use the space of the ballast to
+// space. If they or the frame do not fit, it releases the ballast. If that is not enough, the
+// caller decides whether to wait; the whole frame is written again afterwards. If the disk is
+// full when the frame is synced, write rule 7 applies. Open may use the space of the ballast to
 // copy the last segment. ReleaseBallast makes space for a snapshot that allows a compaction.
 // Compact itself needs no space. A Reserve keeps other programs from taking the free space.
 //

@@ -315,7 +315,7 @@ func (l *Log) NoteLevel(level uint64) error {
 }
 
 // AwaitRoom sets a function that Append calls if the disk has no room for the next frame and
-// the ballast is released already. Nothing of the frame is written at that time. If f returns
+// the ballast is released already. The frame is not a part of the log at that time. If f returns
 // true, Append tries again; if it returns false, Append fails. f may call Compact.
 func (l *Log) AwaitRoom(f func() bool) { l.awaitRoom = f }
 

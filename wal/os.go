@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 
@@ -71,24 +70,17 @@ func (osFS) SyncDir(path string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-func (o osFS) FreeBytes(path string) (uint64, error) {
-	bytes, inodes, err := o.freeSpace(path)
-	if inodes < minFreeInodes && (inodes > 0 || err != nil || refusesFiles(path)) {
+func (osFS) FreeBytes(path string) (uint64, error) {
+	v, err := StatVolume(path)
+	if err != nil || v.FreeInodes < minFreeInodes && (v.FreeInodes > 0 || refusesFiles(path)) {
 		return 0, err
 	}
-	return bytes, nil
+	return v.FreeBytes, nil
 }
 
 func (osFS) freeSpace(path string) (bytes, inodes uint64, err error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(path, &st); err != nil {
-		return 0, 0, fmt.Errorf("statfs %s: %w", path, err)
-	}
-	inodes = uint64(st.Ffree)
-	if st.Files == 0 { // it has no fixed number
-		inodes = math.MaxUint64
-	}
-	return uint64(st.Bavail) * uint64(st.Bsize), inodes, nil
+	v, err := StatVolume(path)
+	return v.FreeBytes, v.FreeInodes, err
 }
 
 // minFreeInodes is enough for the next segments and a snapshot. With fewer, no space counts as free.

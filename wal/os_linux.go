@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 
@@ -31,3 +32,6 @@ func (f osFile) extend(from, to int64) error {
 func (f osFile) ReadAhead(offset, length int64) {
 	_ = unix.Fadvise(int(f.Fd()), offset, length, unix.FADV_WILLNEED) // the read reports errors
 }
+
+// blockBytes is the unit of the counts. On Linux, Bsize is only the best size of a transfer, unless Frsize is 0.
+func blockBytes(st *unix.Statfs_t) uint64 { return uint64(cmp.Or(st.Frsize, st.Bsize)) }

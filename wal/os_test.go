@@ -58,19 +58,26 @@ func TestErrorsOfTheOperatingSystem(t *testing.T) {
 	held.Close()
 }
 
-// A data directory works even if its parent directory is not readable.
-func TestUnreadableParent(t *testing.T) {
-	dir := dataDir(t.TempDir())
-	dir.FS = watchedFS{OS(), func(op, path string) error {
-		if op == "syncdir" && path == "/" {
-			return fs.ErrPermission
+// A data directory works below a directory that is not readable, or whose file system knows no sync, such as
+// squashfs. It does not work on such a file system, nor below a disk that fails.
+func TestDirectoryThatCannotBeSynced(t *testing.T) {
+	for _, refusal := range []error{fs.ErrPermission, unix.EINVAL, unix.EROFS, unix.ENOTSUP, unix.EIO} {
+		for _, isParent := range []bool{true, false} {
+			dir := dataDir(t.TempDir())
+			dir.FS = watchedFS{OS(), func(op, path string) error {
+				if op == "syncdir" && (isParent && path == "/" || !isParent && path == dir.Path) {
+					return &fs.PathError{Op: "sync", Path: path, Err: refusal}
+				}
+				return nil
+			}}
+			err := dir.CreateIdentity(testIdentity)
+			if works := isParent && refusal != unix.EIO; works != (err == nil) {
+				t.Errorf("%v (in a parent: %t): the new directory gives %v", refusal, isParent, err)
+			} else if works {
+				mustOpen(t, dir, small)
+			}
 		}
-		return nil
-	}}
-	if err := dir.CreateIdentity(testIdentity); err != nil {
-		t.Fatal(err)
 	}
-	mustOpen(t, dir, small)
 }
 
 // A process that is being started has copies of all descriptors of its parent.

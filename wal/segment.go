@@ -35,12 +35,8 @@ func (l *Log) writeFrame(st *AppendStats) error {
 	if err := l.withRoom(func() error { return l.file.makeRoom(tail.bytes, end) }); err != nil {
 		return fmt.Errorf("room for frame %d: %w", l.seq+1, err)
 	}
-	at := tail.bytes
-	for b := range l.frame.From(0) {
-		if _, err := l.file.WriteAt(b, at); err != nil {
-			return fmt.Errorf("write of frame %d: %w", l.seq+1, err)
-		}
-		at += int64(len(b))
+	if err := l.withRoom(func() error { return l.writeFrameAt(tail.bytes) }); err != nil {
+		return fmt.Errorf("write of frame %d: %w", l.seq+1, err)
 	}
 	wrote := time.Now()
 	st.WriteSeconds += wrote.Sub(start).Seconds()
@@ -64,12 +60,25 @@ func (l *Log) writeFrame(st *AppendStats) error {
 	return nil
 }
 
+// writeFrameAt may find the disk full in spite of the zeros: with copy on write, as in Btrfs and ZFS, each write
+// needs new blocks. It may then be called again. That writes every byte that is not durable once more, so the sync
+// after it does not depend on what the first attempt has left. A crash in between leaves a torn tail.
+func (l *Log) writeFrameAt(offset int64) error {
+	for b := range l.frame.From(0) {
+		if _, err := l.file.WriteAt(b, offset); err != nil {
+			return err
+		}
+		offset += int64(len(b))
+	}
+	return nil
+}
+
 // makeRoom writes zeros up to end, where the next frame will end, and further if the disk has
 // room. The zeros need no sync of their own: if they are lost, the file only ends earlier. For a
 // large frame it only allocates the blocks, if the file system can do that.
 //
 // If the disk is full, makeRoom may be called again. This is safe, unlike a second attempt
-// after a failed fsync or a failed write of a frame, because the log ends before these bytes.
+// after a failed fsync, because the log ends before these bytes.
 func (f *segmentFile) makeRoom(begin, end int64) error {
 	if end <= f.filled {
 		return nil

@@ -3,12 +3,15 @@ package wal
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
 
 	"redoubt/raft"
@@ -290,4 +293,44 @@ func TestCrashWithinAnAppend(t *testing.T) {
 			want = append(es, e)
 		}
 	})
+}
+
+// With copy on write, the zeros ahead reserve nothing, so any write of a frame may find the disk full.
+func TestFrameWaitsForRoom(t *testing.T) {
+	h := raft.HardState{Term: 1}
+	want := entries(1, 3, 1)
+	want[2].Data = randomBytes(300 << 10) // a write of its own
+	for nth := 1; ; nth++ {
+		dir, writes, isFull, waits := newDir(t), math.MinInt, false, 0
+		dir.FS = watchedFS{OS(), func(op, path string) error {
+			if op != "write" {
+				return nil
+			}
+			writes++
+			if writes == nth || isFull {
+				isFull = true
+				return fmt.Errorf("%w: %w", errShort, unix.ENOSPC)
+			}
+			return nil
+		}}
+		l, _ := mustOpen(t, dir, Options{BallastBytes: -1})
+		l.AwaitRoom(func() bool {
+			waits++
+			isFull = waits < 3
+			return true
+		})
+		mustAppend(t, l, write(h, want[0]))
+		writes = 0
+		mustAppend(t, l, write(h, want[1:]...))
+		if waits == 0 {
+			if nth <= 3 {
+				t.Errorf("the frame has only %d writes", nth-1)
+			}
+			return
+		}
+		mustClose(t, l)
+		if _, rec := mustOpen(t, dir, Options{BallastBytes: -1}); !reflect.DeepEqual(rec.Entries, want) {
+			t.Errorf("the disk was full at write %d: the log has other entries", nth)
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -38,6 +39,22 @@ func (c *testCluster) onSmallDisks(option string) {
 			if err := syscall.Unmount(n.DataDir, syscall.MNT_DETACH); err != nil {
 				c.t.Error(err)
 			}
+		})
+	}
+}
+
+// onBtrfs gives every node a file system with copy on write, where not even a written block has room for its next write.
+func (c *testCluster) onBtrfs() {
+	c.t.Helper()
+	for _, n := range c.nodes {
+		const script = `mkdir -p "$1" && truncate -s 400M "$2" && mkfs.btrfs -q "$2" && mount -o loop "$2" "$1"`
+		image := filepath.Join(c.t.TempDir(), "image")
+		if out, err := exec.Command("sh", "-c", script, "sh", n.DataDir, image).CombinedOutput(); err != nil {
+			c.t.Skipf("this test needs root and btrfs: %s", out)
+		}
+		c.t.Cleanup(func() {
+			n.Kill()
+			check(c.t, syscall.Unmount(n.DataDir, syscall.MNT_DETACH))
 		})
 	}
 }
@@ -295,6 +312,50 @@ func (c *testCluster) fillLeaderWithinAWrite(t *testing.T, acked map[string]stri
 	}
 	t.Fatal("no write has met a full disk")
 	return nil, nil
+}
+
+// Another program takes all room, also what the node frees. The node waits, and loses nothing.
+func TestFullDiskWithCopyOnWrite(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make nightly runs it")
+	}
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.onBtrfs()
+	c.startAll()
+	n, value := c.nodes[0], strings.Repeat("x", 1000)
+	for i := range 1000 {
+		c.set(strconv.Itoa(i), value)
+	}
+	filler, err := os.Create(filepath.Join(n.DataDir, "filler"))
+	check(t, err)
+	client := n.client()
+	defer client.Close()
+	deleted := 0
+	for ; deleted < 900 && !strings.Contains(n.logText(), "the disk is full"); deleted++ {
+		for _, piece := range [][]byte{make([]byte, 1<<20), make([]byte, 4<<10)} {
+			for err = nil; err == nil; {
+				_, err = filler.Write(piece)
+			}
+		}
+		if client.Del(t.Context(), strconv.Itoa(deleted)).Err() != nil {
+			break
+		}
+	}
+	if !n.Running() || deleted == 900 {
+		t.Fatalf("after %d deletions, the node does not wait for room: %s", deleted, n.logText())
+	}
+	check(t, errors.Join(filler.Close(), os.Remove(filler.Name())))
+	c.await("a write", func() bool {
+		if !n.Running() {
+			t.Fatalf("the node has ended: %s", n.logText())
+		}
+		return client.Set(t.Context(), "a", "1", 0).Err() == nil
+	})
+	n.Kill()
+	c.startAll()
+	c.wantGet(n, "a", "1")
+	c.wantGet(n, "999", value)
 }
 
 func TestVolumeWithoutInodesIsFull(t *testing.T) {

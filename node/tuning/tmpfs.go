@@ -23,13 +23,13 @@ const (
 
 // memoryWithFiles returns the memory of a container that also holds the data directory, or 0.
 func memoryWithFiles(c *config.Settings) int64 {
-	st, ok := c.StatVolume()
-	if !ok || st.Type != tmpfsMagic {
+	volume, ok := c.StatVolume()
+	if !ok || volume.Type != tmpfsMagic {
 		return 0
 	}
 	limit, _ := memlimit.FromCgroup() // 0 after an error
 	// Outside the image, the operator has chosen the size of a small tmpfs.
-	if c.Defaults != config.InContainer && st.Blocks*uint64(st.Bsize) < limit/2 {
+	if c.Defaults != config.InContainer && volume.TotalBytes < limit/2 {
 		return 0
 	}
 	return int64(limit)

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
-
 	"redoubt/fsm"
 	"redoubt/wal"
 )
@@ -20,11 +18,11 @@ const dataFraction = 3
 // FitVolume derives the default of maxmemory, and lowers that of min-free-bytes on a small volume. If the size is
 // unknown, the defaults stay, and opening the directory will report the error.
 func (s *Settings) FitVolume() {
-	st, ok := s.StatVolume()
+	volume, ok := s.StatVolume()
 	if !ok {
 		return
 	}
-	volumeBytes := int64(st.Blocks) * int64(st.Bsize)
+	volumeBytes := int64(volume.TotalBytes)
 	s.VolumeBytes = volumeBytes
 	if fitting := volumeBytes / minFreeFraction; fitting < s.MinFreeBytes && !s.Given("min-free-bytes") {
 		s.MinFreeBytes, s.origins["min-free-bytes"] = fitting, originDerived
@@ -35,13 +33,12 @@ func (s *Settings) FitVolume() {
 }
 
 // StatVolume describes the file system of the data directory, which need not exist yet.
-func (s *Settings) StatVolume() (st unix.Statfs_t, ok bool) {
-	for path := s.DataDir; unix.Statfs(path, &st) != nil; path = filepath.Dir(path) {
-		if filepath.Dir(path) == path {
-			return st, false
+func (s *Settings) StatVolume() (_ wal.Volume, ok bool) {
+	for path := s.DataDir; ; path = filepath.Dir(path) {
+		if volume, err := wal.StatVolume(path); err == nil || filepath.Dir(path) == path {
+			return volume, err == nil
 		}
 	}
-	return st, true
 }
 
 // The types of file systems in statfs(2) of Linux.
@@ -53,8 +50,8 @@ const (
 // CanReserveSpace reports whether a wal.Reserve works on the volume. ZFS only pretends to allocate blocks, snapshots
 // of Btrfs keep them, and on tmpfs they are memory.
 func (s *Settings) CanReserveSpace() bool {
-	st, ok := s.StatVolume()
-	return ok && (st.Type == ext4Magic || st.Type == xfsMagic)
+	volume, ok := s.StatVolume()
+	return ok && (volume.Type == ext4Magic || volume.Type == xfsMagic)
 }
 
 // FitHeap derives the defaults that follow from the memory of the node; 0: it has no limit. FitVolume comes after it.
