@@ -5,7 +5,11 @@ groups:
   - name: redoubt
     rules:
       - alert: RedoubtDown
-        expr: max by (job) (up{job=~"redoubt.*"}) == 0
+        # With service discovery, a pod that is gone has no series. So a job counts for a week after its last one,
+        # and then only if there is no other.
+        expr: >
+          (max by (job) (up{job=~"redoubt.*"}) or 0 * max by (job) (max_over_time(up{job=~"redoubt.*"}[7d]))) == 0
+          or label_replace(absent_over_time(up{job=~"redoubt.*"}[7d]), "job", "redoubt", "", "")
         for: 15s
         labels: {severity: critical}
         annotations:
@@ -170,6 +174,16 @@ groups:
           summary: 'the last backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old'
           description: 'If the cluster is lost, all later writes are lost too.'
           runbook: docs/PROBLEMS.md#redoubtbackupold
+
+      - alert: RedoubtBackupMissing
+        # A backup that fails may never reach a node, so no node can know that one is wanted.
+        expr: group by (job) (up{job=~"redoubt.*"}) unless on (job) max_over_time(redoubt_backup_timestamp_seconds[7d])
+        for: 25h
+        labels: {severity: warning}
+        annotations:
+          summary: 'no backup of {{ $labels.job }} has succeeded'
+          description: 'There was none in the last week. If the cluster is lost, its data are lost too.'
+          runbook: docs/PROBLEMS.md#redoubtbackupmissing
 
       - alert: RedoubtRestarts
         expr: changes(process_start_time_seconds{job=~"redoubt.*"}[15m]) > 2

@@ -20,6 +20,38 @@ tests:
               description: 'Prometheus cannot reach any node. Either all nodes have stopped, or the network is broken.'
               runbook: docs/PROBLEMS.md#redoubtdown
 
+  - name: 'all pods of one cluster are gone, and one pod of another'
+    interval: 1m
+    input_series:
+      - {series: 'up{job="redoubt/a",instance="n1"}', values: '1x3 stale'}
+      - {series: 'up{job="redoubt/a",instance="n2"}', values: '1x3 stale'}
+      - {series: 'up{job="redoubt/b",instance="n1"}', values: '1x3 stale'}
+      - {series: 'up{job="redoubt/b",instance="n2"}', values: '1x40'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: RedoubtDown}
+      - eval_time: 30m
+        alertname: RedoubtDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: redoubt/a}
+            exp_annotations:
+              summary: 'no node of redoubt/a answers'
+              description: 'Prometheus cannot reach any node. Either all nodes have stopped, or the network is broken.'
+              runbook: docs/PROBLEMS.md#redoubtdown
+
+  - name: 'no pod has ever had an address'
+    interval: 1m
+    input_series:
+      - {series: 'up{job="other",instance="n1"}', values: '1x5'}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: RedoubtDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: redoubt}
+            exp_annotations:
+              summary: 'no node of redoubt answers'
+              description: 'Prometheus cannot reach any node. Either all nodes have stopped, or the network is broken.'
+              runbook: docs/PROBLEMS.md#redoubtdown
+
   - name: 'the last leader is lost'
     interval: 5s
     input_series:
@@ -349,6 +381,23 @@ tests:
               summary: 'the last backup of redoubt is 1d 3h 0m 0s old'
               description: 'If the cluster is lost, all later writes are lost too.'
               runbook: docs/PROBLEMS.md#redoubtbackupold
+
+  - name: 'no backup of one cluster has succeeded, and one of another'
+    interval: 4m
+    input_series:
+      - {series: 'up{job="redoubt",instance="n1"}', values: '1x400'}
+      - {series: 'up{job="redoubt-2",instance="n1"}', values: '1x400'}
+      - {series: 'redoubt_backup_timestamp_seconds{job="redoubt-2",instance="n2"}', values: '_x300 72000'}
+    alert_rule_test:
+      - {eval_time: 24h, alertname: RedoubtBackupMissing}
+      - eval_time: 26h
+        alertname: RedoubtBackupMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: redoubt}
+            exp_annotations:
+              summary: 'no backup of redoubt has succeeded'
+              description: 'There was none in the last week. If the cluster is lost, its data are lost too.'
+              runbook: docs/PROBLEMS.md#redoubtbackupmissing
 
   - name: 'a node restarts repeatedly, another once'
     interval: 1m
