@@ -76,7 +76,7 @@ func aclLoad(c *conn, _ [][]byte, dst []byte) []byte {
 	if file == "" {
 		return resp.AppendError(dst, resp.ErrNoACLFile)
 	}
-	lines, err := config.ReadUsers(file)
+	lines, _, err := config.ReadUsers(file)
 	if err != nil {
 		return resp.AppendError(dst, "ERR Error loading ACLs, "+err.Error())
 	}
@@ -109,7 +109,8 @@ func writeUsers(file, text string) error {
 	}
 	_, err = f.WriteString(text)
 	// A file cannot express every pattern, and a wrong file prevents the next start.
-	if err = cmp.Or(err, f.Sync(), f.Close(), config.CheckUsers(temporary)); err == nil {
+	_, invalid := config.CheckUsers(temporary)
+	if err = cmp.Or(err, f.Sync(), f.Close(), invalid); err == nil {
 		err = os.Rename(temporary, file)
 	}
 	if err != nil {

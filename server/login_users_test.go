@@ -184,7 +184,7 @@ func TestFirstUsers(t *testing.T) {
 	}
 	w.want(t, `ACL SETUSER bob "(~f(x) +get)"`, "+OK\r\n") // in a file, the pattern would end the selector
 	w.want(t, "ACL SAVE", "-"+resp.ErrACLSave+"\r\n")
-	if err := config.CheckUsers(file); err != nil {
+	if _, err := config.CheckUsers(file); err != nil {
 		t.Errorf("the node could not start with the saved file: %v", err)
 	}
 	write("user ann on >secret ~* &* +@all\nuser eve\n")
@@ -194,7 +194,7 @@ func TestFirstUsers(t *testing.T) {
 	if got := w.do(t, "ACL LOAD"); !strings.HasPrefix(got, "-ERR line 1: Error in ACL SETUSER modifier '+nosuch'") {
 		t.Errorf("ACL LOAD of an invalid file replied %s", got)
 	}
-	if err := config.CheckUsers(file); err == nil {
+	if _, err := config.CheckUsers(file); err == nil {
 		t.Error("CheckUsers accepts an invalid file")
 	}
 	if err := os.Remove(file); err != nil {

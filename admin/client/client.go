@@ -15,6 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"redoubt/internal/tlsconf"
+	"redoubt/internal/typed"
 )
 
 // Process is what the client gets from its program.
@@ -62,6 +63,9 @@ func (s *session) prepare() error {
 		s.dialer = certificates.Dialer(tlsconf.Protocols{}, false)
 		s.dialer.Insecure, s.dialer.ServerName = s.insecure, s.serverName
 	}
+	if _, isKeyboard := terminalOf(s.Stdin); !isKeyboard && !s.lastArgStdin && s.stdinTag == "" && !s.pipe {
+		s.Stdin = typed.NewReader(s.Stdin)
+	}
 	return s.findPassword()
 }
 
@@ -98,7 +102,7 @@ func (s *session) readPassword() (string, error) {
 	var line []byte
 	for b := make([]byte, 1); ; line = append(line, b[0]) {
 		if _, err := io.ReadFull(s.Stdin, b); err != nil || b[0] == '\n' {
-			return string(line), nil
+			return strings.TrimSuffix(string(line), "\r"), nil
 		}
 	}
 }
@@ -169,7 +173,7 @@ func (s *session) arguments() ([]string, error) {
 	if s.scriptFile == "" {
 		return args, nil
 	}
-	script, err := os.ReadFile(s.scriptFile)
+	script, err := typed.ReadFile(s.scriptFile)
 	if err != nil {
 		return nil, fmt.Errorf("Can't open file '%s': %s", s.scriptFile, reason(err))
 	}

@@ -343,6 +343,28 @@ func TestStreamsAndRedirectsAreThoseOfRedisCli(t *testing.T) {
 	}
 }
 
+func TestTypedInputIsDecodedAndDataIsNot(t *testing.T) {
+	t.Parallel()
+	const ok = "+OK\n"
+	for in, want := range map[invocation]string{
+		{stdin: "\ufeffdel a\r\nget b\r\n"}:                              "[del a] [get b]",
+		{stdin: "\xff\xfeg\x00e\x00t\x00 \x00b\x00\r\x00\n\x00"}:         "[get b]",
+		{stdin: "del a \rget b\r"}:                                       "[del a] [get b]",
+		{stdin: "set a 'x\ry\xe9'\r\n"}:                                  `[set a x\ry\xe9]`,
+		{line: "--askpass", stdin: "\ufeffpw\r\nget b\r\n"}:              "[AUTH pw] [get b]",
+		{line: "-x set a", stdin: "\xff\xfeb\r"}:                         `[set a \xff\xfeb\r]`,
+		{line: "-X it set a it", stdin: "\xff\xfeb\r"}:                   `[set a \xff\xfeb\r]`,
+		{line: "--pipe", stdin: "*2\r\n$3\r\nget\r\n$2\r\n\xff\xfe\r\n"}: `[get \xff\xfe]`,
+	} {
+		replies := slices.Repeat([]string{ok}, strings.Count(want, "["))
+		port, commands := scriptedServer(t, replies...)
+		in.line = "-p " + port + " " + in.line
+		if out := in.ours("redis-cli"); !strings.HasPrefix(commands(), want) {
+			t.Errorf("%q has sent %s, want %s: %v", in, commands(), want, out)
+		}
+	}
+}
+
 func TestNoCommandIsSentAgainAfterABrokenConnection(t *testing.T) {
 	t.Parallel()
 	const ok = "+OK\n"

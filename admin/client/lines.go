@@ -71,14 +71,28 @@ func (s *session) runLines() error {
 }
 
 func plainLines(r io.Reader) func(prompt string) (string, error) {
-	lines := bufio.NewReader(r)
-	return func(string) (string, error) {
-		line, err := lines.ReadString('\n')
-		if err == io.EOF && line != "" {
-			return line, nil
+	lines, rest := bufio.NewReader(r), ""
+	return func(string) (line string, err error) {
+		if rest == "" {
+			rest, err = lines.ReadString('\n')
+			if err != nil && (err != io.EOF || rest == "") {
+				return "", err
+			}
 		}
-		return line, err
+		line, rest = cutAtCR(rest)
+		return line, nil
 	}
+}
+
+// cutAtCR ends a line at a CR without LF, unless that is within quotes. For redis-cli it is a space, so that
+// "DEL a" and "GET b" become one command, which deletes b.
+func cutAtCR(text string) (line, rest string) {
+	if line, rest, found := strings.Cut(text, "\r"); found && rest != "\n" {
+		if _, ok := splitLine(line); ok {
+			return line, rest
+		}
+	}
+	return text, ""
 }
 
 // awaitLine returns the next line. Meanwhile it shows messages, and notices if the server closes the connection.

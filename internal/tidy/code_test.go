@@ -28,7 +28,7 @@ const (
 // layers lists the packages from the lowest to the highest. A package may import only those before it.
 var layers = strings.Fields(`
 	internal/await internal/slow internal/bigbytes internal/wire internal/glob internal/humanize internal/heap
-	internal/pace internal/shrink internal/progress internal/connlimit internal/tlsconf internal/freeport internal/cli internal/tidy
+	internal/pace internal/shrink internal/progress internal/connlimit internal/typed internal/tlsconf internal/freeport internal/cli internal/tidy
 
 	metrics
 
@@ -94,6 +94,7 @@ var libraryUsers = map[string][]string{
 	"golang.org/x/crypto/cryptobyte":         {"internal/tlsconf"},
 	"golang.org/x/crypto/x509roots":          {},
 	"golang.org/x/sync":                      {"internal/tlsconf"},
+	"golang.org/x/text":                      {"internal/typed"},
 	"golang.org/x/term":                      {"admin/client"},
 	"golang.org/x/sys": {
 		"wal", "server/netpoll", "server/config", "replica/peer", "node", "node/tuning", "lab/cluster", "bench",

@@ -8,11 +8,12 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"redoubt/internal/typed"
 )
 
 // Files are the names of PEM files.
@@ -90,7 +91,7 @@ func (c *Certificates) State() State {
 func (f Files) read() (m *keyMaterial, sum [sha256.Size]byte, err error) {
 	all := sha256.New()
 	read := func(path string) []byte {
-		text, fault := os.ReadFile(path)
+		text, fault := typed.ReadFile(path)
 		if err == nil {
 			err = fault // the error contains the path
 		}

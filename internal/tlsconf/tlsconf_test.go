@@ -197,6 +197,21 @@ func TestReloadKeepsTheLastValidCertificate(t *testing.T) {
 	}
 }
 
+// A PEM block after a byte order mark would be skipped in silence.
+func TestFilesMayHaveAByteOrderMark(t *testing.T) {
+	files := issue(t, newAuthority(t), "server", time.Hour)
+	for _, path := range []string{files.Cert, files.Key, files.CA} {
+		text, _ := os.ReadFile(path)
+		if err := os.WriteFile(path, append([]byte("\ufeff"), text...), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c := load(t, files)
+	if heard, err := exchange(c.Dialer(Protocols{}, false), echo(t, c, Yes, false)); heard != "hello server;ping" {
+		t.Errorf("got %q, %v", heard, err)
+	}
+}
+
 func TestWrongFilesAreNamed(t *testing.T) {
 	a := newAuthority(t)
 	good, other := issue(t, a, "good", time.Hour), issue(t, a, "other", time.Hour)

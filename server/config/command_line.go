@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"strings"
+
+	"redoubt/internal/typed"
 )
 
 // LoadAsRedis is Load for the command line of redis-server: an optional file, and then lines of that file as
@@ -22,7 +24,7 @@ func LoadAsRedis(args, environ []string, stdin io.Reader) (*Settings, error) {
 
 func (c container) load(args, environ []string, stdin io.Reader) (*Settings, error) {
 	from := sources{environ: parseEnvironment(environ), asRedis: true}
-	if newest("defaults", from.environ) != InContainer {
+	if !isInContainer(from.environ) {
 		if err := from.addCommandLine(args, stdin); err != nil {
 			return nil, err
 		}
@@ -46,7 +48,7 @@ func (c container) load(args, environ []string, stdin io.Reader) (*Settings, err
 
 func (from *sources) addCommandLine(args []string, stdin io.Reader) error {
 	if last := len(args) - 1; last >= 0 && (args[0] == "-" || args[last] == "-") {
-		text, err := io.ReadAll(stdin)
+		text, err := io.ReadAll(typed.NewReader(stdin))
 		if err != nil {
 			return fmt.Errorf("reading the settings from standard input: %w", err)
 		}

@@ -168,11 +168,11 @@ func TestAskingForLessGetsOneLine(t *testing.T) {
 }
 
 func TestUsersOfNewerServers(t *testing.T) {
-	check(t, CheckUsers(writeFile(t, `# the application
+	load(t, "--aclfile", writeFile(t, `# the application
 		user default on nopass sanitize-payload ~* &* alldbs +@all
-		user a -cluster|flushslot -commandlog -client|capa -hotkeys|get -VADD -@json -@search +ft.search`)))
+		user a -cluster|flushslot -commandlog -client|capa -hotkeys|get -VADD -@json -@search +ft.search`))
 	for _, rule := range []string{"db=0", "resetdbs", "-@nonsense", "-nonsense.get"} {
-		if CheckUsers(writeFile(t, "user a "+rule)) == nil {
+		if _, err := CheckUsers(writeFile(t, "user a "+rule)); err == nil {
 			t.Errorf("%s is accepted", rule)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"redoubt/internal/typed"
 )
 
 // container is the file system of the container in which a node runs.
@@ -29,7 +31,7 @@ func (c container) has(path string) bool {
 }
 
 func (c container) readFile(path string) (string, error) {
-	text, err := os.ReadFile(c.onHost(path))
+	text, err := typed.ReadFile(c.onHost(path))
 	return string(text), err
 }
 

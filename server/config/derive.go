@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strconv"
 	"strings"
 
@@ -80,26 +79,6 @@ func (s *Settings) deriveJoin() error {
 				addr, s.Self.PeerAddr)
 		}
 	}
-	return nil
-}
-
-// readSecret reads a secret from its file, if the setting name-file has one.
-func (s *Settings) readSecret(name string, secret *string, file string) error {
-	if file == "" {
-		return nil
-	}
-	if *secret != "" {
-		return fmt.Errorf("--%s and --%s-file cannot both be set", name, name)
-	}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return fmt.Errorf("--%s-file: %w", name, err)
-	}
-	*secret = strings.TrimRight(string(text), "\r\n")
-	if *secret == "" {
-		return fmt.Errorf("--%s-file: %s contains no secret", name, file)
-	}
-	s.origins[name] = "file " + file
 	return nil
 }
 
@@ -251,7 +230,7 @@ func (s *Settings) deriveDiscovery() (err error) {
 		}
 		return nil
 	}
-	if s.ClusterAddr == ClusterAddrAuto {
+	if strings.EqualFold(s.ClusterAddr, ClusterAddrAuto) {
 		if s.ClusterAddr, err = OffsetPort(s.Addr, ClusterPortOffset); err != nil {
 			return fmt.Errorf("--cluster-addr needs an address: %w", err)
 		}

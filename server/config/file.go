@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"redoubt/internal/typed"
 )
 
 // ApplyFile sets the settings of a file in the format of redis.conf: one "name value" per line. A
@@ -16,7 +18,7 @@ import (
 func (s *Settings) ApplyFile(path, text string) error {
 	var errs []error
 	seen := map[string]int{}
-	for i, line := range strings.Split(text, "\n") {
+	for i, line := range typed.Lines(text) {
 		where := fmt.Sprintf("%s:%d", path, i+1)
 		a, err := parseLine(line, where)
 		_, isRow := Find(a.name)
@@ -29,15 +31,31 @@ func (s *Settings) ApplyFile(path, text string) error {
 		default:
 			seen[a.name], err = i+1, s.assign(a)
 		}
+		if doubt := doubtOfLine(line, where); doubt != "" && err != nil {
+			err = errors.New(doubt) // the other error would take a password for a part of the name, and show it
+		} else if doubt != "" {
+			s.notes = append(s.notes, doubt)
+		}
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }
 
+func isComment(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "#") }
+
+// doubtOfLine says why a line may not mean what its author sees, or is "".
+func doubtOfLine(line, where string) string {
+	hidden := typed.Hidden(line)
+	if hidden == "" || isComment(line) {
+		return ""
+	}
+	return where + ": the line has " + hidden
+}
+
 // parseLine returns an assignment without a name for an empty line or a comment.
 func parseLine(line, where string) (assignment, error) {
 	line = strings.TrimSpace(line)
-	if line == "" || line[0] == '#' {
+	if line == "" || isComment(line) {
 		return assignment{}, nil
 	}
 	words, err := splitWords(line)
@@ -75,7 +93,7 @@ func (s *Settings) readFile(path string) ([]byte, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() || strings.HasPrefix(path, "/dev/") {
 		s.pipe = path
 	}
-	return os.ReadFile(path)
+	return typed.ReadFile(path)
 }
 
 // maxIncludeDepth ends a circle of files.

@@ -24,6 +24,7 @@ type imageReader struct {
 	namedDirs []string
 	inUse     []image  // those of which a variable is set
 	guessed   []string // variables that are obeyed, although they may be meant for another program
+	doubts    []string // about the files of variables
 
 	current string          // the variable that is being applied
 	wasRead map[string]bool // by name of a variable
@@ -121,7 +122,9 @@ func (r *imageReader) lookUp(name string) string {
 		if err != nil {
 			r.errs = append(r.errs, fmt.Errorf("environment variable %s_FILE: %w", name, err))
 		}
-		value = strings.TrimRight(text, "\r\n")
+		var doubt string
+		value, doubt = valueOfFile(path, text)
+		r.doubts = append(r.doubts, doubt)
 	}
 	if value != "" {
 		r.wasRead[name], r.wasRead[name+"_FILE"] = true, true
@@ -170,6 +173,7 @@ func (r *imageReader) complete(s *Settings) error {
 		return err
 	}
 	r.chooseAppendOnly(s)
+	s.notes = append(s.notes, r.doubts...)
 	if err := s.complete(); err != nil {
 		return err
 	}

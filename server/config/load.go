@@ -61,7 +61,7 @@ func (from sources) read() (*Settings, error) {
 		s.DataDir = "."
 	}
 	var errs []error
-	if newest("defaults", given) == InContainer {
+	if isInContainer(given) {
 		errs = append(errs, s.assignAll(defaultsOfContainers()), s.assignAll(from.defaults))
 	}
 	if path := newest("config", given); path != "" {
@@ -86,6 +86,10 @@ func newest(name string, lists ...[]assignment) (value string) {
 		}
 	}
 	return value
+}
+
+func isInContainer(given []assignment) bool {
+	return strings.EqualFold(newest("defaults", given), InContainer)
 }
 
 // defaultsOfContainers are those of Redis's image. Nobody reaches a port of a container unless it is published.

@@ -64,8 +64,12 @@ func (s *Settings) Set(row Row, text string) error {
 	case encoding.TextUnmarshaler:
 		return p.UnmarshalText([]byte(text))
 	case *string:
-		if row.Enum != nil && !slices.Contains(row.Enum, text) {
-			return fmt.Errorf("%q is none of %s", text, strings.Join(row.Enum, ", "))
+		if row.Enum != nil {
+			i := slices.IndexFunc(row.Enum, func(word string) bool { return strings.EqualFold(word, text) })
+			if i < 0 {
+				return fmt.Errorf("%q is none of %s", text, strings.Join(row.Enum, ", "))
+			}
+			text = row.Enum[i]
 		}
 		*p = text
 	case *bool:
@@ -113,7 +117,7 @@ func (r Row) parse(text string) (int64, error) {
 		if n, err := strconv.ParseInt(text, 10, 32); err == nil && r.Has("seconds") {
 			return n * int64(time.Second), nil
 		}
-		if d, err := time.ParseDuration(text); err == nil {
+		if d, err := time.ParseDuration(strings.ToLower(text)); err == nil {
 			return int64(d), nil
 		}
 		return 0, fmt.Errorf("%q is not a duration: write 30ms, 5s or 1h", text)

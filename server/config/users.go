@@ -1,23 +1,23 @@
 package config
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
+	"unicode"
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
+	"redoubt/internal/typed"
 )
 
-// CheckUsers returns the errors in a file of users.
-func CheckUsers(file string) error {
-	lines, err := ReadUsers(file)
+// CheckUsers returns the errors in a file of users, and the doubts of ReadUsers.
+func CheckUsers(file string) (doubts []string, err error) {
+	lines, doubts, err := ReadUsers(file)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return checkUsers(lines)
+	return doubts, checkUsers(lines)
 }
 
 // HasFirstUsers reports whether the start names users, with aclfile or with lines that begin with user.
@@ -26,7 +26,8 @@ func (s *Settings) HasFirstUsers() bool { return s.ACLFile != "" || s.userLines 
 // FirstUsers returns these users as ReadUsers does.
 func (s *Settings) FirstUsers() (lines [][]byte, err error) {
 	if s.ACLFile != "" {
-		return ReadUsers(s.ACLFile)
+		lines, _, err = ReadUsers(s.ACLFile)
+		return lines, err
 	}
 	return s.userLines, nil
 }
@@ -46,9 +47,11 @@ func (s *Settings) checkFirstUsers() error {
 	if s.userLines != nil {
 		return errors.New("--aclfile and settings that begin with user exclude each other: move these into the file")
 	}
-	if err := CheckUsers(s.ACLFile); err != nil {
-		return fmt.Errorf("--aclfile: %w", err)
+	doubts, err := CheckUsers(s.ACLFile)
+	if err != nil {
+		return fmt.Errorf("--aclfile: %s", strings.Join(append(doubts, err.Error()), "; "))
 	}
+	s.notes = append(s.notes, doubts...)
 	return nil
 }
 
@@ -71,19 +74,31 @@ func ParseUsers(lines [][]byte, o acl.Options) (*acl.Users, error) {
 }
 
 // ReadUsers returns the lines of a file of users. Passwords are replaced by their hashes, and comments by
-// empty lines.
-func ReadUsers(file string) (lines [][]byte, err error) {
-	text, err := os.ReadFile(file)
+// empty lines. doubts name the lines that may not mean what their author sees.
+func ReadUsers(file string) (lines [][]byte, doubts []string, err error) {
+	text, err := typed.ReadFile(file)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	for line := range bytes.Lines(text) {
-		if bytes.HasPrefix(bytes.TrimSpace(line), []byte("#")) {
-			line = nil
+	for i, line := range typed.Lines(string(text)) {
+		if isComment(line) {
+			line = ""
 		}
-		lines = append(lines, acl.HashPasswordsOfLine(line))
+		doubt := doubtOfLine(line, fmt.Sprintf("%s:%d", file, i+1))
+		words := strings.FieldsFunc(line, func(r rune) bool { return r < unicode.MaxASCII && unicode.IsSpace(r) })
+		if len(words) > 1 && strings.ContainsFunc(words[1], unicode.IsSpace) {
+			// The line would make another user, and leave the one that it means as it is: default is open.
+			return nil, nil, errors.New(doubt + " in the name of the user")
+		}
+		if len(words) > 0 && strings.EqualFold(words[0], "user") {
+			words[0] = "user"
+		}
+		if doubt != "" {
+			doubts = append(doubts, doubt)
+		}
+		lines = append(lines, acl.HashPasswordsOfLine([]byte(strings.Join(words, " "))))
 	}
-	return lines, nil
+	return lines, doubts, nil
 }
 
 func hashPasswords(rules []string) (hashed []string) {
