@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"redoubt/fsm/acl"
-	"redoubt/fsm/script"
 	"redoubt/internal/connlimit"
 	"redoubt/resp"
 	"redoubt/server/stats"
@@ -126,8 +125,6 @@ func isLoopback(a net.Addr) bool {
 	return a.Network() == "unix" || addrOf(a).IsLoopback()
 }
 
-const compatibleVersion = script.RedisVersion
-
 // greeting has the arguments of HELLO [version [AUTH user password] [SETNAME name]].
 type greeting struct {
 	proto            int
@@ -190,7 +187,7 @@ func (c *conn) appendHello(dst []byte) []byte {
 		role = "master"
 	}
 	return c.appendReport(dst, resp.Map{
-		"server", "redis", "version", compatibleVersion, "proto", c.proto, "id", c.id,
+		"server", "redis", "version", string(c.server.settings.load().RedisVersion), "proto", c.proto, "id", c.id,
 		"mode", stats.Mode(c.forCluster), "role", role, "modules", modules(),
 	})
 }

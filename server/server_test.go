@@ -48,6 +48,25 @@ func do(t testing.TB, c *resp.Client, line string) resp.Value {
 	return v
 }
 
+// Libraries choose their commands by this version. Scripts must see the same one on all nodes.
+func TestSettingChangesReportedVersion(t *testing.T) {
+	t.Parallel()
+	w := dial(t, "tcp", startCluster(t, 1, nil)[0].addr)
+	for _, version := range []string{"7.4.0", "8.10.1"} {
+		if got := w.do(t, "INFO server"); !strings.Contains(got, "redis_version:"+version+"\r\n") {
+			t.Errorf("INFO lacks %s: %s", version, got)
+		}
+		if got := w.do(t, "HELLO 2"); !strings.Contains(got, "\r\n"+version+"\r\n") {
+			t.Errorf("HELLO lacks %s: %s", version, got)
+		}
+		w.want(t, "EVAL return(redis.REDIS_VERSION) 0", "$5\r\n7.2.4\r\n")
+		w.want(t, "CONFIG SET redis-version 8.10.1", "+OK\r\n")
+	}
+	if got := w.do(t, "CONFIG SET redis-version 8"); !strings.Contains(got, "three numbers") {
+		t.Errorf("a version of one number: %s", got)
+	}
+}
+
 // infoFields returns INFO as a map, and its section titles.
 func infoFields(t testing.TB, c *resp.Client, args string) (fields map[string]string, titles []string) {
 	t.Helper()
@@ -79,7 +98,7 @@ func TestInfo(t *testing.T) {
 	}
 	_, port, _ := strings.Cut(in.addr, ":")
 	for name, want := range map[string]string{
-		"redis_version": compatibleVersion, "redoubt_version": "test", "redis_mode": "standalone", "tcp_port": port,
+		"redis_version": "7.4.0", "redoubt_version": "test", "redis_mode": "standalone", "tcp_port": port,
 		"connected_clients": "1", "maxclients": "10000", "blocked_clients": "0", "maxmemory": "1073741824", "maxmemory_human": "1.00G",
 		"loading": "0", "aof_enabled": "1", "rdb_bgsave_in_progress": "0", "total_connections_received": "1",
 		"rejected_connections": "0", "keyspace_hits": "1", "keyspace_misses": "1", "evicted_keys": "0", "total_error_replies": "2",

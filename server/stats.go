@@ -43,9 +43,9 @@ func (s *Server) Figures() *stats.Figures {
 		Fullness:   s.node.Fullness(),
 		Version:    s.version,
 		RunID:      s.runID,
-		ConfigFile: s.settings.load().ConfigFile,
-		Started:    s.started,
-		Port:       s.port(),
+		ConfigFile: s.settings.load().ConfigFile, RedisVersion: string(s.settings.load().RedisVersion),
+		Started: s.started,
+		Port:    s.port(),
 	}
 }
 

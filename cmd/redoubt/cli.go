@@ -9,9 +9,9 @@ import (
 	"syscall"
 
 	"redoubt/admin/client"
-	"redoubt/fsm/script"
 	"redoubt/internal/cli"
 	"redoubt/node"
+	"redoubt/server/config"
 )
 
 func cliUsage() string {
@@ -50,7 +50,7 @@ func (c *cliCommand) run(_ context.Context, stdout, stderr io.Writer) error {
 		return failure{code: exitError}
 	}
 	if options.Version {
-		_, err := fmt.Fprintf(stdout, "%s %s (redoubt %s)\n", c.name, script.RedisVersion, node.Version)
+		_, err := fmt.Fprintf(stdout, "%s %s (redoubt %s)\n", c.name, config.Default().RedisVersion, node.Version)
 		return err
 	}
 	signal.Reset(syscall.SIGINT, syscall.SIGTERM) // a client has nothing to finish

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"syscall"
 
-	"redoubt/fsm/script"
 	"redoubt/internal/cli"
 	"redoubt/internal/heap"
 	"redoubt/node"
@@ -84,7 +83,8 @@ func (c *redisServerCommand) run(ctx context.Context, stdout, stderr io.Writer) 
 	switch {
 	case c.settings == nil:
 		product := map[string]string{"redis-server": "Redis", "valkey-server": "Valkey"}[c.name]
-		_, err := fmt.Fprintf(stdout, "%s server v=%s (redoubt %s)\n", product, script.RedisVersion, node.Version)
+		version := config.Default().RedisVersion
+		_, err := fmt.Fprintf(stdout, "%s server v=%s (redoubt %s)\n", product, version, node.Version)
 		return err
 	case mustDaemonize(c.settings):
 		return daemonize(ctx, &c.stdin, stderr)

@@ -60,7 +60,8 @@ func commandsPage() ([]byte, error) {
 
 redoubt answers %d commands, byte for byte as Redis 7.2 does unless a difference is noted. A command
 that it [does not have](#what-redoubt-does-not-have) gets Redis's error for an unknown command. The same facts are served by COMMAND,
-COMMAND DOCS and HELP.
+COMMAND DOCS and HELP. INFO and HELLO report version 7.4.0, by which libraries choose their commands. The setting
+redis-version changes that.
 
 [SEARCH.md](SEARCH.md) explains JSON and search. **There are no commands for time series or vector sets.**
 

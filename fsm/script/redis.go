@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// RedisVersion is the release of Redis whose features scripts and clients can expect.
+	// RedisVersion is the release of Redis that scripts see. A script can store it, so it belongs to the command
+	// level. Clients see the setting redis-version.
 	RedisVersion    = "7.2.4"
 	redisVersionNum = 7<<16 | 2<<8 | 4
 )

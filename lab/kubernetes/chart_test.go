@@ -20,7 +20,7 @@ const (
 
 func TestInstallation(t *testing.T) {
 	o := newOperator(t)
-	o.run("helm install redoubt ./redoubt-0.3.0-chart.tgz --set image.repository=localhost/wrong")
+	o.run("helm install redoubt ./redoubt-0.4.0-chart.tgz --set image.repository=localhost/wrong")
 	o.run("kubectl wait --for=create pod/redoubt-0 pod/redoubt-1 pod/redoubt-2")
 	o.follow("correct")
 	o.awaitHealthy("redoubt", 3)

@@ -77,6 +77,7 @@ type Settings struct {
 	MaxClients         int          `name:"maxclients" group:"Clients" placeholder:"N" min:"1" max:"4294967295" default:"10000" live:"" help:"Maximum number of clients. More are refused, but operators have reserved places: see docs/operations/LIMITS.md#connections."`
 	EventLoops         int          `name:"event-loops" placeholder:"N" max:"64" default:"1" shown:"half of the processors, 1 to 8; 0 with GOMAXPROCS=1" help:"Number of event loops that serve the connections without TLS, on Linux. With 0, each connection has a goroutine."`
 	SentinelNames      Names        `name:"sentinel-names" placeholder:"NAME,…" default:"redoubt,mymaster" help:"Names of this cluster for clients of Redis Sentinel. Every node answers them on --addr."`
+	RedisVersion       RedisVersion `name:"redis-version" placeholder:"X.Y.Z" default:"7.4.0" live:"" help:"Version of Redis that INFO and HELLO report. Libraries choose their commands by it. It changes no command, and scripts see 7.2.4."`
 	TimeoutSeconds     int          `name:"timeout" placeholder:"SECONDS" max:"2147483647" default:"0" live:"" help:"Close connections that are idle for this number of seconds; 0 = never."`
 	KeepAliveSeconds   int          `name:"tcp-keepalive" placeholder:"SECONDS" max:"2147483647" default:"300" live:"" help:"Seconds between TCP keepalive probes; 0 = off."`
 	MaxBulkBytes       int          `name:"proto-max-bulk-len" placeholder:"BYTES" min:"1kb" max:"512mb" default:"32mb" live:"" help:"Maximum length of one argument of a command. Before you raise it, see docs/operations/LIMITS.md#long-values."`
@@ -150,7 +151,7 @@ type Derived struct {
 	ofCluster    map[string]string // the settings of the cluster that were given at the start
 	userLines    [][]byte          // with hashes in place of passwords
 	imageHasAOF  bool              // the image that the node replaces has appendonly yes by default
-	notes        []string          // warnings that arise while the settings are read
+	notes        []string          // warnings that arise while the settings are read; "" is none
 	includeDepth int
 	pipe         string // a file of settings that cannot be read again
 }

@@ -33,7 +33,7 @@ const (
 
 func (r *Retention) UnmarshalText(text []byte) error {
 	bytes, isSize := fsm.ParseMemory(string(text))
-	switch age, err := time.ParseDuration(string(text)); {
+	switch age, err := time.ParseDuration(strings.ToLower(string(text))); {
 	case isSize && bytes > 0 && bytes < minRetentionBytes:
 		return fmt.Errorf("%s is less than the minimum of %s", text, formatBytes(minRetentionBytes))
 	case isSize:
@@ -73,6 +73,20 @@ func (n *Names) UnmarshalText(text []byte) error {
 }
 
 func (n Names) String() string { return strings.Join(n, ",") }
+
+// RedisVersion is a version that a node reports as that of Redis.
+type RedisVersion string
+
+// versionNumbers are three, because libraries fail on any other form.
+var versionNumbers = regexp.MustCompile(`^\d{1,3}\.\d{1,3}\.\d{1,3}$`)
+
+func (v *RedisVersion) UnmarshalText(text []byte) error {
+	if !versionNumbers.Match(text) {
+		return fmt.Errorf("%q is not a version: write three numbers, such as 8.0.0", text)
+	}
+	*v = RedisVersion(text)
+	return nil
+}
 
 // ClientMemory is the value of maxmemory-clients: a number of bytes, or a percentage of maxmemory.
 // The zero value is no limit.

@@ -30,6 +30,7 @@ type Figures struct {
 	Fullness fsm.Fullness // newer than the value in Node
 
 	Version, RunID string
+	RedisVersion   string
 	ConfigFile     string
 	Started        time.Time
 	Port           int

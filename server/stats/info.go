@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"redoubt/fsm/registry"
-	"redoubt/fsm/script"
 	"redoubt/resp"
 	"redoubt/server/pubsub"
 )
@@ -95,7 +94,7 @@ func title(name string) string {
 
 func infoServer(p *page) {
 	uptime := p.now.Sub(p.Started)
-	p.field("redis_version", script.RedisVersion)
+	p.field("redis_version", p.RedisVersion)
 	p.field("redis_git_sha1", "00000000") // as in a Redis that was not built from Git
 	p.field("redoubt_version", p.Version)
 	p.field("redis_mode", Mode(p.forCluster))
