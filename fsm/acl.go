@@ -43,6 +43,9 @@ func newCatalog() *acl.Catalog {
 // NewUsers returns the users of a new cluster.
 func NewUsers() *acl.Users { return acl.New(catalog) }
 
+// Users returns the users of the store. They never change: a command replaces them.
+func (s *Store) Users() *acl.Users { return s.users }
+
 // ImportUsers gives a state that no log has yet the users of another. image is from acl.Users.AppendTo.
 func (s *Store) ImportUsers(image []byte) error {
 	users, err := acl.Restore(image, catalog)

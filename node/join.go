@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"redoubt/admin/monitor"
@@ -117,14 +118,17 @@ func (j *joiner) requestJoin(ctx context.Context, addr string) (clusterID string
 	if err := j.checkDatabases(link); err != nil {
 		return "", err
 	}
-	if err := j.probe(addr, page); err != nil {
-		return "", err
+	probeErr := j.probe(addr, page)
+	if probeErr != nil && (listed || !errors.Is(probeErr, errHiddenPort)) {
+		return "", probeErr
 	}
 	if listed {
 		return page.ClusterID, nil
 	}
 	err = j.add(link, lost)
 	switch {
+	case err == nil && probeErr != nil:
+		return "", probeErr // the next attempt finds the port open
 	case resp.ErrorCode(err) == "", resp.IsUnavailable(err):
 		return page.ClusterID, err
 	case strings.HasSuffix(err.Error(), strings.TrimPrefix(raft.ErrMember.Error(), "raft: ")):
@@ -187,6 +191,9 @@ func (j *joiner) checkDatabases(link *resp.Client) error {
 	return nil
 }
 
+// errHiddenPort ends when the node has been added, see hiddenListener.
+var errHiddenPort = errors.New("a single node without a cluster secret opens its port for nodes when it gets a member")
+
 // probe checks that the other nodes would accept a connection of this one. They check the cluster
 // secret, which the port for clients does not.
 func (j *joiner) probe(addr string, page *status.Page) error {
@@ -206,6 +213,11 @@ func (j *joiner) probe(addr string, page *status.Page) error {
 			"without one, the same --requirepass or --masterauth", err)
 	case errors.Is(err, peer.ErrRemoved), errors.Is(err, peer.ErrIncarnation):
 		return permanentf("%w: %w", machine.ErrRefused, err)
+	case errors.Is(err, syscall.ECONNREFUSED) && len(page.Members) == 1 && j.config.ClusterSecret != "":
+		return permanentf("%s does not listen for nodes at %s: start it with the same --cluster-secret-file",
+			page.Node, m.PeerAddr)
+	case errors.Is(err, syscall.ECONNREFUSED) && len(page.Members) == 1:
+		return fmt.Errorf("%s at %s: %w", page.Node, m.PeerAddr, errHiddenPort)
 	case err != nil:
 		return fmt.Errorf("unexpected reply from the port for nodes of %s, %s: %s", page.Node, m.PeerAddr,
 			strings.TrimSpace(err.Error()))

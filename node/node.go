@@ -57,7 +57,8 @@ type Node struct {
 
 	clients       []net.Listener // the first has the main address
 	peers         net.Listener
-	http, cluster net.Listener // nil: off
+	hiddenPeers   *hiddenListener // within peers, or nil
+	http, cluster net.Listener    // nil: off
 
 	settings *server.Settings
 	registry *prometheus.Registry
@@ -139,7 +140,7 @@ func (n *Node) run(ctx context.Context) error {
 	n.tasks.Go(func() { n.reloadCertificates(ctx) })
 	values, err := n.readStartValues()
 	n.server.HoldClients(!values.areNone() || err != nil)
-	failed := make(chan error, len(n.clients)+4)
+	failed := make(chan error, len(n.clients)+5)
 	if err != nil {
 		failed <- err
 		values = nil
@@ -157,6 +158,9 @@ func (n *Node) run(ctx context.Context) error {
 	}
 	if values != nil {
 		n.tasks.Go(func() { n.admitClients(ctx, values, failed) })
+	}
+	if n.hiddenPeers != nil {
+		n.tasks.Go(func() { n.revealPeerPort(ctx, failed) })
 	}
 	n.tasks.Go(func() { n.reportStart(ctx) })
 	n.tasks.Go(func() { n.recordAnnounced(ctx) })
@@ -251,6 +255,7 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 		PeerService:   c.PeerService,
 		HasNoPeerPort: c.HasNoPeers, ClusterAddr: c.ClusterAnnounce, Listed: c.Listed,
 		ClusterSecrets: c.ClusterSecrets(), Passwords: n.nodePasswords,
+		PeerThrottle: server.NewPeerThrottle(), HasFirstUsers: n.server.FirstUsersRestrict(),
 
 		Tick: c.Tick(), ElectionTicks: c.ElectionTicks(), HeartbeatTicks: config.HeartbeatTicks,
 		MaxElectionTimeout: c.MaxElectionTimeout, CommandTimeout: c.CommandTimeout,

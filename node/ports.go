@@ -102,6 +102,9 @@ func (n *Node) openListener(p port) (net.Listener, error) {
 		mode, group := n.config.SocketRights()
 		return listenUnix(p.Addr, fs.FileMode(mode), group)
 	}
+	if p.setting == "peer-addr" && n.config.HidesPeerPort {
+		return n.listenHidden(p)
+	}
 	return n.openPort(p.Network, p.Addr)
 }
 

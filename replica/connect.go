@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
+	"net"
 	"strings"
 	"time"
 
@@ -49,12 +50,8 @@ const (
 
 // showSecrets raises and resolves the problems of the cluster secret.
 func (r *raftLoop) showSecrets() {
-	if r.apply.restrictsClients.Load() && r.transport.AcceptsAnybody() && !r.config.HasNoPeerPort {
-		r.machine.Raise(machine.Problem{
-			Name: problemNoSecret,
-			Text: "users restrict the clients, but anybody who can connect to the port for nodes " +
-				"can read and change all data: set cluster-secret on all nodes",
-		})
+	if text := r.lackOfSecret(); text != "" {
+		r.machine.Raise(machine.Problem{Name: problemNoSecret, Text: text})
 	} else {
 		r.machine.Resolve(problemNoSecret)
 	}
@@ -67,6 +64,28 @@ func (r *raftLoop) showSecrets() {
 		r.machine.Resolve(problemSecret)
 	}
 }
+
+// lackOfSecret says who can act as a node without being one, or is "".
+func (r *raftLoop) lackOfSecret() string {
+	hasUsers := r.apply.hasUsers()
+	switch {
+	case r.config.HasNoPeerPort:
+	case hasUsers && r.transport.AcceptsAnybody():
+		return "users restrict the clients, but any program of this machine can act as a node, " +
+			"and nodes of other machines are refused when they next connect: set cluster-secret on all nodes"
+	case r.transport.AcceptsPassword() && (hasUsers || !r.isAloneOnLoopback()):
+		return "a client that knows the password can act as a node: set another cluster-secret on all nodes"
+	}
+	return ""
+}
+
+// isAloneOnLoopback reports whether a client with all rights would gain nothing at the port for nodes.
+func (r *raftLoop) isAloneOnLoopback() bool {
+	addr, _ := r.config.PeerListener.Addr().(*net.TCPAddr)
+	return len(r.members.Load().config.Members) == 1 && addr != nil && addr.IP.IsLoopback()
+}
+
+func (a *applyLoop) hasUsers() bool { return a.config.HasFirstUsers || a.restrictsClients.Load() }
 
 func refusalOf(by raft.NodeID, reason string) error {
 	if strings.HasPrefix(reason, peer.ReasonRemoved) {
@@ -98,6 +117,8 @@ func (n *Node) peerConfig() peer.Config {
 		Elsewhere:     n.elsewhere(),
 		Service:       c.PeerService,
 		Passwords:     c.Passwords,
+		HasUsers:      n.apply.hasUsers,
+		Throttle:      c.PeerThrottle,
 		RecoveredFrom: recoveredFrom,
 		Heap:          n.config.Heap,
 		Handler: peer.Handler{

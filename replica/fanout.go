@@ -45,8 +45,7 @@ func (a fanout) Changed(c *fsm.Change) {
 }
 
 func (a fanout) UsersChanged(users *acl.Users) {
-	anybody := users.Default()
-	a.restrictsClients.Store(!anybody.IsOn() || !anybody.NeedsNoPassword() || !anybody.MayAll())
+	a.restrictsClients.Store(users.Restrict())
 	if a.listener != nil {
 		a.listener.UsersChanged(users)
 	}

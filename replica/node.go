@@ -41,6 +41,8 @@ type Config struct {
 	ClusterAddr    string          // optional, see peer.Identity
 	ClusterSecrets []string        // optional, see peer.Config
 	Passwords      func() []string // optional, see peer.Config
+	PeerThrottle   peer.Throttle   // optional
+	HasFirstUsers  bool            // the start names users that restrict the clients; the log may not have them yet
 	// Listed has the members in the settings. If the log has another address of a member, that one
 	// is tried first, and this one afterwards.
 	Listed raft.Configuration
@@ -321,6 +323,7 @@ func (n *Node) start(rec *wal.Recovered, store *fsm.Store) {
 	n.raft.turns.Lock() // until everything has started
 	defer n.raft.turns.Unlock()
 	c := n.config
+	n.apply.restrictsClients.Store(store.Users().Restrict()) // for the first caller
 	n.connect()
 	n.raft.clock = clock{last: time.Now(), idle: 1, timer: time.NewTimer(c.Tick)}
 	if c.Changes != nil {

@@ -92,8 +92,8 @@ func redoubtMember(c *conn, args [][]byte, dst []byte) []byte {
 		if problem != "" {
 			return resp.AppendError(dst, problem)
 		}
-		if c.server.settings.load().HasNoPeers {
-			return resp.AppendError(dst, "ERR this node has no port for other nodes: start it with --peer-addr")
+		if err := c.server.settings.load().CheckPeerPort(); err != nil {
+			return resp.AppendError(dst, "ERR "+err.Error())
 		}
 		c.server.log.Info("a change of the members is asked for", "event", "members", "client", c.addr(),
 			"change", string(bytes.Join(args[2:], []byte(" "))))

@@ -535,6 +535,14 @@ func TestMembersAnswerOverTheirLink(t *testing.T) {
 	})
 }
 
+func TestPasswordIsNoSecretForACluster(t *testing.T) {
+	t.Parallel()
+	in := startNodes(t, 2, nil, func(c *replica.Config) {
+		c.ClusterSecrets, c.Passwords = []string{""}, func() []string { return []string{"p"} }
+	})[0]
+	await.Until(t, "the problem", func() bool { return in.replica.Recent().Problems.Has("no_secret") })
+}
+
 // Users protect only the port for clients.
 func TestOpenPortForNodesIsAProblem(t *testing.T) {
 	t.Parallel()
@@ -543,7 +551,8 @@ func TestOpenPortForNodesIsAProblem(t *testing.T) {
 		want                    bool
 	}{
 		{"off", "", "", true}, {">p", "", "", true}, {"-flushall", "", "", true},
-		{"on", "", "", false}, {"off", "s", "", false}, {"off", "", "p", false},
+		{"on", "", "", false}, {"off", "s", "", false}, {"off", "s", "p", false},
+		{"off", "", "p", true}, {"off", "p", "p", true}, {"on", "", "p", false},
 	} {
 		in := startNodes(t, 1, nil, func(c *replica.Config) {
 			c.ClusterSecrets, c.Passwords = []string{tt.secret}, func() []string { return []string{tt.password} }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"redoubt/internal/await"
+	"redoubt/replica/peer"
 )
 
 // Logins are throttled: a rate limit for each address makes guessing passwords slow.
@@ -200,4 +201,17 @@ func (s *Server) throttleLogin(from net.Addr, given secret, seemsRight bool, con
 		park(func(ctx context.Context) { _ = await.Time(ctx, wait) })
 	}
 	return ErrWrongSecret
+}
+
+// maxPeerAddrs is more than a cluster has members.
+const maxPeerAddrs = 1024
+
+// NewPeerThrottle returns the same throttle for a port for nodes. It is a separate one, because a client with a wrong
+// password must not delay a member at its address.
+func NewPeerThrottle() peer.Throttle {
+	g := newLoginThrottle(maxPeerAddrs)
+	return func(ctx context.Context, from net.Addr, guess []byte, isRight bool) bool {
+		a := g.attempt(from, secret{text: string(guess)}, isRight)
+		return g.tryNow(a) || g.awaitTurn(ctx, a)
+	}
 }

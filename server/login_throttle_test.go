@@ -204,3 +204,16 @@ func TestPipelineBehindALoginThatWaits(t *testing.T) {
 		w.Close()
 	}
 }
+
+func TestPortForNodesSlowsDownGuessing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		awaitTurn, began := NewPeerThrottle(), time.Now()
+		guesser, member := &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)}, &net.TCPAddr{IP: net.IPv4(192, 0, 2, 2)}
+		for i := range loginBurst + 100 {
+			awaitTurn(t.Context(), guesser, []byte{byte(i)}, false)
+		}
+		if !awaitTurn(t.Context(), member, nil, true) || time.Since(began) != 100*loginInterval {
+			t.Errorf("100 guesses beyond the burst, and a member, took %v", time.Since(began))
+		}
+	})
+}

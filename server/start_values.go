@@ -94,6 +94,9 @@ func (s *Server) IsOpenToAll() bool {
 // HasOpenFirstUsers is HasOpenUsers for the users that the start names.
 func (s *Server) HasOpenFirstUsers() bool { return s.settings.load().areOpen(s.first) }
 
+// FirstUsersRestrict reports whether the users that the start names restrict the clients.
+func (s *Server) FirstUsersRestrict() bool { return s.first.Restrict() }
+
 // IgnoresRequirePass reports whether the node has a requirepass, and only the stored users keep it out of force.
 func (s *Server) IgnoresRequirePass() bool {
 	return s.settings.load().RequirePass != "" && s.first.Default().TakesRequirePass() &&

@@ -95,6 +95,11 @@ func (u *Users) ByID(id uint64) *User {
 // Default returns the user of new connections.
 func (u *Users) Default() *User { return u.main }
 
+// Restrict reports whether a client without a password may not do everything.
+func (u *Users) Restrict() bool {
+	return !u.main.IsOn() || !u.main.NeedsNoPassword() || !u.main.MayAll()
+}
+
 // All returns all users, sorted by name. The slice is read-only.
 func (u *Users) All() []*User { return u.sorted }
 

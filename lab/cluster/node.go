@@ -65,10 +65,15 @@ func (n *Node) Start() error {
 	args = slices.Concat(args, c.config.Args, n.Args)
 	program := cmp.Or(n.Program, c.config.Program)
 	if c.networks != nil {
-		// ip replaces itself with the program, so the process ID is that of the node.
-		program, args = "ip", slices.Concat([]string{"netns", "exec", n.namespace.name, program}, args, []string{"--protected-mode", "no"})
+		return n.ExecInNamespace(program, append(args, "--protected-mode", "no")...)
 	}
 	return n.Exec(program, args...)
+}
+
+// ExecInNamespace is Exec in the network of the node, see Config.Namespaces.
+func (n *Node) ExecInNamespace(program string, args ...string) error {
+	// ip replaces itself with the program, so the process ID is that of the node.
+	return n.Exec("ip", slices.Concat([]string{"netns", "exec", n.namespace.name, program}, args)...)
 }
 
 // Exec starts a program as the process of the node.

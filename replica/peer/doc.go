@@ -36,7 +36,8 @@
 // after the caller has proven itself. While the secret is being changed, a node has two. Then A sends a mac
 // for each, and B answers with one that both have. A cluster without a secret uses its password
 // (secrets.go). Only a node without both accepts an empty key. That proves nothing, so such a port must be
-// on a loopback address or in a trusted network.
+// on a loopback address or in a trusted network, and a node with users accepts it only within its machine. After some
+// wrong macs from an address, all verdicts for that address wait for their turn (Config.Throttle).
 //
 // <version> is the release of redoubt, and after a semicolon the newest MsgVersions (versions.go).
 //
@@ -44,6 +45,7 @@
 //	protocol       no     another protocol version, or a node older than 0.2.0; without mac
 //	tls            no     B accepts only TLS; "-" instead of the mac
 //	secret         no     the secrets differ; "-" instead of the mac
+//	no-secret      no     B has users and no secret, and A is on another machine; "-" instead of the mac
 //	wrong-node     no     B is not <to>: an address is wrong
 //	unknown        no     B does not know <from>, and too many unknown nodes call
 //	wrong-cluster  no     B belongs to another cluster: A may be in the wrong one, or another cluster

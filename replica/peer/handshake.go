@@ -2,6 +2,7 @@ package peer
 
 import (
 	"cmp"
+	"context"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -43,6 +44,7 @@ const (
 	refusedProtocol     = "protocol"
 	refusedTLS          = "tls"
 	refusedSecret       = "secret"
+	refusedNoSecret     = "no-secret"
 	refusedWrongCluster = "wrong-cluster"
 	refusedWrongNode    = "wrong-node"
 	refusedUnknown      = "unknown"
@@ -305,7 +307,10 @@ func (t *Transport) dialHandshake(conn net.Conn, to raft.NodeID, l lane) (frameR
 	if r := checkRelease(c.version); r != nil {
 		return f, c, r
 	}
-	proofs := t.proofs(h, c)
+	proofs := t.proofs(conn, h, c)
+	if proofs == nil {
+		return f, c, noProof()
+	}
 	if _, err := conn.Write(appendAuth(nil, proofs...)); err != nil {
 		return f, c, err
 	}
@@ -349,8 +354,12 @@ func handshakeTLS(conn net.Conn) error {
 	return &refusal{word: refusedTLS, text: err.Error()}
 }
 
+var errThrottled = errors.New("too many wrong secrets from this address")
+
 // acceptHandshake runs the accepting side of the handshake.
-func (t *Transport) acceptHandshake(conn net.Conn) (h hello, err error) {
+func (t *Transport) acceptHandshake(ctx context.Context, conn net.Conn) (h hello, err error) {
+	ctx, cancel := context.WithTimeout(ctx, t.config.HandshakeTimeout)
+	defer cancel()
 	f := newFrameReader(conn, helloBufferBytes)
 	if err := conn.SetDeadline(time.Now().Add(t.config.HandshakeTimeout)); err != nil {
 		return h, err
@@ -375,10 +384,17 @@ func (t *Transport) acceptHandshake(conn net.Conn) (h hello, err error) {
 	if err != nil {
 		return h, unexpected(err)
 	}
-	p := shared(t.proofs(h, c), auth[0])
-	if p != nil {
+	proofs := t.proofs(conn, h, c)
+	p := shared(proofs, auth[0])
+	if !t.config.Throttle(ctx, conn.RemoteAddr(), auth[0], p != nil) {
+		return h, errThrottled
+	}
+	switch {
+	case p != nil:
 		refused = t.checkCaller(h)
-	} else {
+	case proofs == nil:
+		refused = noProof()
+	default:
 		refused = &refusal{
 			word: refusedSecret,
 			text: "the cluster secrets differ; without one, the passwords must be equal",

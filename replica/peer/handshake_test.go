@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -163,6 +164,78 @@ func TestGoldenHandshake(t *testing.T) {
 	} {
 		if got := strings.ReplaceAll(string(tt.got), "\r\n", " "); got != tt.want {
 			t.Errorf("got  %s\nwant %s", got, tt.want)
+		}
+	}
+}
+
+// afar is a connection whose other end is on another machine.
+type afar struct{ net.Conn }
+
+func (afar) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1} }
+
+type afarListener struct{ net.Listener }
+
+func (l afarListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return afar{conn}, nil
+}
+
+// Without a secret, anybody could act as a node, and so get around the users.
+func TestUsersNeedASecretBetweenMachines(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		own, password, other string // the secrets of the node with users, and those of the other one
+		hasUsers, isAfar     bool
+		word                 string
+	}{
+		{hasUsers: true, isAfar: true, word: refusedNoSecret},
+		{hasUsers: true},
+		{isAfar: true},
+		{own: "s", other: "s", hasUsers: true, isAfar: true},
+		{password: "p", other: "p", hasUsers: true, isAfar: true},
+		{own: ",new", other: ",new", hasUsers: true, isAfar: true},
+		{own: ",new", hasUsers: true, isAfar: true, word: refusedSecret},
+	} {
+		own := start(t, "n1", "", func(c *Config) {
+			c.Secrets, c.Passwords = strings.Split(tt.own, ","), func() []string { return []string{tt.password} }
+			c.HasUsers = func() bool { return tt.hasUsers }
+			if tt.isAfar {
+				c.Listener = afarListener{c.Listener}
+			}
+		})
+		other := start(t, "n2", "", func(c *Config) { c.Secrets = strings.Split(tt.other, ",") })
+		conn := rawDial(t, other.addr)
+		if tt.isAfar {
+			conn = afar{conn}
+		}
+		_, _, calling := own.dialHandshake(conn, "n2", laneCtl)
+		_, _, called := other.dialHandshake(rawDial(t, own.addr), "n1", laneCtl)
+		for _, err := range []error{calling, called} {
+			if refusalIn(err).word != tt.word || tt.word == "" && err != nil {
+				t.Errorf("%+v: it calls: %v; it is called: %v", tt, calling, called)
+			}
+		}
+	}
+}
+
+// A guesser would take a quick end for a no, so a right guess must wait for its turn too.
+func TestNoVerdictComesBeforeItsTurn(t *testing.T) {
+	t.Parallel()
+	for _, secret := range []string{"a secret", "guess"} {
+		asked := make(chan bool, 1)
+		called := start(t, "n2", "", func(c *Config) {
+			c.Throttle = func(_ context.Context, _ net.Addr, _ []byte, isRight bool) bool {
+				asked <- isRight
+				return false
+			}
+		})
+		caller := start(t, "n1", "", func(c *Config) { c.Secrets = []string{secret} })
+		_, _, err := caller.dialHandshake(rawDial(t, called.addr), "n2", laneCtl)
+		if !errors.Is(err, io.ErrUnexpectedEOF) || receive(t, asked) != (secret == "a secret") {
+			t.Errorf("%q without a turn: %v", secret, err)
 		}
 	}
 }

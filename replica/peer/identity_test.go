@@ -109,7 +109,7 @@ func TestWipedNodeHasTimeToCallBack(t *testing.T) {
 	defer conn.Close()
 	before := calls.Load()
 	await.Until(t, "n1 calls again", func() bool { return calls.Load() >= before+6 })
-	if _, err := n1.acceptHandshake(conn); provenRefusal(err) != refusedIncarnation {
+	if _, err := n1.acceptHandshake(t.Context(), conn); provenRefusal(err) != refusedIncarnation {
 		t.Fatalf("n2 has not waited for the refusal: %v", err)
 	}
 	if got := receive(t, wiped.refused); !strings.HasPrefix(got, "n1 incarnation: ") {

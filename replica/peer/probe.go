@@ -21,6 +21,8 @@ func Probe(c Config, to raft.NodeID, addr string) error {
 	switch refusalIn(err).word {
 	case refusedSecret:
 		return fmt.Errorf("%w: %s at %s", ErrSecret, to, addr)
+	case refusedNoSecret:
+		return fmt.Errorf("%w: %s at %s: %s", ErrSecret, to, addr, refusalIn(err).text)
 	case refusedRemoved:
 		return fmt.Errorf("%w: says %s", ErrRemoved, to)
 	case refusedIncarnation:
@@ -59,6 +61,14 @@ func Prove(c Config, addr string) error {
 		return err
 	}
 	return nil
+}
+
+// AnswerProve lets Prove succeed at c.Listener, until stop is called. It accepts no node. c needs no Handler.
+func AnswerProve(c Config) (stop func()) {
+	c.Handler = Handler{Verify: func(raft.NodeID, uint64) error { return errors.New("this is no node") }}
+	t := New(c)
+	t.Start()
+	return t.Close
 }
 
 func probe(c Config, to raft.NodeID, addr string) (challenge, error) {

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -72,15 +73,23 @@ func (t *Transport) accept() {
 			continue
 		}
 		pause = backoff{}
-		slot := handshakes.Enter(maxHandshakes, func() { tlsconf.Socket(conn).Close() })
-		if !t.spawn(func() { t.serveInbound(conn, slot.Leave) }) {
+		ctx, cancel := context.WithCancel(t.ctx) // a caller that waits at the throttle does not read
+		slot := handshakes.Enter(maxHandshakes, func() {
+			cancel()
+			tlsconf.Socket(conn).Close()
+		})
+		proven := func() {
+			cancel()
+			slot.Leave()
+		}
+		if !t.spawn(func() { t.serveInbound(ctx, conn, proven) }) {
 			conn.Close()
 		}
 	}
 }
 
-// serveInbound handles one inbound connection. It calls proven when the handshake has ended.
-func (t *Transport) serveInbound(conn net.Conn, proven func()) {
+// serveInbound handles one inbound connection. ctx limits its handshake, and proven is called after that.
+func (t *Transport) serveInbound(ctx context.Context, conn net.Conn, proven func()) {
 	k := newLink(t.ctx, conn)
 	defer k.close()
 	if tcp, ok := tlsconf.Socket(conn).(*net.TCPConn); ok {
@@ -88,7 +97,7 @@ func (t *Transport) serveInbound(conn net.Conn, proven func()) {
 	}
 	setUserTimeout(conn, t.config.WriteTimeout)
 	trust := t.distrust(k)
-	h, err := t.acceptHandshake(conn)
+	h, err := t.acceptHandshake(ctx, conn)
 	trust()
 	proven()
 	if err != nil {

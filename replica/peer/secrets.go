@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"net"
 	"slices"
 
 	"redoubt/raft"
@@ -25,17 +26,41 @@ func (t *Transport) secrets() []string {
 	return slices.DeleteFunc(all, func(secret string) bool { return secret == "" })
 }
 
-// proofs returns one proof for each secret of this node.
-func (t *Transport) proofs(h hello, c challenge) (all []*proof) {
+// proofs returns one proof for each secret that counts on conn. The empty secret would lead around the users, so
+// beside them it counts only within this machine.
+func (t *Transport) proofs(conn net.Conn, h hello, c challenge) (all []*proof) {
 	for _, secret := range t.secrets() {
-		all = append(all, newProof(secret, h, c))
+		if secret != "" || !t.config.HasUsers() || isWithinMachine(conn) {
+			all = append(all, newProof(secret, h, c))
+		}
 	}
 	return all
+}
+
+func isWithinMachine(conn net.Conn) bool {
+	local, _ := conn.LocalAddr().(*net.TCPAddr)
+	remote, _ := conn.RemoteAddr().(*net.TCPAddr)
+	return local != nil && remote != nil && (remote.IP.IsLoopback() || remote.IP.Equal(local.IP))
+}
+
+// noProof is the refusal of a node that has no proof for a connection.
+func noProof() *refusal {
+	return &refusal{
+		word: refusedNoSecret,
+		text: "a node with users refuses nodes of other machines until all have a cluster-secret",
+	}
 }
 
 // AcceptsAnybody reports whether this node has neither a cluster secret nor a password in its place.
 func (t *Transport) AcceptsAnybody() bool {
 	return t.config.Secrets[0] == "" && (t.config.Passwords == nil || t.config.Passwords()[0] == "")
+}
+
+// AcceptsPassword reports whether a password of clients is a secret of this node.
+func (t *Transport) AcceptsPassword() bool {
+	return t.config.Passwords != nil && slices.ContainsFunc(t.config.Passwords(), func(password string) bool {
+		return password != "" && slices.Contains(t.secrets(), password)
+	})
 }
 
 // OtherSecrets returns the members that have another secret or password than this node.

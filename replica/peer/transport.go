@@ -79,6 +79,10 @@ type Config struct {
 	// Passwords returns one password, or two while it is being changed. They take the place of the
 	// first secret if that is "". Optional.
 	Passwords func() []string
+	// HasUsers reports whether users restrict the clients. Optional.
+	HasUsers func() bool
+	// Throttle slows down callers that guess the secret. Optional.
+	Throttle Throttle
 	// RecoveredFrom is the id of the cluster from which this one was recovered. Optional.
 	RecoveredFrom string
 
@@ -107,6 +111,9 @@ type Config struct {
 	SnapshotTimeout  time.Duration // for one chunk of a snapshot; default 30 s
 }
 
+// Throttle returns when a caller may learn whether its guess is right. It returns false if ctx ends first.
+type Throttle func(ctx context.Context, from net.Addr, guess []byte, isRight bool) bool
+
 // DefaultQueueBytes is the default of Config.QueueBytes.
 const DefaultQueueBytes = 64 << 20
 
@@ -120,6 +127,12 @@ func (c Config) withDefaults() Config {
 	c.SnapshotTimeout = cmp.Or(c.SnapshotTimeout, 30*time.Second)
 	if len(c.Secrets) == 0 {
 		c.Secrets = []string{""}
+	}
+	if c.HasUsers == nil {
+		c.HasUsers = func() bool { return false }
+	}
+	if c.Throttle == nil {
+		c.Throttle = func(context.Context, net.Addr, []byte, bool) bool { return true }
 	}
 	c.Heap = cmp.Or(c.Heap, memory.NewHeap(0, nil))
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))

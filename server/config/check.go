@@ -42,6 +42,9 @@ func (s *Settings) check() error {
 	if _, port, err := SplitAddr(s.PeerService); s.PeerService != "" && (err != nil || port == 0) {
 		refuse("--peer-service %q is not HOST:PORT", s.PeerService)
 	}
+	if _, port, err := SplitAddr(s.InitAddr); s.InitAddr != "" && (err != nil || port == 0) {
+		refuse("--init-addr %q is not HOST:PORT", s.InitAddr)
+	}
 	if s.DataDir == "" {
 		refuse("--data-dir must not be empty")
 	}
@@ -72,15 +75,33 @@ func (s *Settings) checkExposure(refuse func(string, ...any)) {
 				port.flag, port.addr)
 		}
 	}
-	if !IsLoopback(s.PeerAddr) && s.ClusterSecret == "" {
-		refuse("--peer-addr %s can be reached from other machines and there is no secret: "+
-			"set --cluster-secret-file, --peer-addr on 127.0.0.1, or --protected-mode no "+
-			"if the network itself is protected", s.PeerAddr)
+	if err := s.checkPeerExposure(); err != nil && !s.HidesPeerPort {
+		refuse("%w", err)
 	}
 	if s.Pprof && !IsLoopback(s.HTTPAddr) && s.HTTPAddr != "" {
 		refuse("--pprof on --http-addr %s would show memory contents to other machines: "+
 			"use a loopback address, or --protected-mode no", s.HTTPAddr)
 	}
+}
+
+// CheckPeerPort returns an error if the node cannot have other members, because it may not listen on PeerAddr.
+func (s *Settings) CheckPeerPort() error {
+	if s.HasNoPeers {
+		return errors.New("this node has no port for other nodes: start it with --peer-addr")
+	}
+	if s.HidesPeerPort {
+		return s.checkPeerExposure()
+	}
+	return nil
+}
+
+func (s *Settings) checkPeerExposure() error {
+	if !s.ProtectedMode || IsLoopback(s.PeerAddr) || s.ClusterSecret != "" {
+		return nil
+	}
+	return fmt.Errorf("--peer-addr %s can be reached from other machines and there is no secret: "+
+		"set --cluster-secret-file, --peer-addr on 127.0.0.1, or --protected-mode no "+
+		"if the network itself is protected", s.PeerAddr)
 }
 
 // exposedAddr returns an address for clients that other machines can reach, or "".
@@ -123,12 +144,16 @@ func (s *Settings) Warnings() []string {
 		out = append(out,
 			"reads rely on leases: they may return old values if a clock stops, or is more than 10 % fast or slow")
 	}
+	isExposed := !IsLoopback(s.PeerAddr) && !s.HidesPeerPort
 	switch hasPassword := s.RequirePass != "" || s.MasterAuth != ""; {
 	case s.ClusterSecret != "", s.HasNoPeers:
-	case hasPassword && !IsLoopback(s.PeerAddr):
+	case hasPassword && isExposed:
 		out = append(out,
 			"no cluster secret: anyone who knows the password can act as a node; set --cluster-secret-file")
-	case !hasPassword && (s.HasFirstUsers() || !IsLoopback(s.PeerAddr)):
+	case !hasPassword && s.HasFirstUsers():
+		out = append(out, "no cluster secret: any program of this machine can act as a node, "+
+			"and nodes of other machines are refused; set --cluster-secret-file")
+	case !hasPassword && isExposed:
 		out = append(out, "no cluster secret: anyone who can connect to "+s.PeerAddr+
 			" can act as a node; set --cluster-secret-file unless the network is protected")
 	}

@@ -157,6 +157,8 @@ func (s *Settings) deriveListeners(own *raft.Member) error {
 	if _, _, err := SplitAddr(s.PeerAddr); err != nil {
 		return fmt.Errorf("--peer-addr: %w", err)
 	}
+	s.HidesPeerPort = !IsLoopback(s.PeerAddr) && s.Join == "" && len(s.Listed.Members) <= 1 &&
+		!s.Given("peer-addr") && !s.Given("announce") && s.ClusterSecret == "" && s.ClusterSecretSecond == ""
 	if s.HTTPAddr != "" {
 		if _, _, err := SplitAddr(s.HTTPAddr); err != nil {
 			return fmt.Errorf("--http-addr: %w", err)

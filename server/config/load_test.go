@@ -270,7 +270,8 @@ func TestRefusals(t *testing.T) {
 		{"--addr 0.0.0.0:6379 --peer-addr 127.0.0.1:16379 --requirepass x", ""},
 		{"--addr 0.0.0.0:6379 --requirepass x", ""},
 		{"--addr 0.0.0.0:6379 --requirepass x --announce db1:6379", "set --cluster-secret-file"},
-		{"--addr 10.0.0.1:6379 --requirepass x", "set --cluster-secret-file"},
+		{"--addr 10.0.0.1:6379 --requirepass x", ""},
+		{"--addr 10.0.0.1:6379 --requirepass x --announce 10.0.0.1:6379", "set --cluster-secret-file"},
 		{"--addr 0.0.0.0:6379 --requirepass x --cluster-secret y", ""},
 		{"--addr 0.0.0.0:6379 --requirepass x --cluster-secret-file " + secret, ""},
 		{"--addr 0.0.0.0:6379 --protected-mode no", ""},
@@ -361,7 +362,7 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestAllErrorsAreReportedTogether(t *testing.T) {
-	_, err := Load(strings.Fields("--addr 10.0.0.1:6379 --heartbeat 1s --command-timeout 20ms"), nil)
+	_, err := Load(strings.Fields("--addr 10.0.0.1:6379 --peer-addr 10.0.0.1:16379 --heartbeat 1s --command-timeout 20ms"), nil)
 	if n := len(strings.Split(err.Error(), "\n")); n != 4 {
 		t.Errorf("%d complaints, want 4 (password, secret, heartbeat, command timeout):\n%v", n, err)
 	}

@@ -23,7 +23,7 @@ type Settings struct {
 	ID          string `name:"id" group:"Node" placeholder:"NAME" default:"n1" help:"Name of this node: letters, digits, '-', '_' and '.'. It never changes, and no other node may ever use it."`
 	Addr        string `name:"addr" placeholder:"HOST:PORT" default:"127.0.0.1:6379" shown:"own address in --cluster, else 127.0.0.1:6379" help:"Address for clients."`
 	ClusterAddr string `name:"cluster-addr" placeholder:"HOST:PORT|auto" help:"Address for clients of Redis Cluster. auto is the host of --addr and its port + 100. A node that is not the leader redirects them to the leader. Use this setting on all members or on none."`
-	PeerAddr    string `name:"peer-addr" placeholder:"HOST:PORT" shown:"host of --addr (127.0.0.1 if that is any address and there is no --announce), bus port in --cluster, else port + 10000" help:"Address for the other nodes."`
+	PeerAddr    string `name:"peer-addr" placeholder:"HOST:PORT" shown:"host of --addr (127.0.0.1 if that is any address and there is no --announce), bus port in --cluster, else port + 10000" help:"Address for the other nodes. Without this setting, --announce or a cluster secret, a node that has no other members listens on 127.0.0.1."`
 	HTTPAddr    string `name:"http-addr" placeholder:"HOST:PORT" shown:"host of --addr if it is loopback, else 127.0.0.1; port + 1000" help:"Address for HTTP: the console, the REST API, /metrics, /readyz and the others in docs/HTTP.md. \"\" turns HTTP off."`
 	DataDir     string `name:"data-dir" placeholder:"DIR" default:"./redoubt-data" help:"Directory for the log and the snapshots. The node creates it if necessary, and locks it."`
 
@@ -33,6 +33,7 @@ type Settings struct {
 	ClusterAnnounce         string `name:"cluster-announce" placeholder:"HOST:PORT" shown:"host of --announce, port of --cluster-addr" help:"Address at which clients reach --cluster-addr, if it is different."`
 	PeerService             string `name:"peer-service" placeholder:"HOST:PORT" help:"Address of a load balancer that leads to the port for nodes of any member, such as a Service of Kubernetes. Nodes find each other through it while DNS still has their old IP addresses."`
 	LostData                string `name:"lost-data" enum:"refuse,replace" default:"refuse" help:"What to do if this node has no data but its cluster already has a node with this --id. refuse: exit with code 3. replace: take the place of the lost node under the next free name, ID.2, ID.3, …, and keep that name in the data directory."`
+	InitAddr                string `name:"init-addr" placeholder:"HOST:PORT" help:"Address of \"redoubt init\". Nodes without data start a new cluster only while that command runs. Use it where a supervisor restarts nodes that have all lost their data."`
 	ClusterSecret           string `name:"cluster-secret" placeholder:"TEXT" secret:"" help:"Secret with which the nodes authenticate each other. It is the same on all nodes. Without it they use --requirepass, or else --masterauth."`
 	ClusterSecretFile       string `name:"cluster-secret-file" placeholder:"FILE" help:"File with the cluster secret."`
 	ClusterSecretSecond     string `name:"cluster-secret-second" placeholder:"TEXT" secret:"" help:"Second secret, also accepted from other nodes. Use it while you change the secret."`
@@ -109,6 +110,8 @@ type Derived struct {
 	AsRedis bool
 	// HasNoPeers: the node does not listen on PeerAddr, so it is the only member.
 	HasNoPeers bool
+	// HidesPeerPort: the node listens on loopback in place of PeerAddr, until it has other members.
+	HidesPeerPort bool
 	// Bootstrap is the configuration with which an empty data directory starts: the members of
 	// --cluster, or only this node. It is empty if the node joins a cluster.
 	Bootstrap raft.Configuration
