@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -30,7 +31,7 @@ func (r release) secret() *core.Secret     { return r["Secret/redoubt"].(*core.S
 
 func TestLintAndObjects(t *testing.T) {
 	t.Parallel()
-	const services = "Service/redoubt Service/redoubt-nodes Service/redoubt-peers"
+	const services = "Service/redoubt Service/redoubt-init Service/redoubt-nodes Service/redoubt-peers"
 	for values, want := range map[string]string{
 		"":        "Pod/redoubt-test PodDisruptionBudget/redoubt Secret/redoubt " + services + " StatefulSet/redoubt",
 		allValues: "Deployment/redoubt-backup Pod/redoubt-test PodDisruptionBudget/redoubt " + services + " ServiceMonitor/redoubt StatefulSet/redoubt",
@@ -41,7 +42,11 @@ func TestLintAndObjects(t *testing.T) {
 		if _, err := helm(t, values, "lint", "--strict", "chart"); err != nil {
 			t.Errorf("%s: %v", values, err)
 		}
-		if got := install(t, values).names(); got != want {
+		r := install(t, values)
+		if job := r.initJob(); job != nil {
+			delete(r, "Job/"+job.Name)
+		}
+		if got := r.names(); got != want {
 			t.Errorf("%s gives\n%s, want\n%s", values, got, want)
 		}
 	}
@@ -88,6 +93,7 @@ func TestPodsAreRestricted(t *testing.T) {
 		"nodes":   all.nodes().Spec.Template.Spec,
 		"backup":  all["Deployment/redoubt-backup"].(*apps.Deployment).Spec.Template.Spec,
 		"test":    all["Pod/redoubt-test"].(*core.Pod).Spec,
+		"init":    all.initJob().Spec.Template.Spec,
 		"recover": install(t, "recover: {pod: redoubt-1}").recoverJob().Spec.Template.Spec,
 		"restore": install(t, `restore: {from: "s3://b"}`).restoreJob().Spec.Template.Spec,
 	} {
@@ -264,6 +270,55 @@ func TestRecoveryNeverStartsByItself(t *testing.T) {
 	}
 	if after := r.upgrade(t, ""); after["Job/redoubt-recover"] != nil || *after.nodes().Spec.Replicas != 3 {
 		t.Errorf("after the recovery: %s", after.names())
+	}
+}
+
+// initJob returns nil if there is none.
+func (r release) initJob() *batch.Job {
+	for name, o := range r {
+		if strings.HasPrefix(name, "Job/redoubt-init-") {
+			return o.(*batch.Job)
+		}
+	}
+	return nil
+}
+
+func TestOnlyAnInstallationStartsANewCluster(t *testing.T) {
+	t.Parallel()
+	waiting, running := install(t, ""), install(t, "")
+	running.initJob().Status.Succeeded = 1
+	for name, tt := range map[string]struct {
+		release
+		want bool
+	}{
+		"an installation":                  {waiting, true},
+		"the correction of its values":     {waiting.upgrade(t, "image: {repository: right}"), true},
+		"an upgrade":                       {running.upgrade(t, "replicas: 5"), false},
+		"an upgrade that gives up data":    {running.upgrade(t, "newCluster: true"), true},
+		"a tool that always installs":      {install(t, "newCluster: false"), false},
+		"a restore":                        {install(t, `restore: {from: "s3://b"}`), false},
+		"a recovery after an installation": {waiting.upgrade(t, "recover: {pod: redoubt-0}"), false},
+	} {
+		job := tt.initJob()
+		if (job != nil) != tt.want {
+			t.Errorf("%s: %s", name, tt.names())
+		}
+		if job != nil && name != "an installation" && job.Name == waiting.initJob().Name {
+			t.Errorf("%s: Kubernetes would neither change %s nor run it again", name, job.Name)
+		}
+	}
+}
+
+// Older versions of Kubernetes ignore minReadySeconds if pods start in parallel.
+func TestUpdatesPauseWithoutMinReadySeconds(t *testing.T) {
+	t.Parallel()
+	set := install(t, "").nodes().Spec
+	pod, pause := set.Template.Spec, int64(set.MinReadySeconds)
+	if got := pod.Containers[0].Lifecycle; got == nil || !slices.Equal(got.PreStop.Exec.Command, []string{"sleep", fmt.Sprint(pause)}) {
+		t.Errorf("a node does not wait %d s before it stops: %v", pause, got)
+	}
+	if left := *pod.TerminationGracePeriodSeconds - pause; left < 30 {
+		t.Errorf("it then has only %d s", left)
 	}
 }
 

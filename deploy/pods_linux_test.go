@@ -38,7 +38,11 @@ func TestPodsOfTheChart(t *testing.T) {
 	if k.probe(0, pod.Containers[0].ReadinessProbe) {
 		t.Error("a node without a cluster is ready")
 	}
+	initJob := k.command("init", k.release.initJob().Spec.Template.Spec)
+	k.check(initJob.Start())
 	stop = append(stop, k.startNodes(1, 2)...)
+	k.check(initJob.Wait())
+	k.release.initJob().Status.Succeeded = 1
 	k.until("a write", func() bool { return k.key(1, "PUT") == http.StatusNoContent })
 
 	stopBackup := k.start("backup", k.release["Deployment/redoubt-backup"].(*apps.Deployment).Spec.Template.Spec)
@@ -148,6 +152,7 @@ func (k *kubelet) resolve(text string) string {
 	for i := range 4 {
 		text = strings.ReplaceAll(text, fmt.Sprintf("redoubt-%d.redoubt-nodes.%s.svc", i, namespace), k.ip(i))
 	}
+	text = strings.ReplaceAll(text, "redoubt-init."+namespace+".svc:16379", k.ip(servicePod)+":27501")
 	text = strings.ReplaceAll(text, "redoubt-peers."+namespace+".svc:16379", k.ip(servicePod)+":27500")
 	return otherPorts(strings.ReplaceAll(text, "redoubt."+namespace+".svc", k.ip(servicePod)))
 }

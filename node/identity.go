@@ -37,7 +37,7 @@ func (j *joiner) identity(ctx context.Context) (id wal.Identity, err error) {
 	c := j.config
 	id = j.id
 	isNew := !c.Joins()
-	if isNew && c.LostData == config.ReplaceLost && len(c.Bootstrap.Members) > 1 {
+	if isNew && (c.InitAddr != "" || c.LostData == config.ReplaceLost && len(c.Bootstrap.Members) > 1) {
 		if isNew, err = j.isNewCluster(ctx); err != nil {
 			return id, err
 		}

@@ -65,7 +65,8 @@ func changeMember(link *resp.Client, args ...string) error {
 }
 
 // isNewCluster asks the other members of --cluster whether the cluster already exists. It waits
-// until all have answered or one knows a leader. The first election needs all members too.
+// until all have answered or one knows a leader. The first election needs all members too. If none has data, they
+// cannot tell a new cluster from one that has lost everything: only askInit can.
 //
 // It asks the addresses of --join first, because all members of --cluster may have lost their data while
 // a majority of later members runs.
@@ -91,7 +92,11 @@ func (j *joiner) isNewCluster(ctx context.Context) (bool, error) {
 			}
 		}
 		if len(missing) == 0 {
-			return true, nil
+			err := j.askInit()
+			if err == nil {
+				return true, nil
+			}
+			missing = append(missing, err.Error())
 		}
 		if text := strings.Join(missing, "; "); text != said {
 			j.log.Warn("waiting for other members, to find out whether this node has lost its data",

@@ -59,6 +59,10 @@ func TestArchivesAreReproducible(t *testing.T) {
 			t.Errorf("SHA256SUMS lacks %s:\n%s", file, sums[0])
 		}
 	}
+	// An older systemd ignores LoadCredential, so the node would find no settings.
+	if breaks, err := exec.Command("dpkg-deb", "--field", filepath.Join(dirs[0], deb), "Breaks").Output(); string(breaks) != "systemd (<< 247)\n" {
+		t.Errorf("the package breaks %q: %v", breaks, err)
+	}
 	// dpkg keeps the user's changes only in these files.
 	conffiles, err := exec.Command("dpkg-deb", "--info", filepath.Join(dirs[0], deb), "conffiles").Output()
 	if !strings.Contains(string(conffiles), "/etc/redoubt/redoubt.conf\n") {

@@ -44,6 +44,7 @@ func operatorExamples() map[string][]example {
 			{"Replace the dead node n3 by the new node n5", "redoubt member replace n3 n5 10.0.0.5:6379"},
 			{"Make n2 the leader", "redoubt member transfer n2"},
 		},
+		"init":         {{"Use the settings of a node that has init-addr", "redoubt init --config redoubt.conf"}},
 		"health":       {{"Check the node that uses this directory", "redoubt health --data-dir redoubt-data"}},
 		"config":       {check, show},
 		"config check": {check},

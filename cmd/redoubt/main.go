@@ -69,6 +69,7 @@ func commands() []command {
 			&statusCommand{remote: remote{Timeout: 2 * time.Second}}},
 		{"member", "show and change the members of a cluster", memberUsage,
 			&memberCommand{remote: remote{Timeout: 2 * time.Minute}}},
+		{"init", "let nodes that wait for it start a new cluster", initUsage, &initCommand{}},
 		{"health", "check whether a node is ready", healthUsage, &healthCommand{}},
 		{"config", "check or show the settings of a node without starting it", configUsage, &configCommand{}},
 		{"config check", "", configUsage, &configCheckCommand{}},

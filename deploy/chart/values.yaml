@@ -15,6 +15,11 @@ membersRemovedDownTo: 0
 # Set this for an upgrade that repairs that pod.
 allowUnreadyPods: false
 
+# Pods with empty volumes start a new cluster only while a job of the chart runs. With auto, that job belongs to the
+# installation. Tools that use "helm template" always install: set false there when the cluster runs.
+# true is for one upgrade that gives up the data of a cluster whose volumes are all lost.
+newCluster: auto
+
 # The service for clients, with port 6379.
 service:
   type: ClusterIP

@@ -36,6 +36,7 @@ Architecture: $arch
 Maintainer: The redoubt authors
 Installed-Size: $(find etc usr -type f -exec cat {} + | wc -c | awk '{ print int($1 / 1024) + 1 }')
 Depends: init-system-helpers, passwd
+Breaks: systemd (<< 247)
 Section: database
 Priority: optional
 Description: replicated datastore that speaks Redis's protocol

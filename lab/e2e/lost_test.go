@@ -2,9 +2,13 @@ package e2e
 
 import (
 	"os"
+	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+
+	"redoubt/internal/freeport"
 )
 
 // loseData kills a node and deletes its data.
@@ -134,4 +138,50 @@ func TestRunningNodeIsNotReplaced(t *testing.T) {
 	c.start(twin)
 	c.await("the twin is not let in", func() bool { return strings.Contains(twin.logText(), "n2 already runs") })
 	c.awaitMembers(c.nodes[0], "n1 n2")
+}
+
+// Nodes without data cannot tell a new cluster from one that has lost everything.
+func TestOnlyInitStartsANewCluster(t *testing.T) {
+	t.Parallel()
+	for _, lostData := range []string{"replace", "refuse"} {
+		flags := []string{"--init-addr", freeport.Addrs(t, 1)[0], "--lost-data", lostData}
+		c := newCluster(t, 3, append(flags, "--cluster-secret", "right")...)
+		initWith := func(secret string) *exec.Cmd {
+			return exec.CommandContext(patience(t), program, slices.Concat([]string{"init"}, flags,
+				[]string{"--id", "n1", "--cluster", c.FounderList(), "--cluster-secret", secret})...)
+		}
+		awaitInLogs := func(text string) {
+			for _, n := range c.nodes {
+				c.await(n.ID+" says: "+text, func() bool { return strings.Contains(n.logText(), text) })
+			}
+		}
+		for _, n := range c.nodes {
+			c.start(n)
+		}
+		awaitInLogs("run redoubt init")
+		stranger := initWith("wrong")
+		check(t, stranger.Start())
+		awaitInLogs("the cluster secrets differ")
+		check(t, stranger.Process.Kill())
+		_ = stranger.Wait()
+
+		check(t, initWith("right").Run())
+		c.set("a", "1")
+		check(t, initWith("right").Run())
+		c.wantGet(c.nodes[0], "a", "1")
+
+		for _, n := range c.nodes {
+			c.loseData(n)
+			check(t, os.Remove(n.LogFile))
+		}
+		for _, n := range c.nodes {
+			c.start(n)
+		}
+		awaitInLogs("run redoubt init")
+		for _, n := range c.nodes {
+			if s, _ := n.status(); s.Role != "new" {
+				t.Errorf("%s is %s in an empty cluster", n.ID, s.Role)
+			}
+		}
+	}
 }

@@ -56,6 +56,24 @@ func TestInstallation(t *testing.T) {
 	}
 }
 
+func TestAllVolumesAreLost(t *testing.T) {
+	o := newOperator(t)
+	o.run("helm install redoubt ./redoubt-0.4.0-chart.tgz -f values.yaml --wait")
+	o.run("kubectl wait --for=condition=complete job -l app.kubernetes.io/component=init")
+	o.run("kubectl delete pvc data-redoubt-0 data-redoubt-1 data-redoubt-2 --wait=false")
+	o.run("kubectl delete pod " + nodePods)
+	o.run("helm upgrade redoubt ./redoubt-0.4.0-chart.tgz -f values.yaml")
+	for _, pod := range []string{"redoubt-0", "redoubt-1", "redoubt-2"} {
+		o.await(pod+" waits for a person", func() bool {
+			out, _ := o.try("kubectl logs " + pod)
+			return strings.Contains(out, "no member has data")
+		})
+	}
+	o.awaitReady("redoubt", 0)
+	o.follow("new cluster")
+	o.awaitHealthy("redoubt", 3)
+}
+
 func TestUpgrade(t *testing.T) {
 	o := newOperator(t)
 	o.run("helm install redoubt ./redoubt-" + *oldFlag + "-chart.tgz -f values.yaml")

@@ -12,6 +12,11 @@
 {{ include "redoubt.name" . }}.{{ .Release.Namespace }}.svc
 {{- end }}
 
+{{/* The address of the job that lets the nodes start a new cluster. */}}
+{{- define "redoubt.initAddr" -}}
+{{ include "redoubt.name" . }}-init.{{ .Release.Namespace }}.svc:16379
+{{- end }}
+
 {{/* The address of a node is the name of its pod and this text. */}}
 {{- define "redoubt.afterPod" -}}
 .{{ include "redoubt.name" . }}-nodes.{{ .Release.Namespace }}.svc:6379

@@ -41,14 +41,18 @@ securityContext:
   valueFrom: {secretKeyRef: {name: {{ include "redoubt.secret" . | quote }}, key: password}}
 - name: REDOUBT_REQUIREPASS_SECOND
   valueFrom: {secretKeyRef: {name: {{ include "redoubt.secret" . | quote }}, key: password-second, optional: true}}
+{{- include "redoubt.tls" . }}
+{{- range .Values.extraEnv }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{- define "redoubt.tls" }}
 {{- if .Values.tls.existingSecret }}
 - {name: REDOUBT_TLS, value: {{ ternary "optional" "yes" .Values.tls.optional | quote }}}
 - {name: REDOUBT_TLS_CERT_FILE, value: /tls/tls.crt}
 - {name: REDOUBT_TLS_KEY_FILE, value: /tls/tls.key}
 - {name: REDOUBT_TLS_CA_CERT_FILE, value: /tls/ca.crt}
-{{- end }}
-{{- range .Values.extraEnv }}
-- {{ toJson . }}
 {{- end }}
 {{- end }}
 

@@ -5,7 +5,7 @@
 {{- end }}
 
 {{- range $setting, $_ := .Values.settings }}
-  {{- if regexMatch "^(id|cluster|join|announce|(peer-|http-)?addr|peer-service|bind|port|(data-)?dir|config|requirepass.*|cluster-secret.*|tls(-http|-replication|-auth-clients|-.*-file)?)$" $setting }}
+  {{- if regexMatch "^(id|cluster|join|announce|(peer-|http-|init-)?addr|peer-service|bind|port|(data-)?dir|config|requirepass.*|cluster-secret.*|tls(-http|-replication|-auth-clients|-.*-file)?)$" $setting }}
     {{- fail (printf "settings.%s: the chart sets this itself" $setting) }}
   {{- end }}
 {{- end }}

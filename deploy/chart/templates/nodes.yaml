@@ -25,7 +25,7 @@ spec:
       {{- end }}
     spec:
       {{- include "redoubt.pod" . | nindent 6 }}
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: 40
       affinity:
         podAntiAffinity:
           {{- $term := printf "{topologyKey: %q, labelSelector: {matchLabels: {%s}}}" .Values.antiAffinity.topologyKey $labels }}
@@ -50,6 +50,7 @@ spec:
             - {name: REDOUBT_ANNOUNCE, value: "$(REDOUBT_ID){{ include "redoubt.afterPod" . }}"}
             - {name: REDOUBT_CLUSTER, value: {{ include "redoubt.founders" . | quote }}}
             - {name: REDOUBT_JOIN, value: "{{ include "redoubt.host" . }}:6379"}
+            - {name: REDOUBT_INIT_ADDR, value: {{ include "redoubt.initAddr" . | quote }}}
             - {name: REDOUBT_PEER_SERVICE, value: "{{ include "redoubt.name" . }}-peers.{{ .Release.Namespace }}.svc:16379"}
             - name: REDOUBT_CLUSTER_SECRET
               valueFrom: {secretKeyRef: {name: {{ include "redoubt.secret" . | quote }}, key: cluster-secret}}
@@ -83,6 +84,10 @@ spec:
             httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 2
+          # Older versions of Kubernetes ignore minReadySeconds with Parallel. So the node itself waits as long before it
+          # stops, and the member that was updated before it has time to settle. Meanwhile new clients go to the others.
+          lifecycle:
+            preStop: {exec: {command: [sleep, "10"]}}
           terminationMessagePolicy: FallbackToLogsOnError
           resources: {{ toJson .Values.resources }}
           volumeMounts:
