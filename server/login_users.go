@@ -289,6 +289,12 @@ func (s *Server) MayUse(user uint64, db int) error {
 	return s.May(user, "SELECT", strconv.Itoa(db))
 }
 
+// ReadableKeys returns a function that reports whether a user may read a key.
+func (s *Server) ReadableKeys(user uint64) func(key []byte) bool {
+	users := s.users.Load()
+	return users.ReadableKeys(users.ByID(user))
+}
+
 // MayReadChanges is May for the changes in some databases; nil: in all. They may be about any key.
 func (s *Server) MayReadChanges(user uint64, databases []int) error {
 	if u := s.users.Load().ByID(user); u != nil && u.MayAll() {

@@ -29,6 +29,7 @@ type clusterPage struct {
 	Term      uint64          `json:"term"`
 	Actions   string          `json:"actions"` // open, password, token, off
 	Members   []clusterMember `json:"members"`
+	Alarms    []alarm         `json:"alarms,omitempty"`
 }
 
 // clusterMember is one member, as this node sees it.
@@ -123,6 +124,7 @@ func (c *cluster) poll(others bool) clusterPage {
 		}
 		page.Members = append(page.Members, row)
 	}
+	page.Alarms = alarmsOf(page.Members, c.config.Node.Fullness())
 	return page
 }
 

@@ -1,13 +1,11 @@
 package web
 
 import (
+	"bytes"
 	"context"
-	"crypto/rand"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"redoubt/fsm"
@@ -22,15 +20,12 @@ const (
 	maxCommandBytes = 64 << 10
 	// maxReplyBytes is where a reply is cut. CLIENT LIST has that length with about 12,000 clients.
 	maxReplyBytes = 4 << 20
-
-	ticketHeader = "Redoubt-Ticket"
-	maxTickets   = 256
 )
 
 // serveCommand handles POST /v1/command. The body is a line as for redis-cli, and the response is the reply in RESP2.
 func (s *Server) serveCommand(w http.ResponseWriter, r *http.Request) *problem {
 	// The ticket comes first. So no other error can hide that an earlier attempt has run the command.
-	if ticket := r.Header.Get(ticketHeader); ticket != "" && !s.tickets.use(ticket) {
+	if s.mayBeRepeat(r) {
 		return uncertain("the ticket was used before, or this node does not know it")
 	}
 	q, _, p := s.authorizeQuery(r)
@@ -84,6 +79,9 @@ func (s *Server) readCommand(w http.ResponseWriter, r *http.Request) (*parsedCom
 		"a command has at most %d bytes", maxCommandBytes))
 	if p != nil {
 		return nil, p
+	}
+	if bytes.ContainsAny(bytes.TrimSpace(line), "\r\n") { // the second line would become arguments of the first
+		return nil, badRequest(`there are several lines: run one command at a time, and write a line break as "\n"`)
 	}
 	s.encoding.Lock()
 	defer s.encoding.Unlock()
@@ -162,30 +160,4 @@ func writeReply(w http.ResponseWriter, reply []byte) {
 
 func uncertain(why string) *problem {
 	return &problem{status: http.StatusGatewayTimeout, Code: "UNCERTAIN", Message: why, Executed: executedUnknown}
-}
-
-// tickets let a command run at most once, although browsers repeat a request when its connection breaks.
-// REDOUBT ONCE would only cover the commands that go through the log.
-type tickets struct {
-	mu     sync.Mutex
-	unused []string // the newest, oldest first
-}
-
-func (t *tickets) issue() string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	ticket := rand.Text()
-	t.unused = lastOf(append(t.unused, ticket), maxTickets)
-	return ticket
-}
-
-// use reports whether the ticket was valid until now.
-func (t *tickets) use(ticket string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	i := slices.Index(t.unused, ticket)
-	if i >= 0 {
-		t.unused = slices.Delete(t.unused, i, i+1)
-	}
-	return i >= 0
 }

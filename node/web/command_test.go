@@ -153,3 +153,15 @@ func TestSessionCommandsThatOnlyRead(t *testing.T) {
 		t.Errorf("these commands need no confirmation:\n%s\nwant:\n%s", got, want)
 	}
 }
+
+func TestACommandHasOneLine(t *testing.T) {
+	t.Parallel()
+	p := start(t, options{})
+	p.lines("SET b kept")
+	for _, lineBreak := range []string{"\n", "\r\n", "\r", " \n\n "} {
+		p.run([]step{
+			{request: "POST /v1/command DEL a" + lineBreak + "GET b", headers: p.confirmed(), code: 400, want: "~several lines"},
+			{request: "POST /v1/command " + lineBreak + "GET b" + lineBreak, code: 200, want: "$4\r\nkept\r\n"},
+		})
+	}
+}

@@ -17,7 +17,7 @@ func TestWithoutALeaderOnlyTheStatus(t *testing.T) {
 	p.clients.UsersChanged(users)
 	for _, login := range []string{"User-Agent: anybody", "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("eve:e"))} {
 		var steps []step
-		for _, request := range []string{"GET /v1/keys/a", "PUT /v1/keys/a x", "DELETE /v1/keys/a", "GET /v1/changes", "GET /v1/search", "GET /v1/value?key=a", "GET /v1/indexes", "GET /v1/query?index=a", "GET /v1/slowlog", "POST /v1/command PING"} {
+		for _, request := range []string{"GET /v1/keys/a", "PUT /v1/keys/a x", "DELETE /v1/keys/a", "GET /v1/changes", "GET /v1/search", "GET /v1/value?key=a", "GET /v1/indexes", "GET /v1/query?index=a", "GET /v1/slowlog", "GET /v1/login", "POST /v1/command PING"} {
 			steps = append(steps, step{request: request, headers: []string{login}, code: 503, want: "~CLUSTERDOWN"})
 		}
 		for _, name := range []string{"snapshot", "transfer", "edit"} {

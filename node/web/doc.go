@@ -10,9 +10,11 @@
 //	/v1/indexes         indexes.go: a page of the indexes
 //	/v1/query           indexes.go: a page of the hits of FT.SEARCH
 //	/v1/command         command.go: one command, with the rights of the user
+//	/v1/ticket          tickets.go: tells a command or an edit from its repeat
+//	/v1/login           guard.go: checks a login
 //	/v1/slowlog         slowlog.go: the slow commands of a member
 //	/v1/changes         changes.go: changes of keys, from a position on
-//	/v1/cluster         cluster.go: all members, as this node sees them
+//	/v1/cluster         cluster.go: all members, as this node sees them; alarms.go: what is wrong
 //	/v1/actions/…       actions.go: transfer, snapshot; edit.go: edit
 //	/events             hub.go: events and states, as Server-Sent Events
 //	/status /livez /healthz /readyz /metrics /debug/pprof/   health.go

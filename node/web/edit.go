@@ -44,6 +44,7 @@ func (e *edit) commands() ([][]string, *problem) {
 		"delete":        {"", [][]string{{"DEL"}}},
 		"persist":       {"", [][]string{{"PERSIST"}}},
 		"string-set":    {"value", [][]string{{"SET", value, "KEEPTTL"}}},
+		"json-set":      {"value", [][]string{{"JSON.SET", "$", value}}},
 		"list-add":      {"value", [][]string{{"RPUSH", value}}},
 		"list-set":      {"name value", [][]string{{"LSET", name, value}}},
 		"list-remove":   {"name", [][]string{{"LSET", name, mark}, {"LREM", "1", mark}}},
@@ -68,9 +69,30 @@ func (e *edit) commands() ([][]string, *problem) {
 	return kind.commands, nil
 }
 
-// serveEdit changes a key if it still has the version that the user has seen. It is an action, and also a
-// request for a key: the token alone gives no right to keys.
+// concernsNoValue reports whether an edit may apply to any version. A key that changes all the time could never be
+// deleted or get an expiry otherwise.
+func (e *edit) concernsNoValue() bool {
+	return e.Do == "delete" || e.Do == "expire" || e.Do == "persist"
+}
+
+// serveEdit handles POST /v1/actions/edit.
 func (s *Server) serveEdit(w http.ResponseWriter, r *http.Request) *problem {
+	mayBeRepeat := s.mayBeRepeat(r)
+	p := s.edit(w, r)
+	if p == nil {
+		return nil
+	}
+	switch p.status { // these come before the id is looked up
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests,
+		http.StatusServiceUnavailable, http.StatusInsufficientStorage:
+		p.Repeated = mayBeRepeat
+	}
+	return p
+}
+
+// edit changes a key if it still has the version that the user has seen. It is an action, and also a
+// request for a key: the token alone gives no right to keys.
+func (s *Server) edit(w http.ResponseWriter, r *http.Request) *problem {
 	if p := s.authorizeOperator(r, "edit", r.Header.Get(tokenHeader)); p != nil {
 		return p
 	}
@@ -154,16 +176,16 @@ func (s *Server) transactionOf(q *keyRequest, e *edit) (*fsm.Exec, *problem) {
 	switch {
 	case q.match != 0 || q.mustNotExist: // a missing key has the version 0
 		x.Watches = []fsm.Watch{{DB: q.db, Key: q.key, Version: q.match}}
-	case !q.mustExist || e.Do != "delete": // a key that changes all the time could never be deleted otherwise
+	case !q.mustExist || !e.concernsNoValue():
 		return nil, newProblem(http.StatusPreconditionRequired, "PRECONDITION",
 			"an edit needs If-Match with the ETag of the key, or If-None-Match: * for a new key")
 	}
 	return &x, nil
 }
 
-// checkTarget refuses what the commands of an edit would accept: SET replaces a value of any type, and
-// ZADD XX ignores a missing member. It only judges the version of If-Match. For any other version the
-// transaction answers, which also knows whether the edit was executed before.
+// checkTarget refuses what the commands of an edit would accept: SET replaces a value of any type,
+// ZADD XX ignores a missing member, and PERSIST a missing key. It only judges the version of If-Match, which is 0
+// for *. For any other version the transaction answers, which also knows whether the edit was executed before.
 func (s *Server) checkTarget(w http.ResponseWriter, r *http.Request, q *keyRequest, e *edit) *problem {
 	var read fsm.Command
 	switch e.Do {
@@ -171,6 +193,8 @@ func (s *Server) checkTarget(w http.ResponseWriter, r *http.Request, q *keyReque
 		read = q.command("STRLEN")
 	case "zset-set":
 		read = q.command("ZSCORE", string(e.Name))
+	case "persist":
+		read = q.command("TYPE")
 	default:
 		return nil
 	}
@@ -183,6 +207,8 @@ func (s *Server) checkTarget(w http.ResponseWriter, r *http.Request, q *keyReque
 	switch {
 	case p != nil || version[0].Version != q.match:
 		return p
+	case q.mustExist: // but it has the version 0
+		return noSuchKey()
 	case replies[1].Null:
 		return newProblem(http.StatusNotFound, "NOTFOUND", "there is no such member")
 	}
@@ -205,7 +231,7 @@ func (e *edit) outcome(reply resp.Value) *problem {
 		return p
 	case first.Int == 0 && strings.HasSuffix(e.Do, "-add"):
 		return newProblem(http.StatusConflict, "EXISTS", "the key already has an item with this name")
-	case first.Int == 0 && e.Do == "delete":
+	case first.Int == 0 && (e.Do == "delete" || e.Do == "expire"):
 		return noSuchKey()
 	}
 	if err := reply.Array[len(reply.Array)-1].Err(); err != nil { // the user has lost a right since the check

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -32,6 +33,9 @@ func TestEdits(t *testing.T) {
 		read, want              string
 	}{
 		{"SET k a", "string-set", "", "b", 204, "GET k", "b"},
+		{`JSON.SET k $ {"a":1}`, "json-set", "", "{\n  \"b\": 2\n}", 204, "JSON.GET k", `{"b":2}`},
+		{`JSON.SET k $ {"a":1}`, "json-set", "", `{"b":`, 400, "JSON.GET k", `{"a":1}`},
+		{"SET k a", "json-set", "", "1", 409, "GET k", "a"},
 		{list, "list-add", "", "c", 204, "LRANGE k 0 -1", "a b a c"},
 		{list, "list-set", "1", "c", 204, "LRANGE k 0 -1", "a c a"},
 		{list, "list-remove", "2", "", 204, "LRANGE k 0 -1", "a b"},
@@ -205,4 +209,42 @@ func TestGuardOfTheConsole(t *testing.T) {
 		{request: "GET /v1/value?key=k", headers: []string{"Host: evil.example"}, code: 421, want: "~WRONGHOST"},
 		{request: remove, headers: with(), code: 403, want: "~actions are off"},
 	})
+}
+
+func TestAnExpiryFitsAnyVersionOfAKeyThatExists(t *testing.T) {
+	t.Parallel()
+	p := startAtLevel(t, options{})
+	post := func(do, value string) string { return "POST /v1/actions/edit?key=k " + editBody(do, "", value) }
+	look, anyVersion := "GET /v1/value?key=k", []string{editAction, "If-Match: *"}
+	p.run([]step{
+		{request: post("expire", "8900"), headers: anyVersion, code: 404, want: "~no such key"},
+		{request: post("persist", ""), headers: anyVersion, code: 404, want: "~no such key"},
+		{request: "PUT /v1/keys/k v", code: 201},
+		{request: post("expire", "8900"), headers: anyVersion, code: 204},
+		{request: look, code: 200, want: `~"ttl_ms":8`},
+		{request: post("persist", ""), headers: anyVersion, code: 204},
+		{request: post("persist", ""), headers: anyVersion, code: 204},
+		{request: look, code: 200, want: `~"ttl_ms":-1`},
+	})
+}
+
+// A refusal is the whole truth only for the first request with a ticket.
+func TestARefusalOfAnEditSaysWhetherItWasRepeated(t *testing.T) {
+	t.Parallel()
+	p := startAtLevel(t, options{})
+	p.setUser("reader", "on >x ~* +@read")
+	p.lines("SET other v", "REDOUBT SET maxmemory 1")
+	request := "POST /v1/actions/edit?key=k " + editBody("string-set", "", "v")
+	for login, code := range map[string]int{basic("default:"): 507, basic("reader:x"): 403, basic("reader:y"): 401} {
+		var issued struct{ Ticket string }
+		if err := json.Unmarshal(p.do("POST", "/v1/ticket", "").Body.Bytes(), &issued); err != nil {
+			t.Fatal(err)
+		}
+		headers := []string{editAction, "If-None-Match: *", login, "Redoubt-Ticket: " + issued.Ticket}
+		p.run([]step{
+			{request: request, headers: headers, code: code, want: `~"executed":"no"}`},
+			{request: request, headers: headers, code: code, want: `~"executed":"no","repeated":true}`},
+			{request: request, headers: headers[:3], code: code, want: `~"executed":"no"}`},
+		})
+	}
 }

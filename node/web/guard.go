@@ -37,12 +37,25 @@ func (s *Server) authorizeConfirmed(r *http.Request, reads machine.Consistency) 
 	return s.authorizeByPassword(r)
 }
 
+// serveLogin handles GET /v1/login. It only checks the login of the request, so it needs no right.
+func (s *Server) serveLogin(w http.ResponseWriter, r *http.Request) *problem {
+	_, _, p := s.authorizeQuery(r)
+	if p == nil {
+		w.Header().Set("Cache-Control", "no-store")
+		w.WriteHeader(http.StatusNoContent)
+	}
+	return p
+}
+
 // authorizeAction decides whether a request may run the action with this name. A header must repeat the
-// name, because a browser does not send such a header to another origin without permission. Without a
-// token the user must be allowed to run command, which has the same effect.
+// name, because a browser does not send such a header to another origin without permission. The token as the only
+// login is enough. Otherwise the user must be allowed to run command, which has the same effect.
 func (s *Server) authorizeAction(r *http.Request, name string, command ...string) *problem {
-	token, _ := bearer(r)
-	if p := s.authorizeOperator(r, name, token); p != nil || s.config.Token != "" {
+	token, isBearer := bearer(r)
+	if beside := r.Header.Get(tokenHeader); beside != "" && beside != token {
+		token, isBearer = beside, false
+	}
+	if p := s.authorizeOperator(r, name, token); p != nil || isBearer && s.config.Token != "" {
 		return p
 	}
 	user, p := s.authorizeByPassword(r)
@@ -78,7 +91,7 @@ func (s *Server) authorizeOperator(r *http.Request, name, token string) *problem
 
 const (
 	actionHeader = "Redoubt-Action"
-	// tokenHeader has the token of an edit, whose Authorization has the password of a user.
+	// tokenHeader has the token of a request whose Authorization has the password of a user.
 	tokenHeader = "Redoubt-Token"
 )
 
@@ -131,7 +144,10 @@ func credentials(r *http.Request) (user, pass string, ok bool) {
 // bearer reads "Authorization: Bearer SECRET".
 func bearer(r *http.Request) (secret string, ok bool) {
 	scheme, secret, ok := strings.Cut(r.Header.Get("Authorization"), " ")
-	return secret, ok && strings.EqualFold(scheme, "Bearer")
+	if !ok || !strings.EqualFold(scheme, "Bearer") {
+		return "", false
+	}
+	return secret, true
 }
 
 func unauthorized(why string) *problem {

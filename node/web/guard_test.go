@@ -1,6 +1,7 @@
 package web
 
 import (
+	"encoding/base64"
 	"testing"
 
 	"redoubt/resp"
@@ -101,5 +102,40 @@ func TestActionPassword(t *testing.T) {
 	p.run([]step{
 		{request: "POST /v1/actions/snapshot", headers: []string{act}, code: 401, want: "~a password is needed"},
 		{request: "POST /v1/actions/snapshot", headers: []string{act, "Authorization: Bearer geheim"}, code: 200, want: `~"actions": "password"`},
+	})
+}
+
+func basic(userAndPassword string) string {
+	return "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(userAndPassword))
+}
+
+// The token adds nothing to the rights of a user who has logged in.
+func TestActionOfAUserWithTheToken(t *testing.T) {
+	t.Parallel()
+	const snapshot, act, token = "POST /v1/actions/snapshot", "Redoubt-Action: snapshot", "Redoubt-Token: t0ken"
+	p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }, config: func(c *Config) { c.Token = "t0ken" }})
+	p.setUser("ann", "on >x +save")
+	p.run([]step{
+		{request: snapshot, headers: []string{act, basic("ann:x"), token}, code: 200, want: `~"snapshot_index"`},
+		{request: snapshot, headers: []string{act, "Authorization: Bearer geheim", token}, code: 200, want: `~"snapshot_index"`},
+		{request: snapshot, headers: []string{act, "Authorization: Bearer t0ken"}, code: 200, want: `~"snapshot_index"`},
+		{request: "POST /v1/actions/transfer", headers: []string{"Redoubt-Action: transfer", basic("ann:x"), token}, code: 403, want: "~NOPERM"},
+		{request: snapshot, headers: []string{act, basic("ann:y"), token}, code: 401, want: "~the password is wrong"},
+		{request: snapshot, headers: []string{act, basic("ann:x"), "Redoubt-Token: other"}, code: 401, want: "~the token is wrong"},
+		{request: snapshot, headers: []string{act, basic("ann:x")}, code: 401, want: "~token of --http-token"},
+		{request: snapshot, headers: []string{act, token}, code: 401, want: "~a password is needed"},
+	})
+}
+
+func TestALoginIsCheckedWithoutARight(t *testing.T) {
+	t.Parallel()
+	p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }})
+	p.setUser("ann", "on >x -@all")
+	p.run([]step{
+		{request: "GET /v1/login", headers: []string{basic("ann:x")}, code: 204},
+		{request: "GET /v1/login", headers: []string{basic(":geheim")}, code: 204},
+		{request: "GET /v1/login", headers: []string{basic("ann:y")}, code: 401, want: "~the password is wrong"},
+		{request: "GET /v1/login", code: 401, want: "~a password is needed"},
+		{request: "POST /v1/ticket", code: 401, want: "~a password is needed"},
 	})
 }

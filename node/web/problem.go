@@ -23,6 +23,8 @@ type problem struct {
 	First string `json:"first,omitempty"`
 	// Ticket confirms a command that may change something.
 	Ticket string `json:"ticket,omitempty"`
+	// Repeated: the ticket of an edit was not new, and the refusal says nothing about an earlier attempt.
+	Repeated bool `json:"repeated,omitempty"`
 }
 
 const (

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"redoubt/fsm/command"
 )
 
 // tryConsole is tryHTTP for the paths that the console uses.
@@ -43,13 +45,24 @@ func (u *oracle) tryConsole(t *testing.T, at place, login string) {
 			shows(body, `"ttl_ms":-1,"items"`, append(needs, "pexpiretime "+key)...)
 		}
 		body := get("/v1/search", "scan 0")
-		shows(body, fmt.Sprintf(`"data":%q`, key), "scan 0")
+		// The user may read the key if one selector gives read access to it, and allows any command of @read.
+		mayRead := slices.ContainsFunc(u.selectors, func(rules string) bool {
+			return slices.ContainsFunc(allSpecs(), func(s *command.Spec) bool {
+				reads := slices.Contains(s.CategoryNames(), "read")
+				return reads && selectorAllows(rules, request{line: strings.ReplaceAll(linesOf(s)[0], " a", " "+key), spec: s})
+			}) && selectorAllows(rules+" +get", request{line: "get " + key, spec: specOf([]string{"get", key})})
+		})
+		if has := strings.Contains(body, fmt.Sprintf(`"data":%q`, key)); has != (mayRead && allows("scan 0")) {
+			t.Errorf("%.100q: the right to read %s is %v, the page is %s", u.selectors, key, mayRead, body)
+		}
 		shows(body, `"total"`, "scan 0", "dbsize")
 		shows(body, `{"db":0,"keys":`, "scan 0", "dbsize")
 		at.port.lines("COPY " + key + " other DB 1 REPLACE")
 		shows(get("/v1/search", "scan 0"), `{"db":1,"keys":`, "scan 0", "dbsize", "select 1")
-		shows(body, `"type"`, "scan 0", "type "+key)
-		shows(body, `"version"`, "scan 0", "watch "+key)
+		if mayRead {
+			shows(body, `"type"`, "scan 0", "type "+key)
+			shows(body, `"version"`, "scan 0", "watch "+key)
+		}
 		at.port.do("DELETE", "/v1/keys/"+key+"?db=1", "", "Authorization: Bearer x")
 		get("/v1/value?db=1&key="+key, "select 1", "type "+key)
 		for do, needs := range map[string][]string{

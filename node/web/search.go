@@ -32,6 +32,7 @@ type database struct {
 type foundKey struct {
 	Name    *preview `json:"name"`
 	Type    string   `json:"type,omitempty"`
+	Title   string   `json:"title,omitempty"` // of a registered type, in a search
 	Version uint64   `json:"version,omitempty,string"`
 }
 
@@ -65,7 +66,9 @@ func (s *Server) databasesInUse(v *view) (inUse []database) {
 	return inUse
 }
 
+// search leaves out the keys that the user may not read, although SCAN has their names.
 func (v *view) search(page *searchPage, pattern, cursor string) *problem {
+	mayRead := v.server.config.Server.ReadableKeys(v.user)
 	for end := time.Now().Add(searchTime); ; {
 		reply, p := v.readMany("SCAN", cursor, "MATCH", pattern)
 		switch {
@@ -78,7 +81,11 @@ func (v *view) search(page *searchPage, pattern, cursor string) *problem {
 			return p
 		}
 		for _, name := range reply.Array[1].Array {
-			page.Keys = append(page.Keys, v.describe(name.Str))
+			if mayRead([]byte(name.Str)) {
+				found := v.describe(name.Str)
+				found.Title = titleOf(found.Type)
+				page.Keys = append(page.Keys, found)
+			}
 		}
 		cursor = reply.Array[0].Str
 		page.Next = nextCursor(cursor)

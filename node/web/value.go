@@ -20,7 +20,7 @@ const (
 // valuePage is the response of /v1/value. Fields that the user may not read are missing.
 type valuePage struct {
 	Type   string  `json:"type"`
-	Title  string  `json:"title,omitempty"` // of a registered type; its items are read-only
+	Title  string  `json:"title,omitempty"` // of a registered type
 	Size   *int64  `json:"size,omitempty"`  // the bytes of a string, or the number of items
 	TTLMs  *int64  `json:"ttl_ms,omitempty"`
 	Token  uint64  `json:"token,omitempty,string"` // the fencing token of a lock
@@ -72,6 +72,14 @@ func valueTypeOf(name string) valueType {
 	}[name]
 }
 
+// titleOf returns what people call a registered type, and "" for other types.
+func titleOf(name string) string {
+	if t := registry.Named(name); t != nil {
+		return t.Title
+	}
+	return ""
+}
+
 // serveValue handles GET /v1/value. A missing key has the type none, so that a reader can wait for it.
 func (s *Server) serveValue(w http.ResponseWriter, r *http.Request) *problem {
 	q, query, p := s.authorizeQuery(r, "key", "cursor")
@@ -88,10 +96,7 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request) *problem {
 		if p != nil {
 			return p
 		}
-		page.Type = kind.Str
-		if t := registry.Named(page.Type); t != nil {
-			page.Title = t.Title
-		}
+		page.Type, page.Title = kind.Str, titleOf(kind.Str)
 		t := valueTypeOf(page.Type)
 		for _, name := range t.needs { // 304 needs the rights, too
 			words := []string{name, string(q.key), "0", "0"}

@@ -37,10 +37,10 @@ func (s *Server) Run(ctx context.Context) {
 }
 
 func (s *Server) sendStates(ctx context.Context) {
-	links := map[raft.NodeID]bool{}
+	links, raised := map[raft.NodeID]bool{}, raisedAlarms{}
 	every(ctx, stateInterval, func() {
 		page := s.clusterState(s.hub.watched(), nil)
-		s.send(s.config.Node.Recent(), linkEvents(links, page))
+		s.send(s.config.Node.Recent(), append(linkEvents(links, page), raised.update(page)...))
 		s.hub.addState(page, sampleOf(page))
 	})
 }

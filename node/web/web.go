@@ -104,6 +104,8 @@ func (s *Server) handler() http.Handler {
 	mux.Handle("GET /v1/indexes", handler(s.serveIndexes))
 	mux.Handle("GET /v1/query", handler(s.serveQuery))
 	mux.Handle("GET /v1/slowlog", handler(s.serveSlowlog))
+	mux.Handle("GET /v1/login", handler(s.serveLogin))
+	mux.Handle("POST /v1/ticket", handler(s.serveTicket))
 	mux.Handle("POST /v1/command", handler(s.serveCommand))
 	mux.Handle("POST /v1/actions/edit", handler(s.serveEdit))
 	mux.Handle("GET /events", handler(s.serveEvents))
