@@ -93,7 +93,7 @@ func (p keysTab) showsClients(t *testing.T, other *testNode) {
 	p.write("#confirm-token", "wrong"+kb.Enter)
 	p.awaitText("#clients-tab [role=alert]", "The token is wrong.")
 	p.click("#clients-tab td button")
-	p.write("#confirm-token", strings.Repeat(kb.Backspace, len("wrong"))+"t0ken"+kb.Enter)
+	p.write("#confirm-token", "t0ken"+kb.Enter)
 	p.awaitText("#clients-tab [role=status]", "The filter leaves 0.")
 	if reply, err := subscriber.Receive(); err == nil {
 		t.Errorf("the closed client has received %v", reply)
@@ -115,7 +115,7 @@ func (p keysTab) printsReplies() {
 		{"ECHO '" + commandMarkup + "'", `"` + commandMarkup + `"`},
 		{"BLPOP jobs 0", "BLPOP needs a connection that stays open"},
 		{"GET orders", "(error) WRONGTYPE"},
-		{`XRANGE "\x6frders" - +`, "1) 1) \"1-1\"\n   2) 1) \"item\"\n      2) \"l\\xc3\\xa4mp\\n\""},
+		{`XRANGE "\x6frders" - +`, "1) 1) \"1-1\"\n   2) 1) \"item\"\n      2) \"lämp\\n\""},
 		{"XLEN orders", "(integer) 1"},
 	} {
 		p.write("#command", step[0]+kb.Enter)
@@ -158,16 +158,15 @@ func (p keysTab) usesTheLogin() {
 	p.check("no stored password", `!JSON.stringify([localStorage, sessionStorage, location]).includes("sesame")`)
 	p.command("ACL", "SETUSER", "default", ">secret")
 	p.write("#command", "ACL WHOAMI"+kb.Enter)
-	p.awaitText(newestReply, "A password is needed")
-	p.write("#login-user", "ada")
-	p.write("#login-password", "sesame"+kb.Enter)
-	p.write("#command", kb.ArrowUp+kb.Enter)
+	p.awaitText("#login-note", "now needs a login")
+	p.logIn("ada", "sesame")
+	p.write("#command", "ACL WHOAMI"+kb.Enter)
 	p.awaitText(newestReply, `"ada"`)
 	p.click("#tab-clients")
 	p.awaitText("#clients-tab [role=alert]", "NOPERM")
 	p.check("no rows", `!document.querySelector("#clients-tab td, #slowlog-tab td")`)
 	p.shoot("clients-denied")
-	p.click("#login-button")
+	p.logOut()
 	p.click("#tab-command")
 	p.write("#command", kb.ArrowUp)
 	p.check("no history", `!document.querySelector("#command").value && !document.querySelector("#replies li")`)

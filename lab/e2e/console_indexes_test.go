@@ -55,7 +55,6 @@ func TestConsoleIndexes(t *testing.T) {
 	p.awaitText("#value-name", "book:é/10")
 	p.awaitText("#value-type", "JSON document")
 	p.awaitText("#value-text", "\n  \"year\": 2000,\n  \"tags\": [\n    \"sea\"\n  ]\n}")
-	p.check("no editor for a document", `document.querySelector("#value-edit").hidden`)
 	p.shoot("keys-document")
 
 	// A user sees only what he may read.
@@ -69,7 +68,7 @@ func TestConsoleIndexes(t *testing.T) {
 	p.write("#login-password", "pw"+kb.Enter)
 	p.awaitText("#index-name", "notes")
 	p.check("one index", `document.querySelector("#index-list").children.length === 1`)
-	p.click("#login-button")
+	p.logOut()
 	p.check("no data", isEmpty)
 
 	p.mu.Lock()

@@ -82,12 +82,6 @@ func TestConsoleKeys(t *testing.T) {
 	n := c.leader()
 	p := keysTab{openConsole(c, n), n.client()}
 	defer p.client.Close()
-	defer func() {
-		if t.Failed() {
-			text, _ := chromedp.Run(p.ctx, chromedp.Evaluate[string](`document.body.innerText.slice(0, 2000)`))
-			t.Logf("the page:\n%s", text)
-		}
-	}()
 	p.dress("light", 1280, 720)
 	p.click("#tab-keys")
 	p.awaitText("#key-note", "is empty")
@@ -108,8 +102,7 @@ func TestConsoleKeys(t *testing.T) {
 	p.write("#login-password", "sésame"+kb.Enter)
 	p.open("greeting", "string")
 	p.awaitText("#login-name", "default")
-	p.awaitText("#login-button", "Log out")
-	p.click("#login-button")
+	p.logOut()
 	p.awaitText("#key-note", "A password is needed")
 	p.check("no keys", `!document.querySelector("#key-list button") && document.querySelector("#value-body").hidden`)
 

@@ -43,7 +43,7 @@ func openConsole(c *testCluster, n *testNode) *console {
 	flags := []chromedp.ExecAllocatorOption{
 		chromedp.ExecPath(path), chromedp.UserDataDir(c.t.TempDir()), chromedp.NoSandbox, chromedp.NoFirstRun,
 	}
-	for _, name := range []string{"headless", "disable-gpu", "disable-background-networking", "disable-component-update", "disable-sync"} {
+	for _, name := range []string{"headless", "disable-gpu", "disable-quic", "disable-background-networking", "disable-component-update", "disable-sync"} {
 		flags = append(flags, chromedp.Flag(name, true))
 	}
 	ctx, cancel := chromedp.NewExecAllocator(background(c.t), flags...)
@@ -64,6 +64,12 @@ func openConsole(c *testCluster, n *testNode) *console {
 		}
 	}()
 	page.do(chromedp.Navigate("http://" + n.HTTPAddr + "/"))
+	c.t.Cleanup(func() {
+		if c.t.Failed() {
+			text, _ := chromedp.Run(ctx, chromedp.Evaluate[string](`document.body.innerText.slice(0, 2000)`))
+			c.t.Logf("the page:\n%s", text)
+		}
+	})
 	return page
 }
 
@@ -74,14 +80,17 @@ func (p *console) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// await polls a JavaScript expression until it is true.
+// await polls a JavaScript expression until it is true. It may fail for a while, because a logout loads the page again.
 func (p *console) await(what, expression string) {
 	p.c.t.Helper()
-	p.c.await(what, func() bool {
-		ok, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](expression))
-		if err != nil {
-			p.c.t.Fatalf("%s: %v", expression, err)
+	var failure error
+	defer func() {
+		if failure != nil {
+			p.c.t.Logf("%s: %v", expression, failure)
 		}
+	}()
+	p.c.await(what, func() (ok bool) {
+		ok, failure = chromedp.Run(p.ctx, chromedp.Evaluate[bool](`document.readyState === "complete" && (`+expression+")"))
 		return ok
 	})
 }
@@ -200,6 +209,11 @@ func TestConsole(t *testing.T) {
 	page.await("the page is back", `document.querySelector("#live").dataset.state === "live" && document.querySelector("#banner").hidden`)
 	page.await("the time that it has not seen",
 		`document.querySelector("#strip .unseen") !== null && document.querySelector("#log").textContent.includes("was away")`)
+	page.do(chromedp.Reload())
+	page.await("the time before the restart, after a reload", fmt.Sprintf(`(log =>
+		/%s leads instead|%[1]s leads, elected/.test(log) && log.includes("is no longer the leader") && log.split("was away").length === 2 &&
+		document.querySelector("#strip .leaderless") !== null
+	)(document.querySelector("#log").textContent)`, next.ID))
 	page.dress("dark", 1280, 1180)
 	page.shoot("back")
 	stop()
@@ -215,6 +229,7 @@ func (p *console) portraits() {
 	p.shoot("light")
 	p.dress("dark", 1280, 1180)
 	p.await("dark", `matchMedia("(prefers-color-scheme: dark)").matches`)
+	p.await("dark charts", `(c => !c.getContext("2d").getImageData(0, 0, c.width, c.height).data.join().includes("228,229,224,255"))(document.querySelector("canvas"))`)
 	p.shoot("dark")
 	p.dress("light", 390, 2350)
 	p.await("narrow", `innerWidth === 390`)

@@ -1,44 +1,46 @@
 // The two actions, and the dialog that confirms them.
 
-const dialog = document.getElementById('dialog');
-const title = document.getElementById('dialog-title');
-const text = document.getElementById('dialog-text');
-const secretBox = document.getElementById('dialog-secret');
-const secretInput = secretBox.querySelector('input');
-const error = document.getElementById('dialog-error');
-const ok = document.getElementById('dialog-ok');
+import * as api from './api.js';
+import * as login from './login.js';
+import {session} from './session.js';
 
-let secret = ''; // the password or token; only kept until the page is closed
+const byId = id => document.getElementById(id);
+const dialog = byId('dialog');
+const token = byId('dialog-token');
+const error = byId('dialog-error');
+const ok = byId('dialog-ok');
 
 // ask describes an action and runs it when the user confirms. Then it calls done with the new state of
 // the cluster.
 export function ask(name, member, state, done) {
+  if (state.actions === 'password' && !session.user) return login.ask('Log in first: an action runs with your rights.');
+  if (ok.disabled) return dialog.showModal(); // its outcome must not appear in the dialog of another action
   const action = describe(name, member, state);
-  title.textContent = action.title;
-  text.textContent = action.text;
+  byId('dialog-title').textContent = action.title;
+  byId('dialog-text').textContent = action.text;
   ok.textContent = action.button;
-  ok.disabled = false;
   error.hidden = true;
-  const label = {token: 'Token (--http-token)', password: 'Password (--requirepass)'}[state.actions];
-  secretBox.hidden = !label;
-  secretBox.querySelector('span').textContent = label ?? '';
-  secretInput.value = secret;
+  login.showTokenField(token);
   ok.onclick = async event => {
     event.preventDefault();
-    secret = secretInput.value;
-    ok.disabled = true;
-    error.hidden = true;
-    try {
-      const cluster = await post(action.path, action.body);
-      dialog.close();
-      done(cluster);
-    } catch (e) {
-      error.textContent = e.message;
-      error.hidden = false;
-    }
+    if (event.detail > 1) return; // a double click must not confirm a question that its first click has opened
+    login.takeToken(token);
+    ok.disabled = error.hidden = true;
+    const {page, problem} = await api.act(action.path, action.body);
     ok.disabled = false;
+    if (problem) return complain(problem);
+    dialog.close();
+    done(page);
   };
   dialog.showModal();
+}
+
+function complain({message, executed}) {
+  error.textContent = executed === 'no' ? api.sentence(message) : `UNCERTAIN: ${message}. The action may have been carried out.`;
+  error.hidden = false;
+  login.showTokenField(token);
+  if (!dialog.open) dialog.showModal(); // the user must learn of it, even after Escape
+  (token.checkVisibility() ? token : byId('dialog-cancel')).focus();
 }
 
 function describe(name, member, state) {
@@ -58,23 +60,4 @@ function describe(name, member, state) {
     path: 'transfer', body: {to: member.id}, button: `Make ${member.id} leader`, title: `Make ${member.id} the leader`,
     text: `${member.id} becomes the leader as soon as it has all log entries. Clients wait for a moment.`,
   };
-}
-
-async function post(path, body) {
-  const headers = {'Content-Type': 'application/json', 'Redoubt-Action': path};
-  if (secret) headers.Authorization = 'Bearer ' + utf8(secret);
-  let answer;
-  try {
-    answer = await fetch('/v1/actions/' + path, {method: 'POST', headers, body: JSON.stringify(body)});
-  } catch {
-    throw new Error('The node does not answer. It is unknown whether the action was carried out.');
-  }
-  const result = await answer.json();
-  if (!answer.ok) throw new Error(result.message);
-  return result;
-}
-
-// utf8 encodes text for a header, where each character stands for one byte.
-function utf8(text) {
-  return String.fromCharCode(...new TextEncoder().encode(text));
 }

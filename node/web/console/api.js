@@ -1,32 +1,53 @@
-// Requests for keys and commands. The login is only kept until the page is closed.
+// Requests to the node. All have the login of the session.
 
-import {forURL, fromText} from './bytes.js';
+import {forURL, fromText, toText} from './bytes.js';
 import {decode} from './reply.js';
-
-export const session = {
-  authorization: '',
-  user: '', // who has logged in
-  token: '',
-  node: '', // that serves the page
-  actions: 'off', // what the node needs for an action; see /v1/cluster
-};
+import {end, session} from './session.js';
 
 // The id of an edit has a time, and the clock of the browser may be wrong.
 let nodeAheadMs = 0;
+let refused;
 
-export function logIn(user, password) {
-  session.user = user || (password ? 'default' : '');
-  session.authorization = user || password ? 'Basic ' + btoa(fromText(`${user}:${password}`)) : '';
+// onRefusal calls listener when the node has refused the token, or wants a login. It tells whether it was the latter.
+export const onRefusal = listener => refused = listener;
+
+// logIn changes the session only if the node accepts the login.
+export async function logIn(user, password) {
+  if (user.includes(':')) return {problem: {message: 'a user with a colon in the name cannot log in over HTTP'}};
+  const authorization = 'Basic ' + btoa(fromText(`${user}:${password}`));
+  const result = await send('/v1/login', {}, {headers: {Authorization: authorization}});
+  if (!result.problem) Object.assign(session, {user: user || 'default', authorization, token: '', hadAccess: true});
+  return result;
 }
 
-export function logOut() {
-  session.authorization = session.user = session.token = '';
-}
+export const checkLogin = () => request('/v1/login', {}, {headers: {}});
 
-// request never throws. A failure has a problem, as the node would send it. parameters are bytes.
+// request is send with the login. It ends the session if that is no longer valid.
 async function request(path, parameters, options) {
+  const {authorization} = session;
+  if (authorization) options.headers.Authorization = authorization;
+  const result = await send(path, parameters, options);
+  const isAction = 'Redoubt-Action' in options.headers; // the token may admit it, or be what is wrong
+  if (result.status !== 401) {
+    session.hadAccess ||= !result.problem && !isAction;
+  } else if (authorization !== session.authorization) {
+    return result; // it was sent before the login
+  } else if (isAction) {
+    session.token = '';
+    refused(false);
+    await checkLogin();
+  } else if (session.hadAccess) {
+    end(authorization ? 'The login is no longer valid.' : 'The node now needs a login.');
+  } else {
+    refused(true);
+  }
+  return result;
+}
+
+// send never throws. A failure has a problem, as the node would send it. parameters are bytes.
+async function send(path, parameters, options) {
+  if (session.isOver) await new Promise(() => {}); // the next step of some work must not run as the default user
   const query = Object.entries(parameters).map(([name, value]) => `${name}=${forURL(String(value))}`).join('&');
-  if (session.authorization) options.headers.Authorization = session.authorization;
   try {
     const answer = await fetch(`${path}?${query}`, {...options, cache: 'no-store'});
     nodeAheadMs = Date.parse(answer.headers.get('Date')) - Date.now() || 0;
@@ -58,18 +79,33 @@ export function query(index, query, cursor, signal) {
   return request('/v1/query', {index, query, cursor}, {headers: {}, signal});
 }
 
+function actionHeaders(name) {
+  return {'Redoubt-Action': name, ...session.token && {'Redoubt-Token': fromText(session.token)}};
+}
+
+// act runs an action of the cluster. Without a login, the token is the login.
+export function act(name, body) {
+  const headers = {'Content-Type': 'application/json', ...actionHeaders(name)};
+  if (session.token) headers.Authorization = 'Bearer ' + fromText(session.token);
+  return request(`/v1/actions/${name}`, {}, {method: 'POST', headers, body: JSON.stringify(body)});
+}
+
 // A browser repeats a request by itself if the connection breaks. Because of the id, the repeat gets the
-// outcome of the first request. Without an etag the key must be new.
-export function edit({db, key}, etag, what, name = '', value = '') {
-  const headers = {'Content-Type': 'application/json', 'Redoubt-Action': 'edit', ...etag ? {'If-Match': etag} : {'If-None-Match': '*'}};
-  if (session.token) headers['Redoubt-Token'] = fromText(session.token);
+// outcome of the first request. Because of the ticket, a refusal says whether it may be that of a repeat.
+// Without an etag the key must be new.
+export async function edit({db, key}, etag, what, name = '', value = '') {
+  const {page} = await request('/v1/ticket', {}, {method: 'POST', headers: {}});
+  const headers = {
+    'Content-Type': 'application/json', 'Redoubt-Ticket': page?.ticket ?? 'none', ...actionHeaders('edit'),
+    ...etag ? {'If-Match': etag} : {'If-None-Match': '*'},
+  };
   const id = [Date.now() + nodeAheadMs, ...crypto.getRandomValues(new Uint32Array(4))].join('-');
   const body = JSON.stringify({id, do: what, name: btoa(name), value: btoa(value)});
   return request('/v1/actions/edit', {db, key}, {method: 'POST', headers, body});
 }
 
 export function cluster() {
-  return request('/v1/cluster', {}, {headers: {}});
+  return send('/v1/cluster', {}, {headers: {}});
 }
 
 export function slowlog(node) {
@@ -85,9 +121,7 @@ export function command(db, line, headers = {}) {
 export async function change(db, line) {
   const first = await command(db, line);
   if (first.status !== 428) return first;
-  const headers = {'Redoubt-Action': 'command', 'Redoubt-Ticket': first.problem.ticket};
-  if (session.token) headers['Redoubt-Token'] = fromText(session.token);
-  const result = await command(db, line, headers);
+  const result = await command(db, line, {...actionHeaders('command'), 'Redoubt-Ticket': first.problem.ticket});
   if (result.problem && result.problem.executed !== 'no') {
     result.problem.message = `UNCERTAIN: ${result.problem.message}. The command may have run, or may still run`;
   }
@@ -97,7 +131,7 @@ export async function change(db, line) {
 // failure returns the text of a problem or of an error reply, and '' after a success.
 export function failure({problem, reply}) {
   if (problem) return problem.code === 'ERR' ? `ERR ${problem.message}` : sentence(problem.message);
-  return reply?.type === '-' ? reply.text : '';
+  return reply?.type === '-' ? toText(reply.text) ?? reply.text : '';
 }
 
 export const sentence = text => text.charAt(0).toUpperCase() + text.slice(1) + '.';

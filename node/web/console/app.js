@@ -6,13 +6,15 @@ import * as cards from './cards.js';
 import * as charts from './charts.js';
 import './clients.js';
 import './command.js';
+import './focus.js';
 import './indexes.js';
-import * as keys from './keys.js';
+import './keys.js';
 import * as log from './log.js';
 import './slowlog.js';
 import * as strip from './strip.js';
 import {count, duration, latency, setText} from './format.js';
 import {colourIndex} from './palette.js';
+import {session} from './session.js';
 
 const byId = id => document.getElementById(id);
 const staleAfterMs = 3500;
@@ -28,17 +30,14 @@ function open() {
   source = new EventSource('/events');
   source.addEventListener('history', e => charts.merge(JSON.parse(e.data) ?? []));
   source.addEventListener('sample', e => charts.add(JSON.parse(e.data)));
-  source.addEventListener('event', e => {
-    const event = JSON.parse(e.data);
-    if (isBroken && event.kind === 'start') noteRestart(event);
-    if (log.add(byId('log'), byId('log-note'), e.lastEventId, event)) strip.note(event);
-  });
+  source.addEventListener('event', e => log.add({...JSON.parse(e.data), id: e.lastEventId}));
   source.addEventListener('state', e => {
     state = JSON.parse(e.data);
     heardAt = Date.now();
     isBroken = false;
     charts.store(state.cluster_id);
     show();
+    log.store(state);
   });
   // The browser reconnects by itself, except after an error response.
   source.addEventListener('error', () => {
@@ -48,23 +47,14 @@ function open() {
   });
 }
 
-// noteRestart marks the time since the last state as unknown. A new process has no events of that time.
-function noteRestart(start) {
-  if (!state || new Date(start.at) <= new Date(state.at)) return;
-  const text = `${state.node} was away. This page has not seen what happened until its start.`;
-  const away = {at: state.at, node: state.node, kind: 'unseen', level: 'warn', text};
-  if (log.add(byId('log'), byId('log-note'), `unseen ${state.at}`, away)) strip.noteUnseen(state.at);
-}
-
 function show() {
   state.members.forEach(m => colourIndex(m.id)); // assigns colours in the order of the members
   setText(byId('cluster'), state.cluster_id.slice(0, 8));
   const self = state.members.find(m => m.id === state.node);
   setText(byId('version'), `served by ${state.node}` + (self?.status ? `, redoubt ${self.status.version}` : ''));
   document.title = `${state.leader ? state.leader + ' leads' : 'no leader'} · redoubt`;
-  keys.setActions(state.actions);
-  byId('clients-tab').dataset.actions = state.actions;
-  api.session.node = state.node;
+  document.body.dataset.actions = session.actions = state.actions;
+  session.node = state.node;
   summary();
   cards.update(byId('cards'), state, (name, member) => actions.ask(name, member, state, cluster => {
     state = cluster;
@@ -145,12 +135,19 @@ function lostText(silentMs) {
 function trouble() {
   const problems = [];
   if (!state.leader) problems.push(`${state.node} knows no leader. Writes wait or are refused.`);
-  const gone = state.members.filter(m => cards.condition(m, state) === 'down').map(m => m.id);
+  const idsOf = what => state.members.filter(m => cards.condition(m, state) === what).map(m => m.id);
+  const down = idsOf('down');
+  const silent = idsOf('silent');
+  if (down.length > 0) problems.push(`${down.join(' and ')} ${down.length === 1 ? 'is' : 'are'} down.`);
+  if (silent.length > 0) problems.push(`${silent.join(' and ')} ${silent.length === 1 ? 'does' : 'do'} not answer.`);
+  const gone = [...down, ...silent];
   if (gone.length > 0) {
     const voters = state.members.filter(m => m.kind === 'voter');
     const spare = Math.floor((voters.length - 1) / 2) - voters.filter(m => gone.includes(m.id)).length;
-    problems.push(`${gone.join(' and ')} ${gone.length === 1 ? 'is' : 'are'} down. ` +
-      (spare < 0 ? 'There is no majority.' : spare === 0 ? 'Another failure would stop the cluster.' : `The cluster tolerates ${spare} more.`));
+    problems.push(spare < 0 ? 'There is no majority.' : spare === 0 ? 'Another failure would stop the cluster.' : `The cluster tolerates ${spare} more.`);
+  }
+  for (const {member, text} of state.alarms ?? []) {
+    if (!gone.includes(member)) problems.push(member ? `${text}.` : api.sentence(text));
   }
   return problems.join(' ');
 }

@@ -32,6 +32,8 @@ const hex = (bytes, prefix) => Array.from(bytes, c => prefix + c.charCodeAt(0).t
 
 export const forURL = bytes => bytes.replace(/[^\w.*-]+/g, run => hex(run, '%'));
 
+export const fromURL = text => text.replace(/%([0-9a-f]{2})/gi, (_, code) => String.fromCharCode(parseInt(code, 16)));
+
 // escape writes bytes as ASCII, with \xNN and \\. unescape reverses that.
 export function escape(bytes) {
   return bytes.replace(/\\|[^ -~]/g, c => c === '\\' ? '\\\\' : hex(c, '\\x'));

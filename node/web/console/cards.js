@@ -106,7 +106,8 @@ function fill(card, m, state, leader) {
   rows.forEach(([, text], i) => setText(card.values[i], m.status ? text(m) : '–'));
   lag(card, m, what, leader);
   const tasks = m.answers === 'yes' ? m.status.tasks ?? [] : [];
-  const trouble = [troubleText(m, what, state), ...tasks.map(taskText)].filter(Boolean).join(' · ');
+  const problems = m.answers === 'yes' ? m.status.problems ?? [] : [];
+  const trouble = [troubleText(m, what, state), ...problems.map(p => `${p.name}: ${p.text}`), ...tasks.map(taskText)].filter(Boolean).join(' · ');
   card.trouble.hidden = !trouble;
   setText(card.trouble, trouble);
   setText(card.transfer, what === 'leader' ? 'Transfer' : 'Make leader');

@@ -1,6 +1,7 @@
 // Charts of the last three minutes with a line for each member. A line has a gap while the member did
 // not answer or had no requests.
 
+import * as stored from './stored.js';
 import {count, latency, setText} from './format.js';
 import {colour, css, variable} from './palette.js';
 
@@ -25,17 +26,13 @@ let isRestored = false;
 // store keeps the samples in the browser, so that they also outlast a reload. Its first call takes the stored ones.
 export function store(cluster) {
   if (!cluster) return; // the node is loading
-  try {
-    const stored = isRestored ? null : JSON.parse(localStorage.getItem('charts'));
-    isRestored = true;
-    if (stored?.cluster === cluster) {
-      const recent = samples.splice(0, samples.length, ...stored.samples);
-      merge(recent);
-    }
-    localStorage.setItem('charts', JSON.stringify({cluster, samples}));
-  } catch {
-    // The browser may forbid storage. The charts work without it.
+  const before = isRestored ? null : stored.load('charts');
+  isRestored = true;
+  if (before?.cluster === cluster) {
+    const recent = samples.splice(0, samples.length, ...before.samples);
+    merge(recent);
   }
+  stored.save('charts', {cluster, samples});
 }
 
 // chart creates one chart. value(figures) returns a number or null, and text(value) formats it. The axis
@@ -44,6 +41,7 @@ function chart(name, value, text, leastTop) {
   const box = document.getElementById(name + '-chart');
   const legend = document.getElementById(name + '-legend');
   let plot, members = [];
+  let builtFor = ''; // the members and the colour scheme
 
   function build() {
     plot?.destroy();
@@ -94,7 +92,9 @@ function chart(name, value, text, leastTop) {
 
   return {
     draw(ids) {
-      if (!plot || ids.join() !== members.join()) {
+      const wanted = [...ids, css('--line')].join();
+      if (wanted !== builtFor) {
+        builtFor = wanted;
         members = ids;
         build();
       }
@@ -106,9 +106,6 @@ function chart(name, value, text, leastTop) {
     },
     resize() {
       plot?.setSize(size());
-    },
-    recolour() {
-      if (plot) build();
     },
   };
 }
@@ -122,7 +119,6 @@ export function draw(ids) {
       chart('latency', f => f.p99 || null, latency, 100),
     ];
     new ResizeObserver(() => charts.forEach(c => c.resize())).observe(document.querySelector('.charts'));
-    matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => charts.forEach(c => c.recolour()));
   }
   charts.forEach(c => c.draw(ids));
 }

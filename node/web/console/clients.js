@@ -8,7 +8,7 @@ import {quote} from './reply.js';
 import {Table} from './table.js';
 
 const states = {b: 'blocked', P: 'subscribed', O: 'monitor', x: 'in MULTI', t: 'tracking'};
-const nodeOption = node => `NODE ${quote(bytes.fromText(node))}`;
+const nodeOption = node => `NODE ${bytes.toText(quote(bytes.fromText(node)))}`;
 
 const table = new Table('clients', {
   ask: node => api.command(0, `CLIENT LIST ${nodeOption(node)}`),

@@ -1,5 +1,4 @@
-// The tab with the box for a command. A line may have a password, so the history is only kept until a logout, or
-// until the page is closed.
+// The tab with the box for a command. A line may have a password, so the history is stored nowhere.
 
 import * as api from './api.js';
 import * as bytes from './bytes.js';
@@ -7,6 +6,7 @@ import * as confirm from './confirm.js';
 import * as login from './login.js';
 import * as tabs from './tabs.js';
 import {format} from './reply.js';
+import {session} from './session.js';
 
 const byId = id => document.getElementById(id);
 const input = byId('command');
@@ -23,18 +23,16 @@ async function run(db, line) {
   const item = document.createElement('li');
   const prompt = item.appendChild(document.createElement('b'));
   const output = item.appendChild(document.createElement('div'));
-  bytes.show(prompt, bytes.fromText(`${api.session.node}${db ? `[${db}]` : ''}> ${line}`), {isName: true});
+  bytes.show(prompt, bytes.fromText(`${session.node}${db ? `[${db}]` : ''}> ${line}`), {isName: true});
   note(output, 'remark', 'Waiting…');
   replies.prepend(item);
   replies.children[maxReplies]?.remove();
 
   let result = await api.command(db, line);
-  if (result.status === 401) api.logOut();
-  login.show(result.status === 401);
   if (result.status === 428) {
     const question = {
       title: 'Run this command?', subject: bytes.fromText(line), button: 'Run',
-      text: `${api.session.node} runs it in database ${db}. It may change something, and this cannot be undone.`,
+      text: `${session.node} runs it in database ${db}. It may change something, and this cannot be undone.`,
     };
     if (!await confirm.ask(question)) return note(output, 'remark', 'The command was not run.');
     result = await api.change(db, line);
@@ -60,6 +58,13 @@ byId('command-form').onsubmit = async event => {
   await run(Number(byId('command-db').value), line).finally(() => isRunning = false);
 };
 
+// The box is a textarea, because an input would join pasted lines to one command. The node refuses them.
+input.onbeforeinput = event => {
+  if (event.inputType !== 'insertLineBreak') return;
+  event.preventDefault();
+  input.form.requestSubmit();
+};
+
 input.onkeydown = event => {
   const to = position + {ArrowUp: 1, ArrowDown: -1}[event.key];
   if (history[to] === undefined) return;
@@ -69,16 +74,5 @@ input.onkeydown = event => {
   input.value = history[to];
 };
 
-login.onChange(isLogin => {
-  input.focus();
-  if (isLogin) return;
-  history = [''];
-  position = 0;
-  input.value = '';
-  replies.replaceChildren();
-});
-
-tabs.onShow('command', () => {
-  login.moveTo(byId('command-form'));
-  input.focus();
-});
+login.onLogin(() => input.focus());
+tabs.onShow('command', () => input.focus());

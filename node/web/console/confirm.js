@@ -1,7 +1,7 @@
 // The dialog that confirms a command.
 
-import * as api from './api.js';
 import * as bytes from './bytes.js';
+import * as login from './login.js';
 
 const byId = id => document.getElementById(id);
 const dialog = byId('confirm');
@@ -13,13 +13,11 @@ export async function ask({title, subject, text, button}) {
   bytes.show(byId('confirm-subject'), subject, {isName: true});
   byId('confirm-text').textContent = text;
   byId('confirm-ok').textContent = button;
-  token.value = api.session.token;
-  token.parentElement.hidden = api.session.actions !== 'token';
+  login.showTokenField(token);
   dialog.returnValue = '';
   dialog.showModal();
   await new Promise(resolve => dialog.onclose = resolve);
-  api.session.token = token.value;
-  token.value = '';
+  if (dialog.returnValue === 'ok') login.takeToken(token);
   return dialog.returnValue === 'ok';
 }
 

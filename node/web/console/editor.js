@@ -2,12 +2,16 @@
 
 import * as api from './api.js';
 import * as bytes from './bytes.js';
+import * as login from './login.js';
+import {indent} from './json.js';
 
 const byId = id => document.getElementById(id);
 const dialog = byId('editor');
 const fields = {name: byId('editor-name'), value: byId('editor-value')};
 const escaped = byId('editor-escaped');
 const ok = byId('editor-ok');
+const token = byId('editor-token');
+const maxIndentedBytes = 512 << 10; // more would not fit into the body of an edit
 
 let isSaving = false;
 
@@ -15,15 +19,16 @@ let isSaving = false;
 // page that the user has seen, and item the part of it that changes.
 export function ask(verb, seen, words, item, done) {
   if (isSaving) return dialog.showModal(); // its outcome must not appear in the dialog of another edit
-  const form = describe(verb, seen.page.type, words);
+  const form = describe(verb, words.isDocument ? 'json' : seen.page.type, words);
   const name = item?.name ? bytes.fromPreview(item.name) : '';
   const value = verb === 'set' ? bytes.fromPreview(item.value) : '';
-  let etag = verb === 'create' ? null : seen.etag;
-  prepare(form, seen, item, value);
+  const indented = words.isDocument && bytes.isPlain(value) && indent(value, true);
+  // An expiry replaces no value, so it fits any version.
+  let etag = verb === 'create' ? null : verb === 'expire' ? '*' : seen.etag;
+  prepare(form, seen, item, indented && indented.length < maxIndentedBytes ? indented : value);
   ok.onclick = async event => {
     event.preventDefault();
     if (event.detail > 1) return; // a double click must not confirm a question that its first click has opened
-    api.session.token = byId('editor-token').value;
     let typed;
     try {
       typed = {name: form.name ? read(fields.name) : name, value: read(fields.value)};
@@ -32,6 +37,7 @@ export function ask(verb, seen, words, item, done) {
     }
     if (verb === 'expire') typed.value = typed.value.trim();
     const what = verb === 'expire' && !typed.value ? 'persist' : form.what;
+    login.takeToken(token);
     ok.disabled = isSaving = true;
     byId('editor-error').hidden = true;
     const {status, problem} = await save(verb, seen, item, etag, tag => api.edit(seen, tag, what, typed.name, typed.value));
@@ -41,6 +47,7 @@ export function ask(verb, seen, words, item, done) {
     const isUnknown = problem && problem.executed !== 'no';
     ok.disabled = Boolean(isUnknown);
     if (!problem) return dialog.close();
+    login.showTokenField(token);
     if (isUnknown) {
       complain(`UNCERTAIN: ${problem.message}. The change may have been made, or may still be made. Look at the key before you try again.`);
     } else if (status === 412 && verb === 'delete') {
@@ -50,19 +57,19 @@ export function ask(verb, seen, words, item, done) {
       byId('editor-cancel').focus();
     } else if (status === 412) {
       complain('The key has changed since it was shown, so the node has refused the edit. Copy what you need from here, and look at the key again.');
-    } else if ([400, 404, 409, 413].includes(status)) {
-      complain(`${api.sentence(problem.message)} Nothing was changed.`);
-    } else { // the node has not looked for the id
+    } else if (problem.repeated) {
       complain(`${api.sentence(problem.message)} If a connection broke, the browser may have sent the edit before. Look at the key before you try again.`);
+    } else {
+      complain(`${api.sentence(problem.message)} Nothing was changed.`);
     }
   };
 }
 
 // save sends an edit. A version belongs to the whole key. So after a conflict it tries again with the
 // new version, if the part that the edit replaces is still as the user has seen it. It does not
-// for a list, where an index may mean another element now.
+// for an element of a list, where an index may mean another element now.
 async function save(verb, seen, item, etag, send) {
-  if (['create', 'delete', 'expire'].includes(verb) || seen.page.type === 'list') return send(etag);
+  if (['create', 'delete', 'expire'].includes(verb) || seen.page.type === 'list' && verb !== 'add') return send(etag);
   for (let tries = 1; ; tries++) {
     const result = await send(etag);
     if (result.status !== 412 || tries === 5) return result;
@@ -79,10 +86,10 @@ function hasItem(page, item) {
 
 function describe(verb, type, words) {
   const what = `${type}-${verb}`;
-  const part = words.one ?? 'value';
+  const part = words.one ?? words.value?.toLowerCase();
   return {
     create: {
-      what: type === 'string' ? 'string-set' : `${type}-add`, title: `Create a ${words.title}`, text: 'The key gets no expiry.', button: 'Create',
+      what: words.name ? `${type}-add` : `${type}-set`, title: `Create a ${words.title}`, text: 'The key gets no expiry.', button: 'Create',
       name: type !== 'list' && words.name, value: words.value,
     },
     set: {what, title: `Edit the ${type === 'zset' ? 'score' : part}`, text: 'The expiry stays as it is.', button: 'Save', value: words.value},
@@ -120,14 +127,14 @@ function prepare(form, seen, item, value) {
   if (form.isNumber && ttl == null) fields.value.value = 'unknown'; // an empty field would remove the expiry
   else if (form.isNumber && ttl >= 0) fields.value.value = Math.max(1, Math.ceil((ttl - (performance.now() - seen.at)) / 1000));
   fields.value.rows = form.isNumber || form.value === 'Score' ? 1 : 8;
-  byId('editor-token').value = api.session.token;
-  byId('editor-token').parentElement.hidden = api.session.actions !== 'token';
+  login.showTokenField(token);
   byId('editor-error').hidden = true;
   ok.textContent = form.button;
   ok.disabled = false;
   ok.classList.toggle('danger', Boolean(form.destroys));
   dialog.showModal();
   (form.name ? fields.name : form.value ? fields.value : byId('editor-cancel')).focus();
+  if (fields.value.rows === 1) fields.value.select(); // a number is replaced, and not continued
 }
 
 const read = (field, isEscaped = escaped.checked) => isEscaped ? bytes.unescape(field.value) : bytes.fromText(field.value);

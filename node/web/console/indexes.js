@@ -23,10 +23,8 @@ const indexPager = new Pager(byId('index-pager'), reloadIndexes);
 const hitPager = new Pager(byId('hit-pager'), reloadHits);
 
 async function loadIndexes(signal) {
-  const {status, page, problem} = await api.indexes(indexPager.cursor, signal);
+  const {page, problem} = await api.indexes(indexPager.cursor, signal);
   if (signal.aborted) return 0;
-  if (status === 401) api.logOut();
-  login.show(status === 401 || status === 403);
   note('index-note', problem, page?.indexes.length === 0 ? 'There is no index that you may read. FT.CREATE makes one.' : '');
   showIndexes(page?.indexes ?? []);
   indexPager.show(page?.next);
@@ -80,9 +78,8 @@ function choose(row) {
 
 async function loadHits(signal) {
   if (chosen === null) return 0;
-  const {status, page, problem} = await api.query(chosen, query, hitPager.cursor, signal);
+  const {page, problem} = await api.query(chosen, query, hitPager.cursor, signal);
   if (signal.aborted) return 0;
-  if (status === 401) reloadIndexes();
   note('hit-note', problem, page?.total ? plural(page.total, 'hit') : 'No document matches.');
   showHits(page?.hits ?? []);
   hitPager.show(page?.next);
@@ -114,14 +111,11 @@ byId('query-form').onsubmit = event => {
   reloadIndexes();
 };
 
-login.onChange(() => {
+login.onLogin(() => {
   showIndexes([]);
   choose(undefined);
   indexPager.turn(['']);
   if (!byId('indexes-tab').hidden) reloadIndexes();
 });
 
-tabs.onShow('indexes', () => {
-  login.moveTo(byId('query-form'));
-  reloadIndexes();
-});
+tabs.onShow('indexes', reloadIndexes);

@@ -19,21 +19,26 @@ let isNew = true; // the list does not show this query yet
 const reload = follower(load);
 const pager = new Pager(byId('key-pager'), restart);
 
-// setActions takes the field actions of /v1/cluster.
-export function setActions(actions) {
-  api.session.actions = actions;
-  byId('keys-tab').dataset.actions = actions;
-}
-
 function restart() {
   isNew = true;
   reload();
 }
 
-// patternOf accepts \xNN for a byte. A text without wildcards may be anywhere in the name.
+// parts splits the text of the search. \xNN is a byte, and a backslash before one of \*?[] takes its meaning away.
+// Such a part is literal, and so is any other backslash, as in App\Models.
+function parts(text) {
+  return Array.from(bytes.fromText(text).matchAll(/\\x([0-9a-fA-F]{2})|\\([\\*?[\]])|./gs), ([all, code, escaped]) => ({
+    byte: code ? String.fromCharCode(parseInt(code, 16)) : escaped ?? all, isLiteral: all[0] === '\\',
+  }));
+}
+
+const hasStar = text => parts(text).some(part => part.byte === '*' && !part.isLiteral);
+
+// patternOf takes a text with * as a pattern. Another one may be anywhere in the name, and its brackets are plain.
 function patternOf(text) {
-  const pattern = bytes.fromText(text).replace(/\\x([0-9a-fA-F]{2})|\\./gs, (all, code) => code ? '\\' + String.fromCharCode(parseInt(code, 16)) : all);
-  return /[*?[]/.test(text) ? pattern : text ? `*${pattern}*` : '*';
+  const isPattern = hasStar(text);
+  const pattern = parts(text).map(({byte, isLiteral}) => isLiteral || byte === '[' && !isPattern ? '\\' + byte : byte).join('');
+  return isPattern ? pattern : text ? `*${pattern}*` : '*';
 }
 
 function search() {
@@ -51,7 +56,6 @@ async function load(signal) {
     const {status, page, problem} = await api.search(query.db, query.match, cursor, signal);
     if (signal.aborted) return 0;
     if (problem) return fail(status, problem, found) ? requests : 0;
-    login.show(false);
     openLink();
     byId('db').max = page.databases - 1;
     showDatabases(page.in_use ?? []);
@@ -99,11 +103,6 @@ function fail(status, problem, found) {
   const mayPass = status === 0 || status >= 500;
   if (isNew || !mayPass) showKeys(found);
   if (!mayPass) showDatabases([]);
-  if (status === 401) {
-    api.logOut();
-    value.close();
-  }
-  if (status === 401 || problem.code === 'NOPERM') login.show(true);
   if (problem.code === 'NOPERM') openLink();
   note(api.sentence(problem.message) + (problem.code === 'NOPERM' ? ' To open a key, type its name and press Enter.' : ''), true);
   return mayPass;
@@ -112,7 +111,7 @@ function fail(status, problem, found) {
 function showKeys(found) {
   const entries = found.map((k, i) => {
     const key = bytes.fromPreview(k.name);
-    return {id: k.name.cut ? i : key, key, cut: k.name.cut, type: k.type, version: `${k.type} ${k.version} ${k.name.cut && key}`};
+    return {id: k.name.cut ? i : key, key, cut: k.name.cut, type: k.title ?? k.type, version: `${k.type} ${k.version} ${k.name.cut && key}`};
   }).sort((a, b) => order.compare(a.key, b.key));
   updateRows(list, entries, () => byId('key-row').content.firstElementChild.cloneNode(true), (row, e) => {
     bytes.show(row.querySelector('.name'), e.key.slice(0, 1000), {cut: e.cut || e.key.length > 1000, isName: true});
@@ -133,21 +132,21 @@ function markOpen() {
 }
 
 function open(key) {
-  history.replaceState(null, '', `#keys/${query.db}/${bytes.forURL(key)}`);
+  byId('value-link').href = `#keys/${query.db}/${bytes.forURL(key)}`;
+  tabs.setPlace(byId('value-link').hash);
   value.open(query.db, key, reload);
   markOpen();
 }
 
 function close() {
-  history.replaceState(null, '', '#keys');
+  tabs.setPlace('#keys');
   value.close();
 }
 
-// link returns the key that the URL names, as in #keys/0/user%3a1, or null.
+// link returns the key that the place names, as in #keys/0/user%3a1, or null.
 function link() {
-  const [, db, name] = location.hash.match(/^#keys\/(\d+)\/(.*)$/) ?? [];
-  const key = name?.replace(/%([0-9a-f]{2})/gi, (_, code) => String.fromCharCode(parseInt(code, 16)));
-  return db ? {db: Number(db), key} : null;
+  const [, db, name] = tabs.place.match(/^#keys\/(\d+)\/(.*)$/) ?? [];
+  return db ? {db: Number(db), key: bytes.fromURL(name)} : null;
 }
 
 // openLink is called when the user may read, because a link may need a login first.
@@ -177,8 +176,7 @@ byId('keys-tab').onkeydown = event => {
 document.addEventListener('keydown', event => {
   if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.closest('input, textarea, dialog')) return;
   event.preventDefault();
-  if (byId('keys-tab').hidden) location.hash = 'keys';
-  tabs.show();
+  if (byId('keys-tab').hidden) tabs.go('#keys');
   byId('pattern').focus();
   byId('pattern').select();
 });
@@ -195,20 +193,18 @@ byId('search').onsubmit = event => {
   clearTimeout(typing);
   search();
   const text = byId('pattern').value;
-  if (text && !/[*?[\\]/.test(text)) open(bytes.fromText(text));
+  if (text && !hasStar(text)) open(parts(text).map(part => part.byte).join(''));
 };
 
-login.onChange(isLogin => {
+login.onLogin(() => {
   value.close();
-  if (!isLogin || byId('keys-tab').hidden) showKeys([]);
-  if (!isLogin && link()) close();
+  showKeys([]);
   if (byId('keys-tab').hidden) return;
   search();
-  if (isLogin) byId('pattern').focus();
+  byId('pattern').focus();
 });
 
 tabs.onShow('keys', wasHidden => {
-  login.moveTo(byId('search'));
   const linked = link();
   if (linked && linked.db !== query.db) {
     value.close();

@@ -1,53 +1,73 @@
-// The login. The tabs with data share it.
+// The login. It counts for all tabs and actions.
 
 import * as api from './api.js';
 import {setText} from './format.js';
+import {hasSecrets, logOut, session} from './session.js';
 
 const byId = id => document.getElementById(id);
+const form = byId('login');
 const listeners = [];
+const checkEveryMs = 2000;
 
-let isWanted = false; // the user has asked for the form
+// onLogin calls listener after a login. There is no such thing for a logout; see session.js.
+export const onLogin = listener => listeners.push(listener);
 
-// onChange calls listener after each login and logout, and tells which of the two it was.
-export const onChange = listener => listeners.push(listener);
-
-// moveTo puts the button into the form of a tab, and the form for the login below that.
-export function moveTo(form) {
-  if (form.contains(byId('login-button'))) return;
-  form.append(byId('login-name'), byId('login-button'));
-  form.after(byId('login'));
+// ask shows the form, and says why.
+export function ask(why) {
+  form.hidden = false;
+  setText(byId('login-note'), why);
+  byId('login-user').focus();
 }
 
-// show hides the form, unless a login is needed or wanted.
-export function show(isNeeded) {
-  const {user} = api.session;
-  const hasForm = isNeeded || isWanted;
-  byId('login').hidden = !hasForm;
-  byId('login-button').hidden = hasForm && !user;
-  setText(byId('login-button'), user ? 'Log out' : 'Log in');
-  setText(byId('login-name'), user && `Logged in as ${user}`);
+function showUser() {
+  setText(byId('login-button'), hasSecrets() ? 'Log out' : 'Log in');
+  setText(byId('login-name'), session.user && `Logged in as ${session.user}`);
 }
 
-function changed(isLogin) {
-  isWanted = false;
-  show(false);
-  for (const listener of listeners) listener(isLogin);
+// showTokenField prepares the field of a dialog. The token is asked for once, and then belongs to the session.
+export function showTokenField(field) {
+  field.value = '';
+  field.parentElement.hidden = session.actions !== 'token' || Boolean(session.token);
+}
+
+export function takeToken(field) {
+  session.token ||= field.value;
+  field.value = '';
+  showUser();
+}
+
+api.onRefusal(needsLogin => {
+  showUser();
+  if (needsLogin && form.hidden) ask('');
+});
+
+// watch notices the loss of the login, also in a tab that sends no requests.
+async function watch() {
+  await api.checkLogin();
+  setTimeout(watch, checkEveryMs);
 }
 
 byId('login-button').onclick = () => {
-  if (api.session.user) {
-    api.logOut();
-    changed(false);
-    return;
-  }
-  isWanted = true;
-  show(true);
-  byId('login-user').focus();
+  form.reset();
+  if (hasSecrets()) logOut();
+  else if (form.hidden) ask('');
+  else form.hidden = true;
 };
 
-byId('login').onsubmit = event => {
+form.onsubmit = async event => {
   event.preventDefault();
-  api.logIn(byId('login-user').value, byId('login-password').value);
-  byId('login-password').value = '';
-  changed(true);
+  const button = form.querySelector('button');
+  const password = byId('login-password');
+  button.disabled = true;
+  const result = await api.logIn(byId('login-user').value, password.value);
+  button.disabled = false;
+  password.value = '';
+  setText(byId('login-note'), api.failure(result));
+  if (result.problem) return password.focus();
+  form.hidden = true;
+  showUser();
+  setTimeout(watch, checkEveryMs);
+  for (const listener of listeners) listener();
 };
+
+if (session.notice) ask(session.notice);

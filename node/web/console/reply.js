@@ -1,5 +1,7 @@
 // Replies of commands. A value is null, an array, or an object with its type in RESP2 and its text as bytes.
 
+import {isPlain, toText} from './bytes.js';
+
 const maxLines = 1000;
 const maxBytes = 64 << 10;
 const escapes = {'\\': '\\\\', '"': '\\"', '\n': '\\n', '\r': '\\r', '\t': '\\t', '\x07': '\\a', '\b': '\\b'};
@@ -43,7 +45,12 @@ export function format(reply, isText) {
     if (shown.length > maxLines) break;
   }
   const text = shown.slice(0, maxLines).join('\n');
-  return {text: text.slice(0, maxBytes), isCut: shown.length > maxLines || text.length > maxBytes};
+  return {text: beginning(text), isCut: shown.length > maxLines || text.length > maxBytes};
+}
+
+// beginning returns up to maxBytes, without half a character of UTF-8 at the end.
+function beginning(bytes) {
+  return bytes.length <= maxBytes ? bytes : bytes.slice(0, maxBytes + 1).replace(/[\xc0-\xff][\x80-\xbf]{0,3}$|.$/s, '');
 }
 
 function* lines(value) {
@@ -61,12 +68,14 @@ function* lines(value) {
 
 function single(value) {
   if (!value) return '(nil)';
-  if (value.type === '$') return quote(value.text.slice(0, maxBytes));
+  if (value.type === '$') return quote(beginning(value.text));
   return {':': '(integer) ', '-': '(error) ', '+': ''}[value.type] + value.text;
 }
 
-// quote writes bytes as redis-cli prints and reads them.
+// quote writes bytes as redis-cli reads them. UTF-8 stays readable, except for characters that cannot be seen.
 export function quote(bytes) {
-  const escape = c => escapes[c] ?? '\\x' + c.charCodeAt(0).toString(16).padStart(2, '0');
-  return `"${bytes.replace(/["\\]|[^ -~]/g, escape)}"`;
+  const escape = part => part.replace(/./gs, c => escapes[c] ?? '\\x' + c.charCodeAt(0).toString(16).padStart(2, '0'));
+  const isText = toText(bytes) !== null;
+  const special = isText ? /["\\\0-\x1f\x7f]|[\xc0-\xff][\x80-\xbf]+/g : /["\\]|[^ -~]/g;
+  return `"${bytes.replace(special, part => part.length > 1 && isPlain(part) ? part : escape(part))}"`;
 }

@@ -15,6 +15,7 @@ new Table('slowlog', {
     at: Number(at.text),
     micros: Number(micros.text),
     command: args.map(word).join(' '),
+    addr: addr.text,
     client: `${addr.text} ${name.text}`.trim(),
   })),
   describe: n => `The nodes have recorded ${count(n)} slow ${n === 1 ? 'command' : 'commands'}. ` +
@@ -24,6 +25,6 @@ new Table('slowlog', {
     {title: 'Duration', number: c => c.micros, format: latency},
     {title: 'Node', text: c => bytes.fromText(c.node)},
     {title: 'Command', text: c => c.command},
-    {title: 'Client', text: c => c.client},
+    {title: 'Client', text: c => c.client, link: c => c.addr && `#clients/${bytes.forURL(c.addr)}`},
   ],
 });

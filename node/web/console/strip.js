@@ -5,22 +5,22 @@ import {variable} from './palette.js';
 
 const maxWindowMs = 10 * 60 * 1000;
 const minWindowMs = 60 * 1000;
-const changes = []; // {at, term, leader}, oldest first
+let changes = []; // {at, term, leader}, oldest first
+
+// take takes all events, oldest first.
+export function take(events) {
+  changes = [];
+  events.forEach(note);
+}
 
 // note takes an event. Each event has the leader and the term after it.
-export function note(e) {
+function note(e) {
   const at = new Date(e.at).getTime();
-  if (e.kind === 'start') changes.push({at, term: e.term, leader: null}); // nothing is known about the time before
+  if (e.kind === 'start' || e.kind === 'unseen') changes.push({at, term: e.term, leader: null}); // nothing is known
   const last = changes.at(-1);
   if (last?.leader === null && !e.leader && e.kind !== 'election') return; // the node has not met the others yet
   if (last && last.term === e.term && last.leader === e.leader) return;
   changes.push({at, term: e.term, leader: e.leader});
-  if (changes.length > 1000) changes.shift();
-}
-
-// noteUnseen says that nothing is known from this time until the next event.
-export function noteUnseen(at) {
-  changes.push({at: Math.max(new Date(at).getTime(), changes.at(-1)?.at ?? 0), leader: null});
 }
 
 const segments = [];

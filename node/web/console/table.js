@@ -10,6 +10,7 @@ const maxRows = 200;
 const add = (parent, tag) => parent.appendChild(document.createElement(tag));
 
 // A column has a title, and either text(row), which returns bytes, or number(row) and format(number).
+// link(row) is optional, and returns a place.
 const textOf = (column, row) => column.text ? column.text(row) : bytes.fromText(column.format(column.number(row)));
 
 export class Table {
@@ -38,14 +39,15 @@ export class Table {
       event.preventDefault();
       this.load();
     };
-    login.onChange(() => {
+    login.onLogin(() => {
       this.loads++;
       this.rows = [];
       this.show();
       if (form.checkVisibility()) this.load();
     });
     tabs.onShow(tab, () => {
-      login.moveTo(form);
+      const [, filter] = tabs.place.split('/'); // as in #clients/worker
+      if (filter) this.find('[type=search]').value = bytes.toText(bytes.fromURL(filter)) ?? '';
       this.load();
     });
   }
@@ -64,8 +66,6 @@ export class Table {
     const nodes = cluster.page?.members.map(m => m.id) ?? [];
     const results = await Promise.all(nodes.map(this.ask));
     if (load !== this.loads) return;
-    if (results.some(r => r.status === 401)) api.logOut();
-    login.show(results.some(r => r.status === 401 || r.status === 403 || api.failure(r).startsWith('NOPERM')));
     this.rows = results.flatMap((r, i) => api.failure(r) ? [] : this.rowsOf(r).map(row => ({...row, node: nodes[i]})));
     this.hasAnswers = results.some(r => !api.failure(r));
     const errors = results.map(r => r.isCut ? 'The list is too long, so its end is missing.' : api.failure(r));
@@ -96,7 +96,9 @@ export class Table {
     for (const column of this.columns) {
       const cell = add(element, 'td');
       cell.className = column.text ? 'bytes' : 'number';
-      bytes.show(add(cell, 'div'), textOf(column, row) || bytes.fromText('–'), {isName: true});
+      const href = column.link?.(row);
+      const content = href ? Object.assign(add(add(cell, 'div'), 'a'), {href}) : add(cell, 'div');
+      bytes.show(content, textOf(column, row) || bytes.fromText('–'), {isName: true});
     }
     if (this.button) add(element, 'td').append(this.button(row));
     return element;

@@ -1,19 +1,36 @@
-// The tabs. The URL names the one that is shown.
+// The tabs. A place names a tab, and perhaps something in it, as in #keys/0/user%3a1.
+
+import * as login from './login.js';
+import {addressOf, tabOf} from './session.js';
 
 const byId = id => document.getElementById(id);
 const names = ['keys', 'indexes', 'clients', 'slowlog', 'command'];
 const pages = {cluster: byId('page'), ...Object.fromEntries(names.map(name => [name, byId(`${name}-tab`)]))};
 const listeners = {};
 
-const current = () => names.find(name => location.hash.split('/')[0] === `#${name}`) ?? 'cluster';
+export let place = '';
 
-// onShow calls listener each time the URL names this tab. It tells whether the tab was hidden before.
+const current = () => names.find(name => tabOf(place) === `#${name}`) ?? 'cluster';
+
+// onShow calls listener each time the place is in this tab. It tells whether the tab was hidden before.
 export function onShow(tab, listener) {
   listeners[tab] = listener;
   if (tab === current()) listener(true);
 }
 
-export function show() {
+// setPlace is for a move within a tab.
+export function setPlace(to) {
+  place = to;
+  history.replaceState(null, '', location.pathname + addressOf(to));
+}
+
+export function go(to) {
+  if (addressOf(to) !== location.hash) history.pushState(null, '', addressOf(to));
+  show(to);
+}
+
+function show(to) {
+  setPlace(to);
   const shown = current();
   const wasHidden = pages[shown].hidden;
   for (const [tab, page] of Object.entries(pages)) {
@@ -23,5 +40,14 @@ export function show() {
   listeners[shown]?.(wasHidden);
 }
 
-addEventListener('hashchange', show);
-show();
+// The browser would put the whole link into its history.
+document.addEventListener('click', event => {
+  const link = event.target.closest('main a[href^="#"]');
+  if (!link || event.ctrlKey || event.metaKey || event.shiftKey) return;
+  event.preventDefault();
+  go(link.hash);
+});
+
+login.onLogin(() => setPlace(place));
+addEventListener('hashchange', () => show(location.hash));
+show(location.hash);

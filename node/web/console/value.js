@@ -18,7 +18,7 @@ const types = {
   set: {title: 'set', one: 'member', name: 'Member'},
   zset: {title: 'sorted set', one: 'member', name: 'Member', value: 'Score'},
   stream: {title: 'stream', one: 'entry', many: 'entries, newest first', name: 'ID', value: 'Fields'},
-  'ReJSON-RL': {title: 'JSON document', isDocument: true, isReadOnly: true},
+  'ReJSON-RL': {title: 'JSON document', value: 'Document', isDocument: true},
   none: {title: 'no such key'},
 };
 
