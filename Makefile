@@ -39,7 +39,7 @@ LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION)
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo start-3 start-5 watch build dist image release test slow check nightly long safety e2e race race-unit race-e2e lint packaging kubernetes seeds sim chaos soak proof bench bench-memory bench-apps bench-zones bench-shapes bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs dashboard clean
+.PHONY: help run demo start-3 start-5 watch build install deb dist image release test slow check nightly long instructions record-instructions safety e2e race race-unit race-e2e lint packaging kubernetes seeds sim chaos soak proof bench bench-memory bench-apps bench-zones bench-shapes bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs dashboard clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## */\1\t/' | expand -t 12
@@ -62,6 +62,13 @@ watch: ## watch a cluster live in the terminal (ADDR=127.0.0.1:7001)
 # It cannot use what "go run" has compiled, because -trimpath and CGO_ENABLED change every package.
 build: ## build the static binary bin/redoubt (the first time takes minutes, also after "make run")
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/redoubt ./cmd/redoubt
+
+install: ## build that binary into Go's directory for programs, ~/go/bin (GOBIN=DIR for another)
+	CGO_ENABLED=0 $(GO) install -trimpath -ldflags '$(LDFLAGS)' ./cmd/redoubt
+	@$(GO) list -f 'installed {{.Target}}' ./cmd/redoubt
+
+deb: ## make only the Debian package for this processor, into dist/
+	deploy/dist.sh --only-debian dist $(VERSION) '$(REVISION)' linux/$$($(GO) env GOARCH)
 
 dist: ## make archives for TARGETS, Debian packages, image, Helm chart and checksums, into dist/
 	@rm -rf dist
@@ -86,7 +93,7 @@ slow: ## the quick tests, and those that take seconds
 	TEST_SLOW=1 $(MAKE) --no-print-directory test
 
 # .ci/run has the same steps.
-check: slow lint safety e2e race seeds ## everything a change must pass
+check: slow lint instructions safety e2e race seeds ## everything a change must pass
 
 nightly: TIMEOUT = 3h
 nightly: RACE_E2E = .
@@ -96,6 +103,14 @@ nightly: race-e2e long packaging race-unit sim ## all tests in their long forms,
 long: SHORT =
 long: e2e test
 	TEST_SLOW=1 $(GOTEST) -short ./fsm -cold
+
+# "go run" would leave out the symbols, which valgrind needs.
+instructions: ## fail if a command takes 3 % more instructions or allocated bytes than recorded (needs valgrind)
+	$(GO) build -o bin/instructions ./lab/instructions
+	bin/instructions $(INSTRUCTIONSFLAGS)
+
+record-instructions: INSTRUCTIONSFLAGS = --record
+record-instructions: instructions ## record these counts again
 
 safety: SHORT =
 safety: ## the long forms of the tests of Raft and of the log
@@ -172,8 +187,8 @@ BENCH_PATH = $(TOOLS)/redis-8.6/bin:$(TOOLS)/valkey-9.1/bin:$(TOOLS)/kvrocks/bin
 bench-memory: build ## measure redoubt, Redis and Valkey side by side
 	PATH="$(BENCH_PATH)" bin/redoubt bench suite --report docs/BENCHMARKS.md $(BENCHFLAGS)
 
-bench-apps: build ## measure the CPU time for what applications send, beside Redis
-	PATH="$(BENCH_PATH)" bin/redoubt bench apps --report docs/BENCHMARKS.md $(BENCHFLAGS)
+bench-apps: build ## measure the CPU time for what applications send, beside the last release and Redis
+	previous=$$(lab/release.sh) && PATH="$(BENCH_PATH)" bin/redoubt bench apps --previous "$$previous" --rounds 3 --report docs/BENCHMARKS.md $(BENCHFLAGS)
 
 bench-zones: build ## measure the latency of three nodes with delayed links
 	PATH="$(BENCH_PATH)" bin/redoubt bench zones --report docs/BENCHMARKS.md $(BENCHFLAGS)

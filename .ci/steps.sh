@@ -41,7 +41,7 @@ step() {
 	local began=$SECONDS result=ok log=$logs/$1
 	make --keep-going "$1" GOTESTFLAGS=-v >"$log" 2>&1 || result=FAILED
 	if [ $result = ok ]; then
-		grep -E '^(ok  |seeds [0-9]+, )' "$log" || true
+		grep -E '^(ok  |seeds [0-9]+, )| % +[0-9]+ +[0-9]+' "$log" || true
 	else
 		status=1
 		without_passed_packages <"$log" |

@@ -17,6 +17,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0 # on another processor, the gate builds the commit of its record
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod

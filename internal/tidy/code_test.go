@@ -53,7 +53,7 @@ var layers = strings.Fields(`
 
 	node/web node/tuning node/redisdir node node/nodetest
 
-	lab/sim lab/sim/sweep lab/sim/transfers lab/sim/mutant
+	lab/traffic lab/instructions lab/sim lab/sim/sweep lab/sim/transfers lab/sim/mutant
 	lab/cluster lab/cluster/testprogram
 	lab/clients lab/kubernetes lab/upgrade lab/probe lab/chaos lab/prove lab/demo lab/e2e
 
