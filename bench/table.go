@@ -19,6 +19,7 @@ type TableOptions struct {
 	SuiteOptions
 	Previous  string        // path of another redoubt, which is measured too; "" = none
 	Only      []string      // beginnings of the names of rows; nil = all
+	Seed      uint64        // for RunApps: of the sizes and the requests
 	BullMQDir string        // for RunApps: a directory from which Node.js finds BullMQ
 	LinkDelay time.Duration // for RunZones: in each direction
 }

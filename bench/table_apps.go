@@ -16,7 +16,25 @@ import (
 // RunApps measures the CPU time of one node for what applications send, beside one Redis. It reports its progress
 // to say, one line per call.
 func RunApps(ctx context.Context, o TableOptions, say func(format string, args ...any)) (*Table, error) {
-	rows := []tableRow{
+	var rows []tableRow
+	for _, usual := range ordinaryLoads() {
+		l := vary(usual, o.Seed)
+		rows = append(rows, tableRow{l.Name, l.String(), l.measure})
+	}
+	table, err := runTable(ctx, o, appColumns().columns(&o), append(rows, appRows()...), say)
+	if err != nil {
+		return nil, err
+	}
+	if figure := ordinaryFigure(&o, table.Runs); figure != "" {
+		say("%s", figure)
+		table.Remarks = append(table.Remarks, figure)
+	}
+	return table, nil
+}
+
+// appRows are the rows after the ordinary ones. Their sizes are fixed.
+func appRows() []tableRow {
+	return []tableRow{
 		{"set-many", "SET, 3 million keys, P16", appLoad{commands: []string{"set"}, keys: 3e6, pipeline: 16}.measure},
 		{"set-one", "SET, one connection, P1000",
 			appLoad{commands: []string{"set"}, pipeline: 1000, alone: true}.measure},
@@ -40,7 +58,6 @@ func RunApps(ctx context.Context, o TableOptions, say func(format string, args .
 		{"bullmq", "a BullMQ job, added and done", (*tableTrial).bullMQ},
 		{"import", "a key of an RDB file at the start", (*tableTrial).importAtStart},
 	}
-	return runTable(ctx, o, appColumns().columns(&o), rows, say)
 }
 
 func appColumns() besideRedis { return besideRedis{main: "CPU", unit: "µs", second: "rate"} }
@@ -98,9 +115,13 @@ func (t *tableTrial) costs(servers map[string]*server, load func(*server) (reque
 	}))
 }
 
-// cpuUs uses INFO, because the ticks in /proc are too coarse for short runs.
-func (t *tableTrial) cpuUs(s *server) float64 {
-	return 1e6 * (t.info(s, "used_cpu_user") + t.info(s, "used_cpu_sys"))
+// cpuUs uses INFO, because the ticks in /proc are too coarse for short runs. Redis rewrites its AOF in a child
+// process, and redoubt takes its snapshots in its own.
+func (t *tableTrial) cpuUs(s *server) (us float64) {
+	for _, field := range []string{"user", "sys", "user_children", "sys_children"} {
+		us += 1e6 * t.info(s, "used_cpu_"+field)
+	}
+	return us
 }
 
 //go:embed bullmq.js

@@ -3,6 +3,7 @@ package bench
 import (
 	"bufio"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os/exec"
 	"slices"
@@ -47,6 +48,52 @@ func TestAppsTable(t *testing.T) {
 		if got := table.Markdown(); !strings.Contains(got, want) {
 			t.Errorf("the report lacks %q:\n%s", want, got)
 		}
+	}
+}
+
+func TestOrdinaryLoadsRunWithoutErrors(t *testing.T) {
+	names := []string{"LRANGE", "Lua-limiter"}
+	if !testing.Short() {
+		names = nil
+		for _, l := range ordinaryLoads() {
+			names = append(names, l.Name)
+		}
+	}
+	o := shortTable(t, names...)
+	o.Seed = rand.Uint64()
+	t.Log("seed", o.Seed)
+	table, err := RunApps(t.Context(), o, t.Logf)
+	expectFigures(t, table, err, len(names))
+}
+
+func TestSeedGivesTheSizes(t *testing.T) {
+	for _, usual := range ordinaryLoads() {
+		different := map[string]bool{}
+		for seed := range uint64(50) {
+			l := vary(usual, seed)
+			different[l.String()] = true
+			if l.String() != vary(usual, seed).String() || l.Keys < usual.Keys/2 || l.Keys > 2*usual.Keys || l.Pipeline < 1 {
+				t.Errorf("%s with seed %d: %s", l.Name, seed, l)
+			}
+		}
+		if len(different) < 40 {
+			t.Errorf("50 seeds give %s only %d sizes", usual.Name, len(different))
+		}
+	}
+}
+
+func TestOneFigureCountsOnlyOrdinaryRows(t *testing.T) {
+	var runs []TableRun
+	for row, us := range map[string][]float64{"INCR": {4, 2, 2}, "SCAN": {24, 27, 3}, "import": {100, 100, 1}} {
+		for i, system := range []string{thisRedoubt, previousRedoubt, plainRedis} {
+			runs = append(runs, TableRun{Row: row, System: system, Figures: figures{"CPU": us[i]}})
+		}
+	}
+	want := "CPU time over that of Redis in the first 2 rows, with seed 7: " +
+		"**redoubt has a geometric mean of 4.00**, and 8.00 in its worst row, `SCAN`. " +
+		"**previous has a geometric mean of 3.00**, and 9.00 in its worst row, `SCAN`."
+	if got := ordinaryFigure(&TableOptions{Previous: "old", Seed: 7}, runs); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
 

@@ -12,8 +12,9 @@ const benchAppsUsage = `Measure the CPU time for what applications send, beside 
 
 Usage: redoubt bench apps [--name value]…
 
-It starts one node and one redis-server with appendfsync always. They get large values,
-sorted sets, streams, scripts and the jobs of BullMQ, and load an RDB file.
+It starts one node and one redis-server with appendfsync always. They get 21 ordinary
+loads, whose sizes come from a seed. The geometric mean of these is the one figure for
+speed. Then come large values, streams, scripts, the jobs of BullMQ, and an RDB file.
 `
 
 const benchZonesUsage = `Measure the latency of three nodes in three zones.
@@ -41,7 +42,8 @@ type tableFlags struct {
 }
 
 type appsCommand struct {
-	Duration time.Duration `placeholder:"TIME" default:"1s" help:"Length of one run."`
+	Duration time.Duration `placeholder:"TIME" default:"1s" help:"Length of one run, about."`
+	Seed     uint64        `placeholder:"N" help:"Of the sizes and the requests." shown:"random"`
 	NpmDir   string        `placeholder:"DIR" default:"lab/apps" help:"Where npm has installed BullMQ."`
 	tableFlags
 }
@@ -55,7 +57,7 @@ type zonesCommand struct {
 type shapesCommand struct{ tableFlags }
 
 func (c *appsCommand) run(ctx context.Context, stdout, stderr io.Writer) error {
-	o := bench.TableOptions{BullMQDir: c.NpmDir}
+	o := bench.TableOptions{Seed: c.Seed, BullMQDir: c.NpmDir}
 	o.Each = c.Duration
 	return c.measure(ctx, "bench apps", bench.RunApps, o, stdout, stderr)
 }

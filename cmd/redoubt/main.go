@@ -89,7 +89,7 @@ func commands() []command {
 			&benchCommand{Options: bench.DefaultOptions()}},
 		{"bench suite", "", benchSuiteUsage, &suiteCommand{}},
 		{"bench disk", "", benchDiskUsage(), &diskCommand{}},
-		{"bench apps", "", benchAppsUsage, &appsCommand{}},
+		{"bench apps", "", benchAppsUsage, &appsCommand{Seed: uint64(rand.Uint32())}},
 		{"bench zones", "", benchZonesUsage, &zonesCommand{}},
 		{"bench shapes", "", benchShapesUsage, &shapesCommand{}},
 		{"sim", "test simulated clusters with every kind of fault", simUsage,
