@@ -4,9 +4,14 @@
 # runs it. The same commit, tools, BusyBox and Bash always give identical files. It requires GNU tar,
 # dpkg-deb, and what image/busybox.sh needs.
 #
-#   deploy/dist.sh DIRECTORY VERSION REVISION linux/amd64 darwin/arm64 …
+#   deploy/dist.sh [--only-debian] DIRECTORY VERSION REVISION linux/amd64 darwin/arm64 …
 set -euo pipefail
 umask 022
+only_debian=
+if [ "$1" = --only-debian ]; then
+	only_debian=yes
+	shift
+fi
 out=$(realpath -m "$1") version=$2 revision=$3
 shift 3
 cd "$(dirname "$0")/.."
@@ -36,16 +41,20 @@ for target in "$@"; do
 	# The revision is set by the linker, so the binary does not depend on .git.
 	GOOS=$os GOARCH=$arch go build -trimpath -buildvcs=false \
 		-ldflags "-s -w -X main.linkedRevision=$revision" -o "$work/$name/redoubt" ./cmd/redoubt
-	cp -r README.md LICENSE CHANGELOG.md deploy/redoubt.service deploy/redoubt.conf "$work/completion" "$work/$name"
+	cp -r {README,CHANGELOG,CONTRIBUTING,SECURITY}.md docs LICENSE deploy/redoubt.{service,conf} "$work/completion" "$work/$name"
+	rm -r "$work/$name/docs/generate"
+	[ "$os" != linux ] || deploy/debian/build.sh "$work/$name" "$version" "$arch" "$out/redoubt_${version}_$arch.deb"
+	[ -z "$only_debian" ] || continue
 	pack "$work" "$name" | gzip -n >"$out/$name.tar.gz"
 	if [ "$os" = linux ]; then
-		deploy/debian/build.sh "$work/$name" "$version" "$arch" "$out/redoubt_${version}_$arch.deb"
 		deploy/image/busybox.sh "$work/busybox-$arch" "$arch" sources
 		cp -r "$work/busybox-$arch/sources" "$work"
 		deploy/image/files.sh "$work/files-$arch" "$work/$name/redoubt" "$work/busybox-$arch/package"
 		platforms+=("$arch=$work/files-$arch")
 	fi
 done
+
+[ -z "$only_debian" ] || exit 0
 
 if [ ${#platforms[@]} -gt 0 ]; then
 	go -C deploy run -trimpath ./image ../Dockerfile "$work/image" "$version" "${platforms[@]}"

@@ -1,17 +1,17 @@
 package main
 
 import (
-	"archive/tar"
-	"compress/gzip"
-	"errors"
-	"io"
+	"context"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 	"testing"
 
+	"redoubt/internal/await"
+	"redoubt/lab/cluster"
 	"redoubt/node"
 )
 
@@ -68,37 +68,79 @@ func TestArchivesAreReproducible(t *testing.T) {
 	if !strings.Contains(string(conffiles), "/etc/redoubt/redoubt.conf\n") {
 		t.Errorf("the conffiles are %q: %v", conffiles, err)
 	}
-	var want []string
-	for _, file := range []string{"", "CHANGELOG.md", "LICENSE", "README.md", "completion/", "completion/redoubt.bash",
-		"completion/redoubt.fish", "completion/redoubt.zsh", "redoubt", "redoubt.conf", "redoubt.service"} {
-		want = append(want, name+"/"+file)
+	unpacked, installed := t.TempDir(), t.TempDir()
+	shell(t, unpacked, `tar -xzf "$1" --strip-components=1 && dpkg-deb --extract "$2" "$3"`,
+		filepath.Join(dirs[0], name+".tar.gz"), filepath.Join(dirs[0], deb), installed)
+	const want = "CHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md completion completion/redoubt.bash " +
+		"completion/redoubt.fish completion/redoubt.zsh docs redoubt redoubt.conf redoubt.service"
+	if got := strings.Join(strings.Fields(shell(t, unpacked, "ls -d * completion/* | LC_ALL=C sort")), " "); got != want {
+		t.Errorf("the archive has\n%s, want\n%s", got, want)
 	}
-	if got := archived(t, filepath.Join(dirs[0], name+".tar.gz")); !slices.Equal(got, want) {
-		t.Errorf("the archive has\n%q, want\n%q", got, want)
+	wantTargetsOfReadme(t, unpacked)
+	wantTargetsOfReadme(t, filepath.Join(installed, "usr/share/doc/redoubt"))
+	wantKeyAfterKill(t, filepath.Join(unpacked, "redoubt"))
+
+	alone := t.TempDir()
+	shell(t, "../..", `SOURCE_DATE_EPOCH=1700000000 deploy/dist.sh --only-debian "$1" "$2" feedc0ffee00 linux/amd64 &&
+		cmp "$1/$3" "$4/$3" && test "$(ls "$1")" = "$3"`, alone, node.Version, deb, dirs[0])
+}
+
+// The clone has what is committed.
+func TestReadmeInstallsFromGit(t *testing.T) {
+	nightly(t)
+	root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
+	if err != nil {
+		t.Skip("this is no git repository")
+	}
+	command := regexp.MustCompile("`(git clone URL .*?)`").FindStringSubmatch(readFile(t, "../../README.md"))
+	if command == nil {
+		t.Fatal("README.md does not say how to install from git")
+	}
+	programs := t.TempDir()
+	t.Setenv("GOBIN", programs)
+	shell(t, t.TempDir(), strings.Replace(command[1], "URL", `"$1"`, 1), "file://"+strings.TrimSpace(string(root)))
+	wantKeyAfterKill(t, filepath.Join(programs, "redoubt"))
+}
+
+func shell(t *testing.T, dir, script string, args ...string) string {
+	t.Helper()
+	cmd := exec.Command("bash", append([]string{"-ec", script, "bash"}, args...)...)
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+	return string(out)
+}
+
+func wantTargetsOfReadme(t *testing.T, dir string) {
+	t.Helper()
+	links := regexp.MustCompile(`(?:\]\(|src=")([^#:)"]+)[#)"]`)
+	for _, link := range links.FindAllStringSubmatch(readFile(t, filepath.Join(dir, "README.md")), -1) {
+		if _, err := os.Stat(filepath.Join(dir, link[1])); err != nil {
+			t.Errorf("a link of README.md: %v", err)
+		}
 	}
 }
 
-// archived returns the sorted names of the files in an archive.
-func archived(t *testing.T, path string) (names []string) {
+// wantKeyAfterKill runs a node in an empty directory.
+func wantKeyAfterKill(t *testing.T, program string) {
 	t.Helper()
-	file, err := os.Open(path)
+	c, err := cluster.New(cluster.Config{Program: program, Nodes: 1, Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer file.Close()
-	unpacked, err := gzip.NewReader(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for r := tar.NewReader(unpacked); ; {
-		h, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			slices.Sort(names)
-			return names
-		}
-		if err != nil {
+	defer c.Close()
+	_, port, _ := net.SplitHostPort(c.Nodes[0].Addr)
+	for _, step := range [][2]string{{"set greeting hello", "OK\n"}, {"get greeting", "hello\n"}} {
+		ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+		defer cancel()
+		if err := c.Start(ctx); err != nil {
 			t.Fatal(err)
 		}
-		names = append(names, h.Name)
+		if got := shell(t, c.Dir, `"$1" cli -p $2 $3`, program, port, step[0]); got != step[1] {
+			t.Errorf("%s: %q", step[0], got)
+		}
+		c.Nodes[0].Kill()
 	}
 }

@@ -21,6 +21,9 @@ put 644 "$from/completion/redoubt.zsh" usr/share/zsh/vendor-completions/_redoubt
 put 644 "$from/completion/redoubt.fish" usr/share/fish/vendor_completions.d/redoubt.fish
 put 644 "$from/LICENSE" usr/share/doc/redoubt/copyright
 put 644 <(gzip -9n <"$from/CHANGELOG.md") usr/share/doc/redoubt/changelog.gz
+while read -r page; do # not compressed, so that their links work
+	put 644 "$from/$page" "usr/share/doc/redoubt/$page"
+done < <(cd "$from" && find ./*.md docs -type f)
 
 for script in postinst prerm postrm; do
 	put 755 "$here/$script" "DEBIAN/$script"
