@@ -36,17 +36,7 @@ type Figure struct {
 	Scenario string  `json:"scenario"`
 	What     string  `json:"what"`
 	Value    float64 `json:"value"`
-	Aim      *Aim    `json:"aim,omitempty"`
 }
-
-// Aim is a bound for a Figure.
-type Aim struct {
-	Value  float64 `json:"value"`
-	AtMost bool    `json:"at_most"`
-}
-
-func atLeast(value float64) *Aim { return &Aim{value, false} }
-func atMost(value float64) *Aim  { return &Aim{value, true} }
 
 func figureText(value float64) string {
 	if value >= 100 || value == 0 {
@@ -56,20 +46,7 @@ func figureText(value float64) string {
 }
 
 // cells returns the columns of a figure in the report.
-func (f *Figure) cells() []string {
-	value := figureText(f.Value)
-	if f.Aim == nil {
-		return []string{f.Scenario, f.What, value, "", ""}
-	}
-	bound, met := "at least ", "no"
-	if f.Aim.AtMost {
-		bound = "at most "
-	}
-	if f.Aim.AtMost && f.Value < f.Aim.Value+0.005 || !f.Aim.AtMost && f.Value > f.Aim.Value-0.005 {
-		met = "yes"
-	}
-	return []string{f.Scenario, f.What, value, fmt.Sprint(bound, f.Aim.Value), met}
-}
+func (f *Figure) cells() []string { return []string{f.Scenario, f.What, figureText(f.Value)} }
 
 // Markdown returns the report.
 func (r *DiskReport) Markdown() string {
@@ -79,7 +56,7 @@ func (r *DiskReport) Markdown() string {
 	if !r.HasCgroups {
 		m.text("**There was no cgroup. So the page cache had no limit, and most reads did not reach the disk.**")
 	}
-	m.table(2, "Scenario", "Figure", "Measured", "Aim", "Met")
+	m.table(2, "Scenario", "Figure", "Measured")
 	for i := range r.Figures {
 		m.row(r.Figures[i].cells()...)
 	}
@@ -128,7 +105,7 @@ func RunDisk(ctx context.Context, o DiskOptions, say func(format string, args ..
 		t := &trial{DiskOptions: o, ctx: ctx, name: s.name, dir: dir, report: r, say: say}
 		s.run(t)
 		t.stopAll()
-		t.note("failed requests and elections", float64(t.failed), atMost(0))
+		t.note("failed requests and elections", float64(t.failed))
 		if t.err != nil {
 			return nil, fmt.Errorf("%s: %w", s.name, t.err)
 		}
@@ -144,10 +121,10 @@ func (t *trial) check(err error) bool {
 	return t.err == nil
 }
 
-// note adds a figure to the report. aim may be nil.
-func (t *trial) note(what string, value float64, aim *Aim) {
+// note adds a figure to the report.
+func (t *trial) note(what string, value float64) {
 	if t.err == nil {
-		f := Figure{t.name, what, value, aim}
+		f := Figure{t.name, what, value}
 		t.report.Figures = append(t.report.Figures, f)
 		t.say("%s", strings.Join(f.cells(), "  "))
 	}

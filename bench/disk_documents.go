@@ -104,17 +104,17 @@ func (t *trial) documents() {
 		return c, s
 	}
 	without, s := measure("")
-	t.note("CPU of an insert without an index, µs", without.insertUs, nil)
+	t.note("CPU of an insert without an index, µs", without.insertUs)
 	t.backfillAndExpire(s, count)
 	t.updateDocuments(s)
 	withText, _ := measure(sixFields + textField)
 	with, s := measure(sixFields)
-	t.note("six fields: CPU of an insert ÷ that without an index", with.insertUs/without.insertUs, atMost(7))
-	t.note("and 50 words: CPU of an insert ÷ that without an index", withText.insertUs/without.insertUs, atMost(30))
-	t.note("six fields: bytes of the index for a document", with.bytes-without.bytes, atMost(350))
-	t.note("and 50 words: bytes of the index for a document", withText.bytes-without.bytes, atMost(800))
-	t.note("and 50 words: start ÷ that without an index", withText.startSeconds/without.startSeconds, atMost(4))
-	t.note("CPU to find the newest of 20 documents by two tags, µs", t.findNewest(s, count), atMost(100))
+	t.note("six fields: CPU of an insert ÷ that without an index", with.insertUs/without.insertUs)
+	t.note("and 50 words: CPU of an insert ÷ that without an index", withText.insertUs/without.insertUs)
+	t.note("six fields: bytes of the index for a document", with.bytes-without.bytes)
+	t.note("and 50 words: bytes of the index for a document", withText.bytes-without.bytes)
+	t.note("and 50 words: start ÷ that without an index", withText.startSeconds/without.startSeconds)
+	t.note("CPU to find the newest of 20 documents by two tags, µs", t.findNewest(s, count))
 }
 
 // findNewest returns the CPU time of LangGraph's most frequent search.
@@ -144,11 +144,11 @@ func (t *trial) backfillAndExpire(s *server, count int) {
 	}
 	t.call(s, createIndex(sixFields+textField)...)
 	ms := longestReadUntil(func() bool { return t.indexInfo(s, "indexing") == 0 })
-	t.note("longest GET during a backfill, ms", ms, atMost(50))
+	t.note("longest GET during a backfill, ms", ms)
 	deadline := fmt.Sprint(time.Now().Add(time.Second + time.Duration(count)*100*time.Microsecond).UnixMilli())
 	t.send(s, count, func(i int) []string { return []string{"PEXPIREAT", fmt.Sprint("doc:", i), deadline} })
 	ms = longestReadUntil(func() bool { return t.indexInfo(s, "num_docs") == 0 })
-	t.note("longest GET while all documents expire, ms", ms, atMost(50))
+	t.note("longest GET while all documents expire, ms", ms)
 }
 
 func (t *trial) updateDocuments(s *server) {
@@ -160,7 +160,7 @@ func (t *trial) updateDocuments(s *server) {
 		})
 		return cpuUs
 	}
-	t.note("CPU of an update in 1 MB ÷ that in 1 KB", measure(5000)/measure(5), atMost(3))
+	t.note("CPU of an update in 1 MB ÷ that in 1 KB", measure(5000)/measure(5))
 }
 
 // coldDocuments has a million documents of 4 KB in a node of 2 GB.
@@ -172,13 +172,13 @@ func (t *trial) coldDocuments() {
 	t.send(s, count, func(i int) []string { return setDocument(i, extraBytes) })
 	allBytes := float64(count * len(setDocument(0, extraBytes)[3]))
 	writtenBytes := t.info(s, "value_written_bytes")
-	t.note("bytes written to value files ÷ bytes of the documents", writtenBytes/allBytes, atMost(3))
-	t.note("CPU to find the newest of 20 documents by two tags, µs", t.findNewest(s, count), atMost(200))
-	t.note("peak of resident memory, MB", s.peakBytes()/(1<<20), nil)
+	t.note("bytes written to value files ÷ bytes of the documents", writtenBytes/allBytes)
+	t.note("CPU to find the newest of 20 documents by two tags, µs", t.findNewest(s, count))
+	t.note("peak of resident memory, MB", s.peakBytes()/(1<<20))
 	t.terminate(s)
-	t.note("seconds until it is ready after a stop", t.start(s), nil)
-	t.note("documents that the index lacks then", float64(count)-t.indexInfo(s, "num_docs"), atMost(0))
-	t.note("documents that it has indexed again", t.indexInfo(s, "max_doc_id")-float64(count), atMost(0))
+	t.note("seconds until it is ready after a stop", t.start(s))
+	t.note("documents that the index lacks then", float64(count)-t.indexInfo(s, "num_docs"))
+	t.note("documents that it has indexed again", t.indexInfo(s, "max_doc_id")-float64(count))
 }
 
 const dimensions, neighbours = 768, 10
@@ -238,10 +238,10 @@ func (t *trial) vectors() {
 			found++
 		}
 	}
-	t.note("CPU of an insert, µs", insertUs, nil)
-	t.note("CPU of a search for the 10 nearest, ms", queryUs/1000, nil)
-	t.note("recall of the last search", found/neighbours, atLeast(1))
-	t.note("reads of the disk for a search", (reads()-readsBefore)/queries, atMost(50))
+	t.note("CPU of an insert, µs", insertUs)
+	t.note("CPU of a search for the 10 nearest, ms", queryUs/1000)
+	t.note("recall of the last search", found/neighbours)
+	t.note("reads of the disk for a search", (reads()-readsBefore)/queries)
 	t.stopAll()
 	t.besideVectorSets(insertUs, queryUs/float64(count))
 }
@@ -265,8 +265,8 @@ func (t *trial) besideVectorSets(insertUs, usPerVector float64) {
 		})
 		return cpuUs
 	}
-	t.note("CPU of an insert ÷ that of Redis's VADD", insertUs/addUs, atMost(0.1))
+	t.note("CPU of an insert ÷ that of Redis's VADD", insertUs/addUs)
 	exactUs := search("TRUTH") / float64(count)
-	t.note("CPU of a search for each vector ÷ that of VSIM TRUTH", usPerVector/exactUs, atMost(1))
-	t.note("vectors from which the approximate VSIM needs less CPU", search()/usPerVector, nil)
+	t.note("CPU of a search for each vector ÷ that of VSIM TRUTH", usPerVector/exactUs)
+	t.note("vectors from which the approximate VSIM needs less CPU", search()/usPerVector)
 }

@@ -108,24 +108,24 @@ func (t *trial) backUp(s *server, o Options) {
 		gaps += strings.Count(out, "GAP")
 		return seconds
 	}
-	t.underWrites(s, o, func() { t.note("seconds for the first backup", store("1d"), nil) })
+	t.underWrites(s, o, func() { t.note("seconds for the first backup", store("1d")) })
 	firstBytes := bytesIn(place, ".log")
 	store("1ms")
 	before := bytesIn(place, ".log")
 	o.Duration = time.Duration(float64(o.Keys) / 100 / o.Rate * float64(time.Second))
 	t.run(s, o)
-	t.note("seconds for a full state after 1 % of changes", store("1ms"), nil)
-	t.note("its bytes ÷ those of the first", (bytesIn(place, ".log")-before)/firstBytes, atMost(0.15))
-	t.note("gaps in the backup", float64(gaps), atMost(0))
+	t.note("seconds for a full state after 1 % of changes", store("1ms"))
+	t.note("its bytes ÷ those of the first", (bytesIn(place, ".log")-before)/firstBytes)
+	t.note("gaps in the backup", float64(gaps))
 	hash := t.stableHash(s, func() { store("1d") })
 	out, seconds := t.command(t.Redoubt, "restore", "--from", place,
 		"--data-dir", restored, "--id", "r", "--announce", s.Addr)
-	t.note("seconds for the restore", seconds, nil)
+	t.note("seconds for the restore", seconds)
 	if !strings.Contains(out, hash) {
 		t.check(fmt.Errorf("the node has the state hash %s, but: %s", hash, out))
 	}
 	_, seconds = t.command(t.Redoubt, "export", "--addr", s.Addr, "--to", filepath.Join(place, "dump.rdb"))
-	t.note("seconds for an export", seconds, nil)
+	t.note("seconds for an export", seconds)
 }
 
 // stableHash repeats work until the state has had one hash all the time. Even an idle node appends some entries.
@@ -155,11 +155,11 @@ func (t *trial) join(s *server, o Options) {
 	copySeconds, member := t.copySeconds(s), t.addMember(s)
 	var seconds float64
 	share := t.underWrites(s, o, func() { seconds = t.start(member) })
-	t.note("seconds to copy the files with cp", copySeconds, nil)
-	t.note("seconds until a new member is ready ÷ those", seconds/copySeconds, atMost(2))
-	t.note("rate of the clients meanwhile ÷ usual rate", share, atLeast(0.6))
+	t.note("seconds to copy the files with cp", copySeconds)
+	t.note("seconds until a new member is ready ÷ those", seconds/copySeconds)
+	t.note("rate of the clients meanwhile ÷ usual rate", share)
 	log, _ := os.ReadFile(s.LogFile) // without it, the figure is 0
-	t.note("transfers", float64(strings.Count(string(log), `"snapshot sent"`)), atMost(1))
+	t.note("transfers", float64(strings.Count(string(log), `"snapshot sent"`)))
 }
 
 // brokenTransfer breaks a transfer at a random moment of each tenth. It kills the receiver, the link and the sender in
@@ -204,7 +204,7 @@ func (t *trial) brokenTransfer() {
 	}
 	receive(1)
 	storedBytes += member.writtenBytes()
-	t.note("bytes that a member gets with ten kills ÷ size of a transfer", storedBytes/max(allBytes, 1), atMost(1.3))
+	t.note("bytes that a member gets with ten kills ÷ size of a transfer", storedBytes/max(allBytes, 1))
 	t.check(member.AwaitReady(ctx))
 	t.check(s.cluster.AwaitEqualState(ctx))
 }

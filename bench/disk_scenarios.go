@@ -70,16 +70,16 @@ func (t *trial) hotTenth(valueBytes int, timesMemory int64) {
 			others = append(others, t.run(inMemory, onlyHot).perSecond)
 		}
 		misses += t.info(onDisk, "value_cache_misses")
-		with, aim := "no pipeline: ", 0.8
+		with := "no pipeline: "
 		if pipeline > 1 {
-			with, aim, pipelinedCPU = "pipeline 16: ", 0.6, median(cpus)
+			with, pipelinedCPU = "pipeline 16: ", median(cpus)
 		}
-		t.note(with+"requests per second", median(speeds), nil)
-		t.note(with+"speed ÷ speed in memory", median(speeds)/median(others), atLeast(aim))
-		t.note(with+"misses, % of the requests", 100*misses/requests, atMost(10))
-		t.note(with+"CPU per command, µs", median(cpus), nil)
+		t.note(with+"requests per second", median(speeds))
+		t.note(with+"speed ÷ speed in memory", median(speeds)/median(others))
+		t.note(with+"misses, % of the requests", 100*misses/requests)
+		t.note(with+"CPU per command, µs", median(cpus))
 	}
-	t.note("peak of resident memory, MB", onDisk.peakBytes()/(1<<20), nil)
+	t.note("peak of resident memory, MB", onDisk.peakBytes()/(1<<20))
 	t.stopAll()
 	load.Pipeline = 16
 	t.besideKvrocks(load, pipelinedCPU)
@@ -107,8 +107,8 @@ func (t *trial) besideKvrocks(load Options, ownCPU float64) {
 		r := t.run(s, load)
 		speeds, cpus = append(speeds, r.perSecond), append(cpus, r.cpuUs)
 	}
-	t.note("pipeline 16: requests per second of Kvrocks, without fsync", median(speeds), nil)
-	t.note("pipeline 16: CPU per command ÷ that of Kvrocks", ownCPU/median(cpus), atMost(0.5))
+	t.note("pipeline 16: requests per second of Kvrocks, without fsync", median(speeds))
+	t.note("pipeline 16: CPU per command ÷ that of Kvrocks", ownCPU/median(cpus))
 }
 
 // queue fills one key with five times the memory, in elements of 4 KB, and then consumes it. The node to compare with
@@ -131,10 +131,10 @@ func (t *trial) queue(add, take string) {
 	elements := 5 * t.MemoryBytes / elementBytes
 	addedInMemory, takenInMemory := measure(noLimit, elements/10)
 	added, taken := measure(t.MemoryBytes, elements)
-	t.note("elements added per second", added, nil)
-	t.note("elements consumed per second", taken, nil)
+	t.note("elements added per second", added)
+	t.note("elements consumed per second", taken)
 	t.note("filling and consuming: speed ÷ speed in memory",
-		(1/addedInMemory+1/takenInMemory)/(1/added+1/taken), atLeast(0.8))
+		(1/addedInMemory+1/takenInMemory)/(1/added+1/taken))
 }
 
 // slowDisk measures clients of hot keys beside clients that read and replace cold ones.
@@ -159,8 +159,8 @@ func (t *trial) slowDisk() {
 		slow = append(slow, measure())
 		t.check(os.Remove(fault))
 	}
-	t.note("p99 of hot keys with 10 ms more for each read of the disk, µs", median(slow), nil)
-	t.note("that ÷ p99 without the delay", median(slow)/median(usual), atMost(2))
+	t.note("p99 of hot keys with 10 ms more for each read of the disk, µs", median(slow))
+	t.note("that ÷ p99 without the delay", median(slow)/median(usual))
 }
 
 // overwrites replaces all values about twice, in random order.
@@ -173,19 +173,19 @@ func (t *trial) overwrites() {
 	before := s.writtenBytes()
 	speed := t.run(s, o).perSecond
 	t.note("in memory: bytes written ÷ bytes of the new values",
-		(s.writtenBytes()-before)/float64(o.Requests*valueBytes), atMost(2.57))
+		(s.writtenBytes()-before)/float64(o.Requests*valueBytes))
 	t.stopAll()
 	if t.Redis != "" {
 		s = t.other(t.Redis, noLimit, "--appendonly", "yes", "--appendfsync", "always", "--save", "")
 		t.fill(s, o)
-		t.note("in memory: speed ÷ that of Redis with appendfsync always", speed/t.run(s, o).perSecond, atLeast(0.85))
+		t.note("in memory: speed ÷ that of Redis with appendfsync always", speed/t.run(s, o).perSecond)
 		t.stopAll()
 	}
 	s = t.redoubt(t.MemoryBytes)
 	t.fill(s, o)
 	peak := peakOf(s.gauge("value_files_bytes"), func() { speed = t.run(s, o).perSecond })
-	t.note("on the disk: requests per second", speed, nil)
-	t.note("on the disk: peak of the value files ÷ bytes of the values", peak/float64(o.Keys*valueBytes), atMost(2.2))
+	t.note("on the disk: requests per second", speed)
+	t.note("on the disk: peak of the value files ÷ bytes of the values", peak/float64(o.Keys*valueBytes))
 }
 
 // gauge returns a function that reads a field of INFO; 0 = unknown.
@@ -226,31 +226,31 @@ func (t *trial) smallKeys() {
 			}
 			done <- err
 		}()
-		t.note("seconds until the new member is ready", t.start(follower), nil)
+		t.note("seconds until the new member is ready", t.start(follower))
 		t.check(<-done)
 	}
 	cancel()
-	t.note("requests per second meanwhile", load().perSecond, nil)
-	t.note("used_memory, MB", used/(1<<20), nil)
+	t.note("requests per second meanwhile", load().perSecond)
+	t.note("used_memory, MB", used/(1<<20))
 	if t.err == nil {
 		t.note("peak of resident memory ÷ (2 × used_memory + 256 MB)",
-			max(s.peakBytes(), follower.peakBytes())/float64(memoryBytes), atMost(1))
+			max(s.peakBytes(), follower.peakBytes())/float64(memoryBytes))
 	}
 }
 
 // restart starts a node with 20 GB again, after SIGKILL and after SIGTERM.
 func (t *trial) restart() {
 	own := t.measureRestart("")
-	t.note("most entries since a snapshot ÷ all entries", own.replayedShare, atMost(0.25))
-	t.note("seconds until it is ready after SIGKILL", own.afterKillSeconds, nil)
-	t.note("seconds for a clean stop", own.stopSeconds, atMost(3))
-	t.note("seconds until it is ready after that", own.afterStopSeconds, atMost(5))
+	t.note("most entries since a snapshot ÷ all entries", own.replayedShare)
+	t.note("seconds until it is ready after SIGKILL", own.afterKillSeconds)
+	t.note("seconds for a clean stop", own.stopSeconds)
+	t.note("seconds until it is ready after that", own.afterStopSeconds)
 	if t.Previous == "" {
 		return
 	}
 	previous := t.measureRestart(t.Previous)
-	t.note("start after SIGKILL ÷ that of the release before", own.afterKillSeconds/previous.afterKillSeconds, atMost(0.2))
-	t.note("clean start ÷ that of the release before", own.afterStopSeconds/previous.afterStopSeconds, atMost(0.33))
+	t.note("start after SIGKILL ÷ that of the release before", own.afterKillSeconds/previous.afterKillSeconds)
+	t.note("clean start ÷ that of the release before", own.afterStopSeconds/previous.afterStopSeconds)
 }
 
 type restartResult struct{ replayedShare, afterKillSeconds, stopSeconds, afterStopSeconds float64 }

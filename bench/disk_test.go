@@ -25,16 +25,9 @@ func TestDiskScenarios(t *testing.T) {
 	}
 }
 
-func TestDiskReportSaysWhichAimsAreMet(t *testing.T) {
-	report := DiskReport{Figures: []Figure{
-		{"a", "speed", 0.796, atLeast(0.8)}, {"b", "speed", 0.79, atLeast(0.8)},
-		{"c", "errors", 0, atMost(0)}, {"d", "errors", 1200, atMost(0)}, {"e", "time", 3.5, nil},
-	}}
-	for _, want := range []string{
-		"| a | speed | 0.80 | at least 0.8 | yes |", "| b | speed | 0.79 | at least 0.8 | no |",
-		"| c | errors | 0 | at most 0 | yes |", "| d | errors | 1,200 | at most 0 | no |", "| e | time | 3.50 | | |",
-		"There was no cgroup",
-	} {
+func TestDiskReportSaysIfTheDiskWasNotReached(t *testing.T) {
+	report := DiskReport{Figures: []Figure{{"a", "speed", 0.796}, {"b", "errors", 0}, {"c", "errors", 1200}}}
+	for _, want := range []string{"| a | speed | 0.80 |", "| b | errors | 0 |", "| c | errors | 1,200 |", "There was no cgroup"} {
 		if got := report.Markdown(); !strings.Contains(got, want) {
 			t.Errorf("the report lacks %q:\n%s", want, got)
 		}

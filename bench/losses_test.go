@@ -44,21 +44,12 @@ func TestWhereRedoubtLoses(t *testing.T) {
 	}
 }
 
-// A system whose requests all fail counts as measured, and misses the aim.
+// A system whose requests all fail counts as measured, and as worse.
 func TestSystemThatFails(t *testing.T) {
-	const what = "| SET: throughput of redoubt (1 node) to redis (1 node) |"
-	equal, failing := SuiteRun{PerSecond: 1000, P50: 100, P99: 200}, SuiteRun{Failed: 1}
-	for _, tt := range []struct {
-		ours, theirs SuiteRun
-		want         string
-	}{
-		{failing, equal, " 0.00 | 0.00 | at least 0.9 | no |"},
-		{equal, failing, " ∞ | ∞ | at least 0.9 | yes |"},
-		{failing, failing, " – | – | at least 0.9 | no |"},
-	} {
-		if text := twoSystems(tt.ours, tt.theirs).Markdown(); !strings.Contains(text, what+tt.want) {
-			t.Errorf("lacks %q:\n%s", what+tt.want, text)
-		}
+	const want = "| SET | redoubt (1 node) | redis (1 node) | 0.00 | ∞ | ∞ |"
+	working, failing := SuiteRun{PerSecond: 1000, P50: 100, P99: 200}, SuiteRun{Failed: 1}
+	if text := twoSystems(failing, working).Markdown(); !strings.Contains(text, want) {
+		t.Errorf("lacks %q:\n%s", want, text)
 	}
 }
 

@@ -26,8 +26,8 @@ func (m *markdown) row(cells ...string) {
 	m.WriteString(strings.ReplaceAll("| "+strings.Join(cells, " | ")+" |\n", "  |", " |"))
 }
 
-// Markdown returns the report: the machine, the systems, medians, ratios, the cases where redoubt
-// is worse than Redis, and all runs.
+// Markdown returns the report: the machine, the systems, medians, and the cases where redoubt
+// is worse than Redis.
 func (s *Suite) Markdown() string {
 	m := &markdown{}
 	s.writeCircumstances(m)
@@ -35,10 +35,8 @@ func (s *Suite) Markdown() string {
 	s.writeMedians(m)
 	s.writeWaiting(m)
 	s.writeMemory(m)
-	s.writeRatios(m)
 	s.writeLosses(m)
 	s.writeFailures(m)
-	s.writeRounds(m)
 	return m.String()
 }
 
@@ -122,27 +120,6 @@ func (s *Suite) writeMemory(m *markdown) {
 	}
 }
 
-func (s *Suite) writeRatios(m *markdown) {
-	m.text("### Ratios")
-	m.text("The ratio of the medians of all rounds, and the ratio of the best rounds, in which other processes\n" +
-		"disturbed the systems least. The aim applies to the medians.")
-	m.table(1, "Ratio", "Medians", "Best", "Aim", "Met")
-	for _, a := range s.aims() {
-		bound, met := fmt.Sprint("at least ", a.value), "no"
-		if a.atMost {
-			bound = fmt.Sprint("at most ", a.value)
-		}
-		if a.met() {
-			met = "yes"
-		}
-		if a.measured() {
-			m.row(a.what, ratioText(a.ratio(median)), ratioText(a.ratio(a.best)), bound, met)
-		} else {
-			m.row(a.what, "not measured", "", bound, "")
-		}
-	}
-}
-
 // writeLosses writes where Redis is better. Differences that two digits do not show are ignored.
 func (s *Suite) writeLosses(m *markdown) {
 	m.text("### Where redoubt is slower or needs more memory")
@@ -154,10 +131,10 @@ func (s *Suite) writeLosses(m *markdown) {
 	for _, row := range rows {
 		m.row(row...)
 	}
-	switch memory := s.compareMemory(residentMemory); {
-	case memory.measured() && memory.ratio(median) >= 1.005:
+	switch memory := s.compareMemory(); {
+	case memory.measured() && memory.ratio() >= 1.005:
 		m.text("Memory: a small key needs %.2f times as much resident memory in %s as in %s.",
-			memory.ratio(median), redoubtOne, redisOne)
+			memory.ratio(), redoubtOne, redisOne)
 	case slices.Contains(s.Skipped, redisOne):
 		m.text("Redis was not measured.")
 	case len(rows) == 0:
@@ -176,7 +153,7 @@ func (s *Suite) losses() (rows [][]string) {
 			var worse [3]string
 			for i, f := range []figure{throughput, p50, p99} {
 				c := s.compare(f, w.Name, p.ours, p.theirs)
-				if ratio := c.ratio(median); c.measured() && (i == 0 && ratio < least || i > 0 && ratio >= 1.005) {
+				if ratio := c.ratio(); c.measured() && (i == 0 && ratio < least || i > 0 && ratio >= 1.005) {
 					worse[i] = ratioText(ratio)
 				}
 			}
@@ -209,26 +186,6 @@ func ratioText(ratio float64) string {
 		return "∞"
 	}
 	return fmt.Sprintf("%.2f", ratio)
-}
-
-// writeRounds writes all runs, with a column for each round.
-func (s *Suite) writeRounds(m *markdown) {
-	names := []string{"Workload", "System"}
-	for i := range s.rounds() {
-		names = append(names, number(i+1))
-	}
-	m.text("### All runs")
-	m.text("Requests per second (p50 / p99 of the latency) for each round:")
-	m.table(2, names...)
-	for _, w := range s.Loads {
-		for _, sys := range s.Systems {
-			cells := []string{w.Name, sys.Name}
-			for _, r := range s.runs(w.Name, sys.Name) {
-				cells = append(cells, fmt.Sprintf("%s (%s / %s)", number(r.PerSecond), us(p50(r)), us(p99(r))))
-			}
-			m.row(cells...)
-		}
-	}
 }
 
 func (s *Suite) rounds() (n int) {

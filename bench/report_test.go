@@ -50,8 +50,7 @@ func TestReportOfMemoryAndWithoutRedis(t *testing.T) {
 	s.Runs = runs
 	text := s.Markdown()
 	for _, want := range []string{"no result is valid for durable writes", "Not measured, because not installed: redis (1 node); redis (2 replicas).",
-		"### Where redoubt is slower or needs more memory\n\nRedis was not measured.\n",
-		"| SET: throughput of redoubt (3 nodes) to redis (1 node) | not measured | | at least 0.8 | |"} {
+		"### Where redoubt is slower or needs more memory\n\nRedis was not measured.\n"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("lacks %q:\n%s", want, text)
 		}
@@ -65,12 +64,6 @@ func TestMedian(t *testing.T) {
 	}
 	if m := median(s.values("w", "s", throughput)); m != 3 {
 		t.Errorf("median of 1 2 4 5: %v", m)
-	}
-	if v := (aim{}).best(s.values("w", "s", throughput)); v != 5 {
-		t.Errorf("best throughput of 1 2 4 5: %v", v)
-	}
-	if v := (aim{atMost: true}).best(s.values("w", "s", p50)); v != 10 {
-		t.Errorf("best latency of 10 20 40 50: %v", v)
 	}
 	s.Runs = s.Runs[:3]
 	if m := median(s.values("w", "s", throughput)); m != 4 {
@@ -138,7 +131,7 @@ func TestSuite(t *testing.T) {
 		}
 	}
 	text := s.Markdown()
-	for _, want := range append([]string{"### Ratios", "### All runs"}, s.Versions...) {
+	for _, want := range append([]string{"### Medians of 1 rounds", "### Memory"}, s.Versions...) {
 		if !strings.Contains(text, want) {
 			t.Errorf("the report lacks %q:\n%s", want, text)
 		}

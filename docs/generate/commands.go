@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -59,17 +60,13 @@ func commandsPage() ([]byte, error) {
 <!-- Generated from the command table by make docs. -->
 
 redoubt answers %d commands, byte for byte as Redis 7.2 does unless a difference is noted. A command
-that it [does not have](#what-redoubt-does-not-have) gets Redis's error for an unknown command. The same facts are served by COMMAND,
-COMMAND DOCS and HELP. INFO and HELLO report version 7.4.0, by which libraries choose their commands. The setting
-redis-version changes that.
+that it [does not have](#what-redoubt-does-not-have) gets Redis's error for an unknown command.
+"redoubt cli help COMMAND" and COMMAND DOCS give the syntax of each. [SEARCH.md](SEARCH.md) explains JSON and search.
+INFO and HELLO report version 7.4.0, by which libraries choose their commands. The setting redis-version changes that.
 
-[SEARCH.md](SEARCH.md) explains JSON and search. **There are no commands for time series or vector sets.**
-
-The class says who executes a command:
-
-- **write**: goes through the log; the reply means that a majority has it on disk.
-- **read**: is linearizable on every node and does not go through the log.
-- **session**: the node that holds the connection answers it. Scripts cannot call these
+- A **write** goes through the log; the reply means that a majority has it on disk.
+- A **read** is linearizable on every node and does not go through the log.
+- A command of the **session** is answered by the node that holds the connection. Scripts cannot call these
   commands, except ECHO, PING, SELECT and TIME: a script runs on every node, and must get the same reply
   on each. Redis allows some of them, such as INFO and PUBSUB. COMMAND INFO shows the flag noscript.
 
@@ -82,41 +79,48 @@ These commands apply **only to the node that receives them**:
 - its process and files: SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE, SHUTDOWN, CONFIG REWRITE, and CONFIG GET and SET for the settings of a node.
 
 Any command may also be answered with CLUSTERDOWN, TRYAGAIN, LOADING, NOTEXECUTED, UNCERTAIN or MISCONF;
-docs/CONSISTENCY.md says what they promise. Expiry follows the time of the log, on all nodes alike.
-
-In the syntax, capitals are literal, [ ] may be left out, < > groups, | separates alternatives and ... repeats.
-*Since* is the release of Redis that brought the command, or of redoubt for those that only it has.
+[CONSISTENCY.md](CONSISTENCY.md) says what they promise. Expiry follows the time of the log, on all nodes alike.
 `, count)
 	for _, g := range allGroups() {
 		writeGroup(&b, g.name, g.title)
 	}
 	writeMissing(&b)
-	err := writeSuiteExceptions(&b)
-	return b.Bytes(), err
+	return b.Bytes(), nil
 }
 
+// writeGroup lists the commands of Redis by class, with their differences. It describes only redoubt's own.
 func writeGroup(b *bytes.Buffer, group, title string) {
-	var rows bytes.Buffer
+	byClass, byDifference := map[command.Class][]string{}, map[string][]string{}
+	var differences []string
+	var own bytes.Buffer
 	eachCommand(func(s *command.Spec) {
-		if s.Group != group || s.Container() && s.Arity != -1 { // COMMAND alone is a command, too
-			return
+		name := "`" + strings.ToUpper(strings.ReplaceAll(s.Name, "|", " ")) + "`"
+		switch {
+		case s.Group != group, s.Container() && s.Arity != -1: // COMMAND alone is a command, too
+		case strings.HasPrefix(s.Since, "redoubt"):
+			fmt.Fprintf(&own, "| `%s` | %s | %s |\n",
+				strings.ReplaceAll(s.Usage(), "|", `\|`), s.Class, strings.TrimSpace(s.Summary+" "+s.Differences))
+		default:
+			byClass[s.Class] = append(byClass[s.Class], name)
+			if s.Differences != "" && byDifference[s.Differences] == nil {
+				differences = append(differences, s.Differences)
+			}
+			byDifference[s.Differences] = append(byDifference[s.Differences], name)
 		}
-		text := s.Summary
-		if s.DeprecatedSince != "" {
-			text += fmt.Sprintf(" Deprecated since %s, use %s.",
-				s.DeprecatedSince, strings.NewReplacer("`", "", "!", "").Replace(s.ReplacedBy))
-		}
-		if s.Differences != "" {
-			text += " **Difference:** " + s.Differences
-		}
-		fmt.Fprintf(&rows, "| `%s` | %s | %s | %s | %s |\n",
-			strings.ReplaceAll(s.Usage(), "|", `\|`), s.Class, s.Since, s.Complexity, text)
 	})
-	if rows.Len() == 0 {
-		return
+	fmt.Fprintf(b, "\n## %s\n\n", title)
+	for _, class := range slices.Sorted(maps.Keys(byClass)) {
+		fmt.Fprintf(b, "- **%s:** %s\n", class, strings.Join(byClass[class], ", "))
 	}
-	fmt.Fprintf(b, "\n## %s\n\n| Command | Class | Since | Complexity | |\n|---|---|---|---|---|\n%s",
-		title, rows.Bytes())
+	if differences != nil {
+		b.WriteString("\n| Command | Difference |\n|---|---|\n")
+	}
+	for _, text := range differences {
+		fmt.Fprintf(b, "| %s | %s |\n", strings.Join(byDifference[text], ", "), text)
+	}
+	if own.Len() > 0 {
+		fmt.Fprintf(b, "\n| Only in redoubt | Class | |\n|---|---|---|\n%s", own.Bytes())
+	}
 }
 
 // eachCommand visits all commands. A container comes before its subcommands.

@@ -14,6 +14,8 @@ var pages = map[string]func() ([]byte, error){
 	"../SETTINGS.md": written("../SETTINGS.md", table{"settings", settingsTable},
 		table{"parameters", parametersTable}, table{"metrics", metricsTable}),
 
+	"../dev/REDIS_SUITE.md": suitePage,
+
 	"../operations/BACKUP.md":   written("../operations/BACKUP.md"),
 	"../operations/LIMITS.md":   written("../operations/LIMITS.md"),
 	"../operations/MEMORY.md":   written("../operations/MEMORY.md", table{"plan", planTable}),

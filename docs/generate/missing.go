@@ -13,12 +13,10 @@ var missing = []struct{ commands, why string }{
 	{"pfdebug pfselftest", "Are for tests of Redis's own HyperLogLogs."},
 	{"module|load module|loadex module|unload", "A node loads no code. JSON, search and the filters are built in."},
 	{"restore-asking", "Moves slots between nodes of a Redis Cluster. Here each node has all slots."},
-
-	// What is being built.
 }
 
 const newerMissing = `
-Of later releases, redoubt has only the commands and options that are listed above. It does not have:
+Of later releases, redoubt has only the commands that are listed above. It does not have:
 
 - Time series, vector sets, and [some parts of search](SEARCH.md#what-is-left-out).
 - What Redis 8.6 and later have added, such as HOTKEYS, XCFGSET and XADD with IDMP.

@@ -15,12 +15,12 @@ var skipLists = []struct{ versions, file string }{
 	{"7.0", "redis-suite-7.0.skip"},
 }
 
-func writeSuiteExceptions(b *bytes.Buffer) error {
-	b.WriteString("\n## Redis's own tests\n")
+func suitePage() ([]byte, error) {
+	b := bytes.NewBufferString("# Redis's own tests\n\n<!-- Generated from the lists in lab by make docs. -->\n")
 	for _, list := range skipLists {
 		text, err := os.ReadFile("../../lab/" + list.file)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		head, rest, _ := strings.Cut(string(text), "\n\n")
 		if _, counts, ok := strings.Cut(head, "\n#\n"); ok {
@@ -29,7 +29,7 @@ func writeSuiteExceptions(b *bytes.Buffer) error {
 		fmt.Fprintf(b, "\n| Tests of Redis %s that are left out | Why |\n|---|---|\n", list.versions)
 		writeReasons(b, rest)
 	}
-	return nil
+	return b.Bytes(), nil
 }
 
 func writeReasons(b *bytes.Buffer, paragraphs string) {
