@@ -219,6 +219,7 @@ func restore(c *call) {
 	v, ok := c.openPayload(c.args[3])
 	c.refuseIf(!ok, resp.ErrDumpPayload)
 	v.SetMeter(payloadMeter{c})
+	v.TakeOnlyShortBacklens()
 	r, ok := c.restored(v)
 	c.refuseIf(!ok, resp.ErrBadDataFormat)
 	if expiry > 0 && !o.isAbsolute {

@@ -23,7 +23,7 @@ const PositionInfo = "redoubt-position"
 // only in this history.
 const HistoryInfo = "redoubt-history"
 
-// RDBOptions describe an RDB file. The zero value is a file with all data, which Redis 7.0 can load.
+// RDBOptions describe an RDB file. The zero value is a file with all data, which Redis 7.0 to 8.6 can load.
 type RDBOptions struct {
 	OnlyFunctions bool
 	// Dialect counts only if its servers have what the state needs. No data are left out for it.
@@ -43,7 +43,7 @@ var errNoMemoryForExport = errors.New("the node has no memory for a long entry o
 func (s *Store) WriteRDB(o RDBOptions, send func(piece []byte) error) error {
 	definitions := s.indexes.Definitions()
 	if o.Dialect == rdb.Redis6 && s.code.Len(libraryCode) > 0 || !schema.SuitsDialect(definitions, o.Dialect) {
-		o.Dialect = rdb.Redis7
+		o.Dialect = o.Dialect.Plain()
 	}
 	w := rdb.NewFileWriter(o.Dialect, send)
 	w.Info("redis-ver", script.RedisVersion)

@@ -22,6 +22,7 @@ install() {
 install redis 6.2.6
 install redis 7.2.11
 install redis 8.6.2
+install redis 8.8.0
 install valkey 9.1.0
 
 # For "make lint", which builds it if it is missing.

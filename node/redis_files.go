@@ -25,10 +25,14 @@ type redisFiles struct {
 }
 
 func newRedisFiles(n *Node) redisFiles {
-	return redisFiles{node: n, Dir: redisdir.New(redisdir.Config{
+	c := redisdir.Config{
 		Own: n.dir(), Files: transfer.VolumeOptions(n.config.RedisFiles()),
 		IsOfRedis: n.config.AsRedis, Log: n.program.Log,
-	})}
+	}
+	if n.config.ReplacesValkey { // nothing tells its version: these have the backlens of 9.1, and a header that all accept
+		c.Dialect = rdb.Redis88
+	}
+	return redisFiles{node: n, Dir: redisdir.New(c)}
 }
 
 // Has implements server.RedisFiles. A member of a larger cluster is in the place of no Redis.

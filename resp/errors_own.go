@@ -118,6 +118,12 @@ func MigrateChanged(keys [][]byte) string {
 		"and the target got the older value. Delete that, or repeat the command with REPLACE", keys[0], others)
 }
 
+// MigrateUnknownForm is the reply to a MIGRATE whose target does not show which listpacks it can read.
+func MigrateUnknownForm(key []byte) string {
+	return fmt.Sprintf("ERR The key %.100q was not moved. It needs the form in which the target stores streams, "+
+		"so the target must allow MULTI, XADD, DUMP and DEL", key)
+}
+
 // MigrateIncomplete is the reply to a MIGRATE that fails here after the target has got keys. The code
 // of cause could promise that nothing was executed.
 func MigrateIncomplete(cause string) string {

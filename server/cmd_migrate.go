@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"net"
 	"slices"
 	"strings"
@@ -41,9 +42,10 @@ type migration struct {
 
 	values   *Buffers // counts the values that were read
 	target   *resp.Client
-	hasMoved bool     // the target has accepted a key
-	refusal  string   // the first error that the target has replied
-	changed  [][]byte // keys that the target has accepted, and that have changed here meanwhile
+	backlen  rdb.Backlen // of the target; 0: it was not asked
+	hasMoved bool        // the target has accepted a key
+	refusal  string      // the first error that the target has replied
+	changed  [][]byte    // keys that the target has accepted, and that have changed here meanwhile
 }
 
 const (
@@ -106,7 +108,7 @@ func (m *migration) run(ctx context.Context) (errText string) {
 	defer m.target.Close()
 	stop := context.AfterFunc(ctx, func() { _ = m.target.Close() })
 	defer stop()
-	m.target.SetMaxBytes(maxTargetBytes + targetReplyBytes*len(m.keys))
+	m.target.SetMaxBytes(m.maxReplyBytes())
 	greeting := [][]string{{"SELECT", m.targetDB}}
 	if m.login != nil {
 		greeting = slices.Insert(greeting, 0, append([]string{"AUTH"}, m.login...))
@@ -121,9 +123,14 @@ func (m *migration) run(ctx context.Context) (errText string) {
 	return m.move(ctx, m.keys)
 }
 
+func (m *migration) maxReplyBytes() int { return maxTargetBytes + targetReplyBytes*len(m.keys) }
+
 // move moves some keys, in halves if they are too many or too long.
 func (m *migration) move(ctx context.Context, keys [][]byte) (errText string) {
 	values, fits, errText := m.read(ctx, keys)
+	if fits && errText == "" {
+		errText = m.adaptBacklens(values)
+	}
 	if fits && errText == "" {
 		errText = m.denial() // after the read, the node knows users that are as new as the values
 	}
@@ -296,15 +303,68 @@ func (m *migration) send(
 // convert gives a stream the format of Redis 7.0, and a hash whose fields expire that of Valkey. It
 // returns false if the value has no other format.
 func (m *migration) convert(v *movedValue) bool {
+	if !m.holdCopies(v) {
+		return false
+	}
+	before := v.dump
+	v.dump = rdb.WithBacklen(rdb.ForValkey(rdb.ForRedis70(before)), m.backlen, math.MaxInt32)
+	return !bytes.Equal(v.dump, before)
+}
+
+// holdCopies reports whether there is memory to convert a value.
+func (m *migration) holdCopies(v *movedValue) bool {
 	const copies = 3
 	m.values.Hold(int(m.values.counted) + copies*len(v.dump))
 	if m.values.IsClosed() {
 		return false
 	}
 	m.server.heap.AwaitRoom(copies * len(v.dump))
-	before := v.dump
-	v.dump = rdb.ForValkey(rdb.ForRedis70(before))
-	return !bytes.Equal(v.dump, before)
+	return true
+}
+
+// adaptBacklens gives the few values that depend on it the form of the target. That would accept the other form too,
+// and abort later.
+func (m *migration) adaptBacklens(values []movedValue) (errText string) {
+	for i := range values {
+		v := &values[i]
+		if rdb.BacklenOf(v.dump) == 0 {
+			continue
+		}
+		if m.backlen == 0 {
+			if errText := m.askBacklen(v.Key); errText != "" {
+				return errText
+			}
+		}
+		if !m.holdCopies(v) {
+			return resp.ErrMigrateIO
+		}
+		v.dump = rdb.WithBacklen(v.dump, m.backlen, math.MaxInt32)
+	}
+	return ""
+}
+
+// askBacklen sets m.backlen. The name of its key begins like that of a value, so it has the same rights and hash tag.
+func (m *migration) askBacklen(key []byte) (errText string) {
+	m.target.SetMaxBytes(maxTargetBytes) // these replies are decoded
+	defer m.target.SetMaxBytes(m.maxReplyBytes())
+	var reply resp.Value
+	for _, command := range rdb.BacklenProbe(string(key) + ":probe:" + newRunID()) {
+		var err error
+		if reply, err = m.target.Do(command...); err != nil {
+			return resp.ErrMigrateIO
+		}
+		if reply.Err() != nil {
+			m.noteRefusal(reply.Err())
+			break
+		}
+	}
+	if len(reply.Array) > rdb.BacklenProbeReply {
+		m.backlen = rdb.BacklenOf([]byte(reply.Array[rdb.BacklenProbeReply].Str))
+	}
+	if m.backlen == 0 {
+		return resp.MigrateUnknownForm(key)
+	}
+	return ""
 }
 
 // receive reads the reply to a command, unless sending has failed. After an error, nobody knows whether

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/fsm/rdb"
 	"redoubt/raft"
 	"redoubt/replica/machine"
 	"redoubt/resp"
@@ -112,6 +113,7 @@ type replicaOptions struct {
 	knowsEOF      bool // the client finds the end of the file by a mark
 	onlyFile      bool
 	onlyFunctions bool
+	dialect       *rdb.Dialect // of the file; nil: the client has named none
 }
 
 func syncHandlers() []row {
@@ -138,6 +140,8 @@ func replconf(c *conn, args [][]byte, dst []byte) []byte {
 		case isWord(name, "rdb-filter-only") && (len(value) == 0 || isWord(value, "functions")):
 			o.onlyFunctions = len(value) > 0
 			o.isReplica = o.isReplica || len(value) == 0 // only redis-cli --replica sends this without rdb-only
+		case isWord(name, "rdb-dialect") && rdb.Dialect(value).IsKnown():
+			o.dialect = new(rdb.Dialect(value))
 		case isWord(name, "ip-address"), isWord(name, "version"):
 		default:
 			return resp.AppendError(dst, resp.UnknownReplconf(name))
@@ -164,7 +168,7 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 	}
 	write := func(_ *machine.Batch, state *fsm.Store, w io.Writer) error {
 		options := fsm.RDBOptions{OnlyFunctions: c.replica.onlyFunctions, MakeRoom: c.server.heap.AwaitRoom}
-		options.Check = fileWriter{c}.check
+		options.Dialect, options.Check = c.syncDialect(), fileWriter{c}.check
 		return state.WriteRDB(options, func(piece []byte) error {
 			_, err := w.Write(piece)
 			return err
@@ -175,6 +179,18 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 		framing = withMark
 	}
 	return c.sendFile(dst, args, c.viewSource(machine.ReadsAsConfigured, head, write), framing)
+}
+
+// syncDialect returns the dialect that the client has asked for. Otherwise it is one that leaves out nothing, with the
+// backlens of the server that the node has replaced.
+func (c *conn) syncDialect() rdb.Dialect {
+	switch {
+	case c.replica.dialect != nil:
+		return *c.replica.dialect
+	case c.server.redisFiles != nil:
+		return c.server.redisFiles.Dialect().Plain()
+	}
+	return rdb.Redis7
 }
 
 // fileSource calls send once, unless it returns an error, which is a resp.ErrorReply.

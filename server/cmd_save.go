@@ -46,6 +46,8 @@ type RedisFiles interface {
 	Write(context.Context, RedisFile) error
 	// Position returns the index of the newest state in these files.
 	Position() uint64
+	// Dialect returns that of the server that the node has replaced.
+	Dialect() rdb.Dialect
 }
 
 func (s *Server) writes(file RedisFile) bool { return s.redisFiles != nil && s.redisFiles.Has(file) }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 	"strings"
 )
@@ -59,7 +60,8 @@ func (r *aofReader) next(spareBytes int64) (commands []dbCommand, err error) {
 				return nil, r.damage("SELECT has no number")
 			}
 		default:
-			commands = append(commands, dbCommand{r.db, ofReplica(args)})
+			maxPayloadBytes := int(min(spareBytes/commandCopies, math.MaxInt32))
+			commands = append(commands, dbCommand{r.db, ofReplica(args, maxPayloadBytes)})
 			spareBytes -= (spareBytes - r.spareBytes) / commandCopies // it waits without its copies
 		}
 		if !isInside {

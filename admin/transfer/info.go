@@ -30,8 +30,11 @@ func (i info) maxMemoryBytes() int64 { return number(cmp.Or(i["maxmemory_setting
 // history returns the id of the data of a redoubt cluster. It is "" for a Redis.
 func (i info) history() string { return i["raft_history_id"] }
 
-// isAtLeast compares the version of Redis.
+// isAtLeast compares the version of Redis. redoubt reports what its user likes, and has all that is asked for here.
 func (i info) isAtLeast(major, minor int64) bool {
+	if i.isRedoubt() {
+		return true
+	}
 	parts := append(strings.Split(i["redis_version"], "."), "")
 	return number(parts[0]) > major || number(parts[0]) == major && number(parts[1]) >= minor
 }
@@ -44,7 +47,7 @@ func (i info) valkeyVersion() int64 {
 
 // letsFieldsExpire reports whether the server knows HPEXPIREAT.
 func (i info) letsFieldsExpire() bool {
-	return i.isRedoubt() || i.isAtLeast(7, 4) || i.valkeyVersion() >= 9
+	return i.isAtLeast(7, 4) || i.valkeyVersion() >= 9
 }
 
 // databases returns the numbers of the databases with keys, in order.

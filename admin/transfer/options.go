@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/fsm/rdb"
 	"redoubt/resp"
 )
 
@@ -33,6 +34,8 @@ type Options struct {
 	Confirm func(prompt string) bool
 	// SkipModules leaves out keys, commands and other data of Redis modules, and indexes that redoubt cannot have.
 	SkipModules bool
+	// Dialect is that of the file of Export. nil: the node chooses it.
+	Dialect *rdb.Dialect
 	// IgnoreDifferences names keys that differ, but does not stop for them.
 	IgnoreDifferences bool
 

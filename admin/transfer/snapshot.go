@@ -22,6 +22,10 @@ type snapshot struct {
 	indexes   []*schema.Definition
 	highestDB int
 	bytes     int64 // of all names and values, without compression
+	dialect   rdb.Dialect
+	// atBorder has the keys whose values do not suit all servers. They have the form backlen.
+	atBorder names
+	backlen  rdb.Backlen
 	// isStandby: the file is from a target of Follow, so its expiries are delayed.
 	isStandby bool
 	// isPreamble: the file may be an AOF. Its commands begin at end.
@@ -71,7 +75,7 @@ func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snaps
 // noteEnd takes what is known only at the end of the file.
 func (s *snapshot) noteEnd(f *rdb.File) error {
 	indexes, lacking := definitionsIn(f.ModuleData)
-	s.end, s.indexes = f.End, indexes
+	s.end, s.indexes, s.dialect = f.End, indexes, f.Dialect()
 	return s.process.leaveOut(lacking...)
 }
 
@@ -102,6 +106,10 @@ func (s *snapshot) add(e *rdb.Entry) error {
 	s.isStandby = s.isStandby || e.DB == 0 && string(e.Key) == FollowKey
 	s.highestDB = max(s.highestDB, e.DB)
 	s.bytes += int64(len(e.Key)) + c.bytes
+	if form := e.Value.Backlen(); form != 0 {
+		s.backlen = form
+		s.atBorder.add("%s", key{e.DB, string(e.Key)})
+	}
 	if errors.Is(err, rdb.ErrNoMemory) {
 		return fmt.Errorf("the key %.100q: %w", e.Key, err)
 	}

@@ -162,11 +162,25 @@ func (s *feedSource) snapshot(into *spool) (*io.SectionReader, error) {
 		if _, err := s.demand([]string{"REPLCONF", "capa", "eof", "rdb-only", "1"}); err != nil {
 			return nil, err
 		}
+		if err := s.askForDialect(); err != nil {
+			return nil, err
+		}
 		if err := s.send([]string{"SYNC"}); err != nil {
 			return nil, err
 		}
 		return s.receiveFile(into)
 	})
+}
+
+func (s *feedSource) askForDialect() error {
+	if s.Dialect == nil {
+		return nil
+	}
+	_, err := s.demand([]string{"REPLCONF", "rdb-dialect", string(*s.Dialect)})
+	if resp.ErrorCode(err) == "ERR" {
+		return refuse("the node cannot write a file for this server (%v): it needs this version of redoubt", err)
+	}
+	return err
 }
 
 func (s *feedSource) snapshotAt(fields map[string]string) (position, error) {

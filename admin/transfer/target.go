@@ -3,6 +3,7 @@ package transfer
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -160,22 +161,16 @@ func (t *target) renew(lease time.Duration) [][]string {
 
 // transact executes commands and then last, which must change the mark to next.
 func (t *target) transact(commands []dbCommand, next mark, last [][]string) (replies []resp.Value, err error) {
-	all := [][]string{{"DEL", t.key}} // otherwise SWAPDB would move the mark
-	positions := make([]int, len(commands))
-	db := 0
-	for i, c := range commands {
+	for _, c := range commands {
 		if err := t.admit(c); err != nil {
 			return nil, err
 		}
-		if c.db != db {
-			db = c.db
-			all = append(all, selectDB(db))
-		}
-		positions[i] = len(all)
-		all = append(all, t.adapt(c))
 	}
-	all = slices.Concat(all, [][]string{selectDB(0)}, last, [][]string{{"EXEC"}})
 	err = t.insist(func() error {
+		all, positions, err := t.transaction(commands, last) // each attempt may reach another version of the server
+		if err != nil {
+			return err
+		}
 		isDone, err := t.begin(next)
 		if err == nil && !isDone {
 			replies, err = t.execute(all, positions)
@@ -186,6 +181,46 @@ func (t *target) transact(commands []dbCommand, next mark, last [][]string) (rep
 		t.mark, t.writtenAt = next, t.World.Now()
 	}
 	return replies, err
+}
+
+// transaction returns all that follows MULTI, and the places of the commands in it.
+func (t *target) transaction(commands []dbCommand, last [][]string) (all [][]string, positions []int, err error) {
+	all = [][]string{{"DEL", t.key}} // otherwise SWAPDB would move the mark
+	positions = make([]int, len(commands))
+	db := 0
+	for i, c := range commands {
+		if c.db != db {
+			db = c.db
+			all = append(all, selectDB(db))
+		}
+		args, err := t.withOwnBacklens(t.adapt(c))
+		if err != nil {
+			return nil, nil, err
+		}
+		positions[i], all = len(all), append(all, args)
+	}
+	return slices.Concat(all, [][]string{selectDB(0)}, last, [][]string{{"EXEC"}}), positions, nil
+}
+
+// withOwnBacklens gives the payload of RESTORE the form of a target that is not redoubt. Few payloads depend on the
+// form, so the target is asked only for those. It must be connected.
+func (t *target) withOwnBacklens(args []string) ([]string, error) {
+	if t.info.isRedoubt() || !strings.EqualFold(args[0], "RESTORE") || rdb.BacklenOf([]byte(args[3])) == 0 {
+		return args, nil
+	}
+	replies, err := t.demand(rdb.BacklenProbe(t.tempKey() + ":probe")...)
+	if err != nil {
+		return nil, err
+	}
+	results := replies[len(replies)-1]
+	form := rdb.BacklenOf([]byte(at(results, rdb.BacklenProbeReply).Str))
+	if form == 0 {
+		return nil, refuse("the key %.200q needs the form in which the target stores streams, but its DUMP does not "+
+			"show that: %.200s", args[1], results)
+	}
+	args = slices.Clone(args)
+	args[3] = string(rdb.WithBacklen([]byte(args[3]), form, math.MaxInt32))
+	return args, nil
 }
 
 // adapt returns a command as this target needs it.

@@ -76,6 +76,9 @@ func (c *redisServerCommand) load(args []string) (err error) {
 		return nil
 	}
 	c.settings, err = config.LoadAsRedis(args, os.Environ(), io.TeeReader(os.Stdin, &c.stdin))
+	if err == nil && c.name == "valkey-server" {
+		c.settings.ReplacesValkey = true
+	}
 	return err
 }
 

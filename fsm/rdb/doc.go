@@ -8,6 +8,8 @@
 // [File] reads whole RDB files of Redis since 2.4 and of Valkey. [NewFileWriter] writes one. Both keep
 // only a small part of the file in memory.
 //
+// Servers differ in what they can read ([Dialect]), and in one detail of their listpacks ([Backlen]).
+//
 // The value of a module's type is a list of numbers and strings. [ModuleReader] and [ModuleWriter] stream them, and
 // leave their meaning to the caller.
 //

@@ -83,7 +83,7 @@ type Entry struct {
 	IdleSeconds, Frequency int64
 
 	Value *Value
-	// Payload is the value in the format of DUMP. It is nil if the value is longer than
+	// Payload is the value as our RESTORE takes it. It is nil if the value is longer than
 	// MaxPayloadBytes, or decompresses to much more.
 	Payload []byte
 
@@ -124,17 +124,6 @@ func (f *File) Reread(file io.ReaderAt) *Value {
 
 // Version returns that of the format.
 func (f *File) Version() int { return int(f.version) }
-
-// Dialect returns what the server that wrote the file can read.
-func (f *File) Dialect() Dialect {
-	switch {
-	case f.isValkey:
-		return Valkey9
-	case f.version <= redis6Version:
-		return Redis6
-	}
-	return Redis7
-}
 
 // Offset returns how many bytes of the file have been read.
 func (f *File) Offset() uint64 { return f.in.offset() }
@@ -238,7 +227,7 @@ func (f *File) entry(form byte, e *Entry) {
 	e.Value = newValue(form, in.kept())
 	if in.hasTooMuch() {
 		in.b = in.window.b[in.window.mark:]
-		e.Value.in = in
+		in.backlen, e.Value.in = 0, in
 		f.long, f.longAt = e.Value, at
 		return
 	}
@@ -254,6 +243,7 @@ func (f *File) entry(form byte, e *Entry) {
 	if isNewStream(form) {
 		e.Payload = withOlderStream(e.Payload, false, in.limits)
 	}
+	e.Payload = WithBacklen(e.Payload, ShortBacklen, maxUnpackedBytes)
 }
 
 // end checks the checksum. Files have one since version 5; 0 means that Redis did not calculate it.

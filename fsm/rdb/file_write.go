@@ -1,9 +1,6 @@
 package rdb
 
-import (
-	"encoding/binary"
-	"fmt"
-)
+import "encoding/binary"
 
 // pieceBytes is the size of the pieces that are passed to send.
 const pieceBytes = 256 << 10
@@ -15,30 +12,6 @@ type output struct {
 	err  error
 }
 
-// Dialect names the servers that can load a file. The texts are stored.
-type Dialect string
-
-const (
-	// Redis7 is for Redis 7.0 and newer, and for Valkey. Only Redis 7.4 and newer accept hashes whose fields expire.
-	Redis7 Dialect = ""
-	// Redis6 is for Redis 5 and 6, and for KeyDB. They have no libraries. Their streams do not count what was added
-	// and read.
-	Redis6 Dialect = "redis-6"
-	// Valkey9 is for Valkey 9 and newer, which has its own form for hashes whose fields expire.
-	Valkey9 Dialect = "valkey-9"
-)
-
-func (d Dialect) magic() string {
-	switch d {
-	case Redis6:
-		return fmt.Sprintf("REDIS%04d", redis6Version)
-	case Valkey9:
-		return fmt.Sprintf("VALKEY%03d", valkeyVersion)
-	default:
-		return fmt.Sprintf("REDIS%04d", writtenVersion)
-	}
-}
-
 // NewFileWriter returns a Writer for a whole file. The writer passes the file to send in pieces.
 // After an error it does not call send again.
 //
@@ -47,7 +20,11 @@ func (d Dialect) magic() string {
 // as in a payload.
 func NewFileWriter(d Dialect, send func(piece []byte) error) *Writer {
 	w := &Writer{b: make([]byte, 0, pieceBytes), file: &output{send: send}, dialect: d, dropsActive: true}
+	w.backlen = d.Backlen()
 	w.append([]byte(d.magic()))
+	if d != Redis7 {
+		w.Info(dialectInfo, string(d))
+	}
 	return w
 }
 

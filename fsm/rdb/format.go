@@ -32,6 +32,12 @@ const (
 	formLibrary = 245 // the code of a library of functions
 )
 
+// The nodes of formQuicklist2.
+const (
+	nodeElement  = 1
+	nodeListpack = 2
+)
+
 var kinds = map[byte]keyspace.Kind{
 	formString: keyspace.String,
 	formList:   keyspace.List, formListZiplist: keyspace.List,
@@ -66,6 +72,8 @@ const (
 	activeTimeVersion = 11
 	// newestVersion is the version of Redis 7.4 and 8.0, in which hash fields can expire.
 	newestVersion = 12
+	// redis88Version is the version of Redis 8.8, which has short backlens.
+	redis88Version = 14
 	// valkeyVersion is the version of Valkey 9.
 	valkeyVersion = 80
 	footBytes     = 2 + 8

@@ -11,9 +11,9 @@ import (
 const packedEnd = 0xff
 
 // listpack: total length (4 bytes), number of items (2), items, end mark (1). An item is its
-// encoding, its content, and the length of both, for reading backwards.
+// encoding, its content, and the length of both, for reading backwards (backlen.go).
 func (r *reader) listpack(b []byte, visit func(item []byte)) {
-	in := reader{b: b}
+	in := reader{b: b, takesOnlyShortBacklens: r.takesOnlyShortBacklens}
 	if head := in.take(6); head == nil || int(binary.LittleEndian.Uint32(head)) != len(b) {
 		r.fail("a listpack of %d bytes has an invalid header", len(b))
 		return
@@ -21,8 +21,9 @@ func (r *reader) listpack(b []byte, visit func(item []byte)) {
 	for in.err == nil && len(in.b) > 0 && in.b[0] != packedEnd {
 		before := len(in.b)
 		visit(in.listpackItem())
-		in.take(backwardBytes(before - len(in.b)))
+		in.skipBacklen(before - len(in.b))
 	}
+	r.backlen |= in.backlen
 	r.endOf(&in, "listpack")
 }
 
@@ -30,15 +31,6 @@ func (r *reader) endOf(in *reader, what string) {
 	if in.err != nil || len(in.b) != 1 || in.b[0] != packedEnd {
 		r.fail("a %s is damaged", what)
 	}
-}
-
-// backwardBytes returns how many bytes the length of an item takes. Each byte has seven bits of it.
-func backwardBytes(length int) uint64 {
-	n := uint64(1)
-	for ; length > 127; length >>= 7 {
-		n++
-	}
-	return n
 }
 
 func (r *reader) listpackItem() []byte {

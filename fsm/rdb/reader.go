@@ -22,6 +22,9 @@ type reader struct {
 
 	limits         Limits // a field of 0 is no limit
 	heldGroupBytes int64  // of the current stream
+
+	backlen                Backlen // of the current value so far
+	takesOnlyShortBacklens bool
 }
 
 // Meter is called before a Value takes more memory than its payload has. It may panic.

@@ -65,13 +65,13 @@ func (w *Writer) blocks(n uint64, entries iter.Seq2[StreamID, [][]byte], areShor
 	count, maxBytes := (n+blockEntries-1)/blockEntries, math.MaxInt
 	if areShort {
 		count, maxBytes = 0, shortBlockBytes
-		for range blocksOf(entries, maxBytes) {
+		for range w.blocksOf(entries, maxBytes) {
 			count++
 		}
 	}
 	w.number(count)
 	isFirst := true
-	for block := range blocksOf(entries, maxBytes) {
+	for block := range w.blocksOf(entries, maxBytes) {
 		if isFirst {
 			first, isFirst = block.first, false
 		}
@@ -84,13 +84,14 @@ func (w *Writer) blocks(n uint64, entries iter.Seq2[StreamID, [][]byte], areShor
 	return first
 }
 
-func blocksOf(entries iter.Seq2[StreamID, [][]byte], maxBytes int) iter.Seq[*streamBlock] {
+func (w *Writer) blocksOf(entries iter.Seq2[StreamID, [][]byte], maxBytes int) iter.Seq[*streamBlock] {
 	return func(yield func(*streamBlock) bool) {
 		var block streamBlock
 		for id, fields := range entries {
 			isFirst := block.items == 0
 			block.Grow(EntryBytes(fields))
 			if isFirst {
+				block.backlen = w.backlen
 				block.begin(id, fields)
 			}
 			block.entry(id, fields, isFirst || block.hasNames(fields))
@@ -275,14 +276,8 @@ func (l *listpackWriter) item(head, content []byte) {
 		l.long = append(l.long, longText{len(l.b), content})
 		l.longBytes += len(content)
 	}
-	length := len(head) + len(content)
-	backward := make([]byte, backwardBytes(length))
-	for i := len(backward) - 1; i >= 0; i-- {
-		backward[i] = byte(length&0x7f) | 0x80
-		length >>= 7
-	}
-	backward[0] &= 0x7f
-	l.append(backward)
+	const maxBacklenBytes = 5
+	l.append(appendBacklen(make([]byte, 0, maxBacklenBytes), len(head)+len(content), l.backlen))
 	l.items++
 }
 

@@ -185,11 +185,10 @@ func (r *reader) expiringHash(visit func(text []byte)) {
 }
 
 func (r *reader) quicklistNode(visit func(item []byte)) {
-	const isElement, isListpack = 1, 2
 	switch r.number() {
-	case isElement:
+	case nodeElement:
 		visit(r.text())
-	case isListpack:
+	case nodeListpack:
 		r.listpack(r.text(), visit)
 	default:
 		r.fail("a node of a list is neither an element nor a listpack")

@@ -19,6 +19,7 @@ type Writer struct {
 	key      []byte // in a file: key of the next value
 	file     *output
 	dialect  Dialect
+	backlen  Backlen // 0: the short form
 
 	streamForm  byte // of the current stream
 	dropsActive bool // Consumer.ActiveMs is not written, so that Redis 7.0 can read streams
@@ -51,7 +52,7 @@ func (w *Writer) Collection(kind keyspace.Kind, n int) {
 // The caller writes each field with ExpiringField.
 func (w *Writer) ExpiringHash(n int, earliestMs int64) {
 	w.version, w.earliest = newestVersion, earliestMs
-	if w.dialect == Valkey9 {
+	if w.dialect.IsValkey() {
 		w.form(formHashValkey)
 	} else {
 		w.form(formHashExpiring)
@@ -67,7 +68,7 @@ func (w *Writer) ExpiringField(name, value []byte, atMs int64) {
 
 // ExpiringRecord is ExpiringField for the key and the string of a record.
 func (w *Writer) ExpiringRecord(field *keyspace.Record, atMs int64) {
-	if w.dialect == Valkey9 {
+	if w.dialect.IsValkey() {
 		w.Text(field.Key)
 		w.Value(field)
 		w.uint64(uint64(cmp.Or(atMs, -1)))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"redoubt/admin/transfer"
+	"redoubt/fsm/rdb"
 	"redoubt/wal"
 )
 
@@ -21,7 +22,9 @@ type Config struct {
 	Files transfer.VolumeOptions
 	// IsOfRedis: the node has the command line of Redis, so a Redis may use the directory later.
 	IsOfRedis bool
-	Log       *slog.Logger
+	// Dialect is for a node that has imported no file which shows the server that it replaces.
+	Dialect rdb.Dialect
+	Log     *slog.Logger
 }
 
 // Dir is safe for concurrent use, after Open or Import has returned.
@@ -236,6 +239,13 @@ func (d *Dir) Position() uint64 {
 		return 0
 	}
 	return d.record.Position
+}
+
+// Dialect returns that of the server that the node has replaced.
+func (d *Dir) Dialect() rdb.Dialect {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.record.dialect(d.config.Dialect)
 }
 
 func (d *Dir) save(r record) error {

@@ -55,6 +55,17 @@ func firstRecord(sets []dataSet, position uint64) record {
 	return r
 }
 
+// dialect returns what the imported files have shown, or else the one of the image. r may be nil.
+func (r *record) dialect(ofImage rdb.Dialect) rdb.Dialect {
+	switch {
+	case r == nil || r.Dialect == rdb.Redis7 && r.Version == 0:
+		return ofImage
+	case r.Dialect == rdb.Redis7: // a record of release 0.3.0 tells Redis 8.8 only by its version
+		return rdb.DialectOfVersion(r.Version)
+	}
+	return r.Dialect
+}
+
 func (r *record) knows(s dataSet) bool {
 	return s.fingerprint == "" || slices.Contains(r.Replaceable, s.fingerprint) || r.keeps(s)
 }

@@ -117,7 +117,7 @@ func (d *Dir) prepare(history string, isAOF bool) (dialect rdb.Dialect, released
 			releasedBytes += s.bytes
 		}
 	}
-	return d.record.Dialect, releasedBytes, d.check(sets, history)
+	return d.record.dialect(d.config.Dialect), releasedBytes, d.check(sets, history)
 }
 
 // modeOf returns the mode of the old file, or else Redis's. A job for backups may run as another user.

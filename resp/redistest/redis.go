@@ -23,6 +23,7 @@ const (
 	Redis62 Version = "redis-6.2"  // for the files that it writes
 	Redis72 Version = "redis-7.2"  // redoubt behaves as this one
 	Redis8  Version = "redis-8.6"  // for newer commands
+	Redis88 Version = "redis-8.8"  // for its listpacks, which differ from those of 8.6
 	Valkey9 Version = "valkey-9.1" // for commands that only Valkey has
 )
 

@@ -11,6 +11,8 @@ import (
 // image says where the image of another server takes its settings from, beside the command line, and where it
 // keeps its data. images_read.go and images_data.go apply this table. docs/MIGRATION.md repeats it for users.
 type image struct {
+	isValkey bool
+
 	// needsScript: the start script of the image reads the variables and files, and its server does not. Other
 	// images ignore variables with these names. So they count only with image-variables, or with the volume.
 	needsScript bool
@@ -35,7 +37,7 @@ func images() []image {
 }
 
 func valkey() image {
-	return image{variables: []variable{{"VALKEY_EXTRA_FLAGS", holdsFlags}}}
+	return image{isValkey: true, variables: []variable{{"VALKEY_EXTRA_FLAGS", holdsFlags}}}
 }
 
 func keyDB() image {
@@ -57,6 +59,7 @@ func redisStack() image {
 func bitnami(server string) image {
 	prefix, home := strings.ToUpper(server)+"_", "/opt/bitnami/"+server
 	return image{
+		isValkey:    server == "valkey",
 		needsScript: true,
 		variables: []variable{
 			{prefix + "PASSWORD", sets("requirepass")},

@@ -110,6 +110,12 @@ func (r *imageReader) checkVolumes(dataDir string) error {
 	return nil
 }
 
+// replacesValkey reports whether the node has the variables or the directory of an image of Valkey.
+func (r *imageReader) replacesValkey(s *Settings) bool {
+	return slices.ContainsFunc(r.inUse, func(i image) bool { return i.isValkey }) ||
+		slices.ContainsFunc(images(), func(i image) bool { return i.isValkey && i.dataDir == s.DataDir })
+}
+
 // chooseAppendOnly takes the default of the image whose directory the node uses. A directory that has only an RDB
 // file was not written with that default.
 func (r *imageReader) chooseAppendOnly(s *Settings) {

@@ -174,6 +174,7 @@ func (r *imageReader) complete(s *Settings) error {
 	}
 	r.chooseAppendOnly(s)
 	s.notes = append(s.notes, r.doubts...)
+	s.ReplacesValkey = r.replacesValkey(s)
 	if err := s.complete(); err != nil {
 		return err
 	}

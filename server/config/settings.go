@@ -108,6 +108,8 @@ type Settings struct {
 type Derived struct {
 	// AsRedis: the node was started as redis-server, see LoadAsRedis.
 	AsRedis bool
+	// ReplacesValkey: its name, its variables or its directory are those of Valkey.
+	ReplacesValkey bool
 	// HasNoPeers: the node does not listen on PeerAddr, so it is the only member.
 	HasNoPeers bool
 	// HidesPeerPort: the node listens on loopback in place of PeerAddr, until it has other members.

@@ -200,11 +200,12 @@ func TestDialects(t *testing.T) {
 		dialect     rdb.Dialect
 		want        bool
 	}{
-		{nil, rdb.Valkey9, true},
-		{[]*Definition{old}, rdb.Valkey9, false},
+		{nil, rdb.Valkey91, true},
+		{[]*Definition{old}, rdb.Valkey91, false},
 		{[]*Definition{old}, rdb.Redis6, true},
 		{[]*Definition{old, newer}, rdb.Redis6, false},
 		{[]*Definition{old, newer}, rdb.Redis7, true},
+		{[]*Definition{old, newer}, rdb.Redis88, true},
 	} {
 		if got := SuitsDialect(test.definitions, test.dialect); got != test.want {
 			t.Errorf("%d indexes and %q: got %v", len(test.definitions), test.dialect, got)

@@ -22,7 +22,7 @@ func WriteRDB(w *rdb.Writer, definitions []*Definition) {
 
 // SuitsDialect reports whether a server of a dialect can load the result of WriteRDB. Valkey has its own form.
 func SuitsDialect(definitions []*Definition, d rdb.Dialect) bool {
-	return len(definitions) == 0 || d == rdb.Redis7 || d == rdb.Redis6 && neededVersion(definitions) == multiVersion
+	return len(definitions) == 0 || d == d.Plain() || d == rdb.Redis6 && neededVersion(definitions) == multiVersion
 }
 
 func neededVersion(definitions []*Definition) int {
