@@ -19,8 +19,11 @@ import (
 func definitionsIn(all []rdb.ModuleData) (definitions []*schema.Definition, lacking []string) {
 	for _, data := range all {
 		if data.Type != rdb.IndexesType {
-			const format = "data of the module type %s (such as %q), which redoubt does not have"
-			lacking = append(lacking, fmt.Sprintf(format, data.Type, data.FirstText))
+			what := "data of the module type " + data.Type
+			if data.FirstText != "" {
+				what += fmt.Sprintf(" (such as %q)", data.FirstText)
+			}
+			lacking = append(lacking, what+", which redoubt does not have")
 			continue
 		}
 		indexes, err := schema.ReadRDB(data.Payload)

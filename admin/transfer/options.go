@@ -32,7 +32,8 @@ type Options struct {
 	Replace string
 	// Confirm asks a person whether data may be deleted. nil: nobody can be asked.
 	Confirm func(prompt string) bool
-	// SkipModules leaves out keys, commands and other data of Redis modules, and indexes that redoubt cannot have.
+	// SkipModules leaves out keys, commands and other data of Redis modules and of other servers, and indexes that
+	// redoubt cannot have.
 	SkipModules bool
 	// Dialect is that of the file of Export. nil: the node chooses it.
 	Dialect *rdb.Dialect

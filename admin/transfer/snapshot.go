@@ -76,7 +76,25 @@ func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snaps
 func (s *snapshot) noteEnd(f *rdb.File) error {
 	indexes, lacking := definitionsIn(f.ModuleData)
 	s.end, s.indexes, s.dialect = f.End, indexes, f.Dialect()
-	return s.process.leaveOut(lacking...)
+	if err := s.process.leaveOut(append(lacking, lossesIn(f)...)...); err != nil {
+		return err
+	}
+	for _, o := range f.Omissions {
+		if !o.ChangesData {
+			s.process.say("left out: %s", o)
+		}
+	}
+	return nil
+}
+
+// lossesIn describes the omissions of a file that change its data.
+func lossesIn(f *rdb.File) (lacking []string) {
+	for _, o := range f.Omissions {
+		if o.ChangesData {
+			lacking = append(lacking, o.String()+", which redoubt does not have")
+		}
+	}
+	return lacking
 }
 
 func refuseModule(e *rdb.Entry) error {
@@ -84,7 +102,7 @@ func refuseModule(e *rdb.Entry) error {
 		e.Key, unknownModule(e), skipModulesHint)
 }
 
-// leaveOut names data of modules that redoubt cannot have. It refuses unless the user allows the loss.
+// leaveOut names data that redoubt cannot have. It refuses unless the user allows the loss.
 func (p *process) leaveOut(lacking ...string) error {
 	if len(lacking) > 0 && !p.SkipModules {
 		return refuse("%s: %s", describeLacking(lacking), skipModulesHint)

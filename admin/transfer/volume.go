@@ -491,6 +491,8 @@ func (p *process) summaryOf(file io.ReadCloser, nowMs int64) (s summary, err err
 	defer file.Close()
 	err = p.eachEntry(file, false, func(f *rdb.File, e *rdb.Entry) error {
 		switch {
+		case e == nil && lossesIn(f) != nil:
+			return errors.New(describeLacking(lossesIn(f)))
 		case e == nil:
 			return s.addIndexes(f.ModuleData)
 		case e.Script != nil:

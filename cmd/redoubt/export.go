@@ -27,7 +27,7 @@ usage.
 
 type exportCommand struct {
 	To  string `placeholder:"FILE" help:"Where to write; - is standard output."`
-	For string `placeholder:"SERVER" help:"The server that will load the file, such as redis-7.2, redis-8.8 or valkey-9.1."`
+	For string `placeholder:"SERVER" help:"The server that will load the file, such as redis-7.2 or valkey-9.1."`
 	remote
 }
 

@@ -44,7 +44,7 @@ const envFromPassword = config.EnvPrefix + "FROM_PASSWORD"
 
 type importCommand struct {
 	File        string  `arg:"" optional:""`
-	SkipModules bool    `help:"Leave out keys, commands and indexes of Redis modules that redoubt lacks. Otherwise the import stops at the first one."`
+	SkipModules bool    `help:"Leave out and name what redoubt lacks: keys, commands and indexes of Redis modules, and extensions of other servers. Otherwise they stop the import."`
 	Backup      string  `group:"From a backup" placeholder:"PLACE" help:"A backup, as for redoubt restore --from."`
 	Until       *string `placeholder:"TIME|INDEX" help:"The moment of the backup, as for redoubt restore."`
 	s3Flags

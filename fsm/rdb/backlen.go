@@ -70,8 +70,8 @@ func BacklenOf(payload []byte) (form Backlen) {
 }
 
 // WithBacklen returns a payload in a form. Only listpacks that have the other form change, and are not compressed
-// afterwards. The payload is returned as it is if it is damaged, if its long listpacks decompress to more than maxBytes,
-// or if form is 0.
+// afterwards. The payload is returned as it is if it is damaged, if its long listpacks decompress to more than
+// maxBytes, or if form is 0.
 func WithBacklen(payload []byte, form Backlen, maxBytes int) []byte {
 	if form == 0 {
 		return payload
@@ -116,8 +116,8 @@ type borderListpack struct {
 	backlen  Backlen
 }
 
-// eachBorderListpack visits those of a payload, and reports whether it could read all listpacks. It neither decompresses
-// nor decodes short ones, so it costs a usual value next to nothing.
+// eachBorderListpack visits those of a payload, and reports whether it could read all listpacks. It neither
+// decompresses nor decodes short ones, so it costs a usual value next to nothing.
 func eachBorderListpack(payload []byte, maxBytes int, visit func(borderListpack)) bool {
 	end := len(payload) - footBytes
 	if end < 1 {

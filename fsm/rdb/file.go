@@ -35,17 +35,18 @@ var ErrCommandsFollow = errors.New("this is an append-only file")
 
 // Operation codes. Each is in the place where a key would have the type of its value.
 const (
-	opSlot       = 244 // number of keys in a hash slot
-	opLibraryOld = 246 // function, as written by release candidates of Redis 7.0
-	opModule     = 247 // data of a module outside its values
-	opIdle       = 248 // idle time of the next key
-	opFrequency  = 249 // access frequency of the next key
-	opAuxiliary  = 250 // name and value of an auxiliary field
-	opSizes      = 251 // number of keys in the database
-	opExpiryMs   = 252 // expiry of the next key, in milliseconds
-	opExpiry     = 253 // the same in seconds
-	opDatabase   = 254
-	opEnd        = 255
+	opKeyMetadata = 243 // of the next key; Valkey uses this number for something else
+	opSlot        = 244 // number of keys in a hash slot
+	opLibraryOld  = 246 // function, as written by release candidates of Redis 7.0
+	opModule      = 247 // data of a module outside its values
+	opIdle        = 248 // idle time of the next key
+	opFrequency   = 249 // access frequency of the next key
+	opAuxiliary   = 250 // name and value of an auxiliary field
+	opSizes       = 251 // number of keys in the database
+	opExpiryMs    = 252 // expiry of the next key, in milliseconds
+	opExpiry      = 253 // the same in seconds
+	opDatabase    = 254
+	opEnd         = 255
 
 	formModuleOld = 6 // as written by release candidates of Redis 4.0
 	formModule    = 7
@@ -58,10 +59,12 @@ const (
 // File reads an RDB file from beginning to end. In memory it keeps at most one Entry and one item
 // of a long value.
 type File struct {
-	// Info has the auxiliary fields that were read, such as redis-ver.
+	// Info has the auxiliary fields that were read and only describe the file, such as redis-ver.
 	Info map[string]string
 	// ModuleData describes what modules have stored outside of keys, as far as the file was read.
 	ModuleData []ModuleData
+	// Omissions describe what else the entries lack, as far as the file was read.
+	Omissions []Omission
 	// End is the length of the file, without what follows it. Next sets it after the checksum.
 	End int64
 
@@ -69,6 +72,7 @@ type File struct {
 	version  int
 	isValkey bool
 	db       int
+	key      []byte // of the last value; nil before the first
 	long     *Value // the last value, if it was too long for a payload
 	longAt   uint64 // where it begins in the file
 }
@@ -104,7 +108,7 @@ func OpenFile(r io.Reader) (*File, error) {
 		if f.in.err != nil && len(f.in.window.b) == 0 {
 			return nil, f.in.err
 		}
-		return nil, fmt.Errorf("not an RDB file: it begins with %.9q", f.in.window.b)
+		return nil, fmt.Errorf("not an RDB file: %s", describeBeginning(f.in.window.b))
 	}
 	return f, nil
 }
@@ -135,7 +139,12 @@ func (f *File) Next() (*Entry, error) {
 		f.in.skipShape(shapes[f.long.form])
 	}
 	f.long = nil
+	if f.in.hasRepetitions {
+		f.in.hasRepetitions = false
+		f.omit("the ids by which XADD IDMP finds repetitions", f.key, false)
+	}
 	e := Entry{IdleSeconds: -1, Frequency: -1}
+	var metadata []keyMetadata
 	for f.in.err == nil {
 		switch op := f.in.byte(); op {
 		case opExpiryMs:
@@ -152,21 +161,24 @@ func (f *File) Next() (*Entry, error) {
 				return &e, nil
 			}
 		case opAuxiliary:
-			name, text := string(f.in.text()), f.in.text()
+			name, text := strings.ToLower(string(f.in.text())), f.in.text()
 			if name == "lua" && f.in.err == nil {
 				e.Script = text
 				return &e, nil
 			}
-			if len(f.Info) < 100 && len(text) < 1000 {
-				f.Info[name] = string(text)
-			}
+			f.auxiliary(name, text)
 		case opEnd:
 			return nil, f.end()
 		default:
+			if op == opKeyMetadata && !f.isValkey && metadata == nil {
+				metadata = f.in.keyMetadata()
+				continue
+			}
 			if f.skipNote(op) {
 				continue
 			}
 			f.entry(op, &e)
+			f.omitMetadata(metadata)
 			if f.in.err == nil {
 				return &e, nil
 			}
@@ -191,8 +203,11 @@ func (f *File) skipNote(op byte) bool {
 	case opSlot:
 		in.skipShape("nnn")
 	case opModule:
-		if data, hasData := in.moduleData(); hasData && len(f.ModuleData) < 100 {
+		if data, hasData := in.moduleData(); hasData {
 			f.ModuleData = append(f.ModuleData, data)
+		}
+		if len(f.ModuleData) > maxKinds {
+			in.fail("the file has data of more than %d modules", maxKinds)
 		}
 	case opLibraryOld:
 		in.fail("the file has functions of a release candidate of Redis 7.0")
@@ -212,11 +227,12 @@ func (f *File) entry(form byte, e *Entry) {
 	case (form == formHashExpiringOld || form == formHashTriplesOld) && !f.isValkey:
 		in.fail("the file has hashes of a release candidate of Redis 7.4: load it with Redis 7.4 or newer, and SAVE")
 		return
-	case !isKnown:
-		in.fail("byte %d: unknown type %d. Is the file from a newer Redis?", in.offset()-1, form)
+	case !isKnown, f.isValkey && form > formHashValkey: // from there on, Valkey has its own numbers
+		in.fail("byte %d: %s", in.offset()-1, f.describeType(form))
 		return
 	}
 	e.DB, e.Key = f.db, in.text()
+	f.key = e.Key
 	at := in.offset()
 	in.keep()
 	defer in.release()

@@ -28,8 +28,7 @@ type ModuleData struct {
 	Payload []byte
 }
 
-// moduleData reads such data. Modules that nobody uses store only numbers there, such as "0 indexes". Whatever a
-// user creates has a name. So data without a string do not count.
+// moduleData reads such data. Modules that nobody uses store only zeros there, such as "0 indexes". Those do not count.
 func (r *reader) moduleData() (data ModuleData, hasData bool) {
 	id := r.number()
 	data.Type = moduleName(id)
@@ -43,18 +42,22 @@ func (r *reader) moduleData() (data ModuleData, hasData bool) {
 	return data, hasData
 }
 
-// firstText skips all parts, and returns the beginning of the first string.
-func (r *reader) firstText() (first string, hasText bool) {
+// firstText skips all parts, and returns the beginning of the first string. hasData is false if all parts are the
+// integer 0.
+func (r *reader) firstText() (first string, hasData bool) {
 	const maxNameBytes = 100
-	for r.canContinue() {
+	for hasText := false; r.canContinue(); {
 		switch part := r.number(); {
 		case part == partEnd:
-			return first, hasText
+			return first, hasData
 		case part == partText && !hasText:
 			text := bytes.TrimSuffix(r.text(), []byte{0})
-			first, hasText = string(text[:min(len(text), maxNameBytes)]), true
+			first, hasText, hasData = string(text[:min(len(text), maxNameBytes)]), true, true
+		case part == partSigned || part == partUnsigned:
+			hasData = r.number() != 0 || hasData
 		default:
 			r.skipPart(part)
+			hasData = true
 		}
 	}
 	return "", false

@@ -25,6 +25,7 @@ type reader struct {
 
 	backlen                Backlen // of the current value so far
 	takesOnlyShortBacklens bool
+	hasRepetitions         bool // the current stream has ids of XADD IDMP
 }
 
 // Meter is called before a Value takes more memory than its payload has. It may panic.

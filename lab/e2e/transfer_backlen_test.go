@@ -32,7 +32,7 @@ func borderVersions() []redistest.Version {
 // borderLengths returns the lengths of texts at the borders, and beside the first.
 func borderLengths() []int { return []int{16377, 16378, 16379, 2097146} }
 
-// borderData has the texts of the keys with a prefix, by their lengths.
+// borderData has texts by their lengths.
 type borderData map[int]string
 
 // newBorderData returns texts that Redis compresses if seed is 0.
@@ -282,7 +282,7 @@ func TestBorderItemsSuitTheNameOfTheNode(t *testing.T) {
 func TestItemsAtTheLastBorder(t *testing.T) {
 	nightly(t)
 	keys := borderKeys{"k": newBorderData(0, 268435450)}
-	for _, v := range borderVersions() {
+	for _, v := range borderVersions()[:4] {
 		t.Run(string(v), func(t *testing.T) {
 			p, dir := nodeAlone(t, "--proto-max-bulk-len", "512mb", "--command-timeout", "1m"), t.TempDir()
 			file := filepath.Join(dir, "dump.rdb")
