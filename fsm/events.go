@@ -263,10 +263,12 @@ type observer struct {
 	counts [1]receiverCount // a single PUBLISH needs no allocation
 }
 
-type counters struct{ hits, misses, commands uint64 }
+type counters struct{ hits, misses, commands, changes uint64 }
 
 func (o *observer) hit()  { o.hits++ }
 func (o *observer) miss() { o.misses++ }
+
+func (o *observer) countChange() { o.changes++ }
 
 func (o *observer) saveCounters()    { o.earlierCounters = o.counters }
 func (o *observer) restoreCounters() { o.counters, o.propagated = o.earlierCounters, nil }
@@ -347,6 +349,7 @@ func (o *observer) computePropagated(compute func(c *call)) {
 // changed records a change that a command has made. Only its first change carries the plain
 // command, which repeats all of them.
 func (o *observer) changed(db int, event string, key []byte, own bool) {
+	o.countChange()
 	if o.wantsChanges() {
 		o.changedBy(o.propagated, db, event, key, own)
 		o.propagated = nil

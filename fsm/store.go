@@ -862,6 +862,7 @@ type Stats struct {
 	// Since the start of the process, on this node only.
 	KeyspaceHits, KeyspaceMisses uint64
 	Commands                     uint64 // executed, including those within a transaction
+	Changes                      uint64 // of keys, libraries and indexes: one for each event
 	ColdBytes                    int64  // the part of MemoryBytes that is on the disk
 	ColdWaits                    uint64 // how often all other commands have waited for a read of the disk
 	AccessTableBytes             int64  // for LRU and LFU; not a part of MemoryBytes
@@ -890,6 +891,7 @@ func (s *Store) Stats() Stats {
 		KeyspaceHits:   s.observer.hits,
 		KeyspaceMisses: s.observer.misses,
 		Commands:       s.observer.commands,
+		Changes:        s.observer.changes,
 		MemoryBytes:    s.MemoryBytes(),
 		Fullness:       s.Fullness(),
 

@@ -69,11 +69,10 @@ type Node struct {
 	server   *server.Server
 	redis    redisFiles
 
-	loaded              chan struct{} // closed when load has returned
-	replica             *replica.Node // set before that; nil after an error
-	areRedisFilesBehind bool          // at the start, see redisdir.Dir.IsBehind
-	notingRequirePass   sync.Mutex
-	isHandingOver       atomic.Bool
+	loaded            chan struct{} // closed when load has returned
+	replica           *replica.Node // set before that; nil after an error
+	notingRequirePass sync.Mutex
+	isHandingOver     atomic.Bool
 
 	isRestored   bool         // the first state came from a backup
 	isFounder    bool         // this start has created the data directory, for a new cluster of several
@@ -125,7 +124,6 @@ func (n *Node) build(ctx context.Context) context.Context {
 	}
 	n.program.Disk = wal.WithRetry(n.program.Disk, n.noteShortage)
 	n.redis = newRedisFiles(n)
-	n.areRedisFilesBehind = n.config.AsRedis && n.config.HasNoPeers && n.redis.IsBehind()
 	n.server = server.New(server.Config{
 		Node: n.handle, Settings: n.settings, Metrics: n.metrics.Server, Log: log,
 		Shutdown: func() { n.cancel(nil) }, Version: Version, Changes: n.changes, RedisFiles: n.redis,
@@ -166,7 +164,8 @@ func (n *Node) run(ctx context.Context) error {
 	n.tasks.Go(func() { n.recordAnnounced(ctx) })
 	n.tasks.Go(func() { n.showExpiry(ctx) })
 	n.tasks.Go(func() { n.showLimits(ctx) })
-	n.tasks.Go(func() { n.showChangedFiles(ctx) })
+	n.tasks.Go(func() { n.showFileProblems(ctx) })
+	n.server.StartSavePoints()
 	select {
 	case <-ctx.Done():
 		if errors.Is(context.Cause(ctx), errKilled) {

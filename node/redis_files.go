@@ -21,7 +21,8 @@ import (
 // redisFiles joins the server, which decides when to write a file of Redis, and the directory, which writes it.
 type redisFiles struct {
 	*redisdir.Dir
-	node *Node
+	node       *Node
+	wereBehind bool // at the start, see redisdir.Dir.IsBehind
 }
 
 func newRedisFiles(n *Node) redisFiles {
@@ -29,11 +30,16 @@ func newRedisFiles(n *Node) redisFiles {
 		Own: n.dir(), Files: transfer.VolumeOptions(n.config.RedisFiles()),
 		IsOfRedis: n.config.AsRedis, Log: n.program.Log,
 	}
-	if n.config.ReplacesValkey { // nothing tells its version: these have the backlens of 9.1, and a header that all accept
+	if n.config.ReplacesValkey {
+		// Nothing tells its version. These files have the backlens of 9.1, and a header that all versions accept.
 		c.Dialect = rdb.Redis88
 	}
-	return redisFiles{node: n, Dir: redisdir.New(c)}
+	dir := redisdir.New(c)
+	return redisFiles{Dir: dir, node: n, wereBehind: n.config.AsRedis && dir.IsBehind()}
 }
+
+// WereBehind implements server.RedisFiles.
+func (f redisFiles) WereBehind() bool { return f.wereBehind }
 
 // Has implements server.RedisFiles. A member of a larger cluster is in the place of no Redis.
 func (f redisFiles) Has(file server.RedisFile) bool {
@@ -122,16 +128,23 @@ func (n *Node) noteStop(complete []server.RedisFile) {
 // errOfEarlyStop returns the result of a stop while the node loads. Exit code 0 would promise that Redis has all data.
 func (n *Node) errOfEarlyStop() error {
 	c := n.config
-	if !n.areRedisFilesBehind || !c.SavesAtStop() && !c.WritesAOF() {
+	if !n.redis.wereBehind || !c.HasNoPeers || !c.SavesAtStop() && !c.WritesAOF() {
 		return nil
 	}
 	return errors.New("the node has all its data, but a Redis in this directory would get older ones, " +
 		"because the node was still loading. To change back, start the node, wait until it answers PING, and stop it")
 }
 
-// showChangedFiles shows a problem while somebody else has written a file of Redis. It returns when ctx ends.
-func (n *Node) showChangedFiles(ctx context.Context) {
-	const name = "redis_files_changed"
+// showFileProblems shows a problem while somebody else has written a file of Redis, or while the node cannot write one.
+// It returns when ctx ends.
+func (n *Node) showFileProblems(ctx context.Context) {
+	show := func(name string, err error) {
+		if err != nil {
+			n.replica.Raise(machine.Problem{Name: name, Text: err.Error()})
+		} else if n.replica.Recent().Problems.Has(name) {
+			n.replica.Resolve(name)
+		}
+	}
 	warnOfOldFiles := sync.OnceFunc(func() {
 		n.program.Log.Warn("the files of Redis in the data directory get old, because only a single node writes them: "+
 			"remove them, and use redoubt backup or redoubt export", "event", "save")
@@ -143,10 +156,7 @@ func (n *Node) showChangedFiles(ctx context.Context) {
 		if !n.isSingle() && n.redis.Volume() != nil {
 			warnOfOldFiles()
 		}
-		if err := n.redis.Check(n.handle.History()); err != nil {
-			n.replica.Raise(machine.Problem{Name: name, Text: err.Error()})
-		} else if n.replica.Recent().Problems.Has(name) {
-			n.replica.Resolve(name)
-		}
+		show("redis_files_changed", n.redis.Check(n.handle.History()))
+		show("save_failed", n.server.SaveError())
 	}
 }

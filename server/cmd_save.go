@@ -44,8 +44,8 @@ type RedisFiles interface {
 	// Has reports whether the node writes this file.
 	Has(RedisFile) bool
 	Write(context.Context, RedisFile) error
-	// Position returns the index of the newest state in these files.
-	Position() uint64
+	// WereBehind reports whether the files may have lacked data when the node started.
+	WereBehind() bool
 	// Dialect returns that of the server that the node has replaced.
 	Dialect() rdb.Dialect
 }
@@ -74,22 +74,38 @@ func save(c *conn, _ [][]byte, dst []byte) []byte {
 }
 
 // save counts as a save even if nothing has changed. Jobs for backups wait until LASTSAVE grows.
-func (s *Server) save(ctx context.Context, file RedisFile) (err error) {
-	applied := s.node.Recent().Applied
-	if s.writes(file) {
-		err = s.redisFiles.Write(ctx, file)
-	}
-	if err == nil {
-		err = s.node.TakeSnapshot(ctx)
-	}
+func (s *Server) save(ctx context.Context, file RedisFile) error {
+	return s.noteSave(file, func() error {
+		if s.writes(file) {
+			if err := s.redisFiles.Write(ctx, file); err != nil {
+				return err
+			}
+		}
+		return s.node.TakeSnapshot(ctx)
+	})
+}
+
+// noteSave calls save, and keeps its outcome.
+func (s *Server) noteSave(file RedisFile, save func() error) error {
+	changes := s.node.Status().Store.Changes
+	err := save()
 	s.saves.mu.Lock()
 	defer s.saves.mu.Unlock()
-	job := &s.saves.jobs[file]
-	job.HasFailed = err != nil && s.writes(file) // the node knows itself whether its last snapshot has failed
-	if err == nil {
-		job.Last, job.Index = time.Now(), applied
+	switch job := &s.saves.jobs[file]; {
+	case err == nil:
+		job.Last, job.Changes, job.HasFailed, job.Err = time.Now(), changes, false, nil
+	case s.writes(file): // the node knows itself whether its last snapshot has failed
+		job.HasFailed, job.Err = true, err
 	}
 	return err
+}
+
+// SaveError returns why the newest save of the RDB file has failed, or nil.
+func (s *Server) SaveError() error {
+	if !s.writes(RDBFile) {
+		return nil
+	}
+	return s.saves.state(RDBFile).Err
 }
 
 func bgRewriteAOF(c *conn, _ [][]byte, dst []byte) []byte {
@@ -116,22 +132,42 @@ func bgSave(c *conn, args [][]byte, dst []byte) []byte {
 // saveInBackground begins a save. If one is running, it may schedule another after it. The caller is a connection,
 // so Shutdown waits for the save.
 func (s *Server) saveInBackground(file RedisFile, schedules bool) (wasRunning bool) {
-	s.saves.mu.Lock()
-	defer s.saves.mu.Unlock()
-	job := &s.saves.jobs[file]
-	if job.IsRunning {
-		job.IsScheduled = job.IsScheduled || schedules
+	if s.saves.begin(file, schedules) {
 		return true
 	}
-	job.IsRunning = true
 	s.work.Go(func() {
-		for again := true; again; again = s.saves.takeScheduled(file) {
-			if err := s.save(s.saves.background, file); err != nil && s.saves.background.Err() == nil {
-				s.log.Error("saving in the background failed", "event", "save", "err", err)
-			}
-		}
+		s.logSave(s.save(s.saves.background, file))
+		s.runScheduled(file)
 	})
 	return false
+}
+
+// runScheduled follows each save in the background. Afterwards none is running.
+func (s *Server) runScheduled(file RedisFile) {
+	for s.saves.takeScheduled(file) {
+		s.logSave(s.save(s.saves.background, file))
+	}
+}
+
+func (s *Server) logSave(err error) {
+	if err != nil && s.saves.background.Err() == nil {
+		s.log.Error("saving in the background failed", "event", "save", "err", err)
+	}
+}
+
+func (v *saves) begin(file RedisFile, schedules bool) (wasRunning bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	job := &v.jobs[file]
+	wasRunning = job.IsRunning
+	job.IsRunning, job.IsScheduled = true, job.IsScheduled || wasRunning && schedules
+	return wasRunning
+}
+
+func (v *saves) state(file RedisFile) stats.Save {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.jobs[file]
 }
 
 func (v *saves) takeScheduled(file RedisFile) bool {
@@ -144,15 +180,12 @@ func (v *saves) takeScheduled(file RedisFile) bool {
 
 // saveFigures describes the saves. If the node writes no such file, its own snapshots count too.
 func (s *Server) saveFigures(node *replica.Status) stats.Saves {
-	s.saves.mu.Lock()
-	figures := stats.Saves{RDB: s.saves.jobs[RDBFile], AOF: s.saves.jobs[AOFFile]}
-	s.saves.mu.Unlock()
+	figures := stats.Saves{RDB: s.saves.state(RDBFile), AOF: s.saves.state(AOFFile)}
 	if !s.writes(AOFFile) {
 		figures.AOF.HasFailed = node.SnapshotFailed
 	}
 	if s.writes(RDBFile) {
-		saved := max(figures.RDB.Index, s.redisFiles.Position())
-		figures.Changes = int(node.Applied - min(node.Applied, saved))
+		figures.Changes = s.unsavedChanges(figures.RDB, node.Store.Changes)
 		return figures
 	}
 	figures.Changes = node.UnsavedWrites
@@ -162,6 +195,15 @@ func (s *Server) saveFigures(node *replica.Status) stats.Saves {
 		figures.RDB.Last = node.LastSnapshot
 	}
 	return figures
+}
+
+// unsavedChanges may return too many, but 0 only if the RDB file has all data. The counter of the node begins with the
+// entries that its start has replayed.
+func (s *Server) unsavedChanges(last stats.Save, counter uint64) int {
+	if counter < last.Changes || last.Last.IsZero() && s.redisFiles.WereBehind() { // the counter misses earlier ones
+		return int(counter) + 1
+	}
+	return int(counter - last.Changes)
 }
 
 var errShortOfRoom = errors.New("writes need the room of the old values that it holds, in memory or on the disk")

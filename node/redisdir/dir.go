@@ -231,16 +231,6 @@ func (d *Dir) check(sets []dataSet, history string) error {
 	return nil
 }
 
-// Position returns the index of the newest state that the node has imported or written.
-func (d *Dir) Position() uint64 {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.record == nil {
-		return 0
-	}
-	return d.record.Position
-}
-
 // Dialect returns that of the server that the node has replaced.
 func (d *Dir) Dialect() rdb.Dialect {
 	d.mu.Lock()

@@ -2,6 +2,7 @@ package redisdir
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -386,6 +387,24 @@ func TestStartWithoutARecordRefusesWhatRedisHasWrittenLater(t *testing.T) {
 		check(t, os.Chtimes(d.path("RUNS"), time.Time{}, time.Now().Add(-age)))
 		if _, err := d.Open(); !errors.Is(err, want) {
 			t.Errorf("the node has last run %v before the save: %v", age, err)
+		}
+	}
+}
+
+func TestDialectOfTheReplacedServer(t *testing.T) {
+	const ofImage = rdb.Redis88
+	for stored, want := range map[string]rdb.Dialect{
+		`null`:                                  ofImage,
+		`{}`:                                    ofImage,
+		`{"Dialect":"redis-6"}`:                 rdb.Redis6,
+		`{"Version":11}`:                        rdb.Redis7,
+		`{"Version":14}`:                        rdb.Redis88,  // as release 0.3.0 has stored it
+		`{"Dialect":"valkey-9","Version":80}`:   rdb.Valkey91, // the same
+		`{"Dialect":"valkey-9.0","Version":80}`: rdb.Valkey90,
+	} {
+		var r *record
+		if err := json.Unmarshal([]byte(stored), &r); err != nil || r.dialect(ofImage) != want {
+			t.Errorf("%s: got %q, %v, want %q", stored, r.dialect(ofImage), err, want)
 		}
 	}
 }

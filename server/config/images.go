@@ -69,6 +69,8 @@ func bitnami(server string) image {
 			{prefix + "ALLOW_REMOTE_CONNECTIONS", chooses("bind", "* -::*", "127.0.0.1 -::1")},
 			{prefix + "TLS_ENABLED", enablesTLS(prefix)},
 			{prefix + "AOF_ENABLED", chooses("appendonly", "yes", "no")},
+			{prefix + "RDB_POLICY_DISABLED", disablesSaves},
+			{prefix + "RDB_POLICY", holdsSavePoints},
 			{prefix + "DATA_DIR", namesDataDir},
 			{prefix + "OVERRIDES_FILE", sets("include")},
 			{prefix + "EXTRA_FLAGS", holdsFlags},
@@ -158,6 +160,19 @@ func isYes(value string) bool {
 
 // holdsFlags splits the value as the scripts do: at spaces, and quotes are ordinary characters.
 func holdsFlags(r *imageReader, value string) error { return r.addFlags(strings.Fields(value)...) }
+
+func disablesSaves(r *imageReader, value string) error {
+	if isYes(value) {
+		r.set("save", "")
+	}
+	return nil
+}
+
+// holdsSavePoints takes the form of Bitnami, such as 900#1 300#10.
+func holdsSavePoints(r *imageReader, value string) error {
+	r.set("save", strings.ReplaceAll(value, "#", " "))
+	return nil
+}
 
 // namesDataDir does not set dir. Many users have a path of the host in this variable, for their compose file.
 func namesDataDir(r *imageReader, value string) error {

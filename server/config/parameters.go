@@ -143,6 +143,11 @@ func counterparts() []*Family {
 			atStart("appendfilename", "appendonly.aof", anyText),
 			atStart("appenddirname", "appendonlydir", anyText),
 			parameter("aof-load-truncated", "yes", yesOrNo)),
+		family(TakesEffect,
+			"As redis-server, a single node writes the RDB file at these save points, by default at those of Redis. "+
+				`It also does so at its stop, unless save is "". Other nodes need no such file.`,
+			parameter("save", "", savePoints),
+		).showing((*Settings).savePointsText),
 	}
 }
 
@@ -150,8 +155,7 @@ func ignoredForData() []*Family {
 	return []*Family{
 		family(NoEffect,
 			"Every write is in the log. Snapshots follow snapshot-bytes and snapshot-interval. An error of the disk stops the node. "+
-				`As redis-server, a node writes the RDB file at its stop unless save is "", but never by the clock.`,
-			parameter("save", "", savePoints),
+				"A failed save of the RDB file refuses no write.",
 			parameter("stop-writes-on-bgsave-error", "yes", yesOrNo),
 			parameter("rdbcompression", "yes", yesOrNo),
 			atStart("rdbchecksum", "yes", yesOrNo),

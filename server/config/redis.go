@@ -143,6 +143,9 @@ func (s *Settings) assignOfRedis(a assignment) error {
 		if p.Name == "dir" && s.AsRedis { // Redis changes into each dir in turn
 			value = s.inDir(value)
 		}
+		if p.Name == "save" && value != "" { // each line adds its points, and an empty one removes all
+			value = strings.TrimSpace(s.ofRedis[p.Name] + " " + value)
+		}
 		s.store(p, value)
 		s.origins[p.Name] = a.origin
 	case fsm.IsSetting([]byte(a.name)):
@@ -173,7 +176,8 @@ func (s *Settings) checkParameters(refuse func(string, ...any)) {
 func (s *Settings) ignoredWarning() string {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(s.origins)) {
-		if p, ok := parameters()[name]; ok && p.Treatment != TakesEffect && !p.Treatment.hasOneValue() {
+		p, ok := parameters()[name]
+		if ok && p.Treatment != TakesEffect && !p.Treatment.hasOneValue() || name == "save" && !s.AsRedis {
 			names = append(names, name)
 		}
 	}

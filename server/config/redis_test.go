@@ -93,7 +93,7 @@ notify-keyspace-events ""
 client-output-buffer-limit normal 1mb 0 0
 client-output-buffer-limit pubsub 2mb 0 0`))
 	got := c.Parameters()
-	if c.Addr != "127.0.0.1:7000" || got["save"] != "300 10" || got["hz"] != "30" || c.Output.String() != "normal 1mb 0 0 pubsub 2mb 0 0" {
+	if c.Addr != "127.0.0.1:7000" || got["save"] != "900 1 300 10" || got["hz"] != "30" || c.Output.String() != "normal 1mb 0 0 pubsub 2mb 0 0" {
 		t.Errorf("addr %s, save %q, hz %s, limits %v", c.Addr, got["save"], got["hz"], c.Output)
 	}
 	want := "these parameters of Redis have no effect: hz, save"

@@ -39,16 +39,17 @@ type Figures struct {
 // Saves describes what SAVE, BGSAVE and BGREWRITEAOF do.
 type Saves struct {
 	RDB, AOF Save
-	Changes  int // entries of the log since the last save
+	Changes  int // since the last save: of keys if the node writes an RDB file, or else entries of the log
 }
 
 // Save describes the saves of one kind.
 type Save struct {
-	IsRunning, IsScheduled bool // in the background
-	HasFailed              bool // the newest one
-	// Last is when the newest successful one has ended. It has at least the entries up to Index.
-	Last  time.Time
-	Index uint64
+	IsRunning, IsScheduled bool  // in the background
+	HasFailed              bool  // the newest one
+	Err                    error // why, if it was a file of Redis
+	// Last is when the newest successful one has ended. Changes is fsm.Stats.Changes at its beginning.
+	Last    time.Time
+	Changes uint64
 }
 
 func (s Save) status() string {
