@@ -47,12 +47,23 @@ func (f redisFiles) Has(file server.RedisFile) bool {
 	return c.AsRedis && f.node.isSingle() && (file == server.RDBFile || c.WritesAOF())
 }
 
-// Write implements server.RedisFiles.
+// Write implements server.RedisFiles. A stop has no later chance. So if it lacks room beside the old file, a snapshot
+// frees that of the log.
 func (f redisFiles) Write(ctx context.Context, file server.RedisFile) error {
+	write := f.WriteRDB
 	if file == server.AOFFile {
-		return f.WriteAOF(ctx, stateSource{f.node})
+		write = f.WriteAOF
 	}
-	return f.WriteRDB(ctx, stateSource{f.node})
+	err := write(ctx, stateSource{f.node})
+	if errors.Is(err, redisdir.ErrNoRoom) && f.node.isHandingOver.Load() && f.node.handle.TakeSnapshot(ctx) == nil {
+		return write(ctx, stateSource{f.node})
+	}
+	return err
+}
+
+// WriteInSpareRoom implements server.RedisFiles.
+func (f redisFiles) WriteInSpareRoom(ctx context.Context) error {
+	return f.WriteRDB(ctx, spareRoomSource{stateSource{f.node}})
 }
 
 // dumps is replica.Config.Dumps. Its first call may come before the members are known.
@@ -89,6 +100,16 @@ func (s stateSource) SnapshotReserveBytes() int64 {
 
 func (s stateSource) WriteRDB(ctx context.Context, d rdb.Dialect, w io.Writer) (uint64, error) {
 	return s.node.server.WriteRDB(ctx, d, w)
+}
+
+// spareRoomSource never lends the room of the next snapshot, not even until the old file is deleted. The node would
+// refuse writes meanwhile, although nobody has asked for this file.
+type spareRoomSource struct{ stateSource }
+
+func (s spareRoomSource) SnapshotReserveBytes() int64 { return 0 } // MakeDiskRoom has it
+
+func (s spareRoomSource) MakeDiskRoom(bytes int64) bool {
+	return s.stateSource.MakeDiskRoom(max(bytes, 0) + s.node.handle.Recent().SnapshotReserveBytes())
 }
 
 // stopAndHandOver is a clean stop, after which a Redis can continue with all data.

@@ -44,6 +44,8 @@ type RedisFiles interface {
 	// Has reports whether the node writes this file.
 	Has(RedisFile) bool
 	Write(context.Context, RedisFile) error
+	// WriteInSpareRoom writes the RDB file, but fails before it takes room on the disk that writes need.
+	WriteInSpareRoom(context.Context) error
 	// WereBehind reports whether the files may have lacked data when the node started.
 	WereBehind() bool
 	// Dialect returns that of the server that the node has replaced.

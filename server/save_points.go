@@ -34,7 +34,7 @@ func (s *Server) saveAtPoints(ctx context.Context) {
 			continue
 		}
 		began := time.Now()
-		err := s.noteSave(RDBFile, func() error { return s.redisFiles.Write(ctx, RDBFile) })
+		err := s.noteSave(RDBFile, func() error { return s.redisFiles.WriteInSpareRoom(ctx) })
 		pause = pauseAfterSave(time.Since(began), err)
 		s.logSave(err)
 		s.runScheduled(RDBFile)

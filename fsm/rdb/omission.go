@@ -39,7 +39,8 @@ func (f *File) omit(what string, key []byte, changesData bool) {
 	case len(f.Omissions) == maxKinds:
 		f.in.fail("the file has more than %d kinds of unknown parts, such as %s", maxKinds, what)
 	default:
-		f.Omissions = append(f.Omissions, Omission{what, 1, slices.Clone(key[:min(len(key), maxKeyBytes)]), changesData})
+		key = slices.Clone(key[:min(len(key), maxKeyBytes)])
+		f.Omissions = append(f.Omissions, Omission{What: what, Count: 1, FirstKey: key, ChangesData: changesData})
 	}
 }
 
