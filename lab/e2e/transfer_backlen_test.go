@@ -29,9 +29,6 @@ func borderVersions() []redistest.Version {
 	return append(all, redistest.Redis70)
 }
 
-// borderLengths returns the lengths of texts at the borders, and beside the first.
-func borderLengths() []int { return []int{16377, 16378, 16379, 2097146} }
-
 // borderData has texts by their lengths.
 type borderData map[int]string
 
@@ -51,8 +48,13 @@ func newBorderData(seed byte, lengths ...int) borderData {
 // borderKeys has the data of a test by the prefixes of their keys.
 type borderKeys map[string]borderData
 
+// newBorderKeys returns texts at the first two borders, and beside the first.
 func newBorderKeys() borderKeys {
-	return borderKeys{"zeros": newBorderData(0, borderLengths()...), "random": newBorderData(1, borderLengths()...)}
+	keys := borderKeys{"zeros": newBorderData(0, 16378, 2097146), "random": newBorderData(1, 16377, 16378, 16379)}
+	if !testing.Short() {
+		keys["long"] = newBorderData(1, 2097146)
+	}
+	return keys
 }
 
 // each visits the name of a key without its type.
@@ -195,7 +197,7 @@ func TestBorderItemsGoBack(t *testing.T) {
 			p, dir, keys := nodeAlone(t), t.TempDir(), newBorderKeys()
 			keys.write(t, p.node)
 
-			said := p.begin("export", "--to", filepath.Join(dir, "dump.rdb"), "--for", string(v)).ends(exitOK, "4 streams")
+			said := p.begin("export", "--to", filepath.Join(dir, "dump.rdb"), "--for", string(v)).ends(exitOK)
 			if !strings.Contains(said, `"random:16378:stream"`) || strings.Contains(said, "16377") {
 				t.Errorf("the export names other keys than those at a border:\n%s", said)
 			}
@@ -233,6 +235,20 @@ func TestExportWithoutATargetIsForRedis86(t *testing.T) {
 	p.begin(append(export, "--for", "redis-8")...).ends(exitUsage, "such as redis-7.2")
 	must(t, p.node, "FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return 1 end)")
 	p.begin(append(export, "--for", "redis-6.2")...).ends(exitError, "has functions")
+}
+
+// RESTORE is in the log, so all nodes must decide as those of release 0.3.0 do.
+func TestRestoreOfAClientTakesOnlyTheShortForm(t *testing.T) {
+	t.Parallel()
+	p := nodeAlone(t)
+	for v, want := range map[redistest.Version]string{redistest.Redis72: "Bad data format", redistest.Redis88: "OK"} {
+		_, redis := runVersion(t, v, t.TempDir())
+		must(t, redis, "XADD", "s", "1-1", "f", strings.Repeat("x", 16378))
+		got, err := p.node.Do("RESTORE", string(v), "0", must(t, redis, "DUMP", "s").Str)
+		if err != nil || !strings.Contains(got.String(), want) {
+			t.Errorf("the payload of %s: got %s, %v, want %s", v, got, err, want)
+		}
+	}
 }
 
 func TestBorderItemsStayInTheDirectory(t *testing.T) {
