@@ -135,7 +135,7 @@ packaging: ## test the Helm chart, the scripts of the Debian package and the bui
 	$(GO) -C deploy test -timeout 30m $(GOTESTFLAGS) ./...
 	cd deploy && $(STATICCHECK) ./image
 
-kubernetes: ## follow docs/INSTALL.md under real kubelets while clients write (Linux with cgroup v1; needs root)
+kubernetes: ## follow docs/KUBERNETES.md under real kubelets while clients write (Linux with cgroup v1; needs root)
 	lab/kubernetes/run.sh $(VERSION) $(GOTESTFLAGS)
 
 # golangci-lint takes minutes to build, so an installed one comes first. lab/tools.sh installs this version.

@@ -1,4 +1,4 @@
-# docs/INSTALL.md of redoubt explains these values.
+# docs/KUBERNETES.md of redoubt explains these values.
 
 image:
   repository: redoubt

@@ -135,19 +135,19 @@ func (r *reader) awaitSuccess(name string) {
 	}
 }
 
-// README.md repeats the commands that install redoubt. They must be those of docs/INSTALL.md.
+// README.md repeats the commands that install redoubt. They must be those of docs/INSTALL.md and docs/KUBERNETES.md.
 func TestReadmeInstallsAsTheInstallPage(t *testing.T) {
 	t.Parallel()
 	_, section, _ := strings.Cut(readFile(t, readme), "\n## Install\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	install := readFile(t, "../../docs/INSTALL.md")
+	install := readFile(t, "../../docs/INSTALL.md") + readFile(t, "../../docs/KUBERNETES.md")
 	commands := regexp.MustCompile(`\x60([^\x60\n]*redoubt[-_:]\d[^\x60\n]*)\x60`).FindAllStringSubmatch(section, -1)
 	if len(commands) == 0 {
 		t.Error("README.md names no file of a release")
 	}
 	for _, c := range commands {
 		if !strings.Contains(install, c[1]) {
-			t.Errorf("docs/INSTALL.md does not have: %s", c[1])
+			t.Errorf("neither docs/INSTALL.md nor docs/KUBERNETES.md has: %s", c[1])
 		}
 	}
 }

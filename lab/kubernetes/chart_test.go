@@ -9,7 +9,7 @@ import (
 )
 
 var (
-	filesFlag = flag.String("files", "", "directory with INSTALL.md and the charts; run.sh sets it")
+	filesFlag = flag.String("files", "", "directory with KUBERNETES.md and the charts; run.sh sets it")
 	oldFlag   = flag.String("old", "", "the version from which to upgrade")
 )
 

@@ -1,5 +1,5 @@
 // Package kubernetes tests the Helm chart under real kubelets: "make kubernetes". The test runs the commands of
-// docs/INSTALL.md as they are written there, while a client writes. After each trial it reads all confirmed writes.
+// docs/KUBERNETES.md as they are written there, while a client writes. After each trial it reads all confirmed writes.
 //
 //	run.sh      builds this version and the release before, and runs the test inside cluster.sh
 //	tools.sh    unpacks Kubernetes, etcd, CoreDNS, containerd and Helm into the user's cache

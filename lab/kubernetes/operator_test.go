@@ -66,20 +66,20 @@ func (o *operator) password() string {
 	return o.run("kubectl get secret redoubt -o jsonpath='{.data.password}' | base64 -d")
 }
 
-// block returns the code that INSTALL.md marks with a name.
+// block returns the code that KUBERNETES.md marks with a name.
 func (o *operator) block(name string) string {
 	o.t.Helper()
-	page, err := os.ReadFile("INSTALL.md")
+	page, err := os.ReadFile("KUBERNETES.md")
 	_, rest, found := strings.Cut(string(page), "<!-- trial: "+name+" -->\n```")
 	if err != nil || !found {
-		o.t.Fatalf("INSTALL.md has no code for %q (%v)", name, err)
+		o.t.Fatalf("KUBERNETES.md has no code for %q (%v)", name, err)
 	}
 	_, rest, _ = strings.Cut(rest, "\n") // the language
 	code, _, _ := strings.Cut(rest, "```")
 	return code
 }
 
-// follow runs a block of INSTALL.md. Pairs of words fill in its placeholders.
+// follow runs a block of KUBERNETES.md. Pairs of words fill in its placeholders.
 func (o *operator) follow(name string, pairs ...string) (output string) {
 	o.t.Helper()
 	return o.run(strings.NewReplacer(pairs...).Replace(o.block(name)))

@@ -19,7 +19,7 @@ if [ ! -e "$cache/$old/SHA256SUMS" ]; then
 	"$work/source/deploy/dist.sh" "$cache/$old" "$old" "$commit" "$target" >/dev/null
 fi
 deploy/dist.sh "$work/files" "$version" "$(git describe --always --dirty)" "$target" >/dev/null
-cp "$cache/$old"/redoubt-*-{image.tar,chart.tgz} docs/INSTALL.md "$work/files"
+cp "$cache/$old"/redoubt-*-{image.tar,chart.tgz} docs/KUBERNETES.md "$work/files"
 go test -c -o "$work/test" ./lab/kubernetes
 
 echo "The logs are in $work/logs."
