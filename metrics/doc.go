@@ -21,4 +21,6 @@
 //  5. Every histogram has classic buckets and also a native histogram, see [Histogram].
 //
 // stats.Catalogue lists all series; docs/SETTINGS.md is generated from it.
+//
+// [Histogram] is our own, and Prometheus's library only exports it. It counts all commands of a pipeline at once.
 package metrics

@@ -37,4 +37,14 @@
 //     applier will never get.
 //  5. A snapshot contains exactly the entries that the applier got before it. The log is cut only
 //     when the snapshot's file is durable.
+//
+// # What does not pay
+//
+// These ways to save CPU time were measured. Measure again with a new Go.
+//
+//   - The goroutine that has read an append also writes it. No thread would watch the network during that fsync.
+//   - Links between nodes wait in a thread of their own, or use raw system calls. Go's poller is as cheap.
+//   - A follower applies entries every 5 ms. That saves at most 2 %, and subscribers get their messages later.
+//   - RWF_DSYNC or O_DIRECT in place of pwrite and fdatasync: they sleep as often. Linux AIO only moves the work to
+//     threads of the kernel.
 package replica

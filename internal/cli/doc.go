@@ -18,4 +18,7 @@
 //
 // A value follows its flag after a space or after "=". After a space it does not begin with two
 // dashes. A switch takes a value only after "=". If the placeholder is yes|no, a missing value is yes.
+//
+// So flags take their values as in Redis: --fsync no, --timeout -1. alecthomas/kong needs workarounds for that, and has
+// no completion. spf13/cobra reads --fsync no as yes and an operand.
 package cli

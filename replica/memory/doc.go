@@ -21,4 +21,15 @@
 //  6. While the applier is blocked, the node takes no input beyond its limit.
 //
 // None of this changes the result of a logged command.
+//
+// # Why things wait
+//
+//   - An allocation that would pass the limit waits for a collection. Go's pacer acts only afterwards, and one reply
+//     can be twice the margin between the heap and the memory.
+//   - Writes wait for a snapshot because random writes copy all pages within moments. A spill would free nothing: the
+//     snapshot still holds the page. Clients may then wait 30 s beyond their timeout.
+//   - Three sizes of requests, reports and the feed have a semaphore each. With one for all, a pipeline would wait for
+//     an upload of 100 MB, and INFO for a slow disk.
+//   - After 5 s, a semaphore serves its oldest and its newest client in turns. A full socket hides that its client has
+//     left, and a timeout would also close those that still wait.
 package memory

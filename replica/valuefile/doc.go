@@ -26,4 +26,7 @@
 // deleted only when a durable snapshot needs nothing of it, or when a compacted file with its range is durable. So a
 // crash may leave too many files, but never too few. The next start deletes them. A sweep also deletes files, but only
 // those that are newer than the state of each snapshot.
+//
+// A compacted file keeps the offsets of its values. So cleaning changes no page of the keyspace, and needs no second
+// snapshot. The price is its index: up to 15 bytes of memory for a needed value.
 package valuefile

@@ -25,4 +25,10 @@
 //     that takes too long, such as a long script.
 //  4. Nobody uses a descriptor after it is closed, because it may then belong to another client.
 //  5. During a shortage of memory, only owners in Await and those of ended connections run.
+//
+// # Why not a library
+//
+// The gain comes from one turn for all sockets of a pass. panjf2000/gnet has no callback for the end of a pass, and a
+// slow callback stops its loop. cloudwego/netpoll starts a task in another goroutine for each request, which is the
+// cost that we avoid. The watchdog replaces a list of slow commands: nobody knows in advance how long a script takes.
 package netpoll

@@ -14,4 +14,11 @@
 //  2. A receiver gets its messages in the order of the log.
 //  3. Nobody misses a message without noticing. A subscriber that would is disconnected, and a
 //     client that keeps values is told to delete all of them.
+//
+// # Costs
+//
+// The queue has a message once, with the list of its receivers. If it is full, the applier helps to empty it. So a
+// script with very many messages for large audiences takes time for each message and receiver, as in Redis.
+//
+// Patterns have a budget of work, and no limit on their number. One pattern can cost as much as thousands.
 package pubsub
