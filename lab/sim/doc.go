@@ -38,4 +38,21 @@
 // Each purpose has its own source of random numbers (stream). So a plan from which a fault was
 // removed behaves the same in all other respects. Shrink uses this to find a small plan that
 // still fails.
+//
+// # Further oracles
+//
+//	one vote, monotone    nobody votes twice in a term; terms and commit indexes never decrease
+//	durable here          a node applies only what is on its own disk
+//	command level         the level rises only when all members support it
+//	log time              it runs at nine tenths of real time at least; one wrong clock does not change it
+//	locks stay            no policy evicts a lock
+//	one small node        a member never lowers the memory limit to less than the data
+//	search                a script finds that an index and its keys agree
+//	history               porcupine explains what all clients saw, in a third of the plans
+//	no needless election  without faults there is only one election
+//	lack of CPU           a starved cluster keeps its leader; a starved minority does not lead
+//	readiness             a node whose disk hangs, or that lacks old entries, is not ready
+//	order of chunks       a node accepts the parts of a snapshot only in order
+//	bounds                uncommitted data, data on their way, snapshot files and events are limited
+//	no unexplained stop   a node stops only for a known reason, and names the file and position of damage
 package sim
