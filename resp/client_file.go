@@ -7,6 +7,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // ReceiveLine returns one short line of a reply, such as that to SYNC, without its end. It skips the empty
@@ -47,6 +48,17 @@ func (c *Client) ReceiveFile() (io.Reader, error) {
 	return &fileReader{c: c, left: size}, nil
 }
 
+// KeepAlive sends an empty line at an interval until the connection is closed, as a replica of Redis does while it
+// loads a file. No command may be sent afterwards.
+func (c *Client) KeepAlive(every time.Duration) {
+	time.AfterFunc(every, func() {
+		_ = c.conn.SetWriteDeadline(time.Time{}) // if this fails, the write fails too
+		if _, err := io.WriteString(c.conn, "\n"); err == nil {
+			c.KeepAlive(every)
+		}
+	})
+}
+
 // errFileCut is not io.ErrUnexpectedEOF, which a reader would take for a damaged file.
 var errFileCut = errors.New("the connection was closed before the end of the file")
 
@@ -65,7 +77,7 @@ func (r *fileReader) Read(b []byte) (int, error) {
 	if err := r.c.conn.SetReadDeadline(r.c.deadline()); err != nil {
 		return 0, err
 	}
-	if _, err := in.Peek(max(len(r.mark), 1)); err == io.EOF {
+	if _, err := in.Peek(max(len(r.mark), 1)); err == io.EOF || err == io.ErrUnexpectedEOF { // within a record of TLS
 		return 0, errFileCut
 	} else if err != nil {
 		return 0, err

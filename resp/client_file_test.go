@@ -50,6 +50,18 @@ func TestReceiveFile(t *testing.T) {
 	}
 }
 
+// A connection with TLS ends like this within a record. Readers take that error for a damaged file, or for its end.
+func TestFileNeverEndsWithUnexpectedEOF(t *testing.T) {
+	for _, sent := range bothForms("REDIS0009 and its data") {
+		for cut := strings.Index(sent, "REDIS"); cut < len(sent); cut++ {
+			_, _, err := receiveFile(io.MultiReader(strings.NewReader(sent[:cut]), iotest.ErrReader(io.ErrUnexpectedEOF)))
+			if !errors.Is(err, errFileCut) {
+				t.Errorf("%q gives %v", sent[:cut], err)
+			}
+		}
+	}
+}
+
 func TestFileThatIsCutIsAnError(t *testing.T) {
 	for _, sent := range bothForms("REDIS0009 and its data") {
 		for cut := range len(sent) {

@@ -14,6 +14,7 @@ import (
 	"redoubt/replica/machine"
 	"redoubt/replica/valuefile"
 	"redoubt/resp"
+	"redoubt/server/netpoll"
 	"redoubt/wal"
 )
 
@@ -77,23 +78,37 @@ func (s *Server) writeState(b *machine.Batch, state *fsm.Store, w io.Writer) err
 	return replica.WriteState(io.MultiWriter(w, task), b, state)
 }
 
-// backupFiles is for REDOUBT BACKUP FILES [id …]. The ids are those of the value files that the backup has. The reply
-// is that of backupState, after empty lines. But if the state has value files, these lines come first:
+// backupFiles is for REDOUBT BACKUP FILES [ALIVE] [id …]. The ids are those of the value files that the backup has. The
+// reply is that of backupState, after empty lines. But if the state has value files, these lines come first:
 //
 //	+FILES <history id> <bytes that follow the line of the mark>
 //	+FILE <id>    for each value file that the state needs
 //
-// Then the file is those of them that the backup lacks, and a thin snapshot.
+// Then the file is those of them that the backup lacks, and a thin snapshot. For ALIVE, see whileAlive.
 func (c *conn) backupFiles(dst []byte, args [][]byte) []byte {
-	s, isStored := c.server, map[valuefile.FileID]bool{}
-	for _, arg := range args[3:] {
+	ids := args[3:]
+	saysAlive := len(ids) > 0 && isWord(ids[0], "alive")
+	if saysAlive {
+		ids = ids[1:]
+	}
+	isStored := map[valuefile.FileID]bool{}
+	for _, arg := range ids {
 		id, ok := valuefile.ParseFileID(string(arg))
 		if !ok {
 			return resp.AppendError(dst, resp.ErrSyntax)
 		}
 		isStored[id] = true
 	}
-	return c.sendFile(dst, args, func(send func(string, func(io.Writer) error)) error {
+	source := c.filesSource(isStored)
+	if saysAlive {
+		source = c.whileAlive(source)
+	}
+	return c.sendFile(dst, args, source, withMark)
+}
+
+func (c *conn) filesSource(isStored map[valuefile.FileID]bool) fileSource {
+	s := c.server
+	return func(send func(string, func(io.Writer) error)) error {
 		if err := s.node.Confirm(machine.ReadsLinearizable); err != nil {
 			return err
 		}
@@ -109,7 +124,50 @@ func (c *conn) backupFiles(dst []byte, args [][]byte) []byte {
 		}
 		send(string(head)+s.stateLine(files.Head), write)
 		return nil
-	}, withMark)
+	}
+}
+
+// whileAlive lets a client pause for as long as it sends something, which is dropped. A backup reads nothing while it
+// waits for its place, and on a slow link that takes minutes.
+//
+// After the file it waits until the client closes the connection. The end of the file may still be in the kernel, and a
+// closed socket would answer the next sign of life with a reset. The hold of the log lasts as long.
+func (c *conn) whileAlive(source fileSource) fileSource {
+	return func(send func(string, func(io.Writer) error)) error {
+		isSent, result := false, make(chan error, 1)
+		go func() { // only the goroutine of the connection may read
+			defer c.socket.Wake()
+			result <- source(func(head string, write func(io.Writer) error) {
+				send(head, func(w io.Writer) error {
+					err := write(w)
+					isSent = err == nil
+					return err
+				})
+			})
+		}()
+		for len(result) == 0 && c.hears(time.Time{}) {
+		}
+		c.socket.Detach()
+		err := <-result
+		for isSent && c.hears(time.Now().Add(c.server.settings.load().WriteTimeout)) {
+		}
+		return err
+	}
+}
+
+// hears waits for input, and counts it as progress of the present write. It returns false if the client is gone or
+// silent until the deadline, or if the server stops.
+func (c *conn) hears(until time.Time) bool {
+	var dropped [512]byte
+	n, err := c.socket.Read(dropped[:], until)
+	c.gate.EndTurn()
+	if n > 0 {
+		c.gate.Finished()
+		c.outbox.mu.Lock()
+		c.outbox.watchdog.movedAt = time.Now()
+		c.outbox.mu.Unlock()
+	}
+	return (err == nil || err == netpoll.ErrWoken) && !c.server.isClosing() && !c.isRevoked()
 }
 
 // awaitFiles sends an empty line each second, because a large snapshot takes longer than the client waits for a reply.

@@ -1,11 +1,15 @@
 package backup
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"time"
 
 	"redoubt/replica/valuefile"
 	"redoubt/resp"
@@ -57,23 +61,36 @@ func (s *Nodes) askOne(ctx context.Context, try func(*resp.Client) error) (err e
 
 // State implements Source.
 func (s *Nodes) State(ctx context.Context, stored []valuefile.FileID) (*StateStream, error) {
-	request := []string{"FILES"}
+	var ids []string
 	for _, id := range stored {
-		request = append(request, id.String())
+		ids = append(ids, id.String())
 	}
-	return s.askState(ctx, request...)
+	return s.askState(ctx,
+		append([]string{"FILES", alive}, ids...),
+		append([]string{"FILES"}, ids...), // redoubt 0.3.0
+		[]string{"STATE"})                 // redoubt 0.2.0
 }
 
 // LocalState returns the state that a node has itself, even if it differs from that of the others.
 func (s *Nodes) LocalState(ctx context.Context) (*StateStream, error) {
-	return s.askState(ctx, "STATE", "LOCAL")
+	return s.askState(ctx, []string{"STATE", "LOCAL"})
 }
 
-func (s *Nodes) askState(ctx context.Context, request ...string) (out *StateStream, err error) {
+// A node closes a client that reads nothing for some time, and a backup reads nothing while its place is busy. So it
+// announces signs of life with this word, and sends them at this interval.
+const (
+	alive      = "ALIVE"
+	aliveEvery = time.Second
+)
+
+// askState uses the first request that the node knows.
+func (s *Nodes) askState(ctx context.Context, requests ...[]string) (out *StateStream, err error) {
 	err = s.ask(ctx, func(client *resp.Client) (err error) {
-		out, err = beginState(client, request...)
-		if request[0] == "FILES" && errors.Is(err, resp.ErrorReply(resp.ErrSyntax)) { // redoubt 0.2.0
-			out, err = beginState(client, "STATE")
+		var request []string
+		for _, request = range requests {
+			if out, err = beginState(client, request...); !errors.Is(err, resp.ErrorReply(resp.ErrSyntax)) {
+				break
+			}
 		}
 		if err != nil {
 			return err
@@ -81,6 +98,9 @@ func (s *Nodes) askState(ctx context.Context, request ...string) (out *StateStre
 		file, err := client.ReceiveFile()
 		if err != nil {
 			return err
+		}
+		if slices.Contains(request, alive) {
+			client.KeepAlive(aliveEvery)
 		}
 		stop := context.AfterFunc(ctx, func() { _ = client.Close() })
 		out.ReadCloser = stateFile{file, func() error { stop(); return client.Close() }}
@@ -133,7 +153,7 @@ func (f stateFile) Close() error { return f.close() }
 func (s *Nodes) After(ctx context.Context, index uint64) (page *Page, err error) {
 	isCut, isShort := false, false
 	err = s.ask(ctx, func(client *resp.Client) error {
-		v, err := client.Call("REDOUBT", "BACKUP", "AFTER", fmt.Sprint(index))
+		v, err := callLong(client, "REDOUBT", "BACKUP", "AFTER", fmt.Sprint(index))
 		if err != nil {
 			isCut = isCut || strings.HasPrefix(err.Error(), "GAP ")
 			isShort = isShort || strings.HasPrefix(err.Error(), resp.LogEndsBeforePrefix)
@@ -153,6 +173,16 @@ func (s *Nodes) After(ctx context.Context, index uint64) (page *Page, err error)
 		return nil, fmt.Errorf("%w: %w", ErrNotReached, err)
 	}
 	return page, err
+}
+
+// callLong is client.Call for a reply that may be long on a slow link. The timeout begins anew with each piece of it.
+func callLong(client *resp.Client, args ...string) (resp.Value, error) {
+	client.Send(args...)
+	if err := client.Flush(); err != nil {
+		return resp.Value{}, err
+	}
+	v, err := resp.ReadValue(bufio.NewReader(client.Raw())) // nothing follows the reply that the buffer could swallow
+	return v, cmp.Or(err, v.Err())
 }
 
 // historyOfNode returns the history id, or "" if the node is too old for the question.
