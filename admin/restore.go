@@ -43,6 +43,9 @@ func (r *Restoration) Run(ctx context.Context, w io.Writer) error {
 	case err != nil:
 		return err
 	}
+	for _, damage := range replay.Damage() {
+		fmt.Fprintf(w, "WARNING: %v. This restore did without that file.\n", damage)
+	}
 	if err := replay.Contradiction(); err != nil {
 		fmt.Fprintf(w, "WARNING: %v. Some keys may differ from what clients saw.\n", err)
 	}

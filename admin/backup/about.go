@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"redoubt/wal"
 )
@@ -23,23 +22,31 @@ type about struct {
 	History   string `json:",omitempty"` // id; the preview has not stored it
 }
 
-// open reads the list of files in a place. about is empty if its file is missing.
-func open(ctx context.Context, p Place) (a about, files *Catalogue, err error) {
-	names, err := p.List(ctx)
-	if err == nil && slices.Contains(names, aboutName) {
-		a, err = readAbout(ctx, p)
+// open lists the files of a place and checks its states. known has the heads that were read before, and gets the new
+// ones. about is empty if its file is missing or damaged.
+func open(ctx context.Context, p Place, known heads) (a about, files *Catalogue, err error) {
+	sizes, err := p.List(ctx)
+	if err != nil {
+		return a, nil, err
 	}
-	return a, newCatalogue(names), err
+	files = newCatalogue(sizes)
+	if _, isListed := sizes[aboutName]; isListed {
+		if a, err = readAbout(ctx, p); isDamage(err) {
+			files.broken.damage = append(files.broken.damage, err)
+		} else if err != nil {
+			return a, nil, err
+		}
+	}
+	return a, files, files.checkStates(ctx, p, known)
 }
 
 func readAbout(ctx context.Context, p Place) (a about, err error) {
-	text, err := readAll(ctx, p, aboutName)
+	text, err := readAll(ctx, p, aboutName, 0)
 	if err != nil {
 		return a, err
 	}
 	if err := wal.Unseal(aboutName, text, &a); err != nil {
-		return a, fmt.Errorf("%w; delete this file: a restore does not need it, and the next backup writes it again",
-			err)
+		return about{}, fmt.Errorf("%w; a restore does not need this file, and the next backup writes it again", err)
 	}
 	if a.Version != formatVersion {
 		return a, fmt.Errorf("%w: %s has a backup of format version %d, this version reads %d",
@@ -56,12 +63,12 @@ func (a about) store(ctx context.Context, p Place) error {
 	return p.Put(ctx, aboutName, bytes.NewReader(text))
 }
 
-func readAll(ctx context.Context, p Place, name string) ([]byte, error) {
+func readAll(ctx context.Context, p Place, name string, expectedBytes int64) ([]byte, error) {
 	r, err := p.Get(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	data := bytes.NewBuffer(make([]byte, 0, sizeOf(r)+bytes.MinRead)) // a growing buffer needs much more memory
+	data := bytes.NewBuffer(make([]byte, 0, expectedBytes+bytes.MinRead)) // a growing buffer needs much more memory
 	_, err = data.ReadFrom(r)
 	return data.Bytes(), errors.Join(err, r.Close())
 }

@@ -122,8 +122,7 @@ func TestDamage(t *testing.T) {
 	if err := verify(); err != nil {
 		t.Fatal(err)
 	}
-	names, _ := place.List(t.Context())
-	for _, name := range names {
+	for _, name := range place.names() {
 		whole := place.files[name]
 		for at := 0; at < len(whole); at += 1 + len(whole)/12 {
 			changed := slices.Clone(whole)

@@ -1,22 +1,23 @@
 package backup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"os"
-	"slices"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// S3Options describe the object storage. The credentials come from the usual AWS variables of the
-// environment, from ~/.aws/credentials or from the machine's role.
+// S3Options describe the object storage. For the credentials, see keyChain.
 type S3Options struct {
 	Endpoint string // URL; "" = AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL or Amazon
 	Region   string // "" = AWS_REGION, AWS_DEFAULT_REGION or the region of the bucket
@@ -24,16 +25,24 @@ type S3Options struct {
 
 const amazon = "https://s3.amazonaws.com"
 
-// partBytes is how much of a file is in memory while it is sent. There are at most 10,000 parts.
-const partBytes = 32 << 20
+const (
+	// stallTimeout ends a request during which no byte has moved.
+	stallTimeout = time.Minute
+	// maxAttempts is how often the library sends a request. Each attempt may take stallTimeout to fail.
+	maxAttempts = 5
+)
 
 // bucket is a Place in object storage.
 type bucket struct {
-	client       *minio.Client
+	client       *minio.Core
+	keys         *keyChain
 	name, prefix string // prefix is "" or ends with a slash
+	stallTimeout time.Duration
+	partBytes    int64
+	part         bytes.Buffer // of the upload
 }
 
-func openBucket(name string, o S3Options) (Place, error) {
+func openBucket(name string, o S3Options, stallTimeout time.Duration) (Place, error) {
 	name, prefix, _ := strings.Cut(name, "/")
 	if name == "" {
 		return nil, fmt.Errorf("s3:// needs the name of a bucket: s3://BUCKET/PREFIX")
@@ -43,67 +52,52 @@ func openBucket(name string, o S3Options) (Place, error) {
 		prefix += "/"
 	}
 	endpoint := cmp.Or(o.Endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), amazon)
-	u, err := url.Parse(endpoint)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, fmt.Errorf("%q is no endpoint: it begins with http:// or https://", endpoint)
+	u, err := parseEndpoint(endpoint)
+	if err != nil {
+		return nil, err
 	}
-	client, err := minio.New(u.Host, &minio.Options{
-		Creds: credentials.NewChainCredentials([]credentials.Provider{
-			&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, &credentials.IAM{},
-		}),
-		Secure: u.Scheme == "https",
-		Region: cmp.Or(o.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+	transport, err := newTransport(u.Scheme == "https", stallTimeout)
+	if err != nil {
+		return nil, err
+	}
+	b := &bucket{keys: &keyChain{}, name: name, prefix: prefix, stallTimeout: stallTimeout, partBytes: partBytes}
+	b.client, err = minio.NewCore(u.Host, &minio.Options{
+		Creds:      credentials.New(b.keys),
+		Secure:     u.Scheme == "https",
+		Region:     cmp.Or(o.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+		Transport:  transport,
+		MaxRetries: maxAttempts,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &bucket{client, name, prefix}, nil
+	return b, nil
+}
+
+// parseEndpoint refuses all that the library has no room for. The files would go to another place than the user means.
+func parseEndpoint(text string) (*url.URL, error) {
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil, fmt.Errorf("%q is no endpoint: it begins with http:// or https://", text)
+	}
+	if strings.Trim(u.Path, "/") != "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
+		return nil, fmt.Errorf("%q is no endpoint: it has only a host and a port, such as %s://%s. "+
+			"The bucket and a path belong into s3://BUCKET/PREFIX", u.Redacted(), u.Scheme, u.Host)
+	}
+	return u, nil
 }
 
 func (b *bucket) String() string { return "s3://" + b.name + "/" + b.prefix }
 
-func (b *bucket) List(ctx context.Context) (names []string, err error) {
-	for o := range b.client.ListObjects(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix}) {
+func (b *bucket) List(ctx context.Context) (map[string]int64, error) {
+	sizes := map[string]int64{}
+	for o := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix}) {
 		if o.Err != nil {
 			return nil, b.wrap("", o.Err)
 		}
-		names = append(names, strings.TrimPrefix(o.Key, b.prefix))
+		sizes[strings.TrimPrefix(o.Key, b.prefix)] = o.Size
 	}
-	slices.Sort(names)
-	return names, ctx.Err()
-}
-
-func (b *bucket) Put(ctx context.Context, name string, r io.Reader) error {
-	size := int64(-1)
-	if known, ok := r.(interface{ Len() int }); ok {
-		size = int64(known.Len())
-	}
-	_, err := b.client.PutObject(ctx, b.name, b.prefix+name, r, size, minio.PutObjectOptions{PartSize: partBytes})
-	return b.wrap(name, err)
-}
-
-func (b *bucket) Get(ctx context.Context, name string) (io.ReadCloser, error) {
-	o, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
-	return object{o, b.String() + name, o.Stat}, b.wrap(name, err)
-}
-
-// object is a file that is being received.
-type object struct {
-	io.ReadCloser
-	name string
-	stat func() (minio.ObjectInfo, error)
-}
-
-// Read hides io.ErrUnexpectedEOF, because readers would call the file damaged.
-func (o object) Read(p []byte) (int, error) {
-	n, err := o.ReadCloser.Read(p)
-	if errors.Is(err, io.ErrUnexpectedEOF) {
-		err = errors.New("the connection ended before the file")
-	}
-	if err != nil && err != io.EOF {
-		err = fmt.Errorf("%s: %w", o.name, err)
-	}
-	return n, err
+	return sizes, ctx.Err() // the library ends the list without an error
 }
 
 func (b *bucket) Remove(ctx context.Context, name string) error {
@@ -113,9 +107,19 @@ func (b *bucket) Remove(ctx context.Context, name string) error {
 // Claim does nothing, because object storage has no locks. For two backups at the same time, see Run.prune.
 func (b *bucket) Claim() (io.Closer, error) { return io.NopCloser(nil), nil }
 
+// wrap adds the file to an error, and to a refusal the keys that the request had.
 func (b *bucket) wrap(name string, err error) error {
-	if err == nil {
+	switch status := statusOf(err); {
+	case err == nil:
 		return nil
+	case status == http.StatusForbidden, status == http.StatusUnauthorized:
+		return fmt.Errorf("%s%s: %w (%s)", b, name, err, b.keys.origin.Load())
 	}
 	return fmt.Errorf("%s%s: %w", b, name, err)
+}
+
+// statusOf returns the HTTP status of an error, or 0 if the storage has not answered.
+func statusOf(err error) int {
+	response, _ := errors.AsType[minio.ErrorResponse](err)
+	return response.StatusCode
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -85,7 +84,7 @@ func TestBucket(t *testing.T) {
 	if err := place.Put(t.Context(), "large", io.MultiReader(bytes.NewReader(large))); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := readAll(t.Context(), place, "large"); err != nil || !bytes.Equal(got, large) {
+	if got, err := readAll(t.Context(), place, "large", 0); err != nil || !bytes.Equal(got, large) {
 		t.Errorf("%d bytes came back, %v", len(got), err)
 	}
 	broken := fmt.Errorf("the node has gone")
@@ -93,8 +92,8 @@ func TestBucket(t *testing.T) {
 		t.Error("an incomplete file was accepted")
 	}
 	names, err := place.List(t.Context())
-	if err != nil || slices.Contains(names, "half") {
-		t.Errorf("the place has %q, %v", names, err)
+	if _, exists := names["half"]; err != nil || exists {
+		t.Errorf("the place has %v, %v", names, err)
 	}
 }
 

@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -56,36 +57,65 @@ func (l logFile) name() string {
 	return fmt.Sprintf("%020d-%020d-%015d%s", l.First, l.Index, l.Ms, logSuffix)
 }
 
-// Catalogue lists the files of a backup. Their names contain everything it needs.
+// Catalogue lists the files of a backup.
 type Catalogue struct {
 	States []State   // sorted by index
 	logs   []logFile // sorted by first entry
 	values []valuefile.FileID
+	broken broken
+	sizes  map[string]int64 // by name, as the place has listed them
 }
 
 // newCatalogue ignores names that do not belong to a backup.
-func newCatalogue(names []string) *Catalogue {
-	c := &Catalogue{}
-	for _, name := range names {
-		s := State{IsThin: strings.HasSuffix(name, thinSuffix)}
-		var l logFile
-		if _, err := fmt.Sscanf(name, "%d-%d-%d"+logSuffix, &l.First, &l.Index, &l.Ms); err == nil && l.name() == name {
-			c.logs = append(c.logs, l)
-		} else if _, err := fmt.Sscanf(name, "%d-%d-%x.", &s.Index, &s.Ms, &s.Hash); err == nil && s.name() == name {
-			c.States = append(c.States, s)
-		} else if id, ok := valuefile.ParseFileID(strings.TrimSuffix(name, valuesSuffix)); ok && nameOf(id) == name {
-			c.values = append(c.values, id)
-		}
+func newCatalogue(sizes map[string]int64) *Catalogue {
+	c := &Catalogue{sizes: sizes}
+	for _, name := range slices.Sorted(maps.Keys(sizes)) {
+		c.add(name)
 	}
 	c.sort()
 	return c
 }
+
+// add returns false if the name is not that of a state, a log file or a value file.
+func (c *Catalogue) add(name string) bool {
+	s := State{IsThin: strings.HasSuffix(name, thinSuffix)}
+	var l logFile
+	if _, err := fmt.Sscanf(name, "%d-%d-%d"+logSuffix, &l.First, &l.Index, &l.Ms); err == nil && l.name() == name {
+		c.logs = append(c.logs, l)
+	} else if _, err := fmt.Sscanf(name, "%d-%d-%x.", &s.Index, &s.Ms, &s.Hash); err == nil && s.name() == name {
+		c.States = append(c.States, s)
+	} else if id, ok := valuefile.ParseFileID(strings.TrimSuffix(name, valuesSuffix)); !ok || nameOf(id) != name {
+		return false
+	} else if c.sizes[name] == id.Size {
+		c.values = append(c.values, id)
+	} else {
+		c.broken.values = append(c.broken.values, id)
+	}
+	return true
+}
+
+func isOwn(name string) bool { return new(Catalogue).add(name) }
 
 func (c *Catalogue) sort() {
 	slices.SortFunc(c.States, func(a, b State) int { return cmp.Compare(a.Index, b.Index) })
 	slices.SortFunc(c.logs, func(a, b logFile) int {
 		return cmp.Or(cmp.Compare(a.First, b.First), cmp.Compare(a.Index, b.Index))
 	})
+}
+
+// newestState returns the newest whole state, or the zero value.
+func (c *Catalogue) newestState() State {
+	if len(c.States) == 0 {
+		return State{}
+	}
+	return c.States[len(c.States)-1]
+}
+
+// withBroken returns the states and log files that the place would have without damage.
+func (c *Catalogue) withBroken() *Catalogue {
+	all := &Catalogue{States: slices.Concat(c.States, c.broken.states), logs: slices.Concat(c.logs, c.broken.logs)}
+	all.sort()
+	return all
 }
 
 // Range is a period without gaps. Every moment from its first state to End can be restored.
@@ -173,25 +203,33 @@ type Retention struct {
 }
 
 // outdated returns the files that are not needed any more. nowMs is the clock of this machine.
+//
+// A broken state never takes the place of a whole one. But it stays for its time, because the user may have a copy of
+// what it lacks.
 func (c *Catalogue) outdated(r Retention, nowMs int64) (names []string) {
-	ranges, first := c.Ranges(), 0
-	switch {
-	case len(ranges) == 0, r == (Retention{}):
+	if len(c.States) == 0 || r == (Retention{}) {
 		return nil
-	case r.States > 0:
-		first = max(0, len(c.States)-r.States)
-	case r.Age > 0:
-		first = c.oldestNeeded(r.Age.Milliseconds(), nowMs)
 	}
-	for _, s := range c.States[:first] {
-		names = append(names, s.name())
+	all := c.withBroken()
+	first := min(c.oldestKept(r, nowMs).Index, all.oldestKept(r, nowMs).Index)
+	for _, s := range all.States {
+		if s.Index < first {
+			names = append(names, s.name())
+		}
 	}
-	for _, l := range c.logs {
-		if l.Index < c.States[first].Index {
+	for _, l := range all.logs {
+		if l.Index < first {
 			names = append(names, l.name())
 		}
 	}
 	return names
+}
+
+func (c *Catalogue) oldestKept(r Retention, nowMs int64) State {
+	if r.States > 0 {
+		return c.States[max(0, len(c.States)-r.States)]
+	}
+	return c.States[c.oldestNeeded(r.Age.Milliseconds(), nowMs)]
 }
 
 // oldestNeeded returns the position of the state from which the last ageMs can be restored. Any

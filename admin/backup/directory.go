@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"redoubt/wal"
@@ -26,16 +25,21 @@ func (d directory) String() string { return string(d) }
 
 func (d directory) path(name string) string { return filepath.Join(string(d), name) }
 
-func (d directory) List(context.Context) ([]string, error) {
+func (d directory) List(context.Context) (map[string]int64, error) {
 	files, err := os.ReadDir(string(d))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
 	}
-	var names []string
+	sizes := map[string]int64{}
 	for _, f := range files {
-		names = append(names, f.Name())
+		switch info, err := os.Stat(d.path(f.Name())); {
+		case err == nil:
+			sizes[f.Name()] = info.Size()
+		case !errors.Is(err, fs.ErrNotExist): // a running backup renames and deletes files
+			return nil, err
+		}
 	}
-	return names, err
+	return sizes, nil
 }
 
 // Put writes to a temporary file first.
@@ -65,7 +69,19 @@ func (d directory) Get(_ context.Context, name string) (io.ReadCloser, error) {
 	return os.Open(d.path(name))
 }
 
+func (d directory) ReadAt(_ context.Context, name string, p []byte, offset int64) error {
+	f, err := os.Open(d.path(name))
+	if err != nil {
+		return err
+	}
+	_, err = f.ReadAt(p, offset)
+	return errors.Join(err, f.Close())
+}
+
 func (d directory) Remove(_ context.Context, name string) error { return os.Remove(d.path(name)) }
+
+// RemoveUnfinished does nothing, because Put and Claim have done it.
+func (d directory) RemoveUnfinished(context.Context) error { return nil }
 
 // Claim creates and locks the directory, and deletes what an interrupted backup has left.
 func (d directory) Claim() (io.Closer, error) {
@@ -79,11 +95,10 @@ func (d directory) Claim() (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
-	names, err := d.List(context.Background())
-	for _, name := range names {
-		isTemp := func(suffix string) bool { return strings.HasSuffix(name, suffix+tempSuffix) }
-		if slices.ContainsFunc([]string{stateSuffix, thinSuffix, valuesSuffix, logSuffix}, isTemp) {
-			err = errors.Join(err, os.Remove(d.path(name)))
+	files, err := os.ReadDir(string(d))
+	for _, f := range files {
+		if name, isTemp := strings.CutSuffix(f.Name(), tempSuffix); isTemp && isOwn(name) {
+			err = errors.Join(err, os.Remove(d.path(f.Name())))
 		}
 	}
 	if err != nil {

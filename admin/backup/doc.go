@@ -12,7 +12,8 @@ object storage. Any moment in between can be restored.
 
 <ms> is the date after the last entry, in ms. Indexes have 20 digits and times 15, so files sort by
 index. <hash> is the hash of the state. A file gets its name only when it is complete. States and
-log files never change after that. Two log files may overlap, because an entry of an index is the same everywhere.
+log files never change after that, unless they are damaged and stored again.
+Two log files may overlap, because an entry of an index is the same everywhere.
 
 BACKUP is written again with each state, and whenever it is missing. A restore does not need it.
 
@@ -26,7 +27,8 @@ files only terms and hashes show a mix.
 
 # What can be restored
 
-Every stored state can be restored, and every entry after it up to the first missing index. This is
+A file of another size than it states counts as missing, and so does a state that needs such a value file
+(whole.go). Every other state can be restored, and every entry after it up to the first missing index. This is
 a Range. A range ends where the nodes truncated their log before the next backup read it. The next
 range begins with a state.
 

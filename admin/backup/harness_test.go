@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math/rand/v2"
-	"slices"
 	"testing"
 
 	"redoubt/fsm"
@@ -28,8 +26,12 @@ type memory struct {
 
 var errFull = errors.New("the place is full")
 
-func (m *memory) List(context.Context) ([]string, error) {
-	return slices.Sorted(maps.Keys(m.files)), nil
+func (m *memory) List(context.Context) (map[string]int64, error) {
+	sizes := map[string]int64{}
+	for name, data := range m.files {
+		sizes[name] = int64(len(data))
+	}
+	return sizes, nil
 }
 
 func (m *memory) Put(_ context.Context, name string, r io.Reader) error {
@@ -50,6 +52,13 @@ func (m *memory) Get(_ context.Context, name string) (io.ReadCloser, error) {
 	}
 	return io.NopCloser(bytes.NewReader(data)), nil
 }
+
+func (m *memory) ReadAt(_ context.Context, name string, p []byte, offset int64) error {
+	_, err := bytes.NewReader(m.files[name]).ReadAt(p, offset)
+	return err
+}
+
+func (m *memory) RemoveUnfinished(context.Context) error { return nil }
 
 func (m *memory) Remove(_ context.Context, name string) error {
 	delete(m.files, name)

@@ -39,8 +39,9 @@ func (r *Run) olderCopy(index uint64) error {
 // stateHead is the beginning of the file of a state.
 type stateHead struct {
 	fsm.Head
-	term   uint64
+	meta   raft.SnapshotMeta
 	values valuefile.Manifest
+	bytes  int64 // of the file
 }
 
 func readHead(ctx context.Context, p Place, s State) (stateHead, error) {
@@ -54,27 +55,19 @@ func readHead(ctx context.Context, p Place, s State) (stateHead, error) {
 		return stateHead{}, err
 	}
 	head, err := headOf(r, s)
-	return stateHead{head, r.Meta().Term, values}, err
+	return stateHead{Head: head, meta: r.Meta(), values: values}, err
 }
 
 // heads has the beginnings of the states of a place.
 type heads map[State]stateHead
 
-// read adds the states that are not known yet, and checks that all are of one history. It skips
-// damaged files, and old ones that cannot be read, for example in an archive. They matter only to those
-// who load them.
-func (h heads) read(ctx context.Context, p Place, states []State) error {
+// checkHistory checks that the states with a known head are of one history.
+func (h heads) checkHistory(states []State) error {
 	var first State
-	for i, s := range states {
+	for _, s := range states {
 		head, ok := h[s]
 		if !ok {
-			var err error
-			if head, err = readHead(ctx, p, s); isDamage(err) || err != nil && i+1 < len(states) {
-				continue
-			} else if err != nil {
-				return err
-			}
-			h[s] = head
+			continue
 		}
 		switch history := h[first].History(""); {
 		case history == "": // the cluster was still empty
@@ -101,9 +94,14 @@ func isDamage(err error) bool {
 	return ok
 }
 
+// newestHead also considers the states that lack value files.
+func (r *Run) newestHead() stateHead {
+	return r.heads.newest(slices.Concat(r.known.broken.states, r.known.States))
+}
+
 // storedHistory returns the history id that the place has if it belongs to a cluster, or "".
 func (r *Run) storedHistory(cluster string) string {
-	return cmp.Or(r.about.History, r.heads.newest(r.known.States).History(cluster))
+	return cmp.Or(r.about.History, r.newestHead().History(cluster))
 }
 
 // admit checks the ids in an answer of a node. history is "" if the node has not told it.
@@ -139,7 +137,7 @@ func isSameEntry(a, b raft.Entry) bool {
 	return a.Index == b.Index && a.Term == b.Term && a.Type == b.Type && bytes.Equal(a.Data, b.Data)
 }
 
-// storedTail returns the tail that ends at index, or nil if no log file has this entry.
+// storedTail returns the tail that ends at index, or nil if no log file has this entry. It drops a damaged file.
 func (r *Run) storedTail(ctx context.Context, index uint64) (tail, error) {
 	if n := len(r.tail); n > 0 && r.tail[n-1].Index == index {
 		return r.tail, nil
@@ -148,9 +146,10 @@ func (r *Run) storedTail(ctx context.Context, index uint64) (tail, error) {
 	if !ok {
 		return nil, nil
 	}
-	entries, err := readLog(ctx, r.Place, file)
+	entries, err := r.known.readLog(ctx, r.Place, file)
 	if isDamage(err) {
-		return nil, fmt.Errorf("%w; move this file away, then the backup continues", err)
+		r.known.dropLog(file, err)
+		return r.storedTail(ctx, index)
 	} else if err != nil {
 		return nil, err
 	}
@@ -187,10 +186,13 @@ func (r *Run) confirm(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if r.known.lastIndex() < last { // its file was damaged
+		return r.confirm(ctx)
+	}
 	isSame := isSameEntry
 	if stored == nil { // only a state has the entry
-		head, ok := r.heads[r.known.States[len(r.known.States)-1]]
-		stored = tail{{Index: last, Term: head.term}}
+		head, ok := r.heads[r.known.newestState()]
+		stored = tail{{Index: last, Term: head.meta.Term}}
 		isSame = func(a, b raft.Entry) bool { return !ok || a.Term == b.Term }
 	}
 	entries, err := r.fetch(ctx, stored[0].Index, last)

@@ -4,10 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -161,26 +158,24 @@ func byteStep() int {
 	return 1
 }
 
-// Each file is cut after each byte. Verify names it. Restore and backup succeed or name it, and the
-// backup succeeds without it.
+// Each file is cut after each byte. Verify names it. A restore gives the newest state or names it. The next backup
+// makes the newest state restorable, whether or not the nodes still have the log.
 func TestFileIsCutAfterAnyByte(t *testing.T) {
 	c, whole := smallBackup(t)
 	for name, content := range whole.files {
 		for length := 0; length < len(content); length += byteStep() {
 			place := whole.clone()
 			place.files[name] = content[:length]
-			b, verified := Open(t.Context(), place)
-			if verified == nil {
-				_, verified = b.Verify(t.Context())
-			}
-			for i, err := range []error{verified, restoreNewest(t, c, place), newRun(c, place).Once(t.Context())} {
+			for i, err := range []error{verify(t, place), restoreNewest(t, c, place)} {
 				if (i == 0 || err != nil) && !(isDamage(err) && strings.Contains(err.Error(), name)) {
 					t.Fatalf("%s has %d bytes, step %d: %v", name, length, i, err)
 				}
 			}
-			delete(place.files, name)
-			backUp(t, newRun(c, place))
-			wantNewest(t, c, place)
+			for _, c.cut = range []uint64{c.newest(), 0} {
+				next := place.clone()
+				backUp(t, newRun(c, next))
+				wantNewest(t, c, next)
+			}
 		}
 	}
 }
@@ -202,8 +197,9 @@ func (b *breaking) spend(n int) error {
 	return nil
 }
 
-func (b *breaking) List(ctx context.Context) ([]string, error) {
-	return b.names(), b.spend(1)
+func (b *breaking) List(ctx context.Context) (map[string]int64, error) {
+	sizes, _ := b.memory.List(ctx)
+	return sizes, b.spend(1)
 }
 
 func (b *breaking) Put(ctx context.Context, name string, r io.Reader) error {
@@ -250,33 +246,6 @@ func TestConnectionToThePlaceBreaksAfterAnyByte(t *testing.T) {
 			isCut, place.left = place.left < 0, 1<<30
 			backUp(t, run)
 			wantIntact(t, c, place.memory)
-		}
-	}
-}
-
-// A download that ends early is not a damaged file, because the next attempt may succeed.
-func TestDownloadEndsAfterAnyByte(t *testing.T) {
-	_, whole := smallBackup(t)
-	state := reopened(t, whole).States[0]
-	content := whole.files[state.name()]
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var length int
-		fmt.Sscanf(r.URL.Path, "/backups/%d/", &length)
-		w.Header().Set("Content-Length", fmt.Sprint(len(content)))
-		w.Header().Set("Last-Modified", time.Unix(1, 0).UTC().Format(http.TimeFormat))
-		w.Write(content[:length])
-	}))
-	defer server.Close()
-	t.Setenv("AWS_ACCESS_KEY_ID", "test")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "testsecret")
-	for length := range len(content) + 1 {
-		place, err := OpenPlace(fmt.Sprint("s3://backups/", length), S3Options{Endpoint: server.URL, Region: "us-east-1"})
-		if err != nil {
-			t.Fatal(err)
-		}
-		b := &Backup{Catalogue: &Catalogue{States: []State{state}}, place: place, heads: heads{}}
-		if _, err := b.Load(t.Context(), state); isDamage(err) || (err == nil) != (length == len(content)) {
-			t.Fatalf("after %d of %d bytes: %v", length, len(content), err)
 		}
 	}
 }

@@ -3,19 +3,23 @@ package backup
 import (
 	"context"
 	"io"
-	"os"
 	"strings"
 )
 
-// Place is where a backup is stored. It contains files and no directories.
+// Place is where a backup is stored. It contains files and no directories. Only the methods that read may be called
+// by several goroutines at once.
 type Place interface {
-	// List returns the names of all files, sorted.
-	List(ctx context.Context) ([]string, error)
-	// Put creates a file with the content of r. If r or ctx fails, it creates nothing.
+	// List returns the size of each file by its name.
+	List(ctx context.Context) (map[string]int64, error)
+	// Put creates or replaces a file. The file gets its name only after r has returned io.EOF and all bytes are stored.
 	Put(ctx context.Context, name string, r io.Reader) error
 	// Get opens a file. The caller closes it.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
+	// ReadAt fills p with a short part of a file.
+	ReadAt(ctx context.Context, name string, p []byte, offset int64) error
 	Remove(ctx context.Context, name string) error
+	// RemoveUnfinished removes what interrupted calls of Put have left, also those of other processes.
+	RemoveUnfinished(ctx context.Context) error
 	// Claim keeps other backups out until the Closer is closed, if the place can do that.
 	Claim() (io.Closer, error)
 	String() string
@@ -24,22 +28,7 @@ type Place interface {
 // OpenPlace returns the place for s3://BUCKET/PREFIX or for a directory, which need not exist.
 func OpenPlace(name string, s3 S3Options) (Place, error) {
 	if rest, isBucket := strings.CutPrefix(name, "s3://"); isBucket {
-		return openBucket(rest, s3)
+		return openBucket(rest, s3, stallTimeout)
 	}
 	return directory(name), nil
-}
-
-// sizeOf returns the size of a result of Place.Get, or 0.
-func sizeOf(file io.Reader) int64 {
-	switch f := file.(type) {
-	case *os.File:
-		if info, err := f.Stat(); err == nil {
-			return info.Size()
-		}
-	case object:
-		if info, err := f.stat(); err == nil {
-			return info.Size
-		}
-	}
-	return 0
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 
@@ -33,16 +34,19 @@ type Backup struct {
 
 // Open opens the backup in a place.
 func Open(ctx context.Context, p Place) (*Backup, error) {
-	a, files, err := open(ctx, p)
+	known := heads{}
+	a, files, err := open(ctx, p, known)
 	switch {
 	case err != nil:
 		return nil, err
+	case len(files.States) == 0 && len(files.broken.states) > 0:
+		return nil, fmt.Errorf("no full state in %s is whole: %w", p, errors.Join(files.Damage()...))
 	case len(files.States) == 0 && len(files.logs) > 0:
 		return nil, fmt.Errorf("there is no backup in %s: it has files of the log, but all full states are missing", p)
 	case len(files.States) == 0:
 		return nil, fmt.Errorf("there is no backup in %s", p)
 	}
-	return &Backup{Catalogue: files, place: p, about: a, heads: heads{}}, nil
+	return &Backup{Catalogue: files, place: p, about: a, heads: known}, nil
 }
 
 // Cluster returns the id of the cluster, or "unknown" if the file BACKUP is missing.
@@ -59,10 +63,10 @@ type Replay struct {
 
 // Load loads a state. If its file is damaged, the error is a *wal.CorruptError.
 func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
-	if err := b.heads.read(ctx, b.place, b.States); err != nil {
+	if err := b.checkState(ctx, b.place, s, b.heads); err != nil { // Open may have been unable to read it
 		return nil, err
 	}
-	if err := b.heads.read(ctx, b.place, []State{s}); err != nil { // this one must be readable
+	if err := b.heads.checkHistory(b.withBroken().States); err != nil {
 		return nil, err
 	}
 	config := fsm.Config{Databases: b.heads[s].Databases, ClusterID: b.about.Cluster}
@@ -85,7 +89,7 @@ func (r *Replay) load(ctx context.Context, config fsm.Config) error {
 		return err
 	}
 	defer file.Close()
-	task := b.Tasks.Begin(progress.Report{Task: "load", TotalBytes: sizeOf(file)})
+	task := b.Tasks.Begin(progress.Report{Task: "load", TotalBytes: b.sizes[s.name()]})
 	defer task.End()
 	_, payload, err := readState(task.Reader(file), s)
 	if err != nil {
@@ -122,6 +126,9 @@ func (r *Replay) Store() *fsm.Store { return r.applier.Store() }
 
 // Cluster is like [Backup.Cluster].
 func (r *Replay) Cluster() string { return r.backup.Cluster() }
+
+// Damage returns the damage that the replay has avoided.
+func (r *Replay) Damage() []error { return r.backup.Damage() }
 
 // Databases returns the number of databases.
 func (r *Replay) Databases() int { return r.backup.heads[r.state].Databases }
@@ -172,7 +179,7 @@ func (b *Backup) read(ctx context.Context, after, upTo uint64, visit func([]raft
 			continue
 		}
 		isNeeded := file.Index > after && after < upTo
-		entries, err := readLog(ctx, b.place, file)
+		entries, err := b.readLog(ctx, b.place, file)
 		if isDamage(err) && !isNeeded && !b.readsAll {
 			continue
 		} else if err != nil {
@@ -200,8 +207,8 @@ func (b *Backup) read(ctx context.Context, after, upTo uint64, visit func([]raft
 	return nil
 }
 
-func readLog(ctx context.Context, p Place, file logFile) ([]raft.Entry, error) {
-	data, err := readAll(ctx, p, file.name())
+func (c *Catalogue) readLog(ctx context.Context, p Place, file logFile) ([]raft.Entry, error) {
+	data, err := readAll(ctx, p, file.name(), c.sizes[file.name()])
 	if err != nil {
 		return nil, err
 	}

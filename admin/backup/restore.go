@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -48,9 +49,9 @@ func (m Moment) Load(ctx context.Context) (*Replay, error) {
 // At returns the state at one moment, or the newest state without a limit. If the backup does not
 // have this moment, the error lists the moments that it has.
 func (b *Backup) At(ctx context.Context, until Until) (*Replay, error) {
-	if end := b.end(); until == (Until{}) && end.Index < b.lastIndex() {
-		return nil, fmt.Errorf("a file is missing: the backup had the entries up to %d, but now ends at %v. --until %d restores this moment",
-			b.lastIndex(), end, end.Index)
+	if end, last := b.end(), b.withBroken().lastIndex(); until == (Until{}) && end.Index < last {
+		return nil, b.refusal("a file is missing or damaged: the backup had the entries up to %d, but now ends at %v. "+
+			"--until %d restores this moment", last, end, end.Index)
 	}
 	index, err := b.indexAt(ctx, until)
 	if err != nil {
@@ -58,19 +59,35 @@ func (b *Backup) At(ctx context.Context, until Until) (*Replay, error) {
 	}
 	var have []string
 	for _, r := range b.Ranges() {
-		for _, s := range slices.Backward(r.States) {
-			if s.Index > index || index > r.End.Index {
-				continue
-			}
-			replay, err := b.Load(ctx, s)
-			if err != nil {
-				return nil, err
-			}
-			return replay, replay.Forward(ctx, index)
+		if r.States[0].Index <= index && index <= r.End.Index {
+			return b.replayTo(ctx, r, index)
 		}
 		have = append(have, fmt.Sprintf("%v to %v", r.States[0].Point, r.End))
 	}
-	return nil, fmt.Errorf("the backup does not have this moment. It has: %s", strings.Join(have, "; "))
+	return nil, b.refusal("the backup does not have this moment. It has: %s", strings.Join(have, "; "))
+}
+
+// refusal is an error that comes after the known damage, which may be its cause.
+func (b *Backup) refusal(format string, args ...any) error {
+	return errors.Join(errors.Join(b.Damage()...), fmt.Errorf(format, args...))
+}
+
+// replayTo begins with the nearest state of a range. If that turns out to be damaged, the one before it will do.
+func (b *Backup) replayTo(ctx context.Context, r Range, index uint64) (*Replay, error) {
+	for _, s := range slices.Backward(r.States) {
+		if s.Index > index {
+			continue
+		}
+		switch replay, err := b.Load(ctx, s); {
+		case err == nil:
+			return replay, replay.Forward(ctx, index)
+		case !isDamage(err):
+			return nil, err
+		default:
+			b.broken.damage = append(b.broken.damage, err)
+		}
+	}
+	return nil, errors.Join(b.Damage()...)
 }
 
 // indexAt returns the entry after which the date passes until, or 0. If a clock has jumped, the date

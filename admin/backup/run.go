@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -74,11 +73,14 @@ type Run struct {
 	about about
 	known *Catalogue // nil until it was read
 	heads heads
-	tail  tail   // the one that was read or written last
-	term  uint64 // of the newest entry
+	// wholeLogs has the sizes of the log files that were checked.
+	wholeLogs map[logFile]int64
+	tail      tail   // the one that was read or written last
+	term      uint64 // of the newest entry
 	// restorable is the index of End after the last success. It survives errors.
 	restorable uint64
-	unlisted   int // calls of Once since the files were listed
+	unlisted   int  // calls of Once since the files were listed
+	isTidy     bool // the place has no unfinished files of this or an earlier process
 
 	cluster, history string // of the newest answer of a node
 }
@@ -93,7 +95,7 @@ const namesPerRequest = 1000
 func (r *Run) Once(ctx context.Context) (err error) {
 	defer func() {
 		if err != nil {
-			r.known = nil
+			r.known, r.isTidy = nil, false
 		}
 	}()
 	if err := r.look(ctx); err != nil {
@@ -112,14 +114,33 @@ func (r *Run) Once(ctx context.Context) (err error) {
 	if err := r.prune(ctx); err != nil {
 		return err
 	}
+	if r.hasLostFiles() {
+		return r.errLost()
+	}
 	r.restorable = r.End().Index
-	return r.Source.Done(ctx)
+	if err := r.Source.Done(ctx); err != nil {
+		return err
+	}
+	r.tidy(ctx)
+	return nil
+}
+
+// tidy comes only after a success. Before it, two backups into one bucket could end each other's uploads forever. The
+// backup is whole without it, and the user may lack the right.
+func (r *Run) tidy(ctx context.Context) {
+	if r.isTidy {
+		return
+	}
+	r.isTidy = true
+	if err := r.Place.RemoveUnfinished(ctx); err != nil {
+		r.Say("parts of interrupted uploads may remain: %v", err)
+	}
 }
 
 // storeAfterPrune is the way out of a full place. Otherwise old files go only after new ones have come.
 func (r *Run) storeAfterPrune(ctx context.Context) error {
-	r.known, r.tail = nil, nil
-	if err := r.look(ctx); err != nil {
+	r.tail = nil
+	if err := r.list(ctx); err != nil {
 		return err
 	}
 	if !r.hasLostFiles() { // otherwise the old files may be all that can be restored
@@ -133,16 +154,37 @@ func (r *Run) storeAfterPrune(ctx context.Context) error {
 	return r.store(ctx)
 }
 
+// hasLostFiles reports whether the newest moment or the newest state that the place has had cannot be restored.
 func (r *Run) hasLostFiles() bool {
-	return r.known.end().Index < max(r.restorable, r.known.lastIndex()) || r.lacksValues()
+	last, lastState := max(r.restorable, r.known.lastIndex()), r.known.newestState().Index
+	for _, l := range r.known.broken.logs {
+		last = max(last, l.Index)
+	}
+	isNewer := func(s State) bool { return s.Index > lastState }
+	return r.known.end().Index < last || slices.ContainsFunc(r.known.broken.states, isNewer)
+}
+
+// errLost does not wrap the damage, because the next attempt may succeed.
+func (r *Run) errLost() error {
+	return fmt.Errorf("%s lacks files that were just stored%s. Does another backup use it?", r.Place, r.causeOfLoss())
+}
+
+func (r *Run) causeOfLoss() string {
+	if damage := r.known.Damage(); len(damage) > 0 {
+		return fmt.Sprintf(" (%v)", damage[0])
+	}
+	return ""
 }
 
 // store adds the new entries, and a state if one is missing or due.
 func (r *Run) store(ctx context.Context) error {
+	if err := r.mendLogs(ctx); err != nil {
+		return err
+	}
 	hasLost := r.hasLostFiles()
 	if hasLost {
-		r.Say("LOST: files are missing in %s, so its newest moments cannot be restored. A new full state follows.",
-			r.Place)
+		r.Say("LOST: files that the newest moments need are missing or cut in %s%s. A new full state follows.",
+			r.Place, r.causeOfLoss())
 	}
 	if hasLost || r.known.end().Index == 0 {
 		if err := r.takeState(ctx); err != nil {
@@ -152,8 +194,9 @@ func (r *Run) store(ctx context.Context) error {
 	if err := r.followLog(ctx); err != nil {
 		return err
 	}
-	newest := r.known.States[len(r.known.States)-1]
+	newest := r.known.newestState()
 	if age := r.known.end().Ms - newest.Ms; r.StateEvery > 0 && max(age, -age) >= r.StateEvery.Milliseconds() {
+		r.rereadValues(ctx)
 		if err := r.takeState(ctx); err != nil {
 			return err
 		}
@@ -188,26 +231,33 @@ func (r *Run) Repeat(ctx context.Context, every time.Duration, isFinal func(erro
 
 // look reads what the place has, because others may have changed it. A long list of files takes many
 // requests. So it is read less often, unless the file BACKUP has changed.
-func (r *Run) look(ctx context.Context) (err error) {
+func (r *Run) look(ctx context.Context) error {
 	r.unlisted++
 	if r.known != nil && r.unlisted*namesPerRequest < len(r.known.logs) {
 		if a, err := readAbout(ctx, r.Place); err == nil && a == r.about {
 			return nil
 		}
 	}
-	if r.about, r.known, err = open(ctx, r.Place); err != nil {
-		return err
-	}
+	return r.list(ctx)
+}
+
+// list finds out which files of the place are whole.
+func (r *Run) list(ctx context.Context) (err error) {
 	if r.heads == nil {
 		r.heads = heads{}
 	}
-	maps.DeleteFunc(r.heads, func(s State, _ stateHead) bool { return !slices.Contains(r.known.States, s) })
+	if r.about, r.known, err = open(ctx, r.Place, r.heads); err != nil {
+		return err
+	}
+	if err := r.checkNewLogs(ctx); err != nil {
+		return err
+	}
 	if n := len(r.tail); n > 0 &&
 		!slices.ContainsFunc(r.known.logs, func(l logFile) bool { return l.Index == r.tail[n-1].Index }) {
 		r.tail = nil
 	}
 	r.unlisted = 0
-	return r.heads.read(ctx, r.Place, r.known.States)
+	return r.heads.checkHistory(r.known.withBroken().States)
 }
 
 // describe writes the file BACKUP for the cluster that has answered, if it differs or always.
@@ -238,7 +288,7 @@ func (r *Run) followLog(ctx context.Context) error {
 	if err := r.takeState(ctx); err != nil {
 		return err
 	}
-	return r.copyLog(ctx, r.known.States[len(r.known.States)-1].Point)
+	return r.copyLog(ctx, r.known.newestState().Point)
 }
 
 // after returns the cluster's next entries after index, and its newest index.
@@ -274,12 +324,8 @@ func (r *Run) copyLog(ctx context.Context, from Point) error {
 	if err != nil {
 		return err
 	}
-	var packs []byte
-	first, upTo := from.Index+1, uint64(0)
+	file, fileBytes, upTo := slices.Clone(t), 0, uint64(0)
 	for isLast := false; !isLast; {
-		if len(packs) == 0 && t != nil {
-			packs, first = wal.PackEntries(packs, t), t[0].Index
-		}
 		entries, newest, err := r.after(ctx, from.Index)
 		if err != nil {
 			return err
@@ -288,24 +334,45 @@ func (r *Run) copyLog(ctx context.Context, from Point) error {
 			if entries[0].Term < r.term && from.Index == r.known.lastIndex() {
 				return r.olderCopy(from.Index)
 			}
-			packs, from, t, isNew = wal.PackEntries(packs, entries), pointBehind(from, entries), t.with(entries), true
+			file, fileBytes = append(file, entries...), fileBytes+packedBytes(entries)
+			from, t, isNew = pointBehind(from, entries), t.with(entries), true
 		}
 		upTo = cmp.Or(upTo, newest)
 		isLast = len(entries) == 0 || from.Index >= upTo
-		databases := cmp.Or(r.about.Databases, r.heads.newest(r.known.States).Databases)
+		databases := cmp.Or(r.about.Databases, r.newestHead().Databases)
 		if err := r.describe(ctx, databases, false); err != nil {
 			return err
 		}
-		if isNew && (isLast || len(packs) >= maxLogBytes) {
-			file := logFile{First: first, Point: from}
-			if err := r.Place.Put(ctx, file.name(), bytes.NewReader(packs)); err != nil {
+		if isNew && (isLast || fileBytes >= maxLogBytes) {
+			if err := r.storeLog(ctx, logFile{First: file[0].Index, Point: from}, file); err != nil {
 				return err
 			}
-			r.known.logs = append(r.known.logs, file)
-			r.known.sort()
-			packs, r.tail, isNew = packs[:0], t, false
+			file, fileBytes, r.tail, isNew = slices.Clone(t), 0, t, false
 		}
 	}
+	return nil
+}
+
+// packedBytes is about the size of entries in a file.
+func packedBytes(entries []raft.Entry) (bytes int) {
+	const headerBytes = 22
+	for i := range entries {
+		bytes += headerBytes + len(entries[i].Data)
+	}
+	return bytes
+}
+
+// storeLog writes one pack, so that the first bytes of the file tell its size.
+func (r *Run) storeLog(ctx context.Context, l logFile, entries []raft.Entry) error {
+	pack := wal.PackEntries(make([]byte, 0, packedBytes(entries)+bytes.MinRead), entries)
+	if err := r.Place.Put(ctx, l.name(), bytes.NewReader(pack)); err != nil {
+		return err
+	}
+	c := r.known
+	c.broken.logs = slices.DeleteFunc(c.broken.logs, func(other logFile) bool { return other == l })
+	c.logs, c.sizes[l.name()] = append(c.logs, l), int64(len(pack))
+	c.sort()
+	r.wholeLogs[l] = int64(len(pack))
 	return nil
 }
 
@@ -346,15 +413,16 @@ func (r *Run) takeState(ctx context.Context) error {
 	if checked.state, err = wal.ReadSnapshot(io.TeeReader(content, &checked.read), "state of the node"); err != nil {
 		return err
 	}
-	head := stateHead{term: checked.state.Meta().Term, values: stream.Values}
-	if head.Head, err = headOf(checked.state, stream.State); err != nil {
+	head, err := headOf(checked.state, stream.State)
+	if err != nil {
 		return err
 	}
 	history := head.History(stream.Cluster)
 	if err := r.admit(stream.Cluster, history); err != nil {
 		return err
 	}
-	if last := r.known.lastIndex(); stream.State.Index < last || head.term < r.term || history != r.history {
+	last := r.known.withBroken().lastIndex()
+	if stream.State.Index < last || checked.state.Meta().Term < r.term || history != r.history {
 		return r.olderCopy(last)
 	}
 	if err := r.describe(ctx, stream.Databases, false); err != nil {
@@ -367,11 +435,14 @@ func (r *Run) takeState(ctx context.Context) error {
 	if err := r.describe(ctx, stream.Databases, true); err != nil {
 		return err
 	}
-	if !slices.Contains(r.known.States, stream.State) {
-		r.known.States = append(r.known.States, stream.State)
-		r.known.sort()
+	r.isTidy = false
+	delete(r.heads, stream.State)
+	if err := r.list(ctx); err != nil {
+		return err
 	}
-	r.heads[stream.State] = head
+	if !slices.Contains(r.known.States, stream.State) {
+		return r.errLost()
+	}
 	r.Say("full state: %v", stream.State.Point)
 	return nil
 }
@@ -399,18 +470,18 @@ func (c *checkedReader) Read(b []byte) (int, error) {
 // Object storage has no lock. A second backup may have stored a state, or may have deleted value files while the newest
 // state was being stored. So prune looks again first.
 func (r *Run) prune(ctx context.Context) error {
-	names := r.known.outdated(r.Keep, time.Now().UnixMilli())
-	if len(names) > 0 && len(r.known.values) > 0 {
-		r.known, r.heads = nil, nil
-		if err := r.look(ctx); err != nil {
-			return err
-		}
-		if r.lacksValues() {
-			return fmt.Errorf("the newest state lacks value files in %s: does another backup use it?", r.Place)
-		}
-		names = r.known.outdated(r.Keep, time.Now().UnixMilli())
-		names = append(names, r.unneededValues(names)...)
+	if len(r.known.outdated(r.Keep, time.Now().UnixMilli())) == 0 {
+		return nil
 	}
+	r.heads = nil
+	if err := r.list(ctx); err != nil {
+		return err
+	}
+	if r.hasLostFiles() {
+		return r.errLost()
+	}
+	names := r.known.outdated(r.Keep, time.Now().UnixMilli())
+	names = append(names, r.unneededValues(names)...)
 	if err := r.remove(ctx, names); err != nil || len(names) == 0 {
 		return err
 	}
@@ -424,11 +495,7 @@ func (r *Run) remove(ctx context.Context, names []string) error {
 			return err
 		}
 	}
-	r.known.States = slices.DeleteFunc(r.known.States, func(s State) bool { return slices.Contains(names, s.name()) })
-	r.known.logs = slices.DeleteFunc(r.known.logs, func(l logFile) bool { return slices.Contains(names, l.name()) })
-	isRemoved := func(id valuefile.FileID) bool { return slices.Contains(names, nameOf(id)) }
-	r.known.values = slices.DeleteFunc(r.known.values, isRemoved)
-	return nil
+	return r.list(ctx)
 }
 
 // End returns the newest moment that can be restored. Call it after Once.

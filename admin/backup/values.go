@@ -59,9 +59,24 @@ func (c *Catalogue) missing(values valuefile.Manifest) valuefile.Manifest {
 	return slices.DeleteFunc(slices.Clone(values), isStored)
 }
 
-// lacksValues reports whether the newest state cannot be restored for that reason.
-func (r *Run) lacksValues() bool {
-	return len(r.known.missing(r.heads.newest(r.known.States).values)) > 0
+// rereadValues reads one value file of the newest state, because its size does not show all damage, and new states may
+// need it for years. The hash of the state chooses it, so each has its turn. If it fails, it counts as missing.
+func (r *Run) rereadValues(ctx context.Context) {
+	s := r.known.newestState()
+	values := r.heads[s].values
+	if len(values) == 0 {
+		return
+	}
+	id := values[s.Hash%uint64(len(values))]
+	file, err := r.Place.Get(ctx, nameOf(id))
+	if err == nil {
+		_, err = io.Copy(io.Discard, id.Checked(file, nameOf(id)))
+		err = errors.Join(err, file.Close())
+	}
+	if err != nil && ctx.Err() == nil {
+		r.Say("LOST: %v. The next full state does not rely on this copy.", err)
+		r.known.values = slices.DeleteFunc(r.known.values, func(other valuefile.FileID) bool { return other == id })
+	}
 }
 
 // takeValues stores the value files at the beginning of a stream.
@@ -73,7 +88,6 @@ func (r *Run) takeValues(ctx context.Context, stream *StateStream, content io.Re
 		if err := r.Place.Put(ctx, nameOf(id), id.Checked(content, "value file of the node")); err != nil {
 			return err
 		}
-		r.known.values = append(r.known.values, id)
 	}
 	return nil
 }
@@ -82,7 +96,7 @@ func (r *Run) takeValues(ctx context.Context, stream *StateStream, content io.Re
 // cannot read a state, it returns none.
 func (r *Run) unneededValues(outdated []string) (names []string) {
 	isNeeded := map[valuefile.FileID]bool{}
-	for _, s := range r.known.States {
+	for _, s := range r.known.withBroken().States {
 		if !s.IsThin || slices.Contains(outdated, s.name()) {
 			continue
 		}
@@ -94,7 +108,7 @@ func (r *Run) unneededValues(outdated []string) (names []string) {
 			isNeeded[id] = true
 		}
 	}
-	for _, id := range r.known.values {
+	for _, id := range slices.Concat(r.known.values, r.known.broken.values) {
 		if !isNeeded[id] {
 			names = append(names, nameOf(id))
 		}
@@ -105,9 +119,6 @@ func (r *Run) unneededValues(outdated []string) (names []string) {
 // fetchValues copies the value files of a state.
 func (b *Backup) fetchValues(ctx context.Context, s State, to *valuefile.Files) error {
 	values := b.heads[s].values
-	if missing := b.missing(values); len(missing) > 0 {
-		return &wal.CorruptError{File: s.name(), Reason: "its value file " + nameOf(missing[0]) + " is missing"}
-	}
 	task := b.Tasks.Begin(progress.Report{Task: "fetch values", TotalBytes: values.Bytes()})
 	defer task.End()
 	for _, id := range values {

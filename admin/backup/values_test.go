@@ -79,7 +79,10 @@ func (m *memory) named(suffix string) []string {
 }
 
 func verify(t *testing.T, p Place) error {
-	_, err := reopened(t, p).Verify(t.Context())
+	b, err := Open(t.Context(), p)
+	if err == nil {
+		_, err = b.Verify(t.Context())
+	}
 	return err
 }
 
@@ -115,7 +118,7 @@ func TestPruningKeepsAllValueFilesIfAKeptStateIsUnreadable(t *testing.T) {
 	c.writes(3000)
 	backUp(t, run)
 	kept[20] ^= 1
-	if err := verify(t, place); err != nil || len(place.named(thinSuffix)) != 2 {
+	if err := verify(t, place); err != nil || len(place.named(thinSuffix)) != 3 { // only whole states count
 		t.Error(place.named(thinSuffix), err)
 	}
 }

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"redoubt/wal"
@@ -18,6 +19,9 @@ type Verified struct {
 // hashes in the log, and with each later state. It returns the first error; a *wal.CorruptError
 // names file and offset.
 func (b *Backup) Verify(ctx context.Context) (done Verified, err error) {
+	if damage := b.Damage(); len(damage) > 0 {
+		return done, errors.Join(damage...)
+	}
 	if l, isLost := b.lost(); isLost {
 		return done, &wal.CorruptError{
 			File:   l.name(),

@@ -22,10 +22,10 @@ Usage: redoubt backup --to PLACE [--every DURATION] [--keep AGE|COUNT]
 PLACE is a directory or s3://BUCKET/PREFIX. Use a separate one for each cluster. The first
 backup stores the full state. Later ones store only the new part of the log: every write
 with its time. If the nodes no longer have all of that part, the next backup stores a new
-full state, and the output says so. It does the same if files were deleted. A cluster that
-was created anew, restored or recovered needs a new place.
+full state, and the output says so. It does the same if files were deleted or cut. A
+cluster that was created anew, restored or recovered needs a new place.
 
-  list       show which moments can be restored; reads only the names of the files
+  list       show which moments can be restored; checks only the sizes of the files
   verify     read everything, replay the log, and compare the hash of the state
 
 The credentials for a bucket are AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the
@@ -108,8 +108,7 @@ func describeBackup(ctx context.Context, place backup.Place, verifies bool, w io
 		return err
 	}
 	if !verifies {
-		describeRanges(w, b)
-		return nil
+		return listBackup(ctx, b, w)
 	}
 	b.Tasks = announcedTasks(w)
 	done, err := b.Verify(ctx)
@@ -118,6 +117,22 @@ func describeBackup(ctx context.Context, place backup.Place, verifies bool, w io
 	}
 	describeRanges(w, b)
 	describeVerified(w, done)
+	return nil
+}
+
+func listBackup(ctx context.Context, b *backup.Backup, w io.Writer) error {
+	unchecked, err := b.CheckLogs(ctx)
+	if err != nil {
+		return err
+	}
+	describeRanges(w, b)
+	for _, damage := range b.Damage() {
+		fmt.Fprintf(w, "Left out: %v\n", damage)
+	}
+	if unchecked > 0 {
+		fmt.Fprintf(w, "The sizes of the oldest %s were not checked. \"redoubt backup verify\" reads them.\n",
+			humanize.Count(unchecked, "log file"))
+	}
 	return nil
 }
 

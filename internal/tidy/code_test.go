@@ -27,7 +27,7 @@ const (
 
 // layers lists the packages from the lowest to the highest. A package may import only those before it.
 var layers = strings.Fields(`
-	internal/await internal/slow internal/bigbytes internal/wire internal/glob internal/humanize internal/heap
+	internal/await internal/slow internal/bigbytes internal/wire internal/glob internal/humanize internal/heap internal/s3test
 	internal/pace internal/shrink internal/progress internal/connlimit internal/typed internal/tlsconf internal/freeport internal/cli internal/tidy
 
 	metrics
@@ -93,12 +93,13 @@ var libraryUsers = map[string][]string{
 	"go.uber.org/goleak":                     {"lab/cluster/testprogram"},
 	"golang.org/x/crypto/cryptobyte":         {"internal/tlsconf"},
 	"golang.org/x/crypto/x509roots":          {},
-	"golang.org/x/sync":                      {"internal/tlsconf"},
+	"golang.org/x/sync":                      {"internal/tlsconf", "admin/backup"},
+	"gopkg.in/ini.v1":                        {"admin/backup"},
 	"golang.org/x/text":                      {"internal/typed"},
 	"golang.org/x/term":                      {"admin/client"},
 	"golang.org/x/sys": {
 		"wal", "server/netpoll", "server/config", "replica/peer", "node", "node/tuning", "lab/cluster", "bench",
-		"fsm/search/vector",
+		"fsm/search/vector", "admin/backup",
 	},
 }
 
