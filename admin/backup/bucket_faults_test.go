@@ -18,6 +18,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
 	"redoubt/internal/s3test"
 	"redoubt/internal/slow"
 )
@@ -119,6 +122,39 @@ func TestBucketRefusesBytesThatChangeOnTheWay(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "BadDigest") || len(storage.Objects()) > 0 {
 			t.Errorf("%d bytes: %v", length, err)
 		}
+	}
+}
+
+// inMemory is a transport without a network. The bucket is in the name of the host.
+type inMemory func(http.ResponseWriter, *http.Request)
+
+func (serve inMemory) RoundTrip(r *http.Request) (*http.Response, error) {
+	answer, r := httptest.NewRecorder(), r.Clone(r.Context())
+	r.URL.Path, r.Body = "/backups"+r.URL.Path, cmp.Or(r.Body, io.ReadCloser(http.NoBody))
+	serve(answer, r)
+	return answer.Result(), nil
+}
+
+// The library has a path of its own for the name of this host.
+func TestUploadToGoogleHasChecksumsAndIsRepeated(t *testing.T) {
+	storage, failures, data := &s3test.Bucket{}, 1, noise(2500)
+	client, err := minio.NewCore("storage.googleapis.com", &minio.Options{
+		Creds: credentials.NewStaticV4("test", "testsecret", ""), Secure: true, Region: "auto",
+		Transport: inMemory(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPut && failures > 0 {
+				failures--
+				s3test.Refuse(w, http.StatusServiceUnavailable, "SlowDown")
+				return
+			}
+			storage.ServeHTTP(w, r)
+		}),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	put(t, &bucket{client: client, name: "backups", partBytes: testPartBytes}, "file", data)
+	if got := storage.Objects()["file"]; !bytes.Equal(got, data) {
+		t.Errorf("%d of %d bytes were stored", len(got), len(data))
 	}
 }
 

@@ -80,7 +80,10 @@ func (b *Backup) replayTo(ctx context.Context, r Range, index uint64) (*Replay, 
 		}
 		switch replay, err := b.Load(ctx, s); {
 		case err == nil:
-			return replay, replay.Forward(ctx, index)
+			if err = replay.Forward(ctx, index); isDamage(err) {
+				err = fmt.Errorf("%w; --until %d restores the moment before it", err, replay.Now().Index)
+			}
+			return replay, err
 		case !isDamage(err):
 			return nil, err
 		default:

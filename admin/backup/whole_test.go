@@ -108,6 +108,14 @@ func TestCutLogFileIsStoredAgain(t *testing.T) {
 		}
 		place := whole.clone()
 		place.files[l.name()] = place.files[l.name()][:30]
+		if err := restoreNewest(t, c, place); err != nil {
+			_, advice, _ := strings.Cut(err.Error(), "--until ")
+			var until Until
+			fmt.Sscan(advice, &until.Index)
+			if _, failure := reopened(t, place).At(t.Context(), until); failure != nil {
+				t.Errorf("the advice in %q fails: %v", err, failure)
+			}
+		}
 		backUp(t, newRun(c, place))
 		wantIntact(t, c, place)
 		if !slices.Equal(place.names(), whole.names()) {
