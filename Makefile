@@ -14,9 +14,10 @@ VIA         ?= leader
 ADDR        ?= 127.0.0.1:7001
 GOTESTFLAGS ?=
 
-# "make nightly" changes these four.
+# "make nightly" changes these five.
 SHORT    = -short
 TIMEOUT  = 20m
+RACE_SLOW =
 RACE_E2E = KillsLoseNothing|ChangesSurviveKills|MembersChangeUnderLoad|ComesBackBySnapshot|GracefulStop|PausedLeader|RESTOnEveryNode|CertificatesAreRenewed
 # These tests do one thing at a time, and the race detector needs minutes for them.
 RACE_SKIP = ^Test(Sim|Rights$$|EveryOperation|SmallReads|EachOwnErrorCode|MigrateWhileOthersWrite|MigrateOverBrokenLink|LongTransactionTakes|SubscribersWhoseChecks)
@@ -96,6 +97,7 @@ slow: ## the quick tests, and those that take seconds
 check: slow lint instructions safety e2e race seeds ## everything a change must pass
 
 nightly: TIMEOUT = 3h
+nightly: RACE_SLOW = 1
 nightly: RACE_E2E = .
 nightly: RACE_SKIP = ^$$
 nightly: race-e2e long packaging race-unit sim ## all tests in their long forms, more of them with the race detector, and 10,000 seeds
@@ -123,7 +125,7 @@ e2e: ## the tests that start redoubt processes
 race: race-unit race-e2e ## the race detector, in packages with goroutines and in real nodes (needs a C compiler)
 
 race-unit:
-	TEST_SLOW=1 $(GOTEST) -race -parallel 2 -skip '$(RACE_SKIP)' $(RACE_PACKAGES)
+	TEST_SLOW=$(RACE_SLOW) $(GOTEST) -race -parallel 2 -skip '$(RACE_SKIP)' $(RACE_PACKAGES)
 
 race-e2e:
 	$(GO) build -race -o bin/race/redoubt ./cmd/redoubt

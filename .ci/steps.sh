@@ -11,6 +11,7 @@ logs=$(mktemp -d)
 trap 'rm -rf "$logs"' EXIT
 status=0
 has_package_lists=
+beside_pid=
 
 # apt_install PROGRAM:PACKAGE... installs the packages whose program is missing. A test without its
 # tool skips itself, so a failure here is only worth a message.
@@ -50,6 +51,16 @@ step() {
 	echo "== make $1: $result, $((SECONDS - began)) s"
 }
 
+# beside TARGET... runs these steps while the next ones run, in the time that their tests wait. finish waits for them.
+beside() {
+	(
+		renice --priority 19 --pid $BASHPID >/dev/null
+		for target; do step "$target"; done
+		exit "$status"
+	) >"$logs/.beside" 2>&1 &
+	beside_pid=$!
+}
+
 # Drops what packages printed whose tests have passed.
 without_passed_packages() {
 	awk '/^=== RUN/ { inside = 1 }
@@ -68,6 +79,10 @@ results() {
 # finish prints the counts and exits. A test counts once, even if several steps run it. It has failed if it
 # has failed anywhere, and it is skipped only if no step has run it.
 finish() {
+	if [ -n "$beside_pid" ]; then
+		wait "$beside_pid" || status=1
+		cat "$logs/.beside"
+	fi
 	echo "the twenty slowest tests, in seconds:"
 	results | awk '$4 !~ /\// { printf "%8.2f  %s %s\n", $2, $3, $4 }' | sort -rn | sed -n 1,20p
 	results | awk '{ print $3 "." $4, $1 }' | LC_ALL=C sort | awk '!seen[$1]++' >"$logs/.outcomes"
