@@ -481,6 +481,12 @@ func (r *Run) prune(ctx context.Context) error {
 		return r.errLost()
 	}
 	names := r.known.outdated(r.Keep, time.Now().UnixMilli())
+	if slices.ContainsFunc(r.known.States, func(s State) bool { return slices.Contains(names, s.name()) }) {
+		if err := r.secureNewest(ctx); err != nil {
+			return err
+		}
+		names = r.known.outdated(r.Keep, time.Now().UnixMilli())
+	}
 	names = append(names, r.unneededValues(names)...)
 	if err := r.remove(ctx, names); err != nil || len(names) == 0 {
 		return err

@@ -67,7 +67,11 @@ func (r *Run) rereadValues(ctx context.Context) {
 	if len(values) == 0 {
 		return
 	}
-	id := values[s.Hash%uint64(len(values))]
+	_ = r.rereadValue(ctx, values[s.Hash%uint64(len(values))]) // it has said so, and the next state mends it
+}
+
+// rereadValue lets a value file that fails count as missing.
+func (r *Run) rereadValue(ctx context.Context, id valuefile.FileID) error {
 	file, err := r.Place.Get(ctx, nameOf(id))
 	if err == nil {
 		_, err = io.Copy(io.Discard, id.Checked(file, nameOf(id)))
@@ -77,6 +81,7 @@ func (r *Run) rereadValues(ctx context.Context) {
 		r.Say("LOST: %v. The next full state does not rely on this copy.", err)
 		r.known.values = slices.DeleteFunc(r.known.values, func(other valuefile.FileID) bool { return other == id })
 	}
+	return err
 }
 
 // takeValues stores the value files at the beginning of a stream.

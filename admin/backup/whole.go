@@ -3,7 +3,9 @@ package backup
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 
@@ -191,4 +193,41 @@ func (r *Run) mendLogs(ctx context.Context) error {
 		r.Say("%s was damaged, and is stored again", l.name())
 	}
 	return nil
+}
+
+// secureNewest reads all that the newest moment needs, because sizes do not show all damage. If some of it is damaged,
+// a new state takes its place.
+func (r *Run) secureNewest(ctx context.Context) error {
+	err := r.rereadNewest(ctx)
+	if !isDamage(err) {
+		return err
+	}
+	r.Say("LOST: the newest moment cannot be restored. A new full state follows. %v", err)
+	if err := r.takeState(ctx); err != nil {
+		return err
+	}
+	return r.rereadNewest(ctx)
+}
+
+func (r *Run) rereadNewest(ctx context.Context) error {
+	s := r.known.newestState()
+	file, err := r.Place.Get(ctx, s.name())
+	if err != nil {
+		return err
+	}
+	_, payload, err := readState(file, s)
+	if err == nil {
+		_, err = io.Copy(io.Discard, payload)
+	}
+	errs := []error{err, file.Close()}
+	for _, id := range r.heads[s].values { // all of them, so that the new state relies on no damaged one
+		errs = append(errs, r.rereadValue(ctx, id))
+	}
+	for _, l := range r.known.logs {
+		if l.Index > s.Index {
+			_, err := r.known.readLog(ctx, r.Place, l)
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
 }

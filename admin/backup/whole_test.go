@@ -86,6 +86,38 @@ func TestBackupHealsAnyDamageOfSizes(t *testing.T) {
 	}
 }
 
+// Damage that keeps the size shows only when a file is read. That must happen before the last good state goes.
+func TestKeepReadsWhatReplacesAState(t *testing.T) {
+	for _, suffix := range []string{stateSuffix, thinSuffix, valuesSuffix, logSuffix} {
+		t.Run(suffix, func(t *testing.T) {
+			c, place := newCluster(1), newPlace()
+			if suffix != stateSuffix {
+				c.useValueFiles(t)
+			}
+			for _, stateEvery := range []time.Duration{0, time.Millisecond, 0, 0} {
+				c.writes(100)
+				run := newRun(c, place)
+				run.StateEvery = stateEvery
+				backUp(t, run)
+			}
+			names := place.named(suffix)
+			if suffix == logSuffix {
+				names = names[:len(names)-1] // each run reads the last one
+			}
+			content := place.files[names[len(names)-1]]
+			content[len(content)-1] ^= 1
+
+			run := newRun(c, place)
+			run.StateEvery, run.Keep.States = 0, 1
+			backUp(t, run)
+			wantNewest(t, c, place)
+			if states := reopened(t, place).States; len(states) != 1 {
+				t.Errorf("the place has %d states", len(states))
+			}
+		})
+	}
+}
+
 // Release 0.3.0 could cut one value file, store the later ones empty, and then add states that need them.
 func TestCutValueFilesAreStoredAgain(t *testing.T) {
 	c, place, _ := thinBackup(t)
