@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"redoubt/internal/typed"
 )
@@ -61,6 +62,10 @@ func parseLine(line, where string) (assignment, error) {
 	words, err := splitWords(line)
 	if err != nil {
 		return assignment{}, fmt.Errorf("%s: %w", where, err)
+	}
+	if strings.ContainsFunc(words[0], func(r rune) bool { return r > unicode.MaxASCII }) { // it may hide a secret
+		const cause = "the name of the setting is not ASCII, as in a file with two encodings"
+		return assignment{}, fmt.Errorf("%s: %s", where, cause)
 	}
 	if at := strings.IndexAny(words[0], "=:"); at >= 0 { // the value may be a secret
 		return assignment{}, fmt.Errorf("%s: %s: write a space between name and value", where, words[0][:at])

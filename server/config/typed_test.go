@@ -100,6 +100,14 @@ func TestAmbiguousFilesNameTheCause(t *testing.T) {
 	}
 }
 
+// This is what "echo 'requirepass river' >> FILE" makes of a file in UTF-16. Its letters would reveal the password.
+func TestNameInAnotherEncodingIsNotShown(t *testing.T) {
+	_, err := Load([]string{"--config", writeFile(t, inUTF16(binary.LittleEndian, "\ufeffid n1\n")+"requirepass river\n")}, nil)
+	if err == nil || !strings.HasSuffix(err.Error(), ":2: the name of the setting is not ASCII, as in a file with two encodings") {
+		t.Errorf("the error is %v", err)
+	}
+}
+
 // Otherwise this line would make another user, and leave the default user open.
 func TestNameOfAUserHasNoSpecialSpace(t *testing.T) {
 	_, err := Load([]string{"--aclfile", writeFile(t, "user default\u00a0off\n")}, nil)
