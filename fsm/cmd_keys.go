@@ -466,6 +466,7 @@ func (c *call) flush(db int) {
 	c.propagate("FLUSHDB")
 	c.changed(db, "flushdb", nil)
 	space := c.store.space
+	c.store.observer.countChanges(space.Len(db))
 	bytes, pinnedBytes := space.Bytes(), space.PinnedBytes()
 	c.store.flushDatabase(db)
 	c.store.meter.countFlush(bytes-space.Bytes(), pinnedBytes-space.PinnedBytes())

@@ -268,7 +268,7 @@ type counters struct{ hits, misses, commands, changes uint64 }
 func (o *observer) hit()  { o.hits++ }
 func (o *observer) miss() { o.misses++ }
 
-func (o *observer) countChange() { o.changes++ }
+func (o *observer) countChanges(n int) { o.changes += uint64(n) }
 
 func (o *observer) saveCounters()    { o.earlierCounters = o.counters }
 func (o *observer) restoreCounters() { o.counters, o.propagated = o.earlierCounters, nil }
@@ -349,7 +349,7 @@ func (o *observer) computePropagated(compute func(c *call)) {
 // changed records a change that a command has made. Only its first change carries the plain
 // command, which repeats all of them.
 func (o *observer) changed(db int, event string, key []byte, own bool) {
-	o.countChange()
+	o.countChanges(1)
 	if o.wantsChanges() {
 		o.changedBy(o.propagated, db, event, key, own)
 		o.propagated = nil

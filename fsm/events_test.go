@@ -76,6 +76,18 @@ func (c *Change) text() string {
 	return line
 }
 
+// Save points count changes. A file that keeps a flushed database for an hour would surprise its user.
+func TestFlushCountsEachKeyAsAChange(t *testing.T) {
+	s := newest(Config{})
+	for _, line := range []string{"MSET a 1 b 2 c 3", "FLUSHALL"} {
+		before := s.Stats().Changes
+		s.Apply(s.Index()+1, entryOf(1000, 1, commandsOf(line)...), nil)
+		if got := s.Stats().Changes - before; got < 3 {
+			t.Errorf("%s makes %d changes", line, got)
+		}
+	}
+}
+
 // TestListenerChangesNothing: a store with a listener and a store without one have the same
 // state. The session compares them.
 func TestListenerChangesNothing(t *testing.T) {

@@ -201,7 +201,7 @@ func (s *executor) emitRemoval(propagated [][]byte, db int, event string, key []
 	if s.isTooLongForEvent(key, propagated) {
 		s.observer.loseEvents()
 	}
-	s.observer.countChange()
+	s.observer.countChanges(1)
 	s.observer.changedBy(propagated, db, event, key, false)
 }
 

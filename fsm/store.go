@@ -862,7 +862,7 @@ type Stats struct {
 	// Since the start of the process, on this node only.
 	KeyspaceHits, KeyspaceMisses uint64
 	Commands                     uint64 // executed, including those within a transaction
-	Changes                      uint64 // of keys, libraries and indexes: one for each event
+	Changes                      uint64 // of keys, libraries and indexes: one for each event, and for each flushed key
 	ColdBytes                    int64  // the part of MemoryBytes that is on the disk
 	ColdWaits                    uint64 // how often all other commands have waited for a read of the disk
 	AccessTableBytes             int64  // for LRU and LFU; not a part of MemoryBytes
