@@ -272,7 +272,7 @@ func TestAValueDoesNotVisitEachClientOfACrowdThatHasLeft(t *testing.T) {
 }
 
 func TestOneEntryTriesOnlyAFewLongCommandsOfWaiters(t *testing.T) {
-	slow.Test(t)
+	slow.Nightly(t)
 	const clients = 200
 	s := storeWithHeap(Config{}, 128, 0)
 	for range 8 {

@@ -14,6 +14,7 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -26,6 +27,7 @@ var (
 // and to redoubt. It compares all replies, the keyspace notifications and, from time to time,
 // the whole content.
 func TestCompatRandom(t *testing.T) {
+	slow.Test(t)
 	dial := startRedis(t)
 	conns := map[int]*redisConn{2: dial(2), 3: dial(3)}
 	conns[2].pipeline(t, [][][]byte{words("DEBUG", "SET-ACTIVE-EXPIRE", "0")})
@@ -664,6 +666,7 @@ func TestWhatAbortsATransaction(t *testing.T) {
 }
 
 func TestCompatWatch(t *testing.T) {
+	slow.Test(t)
 	dial := startRedis(t)
 	for _, test := range watchCases {
 		redis := dial(2)

@@ -500,6 +500,7 @@ func TestErrorsAfterWaiting(t *testing.T) {
 // TestCompatUsers gives the same random rules to a user of Redis and to a user of redoubt. It
 // compares which commands the two users may run.
 func TestCompatUsers(t *testing.T) {
+	slow.Test(t)
 	dial := startRedis(t)
 	runs := uint64(40)
 	if testing.Short() {

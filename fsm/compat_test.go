@@ -21,6 +21,7 @@ import (
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
 )
@@ -54,6 +55,7 @@ func runTranscript(t *testing.T, path string) {
 // TestCompatTranscripts sends the transcripts to Redis and to redoubt, in both protocols, and
 // compares every reply byte by byte.
 func TestCompatTranscripts(t *testing.T) {
+	slow.Test(t)
 	eachTranscript(t, func(t *testing.T, path string) {
 		dial := startRedisVersion(t, versionOfTranscript(path))
 		for _, proto := range []int{2, 3} {

@@ -20,6 +20,7 @@ import (
 	"redoubt/fsm/registry"
 	"redoubt/fsm/search"
 	"redoubt/fsm/syntax"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -53,6 +54,7 @@ const firstBytes, firstNs = 150 << 10, 100_000
 //   - The counts must cover the memory that it allocates.
 //   - Steps and memory must not grow faster than its complexity in the table of commands.
 func TestStepsCoverTheWork(t *testing.T) {
+	slow.Test(t)
 	n, tries := 400, 4
 	if testing.Short() {
 		n, tries = 100, 1

@@ -658,7 +658,7 @@ func TestASavedTableOfAnotherPolicyIsDropped(t *testing.T) {
 
 // The leader names no victims here. Tiny keys must make room for each other, and long ones may be refused.
 func TestTheKeysOfACacheStayNearTheirLimit(t *testing.T) {
-	slow.Test(t)
+	slow.Nightly(t)
 	const keyBytes = 8 << 20
 	for _, policy := range []string{"allkeys-lru", "allkeys-random"} {
 		for _, tt := range []struct{ nameBytes, keys int }{{1, 20_000}, {1100, 2000}} {

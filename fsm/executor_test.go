@@ -299,6 +299,7 @@ func undone(s *Store, inner []Command) Command {
 // TestUndo: when the changes of commands are undone, the state is the same as before, and the
 // listener receives nothing. A read that began earlier still sees the old state.
 func TestUndo(t *testing.T) {
+	slow.Test(t)
 	for range runsOf(50) {
 		seed := rand.Uint64()
 		rng := rand.New(rand.NewPCG(seed, 1))

@@ -121,7 +121,7 @@ func seedsOfCycles() []int {
 // Each replay of an entry needs its room on the disk again. So whatever a command repeats, it must end within the room
 // that a node keeps for it.
 func TestNoCycleOfWritesFillsTheDisk(t *testing.T) {
-	slow.Test(t)
+	slow.Nightly(t)
 	var cycles []writeCycle
 	for _, seed := range seedsOfCycles() {
 		cycles = append(cycles, newWriteCycle(rand.New(rand.NewPCG(uint64(seed), 0))))
@@ -160,7 +160,7 @@ func readsEach(consumer string) string {
 
 // The count of a single command must cover all that it writes, in whatever order. No sweep helps it here.
 func TestNoCommandWithScatteredItemsFillsTheDisk(t *testing.T) {
-	slow.Test(t)
+	slow.Nightly(t)
 	for _, test := range scatteredWrites {
 		cycle := writeCycle{keys: test.keys, items: test.items, itemBytes: 20, fill: test.fill}
 		snapshot := cycle.snapshot()
@@ -215,6 +215,7 @@ func TestAScriptMayRemoveManyExpiredFieldsOfSmallHashes(t *testing.T) {
 
 // Each value alone would stay in memory. They all get the same name, one after the other.
 func TestNoValueHidesItsChangesBehindAnotherOne(t *testing.T) {
+	slow.Test(t)
 	const values, changes = 15, "for i=1,400,4 do r('hset','h',i,0) end"
 	s := newest(Config{Databases: values + 1})
 	applyAlone(s, evalOf("for n=1,15 do r('select',n) for i=1,400 do r('hset','h',i,('v'):rep(900)) end "+
@@ -370,6 +371,7 @@ func withPoolOnShortDisk(t *testing.T, snapshot []byte, valueBytes int64) (*Stor
 }
 
 func TestAScriptMayChangeASmallValueAgainAndAgain(t *testing.T) {
+	slow.Test(t)
 	const takesTheMemory = "for i=1,5 do r('set','large'..i,('v'):rep(1e5)) end "
 	s := newest(Config{})
 	applyAlone(s, commandIn(0, "SET", "ballast", strings.Repeat("v", 2<<20)))
@@ -405,6 +407,7 @@ func checkCycle(t *testing.T, s *Store, disk *shortDisk, c *writeCycle) {
 }
 
 func TestGarbageHasALimitAlsoIfTheDataAreSmall(t *testing.T) {
+	slow.Test(t)
 	const fill = "r('set','s',('v'):rep(990)) r('set','m',('v'):rep(14000)) " +
 		"for i=1,3e3 do r('hset','h',i,('v'):rep(900/i)) end r('setrange','ballast',%d,1)"
 	for _, test := range []struct {
@@ -435,6 +438,7 @@ func TestGarbageHasALimitAlsoIfTheDataAreSmall(t *testing.T) {
 
 // The data fit into the memory before and after the script. But the old and the new ones together do not.
 func TestOldAndNewDataOfAScriptShareTheDisk(t *testing.T) {
+	slow.Test(t)
 	const set = "for i=1,%d do r('set','%s'..i,('v'):rep(%d)) end "
 	for _, valueBytes := range []int{10_000, 1_000_000} {
 		for _, test := range []struct {
@@ -532,6 +536,7 @@ func TestStepsCoverRandomReadsOfALargeValue(t *testing.T) {
 
 // Each batch of the trim finds one pending entry in each group, and each of these in another leaf.
 func TestNoTrimOfScatteredPendingEntriesFillsTheDisk(t *testing.T) {
+	slow.Test(t)
 	const groups = "r('xadd',k,n,'f',1) if n==7e4 then for g=1,16 do r('xgroup','create',k,g,0) for b=1,60 do " +
 		"local c=b..('c'):rep(300) r('xclaim',k,g,c,0,b*1024,'force') " +
 		"for j=1,10 do r('xclaim',k,g,c,0,65000+10*b+j,'force') end end end end"

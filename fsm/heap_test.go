@@ -113,6 +113,7 @@ func TestDenialsCountInATransaction(t *testing.T) {
 
 // Each entry is shorter than the one before. So a list that entries reuse has a rest of each.
 func TestEntriesLeaveLittleBehind(t *testing.T) {
+	slow.Test(t)
 	long := strings.Repeat("v", 200_000)
 	called := func(n int, code string) []Command {
 		name := fmt.Sprint("f", n)
@@ -162,6 +163,7 @@ func restoreOf(stream rdb.Stream, fields int) Command {
 
 // These commands could allocate many times their length before anything counted.
 func TestRefusalsComeBeforeTheMemory(t *testing.T) {
+	slow.Test(t)
 	selector := "(" + strings.Join(expandedWords("~#…", 500), " ") + ")"
 	busy := rdb.Group{Consumers: make([]rdb.Consumer, 1), Pending: make([]rdb.Pending, 500_000)}
 	for i := range busy.Pending {
@@ -320,6 +322,7 @@ func TestTheDeletionOfAChangedStringMakesNoRoomInItsCommand(t *testing.T) {
 }
 
 func TestADeletionGivesItsTransactionNoMemory(t *testing.T) {
+	slow.Test(t)
 	filled := newest(Config{})
 	applyAlone(filled, evalOf("for i=1,600 do r('sadd','s',('m'):rep(33000)..i) r('rpush','l',('v'):rep(10000)) end"))
 	filled.settings[maxPinned] = uint64(filled.PinnedBytes())
@@ -921,6 +924,7 @@ func TestVariablesAndMessagesOfAScriptShareItsMemory(t *testing.T) {
 }
 
 func TestTheCommandsOfATransactionTakeMemoryFromItsWork(t *testing.T) {
+	slow.Test(t)
 	s := storeWithKeyLimit(newest(Config{}), 48<<20, 0)
 	most := int(s.plan().MaxQueuedCommands())
 	for _, tt := range []struct {

@@ -44,6 +44,7 @@ type indexWorld struct {
 // TestIndexEqualsScan compares the answers of an index with those of a new one, whose backfill has not begun. That
 // reads every document, and uses no posting.
 func TestIndexEqualsScan(t *testing.T) {
+	slow.Test(t)
 	seed := cmp.Or(*compatSeed, rand.Uint64())
 	t.Logf("replay with -compat.seed=%d", seed)
 	w := &indexWorld{T: t, rng: rand.New(rand.NewPCG(seed, 0)), nowMs: 1000, keys: 30}
@@ -352,6 +353,7 @@ func TestABackfillWaitsWhileTheApplierIsBehind(t *testing.T) {
 }
 
 func TestDefinitionsCountTheirMemory(t *testing.T) {
+	slow.Test(t)
 	for name, options := range map[string]string{
 		"a filter":     "FILTER " + strings.Repeat("1+", 5000) + "1 SCHEMA f TAG",
 		"calls":        "FILTER " + strings.Repeat("abs(@a)+", 2000) + "1 SCHEMA f TAG",
@@ -417,6 +419,7 @@ func TestAMassExpiryTakesManyEntries(t *testing.T) {
 
 // The loss of a wrong field lets a document in. No limit may refuse that deletion, and no deletion may take much memory.
 func TestADocumentBeyondTheLimitsIsFoundWithoutTheIndex(t *testing.T) {
+	slow.Test(t)
 	var text strings.Builder
 	for i := range 500_000 {
 		fmt.Fprint(&text, "w", i, " ")
@@ -448,6 +451,7 @@ func TestADocumentBeyondTheLimitsIsFoundWithoutTheIndex(t *testing.T) {
 
 // Each index alone would take little of it.
 func TestARemovalAddsLittleToAllIndexesTogether(t *testing.T) {
+	slow.Test(t)
 	const indexes = 100
 	var text strings.Builder
 	for i := range 500 {
@@ -480,6 +484,7 @@ func TestARemovalAddsLittleToAllIndexesTogether(t *testing.T) {
 
 // Rows may be cold, so the copies of a key in them are cheap.
 func TestNoIndexPinsACopyOfAKey(t *testing.T) {
+	slow.Test(t)
 	s, key := newest(withColdValues(Config{})), strings.Repeat("k", 500_000)
 	applyAlone(s, commandIn(0, "HSET", key, "n", "1", "x", "1"))
 	for i := range 100 {

@@ -120,6 +120,7 @@ func TestNoCycleOfKeysFillsTheDisk(t *testing.T) {
 
 // The changed values cannot leave the memory any more when the keys need it.
 func TestValuesThatATransactionKeepsHotTakeTheRoomOfKeys(t *testing.T) {
+	slow.Test(t)
 	const keyBytes = 48 << 20
 	for _, test := range []struct {
 		first     string
@@ -272,6 +273,7 @@ func TestScriptsOfATransactionPayForTheirClones(t *testing.T) {
 }
 
 func TestATransactionOfConsumersMayTrimALargeQueue(t *testing.T) {
+	slow.Test(t)
 	s := newest(Config{})
 	for range 3 {
 		applyAlone(s, evalOf("for i=1,20000 do r('rpush','q',('v'):rep(1000)) end"))

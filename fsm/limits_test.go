@@ -128,6 +128,7 @@ func TestEntryFrees(t *testing.T) {
 
 // A command with much work and a short reply cannot be repeated without end.
 func TestRepeatedWorkIsLimited(t *testing.T) {
+	slow.Test(t)
 	for _, tc := range [][2]string{
 		{"many pending entries", "XAUTOCLAIM k g1 c2 3600000 0 COUNT 1000000"},
 		{"many elements", "LREM k 0 x"},
@@ -188,6 +189,7 @@ func TestTransactionIsUndoneAtEveryStep(t *testing.T) {
 
 // Every write counts the same with and without a listener, and can be ended in its middle.
 func TestEveryWriteCanBeEnded(t *testing.T) {
+	slow.Test(t)
 	for _, sh := range shapes {
 		s := sh.store(HighestLevel, 100)
 		if !isAtRest(s) {
@@ -414,6 +416,7 @@ func newWeigher(t *testing.T, s *Store) *weigher {
 
 // For every write on every shape, the count covers the real events. It is the same without a listener.
 func TestEventsAreCounted(t *testing.T) {
+	slow.Test(t)
 	const n, shortBytes = 100, 200
 	long := strings.Repeat("k", 2000)
 	withLongKeys := func(c Command) Command {
@@ -541,6 +544,7 @@ func TestLimitsOfEvents(t *testing.T) {
 // TestCompilingCountsAsScripts: a transaction that only loads scripts and libraries, even if
 // loading fails, may take no more steps than one script.
 func TestCompilingCountsAsScripts(t *testing.T) {
+	slow.Test(t)
 	const maxSteps = 200_000
 	lines := strings.Repeat(" ", maxSteps/5)
 	const loop = "for i = 1, 800000 do end "
@@ -730,6 +734,7 @@ func TestBacklogIsDeliveredInParts(t *testing.T) {
 
 // Pending entries are data. A worker must get its work however full the node is, or the queue would never shrink.
 func TestAFullNodeDeliversABacklogInParts(t *testing.T) {
+	slow.Test(t)
 	const n = 30_000
 	for name, limit := range map[string]func(s *Store){
 		"a short disk":        func(s *Store) { s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = uint64(s.space.Bytes()), 1<<20 },
@@ -788,6 +793,7 @@ func TestPipelineOfLargeValuesEvicts(t *testing.T) {
 
 // A script changes keys for which clients wait, again and again.
 func TestRepeatedChangesAreNotedOnce(t *testing.T) {
+	slow.Test(t)
 	for _, change := range []string{
 		"r('rpush','k',1) r('lpop','k')",
 		"r('swapdb',0,1) r('swapdb',0,1)",
@@ -825,6 +831,7 @@ func TestLCSCanBeInterrupted(t *testing.T) {
 }
 
 func TestASortCanBeInterrupted(t *testing.T) {
+	slow.Test(t)
 	s := newest(Config{})
 	applyAlone(s, evalOf("for i=1,1e5 do r('geoadd','z',i*7919%100003/1e5,1,i*104729%100003) end"))
 	for _, line := range []string{"SORT_RO z ALPHA", "GEOSEARCH z FROMLONLAT 0.3 1 BYRADIUS 999 km ASC"} {
@@ -839,6 +846,7 @@ func TestASortCanBeInterrupted(t *testing.T) {
 
 // The values are too small to be cold alone, and the data do not grow.
 func TestNoScriptWritesWithoutEnd(t *testing.T) {
+	slow.Test(t)
 	const prefix = "local r,v=redis.call,('v'):rep(50000) "
 	for step, isRefused := range map[string]bool{
 		"r('set','t',v)": true,

@@ -114,7 +114,7 @@ var lopsidedShapes = []shape{
 // The long text may also be in the state, where no limit of an entry covers it. On the smallest node it can take a
 // quarter of the memory. So each use of the state must ask for each copy.
 func TestEachUseAsksForTheCopiesOfALongStoredText(t *testing.T) {
-	slow.Test(t)
+	slow.Nightly(t)
 	needsValuesInPages(t)
 	const textBytes = longBytes // the buffer of a shorter reply grows without a plan
 	for _, sh := range slices.Concat(shapes, lopsidedShapes) {
@@ -184,6 +184,7 @@ func largeObjectBytes() int64 {
 // Each command gets its last arguments thousands of times. The plan has room only for the list of arguments, so the
 // command must ask for all other lists. That includes those for the rights of a user, and for keys that have expired.
 func TestCommandsAskForTheirListsOfArguments(t *testing.T) {
+	slow.Test(t)
 	const arguments, maxBytesPerArgument = 24_000, 12
 	worst := map[string]string{}
 	for _, sh := range shapes {
@@ -219,6 +220,7 @@ func TestCommandsAskForTheirListsOfArguments(t *testing.T) {
 // A text may be from a time with larger members. No copy of it fits then, and to ask for room is not enough, because
 // the last attempt goes on in any case. So a command must be refused before its copy, and other work must need none.
 func TestATextFromLargerMembersIsNeverCopied(t *testing.T) {
+	slow.Test(t)
 	const textBytes = 10 << 20
 	longKey := shape{"one long key that expires", itemLength, "server cluster", "r('set',long,1,'ex',99)", ""}
 	wide := shape{"one wide entry", itemLength, "stream", "r('xgroup','create','k','g1',0,'mkstream')", ofStreams}

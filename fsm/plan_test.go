@@ -53,6 +53,7 @@ func TestKeysOfALargeNodeHaveHalfOfItsHeap(t *testing.T) {
 
 // Each of these commands takes 12 MB or more, in its own way. They share one limit, which follows the keys.
 func TestCommandsGetTheMemoryThatTheKeysLeave(t *testing.T) {
+	slow.Test(t)
 	const fill = `local r, v = redis.call, ('v'):rep(900)
 		for i = ARGV[1], ARGV[1] + 999 do r('rpush', 'list', v) r('sadd', 'set', v .. i) r('set', i, v) end`
 	filled, names := newest(Config{}), ""
@@ -200,6 +201,7 @@ func TestANewEnvironmentCostsSteps(t *testing.T) {
 }
 
 func TestCompiledScriptsStayWithinThePlan(t *testing.T) {
+	slow.Test(t)
 	s := storeWithHeap(Config{}, 64, 0)
 	before := liveBytes()
 	for i := range 200 {
@@ -526,7 +528,7 @@ func TestLargeWaitersLeaveRoomForSmallOnes(t *testing.T) {
 
 // No node fetches the replies.
 func TestRepliesOfServedClientsCountAsTheyAreInTheHeap(t *testing.T) {
-	slow.Test(t)
+	slow.Nightly(t)
 	for wait, add := range map[string]string{
 		"BLMPOP 0 1 KEY LEFT COUNT 1000000":                "'rpush', KEYS[1], item",
 		"BZMPOP 0 1 KEY MIN COUNT 1000000":                 "'zadd', KEYS[1], i, item",
@@ -557,6 +559,7 @@ func TestRepliesOfServedClientsCountAsTheyAreInTheHeap(t *testing.T) {
 
 // No deletion of keys frees these, and each snapshot has them.
 func TestWhatCommandsKeepLeavesRoomOnAShortDisk(t *testing.T) {
+	slow.Test(t)
 	const roomBytes, growthBytes = 40 << 20, 100 << 20
 	long := strings.Repeat("x", 60_000)
 	for name, words := range map[string][]string{
@@ -610,6 +613,7 @@ func TestTheDeletionOfEachKeyFitsIntoAnEntryOfAFullNode(t *testing.T) {
 
 // The compiler copies stored code, and that may be from a time with larger members.
 func TestStoredCodeRunsOnlyIfItsCopiesFit(t *testing.T) {
+	slow.Test(t)
 	blanks := strings.Repeat(" ", 14<<20)
 	body := "#!lua" + blanks + "flags=allow-oom\nreturn 1"
 	s := storeWithKeyLimit(newest(Config{}), 512<<20, 0)
@@ -633,6 +637,7 @@ func TestStoredCodeRunsOnlyIfItsCopiesFit(t *testing.T) {
 
 // The leader chooses a limit by the state that it has applied. Entries that it has not applied may add scripts.
 func TestAMuchLowerLimitForKeysNeedsRoomForTheScripts(t *testing.T) {
+	slow.Test(t)
 	for scriptBytes, want := range map[int]int64{10 << 20: 48 << 20, 40 << 20: 512 << 20} {
 		s := storeWithKeyLimit(newest(Config{}), 512<<20, 0)
 		applyAlone(s, commandIn(0, "SCRIPT", "LOAD", "#!lua"+strings.Repeat(" ", scriptBytes)+"\nreturn 1"))
@@ -673,6 +678,7 @@ func TestAHigherMaxmemoryKeepsTheOldOneForShortEntries(t *testing.T) {
 
 // The cache and the budget must agree, or a transaction loads libraries again and again without paying.
 func TestEachLoadOfALibraryIsPaid(t *testing.T) {
+	slow.Test(t)
 	const libraries, rounds, stepsToLoad = 95, 4, 5000
 	s := newest(Config{})
 	s.settings[maxPinned] = 16 << 20

@@ -83,7 +83,7 @@ var poolCases = []struct {
 // TestOneEntryStaysWithinThePool repeats each write in one transaction, at random places of each shape. It compares the
 // real heap with the bound, during the transaction and during its undo. In the short form, the last cases take turns.
 func TestOneEntryStaysWithinThePool(t *testing.T) {
-	slow.Test(t)
+	slow.Nightly(t)
 	checkPool(t, coldShapes)
 }
 
@@ -119,7 +119,7 @@ func checkPool(t *testing.T, shapes []coldShape) {
 
 // An undo restores all values before it writes the first key. So the write of a key cannot make room for them.
 func TestAnUndoOfManyValuesStaysWithinThePool(t *testing.T) {
-	slow.Test(t)
+	slow.Nightly(t)
 	const keys = 800
 	values := &watchedValues{t: t, steps: 1e9, intervalBytes: 512 << 10}
 	values.all = make([]byte, 0, 256<<20)
@@ -620,6 +620,7 @@ func TestLateElementsAndNumbersAreCounted(t *testing.T) {
 }
 
 func TestOneCommandPassesMaxmemoryOnlyIfTheDiskHasRoom(t *testing.T) {
+	slow.Test(t)
 	for _, test := range []struct {
 		roomMB     uint64
 		line, want string
@@ -755,6 +756,7 @@ func TestAValueThatCountsAsHotStaysInMemory(t *testing.T) {
 }
 
 func TestALoadSpillsOnlyWhatDoesNotFit(t *testing.T) {
+	slow.Test(t)
 	needsValuesInPages(t) // what is cold in an image stays cold
 	for _, change := range scatteredChanges {
 		s := newest(Config{})
@@ -771,6 +773,7 @@ func TestALoadSpillsOnlyWhatDoesNotFit(t *testing.T) {
 
 // The values of the first database fill the pool. What must stay in memory comes afterwards, in one leaf.
 func TestALoadMakesRoomForWhatIsPinned(t *testing.T) {
+	slow.Test(t)
 	needsValuesInPages(t)
 	const poolBytes = 16 << 20
 	for _, fill := range []string{
@@ -808,6 +811,7 @@ func (r *watchedReader) Read(p []byte) (int, error) {
 
 // No meter counts expiry and eviction, and only a snapshot frees the leaves that they replace.
 func TestRemovalsOfColdFieldsFitOnTheDisk(t *testing.T) {
+	slow.Test(t)
 	const rewriteBytes = 2 << 20
 	for name, test := range map[string]struct {
 		laterMs int64
@@ -871,6 +875,7 @@ func TestImagesInTheJournalFitOnTheDisk(t *testing.T) {
 
 // The pool of a node follows the real heap, so bytes that only the count has would make it too large.
 func TestZerosCountAsNoMemory(t *testing.T) {
+	slow.Test(t)
 	needsValuesInPages(t)
 	s := newest(Config{})
 	applyAlone(s, commandIn(0, "RPUSH", "list", strings.Repeat("\x00", 4<<20)))

@@ -28,6 +28,7 @@ import (
 //
 //	go test ./fsm -run TestRegisteredTypes/bloom
 func TestRegisteredTypes(t *testing.T) {
+	slow.Test(t)
 	for _, dataType := range registry.Types {
 		t.Run(dataType.Group, func(t *testing.T) {
 			if (dataType.Info == "") == (dataType.Text == "") || dataType.Example == "" {

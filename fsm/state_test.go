@@ -249,6 +249,7 @@ func TestLogTimeAndRequestsFollowTheModel(t *testing.T) {
 // expires in between. If the replies differ, the command needs the clock. Otherwise its reply
 // would stay the same for as long as nobody writes.
 func TestRepliesThatShowAnAge(t *testing.T) {
+	slow.Test(t)
 	keys := []string{"string", "list", "hash", "set", "zset", "stream"}
 	var writes []Command
 	for _, line := range []string{
@@ -623,6 +624,7 @@ func storeWithKeyLimit(s *Store, keyBytes int64, valueMB int) *Store {
 }
 
 func TestLimitsOfCommandsFollowASmallHeap(t *testing.T) {
+	slow.Test(t)
 	for _, test := range []struct {
 		args      []string
 		isRefused bool

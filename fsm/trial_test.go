@@ -200,6 +200,7 @@ func TestATrialIsAnEntryOrNothing(t *testing.T) {
 }
 
 func TestARefusedTrialRemovesNoExpiredKey(t *testing.T) {
+	slow.Test(t)
 	s := newest(Config{})
 	applyAlone(s, evalOf("for i = 1, 100000 do r('set', i, 1, 'px', 1) end"))
 	s.Apply(s.Index()+1, entryOf(2000, 1), nil)
@@ -273,6 +274,7 @@ func TestACommandThatHasPassedItsTrialNeedsNoRoomForItsUndo(t *testing.T) {
 }
 
 func TestTheLastPieceOfALargeCommandHasItsTrial(t *testing.T) {
+	slow.Test(t)
 	const large = "r('setrange', 's', 1e6, 'x') for i = 1, 20 do r('bitop', 'not', 't', 's') end "
 	for name, test := range map[string]struct {
 		script                 string

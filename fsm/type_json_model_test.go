@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 // jsonModel is a JSON value as a plain tree.
@@ -187,6 +189,7 @@ func (m *jsonModel) randomEdit(rng *rand.Rand) []string {
 
 // The key "pieces" gets all edits. The key "text" is written as a whole before each one.
 func TestBothFormsOfJSONFollowAModel(t *testing.T) {
+	slow.Test(t)
 	seed := cmp.Or(*compatSeed, rand.Uint64())
 	t.Logf("replay with -compat.seed=%d", seed)
 	rng, openedEdits := rand.New(rand.NewPCG(seed, 0)), 0

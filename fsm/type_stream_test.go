@@ -151,6 +151,7 @@ func TestABlockedClaimPassesManyDeletedEntries(t *testing.T) {
 // After random commands, CLAIM gets the entries that XPENDING shows as idle. The group is from level 2,
 // where the consumer c0 has read the entry 0-1.
 func TestClaimAgreesWithPendingEntries(t *testing.T) {
+	slow.Test(t)
 	commands := []string{
 		"XADD s NEW a 1", "XADD s NEW a 1", "XADD s NEW a 1", "XDEL s OLD", "XACK s g OLD", "XTRIM s MAXLEN 6",
 		"XREADGROUP GROUP g WHO STREAMS s >", "XREADGROUP GROUP g WHO COUNT 1 STREAMS s OLD", "XGROUP SETID s g OLD",

@@ -580,6 +580,7 @@ func TestSearchAcrossTheMapEdge(t *testing.T) {
 // TestCompatHyperLogLog adds the same elements in Redis and in redoubt until the registers are
 // dense. The values must be equal byte by byte.
 func TestCompatHyperLogLog(t *testing.T) {
+	slow.Test(t)
 	redis, ours := startRedis(t)(2), newSession(2, wallClock)
 	both := func(what string, commands ...[][]byte) {
 		t.Helper()
@@ -630,6 +631,7 @@ func FuzzHyperLogLog(f *testing.F) {
 
 // Values stay cold when the data shrink. Each lookup in a cold leaf with long keys decodes a new page.
 func TestSortKeepsNoPagesOfFewColdData(t *testing.T) {
+	slow.Test(t)
 	const elements = 10_000
 	s, _ := onSlowDisk(fmt.Sprintf(`for h=0,19 do r('hset','h'..h,'f','v')
 		for j=1,70 do r('hset','h'..h,j,('x'):rep(300)) end for j=1,22 do r('hset','h'..h,j..('n'):rep(1001),1) end end

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/internal/slow"
 	"redoubt/lab/sim"
 )
 
@@ -47,6 +48,7 @@ func TestSimGivesTheSameRunEverywhere(t *testing.T) {
 
 // The output is as in the first example of docs/dev/TESTING.md, except for the speed.
 func TestSimulationExample(t *testing.T) {
+	slow.Test(t)
 	page, err := os.ReadFile("../../docs/dev/TESTING.md")
 	if err != nil {
 		t.Fatal(err)
@@ -104,6 +106,7 @@ func TestSimReportsAViolation(t *testing.T) {
 }
 
 func TestSimArguments(t *testing.T) {
+	slow.Test(t)
 	for _, tc := range []struct {
 		args string
 		code int

@@ -52,7 +52,7 @@ func changeLeaves(it *Items, every, first int, change func(it *Items, from, to i
 
 // The hand does not run here, because it rests while the count is within the budget. COPY multiplies any difference.
 func TestLeavesTakeAboutTheMemoryThatTheyCount(t *testing.T) {
-	slow.Test(t)
+	slow.Nightly(t)
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		s, _ := spilling(Budget{PoolBytes: 1 << 40})

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 // denseChanger makes random changes with short items, so that collections enter and leave the dense form.
@@ -164,6 +166,7 @@ var denseKinds = []Kind{List, Set, SortedSet, Hash}
 
 // The same changes give the same items with and without the dense form. An image keeps the form.
 func TestDenseCollectionsEqualTheOthers(t *testing.T) {
+	slow.Test(t)
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	dense, plain := newDenseChanger(seed, false), newDenseChanger(seed, false)
@@ -219,6 +222,7 @@ func (c denseChanger) setLongDense(n int) {
 }
 
 func TestRollBackOfDenseCollections(t *testing.T) {
+	slow.Test(t)
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	for _, budget := range []Budget{{}, {SpillsAll: true}} {

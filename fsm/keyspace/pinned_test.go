@@ -159,7 +159,7 @@ func checkOnlyPinnedBytesStay(t *testing.T, s *Space) {
 }
 
 func TestAnyHistoryLeavesOnlyThePinnedBytes(t *testing.T) {
-	slow.Test(t)
+	slow.Nightly(t)
 	for seed := range *histories {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			h := newHistory(seed)
@@ -180,6 +180,7 @@ func TestAnyHistoryLeavesOnlyThePinnedBytes(t *testing.T) {
 }
 
 func TestLeavesGetColdWhenTheirLargeItemsHaveGone(t *testing.T) {
+	slow.Test(t)
 	for _, kind := range []Kind{List, Hash, Stream} {
 		for _, removes := range []bool{false, true} {
 			h := newHistory(0)
@@ -279,6 +280,7 @@ func TestHalfFullColdLeavesKeepShortKeys(t *testing.T) {
 
 // The pool follows the heap, so it would grow without end by memory that is counted and not there.
 func TestDeepCopiesTakeTheMemoryThatTheyCount(t *testing.T) {
+	slow.Test(t)
 	for name, fill := range map[string]func(*Space){
 		"string":        stringKeys(1, 200_000),
 		"long elements": func(s *Space) { putItems(s, "k", List, 4, 50_000) },

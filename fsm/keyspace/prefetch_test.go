@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 func TestPrefetcherFindsKeys(t *testing.T) {
@@ -36,6 +38,7 @@ func TestPrefetcherFindsKeys(t *testing.T) {
 // Two spaces get the same changes. One also gets hints: right ones, old ones, and those for other
 // keys and databases.
 func TestHintsChangeNoResult(t *testing.T) {
+	slow.Test(t)
 	random := rand.New(rand.NewPCG(1, 2))
 	plain, hinted := New(2, Secret{1, 2}), New(2, Secret{1, 2})
 	var w Prefetcher

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 // changer makes random changes of all kinds.
@@ -168,6 +170,7 @@ func contentOfSpace(t *testing.T, s *Space) string {
 // RollBack restores the content after any changes, also with nested savepoints, a full journal and
 // incomplete changes. Clones do not change.
 func TestRollBack(t *testing.T) {
+	slow.Test(t)
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	c := changer{New(2, Secret{1, 2}), rand.New(rand.NewPCG(seed, 0))}
@@ -269,6 +272,7 @@ func savepointOf(s *Space) (p Savepoint) {
 
 // Keep forgets a part of the changes of each script, also if they are on the disk already.
 func TestRollBackOfManyScriptsWithASpilledJournal(t *testing.T) {
+	slow.Test(t)
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	s, _ := spilling(Budget{PoolBytes: 1, CommandBytes: 8 << 20}) // values stay in memory, and change in place

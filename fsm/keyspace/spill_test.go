@@ -484,6 +484,7 @@ func TestManyChangesOfALongStringStayWithinTheBudget(t *testing.T) {
 }
 
 func TestLeavesWithALongItemCountAsPinned(t *testing.T) {
+	slow.Test(t)
 	for _, every := range []int{2, 20, 2000} {
 		s, _ := spilling(Budget{PoolBytes: 1})
 		var r Record
@@ -716,6 +717,7 @@ func (w *lagWatcher) Read(p []byte) (int, error) {
 }
 
 func TestLargeValuesOfOnePageAreSpilledWhileTheyAreLoaded(t *testing.T) {
+	slow.Test(t)
 	for name, fill := range map[string]func(*Space){
 		"one string": stringKeys(1, 10<<20), "strings": stringKeys(20, 500_000), "lists": collections(20, List, 600, 900),
 	} {

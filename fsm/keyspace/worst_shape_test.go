@@ -123,7 +123,7 @@ func (w worstShape) reshape(t *tree, g *generations) {
 }
 
 func TestTheWorstShapeOfAnyValueFitsThePlan(t *testing.T) {
-	slow.Test(t)
+	slow.Nightly(t)
 	for seed := range *worstShapes {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := newWorstShape(seed)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"redoubt/fsm/keyspace"
+	"redoubt/internal/slow"
 )
 
 // border is the length of a text whose item is at a border, and the two ends of that item.
@@ -80,6 +81,7 @@ func asRestoreReads(payload []byte) (longest int, err error) {
 }
 
 func TestPayloadsChangeTheirBacklens(t *testing.T) {
+	slow.Test(t)
 	for _, b := range borders()[:2] {
 		text := strings.Repeat("x", b.textBytes)
 		shortValues := valuesWith(longItem(text, b.short))
@@ -107,6 +109,7 @@ func TestPayloadsChangeTheirBacklens(t *testing.T) {
 }
 
 func TestFilesHaveEitherBacklen(t *testing.T) {
+	slow.Test(t)
 	for _, b := range borders() {
 		text := strings.Repeat("x", b.textBytes)
 		for form, end := range map[Backlen]string{ShortBacklen: b.short, LongBacklen: b.long} {

@@ -11,6 +11,7 @@ import (
 	"testing/iotest"
 
 	"redoubt/fsm/keyspace"
+	"redoubt/internal/slow"
 )
 
 // sealFile adds the header and the end to the content of a file.
@@ -100,6 +101,7 @@ func TestFile(t *testing.T) {
 
 // A value that is too long for a payload can be read from the file, or skipped.
 func TestLongValues(t *testing.T) {
+	slow.Test(t)
 	const items = 300_000
 	var file bytes.Buffer
 	w := NewFileWriter(Redis7, func(piece []byte) error { file.Write(piece); return nil })

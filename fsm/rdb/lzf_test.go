@@ -5,6 +5,8 @@ import (
 	"errors"
 	"math/rand/v2"
 	"testing"
+
+	"redoubt/internal/slow"
 )
 
 // randomCompressed returns a string of at least minBytes, and its encoding with LZF.
@@ -33,6 +35,7 @@ func randomCompressed(random *rand.Rand, minBytes int) (text, encoded []byte) {
 }
 
 func TestAStringOfAnyLengthIsReadInChunks(t *testing.T) {
+	slow.Test(t)
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	random := rand.New(rand.NewPCG(seed, 0))

@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"redoubt/fsm/keyspace"
+	"redoubt/internal/slow"
 )
 
 // seal makes a payload from a type and a value.
@@ -242,6 +243,7 @@ func (m *countingMeter) Borrow(bytes int) { m.bytes += uint64(bytes) }
 
 // Each block and each entry needs its lists again. Their garbage fills the heap too.
 func TestWideEntriesAskForAllTheirLists(t *testing.T) {
+	slow.Test(t)
 	const entries = 500
 	var w Writer
 	w.Stream(&Stream{Entries: entries}, func(yield func(StreamID, [][]byte) bool) {
@@ -277,6 +279,7 @@ func FuzzValue(f *testing.F) {
 }
 
 func TestNumbersAreReadAsByStrconvWithoutALongCopy(t *testing.T) {
+	slow.Test(t)
 	for _, head := range []string{"", "+", "-", "1", "x", "0", "-1"} {
 		for _, zeros := range []int{0, 1, 18, 19, 20, 21, 1 << 20} {
 			for _, tail := range []string{"", "7", "-7", "9223372036854775807", "9223372036854775808", strings.Repeat("x", 1<<20)} {

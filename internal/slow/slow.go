@@ -12,3 +12,11 @@ func Test(t testing.TB) {
 		t.Skip(`it takes seconds: "make slow" runs it, and so does "go test" without -short`)
 	}
 }
+
+// Nightly skips a test under -short. It is for long repetitions that reach no code which other tests miss.
+func Nightly(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip(`it repeats much: "make nightly" runs it, and so does "go test" without -short`)
+	}
+}

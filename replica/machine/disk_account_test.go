@@ -213,6 +213,7 @@ func (v *volume) overwrite(rng *rand.Rand, bytes int64) (refusal string) {
 }
 
 func TestFullDataCanBeOverwrittenForEver(t *testing.T) {
+	slow.Test(t)
 	const bytes = 1 << 20
 	for seed, snapshotSteps := range []int64{1, 10, 200} { // the last takes longer than a command may
 		for _, isCold := range []bool{false, true} {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
+	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/replica/peer"
 	"redoubt/resp"
@@ -73,6 +74,7 @@ func TestOnlyWritesThatFreeRoomGoOnWhileTheDiskIsAlmostFull(t *testing.T) {
 
 // No other program uses this disk. So a snapshot must always fit, whatever clients delete in vain.
 func TestUselessDeletionsLeaveRoomForTheNextSnapshot(t *testing.T) {
+	slow.Test(t)
 	const dataBytes, minFreeBytes = 80 << 20, 22 << 20
 	for _, spareMB := range []int64{1, 4, 10, 40} {
 		for _, nameBytes := range []int{100 << 10, maxDeletionBytes - 100, 3 << 20, 45 << 20} {
@@ -380,6 +382,7 @@ func TestClientsOfAStuckApplierTimeOut(t *testing.T) {
 }
 
 func TestRoomIsReservedForEachPartOfASnapshot(t *testing.T) {
+	slow.Test(t)
 	const headBytes = 1 << 10
 	for _, line := range []string{
 		"SET NAME v EX 100", "SET ID NAME", "HSET k NAME v", "HSET ID f v", "RPUSH k NAME", "SADD k NAME", "ZADD k 1 NAME",

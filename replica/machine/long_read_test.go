@@ -11,6 +11,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/keyspace"
+	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/resp"
 )
@@ -184,6 +185,7 @@ func TestLongValuePassesAScript(t *testing.T) {
 const slowScript = "EVAL_RO for--[[]]i=1,3e7--[[]]do--[[]]end--[[]]return(1) 0"
 
 func TestSlowReadsRunSideBySide(t *testing.T) {
+	slow.Test(t)
 	l := newLanes(t)
 	l.MaxSlowReads = 2
 	l.begin(slowScript) // it never gets the processor

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
+	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/replica/peer"
 	"redoubt/resp"
@@ -131,6 +132,7 @@ func TestNoEntryIsTooLongForTheSmallestMember(t *testing.T) {
 
 // A member cannot drop entries that are not committed, and its start reads them all.
 func TestTheLogWithoutAMajorityFitsTheSmallestMember(t *testing.T) {
+	slow.Test(t)
 	small := fsm.PlanMemory(64 << 20)
 	for _, valueBytes := range []int{200_000, 4 << 20, 10 << 20} {
 		m := machineWith(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}}, 256<<20)

@@ -10,6 +10,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/heap"
+	"redoubt/internal/slow"
 	"redoubt/raft"
 )
 
@@ -238,6 +239,7 @@ func TestAFailedTransferGetsFilesWithLessGarbage(t *testing.T) {
 }
 
 func TestKeysHaveShrunkUntilTheNextFullSnapshot(t *testing.T) {
+	slow.Test(t)
 	n := newLarge(t, fsm.LevelNewSnapshots)
 	n.limits.SnapshotBytes = 1 << 30
 	n.want("EVAL for--[[]]i=1,2e4--[[]]do(redis).call('set',('k'):rep(900)..i,1)end 0", "$-1\r\n")

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
+	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/replica/peer"
 	"redoubt/resp"
@@ -144,6 +145,7 @@ func TestOnlyACommandThatPassesItsTrialReachesTheLog(t *testing.T) {
 }
 
 func TestATrialEndsInTimeHoweverSlowItsStepsAre(t *testing.T) {
+	slow.Test(t)
 	const script = "EVAL redis.call('incr','n')for--[[]]i=1,(1e6)do(tostring)(1)end 0"
 	for _, test := range []struct {
 		pollMs                 int64
