@@ -1,7 +1,7 @@
 # syntax=docker/dockerfile:1
 # One static binary, and BusyBox and Bash for commands and health checks that need a shell.
 # Build with .git in the context: the version information comes from it.
-FROM --platform=$BUILDPLATFORM golang:1.26-bookworm AS build
+FROM --platform=$BUILDPLATFORM golang:1.27-bookworm AS build
 ARG TARGETOS
 ARG TARGETARCH
 WORKDIR /src

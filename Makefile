@@ -1,7 +1,7 @@
 # Targets with a ## comment are listed by "make help".
 
 GO          ?= go
-STATICCHECK ?= $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
+STATICCHECK  = '$(CURDIR)/bin/linters/staticcheck'
 FUZZTIME    ?= 30s
 SEED        ?= 1
 SEEDS       ?= 10000
@@ -40,7 +40,7 @@ LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION)
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo start-3 start-5 watch build install deb dist image release test slow check nightly long instructions record-instructions safety e2e race race-unit race-e2e lint packaging kubernetes seeds sim chaos soak proof bench bench-memory bench-apps bench-zones bench-shapes bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs dashboard clean
+.PHONY: help run demo start-3 start-5 watch build install deb dist image release test slow check nightly long instructions record-instructions safety e2e race race-unit race-e2e linters lint packaging kubernetes seeds sim chaos soak proof bench bench-memory bench-apps bench-zones bench-shapes bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs dashboard clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## */\1\t/' | expand -t 12
@@ -133,29 +133,27 @@ race-e2e:
 
 # deploy/ is a module of its own, so that the program does not depend on Kubernetes. Its types take long
 # to compile. The race detector, and staticcheck on the tests, would each do that again.
-packaging: ## test the Helm chart, the scripts of the Debian package and the builder of the image
+packaging: linters ## test the Helm chart, the scripts of the Debian package and the builder of the image
 	$(GO) -C deploy test -timeout 30m $(GOTESTFLAGS) ./...
 	cd deploy && $(STATICCHECK) ./image
 
 kubernetes: ## follow docs/KUBERNETES.md under real kubelets while clients write (Linux with cgroup v1; needs root)
 	lab/kubernetes/run.sh $(VERSION) $(GOTESTFLAGS)
 
-# golangci-lint takes minutes to build, so an installed one comes first. lab/tools.sh installs this version.
-GOLANGCI_VERSION = 2.12.2
-GOLANGCI_BINARY  = $(shell PATH="$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION)/bin:$$PATH"; command -v golangci-lint)
-GOLANGCI_SOURCE  = github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(GOLANGCI_VERSION)
-GOLANGCI        ?= $(or $(GOLANGCI_BINARY),$(GO) run $(GOLANGCI_SOURCE))
+linters:
+	$(GO) -C lab/linters build -o ../../bin/linters/ tool
 
-# The switches in lab/ pick a few of its faults on purpose. An exclusion by path would not do: the cache of
-# golangci-lint returns the paths of the checkout that filled it.
-GOLANGCI_PACKAGES = $(patsubst redoubt/%,./%,$(filter-out redoubt/lab/%,$(shell $(GO) list ./...)))
+# A switch over an enum must name each value, or have a default. So a new keyspace.Kind shows the switches that need a
+# decision. Left out are values that are not real, and the enums of which code picks a few on purpose, as all of lab/ does.
+EXHAUSTIVE = bin/linters/exhaustive -test=false -d -constignore 'keyspace\.(Missing|coldLeaf)$$|pubsub\.kinds$$' \
+	-typeignore '^(net/http|redoubt/(raft|replica/peer|server/netpoll|fsm/(acl|command|script/lua)))\.'
 
-lint: ## gofmt, go vet, staticcheck, golangci-lint
+lint: linters ## gofmt, go vet, staticcheck, exhaustive
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "not gofmt'ed:"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet ./...
 	$(STATICCHECK) ./...
 	cd grafana/generate && $(GO) vet . && $(STATICCHECK) .
-	$(GOLANGCI) run $(GOLANGCI_PACKAGES)
+	$(EXHAUSTIVE) $$($(GO) list ./... | grep -v ^redoubt/lab/)
 
 # So few seeds do not reach every mark.
 seeds: ## run 1,000 simulated clusters and 300 transfers
@@ -215,7 +213,7 @@ fuzz: ## run every fuzz target for FUZZTIME (30s)
 		done; \
 	done
 
-tools: ## install the versions of Redis and Valkey that tests compare with, golangci-lint, Kvrocks and Helm (needs micromamba)
+tools: ## install the versions of Redis and Valkey that tests compare with, Kvrocks and Helm (needs micromamba)
 	lab/tools.sh
 
 compat: ## compare with a real redis-server 7.2 (COMMANDS, 300000 random ones), and run the tools of Redis against a node

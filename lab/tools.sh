@@ -25,13 +25,6 @@ install redis 8.6.2
 install redis 8.8.0
 install valkey 9.1.0
 
-# For "make lint", which builds it if it is missing.
-version=$(sed -n 's/^GOLANGCI_VERSION = //p' "$(dirname "$0")/../Makefile")
-[ -x "$tools/golangci-lint-$version/bin/golangci-lint" ] ||
-	micromamba create --yes --quiet --prefix "$tools/golangci-lint-$version" --override-channels --channel conda-forge \
-		"golangci-lint=$version" ||
-	echo "could not install golangci-lint" >&2
-
 # For the tests of the chart (deploy).
 [ "${1:-}" != --without-helm ] || exit 0
 [ -x "$tools/helm/bin/helm" ] ||

@@ -21,6 +21,9 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
+      - uses: actions/setup-node@v6
+        with:
+          node-version-file: lab/apps/package.json
       - uses: mamba-org/setup-micromamba@v2
       # Root installs the tools. Some tests also mount small disks and create network namespaces.
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/nightly

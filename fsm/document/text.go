@@ -3,7 +3,7 @@ package document
 import (
 	"bytes"
 
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 
 	"redoubt/fsm/datatype"
 	"redoubt/internal/bigbytes"

@@ -1,5 +1,5 @@
 module redoubt/grafana/generate
 
-go 1.26.7
+go 1.27.0
 
 require github.com/grafana/grafana-foundation-sdk/go v0.0.22

@@ -80,7 +80,6 @@ var libraryUsers = map[string][]string{
 	"github.com/blevesearch/snowballstem":    {"fsm/search/text"},
 	"github.com/cespare/xxhash":              {"fsm/keyspace", "replica/valuefile", "lab/sim", "admin/transfer"},
 	"github.com/charmbracelet/x":             {"admin/screen", "admin/watch", "lab/demo"},
-	"github.com/go-json-experiment/json":     {"fsm/document"},
 	"github.com/google/go-containerregistry": {"deploy/image"},
 	"github.com/grafana":                     {"grafana/generate"},
 	"github.com/minio/minio-go":              {"admin/backup"},

@@ -1,6 +1,6 @@
 module rueidis-client
 
-go 1.26.7
+go 1.27.0
 
 require github.com/redis/rueidis v1.0.80
 
