@@ -3,7 +3,6 @@ package web
 import (
 	"bytes"
 	"context"
-	"errors"
 	"net"
 	"net/http"
 	"sync/atomic"
@@ -48,7 +47,6 @@ type connection struct {
 
 	hasHeader   atomic.Bool // of the present request
 	headerBytes int
-	headerItems int
 	largeHeader *connlimit.Slot
 	header      *server.Buffers // counts that of an admitted request
 }
@@ -69,8 +67,6 @@ func (l listener) Accept() (net.Conn, error) {
 	return &connection{Conn: nc, server: l.server}, nil
 }
 
-var errTooManyItems = errors.New("the header has too many lines or commas")
-
 // Read passes the gate, and counts the memory that net/http will keep for a header.
 func (c *connection) Read(p []byte) (int, error) {
 	if len(p) == 1 { // net/http reads one byte beside a handler
@@ -78,9 +74,6 @@ func (c *connection) Read(p []byte) (int, error) {
 		return c.Conn.Read(p)
 	}
 	isHeader := !c.hasHeader.Load()
-	if isHeader && c.headerItems > maxHeaderItems { // only now it is sure that they were not those of a body
-		return 0, errTooManyItems
-	}
 	c.gate.EndTurn()
 	n, err := c.Conn.Read(p)
 	if n == 0 {
@@ -104,7 +97,6 @@ func (c *connection) Write(p []byte) (int, error) {
 func (c *connection) countHeader(part []byte) {
 	items := bytes.Count(part, []byte("\n")) + bytes.Count(part, []byte(","))
 	c.headerBytes += len(part) + itemBytes*items
-	c.headerItems += items
 	if c.headerBytes > smallHeaderBytes && c.largeHeader == nil {
 		c.largeHeader = c.server.largeHeaders.Enter(maxLargeHeaders, c.displace)
 	}
@@ -145,22 +137,16 @@ func endTurn(r *http.Request) {
 }
 
 // endHeader is called when a request reaches its handler. Read has not counted a header that came together with the
-// request before it. So endHeader counts what is really there, and drops it if that is too much.
-func endHeader(w http.ResponseWriter, r *http.Request) *problem {
+// request before it. So endHeader counts what is really there.
+func endHeader(r *http.Request) {
 	r.Trailer = nil // no path uses them
 	c, ok := r.Context().Value(connectionKey{}).(*connection)
 	if !ok {
-		return nil
+		return
 	}
 	defer c.gate.EndTurn()
 	c.hasHeader.Store(true)
 	c.headerBytes = max(c.headerBytes, itemBytes*len(r.Header))
-	if len(r.Header) > maxHeaderItems {
-		r.Header = http.Header{}
-		w.Header().Set("Connection", "close")
-		return badRequest("%v", errTooManyItems)
-	}
-	return nil
 }
 
 // open gives a new connection a place.
@@ -186,7 +172,7 @@ func (s *Server) connState(nc net.Conn, state http.ConnState) {
 	case http.StateIdle:
 		c.slot.Idle()
 		c.largeHeader.Leave()
-		c.largeHeader, c.headerBytes, c.headerItems = nil, 0, 0
+		c.largeHeader, c.headerBytes = nil, 0
 		c.header.Hold(0)
 		c.hasHeader.Store(false)
 		c.gate.Finished()

@@ -210,15 +210,16 @@ func TestOnlyAHeaderHasALimitForItsItems(t *testing.T) {
 		io.WriteString(c, put+strings.Repeat("A: b\n", maxHeaderItems-10)+"\n"+body)
 		wantStatus(t, c, want)
 	}
-	wantStatus(t, send(put+strings.Repeat("A: b\n", 2000)+"\n"), http.StatusBadRequest)
-	wantStatus(t, send(put+"Trailer: "+strings.Repeat("a,", 5000)+"a\n\n"+body), http.StatusBadRequest)
+	wantStatus(t, send(put+strings.Repeat("A: b\n", 2000)+"\n"), http.StatusRequestHeaderFieldsTooLarge)
+	const chunked = "PUT /v1/keys/k HTTP/1.1\nHost: localhost\nTransfer-Encoding: chunked\n" // only then net/http splits Trailer
+	wantStatus(t, send(chunked+"Trailer: "+strings.Repeat("a,", 5000)+"a\n\n0\r\n\r\n"), http.StatusRequestHeaderFieldsTooLarge)
 
 	var names strings.Builder
 	for i := range maxHeaderItems + 1 {
 		fmt.Fprintf(&names, "%x:\n", i)
 	}
 	responses, _ := io.ReadAll(send(probe + put + names.String() + "\n" + body)) // one read gets both headers
-	if !strings.Contains(string(responses), errTooManyItems.Error()) {
+	if !strings.Contains(string(responses), http.StatusText(http.StatusRequestHeaderFieldsTooLarge)) {
 		t.Errorf("a pipelined header gets %q", responses)
 	}
 }

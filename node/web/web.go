@@ -69,15 +69,16 @@ func New(c Config) *Server {
 	s.largeHeaders.Grace = connlimit.Grace
 	s.views = make(chan struct{}, maxViews)
 	s.http = &http.Server{
-		Handler:           s.handler(),
-		ReadHeaderTimeout: 5 * time.Second,
-		ReadTimeout:       10 * time.Second,
-		WriteTimeout:      90 * time.Second, // a profile takes 30 s by default
-		IdleTimeout:       2 * time.Minute,
-		MaxHeaderBytes:    maxHeaderBytes,
-		ConnContext:       s.open,
-		ConnState:         s.connState,
-		ErrorLog:          slog.NewLogLogger(c.Log.Handler(), slog.LevelWarn),
+		Handler:             s.handler(),
+		ReadHeaderTimeout:   5 * time.Second,
+		ReadTimeout:         10 * time.Second,
+		WriteTimeout:        90 * time.Second, // a profile takes 30 s by default
+		IdleTimeout:         2 * time.Minute,
+		MaxHeaderBytes:      maxHeaderBytes,
+		MaxHeaderValueCount: maxHeaderItems,
+		ConnContext:         s.open,
+		ConnState:           s.connState,
+		ErrorLog:            slog.NewLogLogger(c.Log.Handler(), slog.LevelWarn),
 	}
 	return s
 }
@@ -113,9 +114,7 @@ func (s *Server) handler() http.Handler {
 	return handler(func(w http.ResponseWriter, r *http.Request) *problem {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
-		if p := endHeader(w, r); p != nil {
-			return p
-		}
+		endHeader(r)
 		if s.loopback.Load() && !s.knownHost(r.Host) {
 			return misdirected(r.Host)
 		}
