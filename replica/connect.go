@@ -85,7 +85,7 @@ func (r *raftLoop) isAloneOnLoopback() bool {
 	return len(r.members.Load().config.Members) == 1 && addr != nil && addr.IP.IsLoopback()
 }
 
-func (a *applyLoop) hasUsers() bool { return a.config.HasFirstUsers || a.restrictsClients.Load() }
+func (l *applyLoop) hasUsers() bool { return l.config.HasFirstUsers || l.restrictsClients.Load() }
 
 func refusalOf(by raft.NodeID, reason string) error {
 	if strings.HasPrefix(reason, peer.ReasonRemoved) {

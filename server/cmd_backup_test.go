@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 	"redoubt/server/config"
 	"redoubt/server/stats"
@@ -15,6 +16,7 @@ import (
 // A backup that sends signs of life outlasts any number of silent ones, whether the node still writes or the rest of the
 // file is in the kernel.
 func TestBackupThatPauses(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	const timeout = 500 * time.Millisecond
 	edit := func(v *config.Settings) { v.WriteTimeout = timeout }

@@ -311,6 +311,7 @@ func TestAListOfChannelsAboveTheLimitIsNeverBuilt(t *testing.T) {
 
 // Such a report outlasts the lease of its permit, so only the limit of clients bounds a crowd of them.
 func TestAListOfChannelsCountsWhileASlowPatternRuns(t *testing.T) {
+	slow.Test(t)
 	const channels = 10_000
 	in := start(t, nil)
 	subscriber := dial(t, "tcp", in.addr)
@@ -365,6 +366,7 @@ func TestASlowPatternEndsWithItsClient(t *testing.T) {
 
 // A client that stays keeps each table alive, but must not keep its largest size.
 func TestTablesShrinkWhenClientsLetGo(t *testing.T) {
+	slow.Test(t)
 	const names, streams = 30_000, 16_000
 	c := &crowd{T: t, rng: rand.New(rand.NewPCG(1, 0)), instance: start(t, nil)}
 	dial(t, "tcp", c.addr).want(t, "SET small v", "+OK\r\n")
@@ -391,6 +393,7 @@ func TestTablesShrinkWhenClientsLetGo(t *testing.T) {
 
 // A client at its limit is closed before a session command allocates for it, and not afterwards.
 func TestSessionCommandsClaimMemoryBeforeTheyTakeIt(t *testing.T) {
+	slow.Test(t)
 	const heldBytes, limitBytes = 4 << 20, 6 << 20
 	long := strings.Repeat("x", heldBytes)
 	type row struct{ prepare, request string }

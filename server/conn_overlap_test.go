@@ -11,6 +11,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/replica"
 	"redoubt/replica/machine"
 	"redoubt/replica/memory"
@@ -130,6 +131,7 @@ func (s *overlapScene) awaitNoViews() {
 }
 
 func TestOverlappingBatchesHaveTheRepliesOfOneBatchAfterTheOther(t *testing.T) {
+	slow.Test(t)
 	large := fmt.Sprint("SETRANGE large ", 2*maxIdleBytes, " x")
 	forOverlap(t, func(s *overlapScene) {
 		for name, test := range map[string]struct {
@@ -173,6 +175,7 @@ func TestOverlappingBatchesHaveTheRepliesOfOneBatchAfterTheOther(t *testing.T) {
 }
 
 func TestOverlappingWriteThatNeedsATrialRunsAlone(t *testing.T) {
+	slow.Test(t)
 	const loop = `EVAL "local i = 0 while i < 20000000 do i = i + 1 end return redis.call(unpack(ARGV))" 0 INCR n`
 	forOverlap(t, func(s *overlapScene) {
 		s.other.want(s.t, "CONFIG SET command-max-steps 100000000 script-max-steps 100000000", "+OK\r\n")
@@ -252,6 +255,7 @@ func TestOverlappingWritesAreInProgressUntilTheirAnswers(t *testing.T) {
 }
 
 func TestOverlappingBatchesHaveALimit(t *testing.T) {
+	slow.Test(t)
 	const mostCommands = maxSentBytes / fsm.ReservedReplyBytes
 	forOverlap(t, func(s *overlapScene) {
 		s.connect()
@@ -269,6 +273,7 @@ func TestOverlappingBatchesHaveALimit(t *testing.T) {
 }
 
 func TestRepliesOfOverlappingBatchesStayWithinTheirReservation(t *testing.T) {
+	slow.Test(t)
 	const commands, valueBytes = 100, 3 * fsm.ReservedReplyBytes
 	forOverlap(t, func(s *overlapScene) {
 		s.other.want(s.t, fmt.Sprint("SETRANGE v ", valueBytes-1, " x"), fmt.Sprintf(":%d\r\n", valueBytes))

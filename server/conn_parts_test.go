@@ -12,6 +12,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/replica"
 	"redoubt/replica/machine"
 	"redoubt/replica/memory"
@@ -169,6 +170,7 @@ func TestKillEndsAPipelineBetweenTwoParts(t *testing.T) {
 
 // Only a write to the socket shows that a client has closed both directions.
 func TestASlowPipelineEndsWhenItsClientIsGone(t *testing.T) {
+	slow.Test(t)
 	for name, unreadBytes := range map[string]int{"its end arrives": 0, "a full socket hides its end": 64 << 20} {
 		t.Run(name, func(t *testing.T) { checkSlowPipelineEnds(t, unreadBytes) })
 	}
@@ -481,6 +483,7 @@ func TestALargeWriteThatHasWaitedLongIsRefusedIfItsSocketIsFull(t *testing.T) {
 }
 
 func TestOfABurstOnlyTheClientsThatWaitAreAllServed(t *testing.T) {
+	slow.Test(t)
 	const clients = 8
 	heavy := `EVAL "for i = 1, 410 do redis.call('pfmerge', 'long', unpack(ARGV)) end return redis.call('incr', 'n')" 0` +
 		strings.Repeat(" x", 830) + "\r\n"

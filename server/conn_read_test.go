@@ -256,6 +256,7 @@ func startForLongValues(t *testing.T, cacheBytes int) (clients []*wire, leader i
 // Each keyspace has one copy. That is 6.8 for three nodes, and 7.9 if a follower forwards the value. Any
 // further copy adds at least 1.
 func TestAllocationsOfALongSet(t *testing.T) {
+	slow.Test(t)
 	const size = 6 << 20
 	clients, leader := startForLongValues(t, 1<<30)
 	set := []string{"SET", "k", longValue(1, size)}
@@ -307,6 +308,7 @@ func TestLongValuesStayIntact(t *testing.T) {
 
 // Neither the connections, nor the log's cache, nor a small value of the same entry keep a long value.
 func TestNothingKeepsADeletedLongValue(t *testing.T) {
+	slow.Test(t)
 	const size = 12 << 20
 	clients, _ := startForLongValues(t, 1<<20)
 	request := pipelineOf([]string{"MSET", "small", "v", "k", longValue(1, size)})

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/server/stats"
 )
 
@@ -15,6 +16,7 @@ func largeValue(letter byte) string { return strings.Repeat(string(letter), 100_
 func bulkOf(value string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(value), value) }
 
 func TestLargeRepliesLeaveLittleGarbage(t *testing.T) {
+	slow.Test(t)
 	const requests = 200
 	in := start(t, nil)
 	w, value := dial(t, "tcp", in.addr), largeValue('a')

@@ -13,6 +13,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
+	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/replica/changes"
@@ -152,6 +153,7 @@ func (s *waitScene) wantEnd() {
 }
 
 func TestEveryWaitBehavesAlike(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for property, check := range map[string]func(s *waitScene){
 		"replies and invalidations go out": func(s *waitScene) {

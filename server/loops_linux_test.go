@@ -220,6 +220,7 @@ func TestNoSlotIsAwaitedInTheLoop(t *testing.T) {
 
 // Thousands of handlers may run at once. So one that takes much memory needs a permit.
 func TestEachCostlyHandlerNeedsAPermit(t *testing.T) {
+	slow.Test(t)
 	const idleClients, learners, maxBytes = 500, 100, 2*handlerBytes + 100*2*statusBytesPerMember
 	in := start(t, nil)
 	for range idleClients {

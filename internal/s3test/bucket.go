@@ -102,7 +102,9 @@ func (b *Bucket) execute(r *http.Request, body object) http.HandlerFunc {
 	case query.Has("uploads") && r.Method == http.MethodPost:
 		b.lastID++
 		b.uploads[strconv.Itoa(b.lastID)] = &upload{key, map[int]object{}}
-		return document("InitiateMultipartUploadResult", struct{ UploadId int }{b.lastID})
+		return document("InitiateMultipartUploadResult", struct {
+			ID int `xml:"UploadId"`
+		}{b.lastID})
 	case query.Has("uploads"):
 		return b.listUploads(query.Get("prefix"))
 	case query.Has("location"):
@@ -163,7 +165,10 @@ func (b *Bucket) continueUpload(r *http.Request, body object) http.HandlerFunc {
 }
 
 func (b *Bucket) listUploads(prefix string) http.HandlerFunc {
-	type listed struct{ Key, UploadId string }
+	type listed struct {
+		Key string
+		ID  string `xml:"UploadId"`
+	}
 	var page struct{ Upload []listed }
 	for id, u := range b.uploads {
 		if strings.HasPrefix(u.key, prefix) {
