@@ -3,6 +3,8 @@ package e2e
 import (
 	"encoding/json"
 	"net/http"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -61,7 +63,11 @@ func TestSecretsChangeWithoutAnOutage(t *testing.T) {
 					return ok
 				})
 			}
-			if out, code := c.run("status", "--addr", n.Addr, "--password", round.password); code != exitOK {
+			// Until all nodes have their first secret, those that know a password say so. Nothing else is wrong.
+			out, code := c.run("status", "--addr", n.Addr, "--password", round.password)
+			lacksSecret := slices.ContainsFunc(c.nodes, func(n *testNode) bool { return !slices.Contains(n.Args, "--cluster-secret") })
+			hasOtherProblem := strings.Count(out, "has the problem") > strings.Count(out, "has the problem no_secret")
+			if (code != exitOK) != lacksSecret || hasOtherProblem || !strings.Contains(out, "3 of 3 members up") {
 				t.Errorf("%q, after the start of %s: exit code %d\n%s", round.settings, n.ID, code, out)
 			}
 		}
