@@ -107,6 +107,7 @@ func copyKey(c *call) {
 		c.countBytes(2 * size)
 		r = c.store.space.DeepCopy(&r)
 	}
+	c.store.space.NoteCopy(source, from, &r)
 	e.setRecord(&r)
 	e.existed = false // for Redis it is a new key
 	// A propagated command runs in the database of its key. And the modules of Redis refuse COPY.

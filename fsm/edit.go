@@ -135,6 +135,7 @@ func (e *edit) moveTo(to edit, fromEvent, toEvent string) {
 	if r.ValueBytes() > keyspace.MaxWholeBytes {
 		e.call.store.meter.beginPinnedCount()
 	}
+	e.call.store.space.NoteMove(e.db, e.Key, &r)
 	e.take()
 	to.setRecord(&r)
 	to.isMoved = true

@@ -167,7 +167,7 @@ func (v *registeredValue) Clear() {
 	if v.isLargeCollection && v.hasChanged {
 		v.call.store.meter.beginPinnedCount()
 	}
-	v.Record = keyspace.Record{Key: v.Key, ExpireAt: v.ExpireAt}
+	v.ClearValue()
 	v.hasChanged = true
 }
 

@@ -25,6 +25,9 @@ type Blob struct {
 	shared    uint64
 	coldBytes int  // length of the cold blocks
 	hasCells  bool // the hash of a block is a sum over small cells, see cells.go
+	isNew     bool // no key has had it yet
+
+	steps *steps // for the effects; it may be nil
 }
 
 // block is a part of a Blob. All blocks have blockBytes, except the last one.

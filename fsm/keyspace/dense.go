@@ -45,7 +45,7 @@ func (r *Record) IsDense() bool {
 // editDense returns a dense copy of a collection that is dense, packed or missing.
 func (s *Space) editDense(f form, stored []byte) *Items {
 	const spareBytes = 64 // for items to be added
-	it := &Items{tree: newTree(), form: f, isDense: true, space: s, made: s.current}
+	it := &Items{tree: newTree(), form: f, isDense: true, isNew: true, space: s, made: s.current}
 	it.small = make([]byte, denseHeadBytes, len(stored)+spareBytes)
 	if isDense(stored) {
 		it.small, it.root.count = append(it.small[:0], stored...), denseCount(stored)

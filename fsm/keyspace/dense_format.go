@@ -190,7 +190,7 @@ var errDense = errors.New("is not the dense form of a collection")
 // dense checks a dense collection. b is untrusted input.
 func (c *checker) dense(b []byte) error {
 	kind, count := c.of.kind, denseCount(b)
-	if count == 0 || count > kind.maxDenseItems() || !kind.hasFields(b[denseHeadBytes:], count*kind.fieldsPerItem()) {
+	if !kind.hasDenseFields(b) {
 		return errDense
 	}
 	it := Items{form: c.of, space: c.space}
@@ -208,6 +208,12 @@ func (c *checker) dense(b []byte) error {
 		c.begun, c.place, c.key = true, place, r.Key
 	}
 	return nil
+}
+
+// hasDenseFields reports whether b, which begins like a dense collection, has the fields for its number of items.
+func (k Kind) hasDenseFields(b []byte) bool {
+	count := denseCount(b)
+	return count > 0 && count <= k.maxDenseItems() && k.hasFields(b[denseHeadBytes:], count*k.fieldsPerItem())
 }
 
 // hasFields reports whether b is exactly n fields that a denseReader can read.

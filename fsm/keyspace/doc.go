@@ -45,6 +45,11 @@
 // Savepoint and RollBack undo changes. The Space saves each record before it changes
 // (savepoint.go). Many saved changes go to the disk (savepoint_cold.go).
 //
+// # Effects
+//
+// A Space can record its changes as bytes (effects.go). Play repeats them in another Space, and needs no meter and no
+// savepoint for that (effects_play.go).
+//
 // # Cold values
 //
 // A Space with Values can be larger than memory (disk.go). It keeps a budget (pool.go): it moves values out

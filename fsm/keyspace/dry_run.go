@@ -12,15 +12,16 @@ import "slices"
 func (s *Space) DryRun(maxBytes int64, work func()) {
 	databases, meter, saved, hint := s.databases, s.meter, s.journal, s.hint
 	scrub, changes, counted, d := s.scrub, s.changes, s.counted, s.disk
-	held, dirty := s.hold(), s.SwapDirtySet(false)
+	held, dirty, recorder := s.hold(), s.SwapDirtySet(false), s.recorder
 	d.finishForecast()
 	s.databases, s.meter, s.journal, s.hint, s.changes = slices.Clone(databases), nil, journal{}, nil, new(int64)
 	s.disk = &disk{space: s, values: dryValues{d.values}, mayNotWait: true, isDry: true, maxDryBytes: maxBytes}
-	s.disk.pinsLess = d.pinsLess
+	s.disk.pinsLess, s.recorder = d.pinsLess, nil
 	defer func() {
 		d.forecast = s.disk.forecast
 		s.databases, s.meter, s.journal, s.hint = databases, meter, saved, hint
 		s.scrub, s.changes, s.counted, s.disk, s.dirty = scrub, changes, counted, d, dirty
+		s.recorder = recorder
 		s.release(held)
 	}()
 	work()

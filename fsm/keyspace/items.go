@@ -6,6 +6,8 @@ import (
 	"errors"
 	"iter"
 	"math/bits"
+
+	"redoubt/internal/wire"
 )
 
 // Items is the content of a collection: the fields of a hash, the members of a set or sorted
@@ -21,6 +23,7 @@ type Items struct {
 	tree
 	form
 	isDense bool // the items are in small, and the tree has only their number (dense.go)
+	isNew   bool // no key has had it yet
 	space   *Space
 	// small is a small collection as stored in its record. open converts a packed one to the tree when
 	// more than one item is read.
@@ -36,6 +39,7 @@ type Items struct {
 	order uint64
 	// savedIn is the generation in which the journal has last saved the collection as a whole.
 	savedIn uint64
+	steps   *steps // for the effects; it may be nil
 }
 
 // Items returns the content of a collection for reading; it is empty for a missing key. The
@@ -67,7 +71,7 @@ func (s *Space) EditItems(r *Record, kind Kind) *Items {
 	case it == nil:
 		r.Kind = kind
 		f := formOf(kind, r.Encoding)
-		it = &Items{tree: f.emptyTree(), form: f, space: s, made: s.current}
+		it = &Items{tree: f.emptyTree(), form: f, isNew: true, space: s, made: s.current}
 		if len(r.Short) > 0 {
 			const spare = 64 // room for items to be added
 			it.root.leaf = leaf{page: s.unpack(it.form, r.Short, spare), made: s.current}
@@ -185,6 +189,9 @@ func (it *Items) Get(key []byte, r *Record) (found bool) {
 // streams only.
 func (it *Items) Put(r *Record) {
 	it.space.countWrite(r.size())
+	if c := it.recording(); c != nil {
+		c.bytes = appendPutItem(c.bytes, r)
+	}
 	if it.kind == Stream {
 		it.putInStream(r)
 		return
@@ -311,6 +318,9 @@ func (it *Items) Remove(key []byte) bool {
 	}
 	it.space.count(itemWriteSteps, len(key))
 	it.countRewrite(1)
+	if c := it.recording(); c != nil {
+		c.bytes = wire.AppendSized(append(c.bytes, stepRemoveItem), key)
+	}
 	it.saveItem(&it.tree, place, key, &old)
 	it.removeAt(it.generations(), to)
 	return true
@@ -360,6 +370,9 @@ func (it *Items) RemoveBetween(from, to int) {
 		it.removeBetweenDense(from, to)
 		return
 	}
+	if c := it.recording(); c != nil {
+		c.bytes = appendNumbers(append(c.bytes, stepRemoveBetween), from, to-from)
+	}
 	if it.kind == SortedSet { // each member is also removed from the index
 		it.space.count((to-from)*itemWriteSteps, 0)
 		changes := min(to-from, it.Len()-(to-from)) // unindex may build a new index from the rest
@@ -399,6 +412,9 @@ func (it *Items) RemoveEach(positions []int) {
 		return
 	}
 	it.countThinning(positions)
+	if c := it.recording(); c != nil {
+		c.bytes = appendRemoveEach(c.bytes, positions)
+	}
 	it.saveEach(positions)
 	from, to := positions[0], positions[len(positions)-1]+1
 	it.order -= it.links(from, to)

@@ -18,6 +18,9 @@ func (it *Items) Insert(position int, r *Record) {
 			return
 		}
 	}
+	if c := it.recording(); c != nil {
+		c.bytes = appendElement(c.bytes, stepInsert, position, r)
+	}
 	it.insertAt(position, r)
 }
 
@@ -38,6 +41,9 @@ func (it *Items) Replace(position int, r *Record) {
 		}
 	}
 	it.countRewrite(1)
+	if c := it.recording(); c != nil {
+		c.bytes = appendElement(c.bytes, stepReplace, position, r)
+	}
 	it.saveBetween(replaceElement, position, position+1)
 	it.order -= it.links(position, position+1)
 	g := it.generations()

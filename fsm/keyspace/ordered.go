@@ -58,6 +58,9 @@ func (r *Record) SetEncoding(e Encoding) {
 		return
 	}
 	it.countLeafBytes(it.totals.bytes)
+	if c := it.recording(); c != nil {
+		c.bytes = append(c.bytes, stepReorder, byte(e))
+	}
 	it.mustSave(maxSavedAtOnce) // saves the whole collection
 	old := it.tree
 	it.tree, it.form, it.order = newTree(), next, 0

@@ -72,6 +72,7 @@ type Record struct {
 	isStub       bool   // Short is a stub; no exported function returns such a record
 	mayOverwrite bool   // the stub replaces a value that no command uses
 	isCopy       bool   // an edit has copied the large value, because a clone uses it
+	wasRead      bool   // Find or Get has read the value that the key had, see recordBytes
 	Version      uint64 // changes with every write, for WATCH
 	ExpireAt     int64  // the last millisecond of log time at which the key exists; 0: no expiry
 	Key          []byte
@@ -87,6 +88,9 @@ type Record struct {
 
 // Exists reports whether the key exists.
 func (r Record) Exists() bool { return r.Kind != Missing }
+
+// ClearValue makes r a missing record with the same name and expiry.
+func (r *Record) ClearValue() { *r = Record{Key: r.Key, ExpireAt: r.ExpireAt, wasRead: r.wasRead} }
 
 // HasBytes reports whether the value is stored like a string, and not as a collection.
 func (r *Record) HasBytes() bool {
@@ -583,9 +587,16 @@ func checkRecord(b []byte) error {
 func hasValidType(b []byte, at layout) bool {
 	kind, encoding := Kind(b[0]&headKind), Encoding(b[0]>>3&3)
 	if kind == 0 {
-		return Kind(b[at.fixed-1]).IsRegistered() && encoding <= EncodingRaw && isKey(b)
+		return Kind(b[at.fixed-1]).IsRegistered() && isValidType(Kind(b[at.fixed-1]), encoding, isKey(b))
 	}
-	return kind.isBuiltIn() && (encoding <= EncodingRaw || kind == Set || kind == String)
+	return isValidType(kind, encoding, isKey(b))
+}
+
+func isValidType(kind Kind, encoding Encoding, hasVersion bool) bool {
+	if kind.IsRegistered() {
+		return encoding <= EncodingRaw && hasVersion
+	}
+	return kind.isBuiltIn() && (encoding <= EncodingRaw || encoding == EncodingNumeric && (kind == Set || kind == String))
 }
 
 // checkLengths decodes the lengths of a key and a value from untrusted input. It returns the

@@ -75,6 +75,7 @@ const (
 // Savepoint is a content of a Space to which RollBack can return.
 type Savepoint struct {
 	keys, values, clones, bytes, refs int
+	effectsBytes                      int
 	epoch                             uint64
 	outer                             span
 }
@@ -89,6 +90,9 @@ func (s *Space) Savepoint(p *Savepoint) {
 	}
 	p.keys, p.values, p.clones, p.bytes, p.outer = len(j.keys), len(j.values), len(j.clones), len(j.bytes), j.span
 	p.refs, p.epoch = len(j.refs), s.next()
+	if s.recorder != nil {
+		p.effectsBytes = len(s.recorder.effects)
+	}
 	j.span = span{isOpen: !s.disk.isDry, epoch: p.epoch, firstKey: p.keys, firstValue: p.values}
 	if p.outer.isOpen {
 		j.outerOffsets = p.outer.offsets
@@ -169,6 +173,9 @@ func (s *Space) RollBack(p *Savepoint) {
 	restoreAll(s, j.keys[p.keys:])
 	j.cut(p)
 	j.epoch, j.offsets = s.next(), 0
+	if s.recorder != nil { // last, because the undo of a swap is recorded too
+		s.recorder.rollBack(p.effectsBytes)
+	}
 }
 
 // Recount updates the count of cold bytes of the keys at a place. Call it after a RollBack for each large value whose

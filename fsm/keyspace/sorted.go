@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+
+	"redoubt/internal/wire"
 )
 
 // The items of a sorted set are ordered by score and member. The key of an item is the score,
@@ -110,6 +112,9 @@ func (it *Items) SetScore(member []byte, score float64) {
 	}
 	it.space.countWrite(len(member)) // for the index
 	it.countRewrite(2)
+	if c := it.recording(); c != nil {
+		c.bytes = appendSetScore(c.bytes, member, score)
+	}
 	old, found := it.Score(member)
 	if it.Len() >= maxSearched {
 		it.space.makeRoom(member) // for the index; the counts cover only two copies
@@ -152,6 +157,9 @@ func (it *Items) RemoveMember(member []byte) bool {
 	}
 	it.space.count(2*itemWriteSteps, 2*len(member))
 	it.countRewrite(2)
+	if c := it.recording(); c != nil {
+		c.bytes = wire.AppendSized(append(c.bytes, stepRemoveMember), member)
+	}
 	it.removeItem(scoredItem(score, member))
 	if it.members != nil {
 		it.removeFrom(it.members, it.space.itemPlace(member), member)

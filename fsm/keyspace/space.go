@@ -23,6 +23,7 @@ type Space struct {
 
 	hasBegunDefrag bool      // since the last call of HasBegunDefrag
 	dirty          *DirtySet // nil: the changes are not known
+	recorder       *Recorder // nil: no effects are recorded
 
 	usesDenseForm bool
 	parallel      Parallel // nil: a load has only one goroutine
@@ -69,15 +70,19 @@ func (p Place) Slot() int { return int(p >> hashBits) }
 // Get reads the record of a key into r and reports whether it exists. It returns expired keys,
 // too. Slices in r are valid until the next Put. If the key does not exist, r does not change.
 func (s *Space) Get(db int, place Place, key []byte, r *Record) bool {
-	return s.databases[db].find(s.disk, uint32(place), key, r)
+	found := s.databases[db].find(s.disk, uint32(place), key, r)
+	r.wasRead = r.wasRead || found
+	return found
 }
 
 // Find is Get for a caller that does not know the place. It returns the place, too.
-func (s *Space) Find(db int, key []byte, r *Record) (_ Place, found bool) {
+func (s *Space) Find(db int, key []byte, r *Record) (place Place, found bool) {
 	if s.disk.isDry && s.NoteKey(db, key) {
 		return s.Place(key), false
 	}
-	return s.find(s.disk, db, key, r)
+	place, found = s.find(s.disk, db, key, r)
+	r.wasRead = r.wasRead || found
+	return place, found
 }
 
 // Peek is Find for a caller that does not need the value, so it never waits for the disk. r may lack the value, and
@@ -136,7 +141,8 @@ func (s *Space) search(db int, place Place, key []byte) (_ route, _ *leaf, found
 }
 
 // Put adds a record or replaces the one with the same key. It copies Key and Short, which may
-// point into the replaced record. It takes ownership of Long and Items.
+// point into the replaced record. It takes ownership of Long and Items. These must be new, from Copy or
+// DeepCopy, or from this key. For those of another key, see NoteMove.
 func (s *Space) Put(db int, place Place, r *Record) {
 	if !r.HasBytes() && r.Items == nil && len(r.Key) > maxInline { // it was packed under a short key
 		r = r.with(r.Short, nil)
@@ -145,6 +151,7 @@ func (s *Space) Put(db int, place Place, r *Record) {
 	if r.IsDense() {
 		r = s.storedDense(r)
 	}
+	given := r
 	if r.Items != nil {
 		r = s.shrunk(r)
 	}
@@ -154,8 +161,12 @@ func (s *Space) Put(db int, place Place, r *Record) {
 		old = l.page.record(to.record)
 	}
 	s.saveKey(db, place, r.Key, l, old, r)
-	before := s.databases[db].totals.digest
-	s.write(db, to, found, place, s.toStore(r))
+	before, stored := s.databases[db].totals.digest, s.toStore(r)
+	if s.recorder != nil {
+		s.recordPut(db, given, stored, l, old)
+	}
+	stored.markStored()
+	s.write(db, to, found, place, stored)
 	s.wrote(db, place, before)
 }
 
@@ -216,6 +227,9 @@ func (s *Space) Remove(db int, place Place, key []byte) {
 	if !found {
 		panic(errNoRecord)
 	}
+	if s.recorder != nil {
+		s.recorder.remove(db, key)
+	}
 	s.saveKey(db, place, key, l, l.page.record(to.record), &Record{})
 	before := s.databases[db].totals.digest
 	s.erase(db, to)
@@ -224,6 +238,9 @@ func (s *Space) Remove(db int, place Place, key []byte) {
 
 // Flush removes all keys of a database. The garbage collector frees the memory later.
 func (s *Space) Flush(db int) {
+	if s.recorder != nil {
+		s.recorder.flush(db)
+	}
 	old := s.databases[db]
 	s.saveDatabases(oldKey{db: db, otherDB: db, flushed: &old}, old.totals.memoryBytes())
 	s.databases[db] = newDatabase()
@@ -236,6 +253,9 @@ func (s *Space) Flush(db int) {
 func (s *Space) Swap(a, b int) {
 	if a == b {
 		return
+	}
+	if s.recorder != nil {
+		s.recorder.swap(a, b)
 	}
 	s.saveDatabases(oldKey{db: a, otherDB: b}, 0)
 	s.databases[a], s.databases[b] = s.databases[b], s.databases[a]

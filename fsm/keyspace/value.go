@@ -103,7 +103,11 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 			s.meter.CountRewrite(Rewrite{ValueBytes: int64(length), MostBytes: blockBytes})
 		}
 	}
-	s.editBlob(r, at, len(b)).write(&s.generations, at, b)
+	t := s.editBlob(r, at, len(b))
+	if c := s.recordingOf(t); c != nil {
+		c.bytes = appendWrite(c.bytes, at, b)
+	}
+	t.write(&s.generations, at, b)
 }
 
 // editBlob returns r.Long for a change of n bytes from offset at on.
@@ -111,6 +115,7 @@ func (s *Space) editBlob(r *Record, at, n int) *Blob {
 	r.disk = s.disk
 	if r.Long == nil {
 		r.Short, r.Long = nil, newBlob(&s.generations, r.Kind, r.Short)
+		r.Long.isNew = true
 		return r.Long
 	}
 	r.isCopy = r.isCopy || s.frozen(r.Long.made)
@@ -129,7 +134,9 @@ func (s *Space) Extend(r *Record, length int) {
 		tableBytes := length / tableShare
 		s.meter.Count((blockBytes+tableBytes)/hashedBytesPerStep, blockBytes+tableBytes)
 	}
-	s.editBlob(r, length, 0).grow(&s.generations, length)
+	t := s.editBlob(r, length, 0)
+	t.grow(&s.generations, length)
+	s.recordLength(t)
 }
 
 // Truncate shortens the string of r. The change takes effect when r is passed to Put.
@@ -140,7 +147,15 @@ func (s *Space) Truncate(r *Record, length int) {
 	}
 	removed := r.Len() - length
 	s.count(0, removed+blockBytes)
-	s.editBlob(r, length, removed).truncate(&s.generations, length)
+	t := s.editBlob(r, length, removed)
+	t.truncate(&s.generations, length)
+	s.recordLength(t)
+}
+
+func (s *Space) recordLength(t *Blob) {
+	if c := s.recordingOf(t); c != nil {
+		c.bytes = appendNumbers(append(c.bytes, stepResize), t.length)
+	}
 }
 
 // Copy returns a record with the content of r, for another key. Long values are shared until
@@ -150,8 +165,10 @@ func (s *Space) Copy(r *Record) Record {
 	switch {
 	case r.Long != nil:
 		c.Long = r.Long.clone(&s.generations)
+		c.Long.isNew = true
 	case r.Items != nil:
 		c.Items = r.Items.clone(s)
+		c.Items.isNew = true
 	default:
 		c.Short = slices.Clone(r.Short)
 	}
@@ -168,10 +185,10 @@ func (s *Space) DeepCopy(r *Record) Record {
 	case r.Long != nil:
 		r.Long.digest()
 		c.Long = d.copyBlob(r.Long)
-		c.Long.made, c.Long.shared = s.current, 0
+		c.Long.made, c.Long.shared, c.Long.isNew = s.current, 0, true
 	default:
 		c.Items = r.Items.copied(s)
-		c.Items.shared = 0
+		c.Items.shared, c.Items.isNew = 0, true
 		s.disk.appended.command.reset() // no generation says that the cold leaves are shared
 		d.copyTree(&c.Items.tree)
 		d.copyTree(c.Items.members)
