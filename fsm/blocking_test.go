@@ -39,6 +39,7 @@ func TestWaiting(t *testing.T) {
 	for _, path := range paths {
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {
 			q := &queueWorld{t: t, store: newest(Config{}), waiting: map[string]waitingClient{}}
+			q.effects = checkEffectsOf(t, newest(Config{}))
 			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 				q.t, q.out = t, strings.Builder{}
 				q.run(d)
@@ -62,7 +63,8 @@ type queueWorld struct {
 	out      strings.Builder
 	waiting  map[string]waitingClient
 	woken    []string
-	passedMs int64 // since waitingAt
+	passedMs int64         // since waitingAt
+	effects  *effectsCheck // it may be nil
 }
 
 const waitingAt = 1_000_000 // ms
@@ -169,6 +171,9 @@ func (q *queueWorld) resume(name string, stop bool) {
 func (q *queueWorld) apply(entry []byte) []byte {
 	Stamp(entry, waitingAt+q.passedMs, 1)
 	reply := q.store.Apply(q.store.Index()+1, entry, nil).Replies
+	if q.effects != nil {
+		q.effects.follow(q.store, entry)
+	}
 	for _, woken := range q.store.Woken() {
 		for name, w := range q.waiting {
 			if w.command.Waiting.Since == woken {
@@ -469,6 +474,7 @@ func TestFirstComeFirstServed(t *testing.T) {
 	for range runsOf(300) {
 		seed := uint64(time.Now().UnixNano())
 		w := waitingWorld{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), store: newest(Config{}), lists: map[string][]string{}}
+		w.effects = checkEffectsOf(t, newest(Config{}))
 		for w.step = range 200 {
 			w.next()
 		}
@@ -481,6 +487,7 @@ type waitingWorld struct {
 	step    int
 	rng     *rand.Rand
 	store   *Store
+	effects *effectsCheck
 	lists   map[string][]string // the queues of the model
 	clients []*waitingUser      // in the order in which they began to wait
 	made    int
@@ -530,6 +537,7 @@ func (w *waitingWorld) run(c Command) string {
 	Stamp(entry, 1, 1)
 	SetOrigin(entry, Origin{Boot: 1, Seq: 1})
 	reply := w.store.Apply(w.store.Index()+1, entry, nil).Replies
+	w.effects.follow(w.store, entry)
 	if len(reply) == 0 {
 		return ""
 	}

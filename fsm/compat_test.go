@@ -225,7 +225,8 @@ type session struct {
 	queuedDB int   // the database that is selected after EXEC
 	refused  bool  // one of the queued commands was refused
 
-	heard [2]*heard // what both listeners have received, see listen
+	effects *effectsCheck
+	heard   [2]*heard // what both listeners have received, see listen
 
 	// There was an EXEC after WATCH of a missing key. If another client created and removed the
 	// key in between, Redis aborts the transaction, and redoubt executes it.
@@ -272,7 +273,7 @@ func (s *session) apply(t *testing.T, batch []Command) [][]byte {
 		s.origin.ApplyBatch(s.index, entry, nil, nil)
 		replies = s.origin.ReadBatch(batch, s.seed, nil)
 	}
-	s.replicate(entry)
+	s.replicate(t, entry)
 	if s.origin.Hash() != s.replica.Hash() {
 		t.Fatalf("the replica differs after entry %d", s.index)
 	}
@@ -293,14 +294,20 @@ func (s *session) apply(t *testing.T, batch []Command) [][]byte {
 			entry := AppendEntry(nil, []Command{stop})
 			Stamp(entry, s.now(), s.seed)
 			s.origin.Apply(s.index, entry, nil)
-			s.replicate(entry)
+			s.replicate(t, entry)
 		}
 	}
 	return splitReplies(t, replies, len(batch))
 }
 
-func (s *session) replicate(entry []byte) {
-	s.replica.Apply(s.index, entry, nil)
+// replicate makes the replica execute in rounds. So its listener gets everything from entries of effects.
+func (s *session) replicate(t *testing.T, entry []byte) {
+	t.Helper()
+	if s.effects == nil {
+		s.effects = checkEffectsOf(t, s.replica)
+	}
+	s.effects.t = t
+	s.effects.apply(s.index, entry)
 }
 
 func (s *session) literal(reply []byte) Command { return Command{Literal: reply} }

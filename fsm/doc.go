@@ -35,12 +35,14 @@
 // The engine:
 //
 //	store.go       Store: applies entries, executes reads, makes views, prefetches keys
+//	settled.go     commands whose replies wait, although their entry is applied
 //	state.go       the replicated state, its hash, its two times and its history id
 //	executor.go    runs commands and transactions, and undoes them
 //	call.go        what a command uses: keys, arguments, replies and refuse; float.go parses as C does
 //	edit.go        how a command changes a key
 //	keys.go        the only place where keys change
 //	entry.go       the format of log entries
+//	effects*.go    entries of effects: their format, how a round records them, how nodes play and deliver them
 //	long_entry.go  entries that come in pieces
 //	snapshot.go    the format of snapshots, and the check of the memory
 //	cold.go        values that are not in memory
@@ -54,7 +56,7 @@
 //	evict.go       eviction, and the accesses that LRU and LFU need
 //	evict_saved.go the accesses across a restart or an import
 //	index.go       keeps the indexes of package search up to date; index_report.go has their numbers
-//	blocking.go    clients that wait; blocking_snapshot.go has their format
+//	blocking.go    clients that wait; waiters.go keeps them in order, and blocking_snapshot.go has their format
 //	acl.go         the check of rights, and the commands on users
 //	events.go      what this node learns about changes, and keyspace notifications
 //	stopwatch.go   finds the slow commands of a batch

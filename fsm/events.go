@@ -78,7 +78,11 @@ func (c *Change) Bytes() int {
 // Listen sets the listener for all later messages and changes; nil means none.
 func (s *Store) Listen(l Listener) {
 	s.observer.listener, s.deliveredUsers = l, nil
-	s.deliverEvents(nil)
+	if s.openRounds > 0 {
+		s.deliverUsers(s.committedUsers)
+	} else {
+		s.deliverEvents(nil)
+	}
 }
 
 // Failure is a panic in a command, which is a bug. The command had no effect on this node, and its client got
@@ -102,10 +106,10 @@ func (s *Store) beginEvents() {
 // listenerCopies is how often a listener may copy the events.
 const listenerCopies = 2
 
-func (s *Store) deliverUsers() {
-	if listener := s.observer.listener; listener != nil && s.deliveredUsers != s.users {
-		s.deliveredUsers = s.users
-		listener.UsersChanged(s.users)
+func (s *Store) deliverUsers(users *acl.Users) {
+	if listener := s.observer.listener; listener != nil && s.deliveredUsers != users {
+		s.deliveredUsers = users
+		listener.UsersChanged(users)
 	}
 }
 
@@ -116,7 +120,7 @@ func (s *Store) deliverEvents(replies []byte) []byte {
 	if o.listener == nil || s.isTrial {
 		return replies
 	}
-	s.deliverUsers()
+	s.deliverUsers(s.users)
 	if o.events.mark() == (eventsMark{}) {
 		return replies
 	}
@@ -252,6 +256,7 @@ type observer struct {
 	// readScripts are the scripts of EVAL_RO, which cannot store them in the state.
 	readScripts *keyspace.Space
 
+	round        *round   // it gets the events in place of the listener; nil: none
 	listener     Listener // nil: none
 	hearsChanges bool     // the listener wants the changes of this entry
 	events       eventBuffer
@@ -291,15 +296,25 @@ func (o *observer) failed(spec *command.Spec, cause any) {
 	o.onFailure(f)
 }
 
-func (o *observer) scriptsFlushed() { o.readScripts.Flush(0) }
+func (o *observer) scriptsFlushed() {
+	o.readScripts.Flush(0)
+	if r := o.round; r != nil {
+		r.entry = append(r.entry, recordScriptsFlushed)
+	}
+}
 
 func (o *observer) save(depth int)     { o.marks = append(o.marks[:depth], o.events.mark()) }
 func (o *observer) rollBack(depth int) { o.events.cut(o.marks[depth]) }
 
 // wantsChanges reports whether changes must be described. Without that they cost nothing.
 func (o *observer) wantsChanges() bool {
-	isHeard := o.hearsChanges || o.listener != nil && o.state.settings[notifyEvents] != 0
+	isHeard := o.hearsChanges || o.round != nil || o.listener != nil && o.state.settings[notifyEvents] != 0
 	return isHeard && !o.events.areLost
+}
+
+// wantsCommands reports whether they also need their Change.Command.
+func (o *observer) wantsCommands() bool {
+	return o.wantsChanges() && (o.round == nil || o.round.HasCommands)
 }
 
 // loseEvents makes the listener get Missed in place of the events that wait.
@@ -307,14 +322,14 @@ func (o *observer) loseEvents() { o.events.areLost = o.events.areLost || o.wants
 
 // propagate implements call.propagate.
 func (o *observer) propagate(name string, args ...any) {
-	if o.wantsChanges() {
+	if o.wantsCommands() {
 		o.propagated = o.builder.of(o.room, name, args...)
 	}
 }
 
 // extendPropagated appends a copy of a word to the command of the last call of propagate.
 func (o *observer) extendPropagated(word []byte) {
-	if o.wantsChanges() {
+	if o.wantsCommands() {
 		o.room.take(len(word))
 		o.builder.words = withRoomFor(o.builder.words, 1, o.room)
 		o.builder.text = bigbytes.NextBlock(o.builder.text, len(word))
@@ -327,7 +342,7 @@ func (o *observer) extendPropagated(word []byte) {
 // compute gets an executor of its own. So its work does not count for the command, and its failure
 // does not end the command.
 func (o *observer) computePropagated(compute func(c *call)) {
-	if !o.wantsChanges() {
+	if !o.wantsCommands() {
 		return
 	}
 	own := &executor{state: *o.state, maxReplyBytes: MaxReplyBytes, meter: unmetered(), observer: o}
@@ -366,6 +381,9 @@ func (o *observer) changedBy(command [][]byte, db int, event string, key []byte,
 	if own {
 		kind = ownChange
 	}
+	if !o.wantsCommands() {
+		command = nil
+	}
 	o.record(kind, db, event, key, command)
 	o.notify(db, event, key)
 }
@@ -378,7 +396,7 @@ func (o *observer) published(kind eventKind, channelAndText [][]byte, replyEnd i
 
 // record adds an event. eventMeter bounds their memory.
 func (o *observer) record(kind eventKind, number int, event string, key []byte, words [][]byte) {
-	if o.listener != nil && !o.events.areLost {
+	if (o.listener != nil || o.round != nil) && !o.events.areLost {
 		o.room.take(len(key) + bytesOf(words))
 		o.events.add(kind, number, event, key, words)
 	}
@@ -395,6 +413,7 @@ type eventBuffer struct {
 	mostWords int      // of one event, at most
 }
 
+// eventKind is in entries of effects, so the numbers stay.
 type eventKind uint8
 
 const (
@@ -413,6 +432,8 @@ type bufferedEvent struct {
 	key    []byte
 	words  [][]byte // Change.Command, or the channel and the text of a message
 }
+
+func (e *bufferedEvent) isMessage() bool { return e.kind >= plainMessage }
 
 const eventBlockBytes = 64 << 10
 
@@ -511,8 +532,8 @@ func (o *observer) deliver(areRead bool) (counts []receiverCount) {
 	}
 	counts = o.counts[:0]
 	o.events.each(func(r bufferedEvent) {
-		if n := o.pass(&r, areRead && r.number > 0); n > 0 && r.number > 0 {
-			counts = append(counts, receiverCount{r.number - len("0\r\n"), n})
+		if n := o.pass(&r, o.state.index, o.state.Date(), areRead && r.number > 0); n > 0 && r.number > 0 {
+			counts = append(counts, countAt(r.number, n))
 		}
 	})
 	return counts
@@ -520,6 +541,12 @@ func (o *observer) deliver(areRead bool) (counts []receiverCount) {
 
 // receiverCount is the number that belongs in place of the 0 that PUBLISH has replied.
 type receiverCount struct{ at, receivers int }
+
+func countAt(replyEnd, receivers int) receiverCount {
+	return receiverCount{replyEnd - len("0\r\n"), receivers}
+}
+
+func (c receiverCount) isIn(replies []byte) bool { return 0 <= c.at && c.at < len(replies) }
 
 // writeCounts puts the counts into the replies. It works in place, because the memory may have no room for a copy.
 func (s *Store) writeCounts(replies []byte, counts []receiverCount) []byte {
@@ -546,11 +573,11 @@ func (s *Store) writeCounts(replies []byte, counts []receiverCount) []byte {
 }
 
 // pass passes one event to the listener. For PUBLISH it returns the number of receivers.
-func (o *observer) pass(r *bufferedEvent, isCounted bool) (receivers int) {
+func (o *observer) pass(r *bufferedEvent, index uint64, dateMs int64, isCounted bool) (receivers int) {
 	switch r.kind {
 	case ownChange, otherChange:
 		o.change = Change{
-			Index: o.state.index, Number: o.change.Number + 1, TimeMs: o.state.Date(),
+			Index: index, Number: o.change.Number + 1, TimeMs: dateMs,
 			DB: r.number, Event: r.event, Key: r.key, Own: r.kind == ownChange, Command: r.words,
 		}
 		o.listener.Changed(&o.change)

@@ -596,6 +596,9 @@ func (o *observer) touched(db int, key []byte) {
 func (o *observer) restored(k access.Key, idleSeconds, frequency int64) {
 	if idleSeconds >= 0 || frequency >= 0 {
 		setAccess(o.updatedAccesses(), k, idleSeconds, frequency)
+		if o.round != nil {
+			o.round.recordAccess(k, idleSeconds, frequency)
+		}
 	}
 }
 

@@ -50,6 +50,7 @@ type executor struct {
 	savepoints  int                     // the number of open ones
 	journals    [][3]keyspace.Savepoint // of the spaces, for each open savepoint
 	wait        *Wait                   // set if the last command waits
+	waiterName  uint64                  // Waiting.Since for a client that begins to wait
 	importStep  importStep
 	refusal     string // the error for a refused piece of a long entry
 	// isExpiryBehind: more keys and fields have expired than the entry has removed.
@@ -79,9 +80,6 @@ type executor struct {
 // begin advances log time to that of an entry, and removes expired keys. It returns the entry whose
 // commands follow: entry itself, or the long entry that it completes.
 func (s *executor) begin(index uint64, entry []byte) []byte {
-	if index <= s.index {
-		panic(fmt.Sprintf("fsm: entry %d applied after %d", index, s.index))
-	}
 	if err := s.entry.reset(entry, s.databases()); err != nil {
 		panic(fmt.Sprintf("fsm: entry %d: %v", index, err))
 	}
@@ -92,6 +90,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 		seeds := seeds{s.entry.seed}
 		s.secret = keyspace.Secret{K0: seeds.next() | 1, K1: seeds.next()}
 		s.createSpaces()
+		s.observer.recordSpaces()
 	}
 	if end, ok := s.importEnd(); ok && s.now >= end {
 		s.endImportMode()

@@ -35,6 +35,7 @@ var indexSchemas = map[string]string{
 // indexWorld gives the same entries to a store in memory, and to one whose values are cold and that often restarts.
 type indexWorld struct {
 	*testing.T
+	effects    *effectsCheck
 	rng        *rand.Rand
 	warm, cold *Store
 	nowMs      int64
@@ -51,6 +52,7 @@ func TestIndexEqualsScan(t *testing.T) {
 	luck := rand.New(rand.NewPCG(seed, 1))
 	isShort := Config{MakeRoom: func(*Requester, int, bool) bool { return luck.IntN(200) > 0 }} // so it repeats commands
 	w.warm, w.cold = newest(Config{}), newest(withColdValues(isShort))
+	w.effects = checkEffectsOf(t, newest(Config{}))
 	for i := range cmp.Or(*indexEntries, runsOf(4000)) {
 		if i%1000 == 0 {
 			w.keys = pickOf(w.rng, 8, 30, 30, 600)
@@ -82,6 +84,8 @@ func (w *indexWorld) apply(batch ...Command) string {
 	if replies[0] != replies[1] || w.warm.Hash() != w.cold.Hash() || !hasSameCounts {
 		w.Fatalf("warm and cold differ: %.300q, %.300q", replies[0], replies[1])
 	}
+	w.effects.leader.burst = burst{}
+	w.effects.follow(w.warm, entryOf(w.nowMs, seed, batch...))
 	for w.cold.Spill() {
 	}
 	return replies[0]

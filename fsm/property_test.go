@@ -133,7 +133,7 @@ func TestEveryNodeAgrees(t *testing.T) {
 			s.level = level
 			s.useValues()
 		}
-		batches := batchGenerator(origin)
+		batches, effects := batchGenerator(origin), checkEffectsOf(t, storeAt(level, propertyConfig))
 		var log []appliedEntry
 		var view *Store // the source of a snapshot
 		var snapshot *Snapshot
@@ -165,6 +165,7 @@ func TestEveryNodeAgrees(t *testing.T) {
 				if silent.Hash() != a.hash || silent.meters.writes.steps != origin.meters.writes.steps {
 					t.Fatalf("entry %d: a node that builds no replies differs", a.index)
 				}
+				effects.follow(origin, a.entry)
 				log = append(log, a)
 			}
 		}
@@ -698,6 +699,7 @@ func compareStores(t *testing.T, seed uint64) (commands int, sum uint64) {
 		changes.hears = true
 	}
 	quiet.Listen(changes)
+	effects := checkEffectsOf(t, newest([]Config{propertyConfig, withColdValues(propertyConfig)}[seed/4%2]))
 	var batch []Command
 	var entry []byte
 	defer func() {
@@ -716,6 +718,7 @@ func compareStores(t *testing.T, seed uint64) (commands int, sum uint64) {
 		batch, entry = c.entry(quiet)
 		want, got := quiet.Apply(index, entry, nil).Replies, busy.apply(entry, batch)
 		replay.Replay(index, entry, nil)
+		effects.follow(quiet, entry)
 		f := figuresOf(quiet)
 		if a, b := figuresOf(busy.Store), figuresOf(replay); a != f || b != f || !bytes.Equal(got, want) {
 			t.Fatalf("the stores differ:\nquiet  %+v\nbusy   %+v\nreplay %+v\nquiet %.2000q\nbusy  %.2000q", f, a, b, want, got)

@@ -189,7 +189,7 @@ func (t *typeTest) transcripts() {
 // A third one follows the feed.
 func (t *typeTest) randomCommands() {
 	warm, cold, follower := newest(Config{}), newest(withColdValues(Config{})), newest(Config{})
-	feed := &heard{}
+	feed, effects := &heard{}, checkEffectsOf(t, newest(Config{}))
 	cold.Listen(feed)
 	apply := func(c Command) {
 		before := warm.space.Digest()
@@ -202,6 +202,8 @@ func (t *typeTest) randomCommands() {
 		if a != b || warm.Hash() != cold.Hash() || c.Class() == command.Read && warm.space.Digest() != before {
 			t.Fatalf("%.200s: the replies are %.200q and %.200q, or a state is wrong", quoteCommand(c.Args), a, b)
 		}
+		effects.leader.burst = burst{}
+		effects.apply(effects.leader.Index()+1, entryOf(1000, 1, c))
 		for _, change := range feed.changes {
 			if change.Command == nil {
 				continue

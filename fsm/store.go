@@ -55,6 +55,13 @@ type Store struct {
 	diskWaits      int // of the reads between the writes of the current batch
 	countDiskWait  func()
 
+	// For entries of effects.
+	openRounds     int        // that were begun and not committed
+	committedUsers *acl.Users // while there are any
+	idleRound      *round     // its memory is reused
+	lastRoundBytes int
+	effectsReader  effectsReader
+
 	// Memory that every entry reuses.
 	block          [blockCommands]Command // decoded commands that are executed next
 	prefetcher     keyspace.Prefetcher
@@ -108,13 +115,27 @@ type Result struct {
 	StopsSuccessors bool
 	// WantedBytes is the memory that GiveWay should free, if ReadPart has found no room.
 	WantedBytes int64
+
+	counted []countedReply // in a round, Commit completes these replies
 }
 
 func (s *Store) resultOfEntry(replies []byte) Result {
-	return Result{
+	result := Result{
 		Replies: replies, Postponed: s.postponed, Wait: s.wait, Refusal: s.refusal,
 		StopsSuccessors: s.quota.stopsSuccessors,
 	}
+	if r := s.observer.round; r != nil {
+		result.counted = r.counted
+	}
+	return result
+}
+
+// write executes a write of the current entry, and passes its events on.
+func (s *Store) write(c *Command, seeds *seeds, dst []byte) []byte {
+	if r := s.observer.round; r != nil {
+		return s.recordWrite(r, c, seeds, dst)
+	}
+	return s.deliverEvents(s.applyWrite(c, seeds, dst))
 }
 
 // Apply executes the commands of a committed entry and appends their replies to dst, up to
@@ -135,7 +156,7 @@ func (s *Store) Apply(index uint64, entry []byte, dst []byte) Result {
 			}
 			s.useHint(i)
 			start := len(dst)
-			dst = s.deliverEvents(s.applyWrite(&block[i], &seeds, dst))
+			dst = s.write(&block[i], &seeds, dst)
 			if s.isReplaying || start-first > s.maxReplyBytes {
 				dst = dst[:start] // as in ApplyBatch
 			}
@@ -162,25 +183,36 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 	if s.refusal != "" {
 		batch = nil
 	}
-	own := localReads{seeds: seeds{^s.entry.seed}, first: len(dst), base: len(dst)}
+	own := s.beginReadsOfBatch(^s.entry.seed, dst)
 	head, tail := splitAfterWrites(batch)
+	dst = s.applyWithReads(head, &own, dst)
+	if len(s.nextWrites()) > 0 {
+		panic(fmt.Sprintf("fsm: entry %d has more writes than its batch", index))
+	}
+	dst = s.readAfterWrites(tail, &own, dst)
+	s.endEntry(entry)
+	return s.resultOfEntry(dst)
+}
+
+// beginReadsOfBatch is called before the first command of a batch with writes.
+func (s *Store) beginReadsOfBatch(seed uint64, dst []byte) localReads {
 	s.postponed, s.diskWaits = 0, 0
 	// Longer reads are settled, so that they delay nobody and their replies leave in parts.
 	s.reads.steps = min(s.reads.steps, quotaSteps)
 	s.reads.replyBytes, s.reads.longReply = min(s.reads.replyBytes, 2*quotaBytes), longest{}
 	s.stopwatch.start()
-	dst = s.applyWithReads(head, &own, dst)
-	if len(s.nextWrites()) > 0 {
-		panic(fmt.Sprintf("fsm: entry %d has more writes than its batch", index))
-	}
+	return localReads{seeds: seeds{seed}, first: len(dst), base: len(dst)}
+}
+
+// readAfterWrites ends a batch with the reads that follow its last write.
+func (s *Store) readAfterWrites(tail []Command, own *localReads, dst []byte) []byte {
 	if s.postponed > 0 || len(tail) > 0 && tail[0].NeedsView {
 		s.postponed += len(tail)
 	} else if len(tail) > 0 {
-		dst = s.readPart(tail, &own, ReadLimits{Steps: MaxReadSteps}, dst)
+		dst = s.readPart(tail, own, ReadLimits{Steps: MaxReadSteps}, dst)
 	}
 	s.stopwatch.stop()
-	s.endEntry(entry)
-	return s.resultOfEntry(dst)
+	return dst
 }
 
 // EntrySteps returns the steps that the commands of the newest entry have counted. They decide what is postponed, so
@@ -217,7 +249,7 @@ func (s *Store) applyWithReads(batch []Command, own *localReads, dst []byte) []b
 			c, start := &block[i], len(dst)
 			switch isWrite := c.Class() == command.Write; {
 			case s.postponed > 0 && c.Gone != nil: // as in Apply; it may be repeated
-				dst = s.deliverEvents(s.applyWrite(c, &logged, dst))
+				dst = s.write(c, &logged, dst)
 				fallthrough
 			case s.postponed > 0 || s.quota.lacksPredecessor || s.postpones(c):
 				s.postponed++
@@ -232,13 +264,8 @@ func (s *Store) applyWithReads(batch []Command, own *localReads, dst []byte) []b
 					dst = dst[:start] // truncated already
 				}
 			default:
-				needsView := settled > 0 || c.NeedsView
-				if !needsView {
-					dst = s.readWithRoom(c, own, dst)
-				}
-				if needsView || s.reads.isUsedUp() {
-					s.settle(&part[i], own)
-					dst = dst[:start]
+				var isSettled bool
+				if dst, isSettled = s.readBetweenWrites(c, &part[i], own, settled > 0, dst); isSettled {
 					settled++
 				}
 			}
@@ -249,12 +276,28 @@ func (s *Store) applyWithReads(batch []Command, own *localReads, dst []byte) []b
 	return dst
 }
 
+// readBetweenWrites answers c, or settles ofBatch, which is the same command in the batch. All commands that follow a
+// settled one are settled too.
+func (s *Store) readBetweenWrites(
+	c, ofBatch *Command, own *localReads, followsSettled bool, dst []byte,
+) (_ []byte, isSettled bool) {
+	start, needsView := len(dst), followsSettled || c.NeedsView
+	if !needsView {
+		dst = s.readWithRoom(c, own, dst)
+	}
+	if needsView || s.reads.isUsedUp() {
+		s.settle(ofBatch, own)
+		return dst[:start], true
+	}
+	return dst, false
+}
+
 // applyOwnWrite executes c, a write of the entry. ofBatch is the same command in the batch. It may get NeedsTrial,
 // and is then postponed.
 func (s *Store) applyOwnWrite(c, ofBatch *Command, logged *seeds, dst []byte) (out []byte, hasReply bool) {
 	s.observer.beginOwn(ofBatch)
 	wasTried := c.NeedsTrial
-	out = s.deliverEvents(s.applyWrite(c, logged, dst))
+	out = s.write(c, logged, dst)
 	if c.NeedsTrial && !wasTried {
 		ofBatch.NeedsTrial = true
 		s.postponed++
@@ -274,198 +317,43 @@ func (s *Store) endAfterManyWaits() {
 	}
 }
 
-// Settled is the outcome of a command whose reply is postponed, although its entry is applied.
-//
-// The reads between the writes of a batch share one limit. If they pass it, they cannot wait for another
-// entry, because all nodes execute the later writes. So each remaining read gets a view of the state at its
-// position, and each write keeps its reply. ReadPart then answers these commands.
-type Settled struct {
-	reply      []byte
-	replyBytes int    // of a write
-	timing     timing // of a write
-	view       *Store // for a read
-	release    func()
-	letGo      func()
-	isDropped  bool
-	// ownsLongReply: the reply is too long for a copy. ReadPart returns the reply itself, as the first one of a part.
-	ownsLongReply bool
-}
-
-// IdleViews holds the Settled reads that are not running, and the Settled writes with long replies. Between Add and
-// Remove, IdleViews may call DropView from any goroutine to free memory. The applier cannot drop the views itself: it
-// may be in the middle of an entry or a load, and wait there for the memory that the views hold.
-type IdleViews interface {
-	Add(*Settled)
-	Remove(*Settled)
-}
-
-// keptViews never drops a view.
-type keptViews struct{}
-
-func (keptViews) Add(*Settled)    {}
-func (keptViews) Remove(*Settled) {}
-
-func (s *Store) idleViews() IdleViews { return cmp.Or[IdleViews](s.config.IdleViews, keptViews{}) }
-
-// DropView frees the pages that only this read holds, or the reply of a write. The command gets an error.
-func (d *Settled) DropView() {
-	d.letGo()
-	d.isDropped = true
-}
-
-// ReplyBytes returns the memory of the reply of a write.
-func (d *Settled) ReplyBytes() int { return d.replyBytes }
-
-// SettledBytes is about the memory of a Settled command: a view, or the pages that a write copies for it.
-const SettledBytes = 8 << 10
-
-// viewMarginBytes must be free for a new view, so that the reads of the earlier ones can run.
-const viewMarginBytes = 4 << 20
-
-// HoldsViews reports whether a Settled read was not released yet. Its view keeps old data in memory.
-func (s *Store) HoldsViews() bool { return s.settledViews > 0 }
-
-// settleWrite keeps the reply of a write, which must have a buffer of its own.
-func (s *Store) settleWrite(c *Command, reply []byte) {
-	d := &Settled{reply: reply, replyBytes: cap(reply), timing: s.stopwatch.timingOf(c)}
-	c.Settled, d.ownsLongReply, s.call.out = d, bigbytes.IsLong(reply), nil
-	if d.replyBytes > SettledBytes {
-		d.letGo = func() { d.reply = nil }
-		d.release = func() { s.idleViews().Remove(d) }
-		s.idleViews().Add(d)
-	}
-}
-
-// Settle gives postponed reads a view of the present state, unless they have one. So later entries cannot change their
-// replies. All writes among the commands must be Settled.
-func (s *Store) Settle(commands []Command) {
-	var own localReads
-	for i := range commands {
-		if commands[i].Settled == nil {
-			s.settle(&commands[i], &own)
-		}
-	}
-}
-
-// settle is settleWrite for a read or a Literal.
-func (s *Store) settle(c *Command, own *localReads) {
-	if c.Class() == command.Session {
-		c.Settled = &Settled{reply: c.Literal}
-	} else {
-		c.Settled = s.settleRead(c, own)
-	}
-}
-
-// settleRead returns a view, or an error if the node has waited in vain for the memory of one.
-func (s *Store) settleRead(c *Command, own *localReads) *Settled {
-	if !s.HoldsViews() && !own.lacksRoom { // afterwards no value can give way
-		s.prepareRoom(2*viewMarginBytes, false)
-	}
-	own.lacksRoom = own.lacksRoom || !s.room.await(viewMarginBytes)
-	if own.lacksRoom {
-		return &Settled{reply: resp.AppendError(nil, resp.ErrNoMemoryForRead)}
-	}
-	view := s.ViewFor([]Command{*c})
-	s.KeepScriptsOf([]Command{*c})
-	s.settledViews++
-	d := &Settled{view: view, letGo: view.LetGo}
-	d.release = func() {
-		s.idleViews().Remove(d)
-		view.LetGo() // the batch still refers to it
-		s.EndView(view)
-		s.settledViews--
-	}
-	s.idleViews().Add(d)
-	return d
-}
-
-// Cancel gives a read an error in place of its view. Other commands keep their replies. Only the goroutine that
-// may call Release may call Cancel.
-func (d *Settled) Cancel(errText string) {
-	if d.view != nil {
-		d.release()
-		*d = Settled{reply: resp.AppendError(nil, errText)}
-	}
-}
-
-// readSettled appends the reply of a settled command. The work counts as that of s.
-func (s *Store) readSettled(c *Command, own *localReads, dst []byte) []byte {
-	v := c.Settled.view
-	if v == nil {
-		s.stopwatch.add(c, c.Settled.timing)
-		return s.appendSettled(dst, c.Settled)
-	}
-	v.idleViews().Remove(c.Settled)
-	if c.Settled.isDropped {
-		s.stopwatch.skip(c.numbers())
-		return resp.AppendError(dst, resp.ErrNoMemoryForRead)
-	}
-	defer v.idleViews().Add(c.Settled) // it may have to run again
-	read := *c
-	read.Settled = nil
-	v.reads, v.room, v.stopwatch, v.pollScript = s.reads, s.room, s.stopwatch, s.pollScript
-	v.space.OnWait(s.poll)
-	v.space.SetMayWait(s.space.MayWait())
-	dst = v.readOwn(&read, own, dst)
-	s.reads, s.wantedBytes, v.wantedBytes = v.reads, v.wantedBytes, 0
-	v.dropBuffers() // the batch keeps the view
-	return dst
-}
-
-// appendSettled appends the reply of a command without a view.
-func (s *Store) appendSettled(dst []byte, d *Settled) []byte {
-	if d.letGo != nil {
-		s.idleViews().Remove(d)
-		defer s.idleViews().Add(d) // the attempt may be repeated
-	}
-	switch {
-	case d.isDropped:
-		return resp.AppendError(dst, resp.Uncertain("the node had no memory to keep the reply"))
-	case d.ownsLongReply && len(dst) == 0:
-		return d.reply
-	}
-	return s.appendFinalReply(dst, d.reply)
-}
-
-// appendFinalReply appends the reply of a command that is executed already. No lack of memory may replace it by an error.
-func (s *Store) appendFinalReply(dst, reply []byte) []byte {
-	if need := len(dst) + len(reply); need > cap(dst) && 2*need >= longBytes {
-		capacity := bigbytes.Capacity(dst, need, quotaBytes)
-		s.room.take(capacity)
-		dst = bigbytes.WithCapacity(dst, capacity)
-	}
-	return bigbytes.Append(dst, reply)
-}
-
 // dropBuffers frees the memory that later commands would reuse.
 func (s *Store) dropBuffers() {
 	s.call, s.host, s.scriptUsage, s.observer.propagated = call{}, scriptHost{}, scriptUsage{}, nil
 	s.compiler.reset()
 }
 
-// Release must be called once for each Settled, after its command was answered. Only the goroutine of the
-// Store that has applied the entry may call it.
-func (d *Settled) Release() {
-	if d.release != nil {
-		d.release()
-	}
-	d.reply = nil // the batch refers to d until its last part
-}
-
 func (s *Store) beginEntry(index uint64, entry []byte) (executed []byte) {
+	r := s.observer.round
+	switch {
+	case r != nil:
+		s.waiterName = s.joinRound(r, index)
+	case index <= s.index:
+		panic(fmt.Sprintf("fsm: entry %d applied after %d", index, s.index))
+	default:
+		s.waiterName = index
+	}
 	s.beginEvents()
 	executed = s.begin(index, entry)
 	s.dryRuns.entry = executed
 	s.resetReads()
-	s.deliverEvents(nil)
+	if r != nil {
+		s.recordBatch(r)
+	} else {
+		s.deliverEvents(nil)
+	}
 	return executed
 }
 
 func (s *Store) endEntry(entry []byte) {
 	s.endDryRuns()
 	s.end()
-	s.deliverEvents(nil)
-	s.endEvents()
+	if r := s.observer.round; r != nil {
+		s.recordBatchEnd(r)
+	} else {
+		s.deliverEvents(nil)
+		s.endEvents()
+	}
 	s.forgetEntry(entry)
 }
 

@@ -198,14 +198,19 @@ func TestBothFormsOfJSONFollowAModel(t *testing.T) {
 		for _, name := range jsonNames[:4] {
 			model.children = append(model.children, randomJSON(rng, 3).copyAs(name))
 		}
-		sendJSON(s, "JSON.SET", "pieces", "$", model.String())
+		effects := checkEffectsOf(t, newest(Config{}))
+		send := func(words ...string) string {
+			defer effects.followAlone(s, commandIn(0, words...))
+			return sendJSON(s, words...)
+		}
+		send("JSON.SET", "pieces", "$", model.String())
 		for edits := 0; edits < 60 && len(model.children) > 0; edits++ {
 			openedEdits += min(1, itemsOfKey(s, "pieces"))
-			sendJSON(s, "JSON.SET", "text", "$", model.String())
+			send("JSON.SET", "text", "$", model.String())
 			edit := model.randomEdit(rng)
 			onBoth := func(words ...string) any {
-				a := sendJSON(s, slices.Insert(slices.Clone(words), 1, "pieces")...)
-				if b := sendJSON(s, slices.Insert(slices.Clone(words), 1, "text")...); a != b || a[0] == '-' {
+				a := send(slices.Insert(slices.Clone(words), 1, "pieces")...)
+				if b := send(slices.Insert(slices.Clone(words), 1, "text")...); a != b || a[0] == '-' {
 					t.Fatalf("after %.100q, %.100q replies %.200q and %.200q", edit, words, a, b)
 				}
 				return decodeReply([]byte(a))
@@ -216,7 +221,7 @@ func TestBothFormsOfJSONFollowAModel(t *testing.T) {
 			}
 			onBoth("JSON.RESP", edit[1])
 		}
-		sendJSON(s, "JSON.SET", "pieces", "$.*", "0")
+		send("JSON.SET", "pieces", "$.*", "0")
 		if items := itemsOfKey(s, "pieces"); items > 2+2*len(model.children) {
 			t.Fatalf("a document of %d numbers has %d items", len(model.children), items)
 		}

@@ -214,10 +214,12 @@ func TestStreamsReplyLikeSimplerCode(t *testing.T) {
 	}
 	for seed := range uint64(min(runsOf(80), 80)) {
 		rng, s, sum := rand.New(rand.NewPCG(seed, 0)), restored(t, full), xxhash.New()
+		effects := checkEffectsOf(t, restored(t, full))
 		for step := range 80 {
 			c := commandIn(0, randomWords(rng, pickOf(rng, lines...), func() int { return rng.IntN(1 + step*n/80) })...)
 			entry := entryOf(int64(1000+step), 1, c)
 			sum.Write(s.ApplyBatch(s.Index()+1, entry, []Command{c}, nil).Replies)
+			effects.follow(s, entry)
 		}
 		if !bytes.Contains(want, fmt.Appendf(nil, "seed %d %016x\n", seed, sum.Sum64())) {
 			t.Fatalf("seed %d: a reply has changed", seed)

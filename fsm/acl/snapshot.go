@@ -53,22 +53,12 @@ func appendModifiers(dst []byte, u *User, rules func(*selector) []string) []byte
 func Restore(b []byte, c *Catalog) (*Users, error) {
 	r, u := wire.Decoder{Rest: b}, New(c)
 	changes, lastID, count := r.Uvarint(), r.Uvarint(), r.Uvarint()
-	e, users, seen := u.editor(Options{Level: math.MaxUint64}), []*User(nil), map[uint64]bool{}
-	e.isRestoring = true
+	users, seen := []*User(nil), map[uint64]bool{}
 	for range min(count, uint64(len(b))) {
-		id, name := r.Uvarint(), string(r.Sized())
-		modifiers := make([]string, min(r.Uvarint(), uint64(len(r.Rest))))
-		for i := range modifiers {
-			modifiers[i] = string(r.Sized())
+		user, err := u.readUser(&r, lastID, seen)
+		if err != nil {
+			return nil, err
 		}
-		if id > lastID || (id == 0) != (name == DefaultUser) || seen[id] {
-			return nil, errRead
-		}
-		user, errText := e.modify(e.newUser(name, id), repaired(modifiers))
-		if errText != "" {
-			return nil, fmt.Errorf("acl: user %q: %s", name, errText)
-		}
-		seen[id] = true
 		users = append(users, user)
 	}
 	u = u.with(users...)
@@ -77,6 +67,31 @@ func Restore(b []byte, c *Catalog) (*Users, error) {
 	}
 	u.changes, u.lastID = changes, lastID
 	return u, nil
+}
+
+// readUser reads the output of appendModifiers, and adds its ID to seen.
+func (u *Users) readUser(r *wire.Decoder, lastID uint64, seen map[uint64]bool) (*User, error) {
+	id, name, modifiers := r.Uvarint(), string(r.Sized()), readTexts(r)
+	if id > lastID || (id == 0) != (name == DefaultUser) || seen[id] {
+		return nil, errRead
+	}
+	seen[id] = true
+	e := u.editor(Options{Level: math.MaxUint64})
+	e.isRestoring = true
+	user, errText := e.modify(e.newUser(name, id), repaired(modifiers))
+	if errText != "" {
+		return nil, fmt.Errorf("acl: user %q: %s", name, errText)
+	}
+	return user, nil
+}
+
+// readTexts reads a number, and so many texts.
+func readTexts(r *wire.Decoder) []string {
+	texts := make([]string, min(r.Uvarint(), uint64(len(r.Rest))))
+	for i := range texts {
+		texts[i] = string(r.Sized())
+	}
+	return texts
 }
 
 // repaired corrects the rules that the preview has written: a ~* beside other patterns was readWriteAll.

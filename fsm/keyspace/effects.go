@@ -202,35 +202,50 @@ func (r *Record) markStored() {
 	}
 }
 
-// minKeptBytes is the shortest piece of an old value that is worth its two numbers, and its search on a follower.
-const minKeptBytes = 16
-
 // recordBytes is recordPut for a value in r.Short. It refers to the old value only if the command has read that.
 // Otherwise the players would have to read a cold value for a plain SET.
 func (s *Space) recordBytes(db int, r *Record, l *leaf, old []byte) {
-	c, value := s.recorder, r.Short
-	var base []byte
-	if r.wasRead && old != nil && len(value) >= minKeptBytes {
+	c := s.recorder
+	if r.wasRead && old != nil && len(r.Short) >= minKeptBytes {
 		var before Record
 		l.decode(old, &before)
 		s.disk.load(&before)
-		base = before.patchableBytes()
+		start := len(c.effects)
+		c.beginPut(opPatch, db, r)
+		if patch, keepsBytes := appendPatch(c.effects, r.Short, before.patchableBytes()); keepsBytes {
+			c.effects = patch
+			return
+		}
+		c.effects = c.effects[:start]
 	}
-	head := 0
-	if r.IsDense() && len(base) >= denseHeadBytes { // the number of items differs, wherever the change is
-		head = denseHeadBytes
+	c.beginPut(opBytes, db, r)
+	c.effects = wire.AppendSized(c.effects, r.Short)
+}
+
+// minKeptBytes is the shortest piece of an old value that is worth its numbers, and its search on a follower.
+const minKeptBytes = 16
+
+// appendPatch appends the pieces of a value, unless it has nothing in common with the old one. It finds the common end,
+// and what has stayed at its offset. So one insertion or removal and many replacements take little room.
+func appendPatch(dst, value, old []byte) (_ []byte, keepsBytes bool) {
+	dst = appendNumbers(dst, len(value))
+	endBytes, done := commonSuffix(value, old), 0
+	value = value[:len(value)-endBytes]
+	for at, end := 0, min(len(value), len(old)); at+minKeptBytes <= end; at += 8 {
+		if [minKeptBytes]byte(value[at:]) == [minKeptBytes]byte(old[at:]) {
+			n := commonPrefix(value[at:], old[at:])
+			dst = appendNumbers(wire.AppendSized(dst, value[done:at]), at, n)
+			at += n
+			done = at
+		}
 	}
-	prefix := commonPrefix(value[head:], base[head:])
-	suffix := commonSuffix(value[head+prefix:], base[head:])
-	if prefix+suffix < minKeptBytes {
-		c.beginPut(opBytes, db, r)
-		c.effects = wire.AppendSized(c.effects, value)
-		return
+	if done == 0 && endBytes < minKeptBytes {
+		return nil, false
 	}
-	c.beginPut(opPatch, db, r)
-	b := appendNumbers(c.effects, 2)
-	b = appendNumbers(wire.AppendSized(b, value[:head]), head, prefix)
-	c.effects = appendNumbers(wire.AppendSized(b, value[head+prefix:len(value)-suffix]), len(base)-suffix, suffix)
+	if done < len(value) || endBytes > 0 {
+		dst = appendNumbers(wire.AppendSized(dst, value[done:]), len(old)-endBytes, endBytes)
+	}
+	return dst, true
 }
 
 // patchableBytes returns the bytes of a string of at most one block, or of a small collection. Otherwise it returns nil.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"redoubt/internal/bigbytes"
 	"redoubt/internal/wire"
 )
 
@@ -158,15 +159,16 @@ func (r *Record) isInStoredForm() bool {
 	return r.Kind != Pinned && checkPacked(formOf(r.Kind, r.Encoding).kind, r.Short) == nil
 }
 
-// patched reads pieces, and returns them together. Each has new bytes, and then a range of the old ones.
+// patched reads a length, and pieces up to it. Each has new bytes, and then a range of the old ones.
 func (p *player) patched(old []byte) []byte {
-	const spareBytes, maxPieces = 64, 1 << 10
-	value := make([]byte, 0, len(old)+spareBytes)
-	for range p.upTo(maxPieces) {
-		value = append(value, p.Sized()...)
+	length := p.upTo(2*len(old) + len(p.Rest))
+	value := make([]byte, 0, length)
+	for len(value) < length && !p.Failed {
+		value = bigbytes.Append(value, p.Sized())
 		from := p.upTo(len(old))
 		value = append(value, old[from:from+p.upTo(len(old)-from)]...)
 	}
+	p.require(len(value) == length, errOutOfRange)
 	return value
 }
 

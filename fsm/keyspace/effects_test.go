@@ -171,7 +171,8 @@ func TestEffectsAreAboutAsLongAsTheChange(t *testing.T) {
 		{"a byte of a short string", changeKey("short", func(s *Space, r *Record) { s.Write(r, 400, []byte("x")) })},
 		{"a byte of a long string", changeKey("long", func(s *Space, r *Record) { s.Write(r, 400, []byte("x")) })},
 		{"a string that is replaced by a similar one", changeKey("block", func(_ *Space, r *Record) {
-			r.Short, r.Long = slices.Concat(r.Bytes()[:6000], []byte("x"), r.Bytes()[6001:]), nil
+			r.Short, r.Long = slices.Clone(r.Bytes()), nil
+			r.Short[3], r.Short[6000] = 'x', 'y'
 		})},
 		{"a new string that has mostly zeros", changeKey("sparse", func(s *Space, r *Record) {
 			r.Kind = String
@@ -267,7 +268,7 @@ var wrongEffects = []struct {
 	{"an empty small collection", putOf(opBytes, "s", Set, 0), errValueForm},
 	{"a dense collection that lacks an item", putOf(opBytes, "s", Set, 3, 0x82, 0x80, 1), errValueForm},
 	{"a small collection under a long key", putOf(opBytes, strings.Repeat("k", 1001), Set, 3, 0x81, 0x80, 1), errValueForm},
-	{"a piece beyond the old value", putOf(opPatch, "s", String, 1, 0, 99, 2), errOutOfRange},
+	{"a piece beyond the old value", putOf(opPatch, "s", String, 2, 0, 99, 2), errOutOfRange},
 	{"a patch of a missing key", putOf(opPatch, "?", String, 0), errMissing},
 	{"steps on a small collection", putOf(opChanged, "d", Hash, endOfSteps), errValueForm},
 	{"a list that becomes a hash", putOf(opChanged, "l", Hash, endOfSteps), errValueForm},
@@ -300,7 +301,7 @@ func FuzzPlay(f *testing.F) {
 	f.Add(putOf(opNew, "n", List, stepInsert, 0, 1, 'e', stepReplace, 0, 0, endOfSteps))
 	f.Add(putOf(opBytes, "n", SortedSet, 6, 0x82, 0x80, 3, 5, 7, 9))
 	f.Add(append(putOf(opMoved, "n", String, 0, 1, 'b'), opSwap, 0, 1))
-	f.Add(putOf(opPatch, "d", Hash, 1, 0, 0, 20))
+	f.Add(putOf(opPatch, "d", Hash, 20, 0, 0, 20))
 	f.Fuzz(func(t *testing.T, effects []byte) {
 		s := spaceForEffects()
 		if s.Play(effects) != nil || s.Bytes() > 1<<20 {

@@ -226,7 +226,7 @@ func TestEntriesCannotReadLocalState(t *testing.T) {
 	name := func(e ast.Expr) string {
 		return strings.TrimPrefix(strings.TrimPrefix(fmt.Sprint(p.info.TypeOf(e)), "*"), "redoubt/fsm.")
 	}
-	local := []string{"Store", "Config", "Listener", "observer", "Stopwatch", "compiler"}
+	local := []string{"Store", "Config", "Listener", "observer", "Stopwatch", "compiler", "round", "effectsReader"}
 	outside := []string{"New", "newStore", "restoreStore", "RestoreWithoutKeys", "Diff"} // they create or get a Store
 	for _, f := range p.files {
 		for _, d := range f.Decls {

@@ -1,6 +1,7 @@
 package index
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -153,27 +154,66 @@ var errDamaged = errors.New("the definition of an index is damaged")
 
 // LoadCatalog parses the definitions in a hidden database.
 func LoadCatalog(space *keyspace.Space, db int) (c *Catalog, err error) {
-	defer keyspace.CatchReadError(&err)
-	c = &Catalog{}
-	space.Walk(db, 0, func(place keyspace.Place, r *keyspace.Record) bool {
-		if r.Kind != keyspace.String {
-			return true
+	var names [][]byte
+	space.Walk(db, 0, func(_ keyspace.Place, r *keyspace.Record) bool {
+		if name, isDefinition := bytes.CutPrefix(r.Key, []byte(definitionKey)); isDefinition {
+			names = append(names, name)
 		}
-		space.Get(db, place, r.Key, r)
-		if string(r.Key) == backfillsKey {
-			c.backfills = decodeBackfills(r.Bytes())
-			return true
-		}
-		var d *schema.Definition
-		if d, err = decodeDefinition(r.Bytes()); err == nil {
-			c.add(d)
-		}
-		return err == nil
+		return true
 	})
-	if err == nil && slices.ContainsFunc(c.backfills, func(b Backfill) bool { return c.Named(b.Name) == nil }) {
-		err = errDamaged
+	return c.Reloaded(space, db, names)
+}
+
+// ChangedNames lists the indexes whose definitions differ in an earlier catalog. Each catalog may be nil.
+func (c *Catalog) ChangedNames(earlier *Catalog) (names [][]byte) {
+	now, before := cmp.Or(c, &Catalog{}).byName, cmp.Or(earlier, &Catalog{}).byName
+	if now == before {
+		return nil
 	}
-	return c.orNil(), err
+	for name, d := range now.all() {
+		if before.get(name) != d {
+			names = append(names, []byte(name))
+		}
+	}
+	for name := range before.all() {
+		if now.get(name) == nil {
+			names = append(names, []byte(name))
+		}
+	}
+	return names
+}
+
+// Reloaded returns the catalog with the backfills and some definitions as a hidden database has them now.
+func (c *Catalog) Reloaded(space *keyspace.Space, db int, names [][]byte) (_ *Catalog, err error) {
+	defer keyspace.CatchReadError(&err)
+	stored := func(key string) (value []byte, found bool) {
+		var r keyspace.Record
+		_, found = space.Find(db, []byte(key), &r)
+		return r.Bytes(), found
+	}
+	c = new(*cmp.Or(c, &Catalog{}))
+	for _, name := range names { // first, because an alias may have moved
+		if old := getBytes(c.byName, name); old != nil {
+			c.remove(old)
+		}
+	}
+	for _, name := range names {
+		encoded, found := stored(definitionKey + string(name))
+		if !found {
+			continue
+		}
+		d, err := decodeDefinition(encoded)
+		if err != nil || c.byName.get(d.Name) != nil {
+			return nil, cmp.Or(err, errDamaged)
+		}
+		c.add(d)
+	}
+	encoded, _ := stored(backfillsKey)
+	c.backfills = decodeBackfills(encoded)
+	if slices.ContainsFunc(c.backfills, func(b Backfill) bool { return c.Named(b.Name) == nil }) {
+		return nil, errDamaged
+	}
+	return c.orNil(), nil
 }
 
 func (c *Catalog) orNil() *Catalog {

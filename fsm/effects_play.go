@@ -1,0 +1,325 @@
+package fsm
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"redoubt/fsm/access"
+	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
+	"redoubt/fsm/registry"
+	"redoubt/internal/wire"
+)
+
+// Clients are those of this node that wait for entries of effects.
+type Clients interface {
+	// Batch returns the batch with an origin, or nil if that is of another process.
+	Batch(Origin) *OwnBatch
+	// Answer is called for each result of Batch, after the Listener has got all of the entry.
+	Answer(*OwnBatch)
+	// Wake is called after Answer, for the waiters of all nodes that were served or removed.
+	Wake(Woken)
+}
+
+// OwnBatch is a batch of this node.
+type OwnBatch struct {
+	Commands []Command // nil: its client has got another answer, and only Result.Wait matters
+	// Result is that of ApplyBatch, if this node has executed the batch. Otherwise it has only Replies, as for dst.
+	Result Result
+}
+
+// Woken is a client that need not wait any more.
+type Woken struct {
+	Since         uint64
+	FinalReply    []byte // see Store.FinalReply; it refers to the entry
+	ExpectedBytes int    // see Store.ExpectedReplyBytes
+}
+
+// ErrOtherState means that the effects of an entry have given another hash here than on the leader.
+var ErrOtherState = errors.New("the state differs from that of the leader")
+
+var (
+	errEffectsRecord = errors.New("a record is unknown or out of place")
+	errEffectsNumber = errors.New("a number is out of range")
+	errEffectsWaiter = errors.New("a waiter does not fit those of the state")
+)
+
+// Play changes the state by a committed entry of effects, and delivers its messages and replies. It executes only the
+// reads of own batches, each at its place among the writes. clients may be nil.
+//
+// The entry is untrusted input. After an error the Store must not be used any more, and clients have got nothing.
+func (s *Store) Play(index uint64, entry []byte, clients Clients) error {
+	if index <= s.index || s.openRounds > 0 {
+		panic(fmt.Sprintf("fsm: entry %d played after %d, with %d open rounds", index, s.index, s.openRounds))
+	}
+	s.index, s.committedUsers = index, s.users
+	s.space.BeginEntry()
+	return s.deliver(index, entry, clients, true)
+}
+
+// Commit is Play for the oldest result of EndRound that was not committed yet. The state has its changes already.
+func (s *Store) Commit(index uint64, entry []byte, clients Clients) {
+	s.openRounds--
+	if err := s.deliver(index, entry, clients, false); err != nil {
+		panic(err)
+	}
+}
+
+// effectsReader reads an entry of effects, on the leader and on all other nodes.
+type effectsReader struct {
+	entryReader
+	store        *Store
+	clients      Clients
+	index        uint64
+	changesState bool
+	operations   []byte // the newest ones on keys
+
+	isInBatch bool
+	own       *OwnBatch       // the current batch, or nil
+	counts    []receiverCount // of its messages since the last reply
+
+	answers []*OwnBatch
+	woken   []Woken
+}
+
+func (s *Store) deliver(index uint64, entry []byte, clients Clients, changesState bool) error {
+	if len(entry) < effectsHeaderLength || entry[0] != effectsVersion {
+		return fmt.Errorf("fsm: entry %d: %w", index, errEntryVersion)
+	}
+	d := &s.effectsReader
+	defer d.reset()
+	d.store, d.clients, d.index, d.changesState = s, clients, index, changesState
+	d.Rest, d.databases = entry[effectsHeaderLength:], s.databases()
+	d.timeMs = int64(binary.LittleEndian.Uint64(entry[timeOffset:]))
+	d.seed = binary.LittleEndian.Uint64(entry[hashOffset:])
+	if changesState {
+		s.version = binary.LittleEndian.Uint64(entry[lastVersionOffset:])
+	}
+	s.beginEvents()
+	for len(d.Rest) > 0 {
+		if kind := d.Byte(); kind == recordBatch {
+			d.batch()
+		} else {
+			d.record(kind)
+		}
+	}
+	s.endEvents()
+	if changesState {
+		s.waiters.keepChanges(0) // the leader has served them
+		s.waiters.woken = s.waiters.woken[:0]
+		d.failIf(s.effectsHash() != d.seed, ErrOtherState)
+	}
+	if d.Failed {
+		return fmt.Errorf("fsm: entry %d: %w", index, d.err())
+	}
+	for _, b := range d.answers {
+		clients.Answer(b)
+	}
+	for i := 0; i < len(d.woken) && clients != nil; i++ {
+		clients.Wake(d.woken[i])
+	}
+	return nil
+}
+
+// reset drops all references to the entry, and keeps the memory of short lists.
+func (d *effectsReader) reset() {
+	d.forget()
+	*d = effectsReader{entryReader: entryReader{args: d.args}, answers: emptied(d.answers), woken: emptied(d.woken)}
+}
+
+func emptied[T any](list []T) []T {
+	if cap(list) > maxIdleWords {
+		return nil
+	}
+	clear(list)
+	return list[:0]
+}
+
+// record reads a record that may be inside or outside of a batch.
+func (d *effectsReader) record(kind byte) {
+	switch kind {
+	case recordUsers:
+		d.users()
+	case recordEvent:
+		d.event()
+	case recordEventsLost:
+		if l := d.store.observer.listener; l != nil {
+			l.Missed()
+		}
+	case recordWoken:
+		d.woken = append(d.woken, Woken{Since: d.Uvarint(), ExpectedBytes: int(min(d.Uvarint(), MaxReplyBytes))})
+	case recordWaiterAdded:
+		d.waiterAdded()
+	case recordWaiterServed:
+		d.waiterServed()
+	case recordWaiterRemoved, recordWaiterDue, recordLockKept:
+		d.waiterChanged(kind)
+	default:
+		d.change(kind)
+	}
+}
+
+// plays reports whether what was read must change the state.
+func (d *effectsReader) plays() bool { return d.changesState && !d.Failed }
+
+// change reads a record of which clients get nothing.
+func (d *effectsReader) change(kind byte) {
+	s := d.store
+	switch kind {
+	case recordKeys:
+		number, operations := d.Byte(), d.Sized()
+		if number == keysSpace {
+			d.operations = operations
+		}
+		if !d.failIf(int(number) >= len(recorders{}), errEffectsNumber) && d.plays() {
+			err := s.spaces()[number].Play(operations)
+			d.failIf(err != nil, err)
+		}
+	case recordNumber:
+		if number, value := d.Uvarint(), d.Uvarint(); d.plays() {
+			d.failIf(!s.setNumber(number, value), errEffectsNumber)
+		}
+	case recordSwapped:
+		if db, version := d.database(), d.Uvarint(); d.plays() {
+			s.swapped = slices.Clone(s.swapped) // views share it
+			s.swapped[db] = version
+		}
+	case recordIndexes:
+		if names := d.strings(nil); d.plays() {
+			var err error
+			s.indexes, err = s.indexes.Reloaded(s.space, s.indexDB(), names)
+			d.failIf(err != nil, err)
+		}
+	case recordScriptsFlushed:
+		if d.plays() {
+			s.observer.scriptsFlushed()
+		}
+	case recordAccess:
+		key := access.Key{Hash: access.Hash(d.Uvarint()), ChangedMs: int64(d.Uvarint())}
+		if idleSeconds, frequency := d.Varint(), d.Varint(); d.plays() {
+			s.observer.restored(key, idleSeconds, frequency)
+		}
+	case recordChangeCount:
+		if changes := d.Uvarint(); d.plays() {
+			s.observer.changes += changes
+		}
+	default:
+		d.failIf(true, errEffectsRecord)
+	}
+}
+
+func (d *effectsReader) users() {
+	s, changes := d.store, d.Sized()
+	users, err := acl.WithChanges(s.committedUsers, changes)
+	if d.failIf(err != nil, err) {
+		return
+	}
+	s.committedUsers = users
+	if d.changesState {
+		s.setUsers(users)
+	}
+	s.deliverUsers(users)
+}
+
+func (d *effectsReader) event() {
+	o := d.store.observer
+	e := bufferedEvent{kind: eventKind(d.Byte()), number: int(min(d.Uvarint(), MaxReplyBytes))}
+	name := d.Sized()
+	switch d.Byte() {
+	case noKey:
+	case ownKey:
+		e.key = d.Sized()
+	default:
+		in := wire.Decoder{Rest: d.operations}
+		in.Bytes(d.Uvarint())
+		e.key = in.Bytes(d.Uvarint())
+		d.failIf(in.Failed, errEffectsNumber)
+	}
+	d.forget()
+	if d.args = d.strings(d.args); len(d.args) > 0 {
+		e.words = d.args
+	}
+	d.failIf(e.kind > shardMessage || e.isMessage() && len(e.words) != 2, errEffectsRecord)
+	d.failIf(!e.isMessage() && e.number >= d.databases, errEffectsNumber)
+	if d.Failed || o.listener == nil || e.kind <= otherChange && !o.hearsChanges {
+		return
+	}
+	e.event = eventName(name)
+	isCounted := e.isMessage() && e.number > 0 && d.own != nil
+	if receivers := o.pass(&e, d.index, d.timeMs, isCounted); isCounted {
+		d.counts = append(d.counts, countAt(e.number, receivers))
+	}
+}
+
+// eventNames saves an allocation for each usual event.
+var eventNames = func() map[string]string {
+	names := map[string]string{}
+	for name := range classOfEvent { // the order does not matter
+		names[name] = name
+	}
+	return names
+}()
+
+func eventName(text []byte) string {
+	if name, isKnown := eventNames[string(text)]; isKnown {
+		return name
+	}
+	return string(text)
+}
+
+func (d *effectsReader) waiterAdded() {
+	ws, w := d.store.waiters, d.waiterHead()
+	w.claim.minIdleMs, w.claim.dueMs = int64(d.Uvarint()), int64(d.Uvarint())
+	if !d.plays() {
+		return
+	}
+	w.copyArguments() // it removes repeated keys
+	isNewest := len(ws.all) == 0 || ws.all[len(ws.all)-1].since < w.since
+	if !d.failIf(!isNewest || w.since == 0 || !slices.Contains(waitedKinds[:], w.kind), errEffectsWaiter) {
+		ws.add(w)
+	}
+}
+
+func (d *effectsReader) waiterServed() {
+	since, dueMs, reply, undo := d.Uvarint(), int64(d.Uvarint()), d.Sized(), d.strings(nil)
+	woken := Woken{Since: since}
+	if len(undo) == 0 {
+		woken.FinalReply = reply
+	}
+	d.woken = append(d.woken, woken)
+	ws := d.store.waiters
+	w := ws.find(since)
+	if !d.plays() || d.failIf(w == nil || w.isServed() || len(reply) == 0, errEffectsWaiter) {
+		return
+	}
+	served := *w
+	served.reply, served.claim.dueMs = bytes.Clone(reply), dueMs
+	if len(undo) > 0 {
+		served.undo = cloneAll(undo)
+		spec, _ := registry.Commands.Resolve(served.undo)
+		d.failIf(spec == nil || spec.Class != command.Write, errEffectsWaiter)
+	}
+	ws.serve(w, &served)
+}
+
+func (d *effectsReader) waiterChanged(kind byte) {
+	ws, dueMs := d.store.waiters, int64(0)
+	w := ws.find(d.Uvarint())
+	if kind == recordWaiterDue {
+		dueMs = int64(d.Uvarint())
+	}
+	switch {
+	case !d.plays() || d.failIf(w == nil, errEffectsWaiter):
+	case kind == recordWaiterRemoved:
+		ws.remove(w)
+	case kind == recordLockKept && w.releasesLock():
+		ws.keepLock(string(w.reply))
+	case kind == recordWaiterDue && w.claim.isOn && !w.isServed():
+		ws.setDue(w, dueMs)
+	default:
+		d.failIf(true, errEffectsWaiter)
+	}
+}

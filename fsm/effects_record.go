@@ -1,0 +1,283 @@
+package fsm
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+
+	"redoubt/fsm/access"
+	"redoubt/fsm/acl"
+	"redoubt/fsm/search/index"
+	"redoubt/internal/wire"
+)
+
+// RoundOptions say what an entry of effects contains.
+type RoundOptions struct {
+	// Boot is Origin.Boot of this process. The replies of its batches stay out of the entry, because it has them.
+	Boot uint64
+	// HasCommands: each change has its Change.Command, for a feed. That makes the entry about twice as long.
+	HasCommands bool
+	// KeepsNames: a waiter is named by the index alone, as in a log of commands. The round may have only one batch.
+	KeepsNames bool
+}
+
+// MaxRoundBatches is the most calls of Apply in one round. A waiter is named by the index and the number of that call.
+const MaxRoundBatches = 1 << 16
+
+// round collects an entry of effects.
+type round struct {
+	RoundOptions
+	index   uint64
+	batches int
+	entry   []byte
+	spaces  recorders
+
+	// What the entry says about these parts of the state so far.
+	numbers numbers
+	swapped []uint64
+	users   *acl.Users
+	indexes *index.Catalog
+
+	changesBefore uint64 // observer.changes
+
+	// Of the current batch.
+	hasOrigin, hasReplies bool
+	needsTrial            bool
+	counted               []countedReply
+	countedBefore         int // by the writes before the newest one
+}
+
+// countedReply is the place in a reply of this node that must get the number of receivers of a message.
+type countedReply struct {
+	end     int
+	settled *Settled // whose reply it is; nil: it is in Result.Replies
+}
+
+// BeginRound makes the next calls of Apply, Replay and ApplyBatch parts of one entry of effects. They all must have its
+// index. The Listener gets nothing of them before Commit, and their Results are not final until then.
+func (s *Store) BeginRound(index uint64, o RoundOptions) {
+	const maxExpectedBytes = 64 << 10
+	if index <= s.index {
+		panic(fmt.Sprintf("fsm: round %d after entry %d", index, s.index))
+	}
+	if s.idleRound == nil {
+		s.idleRound = new(round)
+	}
+	if s.openRounds == 0 {
+		s.committedUsers = s.users
+	}
+	s.openRounds++
+	r := s.idleRound
+	r.RoundOptions, r.index, r.batches, r.changesBefore = o, index, 0, s.observer.changes
+	r.entry = make([]byte, effectsHeaderLength, max(effectsHeaderLength, min(s.lastRoundBytes, maxExpectedBytes)))
+	r.numbers, r.swapped, r.indexes = s.numbers(), s.swapped, s.indexes
+	s.observer.round = r
+	s.observer.recordSpaces()
+}
+
+// recordSpaces is also called for new spaces.
+func (o *observer) recordSpaces() {
+	if o.round == nil {
+		return
+	}
+	for i, space := range o.state.spaces() {
+		space.Record(&o.round.spaces[i])
+	}
+}
+
+// EndRound returns the entry of effects. Pass it to Commit when it is committed.
+func (s *Store) EndRound() (entry []byte) {
+	r := s.observer.round
+	entry = r.entry
+	if changes := s.observer.changes - r.changesBefore; changes > 0 {
+		entry = binary.AppendUvarint(append(entry, recordChangeCount), changes)
+	}
+	entry[0], entry[flagsOffset] = effectsVersion, flagIf(r.HasCommands, hasCommandsFlag)
+	binary.LittleEndian.PutUint64(entry[timeOffset:], uint64(s.Date()))
+	binary.LittleEndian.PutUint64(entry[hashOffset:], s.effectsHash())
+	binary.LittleEndian.PutUint64(entry[lastVersionOffset:], s.version)
+	for _, space := range s.spaces() {
+		space.Record(nil)
+	}
+	s.index, s.lastRoundBytes = r.index, len(entry)
+	s.waiters.woken = s.waiters.woken[:0] // Commit finds them in the entry
+	s.observer.round, r.entry, r.users, r.indexes, r.counted = nil, nil, nil, nil, nil
+	return entry
+}
+
+// joinRound is called before an entry of commands. It returns the name for its waiter.
+func (s *Store) joinRound(r *round, index uint64) (waiterName uint64) {
+	if index != r.index || r.batches == MaxRoundBatches || r.KeepsNames && r.batches > 0 {
+		panic(fmt.Sprintf("fsm: entry %d as batch %d of round %d", index, r.batches, r.index))
+	}
+	r.batches++
+	r.users, s.waiters.effects = s.users, &r.entry // a defragmentation may have replaced both
+	r.needsTrial, r.counted, r.countedBefore = false, nil, 0
+	if r.KeepsNames {
+		return index
+	}
+	return index*MaxRoundBatches + uint64(r.batches-1)
+}
+
+// recordBatch is called before the first write. Nobody waits for an entry without an origin.
+func (s *Store) recordBatch(r *round) {
+	s.recordChanges(r, 0)
+	o := s.entry.origin
+	r.hasOrigin = o != Origin{}
+	r.hasReplies = r.hasOrigin && o.Boot != r.Boot
+	if !r.hasOrigin {
+		return
+	}
+	flags := flagIf(r.hasReplies, batchHasReplies) | flagIf(s.quota.lacksPredecessor, batchLacksPredecessor)
+	r.entry = binary.LittleEndian.AppendUint64(append(r.entry, recordBatch, flags), o.Boot)
+	r.entry = wire.AppendSized(binary.AppendUvarint(r.entry, o.Seq), s.refusal)
+}
+
+// recordWrite is applyWrite in a round. Only a Gone runs after a postponed write, and its client repeats it anyway.
+func (s *Store) recordWrite(r *round, c *Command, seeds *seeds, dst []byte) []byte {
+	start, wasTried := len(dst), c.NeedsTrial
+	dst = s.applyWrite(c, seeds, dst)
+	r.countedBefore = len(r.counted)
+	s.recordChanges(r, start)
+	r.needsTrial = r.needsTrial || c.NeedsTrial && !wasTried
+	if r.hasReplies && s.postponed == 0 && !r.needsTrial {
+		r.entry = wire.AppendSized(append(r.entry, recordReply), dst[start:])
+	}
+	return dst
+}
+
+// recordBatchEnd is called after all that an entry of commands does.
+func (s *Store) recordBatchEnd(r *round) {
+	s.recordChanges(r, 0)
+	s.waiters.effects = nil
+	if !r.hasOrigin {
+		return
+	}
+	flags := flagIf(r.needsTrial, batchNeedsTrial) | flagIf(s.quota.stopsSuccessors, batchStopsSuccessors)
+	w := s.wait
+	if w == nil || w.Since == 0 { // a read waits only on its own node
+		r.entry = append(r.entry, recordBatchEnd, flags)
+		return
+	}
+	flags |= batchWaits | flagIf(w.IsTimed, batchWaitIsTimed)
+	r.entry = appendUvarints(append(r.entry, recordBatchEnd, flags), w.Since, uint64(w.TimeoutMs))
+}
+
+// recordChanges appends all that has happened since its last call. replyStart is where the reply of that write begins.
+// The numbers come first, because a new secret replaces the spaces.
+func (s *Store) recordChanges(r *round, replyStart int) {
+	if now := s.numbers(); now != r.numbers {
+		r.recordNumbers(0, r.numbers.own[:], now.own[:])
+		r.recordNumbers(firstSettingNumber, r.numbers.settings[:], now.settings[:])
+		r.numbers = now
+	}
+	if &s.swapped[0] != &r.swapped[0] {
+		for db, version := range s.swapped {
+			if version != r.swapped[db] {
+				r.entry = appendUvarints(append(r.entry, recordSwapped), uint64(db), version)
+			}
+		}
+		r.swapped = s.swapped
+	}
+	if s.users != r.users {
+		r.entry, r.users = wire.AppendSized(append(r.entry, recordUsers), s.users.AppendChanges(nil, r.users)), s.users
+	}
+	var ofKeys []byte
+	for i := range r.spaces {
+		if operations := r.spaces[i].Take(); len(operations) > 0 {
+			r.entry = wire.AppendSized(append(r.entry, recordKeys, byte(i)), operations)
+			if i == keysSpace {
+				ofKeys = operations
+			}
+		}
+	}
+	if s.indexes != r.indexes {
+		r.entry, r.indexes = appendStrings(append(r.entry, recordIndexes), s.indexes.ChangedNames(r.indexes)), s.indexes
+	}
+	if events := &s.observer.events; events.mark() != (eventsMark{}) {
+		r.recordEvents(events, ofKeys, replyStart)
+	}
+}
+
+func (r *round) recordNumbers(first int, before, now []uint64) {
+	for i, value := range now {
+		if value != before[i] {
+			r.entry = appendUvarints(append(r.entry, recordNumber), uint64(first+i), value)
+		}
+	}
+}
+
+// recordEvents empties the buffer. operations are those on keys of the same write.
+func (r *round) recordEvents(events *eventBuffer, operations []byte, replyStart int) {
+	defer events.cut(eventsMark{})
+	if events.areLost {
+		r.entry = append(r.entry, recordEventsLost)
+		return
+	}
+	keys := keyFinder{operations: operations}
+	events.each(func(e bufferedEvent) {
+		if e.isMessage() && e.number > 0 {
+			r.counted = append(r.counted, countedReply{end: e.number})
+			e.number -= replyStart
+		}
+		r.entry = binary.AppendUvarint(append(r.entry, recordEvent, byte(e.kind)), uint64(e.number))
+		r.entry = appendStrings(keys.appendKey(wire.AppendSized(r.entry, e.event), e.key), e.words)
+	})
+}
+
+// keyFinder saves the second copy of a key. Events come in about the order of their operations, so it searches only a
+// little way from its last find.
+type keyFinder struct {
+	operations []byte
+	from       int
+}
+
+func (f *keyFinder) appendKey(dst, key []byte) []byte {
+	const minSharedBytes, maxSharedBytes, maxDistance = 4, 1 << 10, 4 << 10
+	if key == nil {
+		return append(dst, noKey)
+	}
+	if minSharedBytes <= len(key) && len(key) <= maxSharedBytes {
+		near := f.operations[f.from:min(f.from+maxDistance, len(f.operations))]
+		if at := bytes.Index(near, key); at >= 0 {
+			f.from += at
+			return appendUvarints(append(dst, sharedKey), uint64(f.from), uint64(len(key)))
+		}
+	}
+	return wire.AppendSized(append(dst, ownKey), key)
+}
+
+// settleCounted is called when the reply of the newest write has become that of d.
+func (r *round) settleCounted(d *Settled) {
+	for i := r.countedBefore; i < len(r.counted); i++ {
+		r.counted[i].settled = d
+	}
+}
+
+func (r *round) recordAccess(k access.Key, idleSeconds, frequency int64) {
+	r.entry = appendUvarints(append(r.entry, recordAccess), uint64(k.Hash), uint64(k.ChangedMs))
+	r.entry = binary.AppendVarint(binary.AppendVarint(r.entry, idleSeconds), frequency)
+}
+
+// No undo of a command restores the waiters. So their changes go to the entry at once.
+
+func (ws *waiters) recordAdded(w *waiter) {
+	if ws.effects != nil {
+		*ws.effects = w.appendHead(append(*ws.effects, recordWaiterAdded))
+		*ws.effects = appendUvarints(*ws.effects, uint64(w.claim.minIdleMs), uint64(w.claim.dueMs))
+	}
+}
+
+func (ws *waiters) recordServed(w *waiter) {
+	if ws.effects != nil {
+		ws.record(recordWaiterServed, w.since, uint64(w.claim.dueMs))
+		*ws.effects = appendStrings(wire.AppendSized(*ws.effects, w.reply), w.undo)
+	}
+}
+
+// record appends a record that has only numbers.
+func (ws *waiters) record(kind byte, numbers ...uint64) {
+	if ws.effects != nil {
+		*ws.effects = appendUvarints(append(*ws.effects, kind), numbers...)
+	}
+}
