@@ -59,6 +59,7 @@
 //	blocking.go    clients that wait; waiters.go keeps them in order, and blocking_snapshot.go has their format
 //	acl.go         the check of rights, and the commands on users
 //	events.go      what this node learns about changes, and keyspace notifications
+//	event_buffer.go  how events wait for the end of their command
 //	stopwatch.go   finds the slow commands of a batch
 //
 // Each file type_*.go has the commands of one data type. type_collection.go has what lists, hashes, sets

@@ -8,48 +8,52 @@ import (
 
 // An entry of effects says what the commands of a round have done, so that other nodes need not execute them. The
 // leader writes it (effects_record.go). All nodes deliver its messages and replies when it is committed, and all but
-// the leader also play its changes (effects_play.go). docs/dev/EFFECTS.md has the format. No log has such entries yet.
+// the leader also play its changes (effects_play.go). No log has such entries yet, so their format may
+// still change.
 //
-// Invariant: after the record that ends a write, the state is whole. So a node can run the reads of a pipeline there.
+// Invariant: at the reply of a write, all that a read can see is up to date. So a node can run the reads of a pipeline
+// there. Counters follow at the end of the batch.
 
+// The header has the version 1, the date after the entry 8, effectsHash 8, the last version of a key 8, and flags 1.
+// Version and date are where an entry of commands has them. Records follow until the end.
 const (
 	effectsVersion = 2
 
-	// The first byte and the time are where an entry of commands has them.
 	hashOffset          = timeOffset + 8
 	lastVersionOffset   = hashOffset + 8
 	flagsOffset         = lastVersionOffset + 8
 	effectsHeaderLength = flagsOffset + 1
 
-	hasCommandsFlag = 1
+	hasCommandsFlag = 1 // see RoundOptions
 )
 
-// The first byte of a record.
+// A record is one byte, and the fields below. Numbers and strings are as in doc.go, and a list follows its length.
 const (
 	// Changes of the state.
-	recordKeys          = 1
-	recordNumber        = 2
-	recordSwapped       = 3
-	recordUsers         = 4
-	recordIndexes       = 5
-	recordWaiterAdded   = 6
-	recordWaiterServed  = 7
-	recordWaiterRemoved = 8
-	recordWaiterDue     = 9
-	recordLockKept      = 10
+	recordKeys          = 1  // position in state.spaces 1, string with effects of package keyspace
+	recordNumber        = 2  // number, value; see numbers
+	recordSwapped       = 3  // database, version
+	recordUsers         = 4  // string from acl.Users.AppendChanges
+	recordIndexes       = 5  // list of the names whose definitions have changed; so may the backfills
+	recordWaiterAdded   = 6  // its head as in a snapshot, idle time, due time
+	recordWaiterServed  = 7  // since, due time, reply, list with the undo; the client is woken
+	recordWaiterRemoved = 8  // since
+	recordWaiterDue     = 9  // since, due time
+	recordLockKept      = 10 // since
 
 	// Changes of what each node keeps beside the state.
 	recordScriptsFlushed = 11
-	recordAccess         = 12
-	recordChangeCount    = 13
+	recordAccess         = 12 // hash of the key, time of its change, signed idle seconds, signed frequency
+	recordChangeCount    = 13 // what Stats.Changes grows by
 
 	// What clients get.
-	recordEvent      = 14
-	recordEventsLost = 15
-	recordWoken      = 16
-	recordBatch      = 17
-	recordReply      = 18
-	recordBatchEnd   = 19
+	recordChanges    = 14 // string with events (event_buffer.go) that only a listener to changes needs
+	recordEvents     = 15 // where the reply of the write has begun, string with events of any kind
+	recordEventsLost = 16
+	recordWoken      = 17 // since, expected bytes
+	recordBatch      = 18 // flags 1, boot 8, seq, refusal
+	recordReply      = 19 // string; one for each executed write of a batch with batchHasReplies
+	recordBatchEnd   = 20 // flags 1; with batchWaits: since, timeout
 )
 
 // The flags of recordBatch.
@@ -66,28 +70,18 @@ const (
 	batchWaitIsTimed
 )
 
-// The forms of the key of an event.
-const (
-	noKey     = 0
-	ownKey    = 1
-	sharedKey = 2 // it is in the newest operations on keys
-)
-
-// numbers are the small parts of the state, by their numbers in recordNumber. The last version changes with each write,
-// and no read needs it. So it is in the header.
-type numbers struct {
-	own      [12]uint64
-	settings Settings // from firstSettingNumber on
-}
+// numbers are the small parts of the state, by their numbers in recordNumber. The settings follow from
+// firstSettingNumber on. The last version changes with each write, and no read needs it. So it is in the header.
+type numbers [12]uint64
 
 const firstSettingNumber = 64
 
 func (s *state) numbers() numbers {
 	i := &s.imports
-	return numbers{[...]uint64{
+	return numbers{
 		uint64(s.now), s.secret.K0, s.secret.K1, s.expired, s.evicted, s.scripts, s.forgotten,
 		s.aheadMs, s.forgottenAhead, i.renewedMs, i.untilMs, i.ownsData,
-	}, s.settings}
+	}
 }
 
 // setNumber is the opposite of numbers. It returns false for a wrong number or value.

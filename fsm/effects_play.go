@@ -5,13 +5,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"redoubt/fsm/access"
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
-	"redoubt/internal/wire"
 )
 
 // Clients are those of this node that wait for entries of effects.
@@ -126,8 +126,7 @@ func (s *Store) deliver(index uint64, entry []byte, clients Clients, changesStat
 
 // reset drops all references to the entry, and keeps the memory of short lists.
 func (d *effectsReader) reset() {
-	d.forget()
-	*d = effectsReader{entryReader: entryReader{args: d.args}, answers: emptied(d.answers), woken: emptied(d.woken)}
+	*d = effectsReader{answers: emptied(d.answers), woken: emptied(d.woken)}
 }
 
 func emptied[T any](list []T) []T {
@@ -143,8 +142,13 @@ func (d *effectsReader) record(kind byte) {
 	switch kind {
 	case recordUsers:
 		d.users()
-	case recordEvent:
-		d.event()
+	case recordChanges:
+		if events := d.Sized(); d.store.observer.hearsChanges {
+			d.events(events, 0)
+		}
+	case recordEvents:
+		replyStart := int(min(d.Uvarint(), math.MaxInt64))
+		d.events(d.Sized(), replyStart)
 	case recordEventsLost:
 		if l := d.store.observer.listener; l != nil {
 			l.Missed()
@@ -224,50 +228,22 @@ func (d *effectsReader) users() {
 	s.deliverUsers(users)
 }
 
-func (d *effectsReader) event() {
+// events passes those of one write to the listener. Its reply has begun at replyStart in the buffer of the leader.
+func (d *effectsReader) events(events []byte, replyStart int) {
 	o := d.store.observer
-	e := bufferedEvent{kind: eventKind(d.Byte()), number: int(min(d.Uvarint(), MaxReplyBytes))}
-	name := d.Sized()
-	switch d.Byte() {
-	case noKey:
-	case ownKey:
-		e.key = d.Sized()
-	default:
-		in := wire.Decoder{Rest: d.operations}
-		in.Bytes(d.Uvarint())
-		e.key = in.Bytes(d.Uvarint())
-		d.failIf(in.Failed, errEffectsNumber)
-	}
-	d.forget()
-	if d.args = d.strings(d.args); len(d.args) > 0 {
-		e.words = d.args
-	}
-	d.failIf(e.kind > shardMessage || e.isMessage() && len(e.words) != 2, errEffectsRecord)
-	d.failIf(!e.isMessage() && e.number >= d.databases, errEffectsNumber)
-	if d.Failed || o.listener == nil || e.kind <= otherChange && !o.hearsChanges {
+	if o.listener == nil {
 		return
 	}
-	e.event = eventName(name)
-	isCounted := e.isMessage() && e.number > 0 && d.own != nil
-	if receivers := o.pass(&e, d.index, d.timeMs, isCounted); isCounted {
-		d.counts = append(d.counts, countAt(e.number, receivers))
-	}
-}
-
-// eventNames saves an allocation for each usual event.
-var eventNames = func() map[string]string {
-	names := map[string]string{}
-	for name := range classOfEvent { // the order does not matter
-		names[name] = name
-	}
-	return names
-}()
-
-func eventName(text []byte) string {
-	if name, isKnown := eventNames[string(text)]; isKnown {
-		return name
-	}
-	return string(text)
+	isWhole := o.events.reader.each(events, d.operations, func(e *bufferedEvent) {
+		if d.failIf(!e.isMessage() && e.number >= d.databases, errEffectsNumber) || e.kind <= otherChange && !o.hearsChanges {
+			return
+		}
+		isCounted := e.isMessage() && e.number > 0 && d.own != nil
+		if receivers := o.pass(e, d.index, d.timeMs, isCounted); isCounted {
+			d.counts = append(d.counts, countAt(e.number-replyStart, receivers))
+		}
+	})
+	d.failIf(!isWhole, errEffectsRecord)
 }
 
 func (d *effectsReader) waiterAdded() {

@@ -1,13 +1,13 @@
 package fsm
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 
 	"redoubt/fsm/access"
 	"redoubt/fsm/acl"
 	"redoubt/fsm/search/index"
+	"redoubt/internal/bigbytes"
 	"redoubt/internal/wire"
 )
 
@@ -33,10 +33,11 @@ type round struct {
 	spaces  recorders
 
 	// What the entry says about these parts of the state so far.
-	numbers numbers
-	swapped []uint64
-	users   *acl.Users
-	indexes *index.Catalog
+	numbers  numbers
+	settings Settings
+	swapped  []uint64
+	users    *acl.Users
+	indexes  *index.Catalog
 
 	changesBefore uint64 // observer.changes
 
@@ -70,7 +71,7 @@ func (s *Store) BeginRound(index uint64, o RoundOptions) {
 	r := s.idleRound
 	r.RoundOptions, r.index, r.batches, r.changesBefore = o, index, 0, s.observer.changes
 	r.entry = make([]byte, effectsHeaderLength, max(effectsHeaderLength, min(s.lastRoundBytes, maxExpectedBytes)))
-	r.numbers, r.swapped, r.indexes = s.numbers(), s.swapped, s.indexes
+	r.numbers, r.settings, r.swapped, r.indexes = s.numbers(), s.settings, s.swapped, s.indexes
 	s.observer.round = r
 	s.observer.recordSpaces()
 }
@@ -121,7 +122,8 @@ func (s *Store) joinRound(r *round, index uint64) (waiterName uint64) {
 
 // recordBatch is called before the first write. Nobody waits for an entry without an origin.
 func (s *Store) recordBatch(r *round) {
-	s.recordChanges(r, 0)
+	s.recordNumbers(r)
+	s.recordPart(r, 0)
 	o := s.entry.origin
 	r.hasOrigin = o != Origin{}
 	r.hasReplies = r.hasOrigin && o.Boot != r.Boot
@@ -138,7 +140,7 @@ func (s *Store) recordWrite(r *round, c *Command, seeds *seeds, dst []byte) []by
 	start, wasTried := len(dst), c.NeedsTrial
 	dst = s.applyWrite(c, seeds, dst)
 	r.countedBefore = len(r.counted)
-	s.recordChanges(r, start)
+	s.recordPart(r, start)
 	r.needsTrial = r.needsTrial || c.NeedsTrial && !wasTried
 	if r.hasReplies && s.postponed == 0 && !r.needsTrial {
 		r.entry = wire.AppendSized(append(r.entry, recordReply), dst[start:])
@@ -148,7 +150,8 @@ func (s *Store) recordWrite(r *round, c *Command, seeds *seeds, dst []byte) []by
 
 // recordBatchEnd is called after all that an entry of commands does.
 func (s *Store) recordBatchEnd(r *round) {
-	s.recordChanges(r, 0)
+	s.recordNumbers(r)
+	s.recordPart(r, 0)
 	s.waiters.effects = nil
 	if !r.hasOrigin {
 		return
@@ -163,13 +166,17 @@ func (s *Store) recordBatchEnd(r *round) {
 	r.entry = appendUvarints(append(r.entry, recordBatchEnd, flags), w.Since, uint64(w.TimeoutMs))
 }
 
-// recordChanges appends all that has happened since its last call. replyStart is where the reply of that write begins.
-// The numbers come first, because a new secret replaces the spaces.
-func (s *Store) recordChanges(r *round, replyStart int) {
+// recordNumbers must precede recordPart, because a new secret replaces the spaces.
+func (s *Store) recordNumbers(r *round) {
 	if now := s.numbers(); now != r.numbers {
-		r.recordNumbers(0, r.numbers.own[:], now.own[:])
-		r.recordNumbers(firstSettingNumber, r.numbers.settings[:], now.settings[:])
-		r.numbers = now
+		r.entry, r.numbers = appendChangedNumbers(r.entry, 0, r.numbers[:], now[:]), now
+	}
+}
+
+// recordPart appends all else that has happened since its last call. replyStart is where the reply of that write begins.
+func (s *Store) recordPart(r *round, replyStart int) {
+	if s.settings != r.settings {
+		r.entry, r.settings = appendChangedNumbers(r.entry, firstSettingNumber, r.settings[:], s.settings[:]), s.settings
 	}
 	if &s.swapped[0] != &r.swapped[0] {
 		for db, version := range s.swapped {
@@ -196,55 +203,39 @@ func (s *Store) recordChanges(r *round, replyStart int) {
 	}
 	if events := &s.observer.events; events.mark() != (eventsMark{}) {
 		r.recordEvents(events, ofKeys, replyStart)
+		events.empty()
 	}
 }
 
-func (r *round) recordNumbers(first int, before, now []uint64) {
+func appendChangedNumbers(dst []byte, first int, before, now []uint64) []byte {
 	for i, value := range now {
 		if value != before[i] {
-			r.entry = appendUvarints(append(r.entry, recordNumber), uint64(first+i), value)
+			dst = appendUvarints(append(dst, recordNumber), uint64(first+i), value)
 		}
 	}
+	return dst
 }
 
-// recordEvents empties the buffer. operations are those on keys of the same write.
+// recordEvents appends those of one write. operations are its operations on keys.
 func (r *round) recordEvents(events *eventBuffer, operations []byte, replyStart int) {
-	defer events.cut(eventsMark{})
-	if events.areLost {
+	switch {
+	case events.areLost:
 		r.entry = append(r.entry, recordEventsLost)
 		return
+	case events.hasMessages:
+		r.entry = binary.AppendUvarint(append(r.entry, recordEvents), uint64(replyStart))
+		events.each(operations, func(e *bufferedEvent) {
+			if e.isMessage() && e.number > 0 && !r.hasReplies {
+				r.counted = append(r.counted, countedReply{end: e.number})
+			}
+		})
+	default:
+		r.entry = append(r.entry, recordChanges)
 	}
-	keys := keyFinder{operations: operations}
-	events.each(func(e bufferedEvent) {
-		if e.isMessage() && e.number > 0 {
-			r.counted = append(r.counted, countedReply{end: e.number})
-			e.number -= replyStart
-		}
-		r.entry = binary.AppendUvarint(append(r.entry, recordEvent, byte(e.kind)), uint64(e.number))
-		r.entry = appendStrings(keys.appendKey(wire.AppendSized(r.entry, e.event), e.key), e.words)
-	})
-}
-
-// keyFinder saves the second copy of a key. Events come in about the order of their operations, so it searches only a
-// little way from its last find.
-type keyFinder struct {
-	operations []byte
-	from       int
-}
-
-func (f *keyFinder) appendKey(dst, key []byte) []byte {
-	const minSharedBytes, maxSharedBytes, maxDistance = 4, 1 << 10, 4 << 10
-	if key == nil {
-		return append(dst, noKey)
+	r.entry = bigbytes.Grow(binary.AppendUvarint(r.entry, uint64(events.bytes)), events.bytes)
+	for _, b := range events.blocks {
+		r.entry = bigbytes.Append(r.entry, b)
 	}
-	if minSharedBytes <= len(key) && len(key) <= maxSharedBytes {
-		near := f.operations[f.from:min(f.from+maxDistance, len(f.operations))]
-		if at := bytes.Index(near, key); at >= 0 {
-			f.from += at
-			return appendUvarints(append(dst, sharedKey), uint64(f.from), uint64(len(key)))
-		}
-	}
-	return wire.AppendSized(append(dst, ownKey), key)
 }
 
 // settleCounted is called when the reply of the newest write has become that of d.

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"encoding/binary"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/registry"
 	"redoubt/internal/bigbytes"
-	"redoubt/internal/wire"
 )
 
 // Listener receives messages and changes on this node, in the order of the log. It does not
@@ -398,141 +396,25 @@ func (o *observer) published(kind eventKind, channelAndText [][]byte, replyEnd i
 func (o *observer) record(kind eventKind, number int, event string, key []byte, words [][]byte) {
 	if (o.listener != nil || o.round != nil) && !o.events.areLost {
 		o.room.take(len(key) + bytesOf(words))
-		o.events.add(kind, number, event, key, words)
-	}
-}
-
-// eventBuffer has the changes and messages of one command that wait for the listener. A script can
-// make millions, so they are packed into blocks.
-type eventBuffer struct {
-	blocks    [][]byte
-	bytes     int
-	areLost   bool     // their description has failed
-	names     []string // an event has the position of its name in this list
-	words     [][]byte // memory that each reuses
-	mostWords int      // of one event, at most
-}
-
-// eventKind is in entries of effects, so the numbers stay.
-type eventKind uint8
-
-const (
-	ownChange eventKind = iota // a command of the entry made the change
-	otherChange
-	keyspaceNotification
-	keyeventNotification
-	plainMessage
-	shardMessage
-)
-
-type bufferedEvent struct {
-	kind   eventKind
-	number int // the database; for a message see observer.published
-	event  string
-	key    []byte
-	words  [][]byte // Change.Command, or the channel and the text of a message
-}
-
-func (e *bufferedEvent) isMessage() bool { return e.kind >= plainMessage }
-
-const eventBlockBytes = 64 << 10
-
-func (buffer *eventBuffer) add(kind eventKind, number int, event string, key []byte, words [][]byte) {
-	at := slices.Index(buffer.names, event)
-	if at < 0 {
-		at, buffer.names = len(buffer.names), append(buffer.names, event)
-	}
-	last, need := len(buffer.blocks)-1, 5*binary.MaxVarintLen64+len(key)+bytesOf(words)
-	if last < 0 || cap(buffer.blocks[last])-len(buffer.blocks[last]) < need {
-		last = buffer.addBlock(need)
-	}
-	b := appendFlag(buffer.blocks[last], key != nil)
-	for _, n := range [...]int{int(kind), number, at, len(words)} {
-		b = binary.AppendUvarint(b, uint64(n))
-	}
-	b = wire.AppendSized(b, key)
-	for _, word := range words {
-		b = wire.AppendSized(b, word)
-	}
-	buffer.bytes += len(b) - len(buffer.blocks[last])
-	buffer.blocks[last], buffer.mostWords = b, max(buffer.mostWords, len(words))
-}
-
-// addBlock returns the index of a new block with room for an event. The limits count only the lengths of events, so
-// blocks must be nearly full. Later blocks are larger, because they waste a smaller part for long events.
-func (buffer *eventBuffer) addBlock(needBytes int) int {
-	const wastedPart, maxDoublings = 16, 3
-	if last := len(buffer.blocks) - 1; last >= 0 {
-		switch b := buffer.blocks[last]; {
-		case len(b) == 0:
-			buffer.blocks = slices.Delete(buffer.blocks, last, last+1)
-		case cap(b)-len(b) > cap(b)/wastedPart:
-			buffer.blocks[last] = slices.Clone(b)
+		keyAt := 0
+		if o.round != nil {
+			keyAt = o.round.spaces[keysSpace].OffsetOf(key)
 		}
-	}
-	blockBytes := eventBlockBytes << min(buffer.bytes/longBytes, maxDoublings)
-	if needBytes <= blockBytes/4 {
-		needBytes = blockBytes
-	}
-	buffer.blocks = append(buffer.blocks, make([]byte, 0, needBytes))
-	return len(buffer.blocks) - 1
-}
-
-// each calls visit for all events, in order.
-func (buffer *eventBuffer) each(visit func(r bufferedEvent)) {
-	buffer.words, buffer.mostWords = withRoomFor(buffer.words[:0], buffer.mostWords, nil), 0 // Store.deliverEvents has asked
-	for _, b := range buffer.blocks {
-		for d := (wire.Decoder{Rest: b}); len(d.Rest) > 0; {
-			hasKey := d.Byte() == 1
-			r := bufferedEvent{kind: eventKind(d.Uvarint()), number: int(d.Uvarint()), event: buffer.names[d.Uvarint()]}
-			words, key := int(d.Uvarint()), d.Sized()
-			if hasKey {
-				r.key = key
-			}
-			for buffer.words = buffer.words[:0]; len(buffer.words) < words; r.words = buffer.words {
-				buffer.words = append(buffer.words, d.Sized())
-			}
-			visit(r)
-			clear(buffer.words)
-		}
-	}
-	if cap(buffer.words) > maxIdleWords {
-		buffer.words = nil
-	}
-}
-
-// eventsMark is a position to which cut returns.
-type eventsMark struct {
-	bytes   int
-	areLost bool
-}
-
-func (buffer *eventBuffer) mark() eventsMark { return eventsMark{buffer.bytes, buffer.areLost} }
-
-// cut drops the events after a mark. It keeps one block for the next ones.
-func (buffer *eventBuffer) cut(m eventsMark) {
-	for buffer.areLost = m.areLost; buffer.bytes > m.bytes; {
-		last := len(buffer.blocks) - 1
-		b := buffer.blocks[last]
-		n := min(len(b), buffer.bytes-m.bytes)
-		buffer.blocks[last], buffer.bytes = b[:len(b)-n], buffer.bytes-n
-		if n == len(b) && (last > 0 || cap(b) != eventBlockBytes) {
-			buffer.blocks = slices.Delete(buffer.blocks, last, last+1)
-		}
+		o.events.add(&bufferedEvent{kind, number, event, key, words}, keyAt)
 	}
 }
 
 // deliver passes the events to the listener. Only now the numbers of receivers are known, so it returns them for the
 // replies of PUBLISH. areRead is false if no client gets the replies.
 func (o *observer) deliver(areRead bool) (counts []receiverCount) {
-	defer o.events.cut(eventsMark{})
+	defer o.events.empty()
 	if o.events.areLost {
 		o.listener.Missed()
 		return nil
 	}
 	counts = o.counts[:0]
-	o.events.each(func(r bufferedEvent) {
-		if n := o.pass(&r, o.state.index, o.state.Date(), areRead && r.number > 0); n > 0 && r.number > 0 {
+	o.events.each(nil, func(r *bufferedEvent) {
+		if n := o.pass(r, o.state.index, o.state.Date(), areRead && r.number > 0); n > 0 && r.number > 0 {
 			counts = append(counts, countAt(r.number, n))
 		}
 	})

@@ -424,7 +424,7 @@ func TestEventsOfAnyLengthFillTheirBlocks(t *testing.T) {
 		var rs eventBuffer
 		for round := range 2 { // the second one finds what the first has kept
 			for i := range 3000 / len(fmt.Sprint(lengths)) {
-				rs.add(plainMessage, 0, "", nil, [][]byte{make([]byte, lengths[i%len(lengths)])})
+				rs.add(&bufferedEvent{kind: plainMessage, words: [][]byte{make([]byte, lengths[i%len(lengths)])}}, 0)
 			}
 			heldBytes := 0
 			for _, block := range rs.blocks {
@@ -446,7 +446,7 @@ func TestManyEventsTakeLittleMoreThanTheyCount(t *testing.T) {
 		var rs eventBuffer
 		before := liveBytes()
 		for i := 0; rs.bytes < 30<<20; i++ {
-			rs.add(plainMessage, 0, "", nil, [][]byte{make([]byte, lengths[i%len(lengths)])})
+			rs.add(&bufferedEvent{kind: plainMessage, words: [][]byte{make([]byte, lengths[i%len(lengths)])}}, 0)
 		}
 		if taken := liveBytes() - before; taken > int64(rs.bytes+rs.bytes/8) {
 			t.Errorf("%v: %d KB take %d KB", lengths, rs.bytes>>10, taken>>10)

@@ -22,14 +22,13 @@ func (c *call) lookupItems(key []byte, kind keyspace.Kind) keyspace.Items {
 // liveItems is the content of a collection for reading, without the expired fields of a hash. These are
 // still stored if more have expired than one entry removes.
 type liveItems struct {
-	call     *call
-	all      keyspace.Items
-	cutoffMs int64
-	expired  []int // their positions; at finds them
+	call    *call
+	all     keyspace.Items
+	expired []int // their positions; at finds them
 }
 
 func (c *call) liveItems(r *keyspace.Record) liveItems {
-	return liveItems{call: c, all: c.store.space.Items(r), cutoffMs: c.store.expiryCutoff()}
+	return liveItems{call: c, all: c.store.space.Items(r)}
 }
 
 // lookupLive is lookupItems for a collection that may be a hash.
@@ -39,7 +38,9 @@ func (c *call) lookupLive(key []byte, kind keyspace.Kind) liveItems {
 	return c.liveItems(&r)
 }
 
-func (l *liveItems) has(r *keyspace.Record) bool { return !r.Expired(l.cutoffMs) }
+func (l *liveItems) cutoffMs() int64 { return l.call.store.expiryCutoff() }
+
+func (l *liveItems) has(r *keyspace.Record) bool { return r.ExpireAt == 0 || !r.Expired(l.cutoffMs()) }
 
 func (l *liveItems) get(key []byte) (r keyspace.Record, found bool) {
 	if !l.all.Get(key, &r) || !l.has(&r) {
@@ -51,14 +52,14 @@ func (l *liveItems) get(key []byte) (r keyspace.Record, found bool) {
 // len visits all expired fields.
 func (l *liveItems) len() int {
 	n := l.all.Len()
-	l.all.Expired(l.cutoffMs, func(int) { n-- })
+	l.all.Expired(l.cutoffMs(), func(int) { n-- })
 	return n
 }
 
 // at returns the item at a position among the live ones.
 func (l *liveItems) at(position int) keyspace.Record {
 	if l.expired == nil {
-		l.all.Expired(l.cutoffMs, func(at int) { l.expired = collect(l.call, l.expired, at) })
+		l.all.Expired(l.cutoffMs(), func(at int) { l.expired = collect(l.call, l.expired, at) })
 	}
 	before := sort.Search(len(l.expired), func(i int) bool { return l.expired[i]-i > position })
 	return l.all.At(position + before)

@@ -193,7 +193,7 @@ func (c *call) hasExpiredFields(r *keyspace.Record) bool {
 func (c *call) hasLiveField(r *keyspace.Record) (found bool) {
 	items := c.liveItems(r)
 	if c.level() >= levelBoundedFieldExpiry {
-		return items.all.HasLive(items.cutoffMs)
+		return items.all.HasLive(items.cutoffMs())
 	}
 	items.all.Between(0, items.all.Len(), func(field *keyspace.Record) bool {
 		found = items.has(field)

@@ -12,7 +12,7 @@ import (
 )
 
 // Effects are the changes of a Space as bytes. Play repeats them in another Space with the same content
-// (effects_play.go). docs/dev/FORMATS.md has the format.
+// (effects_play.go).
 //
 // Invariant: each operation names its keys and needs no other operation, only the content before it. So the changes of
 // a large value wait beside it, and become one operation when the value is stored. A value that no key gets leaves
@@ -23,19 +23,20 @@ import (
 // A small collection travels as its stored bytes, and not as changes of items. Its form depends on its history and on
 // the release (dense.go), and the player must not have to choose one.
 
+// An operation is one byte, a database, and the fields below. A number is an unsigned varint, and bytes follow their
+// length. An operation that stores a key goes on with the head of its record: key, kind 1, encoding 1, version 8, expiry.
 type operation = byte
 
 const (
 	opFlush  operation = 1
-	opSwap   operation = 2
-	opRemove operation = 3
+	opSwap   operation = 2 // the other database
+	opRemove operation = 3 // key
 
-	// These store a key.
-	opBytes   operation = 4 // with a string or a small collection
-	opPatch   operation = 5 // the same, but with pieces of the old bytes
-	opNew     operation = 6 // with a large value that steps build from nothing
-	opChanged operation = 7 // with its large value after some steps
-	opCopied  operation = 8 // with the large value of another key
+	opBytes   operation = 4 // head, and the bytes of a string or a small collection
+	opPatch   operation = 5 // head, their length, and pieces up to it: new bytes, then offset and length of old ones
+	opNew     operation = 6 // head, and steps that build a large value from nothing
+	opChanged operation = 7 // head, and steps that change the large value of the key
+	opCopied  operation = 8 // head, and the database and key that have the large value
 	opMoved   operation = 9 // the same, and that key is removed
 )
 
@@ -43,18 +44,20 @@ const (
 type step = byte
 
 const (
-	stepWrite  step = 1
-	stepResize step = 2
+	endOfSteps step = 0
 
-	stepPutItem       step = 3
-	stepRemoveItem    step = 4
-	stepInsert        step = 5
-	stepReplace       step = 6
-	stepRemoveBetween step = 7
-	stepRemoveEach    step = 8
-	stepSetScore      step = 9
-	stepRemoveMember  step = 10
-	stepReorder       step = 11
+	stepWrite  step = 1 // offset, bytes
+	stepResize step = 2 // length
+
+	stepPutItem       step = 3  // expiry, name, value
+	stepRemoveItem    step = 4  // name
+	stepInsert        step = 5  // position, element
+	stepReplace       step = 6  // position, element
+	stepRemoveBetween step = 7  // position, count
+	stepRemoveEach    step = 8  // count, and before each removed item the number of those that stay
+	stepSetScore      step = 9  // member, score 8
+	stepRemoveMember  step = 10 // member
+	stepReorder       step = 11 // encoding 1
 )
 
 // Recorder collects the effects of one Space. The zero value is ready.
@@ -62,6 +65,7 @@ type Recorder struct {
 	effects []byte
 	open    []*steps // of the values that were not stored yet; the others are empty
 	spare   []byte   // memory for the next steps
+	keyEnd  int      // the offset after the key of the newest operation
 
 	// What NoteCopy or NoteMove has said about the next Put.
 	sourceOp  operation // 0: nothing
@@ -83,11 +87,20 @@ func (s *Space) Record(c *Recorder) { s.recorder = c }
 // is still to be stored. A RollBack to an earlier savepoint cannot take them back, so the caller must drop them then.
 func (c *Recorder) Take() []byte {
 	effects := c.effects
-	c.effects = reusable(effects)
+	c.effects, c.keyEnd = reusable(effects), 0
 	if len(c.open) > 0 {
 		c.dropSteps()
 	}
 	return effects
+}
+
+// OffsetOf returns where the effects have the bytes of a key, if it is that of the newest operation. Otherwise it
+// returns 0.
+func (c *Recorder) OffsetOf(key []byte) int {
+	if len(key) == 0 || !bytes.HasSuffix(c.effects[:c.keyEnd], key) {
+		return 0
+	}
+	return c.keyEnd - len(key)
 }
 
 func reusable(b []byte) []byte {
@@ -107,7 +120,7 @@ func (c *Recorder) dropSteps() {
 
 // rollBack forgets all but the first bytes of the effects.
 func (c *Recorder) rollBack(bytes int) {
-	c.effects, c.sourceOp, c.sourceKey = c.effects[:min(bytes, len(c.effects))], 0, nil
+	c.effects, c.keyEnd, c.sourceOp, c.sourceKey = c.effects[:min(bytes, len(c.effects))], 0, 0, nil
 	c.dropSteps()
 }
 
@@ -131,6 +144,7 @@ func (c *Recorder) swap(a, b int) { c.effects = appendNumbers(append(c.effects, 
 func (c *Recorder) remove(db int, key []byte) {
 	if c.sourceOp != opMoved {
 		c.effects = wire.AppendSized(appendNumbers(append(c.effects, opRemove), db), key)
+		c.keyEnd = len(c.effects)
 	}
 }
 
@@ -144,6 +158,7 @@ func appendNumbers(dst []byte, numbers ...int) []byte {
 // beginPut appends all of an operation but the value.
 func (c *Recorder) beginPut(op operation, db int, r *Record) {
 	b := wire.AppendSized(binary.AppendUvarint(append(c.effects, op), uint64(db)), r.Key)
+	c.keyEnd = len(b)
 	b = binary.LittleEndian.AppendUint64(append(b, byte(r.Kind), byte(r.Encoding)), r.Version)
 	c.effects = binary.AppendUvarint(b, uint64(r.ExpireAt))
 }
@@ -181,8 +196,6 @@ func (s *Space) recordPut(db int, r, stored *Record, l *leaf, old []byte) {
 		}
 	}
 }
-
-const endOfSteps = 0
 
 // history returns whether no key has had the large value of r yet, and otherwise its changes, which may be nil.
 func (r *Record) history() (isNew bool, changes *steps) {
