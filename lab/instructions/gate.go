@@ -15,7 +15,7 @@ func exceeds(now, before int) bool { return 100*now > (100+tolerancePercent)*bef
 // compare prints the counts beside those of the record. It returns an error if one has risen.
 func compare(w io.Writer, now, recorded []count) error {
 	var faults []string
-	fmt.Fprintf(w, "%-14s %12s %8s %8s %9s\n", "row", "instructions", "change", "bytes", "recorded")
+	fmt.Fprintf(w, "%-21s %12s %8s %8s %9s\n", "row", "instructions", "change", "bytes", "recorded")
 	for _, c := range now {
 		i := slices.IndexFunc(recorded, func(old count) bool { return old.Row == c.Row })
 		if i < 0 {
@@ -32,7 +32,7 @@ func compare(w io.Writer, now, recorded []count) error {
 			remarks += "  (another state or reply)"
 		}
 		percent := 100 * (float64(c.Instructions)/float64(old.Instructions) - 1)
-		fmt.Fprintf(w, "%-14s %12d %+6.1f %% %8d %9d%s\n",
+		fmt.Fprintf(w, "%-21s %12d %+6.1f %% %8d %9d%s\n",
 			c.Row, c.Instructions, percent, c.AllocatedBytes, old.AllocatedBytes, remarks)
 	}
 	for _, old := range recorded {

@@ -116,7 +116,7 @@ func (o *options) measure(ctx context.Context, dir string, loads []traffic.Load)
 		counts[i].Row, counts[i].Instructions = l.Name, total/l.Requests
 		names := slices.SortedFunc(maps.Keys(profile), func(a, b string) int { return cmp.Compare(profile[b], profile[a]) })
 		for _, name := range names[:min(o.Top, len(names))] {
-			fmt.Printf("%-14s %9d  %.90s\n", l.Name, profile[name]/l.Requests, strings.TrimPrefix(name, "redoubt/"))
+			fmt.Printf("%-21s %9d  %.90s\n", l.Name, profile[name]/l.Requests, strings.TrimPrefix(name, "redoubt/"))
 		}
 	}
 	return counts, nil

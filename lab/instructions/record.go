@@ -25,7 +25,7 @@ type count struct {
 }
 
 func (c count) String() string {
-	return fmt.Sprintf("%-14s %9d %7d  %s", c.Row, c.Instructions, c.AllocatedBytes, c.Outcome)
+	return fmt.Sprintf("%-21s %9d %7d  %s", c.Row, c.Instructions, c.AllocatedBytes, c.Outcome)
 }
 
 // record has counts, and what they depend on besides the code.

@@ -12,8 +12,25 @@ func row(name string, keys, requests, pipeline int, request string, fill ...stri
 	return traffic.Load{Name: name, Fill: fill, Request: request, Keys: keys, Requests: requests, Pipeline: pipeline}
 }
 
-// rows are small, because valgrind is slow. The numbers are keys, requests and the depth of the pipeline.
+// A row with one of these prefixes counts a node whose log has effects. The clients are at the leader.
+const leaderPrefix, followerPrefix = "leader/", "follower/"
+
 func rows() []traffic.Load {
+	all := rowsOfCommands()
+	withEffects := []string{"SET", "SET-alone", "INCR", "HSET-small", "LMOVE", "BullMQ-job", "HSET-indexed"}
+	for _, l := range rowsOfCommands() {
+		if name := l.Name; slices.Contains(withEffects, name) {
+			for _, prefix := range []string{leaderPrefix, followerPrefix} {
+				l.Name = prefix + name
+				all = append(all, l)
+			}
+		}
+	}
+	return all
+}
+
+// rowsOfCommands are small, because valgrind is slow. The numbers are keys, requests and the depth of the pipeline.
+func rowsOfCommands() []traffic.Load {
 	users := "hset|user:{i}" + traffic.Fields("{24}")
 	const documents = "json.set|doc:{i}|$|" + traffic.Document
 	const index = "ft.create|products|prefix|1|product:|schema|title|text|kind|tag|price|numeric"

@@ -8,6 +8,7 @@ import (
 	"io"
 	"regexp"
 	"runtime"
+	"strings"
 
 	"redoubt/fsm"
 	"redoubt/fsm/registry"
@@ -41,12 +42,17 @@ type node struct {
 	store   *fsm.Store
 	index   uint64
 	replies []byte
+
+	leads bool // it executes in rounds
 }
+
+const boot = 1
 
 type batch struct {
 	commands []fsm.Command
 	index    uint64
 	entry    []byte // nil: it has only reads
+	effects  []byte // of a leader
 }
 
 func newNode() (*node, error) {
@@ -69,17 +75,30 @@ func newNode() (*node, error) {
 var errorReply = regexp.MustCompile(`(?m)^-[A-Z].*`)
 
 func (n *node) measure(l *traffic.Load) (count, error) {
+	isFollower := strings.HasPrefix(l.Name, followerPrefix)
+	n.leads = isFollower || strings.HasPrefix(l.Name, leaderPrefix)
 	first, measured := pipelinesOf(l)
-	postponed := n.run(n.prepare(first))
+	filling := n.prepare(first)
+	postponed := n.run(filling)
 	batches, repliesBefore := n.prepare(measured), n.replies
 	n.replies = make([]byte, 0, 1<<20)
 
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	mark()
-	postponed += n.run(batches)
-	mark()
-	runtime.ReadMemStats(&after)
+	var allocatedBytes int
+	if isFollower {
+		postponed += n.run(batches)
+		follower, err := newNode()
+		if err == nil {
+			err = follower.play(filling)
+		}
+		if err == nil {
+			allocatedBytes = counted(func() { err = follower.play(batches) })
+		}
+		if err != nil {
+			return count{}, err
+		}
+	} else {
+		allocatedBytes = counted(func() { postponed += n.run(batches) })
+	}
 
 	// A command that fails or does not run is cheap, so it would pass the gate.
 	if refusal := errorReply.Find(append(repliesBefore, n.replies...)); refusal != nil || postponed > 0 {
@@ -90,15 +109,26 @@ func (n *node) measure(l *traffic.Load) (count, error) {
 	n.stamp(last)
 	n.store.Apply(n.index, last, nil)
 	return count{
-		Row: l.Name, AllocatedBytes: int(after.TotalAlloc-before.TotalAlloc) / l.Requests,
+		Row: l.Name, AllocatedBytes: allocatedBytes / l.Requests,
 		Outcome: fmt.Sprintf("%016x/%08x", n.store.Hash(), crc32.ChecksumIEEE(n.replies)),
 	}, nil
+}
+
+// counted calls work between two marks.
+func counted(work func()) (allocatedBytes int) {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	mark()
+	work()
+	mark()
+	runtime.ReadMemStats(&after)
+	return int(after.TotalAlloc - before.TotalAlloc)
 }
 
 func (n *node) stamp(entry []byte) {
 	n.index++
 	fsm.Stamp(entry, 1_800_000_000_000+int64(n.index), n.index)
-	fsm.SetOrigin(entry, fsm.Origin{Boot: 1, Seq: n.index})
+	fsm.SetOrigin(entry, fsm.Origin{Boot: boot, Seq: n.index})
 }
 
 // prepare does the work of package server, which is not counted.
@@ -128,15 +158,33 @@ func (n *node) prepare(pipelines [][]traffic.Command) (batches []batch) {
 }
 
 func (n *node) run(batches []batch) (postponed int) {
-	for _, b := range batches {
+	for i := range batches {
 		var result fsm.Result
-		if b.entry == nil {
+		switch b := &batches[i]; {
+		case b.entry == nil:
 			result = n.store.ReadPart(b.commands, 1, fsm.ReadLimits{Steps: fsm.AllSteps}, n.replies)
-		} else {
+		case n.leads:
+			n.store.BeginRound(b.index, fsm.RoundOptions{Boot: boot})
+			result = n.store.ApplyBatch(b.index, b.entry, b.commands, n.replies)
+			b.effects = n.store.EndRound()
+			n.store.Commit(b.index, b.effects, nil)
+			n.store.SpillAfterEntry()
+		default:
 			result = n.store.ApplyBatch(b.index, b.entry, b.commands, n.replies)
 			n.store.SpillAfterEntry()
 		}
 		n.replies, postponed = result.Replies, postponed+result.Postponed
 	}
 	return postponed
+}
+
+// play takes batches that a leader has run.
+func (n *node) play(batches []batch) error {
+	for _, b := range batches {
+		if err := n.store.Play(b.index, b.effects, nil); err != nil {
+			return err
+		}
+		n.store.SpillAfterEntry()
+	}
+	return nil
 }
