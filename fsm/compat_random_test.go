@@ -561,7 +561,7 @@ BITOP OR list s s
 `) {
 		redis.pipeline(t, [][][]byte{words("DEL", "list"), words("RPUSH", "list", "x"), words("SET", "s", "text")})
 		ours.run(t, [][][]byte{words("SET", "list", "x"), words("SET", "s", "text")})
-		for _, store := range []*Store{ours.origin, ours.replica} {
+		for _, store := range append(ours.effects.followers[:], ours.origin, ours.replica) {
 			r := keyspace.Record{Kind: foreign, Key: []byte("list")}
 			store.space.Put(0, store.space.Place(r.Key), &r)
 		}

@@ -303,7 +303,7 @@ func (s *session) apply(t *testing.T, batch []Command) [][]byte {
 // replicate makes the replica execute in rounds. So its listener gets everything from entries of effects.
 func (s *session) replicate(t *testing.T, entry []byte) {
 	t.Helper()
-	if s.effects == nil {
+	if s.effects == nil || s.effects.leader != s.replica { // a test may replace it
 		s.effects = checkEffectsOf(t, s.replica)
 	}
 	s.effects.t = t

@@ -58,16 +58,16 @@ const (
 
 // The flags of recordBatch.
 const (
-	batchHasReplies = 1 << iota
-	batchLacksPredecessor
+	batchHasReplies       = 1
+	batchLacksPredecessor = 2
 )
 
 // The flags of recordBatchEnd.
 const (
-	batchNeedsTrial = 1 << iota // the first write without a reply
-	batchStopsSuccessors
-	batchWaits
-	batchWaitIsTimed
+	batchNeedsTrial      = 1 // the first write without a reply
+	batchStopsSuccessors = 2
+	batchWaits           = 4
+	batchWaitIsTimed     = 8
 )
 
 // numbers are the small parts of the state, by their numbers in recordNumber. The settings follow from

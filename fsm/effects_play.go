@@ -235,7 +235,8 @@ func (d *effectsReader) events(events []byte, replyStart int) {
 		return
 	}
 	isWhole := o.events.reader.each(events, d.operations, func(e *bufferedEvent) {
-		if d.failIf(!e.isMessage() && e.number >= d.databases, errEffectsNumber) || e.kind <= otherChange && !o.hearsChanges {
+		isDamaged := d.failIf(!e.isMessage() && e.number >= d.databases, errEffectsNumber)
+		if isDamaged || e.kind <= otherChange && !o.hearsChanges {
 			return
 		}
 		isCounted := e.isMessage() && e.number > 0 && d.own != nil

@@ -173,10 +173,12 @@ func (s *Store) recordNumbers(r *round) {
 	}
 }
 
-// recordPart appends all else that has happened since its last call. replyStart is where the reply of that write begins.
+// recordPart appends all else that has happened since its last call.
+// The reply of that write begins at replyStart.
 func (s *Store) recordPart(r *round, replyStart int) {
 	if s.settings != r.settings {
-		r.entry, r.settings = appendChangedNumbers(r.entry, firstSettingNumber, r.settings[:], s.settings[:]), s.settings
+		r.entry = appendChangedNumbers(r.entry, firstSettingNumber, r.settings[:], s.settings[:])
+		r.settings = s.settings
 	}
 	if &s.swapped[0] != &r.swapped[0] {
 		for db, version := range s.swapped {

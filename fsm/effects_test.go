@@ -208,7 +208,8 @@ func (n *trio) send(boot uint64, entry []byte, batch []Command) (effects []byte,
 
 	own := n.follower
 	n.leader.BeginRound(index, RoundOptions{Boot: leaderBoot, HasCommands: true, KeepsNames: true})
-	if got.Result.Replies = []byte("before"); boot == leaderBoot {
+	got.Result.Replies = []byte("before")
+	if boot == leaderBoot {
 		own, got.Result = n.leader, n.leader.ApplyBatch(index, entry, got.Commands, got.Result.Replies)
 	} else {
 		n.leader.Replay(index, entry, nil)
@@ -259,12 +260,15 @@ func (n *trio) sendLines(boot uint64, lines ...string) (effects []byte, outcome 
 	return n.send(boot, entryOf(someDateMs, n.seq, batch...), batch)
 }
 
-// isSeeded reports whether a read may depend on the seed of its node.
-func isSeeded(c Command) bool {
+// dependsOnNode reports whether a read may depend on the seed of its node, or on the accesses that it has seen.
+func dependsOnNode(c Command) bool {
 	if c.Exec != nil {
-		return c.Class() != command.Write && slices.ContainsFunc(c.Exec.Commands, isSeeded)
+		return c.Class() != command.Write && slices.ContainsFunc(c.Exec.Commands, dependsOnNode)
 	}
-	return c.Spec != nil && c.Spec.Class == command.Read && (c.Spec.Group == "scripting" || strings.Contains(c.Spec.Name, "rand"))
+	if c.Spec == nil || c.Spec.Class != command.Read {
+		return false
+	}
+	return c.Spec.ShowsAccesses || c.Spec.Group == "scripting" || strings.Contains(c.Spec.Name, "rand")
 }
 
 func TestClientsAndListenersGetTheSameFromEffects(t *testing.T) {
@@ -277,7 +281,7 @@ func TestClientsAndListenersGetTheSameFromEffects(t *testing.T) {
 		}
 		for range 250 {
 			batch, entry := c.entry(n.old.Store)
-			batch = slices.DeleteFunc(batch, isSeeded)
+			batch = slices.DeleteFunc(batch, dependsOnNode)
 			for i := range batch {
 				batch[i].NeedsView = c.rng.IntN(30) == 0
 			}
@@ -345,7 +349,8 @@ func TestARoundHasBatchesOfManyNodes(t *testing.T) {
 		}
 		entry := entryOf(someDateMs, 1, b.Commands...)
 		SetOrigin(entry, origin)
-		if batches = append(batches, b); origin.Boot == leaderBoot {
+		batches = append(batches, b)
+		if origin.Boot == leaderBoot {
 			leader.batches[origin], b.Result = b, leader.ApplyBatch(5, entry, b.Commands, nil)
 		} else {
 			follower.batches[origin] = b

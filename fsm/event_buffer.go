@@ -121,7 +121,8 @@ func (r *eventReader) each(b, operations []byte, visit func(*bufferedEvent)) (ok
 		visit(&r.event)
 		clear(r.words)
 	}
-	if r.event = (bufferedEvent{}); cap(r.words) > maxIdleWords {
+	r.event = bufferedEvent{}
+	if cap(r.words) > maxIdleWords {
 		r.words = nil
 	}
 	return !d.Failed
@@ -129,7 +130,8 @@ func (r *eventReader) each(b, operations []byte, visit func(*bufferedEvent)) (ok
 
 func (r *eventReader) next(d *wire.Decoder, operations []byte) (ok bool) {
 	e := &r.event
-	*e = bufferedEvent{kind: eventKind(d.Byte()), number: int(min(d.Uvarint(), math.MaxInt64)), event: r.name(d.Sized())}
+	*e = bufferedEvent{kind: eventKind(d.Byte()), number: int(min(d.Uvarint(), math.MaxInt64))}
+	e.event = r.name(d.Sized())
 	keys := wire.Decoder{Rest: operations}
 	switch d.Byte() {
 	case noKey:

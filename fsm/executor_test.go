@@ -218,6 +218,7 @@ func madeUp(s *Store, class command.Class, handle handler) Command {
 // executeAlone runs a command in a separate entry.
 func executeAlone(s *Store, c Command) string {
 	s.index++
+	s.waiterName = s.index
 	s.quota.scriptSteps = 0
 	s.beginEvents()
 	s.resetReads()

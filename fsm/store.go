@@ -265,7 +265,8 @@ func (s *Store) applyWithReads(batch []Command, own *localReads, dst []byte) []b
 				}
 			default:
 				var isSettled bool
-				if dst, isSettled = s.readBetweenWrites(c, &part[i], own, settled > 0, dst); isSettled {
+				dst, isSettled = s.readBetweenWrites(c, &part[i], own, settled > 0, dst)
+				if isSettled {
 					settled++
 				}
 			}

@@ -24,7 +24,8 @@ import (
 // the release (dense.go), and the player must not have to choose one.
 
 // An operation is one byte, a database, and the fields below. A number is an unsigned varint, and bytes follow their
-// length. An operation that stores a key goes on with the head of its record: key, kind 1, encoding 1, version 8, expiry.
+// length. An operation that stores a key goes on with the head of its record: key, kind 1, encoding 1, version 8,
+// expiry.
 type operation = byte
 
 const (
@@ -261,7 +262,7 @@ func appendPatch(dst, value, old []byte) (_ []byte, keepsBytes bool) {
 	return dst, true
 }
 
-// patchableBytes returns the bytes of a string of at most one block, or of a small collection. Otherwise it returns nil.
+// patchableBytes returns the bytes of a string of at most one block, or of a small collection, or else nil.
 func (r *Record) patchableBytes() []byte {
 	if r.Len() > blockBytes {
 		return nil
@@ -349,7 +350,8 @@ func appendItemValue(dst []byte, item *Record) []byte {
 }
 
 func appendSetScore(dst, member []byte, score float64) []byte {
-	return binary.LittleEndian.AppendUint64(wire.AppendSized(append(dst, stepSetScore), member), math.Float64bits(score))
+	dst = wire.AppendSized(append(dst, stepSetScore), member)
+	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(score))
 }
 
 // appendRemoveEach stores the gaps between the positions, so they cannot fail to ascend.

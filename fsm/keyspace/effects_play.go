@@ -22,7 +22,8 @@ func (s *Space) Play(effects []byte) error {
 	p := player{space: s, Decoder: wire.Decoder{Rest: effects}}
 	for len(p.Rest) > 0 {
 		at := len(effects) - len(p.Rest)
-		if p.operation(); p.Failed {
+		p.operation()
+		if p.Failed {
 			return fmt.Errorf("the operation at offset %d: %w", at, p.failure())
 		}
 		s.Sweep()

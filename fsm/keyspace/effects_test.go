@@ -332,3 +332,19 @@ func replaceSmallCollection(s *Space, db int, r Record) {
 	}
 	s.Put(db, s.Place(read.Key), &read)
 }
+
+// A long string is changed in place. The effects must not refer to those bytes as if they were the old ones.
+func TestEffectsOfALongStringThatChangesAndBecomesShort(t *testing.T) {
+	for _, shorten := range []func(*Space, *Record){
+		func(s *Space, r *Record) { s.Truncate(r, 100) },
+		func(_ *Space, r *Record) { r.Short, r.Long = slices.Clone(r.Bytes()[:100]), nil },
+	} {
+		newMirrored(t, spillsAll).change(func(s *Space) {
+			putKey(s, "k", Record{Kind: String, Short: bytes.Repeat([]byte("a"), 2*maxInline)})
+			changeKey("k", func(s *Space, r *Record) {
+				s.Write(r, 50, []byte("b"))
+				shorten(s, r)
+			})(s)
+		})
+	}
+}

@@ -118,6 +118,7 @@ func (s *Space) editBlob(r *Record, at, n int) *Blob {
 		r.Long.isNew = true
 		return r.Long
 	}
+	r.wasRead = false // the change may be in place, and then no patch can refer to the old bytes
 	r.isCopy = r.isCopy || s.frozen(r.Long.made)
 	r.Long = r.Long.writable(&s.generations)
 	if s.editsCopy(r) || s.needsCloneOf(r.Long) {
