@@ -413,7 +413,7 @@ func (s *executor) cancelWaiters(g *Gone, seeds *seeds) {
 	for _, w := range gone {
 		s.waiters.remove(w)
 		s.waiters.woken = append(s.waiters.woken, w.since) // if the client still exists, it starts to wait again
-		s.waiters.record(recordWoken, w.since, uint64(s.longestServedBytes))
+		s.waiters.round.recordWoken(w.since, s.longestServedBytes)
 	}
 	for _, w := range slices.Backward(gone) { // in reverse, so that the elements get their old order
 		s.undoServed(w, seeds)

@@ -52,7 +52,7 @@ func (s *Store) defragmentRest(hasMore bool) bool {
 	if hasBegun {
 		s.waiters = s.waiters.copied()
 		s.users = s.users.Defragmented()
-		if s.openRounds == 0 { // the listener has the old ones
+		if s.OpenRounds() == 0 { // the listener has the old ones
 			s.deliverUsers(s.users)
 		}
 		s.compiler.reset() // the next use of a script or library makes new objects

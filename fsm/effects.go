@@ -8,23 +8,26 @@ import (
 
 // An entry of effects says what the commands of a round have done, so that other nodes need not execute them. The
 // leader writes it (effects_record.go). All nodes deliver its messages and replies when it is committed, and all but
-// the leader also play its changes (effects_play.go). No log has such entries yet, so their format may
-// still change.
+// the leader also play its changes (effects_play.go). Only the logs of tests have such entries, so their
+// format may still change.
 //
 // Invariant: at the reply of a write, all that a read can see is up to date. So a node can run the reads of a pipeline
 // there. Counters follow at the end of the batch.
 
-// The header has the version 1, the date after the entry 8, effectsHash 8, the last version of a key 8, and flags 1.
-// Version and date are where an entry of commands has them. Records follow until the end.
+// The header has the version 1, the date after the entry 8, effectsHash 8, the origin of the first batch 16, the last
+// version of a key 8, and flags 1. Version, date and origin are where an entry of commands has them. Records follow
+// until the end.
 const (
 	effectsVersion = 2
 
-	hashOffset          = timeOffset + 8
-	lastVersionOffset   = hashOffset + 8
+	hashOffset          = seedOffset
+	lastVersionOffset   = headerLength
 	flagsOffset         = lastVersionOffset + 8
 	effectsHeaderLength = flagsOffset + 1
 
 	hasCommandsFlag = 1 // see RoundOptions
+	hasWritesFlag   = 2 // for HasCommands
+	isFlushFlag     = 4 // for EntryFrees
 )
 
 // A record is one byte, and the fields below. Numbers and strings are as in doc.go, and a list follows its length.
@@ -51,7 +54,7 @@ const (
 	recordEvents     = 15 // where the reply of the write has begun, string with events of any kind
 	recordEventsLost = 16
 	recordWoken      = 17 // since, expected bytes
-	recordBatch      = 18 // flags 1, boot 8, seq, refusal
+	recordBatch      = 18 // flags 1; with batchHasOrigin: boot 8, seq; refusal
 	recordReply      = 19 // string; one for each executed write of a batch with batchHasReplies
 	recordBatchEnd   = 20 // flags 1; with batchWaits: since, timeout
 )
@@ -60,6 +63,7 @@ const (
 const (
 	batchHasReplies       = 1
 	batchLacksPredecessor = 2
+	batchHasOrigin        = 4 // it is not the first batch
 )
 
 // The flags of recordBatchEnd.
@@ -69,6 +73,22 @@ const (
 	batchWaits           = 4
 	batchWaitIsTimed     = 8
 )
+
+// IsEffects reports whether an entry is one of effects.
+func IsEffects(entry []byte) bool {
+	return len(entry) >= effectsHeaderLength && entry[0] == effectsVersion
+}
+
+// EffectsHash returns Store.Hash after an entry of effects.
+func EffectsHash(entry []byte) uint64 { return binary.LittleEndian.Uint64(entry[hashOffset:]) }
+
+// Hash returns a hash of the replicated state. It is the same on two nodes that have applied the same log.
+func (s *Store) Hash() uint64 {
+	if s.config.LogsEffects {
+		return s.effectsHash()
+	}
+	return s.state.Hash()
+}
 
 // numbers are the small parts of the state, by their numbers in recordNumber. The settings follow from
 // firstSettingNumber on. The last version changes with each write, and no read needs it. So it is in the header.

@@ -10,7 +10,11 @@ import (
 
 // batch reads a recordBatch, and all up to its end.
 func (d *effectsReader) batch() {
-	flags, origin, refusal := d.Byte(), Origin{Boot: d.uint64(), Seq: d.Uvarint()}, d.Sized()
+	flags, origin := d.Byte(), d.origin
+	if flags&batchHasOrigin != 0 {
+		origin = Origin{Boot: d.uint64(), Seq: d.Uvarint()}
+	}
+	refusal := d.Sized()
 	d.isInBatch, d.own, d.counts = true, nil, d.counts[:0]
 	if d.clients != nil && !d.Failed {
 		d.own = d.clients.Batch(origin)

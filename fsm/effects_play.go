@@ -52,17 +52,18 @@ var (
 //
 // The entry is untrusted input. After an error the Store must not be used any more, and clients have got nothing.
 func (s *Store) Play(index uint64, entry []byte, clients Clients) error {
-	if index <= s.index || s.openRounds > 0 {
-		panic(fmt.Sprintf("fsm: entry %d played after %d, with %d open rounds", index, s.index, s.openRounds))
+	if index <= s.index || s.OpenRounds() > 0 {
+		panic(fmt.Sprintf("fsm: entry %d played after %d, with %d open rounds", index, s.index, s.OpenRounds()))
 	}
 	s.index, s.committedUsers = index, s.users
+	s.burst, s.longEntries = burst{}, nil // from its own time as the leader
 	s.space.BeginEntry()
 	return s.deliver(index, entry, clients, true)
 }
 
 // Commit is Play for the oldest result of EndRound that was not committed yet. The state has its changes already.
 func (s *Store) Commit(index uint64, entry []byte, clients Clients) {
-	s.openRounds--
+	s.closeOldestRound(index)
 	if err := s.deliver(index, entry, clients, false); err != nil {
 		panic(err)
 	}
@@ -86,7 +87,7 @@ type effectsReader struct {
 }
 
 func (s *Store) deliver(index uint64, entry []byte, clients Clients, changesState bool) error {
-	if len(entry) < effectsHeaderLength || entry[0] != effectsVersion {
+	if !IsEffects(entry) {
 		return fmt.Errorf("fsm: entry %d: %w", index, errEntryVersion)
 	}
 	d := &s.effectsReader
@@ -94,7 +95,8 @@ func (s *Store) deliver(index uint64, entry []byte, clients Clients, changesStat
 	d.store, d.clients, d.index, d.changesState = s, clients, index, changesState
 	d.Rest, d.databases = entry[effectsHeaderLength:], s.databases()
 	d.timeMs = int64(binary.LittleEndian.Uint64(entry[timeOffset:]))
-	d.seed = binary.LittleEndian.Uint64(entry[hashOffset:])
+	d.seed = EffectsHash(entry)
+	d.origin, _ = EntryOrigin(entry)
 	if changesState {
 		s.version = binary.LittleEndian.Uint64(entry[lastVersionOffset:])
 	}

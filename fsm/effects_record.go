@@ -6,6 +6,7 @@ import (
 
 	"redoubt/fsm/access"
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/fsm/search/index"
 	"redoubt/internal/bigbytes"
 	"redoubt/internal/wire"
@@ -27,10 +28,13 @@ const MaxRoundBatches = 1 << 16
 // round collects an entry of effects.
 type round struct {
 	RoundOptions
-	index   uint64
-	batches int
-	entry   []byte
-	spaces  recorders
+	index           uint64
+	batches         int
+	writes, flushes int // that were executed
+	entry           []byte
+	spaces          recorders
+	ahead           *ahead
+	open            *openRound
 
 	// What the entry says about these parts of the state so far.
 	numbers  numbers
@@ -38,8 +42,6 @@ type round struct {
 	swapped  []uint64
 	users    *acl.Users
 	indexes  *index.Catalog
-
-	changesBefore uint64 // observer.changes
 
 	// Of the current batch.
 	hasOrigin, hasReplies bool
@@ -64,12 +66,12 @@ func (s *Store) BeginRound(index uint64, o RoundOptions) {
 	if s.idleRound == nil {
 		s.idleRound = new(round)
 	}
-	if s.openRounds == 0 {
+	if s.OpenRounds() == 0 {
 		s.committedUsers = s.users
 	}
-	s.openRounds++
 	r := s.idleRound
-	r.RoundOptions, r.index, r.batches, r.changesBefore = o, index, 0, s.observer.changes
+	r.ahead, r.open = &s.ahead, s.openRound(index)
+	r.RoundOptions, r.index, r.batches, r.writes, r.flushes = o, index, 0, 0, 0
 	r.entry = make([]byte, effectsHeaderLength, max(effectsHeaderLength, min(s.lastRoundBytes, maxExpectedBytes)))
 	r.numbers, r.settings, r.swapped, r.indexes = s.numbers(), s.settings, s.swapped, s.indexes
 	s.observer.round = r
@@ -86,19 +88,25 @@ func (o *observer) recordSpaces() {
 	}
 }
 
-// EndRound returns the entry of effects. Pass it to Commit when it is committed.
+// EndRound returns the entry of effects. The round stays open until Commit or UndoRound.
 func (s *Store) EndRound() (entry []byte) {
 	r := s.observer.round
 	entry = r.entry
-	if changes := s.observer.changes - r.changesBefore; changes > 0 {
+	if changes := s.observer.changes - r.open.changes; changes > 0 {
 		entry = binary.AppendUvarint(append(entry, recordChangeCount), changes)
 	}
-	entry[0], entry[flagsOffset] = effectsVersion, flagIf(r.HasCommands, hasCommandsFlag)
+	entry[0] = effectsVersion
+	entry[flagsOffset] = flagIf(r.HasCommands, hasCommandsFlag) | flagIf(r.writes > 0, hasWritesFlag) |
+		flagIf(r.writes > 0 && r.writes == r.flushes, isFlushFlag)
 	binary.LittleEndian.PutUint64(entry[timeOffset:], uint64(s.Date()))
 	binary.LittleEndian.PutUint64(entry[hashOffset:], s.effectsHash())
 	binary.LittleEndian.PutUint64(entry[lastVersionOffset:], s.version)
 	for _, space := range s.spaces() {
 		space.Record(nil)
+	}
+	for i, space := range r.open.before.spaces() {
+		space.Record(nil)
+		space.EndChanges(&r.open.undos[i])
 	}
 	s.index, s.lastRoundBytes = r.index, len(entry)
 	s.waiters.woken = s.waiters.woken[:0] // Commit finds them in the entry
@@ -112,7 +120,7 @@ func (s *Store) joinRound(r *round, index uint64) (waiterName uint64) {
 		panic(fmt.Sprintf("fsm: entry %d as batch %d of round %d", index, r.batches, r.index))
 	}
 	r.batches++
-	r.users, s.waiters.effects = s.users, &r.entry // a defragmentation may have replaced both
+	r.users, s.waiters.round = s.users, r // a defragmentation may have replaced both
 	r.needsTrial, r.counted, r.countedBefore = false, nil, 0
 	if r.KeepsNames {
 		return index
@@ -131,15 +139,24 @@ func (s *Store) recordBatch(r *round) {
 		return
 	}
 	flags := flagIf(r.hasReplies, batchHasReplies) | flagIf(s.quota.lacksPredecessor, batchLacksPredecessor)
-	r.entry = binary.LittleEndian.AppendUint64(append(r.entry, recordBatch, flags), o.Boot)
-	r.entry = wire.AppendSized(binary.AppendUvarint(r.entry, o.Seq), s.refusal)
+	if r.batches == 1 {
+		SetOrigin(r.entry, o)
+		r.entry = append(r.entry, recordBatch, flags)
+	} else {
+		r.entry = binary.LittleEndian.AppendUint64(append(r.entry, recordBatch, flags|batchHasOrigin), o.Boot)
+		r.entry = binary.AppendUvarint(r.entry, o.Seq)
+	}
+	r.entry = wire.AppendSized(r.entry, s.refusal)
 }
 
 // recordWrite is applyWrite in a round. Only a Gone runs after a postponed write, and its client repeats it anyway.
 func (s *Store) recordWrite(r *round, c *Command, seeds *seeds, dst []byte) []byte {
 	start, wasTried := len(dst), c.NeedsTrial
 	dst = s.applyWrite(c, seeds, dst)
-	r.countedBefore = len(r.counted)
+	r.countedBefore, r.writes = len(r.counted), r.writes+1
+	if (c.Spec == nil || c.Spec.Frees >= command.Rest) && c.frees() >= command.Rest {
+		r.flushes++
+	}
 	s.recordPart(r, start)
 	r.needsTrial = r.needsTrial || c.NeedsTrial && !wasTried
 	if r.hasReplies && s.postponed == 0 && !r.needsTrial {
@@ -152,7 +169,7 @@ func (s *Store) recordWrite(r *round, c *Command, seeds *seeds, dst []byte) []by
 func (s *Store) recordBatchEnd(r *round) {
 	s.recordNumbers(r)
 	s.recordPart(r, 0)
-	s.waiters.effects = nil
+	s.waiters.round = nil
 	if !r.hasOrigin {
 		return
 	}
@@ -169,6 +186,9 @@ func (s *Store) recordBatchEnd(r *round) {
 // recordNumbers must precede recordPart, because a new secret replaces the spaces.
 func (s *Store) recordNumbers(r *round) {
 	if now := s.numbers(); now != r.numbers {
+		if s.secret != r.open.before.secret || s.aheadMs != r.open.before.aheadMs {
+			s.observer.wroteAll()
+		}
 		r.entry, r.numbers = appendChangedNumbers(r.entry, 0, r.numbers[:], now[:]), now
 	}
 }
@@ -177,6 +197,7 @@ func (s *Store) recordNumbers(r *round) {
 // The reply of that write begins at replyStart.
 func (s *Store) recordPart(r *round, replyStart int) {
 	if s.settings != r.settings {
+		s.observer.wroteAll()
 		r.entry = appendChangedNumbers(r.entry, firstSettingNumber, r.settings[:], s.settings[:])
 		r.settings = s.settings
 	}
@@ -189,6 +210,7 @@ func (s *Store) recordPart(r *round, replyStart int) {
 		r.swapped = s.swapped
 	}
 	if s.users != r.users {
+		s.observer.wroteAll()
 		r.entry, r.users = wire.AppendSized(append(r.entry, recordUsers), s.users.AppendChanges(nil, r.users)), s.users
 	}
 	var ofKeys []byte
@@ -252,25 +274,33 @@ func (r *round) recordAccess(k access.Key, idleSeconds, frequency int64) {
 	r.entry = binary.AppendVarint(binary.AppendVarint(r.entry, idleSeconds), frequency)
 }
 
-// No undo of a command restores the waiters. So their changes go to the entry at once.
+// No undo of a command restores the waiters. So their changes go to the entry at once. The round may be nil.
 
-func (ws *waiters) recordAdded(w *waiter) {
-	if ws.effects != nil {
-		*ws.effects = w.appendHead(append(*ws.effects, recordWaiterAdded))
-		*ws.effects = appendUvarints(*ws.effects, uint64(w.claim.minIdleMs), uint64(w.claim.dueMs))
+func (r *round) recordAdded(w *waiter) {
+	if r != nil {
+		r.open.waiters = append(r.open.waiters, oldWaiter{since: w.since})
+		r.entry = w.appendHead(append(r.entry, recordWaiterAdded))
+		r.entry = appendUvarints(r.entry, uint64(w.claim.minIdleMs), uint64(w.claim.dueMs))
 	}
 }
 
-func (ws *waiters) recordServed(w *waiter) {
-	if ws.effects != nil {
-		ws.record(recordWaiterServed, w.since, uint64(w.claim.dueMs))
-		*ws.effects = appendStrings(wire.AppendSized(*ws.effects, w.reply), w.undo)
+func (r *round) recordServed(old, served *waiter) {
+	if r != nil {
+		r.recordChange(recordWaiterServed, old, uint64(served.claim.dueMs))
+		r.entry = appendStrings(wire.AppendSized(r.entry, served.reply), served.undo)
 	}
 }
 
-// record appends a record that has only numbers.
-func (ws *waiters) record(kind byte, numbers ...uint64) {
-	if ws.effects != nil {
-		*ws.effects = appendUvarints(append(*ws.effects, kind), numbers...)
+// recordChange takes the waiter as it was before.
+func (r *round) recordChange(kind byte, old *waiter, numbers ...uint64) {
+	if r != nil {
+		r.open.waiters = append(r.open.waiters, oldWaiter{old.since, old})
+		r.entry = appendUvarints(binary.AppendUvarint(append(r.entry, kind), old.since), numbers...)
+	}
+}
+
+func (r *round) recordWoken(since uint64, expectedBytes int64) {
+	if r != nil {
+		r.entry = appendUvarints(append(r.entry, recordWoken), since, uint64(expectedBytes))
 	}
 }

@@ -115,6 +115,9 @@ func appendWrites(dst []byte, cmds []Command, g *gap) []byte {
 
 // HasCommands reports whether an entry contains commands. Otherwise it only advances log time, or evicts keys.
 func HasCommands(entry []byte) bool {
+	if IsEffects(entry) {
+		return entry[flagsOffset]&hasWritesFlag != 0
+	}
 	return len(entry) > headerLength && entry[headerLength] != tagVictims
 }
 
@@ -194,10 +197,14 @@ func Stamp(entry []byte, timeMs int64, seed uint64) {
 	binary.LittleEndian.PutUint64(entry[seedOffset:], seed)
 }
 
+func hasHeader(entry []byte) bool {
+	return len(entry) >= headerLength && (entry[0] == entryVersion || entry[0] == effectsVersion)
+}
+
 // EntryTime returns the time in ms that the leader has set; ok is false if entry is not a valid
 // entry.
 func EntryTime(entry []byte) (ms int64, ok bool) {
-	if len(entry) < headerLength || entry[0] != entryVersion {
+	if !hasHeader(entry) {
 		return 0, false
 	}
 	return int64(binary.LittleEndian.Uint64(entry[timeOffset:])), true
@@ -212,7 +219,7 @@ func SetOrigin(entry []byte, o Origin) {
 // EntryOrigin returns the origin of an entry; ok is false if it has none or is not a valid
 // entry.
 func EntryOrigin(entry []byte) (o Origin, ok bool) {
-	if len(entry) < headerLength || entry[0] != entryVersion {
+	if !hasHeader(entry) {
 		return Origin{}, false
 	}
 	o.Boot = binary.LittleEndian.Uint64(entry[bootOffset:])
@@ -451,6 +458,9 @@ func checkCommands(entry []byte, databases int) error {
 
 // EntryFrees returns the least Spec.Frees of the writes of an entry, also of those in a transaction.
 func EntryFrees(entry []byte, databases int) command.Freeing {
+	if IsEffects(entry) && entry[flagsOffset]&isFlushFlag != 0 {
+		return command.Rest
+	}
 	_, commands, err := DecodeEntry(entry, databases)
 	if err != nil || len(commands) == 0 {
 		return command.Never

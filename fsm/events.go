@@ -76,7 +76,7 @@ func (c *Change) Bytes() int {
 // Listen sets the listener for all later messages and changes; nil means none.
 func (s *Store) Listen(l Listener) {
 	s.observer.listener, s.deliveredUsers = l, nil
-	if s.openRounds > 0 {
+	if s.OpenRounds() > 0 {
 		s.deliverUsers(s.committedUsers)
 	} else {
 		s.deliverEvents(nil)

@@ -57,6 +57,7 @@ type executor struct {
 	isExpiryBehind bool
 	needsNoUndo    bool // the command has NeedsTrial, so a large journal may be dropped
 	isTrial        bool // the current entry is not in the log yet, see Store.Try
+	isInRound      bool // the same, see Store.BeginRound
 
 	// The executor writes to these, and gets nothing back.
 	observer  *observer

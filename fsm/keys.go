@@ -11,16 +11,19 @@ import (
 // putKey adds or replaces a key.
 func (s *executor) putKey(db int, place keyspace.Place, r *keyspace.Record) {
 	s.noteChange(db, r.Key)
+	s.observer.wrote(place)
 	s.space.Put(db, place, r)
 }
 
 // removeKey removes a key that exists.
 func (s *executor) removeKey(db int, place keyspace.Place, key []byte) {
 	s.noteChange(db, key)
+	s.observer.wrote(place)
 	s.space.Remove(db, place, key)
 }
 
 func (s *executor) flushDatabase(db int) {
+	s.observer.wroteAll()
 	s.space.Flush(db)
 	if s.hasIndexesOn(db) {
 		s.dropIndexes()
@@ -28,6 +31,7 @@ func (s *executor) flushDatabase(db int) {
 }
 
 func (s *executor) swapDatabases(a, b int) {
+	s.observer.wroteAll()
 	s.space.Swap(a, b)
 	if s.hasIndexesOn(a) || s.hasIndexesOn(b) {
 		s.rebuildIndexes()

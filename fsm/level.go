@@ -76,7 +76,7 @@ var ErrOldLevel = errors.New("the data have writes below command level 4, which 
 // write and the level is below LowestLevel. Apply does not check this. Data that are no entry with
 // commands, such as a LevelEntry, pass.
 func CheckEntryLevel(entry []byte, level uint64) error {
-	if _, isEntry := EntryTime(entry); level >= LowestLevel || !isEntry {
+	if _, isEntry := EntryTime(entry); level >= LowestLevel || !isEntry || IsEffects(entry) {
 		return nil
 	}
 	_, commands, err := DecodeEntry(entry, 1) // a piece or another database is an error: only clients use them

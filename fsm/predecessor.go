@@ -102,7 +102,7 @@ func SetPredecessor(entry []byte, seq uint64) {
 
 // cutPredecessor removes the predecessor from the beginning of the commands of an entry.
 func cutPredecessor(commands []byte) (rest []byte, seq uint64, found bool) {
-	if len(commands) <= predecessorBytes || commands[0] != tagPredecessor {
+	if len(commands) < predecessorBytes || commands[0] != tagPredecessor {
 		return commands, 0, false
 	}
 	return commands[predecessorBytes:], binary.LittleEndian.Uint64(commands[1:]), true

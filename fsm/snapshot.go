@@ -259,6 +259,9 @@ func (s *Store) restoreHead(in *bufio.Reader) error {
 	if err = s.readLongEntries(in); err != nil {
 		return err
 	}
+	if s.config.LogsEffects { // these belong to the node that has written the snapshot
+		s.burst, s.sequences, s.longEntries = burst{}, sequences{}, nil
+	}
 	if s.code, err = keyspace.Read(in, codeDatabases, s.secret); err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ type Config struct {
 	Databases    int    // numbered from 0; 0 means DefaultDatabases
 	MaxBulkBytes int    // longest string value (proto-max-bulk-len); 0 means DefaultMaxBulkBytes
 	HighestLevel uint64 // the highest command level that this node supports; 0 means HighestLevel
+	LogsEffects  bool   // the log has entries of effects; only for tests, see Store.Hash
 	ClusterID    string // only for History
 	Values       Values // optional: takes the values that do not fit into the Budget
 	Budget       Budget
@@ -56,8 +57,8 @@ type Store struct {
 	countDiskWait  func()
 
 	// For entries of effects.
-	openRounds     int        // that were begun and not committed
-	committedUsers *acl.Users // while there are any
+	ahead          ahead
+	committedUsers *acl.Users // while there are open rounds
 	idleRound      *round     // its memory is reused
 	lastRoundBytes int
 	effectsReader  effectsReader
@@ -326,6 +327,7 @@ func (s *Store) dropBuffers() {
 
 func (s *Store) beginEntry(index uint64, entry []byte) (executed []byte) {
 	r := s.observer.round
+	s.isInRound = r != nil
 	switch {
 	case r != nil:
 		s.waiterName = s.joinRound(r, index)

@@ -80,7 +80,7 @@ func (s *Store) MaxTrialMs() int64 {
 
 // IsTrialEntry reports whether the command of an entry has NeedsTrial.
 func IsTrialEntry(entry []byte) bool {
-	if _, isEntry := EntryTime(entry); !isEntry {
+	if _, isEntry := EntryTime(entry); !isEntry || IsEffects(entry) {
 		return false
 	}
 	commands := bytes.TrimPrefix(entry[headerLength:], []byte{tagFullDisk})
@@ -165,8 +165,9 @@ func (s *Store) CommitTrial(batch []Command, dst []byte) Result {
 // dropLargeJournal is called between the commands of a script or transaction. One with NeedsTrial can do without its
 // undo: in the log it is sure to succeed, and in a trial the leader can load its state again. The undo is only the
 // cheaper way, and the way to a second attempt. So each node drops its journal before that fills its disk.
+// A round needs its journal until the commit.
 func (s *executor) dropLargeJournal() {
-	if !s.needsNoUndo || !s.space.JournalIsTooLarge() {
+	if !s.needsNoUndo || s.isInRound || !s.space.JournalIsTooLarge() {
 		return
 	}
 	s.space.DropJournal(&s.journals[0][0])

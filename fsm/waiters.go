@@ -35,7 +35,7 @@ type waiters struct {
 	// noted has most elements of a long list of changes. So a script that changes one key for ever does not fill it.
 	noted map[changedKey]bool
 
-	effects *[]byte // the entry that gets the changes; nil: there is none
+	round *round // gets the changes; nil: there is none
 }
 
 // waiter is a waiting client. Views share it, so it never changes after it was added: a new
@@ -190,10 +190,10 @@ func (w *waiter) hash() uint64 {
 	return mix(w.since^mix(w.boot^uint64(w.kind)<<32^uint64(len(w.reply)))) + uint64(w.claim.dueMs)
 }
 
-// add adds a waiter that is newer than all others.
+// add adds a waiter. Only after an undo it is not the newest.
 func (ws *waiters) add(w *waiter) {
-	ws.recordAdded(w)
-	ws.all = append(ws.all, w)
+	ws.round.recordAdded(w)
+	ws.all = withWaiter(ws.all, w)
 	ws.digest += w.hash()
 	ws.bytes += w.bytes()
 	ws.extraBytes += w.extraBytes()
@@ -223,7 +223,7 @@ func (ws *waiters) add(w *waiter) {
 			ws.byKey.Set(k, lines)
 			ws.countKey(k, 1)
 		}
-		lines[i].waiters = append(lines[i].waiters, w)
+		lines[i].waiters = withWaiter(lines[i].waiters, w)
 	}
 }
 
@@ -271,6 +271,11 @@ func searchWaiters(list []*waiter, since uint64) (i int, ok bool) {
 	})
 }
 
+func withWaiter(list []*waiter, w *waiter) []*waiter {
+	i, _ := searchWaiters(list, w.since)
+	return slices.Insert(list, i, w)
+}
+
 // find returns nil if there is no such waiter.
 func (ws *waiters) find(since uint64) *waiter {
 	if i, ok := searchWaiters(ws.all, since); ok {
@@ -281,7 +286,7 @@ func (ws *waiters) find(since uint64) *waiter {
 
 // remove removes a waiter.
 func (ws *waiters) remove(w *waiter) {
-	ws.record(recordWaiterRemoved, w.since)
+	ws.round.recordChange(recordWaiterRemoved, w)
 	if !w.isServed() {
 		ws.leaveKeys(w)
 	}
@@ -306,7 +311,7 @@ func (ws *waiters) remove(w *waiter) {
 
 // serve replaces w by served, which has a reply.
 func (ws *waiters) serve(w, served *waiter) {
-	ws.recordServed(served)
+	ws.round.recordServed(w, served)
 	ws.leaveKeys(w)
 	i, _ := searchWaiters(ws.all, w.since)
 	ws.all[i] = served
@@ -335,7 +340,7 @@ func (ws *waiters) noteLock(w *waiter) {
 func (ws *waiters) keepLock(reply string) {
 	if i, ok := searchWaiters(ws.all, ws.locks[reply]); ok {
 		kept := *ws.all[i] // a copy, because views may be reading the waiter
-		ws.record(recordLockKept, kept.since)
+		ws.round.recordChange(recordLockKept, ws.all[i])
 		ws.undoBytes -= bytesOf(kept.undo)
 		kept.undo, ws.all[i] = nil, &kept
 		delete(ws.locks, reply)
@@ -509,7 +514,7 @@ func (ws *waiters) setDue(w *waiter, dueMs int64) {
 	if dueMs == w.claim.dueMs {
 		return
 	}
-	ws.record(recordWaiterDue, w.since, uint64(dueMs))
+	ws.round.recordChange(recordWaiterDue, w, uint64(dueMs))
 	changed := *w // a copy, because views may be reading w
 	changed.claim.dueMs = dueMs
 	i, _ := searchWaiters(ws.all, w.since)

@@ -201,6 +201,9 @@ func (t *Blob) writable(g *generations) *Blob {
 }
 
 func (t *Blob) copied(g *generations) *Blob {
+	if s := g.disk.space; s.sharesForGood() {
+		t.shared = s.next()
+	}
 	t.grown(g, coldBlockBytes*len(t.blocks))
 	c := *t
 	c.blocks, c.stale, c.made = slices.Clone(t.blocks), nil, g.current

@@ -30,6 +30,8 @@ type copier struct {
 	takesAll bool
 	// entry is the Space if one of its entries runs, and otherwise nil.
 	entry *Space
+	// hasOpenUndos: a journal may need any Items or Blob.
+	hasOpenUndos bool
 }
 
 // spares reports whether a clone may have an object. Then a copy would free nothing, and a reader may be using it.
@@ -39,7 +41,7 @@ func (d *copier) spares(made uint64) bool {
 
 // isInJournal reports whether an undo may need this very Items or Blob. Then only its parts can move.
 func (d *copier) isInJournal(made uint64) bool {
-	return d.entry != nil && made <= d.entry.journal.epoch
+	return d.hasOpenUndos || d.entry != nil && made <= d.entry.journal.epoch
 }
 
 // maxOwedBytes bounds the step after such a wait.
@@ -108,7 +110,7 @@ func (s *Space) DefragmentInEntry(allocatedBytes int64) {
 }
 
 func (d *defrag) step(s *Space, bytes int64) {
-	d.leftBytes = bytes
+	d.leftBytes, d.hasOpenUndos = bytes, s.openUndos > 0
 	for d.leftBytes > 0 && d.db < len(s.databases) {
 		before := d.leftBytes
 		d.nextKey(&s.databases[d.db])

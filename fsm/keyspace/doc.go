@@ -43,7 +43,8 @@
 // # Savepoints
 //
 // Savepoint and RollBack undo changes. The Space saves each record before it changes
-// (savepoint.go). Many saved changes go to the disk (savepoint_cold.go).
+// (savepoint.go). Many saved changes go to the disk (savepoint_cold.go). An Undo keeps them after the end of
+// their entry (undo.go).
 //
 // # Effects
 //

@@ -470,6 +470,9 @@ func (it *Items) clone(s *Space) *Items {
 }
 
 func (it *Items) copied(s *Space) *Items {
+	if s.sharesForGood() {
+		it.shared = s.next()
+	}
 	c := *it
 	c.space, c.made, c.small = s, s.current, bytes.Clone(it.small)
 	if it.members != nil {

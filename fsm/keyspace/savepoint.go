@@ -115,7 +115,9 @@ func (s *Space) Keep(p *Savepoint) {
 		j.cut(p)
 		return
 	}
-	if j.epoch == p.epoch && !j.isCovered {
+	if p.outer.epoch == savesAll {
+		j.epoch, j.offsets = savesAll, 0
+	} else if j.epoch == p.epoch && !j.isCovered {
 		j.returnToEpoch(p)
 	}
 	j.firstKey, j.firstValue, j.outerOffsets = p.outer.firstKey, p.outer.firstValue, p.outer.outerOffsets
@@ -172,7 +174,7 @@ func (s *Space) RollBack(p *Savepoint) {
 	j.releaseClones(p)
 	restoreAll(s, j.keys[p.keys:])
 	j.cut(p)
-	j.epoch, j.offsets = s.next(), 0
+	j.epoch, j.offsets = max(j.epoch, s.next()), 0
 	if s.recorder != nil { // last, because the undo of a swap is recorded too
 		s.recorder.rollBack(p.effectsBytes)
 	}

@@ -15,6 +15,7 @@ type Space struct {
 	meter       Meter
 	counted     lastCounted
 	journal     journal
+	openUndos   int
 	hint        *Hint // for the key that is used next; may be nil
 	scrub       scrub
 	hand        hand
@@ -24,6 +25,8 @@ type Space struct {
 	hasBegunDefrag bool      // since the last call of HasBegunDefrag
 	dirty          *DirtySet // nil: the changes are not known
 	recorder       *Recorder // nil: no effects are recorded
+
+	earlier []*oldKey // see ShowEarlier
 
 	usesDenseForm bool
 	parallel      Parallel // nil: a load has only one goroutine
@@ -70,6 +73,10 @@ func (p Place) Slot() int { return int(p >> hashBits) }
 // Get reads the record of a key into r and reports whether it exists. It returns expired keys,
 // too. Slices in r are valid until the next Put. If the key does not exist, r does not change.
 func (s *Space) Get(db int, place Place, key []byte, r *Record) bool {
+	if len(s.earlier) > 0 {
+		_, found := s.find(s.disk, db, key, r)
+		return found
+	}
 	found := s.databases[db].find(s.disk, uint32(place), key, r)
 	r.wasRead = r.wasRead || found
 	return found
@@ -94,6 +101,9 @@ func (s *Space) Peek(db int, key []byte, r *Record) (_ Place, found bool) {
 // Measure is Find for a caller that needs only Record.ValueBytes, which it returns. A cold string is not read, and r
 // has no value then.
 func (s *Space) Measure(db int, key []byte, r *Record) (valueBytes int64) {
+	if isShown, _ := s.findEarlier(db, key, r); isShown {
+		return r.ValueBytes()
+	}
 	_, found := s.databases[db].locate(nil, uint32(s.PlaceIn(db, key)), key, r)
 	if !found {
 		return 0
@@ -108,6 +118,11 @@ func (s *Space) Measure(db int, key []byte, r *Record) (valueBytes int64) {
 }
 
 func (s *Space) find(d *disk, db int, key []byte, r *Record) (_ Place, found bool) {
+	if len(s.earlier) > 0 {
+		if isShown, found := s.findEarlier(db, key, r); isShown {
+			return s.Place(key), found
+		}
+	}
 	if l := s.hinted(db, key); l != nil {
 		d.decode(l, s.hint.record, r)
 		return Place(l.page.place(s.hint.record)), true

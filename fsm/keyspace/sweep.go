@@ -53,7 +53,9 @@ func (s *Space) append(b []byte) (Address, bool) {
 	if ok {
 		e, j := &s.disk.appended, &s.journal
 		e.offsets = cmp.Or(e.offsets, offsetsSince(a.Offset))
-		j.offsets = cmp.Or(j.offsets, offsetsSince(a.Offset))
+		if j.epoch != savesAll {
+			j.offsets = cmp.Or(j.offsets, offsetsSince(a.Offset))
+		}
 		e.unsweptBytes += int64(a.Length)
 		s.noteAppended(a)
 	}
@@ -64,7 +66,7 @@ func (s *Space) append(b []byte) (Address, bool) {
 // would free each address that the list lacks.
 func (s *Space) noteAppended(a Address) {
 	c := &s.disk.appended.command
-	if !s.journal.isOpen {
+	if !s.journal.isOpen || s.journal.epoch == savesAll {
 		c.reset()
 		return
 	}
@@ -111,7 +113,7 @@ func (d *disk) sweepCommand() {
 }
 
 // BeginEntry protects all present values from later sweeps. It must come between an image and the next Sweep or
-// RollBack. No savepoint may be open.
+// RollBack. No savepoint may be open, but an Undo may.
 func (s *Space) BeginEntry() {
 	s.disk.appended = appended{}
 	s.entryDefrag.isRunning = false
