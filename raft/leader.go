@@ -64,6 +64,9 @@ func (c *Core) trackMembers() {
 	}
 }
 
+// LastIndex returns the index of the newest entry.
+func (c *Core) LastIndex() uint64 { return c.log.last() }
+
 // Propose appends a command and returns its index (leader only). The core owns data from then
 // on. The next Flush sends and writes the entry.
 func (c *Core) Propose(data []byte) (uint64, error) {

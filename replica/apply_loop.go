@@ -96,6 +96,7 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 		Reload: l.reload,
 		Polled: func() { l.progress.Add(1) },
 
+		Executed: func(done []*machine.Execution) { l.raft.post(executedEvent(done)) },
 		Victims:  func(entry []byte) { l.raft.post(victimsEvent(entry)) },
 		Accesses: func(report []byte) { l.raft.post(accessesEvent(report)) },
 
@@ -117,6 +118,7 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 
 		EditQueued: l.applies.edit,
 	})
+	a.LogsCommands = l.config.Changes != nil
 	a.MaxSlowReads = min(runtime.NumCPU(), runtime.GOMAXPROCS(0), l.config.Heap.MaxLongReads())
 	return a
 }
@@ -196,6 +198,8 @@ func waiterOf(items []machine.ApplyItem) machine.Waiter {
 		var b *machine.Batch
 		switch it := item.(type) {
 		case *machine.ApplyEntry:
+			b = it.Batch
+		case *machine.Execution:
 			b = it.Batch
 		case *machine.ConfirmedReads:
 			b = it.Batches[0]

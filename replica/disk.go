@@ -431,11 +431,11 @@ func (l *applyLoop) checkLoad() error {
 
 // notePause is called after each round of the applier.
 func (l *applyLoop) notePause() {
-	l.isPaused.Store(l.applier.IsPaused())
-	if l.applier.IsPaused() && !l.wasStuck {
+	l.isPaused.Store(l.applier.AwaitsRoom())
+	if l.applier.AwaitsRoom() && !l.wasStuck {
 		l.disk.measureSoon() // that causes the next round
 	}
-	l.noteStuck(l.applier.IsPaused() && l.applier.Store().CannotSpill())
+	l.noteStuck(l.applier.AwaitsRoom() && l.applier.Store().CannotSpill())
 }
 
 // noteStuck shows whether the applier waits for room that may never come. Its clients must not wait as long.

@@ -72,6 +72,7 @@ type (
 	copiedEvent         struct{ entry *machine.EntryCopy }
 	victimsEvent        []byte // the entry
 	accessesEvent       []byte // the report
+	executedEvent       []*machine.Execution
 	trialEndedEvent     string // the error
 	lacksRoomEvent      struct {
 		offer            raft.Message
@@ -139,6 +140,7 @@ func (e transferEvent) handle(r *raftLoop)     { e.result <- r.machine.Core.Tran
 func (e otherClusterEvent) handle(r *raftLoop) { r.machine.OtherCluster(e.at, e.isSuccessor) }
 func (e membershipEvent) handle(r *raftLoop)   { r.machine.RequestMembership(e.request) }
 func (e copiedEvent) handle(r *raftLoop)       { r.machine.Copied(e.entry) }
+func (e executedEvent) handle(r *raftLoop)     { r.machine.Executed(e) }
 func (e victimsEvent) handle(r *raftLoop)      { r.machine.Evict(e) }
 func (e accessesEvent) handle(r *raftLoop)     { r.machine.ReportAccesses(e) }
 func (e trialEndedEvent) handle(r *raftLoop)   { r.machine.TrialEnded(string(e)) }

@@ -302,6 +302,7 @@ func (n *Node) newMachine(rec *wal.Recovered, store *fsm.Store) (*machine.Machin
 		MaxMemoryBytes: uint64(c.MaxMemoryBytes),
 		FollowsDisk:    c.FollowsDisk,
 		MaxPinnedBytes: uint64(c.Heap.Plan().KeyBytes),
+		LogsEffects:    c.Store.LogsEffects,
 		LongEntryBytes: c.LongEntryBytes,
 		PieceBytes:     c.PieceBytes,
 	})

@@ -19,6 +19,10 @@ type Applier struct {
 	MaxReadSteps int
 	// MaxSlowReads is how many long reads of any length run side by side. NewApplier sets it to 1.
 	MaxSlowReads int
+	// MaxEffectsBytes limits the effects of one batch. NewApplier sets it to what fits into an entry.
+	MaxEffectsBytes int
+	// LogsCommands is fsm.RoundOptions.HasCommands for its executions.
+	LogsCommands bool
 	// KeepsReplies is for the simulator, which checks the replies on all nodes; see Reply.
 	KeepsReplies bool
 	// UpMs is the time since the process began. The node sets it before each round. No state depends on it.
@@ -40,6 +44,8 @@ type Applier struct {
 	paused  []ApplyItem // see disk_pause.go
 	fetches clientFetches
 	trial   appliedTrial
+	ahead   ahead
+	clients entryClients
 
 	nextReportMs       int64 // of accesses
 	mergedBytes        int   // of the reports of accesses from other members
@@ -75,6 +81,8 @@ type ApplierHooks struct {
 	// Trying is called before a trial, and may be nil. Tried must pass its result to Machine.TrialEnded.
 	Trying func()
 	Tried  func(errText string)
+	// Executed must pass its argument to Machine.Executed. Only Limits.LogsEffects needs it.
+	Executed func([]*Execution)
 	// Reload returns the state at an index from the own snapshot and log. A snapshot that runs must end first. Reload
 	// may return ErrAbandoned.
 	Reload func(index uint64) (*fsm.Store, error)
@@ -181,14 +189,15 @@ func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Appli
 		hooks.NowMs = func() int64 { return 0 }
 	}
 	a := &Applier{
-		MaxReadSteps: fsm.MaxReadSteps,
-		MaxSlowReads: 1,
-		boot:         boot,
-		index:        at.Index,
-		term:         at.Term,
-		members:      at.Config,
-		hooks:        hooks,
-		waiting:      map[uint64]func(*Served){},
+		MaxReadSteps:    fsm.MaxReadSteps,
+		MaxSlowReads:    1,
+		MaxEffectsBytes: longEntryBytes,
+		boot:            boot,
+		index:           at.Index,
+		term:            at.Term,
+		members:         at.Config,
+		hooks:           hooks,
+		waiting:         map[uint64]func(*Served){},
 	}
 	a.use(store)
 	return a
@@ -273,10 +282,14 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 		}
 	}
 	a.current, a.next = nil, nil
-	a.spillLater()
+	if err := a.runBarred(); err != nil {
+		return err
+	}
 	a.reportAccesses()
 	a.report()
-	return nil
+	err = a.executeQueued()
+	a.spillLater()
+	return err
 }
 
 // run executes one item.
@@ -312,14 +325,27 @@ func (a *Applier) run(item ApplyItem) error {
 	case MergeAccesses:
 		a.hasMoved = a.mergeAccesses(it.report) || a.hasMoved
 	case Scrub:
-		a.scrub(it)
+		if !a.bars(it) {
+			a.scrub(it)
+		}
 	case StateRequest:
-		st := a.state()
-		st.Stats = a.store.Stats()
-		it <- st
+		if !a.bars(it) {
+			st := a.state()
+			st.Stats = a.store.Stats()
+			it <- st
+		}
 	case BeginSnapshot:
-		a.beginSnapshot(it)
+		if !a.bars(it) {
+			a.beginSnapshot(it)
+		}
+	case *Execution:
+		a.ahead.queue = append(a.ahead.queue, it)
+	case Undo:
+		a.undo(it)
+	case ExpireHeldReads:
+		a.expireHeldReads(it.errText)
 	case DiscardState:
+		a.undo(Undo{})     // it may have overtaken its Undo
 		a.hasMoved = false // the hash of the rest means nothing
 		return a.discard(it.UpTo)
 	case InstallSnapshot:
@@ -439,16 +465,21 @@ func (a *Applier) install(meta raft.SnapshotMeta) error {
 }
 
 func (a *Applier) state() Applied {
+	at := a.ahead.committed
+	if !a.HasOpenRounds() {
+		at = a.moment(a.store.Hash())
+	}
 	st := Applied{
 		Index:              a.index,
-		Hash:               a.store.Hash(),
+		Hash:               at.hash,
 		Level:              a.store.Level(),
 		checkpoints:        a.checkpoints,
 		contradicted:       a.contradicted,
 		postponedIndex:     a.postponedIndex,
-		DateMs:             a.store.Date(),
-		DateIndex:          a.store.Index(),
-		AheadMs:            a.store.AheadMs(),
+		DateMs:             at.dateMs,
+		DateIndex:          at.dateIndex,
+		AheadMs:            at.aheadMs,
+		ExpiryMs:           at.expiryMs,
 		Import:             a.store.Import(),
 		MemoryBytes:        a.store.MemoryBytes(),
 		PinnedBytes:        a.store.PinnedBytes(),
@@ -470,9 +501,6 @@ func (a *Applier) state() Applied {
 	st.MaxRewriteBytes, st.MaxOnDiskBytes = a.store.MaxRewriteBytes(), a.store.MaxOnDiskBytes()
 	st.HasLimitsOfDisks = a.store.HasLimitsOfDisks()
 	st.IsExpiryPaused = a.store.IsFieldExpiryPaused()
-	if ms, ok := a.store.NextExpiry(); ok {
-		st.ExpiryMs = max(1, ms-st.AheadMs)
-	}
 	return st
 }
 
@@ -480,10 +508,10 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 	a.termBefore = a.term
 	a.index, a.term = e.Index, e.Term
 	defer func(beforeMs int64) {
-		if e.Index%checkpointEntries == 0 || a.store.Now()/checkpointMs != beforeMs/checkpointMs {
-			a.checkpoints = a.checkpoints.with(Checkpoint{e.Index, a.store.Hash()})
+		if e.Index%checkpointEntries == 0 || a.nowMs()/checkpointMs != beforeMs/checkpointMs {
+			a.checkpoints = a.checkpoints.with(Checkpoint{e.Index, a.Hash()})
 		}
-	}(a.store.Now())
+	}(a.nowMs())
 	if e.Type == raft.EntryConfig {
 		var err error
 		a.members, err = raft.DecodeConfiguration(e.Data)
@@ -502,6 +530,9 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 	if err := fsm.CheckEntryLevel(e.Data, a.store.Level()); err != nil {
 		return fmt.Errorf("replica: entry %d: %w", e.Index, err)
 	}
+	if fsm.IsEffects(e.Data) {
+		return a.applyEffects(e, b)
+	}
 	if b != nil {
 		a.answer(e, b)
 		a.wake()
@@ -509,15 +540,20 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 		return nil
 	}
 	result := a.execute(e, nil)
-	a.reply = result.Replies
-	if cap(a.reply) > maxScratchBytes && !a.KeepsReplies {
-		a.reply = nil
-	}
+	a.keepScratch(result.Replies)
 	a.noteHistory()
 	a.waitsLate(e.Data, result.Wait)
 	a.wake()
 	a.mustSpill = a.store.SpillAfterEntry()
 	return nil
+}
+
+// keepScratch takes the replies to an entry of another node.
+func (a *Applier) keepScratch(replies []byte) {
+	a.reply = replies
+	if cap(replies) > maxScratchBytes && !a.KeepsReplies {
+		a.reply = nil
+	}
 }
 
 // answer applies the entry of a batch of this node.
@@ -529,9 +565,17 @@ func (a *Applier) answer(e raft.Entry, b *Batch) {
 	} else {
 		result = a.execute(e, b)
 	}
-	b.Reply = result.Replies
 	a.store.Time(nil)
 	a.noteHistory()
+	a.finishWrites(e, b, result)
+}
+
+// finishWrites gives a batch the result of its committed entry.
+func (a *Applier) finishWrites(e raft.Entry, b *Batch, result fsm.Result) {
+	b.Reply = result.Replies
+	if b.Chain != nil {
+		b.Chain.isCut = b.Chain.isCut || result.StopsSuccessors
+	}
 	if result.Refusal != "" {
 		b.Fail(result.Refusal)
 		return

@@ -80,7 +80,7 @@ func TestWritesWaitForTheRound(t *testing.T) {
 	deliver(m, "n2", term, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{entry}}})
 	want("during the round", 0)
 
-	hear(m, "n2", term, raft.Message{Type: raft.MsgAppendReply, Index: m.Core.Status().LastIndex})
+	hear(m, "n2", term, raft.Message{Type: raft.MsgAppendReply, Index: m.Core.LastIndex()})
 	want("after the round", 2)
 }
 

@@ -157,20 +157,24 @@ func (a *Applier) waitsLate(entry []byte, w *fsm.Wait) {
 // wake wakes clients of this node whose reply is ready.
 func (a *Applier) wake() {
 	for _, since := range a.store.Woken() {
-		if wake := a.waiting[since]; wake != nil {
-			delete(a.waiting, since)
-			wake(a.served(since))
+		if a.waiting[since] != nil {
+			reply, expectedBytes := a.store.FinalReply(since), a.store.ExpectedReplyBytes(since)
+			a.wakeClient(Served{Since: since, Index: a.index, Reply: reply, ExpectedBytes: expectedBytes})
 		}
 	}
 }
 
-// served returns nil if there is nothing to tell the client.
-func (a *Applier) served(since uint64) *Served {
-	reply, expectedBytes := a.store.FinalReply(since), a.store.ExpectedReplyBytes(since)
-	if reply == nil && expectedBytes == 0 {
-		return nil
+// wakeClient wakes a client, if it waits at this node. It gets nil if there is nothing to tell it.
+func (a *Applier) wakeClient(served Served) {
+	wake := a.waiting[served.Since]
+	delete(a.waiting, served.Since)
+	switch {
+	case wake == nil:
+	case served.Reply == nil && served.ExpectedBytes == 0:
+		wake(nil)
+	default:
+		wake(new(served))
 	}
-	return &Served{Since: since, Index: a.index, Reply: reply, ExpectedBytes: expectedBytes}
 }
 
 // wakeAllAfterSnapshot is called when a snapshot has replaced the state. All waiting clients of this node

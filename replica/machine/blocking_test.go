@@ -150,7 +150,7 @@ func TestFollowerWithWaitingClientsLearnsOfCommits(t *testing.T) {
 	for _, waiting := range []uint64{0, 77, 77, 0} {
 		m.Submit(batchOf("RPUSH q x"))
 		rest(m)
-		push := m.Core.Status().LastIndex
+		push := m.Core.LastIndex()
 		deliver(m, "n2", term, peer.Message{Message: raft.Message{Type: raft.MsgAppendReply, Index: push}, Waiting: waiting})
 		sends := rest(m).Sends
 		if learns := len(sends) == 1 && sends[0].To == "n2" && sends[0].Commit == push; waiting != 0 && !learns || waiting == 0 && len(sends) > 0 {

@@ -21,6 +21,9 @@ import (
 //  5. When a write is lost or postponed, the chain is cut. All later batches return to their connection unexecuted,
 //     which submits them again without a chain.
 //
+// A leader that executes first cannot follow rule 3 that way: a write runs before any commit. So there the read itself
+// becomes the batch of the empty entry, and runs between the writes.
+//
 // A batch that fails leaves its chain, and the others go on. That is what a connection does without a chain, too.
 
 // Chain orders the batches of one connection. The zero value is ready. The connection must not use a chain again after
@@ -32,7 +35,8 @@ type Chain struct {
 
 	// Only the applier uses these.
 	isCut       bool
-	excessBytes int // by which the recent replies are longer than fsm.ReservedReplyBytes each
+	heldIndex   uint64 // of its newest heldRead; later reads do not overtake that
+	excessBytes int    // by which the recent replies are longer than fsm.ReservedReplyBytes each
 }
 
 // maxExcessBytes lets a chain have a long reply now and then.
@@ -45,8 +49,10 @@ func (c *Chain) hasLongReplies() bool { return c.excessBytes > maxExcessBytes }
 // link is the place of a batch in its chain.
 type link struct {
 	isQueued bool
-	isLost   bool            // its proposal is certainly not in the log
-	group    *ConfirmedReads // the newest one that has got the read
+	// isStagedRead: it has no writes, but an entry. So the machine treats it as a write.
+	isStagedRead bool
+	isLost       bool            // its proposal is certainly not in the log
+	group        *ConfirmedReads // the newest one that has got the read
 }
 
 func (b *Batch) joinChain() {
@@ -81,10 +87,45 @@ func (m *Machine) mayProposeInChain(b *Batch) bool {
 		m.fx.Apply = append(m.fx.Apply, LocalRead{b})
 	case wasProposed, slices.ContainsFunc(earlier, isUnproposed):
 		m.waiting = append(m.waiting, b)
+	case m.limits.LogsEffects && m.Leads() && !m.stageReads(earlier):
+		m.waiting = append(m.waiting, b)
 	default:
 		return true
 	}
 	return false
+}
+
+// stageReads gives each read among the batches of a chain an entry. It returns false if the leader takes none now.
+func (m *Machine) stageReads(batches []*Batch) bool {
+	for _, b := range batches {
+		if isRead(b) {
+			if !m.stageRead(b) {
+				return false
+			}
+			m.withdrawRead(b)
+		}
+	}
+	return true
+}
+
+// stagesBehindWrite gives a read an entry at once if it follows a write of its chain that is not committed. Another
+// write is then likely to come soon, and the read would wait for a whole commit from that moment on.
+func (m *Machine) stagesBehindWrite(b *Batch) bool {
+	earlier := b.earlier()
+	isUnproposed := func(e *Batch) bool { return e.seq == 0 }
+	isOpenWrite := func(e *Batch) bool { return !e.link.isStagedRead }
+	return slices.ContainsFunc(earlier, isOpenWrite) && !slices.ContainsFunc(earlier, isUnproposed) && m.stageRead(b)
+}
+
+func (m *Machine) stageRead(b *Batch) bool {
+	entry := fsm.NewSuccessorEntry(nil)
+	fsm.SetPredecessor(entry, b.Chain.seq)
+	if m.unconfirmed() || !m.takesWrites() || m.proposeEntry(entry) != nil {
+		return false
+	}
+	b.entry, b.link.isStagedRead = entry, true
+	m.awaitCommit(b)
+	return true
 }
 
 // namePredecessor is called just before the proposal of a batch.
@@ -173,6 +214,10 @@ func (a *Applier) readInChain(b *Batch) {
 	chain.isCut = chain.isCut || b.link.isLost
 	isAnswered := false
 	a.seed++
+	if !chain.isCut && a.HasOpenRounds() {
+		a.readAheadInChain(b)
+		return
+	}
 	if !chain.isCut && !chain.hasLongReplies() {
 		isAnswered = b.read(a.store, a.seed, fsm.ReadLimits{Steps: int64(a.MaxReadSteps), MayNotWait: true}).isAnswered
 		a.store.ForgetMissing()
@@ -189,7 +234,6 @@ func (a *Applier) applyInChain(e raft.Entry, b *Batch) fsm.Result {
 	setNeedsView(b.Commands, b.Chain.hasLongReplies())
 	result := a.execute(e, b)
 	setNeedsView(b.Commands, false)
-	b.Chain.isCut = b.Chain.isCut || result.StopsSuccessors
 	return result
 }
 

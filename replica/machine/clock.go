@@ -67,6 +67,9 @@ func (m *Machine) appendData(data []byte) (uint64, error) {
 	if m.trials.holdsLog() {
 		return 0, raft.ErrBusy
 	}
+	if m.limits.LogsEffects {
+		return m.stage(data)
+	}
 	return m.Core.Propose(data)
 }
 

@@ -40,7 +40,7 @@ func (m *Machine) LacksRoomFor(offer raft.Message, fitsWithoutState bool, load *
 		return
 	}
 	leader, term := m.Core.Leader()
-	last := m.Core.Status().LastIndex
+	last := m.Core.LastIndex()
 	level := m.levels.inForce
 	isLoadStuck := load != nil && load.Index == m.snapshot.meta.Index && m.problems.Has(ProblemNoRoomForValues)
 	if isLoadStuck {

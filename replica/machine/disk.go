@@ -237,7 +237,7 @@ func (m *Machine) keptTooMuchBytes(a *DiskAccount) int64 {
 // prepareCleaning appends an empty entry if the disk needs a cleaning, and the newest snapshot has all entries.
 func (m *Machine) prepareCleaning(a *DiskAccount) {
 	isDue := a.RoomBytes() < 0 && m.keptTooMuchBytes(a) > a.worthBytes() && !m.disk.isInCycle
-	if isDue && m.Leads() && !m.diskClosed && m.Core.Status().LastIndex == m.snapshot.fullIndex {
+	if isDue && m.Leads() && !m.diskClosed && m.Core.LastIndex() == m.snapshot.fullIndex {
 		_, _ = m.append(fsm.AppendEntry(nil, nil)) // the next measurement tries again
 	}
 }

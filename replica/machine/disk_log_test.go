@@ -27,7 +27,7 @@ func TestAFollowerWithAClosedDiskTakesAFlushWithTheEntriesBeforeIt(t *testing.T)
 			msg.Entries = append(msg.Entries, raft.Entry{Index: uint64(12 + i), Term: 2, Type: raft.EntryCommand, Data: data})
 		}
 		hear(m, "n2", 2, msg)
-		if isTaken := m.Core.Status().LastIndex > 11; isTaken != test.isTaken {
+		if isTaken := m.Core.LastIndex() > 11; isTaken != test.isTaken {
 			t.Errorf("%.20q: it takes them is %t", test.lines, isTaken)
 		}
 	}
@@ -124,7 +124,7 @@ func TestAFollowerTakesNoEntryThatWouldFillItsDisk(t *testing.T) {
 	}{{10 << 20, false}, {13 << 20, true}} {
 		m.Disk(reportOf(step.free, 128<<20))
 		hear(m, "n2", 2, raft.Message{Type: raft.MsgAppend, LogIndex: 11, LogTerm: 1, Entries: entries})
-		if isTaken := m.Core.Status().LastIndex > 11; isTaken != step.isTaken || m.hasNoRoom() == isTaken {
+		if isTaken := m.Core.LastIndex() > 11; isTaken != step.isTaken || m.hasNoRoom() == isTaken {
 			t.Errorf("%+v: it takes the entry is %t, and has no room %t", step, isTaken, m.hasNoRoom())
 		}
 	}

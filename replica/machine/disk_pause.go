@@ -35,7 +35,7 @@ func (a *Applier) mustPause(next []ApplyItem) bool {
 func (a *Applier) mustWait(items []ApplyItem) bool {
 	switch it := items[0].(type) {
 	case *ApplyEntry:
-		return a.IsPaused() || !a.IsAhead() && a.changesKeys(it.Entry) && a.mustPause(items)
+		return a.IsPaused() || !a.IsAhead() && !a.HasOpenRounds() && a.changesKeys(it.Entry) && a.mustPause(items)
 	case *Trial:
 		return a.IsPaused() || a.mustPause(items)
 	case CancelTrial: // it must stay behind its Trial
@@ -67,7 +67,7 @@ func (a *Applier) beginSnapshot(b BeginSnapshot) {
 	a.DropSnapshot()
 	a.snapshot = a.store.View()
 	job := SnapshotJob{b, a.snapshot, a.store.SwapDirtySet(b.IsBase)}
-	if !b.IsDelta || job.Dirty == nil || a.IsPaused() {
+	if !b.IsDelta || job.Dirty == nil || a.AwaitsRoom() {
 		job.IsDelta, job.Dirty = false, nil
 	}
 	a.hooks.Start(job)
@@ -80,6 +80,10 @@ const ProblemNoRoomForValues = "no_room_for_values"
 // Their entries stay. The goroutine of the applier may call it in the middle of an entry.
 func (a *Applier) ExpireBatches(queued []ApplyItem, upMs int64) {
 	a.endItems(queued, func(item ApplyItem) bool { return expireItem(item, upMs) })
+	if slices.ContainsFunc(a.ahead.queue, func(x *Execution) bool { return x.Batch != nil && upMs >= x.deadlineMs }) &&
+		!a.ahead.isExecuting {
+		a.returnQueued()
+	}
 	a.fetches.waiting = slices.DeleteFunc(a.fetches.waiting, func(b *Batch) bool {
 		if b.keepsItsPlace() {
 			return expireItem(Prefetch{b}, upMs)

@@ -444,9 +444,9 @@ func TestASlowMemberLeavesRoomToApplyItsLog(t *testing.T) {
 			report := reportOf(freeBytes-logBytes, 10<<20)
 			report.LogBytes, report.WriteSeq = logBytes, m.persisted
 			m.Disk(report)
-			offer(m.Core.Status().LastIndex)
+			offer(m.Core.LastIndex())
 			rest(m)
-			logBytes = int64(m.Core.Status().LastIndex) * entryBytes
+			logBytes = int64(m.Core.LastIndex()) * entryBytes
 		}
 		if logBytes < freeBytes/8 || logBytes > freeBytes/3 {
 			t.Errorf("leader %v: %d MB wait for the applier", m.Leads(), logBytes>>20)

@@ -10,6 +10,7 @@
 //	forward.go     a follower passes its writes to the leader
 //	long_write.go  an entry that goes through the log in pieces
 //	trial.go       the leader executes a large command before it appends it; see also trial_applier.go
+//	staging.go     only in tests: the leader executes first, and logs effects; see also ahead.go and held.go
 //	read.go        a read waits for its read index, on the leader and on a follower
 //	applier.go     executes entries and reads; long_read.go, cold.go, blocking.go and abandoned.go belong to it
 //	snapshot.go    when a snapshot is due, and how far the log is compacted

@@ -99,10 +99,20 @@ const (
 	refusedDiskFull = 1
 	refusedDiverged = 2
 	refusedInTrial  = 3 // Data has the error
+	refusedTooLong  = 4 // only with Limits.LogsEffects
 )
 
 func forwardRefusal(o fsm.Origin, why uint64) peer.ReplicaMessage {
 	return peer.ReplicaMessage{Type: peer.MsgForwardReply, Boot: o.Boot, ID: o.Seq, Reject: true, Result: why}
+}
+
+// refuse tells the node of a client that its proposal was not appended. That may be this node.
+func (m *Machine) refuse(to raft.NodeID, refusal peer.ReplicaMessage) {
+	if to == m.Core.ID() {
+		m.forwardRefused(&refusal)
+		return
+	}
+	m.sendRefusal(to, refusal)
 }
 
 func (m *Machine) sendRefusal(to raft.NodeID, refusal peer.ReplicaMessage) {
@@ -122,6 +132,8 @@ func (m *Machine) forwardRefused(msg *peer.ReplicaMessage) {
 		b.Fail(resp.ErrMisconf)
 	case why == refusedDiverged:
 		b.Fail(resp.ErrDiverged)
+	case why == refusedTooLong:
+		b.Fail(resp.ErrEntryTooLarge)
 	case why == refusedInTrial && len(msg.Data) == 1:
 		b.failCommand(string(msg.Data[0]))
 	default:

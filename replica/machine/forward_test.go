@@ -108,14 +108,14 @@ func TestForwardOfAnEarlierTermIsIgnored(t *testing.T) {
 	}{{term - 1, false}, {term, true}} {
 		entry := batchOf("INCR k").entry
 		fsm.SetOrigin(entry, fsm.Origin{Boot: 7, Seq: uint64(seq + 1)})
-		last := m.Core.Status().LastIndex
+		last := m.Core.LastIndex()
 		deliver(m, "n2", tc.term, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{entry}}})
 		for _, msg := range rest(m).Sends {
 			if msg.Replica.Type == peer.MsgForwardReply {
 				t.Errorf("term %d: answered %+v", tc.term, msg)
 			}
 		}
-		if taken := m.Core.Status().LastIndex > last; taken != tc.taken {
+		if taken := m.Core.LastIndex() > last; taken != tc.taken {
 			t.Errorf("in term %d a write that was meant for term %d is taken: %v", term, tc.term, taken)
 		}
 	}

@@ -81,11 +81,11 @@ func TestOnlyTheHashOfAMajorityIsLogged(t *testing.T) {
 	config := members(3)
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
 	lead(t, m)
-	before := m.Core.Status().LastIndex
+	before := m.Core.LastIndex()
 	reachCheckpoint(m, 0)
 	for i, hash := range []byte("baa") {
 		reportHash(m, config.Members[1], hash)
-		if got := m.Core.Status().LastIndex - before; got != uint64(min(i, 1)) {
+		if got := m.Core.LastIndex() - before; got != uint64(min(i, 1)) {
 			t.Fatalf("%d entries after report %d", got, i)
 		}
 	}
@@ -108,7 +108,7 @@ func TestDisputeRefusesWritesAndEndsWithASnapshot(t *testing.T) {
 	fsm.SetOrigin(forwarded, fsm.Origin{Boot: 7, Seq: 1})
 	deliver(m, "n3", before.Term, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{forwarded}}})
 	refused := slices.ContainsFunc(rest(m).Sends, func(msg peer.Message) bool { return msg.Replica.Result == refusedDiverged })
-	if added := m.Core.Status().LastIndex - before.LastIndex; !refused || b.refused != resp.ErrDiverged || added > 0 {
+	if added := m.Core.LastIndex() - before.LastIndex; !refused || b.refused != resp.ErrDiverged || added > 0 {
 		t.Fatalf("forwarded write refused: %t; own write: %q; %d new entries", refused, b.Reply, added)
 	}
 	m.sendSnapshots([]raft.NodeID{"n3"})

@@ -215,10 +215,10 @@ func TestNoLimitIsWrittenBelowTheLowestLevel(t *testing.T) {
 	m.limits.MaxPinnedBytes = 1 << 30
 	m.tickMemory()
 	for _, level := range []uint64{fsm.LowestLevel - 1, fsm.LowestLevel} {
-		before := m.Core.Status().LastIndex
+		before := m.Core.LastIndex()
 		m.AppliedTo(Applied{Index: before, Level: level})
 		m.tickMemory()
-		if isWritten := m.Core.Status().LastIndex > before; isWritten != (level == fsm.LowestLevel) {
+		if isWritten := m.Core.LastIndex() > before; isWritten != (level == fsm.LowestLevel) {
 			t.Errorf("level %d: a limit is written: %t", level, isWritten)
 		}
 	}

@@ -64,7 +64,9 @@ func (a *Applier) read(b *Batch) {
 	}
 	switch {
 	case b.View != nil:
-		a.readView(b)
+		if !a.bars(LocalRead{b}) {
+			a.readView(b)
+		}
 	case b.Chain != nil:
 		a.readInChain(b)
 	default:
@@ -75,17 +77,28 @@ func (a *Applier) read(b *Batch) {
 // tryRead answers a batch if that is quick. fetches is how often the batch has stepped aside.
 func (a *Applier) tryRead(b *Batch, fetches int) {
 	a.seed++
-	limits := fsm.ReadLimits{Steps: int64(a.MaxReadSteps), MayNotWait: true}
-	switch outcome := b.read(a.store, a.seed, limits); {
-	case outcome.isAnswered:
-		b.finish()
-		release(outcome.settled)
+	switch {
+	case a.readQuickly(b):
 	case a.stepAside(b, fetches):
 	case len(a.slow.queue) > 0 || len(a.slow.running) > 0 && !a.mayBeginRead(&a.slow):
 		a.enter(&a.fast, b)
 	default:
 		a.enter(&a.slow, b)
 	}
+}
+
+// readQuickly is the quick attempt. It returns false if that fails.
+func (a *Applier) readQuickly(b *Batch) bool {
+	if index := a.store.AwaitedIndex(b.Commands); index > 0 && !a.store.ShowCommitted(b.Commands) {
+		return a.holdRead(b, index)
+	}
+	outcome := b.read(a.store, a.seed, fsm.ReadLimits{Steps: int64(a.MaxReadSteps), MayNotWait: true})
+	a.store.ShowNewest()
+	if outcome.isAnswered {
+		b.finish()
+		release(outcome.settled)
+	}
+	return outcome.isAnswered
 }
 
 // readOutcome is what the applier must do after a read.
@@ -142,7 +155,7 @@ func (a *Applier) enter(l *lane, b *Batch) {
 
 // nextLongRead starts as many reads as a lane has room for.
 func (a *Applier) nextLongRead(l *lane) {
-	for len(l.queue) > 0 && a.mayBeginRead(l) {
+	for len(l.queue) > 0 && !a.HasOpenRounds() && a.mayBeginRead(l) {
 		b, wantedBytes := l.next(), l.wantedBytes
 		l.wantedBytes = 0
 		if errText := a.reasonToCancel(b); errText != "" {

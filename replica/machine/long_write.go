@@ -117,7 +117,7 @@ func (l *longWrites) pop() *Batch {
 
 // pendingWrites counts the batches with writes that may still be executed. A cut-over waits until it is 0.
 func (m *Machine) pendingWrites() int {
-	return len(m.pending) + len(m.waiting) + len(m.refused) + len(m.long.queue)
+	return len(m.pending) + len(m.waiting) + len(m.refused) + len(m.long.queue) + len(m.staging.lent)
 }
 
 // isUndecided reports whether the machine still waits for the commit of a batch.
@@ -127,7 +127,7 @@ func (m *Machine) isUndecided(b *Batch) bool {
 			return true
 		}
 	}
-	return slices.Contains(m.waiting, b) || slices.Contains(m.refused, b)
+	return slices.Contains(m.waiting, b) || slices.Contains(m.refused, b) || m.staging.hasBatch(b)
 }
 
 // Each proposal of a batch changes the head of its entry. But a log or a message may still use the bytes

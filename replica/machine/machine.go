@@ -54,6 +54,9 @@ type Limits struct {
 	MaxPinnedBytes uint64
 	FollowsDisk    bool // MaxMemoryBytes is only the first value, see disk_limit.go
 
+	// LogsEffects is for tests, see staging.go. All nodes of a new cluster need it, and fsm.Config.LogsEffects too.
+	LogsEffects bool
+
 	LongEntryBytes, PieceBytes int // a longer entry is sent in pieces of this size; 0 = the defaults
 }
 
@@ -88,6 +91,7 @@ type Machine struct {
 	long    longWrites
 	backlog ownBacklog
 	trials  trials
+	staging staging
 
 	forwards [][]byte // entries of this turn for another leader
 	losses   losses
@@ -270,6 +274,11 @@ func (m *Machine) propose(b *Batch) {
 		m.waiting = append(m.waiting, b)
 		return
 	}
+	m.awaitCommit(b)
+}
+
+// awaitCommit follows proposeEntry for the entry of a batch.
+func (m *Machine) awaitCommit(b *Batch) {
 	_, term := m.Core.Leader()
 	b.seq, b.term, b.proposed = m.seq, term, true
 	m.pending[b.seq] = b
@@ -298,7 +307,8 @@ func (m *Machine) Leads() bool {
 // appendWrite appends the write of a client of a member, if the memory and the disks of the members have room. For a
 // large command it begins the trial.
 func (m *Machine) appendWrite(entry []byte, from raft.NodeID) error {
-	if m.trials.delaysWrites() || m.awaitsFirstLimits() || !m.memory.takesNow(len(entry), m.Core.UncommittedBytes()) {
+	uncommittedBytes := m.Core.UncommittedBytes() + m.staging.bytes
+	if m.trials.delaysWrites() || m.awaitsFirstLimits() || !m.memory.takesNow(len(entry), uncommittedBytes) {
 		return raft.ErrBusy
 	}
 	m.renewLimitsOfDisks()
@@ -308,13 +318,22 @@ func (m *Machine) appendWrite(entry []byte, from raft.NodeID) error {
 		return err
 	}
 	if fsm.IsTrialEntry(entry) {
-		return m.announceTrial(entry, from)
+		if !m.limits.LogsEffects {
+			return m.announceTrial(entry, from)
+		}
+		if _, err := m.announce(); err != nil {
+			return err
+		}
 	}
-	_, err = m.append(entry)
-	if err == nil {
-		m.disk.appendedBytes += loggedBytes(entry)
+	index, err := m.append(entry)
+	if err != nil {
+		return err
 	}
-	return err
+	if x := m.staging.at(index); x != nil {
+		x.from = from
+	}
+	m.disk.appendedBytes += loggedBytes(entry)
+	return nil
 }
 
 // Receive handles a message of another member.
@@ -357,7 +376,11 @@ func (m *Machine) Receive(msg peer.Message) {
 	switch msg.Type {
 	case raft.MsgReadIndex:
 		if leader, term := m.Core.Leader(); leader == m.Core.ID() && term == msg.Term {
-			msg.Index = max(msg.Index, m.clockIndex(msg.NeedsClock))
+			index := m.clockIndex(msg.NeedsClock)
+			if m.staging.deferRead(&msg, index) {
+				return
+			}
+			msg.Index = max(msg.Index, index)
 		}
 	case raft.MsgAppend:
 		if slices.ContainsFunc(msg.Entries, isWrite) && !m.takesEntries(msg.Entries) {
@@ -411,7 +434,7 @@ func (m *Machine) IdleTicks() int {
 	if len(m.pending)+len(m.waiting)+len(m.refused)+len(m.reads.asked)+len(m.requests) > 0 || m.ThrottledFor() != "" {
 		return 1
 	}
-	if m.trials.phase != noTrial {
+	if m.trials.phase != noTrial || len(m.staging.entries)+len(m.staging.lent) > 0 {
 		return 1
 	}
 	return m.Core.IdleTicks()
@@ -492,6 +515,7 @@ func (m *Machine) Wrote(seq uint64) {
 // Flush ends a turn and returns its effects.
 func (m *Machine) Flush() Effects {
 	m.continueTrial()
+	m.appendStaged()
 	m.raiseLevel()
 	m.sendPieces()
 	m.startRound()
@@ -532,6 +556,7 @@ func (m *Machine) Flush() Effects {
 	m.reportDelay()
 	m.snapshotIfDue()
 	m.sendSnapshots(out.SnapshotTo)
+	m.handOverStaged()
 	m.fx.Fetch = out.Fetch
 	if m.Core.Removed(m.Core.ID()) {
 		m.tickMembership() // the node will stop
@@ -667,6 +692,7 @@ func (m *Machine) expire() {
 	}
 	m.extendChainedReads()
 	m.reads.expire(expiredMs, notExecuted)
+	m.expireHeldReads(notExecuted)
 }
 
 // failLate refuses the batches whose timeout has ended at upMs, and returns the others.

@@ -158,7 +158,7 @@ func (m *Machine) tickMemory() {
 func (m *Machine) noteTermOfLimits() {
 	l := &m.memory
 	if _, term := m.Core.Leader(); l.term != term {
-		l.term, l.entry = term, m.Core.Status().LastIndex // an older state may have less data
+		l.term, l.entry = term, m.Core.LastIndex() // an older state may have less data
 		l.isFirst = l.data.inForce == 0 && l.data.used < m.limits.MaxMemoryBytes
 		for i := range l.heard { // the time without a leader does not count as silence
 			l.heard[i].value.upMs = m.upMs()

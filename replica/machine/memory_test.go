@@ -63,7 +63,7 @@ func TestTheWindowFollowsTheMemoryOfEachMember(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	lead(t, m)
 	_, term := m.Core.Leader()
-	ack := raft.Message{Type: raft.MsgAppendReply, Index: m.Core.Status().LastIndex}
+	ack := raft.Message{Type: raft.MsgAppendReply, Index: m.Core.LastIndex()}
 	small := fsm.PlanMemory(8 << 20)
 	deliver(m, "n2", term, peer.Message{Message: ack, MaxPinned: uint64(small.KeyBytes)})
 	deliver(m, "n3", term, peer.Message{Message: ack})
@@ -83,9 +83,9 @@ func TestSingleNodeTakesAnyLimitThatHoldsItsData(t *testing.T) {
 		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}})
 		lead(t, m)
 		m.limits.MaxMemoryBytes, m.applied, m.memory.data.used = limit, 1000, 100
-		before := m.Core.Status().LastIndex
+		before := m.Core.LastIndex()
 		m.tickMemory()
-		if got := m.Core.Status().LastIndex > before; got != isTaken {
+		if got := m.Core.LastIndex() > before; got != isTaken {
 			t.Errorf("a limit of %d for 100 bytes: taken is %v", limit, got)
 		}
 	}
@@ -291,9 +291,9 @@ func TestAVoterWithLessMemoryNeedsItForAllThatStaysThere(t *testing.T) {
 		reply := peer.Message{MaxPinned: 100}
 		reply.Type, reply.From = raft.MsgAppendReply, "n2"
 		m.heardMaxMemory(&reply)
-		before := m.Core.Status().LastIndex
+		before := m.Core.LastIndex()
 		m.writeLimitForKeys()
-		if hasLowered := m.Core.Status().LastIndex > before; hasLowered != lowers {
+		if hasLowered := m.Core.LastIndex() > before; hasLowered != lowers {
 			t.Errorf("%d bytes of scripts: the limit is lowered: %t", keptBytes, hasLowered)
 		}
 	}
@@ -318,9 +318,9 @@ func TestANewMemberNeedsMemoryForAllThatStaysThere(t *testing.T) {
 		rejection := peer.Message{MaxPinned: 100}
 		rejection.Type, rejection.From, rejection.Reject = raft.MsgAppendReply, "n2", true
 		m.heardMaxMemory(&rejection)
-		before := m.Core.Status().LastIndex
+		before := m.Core.LastIndex()
 		m.writeLimitForKeys()
-		lowers := m.Core.Status().LastIndex > before
+		lowers := m.Core.LastIndex() > before
 		if waits := m.waitsForMemory("n2"); waits != test.waits || lowers == waits {
 			t.Errorf("%+v: it waits is %t, and lowers the limit %t", test, waits, lowers)
 		}

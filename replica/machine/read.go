@@ -68,6 +68,9 @@ func (m *Machine) startReads() uint64 {
 	if m.unconfirmed() {
 		batches = slices.DeleteFunc(batches, m.holdBack)
 	}
+	if m.limits.LogsEffects && m.Leads() {
+		batches = slices.DeleteFunc(batches, m.stagesBehindWrite)
+	}
 	if len(batches) == 0 {
 		return 0
 	}
@@ -79,7 +82,9 @@ func (m *Machine) startReads() uint64 {
 	}
 	m.reads.id++
 	m.reads.asked[m.reads.id] = g
-	if err := m.Core.Read(m.reads.id, minIndex); err != nil {
+	if x := m.staging.at(minIndex); x != nil {
+		x.ownReads = append(x.ownReads, m.reads.id)
+	} else if err := m.Core.Read(m.reads.id, minIndex); err != nil {
 		m.askAgain(m.reads.id)
 		return 0
 	}
@@ -165,7 +170,7 @@ func (m *Machine) clockIndex(needsClock bool) uint64 {
 			return m.trials.entry.Index + 1
 		}
 		if m.hasOnlyRoomForFlush() { // the read could show an expired key, so it waits for the next entry
-			return m.Core.Status().LastIndex + 1
+			return m.Core.LastIndex() + 1
 		}
 		m.tickClock()
 	}

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"errors"
+	"slices"
 	"unsafe"
 
 	"redoubt/fsm"
@@ -68,7 +69,7 @@ func forwardBytes(msg *peer.Message) int64 {
 // startRound proposes all waiting writes, unless a round is in progress. Waiting reads continue as
 // soon as there is a leader. A trial ends the round, so own and forwarded writes take turns to be the first.
 func (m *Machine) startRound() {
-	if m.Leads() && (m.trials.delaysWrites() || !m.roundOver() || m.pausesWrites()) {
+	if m.Leads() && (m.trials.delaysWrites() || m.awaitsRound() || m.pausesWrites()) {
 		return
 	}
 	if m.trials.wasForwarded {
@@ -101,22 +102,33 @@ func (m *Machine) proposeWaiting() {
 	if leader, _ := m.Core.Leader(); len(m.waiting) == 0 || leader == "" {
 		return
 	}
-	waiting := m.waiting
+	waiting := slices.DeleteFunc(m.waiting, func(b *Batch) bool { // first, so that a write finds the reads of its chain
+		if isRead(b) {
+			m.reads.queue = append(m.reads.queue, b)
+		}
+		return isRead(b)
+	})
 	m.waiting = nil
 	isHeld := m.holdsWrites() || m.awaitsPostponed()
 	if !isHeld {
 		sortPostponedFirst(waiting)
 	}
 	for _, b := range waiting {
-		switch {
-		case b.entry == nil:
-			m.reads.queue = append(m.reads.queue, b)
-		case isHeld:
+		if isHeld {
 			m.waiting = append(m.waiting, b)
-		default:
+		} else {
 			m.propose(b)
 		}
 	}
+}
+
+// awaitsRound reports whether new writes must wait. If the leader executes them first, only their effects wait for the
+// end of the round.
+func (m *Machine) awaitsRound() bool {
+	if m.limits.LogsEffects {
+		return m.staging.awaitsApplier()
+	}
+	return !m.roundOver()
 }
 
 func (m *Machine) roundOver() bool {

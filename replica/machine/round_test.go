@@ -15,7 +15,7 @@ func TestWritesGoInRounds(t *testing.T) {
 	lead(t, m)
 	_, term := m.Core.Leader()
 	acknowledge := func() {
-		hear(m, "n2", term, raft.Message{Type: raft.MsgAppendReply, Index: m.Core.Status().LastIndex})
+		hear(m, "n2", term, raft.Message{Type: raft.MsgAppendReply, Index: m.Core.LastIndex()})
 	}
 	acknowledge()
 	rest(m)

@@ -67,7 +67,7 @@ func (m *Machine) reportStuck(msg *peer.Message) {
 		return
 	}
 	a := m.measuredAccount()
-	msg.StuckAt, msg.MaxAfterDiscard = m.Core.Status().LastIndex, uint64(a.dataLimit(a.ownBytes()))
+	msg.StuckAt, msg.MaxAfterDiscard = m.Core.LastIndex(), uint64(a.dataLimit(a.ownBytes()))
 }
 
 // heardStuck is called for each message.
@@ -77,7 +77,7 @@ func (m *Machine) heardStuck(msg *peer.Message) {
 	}
 	skipsLog := msg.StuckAt > 0 && m.leadsUpTo(msg, msg.StuckAt) && m.maySkipLog(msg)
 	m.stuck.skipsLog.set(msg.From, skipsLog)
-	if skipsLog && !m.sendSnapshotAfter(msg.From, msg.StuckAt) && m.Core.Status().LastIndex <= msg.StuckAt {
+	if skipsLog && !m.sendSnapshotAfter(msg.From, msg.StuckAt) && m.Core.LastIndex() <= msg.StuckAt {
 		_, _ = m.append(fsm.AppendEntry(nil, nil)) // the next reply tries again
 	}
 }

@@ -57,7 +57,7 @@ func TestAStuckFollowerSkipsItsLogOnlyIfThatHelpsAndHarmsNobody(t *testing.T) {
 		m.heardStuck(&reply)
 		m.heardStuck(&reply)
 		entries := &peer.Message{Message: raft.Message{Type: raft.MsgAppend, To: "n2", Entries: make([]raft.Entry, 1)}}
-		hasOneMore := m.Core.Status().LastIndex == before.LastIndex+1 // for a snapshot beyond the follower's log
+		hasOneMore := m.Core.LastIndex() == before.LastIndex+1 // for a snapshot beyond the follower's log
 		if m.isForSkippedLog(entries) != test.skips || hasOneMore != test.skips {
 			t.Errorf("%s: it skips is %t, and a new entry %t", name, m.isForSkippedLog(entries), hasOneMore)
 		}
@@ -234,7 +234,7 @@ func TestAStuckFollowerSkipsCommittedEntriesWhileTheThirdMemberIsDown(t *testing
 	for behind, want := range []bool{false, true} {
 		m := leaderOf(t, members(3))
 		confirmsAll(m, "n3")
-		stuckAt := m.Core.Status().LastIndex
+		stuckAt := m.Core.LastIndex()
 		for range behind {
 			_, _ = m.append(fsm.AppendEntry(nil, nil))
 			rest(m)

@@ -69,12 +69,10 @@ func (t *trial) holdsLog() bool { return t.phase != noTrial && t.phase != trialA
 
 // announceTrial begins the trial of an entry that a member has proposed.
 func (m *Machine) announceTrial(entry []byte, from raft.NodeID) error {
-	if m.trials.isApplierBusy || m.applied < min(m.trials.refusedIndex, m.Core.Status().LastIndex) {
+	if m.trials.isApplierBusy || m.applied < min(m.trials.refusedIndex, m.Core.LastIndex()) {
 		return raft.ErrBusy
 	}
-	announcement := fsm.AppendEntry(nil, nil)
-	fsm.SetOrigin(announcement, announcementOrigin)
-	index, err := m.append(announcement)
+	index, err := m.announce()
 	if err != nil {
 		return err
 	}
@@ -85,6 +83,13 @@ func (m *Machine) announceTrial(entry []byte, from raft.NodeID) error {
 		entry: raft.Entry{Type: raft.EntryCommand, Index: index + 1, Term: m.stamp.term, Data: entry},
 	}
 	return nil
+}
+
+// announce appends an announcement, and returns its index.
+func (m *Machine) announce() (uint64, error) {
+	announcement := fsm.AppendEntry(nil, nil)
+	fsm.SetOrigin(announcement, announcementOrigin)
+	return m.append(announcement)
 }
 
 // delaysWrites reports whether the leader takes no write now. That lasts until the entry of the trial is committed,
@@ -198,11 +203,7 @@ func (m *Machine) refuseTrial(why uint64) {
 	if why == refusedInTrial {
 		refusal.Data = [][]byte{[]byte(t.errText)}
 	}
-	if t.from == m.Core.ID() {
-		m.forwardRefused(&refusal)
-		return
-	}
-	m.sendRefusal(t.from, refusal)
+	m.refuse(t.from, refusal)
 }
 
 // noteAnnouncement is called with the entries that go to the log.

@@ -45,7 +45,7 @@ type appliedTrial struct {
 func (a *Applier) IsTrying() bool { return a.trial.isRunning }
 
 // IsInEntry reports whether the applier executes an entry or a trial.
-func (a *Applier) IsInEntry() bool { return a.isExecuting || a.trial.isRunning }
+func (a *Applier) IsInEntry() bool { return a.isExecuting || a.trial.isRunning || a.ahead.isExecuting }
 
 // RepeatsTrial reports whether the applier executes a committed entry that has passed a trial elsewhere or earlier.
 func (a *Applier) RepeatsTrial() bool { return a.isExecuting && a.trial.isRepeated }

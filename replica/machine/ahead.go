@@ -1,0 +1,325 @@
+package machine
+
+import (
+	"fmt"
+	"slices"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+)
+
+// The state of a leader that logs effects is ahead of the commit: it has the open rounds of its executions
+// (staging.go). Nobody may see these before their commit.
+//
+//   - The replies to a write are held until its entry is committed, and so are those to a read that has met an open
+//     round (held.go). A read of small values gets the committed ones from the journal instead.
+//   - What needs the whole state, such as a snapshot or a long read, waits until no round is open. Executions wait
+//     behind it. A view of open rounds would save that wait, but each of its users would then need an undo.
+//   - Hashes and times that the machine gets are those of the committed state.
+
+// ahead is what the applier knows about its executions.
+type ahead struct {
+	queue    []*Execution // that have not run
+	executed []*Execution // that the machine has not got back
+	open     []openEntry  // one for each open round, the oldest first
+	undone   []openEntry  // of this node's batches; a later leader may commit them
+	reads    []heldRead
+	barred   []ApplyItem // they wait until no round is open
+
+	awaitsRoom, isExecuting bool
+
+	committed moment // while rounds are open
+}
+
+// moment has the figures of a state that must not be ahead of the commit. The others only steer the use of memory and
+// disks, and for that the newest ones are the best.
+type moment struct {
+	hash, dateIndex                  uint64
+	nowMs, dateMs, aheadMs, expiryMs int64 // see Applied
+}
+
+// openEntry is an entry that this node has executed.
+type openEntry struct {
+	index, term uint64
+	after       moment
+	outcome     heldOutcome
+}
+
+// HasOpenRounds reports whether the state has effects that are not committed.
+func (a *Applier) HasOpenRounds() bool { return len(a.ahead.open) > 0 }
+
+// AwaitsRoom reports whether entries or executions wait for room on the disk. Each round looks again.
+func (a *Applier) AwaitsRoom() bool { return a.IsPaused() || a.ahead.awaitsRoom }
+
+// Hash returns that of the state at Index.
+func (a *Applier) Hash() uint64 {
+	if a.HasOpenRounds() {
+		return a.ahead.committed.hash
+	}
+	return a.store.Hash()
+}
+
+// nowMs returns the log time at Index.
+func (a *Applier) nowMs() int64 {
+	if a.HasOpenRounds() {
+		return a.ahead.committed.nowMs
+	}
+	return a.store.Now()
+}
+
+// moment returns that of the newest state, which has a hash.
+func (a *Applier) moment(hash uint64) moment {
+	s := a.store
+	m := moment{hash: hash, dateIndex: s.Index(), nowMs: s.Now(), dateMs: s.Date(), aheadMs: s.AheadMs()}
+	if ms, ok := s.NextExpiry(); ok {
+		m.expiryMs = max(1, ms-m.aheadMs)
+	}
+	return m
+}
+
+// bars reports whether an item must wait until no round is open. It then keeps the item.
+func (a *Applier) bars(item ApplyItem) bool {
+	if a.HasOpenRounds() {
+		a.ahead.barred = append(a.ahead.barred, item)
+	}
+	return a.HasOpenRounds()
+}
+
+// runBarred is called at the end of a round.
+func (a *Applier) runBarred() error {
+	if a.HasOpenRounds() {
+		return nil
+	}
+	barred := a.ahead.barred
+	a.ahead.barred = nil
+	for _, item := range barred {
+		if a.skips(item) {
+			continue
+		}
+		if err := a.run(item); err != nil {
+			return err
+		}
+	}
+	a.nextLongRead(&a.slow)
+	a.nextLongRead(&a.fast)
+	return nil
+}
+
+// awaitsCommits reports whether somebody waits until no round is open.
+func (a *Applier) awaitsCommits() bool {
+	isDue := func(l *lane) bool { return len(l.queue) > 0 && a.mayBeginRead(l) }
+	return a.HasOpenRounds() && (len(a.ahead.barred) > 0 || isDue(&a.slow) || isDue(&a.fast))
+}
+
+// executeQueued is the last step of a round, so that its commits and reads find as few open rounds as possible.
+func (a *Applier) executeQueued() error {
+	h := &a.ahead
+	h.awaitsRoom = false
+	if len(h.queue) == 0 || a.IsPaused() || a.store.LacksKeys() || a.awaitsCommits() {
+		return nil
+	}
+	if !a.HasOpenRounds() {
+		h.committed = a.moment(a.store.Hash())
+	}
+	h.isExecuting = true
+	done := 0
+	for ; done < len(h.queue); done++ {
+		x := h.queue[done]
+		h.awaitsRoom = a.changesKeys(x.Entry) && a.mustPause(nil)
+		if h.awaitsRoom {
+			break
+		}
+		if fsm.IsTrialEntry(x.Entry.Data) { // its announcement must reach the log meanwhile
+			a.returnExecuted()
+		}
+		a.prefetchExecutions(done)
+		if err := a.executeFirst(x); err != nil {
+			return err
+		}
+	}
+	h.queue, h.isExecuting = slices.Delete(h.queue, 0, done), false
+	a.returnExecuted()
+	return nil
+}
+
+func (a *Applier) prefetchExecutions(i int) {
+	if next := toPrefetch(a.store, a.ahead.queue, i); next != nil {
+		for _, x := range next {
+			a.store.QueueEntryPrefetch(x.Entry.Data)
+		}
+		a.store.Prefetch()
+	}
+}
+
+// executeFirst executes an entry before it is in the log.
+func (a *Applier) executeFirst(x *Execution) error {
+	e := &x.Entry
+	if err := fsm.CheckEntryLevel(e.Data, a.store.Level()); err != nil {
+		return fmt.Errorf("replica: entry %d: %w", e.Index, err)
+	}
+	open := openEntry{index: e.Index, term: e.Term}
+	a.store.BeginRound(e.Index, fsm.RoundOptions{Boot: a.boot, HasCommands: a.LogsCommands, KeepsNames: true})
+	var result fsm.Result
+	switch {
+	case x.Batch != nil:
+		open.outcome = a.executeBatch(e, x.Batch)
+		result = open.outcome.Result
+	case a.KeepsReplies:
+		result = a.store.Apply(e.Index, e.Data, nil)
+	default:
+		result = a.store.Replay(e.Index, e.Data, a.reply)
+		a.keepScratch(result.Replies)
+	}
+	x.Effects = a.store.EndRound()
+	open.after, open.outcome.Result.Wait = a.moment(fsm.EffectsHash(x.Effects)), result.Wait
+
+	if x.Batch != nil && x.Batch.Chain != nil && !x.Batch.Chain.isCut && !result.StopsSuccessors {
+		a.settlePostponed(x.Batch, &open.outcome)
+	}
+	if x.Batch != nil {
+		open.outcome.takeSettled(x.Batch)
+	}
+	if a.KeepsReplies {
+		x.Result, x.Result.Replies = result, slices.Clone(result.Replies)
+	}
+	if origin, _ := fsm.EntryOrigin(e.Data); origin.Boot != 0 && len(x.Effects) > a.MaxEffectsBytes {
+		x.Effects, x.isTooLong = nil, true
+	}
+	a.ahead.open, a.ahead.executed = append(a.ahead.open, open), append(a.ahead.executed, x)
+	a.mustSpill = a.store.SpillAfterEntry()
+	return a.store.ReadFailure()
+}
+
+func (a *Applier) returnExecuted() {
+	if executed := a.ahead.executed; len(executed) > 0 {
+		a.ahead.executed = nil
+		a.hooks.Executed(executed)
+	}
+}
+
+// returnQueued returns the executions that wait, without effects.
+func (a *Applier) returnQueued() {
+	a.ahead.executed, a.ahead.queue = append(a.ahead.executed, a.ahead.queue...), nil
+	a.returnExecuted()
+}
+
+// undo takes back open rounds. The reads that have met them run again at once, so before any later write.
+func (a *Applier) undo(u Undo) {
+	h := &a.ahead
+	a.returnQueued()
+	reads := a.takeHeldReads(func(r *heldRead) bool { return r.index >= u.From })
+	for i := range reads {
+		reads[i].outcome.releaseViews()
+	}
+	for len(h.open) > 0 && h.open[len(h.open)-1].index >= u.From {
+		open := h.open[len(h.open)-1]
+		h.open = slices.Delete(h.open, len(h.open)-1, len(h.open))
+		if u.MayBeCommitted {
+			open.outcome.cancelViews()
+			h.undone = append(h.undone, open)
+		} else {
+			open.outcome.releaseViews()
+		}
+		a.store.UndoRound()
+		a.hasMoved = true
+	}
+	for _, r := range reads {
+		a.read(r.batch)
+	}
+}
+
+// applyEffects applies a committed entry of effects. b is nil if no client waits for it at this node.
+func (a *Applier) applyEffects(e raft.Entry, b *Batch) error {
+	clients := &a.clients
+	clients.boot, clients.woken = a.boot, clients.woken[:0]
+	outcome, isOpen := a.outcomeOf(e)
+	switch {
+	case b == nil:
+		outcome.releaseViews()
+		clients.own = fsm.OwnBatch{Result: fsm.Result{Wait: outcome.Result.Wait}}
+	case outcome.isOfBatch:
+		outcome.giveTo(b)
+		clients.own = fsm.OwnBatch{Commands: b.Commands, Result: outcome.Result}
+	default:
+		clients.own = fsm.OwnBatch{Commands: b.Commands, Result: fsm.Result{Replies: b.Reply}}
+		setNeedsView(b.Commands, b.Chain != nil && b.Chain.hasLongReplies())
+		a.store.Time(b.Stopwatch)
+	}
+	if isOpen {
+		a.store.Commit(e.Index, e.Data, clients)
+	} else if err := a.play(e); err != nil {
+		return err
+	}
+	result := clients.own.Result
+	clients.own = fsm.OwnBatch{}
+
+	a.noteHistory()
+	if b != nil {
+		setNeedsView(b.Commands, false)
+		a.finishWrites(e, b, result)
+	} else {
+		a.waitsLate(e.Data, result.Wait)
+	}
+	for _, w := range clients.woken {
+		a.wakeClient(Served{Since: w.Since, Index: e.Index, Reply: w.FinalReply, ExpectedBytes: w.ExpectedBytes})
+	}
+	clear(clients.woken)
+	a.releaseHeldReads(e.Index)
+	return nil
+}
+
+func (a *Applier) play(e raft.Entry) error {
+	a.isExecuting = true
+	err := a.store.Play(e.Index, e.Data, &a.clients)
+	a.isExecuting = false
+	a.store.Time(nil)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrDiverged, err)
+	}
+	a.mustSpill = a.store.SpillAfterEntry()
+	return nil
+}
+
+// outcomeOf returns what this node has got when it executed a committed entry. It is empty if another node has done so.
+func (a *Applier) outcomeOf(e raft.Entry) (outcome heldOutcome, isOpen bool) {
+	h := &a.ahead
+	if a.HasOpenRounds() {
+		open := h.open[0]
+		if open.index != e.Index || open.term != e.Term {
+			panic(fmt.Sprintf("replica: entry %d of term %d is committed while round %d of term %d is open",
+				e.Index, e.Term, open.index, open.term))
+		}
+		h.open[0] = openEntry{}
+		h.open, h.committed = h.open[1:], open.after
+		return open.outcome, true
+	}
+	h.undone = slices.DeleteFunc(h.undone, func(undone openEntry) bool {
+		if undone.index == e.Index && undone.term == e.Term {
+			outcome = undone.outcome
+			return true
+		}
+		isLost := undone.index <= e.Index || undone.term < e.Term
+		if isLost {
+			undone.outcome.releaseViews()
+		}
+		return isLost
+	})
+	return outcome, false
+}
+
+// entryClients is fsm.Clients for an entry with one batch.
+type entryClients struct {
+	boot  uint64
+	own   fsm.OwnBatch
+	woken []fsm.Woken
+}
+
+func (c *entryClients) Batch(o fsm.Origin) *fsm.OwnBatch {
+	if o.Boot != c.boot {
+		return nil
+	}
+	return &c.own
+}
+
+func (c *entryClients) Answer(*fsm.OwnBatch) {}
+func (c *entryClients) Wake(w fsm.Woken)     { c.woken = append(c.woken, w) }

@@ -1,0 +1,271 @@
+package machine
+
+import (
+	"slices"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica/peer"
+)
+
+// With Limits.LogsEffects the leader executes an entry of commands first, and appends its effects in its place.
+//
+//  1. The entry is staged: it gets the index that it will probably have in the log.
+//  2. The applier executes it, after all entries of earlier terms (ahead.go).
+//  3. The effects are appended with the next round. So the applier works while the disks do.
+//
+// Invariant: effects fit only the state that they were computed on. So they are appended only in order, at their index
+// and in their term. Otherwise the applier undoes them and all later ones. A leader that is still in office then lets
+// it execute these again. After a change of the term, their batches are proposed again like any that a leader has lost.
+
+// staging has the entries that wait for their effects or for the log.
+type staging struct {
+	term    uint64 // in which the applier has got entries; 0: all were committed or undone
+	entries []*Execution
+	bytes   int
+	handed  int // how many of entries the applier has got
+	// lent are those that the applier has not returned, also of earlier terms. Their batches have no timeout.
+	lent []*Execution
+	// isUndoing: the entries get new indexes and are executed again, as soon as the applier has returned them.
+	isUndoing  bool
+	levelIndex uint64 // of the newest level in the log; later entries need it in force
+}
+
+// Execution asks the applier for the effects of an entry. It must come back through ApplierHooks.Executed.
+type Execution struct {
+	Entry raft.Entry
+	Batch *Batch // of this node, or nil; the applier must not answer it
+	// Effects is nil if the applier has not executed the entry, or if isTooLong.
+	Effects []byte
+	// Result is only set with Applier.KeepsReplies.
+	Result     fsm.Result
+	isTooLong  bool
+	deadlineMs int64 // of Batch
+
+	// Only the machine uses these.
+	from     raft.NodeID // has the client; "": there is none
+	isDone   bool        // the applier has returned it, or it needs no execution
+	ownReads []uint64    // requests that wait for its index
+	reads    []raft.Message
+}
+
+// Undo takes back the rounds from an index on, and returns each Execution that still waits.
+type Undo struct {
+	From uint64
+	// MayBeCommitted: their effects may be in a log, so their batches may need the replies later.
+	MayBeCommitted bool
+}
+
+// ExpireHeldReads answers the reads whose timeout has ended while they waited for a commit.
+type ExpireHeldReads struct{ errText string }
+
+func (*Execution) isApplyItem()      {}
+func (Undo) isApplyItem()            {}
+func (ExpireHeldReads) isApplyItem() {}
+
+// stage returns the index that an entry will have, unless the core appends a change of the members before it.
+func (m *Machine) stage(data []byte) (uint64, error) {
+	m.undoFormerTerm()
+	if !m.Leads() {
+		return 0, raft.ErrNotLeader
+	}
+	s := &m.staging
+	index := m.Core.LastIndex() + 1
+	if n := len(s.entries); n > 0 {
+		index = s.entries[n-1].Entry.Index + 1
+	}
+	_, s.term = m.Core.Leader()
+	entry := raft.Entry{Type: raft.EntryCommand, Index: index, Term: s.term, Data: data}
+	s.entries, s.bytes = append(s.entries, &Execution{Entry: entry}), s.bytes+len(data)
+	return index, nil
+}
+
+// at returns the entry that is staged with an index, or nil.
+func (s *staging) at(index uint64) *Execution {
+	if len(s.entries) == 0 || index < s.entries[0].Entry.Index || index > s.entries[len(s.entries)-1].Entry.Index {
+		return nil
+	}
+	return s.entries[index-s.entries[0].Entry.Index]
+}
+
+// awaitsApplier reports whether a staged entry lacks its effects. New writes then wait, and go to the applier together.
+func (s *staging) awaitsApplier() bool { return len(s.lent) > 0 || s.handed < len(s.entries) }
+
+// hasBatch reports whether the applier has borrowed a batch.
+func (s *staging) hasBatch(b *Batch) bool {
+	return slices.ContainsFunc(s.lent, func(x *Execution) bool { return x.Batch == b })
+}
+
+// handOverStaged is called at the end of a turn, so that commits and reads find as few open rounds as possible.
+func (m *Machine) handOverStaged() {
+	s := &m.staging
+	if s.isUndoing || s.handed == len(s.entries) || m.handed < max(m.Core.TermStart(), s.levelIndex) {
+		return
+	}
+	for ; s.handed < len(s.entries); s.handed++ {
+		if s.handed > 0 && isLevel(s.entries[s.handed-1]) {
+			return
+		}
+		x := s.entries[s.handed]
+		if _, hasCommands := fsm.EntryTime(x.Entry.Data); !hasCommands {
+			x.Effects, x.isDone = x.Entry.Data, true
+			continue
+		}
+		x.Batch = m.lend(x.Entry.Data)
+		if x.Batch != nil {
+			x.deadlineMs = x.Batch.deadlineMs
+		}
+		s.lent, m.fx.Apply = append(s.lent, x), append(m.fx.Apply, x)
+	}
+}
+
+func isLevel(x *Execution) bool {
+	_, is := fsm.EntryLevel(x.Entry.Data)
+	return is
+}
+
+// lend returns the batch of an entry, if its client still waits at this node.
+func (m *Machine) lend(entry []byte) *Batch {
+	origin, _ := fsm.EntryOrigin(entry)
+	b := m.pending[origin.Seq]
+	if b == nil || origin.Boot != m.boot {
+		return nil
+	}
+	delete(m.pending, origin.Seq)
+	if m.expiredMs() >= b.deadlineMs { // or an applier without room would get it again and again
+		_, unknown := m.timeoutTexts()
+		m.answerUncertain(b, unknown)
+		return nil
+	}
+	return b
+}
+
+// Executed takes the results of ApplierHooks.Executed.
+func (m *Machine) Executed(done []*Execution) {
+	s := &m.staging
+	s.lent = slices.Delete(s.lent, 0, len(done)) // they come back in order
+	for _, x := range done {
+		b := x.Batch
+		x.Batch, x.isDone = nil, true
+		switch {
+		case b == nil:
+		case b.term < m.handedTerm:
+			m.retryAfterLostLeader(b)
+		case x.Effects == nil:
+			m.pending[b.seq] = b
+		default: // the time of its execution does not count
+			m.pending[b.seq], b.deadlineMs = b, max(b.deadlineMs, m.upMs()+m.limits.TimeoutMs)
+		}
+	}
+}
+
+// appendStaged is called in each turn, before the core is flushed.
+func (m *Machine) appendStaged() {
+	s := &m.staging
+	m.undoFormerTerm()
+	isRoundOver := len(s.entries) > 0 && m.roundOver()
+	for len(s.entries) > 0 && !s.isUndoing {
+		x := s.entries[0]
+		if x.Entry.Index != m.Core.LastIndex()+1 || x.isDone && x.Effects == nil {
+			s.isUndoing, m.fx.Apply = true, append(m.fx.Apply, Undo{From: x.Entry.Index})
+		} else if !x.isDone || !isRoundOver || !m.appendEffects(x) {
+			return
+		}
+	}
+	if s.isUndoing && len(s.lent) == 0 {
+		m.stageAgain()
+	}
+}
+
+// appendEffects appends those of the first staged entry. It returns false if the core takes no entry now.
+func (m *Machine) appendEffects(x *Execution) bool {
+	s := &m.staging
+	if _, err := m.Core.Propose(x.Effects); err != nil {
+		return false
+	}
+	s.entries[0] = nil
+	s.entries, s.handed, s.bytes = s.entries[1:], s.handed-1, s.bytes-len(x.Entry.Data)
+	if isLevel(x) {
+		s.levelIndex = x.Entry.Index
+	}
+	if x.from != "" {
+		m.Core.NotifyCommit(x.from)
+	}
+	m.continueReads(x)
+	return true
+}
+
+// stageAgain follows an Undo within a term. An entry whose effects are too long gives way to an empty one, because
+// reads may wait for its time.
+func (m *Machine) stageAgain() {
+	s := &m.staging
+	shift := m.Core.LastIndex() + 1 - s.entries[0].Entry.Index
+	if s.at(m.stamp.index) != nil {
+		m.stamp.index += shift
+		m.logged = m.stamp
+	}
+	for _, x := range s.entries {
+		if x.isTooLong {
+			m.refuseStaged(x)
+		}
+		x.Entry.Index += shift
+		x.Effects, x.isDone, x.isTooLong = nil, false, false
+	}
+	s.handed, s.isUndoing = 0, false
+}
+
+func (m *Machine) refuseStaged(x *Execution) {
+	origin, _ := fsm.EntryOrigin(x.Entry.Data)
+	m.refuse(x.from, forwardRefusal(origin, refusedTooLong))
+	timeMs, _ := fsm.EntryTime(x.Entry.Data)
+	empty := fsm.AppendEntry(nil, nil)
+	fsm.Stamp(empty, timeMs, m.newSeed())
+	m.staging.bytes += len(empty) - len(x.Entry.Data)
+	x.Entry.Data, x.from = empty, ""
+}
+
+// undoFormerTerm takes back all that is not committed, if this node no longer leads the term in which it has staged.
+func (m *Machine) undoFormerTerm() {
+	s := &m.staging
+	if _, term := m.Core.Leader(); s.term == 0 || m.Leads() && term == s.term {
+		return
+	}
+	m.fx.Apply = append(m.fx.Apply, Undo{MayBeCommitted: true})
+	dropped := s.entries
+	*s = staging{lent: s.lent}
+	for _, x := range dropped {
+		for _, id := range x.ownReads {
+			m.askAgain(id)
+		}
+	}
+}
+
+// A read that needs the time of a staged entry goes to the core only with the final index of that entry.
+
+// deferRead reports whether the request of a follower waits for a staged entry.
+func (s *staging) deferRead(msg *peer.Message, index uint64) bool {
+	x := s.at(index)
+	if x != nil {
+		x.reads = append(x.reads, msg.Message)
+	}
+	return x != nil
+}
+
+func (m *Machine) continueReads(x *Execution) {
+	for _, id := range x.ownReads {
+		if err := m.Core.Read(id, x.Entry.Index); err != nil {
+			m.askAgain(id)
+		}
+	}
+	for _, msg := range x.reads {
+		msg.Index = max(msg.Index, x.Entry.Index)
+		m.Core.Receive(msg)
+	}
+}
+
+// expireHeldReads is called when timeouts are checked. The applier has no timer of its own.
+func (m *Machine) expireHeldReads(notExecuted string) {
+	if m.staging.term != 0 && (len(m.staging.entries) > 0 || m.handed < m.Core.LastIndex()) {
+		m.fx.Apply = append(m.fx.Apply, ExpireHeldReads{notExecuted})
+	}
+}
