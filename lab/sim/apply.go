@@ -42,12 +42,13 @@ func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Appli
 		Trying:     n.mayFailTrial,
 		Tried:      n.tried,
 		Reload:     n.reload,
+		Executed:   n.executed,
 		Start:      n.startSnapshot,
 		Drop:       n.snapshotDropped,
 		Later:      func(item machine.ApplyItem) { n.applies = append(n.applies, item) },
 		Background: func(read func() machine.ApplyItem) { n.afterRead(a, read()) },
 	})
-	a.KeepsReplies = true
+	a.KeepsReplies, a.MaxEffectsBytes = true, cmp.Or(n.w.plan.Knobs.MaxEffectsBytes, a.MaxEffectsBytes)
 	if n.w.plan.Knobs.LongReads {
 		a.MaxReadSteps = 0
 	}
@@ -78,8 +79,12 @@ func (n *node) apply() {
 			break
 		}
 		store := n.applier.Store()
-		limit := store.MaxMemoryOfNodes()
-		n.values.mayBeFull = mayFindNoRoom(items[i])
+		limit, hadOpenRounds := store.MaxMemoryOfNodes(), n.applier.HasOpenRounds()
+		if n.w.plan.Effects {
+			n.noteReads(items[i])
+		} else { // with effects, any item may let a read or an execution run
+			n.values.mayBeFull = mayFindNoRoom(items[i])
+		}
 		if fetched, ok := items[i].(machine.FetchedRead); ok {
 			delete(n.values.fetching, fetched.Batch)
 		}
@@ -88,8 +93,11 @@ func (n *node) apply() {
 		}
 		n.checkAlteration()
 		n.values.mayBeFull = false // the oracle reads the store too
-		n.w.oracle.limited(n, store, limit)
-		n.w.oracle.applied(n, items[i])
+		if !hadOpenRounds && !n.applier.HasOpenRounds() {
+			n.w.oracle.limited(n, store, limit)
+		}
+		n.w.oracle.applied(n, items[i], hadOpenRounds)
+		n.w.oracle.answeredReads(n)
 	}
 	if report := n.report; report.Index > 0 {
 		n.w.Marks.ValueRead.reachIf(n.w.plan.Cold && n.values.Stats().Misses > 0)

@@ -25,6 +25,8 @@
 //	                      committed entries
 //	equal states          each node has the state and the replies of a second store, which only
 //	                      applies the committed entries
+//	nothing uncommitted is seen
+//	                      the same where the leader executes first, and has a state ahead of the commit
 //	linearizable          the replies fit one order of all commands that respects real time
 //	session               executed commands match what the client has sent: its database, its
 //	                      transaction, its watches

@@ -42,7 +42,11 @@ func (o *oracle) committedPiece(c *commit) {
 		})
 	}
 	applied := reference{store: l.store}
-	applied.apply(&c.Entry, nil)
+	if o.w.plan.Effects {
+		applied.refusal = c.result.Refusal
+	} else {
+		applied.apply(&c.Entry, nil)
+	}
 	p, ok := fsm.EntryPiece(c.Data)
 	if !ok || c.Type != raft.EntryCommand {
 		return

@@ -55,6 +55,9 @@ type Marks struct {
 	LeaderCrashed               Mark `is:"a leader crashes"`
 	LeaderCrashedWithTail       Mark `is:"a leader crashes with uncommitted entries"`
 	CandidateCrashed            Mark `is:"a candidate crashes"`
+	ExecutedAgain               Mark `is:"a leader executes an entry at an index again"`
+	UndoneEntryCommitted        Mark `is:"a client gets the replies of an entry that its node has undone"`
+	ReadHeld                    Mark `is:"a read waits while rounds are open"`
 	TrialCommitted              Mark `is:"the entry of a trial is committed"`
 	TrialCanceled               Mark `is:"a trial is canceled after it has passed"`
 	TrialFailed                 Mark `is:"a leader runs out of memory in a trial"`

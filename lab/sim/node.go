@@ -91,6 +91,9 @@ type process struct {
 	sessions      []*session
 	calls         []*call // batches in progress
 
+	reading    []*machine.Batch // reads that the applier has got and not answered; only with Plan.Effects
+	executedUs int64            // when the machine gets the newest executions back
+
 	isDoomed       bool // see announce.go
 	hasMemoryLimit bool
 }
@@ -239,7 +242,7 @@ func (n *node) openLog(dir wal.Dir) (log *wal.Log, rec wal.Recovered, runs wal.R
 }
 
 func (n *node) storeConfig() fsm.Config {
-	return fsm.Config{Databases: databases, HighestLevel: n.level}
+	return fsm.Config{Databases: databases, HighestLevel: n.level, LogsEffects: n.w.plan.Effects}
 }
 
 func (n *node) newMachine(rec wal.Recovered) *machine.Machine {
@@ -267,6 +270,7 @@ func (n *node) newMachine(rec wal.Recovered) *machine.Machine {
 		Tick:           machine.Micros(k.tickUs()),
 		MaxElection:    machine.Micros(1000 * k.MaxElectionMs),
 		MaxMemoryBytes: n.faults.memoryBytes,
+		LogsEffects:    n.w.plan.Effects,
 		LongEntryBytes: k.LongEntryBytes,
 		PieceBytes:     k.EntryPieceBytes,
 	})

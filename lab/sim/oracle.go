@@ -34,6 +34,7 @@ type oracle struct {
 	clocks       clockOracle
 	queues       queueOracle
 	long         longOracle
+	executed     map[entryID]*executedEntry
 	newestLed    uint64               // the newest term with a leader
 	largestBytes int                  // of the largest entry ever written
 	recorded     uint64               // index of the entry that records the incarnations
@@ -48,12 +49,14 @@ type entryID struct{ index, term uint64 }
 
 // commit is a committed entry.
 type commit struct {
-	raft.Entry
-	whole []byte // the long entry that it executes, if it is a piece
-	chain uint64
-	state uint64 // hash of the state after it; 0: nobody has applied it yet
-	level uint64 // the command level of that state
-	steps int64  // that its commands count; 0: none, or nobody has applied it yet
+	raft.Entry // if it has effects, Data has the commands that they came from
+	effects    []byte
+	result     fsm.Result // of these commands
+	whole      []byte     // the long entry that it executes, if it is a piece
+	chain      uint64
+	state      uint64 // hash of the state after it; 0: nobody has applied it yet
+	level      uint64 // the command level of that state
+	steps      int64  // that its commands count; 0: none, or nobody has applied it yet
 }
 
 // knownNode is what the oracle knows about one node.
@@ -126,7 +129,7 @@ func newOracle(w *World, bootstrap raft.Configuration) oracle {
 	k := &w.plan.Knobs
 	o := oracle{
 		w: w, leaders: map[uint64]int{}, chains: map[entryID]uint64{}, watchTerms: map[watchID]uint64{},
-		origins: map[fsm.Origin]*call{}, calls: map[*machine.Batch]*call{},
+		origins: map[fsm.Origin]*call{}, calls: map[*machine.Batch]*call{}, executed: map[entryID]*executedEntry{},
 		config: bootstrap, inForce: []raft.Configuration{bootstrap},
 		undisturbed: len(w.plan.Faults) == 0 && !k.Reorder && k.LossPermille == 0 &&
 			k.LoopUs <= 1000 && k.NetUs <= 2000 && k.DiskUs <= 300,
@@ -149,7 +152,9 @@ func (o *oracle) turned(n *node, fx *machine.Effects) {
 		o.written(n, v, &fx.Writes[i], leader == n.id)
 		if leader == n.id {
 			o.took(n, &fx.Writes[i], term)
-			o.stamped(n, v, &fx.Writes[i], term)
+			if !o.w.plan.Effects { // effects reach the log some time after their stamp
+				o.stamped(n, v, &fx.Writes[i], term)
+			}
 			o.raised(n, &fx.Writes[i], term)
 		}
 	}
@@ -315,6 +320,7 @@ func (o *oracle) committed(n *node, v *knownNode, e *raft.Entry) {
 	}
 	o.commits = append(o.commits, commit{Entry: *e, chain: chain})
 	o.commits[e.Index-1].Data = bytes.Clone(e.Data)
+	o.committedEffects(&o.commits[e.Index-1])
 	o.committedPiece(&o.commits[e.Index-1])
 	if o.w.tracing() {
 		o.w.tracef("%s is the first to apply entry %d of term %d:%s",
@@ -331,7 +337,7 @@ func (o *oracle) committed(n *node, v *knownNode, e *raft.Entry) {
 	if leader, ok := o.leaders[e.Term]; ok && o.known[leader].term == e.Term {
 		o.w.Marks.CommittedOnFollower.reachIf(o.w.nodes[leader].machine.Core.Status().Commit < e.Index)
 	}
-	o.committedOrigin(e)
+	o.committedOrigin(&o.commits[e.Index-1].Entry)
 	o.committedMarks(n, v, e, copies)
 }
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"redoubt/fsm"
-	"redoubt/raft"
 	"redoubt/replica/machine"
 )
 
@@ -21,8 +20,7 @@ type queueOracle struct {
 var queueElement = regexp.MustCompile(`<[0-9.]+>`)
 
 // applied checks the reply of the first node that applies an entry. Its reference has applied it, too.
-func (q *queueOracle) applied(w *World, e *raft.Entry, reply []byte, reference *fsm.Store) {
-	index, woken := e.Index, reference.Woken()
+func (q *queueOracle) applied(w *World, index uint64, reply []byte, woken []machine.Served) {
 	if index <= q.last {
 		return
 	}
@@ -30,9 +28,9 @@ func (q *queueOracle) applied(w *World, e *raft.Entry, reply []byte, reference *
 	if q.put == nil {
 		q.put, q.given, q.final = map[string]uint64{}, map[string]uint64{}, map[uint64]machine.Served{}
 	}
-	for _, since := range woken {
-		if reply := reference.FinalReply(since); reply != nil {
-			q.final[since] = machine.Served{Since: since, Index: index, Reply: reply}
+	for _, served := range woken {
+		if served.Reply != nil {
+			q.final[served.Since] = machine.Served{Since: served.Since, Index: index, Reply: served.Reply}
 		}
 	}
 	commands := w.oracle.commandsAt(index)

@@ -76,7 +76,8 @@ func (o *oracle) committedOrigin(e *raft.Entry) {
 		return
 	}
 	c := o.origins[origin]
-	if c == nil && (givesUp(o.commandsAt(e.Index)) || !fsm.HasCommands(e.Data)) {
+	isOfRead := c != nil && !c.writes // see machine.Chain
+	if isOfRead || c == nil && (givesUp(o.commandsAt(e.Index)) || !fsm.HasCommands(e.Data)) {
 		return
 	}
 	if c == nil {

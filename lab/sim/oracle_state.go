@@ -38,7 +38,12 @@ func (o *oracle) loaded(n *node, index uint64) {
 	o.watchEvictions(n.reference.store)
 	commits := o.commitsUpTo(index)
 	for i := range commits {
-		n.reference.apply(&commits[i].Entry, nil)
+		if c := &commits[i]; c.effects == nil {
+			n.reference.apply(&c.Entry, nil)
+		} else if err := n.reference.store.Play(c.Index, c.effects, nil); err != nil {
+			o.w.fail("nothing uncommitted is seen", "the effects do not fit the committed state: %v", err)
+			return
+		}
 	}
 	if len(commits) > 0 {
 		o.w.Marks.LongEntryInSnapshot.reachIf(n.reference.store.LongEntryBytes() > 0)
@@ -68,12 +73,20 @@ func (r *reference) apply(e *raft.Entry, batch []fsm.Command) (hasCommands bool)
 	return true
 }
 
+// served returns the clients that the newest entry of commands has woken.
+func (r *reference) served() (all []machine.Served) {
+	for _, since := range r.store.Woken() {
+		all = append(all, machine.Served{Since: since, Reply: r.store.FinalReply(since)})
+	}
+	return all
+}
+
 // applyBatch applies an entry with all commands that the session has submitted. batch is a copy of sent.
-func (r *reference) applyBatch(e *raft.Entry, sent, batch []fsm.Command) {
+func (r *reference) applyBatch(sent, batch []fsm.Command, apply func([]fsm.Command)) {
 	for i := range batch {
 		batch[i].Settled = nil
 	}
-	r.apply(e, batch)
+	apply(batch)
 	for i := range batch {
 		if batch[i].Settled != nil {
 			r.settled[sent[i].Settled] = batch[i].Settled
@@ -87,6 +100,8 @@ func (r *reference) read(batch []fsm.Command) {
 		if own := r.settled[batch[i].Settled]; own != nil {
 			batch[i].Settled = own
 			defer own.Release()
+		} else if batch[i].Settled != nil { // see mayDiffer
+			batch[i] = fsm.Command{Literal: []byte("+unknown\r\n")}
 		}
 	}
 	r.reads++
@@ -94,21 +109,23 @@ func (r *reference) read(batch []fsm.Command) {
 }
 
 // applied compares the work of the applier with that of the reference.
-func (o *oracle) applied(n *node, item machine.ApplyItem) {
+func (o *oracle) applied(n *node, item machine.ApplyItem, hadOpenRounds bool) {
 	if o.w.failure != nil {
 		return // an entry may not be committed
 	}
 	switch it := item.(type) {
 	case *machine.ApplyEntry:
-		o.appliedEntry(n, &o.commits[it.Entry.Index-1].Entry, it.Batch)
-	case *machine.ConfirmedReads:
-		for _, b := range it.Batches {
-			o.read(n, b)
+		if c := &o.commits[it.Entry.Index-1]; c.effects != nil {
+			o.appliedEffects(n, c, it.Batch, hadOpenRounds)
+		} else {
+			o.appliedEntry(n, &c.Entry, it.Batch)
 		}
+	case *machine.ConfirmedReads:
+		o.readAtOnce(n, it.Batches...)
 	case machine.LocalRead:
-		o.read(n, it.Batch)
+		o.readAtOnce(n, it.Batch)
 	case machine.FetchedRead:
-		o.read(n, it.Batch)
+		o.readAtOnce(n, it.Batch)
 	case *machine.Trial, machine.CancelTrial:
 		if n.applier.Store().LacksKeys() {
 			n.reference.store.DropKeys()
@@ -122,21 +139,33 @@ func (o *oracle) applied(n *node, item machine.ApplyItem) {
 	}
 }
 
+// readAtOnce leaves the reads of a plan with Effects to answeredReads.
+func (o *oracle) readAtOnce(n *node, batches ...*machine.Batch) {
+	for i := 0; i < len(batches) && !o.w.plan.Effects; i++ {
+		o.read(n, batches[i])
+	}
+}
+
+// sentOf returns the commands of a batch before the node has postponed any.
+func (o *oracle) sentOf(b *machine.Batch) []fsm.Command {
+	if c := o.calls[b]; c != nil {
+		return c.sent
+	}
+	return b.Commands
+}
+
 func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *machine.Batch) {
 	r := &n.reference
 	if o.commits[e.Index-1].isIdlePiece() {
 		r.apply(e, nil)
-		o.queues.applied(o.w, e, nil, r.store)
+		o.queues.applied(o.w, e.Index, nil, r.served())
 	} else if b != nil {
-		sent := b.Commands
-		if c := o.calls[b]; c != nil {
-			sent = c.sent
-		}
-		o.sameReplies(n, b, sent, e.Index, func(batch []fsm.Command) { r.applyBatch(e, sent, batch) })
+		sent, apply := o.sentOf(b), func(batch []fsm.Command) { r.apply(e, batch) }
+		o.sameReplies(n, b, sent, e.Index, func(batch []fsm.Command) { r.applyBatch(sent, batch, apply) })
 		r.settleLikeProcess(sent)
 		o.w.Marks.EntryCut.reachIf(hasPostponedWrite(sent[len(b.Commands):]))
 		o.w.Marks.BatchPostponed.reachIf(len(b.Commands) == 0)
-		o.queues.applied(o.w, e, b.Reply, r.store)
+		o.queues.applied(o.w, e.Index, b.Reply, r.served())
 		o.sameSteps(n, e.Index)
 	} else if r.apply(e, nil) {
 		reply := n.applier.Reply()
@@ -147,7 +176,7 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *machine.Batch) {
 			o.w.fail("equal states", "%s entry %d%s: %s",
 				n.id, e.Index, describeCommands(o.commandsAt(e.Index)), describeDifference(reply, r.reply))
 		}
-		o.queues.applied(o.w, e, reply, r.store)
+		o.queues.applied(o.w, e.Index, reply, r.served())
 		o.sameSteps(n, e.Index)
 	} else {
 		_, isLevel := fsm.EntryLevel(e.Data)
@@ -158,7 +187,8 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *machine.Batch) {
 }
 
 func (o *oracle) read(n *node, b *machine.Batch) {
-	r, index := &n.reference, n.applier.Store().Index()
+	r := &n.reference
+	index := r.store.Index()
 	if b.View != nil { // the server only looks at the command level, so there is no reply
 		if c := o.calls[b]; c != nil {
 			c.point = index
@@ -204,20 +234,30 @@ func (o *oracle) sameReplies(n *node, b *machine.Batch, sent []fsm.Command, inde
 			o.w.fail("equal states", "%s executes an EXEC with watches that no WATCH has given: %v", n.id, exec.Watches)
 		}
 	}
+	mayDiffer := o.w.plan.Effects && slices.ContainsFunc(batch, n.reference.mayDiffer)
 	execute(batch)
 	isInterrupted := b.IsAbandoned != nil && b.IsAbandoned() && bytes.Contains(b.Reply, []byte(resp.ErrStopping))
-	if want := n.reference.reply; !bytes.Equal(b.Reply, want) && !isInterrupted {
-		o.w.fail("equal states", "%s at index %d%s: %s",
+	if want := n.reference.reply; !bytes.Equal(b.Reply, want) && !isInterrupted && !mayDiffer {
+		text := fmt.Sprintf("%s at index %d%s: %s",
 			n.id, index, describeCommands(batch), describeDifference(b.Reply, want))
+		if o.w.plan.Effects {
+			o.w.fail("nothing uncommitted is seen", "%s", text)
+		} else {
+			o.w.fail("equal states", "%s", text)
+		}
 	}
 	o.checkIndex(n, b.Reply)
+	o.noteWatches(n, watches)
+	if c := o.calls[b]; c != nil {
+		c.point = index
+	}
+}
+
+func (o *oracle) noteWatches(n *node, watches []fsm.Watch) {
 	for _, w := range watches {
 		if !o.isWatched(w) {
 			_, o.watchTerms[idOf(w)] = n.machine.Core.Leader()
 		}
-	}
-	if c := o.calls[b]; c != nil {
-		c.point = index
 	}
 }
 
@@ -232,7 +272,7 @@ func (o *oracle) sameState(n *node, index uint64) {
 	if c.state == 0 {
 		c.state, c.level = n.reference.store.Hash()|1, n.reference.store.Level()
 	}
-	if n.alteration.index == 0 && n.applier.Store().Hash()|1 != c.state {
+	if n.alteration.index == 0 && n.applier.Hash()|1 != c.state {
 		o.w.fail("equal states", "%s has another state at index %d", n.id, index)
 	}
 }

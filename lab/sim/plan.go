@@ -25,6 +25,7 @@ type Plan struct {
 	Trials    bool `json:",omitempty"` // the leader executes some commands before it appends them (trials.go)
 	Overlap   bool `json:",omitempty"` // clients do not wait for replies (overlap.go)
 	Cold      bool `json:",omitempty"` // nodes keep values on their disks (cold.go)
+	Effects   bool `json:",omitempty"` // the leader executes first, and logs effects (effects.go)
 	// For the other clients: Pieces splits pipelines, so that transactions arrive in several
 	// parts. OddSessions adds commands that disturb transactions (workload_everything.go).
 	Pieces, OddSessions bool `json:",omitempty"`
@@ -59,6 +60,7 @@ type Knobs struct {
 	FrameBytes                       int `json:",omitempty"` // 0: larger than any write
 	CacheBytes                       int `json:",omitempty"` // 0: larger than any log
 	LongEntryBytes, EntryPieceBytes  int `json:",omitempty"` // 0: larger than any entry
+	MaxEffectsBytes                  int `json:",omitempty"` // 0: larger than any entry
 	PieceBytes, ChunkBytes           int
 	PieceUs                          int64 // between two pieces or chunks of a snapshot
 
@@ -75,6 +77,7 @@ type Knobs struct {
 	DuplicatePermille int64
 	ReplayPermille    int64
 	SplitReads        bool
+	SlowExecutions    bool `json:",omitempty"` // with Plan.Effects
 	LongReads         bool `json:",omitempty"` // the applier treats every walk over the keys as long
 }
 
@@ -105,18 +108,7 @@ func NewPlan(seed uint64) *Plan {
 	p.DurationMs = pick[int64](rng, 5_000, 15_000, 30_000, 60_000)
 	p.Registers = rng.IntN(3) == 0
 	p.Knobs = newKnobs(rng)
-	clients, operations := pick(rng, 1, 3, 5, 8, 12, 40), pick(rng, 100, 300, 300)
-	if p.Registers {
-		clients, operations = min(clients, maxRegisterClients), min(operations, 200)
-	}
-	p.Knobs.ThinkUs = max(1, p.DurationMs*1000*int64(clients)/int64(operations)/2)
-	for i := range clients {
-		p.Clients = append(p.Clients, ClientPlan{
-			Index:      i,
-			Operations: operations / clients,
-			Pipeline:   pick(rng, 1, 1, 2, 3),
-		})
-	}
+	p.chooseClients(rng)
 	p.Pieces, p.OddSessions = rng.IntN(2) == 0, rng.IntN(2) == 0
 	p.chooseFaults(rng)
 	if rng.IntN(40) == 0 {
@@ -176,7 +168,25 @@ func NewPlan(seed uint64) *Plan {
 	if !needsAllWrites {
 		p.chooseForZones(alters)
 	}
+	if effects := p.stream(streamPlan, 43, 0); effects.IntN(effectsOneIn) == 0 && !alters {
+		p.useEffects(effects, needsAllWrites)
+	}
 	return p
+}
+
+func (p *Plan) chooseClients(rng *rand.Rand) {
+	clients, operations := pick(rng, 1, 3, 5, 8, 12, 40), pick(rng, 100, 300, 300)
+	if p.Registers {
+		clients, operations = min(clients, maxRegisterClients), min(operations, 200)
+	}
+	p.Knobs.ThinkUs = max(1, p.DurationMs*1000*int64(clients)/int64(operations)/2)
+	for i := range clients {
+		p.Clients = append(p.Clients, ClientPlan{
+			Index:      i,
+			Operations: operations / clients,
+			Pipeline:   pick(rng, 1, 1, 2, 3),
+		})
+	}
 }
 
 // chooseForZones adds what matters if the nodes are far from each other.

@@ -249,7 +249,10 @@ func (w *World) settled() bool {
 		if leader == "" {
 			leader, last = id, v.now.last()
 		}
-		if v.now.last() != last || n.applier.Index() != last || len(n.applier.Store().WaitingNodes(nil)) > 0 {
+		if v.now.last() != last || n.applier.Index() != last || n.applier.HasOpenRounds() {
+			return false
+		}
+		if len(n.applier.Store().WaitingNodes(nil)) > 0 {
 			return false
 		}
 	}

@@ -11,13 +11,17 @@ import (
 )
 
 var (
-	seedFlag  = flag.Uint64("seed", 0, "run only this seed, with a trace")
-	seedsFlag = flag.Int("seeds", 50, "seeds that TestSeeds runs")
-	firstFlag = flag.Uint64("first", 1, "the first of them")
+	seedFlag    = flag.Uint64("seed", 0, "run only this seed, with a trace")
+	seedsFlag   = flag.Int("seeds", 50, "seeds that TestSeeds runs")
+	effectsFlag = flag.Bool("effects", false, "in all of them, the leader executes first")
+	firstFlag   = flag.Uint64("first", 1, "the first of them")
 )
 
 // TestSeeds runs random plans. Many more are run by "make sim".
 func TestSeeds(t *testing.T) {
+	if *effectsFlag {
+		effectsOneIn = 1
+	}
 	r := &Runner{}
 	first, seeds := *firstFlag, uint64(*seedsFlag)
 	if *seedFlag != 0 {
