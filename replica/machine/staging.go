@@ -20,7 +20,7 @@ import (
 
 // staging has the entries that wait for their effects or for the log.
 type staging struct {
-	term    uint64 // in which the applier has got entries; 0: all were committed or undone
+	term    uint64 // in which this node has staged entries; 0: it has undone those of its last term
 	entries []*Execution
 	bytes   int
 	handed  int // how many of entries the applier has got
