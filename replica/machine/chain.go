@@ -117,7 +117,12 @@ func (m *Machine) stagesBehindWrite(b *Batch) bool {
 	return slices.ContainsFunc(earlier, isOpenWrite) && !slices.ContainsFunc(earlier, isUnproposed) && m.stageRead(b)
 }
 
+// stageRead refuses a read if a former leader has got a later write of its chain. That write may still be committed.
 func (m *Machine) stageRead(b *Batch) bool {
+	later := b.Chain.queue[len(b.earlier())+1:]
+	if slices.ContainsFunc(later, func(l *Batch) bool { return l.seq != 0 }) {
+		return false
+	}
 	entry := fsm.NewSuccessorEntry(nil)
 	fsm.SetPredecessor(entry, b.Chain.seq)
 	if m.unconfirmed() || !m.takesWrites() || m.proposeEntry(entry) != nil {
