@@ -82,6 +82,9 @@ func IsEffects(entry []byte) bool {
 // EffectsHash returns Store.Hash after an entry of effects.
 func EffectsHash(entry []byte) uint64 { return binary.LittleEndian.Uint64(entry[hashOffset:]) }
 
+// LogsEffects returns Config.LogsEffects.
+func (s *Store) LogsEffects() bool { return s.config.LogsEffects }
+
 // Hash returns a hash of the replicated state. It is the same on two nodes that have applied the same log.
 func (s *Store) Hash() uint64 {
 	if s.config.LogsEffects {

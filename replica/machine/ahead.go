@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -228,8 +229,13 @@ func (a *Applier) undo(u Undo) {
 	}
 }
 
+var errHasEffects = errors.New("it has effects, which only a build for tests writes and reads (make build EFFECTS=yes)")
+
 // applyEffects applies a committed entry of effects. b is nil if no client waits for it at this node.
 func (a *Applier) applyEffects(e raft.Entry, b *Batch) error {
+	if !a.store.LogsEffects() {
+		return fmt.Errorf("replica: entry %d: %w", e.Index, errHasEffects)
+	}
 	clients := &a.clients
 	clients.boot, clients.woken = a.boot, clients.woken[:0]
 	outcome, isOpen := a.outcomeOf(e)
