@@ -36,8 +36,7 @@ RACE_PACKAGES = $$($(GO) list -f '{{.ImportPath}} {{join .Imports " "}}' $(UNIT_
 VERSION  = $(shell sed -n 's/^const Version = "\(.*\)"/\1/p' node/version.go)
 REVISION = $(shell git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null)
 TAG      = $(shell git describe --tags --exact-match 2>/dev/null)
-EFFECTS  =
-LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION) -X main.linkedEffects=$(EFFECTS)
+LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION)
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 .DEFAULT_GOAL := help

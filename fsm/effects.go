@@ -8,13 +8,13 @@ import (
 
 // An entry of effects says what the commands of a round have done, so that other nodes need not execute them. The
 // leader writes it (effects_record.go). All nodes deliver its messages and replies when it is committed, and all but
-// the leader also play its changes (effects_play.go). Only the logs of tests have such entries, so their
-// format may still change.
+// the leader also play its changes (effects_play.go). Logs have them from LevelEffects on. A converted log has them
+// right after a snapshot of a lower level, so the first one raises the level.
 //
 // Invariant: at the reply of a write, all that a read can see is up to date. So a node can run the reads of a pipeline
 // there. Counters follow at the end of the batch.
 
-// The header has the version 1, the date after the entry 8, effectsHash 8, the origin of the first batch 16, the last
+// The header has the version 1, the date after the entry 8, HashOfEffects 8, the origin of the first batch 16, the last
 // version of a key 8, and flags 1. Version, date and origin are where an entry of commands has them. Records follow
 // until the end.
 const (
@@ -82,17 +82,6 @@ func IsEffects(entry []byte) bool {
 // EffectsHash returns Store.Hash after an entry of effects.
 func EffectsHash(entry []byte) uint64 { return binary.LittleEndian.Uint64(entry[hashOffset:]) }
 
-// LogsEffects returns Config.LogsEffects.
-func (s *Store) LogsEffects() bool { return s.config.LogsEffects }
-
-// Hash returns a hash of the replicated state. It is the same on two nodes that have applied the same log.
-func (s *Store) Hash() uint64 {
-	if s.config.LogsEffects {
-		return s.effectsHash()
-	}
-	return s.state.Hash()
-}
-
 // numbers are the small parts of the state, by their numbers in recordNumber. The settings follow from
 // firstSettingNumber on. The last version changes with each write, and no read needs it. So it is in the header.
 type numbers [12]uint64
@@ -115,7 +104,7 @@ func (s *state) setNumber(number, value uint64) (ok bool) {
 		firstOfSecret: &s.secret.K0, &s.secret.K1, &s.expired, &s.evicted, &s.scripts, &s.forgotten,
 		&s.aheadMs, &s.forgottenAhead, &i.renewedMs, &i.untilMs, &i.ownsData,
 	}
-	switch setting := number - firstSettingNumber; {
+	switch {
 	case number == now:
 		ok, s.now = int64(value) >= s.now, int64(value)
 		return ok
@@ -127,20 +116,14 @@ func (s *state) setNumber(number, value uint64) (ok bool) {
 	case number < uint64(len(fields)):
 		*fields[number] = value
 		return true
-	case setting < settingCount:
-		words := settingWords[settingRows[setting].form]
-		s.settings[setting] = value
-		return words == nil || value < uint64(len(words))
+	case number >= firstSettingNumber:
+		return s.settings.set(number-firstSettingNumber, value)
 	}
 	return false
 }
 
-// effectsHash is Hash without the parts that only the node needs which executes commands.
-func (s *state) effectsHash() uint64 {
-	played := *s
-	played.burst, played.sequences, played.longEntries = burst{}, sequences{}, nil
-	return played.Hash()
-}
+// forgetProposals drops what a leader knows about the batches that it has executed. No other node has that.
+func (s *state) forgetProposals() { s.burst, s.sequences, s.longEntries = burst{}, sequences{}, nil }
 
 func appendUvarints(dst []byte, all ...uint64) []byte {
 	for _, n := range all {

@@ -55,8 +55,12 @@ func (s *Store) Play(index uint64, entry []byte, clients Clients) error {
 	if index <= s.index || s.OpenRounds() > 0 {
 		panic(fmt.Sprintf("fsm: entry %d played after %d, with %d open rounds", index, s.index, s.OpenRounds()))
 	}
-	s.index, s.committedUsers = index, s.users
-	s.burst, s.longEntries = burst{}, nil // from its own time as the leader
+	if s.level < LevelEffects {
+		if err := s.RaiseLevel(LevelEffects); err != nil {
+			return err
+		}
+	}
+	s.index, s.committedUsers, s.longEntries = index, s.users, nil // they are from its own time as the leader
 	s.space.BeginEntry()
 	return s.deliver(index, entry, clients, true)
 }
@@ -112,7 +116,7 @@ func (s *Store) deliver(index uint64, entry []byte, clients Clients, changesStat
 	if changesState {
 		s.waiters.keepChanges(0) // the leader has served them
 		s.waiters.woken = s.waiters.woken[:0]
-		d.failIf(s.effectsHash() != d.seed, ErrOtherState)
+		d.failIf(s.HashOfEffects() != d.seed, ErrOtherState)
 	}
 	if d.Failed {
 		return fmt.Errorf("fsm: entry %d: %w", index, d.err())

@@ -99,7 +99,7 @@ func (s *Store) EndRound() (entry []byte) {
 	entry[flagsOffset] = flagIf(r.HasCommands, hasCommandsFlag) | flagIf(r.writes > 0, hasWritesFlag) |
 		flagIf(r.writes > 0 && r.writes == r.flushes, isFlushFlag)
 	binary.LittleEndian.PutUint64(entry[timeOffset:], uint64(s.Date()))
-	binary.LittleEndian.PutUint64(entry[hashOffset:], s.effectsHash())
+	binary.LittleEndian.PutUint64(entry[hashOffset:], s.HashOfEffects())
 	binary.LittleEndian.PutUint64(entry[lastVersionOffset:], s.version)
 	for _, space := range s.spaces() {
 		space.Record(nil)

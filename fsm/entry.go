@@ -197,6 +197,10 @@ func Stamp(entry []byte, timeMs int64, seed uint64) {
 	binary.LittleEndian.PutUint64(entry[seedOffset:], seed)
 }
 
+// IsCommands reports whether an entry is one of commands, with or without writes. From LevelEffects on, such an entry
+// only takes a batch to the leader.
+func IsCommands(entry []byte) bool { return len(entry) >= headerLength && entry[0] == entryVersion }
+
 func hasHeader(entry []byte) bool {
 	return len(entry) >= headerLength && (entry[0] == entryVersion || entry[0] == effectsVersion)
 }

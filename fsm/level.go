@@ -17,7 +17,7 @@ import (
 // So if a version changes the effect of a command, it must introduce a new level here, and use
 // the new behavior only if call.level is at least that level. A new command has its level in
 // its row of the table.
-const HighestLevel = 5
+const HighestLevel = 6
 
 // LowestLevel is the lowest command level at which this version executes the writes of clients. It is the level of
 // the release before. Below it, a log may only have the entries that nodes write on their own, see CheckEntryLevel.
@@ -52,6 +52,9 @@ const (
 	LevelPredecessors = 5
 	// LevelNewSnapshots changes no entry. From it on, all members take value files, and none goes back to 0.2.0.
 	LevelNewSnapshots = 5
+	// LevelEffects: the leader executes the commands, and the log has their effects (effects.go).
+	LevelEffects = 6
+
 	// The gate acl.LevelEndsRequirePass is in the package that uses it.
 )
 
@@ -72,11 +75,20 @@ func CheckLevel(level, highest uint64) error {
 var ErrOldLevel = errors.New("the data have writes below command level 4, which this version does not execute: " +
 	"run redoubt 0.2.0 on all nodes until the cluster is at level 4, send SAVE to each node, and then upgrade")
 
-// CheckEntryLevel returns ErrOldLevel if an entry must not be applied at a level, because it has a client's
-// write and the level is below LowestLevel. Apply does not check this. Data that are no entry with
+// ErrCommandsInLog means that a node with a log of effects has got an entry of commands.
+var ErrCommandsInLog = errors.New("this node has converted its data to command level 6, but the leader is below it: " +
+	"stop all nodes, and convert each of them")
+
+// CheckEntryLevel returns an error if an entry of the log must not be applied at a level: it has commands at
+// LevelEffects, or a client's write below LowestLevel. Apply does not check this. Data that are no entry with
 // commands, such as a LevelEntry, pass.
 func CheckEntryLevel(entry []byte, level uint64) error {
-	if _, isEntry := EntryTime(entry); level >= LowestLevel || !isEntry || IsEffects(entry) {
+	switch {
+	case !IsCommands(entry):
+		return nil
+	case level >= LevelEffects:
+		return ErrCommandsInLog
+	case level >= LowestLevel:
 		return nil
 	}
 	_, commands, err := DecodeEntry(entry, 1) // a piece or another database is an error: only clients use them
@@ -148,6 +160,9 @@ func (s *Store) RaiseLevel(level uint64) error {
 		s.settings.takeHigherDefaults()
 	}
 	s.level = max(s.level, level)
+	if s.level >= LevelEffects {
+		s.forgetProposals()
+	}
 	s.useValues()
 	return nil
 }

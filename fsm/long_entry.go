@@ -171,9 +171,13 @@ func (e *longEntry) numbers() [5]uint64 {
 	return [...]uint64{e.boot, e.id, uint64(e.total), uint64(e.lastMs), uint64(e.crc)}
 }
 
+func (s *state) storesLongEntries() bool {
+	return s.level >= levelLongEntries && s.level < LevelEffects
+}
+
 // longEntriesImage returns the long entries as a snapshot has them. It does not copy their bytes.
 func (s *state) longEntriesImage() [][]byte {
-	if s.level < levelLongEntries {
+	if !s.storesLongEntries() {
 		return nil
 	}
 	parts := [][]byte{binary.LittleEndian.AppendUint64(nil, uint64(len(s.longEntries)))}
@@ -190,7 +194,7 @@ func (s *state) longEntriesImage() [][]byte {
 // readLongEntries reads the format of longEntriesImage.
 func (s *state) readLongEntries(in io.Reader) (err error) {
 	var count uint64
-	if s.level >= levelLongEntries {
+	if s.storesLongEntries() {
 		err = binary.Read(in, binary.LittleEndian, &count)
 	}
 	for ; count > 0 && err == nil; count-- {

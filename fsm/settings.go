@@ -1,8 +1,10 @@
 package fsm
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"slices"
 	"strconv"
@@ -49,6 +51,14 @@ const (
 
 // settingCount is the number of settings. A new one comes last, and has a level.
 const settingCount = 26
+
+// hashedSettings are those in HashOfEffects. The others are limits. A node keeps them for the time when it leads, and
+// skips one that it does not know.
+var hashedSettings = [...]uint8{
+	hashMaxEntries, hashMaxValue, setMaxIntegers, zsetMaxEntries, zsetMaxValue, listMaxSize, listCompressDepth,
+	streamNodeEntries, hllMaxSparseBytes, maxMemory, maxMemoryPolicy, notifyEvents, aclPubsubDefault, importMode,
+	setMaxEntries, setMaxValue, lfuLogFactor, lfuDecayTime,
+}
 
 // settingForm is the text format of a value.
 type settingForm uint8
@@ -166,6 +176,48 @@ func settingsAt(level uint64) (count int) {
 		count++
 	}
 	return count
+}
+
+// set takes a value from a log or a snapshot. It returns false if the setting cannot have it.
+func (s *Settings) set(number, value uint64) (ok bool) {
+	if number >= settingCount {
+		return true // if it is no limit, the hash differs
+	}
+	words := settingWords[settingRows[number].form]
+	s[number] = value
+	return words == nil || value < uint64(len(words))
+}
+
+// appendTo appends the settings as a snapshot of a level has them. From LevelEffects on, each has its number.
+func (s *Settings) appendTo(dst []byte, level uint64) []byte {
+	values := s[:settingsAt(level)]
+	if level >= LevelEffects {
+		dst = binary.LittleEndian.AppendUint64(dst, uint64(len(values)))
+	}
+	for number, value := range values {
+		if level >= LevelEffects {
+			dst = binary.LittleEndian.AppendUint64(dst, uint64(number))
+		}
+		dst = binary.LittleEndian.AppendUint64(dst, value)
+	}
+	return dst
+}
+
+// read reads the format of appendTo.
+func (s *Settings) read(in io.Reader, level uint64) error {
+	if level < LevelEffects {
+		return binary.Read(in, binary.LittleEndian, s[:settingsAt(level)])
+	}
+	var count uint64
+	err := binary.Read(in, binary.LittleEndian, &count)
+	for *s = newestDefaults(); count > 0 && err == nil; count-- {
+		var setting struct{ Number, Value uint64 }
+		err = binary.Read(in, binary.LittleEndian, &setting)
+		if err == nil && !s.set(setting.Number, setting.Value) {
+			err = fmt.Errorf("setting %d has the unknown value %d", setting.Number, setting.Value)
+		}
+	}
+	return err
 }
 
 func settingNamed(name []byte) (i int, ok bool) {

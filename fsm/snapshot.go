@@ -52,9 +52,9 @@ func (s *Store) ThinSnapshot() *Snapshot {
 // HeadSnapshot has only users, settings and the like. Only RestoreWithoutKeys can read it.
 func (s *Store) HeadSnapshot() *Snapshot {
 	head := New(Config{Databases: len(s.swapped)})
-	head.level, head.now, head.users = s.level, s.now, s.users
-	own := s.fields()
-	for i, field := range head.fields() {
+	head.level, head.now, head.users, head.settings = s.level, s.now, s.users, s.settings
+	own := append(s.firstFields(), s.lastFields()...)
+	for i, field := range append(head.firstFields(), head.lastFields()...) {
 		*field = *own[i]
 	}
 	n := head.Snapshot()
@@ -143,14 +143,15 @@ func (n *Snapshot) encodeWaiters(maxBytes int) {
 	}
 }
 
-// fields returns the numbers of the replicated state.
-func (s *Store) fields() []*uint64 {
-	fields := []*uint64{
+// firstFields returns the numbers that precede the settings in a snapshot.
+func (s *Store) firstFields() []*uint64 {
+	return []*uint64{
 		&s.index, &s.version, &s.expired, &s.evicted, &s.scripts, &s.forgotten, &s.secret.K0, &s.secret.K1,
 	}
-	for i := range settingsAt(s.level) {
-		fields = append(fields, &s.settings[i])
-	}
+}
+
+// lastFields returns those that follow them.
+func (s *Store) lastFields() (fields []*uint64) {
 	for db := range s.swapped {
 		fields = append(fields, &s.swapped[db])
 	}
@@ -158,13 +159,27 @@ func (s *Store) fields() []*uint64 {
 		fields = append(fields, &s.aheadMs, &s.forgottenAhead)
 		fields = append(fields, &s.imports.renewedMs, &s.imports.untilMs, &s.imports.ownsData)
 	}
-	if s.level >= levelMemoryPlan {
+	if s.level == levelMemoryPlan {
 		fields = append(fields, &s.burst.queuedUs, &s.burst.stampMs)
-	}
-	if s.level >= LevelPredecessors {
 		fields = append(fields, s.sequences.fields()...)
 	}
 	return fields
+}
+
+func appendFields(dst []byte, fields []*uint64) []byte {
+	for _, field := range fields {
+		dst = binary.LittleEndian.AppendUint64(dst, *field)
+	}
+	return dst
+}
+
+func readFields(in io.Reader, fields []*uint64) error {
+	for _, field := range fields {
+		if err := binary.Read(in, binary.LittleEndian, field); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // appendHead appends all that comes before the users, and their length.
@@ -173,9 +188,9 @@ func (s *Store) appendHead(dst []byte) []byte {
 	dst = binary.LittleEndian.AppendUint64(dst, s.level)
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(s.swapped)))
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(s.now))
-	for _, field := range s.fields() {
-		dst = binary.LittleEndian.AppendUint64(dst, *field)
-	}
+	dst = appendFields(dst, s.firstFields())
+	dst = s.settings.appendTo(dst, s.level)
+	dst = appendFields(dst, s.lastFields())
 	var part []byte
 	usersBytes := 0
 	for i := range s.users.Parts() {
@@ -240,10 +255,14 @@ func (s *Store) restoreHead(in *bufio.Reader) error {
 	if s.now < 0 {
 		return errors.New("log time is negative")
 	}
-	for _, field := range s.fields() {
-		if err = binary.Read(in, binary.LittleEndian, field); err != nil {
-			return err
-		}
+	if err = readFields(in, s.firstFields()); err != nil {
+		return err
+	}
+	if err = s.settings.read(in, s.level); err != nil {
+		return err
+	}
+	if err = readFields(in, s.lastFields()); err != nil {
+		return err
 	}
 	users, err := readSized(in)
 	if err != nil {
@@ -258,9 +277,6 @@ func (s *Store) restoreHead(in *bufio.Reader) error {
 	}
 	if err = s.readLongEntries(in); err != nil {
 		return err
-	}
-	if s.config.LogsEffects { // these belong to the node that has written the snapshot
-		s.burst, s.sequences, s.longEntries = burst{}, sequences{}, nil
 	}
 	if s.code, err = keyspace.Read(in, codeDatabases, s.secret); err != nil {
 		return err

@@ -45,6 +45,7 @@ type state struct {
 	forgottenAhead uint64 // forgotten, as it was before the date was set back
 	imports        importState
 
+	// From LevelEffects on, only the leader has these. Hash and snapshots leave them out.
 	burst     burst     // from levelMemoryPlan on
 	sequences sequences // from LevelPredecessors on
 
@@ -91,6 +92,35 @@ func (s *state) Now() int64 { return s.now }
 // Hash returns a hash of the replicated state. It is the same on two nodes that have applied
 // the same log. Replies do not influence it.
 func (s *state) Hash() uint64 {
+	if s.level < LevelEffects {
+		return s.hashOfCommands()
+	}
+	return s.HashOfEffects()
+}
+
+// HashOfEffects is Hash as it would be after a rise to LevelEffects. It leaves out the limits of commands, which only
+// the leader obeys. So a later version can drop one of them.
+func (s *state) HashOfEffects() uint64 {
+	h := s.space.Digest()
+	for _, n := range [...]uint64{
+		max(s.level, LevelEffects), s.version, s.code.Digest(), s.requests.Digest(), s.waiters.digest, s.users.Digest(),
+	} {
+		h = mix(h ^ n)
+	}
+	for _, n := range s.numbers() {
+		h = mix(h ^ n)
+	}
+	for _, setting := range hashedSettings {
+		h = mix(h ^ s.settings[setting])
+	}
+	for _, version := range s.swapped {
+		h = mix(h ^ version)
+	}
+	return h
+}
+
+// hashOfCommands is Hash below LevelEffects.
+func (s *state) hashOfCommands() uint64 {
 	h := s.space.Digest()
 	for _, n := range [...]uint64{
 		uint64(s.now), s.level, s.version, s.expired, s.evicted, s.secret.K0, s.secret.K1,
@@ -227,7 +257,7 @@ func ReadHead(r io.Reader) (Head, error) {
 	if err != nil {
 		return Head{}, err
 	}
-	var fields struct { // the first of Store.fields
+	var fields struct { // Store.firstFields
 		Index    uint64
 		Counters [5]uint64
 		Secret   keyspace.Secret
@@ -236,7 +266,7 @@ func ReadHead(r io.Reader) (Head, error) {
 		return Head{}, err
 	}
 	var settings Settings
-	err = binary.Read(r, binary.LittleEndian, settings[:settingsAt(start.Level)])
+	err = settings.read(r, start.Level)
 	return Head{int(start.Databases), fields.Index, settings.MaxPinnedBytes(), fields.Secret}, err
 }
 

@@ -19,7 +19,6 @@ type Config struct {
 	Databases    int    // numbered from 0; 0 means DefaultDatabases
 	MaxBulkBytes int    // longest string value (proto-max-bulk-len); 0 means DefaultMaxBulkBytes
 	HighestLevel uint64 // the highest command level that this node supports; 0 means HighestLevel
-	LogsEffects  bool   // the log has entries of effects; only for tests, see Store.Hash
 	ClusterID    string // only for History
 	Values       Values // optional: takes the values that do not fit into the Budget
 	Budget       Budget

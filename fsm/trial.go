@@ -80,7 +80,7 @@ func (s *Store) MaxTrialMs() int64 {
 
 // IsTrialEntry reports whether the command of an entry has NeedsTrial.
 func IsTrialEntry(entry []byte) bool {
-	if _, isEntry := EntryTime(entry); !isEntry || IsEffects(entry) {
+	if !IsCommands(entry) {
 		return false
 	}
 	commands := bytes.TrimPrefix(entry[headerLength:], []byte{tagFullDisk})

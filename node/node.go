@@ -43,8 +43,6 @@ type Program struct {
 	Pprof   http.Handler // optional: serves /debug/pprof/
 	// SpillsAll is for tests, see replica.Config.
 	SpillsAll bool
-	// LogsEffects is for tests, see machine.Limits.
-	LogsEffects bool
 	// Started is optional. A single node calls it when it is ready, and any other when it has loaded its data.
 	Started func()
 }
@@ -264,7 +262,7 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 
 		SnapshotBytes: int(c.SnapshotBytes), SnapshotInterval: c.SnapshotInterval,
 		MinFreeBytes: uint64(c.MinFreeBytes), NoSync: !c.Fsync, NoBallast: n.noBallast, Reserve: n.reserve,
-		Store:          fsm.Config{Databases: c.Databases, LogsEffects: n.program.LogsEffects},
+		Store:          fsm.Config{Databases: c.Databases},
 		Heap:           n.heap,
 		Dumps:          n.redis.dumps,
 		MaxMemoryBytes: c.MaxMemoryBytes, FollowsDisk: c.FollowsDisk, SpillsAll: n.program.SpillsAll,

@@ -302,7 +302,6 @@ func (n *Node) newMachine(rec *wal.Recovered, store *fsm.Store) (*machine.Machin
 		MaxMemoryBytes: uint64(c.MaxMemoryBytes),
 		FollowsDisk:    c.FollowsDisk,
 		MaxPinnedBytes: uint64(c.Heap.Plan().KeyBytes),
-		LogsEffects:    c.Store.LogsEffects,
 		LongEntryBytes: c.LongEntryBytes,
 		PieceBytes:     c.PieceBytes,
 	})

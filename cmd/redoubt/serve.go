@@ -33,10 +33,6 @@ flag has priority over the environment, and the environment over the file.
 "redoubt config show" prints the effective settings and their sources.
 `
 
-// linkedEffects is set by the linker for tests of a leader that executes first (make build EFFECTS=yes). It is no
-// setting, because no release can read such a data directory yet.
-var linkedEffects string
-
 type serveCommand struct {
 	nodeFlags
 	disk      func(dataDir string) wal.FS
@@ -47,7 +43,7 @@ func (c *serveCommand) run(ctx context.Context, stdout, stderr io.Writer) error 
 	if mustDaemonize(&c.Settings) {
 		return daemonize(ctx, nil, stderr)
 	}
-	program := node.Program{Disk: c.disk(c.DataDir), SpillsAll: c.spillsAll, LogsEffects: linkedEffects != ""}
+	program := node.Program{Disk: c.disk(c.DataDir), SpillsAll: c.spillsAll}
 	return failure{code: runNode(ctx, &c.Settings, program, stdout, stderr)}
 }
 

@@ -242,7 +242,7 @@ func (n *node) openLog(dir wal.Dir) (log *wal.Log, rec wal.Recovered, runs wal.R
 }
 
 func (n *node) storeConfig() fsm.Config {
-	return fsm.Config{Databases: databases, HighestLevel: n.level, LogsEffects: n.w.plan.Effects}
+	return fsm.Config{Databases: databases, HighestLevel: n.level}
 }
 
 func (n *node) newMachine(rec wal.Recovered) *machine.Machine {
@@ -270,7 +270,6 @@ func (n *node) newMachine(rec wal.Recovered) *machine.Machine {
 		Tick:           machine.Micros(k.tickUs()),
 		MaxElection:    machine.Micros(1000 * k.MaxElectionMs),
 		MaxMemoryBytes: n.faults.memoryBytes,
-		LogsEffects:    n.w.plan.Effects,
 		LongEntryBytes: k.LongEntryBytes,
 		PieceBytes:     k.EntryPieceBytes,
 	})

@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -155,9 +154,6 @@ func (a *Applier) prefetchExecutions(i int) {
 // executeFirst executes an entry before it is in the log.
 func (a *Applier) executeFirst(x *Execution) error {
 	e := &x.Entry
-	if err := fsm.CheckEntryLevel(e.Data, a.store.Level()); err != nil {
-		return fmt.Errorf("replica: entry %d: %w", e.Index, err)
-	}
 	open := openEntry{index: e.Index, term: e.Term}
 	a.store.BeginRound(e.Index, fsm.RoundOptions{Boot: a.boot, HasCommands: a.LogsCommands, KeepsNames: true})
 	var result fsm.Result
@@ -229,13 +225,8 @@ func (a *Applier) undo(u Undo) {
 	}
 }
 
-var errHasEffects = errors.New("it has effects, which only a build for tests writes and reads (make build EFFECTS=yes)")
-
 // applyEffects applies a committed entry of effects. b is nil if no client waits for it at this node.
 func (a *Applier) applyEffects(e raft.Entry, b *Batch) error {
-	if !a.store.LogsEffects() {
-		return fmt.Errorf("replica: entry %d: %w", e.Index, errHasEffects)
-	}
 	clients := &a.clients
 	clients.boot, clients.woken = a.boot, clients.woken[:0]
 	outcome, isOpen := a.outcomeOf(e)

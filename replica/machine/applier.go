@@ -81,7 +81,7 @@ type ApplierHooks struct {
 	// Trying is called before a trial, and may be nil. Tried must pass its result to Machine.TrialEnded.
 	Trying func()
 	Tried  func(errText string)
-	// Executed must pass its argument to Machine.Executed. Only Limits.LogsEffects needs it.
+	// Executed must pass its argument to Machine.Executed.
 	Executed func([]*Execution)
 	// Reload returns the state at an index from the own snapshot and log. A snapshot that runs must end first. Reload
 	// may return ErrAbandoned.
@@ -454,6 +454,9 @@ func (a *Applier) install(meta raft.SnapshotMeta) error {
 	if err != nil {
 		return fmt.Errorf("replica: load snapshot at index %d: %w", meta.Index, err)
 	}
+	if err := store.RaiseLevel(a.store.Level()); err != nil { // a conversion keeps the old snapshot
+		return err
+	}
 	store.InheritAccesses(a.store)
 	a.use(store)
 	a.index, a.term = meta.Index, meta.Term
@@ -525,7 +528,7 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 		return nil
 	}
 	if level, ok := fsm.EntryLevel(e.Data); ok {
-		return a.store.RaiseLevel(level)
+		return a.raiseLevel(level)
 	}
 	if err := fsm.CheckEntryLevel(e.Data, a.store.Level()); err != nil {
 		return fmt.Errorf("replica: entry %d: %w", e.Index, err)
@@ -546,6 +549,13 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 	a.wake()
 	a.mustSpill = a.store.SpillAfterEntry()
 	return nil
+}
+
+func (a *Applier) raiseLevel(level uint64) error {
+	if level >= fsm.LevelEffects && a.store.Level() < fsm.LevelEffects {
+		a.checkpoints = nil // a member that has converted its log has other hashes for them
+	}
+	return a.store.RaiseLevel(level)
 }
 
 // keepScratch takes the replies to an entry of another node.

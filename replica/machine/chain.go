@@ -87,7 +87,7 @@ func (m *Machine) mayProposeInChain(b *Batch) bool {
 		m.fx.Apply = append(m.fx.Apply, LocalRead{b})
 	case wasProposed, slices.ContainsFunc(earlier, isUnproposed):
 		m.waiting = append(m.waiting, b)
-	case m.limits.LogsEffects && m.Leads() && !m.stageReads(earlier):
+	case m.stagesEntries() && m.Leads() && !m.stageReads(earlier):
 		m.waiting = append(m.waiting, b)
 	default:
 		return true

@@ -67,7 +67,7 @@ func (m *Machine) appendData(data []byte) (uint64, error) {
 	if m.trials.holdsLog() {
 		return 0, raft.ErrBusy
 	}
-	if m.limits.LogsEffects {
+	if m.stagesEntries() {
 		return m.stage(data)
 	}
 	return m.Core.Propose(data)

@@ -99,7 +99,7 @@ const (
 	refusedDiskFull = 1
 	refusedDiverged = 2
 	refusedInTrial  = 3 // Data has the error
-	refusedTooLong  = 4 // only with Limits.LogsEffects
+	refusedTooLong  = 4
 )
 
 func forwardRefusal(o fsm.Origin, why uint64) peer.ReplicaMessage {

@@ -2,8 +2,10 @@ package machine
 
 import (
 	"cmp"
+	"slices"
 
 	"redoubt/fsm"
+	"redoubt/raft"
 	"redoubt/replica/peer"
 )
 
@@ -15,9 +17,15 @@ type levels struct {
 
 	reports byMember[levelReport] // the newest of each other member
 
+	// For the rise to fsm.LevelEffects.
+	hasOldData    bool   // the snapshot or the log is of a lower level
+	riseIndex     uint64 // a snapshot of this index has replaced them
+	withheldIndex uint64 // the newest entry of commands that a member has lacked since the last tick
+
 	// Only used by the leader of term.
-	term   uint64
-	raised uint64 // the newest level that the leader has written
+	term        uint64
+	raised      uint64 // the newest level that the leader has written
+	raisedIndex uint64
 }
 
 type levelReport struct {
@@ -36,7 +44,7 @@ func (m *Machine) heardLevel(msg *peer.Message) {
 // it appends writes.
 func (m *Machine) raiseLevel() {
 	l := &m.levels
-	if l.inForce >= m.limits.HighestLevel || !m.Leads() {
+	if l.inForce >= m.limits.HighestLevel || !m.Leads() || m.trials.holdsLog() {
 		return
 	}
 	next, isFounding := m.commonLevel(), m.logLevel() == fsm.FirstLevel
@@ -46,11 +54,12 @@ func (m *Machine) raiseLevel() {
 	if next <= m.logLevel() {
 		return
 	}
-	if _, err := m.appendData(fsm.LevelEntry(next)); err != nil {
+	index, err := m.Core.Propose(fsm.LevelEntry(next)) // it overtakes the staged entries
+	if err != nil {
 		return
 	}
 	_, l.term = m.Core.Leader()
-	l.raised = next
+	l.raised, l.raisedIndex = next, index
 	if isFounding && m.takesWrites() { // the first write may come before the next tick
 		m.writeLimitForKeys()
 	}
@@ -103,4 +112,63 @@ func (m *Machine) logLevel() uint64 {
 // takesWrites reports whether a write may go to the log. No node would apply it below fsm.LowestLevel.
 func (m *Machine) takesWrites() bool {
 	return m.logLevel() >= fsm.LowestLevel
+}
+
+// stagesEntries reports whether the next entry of the leader must wait for its effects. A new leader may have the rise
+// to fsm.LevelEffects in its log and not know that yet. So it stages its entries until it knows.
+func (m *Machine) stagesEntries() bool {
+	mayHaveRisen := m.limits.HighestLevel >= fsm.LevelEffects && m.applied+1 < m.Core.TermStart()
+	return m.logLevel() >= fsm.LevelEffects || mayHaveRisen || len(m.staging.entries) > 0
+}
+
+// awaitsLevel reports whether the staged entries must wait for earlier ones, which may raise the level.
+func (m *Machine) awaitsLevel() bool {
+	index := m.Core.TermStart()
+	if _, term := m.Core.Leader(); m.levels.term == term {
+		index = max(index, m.levels.raisedIndex)
+	}
+	if m.levels.inForce < fsm.LevelEffects {
+		return m.applied < index
+	}
+	return m.handed < index
+}
+
+// A later version cannot execute commands of the log. It may replace this one on any member as soon as the cluster is
+// at fsm.LevelEffects, also on one that was down during the rise. So each node then takes a snapshot, and a member that
+// lacks an entry of commands gets that snapshot.
+
+// appliedLevel takes the level of the state at an index.
+func (m *Machine) appliedLevel(level, index uint64) {
+	l := &m.levels
+	if l.hasOldData && level >= fsm.LevelEffects {
+		l.hasOldData, l.riseIndex = false, index
+		m.RequestSnapshot()
+	}
+	l.inForce = level
+}
+
+// withholdsCommands reports whether a message has an entry that no member may get any more.
+func (m *Machine) withholdsCommands(msg *peer.Message) bool {
+	if m.levels.inForce < fsm.LevelEffects {
+		return false
+	}
+	for _, e := range slices.Backward(msg.Entries) {
+		if e.Type == raft.EntryCommand && fsm.IsCommands(e.Data) {
+			m.levels.withheldIndex = max(m.levels.withheldIndex, e.Index)
+			return true
+		}
+	}
+	return false
+}
+
+// dropWithheldLog makes the core send a snapshot in place of the entries that were withheld.
+func (m *Machine) dropWithheldLog() {
+	switch l := &m.levels; {
+	case l.withheldIndex == 0:
+	case l.withheldIndex > m.snapshot.meta.Index:
+		m.requestSnapshotToSend()
+	default:
+		m.dropKeptLog()
+	}
+	m.levels.withheldIndex = 0
 }

@@ -54,9 +54,6 @@ type Limits struct {
 	MaxPinnedBytes uint64
 	FollowsDisk    bool // MaxMemoryBytes is only the first value, see disk_limit.go
 
-	// LogsEffects is for tests, see staging.go. All nodes of a new cluster need it, and fsm.Config.LogsEffects too.
-	LogsEffects bool
-
 	LongEntryBytes, PieceBytes int // a longer entry is sent in pieces of this size; 0 = the defaults
 }
 
@@ -317,13 +314,8 @@ func (m *Machine) appendWrite(entry []byte, from raft.NodeID) error {
 	if err != nil {
 		return err
 	}
-	if fsm.IsTrialEntry(entry) {
-		if !m.limits.LogsEffects {
-			return m.announceTrial(entry, from)
-		}
-		if _, err := m.announce(); err != nil {
-			return err
-		}
+	if fsm.IsTrialEntry(entry) && m.logLevel() < fsm.LevelEffects {
+		return m.announceTrial(entry, from)
 	}
 	index, err := m.append(entry)
 	if err != nil {
@@ -405,6 +397,7 @@ func (m *Machine) Tick() {
 	m.ticks++
 	m.tickTiming()
 	m.tickStuck()
+	m.dropWithheldLog()
 	m.tickFitness()
 	m.tickAdmission()
 	m.tickStaleCheck()
@@ -442,7 +435,7 @@ func (m *Machine) IdleTicks() int {
 
 // Recovered records what the node has found on its disk: a state, and the newest entries after it.
 func (m *Machine) Recovered(store *fsm.Store, entries []raft.Entry) {
-	m.levels.inForce = store.Level()
+	m.levels.inForce, m.levels.hasOldData = store.Level(), store.Level() < fsm.LevelEffects && store.Index() > 0
 	m.memory.data.inForce, m.memory.pinned.inForce = uint64(store.MaxMemoryOfNodes()), uint64(store.MaxPinnedBytes())
 	m.memory.data.used = uint64(store.MemoryBytes())
 	m.disk.recovered(store)
@@ -475,7 +468,7 @@ func (m *Machine) AppliedTo(a Applied) {
 	m.awaitPostponed(a.postponedIndex)
 	m.applied = a.Index
 	m.expiryMs = a.ExpiryMs
-	m.levels.inForce = a.Level
+	m.appliedLevel(a.Level, a.Index)
 	m.waiters.nodes = a.WaitingNodes
 	for _, since := range a.Unanswered {
 		m.GiveUp(since)
@@ -584,7 +577,7 @@ type heldMessage struct {
 
 // send sends a message when write number after is durable.
 func (m *Machine) send(msg *peer.Message, after uint64) {
-	if m.isForSkippedLog(msg) {
+	if m.isForSkippedLog(msg) || m.withholdsCommands(msg) {
 		return // as if it were lost
 	}
 	msg.MaxMemory, msg.Level, msg.Waiting = m.limits.MaxMemoryBytes, m.limits.HighestLevel, m.waitingBoot()
@@ -640,6 +633,7 @@ func (m *Machine) handOver(committed []raft.Entry) {
 		item := &items[i]
 		item.Entry = e
 		if e.Type == raft.EntryCommand {
+			m.levels.hasOldData = m.levels.hasOldData || fsm.IsCommands(e.Data)
 			if o, ok := fsm.EntryOrigin(e.Data); ok && o.Boot == m.boot {
 				item.Batch = m.pending[o.Seq]
 				delete(m.pending, o.Seq)

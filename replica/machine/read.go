@@ -68,7 +68,7 @@ func (m *Machine) startReads() uint64 {
 	if m.unconfirmed() {
 		batches = slices.DeleteFunc(batches, m.holdBack)
 	}
-	if m.limits.LogsEffects && m.Leads() {
+	if m.stagesEntries() && m.Leads() {
 		batches = slices.DeleteFunc(batches, m.stagesBehindWrite)
 	}
 	if len(batches) == 0 {

@@ -125,7 +125,7 @@ func (m *Machine) proposeWaiting() {
 // awaitsRound reports whether new writes must wait. If the leader executes them first, only their effects wait for the
 // end of the round.
 func (m *Machine) awaitsRound() bool {
-	if m.limits.LogsEffects {
+	if m.stagesEntries() {
 		return m.staging.awaitsApplier()
 	}
 	return !m.roundOver()

@@ -119,6 +119,7 @@ func (m *Machine) sendSnapshots(to []raft.NodeID) {
 		}
 		m.snapshot.receiving[id] = m.snapshot.meta.Index
 		needsNewer := m.snapshot.deltas.Count > 0 || m.isSnapshotOversized() // deltas never travel
+		needsNewer = needsNewer || m.snapshot.fullIndex < m.levels.riseIndex
 		if needsNewer {
 			m.requestSnapshotToSend()
 		}

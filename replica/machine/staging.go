@@ -8,7 +8,7 @@ import (
 	"redoubt/replica/peer"
 )
 
-// With Limits.LogsEffects the leader executes an entry of commands first, and appends its effects in its place.
+// From fsm.LevelEffects on, the leader executes an entry of commands first, and appends its effects in its place.
 //
 //  1. The entry is staged: it gets the index that it will probably have in the log.
 //  2. The applier executes it, after all entries of earlier terms (ahead.go).
@@ -27,8 +27,7 @@ type staging struct {
 	// lent are those that the applier has not returned, also of earlier terms. Their batches have no timeout.
 	lent []*Execution
 	// isUndoing: the entries get new indexes and are executed again, as soon as the applier has returned them.
-	isUndoing  bool
-	levelIndex uint64 // of the newest level in the log; later entries need it in force
+	isUndoing bool
 }
 
 // Execution asks the applier for the effects of an entry. It must come back through ApplierHooks.Executed.
@@ -63,7 +62,7 @@ func (*Execution) isApplyItem()      {}
 func (Undo) isApplyItem()            {}
 func (ExpireHeldReads) isApplyItem() {}
 
-// stage returns the index that an entry will have, unless the core appends a change of the members before it.
+// stage returns the index that an entry will have, unless a change of the members or of the level comes first.
 func (m *Machine) stage(data []byte) (uint64, error) {
 	m.undoFormerTerm()
 	if !m.Leads() {
@@ -99,15 +98,12 @@ func (s *staging) hasBatch(b *Batch) bool {
 // handOverStaged is called at the end of a turn, so that commits and reads find as few open rounds as possible.
 func (m *Machine) handOverStaged() {
 	s := &m.staging
-	if s.isUndoing || s.handed == len(s.entries) || m.handed < max(m.Core.TermStart(), s.levelIndex) {
+	if s.isUndoing || s.handed == len(s.entries) || m.awaitsLevel() {
 		return
 	}
 	for ; s.handed < len(s.entries); s.handed++ {
-		if s.handed > 0 && isLevel(s.entries[s.handed-1]) {
-			return
-		}
 		x := s.entries[s.handed]
-		if _, hasCommands := fsm.EntryTime(x.Entry.Data); !hasCommands {
+		if !fsm.IsCommands(x.Entry.Data) || m.levels.inForce < fsm.LevelEffects {
 			x.Effects, x.isDone = x.Entry.Data, true
 			continue
 		}
@@ -117,11 +113,6 @@ func (m *Machine) handOverStaged() {
 		}
 		s.lent, m.fx.Apply = append(s.lent, x), append(m.fx.Apply, x)
 	}
-}
-
-func isLevel(x *Execution) bool {
-	_, is := fsm.EntryLevel(x.Entry.Data)
-	return is
 }
 
 // lend returns the batch of an entry, if its client still waits at this node.
@@ -185,9 +176,6 @@ func (m *Machine) appendEffects(x *Execution) bool {
 	}
 	s.entries[0] = nil
 	s.entries, s.handed, s.bytes = s.entries[1:], s.handed-1, s.bytes-len(x.Entry.Data)
-	if isLevel(x) {
-		s.levelIndex = x.Entry.Index
-	}
 	if x.from != "" {
 		m.Core.NotifyCommit(x.from)
 	}

@@ -69,7 +69,7 @@ func (t *trial) holdsLog() bool { return t.phase != noTrial && t.phase != trialA
 
 // announceTrial begins the trial of an entry that a member has proposed.
 func (m *Machine) announceTrial(entry []byte, from raft.NodeID) error {
-	if m.trials.isApplierBusy || m.applied < min(m.trials.refusedIndex, m.Core.LastIndex()) {
+	if m.stagesEntries() || m.trials.isApplierBusy || m.applied < min(m.trials.refusedIndex, m.Core.LastIndex()) {
 		return raft.ErrBusy
 	}
 	index, err := m.announce()

@@ -40,7 +40,7 @@ var errMalformed = errors.New("malformed message")
 
 // optionalNumbers returns the numbers that are sent only if they are not 0, in the order of their
 // flags. Add a new one at the end. Older versions skip it.
-func optionalNumbers(m *Message) [24]*uint64 {
+func optionalNumbers(m *Message) [26]*uint64 {
 	return [...]*uint64{
 		0:  &m.MaxMemory,
 		1:  &m.Level,
@@ -66,6 +66,8 @@ func optionalNumbers(m *Message) [24]*uint64 {
 		21: &m.Windows[2],
 		22: &m.Windows[3],
 		23: &m.Durable,
+		24: &m.Marks,
+		25: &m.SlowFromNs,
 	}
 }
 

@@ -36,9 +36,21 @@ type Message struct {
 	// Versions shows whether a data directory is a copy.
 	Versions Versions
 	ClockMs  uint64 // the clock of From; 0: unknown
+	Marks    uint64 // a set of the constants below
+
+	// SlowFromNs: in a MsgForward, From wants the times of commands that take at least so long; 0: of none.
+	SlowFromNs uint64
+
 	// NeedsClock: in a MsgReadIndex, the replies to the reads show the time.
 	NeedsClock bool
 }
+
+// The bits of Message.Marks.
+const (
+	IsExecuting  = 1 // From leads, and its applier makes progress with writes that are not in the log yet
+	KeepsChanges = 2 // From has a feed of changes, so entries must carry their commands
+	IsMonitored  = 4 // in a MsgForward: From wants the commands that scripts call
+)
 
 // ReplicaMessage is a message of package replica: a follower passes requests of its clients and
 // operators to the leader, and the leader replies. The types of raft.Message and ReplicaMessage share
