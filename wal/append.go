@@ -82,13 +82,15 @@ func (l *Log) add(w *raft.Write, st *AppendStats) error {
 	for i := range w.Entries {
 		e := &w.Entries[i]
 		l.checkEntry(e, i > 0)
-		if len(e.Data) > MaxEntryBytes {
-			return l.poison(fmt.Errorf("entry %d has %d bytes, more than %d", e.Index, len(e.Data), MaxEntryBytes))
-		}
 		if err := l.makeRoom(e, st); err != nil {
 			return err
 		}
-		l.frame.Own = appendEntryHead(l.frame.Own, e)
+		if l.isLong(e) {
+			if err := l.beginLongFrame(); err != nil {
+				return err
+			}
+		}
+		l.frame.Own = appendEntryHead(l.frame.Own, e, l.isLong(e))
 		l.frame.Append(e.Data)
 		l.added.sawEntry(e.Index)
 		l.lastIndex, l.lastTerm = e.Index, e.Term
@@ -97,10 +99,10 @@ func (l *Log) add(w *raft.Write, st *AppendStats) error {
 	return nil
 }
 
-// makeRoom writes the current frame and begins a new one, if e does not fit.
+// makeRoom writes the current frame and begins a new one, if e does not fit or is long.
 func (l *Log) makeRoom(e *raft.Entry, st *AppendStats) error {
 	size := recordHeaderBytes + entryHeaderBytes + len(e.Data)
-	if l.frame.Len() <= frameHeaderBytes || l.frame.Len()+size <= l.o.FrameBytes {
+	if l.frame.Len() <= frameHeaderBytes || l.frame.Len()+size <= l.o.FrameBytes && !l.isLong(e) {
 		return nil
 	}
 	if err := l.endFrame(st); err != nil {

@@ -518,7 +518,7 @@ func TestFrameOfAnotherVersion(t *testing.T) {
 			t.Fatal(err)
 		}
 		f := b[:end]
-		f[at]++
+		f[at] += 2 // version 2 is that of long frames
 		binary.LittleEndian.PutUint16(f[14:], headerCheck(f, seed))
 		binary.LittleEndian.PutUint32(f[4:], crc32.Update(seed, castagnoli, f[8:]))
 		if err := os.WriteFile(path, b, filePerm); err != nil {

@@ -70,11 +70,29 @@
 //	1 HARDSTATE    term 8, commit 8, vote
 //	2 ENTRY        index 8, term 8, entry type 1, data
 //	3 SNAPSHOT     index 8, term 8, configuration as raft encodes it
+//	4 LONG ENTRY   the same as ENTRY, but the length of the body has 8 bytes
 //
 // The last record of every frame is the current hard state. A frame with several entries has at
-// most 4 MB. A larger entry, up to 64 MB, has its own frame. If an Append needs several frames,
+// most 4 MB. A larger entry has its own frame. If an Append needs several frames,
 // they are made durable one after the other. The commit index of each is at most its last
 // entry.
+//
+// # Long frames
+//
+// An entry of more than 64 MB is a LONG ENTRY in a frame of version 2. Such entries exist from command level 6 on, and
+// the log notes that level before it writes one. All other frames have version 1. The entry is not divided, so it is
+// written from one buffer and read into one, and it is in the log completely or not at all.
+//
+//	offset  bytes  field
+//	0       24     header as above, with version 2 and a payload of 12 bytes
+//	24      8      length of the records
+//	32      4      checksum of the records, which starts like the others
+//	36      -      records
+//
+// The first 36 bytes are the head. For a program that knows only version 1, it is an intact frame of a newer version.
+// A long frame is the first of its segment, and its head is synced before the file grows for the records. So only a
+// file that begins with an intact head can be larger than 577 MB, and Open reports any other without reading it. An
+// intact head without intact records is unfinished or damaged, like any frame with a wrong checksum.
 //
 // # Meaning of the records
 //
@@ -117,9 +135,9 @@
 //  1. Frame n+1 is written only after the sync of frame n has returned. Its own sync also
 //     covers the zeros after it. After a crash, frame n+1 may be complete, partial or missing,
 //     and the file may have any length between the old and the new one. No later frame exists.
-//  2. A new segment is created when the last one is full and the next frame is ready. The order
+//  2. A new segment is created when the next frame is ready, if that is long or the last segment is full. The order
 //     is: sync the frame, sync the directory, update HIGHWATER, return from Append. After a
-//     crash the last segment is the full one, or the new one with or without its frame.
+//     crash the last segment is the old one, or the new one with or without its frame.
 //  3. HIGHWATER is replaced (temporary name, fsync, rename, fsync of the directory) with the
 //     first frame of each segment, when the command level rises, by Open and by Close. After a
 //     crash the old file may remain. It names an earlier frame, which is still correct.

@@ -17,17 +17,19 @@ const (
 	recordHardState = 1
 	recordEntry     = 2
 	recordSnapshot  = 3
+	recordLongEntry = 4 // its length has 8 bytes
 
-	recordHeaderBytes = 5  // type, length
-	entryHeaderBytes  = 17 // index, term, type
-	hardStateBytes    = 16 // term, commit; the vote follows
-	markBytes         = 16 // index, term; the configuration follows
+	recordHeaderBytes     = 5 // type, length
+	longRecordHeaderBytes = 9
+	entryHeaderBytes      = 17 // index, term, type
+	hardStateBytes        = 16 // term, commit; the vote follows
+	markBytes             = 16 // index, term; the configuration follows
 
-	// MaxEntryBytes is the maximum length of Entry.Data.
-	MaxEntryBytes = 64 << 20
+	// maxShortEntryBytes is the maximum length of Entry.Data in a frame of version 1.
+	maxShortEntryBytes = 64 << 20
 
 	maxNodeIDBytes  = 1 << 10
-	maxPayloadBytes = MaxEntryBytes + 1<<20 // the largest entry, a hard state and a configuration
+	maxPayloadBytes = maxShortEntryBytes + 1<<20 // the largest such entry, a hard state and a configuration
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -49,10 +51,19 @@ func sealFrame(f []byte, seed uint32, seq uint64) { sealChain(&bigbytes.Chain{Ow
 
 // sealChain is sealFrame for a frame that may refer to long entries.
 func sealChain(c *bigbytes.Chain, seed uint32, seq uint64) {
+	if isLongFrame(c.Own) {
+		sealLongChain(c, seed, seq)
+	} else {
+		sealHeader(c, frameVersion, seed, seq)
+	}
+}
+
+// sealHeader writes the first 24 bytes, which are the same in all versions.
+func sealHeader(c *bigbytes.Chain, version byte, seed uint32, seq uint64) {
 	le, f := binary.LittleEndian, c.Own
 	le.PutUint32(f[0:], frameMagic)
 	le.PutUint32(f[8:], uint32(c.Len()-frameHeaderBytes))
-	f[12] = frameVersion
+	f[12] = version
 	f[13] = 0
 	le.PutUint64(f[16:], seq)
 	le.PutUint16(f[14:], headerCheck(f, seed))
@@ -66,9 +77,18 @@ func headerCheck(f []byte, seed uint32) uint16 {
 	return uint16(crc32.Update(c, castagnoli, f[16:24]))
 }
 
-// decodeFrame decodes the frame at the start of b. payload is a part of b. If there is no
+// decodeFrame decodes the frame at the start of b. records is the part of b after headBytes. If there is no
 // intact frame, reason says why.
-func decodeFrame(b []byte, seed uint32) (seq uint64, payload []byte, reason string) {
+func decodeFrame(b []byte, seed uint32) (seq uint64, records []byte, reason string) {
+	seq, records, reason = decodeHead(b, seed)
+	if reason == "" && isLongFrame(b) {
+		records, reason = longRecords(b, seed)
+	}
+	return seq, records, reason
+}
+
+// decodeHead decodes what all versions have in common: the header and the payload that it announces.
+func decodeHead(b []byte, seed uint32) (seq uint64, payload []byte, reason string) {
 	le := binary.LittleEndian
 	switch {
 	case len(b) < frameHeaderBytes:
@@ -83,8 +103,11 @@ func decodeFrame(b []byte, seed uint32) (seq uint64, payload []byte, reason stri
 		return 0, nil, "frame cut short"
 	}
 	end := frameHeaderBytes + int(n)
-	if le.Uint32(b[4:]) != crc32.Update(seed, castagnoli, b[8:end]) {
+	if le.Uint32(b[4:]) != bigbytes.Checksum(seed, castagnoli, b[8:end]) {
 		return 0, nil, "frame checksum failed"
+	}
+	if isLongFrame(b) && end != longHeadBytes {
+		return 0, nil, "head of a long frame has a wrong length"
 	}
 	return le.Uint64(b[16:]), b[frameHeaderBytes:end:end], ""
 }
@@ -117,12 +140,16 @@ func appendHardState(dst []byte, h raft.HardState) []byte {
 }
 
 func appendEntry(dst []byte, e *raft.Entry) []byte {
-	return bigbytes.Append(appendEntryHead(dst, e), e.Data)
+	return bigbytes.Append(appendEntryHead(dst, e, len(e.Data) > maxShortEntryBytes), e.Data)
 }
 
 // appendEntryHead appends the record of an entry without the data.
-func appendEntryHead(dst []byte, e *raft.Entry) []byte {
-	dst = beginRecord(dst, recordEntry, entryHeaderBytes+len(e.Data))
+func appendEntryHead(dst []byte, e *raft.Entry, isLong bool) []byte {
+	if bodyBytes := entryHeaderBytes + len(e.Data); isLong {
+		dst = binary.LittleEndian.AppendUint64(append(dst, recordLongEntry), uint64(bodyBytes))
+	} else {
+		dst = beginRecord(dst, recordEntry, bodyBytes)
+	}
 	dst = binary.LittleEndian.AppendUint64(dst, e.Index)
 	dst = binary.LittleEndian.AppendUint64(dst, e.Term)
 	return append(dst, byte(e.Type))
@@ -136,7 +163,7 @@ func appendMark(dst []byte, m *raft.SnapshotMeta) []byte {
 	return append(dst, config...)
 }
 
-// record is a decoded record. kind says which field is valid.
+// record is a decoded record. kind says which field is valid. It is recordEntry for a long entry too.
 type record struct {
 	kind      byte
 	hardState raft.HardState
@@ -151,22 +178,29 @@ func nextRecord(p []byte) (r record, size int, reason string) {
 	}
 	le := binary.LittleEndian
 	r.kind = p[0]
-	n := le.Uint32(p[1:])
-	if uint64(n) > uint64(len(p)-recordHeaderBytes) {
+	n, start := uint64(le.Uint32(p[1:])), recordHeaderBytes
+	if r.kind == recordLongEntry {
+		if len(p) < longRecordHeaderBytes {
+			return r, 0, "record header cut short"
+		}
+		n, start = le.Uint64(p[1:]), longRecordHeaderBytes
+	}
+	if n > uint64(len(p)-start) {
 		return r, 0, "record cut short"
 	}
-	size = recordHeaderBytes + int(n)
-	b := p[recordHeaderBytes:size:size]
+	size = start + int(n)
+	b := p[start:size:size]
 	switch r.kind {
 	case recordHardState:
 		if len(b) < hardStateBytes || len(b) > hardStateBytes+maxNodeIDBytes {
 			return r, 0, "hard state has a wrong length"
 		}
 		r.hardState = raft.HardState{Term: le.Uint64(b), Commit: le.Uint64(b[8:]), Vote: raft.NodeID(b[16:])}
-	case recordEntry:
-		if len(b) < entryHeaderBytes || len(b) > entryHeaderBytes+MaxEntryBytes {
+	case recordEntry, recordLongEntry:
+		if len(b) < entryHeaderBytes || r.kind == recordEntry && len(b) > entryHeaderBytes+maxShortEntryBytes {
 			return r, 0, "entry has a wrong length"
 		}
+		r.kind = recordEntry
 		r.entry = raft.Entry{Index: le.Uint64(b), Term: le.Uint64(b[8:]), Type: raft.EntryType(b[16])}
 		if len(b) > entryHeaderBytes {
 			r.entry.Data = b[entryHeaderBytes:]

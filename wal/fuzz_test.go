@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"math"
 	"os"
 	"runtime"
 	"testing"
@@ -46,6 +47,11 @@ func FuzzFrame(f *testing.F) {
 	f.Add(good[:len(good)-1])
 	f.Add(append(bytes.Clone(good), make([]byte, 64)...))
 	f.Add([]byte{})
+	long := sampleLongFrame()
+	f.Add(long)
+	f.Add(long[:longHeadBytes])
+	f.Add(long[:len(long)-1])
+	f.Add(longHead(math.MaxUint64))
 	dir := Dir{Path: f.TempDir(), FS: OS()}
 	if err := os.Mkdir(dir.path(segmentsName), dirPerm); err != nil {
 		f.Fatal(err)
@@ -81,6 +87,8 @@ func FuzzRecord(f *testing.F) {
 	f.Add(appendHardState(nil, raft.HardState{Term: 1, Vote: "n1"}))
 	f.Add(appendEntry(nil, &raft.Entry{Index: 1, Term: 2, Data: []byte("x")}))
 	f.Add(appendMark(nil, &m))
+	f.Add(append(appendEntryHead(nil, &raft.Entry{Index: 1, Term: 2, Data: []byte("x")}, true), 'x'))
+	f.Add([]byte{recordLongEntry, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, p []byte) {
 		r, n, reason := nextRecord(p)
 		if reason != "" {
@@ -91,7 +99,7 @@ func FuzzRecord(f *testing.F) {
 		case recordHardState:
 			again = appendHardState(nil, r.hardState)
 		case recordEntry:
-			again = appendEntry(nil, &r.entry)
+			again = append(appendEntryHead(nil, &r.entry, p[0] == recordLongEntry), r.entry.Data...)
 		case recordSnapshot:
 			again = appendMark(nil, &r.mark)
 		}

@@ -30,6 +30,9 @@ type Options struct {
 	// FrameBytes is the maximum size of a frame with several entries, without its hard state.
 	// It also determines the size of the frame buffer; 0: 4 MB.
 	FrameBytes int
+	// LongEntryBytes is the length above which an entry gets a long frame; 0: 64 MB, which is also the maximum.
+	// Only tests set it. A long frame raises the level of the log to 6, see NoteLevel.
+	LongEntryBytes int
 	// CacheBytes is about how much of the log Open returns as entries; 0:
 	// raft.DefaultCacheBytes. Entries that may be uncommitted are always returned.
 	CacheBytes int
@@ -49,6 +52,7 @@ type Options struct {
 func (o Options) withDefaults(d Dir) (Options, error) {
 	o.SegmentBytes = cmp.Or(o.SegmentBytes, int(d.SegmentBytes()))
 	o.FrameBytes = cmp.Or(o.FrameBytes, DefaultFrameBytes)
+	o.LongEntryBytes = min(cmp.Or(o.LongEntryBytes, maxShortEntryBytes), maxShortEntryBytes)
 	o.CacheBytes = cmp.Or(o.CacheBytes, raft.DefaultCacheBytes)
 	o.BallastBytes = max(cmp.Or(o.BallastBytes, d.Scaled(defaultBallastBytes)), 0)
 	if o.SegmentBytes < minSegmentBytes || o.SegmentBytes > maxSegmentBytes {

@@ -170,14 +170,6 @@ func TestOpenReadsLongSegmentsIntoOneBuffer(t *testing.T) {
 	}
 }
 
-func TestOversizedEntryPoisons(t *testing.T) {
-	l, _ := mustOpen(t, newDir(t), small)
-	e := raft.Entry{Index: 1, Term: 1, Type: raft.EntryCommand, Data: make([]byte, MaxEntryBytes+1)}
-	if _, err := l.Append([]raft.Write{write(raft.HardState{Term: 1}, e)}); !errors.Is(err, ErrPoisoned) {
-		t.Fatalf("error is %v, want ErrPoisoned", err)
-	}
-}
-
 // The log counts frames and bytes of its segments while it writes. The counts must equal those
 // of the files. The zeros must end at the segment size.
 func TestStatsAgreeWithFiles(t *testing.T) {

@@ -2,6 +2,7 @@ package wal
 
 import (
 	"fmt"
+	"math"
 
 	"redoubt/raft"
 )
@@ -18,11 +19,26 @@ var packSeed = frameSeed(0)
 func PackEntries(dst []byte, entries []raft.Entry) []byte {
 	start := len(dst)
 	dst = append(dst, make([]byte, frameHeaderBytes)...)
+	if needsLongFrame(entries) {
+		dst = lengthenHead(dst)
+	}
 	for i := range entries {
 		dst = appendEntry(dst, &entries[i])
 	}
 	sealFrame(dst[start:], packSeed, entries[0].Index)
 	return dst
+}
+
+// needsLongFrame reports whether one of the entries, or their sum, is too long for a frame of version 1.
+func needsLongFrame(entries []raft.Entry) bool {
+	var sum uint64
+	for i := range entries {
+		sum += uint64(recordHeaderBytes + entryHeaderBytes + len(entries[i].Data))
+		if len(entries[i].Data) > maxShortEntryBytes || sum > math.MaxUint32 {
+			return true
+		}
+	}
+	return false
 }
 
 // UnpackEntries returns the entries of all packs in data, which follow on each other. Their
@@ -36,7 +52,7 @@ func UnpackEntries(path string, data []byte) (entries []raft.Entry, err error) {
 		if reason != "" {
 			return nil, corrupt(path, int64(offset), "%s", reason)
 		}
-		offset += frameHeaderBytes + len(payload)
+		offset += headBytes(data[offset:]) + len(payload)
 	}
 	if len(entries) == 0 {
 		return nil, corrupt(path, 0, "the file has no entries")

@@ -59,7 +59,7 @@ func (l *Log) readSpan(s span, first, last uint64, data []byte) ([]raft.Entry, e
 		if reason != "" {
 			return nil, corrupt(path, s.from+int64(offset), "%s", reason)
 		}
-		offset += frameHeaderBytes + len(payload)
+		offset += headBytes(data[offset:]) + len(payload)
 	}
 	if r.log == nil || first <= r.log.Base() || last > r.log.Last() {
 		return nil, corrupt(path, s.from, "entries %d to %d are missing", first, last)

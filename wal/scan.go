@@ -12,7 +12,7 @@ import (
 const segmentNameBytes = 20
 
 // maxSegmentFileBytes is the maximum size of a segment file, and so of the memory that the scan
-// needs for one.
+// needs for one. The records of a long frame at its start come on top.
 const maxSegmentFileBytes = maxSegmentBytes + frameHeaderBytes + maxPayloadBytes
 
 // segment is a file of frames. Its name is the number of the first frame.
@@ -121,15 +121,32 @@ func scanSegments(d Dir, seed uint32, o Options, snapshotIndex uint64) (*scan, e
 // longestOf returns the size of the longest one of these segments, or 0 if none has a long entry.
 func (s *scan) longestOf(firsts []uint64) (mostBytes int64, err error) {
 	for _, first := range firsts {
-		size, _, err := s.fs.Stat(filepath.Join(s.dir, segment{first: first}.name()))
+		size, err := s.sizeOf(filepath.Join(s.dir, segment{first: first}.name()))
 		if err != nil {
-			return 0, wrap(err)
+			return 0, err
 		}
-		if size > s.longBytes && size <= maxSegmentFileBytes {
+		if size > s.longBytes {
 			mostBytes = max(mostBytes, size)
 		}
 	}
 	return mostBytes, nil
+}
+
+// sizeOf returns the size of a segment file. One that this package cannot have written is damage, and gets no memory.
+func (s *scan) sizeOf(path string) (int64, error) {
+	size, _, err := s.fs.Stat(path)
+	if err != nil || size <= maxSegmentFileBytes {
+		return size, wrap(err)
+	}
+	head := make([]byte, longHeadBytes)
+	if err := readAt(s.fs, path, head, 0); err != nil {
+		return 0, wrap(err)
+	}
+	if longBytes := announcedBytes(head, s.seed); uint64(size-maxSegmentFileBytes) > longBytes {
+		return 0, corrupt(path, maxSegmentFileBytes+int64(longBytes),
+			"the file has %d bytes, more than a segment can have unless its first frame announces them", size)
+	}
+	return size, nil
 }
 
 // read returns the bytes of a segment. Long segments share one buffer until an entry takes it. They may be from a time
@@ -158,12 +175,9 @@ func (s *scan) frames() uint64 {
 func (s *scan) segment(following uint64) error {
 	seg := s.segments.tail()
 	path := filepath.Join(s.dir, seg.name())
-	size, _, err := s.fs.Stat(path)
+	size, err := s.sizeOf(path)
 	if err != nil {
-		return wrap(err)
-	}
-	if size > maxSegmentFileBytes {
-		return corrupt(path, maxSegmentFileBytes, "the file has %d bytes, more than a segment can have", size)
+		return err
 	}
 	data, err := s.read(path, size, following == 0)
 	if err != nil {
@@ -177,17 +191,18 @@ func (s *scan) segment(following uint64) error {
 		if reason != "" {
 			break
 		}
-		if header := data[offset:]; header[12] != frameVersion || header[13] != 0 {
-			return newer(path, "a frame of version %d, flags %d, at offset %d; this program reads version %d",
-				header[12], header[13], offset, frameVersion)
+		header := data[offset:]
+		if !isLongFrame(header) && (header[12] != frameVersion || header[13] != 0) {
+			return newer(path, "a frame of version %d, flags %d, at offset %d; this program reads versions %d and %d",
+				header[12], header[13], offset, frameVersion, longFrameVersion)
 		}
 		if seq != seg.next() {
 			return corrupt(path, int64(offset), "frame %d instead of frame %d", seq, seg.next())
 		}
 		if at, reason := s.replay.frame(payload); reason != "" {
-			return corrupt(path, int64(offset+frameHeaderBytes+at), "frame %d: %s", seq, reason)
+			return corrupt(path, int64(offset+headBytes(header)+at), "frame %d: %s", seq, reason)
 		}
-		end := offset + frameHeaderBytes + len(payload)
+		end := offset + headBytes(header) + len(payload)
 		s.segments.add(s.replay.added)
 		s.index.add(seg.first, int64(offset), int64(end), s.replay.added)
 		seg.frames++

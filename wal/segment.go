@@ -27,15 +27,22 @@ type segmentFile struct {
 }
 
 // writeFrame appends the current frame to the newest segment, with one sync. It needs one write,
-// and two more for each long entry.
+// and two more for each long entry. The head of a long frame has a write and a sync of its own.
 func (l *Log) writeFrame(st *AppendStats) error {
 	start := time.Now()
 	tail := l.segments.tail()
 	end := tail.bytes + int64(l.frame.Len())
+	writtenBytes := 0
+	if isLongFrame(l.frame.Own) {
+		if err := l.writeLongHead(); err != nil {
+			return err
+		}
+		writtenBytes = longHeadBytes
+	}
 	if err := l.withRoom(func() error { return l.file.makeRoom(tail.bytes, end) }); err != nil {
 		return fmt.Errorf("room for frame %d: %w", l.seq+1, err)
 	}
-	if err := l.withRoom(func() error { return l.writeFrameAt(tail.bytes) }); err != nil {
+	if err := l.withRoom(func() error { return l.writeFrameAt(tail.bytes, writtenBytes) }); err != nil {
 		return fmt.Errorf("write of frame %d: %w", l.seq+1, err)
 	}
 	wrote := time.Now()
@@ -63,8 +70,9 @@ func (l *Log) writeFrame(st *AppendStats) error {
 // writeFrameAt may find the disk full in spite of the zeros: with copy on write, as in Btrfs and ZFS, each write
 // needs new blocks. It may then be called again. That writes every byte that is not durable once more, so the sync
 // after it does not depend on what the first attempt has left. A crash in between leaves a torn tail.
-func (l *Log) writeFrameAt(offset int64) error {
-	for b := range l.frame.From(0) {
+func (l *Log) writeFrameAt(offset int64, writtenBytes int) error {
+	offset += int64(writtenBytes)
+	for b := range l.frame.From(writtenBytes) {
 		if _, err := l.file.WriteAt(b, offset); err != nil {
 			return err
 		}

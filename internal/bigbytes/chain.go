@@ -68,9 +68,17 @@ func (c *Chain) From(offset int) iter.Seq[[]byte] {
 // Checksum is crc32.Update for all bytes from offset on.
 func (c *Chain) Checksum(crc uint32, table *crc32.Table, offset int) uint32 {
 	for b := range c.From(offset) {
-		crc = crc32.Update(crc, table, b)
+		crc = Checksum(crc, table, b)
 	}
 	return crc
+}
+
+// Checksum is crc32.Update in pieces. On some processors Go cannot interrupt that either.
+func Checksum(crc uint32, table *crc32.Table, b []byte) uint32 {
+	for ; len(b) > maxBytes; b = b[maxBytes:] {
+		crc = crc32.Update(crc, table, b[:maxBytes])
+	}
+	return crc32.Update(crc, table, b)
 }
 
 // Joined returns all bytes in one slice. Without long slices that is Own.
