@@ -306,5 +306,5 @@ func decodeEntries(d *wire.Decoder, m *Message, count int) error {
 func checkCRC(d *wire.Decoder, start []byte) bool {
 	covered := start[:len(start)-len(d.Rest)]
 	sum := d.Bytes(crcBytes)
-	return !d.Failed && binary.LittleEndian.Uint32(sum) == crc32.Checksum(covered, castagnoli)
+	return !d.Failed && binary.LittleEndian.Uint32(sum) == bigbytes.Checksum(0, castagnoli, covered)
 }

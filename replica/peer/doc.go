@@ -105,6 +105,10 @@
 // connection. A later release may add types and flags: a node drops messages with unknown types, and skips
 // the numbers of unknown flags. MsgSnapshot is never sent this way.
 //
+// A message has at most 65 MB, except an append: from command level 6 on, an entry may have any length. It travels in
+// one message, which is written from the entry's own buffer. The receiver's buffer grows eightfold when it is full, and
+// only if the heap has room. The timeout of the sender applies to each 256 KB, and not to the message.
+//
 // # RPCs
 //
 // Transport.Call sends a MsgRPCRequest with a method and a body, and the other node sends a MsgRPCResponse with the

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 
 	"redoubt/internal/bigbytes"
@@ -17,6 +18,8 @@ const (
 	eagerBytes = 4 << 20
 	// growth is the factor by which a full buffer grows.
 	growth = 8
+	// anyBytes is no limit in practice. It only keeps the sizes of a growing buffer from overflowing.
+	anyBytes = math.MaxInt / growth
 )
 
 // errProtocol is wrapped by all errors in frames.

@@ -2,9 +2,14 @@ package peer
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math"
 	"math/rand/v2"
 	"reflect"
 	"runtime"
+	"strings"
 	"testing"
 
 	"redoubt/internal/heap"
@@ -82,6 +87,40 @@ func TestOnlyOneMessageWithinThePlanPassesAFullHeap(t *testing.T) {
 	} {
 		if gets := step.allocate(step.bytes) != nil; gets != step.gets {
 			t.Errorf("%s: it gets memory is %t", step.name, gets)
+		}
+	}
+}
+
+func TestOnlyAnAppendMayHaveAnyLength(t *testing.T) {
+	t.Parallel()
+	limit := func(c *Config) { c.MaxMessageBytes, c.QueueBytes = 10<<10, 10<<10 }
+	n1, n2 := start(t, "n1", "", limit), start(t, "n2", "", limit)
+	n1.dials(t, n2)
+	data := randomBytes(1 << 20)
+	if n1.Send(Message{Message: raft.Message{To: "n2"}, Replica: ReplicaMessage{Type: MsgForward, Data: [][]byte{data}}}) {
+		t.Error("a long message that is no append is queued")
+	}
+	if !n1.Send(appendOf(n2, 1, data)) {
+		t.Fatal("the append is dropped")
+	}
+	if m := receive(t, n2.messages); !bytes.Equal(m.Entries[0].Data, data) {
+		t.Error("the entry has changed on its way")
+	}
+}
+
+func TestAWrongLengthGetsMemoryOnlyForWhatArrives(t *testing.T) {
+	const sentBytes = 5 << 20
+	for _, length := range []int{1 << 31, 1 << 32, 1 << 50, anyBytes, math.MaxInt} {
+		in := io.MultiReader(strings.NewReader(fmt.Sprintf("$%d\r\n", length)), bytes.NewReader(make([]byte, sentBytes)))
+		f := newFrameReader(in, readBufferBytes)
+		f.allocate = func(bytes int) []byte {
+			if bytes > growth*sentBytes {
+				t.Fatalf("a length of %d gets %d bytes", length, bytes)
+			}
+			return allocate(bytes)
+		}
+		if _, err := f.bulk(anyBytes); !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, errProtocol) {
+			t.Errorf("a length of %d: %v", length, err)
 		}
 	}
 }

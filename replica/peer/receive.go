@@ -185,11 +185,15 @@ var errVerify = errors.New("the peer may no longer take part")
 // receive delivers the messages of one connection in order.
 func (t *Transport) receive(in *inbound) error {
 	var verified uint64 // value of membership at the last Verify
+	maxBytes := t.config.MaxMessageBytes
+	if in.lane == laneLog { // an entry may have any length; it gets memory as its bytes arrive, if the heap has some
+		maxBytes = anyBytes
+	}
 	for {
 		if err := in.link.reader.open("RAFT.MSG", 1); err != nil {
 			return err
 		}
-		body, err := in.link.reader.bulk(t.config.MaxMessageBytes)
+		body, err := in.link.reader.bulk(maxBytes)
 		t.overdrawing.CompareAndSwap(in, nil)
 		if err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"redoubt/internal/tlsconf"
+	"redoubt/raft"
 )
 
 const (
@@ -53,8 +54,8 @@ func newStream(p *peer, l lane) *stream {
 func (s *stream) push(m Message) bool {
 	c := &s.peer.t.config
 	size := messageSize(&m)
-	if size > c.MaxMessageBytes || m.entryCount() > maxEntries {
-		// The receiver would close the link because of this message, after each attempt.
+	if size > c.MaxMessageBytes && m.Type != raft.MsgAppend || m.entryCount() > maxEntries {
+		// The receiver may close the link because of this message, after each attempt.
 		s.peer.traffic.drops.Add(1)
 		c.Log.Error("message too large to send", "peer", s.peer.id, "bytes", size, "entries", m.entryCount())
 		return false

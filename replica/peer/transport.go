@@ -104,7 +104,7 @@ type Config struct {
 
 	QueueMessages    int           // per peer and lane; default 4096
 	QueueBytes       int           // per peer and lane; default 64 MB. An empty queue accepts one larger message.
-	MaxMessageBytes  int           // default 65 MB
+	MaxMessageBytes  int           // of all messages except appends; default 65 MB
 	DialTimeout      time.Duration // default 1 s
 	HandshakeTimeout time.Duration // default 5 s
 	WriteTimeout     time.Duration // for data that the peer does not read; default 3 s
