@@ -107,6 +107,15 @@ func (l *cache) between(lo, hi uint64) []Entry {
 	return l.entries[lo-l.evicted : hi-l.evicted : hi-l.evicted]
 }
 
+// longestEntryBytes returns the size of the longest of the entries lo+1…hi that are in memory.
+func (l *cache) longestEntryBytes(lo, hi uint64) (bytes int) {
+	entries := l.between(max(lo, l.evicted), hi)
+	for i := range entries {
+		bytes = max(bytes, entryBytes(&entries[i]))
+	}
+	return bytes
+}
+
 // bytesBetween returns the approximate size of the entries lo+1…hi.
 func (l *cache) bytesBetween(lo, hi uint64) int {
 	return l.runs[l.runOf(hi)].at - l.runs[l.runOf(max(lo, l.base()))].at

@@ -33,7 +33,8 @@ type Config struct {
 	CacheBytes int
 	// DiskStallTicks is how long a write of the leader may take. After that the leader
 	// transfers leadership to a voter with a faster disk. 0: never.
-	// A write gets that time once more for each diskStallBytes of its entries.
+	// A write gets that time once more for each diskStallBytes of its entries, or of a long entry that shares
+	// its sync. The wait behind a long entry does not count.
 	DiskStallTicks int
 	// PromiseMicros turns leases on. As a follower, this node promises with each read round not to vote
 	// for this time. As the leader, it relies on promises up to this length. 0: no leases.
@@ -237,7 +238,9 @@ func (c *Core) Persisted(seq uint64) {
 		return
 	}
 	c.persistedSeq = seq
+	wasDurable := c.log.durable
 	c.log.persisted(seq)
+	c.excuseQueuedWrites(wasDurable)
 	switch c.role {
 	case Follower:
 		c.commitAnnounced()

@@ -73,3 +73,34 @@ func TestLargeWriteMayTakeLongerBeforeLeadershipIsTransferred(t *testing.T) {
 		t.Errorf("leadership is transferred after %d ticks, want %d", ticks, want)
 	}
 }
+
+// The runtime may sync a short write together with the long one after it, and a later write waits for both.
+func TestShortWritesAroundALongOneAreNoStall(t *testing.T) {
+	s := newSolo(t, 3, HardState{}, nil)
+	s.cfg.DiskStallTicks = 5
+	s.win()
+	s.ack(1, "2", "3")
+	s.turn()
+	s.cfg.MaxUncommittedBytes = 4 * diskStallBytes
+	var seqs []uint64
+	for _, bytes := range []int{1, 2 * diskStallBytes, 1} {
+		index, _ := s.Propose(make([]byte, bytes))
+		seqs = append(seqs, s.Flush().Write.Seq)
+		s.ack(index, "2", "3")
+	}
+	ticksToTransfer := func(most int) (ticks int) {
+		for ; ticks < most && len(s.Flush().sent(MsgTimeoutNow)) == 0; ticks++ {
+			s.hear("2", Message{Type: MsgHeartbeatReply})
+			s.hear("3", Message{Type: MsgHeartbeatReply})
+			s.Tick()
+		}
+		return ticks
+	}
+	if ticks := ticksToTransfer(3 * s.cfg.DiskStallTicks); ticks < 3*s.cfg.DiskStallTicks || !s.WritesLongEntry() {
+		t.Fatalf("leadership is transferred after %d ticks; it writes a long entry: %t", ticks, s.WritesLongEntry())
+	}
+	s.Persisted(seqs[1])
+	if ticks, want := ticksToTransfer(100), s.cfg.DiskStallTicks+1; ticks != want || s.WritesLongEntry() {
+		t.Errorf("leadership is transferred %d ticks after the long write, want %d", ticks, want)
+	}
+}

@@ -85,6 +85,9 @@ func (c *Core) transferIfDiskStalls() {
 	}
 	oldest := c.log.writes[0]
 	bytes := sizeOf(c.log.between(max(c.log.durable, c.log.evicted), oldest.last))
+	// The runtime may report a short write only together with a long one after it. The sum of all writes would not
+	// do: under load it grows faster than the time that it allows.
+	bytes = max(bytes, c.log.longestEntryBytes(c.log.durable, c.log.written))
 	if c.ticks-oldest.tick <= uint64(c.cfg.DiskStallTicks*(1+bytes/diskStallBytes)+c.extraTicks) {
 		return
 	}
@@ -96,6 +99,23 @@ func (c *Core) transferIfDiskStalls() {
 	})
 	if to := c.bestTransferee(oldest.last); to != "" && there >= oldest.last {
 		c.transferForDisk(to, c.cfg.DiskStallTicks+c.ElectionTicks())
+	}
+}
+
+// WritesLongEntry reports whether this node is writing an entry for which a healthy disk may need more than
+// Config.DiskStallTicks.
+func (c *Core) WritesLongEntry() bool {
+	return c.log.longestEntryBytes(c.log.durable, c.log.written) >= diskStallBytes
+}
+
+// excuseQueuedWrites restarts the time of the pending writes if they have waited behind a long entry. The entries after
+// wasDurable have just become durable.
+func (c *Core) excuseQueuedWrites(wasDurable uint64) {
+	if len(c.log.writes) == 0 || c.log.longestEntryBytes(wasDurable, c.log.durable) < diskStallBytes {
+		return
+	}
+	for i := range c.log.writes {
+		c.log.writes[i].tick = c.ticks
 	}
 }
 
