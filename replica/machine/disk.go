@@ -62,6 +62,7 @@ type diskState struct {
 	unmeasuredBytes int64 // their sum
 	appendedBytes   int64 // in this turn
 
+	dropped      droppedEntry
 	refusedBytes int64 // of the newest entries from the leader, if the log had no room for them; otherwise 0
 
 	limit   diskLimit

@@ -150,6 +150,11 @@ func (m *Machine) takesEntries(entries []raft.Entry) bool {
 	for i := range entries {
 		bytes += loggedBytes(entries[i].Data)
 	}
+	return m.takesBytes(bytes, entries)
+}
+
+// takesBytes is takesEntries for entries of a known size. They only matter if one of them may be a flush.
+func (m *Machine) takesBytes(bytes int64, entries []raft.Entry) bool {
 	needsSnapshot := m.needsSnapshotBefore(bytes)
 	if needsSnapshot && !m.disk.isInCycle {
 		m.snapshot.wanted = true
@@ -162,6 +167,27 @@ func (m *Machine) takesEntries(entries []raft.Entry) bool {
 	}
 	m.disk.refusedBytes = 0
 	return !needsSnapshot && !m.ProtectsSnapshot() && !m.hasLongBacklog()
+}
+
+// droppedEntry is the newest long entry that a follower has not taken.
+type droppedEntry struct {
+	leaderTerm, index uint64
+	bytes, atMs       int64
+}
+
+func (m *Machine) noteDropped(msg *peer.Message) {
+	if e := &msg.Entries[0]; len(e.Data) > longEntryBytes {
+		m.disk.dropped = droppedEntry{msg.Term, e.Index, loggedBytes(e.Data), m.upMs()}
+	}
+}
+
+// hidesDropped reports whether a follower ignores the append with which the leader asks for a dropped long entry. After
+// a refusal the leader would send it again at once, and in vain. The silence ends after stuckMs, because only a refusal
+// gets this node a snapshot.
+func (m *Machine) hidesDropped(msg *peer.Message) bool {
+	d := &m.disk.dropped
+	asksForIt := d.index > m.Core.LastIndex() && msg.Term == d.leaderTerm && msg.LogIndex >= d.index
+	return asksForIt && m.upMs()-d.atMs < stuckMs && !m.takesBytes(d.bytes, nil)
 }
 
 // needsSnapshotBefore reports whether so many bytes of the log would take the room of a snapshot that can free more.

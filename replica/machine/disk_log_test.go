@@ -2,11 +2,13 @@ package machine
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 func TestAFollowerWithAClosedDiskTakesAFlushWithTheEntriesBeforeIt(t *testing.T) {
@@ -170,6 +172,34 @@ func TestTheRoomForOneCommandIsThatOfTheLeaderAndOfAMajority(t *testing.T) {
 		}
 		if got := (m.spareBytesOfMajority() + 1<<19) >> 20; got != test.wantMB {
 			t.Errorf("%+v: %d MB", test, got)
+		}
+	}
+}
+
+func TestAFollowerDoesNotAskAtOnceForALongEntryThatItHasDropped(t *testing.T) {
+	data := entryOf("SET k " + strings.Repeat("v", longEntryBytes))
+	entries := []raft.Entry{{Index: 12, Term: 2, Type: raft.EntryCommand, Data: data}}
+	for name, test := range map[string]struct {
+		change    func(*Machine)
+		term      uint64
+		isRefused bool
+	}{
+		"it still has no room": {func(*Machine) {}, 2, false},
+		"it has room":          {func(m *Machine) { m.Disk(reportOf(500<<20, 1<<30)) }, 2, true},
+		"it is stuck":          {func(m *Machine) { m.UpMicros += stuckMs * 1000 }, 2, true},
+		"a new leader asks":    {func(*Machine) {}, 3, true},
+	} {
+		m := behindFollower()
+		m.Disk(reportOf(20<<20, 1<<30))
+		hear(m, "n2", 2, raft.Message{Type: raft.MsgAppend, LogIndex: 11, LogTerm: 1, Entries: entries})
+		test.change(m)
+		question := raft.Message{Type: raft.MsgAppend, From: "n2", To: "n1", Term: test.term, LogIndex: 12, LogTerm: 2}
+		member, _ := m.Core.Member("n2")
+		question.Incarnation = member.Incarnation
+		m.Receive(peer.Message{Message: question})
+		isRefusal := func(s raft.Send) bool { return s.Msg.Reject }
+		if isRefused := slices.ContainsFunc(m.Core.Flush().Sends, isRefusal); isRefused != test.isRefused {
+			t.Errorf("%s: it refuses the question is %t", name, isRefused)
 		}
 	}
 }

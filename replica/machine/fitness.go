@@ -40,6 +40,9 @@ func (m *Machine) tickFitness() {
 	f := &m.fitness
 	m.noteSnapshotProgress()
 	m.noteApplied(m.Core.ID(), m.applied)
+	if m.Leads() && m.Core.WritesLongEntry() { // the applier waits for the disk, and the core judges that
+		f.appliers.set(m.Core.ID(), applierProgress{m.applied, m.upMs()})
+	}
 	var newest uint64
 	for _, p := range f.appliers {
 		newest = max(newest, p.value.applied)

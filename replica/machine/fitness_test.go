@@ -68,3 +68,21 @@ func TestAMemberSaysThatItIsOfNoUse(t *testing.T) {
 		t.Error("it speaks for its waiters without a state")
 	}
 }
+
+// The followers have quicker disks, so they have committed and applied the entry.
+func TestALeaderThatWritesALongEntryDoesNotStandStill(t *testing.T) {
+	m := leaderOf(t, members(3))
+	confirmsAll(m, "n2")
+	confirmsAll(m, "n3")
+	if _, err := m.Core.Propose(make([]byte, 20<<20)); err != nil {
+		t.Fatal(err)
+	}
+	m.Core.Flush()
+	m.noteApplied("n3", m.applied+1)
+	m.tickFitness()
+	m.UpMicros += stuckMs * 1000
+	m.tickFitness()
+	if to := m.Core.Status().Transferee; to != "" {
+		t.Errorf("it transfers to %s", to)
+	}
+}

@@ -377,7 +377,11 @@ func (m *Machine) Receive(msg peer.Message) {
 	case raft.MsgAppend:
 		if slices.ContainsFunc(msg.Entries, isWrite) && !m.takesEntries(msg.Entries) {
 			m.trials.isAnnounced = false
+			m.noteDropped(&msg)
 			return // treat it as lost; the leader sends it again
+		}
+		if m.hidesDropped(&msg) {
+			return
 		}
 	case raft.MsgAppendReply:
 		if m.withholdsLog(&msg) {
