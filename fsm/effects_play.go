@@ -105,6 +105,7 @@ func (s *Store) deliver(index uint64, entry []byte, clients Clients, changesStat
 		s.version = binary.LittleEndian.Uint64(entry[lastVersionOffset:])
 	}
 	s.beginEvents()
+	s.observer.isBare = entry[flagsOffset]&hasCommandsFlag == 0
 	for len(d.Rest) > 0 {
 		if kind := d.Byte(); kind == recordBatch {
 			d.batch()

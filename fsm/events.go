@@ -62,6 +62,8 @@ type Change struct {
 	// that server has all earlier changes. It is nil if the command of an earlier change
 	// already includes this one.
 	Command [][]byte
+	// LacksCommand: the leader has left the commands out of the entry, see RoundOptions. Command is nil.
+	LacksCommand bool
 }
 
 // Bytes returns about the memory of the key and the command, with ArgumentBytes for each argument.
@@ -97,7 +99,7 @@ func (s *Store) OnFailure(report func(Failure)) { s.observer.onFailure = report 
 
 func (s *Store) beginEvents() {
 	o := s.observer
-	o.touchMode, o.entryUpMs = touchNothing, o.upMs
+	o.touchMode, o.entryUpMs, o.isBare = touchNothing, o.upMs, false
 	o.hearsChanges, o.change.Number = o.listener != nil && o.listener.HearsChanges(), -1
 }
 
@@ -257,6 +259,7 @@ type observer struct {
 	round        *round   // it gets the events in place of the listener; nil: none
 	listener     Listener // nil: none
 	hearsChanges bool     // the listener wants the changes of this entry
+	isBare       bool     // this entry has no commands, see Change.LacksCommand
 	events       eventBuffer
 	marks        []eventsMark // one for each open savepoint
 	propagated   [][]byte     // Change.Command of the next change, see call.propagate
@@ -459,7 +462,7 @@ func (o *observer) pass(r *bufferedEvent, index uint64, dateMs int64, isCounted 
 	switch r.kind {
 	case ownChange, otherChange:
 		o.change = Change{
-			Index: index, Number: o.change.Number + 1, TimeMs: dateMs,
+			Index: index, Number: o.change.Number + 1, TimeMs: dateMs, LacksCommand: o.isBare,
 			DB: r.number, Event: r.event, Key: r.key, Own: r.kind == ownChange, Command: r.words,
 		}
 		o.listener.Changed(&o.change)

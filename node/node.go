@@ -63,7 +63,6 @@ type Node struct {
 	settings *server.Settings
 	registry *prometheus.Registry
 	metrics  *metrics.Metrics
-	changes  *changes.Feed // nil: off
 	handle   *replica.Handle
 	heap     *memory.Heap
 	server   *server.Server
@@ -112,12 +111,6 @@ func (n *Node) build(ctx context.Context) context.Context {
 	n.metrics = metrics.New(n.registry)
 	n.handle = replica.NewHandle(c.Self.ID)
 	n.heap = memory.NewHeap(c.HeapBytes, n.program.Runtime)
-	if c.ChangesRetention != (config.Retention{}) {
-		n.changes = changes.New(changes.Config{
-			Dir: filepath.Join(c.DataDir, wal.ChangesName), Retention: changes.Retention(c.ChangesRetention),
-			Log: log, Short: n.noteShortage, Heap: n.heap,
-		})
-	}
 	if c.CanReserveSpace() && !n.noBallast {
 		n.reserve = wal.NewReserve(n.dir())
 		n.program.Disk = n.reserve
@@ -126,7 +119,7 @@ func (n *Node) build(ctx context.Context) context.Context {
 	n.redis = newRedisFiles(n)
 	n.server = server.New(server.Config{
 		Node: n.handle, Settings: n.settings, Metrics: n.metrics.Server, Log: log,
-		Shutdown: func() { n.cancel(nil) }, Version: Version, Changes: n.changes, RedisFiles: n.redis,
+		Shutdown: func() { n.cancel(nil) }, Version: Version, RedisFiles: n.redis,
 		NewRequirePass: n.noteRequirePass, Heap: n.heap,
 	})
 	stats.Register(n.registry, n.figures)
@@ -268,10 +261,22 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 		MaxMemoryBytes: c.MaxMemoryBytes, FollowsDisk: c.FollowsDisk, SpillsAll: n.program.SpillsAll,
 
 		Listener: n.server, Latency: n.server.NoteLatency, NewLeader: n.server.NewLeader,
-		ServeRPC: n.server.ServeRPC, Changes: n.changes, Turned: n.program.Turned,
+		ServeRPC: n.server.ServeRPC, Turned: n.program.Turned,
+		Changes: n.newFeed(changes.Retention(c.ChangesRetention)), NewFeed: n.newFeed,
 		Metrics: n.metrics, Log: n.program.Log,
 	})
 	return opened, origin, err
+}
+
+// newFeed returns nil for the zero value.
+func (n *Node) newFeed(r changes.Retention) *changes.Feed {
+	if r == (changes.Retention{}) {
+		return nil
+	}
+	return changes.New(changes.Config{
+		Dir: filepath.Join(n.config.DataDir, wal.ChangesName), Retention: r,
+		Log: n.program.Log, Short: n.noteShortage, Heap: n.heap,
+	})
 }
 
 // findIdentity reads or creates the identity of this node. origin describes a new data directory.

@@ -197,7 +197,7 @@ func (n *Node) startPorts(ctx context.Context, failed chan<- error) (stop func()
 	}
 	port := web.New(web.Config{
 		Node: n.handle, Server: n.server, Gatherer: n.registry, Ready: n.server.Checks,
-		Log: n.program.Log, Changes: n.changes,
+		Log:   n.program.Log,
 		Token: n.config.HTTPToken, Hosts: hosts(n.config), Warnings: n.config.Warnings(), Pprof: n.program.Pprof,
 	})
 	watching, stopWatching := context.WithCancel(context.WithoutCancel(ctx)) // until the end of the shutdown

@@ -91,8 +91,8 @@ func (n *Node) figures() (*stats.Figures, stats.Process) {
 		Certificate: n.config.Certificates.State(),
 		Tick:        n.config.Tick(), MinFreeBytes: int64(n.config.MinFreeBytes),
 	}
-	if n.changes != nil {
-		own.Changes = new(n.changes.Stats())
+	if feed := n.handle.Changes(); feed != nil {
+		own.Changes = new(feed.Stats())
 	}
 	return n.server.Figures(), own
 }

@@ -118,7 +118,6 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 
 		EditQueued: l.applies.edit,
 	})
-	a.LogsCommands = l.config.Changes != nil
 	a.MaxSlowReads = min(runtime.NumCPU(), runtime.GOMAXPROCS(0), l.config.Heap.MaxLongReads())
 	return a
 }
@@ -238,6 +237,7 @@ func (l *applyLoop) applyRound() {
 	l.roundBegan.Store(max(1, began.Sub(l.began).Microseconds()))
 	defer l.roundBegan.Store(0)
 	items := l.applies.take()
+	l.fanout.beginRound()
 	if err := l.applier.Round(items); err != nil {
 		if !errors.Is(err, machine.ErrInterrupted) {
 			l.life.fence(err)

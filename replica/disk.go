@@ -70,7 +70,7 @@ func (d *diskWatcher) run() {
 		}
 		d.values.Files.SetReserve(uint64(reserveBytes))
 		d.measured.Store(&report.DiskAccount)
-		if feed := d.config.Changes; feed != nil { // the log gets the other half
+		if feed := d.apply.fanout.feed.Load(); feed != nil { // the log gets the other half
 			feed.SetRoom(max(0, d.accountWith(report).RoomBytes()/2))
 		}
 		d.checkValueFiles()
@@ -149,7 +149,7 @@ func (d *diskWatcher) measure() (r machine.DiskReport, err error) {
 	r.MinFreeBytes = int64(d.config.MinFreeBytes)
 	r.LogBytes, r.WritingBytes = d.wal.Stats().Bytes, d.snapshots.writingBytes.Load()
 	r.AllSnapshotsBytes = dir.SnapshotsBytes() + d.values.Files.StagedBytes()
-	if feed := d.config.Changes; feed != nil {
+	if feed := d.apply.fanout.feed.Load(); feed != nil {
 		r.FeedBytes = feed.Stats().Bytes
 	}
 	if d.config.Dumps != nil {
@@ -192,14 +192,15 @@ func (d *diskWatcher) makeRoom(r machine.DiskReport) (_ machine.DiskReport, err 
 	if err != nil && !wal.IsTransient(err) {
 		return r, err
 	}
-	if r, err = d.measure(); err != nil || d.config.Changes == nil || r.IsCleaning {
+	feed := d.apply.fanout.feed.Load()
+	if r, err = d.measure(); err != nil || feed == nil || r.IsCleaning {
 		return r, err
 	}
 	lackingBytes := comfortBytes - d.accountWith(r).RoomBytes()
 	if lackingBytes <= 0 {
 		return r, nil
 	}
-	d.config.Changes.MakeRoom(lackingBytes)
+	feed.MakeRoom(lackingBytes)
 	return d.measure()
 }
 
@@ -255,7 +256,7 @@ func (n *Node) makeRoomForTransfer(offer raft.Message, bytes int64) {
 		free, err := dir.FreeBytes()
 		return err == nil && free+uint64(bytes) >= uint64(dir.RoomForSnapshot(missingBytes))
 	}
-	if feed := n.config.Changes; feed != nil && !fitsWithout(0) {
+	if feed := n.Changes(); feed != nil && !fitsWithout(0) {
 		before := feed.Stats().Bytes
 		feed.MakeRoom(missingBytes)
 		if feed.Stats().Bytes < before {

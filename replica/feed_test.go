@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"redoubt/fsm"
@@ -136,6 +137,91 @@ func TestFeedHasAGapAfterASnapshot(t *testing.T) {
 	}
 }
 
+// Only one member has a feed. It is down while the others write, and each of them leads after a restart.
+func TestOneFeedHasNoGapInARollingRestart(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 3, func(c *Config) {
+		if c.Identity.NodeID == "n1" {
+			c.Changes = changes.New(changes.Config{Dir: c.DataDir.Path + "/changes", Log: c.Log})
+		}
+	})
+	g.want(0, "+OK\r\n", "SET a 1")
+	const rounds = 6
+	for round := range rounds {
+		g.close(round % 3)
+		g.want((round+1)%3, fmt.Sprintf(":%d\r\n", round+1), "INCR n")
+		g.open(round % 3)
+	}
+	g.want(0, "+OK\r\n", "SET end 1")
+	lines, gap := readFeed(t, g.nodes[0].Changes(), changes.EndOf(0), "end")
+	if gap != nil || strings.Count(strings.Join(lines, ""), `["INCR" "n"]`) != rounds {
+		t.Errorf("the feed has %q, want %d times INCR: %v", lines, rounds, gap)
+	}
+}
+
+func TestChangesWithoutCommandsAreAGap(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 1, nil)
+	g.want(0, "+OK\r\n", "SET early 1")
+	g.close(0)
+	g.options = func(c *Config) {
+		c.Changes = changes.New(changes.Config{Dir: c.DataDir.Path + "/changes", Log: c.Log})
+	}
+	g.open(0)
+	g.want(0, "+OK\r\n", "SET end 1")
+	lines, gap := readFeed(t, g.nodes[0].Changes(), changes.EndOf(0), "end")
+	if gap == nil || len(lines) > 0 {
+		t.Fatalf("the feed has %q, want a gap", lines)
+	}
+	lines, gap = readFeed(t, g.nodes[0].Changes(), gap.First, "end")
+	if gap != nil || len(lines) != 1 || !strings.HasSuffix(lines[0], `["SET" "end" "1"]`) {
+		t.Errorf("after the gap the feed has %q: %v", lines, gap)
+	}
+}
+
+func TestFeedOfAFollowerBeginsAndEndsUnderWrites(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 3, func(c *Config) {
+		c.NewFeed = func(r changes.Retention) *changes.Feed {
+			return changes.New(changes.Config{Dir: c.DataDir.Path + "/changes", Retention: r, Log: c.Log})
+		}
+	})
+	leader := g.leader()
+	follower := (leader + 1) % 3
+	g.want(follower, "+OK\r\n", "SET early 1")
+	ctx, cancel := context.WithCancel(t.Context())
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer cancel()
+	writer.Go(func() {
+		for ctx.Err() == nil {
+			g.do(leader, "EVAL for--[[]]i=1,(1e5)do--[[]]end;redis.call('incr','n') 0")
+		}
+	})
+	for range 10 {
+		n := g.nodes[follower]
+		if err := n.SetRetention(changes.Retention{Bytes: 1 << 20}); err != nil {
+			t.Fatal(err)
+		}
+		feed := n.Changes()
+		from := feed.Now()
+		g.want(leader, "+OK\r\n", "SET end 1")
+		if _, gap := readFeed(t, feed, from, "end"); gap != nil {
+			t.Fatal(gap)
+		}
+		if _, gap := readFeed(t, feed, changes.EndOf(0), "end"); gap == nil {
+			t.Fatal("the time before the feed is no gap")
+		}
+		if err := n.SetRetention(changes.Retention{}); err != nil {
+			t.Fatal(err)
+		}
+		_, _, err := feed.Read(from, changes.Filter{}).Next()
+		if err != changes.ErrOff || n.Changes() != nil || changes.Exists(g.dirs[follower].Path+"/changes") {
+			t.Fatalf("the feed is still there; its reader gets %v", err)
+		}
+	}
+}
+
 // staller lets an entry wait after the change of the key "stall".
 type staller struct {
 	hearer
@@ -157,6 +243,7 @@ func TestInterruptedEntryIsAppliedOnceAfterARestart(t *testing.T) {
 		<-<-quit
 	}}
 	g := newGroup(t, 1, func(c *Config) {
+		c.Store.HighestLevel = fsm.LevelEffects - 1 // an entry of effects is never interrupted
 		c.Listener, c.Changes = listener, changes.New(changes.Config{Dir: c.DataDir.Path + "/changes", Log: c.Log})
 	})
 	g.want(0, ":1\r\n", "INCR before")

@@ -10,6 +10,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/internal/progress"
 	"redoubt/raft"
+	"redoubt/replica/changes"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 )
@@ -88,6 +89,22 @@ func (h *Handle) History() string {
 		return n.History()
 	}
 	return ""
+}
+
+// Changes returns the feed, see Node.Changes.
+func (h *Handle) Changes() *changes.Feed {
+	if n := h.node.Load(); n != nil {
+		return n.Changes()
+	}
+	return nil
+}
+
+// SetRetention changes the feed, see Node.SetRetention.
+func (h *Handle) SetRetention(r changes.Retention) error {
+	if n := h.node.Load(); n != nil && n.Recent().Loading == nil {
+		return n.SetRetention(r)
+	}
+	return errLoading
 }
 
 // Fullness says how full the keyspace is, see Node.Fullness.

@@ -78,6 +78,8 @@ type Config struct {
 	Store    fsm.Config
 	Listener Listener      // optional
 	Changes  *changes.Feed // optional: the node opens, runs and closes it
+	// NewFeed makes the feed that SetRetention begins. Optional.
+	NewFeed func(changes.Retention) *changes.Feed
 	// Latency receives the duration of each event of the constants below. It is called by several
 	// goroutines and must not block. Optional.
 	Latency func(event string, took time.Duration)
@@ -137,6 +139,8 @@ type Node struct {
 	abortedTrials abortedTrials
 	applierState  atomic.Pointer[machine.Applied] // the applier's newest answer to Status
 	stateQuery    atomic.Pointer[stateQuery]      // the newest one
+
+	switchingFeed sync.Mutex // held while the feed begins or ends
 }
 
 // lifecycle ends the goroutines of a node. It is safe for concurrent use.
@@ -257,8 +261,9 @@ func newNode(c *Config, s *storage, log *wal.Log) *Node {
 		life: &n.life, raft: &n.raft, snapshots: &n.snapshots, disk: &n.disk,
 
 		applies: newQueue[machine.ApplyItem](),
-		fanout:  fanout{listener: c.Listener, feed: c.Changes, restrictsClients: &n.apply.restrictsClients},
+		fanout:  fanout{listener: c.Listener, filled: c.Changes, restrictsClients: &n.apply.restrictsClients},
 	}
+	n.apply.fanout.feed.Store(c.Changes)
 	n.snapshots = snapshotter{
 		config: c, log: c.Log, metrics: c.Metrics, values: s.values,
 		life: &n.life, raft: &n.raft, apply: &n.apply, disk: &n.disk,
@@ -373,9 +378,7 @@ func (n *Node) Close() error {
 	if n.Err() == nil {
 		n.raft.writeRuns(n.raft.machine.RunsToSave())
 	}
-	if n.config.Changes != nil {
-		n.config.Changes.Close()
-	}
+	n.closeFeed()
 	n.storage.closeValues()
 	return errors.Join(n.Err(), n.wal.Close())
 }

@@ -193,6 +193,7 @@ func (r *raftLoop) refresh() {
 	r.machine.NowMs, r.machine.UpMicros = r.now.UnixMilli(), r.now.Sub(r.began).Microseconds()
 	r.machine.Core.SetClock(r.leaseMicros())
 	r.machine.HearsChanges = r.config.Listener != nil && r.config.Listener.HearsChanges()
+	r.machine.KeepsChanges = r.apply.fanout.feed.Load() != nil
 	r.machine.ApplierProgress = r.apply.progress.Load()
 	if !r.config.NoSync {
 		r.machine.DurableFrames = r.wal.Stats().LastSeq

@@ -13,6 +13,7 @@ import (
 	"redoubt/fsm/registry"
 	"redoubt/internal/glob"
 	"redoubt/raft"
+	"redoubt/replica/changes"
 	"redoubt/resp"
 	"redoubt/server/config"
 )
@@ -88,9 +89,10 @@ func configSet(c *conn, args [][]byte, dst []byte) []byte {
 		return resp.AppendError(dst, resp.ErrSyntax)
 	}
 	var own, ofCluster [][]byte
-	namesRequirePass := false
+	namesRequirePass, namesRetention := false, false
 	for pair := range slices.Chunk(args[2:], 2) {
 		namesRequirePass = namesRequirePass || isWord(pair[0], "requirepass")
+		namesRetention = namesRetention || isWord(pair[0], "changes-retention")
 		if fsm.IsSetting(pair[0]) {
 			ofCluster = append(ofCluster, pair...)
 		} else {
@@ -115,6 +117,14 @@ func configSet(c *conn, args [][]byte, dst []byte) []byte {
 	}
 	if err := c.server.followRequirePass(&before, &after, namesRequirePass); err != nil {
 		return resp.AppendError(dst, err.Error())
+	}
+	if namesRetention {
+		c.socket.Detach() // it writes files
+		c.server.settingFeed.Lock()
+		defer c.server.settingFeed.Unlock()
+		if err := c.server.node.SetRetention(changes.Retention(after.ChangesRetention)); err != nil {
+			return resp.AppendError(dst, resp.ConfigFailed("changes-retention", err.Error()))
+		}
 	}
 	c.server.settings.update(func(v *config.Settings) bool { return setOwn(v) == "" })
 	if after.RequirePass != before.RequirePass && c.server.newRequirePass != nil {

@@ -32,7 +32,7 @@ type changesRequest struct {
 
 // redoubtChanges is REDOUBT CHANGES. It replies the next position and the changes.
 func redoubtChanges(c *conn, args [][]byte, dst []byte) []byte {
-	feed := c.server.changes
+	feed := c.server.Changes()
 	if feed == nil {
 		return resp.AppendError(dst, resp.ErrNoChanges)
 	}
@@ -43,11 +43,11 @@ func redoubtChanges(c *conn, args [][]byte, dst []byte) []byte {
 	if err := c.server.MayReadChanges(c.user.Load(), q.filter.Databases); err != nil {
 		return c.appendNoChanges(dst, err)
 	}
-	if err := c.server.CheckPosition(q.after, q.history, c.isDead); err != nil {
+	if err := c.server.CheckPosition(feed, q.after, q.history, c.isDead); err != nil {
 		return c.appendNoChanges(dst, err)
 	}
 	q.filter.MustStop = c.pollOfCommand()
-	r := c.server.ReadChanges(q.after, q.filter)
+	r := c.server.ReadChanges(feed, q.after, q.filter)
 	defer r.Free()
 	var page changesPage
 	if q.blocks {
@@ -197,14 +197,17 @@ func appendBulkOrNull(dst, b []byte, proto int) []byte {
 	return resp.AppendBulk(dst, b)
 }
 
+// Changes returns the feed of the node, or nil if it has none now.
+func (s *Server) Changes() *changes.Feed { return s.node.Changes() }
+
 // PositionHistory returns the history id for the positions that consumers get.
 func (s *Server) PositionHistory() string { return s.node.History() }
 
 // CheckPosition returns a *changes.GapError if a position is not in the history of this cluster. The
 // position's history is "" if the consumer has not named it. If this node cannot decide, because it
 // has no leader, the error is a resp.ErrorReply. isAbandoned reports whether the client has left, and may be nil.
-func (s *Server) CheckPosition(p changes.Position, history string, isAbandoned func() bool) error {
-	now := s.changes.Now()
+func (s *Server) CheckPosition(feed *changes.Feed, p changes.Position, history string, isAbandoned func() bool) error {
+	now := feed.Now()
 	own := s.node.History()
 	if p.Compare(now) > 0 && (history == "" || history == own) || history != "" && own == "" {
 		// The position may come from a node that is ahead of this one.

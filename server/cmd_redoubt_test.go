@@ -489,7 +489,7 @@ func TestPositionOfANodeThatIsAhead(t *testing.T) {
 	w := dial(t, "tcp", ahead.addr)
 	for range 100 {
 		w.want(t, "SET k v", "+OK\r\n")
-		if err := behind.CheckPosition(ahead.changes.Now(), ahead.replica.History(), nil); err != nil {
+		if err := behind.CheckPosition(behind.Changes(), ahead.Changes().Now(), ahead.replica.History(), nil); err != nil {
 			t.Fatal(err)
 		}
 	}

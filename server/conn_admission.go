@@ -320,12 +320,12 @@ func (s *Server) AdmitReport(p *memory.Permit, canceled <-chan struct{}) (isGran
 
 // ReadChanges returns a reader of the feed that waits for permits. It does so also if its client has left, or a crowd
 // that leaves would read all at once. Call its Free each time that its changes have become a reply.
-func (s *Server) ReadChanges(after changes.Position, filter changes.Filter) *changes.Reader {
+func (s *Server) ReadChanges(feed *changes.Feed, after changes.Position, filter changes.Filter) *changes.Reader {
 	var (
 		permit    memory.Permit
 		heldBytes int
 	)
-	r := s.changes.Read(after, filter)
+	r := feed.Read(after, filter)
 	r.Reserve = func(bytes int) (fits bool) {
 		heldBytes = min(heldBytes, maxChangesBytes) + bytes
 		permit.Acquire(s.admission.changes, inFlightCopies*heldBytes, s.closing)

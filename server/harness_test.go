@@ -121,7 +121,7 @@ func startInstance(t testing.TB, id wal.Identity, clients, peers net.Listener, e
 	}
 	in.Server = New(Config{
 		Node: wrapped, Settings: settings, Metrics: m.Server, Log: log,
-		Version: "test", Shutdown: func() { close(in.stopped) }, Changes: c.Changes, Heap: c.Heap,
+		Version: "test", Shutdown: func() { close(in.stopped) }, Heap: c.Heap,
 	})
 	stats.Register(in.registry, func() (*stats.Figures, stats.Process) { return in.Figures(), stats.Process{} })
 	c.Listener, c.NewLeader, c.ServeRPC = in.Server, in.Server.NewLeader, in.Server.ServeRPC

@@ -60,16 +60,17 @@ type Node interface {
 	Committed(after, upTo uint64) ([]raft.Entry, error)
 	CommittedBytes(after uint64) int64
 	StopIfDamaged(error)
+	Changes() *changes.Feed
+	SetRetention(changes.Retention) error
 }
 
-// Config has the dependencies of a Server. Shutdown, Heap, Changes, RedisFiles, NewRequirePass and Now are optional.
+// Config has the dependencies of a Server. Shutdown, Heap, RedisFiles, NewRequirePass and Now are optional.
 type Config struct {
 	Node     Node
 	Settings *Settings
 	Metrics  *metrics.Server
 	Log      *slog.Logger
 	Version  string // redoubt_version in INFO
-	Changes  *changes.Feed
 	Heap     *memory.Heap
 	// RedisFiles is for a node in the place of a Redis.
 	RedisFiles RedisFiles
@@ -92,12 +93,12 @@ type Server struct {
 	version  string
 	stop     func()
 	now      func() time.Time
-	changes  *changes.Feed // nil = off
 
 	redisFiles RedisFiles // may be nil
 
 	newRequirePass func(password string) // may be nil
 	saves          saves
+	settingFeed    sync.Mutex // held until the feed and its setting agree again
 
 	requests  resp.Pool // memory for pipelines
 	commands  commandTable
@@ -165,7 +166,7 @@ var ErrClosed = errors.New("server: shut down")
 func New(c Config) *Server {
 	s := &Server{
 		node: c.Node, settings: c.Settings, metrics: c.Metrics, log: c.Log,
-		version: c.Version, stop: c.Shutdown, changes: c.Changes, now: c.Now, redisFiles: c.RedisFiles,
+		version: c.Version, stop: c.Shutdown, now: c.Now, redisFiles: c.RedisFiles,
 		newRequirePass: c.NewRequirePass,
 		started:        time.Now(),
 		stallTime:      netpoll.StallTime,

@@ -239,3 +239,25 @@ func goBackToRedis(t *testing.T, cutsOver bool) {
 		}
 	}
 }
+
+// A cluster with the defaults gets a feed without a restart.
+func TestFollowAfterConfigSet(t *testing.T) {
+	t.Parallel()
+	c, target := newCluster(t, 3), newCluster(t, 1)
+	c.startAll()
+	target.startAll()
+	from, to := c.dialled(c.nodes[0].Addr), c.dialled(target.nodes[0].Addr)
+	must(t, from, "INCR", "n")
+	must(t, c.dialled(c.nodes[2].Addr), "CONFIG", "SET", "changes-retention", "1gb")
+	for _, want := range []string{"2", "3"} {
+		must(t, from, "INCR", "n")
+		said, code := followTo(t, c, target.nodes[0].Addr)
+		if got := must(t, to, "GET", "n").Str; code != exitOK || got != want || strings.Contains(said, "again") {
+			t.Fatalf("the target has %q, want %s; exit code %d\n%s", got, want, code, said)
+		}
+	}
+	must(t, c.dialled(c.nodes[2].Addr), "CONFIG", "SET", "changes-retention", "0")
+	if said, code := followTo(t, c, target.nodes[0].Addr); code != exitError || !strings.Contains(said, "keeps no changes") {
+		t.Errorf("without a feed: exit code %d\n%s", code, said)
+	}
+}

@@ -25,6 +25,7 @@ const (
 
 // changesRequest has the parameters of a request for /v1/changes.
 type changesRequest struct {
+	feed    *changes.Feed
 	after   changes.Position
 	history string // of after; "" = not named
 	filter  changes.Filter
@@ -56,10 +57,10 @@ func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) *problem {
 		return unavailable("TOOMANY", "too many readers of /v1/changes")
 	}
 	q.filter.MustStop = func() bool { return r.Context().Err() != nil }
-	if err := s.config.Server.CheckPosition(q.after, q.history, q.filter.MustStop); err != nil {
+	if err := s.config.Server.CheckPosition(q.feed, q.after, q.history, q.filter.MustStop); err != nil {
 		return feedProblem(err, s.config.Server.PositionHistory())
 	}
-	reader := s.config.Server.ReadChanges(q.after, q.filter)
+	reader := s.config.Server.ReadChanges(q.feed, q.after, q.filter)
 	defer reader.Free()
 	found, _, err := reader.Next() // an error can still be the whole response
 	if err != nil {
@@ -90,8 +91,8 @@ func (s *Server) nextChanges(ctx context.Context, reader *changes.Reader, st *ch
 	defer cancel()
 	for {
 		found, isMore, err := reader.Next()
-		if errors.Is(err, changes.ErrNoMemory) { // the client connects again, and may get the error as a response
-			return nil, err
+		if errors.Is(err, changes.ErrNoMemory) || errors.Is(err, changes.ErrOff) {
+			return nil, err // the client connects again, and may get the error as a response
 		}
 		if err != nil {
 			st.addLine("event: gap", feedProblem(err, st.history()))
@@ -114,16 +115,17 @@ func (s *Server) nextChanges(ctx context.Context, reader *changes.Reader, st *ch
 }
 
 func (s *Server) parseChanges(r *http.Request) (*changesRequest, *problem) {
-	if s.config.Changes == nil {
-		p := feedProblem(resp.ErrorReply(resp.ErrNoChanges), "")
-		p.status = http.StatusNotFound
-		return nil, p
-	}
 	if s.config.Node.Recent().Loading != nil {
 		return nil, feedProblem(resp.ErrorReply(resp.ErrLoading), "")
 	}
+	feed := s.config.Server.Changes()
+	if feed == nil {
+		p := feedProblem(changes.ErrOff, "")
+		p.status = http.StatusNotFound
+		return nil, p
+	}
 	q := &changesRequest{
-		after: s.config.Changes.Now(), count: math.MaxInt,
+		feed: feed, after: feed.Now(), count: math.MaxInt,
 		events: strings.Contains(r.Header.Get("Accept"), eventStream),
 	}
 	query, p := parameters(r)

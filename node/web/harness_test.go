@@ -88,13 +88,13 @@ func start(t testing.TB, o options) *port {
 	}
 	settings := server.NewSettings(v)
 	clients := server.New(server.Config{
-		Node: node, Settings: settings, Metrics: m.Server, Log: slog.New(slog.DiscardHandler), Version: "test", Changes: o.changes,
+		Node: node, Settings: settings, Metrics: m.Server, Log: slog.New(slog.DiscardHandler), Version: "test",
 		Heap: o.heap,
 	})
 	clients.UsersChanged(fsm.NewUsers()) // the node has its state
 	c := Config{
 		Node: node, Server: clients, Gatherer: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
-		Ready: clients.Checks, Changes: o.changes,
+		Ready: clients.Checks,
 	}
 	if o.config != nil {
 		o.config(&c)

@@ -181,7 +181,7 @@ func startMember(t *testing.T, id wal.Identity, l [3]net.Listener) *port {
 	v.Databases = 2
 	feed := changes.New(changes.Config{Dir: t.TempDir(), Log: log})
 	handle := replica.NewHandle(id.NodeID)
-	clients := server.New(server.Config{Node: handle, Settings: server.NewSettings(v), Metrics: m.Server, Log: log, Version: "test", Changes: feed})
+	clients := server.New(server.Config{Node: handle, Settings: server.NewSettings(v), Metrics: m.Server, Log: log, Version: "test"})
 	node, err := handle.Open(replica.Config{
 		DataDir: dir, Identity: id, Version: "test", Seed: id.Incarnation, PeerListener: l[2], PeerAddr: l[2].Addr().String(), ClusterAddr: l[1].Addr().String(),
 		Tick: 10 * time.Millisecond, ElectionTicks: 100, HeartbeatTicks: 3, CommandTimeout: patience, SnapshotBytes: 64 << 20, NoSync: true,
@@ -193,7 +193,7 @@ func startMember(t *testing.T, id wal.Identity, l [3]net.Listener) *port {
 	go clients.Serve(l[0])
 	go clients.ServeCluster(l[1])
 	p := &port{t: t, node: node, clients: clients, Server: New(Config{
-		Node: node, Server: clients, Gatherer: prometheus.NewRegistry(), Log: log, Ready: clients.Checks, Changes: feed,
+		Node: node, Server: clients, Gatherer: prometheus.NewRegistry(), Log: log, Ready: clients.Checks,
 	})}
 	p.loopback.Store(true)
 	t.Cleanup(func() {

@@ -12,7 +12,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"redoubt/internal/connlimit"
-	"redoubt/replica/changes"
 	"redoubt/server"
 	"redoubt/server/status"
 )
@@ -25,11 +24,10 @@ type Config struct {
 	Ready    func() []status.Check
 	Log      *slog.Logger
 
-	Changes  *changes.Feed // nil: /v1/changes is off
-	Token    string        // allows actions; "": only on loopback
-	Hosts    []string      // valid host names of this port, besides IP addresses and localhost
-	Warnings []string      // about risky settings; sent as events
-	Pprof    http.Handler  // serves /debug/pprof/
+	Token    string       // allows actions; "": only on loopback
+	Hosts    []string     // valid host names of this port, besides IP addresses and localhost
+	Warnings []string     // about risky settings; sent as events
+	Pprof    http.Handler // serves /debug/pprof/
 }
 
 // Server is the HTTP port of one node.

@@ -49,6 +49,7 @@ changes on another node.
     that they are dropped, and rule 1 shows the gap.
  5. Damage in older files is found when they are read. The gap ends at the next file.
  6. An entry with too many changes for the heap or the disk is dropped as a whole, and rule 1 shows the gap.
+ 7. So is an entry whose changes lack their commands. The leader did not know of any feed when it executed that.
 
 Because of rule 2, the feed calls fsync only for a snapshot, at the end of a file and in Close.
 A consumer may have read changes that a crash then removes from the files. They return with the

@@ -83,7 +83,8 @@ type Feed struct {
 
 	wanted, synced uint64 // index that must be durable, and index that is
 	failing        bool   // the disk returns errors
-	losing         bool   // too many frames wait, so changes are dropped
+	isDiscarded    bool
+	losing         bool // too many frames wait, so changes are dropped
 	records        uint64
 	roomBytes      int64 // by which the files may still grow, see SetRoom
 	maxFrameBytes  int64
@@ -196,7 +197,13 @@ func (f *Feed) gapTo(index uint64) {
 	if index <= max(f.end, f.reached) {
 		return
 	}
-	f.config.Log.Info("the feed of changes has a gap", "event", "changes", "after", f.end, "first", index)
+	// A long log without commands must not become as many gaps. The writer may have the first waiting frame.
+	if n := len(f.waiting); n > 1 && f.waiting[n-1].changes == 0 {
+		f.waitingBytes -= len(f.waiting[n-1].frame)
+		f.waiting = f.waiting[:n-1]
+	} else {
+		f.config.Log.Info("the feed of changes has a gap", "event", "changes", "after", f.end, "first", index)
+	}
 	f.end, f.reached = index, index
 	f.mark()
 }
@@ -207,6 +214,10 @@ func (f *Feed) Changed(c *fsm.Change) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if c.Index <= f.known {
+		return
+	}
+	if c.LacksCommand {
+		f.dropEntry(c.Index)
 		return
 	}
 	g := &f.growing

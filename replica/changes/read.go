@@ -40,6 +40,9 @@ type Reader struct {
 // ErrNoMemory means that the next change is too long for the free memory. It is no gap: a later attempt may succeed.
 const ErrNoMemory = resp.ErrorReply(resp.ErrNoMemoryForRead)
 
+// ErrOff means that the feed was discarded.
+const ErrOff = resp.ErrorReply(resp.ErrNoChanges)
+
 // windowBytes is the size of one read.
 const windowBytes = 64 << 10
 
@@ -109,7 +112,7 @@ func (r *Reader) Await(ctx context.Context) error {
 		if f.news == nil {
 			f.news = make(chan struct{})
 		}
-		news, isMore := f.news, f.files != nil && f.files.to > r.complete()
+		news, isMore := f.news, f.isDiscarded || f.files != nil && f.files.to > r.complete()
 		f.mu.Unlock()
 		if isMore {
 			return nil
@@ -126,7 +129,7 @@ func (r *Reader) Await(ctx context.Context) error {
 
 // Next reads some changes and returns those that match the filter. There may be
 // none. They belong to the caller. isMore is false if there was nothing to read. The error is
-// ErrNoMemory, ErrStopped, or a *GapError. After a gap, Next returns the same error again.
+// ErrNoMemory, ErrStopped, ErrOff, or a *GapError. After a gap, Next returns the same error again.
 func (r *Reader) Next() (found []fsm.Change, isMore bool, err error) {
 	defer r.dropLongWindow()
 	r.keptBytes = 0
@@ -199,6 +202,9 @@ func (r *Reader) place() (s segment, end uint64, err error) {
 	f := r.feed
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.isDiscarded {
+		return segment{}, 0, ErrOff
+	}
 	if f.files == nil {
 		return segment{}, 0, nil
 	}

@@ -48,6 +48,36 @@ func (f *Feed) Close() {
 	<-f.done
 }
 
+// Discard is Close for a feed that is switched off while the node runs. It deletes the files. Readers get ErrOff.
+// Changes that still come are lost, and never wait.
+func (f *Feed) Discard() {
+	f.Close()
+	f.mu.Lock()
+	f.isDiscarded, f.failing, f.losing = true, true, true
+	f.opening++ // a later feed uses the same names
+	f.files.segments = nil
+	f.written(len(f.waiting))
+	f.mu.Unlock()
+	f.config.Log.Warn("changes-retention is 0: the stored changes are removed", "event", "changes")
+	f.reportRemoval(Remove(f.config.Dir))
+}
+
+// SetRetention replaces Config.Retention, and deletes what is beyond it.
+func (f *Feed) SetRetention(r Retention) {
+	f.mu.Lock()
+	f.config.Retention = r
+	files := f.files
+	old := files.drop(r, time.Now())
+	f.mu.Unlock()
+	f.reportRemoval(files.remove(old))
+}
+
+func (f *Feed) reportRemoval(err error) {
+	if err != nil {
+		f.config.Log.Error("old changes were not removed", "event", "changes", "err", err)
+	}
+}
+
 // next waits for the next frame. A frame without bytes means that everything before it must be
 // synced. goOn is false when Close was called and nothing is left to do.
 func (f *Feed) next() (next sealed, goOn bool) {
@@ -169,9 +199,7 @@ func (f *Feed) MakeRoom(bytes int64) {
 		return
 	}
 	f.config.Log.Warn("the disk is almost full: the oldest changes are removed", "event", "changes", "files", len(old))
-	if err := files.remove(old); err != nil {
-		f.config.Log.Error("old changes were not removed", "event", "changes", "err", err)
-	}
+	f.reportRemoval(files.remove(old))
 }
 
 // written removes the first n waiting frames, and wakes waiting goroutines.

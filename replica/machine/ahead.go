@@ -155,7 +155,7 @@ func (a *Applier) prefetchExecutions(i int) {
 func (a *Applier) executeFirst(x *Execution) error {
 	e := &x.Entry
 	open := openEntry{index: e.Index, term: e.Term}
-	a.store.BeginRound(e.Index, fsm.RoundOptions{Boot: a.boot, HasCommands: a.LogsCommands, KeepsNames: true})
+	a.store.BeginRound(e.Index, fsm.RoundOptions{Boot: a.boot, HasCommands: x.hasCommands, KeepsNames: true})
 	var result fsm.Result
 	switch {
 	case x.Batch != nil:

@@ -21,8 +21,6 @@ type Applier struct {
 	MaxSlowReads int
 	// MaxEffectsBytes limits the effects of one batch. NewApplier sets it to what fits into an entry.
 	MaxEffectsBytes int
-	// LogsCommands is fsm.RoundOptions.HasCommands for its executions.
-	LogsCommands bool
 	// KeepsReplies is for the simulator, which checks the replies on all nodes; see Reply.
 	KeepsReplies bool
 	// UpMs is the time since the process began. The node sets it before each round. No state depends on it.

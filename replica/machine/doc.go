@@ -26,7 +26,7 @@
 //	discard.go     a follower deletes its state to make room for a snapshot; stuck.go lets it skip its log
 //	fitness.go     members that stand still, and a leader that gives way to a better one
 //
-// The other files each watch one thing: clock, memory limit, command level, import-mode.
+// The other files each watch one thing: clock, memory limit, command level, import-mode, feeds.
 //
 // # One outcome for each batch
 //

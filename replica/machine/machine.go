@@ -74,6 +74,7 @@ type Machine struct {
 	DurableFrames     uint64 // number of the newest frame of the log that survives a power failure
 	IsStopping        bool   // the node must not get the leadership any more
 	HearsChanges      bool   // clients wait for changes outside the state, such as in XREAD
+	KeepsChanges      bool   // the node has a feed of changes
 	ApplierProgress   uint64 // grows while the applier works within an entry
 
 	stale     staleCheck
@@ -122,6 +123,7 @@ type Machine struct {
 	writeSample writeSample
 	applySample applySample
 	peers       byMember[peerReport]
+	feeds       byMember[feedReport]
 
 	requests  []*Membership
 	requestID uint64
@@ -333,6 +335,7 @@ func (m *Machine) Receive(msg peer.Message) {
 	if !m.admit(&msg) {
 		return
 	}
+	m.heardFeed(&msg)
 	switch msg.Replica.Type {
 	case peer.MsgHashes:
 		m.heardHashes(&msg)
@@ -503,6 +506,7 @@ func (m *Machine) Wrote(seq uint64) {
 			continue
 		}
 		s.msg.ClockMs = m.clockToSend() // after a stalled disk, the old one would set the leader's date back
+		m.reportFeed(&s.msg)
 		m.fx.Sends = append(m.fx.Sends, s.msg)
 	}
 	clear(m.held[len(kept):])
@@ -594,6 +598,7 @@ func (m *Machine) send(msg *peer.Message, after uint64) {
 		m.reportStuck(msg)
 	}
 	msg.ClockMs = m.clockToSend()
+	m.reportFeed(msg)
 	msg.Unready = m.unreadyFor(msg.Type)
 	if after > m.persisted && len(m.held) >= maxHeld && m.diskHangs() {
 		return

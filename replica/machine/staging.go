@@ -41,6 +41,8 @@ type Execution struct {
 	isTooLong  bool
 	deadlineMs int64 // of Batch
 
+	hasCommands bool // see feed.go
+
 	// Only the machine uses these.
 	from     raft.NodeID // has the client; "": there is none
 	isDone   bool        // the applier has returned it, or it needs no execution
@@ -107,7 +109,7 @@ func (m *Machine) handOverStaged() {
 			x.Effects, x.isDone = x.Entry.Data, true
 			continue
 		}
-		x.Batch = m.lend(x.Entry.Data)
+		x.Batch, x.hasCommands = m.lend(x.Entry.Data), m.logsCommands()
 		if x.Batch != nil {
 			x.deadlineMs = x.Batch.deadlineMs
 		}
