@@ -24,7 +24,7 @@ type Restoration struct {
 
 // Run creates the directory, and lists the next steps on w.
 func (r *Restoration) Run(ctx context.Context, w io.Writer) error {
-	files, err := filesOf(r.DataDir)
+	files, err := FilesOf(r.DataDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		files = wal.OS()
 	} else if err != nil {

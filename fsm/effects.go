@@ -82,6 +82,15 @@ func IsEffects(entry []byte) bool {
 // EffectsHash returns Store.Hash after an entry of effects.
 func EffectsHash(entry []byte) uint64 { return binary.LittleEndian.Uint64(entry[hashOffset:]) }
 
+// UnknownEffects stands for an entry of commands in the log of a node without a state. It has the time and the origin
+// of that entry. The seed takes the place of the hash, so Play fails.
+func UnknownEffects(commands []byte) []byte {
+	entry := make([]byte, effectsHeaderLength)
+	copy(entry, commands[:headerLength])
+	entry[0] = effectsVersion
+	return entry
+}
+
 // numbers are the small parts of the state, by their numbers in recordNumber. The settings follow from
 // firstSettingNumber on. The last version changes with each write, and no read needs it. So it is in the header.
 type numbers [12]uint64

@@ -245,6 +245,7 @@ func historyID(clusterID string, secret keyspace.Secret) string {
 
 // Head is the beginning of a snapshot.
 type Head struct {
+	Level     uint64
 	Databases int
 	Index     uint64 // of the last entry with a time
 	KeyBytes  int64  // the limit for what must stay in memory
@@ -267,7 +268,7 @@ func ReadHead(r io.Reader) (Head, error) {
 	}
 	var settings Settings
 	err = settings.read(r, start.Level)
-	return Head{int(start.Databases), fields.Index, settings.MaxPinnedBytes(), fields.Secret}, err
+	return Head{start.Level, int(start.Databases), fields.Index, settings.MaxPinnedBytes(), fields.Secret}, err
 }
 
 // History returns the history id that the state has in a cluster.

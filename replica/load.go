@@ -34,6 +34,9 @@ func (s *storage) load(progress *loading) (log *wal.Log, rec wal.Recovered, stor
 		s.loadAccesses()
 		began := time.Now()
 		store, err = s.acceptedState(log, snapshot, progress)
+		if err == nil && log.IsConverted() { // the snapshot may be older than the conversion
+			err = store.RaiseLevel(fsm.LevelEffects)
+		}
 		if snapshot != nil {
 			s.config.Metrics.Snapshot.Observe(metrics.SnapshotRestore, time.Since(began).Seconds(), err)
 		}

@@ -2,11 +2,14 @@ package replica
 
 import (
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -64,7 +67,10 @@ func (w *logWriter) run() {
 		}
 		compactTo := w.compactTo.Load() // first, so that the writes of the same turn are in the batch
 		batch := w.writes.take()
-		err := w.writeLog(batch)
+		err := w.refuseCommands(batch)
+		if err == nil {
+			err = w.writeLog(batch)
+		}
 		if err == nil {
 			err = w.wal.NoteLevel(w.raft.recent.Load().Level)
 		}
@@ -82,6 +88,17 @@ func (w *logWriter) run() {
 			return
 		}
 	}
+}
+
+// refuseCommands keeps entries of commands out of a converted log. No later conversion could execute them, because
+// effects leave out a part of the state that they need.
+func (w *logWriter) refuseCommands(batch []raft.Write) error {
+	for i := 0; i < len(batch) && w.wal.IsConverted(); i++ {
+		if slices.ContainsFunc(batch[i].Entries, machine.IsCommands) {
+			return fsm.ErrCommandsInLog
+		}
+	}
+	return nil
 }
 
 // cutLog deletes the segments up to an index, in another goroutine.

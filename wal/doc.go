@@ -10,7 +10,7 @@
 //
 //	IDENTITY        the node and the cluster that the directory belongs to
 //	HIGHWATER       a frame that was durable, the command level that the entries need, and
-//	                whether the log was closed
+//	                whether the log was closed or converted
 //	RUNS            the starts of this directory, a frame that was durable about a second ago,
 //	                and the versions of the other members' directories (runs.go)
 //	ACCESSES        which keys were hot at the newest clean stop; only a hint, so it has no checksum
@@ -23,6 +23,7 @@
 //	RESERVE         free space that the node holds for its next snapshot (reserve.go)
 //	inodes/         empty files that hold inodes for the same purpose
 //	wal/<seq>       segments, named after their first frame, 20 digits
+//	wal/converting/ the new log of a conversion that has not ended (convert.go)
 //	snap/<id>.snap  snapshots, id = index-term-random
 //	snap/<id>.delta the changes since the snapshot or delta before it; it has the same random part
 //	snap/<id>.recv  a snapshot that is being received; a restart keeps it

@@ -17,6 +17,8 @@ type highWater struct {
 	// Clean is true from a Close to the next Open: the last segment was synced successfully,
 	// and nothing was written since.
 	Clean bool
+	// Converted is zero unless Convert has replaced the log.
+	Converted converted `json:",omitzero"`
 }
 
 // ClosedAt returns the last frame of a log that was closed, and 0 if the log is open or has ended in a crash. While the
@@ -25,6 +27,9 @@ func (d Dir) ClosedAt() (frame uint64, err error) {
 	var h highWater
 	if _, err := d.load(highWaterName, &h); err != nil || !h.Clean {
 		return 0, err
+	}
+	if h.Converted.First > 0 && h.Seq == h.Converted.Last { // the conversion has added nothing
+		return h.Converted.First - 1, nil
 	}
 	return h.Seq, nil
 }

@@ -105,6 +105,7 @@ type Log struct {
 	lastTerm  uint64
 	level     uint64    // the command level that the entries need
 	highWater highWater // the stored one
+	converted converted // it does not change after Open
 
 	awaitRoom func() bool // may be nil
 
@@ -182,6 +183,9 @@ func (l *Log) open(want Identity) (Recovered, error) {
 	if err := l.dir.finishRecovery(id); err != nil {
 		return Recovered{}, fmt.Errorf("wal: recovery: %w", err)
 	}
+	if err := l.dir.finishConversion(); err != nil {
+		return Recovered{}, fmt.Errorf("wal: conversion: %w", err)
+	}
 	s, rec, needMark, err := l.read(id)
 	if err := cmp.Or(rec.LostEnd, err); err != nil {
 		return Recovered{}, err
@@ -233,7 +237,7 @@ func (l *Log) read(id Identity) (s *scan, rec Recovered, needMark bool, err erro
 	if err != nil {
 		return nil, rec, false, err
 	}
-	l.level = high.Level
+	l.level, l.converted = high.Level, high.Converted
 	if l.o.HighestLevel > 0 && l.level > l.o.HighestLevel {
 		return nil, rec, false, fmt.Errorf(
 			"wal: %w: the cluster is at command level %d, and this version has no level above %d",
@@ -246,7 +250,7 @@ func (l *Log) read(id Identity) (s *scan, rec Recovered, needMark bool, err erro
 	if err := high.check(l.dir, exists, s); err != nil {
 		return nil, rec, false, err
 	}
-	if rec.Runs, err = l.dir.endedRuns(id.ClusterID, s.frames()); err != nil {
+	if rec.Runs, err = l.endedRuns(id.ClusterID, s.frames()); err != nil {
 		return nil, rec, false, err
 	}
 	durableFrames := high.durableFrames(&id, &rec.Runs)
@@ -255,7 +259,11 @@ func (l *Log) read(id Identity) (s *scan, rec Recovered, needMark bool, err erro
 	firstSeq := uint64(1)
 	if len(s.segments) > 0 {
 		firstSeq = s.segments[0].first
-	} else {
+	}
+	if firstSeq == high.Converted.First { // no earlier frame is missing
+		firstSeq = 1
+	}
+	if firstSeq == 1 && s.replay.log == nil {
 		s.replay.begin(0, 0)
 	}
 	s.durable = s.replay.hardState
@@ -302,6 +310,7 @@ func (l *Log) syncNames() error {
 
 func (l *Log) storeHighWater(clean bool) error {
 	l.highWater = highWater{Seq: l.seq, Term: l.durable.Term, Vote: l.durable.Vote, Level: l.level, Clean: clean}
+	l.highWater.Converted = l.converted
 	return l.dir.store(highWaterName, l.highWater)
 }
 

@@ -45,6 +45,9 @@ func (d Dir) inspect() (Identity, Recovered, error) {
 	if _, waits, err := d.stagedSnapshot(id); err != nil || waits {
 		return id, Recovered{}, cmp.Or(err, errUnfinished)
 	}
+	if level, err := d.LogLevel(); err != nil || level.IsSwitching {
+		return id, Recovered{}, cmp.Or(err, errSwitching)
+	}
 	o, _ := Options{}.withDefaults(Dir{})
 	l := &Log{dir: d, o: o, seed: frameSeed(id.Incarnation)}
 	s, rec, _, err := l.read(id)

@@ -60,7 +60,7 @@ func (r *Runs) End(v Version) (Version, bool) {
 
 // BeginRun ends the previous run and records a new one durably. Call it before the first Append.
 func (l *Log) BeginRun(clusterID string, unixSeconds int64, random uint32) (Runs, error) {
-	r, err := l.dir.endedRuns(clusterID, l.seq)
+	r, err := l.endedRuns(clusterID, l.seq)
 	if err != nil {
 		return r, err
 	}
@@ -73,14 +73,14 @@ func (l *Log) BeginRun(clusterID string, unixSeconds int64, random uint32) (Runs
 }
 
 // endedRuns reads the file, and ends its current run after so many frames.
-func (d Dir) endedRuns(clusterID string, frames uint64) (r Runs, err error) {
-	if _, err := d.load(runsName, &r); err != nil {
+func (l *Log) endedRuns(clusterID string, frames uint64) (r Runs, err error) {
+	if _, err := l.dir.load(runsName, &r); err != nil {
 		return r, err
 	}
 	if r.ClusterID != clusterID { // the first run, also after Recover
 		return Runs{}, nil
 	}
-	r.Ended = append(r.Ended, Version{r.Current, r.Saves + frames})
+	r.Ended = append(r.Ended, Version{r.Current, r.Saves + l.converted.writtenBy(r.Current, frames)})
 	r.Ended = r.Ended[max(0, len(r.Ended)-keptRuns):]
 	return r, nil
 }

@@ -15,7 +15,8 @@ func exitCode(err error) int {
 	switch {
 	case errors.As(err, new(*wal.CorruptError)):
 		return exitDisk
-	case errors.Is(err, fsm.ErrLevel), errors.Is(err, fsm.ErrOldLevel), errors.Is(err, wal.ErrNewer):
+	case errors.Is(err, fsm.ErrLevel), errors.Is(err, fsm.ErrOldLevel), errors.Is(err, wal.ErrNewer),
+		errors.Is(err, fsm.ErrCommandsInLog):
 		return exitLevel
 	case wal.IsFull(err):
 		return exitFull
