@@ -209,6 +209,9 @@ func (d *disk) Remove(name string) error {
 	if n == nil {
 		return notExist(name)
 	}
+	if n.dir && slices.ContainsFunc(sortedKeys(d.names), func(other string) bool { return path.Dir(other) == name }) {
+		return &fs.PathError{Op: "remove", Path: name, Err: syscall.ENOTEMPTY}
+	}
 	d.used -= int64(len(n.data))
 	d.change(rename{dir: path.Dir(name), from: name})
 	return nil
