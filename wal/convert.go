@@ -52,7 +52,8 @@ func (d Dir) LogLevel() (l LogLevel, err error) {
 	if l.Exists, err = d.load(highWaterName, &h); err != nil {
 		return l, err
 	}
-	if l.Level, l.IsConverted = h.Level, h.Converted.First > 0; l.IsConverted {
+	l.Level, l.IsConverted = h.Level, h.Converted.First > 0
+	if l.IsConverted {
 		l.IsSwitching, err = d.isConverting()
 	}
 	return l, wrap(err)

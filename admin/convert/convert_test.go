@@ -192,12 +192,14 @@ func (h *history) convert(c Conversion) (entries []raft.Entry) {
 	must(h.T, c.Run())
 	wantNeeded(h.T, c.Dir, false)
 	after := filesOf(h.T, c.Dir.Path)
-	if must(h.T, c.Run()); !maps.Equal(filesOf(h.T, c.Dir.Path), after) {
+	must(h.T, c.Run())
+	if !maps.Equal(filesOf(h.T, c.Dir.Path), after) {
 		h.Error("the second run has changed files")
 	}
 	isOfLog := func(name, _ string) bool { return name == "HIGHWATER" || filepath.Dir(name) == "wal" }
 	maps.DeleteFunc(before, isOfLog)
-	if maps.DeleteFunc(after, isOfLog); !maps.Equal(after, before) {
+	maps.DeleteFunc(after, isOfLog)
+	if !maps.Equal(after, before) {
 		h.Error("other files than the log have changed")
 	}
 	if now, _ := c.Dir.ClosedAt(); now != closedAt {
@@ -224,7 +226,8 @@ func (h *history) play(entries []raft.Entry) *machine.Applier {
 	must(h.T, state.RaiseLevel(fsm.LevelEffects))
 	a := machine.NewApplier(state, at, 0, machine.ApplierHooks{})
 	for _, e := range entries {
-		if must(h.T, a.Replay(e)); a.Hash() != h.hashes[e.Index] {
+		must(h.T, a.Replay(e))
+		if a.Hash() != h.hashes[e.Index] {
 			h.Fatalf("the hash after entry %d is %x, want %x", e.Index, a.Hash(), h.hashes[e.Index])
 		}
 	}

@@ -59,7 +59,8 @@ func beginsWithCommands(log *wal.Stored) (does bool, err error) {
 	isKnown := errors.New("the search has ended")
 	err = log.Each(func(entries []raft.Entry) error {
 		for _, e := range entries {
-			if does = machine.IsCommands(e); does || e.Type == raft.EntryCommand && fsm.IsEffects(e.Data) {
+			does = machine.IsCommands(e)
+			if does || e.Type == raft.EntryCommand && fsm.IsEffects(e.Data) {
 				return isKnown
 			}
 		}

@@ -151,7 +151,8 @@ func TestConversionLeavesTheOldLogOrTheNewOne(t *testing.T) {
 func (c *converting) endsBefore(operation int) bool {
 	defer func() { c.disk.failOp = nil }()
 	c.disk.failOp = func(op diskOp, path string) error {
-		if operation--; operation <= 0 { // also for the deferred calls
+		operation--
+		if operation <= 0 { // also for the deferred calls
 			panic(powerCut{op, path})
 		}
 		return nil
@@ -162,7 +163,8 @@ func (c *converting) endsBefore(operation int) bool {
 func (c *converting) failsFrom(operation int, cause error) (isDone bool) {
 	defer func() { c.disk.failOp = nil }()
 	c.disk.failOp = func(diskOp, string) error {
-		if operation--; operation <= 0 {
+		operation--
+		if operation <= 0 {
 			return cause
 		}
 		return nil
