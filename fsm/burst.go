@@ -78,7 +78,7 @@ func (b *burst) endEntry(stampMs, steps int64) {
 
 // countBurst is called after a logged command and the clients that it has served, also if it has failed.
 func (s *executor) countBurst(c *Command, before usage, errText string) {
-	if !s.followsPlan() || c.User == acl.Node || s.quota.hasFailed { // an import has one stamp for all entries
+	if s.level >= LevelEffects || !s.followsPlan() || c.User == acl.Node || s.quota.hasFailed { // an import has one stamp for all entries
 		return
 	}
 	after := s.meters.taken()

@@ -112,8 +112,12 @@ func NeedsValues(batch []Command) bool {
 	return false
 }
 
-// NoteEntry is NoteBatch for the commands of an entry. It ignores data of any other kind.
+// NoteEntry is NoteBatch for the commands or the effects of an entry. It ignores data of any other kind.
 func (s *Store) NoteEntry(entry []byte) {
+	if IsEffects(entry) {
+		s.eachOperations(entry[effectsHeaderLength:], s.space.NoteEffects)
+		return
+	}
 	r, c := &s.prefetchReader, Command{}
 	if r.reset(entry, s.databases()) != nil {
 		return

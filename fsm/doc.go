@@ -44,6 +44,7 @@
 //	entry.go       the format of log entries
 //	effects*.go    entries of effects: their format, how a round records them, how nodes play and deliver them
 //	ahead.go       the open rounds of a leader: their undo, and which of them a read would see
+//	guard.go       a leader ends a command by its own clock, heap and disk
 //	long_entry.go  entries that come in pieces
 //	snapshot.go    the format of snapshots, and the check of the memory
 //	cold.go        values that are not in memory

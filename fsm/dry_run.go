@@ -52,7 +52,7 @@ func (s *Store) DryRuns() uint64 { return s.dryRuns.count }
 func (s *Store) dryRunIfDue() {
 	d, reads := &s.dryRuns, s.space.ColdReads()
 	allReads := reads.Foreseen + reads.Unforeseen
-	if reads.Unforeseen == d.reads.Unforeseen || allReads < d.dueReads || d.entry == nil {
+	if reads.Unforeseen == d.reads.Unforeseen || allReads < d.dueReads || d.entry == nil && s.player.rest == nil {
 		return
 	}
 	steps := s.dryRun(quotaSteps + 2*d.steps) // it must get further than the earlier ones
@@ -85,7 +85,12 @@ func (s *Store) dryRun(maxSteps int64) int64 {
 	r := s.newDryRunner(maxSteps)
 	work := func() {
 		d.lastIndex = s.index
-		r.applyEntry(d.entry, s.quota.commands)
+		if s.player.rest != nil {
+			r.play(s.player.rest)
+			s.eachOperations(s.effectsReader.Rest, r.play)
+		} else {
+			r.applyEntry(d.entry, s.quota.commands)
+		}
 		if d.nextEntries == nil {
 			return
 		}
@@ -94,7 +99,11 @@ func (s *Store) dryRun(maxSteps int64) int64 {
 				return
 			}
 			d.lastIndex = index
-			r.applyEntry(entry, 0)
+			if IsEffects(entry) {
+				s.eachOperations(entry[effectsHeaderLength:], r.play)
+			} else {
+				r.applyEntry(entry, 0)
+			}
 		}
 	}
 	s.code.DryRun(r.maxBytes, func() {

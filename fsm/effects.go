@@ -57,6 +57,10 @@ const (
 	recordBatch      = 18 // flags 1; with batchHasOrigin: boot 8, seq; refusal
 	recordReply      = 19 // string; one for each executed write of a batch with batchHasReplies
 	recordBatchEnd   = 20 // flags 1; with batchWaits: since, timeout
+
+	// What the node of a client has asked the leader to measure. The number is that of a command within its write.
+	recordSlow     = 21 // number, nanoseconds
+	recordScripted = 22 // number, database, list with the arguments of a command that the script has called
 )
 
 // The flags of recordBatch.

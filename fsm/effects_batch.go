@@ -10,11 +10,7 @@ import (
 
 // batch reads a recordBatch, and all up to its end.
 func (d *effectsReader) batch() {
-	flags, origin := d.Byte(), d.origin
-	if flags&batchHasOrigin != 0 {
-		origin = Origin{Boot: d.uint64(), Seq: d.Uvarint()}
-	}
-	refusal := d.Sized()
+	flags, origin, refusal := d.batchHead()
 	d.isInBatch, d.own, d.counts = true, nil, d.counts[:0]
 	if d.clients != nil && !d.Failed {
 		d.own = d.clients.Batch(origin)
@@ -31,6 +27,15 @@ func (d *effectsReader) batch() {
 		d.playOwnBatch(flags&batchLacksPredecessor != 0)
 	}
 	d.answers, d.own = append(d.answers, d.own), nil
+}
+
+// batchHead reads the fields of a recordBatch.
+func (d *effectsReader) batchHead() (flags byte, origin Origin, refusal []byte) {
+	flags, origin = d.Byte(), d.origin
+	if flags&batchHasOrigin != 0 {
+		origin = Origin{Boot: d.uint64(), Seq: d.Uvarint()}
+	}
+	return flags, origin, d.Sized()
 }
 
 // nextReply reads the records of the next write. ok is false if the batch has no further reply.
@@ -54,6 +59,11 @@ func (d *effectsReader) endBatch() (flags byte, w *Wait) {
 	for _, ok := d.nextReply(); ok; _, ok = d.nextReply() {
 	}
 	d.Byte()
+	return d.batchEnd()
+}
+
+// batchEnd reads the fields of a recordBatchEnd.
+func (d *effectsReader) batchEnd() (flags byte, w *Wait) {
 	d.isInBatch, flags = false, d.Byte()
 	if flags&batchWaits != 0 {
 		w = &Wait{Since: d.Uvarint(), TimeoutMs: int64(d.Uvarint()), IsTimed: flags&batchWaitIsTimed != 0}
@@ -76,7 +86,7 @@ func (d *effectsReader) playOwnBatch(lacksPredecessor bool) {
 		c, isSettled := &head[done], settled > 0
 		if c.Class() != command.Write {
 			dst, isSettled = s.readBetweenWrites(c, c, &reads, isSettled, dst)
-		} else if reply, hasReply := d.nextReply(); hasReply {
+		} else if reply, hasReply := d.playWrite(c); hasReply {
 			dst = d.answerWrite(c, reply, &reads, isSettled, dst)
 		} else {
 			break
@@ -97,6 +107,59 @@ func (d *effectsReader) playOwnBatch(lacksPredecessor bool) {
 	result.Postponed, result.Wait, result.StopsSuccessors = s.postponed, s.wait, flags&batchStopsSuccessors != 0
 }
 
+// playWrite is nextReply for a write of this node. It counts the write as if this node had executed it.
+func (d *effectsReader) playWrite(c *Command) (reply []byte, ok bool) {
+	s := d.store
+	s.touchKeysOf(c)
+	s.stopwatch.stop()
+	d.timing, d.timedCommands = timing{}, c.numbers()
+	if reply, ok = d.nextReply(); ok {
+		s.observer.commands += uint64(c.numbers())
+		s.stopwatch.add(c, d.timing)
+	}
+	d.timedCommands = 0
+	return reply, ok
+}
+
+// touchKeysOf records the accesses of a write for LRU and LFU. A script has only those to the keys that it names.
+func (s *Store) touchKeysOf(c *Command) {
+	if c.NoTouch || !s.settings.policy().needsAccesses() {
+		return
+	}
+	if c.Exec != nil {
+		for i := range c.Exec.Commands {
+			s.touchKeysOf(&c.Exec.Commands[i])
+		}
+	}
+	if c.Spec == nil || c.Spec.NoTouch {
+		return
+	}
+	s.observer.beginOwn(c)
+	for _, key := range c.Spec.AccessedKeys(c.Args) {
+		if s.has(c.DB, c.Args[key.At]) {
+			s.observer.touched(c.DB, c.Args[key.At])
+		}
+	}
+}
+
+// timed reads a recordSlow or a recordScripted. It drops one that is for another node.
+func (d *effectsReader) timed(kind byte) {
+	t, number := &d.timing, d.Uvarint()
+	isWanted := number < uint64(d.timedCommands)
+	if kind == recordSlow {
+		if tookNs := int64(d.Uvarint()); isWanted {
+			t.slow = append(t.slow, slowCommand{int(number), tookNs})
+		}
+		return
+	}
+	if db, args := d.database(), d.strings(nil); isWanted && len(args) > 0 {
+		if t.scripts == nil {
+			t.scripts = make([][]ScriptedCommand, d.timedCommands)
+		}
+		t.scripts[number] = append(t.scripts[number], ScriptedCommand{db, cloneAll(args)})
+	}
+}
+
 // answerWrite gives a write its reply from the entry, with the numbers of the receivers that this node knows.
 func (d *effectsReader) answerWrite(c *Command, reply []byte, reads *localReads, isSettled bool, dst []byte) []byte {
 	s := d.store
@@ -107,7 +170,6 @@ func (d *effectsReader) answerWrite(c *Command, reply []byte, reads *localReads,
 		reply = s.writeCountsWithin(s.appendFinalReply(nil, reply), d.counts)
 	}
 	d.counts = d.counts[:0]
-	s.stopwatch.skip(c.numbers())
 	switch {
 	case isSettled:
 		s.settleWrite(c, s.appendFinalReply(nil, reply))

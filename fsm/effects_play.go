@@ -62,7 +62,46 @@ func (s *Store) Play(index uint64, entry []byte, clients Clients) error {
 	}
 	s.index, s.committedUsers, s.longEntries = index, s.users, nil // they are from its own time as the leader
 	s.space.BeginEntry()
+	s.room.beginAttempt(false)
+	s.room.guard, s.room.largeBytes = guard{}, quotaBytes
+	defer s.endDryRuns()
 	return s.deliver(index, entry, clients, true)
+}
+
+// player is what a Store needs to play the operations on keys.
+type player struct {
+	meter   meter             // it has no limits, but asks for room and polls
+	between func(rest []byte) // Store.betweenOperations, bound once to save an allocation
+	rest    []byte            // the operations of the current record that are not played yet; nil: none is played
+}
+
+var errPlayFailed = errors.New("the player has met a bug")
+
+// playOperations plays those of one of state.spaces.
+func (s *Store) playOperations(number byte, operations []byte) (err error) {
+	if number != keysSpace {
+		s.prepareRoom(len(operations), true)
+		return s.spaces()[number].Play(operations, nil)
+	}
+	s.prepareRoom(len(operations), false)
+	m := &s.player.meter
+	m.isOn, m.poll, m.room, m.state = true, s.poll, s.room, &s.state
+	m.steps, m.freeBytes = math.MaxInt64/2, math.MaxInt64
+	if s.metered(m, func() { err = s.space.Play(operations, s.player.between) }) != "" {
+		err = errPlayFailed
+	}
+	s.player.rest = nil
+	return err
+}
+
+// betweenOperations does for a long record what happens between the commands of a script.
+func (s *Store) betweenOperations(rest []byte) {
+	if played := len(s.player.rest) - len(rest); played > 0 {
+		s.player.meter.Count(recordWriteSteps, played)
+		s.defragment()
+	}
+	s.player.rest = rest
+	s.dryRunIfDue()
 }
 
 // Commit is Play for the oldest result of EndRound that was not committed yet. The state has its changes already.
@@ -85,6 +124,12 @@ type effectsReader struct {
 	isInBatch bool
 	own       *OwnBatch       // the current batch, or nil
 	counts    []receiverCount // of its messages since the last reply
+
+	timing        timing // of the write of own that is being played
+	timedCommands int    // how many numbers that has
+
+	// peek gets the operations on keys if the reader only looks for them, see effects_fetch.go.
+	peek func(operations []byte)
 
 	answers []*OwnBatch
 	woken   []Woken
@@ -149,6 +194,8 @@ func (d *effectsReader) record(kind byte) {
 	switch kind {
 	case recordUsers:
 		d.users()
+	case recordSlow, recordScripted:
+		d.timed(kind)
 	case recordChanges:
 		if events := d.Sized(); d.store.observer.hearsChanges {
 			d.events(events, 0)
@@ -157,7 +204,7 @@ func (d *effectsReader) record(kind byte) {
 		replyStart := int(min(d.Uvarint(), math.MaxInt64))
 		d.events(d.Sized(), replyStart)
 	case recordEventsLost:
-		if l := d.store.observer.listener; l != nil {
+		if l := d.store.observer.listener; l != nil && d.peek == nil {
 			l.Missed()
 		}
 	case recordWoken:
@@ -184,9 +231,12 @@ func (d *effectsReader) change(kind byte) {
 		number, operations := d.Byte(), d.Sized()
 		if number == keysSpace {
 			d.operations = operations
+			if d.peek != nil {
+				d.peek(operations)
+			}
 		}
 		if !d.failIf(int(number) >= len(recorders{}), errEffectsNumber) && d.plays() {
-			err := s.spaces()[number].Play(operations)
+			err := s.playOperations(number, operations)
 			d.failIf(err != nil, err)
 		}
 	case recordNumber:
@@ -224,6 +274,9 @@ func (d *effectsReader) change(kind byte) {
 
 func (d *effectsReader) users() {
 	s, changes := d.store, d.Sized()
+	if d.peek != nil {
+		return
+	}
 	users, err := acl.WithChanges(s.committedUsers, changes)
 	if d.failIf(err != nil, err) {
 		return
@@ -238,7 +291,7 @@ func (d *effectsReader) users() {
 // events passes those of one write to the listener. Its reply has begun at replyStart in the buffer of the leader.
 func (d *effectsReader) events(events []byte, replyStart int) {
 	o := d.store.observer
-	if o.listener == nil {
+	if o.listener == nil || d.peek != nil {
 		return
 	}
 	isWhole := o.events.reader.each(events, d.operations, func(e *bufferedEvent) {

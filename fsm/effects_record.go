@@ -20,6 +20,9 @@ type RoundOptions struct {
 	HasCommands bool
 	// KeepsNames: a waiter is named by the index alone, as in a log of commands. The round may have only one batch.
 	KeepsNames bool
+
+	// IsLate: the batch has waited so long that its client may have left. So its writes are postponed.
+	IsLate bool
 }
 
 // MaxRoundBatches is the most calls of Apply in one round. A waiter is named by the index and the number of that call.
@@ -152,6 +155,10 @@ func (s *Store) recordBatch(r *round) {
 // recordWrite is applyWrite in a round. Only a Gone runs after a postponed write, and its client repeats it anyway.
 func (s *Store) recordWrite(r *round, c *Command, seeds *seeds, dst []byte) []byte {
 	start, wasTried := len(dst), c.NeedsTrial
+	isTimedForOther := r.hasReplies && s.stopwatch != nil
+	if isTimedForOther {
+		s.stopwatch.start()
+	}
 	dst = s.applyWrite(c, seeds, dst)
 	r.countedBefore, r.writes = len(r.counted), r.writes+1
 	if (c.Spec == nil || c.Spec.Frees >= command.Rest) && c.frees() >= command.Rest {
@@ -160,9 +167,24 @@ func (s *Store) recordWrite(r *round, c *Command, seeds *seeds, dst []byte) []by
 	s.recordPart(r, start)
 	r.needsTrial = r.needsTrial || c.NeedsTrial && !wasTried
 	if r.hasReplies && s.postponed == 0 && !r.needsTrial {
+		if isTimedForOther {
+			r.recordTiming(s.stopwatch.timingOf(c))
+		}
 		r.entry = wire.AppendSized(append(r.entry, recordReply), dst[start:])
 	}
 	return dst
+}
+
+// recordTiming lets the node of a client show its write in SLOWLOG and MONITOR.
+func (r *round) recordTiming(t timing) {
+	for _, slow := range t.slow {
+		r.entry = appendUvarints(append(r.entry, recordSlow), uint64(slow.number), uint64(slow.tookNs))
+	}
+	for number, called := range t.scripts {
+		for _, c := range called {
+			r.entry = appendStrings(appendUvarints(append(r.entry, recordScripted), uint64(number), uint64(c.DB)), c.Args)
+		}
+	}
 }
 
 // recordBatchEnd is called after all that an entry of commands does.

@@ -58,6 +58,8 @@ type executor struct {
 	needsNoUndo    bool // the command has NeedsTrial, so a large journal may be dropped
 	isTrial        bool // the current entry is not in the log yet, see Store.Try
 	isInRound      bool // the same, see Store.BeginRound
+	isLate         bool // see RoundOptions
+	isGuarded      bool // the node may end the current write, see guard.go
 
 	// The executor writes to these, and gets nothing back.
 	observer  *observer
@@ -113,7 +115,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 		s.withoutLimits(func() { s.evictVictims(list) })
 	}
 	s.quota = s.newQuota(len(entry))
-	s.quota.isAfterBurst = s.burst.beginEntry(s.entry.timeMs, s.entry.seed)
+	s.quota.isAfterBurst = s.isLate || s.burst.beginEntry(s.entry.timeMs, s.entry.seed)
 	s.quota.lacksPredecessor = !s.sequences.allows(s.entry.origin, s.entry.predecessor)
 	s.quota.hasEnded = s.quota.lacksPredecessor
 	s.quota.movesBackfill = !HasCommands(entry) && s.entry.seed&behindBit == 0
@@ -142,7 +144,9 @@ func (s *executor) removeDue(entry []byte) {
 // end frees memory after the commands of an entry have run.
 func (s *executor) end() {
 	s.endSequence()
-	s.burst.endEntry(s.entry.timeMs, s.quota.burstSteps)
+	if s.level < LevelEffects {
+		s.burst.endEntry(s.entry.timeMs, s.quota.burstSteps)
+	}
 	if s.isExpiryBehind {
 		s.expireDue(s.quota.arguments)
 	}
@@ -182,6 +186,8 @@ func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
 		return resp.AppendError(dst, s.memoryRefusal())
 	}
 	s.meters.writes.maxUntriedBytes, s.needsNoUndo = s.untriedBytes(c), c.NeedsTrial
+	s.isGuarded = s.level >= LevelEffects && s.isOfClient(c)
+	s.room.largeBytes, s.room.verdict = s.meters.writes.maxUntriedBytes, ""
 	s.scriptUsage.begin()
 	attempt := func(isRepeated bool) []byte { return s.attemptWrite(c, isRepeated, seeds, dst) }
 	out, errText := s.retryForRoom(&s.meters.writes, c, seeds, attempt)
@@ -191,7 +197,7 @@ func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
 		return dst
 	}
 	if errText != "" {
-		out = s.endUndone(c, errText, dst)
+		out, s.room.errText = s.endUndone(c, errText, dst), errText
 	}
 	scriptSteps, forfeitedSteps := s.scriptUsage.stepsTaken, s.scriptUsage.stepsForfeited
 	s.quota.hot.add(&s.meters.writes.diskCounts, s.touched) // each waiter clears touched
@@ -206,7 +212,9 @@ func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
 	}
 	s.quota.add(before, after, scriptSteps)
 	s.quota.repliedBytes += int64(len(out) - len(dst))
-	s.workSteps += max(after.steps-before.steps, scriptSteps) - forfeitedSteps
+	if !s.isInRound { // no replay repeats this work
+		s.workSteps += max(after.steps-before.steps, scriptSteps) - forfeitedSteps
+	}
 	s.quota.grownBytes = s.space.Bytes() - s.quota.dataBytes
 	if m := &s.meters.writes; m.followsPlan && m.mayBeCold() {
 		s.quota.rewrittenBytes += m.garbageBytes()
@@ -257,6 +265,9 @@ func (s *executor) attemptWrite(c *Command, isRepeated bool, seeds *seeds, dst [
 	s.undoWithScript()
 	s.endImportStep()
 	s.checkCeiling(s.quota.ceiling)
+	if s.isInRound {
+		s.reserveEffects(len(out) - len(dst))
+	}
 	return out
 }
 
@@ -749,6 +760,7 @@ func (r *recentPlaces) take() []keyspace.Place {
 
 // rollBack restores the state of a savepoint. The listener gets none of the changes.
 func (s *executor) rollBack(p *savepoint) {
+	s.room.mayRefuse = false
 	s.meters.writes.keepHotForUndo()
 	for i, space := range s.spaces() {
 		space.RollBack(&s.journals[p.depth][i])

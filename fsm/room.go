@@ -23,6 +23,9 @@ type room struct {
 	askedBytes   int64 // in this attempt
 	pacedBytes   int64 // askedBytes at the last step of defragment
 	mayEnd       bool  // the attempt ends with noRoom if there is none
+
+	guard
+	largeBytes int64 // an attempt that asks for more makes its command large; 0: none does
 }
 
 // Requester stands for one goroutine that asks for room. When it asks again, it has allocated what it wanted before.
@@ -93,14 +96,16 @@ func (r *room) ask() {
 	bytes := r.unaskedBytes
 	r.unaskedBytes = 0
 	r.askedBytes += int64(bytes)
+	r.isLarge = r.isLarge || r.largeBytes > 0 && r.askedBytes > r.largeBytes
 	if !r.makeRoom(bytes, !r.mayEnd) && r.mayEnd {
 		r.mayEnd = false
 		panic(noRoom{})
 	}
+	r.obey()
 }
 
 func (r *room) beginAttempt(mayEnd bool) { r.askedBytes, r.pacedBytes, r.mayEnd = 0, 0, mayEnd }
-func (r *room) endAttempt()              { r.mayEnd = false }
+func (r *room) endAttempt()              { r.mayEnd, r.mayRefuse = false, false }
 
 // wantedBytes returns the memory to free after noRoom: twice what the attempt has asked for. So each attempt gets about
 // twice as far as the one before, and all attempts together cost about twice as much as the last one.
@@ -132,6 +137,7 @@ func (s *executor) retryForRoom(
 			errText = resp.ErrPipelineOverLimit
 		default:
 			m.onlyCounts = c.Spec != nil && c.Spec.Trims
+			s.room.mayRefuse = m == &s.meters.writes && s.isGuarded && !m.onlyCounts
 			errText = s.atomically(m, func() { out = attempt(wantedBytes > 0) })
 		}
 		s.room.endAttempt()

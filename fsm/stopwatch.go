@@ -231,19 +231,23 @@ func (w *Stopwatch) timingOf(c *Command) (t timing) {
 	return t
 }
 
-// add counts c with the timing that it had in an earlier batch.
+// add counts c with the timing that it had in an earlier batch, or on another node.
 func (w *Stopwatch) add(c *Command, t timing) {
 	if w == nil {
 		return
 	}
 	w.stop()
 	for _, slow := range t.slow {
-		w.slow = append(w.slow, slowCommand{w.done + slow.number, slow.tookNs})
+		isInOrder := len(w.slow) == 0 || w.slow[len(w.slow)-1].number < w.done+slow.number
+		if slow.tookNs >= w.LeastNs && isInOrder {
+			w.slow = append(w.slow, slowCommand{w.done + slow.number, slow.tookNs})
+		}
 	}
 	for i := 0; i < len(t.scripts) && w.Scripts != nil; i++ {
 		w.Scripts[w.done+i] = t.scripts[i]
 	}
 	w.skip(c.numbers())
+	w.lookedNs = w.NowNs()
 }
 
 // Take calls slow for each slow command and then forgets them. batch must be the batch that was

@@ -61,6 +61,7 @@ type Store struct {
 	idleRound      *round     // its memory is reused
 	lastRoundBytes int
 	effectsReader  effectsReader
+	player         player
 
 	// Memory that every entry reuses.
 	block          [blockCommands]Command // decoded commands that are executed next
@@ -98,6 +99,7 @@ func (s *Store) init(c Config, st state, readScripts *keyspace.Space, room *room
 	s.room.awaitFree, s.observer.room = c.AwaitFree, s.room
 	s.observer.accesses, s.readAccesses = &access.Table{}, s.observer.updatedAccesses
 	s.beforeLogged, s.countDiskWait = s.dryRunIfDue, s.endAfterManyWaits
+	s.player.between = s.betweenOperations
 	s.resetReaders()
 }
 
@@ -326,7 +328,7 @@ func (s *Store) dropBuffers() {
 
 func (s *Store) beginEntry(index uint64, entry []byte) (executed []byte) {
 	r := s.observer.round
-	s.isInRound = r != nil
+	s.isInRound, s.isLate, s.room.guard = r != nil, r != nil && r.IsLate, guard{}
 	switch {
 	case r != nil:
 		s.waiterName = s.joinRound(r, index)
@@ -708,7 +710,11 @@ type Interruption string
 // this node then gets it as its reply. In a logged command the panic continues, and the Store must not be used
 // any more. Views do not inherit poll.
 func (s *Store) OnPoll(poll func(inScript bool)) {
-	s.poll, s.pollScript = func() { poll(false) }, func() { poll(true) }
+	pollAndObey := func(inScript bool) {
+		poll(inScript)
+		s.room.obey()
+	}
+	s.poll, s.pollScript = func() { pollAndObey(false) }, func() { pollAndObey(true) }
 }
 
 // WasInterrupted reports whether an Interruption has ended a logged command.

@@ -22,12 +22,16 @@ const errNeedsTrial = "needs a trial"
 
 // untriedBytes returns how large a command may be without a trial; 0: there is no limit.
 func (s *executor) untriedBytes(c *Command) int64 {
-	isOfClient := s.entry.origin.Boot != 0 && (c.Exec != nil || c.User != acl.Node)
-	if !s.followsPlan() || !isOfClient || c.NeedsTrial || c.Waiting != nil {
+	if !s.followsPlan() || !s.isOfClient(c) || c.NeedsTrial && s.level < LevelEffects {
 		return 0
 	}
 	bytes := lowerLimit(s.settings.MaxPinnedBytes()/4, int64(s.settings[maxRewrite])/2)
 	return max(bytes, quotaBytes) + s.quota.entryBytes
+}
+
+// isOfClient reports whether a client can get an error for a write that begins now.
+func (s *executor) isOfClient(c *Command) bool {
+	return s.entry.origin.Boot != 0 && (c.Exec != nil || c.User != acl.Node) && c.Waiting == nil
 }
 
 // sizeOfStep is for work whose memory and disk nobody counts. The instructions of Lua are no such work.
@@ -55,8 +59,13 @@ func (m *meter) countTime(steps int) {
 }
 
 // needTrialIf ends the first attempt of a large command. It does nothing in a trial, or if the command never gets one.
+// From LevelEffects on, the attempt goes on as its own trial (guard.go).
 func (m *meter) needTrialIf(isLarge bool) {
-	if isLarge && m.maxUntriedBytes > 0 && !m.onlyCounts {
+	switch {
+	case !isLarge || m.maxUntriedBytes == 0 || m.onlyCounts:
+	case m.state.level >= LevelEffects:
+		m.room.isLarge = true
+	default:
 		m.needsTrial = true
 		panic(overLimit(errNeedsTrial))
 	}
@@ -65,7 +74,7 @@ func (m *meter) needTrialIf(isLarge bool) {
 // scriptStepsLeft returns what the next script may take, and whether it would get more in a trial.
 func (s *executor) scriptStepsLeft() (steps int64, isUntried bool) {
 	steps = int64(s.settings[scriptMaxSteps])
-	if s.meter.maxUntriedBytes > 0 && steps > maxUntriedScriptSteps {
+	if s.meter.maxUntriedBytes > 0 && steps > maxUntriedScriptSteps && s.level < LevelEffects {
 		steps, isUntried = maxUntriedScriptSteps, true
 	}
 	return max(0, steps-s.scriptUsage.stepsTaken), isUntried
@@ -183,7 +192,7 @@ func (s *executor) dropLargeJournal() {
 // undoWithScript ends a command whose script was undone, if the command must then leave nothing at all. Otherwise
 // EVAL would store its code, and REDOUBT ONCE its error.
 func (s *executor) undoWithScript() {
-	if errText := s.meter.undoneScript; errText != "" && (s.meter.needsTrial || s.isTrial) {
+	if errText := s.meter.undoneScript; errText != "" && (s.meter.needsTrial || s.isTrial || s.isGuarded) {
 		panic(overLimit(errText))
 	}
 }

@@ -105,6 +105,7 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 		IsStopping:    l.life.isStopping,
 
 		NowMs: func() int64 { return time.Since(l.began).Milliseconds() },
+		NowNs: func() int64 { return time.Since(l.began).Nanoseconds() },
 		NeedsViewsMemory: func(isOldRead bool) bool {
 			return (isOldRead || l.isLoading()) && l.config.Heap.IsShort()
 		},

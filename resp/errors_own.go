@@ -47,7 +47,7 @@ const (
 	ErrNoMemoryInTrial   = "OOM The leader has too little memory for the command: divide it" + notExecutedTail
 	ErrNoDiskInTrial     = "ERR The leader has too little disk for the command: divide it" + notExecutedTail
 	ErrTooSlowInTrial    = "ERR The command takes more time than command-max-steps allows: divide it" + notExecutedTail
-	ErrLeadersLost       = "TRYAGAIN The leader has changed twice during a large command" + notExecutedTail
+	ErrLeadersLost       = "TRYAGAIN The leader has changed twice during the command" + notExecutedTail
 	ErrKeyNameTooLong    = "OOM The name of the key is too long for the memory of the smallest node" + notExecutedTail
 	ErrNoMemoryForRead   = "OOM The node has no memory for this read at the moment: try again, or read less at once" + notExecutedTail
 	ErrNoMemoryNow       = "OOM The node has too little memory at the moment: try again" + notExecutedTail

@@ -95,6 +95,32 @@ func (c *Recorder) Take() []byte {
 	return effects
 }
 
+// Len returns the length of what Take would return.
+func (c *Recorder) Len() int { return len(c.effects) }
+
+// reserveEffects makes room for the operation that stores r, if the effects get long. It asks for that memory, so it
+// must precede the change.
+func (s *Space) reserveEffects(r *Record) {
+	c := s.recorder
+	need := len(c.effects) + len(r.Key) + len(r.Short)
+	if r.Long != nil || r.Items != nil {
+		switch isNew, changes := r.history(); {
+		case c.sourceOp != 0:
+		case changes != nil:
+			need += len(changes.bytes)
+		case isNew && r.Items != nil:
+			need += int(r.ValueBytes())
+		case isNew:
+			need += r.Long.writtenBytes(s.disk)
+		}
+	}
+	if need > max(cap(c.effects), maxIdleEffectsBytes) && s.meter != nil {
+		capacity := bigbytes.Capacity(c.effects, need, need)
+		s.meter.MakeRoom(capacity)
+		c.effects = bigbytes.WithCapacity(c.effects, capacity)
+	}
+}
+
 // OffsetOf returns where the effects have the bytes of a key, if it is that of the newest operation. Otherwise it
 // returns 0.
 func (c *Recorder) OffsetOf(key []byte) int {
@@ -327,6 +353,16 @@ func (s *Space) appendContent(dst []byte, r *Record) []byte {
 		return true
 	})
 	return dst
+}
+
+// writtenBytes returns the length of a string without its blocks of zeros, which appendContent leaves out.
+func (t *Blob) writtenBytes(d *disk) (n int) {
+	for chunk := range t.chunks(d, 0, t.length) {
+		if !bytes.Equal(chunk, zeros[:len(chunk)]) {
+			n += len(chunk)
+		}
+	}
+	return n
 }
 
 func appendWrite(dst []byte, at int, b []byte) []byte {

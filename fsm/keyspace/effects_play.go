@@ -18,10 +18,15 @@ const MaxValueBytes = 4 << 30
 // The effects are untrusted input. After an error the Space may have a part of them, and must not be used any more.
 // Play checks all that later reads and changes rely on. It does not check the order of the items in a small collection:
 // that would take longer than the command has taken, and the caller compares the Digest anyway.
-func (s *Space) Play(effects []byte) error {
+//
+// between gets the rest of the effects before each operation. It may be nil.
+func (s *Space) Play(effects []byte, between func(rest []byte)) error {
 	p := player{space: s, Decoder: wire.Decoder{Rest: effects}}
 	for len(p.Rest) > 0 {
 		at := len(effects) - len(p.Rest)
+		if between != nil {
+			between(p.Rest)
+		}
 		p.operation()
 		if p.Failed {
 			return fmt.Errorf("the operation at offset %d: %w", at, p.failure())
@@ -100,11 +105,17 @@ func (p *player) operation() {
 	}
 }
 
+// head reads the head of a record.
+func (p *player) head() Record {
+	return Record{
+		Key: p.Sized(), Kind: Kind(p.Byte()), Encoding: Encoding(p.Byte()), Version: p.uint64(),
+		ExpireAt: int64(p.upTo(math.MaxInt64)),
+	}
+}
+
 // put executes an operation that stores a key.
 func (p *player) put(op operation, db int) {
-	s := p.space
-	head := Record{Key: p.Sized(), Kind: Kind(p.Byte()), Encoding: Encoding(p.Byte()), Version: p.uint64()}
-	head.ExpireAt = int64(p.upTo(math.MaxInt64))
+	s, head := p.space, p.head()
 	if !p.require(isValidType(head.Kind, head.Encoding, head.Version != 0), errValueForm) {
 		return
 	}

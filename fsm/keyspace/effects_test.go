@@ -42,7 +42,7 @@ func (m *mirrored) change(of func(*Space)) []byte {
 	for _, s := range m.followers {
 		input := slices.Clone(effects[0])
 		s.BeginEntry()
-		if err := s.Play(input); err != nil {
+		if err := s.Play(input, nil); err != nil {
 			m.t.Fatalf("%v: %.300q", err, effects[0])
 		}
 		clear(input)
@@ -285,7 +285,7 @@ var wrongEffects = []struct {
 
 func TestWrongEffectsAreRefused(t *testing.T) {
 	for _, test := range wrongEffects {
-		if err := spaceForEffects().Play(test.effects); !errors.Is(err, test.want) {
+		if err := spaceForEffects().Play(test.effects, nil); !errors.Is(err, test.want) {
 			t.Errorf("%s: got %v, want %v", test.name, err, test.want)
 		}
 	}
@@ -304,7 +304,7 @@ func FuzzPlay(f *testing.F) {
 	f.Add(putOf(opPatch, "d", Hash, 20, 0, 0, 20))
 	f.Fuzz(func(t *testing.T, effects []byte) {
 		s := spaceForEffects()
-		if s.Play(effects) != nil || s.Bytes() > 1<<20 {
+		if s.Play(effects, nil) != nil || s.Bytes() > 1<<20 {
 			return
 		}
 		for db := range s.Databases() {

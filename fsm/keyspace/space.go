@@ -166,6 +166,9 @@ func (s *Space) Put(db int, place Place, r *Record) {
 	if r.IsDense() {
 		r = s.storedDense(r)
 	}
+	if s.recorder != nil {
+		s.reserveEffects(r)
+	}
 	given := r
 	if r.Items != nil {
 		r = s.shrunk(r)

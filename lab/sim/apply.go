@@ -48,7 +48,7 @@ func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Appli
 		Later:      func(item machine.ApplyItem) { n.applies = append(n.applies, item) },
 		Background: func(read func() machine.ApplyItem) { n.afterRead(a, read()) },
 	})
-	a.KeepsReplies, a.MaxEffectsBytes = true, cmp.Or(n.w.plan.Knobs.MaxEffectsBytes, a.MaxEffectsBytes)
+	a.KeepsReplies = true
 	if n.w.plan.Knobs.LongReads {
 		a.MaxReadSteps = 0
 	}

@@ -6,6 +6,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/resp"
 )
 
 // The state of a leader that logs effects is ahead of the commit: it has the open rounds of its executions
@@ -20,6 +21,7 @@ import (
 // ahead is what the applier knows about its executions.
 type ahead struct {
 	queue    []*Execution // that have not run
+	next     []*Execution // those behind the one that runs
 	executed []*Execution // that the machine has not got back
 	open     []openEntry  // one for each open round, the oldest first
 	undone   []openEntry  // of this node's batches; a later leader may commit them
@@ -27,9 +29,33 @@ type ahead struct {
 	barred   []ApplyItem // they wait until no round is open
 
 	awaitsRoom, isExecuting bool
+	stopwatch               fsm.Stopwatch // for the batches of other nodes
 
-	committed moment // while rounds are open
+	// While rounds are open.
+	committed   moment
+	committedMs int64 // when one of them was last committed, or the first one began
+	openBytes   int64 // of their effects
+
+	rewoundIndex uint64 // no execution runs before this entry is applied, see rewind
 }
+
+const (
+	// executionSliceMs is how long executions may keep commits and reads waiting, besides the last one.
+	executionSliceMs = 10
+
+	// maxExecutionDelayMs: an execution that has waited longer behind others is postponed. Nobody knows the work of a
+	// command before it runs, so hundreds of endless scripts may wait together. Their nodes send only those again whose
+	// clients are still there.
+	maxExecutionDelayMs = 3000
+
+	// maxOpenBytes limits the effects that wait for their commit, if the members have no limit of memory.
+	maxOpenBytes = 64 << 20
+)
+
+// goOn causes a round for the executions that wait.
+type goOn struct{}
+
+func (goOn) isApplyItem() {}
 
 // moment has the figures of a state that must not be ahead of the commit. The others only steer the use of memory and
 // disks, and for that the newest ones are the best.
@@ -41,6 +67,7 @@ type moment struct {
 // openEntry is an entry that this node has executed.
 type openEntry struct {
 	index, term uint64
+	bytes       int64 // of its effects
 	after       moment
 	outcome     heldOutcome
 }
@@ -115,31 +142,49 @@ func (a *Applier) awaitsCommits() bool {
 func (a *Applier) executeQueued() error {
 	h := &a.ahead
 	h.awaitsRoom = false
-	if len(h.queue) == 0 || a.IsPaused() || a.store.LacksKeys() || a.awaitsCommits() {
+	if len(h.queue) == 0 || a.IsPaused() || a.store.LacksKeys() || a.awaitsCommits() || a.index < h.rewoundIndex {
 		return nil
 	}
+	beganMs := a.hooks.NowMs()
 	if !a.HasOpenRounds() {
-		h.committed = a.moment(a.store.Hash())
+		h.committed, h.committedMs = a.moment(a.store.Hash()), a.UpMs
 	}
+	a.hooks.Trying()
 	h.isExecuting = true
 	done := 0
-	for ; done < len(h.queue); done++ {
-		x := h.queue[done]
+	for ; done < len(h.queue) && a.hasMemoryForEffects(); done++ {
+		x, nowMs := h.queue[done], a.hooks.NowMs()
+		if nowMs-beganMs > executionSliceMs && done > 0 && a.hooks.Later != nil {
+			a.hooks.Polled()
+			a.hooks.Later(goOn{})
+			break
+		}
 		h.awaitsRoom = a.changesKeys(x.Entry) && a.mustPause(nil)
 		if h.awaitsRoom {
 			break
 		}
-		if fsm.IsTrialEntry(x.Entry.Data) { // its announcement must reach the log meanwhile
-			a.returnExecuted()
-		}
+		a.fetchForExecutions(done)
 		a.prefetchExecutions(done)
+		h.next, a.trial.deadlineMs = h.queue[done+1:], nowMs+a.store.MaxTrialMs()
+		x.IsLate = nowMs-x.handedMs > maxExecutionDelayMs
 		if err := a.executeFirst(x); err != nil {
 			return err
 		}
 	}
-	h.queue, h.isExecuting = slices.Delete(h.queue, 0, done), false
+	h.queue, h.next, h.isExecuting = slices.Delete(h.queue, 0, done), nil, false
 	a.returnExecuted()
 	return nil
+}
+
+// hasMemoryForEffects reports whether another round may begin. Short commands can have long effects, and each member
+// keeps these in its memory until their commit.
+func (a *Applier) hasMemoryForEffects() bool {
+	const alwaysBytes = 1 << 20
+	bytes := a.ahead.openBytes
+	if keyBytes := a.store.MaxPinnedBytes(); bytes > alwaysBytes && keyBytes > 0 {
+		return bytes < fsm.PlanForKeys(keyBytes).MaxUncommittedBytes()
+	}
+	return bytes < maxOpenBytes
 }
 
 func (a *Applier) prefetchExecutions(i int) {
@@ -155,7 +200,10 @@ func (a *Applier) prefetchExecutions(i int) {
 func (a *Applier) executeFirst(x *Execution) error {
 	e := &x.Entry
 	open := openEntry{index: e.Index, term: e.Term}
-	a.store.BeginRound(e.Index, fsm.RoundOptions{Boot: a.boot, HasCommands: x.hasCommands, KeepsNames: true})
+	a.store.BeginRound(e.Index, fsm.RoundOptions{
+		Boot: a.boot, HasCommands: x.hasCommands, KeepsNames: true, IsLate: x.IsLate,
+	})
+	a.store.Time(a.stopwatchFor(x.timing))
 	var result fsm.Result
 	switch {
 	case x.Batch != nil:
@@ -167,7 +215,11 @@ func (a *Applier) executeFirst(x *Execution) error {
 		result = a.store.Replay(e.Index, e.Data, a.reply)
 		a.keepScratch(result.Replies)
 	}
+	a.store.Time(nil)
 	x.Effects = a.store.EndRound()
+	if errText, isLarge := a.store.LargeCommand(); isLarge || errText == resp.ErrTooSlowInTrial {
+		a.hooks.Tried(errText)
+	}
 	open.after, open.outcome.Result.Wait = a.moment(fsm.EffectsHash(x.Effects)), result.Wait
 
 	if x.Batch != nil && x.Batch.Chain != nil && !x.Batch.Chain.isCut && !result.StopsSuccessors {
@@ -179,12 +231,24 @@ func (a *Applier) executeFirst(x *Execution) error {
 	if a.KeepsReplies {
 		x.Result, x.Result.Replies = result, slices.Clone(result.Replies)
 	}
-	if origin, _ := fsm.EntryOrigin(e.Data); origin.Boot != 0 && len(x.Effects) > a.MaxEffectsBytes {
-		x.Effects, x.isTooLong = nil, true
-	}
+	x.expiryMs, open.bytes = open.after.expiryMs, int64(len(x.Effects))
+	a.ahead.openBytes += open.bytes
 	a.ahead.open, a.ahead.executed = append(a.ahead.open, open), append(a.ahead.executed, x)
 	a.mustSpill = a.store.SpillAfterEntry()
 	return a.store.ReadFailure()
+}
+
+// stopwatchFor returns what measures the batch of another node, or nil.
+func (a *Applier) stopwatchFor(t wantedTiming) *fsm.Stopwatch {
+	w := &a.ahead.stopwatch
+	if t.slowFromNs == 0 || a.hooks.NowNs == nil {
+		return nil
+	}
+	w.NowNs, w.LeastNs, w.Scripts = a.hooks.NowNs, int64(t.slowFromNs-1), nil
+	if t.marks != 0 {
+		w.Scripts = map[int][]fsm.ScriptedCommand{}
+	}
+	return w
 }
 
 func (a *Applier) returnExecuted() {
@@ -200,17 +264,29 @@ func (a *Applier) returnQueued() {
 	a.returnExecuted()
 }
 
+// returnLate is returnQueued if the timeout of a batch has ended, so that the machine can answer it.
+func (a *Applier) returnLate(upMs int64) {
+	isLate := func(x *Execution) bool { return x.Batch != nil && upMs >= x.deadlineMs }
+	if !a.ahead.isExecuting && slices.ContainsFunc(a.ahead.queue, isLate) {
+		a.returnQueued()
+	}
+}
+
 // undo takes back open rounds. The reads that have met them run again at once, so before any later write.
 func (a *Applier) undo(u Undo) {
 	h := &a.ahead
 	a.returnQueued()
+	h.rewoundIndex = min(h.rewoundIndex, max(u.From, 1)-1)
+	if !u.MayBeCommitted { // after a rewind, other effects may get their index and term
+		a.dropUndone(func(e *openEntry) bool { return e.index >= u.From && e.term == u.term })
+	}
 	reads := a.takeHeldReads(func(r *heldRead) bool { return r.index >= u.From })
 	for i := range reads {
 		reads[i].outcome.releaseViews()
 	}
 	for len(h.open) > 0 && h.open[len(h.open)-1].index >= u.From {
 		open := h.open[len(h.open)-1]
-		h.open = slices.Delete(h.open, len(h.open)-1, len(h.open))
+		h.open, h.openBytes = slices.Delete(h.open, len(h.open)-1, len(h.open)), h.openBytes-open.bytes
 		if u.MayBeCommitted {
 			open.outcome.cancelViews()
 			h.undone = append(h.undone, open)
@@ -222,6 +298,22 @@ func (a *Applier) undo(u Undo) {
 	}
 	for _, r := range reads {
 		a.read(r.batch)
+	}
+}
+
+// rewind lets a snapshot begin that has waited long for the open rounds. Their commit may need that very snapshot: for
+// a follower that lacks the log, or for room on the disk. Their effects stay valid, so this node plays them at their
+// commit, as a follower does.
+func (a *Applier) rewind() {
+	h := &a.ahead
+	isSnapshot := func(item ApplyItem) bool {
+		_, is := item.(BeginSnapshot)
+		return is
+	}
+	if a.HasOpenRounds() && a.UpMs-h.committedMs > stuckMs && slices.ContainsFunc(h.barred, isSnapshot) {
+		newest := h.open[len(h.open)-1].index
+		a.undo(Undo{MayBeCommitted: true})
+		h.rewoundIndex = newest
 	}
 }
 
@@ -266,7 +358,7 @@ func (a *Applier) applyEffects(e raft.Entry, b *Batch) error {
 }
 
 func (a *Applier) play(e raft.Entry) error {
-	a.isExecuting = true
+	a.isExecuting, a.trial.isRepeated = true, false
 	err := a.store.Play(e.Index, e.Data, &a.clients)
 	a.isExecuting = false
 	a.store.Time(nil)
@@ -287,21 +379,27 @@ func (a *Applier) outcomeOf(e raft.Entry) (outcome heldOutcome, isOpen bool) {
 				e.Index, e.Term, open.index, open.term))
 		}
 		h.open[0] = openEntry{}
-		h.open, h.committed = h.open[1:], open.after
+		h.open, h.openBytes = h.open[1:], h.openBytes-open.bytes
+		h.committed, h.committedMs = open.after, a.UpMs
 		return open.outcome, true
 	}
-	h.undone = slices.DeleteFunc(h.undone, func(undone openEntry) bool {
+	a.dropUndone(func(undone *openEntry) bool {
 		if undone.index == e.Index && undone.term == e.Term {
-			outcome = undone.outcome
-			return true
+			outcome, undone.outcome = undone.outcome, heldOutcome{}
 		}
-		isLost := undone.index <= e.Index || undone.term < e.Term
-		if isLost {
-			undone.outcome.releaseViews()
-		}
-		return isLost
+		return undone.index <= e.Index || undone.term < e.Term
 	})
 	return outcome, false
+}
+
+func (a *Applier) dropUndone(isOver func(*openEntry) bool) {
+	a.ahead.undone = slices.DeleteFunc(a.ahead.undone, func(e openEntry) bool {
+		if !isOver(&e) {
+			return false
+		}
+		e.outcome.releaseViews()
+		return true
+	})
 }
 
 // entryClients is fsm.Clients for an entry with one batch.

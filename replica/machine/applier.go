@@ -19,8 +19,6 @@ type Applier struct {
 	MaxReadSteps int
 	// MaxSlowReads is how many long reads of any length run side by side. NewApplier sets it to 1.
 	MaxSlowReads int
-	// MaxEffectsBytes limits the effects of one batch. NewApplier sets it to what fits into an entry.
-	MaxEffectsBytes int
 	// KeepsReplies is for the simulator, which checks the replies on all nodes; see Reply.
 	KeepsReplies bool
 	// UpMs is the time since the process began. The node sets it before each round. No state depends on it.
@@ -120,6 +118,8 @@ type ApplierHooks struct {
 	NeedsViewsFiles func() bool
 	// NowMs is the clock for the age of long reads, in any goroutine. Optional.
 	NowMs func() int64
+	// NowNs is the clock for the commands of other nodes. Optional.
+	NowNs func() int64
 }
 
 // Applied describes the state after a round.
@@ -177,6 +177,9 @@ func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Appli
 	if hooks.Trying == nil {
 		hooks.Trying = func() {}
 	}
+	if hooks.Tried == nil {
+		hooks.Tried = func(string) {}
+	}
 	if hooks.Confirmed == nil {
 		hooks.Confirmed = func() {}
 	}
@@ -187,15 +190,14 @@ func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Appli
 		hooks.NowMs = func() int64 { return 0 }
 	}
 	a := &Applier{
-		MaxReadSteps:    fsm.MaxReadSteps,
-		MaxSlowReads:    1,
-		MaxEffectsBytes: longEntryBytes,
-		boot:            boot,
-		index:           at.Index,
-		term:            at.Term,
-		members:         at.Config,
-		hooks:           hooks,
-		waiting:         map[uint64]func(*Served){},
+		MaxReadSteps: fsm.MaxReadSteps,
+		MaxSlowReads: 1,
+		boot:         boot,
+		index:        at.Index,
+		term:         at.Term,
+		members:      at.Config,
+		hooks:        hooks,
+		waiting:      map[uint64]func(*Served){},
 	}
 	a.use(store)
 	return a
@@ -213,6 +215,7 @@ func (a *Applier) use(store *fsm.Store) {
 		}
 		if a.IsInEntry() {
 			a.hooks.Polled()
+			a.returnExecuted() // they need not wait for a long one
 		}
 		a.failTrialIfLate()
 		a.dropAbandoned()

@@ -69,7 +69,7 @@ func (m *Machine) lookAhead(w *raft.Write) {
 		origin, ok := fsm.EntryOrigin(e.Data)
 		return ok && origin.Boot != m.boot
 	}
-	if !m.memory.hasColdValues || !slices.ContainsFunc(w.Entries, isOfOtherNode) {
+	if !m.memory.hasColdValues || m.Leads() && m.levels.inForce >= fsm.LevelEffects || !slices.ContainsFunc(w.Entries, isOfOtherNode) {
 		return
 	}
 	for i := range w.Entries {
@@ -158,7 +158,7 @@ func (a *Applier) fetchForEntries(items []ApplyItem, i int) {
 	}
 	for _, item := range items[i:min(i+lookAheadItems, len(items))] {
 		switch it, ok := item.(*ApplyEntry); {
-		case !ok:
+		case !ok, a.HasOpenRounds(): // its own effects need no values
 		case it.Batch == nil:
 			a.noteEntry(&it.Entry)
 		case !it.Batch.isPrefetched:
@@ -170,8 +170,28 @@ func (a *Applier) fetchForEntries(items []ApplyItem, i int) {
 	}
 }
 
+// fetchForExecutions is fetchForEntries before execution i of the queue.
+func (a *Applier) fetchForExecutions(i int) {
+	if i%lookAheadItems != 0 || !a.store.HasColdValues() {
+		return
+	}
+	for _, x := range a.ahead.queue[i:min(i+lookAheadItems, len(a.ahead.queue))] {
+		if x.Batch == nil || !x.Batch.isPrefetched {
+			a.noteEntry(&x.Entry)
+		}
+	}
+	if wait := a.store.FetchMissing(forEntries); wait != nil {
+		wait()
+	}
+}
+
 // nextEntries yields the entries of the round after the current one.
 func (a *Applier) nextEntries(yield func(index uint64, entry []byte) bool) {
+	for _, x := range a.ahead.next {
+		if !yield(x.Entry.Index, x.Entry.Data) {
+			return
+		}
+	}
 	for _, item := range a.next {
 		it, ok := item.(*ApplyEntry)
 		if ok && it.Entry.Type == raft.EntryCommand && !yield(it.Entry.Index, it.Entry.Data) {

@@ -100,7 +100,7 @@ type spillMark struct{ spilledBytes, coldBytes int64 }
 // DiskAccount returns the newest measurement, with the writes since then and the present size of the data.
 func (m *Machine) DiskAccount() DiskAccount {
 	d, a := &m.disk, m.measuredAccount()
-	logged := d.unmeasuredBytes + d.appendedBytes
+	logged := d.unmeasuredBytes + d.appendedBytes + m.staging.bytes
 	a.FreeBytes -= writeCopies * logged
 	a.LogBytes += logged
 	return a
@@ -282,19 +282,24 @@ var errAwaitsRoom = errors.New("machine: the write waits for room on the disk")
 // roomFor returns the entry that this leader may append for a client's write now. After raft.ErrNoRoom it must refuse
 // the write.
 func (m *Machine) roomFor(entry []byte) ([]byte, error) {
-	err := m.Core.Room()
-	if err == nil && m.hasLongBacklog() { // the clients of quicker members do not wait for this applier
+	if m.hasLongBacklog() && m.Core.Room() == nil { // the clients of quicker members do not wait for this applier
 		return nil, errAwaitsRoom
 	}
+	return m.roomOnDisks(entry, loggedBytes(entry))
+}
+
+// roomOnDisks is roomFor for an entry of commands that takes so many bytes of the log, as it is or as effects.
+func (m *Machine) roomOnDisks(entry []byte, bytes int64) ([]byte, error) {
+	err := m.Core.Room()
 	if err == nil && m.disk.isMeasured {
-		err = m.ownRoomFor(entry)
+		err = m.ownRoomFor(bytes)
 		// The disk is not full yet. A long deletion may free nothing, so it must leave the room for the snapshot.
 		if err != nil && len(entry) > maxDeletionBytes {
 			return nil, err
 		}
 	}
 	if err == nil {
-		err = m.roomInWindows(loggedBytes(entry), command.Never)
+		err = m.roomInWindows(bytes, command.Never)
 	}
 	isFull := errors.Is(err, raft.ErrNoRoom)
 	if !isFull && !errors.Is(err, errAwaitsRoom) {
@@ -313,22 +318,22 @@ func (m *Machine) roomFor(entry []byte) ([]byte, error) {
 		return nil, err
 	case m.ProtectsSnapshot(), frees <= command.Items && m.awaitsRewrites():
 		return nil, errAwaitsRoom
-	case frees < command.All && m.awaitsNextSnapshot(loggedBytes(entry)):
+	case frees < command.All && m.awaitsNextSnapshot(bytes):
 		return nil, errAwaitsRoom
-	case len(entry) > maxDeletionBytes && m.crowdsOutSnapshot(loggedBytes(entry)):
+	case len(entry) > maxDeletionBytes && m.crowdsOutSnapshot(bytes):
 		return nil, err
-	case loggedBytes(entry) <= m.ownWindow().bytesFor(frees):
-		return entry, m.roomInWindows(loggedBytes(entry), frees)
-	case m.disk.unmeasuredBytes+m.disk.appendedBytes > 0: // they count twice until they are measured
+	case bytes <= m.ownWindow().bytesFor(frees):
+		return entry, m.roomInWindows(bytes, frees)
+	case m.disk.unmeasuredBytes+m.disk.appendedBytes+m.staging.bytes > 0: // they count twice until they are measured
 		return nil, errAwaitsRoom
 	}
 	return nil, err
 }
 
-func (m *Machine) ownRoomFor(entry []byte) error {
+func (m *Machine) ownRoomFor(bytes int64) error {
 	a := m.DiskAccount()
 	// A long entry may take a part of min-free-bytes.
-	needed := max(0, writeCopies*loggedBytes(entry)-a.MinFreeBytes/2)
+	needed := max(0, writeCopies*bytes-a.MinFreeBytes/2)
 	switch {
 	case a.RoomBytes() >= needed+m.withheldBytes(&a):
 		return nil

@@ -104,7 +104,7 @@ func (m *Machine) windowOf(follower raft.NodeID) logWindow {
 // Otherwise it returns errAwaitsRoom or raft.ErrNoRoom. It does not look at the disk of the leader.
 func (m *Machine) roomInWindows(bytes int64, frees command.Freeing) error {
 	windowOf := func(id raft.NodeID) int64 { return m.windowOf(id).bytesFor(frees) }
-	allBytes := int64(m.Core.UncommittedBytes()) + bytes
+	allBytes := int64(m.Core.UncommittedBytes()) + m.staging.bytes + bytes
 	isShort := func(member raft.Member) bool { return windowOf(member.ID) < allBytes }
 	if !slices.ContainsFunc(m.Core.Members(), isShort) {
 		return nil

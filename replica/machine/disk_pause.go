@@ -80,10 +80,7 @@ const ProblemNoRoomForValues = "no_room_for_values"
 // Their entries stay. The goroutine of the applier may call it in the middle of an entry.
 func (a *Applier) ExpireBatches(queued []ApplyItem, upMs int64) {
 	a.endItems(queued, func(item ApplyItem) bool { return expireItem(item, upMs) })
-	if slices.ContainsFunc(a.ahead.queue, func(x *Execution) bool { return x.Batch != nil && upMs >= x.deadlineMs }) &&
-		!a.ahead.isExecuting {
-		a.returnQueued()
-	}
+	a.returnLate(upMs)
 	a.fetches.waiting = slices.DeleteFunc(a.fetches.waiting, func(b *Batch) bool {
 		if b.keepsItsPlace() {
 			return expireItem(Prefetch{b}, upMs)

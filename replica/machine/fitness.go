@@ -48,7 +48,7 @@ func (m *Machine) tickFitness() {
 		newest = max(newest, p.value.applied)
 	}
 	for i := range f.appliers {
-		if p := &f.appliers[i].value; p.applied == newest {
+		if p := &f.appliers[i].value; p.applied == newest || m.isExecuting() && f.appliers[i].id == m.Core.ID() {
 			p.movedMs = m.upMs()
 		}
 	}

@@ -66,18 +66,35 @@ func (m *Machine) probeForwards() {
 	}
 }
 
+// wantedTiming says what the leader must measure for the SLOWLOG and the MONITOR of a follower, as in peer.Message.
+type wantedTiming struct{ slowFromNs, marks uint64 }
+
+func (t *wantedTiming) add(w *fsm.Stopwatch) {
+	if w == nil {
+		return
+	}
+	t.slowFromNs = lower(t.slowFromNs, uint64(w.LeastNs)+1)
+	if w.Scripts != nil {
+		t.marks = peer.IsMonitored
+	}
+}
+
 func (m *Machine) sendForwards() {
-	leader, _ := m.Core.Leader()
+	leader, term := m.Core.Leader()
 	for rest := m.forwards; len(rest) > 0; {
 		n, size := 1, len(rest[0])
 		for n < len(rest) && size+len(rest[n]) <= maxForwardBytes {
 			size += len(rest[n])
 			n++
 		}
-		m.sendInTerm(leader, peer.ReplicaMessage{Type: peer.MsgForward, Data: rest[:n:n]})
+		m.send(&peer.Message{
+			Message: raft.Message{From: m.Core.ID(), To: leader, Term: term},
+			Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: rest[:n:n]},
+			Marks:   m.forwardsTiming.marks, SlowFromNs: m.forwardsTiming.slowFromNs,
+		}, m.Core.TermSeq())
 		rest = rest[n:]
 	}
-	m.forwards = nil
+	m.forwards, m.forwardsTiming = nil, wantedTiming{}
 }
 
 // takeBack returns the batches of entries that were certainly not sent.
@@ -99,8 +116,15 @@ const (
 	refusedDiskFull = 1
 	refusedDiverged = 2
 	refusedInTrial  = 3 // Data has the error
-	refusedTooLong  = 4
 )
+
+// refusalFor returns the reason for an error of appendWrite.
+func refusalFor(err error) uint64 {
+	if errors.Is(err, raft.ErrNoRoom) {
+		return refusedDiskFull
+	}
+	return refusedForNow
+}
 
 func forwardRefusal(o fsm.Origin, why uint64) peer.ReplicaMessage {
 	return peer.ReplicaMessage{Type: peer.MsgForwardReply, Boot: o.Boot, ID: o.Seq, Reject: true, Result: why}
@@ -132,8 +156,6 @@ func (m *Machine) forwardRefused(msg *peer.ReplicaMessage) {
 		b.Fail(resp.ErrMisconf)
 	case why == refusedDiverged:
 		b.Fail(resp.ErrDiverged)
-	case why == refusedTooLong:
-		b.Fail(resp.ErrEntryTooLarge)
 	case why == refusedInTrial && len(msg.Data) == 1:
 		b.failCommand(string(msg.Data[0]))
 	default:
@@ -169,6 +191,7 @@ func (m *Machine) forwarded(msg *peer.Message) (rest [][]byte) {
 	}
 	m.seen.in(term)
 	appended := false
+	m.staging.timing = wantedTiming{msg.SlowFromNs, msg.Marks & peer.IsMonitored}
 	for rest = msg.Replica.Data; len(rest) > 0 && !m.trials.delaysWrites(); rest = rest[1:] {
 		entry := rest[0]
 		o, ok := fsm.EntryOrigin(entry)
@@ -189,12 +212,11 @@ func (m *Machine) forwarded(msg *peer.Message) (rest [][]byte) {
 				appended = true
 				continue
 			}
-			if errors.Is(err, raft.ErrNoRoom) {
-				why = refusedDiskFull
-			}
+			why = refusalFor(err)
 		}
 		m.sendRefusal(msg.From, forwardRefusal(o, why))
 	}
+	m.staging.timing = wantedTiming{}
 	if appended {
 		m.Core.NotifyCommit(msg.From)
 	}

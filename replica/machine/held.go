@@ -187,6 +187,10 @@ func (a *Applier) answerHeldRead(r *heldRead) {
 
 // expireHeldReads also fails the late reads that wait until no round is open.
 func (a *Applier) expireHeldReads(errText string) {
+	a.rewind()
+	if a.awaitsCommits() || !a.hasMemoryForEffects() || a.index < a.ahead.rewoundIndex {
+		a.returnLate(a.UpMs)
+	}
 	isLate := func(b *Batch) bool { return a.UpMs >= b.deadlineMs && !isSettled(b.Commands) }
 	for _, r := range a.takeHeldReads(func(r *heldRead) bool { return isLate(r.batch) }) {
 		r.outcome.releaseViews()

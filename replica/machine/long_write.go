@@ -98,6 +98,11 @@ func (m *Machine) pieceAnswered() {
 	l := &m.long
 	piece := l.piece
 	l.piece = nil
+	if b := l.queue[0]; piece.refused == resp.ErrPiecesDropped && b.lostLeaders < maxLostLeaders {
+		b.lostLeaders++ // from fsm.LevelEffects on, only the former leader had the earlier pieces
+		l.id, l.sent = l.id+1, 0
+		return
+	}
 	if piece.Index == 0 {
 		notExecuted, _ := m.timeoutTexts()
 		l.pop().Fail(cmp.Or(piece.refused, notExecuted))

@@ -91,10 +91,11 @@ type Machine struct {
 	trials  trials
 	staging staging
 
-	forwards [][]byte // entries of this turn for another leader
-	losses   losses
-	seen     seen
-	bootTerm uint64 // term when this process began
+	forwards       [][]byte // entries of this turn for another leader
+	forwardsTiming wantedTiming
+	losses         losses
+	seen           seen
+	bootTerm       uint64 // term when this process began
 
 	reads      reads
 	held       []heldMessage
@@ -273,6 +274,9 @@ func (m *Machine) propose(b *Batch) {
 		m.waiting = append(m.waiting, b)
 		return
 	}
+	if len(m.forwards) > 0 {
+		m.forwardsTiming.add(b.Stopwatch)
+	}
 	m.awaitCommit(b)
 }
 
@@ -306,7 +310,7 @@ func (m *Machine) Leads() bool {
 // appendWrite appends the write of a client of a member, if the memory and the disks of the members have room. For a
 // large command it begins the trial.
 func (m *Machine) appendWrite(entry []byte, from raft.NodeID) error {
-	uncommittedBytes := m.Core.UncommittedBytes() + m.staging.bytes
+	uncommittedBytes := m.Core.UncommittedBytes() + int(m.staging.bytes)
 	if m.trials.delaysWrites() || m.awaitsFirstLimits() || !m.memory.takesNow(len(entry), uncommittedBytes) {
 		return raft.ErrBusy
 	}
@@ -324,9 +328,10 @@ func (m *Machine) appendWrite(entry []byte, from raft.NodeID) error {
 		return err
 	}
 	if x := m.staging.at(index); x != nil {
-		x.from = from
+		x.from, x.timing = from, m.staging.timing
+	} else {
+		m.disk.appendedBytes += loggedBytes(entry)
 	}
-	m.disk.appendedBytes += loggedBytes(entry)
 	return nil
 }
 
@@ -354,6 +359,7 @@ func (m *Machine) Receive(msg peer.Message) {
 	m.heardDiscarded(&msg)
 	m.heardStuck(&msg)
 	m.heardWindow(&msg)
+	m.heardExecuting(&msg)
 	switch msg.Replica.Type {
 	case peer.MsgForward:
 		m.queueForward(msg)
@@ -596,6 +602,9 @@ func (m *Machine) send(msg *peer.Message, after uint64) {
 		msg.DiscardedUpTo = m.discardedUpTo
 		m.reportWindow(msg)
 		m.reportStuck(msg)
+	}
+	if m.isExecuting() && !m.hasNoRoom() {
+		msg.Marks |= peer.IsExecuting
 	}
 	msg.ClockMs = m.clockToSend()
 	m.reportFeed(msg)

@@ -140,7 +140,9 @@ func (m *Machine) sampleApply() {
 
 // missesExpiries reports whether the applier is late. Then keys may expire that this node does not know
 // yet, but that other nodes serve.
-func (m *Machine) missesExpiries() bool { return m.isApplierBehind(lateApplierMs) }
+func (m *Machine) missesExpiries() bool {
+	return m.isApplierBehind(lateApplierMs) && !m.knowsExpiries()
+}
 
 // isApplierBehind reports whether the applier has worked on its entries for more than maxMs, or was late before them.
 func (m *Machine) isApplierBehind(maxMs int64) bool {

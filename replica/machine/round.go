@@ -26,6 +26,7 @@ type round struct {
 	forwarded      []peer.Message // from followers, for the next round
 	forwardedBytes int64
 	trialsEndMs    int64    // see maxTrialQueueMs; 0: no trial has come from forwarded since it was empty
+	isOwnFirst     bool     // see startRound
 	write          uint64   // the newest write that needs an fsync
 	far            bool     // the followers are far away
 	probe          struct { // measures the time of one write
@@ -67,12 +68,12 @@ func forwardBytes(msg *peer.Message) int64 {
 }
 
 // startRound proposes all waiting writes, unless a round is in progress. Waiting reads continue as
-// soon as there is a leader. A trial ends the round, so own and forwarded writes take turns to be the first.
+// soon as there is a leader. A trial or a long execution ends the round, so own and forwarded writes take turns to be the first.
 func (m *Machine) startRound() {
 	if m.Leads() && (m.trials.delaysWrites() || m.awaitsRound() || m.pausesWrites()) {
 		return
 	}
-	if m.trials.wasForwarded {
+	if m.round.isOwnFirst {
 		m.proposeWaiting()
 		m.appendForwarded()
 	} else {

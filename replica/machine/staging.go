@@ -22,29 +22,41 @@ import (
 type staging struct {
 	term    uint64 // in which this node has staged entries; 0: it has undone those of its last term
 	entries []*Execution
-	bytes   int
-	handed  int // how many of entries the applier has got
+	bytes   int64 // what their commands would take in the log
+	handed  int   // how many of entries the applier has got
 	// lent are those that the applier has not returned, also of earlier terms. Their batches have no timeout.
 	lent []*Execution
 	// isUndoing: the entries get new indexes and are executed again, as soon as the applier has returned them.
 	isUndoing bool
+
+	timing wantedTiming // for the entries that are staged now, see forward.go
+
+	// Keys of the entries up to executedIndex may expire from soonestMs on; 0: none does.
+	executedIndex uint64
+	soonestMs     int64
 }
 
 // Execution asks the applier for the effects of an entry. It must come back through ApplierHooks.Executed.
 type Execution struct {
 	Entry raft.Entry
 	Batch *Batch // of this node, or nil; the applier must not answer it
-	// Effects is nil if the applier has not executed the entry, or if isTooLong.
+	// Effects is nil if the applier has not executed the entry.
 	Effects []byte
 	// Result is only set with Applier.KeepsReplies.
-	Result     fsm.Result
-	isTooLong  bool
+	Result fsm.Result
+	// IsLate: the applier has postponed the writes, see maxExecutionDelayMs.
+	IsLate   bool
+	expiryMs int64 // Applied.ExpiryMs after it
+
+	handedMs   int64 // when the applier got it
 	deadlineMs int64 // of Batch
+	timing     wantedTiming
 
 	hasCommands bool // see feed.go
 
 	// Only the machine uses these.
 	from     raft.NodeID // has the client; "": there is none
+	noRoom   error       // why the disks do not take its effects
 	isDone   bool        // the applier has returned it, or it needs no execution
 	ownReads []uint64    // requests that wait for its index
 	reads    []raft.Message
@@ -53,6 +65,7 @@ type Execution struct {
 // Undo takes back the rounds from an index on, and returns each Execution that still waits.
 type Undo struct {
 	From uint64
+	term uint64 // of these rounds, unless MayBeCommitted
 	// MayBeCommitted: their effects may be in a log, so their batches may need the replies later.
 	MayBeCommitted bool
 }
@@ -77,7 +90,7 @@ func (m *Machine) stage(data []byte) (uint64, error) {
 	}
 	_, s.term = m.Core.Leader()
 	entry := raft.Entry{Type: raft.EntryCommand, Index: index, Term: s.term, Data: data}
-	s.entries, s.bytes = append(s.entries, &Execution{Entry: entry}), s.bytes+len(data)
+	s.entries, s.bytes = append(s.entries, &Execution{Entry: entry}), s.bytes+loggedBytes(data)
 	return index, nil
 }
 
@@ -109,7 +122,7 @@ func (m *Machine) handOverStaged() {
 			x.Effects, x.isDone = x.Entry.Data, true
 			continue
 		}
-		x.Batch, x.hasCommands = m.lend(x.Entry.Data), m.logsCommands()
+		x.Batch, x.hasCommands, x.handedMs = m.lend(x.Entry.Data), m.logsCommands(), m.upMs()
 		if x.Batch != nil {
 			x.deadlineMs = x.Batch.deadlineMs
 		}
@@ -137,7 +150,14 @@ func (m *Machine) lend(entry []byte) *Batch {
 func (m *Machine) Executed(done []*Execution) {
 	s := &m.staging
 	s.lent = slices.Delete(s.lent, 0, len(done)) // they come back in order
+	if i := slices.IndexFunc(done, func(x *Execution) bool { return x.IsLate }); i >= 0 {
+		m.round.isOwnFirst = done[i].from == m.Core.ID()
+	}
+	if m.applied >= s.executedIndex {
+		s.soonestMs = 0
+	}
 	for _, x := range done {
+		s.executedIndex, s.soonestMs = x.Entry.Index, int64(lower(uint64(s.soonestMs), uint64(x.expiryMs)))
 		b := x.Batch
 		x.Batch, x.isDone = nil, true
 		switch {
@@ -159,8 +179,8 @@ func (m *Machine) appendStaged() {
 	isRoundOver := len(s.entries) > 0 && m.roundOver()
 	for len(s.entries) > 0 && !s.isUndoing {
 		x := s.entries[0]
-		if x.Entry.Index != m.Core.LastIndex()+1 || x.isDone && x.Effects == nil {
-			s.isUndoing, m.fx.Apply = true, append(m.fx.Apply, Undo{From: x.Entry.Index})
+		if x.Entry.Index != m.Core.LastIndex()+1 || x.isDone && (x.Effects == nil || !m.disksTakeEffects(x)) {
+			s.isUndoing, m.fx.Apply = true, append(m.fx.Apply, Undo{From: x.Entry.Index, term: s.term})
 		} else if !x.isDone || !isRoundOver || !m.appendEffects(x) {
 			return
 		}
@@ -170,6 +190,16 @@ func (m *Machine) appendStaged() {
 	}
 }
 
+// disksTakeEffects looks at the disks again if effects are much longer than their commands. They cannot wait for room,
+// because no snapshot begins while their round is open.
+func (m *Machine) disksTakeEffects(x *Execution) bool {
+	const slackBytes = 4 << 10
+	if x.from != "" && len(x.Effects) > len(x.Entry.Data)+slackBytes {
+		_, x.noRoom = m.roomOnDisks(x.Entry.Data, loggedBytes(x.Effects))
+	}
+	return x.noRoom == nil
+}
+
 // appendEffects appends those of the first staged entry. It returns false if the core takes no entry now.
 func (m *Machine) appendEffects(x *Execution) bool {
 	s := &m.staging
@@ -177,7 +207,8 @@ func (m *Machine) appendEffects(x *Execution) bool {
 		return false
 	}
 	s.entries[0] = nil
-	s.entries, s.handed, s.bytes = s.entries[1:], s.handed-1, s.bytes-len(x.Entry.Data)
+	s.entries, s.handed, s.bytes = s.entries[1:], s.handed-1, s.bytes-loggedBytes(x.Entry.Data)
+	m.disk.appendedBytes += loggedBytes(x.Effects)
 	if x.from != "" {
 		m.Core.NotifyCommit(x.from)
 	}
@@ -185,7 +216,7 @@ func (m *Machine) appendEffects(x *Execution) bool {
 	return true
 }
 
-// stageAgain follows an Undo within a term. An entry whose effects are too long gives way to an empty one, because
+// stageAgain follows an Undo within a term. An entry whose effects have no room gives way to an empty one, because
 // reads may wait for its time.
 func (m *Machine) stageAgain() {
 	s := &m.staging
@@ -195,22 +226,22 @@ func (m *Machine) stageAgain() {
 		m.logged = m.stamp
 	}
 	for _, x := range s.entries {
-		if x.isTooLong {
+		if x.noRoom != nil {
 			m.refuseStaged(x)
 		}
 		x.Entry.Index += shift
-		x.Effects, x.isDone, x.isTooLong = nil, false, false
+		x.Effects, x.isDone, x.noRoom, x.IsLate = nil, false, nil, false
 	}
 	s.handed, s.isUndoing = 0, false
 }
 
 func (m *Machine) refuseStaged(x *Execution) {
 	origin, _ := fsm.EntryOrigin(x.Entry.Data)
-	m.refuse(x.from, forwardRefusal(origin, refusedTooLong))
+	m.refuse(x.from, forwardRefusal(origin, refusalFor(x.noRoom)))
 	timeMs, _ := fsm.EntryTime(x.Entry.Data)
 	empty := fsm.AppendEntry(nil, nil)
 	fsm.Stamp(empty, timeMs, m.newSeed())
-	m.staging.bytes += len(empty) - len(x.Entry.Data)
+	m.staging.bytes += loggedBytes(empty) - loggedBytes(x.Entry.Data)
 	x.Entry.Data, x.from = empty, ""
 }
 
@@ -258,4 +289,25 @@ func (m *Machine) expireHeldReads(notExecuted string) {
 	if m.staging.term != 0 && (len(m.staging.entries) > 0 || m.handed < m.Core.LastIndex()) {
 		m.fx.Apply = append(m.fx.Apply, ExpireHeldReads{notExecuted})
 	}
+}
+
+// isExecuting reports whether the applier of this leader works on a long execution, and shows progress.
+func (m *Machine) isExecuting() bool {
+	s, progressMs := &m.staging, m.trials.progressMs
+	return len(s.lent) > 0 && progressMs > s.lent[0].handedMs+longBacklogMs && m.upMs()-progressMs < maxTrialStallMs
+}
+
+// heardExecuting is called for each message.
+func (m *Machine) heardExecuting(msg *peer.Message) {
+	if leader, _ := m.Core.Leader(); msg.From == leader && msg.Marks&peer.IsExecuting != 0 {
+		m.trials.executesUntilMs = m.upMs() + m.limits.TimeoutMs/2
+	}
+}
+
+// knowsExpiries reports whether this leader has executed all entries that it has not applied, and no key of them is due.
+func (m *Machine) knowsExpiries() bool {
+	nowMs := m.logNowMs()
+	isDue := func(ms int64) bool { return ms != 0 && ms <= nowMs }
+	return m.levels.inForce >= fsm.LevelEffects && m.applied >= m.Core.TermStart() &&
+		!isDue(m.expiryMs) && !isDue(m.staging.soonestMs)
 }

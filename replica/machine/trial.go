@@ -47,11 +47,12 @@ const (
 type trials struct {
 	isAnnounced bool // by the last entry of the log, and the leader has not sent a later one
 
+	executesUntilMs int64 // until then, the leader is taken to work on a long execution
+
 	// Only used by the leader.
 	trial
 	isApplierBusy bool   // it has not ended the newest Trial, which may be canceled
 	refusedIndex  uint64 // of the newest trial that was not appended; the applier may hang or reload before it
-	wasForwarded  bool   // the newest one; see startRound
 
 	progress   uint64 // of the applier
 	progressMs int64  // when it last changed, or the trial began
@@ -77,7 +78,7 @@ func (m *Machine) announceTrial(entry []byte, from raft.NodeID) error {
 		return err
 	}
 	fsm.Stamp(entry, m.stamp.ms(), m.newSeed())
-	m.trials.wasForwarded, m.trials.progressMs = from != m.Core.ID(), m.upMs()
+	m.round.isOwnFirst, m.trials.progressMs = from != m.Core.ID(), m.upMs()
 	m.trials.trial = trial{
 		phase: trialAnnounced, from: from,
 		entry: raft.Entry{Type: raft.EntryCommand, Index: index + 1, Term: m.stamp.term, Data: entry},
@@ -214,10 +215,10 @@ func (t *trials) noteAnnouncement(entries []raft.Entry) {
 	}
 }
 
-// awaitTrial extends the timeouts while the leader holds its log. Without a trial, these batches would wait behind the
-// command in the queue of the applier, which has no timeout either.
+// awaitTrial extends the timeouts while the leader works on a command that is not in the log yet.
 func (m *Machine) awaitTrial() {
-	if leader, _ := m.Core.Leader(); leader == "" || !m.trials.isAnnounced || m.diskHangs() || m.hasNoRoom() {
+	isHeld := m.trials.isAnnounced || m.isExecuting() || m.upMs() < m.trials.executesUntilMs
+	if leader, _ := m.Core.Leader(); leader == "" || !isHeld || m.diskHangs() || m.hasNoRoom() {
 		return
 	}
 	batches := slices.Concat(m.waiting, m.refused, m.long.queue)
@@ -233,7 +234,7 @@ func (m *Machine) awaitTrial() {
 
 // retryAfterLostLeader proposes a batch again whose leader has not committed it.
 func (m *Machine) retryAfterLostLeader(b *Batch) {
-	if fsm.IsTrialEntry(b.entry) {
+	if fsm.IsTrialEntry(b.entry) || m.levels.inForce >= fsm.LevelEffects && !b.link.isStagedRead {
 		b.lostLeaders++
 	}
 	if b.lostLeaders == maxLostLeaders {

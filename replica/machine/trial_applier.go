@@ -41,24 +41,37 @@ type appliedTrial struct {
 	held       []ApplyItem // while the state is ahead
 }
 
-// IsTrying reports whether a trial runs. Only the goroutine of the applier may call it.
-func (a *Applier) IsTrying() bool { return a.trial.isRunning }
+// IsTrying reports whether a trial runs, or the execution of a large command. Only the goroutine of the applier may
+// call it.
+func (a *Applier) IsTrying() bool {
+	_, isLarge := a.store.LargeCommand()
+	return a.trial.isRunning || a.ahead.isExecuting && isLarge
+}
 
 // IsInEntry reports whether the applier executes an entry or a trial.
 func (a *Applier) IsInEntry() bool { return a.isExecuting || a.trial.isRunning || a.ahead.isExecuting }
 
 // RepeatsTrial reports whether the applier executes a committed entry that has passed a trial elsewhere or earlier.
-func (a *Applier) RepeatsTrial() bool { return a.isExecuting && a.trial.isRepeated }
+// That is also so if it plays effects that take much memory.
+func (a *Applier) RepeatsTrial() bool {
+	_, isLarge := a.store.LargeCommand()
+	return a.isExecuting && (a.trial.isRepeated || isLarge && a.store.Level() >= fsm.LevelEffects)
+}
 
-// FailTrial ends the trial that runs with a panic, which the applier catches. The client gets errText.
+// FailTrial ends the trial that runs with a panic, which the applier catches. An execution ends a moment later, and is
+// undone. The client gets errText.
 func (a *Applier) FailTrial(errText string) {
+	if a.ahead.isExecuting {
+		a.store.EndCommand(errText)
+		return
+	}
 	a.trial.isRunning, a.trial.failure = false, errText
 	panic(fsm.Interruption(errText))
 }
 
 // failTrialIfLate bounds the time for which a command stops all writes, however slow its steps are.
 func (a *Applier) failTrialIfLate() {
-	if a.trial.isRunning && a.hooks.NowMs() > a.trial.deadlineMs {
+	if (a.trial.isRunning || a.ahead.isExecuting) && a.hooks.NowMs() > a.trial.deadlineMs {
 		a.FailTrial(resp.ErrTooSlowInTrial)
 	}
 }

@@ -38,7 +38,7 @@ type Message struct {
 	ClockMs  uint64 // the clock of From; 0: unknown
 	Marks    uint64 // a set of the constants below
 
-	// SlowFromNs: in a MsgForward, From wants the times of commands that take at least so long; 0: of none.
+	// SlowFromNs: in a MsgForward, From wants the times of commands that take at least 1 ns less than this; 0: of none.
 	SlowFromNs uint64
 
 	// NeedsClock: in a MsgReadIndex, the replies to the reads show the time.

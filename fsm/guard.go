@@ -1,0 +1,69 @@
+package fsm
+
+import (
+	"redoubt/internal/bigbytes"
+	"redoubt/resp"
+)
+
+// From LevelEffects on, no other node executes a command. So the leader may end one by what only it can know: its
+// clock, its heap and its disk. The command is undone as after any limit, and the log gets only its error.
+//
+// The node does not end the command itself, because it is asked at moments at which no undo is possible. It leaves a
+// verdict, and the command obeys at its next look at the heap or the clock.
+
+// guard is the part of a room that ends a write of a client.
+type guard struct {
+	mayRefuse bool // the write can be undone now
+	// isLarge: a command of the entry has taken so much that it must not go on without room, see countSize. A small
+	// one does go on, or the memory of other clients would decide its outcome.
+	isLarge bool
+	verdict string // the error with which it must end
+	errText string // of a large command that was undone
+}
+
+// EndCommand makes the write that runs end soon with an error, unless it must run to its end.
+func (s *Store) EndCommand(errText string) { s.room.verdict = errText }
+
+// LargeCommand reports whether the newest entry, or the one that runs, has a large command, and how that has ended.
+func (s *Store) LargeCommand() (errText string, isLarge bool) { return s.room.errText, s.room.isLarge }
+
+// obey ends the command if there is a verdict.
+func (g *guard) obey() {
+	if g.verdict != "" && g.mayRefuse {
+		g.mayRefuse = false
+		panic(overLimit(g.verdict))
+	}
+}
+
+// reserveEffects is the last step of a write in a round. It makes the entry long enough while the write can still be
+// undone. Each member must hold that entry in its memory, so it gets no more than a command of the smallest one.
+func (s *executor) reserveEffects(replyBytes int) {
+	bytes := s.observer.waitingBytes()
+	if bytes+replyBytes < askStepBytes {
+		return
+	}
+	if m := s.meter; m.followsPlan && s.room.mayRefuse && int64(bytes) > m.planOf(&s.state).MaxCommandBytes() {
+		panic(overLimit(resp.ErrTooManyChanges))
+	}
+	s.observer.growEntry(bytes, replyBytes)
+}
+
+// waitingBytes returns the length of the operations and events that the entry of the round has not got yet.
+func (o *observer) waitingBytes() (bytes int) {
+	for i := range o.round.spaces {
+		bytes += o.round.spaces[i].Len()
+	}
+	return bytes + o.events.bytes
+}
+
+func (o *observer) growEntry(bytes, replyBytes int) {
+	r := o.round
+	if r.hasReplies {
+		bytes += replyBytes
+	}
+	if need := len(r.entry) + bytes; need > cap(r.entry) {
+		capacity := bigbytes.Capacity(r.entry, need, 0)
+		o.room.take(capacity)
+		r.entry = bigbytes.WithCapacity(r.entry, capacity)
+	}
+}
