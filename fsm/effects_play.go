@@ -50,7 +50,8 @@ var (
 // Play changes the state by a committed entry of effects, and delivers its messages and replies. It executes only the
 // reads of own batches, each at its place among the writes. clients may be nil.
 //
-// The entry is untrusted input. After an error the Store must not be used any more, and clients have got nothing.
+// The entry is untrusted input. After ErrOtherState all of it is played and delivered. After any other error the Store
+// must not be used any more, and clients have got nothing.
 func (s *Store) Play(index uint64, entry []byte, clients Clients) error {
 	if index <= s.index || s.OpenRounds() > 0 {
 		panic(fmt.Sprintf("fsm: entry %d played after %d, with %d open rounds", index, s.index, s.OpenRounds()))
@@ -162,7 +163,6 @@ func (s *Store) deliver(index uint64, entry []byte, clients Clients, changesStat
 	if changesState {
 		s.waiters.keepChanges(0) // the leader has served them
 		s.waiters.woken = s.waiters.woken[:0]
-		d.failIf(s.HashOfEffects() != d.seed, ErrOtherState)
 	}
 	if d.Failed {
 		return fmt.Errorf("fsm: entry %d: %w", index, d.err())
@@ -172,6 +172,9 @@ func (s *Store) deliver(index uint64, entry []byte, clients Clients, changesStat
 	}
 	for i := 0; i < len(d.woken) && clients != nil; i++ {
 		clients.Wake(d.woken[i])
+	}
+	if changesState && s.HashOfEffects() != d.seed {
+		return fmt.Errorf("fsm: entry %d: %w", index, ErrOtherState)
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func (n *node) apply() {
 		}
 		store := n.applier.Store()
 		limit, hadOpenRounds := store.MaxMemoryOfNodes(), n.applier.HasOpenRounds()
-		if n.w.plan.Effects {
+		if n.w.mayHaveEffects() {
 			n.noteReads(items[i])
 		} else { // with effects, any item may let a read or an execution run
 			n.values.mayBeFull = mayFindNoRoom(items[i])

@@ -92,7 +92,7 @@ func mayFindNoRoom(item machine.ApplyItem) bool {
 // entries and other reads overtake the batch that waits for them.
 func (n *node) afterRead(a *machine.Applier, result machine.ApplyItem) {
 	fetched, ok := result.(machine.FetchedRead)
-	if !ok && n.w.plan.Effects { // so the view outlives some rounds and undos
+	if !ok && n.w.mayHaveEffects() { // so the view outlives some rounds and undos
 		n.after(n.diskUs(), func() {
 			n.applies = append(n.applies, result)
 			n.runApplier()

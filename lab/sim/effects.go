@@ -2,7 +2,7 @@ package sim
 
 import (
 	"bytes"
-	"math/rand/v2"
+	"errors"
 	"slices"
 	"strings"
 
@@ -16,22 +16,30 @@ import (
 // is committed. So each reply that equals that of the reference shows nothing uncommitted, and effects that equal those
 // of the reference were computed on the right state.
 
-// effectsOneIn says how many plans have one with Effects. A test may change it.
-var effectsOneIn = 8
+// commandsOneIn says how many plans have one without Effects; 0: there is none. A test may change it.
+var commandsOneIn = 4
 
-// useEffects makes a plan with Effects. In some, executions take long or effects are refused as too long.
-func (p *Plan) useEffects(rng *rand.Rand, needsAllWrites bool) {
-	p.Effects = true
-	p.Knobs.SlowExecutions = len(p.Faults) > 0 && !needsAllWrites
-	if rng.IntN(3) == 0 && !needsAllWrites && !p.Registers && !p.Queues && !p.Parts {
-		p.Knobs.MaxEffectsBytes = 1000
+// firstLevel returns the highest level of the version with which the nodes begin. Without Effects, an upgrade brings
+// the rise to fsm.LevelEffects.
+func (p *Plan) firstLevel() uint64 {
+	if p.Effects {
+		return fsm.HighestLevel
 	}
+	return fsm.LevelEffects - 1
+}
+
+// mayHaveEffects reports whether the log has effects from the beginning, or after an upgrade.
+func (w *World) mayHaveEffects() bool {
+	return w.plan.Effects || w.plan.UpgradeMs > 0 || w.isUpgradedByHand
 }
 
 // executedEntry is what a leader has executed for an entry of effects.
 type executedEntry struct {
 	commands []byte
 	result   fsm.Result
+
+	isLate    bool
+	isAltered bool // the state of the leader was, so the hash of the effects is wrong
 }
 
 // executed is ApplierHooks.Executed. An entry that is executed again replaces its first attempt.
@@ -41,7 +49,7 @@ func (n *node) executed(done []*machine.Execution) {
 		id := entryID{x.Entry.Index, x.Entry.Term}
 		n.w.Marks.ExecutedAgain.reachIf(o.executed[id] != nil)
 		if x.Effects != nil {
-			o.executed[id] = &executedEntry{bytes.Clone(x.Entry.Data), x.Result}
+			o.executed[id] = &executedEntry{bytes.Clone(x.Entry.Data), x.Result, x.IsLate, n.alteration.index != 0}
 		}
 	}
 	const longUs = 200_000 // so that faults come in between
@@ -63,7 +71,7 @@ func (o *oracle) committedEffects(c *commit) {
 		o.w.fail("nothing uncommitted is seen", "nobody has executed entry %d in term %d", c.Index, c.Term)
 		return
 	}
-	c.effects, c.Data, c.result = c.Data, x.commands, x.result
+	c.effects, c.Data, c.result, c.executed = c.Data, x.commands, x.result, x
 	if fsm.HasCommands(c.effects) {
 		c.steps = 1
 	}
@@ -98,8 +106,8 @@ func (o *oracle) appliedEffects(n *node, c *commit, b *machine.Batch, wasOpen bo
 		}
 		if wasOpen {
 			o.executeLikeLeader(n, c, clients)
-		} else if err := r.store.Play(c.Index, c.effects, clients); err != nil {
-			o.w.fail("nothing uncommitted is seen", "the effects do not fit the committed state: %v", err)
+		} else {
+			o.play(r.store, c, clients)
 		}
 		if batch != nil {
 			r.reply = clients.own.Result.Replies
@@ -122,10 +130,18 @@ func (o *oracle) appliedEffects(n *node, c *commit, b *machine.Batch, wasOpen bo
 	o.sameState(n, c.Index)
 }
 
+// play plays committed effects on a reference.
+func (o *oracle) play(store *fsm.Store, c *commit, clients fsm.Clients) {
+	err := store.Play(c.Index, c.effects, clients)
+	if isExpected := c.executed.isAltered && errors.Is(err, fsm.ErrOtherState); err != nil && !isExpected {
+		o.w.fail("nothing uncommitted is seen", "the effects do not fit the committed state: %v", err)
+	}
+}
+
 // executeLikeLeader executes the commands of an entry on the committed state.
 func (o *oracle) executeLikeLeader(n *node, c *commit, clients *referenceClients) {
 	store := n.reference.store
-	store.BeginRound(c.Index, fsm.RoundOptions{Boot: clients.boot, KeepsNames: true})
+	store.BeginRound(c.Index, fsm.RoundOptions{Boot: clients.boot, KeepsNames: true, IsLate: c.executed.isLate})
 	if own := clients.own; own != nil {
 		own.Result = store.ApplyBatch(c.Index, c.Data, own.Commands, nil)
 	} else {
@@ -133,7 +149,7 @@ func (o *oracle) executeLikeLeader(n *node, c *commit, clients *referenceClients
 	}
 	effects := store.EndRound()
 	store.Commit(c.Index, effects, clients)
-	if fsm.EffectsHash(effects) != fsm.EffectsHash(c.effects) {
+	if fsm.EffectsHash(effects) != fsm.EffectsHash(c.effects) && !c.executed.isAltered {
 		o.w.fail("nothing uncommitted is seen", "on the committed state, entry %d of %s has other effects:%s",
 			c.Index, n.id, describeCommands(o.commandsAt(c.Index)))
 	}

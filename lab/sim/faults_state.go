@@ -46,15 +46,19 @@ func (n *node) altered(round []machine.ApplyItem) []machine.ApplyItem {
 		return round
 	}
 	e := it.Entry
-	if _, isPiece := fsm.EntryPiece(e.Data); isPiece {
+	_, isPiece := fsm.EntryPiece(e.Data)
+	switch {
+	case !n.alteration.wanted || n.w.healed || e.Type != raft.EntryCommand || it.Batch != nil || isPiece:
+		return round
+	case fsm.IsEffects(e.Data) && !n.applier.HasOpenRounds():
+		const recordNumber, listCompressDepth = 2, 70 // a setting without effect
+		e.Data = slices.Concat(e.Data, []byte{recordNumber, listCompressDepth, byte(100 + n.index)})
+	case fsm.CheckEntry(e.Data, databases) == nil:
+		c := ownCommand("EVAL", fmt.Sprint("return 1 --", n.id), "0")
+		e.Data = slices.Concat(e.Data, fsm.AppendEntry(nil, []fsm.Command{c})[len(fsm.AppendEntry(nil, nil)):])
+	default:
 		return round
 	}
-	if !n.alteration.wanted || n.w.healed || e.Type != raft.EntryCommand ||
-		it.Batch != nil || fsm.CheckEntry(e.Data, databases) != nil {
-		return round
-	}
-	c := ownCommand("EVAL", fmt.Sprint("return 1 --", n.id), "0")
-	e.Data = slices.Concat(e.Data, fsm.AppendEntry(nil, []fsm.Command{c})[len(fsm.AppendEntry(nil, nil)):])
 	n.alteration = alteration{index: e.Index}
 	n.w.tracef("%s alters its state at index %d", n.id, e.Index)
 	return []machine.ApplyItem{&machine.ApplyEntry{Entry: e}}
@@ -62,7 +66,9 @@ func (n *node) altered(round []machine.ApplyItem) []machine.ApplyItem {
 
 // checkAlteration waits for another entry if the state has postponed the altered one.
 func (n *node) checkAlteration() {
-	if store := n.applier.Store(); n.alteration.index == store.Index() && store.Index() > 0 && store.EntrySteps() == 0 {
+	store := n.applier.Store()
+	isPostponed := store.Level() < fsm.LevelEffects && store.EntrySteps() == 0
+	if n.alteration.index == store.Index() && store.Index() > 0 && isPostponed {
 		n.alteration = alteration{wanted: true}
 	}
 }

@@ -36,13 +36,10 @@ func (o *oracle) committedPiece(c *commit) {
 	}
 	if l.store == nil {
 		l.begun = map[uint64]*begunEntry{}
-		l.store = fsm.New(fsm.Config{
-			Databases:    databases,
-			HighestLevel: fsm.HighestLevel + 1,
-		})
+		l.store = fsm.New(fsm.Config{Databases: databases, HighestLevel: fsm.HighestLevel + 1})
 	}
 	applied := reference{store: l.store}
-	if o.w.plan.Effects {
+	if c.effects != nil {
 		applied.refusal = c.result.Refusal
 	} else {
 		applied.apply(&c.Entry, nil)
@@ -57,6 +54,10 @@ func (o *oracle) committedPiece(c *commit) {
 		l.begun[origin.Boot] = &begunEntry{term: c.Term}
 	}
 	e := l.begun[origin.Boot]
+	if c.effects != nil && applied.refusal != "" { // another leader has got the earlier pieces
+		delete(l.begun, origin.Boot)
+		return
+	}
 	if e == nil || len(e.data) != p.Offset {
 		o.w.fail("at most once", "the piece at index %d does not follow the one before it", c.Index)
 		return

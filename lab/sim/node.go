@@ -152,7 +152,7 @@ func (n *node) start() {
 	}
 	n.processNo++
 	if at := n.w.plan.UpgradeMs; at > 0 && n.w.nowUs >= at*1000 {
-		n.level = fsm.HighestLevel + 1
+		n.level = n.w.plan.firstLevel() + 1
 	}
 	n.onDisk(n.boot)
 }

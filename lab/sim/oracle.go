@@ -51,8 +51,9 @@ type entryID struct{ index, term uint64 }
 type commit struct {
 	raft.Entry // if it has effects, Data has the commands that they came from
 	effects    []byte
-	result     fsm.Result // of these commands
-	whole      []byte     // the long entry that it executes, if it is a piece
+	executed   *executedEntry // with effects
+	result     fsm.Result     // of these commands
+	whole      []byte         // the long entry that it executes, if it is a piece
 	chain      uint64
 	state      uint64 // hash of the state after it; 0: nobody has applied it yet
 	level      uint64 // the command level of that state
@@ -152,7 +153,7 @@ func (o *oracle) turned(n *node, fx *machine.Effects) {
 		o.written(n, v, &fx.Writes[i], leader == n.id)
 		if leader == n.id {
 			o.took(n, &fx.Writes[i], term)
-			if !o.w.plan.Effects { // effects reach the log some time after their stamp
+			if !o.w.mayHaveEffects() { // effects reach the log some time after their stamp
 				o.stamped(n, v, &fx.Writes[i], term)
 			}
 			o.raised(n, &fx.Writes[i], term)

@@ -40,8 +40,10 @@ func (o *oracle) loaded(n *node, index uint64) {
 	for i := range commits {
 		if c := &commits[i]; c.effects == nil {
 			n.reference.apply(&c.Entry, nil)
-		} else if err := n.reference.store.Play(c.Index, c.effects, nil); err != nil {
-			o.w.fail("nothing uncommitted is seen", "the effects do not fit the committed state: %v", err)
+		} else {
+			o.play(n.reference.store, c, nil)
+		}
+		if o.w.failure != nil {
 			return
 		}
 	}
@@ -141,7 +143,7 @@ func (o *oracle) applied(n *node, item machine.ApplyItem, hadOpenRounds bool) {
 
 // readAtOnce leaves the reads of a plan with Effects to answeredReads.
 func (o *oracle) readAtOnce(n *node, batches ...*machine.Batch) {
-	for i := 0; i < len(batches) && !o.w.plan.Effects; i++ {
+	for i := 0; i < len(batches) && !o.w.mayHaveEffects(); i++ {
 		o.read(n, batches[i])
 	}
 }
@@ -234,13 +236,13 @@ func (o *oracle) sameReplies(n *node, b *machine.Batch, sent []fsm.Command, inde
 			o.w.fail("equal states", "%s executes an EXEC with watches that no WATCH has given: %v", n.id, exec.Watches)
 		}
 	}
-	mayDiffer := o.w.plan.Effects && slices.ContainsFunc(batch, n.reference.mayDiffer)
+	mayDiffer := o.w.mayHaveEffects() && slices.ContainsFunc(batch, n.reference.mayDiffer)
 	execute(batch)
 	isInterrupted := b.IsAbandoned != nil && b.IsAbandoned() && bytes.Contains(b.Reply, []byte(resp.ErrStopping))
 	if want := n.reference.reply; !bytes.Equal(b.Reply, want) && !isInterrupted && !mayDiffer {
 		text := fmt.Sprintf("%s at index %d%s: %s",
 			n.id, index, describeCommands(batch), describeDifference(b.Reply, want))
-		if o.w.plan.Effects {
+		if o.w.mayHaveEffects() {
 			o.w.fail("nothing uncommitted is seen", "%s", text)
 		} else {
 			o.w.fail("equal states", "%s", text)

@@ -60,7 +60,6 @@ type Knobs struct {
 	FrameBytes                       int `json:",omitempty"` // 0: larger than any write
 	CacheBytes                       int `json:",omitempty"` // 0: larger than any log
 	LongEntryBytes, EntryPieceBytes  int `json:",omitempty"` // 0: larger than any entry
-	MaxEffectsBytes                  int `json:",omitempty"` // 0: larger than any entry
 	PieceBytes, ChunkBytes           int
 	PieceUs                          int64 // between two pieces or chunks of a snapshot
 
@@ -168,9 +167,8 @@ func NewPlan(seed uint64) *Plan {
 	if !needsAllWrites {
 		p.chooseForZones(alters)
 	}
-	if effects := p.stream(streamPlan, 43, 0); effects.IntN(effectsOneIn) == 0 && !alters {
-		p.useEffects(effects, needsAllWrites)
-	}
+	p.Effects = commandsOneIn == 0 || p.stream(streamPlan, 43, 0).IntN(commandsOneIn) > 0
+	p.Knobs.SlowExecutions = len(p.Faults) > 0 && !needsAllWrites
 	return p
 }
 

@@ -6,7 +6,6 @@ import (
 	"runtime/debug"
 	"slices"
 
-	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/wal"
 )
@@ -71,7 +70,7 @@ func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 			w:     w,
 			id:    raft.NodeID(fmt.Sprint("n", i+1)),
 			index: i,
-			level: fsm.HighestLevel,
+			level: w.plan.firstLevel(),
 			rng:   p.stream(streamNode, i, 0),
 			disk:  newDisk(p.stream(streamDisk, i, 0)),
 		}

@@ -20,7 +20,7 @@ var (
 // TestSeeds runs random plans. Many more are run by "make sim".
 func TestSeeds(t *testing.T) {
 	if *effectsFlag {
-		effectsOneIn = 1
+		commandsOneIn = 0
 	}
 	r := &Runner{}
 	first, seeds := *firstFlag, uint64(*seedsFlag)

@@ -16,7 +16,7 @@ import (
 
 // markLarge gives some single writes the mark that a large one gets from its first attempt.
 func (n *node) markLarge(b *machine.Batch) {
-	if !n.w.plan.Trials || !n.up() || n.applier.Store().Level() < fsm.HighestLevel {
+	if !n.w.plan.Trials || !n.up() || n.applier.Store().Level() != fsm.LevelEffects-1 {
 		return
 	}
 	c := &b.Commands[0]

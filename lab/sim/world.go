@@ -35,6 +35,8 @@ type World struct {
 
 	copied      *copied // the copy of a member that runs; nil: none
 	idleUntilUs int64   // clients send nothing before
+
+	isUpgradedByHand bool // in a scenario
 }
 
 // Stats counts events of a run.

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -362,7 +363,10 @@ func (a *Applier) play(e raft.Entry) error {
 	err := a.store.Play(e.Index, e.Data, &a.clients)
 	a.isExecuting = false
 	a.store.Time(nil)
-	if err != nil {
+	switch {
+	case errors.Is(err, fsm.ErrOtherState): // the leader may be the one that differs, so a majority decides
+		a.contradicted = e.Index
+	case err != nil:
 		return fmt.Errorf("%w: %w", ErrDiverged, err)
 	}
 	a.mustSpill = a.store.SpillAfterEntry()
