@@ -47,11 +47,13 @@ func (n *Node) Committed(after, upTo uint64) ([]raft.Entry, error) {
 // CommittedBytes returns the memory that Committed would take.
 func (n *Node) CommittedBytes(after uint64) int64 { return n.wal.SpanBytes(after) }
 
-// isTooLongToRead reports whether the next entries are from a time with more memory. A backup needs several copies of
-// them. It goes on with a new state if they count as cut.
+// isTooLongToRead reports whether the memory has no room for the next entries. Effects may be longer than any command,
+// or the entries are from a time with more memory. A backup goes on with a new state if they count as cut.
 func (n *Node) isTooLongToRead(after uint64) bool {
 	plan := n.config.Heap.Plan().WithKeys(0)
-	return plan.HeapBytes > 0 && n.wal.SpanBytes(after) > plan.MaxEntryBytes()*3/2 // short entries may come first
+	bytes := n.wal.SpanBytes(after)
+	isLong := plan.HeapBytes > 0 && bytes > plan.MaxEntryBytes()*3/2 // short entries may come first
+	return isLong && (bytes > plan.HeapBytes || !n.config.Heap.AwaitRoom(int(bytes)))
 }
 
 // WriteState writes a state in the format of a snapshot file. b is the batch whose View has got

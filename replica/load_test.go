@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,6 +18,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/machine"
 	"redoubt/replica/memory"
 	"redoubt/wal"
 )
@@ -152,6 +154,30 @@ func TestWritesBelowTheLowestLevelAreRefusedAndNotTouched(t *testing.T) {
 		}
 		if tt.isRefused && !maps.Equal(filesOf(t, c.DataDir.Path), before) {
 			t.Errorf("%s: the files have changed", name)
+		}
+	}
+}
+
+// A node has stopped between the rise and its snapshot.
+func TestRecoveryAtTheLevelOfEffectsKeepsNoCommands(t *testing.T) {
+	set := fsm.AppendEntry(nil, batchOf("SET a 1").Commands)
+	for level, keepsLog := range map[uint64]bool{fsm.LevelEffects - 1: true, fsm.LevelEffects: false} {
+		c := directoryWith(t, 0, fsm.LevelEntry(fsm.LowestLevel), set, fsm.LevelEntry(level))
+		id, seen, err := c.DataDir.Inspect()
+		if err == nil {
+			c.Identity, err = Recover(c.DataDir, id, seen, wal.NewClusterID(), id.Bootstrap)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		log, rec, store, err := (&storage{config: c}).load(&loading{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer log.Close()
+		hasData := store.Level() == level && store.Stats().Keys == 1
+		if slices.ContainsFunc(rec.Entries, machine.IsCommands) != keepsLog || hasData == keepsLog {
+			t.Errorf("level %d: the log has %d entries, the snapshot level %d", level, len(rec.Entries), store.Level())
 		}
 	}
 }

@@ -9,6 +9,8 @@ const (
 	ErrSyncMessages = "ERR A connection with subscriptions cannot take the state"
 	ErrTooManySyncs = "ERR Other clients are taking the state of this node. Try again later, or on another node"
 	ErrLogUnread    = "ERR The log of this node cannot be read. Its own log file says why"
+	ErrOldBackup    = "ERR This backup program is too old for the log of this cluster, which is at command level 6. " +
+		"Run redoubt backup 0.4.0 or newer: it goes on in the same place"
 )
 
 // LogCut is the reply to a backup that asks for entries which were already removed.

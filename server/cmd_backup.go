@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/bigbytes"
 	"redoubt/internal/progress"
 	"redoubt/replica"
 	"redoubt/replica/machine"
@@ -43,12 +45,12 @@ func redoubtBackup(c *conn, args [][]byte, dst []byte) []byte {
 		c.server.stats.LastBackupMs.Store(time.Now().UnixMilli())
 		c.holdLogForNextRun()
 		return resp.AppendOK(dst)
-	case isWord(args[2], "after") && len(args) == 4:
+	case isWord(args[2], "after") && (len(args) == 4 || len(args) == 5 && isWord(args[4], "effects")):
 		after, ok := resp.ParseInt(args[3])
 		if !ok || after < 0 {
 			return resp.AppendError(dst, resp.ErrNotInteger)
 		}
-		return c.backupLog(uint64(after), dst)
+		return c.backupLog(uint64(after), len(args) == 5, dst)
 	}
 	return resp.AppendError(dst, resp.ErrSyntax)
 }
@@ -247,7 +249,10 @@ func (s *Server) snapshotSource(reads machine.Consistency, otherwise fileSource)
 
 // backupLog replies the cluster's id, the index up to which the log is committed, and the packed
 // entries after index after. The pack is empty if there are no such entries.
-func (c *conn) backupLog(after uint64, dst []byte) []byte {
+//
+// The program of redoubt 0.3.0 finds no time in effects, so it would store wrong moments. It is refused after the hold,
+// so that the log waits for the new program.
+func (c *conn) backupLog(after uint64, knowsEffects bool, dst []byte) []byte {
 	defer c.server.backupReads.Add(-1)
 	if c.server.backupReads.Add(1) > maxBackupReads {
 		return resp.AppendError(dst, resp.ErrTooManySyncs)
@@ -261,11 +266,14 @@ func (c *conn) backupLog(after uint64, dst []byte) []byte {
 	}
 	c.server.node.HoldLog(uint64(c.id), after, logHold)
 	c.backupIndex = after
-	var pack []byte
+	if !knowsEffects && c.server.node.Recent().Level >= fsm.LevelEffects {
+		return resp.AppendError(dst, resp.ErrOldBackup)
+	}
+	pack := new(bigbytes.Chain)
 	if after < newest {
-		const copies = 3 // the entries, the pack and the reply
+		const copies = 3 // the entries, the pack and the reply; long entries are not copied
 		if bytes := int(c.server.node.CommittedBytes(after)); bytes >= longRequestBytes {
-			c.raisePermit(copies*bytes, true)
+			c.raisePermit(bytes+(copies-1)*min(bytes, wal.DefaultFrameBytes), true)
 		}
 		entries, err := c.server.node.Committed(after, newest)
 		switch {
@@ -274,11 +282,33 @@ func (c *conn) backupLog(after uint64, dst []byte) []byte {
 		case err != nil:
 			c.server.log.Error("log not read for a backup", "event", "disk", "err", err)
 			return resp.AppendError(dst, resp.ErrLogUnread)
+		case !knowsEffects && slices.ContainsFunc(entries, machine.IsEffects): // Recent is up to a tick old
+			return resp.AppendError(dst, resp.ErrOldBackup)
 		}
-		for i := range entries {
-			c.makeRoom(2 * len(entries[i].Data)) // for the pack and the reply
-		}
-		pack = wal.PackEntries(nil, entries)
+		pack = wal.PackChain(nil, entries)
 	}
-	return c.appendReport(dst, []any{c.server.node.Recent().ClusterID, newest, pack})
+	return c.replyPage(dst, newest, pack)
+}
+
+// replyPage sends a pack with long entries from their own memory. An entry of effects may be longer than any reply.
+func (c *conn) replyPage(dst []byte, newest uint64, pack *bigbytes.Chain) []byte {
+	cluster := c.server.node.Recent().ClusterID
+	if pack.Len() == len(pack.Own) {
+		c.makeRoom(pack.Len())
+		return c.appendReport(dst, []any{cluster, newest, pack.Own})
+	}
+	if c.getsMessages() {
+		return resp.AppendError(dst, resp.ErrSyncMessages)
+	}
+	c.write()
+	defer c.outbox.reserve()() // earlier replies come first
+	head := resp.AppendInt(resp.AppendBulkString(resp.AppendArray(nil, 3), cluster), int64(newest))
+	isSent := c.send(fmt.Appendf(head, "$%d\r\n", pack.Len()))
+	for piece := range pack.From(0) {
+		isSent = isSent && c.send(piece)
+	}
+	if !isSent || !c.send([]byte("\r\n")) {
+		c.enter(closing)
+	}
+	return dst
 }

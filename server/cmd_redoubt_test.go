@@ -310,8 +310,8 @@ func TestBackup(t *testing.T) {
 	}
 
 	clients[0].want(t, "SET k 2", "+OK\r\n")
-	got := clients[2].do(t, fmt.Sprint("REDOUBT BACKUP AFTER ", index))
-	if !strings.HasPrefix(got, "*3\r\n$32\r\n"+cluster+"\r\n:") || !bytes.Contains([]byte(got), []byte("\x03SET\x01k\x012")) {
+	got := clients[2].do(t, fmt.Sprint("REDOUBT BACKUP AFTER ", index, " EFFECTS"))
+	if !strings.HasPrefix(got, "*3\r\n$32\r\n"+cluster+"\r\n:") || !bytes.Contains([]byte(got), []byte("\x03set")) {
 		t.Errorf("the log after entry %d is %q", index, got)
 	}
 	clients[2].want(t, "REDOUBT BACKUP DONE", "+OK\r\n")
@@ -320,6 +320,8 @@ func TestBackup(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"REDOUBT BACKUP AFTER 9999999": "-ERR This cluster has never had entry 9999999: its log ends at entry ",
+		"REDOUBT BACKUP AFTER 1":       "-ERR This backup program is too old",
+		"REDOUBT BACKUP AFTER 1 x":     "-ERR syntax error",
 		"REDOUBT BACKUP AFTER x":       "-ERR value is not an integer or out of range",
 		"REDOUBT BACKUP STATE now":     "-ERR syntax error",
 		"REDOUBT BACKUP":               "-ERR wrong number of arguments",

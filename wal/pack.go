@@ -1,9 +1,11 @@
 package wal
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math"
 
+	"redoubt/internal/bigbytes"
 	"redoubt/raft"
 )
 
@@ -17,16 +19,39 @@ var packSeed = frameSeed(0)
 // PackEntries appends a frame with entries in a row, of which there is at least one, to
 // dst.
 func PackEntries(dst []byte, entries []raft.Entry) []byte {
-	start := len(dst)
-	dst = append(dst, make([]byte, frameHeaderBytes)...)
+	pack := PackChain(nil, entries).Joined()
+	if len(dst) == 0 {
+		return pack
+	}
+	return append(dst, pack...)
+}
+
+// PackChain returns a pack that refers to the data of long entries. It uses the memory of buffer for the rest.
+func PackChain(buffer []byte, entries []raft.Entry) *bigbytes.Chain {
+	c := &bigbytes.Chain{Own: append(buffer[:0], make([]byte, frameHeaderBytes)...)}
 	if needsLongFrame(entries) {
-		dst = lengthenHead(dst)
+		c.Own = lengthenHead(c.Own)
 	}
 	for i := range entries {
-		dst = appendEntry(dst, &entries[i])
+		e := &entries[i]
+		c.Own = appendEntryHead(c.Own, e, len(e.Data) > maxShortEntryBytes)
+		c.Append(e.Data)
 	}
-	sealFrame(dst[start:], packSeed, entries[0].Index)
-	return dst
+	sealChain(c, packSeed, entries[0].Index)
+	return c
+}
+
+// PackHeadBytes is less than the length of any pack.
+const PackHeadBytes = longHeadBytes
+
+// PackBytes returns the length of the pack that begins with head. It compares no checksum.
+func PackBytes(head [PackHeadBytes]byte) (bytes int64, ok bool) {
+	le := binary.LittleEndian
+	bytes = frameHeaderBytes + int64(le.Uint32(head[8:]))
+	if isLongFrame(head[:]) {
+		bytes += int64(min(le.Uint64(head[frameHeaderBytes:]), math.MaxInt64/4))
+	}
+	return bytes, le.Uint32(head[:]) == frameMagic
 }
 
 // needsLongFrame reports whether one of the entries, or their sum, is too long for a frame of version 1.

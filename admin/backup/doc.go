@@ -13,15 +13,17 @@ object storage. Any moment in between can be restored.
 <ms> is the date after the last entry, in ms. Indexes have 20 digits and times 15, so files sort by
 index. <hash> is the hash of the state. A file gets its name only when it is complete. States and
 log files never change after that, unless they are damaged and stored again.
-Two log files may overlap, because an entry of an index is the same everywhere.
+Two log files may overlap, because an entry of an index is the same everywhere. But one may have it as
+commands, and the other as effects (effects.go).
 
-BACKUP is written again with each state, and whenever it is missing. A restore does not need it.
+BACKUP is written again with each state, and whenever it is missing. A restore does not need it. Its version
+is 2 as soon as the log has effects, so that redoubt 0.3.0 refuses the place.
 
 # One history
 
 A backup continues only if the cluster has the stored ids and the newest stored entries (history.go).
 Each log file repeats the end of the log before it, from the last entry with a time. That entry has a
-random seed. A replay compares the files where they overlap, and the secrets of all states. So it
+random seed, or the hash of the state. A replay compares the files where they overlap, and the secrets of all states. So it
 notices files that were copied from another backup. The preview has not repeated entries. In its
 files only terms and hashes show a mix.
 

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -117,7 +116,7 @@ func (r *Run) admit(cluster, history string) error {
 	return nil
 }
 
-// tail is the end of a stored log, from the last entry with a time. That entry has a random seed. So
+// tail is the end of a stored log, from the last entry with a time. That entry has a random seed or a hash. So
 // only the same history has the same tail. Terms are not enough: a cluster that starts from an older
 // copy of its data uses the same terms again.
 type tail []raft.Entry
@@ -131,10 +130,6 @@ func (t tail) with(entries []raft.Entry) tail {
 		}
 	}
 	return append(slices.Clip(t), entries...)
-}
-
-func isSameEntry(a, b raft.Entry) bool {
-	return a.Index == b.Index && a.Term == b.Term && a.Type == b.Type && bytes.Equal(a.Data, b.Data)
 }
 
 // storedTail returns the tail that ends at index, or nil if no log file has this entry. It drops a damaged file.

@@ -1,13 +1,12 @@
 package backup
 
 import (
-	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -152,17 +151,16 @@ func (f stateFile) Close() error { return f.close() }
 // no node has the entry.
 func (s *Nodes) After(ctx context.Context, index uint64) (page *Page, err error) {
 	isCut, isShort := false, false
-	err = s.ask(ctx, func(client *resp.Client) error {
-		v, err := callLong(client, "REDOUBT", "BACKUP", "AFTER", fmt.Sprint(index))
+	err = s.ask(ctx, func(client *resp.Client) (err error) {
+		page, err = askPage(client, fmt.Sprint(index), "EFFECTS")
+		if errors.Is(err, resp.ErrorReply(resp.ErrSyntax)) {
+			page, err = askPage(client, fmt.Sprint(index)) // redoubt 0.3.0
+		}
 		if err != nil {
 			isCut = isCut || strings.HasPrefix(err.Error(), "GAP ")
 			isShort = isShort || strings.HasPrefix(err.Error(), resp.LogEndsBeforePrefix)
 			return err
 		}
-		if len(v.Array) != 3 {
-			return fmt.Errorf("%.100q is not a reply to REDOUBT BACKUP AFTER", v)
-		}
-		page = &Page{Cluster: v.Array[0].Str, Newest: uint64(v.Array[1].Int), Pack: []byte(v.Array[2].Str)}
 		page.History, err = historyOfNode(client)
 		return err
 	})
@@ -175,14 +173,39 @@ func (s *Nodes) After(ctx context.Context, index uint64) (page *Page, err error)
 	return page, err
 }
 
-// callLong is client.Call for a reply that may be long on a slow link. The timeout begins anew with each piece of it.
-func callLong(client *resp.Client, args ...string) (resp.Value, error) {
-	client.Send(args...)
+// askPage reads the reply in pieces, because it may have any length, and the link may be slow. The timeout begins anew
+// with each piece.
+func askPage(client *resp.Client, request ...string) (*Page, error) {
+	client.Send(append([]string{"REDOUBT", "BACKUP", "AFTER"}, request...)...)
 	if err := client.Flush(); err != nil {
-		return resp.Value{}, err
+		return nil, err
 	}
-	v, err := resp.ReadValue(bufio.NewReader(client.Raw())) // nothing follows the reply that the buffer could swallow
-	return v, cmp.Or(err, v.Err())
+	var lines []string
+	for len(lines) < 3 {
+		line, err := client.ReceiveLine()
+		if err != nil {
+			return nil, err
+		}
+		if len(lines) == 0 && line != "*3" {
+			return nil, fmt.Errorf("%.100q is not a reply to REDOUBT BACKUP AFTER", line)
+		}
+		if line[0] != '$' { // the length of the id
+			lines = append(lines, strings.TrimLeft(line, "+:"))
+		}
+	}
+	newest, err := strconv.ParseUint(lines[2], 10, 64)
+	if err != nil {
+		return nil, fmt.Errorf("the reply to REDOUBT BACKUP AFTER: %w", err)
+	}
+	file, err := client.ReceiveFile()
+	if err != nil {
+		return nil, err
+	}
+	pack, err := io.ReadAll(file)
+	if err == nil {
+		_, err = io.CopyN(io.Discard, client.Raw(), int64(len("\r\n")))
+	}
+	return &Page{Cluster: lines[1], Newest: newest, Pack: pack}, err
 }
 
 // historyOfNode returns the history id, or "" if the node is too old for the question.

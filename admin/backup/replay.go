@@ -3,7 +3,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -107,7 +106,7 @@ func (r *Replay) load(ctx context.Context, config fsm.Config) error {
 		}
 		return fmt.Errorf("%s: %w", s.name(), err)
 	}
-	if payload.Meta().Index != s.Index || store.Date() != s.Ms || store.Hash() != s.Hash {
+	if payload.Meta().Index != s.Index || store.Date() != s.Ms || !hashesOf(store).has(s.Hash) {
 		return &wal.CorruptError{
 			File: s.name(),
 			Reason: fmt.Sprintf("the file has another state: index %d, time %d, hash %016x",
@@ -143,7 +142,6 @@ func (r *Replay) Contradiction() error { return r.applier.Contradiction() }
 func (r *Replay) Forward(ctx context.Context, index uint64) error {
 	task, first := r.backup.Tasks.Begin(progress.Report{Task: "replay"}), r.applier.Index()
 	defer task.End()
-	cleanValues := func() error { return r.values.CleanIfDue(r.Store()) }
 	return r.backup.read(ctx, first, index, func(entries []raft.Entry) error {
 		for i := range entries {
 			task.Add(int64(len(entries[i].Data)))
@@ -153,7 +151,7 @@ func (r *Replay) Forward(ctx context.Context, index uint64) error {
 			return mixed("this file", "the entries before it")
 		}
 		r.named = pointBehind(r.named, entries)
-		if err := r.applier.ReplayEach(entries, cleanValues); err != nil {
+		if err := r.apply(entries); err != nil {
 			return err
 		}
 		if err := r.Contradiction(); err != nil && !r.backup.IgnoreHashes {
@@ -163,12 +161,17 @@ func (r *Replay) Forward(ctx context.Context, index uint64) error {
 	})
 }
 
+// apply is the only place where a backup executes entries of commands. The first entry of effects raises the level.
+func (r *Replay) apply(entries []raft.Entry) error {
+	return r.applier.ReplayEach(entries, func() error { return r.values.CleanIfDue(r.Store()) })
+}
+
 // read visits the entries that follow index after, file by file, up to upTo or to the next gap. Where
 // files overlap, it compares them.
 func (b *Backup) read(ctx context.Context, after, upTo uint64, visit func([]raft.Entry) error) error {
 	type seenEntry struct {
-		sum  [sha256.Size]byte
-		file logFile
+		entry raft.Entry
+		file  logFile
 	}
 	seen, begin := map[uint64]seenEntry{}, after
 	for i, file := range b.logs {
@@ -191,8 +194,8 @@ func (b *Backup) read(ctx context.Context, after, upTo uint64, visit func([]raft
 			if !ok && (i+1 == len(b.logs) || index < b.logs[i+1].First) {
 				continue // no other file has it
 			}
-			seen[index] = seenEntry{sha256.Sum256(wal.PackEntries(nil, entries[j:j+1])), file}
-			if ok && earlier.sum != seen[index].sum {
+			seen[index] = seenEntry{abridged(entries[j]), file}
+			if ok && !isSameEntry(earlier.entry, seen[index].entry) {
 				return mixed(earlier.file.name(), file.name())
 			}
 		}

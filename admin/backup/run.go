@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -262,13 +263,15 @@ func (r *Run) list(ctx context.Context) (err error) {
 
 // describe writes the file BACKUP for the cluster that has answered, if it differs or always.
 func (r *Run) describe(ctx context.Context, databases int, always bool) error {
-	a := about{Version: formatVersion, Cluster: r.cluster, Databases: databases, History: r.history}
+	a := about{Version: max(formatVersion, r.about.Version), Cluster: r.cluster, Databases: databases, History: r.history}
 	if a == r.about && !always {
 		return nil
 	}
 	r.about = a
 	return a.store(ctx, r.Place)
 }
+
+func (r *Run) databases() int { return cmp.Or(r.about.Databases, r.newestHead().Databases) }
 
 // followLog continues where the stored log ends. If a run was interrupted right after it stored a
 // state, some of the log before that state may still be missing.
@@ -334,13 +337,15 @@ func (r *Run) copyLog(ctx context.Context, from Point) error {
 			if entries[0].Term < r.term && from.Index == r.known.lastIndex() {
 				return r.olderCopy(from.Index)
 			}
+			if !mayFollow(t, entries) {
+				return ErrGap
+			}
 			file, fileBytes = append(file, entries...), fileBytes+packedBytes(entries)
 			from, t, isNew = pointBehind(from, entries), t.with(entries), true
 		}
 		upTo = cmp.Or(upTo, newest)
 		isLast = len(entries) == 0 || from.Index >= upTo
-		databases := cmp.Or(r.about.Databases, r.newestHead().Databases)
-		if err := r.describe(ctx, databases, false); err != nil {
+		if err := r.describe(ctx, r.databases(), false); err != nil {
 			return err
 		}
 		if isNew && (isLast || fileBytes >= maxLogBytes) {
@@ -364,15 +369,18 @@ func packedBytes(entries []raft.Entry) (bytes int) {
 
 // storeLog writes one pack, so that the first bytes of the file tell its size.
 func (r *Run) storeLog(ctx context.Context, l logFile, entries []raft.Entry) error {
-	pack := wal.PackEntries(make([]byte, 0, packedBytes(entries)+bytes.MinRead), entries)
-	if err := r.Place.Put(ctx, l.name(), bytes.NewReader(pack)); err != nil {
+	if err := r.markEffects(ctx, entries); err != nil {
+		return err
+	}
+	pack := wal.PackChain(make([]byte, 0, min(packedBytes(entries), 2*maxLogBytes)+bytes.MinRead), entries)
+	if err := r.Place.Put(ctx, l.name(), new(net.Buffers(slices.Collect(pack.From(0))))); err != nil {
 		return err
 	}
 	c := r.known
 	c.broken.logs = slices.DeleteFunc(c.broken.logs, func(other logFile) bool { return other == l })
-	c.logs, c.sizes[l.name()] = append(c.logs, l), int64(len(pack))
+	c.logs, c.sizes[l.name()] = append(c.logs, l), int64(pack.Len())
 	c.sort()
-	r.wholeLogs[l] = int64(len(pack))
+	r.wholeLogs[l] = int64(pack.Len())
 	return nil
 }
 

@@ -31,6 +31,7 @@ func (b *Backup) Verify(ctx context.Context) (done Verified, err error) {
 	b.readsAll = true
 	defer func() { b.readsAll = false }()
 	for _, r := range b.Ranges() {
+		var reached stateHashes // by the replay of the log before s
 		for i, s := range r.States {
 			next := State{Point: r.End}
 			if i+1 < len(r.States) {
@@ -40,7 +41,13 @@ func (b *Backup) Verify(ctx context.Context) (done Verified, err error) {
 			if err != nil {
 				return done, err
 			}
+			if i > 0 && !reached.isSame(hashesOf(replay.Store())) {
+				replay.Close()
+				return done, fmt.Errorf("%s: after a replay of the log the state has hash %016x, but %s has %016x",
+					r.States[i-1].name(), reached.own, s.name(), s.Hash)
+			}
 			err = replay.reaches(ctx, next)
+			reached = hashesOf(replay.Store())
 			replay.Close()
 			if err != nil {
 				return done, fmt.Errorf("%s: %w", s.name(), err)
@@ -56,8 +63,7 @@ func (b *Backup) Verify(ctx context.Context) (done Verified, err error) {
 	return done, nil
 }
 
-// reaches replays the log up to a state and compares the two. Without a Hash, s is only a position
-// in the log.
+// reaches replays the log up to a state, and compares their positions.
 func (r *Replay) reaches(ctx context.Context, s State) error {
 	if r.state.IsThin { // the load of any other state has compared each value with its key
 		if err := r.Store().Verify(); err != nil {
@@ -69,10 +75,6 @@ func (r *Replay) reaches(ctx context.Context, s State) error {
 	}
 	if now := r.Now(); now != s.Point && r.named != s.Point {
 		return fmt.Errorf("the log up to this state ends at %v, and not at %v", now, s.Point)
-	}
-	if hash := r.Store().Hash(); s.Hash != 0 && hash != s.Hash {
-		return fmt.Errorf("after a replay of the log the state has hash %016x, but %s has %016x",
-			hash, s.name(), s.Hash)
 	}
 	return nil
 }

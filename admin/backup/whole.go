@@ -121,16 +121,16 @@ func (c *Catalogue) checkLogs(ctx context.Context, p Place, logs []logFile) erro
 
 // checkLogSize adds up the lengths of the packs in a log file. Only files of redoubt 0.3.0 and before have several.
 func checkLogSize(ctx context.Context, p Place, l logFile, size int64) error {
-	const headerBytes, magic, lengthAt = 24, 0x9fd2b3a5, 8 // see package wal, "Segments and frames"
-	var header [headerBytes]byte
-	for offset := int64(0); offset+headerBytes <= size; {
-		if err := p.ReadAt(ctx, l.name(), header[:], offset); err != nil {
+	var head [wal.PackHeadBytes]byte
+	for offset := int64(0); offset <= size-wal.PackHeadBytes; {
+		if err := p.ReadAt(ctx, l.name(), head[:], offset); err != nil {
 			return err
 		}
-		if binary.LittleEndian.Uint32(header[:]) != magic {
+		packBytes, ok := wal.PackBytes(head)
+		if !ok {
 			return &wal.CorruptError{File: l.name(), Offset: offset, Reason: "no pack of entries begins here"}
 		}
-		offset += headerBytes + int64(binary.LittleEndian.Uint32(header[lengthAt:]))
+		offset += packBytes
 		if offset == size {
 			return nil
 		}
@@ -185,6 +185,11 @@ func (r *Run) mendLogs(ctx context.Context) error {
 			return err
 		}
 		if entries == nil {
+			continue
+		}
+		if fits, err := r.mayReplace(ctx, l, entries); err != nil {
+			return err
+		} else if !fits {
 			continue
 		}
 		if err := r.storeLog(ctx, l, entries); err != nil {

@@ -83,12 +83,13 @@ var redoubtSubcommands = []*Spec{
 	{
 		Name: "backup", Arity: -3, Flags: FlagAdmin | FlagNoScript | FlagNoMulti, NeedsConnection: true,
 		Since: "redoubt 0.1.0", Complexity: "O(N), N being the size of what is returned",
-		Syntax: "<STATE [LOCAL] | FILES [ALIVE] [id [id ...]] | AFTER index | HISTORY | DONE>",
+		Syntax: "<STATE [LOCAL] | FILES [ALIVE] [id [id ...]] | AFTER index [EFFECTS] | HISTORY | DONE>",
 		Tips:   varyingOutput,
 		Summary: "Returns a state of the whole cluster as a file, or the committed log entries behind one; " +
 			"redoubt backup asks for them. LOCAL returns the state of this node; " +
 			"with the problem state_diverged it needs no leader. HISTORY returns the history id. " +
 			"FILES is STATE without the value files that a backup has. " +
+			"With EFFECTS, the client can read the log of command level 6. " +
 			"With ALIVE, the client may pause as long as it sends empty lines. " +
 			"The user has to have the right to read all keys.",
 	},

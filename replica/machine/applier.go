@@ -56,6 +56,7 @@ type Applier struct {
 	isExecuting, isAbandoned bool        // an entry runs; AbandonEntry has ended one
 
 	checkpoints   checkpoints
+	converted     checkpoints // the same with the hashes of fsm.LevelEffects
 	compared      int
 	contradicted  uint64 // newest index at which the log has another hash than the state had
 	contradiction error
@@ -513,7 +514,7 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 	a.index, a.term = e.Index, e.Term
 	defer func(beforeMs int64) {
 		if e.Index%checkpointEntries == 0 || a.nowMs()/checkpointMs != beforeMs/checkpointMs {
-			a.checkpoints = a.checkpoints.with(Checkpoint{e.Index, a.Hash()})
+			a.noteCheckpoint()
 		}
 	}(a.nowMs())
 	if e.Type == raft.EntryConfig {

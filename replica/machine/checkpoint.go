@@ -5,6 +5,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+
+	"redoubt/fsm"
+	"redoubt/raft"
 )
 
 // All nodes record the hash of their state at the same entries, and compare these checkpoints
@@ -52,6 +55,15 @@ func decodeCheckpoint(entry []byte) (c Checkpoint, ok bool) {
 	return readCheckpoint(entry[1:]), true
 }
 
+// IsCheckpoint reports whether an entry has a checkpoint.
+func IsCheckpoint(e raft.Entry) bool {
+	_, ok := decodeCheckpoint(e.Data)
+	return ok && e.Type == raft.EntryCommand
+}
+
+// IsEffects reports whether an entry is one of effects.
+func IsEffects(e raft.Entry) bool { return e.Type == raft.EntryCommand && fsm.IsEffects(e.Data) }
+
 // checkpoints are the newest checkpoints of a node, sorted by index. An element never changes, so
 // goroutines can share them.
 type checkpoints []Checkpoint
@@ -89,11 +101,19 @@ func decodeReport(old checkpoints, b []byte) checkpoints {
 	return c
 }
 
+// noteCheckpoint is called after an entry. In a backup, the checkpoint of a converted log may follow commands.
+func (a *Applier) noteCheckpoint() {
+	a.checkpoints = a.checkpoints.with(Checkpoint{a.index, a.Hash()})
+	if a.store.Level() < fsm.LevelEffects {
+		a.converted = a.converted.with(Checkpoint{a.index, a.store.HashOfEffects()})
+	}
+}
+
 // compare compares a checkpoint in the log with the own one, if the applier remembers that.
 func (a *Applier) compare(claim Checkpoint) {
 	switch own, ok := a.checkpoints.at(claim.index); {
 	case !ok:
-	case own == claim.hash:
+	case own == claim.hash || slices.Contains(a.converted, claim):
 		a.compared++
 	default:
 		a.contradicted = claim.index

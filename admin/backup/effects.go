@@ -1,0 +1,89 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"slices"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica/machine"
+)
+
+// A place may hold entries of commands, and then entries of effects. Usually the rise to fsm.LevelEffects lies between
+// them. But redoubt-convert also rewrites the log of a node, and never a place. So an index may have one form in the
+// place and the other one on a node, or both in two files.
+//
+// Invariant: within a range no commands follow effects, because only the commands before them give the state that they
+// need.
+
+// isSameEntry reports whether two entries are one, in any form. They may be abridged.
+func isSameEntry(a, b raft.Entry) bool {
+	if machine.IsEffects(b) {
+		a, b = b, a
+	}
+	aMs, bMs := timeOf(&a), timeOf(&b)
+	aOrigin, hasOrigin := fsm.EntryOrigin(a.Data)
+	bOrigin, _ := fsm.EntryOrigin(b.Data)
+	switch {
+	case a.Index != b.Index || a.Term != b.Term || a.Type != b.Type:
+		return false
+	case machine.IsEffects(b): // two conversions need not agree in more than their result
+		return aMs == bMs && aOrigin == bOrigin && fsm.EffectsHash(a.Data) == fsm.EffectsHash(b.Data)
+	case machine.IsEffects(a) && machine.IsCommands(b): // effects have the date after the entry; those of a piece have no origin
+		return fsm.DateAfter(aMs, bMs) == aMs && (aOrigin == bOrigin || !hasOrigin && !fsm.HasCommands(a.Data))
+	case machine.IsCheckpoint(a) && machine.IsCheckpoint(b): // a replay compares them with its state
+		return true
+	}
+	return bytes.Equal(a.Data, b.Data)
+}
+
+// abridged returns a short copy of an entry for isSameEntry.
+func abridged(e raft.Entry) raft.Entry {
+	const headBytes = 64 // the header of either form is shorter
+	sum := sha256.Sum256(e.Data)
+	if len(e.Data) > headBytes {
+		e.Data = slices.Concat(e.Data[:headBytes], sum[:])
+	} else {
+		e.Data = slices.Clone(e.Data)
+	}
+	return e
+}
+
+// mayFollow is false if the later entries come from a node that was not converted, and the earlier ones from one that was.
+func mayFollow(earlier, later []raft.Entry) bool {
+	return !slices.ContainsFunc(earlier, machine.IsEffects) || !slices.ContainsFunc(later, machine.IsCommands)
+}
+
+// mayReplace reports whether the file after a damaged one may follow the entries that a node has now.
+func (r *Run) mayReplace(ctx context.Context, l logFile, entries []raft.Entry) (bool, error) {
+	next, ok := r.known.next(l.Index)
+	if !ok || !slices.ContainsFunc(entries, machine.IsEffects) {
+		return true, nil
+	}
+	later, err := r.known.readLog(ctx, r.Place, next)
+	if err != nil && !isDamage(err) {
+		return false, err
+	}
+	return err == nil && mayFollow(entries, later[l.Index+1-next.First:]), nil
+}
+
+// markEffects comes before a file with effects. redoubt 0.3.0 would skip them, and restore old data without a warning.
+func (r *Run) markEffects(ctx context.Context, entries []raft.Entry) error {
+	if r.about.Version >= effectsVersion || !slices.ContainsFunc(entries, machine.IsEffects) {
+		return nil
+	}
+	r.about.Version = effectsVersion
+	return r.describe(ctx, r.databases(), true)
+}
+
+// stateHashes are those that a state may have in a name: its own, and the one that it has after a conversion.
+type stateHashes struct{ own, ofEffects uint64 }
+
+func hashesOf(s *fsm.Store) stateHashes { return stateHashes{s.Hash(), s.HashOfEffects()} }
+
+func (h stateHashes) has(hash uint64) bool { return hash == h.own || hash == h.ofEffects }
+
+// isSame compares the hashes of effects if only one of the states is at fsm.LevelEffects.
+func (h stateHashes) isSame(other stateHashes) bool { return h.has(other.own) || other.has(h.own) }
