@@ -91,13 +91,17 @@ func TestOnlyOneMessageWithinThePlanPassesAFullHeap(t *testing.T) {
 	}
 }
 
+func forwardOf(to raft.NodeID, data []byte) Message {
+	return Message{Message: raft.Message{To: to}, Replica: ReplicaMessage{Type: MsgForward, Data: [][]byte{data}}}
+}
+
 func TestOnlyAnAppendMayHaveAnyLength(t *testing.T) {
 	t.Parallel()
 	limit := func(c *Config) { c.MaxMessageBytes, c.QueueBytes = 10<<10, 10<<10 }
 	n1, n2 := start(t, "n1", "", limit), start(t, "n2", "", limit)
 	n1.dials(t, n2)
 	data := randomBytes(1 << 20)
-	if n1.Send(Message{Message: raft.Message{To: "n2"}, Replica: ReplicaMessage{Type: MsgForward, Data: [][]byte{data}}}) {
+	if n1.Send(forwardOf("n2", data)) {
 		t.Error("a long message that is no append is queued")
 	}
 	if !n1.Send(appendOf(n2, 1, data)) {
@@ -111,7 +115,8 @@ func TestOnlyAnAppendMayHaveAnyLength(t *testing.T) {
 func TestAWrongLengthGetsMemoryOnlyForWhatArrives(t *testing.T) {
 	const sentBytes = 5 << 20
 	for _, length := range []int{1 << 31, 1 << 32, 1 << 50, anyBytes, math.MaxInt} {
-		in := io.MultiReader(strings.NewReader(fmt.Sprintf("$%d\r\n", length)), bytes.NewReader(make([]byte, sentBytes)))
+		head := fmt.Sprintf("$%d\r\n", length)
+		in := io.MultiReader(strings.NewReader(head), bytes.NewReader(make([]byte, sentBytes)))
 		f := newFrameReader(in, readBufferBytes)
 		f.allocate = func(bytes int) []byte {
 			if bytes > growth*sentBytes {

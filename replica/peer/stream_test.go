@@ -198,7 +198,7 @@ func TestInvalidMessagesAreNotSent(t *testing.T) {
 	n2 := start(t, "n2", "", nil)
 	n1.dials(t, n2)
 	for _, m := range []Message{
-		{Message: raft.Message{To: "n2"}, Replica: ReplicaMessage{Type: MsgForward, Data: [][]byte{make([]byte, 11<<10)}}},
+		forwardOf("n2", make([]byte, 11<<10)),
 		{Message: raft.Message{Type: raft.MsgAppend, To: "n2", Entries: make([]raft.Entry, maxEntries+1)}},
 		{Message: raft.Message{To: "n2"}, Replica: ReplicaMessage{Type: MsgForward, Data: make([][]byte, maxEntries+1)}},
 		{Message: raft.Message{Type: raft.MsgHeartbeat, To: "nobody"}},
