@@ -19,7 +19,7 @@ func TestWritesThatHaveWaitedBehindABurstArePostponed(t *testing.T) {
 	begins.Waiting, leaves.Waiting = &Waiting{}, &Waiting{Since: 1, Stop: true}
 	sentAway := commandIn(0, "BLPOP", "q", "0")
 	sentAway.Waiting = &Waiting{Since: 1}
-	origin := storeWithHeap(Config{}, 1024, 0)
+	origin := withCommandsInLog(storeWithHeap(Config{}, 1024, 0))
 	origin.burst = burst{maxQueuedUs - 1000, nowMs}
 	for i, step := range []struct {
 		stampMs   int64
@@ -79,7 +79,7 @@ func TestABurstCountsOnlyTheWorkThatWasDone(t *testing.T) {
 		"one before a refusal":        {commandIn(0, "EVAL", "for i = 1, 2e7 do end redis.call('setrange', 'k', 3e8, 'x')", "0"), 20},
 		"a charge in advance":         {commandIn(0, "EVAL", "redis.call('setrange', 'k', 3e8, 'x')", "0"), 0},
 	} {
-		s := storeWithHeap(Config{}, 1024, 0)
+		s := withCommandsInLog(storeWithHeap(Config{}, 1024, 0))
 		applyAlone(s, commandIn(0, "SET", strings.Repeat("a", 200_000), "1"))
 		applyAlone(s, commandIn(0, "SETRANGE", "long", "9000000", "x"))
 		s.settings[commandMaxSteps], s.settings[scriptMaxSteps] = limitSteps, limitSteps/2
@@ -91,7 +91,7 @@ func TestABurstCountsOnlyTheWorkThatWasDone(t *testing.T) {
 }
 
 func TestABurstCountsTheReadsThatMayWaitForTheDisk(t *testing.T) {
-	s := storeWithHeap(Config{}, 115, 0)
+	s := withCommandsInLog(storeWithHeap(Config{}, 115, 0))
 	for i := range 90 {
 		applyAlone(s, commandIn(0, "SET", fmt.Sprint(i), strings.Repeat("v", 1<<20)))
 	}
@@ -129,7 +129,7 @@ func TestABurstCountsAWholeCompilationIfTheCacheMayLackIt(t *testing.T) {
 		"one beside much code":  {commandIn(0, "FCALL", "f", "0"), 30, true},
 		"one that loads slowly": {commandIn(0, "FCALL", "slow", "0"), 0, true},
 	} {
-		s := storeWithHeap(Config{}, 115, 0)
+		s := withCommandsInLog(storeWithHeap(Config{}, 115, 0))
 		applyAlone(s, commandIn(0, "FUNCTION", "LOAD", library))
 		applyAlone(s, slowLibrary("slow"))
 		for i := range test.others {
@@ -231,7 +231,7 @@ func TestEachRuleOfAUserCountsForTheOthers(t *testing.T) {
 func TestManyShortEntriesAreABurstToo(t *testing.T) {
 	merge := commandIn(0, append([]string{"PFMERGE", "h"}, slices.Repeat([]string{"x"}, 100)...)...)
 	for entriesPerMs, wantsPostponed := range map[int]bool{10: false, 10_000: true} {
-		s := storeWithHeap(Config{}, 1024, 0)
+		s := withCommandsInLog(storeWithHeap(Config{}, 1024, 0))
 		for i := 0; i < 4000 && s.postponed == 0; i++ {
 			s.ApplyBatch(s.Index()+1, entryOf(int64(1000+i/entriesPerMs), 1, merge), []Command{merge}, nil)
 		}
@@ -245,7 +245,7 @@ func TestManyShortEntriesAreABurstToo(t *testing.T) {
 func TestShortPipelinesOfACrowdAreABurst(t *testing.T) {
 	slow.Test(t)
 	const clients = 10_000
-	s, batch := storeWithHeap(Config{}, 1024, 0), slices.Repeat(commandsOf("PFMERGE h"), 30)
+	s, batch := withCommandsInLog(storeWithHeap(Config{}, 1024, 0)), slices.Repeat(commandsOf("PFMERGE h"), 30)
 	for i := 0; i < clients && s.postponed == 0; i++ {
 		s.ApplyBatch(s.Index()+1, entryOf(1000, 1, batch...), batch, nil)
 	}
@@ -255,7 +255,7 @@ func TestShortPipelinesOfACrowdAreABurst(t *testing.T) {
 }
 
 func TestAValueDoesNotVisitEachClientOfACrowdThatHasLeft(t *testing.T) {
-	s := storeWithHeap(Config{}, 1024, 0)
+	s := withCommandsInLog(storeWithHeap(Config{}, 1024, 0))
 	var gone []Command
 	for range 20 {
 		pop := commandIn(0, "BLMPOP", "0", "1", "q", "LEFT", "COUNT", "1000")
@@ -274,7 +274,7 @@ func TestAValueDoesNotVisitEachClientOfACrowdThatHasLeft(t *testing.T) {
 func TestOneEntryTriesOnlyAFewLongCommandsOfWaiters(t *testing.T) {
 	slow.Nightly(t)
 	const clients = 200
-	s := storeWithHeap(Config{}, 128, 0)
+	s := withCommandsInLog(storeWithHeap(Config{}, 128, 0))
 	for range 8 {
 		applyAlone(s, commandIn(0, append([]string{"RPUSH", "long"}, slices.Repeat([]string{strings.Repeat("x", 80)}, 50_000)...)...))
 	}
@@ -291,7 +291,7 @@ func TestOneEntryTriesOnlyAFewLongCommandsOfWaiters(t *testing.T) {
 
 func TestAPopWhoseUndoCannotFitEndsAtOnce(t *testing.T) {
 	slow.Test(t)
-	s := storeWithHeap(Config{}, 128, 0)
+	s := withCommandsInLog(storeWithHeap(Config{}, 128, 0))
 	for range 20 {
 		applyAlone(s, commandIn(0, append([]string{"RPUSH", "long"}, slices.Repeat([]string{"x"}, 100_000)...)...))
 	}

@@ -280,7 +280,7 @@ func (h *scriptHost) runMetered(c *Command) bool {
 			s.endInnerWrite()
 		}
 	})
-	if errText == resp.ErrCommandFailed {
+	if errText == resp.ErrCommandFailed || errText != "" && errText == s.room.verdict {
 		panic(overLimit(errText)) // the script must not continue
 	}
 	s.meter.steps, s.meter.freeBytes, s.meter.events = m.steps, m.freeBytes, m.events

@@ -55,7 +55,11 @@ func (c *effectsCheck) apply(index uint64, entry []byte) Result {
 			Diff(c.leader, s, func(line string) { err = fmt.Errorf("%w; %s", err, line) })
 			c.t.Fatalf("%.2000v\n%s", err, describeBatch(commands))
 		}
-		if got, want := playedFiguresOf(s), playedFiguresOf(c.leader); got != want {
+		got, want := playedFiguresOf(s), playedFiguresOf(c.leader)
+		if c.leader.level < levelLessIsPinned { // the follower has risen
+			want.pinned = got.pinned
+		}
+		if got != want {
 			c.t.Fatalf("after entry %d a follower has %+v, and the leader %+v", index, got, want)
 		}
 		s.SpillAfterEntry()
@@ -105,7 +109,7 @@ type playedFigures struct {
 func playedFiguresOf(s *Store) playedFigures {
 	ws := s.waiters
 	return playedFigures{
-		s.effectsHash(), s.MemoryBytes(), s.space.PinnedBytes(), s.KeptBytes(),
+		s.HashOfEffects(), s.MemoryBytes(), s.space.PinnedBytes(), s.KeptBytes(),
 		ws.bytes, ws.replyBytes, ws.undoBytes, len(ws.locks), ws.keys,
 		ws.nextDueMs(), s.indexes.MemoryBytes(), fmt.Sprint(s.indexes.Backfills()),
 	}
@@ -319,7 +323,7 @@ func TestEffectsTellAClientWhatIsPostponed(t *testing.T) {
 		limit := MaxPinnedEntry(16 << 20)
 		_, setLimit, _ := DecodeEntry(limit, 1)
 		n.send(boot, limit, setLimit)
-		if _, got := n.sendLines(boot, "INCR n", "GET n", "SETRANGE b 6000000 v", "INCR n"); !strings.Contains(got, "postponed 2, trial 2") {
+		if _, got := n.sendLines(boot, "INCR n", "GET n", "SETRANGE b 6000000 v", "INCR n"); !strings.Contains(got, "postponed 1, trial -1") {
 			t.Errorf("a batch with a large write gets %s", got)
 		}
 		batch := commandsOf("GET n", "INCR n")
@@ -461,6 +465,7 @@ func someEffects(t failer) (image []byte, entries [][]byte) {
 	return snapshotOf(begin().follower.Store), entries
 }
 
+// The leader may be the one that differs, so the follower goes on until a majority decides.
 func TestAFollowerNoticesThatItsStateDiffers(t *testing.T) {
 	n := newTrio(t, Config{})
 	n.sendLines(followerBoot, "SET k v")
@@ -470,7 +475,7 @@ func TestAFollowerNoticesThatItsStateDiffers(t *testing.T) {
 	n.follower.batches[Origin{followerBoot, 9}] = &OwnBatch{Commands: commandsOf("SET other v")}
 	n.leader.BeginRound(2, RoundOptions{})
 	n.leader.Apply(2, entry, nil)
-	if err := n.follower.Play(2, n.leader.EndRound(), n.follower); !errors.Is(err, ErrOtherState) || len(n.follower.answered) > 0 {
+	if err := n.follower.Play(2, n.leader.EndRound(), n.follower); !errors.Is(err, ErrOtherState) || len(n.follower.answered) != 1 {
 		t.Errorf("got %v, and %d answers", err, len(n.follower.answered))
 	}
 }

@@ -266,7 +266,7 @@ func (s *executor) attemptWrite(c *Command, isRepeated bool, seeds *seeds, dst [
 	s.endImportStep()
 	s.checkCeiling(s.quota.ceiling)
 	if s.isInRound {
-		s.reserveEffects(len(out) - len(dst))
+		s.observer.reserveEntry(s.meter.meter, len(out)-len(dst))
 	}
 	return out
 }

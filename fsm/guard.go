@@ -35,29 +35,19 @@ func (g *guard) obey() {
 	}
 }
 
-// reserveEffects is the last step of a write in a round. It makes the entry long enough while the write can still be
+// reserveEntry is the last step of a write in a round. It makes the entry long enough while the write can still be
 // undone. Each member must hold that entry in its memory, so it gets no more than a command of the smallest one.
-func (s *executor) reserveEffects(replyBytes int) {
-	bytes := s.observer.waitingBytes()
+func (o *observer) reserveEntry(m *meter, replyBytes int) {
+	r, bytes := o.round, o.events.bytes
+	for i := range r.spaces {
+		bytes += r.spaces[i].Len()
+	}
 	if bytes+replyBytes < askStepBytes {
 		return
 	}
-	if m := s.meter; m.followsPlan && s.room.mayRefuse && int64(bytes) > m.planOf(&s.state).MaxCommandBytes() {
+	if m.followsPlan && o.room.mayRefuse && int64(bytes) > m.planOf(o.state).MaxCommandBytes() {
 		panic(overLimit(resp.ErrTooManyChanges))
 	}
-	s.observer.growEntry(bytes, replyBytes)
-}
-
-// waitingBytes returns the length of the operations and events that the entry of the round has not got yet.
-func (o *observer) waitingBytes() (bytes int) {
-	for i := range o.round.spaces {
-		bytes += o.round.spaces[i].Len()
-	}
-	return bytes + o.events.bytes
-}
-
-func (o *observer) growEntry(bytes, replyBytes int) {
-	r := o.round
 	if r.hasReplies {
 		bytes += replyBytes
 	}

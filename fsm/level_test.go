@@ -5,17 +5,14 @@ import (
 	"compress/gzip"
 	"encoding/binary"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/cespare/xxhash/v2"
-	"github.com/cockroachdb/datadriven"
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
@@ -157,6 +154,15 @@ GET n -> "1"`)
 // newest returns an empty store at the highest level.
 func newest(c Config) *Store { return storeAt(HighestLevel, c) }
 
+// lastLevelOfCommands is the highest level at which the log has commands.
+const lastLevelOfCommands = LevelEffects - 1
+
+// withCommandsInLog takes a new store back to that level.
+func withCommandsInLog(s *Store) *Store {
+	s.level = lastLevelOfCommands
+	return s
+}
+
 func storeAt(level uint64, c Config) *Store {
 	s := New(c)
 	s.level = level
@@ -237,7 +243,7 @@ func TestGoldenSnapshot(t *testing.T) {
 // TestGoldenCommands: a new command needs a new Level, because older nodes can neither apply it nor use it in the
 // rules of users. The commands of a released level keep their class, categories and level.
 func TestGoldenCommands(t *testing.T) {
-	for level := uint64(LowestLevel); level <= HighestLevel; level++ {
+	for level := uint64(LowestLevel); level <= lastLevelOfCommands; level++ {
 		text, err := os.ReadFile(levelFile(level, "commands.txt"))
 		if err != nil {
 			t.Fatal(err)
@@ -315,21 +321,10 @@ func levelFile(level uint64, name string) string {
 	return fmt.Sprintf("testdata/level%d/%s", level, name)
 }
 
-// releasedLevel is the HighestLevel of the newest release.
-const releasedLevel = 5
-
-var updateLevel = flag.Bool("update", false, "write the golden files of the highest level anew, before it is released")
-
-// TestGoldenLevels applies at each level its own log and those of all lower levels. Every later version
+// TestGoldenLevels applies at each level of commands its own log and those of all lower levels. Every later version
 // must get the same results, on every processor.
 func TestGoldenLevels(t *testing.T) {
-	if *updateLevel {
-		if HighestLevel <= releasedLevel {
-			t.Fatalf("level %d is released, so its files never change: raise HighestLevel", HighestLevel)
-		}
-		writeLevelFiles(t)
-	}
-	for level := uint64(LowestLevel); level <= HighestLevel; level++ {
+	for level := uint64(LowestLevel); level <= lastLevelOfCommands; level++ {
 		expectResults(t, levelFile(level, "results.txt"), resultsAt(t, level))
 	}
 }
@@ -481,54 +476,6 @@ func entriesOfNodes() [][]byte {
 		entryOf(ms+7, 10, Command{Gone: &Gone{Boot: 7}}),
 		entryOf(10*ms, 11), entryOf(ms+8, 12), // a clock that was far ahead
 	}
-}
-
-// writeLevelFiles writes the golden files of a new level. Its logs need rows in levelLogs.
-func writeLevelFiles(t *testing.T) {
-	var traffic [][]byte
-	s, c := newest(propertyConfig), newTraffic(1)
-	for index := range uint64(1000) {
-		_, entry := c.entry(s)
-		s.Apply(index+1, entry, nil)
-		traffic = append(traffic, entry)
-	}
-	writeEntries(t, levelFile(HighestLevel, "traffic.gz"), traffic)
-	writeEntries(t, levelFile(HighestLevel, "types.gz"), entriesOfTypes(t))
-	writePacked(t, levelFile(HighestLevel, "types_snapshot.gz"), snapshotOf(afterTypes(t, HighestLevel)))
-	writeFile(t, levelFile(HighestLevel, "results.txt"), []byte(resultsAt(t, HighestLevel)))
-	writeFile(t, levelFile(HighestLevel, "commands.txt"), []byte(commandsAt(HighestLevel)))
-}
-
-// entriesOfTypes returns the commands of the transcripts of registered types and of search. Random traffic seldom
-// gets further than their errors. The log ends with indexes, and with values of each type and size.
-func entriesOfTypes(t *testing.T) (log [][]byte) {
-	add := func(c Command) { log = append(log, entryOf(transcriptAt, uint64(len(log)), c)) }
-	paths, _ := filepath.Glob("types/*/testdata/*.txt") // the pattern is valid
-	for _, path := range append(paths, "testdata/engine/search.txt") {
-		add(commandIn(0, "FLUSHALL"))
-		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-			for _, args := range parseTranscript(t, d.Input) {
-				switch spec, _ := registry.Commands.Resolve(args); {
-				case spec == nil || spec.Class == command.Session:
-				case spec.Class == command.Read: // only a script makes all nodes execute it
-					c := commandIn(0, "EVAL", "return redis.pcall(unpack(ARGV))", "0")
-					c.Args = append(c.Args, args...)
-					add(c)
-				default:
-					c := Command{Proto: 2}
-					c.Spec, c.Args, _ = ForLog(spec, args)
-					add(c)
-				}
-			}
-			return d.Expected
-		})
-	}
-	for _, dataType := range registry.Types {
-		for _, bytes := range []string{"200", "6000", "40000"} {
-			add(commandIn(0, "EVAL", dataType.Example, "1", dataType.Group+bytes, bytes))
-		}
-	}
-	return log
 }
 
 func writeEntries(t *testing.T, path string, log [][]byte) {

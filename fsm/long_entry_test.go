@@ -19,7 +19,7 @@ type collector struct {
 }
 
 func newCollector(t *testing.T) *collector {
-	c := &collector{Store: newest(Config{}), t: t, nowMs: 1000}
+	c := &collector{Store: storeAt(lastLevelOfCommands, Config{}), t: t, nowMs: 1000}
 	c.do("SET k old")
 	return c
 }

@@ -24,7 +24,7 @@ func entryOfClient(timeMs int64, batch ...Command) []byte {
 
 // coldHashes returns the smallest node, with more data than it can keep in memory.
 func coldHashes() *Store {
-	s := storeWithHeap(Config{}, 115, 0)
+	s := withCommandsInLog(storeWithHeap(Config{}, 115, 0))
 	for range 12 {
 		fill := "for i = 1, 1000 do redis.call('hset', 'h', redis.call('incr', 'n'), ('v'):rep(3000)) end"
 		applyAlone(s, commandIn(0, "EVAL", fill, "0"))
@@ -124,7 +124,7 @@ func TestACommandThatMayTakeLongNeedsATrial(t *testing.T) {
 		"scripts of a transaction":      {queued(2, evalOf(compares)), false, true},
 		"the same if they cannot write": {queued(2, commandIn(0, "EVAL_RO", compares, "0")), false, true},
 	} {
-		s := storeWithHeap(Config{}, 115, 0)
+		s := withCommandsInLog(storeWithHeap(Config{}, 115, 0))
 		s.settings[scriptMaxSteps] = uint64(higherDefaults[scriptMaxSteps])
 		fill := "for i = 1, 2000 do r('hset', 'h', i, 'x') end r('set', 'v', ('v'):rep(2000), 'nx') r('set', 'short', 1)"
 		applyAlone(s, evalOf(fill))
@@ -155,7 +155,7 @@ func TestATrialIsAnEntryOrNothing(t *testing.T) {
 	slow.Test(t)
 	refusals := 0
 	for seed := range uint64(runsOf(60)) {
-		traffic, leader, follower := newTraffic(seed), newest(propertyConfig), newest(propertyConfig)
+		traffic, leader, follower := newTraffic(seed), storeAt(lastLevelOfCommands, propertyConfig), storeAt(lastLevelOfCommands, propertyConfig)
 		var ofLeader, ofFollower heard
 		leader.Listen(&ofLeader)
 		follower.Listen(&ofFollower)
@@ -201,7 +201,7 @@ func TestATrialIsAnEntryOrNothing(t *testing.T) {
 
 func TestARefusedTrialRemovesNoExpiredKey(t *testing.T) {
 	slow.Test(t)
-	s := newest(Config{})
+	s := storeAt(lastLevelOfCommands, Config{})
 	applyAlone(s, evalOf("for i = 1, 100000 do r('set', i, 1, 'px', 1) end"))
 	s.Apply(s.Index()+1, entryOf(2000, 1), nil)
 	endless, before := evalOf("r('get', 99999) while true do end"), s.Hash()
@@ -240,7 +240,7 @@ func TestTheCommandOfATrialIsAloneInItsEntry(t *testing.T) {
 func TestACommandThatHasPassedItsTrialNeedsNoRoomForItsUndo(t *testing.T) {
 	slow.Test(t)
 	const tinyItems = "local t = {} for i = 1, 120 do t[i] = '' end r('rpush', 'l', unpack(t)) r('ltrim', 'l', 0, 19999) "
-	filled := newest(Config{})
+	filled := storeAt(lastLevelOfCommands, Config{})
 	applyAlone(filled, evalOf("r('setrange', 'ballast', 2e6, 'x') for i = 1, 20000 do r('rpush', 'l', ('v'):rep(100)) end"))
 	type cycle struct {
 		snapshot []byte
@@ -289,7 +289,7 @@ func TestTheLastPieceOfALargeCommandHasItsTrial(t *testing.T) {
 		"a mark only on the piece": {large, false, true, false, resp.ErrCommandFailed},
 		"a mark only in the whole": {large, true, false, false, resp.ErrCommandFailed},
 	} {
-		s, c := storeWithHeap(Config{}, 115, 0), evalOf(test.script)
+		s, c := withCommandsInLog(storeWithHeap(Config{}, 115, 0)), evalOf(test.script)
 		c.NeedsTrial, c.User = test.isMarked, s.users.Default().ID
 		whole, batch := entryOfClient(1000, c), []Command{c}
 		first := PieceEntry(Piece{Total: len(whole), Data: whole})
@@ -341,7 +341,7 @@ func TestAStoreWithoutKeysKeepsNothingOfItsLastCommand(t *testing.T) {
 		asks := 0
 		for _, endsAt := range []string{"its end", "its last ask for memory"} {
 			before, leftAsks := liveBytes(), -1
-			s := newest(Config{MakeRoom: func(*Requester, int, bool) bool {
+			s := storeAt(lastLevelOfCommands, Config{MakeRoom: func(*Requester, int, bool) bool {
 				leftAsks--
 				if leftAsks == 0 {
 					panic(Interruption("no memory"))

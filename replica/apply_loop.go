@@ -94,7 +94,7 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 		Trying: l.beginTrial,
 		Tried:  l.endTrial,
 		Reload: l.reload,
-		Polled: func() { l.progress.Add(1) },
+		Polled: func() { l.watchTrial(0, true) },
 
 		Executed: func(done []*machine.Execution) { l.raft.post(executedEvent(done)) },
 		Victims:  func(entry []byte) { l.raft.post(victimsEvent(entry)) },

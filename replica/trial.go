@@ -24,7 +24,7 @@ import (
 // reloadPause is the time between two looks at what other goroutines do.
 const reloadPause = 10 * time.Millisecond
 
-// watchTrial is called when the applier has asked for memory.
+// watchTrial is called when the applier has asked for memory, and again and again during a long entry.
 func (l *applyLoop) watchTrial(bytes int, fits bool) {
 	if l.applier.IsInEntry() {
 		l.progress.Add(1)

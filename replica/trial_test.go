@@ -131,23 +131,31 @@ func (g *group) doScript(i int, before, script, after string) string {
 const largeScript = "local r = redis.call r('publish', 'c', 'large') r('setrange', 's', 1e6, 'x') " +
 	"for i = 1, 20 do r('bitop', 'not', 'k' .. i % 5, 's') end return r('incr', 'n')"
 
-func newShortGroup(t *testing.T) (g *group, machines *[3]shortMachine, hearers *[3]hearer) {
+// largeReadingScript has shorter effects, because they too must fit into the heap.
+const largeReadingScript = "local r = redis.call r('publish', 'c', 'large') r('setrange', 's', 1e6, 'x') " +
+	"for i = 1, 20 do r('get', 's') end for i = 1, 5 do r('bitop', 'not', 'k' .. i, 's') end return r('incr', 'n')"
+
+// lastLevelOfCommands is the highest level with trials.
+const lastLevelOfCommands = fsm.LevelEffects - 1
+
+func newShortGroup(t *testing.T, level uint64) (g *group, machines *[3]shortMachine, hearers *[3]hearer) {
 	machines, hearers = new([3]shortMachine), new([3]hearer)
 	g = newGroup(t, 3, func(c *Config) {
 		patient(c)
 		m := &machines[c.Seed-1]
+		c.Store.HighestLevel = level
 		m.FS, m.registry = wal.OS(), prometheus.NewRegistry()
 		c.Metrics = metrics.New(m.registry)
 		c.Changes = changes.New(changes.Config{Dir: c.DataDir.Path + "/changes", Log: c.Log})
 		c.Heap, c.DataDir.FS, c.Listener = memory.NewHeap(shortHeapBytes, m), m, &hearers[c.Seed-1]
 	})
-	await.Until(t, "the highest level", func() bool { return g.nodes[g.leader()].Status().Level == fsm.HighestLevel })
+	await.Until(t, "the highest level", func() bool { return g.nodes[g.leader()].Status().Level == level })
 	return g, machines, hearers
 }
 
 func TestTheRetryOfALargeTransactionIsNotAbortedByItsOwnFirstAttempt(t *testing.T) {
 	t.Parallel()
-	g, _, _ := newShortGroup(t)
+	g, _, _ := newShortGroup(t, lastLevelOfCommands)
 	execute := func(b *machine.Batch) {
 		if err := g.nodes[0].Execute(b); err != nil {
 			t.Fatal(err)
@@ -179,8 +187,22 @@ func TestTheRetryOfALargeTransactionIsNotAbortedByItsOwnFirstAttempt(t *testing.
 
 func TestAFollowerThatCannotFinishALargeCommandGetsASnapshot(t *testing.T) {
 	slow.Test(t)
+	atBothLevels(t, followerCannotFinish)
+}
+
+// atBothLevels runs a test with commands in the log, and with effects.
+func atBothLevels(t *testing.T, test func(t *testing.T, level uint64, largeScript string)) {
 	t.Parallel()
-	g, machines, _ := newShortGroup(t)
+	for level, script := range map[uint64]string{lastLevelOfCommands: largeScript, fsm.LevelEffects: largeReadingScript} {
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			t.Parallel()
+			test(t, level, script)
+		})
+	}
+}
+
+func followerCannotFinish(t *testing.T, level uint64, largeScript string) {
+	g, machines, _ := newShortGroup(t, level)
 	leader := g.leader()
 	follower := (leader + 1) % 3
 	machines[follower].watch(g.nodes[follower])
@@ -194,11 +216,14 @@ func TestAFollowerThatCannotFinishALargeCommandGetsASnapshot(t *testing.T) {
 }
 
 func TestACommandThatTheLeaderCannotFinishLeavesNothing(t *testing.T) {
-	t.Parallel()
+	atBothLevels(t, leaderCannotFinish)
+}
+
+func leaderCannotFinish(t *testing.T, level uint64, largeScript string) {
 	for _, lacks := range []string{resp.ErrNoMemoryInTrial, resp.ErrNoDiskInTrial} {
 		t.Run(lacks[:40], func(t *testing.T) {
 			t.Parallel()
-			g, machines, hearers := newShortGroup(t)
+			g, machines, hearers := newShortGroup(t, level)
 			leader := g.leader()
 			follower, short := (leader+1)%3, &machines[leader]
 			g.want(follower, ":1\r\n:1\r\n", "INCR n", "PUBLISH c one")
@@ -209,6 +234,7 @@ func TestACommandThatTheLeaderCannotFinishLeavesNothing(t *testing.T) {
 			short.watch(g.nodes[leader])
 			short.lacksMemory.Store(lacks == resp.ErrNoMemoryInTrial)
 			short.lacksDisk.Store(lacks == resp.ErrNoDiskInTrial)
+			short.isTrying.Store(lacks == resp.ErrNoDiskInTrial && level == fsm.LevelEffects) // it lacks no memory
 
 			if got := g.doScript(follower, "INCR n", largeScript, "INCR n"); got != ":3\r\n-"+lacks+"\r\n:4\r\n" {
 				t.Fatalf("the replies are %q", got)
@@ -252,7 +278,7 @@ func (g *group) wantEqualFeeds() {
 func TestAReloadWaitsForASnapshotThatRuns(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
-	g, machines, _ := newShortGroup(t)
+	g, machines, _ := newShortGroup(t, lastLevelOfCommands)
 	leader := g.leader()
 	short := &machines[leader]
 	for i := range 40 {
@@ -280,7 +306,7 @@ func TestAReloadWaitsForASnapshotThatRuns(t *testing.T) {
 func TestAReloadThatCannotFinishGetsASnapshot(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
-	g, machines, _ := newShortGroup(t)
+	g, machines, _ := newShortGroup(t, lastLevelOfCommands)
 	old := g.leader()
 	short, next := &machines[old], (old+1)%3
 	g.want(old, ":1\r\n", "INCR n")
@@ -316,7 +342,7 @@ func TestAReloadFreesTheGarbageOfTheTrialAndItsOwn(t *testing.T) {
 	r := Reload{Loader: Loader{Values: values, Store: fsm.Config{Values: values.Values(), Budget: fsm.Budget{PoolBytes: 1}}}}
 	r.Entries = func(after uint64) ([]raft.Entry, error) {
 		mostBytes = max(mostBytes, values.Files.Stats().FileBytes)
-		data := fsm.LevelEntry(fsm.HighestLevel)
+		data := fsm.LevelEntry(lastLevelOfCommands)
 		if after > 0 {
 			data = fsm.AppendEntry(nil, batchOf(fmt.Sprint("SET k", after%5, " ", strings.Repeat("v", valueBytes))).Commands)
 		}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"redoubt/internal/wire"
 )
 
 // mirrored makes the same changes in a warm and in a cold Space, and plays their effects in two more.
@@ -42,7 +44,14 @@ func (m *mirrored) change(of func(*Space)) []byte {
 	for _, s := range m.followers {
 		input := slices.Clone(effects[0])
 		s.BeginEntry()
-		if err := s.Play(input, nil); err != nil {
+		skipper := player{space: s, Decoder: wire.Decoder{Rest: input}}
+		skip := func(rest []byte) {
+			if len(skipper.Rest) != len(rest) {
+				m.t.Fatalf("skipOperation has left %d bytes, and Play %d: %.300q", len(skipper.Rest), len(rest), effects[0])
+			}
+			skipper.skipOperation()
+		}
+		if err := s.Play(input, skip); err != nil || skipper.Failed {
 			m.t.Fatalf("%v: %.300q", err, effects[0])
 		}
 		clear(input)

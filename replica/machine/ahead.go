@@ -156,7 +156,7 @@ func (a *Applier) executeQueued() error {
 	for ; done < len(h.queue) && a.hasMemoryForEffects(); done++ {
 		x, nowMs := h.queue[done], a.hooks.NowMs()
 		if nowMs-beganMs > executionSliceMs && done > 0 && a.hooks.Later != nil {
-			a.hooks.Polled()
+			a.hooks.Polled() // it shows the progress
 			a.hooks.Later(goOn{})
 			break
 		}

@@ -62,7 +62,7 @@ const readsLongValue = "EVAL return#redis.call('get','k') 0"
 
 func aloneWithLongValue(t *testing.T) *alone {
 	n := newAlone(t)
-	if err := n.applier.Store().RaiseLevel(fsm.HighestLevel); err != nil {
+	if err := n.applier.Store().RaiseLevel(fsm.LevelEffects - 1); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := n.append(fsm.MaxPinnedEntry(1 << 30)); err != nil {

@@ -266,7 +266,7 @@ func TestExpiryContinuesAtOnce(t *testing.T) {
 
 func TestAPausedExpiryAddsFewEntriesAndShowsNoExpiredKey(t *testing.T) {
 	n := newAlone(t)
-	if err := n.applier.Store().RaiseLevel(fsm.HighestLevel); err != nil {
+	if err := n.applier.Store().RaiseLevel(fsm.LevelEffects - 1); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := n.append(fsm.FieldExpiryPauseEntry(1)); err != nil {

@@ -40,7 +40,8 @@ func TestCommandsAreLoggedUnlessNoMemberKeepsAFeed(t *testing.T) {
 		t.Error("a message that was overtaken has ended the feed")
 	}
 	m.feeds.set("n3", feedReport{isOff: true})
-	if m.KeepsChanges = true; !m.logsCommands() {
+	m.KeepsChanges = true
+	if !m.logsCommands() {
 		t.Error("the own feed does not count")
 	}
 }

@@ -116,6 +116,8 @@ const (
 	refusedDiskFull = 1
 	refusedDiverged = 2
 	refusedInTrial  = 3 // Data has the error
+
+	refusedAwaitsRoom = 4 // its effects have no room yet, and it takes too long to be repeated
 )
 
 // refusalFor returns the reason for an error of appendWrite.
@@ -156,6 +158,8 @@ func (m *Machine) forwardRefused(msg *peer.ReplicaMessage) {
 		b.Fail(resp.ErrMisconf)
 	case why == refusedDiverged:
 		b.Fail(resp.ErrDiverged)
+	case why == refusedAwaitsRoom:
+		b.Fail(resp.ErrAwaitsRoom)
 	case why == refusedInTrial && len(msg.Data) == 1:
 		b.failCommand(string(msg.Data[0]))
 	default:

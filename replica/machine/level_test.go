@@ -77,7 +77,7 @@ func TestApplierStopsAtALevelThatItLacks(t *testing.T) {
 	a := NewApplier(fsm.New(fsm.Config{}), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: func(Applied) {}})
 	set := fsm.AppendEntry(nil, batchOf("SET a 1").Commands)
 	var items []ApplyItem
-	for i, data := range [][]byte{fsm.LevelEntry(fsm.HighestLevel), set, fsm.LevelEntry(fsm.HighestLevel + 1), set} {
+	for i, data := range [][]byte{fsm.LevelEntry(fsm.LowestLevel), set, fsm.LevelEntry(fsm.HighestLevel + 1), set} {
 		items = append(items, &ApplyEntry{Entry: raft.Entry{Index: uint64(i + 1), Term: 1, Type: raft.EntryCommand, Data: slices.Clone(data)}})
 	}
 	if err := a.Round(items); !errors.Is(err, fsm.ErrLevel) {
@@ -228,7 +228,7 @@ func TestNoLimitIsWrittenBelowTheLowestLevel(t *testing.T) {
 func TestANewClusterHasItsLimitBeforeItsFirstWrite(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	lead(t, m)
-	m.levels, m.limits.HighestLevel, m.limits.MaxPinnedBytes = levels{inForce: fsm.FirstLevel}, fsm.HighestLevel, 1<<30
+	m.levels, m.limits.HighestLevel, m.limits.MaxPinnedBytes = levels{inForce: fsm.FirstLevel}, fsm.LevelEffects-1, 1<<30
 	s := fsm.New(fsm.Config{})
 	for _, w := range rest(m).Writes {
 		for _, e := range w.Entries {

@@ -98,8 +98,9 @@ func (m *Machine) pieceAnswered() {
 	l := &m.long
 	piece := l.piece
 	l.piece = nil
-	if b := l.queue[0]; piece.refused == resp.ErrPiecesDropped && b.lostLeaders < maxLostLeaders {
-		b.lostLeaders++ // from fsm.LevelEffects on, only the former leader had the earlier pieces
+	hasOtherLeader := piece.refused == resp.ErrPiecesDropped && m.levels.inForce >= fsm.LevelEffects
+	if b := l.queue[0]; hasOtherLeader && b.lostLeaders+1 < maxLostLeaders { // only the former one had the pieces
+		b.lostLeaders++
 		l.id, l.sent = l.id+1, 0
 		return
 	}

@@ -185,7 +185,7 @@ func TestTheFirstWriteOfANewClusterFindsAllLimits(t *testing.T) {
 	n.Disk(DiskReport{DiskAccount: DiskAccount{FreeBytes: 90 << 20, MinFreeBytes: 12 << 20}})
 	var limits Applied
 	n.applier = NewApplier(fsm.New(fsm.Config{Databases: 1}), raft.SnapshotMeta{}, 1, ApplierHooks{
-		Applied: n.AppliedTo, Answered: func(*Batch) { limits = n.applier.state() },
+		Applied: n.AppliedTo, Executed: n.Executed, Answered: func(*Batch) { limits = n.applier.state() },
 	})
 	b := batchOf("SET k v")
 	n.Submit(b)

@@ -57,6 +57,7 @@ type Execution struct {
 	// Only the machine uses these.
 	from     raft.NodeID // has the client; "": there is none
 	noRoom   error       // why the disks do not take its effects
+	wasLong  bool        // the applier has had it for long
 	isDone   bool        // the applier has returned it, or it needs no execution
 	ownReads []uint64    // requests that wait for its index
 	reads    []raft.Message
@@ -159,12 +160,12 @@ func (m *Machine) Executed(done []*Execution) {
 	for _, x := range done {
 		s.executedIndex, s.soonestMs = x.Entry.Index, int64(lower(uint64(s.soonestMs), uint64(x.expiryMs)))
 		b := x.Batch
-		x.Batch, x.isDone = nil, true
+		x.Batch, x.isDone, x.wasLong = nil, true, m.upMs()-x.handedMs > longBacklogMs
 		switch {
 		case b == nil:
 		case b.term < m.handedTerm:
 			m.retryAfterLostLeader(b)
-		case x.Effects == nil:
+		case x.Effects == nil || !x.wasLong:
 			m.pending[b.seq] = b
 		default: // the time of its execution does not count
 			m.pending[b.seq], b.deadlineMs = b, max(b.deadlineMs, m.upMs()+m.limits.TimeoutMs)
@@ -237,7 +238,11 @@ func (m *Machine) stageAgain() {
 
 func (m *Machine) refuseStaged(x *Execution) {
 	origin, _ := fsm.EntryOrigin(x.Entry.Data)
-	m.refuse(x.from, forwardRefusal(origin, refusalFor(x.noRoom)))
+	why := refusalFor(x.noRoom)
+	if why == refusedForNow && x.wasLong { // each attempt would extend the timeout
+		why = refusedAwaitsRoom
+	}
+	m.refuse(x.from, forwardRefusal(origin, why))
 	timeMs, _ := fsm.EntryTime(x.Entry.Data)
 	empty := fsm.AppendEntry(nil, nil)
 	fsm.Stamp(empty, timeMs, m.newSeed())
