@@ -93,3 +93,30 @@ func TestBackupOfRestartingNodes(t *testing.T) {
 		t.Errorf("only %d of %d states could be compared", compared, len(hashes))
 	}
 }
+
+// One short command has effects that fit into no frame of version 1.
+func TestBackupOfALongEntry(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, "--command-timeout", "1m")
+	c.startAll()
+	addr, place := c.nodes[0].Addr, filepath.Join(t.TempDir(), "backup")
+	client := c.dialled(addr)
+	must(t, client, "SET", "a", "1")
+	say(t, exitOK, "backup", "--to", place, "--addr", addr)
+	must(t, client, "EVAL", "for i = 1, 70 do redis.call('SET', i, string.rep('x', 2^20)) end", "0")
+	for range 2 { // the second one compares the long entry with the stored one
+		if said := say(t, exitOK, "backup", "--to", place, "--addr", addr); strings.Contains(said, "full state") {
+			t.Errorf("the entry was not stored:\n%s", said)
+		}
+		must(t, client, "INCR", "a")
+	}
+	say(t, exitOK, "backup", "verify", place)
+	replay, err := backup.Moment{Place: place}.Load(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer replay.Close()
+	if keys := replay.Store().Stats().Keys; keys != 71 {
+		t.Errorf("the backup has %d keys", keys)
+	}
+}
