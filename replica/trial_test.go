@@ -133,7 +133,7 @@ const largeScript = "local r = redis.call r('publish', 'c', 'large') r('setrange
 
 // largeReadingScript has shorter effects, because they too must fit into the heap.
 const largeReadingScript = "local r = redis.call r('publish', 'c', 'large') r('setrange', 's', 1e6, 'x') " +
-	"for i = 1, 20 do r('get', 's') end for i = 1, 5 do r('bitop', 'not', 'k' .. i, 's') end return r('incr', 'n')"
+	"for i = 1, 5 do r('bitop', 'not', 'k' .. i, 's') end for i = 1, 200 do r('get', 's') end return r('incr', 'n')"
 
 // lastLevelOfCommands is the highest level with trials.
 const lastLevelOfCommands = fsm.LevelEffects - 1
