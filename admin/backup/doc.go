@@ -23,9 +23,9 @@ is 2 as soon as the log has effects, so that redoubt 0.3.0 refuses the place.
 
 A backup continues only if the cluster has the stored ids and the newest stored entries (history.go).
 Each log file repeats the end of the log before it, from the last entry with a time. That entry has a
-random seed, or the hash of the state. A replay compares the files where they overlap, and the secrets of all states. So it
-notices files that were copied from another backup. The preview has not repeated entries. In its
-files only terms and hashes show a mix.
+random seed, or the hash of the state. A replay compares the files where they overlap, and the secrets of all
+states. So it notices files that were copied from another backup. The preview has not repeated entries.
+In its files only terms and hashes show a mix.
 
 # What can be restored
 

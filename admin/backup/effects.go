@@ -31,7 +31,8 @@ func isSameEntry(a, b raft.Entry) bool {
 		return false
 	case machine.IsEffects(b): // two conversions need not agree in more than their result
 		return aMs == bMs && aOrigin == bOrigin && fsm.EffectsHash(a.Data) == fsm.EffectsHash(b.Data)
-	case machine.IsEffects(a) && machine.IsCommands(b): // effects have the date after the entry; those of a piece have no origin
+	case machine.IsEffects(a) && machine.IsCommands(b):
+		// Effects have the date after the entry, and those of a piece have no origin.
 		return fsm.DateAfter(aMs, bMs) == aMs && (aOrigin == bOrigin || !hasOrigin && !fsm.HasCommands(a.Data))
 	case machine.IsCheckpoint(a) && machine.IsCheckpoint(b): // a replay compares them with its state
 		return true
@@ -51,7 +52,7 @@ func abridged(e raft.Entry) raft.Entry {
 	return e
 }
 
-// mayFollow is false if the later entries come from a node that was not converted, and the earlier ones from one that was.
+// mayFollow is false if only the earlier entries come from a converted node.
 func mayFollow(earlier, later []raft.Entry) bool {
 	return !slices.ContainsFunc(earlier, machine.IsEffects) || !slices.ContainsFunc(later, machine.IsCommands)
 }

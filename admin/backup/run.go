@@ -263,7 +263,8 @@ func (r *Run) list(ctx context.Context) (err error) {
 
 // describe writes the file BACKUP for the cluster that has answered, if it differs or always.
 func (r *Run) describe(ctx context.Context, databases int, always bool) error {
-	a := about{Version: max(formatVersion, r.about.Version), Cluster: r.cluster, Databases: databases, History: r.history}
+	version := max(formatVersion, r.about.Version)
+	a := about{Version: version, Cluster: r.cluster, Databases: databases, History: r.history}
 	if a == r.about && !always {
 		return nil
 	}
