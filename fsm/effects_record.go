@@ -237,11 +237,13 @@ func (s *Store) recordPart(r *round, replyStart int) {
 	}
 	var ofKeys []byte
 	for i := range r.spaces {
-		if operations := r.spaces[i].Take(); len(operations) > 0 {
-			r.entry = wire.AppendSized(append(r.entry, recordKeys, byte(i)), operations)
-			if i == keysSpace {
-				ofKeys = operations
-			}
+		bytes := r.spaces[i].Len()
+		if bytes > 0 {
+			r.entry = binary.AppendUvarint(append(r.entry, recordKeys, byte(i)), uint64(bytes))
+		}
+		r.entry = r.spaces[i].AppendTo(r.entry)
+		if i == keysSpace {
+			ofKeys = r.entry[len(r.entry)-bytes:]
 		}
 	}
 	if s.indexes != r.indexes {

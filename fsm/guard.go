@@ -51,7 +51,10 @@ func (o *observer) reserveEntry(m *meter, replyBytes int) {
 	if r.hasReplies {
 		bytes += replyBytes
 	}
-	if need := len(r.entry) + bytes; need > cap(r.entry) {
+	const headBytes = 32 // of the records
+	keys := &r.spaces[keysSpace]
+	if need := len(r.entry) + bytes; need > cap(r.entry) &&
+		!keys.HasRoomAround(len(r.entry)+headBytes, bytes-keys.Len()+headBytes) {
 		capacity := bigbytes.Capacity(r.entry, need, 0)
 		o.room.take(capacity)
 		r.entry = bigbytes.WithCapacity(r.entry, capacity)

@@ -51,7 +51,8 @@ func TestACommandThatTheNodeEndsLeavesNothing(t *testing.T) {
 			case hasEnded && (before != [...]uint64{s.space.Digest(), s.code.Digest(), s.requests.Digest()} || len(effects) > 300):
 				t.Errorf("%s, ended at poll %d, has left something, or %d bytes of effects", name, polls, len(effects))
 			}
-			if result, _ = inRound(s, RoundOptions{}, commandsOf("SET k v")...); string(result.Replies) != "+OK\r\n" {
+			result, _ = inRound(s, RoundOptions{}, commandsOf("SET k v")...)
+			if string(result.Replies) != "+OK\r\n" {
 				t.Errorf("after %s, the next write gets %q", name, result.Replies)
 			}
 		}
@@ -82,8 +83,8 @@ func TestLongEffectsAskForTheirMemory(t *testing.T) {
 	applyAlone(plain, set)
 	withoutEffects := asked
 	_, effects := inRound(leader, RoundOptions{}, set)
-	if ofEffects := asked - 2*withoutEffects; ofEffects < 2*valueBytes {
-		t.Errorf("the leader has asked for %d bytes for its operations and its entry", ofEffects)
+	if ofEffects := asked - 2*withoutEffects; ofEffects < valueBytes || ofEffects > 3*valueBytes/2 {
+		t.Errorf("the leader has asked for %d bytes for its effects", ofEffects)
 	}
 	asked = 0
 	if err := follower.Play(1, effects, nil); err != nil || asked < valueBytes {

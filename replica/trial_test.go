@@ -138,12 +138,15 @@ const largeReadingScript = "local r = redis.call r('publish', 'c', 'large') r('s
 // lastLevelOfCommands is the highest level with trials.
 const lastLevelOfCommands = fsm.LevelEffects - 1
 
-func newShortGroup(t *testing.T, level uint64) (g *group, machines *[3]shortMachine, hearers *[3]hearer) {
+func newShortGroup(t *testing.T, level uint64, options ...func(*Config)) (g *group, machines *[3]shortMachine, hearers *[3]hearer) {
 	machines, hearers = new([3]shortMachine), new([3]hearer)
 	g = newGroup(t, 3, func(c *Config) {
 		patient(c)
 		m := &machines[c.Seed-1]
 		c.Store.HighestLevel = level
+		for _, option := range options {
+			option(c)
+		}
 		m.FS, m.registry = wal.OS(), prometheus.NewRegistry()
 		c.Metrics = metrics.New(m.registry)
 		c.Changes = changes.New(changes.Config{Dir: c.DataDir.Path + "/changes", Log: c.Log})
@@ -223,7 +226,8 @@ func leaderCannotFinish(t *testing.T, level uint64, largeScript string) {
 	for _, lacks := range []string{resp.ErrNoMemoryInTrial, resp.ErrNoDiskInTrial} {
 		t.Run(lacks[:40], func(t *testing.T) {
 			t.Parallel()
-			g, machines, hearers := newShortGroup(t, level)
+			spillsAll := lacks == resp.ErrNoDiskInTrial && level == fsm.LevelEffects // that script adds little
+			g, machines, hearers := newShortGroup(t, level, func(c *Config) { c.SpillsAll = spillsAll })
 			leader := g.leader()
 			follower, short := (leader+1)%3, &machines[leader]
 			g.want(follower, ":1\r\n:1\r\n", "INCR n", "PUBLISH c one")
@@ -234,13 +238,14 @@ func leaderCannotFinish(t *testing.T, level uint64, largeScript string) {
 			short.watch(g.nodes[leader])
 			short.lacksMemory.Store(lacks == resp.ErrNoMemoryInTrial)
 			short.lacksDisk.Store(lacks == resp.ErrNoDiskInTrial)
-			short.isTrying.Store(lacks == resp.ErrNoDiskInTrial && level == fsm.LevelEffects) // it lacks no memory
+			short.isTrying.Store(spillsAll) // it does not ask for memory first
 
 			if got := g.doScript(follower, "INCR n", largeScript, "INCR n"); got != ":3\r\n-"+lacks+"\r\n:4\r\n" {
 				t.Fatalf("the replies are %q", got)
 			}
 			short.lacksMemory.Store(false)
 			short.lacksDisk.Store(false)
+			await.Until(t, "room for values", func() bool { return !g.nodes[leader].storage.values.Files.IsFull() })
 			g.want(leader, ":1\r\n", "DBSIZE")
 			if got := g.doScript(leader, "DBSIZE", largeScript, "DBSIZE"); got != ":1\r\n:5\r\n:7\r\n" {
 				t.Fatalf("with room, the replies are %q", got)

@@ -455,6 +455,11 @@ func TestInvalidationsLeaveInAPauseBetweenParts(t *testing.T) {
 	awaitInvalidationOfK()
 }
 
+// withBurstsAndTrials keeps a node at the last level at which the counts of a write decide whether it is postponed.
+func withBurstsAndTrials(c *replica.Config) {
+	c.Heap, c.Store.HighestLevel = memory.NewHeap(2<<30, nil), fsm.LevelEffects-1
+}
+
 // The end of a connection cannot pass the bytes that the node has not read.
 func TestALargeWriteThatHasWaitedLongIsRefusedIfItsSocketIsFull(t *testing.T) {
 	const needsTrial = `EVAL "local s = ('x'):rep(2^19) for i = 1, 2000 do local _ = s == s end return 7" 0` + "\r\n"
@@ -470,11 +475,11 @@ func TestALargeWriteThatHasWaitedLongIsRefusedIfItsSocketIsFull(t *testing.T) {
 		{time.Minute, 100, ":7\r\n"},
 		{-time.Hour, 48 << 10, ":7\r\n"},
 	} {
-		in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(2<<30, nil) })[0]
+		in := startNodes(t, 1, nil, withBurstsAndTrials)[0]
 		in.now = func() time.Time { return time.Now().Add(-test.waited) }
 		w := dial(t, "tcp", in.addr)
 		awaitField(t, w, "CONFIG GET maxmemory-pinned", fmt.Sprint(1<<30))
-		awaitField(t, w, "INFO raft", fmt.Sprint("raft_command_level:", fsm.HighestLevel))
+		awaitField(t, w, "INFO raft", fmt.Sprint("raft_command_level:", fsm.LevelEffects-1))
 		w.send(t, needsTrial+encoded("ECHO", strings.Repeat("x", test.behindBytes)))
 		if got := w.reply(t); got != test.want {
 			t.Errorf("%+v: the reply is %.100q", test, got)
@@ -488,10 +493,10 @@ func TestOfABurstOnlyTheClientsThatWaitAreAllServed(t *testing.T) {
 	heavy := `EVAL "for i = 1, 410 do redis.call('pfmerge', 'long', unpack(ARGV)) end return redis.call('incr', 'n')" 0` +
 		strings.Repeat(" x", 830) + "\r\n"
 	for _, haveLeft := range []bool{false, true} {
-		in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(2<<30, nil) })[0]
+		in := startNodes(t, 1, nil, withBurstsAndTrials)[0]
 		in.now = func() time.Time { return time.Now().Add(-time.Minute) } // so each batch has waited long
 		other := dial(t, "tcp", in.addr)
-		awaitField(t, other, "INFO raft", fmt.Sprint("raft_command_level:", fsm.HighestLevel))
+		awaitField(t, other, "INFO raft", fmt.Sprint("raft_command_level:", fsm.LevelEffects-1))
 		awaitField(t, other, "CONFIG GET maxmemory-pinned", fmt.Sprint(1<<30))
 		var all []*wire
 		for range clients {

@@ -253,8 +253,8 @@ func startForLongValues(t *testing.T, cacheBytes int) (clients []*wire, leader i
 }
 
 // A node needs 1.5 times the value to read it from a client, and 1.15 times to read it from another node.
-// Each keyspace has one copy. That is 6.8 for three nodes, and 7.9 if a follower forwards the value. Any
-// further copy adds at least 1.
+// Each keyspace has one copy, and so have the effects. That is 7.8 for three nodes, and 8.9 if a follower forwards the
+// value. Any further copy adds at least 1.
 func TestAllocationsOfALongSet(t *testing.T) {
 	slow.Test(t)
 	const size = 6 << 20
@@ -266,7 +266,7 @@ func TestAllocationsOfALongSet(t *testing.T) {
 		"in MULTI":      {{"MULTI"}, {"DEL", "k"}, set, {"EXEC"}},
 	} {
 		request := pipelineOf(commands...)
-		for at, most := range map[int]float64{leader: 7.6, (leader + 1) % 3: 8.7} {
+		for at, most := range map[int]float64{leader: 8.6, (leader + 1) % 3: 9.7} {
 			times := math.Inf(1)
 			for try := 0; try < 5 && times > most; try++ { // after a lost message the value is sent again
 				before := memoryNow().TotalAlloc

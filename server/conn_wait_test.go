@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/internal/await"
 	"redoubt/internal/slow"
 	"redoubt/metrics"
@@ -310,9 +311,9 @@ func commandEntries(t *testing.T, in *instance, after uint64) (commands, removal
 		t.Fatal(err)
 	}
 	for _, e := range entries {
-		switch _, list, _ := fsm.DecodeEntry(e.Data, fsm.DefaultDatabases); {
-		case len(list) == 0:
-		case list[0].Gone != nil:
+		switch {
+		case !fsm.HasCommands(e.Data):
+		case fsm.EntryFrees(e.Data, fsm.DefaultDatabases) == command.Rest: // these tests flush nothing meanwhile
 			removals++
 		default:
 			commands++

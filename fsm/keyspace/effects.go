@@ -66,6 +66,7 @@ type Recorder struct {
 	effects []byte
 	open    []*steps // of the values that were not stored yet; the others are empty
 	spare   []byte   // memory for the next steps
+	block   []byte   // nil, or memory that has frontBytes and then long effects
 	keyEnd  int      // the offset after the key of the newest operation
 
 	// What NoteCopy or NoteMove has said about the next Put.
@@ -88,7 +89,7 @@ func (s *Space) Record(c *Recorder) { s.recorder = c }
 // is still to be stored. A RollBack to an earlier savepoint cannot take them back, so the caller must drop them then.
 func (c *Recorder) Take() []byte {
 	effects := c.effects
-	c.effects, c.keyEnd = reusable(effects), 0
+	c.effects, c.block, c.keyEnd = reusable(effects), nil, 0
 	if len(c.open) > 0 {
 		c.dropSteps()
 	}
@@ -117,8 +118,27 @@ func (s *Space) reserveEffects(r *Record) {
 	if need > max(cap(c.effects), maxIdleEffectsBytes) && s.meter != nil {
 		capacity := bigbytes.Capacity(c.effects, need, need)
 		s.meter.MakeRoom(capacity)
-		c.effects = bigbytes.WithCapacity(c.effects, capacity)
+		c.block = make([]byte, frontBytes+capacity)
+		c.effects = bigbytes.Append(c.block[frontBytes:frontBytes], c.effects)
 	}
+}
+
+// frontBytes is the free memory before long effects. So the caller's entry can be built around them, without a copy.
+const frontBytes = 8 << 10
+
+// HasRoomAround reports whether the effects have so much free memory before and after them.
+func (c *Recorder) HasRoomAround(beforeBytes, afterBytes int) bool {
+	isInBlock := c.block != nil && len(c.effects) > 0 && &c.effects[0] == &c.block[frontBytes]
+	return isInBlock && beforeBytes <= frontBytes && afterBytes <= cap(c.effects)-len(c.effects)
+}
+
+// AppendTo is Take for a caller that appends the effects to dst. The result may be in their memory.
+func (c *Recorder) AppendTo(dst []byte) []byte {
+	if c.HasRoomAround(len(dst), 0) && cap(dst) < len(dst)+len(c.effects) {
+		all := append(c.block[frontBytes-len(dst):][:0], dst...)
+		return all[:len(dst)+len(c.Take())]
+	}
+	return bigbytes.Append(dst, c.Take())
 }
 
 // OffsetOf returns where the effects have the bytes of a key, if it is that of the newest operation. Otherwise it

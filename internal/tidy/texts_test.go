@@ -50,7 +50,7 @@ func TestTextsThatScriptsSeeAreFrozen(t *testing.T) {
 		return collect(n)
 	})
 	slices.Sort(texts)
-	levels, _ := filepath.Glob("fsm/testdata/level*") // the pattern is valid
+	levels, _ := filepath.Glob("fsm/testdata/level[45]") // later logs have effects, and no script runs again
 	if *updateTexts {
 		content := strings.Join(slices.Compact(slices.Clone(texts)), "")
 		if err := os.WriteFile(levels[len(levels)-1]+"/texts.txt", []byte(content), 0o644); err != nil {

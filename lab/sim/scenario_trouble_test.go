@@ -81,7 +81,7 @@ var troubles = []verb{
 	})},
 	{syntax: "upgrade NODE", meaning: "from its next start on, it has a version with a higher command level", run: done(func(s *scene, a []string) {
 		s.node(a[0]).level++
-		s.w.isUpgradedByHand = true
+		s.isUpgradedByHand = true
 	})},
 	{syntax: "downgrade NODE", meaning: "the opposite of `upgrade`", run: done(func(s *scene, a []string) { s.node(a[0]).level-- })},
 	{syntax: "pause NODE", meaning: "SIGSTOP", run: done(func(s *scene, a []string) { s.node(a[0]).faults.pauses++ })},

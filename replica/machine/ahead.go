@@ -382,8 +382,7 @@ func (a *Applier) outcomeOf(e raft.Entry) (outcome heldOutcome, isOpen bool) {
 			panic(fmt.Sprintf("replica: entry %d of term %d is committed while round %d of term %d is open",
 				e.Index, e.Term, open.index, open.term))
 		}
-		h.open[0] = openEntry{}
-		h.open, h.openBytes = h.open[1:], h.openBytes-open.bytes
+		h.open, h.openBytes = withoutFirst(h.open), h.openBytes-open.bytes
 		h.committed, h.committedMs = open.after, a.UpMs
 		return open.outcome, true
 	}

@@ -583,6 +583,15 @@ func emptied[T any](list []T) []T {
 	return list[:0]
 }
 
+// withoutFirst pops from a queue. One that gets empty keeps its last place, so a single client causes no allocation.
+func withoutFirst[T any](queue []T) []T {
+	clear(queue[:1])
+	if len(queue) == 1 {
+		return queue[:0]
+	}
+	return queue[1:]
+}
+
 // heldMessage waits until write number after is durable.
 type heldMessage struct {
 	msg   peer.Message

@@ -207,8 +207,7 @@ func (m *Machine) appendEffects(x *Execution) bool {
 	if _, err := m.Core.Propose(x.Effects); err != nil {
 		return false
 	}
-	s.entries[0] = nil
-	s.entries, s.handed, s.bytes = s.entries[1:], s.handed-1, s.bytes-loggedBytes(x.Entry.Data)
+	s.entries, s.handed, s.bytes = withoutFirst(s.entries), s.handed-1, s.bytes-loggedBytes(x.Entry.Data)
 	m.disk.appendedBytes += loggedBytes(x.Effects)
 	if x.from != "" {
 		m.Core.NotifyCommit(x.from)
