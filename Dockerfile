@@ -1,5 +1,5 @@
 # syntax=docker/dockerfile:1
-# One static binary, and BusyBox and Bash for commands and health checks that need a shell.
+# Two static binaries, and BusyBox and Bash for commands and health checks that need a shell.
 # Build with .git in the context: the version information comes from it.
 FROM --platform=$BUILDPLATFORM golang:1.27-bookworm AS build
 ARG TARGETOS
@@ -11,8 +11,8 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
-    go build -trimpath -ldflags '-s -w' -o /redoubt ./cmd/redoubt \
-    && deploy/image/files.sh /image /redoubt /busybox/package
+    go build -trimpath -ldflags '-s -w' -o /programs/ ./cmd/redoubt ./cmd/redoubt-convert \
+    && deploy/image/files.sh /image /programs/redoubt /programs/redoubt-convert /busybox/package
 
 # deploy/image reads this stage, and builds the image of a release from it without Docker.
 FROM scratch

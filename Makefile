@@ -40,7 +40,7 @@ LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION)
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo start-3 start-5 watch build install deb dist image release test slow check nightly long instructions record-instructions safety e2e race race-unit race-e2e linters lint packaging kubernetes seeds sim chaos soak proof bench bench-memory bench-apps bench-zones bench-shapes bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs dashboard clean
+.PHONY: help run demo start-3 start-5 watch build converter install deb dist image release test slow check nightly long instructions record-instructions safety e2e race race-unit race-e2e linters lint packaging kubernetes seeds sim chaos soak proof bench bench-memory bench-apps bench-zones bench-shapes bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs dashboard clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## */\1\t/' | expand -t 12
@@ -61,12 +61,15 @@ watch: ## watch a cluster live in the terminal (ADDR=127.0.0.1:7001)
 	$(GO) run ./cmd/redoubt watch --addr $(ADDR)
 
 # It cannot use what "go run" has compiled, because -trimpath and CGO_ENABLED change every package.
-build: ## build the static binary bin/redoubt (the first time takes minutes, also after "make run")
+build: converter ## build the static binaries bin/redoubt and bin/redoubt-convert (the first time takes minutes, also after "make run")
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/redoubt ./cmd/redoubt
 
-install: ## build that binary into Go's directory for programs, ~/go/bin (GOBIN=DIR for another)
-	CGO_ENABLED=0 $(GO) install -trimpath -ldflags '$(LDFLAGS)' ./cmd/redoubt
-	@$(GO) list -f 'installed {{.Target}}' ./cmd/redoubt
+converter: ## build only bin/redoubt-convert, which converts the log of a stopped node to command level 6
+	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o bin/redoubt-convert ./cmd/redoubt-convert
+
+install: ## build both binaries into Go's directory for programs, ~/go/bin (GOBIN=DIR for another)
+	CGO_ENABLED=0 $(GO) install -trimpath -ldflags '$(LDFLAGS)' ./cmd/redoubt ./cmd/redoubt-convert
+	@$(GO) list -f 'installed {{.Target}}' ./cmd/redoubt ./cmd/redoubt-convert
 
 deb: ## make only the Debian package for this processor, into dist/
 	deploy/dist.sh --only-debian dist $(VERSION) '$(REVISION)' linux/$$($(GO) env GOARCH)

@@ -40,7 +40,7 @@ for target in "$@"; do
 	mkdir "$work/$name"
 	# The revision is set by the linker, so the binary does not depend on .git.
 	GOOS=$os GOARCH=$arch go build -trimpath -buildvcs=false \
-		-ldflags "-s -w -X main.linkedRevision=$revision" -o "$work/$name/redoubt" ./cmd/redoubt
+		-ldflags "-s -w -X main.linkedRevision=$revision" -o "$work/$name/" ./cmd/redoubt ./cmd/redoubt-convert
 	cp -r {README,CHANGELOG,CONTRIBUTING,SECURITY}.md docs LICENSE deploy/redoubt.{service,conf} "$work/completion" "$work/$name"
 	rm -r "$work/$name/docs/generate"
 	[ "$os" != linux ] || deploy/debian/build.sh "$work/$name" "$version" "$arch" "$out/redoubt_${version}_$arch.deb"
@@ -49,7 +49,7 @@ for target in "$@"; do
 	if [ "$os" = linux ]; then
 		deploy/image/busybox.sh "$work/busybox-$arch" "$arch" sources
 		cp -r "$work/busybox-$arch/sources" "$work"
-		deploy/image/files.sh "$work/files-$arch" "$work/$name/redoubt" "$work/busybox-$arch/package"
+		deploy/image/files.sh "$work/files-$arch" "$work/$name"/redoubt{,-convert} "$work/busybox-$arch/package"
 		platforms+=("$arch=$work/files-$arch")
 	fi
 done

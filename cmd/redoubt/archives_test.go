@@ -72,13 +72,14 @@ func TestArchivesAreReproducible(t *testing.T) {
 	shell(t, unpacked, `tar -xzf "$1" --strip-components=1 && dpkg-deb --extract "$2" "$3"`,
 		filepath.Join(dirs[0], name+".tar.gz"), filepath.Join(dirs[0], deb), installed)
 	const want = "CHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md completion completion/redoubt.bash " +
-		"completion/redoubt.fish completion/redoubt.zsh docs redoubt redoubt.conf redoubt.service"
+		"completion/redoubt.fish completion/redoubt.zsh docs redoubt redoubt-convert redoubt.conf redoubt.service"
 	if got := strings.Join(strings.Fields(shell(t, unpacked, "ls -d * completion/* | LC_ALL=C sort")), " "); got != want {
 		t.Errorf("the archive has\n%s, want\n%s", got, want)
 	}
 	wantTargetsOfReadme(t, unpacked)
 	wantTargetsOfReadme(t, filepath.Join(installed, "usr/share/doc/redoubt"))
 	wantKeyAfterKill(t, filepath.Join(unpacked, "redoubt"))
+	shell(t, installed, `cmp usr/bin/redoubt-convert "$1/redoubt-convert" && test -x usr/bin/redoubt-convert`, unpacked)
 
 	alone := t.TempDir()
 	shell(t, "../..", `SOURCE_DATE_EPOCH=1700000000 deploy/dist.sh --only-debian "$1" "$2" feedc0ffee00 linux/amd64 &&
@@ -100,6 +101,7 @@ func TestReadmeInstallsFromGit(t *testing.T) {
 	t.Setenv("GOBIN", programs)
 	shell(t, t.TempDir(), strings.Replace(command[1], "URL", `"$1"`, 1), "file://"+strings.TrimSpace(string(root)))
 	wantKeyAfterKill(t, filepath.Join(programs, "redoubt"))
+	shell(t, programs, "test -x redoubt-convert")
 }
 
 func shell(t *testing.T, dir, script string, args ...string) string {

@@ -13,6 +13,7 @@ root=$work/root
 put() { install -D -m "$1" "$2" "$root/$3"; }
 
 put 755 "$from/redoubt" usr/bin/redoubt
+put 755 "$from/redoubt-convert" usr/bin/redoubt-convert
 put 600 "$from/redoubt.conf" etc/redoubt/redoubt.conf
 put 644 "$here/needrestart.conf" etc/needrestart/conf.d/redoubt.conf
 put 644 <(sed 's|^ExecStart=/usr/local/bin/|ExecStart=/usr/bin/|' "$from/redoubt.service") usr/lib/systemd/system/redoubt.service

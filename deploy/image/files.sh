@@ -2,10 +2,10 @@
 # Lays out the files of the image. DIRECTORY/system will belong to root, and DIRECTORY/volume to the node.
 # "docker build" and "make dist" both use it. BUSYBOX is the directory "package" of busybox.sh.
 #
-#   deploy/image/files.sh DIRECTORY PROGRAM BUSYBOX
+#   deploy/image/files.sh DIRECTORY PROGRAM CONVERTER BUSYBOX
 set -euo pipefail
 umask 022
-here=$(dirname "$(realpath "$0")") program=$(realpath "$2") busybox=$(realpath "$3")
+here=$(dirname "$(realpath "$0")") program=$(realpath "$2") converter=$(realpath "$3") busybox=$(realpath "$4")
 mkdir -p "$1/system" "$1/volume"
 # A new volume gets this mode, so that it works for every user, and for root without capabilities.
 mkdir -m 1777 "$1/volume/data"
@@ -16,6 +16,8 @@ ln -s ../run var/run
 ln -s ../bin usr/bin
 
 install -m 755 "$program" redoubt
+install -m 755 "$converter" redoubt-convert
+ln -s /redoubt-convert usr/local/bin/redoubt-convert
 for name in redoubt {redis,valkey,keydb}-{server,cli} dragonfly; do
 	ln -s /redoubt "usr/local/bin/$name"
 done

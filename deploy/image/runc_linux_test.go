@@ -47,7 +47,9 @@ func newEngine(t *testing.T) *engine {
 		program = filepath.Join(dir, "redoubt")
 		output(t, "env", "CGO_ENABLED=0", "go", "build", "-C", "../..", "-trimpath", "-o", program, "./cmd/redoubt")
 	}
-	output(t, "./files.sh", files, program, busybox)
+	converter := filepath.Join(dir, "redoubt-convert")
+	output(t, "env", "CGO_ENABLED=0", "go", "build", "-C", "../..", "-trimpath", "-o", converter, "./cmd/redoubt-convert")
+	output(t, "./files.sh", files, program, converter, busybox)
 	check(t, run([]string{"../../Dockerfile", oci, "test", "amd64=" + files}, "1700000000"))
 
 	all := must(layout.ImageIndexFromPath(oci))
