@@ -55,6 +55,16 @@ func previousRelease(t *testing.T) release {
 	return all[len(all)-1]
 }
 
+func releaseOf(t *testing.T, version string) release {
+	all := releases(t)
+	return all[slices.IndexFunc(all, func(r release) bool { return r.version == version })]
+}
+
+// level returns the highest command level of a release.
+func (r release) level() uint64 {
+	return map[string]uint64{"0.1.0": 3, "0.2.0": 4, "0.3.0": 5, "0.4.0": 6}[r.version]
+}
+
 func parseReleases(t *testing.T, text string) (all []release) {
 	t.Helper()
 	for line := range strings.Lines(text) {
@@ -108,6 +118,16 @@ func (r release) build(t *testing.T) (program string) {
 	run(t, dir, "go", "build", "-trimpath", "-ldflags", "-X main.linkedRevision="+r.commit[:12], "-o", program, "./cmd/redoubt")
 	if version := run(t, dir, program, "version"); !strings.HasPrefix(version, "redoubt "+r.version+" ") {
 		t.Fatalf("the commit of release %s has version %s", r.version, version)
+	}
+	return program
+}
+
+// converter builds redoubt-convert of this version, once for all tests.
+func converter(t *testing.T) (program string) {
+	t.Helper()
+	program = filepath.Join(builds, "redoubt-convert")
+	if _, err := os.Stat(program); err != nil {
+		run(t, "../..", "go", "build", "-o", program, "./cmd/redoubt-convert")
 	}
 	return program
 }

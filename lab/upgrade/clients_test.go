@@ -32,13 +32,14 @@ type client struct {
 	requests int // number of requests on this connection
 	conn     *resp.Client
 	moved    int // how often it had to change to another node
+	givesUp  *atomic.Bool
 }
 
 // do returns the reply to a command.
 func (c *client) do(args ...string) (resp.Value, error) {
 	for began := time.Now(); ; c.moved++ {
 		v, err := c.try(args)
-		if !mayMove(v, err) || time.Since(began) > patience {
+		if !mayMove(v, err) || time.Since(began) > patience || c.givesUp.Load() {
 			return v, err
 		}
 		c.move()
@@ -88,6 +89,7 @@ type load struct {
 	counts   [writers]atomic.Int64 // acknowledged increments
 	requests atomic.Int64
 	moved    atomic.Int64
+	givesUp  atomic.Bool // no node runs
 
 	mu       sync.Mutex
 	failures []string
@@ -106,7 +108,7 @@ func startLoad(addrs []string) *load {
 
 // run repeats an action of a client until it fails.
 func (l *load) run(addrs []string, first int, do func(*client) error) {
-	c := &client{addrs: addrs, at: first % len(addrs)}
+	c := &client{addrs: addrs, at: first % len(addrs), givesUp: &l.givesUp}
 	defer c.close()
 	next := time.NewTicker(pace)
 	defer next.Stop()
@@ -170,4 +172,18 @@ func (l *load) end(t *testing.T) {
 		t.Error(failure)
 	}
 	t.Logf("%d requests; clients had to change to another node %d times", l.requests.Load(), l.moved.Load())
+}
+
+// interrupt stops the clients when all nodes have ended. The last request of each has an unknown outcome.
+func (l *load) interrupt(t *testing.T, endNodes func()) {
+	t.Helper()
+	l.mu.Lock()
+	for _, failure := range l.failures {
+		t.Error(failure)
+	}
+	l.mu.Unlock()
+	endNodes()
+	l.givesUp.Store(true)
+	close(l.stop)
+	l.wg.Wait()
 }

@@ -3,5 +3,6 @@
 //
 // The file releases has a line for each release. The tests build the binary of a release from its
 // commit, so they need git and a clone with the full history. With -short, only the tests run
-// that need no release. Among them is that of the golden data in testdata, which a release has written.
+// that need no release. Among them is that of the golden data in testdata, which a release has written, and
+// those of redoubt-convert on these data.
 package upgrade

@@ -49,14 +49,16 @@ func TestGoldenData(t *testing.T) {
 func testGoldenData(t *testing.T, version string) {
 	for name, prepare := range map[string]func(r *running, n *cluster.Node, unpacked string){
 		"directory": func(r *running, n *cluster.Node, unpacked string) { n.DataDir = filepath.Join(unpacked, "directory") },
+		"converted": func(r *running, n *cluster.Node, unpacked string) {
+			n.DataDir = converted(r.T, filepath.Join(unpacked, "directory"))
+		},
 		"backup": func(r *running, n *cluster.Node, unpacked string) {
 			run(r.T, unpacked, present, "backup", "verify", "backup")
 			r.restore(present, filepath.Join(unpacked, "backup"), n)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			unpacked := t.TempDir()
-			run(t, ".", "tar", "-xzf", goldenPath(version, "data.tar.gz"), "-C", unpacked)
+			unpacked := unpack(t, version, "data.tar.gz")
 			r := layOut(t, cluster.Config{Program: present, Nodes: 1})
 			n := r.cluster.Nodes[0]
 			prepare(r, n, unpacked)
@@ -80,12 +82,7 @@ func recordGolden(t *testing.T, from release) {
 	r.must(r.cluster.Start(r.ctx))
 	begin(t, n.Addr)
 	addTypes(t, n.Addr)
-	// A filler in another database pushes the shapes to the disk. Scripts make it, so that the log stays short.
-	for round := range 100 {
-		runOn(t, n.Addr, fmt.Sprint(round), "r('select',1) for i=1,100 do r('set',k..':'..i,('x'):rep(9000)) end")
-	}
-	r.awaitColdValues(n)
-	runOn(t, n.Addr, "", "r('select',1) r('flushdb')")
+	r.pushToDisk(n)
 	ask(t, n.Addr, "SAVE")
 	run(t, dir, released, "backup", "--to", "backup", "--addr", n.Addr)
 	changeShapes(t, n.Addr)
@@ -97,4 +94,13 @@ func recordGolden(t *testing.T, from release) {
 	run(t, ".", "tar", "-czf", goldenPath(from.version, "data.tar.gz"), "--exclude", "BALLAST", "--exclude", "RESERVE", "-C", dir, "directory", "backup")
 	r.must(os.WriteFile(goldenPath(from.version, "replies"), []byte(strings.Join(replies, "\n")), 0o644))
 	r.must(os.WriteFile(goldenPath(from.version, "commit"), []byte(from.commit+"\n"), 0o644))
+}
+
+// pushToDisk makes the shapes cold, by a filler in another database. Scripts make it, so that the log stays short.
+func (r *running) pushToDisk(n *cluster.Node) {
+	for round := range 100 {
+		runOn(r.T, n.Addr, fmt.Sprint(round), "r('select',1) for i=1,100 do r('set',k..':'..i,('x'):rep(9000)) end")
+	}
+	r.awaitColdValues(n)
+	runOn(r.T, n.Addr, "", "r('select',1) r('flushdb')")
 }

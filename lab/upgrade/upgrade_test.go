@@ -143,10 +143,13 @@ func (r *running) replaceAll(program string, between func()) {
 	r.replace(leader, program)
 }
 
-// awaitLevel waits until all nodes have reached a command level.
-func (r *running) awaitLevel(level uint64) {
+// awaitLevel waits until some nodes, or else all, have reached a command level.
+func (r *running) awaitLevel(level uint64, nodes ...*cluster.Node) {
 	r.Helper()
-	for _, n := range r.cluster.Nodes {
+	if len(nodes) == 0 {
+		nodes = r.cluster.Nodes
+	}
+	for _, n := range nodes {
 		await.Until(r, fmt.Sprintf("%s is at command level %d", n.ID, level), func() bool {
 			s, err := n.Status()
 			return err == nil && s.CommandLevel == level
@@ -160,7 +163,7 @@ func (r *running) awaitLevel(level uint64) {
 func TestUpgrade(t *testing.T) {
 	released := previousRelease(t).build(t)
 	later, highest := next(t)
-	r := start(t, released, fsm.LowestLevel)
+	r := start(t, released, previousRelease(t).level())
 	clients := r.startLoad()
 	scripts := func() { r.runScripts(released) }
 	r.replace(r.cluster.Nodes[1], present)
@@ -182,7 +185,7 @@ func TestUpgrade(t *testing.T) {
 // snapshots that refer to them.
 func TestUpgradeWithColdValues(t *testing.T) {
 	released := previousRelease(t).build(t)
-	r := start(t, released, fsm.LowestLevel, littleMemory...)
+	r := start(t, released, previousRelease(t).level(), littleMemory...)
 	nodes := r.cluster.Nodes
 	const keys = 5000
 	value := func(i int) string { return strings.Repeat(fmt.Sprintf("%04d", i), 4000) }
@@ -297,7 +300,7 @@ func TestFoundersOfTwoVersions(t *testing.T) {
 	nodes[2].Program = released
 	r.startNodes(nodes...)
 	r.replies = begin(t, nodes[0].Addr)
-	r.awaitLevel(fsm.LowestLevel)
+	r.awaitLevel(previousRelease(t).level())
 	r.must(r.cluster.AwaitEqualState(r.ctx))
 	r.replace(nodes[2], present)
 	r.awaitLevel(fsm.HighestLevel)
@@ -353,7 +356,7 @@ func TestMixedVersionsHealEachOther(t *testing.T) {
 	released := previousRelease(t).build(t)
 	for _, versions := range [][2]string{{released, present}, {present, released}} {
 		sender, receiver := versions[0], versions[1]
-		r := start(t, released, fsm.LowestLevel, append([]string{"--snapshot-bytes", "8mb"}, littleMemory...)...)
+		r := start(t, released, previousRelease(t).level(), append([]string{"--snapshot-bytes", "8mb"}, littleMemory...)...)
 		nodes := r.cluster.Nodes
 		r.stop(nodes[2]) // so the level stays
 		for _, n := range nodes[:2] {
