@@ -181,3 +181,25 @@ func TestRecoveryAtTheLevelOfEffectsKeepsNoCommands(t *testing.T) {
 		}
 	}
 }
+
+// Otherwise the node would report the hash of the old level for the index of its snapshot.
+func TestConvertedLogHasItsLevelFromTheStart(t *testing.T) {
+	c := directoryWith(t, 1, fsm.LevelEntry(5))
+	err := c.DataDir.Convert(wal.Conversion{
+		Level:    fsm.LevelEffects,
+		IsNeeded: func() (bool, error) { return true, nil },
+		Write:    func(*wal.Stored, wal.Dir, func(raft.Entry) error) error { return nil }, // the snapshot has all
+		Check:    func(*wal.Stored, wal.Dir) error { return nil },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	log, _, store, err := (&storage{config: c}).load(&loading{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	if store.Level() != fsm.LevelEffects {
+		t.Errorf("the state has level %d", store.Level())
+	}
+}

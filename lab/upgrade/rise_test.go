@@ -176,3 +176,27 @@ func TestNodeThatIsConvertedTooEarlyStops(t *testing.T) {
 	}
 	r.must(r.cluster.AwaitEqualState(r.ctx))
 }
+
+// The release stores the effects before it ends. So its log has commands and then effects, with no rise between them.
+func TestNodeThatIsConvertedTooLateCatchesUp(t *testing.T) {
+	r, _ := startWithCommands(t)
+	nodes, late := r.cluster.Nodes, r.cluster.Nodes[2]
+	r.must(r.cluster.AwaitEqualState(r.ctx))
+	r.kill(nodes...)
+	for _, n := range nodes[:2] {
+		converted(t, n.DataDir)
+		n.Program = present
+	}
+	r.startNodes(nodes[:2]...)
+	ask(t, nodes[0].Addr, "SET missed effects")
+	r.must(late.Start())
+	r.must(late.AwaitExit(r.ctx))
+	t.Logf("the release has ended with code %d", late.ExitCode())
+
+	converted(t, late.DataDir)
+	late.Program = present
+	r.startNodes(late)
+	check(t, late.Addr, r.replies)
+	r.must(r.cluster.AwaitEqualState(r.ctx))
+	r.wantNoProblems()
+}
