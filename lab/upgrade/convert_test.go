@@ -131,6 +131,9 @@ func TestGoldenCommands(t *testing.T) {
 }
 
 func testGoldenCommands(t *testing.T, version, golden string) {
+	if testing.Short() && filepath.Base(golden) == "long" {
+		t.Skip("takes seconds: make nightly and make upgrade run it")
+	}
 	wantContents(t, version, golden)
 	replies := strings.Split(readFile(t, golden+".replies"), "\n")
 	// A feed of the long entry would only take time. A recovery changes the history in each position.

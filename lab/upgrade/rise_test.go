@@ -191,7 +191,9 @@ func TestNodeThatIsConvertedTooLateCatchesUp(t *testing.T) {
 	ask(t, nodes[0].Addr, "SET missed effects")
 	r.must(late.Start())
 	r.must(late.AwaitExit(r.ctx))
-	t.Logf("the release has ended with code %d", late.ExitCode())
+	if late.ExitCode() != 2 { // as docs/operations/UPGRADE.md says
+		t.Errorf("the release has ended with code %d", late.ExitCode())
+	}
 
 	converted(t, late.DataDir)
 	late.Program = present

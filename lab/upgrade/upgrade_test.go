@@ -187,7 +187,7 @@ func TestUpgradeWithColdValues(t *testing.T) {
 	released := previousRelease(t).build(t)
 	r := start(t, released, previousRelease(t).level(), littleMemory...)
 	nodes := r.cluster.Nodes
-	const keys = 5000
+	const keys = 8000
 	value := func(i int) string { return strings.Repeat(fmt.Sprintf("%04d", i), 4000) }
 	each := func(n *cluster.Node, do func(c *resp.Client, i int)) {
 		c, err := n.Dial(await.Patience)
@@ -351,7 +351,7 @@ func files(t *testing.T, dir string) (list []string) {
 	return list
 }
 
-// At level 4, the leader sends the values within the snapshot. Backups work in the same way.
+// Snapshots and backups with cold values travel between the two versions, in both directions.
 func TestMixedVersionsHealEachOther(t *testing.T) {
 	released := previousRelease(t).build(t)
 	for _, versions := range [][2]string{{released, present}, {present, released}} {
