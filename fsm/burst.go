@@ -7,8 +7,8 @@ import (
 	"redoubt/fsm/command"
 )
 
-// Nobody knows the work of a command before it runs. So hundreds of endless scripts can reach the log before the first
-// has ended, and all nodes would execute them for hours, also after their clients have left.
+// Below LevelEffects, nobody knows the work of a command before it is in the log. So hundreds of endless scripts can
+// get there before the first has ended, and all nodes would execute them for hours, also after their clients have left.
 //
 // So the state adds up the least time that the entries can have taken, and subtracts the time between their stamps. If
 // much time remains, the next entry must have waited in the log, and its writes are postponed. The client's node sends
@@ -78,7 +78,8 @@ func (b *burst) endEntry(stampMs, steps int64) {
 
 // countBurst is called after a logged command and the clients that it has served, also if it has failed.
 func (s *executor) countBurst(c *Command, before usage, errText string) {
-	if s.level >= LevelEffects || !s.followsPlan() || c.User == acl.Node || s.quota.hasFailed { // an import has one stamp for all entries
+	isOfNode := c.User == acl.Node // an import has one stamp for all entries
+	if s.level >= LevelEffects || !s.followsPlan() || isOfNode || s.quota.hasFailed {
 		return
 	}
 	after := s.meters.taken()

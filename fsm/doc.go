@@ -1,9 +1,10 @@
 // Package fsm is the replicated state machine: the keyspace and the commands.
 //
-// Invariant: the package is deterministic. Store.Apply computes changes and replies from a log
-// entry. The same log gives the same state and the same Hash on every node. So the package uses
-// no clock, no randomness, no goroutine and no order of a Go map. A Store belongs to one
-// goroutine.
+// The leader executes an entry of commands with Store.Apply, within a round. That gives an entry of effects for the
+// log, which the other nodes Play (effects.go). Below LevelEffects the log has the commands, and all nodes Apply them.
+//
+// Invariant: the package is deterministic. The same log gives the same state and the same Hash on every node. So the
+// package uses no clock, no randomness, no goroutine and no order of a Go map. A Store belongs to one goroutine.
 //
 // # Parts
 //
@@ -96,13 +97,15 @@
 //     does not depend on the listener. So all nodes count the events for their limit, also those
 //     without a listener (limits.go).
 //  8. Hash covers the state and not the replies. But a script can store a reply. So the replies
-//     and error texts of commands belong to the command level.
+//     and error texts of commands belong to the levels below LevelEffects.
 //  9. If a command passes its limits or panics, its changes are undone (executor.go). So its
 //     events are delivered only after it has ended.
 //  10. A command that finds a wrong argument or value calls refuse, which replies the error and ends
 //     the command (call.go). It must do so before it replies or changes anything.
 //
 // # Log entry
+//
+// This is an entry of commands. effects.go has the format of an entry of effects.
 //
 // Fixed-size integers are little endian. n is an unsigned varint. A string is its length n,
 // followed by its bytes.
@@ -146,11 +149,12 @@
 //	           evicted so far 8 each, number of scripts so far 8, time of the newest request
 //	           that was forgotten early 8, secret 16, settings 8 each, for each database the
 //	           version of its last SWAPDB 8; from level 2 on: aheadMs 8, forgottenAhead 8,
-//	           and the three numbers of importState, 8 each; from level 5 on: burst 16,
-//	           and eight sequences, each boot 8, first seq 8 and last seq 8
+//	           and the three numbers of importState, 8 each; at level 5: burst 16,
+//	           and eight sequences, each boot 8, first seq 8 and last seq 8.
+//	           From level 6 on, the settings follow their count 8, each after its number 8
 //	users      their length in bytes 8, then the format of acl.Users.AppendTo
 //	waiters    their length in bytes 8, then the format in blocking_snapshot.go
-//	long       from level 3 on: the number of unfinished long entries 8; for each: boot, id,
+//	long       levels 3 to 5: the number of unfinished long entries 8; for each: boot, id,
 //	           total, time of its newest piece, CRC-32 and length of its bytes, 8 each; its bytes
 //	code       scripts and functions (cmd_script.go), see keyspace.Image
 //	requests   those executed by REDOUBT ONCE, see keyspace.Image

@@ -182,7 +182,8 @@ func (r *round) recordTiming(t timing) {
 	}
 	for number, called := range t.scripts {
 		for _, c := range called {
-			r.entry = appendStrings(appendUvarints(append(r.entry, recordScripted), uint64(number), uint64(c.DB)), c.Args)
+			r.entry = appendUvarints(append(r.entry, recordScripted), uint64(number), uint64(c.DB))
+			r.entry = appendStrings(r.entry, c.Args)
 		}
 	}
 }

@@ -10,13 +10,12 @@ import (
 	"redoubt/fsm/command"
 )
 
-// HighestLevel is the highest command level that this version supports. The level defines what
-// commands do to the data. All nodes apply an entry at the level that is valid at its log
-// position.
+// HighestLevel is the highest command level that this version supports. All nodes apply an entry at the level that is
+// valid at its log position. From LevelEffects on, a level defines what may be stored. Below, it also defines what
+// commands do.
 //
-// So if a version changes the effect of a command, it must introduce a new level here, and use
-// the new behavior only if call.level is at least that level. A new command has its level in
-// its row of the table.
+// So if a version stores something new, it must introduce a new level here, and do so only if call.level is at least
+// that level. A new command has its level in its row of the table.
 const HighestLevel = 6
 
 // LowestLevel is the lowest command level at which this version executes the writes of clients. It is the level of

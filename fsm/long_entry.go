@@ -17,6 +17,8 @@ import (
 // entries may lie between them. The state collects the bytes. The last piece has none: it executes the
 // long entry, with its own index, time, seed and origin. No other piece changes a key.
 //
+// From LevelEffects on, only the leader has the bytes. The effects of the last piece are one entry of any length.
+//
 // A process sends one long entry at a time, so its boot number identifies the bytes. The state drops them
 // when that process begins another long entry, or sends no piece for maxPieceGapMs.
 

@@ -199,6 +199,9 @@ func (s *executor) prepareRoom(bytes int, isNeeded bool) {
 	}
 }
 
+// MakeRoom is for the owner of the Store, before it allocates much memory between two entries. Values give way.
+func (s *Store) MakeRoom(bytes int) { s.prepareRoom(bytes, true) }
+
 // resetReaders drops the memory of the readers of entries. The one for prefetches gives up without room.
 func (s *Store) resetReaders() {
 	s.prefetchReader = entryReader{makeRoom: s.room.fits}

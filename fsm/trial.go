@@ -7,6 +7,8 @@ import (
 	"redoubt/fsm/acl"
 )
 
+// This file is for logs of commands. From LevelEffects on, it only says which commands are large, see guard.go.
+//
 // The limits of a command are estimates. If one is too low, a node runs out of memory or disk in the middle of a
 // committed entry, and so do all others, and again at each start. So a large command reaches the log only after the
 // leader has executed it with its real memory and disk. That is its trial (see replica/machine/trial.go).

@@ -56,7 +56,7 @@ func newRaft(b *builder) *Raft {
 			"reason", FailedNotLeader, FailedOverloaded, FailedDiskFull,
 			FailedTooLarge, FailedLostLeadership, FailedTimeout),
 		trials: b.counterVec("redoubt_raft_trials_total",
-			"Large writes that this node has executed as the leader before it appended them.",
+			"Large writes that this node has executed as the leader, by their result.",
 			"result", TrialPassed, TrialOverLimit, TrialNoRoom),
 		CommitSeconds: b.histogram("redoubt_raft_commit_duration_seconds",
 			"Time from a batch of writes of a client of this node to its commit.", fastSeconds()),

@@ -126,8 +126,7 @@ type tally struct {
 // wait for the disk, for a majority, for other commands or for the client. The latency monitor has
 // separate events for the disk and the majority.
 //
-// Only the node to which a client is connected measures the client's commands. The other nodes also
-// execute its writes, but do not list them.
+// Only the node to which a client is connected lists the client's commands. The leader measures the writes for it.
 
 // timed returns a stopwatch for the current batch, or nil if nobody needs the times.
 func (c *conn) timed() *fsm.Stopwatch {

@@ -142,7 +142,7 @@ func (r *Replay) Contradiction() error { return r.applier.Contradiction() }
 func (r *Replay) Forward(ctx context.Context, index uint64) error {
 	task, first := r.backup.Tasks.Begin(progress.Report{Task: "replay"}), r.applier.Index()
 	defer task.End()
-	return r.backup.read(ctx, first, index, func(entries []raft.Entry) error {
+	return r.backup.read(ctx, first, index, r.Store().MakeRoom, func(entries []raft.Entry) error {
 		for i := range entries {
 			task.Add(int64(len(entries[i].Data)))
 		}
@@ -167,8 +167,10 @@ func (r *Replay) apply(entries []raft.Entry) error {
 }
 
 // read visits the entries that follow index after, file by file, up to upTo or to the next gap. Where
-// files overlap, it compares them.
-func (b *Backup) read(ctx context.Context, after, upTo uint64, visit func([]raft.Entry) error) error {
+// files overlap, it compares them. makeRoom gets the size of each file before it is read.
+func (b *Backup) read(
+	ctx context.Context, after, upTo uint64, makeRoom func(bytes int), visit func([]raft.Entry) error,
+) error {
 	type seenEntry struct {
 		entry raft.Entry
 		file  logFile
@@ -182,6 +184,7 @@ func (b *Backup) read(ctx context.Context, after, upTo uint64, visit func([]raft
 			continue
 		}
 		isNeeded := file.Index > after && after < upTo
+		makeRoom(int(b.sizes[file.name()]))
 		entries, err := b.readLog(ctx, b.place, file)
 		if isDamage(err) && !isNeeded && !b.readsAll {
 			continue

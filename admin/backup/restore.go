@@ -111,7 +111,7 @@ func (b *Backup) indexAt(ctx context.Context, until Until) (uint64, error) {
 			if !mayPass || p.Index < r.States[0].Index || end.Index > r.End.Index {
 				continue
 			}
-			err := b.read(ctx, p.Index, end.Index, func(entries []raft.Entry) error {
+			err := b.read(ctx, p.Index, end.Index, func(int) {}, func(entries []raft.Entry) error {
 				for i := range entries {
 					next := pointBehind(p, entries[i:i+1])
 					if best.Ms <= p.Ms && p.Ms <= until.Ms && until.Ms < next.Ms {

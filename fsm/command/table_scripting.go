@@ -12,7 +12,7 @@ const (
 	boundedWork = "If it passes script-max-steps or script-max-memory, it ends with an error, " +
 		"and all its changes are undone. redis.log writes nothing, and PUBLISH returns 0."
 	onlyReaders = "Stops only a call with EVAL_RO, EVALSHA_RO or FCALL_RO, on the node that gets the command. " +
-		"Other scripts run on all nodes and cannot be stopped, but their work is limited."
+		"Other scripts run on the leader and cannot be stopped, but their work is limited."
 )
 
 var scriptingCommands = []*Spec{

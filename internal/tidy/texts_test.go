@@ -1,7 +1,6 @@
 package tidy
 
 import (
-	"flag"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -11,8 +10,6 @@ import (
 	"strings"
 	"testing"
 )
-
-var updateTexts = flag.Bool("update", false, "write the texts of the highest level anew, before it is released")
 
 // A script can store the text of an error. So the texts of commands and of Lua belong to the command
 // level: a later level may use another text, but the old one must stay for the old levels.
@@ -51,12 +48,6 @@ func TestTextsThatScriptsSeeAreFrozen(t *testing.T) {
 	})
 	slices.Sort(texts)
 	levels, _ := filepath.Glob("fsm/testdata/level[45]") // later logs have effects, and no script runs again
-	if *updateTexts {
-		content := strings.Join(slices.Compact(slices.Clone(texts)), "")
-		if err := os.WriteFile(levels[len(levels)-1]+"/texts.txt", []byte(content), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
 	for _, level := range levels {
 		frozen, err := os.ReadFile(level + "/texts.txt")
 		if err != nil {

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -365,7 +366,7 @@ func (a *Applier) play(e raft.Entry) error {
 	a.store.Time(nil)
 	switch {
 	case errors.Is(err, fsm.ErrOtherState): // the leader may be the one that differs, so a majority decides
-		a.contradicted = e.Index
+		a.contradicted, a.contradiction = e.Index, cmp.Or(a.contradiction, fmt.Errorf("%w: %w", ErrDiverged, err))
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrDiverged, err)
 	}

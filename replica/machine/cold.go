@@ -69,7 +69,8 @@ func (m *Machine) lookAhead(w *raft.Write) {
 		origin, ok := fsm.EntryOrigin(e.Data)
 		return ok && origin.Boot != m.boot
 	}
-	if !m.memory.hasColdValues || m.Leads() && m.levels.inForce >= fsm.LevelEffects || !slices.ContainsFunc(w.Entries, isOfOtherNode) {
+	hasExecuted := m.levels.inForce >= fsm.LevelEffects && m.Leads()
+	if !m.memory.hasColdValues || hasExecuted || !slices.ContainsFunc(w.Entries, isOfOtherNode) {
 		return
 	}
 	for i := range w.Entries {

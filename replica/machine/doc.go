@@ -8,9 +8,9 @@
 //	round.go       writes that share an fsync
 //	backlog.go     new writes wait while the applier is late
 //	forward.go     a follower passes its writes to the leader
-//	long_write.go  an entry that goes through the log in pieces
-//	trial.go       the leader executes a large command before it appends it; see also trial_applier.go
-//	staging.go     only in tests: the leader executes first, and logs effects; see also ahead.go and held.go
+//	long_write.go  an entry that goes to the leader in pieces
+//	staging.go     the leader executes first, and logs effects; see also ahead.go and held.go
+//	trial.go       below level 6, it does so only for a large command; see also trial_applier.go
 //	read.go        a read waits for its read index, on the leader and on a follower
 //	applier.go     executes entries and reads; long_read.go, cold.go, blocking.go and abandoned.go belong to it
 //	snapshot.go    when a snapshot is due, and how far the log is compacted
@@ -33,7 +33,7 @@
 // The writes of a batch form one log entry. The entry has an origin: a random number of the process
 // (boot) and a sequence number of the batch. The node that received the batch recognises the entry
 // when it applies it, and answers the client. This works on the leader and on a follower that has
-// forwarded the entry. So no reply crosses the network.
+// forwarded the entry. The replies for a follower are in the entry of effects, so none is lost with a leader.
 //
 // A proposal belongs to the term of the leader that received it. The terms in a log never decrease.
 // So when an entry of a later term is applied, and ours was not, ours will never be. The batch was
@@ -46,7 +46,7 @@
 // An entry whose commands take long ends early, on all nodes alike. The batch keeps the other commands, and
 // its connection submits them as the next part (batch.go).
 //
-// A long entry goes through the log in pieces (long_write.go). Only the last one executes the commands,
+// A long entry goes to the leader in pieces (long_write.go). Only the last one executes the commands,
 // so these rules decide the outcome of that piece. If an earlier one fails, the batch was not executed.
 //
 // # Time

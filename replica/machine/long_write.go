@@ -12,6 +12,8 @@ import (
 // One entry of hundreds of megabytes would occupy the disks and the links for seconds. So a long entry
 // goes through the log in pieces, which the state collects (see fsm.Piece).
 //
+// From fsm.LevelEffects on, only the leader collects them, and the log gets all effects in one entry.
+//
 // Each piece is a batch of its own, and follows when the one before it is applied. So other writes wait
 // for one piece at most, and a piece survives a new leader as any batch does. The last piece executes the
 // commands. It becomes the entry of the client's batch. Until then, the batch is certainly not executed.

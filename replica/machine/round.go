@@ -68,7 +68,8 @@ func forwardBytes(msg *peer.Message) int64 {
 }
 
 // startRound proposes all waiting writes, unless a round is in progress. Waiting reads continue as
-// soon as there is a leader. A trial or a long execution ends the round, so own and forwarded writes take turns to be the first.
+// soon as there is a leader. A trial or a long execution ends the round, so own and forwarded writes take turns to be
+// the first.
 func (m *Machine) startRound() {
 	if m.Leads() && (m.trials.delaysWrites() || m.awaitsRound() || m.pausesWrites()) {
 		return

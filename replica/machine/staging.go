@@ -308,7 +308,7 @@ func (m *Machine) heardExecuting(msg *peer.Message) {
 	}
 }
 
-// knowsExpiries reports whether this leader has executed all entries that it has not applied, and no key of them is due.
+// knowsExpiries reports whether this leader has executed all entries that it has not applied, and no key is due.
 func (m *Machine) knowsExpiries() bool {
 	nowMs := m.logNowMs()
 	isDue := func(ms int64) bool { return ms != 0 && ms <= nowMs }
