@@ -107,7 +107,8 @@ func TestMemberThatMissedTheRiseGetsASnapshot(t *testing.T) {
 
 func testMemberThatMissedTheRise(t *testing.T, isConverted bool) {
 	from := releaseOf(t, "0.3.0")
-	r := layOut(t, cluster.Config{Program: from.build(t), Nodes: 3, Links: true})
+	args := []string{"--snapshot-bytes", "64kb"} // a leader sends a state that is not much larger anyway
+	r := layOut(t, cluster.Config{Program: from.build(t), Nodes: 3, Links: true, Args: args})
 	others, missing := r.cluster.Nodes[:2], r.cluster.Nodes[2]
 	r.must(r.cluster.Start(r.ctx))
 	r.awaitLevel(from.level())
@@ -115,6 +116,8 @@ func testMemberThatMissedTheRise(t *testing.T, isConverted bool) {
 	for _, n := range others {
 		r.replace(n, present)
 	}
+	r.saveAll() // after the next snapshot, the leader still keeps its log from this one on
+	r.must(r.cluster.AwaitEqualState(r.ctx))
 	r.stop(missing)
 	const missed = "an entry of commands that the member lacks"
 	call(t, others[0].Addr, "SET", "missed", missed)
