@@ -96,7 +96,10 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 		Reload: l.reload,
 		Polled: func() { l.watchTrial(0, true) },
 
-		Executed: func(done []*machine.Execution) { l.raft.post(executedEvent(done)) },
+		Executed: func(done []*machine.Execution) {
+			l.memory.Store(a.Store().MemoryBytes()) // for checkValueFiles
+			l.raft.post(executedEvent(done))
+		},
 		Victims:  func(entry []byte) { l.raft.post(victimsEvent(entry)) },
 		Accesses: func(report []byte) { l.raft.post(accessesEvent(report)) },
 
@@ -248,6 +251,13 @@ func (l *applyLoop) applyRound() {
 	l.notePause()
 	l.fanout.reached(l.applier.Index())
 	l.metrics.Raft.ApplySeconds.Observe(time.Since(began).Seconds())
+}
+
+// isInLongRound may be called by any goroutine.
+func (l *applyLoop) isInLongRound() bool {
+	const longRound = 100 * time.Millisecond
+	began := l.roundBegan.Load()
+	return began != 0 && time.Since(l.began)-duration(machine.Micros(began)) > longRound
 }
 
 // maxViewsAge: a client that reads slowly holds the views of its pipeline, which keep old data in memory. After

@@ -165,6 +165,9 @@ func (d *diskWatcher) checkValueFiles() {
 	if d.raft.recent.Load().SnapshotFailed { // the machine knows when another attempt may succeed
 		return
 	}
+	if d.apply.isInLongRound() { // the files have its new values, but the size of the data lacks them
+		return
+	}
 	if d.snapshots.cleanings.Load() == 0 && d.values.Files.NeedsCleaning(d.apply.memory.Load()) {
 		d.raft.post(snapshotWantedEvent{})
 	}

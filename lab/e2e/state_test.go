@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"math"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"redoubt/admin"
+	"redoubt/fsm"
 	"redoubt/replica"
 	"redoubt/resp"
 	"redoubt/wal"
@@ -40,8 +42,10 @@ func (c *testCluster) diverge(n *testNode) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	set := found.Entries[meta.Index-found.Entries[0].Index].Data // the state also remembers its origin
-	store.Apply(meta.Index, bytes.Replace(set, []byte("right"), []byte("wrong"), 1), nil)
+	set := bytes.Replace(found.Entries[meta.Index-found.Entries[0].Index].Data, []byte("right"), []byte("wrong"), 1)
+	if err := store.Play(meta.Index, set, nil); !errors.Is(err, fsm.ErrOtherState) {
+		c.t.Fatalf("the changed entry gives %v", err)
+	}
 	// Of two snapshots at one index, a node would load this one.
 	if err := dir.ReplaceState(meta, math.MaxUint64, func(w io.Writer) error { return replica.Encode(w, store) }); err != nil {
 		c.t.Fatal(err)
