@@ -12,18 +12,16 @@ func row(name string, keys, requests, pipeline int, request string, fill ...stri
 	return traffic.Load{Name: name, Fill: fill, Request: request, Keys: keys, Requests: requests, Pipeline: pipeline}
 }
 
-// A row with one of these prefixes counts a node whose log has effects. The clients are at the leader.
-const leaderPrefix, followerPrefix = "leader/", "follower/"
+// A row counts the leader, which has the clients. One with this prefix counts a node that plays the effects.
+const followerPrefix = "follower/"
 
 func rows() []traffic.Load {
 	all := rowsOfCommands()
-	withEffects := []string{"SET", "SET-alone", "INCR", "HSET-small", "LMOVE", "BullMQ-job", "HSET-indexed"}
+	ofFollowers := []string{"SET", "SET-alone", "INCR", "HSET-small", "LMOVE", "BullMQ-job", "HSET-indexed"}
 	for _, l := range rowsOfCommands() {
-		if name := l.Name; slices.Contains(withEffects, name) {
-			for _, prefix := range []string{leaderPrefix, followerPrefix} {
-				l.Name = prefix + name
-				all = append(all, l)
-			}
+		if slices.Contains(ofFollowers, l.Name) {
+			l.Name = followerPrefix + l.Name
+			all = append(all, l)
 		}
 	}
 	return all

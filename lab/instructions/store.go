@@ -42,8 +42,6 @@ type node struct {
 	store   *fsm.Store
 	index   uint64
 	replies []byte
-
-	leads bool // it executes in rounds
 }
 
 const boot = 1
@@ -52,7 +50,7 @@ type batch struct {
 	commands []fsm.Command
 	index    uint64
 	entry    []byte // nil: it has only reads
-	effects  []byte // of a leader
+	effects  []byte
 }
 
 func newNode() (*node, error) {
@@ -76,7 +74,6 @@ var errorReply = regexp.MustCompile(`(?m)^-[A-Z].*`)
 
 func (n *node) measure(l *traffic.Load) (count, error) {
 	isFollower := strings.HasPrefix(l.Name, followerPrefix)
-	n.leads = isFollower || strings.HasPrefix(l.Name, leaderPrefix)
 	first, measured := pipelinesOf(l)
 	filling := n.prepare(first)
 	postponed := n.run(filling)
@@ -104,10 +101,6 @@ func (n *node) measure(l *traffic.Load) (count, error) {
 	if refusal := errorReply.Find(append(repliesBefore, n.replies...)); refusal != nil || postponed > 0 {
 		return count{}, fmt.Errorf("%d commands were postponed; the first error is %q", postponed, refusal)
 	}
-	last := fsm.AppendEntry(nil, nil) // after a pause the hash no longer depends on the steps, see fsm/burst.go
-	n.index += 60_000
-	n.stamp(last)
-	n.store.Apply(n.index, last, nil)
 	return count{
 		Row: l.Name, AllocatedBytes: allocatedBytes / l.Requests,
 		Outcome: fmt.Sprintf("%016x/%08x", n.store.Hash(), crc32.ChecksumIEEE(n.replies)),
@@ -163,14 +156,11 @@ func (n *node) run(batches []batch) (postponed int) {
 		switch b := &batches[i]; {
 		case b.entry == nil:
 			result = n.store.ReadPart(b.commands, 1, fsm.ReadLimits{Steps: fsm.AllSteps}, n.replies)
-		case n.leads:
+		default:
 			n.store.BeginRound(b.index, fsm.RoundOptions{Boot: boot})
 			result = n.store.ApplyBatch(b.index, b.entry, b.commands, n.replies)
 			b.effects = n.store.EndRound()
 			n.store.Commit(b.index, b.effects, nil)
-			n.store.SpillAfterEntry()
-		default:
-			result = n.store.ApplyBatch(b.index, b.entry, b.commands, n.replies)
 			n.store.SpillAfterEntry()
 		}
 		n.replies, postponed = result.Replies, postponed+result.Postponed

@@ -49,6 +49,9 @@ func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Appli
 		Background: func(read func() machine.ApplyItem) { n.afterRead(a, read()) },
 	})
 	a.KeepsReplies = true
+	if n.w.plan.Knobs.RewindsSoon {
+		a.MaxSnapshotWaitMs = 1
+	}
 	if n.w.plan.Knobs.LongReads {
 		a.MaxReadSteps = 0
 	}

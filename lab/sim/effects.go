@@ -71,6 +71,12 @@ func (o *oracle) committedEffects(c *commit) {
 		o.w.fail("nothing uncommitted is seen", "nobody has executed entry %d in term %d", c.Index, c.Term)
 		return
 	}
+	if !o.hasEffects {
+		o.hasEffects = true
+		o.w.Marks.RoseToEffects.reachIf(slices.ContainsFunc(o.commits, func(earlier commit) bool {
+			return earlier.Type == raft.EntryCommand && fsm.IsCommands(earlier.Data) && fsm.HasCommands(earlier.Data)
+		}))
+	}
 	c.effects, c.Data, c.result, c.executed = c.Data, x.commands, x.result, x
 	if fsm.HasCommands(c.effects) {
 		c.steps = 1

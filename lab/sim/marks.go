@@ -55,6 +55,8 @@ type Marks struct {
 	LeaderCrashed               Mark `is:"a leader crashes"`
 	LeaderCrashedWithTail       Mark `is:"a leader crashes with uncommitted entries"`
 	CandidateCrashed            Mark `is:"a candidate crashes"`
+	RoseToEffects               Mark `is:"effects follow writes that the log has as commands"`
+	Rewound                     Mark `is:"a leader undoes its open rounds for a snapshot"`
 	ExecutedAgain               Mark `is:"a leader executes an entry at an index again"`
 	UndoneEntryCommitted        Mark `is:"a client gets the replies of an entry that its node has undone"`
 	ReadHeld                    Mark `is:"a read waits while rounds are open"`

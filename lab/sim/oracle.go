@@ -35,6 +35,7 @@ type oracle struct {
 	queues       queueOracle
 	long         longOracle
 	executed     map[entryID]*executedEntry
+	hasEffects   bool                 // the committed log
 	newestLed    uint64               // the newest term with a leader
 	largestBytes int                  // of the largest entry ever written
 	recorded     uint64               // index of the entry that records the incarnations

@@ -47,7 +47,7 @@ func (o *oracle) mayBeFound(v *knownNode, found *knownLog, snapshot uint64) bool
 	if found.fits(&with, snapshot) {
 		return true
 	}
-	split := o.w.plan.Knobs.FrameBytes > 0
+	split := o.w.plan.Knobs.FrameBytes > 0 || o.w.plan.Knobs.LongFrameBytes > 0
 	for i := range v.pending {
 		w := v.pending[i]
 		entries := w.Entries

@@ -128,6 +128,8 @@ func (o *oracle) applied(n *node, item machine.ApplyItem, hadOpenRounds bool) {
 		o.readAtOnce(n, it.Batch)
 	case machine.FetchedRead:
 		o.readAtOnce(n, it.Batch)
+	case machine.ExpireHeldReads:
+		o.w.Marks.Rewound.reachIf(hadOpenRounds && !n.applier.HasOpenRounds())
 	case *machine.Trial, machine.CancelTrial:
 		if n.applier.Store().LacksKeys() {
 			n.reference.store.DropKeys()

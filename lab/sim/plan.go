@@ -76,6 +76,8 @@ type Knobs struct {
 	DuplicatePermille int64
 	ReplayPermille    int64
 	SplitReads        bool
+	LongFrameBytes    int  `json:",omitempty"` // a longer entry gets a frame of its own; only with Plan.Effects
+	RewindsSoon       bool `json:",omitempty"` // a snapshot hardly waits for open rounds
 	SlowExecutions    bool `json:",omitempty"` // with Plan.Effects
 	LongReads         bool `json:",omitempty"` // the applier treats every walk over the keys as long
 }
@@ -87,10 +89,11 @@ func (k *Knobs) tickUs() int64 { return int64(k.TickMs) * 1000 }
 
 func (k *Knobs) walOptions() wal.Options {
 	return wal.Options{
-		SegmentBytes: k.SegmentBytes,
-		FrameBytes:   k.FrameBytes,
-		CacheBytes:   k.CacheBytes,
-		BallastBytes: -1,
+		LongEntryBytes: k.LongFrameBytes,
+		SegmentBytes:   k.SegmentBytes,
+		FrameBytes:     k.FrameBytes,
+		CacheBytes:     k.CacheBytes,
+		BallastBytes:   -1,
 	}
 }
 
@@ -168,6 +171,10 @@ func NewPlan(seed uint64) *Plan {
 		p.chooseForZones(alters)
 	}
 	p.Effects = commandsOneIn == 0 || p.stream(streamPlan, 43, 0).IntN(commandsOneIn) > 0
+	if p.Effects && p.stream(streamPlan, 44, 0).IntN(4) == 0 {
+		p.Knobs.LongFrameBytes = 200
+	}
+	p.Knobs.RewindsSoon = p.stream(streamPlan, 45, 0).IntN(2) == 0
 	p.Knobs.SlowExecutions = len(p.Faults) > 0 && !needsAllWrites
 	return p
 }

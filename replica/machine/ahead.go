@@ -312,7 +312,7 @@ func (a *Applier) rewind() {
 		_, is := item.(BeginSnapshot)
 		return is
 	}
-	if a.HasOpenRounds() && a.UpMs-h.committedMs > stuckMs && slices.ContainsFunc(h.barred, isSnapshot) {
+	if a.HasOpenRounds() && a.UpMs-h.committedMs > a.MaxSnapshotWaitMs && slices.ContainsFunc(h.barred, isSnapshot) {
 		newest := h.open[len(h.open)-1].index
 		a.undo(Undo{MayBeCommitted: true})
 		h.rewoundIndex = newest

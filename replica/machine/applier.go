@@ -19,6 +19,8 @@ type Applier struct {
 	MaxReadSteps int
 	// MaxSlowReads is how many long reads of any length run side by side. NewApplier sets it to 1.
 	MaxSlowReads int
+	// MaxSnapshotWaitMs is how long a snapshot waits for a commit, see rewind. NewApplier sets it to five seconds.
+	MaxSnapshotWaitMs int64
 	// KeepsReplies is for the simulator, which checks the replies on all nodes; see Reply.
 	KeepsReplies bool
 	// UpMs is the time since the process began. The node sets it before each round. No state depends on it.
@@ -191,14 +193,15 @@ func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Appli
 		hooks.NowMs = func() int64 { return 0 }
 	}
 	a := &Applier{
-		MaxReadSteps: fsm.MaxReadSteps,
-		MaxSlowReads: 1,
-		boot:         boot,
-		index:        at.Index,
-		term:         at.Term,
-		members:      at.Config,
-		hooks:        hooks,
-		waiting:      map[uint64]func(*Served){},
+		MaxReadSteps:      fsm.MaxReadSteps,
+		MaxSlowReads:      1,
+		MaxSnapshotWaitMs: stuckMs,
+		boot:              boot,
+		index:             at.Index,
+		term:              at.Term,
+		members:           at.Config,
+		hooks:             hooks,
+		waiting:           map[uint64]func(*Served){},
 	}
 	a.use(store)
 	return a
