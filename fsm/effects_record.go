@@ -238,6 +238,9 @@ func (s *Store) recordPart(r *round, replyStart int) {
 	}
 	var ofKeys []byte
 	for i := range r.spaces {
+		if r.spaces[i].IsEmpty() {
+			continue
+		}
 		bytes := r.spaces[i].Len()
 		if bytes > 0 {
 			r.entry = binary.AppendUvarint(append(r.entry, recordKeys, byte(i)), uint64(bytes))

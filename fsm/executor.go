@@ -45,6 +45,7 @@ type executor struct {
 	edited      recentPlaces
 	meter       currentMeter
 	meters      meters
+	unusedMeter unusedMeter
 	quota       quota
 	within      int                     // nesting depth: the number of commands that contain the current one
 	savepoints  int                     // the number of open ones
@@ -227,7 +228,7 @@ func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
 func (s *executor) endUndone(c *Command, errText string, dst []byte) []byte {
 	s.meters.writes.dropAdded()
 	switch {
-	case errText == resp.ErrCommandFailed:
+	case errText == resp.ErrCommandFailed && s.level < LevelEffects:
 		errText, s.quota.hasFailed = resp.ErrWriteFailed, true
 	case s.meters.writes.needsTrial:
 		c.NeedsTrial, s.quota.hasEnded = true, true
@@ -485,7 +486,7 @@ func (s *executor) renewLimits() {
 		return
 	}
 	m := &s.meters.writes
-	*m = s.newMeter()
+	s.renew(m)
 	m.freeBytes -= max(0, s.quota.grownBytes)
 	m.events.bytes += 2 * s.quota.entryBytes
 	if m.followsPlan {

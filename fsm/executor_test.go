@@ -413,14 +413,14 @@ func plantPanic(t *testing.T, name string) {
 	t.Cleanup(func() { handlerByNumber[number] = run })
 }
 
-// A command that panics has no effect, gets an error, and is reported. Later commands work. Other nodes may
-// not panic. So a write is uncertain, and so are the later writes of its entry.
+// A command that panics has no effect, gets an error, and is reported. Later commands work. If the log has
+// commands, other nodes may not panic. So a write is then uncertain, and so are the later writes of its entry.
 func TestPanicIsUndone(t *testing.T) {
 	const failed, uncertain = "-" + resp.ErrCommandFailed + "\r\n", "-" + resp.ErrWriteFailed + "\r\n"
 	for _, name := range []string{"ltrim", "lmove", "flushall", "llen", "blpop"} {
 		plantPanic(t, name)
 	}
-	s, l, failures := (&shape{fill: "for i=1,n do r('rpush','k',i) end"}).store(HighestLevel, 2000), &tally{hears: true}, 0
+	s, l, failures := (&shape{fill: "for i=1,n do r('rpush','k',i) end"}).store(lastLevelOfCommands, 2000), &tally{hears: true}, 0
 	prepareWaysIn(s)
 	s.Listen(l)
 	s.OnFailure(func(Failure) { failures++ })
@@ -442,6 +442,12 @@ func TestPanicIsUndone(t *testing.T) {
 	applyAlone(s, waits)
 	if got := applyAlone(s, commandsOf("FCALL calls 0 RPUSH jobs a", "LINDEX jobs 0")...); got != ":1\r\n$1\r\na\r\n" || len(s.Woken()) != 1 {
 		t.Errorf("with a waiter that panics the replies are %q", got)
+	}
+	if err := s.RaiseLevel(LevelEffects); err != nil {
+		t.Fatal(err)
+	}
+	if got := applyAlone(s, commandsOf("LTRIM k 5 500", "RPUSH k x")...); got != failed+":2001\r\n" {
+		t.Errorf("with effects the replies are %q", got)
 	}
 	checkStore(t, s)
 }

@@ -206,10 +206,34 @@ func (s *state) maxSteps() int64 {
 }
 
 // newMeter returns a meter with the limits of one entry. They depend only on settings in the log.
-func (s *executor) newMeter() meter {
-	m := meter{
-		isOn: true, poll: s.poll, room: s.room, state: &s.state, maxBytes: math.MaxInt64, maxPartBytes: math.MaxInt64,
+func (s *executor) newMeter() (m meter) {
+	s.renew(&m)
+	return m
+}
+
+// unusedMeter is a new meter, with all that its limits follow from. Each command needs one, and settings seldom change.
+type unusedMeter struct {
+	meter
+	settings      Settings
+	level         uint64
+	maxReplyBytes int
+}
+
+// renew is newMeter without a second copy.
+func (s *executor) renew(m *meter) {
+	u := &s.unusedMeter
+	if u.level != s.level || u.maxReplyBytes != s.maxReplyBytes || u.settings != s.settings {
+		*u = unusedMeter{s.meterFromSettings(), s.settings, s.level, s.maxReplyBytes}
 	}
+	*m = u.meter
+	m.poll, m.room, m.state = s.poll, s.room, &s.state
+	if m.followsPlan {
+		m.entryDataBytes = s.quota.dataBytes
+	}
+}
+
+func (s *executor) meterFromSettings() meter {
+	m := meter{isOn: true, maxBytes: math.MaxInt64, maxPartBytes: math.MaxInt64}
 	m.steps = s.maxSteps()
 	m.freeBytes, m.replyBytes = entryFreeBytes, int64(s.maxReplyBytes)
 	if s.settings.hasLimit() {
@@ -238,7 +262,6 @@ func (s *executor) limitMemory(m *meter) {
 		m.limitAsLevel4(l, capacity, spare)
 	} else if s.followsPlan() {
 		m.followsPlan, m.maxPinnedBytes = true, m.keyBytes+keyOvershootBytes(m.keyBytes)
-		m.entryDataBytes = s.quota.dataBytes
 	}
 }
 
@@ -247,8 +270,8 @@ func noMeter() meter { return meter{meterCounts: meterCounts{steps: math.MaxInt6
 
 // resetMeters gives a new entry its limits.
 func (s *executor) resetMeters() {
-	m := s.newMeter()
-	s.meters = meters{m, m}
+	s.renew(&s.meters.writes)
+	s.meters.waiters = s.meters.writes
 	s.meters.waiters.replyBytes -= int64(s.waiters.replyBytes)
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"math/bits"
 	"slices"
 
 	"redoubt/fsm/acl"
@@ -105,19 +106,24 @@ func (s *state) HashOfEffects() uint64 {
 	for _, n := range [...]uint64{
 		max(s.level, LevelEffects), s.version, s.code.Digest(), s.requests.Digest(), s.waiters.digest, s.users.Digest(),
 	} {
-		h = mix(h ^ n)
+		h = fold(h, n)
 	}
-	for _, n := range s.numbers() {
-		h = mix(h ^ n)
+	numbers := s.numbers()
+	for _, n := range &numbers {
+		h = fold(h, n)
 	}
 	for _, setting := range hashedSettings {
-		h = mix(h ^ s.settings[setting])
+		h = fold(h, s.settings[setting])
 	}
 	for _, version := range s.swapped {
-		h = mix(h ^ version)
+		h = fold(h, version)
 	}
-	return h
+	return mix(h)
 }
+
+// fold adds a number to a hash. Each entry needs a hash of fifty numbers, so it is cheaper than mix. It is reversible,
+// so two states that differ in one number never have the same hash.
+func fold(h, n uint64) uint64 { return bits.RotateLeft64((h^n)*0x9e3779b97f4a7c15, 29) }
 
 // hashOfCommands is Hash below LevelEffects.
 func (s *state) hashOfCommands() uint64 {

@@ -372,7 +372,7 @@ func (s *Store) forgetEntry(entry []byte) {
 }
 
 func (s *Store) resetReads() {
-	s.reads = s.newMeter()
+	s.renew(&s.reads)
 	s.reads.freeBytes, s.reads.isLocal = leastSpareBytes(s.clientBytes()), true
 	s.reads.followsPlan, s.reads.entryDataBytes = false, 0 // a read may take what this node has free
 }

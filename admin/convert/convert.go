@@ -72,6 +72,9 @@ func (c Conversion) check(written *wal.Stored, scratch wal.Dir) error {
 	err = written.Each(func(entries []raft.Entry) error {
 		return player.ReplayEach(entries, func() error { return values.CleanIfDue(store) })
 	})
+	if err == nil && !c.IgnoresHashes {
+		err = player.Contradiction()
+	}
 	if errors.Is(err, machine.ErrDiverged) { // the old log is not to blame, so the error must not match
 		return fmt.Errorf("convert: the new log does not play, which is a bug: %v", err)
 	}

@@ -96,6 +96,9 @@ func (c *Recorder) Take() []byte {
 	return effects
 }
 
+// IsEmpty reports whether Take would do nothing.
+func (c *Recorder) IsEmpty() bool { return len(c.effects)+len(c.open) == 0 && c.block == nil }
+
 // Len returns the length of what Take would return.
 func (c *Recorder) Len() int { return len(c.effects) }
 
@@ -316,9 +319,15 @@ func (r *Record) patchableBytes() []byte {
 	return r.Bytes()
 }
 
+// strideBytes are compared at once, with the vector instructions of bytes.Equal.
+const strideBytes = 256
+
 // commonPrefix returns how many bytes at the beginnings are equal.
 func commonPrefix(a, b []byte) (n int) {
 	most := min(len(a), len(b))
+	for n+strideBytes <= most && bytes.Equal(a[n:n+strideBytes], b[n:n+strideBytes]) {
+		n += strideBytes
+	}
 	for ; n+8 <= most; n += 8 {
 		if x := binary.LittleEndian.Uint64(a[n:]) ^ binary.LittleEndian.Uint64(b[n:]); x != 0 {
 			return n + bits.TrailingZeros64(x)/8
@@ -333,6 +342,9 @@ func commonPrefix(a, b []byte) (n int) {
 // commonSuffix returns how many bytes at the ends are equal.
 func commonSuffix(a, b []byte) (n int) {
 	most := min(len(a), len(b))
+	for n+strideBytes <= most && bytes.Equal(a[len(a)-n-strideBytes:len(a)-n], b[len(b)-n-strideBytes:len(b)-n]) {
+		n += strideBytes
+	}
 	for ; n+8 <= most; n += 8 {
 		if x := binary.LittleEndian.Uint64(a[len(a)-n-8:]) ^ binary.LittleEndian.Uint64(b[len(b)-n-8:]); x != 0 {
 			return n + bits.LeadingZeros64(x)/8

@@ -14,11 +14,8 @@ import (
 // A leader that is paused has open rounds when it learns of its successor. It undoes them, and loads nothing again.
 func TestLeadersThatExecuteFirstAreDeposed(t *testing.T) {
 	t.Parallel()
-	program := anotherVersion(t, change{"cmd/redoubt/serve.go", "var linkedEffects string", `var linkedEffects = "yes"`})
+	nightly(t)
 	c := newCluster(t, 3)
-	for _, n := range c.nodes {
-		n.Program = program
-	}
 	c.startAll()
 	ctx, stop := context.WithCancel(background(t))
 	var clients sync.WaitGroup

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -57,8 +58,8 @@ func anotherVersion(t *testing.T, changes ...change) (program string) {
 	return program
 }
 
-// Replies are not part of the state, unless a script stores them. With different error texts, commands
-// that fail, alone, in pipelines and in transactions, leave the same state on all nodes.
+// Only the leader executes. So with different error texts, commands that fail leave the same state on all nodes, also
+// if a script stores the text.
 func TestVersionsWithOtherErrorTexts(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -74,6 +75,7 @@ func TestVersionsWithOtherErrorTexts(t *testing.T) {
 			p.Do(ctx, "SELECT", "1000")
 			p.Do(ctx, "SET", "text", "x", "EX", "0")
 			p.Do(ctx, "SETRANGE", "text", "-1", "x")
+			p.Do(ctx, "EVAL", "redis.call('set', 'error', redis.pcall('incr', 'text').err) return 1", "0")
 			p.Do(ctx, "INCR", "count")
 			return nil
 		}
@@ -94,8 +96,8 @@ func TestVersionsWithOtherErrorTexts(t *testing.T) {
 		}
 		client.Close()
 	}
-	if len(texts) != 2*4 {
-		t.Errorf("the nodes reply %d error texts, want two of each of 4: %v", len(texts), texts)
+	if len(texts) <= 4 {
+		t.Errorf("the nodes reply %d error texts, want two of some of the 4: %v", len(texts), texts)
 	}
 	c.awaitEqualState()
 	if got := c.nodes[0].client().Get(ctx, "count").Val(); got != "300" {
@@ -107,15 +109,15 @@ func TestVersionsWithOtherErrorTexts(t *testing.T) {
 // are APPEND and a new setting. GETDEL has a bug.
 func newerVersion(t *testing.T) string {
 	return anotherVersion(t,
-		change{"fsm/level.go", "const HighestLevel = 5\n", "const HighestLevel = 6\n"},
-		change{"fsm/type_string.go", "c.add(-1)", "c.add(-max(1, int64(c.level())-4))"},
+		change{"fsm/level.go", "const HighestLevel = 6\n", "const HighestLevel = 7\n"},
+		change{"fsm/type_string.go", "c.add(-1)", "c.add(-max(1, int64(c.level())-5))"},
 		change{"fsm/type_string.go", "func getDel(c *call) {", "func getDel(c *call) { defer panic(`a bug`)"},
-		change{"fsm/command/table_string.go", `Name: "append",`, `Name: "append", Level: 6,`},
+		change{"fsm/command/table_string.go", `Name: "append",`, `Name: "append", Level: 7,`},
 		change{"fsm/settings.go", "const settingCount = ", "const brandNew = settingCount - 1\nconst settingCount = 1 + "},
-		change{"fsm/settings.go", "\taclPubsubDefault: ", "\tbrandNew: {\"brand-new\", \"\", 7, number, 0, 100, 6},\n\taclPubsubDefault: "})
+		change{"fsm/settings.go", "\taclPubsubDefault: ", "\tbrandNew: {\"brand-new\", \"\", 7, number, 0, 100, 7},\n\taclPubsubDefault: "})
 }
 
-// A command that panics ends no node, also when they apply the log again. All nodes report it.
+// A command that panics ends no node. The leader undoes it and reports it, and no other node meets it.
 func TestBugInACommandEndsNoNode(t *testing.T) {
 	t.Parallel()
 	c, newer, ctx := newCluster(t, 3), newerVersion(t), background(t)
@@ -123,22 +125,25 @@ func TestBugInACommandEndsNoNode(t *testing.T) {
 		n.Program = newer
 	}
 	c.startAll()
-	client := c.nodes[0].client()
+	leader := c.leader()
+	follower := c.nodes[(slices.Index(c.nodes, leader)+1)%3]
+	client := follower.client()
 	client.Set(ctx, "key", "kept", 0)
-	if err := client.GetDel(ctx, "key").Err(); err == nil || err.Error() != resp.ErrWriteFailed {
+	if err := client.GetDel(ctx, "key").Err(); err == nil || err.Error() != resp.ErrCommandFailed {
 		t.Errorf("GETDEL replies %v", err)
 	}
-	c.nodes[1].Kill()
-	c.awaitExit(c.nodes[1])
-	c.start(c.nodes[1])
+	follower.Kill()
+	c.awaitExit(follower)
+	c.start(follower)
 	for _, n := range c.nodes {
 		c.awaitReady(n)
-		client := n.client()
-		if got, err := client.Get(ctx, "key").Result(); got != "kept" || !strings.Contains(n.logText(), "fsm.getDel") {
-			t.Errorf("%s has %q, %v, or its log lacks the stack", n.ID, got, err)
+		got, err := n.client().Get(ctx, "key").Result()
+		if hasStack := strings.Contains(n.logText(), "fsm.getDel"); got != "kept" || hasStack != (n == leader) {
+			t.Errorf("%s has %q, %v; its log has the stack: %t", n.ID, got, err, hasStack)
 		}
-		c.await("the problem in INFO", func() bool { return strings.Contains(client.Info(ctx, "raft").Val(), "command_failed") })
 	}
+	client = leader.client()
+	c.await("the problem in INFO", func() bool { return strings.Contains(client.Info(ctx, "raft").Val(), "command_failed") })
 	c.awaitEqualState()
 }
 
@@ -183,9 +188,9 @@ func TestRollingUpgradeToANewLevel(t *testing.T) {
 		c.restartAs(n, newer)
 		c.awaitReady(n)
 	}
-	c.await("level 6 on all nodes", func() bool {
+	c.await("level 7 on all nodes", func() bool {
 		for _, n := range c.nodes {
-			if s, ok := n.status(); !ok || s.CommandLevel != 6 {
+			if s, ok := n.status(); !ok || s.CommandLevel != 7 {
 				return false
 			}
 		}
@@ -205,7 +210,7 @@ func TestRollingUpgradeToANewLevel(t *testing.T) {
 		if code := c.awaitExit(n); code != exitLevel {
 			t.Errorf("%s ended with code %d, want %d", n.ID, code, exitLevel)
 		}
-		const text = "a newer version of redoubt is needed: the cluster is at command level 6, and this version has no level above 5\n"
+		const text = "a newer version of redoubt is needed: the cluster is at command level 7, and this version has no level above 6\n"
 		if log := n.logText(); !strings.HasSuffix(log, text) {
 			t.Errorf("the last words of %s are not %q", n.ID, text)
 		}

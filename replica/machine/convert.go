@@ -32,7 +32,7 @@ func NewConverter(store *fsm.Store) *Converter {
 
 // Contradiction returns an ErrDiverged for the first hash in the log that was not that of the state. Such a checkpoint
 // stays as it is, so a replay of the new log finds it too.
-func (c *Converter) Contradiction() error { return c.contradiction }
+func (c *Converter) Contradiction() error { return cmp.Or(c.contradiction, c.applier.contradiction) }
 
 // Convert passes each entry to add, until that fails.
 func (c *Converter) Convert(entries []raft.Entry, add func(raft.Entry) error) (err error) {
