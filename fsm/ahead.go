@@ -163,6 +163,20 @@ func (s *Store) ShowCommitted(reads []Command) bool {
 	return isShown && hasOnlyKeys
 }
 
+// MayMeetExpiry reports whether the replies to some reads could be different at a later date.
+func (s *Store) MayMeetExpiry(reads []Command, dateMs int64) bool {
+	cutoff, isDue := s.logTime(dateMs), false
+	if s.space.SoonestMs() >= cutoff {
+		return false
+	}
+	hasOnlyKeys := s.eachKeyOf(reads, func(db int, key []byte) {
+		var r keyspace.Record
+		_, found := s.space.Peek(db, key, &r)
+		isDue = isDue || found && (r.Expired(cutoff) || r.Items != nil && r.Items.SoonestMs() < cutoff)
+	})
+	return isDue || !hasOnlyKeys
+}
+
 // ShowNewest ends ShowCommitted.
 func (s *Store) ShowNewest() { s.space.ShowPresent() }
 

@@ -23,12 +23,12 @@ type eventBuffer struct {
 type eventKind uint8
 
 const (
-	ownChange eventKind = iota // a command of the entry made the change
-	otherChange
-	keyspaceNotification
-	keyeventNotification
-	plainMessage
-	shardMessage
+	ownChange            eventKind = 0 // a command of the entry made the change
+	otherChange          eventKind = 1
+	keyspaceNotification eventKind = 2
+	keyeventNotification eventKind = 3
+	plainMessage         eventKind = 4
+	shardMessage         eventKind = 5
 )
 
 type bufferedEvent struct {

@@ -61,7 +61,7 @@ func (l *applyLoop) endTrial(errText string) {
 		result = metrics.TrialNoRoom
 	}
 	if result == metrics.TrialNoRoom || errText == resp.ErrTooSlowInTrial {
-		l.log.Warn("a large command was refused in its trial", "event", "trial", "err", errText)
+		l.log.Warn("the leader has refused a large command", "event", "trial", "err", errText)
 	}
 	l.metrics.Raft.Trials(result).Inc()
 	l.raft.post(trialEndedEvent(errText))

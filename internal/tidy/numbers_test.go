@@ -26,7 +26,7 @@ var onlyInMemory = map[string]string{
 	"raft":         "Role outcome",
 	"fsm/keyspace": "savedForm Subset undoKind",
 	"fsm/acl":      "Access Reason",
-	"fsm": `aggregation combinationOptions direction eventKind evictionOrder geoOptions optionSet
+	"fsm": `aggregation combinationOptions direction evictionOrder geoOptions optionSet
 		rangeBy references scoreLayout settingForm touchMode`,
 	"replica/changes": "GapReason",
 	"replica/peer":    "Affiliation lane",

@@ -233,7 +233,7 @@ func (a *Applier) executeFirst(x *Execution) error {
 	if a.KeepsReplies {
 		x.Result, x.Result.Replies = result, slices.Clone(result.Replies)
 	}
-	x.expiryMs, open.bytes = open.after.expiryMs, int64(len(x.Effects))
+	open.bytes = int64(len(x.Effects))
 	a.ahead.openBytes += open.bytes
 	a.ahead.open, a.ahead.executed = append(a.ahead.open, open), append(a.ahead.executed, x)
 	a.mustSpill = a.store.SpillAfterEntry()

@@ -306,7 +306,11 @@ func (a *Applier) run(item ApplyItem) error {
 	case *ConfirmedReads:
 		for i, b := range it.Batches {
 			a.prefetchReads(it.Batches, i)
-			a.read(b)
+			if it.earlyMs != 0 {
+				a.readEarly(b, it.earlyMs)
+			} else {
+				a.read(b)
+			}
 		}
 	case LocalRead:
 		a.read(it.Batch)
@@ -670,6 +674,7 @@ type ApplyEntry struct {
 type ConfirmedReads struct {
 	Batches    []*Batch
 	needsClock bool
+	earlyMs    int64 // not 0: the state may lack the time up to this date, see early_read.go
 	hasChains  bool
 	index      uint64 // the applier gets them after this entry
 	ByLease    bool   // the leader has asked nobody

@@ -87,6 +87,7 @@ type Batch struct {
 	postponedAt  uint64
 	lostLeaders  int // how many leaders were lost before they committed the batch
 	isPrefetched bool
+	awaitsTime   bool  // an early read of it has failed
 	appliedMs    int64 // upMs when its newest entry was applied; its settled reads got their views then
 }
 
@@ -109,6 +110,7 @@ func (b *Batch) Reset() {
 	clear(b.Commands) // release the arguments
 	b.Commands = b.Commands[:0]
 	b.Reply, b.Reads, b.postponedAt = b.Reply[:0], ReadsAsConfigured, 0
+	b.awaitsTime = false
 	b.resetOutcome()
 }
 

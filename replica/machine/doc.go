@@ -12,6 +12,7 @@
 //	staging.go     the leader executes first, and logs effects; see also ahead.go and held.go
 //	trial.go       below level 6, it does so only for a large command; see also trial_applier.go
 //	read.go        a read waits for its read index, on the leader and on a follower
+//	early_read.go  a follower reads while its leader executes a long command
 //	applier.go     executes entries and reads; long_read.go, cold.go, blocking.go and abandoned.go belong to it
 //	snapshot.go    when a snapshot is due, and how far the log is compacted
 //	members.go     requests to change the members

@@ -376,7 +376,7 @@ func (m *Machine) Receive(msg peer.Message) {
 	}
 	switch msg.Type {
 	case raft.MsgReadIndex:
-		if leader, term := m.Core.Leader(); leader == m.Core.ID() && term == msg.Term {
+		if _, term := m.Core.Leader(); m.Leads() && term == msg.Term && msg.Marks&peer.IsEarlyRead == 0 {
 			index := m.clockIndex(msg.NeedsClock)
 			if m.staging.deferRead(&msg, index) {
 				return
@@ -539,10 +539,11 @@ func (m *Machine) Flush() Effects {
 	}
 	for i := range out.Sends {
 		s := &out.Sends[i]
-		m.send(&peer.Message{
-			Message:    s.Msg,
-			NeedsClock: s.Msg.Type == raft.MsgReadIndex && m.reads.wantClock(s.Msg.ID),
-		}, s.After)
+		msg := peer.Message{Message: s.Msg}
+		if msg.Type == raft.MsgReadIndex {
+			m.reads.complete(&msg)
+		}
+		m.send(&msg, s.After)
 	}
 	m.Core.Reuse(out.Sends)
 	if out.Install != nil {
@@ -612,9 +613,7 @@ func (m *Machine) send(msg *peer.Message, after uint64) {
 		m.reportWindow(msg)
 		m.reportStuck(msg)
 	}
-	if m.isExecuting() && !m.hasNoRoom() {
-		msg.Marks |= peer.IsExecuting
-	}
+	m.reportExecuting(msg)
 	msg.ClockMs = m.clockToSend()
 	m.reportFeed(msg)
 	msg.Unready = m.unreadyFor(msg.Type)

@@ -6,6 +6,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 	"redoubt/resp"
 )
 
@@ -23,6 +24,7 @@ type reads struct {
 	id        uint64
 	asked     map[uint64]*ConfirmedReads // by the number that the core knows
 	confirmed []*ConfirmedReads          // they wait until the applier has the entries up to their index
+	areEarly  bool                       // see early_read.go
 
 	// former is the last entry of the log at the start. Before the restart, clients of this node
 	// may have seen everything up to it.
@@ -71,6 +73,10 @@ func (m *Machine) startReads() uint64 {
 	if m.stagesEntries() && m.Leads() {
 		batches = slices.DeleteFunc(batches, m.stagesBehindWrite)
 	}
+	if m.reads.areEarly && !m.Leads() {
+		m.startEarlyReads(batches)
+		return 0 // so the check of readiness does not wait for the time
+	}
 	if len(batches) == 0 {
 		return 0
 	}
@@ -80,6 +86,11 @@ func (m *Machine) startReads() uint64 {
 	if leader, _ := m.Core.Leader(); leader == m.Core.ID() {
 		minIndex = m.clockIndex(g.needsClock)
 	}
+	return m.askForIndex(g, minIndex)
+}
+
+// askForIndex makes the request for a group. It returns its number, or 0.
+func (m *Machine) askForIndex(g *ConfirmedReads, minIndex uint64) uint64 {
 	m.reads.id++
 	m.reads.asked[m.reads.id] = g
 	if x := m.staging.at(minIndex); x != nil {
@@ -113,9 +124,13 @@ func (m *Machine) holdBack(b *Batch) bool {
 	return true
 }
 
-func (r *reads) wantClock(id uint64) bool {
-	g := r.asked[id]
-	return g != nil && g.needsClock
+// complete adds to a MsgReadIndex what its reads need of the time.
+func (r *reads) complete(msg *peer.Message) {
+	g := r.asked[msg.ID] // nil: it checks the readiness
+	msg.NeedsClock = g != nil && g.needsClock
+	if g == nil && r.areEarly || g != nil && g.earlyMs != 0 {
+		msg.Marks = peer.IsEarlyRead
+	}
 }
 
 // lateApplierMs is the time after which the applier is late. Its leader then writes the time this often.
@@ -141,7 +156,7 @@ func (m *Machine) sampleApply() {
 // missesExpiries reports whether the applier is late. Then keys may expire that this node does not know
 // yet, but that other nodes serve.
 func (m *Machine) missesExpiries() bool {
-	return m.isApplierBehind(lateApplierMs) && !m.knowsExpiries()
+	return m.isApplierBehind(lateApplierMs)
 }
 
 // isApplierBehind reports whether the applier has worked on its entries for more than maxMs, or was late before them.

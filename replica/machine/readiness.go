@@ -176,6 +176,8 @@ func (m *Machine) delay() (name, text string) {
 		return "", ""
 	case m.applied < m.snapshot.meta.Index && !m.Leads():
 		return ProblemBehind, "this node loads a snapshot of the leader"
+	case m.isExecuting():
+		return ProblemBehind, "this node leads and executes a long command"
 	case m.Leads() && (s.index == 0 || s.index > m.handed && m.applied == m.handed):
 		return ProblemBehind, "this node leads but no majority confirms its commands in time"
 	case m.Leads() || s.index > 0 && s.index <= m.handed:

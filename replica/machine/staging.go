@@ -30,10 +30,6 @@ type staging struct {
 	isUndoing bool
 
 	timing wantedTiming // for the entries that are staged now, see forward.go
-
-	// Keys of the entries up to executedIndex may expire from soonestMs on; 0: none does.
-	executedIndex uint64
-	soonestMs     int64
 }
 
 // Execution asks the applier for the effects of an entry. It must come back through ApplierHooks.Executed.
@@ -45,8 +41,7 @@ type Execution struct {
 	// Result is only set with Applier.KeepsReplies.
 	Result fsm.Result
 	// IsLate: the applier has postponed the writes, see maxExecutionDelayMs.
-	IsLate   bool
-	expiryMs int64 // Applied.ExpiryMs after it
+	IsLate bool
 
 	handedMs   int64 // when the applier got it
 	deadlineMs int64 // of Batch
@@ -154,11 +149,7 @@ func (m *Machine) Executed(done []*Execution) {
 	if i := slices.IndexFunc(done, func(x *Execution) bool { return x.IsLate }); i >= 0 {
 		m.round.isOwnFirst = done[i].from == m.Core.ID()
 	}
-	if m.applied >= s.executedIndex {
-		s.soonestMs = 0
-	}
 	for _, x := range done {
-		s.executedIndex, s.soonestMs = x.Entry.Index, int64(lower(uint64(s.soonestMs), uint64(x.expiryMs)))
 		b := x.Batch
 		x.Batch, x.isDone, x.wasLong = nil, true, m.upMs()-x.handedMs > longBacklogMs
 		switch {
@@ -301,17 +292,24 @@ func (m *Machine) isExecuting() bool {
 	return len(s.lent) > 0 && progressMs > s.lent[0].handedMs+longBacklogMs && m.upMs()-progressMs < maxTrialStallMs
 }
 
-// heardExecuting is called for each message.
-func (m *Machine) heardExecuting(msg *peer.Message) {
-	if leader, _ := m.Core.Leader(); msg.From == leader && msg.Marks&peer.IsExecuting != 0 {
-		m.trials.executesUntilMs = m.upMs() + m.limits.TimeoutMs/2
+// reportExecuting completes a message.
+func (m *Machine) reportExecuting(msg *peer.Message) {
+	if !m.hasLateEntry() {
+		return
+	}
+	msg.Marks |= peer.HasLateEntry
+	if m.isExecuting() && !m.hasNoRoom() {
+		msg.Marks |= peer.IsExecuting
 	}
 }
 
-// knowsExpiries reports whether this leader has executed all entries that it has not applied, and no key is due.
-func (m *Machine) knowsExpiries() bool {
-	nowMs := m.logNowMs()
-	isDue := func(ms int64) bool { return ms != 0 && ms <= nowMs }
-	return m.levels.inForce >= fsm.LevelEffects && m.applied >= m.Core.TermStart() &&
-		!isDue(m.expiryMs) && !isDue(m.staging.soonestMs)
+// heardExecuting is called for each message.
+func (m *Machine) heardExecuting(msg *peer.Message) {
+	if leader, _ := m.Core.Leader(); msg.From != leader {
+		return
+	}
+	m.heardLateEntry(msg)
+	if msg.Marks&peer.IsExecuting != 0 {
+		m.trials.executesUntilMs = m.upMs() + m.limits.TimeoutMs/2
+	}
 }

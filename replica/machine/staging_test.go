@@ -169,9 +169,6 @@ func TestALongExecutionCostsNoTimeoutAndNoLeadership(t *testing.T) {
 		}
 		n.noteApplied("n2", n.handed)
 		n.pass(200)
-		if index := n.clockIndex(false); index > n.handed {
-			t.Fatalf("a read of a follower waits for entry %d", index)
-		}
 	}
 	n.sends = nil
 	n.rest()
@@ -201,6 +198,46 @@ func TestAFollowerWaitsWhileItsLeaderExecutes(t *testing.T) {
 		}
 		if b.Answered() != (marks == 0) {
 			t.Errorf("with the marks %d, the reply is %q", marks, b.Reply)
+		}
+	}
+}
+
+// The leader would hold a usual request until its script has ended.
+func TestAFollowerReadsWhatDoesNotExpireWhileItsLeaderExecutes(t *testing.T) {
+	store := newStore()
+	fill := fsm.AppendEntry(nil, batchOf("SET plain 1", "SET late 1 PX 90000", "SET due 1 PX 10",
+		"HSET fields a 1", "HPEXPIRE fields 10 FIELDS 1 a").Commands)
+	fsm.Stamp(fill, 900, 1)
+	store.Apply(1, fill, nil)
+	applier := NewApplier(store, raft.SnapshotMeta{}, 1, ApplierHooks{})
+	for line, isEarly := range map[string]bool{
+		"GET plain": true, "MGET late missing": true, "MGET plain due": false, "HLEN fields": false, "DBSIZE": false,
+	} {
+		m, b := behindFollower(), batchOf(line)
+		answer := func() (isEarly bool) {
+			deliver(m, "n2", 2, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeat}, Marks: peer.HasLateEntry})
+			for _, msg := range rest(m).Sends {
+				if msg.Type == raft.MsgReadIndex && msg.Marks&peer.IsEarlyRead != 0 {
+					isEarly = true
+					hear(m, "n2", 2, raft.Message{Type: raft.MsgReadIndexReply, ID: msg.ID, Nonce: msg.Nonce, Index: m.handed})
+				}
+			}
+			if err := applier.Round(rest(m).Apply); err != nil {
+				t.Fatal(err)
+			}
+			return isEarly
+		}
+		m.Submit(b)
+		rest(m) // its first request is a usual one
+		if !answer() || !b.Answered() || b.IsReturned() == isEarly {
+			t.Fatalf("%s: the reply is %q", line, b.Reply)
+		}
+		if b.Next() {
+			b.Prepare()
+			m.Submit(b)
+			if answer() {
+				t.Errorf("%s does not wait for the time", line)
+			}
 		}
 	}
 }

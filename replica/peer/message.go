@@ -50,6 +50,9 @@ const (
 	IsExecuting  = 1 // From leads, and its applier makes progress with writes that are not in the log yet
 	KeepsChanges = 2 // From has a feed of changes, so entries must carry their commands
 	IsMonitored  = 4 // in a MsgForward: From wants the commands that scripts call
+
+	HasLateEntry = 8  // From leads, and can append no entry with the time now
+	IsEarlyRead  = 16 // in a MsgReadIndex: From looks for expired keys itself
 )
 
 // ReplicaMessage is a message of package replica: a follower passes requests of its clients and

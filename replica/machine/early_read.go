@@ -1,0 +1,63 @@
+package machine
+
+import "redoubt/replica/peer"
+
+// When any key has expired, each read waits for an entry with the time (see clockIndex). During a long execution no
+// such entry can come, so one script would stop the reads of all followers. They then read early:
+//
+//  1. The messages of the leader say that its entries are late.
+//  2. The follower asks for a read index without the time.
+//  3. Its applier answers a batch only if no key of it has expired by the clock. Otherwise the batch returns to its
+//     connection, and then waits for the time as usual.
+//
+// A key that has expired by the clock can be shown neither way. The script may still extend its life.
+
+// lateEntryMs is how long the applier may have an execution before its leader says so.
+const lateEntryMs = 50
+
+// hasLateEntry is called on the leader.
+func (m *Machine) hasLateEntry() bool {
+	return len(m.staging.lent) > 0 && m.upMs()-m.staging.lent[0].handedMs > lateEntryMs
+}
+
+// heardLateEntry is called for each message of the leader.
+func (m *Machine) heardLateEntry(msg *peer.Message) {
+	wasEarly := m.reads.areEarly
+	m.reads.areEarly = msg.Marks&peer.HasLateEntry != 0
+	if m.reads.areEarly && !wasEarly { // the open requests may wait for the time
+		for _, id := range sortedKeys(m.reads.asked) {
+			m.askAgain(id)
+		}
+	}
+}
+
+// startEarlyReads is startReads with a request of their own for the reads that may do without the time.
+func (m *Machine) startEarlyReads(batches []*Batch) {
+	var early, others []*Batch
+	for _, b := range batches {
+		if b.needsClock || b.awaitsTime || b.Chain != nil || b.View != nil {
+			others = append(others, b)
+		} else {
+			early = append(early, b)
+		}
+	}
+	if len(early) > 0 {
+		g := newGroup(early)
+		g.earlyMs = m.logNowMs() + max(0, -m.clockOffsetMs()) + clockToleranceMs
+		m.askForIndex(g, 0)
+	}
+	if len(others) > 0 {
+		m.askForIndex(newGroup(others), 0)
+	}
+}
+
+// readEarly is Applier.read for a batch whose keys must not expire until a date.
+func (a *Applier) readEarly(b *Batch, dateMs int64) {
+	if !a.store.MayMeetExpiry(b.Commands, dateMs) {
+		a.read(b)
+		return
+	}
+	b.awaitsTime = true
+	b.postpone(len(b.Commands))
+	b.finish()
+}
