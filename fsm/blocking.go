@@ -376,6 +376,9 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 		s.prepareRoom(len(reply), false)
 		served.reply = bigbytes.WithCapacity(reply, len(reply))
 	}
+	if s.isInRound {
+		s.observer.growEntry(len(reply) + bytesOf(served.undo))
+	}
 	s.waiters.serve(w, &served)
 	return true
 }
@@ -385,7 +388,11 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 func (s *executor) hasServedEnough() bool {
 	const maxServingSteps = 20_000_000
 	takenSteps := s.maxSteps() - s.meters.waiters.steps
-	return takenSteps > maxServingSteps || s.waiters.servedBytes() > s.storedBound(s.plan().MaxCommandBytes()/2)
+	maxBytes := s.plan().MaxCommandBytes() / 2
+	if s.level >= LevelEffects { // the entry has a copy of each reply, and all members must take it
+		maxBytes = s.plan().MaxEntryBytes() / 2
+	}
+	return takenSteps > maxServingSteps || s.waiters.servedBytes() > s.storedBound(maxBytes)
 }
 
 // undoServed returns the items that the command of a waiter has popped.

@@ -65,6 +65,7 @@ func (s *Store) Play(index uint64, entry []byte, clients Clients) error {
 	s.space.BeginEntry()
 	s.room.beginAttempt(false)
 	s.room.guard, s.room.largeBytes = guard{}, quotaBytes
+	s.prepareRoom(len(entry), false) // the state may get as much, and values cannot give way at any moment
 	defer s.endDryRuns()
 	return s.deliver(index, entry, clients, true)
 }
@@ -81,10 +82,9 @@ var errPlayFailed = errors.New("the player has met a bug")
 // playOperations plays those of one of state.spaces.
 func (s *Store) playOperations(number byte, operations []byte) (err error) {
 	if number != keysSpace {
-		s.prepareRoom(len(operations), true)
+		s.room.take(len(operations))
 		return s.spaces()[number].Play(operations, nil)
 	}
-	s.prepareRoom(len(operations), false)
 	m := &s.player.meter
 	m.isOn, m.poll, m.room, m.state = true, s.poll, s.room, &s.state
 	m.steps, m.freeBytes = math.MaxInt64/2, math.MaxInt64
@@ -335,6 +335,7 @@ func (d *effectsReader) waiterServed() {
 	if !d.plays() || d.failIf(w == nil || w.isServed() || len(reply) == 0, errEffectsWaiter) {
 		return
 	}
+	d.store.room.take(len(reply) + bytesOf(undo))
 	served := *w
 	served.reply, served.claim.dueMs = bytes.Clone(reply), dueMs
 	if len(undo) > 0 {

@@ -38,10 +38,7 @@ func (g *guard) obey() {
 // reserveEntry is the last step of a write in a round. It makes the entry long enough while the write can still be
 // undone. Each member must hold that entry in its memory, so it gets no more than a command of the smallest one.
 func (o *observer) reserveEntry(m *meter, replyBytes int) {
-	r, bytes := o.round, o.events.bytes
-	for i := range r.spaces {
-		bytes += r.spaces[i].Len()
-	}
+	r, bytes := o.round, o.waitingBytes()
 	if bytes+replyBytes < askStepBytes {
 		return
 	}
@@ -53,10 +50,34 @@ func (o *observer) reserveEntry(m *meter, replyBytes int) {
 	}
 	const headBytes = 32 // of the records
 	keys := &r.spaces[keysSpace]
-	if need := len(r.entry) + bytes; need > cap(r.entry) &&
-		!keys.HasRoomAround(len(r.entry)+headBytes, bytes-keys.Len()+headBytes) {
-		capacity := bigbytes.Capacity(r.entry, need, 0)
+	if !keys.HasRoomAround(len(r.entry)+headBytes, bytes-keys.Len()+headBytes) {
+		o.growEntry(bytes)
+	}
+}
+
+// growEntry makes room for so many bytes in the entry of the round. It asks for the memory of a long one.
+func (o *observer) growEntry(bytes int) {
+	r := o.round
+	if need := len(r.entry) + bytes; need > max(cap(r.entry), askStepBytes) {
+		capacity := bigbytes.Capacity(r.entry, need, len(r.entry))
 		o.room.take(capacity)
 		r.entry = bigbytes.WithCapacity(r.entry, capacity)
 	}
+}
+
+// RoundBytes returns about how long the entry of the round that runs is so far, or 0.
+func (s *Store) RoundBytes() int {
+	if r := s.observer.round; r != nil {
+		return len(r.entry) + s.observer.waitingBytes()
+	}
+	return 0
+}
+
+// waitingBytes returns the length of the operations and events that the entry of the round has not got yet.
+func (o *observer) waitingBytes() int {
+	bytes := o.events.bytes
+	for i := range o.round.spaces {
+		bytes += o.round.spaces[i].Len()
+	}
+	return bytes
 }

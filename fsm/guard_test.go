@@ -71,6 +71,22 @@ func TestEffectsMustFitTheSmallestMember(t *testing.T) {
 	}
 }
 
+// Each follower holds the entry, and then copies each reply and each undo from it.
+func TestAWriteThatServesManyWaitersHasAShortEntry(t *testing.T) {
+	const waiters, jobBytes = 200, 200_000
+	s := storeWithHeap(Config{}, 115, 0)
+	for range waiters {
+		pop := commandIn(0, "BLPOP", "q", "0")
+		pop.Waiting = &Waiting{}
+		inRound(s, RoundOptions{}, pop)
+		inRound(s, RoundOptions{}, commandIn(0, "RPUSH", "jobs", strings.Repeat("j", jobBytes)))
+	}
+	_, effects := inRound(s, RoundOptions{}, commandIn(0, "RENAME", "jobs", "q"))
+	if served := s.waiters.servedBytes(); served == 0 || int64(len(effects)) > s.plan().MaxEntryBytes() {
+		t.Errorf("the entry has %d bytes, and the served waiters %d", len(effects), served)
+	}
+}
+
 func TestLongEffectsAskForTheirMemory(t *testing.T) {
 	const valueBytes = 8 << 20
 	asked := 0

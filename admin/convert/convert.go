@@ -16,6 +16,9 @@ type Conversion struct {
 	Dir wal.Dir
 	// IgnoresHashes lets it go on if the log has another hash than the replay. The new log then has that hash too.
 	IgnoresHashes bool
+
+	// AllowsLongEntries is for nodes that get more memory than they had, see machine.ErrLongEntry.
+	AllowsLongEntries bool
 }
 
 // Run converts the directory, if it needs that. After an error or a crash, it has the old log or the new one.
@@ -42,6 +45,7 @@ func (c Conversion) write(old *wal.Stored, scratch wal.Dir, add func(raft.Entry)
 	}
 	defer values.Close()
 	converter := machine.NewConverter(store)
+	converter.AllowsLongEntries = c.AllowsLongEntries
 	return old.Each(func(entries []raft.Entry) error {
 		return converter.Convert(entries, func(e raft.Entry) error {
 			if err := converter.Contradiction(); err != nil && !c.IgnoresHashes {

@@ -311,3 +311,20 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		t.Error("the conversion has hidden that the log has another hash")
 	}
 }
+
+// The node could not start on such a log, and there would be no way back.
+func TestEffectsThatTheNodeCannotHoldAreRefused(t *testing.T) {
+	h := newHistory(t)
+	h.add(fsm.LevelEntry(fsm.LevelEffects - 1))
+	h.add(fsm.MaxPinnedEntry(16 << 20))
+	const script = "for i = 1, 5000 do redis.call('pfadd', 'a', i) end " +
+		"for i = 1, 1500 do redis.call('pfmerge', 'b', 'a') redis.call('del', 'b') end"
+	args := [][]byte{[]byte("EVAL"), []byte(script), []byte("0")}
+	h.add(fsm.AppendEntry(nil, []fsm.Command{{Proto: 2, Spec: registry.Commands.LookupArgs(args), Args: args}}))
+	dir := h.directory()
+	before := filesOf(t, dir.Path)
+	if err := (Conversion{Dir: dir}).Run(); !errors.Is(err, machine.ErrLongEntry) || !maps.Equal(filesOf(t, dir.Path), before) {
+		t.Fatalf("got %v, or the files have changed", err)
+	}
+	h.play(h.convert(Conversion{Dir: dir, AllowsLongEntries: true}))
+}

@@ -17,7 +17,7 @@ import (
 	"redoubt/wal"
 )
 
-const usage = `Usage: redoubt-convert [--ignore-hashes] DIRECTORY
+const usage = `Usage: redoubt-convert [--ignore-hashes] [--allow-long-entries] DIRECTORY
 
 Converts the log in the data directory of a stopped node to command level 6.
 Releases before 0.4.0 cannot open it afterwards. See docs/operations/UPGRADE.md.
@@ -29,9 +29,10 @@ func main() {
 }
 
 func run(args []string, stderr io.Writer) (exitCode int) {
-	ignoresHashes := len(args) > 0 && args[0] == "--ignore-hashes"
-	if ignoresHashes {
-		args = args[1:]
+	var c convert.Conversion
+	options := map[string]*bool{"--ignore-hashes": &c.IgnoresHashes, "--allow-long-entries": &c.AllowsLongEntries}
+	for ; len(args) > 0 && options[args[0]] != nil; args = args[1:] {
+		*options[args[0]] = true
 	}
 	if len(args) != 1 || args[0] == "" || strings.HasPrefix(args[0], "-") {
 		io.WriteString(stderr, usage)
@@ -40,8 +41,8 @@ func run(args []string, stderr io.Writer) (exitCode int) {
 	volume, _ := wal.StatVolume(args[0]) // without its size, the files have their usual sizes
 	files, err := admin.FilesOf(args[0])
 	if err == nil {
-		dir := wal.Dir{Path: args[0], FS: files, VolumeBytes: int64(volume.TotalBytes)}
-		err = convert.Conversion{Dir: dir, IgnoresHashes: ignoresHashes}.Run()
+		c.Dir = wal.Dir{Path: args[0], FS: files, VolumeBytes: int64(volume.TotalBytes)}
+		err = c.Run()
 	}
 	if err == nil {
 		return 0

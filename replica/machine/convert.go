@@ -2,6 +2,7 @@ package machine
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
 	"redoubt/fsm"
@@ -14,6 +15,9 @@ func IsCommands(e raft.Entry) bool { return e.Type == raft.EntryCommand && fsm.I
 // Converter applies the entries of a log, and gives them the data that they have in a log of effects. The result of an
 // entry depends only on the log before it. So all nodes get the same state from it, also if it is not committed.
 type Converter struct {
+	// AllowsLongEntries turns ErrLongEntry off.
+	AllowsLongEntries bool
+
 	applier       *Applier
 	hashes        map[uint64]checkpointHashes // by index
 	contradiction error
@@ -24,10 +28,19 @@ type checkpointHashes struct{ old, converted uint64 }
 
 // NewConverter takes the state before the first entry.
 func NewConverter(store *fsm.Store) *Converter {
-	return &Converter{
-		applier: NewApplier(store, raft.SnapshotMeta{}, 0, ApplierHooks{}),
-		hashes:  map[uint64]checkpointHashes{},
-	}
+	c := &Converter{hashes: map[uint64]checkpointHashes{}}
+	c.applier = NewApplier(store, raft.SnapshotMeta{}, 0, ApplierHooks{IsStopping: c.isEntryTooLong})
+	return c
+}
+
+// ErrLongEntry means that the node could not start on the new log. A short script can store a value thousands of times.
+var ErrLongEntry = errors.New("a write has more effects than the memory of this cluster can hold in one entry: " +
+	"start the old version, send SAVE, and convert again; or give all nodes more memory, and use --allow-long-entries")
+
+func (c *Converter) isEntryTooLong() bool {
+	store := c.applier.store
+	maxBytes := fsm.PlanForKeys(store.MaxPinnedBytes()).MaxClientBytes()
+	return !c.AllowsLongEntries && maxBytes > 0 && int64(store.RoundBytes()) > maxBytes
 }
 
 // Contradiction returns an ErrDiverged for the first hash in the log that was not that of the state. Such a checkpoint
@@ -37,6 +50,11 @@ func (c *Converter) Contradiction() error { return cmp.Or(c.contradiction, c.app
 // Convert passes each entry to add, until that fails.
 func (c *Converter) Convert(entries []raft.Entry, add func(raft.Entry) error) (err error) {
 	a := c.applier
+	defer func() {
+		if errors.Is(err, ErrInterrupted) { // only isEntryTooLong does that
+			err = ErrLongEntry
+		}
+	}()
 	defer a.catch(&err)
 	for _, e := range entries { // for dry runs
 		a.next = append(a.next, &ApplyEntry{Entry: e})
@@ -73,6 +91,9 @@ func (c *Converter) dataOf(e raft.Entry) ([]byte, error) {
 	}
 	store.BeginRound(e.Index, fsm.RoundOptions{HasCommands: true, KeepsNames: true})
 	a.keepScratch(store.Replay(e.Index, e.Data, a.reply).Replies)
+	if c.isEntryTooLong() {
+		return nil, ErrLongEntry
+	}
 	effects := store.EndRound()
 	store.Commit(e.Index, effects, nil)
 	a.mustSpill = store.SpillAfterEntry()
