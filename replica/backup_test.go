@@ -8,7 +8,7 @@ import (
 	"redoubt/replica/memory"
 )
 
-// The backup then goes on with a new state. Its copies of the entry could get the node killed.
+// A backup needs room for one copy of an entry. Without that room it goes on with a new state.
 func TestAnEntryFromATimeWithMoreMemoryIsAGapForABackup(t *testing.T) {
 	heapBytes := int64(2 << 30)
 	g := newGroup(t, 1, func(c *Config) { c.Heap = memory.NewHeap(heapBytes, nil) })
@@ -19,7 +19,7 @@ func TestAnEntryFromATimeWithMoreMemoryIsAGapForABackup(t *testing.T) {
 	for _, tt := range []struct {
 		heapBytes int64
 		want      error
-	}{{2 << 30, nil}, {100 << 20, ErrCut}} {
+	}{{2 << 30, nil}, {100 << 20, nil}, {19 << 20, ErrCut}} {
 		g.close(0)
 		heapBytes = tt.heapBytes
 		g.open(0)
