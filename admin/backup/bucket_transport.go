@@ -7,6 +7,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -27,7 +29,7 @@ func newTransport(isSecure bool, stallTimeout time.Duration) (http.RoundTripper,
 		if err != nil {
 			return nil, err
 		}
-		return watchedConn{conn, stallTimeout}, nil
+		return &watchedConn{Conn: conn, timeout: stallTimeout}, nil
 	}
 	return wholeAnswers{transport}, nil
 }
@@ -46,17 +48,26 @@ func limitUnsent(_, _ string, socket syscall.RawConn) error {
 // while it writes the request, so a write also extends the deadline of a read.
 type watchedConn struct {
 	net.Conn
-	timeout time.Duration
+	timeout    time.Duration
+	hasStalled atomic.Bool
 }
 
-func (c watchedConn) Read(p []byte) (int, error) {
+func (c *watchedConn) Read(p []byte) (int, error) {
 	_ = c.SetDeadline(time.Now().Add(c.timeout)) // if this fails, the read fails too
-	return c.Conn.Read(p)
+	n, err := c.Conn.Read(p)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		c.hasStalled.Store(true)
+	}
+	return n, err
 }
 
-func (c watchedConn) Write(p []byte) (int, error) {
+func (c *watchedConn) Write(p []byte) (int, error) {
 	_ = c.SetDeadline(time.Now().Add(c.timeout))
-	return c.Conn.Write(p)
+	n, err := c.Conn.Write(p)
+	if err != nil && c.hasStalled.Load() {
+		err = os.ErrDeadlineExceeded // the read saw it first, and net/http has closed the connection
+	}
+	return n, err
 }
 
 // wholeAnswers receives each answer to its end, except the content of a file. The library repeats a request only if
