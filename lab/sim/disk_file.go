@@ -140,6 +140,7 @@ func (f *file) Sync() error {
 		// disk. The page cache then shows either the new or the old content.
 		if f.processNo == f.disk.processNo && !f.closed {
 			if f.disk.rng.IntN(2) == 0 {
+				f.disk.used += int64(len(n.durable) - len(n.data))
 				n.data = append(n.data[:0], n.durable...)
 			}
 			n.dirty = n.dirty[:0]
