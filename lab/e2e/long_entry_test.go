@@ -166,6 +166,7 @@ func TestLongEntryInTheTailOfAKilledLeaderIsReplaced(t *testing.T) {
 		c.awaitReady(nodes[1:]...)
 		for range 2 { // the second start reads the frames that have replaced the entry
 			c.start(nodes[0])
+			c.awaitReady(nodes[0])
 			c.awaitEqualState()
 			if n, err := nodes[0].client().Exists(background(c.t), "long").Result(); n != 0 || err != nil {
 				c.t.Errorf("the key of the replaced entry exists %d times, %v", n, err)
