@@ -92,14 +92,11 @@ func (n *Node) runValues() {
 			measuredBytes = written
 			n.disk.measureSoon()
 		}
-		if n.config.SpillsAll {
-			continue
-		}
-		if files.Stats().Files == 0 {
+		if files.Stats().Files > 0 {
+			timer.Reset(flushInterval) // after a full disk nothing else repeats the write
+		} else if !n.config.SpillsAll {
 			n.storage.values.SetCacheBytes(0)
-			continue
 		}
-		timer.Reset(flushInterval)
 	}
 }
 
