@@ -141,8 +141,7 @@ func readFile(f FS, path string) ([]byte, error) {
 		return nil, err
 	}
 	defer file.Close()
-	var b bytes.Buffer
-	b.Grow(int(size) + bytes.MinRead)
+	b := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
 	_, err = b.ReadFrom(file)
 	return b.Bytes(), err
 }
