@@ -79,6 +79,7 @@ type clientMemory struct {
 
 	mu      sync.Mutex
 	held    map[*Buffers]holding // of the clients that are not small
+	changed holding              // what update passes on; a local variable would be allocated
 	evicted uint64
 }
 
@@ -171,10 +172,11 @@ func (b *Buffers) update(change func(*holding)) {
 	m := &b.server.buffers
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if h := m.held[b]; !b.closed {
-		change(&h)
-		m.set(b, h)
-		b.peak.Store(max(h.sum(), b.peak.Load()))
+	if !b.closed {
+		m.changed = m.held[b]
+		change(&m.changed)
+		m.set(b, m.changed)
+		b.peak.Store(max(m.changed.sum(), b.peak.Load()))
 	}
 }
 
