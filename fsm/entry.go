@@ -50,7 +50,12 @@ type Origin struct{ Boot, Seq uint64 }
 // AppendEntry appends to dst the log entry for the writes among cmds. Time, seed and origin are
 // zero and are set later. Without a write, the entry only advances log time.
 func AppendEntry(dst []byte, cmds []Command) []byte {
-	dst = bigbytes.Grow(dst, entryBytes(cmds)) // the log keeps the entry in memory, including unused capacity
+	// The log keeps the entry in memory, including unused capacity.
+	if bytes := entryBytes(cmds); dst == nil && bytes < askStepBytes {
+		dst = make([]byte, 0, bytes)
+	} else {
+		dst = bigbytes.Grow(dst, bytes)
+	}
 	return appendWrites(appendHeader(dst), cmds, nil)
 }
 

@@ -39,9 +39,6 @@ func Append[T []byte | string](dst []byte, src T) []byte {
 
 func appendInPieces[T []byte | string](dst []byte, src T) []byte {
 	at := len(dst)
-	if at+len(src) <= maxBytes {
-		return append(dst, src...) // Grow would clear the bytes first
-	}
 	dst = Grow(dst, len(src))[:at+len(src)]
 	Copy(dst[at:], src)
 	return dst
@@ -58,8 +55,6 @@ func Grow(dst []byte, n int) []byte {
 	switch {
 	case need <= cap(dst):
 		return dst
-	case need <= maxBytes && dst == nil:
-		return make([]byte, 0, need)
 	case need <= maxBytes:
 		return slices.Grow(dst, n)
 	}
