@@ -412,6 +412,26 @@ func TestEffectsChangeWhatANodeKeepsBesideTheState(t *testing.T) {
 	}
 }
 
+// Listeners get the right keys too, although events refer to operations.
+func TestEffectsOfAScriptAreAboutAsLongAsItsResult(t *testing.T) {
+	for _, script := range []string{
+		"for i = 1, 20000 do r('set', 'key', ('v'):rep(500)..i) end",
+		"for i = 1, 20000 do r('hset', 'small'..i % 9, 'f', tostring(i):rep(12)) r('set', i % 50, ('v'):rep(500)) end",
+		"for i = 1, 5000 do r('rpush', 'queue', ('v'):rep(2000), 'a') r('lpop', 'queue') r('lpop', 'queue') end",
+		"r('set', 'long', ('v'):rep(1e5)) for i = 1, 200 do r('bitop', 'not', 'temporary'..i, 'long') r('del', 'temporary'..i) end",
+		"for i = 1, 9000 do r('set', i, i) end r('swapdb', 0, 1) for i = 1, 9000 do r('set', 1, ('v'):rep(900)) end",
+	} {
+		n := newTrio(t, Config{})
+		batch := []Command{evalOf(script)}
+		effects, outcome := n.send(leaderBoot, entryOf(2, 2, batch...), batch)
+		operationBytes := 0
+		n.leader.eachOperations(effects[effectsHeaderLength:], func(operations []byte) { operationBytes += len(operations) })
+		if operationBytes > 1<<20 || strings.Contains(outcome, "ERR") {
+			t.Errorf("%s: %d bytes, %s", script, operationBytes, outcome)
+		}
+	}
+}
+
 // The effects of a small change are short, however large its value or the rest of the state is.
 func TestLengthsOfEffects(t *testing.T) {
 	s := newest(Config{})

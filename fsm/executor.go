@@ -573,6 +573,7 @@ func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base
 	if logged {
 		s.dropLargeJournal()
 		s.space.Sweep()
+		s.space.Condense()
 		s.defragment()
 		s.beforeLogged()
 	}

@@ -69,6 +69,11 @@ type Recorder struct {
 	block   []byte   // nil, or memory that has frontBytes and then long effects
 	keyEnd  int      // the offset after the key of the newest operation
 
+	// For Condense.
+	fixedBytes int  // a savepoint or a caller of OffsetOf may refer to them
+	condenseAt int  // the length from which on effects count as new
+	mayMove    bool // those behind fixedBytes
+
 	// What NoteCopy or NoteMove has said about the next Put.
 	sourceOp  operation // 0: nothing
 	sourceDB  int
@@ -90,6 +95,7 @@ func (s *Space) Record(c *Recorder) { s.recorder = c }
 func (c *Recorder) Take() []byte {
 	effects := c.effects
 	c.effects, c.block, c.keyEnd = reusable(effects), nil, 0
+	c.fixedBytes, c.condenseAt, c.mayMove = 0, 0, false
 	if len(c.open) > 0 {
 		c.dropSteps()
 	}
@@ -144,10 +150,10 @@ func (c *Recorder) AppendTo(dst []byte) []byte {
 	return bigbytes.Append(dst, c.Take())
 }
 
-// OffsetOf returns where the effects have the bytes of a key, if it is that of the newest operation. Otherwise it
-// returns 0.
+// OffsetOf returns where the effects have the bytes of a key, if it is that of the newest operation and Condense
+// cannot move it. Otherwise it returns 0.
 func (c *Recorder) OffsetOf(key []byte) int {
-	if len(key) == 0 || !bytes.HasSuffix(c.effects[:c.keyEnd], key) {
+	if len(key) == 0 || c.mayMove || !bytes.HasSuffix(c.effects[:c.keyEnd], key) {
 		return 0
 	}
 	return c.keyEnd - len(key)
@@ -171,6 +177,7 @@ func (c *Recorder) dropSteps() {
 // rollBack forgets all but the first bytes of the effects.
 func (c *Recorder) rollBack(bytes int) {
 	c.effects, c.keyEnd, c.sourceOp, c.sourceKey = c.effects[:min(bytes, len(c.effects))], 0, 0, nil
+	c.fixedBytes, c.condenseAt = len(c.effects), len(c.effects)
 	c.dropSteps()
 }
 

@@ -142,6 +142,47 @@ func TestEffectsGiveTheSameContent(t *testing.T) {
 	}
 }
 
+func TestCondensedEffectsGiveTheSameContent(t *testing.T) {
+	rounds := 200
+	if testing.Short() {
+		rounds = 15
+	}
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	rng := rand.New(rand.NewPCG(seed, 0))
+	m, savedBytes := newMirrored(t, spillsAll), 0
+	for _, s := range m.leaders {
+		s.UseDenseForm(true)
+	}
+	for range rounds {
+		m.changeAtRandom(rng, func(s *Space, rng *rand.Rand) {
+			p := savepointOf(s)
+			for range 30 {
+				switch n := rng.IntN(20); {
+				case n == 0:
+					randomChanges(t)(s, rng)
+				case n < 4:
+					savedBytes += s.recorder.Len()
+					s.condense()
+					savedBytes -= s.recorder.Len()
+				case n < 12:
+					denseChanger{s, rng}.change(oneOf(rng, denseKinds...))
+				default:
+					changer{s, rng}.edit()()
+				}
+			}
+			if rng.IntN(8) == 0 {
+				s.RollBack(&p)
+			} else {
+				s.Keep(&p)
+			}
+		})
+	}
+	if savedBytes <= 0 {
+		t.Errorf("condense has saved %d bytes", savedBytes)
+	}
+}
+
 // changeKey calls change with the record of a key in database 0, and stores it.
 func changeKey(key string, change func(s *Space, r *Record)) func(*Space) {
 	return func(s *Space) {

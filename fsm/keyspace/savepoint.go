@@ -92,6 +92,7 @@ func (s *Space) Savepoint(p *Savepoint) {
 	p.refs, p.epoch = len(j.refs), s.next()
 	if s.recorder != nil {
 		p.effectsBytes = len(s.recorder.effects)
+		s.recorder.fixedBytes = p.effectsBytes
 	}
 	j.span = span{isOpen: !s.disk.isDry, epoch: p.epoch, firstKey: p.keys, firstValue: p.values}
 	if p.outer.isOpen {

@@ -228,18 +228,14 @@ func TestManyReadersOfALongChangeFitIntoLittleMemory(t *testing.T) {
 
 func TestTooManyChangesForTheMemoryBecomeAGap(t *testing.T) {
 	_, client := smallNode(t)
-	for count, want := range map[string]string{"100000": "", "400000": "GAP"} {
+	for count, want := range map[string]string{"100000": "", "1000000": "GAP"} {
 		before := must(t, client, "REDOUBT", "CHANGES", "AFTER", "$").Array[0].Str
 		must(t, client, "EVAL", "for i = 1, ARGV[1] do redis.call('INCR', 'the-counter') end", "0", count)
 		if _, err := client.Call("REDOUBT", "CHANGES", "AFTER", before, "BLOCK", "0"); resp.ErrorCode(err) != want {
 			t.Errorf("%s changes: %v", count, err)
 		}
 	}
-	_, err := client.Call("EVAL", "for i = 1, 1e6 do redis.call('INCR', 'the-counter') end", "0")
-	if err != resp.ErrorReply(resp.ErrTooManyChanges) && err != resp.ErrorReply(resp.ErrNoMemoryInTrial) {
-		t.Errorf("effects of half of the heap: %v", err)
-	}
-	wantReply(t, client, "INCR the-counter", "500001")
+	wantReply(t, client, "INCR the-counter", "1100001")
 }
 
 // Otherwise the elements would be lost.
