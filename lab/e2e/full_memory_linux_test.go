@@ -135,6 +135,13 @@ func (m *fullMemory) fillNode(t *testing.T, c *resp.Client) {
 	}
 }
 
+// smallClient replaces the client that has filled a node. When memory runs out, the node may close each client that has
+// been large, but no other.
+func smallClient(t *testing.T, c *testCluster, large *resp.Client) *resp.Client {
+	large.Close()
+	return dialRedis(t, c.nodes[0].Addr)
+}
+
 // Whatever fills the memory and whatever clients send, the kernel never has to kill the node, also not in the replay.
 func TestFullMemorySurvivesEachLoad(t *testing.T) {
 	for i, memory := range fullMemories {
@@ -144,6 +151,7 @@ func TestFullMemorySurvivesEachLoad(t *testing.T) {
 		t.Run(memory.name, func(t *testing.T) {
 			c, client := smallNode(t)
 			memory.fillNode(t, client)
+			client = smallClient(t, c, client)
 			endEarlier := func() {}
 			for _, load := range heavyLoads() {
 				t.Log(load.name)
@@ -258,6 +266,7 @@ func TestFullMemorySurvivesEachCrowd(t *testing.T) {
 			c, client := smallNode(t)
 			memory.fillNode(t, client)
 			must(t, client, append([]string{"XADD", "stream", "*"}, slices.Repeat([]string{"f"}, 90_000)...)...)
+			client = smallClient(t, c, client)
 			for _, crowd := range crowds() {
 				t.Log(crowd.name)
 				addr := c.nodes[0].Addr
