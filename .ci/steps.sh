@@ -45,6 +45,7 @@ step() {
 		grep -E '^(ok  |seeds [0-9]+, )| % +[0-9]+ +[0-9]+' "$log" || true
 	else
 		status=1
+		last_words_of_failed_tests <"$log"
 		without_passed_packages <"$log" |
 			grep -vE '^\?   |^ *(=== (RUN|PAUSE|CONT)|--- (PASS|SKIP))|^redis: .* connection pool' || true
 	fi
@@ -59,6 +60,17 @@ beside() {
 		exit "$status"
 	) >"$logs/.beside" 2>&1 &
 	beside_pid=$!
+}
+
+# Tests run side by side, and the logs of their nodes follow their messages. So the cause of a failure is hard to find.
+last_words_of_failed_tests() {
+	awk '/^=== (RUN|NAME|CONT) / { test = $3; next }
+		/^ *--- FAIL: / {
+			print
+			for (i = count[$3] - 7; i <= count[$3]; i++) if (i > 0) print substr(said[$3, i % 8], 1, 300)
+			next
+		}
+		/^    / && !/^ *(--- |.*"level":")/ { said[test, ++count[test] % 8] = $0 }'
 }
 
 # Drops what packages printed whose tests have passed.
