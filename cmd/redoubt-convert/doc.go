@@ -1,6 +1,6 @@
 // Command redoubt-convert converts the log of a stopped node from commands to effects (package convert).
 //
-//	redoubt-convert [--ignore-hashes] DIRECTORY
+//	redoubt-convert [--ignore-hashes] [--allow-long-entries] DIRECTORY
 //
 // Later releases start the program of release 0.4.0. So its command line, its output and its exit codes never change.
 // It prints nothing, except the reason of a failure on standard error. Its memory follows the cgroup and GOMEMLIMIT.

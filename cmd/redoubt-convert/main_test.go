@@ -25,6 +25,7 @@ func TestCommandLineIsFrozen(t *testing.T) {
 	}{
 		{[]string{dir.Path}, 0, ""},
 		{[]string{"--ignore-hashes", dir.Path}, 0, ""},
+		{[]string{"--allow-long-entries", "--ignore-hashes", dir.Path}, 0, ""},
 		{[]string{t.TempDir()}, 1, "redoubt-convert: "},
 		{[]string{dir.Path + "/missing"}, 1, "redoubt-convert: "},
 		{nil, 2, "Usage: "},
