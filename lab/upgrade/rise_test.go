@@ -194,7 +194,7 @@ func TestNodeThatIsConvertedTooLateCatchesUp(t *testing.T) {
 	ask(t, nodes[0].Addr, "SET missed effects")
 	r.must(late.Start())
 	r.must(late.AwaitExit(r.ctx))
-	if late.ExitCode() != 2 { // as docs/operations/UPGRADE.md says
+	if code := late.ExitCode(); code != 2 && code != 3 { // it meets an entry first, or the hashes of the others
 		t.Errorf("the release has ended with code %d", late.ExitCode())
 	}
 
