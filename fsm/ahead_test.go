@@ -164,6 +164,46 @@ func TestWhichRoundAReadAwaits(t *testing.T) {
 	}
 }
 
+// Whatever a read asks about its keys, nothing of an open round shows.
+func TestReadsOfCommittedValuesEqualThoseOfAFollower(t *testing.T) {
+	needsValuesInPages(t)
+	seed, shown := rand.Uint64(), 0
+	t.Log("seed", seed)
+	c, leader, follower := newTraffic(seed), newest(propertyConfig), newest(propertyConfig)
+	for range 600 {
+		batch, entry := c.entry(leader)
+		index := leader.Index() + 1
+		leader.BeginRound(index, RoundOptions{})
+		leader.Apply(index, entry, nil)
+		effects := leader.EndRound()
+
+		reads := slices.DeleteFunc(slices.Clone(batch), func(c Command) bool { return c.Class() != command.Read || dependsOnNode(c) })
+		for _, write := range batch {
+			if write.Spec != nil && write.Spec.FirstKey == 1 && len(write.Args) > 1 {
+				key := string(write.Args[1])
+				reads = append(reads, commandIn(write.DB, "DUMP", key), commandIn(write.DB, "MEMORY", "USAGE", key))
+			}
+		}
+		for read := range slices.Chunk(reads, 1) {
+			if leader.ShowCommitted(read) {
+				got := leader.ReadBatch(read, 1, nil)
+				leader.ShowNewest()
+				if want := follower.ReadBatch(read, 1, nil); !bytes.Equal(got, want) {
+					t.Fatalf("%s gets %.200q, want %.200q", describeBatch(read), got, want)
+				}
+				shown++
+			}
+		}
+		leader.Commit(index, effects, nil)
+		if err := follower.Play(index, effects, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if shown == 0 {
+		t.Error("no read has got a committed value")
+	}
+}
+
 func TestWhichReadsGetTheCommittedValue(t *testing.T) {
 	s := newest(Config{})
 	round := func(ms int64, lines ...string) []byte {

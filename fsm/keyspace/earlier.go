@@ -12,7 +12,7 @@ import (
 // maxSearchedKeys keeps the search for an earlier record cheaper than that wait.
 const maxSearchedKeys = 4096
 
-// ShowEarlier makes Get, Find, Peek and Measure return the record that a key had before some Undos, the oldest first.
+// ShowEarlier makes all lookups of a key return the record that it had before some Undos, the oldest first.
 // It returns false if their journals do not have all of that record, or if it has expired. ShowPresent must come before
 // any change or Clone.
 func (s *Space) ShowEarlier(undos []*Undo, db int, key []byte, nowMs int64) bool {

@@ -370,6 +370,12 @@ func (s *Space) RecordDigest(db int, place Place, key []byte) uint64 {
 }
 
 func (s *Space) recordTotals(db int, place Place, key []byte) totals {
+	if len(s.earlier) > 0 {
+		var r Record
+		if isShown, _ := s.findEarlier(db, key, &r); isShown {
+			return r.totals()
+		}
+	}
 	c := &s.databases[db].root
 	for c.node != nil {
 		c = &c.node.children[c.node.seek(nil, uint32(place), key)]
