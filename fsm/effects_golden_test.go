@@ -11,7 +11,7 @@ import (
 )
 
 // releasedLevel is the HighestLevel of the newest release.
-const releasedLevel = 5
+const releasedLevel = 6
 
 var updateLevel = flag.Bool("update", false, "write the golden files of the highest level anew, before it is released")
 
