@@ -39,13 +39,13 @@ func TestACommandThatTheNodeEndsLeavesNothing(t *testing.T) {
 			s.OnPoll(func(bool) {
 				left--
 				if left == 0 {
-					s.EndCommand(resp.ErrTooSlowInTrial)
+					s.EndCommand(resp.ErrTooSlowOnLeader)
 				}
 			})
 			before := [...]uint64{s.space.Digest(), s.code.Digest(), s.requests.Digest()}
 			result, effects := inRound(s, RoundOptions{}, c)
 			hasEnded = left <= 0
-			switch isRefused := string(result.Replies) == "-"+resp.ErrTooSlowInTrial+"\r\n"; {
+			switch isRefused := string(result.Replies) == "-"+resp.ErrTooSlowOnLeader+"\r\n"; {
 			case isRefused != hasEnded || polls == 1 && !hasEnded:
 				t.Fatalf("%s, ended at poll %d: %.100q", name, polls, result.Replies)
 			case hasEnded && (before != [...]uint64{s.space.Digest(), s.code.Digest(), s.requests.Digest()} || len(effects) > 300):

@@ -23,9 +23,9 @@ const (
 
 // Values of the result label of redoubt_raft_trials_total.
 const (
-	TrialPassed    = "passed"
-	TrialOverLimit = "over_limit" // the command has exceeded a limit
-	TrialNoRoom    = "no_room"    // the leader has run out of memory or disk, and loads its state again
+	LargePassed    = "passed"
+	LargeOverLimit = "over_limit" // the command has exceeded a limit
+	LargeNoRoom    = "no_room"    // the leader has run out of memory or disk
 )
 
 // Raft contains the counters of the replica. All methods are safe for concurrent use. Elections
@@ -43,7 +43,7 @@ type Raft struct {
 	ForwardedWrites, ForwardedReads prometheus.Counter
 
 	proposalsFailed *prometheus.CounterVec
-	trials          *prometheus.CounterVec
+	largeWrites     *prometheus.CounterVec
 	readIndex       *histograms
 }
 
@@ -55,9 +55,9 @@ func newRaft(b *builder) *Raft {
 			"Batches of writes that were refused, or whose outcome is unknown.",
 			"reason", FailedNotLeader, FailedOverloaded, FailedDiskFull,
 			FailedTooLarge, FailedLostLeadership, FailedTimeout),
-		trials: b.counterVec("redoubt_raft_trials_total",
+		largeWrites: b.counterVec("redoubt_raft_trials_total",
 			"Large writes that this node has executed as the leader, by their result.",
-			"result", TrialPassed, TrialOverLimit, TrialNoRoom),
+			"result", LargePassed, LargeOverLimit, LargeNoRoom),
 		CommitSeconds: b.histogram("redoubt_raft_commit_duration_seconds",
 			"Time from a batch of writes of a client of this node to its commit.", fastSeconds()),
 		ApplySeconds: b.histogram("redoubt_raft_apply_duration_seconds", "Time to apply all newly committed entries.",
@@ -82,8 +82,10 @@ func (r *Raft) ProposalsFailed(reason string) prometheus.Counter {
 	return r.proposalsFailed.WithLabelValues(reason)
 }
 
-// Trials returns the counter of one result.
-func (r *Raft) Trials(result string) prometheus.Counter { return r.trials.WithLabelValues(result) }
+// LargeWrites returns the counter of one result.
+func (r *Raft) LargeWrites(result string) prometheus.Counter {
+	return r.largeWrites.WithLabelValues(result)
+}
 
 // ReadIndexSeconds returns the histogram of one path. Callers that use it often should keep it.
 func (r *Raft) ReadIndexSeconds(path string) *Histogram {

@@ -270,9 +270,6 @@
 // Package machine notices one by the acknowledgements that it lacks, so it misses one that lacks only the newest write
 // if the acknowledgement of that write was lost.
 //
-// Mixed versions: an older leader announces nothing. An older follower reports no durable index, so it gets no
-// announcement, and its replies never lower the index of a read. If it becomes the leader, the term is a new one.
-//
 // The exception in rule 6 keeps reads available while the disks of all followers hang. Reads stop only if a follower
 // fails just after an announcement, and the other one cannot store the entry. Then nobody knows what was committed.
 //

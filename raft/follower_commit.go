@@ -4,16 +4,15 @@ package raft
 // doc.go for the rules and their proof.
 
 // mayAnnounce reports whether the leader may tell a member how much of its log is durable.
-func (c *Core) mayAnnounce(id NodeID, p *progress) bool {
-	understands := p.durable > 0 // older versions report no durable index, and would wait for the commit index
-	return understands && c.cfg.PromiseMicros == 0 && c.settled() && c.isQuorumWith(id)
+func (c *Core) mayAnnounce(id NodeID) bool {
+	return c.cfg.PromiseMicros == 0 && c.settled() && c.isQuorumWith(id)
 }
 
 // announce raises the durable index that appends and heartbeats tell a member. It covers only entries that the
 // member waits for, because all later reads must wait for them too.
 func (c *Core) announce(id NodeID, p *progress) {
 	index := min(p.notify, c.log.durable)
-	if index > max(p.announced, c.log.commit) && c.mayAnnounce(id, p) {
+	if index > max(p.announced, c.log.commit) && c.mayAnnounce(id) {
 		p.announced = index
 		c.lead.announced = max(c.lead.announced, index)
 	}
@@ -36,7 +35,7 @@ func (c *Core) possibleCommit(r *read) (index uint64) {
 	}
 	for _, p := range c.lead.progress { // the order does not matter for a maximum
 		possible := min(r.announced, p.announced)
-		if p.round >= r.round && p.durable > 0 {
+		if p.round >= r.round {
 			possible = min(possible, p.durable)
 		}
 		index = max(index, possible)
@@ -49,5 +48,5 @@ func (c *Core) possibleCommit(r *read) (index uint64) {
 func (c *Core) commitsSoon(id NodeID, index uint64) bool {
 	p := c.lead.progress[id]
 	isPrompt := len(p.window) == 0 || c.ticks-p.window[0].tick < uint64(c.ElectionTicks()/2)
-	return c.mayAnnounce(id, p) && p.state == StateReplicate && p.next > index && isPrompt
+	return c.mayAnnounce(id) && p.state == StateReplicate && p.next > index && isPrompt
 }

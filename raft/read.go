@@ -187,7 +187,7 @@ func (c *Core) handleReadIndexReply(m *Message) {
 	if i < 0 || m.Nonce != c.nonce || m.From != c.leader {
 		return
 	}
-	if m.Commit > 0 && m.Commit < m.Index { // older versions send no commit index
+	if m.Commit < m.Index {
 		c.forwarded[i].index = m.Index
 		return
 	}

@@ -49,14 +49,12 @@ type applyLoop struct {
 	viewsHeldSince   atomic.Int64  // since when reads of pipelines have held views; 0: they hold none
 	progress         atomic.Uint64 // grows while the applier works within an entry
 	installed        atomic.Uint64 // newest entry of the last snapshot that the leader has sent
+	loading          atomic.Uint64 // the same for the one that is being loaded; usually 0
 
-	load      atomic.Pointer[machine.SnapshotLoad] // usually nil
-	reloading atomic.Pointer[Reload]               // the same; only the applier uses its fields
-
-	applying     sync.Mutex // held during a round; guards all fields below
-	applier      *machine.Applier
-	wasStuck     bool
-	trialHadRoom bool // on the disk
+	applying    sync.Mutex // held during a round; guards all fields below
+	applier     *machine.Applier
+	wasStuck    bool
+	diskHadRoom bool // before the executions that run
 	// lastingGarbageBytes is what no cleaning frees, and the error of the estimate. It is negative if keys share
 	// values.
 	lastingGarbageBytes int64
@@ -91,10 +89,9 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 		History:   func(id string) { l.history.Store(id) },
 		Failed:    l.commandFailed,
 
-		Trying: l.beginTrial,
-		Tried:  l.endTrial,
-		Reload: l.reload,
-		Polled: func() { l.watchTrial(0, true) },
+		Executing:    func() { l.diskHadRoom = !l.raft.recent.Load().DiskFull },
+		LargeCommand: l.countLargeCommand,
+		Polled:       func() { l.guardEntry(0, true) },
 
 		Executed: func(done []*machine.Execution) {
 			l.memory.Store(a.Store().MemoryBytes()) // for checkValueFiles
@@ -134,8 +131,8 @@ func (l *applyLoop) loadSnapshot(m raft.SnapshotMeta) (*fsm.Store, error) {
 		return nil, err
 	}
 	l.snapshots.noteSnapshot(&file)
-	l.load.Store(&machine.SnapshotLoad{Index: m.Index, Level: head.Level()})
-	defer l.load.Store(nil)
+	l.loading.Store(m.Index)
+	defer l.loading.Store(0)
 	loader.Check = l.checkLoad
 	s, _, err := loader.Install(m)
 	took := time.Since(began)

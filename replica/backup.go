@@ -140,7 +140,7 @@ var ErrNoFiles = errors.New("replica: the state has no value files that can trav
 // OpenFiles takes a snapshot, and holds its files until Close.
 func (n *Node) OpenFiles(ctx context.Context) (*StateFiles, error) {
 	files := n.storage.values.Files
-	if files.Stats().Files == 0 || n.Recent().Level < fsm.LevelNewSnapshots {
+	if files.Stats().Files == 0 {
 		return nil, ErrNoFiles
 	}
 	if err := n.TakeSnapshot(ctx); err != nil {

@@ -65,7 +65,7 @@ func (d *diskWatcher) run() {
 			return
 		}
 		reserveBytes := report.LogReserveBytes()
-		if d.raft.recent.Load().Loading != nil || d.apply.reloading.Load() != nil {
+		if d.raft.recent.Load().Loading != nil {
 			reserveBytes = report.ReplayReserveBytes()
 		}
 		d.values.Files.SetReserve(uint64(reserveBytes))
@@ -264,7 +264,7 @@ func (n *Node) makeRoomForTransfer(offer raft.Message, bytes int64) {
 		}
 	}
 	if !fitsWithout(0) {
-		n.raft.post(lacksRoomEvent{offer, fitsWithout(n.discardableBytes()), n.apply.load.Load()})
+		n.raft.post(lacksRoomEvent{offer, fitsWithout(n.discardableBytes()), n.apply.loading.Load()})
 	}
 }
 
@@ -394,7 +394,7 @@ const (
 // prevents that for its own disk, but this one may be fuller. The node still votes.
 func (l *applyLoop) awaitDisk() (hasWaited bool) {
 	files := l.storage.values.Files
-	if !files.IsFull() || l.applier.IsTrying() {
+	if !files.IsFull() || l.applier.ExecutesLargeCommand() {
 		return false
 	}
 	l.waitWhileStuck(func() bool { return files.IsFull() && l.config.Heap.StillLacksRoom(0) })
@@ -405,7 +405,7 @@ func (l *applyLoop) awaitDisk() (hasWaited bool) {
 func (l *applyLoop) waitWhileStuck(isStuck func() bool) {
 	for l.noteStuck(true); isStuck(); l.noteStuck(true) {
 		if l.isStateEnding() {
-			l.workingApplier().AbandonEntry() // a load ends at its next read, see checkLoad
+			l.applier.AbandonEntry() // a load ends at its next read, see checkLoad
 			return
 		}
 		if !l.life.sleep(maxDiskPause) {
@@ -456,7 +456,7 @@ func (l *applyLoop) noteStuck(isStuck bool) {
 }
 
 func (l *applyLoop) whyStuck() string {
-	if l.workingApplier().RepeatsTrial() && !l.storage.values.Files.IsFull() {
+	if l.applier.PlaysLargeEffects() && !l.storage.values.Files.IsFull() {
 		return lacksMemoryText
 	}
 	return stuckText

@@ -40,8 +40,7 @@ func (r *raftLoop) actOnHashes() {
 
 // saveIfDiverged is the last task of the applier's goroutine.
 func (l *applyLoop) saveIfDiverged(a *machine.Applier) {
-	if errors.Is(l.life.err(), machine.ErrDiverged) && !a.Store().WasInterrupted() && !a.IsAhead() &&
-		!a.HasOpenRounds() {
+	if errors.Is(l.life.err(), machine.ErrDiverged) && !a.Store().WasInterrupted() && !a.HasOpenRounds() {
 		l.saveState(&machine.Batch{Index: a.Index(), Term: a.Term(), Members: a.Members()}, a.Store())
 	}
 }

@@ -73,11 +73,10 @@ type (
 	victimsEvent        []byte // the entry
 	accessesEvent       []byte // the report
 	executedEvent       []*machine.Execution
-	trialEndedEvent     string // the error
 	lacksRoomEvent      struct {
 		offer            raft.Message
 		fitsWithoutState bool
-		load             *machine.SnapshotLoad
+		loading          uint64
 	}
 	diskEvent machine.DiskReport
 
@@ -127,7 +126,7 @@ func (e statusEvent) handle(r *raftLoop)       { e <- r.status() }
 func (e raiseEvent) handle(r *raftLoop)        { r.machine.Raise(machine.Problem(e)) }
 func (e resolveEvent) handle(r *raftLoop)      { r.machine.Resolve(string(e)) }
 func (e lacksRoomEvent) handle(r *raftLoop) {
-	r.machine.LacksRoomFor(e.offer, e.fitsWithoutState, e.load)
+	r.machine.LacksRoomFor(e.offer, e.fitsWithoutState, e.loading)
 }
 func (e diskEvent) handle(r *raftLoop)         { r.diskSeen(machine.DiskReport(e)) }
 func (e fetchedEvent) handle(r *raftLoop)      { r.machine.Core.Fetched(e.fetch, e.entries) }
@@ -143,5 +142,4 @@ func (e copiedEvent) handle(r *raftLoop)       { r.machine.Copied(e.entry) }
 func (e executedEvent) handle(r *raftLoop)     { r.machine.Executed(e) }
 func (e victimsEvent) handle(r *raftLoop)      { r.machine.Evict(e) }
 func (e accessesEvent) handle(r *raftLoop)     { r.machine.ReportAccesses(e) }
-func (e trialEndedEvent) handle(r *raftLoop)   { r.machine.TrialEnded(string(e)) }
 func (w waiter) handle(r *raftLoop)            { r.waiters = append(r.waiters, w) }

@@ -3,13 +3,11 @@ package replica
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"time"
 
 	"redoubt/fsm"
 	"redoubt/internal/progress"
 	"redoubt/metrics"
-	"redoubt/raft"
 	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/wal"
@@ -29,12 +27,12 @@ type storage struct {
 // data, load changes no file. So the version that has written them can still start.
 func (s *storage) load(progress *loading) (log *wal.Log, rec wal.Recovered, store *fsm.Store, err error) {
 	options := s.config.logOptions()
-	options.Accept = func(log *wal.Log, snapshot *wal.SnapshotFile) (err error) {
+	options.Accept = func(_ *wal.Log, snapshot *wal.SnapshotFile) (err error) {
 		s.config.warnOfLessMemory(snapshot)
 		s.loadAccesses()
 		began := time.Now()
-		store, err = s.acceptedState(log, snapshot, progress)
-		if err == nil && log.IsConverted() { // the snapshot may be older than the conversion
+		store, err = s.loadState(snapshot, progress)
+		if err == nil {
 			err = store.RaiseLevel(fsm.LevelEffects)
 		}
 		if snapshot != nil {
@@ -64,14 +62,13 @@ func (s *storage) load(progress *loading) (log *wal.Log, rec wal.Recovered, stor
 	return log, rec, store, nil
 }
 
-// acceptedState returns the state of the snapshot, which may be nil, if this version may apply the log after it.
-func (s *storage) acceptedState(log *wal.Log, snapshot *wal.SnapshotFile, progress *loading) (*fsm.Store, error) {
+// loadState returns the state of the snapshot, which may be nil.
+func (s *storage) loadState(snapshot *wal.SnapshotFile, progress *loading) (*fsm.Store, error) {
 	if err := s.openValues(); err != nil {
 		return nil, err
 	}
 	if snapshot == nil {
-		store := fsm.New(s.config.Store)
-		return store, checkLevels(log, 0, store.Level())
+		return fsm.New(s.config.Store), nil
 	}
 	progress.begin("loads the snapshot", 0)
 	loader := s.loader()
@@ -83,7 +80,7 @@ func (s *storage) acceptedState(log *wal.Log, snapshot *wal.SnapshotFile, progre
 		return nil, err
 	}
 	s.loaded = chain
-	return store, checkLevels(log, snapshot.Meta.Index, store.Level())
+	return store, nil
 }
 
 // loadAccesses reads which keys were hot before the start. Without that the node only evicts worse keys. It comes
@@ -117,27 +114,4 @@ func (c *Config) logOptions() wal.Options {
 		options.BallastBytes = -1
 	}
 	return options
-}
-
-// checkLevels returns an fsm.ErrOldLevel if the log has a client's write below fsm.LowestLevel. level is
-// that of the state at index after. Usually one of the first entries raises it, and ends the search.
-func checkLevels(log *wal.Log, after, level uint64) error {
-	for level < fsm.LowestLevel {
-		entries, err := log.Entries(after)
-		if len(entries) == 0 {
-			return err
-		}
-		for _, e := range entries {
-			if e.Type != raft.EntryCommand {
-				continue
-			}
-			if raised, ok := fsm.EntryLevel(e.Data); ok {
-				level = max(level, raised)
-			} else if err := fsm.CheckEntryLevel(e.Data, level); err != nil {
-				return fmt.Errorf("replica: entry %d: %w", e.Index, err)
-			}
-		}
-		after = entries[len(entries)-1].Index
-	}
-	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica/machine"
@@ -67,7 +66,7 @@ func (w *logWriter) run() {
 		}
 		compactTo := w.compactTo.Load() // first, so that the writes of the same turn are in the batch
 		batch := w.writes.take()
-		err := w.refuseCommands(batch)
+		err := refuseCommands(batch)
 		if err == nil {
 			err = w.writeLog(batch)
 		}
@@ -90,12 +89,12 @@ func (w *logWriter) run() {
 	}
 }
 
-// refuseCommands keeps entries of commands out of a converted log. No later conversion could execute them, because
-// effects leave out a part of the state that they need.
-func (w *logWriter) refuseCommands(batch []raft.Write) error {
-	for i := 0; i < len(batch) && w.wal.IsConverted(); i++ {
+// refuseCommands keeps entries of commands out of the log. No later conversion could execute them, because effects
+// leave out a part of the state that they need.
+func refuseCommands(batch []raft.Write) error {
+	for i := range batch {
 		if slices.ContainsFunc(batch[i].Entries, machine.IsCommands) {
-			return fsm.ErrCommandsInLog
+			return machine.ErrCommandsInLog
 		}
 	}
 	return nil

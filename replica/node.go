@@ -135,10 +135,9 @@ type Node struct {
 	scrubber  scrubber
 
 	// The callers of the methods share these. progress has its own lock, and the others are atomic.
-	progress      progressWatch
-	abortedTrials abortedTrials
-	applierState  atomic.Pointer[machine.Applied] // the applier's newest answer to Status
-	stateQuery    atomic.Pointer[stateQuery]      // the newest one
+	progress     progressWatch
+	applierState atomic.Pointer[machine.Applied] // the applier's newest answer to Status
+	stateQuery   atomic.Pointer[stateQuery]      // the newest one
 
 	switchingFeed sync.Mutex // held while the feed begins or ends
 }
@@ -337,7 +336,7 @@ func (n *Node) start(rec *wal.Recovered, store *fsm.Store) {
 	n.apply.applier = n.apply.newApplier(rec, store, n.raft.machine.Boot())
 	n.storage.values.Failed = n.life.fence
 	c.Heap.OnOverdraft(n.apply.awaitDisk)
-	c.Heap.OnAsked(n.apply.watchTrial)
+	c.Heap.OnAsked(n.apply.guardEntry)
 	n.life.wg.Go(n.runValues)
 	n.life.wg.Go(n.apply.run)
 	n.life.wg.Go(n.logWriter.run)
@@ -386,11 +385,10 @@ func (n *Node) Close() error {
 // Execute executes a batch in the cluster, and returns when the batch has its replies. After an
 // error the node has stopped without an answer, and the batch must not be used again.
 func (n *Node) Execute(b *machine.Batch) error {
-	replyStart := len(b.Reply)
 	if err := n.submit(b); err != nil {
 		return err
 	}
-	return n.awaitReplies(b, replyStart)
+	return n.Await(b)
 }
 
 // Submit begins to execute a batch of a machine.Chain, whose Reply must be empty. Await must follow.
@@ -401,7 +399,13 @@ func (n *Node) Submit(b *machine.Batch) {
 }
 
 // Await is the rest of Execute after Submit.
-func (n *Node) Await(b *machine.Batch) error { return n.awaitReplies(b, 0) }
+func (n *Node) Await(b *machine.Batch) error {
+	if err := n.awaitAnswer(b); err != nil {
+		return err
+	}
+	n.count(b)
+	return nil
+}
 
 func (n *Node) submit(b *machine.Batch) error {
 	b.Began = machine.Micros(time.Since(n.began).Microseconds())
@@ -409,7 +413,6 @@ func (n *Node) submit(b *machine.Batch) error {
 		if since := n.ViewsHeldSince(); since != 0 && duration(b.Began-since) > maxViewsAge {
 			b.SeparateReads()
 		}
-		b.SkipFirstAttempt(n.abortedTrials.has)
 	}
 	b.Prepare()
 	if err := n.prefetch(b); err != nil {
@@ -420,15 +423,6 @@ func (n *Node) submit(b *machine.Batch) error {
 	if b.Waiter == nil {
 		n.raft.takeTurns()
 	}
-	return nil
-}
-
-func (n *Node) awaitReplies(b *machine.Batch, replyStart int) error {
-	if err := n.awaitAnswer(b); err != nil {
-		return err
-	}
-	n.abortedTrials.note(b.Commands, b.Reply[replyStart:])
-	n.count(b)
 	return nil
 }
 
@@ -454,7 +448,7 @@ func (n *Node) awaitAnswer(b *machine.Batch) error {
 }
 
 func (l *lifecycle) isStopping() bool { return isClosed(l.quit) }
-func (l *applyLoop) isLoading() bool  { return l.load.Load() != nil || l.reloading.Load() != nil }
+func (l *applyLoop) isLoading() bool  { return l.loading.Load() != 0 }
 
 func isClosed(c <-chan struct{}) bool {
 	select {

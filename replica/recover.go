@@ -50,7 +50,7 @@ func checkLogLevels(dir wal.Dir, id wal.Identity) (isMixed bool, _ error) {
 	options.Accept = func(log *wal.Log, snapshot *wal.SnapshotFile) (err error) {
 		isMixed = risesAfterCommands(log, snapshot)
 		if snapshot == nil || !snapshot.IsThin { // that has a newer level
-			_, err = s.acceptedState(log, snapshot, &loading{})
+			_, err = s.loadState(snapshot, &loading{})
 		}
 		return cmp.Or(err, errors.New("replica: the log was only checked"))
 	}

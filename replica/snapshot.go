@@ -16,7 +16,6 @@ import (
 	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/replica/peer"
-	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
@@ -207,16 +206,6 @@ func (p *snapshotPauses) after(to raft.NodeID, ok bool) time.Duration {
 	return p.last[to]
 }
 
-// SnapshotToSend returns the newest snapshot in the form that a transfer asks for, see valuefile.Files.Send.
-func SnapshotToSend(
-	files *valuefile.Files, send machine.SnapshotSend, isStopped func() bool,
-) (*valuefile.Outgoing, error) {
-	if send.IsExpanded {
-		return files.SendExpanded()
-	}
-	return files.Send(isStopped)
-}
-
 // sendSnapshot sends the newest snapshot file to a follower. After a failure the machine is
 // informed when the pause is over, because it starts the next attempt immediately.
 func (r *raftLoop) sendSnapshot(send machine.SnapshotSend) {
@@ -239,7 +228,7 @@ func (r *raftLoop) sendSnapshot(send machine.SnapshotSend) {
 		Incarnation: r.config.Identity.Incarnation,
 	}
 	r.life.wg.Go(func() {
-		out, err := SnapshotToSend(r.values.Files, send, r.life.isStopping)
+		out, err := r.values.Files.Send(r.life.isStopping)
 		switch {
 		case wal.IsTransient(err):
 			r.log.Warn("snapshot not sent", "event", "snapshot", "peer", to, "err", err)

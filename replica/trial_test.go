@@ -223,10 +223,10 @@ func TestACommandThatTheLeaderCannotFinishLeavesNothing(t *testing.T) {
 }
 
 func leaderCannotFinish(t *testing.T, level uint64, largeScript string) {
-	for _, lacks := range []string{resp.ErrNoMemoryInTrial, resp.ErrNoDiskInTrial} {
+	for _, lacks := range []string{resp.ErrNoMemoryOnLeader, resp.ErrNoDiskOnLeader} {
 		t.Run(lacks[:40], func(t *testing.T) {
 			t.Parallel()
-			spillsAll := lacks == resp.ErrNoDiskInTrial && level == fsm.LevelEffects // that script adds little
+			spillsAll := lacks == resp.ErrNoDiskOnLeader && level == fsm.LevelEffects // that script adds little
 			g, machines, hearers := newShortGroup(t, level, func(c *Config) { c.SpillsAll = spillsAll })
 			leader := g.leader()
 			follower, short := (leader+1)%3, &machines[leader]
@@ -236,8 +236,8 @@ func leaderCannotFinish(t *testing.T, level uint64, largeScript string) {
 			}
 			g.want(follower, ":2\r\n:1\r\n", "INCR n", "PUBLISH c two")
 			short.watch(g.nodes[leader])
-			short.lacksMemory.Store(lacks == resp.ErrNoMemoryInTrial)
-			short.lacksDisk.Store(lacks == resp.ErrNoDiskInTrial)
+			short.lacksMemory.Store(lacks == resp.ErrNoMemoryOnLeader)
+			short.lacksDisk.Store(lacks == resp.ErrNoDiskOnLeader)
 			short.isTrying.Store(spillsAll) // it does not ask for memory first
 
 			if got := g.doScript(follower, "INCR n", largeScript, "INCR n"); got != ":3\r\n-"+lacks+"\r\n:4\r\n" {
@@ -294,7 +294,7 @@ func TestAReloadWaitsForASnapshotThatRuns(t *testing.T) {
 	short.lacksMemory.Store(true)
 
 	got := g.doScript((leader+1)%3, "INCR n", largeScript, "INCR n")
-	if got != ":1\r\n-"+resp.ErrNoMemoryInTrial+"\r\n:2\r\n" {
+	if got != ":1\r\n-"+resp.ErrNoMemoryOnLeader+"\r\n:2\r\n" {
 		t.Fatalf("the replies are %q", got)
 	}
 	short.lacksMemory.Store(false)
@@ -319,7 +319,7 @@ func TestAReloadThatCannotFinishGetsASnapshot(t *testing.T) {
 	g.doScript(old, "INCR n", largeScript, "INCR n")
 	short.watch(g.nodes[old])
 	short.lacksMemory.Store(true)
-	if got := g.doScript(next, "INCR n", largeScript, "INCR n"); got != ":5\r\n-"+resp.ErrNoMemoryInTrial+"\r\n:6\r\n" {
+	if got := g.doScript(next, "INCR n", largeScript, "INCR n"); got != ":5\r\n-"+resp.ErrNoMemoryOnLeader+"\r\n:6\r\n" {
 		t.Fatalf("the replies are %q", got)
 	}
 	if err := g.nodes[old].Transfer(t.Context(), g.config.Members[next].ID); err != nil {

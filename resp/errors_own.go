@@ -44,9 +44,9 @@ const (
 	ErrTooManyChanges    = "ERR The changes of the command or its pipeline need too much memory" + notExecutedTail
 	ErrTooMuchMemory     = "OOM The command needs much more memory than maxmemory allows" + notExecutedTail
 	ErrTooLongForNodes   = "OOM The command is too long for the memory of the smallest node: divide it, or give the nodes more memory" + notExecutedTail
-	ErrNoMemoryInTrial   = "OOM The leader has too little memory for the command: divide it" + notExecutedTail
-	ErrNoDiskInTrial     = "ERR The leader has too little disk for the command: divide it" + notExecutedTail
-	ErrTooSlowInTrial    = "ERR The command takes more time than command-max-steps allows: divide it" + notExecutedTail
+	ErrNoMemoryOnLeader  = "OOM The leader has too little memory for the command: divide it" + notExecutedTail
+	ErrNoDiskOnLeader    = "ERR The leader has too little disk for the command: divide it" + notExecutedTail
+	ErrTooSlowOnLeader   = "ERR The command takes more time than command-max-steps allows: divide it" + notExecutedTail
 	ErrLeadersLost       = "TRYAGAIN The leader has changed twice during the command" + notExecutedTail
 	ErrKeyNameTooLong    = "OOM The name of the key is too long for the memory of the smallest node" + notExecutedTail
 	ErrNoMemoryForRead   = "OOM The node has no memory for this read at the moment: try again, or read less at once" + notExecutedTail
@@ -141,7 +141,7 @@ const ErrLoginThrottled = "ERR too many wrong passwords from this address, try a
 // limitErrors has the beginnings of the errors of limits that Redis does not have, and the setting for each.
 var limitErrors = [...]struct{ prefix, setting string }{
 	{ErrTooManySteps, "command-max-steps"},
-	{ErrTooSlowInTrial, "command-max-steps"},
+	{ErrTooSlowOnLeader, "command-max-steps"},
 	{"ERR the script executed too many instructions", "script-max-steps"},
 	{"ERR the script used too much memory", "script-max-memory"},
 	{ErrScriptMemory, "script-max-memory"},
@@ -151,8 +151,8 @@ var limitErrors = [...]struct{ prefix, setting string }{
 	{ErrNoRoomForRewrites, "command-max-rewrite"},
 	{ErrTooMuchMemory, "maxmemory"},
 	{ErrTooLongForNodes, "max-process-memory"},
-	{ErrNoMemoryInTrial, "max-process-memory"},
-	{ErrNoDiskInTrial, "command-max-rewrite"},
+	{ErrNoMemoryOnLeader, "max-process-memory"},
+	{ErrNoDiskOnLeader, "command-max-rewrite"},
 	{ErrKeyNameTooLong, "max-process-memory"},
 	{ErrNoMemoryForRead, "max-process-memory"},
 	{ErrNoMemoryNow, "max-process-memory"},

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"slices"
 	"time"
 
 	"redoubt/fsm"
@@ -266,7 +265,7 @@ func (c *conn) backupLog(after uint64, knowsEffects bool, dst []byte) []byte {
 	}
 	c.server.node.HoldLog(uint64(c.id), after, logHold)
 	c.backupIndex = after
-	if !knowsEffects && c.server.node.Recent().Level >= fsm.LevelEffects {
+	if !knowsEffects {
 		return resp.AppendError(dst, resp.ErrOldBackup)
 	}
 	pack := new(bigbytes.Chain)
@@ -282,8 +281,6 @@ func (c *conn) backupLog(after uint64, knowsEffects bool, dst []byte) []byte {
 		case err != nil:
 			c.server.log.Error("log not read for a backup", "event", "disk", "err", err)
 			return resp.AppendError(dst, resp.ErrLogUnread)
-		case !knowsEffects && slices.ContainsFunc(entries, machine.IsEffects): // Recent is up to a tick old
-			return resp.AppendError(dst, resp.ErrOldBackup)
 		}
 		pack = wal.PackChain(nil, entries)
 	}

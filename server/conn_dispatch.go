@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -11,8 +10,6 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
-	"redoubt/fsm/search"
-	"redoubt/replica/machine"
 	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/stats"
@@ -178,13 +175,12 @@ func (c *conn) dispatch(args [][]byte) {
 //  3. The user may run the command. Most commands of the keyspace are checked later, by the state machine.
 //  4. The command can be parsed and written to the log, and no cluster client is sent to another node.
 //  5. The node has loaded its data, and a subscriber may send the command.
-//  6. All members know the command.
-//  7. CLIENT PAUSE has ended, and the cluster has confirmed the user.
-//  8. There is memory for the command.
+//  6. CLIENT PAUSE has ended, and the cluster has confirmed the user.
+//  7. There is memory for the command.
 func (c *conn) run(args [][]byte) {
 	spec, errText := registry.Commands.Resolve(args)
 	if spec == nil {
-		c.rejectMalformed(args, errText)
+		c.reject(c.server.commands.of(registry.Commands.Lookup(args[0])), errText)
 		return
 	}
 	cmd := c.server.commands.of(spec)
@@ -226,10 +222,6 @@ func (c *conn) run(args [][]byte) {
 		c.reject(cmd, resp.OnlySubscribed(spec.Name))
 		return
 	}
-	if text := c.refusalForLevel(spec, args); text != "" {
-		c.reject(cmd, text)
-		return
-	}
 	c.waitWhilePaused(cmd, args)
 	if c.isClosing() || !c.isConfirmed(cmd, args) {
 		return
@@ -257,51 +249,6 @@ func (c *conn) run(args [][]byte) {
 	default:
 		c.answer(cmd, args)
 	}
-}
-
-// isProbed reports whether libraries send a command to find out if the server has its module. They take any reply but
-// that for an unknown command as a yes, also the error for missing arguments.
-func isProbed(spec *command.Spec) bool { return spec.Group == "json" || spec.Group == search.Group }
-
-// rejectMalformed refuses a command that does not exist, or has the wrong number of arguments.
-func (c *conn) rejectMalformed(args [][]byte, errText string) {
-	spec := registry.Commands.Lookup(args[0])
-	if spec != nil && isProbed(spec) && c.isLoggedIn() && c.lacksLevel(spec.Level) == resp.ErrLevel {
-		errText = resp.UnknownCommand(args)
-	}
-	c.reject(c.server.commands.of(spec), errText)
-}
-
-// refusalForLevel is lacksLevel for a command.
-func (c *conn) refusalForLevel(spec *command.Spec, args [][]byte) (errText string) {
-	errText = c.lacksLevel(fsm.LevelOf(spec, args))
-	if errText == resp.ErrLevel && isProbed(spec) {
-		return resp.UnknownCommand(args)
-	}
-	return errText
-}
-
-// lacksLevel returns the text of an error if the cluster is below a command level. The node may be behind, or its
-// cluster may be new. So it asks the leader before it refuses.
-func (c *conn) lacksLevel(level uint64) (errText string) {
-	if level == 0 || level <= c.server.node.Recent().Level {
-		return ""
-	}
-	c.socket.Detach()
-	var inForce uint64
-	look := func(_ *machine.Batch, state *fsm.Store) { inForce = state.Level() }
-	_, err := c.server.view(machine.ReadsLinearizable, c.isDead, look)
-	c.readClock()
-	switch {
-	case errors.Is(err, errStopped):
-		c.enter(closing)
-		return resp.ErrStopping
-	case err != nil:
-		return err.Error()
-	case inForce < level:
-		return resp.ErrLevel
-	}
-	return ""
 }
 
 // runBlocking executes a command that may wait. It must be the last one of its batch.

@@ -68,7 +68,7 @@ func (c *conn) submitOrFlush() {
 // mayOverlap is false for sessions whose state depends on the moment at which a batch runs, and if memory is short.
 func (c *conn) mayOverlap() bool {
 	status := c.server.node.Recent()
-	if !status.IsFar || status.Level < fsm.LevelPredecessors || status.Loading != nil {
+	if !status.IsFar || status.Loading != nil {
 		return false
 	}
 	if c.isClosing() || c.hasHole || c.getsMessages() || c.watch.pending || c.server.isMonitored() {

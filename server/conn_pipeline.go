@@ -307,7 +307,7 @@ func (c *conn) noteAnswer() {
 	}
 }
 
-// executeSome repeats a batch that was postponed as a whole, as long as its client waits. See fsm/burst.go.
+// executeSome repeats a batch that was postponed as a whole, as long as its client waits.
 func (c *conn) executeSome() error {
 	b, began := c.batch, c.since.Add(c.clocked)
 	if c.sessionBytes.Load() > largeSessionBytes {

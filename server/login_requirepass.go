@@ -21,9 +21,6 @@ func (v *values) acceptsRequirePass(users *acl.Users) bool {
 	return v.RequirePass != "" && v.defaultUser(users).Accepts([]byte(v.RequirePass))
 }
 
-// canEndRequirePass reports whether all members know the modifiers for requirepass.
-func (s *Server) canEndRequirePass() bool { return s.node.Recent().Level >= acl.LevelEndsRequirePass }
-
 // endingRequirePass returns the arguments of a command for the log. If the command removes passwords of the default
 // user, requirepass first becomes an ordinary password. The state machine does not know it otherwise.
 func (s *Server) endingRequirePass(spec *command.Spec, args [][]byte) [][]byte {
@@ -35,7 +32,7 @@ func (s *Server) endingRequirePass(spec *command.Spec, args [][]byte) [][]byte {
 		return args
 	}
 	own, modifiers := s.settings.load().requirePass, innerArgs[3:]
-	if own == nil || !slices.ContainsFunc(modifiers, acl.RemovesPasswords) || !s.canEndRequirePass() {
+	if own == nil || !slices.ContainsFunc(modifiers, acl.RemovesPasswords) {
 		return args
 	}
 	return slices.Concat(args[:len(args)-len(modifiers)], [][]byte{[]byte(own.End())}, modifiers)
@@ -71,9 +68,7 @@ func (s *Server) TakeRequirePass() error { return s.setDefaultUser("nopass", acl
 func (s *Server) setDefaultUser(modifiers ...string) error {
 	args := [][]byte{[]byte("SETUSER"), []byte(acl.DefaultUser)}
 	for _, m := range modifiers {
-		if s.canEndRequirePass() || m != acl.TakeRequirePass && m != acl.EndRequirePass {
-			args = append(args, []byte(m))
-		}
+		args = append(args, []byte(m))
 	}
 	return errorOf(s.execute(commandOf(0, "ACL", acl.HashPasswords(args)...)))
 }

@@ -352,8 +352,8 @@ const firstUsersEvery = 50 * time.Millisecond
 // meanwhile. It returns when the node knows the users, or when ctx ends.
 func (s *Server) TakeFirstUsers(ctx context.Context) {
 	for logged := ""; s.AwaitsUsers() && s.sleep(ctx, firstUsersEvery); {
-		// acl-pubsub-default and the first command level decide what the lines mean.
-		if !s.takesWrites() || s.isHeld.Load() || s.node.Recent().Level < fsm.LowestLevel {
+		// acl-pubsub-default decides what the lines mean.
+		if !s.takesWrites() || s.isHeld.Load() {
 			continue
 		}
 		file := s.settings.load().ACLFile

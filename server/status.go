@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/replica/machine"
@@ -132,10 +131,6 @@ func (s *Server) Checks() []status.Check {
 		{Name: "leader", OK: st.Leader != "", Detail: fmt.Sprintf("%s in term %d", leader, st.Term)},
 		{Name: "caught_up", OK: st.CaughtUp, Detail: applied},
 		{Name: "disk", OK: !st.DiskFull, Detail: free},
-	}
-	if st.CaughtUp && st.Level < fsm.LowestLevel {
-		detail := fmt.Sprintf("the cluster is at command level %d, and writes need level %d", st.Level, fsm.LowestLevel)
-		checks = append(checks, status.Check{Name: "level", Detail: detail})
 	}
 	for _, p := range st.Problems {
 		if p.Unready {

@@ -16,7 +16,7 @@ func exitCode(err error) int {
 	case errors.As(err, new(*wal.CorruptError)):
 		return exitDisk
 	case errors.Is(err, fsm.ErrLevel), errors.Is(err, fsm.ErrOldLevel), errors.Is(err, wal.ErrNewer),
-		errors.Is(err, fsm.ErrCommandsInLog):
+		errors.Is(err, machine.ErrCommandsInLog):
 		return exitLevel
 	case wal.IsFull(err):
 		return exitFull

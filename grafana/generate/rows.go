@@ -254,9 +254,9 @@ func proposals() grid {
 			query("{{instance}}", `clamp_min(deriv(redoubt_raft_commit_index{@nodes}[@rate]), 0)`),
 		graph("Proposals", "ops",
 			"Batches of writes, by the node that received them from clients.",
-			"Trials are large writes that the leader executes before it appends them.").
+			"Large writes are those that the leader ends if it lacks room or time.").
 			query("{{instance}}", `rate(redoubt_raft_proposals_total{@nodes}[@rate])`).
-			query("trials {{result}}", `sum by (result) (rate(redoubt_raft_trials_total{@nodes}[@rate]))`),
+			query("large {{result}}", `sum by (result) (rate(redoubt_raft_trials_total{@nodes}[@rate]))`),
 		graph("Failed proposals", "ops",
 			"lost_leadership and timeout: the outcome is unknown (UNCERTAIN). The others were certainly not executed.").
 			query("{{reason}}", `sum by (reason) (rate(redoubt_raft_proposals_failed_total{@nodes}[@rate]))`).

@@ -235,7 +235,11 @@ func TestTooManyChangesForTheMemoryBecomeAGap(t *testing.T) {
 			t.Errorf("%s changes: %v", count, err)
 		}
 	}
-	wantReply(t, client, "INCR the-counter", "1100001")
+	_, err := client.Call("EVAL", "for i = 1, 1e6 do redis.call('INCR', 'the-counter') end", "0")
+	if err != resp.ErrorReply(resp.ErrTooManyChanges) && err != resp.ErrorReply(resp.ErrNoMemoryOnLeader) {
+		t.Errorf("effects of half of the heap: %v", err)
+	}
+	wantReply(t, client, "INCR the-counter", "500001")
 }
 
 // Otherwise the elements would be lost.

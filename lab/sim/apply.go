@@ -3,7 +3,6 @@ package sim
 import (
 	"cmp"
 	"errors"
-	"slices"
 
 	"redoubt/fsm"
 	"redoubt/raft"
@@ -32,16 +31,13 @@ func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Appli
 		Load: func(m raft.SnapshotMeta) (*fsm.Store, error) {
 			store, chain, err := n.loader(n.values).Install(m)
 			if err == nil {
-				n.snapshotBytes, n.chain = chain[0].Size, chain
+				n.snapshotBytes = chain[0].Size
 			}
 			return store, err
 		},
 		Discard:    n.values.Files.Discard,
 		Victims:    func(entry []byte) { n.postSoon(func(m *machine.Machine) { m.Evict(entry) }) },
 		Accesses:   func(report []byte) { n.postSoon(func(m *machine.Machine) { m.ReportAccesses(report) }) },
-		Trying:     n.mayFailTrial,
-		Tried:      n.tried,
-		Reload:     n.reload,
 		Executed:   n.executed,
 		Start:      n.startSnapshot,
 		Drop:       n.snapshotDropped,
@@ -74,27 +70,18 @@ func (n *node) apply() {
 	n.applies, n.applied = n.applied[:0], items
 	n.applying, n.report = false, machine.Applied{}
 	n.applier.UpMs = n.machine.UpMicros / 1000
-	isHeld := false
 	for i := range items {
-		isHeld = n.applier.IsAhead() && !n.orderForTrial(items[i:])
-		if isHeld {
-			n.applies = slices.Concat(items[i:], n.applies)
-			break
-		}
 		store := n.applier.Store()
 		limit, hadOpenRounds := store.MaxMemoryOfNodes(), n.applier.HasOpenRounds()
-		if n.w.mayHaveEffects() {
-			n.noteReads(items[i])
-		} else { // with effects, any item may let a read or an execution run
-			n.values.mayBeFull = mayFindNoRoom(items[i])
-		}
+		n.noteReads(items[i])
+		leads, _ := n.leads() // on a leader, any item may let a read or an execution run
+		n.values.mayBeFull = !leads && !hadOpenRounds && mayFindNoRoom(items[i])
 		if fetched, ok := items[i].(machine.FetchedRead); ok {
 			delete(n.values.fetching, fetched.Batch)
 		}
 		if !n.onDisk(func() error { return cmp.Or(n.applier.Round(n.altered(items[i:i+1])), n.values.failure) }) {
 			return
 		}
-		n.checkAlteration()
 		n.values.mayBeFull = false // the oracle reads the store too
 		if !hadOpenRounds && !n.applier.HasOpenRounds() {
 			n.w.oracle.limited(n, store, limit)
@@ -111,7 +98,7 @@ func (n *node) apply() {
 		n.post(func(m *machine.Machine) { m.AppliedTo(report) })
 	}
 	n.wakeSessions()
-	if n.up() && (!isHeld || slices.ContainsFunc(n.applies, machine.DecidesTrial)) {
+	if n.up() {
 		n.runApplier()
 	}
 }
@@ -159,7 +146,6 @@ func (n *node) writePiece(s *snapshotRun) error {
 		return n.snapshotFailed(s, err)
 	}
 	n.w.Marks.SnapshotWritten.reach()
-	n.noteSnapshot(file)
 	n.snapshotEnded(s)
 	if file.IsDelta() {
 		n.postSoon(func(m *machine.Machine) { m.DeltaDone(s.run, s.meta, file.Size) })

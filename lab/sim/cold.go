@@ -51,10 +51,7 @@ func (n *node) openValues() (v *coldValues, err error) {
 func (n *node) configWith(v *coldValues) fsm.Config {
 	c := n.storeConfig()
 	c.Values, c.Budget = v.Values(), v.budget
-	c.MakeRoom = func(*fsm.Requester, int, bool) bool {
-		n.mayFailTrial()
-		return n.hasRoom(v)
-	}
+	c.MakeRoom = func(*fsm.Requester, int, bool) bool { return n.hasRoom(v) }
 	return c
 }
 
@@ -85,22 +82,18 @@ func mayFindNoRoom(item machine.ApplyItem) bool {
 	case machine.LocalRead:
 		return !isChained(it.Batch)
 	}
-	return true
+	return false
 }
 
 // afterRead passes the result of ApplierHooks.Background back. Values take as long as any other use of the disk, so
 // entries and other reads overtake the batch that waits for them.
 func (n *node) afterRead(a *machine.Applier, result machine.ApplyItem) {
 	fetched, ok := result.(machine.FetchedRead)
-	if !ok && n.w.mayHaveEffects() { // so the view outlives some rounds and undos
+	if !ok { // so the view outlives some rounds and undos
 		n.after(n.diskUs(), func() {
 			n.applies = append(n.applies, result)
 			n.runApplier()
 		})
-		return
-	}
-	if !ok {
-		a.Round([]machine.ApplyItem{result})
 		return
 	}
 	n.values.fetching[fetched.Batch] = true

@@ -23,10 +23,9 @@
 //	state machine safety  all replicas apply the same entries in the same order; entries with the
 //	                      same index and term have the same history; a new leader has all
 //	                      committed entries
-//	equal states          each node has the state and the replies of a second store, which only
-//	                      applies the committed entries
+//	equal states          each node has the state of a second store, which only plays the committed entries
 //	nothing uncommitted is seen
-//	                      the same where the leader executes first, and has a state ahead of the commit
+//	                      replies and effects are those of that store, although the leader is ahead of the commit
 //	linearizable          the replies fit one order of all commands that respects real time
 //	session               executed commands match what the client has sent: its database, its
 //	                      transaction, its watches

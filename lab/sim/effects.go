@@ -12,26 +12,9 @@ import (
 	"redoubt/replica/machine"
 )
 
-// In a plan with Effects, the leader executes first and logs effects. The reference of a process still gets only what
+// The leader executes first and logs effects. The reference of a process still gets only what
 // is committed. So each reply that equals that of the reference shows nothing uncommitted, and effects that equal those
 // of the reference were computed on the right state.
-
-// commandsOneIn says how many plans have one without Effects; 0: there is none. A test may change it.
-var commandsOneIn = 4
-
-// firstLevel returns the highest level of the version with which the nodes begin. Without Effects, an upgrade brings
-// the rise to fsm.LevelEffects.
-func (p *Plan) firstLevel() uint64 {
-	if p.Effects {
-		return fsm.HighestLevel
-	}
-	return fsm.LevelEffects - 1
-}
-
-// mayHaveEffects reports whether the log has effects from the beginning, or after an upgrade.
-func (w *World) mayHaveEffects() bool {
-	return w.plan.Effects || w.plan.UpgradeMs > 0 || w.isUpgradedByHand
-}
 
 // executedEntry is what a leader has executed for an entry of effects.
 type executedEntry struct {
@@ -71,16 +54,7 @@ func (o *oracle) committedEffects(c *commit) {
 		o.w.fail("nothing uncommitted is seen", "nobody has executed entry %d in term %d", c.Index, c.Term)
 		return
 	}
-	if !o.hasEffects {
-		o.hasEffects = true
-		o.w.Marks.RoseToEffects.reachIf(slices.ContainsFunc(o.commits, func(earlier commit) bool {
-			return earlier.Type == raft.EntryCommand && fsm.IsCommands(earlier.Data) && fsm.HasCommands(earlier.Data)
-		}))
-	}
 	c.effects, c.Data, c.result, c.executed = c.Data, x.commands, x.result, x
-	if fsm.HasCommands(c.effects) {
-		c.steps = 1
-	}
 }
 
 // referenceClients is fsm.Clients for a reference.
@@ -103,7 +77,8 @@ func (c *referenceClients) Wake(w fsm.Woken) {
 	c.final = append(c.final, machine.Served{Since: w.Since, Reply: w.FinalReply})
 }
 
-// appliedEffects is appliedEntry for effects. wasOpen: the process has executed them, and has not undone them.
+// appliedEffects compares what a process has made of effects with the reference. wasOpen:
+// the process has executed them, and has not undone them.
 func (o *oracle) appliedEffects(n *node, c *commit, b *machine.Batch, wasOpen bool) {
 	r, clients := &n.reference, &referenceClients{boot: n.machine.Boot()}
 	apply := func(batch []fsm.Command) {
@@ -131,8 +106,11 @@ func (o *oracle) appliedEffects(n *node, c *commit, b *machine.Batch, wasOpen bo
 		sent := o.sentOf(b)
 		o.sameReplies(n, b, sent, c.Index, func(batch []fsm.Command) { r.applyBatch(sent, batch, apply) })
 		r.settleLikeProcess(sent)
+		o.w.Marks.EntryCut.reachIf(hasPostponedWrite(sent[len(b.Commands):]))
+		o.w.Marks.BatchPostponed.reachIf(len(b.Commands) == 0)
 	}
 	o.queues.applied(o.w, c.Index, c.result.Replies, clients.final)
+	o.markVictims(n, &c.Entry)
 	o.sameState(n, c.Index)
 }
 
@@ -201,7 +179,7 @@ func (o *oracle) answeredReads(n *node) {
 	})
 }
 
-// mayDiffer reports whether the reference may give another reply to a command in a plan with Effects. It does not know
+// mayDiffer reports whether the reference may give another reply to a command. It does not know
 // the seed of a read that has run again, or the accesses of rounds that were undone. It has no outcome for a command
 // that was settled in such a round.
 func (r *reference) mayDiffer(c fsm.Command) bool {

@@ -1,25 +1,18 @@
 package sim
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"slices"
 
-	"redoubt/fsm"
-	"redoubt/raft"
 	"redoubt/replica/machine"
 )
 
-// alteration is the effect of FaultAlterState on a process. The node executes one command that is
-// not in the log. Only WATCH and locks could notice it, and the clients of these plans use neither.
-// So all replies must still be right.
+// alteration is the effect of FaultAlterState on a process. The node plays one effect that is
+// not in the log. No command notices it, so all replies must still be right.
 type alteration struct {
 	wanted bool
 	index  uint64 // of the entry that changed the state; 0: the state is right
 }
-
-// alteredReply is the reply to that command.
-const alteredReply = ":1\r\n"
 
 // alterState makes a plan in which the state of one node changes. A majority must keep the right
 // state. So no disk is lost, and no snapshot can copy the wrong state before anybody knows of it.
@@ -46,31 +39,14 @@ func (n *node) altered(round []machine.ApplyItem) []machine.ApplyItem {
 		return round
 	}
 	e := it.Entry
-	_, isPiece := fsm.EntryPiece(e.Data)
-	switch {
-	case !n.alteration.wanted || n.w.healed || e.Type != raft.EntryCommand || it.Batch != nil || isPiece:
-		return round
-	case fsm.IsEffects(e.Data) && !n.applier.HasOpenRounds():
-		const recordNumber, listCompressDepth = 2, 70 // a setting without effect
-		e.Data = slices.Concat(e.Data, []byte{recordNumber, listCompressDepth, byte(100 + n.index)})
-	case fsm.CheckEntry(e.Data, databases) == nil:
-		c := ownCommand("EVAL", fmt.Sprint("return 1 --", n.id), "0")
-		e.Data = slices.Concat(e.Data, fsm.AppendEntry(nil, []fsm.Command{c})[len(fsm.AppendEntry(nil, nil)):])
-	default:
+	if !n.alteration.wanted || n.w.healed || !machine.IsEffects(e) || it.Batch != nil || n.applier.HasOpenRounds() {
 		return round
 	}
+	const recordNumber, listCompressDepth = 2, 70 // a setting without effect
+	e.Data = slices.Concat(e.Data, []byte{recordNumber, listCompressDepth, byte(100 + n.index)})
 	n.alteration = alteration{index: e.Index}
 	n.w.tracef("%s alters its state at index %d", n.id, e.Index)
 	return []machine.ApplyItem{&machine.ApplyEntry{Entry: e}}
-}
-
-// checkAlteration waits for another entry if the state has postponed the altered one.
-func (n *node) checkAlteration() {
-	store := n.applier.Store()
-	isPostponed := store.Level() < fsm.LevelEffects && store.EntrySteps() == 0
-	if n.alteration.index == store.Index() && store.Index() > 0 && isPostponed {
-		n.alteration = alteration{wanted: true}
-	}
 }
 
 // endIfDiverged ends the process as replica.Node does. A replay of the log makes its state right.

@@ -17,45 +17,25 @@ func (p *Plan) splitEntries(rng *rand.Rand) {
 }
 
 // longOracle puts the committed pieces together, so that the other checks know the commands.
-type longOracle struct {
-	// store applies all committed entries at once. It says which pieces the state refuses.
-	store *fsm.Store
-	begun map[uint64]*begunEntry // by the boot number of the process
-}
+type longOracle map[uint64]*begunEntry // by the boot number of the process
 
-type begunEntry struct {
-	data []byte
-	term uint64 // of its first piece
-}
+type begunEntry struct{ data []byte }
 
 // committedPiece is called once for each committed entry. It sets c.whole.
 func (o *oracle) committedPiece(c *commit) {
-	l := &o.long
-	if o.w.plan.Knobs.LongEntryBytes == 0 {
-		return
-	}
-	if l.store == nil {
-		l.begun = map[uint64]*begunEntry{}
-		l.store = fsm.New(fsm.Config{Databases: databases, HighestLevel: fsm.HighestLevel + 1})
-	}
-	applied := reference{store: l.store}
-	if c.effects != nil {
-		applied.refusal = c.result.Refusal
-	} else {
-		applied.apply(&c.Entry, nil)
-	}
+	l := o.long
 	p, ok := fsm.EntryPiece(c.Data)
 	if !ok || c.Type != raft.EntryCommand {
 		return
 	}
 	origin, _ := fsm.EntryOrigin(c.Data)
 	if p.Offset == 0 {
-		o.w.Marks.LongEntryReplaced.reachIf(l.begun[origin.Boot] != nil)
-		l.begun[origin.Boot] = &begunEntry{term: c.Term}
+		o.w.Marks.LongEntryReplaced.reachIf(l[origin.Boot] != nil)
+		l[origin.Boot] = &begunEntry{}
 	}
-	e := l.begun[origin.Boot]
-	if c.effects != nil && applied.refusal != "" { // another leader has got the earlier pieces
-		delete(l.begun, origin.Boot)
+	e := l[origin.Boot]
+	if c.result.Refusal != "" { // another leader has got the earlier pieces
+		delete(l, origin.Boot)
 		return
 	}
 	if e == nil || len(e.data) != p.Offset {
@@ -66,12 +46,9 @@ func (o *oracle) committedPiece(c *commit) {
 	if !p.IsLast() {
 		return
 	}
-	delete(l.begun, origin.Boot)
-	if applied.refusal == "" {
-		c.whole = e.data
-		o.w.Marks.LongEntry.reach()
-		o.w.Marks.LongEntryAcrossLeaders.reachIf(e.term != c.Term)
-	}
+	delete(l, origin.Boot)
+	c.whole = e.data
+	o.w.Marks.LongEntry.reach()
 }
 
 // isIdlePiece reports whether the entry is a piece that executes nothing.

@@ -55,16 +55,10 @@ type Marks struct {
 	LeaderCrashed               Mark `is:"a leader crashes"`
 	LeaderCrashedWithTail       Mark `is:"a leader crashes with uncommitted entries"`
 	CandidateCrashed            Mark `is:"a candidate crashes"`
-	RoseToEffects               Mark `is:"effects follow writes that the log has as commands"`
 	Rewound                     Mark `is:"a leader undoes its open rounds for a snapshot"`
 	ExecutedAgain               Mark `is:"a leader executes an entry at an index again"`
 	UndoneEntryCommitted        Mark `is:"a client gets the replies of an entry that its node has undone"`
 	ReadHeld                    Mark `is:"a read waits while rounds are open"`
-	TrialCommitted              Mark `is:"the entry of a trial is committed"`
-	TrialCanceled               Mark `is:"a trial is canceled after it has passed"`
-	TrialFailed                 Mark `is:"a leader runs out of memory in a trial"`
-	StateReloaded               Mark `is:"a node loads its state again after a trial"`
-	DeltasReloaded              Mark `is:"a node loads deltas after a trial"`
 	CrashMidSnapshot            Mark `is:"a node crashes while it writes a snapshot"`
 	CrashMidReceive             Mark `is:"a node crashes while it receives a snapshot"`
 	CrashWithQueue              Mark `is:"a node crashes with more writes queued behind the current one"`
@@ -85,9 +79,7 @@ type Marks struct {
 	IndexCompared               Mark `is:"a script compares an index with its keys"`
 	BigEntry                    Mark `is:"an entry of more than 100 kB is committed"`
 	LongEntry                   Mark `is:"an entry that was sent in pieces is executed"`
-	LongEntryAcrossLeaders      Mark `is:"the pieces of an executed entry are from several leaders"`
 	LongEntryReplaced           Mark `is:"a node begins a long entry although its last one is unfinished"`
-	LongEntryInSnapshot         Mark `is:"a node loads a snapshot with an unfinished long entry"`
 	Figure8                     Mark `is:"an entry on a majority of disks is replaced (Figure 8)"`
 	SuffixOverridden            Mark `is:"entries of a log are replaced"`
 	LongSuffixOverridden        Mark `is:"ten or more entries of a log are replaced"`
@@ -173,7 +165,7 @@ type Marks struct {
 	TransactionInPieces         Mark `is:"a transaction arrives in several pipelines"`
 	LongPipeline                Mark `is:"a batch of 20 commands or more is answered"`
 	EntryCut                    Mark `is:"an entry has used its share, and its other writes are postponed"`
-	BatchPostponed              Mark `is:"a whole batch is postponed behind a burst of long writes"`
+	BatchPostponed              Mark `is:"a whole batch is postponed"`
 	ReadSettled                 Mark `is:"a read between two writes is answered after its entry"`
 	PartFailed                  Mark `is:"a later part of a pipeline is refused, or its outcome is unknown"`
 	HungUpWithReplies           Mark `is:"a connection breaks while replies are due"`

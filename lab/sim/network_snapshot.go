@@ -5,7 +5,6 @@ import (
 	"io"
 
 	"redoubt/raft"
-	"redoubt/replica"
 	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/replica/valuefile"
@@ -34,7 +33,7 @@ func (n *node) sendSnapshot(send machine.SnapshotSend) {
 	_, term := n.machine.Core.Leader()
 	id := send.To
 	s := &shipment{from: n, to: n.w.node(id), fromProcess: n.processNo, run: send.Run}
-	if !n.onDisk(func() error { return s.read(send) }) {
+	if !n.onDisk(func() error { return s.read() }) {
 		return
 	}
 	s.msg.Message = raft.Message{
@@ -60,8 +59,8 @@ func (n *node) sendSnapshot(send machine.SnapshotSend) {
 }
 
 // read reads all files of the transfer. It leaves no contents if the next attempt may succeed.
-func (s *shipment) read(send machine.SnapshotSend) error {
-	out, err := replica.SnapshotToSend(s.from.values.Files, send, func() bool { return false })
+func (s *shipment) read() error {
+	out, err := s.from.values.Files.Send(func() bool { return false })
 	if errors.Is(err, valuefile.ErrNoSnapshot) {
 		return nil
 	} else if err != nil {
@@ -89,7 +88,7 @@ func (s *shipment) read(send machine.SnapshotSend) error {
 // offer opens the receiver, and returns the offset at which the transfer goes on.
 func (s *shipment) offer() (offset int64, err error) {
 	if to := s.to; to.rng.IntN(4) == 0 && (to.values.Stats().Files > 0 || to.rng.IntN(4) == 0) { // its files fill it
-		to.postSoon(func(m *machine.Machine) { m.LacksRoomFor(s.msg.Message, true, nil) })
+		to.postSoon(func(m *machine.Machine) { m.LacksRoomFor(s.msg.Message, true, 0) })
 		return 0, wal.ErrNoSpace
 	}
 	var r peer.Receiver

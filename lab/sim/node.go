@@ -83,7 +83,6 @@ type process struct {
 	applying      bool
 	report        machine.Applied // of the applier, in this round
 	snapshot      *snapshotRun
-	chain         wal.Chain         // the newest snapshot that the state has come from, or has made
 	snapshotBytes int64             // size of the newest snapshot file
 	snapshotIndex uint64            // of the newest snapshot that this process has written
 	receipt       *shipment         // the snapshot being received
@@ -91,7 +90,7 @@ type process struct {
 	sessions      []*session
 	calls         []*call // batches in progress
 
-	reading    []*machine.Batch // reads that the applier has got and not answered; only with Plan.Effects
+	reading    []*machine.Batch // reads that the applier has got and not answered
 	executedUs int64            // when the machine gets the newest executions back
 
 	isDoomed       bool // see announce.go
@@ -152,7 +151,7 @@ func (n *node) start() {
 	}
 	n.processNo++
 	if at := n.w.plan.UpgradeMs; at > 0 && n.w.nowUs >= at*1000 {
-		n.level = n.w.plan.firstLevel() + 1
+		n.level = fsm.HighestLevel + 1
 	}
 	n.onDisk(n.boot)
 }
@@ -196,7 +195,6 @@ func (n *node) boot() error {
 	n.process = &process{
 		log:     log,
 		values:  values,
-		chain:   chain,
 		clock:   n.newLeaseClock(),
 		onTick:  n.tick,
 		onTurn:  n.turn,

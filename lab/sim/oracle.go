@@ -35,7 +35,6 @@ type oracle struct {
 	queues       queueOracle
 	long         longOracle
 	executed     map[entryID]*executedEntry
-	hasEffects   bool                 // the committed log
 	newestLed    uint64               // the newest term with a leader
 	largestBytes int                  // of the largest entry ever written
 	recorded     uint64               // index of the entry that records the incarnations
@@ -57,8 +56,6 @@ type commit struct {
 	whole      []byte         // the long entry that it executes, if it is a piece
 	chain      uint64
 	state      uint64 // hash of the state after it; 0: nobody has applied it yet
-	level      uint64 // the command level of that state
-	steps      int64  // that its commands count; 0: none, or nobody has applied it yet
 }
 
 // knownNode is what the oracle knows about one node.
@@ -69,8 +66,8 @@ type knownNode struct {
 	term        uint64                 // the node leads this term; 0: it does not lead
 	delivered   uint64                 // newest entry passed to the applier by this process
 	votes       map[uint64]raft.NodeID // all votes that were ever durable, by term
-	stamp       stamp                  // of the newest entry that it appended as a leader
-	isAnnounced bool                   // that entry announces a trial
+	stamp       stamp                  // of the newest entry that it has staged
+	holdsStaged bool                   // the next executions may be from earlier turns
 	wiped       knownLog               // the log on a lost disk: its acknowledgements may still count
 	// unfinished is the number of unfinished snapshots when the process started.
 	unfinished int
@@ -132,7 +129,7 @@ func newOracle(w *World, bootstrap raft.Configuration) oracle {
 	o := oracle{
 		w: w, leaders: map[uint64]int{}, chains: map[entryID]uint64{}, watchTerms: map[watchID]uint64{},
 		origins: map[fsm.Origin]*call{}, calls: map[*machine.Batch]*call{}, executed: map[entryID]*executedEntry{},
-		config: bootstrap, inForce: []raft.Configuration{bootstrap},
+		long: longOracle{}, config: bootstrap, inForce: []raft.Configuration{bootstrap},
 		undisturbed: len(w.plan.Faults) == 0 && !k.Reorder && k.LossPermille == 0 &&
 			k.LoopUs <= 1000 && k.NetUs <= 2000 && k.DiskUs <= 300,
 	}
@@ -154,9 +151,6 @@ func (o *oracle) turned(n *node, fx *machine.Effects) {
 		o.written(n, v, &fx.Writes[i], leader == n.id)
 		if leader == n.id {
 			o.took(n, &fx.Writes[i], term)
-			if !o.w.mayHaveEffects() { // effects reach the log some time after their stamp
-				o.stamped(n, v, &fx.Writes[i], term)
-			}
 			o.raised(n, &fx.Writes[i], term)
 		}
 	}
@@ -165,10 +159,11 @@ func (o *oracle) turned(n *node, fx *machine.Effects) {
 		o.w.Marks.HigherTermStepDown.reachIf(v.term != 0 && term > v.term)
 		v.term = 0
 	} else if v.term != term {
-		v.term = term
+		v.term, v.holdsStaged = term, true
 		o.elected(n, v, term)
 	}
 	o.leased(n)
+	o.staged(n, v, fx.Apply)
 	for i := range fx.Sends {
 		o.sent(n, v, &fx.Sends[i])
 		o.sentMarks(&fx.Sends[i])

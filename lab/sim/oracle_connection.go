@@ -156,10 +156,8 @@ func (c *client) compare(op *operation) {
 		c.session(failed, op, "there is no such command")
 	case notForLog(op.args):
 		c.session(failed, op, "the command must not enter the log")
-	case string(op.reply) == "-"+resp.ErrLevel+"\r\n", bytes.HasPrefix(op.reply, []byte("-ERR unknown command")):
-		c.session(needsLevel(op.args), op, "every level has the command")
-	case failed && c.s.failedLevelChecks > 0 && needsLevel(op.args) && !c.isNextExecuted(op):
-		c.s.failedLevelChecks--
+	case bytes.HasPrefix(op.reply, []byte("-ERR unknown command")):
+		c.session(false, op, "the command exists")
 	case sessionCommand(name):
 		s.alone(name, op)
 	case c.w.plan.Queues && isNullArray(op.reply): // the waiting time is over
@@ -168,10 +166,6 @@ func (c *client) compare(op *operation) {
 	default:
 		c.took(op, func(e *execution) bool { return sameCommand(e.args, op.args) && e.db == s.db })
 	}
-}
-
-func (c *client) isNextExecuted(op *operation) bool {
-	return len(c.ran) > 0 && sameCommand(c.ran[0].args, op.args) && c.ran[0].gives(op.reply)
 }
 
 // malformed reports whether the command is one that clients send only to have it refused.
@@ -187,12 +181,6 @@ func notForLog(args [][]byte) bool {
 	}
 	_, _, errText := fsm.ForLog(spec, args)
 	return errText != ""
-}
-
-// needsLevel reports whether the first command levels do not have a command.
-func needsLevel(args [][]byte) bool {
-	spec, _ := registry.Commands.Resolve(args)
-	return spec != nil && fsm.LevelOf(spec, args) > 0
 }
 
 // sameCommand reports whether a node has executed the command that the client has sent. The node may

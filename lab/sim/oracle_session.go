@@ -129,12 +129,6 @@ func (o *oracle) answered(n *node, c *call) {
 			o.w.fail("refused is never executed", "%s refuses a batch that is committed: %.100q", n.id, b.Reply)
 		}
 	}
-	if b.View != nil { // no client has sent it
-		if c.outcome != outcomeDone {
-			c.session.failedLevelChecks++
-		}
-		return
-	}
 	o.awaited(c)
 	o.answeredMarks(n, c)
 }

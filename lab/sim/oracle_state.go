@@ -15,10 +15,9 @@ import (
 // from the first one on. It never sees a disk, a snapshot or a view. The process must have the same
 // state and give the same replies. The tests of package fsm check that these replies are right.
 type reference struct {
-	refusal string // of the newest entry
-	store   *fsm.Store
-	reads   uint64 // number of batches of reads; the applier uses it as their seed
-	reply   []byte
+	store *fsm.Store
+	reads uint64 // number of batches of reads; the applier uses it as their seed
+	reply []byte
 	// settled has its own outcome for each one of the process.
 	settled map[*fsm.Settled]*fsm.Settled
 }
@@ -39,7 +38,7 @@ func (o *oracle) loaded(n *node, index uint64) {
 	commits := o.commitsUpTo(index)
 	for i := range commits {
 		if c := &commits[i]; c.effects == nil {
-			n.reference.apply(&c.Entry, nil)
+			n.reference.applyLevel(&c.Entry)
 		} else {
 			o.play(n.reference.store, c, nil)
 		}
@@ -48,39 +47,15 @@ func (o *oracle) loaded(n *node, index uint64) {
 		}
 	}
 	if len(commits) > 0 {
-		o.w.Marks.LongEntryInSnapshot.reachIf(n.reference.store.LongEntryBytes() > 0)
 		o.sameState(n, index)
 	}
 }
 
-// apply applies an entry. batch is not nil on the node whose client has sent it.
-func (r *reference) apply(e *raft.Entry, batch []fsm.Command) (hasCommands bool) {
-	if e.Type != raft.EntryCommand {
-		return false
-	}
-	if level, ok := fsm.EntryLevel(e.Data); ok {
+// applyLevel applies an entry without effects.
+func (r *reference) applyLevel(e *raft.Entry) {
+	if level, ok := fsm.EntryLevel(e.Data); ok && e.Type == raft.EntryCommand {
 		_ = r.store.RaiseLevel(level) // a process stops at a level that it does not have
-		return false
 	}
-	if _, ok := fsm.EntryTime(e.Data); !ok {
-		return false // a checkpoint
-	}
-	var result fsm.Result
-	if batch == nil {
-		result = r.store.Apply(e.Index, e.Data, r.reply[:0])
-	} else {
-		result = r.store.ApplyBatch(e.Index, e.Data, batch, r.reply[:0])
-	}
-	r.reply, r.refusal = result.Replies, result.Refusal
-	return true
-}
-
-// served returns the clients that the newest entry of commands has woken.
-func (r *reference) served() (all []machine.Served) {
-	for _, since := range r.store.Woken() {
-		all = append(all, machine.Served{Since: since, Reply: r.store.FinalReply(since)})
-	}
-	return all
 }
 
 // applyBatch applies an entry with all commands that the session has submitted. batch is a copy of sent.
@@ -120,33 +95,18 @@ func (o *oracle) applied(n *node, item machine.ApplyItem, hadOpenRounds bool) {
 		if c := &o.commits[it.Entry.Index-1]; c.effects != nil {
 			o.appliedEffects(n, c, it.Batch, hadOpenRounds)
 		} else {
-			o.appliedEntry(n, &c.Entry, it.Batch)
+			n.reference.applyLevel(&c.Entry)
+			o.w.Marks.CheckpointCompared.reachIf(machine.IsCheckpoint(c.Entry))
+			o.sameState(n, c.Index)
 		}
-	case *machine.ConfirmedReads:
-		o.readAtOnce(n, it.Batches...)
-	case machine.LocalRead:
-		o.readAtOnce(n, it.Batch)
-	case machine.FetchedRead:
-		o.readAtOnce(n, it.Batch)
 	case machine.ExpireHeldReads:
 		o.w.Marks.Rewound.reachIf(hadOpenRounds && !n.applier.HasOpenRounds())
-	case *machine.Trial, machine.CancelTrial:
-		if n.applier.Store().LacksKeys() {
-			n.reference.store.DropKeys()
-		}
 	case machine.DiscardState:
 		o.w.Marks.StateDiscarded.reach()
 		n.reference.store.DropKeys()
 	case machine.InstallSnapshot:
 		o.w.Marks.SnapshotInstalled.reach()
 		o.loaded(n, it.Meta.Index)
-	}
-}
-
-// readAtOnce leaves the reads of a plan with Effects to answeredReads.
-func (o *oracle) readAtOnce(n *node, batches ...*machine.Batch) {
-	for i := 0; i < len(batches) && !o.w.mayHaveEffects(); i++ {
-		o.read(n, batches[i])
 	}
 }
 
@@ -158,47 +118,9 @@ func (o *oracle) sentOf(b *machine.Batch) []fsm.Command {
 	return b.Commands
 }
 
-func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *machine.Batch) {
-	r := &n.reference
-	if o.commits[e.Index-1].isIdlePiece() {
-		r.apply(e, nil)
-		o.queues.applied(o.w, e.Index, nil, r.served())
-	} else if b != nil {
-		sent, apply := o.sentOf(b), func(batch []fsm.Command) { r.apply(e, batch) }
-		o.sameReplies(n, b, sent, e.Index, func(batch []fsm.Command) { r.applyBatch(sent, batch, apply) })
-		r.settleLikeProcess(sent)
-		o.w.Marks.EntryCut.reachIf(hasPostponedWrite(sent[len(b.Commands):]))
-		o.w.Marks.BatchPostponed.reachIf(len(b.Commands) == 0)
-		o.queues.applied(o.w, e.Index, b.Reply, r.served())
-		o.sameSteps(n, e.Index)
-	} else if r.apply(e, nil) {
-		reply := n.applier.Reply()
-		if e.Index == n.alteration.index {
-			reply = bytes.TrimSuffix(reply, []byte(alteredReply))
-		}
-		if !bytes.Equal(reply, r.reply) {
-			o.w.fail("equal states", "%s entry %d%s: %s",
-				n.id, e.Index, describeCommands(o.commandsAt(e.Index)), describeDifference(reply, r.reply))
-		}
-		o.queues.applied(o.w, e.Index, reply, r.served())
-		o.sameSteps(n, e.Index)
-	} else {
-		_, isLevel := fsm.EntryLevel(e.Data)
-		o.w.Marks.CheckpointCompared.reachIf(e.Type == raft.EntryCommand && !isLevel)
-	}
-	o.markVictims(n, e)
-	o.sameState(n, e.Index)
-}
-
 func (o *oracle) read(n *node, b *machine.Batch) {
 	r := &n.reference
 	index := r.store.Index()
-	if b.View != nil { // the server only looks at the command level, so there is no reply
-		if c := o.calls[b]; c != nil {
-			c.point = index
-		}
-		return
-	}
 	_, hasFailed := b.Failure()
 	isDropped := hasFailed && b.IsAbandoned != nil && b.IsAbandoned() // its client is closed, and it has not begun
 	if n.values.fetching[b] || isDropped {
@@ -238,17 +160,12 @@ func (o *oracle) sameReplies(n *node, b *machine.Batch, sent []fsm.Command, inde
 			o.w.fail("equal states", "%s executes an EXEC with watches that no WATCH has given: %v", n.id, exec.Watches)
 		}
 	}
-	mayDiffer := o.w.mayHaveEffects() && slices.ContainsFunc(batch, n.reference.mayDiffer)
+	mayDiffer := slices.ContainsFunc(batch, n.reference.mayDiffer)
 	execute(batch)
 	isInterrupted := b.IsAbandoned != nil && b.IsAbandoned() && bytes.Contains(b.Reply, []byte(resp.ErrStopping))
 	if want := n.reference.reply; !bytes.Equal(b.Reply, want) && !isInterrupted && !mayDiffer {
-		text := fmt.Sprintf("%s at index %d%s: %s",
+		o.w.fail("nothing uncommitted is seen", "%s at index %d%s: %s",
 			n.id, index, describeCommands(batch), describeDifference(b.Reply, want))
-		if o.w.mayHaveEffects() {
-			o.w.fail("nothing uncommitted is seen", "%s", text)
-		} else {
-			o.w.fail("equal states", "%s", text)
-		}
 	}
 	o.checkIndex(n, b.Reply)
 	o.noteWatches(n, watches)
@@ -274,25 +191,10 @@ func (o *oracle) isWatched(w fsm.Watch) bool {
 func (o *oracle) sameState(n *node, index uint64) {
 	c := &o.commits[index-1]
 	if c.state == 0 {
-		c.state, c.level = n.reference.store.Hash()|1, n.reference.store.Level()
+		c.state = n.reference.store.Hash() | 1
 	}
 	if n.alteration.index == 0 && n.applier.Hash()|1 != c.state {
 		o.w.fail("equal states", "%s has another state at index %d", n.id, index)
-	}
-}
-
-// sameSteps checks that an entry counts the same work on each node. The state shows a difference only near a limit.
-func (o *oracle) sameSteps(n *node, index uint64) {
-	if n.alteration.index != 0 {
-		return
-	}
-	c, steps := &o.commits[index-1], n.applier.Store().EntrySteps()
-	if c.steps == 0 {
-		c.steps = n.reference.store.EntrySteps()
-	}
-	if steps != c.steps {
-		o.w.fail("equal states", "%s counts %d steps for entry %d%s, another store %d",
-			n.id, steps, index, describeCommands(o.commandsAt(index)), c.steps)
 	}
 }
 
@@ -306,58 +208,60 @@ func (o *oracle) commandsAt(index uint64) []fsm.Command {
 	return commands
 }
 
-// raised checks that a leader raises the command level only if all members support the new one. For a new cluster
-// a majority is enough.
+// raised checks that a leader raises the command level only if all members support the new one.
 func (o *oracle) raised(n *node, w *raft.Write, term uint64) {
 	for i := range w.Entries {
 		level, ok := fsm.EntryLevel(w.Entries[i].Data)
 		if !ok || w.Entries[i].Term != term {
 			continue
 		}
-		o.w.Marks.LevelRaised.reach()
+		o.known[n.index].holdsStaged = true
+		o.w.Marks.LevelRaised.reachIf(level > fsm.HighestLevel)
 		config := n.machine.Core.ConfigAt(w.Entries[i].Index) // nodes that join later see the level and stop
 		older := slices.DeleteFunc(slices.Clone(config.Members), func(m raft.Member) bool {
 			return o.w.node(m.ID).level >= level
 		})
-		isNew := !slices.ContainsFunc(o.commits, func(c commit) bool {
-			_, isLevel := fsm.EntryLevel(c.Data)
-			return isLevel
-		})
-		olderVoters := slices.DeleteFunc(slices.Clone(older), func(m raft.Member) bool { return m.Role != raft.Voter })
-		if len(older) > 0 && (!isNew || 2*len(olderVoters) >= len(config.Members)) {
+		if len(older) > 0 {
 			o.w.fail("command level", "%s raises the level to %d, but %s lacks it", n.id, level, older[0].ID)
 		}
 	}
 }
 
-// stamp is the log time of an entry and the real time at which the leader appended it.
+// stamp is the log time of an entry and the real time at which the leader staged it.
 type stamp struct {
 	term         uint64
 	logMs, nowMs int64
 }
 
+// staged checks the times of the entries that a leader has staged in this turn.
+func (o *oracle) staged(n *node, v *knownNode, items []machine.ApplyItem) {
+	hasExecutions := false
+	for _, item := range items {
+		switch it := item.(type) {
+		case machine.Undo:
+			v.holdsStaged = true
+		case *machine.Execution:
+			hasExecutions = true
+			if !v.holdsStaged {
+				o.stamped(n, v, &it.Entry)
+			}
+		}
+	}
+	if hasExecutions && v.holdsStaged {
+		v.holdsStaged, v.stamp = false, stamp{}
+	}
+}
+
 // stamped checks that log time advances with at least nine tenths of the speed of real time while a
 // node leads, even if its clock jumps. So keys expire approximately on time.
-func (o *oracle) stamped(n *node, v *knownNode, w *raft.Write, term uint64) {
-	for i := range w.Entries {
-		e := &w.Entries[i]
-		ms, ok := fsm.EntryTime(e.Data)
-		if e.Term != term || e.Type != raft.EntryCommand || !ok {
-			continue
-		}
-		if ms == v.stamp.logMs && v.isAnnounced { // the entry of a trial, or the one in its place
-			v.isAnnounced = false
-			continue
-		}
-		origin, _ := fsm.EntryOrigin(e.Data)
-		v.isAnnounced = origin.Boot == 0 && origin.Seq > 0
-		last, now := v.stamp, stamp{term, ms, o.w.nowUs / 1000}
-		o.rightTime(n, ms)
-		setsBack := now.nowMs == last.nowMs && ms < last.logMs-fsm.ClockStepMs // the state adds the difference
-		if least := last.logMs + (now.nowMs-last.nowMs)*9/10; last.term == term && now.logMs < least-1 && !setsBack {
-			o.w.fail("log time goes on", "%s leads term %d and moves log time by %d ms in %d ms",
-				n.id, term, now.logMs-last.logMs, now.nowMs-last.nowMs)
-		}
-		v.stamp = now
+func (o *oracle) stamped(n *node, v *knownNode, e *raft.Entry) {
+	ms, _ := fsm.EntryTime(e.Data)
+	last, now := v.stamp, stamp{e.Term, ms, o.w.nowUs / 1000}
+	o.rightTime(n, ms)
+	setsBack := now.nowMs == last.nowMs && ms < last.logMs-fsm.ClockStepMs // the state adds the difference
+	if least := last.logMs + (now.nowMs-last.nowMs)*9/10; last.term == e.Term && now.logMs < least-1 && !setsBack {
+		o.w.fail("log time goes on", "%s leads term %d and moves log time by %d ms in %d ms",
+			n.id, e.Term, now.logMs-last.logMs, now.nowMs-last.nowMs)
 	}
+	v.stamp = now
 }

@@ -96,7 +96,7 @@ func (o *oracle) answeredPart(c *call) {
 
 // unanswered returns the commands of a committed call that its entry has executed, and that have no replies.
 func (o *oracle) unanswered(c *call) [][][]byte {
-	if o.commits[c.index-1].steps == 0 { // the whole entry was postponed
+	if !fsm.HasCommands(o.commits[c.index-1].effects) { // the whole entry was postponed
 		return nil
 	}
 	executed := c.commands

@@ -22,10 +22,8 @@ type Plan struct {
 	Starved   bool `json:",omitempty"` // the only fault is a lack of CPU (starve.go)
 	Parts     bool `json:",omitempty"` // some pipelines are executed in parts (parts.go)
 	Evicts    bool `json:",omitempty"` // the memory is too small, and keys are evicted (evict.go)
-	Trials    bool `json:",omitempty"` // the leader executes some commands before it appends them (trials.go)
 	Overlap   bool `json:",omitempty"` // clients do not wait for replies (overlap.go)
 	Cold      bool `json:",omitempty"` // nodes keep values on their disks (cold.go)
-	Effects   bool `json:",omitempty"` // the leader executes first, and logs effects (effects.go)
 	// For the other clients: Pieces splits pipelines, so that transactions arrive in several
 	// parts. OddSessions adds commands that disturb transactions (workload_everything.go).
 	Pieces, OddSessions bool `json:",omitempty"`
@@ -42,8 +40,6 @@ type ClientPlan struct {
 	Index      int // selects its source of random numbers
 	Operations int
 	Pipeline   int // maximum number of commands in one pipeline, for Registers
-	// Bursts: it sends only heavy scripts (bursts.go).
-	Bursts bool `json:",omitempty"`
 	// Documents: it writes and searches documents (documents.go).
 	Documents bool `json:",omitempty"`
 }
@@ -76,9 +72,9 @@ type Knobs struct {
 	DuplicatePermille int64
 	ReplayPermille    int64
 	SplitReads        bool
-	LongFrameBytes    int  `json:",omitempty"` // a longer entry gets a frame of its own; only with Plan.Effects
+	LongFrameBytes    int  `json:",omitempty"` // a longer entry gets a frame of its own
 	RewindsSoon       bool `json:",omitempty"` // a snapshot hardly waits for open rounds
-	SlowExecutions    bool `json:",omitempty"` // with Plan.Effects
+	SlowExecutions    bool `json:",omitempty"` // some take so long that faults come in between
 	LongReads         bool `json:",omitempty"` // the applier treats every walk over the keys as long
 }
 
@@ -153,16 +149,11 @@ func NewPlan(seed uint64) *Plan {
 	if p.stream(streamPlan, 9, 0).IntN(8) == 0 && !p.Queues && !p.Starved && !alters {
 		p.useParts()
 	}
-	if p.stream(streamPlan, 12, 0).IntN(12) == 0 && !p.Registers && !p.Parts && !p.Starved {
-		p.addBursts()
-	}
 	if p.stream(streamPlan, 13, 0).IntN(4) == 0 && !p.Registers && !p.Queues && !p.Parts && !p.Starved {
 		p.addDocuments()
 	}
 	p.Evicts = p.stream(streamPlan, 10, 0).IntN(3) == 0 && !p.Registers && !p.Queues
-	// A failed trial refuses a write, and the reload after it would repair an altered state.
 	needsAllWrites := p.Starved || slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.ForMs == longHangMs })
-	p.Trials = p.stream(streamPlan, 40, 0).IntN(4) == 0 && !needsAllWrites && !alters
 	p.Cold = p.stream(streamPlan, 11, 0).IntN(2) == 0
 	if long := p.stream(streamPlan, 8, 0); long.IntN(4) == 0 {
 		p.splitEntries(long)
@@ -170,8 +161,7 @@ func NewPlan(seed uint64) *Plan {
 	if !needsAllWrites {
 		p.chooseForZones(alters)
 	}
-	p.Effects = commandsOneIn == 0 || p.stream(streamPlan, 43, 0).IntN(commandsOneIn) > 0
-	if p.Effects && p.stream(streamPlan, 44, 0).IntN(4) == 0 {
+	if p.stream(streamPlan, 44, 0).IntN(4) == 0 {
 		p.Knobs.LongFrameBytes = 200
 	}
 	p.Knobs.RewindsSoon = p.stream(streamPlan, 45, 0).IntN(2) == 0

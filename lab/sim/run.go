@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"slices"
 
+	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/wal"
 )
@@ -70,7 +71,7 @@ func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 			w:     w,
 			id:    raft.NodeID(fmt.Sprint("n", i+1)),
 			index: i,
-			level: w.plan.firstLevel(),
+			level: fsm.HighestLevel,
 			rng:   p.stream(streamNode, i, 0),
 			disk:  newDisk(p.stream(streamDisk, i, 0)),
 		}
@@ -96,8 +97,6 @@ func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 	for _, cp := range p.Clients {
 		c := &client{w: w, index: cp.Index, rng: p.stream(streamClient, cp.Index+1, 0)}
 		switch {
-		case cp.Bursts:
-			c.work = &burstUser{left: cp.Operations}
 		case cp.Documents:
 			c.work = &documentUser{left: cp.Operations}
 		case p.Registers:
@@ -107,7 +106,7 @@ func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 		default:
 			c.work = &everything{w: w, generator: generator, author: author{user: cp.Index}, left: cp.Operations}
 		}
-		if p.Overlap && !p.Queues && !cp.Bursts {
+		if p.Overlap && !p.Queues {
 			c.work = joined{c.work}
 		}
 		if p.Evicts {

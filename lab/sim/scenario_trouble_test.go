@@ -79,10 +79,7 @@ var troubles = []verb{
 			n.start()
 		}
 	})},
-	{syntax: "upgrade NODE", meaning: "from its next start on, it has a version with a higher command level", run: done(func(s *scene, a []string) {
-		s.node(a[0]).level++
-		s.isUpgradedByHand = true
-	})},
+	{syntax: "upgrade NODE", meaning: "from its next start on, it has a version with a higher command level", run: done(func(s *scene, a []string) { s.node(a[0]).level++ })},
 	{syntax: "downgrade NODE", meaning: "the opposite of `upgrade`", run: done(func(s *scene, a []string) { s.node(a[0]).level-- })},
 	{syntax: "pause NODE", meaning: "SIGSTOP", run: done(func(s *scene, a []string) { s.node(a[0]).faults.pauses++ })},
 	{syntax: "resume NODE [late TIME]", meaning: "SIGCONT; `late`: the machine was suspended, and its clock is behind by this time", run: done(func(s *scene, a []string) {

@@ -29,8 +29,6 @@ type session struct {
 	number    int // of the client's connection
 	rng       interface{ IntN(int) int }
 
-	failedLevelChecks int // the node could not say whether the cluster has the level of a command
-
 	resume  func() (struct{}, bool)
 	stop    func()
 	yield   func(struct{}) bool
@@ -199,7 +197,6 @@ func (f *frontEnd) Execute(b *machine.Batch) error {
 	if n.w.plan.Parts && n.applier.Store().HoldsViews() { // a real node waits a second before it does so
 		b.SeparateReads()
 	}
-	n.markLarge(b)
 	return s.await(s.submit(b))
 }
 

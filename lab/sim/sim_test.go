@@ -11,17 +11,13 @@ import (
 )
 
 var (
-	seedFlag    = flag.Uint64("seed", 0, "run only this seed, with a trace")
-	seedsFlag   = flag.Int("seeds", 50, "seeds that TestSeeds runs")
-	effectsFlag = flag.Bool("effects", false, "in all of them, the leader executes first")
-	firstFlag   = flag.Uint64("first", 1, "the first of them")
+	seedFlag  = flag.Uint64("seed", 0, "run only this seed, with a trace")
+	seedsFlag = flag.Int("seeds", 50, "seeds that TestSeeds runs")
+	firstFlag = flag.Uint64("first", 1, "the first of them")
 )
 
 // TestSeeds runs random plans. Many more are run by "make sim".
 func TestSeeds(t *testing.T) {
-	if *effectsFlag {
-		commandsOneIn = 0
-	}
 	r := &Runner{}
 	first, seeds := *firstFlag, uint64(*seedsFlag)
 	if *seedFlag != 0 {
@@ -88,9 +84,8 @@ func TestPlansSurviveFiles(t *testing.T) {
 	}
 }
 
-// Clients get an error for a command of a level that their node does not report, and the oracle accepts that. So only
-// a mark shows that such commands run. LRU needs the newest level.
-func TestCommandsOfTheNewestLevelRun(t *testing.T) {
+// No oracle fails if nothing is evicted, so only a mark shows it.
+func TestLeadersNameVictims(t *testing.T) {
 	for seed := range uint64(100) {
 		if p := NewPlan(seed); p.Evicts && (&Runner{}).Run(p).Marks.VictimsNamed > 0 {
 			return

@@ -36,7 +36,6 @@ type World struct {
 	copied      *copied // the copy of a member that runs; nil: none
 	idleUntilUs int64   // clients send nothing before
 
-	isUpgradedByHand bool // in a scenario
 }
 
 // Stats counts events of a run.

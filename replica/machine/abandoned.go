@@ -57,7 +57,7 @@ func (a *Applier) dropAbandoned() {
 
 // endItems removes the waiting items for which end returns true, also from queued, the items of the next round.
 func (a *Applier) endItems(queued []ApplyItem, end func(ApplyItem) (isDone bool)) {
-	for _, items := range [][]ApplyItem{a.paused, a.trial.held, a.next, queued} {
+	for _, items := range [][]ApplyItem{a.paused, a.next, queued} {
 		for i, item := range items {
 			if entry, ok := item.(*ApplyEntry); ok && entry.Batch != nil {
 				a.endEntry(entry, end)

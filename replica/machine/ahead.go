@@ -11,7 +11,7 @@ import (
 	"redoubt/resp"
 )
 
-// The state of a leader that logs effects is ahead of the commit: it has the open rounds of its executions
+// The state of a leader is ahead of the commit: it has the open rounds of its executions
 // (staging.go). Nobody may see these before their commit.
 //
 //   - The replies to a write are held until its entry is committed, and so are those to a read that has met an open
@@ -31,6 +31,7 @@ type ahead struct {
 	barred   []ApplyItem // they wait until no round is open
 
 	awaitsRoom, isExecuting bool
+	deadlineMs              int64         // of the execution that runs, by ApplierHooks.NowMs
 	stopwatch               fsm.Stopwatch // for the batches of other nodes
 
 	// While rounds are open.
@@ -151,7 +152,7 @@ func (a *Applier) executeQueued() error {
 	if !a.HasOpenRounds() {
 		h.committed, h.committedMs = a.moment(a.store.Hash()), a.UpMs
 	}
-	a.hooks.Trying()
+	a.hooks.Executing()
 	h.isExecuting = true
 	done := 0
 	for ; done < len(h.queue) && a.hasMemoryForEffects(); done++ {
@@ -167,7 +168,7 @@ func (a *Applier) executeQueued() error {
 		}
 		a.fetchForExecutions(done)
 		a.prefetchExecutions(done)
-		h.next, a.trial.deadlineMs = h.queue[done+1:], nowMs+a.store.MaxTrialMs()
+		h.next, h.deadlineMs = h.queue[done+1:], nowMs+a.store.MaxTrialMs()
 		x.IsLate = nowMs-x.handedMs > maxExecutionDelayMs
 		if err := a.executeFirst(x); err != nil {
 			return err
@@ -219,8 +220,8 @@ func (a *Applier) executeFirst(x *Execution) error {
 	}
 	a.store.Time(nil)
 	x.Effects = a.store.EndRound()
-	if errText, isLarge := a.store.LargeCommand(); isLarge || errText == resp.ErrTooSlowInTrial {
-		a.hooks.Tried(errText)
+	if errText, isLarge := a.store.LargeCommand(); isLarge || errText == resp.ErrTooSlowOnLeader {
+		a.hooks.LargeCommand(errText)
 	}
 	open.after, open.outcome.Result.Wait = a.moment(fsm.EffectsHash(x.Effects)), result.Wait
 
@@ -360,9 +361,9 @@ func (a *Applier) applyEffects(e raft.Entry, b *Batch) error {
 }
 
 func (a *Applier) play(e raft.Entry) error {
-	a.isExecuting, a.trial.isRepeated = true, false
+	a.isPlaying = true
 	err := a.store.Play(e.Index, e.Data, &a.clients)
-	a.isExecuting = false
+	a.isPlaying = false
 	a.store.Time(nil)
 	switch {
 	case errors.Is(err, fsm.ErrOtherState): // the leader may be the one that differs, so a majority decides

@@ -21,7 +21,7 @@ type Applier struct {
 	MaxSlowReads int
 	// MaxSnapshotWaitMs is how long a snapshot waits for a commit, see rewind. NewApplier sets it to five seconds.
 	MaxSnapshotWaitMs int64
-	// KeepsReplies is for the simulator, which checks the replies on all nodes; see Reply.
+	// KeepsReplies is for the simulator, which checks the replies to the batches of all nodes; see Execution.Result.
 	KeepsReplies bool
 	// UpMs is the time since the process began. The node sets it before each round. No state depends on it.
 	UpMs int64
@@ -30,7 +30,7 @@ type Applier struct {
 	store       *fsm.Store
 	index, term uint64 // of the newest applied entry, also if it changed no data
 	hooks       ApplierHooks
-	reply       []byte             // replies to the newest entry of another node
+	reply       []byte             // scratch for the replies to an entry of another node
 	snapshot    *fsm.Store         // the view that is being written to a file, or nil
 	members     raft.Configuration // at index
 	seed        uint64
@@ -41,7 +41,6 @@ type Applier struct {
 
 	paused  []ApplyItem // see disk_pause.go
 	fetches clientFetches
-	trial   appliedTrial
 	ahead   ahead
 	clients entryClients
 
@@ -55,10 +54,9 @@ type Applier struct {
 	current                  ApplyItem
 	next                     []ApplyItem // the rest of the round
 	termBefore               uint64      // of the entry before index
-	isExecuting, isAbandoned bool        // an entry runs; AbandonEntry has ended one
+	isPlaying, isAbandoned   bool        // an entry is being played; AbandonEntry has ended one
 
 	checkpoints   checkpoints
-	converted     checkpoints // the same with the hashes of fsm.LevelEffects
 	compared      int
 	contradicted  uint64 // newest index at which the log has another hash than the state had
 	contradiction error
@@ -77,14 +75,12 @@ type ApplierHooks struct {
 	Load func(raft.SnapshotMeta) (*fsm.Store, error)
 	// Discard deletes the value files, see DiscardState.
 	Discard func(upTo uint64) error
-	// Trying is called before a trial, and may be nil. Tried must pass its result to Machine.TrialEnded.
-	Trying func()
-	Tried  func(errText string)
+	// Executing is called before a series of executions. It may be nil.
+	Executing func()
+	// LargeCommand is called after a large command, with its error if it was undone. It may be nil.
+	LargeCommand func(errText string)
 	// Executed must pass its argument to Machine.Executed.
 	Executed func([]*Execution)
-	// Reload returns the state at an index from the own snapshot and log. A snapshot that runs must end first. Reload
-	// may return ErrAbandoned.
-	Reload func(index uint64) (*fsm.Store, error)
 	// Polled is called again and again during a long entry. It may be nil.
 	Polled func()
 	// Start begins to write a view to a snapshot file. When the
@@ -143,7 +139,6 @@ type Applied struct {
 	MaxPinnedBytes     int64
 	MaxRewriteBytes    int64
 	MaxOnDiskBytes     int64
-	HasLimitsOfDisks   bool
 	IsExpiryPaused     bool // fields neither expire nor are evicted, because the disks are short
 	HasColdValues      bool
 	Fullness           fsm.Fullness
@@ -177,11 +172,11 @@ func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Appli
 	if hooks.BeginLongRead == nil {
 		hooks.BeginLongRead = func() func() { return func() {} }
 	}
-	if hooks.Trying == nil {
-		hooks.Trying = func() {}
+	if hooks.Executing == nil {
+		hooks.Executing = func() {}
 	}
-	if hooks.Tried == nil {
-		hooks.Tried = func(string) {}
+	if hooks.LargeCommand == nil {
+		hooks.LargeCommand = func(string) {}
 	}
 	if hooks.Confirmed == nil {
 		hooks.Confirmed = func() {}
@@ -210,6 +205,7 @@ func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Appli
 // use makes store the keyspace.
 func (a *Applier) use(store *fsm.Store) {
 	a.store = store
+	_ = store.RaiseLevel(fsm.LevelEffects) // every version has this level
 	store.OnFailure(a.hooks.Failed)
 	store.OnKill(a.killScript)
 	store.OnDryRun(a.nextEntries)
@@ -221,7 +217,7 @@ func (a *Applier) use(store *fsm.Store) {
 			a.hooks.Polled()
 			a.returnExecuted() // they need not wait for a long one
 		}
-		a.failTrialIfLate()
+		a.endCommandIfLate()
 		a.dropAbandoned()
 	})
 }
@@ -229,6 +225,10 @@ func (a *Applier) use(store *fsm.Store) {
 // ErrInterrupted means that the node stops, and that the applier has ended in the middle of an entry. Its
 // state must not be used any more. The next start applies the whole entry.
 var ErrInterrupted = errors.New("replica: an entry was interrupted, because the node stops")
+
+// ErrCommandsInLog means that the log has an entry of commands, or that the leader has sent one.
+var ErrCommandsInLog = errors.New("the cluster is below command level 6, and this version executes no log of commands: " +
+	"run redoubt 0.4.0 on all nodes until the cluster is at level 6, or stop all nodes and start each with this version")
 
 // Store returns the keyspace. The caller must not change it.
 func (a *Applier) Store() *fsm.Store { return a.store }
@@ -245,20 +245,14 @@ func (a *Applier) Members() raft.Configuration { return a.members }
 // Compared returns how many hashes in the log were compared with the state's, and are equal.
 func (a *Applier) Compared() int { return a.compared }
 
-// Reply returns the replies to the newest entry of another node, if KeepsReplies is set. It is
-// valid until the next Round.
-func (a *Applier) Reply() []byte { return a.reply }
-
 // Round executes items in order. After an error the node must stop: a snapshot cannot be loaded,
 // a value cannot be read, the log needs another version, or it is ErrInterrupted.
 func (a *Applier) Round(items []ApplyItem) (err error) {
 	defer a.catch(&err)
 	a.store.SetUptime(a.UpMs)
 	a.hasMoved = false
-	items, err = a.itemsOfRound(items)
-	if err != nil || a.IsAhead() && len(items) == 0 {
-		return err
-	}
+	items = a.resume(items)
+	discardFirst(items)
 	for i, item := range items {
 		if a.skips(item) {
 			continue
@@ -277,10 +271,6 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 		}
 		if err = cmp.Or(err, a.store.ReadFailure()); err != nil {
 			return err
-		}
-		if a.IsAhead() {
-			a.current, a.next = nil, nil
-			return nil
 		}
 		if (i+1)%abandonedCheckItems == 0 {
 			a.dropAbandoned()
@@ -359,9 +349,7 @@ func (a *Applier) run(item ApplyItem) error {
 		return a.discard(it.UpTo)
 	case InstallSnapshot:
 		a.hasMoved = true
-		return a.installInRound(it.Meta)
-	case *Trial:
-		return a.try(it)
+		return a.install(it.Meta)
 	}
 	return nil
 }
@@ -374,18 +362,8 @@ func (a *Applier) report() {
 	}
 }
 
-// itemsOfRound adds the items that have waited, if they need not wait any more.
-func (a *Applier) itemsOfRound(items []ApplyItem) ([]ApplyItem, error) {
-	if a.IsAhead() {
-		return a.decideTrial(items)
-	}
-	items = a.resume(items)
-	discardFirst(items)
-	return items, nil
-}
-
-// entryOfRound applies an entry. It reports a new level or a new limit for keys before the round ends. LacksRoomFor
-// needs the level, and a later entry may never end. withholdsLog needs each limit, and a later entry may replace it.
+// entryOfRound applies an entry. It reports a new level or a new limit for keys before the round ends, because a later
+// entry may never end. withholdsLog also needs each limit, and a later entry may replace it.
 func (a *Applier) entryOfRound(it *ApplyEntry) error {
 	level, keyBytes := a.store.Level(), a.store.MaxPinnedBytes()
 	if err := a.entry(it.Entry, it.Batch); err != nil {
@@ -394,14 +372,6 @@ func (a *Applier) entryOfRound(it *ApplyEntry) error {
 	if a.store.Level() != level || a.store.MaxPinnedBytes() != keyBytes {
 		a.reportInRound()
 	}
-	return nil
-}
-
-func (a *Applier) installInRound(meta raft.SnapshotMeta) error {
-	if err := a.install(meta); err != nil {
-		return err
-	}
-	a.reportInRound()
 	return nil
 }
 
@@ -463,9 +433,6 @@ func (a *Applier) install(meta raft.SnapshotMeta) error {
 	if err != nil {
 		return fmt.Errorf("replica: load snapshot at index %d: %w", meta.Index, err)
 	}
-	if err := store.RaiseLevel(a.store.Level()); err != nil { // a conversion keeps the old snapshot
-		return err
-	}
 	store.InheritAccesses(a.store)
 	a.use(store)
 	a.index, a.term = meta.Index, meta.Term
@@ -473,6 +440,7 @@ func (a *Applier) install(meta raft.SnapshotMeta) error {
 	a.wakeAllAfterSnapshot()
 	a.history = ""
 	a.noteHistory()
+	a.reportInRound()
 	return nil
 }
 
@@ -511,7 +479,6 @@ func (a *Applier) state() Applied {
 		Unanswered:         a.unanswered,
 	}
 	st.MaxRewriteBytes, st.MaxOnDiskBytes = a.store.MaxRewriteBytes(), a.store.MaxOnDiskBytes()
-	st.HasLimitsOfDisks = a.store.HasLimitsOfDisks()
 	st.IsExpiryPaused = a.store.IsFieldExpiryPaused()
 	return st
 }
@@ -521,7 +488,7 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 	a.index, a.term = e.Index, e.Term
 	defer func(beforeMs int64) {
 		if e.Index%checkpointEntries == 0 || a.nowMs()/checkpointMs != beforeMs/checkpointMs {
-			a.noteCheckpoint()
+			a.checkpoints = a.checkpoints.with(Checkpoint{a.index, a.Hash()})
 		}
 	}(a.nowMs())
 	if e.Type == raft.EntryConfig {
@@ -537,56 +504,20 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 		return nil
 	}
 	if level, ok := fsm.EntryLevel(e.Data); ok {
-		return a.raiseLevel(level)
+		return a.store.RaiseLevel(level)
 	}
-	if err := fsm.CheckEntryLevel(e.Data, a.store.Level()); err != nil {
-		return fmt.Errorf("replica: entry %d: %w", e.Index, err)
+	if fsm.IsCommands(e.Data) {
+		return fmt.Errorf("replica: entry %d: %w", e.Index, ErrCommandsInLog)
 	}
-	if fsm.IsEffects(e.Data) {
-		return a.applyEffects(e, b)
-	}
-	if b != nil {
-		a.answer(e, b)
-		a.wake()
-		a.mustSpill = a.store.SpillAfterEntry()
-		return nil
-	}
-	result := a.execute(e, nil)
-	a.keepScratch(result.Replies)
-	a.noteHistory()
-	a.waitsLate(e.Data, result.Wait)
-	a.wake()
-	a.mustSpill = a.store.SpillAfterEntry()
-	return nil
-}
-
-func (a *Applier) raiseLevel(level uint64) error {
-	if level >= fsm.LevelEffects && a.store.Level() < fsm.LevelEffects {
-		a.checkpoints = nil // a member that has converted its log has other hashes for them
-	}
-	return a.store.RaiseLevel(level)
+	return a.applyEffects(e, b)
 }
 
 // keepScratch takes the replies to an entry of another node.
 func (a *Applier) keepScratch(replies []byte) {
 	a.reply = replies
-	if cap(replies) > maxScratchBytes && !a.KeepsReplies {
+	if cap(replies) > maxScratchBytes {
 		a.reply = nil
 	}
-}
-
-// answer applies the entry of a batch of this node.
-func (a *Applier) answer(e raft.Entry, b *Batch) {
-	a.store.Time(b.Stopwatch)
-	var result fsm.Result
-	if b.Chain != nil {
-		result = a.applyInChain(e, b)
-	} else {
-		result = a.execute(e, b)
-	}
-	a.store.Time(nil)
-	a.noteHistory()
-	a.finishWrites(e, b, result)
 }
 
 // finishWrites gives a batch the result of its committed entry.

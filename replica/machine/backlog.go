@@ -7,14 +7,15 @@ import (
 	"redoubt/fsm"
 )
 
-// An entry in the log must be executed, on all nodes and again at a start. Clients that repeat a slow write after
-// their timeout would add such work faster than the applier can do it. So while the writes of a node wait long for its
-// applier, it holds new ones back. Those of clients that give up then never reach the log.
+// Each member must apply what is in the log. Clients that repeat a slow write after their timeout would add such work
+// faster than the applier can do it. So while the writes of a node wait long for its applier, it holds new ones back.
+// Those of clients that give up then never reach the log.
 //
 // Only the writes of this node count. Otherwise the clients of other nodes could hold its own back for ever.
 //
-// Of a burst, only the first writes run (fsm/burst.go). Their clients get their replies first, and would be the first
-// again. So new writes wait a moment for the postponed ones, and those keep their order.
+// Of many slow writes, the leader executes only the first ones (see maxExecutionDelayMs). Their clients get their
+// replies first, and would be the first again. So new writes wait a moment for the postponed ones, and those keep their
+// order.
 
 const (
 	// longBacklogMs is how long a committed write may wait for the applier.

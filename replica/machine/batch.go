@@ -162,18 +162,6 @@ func (b *Batch) SeparateReads() {
 	}
 }
 
-// SkipFirstAttempt sends the first command for which isLarge is true directly to its trial. So this part ends before
-// that command, or has no other one. Call it before Prepare.
-func (b *Batch) SkipFirstAttempt(isLarge func(*fsm.Command) bool) {
-	for i := 0; i < len(b.Commands) && !isSettled(b.Commands); i++ {
-		if c := &b.Commands[i]; isLarge(c) && c.Class() == command.Write {
-			c.NeedsTrial = c.NeedsTrial || i == 0
-			b.postpone(len(b.Commands) - max(i, 1))
-			return
-		}
-	}
-}
-
 // ViewBytes returns the memory that the reads before the last write may need, see fsm.Settled.
 func (b *Batch) ViewBytes() (bytes int) {
 	reads := 0
@@ -213,8 +201,6 @@ func (b *Batch) Next() bool {
 		for isSettled(rest[size:]) {
 			size++
 		}
-	case rest[0].NeedsTrial:
-		size = 1
 	case !b.wasShort:
 		size *= 2
 	}
@@ -225,7 +211,7 @@ func (b *Batch) Next() bool {
 
 // IsReturned reports whether all commands were postponed, and may be submitted again as they are.
 func (b *Batch) IsReturned() bool {
-	return len(b.Commands) == 0 && b.HasNext() && !b.IsNextSettled() && !b.Unanswered()[0].NeedsTrial
+	return len(b.Commands) == 0 && b.HasNext() && !b.IsNextSettled()
 }
 
 // Restore gives a returned batch its commands again.
@@ -343,13 +329,6 @@ func (b *Batch) Fail(text string) {
 			b.Reply = resp.AppendError(b.Reply, text)
 		}
 	}
-	b.finish()
-}
-
-// failCommand answers a batch whose only command was refused in its trial. Later parts run, as after any error.
-func (b *Batch) failCommand(text string) {
-	b.Stopwatch.Reset()
-	b.Reply = resp.AppendError(b.Reply, text)
 	b.finish()
 }
 

@@ -154,16 +154,6 @@ func (a *Applier) waitsLate(entry []byte, w *fsm.Wait) {
 	}
 }
 
-// wake wakes clients of this node whose reply is ready.
-func (a *Applier) wake() {
-	for _, since := range a.store.Woken() {
-		if a.waiting[since] != nil {
-			reply, expectedBytes := a.store.FinalReply(since), a.store.ExpectedReplyBytes(since)
-			a.wakeClient(Served{Since: since, Index: a.index, Reply: reply, ExpectedBytes: expectedBytes})
-		}
-	}
-}
-
 // wakeClient wakes a client, if it waits at this node. It gets nil if there is nothing to tell it.
 func (a *Applier) wakeClient(served Served) {
 	wake := a.waiting[served.Since]

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"redoubt/fsm"
-	"redoubt/raft"
 	"redoubt/resp"
 )
 
@@ -21,7 +20,7 @@ import (
 //  5. When a write is lost or postponed, the chain is cut. All later batches return to their connection unexecuted,
 //     which submits them again without a chain.
 //
-// A leader that executes first cannot follow rule 3 that way: a write runs before any commit. So there the read itself
+// The leader cannot follow rule 3 that way, because a write runs before any commit. So there the read itself
 // becomes the batch of the empty entry, and runs between the writes.
 //
 // A batch that fails leaves its chain, and the others go on. That is what a connection does without a chain, too.
@@ -87,7 +86,7 @@ func (m *Machine) mayProposeInChain(b *Batch) bool {
 		m.fx.Apply = append(m.fx.Apply, LocalRead{b})
 	case wasProposed, slices.ContainsFunc(earlier, isUnproposed):
 		m.waiting = append(m.waiting, b)
-	case m.stagesEntries() && m.Leads() && !m.stageReads(earlier):
+	case m.Leads() && !m.stageReads(earlier):
 		m.waiting = append(m.waiting, b)
 	default:
 		return true
@@ -125,7 +124,7 @@ func (m *Machine) stageRead(b *Batch) bool {
 	}
 	entry := fsm.NewSuccessorEntry(nil)
 	fsm.SetPredecessor(entry, b.Chain.seq)
-	if m.unconfirmed() || !m.takesWrites() || m.proposeEntry(entry) != nil {
+	if m.unconfirmed() || m.proposeEntry(entry) != nil {
 		return false
 	}
 	b.entry, b.link.isStagedRead = entry, true
@@ -232,14 +231,6 @@ func (a *Applier) readInChain(b *Batch) {
 	}
 	a.endInChain(b)
 	b.finish()
-}
-
-// applyInChain is Applier.execute for a batch of a chain.
-func (a *Applier) applyInChain(e raft.Entry, b *Batch) fsm.Result {
-	setNeedsView(b.Commands, b.Chain.hasLongReplies())
-	result := a.execute(e, b)
-	setNeedsView(b.Commands, false)
-	return result
 }
 
 func setNeedsView(commands []fsm.Command, needsView bool) {

@@ -11,8 +11,8 @@ import (
 )
 
 // All nodes record the hash of their state at the same entries, and compare these checkpoints
-// (hashes.go). The leader also writes some into the log, for replays and for nodes of older
-// versions. A hash in the log never ends a node: an older leader wrote it without asking anybody.
+// (hashes.go). The leader also writes some into the log, for replays. Such a hash never ends a
+// node: only the reports of a majority do.
 
 const (
 	// checkpointEntries is the number of entries between two checkpoints for the log.
@@ -61,6 +61,9 @@ func IsCheckpoint(e raft.Entry) bool {
 	return ok && e.Type == raft.EntryCommand
 }
 
+// IsCommands reports whether an entry is one of commands, which only a log below fsm.LevelEffects has.
+func IsCommands(e raft.Entry) bool { return e.Type == raft.EntryCommand && fsm.IsCommands(e.Data) }
+
 // IsEffects reports whether an entry is one of effects.
 func IsEffects(e raft.Entry) bool { return e.Type == raft.EntryCommand && fsm.IsEffects(e.Data) }
 
@@ -101,19 +104,11 @@ func decodeReport(old checkpoints, b []byte) checkpoints {
 	return c
 }
 
-// noteCheckpoint is called after an entry. In a backup, the checkpoint of a converted log may follow commands.
-func (a *Applier) noteCheckpoint() {
-	a.checkpoints = a.checkpoints.with(Checkpoint{a.index, a.Hash()})
-	if a.store.Level() < fsm.LevelEffects {
-		a.converted = a.converted.with(Checkpoint{a.index, a.store.HashOfEffects()})
-	}
-}
-
 // compare compares a checkpoint in the log with the own one, if the applier remembers that.
 func (a *Applier) compare(claim Checkpoint) {
 	switch own, ok := a.checkpoints.at(claim.index); {
 	case !ok:
-	case own == claim.hash || slices.Contains(a.converted, claim):
+	case own == claim.hash:
 		a.compared++
 	default:
 		a.contradicted = claim.index

@@ -43,7 +43,7 @@ func (m *Machine) logClock() logTime {
 	return logTime{max(10*m.clockMs(), least), m.upMs()}
 }
 
-// append adds the time and a random seed to an entry, and appends it to the log.
+// append adds the time and a random seed to an entry, and stages it.
 func (m *Machine) append(entry []byte) (uint64, error) {
 	if err := m.followClock(); err != nil {
 		return 0, err
@@ -53,24 +53,13 @@ func (m *Machine) append(entry []byte) (uint64, error) {
 
 func (m *Machine) appendAt(entry []byte, now logTime) (uint64, error) {
 	fsm.Stamp(entry, now.tenths/10, m.newSeed())
-	index, err := m.appendData(entry)
+	index, err := m.stage(entry)
 	if err == nil {
 		_, term := m.Core.Leader()
 		m.stamp = clockStamp{term: term, index: index, logTime: now}
 		m.logged = m.stamp
 	}
 	return index, err
-}
-
-// appendData appends an entry as it is.
-func (m *Machine) appendData(data []byte) (uint64, error) {
-	if m.trials.holdsLog() {
-		return 0, raft.ErrBusy
-	}
-	if m.stagesEntries() {
-		return m.stage(data)
-	}
-	return m.Core.Propose(data)
 }
 
 // followClock sets the date back if the clock is far behind the log. An entry with the old date comes
@@ -151,7 +140,7 @@ type clocks struct {
 func (m *Machine) clockToSend() uint64 { return uint64(max(1, m.clockMs())) }
 
 func (m *Machine) heardClock(msg *peer.Message) {
-	if msg.ClockMs != 0 { // older versions send none
+	if msg.ClockMs != 0 { // a refusal has none
 		m.clocks.heard.set(msg.From, logTime{10 * int64(msg.ClockMs), m.upMs()})
 	}
 }

@@ -69,8 +69,7 @@ func (m *Machine) lookAhead(w *raft.Write) {
 		origin, ok := fsm.EntryOrigin(e.Data)
 		return ok && origin.Boot != m.boot
 	}
-	hasExecuted := m.levels.inForce >= fsm.LevelEffects && m.Leads()
-	if !m.memory.hasColdValues || hasExecuted || !slices.ContainsFunc(w.Entries, isOfOtherNode) {
+	if !m.memory.hasColdValues || m.Leads() || !slices.ContainsFunc(w.Entries, isOfOtherNode) {
 		return
 	}
 	for i := range w.Entries {

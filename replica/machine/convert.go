@@ -9,9 +9,6 @@ import (
 	"redoubt/raft"
 )
 
-// IsCommands reports whether an entry is one of commands, which only a log below fsm.LevelEffects has.
-func IsCommands(e raft.Entry) bool { return e.Type == raft.EntryCommand && fsm.IsCommands(e.Data) }
-
 // Converter applies the entries of a log, and gives them the data that they have in a log of effects. The result of an
 // entry depends only on the log before it. So all nodes get the same state from it, also if it is not committed.
 type Converter struct {

@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"redoubt/fsm"
 	"redoubt/raft"
 )
 
@@ -42,8 +41,7 @@ func (m *Machine) RequestQuickSnapshot() { m.snapshot.isAnyWanted = true }
 
 // paysForDeltas reports whether the state is so large that it should collect its changes.
 func (m *Machine) paysForDeltas() bool {
-	isLarge := m.DiskAccount().NextSnapshotBytes > int64(m.limits.SnapshotBytes)
-	return isLarge && m.levels.inForce >= fsm.LevelNewSnapshots
+	return m.DiskAccount().NextSnapshotBytes > int64(m.limits.SnapshotBytes)
 }
 
 // canWriteDelta is false on a short disk, because only a full snapshot has reserved room.

@@ -29,29 +29,22 @@ type DiscardState struct{ UpTo uint64 }
 
 func (DiscardState) isApplyItem() {}
 
-// SnapshotLoad describes a snapshot of the leader that the applier loads.
-type SnapshotLoad struct{ Index, Level uint64 }
-
 // LacksRoomFor is called for the message of a snapshot that does not fit on the disk. The log that readers hold goes
-// first. The state goes at a later offer, if that helps. load is nil unless the applier loads a snapshot.
-func (m *Machine) LacksRoomFor(offer raft.Message, fitsWithoutState bool, load *SnapshotLoad) {
+// first. The state goes at a later offer, if that helps. loading is the index of the snapshot that the applier loads,
+// or 0.
+func (m *Machine) LacksRoomFor(offer raft.Message, fitsWithoutState bool, loading uint64) {
 	hasFreed := m.dropKeptLog()
 	if hasFreed || !fitsWithoutState {
 		return
 	}
 	leader, term := m.Core.Leader()
 	last := m.Core.LastIndex()
-	level := m.levels.inForce
-	isLoadStuck := load != nil && load.Index == m.snapshot.meta.Index && m.problems.Has(ProblemNoRoomForValues)
-	if isLoadStuck {
-		level = load.Level
-	}
+	isLoadStuck := loading > 0 && loading == m.snapshot.meta.Index && m.problems.Has(ProblemNoRoomForValues)
 	switch {
 	case m.applied < m.snapshot.meta.Index && !isLoadStuck: // a state is being replaced
 	case m.Core.Status().FirstIndex > m.handed+1: // a state will soon be replaced
 	case m.LacksState() || offer.From != leader || offer.Term != term || offer.Snapshot.Index <= last:
 	case m.Core.TermSeq() > m.persisted: // after a crash, it must not tell an older leader what is committed
-	case level < fsm.LevelNewSnapshots: // a leader with 0.2.0 would not see the request
 	case m.Stale() || m.unconfirmed(): // its log or its state may be all that is left of something
 	default:
 		m.Discarded(last)
@@ -165,7 +158,7 @@ const whyDiscarded = "the node has deleted its data to make room for a snapshot"
 // AbandonEntry ends the entry that runs with a panic, which Round catches. Without such an entry it returns. Only the
 // goroutine of the applier may call it, and an item with EndsState must follow.
 func (a *Applier) AbandonEntry() {
-	if a.isExecuting {
+	if a.isPlaying {
 		a.isAbandoned = true
 		panic(fsm.Interruption(resp.ErrLoading))
 	}
@@ -176,7 +169,7 @@ func (a *Applier) abandoned() {
 	a.store.DropKeys()
 	a.index, a.term = a.index-1, a.termBefore // or the feed would pass the entry without its changes
 	a.paused = append(a.paused, a.current)
-	a.isExecuting, a.isAbandoned = false, false
+	a.isPlaying, a.isAbandoned = false, false
 	a.pauseRestOfRound()
 }
 

@@ -35,11 +35,7 @@ func (a *Applier) mustPause(next []ApplyItem) bool {
 func (a *Applier) mustWait(items []ApplyItem) bool {
 	switch it := items[0].(type) {
 	case *ApplyEntry:
-		return a.IsPaused() || !a.IsAhead() && !a.HasOpenRounds() && a.changesKeys(it.Entry) && a.mustPause(items)
-	case *Trial:
-		return a.IsPaused() || a.mustPause(items)
-	case CancelTrial: // it must stay behind its Trial
-		return a.IsPaused()
+		return a.IsPaused() || !a.HasOpenRounds() && a.changesKeys(it.Entry) && a.mustPause(items)
 	case *ConfirmedReads: // they must see all earlier entries
 		return a.IsPaused()
 	case LocalRead: // a settled one has its view, which may hold the room that is awaited
@@ -61,7 +57,7 @@ func (a *Applier) changesKeys(e raft.Entry) bool {
 }
 
 func (a *Applier) beginSnapshot(b BeginSnapshot) {
-	if !b.IsHead && b.Meta.Index != a.index { // entries are paused, or that of a trial has overtaken b
+	if !b.IsHead && b.Meta.Index != a.index { // entries are paused, or b has waited for open rounds
 		b.Meta = raft.SnapshotMeta{Index: a.index, Term: a.term, Config: a.members}
 	}
 	a.DropSnapshot()

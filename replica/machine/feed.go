@@ -1,9 +1,6 @@
 package machine
 
-import (
-	"redoubt/fsm"
-	"redoubt/replica/peer"
-)
+import "redoubt/replica/peer"
 
 // A feed of changes needs the command of each change, and only the leader can put that into an entry of effects. It
 // makes the entry about twice as long. So the leader leaves it out, but only if it knows that no member keeps a feed.
@@ -18,12 +15,12 @@ type feedReport struct {
 	onUntilTick uint64
 }
 
-// heardFeed records whether a member keeps a feed. A version below fsm.LevelEffects cannot say that.
+// heardFeed records whether a member keeps a feed. A message without a level, such as a refusal, has no marks either.
 func (m *Machine) heardFeed(msg *peer.Message) {
 	switch {
 	case msg.Marks&peer.KeepsChanges != 0:
 		m.feeds.set(msg.From, feedReport{onUntilTick: m.ticks + uint64(m.Core.ElectionTicks())})
-	case msg.Level >= fsm.LevelEffects && m.ticks >= m.feeds.get(msg.From).onUntilTick:
+	case msg.Level > 0 && m.ticks >= m.feeds.get(msg.From).onUntilTick:
 		m.feeds.set(msg.From, feedReport{isOff: true})
 	}
 }

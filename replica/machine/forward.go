@@ -115,7 +115,6 @@ const (
 	refusedForNow   = 0 // not the leader any more, or not able to take more
 	refusedDiskFull = 1
 	refusedDiverged = 2
-	refusedInTrial  = 3 // Data has the error
 
 	refusedAwaitsRoom = 4 // its effects have no room yet, and it takes too long to be repeated
 )
@@ -160,8 +159,6 @@ func (m *Machine) forwardRefused(msg *peer.ReplicaMessage) {
 		b.Fail(resp.ErrDiverged)
 	case why == refusedAwaitsRoom:
 		b.Fail(resp.ErrAwaitsRoom)
-	case why == refusedInTrial && len(msg.Data) == 1:
-		b.failCommand(string(msg.Data[0]))
 	default:
 		b.busy = true
 		m.refused = append(m.refused, b)
@@ -186,18 +183,15 @@ func (m *Machine) Unsent(msg *peer.Message) {
 // appended. It does not reply if it cannot know. This is so for a term that began before this
 // process: the process before it may have appended the entries. The follower then learns the
 // outcome from the entries of a later term.
-//
-// If a trial begins, forwarded returns the entries after it.
-func (m *Machine) forwarded(msg *peer.Message) (rest [][]byte) {
+func (m *Machine) forwarded(msg *peer.Message) {
 	leader, term := m.Core.Leader()
 	if msg.Term != term || msg.Term <= m.bootTerm {
-		return nil
+		return
 	}
 	m.seen.in(term)
 	appended := false
 	m.staging.timing = wantedTiming{msg.SlowFromNs, msg.Marks & peer.IsMonitored}
-	for rest = msg.Replica.Data; len(rest) > 0 && !m.trials.delaysWrites(); rest = rest[1:] {
-		entry := rest[0]
+	for _, entry := range msg.Replica.Data {
 		o, ok := fsm.EntryOrigin(entry)
 		if !ok || o.Seq <= m.seen.seq[o.Boot] {
 			continue
@@ -208,9 +202,8 @@ func (m *Machine) forwarded(msg *peer.Message) (rest [][]byte) {
 		if m.Disputed() {
 			why = refusedDiverged
 		}
-		isOpen := leader == m.Core.ID() && !m.unconfirmed() && m.takesWrites()
-		isStale := fsm.IsTrialEntry(entry) && m.round.trialsEndMs > 0 && m.upMs() > m.round.trialsEndMs
-		if isOpen && isMember && !isStale && fsm.CheckEntry(entry, m.limits.Databases) == nil {
+		isOpen := leader == m.Core.ID() && !m.unconfirmed()
+		if isOpen && isMember && fsm.CheckEntry(entry, m.limits.Databases) == nil {
 			err := m.appendWrite(entry, msg.From)
 			if err == nil {
 				appended = true
@@ -224,5 +217,4 @@ func (m *Machine) forwarded(msg *peer.Message) (rest [][]byte) {
 	if appended {
 		m.Core.NotifyCommit(msg.From)
 	}
-	return rest
 }

@@ -224,7 +224,7 @@ func (m *Machine) shareCheckpoint(config *raft.Configuration) {
 			return
 		}
 		if own.index%checkpointEntries == 0 && m.majorityHas(config, own, own.hash) {
-			if _, err := m.appendData(own.entry()); err == nil {
+			if _, err := m.stage(own.entry()); err == nil {
 				h.shared = own.index
 			}
 			return

@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"cmp"
 	"slices"
 
 	"redoubt/fsm"
@@ -14,18 +13,18 @@ import (
 // the log.
 type levels struct {
 	inForce uint64 // of the state
+	// isLogged: the applier has got an entry that shows fsm.LevelEffects. A member with 0.4.0 needs one, because its
+	// empty state and its old snapshots are below that level.
+	isLogged bool
 
 	reports byMember[levelReport] // the newest of each other member
-
-	// For the rise to fsm.LevelEffects.
-	hasOldData    bool   // the snapshot or the log is of a lower level
-	riseIndex     uint64 // a snapshot of this index has replaced them
-	withheldIndex uint64 // the newest entry of commands that a member has lacked since the last tick
 
 	// Only used by the leader of term.
 	term        uint64
 	raised      uint64 // the newest level that the leader has written
 	raisedIndex uint64
+
+	hasWithheld bool // since the last tick, see withholdsCommands
 }
 
 type levelReport struct {
@@ -40,18 +39,22 @@ func (m *Machine) heardLevel(msg *peer.Message) {
 	}
 }
 
-// raiseLevel writes a higher level into the log, if this node is the leader. Each turn calls it before
-// it appends writes.
+// handed is called for each committed entry of the type raft.EntryCommand.
+func (l *levels) handed(entry []byte) {
+	if !l.isLogged {
+		level, _ := fsm.EntryLevel(entry)
+		l.isLogged = level >= fsm.LevelEffects || fsm.IsEffects(entry)
+	}
+}
+
+// raiseLevel writes a level into the log, if this node is the leader. Each turn calls it before it stages writes.
 func (m *Machine) raiseLevel() {
 	l := &m.levels
-	if l.inForce >= m.limits.HighestLevel || !m.Leads() || m.trials.holdsLog() {
+	if l.isLogged && l.inForce >= m.limits.HighestLevel || !m.Leads() {
 		return
 	}
-	next, isFounding := m.commonLevel(), m.logLevel() == fsm.FirstLevel
-	if isFounding {
-		next = m.foundingLevel()
-	}
-	if next <= m.logLevel() {
+	logged, next := m.logLevel(), m.commonLevel()
+	if next <= logged || logged == 0 && m.applied+1 < m.Core.TermStart() { // earlier entries may show the level
 		return
 	}
 	index, err := m.Core.Propose(fsm.LevelEntry(next)) // it overtakes the staged entries
@@ -60,14 +63,13 @@ func (m *Machine) raiseLevel() {
 	}
 	_, l.term = m.Core.Leader()
 	l.raised, l.raisedIndex = next, index
-	if isFounding && m.takesWrites() { // the first write may come before the next tick
+	if logged == 0 { // the first write may come before the next tick
 		m.writeLimitForKeys()
 	}
 }
 
 // commonLevel returns the highest level that all members are known to support. A report counts for an
-// election timeout, because a silent member may return with an older version. But every version that
-// passes the handshake has fsm.LowestLevel.
+// election timeout, because a silent member may return with an older version.
 func (m *Machine) commonLevel() uint64 {
 	level := m.limits.HighestLevel
 	for _, member := range m.Core.Members() {
@@ -76,99 +78,48 @@ func (m *Machine) commonLevel() uint64 {
 		}
 		report := m.levels.reports.get(member.ID)
 		if m.ticks >= report.untilTick {
-			return fsm.LowestLevel
+			return m.levels.inForce
 		}
 		level = min(level, report.highest)
 	}
-	return max(level, fsm.LowestLevel)
+	return max(level, m.levels.inForce)
 }
 
-// foundingLevel returns the level at which a new cluster begins: the highest that all members support of which the
-// leader has ever heard. Its voters are among them, so they are a majority. Any other founder with an older
-// version stops, like a node that joins.
-//
-// It returns 0 while the leader has not applied the entries of earlier terms.
-// They may show that the cluster is not new.
-func (m *Machine) foundingLevel() uint64 {
-	if m.applied+1 < m.Core.TermStart() {
-		return 0
+// logLevel returns the level that the log is known to show at its end; 0: none.
+func (m *Machine) logLevel() (level uint64) {
+	l := &m.levels
+	if l.isLogged {
+		level = l.inForce
 	}
-	level := m.limits.HighestLevel
-	for _, member := range m.Core.Members() {
-		level = min(level, cmp.Or(m.levels.reports.get(member.ID).highest, level))
+	if _, term := m.Core.Leader(); l.term == term { // the entry of an earlier term may be lost
+		return max(level, l.raised)
 	}
 	return level
 }
 
-// logLevel returns a level that an entry has at least, if it is appended now.
-func (m *Machine) logLevel() uint64 {
-	l := &m.levels
-	if _, term := m.Core.Leader(); l.term == term { // the entry of an earlier term may be lost
-		return max(l.inForce, l.raised)
-	}
-	return l.inForce
-}
-
-// takesWrites reports whether a write may go to the log. No node would apply it below fsm.LowestLevel.
-func (m *Machine) takesWrites() bool {
-	return m.logLevel() >= fsm.LowestLevel
-}
-
-// stagesEntries reports whether the next entry of the leader must wait for its effects. A new leader may have the rise
-// to fsm.LevelEffects in its log and not know that yet. So it stages its entries until it knows.
-func (m *Machine) stagesEntries() bool {
-	mayHaveRisen := m.limits.HighestLevel >= fsm.LevelEffects && m.applied+1 < m.Core.TermStart()
-	return m.logLevel() >= fsm.LevelEffects || mayHaveRisen || len(m.staging.entries) > 0
-}
-
-// awaitsLevel reports whether the staged entries must wait for earlier ones, which may raise the level.
-func (m *Machine) awaitsLevel() bool {
+// awaitsEarlierEntries reports whether the applier has not got all entries that precede the staged ones.
+func (m *Machine) awaitsEarlierEntries() bool {
 	index := m.Core.TermStart()
 	if _, term := m.Core.Leader(); m.levels.term == term {
 		index = max(index, m.levels.raisedIndex)
 	}
-	if m.levels.inForce < fsm.LevelEffects {
-		return m.applied < index
-	}
 	return m.handed < index
 }
 
-// A later version cannot execute commands of the log. It may replace this one on any member as soon as the cluster is
-// at fsm.LevelEffects, also on one that was down during the rise. So each node then takes a snapshot, and a member that
-// lacks an entry of commands gets that snapshot.
-
-// appliedLevel takes the level of the state at an index.
-func (m *Machine) appliedLevel(level, index uint64) {
-	l := &m.levels
-	if l.hasOldData && level >= fsm.LevelEffects {
-		l.hasOldData, l.riseIndex = false, index
-		m.RequestSnapshot()
-	}
-	l.inForce = level
-}
-
-// withholdsCommands reports whether a message has an entry that no member may get any more.
+// withholdsCommands reports whether a message has an entry that no member may get. The log that 0.4.0 has kept before
+// its newest snapshot may still have commands. A member that lacks them gets the snapshot instead.
 func (m *Machine) withholdsCommands(msg *peer.Message) bool {
-	if m.levels.inForce < fsm.LevelEffects {
+	isOld := msg.Type == raft.MsgAppend && msg.LogIndex < m.snapshot.meta.Index
+	if !isOld || !slices.ContainsFunc(msg.Entries, IsCommands) {
 		return false
 	}
-	for _, e := range slices.Backward(msg.Entries) {
-		if e.Type == raft.EntryCommand && fsm.IsCommands(e.Data) {
-			m.levels.withheldIndex = max(m.levels.withheldIndex, e.Index)
-			return true
-		}
-	}
-	return false
+	m.levels.hasWithheld = true
+	return true
 }
 
-// dropWithheldLog makes the core send a snapshot in place of the entries that were withheld.
 func (m *Machine) dropWithheldLog() {
-	switch l := &m.levels; {
-	case l.withheldIndex == 0:
-	case l.withheldIndex > m.snapshot.meta.Index:
-		m.requestSnapshotToSend()
-	default:
+	if m.levels.hasWithheld {
+		m.levels.hasWithheld = false
 		m.dropKeptLog()
 	}
-	m.levels.withheldIndex = 0
 }

@@ -10,13 +10,11 @@ import (
 )
 
 // One entry of hundreds of megabytes would occupy the disks and the links for seconds. So a long entry
-// goes through the log in pieces, which the state collects (see fsm.Piece).
-//
-// From fsm.LevelEffects on, only the leader collects them, and the log gets all effects in one entry.
+// goes to the leader in pieces, which its state collects (see fsm.Piece). The log gets all effects in one entry.
 //
 // Each piece is a batch of its own, and follows when the one before it is applied. So other writes wait
-// for one piece at most, and a piece survives a new leader as any batch does. The last piece executes the
-// commands. It becomes the entry of the client's batch. Until then, the batch is certainly not executed.
+// for one piece at most. A new leader needs all pieces again. The last piece executes the commands. It becomes
+// the entry of the client's batch. Until then, the batch is certainly not executed.
 
 const (
 	// longEntryBytes is the default of Limits.LongEntryBytes. With the default settings, only a transaction is longer.
@@ -80,7 +78,6 @@ func (m *Machine) nextPiece() {
 	l := &m.long
 	whole := l.queue[0].entry
 	piece := fsm.Piece{ID: l.id, Offset: l.sent, Total: len(whole)}
-	piece.NeedsTrial = piece.IsLast() && fsm.IsTrialEntry(whole)
 	head := fsm.PieceEntry(piece)
 	if piece.IsLast() {
 		l.ending = l.pop()
@@ -100,7 +97,7 @@ func (m *Machine) pieceAnswered() {
 	l := &m.long
 	piece := l.piece
 	l.piece = nil
-	hasOtherLeader := piece.refused == resp.ErrPiecesDropped && m.levels.inForce >= fsm.LevelEffects
+	hasOtherLeader := piece.refused == resp.ErrPiecesDropped
 	if b := l.queue[0]; hasOtherLeader && b.lostLeaders+1 < maxLostLeaders { // only the former one had the pieces
 		b.lostLeaders++
 		l.id, l.sent = l.id+1, 0

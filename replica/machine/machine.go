@@ -32,8 +32,6 @@ type Effects struct {
 type SnapshotSend struct {
 	To  raft.NodeID
 	Run uint64
-	// IsExpanded: the member may have redoubt 0.2.0, or go back to it. That takes no value files.
-	IsExpanded bool
 }
 
 // Limits are the settings of the machine.
@@ -88,8 +86,9 @@ type Machine struct {
 	refused []*Batch          // refused by the leader; proposed again after the next tick
 	long    longWrites
 	backlog ownBacklog
-	trials  trials
 	staging staging
+
+	execution longExecution
 
 	forwards       [][]byte // entries of this turn for another leader
 	forwardsTiming wantedTiming
@@ -164,7 +163,7 @@ func New(core *raft.Core, newest raft.SnapshotMeta, boot uint64, nowMs int64, rn
 		handedTerm: newest.Term,
 		applied:    newest.Index,
 	}
-	m.snapshot.fullIndex = newest.Index
+	m.snapshot.fullIndex, m.levels.inForce = newest.Index, fsm.LevelEffects
 	return m
 }
 
@@ -251,7 +250,7 @@ func (m *Machine) propose(b *Batch) {
 		b.Fail(resp.ErrDiverged)
 		return
 	}
-	if !m.canPropose() || m.unconfirmed() || !m.takesWrites() {
+	if !m.canPropose() || m.unconfirmed() {
 		m.waiting = append(m.waiting, b)
 		return
 	}
@@ -307,11 +306,10 @@ func (m *Machine) Leads() bool {
 	return leader == m.Core.ID()
 }
 
-// appendWrite appends the write of a client of a member, if the memory and the disks of the members have room. For a
-// large command it begins the trial.
+// appendWrite stages the write of a client of a member, if the memory and the disks of the members have room.
 func (m *Machine) appendWrite(entry []byte, from raft.NodeID) error {
 	uncommittedBytes := m.Core.UncommittedBytes() + int(m.staging.bytes)
-	if m.trials.delaysWrites() || m.awaitsFirstLimits() || !m.memory.takesNow(len(entry), uncommittedBytes) {
+	if m.logLevel() == 0 || m.awaitsFirstLimits() || !m.memory.takesNow(len(entry), uncommittedBytes) {
 		return raft.ErrBusy
 	}
 	m.renewLimitsOfDisks()
@@ -320,18 +318,12 @@ func (m *Machine) appendWrite(entry []byte, from raft.NodeID) error {
 	if err != nil {
 		return err
 	}
-	if fsm.IsTrialEntry(entry) && m.logLevel() < fsm.LevelEffects {
-		return m.announceTrial(entry, from)
-	}
 	index, err := m.append(entry)
 	if err != nil {
 		return err
 	}
-	if x := m.staging.at(index); x != nil {
-		x.from, x.timing = from, m.staging.timing
-	} else {
-		m.disk.appendedBytes += loggedBytes(entry)
-	}
+	x := m.staging.at(index)
+	x.from, x.timing = from, m.staging.timing
 	return nil
 }
 
@@ -385,7 +377,6 @@ func (m *Machine) Receive(msg peer.Message) {
 		}
 	case raft.MsgAppend:
 		if slices.ContainsFunc(msg.Entries, isWrite) && !m.takesEntries(msg.Entries) {
-			m.trials.isAnnounced = false
 			m.noteDropped(&msg)
 			return // treat it as lost; the leader sends it again
 		}
@@ -418,7 +409,7 @@ func (m *Machine) Tick() {
 	m.refused = nil
 	if m.ticks%expireEveryTicks == 0 {
 		m.watchBacklog()
-		m.awaitTrial()
+		m.awaitExecution()
 		m.expire()
 	}
 	if m.ticks%compactEveryTicks == 0 {
@@ -440,7 +431,7 @@ func (m *Machine) IdleTicks() int {
 	if len(m.pending)+len(m.waiting)+len(m.refused)+len(m.reads.asked)+len(m.requests) > 0 || m.ThrottledFor() != "" {
 		return 1
 	}
-	if m.trials.phase != noTrial || len(m.staging.entries)+len(m.staging.lent) > 0 {
+	if len(m.staging.entries)+len(m.staging.lent) > 0 {
 		return 1
 	}
 	return m.Core.IdleTicks()
@@ -448,7 +439,7 @@ func (m *Machine) IdleTicks() int {
 
 // Recovered records what the node has found on its disk: a state, and the newest entries after it.
 func (m *Machine) Recovered(store *fsm.Store, entries []raft.Entry) {
-	m.levels.inForce, m.levels.hasOldData = store.Level(), store.Level() < fsm.LevelEffects && store.Index() > 0
+	m.levels.inForce = store.Level()
 	m.memory.data.inForce, m.memory.pinned.inForce = uint64(store.MaxMemoryOfNodes()), uint64(store.MaxPinnedBytes())
 	m.memory.data.used = uint64(store.MemoryBytes())
 	m.disk.recovered(store)
@@ -481,7 +472,7 @@ func (m *Machine) AppliedTo(a Applied) {
 	m.awaitPostponed(a.postponedIndex)
 	m.applied = a.Index
 	m.expiryMs = a.ExpiryMs
-	m.appliedLevel(a.Level, a.Index)
+	m.levels.inForce = a.Level
 	m.waiters.nodes = a.WaitingNodes
 	for _, since := range a.Unanswered {
 		m.GiveUp(since)
@@ -521,7 +512,7 @@ func (m *Machine) Wrote(seq uint64) {
 
 // Flush ends a turn and returns its effects.
 func (m *Machine) Flush() Effects {
-	m.continueTrial()
+	m.noteProgress()
 	m.appendStaged()
 	m.raiseLevel()
 	m.sendPieces()
@@ -535,7 +526,6 @@ func (m *Machine) Flush() Effects {
 		m.disk.logged(out.Write)
 		m.loggedTime(out.Write.Entries)
 		m.lookAhead(out.Write)
-		m.trials.noteAnnouncement(out.Write.Entries)
 	}
 	for i := range out.Sends {
 		s := &out.Sends[i]
@@ -550,7 +540,6 @@ func (m *Machine) Flush() Effects {
 		m.install(*out.Install)
 	}
 	m.handOver(out.Committed)
-	m.handOverTrial()
 	m.sampleApply()
 	if micros, ok := m.round.committed(m.handed, m.UpMicros); ok && m.Core.HasLease() { // its reads ask nobody
 		m.noteRoundTrip(micros)
@@ -659,7 +648,7 @@ func (m *Machine) handOver(committed []raft.Entry) {
 		item := &items[i]
 		item.Entry = e
 		if e.Type == raft.EntryCommand {
-			m.levels.hasOldData = m.levels.hasOldData || fsm.IsCommands(e.Data)
+			m.levels.handed(e.Data)
 			if o, ok := fsm.EntryOrigin(e.Data); ok && o.Boot == m.boot {
 				item.Batch = m.pending[o.Seq]
 				delete(m.pending, o.Seq)

@@ -16,22 +16,21 @@ import (
 // smallest limit counts. Each follower reports its limits to the leader. The leader writes the smallest ones into the
 // log (see fsm.Settings).
 type memoryLimits struct {
-	data             memoryLimit // for all data, wherever they lie
-	pinned           memoryLimit // for the part that must stay in memory
-	rewrite          memoryLimit // for one command, see rewriteLimit
-	ofClientsBytes   uint64      // replaces data.inForce, unless it is 0
-	onDisk           memoryLimit // for what short entries add, see limitOnDisk
-	hasLimitsOfDisks bool
-	isExpiryPaused   bool // fields neither expire nor are evicted
-	hasColdValues    bool
-	lookAheadBytes   int // since the newest report of the applier
-	isFull           bool
-	evicts           bool   // short disks may lower the limit below the data, so that keys are evicted
-	loweredIndex     uint64 // entries up to it may need much more memory than the present limit gives
-	loweredFrom      uint64 // the highest pinned.inForce before that
-	peakKeyBytes     uint64 // the highest one since then
-	neededBytes      uint64 // the least KeyBytes of a plan that can take over this state
-	peakNeededBytes  uint64 // since the newest full snapshot began
+	data            memoryLimit // for all data, wherever they lie
+	pinned          memoryLimit // for the part that must stay in memory
+	rewrite         memoryLimit // for one command, see rewriteLimit
+	ofClientsBytes  uint64      // replaces data.inForce, unless it is 0
+	onDisk          memoryLimit // for what short entries add, see limitOnDisk
+	isExpiryPaused  bool        // fields neither expire nor are evicted
+	hasColdValues   bool
+	lookAheadBytes  int // since the newest report of the applier
+	isFull          bool
+	evicts          bool   // short disks may lower the limit below the data, so that keys are evicted
+	loweredIndex    uint64 // entries up to it may need much more memory than the present limit gives
+	loweredFrom     uint64 // the highest pinned.inForce before that
+	peakKeyBytes    uint64 // the highest one since then
+	neededBytes     uint64 // the least KeyBytes of a plan that can take over this state
+	peakNeededBytes uint64 // since the newest full snapshot began
 
 	// Only used by the leader.
 	heard       byMember[memoryReport]
@@ -70,9 +69,11 @@ func (l *memoryLimits) applied(a *Applied) {
 	l.lookAheadBytes = 0
 	l.evicts = a.EvictsForDisks
 	l.rewrite.inForce, l.onDisk.inForce = uint64(a.MaxRewriteBytes), uint64(a.MaxOnDiskBytes)
-	l.hasLimitsOfDisks = a.HasLimitsOfDisks
 	l.isExpiryPaused = a.IsExpiryPaused
 }
+
+// hasLimitsOfDisks is false if no member has a limit of memory, because then no value is on a disk.
+func (l *memoryLimits) hasLimitsOfDisks() bool { return l.pinned.inForce > 0 }
 
 // keysUnder returns the present limit for keys, and the bytes that would count under a new limit. Under a much lower
 // one, scripts and users count as keys. A cache would evict all its keys for them.
@@ -166,9 +167,7 @@ func (m *Machine) noteTermOfLimits() {
 	}
 }
 
-func (m *Machine) mayWriteLimits() bool {
-	return m.applied >= m.memory.entry && m.levels.inForce >= fsm.LowestLevel // lower levels lack a limit
-}
+func (m *Machine) mayWriteLimits() bool { return m.applied >= m.memory.entry }
 
 // awaitsFirstLimits reports whether a new cluster must hold a client's write back. Clients that have waited for its
 // start would fill the disks before the first tick. Some limits follow from others, so this may take several entries.
@@ -208,7 +207,7 @@ func (m *Machine) writeLimitsOfDisks() {
 		return
 	}
 	_, l.termOfDisks = m.Core.Leader()
-	if l.hasLimitsOfDisks {
+	if l.hasLimitsOfDisks() {
 		m.writeLimit(l.rewrite, rewriteLimit(m.spareBytesOfMajority(), l.rewrite.inForce), fsm.MaxRewriteEntry)
 		m.writeLimit(l.onDisk, m.limitOnDisk(), fsm.MaxOnDiskEntry)
 	}
@@ -240,7 +239,7 @@ func (m *Machine) writeExpiryPause() {
 	if m.memory.isExpiryPaused {
 		inForce = 1
 	}
-	if m.memory.hasLimitsOfDisks && !m.disksTake(entryOverheadBytes, command.Items) {
+	if m.memory.hasLimitsOfDisks() && !m.disksTake(entryOverheadBytes, command.Items) {
 		wanted = 1
 	}
 	m.writeLimit(memoryLimit{inForce: inForce}, wanted, fsm.FieldExpiryPauseEntry)
@@ -307,11 +306,10 @@ func (m *Machine) memoryOf(id raft.NodeID) memoryReport {
 // all members, so the first leader knows the memory of each.
 func isVoteReply(t raft.MessageType) bool { return t == raft.MsgVoteReply || t == raft.MsgPreVoteReply }
 
-// heardMaxMemory records the limits that a member reports. 0.2.0 has none in its votes.
+// heardMaxMemory records the limits that a member reports.
 func (m *Machine) heardMaxMemory(msg *peer.Message) {
 	if isFollowerReply(msg.Type) || isVoteReply(msg.Type) && msg.MaxPinned > 0 {
-		data := cmp.Or(msg.MaxData, msg.MaxMemory)
-		m.memory.heard.set(msg.From, memoryReport{data, msg.MaxPinned, msg.MaxOnDisk, m.upMs(), msg.LowDisk})
+		m.memory.heard.set(msg.From, memoryReport{msg.MaxMemory, msg.MaxPinned, msg.MaxOnDisk, m.upMs(), msg.LowDisk})
 		keyBytes := min(lower(msg.MaxPinned, m.limits.MaxPinnedBytes), math.MaxInt32) // both ends may hold the window
 		m.Core.SetWindow(msg.From, int(fsm.PlanForKeys(int64(keyBytes)).MaxWindowBytes()))
 	}

@@ -70,7 +70,7 @@ func (m *Machine) startReads() uint64 {
 	if m.unconfirmed() {
 		batches = slices.DeleteFunc(batches, m.holdBack)
 	}
-	if m.stagesEntries() && m.Leads() {
+	if m.Leads() {
 		batches = slices.DeleteFunc(batches, m.stagesBehindWrite)
 	}
 	if m.reads.areEarly && !m.Leads() {
@@ -155,9 +155,7 @@ func (m *Machine) sampleApply() {
 
 // missesExpiries reports whether the applier is late. Then keys may expire that this node does not know
 // yet, but that other nodes serve.
-func (m *Machine) missesExpiries() bool {
-	return m.isApplierBehind(lateApplierMs)
-}
+func (m *Machine) missesExpiries() bool { return m.isApplierBehind(lateApplierMs) }
 
 // isApplierBehind reports whether the applier has worked on its entries for more than maxMs, or was late before them.
 func (m *Machine) isApplierBehind(maxMs int64) bool {
@@ -183,9 +181,6 @@ func (m *Machine) clockIndex(needsClock bool) uint64 {
 	}
 	_, term := m.Core.Leader()
 	if m.stamp.term != term || m.stamp.ms() < wanted {
-		if m.trials.holdsLog() { // the entry after that of the trial has the time
-			return m.trials.entry.Index + 1
-		}
 		if m.hasOnlyRoomForFlush() { // the read could show an expired key, so it waits for the next entry
 			return m.Core.LastIndex() + 1
 		}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/peer"
 	"redoubt/resp"
@@ -61,7 +60,7 @@ type writeSample struct {
 // Ready reports whether the node answers clients now. This is the only rule for readiness.
 func (m *Machine) Ready() bool {
 	hasProblem := slices.ContainsFunc(m.problems, func(p Problem) bool { return p.Unready })
-	return m.caughtUp() && m.levels.inForce >= fsm.LowestLevel && !m.diskFull && !hasProblem
+	return m.caughtUp() && !m.diskFull && !hasProblem
 }
 
 // caughtUp reports whether linearizable reads end in time.

@@ -25,7 +25,6 @@ const farAway = 4
 type round struct {
 	forwarded      []peer.Message // from followers, for the next round
 	forwardedBytes int64
-	trialsEndMs    int64    // see maxTrialQueueMs; 0: no trial has come from forwarded since it was empty
 	isOwnFirst     bool     // see startRound
 	write          uint64   // the newest write that needs an fsync
 	far            bool     // the followers are far away
@@ -41,9 +40,6 @@ type round struct {
 // and send new ones. So the oldest are dropped, as if the network had lost them.
 func (m *Machine) queueForward(msg peer.Message) {
 	r := &m.round
-	if len(r.forwarded) == 0 {
-		r.trialsEndMs = 0
-	}
 	r.forwarded = append(r.forwarded, msg)
 	r.forwardedBytes += forwardBytes(&msg)
 	if m.limits.MaxPinnedBytes == 0 {
@@ -67,11 +63,11 @@ func forwardBytes(msg *peer.Message) int64 {
 	return bytes
 }
 
-// startRound proposes all waiting writes, unless a round is in progress. Waiting reads continue as
-// soon as there is a leader. A trial or a long execution ends the round, so own and forwarded writes take turns to be
-// the first.
+// startRound proposes all waiting writes. On the leader they wait for the applier, and only their effects wait for the
+// end of the round. Waiting reads continue as soon as there is a leader. Behind long executions writes are postponed,
+// so own and forwarded ones take turns to be the first.
 func (m *Machine) startRound() {
-	if m.Leads() && (m.trials.delaysWrites() || m.awaitsRound() || m.pausesWrites()) {
+	if m.Leads() && (m.staging.awaitsApplier() || m.pausesWrites()) {
 		return
 	}
 	if m.round.isOwnFirst {
@@ -85,19 +81,10 @@ func (m *Machine) startRound() {
 
 func (m *Machine) appendForwarded() {
 	r := &m.round
-	for len(r.forwarded) > 0 && !m.trials.delaysWrites() {
-		msg := &r.forwarded[0]
-		r.forwardedBytes -= forwardBytes(msg)
-		msg.Replica.Data = m.forwarded(msg)
-		if m.trials.delaysWrites() && r.trialsEndMs == 0 {
-			r.trialsEndMs = m.upMs() + maxTrialQueueMs
-		}
-		if len(msg.Replica.Data) > 0 {
-			r.forwardedBytes += forwardBytes(msg)
-			return
-		}
-		*msg, r.forwarded = peer.Message{}, r.forwarded[1:]
+	for i := range r.forwarded {
+		m.forwarded(&r.forwarded[i])
 	}
+	r.forwarded, r.forwardedBytes = emptied(r.forwarded), 0
 }
 
 func (m *Machine) proposeWaiting() {
@@ -122,15 +109,6 @@ func (m *Machine) proposeWaiting() {
 			m.propose(b)
 		}
 	}
-}
-
-// awaitsRound reports whether new writes must wait. If the leader executes them first, only their effects wait for the
-// end of the round.
-func (m *Machine) awaitsRound() bool {
-	if m.stagesEntries() {
-		return m.staging.awaitsApplier()
-	}
-	return !m.roundOver()
 }
 
 func (m *Machine) roundOver() bool {

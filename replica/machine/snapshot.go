@@ -1,9 +1,6 @@
 package machine
 
-import (
-	"redoubt/fsm"
-	"redoubt/raft"
-)
+import "redoubt/raft"
 
 // entryOverheadBytes is the size of an entry in the log besides its data.
 const entryOverheadBytes = 64
@@ -119,7 +116,6 @@ func (m *Machine) sendSnapshots(to []raft.NodeID) {
 		}
 		m.snapshot.receiving[id] = m.snapshot.meta.Index
 		needsNewer := m.snapshot.deltas.Count > 0 || m.isSnapshotOversized() // deltas never travel
-		needsNewer = needsNewer || m.snapshot.fullIndex < m.levels.riseIndex
 		if needsNewer {
 			m.requestSnapshotToSend()
 		}
@@ -129,8 +125,7 @@ func (m *Machine) sendSnapshots(to []raft.NodeID) {
 		}
 		m.snapshot.sends++
 		m.snapshot.sending[id] = m.snapshot.sends
-		send := SnapshotSend{To: id, Run: m.snapshot.sends, IsExpanded: m.levels.inForce < fsm.LevelNewSnapshots}
-		m.fx.SnapshotTo = append(m.fx.SnapshotTo, send)
+		m.fx.SnapshotTo = append(m.fx.SnapshotTo, SnapshotSend{To: id, Run: m.snapshot.sends})
 	}
 }
 
@@ -205,7 +200,7 @@ func (m *Machine) install(meta raft.SnapshotMeta) {
 	}
 	clear(m.pending)
 	m.handed, m.handedTerm, m.discardedUpTo = meta.Index, meta.Term, 0
-	m.disk.refusedBytes, m.trials.isAnnounced = 0, false
+	m.disk.refusedBytes = 0
 	m.Resolve(ProblemNoState)
 	m.beginCycle()
 	s := &m.snapshot

@@ -8,7 +8,7 @@ import (
 	"redoubt/replica/peer"
 )
 
-// From fsm.LevelEffects on, the leader executes an entry of commands first, and appends its effects in its place.
+// The leader executes an entry of commands first, and appends its effects in its place.
 //
 //  1. The entry is staged: it gets the index that it will probably have in the log.
 //  2. The applier executes it, after all entries of earlier terms (ahead.go).
@@ -109,12 +109,12 @@ func (s *staging) hasBatch(b *Batch) bool {
 // handOverStaged is called at the end of a turn, so that commits and reads find as few open rounds as possible.
 func (m *Machine) handOverStaged() {
 	s := &m.staging
-	if s.isUndoing || s.handed == len(s.entries) || m.awaitsLevel() {
+	if s.isUndoing || s.handed == len(s.entries) || m.awaitsEarlierEntries() {
 		return
 	}
 	for ; s.handed < len(s.entries); s.handed++ {
 		x := s.entries[s.handed]
-		if !fsm.IsCommands(x.Entry.Data) || m.levels.inForce < fsm.LevelEffects {
+		if !fsm.IsCommands(x.Entry.Data) {
 			x.Effects, x.isDone = x.Entry.Data, true
 			continue
 		}
@@ -283,33 +283,5 @@ func (m *Machine) continueReads(x *Execution) {
 func (m *Machine) expireHeldReads(notExecuted string) {
 	if m.staging.term != 0 && (len(m.staging.entries) > 0 || m.handed < m.Core.LastIndex()) {
 		m.fx.Apply = append(m.fx.Apply, ExpireHeldReads{notExecuted})
-	}
-}
-
-// isExecuting reports whether the applier of this leader works on a long execution, and shows progress.
-func (m *Machine) isExecuting() bool {
-	s, progressMs := &m.staging, m.trials.progressMs
-	return len(s.lent) > 0 && progressMs > s.lent[0].handedMs+longBacklogMs && m.upMs()-progressMs < maxTrialStallMs
-}
-
-// reportExecuting completes a message.
-func (m *Machine) reportExecuting(msg *peer.Message) {
-	if !m.hasLateEntry() {
-		return
-	}
-	msg.Marks |= peer.HasLateEntry
-	if m.isExecuting() && !m.hasNoRoom() {
-		msg.Marks |= peer.IsExecuting
-	}
-}
-
-// heardExecuting is called for each message.
-func (m *Machine) heardExecuting(msg *peer.Message) {
-	if leader, _ := m.Core.Leader(); msg.From != leader {
-		return
-	}
-	m.heardLateEntry(msg)
-	if msg.Marks&peer.IsExecuting != 0 {
-		m.trials.executesUntilMs = m.upMs() + m.limits.TimeoutMs/2
 	}
 }

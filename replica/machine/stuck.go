@@ -89,7 +89,7 @@ func (m *Machine) maySkipLog(msg *peer.Message) bool {
 		takesLog := p.Match >= status.Commit && m.windowOf(p.ID).deletionBytes >= int64(status.Uncommitted)
 		return p.ID != msg.From && !m.stuck.skipsLog.get(p.ID) && (takesLog || m.MemberReady(p.ID))
 	}
-	helps := m.memory.data.used <= msg.MaxAfterDiscard && m.levels.inForce >= fsm.LevelNewSnapshots
+	helps := m.memory.data.used <= msg.MaxAfterDiscard
 	isCommitted := status.Commit > msg.StuckAt
 	return helps && !m.hasNoRoom() && (isCommitted || hasActiveQuorum(&status, commitsWithoutIt))
 }

@@ -121,7 +121,7 @@ func TestOnlyACommandThatPassesItsTrialReachesTheLog(t *testing.T) {
 		reloads                     int
 	}{
 		{"INCRBY n 2", "", ":3\r\n", "3", 0},
-		{"INCRBY n 2", resp.ErrNoMemoryInTrial, "-" + resp.ErrNoMemoryInTrial, "1", 1},
+		{"INCRBY n 2", resp.ErrNoMemoryOnLeader, "-" + resp.ErrNoMemoryOnLeader, "1", 1},
 		{endless, "", "-ERR the script executed too many", "1", 0},
 	} {
 		for i := range 4 {
@@ -153,7 +153,7 @@ func TestATrialEndsInTimeHoweverSlowItsStepsAre(t *testing.T) {
 	}{
 		{1, "400000000", "$-1", "2"},
 		{1, "100000", "$-1", "2"},
-		{2000, "400000000", "-" + resp.ErrTooSlowInTrial, "1"},
+		{2000, "400000000", "-" + resp.ErrTooSlowOnLeader, "1"},
 		{2000, "400000000000", "$-1", "2"},
 	} {
 		p := newTrialPair(t)
@@ -241,7 +241,7 @@ func TestNoTrialHoldsTheLogDuringAReload(t *testing.T) {
 	p.isHeld = true
 	p.submit(1, largeBatch("INCR n"))
 	p.pass(1)
-	p.nodes[0].TrialEnded(resp.ErrNoMemoryInTrial) // the applier stays busy
+	p.nodes[0].TrialEnded(resp.ErrNoMemoryOnLeader) // the applier stays busy
 	large, small := p.submit(1, largeBatch("INCR n")), p.submit(1, batchOf("INCR n"))
 	p.pass(3)
 	p.want(small, ":1")

@@ -55,7 +55,7 @@ func optionalNumbers(m *Message) [26]*uint64 {
 		10: &m.Versions.Seen.Writes,
 		11: &m.ClockMs,
 		12: &m.PromiseMicros,
-		13: &m.MaxData,
+		13: &m.retired,
 		14: &m.MaxPinned,
 		15: &m.MaxOnDisk,
 		16: &m.DiscardedUpTo,

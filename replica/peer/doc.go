@@ -42,7 +42,7 @@
 // <version> is the release of redoubt, and after a semicolon the newest MsgVersions (versions.go).
 //
 //	word           final  meaning
-//	protocol       no     another protocol version, or a node older than 0.2.0; without mac
+//	protocol       no     another protocol version, or a node older than 0.4.0; without mac
 //	tls            no     B accepts only TLS; "-" instead of the mac
 //	secret         no     the secrets differ; "-" instead of the mac
 //	no-secret      no     B has users and no secret, and A is on another machine; "-" instead of the mac
@@ -105,7 +105,7 @@
 // connection. A later release may add types and flags: a node drops messages with unknown types, and skips
 // the numbers of unknown flags. MsgSnapshot is never sent this way.
 //
-// A message has at most 65 MB, except an append: from command level 6 on, an entry may have any length. It travels in
+// A message has at most 65 MB, except an append: an entry may have any length. It travels in
 // one message, which is written from the entry's own buffer. The receiver's buffer grows eightfold when it is full, and
 // only if the heap has room. The timeout of the sender applies to each 256 KB, and not to the message.
 //

@@ -15,9 +15,8 @@ type Message struct {
 	MaxMemory uint64 // how many bytes of data From can hold; 0: no limit
 	Level     uint64 // the highest command level that From supports; 0: unknown
 	Waiting   uint64 // the boot number of From if it has clients that may wait; 0: no client waits
-	// MaxData replaces MaxMemory unless it is 0. Only release 0.2.0 sends it. MaxPinned is the part of the data that
-	// From can hold in its memory; 0: no limit.
-	MaxData, MaxPinned uint64
+	// MaxPinned is the part of the data that From can hold in its memory; 0: no limit.
+	MaxPinned uint64
 	// MaxOnDisk is how many bytes of data fit into the room that others have left on the disk of From; 0: no limit.
 	MaxOnDisk uint64
 	// DiscardedUpTo: From has no state, and needs a snapshot of a later entry; 0: it has one.
@@ -43,6 +42,8 @@ type Message struct {
 
 	// NeedsClock: in a MsgReadIndex, the replies to the reads show the time.
 	NeedsClock bool
+
+	retired uint64 // keeps the place of a number that nobody sends
 }
 
 // The bits of Message.Marks.

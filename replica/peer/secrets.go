@@ -7,8 +7,7 @@ import (
 	"redoubt/raft"
 )
 
-// maxSecrets limits the macs of a caller. Release 0.1.0 may send four: for the empty secret, a second
-// secret and two passwords.
+// maxSecrets limits the macs of a caller. It has at most two secrets and two passwords.
 const maxSecrets = 4
 
 // secrets returns what this node proves and accepts. Passwords take the place of an empty first

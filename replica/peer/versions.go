@@ -2,6 +2,7 @@ package peer
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"redoubt/raft"
@@ -45,13 +46,15 @@ func parseRelease(text string) (release string, m Message, ok bool) {
 	return release, m, true
 }
 
-// checkRelease refuses a node from before release 0.2.0. So every node that takes part supports fsm.LowestLevel.
+// checkRelease refuses a node from before release 0.4.0. So every node that takes part supports fsm.LevelEffects.
 // The builds before 0.1.0 send no versions.
 func checkRelease(text string) *refusal {
-	if release, _, ok := parseRelease(text); ok && !strings.HasPrefix(release, "0.1.") {
+	release, _, ok := parseRelease(text)
+	isOfRelease := func(prefix string) bool { return strings.HasPrefix(release, prefix) }
+	if ok && !slices.ContainsFunc([]string{"0.1.", "0.2.", "0.3."}, isOfRelease) {
 		return nil
 	}
-	return &refusal{word: refusedProtocol, text: "a node is older than redoubt 0.2.0: upgrade all nodes to 0.2.0 first"}
+	return &refusal{word: refusedProtocol, text: "a node is older than redoubt 0.4.0: upgrade all nodes to 0.4.0 first"}
 }
 
 // runOf returns the run in the result of releaseFor; 0: unknown.

@@ -270,33 +270,6 @@ func (v *Files) KeepOnly(chain wal.Chain) error {
 	return v.RemoveUnused()
 }
 
-// ReturnTo deletes the files that the newest snapshot does not name, because the state will be loaded from it again.
-// chain is empty if there is no snapshot. No value may be appended meanwhile.
-func (v *Files) ReturnTo(chain wal.Chain) error {
-	v.mu.Lock()
-	v.endActive()
-	for _, f := range v.set.files {
-		f.isUnused = true
-	}
-	v.mu.Unlock()
-	for _, f := range chain {
-		if !f.IsThin {
-			break
-		}
-		if err := eachOmitted(f, v.markerOfUsed()); err != nil {
-			return err
-		}
-	}
-	if err := v.RemoveUnused(); err != nil {
-		return err
-	}
-	if err := v.flushAll(); err != nil { // a file stays until its last values are written, which may fit only now
-		return err
-	}
-	defer v.checkReserve()
-	return v.RemoveUnused()
-}
-
 // flushAll writes all values that the disk has room for.
 func (v *Files) flushAll() error {
 	v.writing.Lock()

@@ -26,7 +26,7 @@ func (v *Files) Send(isStopped func() bool) (*Outgoing, error) {
 	return v.send(func(o *Outgoing) error { return o.listValues(isStopped) })
 }
 
-// SendExpanded is Send for redoubt 0.2.0. The snapshot is never thin. It may be a file that exists only while it is
+// SendExpanded is Send for a backup in one file. The snapshot is never thin. It may be a file that exists only while it is
 // read, and takes one random read for each value.
 func (v *Files) SendExpanded() (*Outgoing, error) {
 	return v.send(func(o *Outgoing) (err error) {

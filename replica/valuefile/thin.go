@@ -17,7 +17,7 @@ import (
 //	n is even  n/2 bytes of the state
 //	n is odd   a value of n/2 bytes is left out here; its offset follows as an unsigned varint
 //
-// It travels with its value files. Only redoubt 0.2.0 gets it with the values in their places, as a snapshot of
+// It travels with its value files. A backup may also get it with the values in their places, as a snapshot of
 // version 1.
 
 // ThinWriter writes one thin snapshot. Call Commit or Abort at the end.

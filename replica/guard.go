@@ -1,0 +1,53 @@
+package replica
+
+import (
+	"redoubt/metrics"
+	"redoubt/raft"
+	"redoubt/resp"
+)
+
+// The leader ends a large command if it runs out of memory or disk. The other members must play what has passed, so the
+// command ends before the node is in danger: the heap has reached its own limit, or the values have reached the reserve
+// of the log.
+//
+// A follower may still need more memory for the effects than the leader did. It does not pass its limit either. It
+// waits for a snapshot of the leader, which has the result.
+
+// guardEntry is called when the applier has asked for memory, and again and again during a long entry.
+func (l *applyLoop) guardEntry(bytes int, fits bool) {
+	if l.applier.IsInEntry() {
+		l.progress.Add(1)
+	}
+	switch {
+	case l.applier.ExecutesLargeCommand():
+		l.endCommandIfShort(fits)
+	case l.applier.PlaysLargeEffects() && !fits && l.raft.recent.Load().Role != raft.Leader:
+		l.waitWhileStuck(func() bool {
+			return l.raft.recent.Load().Role != raft.Leader && l.config.Heap.StillLacksRoom(bytes)
+		})
+	}
+}
+
+func (l *applyLoop) endCommandIfShort(fits bool) {
+	switch isFull := l.storage.values.Files.IsFull(); {
+	case isFull && (l.diskHadRoom || !fits): // a deletion on a short disk may go on in memory
+		l.applier.EndCommand(resp.ErrNoDiskOnLeader)
+	case !fits:
+		l.applier.EndCommand(resp.ErrNoMemoryOnLeader)
+	}
+}
+
+// countLargeCommand is ApplierHooks.LargeCommand.
+func (l *applyLoop) countLargeCommand(errText string) {
+	result := metrics.LargeOverLimit
+	switch errText {
+	case "":
+		result = metrics.LargePassed
+	case resp.ErrNoDiskOnLeader, resp.ErrNoMemoryOnLeader:
+		result = metrics.LargeNoRoom
+	}
+	if result == metrics.LargeNoRoom || errText == resp.ErrTooSlowOnLeader {
+		l.log.Warn("the leader has refused a large command", "event", "large_command", "err", errText)
+	}
+	l.metrics.Raft.LargeWrites(result).Inc()
+}

@@ -1,0 +1,31 @@
+package machine
+
+import "redoubt/resp"
+
+// No other node executes a command, so the leader may end one by its own clock, heap and disk (see fsm/guard.go). The
+// applier watches the clock, and its owner the rest. Only the goroutine of the applier may call these methods.
+
+// IsInEntry reports whether the applier executes commands or plays effects.
+func (a *Applier) IsInEntry() bool { return a.isPlaying || a.ahead.isExecuting }
+
+// ExecutesLargeCommand reports whether the applier executes a command that must not go on without room.
+func (a *Applier) ExecutesLargeCommand() bool {
+	_, isLarge := a.store.LargeCommand()
+	return a.ahead.isExecuting && isLarge
+}
+
+// PlaysLargeEffects reports whether the applier plays a committed entry that takes much memory.
+func (a *Applier) PlaysLargeEffects() bool {
+	_, isLarge := a.store.LargeCommand()
+	return a.isPlaying && isLarge
+}
+
+// endCommandIfLate bounds the time for which a command stops all writes, however slow its steps are.
+func (a *Applier) endCommandIfLate() {
+	if a.ahead.isExecuting && a.hooks.NowMs() > a.ahead.deadlineMs {
+		a.store.EndCommand(resp.ErrTooSlowOnLeader)
+	}
+}
+
+// EndCommand makes the command that is being executed end soon. It is undone, and its client gets errText.
+func (a *Applier) EndCommand(errText string) { a.store.EndCommand(errText) }
