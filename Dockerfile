@@ -1,6 +1,6 @@
 # syntax=docker/dockerfile:1
 # Two static binaries, and BusyBox and Bash for commands and health checks that need a shell.
-# Build with .git in the context: the version information comes from it.
+# Build with .git in the context: the version information and the source of redoubt-convert come from it.
 FROM --platform=$BUILDPLATFORM golang:1.27-bookworm AS build
 ARG TARGETOS
 ARG TARGETARCH
@@ -10,8 +10,9 @@ RUN ./busybox.sh /busybox $TARGETARCH && rm busybox.sh
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
-    go build -trimpath -ldflags '-s -w' -o /programs/ ./cmd/redoubt ./cmd/redoubt-convert \
+RUN export CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
+    && go build -trimpath -ldflags '-s -w' -o /programs/ ./cmd/redoubt \
+    && deploy/converter.sh --optional /programs \
     && deploy/image/files.sh /image /programs/redoubt /programs/redoubt-convert /busybox/package
 
 # deploy/image reads this stage, and builds the image of a release from it without Docker.

@@ -61,15 +61,17 @@ watch: ## watch a cluster live in the terminal (ADDR=127.0.0.1:7001)
 	$(GO) run ./cmd/redoubt watch --addr $(ADDR)
 
 # It cannot use what "go run" has compiled, because -trimpath and CGO_ENABLED change every package.
-build: converter ## build the static binaries bin/redoubt and bin/redoubt-convert (the first time takes minutes, also after "make run")
+build: ## build the static binaries bin/redoubt and bin/redoubt-convert (the first time takes minutes, also after "make run")
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/redoubt ./cmd/redoubt
+	GO='$(GO)' deploy/converter.sh --optional bin
 
-converter: ## build only bin/redoubt-convert, which converts the log of a stopped node to command level 6
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o bin/redoubt-convert ./cmd/redoubt-convert
+converter: ## build only bin/redoubt-convert, from the commit of release 0.4.0; it converts the logs of older releases
+	GO='$(GO)' deploy/converter.sh bin
 
 install: ## build both binaries into Go's directory for programs, ~/go/bin (GOBIN=DIR for another)
-	CGO_ENABLED=0 $(GO) install -trimpath -ldflags '$(LDFLAGS)' ./cmd/redoubt ./cmd/redoubt-convert
-	@$(GO) list -f 'installed {{.Target}}' ./cmd/redoubt ./cmd/redoubt-convert
+	CGO_ENABLED=0 $(GO) install -trimpath -ldflags '$(LDFLAGS)' ./cmd/redoubt
+	GO='$(GO)' deploy/converter.sh --optional "$$(dirname "$$($(GO) list -f '{{.Target}}' ./cmd/redoubt)")"
+	@$(GO) list -f 'installed {{.Target}}' ./cmd/redoubt
 
 deb: ## make only the Debian package for this processor, into dist/
 	deploy/dist.sh --only-debian dist $(VERSION) '$(REVISION)' linux/$$($(GO) env GOARCH)

@@ -17,7 +17,7 @@ import (
 
 // openDir returns the data directory at path, if it is one.
 func openDir(path string) (wal.Dir, error) {
-	files, err := FilesOf(path)
+	files, err := filesOf(path)
 	if err != nil {
 		return wal.Dir{}, err
 	}
@@ -92,8 +92,8 @@ type ownedFiles struct {
 	uid, gid int
 }
 
-// FilesOf returns the file system for writing the data directory.
-func FilesOf(dataDir string) (wal.FS, error) {
+// filesOf returns the file system for writing the data directory.
+func filesOf(dataDir string) (wal.FS, error) {
 	info, err := os.Stat(dataDir)
 	if err != nil {
 		return nil, err

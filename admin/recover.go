@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	"redoubt/admin/convert"
+	"redoubt/internal/heap"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/server/config"
@@ -29,7 +32,7 @@ type Recovery struct {
 }
 
 // Run describes to w what may be lost, recovers the node, and lists the next steps.
-func (r *Recovery) Run(w io.Writer) error {
+func (r *Recovery) Run(ctx context.Context, w io.Writer) error {
 	if err := refuseLink(r.DataDir); err != nil {
 		return err
 	}
@@ -63,6 +66,10 @@ func (r *Recovery) Run(w io.Writer) error {
 		return err
 	}
 	chosen.describeLoss(w)
+	converter, err := chosen.findConverter()
+	if err != nil {
+		return err
+	}
 	if r.DryRun {
 		fmt.Fprintf(w, "Nothing was changed: this was a dry run.\n")
 		return nil
@@ -70,12 +77,31 @@ func (r *Recovery) Run(w io.Writer) error {
 	if !r.Confirm() {
 		return errors.New("nothing was changed")
 	}
+	if converter != nil {
+		fmt.Fprintf(w, "%s converts the log of commands first.\n", convert.Name)
+		converter.HeapBytes = heap.LimitBytes()
+		if err := converter.Run(ctx, r.DataDir); err != nil {
+			return err
+		}
+	}
 	id, err := replica.Recover(chosen.dir, chosen.id, chosen.found, wal.NewClusterID(), alone)
 	if err != nil {
 		return err
 	}
 	describeNext(w, &id, r.DataDir)
 	return nil
+}
+
+// findConverter returns nil if the log needs none now. The converter refuses a log that has lost its end, so the start
+// after the recovery converts that.
+func (s *survivor) findConverter() (*convert.Converter, error) {
+	if s.found.LostEnd != nil {
+		return nil, nil
+	}
+	if isNeeded, err := convert.IsNeeded(s.dir); !isNeeded {
+		return nil, err
+	}
+	return convert.Find()
 }
 
 // refuseLink refuses a data directory that is a symbolic link. A user who has copied only the link

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 
 	"redoubt/admin/backup"
+	"redoubt/admin/convert"
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/machine"
@@ -24,7 +25,7 @@ type Restoration struct {
 
 // Run creates the directory, and lists the next steps on w.
 func (r *Restoration) Run(ctx context.Context, w io.Writer) error {
-	files, err := FilesOf(r.DataDir)
+	files, err := filesOf(r.DataDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		files = wal.OS()
 	} else if err != nil {
@@ -35,11 +36,11 @@ func (r *Restoration) Run(ctx context.Context, w io.Writer) error {
 		return err
 	}
 	replay, err := r.From.Load(ctx)
-	switch {
+	switch refusal, _ := errors.AsType[*convert.Error](err); {
 	case errors.Is(err, machine.ErrDiverged):
 		return fmt.Errorf("%w; --ignore-hashes restores the result of the replay", err)
-	case errors.Is(err, fsm.ErrOldLevel): // 0.2.0 must restore them, and it needs an empty directory
-		return errors.Join(err, dir.CancelRestore())
+	case errors.Is(err, fsm.ErrOldLevel), refusal != nil && refusal.ExitCode == convert.ExitVersion:
+		return errors.Join(err, dir.CancelRestore()) // 0.2.0 may have to restore them, and it needs an empty directory
 	case err != nil:
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"redoubt/admin/backup"
+	"redoubt/admin/convert"
 	"redoubt/fsm"
 	"redoubt/internal/heap"
 	"redoubt/raft"
@@ -154,6 +155,13 @@ func CopyState(ctx context.Context, login resp.Servers, from, dataDir string, w 
 	isKnown := func(m raft.Member) bool { return m.Incarnation != 0 && m.Incarnation == to.member(m.ID).Incarnation }
 	if s.cluster != to.id.ClusterID || !slices.ContainsFunc(s.Meta.Config.Members, isKnown) {
 		return fmt.Errorf("%s has no state of the cluster that %s belongs to", from, dataDir)
+	}
+	// The copy is at fsm.LevelEffects, and no converter executes commands after such a state.
+	if isOld, err := convert.IsNeeded(to.dir); err != nil {
+		return err
+	} else if isOld && to.index > s.Meta.Index {
+		return fmt.Errorf("%s has a log of commands that goes on after the state: copy it with redoubt 0.4.0, "+
+			"or with the release that has written it", dataDir)
 	}
 	write := func(w io.Writer) error { return replica.Encode(w, s.Store) }
 	if err := to.dir.ReplaceState(s.Meta, rand.Uint64(), write); err != nil {

@@ -2,7 +2,7 @@
 # Creates all files of a release and their checksums: an archive for each target, a Debian package for each
 # target with Linux, one image for all of those with the source of its tools, and the Helm chart. "make dist"
 # runs it. The same commit, tools, BusyBox and Bash always give identical files. It requires GNU tar,
-# dpkg-deb, and what image/busybox.sh needs.
+# dpkg-deb, the history of the repository for converter.sh, and what image/busybox.sh needs.
 #
 #   deploy/dist.sh [--only-debian] DIRECTORY VERSION REVISION linux/amd64 darwin/arm64 …
 set -euo pipefail
@@ -40,7 +40,8 @@ for target in "$@"; do
 	mkdir "$work/$name"
 	# The revision is set by the linker, so the binary does not depend on .git.
 	GOOS=$os GOARCH=$arch go build -trimpath -buildvcs=false \
-		-ldflags "-s -w -X main.linkedRevision=$revision" -o "$work/$name/" ./cmd/redoubt ./cmd/redoubt-convert
+		-ldflags "-s -w -X main.linkedRevision=$revision" -o "$work/$name/" ./cmd/redoubt
+	GOOS=$os GOARCH=$arch deploy/converter.sh "$work/$name"
 	cp -r {README,CHANGELOG,CONTRIBUTING,SECURITY}.md docs LICENSE deploy/redoubt.{service,conf} "$work/completion" "$work/$name"
 	rm -r "$work/$name/docs/generate"
 	[ "$os" != linux ] || deploy/debian/build.sh "$work/$name" "$version" "$arch" "$out/redoubt_${version}_$arch.deb"

@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 read -r version commit < <(tail -n 1 lab/upgrade/releases)
-program=$PWD/bin/redoubt-$version
+program=$PWD/bin/redoubt-$version-${commit:0:12}
 if [ ! -x "$program" ]; then
 	source=$(mktemp -d)
 	trap 'rm -rf "$source"' EXIT

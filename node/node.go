@@ -70,6 +70,7 @@ type Node struct {
 
 	loaded            chan struct{} // closed when load has returned
 	replica           *replica.Node // set before that; nil after an error
+	converting        sync.Mutex    // held while redoubt-convert runs
 	notingRequirePass sync.Mutex
 	isHandingOver     atomic.Bool
 
@@ -91,6 +92,7 @@ func Run(ctx context.Context, c *config.Settings, program Program) error {
 		return err
 	}
 	ctx = n.build(ctx)
+	defer n.converting.Lock() // the process must not end before it has killed the converter
 	defer n.cancel(nil)
 	return n.run(ctx)
 }
@@ -232,10 +234,17 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 		return nil, "", err
 	}
 	dir := n.dir()
+	converter, err := n.findConverter(ctx)
+	if err != nil {
+		return nil, "", err
+	}
 	if err := dir.CheckReserve(n.reserve != nil); err != nil {
 		return nil, "", err
 	}
 	id, origin, err := n.findIdentity(ctx, dir)
+	if err == nil && converter != nil && origin == "" { // an import sets the old data aside
+		err = n.convert(ctx, converter)
+	}
 	if err != nil {
 		return nil, "", err
 	}

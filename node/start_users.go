@@ -2,11 +2,9 @@ package node
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"fmt"
 
-	"redoubt/fsm"
 	"redoubt/server/config"
 )
 
@@ -56,7 +54,7 @@ func (n *Node) noteRequirePass(password string) {
 }
 
 // takeUsers puts the users and the password of this start into force on a single node.
-func (n *Node) takeUsers(ctx context.Context, v *startValues) error {
+func (n *Node) takeUsers(v *startValues) error {
 	if !n.replacesUsers(v) {
 		v.now.KeepsUsers = v.saved.KeepsUsers && n.config.HasFirstUsers()
 		isCurrent := n.hasAlwaysBeenAlone() || v.isEdited(requirePass)
@@ -67,9 +65,6 @@ func (n *Node) takeUsers(ctx context.Context, v *startValues) error {
 	}
 	if n.server.HasUsers(v.users) {
 		return nil
-	}
-	if err := n.awaitLevel(ctx, fsm.HighestLevel); err != nil { // an older one would read the users differently
-		return err
 	}
 	if err := n.beginChange(v, allUsers); err != nil {
 		return err

@@ -140,7 +140,7 @@ func (n *Node) hasAlwaysBeenAlone() bool {
 
 // putIntoForce writes only what differs, so most starts need no room on the disk.
 func (n *Node) putIntoForce(ctx context.Context, v *startValues) error {
-	if err := n.awaitLevel(ctx, fsm.LowestLevel); err != nil {
+	if err := n.awaitState(ctx); err != nil {
 		return err
 	}
 	settings := n.settingsToTake(v)
@@ -156,7 +156,7 @@ func (n *Node) putIntoForce(ctx context.Context, v *startValues) error {
 			return err
 		}
 	}
-	return n.takeUsers(ctx, v)
+	return n.takeUsers(v)
 }
 
 // beginChange marks values as unknown before they change. After a crash, the next start sets them again.
@@ -241,18 +241,15 @@ func (n *Node) warnOfOtherValues(v *startValues) {
 
 // found gives a new cluster its first values.
 func (n *Node) found(ctx context.Context, v *startValues) error {
-	if err := cmp.Or(n.saveLastStart(v, lastStart{IsFounder: true}), n.awaitLevel(ctx, fsm.LowestLevel)); err != nil {
+	if err := cmp.Or(n.saveLastStart(v, lastStart{IsFounder: true}), n.awaitState(ctx)); err != nil {
 		return err
 	}
 	return n.server.SetClusterSettings(v.settings, true)
 }
 
-// awaitLevel returns when the node has the current state, and that has a command level.
-func (n *Node) awaitLevel(ctx context.Context, level uint64) error {
-	return await.Done(ctx, "the command level", func() (bool, error) {
-		s := n.handle.Recent()
-		return s.CaughtUp && s.Level >= level, nil
-	})
+// awaitState returns when the node has the current state.
+func (n *Node) awaitState(ctx context.Context) error {
+	return await.Done(ctx, "the state", func() (bool, error) { return n.handle.Recent().CaughtUp, nil })
 }
 
 // notInForce returns those values that the cluster does not have.

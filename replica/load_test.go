@@ -145,61 +145,9 @@ func TestWritesBelowTheLowestLevelAreRefusedAndNotTouched(t *testing.T) {
 		if tt.isRefused != errors.Is(err, fsm.ErrOldLevel) || !tt.isRefused && err != nil {
 			t.Errorf("%s: %v, want a refusal: %t", name, err, tt.isRefused)
 		}
-		id, seen, err := c.DataDir.Inspect()
-		if err == nil {
-			_, err = Recover(c.DataDir, id, seen, wal.NewClusterID(), id.Bootstrap)
-		}
-		if tt.isRefused != errors.Is(err, fsm.ErrOldLevel) || !tt.isRefused && err != nil {
-			t.Errorf("%s: recover: %v, want a refusal: %t", name, err, tt.isRefused)
-		}
 		if tt.isRefused && !maps.Equal(filesOf(t, c.DataDir.Path), before) {
 			t.Errorf("%s: the files have changed", name)
 		}
 	}
 }
 
-// A node has stopped between the rise and its snapshot.
-func TestRecoveryAtTheLevelOfEffectsKeepsNoCommands(t *testing.T) {
-	set := fsm.AppendEntry(nil, batchOf("SET a 1").Commands)
-	for level, keepsLog := range map[uint64]bool{fsm.LevelEffects - 1: true, fsm.LevelEffects: false} {
-		c := directoryWith(t, 0, fsm.LevelEntry(fsm.LowestLevel), set, fsm.LevelEntry(level))
-		id, seen, err := c.DataDir.Inspect()
-		if err == nil {
-			c.Identity, err = Recover(c.DataDir, id, seen, wal.NewClusterID(), id.Bootstrap)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		log, rec, store, err := (&storage{config: c}).load(&loading{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer log.Close()
-		hasData := store.Level() == level && store.Stats().Keys == 1
-		if slices.ContainsFunc(rec.Entries, machine.IsCommands) != keepsLog || hasData == keepsLog {
-			t.Errorf("level %d: the log has %d entries, the snapshot level %d", level, len(rec.Entries), store.Level())
-		}
-	}
-}
-
-// Otherwise the node would report the hash of the old level for the index of its snapshot.
-func TestConvertedLogHasItsLevelFromTheStart(t *testing.T) {
-	c := directoryWith(t, 1, fsm.LevelEntry(5))
-	err := c.DataDir.Convert(wal.Conversion{
-		Level:    fsm.LevelEffects,
-		IsNeeded: func() (bool, error) { return true, nil },
-		Write:    func(*wal.Stored, wal.Dir, func(raft.Entry) error) error { return nil }, // the snapshot has all
-		Check:    func(*wal.Stored, wal.Dir) error { return nil },
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	log, _, store, err := (&storage{config: c}).load(&loading{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
-	if store.Level() != fsm.LevelEffects {
-		t.Errorf("the state has level %d", store.Level())
-	}
-}

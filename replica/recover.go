@@ -14,16 +14,11 @@ import (
 
 // Recover makes a new cluster from the data directory of a stopped node, see wal.Dir.Recover. A term
 // that elections cannot have reached was forged, and may leave no room for more. Then the new cluster
-// keeps the data, but not the log. So it does if commands precede fsm.LevelEffects in the log, which a later version
-// could not apply. Data that a node refuses with fsm.ErrOldLevel are refused here, too.
+// keeps the data, but not the log.
 func Recover(
 	dir wal.Dir, id wal.Identity, seen wal.Recovered, clusterID string, config raft.Configuration,
 ) (wal.Identity, error) {
-	isMixed, err := checkLogLevels(dir, id)
-	if err != nil {
-		return id, err
-	}
-	if seen.HardState.Term < machine.MaxTermJump && (!isMixed || seen.LostEnd != nil) { // Open refuses a lost end
+	if seen.HardState.Term < machine.MaxTermJump {
 		return dir.Recover(seen, clusterID, config)
 	}
 	log, rec, err := wal.Open(dir, id, wal.Options{HighestLevel: fsm.HighestLevel})
@@ -38,45 +33,6 @@ func Recover(
 		return id, err
 	}
 	return dir.RecoverFrom(seen, clusterID, config, func(w io.Writer) error { return Encode(w, store) })
-}
-
-// checkLogLevels returns an fsm.ErrOldLevel if the start of a node would. It changes no data. Other errors
-// are left to the recovery. isMixed is the result of risesAfterCommands.
-func checkLogLevels(dir wal.Dir, id wal.Identity) (isMixed bool, _ error) {
-	c := Config{DataDir: dir, Store: fsm.Config{Databases: id.Databases}, Heap: processHeap()}
-	s := storage{config: &c}
-	defer s.closeValues()
-	options := c.logOptions()
-	options.Accept = func(log *wal.Log, snapshot *wal.SnapshotFile) (err error) {
-		isMixed = risesAfterCommands(log, snapshot)
-		if snapshot == nil || !snapshot.IsThin { // that has a newer level
-			_, err = s.loadState(snapshot, &loading{})
-		}
-		return cmp.Or(err, errors.New("replica: the log was only checked"))
-	}
-	if _, _, err := wal.Open(dir, id, options); errors.Is(err, fsm.ErrOldLevel) {
-		return false, err
-	}
-	return isMixed, nil
-}
-
-// risesAfterCommands reports whether the log after a snapshot, which may be nil, has commands and then the rise to
-// fsm.LevelEffects. That lasts only until the next snapshot.
-func risesAfterCommands(log *wal.Log, snapshot *wal.SnapshotFile) bool {
-	after, hasCommands := uint64(0), false
-	if snapshot != nil {
-		after = snapshot.Meta.Index
-	}
-	for entries, _ := log.Entries(after); len(entries) > 0; entries, _ = log.Entries(after) {
-		for _, e := range entries {
-			level, _ := fsm.EntryLevel(e.Data)
-			if machine.IsEffects(e) || e.Type == raft.EntryCommand && level >= fsm.LevelEffects {
-				return hasCommands
-			}
-			after, hasCommands = e.Index, hasCommands || machine.IsCommands(e)
-		}
-	}
-	return false
 }
 
 // applyLog returns the state after the last entry of a log.

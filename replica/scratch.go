@@ -16,7 +16,6 @@ import (
 type Scratch struct {
 	*valuefile.Files
 	cleaned valuefile.Stats // after the last cleaning
-	first   uint64          // offset of its own values; a cleaning would only copy the others
 }
 
 // NewScratch lets the state of c be larger than the heap. Its pages and its cache have fixed shares, so the caller may
@@ -37,35 +36,6 @@ func NewReplayScratch(directory string, c *fsm.Config) *Scratch {
 	return &Scratch{Files: values.Files}
 }
 
-// LoadUnchanged returns the state of a snapshot, which may be nil, and changes no file of its data directory. New cold
-// values go to nameless files in scratch. The caller must close the Scratch, also after an error.
-func LoadUnchanged(dir, scratch wal.Dir, snapshot *wal.SnapshotFile, c fsm.Config) (*fsm.Store, *Scratch, error) {
-	h := processHeap()
-	options := valueOptions(h)
-	options.Files.ScratchName = "values-"
-	values, _ := cold.Open(scratch, options) // it reads nothing
-	c.Values = values.Values()
-	shareHeap(&c, values, h)
-	s := &Scratch{Files: values.Files}
-	if snapshot == nil {
-		return fsm.New(c), s, nil
-	}
-	if snapshot.IsThin {
-		if err := s.Borrow(dir, snapshot.ID); err != nil {
-			return nil, s, err
-		}
-	}
-	s.first, s.cleaned = s.Next()-s.Base(), s.Stats()
-	loader := Loader{Dir: dir, Values: values, Store: c, Check: func() error {
-		if s.IsFull() { // the values would fill the memory
-			return s.Flush()
-		}
-		return nil
-	}}
-	store, _, err := loader.read(*snapshot)
-	return store, s, err
-}
-
 // processHeap returns the heap of a program that has only one state.
 func processHeap() *memory.Heap { return memory.NewHeap(heap.LimitBytes(), heap.Runtime{}) }
 
@@ -78,7 +48,7 @@ func (s *Scratch) CleanIfDue(state *fsm.Store) error {
 		return nil
 	}
 	state.EndView(state.View()) // the store forgets the addresses of its dry runs
-	if err := s.SweepFrom(s.first, ValuesOf(state)); err != nil {
+	if err := s.SweepFrom(0, ValuesOf(state)); err != nil {
 		return err
 	}
 	s.cleaned = s.Stats()

@@ -17,7 +17,7 @@ type highWater struct {
 	// Clean is true from a Close to the next Open: the last segment was synced successfully,
 	// and nothing was written since.
 	Clean bool
-	// Converted is zero unless Convert has replaced the log.
+	// Converted is zero unless a conversion has replaced the log.
 	Converted converted `json:",omitzero"`
 }
 

@@ -1,10 +1,12 @@
 package wal
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"redoubt/raft"
 )
@@ -62,7 +64,20 @@ func (d Dir) CreateFromFiles(id Identity, writeFiles func() error) error {
 
 // clearRestore deletes the files of a restore that has not ended. The next one needs their room.
 func (d Dir) clearRestore() error {
-	return d.inNewDir(func() error { return wrap(d.removeValues()) })
+	return d.inNewDir(func() error { return wrap(cmp.Or(d.removeValues(), d.removeTemporary())) })
+}
+
+// TemporaryPrefix begins the name of a directory that a restore needs only while it runs.
+const TemporaryPrefix = ".redoubt-convert-"
+
+func (d Dir) removeTemporary() error {
+	names, err := d.FS.ReadDir(d.Path)
+	for i := 0; i < len(names) && err == nil; i++ {
+		if strings.HasPrefix(names[i], TemporaryPrefix) {
+			err = removeTree(d.FS, d.path(names[i]))
+		}
+	}
+	return err
 }
 
 func (d Dir) removeValues() error {

@@ -16,8 +16,7 @@ log files never change after that, unless they are damaged and stored again.
 Two log files may overlap, because an entry of an index is the same everywhere. But one may have it as
 commands, and the other as effects (effects.go).
 
-BACKUP is written again with each state, and whenever it is missing. A restore does not need it. Its version
-is 2 as soon as the log has effects, so that redoubt 0.3.0 refuses the place.
+BACKUP is written again with each state, and whenever it is missing. A restore does not need it.
 
 # One history
 
@@ -35,6 +34,7 @@ a Range. A range ends where the nodes truncated their log before the next backup
 range begins with a state.
 
 Replay applies the entries as a node does. The leader writes hashes of its state into the log.
-Replay compares its own state with them, and with every stored state that it passes.
+Replay compares its own state with them, and with every stored state that it passes. Entries of commands
+go through redoubt-convert first, in a temporary directory (convert.go).
 */
 package backup

@@ -69,22 +69,3 @@ func (r *Run) mayReplace(ctx context.Context, l logFile, entries []raft.Entry) (
 	}
 	return err == nil && mayFollow(entries, later[l.Index+1-next.First:]), nil
 }
-
-// markEffects comes before a file with effects. redoubt 0.3.0 would skip them, and restore old data without a warning.
-func (r *Run) markEffects(ctx context.Context, entries []raft.Entry) error {
-	if r.about.Version >= effectsVersion || !slices.ContainsFunc(entries, machine.IsEffects) {
-		return nil
-	}
-	r.about.Version = effectsVersion
-	return r.describe(ctx, r.databases(), true)
-}
-
-// stateHashes are those that a state may have in a name: its own, and the one that it has after a conversion.
-type stateHashes struct{ own, ofEffects uint64 }
-
-func hashesOf(s *fsm.Store) stateHashes { return stateHashes{s.Hash(), s.HashOfEffects()} }
-
-func (h stateHashes) has(hash uint64) bool { return hash == h.own || hash == h.ofEffects }
-
-// isSame compares the hashes of effects if only one of the states is at fsm.LevelEffects.
-func (h stateHashes) isSame(other stateHashes) bool { return h.has(other.own) || other.has(h.own) }

@@ -19,6 +19,9 @@ var ErrForeign = errors.New("the backup has another history than this cluster")
 // ErrMixed: the files of a place do not belong together.
 var ErrMixed = errors.New("the place has files of two histories")
 
+// errMixedTerms follows the name of a log file whose term is too low.
+var errMixedTerms = mixed("this file", "the entries before it")
+
 func mixed(one, other string) error {
 	return fmt.Errorf("%w: %s and %s do not belong together; move the files of one history to another place",
 		ErrMixed, one, other)

@@ -21,6 +21,8 @@ type Nodes struct {
 	next   int          // index in Addrs of the node to ask next
 }
 
+var errOldNode = errors.New("the node is older than redoubt 0.4.0: back it up with its own release, or with 0.4.0")
+
 // Close closes the connection. The next call opens a new one.
 func (s *Nodes) Close() {
 	if s.client != nil {
@@ -55,24 +57,24 @@ func (s *Nodes) askOne(ctx context.Context, try func(*resp.Client) error) (err e
 	}
 	client := s.client
 	defer context.AfterFunc(ctx, func() { _ = client.Close() })()
-	return try(client)
+	if err = try(client); errors.Is(err, resp.ErrorReply(resp.ErrSyntax)) {
+		return errOldNode
+	}
+	return err
 }
 
 // State implements Source.
 func (s *Nodes) State(ctx context.Context, stored []valuefile.FileID) (*StateStream, error) {
-	var ids []string
+	request := []string{"FILES", alive}
 	for _, id := range stored {
-		ids = append(ids, id.String())
+		request = append(request, id.String())
 	}
-	return s.askState(ctx,
-		append([]string{"FILES", alive}, ids...),
-		append([]string{"FILES"}, ids...), // redoubt 0.3.0
-		[]string{"STATE"})                 // redoubt 0.2.0
+	return s.askState(ctx, request...)
 }
 
 // LocalState returns the state that a node has itself, even if it differs from that of the others.
 func (s *Nodes) LocalState(ctx context.Context) (*StateStream, error) {
-	return s.askState(ctx, []string{"STATE", "LOCAL"})
+	return s.askState(ctx, "STATE", "LOCAL")
 }
 
 // A node closes a client that reads nothing for some time, and a backup reads nothing while its place is busy. So it
@@ -82,15 +84,9 @@ const (
 	aliveEvery = time.Second
 )
 
-// askState uses the first request that the node knows.
-func (s *Nodes) askState(ctx context.Context, requests ...[]string) (out *StateStream, err error) {
+func (s *Nodes) askState(ctx context.Context, request ...string) (out *StateStream, err error) {
 	err = s.ask(ctx, func(client *resp.Client) (err error) {
-		var request []string
-		for _, request = range requests {
-			if out, err = beginState(client, request...); !errors.Is(err, resp.ErrorReply(resp.ErrSyntax)) {
-				break
-			}
-		}
+		out, err = beginState(client, request...)
 		if err != nil {
 			return err
 		}
@@ -153,15 +149,13 @@ func (s *Nodes) After(ctx context.Context, index uint64) (page *Page, err error)
 	isCut, isShort := false, false
 	err = s.ask(ctx, func(client *resp.Client) (err error) {
 		page, err = askPage(client, fmt.Sprint(index), "EFFECTS")
-		if errors.Is(err, resp.ErrorReply(resp.ErrSyntax)) {
-			page, err = askPage(client, fmt.Sprint(index)) // redoubt 0.3.0
-		}
 		if err != nil {
 			isCut = isCut || strings.HasPrefix(err.Error(), "GAP ")
 			isShort = isShort || strings.HasPrefix(err.Error(), resp.LogEndsBeforePrefix)
 			return err
 		}
-		page.History, err = historyOfNode(client)
+		history, err := client.Call("REDOUBT", "BACKUP", "HISTORY")
+		page.History = history.Str
 		return err
 	})
 	switch {
@@ -206,15 +200,6 @@ func askPage(client *resp.Client, request ...string) (*Page, error) {
 		_, err = io.CopyN(io.Discard, client.Raw(), int64(len("\r\n")))
 	}
 	return &Page{Cluster: lines[1], Newest: newest, Pack: pack}, err
-}
-
-// historyOfNode returns the history id, or "" if the node is too old for the question.
-func historyOfNode(client *resp.Client) (string, error) {
-	v, err := client.Call("REDOUBT", "BACKUP", "HISTORY")
-	if err != nil && err.Error() == resp.ErrSyntax {
-		return "", nil
-	}
-	return v.Str, err
 }
 
 // Done implements Source.

@@ -20,7 +20,8 @@ type Backup struct {
 	*Catalogue
 	// IgnoreHashes lets a replay continue if the log has another hash than the state.
 	IgnoreHashes bool
-	// ScratchDir takes the values that do not fit into the memory. It is optional, see replica.NewScratch.
+	// ScratchDir takes the values that do not fit into the memory, and the files of a conversion. It is optional, see
+	// replica.NewScratch.
 	ScratchDir string
 	Tasks      *progress.Tracker // optional
 
@@ -58,18 +59,24 @@ type Replay struct {
 	named   Point // the position as a file name has it; at command level 1 only this date goes back
 	state   State // from which it began
 	values  *replica.Scratch
+	// converted has the entries after the state as effects, if the place has them as commands. It may be nil.
+	converted *convertedLog
 }
 
-// Load loads a state. If its file is damaged, the error is a *wal.CorruptError.
-func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
+// Load loads a state, for a replay up to an index. If its file is damaged, the error is a *wal.CorruptError.
+func (b *Backup) Load(ctx context.Context, s State, upTo uint64) (*Replay, error) {
 	if err := b.checkState(ctx, b.place, s, b.heads); err != nil { // Open may have been unable to read it
 		return nil, err
 	}
 	if err := b.heads.checkHistory(b.withBroken().States); err != nil {
 		return nil, err
 	}
+	converted, err := b.convert(ctx, s, upTo) // first, because the memory may hold only one state
+	if err != nil {
+		return nil, err
+	}
 	config := fsm.Config{Databases: b.heads[s].Databases, ClusterID: b.about.Cluster}
-	replay := &Replay{backup: b, named: s.Point, state: s}
+	replay := &Replay{backup: b, named: s.Point, state: s, converted: converted}
 	replay.values = replica.NewReplayScratch(b.ScratchDir, &config)
 	if err := replay.load(ctx, config); err != nil {
 		replay.Close()
@@ -80,7 +87,7 @@ func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
 
 func (r *Replay) load(ctx context.Context, config fsm.Config) error {
 	b, s := r.backup, r.state
-	if err := b.fetchValues(ctx, s, r.values.Files); err != nil {
+	if err := b.fetchValues(ctx, s, r.values.Import); err != nil {
 		return err
 	}
 	file, err := b.place.Get(ctx, s.name())
@@ -106,7 +113,7 @@ func (r *Replay) load(ctx context.Context, config fsm.Config) error {
 		}
 		return fmt.Errorf("%s: %w", s.name(), err)
 	}
-	if payload.Meta().Index != s.Index || store.Date() != s.Ms || !hashesOf(store).has(s.Hash) {
+	if payload.Meta().Index != s.Index || store.Date() != s.Ms || store.Hash() != s.Hash && store.HashOfEffects() != s.Hash {
 		return &wal.CorruptError{
 			File: s.name(),
 			Reason: fmt.Sprintf("the file has another state: index %d, time %d, hash %016x",
@@ -114,11 +121,14 @@ func (r *Replay) load(ctx context.Context, config fsm.Config) error {
 		}
 	}
 	r.applier = machine.NewApplier(store, payload.Meta(), 0, machine.ApplierHooks{})
-	return nil
+	return store.RaiseLevel(fsm.LevelEffects)
 }
 
-// Close frees the room that the values take on the disk.
-func (r *Replay) Close() { r.values.Close() }
+// Close frees the room that the replay takes on the disk.
+func (r *Replay) Close() {
+	r.values.Close()
+	r.converted.remove()
+}
 
 // Store returns the state. The caller must not change it.
 func (r *Replay) Store() *fsm.Store { return r.applier.Store() }
@@ -138,7 +148,7 @@ func (r *Replay) Now() Point { return Point{r.applier.Index(), r.Store().Date()}
 // Contradiction returns a machine.ErrDiverged if the log had another hash than the state.
 func (r *Replay) Contradiction() error { return r.applier.Contradiction() }
 
-// Forward applies the following entries, up to index or to the next gap.
+// Forward applies the following entries, up to index or to the next gap. index must not be beyond that of Load.
 func (r *Replay) Forward(ctx context.Context, index uint64) error {
 	task, first := r.backup.Tasks.Begin(progress.Report{Task: "replay"}), r.applier.Index()
 	defer task.End()
@@ -148,7 +158,7 @@ func (r *Replay) Forward(ctx context.Context, index uint64) error {
 		}
 		task.Extrapolate(float64(entries[len(entries)-1].Index-first) / float64(index-first))
 		if entries[0].Term < r.applier.Term() {
-			return mixed("this file", "the entries before it")
+			return errMixedTerms
 		}
 		r.named = pointBehind(r.named, entries)
 		if err := r.apply(entries); err != nil {
@@ -161,9 +171,19 @@ func (r *Replay) Forward(ctx context.Context, index uint64) error {
 	})
 }
 
-// apply is the only place where a backup executes entries of commands. The first entry of effects raises the level.
+// apply applies the next entries of the place, or their converted form.
 func (r *Replay) apply(entries []raft.Entry) error {
-	return r.applier.ReplayEach(entries, func() error { return r.values.CleanIfDue(r.Store()) })
+	for len(entries) > 0 {
+		next, err := r.converted.formOf(entries)
+		if err == nil {
+			err = r.applier.ReplayEach(next, func() error { return r.values.CleanIfDue(r.Store()) })
+		}
+		if err != nil {
+			return err
+		}
+		entries = entries[len(next):]
+	}
+	return nil
 }
 
 // read visits the entries that follow index after, file by file, up to upTo or to the next gap. Where

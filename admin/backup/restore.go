@@ -78,8 +78,9 @@ func (b *Backup) replayTo(ctx context.Context, r Range, index uint64) (*Replay, 
 		if s.Index > index {
 			continue
 		}
-		switch replay, err := b.Load(ctx, s); {
+		switch replay, err := b.Load(ctx, s, index); {
 		case err == nil:
+			defer replay.converted.remove()
 			if err = replay.Forward(ctx, index); isDamage(err) {
 				err = fmt.Errorf("%w; --until %d restores the moment before it", err, replay.Now().Index)
 			}

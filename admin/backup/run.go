@@ -54,7 +54,7 @@ type StateStream struct {
 // Page is a part of the log.
 type Page struct {
 	Cluster string
-	History string // id; "" if the cluster has none yet, or the node is too old to tell it
+	History string // id; "" if the cluster has none yet
 	Newest  uint64 // the commit index at the time of the call
 	Pack    []byte // packed entries; empty if there are none
 }
@@ -263,8 +263,7 @@ func (r *Run) list(ctx context.Context) (err error) {
 
 // describe writes the file BACKUP for the cluster that has answered, if it differs or always.
 func (r *Run) describe(ctx context.Context, databases int, always bool) error {
-	version := max(formatVersion, r.about.Version)
-	a := about{Version: version, Cluster: r.cluster, Databases: databases, History: r.history}
+	a := about{Version: formatVersion, Cluster: r.cluster, Databases: databases, History: r.history}
 	if a == r.about && !always {
 		return nil
 	}
@@ -370,7 +369,7 @@ func packedBytes(entries []raft.Entry) (bytes int) {
 
 // storeLog writes one pack, so that the first bytes of the file tell its size.
 func (r *Run) storeLog(ctx context.Context, l logFile, entries []raft.Entry) error {
-	if err := r.markEffects(ctx, entries); err != nil {
+	if err := r.describe(ctx, r.databases(), false); err != nil { // its version comes before the first effects
 		return err
 	}
 	pack := wal.PackChain(make([]byte, 0, min(packedBytes(entries), 2*maxLogBytes)+bytes.MinRead), entries)

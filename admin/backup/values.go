@@ -122,7 +122,7 @@ func (r *Run) unneededValues(outdated []string) (names []string) {
 }
 
 // fetchValues copies the value files of a state.
-func (b *Backup) fetchValues(ctx context.Context, s State, to *valuefile.Files) error {
+func (b *Backup) fetchValues(ctx context.Context, s State, keep func(valuefile.FileID, io.Reader) error) error {
 	values := b.heads[s].values
 	task := b.Tasks.Begin(progress.Report{Task: "fetch values", TotalBytes: values.Bytes()})
 	defer task.End()
@@ -131,7 +131,7 @@ func (b *Backup) fetchValues(ctx context.Context, s State, to *valuefile.Files) 
 		if err != nil {
 			return err
 		}
-		err = to.Import(id, id.Checked(task.Reader(file), nameOf(id)))
+		err = keep(id, id.Checked(task.Reader(file), nameOf(id)))
 		if err := errors.Join(err, file.Close(), ctx.Err()); err != nil {
 			return err
 		}

@@ -31,23 +31,23 @@ func (b *Backup) Verify(ctx context.Context) (done Verified, err error) {
 	b.readsAll = true
 	defer func() { b.readsAll = false }()
 	for _, r := range b.Ranges() {
-		var reached stateHashes // by the replay of the log before s
+		var reached uint64 // the hash after the replay of the log before s
 		for i, s := range r.States {
 			next := State{Point: r.End}
 			if i+1 < len(r.States) {
 				next = r.States[i+1]
 			}
-			replay, err := b.Load(ctx, s)
+			replay, err := b.Load(ctx, s, next.Index)
 			if err != nil {
 				return done, err
 			}
-			if i > 0 && !reached.isSame(hashesOf(replay.Store())) {
+			if hash := replay.Store().Hash(); i > 0 && hash != reached {
 				replay.Close()
 				return done, fmt.Errorf("%s: after a replay of the log the state has hash %016x, but %s has %016x",
-					r.States[i-1].name(), reached.own, s.name(), s.Hash)
+					r.States[i-1].name(), reached, s.name(), hash)
 			}
 			err = replay.reaches(ctx, next)
-			reached = hashesOf(replay.Store())
+			reached = replay.Store().Hash()
 			replay.Close()
 			if err != nil {
 				return done, fmt.Errorf("%s: %w", s.name(), err)

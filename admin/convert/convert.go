@@ -1,102 +1,94 @@
 package convert
 
 import (
+	"context"
 	"errors"
 	"fmt"
-
-	"redoubt/fsm"
-	"redoubt/raft"
-	"redoubt/replica"
-	"redoubt/replica/machine"
-	"redoubt/wal"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"strings"
 )
 
-// Conversion is one run of the converter.
-type Conversion struct {
-	Dir wal.Dir
+// Name is that of the program's file.
+const Name = "redoubt-convert"
+
+// ExitVersion is the exit code for data that need another release.
+const ExitVersion = 4
+
+// Error says why data were not converted.
+type Error struct {
+	ExitCode int // each has the same meaning as for redoubt
+	Text     string
+}
+
+func (e *Error) Error() string { return e.Text }
+
+// ErrMissing is the error of Find.
+var ErrMissing = &Error{ExitVersion, "the data have a log of commands, which only " + Name + " can read, " +
+	"and that program is neither beside this one nor in PATH: install it from any package of redoubt, " +
+	"or build it with make converter (docs/operations/UPGRADE.md)"}
+
+// Converter is the program and its settings.
+type Converter struct {
 	// IgnoresHashes lets it go on if the log has another hash than the replay. The new log then has that hash too.
 	IgnoresHashes bool
-
-	// AllowsLongEntries is for nodes that get more memory than they had, see machine.ErrLongEntry.
+	// AllowsLongEntries lets it write entries that the smallest node of the cluster could not have held.
 	AllowsLongEntries bool
+	// HeapBytes limits its memory; 0: it asks the cgroup.
+	HeapBytes int64
+
+	path string
 }
 
-// Run converts the directory, if it needs that. After an error or a crash, it has the old log or the new one.
-func (c Conversion) Run() error {
-	return c.Dir.Convert(wal.Conversion{
-		Level:    fsm.LevelEffects,
-		IsNeeded: func() (bool, error) { return IsNeeded(c.Dir) },
-		Write:    c.write,
-		Check:    c.check,
-	})
-}
-
-func (c Conversion) write(old *wal.Stored, scratch wal.Dir, add func(raft.Entry) error) error {
-	store, values, err := c.load(old, scratch)
-	if errors.Is(err, wal.ErrDiscarded) {
-		return old.Each(func(entries []raft.Entry) (err error) {
-			for i := 0; i < len(entries) && err == nil; i++ {
-				err = add(machine.ConvertWithoutState(entries[i]))
-			}
-			return err
-		})
-	} else if err != nil {
-		return err
-	}
-	defer values.Close()
-	converter := machine.NewConverter(store)
-	converter.AllowsLongEntries = c.AllowsLongEntries
-	return old.Each(func(entries []raft.Entry) error {
-		return converter.Convert(entries, func(e raft.Entry) error {
-			if err := converter.Contradiction(); err != nil && !c.IgnoresHashes {
-				return err
-			}
-			if err := add(e); err != nil {
-				return err
-			}
-			return values.CleanIfDue(store)
-		})
-	})
-}
-
-// check plays the new log as a node will. Each entry has the hash after it. So a fault of the converter shows while
-// the old log still exists.
-func (c Conversion) check(written *wal.Stored, scratch wal.Dir) error {
-	store, values, err := c.load(written, scratch)
-	if errors.Is(err, wal.ErrDiscarded) {
-		return written.Each(func([]raft.Entry) error { return nil })
-	} else if err != nil {
-		return err
-	}
-	defer values.Close()
-	if err := store.RaiseLevel(fsm.LevelEffects); err != nil {
-		return err
-	}
-	player := machine.NewApplier(store, raft.SnapshotMeta{}, 0, machine.ApplierHooks{})
-	err = written.Each(func(entries []raft.Entry) error {
-		return player.ReplayEach(entries, func() error { return values.CleanIfDue(store) })
-	})
-	if err == nil && !c.IgnoresHashes {
-		err = player.Contradiction()
-	}
-	if errors.Is(err, machine.ErrDiverged) { // the old log is not to blame, so the error must not match
-		return fmt.Errorf("convert: the new log does not play, which is a bug: %v", err)
-	}
-	return err
-}
-
-// load returns the state before the first entry. The error may be wal.ErrDiscarded.
-func (c Conversion) load(log *wal.Stored, scratch wal.Dir) (*fsm.Store, *replica.Scratch, error) {
-	if log.Snapshot != nil {
-		if _, err := c.Dir.CheckDiscarded(*log.Snapshot); err != nil {
-			return nil, nil, err
+// Find looks for the program beside the running one, and then in PATH.
+func Find() (*Converter, error) {
+	names := []string{Name}
+	if self, err := os.Executable(); err == nil {
+		if real, err := filepath.EvalSymlinks(self); err == nil { // macOS returns a link, such as redis-server
+			names = []string{filepath.Join(filepath.Dir(real), Name), Name}
 		}
 	}
-	config := fsm.Config{Databases: log.Identity.Databases, ClusterID: log.Identity.ClusterID}
-	store, values, err := replica.LoadUnchanged(c.Dir, scratch, log.Snapshot, config)
-	if err != nil {
-		values.Close()
-		return nil, nil, err
+	for _, name := range names {
+		if path, err := exec.LookPath(name); err == nil {
+			return &Converter{path: path}, nil
+		}
 	}
-	return store, values, nil
+	return nil, ErrMissing
+}
+
+// Run converts a directory, if it needs that. It kills the program when ctx ends, and returns after its end.
+func (c *Converter) Run(ctx context.Context, dir string) error {
+	dir, err := filepath.Abs(dir) // so that it cannot look like a flag
+	if err != nil {
+		return err
+	}
+	cmd := exec.CommandContext(ctx, c.path)
+	if c.IgnoresHashes {
+		cmd.Args = append(cmd.Args, "--ignore-hashes")
+	}
+	if c.AllowsLongEntries {
+		cmd.Args = append(cmd.Args, "--allow-long-entries")
+	}
+	cmd.Args = append(cmd.Args, dir)
+	if c.HeapBytes > 0 {
+		cmd.Env = append(os.Environ(), fmt.Sprint("GOMEMLIMIT=", c.HeapBytes))
+	}
+	debug.FreeOSMemory() // both processes share one limit
+	cmd.SysProcAttr = endsWithThread()
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	out, err := cmd.CombinedOutput()
+	exit, hasExited := errors.AsType[*exec.ExitError](err)
+	switch said := strings.TrimSpace(string(out)); {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case hasExited && exit.ExitCode() > 0 && said != "":
+		return &Error{exit.ExitCode(), said}
+	}
+	return &Error{1, fmt.Sprintf("%s: %v", c.path, err)}
 }

@@ -1,11 +1,12 @@
-// Package convert turns the log of commands in a data directory into a log of effects. It is the program
-// redoubt-convert, which later releases ship because they cannot execute such a log.
+// Package convert runs redoubt-convert, which turns the log of commands in a data directory into a log of effects. This
+// version cannot execute such a log. The program is that of release 0.4.0, and deploy/converter.sh builds it from its
+// commit. So its command line and its exit codes never change:
+//
+//	redoubt-convert [--ignore-hashes] [--allow-long-entries] DIRECTORY
+//
+// It prints nothing, except the reason of a failure. docs/operations/UPGRADE.md lists the exit codes.
 //
 // The new log has the same indexes, terms and hard state. It begins after the newest snapshot, and includes the entries
-// that are not committed. Snapshots, value files and the feed stay as they are. Package wal says how the new log
-// replaces the old one.
-//
-// A stretch of a backup is converted in the same way. Make a directory with an identity, the state as its snapshot, the
-// value files of that state, and a log with the following entries. TestGoldenBackupsAsDirectories in lab/upgrade
-// does so.
+// that are not committed. Snapshots, value files and the feed stay as they are. After a kill at any moment, the
+// directory has the old log or the new one (wal/convert.go).
 package convert

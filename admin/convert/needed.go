@@ -1,38 +1,31 @@
 package convert
 
 import (
+	"cmp"
 	"errors"
 	"io"
 
 	"redoubt/fsm"
-	"redoubt/raft"
 	"redoubt/replica/machine"
 	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
 
-// IsNeeded reports whether a data directory needs the converter. It executes nothing, takes no lock and changes no
-// file. Usually it reads a few hundred bytes. It reads the log only between a rise to fsm.LevelEffects and the next
-// snapshot.
+// IsNeeded reports whether a data directory needs the converter. It changes no data. Usually it reads a few hundred
+// bytes. It reads the log only until the first snapshot at fsm.LevelEffects.
 //
 // A directory without a log needs none, even if its snapshot has a lower level.
 func IsNeeded(dir wal.Dir) (bool, error) {
 	switch log, err := dir.LogLevel(); {
-	case err != nil || !log.Exists:
+	case err != nil || !log.Exists || log.IsConverted:
 		return false, err
-	case log.IsConverted:
-		return log.IsSwitching, nil
-	case log.Level < fsm.LevelEffects:
+	case log.Level > 0 && log.Level < fsm.LevelEffects: // a log of any version has no level before its first write
 		return true, nil
 	}
 	if level, err := snapshotLevel(dir); err != nil || level >= fsm.LevelEffects {
 		return false, err
 	}
-	log, err := dir.ReadLog(0)
-	if err != nil {
-		return false, err
-	}
-	return beginsWithCommands(log)
+	return beginsWithCommands(dir)
 }
 
 // snapshotLevel returns 0 if there is no snapshot.
@@ -55,17 +48,31 @@ func snapshotLevel(dir wal.Dir) (uint64, error) {
 }
 
 // beginsWithCommands relies on the rule that no commands follow effects.
-func beginsWithCommands(log *wal.Stored) (does bool, err error) {
+func beginsWithCommands(dir wal.Dir) (does bool, err error) {
+	id, _, err := dir.LoadIdentity()
+	if err != nil {
+		return false, err
+	}
 	isKnown := errors.New("the search has ended")
-	err = log.Each(func(entries []raft.Entry) error {
-		for _, e := range entries {
-			does = machine.IsCommands(e)
-			if does || e.Type == raft.EntryCommand && fsm.IsEffects(e.Data) {
-				return isKnown
+	search := func(log *wal.Log, snapshot *wal.SnapshotFile) error {
+		var after uint64
+		if snapshot != nil {
+			after = snapshot.Meta.Index
+		}
+		for {
+			entries, err := log.Entries(after)
+			if len(entries) == 0 {
+				return cmp.Or(err, isKnown)
+			}
+			for _, e := range entries {
+				after, does = e.Index, machine.IsCommands(e)
+				if does || machine.IsEffects(e) {
+					return isKnown
+				}
 			}
 		}
-		return nil
-	})
+	}
+	_, _, err = wal.Open(dir, id, wal.Options{HighestLevel: fsm.HighestLevel, CacheBytes: 1, Accept: search})
 	if errors.Is(err, isKnown) {
 		return does, nil
 	}

@@ -143,7 +143,7 @@ func (t *target) check(rights string) error {
 			t.addr)
 	case !t.info.isRedoubt() && t.info["role"] == "slave":
 		return refuse("%s is a replica: name its master", t.addr)
-	case t.usesImportMode && number(t.info["raft_command_level"]) < fsm.LowestLevel:
+	case t.usesImportMode && number(t.info["raft_command_level"]) < fsm.LevelEffects:
 		return refuse("%s is not a cluster of this version of redoubt: check --addr, or upgrade all nodes", t.addr)
 	case t.isStandby && t.info.maxMemoryBytes() > 0 && policy != "noeviction":
 		return refuse("%s would evict keys that the cluster has: set its maxmemory-policy to noeviction, which is %s",

@@ -29,7 +29,8 @@ func TestArchivesAreReproducible(t *testing.T) {
 	if exec.Command("git", "rev-parse", "HEAD").Run() != nil {
 		t.Skip("this is no git repository")
 	}
-	// A copy in another directory, with other file times and without .git.
+	// A copy in another directory, with other file times and without .git. It builds the converter again.
+	history := strings.TrimSpace(shell(t, ".", "git rev-parse --absolute-git-dir"))
 	copied := t.TempDir()
 	copying := exec.Command("bash", "-c", `cd ../.. && git ls-files -z --cached --others --exclude-standard | xargs -0 cp --parents -t "$0"`, copied)
 	if out, err := copying.CombinedOutput(); err != nil {
@@ -40,7 +41,7 @@ func TestArchivesAreReproducible(t *testing.T) {
 	for _, source := range []string{"../..", copied} {
 		dir := t.TempDir()
 		build := exec.Command("deploy/dist.sh", dir, node.Version, "feedc0ffee00", "linux/amd64")
-		build.Dir, build.Env = source, append(os.Environ(), "SOURCE_DATE_EPOCH=1700000000")
+		build.Dir, build.Env = source, append(os.Environ(), "SOURCE_DATE_EPOCH=1700000000", "GIT_DIR="+history)
 		if out, err := build.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}

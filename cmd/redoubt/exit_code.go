@@ -4,7 +4,9 @@ import (
 	"errors"
 	"syscall"
 
+	"redoubt/admin/convert"
 	"redoubt/fsm"
+	"redoubt/node"
 	"redoubt/replica/machine"
 	"redoubt/wal"
 )
@@ -12,11 +14,14 @@ import (
 // exitCode returns separate codes for a failed disk, a full disk, a refused node and a version that
 // does not fit the data.
 func exitCode(err error) int {
+	if refusal, ok := errors.AsType[*convert.Error](err); ok {
+		return refusal.ExitCode
+	}
 	switch {
 	case errors.As(err, new(*wal.CorruptError)):
 		return exitDisk
 	case errors.Is(err, fsm.ErrLevel), errors.Is(err, fsm.ErrOldLevel), errors.Is(err, wal.ErrNewer),
-		errors.Is(err, machine.ErrCommandsInLog):
+		errors.Is(err, machine.ErrCommandsInLog), errors.Is(err, node.ErrOldMembers):
 		return exitLevel
 	case wal.IsFull(err):
 		return exitFull

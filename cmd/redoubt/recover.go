@@ -2,11 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 
 	"redoubt/admin"
+	"redoubt/admin/convert"
 	"redoubt/server/config"
 )
 
@@ -24,8 +26,8 @@ The node keeps all its entries and becomes the only member of a new cluster with
 new id. Nodes of the old cluster cannot take part in it. Add them again with empty
 data directories and new names.
 
-Exit code 0: recovered, or possible with --dry-run. 1: refused. 2: wrong usage. 74: the
-data is damaged.
+Exit code 0: recovered, or possible with --dry-run. 1: refused. 2: wrong usage. 4: the
+data need redoubt-convert, which is missing. 74: the data is damaged.
 `
 
 type recoverCommand struct {
@@ -49,8 +51,8 @@ func (c *recoverCommand) run(ctx context.Context, stdout, _ io.Writer) (err erro
 			return wrongUsage("--announce: %w", err)
 		}
 	}
-	err = r.Run(stdout)
-	if code := exitCode(err); code == exitDisk || code == exitFull {
+	err = r.Run(ctx, stdout)
+	if code := exitCode(err); code == exitDisk || code == exitFull || errors.As(err, new(*convert.Error)) {
 		return failure{code, err}
 	}
 	return err

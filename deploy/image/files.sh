@@ -16,8 +16,10 @@ ln -s ../run var/run
 ln -s ../bin usr/bin
 
 install -m 755 "$program" redoubt
-install -m 755 "$converter" redoubt-convert
-ln -s /redoubt-convert usr/local/bin/redoubt-convert
+if [ -e "$converter" ]; then # "docker build" has none without the history of the repository, and has said so
+	install -m 755 "$converter" redoubt-convert
+	ln -s /redoubt-convert usr/local/bin/redoubt-convert
+fi
 for name in redoubt {redis,valkey,keydb}-{server,cli} dragonfly; do
 	ln -s /redoubt "usr/local/bin/$name"
 done

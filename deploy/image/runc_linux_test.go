@@ -48,7 +48,7 @@ func newEngine(t *testing.T) *engine {
 		output(t, "env", "CGO_ENABLED=0", "go", "build", "-C", "../..", "-trimpath", "-o", program, "./cmd/redoubt")
 	}
 	converter := filepath.Join(dir, "redoubt-convert")
-	output(t, "env", "CGO_ENABLED=0", "go", "build", "-C", "../..", "-trimpath", "-o", converter, "./cmd/redoubt-convert")
+	output(t, "../converter.sh", "--optional", dir)
 	output(t, "./files.sh", files, program, converter, busybox)
 	check(t, run([]string{"../../Dockerfile", oci, "test", "amd64=" + files}, "1700000000"))
 

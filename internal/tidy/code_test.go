@@ -49,7 +49,7 @@ var layers = strings.Fields(`
 
 	server/netpoll server/config server/pubsub server/stats server/status server
 
-	admin/backup admin/convert admin/transfer admin/screen admin/monitor admin/monitor/monitortest admin/watch admin/client admin
+	admin/convert admin/backup admin/transfer admin/screen admin/monitor admin/monitor/monitortest admin/watch admin/client admin
 
 	node/web node/tuning node/redisdir node node/nodetest
 
@@ -59,7 +59,7 @@ var layers = strings.Fields(`
 
 	bench grafana/generate grafana deploy/image deploy docs/generate
 
-	cmd/redoubt-convert cmd/redoubt`)
+	cmd/redoubt`)
 
 // listed returns the name that a directory has in these lists. A new data type needs no line in them.
 func listed(dir string) string {

@@ -54,6 +54,18 @@ func AskCluster(c Config, m raft.Member) Affiliation {
 	return 0
 }
 
+// AskRelease returns the release that the member m runs, or "" if it does not answer. Like AskCluster, it replaces no
+// connection. A release that is too old for a connection proves nothing.
+func AskRelease(c Config, m raft.Member) string {
+	c.HandshakeTimeout = time.Second // m may be asking, too
+	answer, err := probe(c, "", m.PeerAddr)
+	if answer.id != m.ID || provenRefusal(err) != refusedWrongNode && refusalIn(err).word != refusedProtocol {
+		return ""
+	}
+	release, _, _ := parseRelease(answer.version)
+	return release
+}
+
 // Prove returns nil if the node at addr proves a secret of c. Like AskCluster, it replaces no
 // connection.
 func Prove(c Config, addr string) error {

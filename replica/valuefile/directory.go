@@ -69,9 +69,6 @@ func (v *Files) folder() string {
 }
 
 func (v *Files) path(name string) string {
-	if path, ok := v.borrowed[name]; ok {
-		return path
-	}
 	return filepath.Join(v.folder(), v.options.ScratchName+name)
 }
 

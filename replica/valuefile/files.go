@@ -66,9 +66,8 @@ type Options struct {
 
 // Files keep the values that are not in memory. All methods are safe for concurrent use.
 type Files struct {
-	dir      wal.Dir
-	options  Options
-	borrowed map[string]string // the paths of the files of Borrow, by name
+	dir     wal.Dir
+	options Options
 
 	cleaning     sync.Mutex // held by Clean
 	cleanedIndex uint64     // of its newest snapshot

@@ -32,35 +32,6 @@ func (v *Files) Import(id FileID, r io.Reader) error {
 	return err
 }
 
-// Borrow adds the files of a thin snapshot in a data directory, and only reads them. It must come before all other
-// calls. Staged files count as after Use.
-func (v *Files) Borrow(d wal.Dir, snapshotID string) error {
-	own := &Files{dir: d}
-	files, _, err := own.listFiles()
-	staged, stagedErr := own.listStaged()
-	if err := cmp.Or(err, stagedErr); err != nil {
-		return err
-	}
-	staged, v.borrowed = staged.of(snapshotID), map[string]string{}
-	if slices.ContainsFunc(staged, stagedFile.isMarker) {
-		files = nil
-	}
-	for _, f := range files {
-		v.borrowed[f.name] = own.path(f.name)
-	}
-	for _, s := range slices.DeleteFunc(staged, stagedFile.isMarker) {
-		files, v.borrowed[s.id.Name] = append(files, s.id.file()), own.path(s.name())
-	}
-	slices.SortFunc(files, func(a, b *valueFile) int { return cmp.Compare(a.first, b.first) })
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	for i := 0; i < len(files) && err == nil; i++ {
-		err, v.next = v.open(files[i]), files[i].end+1
-	}
-	v.useFiles(files) // also after an error, so that Close closes them
-	return err
-}
-
 // MoveTo copies the scratch files into a data directory without value files, and opens them there. It frees each one
 // when its copy is durable, so v cannot be read afterwards. progress gets the copied bytes, too.
 func (v *Files) MoveTo(d wal.Dir, progress io.Writer) (*Files, error) {
