@@ -23,11 +23,7 @@ func newCatalog() *acl.Catalog {
 	registry.Commands.Each(func(s *command.Spec) {
 		known[s.Name] = true
 		isOpen := s.Flags&command.FlagNoAuth != 0
-		c := acl.Command{Name: s.Name, Categories: uint64(s.Categories), Open: isOpen, Level: s.Level}
-		if slices.Contains(unknownCommands, s.Name) {
-			c.Level = 0 // older versions know the name, too
-		}
-		commands = append(commands, c)
+		commands = append(commands, acl.Command{Name: s.Name, Categories: uint64(s.Categories), Open: isOpen})
 	})
 	for _, name := range unknownCommands {
 		if !known[name] {
@@ -35,7 +31,7 @@ func newCatalog() *acl.Catalog {
 		}
 	}
 	for _, name := range newerCommands {
-		commands = append(commands, acl.Command{Name: name, Level: levelNewerCommandNames})
+		commands = append(commands, acl.Command{Name: name})
 	}
 	return acl.NewCatalog(registry.Commands.Categories(), commands)
 }
@@ -126,10 +122,7 @@ func (s *executor) checkRights(c *Command) (_ acl.Denial, steps int64) {
 
 // stepsOfCheck returns the steps of a check that has made so many comparisons.
 func (s *state) stepsOfCheck(user *acl.User, args [][]byte, comparisons int) int {
-	if s.level >= levelMemoryPlan {
-		comparisons += user.PassedRules(len(args))
-	}
-	return comparisons / ruleComparisons
+	return (comparisons + user.PassedRules(len(args))) / ruleComparisons
 }
 
 // mayAll is true for the node itself, and for a default user who may do everything.
@@ -154,9 +147,7 @@ func (c *call) readsAllKeys() bool {
 	users := c.store.users
 	c.store.askForKeyLists(c.args)
 	isAllowed, comparisons := users.ReadsAllKeys(users.ByID(c.user), aclRequest(c.spec, c.args))
-	if c.level() >= levelMemoryPlan {
-		c.count(comparisons / ruleComparisons)
-	}
+	c.count(comparisons / ruleComparisons)
 	return isAllowed
 }
 
@@ -209,8 +200,7 @@ func channelsOf(which command.Channels, args [][]byte) (channels []acl.Channel) 
 	return channels
 }
 
-// NoPermission returns the reply to a command that was denied.
-// Level 4 counts no errors, so it shortens a long name of a user.
+// NoPermission returns the reply to a command that was denied. No meter counts it, so it shortens a long name.
 func NoPermission(d acl.Denial, s *command.Spec) string {
 	const maxNameBytes = 256
 	d.User = d.User[:min(len(d.User), maxNameBytes)]
@@ -278,14 +268,12 @@ var newerCommands = strings.Fields(`
 // connection.
 
 func (c *call) userOptions() acl.Options {
-	o := acl.Options{Level: c.store.level, AllChannels: c.store.settings[aclPubsubDefault] != 0}
+	o := acl.Options{AllChannels: c.store.settings[aclPubsubDefault] != 0}
 	if c.store.followsPlan() {
 		o.MaxMemoryBytes = max(c.store.usersBound(), c.store.users.MemoryBytes())
 	}
-	if c.level() >= levelMemoryPlan {
-		const comparisonsPerStep = 8
-		o.Count = func(comparisons int) { c.count(comparisons / comparisonsPerStep) }
-	}
+	const comparisonsPerStep = 8
+	o.Count = func(comparisons int) { c.count(comparisons / comparisonsPerStep) }
 	return o
 }
 
@@ -402,7 +390,7 @@ func dryRun(c *call) {
 	switch {
 	case user == nil:
 		c.refuse(resp.UserNotFound(c.args[2]))
-	case spec == nil || spec.Level > c.level(): // older versions do not know it
+	case spec == nil:
 		c.refuse(resp.CommandNotFound(args[0]))
 	case !spec.ArityFits(len(args)):
 		c.refuse(resp.WrongArity(spec.Name))

@@ -189,10 +189,9 @@ func (c *call) countUndo(bytes, items int) {
 	}
 }
 
-// needsUndo reports whether the reply will wait in the state. Level 4 also counts an undo for a command that was sent
-// again.
+// needsUndo reports whether the reply will wait in the state.
 func (c *call) needsUndo() bool {
-	return c.isServed() && (c.level() < levelMemoryPlan || c.store.waiters.find(c.waiter.since) != nil)
+	return c.isServed() && c.store.waiters.find(c.waiter.since) != nil
 }
 
 // isServed reports whether the command runs again for a client that has waited.
@@ -384,14 +383,11 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 }
 
 // hasServedEnough reports whether the other waiters must send their commands again, in entries of their own. The rest
-// of the memory and of the disk is for other commands, and a burst can postpone only whole entries.
+// of the memory and of the disk is for other commands.
 func (s *executor) hasServedEnough() bool {
 	const maxServingSteps = 20_000_000
 	takenSteps := s.maxSteps() - s.meters.waiters.steps
-	maxBytes := s.plan().MaxCommandBytes() / 2
-	if s.level >= LevelEffects { // the entry has a copy of each reply, and all members must take it
-		maxBytes = s.plan().MaxEntryBytes() / 2
-	}
+	maxBytes := s.plan().MaxEntryBytes() / 2 // the entry has a copy of each reply, and all members must take it
 	return takenSteps > maxServingSteps || s.waiters.servedBytes() > s.storedBound(maxBytes)
 }
 

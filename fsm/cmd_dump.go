@@ -44,7 +44,7 @@ func (c *call) extraPayloadBytes(r *keyspace.Record) (bytes int) {
 	if r.Kind.IsRegistered() {
 		return max(0, c.registeredPayloadBytes(r)-int(r.ValueBytes()))
 	}
-	if r.Kind != keyspace.Stream || c.dumpsAsLevel4() {
+	if r.Kind != keyspace.Stream {
 		return 0
 	}
 	items := c.store.space.Items(r)
@@ -132,10 +132,6 @@ func (c *call) dumpItems(w *rdb.Writer, kind keyspace.Kind, items *keyspace.Item
 
 // dumpStream builds no lists, because a stream may have millions of groups, consumers or pending entries.
 func (c *call) dumpStream(w *rdb.Writer, s *stream) {
-	if c.dumpsAsLevel4() {
-		c.dumpStreamAtLevel4(w, s)
-		return
-	}
 	from, to := s.span([]byte{tagGroup})
 	w.BeginStream(new(s.rdbHead()), c.entriesOf(s), to-from, s.hasActiveTimes)
 	for i := from; i < to && w.Err() == nil; i++ {
@@ -247,19 +243,14 @@ func (m payloadMeter) Keep(bytes int) { m.call.allocate(bytes) }
 
 func (m payloadMeter) Borrow(bytes int) {
 	m.call.store.room.take(bytes)
-	if m.call.level() >= levelMemoryPlan {
-		m.call.count(bytes / 4)
-		m.call.count(0) // that was no charge for work that a failure leaves out
-	}
+	m.call.count(bytes / 4)
 }
 
 // openPayload takes what an import takes. For a type that it does not know, the version decides the error.
 func (c *call) openPayload(payload []byte) (v *rdb.Value, ok bool) {
 	maxBytes := min(c.store.maxBulkBytes, c.store.meter.allowedBytes())
-	if c.level() >= levelNewerPayloads {
-		if v, ok = rdb.OpenAnyVersion(payload, maxBytes); ok {
-			return v, true
-		}
+	if v, ok = rdb.OpenAnyVersion(payload, maxBytes); ok {
+		return v, true
 	}
 	return rdb.Open(payload, maxBytes)
 }
@@ -365,7 +356,7 @@ func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
 		g, items := &in.Groups[i], s.items.Len()
 		c.restoreGroup(s, g)
 		hasRepeatedName := s.items.Len()-items < 1+len(g.Consumers)+2*len(g.Pending)
-		if hasRepeatedName && c.level() >= levelMemoryPlan {
+		if hasRepeatedName {
 			return r, false
 		}
 	}
@@ -379,17 +370,11 @@ func (c *call) restoreGroup(s *stream, in *rdb.Group) {
 		seenMs, activeMs := c.store.logTime(who.SeenMs), unlessNever(who.ActiveMs, c.store.logTime)
 		c.writeConsumer(g, consumer{c.copied(who.Name), seenMs, activeMs})
 	}
-	put := g.putPending
-	if c.level() < levelMemoryPlan {
-		put = g.setPending
-	}
 	for _, p := range in.Pending {
 		consumer := in.Consumers[p.Consumer].Name
-		put(pendingEntry{streamID(p.ID), consumer, c.store.logTime(p.DeliveredMs), p.Deliveries})
+		g.putPending(pendingEntry{streamID(p.ID), consumer, c.store.logTime(p.DeliveredMs), p.Deliveries})
 	}
-	if c.level() >= levelMemoryPlan {
-		restoreOwners(g, in)
-	}
+	restoreOwners(g, in)
 }
 
 // restoreOwners goes from consumer to consumer. In the order of the ids, each entry would write a cold page again.
@@ -405,8 +390,5 @@ func restoreOwners(g *streamGroup, in *rdb.Group) {
 // restoredFieldExpiry returns a log time. Only a payload can have math.MaxInt64, which in a keyspace means that no
 // field expires.
 func (s *state) restoredFieldExpiry(dateMs int64) int64 {
-	if s.level < levelMemoryPlan {
-		return s.logTime(dateMs)
-	}
 	return min(s.logTime(dateMs), math.MaxInt64-1)
 }

@@ -77,7 +77,6 @@ func once(c *call) {
 	inner.Spec, text = registry.Commands.Resolve(inner.Args)
 	c.refuseIf(text != "", text)
 	c.refuseIf(inner.Spec.Class == command.Session || inner.Spec.InnerAt > 0, resp.ErrOnceCommand)
-	c.refuseIf(inner.Spec.Level > c.level(), resp.ErrOnceCommand)
 	if d := c.store.denied(&inner); d.Reason != acl.Allowed {
 		c.refuse(NoPermission(d, inner.Spec))
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/sha1"
 	"encoding/hex"
-	"errors"
 	"math"
 	"slices"
 	"strconv"
@@ -15,7 +14,6 @@ import (
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/registry"
 	"redoubt/fsm/script"
-	"redoubt/fsm/script/lua"
 	"redoubt/resp"
 )
 
@@ -72,12 +70,8 @@ func (c *call) runScript(id []byte, text *keyspace.Record, keys, args [][]byte) 
 	c.countPreparation(text.Len(), isFirst)
 	s.meter.checkTextCopies(text)
 	p, err := s.compiler.program(c, id, text)
-	if err != nil || c.version == 0 { // the text is not stored, so it may be a new one each time
-		s.scriptUsage.burstSteps += int64(text.Len())
-	}
 	c.refuseOn(err)
 	if isNew {
-		s.countPossibleMiss(text.Len(), int64(2*text.Len()+p.MemoryBytes), s.compiledBound())
 		s.prepared(id, 2*text.Len()+p.MemoryBytes)
 		defer s.countCompiled(int64(2*text.Len()+p.MemoryBytes), int64(p.MemoryBytes))
 	}
@@ -112,14 +106,12 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	}
 	c.count(runSteps + s.meter.unpaidSteps)
 	s.meter.unpaidSteps = 0
-	most, isUntried := s.scriptStepsLeft()
-	steps := s.meter.steps
+	most, steps := s.scriptStepsLeft(), s.meter.steps
 	variableBytes, reservedBytes := s.scriptVariableBytes()
 	limits := script.Limits{
 		Instructions: max(0, min(most, steps)) * stepInstructions,
 		MemoryBytes:  variableBytes,
 		Surcharges:   true,
-		CountsAll:    s.level >= levelMemoryPlan,
 		ReplyBytes:   int64(len(c.out)) + s.meter.replyBytes,
 		Poll:         s.pollScript,
 		MakeRoom:     s.room.takeFunc,
@@ -144,7 +136,6 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	h.dropReply()
 	taken := (limits.Instructions - m.InstructionsLeft()) / stepInstructions
 	s.meter.steps, s.scriptUsage.stepsTaken = steps-taken, s.scriptUsage.stepsTaken+taken
-	h.countWork(&s.scriptUsage, taken, m.InstructionsForfeited()/stepInstructions)
 	errText := h.errText
 	switch {
 	case err == nil:
@@ -167,7 +158,6 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 		s.rollBack(&before)
 		s.meter.undoneScript = errText
 	}
-	s.meter.needTrialIf(isUntried && errors.Is(err, lua.ErrInstructions) && h.errText == "")
 	s.meter.reply(len(c.out) - start)
 }
 
@@ -182,20 +172,10 @@ type scriptHost struct {
 	reservedBytes int64  // for its variables
 	longestBytes  int    // of the strings that it has written into; the zeros of a bitmap take no memory
 	eventBytes    int    // of its messages
-	calledSteps   int64  // that its commands have worked
 	errText       string // the reply if the script has passed a limit for memory or disk
 	hasMissed     bool   // it is a read that may not wait for a cold value
 	reply         []byte
 	meter         meter // of the command that the script calls
-}
-
-// countWork divides the steps of a script: those without work, those of its commands, and those of Lua itself.
-func (h *scriptHost) countWork(b *scriptUsage, takenSteps, forfeitedSteps int64) {
-	if h.meter.hasWorkedToLimit() {
-		forfeitedSteps = 0
-	}
-	b.stepsForfeited += forfeitedSteps
-	b.countLua(takenSteps - forfeitedSteps - h.calledSteps)
 }
 
 // maxIdleReply bounds the memory that is kept for the next reply.
@@ -247,12 +227,8 @@ func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
 	s := h.call.store
 	s.meter.steps = left / stepInstructions
 	if !h.runMetered(c) {
-		if h.meter.hasWorkedToLimit() {
-			h.calledSteps += left / stepInstructions
-		}
 		return left + 1
 	}
-	h.calledSteps += left/stepInstructions - s.meter.steps
 	added := s.space.Bytes() - h.bytesBefore + int64(h.eventBytes-h.longestBytes)
 	if added > s.scriptMemoryBytes() {
 		h.errText = resp.ErrScriptMemory
@@ -270,9 +246,7 @@ func (h *scriptHost) runMetered(c *Command) bool {
 	m.poll, m.repliesAreFree = s.pollScript, false
 	m.isLocal = false // an Interruption ends the whole script
 	m.onlyCounts, m.replyBytes, m.longReply = false, s.scriptMemoryBytes(), longest{}
-	if s.level >= levelMemoryPlan { // a longer reply would be cut
-		m.replyBytes = min(m.replyBytes, int64(s.maxReplyBytes))
-	}
+	m.replyBytes = min(m.replyBytes, int64(s.maxReplyBytes)) // a longer reply would be cut
 	m.outerBytes += h.reservedBytes + m.heldBytes
 	errText := s.metered(m, func() {
 		h.reply = h.call.nested(c, h.reply)
@@ -306,7 +280,7 @@ func errorOfScript(errText string) string {
 func (h *scriptHost) resolve(args [][]byte) (spec *command.Spec, errText string) {
 	spec = registry.Commands.LookupArgs(args)
 	switch {
-	case spec == nil || spec.Level > h.call.level(): // older versions do not know it
+	case spec == nil:
 		return nil, resp.ErrScriptCommand
 	case !spec.ArityFits(len(args)):
 		return nil, resp.ErrScriptArity
@@ -326,7 +300,7 @@ func (h *scriptHost) resolve(args [][]byte) (spec *command.Spec, errText string)
 
 func (h *scriptHost) hasChanged() bool {
 	space := h.call.store.space
-	return space.Changes() != h.changesBefore || h.call.level() >= levelFlushIsAChange && space.Bytes() != h.bytesBefore
+	return space.Changes() != h.changesBefore || space.Bytes() != h.bytesBefore
 }
 
 // scriptsMayCall reports whether resolve and answer accept the command.
@@ -410,7 +384,7 @@ func appendWaitInScript(dst []byte, args [][]byte) []byte {
 // MayCall implements script.Host.
 func (h *scriptHost) MayCall(args [][]byte) (allowed, exists bool, instructions int64) {
 	spec := registry.Commands.LookupArgs(args)
-	if spec == nil || spec.Level > h.call.level() {
+	if spec == nil {
 		return false, false, 0
 	}
 	d, instructions := h.denied(&Command{User: h.call.user, Spec: spec, Args: args})
@@ -514,9 +488,7 @@ func (c *call) library(name []byte) (*script.Library, error) {
 	return c.store.compiler.library(c, &code)
 }
 
-func (c *call) stepsToLoad(l *script.Library) int {
-	return int(l.LoadInstructions(c.level() >= levelMemoryPlan) / stepInstructions)
-}
+func stepsToLoad(l *script.Library) int { return int(l.LoadInstructions() / stepInstructions) }
 
 // fcall implements FCALL and FCALL_RO function numkeys [key ...] [arg ...].
 func fcall(c *call) {
@@ -524,24 +496,16 @@ func fcall(c *call) {
 	c.refuseIf(!ok, resp.ErrNoSuchFunction)
 	keys, args := c.scriptArguments(resp.ErrFunctionNumKeys)
 	c.needSteps()
-	if c.level() >= levelMemoryPlan { // the name of the library
-		c.count(r.Len() / hashedBytes)
-	}
+	c.count(r.Len() / hashedBytes) // the name of the library
 	l, err := c.library(r.Bytes())
 	c.refuseOn(err)
 	i := slices.IndexFunc(l.Functions, func(f script.Function) bool { return optionIs(c.args[1], f.Name) })
 	f := &l.Functions[i]
 	c.count(i / 8)
-	c.countPreparation(c.stepsToLoad(l), c.store.scriptUsage.isEmpty())
-	steps := int64(c.stepsToLoad(l) + loadSteps) // even an empty library needs its globals
+	c.countPreparation(stepsToLoad(l), c.store.scriptUsage.isEmpty())
+	steps := int64(stepsToLoad(l) + loadSteps) // even an empty library needs its globals
 	libraryBytes := cachedBytes(l)
-	if c.level() < levelMemoryPlan {
-		libraryBytes = l.MemoryBytes
-	}
-	isNew := c.store.prepares(r.Bytes(), steps, libraryBytes)
-	if isNew {
-		c.store.countPossibleMiss(len(l.Code), libraryBytes, c.store.librariesBound())
-		c.store.scriptUsage.countLua(int64(c.stepsToLoad(l) - len(l.Code))) // a usual library executes almost nothing
+	if c.store.prepares(r.Bytes(), steps, libraryBytes) {
 		defer c.store.countCompiled(libraryBytes, 0)
 	}
 	c.runIn(f.Flags, func(m *script.Machine, h script.Host) ([]byte, error) {
@@ -664,7 +628,6 @@ func functionDump(c *call) {
 	c.bulk(c.store.dumpLibraries())
 }
 
-// librariesDumpBytes counts no steps, because these belong to the command level.
 func (s *executor) librariesDumpBytes() int {
 	bytes := payloadFrameBytes
 	s.code.Walk(libraryCode, 0, func(_ keyspace.Place, r *keyspace.Record) bool {
@@ -694,11 +657,7 @@ func functionRestore(c *call) {
 	if len(c.args) == 4 {
 		policy = c.oneOf(c.args[3], resp.ErrFunctionPolicy, "append", "replace", "flush")
 	}
-	open := rdb.OpenLibraries
-	if c.level() >= levelNewerPayloads {
-		open = rdb.OpenLibrariesOfAnyVersion
-	}
-	payload, ok := open(c.args[2], int(c.store.codeBound()))
+	payload, ok := rdb.OpenLibrariesOfAnyVersion(c.args[2], int(c.store.codeBound()))
 	c.refuseIf(!ok, resp.ErrDumpPayload)
 	payload.SetMeter(payloadMeter{c})
 	c.addLibraries(c.loadAll(payload), policy == replace, policy == flush)
@@ -717,9 +676,8 @@ func (c *call) load(code []byte) *script.Library {
 	c.count(loadSteps + c.store.code.Len(functionNames)) // it may replace a library
 	m := c.store.compiler.machine()
 	m.OnLoad(c.store.room.takeFunc)
-	l, err := m.LoadNew(bytes.Clone(code), c.level() >= levelMemoryPlan, c.store.loadBound())
+	l, err := m.LoadNew(bytes.Clone(code), c.store.loadBound())
 	c.store.scriptUsage.stepsTaken += m.LoadInstructions() / stepInstructions
-	c.store.scriptUsage.countLua(m.LoadInstructions() / stepInstructions)
 	c.refuseOn(err)
 	if c.store.followsPlan() {
 		for _, f := range l.Functions { // each is stored with the name of its library
@@ -773,7 +731,7 @@ func functionList(c *call) {
 			c.err(err.Error()) // the error is an element of the reply
 			continue
 		}
-		c.count(c.stepsToLoad(l))
+		c.count(stepsToLoad(l))
 		c.describe(l, withCode)
 	}
 }

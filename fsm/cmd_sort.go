@@ -192,7 +192,7 @@ func sorted[V any](c *call, s *sortOptions, elements iter.Seq[[]byte], n int, by
 	first.items = make([]sortItem[V], 0, first.room(n))
 	mayBeCold := c.store.meter.mayBeCold()
 	// Few data may still be cold. The elements are read once, but BY may read the same page again and again.
-	copiesText := s.by != nil && s.alpha && (mayBeCold || c.level() >= levelMemoryPlan)
+	copiesText := s.by != nil && s.alpha
 	first.bytesOf = func(item sortItem[V]) int {
 		if t, hasText := any(item.value).(sortText); hasText && (mayBeCold || copiesText) {
 			return len(item.element) + len(t.text)
@@ -202,9 +202,6 @@ func sorted[V any](c *call, s *sortOptions, elements iter.Seq[[]byte], n int, by
 	for element := range elements {
 		if mayBeCold {
 			element = withoutPage(element)
-		}
-		if !first.isCut {
-			c.holdAtLevel4(int64(len(element)))
 		}
 		t := sortText{element, true}
 		if s.by != nil {

@@ -26,12 +26,8 @@ type (
 // ErrNoRoom means that the Values have no room for a snapshot that is being loaded.
 var ErrNoRoom = keyspace.ErrNoRoom
 
-// useValues gives the keyspace the Values of the node, and the rules of the level.
+// useValues gives the keyspace the Values of the node.
 func (s *Store) useValues() {
-	if s.level >= levelLessIsPinned {
-		s.space.PinLess()
-	}
-	s.space.UseDenseForm(s.level >= levelDenseCollections)
 	s.code.UseValues(nil, codeBudget())
 	if s.config.Values != nil {
 		s.space.UseValues(s.config.Values, s.config.Budget)
@@ -170,12 +166,12 @@ func (s *Store) DropKeys() {
 	}
 }
 
-// forgetCommands frees all that commands have left, such as the reply and the events of a trial. The next snapshot may
+// forgetCommands frees all that commands have left, such as their replies and events. The next snapshot may
 // need the whole memory. So the function resets all fields, and then restores those that must stay.
 func (s *Store) forgetCommands() {
 	old, kept := *s, *s.observer
 	s.init(old.config, old.state, kept.readScripts, old.room)
-	s.maxBulkBytes, s.maxReplyBytes, s.workSteps = old.maxBulkBytes, old.maxReplyBytes, old.workSteps
+	s.maxBulkBytes, s.maxReplyBytes, s.old = old.maxBulkBytes, old.maxReplyBytes, old.old
 	s.poll, s.pollScript, s.onKill = old.poll, old.pollScript, old.onKill
 	s.settledViews, s.deliveredUsers = old.settledViews, old.deliveredUsers
 	s.dryRuns = dryRuns{nextEntries: old.dryRuns.nextEntries, count: old.dryRuns.count}
@@ -196,27 +192,20 @@ func (s *Store) FetchMissing(isUrgent bool) (wait func()) { return s.space.Fetch
 // mayBeCold reports whether the data are so large that values must leave the memory while a large command runs.
 func (m *meter) mayBeCold() bool { return m.keyBytes > 0 && m.oldAndNewBytes() > 2*m.keyBytes/3 }
 
-// oldAndNewBytes is warmBytes together with what the entry has deleted or replaced, because the undo may keep that.
+// oldAndNewBytes is the memory of the data if nothing is cold. It includes what the entry has deleted or replaced,
+// because the undo may keep that.
 func (m *meter) oldAndNewBytes() int64 {
-	warmBytes, newStates := m.state.warmBytes(), int64(1)
+	warmBytes, newStates := m.state.space.BytesWithOverhead(), int64(1)
 	if m.hasInnerScripts { // the undo of the current script keeps a third version of the data
 		newStates = 2
 	}
 	return max(warmBytes, m.entryDataBytes+min(m.writtenBytes, newStates*warmBytes))
 }
 
-// warmBytes is the memory of the data if nothing is cold.
-func (s *state) warmBytes() int64 {
-	if s.level < levelMemoryPlan {
-		return s.space.Bytes()
-	}
-	return s.space.BytesWithOverhead()
-}
-
 // diskCounts say how much garbage a command leaves in the value files.
 type diskCounts struct {
 	rewrittenBytes int64 // output that replaces cold values
-	// The next three fields are about values that are not cold as a whole. They stay 0 at level 4.
+	// The next three fields are about values that are not cold as a whole.
 	touchedBytes int64 // the size of those that it has changed
 	addedBytes   int64 // their new content
 	droppedBytes int64 // the part of that by which the data have not grown
@@ -241,10 +230,8 @@ type diskCounts struct {
 	firstPinnedBytes, addedPinnedBytes int64 // before and since the first change of a large value
 	storedPinnedBytes                  int64 // of the large values that it has stored, see countFlush
 
-	sizeBytes  int64 // the rough size of the command, see countSize
-	timeSteps  int64 // the time that the command may need
-	coldReads  int64 // accesses that may wait for the disk
-	needsTrial bool
+	sizeBytes int64 // the rough size of the command, see countSize
+	timeSteps int64 // the time that the command may need
 }
 
 // hotBytes is how much of its large values stays in memory during a command.
@@ -498,15 +485,13 @@ func (m *meter) CountRewrite(r keyspace.Rewrite) {
 			m.hotUndoBytes += r.MostBytes
 		}
 	case m.touchedBytes > 0 && r.ValueBytes <= keyspace.MaxWholeBytes: // edit.put counts it
-	case m.state.level >= levelSortedRemovals:
+	default:
 		if !m.onlyCounts { // it may be undone; the limit leaves as much again for that
 			r.MostBytes = max(r.MostBytes, r.UndoBytes/2)
 		}
 		m.rewrite(r.MostBytes + 2*r.ItemsBytes)
-	case r.PartsBytes >= r.MostBytes: // level 4 knows no other kind
-		m.rewrite(r.PartsBytes)
 	}
-	if m.maxUntriedBytes > 0 && m.mayBeCold() {
+	if m.largeBytes > 0 && m.mayBeCold() {
 		m.countSize(r.MostBytes)
 	}
 }
@@ -562,11 +547,7 @@ func (m *meter) keepHotForUndo() {
 // snapshot can be taken within an entry. Within a single command, a sweep frees only leaves of collections.
 func (m *meter) rewrite(bytes int64) {
 	m.rewrittenBytes += bytes
-	switch {
-	case m.garbageBytes() <= m.maxRewrittenBytes || m.maxRewrittenBytes == 0 || !m.mayBeCold():
-	case m.level4.limits > 0:
-		panic(overLimit(resp.ErrTooManyRewrites))
-	default:
+	if m.garbageBytes() > m.maxRewrittenBytes && m.maxRewrittenBytes > 0 && m.mayBeCold() {
 		panic(overLimit(resp.ErrNoRoomForRewrites))
 	}
 }
@@ -605,12 +586,6 @@ func (s *Store) MaxSpilledBytes() int64 {
 	rewrittenBytes := lowerLimit(dataBytes, int64(s.settings[maxRewrite]))
 	newBytes := dataBytes + s.clientBytes() - s.space.Bytes()
 	return quotaBytes + max(2*rewrittenBytes, newBytes)
-}
-
-// hold counts a value that the command may use until its end. That takes memory if the value was cold.
-func (c *call) hold(bytes int64) {
-	c.holdAtLevel4(bytes)
-	c.allocate(int(bytes))
 }
 
 // countDecoding counts the lookup of a collection that may be cold as a whole.
@@ -655,10 +630,9 @@ func (m *meter) CountSearch(valueBytes int64) {
 const coldReadSteps = 3000
 
 // countColdRead counts an access to a value that may wait for the disk. The value may just as well be in memory. So
-// the count refuses nothing. It only leads to a trial, and it shortens a burst.
+// the count refuses nothing. It only makes a command large, see guard.
 func (m *meter) countColdRead(valueBytes int64) {
-	if valueBytes > keyspace.MaxInlineBytes && m.followsPlan && m.state.warmBytes() > 3*m.keyBytes/2 {
-		m.coldReads++
+	if valueBytes > keyspace.MaxInlineBytes && m.followsPlan && m.state.space.BytesWithOverhead() > 3*m.keyBytes/2 {
 		m.countTime(coldReadSteps)
 	}
 }

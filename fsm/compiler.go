@@ -128,7 +128,7 @@ func (c *compiler) library(user *call, code *keyspace.Record) (*script.Library, 
 		c.libraryBytes = memoryBytes
 	}
 	c.libraries[string(code.Key)] = &compiled[*script.Library]{result: l, text: l.Code}
-	user.countMiss(user.stepsToLoad(l) + loadSteps)
+	user.countMiss(stepsToLoad(l) + loadSteps)
 	return l, nil
 }
 

@@ -10,32 +10,21 @@ import (
 )
 
 // The cursor of a scan names the place from which it goes on. A place has 32 bits. But programs keep a cursor in a
-// signed number of 32 bits, because those of Redis are small. So a page ends only before an even place, and from
-// levelShortCursors on, the highest bit of that place moves into the lowest one.
-//
-// Below that level a cursor is the place itself. An even one means the same at both levels. So a scan of a client
-// misses nothing when the level rises.
+// signed number of 32 bits, because those of Redis are small. So a page ends only before an even place, and the
+// highest bit of that place moves into the lowest one.
 
 const highestPlaceBit = 1 << 31
 
 // placeOf returns the place of a cursor that has at most 32 bits.
-func (c *call) placeOf(cursor uint64) uint32 {
-	if c.level() >= levelShortCursors && cursor&1 != 0 {
+func placeOf(cursor uint64) uint32 {
+	if cursor&1 != 0 {
 		return uint32(cursor)&^1 | highestPlaceBit
 	}
 	return uint32(cursor)
 }
 
 // cursorOf returns the cursor for the page that begins with a record at this place.
-func (c *call) cursorOf(place uint32) uint64 {
-	switch {
-	case c.level() >= levelShortCursors:
-		return uint64(place&^(highestPlaceBit|1) | place>>31)
-	case c.logged:
-		return uint64(place)
-	}
-	return uint64(place &^ 1)
-}
+func cursorOf(place uint32) uint64 { return uint64(place&^(highestPlaceBit|1) | place>>31) }
 
 // scanFrom calls take for at least count records from a cursor on, in the order of walk. It returns the next
 // cursor, or 0 at the end. It never splits the records of one cursor, so that is enough to continue.
@@ -47,8 +36,8 @@ func (c *call) scanFrom(
 		return 0
 	}
 	seen, last := int64(0), cursor
-	walk(c.placeOf(cursor), func(place uint32, r *keyspace.Record) bool {
-		own := c.cursorOf(place)
+	walk(placeOf(cursor), func(place uint32, r *keyspace.Record) bool {
+		own := cursorOf(place)
 		if seen >= count && own != last {
 			next = own
 			return false

@@ -8,13 +8,12 @@ import (
 
 // An entry of effects says what the commands of a round have done, so that other nodes need not execute them. The
 // leader writes it (effects_record.go). All nodes deliver its messages and replies when it is committed, and all but
-// the leader also play its changes (effects_play.go). Logs have them from LevelEffects on. A converted log has them
-// right after a snapshot of a lower level, so the first one raises the level.
+// the leader also play its changes (effects_play.go).
 //
 // Invariant: at the reply of a write, all that a read can see is up to date. So a node can run the reads of a pipeline
 // there. Counters follow at the end of the batch.
 
-// The header has the version 1, the date after the entry 8, HashOfEffects 8, the origin of the first batch 16, the last
+// The header has the version 1, the date after the entry 8, Store.Hash 8, the origin of the first batch 16, the last
 // version of a key 8, and flags 1. Version, date and origin are where an entry of commands has them. Records follow
 // until the end.
 const (
@@ -70,9 +69,8 @@ const (
 	batchHasOrigin        = 4 // it is not the first batch
 )
 
-// The flags of recordBatchEnd.
+// The flags of recordBatchEnd. A converted log may have the flag 1, which means nothing any more.
 const (
-	batchNeedsTrial      = 1 // the first write without a reply
 	batchStopsSuccessors = 2
 	batchWaits           = 4
 	batchWaitIsTimed     = 8
@@ -85,15 +83,6 @@ func IsEffects(entry []byte) bool {
 
 // EffectsHash returns Store.Hash after an entry of effects.
 func EffectsHash(entry []byte) uint64 { return binary.LittleEndian.Uint64(entry[hashOffset:]) }
-
-// UnknownEffects stands for an entry of commands in the log of a node without a state. It has the time and the origin
-// of that entry. The seed takes the place of the hash, so Play fails.
-func UnknownEffects(commands []byte) []byte {
-	entry := make([]byte, effectsHeaderLength)
-	copy(entry, commands[:headerLength])
-	entry[0] = effectsVersion
-	return entry
-}
 
 // numbers are the small parts of the state, by their numbers in recordNumber. The settings follow from
 // firstSettingNumber on. The last version changes with each write, and no read needs it. So it is in the header.
@@ -134,9 +123,6 @@ func (s *state) setNumber(number, value uint64) (ok bool) {
 	}
 	return false
 }
-
-// forgetProposals drops what a leader knows about the batches that it has executed. No other node has that.
-func (s *state) forgetProposals() { s.burst, s.sequences, s.longEntries = burst{}, sequences{}, nil }
 
 func appendUvarints(dst []byte, all ...uint64) []byte {
 	for _, n := range all {

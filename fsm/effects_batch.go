@@ -99,9 +99,6 @@ func (d *effectsReader) playOwnBatch(lacksPredecessor bool) {
 	if d.Failed {
 		return
 	}
-	if flags&batchNeedsTrial != 0 && done < len(head) {
-		head[done].NeedsTrial = true
-	}
 	s.postponed, s.wait = len(head)-done+settled, wait
 	result.Replies = s.readAfterWrites(tail, &reads, dst)
 	result.Postponed, result.Wait, result.StopsSuccessors = s.postponed, s.wait, flags&batchStopsSuccessors != 0

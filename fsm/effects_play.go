@@ -56,11 +56,6 @@ func (s *Store) Play(index uint64, entry []byte, clients Clients) error {
 	if index <= s.index || s.OpenRounds() > 0 {
 		panic(fmt.Sprintf("fsm: entry %d played after %d, with %d open rounds", index, s.index, s.OpenRounds()))
 	}
-	if s.level < LevelEffects {
-		if err := s.RaiseLevel(LevelEffects); err != nil {
-			return err
-		}
-	}
 	s.index, s.committedUsers, s.longEntries = index, s.users, nil // they are from its own time as the leader
 	s.space.BeginEntry()
 	s.room.beginAttempt(false)
@@ -173,7 +168,7 @@ func (s *Store) deliver(index uint64, entry []byte, clients Clients, changesStat
 	for i := 0; i < len(d.woken) && clients != nil; i++ {
 		clients.Wake(d.woken[i])
 	}
-	if changesState && s.HashOfEffects() != d.seed {
+	if changesState && s.Hash() != d.seed {
 		return fmt.Errorf("fsm: entry %d: %w", index, ErrOtherState)
 	}
 	return nil

@@ -18,7 +18,7 @@ type RoundOptions struct {
 	Boot uint64
 	// HasCommands: each change has its Change.Command, for a feed. That makes the entry about twice as long.
 	HasCommands bool
-	// KeepsNames: a waiter is named by the index alone, as in a log of commands. The round may have only one batch.
+	// KeepsNames: a waiter is named by the index alone. The round may have only one batch.
 	KeepsNames bool
 
 	// IsLate: the batch has waited so long that its client may have left. So its writes are postponed.
@@ -48,7 +48,6 @@ type round struct {
 
 	// Of the current batch.
 	hasOrigin, hasReplies bool
-	needsTrial            bool
 	counted               []countedReply
 	countedBefore         int // by the writes before the newest one
 }
@@ -102,7 +101,7 @@ func (s *Store) EndRound() (entry []byte) {
 	entry[flagsOffset] = flagIf(r.HasCommands, hasCommandsFlag) | flagIf(r.writes > 0, hasWritesFlag) |
 		flagIf(r.writes > 0 && r.writes == r.flushes, isFlushFlag)
 	binary.LittleEndian.PutUint64(entry[timeOffset:], uint64(s.Date()))
-	binary.LittleEndian.PutUint64(entry[hashOffset:], s.HashOfEffects())
+	binary.LittleEndian.PutUint64(entry[hashOffset:], s.Hash())
 	binary.LittleEndian.PutUint64(entry[lastVersionOffset:], s.version)
 	for _, space := range s.spaces() {
 		space.Record(nil)
@@ -124,7 +123,7 @@ func (s *Store) joinRound(r *round, index uint64) (waiterName uint64) {
 	}
 	r.batches++
 	r.users, s.waiters.round = s.users, r // a defragmentation may have replaced both
-	r.needsTrial, r.counted, r.countedBefore = false, nil, 0
+	r.counted, r.countedBefore = nil, 0
 	if r.KeepsNames {
 		return index
 	}
@@ -154,7 +153,7 @@ func (s *Store) recordBatch(r *round) {
 
 // recordWrite is applyWrite in a round. Only a Gone runs after a postponed write, and its client repeats it anyway.
 func (s *Store) recordWrite(r *round, c *Command, seeds *seeds, dst []byte) []byte {
-	start, wasTried := len(dst), c.NeedsTrial
+	start := len(dst)
 	isTimedForOther := r.hasReplies && s.stopwatch != nil
 	if isTimedForOther {
 		s.stopwatch.start()
@@ -165,8 +164,7 @@ func (s *Store) recordWrite(r *round, c *Command, seeds *seeds, dst []byte) []by
 		r.flushes++
 	}
 	s.recordPart(r, start)
-	r.needsTrial = r.needsTrial || c.NeedsTrial && !wasTried
-	if r.hasReplies && s.postponed == 0 && !r.needsTrial {
+	if r.hasReplies && s.postponed == 0 {
 		if isTimedForOther {
 			r.recordTiming(s.stopwatch.timingOf(c))
 		}
@@ -196,7 +194,7 @@ func (s *Store) recordBatchEnd(r *round) {
 	if !r.hasOrigin {
 		return
 	}
-	flags := flagIf(r.needsTrial, batchNeedsTrial) | flagIf(s.quota.stopsSuccessors, batchStopsSuccessors)
+	flags := flagIf(s.quota.stopsSuccessors, batchStopsSuccessors)
 	w := s.wait
 	if w == nil || w.Since == 0 { // a read waits only on its own node
 		r.entry = append(r.entry, recordBatchEnd, flags)

@@ -37,7 +37,6 @@ const (
 	tagPiece    = 6 // alone in its entry
 	tagVictims  = 7 // the same
 	tagFullDisk = 8 // before all commands of its entry
-	tagTrial    = 9 // before the only command of its entry
 
 	tagPredecessor = 10 // before all commands of its entry, after tagFullDisk
 )
@@ -132,9 +131,6 @@ func entryVictims(entry []byte) (list []byte, ok bool) {
 }
 
 func appendCommand(dst []byte, c *Command, g *gap) []byte {
-	if c.NeedsTrial {
-		dst = append(dst, tagTrial)
-	}
 	switch {
 	case c.Exec != nil:
 		dst = append(dst, tagExec, byte(c.Proto))
@@ -196,14 +192,25 @@ func appendFlag(dst []byte, flag bool) []byte {
 	return append(dst, 0)
 }
 
+// behindBit marks an entry that the leader has taken while its applier was behind. Such an entry moves no backfill.
+const behindBit = 1 << 63
+
+// MarkSeed returns the seed for Stamp. isBehind says whether the applier of the leader is behind.
+func MarkSeed(random uint64, isBehind bool) uint64 {
+	if isBehind {
+		return random | behindBit
+	}
+	return random &^ behindBit
+}
+
 // Stamp sets the time and the seed of an entry. Only the leader calls it.
 func Stamp(entry []byte, timeMs int64, seed uint64) {
 	binary.LittleEndian.PutUint64(entry[timeOffset:], uint64(timeMs))
 	binary.LittleEndian.PutUint64(entry[seedOffset:], seed)
 }
 
-// IsCommands reports whether an entry is one of commands, with or without writes. From LevelEffects on, such an entry
-// only takes a batch to the leader.
+// IsCommands reports whether an entry is one of commands, with or without writes. Such an entry only takes a batch to
+// the leader, and is never stored.
 func IsCommands(entry []byte) bool { return len(entry) >= headerLength && entry[0] == entryVersion }
 
 func hasHeader(entry []byte) bool {
@@ -257,7 +264,6 @@ type entryReader struct {
 	predecessor uint64
 	isSuccessor bool  // the entry is from NewSuccessorEntry
 	isDiskFull  bool  // the entry says that the disks are full
-	needsTrial  bool  // the command was postponed for a trial
 	cause       error // why it has failed; nil: the entry is too short
 	databases   int
 	args        [][]byte // of the commands since the last forget
@@ -288,7 +294,6 @@ func (r *entryReader) reset(entry []byte, databases int) error {
 func (r *entryReader) beginCommands(commands []byte) {
 	commands, r.isDiskFull = bytes.CutPrefix(commands, []byte{tagFullDisk})
 	commands, r.predecessor, r.isSuccessor = cutPredecessor(commands)
-	commands, r.needsTrial = bytes.CutPrefix(commands, []byte{tagTrial})
 	r.Decoder, r.cause = wire.Decoder{Rest: commands}, nil
 }
 
@@ -309,7 +314,7 @@ func (r *entryReader) forget() {
 
 // next decodes a command into c. It returns false at the end of the entry.
 func (r *entryReader) next(c *Command) (bool, error) {
-	if len(r.Rest) == 0 && !r.needsTrial {
+	if len(r.Rest) == 0 {
 		return false, nil
 	}
 	switch r.Byte() {
@@ -327,8 +332,6 @@ func (r *entryReader) next(c *Command) (bool, error) {
 	default:
 		r.failIf(true, errEntryTag)
 	}
-	c.NeedsTrial, r.needsTrial = r.needsTrial, false
-	r.failIf(c.NeedsTrial && (len(r.Rest) > 0 || c.Waiting != nil || c.Gone != nil), errEntryTag)
 	if r.failIf(r.Failed || c.Class() != command.Write, errEntryNoWrite) {
 		return false, r.err()
 	}
@@ -517,14 +520,10 @@ func surely(f command.Freeing) command.Freeing {
 	return f
 }
 
-// ForFullDisk returns a copy of an entry that tells all nodes that the disks are full. The first change of each of its
-// scripts must then be a deletion, or consume a queue. Redis has such a rule for a full memory. ok is false if the
-// level has no such entries.
-func ForFullDisk(entry []byte, level uint64) (marked []byte, ok bool) {
-	if level < levelScriptsOnFullDisk {
-		return nil, false
-	}
-	return slices.Concat(entry[:headerLength], []byte{tagFullDisk}, entry[headerLength:]), true
+// ForFullDisk returns a copy of an entry that says that the disks are full. The first change of each of its scripts
+// must then be a deletion, or consume a queue. Redis has such a rule for a full memory.
+func ForFullDisk(entry []byte) []byte {
+	return slices.Concat(entry[:headerLength], []byte{tagFullDisk}, entry[headerLength:])
 }
 
 // DecodeEntry returns the commands of an entry and its time. The commands refer to the memory

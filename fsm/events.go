@@ -117,7 +117,7 @@ func (s *Store) deliverUsers(users *acl.Users) {
 // writeCounts.
 func (s *Store) deliverEvents(replies []byte) []byte {
 	o := s.observer
-	if o.listener == nil || s.isTrial {
+	if o.listener == nil {
 		return replies
 	}
 	s.deliverUsers(s.users)

@@ -141,9 +141,6 @@ func MaxRewriteEntry(bytes int64) []byte { return limitEntry(maxRewrite, bytes) 
 // lets it follow the room on its disk. ceilingOfDisk uses it too.
 func (s *executor) MaxRewriteBytes() int64 { return int64(s.settings[maxRewrite]) }
 
-// HasLimitsOfDisks reports whether MaxRewriteBytes, MaxOnDiskBytes and IsFieldExpiryPaused have an effect.
-func (s *executor) HasLimitsOfDisks() bool { return s.followsPlan() }
-
 // MaxOnDiskEntry returns the log entry that sets what MaxOnDiskBytes returns.
 func MaxOnDiskEntry(bytes int64) []byte { return limitEntry(maxOnDisk, bytes) }
 
@@ -160,7 +157,7 @@ func MaxMemoryOfDisksEntry(bytes int64) []byte {
 // EvictsForDisks reports whether short disks may lower the limit to less than the data, so that keys are evicted.
 func (s *executor) EvictsForDisks() bool {
 	isAutomatic := int64(s.settings[maxMemory]) == automatic && s.settings[importMode] == 0
-	return s.level >= levelLimitFollowsDisks && isAutomatic && s.settings.policy().order != evictsNothing
+	return isAutomatic && s.settings.policy().order != evictsNothing
 }
 
 func limitEntry(setting int, bytes int64, options ...[]byte) []byte {
@@ -258,7 +255,7 @@ func (s *executor) MemoryIsFull() bool {
 // Values beyond their limit only take more disk, but keys cannot leave the memory.
 func (s *executor) keysOutrunEviction() bool {
 	keyBytes := s.settings.MaxPinnedBytes()
-	return s.followsPlan() && keyBytes > 0 && s.PinnedBytes() > keyBytes+keyOvershootBytes(keyBytes)+quotaBytes
+	return keyBytes > 0 && s.PinnedBytes() > keyBytes+keyOvershootBytes(keyBytes)+quotaBytes
 }
 
 // canFree reports whether keys can make room. Expired keys go before any other.
@@ -269,7 +266,7 @@ func (s *executor) canEvict() bool {
 	if p.order == evictsNothing || s.settings[importMode] != 0 {
 		return false
 	}
-	if s.settings.MaxMemoryBytes() == 0 && s.level >= levelEvictionNeedsLimit {
+	if s.settings.MaxMemoryBytes() == 0 {
 		return false // as in Redis, although the limit for pinned data may be passed
 	}
 	if p.isVolatile && !p.isByAge() && !s.IsFieldExpiryPaused() && s.sumOfDatabases(s.space.Locks) == 0 {

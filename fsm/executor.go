@@ -24,7 +24,6 @@ type executor struct {
 	maxBulkBytes  int // DefaultMaxBulkBytes, except in tests
 	maxReplyBytes int // MaxReplyBytes, except in tests
 
-	workSteps int64 // about how many steps all entries have taken here
 	// removed counts what expiry and eviction have removed. The total differs between nodes. Only its growth within a
 	// removalQuota is the same on all nodes.
 	removed removals
@@ -56,9 +55,7 @@ type executor struct {
 	refusal     string // the error for a refused piece of a long entry
 	// isExpiryBehind: more keys and fields have expired than the entry has removed.
 	isExpiryBehind bool
-	needsNoUndo    bool // the command has NeedsTrial, so a large journal may be dropped
-	isTrial        bool // the current entry is not in the log yet, see Store.Try
-	isInRound      bool // the same, see Store.BeginRound
+	isInRound      bool // the current entry is not in the log yet, see Store.BeginRound
 	isLate         bool // see RoundOptions
 	isGuarded      bool // the node may end the current write, see guard.go
 
@@ -116,7 +113,6 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 		s.withoutLimits(func() { s.evictVictims(list) })
 	}
 	s.quota = s.newQuota(len(entry))
-	s.quota.isAfterBurst = s.isLate || s.burst.beginEntry(s.entry.timeMs, s.entry.seed)
 	s.quota.lacksPredecessor = !s.sequences.allows(s.entry.origin, s.entry.predecessor)
 	s.quota.hasEnded = s.quota.lacksPredecessor
 	s.quota.movesBackfill = !HasCommands(entry) && s.entry.seed&behindBit == 0
@@ -124,14 +120,8 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	return entry
 }
 
-// removeDue removes what has expired, before the commands of an entry run. For a trial entry it removes nothing,
-// because a refused trial must leave the state unchanged. The entry before the trial has the same time, and does the
-// removal.
+// removeDue removes what has expired, before the commands of an entry run.
 func (s *executor) removeDue(entry []byte) {
-	if IsTrialEntry(entry) {
-		s.isExpiryBehind = s.space.SoonestMs() < s.now
-		return
-	}
 	s.expireFirst(entry)
 	s.isExpiryBehind = s.space.SoonestMs() < s.now
 	if s.requests.Len(0) > 0 {
@@ -145,9 +135,6 @@ func (s *executor) removeDue(entry []byte) {
 // end frees memory after the commands of an entry have run.
 func (s *executor) end() {
 	s.endSequence()
-	if s.level < LevelEffects {
-		s.burst.endEntry(s.entry.timeMs, s.quota.burstSteps)
-	}
 	if s.isExpiryBehind {
 		s.expireDue(s.quota.arguments)
 	}
@@ -171,10 +158,6 @@ func (s *executor) serveFreed() {
 // applyWrite executes a write, and then serves the clients that were waiting for its
 // changes.
 func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
-	if s.quota.hasFailed && c.Gone == nil {
-		s.stopwatch.skip(1)
-		return resp.AppendError(dst, resp.ErrWriteFailed)
-	}
 	if s.quota.hasReturned && c.Gone == nil {
 		s.serveFreed()
 	}
@@ -186,58 +169,32 @@ func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
 		s.stopwatch.ended(c)
 		return resp.AppendError(dst, s.memoryRefusal())
 	}
-	s.meters.writes.maxUntriedBytes, s.needsNoUndo = s.untriedBytes(c), c.NeedsTrial
-	s.isGuarded = s.level >= LevelEffects && s.isOfClient(c)
-	s.room.largeBytes, s.room.verdict = s.meters.writes.maxUntriedBytes, ""
+	s.guard(c)
 	s.scriptUsage.begin()
 	attempt := func(isRepeated bool) []byte { return s.attemptWrite(c, isRepeated, seeds, dst) }
 	out, errText := s.retryForRoom(&s.meters.writes, c, seeds, attempt)
-	s.needsNoUndo = false
-	if errText != "" && s.isTrial {
-		s.refusal = errText
-		return dst
-	}
 	if errText != "" {
-		out, s.room.errText = s.endUndone(c, errText, dst), errText
+		s.meters.writes.dropAdded()
+		s.stopwatch.ended(c)
+		out, s.room.errText = resp.AppendError(dst, errText), errText
 	}
-	scriptSteps, forfeitedSteps := s.scriptUsage.stepsTaken, s.scriptUsage.stepsForfeited
+	scriptSteps := s.scriptUsage.stepsTaken
 	s.quota.hot.add(&s.meters.writes.diskCounts, s.touched) // each waiter clears touched
-	s.quota.hasReturned = c.Gone != nil && s.level >= levelMemoryPlan
+	s.quota.hasReturned = c.Gone != nil
 	if !s.quota.hasReturned {
 		s.serveAfterWrite(errText == "", seeds)
 	}
-	s.countBurst(c, before, errText)
 	after := s.meters.taken()
 	if s.meters.writes.followsPlan { // the meter has not counted an error
 		after.bytes = max(after.bytes, before.bytes+int64(len(out)-len(dst)))
 	}
 	s.quota.add(before, after, scriptSteps)
 	s.quota.repliedBytes += int64(len(out) - len(dst))
-	if !s.isInRound { // no replay repeats this work
-		s.workSteps += max(after.steps-before.steps, scriptSteps) - forfeitedSteps
-	}
 	s.quota.grownBytes = s.space.Bytes() - s.quota.dataBytes
 	if m := &s.meters.writes; m.followsPlan && m.mayBeCold() {
 		s.quota.rewrittenBytes += m.garbageBytes()
 	}
 	return out
-}
-
-// endUndone appends the error of a command that was undone. If the command needs a trial, endUndone postpones the
-// command and appends no reply.
-func (s *executor) endUndone(c *Command, errText string, dst []byte) []byte {
-	s.meters.writes.dropAdded()
-	switch {
-	case errText == resp.ErrCommandFailed && s.level < LevelEffects:
-		errText, s.quota.hasFailed = resp.ErrWriteFailed, true
-	case s.meters.writes.needsTrial:
-		c.NeedsTrial, s.quota.hasEnded = true, true
-		s.stopwatch.repeats()
-		s.observer.restoreCounters()
-		return dst
-	}
-	s.stopwatch.ended(c)
-	return resp.AppendError(dst, errText)
 }
 
 // serveAfterWrite serves the waiting clients after a write. The reply and the events of the write are still in memory.
@@ -416,25 +373,18 @@ const (
 type quota struct {
 	usage
 	commands     int
-	scriptSteps  int64 // the golden files of the levels record them
-	burstSteps   int64 // what the entry adds to the leaky bucket of burst.go
-	arguments    int   // of the writes, also within scripts
+	arguments    int // of the writes, also within scripts
 	entryBytes   int64
 	repliedBytes int64 // the real length of the replies, see renewLimits
 	dataBytes    int64 // of the keyspace before the first command
 	grownBytes   int64 // by which it has grown since
 	pinnedBytes  int64 // of the keyspace before the first command
-	// rewrittenBytes of cold values, also by commands that were undone. It stays 0 at level 4.
+	// rewrittenBytes of cold values, also by commands that were undone.
 	rewrittenBytes int64
 	hot            hotChanges
 	indexSteps     int64 // of the updates of indexes
 	movesBackfill  bool  // the end of the entry advances the backfills
-	// hasFailed: a command has met a bug. Other nodes may not meet the bug, so this node cannot know which of the later
-	// writes they execute. This node executes no later write of the entry, and replies that the result is uncertain.
-	hasFailed bool
-	// isAfterBurst: the entry has waited behind much work, see burst.go.
-	// hasEnded: one of its commands was postponed for that reason or for a trial, so all later ones are too.
-	isAfterBurst, hasEnded bool
+	hasEnded       bool  // a command was postponed, so all later ones are too
 	// For these, see predecessor.go.
 	lacksPredecessor, stopsSuccessors bool
 
@@ -451,14 +401,13 @@ func (s *state) newQuota(entryBytes int) quota {
 }
 
 // usage is an amount of work, and of replies and events.
-type usage struct{ steps, bytes, filledBytes, coldReads int64 }
+type usage struct{ steps, bytes int64 }
 
 func (u usage) fillsQuota() bool { return u.steps >= quotaSteps || u.bytes >= quotaBytes }
 
 // add counts a command. The steps of its scripts include their compilation, which no meter counts.
 func (s *quota) add(before, after usage, scriptSteps int64) {
 	s.commands++
-	s.scriptSteps += scriptSteps
 	s.steps += max(after.steps-before.steps, scriptSteps)
 	s.bytes += after.bytes - before.bytes
 }
@@ -466,10 +415,17 @@ func (s *quota) add(before, after usage, scriptSteps int64) {
 // postpones reports whether a command must wait for another entry. A Gone is never postponed: its client has left, so
 // nobody would send the Gone again.
 func (s *executor) postpones(c *Command) bool {
-	if s.quota.isAfterBurst && s.waitsForBurst(c) {
+	if s.isLate && s.mayComeTooLate(c) {
 		s.quota.hasEnded = true
 	}
-	return (s.quota.isFull() || s.quota.hasEnded) && !s.quota.hasFailed && c.Gone == nil && c.Literal == nil
+	return (s.quota.isFull() || s.quota.hasEnded) && c.Gone == nil && c.Literal == nil
+}
+
+// mayComeTooLate reports whether RoundOptions.IsLate postpones a command. Any write may be long, whatever its flags
+// say. But a client that is blocked already must be able to get its reply, or to leave.
+func (s *executor) mayComeTooLate(c *Command) bool {
+	isBlocked := c.Gone != nil || c.Waiting != nil && (c.Waiting.Stop || s.waiters.find(c.Waiting.Since) != nil)
+	return c.Class() == command.Write && !isBlocked && (c.Exec != nil || c.User != acl.Node)
 }
 
 func (s *quota) isFull() bool {
@@ -571,7 +527,6 @@ func (s *executor) dispatch(c *Command, seeds *seeds, logged bool, base int, dst
 // invoke prepares the call of a command, and calls its handler. If it has a waiter, a blocking command may wait.
 func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base int, dst []byte) []byte {
 	if logged {
-		s.dropLargeJournal()
 		s.space.Sweep()
 		s.space.Condense()
 		s.defragment()
@@ -582,7 +537,7 @@ func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base
 	k.store, k.now, k.index = s, s.now, s.index
 	k.user, k.db, k.proto, k.spec, k.args, k.watched = c.User, c.DB, c.Proto, c.Spec, c.Args, c.Watched
 	k.waiter, k.logged, k.hasPropagated, k.requirePass = w, logged, false, c.RequirePass
-	k.level4, k.hasNewItems = level4Counts{}, false
+	k.hasNewItems = false
 	k.seeds.last, k.version, k.base, k.out = seeds.next(), 0, base, dst
 	if s.meter.isOn {
 		k.countArguments()

@@ -195,9 +195,7 @@ func (s *executor) dropKey(db int, place keyspace.Place, key []byte, event strin
 // emitRemoval emits the event of an expiry or eviction, with its propagated command. If a command has found the expired
 // key or field, the event counts for that command.
 func (s *executor) emitRemoval(propagated [][]byte, db int, event string, key []byte) {
-	if s.level >= levelMemoryPlan {
-		s.meter.countEvent(wordBytes(propagated...) + s.changeBytes(key))
-	}
+	s.meter.countEvent(wordBytes(propagated...) + s.changeBytes(key))
 	if s.isTooLongForEvent(key, propagated) {
 		s.observer.loseEvents()
 	}
@@ -223,7 +221,7 @@ func (s *executor) expireFields(
 ) (removed int) {
 	items := s.space.EditItems(r, keyspace.Hash)
 	var names [][]byte
-	for leftBytes := s.maxBatchBytes(); leftBytes > 0 && len(names) < most && items.SoonestMs() < beforeMs; {
+	for leftBytes := maxBatchBytes; leftBytes > 0 && len(names) < most && items.SoonestMs() < beforeMs; {
 		name := items.Soonest().Key
 		items.Remove(name)
 		names = append(names, name)
@@ -250,8 +248,6 @@ func (s *executor) emitExpiredFields(db int, key []byte, names [][]byte) {
 // stay for later entries. After the call, the record is invalid.
 func (e *edit) expireFields() {
 	switch c, s := e.call, e.call.store; {
-	case c.level() < levelBoundedFieldExpiry:
-		s.expireFields(e.db, e.place, &e.Record, s.expiryCutoff(), math.MaxInt)
 	case !c.hasLiveField(&e.Record):
 		s.emitRemoval([][]byte{[]byte("DEL"), e.Key}, e.db, "hexpired", e.Key)
 		s.emitRemoval(nil, e.db, "del", e.Key)

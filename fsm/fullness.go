@@ -31,8 +31,5 @@ func (f Fullness) Refusal() string {
 
 // memoryRefusal is Fullness.Refusal for a command in the log. A script can store the text.
 func (s *executor) memoryRefusal() string {
-	if s.level < levelRefusalNamesLimit {
-		return resp.ErrOOM
-	}
 	return s.Fullness().Refusal()
 }

@@ -1,12 +1,13 @@
 package fsm
 
 import (
+	"redoubt/fsm/acl"
 	"redoubt/internal/bigbytes"
 	"redoubt/resp"
 )
 
-// From LevelEffects on, no other node executes a command. So the leader may end one by what only it can know: its
-// clock, its heap and its disk. The command is undone as after any limit, and the log gets only its error.
+// No other node executes a command. So the leader may end one by what only it can know: its clock, its heap and its
+// disk. The command is undone as after any limit, and the log gets only its error.
 //
 // The node does not end the command itself, because it is asked at moments at which no undo is possible. It leaves a
 // verdict, and the command obeys at its next look at the heap or the clock.
@@ -19,6 +20,60 @@ type guard struct {
 	isLarge bool
 	verdict string // the error with which it must end
 	errText string // of a large command that was undone
+}
+
+// guard is called before a write.
+func (s *executor) guard(c *Command) {
+	s.isGuarded = s.entry.origin.Boot != 0 && (c.Exec != nil || c.User != acl.Node) && c.Waiting == nil
+	m := &s.meters.writes
+	m.largeBytes = 0
+	if s.isGuarded && m.followsPlan {
+		bytes := lowerLimit(s.settings.MaxPinnedBytes()/4, int64(s.settings[maxRewrite])/2)
+		m.largeBytes = max(bytes, quotaBytes) + s.quota.entryBytes
+	}
+	s.room.largeBytes, s.room.verdict = m.largeBytes, ""
+}
+
+const (
+	// sizeOfStep is for work whose memory and disk nobody counts. The instructions of Lua are no such work.
+	sizeOfStep = 16
+	// largeSteps is about two seconds of work.
+	largeSteps = 20_000_000
+)
+
+// countSize adds to the size of a command: what it allocates, what it may write to the disk, and its steps. The values
+// that it holds and its reply count too. The sum is rough. It only has to be right within the factor between
+// largeBytes and the real room.
+func (m *meter) countSize(bytes int64) {
+	m.sizeBytes += bytes
+	m.markLargeIf(m.sizeBytes+m.heldBytes+m.repliedBytes > m.largeBytes)
+}
+
+// countTime adds to the time that a command may need, besides the instructions of its scripts.
+func (m *meter) countTime(steps int) {
+	m.timeSteps += int64(steps)
+	m.markLargeIf(m.timeSteps > largeSteps)
+}
+
+func (m *meter) markLargeIf(isLarge bool) {
+	if isLarge && m.largeBytes > 0 && !m.onlyCounts {
+		m.room.isLarge = true
+	}
+}
+
+// MaxCommandMs returns how long the node should let a command run. That is the usual time for the steps that a command
+// may take. A limit of steps below the default does not shorten it.
+func (s *Store) MaxCommandMs() int64 {
+	const stepsPerMs = 10_000
+	return max(s.maxSteps(), settingRows[commandMaxSteps].initial) / stepsPerMs
+}
+
+// undoWithScript ends a guarded command whose script was undone. Otherwise EVAL would store its code, and REDOUBT ONCE
+// its error.
+func (s *executor) undoWithScript() {
+	if errText := s.meter.undoneScript; errText != "" && s.isGuarded {
+		panic(overLimit(errText))
+	}
 }
 
 // EndCommand makes the write that runs end soon with an error, unless it must run to its end.

@@ -195,7 +195,6 @@ func (s *executor) backfill() {
 	for leftSteps := int64(maxSteps); leftSteps > 0 && s.canBackfill(); {
 		steps := s.backfillSome(s.indexes.Backfills()[0], leftSteps)
 		leftSteps -= steps
-		s.workSteps += steps
 	}
 }
 
@@ -231,7 +230,7 @@ func (s *executor) backfillSome(b index.Backfill, maxSteps int64) (steps int64) 
 // backfillKey has the limits of a command. A document that passes them stays unindexed.
 func (s *executor) backfillKey(d *schema.Definition, key []byte) (steps int64) {
 	m := s.newMeter()
-	m.steps = min(m.steps, maxUntriedSteps)
+	m.steps = min(m.steps, largeSteps)
 	_, errText := s.retryForRoom(&m, &Command{}, &seeds{}, func(bool) []byte {
 		s.updateIndex(d, key, nil)
 		return nil

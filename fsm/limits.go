@@ -24,9 +24,6 @@ func (m *meters) taken() usage {
 	return usage{
 		steps: w.progress() + m.waiters.progress(),
 		bytes: w.longReply.bytes - w.replyBytes + w.events.long.bytes - w.events.bytes,
-
-		filledBytes: w.filledBytes + m.waiters.filledBytes,
-		coldReads:   w.coldReads + m.waiters.coldReads,
 	}
 }
 
@@ -44,12 +41,7 @@ const (
 )
 
 // clientBytes returns the memory that every node has for replies, or 0 if that is not known.
-func (s *state) clientBytes() int64 {
-	if l := s.level4Limits(); l > 0 {
-		return l.clientBytes()
-	}
-	return s.settings.leastPlan().MaxClientBytes()
-}
+func (s *state) clientBytes() int64 { return s.settings.leastPlan().MaxClientBytes() }
 
 // capacityBytes is clientBytes, or less if the nodes have a low maxmemory.
 func (s *state) capacityBytes() int64 {
@@ -188,10 +180,7 @@ func (s *state) librariesBound() int64 { return s.bound(maxLibraryBytes, 4) }
 // later load of the same library must not fail.
 func (s *state) loadBound() int64 {
 	const maxBytes = 24 << 20
-	switch {
-	case s.level < levelMemoryPlan:
-		return 0
-	case !s.followsPlan():
+	if !s.followsPlan() {
 		return maxBytes
 	}
 	return min(maxBytes, s.settings.leastPlan().MaxCommandBytes()/2)
@@ -215,15 +204,14 @@ func (s *executor) newMeter() (m meter) {
 type unusedMeter struct {
 	meter
 	settings      Settings
-	level         uint64
 	maxReplyBytes int
 }
 
 // renew is newMeter without a second copy.
 func (s *executor) renew(m *meter) {
 	u := &s.unusedMeter
-	if u.level != s.level || u.maxReplyBytes != s.maxReplyBytes || u.settings != s.settings {
-		*u = unusedMeter{s.meterFromSettings(), s.settings, s.level, s.maxReplyBytes}
+	if u.maxReplyBytes != s.maxReplyBytes || u.settings != s.settings {
+		*u = unusedMeter{s.meterFromSettings(), s.settings, s.maxReplyBytes}
 	}
 	*m = u.meter
 	m.poll, m.room, m.state = s.poll, s.room, &s.state
@@ -258,9 +246,7 @@ func (s *executor) limitMemory(m *meter) {
 	m.maxPartBytes = max(capacity, leastSpare)
 	m.longReply.maxBytes = min(m.maxPartBytes+replyHeadBytes, int64(s.maxReplyBytes)) - m.replyBytes
 	m.keyBytes, m.maxRewrittenBytes = s.settings.MaxPinnedBytes(), lowerLimit(dataBytes, int64(s.settings[maxRewrite]))
-	if l := s.level4Limits(); l > 0 {
-		m.limitAsLevel4(l, capacity, spare)
-	} else if s.followsPlan() {
+	if s.followsPlan() {
 		m.followsPlan, m.maxPinnedBytes = true, m.keyBytes+keyOvershootBytes(m.keyBytes)
 	}
 }
@@ -354,8 +340,8 @@ func (s *executor) withoutLimits(work func()) {
 // package keyspace, and replies in call.go. A command counts only what it computes beyond that.
 // The tests in cost_test.go measure all commands.
 //
-// Invariant: the counts of logged commands depend only on the log. They belong to the command
-// level. The meter is off only for work that no client has asked for, such as expiry.
+// Only the leader counts for writes, so any release may change the counts. The meter is off
+// only for work that no client has asked for, such as expiry.
 type meter struct {
 	meterCounts
 	isOn           bool
@@ -373,22 +359,19 @@ type meter struct {
 	keyBytes          int64 // Settings.MaxPinnedBytes
 	maxPinnedBytes    int64 // keyBytes, and what commands may add to that; 0: no limit
 	maxRewrittenBytes int64
-	maxUntriedBytes   int64 // see countSize; 0: no limit
+	largeBytes        int64 // see countSize; 0: no limit
 	entryDataBytes    int64 // of the data when the entry began; 0 without followsPlan
-	level4            level4Meter
 }
 
 // meterCounts are the numbers of a meter that a command changes: its steps, its memory and its output.
 type meterCounts struct {
-	steps     int64 // that may still be taken
-	lentSteps int64 // the sum of all lendSteps
-	// lastChargeSteps were counted by the newest call of Count. If the command fails, their work may not have begun.
-	lastChargeSteps int64
-	filledBytes     int64 // of all replies and copies, see filledBytesPerStep
+	steps       int64 // that may still be taken
+	lentSteps   int64 // the sum of all lendSteps
+	filledBytes int64 // of all replies and copies, see executor.longestServedBytes
 
 	commandBytes int64 // that the current command has allocated
 	storedBytes  int64 // commandBytes when it last stored a key
-	heldBytes    int64 // of the values that it has read, see call.hold
+	heldBytes    int64 // of the values that it has read, see call.allocate
 	outerBytes   int64 // of its transaction, of the script that has called it, or of the write that serves it
 	freeBytes    int64 // that commands may still take before maxBytes applies
 
@@ -460,7 +443,6 @@ func (m *meter) Count(steps, bytes int) {
 	}
 	before := m.steps
 	m.steps -= int64(steps)
-	m.lastChargeSteps = int64(steps)
 	if crossed := uint64(before ^ m.steps); crossed >= pollSteps {
 		m.room.ask()
 		if m.poll != nil {
@@ -537,8 +519,6 @@ func (m *meter) allowedBytes() int {
 func (m *meter) spareBytes() int64 {
 	spare := m.maxBytes - m.state.space.Bytes() - m.commandBytes
 	switch {
-	case m.level4.limits > 0:
-		return min(spare, m.spareBytesAtLevel4()-m.commandBytes)
 	case !m.followsPlan:
 		return spare
 	case m.state.space.PinnedBytes()+m.state.borrowedBytes()+m.unspillableBytes() > m.maxPinnedBytes:
@@ -546,9 +526,6 @@ func (m *meter) spareBytes() int64 {
 	}
 	return min(spare, m.plannedBytes())
 }
-
-// hasWorkedToLimit reports whether the steps have run out, and not because of a charge in advance.
-func (m *meter) hasWorkedToLimit() bool { return m.steps < 0 && m.lastChargeSteps < advanceSteps }
 
 // progress returns a number that grows with the work. It counts lent steps as taken.
 func (m *meter) progress() int64 { return m.lentSteps - m.steps }
@@ -608,7 +585,7 @@ func (c *call) countMemory(bytes int) {
 }
 
 // allocate counts memory that the command keeps until its end, and asks for room. Unlike countMemory it counts only
-// for the plan, so it changes nothing at level 4.
+// for the plan.
 func (c *call) allocate(bytes int) {
 	c.store.meter.hold(bytes)
 	c.store.meter.room.take(bytes)
@@ -670,12 +647,7 @@ func growthOf[T any](list []T) int { return max(len(list)/2, 8) }
 func (s *executor) askForKeyLists(args [][]byte) { s.room.take(3 * len(args) * sliceHeaderBytes) }
 
 // maxBatchBytes bounds the names that work without a limit collects at a time.
-func (s *state) maxBatchBytes() int {
-	if s.level < levelMemoryPlan {
-		return math.MaxInt
-	}
-	return 1 << 20
-}
+const maxBatchBytes = 1 << 20
 
 // collectedBytes is the count for an item of collect. The size of a type may differ between versions.
 const collectedBytes = 24
@@ -720,7 +692,7 @@ func (c *call) countReply(length int) {
 	}
 }
 
-// countNumberReply is countReply for the numbers that level 4 does not count.
+// countNumberReply is countReply for a number. Without a plan, those of a write are too short to matter.
 func (c *call) countNumberReply(length int) {
 	if c.store.meter.followsPlan || !c.logged {
 		c.countReply(length)
@@ -802,7 +774,7 @@ func (m *meter) reply(length int) {
 // A script that passes a limit undoes its whole transaction, like any other command. If the transaction went on, its
 // journal would keep the values from before each such undo.
 func (s *executor) endQueued(dst []byte, repliedBytes int64) []byte {
-	if errText := s.meter.undoneScript; errText != "" && s.level >= levelMemoryPlan {
+	if errText := s.meter.undoneScript; errText != "" {
 		panic(overLimit(resp.TransactionUndone(errText)))
 	}
 	s.meter.catchUp(repliedBytes)

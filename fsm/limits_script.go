@@ -11,23 +11,16 @@ import (
 // other clients longer.
 type scriptUsage struct {
 	stepsTaken int64
-	// stepsForfeited are those of stepsTaken for which no work was done, because a script met a limit.
-	stepsForfeited int64
-	// burstSteps count only in a burst. They are for work that may take much longer than its steps say.
-	burstSteps int64
 	ready      map[string]struct{} // scripts and libraries whose preparation was charged already
 	readyBytes int64               // the memory of these libraries
 }
 
 func (b *scriptUsage) begin() {
-	b.stepsTaken, b.stepsForfeited, b.burstSteps, b.readyBytes = 0, 0, 0, 0
+	b.stepsTaken, b.readyBytes = 0, 0
 	if len(b.ready) > 0 { // clear is a call even for an empty map
 		clear(b.ready)
 	}
 }
-
-// countLua applies luaWeight to steps that Lua has executed itself. The burst has counted them once already.
-func (b *scriptUsage) countLua(steps int64) { b.burstSteps += (luaWeight - 1) * max(0, steps) }
 
 func (b *scriptUsage) isEmpty() bool { return len(b.ready) == 0 }
 
@@ -42,18 +35,8 @@ const cachedSteps = maxProgramBytes / maxLoaded
 func (c *call) countPreparation(steps int, isFirst bool) {
 	const countedPart = 8
 	c.count(max(0, steps-cachedSteps))
-	if c.logged && c.level() >= levelMemoryPlan && isFirst {
+	if c.logged && isFirst {
 		c.count(min(steps, cachedSteps) / countedPart)
-	}
-}
-
-// countPossibleMiss makes a burst count the whole compilation of a text, unless the cache can keep all stored code.
-// The other code is taken to be like this one, which needs memoryBytes. maxBytes is the room in the cache.
-func (s *executor) countPossibleMiss(textBytes int, memoryBytes, maxBytes int64) {
-	const margin = 2
-	allTextBytes := margin * (s.code.Bytes() + int64(s.code.Len(scriptCode))*minProgramBytes)
-	if allTextBytes > maxProgramBytes || allTextBytes*memoryBytes/int64(max(1, textBytes)) > maxBytes {
-		s.scriptUsage.burstSteps += int64(textBytes)
 	}
 }
 
@@ -92,7 +75,7 @@ func (s *executor) keepsAllReady() bool {
 
 // forgetPrepared is called when the compiler drops code. Its next use pays again, and is not the first one.
 func (s *executor) forgetPrepared() {
-	if b := &s.scriptUsage; s.level >= levelMemoryPlan && !b.isEmpty() {
+	if b := &s.scriptUsage; !b.isEmpty() {
 		b.ready, b.readyBytes = map[string]struct{}{"": {}}, 0
 	}
 }
@@ -143,11 +126,15 @@ func (c *Command) RunsScripts() bool {
 	return c.Spec.Categories&command.CategoryScripting != 0
 }
 
+// scriptStepsLeft returns what the next script may take.
+func (s *executor) scriptStepsLeft() int64 {
+	return max(0, int64(s.settings[scriptMaxSteps])-s.scriptUsage.stepsTaken)
+}
+
 // needSteps refuses the command if the scripts of this command or transaction have no steps left.
 // Call it before compiling or loading anything.
 func (c *call) needSteps() {
-	if steps, isUntried := c.store.scriptStepsLeft(); steps == 0 {
-		c.store.meter.needTrialIf(isUntried)
+	if c.store.scriptStepsLeft() == 0 {
 		c.refuse(resp.ScriptEnded(lua.ErrInstructions))
 	}
 }

@@ -1,11 +1,7 @@
 package fsm
 
 import (
-	"bytes"
 	"encoding/binary"
-	"errors"
-	"hash/crc32"
-	"io"
 	"slices"
 
 	"redoubt/internal/bigbytes"
@@ -13,13 +9,11 @@ import (
 	"redoubt/resp"
 )
 
-// A long entry may go through the log in pieces. Each piece is a short entry, and other
-// entries may lie between them. The state collects the bytes. The last piece has none: it executes the
-// long entry, with its own index, time, seed and origin. No other piece changes a key.
+// A long entry of commands goes to the leader in pieces. Each piece is a short entry, and other entries may lie between
+// them. Only the leader collects the bytes. The last piece has none: it executes the long entry, with its own index,
+// time, seed and origin. Its effects are one entry of any length. No other piece changes a key.
 //
-// From LevelEffects on, only the leader has the bytes. The effects of the last piece are one entry of any length.
-//
-// A process sends one long entry at a time, so its boot number identifies the bytes. The state drops them
+// A process sends one long entry at a time, so its boot number identifies the bytes. The leader drops them
 // when that process begins another long entry, or sends no piece for maxPieceGapMs.
 
 const (
@@ -35,7 +29,6 @@ type Piece struct {
 	ID            uint64 // differs between the long entries of a process
 	Offset, Total int    // in bytes of the long entry
 	Data          []byte
-	NeedsTrial    bool // only for the last piece: IsTrialEntry is true for the long entry, and so for this piece
 }
 
 // IsLast reports whether the piece executes the long entry.
@@ -43,11 +36,7 @@ func (p Piece) IsLast() bool { return p.Offset == p.Total }
 
 // PieceEntry returns the log entry of a piece. Data comes last, so the caller may append it later.
 func PieceEntry(p Piece) []byte {
-	entry := AppendEntry(nil, nil)
-	if p.NeedsTrial {
-		entry = append(entry, tagTrial)
-	}
-	entry = append(entry, tagPiece)
+	entry := append(AppendEntry(nil, nil), tagPiece)
 	for _, n := range [...]uint64{p.ID, uint64(p.Offset), uint64(p.Total)} {
 		entry = binary.AppendUvarint(entry, n)
 	}
@@ -56,19 +45,15 @@ func PieceEntry(p Piece) []byte {
 
 // EntryPiece returns the piece in an entry; ok is false if the entry is not a valid piece.
 func EntryPiece(entry []byte) (p Piece, ok bool) {
-	if len(entry) <= headerLength || entry[0] != entryVersion {
+	if len(entry) <= headerLength || entry[0] != entryVersion || entry[headerLength] != tagPiece {
 		return Piece{}, false
 	}
-	rest, needsTrial := bytes.CutPrefix(entry[headerLength:], []byte{tagTrial})
-	if len(rest) == 0 || rest[0] != tagPiece {
-		return Piece{}, false
-	}
-	d := wire.Decoder{Rest: rest[1:]}
+	d := wire.Decoder{Rest: entry[headerLength+1:]}
 	id, offset, total := d.Uvarint(), d.Uvarint(), d.Uvarint()
 	if d.Failed || total > MaxLongEntryBytes || offset > total || uint64(len(d.Rest)) > total-offset {
 		return Piece{}, false
 	}
-	return Piece{id, int(offset), int(total), d.Rest, needsTrial}, !needsTrial || offset == total
+	return Piece{id, int(offset), int(total), d.Rest}, true
 }
 
 // longEntry is a long entry that was not executed yet.
@@ -76,14 +61,7 @@ type longEntry struct {
 	boot, id uint64
 	total    int
 	lastMs   int64  // log time of the newest piece
-	data     []byte // only grows, so a view may share it
-	crc      uint32 // of data
-}
-
-// Write appends bytes.
-func (e *longEntry) Write(b []byte) (int, error) {
-	e.data, e.crc = bigbytes.Append(e.data, b), crc32.Update(e.crc, crc32.IEEETable, b)
-	return len(b), nil
+	data     []byte // only grows, so an open round may share it
 }
 
 // takePiece applies a piece. It returns the long entry if that must be executed now.
@@ -102,8 +80,7 @@ func (s *executor) takePiece(p Piece) (whole []byte, errText string) {
 		return nil, resp.ErrPiecesDropped
 	}
 	if p.IsLast() {
-		isValid := checkCommands(e.data, s.databases()) == nil && IsTrialEntry(e.data) == p.NeedsTrial
-		if !isValid { // the leader has seen only pieces
+		if checkCommands(e.data, s.databases()) != nil { // the leader has seen only pieces
 			return nil, resp.ErrCommandFailed
 		}
 		return e.data, ""
@@ -112,8 +89,7 @@ func (s *executor) takePiece(p Piece) (whole []byte, errText string) {
 		s.prepareRoom(e.total, true)
 		e.data = bigbytes.Append(make([]byte, 0, e.total), e.data)
 	}
-	_, _ = e.Write(p.Data) // it never fails
-	e.lastMs = s.now
+	e.data, e.lastMs = bigbytes.Append(e.data, p.Data), s.now
 	s.longEntries = append(s.longEntries, e)
 	return nil, ""
 }
@@ -166,52 +142,4 @@ func (s *state) stalledEntryBytes() (n int64) {
 		}
 	}
 	return n
-}
-
-// numbers returns what describes e in the hash and in a snapshot.
-func (e *longEntry) numbers() [5]uint64 {
-	return [...]uint64{e.boot, e.id, uint64(e.total), uint64(e.lastMs), uint64(e.crc)}
-}
-
-func (s *state) storesLongEntries() bool {
-	return s.level >= levelLongEntries && s.level < LevelEffects
-}
-
-// longEntriesImage returns the long entries as a snapshot has them. It does not copy their bytes.
-func (s *state) longEntriesImage() [][]byte {
-	if !s.storesLongEntries() {
-		return nil
-	}
-	parts := [][]byte{binary.LittleEndian.AppendUint64(nil, uint64(len(s.longEntries)))}
-	for _, e := range s.longEntries {
-		var head []byte
-		for _, n := range e.numbers() {
-			head = binary.LittleEndian.AppendUint64(head, n)
-		}
-		parts = append(parts, binary.LittleEndian.AppendUint64(head, uint64(len(e.data))), e.data)
-	}
-	return parts
-}
-
-// readLongEntries reads the format of longEntriesImage.
-func (s *state) readLongEntries(in io.Reader) (err error) {
-	var count uint64
-	if s.storesLongEntries() {
-		err = binary.Read(in, binary.LittleEndian, &count)
-	}
-	for ; count > 0 && err == nil; count-- {
-		var n struct{ Boot, ID, Total, LastMs, CRC, Length uint64 }
-		if err = binary.Read(in, binary.LittleEndian, &n); err != nil {
-			return err
-		}
-		e := longEntry{boot: n.Boot, id: n.ID, total: int(n.Total), lastMs: int64(n.LastMs)}
-		if _, err = io.CopyN(&e, in, int64(min(n.Length, MaxLongEntryBytes))); err != nil {
-			return err
-		}
-		if n.Total > MaxLongEntryBytes || n.Length > n.Total || uint64(e.crc) != n.CRC {
-			return errors.New("the pieces of a long entry are damaged")
-		}
-		s.longEntries = append(s.longEntries, e)
-	}
-	return err
 }

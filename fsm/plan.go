@@ -5,7 +5,7 @@ package fsm
 // The shares are what each part can have when all parts need theirs at once, and their sum is HeapBytes. Values use
 // whatever the others do not need at the moment, and give it back, see package replica/memory.
 //
-// The limits of commands follow from the plan of the smallest member. So a change here needs a new command level.
+// The limits of commands follow from the plan of the smallest member.
 type MemoryPlan struct {
 	HeapBytes int64 // 0: there is no limit, and all shares are 0
 
@@ -187,7 +187,5 @@ func (s *Settings) leastPlan() MemoryPlan { return PlanForKeys(s.MaxPinnedBytes(
 // plan returns the plan of that member for the present keys.
 func (s *state) plan() MemoryPlan { return s.settings.leastPlan().WithKeys(s.space.PinnedBytes()) }
 
-// followsPlan reports whether the limits of commands follow from plan. Otherwise see limits_level4.go.
-func (s *state) followsPlan() bool {
-	return s.level >= levelMemoryPlan && s.settings.MaxPinnedBytes() > 0
-}
+// followsPlan reports whether the members have a limit for their memory. The limits of commands then follow from plan.
+func (s *state) followsPlan() bool { return s.settings.MaxPinnedBytes() > 0 }

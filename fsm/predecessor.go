@@ -9,18 +9,18 @@ import (
 
 // A connection may have several entries on their way to the log. One of them can get lost, or end early. The later ones
 // must not run then, or the commands of that connection would change their order. So an entry may name a predecessor:
-// an earlier proposal of the same process. The state postpones the whole entry unless it has completely executed the
+// an earlier proposal of the same process. The leader postpones the whole entry unless it has completely executed the
 // predecessor, and all proposals of that process since.
 //
-// The state thus needs three numbers for each process, and nothing for each connection. The price is that the trouble
+// The leader thus needs three numbers for each process, and nothing for each connection. The price is that the trouble
 // of one connection may postpone an entry of another one.
 
 const (
-	// maxSequences is the number of processes that the state remembers. It forgets the one that has written least
+	// maxSequences is the number of processes that the leader remembers. It forgets the one that has written least
 	// recently, and may then postpone an entry without need.
 	maxSequences = 8
 	// ReservedReplyBytes is the memory that a connection reserves for each command that it does not wait for: for its
-	// reply, or for its view. The state postpones the successors of an entry whose replies need more.
+	// reply, or for its view. The leader postpones the successors of an entry whose replies need more.
 	ReservedReplyBytes = SettledBytes
 )
 
@@ -60,26 +60,11 @@ func (all *sequences) add(o Origin, isComplete bool) {
 	all[0] = next
 }
 
-// fields returns all numbers, for a snapshot.
-func (all *sequences) fields() (fields []*uint64) {
-	for i := range all {
-		fields = append(fields, &all[i].boot, &all[i].firstSeq, &all[i].lastSeq)
-	}
-	return fields
-}
-
-func (all *sequences) hash(h uint64) uint64 {
-	for i := 0; i < len(all) && all[i].boot != 0; i++ {
-		h = mix(mix(mix(h^all[i].boot)^all[i].firstSeq) ^ all[i].lastSeq)
-	}
-	return h
-}
-
 // endSequence is called after the commands of an entry. It cannot know whether a full entry had further commands.
 func (s *executor) endSequence() {
 	hasLongReplies := s.entry.isSuccessor && s.quota.repliedBytes > int64(s.quota.commands)*ReservedReplyBytes
 	s.quota.stopsSuccessors = s.quota.isFull() || s.quota.hasEnded || hasLongReplies
-	if s.level >= LevelPredecessors && s.entry.origin.Boot != 0 {
+	if s.entry.origin.Boot != 0 {
 		s.sequences.add(s.entry.origin, !s.quota.stopsSuccessors)
 	}
 }
@@ -87,7 +72,7 @@ func (s *executor) endSequence() {
 // predecessorBytes is the length of the tag and the number.
 const predecessorBytes = 1 + 8
 
-// NewSuccessorEntry is AppendEntry with room for SetPredecessor. The cluster must be at LevelPredecessors.
+// NewSuccessorEntry is AppendEntry with room for SetPredecessor.
 func NewSuccessorEntry(cmds []Command) []byte {
 	entry := bigbytes.Grow([]byte(nil), entryBytes(cmds)+predecessorBytes)
 	entry = append(appendHeader(entry), tagPredecessor)

@@ -403,7 +403,7 @@ func (c *call) registeredPayloadBytes(r *keyspace.Record) int {
 // restoredRegistered is restored for the type of a module. The new value has no key yet.
 func (c *call) restoredRegistered(payload *rdb.Value) (r keyspace.Record, ok bool) {
 	t := registry.Named(payload.Module)
-	if t == nil || t.Level > c.level() {
+	if t == nil {
 		return r, false
 	}
 	var v registeredValue

@@ -49,10 +49,10 @@ const (
 	maxOnDisk         = 25 // up to which size short entries may make the data larger
 )
 
-// settingCount is the number of settings. A new one comes last, and has a level.
+// settingCount is the number of settings. A new one comes last.
 const settingCount = 26
 
-// hashedSettings are those in HashOfEffects. The others are limits. A node keeps them for the time when it leads, and
+// hashedSettings are those in Hash. The others are limits. A node keeps them for the time when it leads, and
 // skips one that it does not know.
 var hashedSettings = [...]uint8{
 	hashMaxEntries, hashMaxValue, setMaxIntegers, zsetMaxEntries, zsetMaxValue, listMaxSize, listCompressDepth,
@@ -74,57 +74,40 @@ const (
 )
 
 // settingRows define the names and the valid values of the settings. alias is the name of the
-// setting in older versions of Redis.
+// setting in older versions of Redis. The limits of steps let the largest commands of job queues pass with a million
+// jobs.
 var settingRows = [settingCount]struct {
 	name, alias     string
 	initial         int64
 	form            settingForm
 	lowest, highest int64
-	level           uint64 // from which on there is the setting; 0: there always was
 }{
-	hashMaxEntries:    {"hash-max-listpack-entries", "hash-max-ziplist-entries", 512, number, 0, math.MaxInt64, 0},
-	hashMaxValue:      {"hash-max-listpack-value", "hash-max-ziplist-value", 64, memory, 0, math.MaxInt64, 0},
-	setMaxIntegers:    {"set-max-intset-entries", "", 512, number, 0, math.MaxInt64, 0},
-	zsetMaxEntries:    {"zset-max-listpack-entries", "zset-max-ziplist-entries", 128, number, 0, math.MaxInt64, 0},
-	zsetMaxValue:      {"zset-max-listpack-value", "zset-max-ziplist-value", 64, memory, 0, math.MaxInt64, 0},
-	listMaxSize:       {"list-max-listpack-size", "list-max-ziplist-size", -2, number, math.MinInt32, math.MaxInt32, 0},
-	listCompressDepth: {"list-compress-depth", "", 0, number, 0, math.MaxInt32, 0},
-	streamNodeEntries: {"stream-node-max-entries", "", 100, number, 0, math.MaxInt64, 0},
-	hllMaxSparseBytes: {"hll-sparse-max-bytes", "", 3000, memory, 0, math.MaxInt64, 0},
-	notifyEvents:      {"notify-keyspace-events", "", 0, classes, 0, math.MaxInt64, 0},
-	scriptMaxSteps:    {"script-max-steps", "", 10_000_000, number, 1000, 1e12, 0},
-	scriptMaxMemory:   {"script-max-memory", "", 64 << 20, memoryLimit, 1 << 20, math.MaxInt64, 0},
-	maxMemory:         {"maxmemory", "", automatic, memoryLimit, 0, math.MaxInt64, 0},
-	maxMemoryOfNodes:  {"maxmemory-nodes", "", 0, memory, 0, math.MaxInt64, 0},
-	maxMemoryPolicy:   {"maxmemory-policy", "", int64(noEviction), policy, 0, math.MaxInt64, 0},
-	aclPubsubDefault:  {"acl-pubsub-default", "", 0, channels, 0, 1, 0},
-	importMode:        {"import-mode", "", 0, yesOrNo, 0, 1, 0},
-	commandMaxSteps:   {"command-max-steps", "", 50_000_000, number, 100_000, 1e12, 2},
-	setMaxEntries:     {"set-max-listpack-entries", "", 128, number, 0, math.MaxInt64, 3},
-	setMaxValue:       {"set-max-listpack-value", "", 64, number, 0, math.MaxInt64, 3},
-	lfuLogFactor:      {"lfu-log-factor", "", 10, number, 0, math.MaxInt32, 4},
-	lfuDecayTime:      {"lfu-decay-time", "", 1, number, 0, math.MaxInt32, 4},
-	maxPinned:         {"maxmemory-pinned", "", 0, memory, 0, math.MaxInt64 / 2, 4},
-	maxRewrite:        {"command-max-rewrite", "", 0, memory, 0, math.MaxInt64, levelMemoryPlan},
-	fieldExpiryPaused: {"field-expiry-paused", "", 0, number, 0, 1, levelMemoryPlan},
-	maxOnDisk:         {"maxmemory-on-disk", "", 0, memory, 0, math.MaxInt64, levelMemoryPlan},
-}
-
-// higherDefaults replace the initial values at levelHigherDefaults. They let the largest commands of
-// job queues pass with a million jobs. Values that an operator has changed stay.
-var higherDefaults = [settingCount]int64{
-	scriptMaxSteps:  200_000_000,
-	scriptMaxMemory: automatic,
-	commandMaxSteps: 400_000_000,
-}
-
-// takeHigherDefaults is called once, when the level rises.
-func (s *Settings) takeHigherDefaults() {
-	for i, value := range higherDefaults {
-		if value != 0 && int64(s[i]) == settingRows[i].initial {
-			s[i] = uint64(value)
-		}
-	}
+	hashMaxEntries:    {"hash-max-listpack-entries", "hash-max-ziplist-entries", 512, number, 0, math.MaxInt64},
+	hashMaxValue:      {"hash-max-listpack-value", "hash-max-ziplist-value", 64, memory, 0, math.MaxInt64},
+	setMaxIntegers:    {"set-max-intset-entries", "", 512, number, 0, math.MaxInt64},
+	zsetMaxEntries:    {"zset-max-listpack-entries", "zset-max-ziplist-entries", 128, number, 0, math.MaxInt64},
+	zsetMaxValue:      {"zset-max-listpack-value", "zset-max-ziplist-value", 64, memory, 0, math.MaxInt64},
+	listMaxSize:       {"list-max-listpack-size", "list-max-ziplist-size", -2, number, math.MinInt32, math.MaxInt32},
+	listCompressDepth: {"list-compress-depth", "", 0, number, 0, math.MaxInt32},
+	streamNodeEntries: {"stream-node-max-entries", "", 100, number, 0, math.MaxInt64},
+	hllMaxSparseBytes: {"hll-sparse-max-bytes", "", 3000, memory, 0, math.MaxInt64},
+	notifyEvents:      {"notify-keyspace-events", "", 0, classes, 0, math.MaxInt64},
+	scriptMaxSteps:    {"script-max-steps", "", 200_000_000, number, 1000, 1e12},
+	scriptMaxMemory:   {"script-max-memory", "", automatic, memoryLimit, 1 << 20, math.MaxInt64},
+	maxMemory:         {"maxmemory", "", automatic, memoryLimit, 0, math.MaxInt64},
+	maxMemoryOfNodes:  {"maxmemory-nodes", "", 0, memory, 0, math.MaxInt64},
+	maxMemoryPolicy:   {"maxmemory-policy", "", int64(noEviction), policy, 0, math.MaxInt64},
+	aclPubsubDefault:  {"acl-pubsub-default", "", 0, channels, 0, 1},
+	importMode:        {"import-mode", "", 0, yesOrNo, 0, 1},
+	commandMaxSteps:   {"command-max-steps", "", 400_000_000, number, 100_000, 1e12},
+	setMaxEntries:     {"set-max-listpack-entries", "", 128, number, 0, math.MaxInt64},
+	setMaxValue:       {"set-max-listpack-value", "", 64, number, 0, math.MaxInt64},
+	lfuLogFactor:      {"lfu-log-factor", "", 10, number, 0, math.MaxInt32},
+	lfuDecayTime:      {"lfu-decay-time", "", 1, number, 0, math.MaxInt32},
+	maxPinned:         {"maxmemory-pinned", "", 0, memory, 0, math.MaxInt64 / 2},
+	maxRewrite:        {"command-max-rewrite", "", 0, memory, 0, math.MaxInt64},
+	fieldExpiryPaused: {"field-expiry-paused", "", 0, number, 0, 1},
+	maxOnDisk:         {"maxmemory-on-disk", "", 0, memory, 0, math.MaxInt64},
 }
 
 // automatic is the value auto of a memoryLimit. The limit then follows from other settings.
@@ -169,15 +152,6 @@ func (s *Settings) text(i int) string {
 	return strconv.FormatInt(int64(s[i]), 10)
 }
 
-// settingsAt returns the number of settings at a level. Settings with lower numbers exist at this
-// level.
-func settingsAt(level uint64) (count int) {
-	for count < settingCount && settingRows[count].level <= level {
-		count++
-	}
-	return count
-}
-
 // set takes a value from a log or a snapshot. It returns false if the setting cannot have it.
 func (s *Settings) set(number, value uint64) (ok bool) {
 	if number >= settingCount {
@@ -188,29 +162,24 @@ func (s *Settings) set(number, value uint64) (ok bool) {
 	return words == nil || value < uint64(len(words))
 }
 
-// appendTo appends the settings as a snapshot of a level has them. From LevelEffects on, each has its number.
-func (s *Settings) appendTo(dst []byte, level uint64) []byte {
-	values := s[:settingsAt(level)]
-	if level >= LevelEffects {
-		dst = binary.LittleEndian.AppendUint64(dst, uint64(len(values)))
-	}
-	for number, value := range values {
-		if level >= LevelEffects {
-			dst = binary.LittleEndian.AppendUint64(dst, uint64(number))
-		}
-		dst = binary.LittleEndian.AppendUint64(dst, value)
+// appendTo appends the settings as a snapshot has them: each after its number.
+func (s *Settings) appendTo(dst []byte) []byte {
+	dst = binary.LittleEndian.AppendUint64(dst, settingCount)
+	for number, value := range s {
+		dst = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(dst, uint64(number)), value)
 	}
 	return dst
 }
 
-// read reads the format of appendTo.
+// read reads the settings of a snapshot of any level.
 func (s *Settings) read(in io.Reader, level uint64) error {
+	*s = defaultSettings()
 	if level < LevelEffects {
-		return binary.Read(in, binary.LittleEndian, s[:settingsAt(level)])
+		return s.readOld(in, level)
 	}
 	var count uint64
 	err := binary.Read(in, binary.LittleEndian, &count)
-	for *s = newestDefaults(); count > 0 && err == nil; count-- {
+	for ; count > 0 && err == nil; count-- {
 		var setting struct{ Number, Value uint64 }
 		err = binary.Read(in, binary.LittleEndian, &setting)
 		if err == nil && !s.set(setting.Number, setting.Value) {
@@ -259,16 +228,9 @@ func (s *Settings) Has(name, text string) bool {
 	return int64(s[i]) == n
 }
 
-// newestDefaults returns the settings of a new cluster at HighestLevel.
-func newestDefaults() Settings {
-	s := defaultSettings()
-	s.takeHigherDefaults()
-	return s
-}
-
 // DefaultSetting returns the value that a setting has in a new cluster; ok is false if there is no such setting.
 func DefaultSetting(name string) (text string, ok bool) {
-	defaults := newestDefaults()
+	defaults := defaultSettings()
 	i, ok := settingNamed([]byte(name))
 	if settingRows[i].form == memoryLimit && int64(defaults[i]) == automatic {
 		return "auto", ok
@@ -279,9 +241,9 @@ func DefaultSetting(name string) (text string, ok bool) {
 // setSettings changes either all given settings or none. A founding member of a cluster writes INIT before
 // them. That changes only settings which have their default, so the first member wins.
 func setSettings(c *call) {
-	pairs, changed, defaults := c.from(2), c.store.settings, newestDefaults()
+	pairs, changed, defaults := c.from(2), c.store.settings, defaultSettings()
 	isFirst := c.user == acl.Node && pairs.option("INIT", 0)
-	isOfDisks := c.user == acl.Node && c.level() >= levelLimitFollowsDisks && pairs.option("DISKS", 0)
+	isOfDisks := c.user == acl.Node && pairs.option("DISKS", 0)
 	seen := map[string]bool{} // a name and its alias may both be present, as in the reply of CONFIG GET *
 	c.refuseIf(len(pairs)%2 != 0, resp.ErrSyntax)
 	for len(pairs) > 0 {
@@ -289,13 +251,12 @@ func setSettings(c *call) {
 		if !ok {
 			c.refuse(resp.ConfigUnknown(pairs[0]))
 		}
-		c.refuseIf(i >= settingsAt(c.level()), resp.ErrLevel)
 		name := strings.ToLower(string(pairs[0]))
 		n, why := parseSetting(i, string(pairs[1]))
 		switch {
 		case seen[name]:
 			why = "duplicate parameter"
-		case isMeasured(i) && c.user != acl.Node && c.level() >= levelMemoryPlan && uint64(n) != changed[i]:
+		case isMeasured(i) && c.user != acl.Node && uint64(n) != changed[i]:
 			why = errOnlyNodes // the present value passes, for a tool that sends the reply of CONFIG GET * back
 		}
 		if why != "" {
@@ -307,7 +268,7 @@ func setSettings(c *call) {
 		seen[name], pairs = true, pairs[2:]
 	}
 	mayEvict := isOfDisks && c.store.EvictsForDisks()
-	if c.user == acl.Node && c.store.level >= levelLimitStaysAboveData && !mayEvict {
+	if c.user == acl.Node && !mayEvict {
 		c.store.keepAboveData(&changed, maxMemoryOfNodes, c.store.MemoryBytes())
 		c.store.keepAboveData(&changed, maxPinned, c.store.pinnedBytesUnder(changed.MaxPinnedBytes()))
 	}
@@ -338,15 +299,6 @@ const (
 	errOnlyNodes   = "only the nodes can set it"
 	errOneOf       = "argument must be one of the following: "
 )
-
-// levelOfSettings returns the first level that has these settings.
-func levelOfSettings(pairs [][]byte) (level uint64) {
-	for ; len(pairs) >= 2; pairs = pairs[2:] {
-		i, _ := settingNamed(pairs[0])
-		level = max(level, settingRows[i].level)
-	}
-	return level
-}
 
 // parseSetting also returns why a text is not a valid value.
 func parseSetting(setting int, text string) (n int64, why string) {

@@ -19,14 +19,13 @@ var errNoSnapshot = errors.New("not a snapshot of the keyspace, or one of anothe
 
 // Snapshot is the state of a Store as a stream of bytes. The format is in doc.go.
 type Snapshot struct {
-	part         []byte     // the rest of the head, of some users, of a waiter or of a long entry
-	users        *acl.Users // nil when all are encoded
-	usersPart    int        // the first one that is not encoded yet
-	waitersBytes uint64     // follows the users
-	next         []byte     // follows part; it is not a copy
-	waiters      []*waiter  // they are encoded one by one, because all of them may take much memory
-	waiterPart   int        // the first one of waiters[0] that is not encoded yet
-	longEntries  [][]byte
+	part         []byte            // the rest of the head, of some users or of a waiter
+	users        *acl.Users        // nil when all are encoded
+	usersPart    int               // the first one that is not encoded yet
+	waitersBytes uint64            // follows the users
+	next         []byte            // follows part; it is not a copy
+	waiters      []*waiter         // they are encoded one by one, because all of them may take much memory
+	waiterPart   int               // the first one of waiters[0] that is not encoded yet
 	images       []*keyspace.Image // the rest of the keyspaces
 }
 
@@ -36,7 +35,7 @@ func (s *Store) Snapshot() *Snapshot {
 	images := []*keyspace.Image{keyspace.NewImage(s.code), keyspace.NewImage(s.requests), keyspace.NewImage(s.space)}
 	n := &Snapshot{
 		part: s.appendHead(nil), users: s.users, waitersBytes: s.waiters.imageBytes(), waiters: s.waiters.all,
-		longEntries: s.longEntriesImage(), images: images,
+		images: images,
 	}
 	n.encodeUsers()
 	return n
@@ -62,9 +61,9 @@ func (s *Store) HeadSnapshot() *Snapshot {
 	return n
 }
 
-// WorkSteps returns about how many steps the entries have taken in this Store, with their waits for the disk. A replay
-// takes as many. No state depends on it.
-func (s *Store) WorkSteps() int64 { return s.workSteps + waitSteps*int64(s.space.Waits()) }
+// WorkSteps returns the time in steps for which the entries have waited for the disk in this Store. A replay waits as
+// long. No state depends on it.
+func (s *Store) WorkSteps() int64 { return waitSteps * int64(s.space.Waits()) }
 
 // DirtySet says which keys have changed since a snapshot.
 type DirtySet = keyspace.DirtySet
@@ -114,9 +113,6 @@ func (n *Snapshot) nextPart(maxBytes int) bool {
 	if len(n.part) == 0 {
 		n.encodeWaiters(maxBytes)
 	}
-	for len(n.longEntries) > 0 && len(n.part) == 0 {
-		n.part, n.longEntries = n.longEntries[0], n.longEntries[1:]
-	}
 	return len(n.part) > 0
 }
 
@@ -155,15 +151,7 @@ func (s *Store) lastFields() (fields []*uint64) {
 	for db := range s.swapped {
 		fields = append(fields, &s.swapped[db])
 	}
-	if s.level >= levelDateGoesBack {
-		fields = append(fields, &s.aheadMs, &s.forgottenAhead)
-		fields = append(fields, &s.imports.renewedMs, &s.imports.untilMs, &s.imports.ownsData)
-	}
-	if s.level == levelMemoryPlan {
-		fields = append(fields, &s.burst.queuedUs, &s.burst.stampMs)
-		fields = append(fields, s.sequences.fields()...)
-	}
-	return fields
+	return append(fields, &s.aheadMs, &s.forgottenAhead, &s.imports.renewedMs, &s.imports.untilMs, &s.imports.ownsData)
 }
 
 func appendFields(dst []byte, fields []*uint64) []byte {
@@ -189,7 +177,7 @@ func (s *Store) appendHead(dst []byte) []byte {
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(s.swapped)))
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(s.now))
 	dst = appendFields(dst, s.firstFields())
-	dst = s.settings.appendTo(dst, s.level)
+	dst = s.settings.appendTo(dst)
 	dst = appendFields(dst, s.lastFields())
 	var part []byte
 	usersBytes := 0
@@ -244,7 +232,10 @@ func (s *Store) restoreHead(in *bufio.Reader) error {
 	if err != nil {
 		return err
 	}
-	s.level, s.now = start.Level, start.Now
+	s.level, s.now = max(start.Level, LevelEffects), start.Now
+	if start.Level < LevelEffects {
+		s.old = &oldSnapshot{level: start.Level}
+	}
 	if err = CheckLevel(s.level, s.config.HighestLevel); err != nil {
 		return err
 	}
@@ -258,10 +249,15 @@ func (s *Store) restoreHead(in *bufio.Reader) error {
 	if err = readFields(in, s.firstFields()); err != nil {
 		return err
 	}
-	if err = s.settings.read(in, s.level); err != nil {
+	if err = s.settings.read(in, start.Level); err != nil {
 		return err
 	}
-	if err = readFields(in, s.lastFields()); err != nil {
+	if s.old != nil {
+		err = s.old.readLastFields(in, s)
+	} else {
+		err = readFields(in, s.lastFields())
+	}
+	if err != nil {
 		return err
 	}
 	users, err := readSized(in)
@@ -272,10 +268,10 @@ func (s *Store) restoreHead(in *bufio.Reader) error {
 		return err
 	}
 	s.setUsers(s.users)
-	if err = s.readWaiters(in); err != nil {
-		return err
+	if err = s.readWaiters(in); err == nil && s.old != nil {
+		err = s.old.skipLongEntries(in)
 	}
-	if err = s.readLongEntries(in); err != nil {
+	if err != nil {
 		return err
 	}
 	if s.code, err = keyspace.Read(in, codeDatabases, s.secret); err != nil {
@@ -306,10 +302,10 @@ func (s *Store) restoreKeys(images []*bufio.Reader, isThin bool) (err error) {
 			return cmp.Or(err, errors.New("something follows the end"))
 		}
 	}
-	if s.indexes, err = index.LoadCatalog(s.space, s.indexDB()); err != nil {
+	if s.indexes, err = index.LoadCatalog(s.space, s.indexDB()); err != nil || s.old == nil {
 		return err
 	}
-	return s.checkStateLevel()
+	return s.old.complete(&s.state)
 }
 
 // snapshotStart is the first part of a snapshot of any level.

@@ -41,21 +41,18 @@ type state struct {
 	requests  *keyspace.Space // executed by REDOUBT ONCE, with their replies, see cmd_redoubt.go
 	forgotten uint64          // time of the newest request that was forgotten early
 
-	// From levelDateGoesBack on.
 	aheadMs        uint64 // how far log time is ahead of the date
 	forgottenAhead uint64 // forgotten, as it was before the date was set back
 	imports        importState
 
-	// From LevelEffects on, only the leader has these. Hash and snapshots leave them out.
-	burst     burst     // from levelMemoryPlan on
-	sequences sequences // from LevelPredecessors on
-
+	// Only the leader has these. Hash and snapshots leave them out.
+	sequences   sequences
 	longEntries []longEntry // in the order of their newest pieces
 }
 
 func newState(databases int) state {
 	s := state{
-		level: FirstLevel, settings: defaultSettings(), users: NewUsers(),
+		level: LevelEffects, settings: defaultSettings(), users: NewUsers(),
 		waiters: &waiters{}, swapped: make([]uint64, databases),
 	}
 	s.space = keyspace.New(s.indexDB()+1, s.secret)
@@ -90,21 +87,12 @@ func (s *state) Index() uint64 { return s.index }
 // Now returns log time in ms. It never goes back.
 func (s *state) Now() int64 { return s.now }
 
-// Hash returns a hash of the replicated state. It is the same on two nodes that have applied
-// the same log. Replies do not influence it.
+// Hash returns a hash of the replicated state. It is the same on two nodes that have applied the same log. It leaves
+// out the limits of commands, which only the leader obeys. So a later version can drop one of them.
 func (s *state) Hash() uint64 {
-	if s.level < LevelEffects {
-		return s.hashOfCommands()
-	}
-	return s.HashOfEffects()
-}
-
-// HashOfEffects is Hash as it would be after a rise to LevelEffects. It leaves out the limits of commands, which only
-// the leader obeys. So a later version can drop one of them.
-func (s *state) HashOfEffects() uint64 {
 	h := s.space.Digest()
 	for _, n := range [...]uint64{
-		max(s.level, LevelEffects), s.version, s.code.Digest(), s.requests.Digest(), s.waiters.digest, s.users.Digest(),
+		s.level, s.version, s.code.Digest(), s.requests.Digest(), s.waiters.digest, s.users.Digest(),
 	} {
 		h = fold(h, n)
 	}
@@ -124,41 +112,6 @@ func (s *state) HashOfEffects() uint64 {
 // fold adds a number to a hash. Each entry needs a hash of fifty numbers, so it is cheaper than mix. It is reversible,
 // so two states that differ in one number never have the same hash.
 func fold(h, n uint64) uint64 { return bits.RotateLeft64((h^n)*0x9e3779b97f4a7c15, 29) }
-
-// hashOfCommands is Hash below LevelEffects.
-func (s *state) hashOfCommands() uint64 {
-	h := s.space.Digest()
-	for _, n := range [...]uint64{
-		uint64(s.now), s.level, s.version, s.expired, s.evicted, s.secret.K0, s.secret.K1,
-		s.code.Digest(), s.scripts, s.requests.Digest(), s.forgotten,
-	} {
-		h = mix(h ^ n)
-	}
-	for _, setting := range s.settings[:settingsAt(s.level)] {
-		h = mix(h ^ setting)
-	}
-	if s.level >= levelDateGoesBack {
-		i := s.imports
-		for _, n := range [...]uint64{s.aheadMs, s.forgottenAhead, i.renewedMs, i.untilMs, i.ownsData} {
-			h = mix(h ^ n)
-		}
-	}
-	if s.burst != (burst{}) {
-		h = mix(mix(h^s.burst.queuedUs) ^ s.burst.stampMs)
-	}
-	h = s.sequences.hash(h)
-	for i := range s.longEntries {
-		for _, n := range s.longEntries[i].numbers() {
-			h = mix(h ^ n)
-		}
-	}
-	h = mix(h ^ s.waiters.digest)
-	h = mix(h ^ s.users.Digest())
-	for _, version := range s.swapped {
-		h = mix(h ^ version)
-	}
-	return h
-}
 
 // nextVersion returns the version for the keys that one command changes. It increases with
 // every command. Its upper bits are log time: it is the lowest number that is above the last
@@ -183,7 +136,7 @@ func versionTime(version uint64) int64 { return int64(version >> versionTimeShif
 // ClockStepMs: an entry whose time is more than this before the date sets the date back.
 const ClockStepMs = 5000
 
-// DateAfter returns the date after an entry with the time entryMs, from levelDateGoesBack on.
+// DateAfter returns the date after an entry with the time entryMs.
 func DateAfter(dateMs, entryMs int64) int64 {
 	if entryMs > 0 && entryMs < dateMs-ClockStepMs {
 		return entryMs
@@ -195,7 +148,6 @@ func DateAfter(dateMs, entryMs int64) int64 {
 func (s *executor) advance(entryMs int64) {
 	before := s.Date()
 	switch date := DateAfter(before, entryMs); {
-	case s.level < levelDateGoesBack:
 	case date < before:
 		s.aheadMs = uint64(s.now - date)
 		s.setRequestsBack()
@@ -315,10 +267,6 @@ func Diff(a, b *Store, report func(line string)) {
 		{"users", a.users.Digest() != b.users.Digest()},
 		{"settings", a.settings != b.settings},
 		{"the state of the import", a.index == b.index && a.imports != b.imports},
-		{"the work of recent commands", a.index == b.index && a.burst != b.burst},
-		{"the numbers of recent proposals", a.index == b.index && a.sequences != b.sequences},
-		{"the pieces of long entries", a.index == b.index && !slices.EqualFunc(a.longEntries, b.longEntries,
-			func(x, y longEntry) bool { return x.numbers() == y.numbers() })},
 		{"waiting clients", a.index == b.index && a.waiters.digest != b.waiters.digest},
 	} {
 		if part.differs {

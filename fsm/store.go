@@ -51,8 +51,8 @@ type Store struct {
 	deliveredUsers *acl.Users  // the listener knows them
 	scrubbing      int         // position in spaces, see NextScrub
 	dryRuns        dryRuns
-	trial          trialResult
-	diskWaits      int // of the reads between the writes of the current batch
+	old            *oldSnapshot // nil unless it was loaded from one
+	diskWaits      int          // of the reads between the writes of the current batch
 	countDiskWait  func()
 
 	// For entries of effects.
@@ -80,7 +80,9 @@ func New(c Config) *Store {
 	c.Databases = cmp.Or(c.Databases, DefaultDatabases)
 	c.MaxBulkBytes = cmp.Or(c.MaxBulkBytes, DefaultMaxBulkBytes)
 	c.HighestLevel = cmp.Or(c.HighestLevel, HighestLevel)
-	return newStore(c, newState(c.Databases), keyspace.New(1, keyspace.Secret{}), false)
+	s := newStore(c, newState(c.Databases), keyspace.New(1, keyspace.Secret{}), false)
+	s.useValues()
+	return s
 }
 
 func newStore(c Config, st state, readScripts *keyspace.Space, isView bool) *Store {
@@ -140,11 +142,9 @@ func (s *Store) write(c *Command, seeds *seeds, dst []byte) []byte {
 	return s.deliverEvents(s.applyWrite(c, seeds, dst))
 }
 
-// Apply executes the commands of a committed entry and appends their replies to dst, up to
-// about MaxReplyBytes. The index must increase from call to call; gaps are allowed. Only
-// AppendEntry creates entries, so an entry that cannot be decoded breaks an invariant, and
-// Apply panics. The entry must have passed CheckEntryLevel. The store does not keep
-// references to entry.
+// Apply executes an entry of commands and appends their replies to dst, up to about MaxReplyBytes. The index must
+// increase from round to round; gaps are allowed. Apply panics if the entry would not pass CheckEntry. The store does
+// not keep references to entry.
 func (s *Store) Apply(index uint64, entry []byte, dst []byte) Result {
 	entry = s.beginEntry(index, entry)
 	s.postponed = 0
@@ -217,8 +217,7 @@ func (s *Store) readAfterWrites(tail []Command, own *localReads, dst []byte) []b
 	return dst
 }
 
-// EntrySteps returns the steps that the commands of the newest entry have counted. They decide what is postponed, so
-// they must be the same on all nodes.
+// EntrySteps returns the steps that the commands of the newest entry have counted. They decide what is postponed.
 func (s *Store) EntrySteps() int64 { return s.quota.steps }
 
 // splitAfterWrites divides a batch after its last write. The reads of tail can be postponed if they take long.
@@ -256,12 +255,12 @@ func (s *Store) applyWithReads(batch []Command, own *localReads, dst []byte) []b
 			case s.postponed > 0 || s.quota.lacksPredecessor || s.postpones(c):
 				s.postponed++
 			case isWrite && settled > 0:
-				if reply, hasReply := s.applyOwnWrite(c, &part[i], &logged, nil); hasReply {
-					s.settleWrite(&part[i], reply)
-					settled++
-				}
+				s.observer.beginOwn(&part[i])
+				s.settleWrite(&part[i], s.write(c, &logged, nil))
+				settled++
 			case isWrite:
-				dst, _ = s.applyOwnWrite(c, &part[i], &logged, dst)
+				s.observer.beginOwn(&part[i])
+				dst = s.write(c, &logged, dst)
 				if start-own.base > s.maxReplyBytes {
 					dst = dst[:start] // truncated already
 				}
@@ -293,20 +292,6 @@ func (s *Store) readBetweenWrites(
 		return dst[:start], true
 	}
 	return dst, false
-}
-
-// applyOwnWrite executes c, a write of the entry. ofBatch is the same command in the batch. It may get NeedsTrial,
-// and is then postponed.
-func (s *Store) applyOwnWrite(c, ofBatch *Command, logged *seeds, dst []byte) (out []byte, hasReply bool) {
-	s.observer.beginOwn(ofBatch)
-	wasTried := c.NeedsTrial
-	out = s.write(c, logged, dst)
-	if c.NeedsTrial && !wasTried {
-		ofBatch.NeedsTrial = true
-		s.postponed++
-		return out, false
-	}
-	return out, true
 }
 
 // endAfterManyWaits counts a wait for the disk by a read between the writes of a batch. After too many waits it ends
@@ -463,9 +448,6 @@ type Command struct {
 	NeedsView bool
 	// NoTouch: the command is no access for LRU and LFU, see CLIENT NO-TOUCH. It is not in the log.
 	NoTouch bool
-	// NeedsTrial is set by ApplyBatch for a command that it has postponed because it is large. The command must be
-	// alone in its next entry, see trial.go.
-	NeedsTrial bool
 	// RequirePass is that of the client's node, for reads that show users. It is not in the log.
 	RequirePass *acl.RequirePass
 }

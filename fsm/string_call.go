@@ -61,7 +61,7 @@ func (e *stringEdit) Done(hasChanged bool, event string) { e.edit.doneIf(hasChan
 func (e *stringEdit) DoneAsSet(event string)             { e.edit.doneSet(event) }
 func (e *stringEdit) Remove()                            { e.edit.remove() }
 
-// Propagate counts nothing, unlike call.propagate. So the limits stay those of the released levels.
+// Propagate counts nothing, unlike call.propagate.
 func (e *stringEdit) Propagate(name string, args ...any) {
 	e.edit.call.store.observer.propagate(name, args...)
 }

@@ -240,7 +240,7 @@ func (c *call) scanItems(
 		return
 	}
 	counted := c.store.space.Unmetered().Items(collection)
-	counted.Walk(c.placeOf(cursor), func(_ uint32, r *keyspace.Record) bool {
+	counted.Walk(placeOf(cursor), func(_ uint32, r *keyspace.Record) bool {
 		if areTaken[0] {
 			reply(r)
 		}

@@ -37,9 +37,9 @@ func geopos(c *call) { c.placeOfEach((*call).nullArray, c.place) }
 
 func geohash(c *call) { c.placeOfEach((*call).null, func(p geo.Point) { c.bulkString(p.Hash()) }) }
 
-// placeOfEach calls reply for the position of every member among the arguments, or missing if
+// c.placeOfEach calls reply for the position of every member among the arguments, or missing if
 // there is no such member.
-func (c *call) placeOfEach(missing func(*call), reply func(geo.Point)) {
+func (c *call) c.placeOfEach(missing func(*call), reply func(geo.Point)) {
 	items := c.lookupItems(c.args[1], keyspace.SortedSet)
 	c.array(len(c.args) - 2)
 	for _, member := range c.args[2:] {
@@ -274,9 +274,6 @@ func (s *geoSearch) find(c *call, items *keyspace.Items) []geoMatch {
 				found.grow(c, items.Len(), geoMatchBytes)
 				if mayBeCold {
 					member = withoutPage(member)
-				}
-				if !found.isCut {
-					c.holdAtLevel4(int64(len(member)))
 				}
 				c.allocate(found.add(geoMatch{scoredMember{score, member}, distance, matches}))
 				matches++

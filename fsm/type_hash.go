@@ -190,16 +190,9 @@ func (c *call) hasExpiredFields(r *keyspace.Record) bool {
 	return r.Items != nil && r.Items.SoonestMs() < c.store.expiryCutoff()
 }
 
-func (c *call) hasLiveField(r *keyspace.Record) (found bool) {
+func (c *call) hasLiveField(r *keyspace.Record) bool {
 	items := c.liveItems(r)
-	if c.level() >= levelBoundedFieldExpiry {
-		return items.all.HasLive(items.cutoffMs())
-	}
-	items.all.Between(0, items.all.Len(), func(field *keyspace.Record) bool {
-		found = items.has(field)
-		return !found
-	})
-	return found
+	return items.all.HasLive(items.cutoffMs())
 }
 
 // withoutExpired returns a copy of a hash without its expired fields. It is for reading.
@@ -390,9 +383,6 @@ func hgetdel(c *call) {
 func hgetex(c *call) {
 	e := c.editItems(c.args[1], keyspace.Hash)
 	at, names := c.hgetexArguments(c.from(2))
-	if e.existed && at != sameExpiry && at > c.store.expiryCutoff() && e.Items.SoonestMs() == math.MaxInt64 {
-		c.limitHGETEXAtLevel4()
-	}
 	changed := make([][]byte, 0, len(names))
 	c.array(len(names))
 	for _, name := range names {

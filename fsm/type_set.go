@@ -74,7 +74,6 @@ func spop(c *call) {
 	for range n {
 		r := e.Items.At(c.randomBelow(e.Items.Len()))
 		c.bulk(r.Key)
-		c.limitSPOPAtLevel4(r.Key)
 		c.extendPropagated(r.Key)
 		e.Items.Remove(r.Key)
 	}

@@ -521,7 +521,7 @@ func xtrim(c *call) {
 // the current event takes several times its length in memory.
 func (e *edit) emitGap(ids []streamID, emit func(event string)) {
 	const wordBytes = 128
-	for part := range slices.Chunk(ids, e.call.store.maxBatchBytes()/wordBytes) {
+	for part := range slices.Chunk(ids, maxBatchBytes/wordBytes) {
 		e.call.propagate("XDEL", e.Key, part)
 		emit("xtrim")
 	}
@@ -825,9 +825,6 @@ func (c *call) trimAndAcknowledge(e *edit, s *stream, n int) {
 // newLeavesOfTrim estimates how many leaves of a group a batch changes for the first time. It counts at most one for
 // each part of the group, and the keyspace counts the others. A sweep frees a leaf that is changed again.
 func (c *call) newLeavesOfTrim(g *streamGroup, batch int) int {
-	if c.level() < levelMemoryPlan {
-		return 0
-	}
 	mayHaveNewConsumer := batch <= g.s.countOf(g.consumersKey())
 	return countPresent(batch == 1) + countPresent(mayHaveNewConsumer) + countPresent(g.hasIndex)
 }
@@ -835,7 +832,7 @@ func (c *call) newLeavesOfTrim(g *streamGroup, batch int) int {
 func (c *call) acknowledgeInBatches(e *edit, g *streamGroup, ids []streamID) {
 	for len(ids) > 0 {
 		var acknowledged []streamID
-		acknowledged, ids = g.acknowledgeSorted(c, ids, c.store.maxBatchBytes())
+		acknowledged, ids = g.acknowledgeSorted(c, ids, maxBatchBytes)
 		if acknowledged != nil {
 			c.propagate("XACK", e.Key, g.name, acknowledged)
 			e.emit("xack")

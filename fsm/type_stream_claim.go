@@ -350,12 +350,12 @@ func (c *call) maxDeliveries() int {
 	if c.isScripted() {
 		return math.MaxInt
 	}
-	return c.store.maxBatchBytes() / deliveryBytes
+	return maxBatchBytes / deliveryBytes
 }
 
 // unindexDeleted removes deleted entries from the index, so the next search need not pass them. They stay pending.
 func (c *call) unindexDeleted(g *streamGroup, deleted []delivery) {
-	if c.level() >= levelSortedRemovals && len(deleted) > 1 {
+	if len(deleted) > 1 {
 		g.unindex(deleted)
 		return
 	}

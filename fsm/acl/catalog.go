@@ -10,7 +10,6 @@ type Command struct {
 	Name       string // in lower case; a subcommand is "container|sub"
 	Categories uint64 // bit i is category i of the Catalog
 	Open       bool   // every user may run it, like AUTH
-	Level      uint64 // the lowest command level at which the command exists
 }
 
 // Catalog contains the commands and categories that rules can name. It never changes.
@@ -40,14 +39,13 @@ func NewCatalog(categories []string, commands []Command) *Catalog {
 	return c
 }
 
-// find returns the number of a command. ok is false if it does not exist at the given command
-// level.
-func (c *Catalog) find(name string, level uint64) (number int, ok bool) {
+// find returns the number of a command.
+func (c *Catalog) find(name string) (number int, ok bool) {
 	number, ok = c.byName[strings.ToLower(name)]
-	return number, ok && c.commands[number].Level <= level
+	return number, ok
 }
 
-// has reports whether a command or an @category exists at any level.
+// has reports whether a command or an @category exists.
 func (c *Catalog) has(name string) bool {
 	if category, ok := strings.CutPrefix(name, "@"); ok {
 		return slices.Contains(c.categories, category)
@@ -56,10 +54,10 @@ func (c *Catalog) has(name string) bool {
 	return ok
 }
 
-// category returns the bit of a category; 0: none of its commands exists at the given command level.
-func (c *Catalog) category(name string, level uint64) uint64 {
+// category returns the bit of a category; 0: it has no commands.
+func (c *Catalog) category(name string) uint64 {
 	i := slices.IndexFunc(c.categories, func(known string) bool { return strings.EqualFold(known, name) })
-	isMember := func(c Command) bool { return c.Categories>>i&1 != 0 && c.Level <= level }
+	isMember := func(c Command) bool { return c.Categories>>i&1 != 0 }
 	if i < 0 || !slices.ContainsFunc(c.commands, isMember) {
 		return 0
 	}

@@ -9,6 +9,6 @@
 // behaviour of Redis 7.2 and later. Older versions show the same rights in another form.
 //
 // The rights of a user depend only on the rules and on the [Catalog] of commands, so all nodes
-// decide the same. Therefore a new version may add commands, each with a command level, but it
+// decide the same. Therefore a new version may add commands, but it
 // must never change the categories of a command.
 package acl

@@ -22,7 +22,7 @@ func (u *Users) Load(lines []string, o Options) (changed *Users, errText string)
 	var wrong []string
 	var memoryBytes int64
 	for i, line := range lines {
-		words := e.split(line)
+		words := words(line)
 		if len(words) == 0 {
 			continue
 		}
@@ -70,7 +70,7 @@ func (u *Users) Load(lines []string, o Options) (changed *Users, errText string)
 // not, so that no file opens a node that was given a password.
 func (e *editor) load(name string, modifiers []string) (user *User, errText string) {
 	user = e.newUser(name, 0)
-	user.endsRequirePass = name == DefaultUser && e.level >= LevelEndsRequirePass
+	user.endsRequirePass = name == DefaultUser
 	user, errText = e.modify(user, modifiers)
 	if errText == "" && user.noPass && user.endsRequirePass {
 		return e.modify(user, []string{TakeRequirePass})

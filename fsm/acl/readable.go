@@ -1,7 +1,6 @@
 package acl
 
 import (
-	"math"
 	"slices"
 )
 
@@ -22,7 +21,7 @@ func (u *Users) ReadableKeys(user *User) func(key []byte) bool {
 
 // reads reports whether the selector allows a command of @read.
 func (s *selector) reads(c *Catalog) bool {
-	read := c.category("read", math.MaxUint64)
+	read := c.category("read")
 	for number, command := range c.commands {
 		if command.Categories&read != 0 && s.commands.has(number) {
 			return true

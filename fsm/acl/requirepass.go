@@ -16,9 +16,6 @@ import (
 //
 // WithRequirePass gives the user that is in force on a node. Logins, ACL LIST and ACL SAVE all use it.
 
-// LevelEndsRequirePass is the command level from which on the default user can cease to take requirepass.
-const LevelEndsRequirePass = 5
-
 // These modifiers exist only for the default user.
 const (
 	// TakeRequirePass makes it take requirepass again.
@@ -85,8 +82,7 @@ func (u *User) putFirst(hashes [][sha256.Size]byte) {
 // isAboutRequirePass reports whether applyRequirePass handles this modifier, which is in lower case.
 func (e *editor) isAboutRequirePass(u *User, word string) bool {
 	name, _, _ := strings.Cut(word, "=")
-	isKnown := e.level >= LevelEndsRequirePass && u.Name == DefaultUser
-	return isKnown && (word == TakeRequirePass || name == EndRequirePass)
+	return u.Name == DefaultUser && (word == TakeRequirePass || name == EndRequirePass)
 }
 
 func (u *User) applyRequirePass(word string) (why string) {

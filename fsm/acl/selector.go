@@ -2,7 +2,6 @@ package acl
 
 import (
 	"bytes"
-	"math"
 	"slices"
 	"strings"
 
@@ -71,9 +70,6 @@ func (s *selector) apply(e *editor, rule string) (why string) {
 	case "nocommands", nothing:
 		s.all(false)
 	case "alldbs": // Valkey can limit a user to some databases. Here every user has all
-		if e.level < levelModules {
-			return resp.ACLSyntax
-		}
 	default:
 		switch rule[0] {
 		case '~', '%':
@@ -155,16 +151,12 @@ func (s *selector) addChannels(text string) (why string) {
 // +command|first-argument.
 func (s *selector) applyToCommands(e *editor, rule string) (why string) {
 	allowed, name := rule[0] == '+', strings.ToLower(rule[1:])
-	level := e.level
-	if level >= levelModules && isOfModule(name) {
-		level = math.MaxUint64 // the rule must hold when the level rises, and after a snapshot is loaded
-		if !e.catalog.has(name) {
-			s.remember(rule[:1], name)
-			return ""
-		}
+	if isOfModule(name) && !e.catalog.has(name) {
+		s.remember(rule[:1], name)
+		return ""
 	}
 	if category, ok := strings.CutPrefix(name, "@"); ok {
-		bit := e.catalog.category(category, level)
+		bit := e.catalog.category(category)
 		if bit == 0 {
 			return resp.ACLUnknown
 		}
@@ -178,7 +170,7 @@ func (s *selector) applyToCommands(e *editor, rule string) (why string) {
 		s.remember(rule[:1], name)
 		return ""
 	}
-	if number, ok := e.catalog.find(name, level); ok {
+	if number, ok := e.catalog.find(name); ok {
 		s.firstArgs = slices.DeleteFunc(s.firstArgs, func(f firstArg) bool { return f.command == number })
 		s.put(e.catalog, number, allowed)
 		s.remember(rule[:1], name)
@@ -188,7 +180,7 @@ func (s *selector) applyToCommands(e *editor, rule string) (why string) {
 	if at < 0 || !allowed {
 		return resp.ACLUnknown
 	}
-	number, ok := e.catalog.find(name[:at], e.level)
+	number, ok := e.catalog.find(name[:at])
 	switch first := name[at+1:]; {
 	case !ok:
 		return resp.ACLUnknown
@@ -206,14 +198,6 @@ func (s *selector) applyToCommands(e *editor, rule string) (why string) {
 	s.remember(rule[:1], name)
 	return ""
 }
-
-// The command levels from which on a rule holds. The first users of a cluster may be loaded at any level.
-const (
-	levelUnicodeSpaces    = 2 // they do not separate rules
-	levelNestedSelectors  = 3 // a selector inside a selector is an error
-	levelModules          = 4 // rules may have the words of Redis 8 and Valkey 9
-	levelRulesOfSelectors = 5 // they count for the limit of modifiers
-)
 
 // isOfModule reports whether a name is a category or a command of the modules that come with Redis 8. Rules may
 // name them even if redoubt does not have them.
@@ -306,14 +290,6 @@ const spaces = " \t\n\v\f\r"
 func words(text string) []string { return strings.FieldsFunc(text, isSpace) }
 
 func isSpace(r rune) bool { return strings.ContainsRune(spaces, r) }
-
-// split is words, except at the first command level.
-func (e *editor) split(text string) []string {
-	if e.level < levelUnicodeSpaces {
-		return strings.Fields(text)
-	}
-	return words(text)
-}
 
 // pattern is a glob pattern.
 type pattern struct {

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"strings"
 
 	"redoubt/internal/wire"
@@ -76,7 +75,7 @@ func (u *Users) readUser(r *wire.Decoder, lastID uint64, seen map[uint64]bool) (
 		return nil, errRead
 	}
 	seen[id] = true
-	e := u.editor(Options{Level: math.MaxUint64})
+	e := u.editor(Options{})
 	e.isRestoring = true
 	user, errText := e.modify(e.newUser(name, id), repaired(modifiers))
 	if errText != "" {

@@ -45,7 +45,6 @@ const (
 // editor changes users.
 type editor struct {
 	catalog     *Catalog
-	level       uint64                // commands of higher levels are unknown
 	allChannels bool                  // for new selectors: acl-pubsub-default
 	isRestoring bool                  // the limits are for input, and the stored form of a user may be longer than that
 	count       func(comparisons int) // gets the cost of each modifier; it may be nil
@@ -82,7 +81,7 @@ func (e *editor) modify(u *User, modifiers []string) (changed *User, errText str
 		}
 		added := len(words(m))
 		rules += added
-		if isLimited && rules > 4*maxRules && e.level >= levelRulesOfSelectors {
+		if isLimited && rules > 4*maxRules {
 			return nil, resp.ErrUserTooLong
 		}
 		if m == "" {
@@ -102,13 +101,13 @@ func (e *editor) modify(u *User, modifiers []string) (changed *User, errText str
 	return u.compacted(), ""
 }
 
-// joinSelectors combines selectors that were passed in several arguments. Below levelNestedSelectors, a
-// selector that begins inside another one replaces it. From then on it is a wrong rule of the first.
+// joinSelectors combines selectors that were passed in several arguments. One that begins inside another one
+// is a wrong rule of the first.
 func (e *editor) joinSelectors(modifiers []string) (joined []string, errText string) {
 	var open []string
 	for _, m := range modifiers {
 		switch {
-		case strings.HasPrefix(m, "(") && !strings.HasSuffix(m, ")") && (open == nil || e.level < levelNestedSelectors):
+		case strings.HasPrefix(m, "(") && !strings.HasSuffix(m, ")") && open == nil:
 			open = []string{m}
 		case open == nil:
 			joined = append(joined, m)
@@ -149,7 +148,7 @@ func (e *editor) apply(u *User, m string) (why string) {
 			return u.applyPassword(m)
 		case m[0] == '(' && m[len(m)-1] == ')':
 			s := newSelector(e.catalog, e.allChannels)
-			for _, rule := range e.split(m[1 : len(m)-1]) {
+			for _, rule := range words(m[1 : len(m)-1]) {
 				if why := s.apply(e, rule); why != "" {
 					return why
 				}

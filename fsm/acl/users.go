@@ -136,8 +136,7 @@ func (u *Users) Digest() uint64 { return u.digest + u.changes<<32 + u.lastID }
 
 // Options contains the settings that affect changes of users.
 type Options struct {
-	Level       uint64 // the command level in force
-	AllChannels bool   // new selectors allow all channels (acl-pubsub-default)
+	AllChannels bool // new selectors allow all channels (acl-pubsub-default)
 	// MaxMemoryBytes limits Users.MemoryBytes. 0: there is no limit.
 	MaxMemoryBytes int64
 	// Count is called before each modifier, with the most rules that it may compare. It may be nil, and it may panic.
@@ -149,7 +148,7 @@ func (o Options) hasRoomFor(bytes int64) bool {
 }
 
 func (u *Users) editor(o Options) *editor {
-	return &editor{catalog: u.catalog, level: o.Level, allChannels: o.AllChannels, count: o.Count}
+	return &editor{catalog: u.catalog, allChannels: o.AllChannels, count: o.Count}
 }
 
 // Set creates or changes a user by modifiers, like ACL SETUSER. The error is a reply; after an

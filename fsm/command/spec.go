@@ -104,9 +104,6 @@ type Spec struct {
 	Tips        []string // for clients and proxies
 	Subcommands []*Spec  // sorted by name
 
-	// Level is the first command level that has the command. 0 means all levels. Up to
-	// fsm.LowestLevel, it only decides which names the first users of a cluster may have in their rules.
-	Level uint64
 	// NeedsClock marks commands whose reply contains a time, such as TTL.
 	NeedsClock bool
 
@@ -121,18 +118,15 @@ type Spec struct {
 	ReadsValueWith []string
 	// SkipsValue reports whether a command without NeedsNoValue reads no value with these arguments. It may be nil.
 	SkipsValue func(args [][]byte) bool
-	// ChangesUsers marks the commands with which a node itself may change users, at any command level.
-	ChangesUsers bool
 	// SecretsAt is the position from which on each argument may be a password; 0: there is none.
 	SecretsAt int
 	// QuotesAt is the position of another command that is only described, and not executed; 0: there is none.
 	QuotesAt int
 
 	// Trims marks commands that remove a part of one collection. They run to their end whatever the limits
-	// are, so that a collection of any size can shrink. The mark belongs to the command level.
+	// are, so that a collection of any size can shrink.
 	Trims bool
-	// Frees marks the writes that a leader takes although the disks are full. Scripts can see whether it is Never, so
-	// that belongs to the command level.
+	// Frees marks the writes that a leader takes although the disks are full.
 	Frees Freeing
 	// ServedForGood marks blocking commands whose effect is not undone if their client is gone.
 	ServedForGood bool

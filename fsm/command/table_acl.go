@@ -5,8 +5,7 @@ package command
 var aclCommand = container("acl", "6.0.0", "Contains the commands on users and their permissions.", []*Spec{
 	{
 		Name: "deluser", Arity: -3, Class: Write, Flags: adminFlags, Tips: allNodesSucceeded, Frees: AtOnce,
-		ChangesUsers: true,
-		Since:        "6.0.0", Complexity: "O(N), N being the number of users", Syntax: "username ...",
+		Since: "6.0.0", Complexity: "O(N), N being the number of users", Syntax: "username ...",
 		Summary: "Deletes users and closes their connections, on all nodes.",
 	},
 	{
@@ -29,8 +28,8 @@ var aclCommand = container("acl", "6.0.0", "Contains the commands on users and t
 	},
 	{
 		Name: "setuser", Arity: -3, Class: Write, Flags: adminFlags, Tips: allNodesSucceeded,
-		ChangesUsers: true, SecretsAt: 2,
-		Since: "6.0.0", Complexity: "O(N+M), N being the number of users and M the number of rules of the user",
+		SecretsAt: 2,
+		Since:     "6.0.0", Complexity: "O(N+M), N being the number of users and M the number of rules of the user",
 		Syntax:  "username [rule ...]",
 		Summary: "Creates or changes a user, on all nodes.",
 		Differences: "A user has at most 1,024 rules. Error texts contain the hash of a password instead of the " +

@@ -76,7 +76,7 @@ var clientCommand = container("client", "2.4.0", "Contains the commands on conne
 		Summary: "Describes the connection.",
 	},
 	{
-		Name: "maint_notifications", Arity: -3, Flags: sessionFlags, Level: 3, NeedsConnection: true,
+		Name: "maint_notifications", Arity: -3, Flags: sessionFlags, NeedsConnection: true,
 		Since: "8.0.0", Complexity: "O(1)", Syntax: "<ON | OFF> [MOVING-ENDPOINT-TYPE type]",
 		Summary: "Asks for messages about planned maintenance. Client libraries send it when they connect.",
 		Differences: "Only the commercial editions of Redis have it. " +

@@ -38,7 +38,7 @@ var redoubtSubcommands = []*Spec{
 			"CONFIG SET does the same, and the user needs the right to it.",
 	},
 	{
-		Name: "import", Arity: -3, Class: Write, Flags: FlagAdmin | FlagNoScript, Level: 2,
+		Name: "import", Arity: -3, Class: Write, Flags: FlagAdmin | FlagNoScript,
 		StandsFor: importStandsFor,
 		Since:     "redoubt 0.1.0", Complexity: "O(1)", Syntax: "<RENEW milliseconds | FLUSH>",
 		Summary: "RENEW sets import-mode for some time; 0 ends it. " +
@@ -47,7 +47,7 @@ var redoubtSubcommands = []*Spec{
 			"RENEW also needs the right to CONFIG SET, and FLUSH to FLUSHALL and FUNCTION FLUSH.",
 	},
 	{
-		Name: "users", Arity: -3, Class: Write, Flags: FlagAdmin | FlagNoScript, ChangesUsers: true, SecretsAt: 2,
+		Name: "users", Arity: -3, Class: Write, Flags: FlagAdmin | FlagNoScript, SecretsAt: 2,
 		StandsFor: func([][]byte) []string { return []string{"acl|setuser", "acl|deluser"} },
 		Since:     "redoubt 0.1.0", Complexity: "O(N), N being the number of users", Syntax: "<LOAD | INIT> [line ...]",
 		Summary: "Replaces all users. Each argument describes a user in the format of ACL LIST. " +

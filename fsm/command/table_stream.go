@@ -30,7 +30,7 @@ var streamCommands = []*Spec{
 		Summary: "Removes entries from a stream and returns their number.",
 	},
 	{
-		Name: "xdelex", Arity: -5, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW delete"), Level: 3,
+		Name: "xdelex", Arity: -5, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW delete"),
 		Frees: Items,
 		Since: "8.2.0", Complexity: ofDeleting,
 		Syntax: "key " + referenceSyntax + " " + idsSyntax,
@@ -89,7 +89,6 @@ var streamCommands = []*Spec{
 	{
 		Name: "xackdel", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW update delete"),
 		Frees: Items,
-		Level: 3,
 		Since: "8.2.0", Complexity: ofDeleting,
 		Syntax:  "key group " + referenceSyntax + " " + idsSyntax,
 		Summary: "Acknowledges pending entries, and removes them from the stream like XDELEX.",

@@ -19,7 +19,7 @@ var stringCommands = []*Spec{
 		Summary: "Returns the string at a key.",
 	},
 	{
-		Name: "digest", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO access"), Level: 3,
+		Name: "digest", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO access"),
 		Since: "8.4.0", Complexity: "O(N), N being the length of the string", Syntax: "key",
 		Summary: "Returns the XXH3 hash of the string at a key, for the conditions IFDEQ and IFDNE.",
 	},
@@ -64,13 +64,13 @@ var stringCommands = []*Spec{
 	},
 	{
 		Name: "delex", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, Frees: AtOnce,
-		KeySpecs: OneKey("RW delete variable_flags"), keyFlags: delExKeyFlags, Level: 3,
+		KeySpecs: OneKey("RW delete variable_flags"), keyFlags: delExKeyFlags,
 		Since: "8.4.0", Complexity: "O(N), N being the length of the string that is compared",
 		Syntax:  "key [" + conditionSyntax + "]",
 		Summary: "Deletes a key if its string, or the digest of its string, is equal or unequal to an argument.",
 	},
 	{
-		Name: "delifeq", Arity: 3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RM delete"), Level: 3,
+		Name: "delifeq", Arity: 3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RM delete"),
 		Frees: AtOnce,
 		Since: "9.0.0", Complexity: "O(N), N being the length of the value", Syntax: "key value",
 		Summary: "Deletes a key if its string is equal to a value. This is a command of Valkey; Redis has DELEX.",
@@ -102,8 +102,8 @@ var stringCommands = []*Spec{
 	},
 	{
 		Name: "msetex", Arity: -4, Class: Write, Flags: FlagWrite | FlagDenyOOM, NeedsNoValue: true,
-		KeySpecs: []KeySpec{{Flags: "OW update", Index: 1, Counted: true, Step: 2}}, Level: 3,
-		Since: "8.4.0", Complexity: "O(N), N being the number of keys",
+		KeySpecs: []KeySpec{{Flags: "OW update", Index: 1, Counted: true, Step: 2}},
+		Since:    "8.4.0", Complexity: "O(N), N being the number of keys",
 		Syntax:      "numkeys:integer <key value> ... [NX | XX] [" + expiryWords + " | KEEPTTL]",
 		Tips:        []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 		Summary:     "Sets the strings at several keys and their expiration. With NX or XX, sets all of them or none.",

@@ -16,5 +16,5 @@
 //  5. Only Load and the commands write a value. So they can trust it, if Load has checked all that they rely on.
 //  6. The feed has each write as the client has sent it. It must have the same effect on another server, in both
 //     versions of RESP. If it has not, call Propagate.
-//  7. After a release, the layout of values, the replies and the counts belong to its command level.
+//  7. After a release, the layout of values belongs to its command level.
 package datatype

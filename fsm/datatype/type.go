@@ -14,7 +14,6 @@ type Type struct {
 	Name  string
 	Title string // for people, such as "Bloom filter"
 	Group string // of the commands; it is also their ACL category, and the name of the package
-	Level uint64 // the first command level that has the type
 	// Module is the module of Redis that has the type, if any. Clients look for that name in INFO and MODULE LIST.
 	Module string
 

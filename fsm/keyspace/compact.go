@@ -41,7 +41,7 @@ func (l *leaf) shape() leafShape {
 // wantsUnstub reports whether only the stubs of small items keep a leaf in memory.
 func (p *spiller) wantsUnstub(l *leaf) bool {
 	shape := l.shape()
-	return shape.hasSmallStubs && !shape.isResident && (!shape.hasLongKeys || p.space.disk.pinsLess)
+	return shape.hasSmallStubs && !shape.isResident
 }
 
 // searchesPairs reports whether the spiller also joins leaves of which none has anything to spill. An image of an

@@ -7,7 +7,7 @@ import (
 	"sort"
 )
 
-// After Space.UseDenseForm, a small list, hash, set or sorted set is dense. Like a packed one, it is stored inside the
+// A small list, hash, set or sorted set is dense. Like a packed one, it is stored inside the
 // record of its key. But it stores numbers as numbers (dense_format.go), and each method works on its bytes. A change
 // needs no journal and no totals: it goes to a copy of the bytes, and Space.Put handles that like a short string.
 //
@@ -29,10 +29,6 @@ func (k Kind) maxDenseItems() int {
 }
 
 func (k Kind) mayBeDense() bool { return k == List || k == Set || k == SortedSet || k == Hash }
-
-// UseDenseForm says whether small collections become dense at their next change. That changes Digest, Bytes and the
-// counts of the Meter, and redoubt 0.2.0 cannot read the images. So all nodes must switch at the same entry.
-func (s *Space) UseDenseForm(isUsed bool) { s.usesDenseForm = isUsed }
 
 // IsDense reports whether the value is a dense collection.
 func (r *Record) IsDense() bool {

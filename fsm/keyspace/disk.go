@@ -76,7 +76,6 @@ type disk struct {
 	pool   poolUse
 	account
 	appended appended
-	pinsLess bool // long keys of items and short values may leave the memory
 
 	mayNotWait bool
 	onWait     func()

@@ -16,7 +16,7 @@ func (s *Space) DryRun(maxBytes int64, work func()) {
 	d.finishForecast()
 	s.databases, s.meter, s.journal, s.hint, s.changes = slices.Clone(databases), nil, journal{}, nil, new(int64)
 	s.disk = &disk{space: s, values: dryValues{d.values}, mayNotWait: true, isDry: true, maxDryBytes: maxBytes}
-	s.disk.pinsLess, s.recorder = d.pinsLess, nil
+	s.recorder = nil
 	defer func() {
 		d.forecast = s.disk.forecast
 		s.databases, s.meter, s.journal, s.hint = databases, meter, saved, hint

@@ -66,7 +66,7 @@ func (s *Space) Items(r *Record) Items {
 // collection must be removed instead.
 func (s *Space) EditItems(r *Record, kind Kind) *Items {
 	switch it := r.Items; {
-	case it == nil && kind.mayBeDense() && (s.usesDenseForm || isDense(r.Short)):
+	case it == nil && kind.mayBeDense():
 		r.Kind, r.Short, r.Items = kind, nil, s.editDense(formOf(kind, r.Encoding), r.Short)
 	case it == nil:
 		r.Kind = kind

@@ -9,7 +9,7 @@ import (
 	"redoubt/internal/wire"
 )
 
-// The long key of an item is outside its page, so one leaf may have hundreds of them. After PinLess, the spiller splits
+// The long key of an item is outside its page, so one leaf may have hundreds of them. The spiller splits
 // such a leaf into small ones, and makes these cold. Their cold bytes are not a page, but its image with the large
 // records. Their stubs have stubIsLarge.
 
@@ -23,7 +23,7 @@ func (l large) fitsColdLeaf() bool {
 
 // wantsLongKeys reports whether a leaf of a collection has long keys to spill.
 func (p *spiller) wantsLongKeys(l *leaf) bool {
-	return p.space.disk.pinsLess && slices.ContainsFunc(l.larges(), large.fitsColdLeaf)
+	return slices.ContainsFunc(l.larges(), large.fitsColdLeaf)
 }
 
 // canBeCold reports whether a leaf with long keys needs no split.
@@ -51,7 +51,7 @@ func (s *Space) coldBytesOf(c *child) (b []byte, flags uint16) {
 	}
 	whole := child{leaf: c.excerpt(&s.generations, 0, c.count, 0)}
 	for i, big := range whole.larges() {
-		if big.blob.coldBytes > 0 { // it was spilled before PinLess, and cold bytes contain no address
+		if big.blob.coldBytes > 0 { // redoubt 0.2.0 has spilled it, and cold bytes contain no address
 			whole.larges()[i].blob = borrowedBlob(&s.generations, String, big.blob.blockData(s.disk, 0))
 		}
 	}

@@ -32,8 +32,7 @@ type Meter interface {
 // them to Values again as a whole.
 type Rewrite struct {
 	ValueBytes int64
-	PartsBytes int64 // if each item is in a part of its own
-	// MostBytes is what the change writes at most. It is less than PartsBytes if the change sorts its items.
+	// MostBytes is what the change writes at most.
 	MostBytes int64
 	// ItemsBytes is about the size of the changed items. The journal gets them, and long ones make their parts larger.
 	ItemsBytes int64
@@ -142,26 +141,17 @@ func (it *Items) countPasses(changes, restored int, passes int64) {
 	if m == nil || it.isPinned {
 		return
 	}
-	r := Rewrite{ValueBytes: it.totals.bytes, PartsBytes: int64(changes) * maxPage, UndoBytes: int64(restored) * maxPage}
+	r := Rewrite{ValueBytes: it.totals.bytes, UndoBytes: int64(restored) * maxPage}
 	r.MostBytes = min(int64(changes)*it.leafBytes(), passes*it.totals.bytes)
 	r.ItemsBytes = int64(changes) * min(it.totals.bytes/int64(max(1, it.Len())), MaxWholeBytes)
-	switch it.kind {
-	case SortedSet: // it has an index
+	if it.kind == SortedSet { // it has an index
 		r.ValueBytes *= 2
-	case Stream: // level 4 does not count it
-		r.PartsBytes = 0
-	case String, List, Set, Hash, Pinned:
 	}
 	m.CountRewrite(r)
 }
 
-// leafBytes returns the size of the largest cold leaf. After PinLess, a cold leaf includes its long keys.
-func (it *Items) leafBytes() int64 {
-	if !it.space.disk.pinsLess {
-		return maxPage
-	}
-	return min(maxPage+it.totals.longKeys, MaxWholeBytes)
-}
+// leafBytes returns the size of the largest cold leaf. That includes its long keys.
+func (it *Items) leafBytes() int64 { return min(maxPage+it.totals.longKeys, MaxWholeBytes) }
 
 // streamPuts remembers where the newest Put of each tag was: the position of its item plus one. 0 means that there was
 // none since EditItems. Most commands add neighbours, which share their leaves.
@@ -194,7 +184,7 @@ func (it *Items) CountLeaves(n int) {
 	it.countLeafBytes(int64(n) * min(it.leafBytes(), it.totals.bytes))
 }
 
-// countLeafBytes is for streams and for a new encoding. Level 4 does not count these, so there are no PartsBytes.
+// countLeafBytes is for streams and for a new encoding.
 func (it *Items) countLeafBytes(bytes int64) {
 	if m := it.space.meter; m != nil && bytes > 0 && !it.isPinned {
 		m.CountRewrite(Rewrite{ValueBytes: it.totals.bytes, MostBytes: bytes})
@@ -211,14 +201,14 @@ func (it *Items) countClone() {
 	}
 }
 
-// countEdge counts the leaf of a sorted set in which a removed range ends. Level 4 does not.
+// countEdge counts the leaf of a sorted set in which a removed range ends.
 func (it *Items) countEdge(removed int) {
 	if m := it.space.meter; m != nil && removed > 0 {
 		m.CountRewrite(Rewrite{ValueBytes: 2 * it.totals.bytes, MostBytes: maxPage})
 	}
 }
 
-// countThinning counts the items that stay between removed ones. Level 4 does not, so there are no PartsBytes.
+// countThinning counts the items that stay between removed ones.
 func (it *Items) countThinning(positions []int) {
 	m := it.space.meter
 	if m == nil {

@@ -13,7 +13,7 @@ import (
 //	   value
 //
 // This takes a third less memory than a page. Single items are searched in this form. For
-// everything else it is converted to a page. After Space.UseDenseForm, a change converts it to the dense form.
+// everything else it is converted to a page. A change converts it to the dense form, if its kind has one.
 
 // packed returns the items in this form. ok is false if they do not fit into a record, or if
 // items have an expiry: only a page stores the earliest expiry.

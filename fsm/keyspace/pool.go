@@ -263,7 +263,7 @@ func (s *Space) openAccount() (excessBytes int64) {
 	}
 	d.isFull = isSpilling && excessBytes > -2*spillStepBytes // the hand leaves so much free
 	hasNoRoomForShort := d.bytesWithShortValues(&all) > d.budget.PoolBytes || s.hand.hasPassedInVain()
-	d.spillsShort = isSpilling && d.pinsLess && hasNoRoomForShort
+	d.spillsShort = isSpilling && hasNoRoomForShort
 	return excessBytes
 }
 
@@ -276,10 +276,7 @@ func (s *Space) allTotals() (all totals) {
 
 // bytesWithShortValues returns the least memory with which no short value has to leave.
 func (d *disk) bytesWithShortValues(all *totals) int64 {
-	if d.pinsLess {
-		return d.pinnedOf(all) + all.shortValues + d.budget.BufferBytes
-	}
-	return d.pinnedOf(all) + d.budget.BufferBytes
+	return all.pinnedBytes() + all.shortValues + d.budget.BufferBytes
 }
 
 // bufferShare: changed values keep this part of what the keys leave of the pool.
@@ -300,9 +297,9 @@ func (d *disk) excessBytes(all *totals) (n int64, isSpilling bool) {
 	case b.SpillsAll:
 		return all.contentBytes(), true
 	}
-	bufferBytes := max(b.BufferBytes, (b.PoolBytes-d.pinnedOf(all))/bufferShare)
+	bufferBytes := max(b.BufferBytes, (b.PoolBytes-all.pinnedBytes())/bufferShare)
 	onSlopeBytes := 2*max(b.SlopeBytes, b.PoolBytes) - all.contentBytes()
-	allowedBytes := max(d.pinnedOf(all)+bufferBytes, min(b.PoolBytes, onSlopeBytes))
+	allowedBytes := max(all.pinnedBytes()+bufferBytes, min(b.PoolBytes, onSlopeBytes))
 	if !d.space.hand.hasPassedInVain() {
 		allowedBytes = max(allowedBytes, min(b.PoolBytes, d.bytesWithShortValues(all)))
 	}
@@ -313,21 +310,14 @@ func (d *disk) excessBytes(all *totals) (n int64, isSpilling bool) {
 // Many small hashes with fields that expire make it larger than Bytes.
 func (s *Space) PinnedBytes() (n int64) {
 	for db := range s.databases {
-		n += s.disk.pinnedOf(&s.databases[db].totals)
+		n += s.databases[db].totals.pinnedBytes()
 	}
 	return n
 }
 
-// PinLess lets long keys of items and short values of keys leave the memory from now on. That lowers PinnedBytes,
-// and redoubt 0.2.0 cannot read the images. So all nodes must call it at the same entry.
-func (s *Space) PinLess() { s.disk.pinsLess, s.hand = true, hand{} }
-
-// pinnedOf returns PinnedBytes for the totals of keys.
-func (d *disk) pinnedOf(t *totals) int64 {
-	if d.pinsLess {
-		return t.pinned + t.overhead + t.structure - t.longKeys - t.shortValues
-	}
-	return t.pinned + t.overhead
+// pinnedBytes returns PinnedBytes for the totals of keys.
+func (t *totals) pinnedBytes() int64 {
+	return t.pinned + t.overhead + t.structure - t.longKeys - t.shortValues
 }
 
 // HotBytes estimates what is in the memory of this Space.
@@ -404,7 +394,7 @@ func (s *Space) erase(db int, to route) {
 // gained, up to maxStubLength. For example, a collection that was read from a stub was never counted, so the removal of
 // its items must not count as freed memory. A value above maxStubLength has counted its parts itself.
 func (d *disk) settle(before, after *totals) {
-	d.pinnedBytes += d.pinnedOf(after) - d.pinnedOf(before)
+	d.pinnedBytes += after.pinnedBytes() - before.pinnedBytes()
 	gainedBytes := after.memoryBytes() - before.memoryBytes()
 	d.grownBytes = max(d.grownBytes, d.settledBytes+min(gainedBytes, maxStubLength))
 	d.settledBytes = d.grownBytes

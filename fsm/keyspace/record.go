@@ -346,14 +346,14 @@ type totals struct {
 	// resident is what large records keep in the memory of a collection: their long keys, and their leaves.
 	resident int64
 	// overhead is memory that stays in use in addition to pinned. The field bytes does not include overhead, because
-	// command level 4 has frozen the formula for bytes.
+	// images have frozen the formula for bytes.
 	overhead int64
-	// longKeys is the memory that Space.PinLess frees by letting long keys of items become cold (long_keys.go). In a
+	// longKeys is the memory that is freed when long keys of items become cold (long_keys.go). In a
 	// collection, longKeys is a part of resident. In a database, it is a part of pinned.
 	longKeys int64
-	// shortValues is the other part of pinned that Space.PinLess frees, see minShortBytes.
+	// shortValues is the other part of pinned that may leave the memory, see minShortBytes.
 	shortValues int64
-	// structure is what Space.PinLess adds to overhead: the parts of a large record that no estimate of level 4 has.
+	// structure adds to overhead: the parts of a large record that bytes does not have.
 	structure int64
 	// unallocated is the part of bytes that takes no memory, and no room in Values. See Blob.unallocatedBytes.
 	unallocated int64

@@ -19,7 +19,6 @@ type journal struct {
 	span
 	refs         []any // the values that runs refer to
 	refPositions map[any]int
-	writtenBytes int64        // to Values
 	copies       map[any]bool // large values that share their pages with a saved one, see Record.isCopy
 	restoring    *Items       // the collection that RollBack has changed last
 	// denseKeys has the generation in which a key was saved before it got a long dense value. A script may change
@@ -129,18 +128,6 @@ func (s *Space) Keep(p *Savepoint) {
 	}
 }
 
-// JournalIsTooLarge reports whether the journal takes much of the room that Values has left.
-func (s *Space) JournalIsTooLarge() bool {
-	return s.journal.writtenBytes > 0 && s.disk.values.NeedsSweep(s.journal.writtenBytes)
-}
-
-// DropJournal ends all savepoints like Keep, and makes the next Sweep free the journal. outermost is the first of them.
-func (s *Space) DropJournal(outermost *Savepoint) {
-	s.disk.appended.unsweptBytes += s.journal.writtenBytes
-	s.journal.cut(outermost)
-	s.journal.writtenBytes = 0
-}
-
 // returnToEpoch forgets the changes since p that the outer savepoint would not have saved. Otherwise a transaction of
 // many scripts would keep each state of a value.
 func (j *journal) returnToEpoch(p *Savepoint) {
@@ -248,7 +235,7 @@ func (j *journal) cut(p *Savepoint) {
 		return
 	}
 	if !j.isOpen {
-		j.refs, j.refPositions, j.copies, j.denseKeys, j.writtenBytes = nil, nil, nil, nil, 0
+		j.refs, j.refPositions, j.copies, j.denseKeys = nil, nil, nil, nil
 	}
 	j.releaseClones(p)
 	j.keys, j.values = truncate(j.keys, p.keys), truncate(j.values, p.values)

@@ -292,7 +292,6 @@ func (w *runWriter) appendBlocks(blocks []runBlock, buffer []byte) []runBlock {
 			w.isFull = true
 			break
 		}
-		w.space.journal.writtenBytes += int64(a.Length)
 		w.space.disk.values.Forget(a)
 		blocks = append(blocks, runBlock{a, xxhash.Sum64(b)})
 	}

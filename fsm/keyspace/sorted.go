@@ -135,7 +135,7 @@ func (it *Items) SetScore(member []byte, score float64) {
 
 // IndexBytes returns the size of the index if SetScore for this member may have to build it, and otherwise 0.
 // The result does not depend on whether this node has the index already. The meter does not count that
-// work, because older levels do not.
+// work.
 func (it *Items) IndexBytes(member []byte) (n int) {
 	if it.isDense || it.Len() != maxSearched {
 		return 0

@@ -28,8 +28,7 @@ type Space struct {
 
 	earlier []*oldKey // see ShowEarlier
 
-	usesDenseForm bool
-	parallel      Parallel // nil: a load has only one goroutine
+	parallel Parallel // nil: a load has only one goroutine
 }
 
 // New returns a Space with empty databases.
@@ -45,7 +44,6 @@ func New(databases int, secret Secret) *Space {
 // Empty returns a Space with empty databases and another secret. It takes over the Values of s.
 func (s *Space) Empty(secret Secret) *Space {
 	e := New(len(s.databases), secret)
-	e.disk.pinsLess, e.usesDenseForm = s.disk.pinsLess, s.usesDenseForm
 	e.UseValues(s.disk.values, s.disk.budget)
 	return e
 }
@@ -284,9 +282,9 @@ func (s *Space) Swap(a, b int) {
 // shared pages first. Release ends this copying.
 func (s *Space) Clone() *Space {
 	held := s.hold()
-	c := &Space{databases: slices.Clone(s.databases), secret: s.secret, origin: s, usesDenseForm: s.usesDenseForm}
+	c := &Space{databases: slices.Clone(s.databases), secret: s.secret, origin: s}
 	c.current, c.newest, c.clones, c.changes = s.current, held, []uint64{held}, new(int64)
-	c.disk = &disk{space: c, pinsLess: s.disk.pinsLess}
+	c.disk = &disk{space: c}
 	if s.disk.values != nil {
 		c.disk.values = s.disk.values.Hold()
 	}

@@ -220,7 +220,7 @@ func (p *spiller) wantsRecord(l *leaf, i int) bool {
 	at := layoutOf(b)
 	if b[0]&headLarge == 0 {
 		d, valueBytes := p.space.disk, at.size-at.value
-		wantsShort := p.spillsShort() && isShortValue(b, valueBytes)
+		wantsShort := !p.sparesShort && isShortValue(b, valueBytes)
 		return valueBytes >= minColdBytes || wantsShort || valueBytes > 0 && d.budget.SpillsAll
 	}
 	if isStub(b) {
@@ -231,7 +231,7 @@ func (p *spiller) wantsRecord(l *leaf, i int) bool {
 		return true
 	}
 	if it := big.items; it != nil {
-		wantsShort := p.spillsShort() && big.totals.shortValues > 0
+		wantsShort := !p.sparesShort && big.totals.shortValues > 0
 		if it.isPinned || it.totals.bytes < minColdItemsBytes && !wantsShort && !p.space.disk.budget.SpillsAll {
 			return false
 		}
@@ -239,8 +239,6 @@ func (p *spiller) wantsRecord(l *leaf, i int) bool {
 	}
 	return slices.ContainsFunc(big.blob.blocks, p.wantsBlock)
 }
-
-func (p *spiller) spillsShort() bool { return p.space.disk.pinsLess && !p.sparesShort }
 
 // wantsWhole reports whether a large value gets a stub. With SpillsAll, small values keep their cold parts.
 func (p *spiller) wantsWhole(l *large) bool {
@@ -412,7 +410,7 @@ func (c *child) nextToSpill(p *spiller, from int) (position int, ok bool) {
 	if c.node == nil {
 		return from, !c.isCold() && !p.spares(c.made) && p.wantsLeaf(c, from)
 	}
-	isSpilled := c.node.isSpilled && c.node.pinsLess == p.space.disk.pinsLess && (c.node.isJoined || !p.searchesPairs())
+	isSpilled := c.node.isSpilled && (c.node.isJoined || !p.searchesPairs())
 	if isSpilled || p.spares(c.node.made) {
 		return 0, false
 	}
@@ -427,7 +425,7 @@ func (c *child) nextToSpill(p *spiller, from int) (position int, ok bool) {
 		position += k.count
 	}
 	c.node.isSpilled = from == 0 && !p.hasSpared
-	c.node.pinsLess, c.node.isJoined = p.space.disk.pinsLess, p.searchesPairs()
+	c.node.isJoined = p.searchesPairs()
 	return 0, false
 }
 

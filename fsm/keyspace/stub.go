@@ -250,14 +250,11 @@ func (l *leaf) isCold() bool { return l.made == 0 && l.page != nil }
 const (
 	maxColdKeyBytes  = 96
 	coldPrefixBytes  = 32
-	shortPrefixBytes = 8 // only after Space.PinLess
+	shortPrefixBytes = 8
 )
 
-func (d *disk) coldKey(c *child) []byte {
-	key, maxBytes := c.key(0), maxColdKeyBytes
-	if d.pinsLess {
-		maxBytes = c.affordedKeyBytes()
-	}
+func (c *child) coldKey() []byte {
+	key, maxBytes := c.key(0), c.affordedKeyBytes()
 	switch {
 	case len(key) <= max(maxBytes, shortPrefixBytes):
 		return key
@@ -305,7 +302,7 @@ func (d *disk) newColdLeaf(c *child, t totals, value []byte) leaf {
 		value = binary.LittleEndian.AppendUint64(value, uint64(d.space.filterOf(&c.leaf)))
 	}
 	p := c.page
-	r := Record{Kind: coldLeaf, Key: d.coldKey(c), Short: value}
+	r := Record{Kind: coldLeaf, Key: c.coldKey(), Short: value}
 	l := leaf{page: newPage(pageHead + p.entry() + encodedSize(&r))}
 	l.page.begin(p.hasPlaces())
 	l.put(0, false, p.place(0), &r)

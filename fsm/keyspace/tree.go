@@ -36,7 +36,6 @@ type node struct {
 	// isSpilled: nothing below the node can be spilled. Only the goroutine that spills uses it, so it may be set in
 	// a frozen node.
 	isSpilled bool
-	pinsLess  bool // disk.pinsLess when isSpilled was set
 	isJoined  bool // spiller.searchesPairs at that time
 }
 

@@ -97,9 +97,9 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 		hashed := min(length, blockBytes) / 8 // hashing is faster than copying
 		s.meter.Count((len(b)+hashed+grown/tableShare)/hashedBytesPerStep, recordBytes+max(grown, len(b)))
 		if grown == 0 {
-			s.meter.CountRewrite(Rewrite{ValueBytes: int64(length), PartsBytes: blockBytes, MostBytes: blockBytes})
+			s.meter.CountRewrite(Rewrite{ValueBytes: int64(length), MostBytes: blockBytes})
 		}
-		if at < r.Len() && at/blockBytes < (at+len(b)-1)/blockBytes { // a second block; level 4 does not count it
+		if at < r.Len() && at/blockBytes < (at+len(b)-1)/blockBytes { // a second block
 			s.meter.CountRewrite(Rewrite{ValueBytes: int64(length), MostBytes: blockBytes})
 		}
 	}

@@ -32,7 +32,6 @@ func families() (all []command.Family) {
 	for _, t := range Types {
 		f := command.Family{Group: t.Group, Samples: t.Samples}
 		for _, c := range t.Commands {
-			c.Level = max(c.Level, t.Level)
 			f.Rows = append(f.Rows, &c.Spec)
 		}
 		all = append(all, f)

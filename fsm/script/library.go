@@ -17,7 +17,7 @@ type Library struct {
 	Functions []Function
 	// AllocatedBytes is the most that the library keeps while it is loaded. It depends only on Code.
 	AllocatedBytes int64
-	// MemoryBytes is the estimate of command level 4. It may lack the code and the functions.
+	// MemoryBytes is an estimate. It may lack the code and the functions.
 	MemoryBytes int64
 
 	loadInstructions, waivedInstructions int64
@@ -36,13 +36,8 @@ type Function struct {
 }
 
 // LoadInstructions returns the price of loading the library again. That load has no surcharges, because it must not
-// fail. With countsAll, the price includes them. See Limits.
-func (l *Library) LoadInstructions(countsAll bool) int64 {
-	if countsAll {
-		return l.loadInstructions + l.waivedInstructions
-	}
-	return l.loadInstructions
-}
+// fail, but the price includes them. See Limits.
+func (l *Library) LoadInstructions() int64 { return l.loadInstructions + l.waivedInstructions }
 
 // function returns the function with a name, or nil.
 func (l *Library) function(name string) *Function {
@@ -60,9 +55,9 @@ func (m *Machine) Load(code []byte) (*Library, error) { return m.newLibrary(code
 
 // LoadNew is Load for a library that may still be refused. It has surcharges, see Limits. The result does
 // not stay loaded and has no descriptions, so the caller may keep many. maxBytes is Limits.AllocatedBytes.
-func (m *Machine) LoadNew(code []byte, countsAll bool, maxBytes int64) (*Library, error) {
+func (m *Machine) LoadNew(code []byte, maxBytes int64) (*Library, error) {
 	limits := loadLimits
-	limits.Surcharges, limits.CountsAll, limits.AllocatedBytes = true, countsAll, maxBytes
+	limits.Surcharges, limits.AllocatedBytes = true, maxBytes
 	l, err := m.newLibrary(code, limits)
 	if err != nil {
 		return nil, err
@@ -196,9 +191,9 @@ func (m *Machine) CallFunction(
 	dst, err := e.reply(name, dst, func() (lua.Value, []lua.Value) {
 		return l.function(name).callback, []lua.Value{e.list(keys), e.list(args)}
 	})
-	m.left, m.forfeited = e.lua.InstructionsLeft(), e.lua.InstructionsForfeited()
+	m.left = e.lua.InstructionsLeft()
 	if e.lua.Touched() { // the call changed a variable of the library; it pays for loading the library again
-		m.left = max(0, m.left-l.LoadInstructions(m.limits.CountsAll))
+		m.left = max(0, m.left-l.LoadInstructions())
 		m.payForEnvironment()
 	}
 	if e.lua.Touched() || e.lua.NeedsReplacement() {

@@ -130,7 +130,7 @@ func TestALoadAfterACallCostsAsMuchAsTheFirst(t *testing.T) {
 		"local t, s = {}, ('x'):rep(1e5) for i = 1, 100 do t[s] = i end",
 	} {
 		limits := testLimits
-		limits.Instructions, limits.CountsAll = 1<<30, true
+		limits.Instructions, limits.Surcharges = 1<<30, true
 		m := New(limits)
 		l := load(t, m, "local n = 0 redis.register_function('f', function() n = n + 1 end) "+work)
 		if _, err := m.LoadNew(l.Code, true, 0); err != nil {

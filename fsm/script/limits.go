@@ -25,6 +25,3 @@ func (m *Machine) LoadInstructions() int64 { return m.loading }
 
 // InstructionsLeft returns how many instructions of its limit the last run did not use.
 func (m *Machine) InstructionsLeft() int64 { return m.left }
-
-// InstructionsForfeited returns how many instructions the last run has lost without work when it passed its limit.
-func (m *Machine) InstructionsForfeited() int64 { return m.forfeited }

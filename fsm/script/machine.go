@@ -43,11 +43,10 @@ const (
 
 // Machine runs scripts. It belongs to one goroutine.
 type Machine struct {
-	limits    Limits
-	left      int64        // instructions that the last run did not use
-	forfeited int64        // instructions that the last run lost when it passed its limit
-	loading   int64        // instructions that the last Load has used
-	scripts   *environment // nil if the next script needs a new environment
+	limits  Limits
+	left    int64        // instructions that the last run did not use
+	loading int64        // instructions that the last Load has used
+	scripts *environment // nil if the next script needs a new environment
 }
 
 // New returns a Machine that applies the limits to scripts and functions.
@@ -110,7 +109,7 @@ func (m *Machine) Run(p *Program, keys, args [][]byte, host Host, proto int, dst
 		return e.lua.Load(p.code), nil
 	})
 	e.setArguments(lua.False, lua.False) // release KEYS and ARGV: they may be long
-	m.left, m.forfeited = e.lua.InstructionsLeft(), e.lua.InstructionsForfeited()
+	m.left = e.lua.InstructionsLeft()
 	if e.lua.Touched() { // a script can change only the settings of cjson
 		m.payForEnvironment()
 	}
@@ -123,9 +122,7 @@ func (m *Machine) Run(p *Program, keys, args [][]byte, host Host, proto int, dst
 // payForEnvironment is for a run that has changed its environment, so that the next one needs a new one.
 func (m *Machine) payForEnvironment() {
 	const instructions = 20_000
-	if m.limits.CountsAll {
-		m.left = max(0, m.left-instructions)
-	}
+	m.left = max(0, m.left-instructions)
 }
 
 // reply appends the result of a function, or its error. prepare returns the function and its

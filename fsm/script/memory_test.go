@@ -104,7 +104,7 @@ func TestTheLimitCoversTheHeap(t *testing.T) {
 	}
 	for _, source := range scripts {
 		host := &heapHost{}
-		m := New(Limits{Instructions: 1e7, MemoryBytes: smallLimitBytes, CountsAll: true, MakeRoom: host.makeRoom})
+		m := New(Limits{Instructions: 1e7, MemoryBytes: smallLimitBytes, Surcharges: true, MakeRoom: host.makeRoom})
 		p, err := m.Compile("", []byte(helpers+source+" redis.log(0, 'end')"))
 		if err != nil {
 			t.Fatal(source, err)
@@ -157,7 +157,7 @@ func TestEachResultThatAScriptKeepsCounts(t *testing.T) {
 	for _, call := range calls {
 		host := &marksHost{}
 		announce := func(bytes int) { host.announcedBytes += int64(bytes) }
-		m := New(Limits{Instructions: 1e7, MemoryBytes: 1 << 30, CountsAll: true, MakeRoom: announce})
+		m := New(Limits{Instructions: 1e7, MemoryBytes: 1 << 30, Surcharges: true, MakeRoom: announce})
 		p, err := m.Compile("", fmt.Appendf(nil, script, results, call))
 		if err != nil {
 			t.Fatal(call, err)
@@ -189,7 +189,7 @@ func TestInstructionsCoverLongStrings(t *testing.T) {
 		"t[s] = 1 for j=1,1e4 do local v = t.c"+strings.Repeat("0", 1<<20)+" end")
 	for _, text := range []string{"c" + strings.Repeat("0", 1<<20), strings.Repeat("\n", 1<<20)} {
 		for _, call := range calls {
-			m := New(Limits{Instructions: instructions, MemoryBytes: 1 << 30, Surcharges: true, CountsAll: true})
+			m := New(Limits{Instructions: instructions, MemoryBytes: 1 << 30, Surcharges: true})
 			p, err := m.Compile("", []byte("local s, t = ARGV[1], {} for i=1,1e4 do "+call+" end"))
 			if err != nil {
 				t.Fatal(call, err)
@@ -248,7 +248,7 @@ func (h *countingHost) Call(args [][]byte, proto int, instructions int64) ([]byt
 func TestARecursionEndsAtTheLimitBeforeAnyReturn(t *testing.T) {
 	source := "local function f(n) local a=1 " + strings.Repeat("a=a*a ", 2000) +
 		"redis.call('ping') if n>0 then f(n-1) end end f(1000)"
-	m, host := New(Limits{Instructions: 100_000, MemoryBytes: 1 << 30, CountsAll: true}), &countingHost{}
+	m, host := New(Limits{Instructions: 100_000, MemoryBytes: 1 << 30, Surcharges: true}), &countingHost{}
 	p, err := m.Compile("", []byte(source))
 	if err != nil {
 		t.Fatal(err)
@@ -264,7 +264,7 @@ func TestLookupsAmongEqualHashesEndAtTheLimit(t *testing.T) {
 	source := "local t,a={} for i=1e7,1e7+200 do t['" + prefix + "'..i]=1 end " +
 		strings.Repeat("a=t['"+prefix+"00000000'] ", 30_000)
 	polls := 0
-	m := New(Limits{Instructions: 1 << 30, MemoryBytes: 1 << 30, CountsAll: true, Poll: func() { polls++ }})
+	m := New(Limits{Instructions: 1 << 30, MemoryBytes: 1 << 30, Surcharges: true, Poll: func() { polls++ }})
 	p, err := m.Compile("", []byte(source))
 	if err != nil {
 		t.Fatal(err)
@@ -297,13 +297,13 @@ func TestInstructionsCoverHiddenWork(t *testing.T) {
 			"for i=1,500 do f=function() return " + variables(1, 60) + " end end",
 	} {
 		for _, countsAll := range []bool{false, true} {
-			m := New(Limits{Instructions: 200_000, MemoryBytes: 1 << 30, Surcharges: true, CountsAll: countsAll})
+			m := New(Limits{Instructions: 200_000, MemoryBytes: 1 << 30, Surcharges: true, Surcharges: countsAll})
 			p, err := m.Compile("", []byte(source))
 			if err != nil {
 				t.Fatal(err)
 			}
 			if _, err = m.Run(p, nil, nil, &fixedHost{}, 2, nil); (err != nil) != countsAll {
-				t.Errorf("%.80s with CountsAll %v: %v", source, countsAll, err)
+				t.Errorf("%.80s with Surcharges %v: %v", source, countsAll, err)
 			}
 		}
 	}
@@ -321,7 +321,7 @@ func TestScriptsAskForTheCopiesOfALongString(t *testing.T) {
 	for _, call := range calls {
 		for _, text := range []string{"\xff\n", "11", "0x", "^^"} {
 			askedBytes := 0
-			m := New(Limits{Instructions: 1e7, MemoryBytes: 3 * length, Surcharges: true, CountsAll: true})
+			m := New(Limits{Instructions: 1e7, MemoryBytes: 3 * length, Surcharges: true})
 			m.limits.MakeRoom = func(bytes int) { askedBytes += bytes }
 			p, err := m.Compile("", []byte("local s = ARGV[1] return "+call))
 			if err != nil {
@@ -363,7 +363,7 @@ func TestTheHostLooksAtItsHeapBetweenCopies(t *testing.T) {
 	for _, text := range []string{"\xff\n", "11", "^^"} {
 		args := [][]byte{[]byte(strings.Repeat(text, length/2))}
 		for _, call := range calls {
-			m := New(Limits{Instructions: 1e6, MemoryBytes: 3 * length, Surcharges: true, CountsAll: true})
+			m := New(Limits{Instructions: 1e6, MemoryBytes: 3 * length, Surcharges: true})
 			p, err := m.Compile("", fmt.Appendf(nil, "local s = ARGV[1] for i=1,%d do %s end", rounds, call))
 			if err != nil {
 				t.Fatal(call, err)
@@ -402,7 +402,7 @@ func TestScriptsAskForWhatManyValuesNeed(t *testing.T) {
 	}
 	for _, crowd := range crowds {
 		for _, use := range uses {
-			m := New(Limits{Instructions: 1e8, MemoryBytes: 24 << 20, Surcharges: true, CountsAll: true})
+			m := New(Limits{Instructions: 1e8, MemoryBytes: 24 << 20, Surcharges: true})
 			p, err := m.Compile("", fmt.Appendf(nil, "redis.setresp(3) "+fill+"%s", crowd, use))
 			if err != nil {
 				t.Fatal(use, err)
@@ -462,7 +462,7 @@ func TestTheLimitCoversTheGapsInTheHeap(t *testing.T) {
 		"('x'):rep(bytes)", "{[('x'):rep(bytes)] = 1}", "{unpack({}, 1, bytes / 16)}", "('x'):rep(bytes):gmatch('')",
 		"(function(s) return function() return s end end)(('x'):rep(bytes))",
 	} {
-		m := New(Limits{Instructions: 1e9, MemoryBytes: limitBytes, CountsAll: true})
+		m := New(Limits{Instructions: 1e9, MemoryBytes: limitBytes, Surcharges: true})
 		p, err := m.Compile("", fmt.Appendf(nil, thinning, value))
 		if err != nil {
 			t.Fatal(err)
@@ -499,7 +499,7 @@ func TestNoResultDependsOnADefragmentation(t *testing.T) {
 		end
 		return out`
 	run := func(limitBytes int64) string {
-		m := New(Limits{Instructions: 1e9, MemoryBytes: limitBytes, CountsAll: true})
+		m := New(Limits{Instructions: 1e9, MemoryBytes: limitBytes, Surcharges: true})
 		p, err := m.Compile("", []byte(source))
 		if err != nil {
 			t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 
 // loopNs returns the CPU time of a loop that evaluates an expression until it has used a fixed number of instructions.
 func loopNs(t *testing.T, number, expression string) int64 {
-	m := New(Limits{Instructions: 40_000, MemoryBytes: 1 << 30, Surcharges: true, CountsAll: true})
+	m := New(Limits{Instructions: 40_000, MemoryBytes: 1 << 30, Surcharges: true})
 	source := "local n = " + number + " local s, t, f = '1.5', {n,n,n,n,n,n,n,n}, function() end " +
 		"local cycle = {} cycle.a = cycle local deep = ('['):rep(1002) for i = 1, 1e9 do local _ = " + expression + " end"
 	p, err := m.Compile("", []byte(source))

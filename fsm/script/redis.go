@@ -100,7 +100,7 @@ func sha1hex(c *lua.Call) {
 	}
 	s, _ := c.Machine().ToString(c.Arg(1))
 	c.Machine().Charge(10 + len(s)/4)
-	c.Machine().ChargeMissed(60) // the last block, and the digits
+	c.Machine().SurchargeLazily(60) // the last block, and the digits
 	c.Push(c.Machine().NewText(SHA1(lend(s))))
 }
 

@@ -30,7 +30,7 @@ func (l *Library) register(c *lua.Call) {
 	if !isFunctionName(f.Name) {
 		fail(c, "%s", strings.TrimPrefix(resp.ErrLibraryName, "ERR "))
 	}
-	c.Machine().ChargeVisits(registerInstructions + len(f.Name))
+	c.Machine().Surcharge(registerInstructions + len(f.Name))
 	if l.registered[f.Name] {
 		fail(c, "Function already exists in the library")
 	}

@@ -166,7 +166,7 @@ func (w *replyWriter) count(t *lua.Table) (n int) {
 	for range t.All {
 		n++
 	}
-	w.m.ChargeVisits(n)
+	w.m.Surcharge(n)
 	return n
 }
 
@@ -176,7 +176,7 @@ func (w *replyWriter) array(t *lua.Table) {
 	for !t.GetInt(n + 1).IsNil() {
 		n++
 	}
-	w.m.ChargeVisits(n)
+	w.m.Surcharge(n)
 	w.dst = resp.AppendArray(w.dst, n)
 	w.open = append(w.open, openTable{table: t})
 }

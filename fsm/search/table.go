@@ -8,8 +8,6 @@ import (
 
 const (
 	since = "8.0.0"
-	// level is the first command level with indexes.
-	level = 5
 
 	readFlags  = command.FlagReadonly
 	writeFlags = command.FlagWrite | command.FlagDenyOOM
@@ -19,7 +17,7 @@ const (
 func Commands() []Command {
 	all := slices.Concat(definitionCommands(), idempotentCommands(), queryCommands(), documentCommands())
 	for i := range all {
-		all[i].Since, all[i].Level = since, level
+		all[i].Since = since
 	}
 	return all
 }

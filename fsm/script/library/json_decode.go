@@ -83,7 +83,7 @@ func (d *jsonDecoder) value(t token) lua.Value {
 
 func (d *jsonDecoder) descend() {
 	d.depth++
-	d.c.Machine().ChargeMissed(nestingCharge)
+	d.c.Machine().SurchargeLazily(nestingCharge)
 	if d.depth > d.maxDepth {
 		d.c.Errorf("Found too many nested data structures (%d) at character %d", d.depth, d.at)
 	}

@@ -43,7 +43,7 @@ func (e *jsonEncoder) add(v lua.Value, depth int) {
 		}
 	case lua.KindTable:
 		depth++
-		e.m.ChargeMissed(nestingCharge)
+		e.m.SurchargeLazily(nestingCharge)
 		if depth > min(jsonSetting(e.c, jsonEncodeDepth), maxJSONDepth) {
 			e.c.Errorf("Cannot serialise, excessive nesting (%d)", depth)
 		}
@@ -66,7 +66,7 @@ func (e *jsonEncoder) arrayLength(v lua.Value) int {
 	for key := range v.AsTable().All {
 		f, ok := key.AsNumber()
 		if !ok || f < 1 || math.Floor(f) != f || f > math.MaxInt32 { // the last is too high for C's int
-			e.m.ChargeVisits(count)
+			e.m.Surcharge(count)
 			return 0
 		}
 		count++
@@ -136,7 +136,7 @@ func (e *jsonEncoder) addNumber(v lua.Value) {
 			return
 		}
 	}
-	e.m.ChargeVisits(number.AppendCost(f))
+	e.m.Surcharge(number.AppendCost(f))
 	e.reserve(32)
 	if precision := jsonSetting(e.c, jsonPrecision); precision < 14 {
 		e.b = number.Format{Verb: 'g', Precision: precision}.AppendFloat(e.b, f)

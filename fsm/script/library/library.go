@@ -61,7 +61,7 @@ func index(c *lua.Call, t, key lua.Value) lua.Value {
 		case lua.KindNil:
 			return lua.Nil
 		case lua.KindTable:
-			c.Machine().ChargeVisits(4)
+			c.Machine().Surcharge(4)
 			t = next
 		default:
 			return c.Call(next, t, key)

@@ -83,7 +83,7 @@ func slow(f func(x float64) float64) lua.GoFunction {
 			price *= 30 // large angles take longer
 		}
 		c.Machine().Charge(price)
-		c.Machine().ChargeMissed(number.SeriesCost(x))
+		c.Machine().SurchargeLazily(number.SeriesCost(x))
 		c.Push(lua.Number(f(x)))
 	}
 }
@@ -92,7 +92,7 @@ func slowOfTwo(f func(x, y float64) float64) lua.GoFunction {
 	return func(c *lua.Call) {
 		c.Machine().Charge(slowFunction)
 		x, y := c.Number(1), c.Number(2)
-		c.Machine().ChargeMissed(number.SeriesCost(x) + number.SeriesCost(y))
+		c.Machine().SurchargeLazily(number.SeriesCost(x) + number.SeriesCost(y))
 		c.Push(lua.Number(f(x, y)))
 	}
 }

@@ -64,7 +64,7 @@ const maxUnpackedDepth = 4000
 func (u *unpacker) value(depth int) lua.Value {
 	const listInstructions = 12 // the lists of the values grow
 	u.c.Machine().Charge(1)
-	u.c.Machine().ChargeVisits(listInstructions)
+	u.c.Machine().Surcharge(listInstructions)
 	if depth > maxUnpackedDepth {
 		u.c.Errorf("stack overflow (too many return values at once; use unpack_one or unpack_limit instead.)")
 	}

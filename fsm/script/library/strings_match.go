@@ -65,7 +65,7 @@ func indexOf(m *lua.Machine, s, wanted string) int {
 		case strings.HasPrefix(s[at:], wanted):
 			return at
 		}
-		m.ChargeVisits(4 + len(wanted)/128)
+		m.Surcharge(4 + len(wanted)/128)
 	}
 }
 

@@ -60,7 +60,7 @@ func basicGCInfo(c *Call) { c.Push(Number(float64(c.m.memory.fresh / 1024))) }
 func basicError(c *Call) {
 	v, level := c.Arg(1), c.OptInt(2, 1)
 	if text, ok := c.m.ToString(v); ok && level > 0 {
-		c.m.ChargeVisits(min(int(level), len(c.m.running.frames)) / 2)
+		c.m.Surcharge(min(int(level), len(c.m.running.frames)) / 2)
 		v = String(c.m.place(level) + c.m.Announced(text, 1))
 	}
 	c.Throw(v)
@@ -184,7 +184,7 @@ func basicToString(c *Call) {
 	}
 	text, ok := c.m.ToString(v)
 	if !ok {
-		c.m.ChargeMissed(addressCharge)
+		c.m.SurchargeLazily(addressCharge)
 		text = v.text()
 	}
 	c.Push(c.m.NewString([]byte(text)))

@@ -76,7 +76,7 @@ func (c *Call) String(i int) string {
 	if !ok {
 		c.WrongType(i, "string")
 	}
-	c.m.allocMissed(len(s)) // the function may return or hold it
+	c.m.allocSurcharged(len(s)) // the function may return or hold it
 	return s
 }
 

@@ -77,7 +77,7 @@ func (c *compiler) take(bytes int) {
 	paidBytes := min(bytes, c.paidBytes)
 	c.paidBytes -= paidBytes
 	if bytes > paidBytes {
-		c.m.allocMissed(bytes - paidBytes)
+		c.m.allocSurcharged(bytes - paidBytes)
 	}
 }
 

@@ -73,7 +73,7 @@ func wrapped(c *Call) {
 		if s, ok := err.Value.ToString(); ok {
 			c.m.ChargeScan(len(s))
 			place := c.m.place(1)
-			c.m.allocMissed(len(place) + len(s))
+			c.m.allocSurcharged(len(place) + len(s))
 			err.Value = String(place + s)
 		}
 		panic(err)
@@ -148,7 +148,7 @@ func coroutineYield(c *Call) {
 		c.m.fail("attempt to yield across metamethod/C-call boundary")
 	}
 	for _, fr := range c.co.frames { // a function pays when it returns, and these may never return
-		c.m.ChargeVisits(int(fr.pc))
+		c.m.Surcharge(int(fr.pc))
 	}
 	c.co.from, c.co.top = c.base, c.base+c.count
 	c.top = yielded

@@ -6,7 +6,6 @@ import "unsafe"
 type counter struct {
 	m          *Machine
 	mark       uint32 // of the objects that this count has reached
-	countsAll  bool
 	unvisited  worklist
 	references map[unsafe.Pointer]int32 // how often the count has reached each long string and each piece of code
 }
@@ -18,7 +17,7 @@ const referenceBytes = 80
 func (m *Machine) reachable(d *defrag) int64 {
 	u := &m.memory
 	u.mark++
-	c := counter{m: m, mark: u.mark, countsAll: u.countsAll, unvisited: worklist{m: m}}
+	c := counter{m: m, mark: u.mark, unvisited: worklist{m: m}}
 	c.references = map[unsafe.Pointer]int32{}
 	if m.inGo {
 		m.running.top = max(m.running.top, m.calls[m.depth].top)
@@ -43,7 +42,7 @@ func (m *Machine) reachable(d *defrag) int64 {
 func (c *counter) visitRoots() (bytes int64) {
 	m := c.m
 	bytes = c.visit(m.globals.Value()) + c.visit(m.main.value()) + c.visit(m.running.value())
-	if c.countsAll {
+	if c.m.surcharges {
 		bytes += int64(len(m.memory.kept))*keptBytes + c.visitAll(m.memory.kept)
 		for i := range m.depth {
 			bytes += c.visitAll(m.calls[i].passed[:])
@@ -92,7 +91,7 @@ func (c *counter) visitProto(p *proto) int64 {
 	}
 	bytes := protoBytes + int64(len(p.code))*12 + int64(len(p.constants))*20 + int64(len(p.locals))*localBytes
 	bytes += c.visit(String(p.source)) + c.visitAll(p.constants)
-	if c.countsAll {
+	if c.m.surcharges {
 		bytes += int64(len(p.captures))*24 + c.visit(String(p.text))
 		bytes += 2 * spanBytes // code does not move
 	}
@@ -114,7 +113,7 @@ func (c *counter) visitUpvalue(up *upvalue) (bytes int64) {
 		return 0
 	}
 	up.mark = c.mark
-	if up.owner != nil && c.countsAll { // the pointer keeps the whole stack
+	if up.owner != nil && c.m.surcharges { // the pointer keeps the whole stack
 		c.visit(up.owner.value())
 	}
 	return upvalueBytes + c.visit(*up.at)
@@ -139,7 +138,7 @@ func (c *counter) visitParts(v Value) (visited int, bytes int64) {
 		if f.proto != nil && f.proto.loaded {
 			bytes += c.visitProto(f.proto)
 		}
-		if c.countsAll {
+		if c.m.surcharges {
 			bytes += int64(len(f.captured)) * 8
 		}
 		for _, up := range f.captured {
@@ -151,7 +150,7 @@ func (c *counter) visitParts(v Value) (visited int, bytes int64) {
 	alive := co.stack[:co.reach()]
 	clear(co.stack[len(alive):]) // the count does not see these values, so Go's collector must not keep them
 	clear(co.frames[len(co.frames):cap(co.frames)])
-	if c.countsAll {
+	if c.m.surcharges {
 		bytes = int64(cap(co.frames)) * frameBytes
 		for up := co.open; up != nil; up = up.next { // also if its functions are garbage
 			bytes += c.visitUpvalue(up)

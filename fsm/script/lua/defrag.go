@@ -33,7 +33,7 @@ type defrag struct {
 func (m *Machine) dueDefrag() *defrag {
 	u := &m.memory
 	u.unmoved += u.fresh
-	if !u.countsAll || u.phase != Run || u.unmoved < u.limit { // later runs would see what a Load has copied
+	if !m.surcharges || u.phase != Run || u.unmoved < u.limit { // later runs would see what a Load has copied
 		return nil
 	}
 	u.unmoved = 0

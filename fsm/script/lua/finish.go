@@ -23,7 +23,7 @@ func (m *Machine) finish(co *thread, i instruction) {
 		m.setAt(co, a, m.index(co.stack[b], p.constants[i.d()], b))
 	case opSelf:
 		object := co.stack[b]
-		if m.memory.countsAll { // __index may overwrite the variable
+		if m.surcharges { // __index may overwrite the variable
 			co.stack[a+1] = object
 		}
 		method := m.index(object, p.constants[i.d()], b)
@@ -163,7 +163,7 @@ func (m *Machine) number(v Value) (float64, bool) {
 	if v.isString() {
 		m.Charge(len(v.str()) / 4)
 		m.Surcharge(number.ParseCost(v.str()))
-		m.ChargeMissed(missedParseCharge)
+		m.SurchargeLazily(missedParseCharge)
 		m.Announced(v.str(), number.ParseCopies)
 	}
 	return v.ToNumber()
@@ -178,7 +178,7 @@ func (m *Machine) arithmetic(op operation, x, y Value, atX, atY int) Value {
 	}
 	if op == opPow {
 		m.instructions -= powerCharge
-		m.ChargeMissed(number.SeriesCost(a) + number.SeriesCost(b))
+		m.SurchargeLazily(number.SeriesCost(a) + number.SeriesCost(b))
 	}
 	f := arith(op, a, b)
 	switch {

@@ -57,7 +57,7 @@ const (
 	errorCharge = 200 // the cost of a caught error
 	powerCharge = 50  // the cost of the operator ^
 
-	// What these take in addition, see ChargeMissed.
+	// What these take in addition, see SurchargeLazily.
 	missedCallCharge  = 8
 	missedErrorCharge = 100
 	missedParseCharge = 12
@@ -69,7 +69,7 @@ func (m *Machine) enter(co *thread, f *Function, at, count, want int) {
 	if len(co.frames) >= maxFrames {
 		m.fail("stack overflow")
 	}
-	if n := len(co.frames); n > 0 && m.memory.countsAll {
+	if n := len(co.frames); n > 0 && m.surcharges {
 		m.payEarly(&co.frames[n-1])
 	}
 	p := f.proto

@@ -88,7 +88,7 @@ func TestLimits(t *testing.T) {
 func TestASearchThatCostsInstructionsIsNeverRemembered(t *testing.T) {
 	m := New()
 	for left := range int64(100) {
-		m.Start(Run, Limits{Instructions: 1 << 30, MemoryBytes: 1 << 30, CountsAll: true})
+		m.Start(Run, Limits{Instructions: 1 << 30, MemoryBytes: 1 << 30, Surcharges: true})
 		meta := m.NewTable(0, 64)
 		for i, keys := 0, 0; keys < 40; i++ {
 			if key := fmt.Sprint("k", i); (hashString(key)^eventHashes[eventIndex])%64 == 0 {

@@ -50,7 +50,7 @@ func (m *Machine) Protect(f func()) (err error) {
 		m.unwind(co, frames)
 		co.top = top
 		m.instructions -= errorCharge
-		m.ChargeMissed(missedErrorCharge)
+		m.SurchargeLazily(missedErrorCharge)
 	}()
 	f()
 	return nil
@@ -60,7 +60,7 @@ func (m *Machine) Protect(f func()) (err error) {
 // c.top. It returns their number.
 func (m *Machine) callFrom(c *Call, f Value, args []Value) int {
 	co, pinned := c.co, m.memory.pinned
-	if len(co.frames) == cap(co.frames) && m.memory.countsAll { // the capacity from append depends on the version of Go
+	if len(co.frames) == cap(co.frames) && m.surcharges { // the capacity from append depends on the version of Go
 		co.growFrames(m)
 	}
 	co.frames = append(co.frames, frame{f: c.function, base: int32(c.top), at: int32(c.base - 1)})
@@ -121,7 +121,7 @@ func (m *Machine) callNative(co *thread, f *Function, at, count int) int {
 		co.grow(m, c.top)
 	}
 	m.instructions -= callCharge
-	m.ChargeMissed(missedCallCharge)
+	m.SurchargeLazily(missedCallCharge)
 	m.chargeMoves(count)
 	m.inGo = true
 	f.native(c)

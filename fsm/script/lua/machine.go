@@ -34,12 +34,12 @@ const maxGoDepth = 199
 type Limits struct {
 	Instructions int64
 	MemoryBytes  int64
-	Surcharges   bool // Machine.Surcharge has an effect
+	// Surcharges makes both limits cover all work and memory, such as the values of Call.Keep. It is false for code that
+	// is stored already: that may be older than a charge, and must still load.
+	Surcharges bool
 	// AllocatedBytes limits the sum of all allocations, also of garbage. 0: no limit. Phase Load needs it, because
 	// nothing closes its gaps in the heap.
 	AllocatedBytes int64
-	// CountsAll makes both limits cover what command level 4 has missed, such as the values of Call.Keep.
-	CountsAll bool
 	// ReplyBytes is the longest buffer of replies that the caller can deliver. It bounds only the spare capacity.
 	ReplyBytes int64
 	// Poll is called several times in a millisecond, and may panic. It may be nil.
@@ -78,7 +78,7 @@ func (m *Machine) Start(phase Phase, limits Limits) {
 	m.reserve, m.poll, m.surcharges = limits.Instructions-m.instructions, limits.Poll, limits.Surcharges
 	m.makeRoom, m.waived = limits.MakeRoom, 0
 	m.memory = memory{limit: limits.MemoryBytes, trigger: limits.MemoryBytes, mark: m.memory.mark}
-	m.memory.countsAll, m.memory.phase, m.memory.maxAllocated = limits.CountsAll, phase, limits.AllocatedBytes
+	m.memory.phase, m.memory.maxAllocated = phase, limits.AllocatedBytes
 	m.lastID = uint64(phase) << 32
 	m.touched = false
 	m.depth, m.inGo, m.running = 0, false, m.main
@@ -113,15 +113,6 @@ func (m *Machine) Scratch() []byte {
 // InstructionsLeft returns how many instructions the run may still execute.
 func (m *Machine) InstructionsLeft() int64 { return max(0, m.instructions+m.reserve) }
 
-// InstructionsForfeited returns about how many the run had left when one charge passed the limit. No work was done
-// for them.
-func (m *Machine) InstructionsForfeited() int64 {
-	if m.InstructionsLeft() > 0 {
-		return 0
-	}
-	return m.reserve
-}
-
 // pollInstructions is the distance between two polls. For so many instructions, a function can read 512 KB. It may
 // copy these bytes without an announcement. So the host must check its heap that often.
 const pollInstructions = 1 << 15
@@ -152,15 +143,17 @@ func (m *Machine) Charge(n int) {
 
 // Surcharge is Charge for work that does not count when a stored library is loaded again. Such a
 // library may be older than the charge, and must still load. It has an effect only with Limits.Surcharges.
-func (m *Machine) Surcharge(n int) { m.chargeIf(m.surcharges, n) }
+func (m *Machine) Surcharge(n int) {
+	if m.surcharges {
+		m.Charge(n)
+	} else {
+		m.waived += int64(n)
+	}
+}
 
-// ChargeVisits charges for a pass through values, tables or frames. It has an effect only with Limits.CountsAll.
-func (m *Machine) ChargeVisits(n int) { m.chargeIf(m.memory.countsAll, n) }
-
-// ChargeMissed charges for time that command level 4 has missed. It has an effect only with Limits.CountsAll. The next
-// Charge notices the limit.
-func (m *Machine) ChargeMissed(n int) {
-	if m.memory.countsAll {
+// SurchargeLazily is Surcharge, but only the next Charge notices the limit.
+func (m *Machine) SurchargeLazily(n int) {
+	if m.surcharges {
 		m.instructions -= int64(n)
 	} else {
 		m.waived += int64(n)
@@ -168,27 +161,19 @@ func (m *Machine) ChargeMissed(n int) {
 }
 
 // chargeMoves charges for values that are copied or cleared.
-func (m *Machine) chargeMoves(values int) { m.ChargeMissed(values / 4) }
+func (m *Machine) chargeMoves(values int) { m.SurchargeLazily(values / 4) }
 
-// chargeCollision charges for a step through the keys of one hash. With Limits.CountsAll it notices the limit at once,
+// chargeCollision charges for a step through the keys of one hash. With Limits.Surcharges it notices the limit at once,
 // because code without a loop may have a million lookups.
 func (m *Machine) chargeCollision() {
 	m.instructions--
-	m.ChargeVisits(0)
+	m.Surcharge(0)
 }
 
-// ChargeScan charges for a pass through a text. It has an effect only with Limits.CountsAll.
-func (m *Machine) ChargeScan(bytes int) { m.ChargeVisits(bytes / bytesPerInstruction) }
+// ChargeScan charges for a pass through a text. It has an effect only with Limits.Surcharges.
+func (m *Machine) ChargeScan(bytes int) { m.Surcharge(bytes / bytesPerInstruction) }
 
-func (m *Machine) chargeIf(isDue bool, n int) {
-	if isDue {
-		m.Charge(n)
-	} else {
-		m.waived += int64(n)
-	}
-}
-
-// WaivedInstructions returns what the run would have paid in addition with Limits.Surcharges and Limits.CountsAll.
+// WaivedInstructions returns what the run would have paid in addition with Limits.Surcharges.
 func (m *Machine) WaivedInstructions() int64 { return m.waived }
 
 // bytesPerInstruction is the number of bytes that a function processes for the cost of one

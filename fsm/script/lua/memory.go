@@ -15,8 +15,7 @@ type memory struct {
 	phase   Phase
 	unmoved int64 // allocated since the last defrag
 
-	countsAll bool    // the limits also cover what level 4 has missed
-	kept      []Value // the host holds them until the run ends
+	kept []Value // the host holds them until the run ends
 
 	unannounced             int   // bytes that Limits.MakeRoom has not got yet
 	allocated, maxAllocated int64 // the sum of all allocations, also of garbage, and its limit
@@ -47,9 +46,9 @@ func (m *Machine) Alloc(n int) {
 	m.Announce(n)
 }
 
-// allocMissed is Alloc for memory that counts only with Limits.CountsAll.
-func (m *Machine) allocMissed(n int) {
-	if m.memory.countsAll {
+// allocSurcharged is Alloc for memory that counts only with Limits.Surcharges.
+func (m *Machine) allocSurcharged(n int) {
+	if m.surcharges {
 		m.Alloc(n)
 	} else {
 		m.Announce(n)
@@ -61,7 +60,7 @@ func (m *Machine) allocMissed(n int) {
 func (m *Machine) Copied(text string) string {
 	const copies = 6
 	if len(text) > longTextBytes {
-		m.allocMissed(copies * len(text))
+		m.allocSurcharged(copies * len(text))
 	}
 	return text
 }
@@ -112,8 +111,8 @@ func (m *Machine) askFor(bytes int) {
 // Keep says that the host holds these values until the run ends.
 func (c *Call) Keep(values ...Value) {
 	m := c.m
-	m.allocMissed(len(values) * keptBytes)
-	if m.memory.countsAll {
+	m.allocSurcharged(len(values) * keptBytes)
+	if m.surcharges {
 		m.memory.kept = append(m.memory.kept, values...)
 	}
 }

@@ -16,7 +16,7 @@ func (v Value) ToNumber() (float64, bool) {
 // ToString is v.ToString with a charge for numbers.
 func (m *Machine) ToString(v Value) (string, bool) {
 	if v.isNumber() {
-		m.ChargeVisits(number.AppendCost(v.float()))
+		m.Surcharge(number.AppendCost(v.float()))
 	}
 	return v.ToString()
 }

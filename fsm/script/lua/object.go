@@ -92,9 +92,9 @@ func (m *Machine) NewTable(elements, keys int) *Table {
 	return t
 }
 
-// NewText is NewString for a short text that the caller has just made. It counts only with Limits.CountsAll.
+// NewText is NewString for a short text that the caller has just made. It counts only with Limits.Surcharges.
 func (m *Machine) NewText(text string) Value {
-	m.allocMissed(len(text) + stringBytes)
+	m.allocSurcharged(len(text) + stringBytes)
 	return String(text)
 }
 

@@ -54,7 +54,7 @@ func (c *compiler) function(line int) *compiler {
 	inner := &compiler{lexer: c.lexer, nesting: c.nesting, symbols: c.symbols, outer: c, pending: -1,
 		strings: map[string]int{}, others: map[Value]int{}}
 	inner.p = &proto{source: c.p.source, line: line, registers: 2, loaded: c.m.inGo}
-	if c.m.memory.countsAll {
+	if c.m.surcharges {
 		inner.p.text = c.source
 	}
 	inner.block = &block{breaks: noJump}

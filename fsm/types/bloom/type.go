@@ -8,7 +8,7 @@ import (
 // Type describes Bloom filters.
 func Type() *datatype.Type {
 	return &datatype.Type{
-		Kind: 8, Name: "MBbloom--", Title: "Bloom filter", Group: "bloom", Level: 5, Module: "bf",
+		Kind: 8, Name: "MBbloom--", Title: "Bloom filter", Group: "bloom", Module: "bf",
 		Commands: append(writes(), reads()...), Info: "bf.info",
 		RDBVersion: rdbVersion, Save: save, Load: load, ReplicatedErrors: []string{errFull},
 		Content: content, ScanDump: "bf.scandump", LoadChunk: "bf.loadchunk",

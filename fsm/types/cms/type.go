@@ -8,7 +8,7 @@ import (
 // Type describes count-min sketches.
 func Type() *datatype.Type {
 	return &datatype.Type{
-		Kind: 10, Name: "CMSk-TYPE", Title: "count-min sketch", Group: "cms", Level: 5, Module: "bf",
+		Kind: 10, Name: "CMSk-TYPE", Title: "count-min sketch", Group: "cms", Module: "bf",
 		Commands: commands(), Info: "cms.info",
 		RDBVersion: rdbVersion, Save: save, Load: load,
 		Samples: map[string][]string{

@@ -8,7 +8,7 @@ import (
 // Type describes cuckoo filters.
 func Type() *datatype.Type {
 	return &datatype.Type{
-		Kind: 9, Name: "MBbloomCF", Title: "cuckoo filter", Group: "cuckoo", Level: 5, Module: "bf",
+		Kind: 9, Name: "MBbloomCF", Title: "cuckoo filter", Group: "cuckoo", Module: "bf",
 		Commands: append(writes(), reads()...), Info: "cf.info",
 		RDBVersion: rdbVersion, Save: save, Load: load, ReplicatedErrors: []string{errFull},
 		Content: content, ScanDump: "cf.scandump", LoadChunk: "cf.loadchunk",

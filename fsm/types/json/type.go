@@ -11,7 +11,7 @@ import (
 // Type describes JSON documents.
 func Type() *datatype.Type {
 	return &datatype.Type{
-		Kind: document.Kind, Name: "ReJSON-RL", Title: "JSON document", Group: "json", Level: 5, Module: "ReJSON",
+		Kind: document.Kind, Name: "ReJSON-RL", Title: "JSON document", Group: "json", Module: "ReJSON",
 		Commands: slices.Concat(writes(), removals(), scalarWrites(), reads()), Text: "json.get",
 		RDBVersion: versionText, Save: save, Load: load, Content: content,
 		Samples: map[string][]string{

@@ -8,7 +8,7 @@ import (
 // Type describes t-digests.
 func Type() *datatype.Type {
 	return &datatype.Type{
-		Kind: 12, Name: "TDIS-TYPE", Title: "t-digest", Group: "tdigest", Level: 5, Module: "bf",
+		Kind: 12, Name: "TDIS-TYPE", Title: "t-digest", Group: "tdigest", Module: "bf",
 		Commands: append(writes(), reads()...), Info: "tdigest.info",
 		RDBVersion: rdbVersion, Save: save, Load: load, Content: content,
 		Samples: map[string][]string{

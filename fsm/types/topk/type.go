@@ -8,7 +8,7 @@ import (
 // Type describes Top-K sketches.
 func Type() *datatype.Type {
 	return &datatype.Type{
-		Kind: 11, Name: "TopK-TYPE", Title: "Top-K sketch", Group: "topk", Level: 5, Module: "bf",
+		Kind: 11, Name: "TopK-TYPE", Title: "Top-K sketch", Group: "topk", Module: "bf",
 		Commands: append(writes(), reads()...), Info: "topk.info",
 		RDBVersion: rdbVersion, Save: save, Load: load, Content: content,
 		Samples: map[string][]string{
