@@ -25,20 +25,18 @@ func TestRestoreTakesPayloadsOfNewerServers(t *testing.T) {
 	libraries := decodeReply(origin.ReadBatch(commandsOf("FUNCTION DUMP"), 1, nil)).(string)
 	value := dumpOfString("v")
 	for _, version := range []uint16{redis86, valkey9} {
-		for level, want := range map[uint64]string{LowestLevel: refused, HighestLevel: ok} {
-			s := storeAt(level, Config{})
-			for _, tt := range []struct {
-				command Command
-				want    string
-			}{
-				{commandIn(0, "RESTORE", "k", "0", withVersion(value, version)), want},
-				{commandIn(0, "FUNCTION", "RESTORE", withVersion(libraries, version)), want},
-				{commandIn(0, "RESTORE", "unknown type", "0", withVersion("\x63"+value[1:], version)), refused},
-				{commandIn(0, "RESTORE", "damaged", "0", "\x01"+withVersion(value, version)[1:]), refused},
-			} {
-				if got := applyAlone(s, tt.command); got != tt.want {
-					t.Errorf("level %d, version %d: %s replies %q, want %q", level, version, tt.command.Args[:2], got, tt.want)
-				}
+		s := newest(Config{})
+		for _, tt := range []struct {
+			command Command
+			want    string
+		}{
+			{commandIn(0, "RESTORE", "k", "0", withVersion(value, version)), ok},
+			{commandIn(0, "FUNCTION", "RESTORE", withVersion(libraries, version)), ok},
+			{commandIn(0, "RESTORE", "unknown type", "0", withVersion("\x63"+value[1:], version)), refused},
+			{commandIn(0, "RESTORE", "damaged", "0", "\x01"+withVersion(value, version)[1:]), refused},
+		} {
+			if got := applyAlone(s, tt.command); got != tt.want {
+				t.Errorf("version %d: %s replies %q, want %q", version, tt.command.Args[:2], got, tt.want)
 			}
 		}
 	}

@@ -640,7 +640,7 @@ func TestRightsOfIncompleteCommands(t *testing.T) {
 	registry.Commands.Each(func(spec *command.Spec) {
 		args := append([]string{"EVAL", "return redis.acl_check_cmd(unpack(ARGV))", "0"}, strings.Split(spec.Name, "|")...)
 		for range 8 {
-			if reply := executeAlone(s, commandIn(0, args...)); reply[0] == '-' && !spec.Container() && spec.Level <= s.level {
+			if reply := executeAlone(s, commandIn(0, args...)); reply[0] == '-' && !spec.Container() {
 				t.Errorf("%q: %s", args[3:], reply)
 			}
 			args = append(args, "1")
@@ -690,7 +690,7 @@ func TestASettledReadBringsNoScriptBackAfterAFlush(t *testing.T) {
 func TestFlagNoScriptSaysWhatScriptsCannotCall(t *testing.T) {
 	s := newest(Config{})
 	registry.Commands.Each(func(spec *command.Spec) {
-		if spec.Container() || spec.Level > s.level {
+		if spec.Container() {
 			return
 		}
 		args := strings.Split(spec.Name, "|")

@@ -321,7 +321,7 @@ func TestCompatNewerTable(t *testing.T) {
 		case s.Name == "delifeq":
 			compareRow(t, valkey, s)
 		case s.Name == "xadd": // Redis 8.6 also has IDMP
-		case newOptions[s.Name] != nil || s.Level == 3 && s.Class != command.Session:
+		case newOptions[s.Name] != nil || slices.Contains(strings.Fields("digest delex msetex xdelex xackdel"), s.Name):
 			compareRow(t, redis, s)
 		}
 	})

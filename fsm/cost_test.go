@@ -122,7 +122,7 @@ func (tr trial) String() string {
 
 func (sh *shape) trials(n, tries int) (all []trial) {
 	executions := func(n int) (all []execution) {
-		s := sh.store(HighestLevel, n)
+		s := sh.store(n)
 		for _, c := range sh.commands(n, tries) {
 			all = append(all, execution{s, c, measure(fork(s), c)})
 		}
@@ -574,8 +574,8 @@ var builtInShapes = []shape{
 }
 
 // store returns a store with this shape. Its collections have n items, and its texts 20×n bytes.
-func (sh *shape) store(level uint64, n int) *Store {
-	s := storeAt(level, Config{})
+func (sh *shape) store(n int) *Store {
+	s := newest(Config{})
 	apply := func(c Command) (reply []byte) {
 		reply = s.Apply(s.Index()+1, entryOf(1000, 1, c), nil).Replies
 		if bytes.HasPrefix(reply, []byte("-")) {

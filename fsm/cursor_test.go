@@ -11,9 +11,9 @@ const scannedItems = 400
 
 var scans = []string{"SCAN", "HSCAN h", "SSCAN s", "ZSCAN z"}
 
-func storeToScan(level uint64) *Store {
+func storeToScan() *Store {
 	const fill = "for i=1,n do r('set',i,i) r('hset','h',i,('x'):rep(99)) r('sadd','s','m'..i) r('zadd','z',i,i) end"
-	return (&shape{fill: fill}).store(level, scannedItems)
+	return (&shape{fill: fill}).store(scannedItems)
 }
 
 // scanPage returns one page of a scan, as a read or from a script in the log.
@@ -30,46 +30,27 @@ func scanPage(s *Store, scan string, cursor uint64, isLogged bool) (next uint64,
 	return next, page[1].([]any)
 }
 
-// scanAll returns the number of replied items, and the highest cursor. It calls between after each page.
-func scanAll(s *Store, scan string, isLogged bool, between func(pages int)) (items int, highest uint64) {
+// scanAll returns the number of replied items, and the highest cursor.
+func scanAll(s *Store, scan string, isLogged bool) (items int, highest uint64) {
 	for cursor, pages := uint64(0), 1; pages == 1 || cursor != 0; pages++ {
 		var page []any
 		cursor, page = scanPage(s, scan, cursor, isLogged)
 		items, highest = items+len(page), max(highest, cursor)
-		between(pages)
 	}
 	return items, highest
 }
 
 // Programs keep a cursor in a signed number of 32 bits, because those of Redis are small.
 func TestCursorsHave31Bits(t *testing.T) {
-	older, s := storeToScan(LowestLevel), storeToScan(HighestLevel)
+	s := storeToScan()
 	for _, scan := range scans {
-		want, highest := scanAll(older, scan, true, func(int) {})
-		if want < scannedItems || highest <= math.MaxInt32 {
-			t.Errorf("%s at the older level: %d items, and cursors up to %d", scan, want, highest)
+		want := len(decodeReply(s.ReadBatch(commandsOf(scan+" 0 COUNT 9999"), 1, nil)).([]any)[1].([]any))
+		if want < scannedItems {
+			t.Errorf("%s in one page: %d items", scan, want)
 		}
 		for _, isLogged := range []bool{false, true} {
-			if got, highest := scanAll(s, scan, isLogged, func(int) {}); got != want || highest > math.MaxInt32 {
+			if got, highest := scanAll(s, scan, isLogged); got != want || highest > math.MaxInt32 {
 				t.Errorf("%s, logged %t: %d of %d items, and cursors up to %d", scan, isLogged, got, want, highest)
-			}
-		}
-	}
-}
-
-func TestScanGoesOnWhenTheLevelRises(t *testing.T) {
-	older := storeToScan(LowestLevel)
-	for _, scan := range scans {
-		want, _ := scanAll(older, scan, false, func(int) {})
-		for risesAfter := range scannedItems / 7 {
-			s := fork(older)
-			got, _ := scanAll(s, scan, false, func(pages int) {
-				if pages == risesAfter {
-					s.level = HighestLevel
-				}
-			})
-			if got != want {
-				t.Fatalf("%s, with a rise after %d pages: %d of %d items", scan, risesAfter, got, want)
 			}
 		}
 	}

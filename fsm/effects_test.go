@@ -11,7 +11,6 @@ import (
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
-	"redoubt/internal/slow"
 )
 
 type failer interface {
@@ -56,9 +55,6 @@ func (c *effectsCheck) apply(index uint64, entry []byte) Result {
 			c.t.Fatalf("%.2000v\n%s", err, describeBatch(commands))
 		}
 		got, want := playedFiguresOf(s), playedFiguresOf(c.leader)
-		if c.leader.level < levelLessIsPinned { // the follower has risen
-			want.pinned = got.pinned
-		}
 		if got != want {
 			c.t.Fatalf("after entry %d a follower has %+v, and the leader %+v", index, got, want)
 		}
@@ -79,22 +75,7 @@ func (c *effectsCheck) follow(s *Store, entry []byte) {
 // followAlone is follow after applyAlone.
 func (c *effectsCheck) followAlone(s *Store, batch ...Command) {
 	c.t.Helper()
-	if c.leader.burst.queuedUs > maxQueuedUs {
-		c.leader.burst = burst{}
-	}
 	c.follow(s, entryOf(1000, 1, batch...))
-}
-
-// The logs that releases have written become effects with the same state.
-func TestEffectsOfTheGoldenLogs(t *testing.T) {
-	slow.Test(t)
-	for _, log := range levelLogs {
-		plain, effects := storeAt(log.level, log.config), checkEffectsOf(t, storeAt(log.level, log.config))
-		for _, entry := range goldenEntries(t, levelFile(log.level, log.name+".gz")) {
-			plain.Apply(plain.Index()+1, entry, nil)
-			effects.follow(plain, entry)
-		}
-	}
 }
 
 // playedFigures has what the hash leaves out, and a follower needs as the next leader.
@@ -109,7 +90,7 @@ type playedFigures struct {
 func playedFiguresOf(s *Store) playedFigures {
 	ws := s.waiters
 	return playedFigures{
-		s.HashOfEffects(), s.MemoryBytes(), s.space.PinnedBytes(), s.KeptBytes(),
+		s.Hash(), s.MemoryBytes(), s.space.PinnedBytes(), s.KeptBytes(),
 		ws.bytes, ws.replyBytes, ws.undoBytes, len(ws.locks), ws.keys,
 		ws.nextDueMs(), s.indexes.MemoryBytes(), fmt.Sprint(s.indexes.Backfills()),
 	}
@@ -178,16 +159,16 @@ func (m *member) play(t failer, index uint64, effects []byte) {
 
 // outcome returns all that the client of a batch gets. It answers the settled commands.
 func (m *member) outcome(b *OwnBatch) string {
-	r, trial := b.Result, slices.IndexFunc(b.Commands, func(c Command) bool { return c.NeedsTrial })
+	r := b.Result
 	for rest := b.Commands[len(b.Commands)-r.Postponed:]; len(rest) > 0 && rest[0].Settled != nil; rest = rest[1:] {
 		r.Replies = m.ReadBatch(rest[:1], 1, r.Replies)
 		rest[0].Settled.Release()
 		r.Postponed--
 	}
-	return fmt.Sprintf("%q, postponed %d, trial %d, %+v %q %t", r.Replies, r.Postponed, trial, r.Wait, r.Refusal, r.StopsSuccessors)
+	return fmt.Sprintf("%q, postponed %d, %+v %q %t", r.Replies, r.Postponed, r.Wait, r.Refusal, r.StopsSuccessors)
 }
 
-// trio has a node of the old kind, a leader and a follower.
+// trio has a node that executes outside of rounds, a leader and a follower.
 type trio struct {
 	t                     failer
 	old, leader, follower *member
@@ -292,7 +273,7 @@ func TestClientsAndListenersGetTheSameFromEffects(t *testing.T) {
 			n.send(pickOf[uint64](c.rng, leaderBoot, followerBoot), entry, batch)
 			n.follower.SpillAfterEntry()
 			if c.rng.IntN(50) == 0 { // the follower must have all that a leader needs
-				n.follower.burst, n.follower.sequences = n.leader.burst, n.leader.sequences
+				n.follower.sequences = n.leader.sequences
 				n.leader, n.follower = n.follower, n.leader
 			}
 		}
@@ -317,13 +298,13 @@ func TestRepliesFromEffectsCountTheReceiversOfTheirNode(t *testing.T) {
 func TestEffectsTellAClientWhatIsPostponed(t *testing.T) {
 	for _, boot := range []uint64{leaderBoot, followerBoot} {
 		n := newTrio(t, Config{})
-		if _, got := n.sendLines(boot, "SETRANGE a 6000000 v", "INCR n", "GET n"); !strings.Contains(got, "postponed 2, trial -1") {
+		if _, got := n.sendLines(boot, "SETRANGE a 6000000 v", "INCR n", "GET n"); !strings.Contains(got, "postponed 2,") {
 			t.Errorf("a batch that fills the quota gets %s", got)
 		}
 		limit := MaxPinnedEntry(16 << 20)
 		_, setLimit, _ := DecodeEntry(limit, 1)
 		n.send(boot, limit, setLimit)
-		if _, got := n.sendLines(boot, "INCR n", "GET n", "SETRANGE b 6000000 v", "INCR n"); !strings.Contains(got, "postponed 1, trial -1") {
+		if _, got := n.sendLines(boot, "INCR n", "GET n", "SETRANGE b 6000000 v", "INCR n"); !strings.Contains(got, "postponed 1,") {
 			t.Errorf("a batch with a large write gets %s", got)
 		}
 		batch := commandsOf("GET n", "INCR n")

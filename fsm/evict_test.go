@@ -186,21 +186,16 @@ func TestMaxMemory(t *testing.T) {
 
 func TestOnlyShortDisksLowerTheLimitBelowTheDataOfACache(t *testing.T) {
 	for _, test := range []struct {
-		level    uint64
 		settings string
 		entry    []byte
 		isTaken  bool
 	}{
-		{levelLimitFollowsDisks, "maxmemory-policy allkeys-random", MaxMemoryOfDisksEntry(1), true},
-		{levelLimitFollowsDisks, "maxmemory-policy allkeys-random", MaxMemoryEntry(1), false},
-		{levelLimitFollowsDisks, "maxmemory-policy noeviction", MaxMemoryOfDisksEntry(1), false},
-		{levelLimitFollowsDisks, "maxmemory-policy allkeys-random maxmemory 1gb", MaxMemoryOfDisksEntry(1), false},
-		{levelLimitFollowsDisks - 1, "maxmemory-policy allkeys-random", MaxMemoryOfDisksEntry(1), false},
+		{"maxmemory-policy allkeys-random", MaxMemoryOfDisksEntry(1), true},
+		{"maxmemory-policy allkeys-random", MaxMemoryEntry(1), false},
+		{"maxmemory-policy noeviction", MaxMemoryOfDisksEntry(1), false},
+		{"maxmemory-policy allkeys-random maxmemory 1gb", MaxMemoryOfDisksEntry(1), false},
 	} {
 		s := New(Config{})
-		if err := s.RaiseLevel(test.level); err != nil {
-			t.Fatal(err)
-		}
 		s.Apply(1, entryOf(1, 1, commandsOf("SET k v", "REDOUBT SET "+test.settings)...), nil)
 		s.Apply(2, test.entry, nil)
 		if isTaken := s.MaxMemoryOfNodes() == 1; isTaken != test.isTaken || isTaken != (s.Stats().Keys == 0) {
@@ -250,17 +245,13 @@ func TestScriptsWithoutMemory(t *testing.T) {
 	s.expect(t, "default", `EVAL "#!lua flags=allow-oom\n`+set, "OK")
 }
 
-// A script can store the error, so level 4 keeps its text.
-func TestRefusalInAScriptNamesItsLimitFromLevel5(t *testing.T) {
-	for level, want := range map[uint64]string{4: resp.ErrOOM, 5: resp.ErrOOMByPinned} {
-		s := newest(Config{})
-		s.level = level
-		s.Apply(s.Index()+1, MaxPinnedEntry(s.PinnedBytes()+1), nil)
-		executeLine(s, "SET a 1")
-		reply, _ := executeLine(s, "EVAL return(redis.pcall('set','b','x').err) 0")
-		if !strings.HasSuffix(reply, "\n"+want+"\r\n") {
-			t.Errorf("level %d: %q", level, reply)
-		}
+func TestRefusalInAScriptNamesItsLimit(t *testing.T) {
+	s := newest(Config{})
+	s.Apply(s.Index()+1, MaxPinnedEntry(s.PinnedBytes()+1), nil)
+	executeLine(s, "SET a 1")
+	reply, _ := executeLine(s, "EVAL return(redis.pcall('set','b','x').err) 0")
+	if !strings.HasSuffix(reply, "\n"+resp.ErrOOMByPinned+"\r\n") {
+		t.Errorf("got %q", reply)
 	}
 }
 
@@ -539,7 +530,7 @@ func TestAccessesHaveTheTimeOfTheNode(t *testing.T) {
 
 // withExpired returns a store at time 1000, with keys that expire at 1500.
 func withExpired(keys int) *Store {
-	return (&shape{fill: "for i=1,n do r('set','old'..i,'v','pxat',1500) end"}).store(HighestLevel, keys)
+	return (&shape{fill: "for i=1,n do r('set','old'..i,'v','pxat',1500) end"}).store(keys)
 }
 
 // However writes create keys and fields with a short life, each entry removes at least as many.
@@ -605,20 +596,19 @@ func TestLockIsHandedOverBehindExpiredKeys(t *testing.T) {
 
 // As in Redis, maxmemory 0 turns eviction off. The limit for pinned data then refuses writes.
 func TestNoEvictionWithoutMaxMemory(t *testing.T) {
-	full := (&shape{fill: "for i=1,n do r('set',i,'v','ex',999) end"}).store(HighestLevel, 1000)
+	full := (&shape{fill: "for i=1,n do r('set',i,'v','ex',999) end"}).store(1000)
 	for number, policy := range policies {
 		for _, tt := range []struct {
-			level, limit, ofNodes uint64
-			evicts                bool
+			limit, ofNodes uint64
+			evicts         bool
 		}{
-			{HighestLevel, 0, 1 << 30, false},
-			{HighestLevel, 1<<64 + automatic, 0, false},
-			{HighestLevel, 1 << 30, 0, true},
-			{HighestLevel, 1<<64 + automatic, 1 << 30, true},
-			{LowestLevel, 0, 0, true},
+			{0, 1 << 30, false},
+			{1<<64 + automatic, 0, false},
+			{1 << 30, 0, true},
+			{1<<64 + automatic, 1 << 30, true},
 		} {
 			s := fork(full)
-			s.level, s.settings[maxMemoryPolicy], s.settings[maxPinned] = tt.level, uint64(number), uint64(s.PinnedBytes()/2)
+			s.settings[maxMemoryPolicy], s.settings[maxPinned] = uint64(number), uint64(s.PinnedBytes()/2)
 			s.settings[maxMemory], s.settings[maxMemoryOfNodes] = tt.limit, tt.ofNodes
 			applyAlone(s)
 			evictAsLeader(s)

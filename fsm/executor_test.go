@@ -219,7 +219,6 @@ func madeUp(s *Store, class command.Class, handle handler) Command {
 func executeAlone(s *Store, c Command) string {
 	s.index++
 	s.waiterName = s.index
-	s.quota.scriptSteps = 0
 	s.beginEvents()
 	s.resetReads()
 	s.resetMeters()
@@ -394,9 +393,6 @@ func prepareWaysIn(s *Store) {
 }
 
 func applyAlone(s *Store, batch ...Command) string {
-	if s.burst.queuedUs > maxQueuedUs { // no time passes here, so a burst would never end
-		s.burst = burst{}
-	}
 	return string(s.ApplyBatch(s.Index()+1, entryOf(1000, 1, batch...), batch, nil).Replies)
 }
 
@@ -413,14 +409,13 @@ func plantPanic(t *testing.T, name string) {
 	t.Cleanup(func() { handlerByNumber[number] = run })
 }
 
-// A command that panics has no effect, gets an error, and is reported. Later commands work. If the log has
-// commands, other nodes may not panic. So a write is then uncertain, and so are the later writes of its entry.
+// A command that panics has no effect, gets an error, and is reported. Later commands work.
 func TestPanicIsUndone(t *testing.T) {
-	const failed, uncertain = "-" + resp.ErrCommandFailed + "\r\n", "-" + resp.ErrWriteFailed + "\r\n"
+	const failed = "-" + resp.ErrCommandFailed + "\r\n"
 	for _, name := range []string{"ltrim", "lmove", "flushall", "llen", "blpop"} {
 		plantPanic(t, name)
 	}
-	s, l, failures := (&shape{fill: "for i=1,n do r('rpush','k',i) end"}).store(lastLevelOfCommands, 2000), &tally{hears: true}, 0
+	s, l, failures := (&shape{fill: "for i=1,n do r('rpush','k',i) end"}).store(2000), &tally{hears: true}, 0
 	prepareWaysIn(s)
 	s.Listen(l)
 	s.OnFailure(func(Failure) { failures++ })
@@ -428,8 +423,8 @@ func TestPanicIsUndone(t *testing.T) {
 		for _, c := range waysIn("a", strings.Fields(line)...) {
 			before := s.Hash()
 			failures = 0
-			replies := applyAlone(s, c, commandIn(0, "DEL", "k"), commandIn(0, "EXISTS", "k"))
-			if replies != uncertain+uncertain+":1\r\n" || s.Hash() != before || l.events > 0 || failures != 1 {
+			replies := applyAlone(s, c, commandIn(0, "EXISTS", "k"))
+			if replies != failed+":1\r\n" || s.Hash() != before || l.events > 0 || failures != 1 {
 				t.Errorf("%s: same state %v, %d reports, %d failures", describeBatch([]Command{c}), s.Hash() == before, l.events, failures)
 			}
 		}
@@ -443,11 +438,8 @@ func TestPanicIsUndone(t *testing.T) {
 	if got := applyAlone(s, commandsOf("FCALL calls 0 RPUSH jobs a", "LINDEX jobs 0")...); got != ":1\r\n$1\r\na\r\n" || len(s.Woken()) != 1 {
 		t.Errorf("with a waiter that panics the replies are %q", got)
 	}
-	if err := s.RaiseLevel(LevelEffects); err != nil {
-		t.Fatal(err)
-	}
 	if got := applyAlone(s, commandsOf("LTRIM k 5 500", "RPUSH k x")...); got != failed+":2001\r\n" {
-		t.Errorf("with effects the replies are %q", got)
+		t.Errorf("with a later write the replies are %q", got)
 	}
 	checkStore(t, s)
 }
@@ -468,7 +460,7 @@ func TestHostileArguments(t *testing.T) {
 	c.g = generatorOfShapes(c.rng)
 	stores := map[string][]*Store{} // by group of commands
 	for _, sh := range shapes {
-		s := sh.store(HighestLevel, 80)
+		s := sh.store(80)
 		prepareWaysIn(s)
 		applyAlone(s, commandsOf("ACL SETUSER default resetkeys resetchannels ~?* &?*")...)
 		s.settings[commandMaxSteps], s.settings[scriptMaxSteps] = 20_000, 10_000
@@ -707,7 +699,7 @@ func TestNoCommandChangesItsArguments(t *testing.T) {
 	slow.Test(t)
 	more := commandsOf("XREAD STREAMS k $", "XREAD BLOCK 0 STREAMS k m + +", "XADD k * a b", "XGROUP SETID k g1 $", "SET k 1 EX 9")
 	for _, sh := range shapes {
-		s := sh.store(HighestLevel, 20)
+		s := sh.store(20)
 		for _, c := range append(sh.commands(20, 4), more...) {
 			want := cloneAll(c.Args)
 			c.Args = cloneAll(c.Args)

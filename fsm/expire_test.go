@@ -33,7 +33,7 @@ func TestWritesToAHashWithExpiredFields(t *testing.T) {
 		"one expires later": "r('hpexpire','k',9999,'fields',1,7)",
 	} {
 		fill := "for i=1,n do r('hsetex','k','px',1,'fields',1,i,i) end r('pexpire','k',5000) " + change
-		full := (&shape{fill: fill}).store(HighestLevel, n)
+		full := (&shape{fill: fill}).store(n)
 		full.now += 2
 		removed := restored(t, full)
 		removed.expireDue(2 * n)
@@ -77,16 +77,6 @@ func contentOfHashes(s *Store) []byte {
 		}
 	}
 	return s.ReadBatch(reads, 1, nil)
-}
-
-// At the level of release 0.2.0, a write removes all expired fields of its hash.
-func TestOlderLevelRemovesAllExpiredFields(t *testing.T) {
-	s := (&shape{fill: "r('hset','k','a',1) for i=1,n do r('hsetex','k','px',1,'fields',1,i,i) end"}).store(LowestLevel, 1000)
-	s.now += 2
-	applyAlone(s, commandsOf("DEL l", "HSET k b 1")...)
-	if s.hasExpired() {
-		t.Error("expired fields stay")
-	}
 }
 
 // Each name may be in four events, so their number is no bound for the memory.

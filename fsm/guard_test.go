@@ -2,10 +2,13 @@ package fsm
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
+	"redoubt/fsm/acl"
+	"redoubt/internal/slow"
 	"redoubt/resp"
 )
 
@@ -108,10 +111,27 @@ func TestLongEffectsAskForTheirMemory(t *testing.T) {
 	}
 }
 
+// A client that is blocked already must be able to leave.
 func TestALateBatchIsPostponed(t *testing.T) {
-	result, _ := inRound(newest(Config{}), RoundOptions{IsLate: true}, commandsOf("INCR a", "INCR b")...)
-	if result.Postponed != 2 || len(result.Replies) > 0 {
-		t.Errorf("%d are postponed, and the replies are %q", result.Postponed, result.Replies)
+	pop := func(w Waiting) []Command {
+		c := commandIn(0, "BLPOP", "q", "0")
+		c.Waiting = &w
+		return []Command{c}
+	}
+	for i, test := range []struct {
+		batch     []Command
+		postponed int
+	}{
+		{commandsOf("INCR a", "INCR b"), 2},
+		{pop(Waiting{}), 1},
+		{pop(Waiting{Since: 1}), 1},
+		{pop(Waiting{Since: 1, Stop: true}), 0},
+		{[]Command{{Gone: &Gone{Since: 1}}}, 0},
+	} {
+		result, _ := inRound(newest(Config{}), RoundOptions{IsLate: true}, test.batch...)
+		if result.Postponed != test.postponed || len(result.Replies) > 0 {
+			t.Errorf("batch %d: %d are postponed, and the replies are %q", i, result.Postponed, result.Replies)
+		}
 	}
 }
 
@@ -168,5 +188,162 @@ func TestAFollowerFindsTheColdValuesOfEffectsInAdvance(t *testing.T) {
 	}
 	if reads := follower.space.ColdReads(); reads.Unforeseen > keys/10 {
 		t.Errorf("the reads are %+v", reads)
+	}
+}
+
+// entryOfClient returns an entry with an origin.
+func entryOfClient(timeMs int64, batch ...Command) []byte {
+	entry := entryOf(timeMs, 1, batch...)
+	SetOrigin(entry, Origin{7, 1})
+	return entry
+}
+
+// coldHashes returns the smallest node, with more data than it can keep in memory.
+func coldHashes() *Store {
+	s := storeWithHeap(Config{}, 115, 0)
+	for range 12 {
+		fill := "for i = 1, 1000 do redis.call('hset', 'h', redis.call('incr', 'n'), ('v'):rep(3000)) end"
+		applyAlone(s, commandIn(0, "EVAL", fill, "0"))
+	}
+	return s
+}
+
+func TestWhichCommandsAreLarge(t *testing.T) {
+	changes := func(n int) Command { return evalOf(fmt.Sprintf("for i = 1, %d do r('hset', 'h', i, 'x') end", n)) }
+	queued := func(n int, c Command) Command {
+		return Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{c}, n)}}
+	}
+	ofNode := changes(5000)
+	ofNode.User = acl.Node
+	once := commandIn(0, "REDOUBT", "ONCE", "1000-1")
+	once.Args = append(once.Args, changes(5000).Args...)
+	for name, test := range map[string]struct {
+		command Command
+		isLarge bool
+	}{
+		"a thousand changes of cold items": {changes(1000), false},
+		"five thousand of them":            {changes(5000), true},
+		"the same with an id":              {once, true},
+		"the same from the node itself":    {ofNode, false},
+		"the same in a transaction":        {queued(5000, commandIn(0, "HSET", "h", "1", "x")), true},
+		"the same in many scripts":         {queued(50, changes(100)), true},
+		"a script that catches errors":     {evalOf("for i = 1, 5000 do pcall(redis.pcall, 'hset', 'h', i, 'x') end"), true},
+		"many changes of one small key":    {evalOf("for i = 1, 300000 do r('incr', 'n') end"), true},
+		"many copies":                      {evalOf("r('setrange', 's', 1e6, 'x') for i = 1, 20 do r('bitop', 'not', 't', 's') end"), true},
+		"a long reply":                     {Command{Proto: 2, Exec: &Exec{Commands: append(slices.Repeat(commandsOf("HGET h 1"), 5000), changes(1))}}, true},
+		"a long value":                     {commandIn(0, "SET", "k", strings.Repeat("v", 9<<20)), false},
+		"a long computation":               {evalOf("for i = 1, 1e7 do end r('incr', 'n')"), false},
+		"the deletion of a large value":    {commandIn(0, "DEL", "h"), false},
+		"the deletion of all data":         {commandIn(0, "FLUSHALL"), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s, c := coldHashes(), test.command
+			if c.Exec == nil && name != "the same from the node itself" {
+				c.User = s.users.Default().ID
+			}
+			reply := string(s.Apply(s.Index()+1, entryOfClient(1000, commandIn(0, "INCR", "before"), c), nil).Replies)
+			if _, isLarge := s.LargeCommand(); isLarge != test.isLarge || strings.Contains(reply, "\n-") {
+				t.Errorf("it is large: %v; the replies are %.100q", isLarge, reply)
+			}
+		})
+	}
+}
+
+// Each of these would count few steps, or none for its size, and might stop the leader for minutes.
+func TestACommandThatMayTakeLongIsLarge(t *testing.T) {
+	loop := func(n int, body string) Command { return evalOf(fmt.Sprintf("for i = 1, %d do %s end", n, body)) }
+	queued := func(n int, c Command) Command {
+		return Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{c}, n)}}
+	}
+	const searches = "local t = {} for i = 1, 2000 do t[i] = i end for i = 1, 5 do r('hmget', 'h', unpack(t)) end"
+	fields := strings.Fields("BITFIELD long" + strings.Repeat(" GET u8 0", 7000))
+	for name, test := range map[string]struct {
+		command         Command
+		isCold, isLarge bool
+	}{
+		"reads of long values":       {loop(7000, "r('getrange', 'v', 0, 0)"), true, true},
+		"fewer of them":              {loop(6000, "r('getrange', 'v', 0, 0)"), true, false},
+		"reads of data that fit":     {loop(7000, "r('getrange', 'v', 0, 0)"), false, false},
+		"reads of short values":      {loop(7000, "r('get', 'short')"), true, false},
+		"lookups that read nothing":  {loop(7000, "r('strlen', 'v')"), true, false},
+		"writes that change nothing": {loop(7000, "r('setrange', 'v', 0, '')"), true, true},
+		"reads in a transaction":     {queued(7000, commandIn(0, "BITFIELD", "v")), true, true},
+		"fields of a long string":    {commandIn(0, fields...), true, true},
+		"searches in a large value":  {evalOf(searches), true, true},
+	} {
+		s := storeWithHeap(Config{}, 115, 0)
+		fill := "for i = 1, 2000 do r('hset', 'h', i, 'x') end r('set', 'v', ('v'):rep(2000), 'nx') r('set', 'short', 1)"
+		applyAlone(s, evalOf(fill))
+		applyAlone(s, commandIn(0, "SET", "long", strings.Repeat("v", 1<<20)))
+		for i := 0; test.isCold && i < 90; i++ {
+			applyAlone(s, commandIn(0, "COPY", "long", fmt.Sprint(i)))
+		}
+		c := test.command
+		if c.Exec == nil {
+			c.User = s.users.Default().ID
+		} else {
+			c.Exec.Commands = append(c.Exec.Commands, commandIn(0, "INCR", "n"))
+		}
+		reply := string(s.Apply(s.Index()+1, entryOfClient(1000, c), nil).Replies)
+		if _, isLarge := s.LargeCommand(); isLarge != test.isLarge || strings.Contains(reply, "-ERR") {
+			t.Errorf("%s is large: %v; the reply is %.100q", name, isLarge, reply)
+		}
+	}
+}
+
+// A command may have taken the share of keys that the next snapshot needs again.
+func TestAStoreWithoutKeysKeepsNothingOfItsLastCommand(t *testing.T) {
+	needsValuesInPages(t) // the disk of cold values is a part of the heap
+	slow.Test(t)
+	const maxKeptBytes = 1 << 20
+	repeated := func(n int, words ...string) Command {
+		return Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{commandIn(0, words...)}, n)}}
+	}
+	for name, last := range map[string]func() Command{
+		"reply":    func() Command { return repeated(16, "GET", "a") },
+		"reports":  func() Command { return repeated(16, "COPY", "a", "b", "DB", "1", "REPLACE") },
+		"messages": func() Command { return evalOf("for i = 1, 16 do r('publish', 'c', r('get', 'a')) end") },
+		"undo":     func() Command { return evalOf("for i = 1, 2e5 do r('set', i, i) end r('flushall') r('set', 'k', 1)") },
+		"variables": func() Command {
+			return evalOf("local t = {} for i = 1, 16 do t[i] = r('get', 'a') .. i end r('del', 'a')")
+		},
+		"arguments": func() Command { return commandIn(0, "SET", "k", strings.Repeat("v", 16<<20)) },
+	} {
+		asks := 0
+		for _, endsAt := range []string{"its end", "its last ask for memory"} {
+			before, leftAsks := liveBytes(), -1
+			s := newest(Config{MakeRoom: func(*Requester, int, bool) bool {
+				leftAsks--
+				if leftAsks == 0 {
+					panic(Interruption("no memory"))
+				}
+				return true
+			}})
+			applyAlone(s, commandIn(0, "SET", "a", strings.Repeat("v", 1<<20)))
+			s.Listen(idleFeed{})
+			c := last()
+			if c.Exec != nil {
+				c.Exec.Commands = append(c.Exec.Commands, commandIn(0, "SET", "k", "v"))
+			}
+			leftAsks = asks
+			hasEnded := false
+			func() {
+				defer func() { _ = recover() }()
+				s.BeginRound(s.Index()+1, RoundOptions{HasCommands: true})
+				s.Apply(s.Index()+1, entryOfClient(s.Now(), c), nil)
+				s.EndRound()
+				hasEnded = true
+			}()
+			if hasEnded != (asks == 0) {
+				t.Errorf("%s, at %s: the round has ended: %v", name, endsAt, hasEnded)
+			}
+			asks, c = -leftAsks, Command{}
+			s.DropKeys()
+			if keptBytes := liveBytes() - before; keptBytes > maxKeptBytes {
+				t.Errorf("%s, at %s: %d KB are left", name, endsAt, keptBytes>>10)
+			}
+			runtime.KeepAlive(s)
+		}
 	}
 }

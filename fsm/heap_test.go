@@ -25,7 +25,7 @@ func TestRepeatedCommandsKeepWhatTheyCount(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // collections of a small heap are faster
 	turn := 0
 	for _, sh := range shapes {
-		s := sh.store(HighestLevel, 100)
+		s := sh.store(100)
 		s.settings[maxPinned] = smallestKeyBytes
 		for _, c := range sh.commands(100, 2) {
 			turn++
@@ -577,7 +577,7 @@ func TestCommandsAskForTheirLongLists(t *testing.T) {
 		if sh.grows != itemCount || !isCollection || testing.Short() && sh.name != "many scores" {
 			continue
 		}
-		filled := sh.store(HighestLevel, items)
+		filled := sh.store(items)
 		filled.settings[maxPinned] = 1 << 30
 		for _, c := range append(sh.commands(items, 2), commandIn(0, "RESTORE", "restored", "0", payloadOfKey(filled, "k"))) {
 			if bytes := unaskedBytes(withShortJournal(fork(filled)), c) / items; bytes > maxBytesPerItem {
@@ -609,7 +609,7 @@ func TestTheNodeLooksAtItsHeapDuringACommand(t *testing.T) {
 		if sh.name == "many rules" {
 			items /= 4 // a user may not have more rules
 		}
-		filled := sh.store(HighestLevel, items)
+		filled := sh.store(items)
 		snapshot := snapshotOf(filled)
 		for _, c := range append(sh.commands(items, 1), commandIn(0, "RESTORE", "restored", "0", payloadOfKey(filled, "k"))) {
 			s, err := Restore(bytes.NewReader(snapshot), config)

@@ -20,7 +20,7 @@ func storeForFuzzing() *Store {
 func checkOneReply(t *testing.T, reply string) {
 	t.Helper()
 	_, rest := decodeOne([]byte(reply))
-	if len(rest) > 0 || strings.Contains(reply, resp.ErrCommandFailed) || strings.Contains(reply, resp.ErrWriteFailed) {
+	if len(rest) > 0 || strings.Contains(reply, resp.ErrCommandFailed) {
 		t.Fatalf("%.300q", reply)
 	}
 }

@@ -77,14 +77,12 @@ func (w *indexWorld) apply(batch ...Command) string {
 	var replies [2]string
 	seed := w.rng.Uint64()
 	for i, s := range []*Store{w.warm, w.cold} {
-		s.burst = burst{}
 		replies[i] = string(s.ApplyBatch(s.Index()+1, entryOf(w.nowMs, seed, batch...), batch, nil).Replies)
 	}
 	hasSameCounts := w.warm.EntrySteps() == w.cold.EntrySteps() && w.warm.quota.indexSteps == w.cold.quota.indexSteps
 	if replies[0] != replies[1] || w.warm.Hash() != w.cold.Hash() || !hasSameCounts {
 		w.Fatalf("warm and cold differ: %.300q, %.300q", replies[0], replies[1])
 	}
-	w.effects.leader.burst = burst{}
 	w.effects.follow(w.warm, entryOf(w.nowMs, seed, batch...))
 	for w.cold.Spill() {
 	}

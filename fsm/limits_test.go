@@ -34,7 +34,7 @@ func (l *limited) Missed() { panic("the listener has missed reports") }
 
 func newLimited(t *testing.T, shapeName string) *limited {
 	sh := shapes[slices.IndexFunc(shapes, func(sh shape) bool { return sh.name == shapeName })]
-	l := &limited{t: t, origin: sh.store(HighestLevel, 1000)}
+	l := &limited{t: t, origin: sh.store(1000)}
 	l.other = restored(t, l.origin)
 	l.origin.Listen(l)
 	l.set(commandMaxSteps, 100_000)
@@ -191,7 +191,7 @@ func TestTransactionIsUndoneAtEveryStep(t *testing.T) {
 func TestEveryWriteCanBeEnded(t *testing.T) {
 	slow.Test(t)
 	for _, sh := range shapes {
-		s := sh.store(HighestLevel, 100)
+		s := sh.store(100)
 		if !isAtRest(s) {
 			continue
 		}
@@ -274,7 +274,7 @@ func TestSlowWorkOfScriptsCounts(t *testing.T) {
 		s := newest(Config{})
 		executeAlone(s, commandIn(0, "ACL", "SETUSER", "default", "resetkeys", "~*xxy"))
 		executeAlone(s, commandIn(0, "EVAL", "for i = 1, 100 do "+code+" end", "0", argument, argument))
-		return s.quota.scriptSteps
+		return s.scriptUsage.stepsTaken
 	}
 	quickNumbers := strings.NewReplacer("e-310", "e-1", "e-308", "e-1")
 	for _, code := range []string{
@@ -324,7 +324,7 @@ func TestCopiesCountWithTheirFullSize(t *testing.T) {
 func TestIndexOfASortedSetCounts(t *testing.T) {
 	const memberBytes = 10_000
 	fill := "for i=1,65 do r('zadd','k',i,i..long) end r('zpopmax','k')"
-	s := (&shape{fill: fill}).store(HighestLevel, memberBytes/20)
+	s := (&shape{fill: fill}).store(memberBytes / 20)
 	for line, builds := range map[string]bool{"ZADD k 1 a": true, "ZINCRBY k 1 a": true, "GEOADD k 1 1 a": true, "ZADD k XX 1 a": false} {
 		c := commandsOf(line)[0]
 		with, without := measure(fork(s), c).steps, measure(restored(t, s), c).steps
@@ -430,7 +430,7 @@ func TestEventsAreCounted(t *testing.T) {
 	}
 	more := commandsOf("COPY k m DB 1", "LMOVE k m LEFT LEFT", "SPOP k 3", "SPOP k 90", "PUBLISH k k", "XTRIM k MAXLEN 0 DELREF")
 	for _, sh := range shapes {
-		s := sh.store(HighestLevel, n)
+		s := sh.store(n)
 		if !isAtRest(s) {
 			continue
 		}
@@ -621,17 +621,11 @@ func TestScriptsOfTransactionShareTheirLimit(t *testing.T) {
 				executeAlone(s, c)
 			}
 			var commands []Command
-			for i := range 100 {
+			for i := range 50 {
 				commands = append(commands, of.calls[i%len(of.calls)], Command{Literal: []byte("+OK\r\n")})
 			}
-			reply := executeAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}})
-			if strings.Contains(reply, "transaction was undone") { // level 4 shows how far it got
-				old := fork(s)
-				old.level = LowestLevel
-				reply = executeAlone(old, Command{Proto: 2, Exec: &Exec{Commands: commands}})
-			}
-			if done := strings.Count(reply, ":1\r\n"); done == 0 || done > 50 {
-				t.Errorf("%d of 100 calls were executed: %.300q", done, reply)
+			if reply := executeAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}}); !strings.Contains(reply, "too many") {
+				t.Errorf("50 calls were executed: %.300q", reply)
 			}
 			for _, c := range of.calls {
 				if reply := executeAlone(s, c); reply != ":1\r\n" {
@@ -656,20 +650,13 @@ func TestLoadingSmallLibrariesCounts(t *testing.T) {
 	}
 }
 
-func TestHigherDefaultsReplaceOnlyOldDefaults(t *testing.T) {
-	s := storeAt(levelHigherDefaults-1, Config{})
-	s.settings[commandMaxSteps] = 777777
-	if err := s.RaiseLevel(levelHigherDefaults); err != nil {
-		t.Fatal(err)
-	}
+func TestTheMemoryOfAScriptFollowsMaxmemory(t *testing.T) {
+	s := New(Config{})
 	for capacity, scriptBytes := range map[uint64]int64{0: 512 << 20, 1 << 20: 64 << 20, 400 << 20: 200 << 20, 1 << 40: 512 << 20} {
 		s.settings[maxMemoryOfNodes] = capacity
 		if got := s.scriptMemoryBytes(); got != scriptBytes {
 			t.Errorf("with %d bytes for data, a script has %d, want %d", capacity, got, scriptBytes)
 		}
-	}
-	if got := restored(t, s).settings; got[commandMaxSteps] != 777777 || int64(got[scriptMaxSteps]) != higherDefaults[scriptMaxSteps] {
-		t.Errorf("the settings are %v", got)
 	}
 }
 
@@ -713,7 +700,7 @@ func TestBacklogIsDeliveredInParts(t *testing.T) {
 	const n = 3000
 	for _, valueBytes := range []int{1, 1000} {
 		s := (&shape{fill: fmt.Sprintf("r('xgroup','create','k','g',0,'mkstream') "+
-			"for i=1,n do r('xadd','k',i,'f',('x'):rep(%d)) end", valueBytes)}).store(HighestLevel, n)
+			"for i=1,n do r('xadd','k',i,'f',('x'):rep(%d)) end", valueBytes)}).store(n)
 		s.settings[commandMaxSteps], s.settings[scriptMaxSteps], s.maxReplyBytes = 50_000+1000*uint64(valueBytes), 1000, 1<<20
 		for _, options := range []string{"STREAMS k >", "STREAMS k 0", "CLAIM 0 STREAMS k >"} {
 			read := commandsOf("XREADGROUP GROUP g c " + options)
@@ -763,7 +750,7 @@ func TestBacklogOfManyStreamsIsDeliveredInParts(t *testing.T) {
 	read := commandIn(0, expandedWords("XREADGROUP GROUP g c COUNT 1 STREAMS s#… >…", n)...)
 	for _, c := range []struct{ proto, maxReplyBytes, maxMemory int }{{2, 1 << 20, 0}, {3, 64 << 20, 8 << 20}} {
 		s := (&shape{fill: fmt.Sprintf("for i=1,n do r('xgroup','create','s'..i,'g',0,'mkstream') "+
-			"r('xadd','s'..i,1,'f',('x'):rep(%d)) end", valueBytes)}).store(HighestLevel, n)
+			"r('xadd','s'..i,1,'f',('x'):rep(%d)) end", valueBytes)}).store(n)
 		s.maxReplyBytes, s.settings[maxMemory], read.Proto = c.maxReplyBytes, uint64(c.maxMemory), c.proto
 		for got := 0; got < n; {
 			reply := applyAlone(s, read)
@@ -799,7 +786,7 @@ func TestRepeatedChangesAreNotedOnce(t *testing.T) {
 		"r('swapdb',0,1) r('swapdb',0,1)",
 		"r('xgroup','create','m',i,0,'mkstream') r('xgroup','destroy','m',i) r('del','m')",
 	} {
-		s := (&shape{fill: "later('blpop','k','m',0)"}).store(HighestLevel, 1)
+		s := (&shape{fill: "later('blpop','k','m',0)"}).store(1)
 		most := 0
 		s.OnPoll(func(bool) { most = max(most, len(s.waiters.changed)) })
 		applyAlone(s, commandIn(0, "EVAL", "local r=redis.call for i=1,20000 do "+change+" end r('rpush','k','a')", "0"))

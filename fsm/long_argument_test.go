@@ -36,7 +36,7 @@ func TestCommandsAskForTheCopiesOfALongArgument(t *testing.T) {
 		if sh.grows != itemCount {
 			continue
 		}
-		s := sh.store(newest(Config{}).level, 100)
+		s := sh.store(100)
 		s.settings[maxPinned] = smallestKeyBytes
 		if sh.groups == "stream" {
 			sh.lines += ",XPENDING k g1 - + 1 c1"
@@ -121,7 +121,7 @@ func TestEachUseAsksForTheCopiesOfALongStoredText(t *testing.T) {
 		if !strings.Contains(sh.name, "long ") {
 			continue
 		}
-		filled := sh.store(HighestLevel, textBytes/20)
+		filled := sh.store(textBytes / 20)
 		filled.settings[maxPinned] = 1 << 30
 		uses := map[string]func(s *Store){
 			"an export": func(s *Store) {
@@ -191,7 +191,7 @@ func TestCommandsAskForTheirListsOfArguments(t *testing.T) {
 		if sh.grows == itemLength || testing.Short() && sh.name != "many expired keys" && sh.name != "many scores" {
 			continue
 		}
-		s := sh.store(HighestLevel, 100)
+		s := sh.store(100)
 		nowMs := s.now
 		applyAlone(s, commandsOf("ACL SETUSER limited on +@all &* ~?* ~")...)
 		s.now, s.settings[maxPinned] = nowMs, smallestKeyBytes
@@ -225,7 +225,7 @@ func TestATextFromLargerMembersIsNeverCopied(t *testing.T) {
 	longKey := shape{"one long key that expires", itemLength, "server cluster", "r('set',long,1,'ex',99)", ""}
 	wide := shape{"one wide entry", itemLength, "stream", "r('xgroup','create','k','g1',0,'mkstream')", ofStreams}
 	for _, sh := range append(slices.Clone(lopsidedShapes), longKey, wide) {
-		filled := sh.store(HighestLevel, textBytes/20)
+		filled := sh.store(textBytes / 20)
 		if sh.name == wide.name { // the text is the list of its fields
 			applyAlone(filled, commandIn(0, append([]string{"XADD", "k", "1"}, make([]string, textBytes/20)...)...))
 			applyAlone(filled, commandsOf("XREADGROUP GROUP g1 c1 STREAMS k >")...)

@@ -19,7 +19,7 @@ type collector struct {
 }
 
 func newCollector(t *testing.T) *collector {
-	c := &collector{Store: storeAt(lastLevelOfCommands, Config{}), t: t, nowMs: 1000}
+	c := &collector{Store: newest(Config{}), t: t, nowMs: 1000}
 	c.do("SET k old")
 	return c
 }
@@ -63,28 +63,21 @@ func piecesOf(id uint64, lines ...string) (all []Piece) {
 	return append(all, Piece{ID: id, Offset: offset, Total: len(whole)})
 }
 
-// A node restarts from a snapshot after any piece. The snapshot is written while later pieces arrive.
+// Only the leader has the pieces. So a node that loads a snapshot after any of them refuses the others.
 func TestLongEntryIsExecutedByItsLastPiece(t *testing.T) {
 	all := piecesOf(1, "SET k new", "INCR n")
-	for cut := range all {
+	for cut := 1; cut < len(all); cut++ {
 		c := newCollector(t)
 		before := c.Hash()
 		c.want(c.send(1, all[:cut]...), "")
-		c.want(c.get("k")+c.get("n"), "$3\r\nold\r\n$-1\r\n")
-		if cut > 0 && c.Hash() == before {
-			t.Error("the hash does not cover the pieces")
+		if c.Hash() != before {
+			t.Errorf("%d pieces have changed the state", cut)
 		}
-		view, hash := c.View(), c.Hash()
-		c.want(c.send(1, all[cut:]...), "+OK\r\n:1\r\n")
-
-		other := &collector{Store: restored(t, view), t: t, nowMs: c.nowMs}
-		if other.Hash() != hash {
-			t.Errorf("the snapshot after %d pieces has another state", cut)
-		}
-		c.want(other.send(1, all[cut:]...), "+OK\r\n:1\r\n")
-		c.want(other.get("k"), "$3\r\nnew\r\n")
-		if other.Hash() != c.Hash() || c.LongEntryBytes() != 0 {
-			t.Errorf("after a restart at piece %d the states differ, or %d bytes are left", cut, c.LongEntryBytes())
+		other := &collector{Store: restored(t, c.Store), t: t, nowMs: c.nowMs}
+		c.want(other.send(1, all[cut]), resp.ErrPiecesDropped)
+		c.want(c.send(1, all[cut:]...)+c.get("k"), "+OK\r\n:1\r\n$3\r\nnew\r\n")
+		if c.LongEntryBytes() != 0 {
+			t.Errorf("%d bytes are left", c.LongEntryBytes())
 		}
 		c.want(c.send(1, all[len(all)-1]), resp.ErrPiecesDropped)
 	}

@@ -194,8 +194,8 @@ func TestANewEnvironmentCostsSteps(t *testing.T) {
 		s := newest(Config{})
 		applyAlone(s, commandIn(0, "FUNCTION", "LOAD", library))
 		applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{c}, 100)}})
-		if s.workSteps < 100*loadSteps {
-			t.Errorf("100 times %s count %d steps", c.Args[0], s.workSteps)
+		if s.quota.steps < 100*loadSteps {
+			t.Errorf("100 times %s count %d steps", c.Args[0], s.quota.steps)
 		}
 	}
 }
@@ -321,14 +321,13 @@ func TestAPipelineEndsWhenItHasRewrittenItsShare(t *testing.T) {
 	for s, isPostponed := range map[*Store]bool{
 		storeWithHeap(Config{}, 32, 0):   true,
 		storeWithHeap(Config{}, 1024, 0): false,
-		level4WithHeap(32, 0):            false,
 	} {
 		for range 13 {
 			executeWords(s, []string{"EVAL", "for i = 1, 1000 do redis.call('rpush', 'list', ('v'):rep(900)) end", "0"})
 		}
 		s.ApplyBatch(s.Index()+1, entryOf(2, 2, batch...), batch, nil)
 		if s.postponed > 0 != isPostponed {
-			t.Errorf("level %d, %d bytes for keys: %d commands are postponed", s.Level(), s.MaxPinnedBytes(), s.postponed)
+			t.Errorf("%d bytes for keys: %d commands are postponed", s.MaxPinnedBytes(), s.postponed)
 		}
 	}
 }

@@ -375,36 +375,26 @@ func (sh *coldShape) transactions() map[string]Command {
 func TestRemovalOfARangeWritesTheIndexOnce(t *testing.T) {
 	slow.Test(t)
 	const heapBytes, members = 4 << 20, 20_000
-	for level, isRefused := range map[uint64]bool{LowestLevel: true, HighestLevel: false} {
-		values := &valuesElsewhere{}
-		s := storeAt(level, Config{Values: values, Budget: smallBudget})
-		applyAlone(s, commandIn(0, "EVAL", "for i=1,ARGV[1] do redis.call('zadd','z',i,('%036d'):format(i)) end", "0", fmt.Sprint(members)))
-		for s.Spill() {
-		}
-		s.settings[maxPinned], s.settings[maxMemory] = heapBytes/2, uint64(2*s.space.Bytes())
-		before := len(values.all)
-		reply := applyAlone(s, commandIn(0, "ZREMRANGEBYSCORE", "z", "0", fmt.Sprint(members/4)))
-		if written := len(values.all) - before; strings.HasPrefix(reply, "-") != isRefused || int64(written) > s.space.Bytes() {
-			t.Errorf("level %d: %q, and %d bytes are written for %d", level, reply, written, s.space.Bytes())
-		}
+	values := &valuesElsewhere{}
+	s := newest(Config{Values: values, Budget: smallBudget})
+	applyAlone(s, commandIn(0, "EVAL", "for i=1,ARGV[1] do redis.call('zadd','z',i,('%036d'):format(i)) end", "0", fmt.Sprint(members)))
+	for s.Spill() {
+	}
+	s.settings[maxPinned], s.settings[maxMemory] = heapBytes/2, uint64(2*s.space.Bytes())
+	before := len(values.all)
+	reply := applyAlone(s, commandIn(0, "ZREMRANGEBYSCORE", "z", "0", fmt.Sprint(members/4)))
+	if written := len(values.all) - before; strings.HasPrefix(reply, "-") || int64(written) > s.space.Bytes() {
+		t.Errorf("%q, and %d bytes are written for %d", reply, written, s.space.Bytes())
 	}
 }
 
-func TestLessIsPinnedFromItsLevelOn(t *testing.T) {
-	for command, oldBytes := range map[string]int64{
+func TestLongMembersAndShortValuesAreNotPinned(t *testing.T) {
+	for command, warmBytes := range map[string]int64{
 		"'zadd','z',i,('j'):rep(1200)..i": 2_572_319,
 		"'set',i,('v'):rep(100)":          133_893,
 	} {
-		s := storeAt(LowestLevel, Config{Values: &keyspace.MemoryValues{}, Budget: smallBudget})
+		s := newest(Config{Values: &keyspace.MemoryValues{}, Budget: smallBudget})
 		applyAlone(s, commandIn(0, "EVAL", "for i=1,1000 do redis.call("+command+") end", "0"))
-		for s.Spill() {
-		}
-		if pinned := s.space.PinnedBytes(); pinned != oldBytes || s.ColdBytes() > 0 {
-			t.Errorf("%s, before: %d bytes are pinned, and %d are cold", command, pinned, s.ColdBytes())
-		}
-		if err := s.RaiseLevel(levelLessIsPinned); err != nil {
-			t.Fatal(err)
-		}
 		for s.Spill() {
 		}
 		restored, err := Restore(bytes.NewReader(snapshotOf(s)), Config{})
@@ -412,8 +402,8 @@ func TestLessIsPinnedFromItsLevelOn(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, each := range []*Store{s, s.View(), restored} {
-			if pinned := each.space.PinnedBytes(); pinned > oldBytes/2 || each.ColdBytes() < oldBytes/2 {
-				t.Errorf("%s, after: %d bytes are pinned, and %d are cold", command, pinned, each.ColdBytes())
+			if pinned := each.space.PinnedBytes(); pinned > warmBytes/2 || each.ColdBytes() < warmBytes/2 {
+				t.Errorf("%s: %d bytes are pinned, and %d are cold", command, pinned, each.ColdBytes())
 			}
 		}
 	}
@@ -629,8 +619,8 @@ func TestOneCommandPassesMaxmemoryOnlyIfTheDiskHasRoom(t *testing.T) {
 		s.Apply(1, entryOf(1, 1, evalOf("for i=1,20000 do r('rpush','l',('e'):rep(900)) end")), nil)
 		s.settings[maxPinned], s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = 200<<20, 20<<20, test.roomMB<<20
 		reply := s.Apply(2, entryOf(2, 2, commandIn(0, strings.Fields(test.line)...)), nil).Replies
-		if !s.HasLimitsOfDisks() || !bytes.HasPrefix(reply, []byte(test.want)) {
-			t.Errorf("%+v: the reply is %q, and the room matters: %t", test, reply, s.HasLimitsOfDisks())
+		if !bytes.HasPrefix(reply, []byte(test.want)) {
+			t.Errorf("%+v: the reply is %q", test, reply)
 		}
 	}
 }

@@ -58,9 +58,6 @@ func TestEntryRunsOnlyAfterItsPredecessor(t *testing.T) {
 		"the state has forgotten":  {append([]proposal{{1, 3, 0, write}, {1, 4, 0, write}}, crowd...), false},
 	} {
 		own := New(Config{})
-		if err := own.RaiseLevel(LevelPredecessors); err != nil {
-			t.Fatal(err)
-		}
 		for i, p := range test.before {
 			own.ApplyBatch(uint64(i+1), p.entry(), p.commands(), nil)
 		}
@@ -70,9 +67,8 @@ func TestEntryRunsOnlyAfterItsPredecessor(t *testing.T) {
 		if runs := result.Postponed == 0; runs != test.runs || !runs && (result.Postponed != 3 || !result.StopsSuccessors) {
 			t.Errorf("%s: %+v", name, result)
 		}
-		other.Replay(100, last.entry(), nil)
-		if other.Hash() != own.Hash() {
-			t.Errorf("%s: a node that has loaded a snapshot has another state", name)
+		if other.ApplyBatch(100, last.entry(), last.commands(), nil).Postponed != 3 {
+			t.Errorf("%s: a new leader runs it", name)
 		}
 	}
 }

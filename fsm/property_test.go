@@ -128,12 +128,8 @@ type appliedEntry struct {
 func TestEveryNodeAgrees(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		origin, follower := newest(propertyConfig), newest(propertyConfig)
-		silent, level := newest(propertyConfig), rapid.Uint64Range(LowestLevel, HighestLevel).Draw(t, "level")
-		for _, s := range []*Store{origin, follower, silent} {
-			s.level = level
-			s.useValues()
-		}
-		batches, effects := batchGenerator(origin), checkEffectsOf(t, storeAt(level, propertyConfig))
+		silent := newest(propertyConfig)
+		batches, effects := batchGenerator(origin), checkEffectsOf(t, newest(propertyConfig))
 		var log []appliedEntry
 		var view *Store // the source of a snapshot
 		var snapshot *Snapshot
@@ -581,7 +577,7 @@ func figuresOf(s *Store) figures {
 		woken = mix(woken ^ since)
 	}
 	return figures{s.Hash(), woken, s.MemoryBytes(), s.code.Bytes(), s.requests.Bytes(), next,
-		s.quota.scriptSteps, m.steps, s.meters.waiters.steps, m.replyBytes, m.freeBytes, int64(s.waiters.bytes + s.waiters.replyBytes)}
+		s.scriptUsage.stepsTaken, m.steps, s.meters.waiters.steps, m.replyBytes, m.freeBytes, int64(s.waiters.bytes + s.waiters.replyBytes)}
 }
 
 // busyNode does between the entries everything that only one node does.

@@ -20,7 +20,6 @@ import (
 	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 	"redoubt/internal/slow"
-	"redoubt/resp"
 	"redoubt/resp/redistest"
 )
 
@@ -50,7 +49,6 @@ func TestRegisteredTypes(t *testing.T) {
 				{"large sizes", (*typeTest).largeSizes},
 				{"the pool", (*typeTest).pool},
 				{"rights", (*typeTest).rights},
-				{"a lower level", (*typeTest).lowerLevel},
 			} {
 				t.Run(part.name, func(t *testing.T) { part.run(newTypeTest(t, dataType, seed)) })
 			}
@@ -145,8 +143,8 @@ func (t *typeTest) description() {
 	if !d.Kind.IsRegistered() || registry.OfKind(d.Kind) != d || registry.Named(d.Name) != d {
 		t.Error("the Kind is below 8, or another type has the Kind or the Name: see grep -r Kind: fsm/types")
 	}
-	if !regexp.MustCompile(`^[-\w]{9}$`).MatchString(d.Name) || d.Title == "" || d.Level < 5 {
-		t.Fatal("the Name has not nine characters, or Title or Level is missing")
+	if !regexp.MustCompile(`^[-\w]{9}$`).MatchString(d.Name) || d.Title == "" {
+		t.Fatal("the Name has not nine characters, or the Title is missing")
 	}
 	for _, form := range t.forms {
 		if names := form.Unmakeable(); names != nil {
@@ -202,7 +200,6 @@ func (t *typeTest) randomCommands() {
 		if a != b || warm.Hash() != cold.Hash() || c.Class() == command.Read && warm.space.Digest() != before {
 			t.Fatalf("%.200s: the replies are %.200q and %.200q, or a state is wrong", quoteCommand(c.Args), a, b)
 		}
-		effects.leader.burst = burst{}
 		effects.apply(effects.leader.Index()+1, entryOf(1000, 1, c))
 		for _, change := range feed.changes {
 			if change.Command == nil {
@@ -469,13 +466,8 @@ func (t *typeTest) pool() {
 	}
 }
 
-// rights: the rules of the modules of Redis 8 were accepted before redoubt had their commands. They must hold then too.
 func (t *typeTest) rights() {
 	group := t.dataType.Group
-	level := uint64(LowestLevel)
-	if t.dataType.Module == "" {
-		level = t.dataType.Level
-	}
 	for _, form := range t.forms {
 		c := t.generator([]syntax.Form{form}, 0, "k")()
 		for len(c.Spec.AccessedKeys(c.Args)) == 0 { // such as JSON.DEBUG HELP
@@ -486,38 +478,14 @@ func (t *typeTest) rights() {
 			"~* +@all -@" + group: false, "~* +@all -" + form.Name: false, "~other +@all": false,
 			"%R~k +@all": c.Class() == command.Read, "~* +@read": c.Spec.Flags&command.FlagReadonly != 0,
 		} {
-			s := storeAt(level, Config{})
+			s := newest(Config{})
 			t.must(s, commandsOf("ACL SETUSER ann on " + rules)[0])
-			if err := s.RaiseLevel(HighestLevel); err != nil {
-				t.Fatal(err)
-			}
 			c.User = s.users.Named("ann").ID
 			for _, s := range []*Store{s, restored(t, s)} {
 				if reply := applyAlone(s, c); strings.HasPrefix(reply, "-NOPERM") == isAllowed {
 					t.Errorf("with %s, %s replies %q", rules, quoteCommand(c.Args), reply)
 				}
 			}
-		}
-	}
-}
-
-// lowerLevel: a node that does not have the type must get the same results.
-func (t *typeTest) lowerLevel() {
-	if t.dataType.Level <= LowestLevel {
-		return
-	}
-	s := storeAt(t.dataType.Level-1, Config{})
-	payload := payloadOfKey(t.withExamples(newest(Config{})), "small")
-	for _, test := range []struct {
-		command Command
-		want    string
-	}{
-		{t.example("k", 200), resp.ErrScriptCommand},
-		{commandIn(0, "RESTORE", "k", "0", payload), resp.ErrBadDataFormat},
-		{commandIn(0, "ACL", "SETUSER", "ann", "+"+t.forms[0].Name+"|k"), resp.ACLUnknown},
-	} {
-		if reply := applyAlone(s, test.command); !strings.Contains(reply, test.want) {
-			t.Errorf("%.100s replies %q, want %s", quoteCommand(test.command.Args), reply, test.want)
 		}
 	}
 }

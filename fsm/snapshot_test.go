@@ -7,9 +7,6 @@ import (
 
 func TestAHeadSnapshotIsNeverTakenForAnEmptyState(t *testing.T) {
 	s := New(Config{Databases: 2})
-	if err := s.RaiseLevel(HighestLevel); err != nil {
-		t.Fatal(err)
-	}
 	var file []byte
 	for head, last := s.HeadSnapshot(), false; !last; {
 		file, last, _ = head.Next(file, 100)

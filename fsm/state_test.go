@@ -8,7 +8,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -498,43 +497,6 @@ func TestOneCommandLeavesLessGarbageThanTheDiskHolds(t *testing.T) {
 	}
 }
 
-func TestOneCommandAtLevel4HoldsFewerValuesThanTheMemoryHas(t *testing.T) {
-	slow.Test(t)
-	const keys, mb = 600, 1 << 20 // 9 MB of strings, and as much in a list
-	var names []string
-	for i := range keys {
-		names = append(names, fmt.Sprint(i))
-	}
-	for _, test := range []struct {
-		maxPinnedBytes int64
-		args           []string
-		isRefused      bool
-	}{
-		{8 * mb, append([]string{"BITOP", "OR", "result"}, names...), true},
-		{8 * mb, append([]string{"BITOP", "OR", "result"}, names[:200]...), false},
-		{64 * mb, append([]string{"BITOP", "OR", "result"}, names...), false},
-		{8 * mb, append([]string{"EXISTS"}, names...), false},
-		{8 * mb, []string{"EVAL", "for i = 0, 599 do redis.call('strlen', i) end", "0"}, false},
-		{8 * mb, []string{"SORT_RO", "list", "ALPHA", "LIMIT", "9000", "1"}, true},
-		{8 * mb, []string{"SORT_RO", "list", "ALPHA", "LIMIT", "0", "100"}, false},
-		{8 * mb, strings.Fields("GEOSEARCH places FROMLONLAT 0 0 BYRADIUS 1 km"), true},
-		{8 * mb, strings.Fields("GEOSEARCH places FROMLONLAT 0 0 BYRADIUS 1 km COUNT 10"), false},
-	} {
-		s := storeAt(4, Config{})
-		for _, name := range names {
-			push := append([]string{"RPUSH", "list"}, slices.Repeat([]string{strings.Repeat("e", 900)}, 17)...)
-			s.Apply(s.Index()+1, entryOf(1, 1, commandIn(0, "SET", name, strings.Repeat("v", 15_000)), commandIn(0, push...)), nil)
-			for i := range 9 {
-				executeWords(s, []string{"GEOADD", "places", "0", "0", fmt.Sprintf("%s%900d", name, i)})
-			}
-		}
-		s.Apply(s.Index()+1, MaxPinnedEntry(test.maxPinnedBytes), nil)
-		if reply, _ := executeWords(s, test.args); (reply[0] == '-') != test.isRefused {
-			t.Errorf("%.60s within %d bytes: %.100q", strings.Join(test.args, " "), test.maxPinnedBytes, reply)
-		}
-	}
-}
-
 // valuesElsewhere keeps values in one buffer that never grows, so they do not change the size of the heap.
 type valuesElsewhere struct {
 	keyspace.MemoryValues
@@ -610,11 +572,6 @@ func storeWithHeap(c Config, heapMB int64, valueMB int) *Store {
 	return storeWithKeyLimit(newest(c), PlanMemory(heapMB<<20).KeyBytes, valueMB)
 }
 
-// level4WithHeap is storeWithHeap for members of 0.2.0.
-func level4WithHeap(heapMB int64, valueMB int) *Store {
-	return storeWithKeyLimit(storeAt(4, Config{}), heapMB<<20/2, valueMB)
-}
-
 func storeWithKeyLimit(s *Store, keyBytes int64, valueMB int) *Store {
 	s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "k", strings.Repeat("v", valueMB<<20))), nil)
 	s.Apply(2, MaxPinnedEntry(keyBytes), nil)
@@ -634,33 +591,15 @@ func TestLimitsOfCommandsFollowASmallHeap(t *testing.T) {
 		{[]string{"EVAL", "return #string.rep('x', 9e6)", "0"}, false},
 		{[]string{"EVAL", "return #string.rep('x', 11e6)", "0"}, true},
 	} {
-		for _, s := range []*Store{storeWithHeap(Config{}, 80, 21), level4WithHeap(80, 21)} {
-			if reply, _ := executeWords(s, test.args); (reply[0] == '-') != test.isRefused {
-				t.Errorf("%q at level %d: %.100q", test.args, s.level, reply)
-			}
-		}
-	}
-}
-
-func TestSPOPAtLevel4TakesNoMoreThanAnSREMCouldName(t *testing.T) {
-	for heapMB, isRefused := range map[int64]bool{80: true, 160: false} {
-		s := level4WithHeap(heapMB, 0)
-		for i := range 101 {
-			executeWords(s, []string{"SADD", "set", fmt.Sprintf("%100000d", i)})
-		}
-		if reply, _ := executeWords(s, []string{"SPOP", "set", "100"}); (reply[0] == '-') != isRefused {
-			t.Errorf("with %d MB: %.100q", heapMB, reply)
+		if reply, _ := executeWords(storeWithHeap(Config{}, 80, 21), test.args); (reply[0] == '-') != test.isRefused {
+			t.Errorf("%q: %.100q", test.args, reply)
 		}
 	}
 }
 
 func TestHGETEXStopsFarAboveTheLimitForPinnedData(t *testing.T) {
 	slow.Test(t)
-	testHGETEXStops(t, storeWithHeap(Config{}, 20, 0))
-	testHGETEXStops(t, level4WithHeap(16, 0))
-}
-
-func testHGETEXStops(t *testing.T, s *Store) {
+	s := storeWithHeap(Config{}, 20, 0)
 	const keys = 30_000
 	for _, line := range []string{"HSET %d f v", "HGETEX %d EX 9999 FIELDS 1 f"} {
 		for i := range keys {

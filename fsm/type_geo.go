@@ -37,9 +37,9 @@ func geopos(c *call) { c.placeOfEach((*call).nullArray, c.place) }
 
 func geohash(c *call) { c.placeOfEach((*call).null, func(p geo.Point) { c.bulkString(p.Hash()) }) }
 
-// c.placeOfEach calls reply for the position of every member among the arguments, or missing if
+// placeOfEach calls reply for the position of every member among the arguments, or missing if
 // there is no such member.
-func (c *call) c.placeOfEach(missing func(*call), reply func(geo.Point)) {
+func (c *call) placeOfEach(missing func(*call), reply func(geo.Point)) {
 	items := c.lookupItems(c.args[1], keyspace.SortedSet)
 	c.array(len(c.args) - 2)
 	for _, member := range c.args[2:] {

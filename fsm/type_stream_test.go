@@ -207,8 +207,8 @@ func TestStreamsReplyLikeSimplerCode(t *testing.T) {
 		"XGROUP DESTROY k g2", "XGROUP CREATE k g2 0", "XGROUP CREATE k g2 0", "XINFO STREAM k FULL COUNT 0",
 	}
 	const n = 600
-	full := (&shape{fill: addEntries}).store(HighestLevel, n)
-	want, err := os.ReadFile("testdata/level4/stream_replies.txt")
+	full := (&shape{fill: addEntries}).store(n)
+	want, err := os.ReadFile("testdata/stream_replies.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -246,7 +246,7 @@ func TestRangesAreRemovedAtOnce(t *testing.T) {
 		list:                                 "LTRIM k 5 9,LPOP k 3000,LREM k 0 1",
 		"for i=1,n do r('zadd','k',i,i) end": "ZREMRANGEBYRANK k 5 -5,ZPOPMIN k 3999",
 	} {
-		s := (&shape{fill: fill}).store(HighestLevel, n)
+		s := (&shape{fill: fill}).store(n)
 		for _, c := range commandsOf(strings.Split(lines, ",")...) {
 			f := fork(s)
 			executeAlone(f, c)
@@ -272,7 +272,7 @@ func TestTrimmingAcknowledgesAllBatches(t *testing.T) {
 
 // streamWith returns a store after a script of a shape, and a function that runs a command on it.
 func streamWith(fill string, n int) (*Store, func(line string) string) {
-	s := (&shape{fill: fill}).store(HighestLevel, n)
+	s := (&shape{fill: fill}).store(n)
 	return s, func(line string) string {
 		c := commandIn(0, strings.Fields(line)...)
 		return showReply(s.ApplyBatch(s.Index()+1, entryOf(1000, 1, c), []Command{c}, nil).Replies)

@@ -355,7 +355,7 @@ func TestReadsOfAHashWithExpiredFields(t *testing.T) {
 	for _, every := range []int{n, 5, 1} {
 		fill := fmt.Sprintf("r('sadd','s','k') for i=1,n do r('hset','k',i,i) end "+
 			"for i=1,n,%d do r('hpexpire','k',1,'fields',1,i) end", every)
-		behind := (&shape{fill: fill}).store(HighestLevel, n)
+		behind := (&shape{fill: fill}).store(n)
 		behind.now += 2
 		removed := restored(t, behind)
 		removed.expireDue(2 * n)
@@ -379,7 +379,7 @@ func TestReadsOfAHashWithExpiredFields(t *testing.T) {
 
 // LIMIT and COUNT give a part of the whole result, although the commands then keep only some items.
 func TestLimitedSortsAgreeWithWholeOnes(t *testing.T) {
-	s := (&shape{fill: "for i=1,n do r('rpush','k',i*37%101) r('set','w'..i%50,i%7) r('geoadd','z',i%30/100,0,i) end"}).store(HighestLevel, 300)
+	s := (&shape{fill: "for i=1,n do r('rpush','k',i*37%101) r('set','w'..i%50,i%7) r('geoadd','z',i%30/100,0,i) end"}).store(300)
 	reply := func(line string) []any { return decodeReply(s.ReadBatch(commandsOf(line), 1, nil)).([]any) }
 	for _, line := range []string{
 		"SORT_RO k", "SORT_RO k DESC ALPHA", "SORT_RO k BY w*", "SORT_RO k BY w* ALPHA DESC", "SORT_RO k BY none DESC", "SORT_RO z BY none",

@@ -26,12 +26,12 @@ func testCatalog() *Catalog {
 		}
 		commands = append(commands, c)
 	}
-	return NewCatalog(categories, append(commands, Command{Name: "young", Level: 2}))
+	return NewCatalog(categories, commands)
 }
 
 func modified(t *testing.T, u *Users, name, modifiers string) *Users {
 	t.Helper()
-	changed, errText := u.Set(name, strings.Split(modifiers, " "), Options{Level: 1})
+	changed, errText := u.Set(name, strings.Split(modifiers, " "), Options{})
 	if errText != "" {
 		t.Fatalf("%s: %s", modifiers, errText)
 	}
@@ -76,7 +76,6 @@ func TestWrongModifiers(t *testing.T) {
 		{"%X~a", "%X~a", resp.ACLSyntax},
 		{"+get +nosuch", "+nosuch", resp.ACLUnknown},
 		{"+@nosuch", "+@nosuch", resp.ACLUnknown},
-		{"+young", "+young", resp.ACLUnknown},
 		{"+config|nosuch", "+config|nosuch", resp.ACLUnknown},
 		{"+get|a|b", "+get|a|b", resp.ACLUnknown},
 		{"-select|0", "-select|0", resp.ACLUnknown},
@@ -91,7 +90,7 @@ func TestWrongModifiers(t *testing.T) {
 		{")", ")", resp.ACLSyntax},
 	} {
 		u := New(testCatalog())
-		changed, errText := u.Set("bob", strings.Split(test.modifiers, " "), Options{Level: 1})
+		changed, errText := u.Set("bob", strings.Split(test.modifiers, " "), Options{})
 		if want := resp.ACLModifier(test.modifier, test.why); errText != want || changed != u {
 			t.Errorf("%s\ngot  %s\nwant %s", test.modifiers, errText, want)
 		}
@@ -99,10 +98,8 @@ func TestWrongModifiers(t *testing.T) {
 	if _, errText := New(testCatalog()).Set("bob", []string{"on", "(~a", "+get"}, Options{}); errText != resp.UnmatchedSelector("(~a") {
 		t.Errorf("a selector without an end: %s", errText)
 	}
-	for level, isRefused := range map[uint64]bool{2: false, 3: true} {
-		if _, errText := New(testCatalog()).Set("bob", []string{"(~a", "(+get", ")"}, Options{Level: level}); (errText != "") != isRefused {
-			t.Errorf("a selector in a selector, at level %d: %q", level, errText)
-		}
+	if _, errText := New(testCatalog()).Set("bob", []string{"(~a", "(+get", ")"}, Options{}); errText == "" {
+		t.Error("a selector in a selector is accepted")
 	}
 	if _, errText := New(testCatalog()).Set("b b", nil, Options{}); errText != resp.ErrUserName {
 		t.Errorf("a name with a blank: %s", errText)
@@ -141,9 +138,8 @@ func TestCheck(t *testing.T) {
 		{"+select|0", "select 1", Denial{Reason: NoCommand}},
 		{"(+get ~a) (+set ~b)", "get a", Denial{}},
 		{"(+get ~a) (+set ~b)", "get b", Denial{Reason: NoKey, At: 1}}, // the rights of two selectors are not combined
-		{"+young", "young", Denial{}},
 	} {
-		u, errText := New(testCatalog()).Set("bob", strings.Split(test.modifiers, " "), Options{Level: 2})
+		u, errText := New(testCatalog()).Set("bob", strings.Split(test.modifiers, " "), Options{})
 		if errText != "" {
 			t.Fatal(errText)
 		}
@@ -244,7 +240,7 @@ func TestSnapshot(t *testing.T) {
 				modifiers = append(modifiers, words[rng.IntN(len(words))])
 			}
 			name := []string{"ann", "bob", "default", "a\u00a0b"}[rng.IntN(4)]
-			u, _ = u.Set(name, modifiers, Options{Level: 1 + rng.Uint64N(2), AllChannels: rng.IntN(2) == 0}) // after an error nothing has changed
+			u, _ = u.Set(name, modifiers, Options{AllChannels: rng.IntN(2) == 0}) // after an error nothing has changed
 			if rng.IntN(10) == 0 {
 				u, _ = u.Delete([]string{"ann"})
 			}
@@ -262,7 +258,7 @@ func TestSnapshot(t *testing.T) {
 				t.Fatalf("seed %d: after one more rule\n%s\n%s", seed, one.File(nil), other.File(nil))
 			}
 		}
-		loaded, errText := u.Load(strings.Split(u.File(nil), "\n"), Options{Level: 2})
+		loaded, errText := u.Load(strings.Split(u.File(nil), "\n"), Options{})
 		if errText != "" || loaded.File(nil) != u.File(nil) {
 			t.Fatalf("seed %d: %s\n%s\n%s", seed, errText, u.File(nil), loaded.File(nil))
 		}
@@ -280,16 +276,14 @@ func TestOldSnapshots(t *testing.T) {
 	}
 }
 
-// TestSpacesOfUnicode: as in Redis, they are ordinary characters. Level 1 splits rules at them.
+// TestSpacesOfUnicode: as in Redis, they are ordinary characters.
 func TestSpacesOfUnicode(t *testing.T) {
 	line := string(HashPasswordsOfLine([]byte("user bob on >pass\u00a0word (+get ~a\u00a0~*)")))
-	for level, want := range map[uint64]Reason{1: Allowed, 2: NoKey} {
-		u, errText := New(testCatalog()).Load([]string{line}, Options{Level: level})
-		r := request("get secret")
-		r.Keys = []Key{{1, Read}}
-		if bob := u.Named("bob"); !bob.Accepts([]byte("pass\u00a0word")) || u.Check(bob, r).Reason != want {
-			t.Errorf("level %d: %s%s", level, errText, u.File(nil))
-		}
+	u, errText := New(testCatalog()).Load([]string{line}, Options{})
+	r := request("get secret")
+	r.Keys = []Key{{1, Read}}
+	if bob := u.Named("bob"); !bob.Accepts([]byte("pass\u00a0word")) || u.Check(bob, r).Reason != NoKey {
+		t.Errorf("%s%s", errText, u.File(nil))
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 func TestWhichPasswordsAreInForce(t *testing.T) {
-	node, o := NewRequirePass("first", "second"), Options{Level: LevelEndsRequirePass}
+	node, o := NewRequirePass("first", "second"), Options{}
 	for _, tc := range []struct{ changes, want string }{
 		{"", "first second"},
 		{">own", "first second own"},
@@ -50,20 +50,14 @@ func TestWhichPasswordsAreInForce(t *testing.T) {
 	}
 }
 
-func TestOnlyTheDefaultUserEndsRequirePassAndOnlyFromItsLevel(t *testing.T) {
-	users, older := New(testCatalog()), Options{Level: LevelEndsRequirePass - 1}
+func TestOnlyTheDefaultUserEndsRequirePass(t *testing.T) {
+	users := New(testCatalog())
 	for _, modifier := range []string{TakeRequirePass, EndRequirePass} {
-		if _, errText := users.Set(DefaultUser, []string{modifier}, older); errText == "" {
-			t.Errorf("an older level knows %s", modifier)
-		}
-		if _, errText := users.Set("other", []string{modifier}, Options{Level: LevelEndsRequirePass}); errText == "" {
+		if _, errText := users.Set("other", []string{modifier}, Options{}); errText == "" {
 			t.Errorf("another user takes %s", modifier)
 		}
 	}
-	if loaded, _ := users.Load([]string{"user default on >own"}, older); !loaded.Default().TakesRequirePass() {
-		t.Error("at an older level, a file ends requirepass")
-	}
-	if other, _ := users.Set("other", []string{"on"}, older); other.Named("other").TakesRequirePass() {
+	if other, _ := users.Set("other", []string{"on"}, Options{}); other.Named("other").TakesRequirePass() {
 		t.Error("another user takes requirepass")
 	}
 }

@@ -16,13 +16,12 @@ import (
 // denseChanger makes random changes with short items, so that collections enter and leave the dense form.
 type denseChanger struct {
 	*Space
-	rng *rand.Rand
+	rng     *rand.Rand
+	isDense bool // otherwise it stores trees and packed collections, as 0.2.0 did
 }
 
 func newDenseChanger(seed uint64, isDense bool) denseChanger {
-	c := denseChanger{New(2, Secret{1, 2}), rand.New(rand.NewPCG(seed, 0))}
-	c.UseDenseForm(isDense)
-	return c
+	return denseChanger{New(2, Secret{1, 2}), rand.New(rand.NewPCG(seed, 0)), isDense}
 }
 
 func (c denseChanger) number() []byte {
@@ -94,6 +93,9 @@ func (c denseChanger) change(kind Kind) (key []byte) {
 		return key
 	}
 	it := c.EditItems(&r, kind)
+	if it.isDense && !c.isDense {
+		it.becomeTree()
+	}
 	switch n := c.rng.IntN(12); {
 	case kind == Set && !existed && n < 6:
 		r.SetEncoding(EncodingNumeric)
@@ -171,7 +173,7 @@ func TestDenseCollectionsEqualTheOthers(t *testing.T) {
 	t.Log("seed", seed)
 	dense, plain := newDenseChanger(seed, false), newDenseChanger(seed, false)
 	for i := range 1500 {
-		dense.UseDenseForm(i >= 20) // it finds packed collections
+		dense.isDense = i >= 20 // it finds packed collections
 		kind := denseKinds[i%len(denseKinds)]
 		key := dense.change(kind)
 		plain.change(kind)

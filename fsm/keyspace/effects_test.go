@@ -106,7 +106,7 @@ func randomChanges(t *testing.T) func(*Space, *rand.Rand) {
 			case n < 3:
 				moveKey(s, rng)
 			case n < 10:
-				denseChanger{s, rng}.change(oneOf(rng, denseKinds...))
+				denseChanger{s, rng, true}.change(oneOf(rng, denseKinds...))
 			default:
 				changer{s, rng}.edit()()
 			}
@@ -130,10 +130,7 @@ func TestEffectsGiveTheSameContent(t *testing.T) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for _, budget := range []Budget{spillsAll, {PoolBytes: 50_000, BufferBytes: 10_000}} {
 		m := newMirrored(t, budget)
-		for round := range rounds {
-			for _, s := range m.leaders {
-				s.UseDenseForm(round >= rounds/4)
-			}
+		for range rounds {
 			m.changeAtRandom(rng, randomChanges(t))
 		}
 		for _, s := range m.followers {
@@ -199,7 +196,6 @@ func TestEffectsAreAboutAsLongAsTheChange(t *testing.T) {
 	field := &Record{Kind: String, Key: []byte("f"), Short: []byte("v")}
 	m := newMirrored(t, spillsAll)
 	m.change(func(s *Space) {
-		s.UseDenseForm(true)
 		putItems(s, "list", List, 5000, 20)
 		putItems(s, "dense", Hash, 40, 20)
 		putItems(s, "medium", Hash, 8, 500)
@@ -288,8 +284,10 @@ func TestADryRunLeavesNoEffects(t *testing.T) {
 // spaceForEffects has a key of each form, with one letter as its name.
 func spaceForEffects() *Space {
 	s := New(2, Secret{1, 2})
-	putItems(s, "p", Hash, 3, 5) // packed
-	s.UseDenseForm(true)
+	changeKey("p", func(s *Space, r *Record) { // packed
+		s.EditItems(r, Hash).becomeTree()
+		r.Items.Put(&Record{Kind: String, Key: []byte("f"), Short: []byte("v")})
+	})(s)
 	putItems(s, "d", Hash, 3, 5)
 	for name, kind := range map[string]Kind{"l": List, "h": Hash, "z": SortedSet, "x": Stream} {
 		putItems(s, name, kind, 140, 20)

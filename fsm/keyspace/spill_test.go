@@ -71,7 +71,6 @@ var spillsAll = Budget{PoolBytes: 1, SpillsAll: true}
 
 func spilling(b Budget) (*Space, *testValues) {
 	s, v := New(2, Secret{1, 2}), &testValues{}
-	s.PinLess()
 	s.UseValues(v, b)
 	return s, v
 }
@@ -87,7 +86,6 @@ func spillFully(s *Space) {
 func loaded(t *testing.T, s *Space, b Budget, isThin bool) *Space {
 	t.Helper()
 	next, _ := spilling(b)
-	next.disk.pinsLess = s.disk.pinsLess
 	next.UseParallel(inGoroutines)
 	m := NewImage(s)
 	if isThin {
@@ -135,7 +133,7 @@ func (m *sumMeter) CountSearch(int64)     {}
 func (m *sumMeter) CountClone(int64)      {}
 func (m *sumMeter) CountIfCold(steps int) { m.Count(steps, 0) }
 
-func (m *sumMeter) CountRewrite(r Rewrite) { m.bytes += int(r.ValueBytes + r.PartsBytes + r.MostBytes) }
+func (m *sumMeter) CountRewrite(r Rewrite) { m.bytes += int(r.ValueBytes + r.MostBytes) }
 
 // Two Spaces get the same changes. One of them spills, has no room at times, and is loaded from its images.
 func TestNothingDependsOnWhatIsCold(t *testing.T) {
@@ -149,12 +147,7 @@ func TestNothingDependsOnWhatIsCold(t *testing.T) {
 			plain := changer{New(2, Secret{1, 2}), rand.New(rand.NewPCG(seed, 1))}
 			cold := changer{nil, rand.New(rand.NewPCG(seed, 1))}
 			cold.Space, _ = spilling(budget)
-			cold.disk.pinsLess = false
-			for round := range uint64(25) {
-				if round == seed/2 {
-					plain.PinLess()
-					cold.PinLess()
-				}
+			for range 25 {
 				clone, before := cold.Clone(), contentOfSpace(t, cold.Space)
 				if faults.IntN(2) == 0 {
 					clone.Release()
@@ -318,7 +311,6 @@ func TestAnImageIsSpilledWhileItIsLoaded(t *testing.T) {
 	slow.Test(t)
 	for name, fill := range shapes {
 		whole := New(2, Secret{1, 2})
-		whole.PinLess()
 		fill(whole)
 		s := loaded(t, whole, Budget{PoolBytes: 100_000}, false)
 		if heap := int64(heapOf(&s.databases[0].root)); heap > s.PinnedBytes()+defaultCommandBytes*3/2 || s.ColdBytes() == 0 {
@@ -504,8 +496,7 @@ func TestLeavesWithALongItemCountAsPinned(t *testing.T) {
 	}
 }
 
-// The hand has passed these leaves before, and has spilled the values of their fields.
-func TestLongFieldsLeaveOnlyAfterPinLess(t *testing.T) {
+func TestLongFieldsLeaveTheMemory(t *testing.T) {
 	s := New(2, Secret{1, 2})
 	s.UseValues(&testValues{}, Budget{PoolBytes: 1})
 	var r Record
@@ -514,16 +505,11 @@ func TestLongFieldsLeaveOnlyAfterPinLess(t *testing.T) {
 		s.EditItems(&r, Hash).Put(&Record{Kind: String, Key: field, Short: field[:i%3*100]})
 	}
 	putKey(s, "k", r)
-	spillFully(s)
 	want := contentOfSpace(t, s)
-	if heap := int64(heapOf(&s.databases[0].root)); min(heap, s.PinnedBytes()) < s.Bytes()*3/4 {
-		t.Errorf("before: %d bytes are in memory; %d of %d are pinned", heap, s.PinnedBytes(), s.Bytes())
-	}
-	s.PinLess()
 	spillFully(s)
 	clean(t, s)
 	if heap := int64(heapOf(&s.databases[0].root)); heap > s.PinnedBytes() || s.PinnedBytes() > s.Bytes()/12 {
-		t.Errorf("after: %d bytes are in memory; %d of %d are pinned", heap, s.PinnedBytes(), s.Bytes())
+		t.Errorf("%d bytes are in memory; %d of %d are pinned", heap, s.PinnedBytes(), s.Bytes())
 	}
 	if got := contentOfSpace(t, loaded(t, s, Budget{}, false)); got != want {
 		t.Errorf("the content is %s, want %s", got, want)
@@ -612,11 +598,9 @@ func TestShortValuesLeaveOnlyIfTheyMust(t *testing.T) {
 	const keys, shortBytes = 20_000, 100
 	for _, tt := range []struct {
 		poolBytes        int64
-		pinsLess         bool
 		minCold, maxCold int
-	}{{1, false, 0, 0}, {1, true, keys, keys}, {2 << 20, true, keys / 4, keys / 2}, {3 << 20, true, 0, 0}} {
+	}{{1, keys, keys}, {2 << 20, keys / 4, keys / 2}, {3 << 20, 0, 0}} {
 		s, v := spilling(Budget{PoolBytes: tt.poolBytes})
-		s.disk.pinsLess = tt.pinsLess
 		for i := range keys {
 			putKey(s, fmt.Sprint("k", i), Record{Kind: String, Short: make([]byte, shortBytes)})
 			if i%10 == 0 {
@@ -630,7 +614,7 @@ func TestShortValuesLeaveOnlyIfTheyMust(t *testing.T) {
 		if cold < tt.minCold || cold > tt.maxCold || heap > max(tt.poolBytes, s.PinnedBytes())*5/4 {
 			t.Errorf("%+v: %d are cold, and %d bytes are in memory", tt, cold, heap)
 		}
-		if (s.PinnedBytes() < keys*shortBytes) != tt.pinsLess {
+		if s.PinnedBytes() >= keys*shortBytes {
 			t.Errorf("%+v: %d bytes are pinned", tt, s.PinnedBytes())
 		}
 	}

@@ -99,7 +99,6 @@ func TestUndosSurviveSpillsClonesSweepsAndDefragmentations(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s, values := spilling(budgets[seed%5])
 			values.sweepBytes = 20_000
-			s.UseDenseForm(seed%3 > 0)
 			u := &undoer{Space: s, t: t, rng: rand.New(rand.NewPCG(seed, 0))}
 			for range 80 {
 				u.step()

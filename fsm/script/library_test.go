@@ -115,7 +115,7 @@ func TestALibraryThatEndsNearItsLimitLoadsOrGetsAnError(t *testing.T) {
 	const code = "#!lua name=l\nfor i=1,%d do local s=('x'):rep(1000) end redis.register_function('f', function() end)"
 	hasLoaded, hasFailed := false, false
 	for rounds := range 400 {
-		_, err := New(Limits{}).LoadNew(fmt.Appendf(nil, code, rounds), true, 200<<10)
+		_, err := New(Limits{}).LoadNew(fmt.Appendf(nil, code, rounds), 200<<10)
 		hasLoaded, hasFailed = hasLoaded || err == nil, hasFailed || err != nil
 	}
 	if !hasLoaded || !hasFailed {
@@ -133,7 +133,7 @@ func TestALoadAfterACallCostsAsMuchAsTheFirst(t *testing.T) {
 		limits.Instructions, limits.Surcharges = 1<<30, true
 		m := New(limits)
 		l := load(t, m, "local n = 0 redis.register_function('f', function() n = n + 1 end) "+work)
-		if _, err := m.LoadNew(l.Code, true, 0); err != nil {
+		if _, err := m.LoadNew(l.Code, 0); err != nil {
 			t.Fatal(err)
 		}
 		first := m.LoadInstructions()

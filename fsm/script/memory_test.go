@@ -296,14 +296,14 @@ func TestInstructionsCoverHiddenWork(t *testing.T) {
 			"local function g() return " + variables(121, 180) + " end " +
 			"for i=1,500 do f=function() return " + variables(1, 60) + " end end",
 	} {
-		for _, countsAll := range []bool{false, true} {
-			m := New(Limits{Instructions: 200_000, MemoryBytes: 1 << 30, Surcharges: true, Surcharges: countsAll})
+		for _, hasSurcharges := range []bool{false, true} {
+			m := New(Limits{Instructions: 200_000, MemoryBytes: 1 << 30, Surcharges: hasSurcharges})
 			p, err := m.Compile("", []byte(source))
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err = m.Run(p, nil, nil, &fixedHost{}, 2, nil); (err != nil) != countsAll {
-				t.Errorf("%.80s with Surcharges %v: %v", source, countsAll, err)
+			if _, err = m.Run(p, nil, nil, &fixedHost{}, 2, nil); (err != nil) != hasSurcharges {
+				t.Errorf("%.80s with Surcharges %v: %v", source, hasSurcharges, err)
 			}
 		}
 	}
@@ -480,7 +480,7 @@ func TestALibraryMakesLittleGarbageWhileItLoads(t *testing.T) {
 	const code = "#!lua name=l\nlocal s = 'x' for i=1,10 do s = s..s end for i=1,%d do local u = s..i end " +
 		"redis.register_function('f', function() end)"
 	for garbageKB, isRefused := range map[int]bool{15_000: false, 40_000: true} {
-		if _, err := New(testLimits).LoadNew(fmt.Appendf(nil, code, garbageKB), true, 24<<20); (err != nil) != isRefused {
+		if _, err := New(testLimits).LoadNew(fmt.Appendf(nil, code, garbageKB), 24<<20); (err != nil) != isRefused {
 			t.Errorf("%d KB: %v", garbageKB, err)
 		}
 	}
