@@ -69,7 +69,7 @@ func LoadState(ctx context.Context, login resp.Servers, name string) (s *State, 
 	if s.Store, err = fsm.Restore(r, config); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	if s.Store.Hash() != about.Hash {
+	if oldHash, isOld := s.Store.OldHash(); s.Store.Hash() != about.Hash && (!isOld || oldHash != about.Hash) {
 		return nil, fmt.Errorf("%s: the state has hash %016x, not %016x", name, s.Store.Hash(), about.Hash)
 	}
 	s.cluster, s.Meta = about.ClusterID, r.Meta()

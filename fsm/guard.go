@@ -120,14 +120,6 @@ func (o *observer) growEntry(bytes int) {
 	}
 }
 
-// RoundBytes returns about how long the entry of the round that runs is so far, or 0.
-func (s *Store) RoundBytes() int {
-	if r := s.observer.round; r != nil {
-		return len(r.entry) + s.observer.waitingBytes()
-	}
-	return 0
-}
-
 // waitingBytes returns the length of the operations and events that the entry of the round has not got yet.
 func (o *observer) waitingBytes() int {
 	bytes := o.events.bytes

@@ -59,12 +59,8 @@ const (
 	uncertainTail   = "; the command may or may not have taken effect"
 )
 
-// The replies to a command or transaction that has met a bug of redoubt. Other nodes may execute a write without
-// meeting the bug.
-const (
-	ErrCommandFailed = "ERR internal error; the command had no effect. The log of the server has the details"
-	ErrWriteFailed   = "UNCERTAIN internal error, see the log of the server" + uncertainTail
-)
+// ErrCommandFailed is the reply to a command or transaction that has met a bug of redoubt.
+const ErrCommandFailed = "ERR internal error; the command had no effect. The log of the server has the details"
 
 // ErrNoRewrite is the reply to CONFIG REWRITE on a node that has a file of settings.
 const ErrNoRewrite = "ERR Rewriting config file: redoubt never changes its file of settings. " +

@@ -61,7 +61,7 @@ func firstUsers(v *values) *acl.Users {
 }
 
 func parseUsers(lines [][]byte, allChannels bool) *acl.Users {
-	users, err := config.ParseUsers(lines, acl.Options{Level: fsm.HighestLevel, AllChannels: allChannels})
+	users, err := config.ParseUsers(lines, acl.Options{AllChannels: allChannels})
 	if err != nil {
 		return nobody()
 	}

@@ -64,7 +64,7 @@ func wantMoments(t *testing.T, c *cluster, p Place) {
 			if err != nil {
 				t.Fatalf("%+v: %v", until, err)
 			}
-			if r.Now().Index != index || r.Store().HashOfEffects() != c.past[index].hash {
+			if r.Now().Index != index || r.Store().Hash() != c.past[index].hash {
 				t.Fatalf("%+v gives %v, and not the state after entry %d", until, r.Now(), index)
 			}
 			r.Close()

@@ -113,7 +113,9 @@ func (r *Replay) load(ctx context.Context, config fsm.Config) error {
 		}
 		return fmt.Errorf("%s: %w", s.name(), err)
 	}
-	if payload.Meta().Index != s.Index || store.Date() != s.Ms || store.Hash() != s.Hash && store.HashOfEffects() != s.Hash {
+	oldHash, isOld := store.OldHash()
+	hasHash := store.Hash() == s.Hash || isOld && oldHash == s.Hash
+	if payload.Meta().Index != s.Index || store.Date() != s.Ms || !hasHash {
 		return &wal.CorruptError{
 			File: s.name(),
 			Reason: fmt.Sprintf("the file has another state: index %d, time %d, hash %016x",

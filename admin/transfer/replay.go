@@ -318,8 +318,7 @@ func writesOnlyData(spec *command.Spec) bool {
 // to a later EVALSHA.
 func mayFail(spec *command.Spec, reply resp.ErrorReply) bool {
 	ofRedoubt := []string{
-		resp.ErrNoScript, resp.ScriptSyntax(""), resp.ErrScriptCommand, resp.ErrNotInScript,
-		resp.ErrWriteFailed, resp.ErrCommandFailed,
+		resp.ErrNoScript, resp.ScriptSyntax(""), resp.ErrScriptCommand, resp.ErrNotInScript, resp.ErrCommandFailed,
 		"ERR user_script:", // an error of Lua itself: Redis 6 has functions such as print, and lets scripts change _G
 	}
 	switch {

@@ -233,7 +233,7 @@ func TestGoldenBackupsAsDirectories(t *testing.T) {
 			defer replay.Close()
 			play(t, converted(t, directoryOfBackup(t, path, replay.Databases())), func(e raft.Entry, store *fsm.Store) {
 				must(t, replay.Forward(t.Context(), e.Index))
-				if want := replay.Store(); store.Hash() != want.HashOfEffects() || store.Date() != want.Date() {
+				if want := replay.Store(); store.Hash() != want.Hash() || store.Date() != want.Date() {
 					t.Fatalf("%s of %s: the state or the date after entry %d differs", archive, version, e.Index)
 				}
 			})

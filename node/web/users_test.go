@@ -24,7 +24,7 @@ func (p *port) setUser(name, rules string) {
 	if err := p.node.Execute(b); err != nil || string(b.Reply) != "+OK\r\n" {
 		p.t.Fatalf("%s, %v", b.Reply, err)
 	}
-	users, errText := fsm.NewUsers().Set(name, strings.Fields(rules), acl.Options{Level: fsm.HighestLevel})
+	users, errText := fsm.NewUsers().Set(name, strings.Fields(rules), acl.Options{})
 	if errText != "" {
 		p.t.Fatal(errText)
 	}

@@ -168,7 +168,7 @@ func (a *Applier) executeQueued() error {
 		}
 		a.fetchForExecutions(done)
 		a.prefetchExecutions(done)
-		h.next, h.deadlineMs = h.queue[done+1:], nowMs+a.store.MaxTrialMs()
+		h.next, h.deadlineMs = h.queue[done+1:], nowMs+a.store.MaxCommandMs()
 		x.IsLate = nowMs-x.handedMs > maxExecutionDelayMs
 		if err := a.executeFirst(x); err != nil {
 			return err

@@ -311,7 +311,7 @@ func (m *Machine) roomOnDisks(entry []byte, bytes int64) ([]byte, error) {
 	frees := m.freesWithoutRoom(entry)
 	isTaken := frees >= command.Later
 	if frees == command.Perhaps && isFull { // otherwise the script can wait for room, and do all that it wants
-		entry, isTaken = fsm.ForFullDisk(entry, m.levels.inForce)
+		entry, isTaken = fsm.ForFullDisk(entry), true
 	}
 	switch {
 	case !isTaken:

@@ -56,7 +56,7 @@ func (s *Settings) checkFirstUsers() error {
 }
 
 func checkUsers(lines [][]byte) error {
-	_, err := ParseUsers(lines, acl.Options{Level: fsm.HighestLevel})
+	_, err := ParseUsers(lines, acl.Options{})
 	return err
 }
 
