@@ -54,9 +54,6 @@ func (d Dir) LogLevel() (l LogLevel, err error) {
 	return l, wrap(err)
 }
 
-// IsConverted reports whether a conversion has written this log, or one that it continues. It is safe for concurrent use.
-func (l *Log) IsConverted() bool { return l.converted.First > 0 }
-
 func (d Dir) converting() Dir {
 	d.Path = d.path(segmentsName, convertingName)
 	return d

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/fsm"
 	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/replica/machine"
@@ -24,32 +23,29 @@ func (c *cluster) writesWithCheckpoints(count int) {
 		if index := c.newest() - 1; index%256 == 0 {
 			claim := binary.LittleEndian.AppendUint64([]byte{0xC0}, index)
 			c.append(raft.EntryCommand, binary.LittleEndian.AppendUint64(claim, c.past[index].hash))
+			c.commands[c.newest()] = append(claim[:9:9], "old hash"...)
 		}
 	}
 }
 
+// newOldCluster returns a cluster below level 6.
+func newOldCluster(seed uint64) *cluster {
+	c := newCluster(seed)
+	c.logsCommands = true
+	return c
+}
+
 // converted returns the cluster as it was at an index, with its log as redoubt-convert leaves it.
-func (c *cluster) converted(t *testing.T, index uint64) *cluster {
-	t.Helper()
-	other := newCluster(c.rng.Uint64())
-	if err := other.applier.Store().RaiseLevel(fsm.LevelEffects); err != nil {
-		t.Fatal(err)
-	}
-	err := machine.NewConverter(newCluster(0).applier.Store()).Convert(c.entries[1:index], func(e raft.Entry) error {
-		other.term = e.Term
-		other.append(e.Type, e.Data)
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+func (c *cluster) converted(index uint64) *cluster {
+	other := c.fork(index)
+	other.logsCommands = false
 	return other
 }
 
 // wantMoments restores some entries by their index and by their time. c has the effects of all of them.
 func wantMoments(t *testing.T, c *cluster, p Place) {
 	t.Helper()
-	b := reopened(t, p)
+	b := withConverter(t, c, p)
 	if _, err := b.Verify(t.Context()); err != nil || len(b.Ranges()) != 1 || b.end().Index != c.newest() {
 		t.Fatalf("the place has %v of %d entries: %v", b.Ranges(), c.newest(), err)
 	}
@@ -74,10 +70,11 @@ func wantMoments(t *testing.T, c *cluster, p Place) {
 
 // The conversion comes at any entry, also between a checkpoint and its index, and after a backup that has failed.
 func TestBackupGoesOnAfterAConversion(t *testing.T) {
+	slow.Test(t)
 	for round := range uint64(24) {
 		seed := rand.Uint64()
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			c, place := newCluster(seed), newPlace()
+			c, place := newOldCluster(seed), newPlace()
 			run := newRun(c, place)
 			run.StateEvery = time.Duration(c.rng.IntN(60)) * time.Second
 			c.writes(20)
@@ -94,7 +91,7 @@ func TestBackupGoesOnAfterAConversion(t *testing.T) {
 			c.writesWithCheckpoints(300)
 			before := place.clone()
 			for _, index := range []uint64{stored, stored + 30, c.newest()} {
-				run.Source = c.converted(t, index)
+				run.Source = c.converted(index)
 				backUp(t, run)
 			}
 			for name, content := range before.files {
@@ -103,10 +100,7 @@ func TestBackupGoesOnAfterAConversion(t *testing.T) {
 				}
 			}
 			wantMoments(t, run.Source.(*cluster), place)
-			if r, err := reopened(t, place).At(t.Context(), Until{}); err != nil || r.Store().Level() != fsm.LevelEffects {
-				t.Errorf("the newest moment is not at the level of effects: %v", err)
-			}
-			if a, err := readAbout(t.Context(), place); err != nil || a.Version != effectsVersion {
+			if a, err := readAbout(t.Context(), place); err != nil || a.Version != formatVersion {
 				t.Errorf("BACKUP has %+v: %v", a, err)
 			}
 		})
@@ -116,18 +110,18 @@ func TestBackupGoesOnAfterAConversion(t *testing.T) {
 // The checkpoint is the first converted entry of the place. A wrong one is still noticed.
 func TestConvertedCheckpointFollowsCommands(t *testing.T) {
 	for _, isWrong := range []bool{false, true} {
-		c, place := newCluster(1), newPlace()
+		c, place := newOldCluster(1), newPlace()
 		c.writes(5)
 		backUp(t, newRun(c, place))
 		c.writes(256 - int(c.newest()))
 		c.writesWithCheckpoints(1)
 		backUp(t, newRun(c.fork(257), place))
-		other := c.converted(t, 258)
+		other := c.converted(258)
 		if isWrong {
 			other.entries[257].Data[16]++
 		}
 		backUp(t, newRun(other, place))
-		done, err := reopened(t, place).Verify(t.Context())
+		done, err := withConverter(t, other, place).Verify(t.Context())
 		if isWrong != errors.Is(err, machine.ErrDiverged) || !isWrong && (err != nil || done.Compared != 1) {
 			t.Errorf("with a wrong hash: %t; %d hashes were compared: %v", isWrong, done.Compared, err)
 		}
@@ -136,7 +130,7 @@ func TestConvertedCheckpointFollowsCommands(t *testing.T) {
 
 // The log before a state of commands is stored only after the conversion.
 func TestEffectsLeadToAStateOfCommands(t *testing.T) {
-	c, place := newCluster(1), newPlace()
+	c, place := newOldCluster(1), newPlace()
 	run := newRun(c, place)
 	c.writes(5)
 	backUp(t, run)
@@ -144,27 +138,27 @@ func TestEffectsLeadToAStateOfCommands(t *testing.T) {
 	if err := run.takeState(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	other := c.converted(t, c.newest())
+	other := c.converted(c.newest())
 	backUp(t, newRun(other, place))
 	wantMoments(t, other, place)
 }
 
 func TestConversionOfAnOlderCopyIsRefused(t *testing.T) {
-	c, place := newCluster(1), newPlace()
+	c, place := newOldCluster(1), newPlace()
 	c.writes(5)
 	other := c.fork(c.newest())
 	c.writes(3)
 	backUp(t, newRun(c, place))
 	other.past[other.newest()].ms += time.Minute.Milliseconds() // it starts later
 	other.writes(10)
-	if err := newRun(other.converted(t, other.newest()), place).Once(t.Context()); !errors.Is(err, ErrForeign) {
+	if err := newRun(other.converted(other.newest()), place).Once(t.Context()); !errors.Is(err, ErrForeign) {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestCommandsNeverFollowEffects(t *testing.T) {
 	begin := func() (*cluster, *memory) {
-		c, place := newCluster(1), newPlace()
+		c, place := newOldCluster(1), newPlace()
 		for range 3 {
 			c.writes(20)
 			backUp(t, newRun(c, place))
@@ -174,15 +168,18 @@ func TestCommandsNeverFollowEffects(t *testing.T) {
 	}
 	t.Run("the backup changes to a node that was not converted", func(t *testing.T) {
 		c, place := begin()
-		backUp(t, newRun(c.converted(t, c.newest()-10), place))
+		backUp(t, newRun(c.converted(c.newest()-10), place))
 		backUp(t, newRun(c, place))
-		wantIntact(t, c, place)
+		if _, err := withConverter(t, c, place).Verify(t.Context()); err != nil {
+			t.Error(err)
+		}
+		wantNewest(t, c, place)
 	})
 	t.Run("a damaged file of commands is not stored again as effects", func(t *testing.T) {
 		c, place := begin()
 		name := reopened(t, place).logs[1].name()
 		place.files[name] = place.files[name][:50]
-		other := c.converted(t, c.newest())
+		other := c.converted(c.newest())
 		backUp(t, newRun(other, place))
 		wantNewest(t, other, place)
 		if len(place.files[name]) != 50 {

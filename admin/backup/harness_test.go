@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"redoubt/fsm"
@@ -72,14 +73,17 @@ func (m *memory) String() string            { return "memory" }
 type cluster struct {
 	rng       *rand.Rand
 	applier   *machine.Applier
-	entries   []raft.Entry // all of them, from index 1
-	past      []moment     // by index
+	entries   []raft.Entry      // all of them, from index 1
+	commands  map[uint64][]byte // by index: what a leader below level 6 would have logged
+	past      []moment          // by index
 	term      uint64
 	databases int
 	cut       uint64 // the log no longer has the entries up to here
 	done      uint64 // the newest entry at the last call of Done
 	dir       wal.Dir
 	values    *valuefile.Files // nil: all are in memory
+
+	logsCommands bool
 }
 
 type moment struct {
@@ -91,10 +95,8 @@ func newCluster(seed uint64) *cluster { return newClusterWith(seed, fsm.DefaultD
 
 func newClusterWith(seed uint64, databases int) *cluster {
 	c := &cluster{rng: rand.New(rand.NewPCG(seed, 1)), term: 1, past: []moment{{}}, databases: databases}
+	c.commands = map[uint64][]byte{}
 	store := fsm.New(fsm.Config{ClusterID: "c1", Databases: databases})
-	if err := store.RaiseLevel(fsm.LowestLevel); err != nil {
-		panic(err)
-	}
 	c.applier = machine.NewApplier(store, raft.SnapshotMeta{}, 0, machine.ApplierHooks{})
 	c.append(raft.EntryNoOp, nil)
 	return c
@@ -102,10 +104,18 @@ func newClusterWith(seed uint64, databases int) *cluster {
 
 func (c *cluster) append(kind raft.EntryType, data []byte) {
 	e := raft.Entry{Index: uint64(len(c.entries) + 1), Term: c.term, Type: kind, Data: data}
-	c.entries = append(c.entries, e)
-	if err := c.applier.Replay(e); err != nil {
+	if store := c.applier.Store(); machine.IsCommands(e) {
+		store.BeginRound(e.Index, fsm.RoundOptions{HasCommands: true})
+		store.Apply(e.Index, data, nil)
+		c.commands[e.Index], e.Data = data, slices.Clone(store.EndRound())
+		store.Commit(e.Index, e.Data, nil)
+		if store.SpillAfterEntry() {
+			store.Spill()
+		}
+	} else if err := c.applier.Replay(e); err != nil {
 		panic(err)
 	}
+	c.entries = append(c.entries, e)
 	c.past = append(c.past, moment{c.applier.Store().Date(), c.applier.Store().Hash()})
 }
 
@@ -167,8 +177,13 @@ func (c *cluster) After(_ context.Context, index uint64) (*Page, error) {
 	case index < c.cut:
 		return nil, ErrGap
 	case index < c.newest():
-		rest := c.entries[index:]
-		page.Pack = wal.PackEntries(nil, rest[:min(len(rest), 1+c.rng.IntN(30))])
+		some := slices.Clone(c.entries[index:min(c.newest(), index+1+c.rng.Uint64N(30))])
+		for i, e := range some {
+			if data, ok := c.commands[e.Index]; ok && c.logsCommands {
+				some[i].Data = data
+			}
+		}
+		page.Pack = wal.PackEntries(nil, some)
 	}
 	return page, nil
 }

@@ -31,7 +31,11 @@ func (c *cluster) fork(index uint64) *cluster {
 	for _, e := range c.entries[1:index] {
 		other.term = e.Term
 		other.append(e.Type, e.Data)
+		if data, ok := c.commands[e.Index]; ok {
+			other.commands[e.Index] = data
+		}
 	}
+	other.logsCommands = c.logsCommands
 	return other
 }
 

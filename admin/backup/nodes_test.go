@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -50,22 +51,15 @@ func TestPageMayTakeLongerThanTheTimeout(t *testing.T) {
 	}
 }
 
-func TestStateOfEachRelease(t *testing.T) {
-	for _, known := range []string{"FILES ALIVE", "FILES", "STATE"} {
-		node := nodeThat(t, time.Minute, func(command string, conn net.Conn) {
-			if command != known {
-				io.WriteString(conn, "-"+resp.ErrSyntax+"\r\n")
-				return
-			}
-			io.WriteString(conn, "+STATE c1 16 7 8 9\r\n$4\r\nfile")
-		})
-		stream, err := node.State(t.Context(), nil)
-		if err != nil {
-			t.Fatalf("a node that knows only %s: %v", known, err)
-		}
-		if file, err := io.ReadAll(stream); err != nil || string(file) != "file" || stream.State.Index != 7 {
-			t.Errorf("a node that knows only %s sends %q: %v", known, file, err)
-		}
-		stream.Close()
+func TestNodeOfAnOlderReleaseIsNamed(t *testing.T) {
+	old := func() *Nodes {
+		return nodeThat(t, time.Minute, func(_ string, conn net.Conn) { io.WriteString(conn, "-"+resp.ErrSyntax+"
+") })
+	}
+	if _, err := old().State(t.Context(), nil); !errors.Is(err, errOldNode) {
+		t.Errorf("the state: %v", err)
+	}
+	if _, err := old().After(t.Context(), 1); !errors.Is(err, errOldNode) {
+		t.Errorf("the log: %v", err)
 	}
 }

@@ -29,9 +29,6 @@ func (c *cluster) useValueFiles(t *testing.T) {
 	}
 	t.Cleanup(values.Files.Close)
 	store := fsm.New(fsm.Config{ClusterID: "c1", Values: values.Values(), Budget: fsm.Budget{PoolBytes: 1, SpillsAll: true}})
-	if err := store.RaiseLevel(fsm.LowestLevel); err != nil {
-		t.Fatal(err)
-	}
 	c.values, c.applier = values.Files, machine.NewApplier(store, raft.SnapshotMeta{}, 0, machine.ApplierHooks{})
 }
 

@@ -5,7 +5,9 @@ import (
 	"syscall"
 	"testing"
 
+	"redoubt/admin/convert"
 	"redoubt/fsm"
+	"redoubt/node"
 	"redoubt/replica/machine"
 	"redoubt/wal"
 )
@@ -16,6 +18,7 @@ func TestExitCodeOfAnError(t *testing.T) {
 		syscall.ENOSPC: exitFull,
 		fsm.ErrLevel:   exitLevel, wal.ErrNewer: exitLevel, fsm.ErrOldLevel: exitLevel,
 		wal.ErrIdentity: exitRefused, machine.ErrRefused: exitRefused, machine.ErrDiverged: exitRefused,
+		convert.ErrMissing: exitLevel, node.ErrOldMembers: exitLevel, &convert.Error{ExitCode: exitFull}: exitFull,
 		syscall.ECONNREFUSED: exitError,
 	} {
 		if got := exitCode(fmt.Errorf("stopped: %w", cause)); got != want {

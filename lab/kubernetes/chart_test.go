@@ -20,7 +20,7 @@ const (
 
 func TestInstallation(t *testing.T) {
 	o := newOperator(t)
-	o.run("helm install redoubt ./redoubt-0.4.0-chart.tgz --set image.repository=localhost/wrong")
+	o.run("helm install redoubt ./redoubt-0.5.0-chart.tgz --set image.repository=localhost/wrong")
 	o.run("kubectl wait --for=create pod/redoubt-0 pod/redoubt-1 pod/redoubt-2")
 	o.follow("correct")
 	o.awaitHealthy("redoubt", 3)
@@ -58,11 +58,11 @@ func TestInstallation(t *testing.T) {
 
 func TestAllVolumesAreLost(t *testing.T) {
 	o := newOperator(t)
-	o.run("helm install redoubt ./redoubt-0.4.0-chart.tgz -f values.yaml --wait")
+	o.run("helm install redoubt ./redoubt-0.5.0-chart.tgz -f values.yaml --wait")
 	o.run("kubectl wait --for=condition=complete job -l app.kubernetes.io/component=init")
 	o.run("kubectl delete pvc data-redoubt-0 data-redoubt-1 data-redoubt-2 --wait=false")
 	o.run("kubectl delete pod " + nodePods)
-	o.run("helm upgrade redoubt ./redoubt-0.4.0-chart.tgz -f values.yaml")
+	o.run("helm upgrade redoubt ./redoubt-0.5.0-chart.tgz -f values.yaml")
 	for _, pod := range []string{"redoubt-0", "redoubt-1", "redoubt-2"} {
 		o.await(pod+" waits for a person", func() bool {
 			out, _ := o.try("kubectl logs " + pod)

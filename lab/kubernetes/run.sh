@@ -13,13 +13,13 @@ work=$(mktemp -d /var/tmp/redoubt-kubernetes-XXXXXX)
 lab/kubernetes/tools.sh "$cache/tools"
 
 read -r old commit < <(grep -v -e '^#' -e "^$version " lab/upgrade/releases | tail -n 1)
-if [ ! -e "$cache/$old/SHA256SUMS" ]; then
+if [ ! -e "$cache/$commit/SHA256SUMS" ]; then
 	git clone --quiet . "$work/source"
 	git -C "$work/source" checkout --quiet "$commit"
-	"$work/source/deploy/dist.sh" "$cache/$old" "$old" "$commit" "$target" >/dev/null
+	"$work/source/deploy/dist.sh" "$cache/$commit" "$old" "$commit" "$target" >/dev/null
 fi
 deploy/dist.sh "$work/files" "$version" "$(git describe --always --dirty)" "$target" >/dev/null
-cp "$cache/$old"/redoubt-*-{image.tar,chart.tgz} docs/KUBERNETES.md "$work/files"
+cp "$cache/$commit"/redoubt-*-{image.tar,chart.tgz} docs/KUBERNETES.md "$work/files"
 go test -c -o "$work/test" ./lab/kubernetes
 
 echo "The logs are in $work/logs."
