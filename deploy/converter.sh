@@ -5,7 +5,7 @@
 #   deploy/converter.sh [--optional | --for-tests] DIRECTORY
 #
 #   --optional   only warn if the history is missing
-#   --for-tests  use the flags of "go test", which has compiled the libraries already; the program is not static then
+#   --for-tests  build fast: without optimization, and with the libraries that "go test" has compiled
 #
 # bin/converters keeps each program under the name of its commit. GO names the command for Go.
 set -euo pipefail
@@ -28,8 +28,12 @@ if [ ! -x "$program" ]; then
 	source=$(mktemp -d)
 	trap 'rm -rf "$source"' EXIT
 	git archive "$commit" | tar -x -C "$source"
-	[ $kind = tests ] || export CGO_ENABLED=0 GOFLAGS="$($go env GOFLAGS) -trimpath"
-	$go -C "$source" build -buildvcs=false -ldflags '-s -w' -o "$program.$$" ./cmd/redoubt-convert
+	flag='-gcflags=redoubt/...=-N -l -dwarf=false'
+	if [ $kind = static ]; then
+		flag=-trimpath
+		export CGO_ENABLED=0
+	fi
+	$go -C "$source" build "$flag" -buildvcs=false -ldflags '-s -w' -o "$program.$$" ./cmd/redoubt-convert
 	mv "$program.$$" "$program"
 fi
 install -m 755 "$program" "$out/redoubt-convert"

@@ -53,8 +53,7 @@ func TestPageMayTakeLongerThanTheTimeout(t *testing.T) {
 
 func TestNodeOfAnOlderReleaseIsNamed(t *testing.T) {
 	old := func() *Nodes {
-		return nodeThat(t, time.Minute, func(_ string, conn net.Conn) { io.WriteString(conn, "-"+resp.ErrSyntax+"
-") })
+		return nodeThat(t, time.Minute, func(_ string, conn net.Conn) { io.WriteString(conn, "-"+resp.ErrSyntax+"\r\n") })
 	}
 	if _, err := old().State(t.Context(), nil); !errors.Is(err, errOldNode) {
 		t.Errorf("the state: %v", err)

@@ -76,8 +76,6 @@ func TestMarks(t *testing.T) {
 		m.String() + " second": taken,
 		"":                     {},
 		" second":              {}, // APPEND has created the key
-		"cluster 17 run":       {position: position{history: "cluster"}, state: following, owner: "run"},
-		"cluster copying run":  {position: position{history: "cluster"}, state: copying, owner: "run"},
 	} {
 		if got := parseMark(text); got != want {
 			t.Errorf("%q: got %v, want %v", text, got, want)

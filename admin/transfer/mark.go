@@ -63,19 +63,12 @@ func (m mark) String() string {
 // parseMark reads a mark. The owner is the last word, because a process takes over by appending
 // its id.
 func parseMark(text string) (m mark) {
-	words := strings.Fields(text)
-	if len(words) < 3 {
-		return mark{}
-	}
 	_, err := fmt.Sscanf(text, markFormat,
 		&m.history, &m.offset, &m.db, &m.number, &m.state, &m.done, &m.sum, &m.timeMs, &m.reach)
 	if err != nil {
-		// Earlier versions wrote "CLUSTER POSITION OWNER". Such a target can still be released.
-		m = (mark{position: position{history: words[0]}, state: following})
-		if words[1] == string(copying) {
-			m.state = copying
-		}
+		return mark{}
 	}
+	words := strings.Fields(text)
 	for _, word := range words {
 		if id, ok := strings.CutPrefix(word, matchPrefix); ok {
 			m.match = id

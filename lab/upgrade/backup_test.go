@@ -7,10 +7,8 @@ import (
 	"testing"
 
 	"redoubt/admin/backup"
-	"redoubt/admin/convert"
 	"redoubt/fsm"
 	"redoubt/lab/cluster"
-	"redoubt/wal"
 )
 
 // storedCounter is a place with a counter that grows by one between two backups.
@@ -51,15 +49,13 @@ func (s *storedCounter) wantRefusal(message, program string, args ...string) {
 }
 
 // wantEachMoment restores the end of each backup.
-func (s *storedCounter) wantEachMoment(released string) {
+func (s *storedCounter) wantEachMoment() {
 	s.Helper()
 	run(s.T, ".", present, "backup", "verify", s.place)
-	s.wantRefusal(needsNewer, released, "backup", "verify", s.place)
 	for i, end := range s.ends {
 		r := layOut(s.T, cluster.Config{Program: present, Nodes: 1})
 		n := r.cluster.Nodes[0]
 		restore := []string{"restore", "--from", s.place, "--data-dir", n.DataDir, "--id", n.ID, "--announce", n.Announced()}
-		s.wantRefusal(needsNewer, released, restore...)
 		run(s.T, ".", present, append(restore, "--until", fmt.Sprint(end.Index))...)
 		r.startNodes(n)
 		if got := ask(s.T, n.Addr, "INCRBY stored 0"); !strings.HasSuffix(got, fmt.Sprint(i+1)) {
@@ -69,32 +65,39 @@ func (s *storedCounter) wantEachMoment(released string) {
 
 		replay, err := s.open().At(s.ctx, backup.Until{Ms: end.Ms})
 		s.must(err)
-		if isLast := i == len(s.ends)-1; replay.Now().Ms != end.Ms || isLast && replay.Store().Level() < fsm.LevelEffects {
-			s.Errorf("the time of %v gives %v at level %d", end, replay.Now(), replay.Store().Level())
+		if replay.Now().Ms != end.Ms {
+			s.Errorf("the time of %v gives %v", end, replay.Now())
 		}
 		replay.Close()
 	}
 }
 
-const oldBackupProgram = "Run redoubt backup 0.4.0 or newer"
+// wantRefusalOfPlace is for a release that would skip the effects.
+func (s *storedCounter) wantRefusalOfPlace(released string) {
+	s.Helper()
+	s.wantRefusal(needsNewer, released, "backup", "verify", s.place)
+	s.wantRefusal(needsNewer, released, "restore", "--from", s.place, "--data-dir", s.TempDir(), "--id", "n1")
+}
 
 func TestBackupGoesOnAcrossTheRise(t *testing.T) {
-	released := previousRelease(t).build(t)
-	s := &storedCounter{running: start(t, released, fsm.LevelEffects-1), place: t.TempDir()}
+	install(t, converter(t))
+	between := bridge(t).build(t)
+	r, released := startWithCommands(t)
+	s := &storedCounter{running: r, place: t.TempDir()}
 	s.backUp(released)
-	s.backUp(present)
-	s.replaceAll(present, func() { s.backUp(released) })
+	s.wantRefusal("older than redoubt 0.4.0", present, "backup", "--to", s.place, "--addr", s.cluster.Nodes[0].Addr)
+	s.replaceAll(between, func() { s.backUp(between) })
 	s.awaitLevel(fsm.LevelEffects)
-	addr := s.cluster.Nodes[0].Addr
-	s.wantRefusal(oldBackupProgram, released, "backup", "--to", s.place, "--addr", addr)
-	s.wantRefusal(oldBackupProgram, released, "backup", "--to", t.TempDir(), "--addr", addr)
 	s.backUp(present)
+	s.replaceAll(present, func() { s.backUp(between) })
 	s.backUp(present)
-	s.wantEachMoment(released)
+	s.wantEachMoment()
+	s.wantRefusalOfPlace(released)
 }
 
 func TestBackupGoesOnAcrossAConversion(t *testing.T) {
-	released := previousRelease(t).build(t)
+	install(t, converter(t))
+	released := releaseOf(t, "0.3.0").build(t)
 	s := &storedCounter{running: layOut(t, cluster.Config{Program: released, Nodes: 1}), place: t.TempDir()}
 	n := s.cluster.Nodes[0]
 	s.startNodes(n)
@@ -103,11 +106,9 @@ func TestBackupGoesOnAcrossAConversion(t *testing.T) {
 	for range 300 {
 		ask(t, n.Addr, "INCR filler")
 	}
-	s.stop(n)
-	s.must(convert.Conversion{Dir: wal.Dir{Path: n.DataDir, FS: wal.OS()}}.Run())
-	n.Program = present
-	s.startNodes(n)
-	s.wantRefusal(oldBackupProgram, released, "backup", "--to", s.place, "--addr", n.Addr)
+	s.replace(n, present)
+	s.wantRefusal("Run redoubt backup 0.4.0 or newer", released, "backup", "--to", s.place, "--addr", n.Addr)
 	s.backUp(present)
-	s.wantEachMoment(released)
+	s.wantEachMoment()
+	s.wantRefusalOfPlace(released)
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/admin/convert"
 	"redoubt/lab/cluster/testprogram"
 	"redoubt/node"
 )
@@ -60,9 +61,15 @@ func releaseOf(t *testing.T, version string) release {
 	return all[slices.IndexFunc(all, func(r release) bool { return r.version == version })]
 }
 
+// bridge returns the release that executes commands and effects.
+func bridge(t *testing.T) release {
+	all := slices.DeleteFunc(releases(t), func(r release) bool { return !strings.HasPrefix(r.version, "0.4.") })
+	return all[len(all)-1]
+}
+
 // level returns the highest command level of a release.
 func (r release) level() uint64 {
-	return map[string]uint64{"0.1.0": 3, "0.2.0": 4, "0.3.0": 5, "0.4.0": 6}[r.version]
+	return map[string]uint64{"0.1": 3, "0.2": 4, "0.3": 5, "0.4": 6}[r.version[:strings.LastIndex(r.version, ".")]]
 }
 
 func parseReleases(t *testing.T, text string) (all []release) {
@@ -91,20 +98,26 @@ func run(t *testing.T, dir, name string, args ...string) string {
 	return string(out)
 }
 
+const root = "../.."
+
+func needHistory(t *testing.T) {
+	t.Helper()
+	if exec.Command("git", "-C", root, "rev-parse", "--verify", "HEAD").Run() != nil {
+		t.Skip("this is not a git repository, so no release can be built")
+	}
+}
+
 // build builds the binary of a release from its commit, once for all tests.
 func (r release) build(t *testing.T) (program string) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("builds releases: make nightly and make upgrade run it")
 	}
-	const root = "../.."
+	needHistory(t)
 	if exec.Command("git", "-C", root, "cat-file", "-e", r.commit+"^{commit}").Run() != nil {
-		if exec.Command("git", "-C", root, "rev-parse", "--verify", "HEAD").Run() != nil {
-			t.Skip("this is not a git repository, so the release cannot be built")
-		}
 		t.Fatalf("this repository does not have commit %s of release %s. Is it a shallow clone?", r.commit, r.version)
 	}
-	dir := filepath.Join(builds, r.version)
+	dir := filepath.Join(builds, r.commit)
 	program = filepath.Join(dir, "redoubt-"+r.version)
 	if _, err := os.Stat(program); err == nil {
 		return program
@@ -122,14 +135,32 @@ func (r release) build(t *testing.T) (program string) {
 	return program
 }
 
-// converter builds redoubt-convert of this version, once for all tests.
+// converter builds the pinned redoubt-convert, once for all tests. Without -short it is that of the packages.
 func converter(t *testing.T) (program string) {
 	t.Helper()
-	program = filepath.Join(builds, "redoubt-convert")
+	program = filepath.Join(builds, convert.Name)
 	if _, err := os.Stat(program); err != nil {
-		run(t, "../..", "go", "build", "-o", program, "./cmd/redoubt-convert")
+		needHistory(t)
+		args := []string{builds}
+		if testing.Short() {
+			args = []string{"--for-tests", builds}
+		}
+		run(t, root, "deploy/converter.sh", args...)
 	}
 	return program
+}
+
+// install puts the directory of a program before PATH, until the test ends.
+func install(t *testing.T, program string) {
+	t.Setenv("PATH", filepath.Dir(program)+string(filepath.ListSeparator)+os.Getenv("PATH"))
+}
+
+// installScript puts a script of the shell in the place of the converter.
+func installScript(t *testing.T, text string) {
+	t.Helper()
+	program := filepath.Join(t.TempDir(), convert.Name)
+	must(t, os.WriteFile(program, []byte("#!/bin/sh\n"+text), 0o700))
+	install(t, program)
 }
 
 // next builds this version with a higher command level, like a later release.

@@ -1,12 +1,10 @@
 package upgrade
 
 import (
-	"bufio"
-	"errors"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -19,9 +17,7 @@ import (
 	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 	"redoubt/raft"
-	"redoubt/replica"
 	"redoubt/replica/machine"
-	"redoubt/replica/valuefile"
 	"redoubt/resp"
 	"redoubt/wal"
 )
@@ -76,37 +72,56 @@ func startOn(t *testing.T, program, dir string, args ...string) (*running, *clus
 	return r, n
 }
 
-// play uses no executor of commands, as a later release. It visits the state after each entry.
-func play(t *testing.T, dir string, visit func(raft.Entry, *fsm.Store)) {
+// readLog returns the snapshot of a directory, which may be nil, and the entries after it. It changes nothing.
+func readLog(t *testing.T, dir string) (snapshot *wal.SnapshotFile, entries []raft.Entry) {
 	t.Helper()
-	log, err := dirAt(dir).ReadLog(fsm.HighestLevel)
+	id, _, err := dirAt(dir).LoadIdentity()
 	must(t, err)
-	config := fsm.Config{Databases: log.Identity.Databases}
-	store, values, err := replica.LoadUnchanged(dirAt(dir), dirAt(t.TempDir()), log.Snapshot, config)
-	defer values.Close()
-	must(t, errors.Join(err, store.RaiseLevel(fsm.LevelEffects)))
-	must(t, log.Each(func(entries []raft.Entry) error {
-		for _, e := range entries {
-			if machine.IsCommands(e) {
-				return fmt.Errorf("entry %d has commands", e.Index)
+	_, _, err = wal.Open(dirAt(dir), id, wal.Options{Accept: func(log *wal.Log, file *wal.SnapshotFile) error {
+		snapshot = file
+		for after := cmp.Or(file, &wal.SnapshotFile{}).Meta.Index; ; after = entries[len(entries)-1].Index {
+			more, err := log.Entries(after)
+			if len(more) == 0 {
+				return cmp.Or(err, io.EOF)
 			}
-			if e.Type == raft.EntryCommand && fsm.IsEffects(e.Data) {
-				must(t, store.Play(e.Index, e.Data, nil))
-			}
-			visit(e, store)
+			entries = append(entries, more...)
 		}
-		return nil
-	}))
+	}})
+	if err != io.EOF {
+		t.Fatal(err)
+	}
+	return snapshot, entries
 }
 
-func hashesOf(t *testing.T, dir string) map[uint64]uint64 {
+// moment is the state after an entry.
+type moment struct {
+	hash   uint64
+	dateMs int64
+}
+
+// momentsOf plays the log of a directory without value files.
+func momentsOf(t *testing.T, dir string) map[uint64]moment {
 	t.Helper()
-	hashes := map[uint64]uint64{}
-	play(t, dir, func(e raft.Entry, store *fsm.Store) { hashes[e.Index] = store.Hash() })
-	return hashes
+	snapshot, entries := readLog(t, dir)
+	store := fsm.New(fsm.Config{})
+	if snapshot != nil {
+		payload, err := snapshot.Open()
+		must(t, err)
+		defer payload.Close()
+		store, err = fsm.Restore(payload, fsm.Config{})
+		must(t, err)
+	}
+	moments, player := map[uint64]moment{}, machine.NewApplier(store, raft.SnapshotMeta{}, 0, machine.ApplierHooks{})
+	for _, e := range entries {
+		must(t, player.Replay(e))
+		moments[e.Index] = moment{store.Hash(), store.Date()}
+	}
+	must(t, player.Contradiction())
+	return moments
 }
 
 func TestGoldenCommands(t *testing.T) {
+	install(t, converter(t))
 	for _, version := range versionsOfCommands {
 		if *recordCommands {
 			recordGoldenCommands(t, releaseOf(t, version))
@@ -116,11 +131,11 @@ func TestGoldenCommands(t *testing.T) {
 			t.Run(version+"/"+name, func(t *testing.T) { testGoldenCommands(t, version, filepath.Join(unpacked, name)) })
 		}
 		t.Run(version+"/both nodes", func(t *testing.T) {
-			leader := hashesOf(t, converted(t, filepath.Join(unpacked, "leader")))
-			follower := hashesOf(t, converted(t, filepath.Join(unpacked, "follower")))
-			for index, hash := range follower {
-				if leader[index] != hash {
-					t.Fatalf("after entry %d the leader has the hash %x, and the follower %x", index, leader[index], hash)
+			leader := momentsOf(t, converted(t, filepath.Join(unpacked, "leader")))
+			follower := momentsOf(t, converted(t, filepath.Join(unpacked, "follower")))
+			for index, m := range follower {
+				if leader[index] != m {
+					t.Fatalf("after entry %d the leader has %+v, and the follower %+v", index, leader[index], m)
 				}
 			}
 			if len(follower) < 600 || len(leader) < len(follower)+250 {
@@ -138,25 +153,32 @@ func testGoldenCommands(t *testing.T, version, golden string) {
 	replies := strings.Split(readFile(t, golden+".replies"), "\n")
 	// A feed of the long entry would only take time. A recovery changes the history in each position.
 	hasFeed := filepath.Base(golden) != "long" && !isOfCluster(filepath.Base(golden))
-	var feeds [2][]string
-	for i, dir := range []string{copyOf(t, golden), converted(t, copyOf(t, golden))} {
-		r, n := startOn(t, present, dir, "--changes-retention", map[bool]string{true: "1gb", false: "0"}[hasFeed])
+	feedOf := func(program string) (feed []string) {
+		r, n := startOn(t, program, copyOf(t, golden), "--changes-retention", map[bool]string{true: "1gb", false: "0"}[hasFeed])
 		check := func() {
 			if got := readMore(t, n.Addr); !slices.Equal(got, replies) {
-				t.Errorf("converted: %t, the replies are\n%s\nwant\n%s", i == 1, strings.Join(got, "\n"), strings.Join(replies, "\n"))
+				t.Errorf("%s replies\n%s\nwant\n%s", program, strings.Join(got, "\n"), strings.Join(replies, "\n"))
 			}
 		}
 		check()
 		if hasFeed {
-			feeds[i] = r.changesOf(n, golden)
+			feed = r.changesOf(n, golden)
 		}
 		ask(t, n.Addr, "SET last 1")
 		r.replace(n, present) // a node with cold values adds a delta
 		check()
 		r.stop(n)
+		return feed
 	}
-	if hasFeed && (len(feeds[0]) < 600 || !slices.Equal(feeds[0], feeds[1])) {
-		t.Errorf("the feed has %d changes, and after a conversion %d, or others", len(feeds[0]), len(feeds[1]))
+	feed := feedOf(present)
+	if hasFeed && len(feed) < 600 {
+		t.Errorf("the feed has %d changes", len(feed))
+	}
+	if testing.Short() {
+		return
+	}
+	if executed := feedOf(bridge(t).build(t)); !slices.Equal(feed, executed) {
+		t.Errorf("the feed has %d changes, and after a conversion %d, or others", len(executed), len(feed))
 	}
 }
 
@@ -190,106 +212,95 @@ func (r *running) changesOf(n *cluster.Node, dir string) (changes []string) {
 // wantContents checks that a golden directory has what it stands for.
 func wantContents(t *testing.T, version, dir string) {
 	t.Helper()
-	log, err := dirAt(dir).ReadLog(fsm.HighestLevel)
+	_, found, err := dirAt(dir).Inspect()
 	must(t, err)
-	has := map[string]bool{"no snapshot": log.Snapshot == nil}
-	if log.Snapshot != nil {
-		chain, err := dirAt(dir).ChainOf(*log.Snapshot)
+	snapshot, entries := readLog(t, dir)
+	has := map[string]bool{"no snapshot": snapshot == nil}
+	if snapshot != nil {
+		chain, err := dirAt(dir).ChainOf(*snapshot)
 		must(t, err)
 		has["a full snapshot"], has["a thin snapshot"], has["a delta"] = !chain[0].IsThin, chain[0].IsThin, len(chain) > 1
 	}
-	must(t, log.Each(func(entries []raft.Entry) error {
-		for _, e := range entries {
-			_, isPiece := fsm.EntryPiece(e.Data)
-			has["a piece"] = has["a piece"] || isPiece
-			has["a trial"] = has["a trial"] || fsm.IsTrialEntry(e.Data)
-			has["a checkpoint"] = has["a checkpoint"] || len(e.Data) > 0 && e.Data[0] == 0xC0
-			has["a tail"] = machine.IsCommands(e) && e.Index > log.HardState.Commit
-		}
-		return nil
-	}))
+	for _, e := range entries {
+		_, isPiece := fsm.EntryPiece(e.Data)
+		has["a piece"] = has["a piece"] || isPiece
+		has["a checkpoint"] = has["a checkpoint"] || machine.IsCheckpoint(e)
+		has["a tail"] = machine.IsCommands(e) && e.Index > found.HardState.Commit
+	}
 	for _, want := range map[string][]string{
 		"killed": {"no snapshot", "a checkpoint"}, "stopped": {"a full snapshot", "a checkpoint"},
-		"cold": {"a thin snapshot", "a delta", "a trial"}, "long": {"a piece"},
+		"cold": {"a thin snapshot", "a delta"}, "long": {"a piece"},
 		"leader": {"no snapshot", "a tail"}, "follower": {"a full snapshot"},
 	}[filepath.Base(dir)] {
-		if isOfLevel5 := want == "a delta" || want == "a trial"; !has[want] && !(isOfLevel5 && version == "0.2.0") {
+		if !has[want] && !(want == "a delta" && version == "0.2.0") {
 			t.Errorf("the directory lacks %s", want)
 		}
 	}
 }
 
-// A later release restores a backup of commands in this way. Each moment must have the state that the executor gives.
-func TestGoldenBackupsAsDirectories(t *testing.T) {
+// The backup has the same log as the directory "killed". Each moment must have the state that this node had.
+func TestGoldenBackupsHaveEachMoment(t *testing.T) {
+	install(t, converter(t))
 	for _, version := range versionsOfCommands {
-		for _, archive := range []string{"data.tar.gz", commandsArchive} {
-			path := filepath.Join(unpack(t, version, archive), "backup")
-			place, err := backup.OpenPlace(path, backup.S3Options{})
-			must(t, err)
-			b, err := backup.Open(t.Context(), place)
-			must(t, err)
-			replay, err := b.Load(t.Context(), b.States[0])
-			must(t, err)
-			defer replay.Close()
-			play(t, converted(t, directoryOfBackup(t, path, replay.Databases())), func(e raft.Entry, store *fsm.Store) {
-				must(t, replay.Forward(t.Context(), e.Index))
-				if want := replay.Store(); store.Hash() != want.Hash() || store.Date() != want.Date() {
-					t.Fatalf("%s of %s: the state or the date after entry %d differs", archive, version, e.Index)
-				}
-			})
-			if end := b.Ranges()[0].End; replay.Now() != end || end.Index == b.States[0].Index {
-				t.Errorf("%s of %s: the converted log ends at %v, and the backup at %v", archive, version, replay.Now(), end)
+		unpacked := unpack(t, version, commandsArchive)
+		moments, path := momentsOf(t, converted(t, filepath.Join(unpacked, "killed"))), filepath.Join(unpacked, "backup")
+		before := files(t, path)
+		place, err := backup.OpenPlace(path, backup.S3Options{})
+		must(t, err)
+		b, err := backup.Open(t.Context(), place)
+		must(t, err)
+		b.ScratchDir = t.TempDir()
+		first, end := b.States[0], b.Ranges()[0].End
+		replay, err := b.Load(t.Context(), first, end.Index)
+		must(t, err)
+		for index := first.Index; index <= end.Index; index++ {
+			must(t, replay.Forward(t.Context(), index))
+			if got := (moment{replay.Store().Hash(), replay.Now().Ms}); got != moments[index] {
+				t.Fatalf("%s: after entry %d the backup has %+v, want %+v", version, index, got, moments[index])
 			}
 		}
-	}
-}
-
-// directoryOfBackup lays out the only state of a place, and the entries after it. It executes nothing.
-func directoryOfBackup(t *testing.T, place string, databases int) string {
-	t.Helper()
-	named := func(pattern string) []string {
-		paths, _ := filepath.Glob(filepath.Join(place, pattern)) // the patterns are valid
-		return paths
-	}
-	dir, id := dirAt(t.TempDir()), wal.NewIdentity("n1", databases)
-	must(t, dir.CreateIdentity(id))
-	state, create := slices.Concat(named("*.state"), named("*.thin"))[0], dir.CreateSnapshot
-	content := bufio.NewReader(strings.NewReader(readFile(t, state)))
-	if strings.HasSuffix(state, ".thin") {
-		line, _ := content.ReadString('\n') // a checksum, and the value files
-		_, ids, _ := strings.Cut(line, " ")
-		files, err := valuefile.ParseManifest(ids)
-		must(t, errors.Join(err, os.Mkdir(filepath.Join(dir.Path, wal.ValuesName), 0o700)))
-		for _, f := range files {
-			run(t, place, "cp", f.String()+".values", filepath.Join(dir.Path, wal.ValuesName, f.Name))
+		replay.Close()
+		for _, ms := range []int64{first.Ms, (first.Ms + end.Ms) / 2, end.Ms} {
+			replay, err := b.At(t.Context(), backup.Until{Ms: ms})
+			must(t, err)
+			now := replay.Now()
+			if replay.Store().Hash() != moments[now.Index].hash || now.Ms > ms || now != end && moments[now.Index+1].dateMs <= ms {
+				t.Errorf("%s: %s gives %v, or another state", version, backup.FormatTime(ms), now)
+			}
+			replay.Close()
 		}
-		create = dir.CreateThinSnapshot
+		if done, err := b.Verify(t.Context()); err != nil || done.Compared < 2 || done.Entries < 600 {
+			t.Errorf("%s: %+v was verified: %v", version, done, err)
+		}
+		if left, _ := os.ReadDir(b.ScratchDir); len(left) > 0 || !slices.Equal(files(t, path), before) {
+			t.Errorf("%s: the replays have left %v, or have changed the place", version, left)
+		}
 	}
-	payload, err := wal.ReadSnapshot(content, state)
-	must(t, err)
-	snapshot, err := create(payload.Meta(), 1)
-	must(t, err)
-	_, err = io.Copy(snapshot, payload)
-	must(t, err)
-	_, err = snapshot.Commit()
-	must(t, err)
-
-	log, _, err := wal.Open(dir, id, wal.Options{BallastBytes: -1})
-	must(t, err)
-	must(t, log.NoteLevel(fsm.HighestLevel)) // a later release may do so for each new log
-	for _, path := range named("*.log") {
-		entries, err := wal.UnpackEntries(path, []byte(readFile(t, path)))
-		must(t, err)
-		end := entries[len(entries)-1]
-		entries = slices.DeleteFunc(entries, func(e raft.Entry) bool { return e.Index <= log.Stats().LastIndex })
-		_, err = log.Append([]raft.Write{{HardState: raft.HardState{Term: end.Term}, Entries: entries}})
-		must(t, err)
-	}
-	must(t, log.Close())
-	return dir.Path
 }
 
-// The log makes three times as many data as the converter has memory, and it changes values that have left the memory.
+// The golden directory goes on as a node of this version, and its backup in the same place.
+func TestGoldenBackupsGoOn(t *testing.T) {
+	install(t, converter(t))
+	for _, version := range versionsOfCommands {
+		unpacked := unpack(t, version, commandsArchive)
+		r, n := startOn(t, present, filepath.Join(unpacked, "killed"))
+		s := &storedCounter{running: r, place: filepath.Join(unpacked, "backup")}
+		isAbout := func(file string) bool { return strings.Contains(file, "/BACKUP ") }
+		before := slices.DeleteFunc(files(t, s.place), isAbout)
+		s.backUp(present)
+		s.backUp(present)
+		if after := files(t, s.place); slices.ContainsFunc(before, func(f string) bool { return !slices.Contains(after, f) }) {
+			t.Errorf("%s: files of the place were rewritten", version)
+		}
+		if b := s.open(); len(b.States) != 1 || len(b.Ranges()) != 1 {
+			t.Errorf("%s: the place has %v", version, b.Ranges())
+		}
+		r.stop(n)
+		s.wantEachMoment()
+	}
+}
+
+// The converter gets the memory of the node. The log makes three times as many data, and it changes values that have left the memory.
 func TestConversionOfMoreDataThanMemory(t *testing.T) {
 	const memoryBytes, keys = 128 << 20, 400
 	from := releaseOf(t, "0.3.0")
@@ -304,29 +315,25 @@ func TestConversionOfMoreDataThanMemory(t *testing.T) {
 		}
 	}
 	r.kill(n)
-	values := files(t, filepath.Join(n.DataDir, wal.ValuesName))
-	cmd := exec.Command(converter(t), n.DataDir)
-	cmd.Env, cmd.Stderr = append(os.Environ(), fmt.Sprint("GOMEMLIMIT=", memoryBytes/10*9)), os.Stderr
-	r.must(cmd.Start())
-	peakKB := 0 // the figure of wait4 includes the memory of this process
+	pidFile := filepath.Join(t.TempDir(), "pid")
+	installScript(t, fmt.Sprintf(`echo $$ >'%s'; exec '%s' "$@"`, pidFile, converter(t)))
+	n.Program = present
+	r.must(n.Start())
+	pid := awaitPid(t, pidFile)
+	peakKB := 0
 	await.Until(t, "the converter has ended", func() bool {
-		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", cmd.Process.Pid))
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 		_, rest, _ := strings.Cut(string(status), "RssAnon:")
 		nowKB := 0
 		_, err := fmt.Sscan(rest, &nowKB)
 		peakKB = max(peakKB, nowKB)
 		return err != nil
 	})
-	r.must(cmd.Wait())
 	t.Logf("the converter has taken %d MB", peakKB>>10)
 	if runtime.GOOS == "linux" && (peakKB == 0 || peakKB<<10 > memoryBytes) {
 		t.Errorf("want up to %d MB", memoryBytes>>20)
 	}
-	if !slices.Equal(files(t, filepath.Join(n.DataDir, wal.ValuesName)), values) {
-		t.Error("the value files have changed")
-	}
-	n.Program = present
-	r.startNodes(n)
+	r.must(n.AwaitReady(r.ctx))
 	if got, want := ask(t, n.Addr, "DBSIZE")+" "+ask(t, n.Addr, "STRLEN 0:1"), fmt.Sprint(100*keys, 10000+keys); got != want {
 		t.Errorf("keys and length: %s, want %s", got, want)
 	}

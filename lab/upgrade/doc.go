@@ -2,7 +2,6 @@
 // node, while clients use them.
 //
 // The file releases has a line for each release. The tests build the binary of a release from its
-// commit, so they need git and a clone with the full history. With -short, only the tests run
-// that need no release. Among them is that of the golden data in testdata, which a release has written, and
-// those of redoubt-convert on these data.
+// commit, so they need git and a clone with the full history. With -short, they build only
+// redoubt-convert, and run the tests of the golden data in testdata, which the releases have written.
 package upgrade

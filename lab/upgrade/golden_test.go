@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm"
 	"redoubt/lab/cluster"
 )
 
@@ -47,6 +48,9 @@ func TestGoldenData(t *testing.T) {
 }
 
 func testGoldenData(t *testing.T, version string) {
+	if releaseOf(t, version).level() < fsm.LevelEffects {
+		install(t, converter(t))
+	}
 	for name, prepare := range map[string]func(r *running, n *cluster.Node, unpacked string){
 		"directory": func(r *running, n *cluster.Node, unpacked string) { n.DataDir = filepath.Join(unpacked, "directory") },
 		"converted": func(r *running, n *cluster.Node, unpacked string) {

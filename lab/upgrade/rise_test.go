@@ -23,6 +23,7 @@ func startWithCommands(t *testing.T) (r *running, released string) {
 	t.Helper()
 	from := releaseOf(t, "0.3.0")
 	released = from.build(t)
+	install(t, converter(t))
 	return start(t, released, from.level()), released
 }
 
@@ -59,13 +60,6 @@ func TestKilledClusterIsConverted(t *testing.T) {
 	clients.interrupt(t, func() { r.kill(nodes...) })
 
 	for _, n := range nodes {
-		converted(t, n.DataDir)
-		before := files(t, n.DataDir)
-		r.must(n.Start())
-		r.awaitRefusal(n, needsNewer)
-		if !slices.Equal(files(t, n.DataDir), before) {
-			t.Errorf("%s has changed the converted directory of %s", released, n.ID)
-		}
 		n.Program = present
 	}
 	r.startNodes(nodes...)
@@ -83,6 +77,46 @@ func TestKilledClusterIsConverted(t *testing.T) {
 	}
 	r.must(r.cluster.AwaitEqualState(r.ctx))
 	r.wantNoProblems()
+	r.refuses(nodes[0], released, present, needsNewer)
+}
+
+func TestRollingUpgradeThroughTheBridge(t *testing.T) {
+	between := bridge(t).build(t)
+	r, _ := startWithCommands(t)
+	t.Setenv("PATH", t.TempDir()) // this way needs no converter
+	clients := r.startLoad()
+	goOn := func() { r.awaitRequests(clients, 300) }
+	r.replaceAll(between, goOn)
+	r.awaitLevel(fsm.LevelEffects)
+	r.saveAll() // the nodes do that by themselves, too
+	r.replaceAll(present, goOn)
+	goOn()
+	clients.end(t)
+	r.must(r.cluster.AwaitEqualState(r.ctx))
+	r.wantNoProblems()
+}
+
+// The last words of a node that must not convert its log.
+const needsBridge = "run redoubt 0.4.0 on all nodes"
+
+func TestNodeDoesNotJoinMembersBelowTheLevelOfEffects(t *testing.T) {
+	between := bridge(t).build(t)
+	r, released := startWithCommands(t)
+	nodes := r.cluster.Nodes
+	wantRefusals := func() {
+		r.refuses(nodes[2], present, released, needsBridge)
+		added, err := r.cluster.Add()
+		r.must(err)
+		added.Program = present
+		r.must(added.Start())
+		r.awaitRefusal(added, needsBridge)
+		r.must(r.cluster.Forget(added))
+	}
+	wantRefusals()
+	for _, n := range nodes[:2] {
+		r.replace(n, between)
+	}
+	wantRefusals()
 }
 
 func (r *running) wantNoProblems() {
@@ -98,14 +132,10 @@ func (r *running) wantNoProblems() {
 	}
 }
 
-// A later release may replace this one on a member that has missed the rise. So that member must need no executor.
-func TestMemberThatMissedTheRiseGetsASnapshot(t *testing.T) {
-	for _, isConverted := range []bool{false, true} {
-		t.Run(fmt.Sprint("converted: ", isConverted), func(t *testing.T) { testMemberThatMissedTheRise(t, isConverted) })
-	}
-}
-
-func testMemberThatMissedTheRise(t *testing.T, isConverted bool) {
+// The others are at level 6, so this version may replace the release on a member that still has commands.
+func TestMemberThatMissedTheRiseCatchesUp(t *testing.T) {
+	between := bridge(t).build(t)
+	install(t, converter(t))
 	from := releaseOf(t, "0.3.0")
 	args := []string{"--snapshot-bytes", "64kb"} // a leader sends a state that is not much larger anyway
 	r := layOut(t, cluster.Config{Program: from.build(t), Nodes: 3, Links: true, Args: args})
@@ -114,7 +144,7 @@ func testMemberThatMissedTheRise(t *testing.T, isConverted bool) {
 	r.awaitLevel(from.level())
 	r.replies = begin(t, missing.Addr)
 	for _, n := range others {
-		r.replace(n, present)
+		r.replace(n, between)
 	}
 	r.saveAll() // after the next snapshot, the leader still keeps its log from this one on
 	r.must(r.cluster.AwaitEqualState(r.ctx))
@@ -124,7 +154,7 @@ func testMemberThatMissedTheRise(t *testing.T, isConverted bool) {
 	for _, n := range others { // the member reports its level, and learns nothing
 		r.must(r.cluster.Link(n.ID, missing.ID).Set(cluster.LinkState{Loss: 1}))
 	}
-	missing.Program = present
+	missing.Program = between
 	r.must(missing.Start())
 	r.awaitLevel(fsm.LevelEffects, others...)
 	r.kill(missing)
@@ -134,9 +164,7 @@ func testMemberThatMissedTheRise(t *testing.T, isConverted bool) {
 	if is, err := convert.IsNeeded(dirAt(missing.DataDir)); !is {
 		t.Fatalf("the member has not missed the rise: %v", err)
 	}
-	if isConverted {
-		converted(t, missing.DataDir)
-	}
+	missing.Program = present
 	r.startNodes(missing)
 	r.must(r.cluster.AwaitEqualState(r.ctx))
 	check(t, missing.Addr, r.replies)
@@ -156,49 +184,21 @@ func testMemberThatMissedTheRise(t *testing.T, isConverted bool) {
 	}
 }
 
-// The converted node must not store the commands of the leader, because no converter could execute them afterwards.
-func TestNodeThatIsConvertedTooEarlyStops(t *testing.T) {
-	r, _ := startWithCommands(t)
-	nodes := r.cluster.Nodes
-	r.stop(nodes[2])
-	ask(t, nodes[0].Addr, "SET missed commands")
-	converted(t, nodes[2].DataDir)
-	nodes[2].Program = present
-	r.must(nodes[2].Start())
-	r.awaitRefusal(nodes[2], "stop all nodes, and convert each of them")
-	hashesOf(t, nodes[2].DataDir) // it fails for commands
-
-	for _, n := range nodes[:2] {
-		r.stop(n)
-		converted(t, n.DataDir)
-		n.Program = present
-	}
-	r.startNodes(nodes...)
-	if got := ask(t, nodes[2].Addr, "GET missed"); got != `"commands"` {
-		t.Errorf("the node has %q", got)
-	}
-	r.must(r.cluster.AwaitEqualState(r.ctx))
-}
-
-// The release stores the effects before it ends. So its log has commands and then effects, with no rise between them.
-func TestNodeThatIsConvertedTooLateCatchesUp(t *testing.T) {
+// The others refuse the release, so it stores no effects.
+func TestNodeThatIsUpgradedTooLateCatchesUp(t *testing.T) {
 	r, _ := startWithCommands(t)
 	nodes, late := r.cluster.Nodes, r.cluster.Nodes[2]
 	r.must(r.cluster.AwaitEqualState(r.ctx))
 	r.kill(nodes...)
 	for _, n := range nodes[:2] {
-		converted(t, n.DataDir)
 		n.Program = present
 	}
 	r.startNodes(nodes[:2]...)
 	ask(t, nodes[0].Addr, "SET missed effects")
 	r.must(late.Start())
-	r.must(late.AwaitExit(r.ctx))
-	if code := late.ExitCode(); code != 2 && code != 3 { // it meets an entry first, or the hashes of the others
-		t.Errorf("the release has ended with code %d", late.ExitCode())
-	}
+	await.Until(t, "the release is refused", func() bool { return strings.Contains(readFile(t, late.LogFile), "0.4.0") })
+	r.kill(late)
 
-	converted(t, late.DataDir)
 	late.Program = present
 	r.startNodes(late)
 	check(t, late.Addr, r.replies)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -231,47 +230,56 @@ const (
 	wayOut     = "run redoubt 0.2.0 on all nodes until the cluster is at level 4, send SAVE to each node"
 )
 
-// TestUpgradeThroughTheReleaseBetween follows the way out that the refusal names.
+// The data of 0.1.0 take the way out that the refusal names.
 func TestUpgradeThroughTheReleaseBetween(t *testing.T) {
 	all := releases(t)
 	oldest, between := all[0].build(t), all[1].build(t)
-	r := start(t, oldest, fsm.LowestLevel-1)
-	r.refuses(r.cluster.Nodes[2], present, oldest, wayOut)
-	clients := r.startLoad()
-	r.replaceAll(between, func() {})
-	r.awaitLevel(fsm.LowestLevel)
-	r.refuses(r.cluster.Nodes[2], present, between, wayOut)
+	install(t, converter(t))
+	r := layOut(t, cluster.Config{Program: oldest, Nodes: 1})
+	n := r.cluster.Nodes[0]
+	r.startNodes(n)
+	r.awaitLevel(all[0].level())
+	r.replies = begin(t, n.Addr)
+	r.refuses(n, present, oldest, wayOut)
+	ask(t, n.Addr, "SAVE")
+	r.refuses(n, present, oldest, wayOut)
+	r.replace(n, between)
+	r.awaitLevel(all[1].level())
+	r.refuses(n, present, between, wayOut)
 	r.saveAll()
-	r.replaceAll(present, func() {})
-	r.awaitLevel(fsm.HighestLevel)
-	clients.end(t)
-	r.must(r.cluster.AwaitEqualState(r.ctx))
+	r.replace(n, present)
 }
 
-// Release 0.2.0 takes writes at level 3 while a founder has not reported a higher one. This version meets them in the
-// log of the leader, in a data directory, and in a backup. One SAVE with the release is the way out of each.
+// Release 0.2.0 takes writes at level 3 while a founder has not reported a higher one. This version meets them in a
+// data directory, and in a backup. One SAVE with the release is the way out of each.
 func TestWritesOfTheReleaseBelowItsLevel(t *testing.T) {
 	all := releases(t)
 	released, backup := all[1].build(t), t.TempDir()
+	install(t, converter(t))
 	r := layOut(t, cluster.Config{Program: released, Nodes: 3})
 	nodes := r.cluster.Nodes
 	nodes[2].Program = all[0].build(t)
 	r.startNodes(nodes...)
-	r.awaitLevel(fsm.LowestLevel - 1)
+	r.awaitLevel(all[0].level())
 	r.stop(nodes[2])
 	r.replies = begin(t, nodes[0].Addr)
 	run(t, ".", released, "backup", "--to", backup, "--addr", nodes[0].Addr)
-
-	nodes[2].Program = present
-	r.must(nodes[2].Start())
-	r.awaitRefusal(nodes[2], wayOut)
 	nodes[2].Program = released
 	r.startNodes(nodes[2])
-	r.awaitLevel(fsm.LowestLevel)
-	r.refuses(nodes[0], present, released, wayOut)
+	r.awaitLevel(all[1].level())
+	r.kill(nodes...)
+
+	nodes[0].Program = present
+	r.must(nodes[0].Start())
+	r.awaitRefusal(nodes[0], wayOut)
+	nodes[0].Program = released
+	r.startNodes(nodes...)
 	r.saveAll()
-	r.replaceAll(present, func() {})
-	r.awaitLevel(fsm.HighestLevel)
+	r.kill(nodes...)
+	for _, n := range nodes {
+		n.Program = present
+	}
+	r.startNodes(nodes...)
 	joins, err := r.cluster.Add() // no leader may send it the old entries
 	r.must(err)
 	joins.Program = present
@@ -282,13 +290,10 @@ func TestWritesOfTheReleaseBelowItsLevel(t *testing.T) {
 	restored := layOut(t, cluster.Config{Program: released, Nodes: 1})
 	restored.replies = r.replies
 	n := restored.cluster.Nodes[0]
-	refusal := exec.Command(present, "restore", "--from", backup, "--data-dir", n.DataDir, "--id", n.ID, "--announce", n.Announced())
-	if out, err := refusal.CombinedOutput(); err == nil || !strings.Contains(string(out), wayOut) {
-		t.Errorf("restore: %v: %s", err, out)
-	}
+	wantExit(t, exitLevel, wayOut, "restore", "--from", backup, "--data-dir", n.DataDir, "--id", n.ID, "--announce", n.Announced())
 	restored.restore(released, backup, n)
 	restored.startNodes(n)
-	restored.awaitLevel(fsm.LowestLevel)
+	restored.awaitLevel(all[1].level())
 	restored.saveAll()
 	restored.replace(n, present)
 }
@@ -311,13 +316,11 @@ func TestFoundersOfTwoVersions(t *testing.T) {
 func (r *running) refuses(n *cluster.Node, wrong, right, message string) {
 	r.Helper()
 	r.stop(n)
-	before := files(r.T, n.DataDir)
 	n.Program = wrong
-	r.must(n.Start())
-	r.awaitRefusal(n, message)
-	if after := files(r.T, n.DataDir); !slices.Equal(after, before) {
-		r.Errorf("the wrong version has changed the data directory:\n%s\nbefore:\n%s", strings.Join(after, "\n"), strings.Join(before, "\n"))
-	}
+	wantNoChange(r.T, n.DataDir, func() {
+		r.must(n.Start())
+		r.awaitRefusal(n, message)
+	})
 	n.Program = right
 	r.startNodes(n)
 	check(r.T, n.Addr, r.replies)
@@ -325,10 +328,24 @@ func (r *running) refuses(n *cluster.Node, wrong, right, message string) {
 
 func (r *running) awaitRefusal(n *cluster.Node, message string) {
 	r.Helper()
+	r.awaitFailure(n, exitLevel, message)
+}
+
+func (r *running) awaitFailure(n *cluster.Node, code int, message string) {
+	r.Helper()
 	r.must(n.AwaitExit(r.ctx))
 	lines := strings.Split(strings.TrimSpace(readFile(r.T, n.LogFile)), "\n")
-	if last := lines[len(lines)-1]; n.ExitCode() != exitLevel || !strings.Contains(last, message) {
-		r.Errorf("the wrong version exits with code %d and the message: %s", n.ExitCode(), last)
+	if last := lines[len(lines)-1]; n.ExitCode() != code || !strings.Contains(last, message) {
+		r.Errorf("%s exits with code %d and the message: %s", n.ID, n.ExitCode(), last)
+	}
+}
+
+func wantNoChange(t *testing.T, dir string, do func()) {
+	t.Helper()
+	before := files(t, dir)
+	do()
+	if after := files(t, dir); !slices.Equal(after, before) {
+		t.Errorf("the files have changed:\n%s\nbefore:\n%s", strings.Join(after, ""), strings.Join(before, ""))
 	}
 }
 
