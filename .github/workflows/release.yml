@@ -19,6 +19,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0 # redoubt-convert is built from the commit of release 0.4.0
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod

@@ -123,7 +123,7 @@ func (r *Replay) load(ctx context.Context, config fsm.Config) error {
 		}
 	}
 	r.applier = machine.NewApplier(store, payload.Meta(), 0, machine.ApplierHooks{})
-	return store.RaiseLevel(fsm.LevelEffects)
+	return nil
 }
 
 // Close frees the room that the replay takes on the disk.

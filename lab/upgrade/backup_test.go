@@ -76,7 +76,7 @@ func (s *storedCounter) wantEachMoment() {
 func (s *storedCounter) wantRefusalOfPlace(released string) {
 	s.Helper()
 	s.wantRefusal(needsNewer, released, "backup", "verify", s.place)
-	s.wantRefusal(needsNewer, released, "restore", "--from", s.place, "--data-dir", s.TempDir(), "--id", "n1")
+	s.wantRefusal(needsNewer, released, "restore", "--from", s.place, "--data-dir", s.TempDir(), "--id", "n1", "--announce", s.cluster.Nodes[0].Announced())
 }
 
 func TestBackupGoesOnAcrossTheRise(t *testing.T) {

@@ -82,7 +82,7 @@ func TestWithoutTheConverterNothingChanges(t *testing.T) {
 	wantNoChange(t, member.DataDir, func() { wantExit(t, exitLevel, wayOut, member.recovery()...) })
 	wantNoChange(t, place, func() { wantExit(t, exitLevel, wayOut, "backup", "verify", place) })
 	wantNoChange(t, restored, func() {
-		wantExit(t, exitLevel, wayOut, "restore", "--from", place, "--data-dir", restored, "--id", "n1")
+		wantExit(t, exitLevel, wayOut, "restore", "--from", place, "--data-dir", restored, "--id", "n1", "--announce", o.Announced())
 	})
 	run(t, ".", present, "backup", "list", place)
 }
