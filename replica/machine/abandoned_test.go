@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"strings"
 	"testing"
 
 	"redoubt/fsm"
@@ -39,18 +38,20 @@ func TestAClosedClientDoesNotWaitForALeader(t *testing.T) {
 	}
 }
 
+// The effects of setsManyKeys take so long that their player polls.
+const setsManyKeys, manyKeys = "EVAL for--[[]]i=1,(20000)do(redis).call('set',i,1)end 0", 20000
+
 func TestASlowEntryDoesNotKeepBatchesThatNobodyWants(t *testing.T) {
 	slow.Test(t)
 	yes := func() bool { return true }
-	entryOf := func(index uint64, b *Batch) *ApplyEntry {
-		b.Prepare()
-		return &ApplyEntry{raft.Entry{Index: index, Term: 1, Type: raft.EntryCommand, Data: b.entry}, b}
-	}
+	leader := newStore()
+	long := effectsOf(leader, 1, entryOf(setsManyKeys))
+	logged := forwardedWrite(leader, 2, batchOf("INCR logged")).Entry
 	items := map[string]func(*Batch) ApplyItem{
 		"GET local":     func(b *Batch) ApplyItem { return LocalRead{b} },
 		"GET confirmed": func(b *Batch) ApplyItem { return &ConfirmedReads{Batches: []*Batch{b}} },
 		"INCR new":      func(b *Batch) ApplyItem { return Prefetch{b} },
-		"INCR logged":   func(b *Batch) ApplyItem { return entryOf(2, b) },
+		"INCR logged":   func(b *Batch) ApplyItem { return &ApplyEntry{logged, b} },
 	}
 	for _, tt := range []struct {
 		client  string
@@ -68,8 +69,7 @@ func TestASlowEntryDoesNotKeepBatchesThatNobodyWants(t *testing.T) {
 			for _, isQueued := range []bool{false, true} {
 				b := batchOf(command)
 				tt.prepare(b)
-				slow := batchOf("EVAL " + strings.ReplaceAll("for i=1,1e7 do end", " ", "--[[]]") + " 0")
-				round, queued := []ApplyItem{entryOf(1, slow)}, []ApplyItem{itemOf(b)}
+				round, queued := []ApplyItem{&ApplyEntry{Entry: long}}, []ApplyItem{itemOf(b)}
 				if !isQueued {
 					round, queued = append(round, queued...), nil
 				}
@@ -87,7 +87,7 @@ func TestASlowEntryDoesNotKeepBatchesThatNobodyWants(t *testing.T) {
 				if _, hasFailed := b.Failure(); !b.Answered() || hasFailed != tt.fails(command) {
 					t.Errorf("%s, the client %s, short: %t, queued: %t: %q", command, tt.client, tt.isShort, isQueued, b.Reply)
 				}
-				if keys := a.Store().Stats().Keys; command == "INCR logged" && keys != 1 {
+				if keys := a.Store().Stats().Keys; command == "INCR logged" && keys != manyKeys+1 {
 					t.Errorf("the client %s: its committed write has left %d keys", tt.client, keys)
 				}
 			}

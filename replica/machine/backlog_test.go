@@ -1,11 +1,11 @@
 package machine
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"testing"
 
-	"redoubt/fsm"
 	"redoubt/internal/slow"
 )
 
@@ -16,10 +16,11 @@ func TestWritesWaitOutsideTheLogWhileTheApplierIsLate(t *testing.T) {
 		for range ms / 10 {
 			n.UpMicros += 10_000
 			n.Tick()
-			queued = append(queued, rest(n.Machine).Apply...)
+			queued = append(queued, turns(n.Machine).Apply...)
 		}
 	}
 	n.Submit(batchOf("INCR k"))
+	n.execute()
 	stall(2 * longBacklogMs)
 	gone, patient := batchOf("INCR k"), batchOf("INCR k")
 	gone.HasHungUp = func() bool { return true }
@@ -39,62 +40,33 @@ func TestWritesWaitOutsideTheLogWhileTheApplierIsLate(t *testing.T) {
 	n.want("INCR k", ":3\r\n")
 }
 
-// Each command counts 4 ms, but the applier needs far longer.
-func TestABurstDoesNotGrowWhileTheApplierIsBehind(t *testing.T) {
-	n := aloneWithLongValue(t)
-	var queued []ApplyItem
-	var batches []*Batch
-	for range longBacklogMs / 4 {
-		batches = append(batches, batchOf(readsLongValue))
-		n.Submit(batches[len(batches)-1])
-		n.NowMs, n.UpMicros = n.NowMs+4, n.UpMicros+4000
-		queued = append(queued, rest(n.Machine).Apply...)
-	}
-	if err := n.applier.Round(queued); err != nil {
-		t.Fatal(err)
-	}
-	if executed := len(slices.DeleteFunc(batches, (*Batch).HasNext)); executed < 10 || executed > 20 {
-		t.Errorf("%d commands are executed", executed)
-	}
-}
-
-const readsLongValue = "EVAL return#redis.call('get','k') 0"
-
-func aloneWithLongValue(t *testing.T) *alone {
-	n := newAlone(t)
-	if err := n.applier.Store().RaiseLevel(fsm.LevelEffects - 1); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := n.append(fsm.MaxPinnedEntry(1 << 30)); err != nil {
-		t.Fatal(err)
-	}
-	n.want("SETRANGE k 8000000 x", ":8000001\r\n")
-	return n
-}
-
-// Each client sends its next command as soon as it has a reply. Only a part of them fits into a burst.
+// Each client sends its next command as soon as it has a reply. The leader executes only a part of them in time.
 func TestACrowdOfLongWritesStarvesNobody(t *testing.T) {
 	slow.Test(t)
-	const clients, rounds = 150, 16
-	n := aloneWithLongValue(t)
+	const clients, rounds, slowWrite = 150, 16, "EVAL for--[[]]i=1,(1e5)do--[[]]end 0"
+	n := newAlone(t)
+	n.applier.hooks.NowMs = n.upMs
+	n.applier.store.OnPoll(func(bool) { n.UpMicros += 20_000 })
+	n.limits.TimeoutMs = 1 << 30
 	batches, replies := make([]*Batch, clients), make([]int, clients)
 	for i := range batches {
-		batches[i] = batchOf(readsLongValue)
+		batches[i] = batchOf(slowWrite)
 		n.Submit(batches[i])
 	}
 	for range rounds {
 		n.NowMs, n.UpMicros = n.NowMs+900, n.UpMicros+1000*postponedReturnMs
 		n.rest()
 		var postponed []*Batch
-		for i, b := range batches {
-			switch {
+		byAnswer := func(a, b *Batch) int { return cmp.Compare(a.Index, b.Index) }
+		for _, b := range slices.SortedFunc(slices.Values(batches), byAnswer) {
+			switch i := slices.Index(batches, b); {
 			case !b.Answered():
 				t.Fatalf("client %d has no answer", i)
 			case b.Next():
 				postponed = append(postponed, b)
 			default:
 				replies[i]++
-				batches[i] = batchOf(readsLongValue)
+				batches[i] = batchOf(slowWrite)
 				n.Submit(batches[i])
 				n.rest()
 			}

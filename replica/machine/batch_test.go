@@ -47,8 +47,7 @@ func TestAnsweredComesBeforeTheReply(t *testing.T) {
 			heard = answered == b && !b.Answered() && a.Store().MemoryBytes() > 0
 		},
 	})
-	entry := raft.Entry{Index: 1, Term: 1, Type: raft.EntryCommand, Data: b.entry}
-	if err := a.Round([]ApplyItem{&ApplyEntry{Entry: entry, Batch: b}}); err != nil {
+	if err := writeAsLeader(a, b); err != nil {
 		t.Fatal(err)
 	}
 	if !heard || !b.Answered() {

@@ -11,19 +11,19 @@ import (
 
 // gone returns the processes that the newest entries declare gone.
 func gone(t *testing.T, m *Machine) (boots []uint64) {
-	for _, w := range rest(m).Writes {
-		for _, e := range w.Entries {
-			_, commands, err := fsm.DecodeEntry(e.Data, 1)
-			if e.Type != raft.EntryCommand || err != nil {
-				continue
-			}
-			for _, c := range commands {
-				if c.Gone != nil {
-					boots = append(boots, c.Gone.Boot)
-				}
+	m.startRound()
+	for _, entry := range takeStaged(m) {
+		_, commands, err := fsm.DecodeEntry([]byte(entry), 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, c := range commands {
+			if c.Gone != nil {
+				boots = append(boots, c.Gone.Boot)
 			}
 		}
 	}
+	rest(m)
 	return boots
 }
 

@@ -23,8 +23,9 @@ func TestHashInTheLog(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: func(Applied) {}})
 			var items []ApplyItem
+			leader := newStore()
 			for i := uint64(1); i <= checkpointEntries; i++ {
-				items = append(items, &ApplyEntry{Entry: raft.Entry{Index: i, Term: 1, Type: raft.EntryCommand, Data: fsm.AppendEntry(nil, nil)}})
+				items = append(items, &ApplyEntry{Entry: effectsOf(leader, i, fsm.AppendEntry(nil, nil))})
 			}
 			if err := a.Round(items); err != nil {
 				t.Fatal(err)

@@ -34,35 +34,27 @@ func TestIdleLeaderRemovesKeys(t *testing.T) {
 	}
 }
 
-// The applier of the leader hangs, for example in a listener. So the leader does not learn when keys
-// expire. They must expire for the followers all the same, with a read or without one.
-func TestKeysExpireWhileTheLeadersApplierHangs(t *testing.T) {
+// The reports of the leader's applier are late, so the leader does not learn when keys expire. They must expire all the
+// same, with a read or without one.
+func TestKeysExpireWhileTheLeadersApplierIsLate(t *testing.T) {
 	for _, reads := range []bool{true, false} {
 		n := newAlone(t)
-		follower := NewApplier(newStore(), raft.SnapshotMeta{}, 0, ApplierHooks{Applied: func(Applied) {}, Answered: func(*Batch) {}})
-		do := func(line string) string {
-			b := batchOf(line)
-			n.Submit(b)
-			if err := follower.Round(rest(n.Machine).Apply); err != nil {
-				t.Fatal(err)
-			}
-			return string(b.Reply)
-		}
-		do("SET k v PX 100")
+		n.applier.hooks.Applied = func(Applied) {}
+		n.want("SET k v PX 100", "+OK\r\n")
 		n.NowMs += 101
 		n.UpMicros += 101_000
-		if !reads {
-			n.Tick()
-			if err := follower.Round(rest(n.Machine).Apply); err != nil || follower.Store().Stats().Keys != 0 {
-				t.Errorf("without a read the key stays: %v", err)
-			}
-		} else if got := do("GET k"); got != "$-1\r\n" {
-			t.Errorf("the read gets %q", got)
+		if reads {
+			n.want("GET k", "$-1\r\n")
+			continue
+		}
+		n.pass(0)
+		if n.applier.Store().Stats().Keys != 0 {
+			t.Error("without a read the key stays")
 		}
 	}
 }
 
-// If the log refuses the entry that advances log time, the leader tries again.
+// If the log does not take the entry that advances log time at once, the read waits for it.
 func TestRefusedTickIsTriedAgain(t *testing.T) {
 	n := newAlone(t)
 	n.want("SET k v PX 100", "+OK\r\n")
@@ -73,8 +65,8 @@ func TestRefusedTickIsTriedAgain(t *testing.T) {
 	early := batchOf("GET k")
 	n.Submit(early)
 	n.rest()
-	if string(large.Reply) != "+OK\r\n" || string(early.Reply) != "$1\r\nv\r\n" {
-		t.Fatalf("replied %.100q and %q; was the tick not refused?", large.Reply, early.Reply)
+	if string(large.Reply) != "+OK\r\n" || string(early.Reply) != "$-1\r\n" {
+		t.Fatalf("replied %.100q and %q", large.Reply, early.Reply)
 	}
 	n.want("GET k", "$-1\r\n")
 }
@@ -244,7 +236,7 @@ func TestSingleNodeFollowsItsClock(t *testing.T) {
 
 func TestNewLeaderContinuesFromTheLog(t *testing.T) {
 	n := newAlone(t)
-	n.AppliedTo(Applied{Index: n.applied, Level: fsm.LowestLevel, DateIndex: n.applied, DateMs: n.NowMs + 2000})
+	n.AppliedTo(Applied{Index: n.applied, DateIndex: n.applied, DateMs: n.NowMs + 2000})
 	n.UpMicros += 1e6
 	if got := n.logAheadMs(); got != 2900 {
 		t.Errorf("the next entry is %d ms ahead of the clock, want 2900", got)
@@ -266,9 +258,6 @@ func TestExpiryContinuesAtOnce(t *testing.T) {
 
 func TestAPausedExpiryAddsFewEntriesAndShowsNoExpiredKey(t *testing.T) {
 	n := newAlone(t)
-	if err := n.applier.Store().RaiseLevel(fsm.LevelEffects - 1); err != nil {
-		t.Fatal(err)
-	}
 	if _, err := n.append(fsm.FieldExpiryPauseEntry(1)); err != nil {
 		t.Fatal(err)
 	}

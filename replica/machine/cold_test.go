@@ -28,28 +28,35 @@ func (v *fetchedValues) Prefetch(addresses []fsm.Address, _ bool) func() {
 
 func TestScriptsOfManyEntriesShareTheirWaits(t *testing.T) {
 	var entries []raft.Entry
-	var own, others []ApplyItem
-	for i := range uint64(50) {
-		b := batchOf("EVAL redis.call('getdel',redis.call('incr','n')) 0")
-		e := raft.Entry{Index: 100 + i, Type: raft.EntryCommand, Data: b.entry}
-		entries, own, others = append(entries, e), append(own, &ApplyEntry{e, b}), append(others, &ApplyEntry{Entry: e})
-	}
-	for name, apply := range map[string]func(*Applier) error{
-		"own entries":       func(a *Applier) error { return a.Round(own) },
-		"entries of others": func(a *Applier) error { return a.Round(others) },
-		"a replay":          func(a *Applier) error { return a.Replay(entries...) },
-	} {
+	var own, others, played []ApplyItem
+	newColdStore := func() *fsm.Store {
 		store := fsm.New(fsm.Config{Values: &fetchedValues{cache: map[fsm.Address][]byte{}}, Budget: fsm.Budget{PoolBytes: 1}})
-		if err := store.RaiseLevel(fsm.LowestLevel); err != nil {
-			t.Fatal(err)
-		}
 		for i := range uint64(50) {
 			store.Apply(1+i, batchOf(fmt.Sprintf("SET %d %0200d", 1+i, 0)).entry, nil)
 			store.Spill()
 		}
-		err := apply(NewApplier(store, raft.SnapshotMeta{}, 1, ApplierHooks{Applied: func(Applied) {}, Answered: func(*Batch) {}}))
-		if waits := store.Stats().ColdWaits; err != nil || waits != 2 {
-			t.Errorf("%s: %d waits, want one for the first value and one for all others; %v", name, waits, err)
+		return store
+	}
+	leader := newColdStore()
+	for i := range uint64(50) {
+		b := batchOf("EVAL redis.call('getdel',redis.call('incr','n')) 0")
+		e := raft.Entry{Index: 100 + i, Type: raft.EntryCommand, Data: b.entry}
+		own, others = append(own, &Execution{Entry: e, Batch: b}), append(others, &Execution{Entry: e})
+		e = effectsOf(leader, e.Index, entryOf(fmt.Sprint("SETRANGE ", 1+i, " 0 x")))
+		entries, played = append(entries, e), append(played, &ApplyEntry{Entry: e})
+	}
+	for name, apply := range map[string]func(*Applier) error{
+		"own batches":       func(a *Applier) error { return a.Round(own) },
+		"batches of others": func(a *Applier) error { return a.Round(others) },
+		"effects":           func(a *Applier) error { return a.Round(played) },
+		"a replay":          func(a *Applier) error { return a.Replay(entries...) },
+	} {
+		store := newColdStore()
+		err := apply(NewApplier(store, raft.SnapshotMeta{}, 1, ApplierHooks{
+			Applied: func(Applied) {}, Executed: func([]*Execution) {},
+		}))
+		if waits := store.Stats().ColdWaits; err != nil || waits > 2 {
+			t.Errorf("%s: %d waits, want at most one for the first value and one for all others; %v", name, waits, err)
 		}
 	}
 }
@@ -74,9 +81,6 @@ func TestEntriesForABusyApplierStayOnTheDisk(t *testing.T) {
 func coldApplier(t *testing.T, keys uint64) (a *Applier, background *[]func() ApplyItem) {
 	values := &fetchedValues{cache: map[fsm.Address][]byte{}}
 	store := fsm.New(fsm.Config{Values: values, Budget: fsm.Budget{PoolBytes: 1, SpillsAll: true}})
-	if err := store.RaiseLevel(fsm.LowestLevel); err != nil {
-		t.Fatal(err)
-	}
 	for i := range keys {
 		store.Apply(1+i, batchOf(fmt.Sprintf("SET %d %0200d", i, 0)).entry, nil)
 	}

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/fsm"
 	"redoubt/raft"
 )
 
@@ -16,11 +15,8 @@ type large struct {
 	written    string // F for a full snapshot, d for a delta
 }
 
-func newLarge(t *testing.T, level uint64) *large {
+func newLarge(t *testing.T) *large {
 	n := &large{alone: newAlone(t), deltaBytes: 18_000}
-	if err := n.applier.store.RaiseLevel(level); err != nil {
-		t.Fatal(err)
-	}
 	n.limits.SnapshotBytes, n.SnapshotFileBytes = 2000, 80_000
 	n.applier.hooks.Drop = func() {}
 	n.applier.hooks.Start = func(job SnapshotJob) {
@@ -47,17 +43,15 @@ func (n *large) write(times int) {
 
 func TestWhichSnapshotsAreDeltas(t *testing.T) {
 	for name, test := range map[string]struct {
-		level   uint64
 		prepare func(n *large)
 		want    string
 	}{
-		"until they equal their base": {5, func(*large) {}, "FddddFddddF"},
-		"none for 0.2.0":              {4, func(*large) {}, "FFF"},
-		"large ones are rare":         {5, func(n *large) { n.deltaBytes = 80_000 }, "FdFd"},
-		"none after a flush":          {5, func(n *large) { n.want("FLUSHALL", "+OK\r\n") }, "FFddddFd"},
-		"none after a failure":        {5, func(n *large) { n.snapshot.failed = true }, "FFddddFd"},
+		"until they equal their base": {func(*large) {}, "FddddFddddF"},
+		"large ones are rare":         {func(n *large) { n.deltaBytes = 80_000 }, "FdFd"},
+		"none after a flush":          {func(n *large) { n.want("FLUSHALL", "+OK\r\n") }, "FFddddFd"},
+		"none after a failure":        {func(n *large) { n.snapshot.failed = true }, "FFddddFd"},
 	} {
-		n := newLarge(t, test.level)
+		n := newLarge(t)
 		test.prepare(n)
 		n.write(19)
 		if n.written != test.want {
@@ -68,7 +62,7 @@ func TestWhichSnapshotsAreDeltas(t *testing.T) {
 
 func TestDeltasWriteNoMoreThanTheLog(t *testing.T) {
 	for _, deltaBytes := range []int64{1000, 18_000, 50_000, 80_000} {
-		n := newLarge(t, fsm.LevelNewSnapshots)
+		n := newLarge(t)
 		n.deltaBytes = deltaBytes
 		n.write(100)
 		if later := int64(len(n.written) - len("Fd")); later*deltaBytes > 100*10_000 {
@@ -79,7 +73,7 @@ func TestDeltasWriteNoMoreThanTheLog(t *testing.T) {
 
 // A cleaning, a backup and a transfer need one, also if nothing was written since the delta.
 func TestAFullSnapshotReplacesADeltaOfTheSameEntry(t *testing.T) {
-	n := newLarge(t, fsm.LevelNewSnapshots)
+	n := newLarge(t)
 	n.want("SET a 1", "+OK\r\n")
 	n.RequestQuickSnapshot()
 	n.rest()
@@ -94,8 +88,13 @@ func TestAFullSnapshotReplacesADeltaOfTheSameEntry(t *testing.T) {
 }
 
 func TestSnapshotIsDueByTheWorkOfTheLog(t *testing.T) {
-	n := newLarge(t, fsm.LowestLevel)
+	n := newLarge(t)
 	n.want("EVAL for--[[]]i=1,(1e7)do--[[]]end 0", "$-1\r\n")
+	if n.written != "F" {
+		t.Errorf("a script that no replay repeats: %s", n.written)
+	}
+	n.AppliedTo(Applied{Index: n.applied, WorkSteps: 1e7})
+	n.rest()
 	if n.written != "FF" {
 		t.Error(n.written)
 	}
@@ -110,10 +109,10 @@ func TestABackupHoldsItsPlaceInTheLog(t *testing.T) {
 		"beside another one":           {func(n *large) { n.HoldLog(2, n.handed, HoldMs) }, true},
 		"until it has gone on":         {func(n *large) { n.HoldLog(1, n.handed, HoldMs) }, false},
 		"not if it is silent":          {func(n *large) { n.UpMicros += HoldMs * 1000 }, false},
-		"not if a snapshot lacks room": {func(n *large) { n.LacksRoomFor(raft.Message{}, false, nil) }, false},
+		"not if a snapshot lacks room": {func(n *large) { n.LacksRoomFor(raft.Message{}, false, 0) }, false},
 		"not if the disk is short":     {func(n *large) { n.dropKeptLog() }, false},
 	} {
-		n := newLarge(t, fsm.LevelNewSnapshots)
+		n := newLarge(t)
 		place := n.handed
 		n.HoldLog(1, place, HoldMs)
 		n.write(100)
@@ -137,7 +136,7 @@ func TestTheLogSinceTheSnapshotBeforeStaysIfTheDataAreLarge(t *testing.T) {
 		"small data":    {false, 1_000, false},
 		"a single node": {true, 1_000_000, false},
 	} {
-		n := newLarge(t, fsm.LevelNewSnapshots)
+		n := newLarge(t)
 		n.want("SETRANGE data "+strconv.Itoa(test.dataBytes)+" x", ":"+strconv.Itoa(test.dataBytes+1)+"\r\n")
 		n.RequestSnapshot()
 		n.rest()
@@ -160,7 +159,7 @@ func TestTheLogSinceTheSnapshotBeforeStaysIfTheDataAreLarge(t *testing.T) {
 }
 
 func TestManyChangesOfMembersCompactTheLog(t *testing.T) {
-	n := newLarge(t, fsm.LevelNewSnapshots)
+	n := newLarge(t)
 	n.limits.SnapshotBytes = 1 << 30
 	n.HoldLog(1, n.handed, HoldMs)
 	for i := range 200 {
@@ -179,7 +178,7 @@ func TestManyChangesOfMembersCompactTheLog(t *testing.T) {
 }
 
 func TestAReceiverHoldsItsPlaceUntilItHasCaughtUp(t *testing.T) {
-	n := newLarge(t, fsm.LevelNewSnapshots)
+	n := newLarge(t)
 	n.limits.Tick = 10 * millisecond
 	n.HoldLog(1, n.handed, HoldMs)
 	n.write(100)

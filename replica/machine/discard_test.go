@@ -22,7 +22,6 @@ func behindFollower() *Machine {
 		Snapshot:  raft.SnapshotMeta{Index: 10, Term: 1, Config: members(3)},
 		Entries:   []raft.Entry{{Index: 11, Term: 1, Type: raft.EntryNoOp}},
 	})
-	m.levels.inForce = fsm.LevelNewSnapshots
 	hear(m, "n2", 2, raft.Message{Type: raft.MsgHeartbeat})
 	rest(m)
 	return m
@@ -31,7 +30,7 @@ func behindFollower() *Machine {
 func TestAStateIsDiscardedOnlyIfAMajorityOfOthersHasMore(t *testing.T) {
 	for i, offer := range []raft.Message{offerOf("n2", 2, 12), offerOf("n2", 2, 11), offerOf("n2", 1, 12), offerOf("n3", 2, 12)} {
 		m := behindFollower()
-		m.LacksRoomFor(offer, true, nil)
+		m.LacksRoomFor(offer, true, 0)
 		if discards := slices.Contains(rest(m).Apply, ApplyItem(DiscardState{11})); discards != (i == 0) {
 			t.Errorf("%+v of entry %d: %v", offer, offer.Snapshot.Index, discards)
 		}
@@ -40,17 +39,15 @@ func TestAStateIsDiscardedOnlyIfAMajorityOfOthersHasMore(t *testing.T) {
 
 func TestOnlyAStuckLoadIsDiscarded(t *testing.T) {
 	for _, test := range []struct {
-		load              *SnapshotLoad
+		load              uint64
 		isStuck, discards bool
 	}{
-		{&SnapshotLoad{20, fsm.HighestLevel}, true, true},
-		{&SnapshotLoad{20, fsm.HighestLevel}, false, false},
-		{&SnapshotLoad{15, fsm.HighestLevel}, true, false},
-		{&SnapshotLoad{20, fsm.LowestLevel}, true, false},
-		{nil, true, false},
+		{20, true, true},
+		{20, false, false},
+		{15, true, false},
+		{0, true, false},
 	} {
 		m := behindFollower()
-		m.levels.inForce = 0 // a new member
 		hear(m, "n2", 2, offerOf("n2", 2, 20))
 		rest(m)
 		if test.isStuck {

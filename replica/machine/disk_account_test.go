@@ -104,8 +104,8 @@ func (v *volume) step() {
 		v.account.FreeBytes = v.freeBytes()
 		v.Disk(DiskReport{DiskAccount: v.account, WriteSeq: v.writeSeq, SpilledBytes: v.spilled})
 	}
-	for range 3 {
-		v.perform(v.Flush())
+	for range 4 {
+		v.perform(flush(v.Machine))
 	}
 	if v.freeBytes() < 0 {
 		v.t.Fatalf("the volume has overflowed: %+v", v.account)
@@ -155,7 +155,7 @@ func (v *volume) apply(e *ApplyEntry) {
 		}
 	}
 	v.AppliedTo(Applied{
-		Index: e.Entry.Index, Level: v.levels.inForce,
+		Index:       e.Entry.Index,
 		MemoryBytes: a.DataBytes, ColdBytes: a.DataBytes - v.snapshotBytesOf(a),
 	})
 }

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"redoubt/fsm"
@@ -76,12 +77,12 @@ func TestOnlyShortDisksOfAMajorityLowerTheLimit(t *testing.T) {
 		evicts      bool
 		want        []byte
 	}{
-		"the leader is short":     {10, 2000, 2000, 900, true, nil},
-		"a follower is short":     {2000, 950, 2000, 100, false, nil},
-		"an older version":        {10, 0, 0, 900, true, nil},
-		"a cache":                 {2000, 10, 500, 900, true, fsm.MaxMemoryOfDisksEntry(500)},
-		"data that must stay":     {2000, 10, 500, 900, false, nil},
-		"data that are still few": {500, 10, 2000, 100, false, fsm.MaxMemoryEntry(500)},
+		"the leader is short":      {10, 2000, 2000, 900, true, nil},
+		"a follower is short":      {2000, 950, 2000, 100, false, nil},
+		"the others have no limit": {10, 0, 0, 900, true, nil},
+		"a cache":                  {2000, 10, 500, 900, true, fsm.MaxMemoryOfDisksEntry(500)},
+		"data that must stay":      {2000, 10, 500, 900, false, nil},
+		"data that are still few":  {500, 10, 2000, 100, false, fsm.MaxMemoryEntry(500)},
 	} {
 		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 		lead(t, m)
@@ -93,14 +94,7 @@ func TestOnlyShortDisksOfAMajorityLowerTheLimit(t *testing.T) {
 		m.limits.MaxMemoryBytes, m.disk.limit.bytes = 1000, test.own
 		m.applied, m.memory.data, m.memory.evicts = 1000, memoryLimit{1000, test.used}, test.evicts
 		m.tickMemory()
-		var got []byte
-		for _, w := range rest(m).Writes {
-			for _, e := range w.Entries {
-				got = e.Data
-				fsm.Stamp(got, 0, 0)
-			}
-		}
-		if string(got) != string(test.want) {
+		if got := strings.Join(takeStaged(m), ""); got != string(test.want) {
 			t.Errorf("%s: the entry is %q, want %q", name, got, test.want)
 		}
 	}
@@ -166,27 +160,18 @@ func TestTheDiskAlsoBoundsAMaxmemoryOfConfigSet(t *testing.T) {
 func TestANewLeaderWritesTheLimitOfAShortDiskBeforeTheFirstWrite(t *testing.T) {
 	n := newAlone(t)
 	n.Disk(reportOf(400<<20, 128<<20))
-	n.memory.hasLimitsOfDisks, n.memory.data = true, memoryLimit{inForce: 1 << 30, used: 100 << 20}
-	var want []string
-	for _, entry := range [][]byte{
-		fsm.MaxRewriteEntry(int64(rewriteLimit(n.spareBytesOfMajority(), 0))),
-		fsm.MaxOnDiskEntry(int64(n.limitOnDisk())), entryOf("SET a 1"), entryOf("SET b 2"),
-	} {
-		want = append(want, string(entry))
-	}
+	n.memory.pinned.inForce, n.memory.data = 1<<30, memoryLimit{inForce: 1 << 30, used: 100 << 20}
+	rewrite := fsm.MaxRewriteEntry(int64(rewriteLimit(n.spareBytesOfMajority(), 0)))
+	n.staging.bytes = loggedBytes(rewrite) // it takes room too
+	onDisk := fsm.MaxOnDiskEntry(int64(n.limitOnDisk()))
+	n.staging.bytes = 0
+	want := []string{string(rewrite), string(onDisk), string(entryOf("SET a 1")), string(entryOf("SET b 2"))}
 	for _, line := range []string{"SET a 1", "SET b 2"} {
 		if err := n.appendWrite(entryOf(line), n.Core.ID()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	var got []string
-	for _, w := range rest(n.Machine).Writes {
-		for _, e := range w.Entries {
-			fsm.Stamp(e.Data, 0, 0)
-			got = append(got, string(e.Data))
-		}
-	}
-	if !slices.Equal(got, want) {
+	if got := takeStaged(n.Machine); !slices.Equal(got, want) {
 		t.Errorf("the log has %q, want %q", got, want)
 	}
 }
@@ -234,14 +219,9 @@ func TestTheExpiryOfFieldsPausesWhileAMajorityTakesNoDeletionsOfItems(t *testing
 			m.disk.windows.set(id, window)
 		}
 		rest(m)
-		m.memory.hasLimitsOfDisks, m.memory.isExpiryPaused = true, test.isPaused
+		m.memory.pinned.inForce, m.memory.isExpiryPaused = 1<<30, test.isPaused
 		m.writeExpiryPause()
-		var got []byte
-		for _, w := range rest(m).Writes {
-			got = w.Entries[0].Data
-			fsm.Stamp(got, 0, 0)
-		}
-		if string(got) != string(test.want) {
+		if got := strings.Join(takeStaged(m), ""); got != string(test.want) {
 			t.Errorf("%s: the entry is %q, want %q", name, got, test.want)
 		}
 	}

@@ -87,7 +87,8 @@ func TestUselessDeletionsLeaveRoomForTheNextSnapshot(t *testing.T) {
 			for n.appendWrite(entry, n.Core.ID()) == nil { // the log measures at once, and nothing is applied
 				taken++
 				report.FreeBytes -= loggedBytes(entry)
-				n.disk.appendedBytes = 0
+				takeStaged(n.Machine)
+				_, _ = n.Core.Propose(entry)
 				n.Disk(report)
 				n.snapshot.wanted = false
 			}
@@ -201,7 +202,7 @@ func TestAfterARestartWithoutRoomOnlyDeletionsOfKeysPass(t *testing.T) {
 		n.Disk(report)
 		n.beginCycle()
 		n.snapshot.failed = true
-		n.AppliedTo(Applied{Index: n.applied, Level: n.levels.inForce, MemoryBytes: 120 << 20})
+		n.AppliedTo(Applied{Index: n.applied, MemoryBytes: 120 << 20})
 		n.Disk(report)
 		if _, err := n.roomFor(entryOf(line)); (err == nil) != isTaken {
 			t.Errorf("%s: %v", line, err)
@@ -273,6 +274,7 @@ func TestScriptsAreFlushedWithTheLastBytesOnlyAfterTheKeys(t *testing.T) {
 func TestWritesAreRefusedWhileTheLogWaitsForRoom(t *testing.T) {
 	n, b := newAlone(t), batchOf("SET k 2")
 	n.Submit(batchOf("SET k 1"))
+	flush(n.Machine)
 	n.Flush() // this write never ends
 	n.Disk(reportOf(0, 1<<20))
 	n.Submit(b)
@@ -331,7 +333,7 @@ func TestADiskThatGetsFullDuringASnapshotAwaitsItsCleaning(t *testing.T) {
 }
 
 func TestASnapshotPassesPausedEntries(t *testing.T) {
-	n, lacksRoom := newAlone(t), true
+	n, lacksRoom := newPlayer(t), true
 	n.want("SET k 1", "+OK\r\n")
 	applied := n.applier.Index()
 	var begun []BeginSnapshot
@@ -362,7 +364,7 @@ func TestASnapshotPassesPausedEntries(t *testing.T) {
 }
 
 func TestClientsOfAStuckApplierTimeOut(t *testing.T) {
-	n, lacksRoom := newAlone(t), true
+	n, lacksRoom := newPlayer(t), true
 	n.applier.hooks.LacksRoom = func() bool { return lacksRoom }
 	write, read := batchOf("SET k 1"), batchOf("GET k")
 	for _, b := range []*Batch{write, read} {
@@ -378,6 +380,21 @@ func TestClientsOfAStuckApplierTimeOut(t *testing.T) {
 		t.Fatalf("after the timeout: replies %q and %q", write.Reply, read.Reply)
 	}
 	lacksRoom = false
+	n.want("GET k", "$1\r\n1\r\n")
+}
+
+func TestAnExecutionWaitsForRoomAndReadsPassIt(t *testing.T) {
+	n, lacksRoom := newAlone(t), true
+	n.applier.hooks.LacksRoom = func() bool { return lacksRoom }
+	write := batchOf("SET k 1")
+	n.Submit(write)
+	n.want("GET k", "$-1\r\n")
+	if write.HasAnswer() || !n.applier.AwaitsRoom() {
+		t.Fatalf("without room, the write has %q", write.Reply)
+	}
+	lacksRoom = false
+	n.fx.Apply = append(n.fx.Apply, Spill{})
+	n.rest()
 	n.want("GET k", "$1\r\n1\r\n")
 }
 
@@ -413,7 +430,7 @@ func TestRoomIsReservedForEachPartOfASnapshot(t *testing.T) {
 
 // The expiry of a field may write a cold leaf again.
 func TestAnEntryWithoutCommandsPausesIfSomethingExpires(t *testing.T) {
-	n := newAlone(t)
+	n := newPlayer(t)
 	n.want("HSETEX k PX 1000 FIELDS 1 f v", ":1\r\n")
 	n.applier.hooks.LacksRoom = func() bool { return true }
 	for _, isDue := range []bool{false, true} {
@@ -451,7 +468,7 @@ func TestASlowMemberLeavesRoomToApplyItsLog(t *testing.T) {
 		if logBytes < freeBytes/8 || logBytes > freeBytes/3 {
 			t.Errorf("leader %v: %d MB wait for the applier", m.Leads(), logBytes>>20)
 		}
-		m.AppliedTo(Applied{Index: m.handed, Level: m.levels.inForce})
+		m.AppliedTo(Applied{Index: m.handed})
 		m.Disk(reportOf(freeBytes, 10<<20))
 		if !m.takesEntries(nil) {
 			t.Errorf("leader %v: entries are refused although there is room again", m.Leads())

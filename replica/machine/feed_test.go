@@ -18,7 +18,6 @@ func TestCommandsAreLoggedUnlessNoMemberKeepsAFeed(t *testing.T) {
 		want         bool
 	}{
 		{"n3 is unknown", "n2", fsm.LevelEffects, 0, true},
-		{"n3 has an older version", "n3", fsm.LevelEffects - 1, 0, true},
 		{"nobody keeps a feed", "n3", fsm.LevelEffects, peer.IsMonitored, false},
 		{"n3 keeps one", "n3", fsm.LevelEffects, peer.KeepsChanges, true},
 		{"n3 is silent", "n2", fsm.LevelEffects, 0, true},

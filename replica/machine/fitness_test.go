@@ -3,7 +3,6 @@ package machine
 import (
 	"testing"
 
-	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/peer"
 )
@@ -55,7 +54,7 @@ func TestALeaderGivesWayToABetterMember(t *testing.T) {
 func TestAMemberSaysThatItIsOfNoUse(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	deliver(m, "n2", 1, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeat}})
-	m.levels.inForce, m.waiters.nodes = fsm.LowestLevel, []uint64{m.Boot()}
+	m.waiters.nodes = []uint64{m.Boot()}
 	if m.unreadyFor(raft.MsgHeartbeatReply) != 0 || m.waitingBoot() == 0 {
 		t.Fatal("it is of no use from the start")
 	}

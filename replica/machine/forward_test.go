@@ -65,7 +65,7 @@ func TestRefusalNamesTheProcess(t *testing.T) {
 	}
 }
 
-func TestALeaderThatCannotCommitKeepsOnlyTheNewestForwards(t *testing.T) {
+func TestALeaderWithABusyApplierKeepsOnlyTheNewestForwards(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	lead(t, m)
 	_, term := m.Core.Leader()
@@ -75,7 +75,7 @@ func TestALeaderThatCannotCommitKeepsOnlyTheNewestForwards(t *testing.T) {
 		entry := batchOf("SET k " + strings.Repeat("v", 1<<20-1000)).entry
 		fsm.SetOrigin(entry, fsm.Origin{Boot: 7, Seq: seq + 1})
 		deliver(m, "n2", term, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{entry}}})
-		rest(m)
+		turns(m)
 	}
 	kept := m.round.forwarded
 	newest, _ := fsm.EntryOrigin(kept[len(kept)-1].Replica.Data[0])
@@ -323,7 +323,6 @@ func newTwoMachinesWith(maxUncommittedBytes int) *twoMachines {
 			MaxUncommittedBytes: maxUncommittedBytes,
 		}, disk)
 		p.nodes[i] = New(core, disk.Snapshot, uint64(i+1), 1000, rng, Limits{Databases: 1, TimeoutMs: 1000, SnapshotBytes: 64 << 20})
-		p.nodes[i].levels.inForce = fsm.LowestLevel
 	}
 	p.run(60)
 	return p

@@ -26,12 +26,10 @@ func TestLongReadsRunBesideTheApplier(t *testing.T) {
 		Background: func(read func() ApplyItem) { background = append(background, read) },
 	})
 	a.MaxReadSteps = 50
-	write := func(index uint64, words ...string) {
+	write := func(words ...string) {
 		t.Helper()
 		b := batchOf(strings.Join(words, " "))
-		b.Prepare()
-		fsm.Stamp(b.entry, 1000, index)
-		if err := a.Round([]ApplyItem{&ApplyEntry{Entry: raft.Entry{Index: index, Term: 1, Type: raft.EntryCommand, Data: b.entry}, Batch: b}}); err != nil || !b.Answered() {
+		if err := writeAsLeader(a, b); err != nil || !b.Answered() {
 			t.Fatalf("%q is not applied: %v", words, err)
 		}
 	}
@@ -44,14 +42,14 @@ func TestLongReadsRunBesideTheApplier(t *testing.T) {
 		return b
 	}
 	for i := range 100 {
-		write(uint64(i+1), "SET", fmt.Sprint("key", i), "value")
+		write("SET", fmt.Sprint("key", i), "value")
 	}
 	first, second, third := read("KEYS", "*"), read("KEYS", "*"), read("KEYS", "*")
 	if first.Answered() || second.Answered() || len(background) != 2 {
 		t.Fatalf("three long reads: %d run beside the applier, want two, and no reply yet", len(background))
 	}
-	write(101, "SET", "new", "value")
-	write(102, "DEL", "key1", "key2", "key3")
+	write("SET", "new", "value")
+	write("DEL", "key1", "key2", "key3")
 	if short := read("GET", "new"); !short.Answered() || string(short.Reply) != "$5\r\nvalue\r\n" {
 		t.Fatalf("a short read waits, or has the reply %q", short.Reply)
 	}
@@ -135,10 +133,7 @@ func newLanes(t *testing.T) *lanes {
 
 func (l *lanes) write(line string) (*Batch, error) {
 	b := batchOf(line)
-	b.Prepare()
-	fsm.Stamp(b.entry, 1000, 1)
-	entry := raft.Entry{Index: l.Index() + 1, Term: 1, Type: raft.EntryCommand, Data: b.entry}
-	return b, l.Round([]ApplyItem{&ApplyEntry{Entry: entry, Batch: b}})
+	return b, writeAsLeader(l.Applier, b)
 }
 
 func (l *lanes) begin(line string) *Batch {
@@ -215,9 +210,6 @@ func TestScriptKillEndsTheOldestScript(t *testing.T) {
 func TestAReadThatLacksMemoryRunsAgainAlone(t *testing.T) {
 	l := newLanes(t)
 	store := fsm.New(fsm.Config{MakeRoom: func(*fsm.Requester, int, bool) bool { return len(l.slow.running) < 2 }})
-	if err := store.RaiseLevel(fsm.LowestLevel); err != nil {
-		t.Fatal(err)
-	}
 	l.use(store)
 	l.write("SETRANGE long 1000000 x")
 	l.MaxSlowReads, l.MaxReadSteps = 3, 0
@@ -313,9 +305,6 @@ func TestLongReadsLeaveAMomentForTheDefragmentation(t *testing.T) {
 	budget := fsm.Budget{WantsDefrag: func() bool { passes++; return true }}
 	var running []func() ApplyItem
 	store := fsm.New(fsm.Config{Values: &keyspace.MemoryValues{}, Budget: budget})
-	if err := store.RaiseLevel(fsm.LowestLevel); err != nil {
-		t.Fatal(err)
-	}
 	a := NewApplier(store, raft.SnapshotMeta{}, 1, ApplierHooks{
 		Background: func(read func() ApplyItem) { running = append(running, read) },
 	})
@@ -354,8 +343,8 @@ func TestReadsBetweenWritesGiveUpTheirViews(t *testing.T) {
 		})
 		b := batchOf("INCR k", long, "INCR k")
 		a.UpMs, b.HasHungUp = HungUpPatienceMs+1, func() bool { return test.hasHungUp }
-		err := store.RaiseLevel(fsm.LowestLevel)
-		next = append(next, &ApplyEntry{raft.Entry{Index: 1, Type: raft.EntryCommand, Data: b.entry}, b})
+		var err error
+		next = append(next, forwardedWrite(newStore(), 1, b))
 		for i := 0; i < len(next) && err == nil; i++ {
 			err = a.Round(next[i : i+1])
 			if b.Answered() && b.Next() {

@@ -19,9 +19,11 @@ type longSender struct {
 	*Machine
 	t              *testing.T
 	applier        *Applier
+	ofLeader       *fsm.Store
 	leader         raft.NodeID
 	term           uint64
-	last, lastTerm uint64   // of the log
+	last, lastTerm uint64 // of the log
+	log            []raft.Entry
 	sent           [][]byte // forwarded entries that the leader has not handled
 }
 
@@ -31,11 +33,11 @@ var longSet = "APPEND k " + strings.Repeat("v", 60)
 const longSetPieces = 5
 
 func newLongSender(t *testing.T) *longSender {
-	s := &longSender{t: t, leader: "n2", term: 6}
+	s := &longSender{t: t, leader: "n2", term: 6, ofLeader: newStore()}
 	s.Machine = machineOf(raft.State{HardState: raft.HardState{Term: 5}, Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	s.limits.LongEntryBytes, s.limits.PieceBytes = 60, 30
 	s.applier = NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: s.AppliedTo, Answered: func(*Batch) {}})
-	s.commit(fsm.LevelEntry(fsm.LowestLevel))
+	s.commit(fsm.AppendEntry(nil, nil))
 	return s
 }
 
@@ -68,7 +70,9 @@ func (s *longSender) submit(line string) *Batch {
 }
 
 func (s *longSender) commit(data []byte) {
-	e := raft.Entry{Index: s.last + 1, Term: s.term, Type: raft.EntryCommand, Data: slices.Clone(data)}
+	e := effectsOf(s.ofLeader, s.last+1, slices.Clone(data))
+	e.Term = s.term
+	s.log = append(s.log, e)
 	hear(s.Machine, s.leader, s.term, raft.Message{Type: raft.MsgAppend, LogIndex: s.last, LogTerm: s.lastTerm, Entries: []raft.Entry{e}, Commit: e.Index})
 	s.last, s.lastTerm = e.Index, e.Term
 	s.rest()
@@ -111,14 +115,34 @@ func (s *longSender) wantLength(n int) {
 	}
 }
 
+// sendsAgain goes on after the leader has lost the pieces before the last left ones.
+func (s *longSender) sendsAgain(b *Batch, left int) {
+	s.t.Helper()
+	if left < longSetPieces {
+		s.commitSent(1)
+	}
+	if left == 1 { // the node no longer has the whole entry
+		s.wantReply(b, "-"+resp.ErrPiecesDropped)
+		s.wantLength(0)
+		return
+	}
+	s.commitSent(longSetPieces)
+	s.wantReply(b, ":60")
+	s.wantLength(60)
+}
+
 func TestLongWriteIsInterruptedAtEachPiece(t *testing.T) {
 	for name, interrupt := range map[string]func(s *longSender, b *Batch, left int, unknown string){
-		"a new leader lacks the piece": func(s *longSender, b *Batch, left int, _ string) {
+		"a new leader lacks the pieces": func(s *longSender, b *Batch, left int, _ string) {
 			s.sent, s.leader, s.term = nil, "n3", 7
+			s.ofLeader = newStore()
+			for _, e := range s.log {
+				if err := s.ofLeader.Play(e.Index, e.Data, nil); err != nil {
+					s.t.Fatal(err)
+				}
+			}
 			s.commit(fsm.AppendEntry(nil, nil))
-			s.commitSent(left)
-			s.wantReply(b, ":60")
-			s.wantLength(60)
+			s.sendsAgain(b, left)
 		},
 		"the piece is committed after the timeout": func(s *longSender, b *Batch, left int, unknown string) {
 			s.pass(s.limits.TimeoutMs)
@@ -146,14 +170,7 @@ func TestLongWriteIsInterruptedAtEachPiece(t *testing.T) {
 			tick := fsm.AppendEntry(nil, nil)
 			fsm.Stamp(tick, 3_600_000, 1)
 			s.commit(tick)
-			s.commitSent(1)
-			if left == longSetPieces { // it had none yet
-				s.commitSent(left - 1)
-				s.wantReply(b, ":60")
-				return
-			}
-			s.wantReply(b, "-"+resp.ErrPiecesDropped)
-			s.wantLength(0)
+			s.sendsAgain(b, left)
 		},
 	} {
 		for done := range longSetPieces {

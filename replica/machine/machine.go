@@ -472,7 +472,7 @@ func (m *Machine) AppliedTo(a Applied) {
 	m.awaitPostponed(a.postponedIndex)
 	m.applied = a.Index
 	m.expiryMs = a.ExpiryMs
-	m.levels.inForce = a.Level
+	m.levels.inForce = max(m.levels.inForce, a.Level)
 	m.waiters.nodes = a.WaitingNodes
 	for _, since := range a.Unanswered {
 		m.GiveUp(since)

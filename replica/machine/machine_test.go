@@ -3,6 +3,7 @@ package machine
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,25 +32,74 @@ func machineWith(disk raft.State, maxUncommittedBytes int) *Machine {
 		Rand: rand.New(rand.NewPCG(1, 1)),
 	}, disk)
 	m := New(core, disk.Snapshot, 1, 1000, rand.New(rand.NewPCG(1, 2)), Limits{Databases: 1, TimeoutMs: 1000, SnapshotBytes: 64 << 20})
-	m.levels.inForce = fsm.LowestLevel
+	m.levels.isLogged = true
 	return m
 }
 
-// newStore returns an empty state that takes writes.
-func newStore() *fsm.Store {
-	store := fsm.New(fsm.Config{Databases: 1})
-	if err := store.RaiseLevel(fsm.LowestLevel); err != nil {
-		panic(err)
+func newStore() *fsm.Store { return fsm.New(fsm.Config{Databases: 1}) }
+
+// flush is Flush for a machine without an applier. The machine does not look into effects, so each entry is its own.
+func flush(m *Machine) Effects {
+	fx := m.Flush()
+	var done []*Execution
+	for _, item := range fx.Apply {
+		if x, ok := item.(*Execution); ok {
+			x.Effects, done = x.Entry.Data, append(done, x)
+		}
 	}
-	return store
+	m.Executed(done)
+	return fx
 }
 
-// rest flushes m until it has no more effects, and returns all of them. Writes complete
-// immediately.
-func rest(m *Machine) Effects {
+// rest is turns for a machine without an applier.
+func rest(m *Machine) Effects { return untilQuiet(m, flush) }
+
+// turns flushes m until it has no more effects, and returns all of them. Writes complete immediately.
+func turns(m *Machine) Effects { return untilQuiet(m, (*Machine).Flush) }
+
+// takeStaged returns the entries that a leader has staged, without their stamps. The leader forgets them.
+func takeStaged(m *Machine) (entries []string) {
+	for _, x := range m.staging.entries {
+		fsm.Stamp(x.Entry.Data, 0, 0)
+		entries = append(entries, string(x.Entry.Data))
+	}
+	m.staging = staging{}
+	return entries
+}
+
+// effectsOf executes commands as another node does when it leads, and returns the entry for the log.
+func effectsOf(leader *fsm.Store, index uint64, commands []byte) raft.Entry {
+	leader.BeginRound(index, fsm.RoundOptions{KeepsNames: true})
+	leader.Apply(index, commands, nil)
+	effects := leader.EndRound()
+	leader.Commit(index, effects, nil)
+	return raft.Entry{Index: index, Term: 1, Type: raft.EntryCommand, Data: effects}
+}
+
+// forwardedWrite returns the item for a batch of the node with boot number 1 that another node has executed.
+func forwardedWrite(leader *fsm.Store, index uint64, b *Batch) *ApplyEntry {
+	fsm.SetOrigin(b.entry, fsm.Origin{Boot: 1, Seq: index})
+	return &ApplyEntry{effectsOf(leader, index, b.entry), b}
+}
+
+// writeAsLeader lets an applier without a machine execute a batch, and commits it.
+func writeAsLeader(a *Applier, b *Batch) error {
+	e := raft.Entry{Index: max(a.index, a.store.Index()) + 1, Term: 1, Type: raft.EntryCommand, Data: b.entry}
+	fsm.SetOrigin(e.Data, fsm.Origin{Boot: a.boot, Seq: e.Index})
+	fsm.Stamp(e.Data, 1000, e.Index)
+	x := &Execution{Entry: e, Batch: b}
+	a.hooks.Executed = func([]*Execution) {}
+	if err := a.Round([]ApplyItem{x}); err != nil {
+		return err
+	}
+	e.Data = x.Effects
+	return a.Round([]ApplyItem{&ApplyEntry{e, b}})
+}
+
+func untilQuiet(m *Machine, flush func(*Machine) Effects) Effects {
 	var all Effects
 	for {
-		fx := m.Flush()
+		fx := flush(m)
 		all.Writes = append(all.Writes, fx.Writes...)
 		all.Sends = append(all.Sends, fx.Sends...)
 		all.Apply = append(all.Apply, fx.Apply...)
@@ -152,14 +202,32 @@ type alone struct {
 	*Machine
 	t       *testing.T
 	applier *Applier
+	leader  *fsm.Store // see newPlayer
 }
 
 func newAlone(t *testing.T) *alone { return aloneWith(t, 1<<20) }
 
+// newPlayer returns one whose applier only plays effects, as that of a follower does.
+func newPlayer(t *testing.T) *alone {
+	n := newAlone(t)
+	n.leader = newStore()
+	return n
+}
+
+func (n *alone) executeElsewhere(item ApplyItem) (isExecution bool) {
+	x, isExecution := item.(*Execution)
+	if !isExecution || n.leader == nil {
+		return false
+	}
+	x.Effects = effectsOf(n.leader, x.Entry.Index, x.Entry.Data).Data
+	n.Executed([]*Execution{x})
+	return true
+}
+
 func aloneWith(t *testing.T, maxUncommittedBytes int) *alone {
 	disk := raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}}
 	n := &alone{Machine: machineWith(disk, maxUncommittedBytes), t: t}
-	n.applier = NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: n.AppliedTo, Answered: func(*Batch) {}})
+	n.applier = NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: n.AppliedTo, Executed: n.Executed, Answered: func(*Batch) {}})
 	for leader := raft.NodeID(""); leader == ""; leader, _ = n.Core.Leader() {
 		n.Tick()
 		n.rest()
@@ -170,10 +238,18 @@ func aloneWith(t *testing.T, maxUncommittedBytes int) *alone {
 // rest writes and applies everything that is waiting.
 func (n *alone) rest() {
 	n.t.Helper()
-	for fx := rest(n.Machine); len(fx.Apply) > 0; fx = rest(n.Machine) {
-		if err := n.applier.Round(fx.Apply); err != nil {
+	for fx := turns(n.Machine); len(fx.Apply) > 0; fx = turns(n.Machine) {
+		if err := n.applier.Round(slices.DeleteFunc(fx.Apply, n.executeElsewhere)); err != nil {
 			n.t.Fatal(err)
 		}
+	}
+}
+
+// execute lets the applier execute what is staged, but not commit it.
+func (n *alone) execute() {
+	n.t.Helper()
+	if err := n.applier.Round(turns(n.Machine).Apply); err != nil {
+		n.t.Fatal(err)
 	}
 }
 

@@ -47,10 +47,8 @@ func TestLowestMaxMemoryIsInTheLog(t *testing.T) {
 		deliver(m, step.from, term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, MaxMemory: uint64(step.says)})
 		m.applied, m.memory.data.inForce = 1000, uint64(store.MaxMemoryOfNodes())
 		m.tickMemory()
-		for _, w := range rest(m).Writes {
-			for _, e := range w.Entries {
-				store.Apply(store.Index()+1, e.Data, nil)
-			}
+		for _, entry := range takeStaged(m) {
+			store.Apply(store.Index()+1, []byte(entry), nil)
 		}
 		if got := store.MaxMemoryOfNodes(); got != step.want {
 			t.Errorf("%s says %d: the limit in the log is %d, want %d", step.from, step.says, got, step.want)
@@ -83,9 +81,8 @@ func TestSingleNodeTakesAnyLimitThatHoldsItsData(t *testing.T) {
 		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}})
 		lead(t, m)
 		m.limits.MaxMemoryBytes, m.applied, m.memory.data.used = limit, 1000, 100
-		before := m.Core.LastIndex()
 		m.tickMemory()
-		if got := m.Core.LastIndex() > before; got != isTaken {
+		if got := len(takeStaged(m)) > 0; got != isTaken {
 			t.Errorf("a limit of %d for 100 bytes: taken is %v", limit, got)
 		}
 	}
@@ -180,7 +177,7 @@ func TestAMemberWithoutAReportHasTheLimitAtTheStartOfTheTerm(t *testing.T) {
 
 func TestTheFirstWriteOfANewClusterFindsAllLimits(t *testing.T) {
 	n := &alone{Machine: machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}}), t: t}
-	n.levels.inForce, n.limits.HighestLevel = fsm.FirstLevel, fsm.HighestLevel
+	n.levels.isLogged, n.limits.HighestLevel = false, fsm.HighestLevel
 	n.limits.MaxMemoryBytes, n.limits.MaxPinnedBytes = 30<<20, 46<<20
 	n.Disk(DiskReport{DiskAccount: DiskAccount{FreeBytes: 90 << 20, MinFreeBytes: 12 << 20}})
 	var limits Applied
@@ -270,7 +267,7 @@ func TestASmallerNewMemberGetsNoEntryOfTheLargerLimit(t *testing.T) {
 // After a start, one round may apply the whole log.
 func TestNoLargerLimitOfTheLogIsMissed(t *testing.T) {
 	for _, limits := range [][]int64{{400 << 20, 50 << 20}, {50 << 20, 400 << 20, 50 << 20}, {100 << 20, 92 << 20, 84 << 20}} {
-		n := newAlone(t)
+		n := newPlayer(t)
 		var last uint64
 		for _, limit := range limits {
 			last, _ = n.append(fsm.MaxPinnedEntry(limit))
@@ -291,9 +288,8 @@ func TestAVoterWithLessMemoryNeedsItForAllThatStaysThere(t *testing.T) {
 		reply := peer.Message{MaxPinned: 100}
 		reply.Type, reply.From = raft.MsgAppendReply, "n2"
 		m.heardMaxMemory(&reply)
-		before := m.Core.LastIndex()
 		m.writeLimitForKeys()
-		if hasLowered := m.Core.LastIndex() > before; hasLowered != lowers {
+		if hasLowered := len(takeStaged(m)) > 0; hasLowered != lowers {
 			t.Errorf("%d bytes of scripts: the limit is lowered: %t", keptBytes, hasLowered)
 		}
 	}
@@ -318,9 +314,8 @@ func TestANewMemberNeedsMemoryForAllThatStaysThere(t *testing.T) {
 		rejection := peer.Message{MaxPinned: 100}
 		rejection.Type, rejection.From, rejection.Reject = raft.MsgAppendReply, "n2", true
 		m.heardMaxMemory(&rejection)
-		before := m.Core.LastIndex()
 		m.writeLimitForKeys()
-		lowers := m.Core.LastIndex() > before
+		lowers := len(takeStaged(m)) > 0
 		if waits := m.waitsForMemory("n2"); waits != test.waits || lowers == waits {
 			t.Errorf("%+v: it waits is %t, and lowers the limit %t", test, waits, lowers)
 		}

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/peer"
 )
@@ -53,7 +52,7 @@ func (f *timedFollower) run(ms int) {
 			f.Wrote(f.written)
 		}
 		if !f.applierHangs {
-			f.AppliedTo(Applied{Index: f.handed, Level: fsm.LowestLevel})
+			f.AppliedTo(Applied{Index: f.handed})
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"slices"
 	"testing"
 
 	"redoubt/fsm"
@@ -46,7 +47,7 @@ func TestWritesGoInRounds(t *testing.T) {
 		m.UpMicros += step.micros
 		step.event(written)
 		entries := 0
-		for _, w := range m.Flush().Writes {
+		for _, w := range slices.Concat(flush(m).Writes, flush(m).Writes, flush(m).Writes) {
 			entries += len(w.Entries)
 			written = w.Seq
 		}

@@ -148,11 +148,11 @@ func TestAgeOfASnapshotIgnoresTheWallClock(t *testing.T) {
 	m.limits.SnapshotAgeMs = 1000
 	m.want("SET a 1", "+OK\r\n")
 	m.NowMs += 1_000_000 // the wall clock is set
-	if meta, _ := snapshotIn(rest(m.Machine)); meta != nil {
+	if meta, _ := snapshotIn(turns(m.Machine)); meta != nil {
 		t.Error("the wall clock made a snapshot due")
 	}
 	m.UpMicros += 1_000_000
-	if meta, _ := snapshotIn(rest(m.Machine)); meta == nil {
+	if meta, _ := snapshotIn(turns(m.Machine)); meta == nil {
 		t.Error("a second made no snapshot due")
 	}
 }
@@ -168,7 +168,7 @@ func TestBatchesOutwaitAnApplierThatASnapshotSlowsDown(t *testing.T) {
 		"not on a full disk": {hasSnapshot: true, isStuck: true, waitMs: 2000},
 		"not at other times": {waitMs: 2000},
 	} {
-		m := newAlone(t)
+		m := newPlayer(t)
 		m.snapshot.running = test.hasSnapshot
 		if test.isStuck {
 			m.Raise(Problem{Name: ProblemNoRoomForValues})
@@ -179,7 +179,9 @@ func TestBatchesOutwaitAnApplierThatASnapshotSlowsDown(t *testing.T) {
 		for _, line := range append(long, "SET k v", "GET k") { // the applier gets only the first MB
 			batches = append(batches, batchOf(line))
 			m.Submit(batches[len(batches)-1])
-			queued = append(queued, rest(m.Machine).Apply...)
+			for range 2 {
+				queued = append(queued, slices.DeleteFunc(turns(m.Machine).Apply, m.executeElsewhere)...)
+			}
 		}
 		for ms := int64(0); ms < test.waitMs+500; ms += 50 {
 			m.snapshot.running = test.hasSnapshot && ms < test.waitMs
@@ -207,7 +209,7 @@ func TestAMemberGetsNoSnapshotOfDeletedData(t *testing.T) {
 		"most data have gone":      {100 << 20, false, false},
 		"no newer one is possible": {100 << 20, true, true},
 	} {
-		n := newLarge(t, fsm.LevelNewSnapshots)
+		n := newLarge(t)
 		n.want("FLUSHALL", "+OK\r\n")
 		n.SnapshotFileBytes, n.snapshot.failed = test.fileBytes, test.hasFailed
 		n.sendSnapshots([]raft.NodeID{"n2"})
@@ -227,7 +229,7 @@ func TestAFailedTransferGetsFilesWithLessGarbage(t *testing.T) {
 		"the member has had it": {valueBytes: 100 << 20, isSent: true},
 		"a cleaning runs":       {valueBytes: 100 << 20, isCleaning: true},
 	} {
-		n := newLarge(t, fsm.LevelNewSnapshots)
+		n := newLarge(t)
 		n.want("FLUSHALL", "+OK\r\n")
 		n.disk.report.ValueBytes, n.disk.isInCycle = test.valueBytes, test.isCleaning
 		n.sendSnapshots([]raft.NodeID{"n2"})
@@ -240,7 +242,7 @@ func TestAFailedTransferGetsFilesWithLessGarbage(t *testing.T) {
 
 func TestKeysHaveShrunkUntilTheNextFullSnapshot(t *testing.T) {
 	slow.Test(t)
-	n := newLarge(t, fsm.LevelNewSnapshots)
+	n := newLarge(t)
 	n.limits.SnapshotBytes = 1 << 30
 	n.want("EVAL for--[[]]i=1,2e4--[[]]do(redis).call('set',('k'):rep(900)..i,1)end 0", "$-1\r\n")
 	before := n.hasShrunk()

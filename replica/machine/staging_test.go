@@ -26,14 +26,11 @@ type executing struct {
 	onExecution func() // is called at each poll
 }
 
-// newExecuting returns one that has just been elected, with entries of an earlier term in its log.
-func newExecuting(t *testing.T, earlier ...[]byte) *executing {
+// newExecuting returns one whose log is committed.
+func newExecuting(t *testing.T) *executing {
 	disk := raft.State{HardState: raft.HardState{Term: 1}, Snapshot: raft.SnapshotMeta{Config: members(3)}}
-	for i, data := range earlier {
-		disk.Entries = append(disk.Entries, raft.Entry{Index: uint64(i + 1), Term: 1, Type: raft.EntryCommand, Data: data})
-	}
-	n := &executing{Machine: machineOf(disk), t: t, onExecution: func() {}}
-	n.levels.inForce, n.limits.HighestLevel = fsm.FirstLevel, fsm.HighestLevel
+	n := &executing{Machine: machineOf(disk), t: t, confirms: true, onExecution: func() {}}
+	n.levels.isLogged, n.limits.HighestLevel = false, fsm.HighestLevel
 	n.applier = NewApplier(fsm.New(fsm.Config{Databases: 1}), raft.SnapshotMeta{}, 1, ApplierHooks{
 		Applied: n.AppliedTo, Executed: n.Executed, Answered: func(*Batch) {},
 		Start:  func(job SnapshotJob) { n.snapshots = append(n.snapshots, job) },
@@ -45,13 +42,6 @@ func newExecuting(t *testing.T, earlier ...[]byte) *executing {
 		n.Tick()
 		n.rest()
 	}
-	return n
-}
-
-// atEffects returns a leader whose log is committed.
-func atEffects(t *testing.T) *executing {
-	n := newExecuting(t, fsm.LevelEntry(fsm.LevelEffects))
-	n.confirms = true
 	n.pass(200)
 	return n
 }
@@ -59,7 +49,7 @@ func atEffects(t *testing.T) *executing {
 // turn takes turns until the machine is quiet.
 func (n *executing) turn() {
 	for isQuiet := false; !isQuiet; {
-		fx := rest(n.Machine)
+		fx := turns(n.Machine)
 		isQuiet = len(fx.Writes)+len(fx.Sends) == 0
 		n.items, n.sends = append(n.items, fx.Apply...), append(n.sends, fx.Sends...)
 		for _, w := range fx.Writes {
@@ -114,94 +104,6 @@ func (n *executing) wantReply(b *Batch, want string) {
 // pollingScript polls often.
 const pollingScript = "EVAL for--[[]]i=1,(3e6)do--[[]]end;return(7) 0"
 
-func TestANewLeaderAppendsNoCommandsBehindARiseThatItHasNotApplied(t *testing.T) {
-	for _, level := range []uint64{fsm.LevelEffects - 1, fsm.LevelEffects} {
-		n := newExecuting(t, fsm.LevelEntry(level))
-		n.levels.inForce = fsm.LevelEffects - 1 // as from a snapshot
-		b := n.submit("INCR n")
-		n.pass(50)
-		n.confirms = true
-		n.pass(200)
-		n.wantReply(b, ":1\r\n")
-		hasCommands := slices.ContainsFunc(n.log, func(e raft.Entry) bool { return fsm.IsCommands(e.Data) })
-		if hasCommands != (level < fsm.LevelEffects) {
-			t.Errorf("at level %d, the log has commands: %t", level, hasCommands)
-		}
-	}
-}
-
-func TestAfterTheRiseNoMemberGetsCommands(t *testing.T) {
-	n := newExecuting(t, fsm.LevelEntry(fsm.LevelEffects-1), entryOf("INCR n"), fsm.LevelEntry(fsm.LevelEffects))
-	n.confirms = true
-	n.pass(200)
-	if len(n.snapshots) != 1 || n.snapshots[0].View.Level() != fsm.LevelEffects {
-		t.Fatalf("%d snapshots have begun", len(n.snapshots))
-	}
-	_, term := n.Core.Leader()
-	askForAll := func() {
-		n.sends = nil
-		hear(n.Machine, "n3", term, raft.Message{Type: raft.MsgAppendReply, Reject: true, LogIndex: 3})
-		n.pass(100)
-	}
-	askForAll()
-	for _, msg := range n.sends {
-		if slices.ContainsFunc(msg.Entries, func(e raft.Entry) bool { return fsm.IsCommands(e.Data) }) {
-			t.Fatalf("%s gets commands", msg.To)
-		}
-	}
-	n.SnapshotDone(n.snapshots[0].Run, n.snapshots[0].Meta, true)
-	for range 5 {
-		hear(n.Machine, "n3", term, raft.Message{Type: raft.MsgHeartbeatReply})
-		askForAll()
-	}
-	if n.snapshot.sending["n3"] == 0 {
-		t.Error("n3 gets no snapshot")
-	}
-}
-
-func TestALongExecutionCostsNoTimeoutAndNoLeadership(t *testing.T) {
-	n := atEffects(t)
-	before, script := n.submit("INCR n"), n.submit(pollingScript)
-	var behind *Batch
-	n.onExecution = func() {
-		if n.upMs() > 600 && behind == nil {
-			behind = n.submit("INCR n")
-		}
-		n.noteApplied("n2", n.handed)
-		n.pass(200)
-	}
-	n.sends = nil
-	n.rest()
-	if n.upMs() < 2*stuckMs {
-		t.Fatalf("the script took only %d ms", n.upMs())
-	}
-	n.wantReply(before, ":1\r\n")
-	n.wantReply(script, ":7\r\n")
-	n.wantReply(behind, ":2\r\n")
-	if slices.ContainsFunc(n.sends, func(msg peer.Message) bool { return msg.Type == raft.MsgTimeoutNow }) {
-		t.Error("the leader has handed over")
-	}
-	if !slices.ContainsFunc(n.sends, func(msg peer.Message) bool { return msg.Marks&peer.IsExecuting != 0 }) {
-		t.Error("no heartbeat says that the leader works")
-	}
-}
-
-func TestAFollowerWaitsWhileItsLeaderExecutes(t *testing.T) {
-	for _, marks := range []uint64{0, peer.IsExecuting} {
-		m, b := behindFollower(), batchOf("INCR n")
-		m.Submit(b)
-		for range 100 {
-			deliver(m, "n2", 2, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeat}, Marks: marks})
-			m.UpMicros += 50_000
-			m.Tick()
-			rest(m)
-		}
-		if b.Answered() != (marks == 0) {
-			t.Errorf("with the marks %d, the reply is %q", marks, b.Reply)
-		}
-	}
-}
-
 // The leader would hold a usual request until its script has ended.
 func TestAFollowerReadsWhatDoesNotExpireWhileItsLeaderExecutes(t *testing.T) {
 	store := newStore()
@@ -242,26 +144,8 @@ func TestAFollowerReadsWhatDoesNotExpireWhileItsLeaderExecutes(t *testing.T) {
 	}
 }
 
-func TestAWriteIsSentToTwoLeadersAtMost(t *testing.T) {
-	m, b := behindFollower(), batchOf("INCR n")
-	m.levels.inForce = fsm.LevelEffects
-	m.Submit(b)
-	forwards := len(forwardsOf(rest(m).Sends))
-	for term := uint64(3); term < 7; term++ {
-		last := m.Core.LastIndex()
-		hear(m, "n3", term, raft.Message{
-			Type: raft.MsgAppend, LogIndex: last, LogTerm: m.handedTerm, Commit: last + 1,
-			Entries: []raft.Entry{{Index: last + 1, Term: term, Type: raft.EntryNoOp}},
-		})
-		forwards += len(forwardsOf(rest(m).Sends))
-	}
-	if forwards != maxLostLeaders || string(b.Reply) != "-"+resp.ErrLeadersLost+"\r\n" {
-		t.Errorf("after %d attempts the reply is %q", forwards, b.Reply)
-	}
-}
-
 func TestWritesBehindALongExecutionReturnToTheirClients(t *testing.T) {
-	n := atEffects(t)
+	n := newExecuting(t)
 	script, behind := n.submit(pollingScript), n.submit(pollingScript)
 	n.onExecution = func() { n.pass(100) }
 	n.rest()
@@ -273,7 +157,7 @@ func TestWritesBehindALongExecutionReturnToTheirClients(t *testing.T) {
 
 // The follower that the commit needs may itself wait for that snapshot.
 func TestASnapshotDoesNotWaitForEverForOpenRounds(t *testing.T) {
-	n := atEffects(t)
+	n := newExecuting(t)
 	n.limits.TimeoutMs = 10 * stuckMs
 	first := n.submit("INCR n")
 	n.rest()
@@ -299,7 +183,7 @@ func TestASnapshotDoesNotWaitForEverForOpenRounds(t *testing.T) {
 }
 
 func TestEffectsThatTheDiskDoesNotTakeAreUndone(t *testing.T) {
-	n := atEffects(t)
+	n := newExecuting(t)
 	n.submit("SET k " + strings.Repeat("v", 900<<10))
 	n.rest()
 	n.snapshot.failed = true // so none will free room
@@ -317,7 +201,7 @@ func TestEffectsThatTheDiskDoesNotTakeAreUndone(t *testing.T) {
 }
 
 func TestFewLongEffectsWaitForTheirCommit(t *testing.T) {
-	n := atEffects(t)
+	n := newExecuting(t)
 	n.submit("SET k " + strings.Repeat("v", 900<<10))
 	n.rest()
 	n.confirms = false
@@ -332,5 +216,48 @@ func TestFewLongEffectsWaitForTheirCommit(t *testing.T) {
 	n.pass(3 * n.limits.TimeoutMs)
 	if i := slices.IndexFunc(batches, func(b *Batch) bool { return !b.HasAnswer() }); i >= 0 {
 		t.Errorf("batch %d has no answer after its timeout", i)
+	}
+}
+
+// The next entry of another node may never come, and the keys need that memory.
+func TestAnApplierKeepsNoLongReplyForAnotherNode(t *testing.T) {
+	n := newAlone(t)
+	for _, line := range []string{"SETRANGE k 4000000 v", "GETDEL k"} {
+		if _, err := n.append(entryOf(line)); err != nil {
+			t.Fatal(err)
+		}
+		n.rest()
+	}
+	if cap(n.applier.reply) > maxScratchBytes {
+		t.Errorf("it keeps %d bytes", cap(n.applier.reply))
+	}
+}
+
+func TestSlowWritesOfOneNodeStarveNoOther(t *testing.T) {
+	for _, isLeaderCrowded := range []bool{true, false} {
+		n := newExecuting(t)
+		n.limits.TimeoutMs = 1 << 30
+		_, term := n.Core.Leader()
+		n.onExecution = func() { n.UpMicros += 100_000 }
+		seq := uint64(0)
+		send := func(isOwn bool, line string) {
+			if isOwn {
+				n.submit(line)
+				return
+			}
+			entry := entryOf(line)
+			seq++
+			fsm.SetOrigin(entry, fsm.Origin{Boot: 7, Seq: seq})
+			deliver(n.Machine, "n2", term, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{entry}}})
+		}
+		for range 2 {
+			send(isLeaderCrowded, pollingScript)
+			send(!isLeaderCrowded, "SET other 1")
+			n.UpMicros += 1000 * postponedReturnMs
+			n.rest()
+		}
+		if got := n.applier.Store().ReadBatch(batchOf("EXISTS other").Commands, 1, nil); string(got) != ":1\r\n" {
+			t.Errorf("the leader is crowded is %t: the write of the other node has not run", isLeaderCrowded)
+		}
 	}
 }

@@ -77,7 +77,8 @@ func (m *Machine) heardStuck(msg *peer.Message) {
 	}
 	skipsLog := msg.StuckAt > 0 && m.leadsUpTo(msg, msg.StuckAt) && m.maySkipLog(msg)
 	m.stuck.skipsLog.set(msg.From, skipsLog)
-	if skipsLog && !m.sendSnapshotAfter(msg.From, msg.StuckAt) && m.Core.LastIndex() <= msg.StuckAt {
+	endsThere := m.Core.LastIndex() <= msg.StuckAt && len(m.staging.entries) == 0
+	if skipsLog && !m.sendSnapshotAfter(msg.From, msg.StuckAt) && endsThere {
 		_, _ = m.append(fsm.AppendEntry(nil, nil)) // the next reply tries again
 	}
 }

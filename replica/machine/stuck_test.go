@@ -33,7 +33,7 @@ func TestAFollowerReportsOnlyALastingLackOfRoom(t *testing.T) {
 func leaderOf(t *testing.T, config raft.Configuration) *Machine {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
 	lead(t, m)
-	m.levels.inForce, m.memory.data.used = fsm.LevelNewSnapshots, 100
+	m.memory.data.used = 100
 	return m
 }
 
@@ -56,6 +56,7 @@ func TestAStuckFollowerSkipsItsLogOnlyIfThatHelpsAndHarmsNobody(t *testing.T) {
 		reply.Type, reply.From, reply.Term = raft.MsgHeartbeatReply, "n2", before.Term
 		m.heardStuck(&reply)
 		m.heardStuck(&reply)
+		rest(m)
 		entries := &peer.Message{Message: raft.Message{Type: raft.MsgAppend, To: "n2", Entries: make([]raft.Entry, 1)}}
 		hasOneMore := m.Core.LastIndex() == before.LastIndex+1 // for a snapshot beyond the follower's log
 		if m.isForSkippedLog(entries) != test.skips || hasOneMore != test.skips {
@@ -85,7 +86,7 @@ func TestANewMemberWithoutRoomGetsNoVote(t *testing.T) {
 		config.Members[1].Role = raft.Joining
 		m := leaderOf(t, config)
 		m.disk.limit.bytes, m.diskFull = test.ofLeader, test.isLeaderFull
-		reply := peer.Message{MaxOnDisk: test.maxOnDisk, MaxData: test.maxData}
+		reply := peer.Message{MaxOnDisk: test.maxOnDisk, MaxMemory: test.maxData}
 		reply.Type, reply.From, reply.LowDisk = raft.MsgHeartbeatReply, "n2", test.isFull
 		m.heardMaxMemory(&reply)
 		m.reportMemory()
@@ -93,14 +94,6 @@ func TestANewMemberWithoutRoomGetsNoVote(t *testing.T) {
 			t.Errorf("%+v: the problems are %v", test, m.Problems())
 		}
 	}
-}
-
-// writeOf returns a write of n with its entry, which the applier has not got yet.
-func writeOf(n *alone, line string) (*Batch, ApplyItem) {
-	b := batchOf(line)
-	n.Submit(b)
-	items := rest(n.Machine).Apply
-	return b, items[slices.IndexFunc(items, func(item ApplyItem) bool { _, is := item.(*ApplyEntry); return is })]
 }
 
 func TestADiscardEndsAllWorkOnTheOldState(t *testing.T) {
@@ -112,8 +105,8 @@ func TestADiscardEndsAllWorkOnTheOldState(t *testing.T) {
 		a.hooks.SnapshotIndex = func() uint64 { return a.index }
 		a.hooks.LacksRoom = func() bool { return !isInEntry }
 		a.store.OnPoll(func(bool) { a.AbandonEntry() })
-		long, first := writeOf(n, "EVAL while(true)do(pcall)(redis.call,'incr','n')end 0")
-		short, second := writeOf(n, "SET k v")
+		leader, long, short := newStore(), batchOf(setsManyKeys), batchOf("SET k v")
+		first, second := forwardedWrite(leader, a.index+1, long), forwardedWrite(leader, a.index+2, short)
 		read := batchOf("GET n")
 		for _, items := range [][]ApplyItem{{first, second, BeginSnapshot{}, LocalRead{read}}, {DiscardState{9}}} {
 			if err := a.Round(items); err != nil {
@@ -145,7 +138,8 @@ func TestASnapshotOfTheLeaderEndsAStuckEntry(t *testing.T) {
 			}
 			a.AbandonEntry()
 		})
-		long, entry := writeOf(n, "EVAL while(true)do(pcall)(redis.call,'incr','n')end 0")
+		long := batchOf(setsManyKeys)
+		entry := forwardedWrite(newStore(), a.index+1, long)
 		install := InstallSnapshot{raft.SnapshotMeta{Index: 99, Term: 1}}
 		rounds := [][]ApplyItem{{entry}, {install}}
 		if isInSameRound {
@@ -178,7 +172,8 @@ func TestALaterSnapshotEndsAStuckLoad(t *testing.T) {
 			t.Errorf("it reports the state at %d", st.Index)
 		}
 	}
-	write, entry := writeOf(n, "SET k v")
+	write := batchOf("SET k v")
+	entry := forwardedWrite(newStore(), 51, write)
 	for _, items := range [][]ApplyItem{
 		{InstallSnapshot{raft.SnapshotMeta{Index: 50}}, entry}, {InstallSnapshot{raft.SnapshotMeta{Index: 99}}},
 	} {
