@@ -60,11 +60,6 @@ func TestLeaderAnnouncesNothing(t *testing.T) {
 			s.cfg.PromiseMicros = 1000
 			return s
 		},
-		"to an older version": func() *solo {
-			s := settledLeader(t, 3)
-			s.ack(1, "2")
-			return s
-		},
 		"before its no-op is committed": func() *solo {
 			s := newSolo(t, 3, HardState{Term: 1}, logOf(1))
 			s.win()
@@ -139,7 +134,6 @@ func TestReadOfTheLeaderCoversAnnouncements(t *testing.T) {
 	}{
 		"the follower may have committed": {[]from{{"2", reply(2)}, {"3", reply(1)}}, nil},
 		"the follower is silent":          {[]from{{"3", reply(1)}}, nil},
-		"it is now an older version":      {[]from{{"2", reply(0)}}, nil},
 		"its report is older than the read": {
 			[]from{{"3", reply(1)}, {"2", Message{Type: MsgHeartbeatReply, Durable: 1}}}, nil,
 		},

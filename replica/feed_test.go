@@ -11,7 +11,6 @@ import (
 	"sync"
 	"testing"
 
-	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/replica/changes"
 )
@@ -222,49 +221,28 @@ func TestFeedOfAFollowerBeginsAndEndsUnderWrites(t *testing.T) {
 	}
 }
 
-// staller lets an entry wait after the change of the key "stall".
-type staller struct {
-	hearer
-	wait func()
-}
-
-func (s *staller) Changed(c *fsm.Change) {
-	if string(c.Key) == "stall" {
-		s.wait()
-	}
-}
-
-// The node stops in the middle of an entry. The feed has got its first changes, and must not keep them.
-func TestInterruptedEntryIsAppliedOnceAfterARestart(t *testing.T) {
+// The node stops in the middle of a batch. Neither the state nor the feed may keep its first changes.
+func TestAnInterruptedExecutionLeavesNothing(t *testing.T) {
 	t.Parallel()
-	stalled, quit := make(chan struct{}), make(chan chan struct{}, 1)
-	listener := &staller{wait: func() {
-		close(stalled)
-		<-<-quit
-	}}
 	g := newGroup(t, 1, func(c *Config) {
-		c.Store.HighestLevel = fsm.LevelEffects - 1 // an entry of effects is never interrupted
-		c.Listener, c.Changes = listener, changes.New(changes.Config{Dir: c.DataDir.Path + "/changes", Log: c.Log})
+		c.Changes = changes.New(changes.Config{Dir: c.DataDir.Path + "/changes", Log: c.Log})
 	})
 	g.want(0, ":1\r\n", "INCR before")
 	stopped, failed := g.nodes[0], make(chan error)
-	quit <- stopped.life.quit
-	big := "SET big " + strings.Repeat("x", 300<<10) // it fills a frame of the feed
+	before := stopped.apply.progress.Load()
 	go func() {
-		const script = "redis.call('incr','n')for--[[]]i=1,(5e6)do--[[]]end;redis.call('incr','n')"
-		failed <- stopped.Execute(batchOf("INCR n", big, "INCR stall", "EVAL "+script+" 0"))
+		failed <- stopped.Execute(batchOf("INCR n", "EVAL redis.call('incr','n')while(1)do--[[]]end 0"))
 	}()
-	<-stalled
+	await.Until(t, "the script runs", func() bool { return stopped.apply.progress.Load() > before+10 })
 	g.close(0)
 	if err := <-failed; err == nil || !stopped.apply.applier.Store().WasInterrupted() {
-		t.Fatalf("the entry was not interrupted: %v", err)
+		t.Fatalf("the batch was not interrupted: %v", err)
 	}
 
-	listener.wait = func() {}
 	g.open(0)
-	g.want(0, "$1\r\n3\r\n+OK\r\n", "GET n", "SET end 1")
+	g.want(0, ":0\r\n+OK\r\n", "EXISTS n", "SET end 1")
 	lines, gap := readFeed(t, g.nodes[0].config.Changes, changes.EndOf(0), "end")
-	keys := []string{"before", "n", "big", "stall", "n", "n", "end"}
+	keys := []string{"before", "end"}
 	hasKey := func(line, key string) bool { return strings.Contains(line, strconv.Quote(key)) }
 	if gap != nil || !slices.EqualFunc(lines, keys, hasKey) {
 		t.Errorf("the feed has %.60q, want changes of %q: %v", lines, keys, gap)

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -18,7 +17,6 @@ import (
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
-	"redoubt/replica/machine"
 	"redoubt/replica/memory"
 	"redoubt/wal"
 )
@@ -150,4 +148,3 @@ func TestWritesBelowTheLowestLevelAreRefusedAndNotTouched(t *testing.T) {
 		}
 	}
 }
-

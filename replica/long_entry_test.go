@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/wal"
 )
@@ -90,7 +89,6 @@ func TestLongEntryCrossesSlowLinksAndDisks(t *testing.T) {
 	defer close(p.tokens)
 	g.want(0, "+OK\r\n", "SET a 1")
 	leader := g.leader()
-	await.Until(t, "the level of effects", func() bool { return g.nodes[leader].Recent().Level >= fsm.LevelEffects })
 	term, reply := g.nodes[leader].Status().Term, make(chan string, 1)
 	go func() { reply <- g.do(leader, "SET long "+strings.Repeat("v", valueBytes)) }()
 	steps := 0

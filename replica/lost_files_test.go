@@ -8,7 +8,6 @@ import (
 
 	"redoubt/internal/await"
 	"redoubt/internal/slow"
-	"redoubt/replica/machine"
 )
 
 func TestDeletedFileIsAProblemAndNoStop(t *testing.T) {
@@ -39,11 +38,11 @@ func TestDeletedFileIsAProblemAndNoStop(t *testing.T) {
 		if lost := n.lostFile(); lost != path {
 			t.Errorf("%q is lost, want %q", lost, path)
 		}
-		n.apply.load.Store(&machine.SnapshotLoad{})
+		n.apply.loading.Store(1)
 		if lost := n.lostFile(); (lost == "") != (pattern == "snap/*.snap") {
 			t.Errorf("%s: %q is lost during a load", pattern, lost)
 		}
-		n.apply.load.Store(nil)
+		n.apply.loading.Store(0)
 		rename(away, path)
 	}
 	rename(path, away)

@@ -310,7 +310,6 @@ func TestLostMajorityIsReported(t *testing.T) {
 func TestLargeTransactionIsExecuted(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 1, nil)
-	await.Until(t, "the lowest level", func() bool { return g.nodes[0].Status().Level >= fsm.LowestLevel })
 	value := []byte(strings.Repeat("x", 16<<20))
 	exec := &fsm.Exec{}
 	for range 4 {

@@ -27,9 +27,6 @@ func TestLoadSnapshotLoadsTheRequestedOne(t *testing.T) {
 	dir := wal.Dir{Path: t.TempDir(), FS: wal.OS()}
 	config := raft.Configuration{Members: []raft.Member{{ID: "n1", Role: raft.Voter}}}
 	store := fsm.New(fsm.Config{})
-	if err := store.RaiseLevel(fsm.LowestLevel); err != nil {
-		panic(err)
-	}
 	metas := map[uint64]raft.SnapshotMeta{}
 	for _, index := range []uint64{5, 15, 61} {
 		spec, _ := registry.Commands.Resolve([][]byte{[]byte("INCR"), []byte("k")})

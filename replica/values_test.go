@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/wal"
 )
@@ -61,7 +60,6 @@ func TestNobodyWaitsForTheColdValuesOfAnother(t *testing.T) {
 			t.Parallel()
 			disk := &gatedValues{FS: wal.OS()}
 			g := newGroup(t, 1, func(c *Config) { c.DataDir.FS, c.SpillsAll = disk, true })
-			await.Until(t, "the highest level", func() bool { return g.nodes[0].Status().Level == fsm.HighestLevel })
 			g.want(0, "+OK\r\n", "SET cold "+value)
 			for i := range 100 { // they push it out of the cache
 				g.want(0, "+OK\r\n", fmt.Sprint("SET other", i, " ", value))

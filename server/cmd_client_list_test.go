@@ -211,13 +211,12 @@ func TestClientCommandsWhileANodeIsDown(t *testing.T) {
 // askedNode is a node whose RPCs to n3 a test answers.
 type askedNode struct {
 	Node
-	level uint64
-	n3    func(ctx context.Context) ([]byte, error)
+	n3 func(ctx context.Context) ([]byte, error)
 }
 
 func (n *askedNode) Recent() *replica.Status {
 	st := *n.Node.Recent()
-	st.Level, st.Unready = n.level, nil
+	st.Unready = nil
 	return &st
 }
 
@@ -261,9 +260,9 @@ func TestMemberThatServesClientsButDoesNotAnswer(t *testing.T) {
 		node       askedNode
 		timeout    time.Duration
 	}{
-		{"slow", "-TRYAGAIN", askedNode{level: fsm.LowestLevel, n3: neverAnswers}, time.Millisecond},
-		{"cut off from this node", "-TRYAGAIN", askedNode{level: fsm.LowestLevel, n3: fails(peer.ErrNotConnected)}, time.Millisecond},
-		{"overloaded", "-TRYAGAIN", askedNode{level: fsm.LowestLevel, n3: fails(peer.ErrRPCRefused)}, testTimeout},
+		{"slow", "-TRYAGAIN", askedNode{n3: neverAnswers}, time.Millisecond},
+		{"cut off from this node", "-TRYAGAIN", askedNode{n3: fails(peer.ErrNotConnected)}, time.Millisecond},
+		{"overloaded", "-TRYAGAIN", askedNode{n3: fails(peer.ErrRPCRefused)}, testTimeout},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.node.Node = nodes[0].node
@@ -277,7 +276,7 @@ func TestMemberThatServesClientsButDoesNotAnswer(t *testing.T) {
 			w.want(t, "CLIENT UNBLOCK "+w.id(t), ":0\r\n")
 		})
 	}
-	w := dial(t, "tcp", serveAsked(t, &askedNode{nodes[0].node, fsm.LowestLevel, neverAnswers}, time.Hour))
+	w := dial(t, "tcp", serveAsked(t, &askedNode{nodes[0].node, neverAnswers}, time.Hour))
 	w.want(t, "CLIENT KILL ID "+b.id(t), ":1\r\n") // does not wait for n3
 }
 
@@ -287,7 +286,7 @@ func TestEndlessListOfAnotherNode(t *testing.T) {
 		t.Skip("reads more than 64 MB")
 	}
 	page := fmt.Appendf(nil, `{"next":1,"lines":"%s"}`, strings.Repeat("A", 1<<20))
-	node := &askedNode{startConnected(t, nil)[0].node, fsm.LowestLevel, func(ctx context.Context) ([]byte, error) { return page, ctx.Err() }}
+	node := &askedNode{startConnected(t, nil)[0].node, func(ctx context.Context) ([]byte, error) { return page, ctx.Err() }}
 	dial(t, "tcp", serveAsked(t, node, testTimeout)).wantError(t, "CLIENT LIST", "-ERR The list of n3")
 }
 
@@ -304,7 +303,7 @@ func TestEachPageWaitsForTheHeap(t *testing.T) {
 	t.Parallel()
 	var runtime garbageRuntime
 	pages := 0
-	node := &askedNode{startConnected(t, nil)[0].node, fsm.LowestLevel, func(context.Context) ([]byte, error) {
+	node := &askedNode{startConnected(t, nil)[0].node, func(context.Context) ([]byte, error) {
 		if runtime.fill() {
 			t.Errorf("page %d is requested while the heap is full", pages)
 		}
@@ -319,7 +318,7 @@ func TestEachPageWaitsForTheHeap(t *testing.T) {
 func TestEachPageHasItsOwnTimeout(t *testing.T) {
 	t.Parallel()
 	var deadlines []time.Time
-	node := &askedNode{startConnected(t, nil)[0].node, fsm.LowestLevel, func(ctx context.Context) ([]byte, error) {
+	node := &askedNode{startConnected(t, nil)[0].node, func(ctx context.Context) ([]byte, error) {
 		deadline, _ := ctx.Deadline()
 		deadlines = append(deadlines, deadline)
 		if len(deadlines) == 1 {
@@ -339,7 +338,7 @@ func TestOpenQueriesAreLimited(t *testing.T) {
 	var open, most atomic.Int64
 	var mu sync.Mutex
 	release := make(chan struct{})
-	node := &askedNode{startConnected(t, waitsForReports)[0].node, fsm.LowestLevel, func(ctx context.Context) ([]byte, error) {
+	node := &askedNode{startConnected(t, waitsForReports)[0].node, func(ctx context.Context) ([]byte, error) {
 		mu.Lock()
 		most.Store(max(most.Load(), open.Add(1)))
 		mu.Unlock()

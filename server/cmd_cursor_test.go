@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/server/config"
 )
@@ -16,7 +15,6 @@ const sortedNumbers = "FT.AGGREGATE numbers * SORTBY 1 @n MAX 10000 WITHCURSOR"
 
 // withNumbers returns a client of a node that has an index on the numbers from 0 on.
 func withNumbers(t *testing.T, in *instance, count int) *wire {
-	await.Until(t, "the highest level", func() bool { return in.node.Recent().Level == fsm.HighestLevel })
 	w := dial(t, "tcp", in.addr)
 	lines := []string{"FT.CREATE numbers PREFIX 1 n: SCHEMA n NUMERIC"}
 	for n := range count {

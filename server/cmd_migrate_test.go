@@ -13,7 +13,6 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/fsm"
 	"redoubt/internal/slow"
 	"redoubt/replica"
 	"redoubt/resp"
@@ -69,7 +68,6 @@ func TestMigrate(t *testing.T) {
 func TestMigrateToOtherVersions(t *testing.T) {
 	t.Parallel()
 	in := start(t, nil)
-	awaitField(t, dial(t, "tcp", in.addr), "INFO raft", fmt.Sprint("raft_command_level:", fsm.HighestLevel))
 	for version, expiresFields := range map[redistest.Version]bool{
 		redistest.Redis70: false, redistest.Redis72: false, redistest.Redis8: true, redistest.Valkey9: true,
 	} {

@@ -151,7 +151,6 @@ func TestPauseStopsClientsThatWaitForATime(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	operator, other := dial(t, "tcp", nodes[0].addr), dial(t, "tcp", nodes[1].addr)
-	awaitField(t, operator, "INFO raft", fmt.Sprint("raft_command_level:", fsm.HighestLevel))
 	for _, c := range []struct{ waits, soon, check, unchanged, reply string }{
 		{"XREADGROUP GROUP g a BLOCK %d CLAIM 3600000 STREAMS s >", "XCLAIM s g dead 0 1-1 IDLE 3599999", "XPENDING s g IDLE 3600001 - + 1", "dead", "1-1"},
 		{"REDOUBT LOCK l a 3600000 BLOCK %d", "PEXPIRE l 1", "EXISTS l", ":0", "$19"},

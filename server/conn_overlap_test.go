@@ -86,16 +86,14 @@ func forOverlap(t *testing.T, test func(s *overlapScene)) {
 	for _, loops := range []int{1, 0} {
 		t.Run(fmt.Sprint(loops, " loops"), func(t *testing.T) {
 			edit := func(v *config.Settings) { v.EventLoops = loops }
-			withTrials := func(c *replica.Config) {
+			withHeap := func(c *replica.Config) {
 				patient(c)
 				c.Heap = memory.NewHeap(4<<30, nil)
 			}
-			nodes := startNodes(t, 3, edit, withTrials, func(n Node) Node { return &farNode{Node: n} })
+			nodes := startNodes(t, 3, edit, withHeap, func(n Node) Node { return &farNode{Node: n} })
 			s := &overlapScene{t: t, instance: nodes[(leaderOf(t, nodes)+1)%3]}
 			s.far, s.other = s.Server.node.(*farNode), dial(t, "tcp", s.addr)
-			awaitField(t, s.other, "INFO raft", fmt.Sprint("raft_command_level:", fsm.HighestLevel))
 			awaitField(t, s.other, "CONFIG SET command-max-steps 260000 script-max-steps 130000", "+OK")
-			await.Until(t, "the status has the level", func() bool { return s.far.Recent().Level == fsm.HighestLevel })
 			test(s)
 		})
 	}
@@ -174,7 +172,7 @@ func TestOverlappingBatchesHaveTheRepliesOfOneBatchAfterTheOther(t *testing.T) {
 	})
 }
 
-func TestOverlappingWriteThatNeedsATrialRunsAlone(t *testing.T) {
+func TestALargeOverlappingWriteKeepsItsPlace(t *testing.T) {
 	slow.Test(t)
 	const loop = `EVAL "local i = 0 while i < 20000000 do i = i + 1 end return redis.call(unpack(ARGV))" 0 INCR n`
 	forOverlap(t, func(s *overlapScene) {

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -15,7 +16,6 @@ import (
 	"redoubt/internal/slow"
 	"redoubt/replica"
 	"redoubt/replica/machine"
-	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/config"
 )
@@ -77,7 +77,6 @@ func newPartsScene(t *testing.T, size int) *partsScene {
 	s.nodes = startNodes(t, size, nil, func(*replica.Config) {}, func(n Node) Node { return gapNode{n, &s.next} })
 	s.instance = s.nodes[(leaderOf(t, s.nodes)+1)%size]
 	s.client, s.other = dial(t, "tcp", s.addr), dial(t, "tcp", s.addr)
-	awaitField(t, s.other, "INFO raft", fmt.Sprint("raft_command_level:", fsm.HighestLevel))
 	awaitField(t, s.other, "CONFIG SET command-max-steps 260000 script-max-steps 130000", "+OK")
 	return s
 }
@@ -455,14 +454,33 @@ func TestInvalidationsLeaveInAPauseBetweenParts(t *testing.T) {
 	awaitInvalidationOfK()
 }
 
-// withBurstsAndTrials keeps a node at the last level at which the counts of a write decide whether it is postponed.
-func withBurstsAndTrials(c *replica.Config) {
-	c.Heap, c.Store.HighestLevel = memory.NewHeap(2<<30, nil), fsm.LevelEffects-1
+// postponeWrites keeps the applier of a leader busy while send runs, and then for so long that it postpones the writes
+// that it has got meanwhile.
+func postponeWrites(t *testing.T, in *instance, send func()) {
+	t.Helper()
+	isBusy, sent, done := make(chan struct{}), make(chan struct{}), make(chan error)
+	b := machine.NewBatch()
+	b.Commands = append(b.Commands, commandOf(0, "DBSIZE"))
+	b.Stopwatch = &fsm.Stopwatch{NowNs: sync.OnceValue(func() int64 {
+		close(isBusy)
+		<-sent
+		await.Until(t, "a write waits", func() bool { return in.node.Recent().PendingWrites > 0 })
+		time.Sleep(3200 * time.Millisecond)
+		return 0
+	})}
+	go func() { done <- in.node.Execute(b) }()
+	<-isBusy
+	send()
+	close(sent)
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
 }
 
 // The end of a connection cannot pass the bytes that the node has not read.
-func TestALargeWriteThatHasWaitedLongIsRefusedIfItsSocketIsFull(t *testing.T) {
-	const needsTrial = `EVAL "local s = ('x'):rep(2^19) for i = 1, 2000 do local _ = s == s end return 7" 0` + "\r\n"
+func TestAPostponedWriteThatHasWaitedLongIsRefusedIfItsSocketIsFull(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux tells what a socket has")
 	}
@@ -475,42 +493,40 @@ func TestALargeWriteThatHasWaitedLongIsRefusedIfItsSocketIsFull(t *testing.T) {
 		{time.Minute, 100, ":7\r\n"},
 		{-time.Hour, 48 << 10, ":7\r\n"},
 	} {
-		in := startNodes(t, 1, nil, withBurstsAndTrials)[0]
+		in := start(t, nil)
 		in.now = func() time.Time { return time.Now().Add(-test.waited) }
 		w := dial(t, "tcp", in.addr)
-		awaitField(t, w, "CONFIG GET maxmemory-pinned", fmt.Sprint(1<<30))
-		awaitField(t, w, "INFO raft", fmt.Sprint("raft_command_level:", fsm.LevelEffects-1))
-		w.send(t, needsTrial+encoded("ECHO", strings.Repeat("x", test.behindBytes)))
+		postponeWrites(t, in, func() { w.send(t, "INCRBY n 7\r\n"+encoded("ECHO", strings.Repeat("x", test.behindBytes))) })
 		if got := w.reply(t); got != test.want {
 			t.Errorf("%+v: the reply is %.100q", test, got)
 		}
 	}
 }
 
-func TestOfABurstOnlyTheClientsThatWaitAreAllServed(t *testing.T) {
+func TestOfPostponedWritesOnlyThoseWhoseClientsWaitAreAllServed(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	const clients = 8
-	heavy := `EVAL "for i = 1, 410 do redis.call('pfmerge', 'long', unpack(ARGV)) end return redis.call('incr', 'n')" 0` +
-		strings.Repeat(" x", 830) + "\r\n"
+	const write = "INCR n\r\n"
 	for _, haveLeft := range []bool{false, true} {
-		in := startNodes(t, 1, nil, withBurstsAndTrials)[0]
+		in := start(t, nil)
 		in.now = func() time.Time { return time.Now().Add(-time.Minute) } // so each batch has waited long
 		other := dial(t, "tcp", in.addr)
-		awaitField(t, other, "INFO raft", fmt.Sprint("raft_command_level:", fsm.LevelEffects-1))
-		awaitField(t, other, "CONFIG GET maxmemory-pinned", fmt.Sprint(1<<30))
 		var all []*wire
 		for range clients {
 			all = append(all, dial(t, "tcp", in.addr))
 		}
 		other.do(t, "RPUSH q"+strings.Repeat(" job", clients))
-		for i, c := range all {
-			c.send(t, []string{heavy, "MULTI\r\nCLIENT SETNAME a\r\n" + heavy + "EXEC\r\n", "BLPOP q 0\r\n"}[i%3])
-			if haveLeft {
-				_ = c.Conn.(*net.TCPConn).CloseWrite() // closed fails otherwise
-			} else {
-				c.send(t, "QUIT\r\n")
+		postponeWrites(t, in, func() {
+			for i, c := range all {
+				c.send(t, []string{write, "MULTI\r\nCLIENT SETNAME a\r\n" + write + "EXEC\r\n", "BLPOP q 0\r\n"}[i%3])
+				if haveLeft {
+					_ = c.Conn.(*net.TCPConn).CloseWrite() // closed fails otherwise
+				} else {
+					c.send(t, "QUIT\r\n")
+				}
 			}
-		}
+		})
 		served, popped, refused := 0, 0, 0
 		for _, c := range all {
 			replies := c.closed(t)

@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/internal/slow"
 	"redoubt/internal/tlsconf"
@@ -270,7 +269,6 @@ func TestPipelineDoesWhatItsCommandsDoAlone(t *testing.T) {
 	nodes := startNodes(t, 3, limit, patient)
 	pipelined, alone := dial(t, "tcp", nodes[(leaderOf(t, nodes)+1)%3].addr), dial(t, "tcp", start(t, limit).addr)
 	for _, w := range []*wire{pipelined, alone} {
-		awaitField(t, w, "INFO raft", fmt.Sprint("raft_command_level:", fsm.HighestLevel))
 		w.do(t, fill, "SETRANGE long 400000 x", "CONFIG SET command-max-steps 100000 script-max-steps 50000")
 	}
 	seed := rand.Uint64()

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"redoubt/admin/transfer"
-	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/internal/slow"
 	"redoubt/internal/tlsconf"
@@ -354,7 +353,6 @@ func startInPieces(t *testing.T) *inPieces {
 	})
 	i := leaderOf(t, nodes)
 	c := &inPieces{T: t, leader: nodes[i], follower: nodes[(i+1)%3]}
-	await.Until(t, "the lowest level", func() bool { return c.follower.replica.Recent().Level >= fsm.LowestLevel })
 	c.operator, c.first = dial(t, "tcp", c.leader.addr), dial(t, "tcp", c.follower.addr)
 	c.firstID = c.first.id(t)
 	awaitField(t, c.operator, "CLIENT LIST", "id="+c.firstID)

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/internal/slow"
 	"redoubt/raft"
@@ -101,7 +100,6 @@ func newWaitScene(t *testing.T, kind kindOfWait, loops int) *waitScene {
 		s.node = &stuckNode{Node: n}
 		return s.node
 	})[0]
-	await.Until(t, "the highest level", func() bool { return s.replica.Recent().Level == fsm.HighestLevel })
 	s.throttle.mu.Lock()
 	s.throttle.get(addrOf(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})).wrongUntil = time.Now().Add(time.Hour)
 	s.throttle.mu.Unlock()

@@ -278,7 +278,6 @@ func TestXReadGroupWaitsForAnIdleEntry(t *testing.T) {
 	nodes := startCluster(t, 3, nil)
 	follower := nodes[(leaderOf(t, nodes)+1)%len(nodes)]
 	a, b := dial(t, "tcp", follower.addr), dial(t, "tcp", nodes[0].addr)
-	awaitField(t, a, "INFO raft", fmt.Sprint("raft_command_level:", fsm.HighestLevel))
 	b.do(t, "XADD s 1-1 k v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g dead STREAMS s >")
 	a.send(t, "XREADGROUP GROUP g a BLOCK 0 CLAIM 3600000 STREAMS s >\r\n")
 	awaitBlocked(t, follower, 1)
@@ -293,7 +292,6 @@ func TestWaitingForTheNewestEntryMissesNone(t *testing.T) {
 	t.Parallel()
 	in := start(t, nil)
 	w, reader := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
-	awaitField(t, w, "INFO raft", fmt.Sprint("raft_command_level:", fsm.HighestLevel))
 	reader.send(t, "XREAD BLOCK 0 STREAMS s +\r\n")
 	awaitField(t, w, "INFO clients", "blocked_clients:1")
 	w.do(t, "MULTI", "XADD s 1-1 a b", "XADD s 2-1 a b", "EXEC")

@@ -129,7 +129,6 @@ func TestACLLogLeavesOutMaintNotifications(t *testing.T) {
 	t.Parallel()
 	in := start(t, nil)
 	admin, w := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
-	awaitField(t, admin, "INFO raft", fmt.Sprint("raft_command_level:", fsm.HighestLevel))
 	admin.want(t, "ACL SETUSER ann on >secret +get", "+OK\r\n")
 	w.want(t, "AUTH ann secret", "+OK\r\n")
 	w.wantError(t, "CLIENT MAINT_NOTIFICATIONS ON", "NOPERM")

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -622,41 +621,6 @@ func TestKilledConnectionIsNotListed(t *testing.T) {
 		t.Error("a killed connection is in the list")
 	}
 	in.unregister(c)
-}
-
-// While a member has an older version, a client learns why a new command is refused. The test changes the
-// table of commands, so it runs alone.
-func TestNewCommandsBelowTheirLevel(t *testing.T) {
-	spec := registry.Commands.Lookup([]byte("digest"))
-	level := spec.Level
-	t.Cleanup(func() { spec.Level = level })
-	spec.Level = fsm.HighestLevel + 1
-	w := dial(t, "tcp", startNodes(t, 1, nil, func(*replica.Config) {})[0].addr)
-	for _, line := range []string{"DIGEST k", "REDOUBT ONCE 1-a DIGEST k"} {
-		w.want(t, line, "-"+resp.ErrLevel+"\r\n")
-	}
-	w.want(t, "SET DIGEST DIGEST", "+OK\r\n")
-}
-
-// Libraries must not take JSON or search for present in the middle of an upgrade.
-func TestJSONAndSearchAreUnknownBelowTheirLevel(t *testing.T) {
-	t.Parallel()
-	w := dial(t, "tcp", startNodes(t, 1, nil, func(c *replica.Config) { c.Store.HighestLevel = 4 })[0].addr)
-	for _, line := range []string{"JSON.GET", "JSON.GET k", "JSON.SET k $ 1", "FT._LIST", "FT.INFO", "FT.CURSOR DEL i 1"} {
-		w.want(t, line, "-"+resp.UnknownCommand(bytes.Fields([]byte(line)))+"\r\n")
-	}
-	dial(t, "tcp", start(t, nil).addr).want(t, "JSON.GET", "-"+resp.WrongArity("json.get")+"\r\n")
-}
-
-// The status of a node that is new or behind lacks the level of the cluster. That refuses no command. The test
-// changes the table of commands, so it runs alone.
-func TestNewCommandsOnANodeThatLacksTheLevelYet(t *testing.T) {
-	spec := registry.Commands.Lookup([]byte("digest"))
-	level := spec.Level
-	t.Cleanup(func() { spec.Level = level })
-	spec.Level = fsm.HighestLevel
-	node := &askedNode{Node: startNodes(t, 1, nil, func(*replica.Config) {})[0].node, level: fsm.FirstLevel}
-	dial(t, "tcp", serveAsked(t, node, testTimeout)).want(t, "DIGEST k", "$-1\r\n")
 }
 
 // loadingNode is a node that has read a part of its snapshot.

@@ -40,7 +40,7 @@ func TestAllRepliesAgreeWhoIsReady(t *testing.T) {
 	st.Status = machine.Status{
 		Status:   raft.Status{ID: "n1", Role: raft.Follower, Leader: "n2"},
 		CaughtUp: true,
-		Level:    fsm.LowestLevel,
+		Level:    fsm.LevelEffects,
 		Unready:  []raft.NodeID{"n1", "n2"},
 		Problems: machine.Problems{{Name: "disk_stalled", Text: "slow, very", Unready: true}},
 	}

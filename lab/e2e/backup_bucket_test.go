@@ -114,7 +114,7 @@ func newBucketSite(t *testing.T, dataBytes int, nodeArgs ...string) *bucketSite 
 	a := newTestAuthority(t)
 	s := &bucketSite{t: t, storage: &s3test.Bucket{}, rng: rand.New(rand.NewPCG(seed, 0))}
 	s.cluster = newCluster(t, 1, append(settingsOf(tlsconf.Optional, a.node), nodeArgs...)...)
-	s.cluster.startAtHighestLevel(s.cluster.nodes...)
+	s.cluster.startReady(s.cluster.nodes...)
 	server := httptest.NewUnstartedServer(s.storage)
 	server.Config.ErrorLog = log.New(io.Discard, "", 0) // handshakes are cut, too
 	server.StartTLS()

@@ -50,7 +50,7 @@ func TestBackupWhoseConnectionBreaks(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	n := c.nodes[0]
-	c.startAtHighestLevel(n)
+	c.startReady(n)
 	c.set("k", "v")
 	var left atomic.Int64
 	link, dir, step := breakingLink(t, n.Addr, &left), t.TempDir(), 1

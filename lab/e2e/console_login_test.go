@@ -16,7 +16,7 @@ import (
 func startConsole(t *testing.T, size int, args []string, lines ...string) keysTab {
 	t.Helper()
 	c := newCluster(t, size, args...)
-	c.startAtHighestLevel(c.nodes...)
+	c.startReady(c.nodes...)
 	n := c.leader()
 	p := keysTab{openConsole(c, n), n.client()}
 	t.Cleanup(func() { p.client.Close() })

@@ -277,7 +277,7 @@ func TestConsoleShowsTheProgressOfABackup(t *testing.T) {
 	nightly(t)
 	c := newCluster(t, 1)
 	n := c.nodes[0]
-	c.startAtHighestLevel(n)
+	c.startReady(n)
 	page, client := openConsole(c, n), dialRedis(t, n.Addr)
 	page.awaitCard(n.ID, "leader")
 	for range 40 {

@@ -93,7 +93,7 @@ func memoryField(t *testing.T, n *testNode, name string) int64 {
 func TestDataLargerThanMemory(t *testing.T) {
 	c := newCluster(t, 3, "--max-process-memory", littleMemory, "--snapshot-bytes", "16mb")
 	c.nodes[2].Args = []string{"--max-process-memory", "2gb"}
-	c.startAtHighestLevel(c.nodes...)
+	c.startReady(c.nodes...)
 	small, large := c.nodes[0], c.nodes[2]
 	fillColdData(t, small, 1)
 	if memoryField(t, small, "used_memory_cold") < 100<<20 || memoryField(t, large, "value_files") > 0 {
@@ -123,7 +123,7 @@ func TestCopiesOfDataLargerThanMemory(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "58MiB") // for the tools, too
 	c := newCluster(t, 1)
 	n, backup, file := c.nodes[0], t.TempDir(), filepath.Join(t.TempDir(), "dump.rdb")
-	c.startAtHighestLevel(n)
+	c.startReady(n)
 	fillColdData(t, n, 1)
 	run(t, program, "backup", "--to", backup, "--addr", n.Addr)
 	run(t, program, "export", "--to", file, "--addr", n.Addr)
@@ -149,7 +149,7 @@ func TestCopiesOfDataLargerThanMemory(t *testing.T) {
 
 func TestDamagedValueStopsOnlyItsNode(t *testing.T) {
 	c := newCluster(t, 3, "--max-process-memory", littleMemory)
-	c.startAtHighestLevel(c.nodes...)
+	c.startReady(c.nodes...)
 	victim := c.leader()
 	client := dialRedis(t, victim.Addr)
 	const keys = 8000
@@ -182,7 +182,7 @@ func TestDamagedValueStopsOnlyItsNode(t *testing.T) {
 func TestKeysThatFillTheMemoryAreRefusedOrEvicted(t *testing.T) {
 	c := newCluster(t, 1, "--max-process-memory", littleMemory)
 	n := c.nodes[0]
-	c.startAtHighestLevel(n)
+	c.startReady(n)
 	client, long := dialRedis(t, n.Addr), strings.Repeat("k", 900)
 	c.await("the limit", func() bool { return memoryField(t, n, "maxmemory_pinned") > 0 })
 	add := func(round int) error {

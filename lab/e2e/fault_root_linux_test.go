@@ -186,7 +186,7 @@ func TestAStalledExportEndsBeforeWritesAreRefused(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, "--max-process-memory", "128mb", "--maxmemory", "200mb", "--command-timeout", "1m")
 	c.onSmallDisks("size=320m")
-	c.startAtHighestLevel(c.nodes...)
+	c.startReady(c.nodes...)
 	n, value := c.nodes[0], strings.Repeat("v", 32_000)
 	writer, export := dialRedis(t, n.Addr), dialRedis(t, n.Addr)
 	set := func(i int) ([]string, string) { return []string{"SET", strconv.Itoa(i % 5000), value}, "OK" }
@@ -216,7 +216,7 @@ func TestScriptsConsumeOnAlmostFullDisks(t *testing.T) {
 	)
 	c := newCluster(t, 3, "--min-free-bytes", "16mb")
 	c.onSmallDisks("size=64m")
-	c.startAtHighestLevel(c.nodes...)
+	c.startReady(c.nodes...)
 	for _, n := range c.nodes {
 		must(t, dialRedis(t, n.Addr), "EVAL", produce, "0")
 	}
@@ -387,7 +387,7 @@ func TestDeletionsFreeADiskThatValuesHaveFilled(t *testing.T) {
 	c := newCluster(t, 1, "--max-process-memory", littleMemory, "--maxmemory", "0", "--min-free-bytes", "100mb",
 		"--snapshot-bytes", "8mb")
 	c.onSmallDisks("size=340m")
-	c.startAtHighestLevel(c.nodes...)
+	c.startReady(c.nodes...)
 	client, keys := dialRedis(t, c.nodes[0].Addr), 0
 	c.await("a refusal", func() bool {
 		var err error

@@ -315,7 +315,7 @@ func TestFullMemorySurvivesACrowdOfHTTPCommands(t *testing.T) {
 func TestListsThatWaitForAMemberFitIntoLittleMemory(t *testing.T) {
 	c := newCluster(t, 3)
 	c.inCgroups(128, 128, 128)
-	c.startAtHighestLevel(c.nodes...)
+	c.startReady(c.nodes...)
 	leader := c.leader()
 	named := crowd{clients: 1500, request: "CLIENT SETNAME " + strings.Repeat("n", 3500) + "\r\n", replies: 1}
 	clients := named.send(t, leader.Addr)
@@ -333,7 +333,7 @@ func TestListsThatWaitForAMemberFitIntoLittleMemory(t *testing.T) {
 func nodeWithALargePast(t *testing.T) *testCluster {
 	c := newCluster(t, 1, "--command-timeout", "1m")
 	c.inCgroups(1024)
-	c.startAtHighestLevel(c.nodes...)
+	c.startReady(c.nodes...)
 	client := dialRedis(t, c.nodes[0].Addr)
 	for _, letter := range []string{"a", "b", "c", "d"} {
 		must(t, client, "EVAL", "for i = 1, 2000 do redis.call('set', ARGV[1]:rep(20000) .. i, 1) end", "0", letter)

@@ -76,7 +76,7 @@ func TestFullNode(t *testing.T) {
 					c := newCluster(t, 1, "--maxmemory-policy", policy)
 					c.inCgroups(size.memoryMB)
 					c.onExt4(size.volumeMB)
-					c.startAtHighestLevel(c.nodes...)
+					c.startReady(c.nodes...)
 					f := fullNode{itemType: items, t: t, cluster: c, client: dialRedis(t, c.nodes[0].Addr)}
 					f.run()
 				})
@@ -239,7 +239,7 @@ func nodeWithColdList(t *testing.T, volumeMB int64, element string) (*testCluste
 	c := newCluster(t, 1, "--command-timeout", "2m")
 	c.inCgroups(128)
 	c.onExt4(volumeMB)
-	c.startAtHighestLevel(c.nodes...)
+	c.startReady(c.nodes...)
 	client := dialRedis(t, c.nodes[0].Addr)
 	for range 300 {
 		must(t, client, append([]string{"RPUSH", "list"}, slices.Repeat([]string{element}, 1000)...)...)
@@ -321,7 +321,7 @@ func TestALoadThatSpillsNeedsRoomOnlyOnce(t *testing.T) {
 	c := newCluster(t, 1)
 	n := c.nodes[0]
 	c.onExt4(1024)
-	c.startAtHighestLevel(n)
+	c.startReady(n)
 	client := dialRedis(t, n.Addr)
 	value := strings.Repeat("v", 10_000)
 	pipelined(t, client, 20_000, func(i int) ([]string, string) { return []string{"SET", strconv.Itoa(i), value}, "" })
@@ -358,7 +358,7 @@ func consumeOnAFullVolume(t *testing.T, fillScript string) {
 	c := newCluster(t, 1)
 	n := c.nodes[0]
 	c.onExt4(128)
-	c.startAtHighestLevel(n)
+	c.startReady(n)
 	client := dialRedis(t, n.Addr)
 	queue := strings.Repeat("q", 10_000) // makes the entries long
 	for range 20 {
@@ -452,7 +452,7 @@ func TestAScriptFreesItsOwnGarbage(t *testing.T) {
 		Nodes: 1, Command: []string{"chaos", "cold-node"}, Args: []string{"--command-timeout", "60s"},
 	})
 	c.onExt4(256)
-	c.startAtHighestLevel(c.nodes...)
+	c.startReady(c.nodes...)
 	must(t, dialRedis(t, c.nodes[0].Addr), "EVAL", script, "0")
 	if strings.Contains(c.nodes[0].logText(), "almost full") {
 		t.Error("the values have filled the disk")
@@ -519,7 +519,7 @@ func TestAFollowerWithoutRoomAnswersAndRecovers(t *testing.T) {
 	c := newCluster(t, 3, "--command-timeout", "10s")
 	c.inCgroups(128, 128, 128)
 	c.onExt4(1536) // with less, the limit ends the command while it still fits into the memory
-	c.startAtHighestLevel(c.nodes...)
+	c.startReady(c.nodes...)
 	client := dialRedis(t, c.leader().Addr)
 	for range 300 {
 		must(t, client, append([]string{"RPUSH", "list"}, slices.Repeat([]string{strings.Repeat("e", 500)}, 1000)...)...)

@@ -74,7 +74,7 @@ func TestAFollowerWithAFullVolumeHeals(t *testing.T) {
 	c.onExt4(900)
 	follower := c.nodes[2]
 	follower.Args = append(follower.Args, "--max-process-memory", "128mb")
-	c.startAtHighestLevel(c.nodes...)
+	c.startReady(c.nodes...)
 	setLongKeys(t, c.nodes[0], longKeys, 1)
 	c.awaitEqualState()
 	must(t, dialRedis(t, follower.Addr), "SAVE")
@@ -117,7 +117,7 @@ func TestDeltasAndSharedFilesGiveTheSameContent(t *testing.T) {
 	flags := []string{"--max-process-memory", "128mb", "--snapshot-bytes", "256kb"}
 	c, place := newCluster(t, 1, flags...), t.TempDir()
 	n := c.nodes[0]
-	c.startAtHighestLevel(n)
+	c.startReady(n)
 	tool := func(args ...string) {
 		t.Helper()
 		if out, err := exec.Command(program, args...).CombinedOutput(); err != nil || bytes.Contains(out, []byte("GAP")) {
@@ -166,7 +166,7 @@ func TestASmallNewMemberStopsNobodyAndHealsAfterADeletion(t *testing.T) {
 			c := newCluster(t, 1, "--snapshot-bytes", "1gb", "--command-timeout", "1m")
 			c.inCgroups(128)
 			leader := c.nodes[0]
-			c.startAtHighestLevel(leader)
+			c.startReady(leader)
 			client := dialRedis(t, leader.Addr)
 			makeMegabytes(t, client, 350, isOneEntry)
 
@@ -211,7 +211,7 @@ func makeMegabytes(t *testing.T, client *resp.Client, keys int, isOneEntry bool)
 func TestAFollowerGivesUpItsSnapshotAndItsLog(t *testing.T) {
 	c := newCluster(t, 3)
 	c.onExt4(400)
-	c.startAtHighestLevel(c.nodes...)
+	c.startReady(c.nodes...)
 	leader := c.leader()
 	follower := c.nodes[(slices.Index(c.nodes, leader)+1)%3]
 	setLongKeys(t, leader, 4000, 1) // their room is enough for the later data and min-free-bytes
@@ -244,7 +244,7 @@ func TestALoadThatFillsTheVolumeEnds(t *testing.T) {
 		}
 		c := newCluster(t, 1, "--maxmemory", "1gb")
 		leader := c.nodes[0]
-		c.startAtHighestLevel(leader)
+		c.startReady(leader)
 		setLongKeys(t, leader, longKeys, 1)
 		must(t, dialRedis(t, leader.Addr), "SAVE")
 		small := c.joining("n2", leader)
@@ -284,7 +284,7 @@ func TestALoadThatFillsTheVolumeEnds(t *testing.T) {
 func TestAWriteThatOnlyTheLeaderHasRoomForIsRefused(t *testing.T) {
 	c := newCluster(t, 3)
 	c.onExt4(256)
-	c.startAtHighestLevel(c.nodes...)
+	c.startReady(c.nodes...)
 	leader := c.leader()
 	client := dialRedis(t, leader.Addr)
 	for _, n := range c.nodes {

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/fsm"
 	"redoubt/lab/cluster"
 	"redoubt/resp"
 )
@@ -29,15 +28,12 @@ func (n *testNode) reply(t *testing.T, args ...string) resp.Value {
 	return v
 }
 
-// startAtHighestLevel starts nodes, and waits until their positions can have a history id.
-func (c *testCluster) startAtHighestLevel(nodes ...*testNode) {
+// startReady starts nodes, and waits until they are ready.
+func (c *testCluster) startReady(nodes ...*testNode) {
 	for _, n := range nodes {
 		c.start(n)
 	}
 	c.awaitReady(nodes...)
-	for _, n := range nodes {
-		c.await("the highest level", func() bool { s, _ := n.status(); return s.CommandLevel == fsm.HighestLevel })
-	}
 }
 
 func (c *testCluster) killAll() {
@@ -88,7 +84,7 @@ func TestNewHistory(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, place := newCluster(t, 3, "--changes-retention", "1gb"), filepath.Join(t.TempDir(), "backup")
-			c.startAtHighestLevel(c.nodes...)
+			c.startReady(c.nodes...)
 			n := c.nodes[0]
 			write := func(count int) {
 				for range count {
@@ -101,7 +97,7 @@ func TestNewHistory(t *testing.T) {
 			write(10)
 			old := n.reply(t, "REDOUBT", "CHANGES", "AFTER", "$").Array[0].Str
 			c.killAll()
-			c.startAtHighestLevel(begin(t, c, place)...)
+			c.startReady(begin(t, c, place)...)
 			for _, count := range []int{1, 30} {
 				write(count)
 				if v := n.reply(t, "REDOUBT", "CHANGES", "AFTER", old); !strings.HasPrefix(v.Str, "GAP ") {

@@ -105,16 +105,12 @@ func TestVersionsWithOtherErrorTexts(t *testing.T) {
 	}
 }
 
-// newerVersion has a higher command level. From that level on, DECR subtracts 2, and there
-// are APPEND and a new setting. GETDEL has a bug.
+// newerVersion has a higher command level. From that level on, DECR subtracts 2. GETDEL has a bug.
 func newerVersion(t *testing.T) string {
 	return anotherVersion(t,
 		change{"fsm/level.go", "const HighestLevel = 6\n", "const HighestLevel = 7\n"},
 		change{"fsm/type_string.go", "c.add(-1)", "c.add(-max(1, int64(c.level())-5))"},
-		change{"fsm/type_string.go", "func getDel(c *call) {", "func getDel(c *call) { defer panic(`a bug`)"},
-		change{"fsm/command/table_string.go", `Name: "append",`, `Name: "append", Level: 7,`},
-		change{"fsm/settings.go", "const settingCount = ", "const brandNew = settingCount - 1\nconst settingCount = 1 + "},
-		change{"fsm/settings.go", "\taclPubsubDefault: ", "\tbrandNew: {\"brand-new\", \"\", 7, number, 0, 100, 7},\n\taclPubsubDefault: "})
+		change{"fsm/type_string.go", "func getDel(c *call) {", "func getDel(c *call) { defer panic(`a bug`)"})
 }
 
 // A command that panics ends no node. The leader undoes it and reports it, and no other node meets it.
@@ -175,16 +171,8 @@ func TestRollingUpgradeToANewLevel(t *testing.T) {
 			client.Close()
 		}
 	}
-	for i, n := range c.nodes {
+	for _, n := range c.nodes {
 		decrease(1)
-		if i > 0 {
-			if err := c.nodes[0].client().Append(ctx, "text", "x").Err(); err == nil || !strings.Contains(err.Error(), "newer version") {
-				t.Fatalf("APPEND before the upgrade is complete: %v", err)
-			}
-			if err := c.nodes[0].client().ConfigSet(ctx, "brand-new", "8").Err(); err == nil || !strings.Contains(err.Error(), "newer version") {
-				t.Fatalf("CONFIG SET of a new setting before the upgrade is complete: %v", err)
-			}
-		}
 		c.restartAs(n, newer)
 		c.awaitReady(n)
 	}
@@ -197,12 +185,6 @@ func TestRollingUpgradeToANewLevel(t *testing.T) {
 		return true
 	})
 	decrease(2)
-	if err := c.nodes[0].client().Append(ctx, "text", "x").Err(); err != nil {
-		t.Errorf("APPEND after the upgrade: %v", err)
-	}
-	if err := c.nodes[0].client().ConfigSet(ctx, "brand-new", "8").Err(); err != nil {
-		t.Errorf("CONFIG SET of a new setting after the upgrade: %v", err)
-	}
 	c.awaitEqualState()
 
 	tooOld := func(n *testNode) {

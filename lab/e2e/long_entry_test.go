@@ -12,7 +12,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"redoubt/fsm"
 )
 
 // longWrite is a command whose effects are one entry of more than 64 MB. It creates the key "long".
@@ -66,10 +65,6 @@ func eachLongWrite(t *testing.T, test func(c *testCluster, nodes []*testNode, w 
 			}
 			c := newCluster(t, 3, "--command-timeout", "60s", "--proto-max-bulk-len", "512mb")
 			c.startAll()
-			c.await("the level of effects", func() bool {
-				s, _ := c.leader().status()
-				return s.CommandLevel >= fsm.LevelEffects
-			})
 			command, hasResult := w.prepare(t, c.leader().client())
 			i := slices.Index(c.nodes, c.leader())
 			test(c, slices.Concat(c.nodes[i:], c.nodes[:i]), preparedWrite{command, hasResult})

@@ -1,13 +1,11 @@
 package e2e
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
-	"redoubt/fsm"
 )
 
 // The value is longer than an entry of the log may be. Only the node of the client allows it.
@@ -18,9 +16,6 @@ func TestValueThatIsSentInPieces(t *testing.T) {
 	leader, ctx := c.leader(), background(t)
 	i := slices.Index(c.nodes, leader)
 	follower, late := c.nodes[(i+1)%3], c.nodes[(i+2)%3]
-	c.await("the highest level", func() bool {
-		return strings.Contains(follower.client().Info(ctx, "raft").Val(), fmt.Sprint("raft_command_level:", fsm.HighestLevel))
-	})
 	late.Kill()
 
 	value := make([]byte, 66<<20)

@@ -99,7 +99,7 @@ func TestLongCommandsFitIntoLittleMemory(t *testing.T) {
 		t.Run(fmt.Sprintf("%v MB, %d clients, %d MB", test.nodesMB, test.clients, test.valueMB), func(t *testing.T) {
 			c := newCluster(t, len(test.nodesMB), "--changes-retention", "100mb")
 			c.inCgroups(test.nodesMB...)
-			c.startAtHighestLevel(c.nodes...)
+			c.startReady(c.nodes...)
 			value := strings.Repeat("0123456789abcdef", test.valueMB<<20/16)
 			writers := make([]longWriter, test.clients)
 			var running sync.WaitGroup
@@ -161,7 +161,7 @@ func TestLongResultsFitIntoLittleMemory(t *testing.T) {
 			t.Run(fmt.Sprintf("%d MB, %.30s", megabytes, strings.Join(command[:min(len(command), 9)], " ")), func(t *testing.T) {
 				c := newCluster(t, 1)
 				c.inCgroups(megabytes)
-				c.startAtHighestLevel(c.nodes...)
+				c.startReady(c.nodes...)
 				client, part := dialRedis(t, c.nodes[0].Addr), strings.Repeat("x", 1<<20)
 				must(t, client, "SET", "short", strings.Repeat(part, int(megabytes/40)))
 				for range megabytes * 7 / 32 { // nearly a quarter of the heap
@@ -188,7 +188,7 @@ func TestLongResultsFitIntoLittleMemory(t *testing.T) {
 func smallNode(t *testing.T) (*testCluster, *resp.Client) {
 	c := newCluster(t, 1, "--changes-retention", "100mb", "--command-timeout", "1m")
 	c.inCgroups(128)
-	c.startAtHighestLevel(c.nodes...)
+	c.startReady(c.nodes...)
 	return c, dialRedis(t, c.nodes[0].Addr)
 }
 

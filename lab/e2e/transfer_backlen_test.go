@@ -237,7 +237,6 @@ func TestExportWithoutATargetIsForRedis86(t *testing.T) {
 	p.begin(append(export, "--for", "redis-6.2")...).ends(exitError, "has functions")
 }
 
-// RESTORE is in the log, so all nodes must decide as those of release 0.3.0 do.
 func TestRestoreOfAClientTakesOnlyTheShortForm(t *testing.T) {
 	t.Parallel()
 	p := nodeAlone(t)

@@ -22,7 +22,7 @@ func flat(v resp.Value) string {
 // Each edit needs the current version, changes only its part, and keeps all expiries.
 func TestEdits(t *testing.T) {
 	t.Parallel()
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	const (
 		expiry                = 4_000_000_000
 		list, hash, set, zset = "RPUSH k a b a", "HSET k f 1 g 2", "SADD k a b", "ZADD k 1 a 2 b"
@@ -85,7 +85,7 @@ func TestEdits(t *testing.T) {
 
 func TestEditsOfTheWholeKey(t *testing.T) {
 	t.Parallel()
-	p := startAtLevel(t, options{values: func(v *config.Settings) { v.MaxBulkBytes = 1000 }})
+	p := start(t, options{values: func(v *config.Settings) { v.MaxBulkBytes = 1000 }})
 	post := func(do, value string) string { return "POST /v1/actions/edit?key=k " + editBody(do, "", value) }
 	look, anyVersion := "GET /v1/value?key=k", []string{editAction, "If-Match: *"}
 	p.run([]step{
@@ -116,7 +116,7 @@ func TestEditsOfTheWholeKey(t *testing.T) {
 
 func TestANewKeyReplacesNothing(t *testing.T) {
 	t.Parallel()
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	isNew := []string{editAction, "If-None-Match: *"}
 	for _, kind := range []string{"string-set", "list-add", "hash-add", "set-add", "zset-add"} {
 		request := "POST /v1/actions/edit?key=k " + editBody(kind, "a", "1")
@@ -133,7 +133,7 @@ func TestANewKeyReplacesNothing(t *testing.T) {
 // A browser repeats a request by itself if the connection breaks before the response.
 func TestARepeatedEditGetsTheFirstAnswer(t *testing.T) {
 	t.Parallel()
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	p.setUser("editor", "on >pw ~k +@all -redoubt -@transaction -@read")
 	const login = "Authorization: Basic ZWRpdG9yOnB3"
 	post := func(id, do, name, value string) string {
@@ -187,7 +187,7 @@ func TestGuardOfTheConsole(t *testing.T) {
 	t.Parallel()
 	const remove, password, token = `POST /v1/actions/edit?key=k {"do":"delete"}`, "Authorization: Bearer secret", tokenHeader + ": token"
 	with := func(headers ...string) []string { return append(headers, editAction, "If-Match: *") }
-	p := startAtLevel(t, options{values: func(v *config.Settings) { v.RequirePass = "secret" }, config: func(c *Config) { c.Token = "token" }})
+	p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "secret" }, config: func(c *Config) { c.Token = "token" }})
 	p.run([]step{
 		{request: "PUT /v1/keys/k v", headers: []string{password}, code: 201},
 		{request: "GET /v1/search", code: 401, want: "~password"},
@@ -201,7 +201,7 @@ func TestGuardOfTheConsole(t *testing.T) {
 		{request: remove, headers: []string{token, password, "If-Match: *"}, code: 403, want: "~" + actionHeader},
 		{request: remove, headers: with(token, password), code: 204},
 	})
-	open := startAtLevel(t, options{})
+	open := start(t, options{})
 	open.loopback.Store(false)
 	open.run([]step{
 		{request: "GET /v1/search", code: 200, want: "~keys"},
@@ -213,7 +213,7 @@ func TestGuardOfTheConsole(t *testing.T) {
 
 func TestAnExpiryFitsAnyVersionOfAKeyThatExists(t *testing.T) {
 	t.Parallel()
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	post := func(do, value string) string { return "POST /v1/actions/edit?key=k " + editBody(do, "", value) }
 	look, anyVersion := "GET /v1/value?key=k", []string{editAction, "If-Match: *"}
 	p.run([]step{
@@ -231,7 +231,7 @@ func TestAnExpiryFitsAnyVersionOfAKeyThatExists(t *testing.T) {
 // A refusal is the whole truth only for the first request with a ticket.
 func TestARefusalOfAnEditSaysWhetherItWasRepeated(t *testing.T) {
 	t.Parallel()
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	p.setUser("reader", "on >x ~* +@read")
 	p.lines("SET other v", "REDOUBT SET maxmemory 1")
 	request := "POST /v1/actions/edit?key=k " + editBody("string-set", "", "v")

@@ -10,7 +10,7 @@ import (
 
 func TestIndexesAndQueriesHaveTheRightsOfTheirUser(t *testing.T) {
 	t.Parallel()
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	p.lines(
 		"FT.CREATE books PREFIX 1 book: SCHEMA title TEXT SORTABLE", "HSET book:1 title <b>Emma", "HSET book:2 title Ulysses",
 		"FT.CREATE people ON JSON PREFIX 1 person: SCHEMA $.age AS age NUMERIC", `JSON.SET person:1 $ {"age":36}`,
@@ -50,7 +50,7 @@ func TestIndexesAndQueriesHaveTheRightsOfTheirUser(t *testing.T) {
 func TestPagesOfAQueryHaveEachHitOnce(t *testing.T) {
 	t.Parallel()
 	const documents = 2*pageHits + 1
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	p.lines("FT.CREATE numbers SCHEMA n NUMERIC")
 	for n := range documents {
 		p.lines(fmt.Sprint("HSET k", n, " n ", n))

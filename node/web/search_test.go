@@ -9,7 +9,7 @@ import (
 
 func TestASearchHasOnlyTheKeysThatTheUserMayRead(t *testing.T) {
 	t.Parallel()
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	p.lines("SET app:1 v", "HSET app:2 f v", "SET log v", "SET secret v")
 	for rules, want := range map[string]string{
 		"~* +@all":                            "app:1 app:2 log secret",
@@ -42,7 +42,7 @@ func TestASearchHasOnlyTheKeysThatTheUserMayRead(t *testing.T) {
 
 func TestASearchHasTheTitlesOfTypes(t *testing.T) {
 	t.Parallel()
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	p.lines("JSON.SET doc $ 1", "BF.ADD seen a")
 	p.run([]step{
 		{request: "GET /v1/search", code: 200, want: `~"type":"ReJSON-RL","title":"JSON document"`},

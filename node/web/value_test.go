@@ -12,9 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/fsm"
 	"redoubt/fsm/registry"
-	"redoubt/internal/await"
 	"redoubt/resp"
 )
 
@@ -35,13 +33,6 @@ func (p *port) lines(lines ...string) {
 	}
 }
 
-// startAtLevel is start, and waits until the node has all commands.
-func startAtLevel(t *testing.T, o options) *port {
-	p := start(t, o)
-	await.Until(t, "the highest level", func() bool { return p.node.Recent().Level == fsm.HighestLevel })
-	return p
-}
-
 // getPage decodes the response to a GET.
 func getPage[T any](p *port, uri string) (page T) {
 	p.t.Helper()
@@ -54,7 +45,7 @@ func getPage[T any](p *port, uri string) (page T) {
 
 func TestValueOfEachType(t *testing.T) {
 	t.Parallel()
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	p.lines("SET string <b> EX 4900", "RPUSH list a \xff", "HSET hash f 1 g 2", "HEXPIRE hash 6900 FIELDS 1 g", "SADD set m", "ZADD zset 1.5 m -inf n",
 		"XADD stream 1-1 f a", "XADD stream 2-1 f b g c")
 	seconds := regexp.MustCompile(`(\d)\d{6}\b`)
@@ -87,7 +78,7 @@ func TestValueOfEachType(t *testing.T) {
 }
 
 func TestValueOfEachRegisteredType(t *testing.T) {
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	for _, dataType := range registry.Types {
 		p.command("EVAL", dataType.Example, "1", dataType.Group, "1000")
 		page := getPage[valuePage](p, "/v1/value?key="+dataType.Group)
@@ -99,7 +90,7 @@ func TestValueOfEachRegisteredType(t *testing.T) {
 
 func TestPagesHaveEachItemOnce(t *testing.T) {
 	t.Parallel()
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	const items = 1200
 	p.command("EVAL", `for i = 1, ARGV[1] do
 		redis.call('rpush', 'list', i) redis.call('hset', 'hash', i, i) redis.call('sadd', 'set', 'm' .. i)
@@ -144,7 +135,7 @@ func TestPagesHaveEachItemOnce(t *testing.T) {
 
 func TestKeysAreBytes(t *testing.T) {
 	t.Parallel()
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	for _, key := range []string{"", "..", "a/../b", "a b+c&d=%", "\r\n", "\x00", "\xff\xfe", "<script>", "é"} {
 		p.command("SET", key, key)
 		want := encoded(json.Marshal(preview{Data: jsonText([]byte(key))}))
@@ -163,7 +154,7 @@ func TestKeysAreBytes(t *testing.T) {
 }
 
 func TestPagesAreBounded(t *testing.T) {
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	const longBytes = 14 << 20 // more than maxPageSteps allow
 	long, medium := strings.Repeat("€", longBytes/3), strings.Repeat("€", previewBytes)
 	p.command("SET", "string", long)
@@ -199,7 +190,7 @@ func TestPagesAreBounded(t *testing.T) {
 
 // A scan cannot end in the middle of its reply, and a control character takes six bytes in JSON.
 func TestAPageThatCannotEndHasShortPreviews(t *testing.T) {
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	text := strings.Repeat("\x01", previewBytes-10)
 	for i := range pageItems {
 		name := fmt.Sprint(text, i)
@@ -215,7 +206,7 @@ func TestAPageThatCannotEndHasShortPreviews(t *testing.T) {
 }
 
 func TestAnEntryWithVeryManyFieldsIsNotDecoded(t *testing.T) {
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	p.command(append([]string{"XADD", "s", "*"}, strings.Fields(strings.Repeat("a ", 40_000))...)...)
 	if w := p.do("GET", "/v1/value?key=s", ""); w.Code != 200 || !strings.Contains(w.Body.String(), "too large for a page") {
 		t.Errorf("status %d: %.200s", w.Code, w.Body)
@@ -233,7 +224,7 @@ func editBody(do, name, value string) string {
 
 func TestAStreamShowsItsGroups(t *testing.T) {
 	t.Parallel()
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	p.command("XADD", "s", "1", "f", "a")
 	p.command("XADD", "s", "2", "f", "b")
 	p.command("XADD", "s", "3", "f", "c")
@@ -252,7 +243,7 @@ func TestAStreamShowsItsGroups(t *testing.T) {
 
 func TestALockShowsItsToken(t *testing.T) {
 	t.Parallel()
-	p := startAtLevel(t, options{})
+	p := start(t, options{})
 	token := p.command("REDOUBT", "LOCK", "k", "anna", "600000").Str
 	p.lines("REDOUBT EXTEND k anna 700000")
 	p.run([]step{{request: "GET /v1/value?key=k", code: 200, want: `~"token":"` + token + `"`}})

@@ -76,7 +76,6 @@ func TestMajorityOfHashes(t *testing.T) {
 	}
 }
 
-// Nodes of older versions end if the log has another hash than they have.
 func TestOnlyTheHashOfAMajorityIsLogged(t *testing.T) {
 	config := members(3)
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
@@ -85,6 +84,7 @@ func TestOnlyTheHashOfAMajorityIsLogged(t *testing.T) {
 	reachCheckpoint(m, 0)
 	for i, hash := range []byte("baa") {
 		reportHash(m, config.Members[1], hash)
+		rest(m)
 		if got := m.Core.LastIndex() - before; got != uint64(min(i, 1)) {
 			t.Fatalf("%d entries after report %d", got, i)
 		}

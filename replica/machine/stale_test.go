@@ -22,7 +22,7 @@ func TestVersionsOfDirectories(t *testing.T) {
 		says         peer.Versions
 		heard, stale bool
 	}{
-		{"an older release", peer.Versions{}, true, false},
+		{"a message without versions", peer.Versions{}, true, false},
 		{"a late message", peer.Versions{Own: version(2, 7, 40)}, true, false},
 		{"a restart", peer.Versions{Own: version(3, 1, 50), Base: known}, true, false},
 		{"a copy of the stopped node", peer.Versions{Own: version(2, 8, 60), Base: version(1, 1, 9)}, false, false},

@@ -52,7 +52,9 @@ func TestPasswordReplacesAMissingSecret(t *testing.T) {
 func TestNodeWithoutTheLowestLevelIsRefused(t *testing.T) {
 	t.Parallel()
 	wantRefusalOf(t, "0.1.0") // the preview
-	wantRefusalOf(t, "0.1.0;1.2 1.2 0.0 false")
+	for _, release := range []string{"0.1.0", "0.2.0", "0.3.0", "0.3.1"} {
+		wantRefusalOf(t, release+";1.2 1.2 0.0 false")
+	}
 }
 
 func wantRefusalOf(t *testing.T, release string) {
@@ -60,7 +62,7 @@ func wantRefusalOf(t *testing.T, release string) {
 	conn := rawDial(t, n2.addr)
 	conn.Write(hello{testCluster, "n1", "n2", 1, "", "", release, laneCtl, newNonce()}.append(nil))
 	_, err := readChallenge(newFrameReader(conn, helloBufferBytes))
-	if r := refusalIn(err); r.word != refusedProtocol || !strings.Contains(r.text, "upgrade all nodes to 0.2.0") {
+	if r := refusalIn(err); r.word != refusedProtocol || !strings.Contains(r.text, "upgrade all nodes to 0.4.0") {
 		t.Errorf("as a caller: %v", err)
 	}
 

@@ -234,7 +234,7 @@ func TestHashesSurviveARestartButNoOtherSnapshot(t *testing.T) {
 	}
 	path := filepath.Join(s.dir.Path, "HASHES")
 	old, _ := os.ReadFile(path)
-	_, err := s.snapshot() // as by redoubt 0.2.0
+	_, err := s.snapshot() // as if it had not stored their hashes
 	s.check(errors.Join(err, os.WriteFile(path, old, filePerm)))
 	if n := hashed(); n > 0 {
 		t.Errorf("%d files have a hash from another snapshot", n)
