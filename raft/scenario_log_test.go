@@ -394,14 +394,11 @@ func TestDataBeingSentIsNeverChanged(t *testing.T) {
 }
 
 func TestNotifyCommitSendsImmediately(t *testing.T) {
-	s := newSolo(t, 3, HardState{}, nil)
-	s.win()
-	s.ack(1, "2", "3")
-	s.turn()
+	s := settledLeader(t, 5) // one of three voters would commit by itself
 	index, _ := s.Propose([]byte("x"))
 	s.NotifyCommit("3")
 	s.turn()
-	s.ack(index, "2")
+	s.ack(index, "2", "4")
 	out := s.turn()
 	m := s.one(out, MsgAppend) // node 3 has not acknowledged the entry: the commit index must follow the appends
 	if m.To != "3" || m.LogIndex != index || len(m.Entries) > 0 || m.Commit != index {

@@ -142,7 +142,7 @@ func TestFollowersReads(t *testing.T) {
 	}
 	t.Run("answered once", func(t *testing.T) {
 		s, m := follower()
-		reply := Message{Type: MsgReadIndexReply, ID: 7, Index: 9, Nonce: m.Nonce}
+		reply := Message{Type: MsgReadIndexReply, ID: 7, Index: 9, Commit: 9, Nonce: m.Nonce}
 		s.hear("2", reply)
 		s.hear("2", reply)
 		if out := s.turn(); len(out.Reads) != 1 || out.Reads[0] != (ReadState{7, 9}) {

@@ -31,7 +31,7 @@ func TestNonMembersMayLeadAndAskForVotes(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.turn()
-	s.Receive(nonMember(Message{Type: MsgReadIndexReply, Term: 2, ID: 1, Index: 1, Nonce: s.nonce}))
+	s.Receive(nonMember(Message{Type: MsgReadIndexReply, Term: 2, ID: 1, Index: 1, Commit: 1, Nonce: s.nonce}))
 	if out := s.turn(); len(out.Reads) != 1 {
 		t.Errorf("the read is not answered: %+v", out)
 	}

@@ -135,7 +135,7 @@ type Message struct {
 	Entries  []Entry // MsgAppend
 	Commit   uint64  // MsgAppend, MsgHeartbeat, MsgReadIndexReply: the leader's commit index
 	Round    uint64  // MsgAppend(Reply), MsgHeartbeat(Reply): the read round; see readQueue
-	// Durable is an index up to which the log of From is on its disk; 0: unknown. See "Commits on followers" in
+	// Durable is an index up to which the log of From is on its disk. See "Commits on followers" in
 	// doc.go. MsgAppend(Reply), MsgHeartbeat(Reply).
 	Durable uint64
 	// PromiseMicros is how long From does not vote after it has first received Round: MsgAppendReply,

@@ -32,9 +32,6 @@ func (s *storage) load(progress *loading) (log *wal.Log, rec wal.Recovered, stor
 		s.loadAccesses()
 		began := time.Now()
 		store, err = s.loadState(snapshot, progress)
-		if err == nil {
-			err = store.RaiseLevel(fsm.LevelEffects)
-		}
 		if snapshot != nil {
 			s.config.Metrics.Snapshot.Observe(metrics.SnapshotRestore, time.Since(began).Seconds(), err)
 		}

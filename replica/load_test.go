@@ -1,82 +1,39 @@
 package replica
 
 import (
+	"bytes"
+	"compress/gzip"
 	"errors"
-	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
-	"maps"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica/memory"
 	"redoubt/wal"
 )
 
-// directoryWith returns the settings of a stopped node whose log has these entries. Its snapshot covers
-// the first of them, and its last frame is torn.
-func directoryWith(t *testing.T, covered uint64, data ...[]byte) *Config {
+// directoryWith returns the settings of a stopped node whose snapshot has the state after an entry of commands.
+func directoryWith(t *testing.T, entry []byte) *Config {
 	t.Helper()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	c := &Config{DataDir: newDir(t), Metrics: metrics.New(prometheus.NewRegistry()), Log: slog.New(slog.DiscardHandler)}
 	c.Identity = wal.Identity{ClusterID: strings.Repeat("0", 32), NodeID: "n1", Incarnation: 1, Bootstrap: members(1)}
-	must(c.DataDir.CreateIdentity(c.Identity))
-	log, _, err := wal.Open(c.DataDir, c.Identity, wal.Options{NoSync: true, BallastBytes: -1, SegmentBytes: 4096})
-	must(err)
 	store := fsm.New(c.Store)
-	for i, entry := range data {
-		e := raft.Entry{Index: uint64(i + 1), Term: 1, Type: raft.EntryCommand, Data: entry}
-		_, err := log.Append([]raft.Write{{HardState: raft.HardState{Term: 1}, Entries: []raft.Entry{e}, MustSync: true}})
-		must(err)
-		if level, ok := fsm.EntryLevel(entry); e.Index <= covered && ok {
-			must(store.RaiseLevel(level))
-		} else if e.Index <= covered {
-			store.Apply(e.Index, entry, nil)
-		}
-	}
-	if covered > 0 {
-		meta := raft.SnapshotMeta{Index: covered, Term: 1, Config: members(1)}
-		_, err := c.DataDir.WriteSnapshot(meta, 1, func(w io.Writer) error { return Encode(w, store) })
-		must(err)
-	}
-	must(log.Close())
-	segments, err := filepath.Glob(filepath.Join(c.DataDir.Path, "wal", "*"))
-	must(err)
-	tail, err := os.OpenFile(segments[len(segments)-1], os.O_WRONLY|os.O_APPEND, 0)
-	must(err)
-	_, err = tail.WriteString("torn")
-	must(errors.Join(err, tail.Close()))
-	return c
-}
-
-func filesOf(t *testing.T, dir string) map[string]string {
-	t.Helper()
-	files := map[string]string{}
-	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return err
-		}
-		content, err := os.ReadFile(path)
-		files[path] = string(content)
-		return err
-	})
-	if err != nil {
+	store.Apply(1, entry, nil)
+	var state bytes.Buffer
+	if err := errors.Join(c.DataDir.CreateIdentity(c.Identity), Encode(&state, store)); err != nil {
 		t.Fatal(err)
 	}
-	return files
+	writeOnlySnapshot(t, c, 1, state.Bytes())
+	return c
 }
 
 func TestAStartWarnsBeforeItLoadsTheStateOfALargerNode(t *testing.T) {
@@ -86,7 +43,7 @@ func TestAStartWarnsBeforeItLoadsTheStateOfALargerNode(t *testing.T) {
 		earlierHeapBytes / 8: true, earlierHeapBytes - 1<<20: false, 2 * earlierHeapBytes: false, 0: false,
 	} {
 		var lines strings.Builder
-		c := directoryWith(t, 2, fsm.LevelEntry(fsm.HighestLevel), limit)
+		c := directoryWith(t, limit)
 		c.Heap, c.Log = memory.NewHeap(heapBytes, nil), slog.New(slog.NewTextHandler(&lines, nil))
 		log, _, _, err := (&storage{config: c}).load(&loading{})
 		if err != nil {
@@ -101,50 +58,68 @@ func TestAStartWarnsBeforeItLoadsTheStateOfALargerNode(t *testing.T) {
 	}
 }
 
-func TestWritesBelowTheLowestLevelAreRefusedAndNotTouched(t *testing.T) {
-	entries := map[rune][]byte{
-		't': fsm.AppendEntry(nil, nil), // the time
-		'm': fsm.MaxMemoryEntry(1 << 30),
-		'w': fsm.AppendEntry(nil, batchOf("SET a 1").Commands),
-		'3': fsm.LevelEntry(3),
-		'4': fsm.LevelEntry(4),
+// A conversion keeps the old snapshot. Here two nodes start from it, and the third one gets it.
+func TestAnOldSnapshotIsLoadedAndSent(t *testing.T) {
+	t.Parallel()
+	for _, path := range []string{"level4/snapshot.gz", "level5/types_snapshot.gz"} {
+		state := gunzipped(t, "../fsm/testdata/"+path)
+		head, err := fsm.ReadHead(bytes.NewReader(state))
+		if err != nil {
+			t.Fatal(err)
+		}
+		g := newGroup(t, 3, func(c *Config) {
+			patient(c)
+			c.Store.Databases = head.Databases
+			if c.Identity.NodeID != "n3" {
+				writeOnlySnapshot(t, c, head.Index, state)
+			}
+		})
+		await.Until(t, "n3 is ready", func() bool { return g.nodes[2].Status().Ready })
+		g.want(2, "+OK\r\n", "SET after 1")
+		if got := g.nodes[2].apply.installed.Load(); got != head.Index {
+			t.Errorf("%s: n3 has got the snapshot of entry %d, want %d", path, got, head.Index)
+		}
+		await.Until(t, "equal states", func() bool {
+			first, third := g.nodes[0].Status(), g.nodes[2].Status()
+			return first.StateHash == third.StateHash && third.Level == fsm.HighestLevel && third.Store.Keys > 1
+		})
 	}
-	manySegments := strings.Repeat("t", 200)
-	for _, tt := range []struct {
-		log       string
-		covered   uint64 // by the snapshot
-		isRefused bool
-	}{
-		{"tm", 0, false},
-		{"tm4w", 0, false},
-		{"tm4w", 2, false},
-		{"3tm4w", 0, false}, // the usual log of 0.2.0
-		{"3tm4w", 3, false},
-		{manySegments + "4w", 0, false},
-		{"w", 0, true},
-		{"w", 1, true},
-		{"3w4", 0, true},
-		{"3w4w", 1, true},
-		{"3w4w", 2, true},
-		{manySegments + "w4", 0, true},
-		{"3w4w", 3, false}, // the way out
-	} {
-		name := fmt.Sprintf("%.8s with a snapshot at %d", tt.log, tt.covered)
-		var data [][]byte
-		for _, kind := range tt.log {
-			data = append(data, entries[kind])
-		}
-		c := directoryWith(t, tt.covered, data...)
-		before := filesOf(t, c.DataDir.Path)
-		log, _, _, err := (&storage{config: c}).load(&loading{})
-		if err == nil {
-			err = log.Close()
-		}
-		if tt.isRefused != errors.Is(err, fsm.ErrOldLevel) || !tt.isRefused && err != nil {
-			t.Errorf("%s: %v, want a refusal: %t", name, err, tt.isRefused)
-		}
-		if tt.isRefused && !maps.Equal(filesOf(t, c.DataDir.Path), before) {
-			t.Errorf("%s: the files have changed", name)
-		}
+}
+
+func gunzipped(t *testing.T, path string) []byte {
+	file, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := gzip.NewReader(bytes.NewReader(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	content, err := io.ReadAll(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return content
+}
+
+// writeOnlySnapshot gives a new directory a snapshot and an empty log.
+func writeOnlySnapshot(t *testing.T, c *Config, index uint64, state []byte) {
+	meta := raft.SnapshotMeta{Index: index, Term: 1, Config: raft.Configuration{Members: slices.Clone(c.Identity.Bootstrap.Members)}}
+	for i := range meta.Config.Members {
+		meta.Config.Members[i].Incarnation = uint64(i + 1)
+	}
+	log, _, err := wal.Open(c.DataDir, c.Identity, wal.Options{NoSync: true, BallastBytes: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = c.DataDir.WriteSnapshot(meta, 1, func(w io.Writer) error {
+		_, err := w.Write(state)
+		return err
+	})
+	if err == nil {
+		_, err = log.Append([]raft.Write{{HardState: raft.HardState{Term: 1, Commit: index}, Snapshot: &meta, MustSync: true}})
+	}
+	if err := errors.Join(err, log.Close()); err != nil {
+		t.Fatal(err)
 	}
 }

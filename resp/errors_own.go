@@ -34,7 +34,6 @@ const (
 	ErrOnceAhead      = "ERR The time in the request id is more than a minute ahead of the cluster; the command was not executed"
 	ErrOnceForgotten  = "FORGOTTEN The request id is older than those that are remembered; the command was not executed now, and may have been before"
 	ErrOnceReply      = "ERR The command was executed before; its reply was too long to be remembered"
-	ErrLevel          = "ERR The command needs a newer version of redoubt on every member of the cluster; it was not executed"
 	ErrProtectedMode  = "DENIED Redoubt is running in protected mode because protected mode is enabled and no password is set for the default user. In this mode connections are only accepted from the loopback interface. To accept others, set a password with --requirepass, or give up the protection with --protected-mode no."
 
 	ErrTooManySteps      = "ERR The command or its pipeline needs more steps than command-max-steps allows" + notExecutedTail

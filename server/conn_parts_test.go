@@ -464,7 +464,7 @@ func postponeWrites(t *testing.T, in *instance, send func()) {
 	b.Stopwatch = &fsm.Stopwatch{NowNs: sync.OnceValue(func() int64 {
 		close(isBusy)
 		<-sent
-		await.Until(t, "a write waits", func() bool { return in.node.Recent().PendingWrites > 0 })
+		await.Until(t, "a write waits", func() bool { return in.node.Recent().Pending > 0 })
 		time.Sleep(3200 * time.Millisecond)
 		return 0
 	})}

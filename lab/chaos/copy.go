@@ -28,7 +28,6 @@ type keyspaceCopy struct {
 
 func newCopy() *keyspaceCopy {
 	store := fsm.New(fsm.Config{})
-	_ = store.RaiseLevel(fsm.HighestLevel) // every store has this level
 	return &keyspaceCopy{store: store}
 }
 

@@ -205,7 +205,6 @@ func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Appli
 // use makes store the keyspace.
 func (a *Applier) use(store *fsm.Store) {
 	a.store = store
-	_ = store.RaiseLevel(fsm.LevelEffects) // every version has this level
 	store.OnFailure(a.hooks.Failed)
 	store.OnKill(a.killScript)
 	store.OnDryRun(a.nextEntries)

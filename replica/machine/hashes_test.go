@@ -80,12 +80,10 @@ func TestOnlyTheHashOfAMajorityIsLogged(t *testing.T) {
 	config := members(3)
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
 	lead(t, m)
-	before := m.Core.LastIndex()
 	reachCheckpoint(m, 0)
 	for i, hash := range []byte("baa") {
 		reportHash(m, config.Members[1], hash)
-		rest(m)
-		if got := m.Core.LastIndex() - before; got != uint64(min(i, 1)) {
+		if got := len(m.staging.entries); got != min(i, 1) {
 			t.Fatalf("%d entries after report %d", got, i)
 		}
 	}

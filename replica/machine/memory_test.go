@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,8 +21,7 @@ func TestLowestMaxMemoryIsInTheLog(t *testing.T) {
 	_, term := m.Core.Leader()
 	m.memory.heard = nil
 	m.limits.MaxMemoryBytes = 100
-	store := fsm.New(fsm.Config{})
-	store.Apply(1, fsm.MaxMemoryEntry(50), nil)
+	m.applied, m.memory.data.inForce = 1000, 50
 
 	for _, step := range []struct {
 		from       raft.NodeID
@@ -45,14 +45,15 @@ func TestLowestMaxMemoryIsInTheLog(t *testing.T) {
 		m.memory.data.used = step.used
 		m.UpMicros += 1000 * step.laterMs
 		deliver(m, step.from, term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, MaxMemory: uint64(step.says)})
-		m.applied, m.memory.data.inForce = 1000, uint64(store.MaxMemoryOfNodes())
 		m.tickMemory()
-		for _, entry := range takeStaged(m) {
-			store.Apply(store.Index()+1, []byte(entry), nil)
+		var want []string
+		if uint64(step.want) != m.memory.data.inForce {
+			want = append(want, string(fsm.MaxMemoryEntry(step.want)))
 		}
-		if got := store.MaxMemoryOfNodes(); got != step.want {
-			t.Errorf("%s says %d: the limit in the log is %d, want %d", step.from, step.says, got, step.want)
+		if got := takeStaged(m); !slices.Equal(got, want) {
+			t.Errorf("%s says %d: the log gets %q, want the limit %d", step.from, step.says, got, step.want)
 		}
+		m.memory.data.inForce = uint64(step.want)
 	}
 }
 

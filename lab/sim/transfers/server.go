@@ -68,9 +68,6 @@ func (s *server) addrs() (addrs []string) {
 // restart begins a new history with the first entries of the log. For a cluster this is a restore.
 func (s *server) restart(entries int) {
 	s.store = fsm.New(fsm.Config{Databases: databases, MaxBulkBytes: 4 << 20, ClusterID: fmt.Sprint(s.w.rng.Uint64())})
-	if err := s.store.RaiseLevel(fsm.HighestLevel); err != nil {
-		panic(err)
-	}
 	for i, r := range s.log[:entries] {
 		s.store.Replay(uint64(i+1), r.entry, nil)
 	}
