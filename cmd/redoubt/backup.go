@@ -32,7 +32,8 @@ The credentials for a bucket are AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in 
 environment, ~/.aws/credentials, or the role of the machine.
 
 Exit code 0: the backup is stored, or correct. 1: it is not, and the last line says why.
-2: wrong usage. 74: a file is damaged.
+2: wrong usage. 4: the backup needs redoubt-convert, or another version. 74: a file is
+damaged.
 `
 
 type backupCommand struct {

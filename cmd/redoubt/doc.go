@@ -14,7 +14,8 @@
 //	    GOTRACEBACK=crash, a crash ends with the signal SIGABRT instead
 //	 3  the cluster or the data directory refuses this node, or its state differs from
 //	    the leader's; a restart is useless
-//	 4  the data needs a newer version of redoubt
+//	 4  the data or the other members need another version of redoubt, or
+//	    redoubt-convert is missing
 //	74  the disk failed: a write or fsync failed, or the data is damaged
 //	75  the disk is full; the node can continue after a restart when there is space
 //

@@ -21,7 +21,8 @@ nodes join with empty data directories.
 Keys keep their expiry times, so some may expire as soon as the node starts.
 
 Exit code 0: restored. 1: not restored, and the last line says why. 2: wrong usage. 3: a
-hash differs. 74: a file is damaged.
+hash differs. 4: the backup needs redoubt-convert, or another version.
+74: a file is damaged.
 `
 
 type restoreCommand struct {
