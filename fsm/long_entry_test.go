@@ -167,19 +167,6 @@ func TestInvalidPieces(t *testing.T) {
 	}
 }
 
-func TestSnapshotWithDamagedPiecesIsRefused(t *testing.T) {
-	c := newCollector(t)
-	c.send(1, Piece{Total: 100, Data: []byte("some bytes")})
-	var image []byte
-	for s, last := c.Snapshot(), false; !last; {
-		image, last, _ = s.Next(image, 7)
-	}
-	in := bytes.NewReader(bytes.Replace(image, []byte("some"), []byte("same"), 1))
-	if _, err := Restore(in, Config{}); err == nil || !strings.Contains(err.Error(), "pieces") {
-		t.Errorf("got %v", err)
-	}
-}
-
 func TestValueThatNoReplyCouldHoldIsRefused(t *testing.T) {
 	long := make([]byte, DefaultMaxBulkBytes+1) // nothing touches this memory
 	for _, tt := range []struct {

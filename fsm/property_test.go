@@ -566,7 +566,7 @@ func (l *tally) Changed(c *Change) {
 type figures struct {
 	hash, woken                         uint64
 	memory, code, requests, nextExpiry  int64
-	scriptSteps, steps, waiterSteps     int64
+	entrySteps, steps, waiterSteps      int64
 	replyBytes, freeBytes, waitersBytes int64
 }
 
@@ -577,7 +577,7 @@ func figuresOf(s *Store) figures {
 		woken = mix(woken ^ since)
 	}
 	return figures{s.Hash(), woken, s.MemoryBytes(), s.code.Bytes(), s.requests.Bytes(), next,
-		s.scriptUsage.stepsTaken, m.steps, s.meters.waiters.steps, m.replyBytes, m.freeBytes, int64(s.waiters.bytes + s.waiters.replyBytes)}
+		s.quota.steps, m.steps, s.meters.waiters.steps, m.replyBytes, m.freeBytes, int64(s.waiters.bytes + s.waiters.replyBytes)}
 }
 
 // busyNode does between the entries everything that only one node does.

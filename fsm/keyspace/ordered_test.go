@@ -145,7 +145,7 @@ func TestOrderedPagesAreSmaller(t *testing.T) {
 		s.Put(0, s.Place(r.Key), &r)
 		return int64(len(imageOf(s.Clone(), 1000)))
 	}
-	for _, fields := range []int{30, 500} {
+	for _, fields := range []int{50, 500} { // too many for the dense form
 		if with, without := bytesOf(EncodingListed, fields), bytesOf(EncodingRaw, fields); with >= without {
 			t.Errorf("the pages of %d fields have %d bytes with their order, and %d without", fields, with, without)
 		}
