@@ -348,9 +348,8 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 	if d.Reason != acl.Allowed { // the permissions have changed
 		reply = resp.AppendError(reply, NoPermission(d, served.command.Spec))
 	} else {
-		var errText string
 		unserved, filledBytes := served, s.meters.waiters.filledBytes
-		reply, errText = s.retryForRoom(&s.meters.waiters, &w.command, seeds, func(bool) []byte {
+		errText := s.retryForRoom(&s.meters.waiters, &w.command, seeds, func() {
 			served = unserved
 			s.quota.ceiling = s.ceilingOf(&w.command, s.isFarAboveLimit(s.space.Bytes()))
 			out := s.invoke(&served.command, &served, seeds, true, 0, nil)
@@ -358,7 +357,7 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 			if int64(len(out)+bytesOf(served.undo)) > s.storedBound(math.MaxInt64) { // no snapshot has room for it
 				panic(overLimit(resp.ErrMisconf))
 			}
-			return out
+			reply = out
 		})
 		s.longestServedBytes = max(s.longestServedBytes, s.meters.waiters.filledBytes-filledBytes)
 		if errText != "" { // the client's node sends the command again, in an entry of its own

@@ -151,26 +151,20 @@ func (s *Store) recordBatch(r *round) {
 	r.entry = wire.AppendSized(r.entry, s.refusal)
 }
 
-// recordWrite is applyWrite in a round. Only a Gone runs after a postponed write, and its client repeats it anyway.
-func (s *Store) recordWrite(r *round, c *Command, seeds *seeds, dst []byte) []byte {
-	start := len(dst)
-	isTimedForOther := r.hasReplies && s.stopwatch != nil
-	if isTimedForOther {
-		s.stopwatch.start()
-	}
-	dst = s.applyWrite(c, seeds, dst)
+// recordWrite is called after a write whose reply begins at start. Only a Gone runs after a postponed write, and its
+// client repeats it anyway.
+func (s *Store) recordWrite(r *round, c *Command, dst []byte, start int) {
 	r.countedBefore, r.writes = len(r.counted), r.writes+1
 	if (c.Spec == nil || c.Spec.Frees >= command.Rest) && c.frees() >= command.Rest {
 		r.flushes++
 	}
 	s.recordPart(r, start)
 	if r.hasReplies && s.postponed == 0 {
-		if isTimedForOther {
+		if s.stopwatch != nil {
 			r.recordTiming(s.stopwatch.timingOf(c))
 		}
 		r.entry = wire.AppendSized(append(r.entry, recordReply), dst[start:])
 	}
-	return dst
 }
 
 // recordTiming lets the node of a client show its write in SLOWLOG and MONITOR.

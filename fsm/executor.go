@@ -171,8 +171,14 @@ func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
 	}
 	s.guard(c)
 	s.scriptUsage.begin()
-	attempt := func(isRepeated bool) []byte { return s.attemptWrite(c, isRepeated, seeds, dst) }
-	out, errText := s.retryForRoom(&s.meters.writes, c, seeds, attempt)
+	out, a := dst, attempts{executor: s, meter: &s.meters.writes, command: c, seeds: seeds}
+	if c.Gone != nil {
+		s.applyGone(c, seeds)
+	}
+	for c.Gone == nil && a.next() {
+		out, a.errText = s.attemptWrite(c, a.count > 1, seeds, dst)
+	}
+	errText := a.errText
 	if errText != "" {
 		s.meters.writes.dropAdded()
 		s.stopwatch.ended(c)
@@ -207,8 +213,21 @@ func (s *executor) serveAfterWrite(hasPropagated bool, seeds *seeds) {
 	s.meters.waiters.outerBytes = 0
 }
 
-// attemptWrite executes a write below the ceiling for the data.
-func (s *executor) attemptWrite(c *Command, isRepeated bool, seeds *seeds, dst []byte) []byte {
+// applyGone has no meter and one attempt, because no limit may refuse the return of popped items.
+func (s *executor) applyGone(c *Command, seeds *seeds) {
+	clear(s.touched)
+	s.room.beginAttempt(false)
+	s.quota.ceiling = ceiling{}
+	s.execute(c, seeds, true, 0, nil)
+	if s.isInRound {
+		s.observer.reserveEntry(s.meter.meter, 0)
+	}
+}
+
+// attemptWrite executes a write within its limits, and below the ceiling for the data.
+func (s *executor) attemptWrite(c *Command, isRepeated bool, seeds *seeds, dst []byte) (_ []byte, errText string) {
+	outer := s.beginMetering(&s.meters.writes)
+	defer func() { errText = s.endMetering(outer, recover()) }()
 	if isRepeated {
 		s.scriptUsage.begin()
 		s.stopwatch.repeats()
@@ -226,7 +245,7 @@ func (s *executor) attemptWrite(c *Command, isRepeated bool, seeds *seeds, dst [
 	if s.isInRound {
 		s.observer.reserveEntry(s.meter.meter, len(out)-len(dst))
 	}
-	return out
+	return out, ""
 }
 
 // ceiling is the size that a command must not leave the data above. The zero value is none.
@@ -500,7 +519,14 @@ func (s *executor) execute(c *Command, seeds *seeds, logged bool, base int, dst 
 		s.stopwatch.skip(1)
 		return resp.AppendError(dst, NoPermission(d, c.Spec))
 	}
-	return s.dispatch(c, seeds, logged, base, dst)
+	began := s.beginTimed(dst)
+	if c.Waiting != nil {
+		dst = s.executeWaiting(c, seeds, logged, base, dst)
+	} else {
+		dst = s.invoke(c, nil, seeds, logged, base, dst)
+	}
+	s.endTimed(c, began, dst)
+	return dst
 }
 
 // queuedBytes returns the memory of the decoded commands of a transaction, on the node of its client.
@@ -511,21 +537,18 @@ func (c *Command) queuedBytes() int64 {
 	return queuedCopies * QueuedBytes * int64(len(c.Exec.Commands))
 }
 
-// dispatch executes a single command, which may wait, and times it. The caller has checked that the user may run it.
-func (s *executor) dispatch(c *Command, seeds *seeds, logged bool, base int, dst []byte) []byte {
-	start, before := len(dst), s.meter.progress()
+// beginTimed and endTimed surround a single command of a client, for the stopwatch.
+func (s *executor) beginTimed(dst []byte) (began usage) {
 	s.meter.beginCommand()
-	if c.Waiting != nil {
-		dst = s.executeWaiting(c, seeds, logged, base, dst)
-	} else {
-		dst = s.invoke(c, nil, seeds, logged, base, dst)
-	}
-	s.stopwatch.executed(s.meter.isOn && c.wasQuick(s.meter.progress()-before, len(dst)-start))
-	return dst
+	return usage{steps: s.meter.progress(), bytes: int64(len(dst))}
+}
+
+func (s *executor) endTimed(c *Command, began usage, dst []byte) {
+	s.stopwatch.executed(s.meter.isOn && c.wasQuick(s.meter.progress()-began.steps, len(dst)-int(began.bytes)))
 }
 
 // invoke prepares the call of a command, and calls its handler. If it has a waiter, a blocking command may wait.
-func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base int, dst []byte) []byte {
+func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base int, dst []byte) (out []byte) {
 	if logged {
 		s.space.Sweep()
 		s.space.Condense()
@@ -554,7 +577,19 @@ func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base
 	if logged && s.settings[maxOnDisk] > 0 {
 		k.maxDataBytes = s.maxDataOnDiskBytes(c)
 	}
-	k.untilRefusal(s.handlers[c.Spec.Number()])
+	defer func() {
+		if k.isRefused { // other panics keep their stack, see endMetering
+			k.isRefused = false
+			_ = recover()
+			out = s.endCall(k)
+		}
+	}()
+	s.handlers[c.Spec.Number()](k)
+	return s.endCall(k)
+}
+
+// endCall is called when a handler has replied or refused.
+func (s *executor) endCall(k *call) []byte {
 	if k.hasNewItems {
 		s.countUnstored()
 	}
@@ -605,11 +640,16 @@ func (s *executor) executeTransaction(c *Command, seeds *seeds, logged bool, bas
 		case d.Reason != acl.Allowed:
 			s.stopwatch.skip(1)
 			dst = resp.AppendError(dst, NoPermissionInExec(d))
-		case logged: // other nodes do not have the earlier part of dst
-			dst = s.dispatch(queued, seeds, logged, len(dst), dst)
-			s.endInnerWrite()
 		default:
-			dst = s.dispatch(queued, seeds, logged, base, dst)
+			began := s.beginTimed(dst)
+			if logged { // the earlier part of dst may have the replies of other commands
+				base = len(dst)
+			}
+			dst = s.invoke(queued, nil, seeds, logged, base, dst)
+			s.endTimed(queued, began, dst)
+			if logged {
+				s.endInnerWrite()
+			}
 		}
 		dst = s.endQueued(dst, int64(len(dst))-start)
 	}
@@ -695,6 +735,15 @@ func (s *executor) keep(p *savepoint) {
 		space.Keep(&s.journals[p.depth][i])
 	}
 	s.savepoints = p.depth
+}
+
+// keepUnless ends the newest savepoint.
+func (s *executor) keepUnless(p *savepoint, hasFailed bool) {
+	if hasFailed {
+		s.rollBack(p)
+	} else {
+		s.keep(p)
+	}
 }
 
 // recentPlaces has the places of the newest edits of large values. A command has at most four open edits.

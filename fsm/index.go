@@ -231,10 +231,7 @@ func (s *executor) backfillSome(b index.Backfill, maxSteps int64) (steps int64) 
 func (s *executor) backfillKey(d *schema.Definition, key []byte) (steps int64) {
 	m := s.newMeter()
 	m.steps = min(m.steps, largeSteps)
-	_, errText := s.retryForRoom(&m, &Command{}, &seeds{}, func(bool) []byte {
-		s.updateIndex(d, key, nil)
-		return nil
-	})
+	errText := s.retryForRoom(&m, &Command{}, &seeds{}, func() { s.updateIndex(d, key, nil) })
 	if errText != "" {
 		s.withoutLimits(func() { s.openIndexes().Skip(d, key) })
 	}

@@ -264,41 +264,58 @@ func (s *executor) resetMeters() {
 // metered calls work while m counts. If work passes a limit or panics, metered returns the text of
 // an error. Then the caller must undo the changes of work.
 func (s *executor) metered(m *meter, work func()) (errText string) {
-	outer, within, wasScripted := s.meter, s.within, s.host.call != nil
-	s.meter = currentMeter{m}
-	s.meter.beginCommand()
-	s.space.SetMeter(&s.meter)
-	defer func() {
-		s.meter, s.within = outer, within
-		switch p := recover().(type) {
-		case nil:
-		case overLimit:
-			errText = string(p)
-		case keyspace.Miss:
-			m.steps, errText = -1, resp.ErrTooManySteps // it ends an attempt in the same way, see readPart
-			s.host.hasMissed = outer.isLocal
-		case noRoom:
-			if outer.isOn { // only a whole command runs again
-				panic(p)
-			}
-			errText, s.host.call, s.host.reply = errNoRoom, nil, nil
-			s.compiler.reset()
-		case ReadError: // to go on would make this node differ
-			errText = s.interrupt(m, p, resp.ErrStopping)
-		case Interruption:
-			errText = s.interrupt(m, p, string(p))
-		default:
-			s.observer.failed(s.call.spec, p)
-			errText, s.host.call = resp.ErrCommandFailed, nil
-			s.compiler.reset()
-		}
-		if s.host.call != nil && !wasScripted { // the panic has ended a script, which may have changed its library
-			s.host.call = nil
-			s.compiler.reset()
-		}
-	}()
+	outer := s.beginMetering(m)
+	defer func() { errText = s.endMetering(outer, recover()) }()
 	work()
 	return ""
+}
+
+// outerWork is what metered work has interrupted.
+type outerWork struct {
+	meter       currentMeter
+	within      int
+	wasScripted bool
+}
+
+func (s *executor) beginMetering(m *meter) outerWork {
+	outer := outerWork{s.meter, s.within, s.host.call != nil}
+	s.meter = currentMeter{m}
+	m.beginCommand()
+	s.space.SetMeter(&s.meter)
+	return outer
+}
+
+// endMetering must be deferred, and get the result of recover.
+func (s *executor) endMetering(outer outerWork, cause any) (errText string) {
+	m := s.meter.meter
+	s.meter, s.within = outer.meter, outer.within
+	switch p := cause.(type) {
+	case nil:
+	case overLimit:
+		errText = string(p)
+	case keyspace.Miss:
+		m.steps, errText = -1, resp.ErrTooManySteps // it ends an attempt in the same way, see readPart
+		s.host.hasMissed = outer.meter.isLocal
+	case noRoom:
+		if outer.meter.isOn { // only a whole command runs again
+			panic(p)
+		}
+		errText, s.host.call, s.host.reply = errNoRoom, nil, nil
+		s.compiler.reset()
+	case ReadError: // to go on would make this node differ
+		errText = s.interrupt(m, p, resp.ErrStopping)
+	case Interruption:
+		errText = s.interrupt(m, p, string(p))
+	default:
+		s.observer.failed(s.call.spec, p)
+		errText, s.host.call = resp.ErrCommandFailed, nil
+		s.compiler.reset()
+	}
+	if s.host.call != nil && !outer.wasScripted { // the panic has ended a script, which may have changed its library
+		s.host.call = nil
+		s.compiler.reset()
+	}
+	return errText
 }
 
 // interrupt returns errText for a read of this node. In a logged command the panic goes on.
@@ -312,25 +329,14 @@ func (s *executor) interrupt(m *meter, cause any, errText string) string {
 	return errText
 }
 
-// atomically is metered for work that changes the state. After an error, work has no effect.
-func (s *executor) atomically(m *meter, work func()) (errText string) {
+// withoutLimits runs work with the meter off, and undoes it if it meets a bug. Use it for work that bounds itself and
+// has no client who could get an error, such as eviction.
+func (s *executor) withoutLimits(work func()) {
 	var before savepoint
+	m := noMeter()
 	s.save(&before)
 	s.call.spec = nil
-	errText = s.metered(m, work)
-	if errText != "" {
-		s.rollBack(&before)
-	} else {
-		s.keep(&before)
-	}
-	return errText
-}
-
-// withoutLimits runs work like atomically, but with the meter off. Use it for work that bounds itself and has no client
-// who could get an error, such as eviction.
-func (s *executor) withoutLimits(work func()) {
-	m := noMeter()
-	s.atomically(&m, work)
+	s.keepUnless(&before, s.metered(&m, work) != "")
 }
 
 // meter counts the work and the memory of commands. It ends a command that passes a limit: it

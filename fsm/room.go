@@ -2,8 +2,8 @@ package fsm
 
 import "redoubt/resp"
 
-// The limits say how much memory a command may take, and are the same on every node. The code in this file gets that
-// memory on this node. Values fill all free memory, so some values must leave first.
+// The limits say how much memory a command may take. The code in this file gets that memory on this node.
+// Values fill all free memory, so some values must leave first.
 //
 // The cache can give way at any time. Pages cannot, because the command may be reading any of them. So a command that
 // finds no room is undone, pages are spilled, and the command runs again. Its last attempt goes on in any case.
@@ -120,36 +120,69 @@ func (s *executor) defragment() {
 	}
 }
 
-// retryForRoom makes as many attempts at the logged command c as it needs. attempt returns the replies. If c fails or
-// passes a limit of m, it has no effect, and retryForRoom returns the text of an error.
-func (s *executor) retryForRoom(
-	m *meter, c *Command, seeds *seeds, attempt func(isRepeated bool) []byte,
-) (out []byte, errText string) {
-	unused, firstSeeds, arguments, indexSteps := m.meterCounts, *seeds, s.quota.arguments, s.quota.indexSteps
-	s.observer.saveCounters()
-	for wantedBytes, mayEnd := int64(0), c.Gone == nil; ; {
-		clear(s.touched)
-		s.room.beginAttempt(mayEnd)
-		switch {
-		case c.Gone != nil: // no limit may refuse the return of popped items
-			out = attempt(false)
-		case m.isUsedUp():
-			errText = resp.ErrPipelineOverLimit
-		default:
-			m.onlyCounts = c.Spec != nil && c.Spec.Trims
-			s.room.mayRefuse = m == &s.meters.writes && s.isGuarded && !m.onlyCounts
-			errText = s.atomically(m, func() { out = attempt(wantedBytes > 0) })
+// attempts are those at one logged command. One that fails or passes a limit of the meter has no effect:
+//
+//	for a.next() {
+//		a.errText = s.metered(m, work)
+//	}
+type attempts struct {
+	executor *executor
+	meter    *meter
+	command  *Command
+	seeds    *seeds
+
+	count   int    // that have begun
+	errText string // of the newest one
+
+	// As they were before the first one.
+	unused     meterCounts
+	firstSeeds seeds
+	arguments  int
+	indexSteps int64
+
+	before      savepoint
+	wantedBytes int64
+}
+
+// next ends an attempt, and begins another one if the command needs it.
+func (a *attempts) next() bool {
+	s, m, mayEnd := a.executor, a.meter, true
+	if a.count == 0 {
+		if m.isUsedUp() {
+			a.errText = resp.ErrPipelineOverLimit
+			return false
 		}
+		a.unused, a.firstSeeds, a.arguments, a.indexSteps = m.meterCounts, *a.seeds, s.quota.arguments, s.quota.indexSteps
+		s.observer.saveCounters()
+	} else {
+		s.keepUnless(&a.before, a.errText != "")
 		s.room.endAttempt()
-		if errText != errNoRoom {
-			return out, errText
+		if a.errText != errNoRoom {
+			return false
 		}
-		m.meterCounts, *seeds, s.quota.arguments, s.quota.indexSteps = unused, firstSeeds, arguments, indexSteps
-		out, s.call = nil, call{} // they have the reply of the attempt
+		m.meterCounts, *a.seeds, s.quota.arguments, s.quota.indexSteps = a.unused, a.firstSeeds, a.arguments, a.indexSteps
+		s.call = call{} // it has the reply of the attempt
 		s.observer.restoreCounters()
-		wantedBytes = max(2*wantedBytes, s.room.wantedBytes())
-		mayEnd = s.space.GiveWay(wantedBytes)
+		a.wantedBytes = max(2*a.wantedBytes, s.room.wantedBytes())
+		mayEnd = s.space.GiveWay(a.wantedBytes)
 	}
+	a.count++
+	clear(s.touched)
+	s.room.beginAttempt(mayEnd)
+	m.onlyCounts = a.command.Spec != nil && a.command.Spec.Trims
+	s.room.mayRefuse = m == &s.meters.writes && s.isGuarded && !m.onlyCounts
+	s.save(&a.before)
+	s.call.spec = nil
+	return true
+}
+
+// retryForRoom makes the attempts at some work for c, and returns the text of an error.
+func (s *executor) retryForRoom(m *meter, c *Command, seeds *seeds, work func()) (errText string) {
+	a := attempts{executor: s, meter: m, command: c, seeds: seeds}
+	for a.next() {
+		a.errText = s.metered(m, work)
+	}
+	return a.errText
 }
 
 // readWithRoom is readOwn for a read between the writes of a batch. If the read finds no room, values are spilled and

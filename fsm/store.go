@@ -136,10 +136,16 @@ func (s *Store) resultOfEntry(replies []byte) Result {
 
 // write executes a write of the current entry, and passes its events on.
 func (s *Store) write(c *Command, seeds *seeds, dst []byte) []byte {
-	if r := s.observer.round; r != nil {
-		return s.recordWrite(r, c, seeds, dst)
+	r := s.observer.round
+	if r == nil {
+		return s.deliverEvents(s.applyWrite(c, seeds, dst))
 	}
-	return s.deliverEvents(s.applyWrite(c, seeds, dst))
+	if r.hasReplies { // the node of the client gets the time of each write
+		s.stopwatch.start()
+	}
+	out := s.applyWrite(c, seeds, dst)
+	s.recordWrite(r, c, out, len(dst))
+	return out
 }
 
 // Apply executes an entry of commands and appends their replies to dst, up to about MaxReplyBytes. The index must
