@@ -24,7 +24,7 @@ import (
 // A change that can serve nobody wakes nobody, see edit.wake.
 //
 // Commands such as BLMOVE leave their items in the state, so step 3 returns nothing. Their reply is
-// final after step 1, and the node may skip step 2: see Store.FinalReply.
+// final after step 1, and the node may skip step 2: see Woken.FinalReply.
 
 // Waiting allows a blocking command to wait. The command must be the last one of its batch. If
 // it waits, it replies nothing, and Result.Wait describes it. Without Waiting, a blocking

@@ -170,11 +170,11 @@ func (q *queueWorld) resume(name string, stop bool) {
 
 func (q *queueWorld) apply(entry []byte) []byte {
 	Stamp(entry, waitingAt+q.passedMs, 1)
-	reply := q.store.Apply(q.store.Index()+1, entry, nil).Replies
+	reply := q.store.applyHeard(q.store.Index()+1, entry, nil).Replies
 	if q.effects != nil {
 		q.effects.follow(q.store, entry)
 	}
-	for _, woken := range q.store.Woken() {
+	for _, woken := range q.store.takeWoken() {
 		for name, w := range q.waiting {
 			if w.command.Waiting.Since == woken {
 				q.woken = append(q.woken, name)

@@ -50,7 +50,7 @@ func TestACompressedPayloadCountsAsMuchAsAPlainOne(t *testing.T) {
 	payload = append(binary.BigEndian.AppendUint32(append(payload, 0x80), length), packed...)
 	s := storeWithHeap(Config{}, 1024, 0)
 	reply := applyAlone(s, commandIn(0, "RESTORE", "a", "0", withVersion(string(payload)+strings.Repeat("\x00", 10), 9)))
-	if reply != "+OK\r\n" || s.EntrySteps() < length/4 {
-		t.Errorf("%q after %d steps", reply, s.EntrySteps())
+	if reply != "+OK\r\n" || s.quota.steps < length/4 {
+		t.Errorf("%q after %d steps", reply, s.quota.steps)
 	}
 }

@@ -384,12 +384,12 @@ func TestLockExpires(t *testing.T) {
 	reply(1000, waiting)
 	since := s.Index()
 	reply(1500)
-	if len(s.Woken()) != 0 {
+	if len(s.takeWoken()) != 0 {
 		t.Fatal("the lock has ended too early")
 	}
 	twin := restored(t, s)
 	reply(1501)
-	if woken := s.Woken(); len(woken) != 1 || woken[0] != since {
+	if woken := s.takeWoken(); len(woken) != 1 || woken[0] != since {
 		t.Fatalf("woken: %v, want %d", woken, since)
 	}
 	twin.Apply(s.Index(), entryOf(1501, s.Index()-1), nil)

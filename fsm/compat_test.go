@@ -268,9 +268,9 @@ func (s *session) apply(t *testing.T, batch []Command) [][]byte {
 	Stamp(entry, s.now(), s.seed)
 	var replies []byte
 	if slices.ContainsFunc(batch, func(c Command) bool { return c.Class() == command.Write }) {
-		replies = s.origin.ApplyBatch(s.index, entry, batch, nil).Replies
+		replies = s.origin.applyBatchHeard(s.index, entry, batch, nil).Replies
 	} else {
-		s.origin.ApplyBatch(s.index, entry, nil, nil)
+		s.origin.applyBatchHeard(s.index, entry, nil, nil)
 		replies = s.origin.ReadBatch(batch, s.seed, nil)
 	}
 	s.replicate(t, entry)
@@ -293,7 +293,7 @@ func (s *session) apply(t *testing.T, batch []Command) [][]byte {
 			s.index++
 			entry := AppendEntry(nil, []Command{stop})
 			Stamp(entry, s.now(), s.seed)
-			s.origin.Apply(s.index, entry, nil)
+			s.origin.applyHeard(s.index, entry, nil)
 			s.replicate(t, entry)
 		}
 	}

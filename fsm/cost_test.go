@@ -181,7 +181,7 @@ func measure(s *Store, c Command) (k cost) {
 		k.inLargeObjects -= int64(class.Size) * int64(class.Mallocs-before.BySize[i].Mallocs)
 	}
 	k.moved = wordBytes(c.Args...) + int64(len(reply)) + max(s.space.Bytes()-dataBytes, dataBytes-s.space.Bytes())
-	for _, since := range s.Woken() {
+	for _, since := range s.takeWoken() {
 		if w := s.waiters.find(since); w != nil {
 			k.moved += int64(w.bytes() + len(w.reply))
 		}

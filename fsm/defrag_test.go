@@ -46,7 +46,7 @@ func TestAllThatClientsLeaveBehindIsDefragmented(t *testing.T) {
 		t.Error("the state has changed")
 	}
 	applyAlone(s, commandIn(0, "RPUSH", "queue", "job"))
-	if woken := s.Woken(); len(woken) != 1 || woken[0] != since {
+	if woken := s.takeWoken(); len(woken) != 1 || woken[0] != since {
 		t.Errorf("a push wakes %v, want %d", woken, since)
 	}
 }

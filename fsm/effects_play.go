@@ -33,9 +33,13 @@ type OwnBatch struct {
 
 // Woken is a client that need not wait any more.
 type Woken struct {
-	Since         uint64
-	FinalReply    []byte // see Store.FinalReply; it refers to the entry
-	ExpectedBytes int    // see Store.ExpectedReplyBytes
+	Since uint64
+	// FinalReply is that of a served client if no later entry can undo its command. It refers to the entry. The waiter
+	// stays in the state until a Gone removes it, so a node that has missed the entry finds the reply in a snapshot.
+	FinalReply []byte
+	// ExpectedBytes estimates the reply of a client that was removed, and must execute its command again. One entry may
+	// wake thousands of them, and each may get the same long value. It is 0 for a served client.
+	ExpectedBytes int
 }
 
 // ErrOtherState means that the effects of an entry have given another hash here than on the leader.
@@ -145,8 +149,7 @@ func (s *Store) deliver(index uint64, entry []byte, clients Clients, changesStat
 	if changesState {
 		s.version = binary.LittleEndian.Uint64(entry[lastVersionOffset:])
 	}
-	s.beginEvents()
-	s.observer.isBare = entry[flagsOffset]&hasCommandsFlag == 0
+	s.beginEvents(entry[flagsOffset]&hasCommandsFlag == 0)
 	for len(d.Rest) > 0 {
 		if kind := d.Byte(); kind == recordBatch {
 			d.batch()

@@ -168,28 +168,28 @@ func (m *member) outcome(b *OwnBatch) string {
 	return fmt.Sprintf("%q, postponed %d, %+v %q %t", r.Replies, r.Postponed, r.Wait, r.Refusal, r.StopsSuccessors)
 }
 
-// trio has a node that executes outside of rounds, a leader and a follower.
+// trio has a node that executes all batches as its own, a leader and a follower.
 type trio struct {
-	t                     failer
-	old, leader, follower *member
-	seq                   uint64
+	t                        failer
+	single, leader, follower *member
+	seq                      uint64
 }
 
 const leaderBoot, followerBoot = 1, 2
 
 func newTrio(t failer, c Config) *trio {
-	return &trio{t: t, old: newMember(c), leader: newMember(c), follower: newMember(withColdValues(c))}
+	return &trio{t: t, single: newMember(c), leader: newMember(c), follower: newMember(withColdValues(c))}
 }
 
 // send executes a batch for a client of the leader or of the follower. That client and all listeners must get what they
-// get from a node that executes the committed entry. It returns the effects, and the outcome.
+// get from a node that is alone. It returns the effects, and the outcome.
 func (n *trio) send(boot uint64, entry []byte, batch []Command) (effects []byte, outcome string) {
 	n.t.Helper()
 	n.seq++
-	index, origin := n.old.Index()+1, Origin{boot, n.seq}
+	index, origin := n.single.Index()+1, Origin{boot, n.seq}
 	SetOrigin(entry, origin)
 	want, got := &OwnBatch{Commands: slices.Clone(batch)}, &OwnBatch{Commands: slices.Clone(batch)}
-	want.Result = n.old.ApplyBatch(index, entry, want.Commands, []byte("before"))
+	want.Result = n.single.applyBatchHeard(index, entry, want.Commands, []byte("before"))
 
 	own := n.follower
 	n.leader.BeginRound(index, RoundOptions{Boot: leaderBoot, HasCommands: true, KeepsNames: true})
@@ -208,7 +208,7 @@ func (n *trio) send(boot uint64, entry []byte, batch []Command) (effects []byte,
 	n.follower.play(n.t, index, effects)
 	delete(own.batches, origin)
 
-	outcome = n.old.outcome(want)
+	outcome = n.single.outcome(want)
 	if got := own.outcome(got); got != outcome || len(own.answered) != 1 {
 		n.t.Fatalf("entry %d:\n%s got %.3000s\nwant %.3000s", index, describeBatch(batch), got, outcome)
 	}
@@ -219,16 +219,16 @@ func (n *trio) send(boot uint64, entry []byte, batch []Command) (effects []byte,
 
 func (n *trio) compareDeliveries() {
 	n.t.Helper()
-	heard, woken := n.old.heard.take(), n.old.Woken()
+	heard, woken := n.single.heard.take(), n.single.takeWoken()
 	for _, m := range []*member{n.leader, n.follower} {
 		if got := m.heard.take(); got != heard {
 			n.t.Fatalf("entry %d: the listener gets\n%.3000s\nwant\n%.3000s", m.Index(), got, heard)
 		}
 		isSame := func(w Woken, since uint64) bool {
-			return w.Since == since && (w.FinalReply == nil || n.old.waiters.find(since) == nil ||
-				bytes.Equal(w.FinalReply, n.old.FinalReply(since)))
+			return w.Since == since && (w.FinalReply == nil || n.single.waiters.find(since) == nil ||
+				bytes.Equal(w.FinalReply, n.single.finalReply(since)))
 		}
-		if !slices.EqualFunc(m.woken, woken, isSame) || m.Stats().Changes != n.old.Stats().Changes {
+		if !slices.EqualFunc(m.woken, woken, isSame) || m.Stats().Changes != n.single.Stats().Changes {
 			n.t.Fatalf("entry %d wakes %v, want %v; or the count of changes differs", m.Index(), m.woken, woken)
 		}
 		m.woken = nil
@@ -265,7 +265,7 @@ func TestClientsAndListenersGetTheSameFromEffects(t *testing.T) {
 			c.useLongValues()
 		}
 		for range 250 {
-			batch, entry := c.entry(n.old.Store)
+			batch, entry := c.entry(n.single.Store)
 			batch = slices.DeleteFunc(batch, dependsOnNode)
 			for i := range batch {
 				batch[i].NeedsView = c.rng.IntN(30) == 0
@@ -384,7 +384,7 @@ func TestUsersOfALaterRoundWaitForItsCommit(t *testing.T) {
 func TestEffectsChangeWhatANodeKeepsBesideTheState(t *testing.T) {
 	n := newTrio(t, Config{})
 	n.sendLines(followerBoot, "SET k v", "EVAL_RO return(1) 0")
-	payload := payloadOfKey(n.old.Store, "k")
+	payload := payloadOfKey(n.single.Store, "k")
 	restore := []Command{commandIn(0, "RESTORE", "idle", "0", payload, "IDLETIME", "500"), commandIn(0, "SCRIPT", "FLUSH")}
 	n.send(leaderBoot, entryOf(someDateMs, 1, restore...), restore)
 	_, got := n.sendLines(followerBoot, "SET k w", "OBJECT IDLETIME idle", fmt.Sprintf("EVALSHA_RO %s 0", scriptID([]byte("return(1)"))))

@@ -89,7 +89,7 @@ func TestEachRuleOfAUserCountsForTheOthers(t *testing.T) {
 	}
 	s := newest(Config{})
 	applyAlone(s, commandIn(0, words...))
-	if steps := s.EntrySteps(); steps < rules*rules/20 {
+	if steps := s.quota.steps; steps < rules*rules/20 {
 		t.Errorf("%d rules count %d steps", rules, steps)
 	}
 }
@@ -104,9 +104,9 @@ func TestAValueDoesNotVisitEachClientOfACrowdThatHasLeft(t *testing.T) {
 		gone = append(gone, Command{Gone: &Gone{Since: s.Index()}})
 	}
 	applyAlone(s, commandIn(0, append([]string{"RPUSH", "q"}, slices.Repeat([]string{"x"}, 1000)...)...))
-	s.Woken()
+	s.takeWoken()
 	reply := applyAlone(s, append(gone[:19:19], commandIn(0, "LPOP", "q"))...)
-	if woken := s.Woken(); len(woken) != 20 || reply != "$-1\r\n" {
+	if woken := s.takeWoken(); len(woken) != 20 || reply != "$-1\r\n" {
 		t.Errorf("%d clients are woken, want each once; a later LPOP gets %q, want nothing", len(woken), reply)
 	}
 }
@@ -124,7 +124,7 @@ func TestOneEntryTriesOnlyAFewLongCommandsOfWaiters(t *testing.T) {
 		applyAlone(s, pop)
 	}
 	applyAlone(s, commandIn(0, "RENAME", "long", "q"))
-	if steps, woken := s.EntrySteps(), len(s.Woken()); woken != clients || steps < 10e6 || steps > 30e6 {
+	if steps, woken := s.quota.steps, len(s.takeWoken()); woken != clients || steps < 10e6 || steps > 30e6 {
 		t.Errorf("%d clients must send their commands again, after %d steps", woken, steps)
 	}
 }
@@ -139,7 +139,7 @@ func TestAPopWhoseUndoCannotFitEndsAtOnce(t *testing.T) {
 	pop.Waiting = &Waiting{}
 	applyAlone(s, pop)
 	applyAlone(s, commandIn(0, "RENAME", "long", "q"))
-	if steps, woken := s.EntrySteps(), len(s.Woken()); woken != 1 || steps > 1000 {
+	if steps, woken := s.quota.steps, len(s.takeWoken()); woken != 1 || steps > 1000 {
 		t.Errorf("%d clients are woken after %d steps", woken, steps)
 	}
 }

@@ -15,7 +15,6 @@ type eventBuffer struct {
 	bytes       int
 	areLost     bool // their description has failed
 	hasMessages bool // one of them may be a message or a notification
-	mostWords   int  // of one event, at most
 	reader      eventReader
 }
 
@@ -68,7 +67,7 @@ func (buffer *eventBuffer) add(e *bufferedEvent, keyAt int) {
 	}
 	b = appendStrings(b, e.words)
 	buffer.bytes += len(b) - len(buffer.blocks[last])
-	buffer.blocks[last], buffer.mostWords = b, max(buffer.mostWords, len(e.words))
+	buffer.blocks[last] = b
 	buffer.hasMessages = buffer.hasMessages || e.kind > otherChange
 }
 
@@ -94,17 +93,15 @@ func (buffer *eventBuffer) addBlock(needBytes int) int {
 
 // each calls visit for all events, in order.
 func (buffer *eventBuffer) each(operations []byte, visit func(*bufferedEvent)) {
-	r := &buffer.reader
-	r.words = withRoomFor(r.words[:0], buffer.mostWords, nil) // Store.deliverEvents has asked
 	for _, b := range buffer.blocks {
-		r.each(b, operations, visit)
+		buffer.reader.each(b, operations, visit)
 	}
 }
 
 // empty drops all events.
 func (buffer *eventBuffer) empty() {
 	buffer.cut(eventsMark{})
-	buffer.hasMessages, buffer.mostWords = false, 0
+	buffer.hasMessages = false
 }
 
 // eventReader decodes events. It reuses its memory.
@@ -141,8 +138,8 @@ func (r *eventReader) next(d *wire.Decoder, operations []byte) (ok bool) {
 		keys.Bytes(d.Uvarint())
 		e.key = keys.Bytes(d.Uvarint())
 	}
-	r.words = r.words[:0]
-	for n := d.Uvarint(); n > 0 && !d.Failed; n-- {
+	n := d.Uvarint()
+	for r.words = withRoomFor(r.words[:0], int(min(n, uint64(len(d.Rest)))), nil); n > 0 && !d.Failed; n-- {
 		r.words = append(r.words, d.Sized())
 		e.words = r.words
 	}

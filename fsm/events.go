@@ -13,7 +13,7 @@ import (
 )
 
 // Listener receives messages and changes on this node, in the order of the log. It does not
-// influence the replicated state. Apply calls it. So its methods must not block, and must copy
+// influence the replicated state. Play and Commit call it. So its methods must not block, and must copy
 // the data that they keep.
 type Listener interface {
 	// Published is called for every message. It returns the number of clients that receive the
@@ -81,12 +81,12 @@ func (s *Store) Listen(l Listener) {
 	if s.OpenRounds() > 0 {
 		s.deliverUsers(s.committedUsers)
 	} else {
-		s.deliverEvents(nil)
+		s.deliverUsers(s.users)
 	}
 }
 
-// Failure is a panic in a command, which is a bug. The command had no effect on this node, and its client got
-// an error. A logged command usually fails on all nodes alike. If not, their hashes differ.
+// Failure is a panic in a command, which is a bug. The command had no effect, and its client got
+// an error.
 type Failure struct {
 	Index   uint64 // of the newest entry
 	Command string // its name; empty if the panic was outside a command
@@ -97,38 +97,18 @@ type Failure struct {
 // panic, so it can record the stack. Without OnFailure the panic continues, so that tests see it.
 func (s *Store) OnFailure(report func(Failure)) { s.observer.onFailure = report }
 
-func (s *Store) beginEvents() {
+// beginEvents is called before the events of an entry are delivered.
+func (s *Store) beginEvents(isBare bool) {
 	o := s.observer
-	o.touchMode, o.entryUpMs, o.isBare = touchNothing, o.upMs, false
-	o.hearsChanges, o.change.Number = o.listener != nil && o.listener.HearsChanges(), -1
+	o.beginEntry()
+	o.hearsChanges, o.isBare, o.change.Number = o.listener != nil && o.listener.HearsChanges(), isBare, -1
 }
-
-// listenerCopies is how often a listener may copy the events.
-const listenerCopies = 2
 
 func (s *Store) deliverUsers(users *acl.Users) {
 	if listener := s.observer.listener; listener != nil && s.deliveredUsers != users {
 		s.deliveredUsers = users
 		listener.UsersChanged(users)
 	}
-}
-
-// deliverEvents passes to the listener what has happened since the last call. For replies see
-// writeCounts.
-func (s *Store) deliverEvents(replies []byte) []byte {
-	o := s.observer
-	if o.listener == nil {
-		return replies
-	}
-	s.deliverUsers(s.users)
-	if o.events.mark() == (eventsMark{}) {
-		return replies
-	}
-	s.prepareRoom(listenerCopies*o.events.bytes+o.events.mostWords*sliceHeaderBytes, false)
-	if counts := o.deliver(!s.isReplaying); len(counts) > 0 {
-		return s.writeCounts(replies, counts)
-	}
-	return replies
 }
 
 // endEvents tells the listener that it has got all events of the entry.
@@ -256,7 +236,7 @@ type observer struct {
 	// readScripts are the scripts of EVAL_RO, which cannot store them in the state.
 	readScripts *keyspace.Space
 
-	round        *round   // it gets the events in place of the listener; nil: none
+	round        *round   // it gets the events; nil: none
 	listener     Listener // nil: none
 	hearsChanges bool     // the listener wants the changes of this entry
 	isBare       bool     // this entry has no commands, see Change.LacksCommand
@@ -265,8 +245,6 @@ type observer struct {
 	propagated   [][]byte     // Change.Command of the next change, see call.propagate
 	builder      commandBuilder
 	change       Change // the last one that the listener got
-
-	counts [1]receiverCount // a single PUBLISH needs no allocation
 }
 
 type counters struct{ hits, misses, commands, changes uint64 }
@@ -308,15 +286,10 @@ func (o *observer) save(depth int)     { o.marks = append(o.marks[:depth], o.eve
 func (o *observer) rollBack(depth int) { o.events.cut(o.marks[depth]) }
 
 // wantsChanges reports whether changes must be described. Without that they cost nothing.
-func (o *observer) wantsChanges() bool {
-	isHeard := o.hearsChanges || o.round != nil || o.listener != nil && o.state.settings[notifyEvents] != 0
-	return isHeard && !o.events.areLost
-}
+func (o *observer) wantsChanges() bool { return o.round != nil && !o.events.areLost }
 
 // wantsCommands reports whether they also need their Change.Command.
-func (o *observer) wantsCommands() bool {
-	return o.wantsChanges() && (o.round == nil || o.round.HasCommands)
-}
+func (o *observer) wantsCommands() bool { return o.wantsChanges() && o.round.HasCommands }
 
 // loseEvents makes the listener get Missed in place of the events that wait.
 func (o *observer) loseEvents() { o.events.areLost = o.events.areLost || o.wantsChanges() }
@@ -397,31 +370,10 @@ func (o *observer) published(kind eventKind, channelAndText [][]byte, replyEnd i
 
 // record adds an event. eventMeter bounds their memory.
 func (o *observer) record(kind eventKind, number int, event string, key []byte, words [][]byte) {
-	if (o.listener != nil || o.round != nil) && !o.events.areLost {
+	if o.wantsChanges() {
 		o.room.take(len(key) + bytesOf(words))
-		keyAt := 0
-		if o.round != nil {
-			keyAt = o.round.spaces[keysSpace].OffsetOf(key)
-		}
-		o.events.add(&bufferedEvent{kind, number, event, key, words}, keyAt)
+		o.events.add(&bufferedEvent{kind, number, event, key, words}, o.round.spaces[keysSpace].OffsetOf(key))
 	}
-}
-
-// deliver passes the events to the listener. Only now the numbers of receivers are known, so it returns them for the
-// replies of PUBLISH. areRead is false if no client gets the replies.
-func (o *observer) deliver(areRead bool) (counts []receiverCount) {
-	defer o.events.empty()
-	if o.events.areLost {
-		o.listener.Missed()
-		return nil
-	}
-	counts = o.counts[:0]
-	o.events.each(nil, func(r *bufferedEvent) {
-		if n := o.pass(r, o.state.index, o.state.Date(), areRead && r.number > 0); n > 0 && r.number > 0 {
-			counts = append(counts, countAt(r.number, n))
-		}
-	})
-	return counts
 }
 
 // receiverCount is the number that belongs in place of the 0 that PUBLISH has replied.

@@ -81,7 +81,7 @@ func TestFlushCountsEachKeyAsAChange(t *testing.T) {
 	s := newest(Config{})
 	for _, line := range []string{"MSET a 1 b 2 c 3", "FLUSHALL"} {
 		before := s.Stats().Changes
-		s.Apply(s.Index()+1, entryOf(1000, 1, commandsOf(line)...), nil)
+		s.applyHeard(s.Index()+1, entryOf(1000, 1, commandsOf(line)...), nil)
 		if got := s.Stats().Changes - before; got < 3 {
 			t.Errorf("%s makes %d changes", line, got)
 		}
@@ -405,7 +405,7 @@ func TestMessagesReachEveryNode(t *testing.T) {
 	for receivers := range 3 {
 		s, l := newest(Config{}), &messageLog{receivers: receivers}
 		s.Listen(l)
-		reply := string(s.Apply(1, entry, nil).Replies)
+		reply := string(s.applyHeard(1, entry, nil).Replies)
 		if expected := fmt.Sprintf(":%d\r\n*2\r\n:%[1]d\r\n:%[1]d\r\n", receivers); reply != expected {
 			t.Errorf("with %d receivers the reply is %q", receivers, reply)
 		}

@@ -560,6 +560,8 @@ type accessLog struct {
 	upMs, entryUpMs int64
 }
 
+func (o *observer) beginEntry() { o.touchMode, o.entryUpMs = touchNothing, o.upMs }
+
 // beginOwn is called before a command of a client of this node.
 func (o *observer) beginOwn(c *Command) {
 	o.touchMode = touchOnDemand

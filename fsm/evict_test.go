@@ -138,10 +138,10 @@ func TestEvictionIsBounded(t *testing.T) {
 func TestEvictedKeysAreReported(t *testing.T) {
 	s, h := newest(Config{}), &heard{}
 	s.Listen(h)
-	s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "k", "v", "PX", "10"), commandIn(0, "HSET", "h", "f", "1", "g", "2"),
+	s.applyHeard(1, entryOf(1, 1, commandIn(0, "SET", "k", "v", "PX", "10"), commandIn(0, "HSET", "h", "f", "1", "g", "2"),
 		commandIn(0, "HPEXPIRE", "h", "20", "FIELDS", "1", "f")), nil)
 	h.changes = nil
-	s.Apply(2, entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "maxmemory", "1", "maxmemory-policy", "volatile-random")), nil)
+	s.applyHeard(2, entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "maxmemory", "1", "maxmemory-policy", "volatile-random")), nil)
 	var got []string
 	for _, c := range h.changes {
 		got = append(got, fmt.Sprintf("%s %s", c.Event, showWords(c.Command)))
@@ -588,7 +588,7 @@ func TestLockIsHandedOverBehindExpiredKeys(t *testing.T) {
 	applyAlone(s, waits)
 	for _, step := range []struct{ ms, woken int }{{1600, 0}, {1601, 1}} {
 		s.Apply(s.Index()+1, entryOf(int64(step.ms), 1), nil)
-		if woken := len(s.Woken()); woken != step.woken || !s.hasExpired() {
+		if woken := len(s.takeWoken()); woken != step.woken || !s.hasExpired() {
 			t.Errorf("at %d, %d clients are woken; other expired keys stay: %v", step.ms, woken, s.hasExpired())
 		}
 	}

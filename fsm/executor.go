@@ -28,7 +28,7 @@ type executor struct {
 	// removalQuota is the same on all nodes.
 	removed removals
 	// longestServedBytes is the length of the longest recent reply to a waiter. It restarts at 0 when no reply is
-	// stored. It may differ between nodes, so only Store.ExpectedReplyBytes may use it.
+	// stored. It is for Woken.ExpectedBytes.
 	longestServedBytes int64
 
 	// These fields describe the current entry or command.

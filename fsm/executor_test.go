@@ -219,11 +219,12 @@ func madeUp(s *Store, class command.Class, handle handler) Command {
 func executeAlone(s *Store, c Command) string {
 	s.index++
 	s.waiterName = s.index
-	s.beginEvents()
+	s.collectEvents()
 	s.resetReads()
 	s.resetMeters()
 	seeds := seeds{s.index}
-	return string(s.deliverEvents(s.applyWrite(&c, &seeds, nil)))
+	defer s.deliverCollected()
+	return string(s.applyWrite(&c, &seeds, nil))
 }
 
 // TestNested: a nested command has its own database, protocol and reply. The outer command then
@@ -274,7 +275,7 @@ func TestNestedDoesNotWait(t *testing.T) {
 	if reply != ":1\r\n:2\r\n$1\r\na\r\n:7\r\n" {
 		t.Errorf("replied %q", reply)
 	}
-	if woken := s.Woken(); len(woken) != 1 {
+	if woken := s.takeWoken(); len(woken) != 1 {
 		t.Fatalf("woken: %v", woken)
 	}
 	waiting.Waiting = &Waiting{Since: s.index - 1}
@@ -393,7 +394,7 @@ func prepareWaysIn(s *Store) {
 }
 
 func applyAlone(s *Store, batch ...Command) string {
-	return string(s.ApplyBatch(s.Index()+1, entryOf(1000, 1, batch...), batch, nil).Replies)
+	return string(s.applyBatchHeard(s.Index()+1, entryOf(1000, 1, batch...), batch, nil).Replies)
 }
 
 // plantPanic makes a command panic after its work.
@@ -435,7 +436,7 @@ func TestPanicIsUndone(t *testing.T) {
 	waits := commandIn(0, "BLPOP", "jobs", "0")
 	waits.Waiting = &Waiting{}
 	applyAlone(s, waits)
-	if got := applyAlone(s, commandsOf("FCALL calls 0 RPUSH jobs a", "LINDEX jobs 0")...); got != ":1\r\n$1\r\na\r\n" || len(s.Woken()) != 1 {
+	if got := applyAlone(s, commandsOf("FCALL calls 0 RPUSH jobs a", "LINDEX jobs 0")...); got != ":1\r\n$1\r\na\r\n" || len(s.takeWoken()) != 1 {
 		t.Errorf("with a waiter that panics the replies are %q", got)
 	}
 	if got := applyAlone(s, commandsOf("LTRIM k 5 500", "RPUSH k x")...); got != failed+":2001\r\n" {
@@ -547,7 +548,7 @@ func TestWatch(t *testing.T) {
 				c := Command{DB: int(step[0] - '0'), Proto: 2, Spec: spec, Args: args}
 				entry := AppendEntry(nil, []Command{c})
 				Stamp(entry, now, 1)
-				s.Apply(s.Index()+1, entry, nil)
+				s.applyHeard(s.Index()+1, entry, nil)
 			}
 		}
 		run(test.before)

@@ -90,7 +90,7 @@ func TestAnEntryRemovesFewLongNames(t *testing.T) {
 		"chosen victims": {"r('set',long,1)", "allkeys-lru"},
 	} {
 		s := newest(Config{})
-		s.Apply(1, entryOf(1, 1, evalOf(fmt.Sprintf("for i=1,%d do local long = i..('k'):rep(%d) %s end", keys, nameBytes, test.write))), nil)
+		s.applyHeard(1, entryOf(1, 1, evalOf(fmt.Sprintf("for i=1,%d do local long = i..('k'):rep(%d) %s end", keys, nameBytes, test.write))), nil)
 		s.settings[maxPinned] = 46 << 20
 		if test.policy != "" {
 			s.settings[maxMemoryPolicy], s.settings[maxMemoryOfNodes] = uint64(slices.Index(policyNames(), test.policy)), 1
@@ -100,7 +100,7 @@ func TestAnEntryRemovesFewLongNames(t *testing.T) {
 			if entry == nil {
 				entry = entryOf(100, 1)
 			}
-			s.Apply(s.index+1, entry, nil)
+			s.applyHeard(s.index+1, entry, nil)
 			if removed := left - s.space.Len(0); removed == 0 || removed*nameBytes > 2<<20 {
 				t.Errorf("%s: an entry removes %d of %d keys", name, removed, left)
 				break

@@ -55,7 +55,7 @@ func withShortJournal(s *Store) *Store {
 
 func checkKept(t *testing.T, name string, s *Store, c *Command) {
 	withShortJournal(s).Listen(idleFeed{})
-	s.beginEvents()
+	s.collectEvents()
 	baseBytes := liveBytes()
 	s.save(&savepoint{})
 	_, reply := runCounted(s, *c)
@@ -552,7 +552,7 @@ func TestADroppedViewFreesItsPagesAndFailsOnlyItsRead(t *testing.T) {
 	s := newest(Config{IdleViews: idle})
 	applyAlone(s, evalOf("r('sadd','s',1) for i=1,2000 do r('set',i,('v'):rep(1e4)) end"))
 	batch := commandsOf("SRANDMEMBER s -300000", "FLUSHALL")
-	s.ApplyBatch(s.Index()+1, entryOf(2, 1, batch...), batch, nil)
+	s.applyBatchHeard(s.Index()+1, entryOf(2, 1, batch...), batch, nil)
 	before := liveBytes()
 	for read := range idle {
 		read.DropView()

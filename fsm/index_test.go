@@ -79,7 +79,7 @@ func (w *indexWorld) apply(batch ...Command) string {
 	for i, s := range []*Store{w.warm, w.cold} {
 		replies[i] = string(s.ApplyBatch(s.Index()+1, entryOf(w.nowMs, seed, batch...), batch, nil).Replies)
 	}
-	hasSameCounts := w.warm.EntrySteps() == w.cold.EntrySteps() && w.warm.quota.indexSteps == w.cold.quota.indexSteps
+	hasSameCounts := w.warm.quota.steps == w.cold.quota.steps && w.warm.quota.indexSteps == w.cold.quota.indexSteps
 	if replies[0] != replies[1] || w.warm.Hash() != w.cold.Hash() || !hasSameCounts {
 		w.Fatalf("warm and cold differ: %.300q, %.300q", replies[0], replies[1])
 	}

@@ -68,7 +68,7 @@ func (l *limited) applyEntry(batch []Command) string {
 	l.t.Helper()
 	index, entry := l.origin.Index()+1, entryOf(1000, 1, batch...)
 	l.events = 0
-	replies := l.origin.ApplyBatch(index, entry, batch, nil).Replies
+	replies := l.origin.applyBatchHeard(index, entry, batch, nil).Replies
 	l.other.Replay(index, entry, nil)
 	if a, b := l.origin.meters.writes, l.other.meters.writes; l.origin.Hash() != l.other.Hash() || a.steps != b.steps || a.replyBytes != b.replyBytes || a.freeBytes != b.freeBytes {
 		l.t.Fatalf("the nodes differ after %.200q: %+v, %+v", replies, a, b)
@@ -258,7 +258,7 @@ func TestRepliesOfWaitersAreBounded(t *testing.T) {
 	}
 	value := strings.Repeat("x", 100_000)
 	l.apply(commandIn(0, "XADD", "k", "*", "a", value))
-	if woken, kept := len(l.origin.Woken()), l.origin.waiters.replyBytes; woken != len(clients) || kept > l.origin.maxReplyBytes {
+	if woken, kept := len(l.origin.takeWoken()), l.origin.waiters.replyBytes; woken != len(clients) || kept > l.origin.maxReplyBytes {
 		t.Errorf("%d clients are woken, and their replies take %d bytes", woken, kept)
 	}
 	for i, c := range clients {
@@ -790,7 +790,7 @@ func TestRepeatedChangesAreNotedOnce(t *testing.T) {
 		most := 0
 		s.OnPoll(func(bool) { most = max(most, len(s.waiters.changed)) })
 		applyAlone(s, commandIn(0, "EVAL", "local r=redis.call for i=1,20000 do "+change+" end r('rpush','k','a')", "0"))
-		if most == 0 || most > 100 || len(s.Woken()) != 1 {
+		if most == 0 || most > 100 || len(s.takeWoken()) != 1 {
 			t.Errorf("%s: up to %d changes are noted; waiters: %+v", change, most, s.waiters.all)
 		}
 	}

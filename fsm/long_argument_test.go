@@ -236,22 +236,22 @@ func TestATextFromLargerMembersIsNeverCopied(t *testing.T) {
 		}
 		filled.settings[maxPinned] = uint64(filled.PinnedBytes())
 		uses := map[string]func(s *Store){
-			"its expiry": func(s *Store) { s.Apply(s.index+1, entryOf(1e6, 1), nil) },
+			"its expiry": func(s *Store) { s.applyHeard(s.index+1, entryOf(1e6, 1), nil) },
 			"its eviction": func(s *Store) {
-				s.Apply(s.index+1, entryOf(1, 1, commandsOf("REDOUBT SET maxmemory 1 maxmemory-policy allkeys-random")...), nil)
+				s.applyHeard(s.index+1, entryOf(1, 1, commandsOf("REDOUBT SET maxmemory 1 maxmemory-policy allkeys-random")...), nil)
 			},
 		}
 		for _, c := range sh.commands(100, 1) {
 			uses[fmt.Sprintf("%.12q", c.Args[:min(8, len(c.Args))])] = func(s *Store) {
-				_, reply := runCounted(s, c)
-				s.deliverEvents(reply)
+				s.collectEvents()
+				runCounted(s, c)
+				s.deliverCollected()
 			}
 		}
 		for name, use := range uses {
 			s := fork(filled)
 			s.room.makeRoom = func(bytes int, _ bool) bool { return bytes < textBytes/2 }
 			s.Listen(hearsAll{})
-			s.beginEvents()
 			beforeBytes := largeObjectBytes()
 			use(s)
 			if bytes := largeObjectBytes() - beforeBytes; bytes > textBytes/2 {

@@ -101,7 +101,7 @@ func TestTheRepliesOfWritesFitIntoTheMemoryForClients(t *testing.T) {
 // answerInParts returns the length of all replies, and the largest buffer. Only reads and settled commands may be
 // postponed.
 func answerInParts(s *Store, entry []byte, batch []Command) (repliedBytes, mostBytes int) {
-	for part := s.ApplyBatch(s.Index()+1, entry, batch, nil).Replies; ; {
+	for part := s.applyBatchHeard(s.Index()+1, entry, batch, nil).Replies; ; {
 		repliedBytes, mostBytes = repliedBytes+len(part), max(mostBytes, cap(part))
 		if s.postponed == 0 {
 			return repliedBytes, mostBytes
@@ -141,7 +141,7 @@ func TestTheCountsOfReceiversNeedNoCopyOfALongReply(t *testing.T) {
 	queued := commandsOf("PUBLISH 123 m", "PUBLISH 0 m", "GET long", "PUBLISH 7 m", "PUBLISH 4567 m", "PUBLISH 8 m")
 	batch := []Command{{Proto: 2, Exec: &Exec{Commands: queued}}}
 	beforeBytes := largeObjectBytes()
-	reply := s.ApplyBatch(s.Index()+1, entryOf(1000, 1, batch...), batch, nil).Replies
+	reply := s.applyBatchHeard(s.Index()+1, entryOf(1000, 1, batch...), batch, nil).Replies
 	bytes := largeObjectBytes() - beforeBytes
 	want := "*6\r\n:123\r\n:0\r\n$14000001\r\n" + strings.Repeat("\x00", longReplyBytes) + "x\r\n:7\r\n:4567\r\n:8\r\n"
 	if string(reply) != want || bytes > longReplyBytes*3/2 {

@@ -445,7 +445,7 @@ func TestRepliesOfServedClientsFitOnAShortDisk(t *testing.T) {
 		applyAlone(s, c)
 	}
 	applyAlone(s, commandIn(0, "XADD", "s", "*", "f", strings.Repeat("v", 1<<20)))
-	if woken := len(s.Woken()); woken != 100 || s.KeptBytes() > 6<<20 {
+	if woken := len(s.takeWoken()); woken != 100 || s.KeptBytes() > 6<<20 {
 		t.Errorf("%d clients go on, and %d MB wait for them", woken, s.KeptBytes()>>20)
 	}
 }
@@ -462,12 +462,15 @@ func TestClientsThatAreSentAwayKnowTheLengthOfTheirReplies(t *testing.T) {
 		}
 		for _, key := range []string{"s0", "s1"} { // the replies for the first leave no room for the second
 			applyAlone(s, commandIn(0, "XADD", key, "*", "f", strings.Repeat("v", valueBytes)))
-			woken := s.Woken()
+			woken := s.takeWoken()
 			if len(woken) != 100 {
 				t.Fatalf("a value of %d bytes in %s wakes %d clients", valueBytes, key, len(woken))
 			}
 			for _, since := range woken {
-				bytes := max(len(s.FinalReply(since)), s.ExpectedReplyBytes(since))
+				bytes := len(s.finalReply(since))
+				if s.waiters.find(since) == nil {
+					bytes = int(s.longestServedBytes)
+				}
 				if bytes < valueBytes || bytes > 3*valueBytes {
 					t.Fatalf("a value of %d bytes in %s: a client expects %d", valueBytes, key, bytes)
 				}
@@ -482,7 +485,7 @@ func TestAClientFetchesALongElementItselfOnAShortDisk(t *testing.T) {
 	s.settings[maxMemoryOfNodes], s.settings[maxRewrite], pop.Waiting = 18<<20, 10<<20, &Waiting{}
 	applyAlone(s, pop)
 	applyAlone(s, commandIn(0, "RPUSH", "q", strings.Repeat("v", 8<<20)))
-	if woken := len(s.Woken()); woken != 1 || s.KeptBytes() > 1<<20 {
+	if woken := len(s.takeWoken()); woken != 1 || s.KeptBytes() > 1<<20 {
 		t.Errorf("%d clients go on, and %d MB wait for them", woken, s.KeptBytes()>>20)
 	}
 	if reply := applyAlone(s, pop); len(reply) < 8<<20 {
@@ -498,7 +501,7 @@ func TestAWaiterSharesTheMemoryWithTheWriteThatServesIt(t *testing.T) {
 		applyAlone(s, pop)
 		commands := slices.Repeat([]Command{commandIn(0, "PUBLISH", "c", strings.Repeat("x", 1<<20))}, messages)
 		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: append(commands, commandsOf("RENAME source q")...)}})
-		if reply[0] == '-' || len(s.Woken()) != 1 || s.waiters.replyBytes > 0 != isServed {
+		if reply[0] == '-' || len(s.takeWoken()) != 1 || s.waiters.replyBytes > 0 != isServed {
 			t.Errorf("after %d messages: %.20q, and %d bytes wait for the client", messages, reply, s.waiters.replyBytes)
 		}
 		if !isServed && len(applyAlone(s, pop)) < 7<<20 {

@@ -205,7 +205,7 @@ func (v *watchedValues) growthAfterScrub(s *Store, c *Command) (grownBytes, boun
 // The events have a limit of their own. They may take what they have counted for it, in buffers that double.
 func (v *watchedValues) growthWithFeed(s *Store, c *Command) (grownBytes, boundBytes int64) {
 	s.Listen(idleFeed{})
-	s.beginEvents()
+	s.collectEvents()
 	grownBytes, boundBytes = v.growthOf(s, c)
 	left := &s.meters.writes.events
 	return grownBytes, boundBytes + 2*(s.newMeter().events.bytes+left.long.bytes-left.bytes)

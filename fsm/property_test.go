@@ -573,7 +573,7 @@ type figures struct {
 func figuresOf(s *Store) figures {
 	next, _ := s.NextExpiry()
 	m, woken := &s.meters.writes, uint64(0)
-	for _, since := range s.Woken() {
+	for _, since := range s.takeWoken() {
 		woken = mix(woken ^ since)
 	}
 	return figures{s.Hash(), woken, s.MemoryBytes(), s.code.Bytes(), s.requests.Bytes(), next,
@@ -647,7 +647,7 @@ func (n *busyNode) apply(entry []byte, batch []Command) (replies []byte) {
 	rng := rand.New(rand.NewPCG(n.Index(), 0))
 	n.room.makeRoom = func(int, bool) bool { return n.readScripts != nil || rng.IntN(8) > 0 } // writes run again
 	n.room.stepBytes = 0
-	rest := n.ApplyBatch(n.Index()+1, entry, batch, nil).Replies
+	rest := n.applyBatchHeard(n.Index()+1, entry, batch, nil).Replies
 	for _, c := range batch {
 		switch {
 		case c.Settled != nil: // it follows a long read
@@ -712,7 +712,7 @@ func compareStores(t *testing.T, seed uint64) (commands int, sum uint64) {
 			busy.Listen(&busyChanges)
 		}
 		batch, entry = c.entry(quiet)
-		want, got := quiet.Apply(index, entry, nil).Replies, busy.apply(entry, batch)
+		want, got := quiet.applyHeard(index, entry, nil).Replies, busy.apply(entry, batch)
 		replay.Replay(index, entry, nil)
 		effects.follow(quiet, entry)
 		f := figuresOf(quiet)
@@ -762,7 +762,7 @@ func TestListenersDoNotCount(t *testing.T) {
 			l, with, without := &tally{hears: true}, newest(Config{}), newest(Config{})
 			with.Listen(l)
 			entry := entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "script-max-memory", "1mb", "notify-keyspace-events", events), commandIn(0, "EVAL", script, "0"))
-			if a, b := with.Apply(1, entry, nil).Replies, without.Apply(1, entry, nil).Replies; !bytes.Equal(a, b) || figuresOf(with) != figuresOf(without) {
+			if a, b := with.applyHeard(1, entry, nil).Replies, without.applyHeard(1, entry, nil).Replies; !bytes.Equal(a, b) || figuresOf(with) != figuresOf(without) {
 				t.Errorf("events %q: the listener changes %s: %q, %q", events, script, a, b)
 			}
 			if l.missed > 0 {

@@ -104,7 +104,7 @@ func runParts(s *Store, commands []Command, makeRoom func(bytes int, _ bool) boo
 	}
 	s.room = newRoom(makeRoom, false)
 	s.observer.room = s.room
-	s.beginEvents()
+	s.collectEvents()
 	queued := append(slices.DeleteFunc(commands, isWaiting), commandsOf("SET k v")...)
 	if int64(len(queued)) > s.plan().MaxQueuedCommands() {
 		return false
@@ -168,7 +168,7 @@ func TestTheExpiryOfShortNamesFitsIntoTheShare(t *testing.T) {
 		applyAlone(s, evalOf(fmt.Sprint("for i=1,2e4 do r('set',struct.pack('I3',i+", first, "),'','px',1) end")))
 	}
 	s.Listen(idleFeed{})
-	s.beginEvents()
+	s.collectEvents()
 	s.now += 1000
 	s.expireDue(math.MaxInt)
 	if bytes := int64(s.observer.events.bytes); bytes == 0 || bytes > s.settings.leastPlan().MaxCommandBytes()/2 {

@@ -35,7 +35,7 @@ type dated struct {
 func newDated(t *testing.T, shifts ...int64) *dated {
 	d := &dated{newest(Config{}), t}
 	for _, ms := range shifts {
-		d.Apply(d.Index()+1, entryOf(someDateMs+ms, 1), nil)
+		d.applyHeard(d.Index()+1, entryOf(someDateMs+ms, 1), nil)
 	}
 	return d
 }
@@ -43,7 +43,7 @@ func newDated(t *testing.T, shifts ...int64) *dated {
 func (d *dated) at(ms int64, args ...string) []byte {
 	d.Store = restored(d.t, d.View())
 	c := commandIn(0, args...)
-	return d.ApplyBatch(d.Index()+1, entryOf(someDateMs+ms, 1, c), []Command{c}, nil).Replies
+	return d.applyBatchHeard(d.Index()+1, entryOf(someDateMs+ms, 1, c), []Command{c}, nil).Replies
 }
 
 func (d *dated) want(ms int64, line, reply string) {
@@ -78,7 +78,7 @@ func TestDatesAfterAClockWasAhead(t *testing.T) {
 		for i, d := range []*dated{right, wrong} {
 			d.Listen(&seen[i])
 			c := commandIn(0, args...)
-			reply = d.ApplyBatch(d.Index()+1, entryOf(someDateMs+ms, 1, c), []Command{c}, nil).Replies
+			reply = d.applyBatchHeard(d.Index()+1, entryOf(someDateMs+ms, 1, c), []Command{c}, nil).Replies
 			seen[i].text = append(seen[i].text, reply...)
 			_ = d.WriteRDB(RDBOptions{}, func(piece []byte) error { seen[i].text = append(seen[i].text, piece...); return nil })
 		}
@@ -408,7 +408,7 @@ func executeWords(s *Store, words []string) (reply string, cause any) {
 	if c.Class() != command.Write {
 		return string(s.ReadBatch([]Command{c}, 1, nil)), nil
 	}
-	return string(s.Apply(s.Index()+1, entryOf(2, 2, c), nil).Replies), nil
+	return string(s.applyHeard(s.Index()+1, entryOf(2, 2, c), nil).Replies), nil
 }
 
 func TestCommandsThatReadNoValue(t *testing.T) {

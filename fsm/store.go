@@ -134,11 +134,11 @@ func (s *Store) resultOfEntry(replies []byte) Result {
 	return result
 }
 
-// write executes a write of the current entry, and passes its events on.
+// write executes a write of the current entry, and records its effects if there is a round.
 func (s *Store) write(c *Command, seeds *seeds, dst []byte) []byte {
 	r := s.observer.round
 	if r == nil {
-		return s.deliverEvents(s.applyWrite(c, seeds, dst))
+		return s.applyWrite(c, seeds, dst)
 	}
 	if r.hasReplies { // the node of the client gets the time of each write
 		s.stopwatch.start()
@@ -151,6 +151,8 @@ func (s *Store) write(c *Command, seeds *seeds, dst []byte) []byte {
 // Apply executes an entry of commands and appends their replies to dst, up to about MaxReplyBytes. The index must
 // increase from round to round; gaps are allowed. Apply panics if the entry would not pass CheckEntry. The store does
 // not keep references to entry.
+//
+// Outside of a round, the changes are final at once, and the Listener gets nothing. That is for a state without a log.
 func (s *Store) Apply(index uint64, entry []byte, dst []byte) Result {
 	entry = s.beginEntry(index, entry)
 	s.postponed = 0
@@ -222,9 +224,6 @@ func (s *Store) readAfterWrites(tail []Command, own *localReads, dst []byte) []b
 	s.stopwatch.stop()
 	return dst
 }
-
-// EntrySteps returns the steps that the commands of the newest entry have counted. They decide what is postponed.
-func (s *Store) EntrySteps() int64 { return s.quota.steps }
 
 // splitAfterWrites divides a batch after its last write. The reads of tail can be postponed if they take long.
 func splitAfterWrites(batch []Command) (head, tail []Command) {
@@ -328,14 +327,12 @@ func (s *Store) beginEntry(index uint64, entry []byte) (executed []byte) {
 	default:
 		s.waiterName = index
 	}
-	s.beginEvents()
+	s.observer.beginEntry()
 	executed = s.begin(index, entry)
 	s.dryRuns.entry = executed
 	s.resetReads()
 	if r != nil {
 		s.recordBatch(r)
-	} else {
-		s.deliverEvents(nil)
 	}
 	return executed
 }
@@ -345,9 +342,6 @@ func (s *Store) endEntry(entry []byte) {
 	s.end()
 	if r := s.observer.round; r != nil {
 		s.recordBatchEnd(r)
-	} else {
-		s.deliverEvents(nil)
-		s.endEvents()
 	}
 	s.forgetEntry(entry)
 }

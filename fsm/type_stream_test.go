@@ -136,14 +136,14 @@ func TestABlockedClaimPassesManyDeletedEntries(t *testing.T) {
 		t.Fatalf("the first search has passed all deleted entries: %.100q", reply)
 	}
 	since := s.wait.Since
-	for entries := 0; s.FinalReply(since) == nil; entries++ {
+	for entries := 0; s.finalReply(since) == nil; entries++ {
 		dueMs, isDue := s.NextExpiry()
 		if !isDue || dueMs > s.now || entries == 10 {
 			t.Fatalf("the client still waits after %d entries; next entry: %v, at %d ms", entries, isDue, dueMs)
 		}
 		applyAlone(s)
 	}
-	if reply := string(s.FinalReply(since)); !strings.Contains(reply, "1000-149999") {
+	if reply := string(s.finalReply(since)); !strings.Contains(reply, "1000-149999") {
 		t.Errorf("the client gets %.100q", reply)
 	}
 }

@@ -92,34 +92,6 @@ type waitingNode struct {
 	count int
 }
 
-// Woken returns the clients that need not wait any more, because they were served or removed.
-// It identifies each by its Waiting.Since. The list contains all such clients since the last
-// call. It is valid until the next entry.
-func (s *Store) Woken() []uint64 {
-	woken := s.waiters.woken
-	s.waiters.woken = woken[:0]
-	return woken
-}
-
-// FinalReply returns the reply of a served client if no later entry can undo its command. Otherwise
-// it returns nil. The reply never changes. The waiter stays in the state until a Gone removes it,
-// so a node that has missed the entry finds the reply in a snapshot.
-func (s *Store) FinalReply(since uint64) []byte {
-	if w := s.waiters.find(since); w != nil && w.undo == nil {
-		return w.reply
-	}
-	return nil
-}
-
-// ExpectedReplyBytes estimates the reply of a woken client that was removed, and must execute its command again.
-// One entry may wake thousands of them, and each may get the same long value. It returns 0 for a served client.
-func (s *Store) ExpectedReplyBytes(since uint64) int {
-	if s.waiters.find(since) != nil {
-		return 0
-	}
-	return int(s.longestServedBytes)
-}
-
 // WaitingNodes appends the Origin.Boot of every process that has waiting clients, in a fixed
 // order.
 func (s *Store) WaitingNodes(dst []uint64) []uint64 {

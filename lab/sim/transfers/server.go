@@ -89,7 +89,10 @@ func (s *server) apply(commands ...fsm.Command) []byte {
 	entry := fsm.AppendEntry(nil, commands)
 	fsm.Stamp(entry, s.w.now.UnixMilli(), s.w.rng.Uint64())
 	first := len(s.feed)
-	reply := s.store.ApplyBatch(uint64(len(s.log)+1), entry, commands, nil).Replies
+	index := uint64(len(s.log) + 1)
+	s.store.BeginRound(index, fsm.RoundOptions{HasCommands: true, KeepsNames: true})
+	reply := s.store.ApplyBatch(index, entry, commands, nil).Replies
+	s.store.Commit(index, s.store.EndRound(), nil)
 	s.propagate(s.feed[first:])
 	s.log = append(s.log, record{entry, len(s.stream)})
 	if s.data == nil || len(s.stale) > 0 {
