@@ -12,7 +12,7 @@ import (
 )
 
 // Permissions are checked when a command is executed, at its log position. So if a permission
-// is removed, all later commands in the log are refused on all nodes.
+// is removed, all later commands in the log are refused.
 
 // catalog describes the command table to package acl.
 var catalog = newCatalog()

@@ -187,7 +187,7 @@ func (s *Store) LacksKeys() bool { return s.lacksKeys }
 // lacked. It returns nil if nothing is missing. Any goroutine may call wait. For isUrgent, see Values.
 func (s *Store) FetchMissing(isUrgent bool) (wait func()) { return s.space.FetchMissing(isUrgent) }
 
-// The following counts model the node with the least memory, and depend only on the log.
+// The following counts model the member with the least memory, which must play the effects.
 
 // mayBeCold reports whether the data are so large that values must leave the memory while a large command runs.
 func (m *meter) mayBeCold() bool { return m.keyBytes > 0 && m.oldAndNewBytes() > 2*m.keyBytes/3 }

@@ -1,7 +1,7 @@
 // Package fsm is the replicated state machine: the keyspace and the commands.
 //
 // The leader executes an entry of commands with Store.Apply, within a round. That gives an entry of effects for the
-// log, which the other nodes Play (effects.go). Below LevelEffects the log has the commands, and all nodes Apply them.
+// log, which the other nodes Play (effects.go).
 //
 // Invariant: the package is deterministic. The same log gives the same state and the same Hash on every node. So the
 // package uses no clock, no randomness, no goroutine and no order of a Go map. A Store belongs to one goroutine.
@@ -15,19 +15,16 @@
 //
 // # The way of a command
 //
-//	Store.Apply                Store.ApplyBatch                Store.ReadPart
-//	     │                           │                               │
-//	     │                     applyWithReads ─────────────┐         │     reads keep their place between the writes
-//	     ▼                           ▼                     ▼         ▼
-//	  applyWrite: the quota of the entry, waiters           readOwn: the limits of this node
-//	  retryForRoom: another attempt if memory is short            │
-//	  atomically: the undo                                        │
-//	     ▼                                                        ▼
-//	  metered: a limit or a bug becomes an error reply
-//	  attemptWrite: the ceiling for the data (only writes)
-//	  execute: rights; for a transaction, the next two steps for each of its commands
-//	  dispatch: the stopwatch, and whether the command may wait
-//	  invoke: the version, the seed, and the handler. Scripts and waiters enter here
+//	Store.Apply        Store.ApplyBatch        Store.ReadPart
+//	     │                    │                      │
+//	     │              applyWithReads ──────┐       │     reads keep their place between the writes
+//	     ▼                    ▼              ▼       ▼
+//	  write: records the effects           readOwn: the limits of this node
+//	  applyWrite: attempts, undo, waiters        │
+//	  attemptWrite: limits, the ceiling          │
+//	     ▼                                       ▼
+//	  execute: rights, the stopwatch, and whether the command may wait
+//	  invoke: the version, the seed, and the handler. Transactions, scripts and waiters enter here
 //
 // # Files
 //
@@ -42,18 +39,17 @@
 //	call.go        what a command uses: keys, arguments, replies and refuse; float.go parses as C does
 //	edit.go        how a command changes a key
 //	keys.go        the only place where keys change
-//	entry.go       the format of log entries
+//	entry.go       entries of commands; predecessor.go keeps those of a connection in order
 //	effects*.go    entries of effects: their format, how a round records them, how nodes play and deliver them
 //	ahead.go       the open rounds of a leader: their undo, and which of them a read would see
 //	guard.go       a leader ends a command by its own clock, heap and disk
 //	long_entry.go  entries that come in pieces
-//	snapshot.go    the format of snapshots, and the check of the memory
+//	snapshot.go    the format of snapshots, and the check of the memory; snapshot_old.go reads older ones
 //	cold.go        values that are not in memory
 //	level.go       command levels
 //	settings.go    the settings of the cluster
 //	plan.go        the shares of the heap
-//	limits.go      the limits of steps, memory and output; limits_level4.go has those of the last release
-//	trial.go       large commands, which the leader executes before they reach the log
+//	limits.go      the limits of steps, memory and output
 //	room.go        how a command gets memory that values are using
 //	expire.go      expiry
 //	evict.go       eviction, and the accesses that LRU and LFU need
@@ -93,19 +89,16 @@
 //     version to both databases. WATCH compares versions (executor.watchVersion).
 //  6. The order of keys is that of keyspace.Place. It depends on a secret, which is the seed of
 //     the first entry. So clients cannot choose the order.
-//  7. Every change of a key emits an event for the listener, if there is one (events.go). The state
-//     does not depend on the listener. So all nodes count the events for their limit, also those
-//     without a listener (limits.go).
-//  8. Hash covers the state and not the replies. But a script can store a reply. So the replies
-//     and error texts of commands belong to the levels below LevelEffects.
-//  9. If a command passes its limits or panics, its changes are undone (executor.go). So its
-//     events are delivered only after it has ended.
+//  7. Every change of a key emits an event. The entry of effects has it, and the listener of each
+//     node gets it at the commit (events.go).
+//  8. Only the leader executes a write. So any release may change its reply, its steps and its limits.
+//  9. If a command passes its limits or panics, its changes and events are undone (room.go).
 //  10. A command that finds a wrong argument or value calls refuse, which replies the error and ends
 //     the command (call.go). It must do so before it replies or changes anything.
 //
-// # Log entry
+// # Entry of commands
 //
-// This is an entry of commands. effects.go has the format of an entry of effects.
+// It takes a batch to the leader, and is never stored. effects.go has the format of the entries in the log.
 //
 // Fixed-size integers are little endian. n is an unsigned varint. A string is its length n,
 // followed by its bytes.
@@ -131,14 +124,11 @@
 //	7  victims      until the end: database n, place n, version n; the only content of its
 //	                entry (evict.go)
 //	8  full disk    nothing; only before all commands (see ForFullDisk)
-//	9  trial        nothing; only before the only command, which is of kind 1 or 2, or before
-//	                its last piece (trial.go)
 //	10 predecessor  seq 8; only before all commands, after kind 8 (predecessor.go)
 //
 // The commands of an entry are writes. Only a transaction may also contain reads.
 //
-// An entry with the version 0xC1 raises the command level (level.go). Its content is the level,
-// 8 bytes. Every log begins at level 1. Below LowestLevel it has only entries that nodes write on their own.
+// A log entry with the version 0xC1 raises the command level (level.go). Its content is the level, 8 bytes.
 //
 // # Snapshot
 //
@@ -147,18 +137,14 @@
 //	           the secret (Head)
 //	state      databases 4, log time 8, index 8, last version 8, numbers of keys expired and
 //	           evicted so far 8 each, number of scripts so far 8, time of the newest request
-//	           that was forgotten early 8, secret 16, settings 8 each, for each database the
-//	           version of its last SWAPDB 8; from level 2 on: aheadMs 8, forgottenAhead 8,
-//	           and the three numbers of importState, 8 each; at level 5: burst 16,
-//	           and eight sequences, each boot 8, first seq 8 and last seq 8.
-//	           From level 6 on, the settings follow their count 8, each after its number 8
+//	           that was forgotten early 8, secret 16, the count of the settings 8, each with its
+//	           number 8 and its value 8, for each database the version of its last SWAPDB 8,
+//	           aheadMs 8, forgottenAhead 8, and the three numbers of importState, 8 each
 //	users      their length in bytes 8, then the format of acl.Users.AppendTo
 //	waiters    their length in bytes 8, then the format in blocking_snapshot.go
-//	long       levels 3 to 5: the number of unfinished long entries 8; for each: boot, id,
-//	           total, time of its newest piece, CRC-32 and length of its bytes, 8 each; its bytes
 //	code       scripts and functions (cmd_script.go), see keyspace.Image
 //	requests   those executed by REDOUBT ONCE, see keyspace.Image
-//	keyspace   see keyspace.Image; a further database has the indexes, and is empty below level 5
+//	keyspace   see keyspace.Image; a further database has the indexes
 //
 // The file that contains the snapshot has checksums (package wal). The digest at the end of the
 // keyspace detects an error in the creation of the snapshot.

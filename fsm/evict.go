@@ -16,9 +16,7 @@ import (
 )
 
 // Keys are evicted if the data takes more than maxmemory and the policy allows it. The limit
-// and the policy are settings in the log. The memory estimate depends only on the content, and
-// the random numbers on the entry. So all nodes evict the same keys at the same log position.
-// No policy evicts a lock.
+// and the policy are settings in the log. No policy evicts a lock.
 
 // evictionPolicy is a value of maxmemory-policy.
 type evictionPolicy struct {

@@ -24,8 +24,7 @@ type executor struct {
 	maxBulkBytes  int // DefaultMaxBulkBytes, except in tests
 	maxReplyBytes int // MaxReplyBytes, except in tests
 
-	// removed counts what expiry and eviction have removed. The total differs between nodes. Only its growth within a
-	// removalQuota is the same on all nodes.
+	// removed counts what expiry and eviction have removed. Only its growth within a removalQuota matters.
 	removed removals
 	// longestServedBytes is the length of the longest recent reply to a waiter. It restarts at 0 when no reply is
 	// stored. It is for Woken.ExpectedBytes.
@@ -379,8 +378,8 @@ func NeedsMemory(spec *command.Spec, args [][]byte) bool {
 }
 
 // Each command of an entry has the limits that it would have alone. The entry as a whole has a small quota of the
-// cluster's time and memory. When the first commands have used up the quota, the remaining commands are postponed: no
-// node executes them, and the client's node sends them again (Result.Postponed). So other clients get a turn between
+// cluster's time and memory. When the first commands have used up the quota, the remaining commands are postponed: the
+// leader skips them, and the client's node sends them again (Result.Postponed). So other clients get a turn between
 // the long commands of a pipeline, and a pipeline as a whole has almost no limit.
 
 const (
@@ -493,11 +492,9 @@ const MaxReplyBytes = DefaultMaxBulkBytes + replyHeadBytes
 // replyHeadBytes is the room in a reply besides the longest value.
 const replyHeadBytes = 1 << 10
 
-// execute runs one command and appends its reply. logged means that the command comes from the
-// log: every node runs it at the same position with the same seeds. A command that is not
-// logged must not change the store. base is the position in dst from which MaxReplyBytes
-// counts. For logged commands this is the start of their own reply, because other nodes do not
-// have the rest of dst.
+// execute runs one command and appends its reply. logged means that the command is a part of a
+// write. A command that is not logged must not change the store. base is the position in dst from
+// which MaxReplyBytes counts. For logged commands this is the start of their own reply.
 func (s *executor) execute(c *Command, seeds *seeds, logged bool, base int, dst []byte) []byte {
 	if s.within == 0 && c.Literal == nil { // a transaction may contain a Literal
 		s.scriptUsage.begin()

@@ -821,7 +821,7 @@ func (c *call) lendSteps(steps int) (takeBack func()) {
 // eventMeter bounds the memory that the events of an entry take on a node with a listener.
 // A command that passes the limit is refused. So a listener gets all changes of the other commands.
 //
-// Invariant: every node counts the same, with or without a listener. So the count is an estimate from the
+// The count is the same whether or not the entry has the commands for a feed. So it is an estimate from the
 // lengths of keys and values. TestEventsAreCounted compares it with the real events.
 //
 // Expiry and eviction between commands are not counted, because no client could get the error. A removalQuota bounds

@@ -11,7 +11,7 @@ import (
 // Settled is the outcome of a command whose reply is postponed, although its entry is applied.
 //
 // The reads between the writes of a batch share one limit. If they pass it, they cannot wait for another
-// entry, because all nodes execute the later writes. So each remaining read gets a view of the state at its
+// entry, because the later writes are in this one. So each remaining read gets a view of the state at its
 // position, and each write keeps its reply. ReadPart then answers these commands.
 type Settled struct {
 	reply      []byte

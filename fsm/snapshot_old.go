@@ -10,6 +10,10 @@ import (
 // This file reads what snapshots below LevelEffects have in another form. Their keys, users and waiters are as today.
 // The state that they give is at LevelEffects, so the effects of a converted log can follow.
 
+// The settings have no count and no numbers. The last five numbers of the state are missing at level 1, and at level 5
+// oldSnapshot.proposals follows them. From level 3 on, the waiters are followed by the number of unfinished long
+// entries 8. Each has boot, id, total, time of its newest piece, CRC-32 and length of its bytes, 8 each, and its bytes.
+
 // The levels from which on a snapshot has something.
 const (
 	levelDateGoesBack   = 2 // aheadMs and the numbers that came with it

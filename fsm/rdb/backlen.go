@@ -57,7 +57,7 @@ func (r *reader) skipBacklen(length int) {
 	r.take(uint64(shortBacklenBytes(length)))
 }
 
-// TakeOnlyShortBacklens makes the long form an error. Command level 5 has frozen that for RESTORE.
+// TakeOnlyShortBacklens makes the long form an error. RESTORE needs that.
 func (v *Value) TakeOnlyShortBacklens() { v.in.takesOnlyShortBacklens = true }
 
 // Backlen returns the form that the value has. It is known when the value was read.

@@ -51,8 +51,7 @@ var kinds = map[byte]keyspace.Kind{
 	formStream: keyspace.Stream, formStream2: keyspace.Stream, formStream3: keyspace.Stream,
 }
 
-// kindOf also knows the forms that only files and newer payloads have. Open does not accept them,
-// because RESTORE must refuse them at the command level of release 0.2.0.
+// kindOf also knows the forms that only files and newer payloads have. Open does not accept them.
 func kindOf(form byte) keyspace.Kind {
 	if isNewStream(form) {
 		return keyspace.Stream

@@ -18,8 +18,7 @@ func appendID(dst []byte, id StreamID) []byte {
 // blockEntries is Redis's default number of entries in a block.
 const blockEntries = 100
 
-// shortBlockBytes ends a block early, because it is built in memory. Writer.Stream does that only in a file, because
-// command level 4 has frozen the bytes of its payloads.
+// shortBlockBytes ends a block early, because it is built in memory. Writer.Stream does that only in a file.
 const shortBlockBytes = 256 << 10
 
 // Stream writes a stream. entries must have s.Entries entries, ordered by ID. The fields of each

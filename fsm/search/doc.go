@@ -7,8 +7,7 @@
 //
 // Package text finds words and stems, and package vector compares vectors.
 //
-// A script can store the result of a search. So its order, its scores and its steps belong to the command level. The
-// rules of package datatype hold here too.
+// The rules of package datatype hold here too.
 //
 // No FT command names a key. So each one checks that its user may read all keys that the index can cover.
 //
