@@ -170,11 +170,11 @@ func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
 	}
 	s.guard(c)
 	s.scriptUsage.begin()
-	out, a := dst, attempts{executor: s, meter: &s.meters.writes, command: c, seeds: seeds}
+	out, a := dst, attempts{executor: s, meter: &s.meters.writes, command: c}
 	if c.Gone != nil {
 		s.applyGone(c, seeds)
 	}
-	for c.Gone == nil && a.next() {
+	for c.Gone == nil && a.next(seeds) {
 		out, a.errText = s.attemptWrite(c, a.count > 1, seeds, dst)
 	}
 	errText := a.errText

@@ -122,14 +122,13 @@ func (s *executor) defragment() {
 
 // attempts are those at one logged command. One that fails or passes a limit of the meter has no effect:
 //
-//	for a.next() {
+//	for a.next(seeds) {
 //		a.errText = s.metered(m, work)
 //	}
 type attempts struct {
 	executor *executor
 	meter    *meter
 	command  *Command
-	seeds    *seeds
 
 	count   int    // that have begun
 	errText string // of the newest one
@@ -144,15 +143,15 @@ type attempts struct {
 	wantedBytes int64
 }
 
-// next ends an attempt, and begins another one if the command needs it.
-func (a *attempts) next() bool {
+// next ends an attempt, and begins another one if the command needs it. As a field, seeds would move to the heap.
+func (a *attempts) next(seeds *seeds) bool {
 	s, m, mayEnd := a.executor, a.meter, true
 	if a.count == 0 {
 		if m.isUsedUp() {
 			a.errText = resp.ErrPipelineOverLimit
 			return false
 		}
-		a.unused, a.firstSeeds, a.arguments, a.indexSteps = m.meterCounts, *a.seeds, s.quota.arguments, s.quota.indexSteps
+		a.unused, a.firstSeeds, a.arguments, a.indexSteps = m.meterCounts, *seeds, s.quota.arguments, s.quota.indexSteps
 		s.observer.saveCounters()
 	} else {
 		s.keepUnless(&a.before, a.errText != "")
@@ -160,7 +159,7 @@ func (a *attempts) next() bool {
 		if a.errText != errNoRoom {
 			return false
 		}
-		m.meterCounts, *a.seeds, s.quota.arguments, s.quota.indexSteps = a.unused, a.firstSeeds, a.arguments, a.indexSteps
+		m.meterCounts, *seeds, s.quota.arguments, s.quota.indexSteps = a.unused, a.firstSeeds, a.arguments, a.indexSteps
 		s.call = call{} // it has the reply of the attempt
 		s.observer.restoreCounters()
 		a.wantedBytes = max(2*a.wantedBytes, s.room.wantedBytes())
@@ -178,8 +177,8 @@ func (a *attempts) next() bool {
 
 // retryForRoom makes the attempts at some work for c, and returns the text of an error.
 func (s *executor) retryForRoom(m *meter, c *Command, seeds *seeds, work func()) (errText string) {
-	a := attempts{executor: s, meter: m, command: c, seeds: seeds}
-	for a.next() {
+	a := attempts{executor: s, meter: m, command: c}
+	for a.next(seeds) {
 		a.errText = s.metered(m, work)
 	}
 	return a.errText
