@@ -657,7 +657,7 @@ func functionRestore(c *call) {
 	if len(c.args) == 4 {
 		policy = c.oneOf(c.args[3], resp.ErrFunctionPolicy, "append", "replace", "flush")
 	}
-	payload, ok := rdb.OpenLibrariesOfAnyVersion(c.args[2], int(c.store.codeBound()))
+	payload, ok := rdb.OpenLibraries(c.args[2], int(c.store.codeBound()))
 	c.refuseIf(!ok, resp.ErrDumpPayload)
 	payload.SetMeter(payloadMeter{c})
 	c.addLibraries(c.loadAll(payload), policy == replace, policy == flush)

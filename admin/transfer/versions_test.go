@@ -77,7 +77,7 @@ func TestRestoreOfANewerServer(t *testing.T) {
 			t.Errorf("the damaged %q became %q", damaged, got)
 		}
 	}
-	if _, ok := rdb.OpenLibraries([]byte(parsed(t, "function", "restore", valkeyLibrary)[2]), 1000); !ok {
+	if _, ok := rdb.Open([]byte(parsed(t, "function", "restore", valkeyLibrary)[2]), 1000); !ok {
 		t.Error("the library is refused")
 	}
 }

@@ -7,15 +7,8 @@ func (w *Writer) Library(code []byte) {
 	w.Text(code)
 }
 
-// OpenLibraries checks the version and the checksum of a FUNCTION DUMP payload. If they are wrong,
-// ok is false. maxBytes limits the total size of the decompressed strings.
+// OpenLibraries opens a payload of FUNCTION DUMP, also of a newer server. maxBytes limits the decompressed code.
 func OpenLibraries(payload []byte, maxBytes int) (l *Libraries, ok bool) {
-	content, ok := withoutFoot(payload)
-	return &Libraries{in: reader{b: content, spare: uint64(maxBytes)}}, ok
-}
-
-// OpenLibrariesOfAnyVersion is like OpenLibraries, but also accepts payloads of newer servers.
-func OpenLibrariesOfAnyVersion(payload []byte, maxBytes int) (l *Libraries, ok bool) {
 	n := len(payload) - footBytes
 	if n < 0 || !isIntact(payload) {
 		return nil, false
