@@ -105,7 +105,8 @@ func (j *joiner) requestJoin(ctx context.Context, addr string) (clusterID string
 	if err := fsm.CheckLevel(page.CommandLevel, fsm.HighestLevel); err != nil {
 		return "", permanentError{err}
 	}
-	if page.CommandLevel < fsm.LevelEffects && page.CommandLevel > 1 { // founders of 0.4.0 have level 1 for a moment
+	// Founders with 0.4.0 have level 1 for a moment.
+	if page.CommandLevel < fsm.LevelEffects && page.CommandLevel > 1 {
 		return "", permanentf("%s is at command level %d: %w", page.Node, page.CommandLevel, ErrOldMembers)
 	}
 	var lost []*status.Member

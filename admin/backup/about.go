@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	aboutName = "BACKUP"
-	// formatVersion allows entries of effects. redoubt 0.3.0 knows only version 1: it would skip them, and restore old
-	// data without a warning.
-	formatVersion = 2
+	aboutName     = "BACKUP"
+	formatVersion = 1 // it is only read
+	// effectsVersion allows entries of effects. redoubt 0.3.0 would skip them, and restore old data without a warning.
+	effectsVersion = 2
 )
 
 // about is the content of the file BACKUP. A backup is complete without it.
@@ -50,9 +50,9 @@ func readAbout(ctx context.Context, p Place) (a about, err error) {
 	if err := wal.Unseal(aboutName, text, &a); err != nil {
 		return about{}, fmt.Errorf("%w; a restore does not need this file, and the next backup writes it again", err)
 	}
-	if a.Version < 1 || a.Version > formatVersion {
+	if a.Version != formatVersion && a.Version != effectsVersion {
 		return a, fmt.Errorf("%w: %s has a backup of format version %d, this version reads %d",
-			wal.ErrNewer, p, a.Version, formatVersion)
+			wal.ErrNewer, p, a.Version, effectsVersion)
 	}
 	return a, nil
 }

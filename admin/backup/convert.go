@@ -111,8 +111,9 @@ func (c *convertedLog) fill(ctx context.Context, b *Backup, s State, upTo uint64
 		return err
 	}
 	err := b.readBeforeEffects(ctx, s, upTo, func(entries []raft.Entry) error {
-		last := entries[len(entries)-1] // committed, because a log keeps all other entries in memory
-		_, err := c.log.Append([]raft.Write{{HardState: raft.HardState{Term: last.Term, Commit: last.Index}, Entries: entries}})
+		last := entries[len(entries)-1]
+		state := raft.HardState{Term: last.Term, Commit: last.Index} // a log keeps uncommitted entries in memory
+		_, err := c.log.Append([]raft.Write{{HardState: state, Entries: entries}})
 		return cmp.Or(err, ctx.Err())
 	})
 	if err := errors.Join(err, c.close()); err != nil {
@@ -186,7 +187,8 @@ func (c *convertedLog) formOf(entries []raft.Entry) (_ []raft.Entry, err error) 
 		return entries, nil
 	}
 	if len(c.read) == 0 {
-		if c.read, err = c.log.Entries(entries[0].Index - 1); len(c.read) == 0 {
+		c.read, err = c.log.Entries(entries[0].Index - 1)
+		if len(c.read) == 0 {
 			return entries, err
 		}
 	}

@@ -100,7 +100,7 @@ func TestBackupGoesOnAfterAConversion(t *testing.T) {
 				}
 			}
 			wantMoments(t, run.Source.(*cluster), place)
-			if a, err := readAbout(t.Context(), place); err != nil || a.Version != formatVersion {
+			if a, err := readAbout(t.Context(), place); err != nil || a.Version != effectsVersion {
 				t.Errorf("BACKUP has %+v: %v", a, err)
 			}
 		})

@@ -263,7 +263,7 @@ func (r *Run) list(ctx context.Context) (err error) {
 
 // describe writes the file BACKUP for the cluster that has answered, if it differs or always.
 func (r *Run) describe(ctx context.Context, databases int, always bool) error {
-	a := about{Version: formatVersion, Cluster: r.cluster, Databases: databases, History: r.history}
+	a := about{Version: effectsVersion, Cluster: r.cluster, Databases: databases, History: r.history}
 	if a == r.about && !always {
 		return nil
 	}
