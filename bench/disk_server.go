@@ -80,7 +80,7 @@ func (t *trial) start(s *server) (seconds float64) {
 	seconds = time.Since(began).Seconds()
 	t.check(s.Await(ctx, "to have the highest level", func() bool {
 		status, _ := s.Status() // an error is no level
-		return status.CommandLevel == fsm.HighestLevel || s.isPrevious && status.CommandLevel == fsm.LowestLevel
+		return status.CommandLevel == fsm.HighestLevel || s.isPrevious && status.CommandLevel >= fsm.HighestLevel-1
 	}))
 	s.term = t.info(s, "raft_term")
 	return seconds

@@ -24,11 +24,7 @@ func mark() {}
 func runStore(loads []traffic.Load, w io.Writer) error {
 	var counts []count
 	for _, l := range loads {
-		n, err := newNode()
-		if err != nil {
-			return err
-		}
-		c, err := n.measure(&l)
+		c, err := newNode().measure(&l)
 		if err != nil {
 			return fmt.Errorf("%s: %w", l.Name, err)
 		}
@@ -53,12 +49,9 @@ type batch struct {
 	effects  []byte
 }
 
-func newNode() (*node, error) {
+func newNode() *node {
 	plan := fsm.PlanMemory(16 << 30)
 	n := &node{store: fsm.New(fsm.Config{Budget: plan.Budget()})}
-	if err := n.store.RaiseLevel(fsm.HighestLevel); err != nil {
-		return nil, err
-	}
 	for _, entry := range [][]byte{
 		fsm.MaxPinnedEntry(plan.KeyBytes), fsm.MaxMemoryEntry(40 << 30),
 		fsm.MaxRewriteEntry(10 << 30), fsm.MaxOnDiskEntry(40 << 30),
@@ -66,7 +59,7 @@ func newNode() (*node, error) {
 		n.stamp(entry)
 		n.store.Apply(n.index, entry, nil)
 	}
-	return n, nil
+	return n
 }
 
 // errorReply finds an error also within a transaction. No value of a row begins with a minus and a capital.
@@ -83,10 +76,8 @@ func (n *node) measure(l *traffic.Load) (count, error) {
 	var allocatedBytes int
 	if isFollower {
 		postponed += n.run(batches)
-		follower, err := newNode()
-		if err == nil {
-			err = follower.play(filling)
-		}
+		follower := newNode()
+		err := follower.play(filling)
 		if err == nil {
 			allocatedBytes = counted(func() { err = follower.play(batches) })
 		}
