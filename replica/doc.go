@@ -9,9 +9,9 @@
 //	raftLoop     owns the machine (turn.go). A goroutine with an event for the machine takes a
 //	             turn: it handles all waiting events, flushes the core once and starts the effects.
 //	logWriter    writes the log: all waiting writes in one frame, with one fsync (log_writer.go).
-//	applyLoop    owns the applier, and so the keyspace (apply_loop.go). It applies committed entries
-//	             and answers confirmed reads, in the order in which it gets them. The event loops of
-//	             clients may run it, too.
+//	applyLoop    owns the applier, and so the keyspace (apply_loop.go). It executes writes on the leader,
+//	             applies committed entries and answers confirmed reads. The event loops of clients may
+//	             run it, too. guard.go ends a large command for which the node has no room.
 //	snapshotter  writes a view of the keyspace to a file (snapshot.go).
 //	diskWatcher  measures the disk, and deletes what is not needed if room is short (disk.go).
 //	scrubber     checks the memory slowly, part by part (scrub.go).

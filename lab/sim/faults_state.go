@@ -39,14 +39,22 @@ func (n *node) altered(round []machine.ApplyItem) []machine.ApplyItem {
 		return round
 	}
 	e := it.Entry
-	if !n.alteration.wanted || n.w.healed || !machine.IsEffects(e) || it.Batch != nil || n.applier.HasOpenRounds() {
+	if !n.alteration.wanted || n.w.healed || !machine.IsEffects(e) || it.Batch != nil {
+		return round
+	}
+	switch n.applier.Store().OpenRounds() {
+	case 0:
+		round = nil
+	case 1: // a leader plays its own entry only after an undo
+		round = []machine.ApplyItem{machine.Undo{MayBeCommitted: true}}
+	default:
 		return round
 	}
 	const recordNumber, listCompressDepth = 2, 70 // a setting without effect
 	e.Data = slices.Concat(e.Data, []byte{recordNumber, listCompressDepth, byte(100 + n.index)})
 	n.alteration = alteration{index: e.Index}
 	n.w.tracef("%s alters its state at index %d", n.id, e.Index)
-	return []machine.ApplyItem{&machine.ApplyEntry{Entry: e}}
+	return append(round, &machine.ApplyEntry{Entry: e})
 }
 
 // endIfDiverged ends the process as replica.Node does. A replay of the log makes its state right.

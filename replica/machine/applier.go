@@ -11,8 +11,8 @@ import (
 )
 
 // Applier owns the keyspace. It applies committed entries and answers reads, in the order in which
-// it gets them, and reports through its hooks. It has no clock, goroutine or file, so tests and the
-// simulator can drive it.
+// it gets them. On the leader it also executes the writes (ahead.go). It reports through its hooks.
+// It has no clock, goroutine or file, so tests and the simulator can drive it.
 type Applier struct {
 	// MaxReadSteps limits the work of a batch of reads before it becomes a long read, see
 	// fsm.ReadLimits.

@@ -2,39 +2,29 @@
 // message, a tick, a finished write or an applied entry. It is pure: no clock, no I/O, no goroutine.
 // Events go in, effects come out, and it never waits. Package replica and the simulator drive it.
 //
-//	machine.go     a turn: Submit, Receive, Tick, Flush
-//	batch.go       the commands of one pipeline, and their outcome
-//	chain.go       several batches of one connection at a time; distance.go says when that is worth it
-//	round.go       writes that share an fsync
-//	backlog.go     new writes wait while the applier is late
-//	forward.go     a follower passes its writes to the leader
-//	long_write.go  an entry that goes to the leader in pieces
-//	staging.go     the leader executes first, and logs effects; see also ahead.go and held.go
-//	trial.go       below level 6, it does so only for a large command; see also trial_applier.go
-//	read.go        a read waits for its read index, on the leader and on a follower
-//	early_read.go  a follower reads while its leader executes a long command
-//	applier.go     executes entries and reads; long_read.go, cold.go, blocking.go and abandoned.go belong to it
-//	snapshot.go    when a snapshot is due, and how far the log is compacted
-//	members.go     requests to change the members
-//	hashes.go      nodes compare their states; checkpoint.go has the format
-//	admission.go   messages that a node ignores; stale.go finds old copies of a data directory
-//	rejoin.go      a copy that lacks nothing takes the place of its original
-//	readiness.go   whether the node answers clients in time
-//	timing.go      timeouts that adapt to a slow machine
-//	disk.go        when a write has room on the disk; disk_account.go has the figures
-//	disk_log.go    flow control for the room in the logs of the followers
-//	disk_pause.go  when the applier waits for room
-//	discard.go     a follower deletes its state to make room for a snapshot; stuck.go lets it skip its log
-//	fitness.go     members that stand still, and a leader that gives way to a better one
+// It has two owners of state, which talk only through items (ApplyItem) and hooks (ApplierHooks). Machine decides what
+// goes to the log and to the other members. Applier has the keyspace.
 //
-// The other files each watch one thing: clock, memory limit, command level, import-mode, feeds.
+//	machine.go     a turn: Submit, Receive, Tick, Flush
+//	batch.go       the commands of one pipeline, and their outcome; chain.go orders several of one connection
+//	forward.go     a follower passes its writes to the leader; long_write.go does so in pieces
+//	staging.go     the leader lets its applier execute a write, and appends the effects; round.go says when
+//	read.go        a read waits for its read index; early_read.go and long_execution.go bridge a long command
+//	applier.go     plays effects and answers reads; long_read.go, cold.go and blocking.go belong to it
+//	ahead.go       executes writes before their commit; held.go keeps what nobody may see yet; guard.go ends a command
+//	snapshot.go    when a snapshot is due; retention.go says how much of the log stays
+//	disk.go        when a write has room; disk_*.go, discard.go and stuck.go handle a disk that has none
+//	hashes.go      nodes compare their states
+//	members.go     requests to change the members; admission.go, stale.go and rejoin.go say who takes part
+//
+// The other files each watch one thing: clock, memory limit, command level, readiness, timeouts, feeds.
 //
 // # One outcome for each batch
 //
-// The writes of a batch form one log entry. The entry has an origin: a random number of the process
-// (boot) and a sequence number of the batch. The node that received the batch recognises the entry
-// when it applies it, and answers the client. This works on the leader and on a follower that has
-// forwarded the entry. The replies for a follower are in the entry of effects, so none is lost with a leader.
+// The writes of a batch form one entry of commands, which only the leader executes. The log gets its effects. Both have
+// an origin: a random number of the process (boot) and a sequence number of the batch. The node that received the batch
+// recognises the effects at their commit, and answers the client. The replies for a follower are a part of the effects,
+// so none is lost with a leader.
 //
 // A proposal belongs to the term of the leader that received it. The terms in a log never decrease.
 // So when an entry of a later term is applied, and ours was not, ours will never be. The batch was
@@ -44,11 +34,7 @@
 // The client gets -UNCERTAIN only if its timeout ends before the outcome is known, if a snapshot that
 // may contain the entry replaces the state, or if the node stops.
 //
-// An entry whose commands take long ends early, on all nodes alike. The batch keeps the other commands, and
-// its connection submits them as the next part (batch.go).
-//
-// A long entry goes to the leader in pieces (long_write.go). Only the last one executes the commands,
-// so these rules decide the outcome of that piece. If an earlier one fails, the batch was not executed.
+// The leader ends a batch early if its commands take long. The connection submits the others as the next part.
 //
 // # Time
 //
@@ -79,6 +65,7 @@
 //	  - waits for the read index (read.go): the applier gets it after all entries up to that index.
 //	  - quick attempt (long_read.go): it is answered at once if it needs at most 10,000 steps, little memory and no
 //	    value from the disk.
+//	  - held (held.go): the quick attempt on a leader has met an uncommitted write, and is answered at its commit.
 //	  - steps aside (cold.go): other batches run until its value is in the cache. The fourth miss sends it to a lane.
 //	  - slow lane (long_read.go): it runs on a view in another goroutine, one batch for each processor.
 //	  - fast lane: the same while the slow lane is full, for one batch with at most 500,000 steps.
@@ -86,8 +73,8 @@
 //	    second. The batch ends before that write. This takes more entries, but keeps no old data for a slow client.
 //	  - in the entry (fsm/store.go): only the node of the client executes the read, at its position among the writes.
 //	  - settled: a write follows the read, and the reads of the entry have passed 250,000 steps, 8 MB of replies or 64
-//	    waits for the disk. Or the read is in a chain, and not quick. It cannot be postponed, because all nodes execute
-//	    that write. It gets a view at its position, and is answered from that later.
+//	    waits for the disk. Or the read is in a chain, and not quick. It cannot be postponed, because that write has
+//	    run. It gets a view at its position, and is answered from that later.
 //	  - postponed: earlier commands of the batch have used its share, or the reply does not fit behind theirs. Or the
 //	    read follows the last write, and is not quick or comes after a settled read. The connection submits the rest
 //	    as a new batch, so replies keep their order.

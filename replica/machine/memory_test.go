@@ -43,7 +43,7 @@ func TestLowestMaxMemoryIsInTheLog(t *testing.T) {
 		{"n2", 0, 100, 31, 1},
 	} {
 		m.memory.data.used = step.used
-		m.UpMicros += 1000 * step.laterMs
+		m.UpMicros, m.NowMs = m.UpMicros+1000*step.laterMs, m.NowMs+step.laterMs
 		deliver(m, step.from, term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, MaxMemory: uint64(step.says)})
 		m.tickMemory()
 		var want []string
