@@ -179,7 +179,7 @@ func (m *Machine) Unsent(msg *peer.Message) {
 	}
 }
 
-// forwarded appends the writes of a follower's clients, or replies that they were certainly not
+// forwarded stages the writes of a follower's clients, or replies that they were certainly not
 // appended. It does not reply if it cannot know. This is so for a term that began before this
 // process: the process before it may have appended the entries. The follower then learns the
 // outcome from the entries of a later term.
@@ -189,7 +189,6 @@ func (m *Machine) forwarded(msg *peer.Message) {
 		return
 	}
 	m.seen.in(term)
-	appended := false
 	m.staging.timing = wantedTiming{msg.SlowFromNs, msg.Marks & peer.IsMonitored}
 	for _, entry := range msg.Replica.Data {
 		o, ok := fsm.EntryOrigin(entry)
@@ -206,7 +205,6 @@ func (m *Machine) forwarded(msg *peer.Message) {
 		if isOpen && isMember && fsm.CheckEntry(entry, m.limits.Databases) == nil {
 			err := m.appendWrite(entry, msg.From)
 			if err == nil {
-				appended = true
 				continue
 			}
 			why = refusalFor(err)
@@ -214,7 +212,4 @@ func (m *Machine) forwarded(msg *peer.Message) {
 		m.sendRefusal(msg.From, forwardRefusal(o, why))
 	}
 	m.staging.timing = wantedTiming{}
-	if appended {
-		m.Core.NotifyCommit(msg.From)
-	}
 }

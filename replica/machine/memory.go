@@ -308,7 +308,7 @@ func isVoteReply(t raft.MessageType) bool { return t == raft.MsgVoteReply || t =
 
 // heardMaxMemory records the limits that a member reports.
 func (m *Machine) heardMaxMemory(msg *peer.Message) {
-	if isFollowerReply(msg.Type) || isVoteReply(msg.Type) && msg.MaxPinned > 0 {
+	if isFollowerReply(msg.Type) || isVoteReply(msg.Type) {
 		m.memory.heard.set(msg.From, memoryReport{msg.MaxMemory, msg.MaxPinned, msg.MaxOnDisk, m.upMs(), msg.LowDisk})
 		keyBytes := min(lower(msg.MaxPinned, m.limits.MaxPinnedBytes), math.MaxInt32) // both ends may hold the window
 		m.Core.SetWindow(msg.From, int(fsm.PlanForKeys(int64(keyBytes)).MaxWindowBytes()))
