@@ -51,7 +51,9 @@ func (n *Node) checkMembers(ctx context.Context) (refusal error) {
 		return err
 	}
 	self := peer.Config{
-		Self:    peer.Identity{ClusterID: id.ClusterID, NodeID: id.NodeID, Incarnation: id.Incarnation, Version: Version},
+		Self: peer.Identity{
+			ClusterID: id.ClusterID, NodeID: id.NodeID, Incarnation: id.Incarnation, Version: Version,
+		},
 		Secrets: c.ClusterSecrets(), TLS: c.Dialer(c.TLSReplication), Passwords: c.NodePasswords,
 	}
 	for _, m := range members.Members {

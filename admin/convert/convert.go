@@ -37,7 +37,7 @@ type Converter struct {
 	IgnoresHashes bool
 	// AllowsLongEntries lets it write entries that the smallest node of the cluster could not have held.
 	AllowsLongEntries bool
-	// HeapBytes limits its memory; 0: it asks the cgroup.
+	// HeapBytes limits the memory of both processes; 0: the converter asks the cgroup.
 	HeapBytes int64
 
 	path string
@@ -73,10 +73,10 @@ func (c *Converter) Run(ctx context.Context, dir string) error {
 		cmd.Args = append(cmd.Args, "--allow-long-entries")
 	}
 	cmd.Args = append(cmd.Args, dir)
+	debug.FreeOSMemory()
 	if c.HeapBytes > 0 {
-		cmd.Env = append(os.Environ(), fmt.Sprint("GOMEMLIMIT=", c.HeapBytes))
+		cmd.Env = append(os.Environ(), fmt.Sprint("GOMEMLIMIT=", c.HeapBytes-c.keptBytes()))
 	}
-	debug.FreeOSMemory() // both processes share one limit
 	cmd.SysProcAttr = endsWithThread()
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -91,4 +91,11 @@ func (c *Converter) Run(ctx context.Context, dir string) error {
 		return &Error{exit.ExitCode(), said}
 	}
 	return &Error{1, fmt.Sprintf("%s: %v", c.path, err)}
+}
+
+// keptBytes is the memory of this process. A program that embeds a node may have any amount for other purposes.
+func (c *Converter) keptBytes() int64 {
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return min(int64(m.Sys-m.HeapReleased), c.HeapBytes/8)
 }

@@ -68,7 +68,7 @@ func TestFailureHasTheMessageAndTheExitCode(t *testing.T) {
 		want   Error
 	}{
 		{echo, Converter{}, Error{75, "1GiB /-data"}},
-		{echo, Converter{IgnoresHashes: true, AllowsLongEntries: true, HeapBytes: 7}, Error{75, "7 --ignore-hashes --allow-long-entries /-data"}},
+		{echo, Converter{IgnoresHashes: true, AllowsLongEntries: true, HeapBytes: 800}, Error{75, "700 --ignore-hashes --allow-long-entries /-data"}},
 		{"kill -KILL $$", Converter{}, Error{1, Name + ": signal: killed"}},
 	} {
 		tt.with.path = inPath(t, tt.script).path

@@ -101,6 +101,7 @@ func TestBackupGoesOnAcrossAConversion(t *testing.T) {
 	s := &storedCounter{running: layOut(t, cluster.Config{Program: released, Nodes: 1}), place: t.TempDir()}
 	n := s.cluster.Nodes[0]
 	s.startNodes(n)
+	s.replies = begin(t, n.Addr)
 	s.backUp(released)
 	s.backUp(released)
 	for range 300 {

@@ -321,15 +321,20 @@ func TestConversionOfMoreDataThanMemory(t *testing.T) {
 	r.must(n.Start())
 	pid := awaitPid(t, pidFile)
 	peakKB := 0
-	await.Until(t, "the converter has ended", func() bool {
+	usedKB := func(pid int) (kb int) {
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 		_, rest, _ := strings.Cut(string(status), "RssAnon:")
-		nowKB := 0
-		_, err := fmt.Sscan(rest, &nowKB)
-		peakKB = max(peakKB, nowKB)
-		return err != nil
-	})
-	t.Logf("the converter has taken %d MB", peakKB>>10)
+		_, _ = fmt.Sscan(rest, &kb) // a process that has ended has none
+		return kb
+	}
+	r.must(n.Await(r.ctx, "the converter has ended", func() bool {
+		nodeKB, converterKB := usedKB(n.Pid()), usedKB(pid)
+		if converterKB > 0 {
+			peakKB = max(peakKB, nodeKB+converterKB)
+		}
+		return converterKB == 0
+	}))
+	t.Logf("the node and the converter have taken %d MB", peakKB>>10)
 	if runtime.GOOS == "linux" && (peakKB == 0 || peakKB<<10 > memoryBytes) {
 		t.Errorf("want up to %d MB", memoryBytes>>20)
 	}
