@@ -72,14 +72,15 @@ func (n *node) apply() {
 	n.applier.UpMs = n.machine.UpMicros / 1000
 	for i := range items {
 		store := n.applier.Store()
-		limit, hadOpenRounds := store.MaxMemoryOfNodes(), n.applier.HasOpenRounds()
+		round := n.altered(items[i : i+1]) // it may begin with an undo
+		limit, hadOpenRounds := store.MaxMemoryOfNodes(), n.applier.HasOpenRounds() && len(round) == 1
 		n.noteReads(items[i])
 		leads, _ := n.leads() // on a leader, any item may let a read or an execution run
 		n.values.mayBeFull = !leads && !hadOpenRounds && mayFindNoRoom(items[i])
 		if fetched, ok := items[i].(machine.FetchedRead); ok {
 			delete(n.values.fetching, fetched.Batch)
 		}
-		if !n.onDisk(func() error { return cmp.Or(n.applier.Round(n.altered(items[i:i+1])), n.values.failure) }) {
+		if !n.onDisk(func() error { return cmp.Or(n.applier.Round(round), n.values.failure) }) {
 			return
 		}
 		n.values.mayBeFull = false // the oracle reads the store too
