@@ -23,6 +23,9 @@ const bridgeRelease = "0.4."
 // findConverter returns nil if the data directory needs none. It comes before all changes of files, so the old version
 // can still start after an error.
 func (n *Node) findConverter(ctx context.Context) (*convert.Converter, error) {
+	if _, isOwn, _ := ownIdentity(n.config, n.dir()); !isOwn { // findIdentity reports the error
+		return nil, nil
+	}
 	if isNeeded, err := convert.IsNeeded(n.dir()); !isNeeded {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package upgrade
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,12 +14,14 @@ import (
 	"testing"
 
 	"redoubt/admin/convert"
+	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 	"redoubt/node"
+	"redoubt/wal"
 )
 
-// These tests are about a converter that is missing, fails or is interrupted.
+// These tests are about a converter that is missing, fails or is interrupted, and about the tools on old data.
 
 // oldNode is a single node of this version on a golden directory of 0.3.0. It has not started.
 type oldNode struct {
@@ -203,4 +206,30 @@ func TestRequestForAUserSurvivesTheConversion(t *testing.T) {
 	run(t, ".", present, "reset-user", "--data-dir", o.DataDir, "--user", "rescuer")
 	o.startNodes(o.Node)
 	await.Until(t, "the user exists", func() bool { return strings.Contains(ask(t, o.Addr, "ACL USERS"), "rescuer") })
+}
+
+func TestCopyOfAStateIntoAnOldDirectory(t *testing.T) {
+	install(t, converter(t))
+	o, newer := newOldNode(t, "stopped"), newOldNode(t, "stopped")
+	id, _, err := dirAt(o.DataDir).LoadIdentity()
+	o.must(err)
+	snapshot, _ := readLog(t, o.DataDir)
+	payload, err := snapshot.Open()
+	o.must(err)
+	defer payload.Close()
+	state, err := fsm.Restore(payload, fsm.Config{})
+	o.must(err)
+	oldHash, _ := state.OldHash()
+	about := wal.DivergedState{Index: snapshot.Meta.Index, Hash: oldHash, ClusterID: id.ClusterID, Databases: id.Databases}
+	saved, err := dirAt(t.TempDir()).SaveDiverged(about, func(w io.Writer) error {
+		_, err := io.WriteString(w, readFile(t, snapshot.Path))
+		return err
+	})
+	o.must(err)
+	run(t, ".", present, "state", "diff", saved, saved)
+	wantNoChange(t, o.DataDir, func() { wantExit(t, 1, "copy it with redoubt 0.4.0", "state", "copy", saved, o.DataDir) })
+
+	newer.startNodes(newer.Node)
+	run(t, ".", present, "state", "copy", newer.Addr, o.DataDir)
+	o.wantReplies()
 }
