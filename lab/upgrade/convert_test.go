@@ -14,7 +14,6 @@ import (
 	"redoubt/admin/backup"
 	"redoubt/admin/convert"
 	"redoubt/fsm"
-	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 	"redoubt/raft"
 	"redoubt/replica/machine"
