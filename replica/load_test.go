@@ -74,7 +74,6 @@ func TestAnOldSnapshotIsLoadedAndSent(t *testing.T) {
 				writeOnlySnapshot(t, c, head.Index, state)
 			}
 		})
-		await.Until(t, "n3 is ready", func() bool { return g.nodes[2].Status().Ready })
 		g.want(2, "+OK\r\n", "SET after 1")
 		if got := g.nodes[2].apply.installed.Load(); got != head.Index {
 			t.Errorf("%s: n3 has got the snapshot of entry %d, want %d", path, got, head.Index)

@@ -41,6 +41,7 @@ func (m *Machine) LacksRoomFor(offer raft.Message, fitsWithoutState bool, loadin
 	last := m.Core.LastIndex()
 	isLoadStuck := loading > 0 && loading == m.snapshot.meta.Index && m.problems.Has(ProblemNoRoomForValues)
 	switch {
+	case last == 0: // a new member has nothing to discard
 	case m.applied < m.snapshot.meta.Index && !isLoadStuck: // a state is being replaced
 	case m.Core.Status().FirstIndex > m.handed+1: // a state will soon be replaced
 	case m.LacksState() || offer.From != leader || offer.Term != term || offer.Snapshot.Index <= last:

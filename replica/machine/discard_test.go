@@ -37,6 +37,17 @@ func TestAStateIsDiscardedOnlyIfAMajorityOfOthersHasMore(t *testing.T) {
 	}
 }
 
+// Its replies could not ask for a snapshot, and it would take no entries either.
+func TestAMemberWithAnEmptyLogDiscardsNothing(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	hear(m, "n2", 2, raft.Message{Type: raft.MsgHeartbeat})
+	rest(m)
+	m.LacksRoomFor(offerOf("n2", 2, 12), true, 0)
+	if items := rest(m).Apply; len(items) > 0 || m.problems.Has(ProblemNoState) {
+		t.Errorf("the applier gets %v", items)
+	}
+}
+
 func TestOnlyAStuckLoadIsDiscarded(t *testing.T) {
 	for _, test := range []struct {
 		load              uint64

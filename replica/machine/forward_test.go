@@ -323,6 +323,7 @@ func newTwoMachinesWith(maxUncommittedBytes int) *twoMachines {
 			MaxUncommittedBytes: maxUncommittedBytes,
 		}, disk)
 		p.nodes[i] = New(core, disk.Snapshot, uint64(i+1), 1000, rng, Limits{Databases: 1, TimeoutMs: 1000, SnapshotBytes: 64 << 20})
+		p.nodes[i].levels.isLogged = true
 	}
 	p.run(60)
 	return p
@@ -404,4 +405,16 @@ func TestRefusalOfTheLeaderIsNotedUntilTheNextAttempt(t *testing.T) {
 	if len(sends) != 1 || b.busy {
 		t.Errorf("the next attempt: %d messages, refused before it is answered: %v", len(sends), b.busy)
 	}
+}
+
+func TestANewMemberForwardsWritesOnlyWhenItHasAState(t *testing.T) {
+	m := machineOf(raft.State{HardState: raft.HardState{Term: 5}, Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	m.levels.isLogged = false
+	hear(m, "n2", 5, raft.Message{Type: raft.MsgHeartbeat})
+	m.Submit(batchOf("SET a 1"))
+	if sent := forwardsOf(rest(m).Sends); len(sent) != 0 {
+		t.Errorf("%d writes are forwarded before the snapshot", len(sent))
+	}
+	hear(m, "n2", 5, offerOf("n2", 5, 20))
+	wantForward(t, forwardsOf(rest(m).Sends), "n2", 5, 1)
 }

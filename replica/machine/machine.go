@@ -250,7 +250,7 @@ func (m *Machine) propose(b *Batch) {
 		b.Fail(resp.ErrDiverged)
 		return
 	}
-	if !m.canPropose() || m.unconfirmed() {
+	if !m.canPropose() || m.unconfirmed() || m.isBlank() {
 		m.waiting = append(m.waiting, b)
 		return
 	}
@@ -277,6 +277,12 @@ func (m *Machine) propose(b *Batch) {
 		m.forwardsTiming.add(b.Stopwatch)
 	}
 	m.awaitCommit(b)
+}
+
+// isBlank reports whether a follower has got nothing of its cluster yet. Its writes wait, because the snapshot that it
+// is likely to get would make their outcome unknown.
+func (m *Machine) isBlank() bool {
+	return !m.levels.isLogged && m.snapshot.meta.Index == 0 && !m.Leads()
 }
 
 // awaitCommit follows proposeEntry for the entry of a batch.
