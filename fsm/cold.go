@@ -231,7 +231,6 @@ type diskCounts struct {
 	storedPinnedBytes                  int64 // of the large values that it has stored, see countFlush
 
 	sizeBytes int64 // the rough size of the command, see countSize
-	timeSteps int64 // the time that the command may need
 }
 
 // hotBytes is how much of its large values stays in memory during a command.
@@ -622,17 +621,5 @@ func (m *meter) CountSearch(valueBytes int64) {
 	const readSteps = 300
 	if m.followsPlan && !m.isLocal && valueBytes > 2*m.keyBytes {
 		m.Count(readSteps, 0)
-	}
-	m.countColdRead(valueBytes)
-}
-
-// coldReadSteps is the time of one read on a usual cloud volume, which allows 3,000 in a second.
-const coldReadSteps = 3000
-
-// countColdRead counts an access to a value that may wait for the disk. The value may just as well be in memory. So
-// the count refuses nothing. It only makes a command large, see guard.
-func (m *meter) countColdRead(valueBytes int64) {
-	if valueBytes > keyspace.MaxInlineBytes && m.followsPlan && m.state.space.BytesWithOverhead() > 3*m.keyBytes/2 {
-		m.countTime(coldReadSteps)
 	}
 }

@@ -43,7 +43,6 @@ func (c *call) editIn(db int, key []byte) (e edit) {
 	if e.Items != nil {
 		c.countDecoding(&e.Record)
 	}
-	c.store.meter.countColdRead(e.ValueBytes())
 	e.begin(key)
 	e.countedBytes = c.store.meter.countedBytes(&e.Record)
 	if e.Items != nil {

@@ -34,29 +34,15 @@ func (s *executor) guard(c *Command) {
 	s.room.largeBytes, s.room.verdict = m.largeBytes, ""
 }
 
-const (
-	// sizeOfStep is for work whose memory and disk nobody counts. The instructions of Lua are no such work.
-	sizeOfStep = 16
-	// largeSteps is about two seconds of work.
-	largeSteps = 20_000_000
-)
+// sizeOfStep is for work whose memory and disk nobody counts. The instructions of Lua are no such work.
+const sizeOfStep = 16
 
 // countSize adds to the size of a command: what it allocates, what it may write to the disk, and its steps. The values
 // that it holds and its reply count too. The sum is rough. It only has to be right within the factor between
 // largeBytes and the real room.
 func (m *meter) countSize(bytes int64) {
 	m.sizeBytes += bytes
-	m.markLargeIf(m.sizeBytes+m.heldBytes+m.repliedBytes > m.largeBytes)
-}
-
-// countTime adds to the time that a command may need, besides the instructions of its scripts.
-func (m *meter) countTime(steps int) {
-	m.timeSteps += int64(steps)
-	m.markLargeIf(m.timeSteps > largeSteps)
-}
-
-func (m *meter) markLargeIf(isLarge bool) {
-	if isLarge && m.largeBytes > 0 && !m.onlyCounts {
+	if m.sizeBytes+m.heldBytes+m.repliedBytes > m.largeBytes && m.largeBytes > 0 && !m.onlyCounts {
 		m.room.isLarge = true
 	}
 }

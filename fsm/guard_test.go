@@ -250,48 +250,6 @@ func TestWhichCommandsAreLarge(t *testing.T) {
 	}
 }
 
-// Each of these would count few steps, or none for its size, and might stop the leader for minutes.
-func TestACommandThatMayTakeLongIsLarge(t *testing.T) {
-	loop := func(n int, body string) Command { return evalOf(fmt.Sprintf("for i = 1, %d do %s end", n, body)) }
-	queued := func(n int, c Command) Command {
-		return Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{c}, n)}}
-	}
-	const searches = "local t = {} for i = 1, 2000 do t[i] = i end for i = 1, 5 do r('hmget', 'h', unpack(t)) end"
-	fields := strings.Fields("BITFIELD long" + strings.Repeat(" GET u8 0", 7000))
-	for name, test := range map[string]struct {
-		command         Command
-		isCold, isLarge bool
-	}{
-		"reads of long values":       {loop(7000, "r('getrange', 'v', 0, 0)"), true, true},
-		"fewer of them":              {loop(6000, "r('getrange', 'v', 0, 0)"), true, false},
-		"reads of data that fit":     {loop(7000, "r('getrange', 'v', 0, 0)"), false, false},
-		"reads of short values":      {loop(7000, "r('get', 'short')"), true, false},
-		"lookups that read nothing":  {loop(7000, "r('strlen', 'v')"), true, false},
-		"writes that change nothing": {loop(7000, "r('setrange', 'v', 0, '')"), true, true},
-		"reads in a transaction":     {queued(7000, commandIn(0, "BITFIELD", "v")), true, true},
-		"fields of a long string":    {commandIn(0, fields...), true, true},
-		"searches in a large value":  {evalOf(searches), true, true},
-	} {
-		s := storeWithHeap(Config{}, 115, 0)
-		fill := "for i = 1, 2000 do r('hset', 'h', i, 'x') end r('set', 'v', ('v'):rep(2000), 'nx') r('set', 'short', 1)"
-		applyAlone(s, evalOf(fill))
-		applyAlone(s, commandIn(0, "SET", "long", strings.Repeat("v", 1<<20)))
-		for i := 0; test.isCold && i < 90; i++ {
-			applyAlone(s, commandIn(0, "COPY", "long", fmt.Sprint(i)))
-		}
-		c := test.command
-		if c.Exec == nil {
-			c.User = s.users.Default().ID
-		} else {
-			c.Exec.Commands = append(c.Exec.Commands, commandIn(0, "INCR", "n"))
-		}
-		reply := string(s.Apply(s.Index()+1, entryOfClient(1000, c), nil).Replies)
-		if _, isLarge := s.LargeCommand(); isLarge != test.isLarge || strings.Contains(reply, "-ERR") {
-			t.Errorf("%s is large: %v; the reply is %.100q", name, isLarge, reply)
-		}
-	}
-}
-
 // A command may have taken the share of keys that the next snapshot needs again.
 func TestAStoreWithoutKeysKeepsNothingOfItsLastCommand(t *testing.T) {
 	needsValuesInPages(t) // the disk of cold values is a part of the heap

@@ -229,13 +229,15 @@ func (s *executor) backfillSome(b index.Backfill, maxSteps int64) (steps int64) 
 
 // backfillKey has the limits of a command. A document that passes them stays unindexed.
 func (s *executor) backfillKey(d *schema.Definition, key []byte) (steps int64) {
+	const maxSteps = 20_000_000 // about two seconds; the clock of the leader ends no backfill
 	m := s.newMeter()
-	m.steps = min(m.steps, largeSteps)
+	m.steps = min(m.steps, maxSteps)
+	before := m.progress()
 	errText := s.retryForRoom(&m, &Command{}, &seeds{}, func() { s.updateIndex(d, key, nil) })
 	if errText != "" {
 		s.withoutLimits(func() { s.openIndexes().Skip(d, key) })
 	}
-	return m.timeSteps
+	return m.progress() - before
 }
 
 // Commands.

@@ -464,7 +464,6 @@ func (m *meter) Count(steps, bytes int) {
 		m.take(bytes)
 	}
 	m.countSize(int64(bytes + steps*sizeOfStep))
-	m.countTime(steps)
 }
 
 func (m *meter) take(bytes int) {

@@ -139,7 +139,6 @@ type registeredValue struct {
 	event      string // empty: the usual one
 	isRestored bool   // RESTORE builds it, so it has no key yet
 	mayBeCold  bool   // an access may read the disk
-	lastBlock  int    // of the newest access
 	itemKey    []byte // memory for keyOf
 }
 
@@ -220,13 +219,8 @@ func (v *registeredValue) countAccess(from, to int) {
 	}
 	m := v.call.store.meter
 	m.Count(1+(to-from)/copiedBytes, 0)
-	if !v.mayBeCold {
-		return
-	}
-	m.Count(coldBlockSteps, 0)
-	if block := from / keyspace.MaxWholeBytes; block != v.lastBlock {
-		v.lastBlock = block
-		m.countColdRead(v.ValueBytes())
+	if v.mayBeCold {
+		m.Count(coldBlockSteps, 0)
 	}
 }
 

@@ -26,8 +26,6 @@ func (c *stringCall) MakeRoom(bytes int)  { c.store.meter.room.take(bytes) }
 func (c *stringCall) MaxStringBytes() int { return c.store.maxBulkBytes }
 func (c *stringCall) MaxSparseBytes() int { return c.store.limit(hllMaxSparseBytes) }
 
-func (c *stringCall) CountColdRead(valueBytes int64) { c.store.meter.countColdRead(valueBytes) }
-
 func (c *stringCall) ReadString(key []byte) keyspace.Record { return c.lookupString(key) }
 
 func (c *stringCall) ReadStrings(keys [][]byte) (list []keyspace.Record) {

@@ -18,8 +18,6 @@ type StringCall interface {
 
 	// CountBytes counts bytes that the command is about to read.
 	CountBytes(n int)
-	// CountColdRead counts one more read of a string of this size, which may be on the disk.
-	CountColdRead(valueBytes int64)
 	// MakeRoom asks for memory that the command's arguments have paid for already.
 	MakeRoom(bytes int)
 

@@ -66,7 +66,6 @@ func readFields(c datatype.StringCall, ops []fieldOp) {
 	r := c.ReadString(c.Args()[1])
 	c.Array(len(ops))
 	for i := range ops {
-		countAccess(c, &r)
 		c.Int(ops[i].load(&r))
 	}
 }
@@ -77,7 +76,6 @@ func writeFields(c datatype.StringCall, ops []fieldOp, length int) {
 	e.Write(length, nil)
 	c.Array(len(ops))
 	for i := range ops {
-		countAccess(c, e.Record())
 		changed = ops[i].run(c, e) || changed
 	}
 	// Redis does not log a BITFIELD in which every operation fails. So a target would lose the growth at its restart.
@@ -85,13 +83,6 @@ func writeFields(c datatype.StringCall, ops []fieldOp, length int) {
 		e.Propagate("SETBIT", c.Args()[1], int64(length)*8-1, "0")
 	}
 	e.Done(grows || changed, "setbit")
-}
-
-// countAccess counts one field. Each may be in another block of a long string.
-func countAccess(c datatype.StringCall, r *keyspace.Record) {
-	if r.Long != nil {
-		c.CountColdRead(r.ValueBytes())
-	}
 }
 
 // parseFieldOps reads the operations.
