@@ -252,7 +252,7 @@ func (s *state) hasRoomFor(w *waiter) bool {
 	if s.waitersBytes()+int64(w.bytes()) <= bound {
 		return true
 	}
-	return s.followsPlan() && w.smallBytes() > 0 && int64(s.waiters.smallBytes+w.smallBytes()) <= bound/smallPart
+	return w.smallBytes() > 0 && int64(s.waiters.smallBytes+w.smallBytes()) <= bound/smallPart
 }
 
 // copyArguments copies the arguments, which are in the memory of the entry. It removes
@@ -342,9 +342,7 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 	served.waits, served.undo = false, nil
 	var reply []byte
 	d, steps := s.checkRights(&served.command)
-	if s.followsPlan() {
-		s.meters.waiters.steps -= steps
-	}
+	s.meters.waiters.steps -= steps
 	if d.Reason != acl.Allowed { // the permissions have changed
 		reply = resp.AppendError(reply, NoPermission(d, served.command.Spec))
 	} else {

@@ -679,10 +679,8 @@ func (c *call) load(code []byte) *script.Library {
 	l, err := m.LoadNew(bytes.Clone(code), c.store.loadBound())
 	c.store.scriptUsage.stepsTaken += m.LoadInstructions() / stepInstructions
 	c.refuseOn(err)
-	if c.store.followsPlan() {
-		for _, f := range l.Functions { // each is stored with the name of its library
-			c.countMemory(2*len(f.Name) + len(l.Name) + openedBytes)
-		}
+	for _, f := range l.Functions { // each is stored with the name of its library
+		c.countMemory(2*len(f.Name) + len(l.Name) + openedBytes)
 	}
 	return l
 }

@@ -190,13 +190,11 @@ func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
 		s.serveAfterWrite(errText == "", seeds)
 	}
 	after := s.meters.taken()
-	if s.meters.writes.followsPlan { // the meter has not counted an error
-		after.bytes = max(after.bytes, before.bytes+int64(len(out)-len(dst)))
-	}
+	after.bytes = max(after.bytes, before.bytes+int64(len(out)-len(dst))) // the meter has not counted an error
 	s.quota.add(before, after, scriptSteps)
 	s.quota.repliedBytes += int64(len(out) - len(dst))
 	s.quota.grownBytes = s.space.Bytes() - s.quota.dataBytes
-	if m := &s.meters.writes; m.followsPlan && m.mayBeCold() {
+	if m := &s.meters.writes; m.mayBeCold() {
 		s.quota.rewrittenBytes += m.garbageBytes()
 	}
 	return out
@@ -463,9 +461,7 @@ func (s *executor) renewLimits() {
 	s.renew(m)
 	m.freeBytes -= max(0, s.quota.grownBytes)
 	m.events.bytes += 2 * s.quota.entryBytes
-	if m.followsPlan {
-		m.replyBytes -= s.quota.repliedBytes
-	}
+	m.replyBytes -= s.quota.repliedBytes
 }
 
 // seeds gives each command its own seed. So the random numbers of a command do not depend on

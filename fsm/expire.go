@@ -56,7 +56,7 @@ func (q removalQuota) isLeft() bool {
 // fieldsLeft returns for how many more fields the disk has room.
 func (q removalQuota) fieldsLeft() int {
 	s := q.executor
-	if !s.followsPlan() || s.settings[maxRewrite] == 0 || !s.meters.writes.mayBeCold() {
+	if s.settings[maxRewrite] == 0 || !s.meters.writes.mayBeCold() {
 		return math.MaxInt
 	}
 	return int((q.maxRewrittenBytes - s.removed.rewrittenBytes + q.before.rewrittenBytes) / pageBytes)

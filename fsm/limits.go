@@ -127,12 +127,7 @@ func (s *state) borrowedKeptBytes() int64 {
 // REDOUBT ONCE, and stalled long entries.
 func (s *state) KeptBytes() int64 { return s.keptBytes() + s.users.MemoryBytes() }
 
-func (s *state) waitersBytes() int64 {
-	if s.followsPlan() {
-		return int64(s.waiters.bytes + s.waiters.extraBytes)
-	}
-	return int64(s.waiters.bytes)
-}
+func (s *state) waitersBytes() int64 { return int64(s.waiters.bytes + s.waiters.extraBytes) }
 
 // bound returns the limit for one part of keptBytes. Without a plan it is a part of the capacity.
 func (s *state) bound(maxBytes, divisor int64) int64 {
@@ -697,13 +692,6 @@ func (c *call) countReply(length int) {
 	}
 }
 
-// countNumberReply is countReply for a number. Without a plan, those of a write are too short to matter.
-func (c *call) countNumberReply(length int) {
-	if c.store.meter.followsPlan || !c.logged {
-		c.countReply(length)
-	}
-}
-
 // growReply gives long replies a larger buffer. The whole capacity of the buffer counts for maxmemory-clients. So the
 // buffer must not double beyond the limit for replies: the server would close a client whose write was executed. For
 // base, see execute.
@@ -790,7 +778,7 @@ func (s *executor) endQueued(dst []byte, repliedBytes int64) []byte {
 // of arrays. It then also checks the limit of steps, which denied commands may have passed.
 func (m *meter) catchUp(repliedBytes int64) {
 	missingBytes := int(repliedBytes - m.repliedBytes)
-	if missingBytes > replyHeadBytes && (m.followsPlan || m.isLocal) {
+	if missingBytes > replyHeadBytes {
 		m.reply(missingBytes)
 		m.Count(0, 0)
 		m.room.take(replyCopies * missingBytes)

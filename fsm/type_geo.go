@@ -85,7 +85,7 @@ func (c *call) coordinate(degrees float64) {
 	c.count(2 * doubleSteps)
 	text := formatLongDouble(big.NewFloat(degrees))
 	if c.proto == 3 {
-		c.countNumberReply(len(text))
+		c.countReply(len(text))
 		c.out = append(append(append(c.out, ','), text...), "\r\n"...)
 	} else {
 		c.bulk(text)

@@ -242,13 +242,13 @@ func (c *call) scannedScore(score float64, inSkiplist bool) {
 	switch {
 	case inSkiplist:
 		c.count(doubleSteps)
-		c.countNumberReply(len(c.digits))
+		c.countReply(len(c.digits))
 		c.out = resp.AppendDouble17(c.out, score, 2)
 	case math.Abs(score) <= maxWhole && score == math.Trunc(score):
 		c.bulkString(strconv.FormatInt(int64(score), 10))
 	default:
 		c.count(doubleSteps)
-		c.countNumberReply(len(c.digits))
+		c.countReply(len(c.digits))
 		c.out = resp.AppendDouble(c.out, score, 2)
 	}
 }
