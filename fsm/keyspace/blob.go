@@ -237,7 +237,8 @@ func (t *Blob) grow(g *generations, n int) {
 			spare := min(size/4, blockBytes-size) // room for the next APPEND
 			b.data, b.made = append(make([]byte, 0, size+spare), b.data...), g.current
 		}
-		data := t.writableBlock(g, last)
+		t.markStale(last)
+		data := t.blocks[last].data
 		t.blocks[last].data = data[:size]
 		clear(data[len(data):size])
 		t.grown(g, size-len(data))
