@@ -138,7 +138,7 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 		g, _ := s.group(s.items.At(i).Key[1:])
 		w.BeginGroup(new(g.rdbHead()), s.countOf(g.pendingKey()))
 		g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
-			w.Pending(c.rdbPending(p, 0))
+			w.Pending(c.rdbPending(p))
 			return w.Err() == nil
 		})
 		w.BeginConsumers(s.countOf(g.consumersKey()))
@@ -178,11 +178,8 @@ func (c *call) rdbConsumer(who consumer) rdb.Consumer {
 	return rdb.Consumer{Name: who.name, SeenMs: dateOf(who.seenMs), ActiveMs: unlessNever(who.activeMs, dateOf)}
 }
 
-func (c *call) rdbPending(p pendingEntry, consumer int) rdb.Pending {
-	return rdb.Pending{
-		ID: rdb.StreamID(p.id), Consumer: consumer,
-		DeliveredMs: c.store.dateOf(p.deliveredMs), Deliveries: p.deliveries,
-	}
+func (c *call) rdbPending(p pendingEntry) rdb.Pending {
+	return rdb.Pending{ID: rdb.StreamID(p.id), DeliveredMs: c.store.dateOf(p.deliveredMs), Deliveries: p.deliveries}
 }
 
 func (c *call) entriesOf(s *stream) iter.Seq2[rdb.StreamID, [][]byte] {

@@ -35,7 +35,7 @@ func newHistory(seed uint64) *history {
 	h := &history{rng: rng, kind: String + Kind(seed%6), every: oneOf(rng, 2, 5, 20, 100)}
 	h.Space, _ = spilling(Budget{PoolBytes: 1, CommandBytes: oneOf[int64](rng, 50_000, 0)})
 	h.usual = itemShape{
-		nameBytes:  oneOf(rng, 8, 8, 8, coldPrefixBytes, maxColdKeyBytes-scoreBytes, 200, maxInline+1),
+		nameBytes:  oneOf(rng, 8, 8, 8, coldPrefixBytes, longColdKeyBytes-scoreBytes, 200, maxInline+1),
 		valueBytes: oneOf(rng, 1, minShortBytes, minColdBytes-1, minColdBytes, 300, maxInline, maxInline+1),
 	}
 	h.rare = itemShape{
@@ -266,7 +266,7 @@ func TestAnUndoWithoutRoomKeepsPinnedCollectionsInMemory(t *testing.T) {
 func TestHalfFullColdLeavesKeepShortKeys(t *testing.T) {
 	h := newHistory(0)
 	h.kind, h.keys, h.items, h.every = Stream, 1, 20_000, 1
-	h.rare = itemShape{maxColdKeyBytes, 1, 0}
+	h.rare = itemShape{longColdKeyBytes, 1, 0}
 	h.change(false, func(int) bool { return true })
 	h.change(true, func(i int) bool { return i%20 > 10 })
 	spillFully(h.Space)
@@ -325,3 +325,6 @@ func liveBytes() int64 {
 	runtime.ReadMemStats(&stats)
 	return int64(stats.HeapAlloc) // heap.Live is not exact
 }
+
+// longColdKeyBytes is longer than any key that a cold leaf keeps.
+const longColdKeyBytes = 96

@@ -248,7 +248,6 @@ func (l *leaf) isCold() bool { return l.made == 0 && l.page != nil }
 // A cold leaf keeps only a prefix of a long key. Otherwise a third of a set with long members would stay in memory.
 // A key that has the length of a prefix may be one.
 const (
-	maxColdKeyBytes  = 96
 	coldPrefixBytes  = 32
 	shortPrefixBytes = 8
 )
