@@ -140,14 +140,14 @@ func (n *Snapshot) encodeWaiters(maxBytes int) {
 }
 
 // firstFields returns the numbers that precede the settings in a snapshot.
-func (s *Store) firstFields() []*uint64 {
+func (s *state) firstFields() []*uint64 {
 	return []*uint64{
 		&s.index, &s.version, &s.expired, &s.evicted, &s.scripts, &s.forgotten, &s.secret.K0, &s.secret.K1,
 	}
 }
 
 // lastFields returns those that follow them.
-func (s *Store) lastFields() (fields []*uint64) {
+func (s *state) lastFields() (fields []*uint64) {
 	for db := range s.swapped {
 		fields = append(fields, &s.swapped[db])
 	}
@@ -253,7 +253,7 @@ func (s *Store) restoreHead(in *bufio.Reader) error {
 		return err
 	}
 	if s.old != nil {
-		err = s.old.readLastFields(in, s)
+		err = s.old.readLastFields(in, &s.state)
 	} else {
 		err = readFields(in, s.lastFields())
 	}

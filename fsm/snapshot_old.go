@@ -57,7 +57,7 @@ func (s *Settings) readOld(in io.Reader, level uint64) error {
 }
 
 // readLastFields reads what follows the settings.
-func (o *oldSnapshot) readLastFields(in io.Reader, s *Store) error {
+func (o *oldSnapshot) readLastFields(in io.Reader, s *state) error {
 	fields := s.lastFields()
 	if o.level < levelDateGoesBack {
 		fields = fields[:s.databases()]
@@ -101,7 +101,7 @@ func (o *oldSnapshot) complete(s *state) error {
 	if s.space.Bytes()+s.code.Bytes()+s.requests.Bytes() > 0 || len(s.waiters.all) > 0 {
 		return ErrOldLevel
 	}
-	for i, value := range &lowerDefaults {
+	for i, value := range lowerDefaults {
 		if value != 0 && s.settings[i] == value {
 			s.settings[i] = uint64(settingRows[i].initial)
 		}

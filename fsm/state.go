@@ -216,7 +216,7 @@ func ReadHead(r io.Reader) (Head, error) {
 	if err != nil {
 		return Head{}, err
 	}
-	var fields struct { // Store.firstFields
+	var fields struct { // state.firstFields
 		Index    uint64
 		Counters [5]uint64
 		Secret   keyspace.Secret

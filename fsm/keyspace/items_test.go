@@ -302,8 +302,10 @@ func TestItems(t *testing.T) {
 			same := Record{Key: r.Key, Version: r.Version}
 			want.remake(remade, &same)
 			remade.Put(0, remade.Place(same.Key), &same)
+			endDenseForm(remade, same.Key)
+			endDenseForm(restored, same.Key)
 		}
-		if remade.Digest() != s.Digest() || remade.Bytes() != s.Bytes() {
+		if remade.Digest() != restored.Digest() || remade.Bytes() != restored.Bytes() {
 			t.Fatal("the digest depends on the history")
 		}
 		for name, want := range now {
@@ -314,6 +316,16 @@ func TestItems(t *testing.T) {
 			check(f.space, f.key, f.want)
 		}
 	})
+}
+
+// endDenseForm removes the only thing that may depend on the history: whether a collection is dense.
+func endDenseForm(s *Space, key []byte) {
+	var r Record
+	if place, _ := s.Find(0, key, &r); r.IsDense() {
+		s.EditItems(&r, r.Kind).becomeTree()
+		r.Key = key
+		s.Put(0, place, &r)
+	}
 }
 
 // TestRemoveBetweenInDeepTree removes ranges and scattered elements of a list whose tree has several levels of nodes.
