@@ -222,6 +222,12 @@ func TestCommandsAskForTheirListsOfArguments(t *testing.T) {
 func TestATextFromLargerMembersIsNeverCopied(t *testing.T) {
 	slow.Test(t)
 	const textBytes = 10 << 20
+	tick := func(s *Store, timeMs int64) { // without the effects, which must name what they remove
+		s.collectEvents()
+		s.begin(s.index+1, entryOf(timeMs, 1))
+		s.end()
+		s.deliverCollected()
+	}
 	longKey := shape{"one long key that expires", itemLength, "server cluster", "r('set',long,1,'ex',99)", ""}
 	wide := shape{"one wide entry", itemLength, "stream", "r('xgroup','create','k','g1',0,'mkstream')", ofStreams}
 	for _, sh := range append(slices.Clone(lopsidedShapes), longKey, wide) {
@@ -236,9 +242,10 @@ func TestATextFromLargerMembersIsNeverCopied(t *testing.T) {
 		}
 		filled.settings[maxPinned] = uint64(filled.PinnedBytes())
 		uses := map[string]func(s *Store){
-			"its expiry": func(s *Store) { s.applyHeard(s.index+1, entryOf(1e6, 1), nil) },
+			"its expiry": func(s *Store) { tick(s, 1e6) },
 			"its eviction": func(s *Store) {
-				s.applyHeard(s.index+1, entryOf(1, 1, commandsOf("REDOUBT SET maxmemory 1 maxmemory-policy allkeys-random")...), nil)
+				s.settings[maxMemory], s.settings[maxMemoryPolicy] = 1, allKeysRandom
+				tick(s, 1)
 			},
 		}
 		for _, c := range sh.commands(100, 1) {
