@@ -135,3 +135,12 @@ func TestFilesOfAUserAreLeftAlone(t *testing.T) {
 		must(err)
 	}
 }
+
+func TestRestoreRemovesTheConversionOfAKilledOne(t *testing.T) {
+	dir := dataDir(t.TempDir())
+	temporary := dir.path(TemporaryPrefix + "1")
+	err := errors.Join(dir.BeginRestore(), MakeDir(dir.FS, temporary+"/wal"), dir.BeginRestore())
+	if _, _, statErr := dir.FS.Stat(temporary); err != nil || statErr == nil {
+		t.Errorf("the second restore fails, or has left %s: %v", temporary, err)
+	}
+}
