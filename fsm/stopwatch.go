@@ -90,18 +90,6 @@ func (c *Command) wasQuick(steps int64, replyBytes int) bool {
 // Time makes w measure all later batches; nil stops the measurement.
 func (s *Store) Time(w *Stopwatch) { s.stopwatch = w }
 
-// another returns a new Stopwatch that measures the same things, or nil for nil.
-func (w *Stopwatch) another() *Stopwatch {
-	if w == nil {
-		return nil
-	}
-	other := &Stopwatch{NowNs: w.NowNs, LeastNs: w.LeastNs}
-	if w.Scripts != nil {
-		other.Scripts = map[int][]ScriptedCommand{}
-	}
-	return other
-}
-
 // Reset forgets the newest batch, for a batch that no Store executes.
 func (w *Stopwatch) Reset() { w.start() }
 
