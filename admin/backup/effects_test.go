@@ -50,7 +50,11 @@ func wantMoments(t *testing.T, c *cluster, p Place) {
 		t.Fatalf("the place has %v of %d entries: %v", b.Ranges(), c.newest(), err)
 	}
 	first := b.States[0].Index
-	for range 10 {
+	moments := 10
+	if testing.Short() { // each one starts two processes
+		moments = 1
+	}
+	for range moments {
 		index := first + c.rng.Uint64N(c.newest()-first+1)
 		for index < c.newest() && c.past[index+1].ms <= c.past[index].ms {
 			index++
