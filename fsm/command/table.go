@@ -28,7 +28,10 @@ func NewTable(families ...Family) *Table {
 	t := &Table{rows: ownRows(), categories: slices.Clone(categoryNames[:])}
 	t.samples = map[string]map[string][]string{}
 	for _, f := range families {
-		t.rows = append(t.rows, family(f.Group, 1<<len(t.categories), f.Rows...)...)
+		for i, s := range family(f.Group, 0, f.Rows...) {
+			s.Categories = f.Rows[i].Categories | 1<<len(t.categories) // Redis derives none from the flags of a module
+			t.rows = append(t.rows, s)
+		}
 		t.categories = append(t.categories, f.Group)
 		t.samples[f.Group] = f.Samples
 	}

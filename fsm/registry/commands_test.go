@@ -141,3 +141,30 @@ func TestWritesThatFreeRoomAreMarked(t *testing.T) {
 		}
 	}
 }
+
+// Rules that are copied from Redis 8 must allow the same here.
+func TestCommandsOfModulesHaveTheCategoriesOfRedis(t *testing.T) {
+	for categories, names := range map[string]string{
+		"search":                      "ft.create ft.alter ft.info ft.aliasadd ft.aliasupdate ft.aliasdel ft._createifnx",
+		"write slow dangerous search": "ft.dropindex ft.drop ft._dropindexifx ft._dropifx",
+		"read search":                 "ft.search ft.aggregate ft.cursor ft.mget",
+		"read slow dangerous search":  "ft.tagvals",
+		"admin slow search":           "ft._list",
+		"admin search":                "ft.config",
+		"read json":                   "json.get json.debug",
+		"write json":                  "json.set json.del",
+		"read bloom":                  "bf.exists bf.scandump",
+		"read fast bloom":             "bf.card bf.info",
+		"write cuckoo":                "cf.add cf.del",
+		"read cuckoo":                 "cf.count cf.compact",
+		"write fast cms":              "cms.initbydim",
+		"read tdigest":                "tdigest.trimmed_mean",
+		"read fast topk":              "topk.info",
+	} {
+		for name := range strings.FieldsSeq(names) {
+			if got := strings.Join(Commands.LookupFullName([]byte(name)).CategoryNames(), " "); got != categories {
+				t.Errorf("%s is in %s, want %s", name, got, categories)
+			}
+		}
+	}
+}

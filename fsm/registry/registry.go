@@ -32,6 +32,11 @@ func families() (all []command.Family) {
 	for _, t := range Types {
 		f := command.Family{Group: t.Group, Samples: t.Samples}
 		for _, c := range t.Commands {
+			if c.Class == command.Read {
+				c.Categories |= command.CategoryRead
+			} else if c.Categories&command.CategoryRead == 0 {
+				c.Categories |= command.CategoryWrite
+			}
 			f.Rows = append(f.Rows, &c.Spec)
 		}
 		all = append(all, f)

@@ -11,6 +11,10 @@ const (
 
 	readFlags  = command.FlagReadonly
 	writeFlags = command.FlagWrite | command.FlagDenyOOM
+
+	// The categories are those of Redis 8, which gives most commands on indexes none but @search. It leaves FT._DROPIFX
+	// out of @dangerous, although that deletes the same documents.
+	dropCategories = command.CategoryWrite | command.CategorySlow | command.CategoryDangerous
 )
 
 // Commands returns the rows of the commands.
@@ -52,11 +56,13 @@ func definitionCommands() []Command {
 		}},
 		{Run: dropIndex, Spec: command.Spec{
 			Name: "ft.dropindex", Arity: -2, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
+			Categories: dropCategories,
 			Complexity: ofDrop, Syntax: "index [DD]",
 			Summary: "Removes an index, and with DD its documents.",
 		}},
 		{Run: drop, Spec: command.Spec{
 			Name: "ft.drop", Arity: -2, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
+			Categories: dropCategories,
 			Complexity: ofDeletion, Syntax: "index [KEEPDOCS]",
 			Summary: "Removes an index and its documents.", DeprecatedSince: since, ReplacedBy: "FT.DROPINDEX",
 		}},
@@ -74,6 +80,7 @@ func definitionCommands() []Command {
 		}},
 		{Run: list, Spec: command.Spec{
 			Name: "ft._list", Arity: 1, Class: command.Read, Flags: readFlags,
+			Categories: command.CategoryAdmin | command.CategorySlow,
 			Complexity: ofCatalog, Summary: "Lists the indexes whose documents the user may read.",
 		}},
 		{Run: info, Spec: command.Spec{
@@ -84,6 +91,7 @@ func definitionCommands() []Command {
 		}},
 		{Run: config, Spec: command.Spec{
 			Name: "ft.config", Arity: -3, Class: command.Read, Flags: readFlags,
+			Categories: command.CategoryAdmin,
 			Complexity: "O(1)", Syntax: "<GET option | SET option setting>",
 			Summary: "Returns the settings of search.", Differences: "SET accepts only the value that is in force.",
 		}},
@@ -103,10 +111,12 @@ func idempotentCommands() []Command {
 		}},
 		{Run: ifExists(dropIndex), Spec: command.Spec{
 			Name: "ft._dropindexifx", Arity: -2, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
+			Categories: dropCategories,
 			Complexity: ofDrop, Syntax: "index [DD]", Summary: "FT.DROPINDEX, if the index exists.",
 		}},
 		{Run: ifExists(drop), Spec: command.Spec{
 			Name: "ft._dropifx", Arity: -2, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
+			Categories: dropCategories,
 			Complexity: ofDeletion, Syntax: "index [KEEPDOCS]", Summary: "FT.DROP, if the index exists.",
 		}},
 		{Run: aliasAddIfMissing, Spec: command.Spec{
@@ -128,6 +138,7 @@ func queryCommands() []Command {
 	return []Command{
 		{Run: search, Spec: command.Spec{
 			Name: "ft.search", Arity: -3, Class: command.Read, Flags: readFlags, Complexity: ofQuery,
+			Categories: command.CategoryRead,
 			Syntax: "index query [NOCONTENT] [VERBATIM] [NOSTOPWORDS] [WITHSCORES] [WITHPAYLOADS] [WITHSORTKEYS] " +
 				"[INKEYS one document] [INFIELDS one attribute] [RETURN one attribute] [SLOP slop:integer] [INORDER] " +
 				"[LANGUAGE language] [SCORER scorer] [SORTBY attribute [ASC | DESC]] " +
@@ -138,6 +149,7 @@ func queryCommands() []Command {
 		}},
 		{Run: aggregate, Spec: command.Spec{
 			Name: "ft.aggregate", Arity: -3, Class: command.Read, Flags: readFlags, Complexity: ofQuery,
+			Categories: command.CategoryRead,
 			Syntax: "index query [VERBATIM] [ADDSCORES] [LOAD <* | one property>] " +
 				"[GROUPBY one property [REDUCE reducer one property [AS name]]] [APPLY expression AS name] " +
 				"[FILTER expression] [SORTBY one property [MAX count:integer]] [LIMIT first:integer count:integer] " +
@@ -147,7 +159,8 @@ func queryCommands() []Command {
 				"has all rows.",
 		}},
 		{Run: tagValues, Spec: command.Spec{
-			Name: "ft.tagvals", Arity: 3, Class: command.Read, Flags: readFlags, Categories: command.CategoryDangerous,
+			Name: "ft.tagvals", Arity: 3, Class: command.Read, Flags: readFlags,
+			Categories: command.CategoryRead | command.CategorySlow | command.CategoryDangerous,
 			Complexity: "O(N), N being the number of postings of the field", Syntax: "index attribute",
 			Summary: "Returns the different tags of a field.",
 		}},
@@ -167,11 +180,13 @@ func documentCommands() []Command {
 	return []Command{
 		{Run: getDocuments, Spec: command.Spec{
 			Name: "ft.mget", Arity: -3, Class: command.Read, Flags: readFlags,
+			Categories: command.CategoryRead,
 			Complexity: ofDocuments, Syntax: "index document ...", Summary: "Returns hashes of an index.",
 			DeprecatedSince: since, ReplacedBy: "HGETALL",
 		}},
 		{Run: deleteDocument, Spec: command.Spec{
 			Name: "ft.del", Arity: -3, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
+			Categories: command.CategoryWrite,
 			Complexity: ofDocuments, Syntax: "index document [DD]", Summary: "Deletes a document of an index.",
 			DeprecatedSince: since, ReplacedBy: "DEL", Differences: "It deletes no key that is not in the index.",
 		}},

@@ -33,7 +33,8 @@ func writes() []datatype.Command {
 	return []datatype.Command{
 		{Run: reserve, Spec: command.Spec{
 			Name: "bf.reserve", Arity: -4, Class: command.Write, Flags: flags | command.FlagFast, KeySpecs: key,
-			Since: since, Complexity: "O(1)",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: "O(1)",
 			Syntax:  "key error-rate:double capacity:integer [EXPANSION expansion:integer] [NONSCALING]",
 			Summary: "Creates an empty Bloom filter.", Differences: "A filter has at most 4 GB.",
 		}},
@@ -79,12 +80,14 @@ func reads() []datatype.Command {
 		}},
 		{Run: card, Spec: command.Spec{
 			Name: "bf.card", Arity: 2, Class: command.Read, Flags: flags, KeySpecs: key,
-			Since: since, Complexity: "O(1)", Syntax: "key",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns how many items were added to a Bloom filter.",
 		}},
 		{Run: info, Spec: command.Spec{
 			Name: "bf.info", Arity: -2, Class: command.Read, Flags: flags, KeySpecs: key,
-			Since: since, Complexity: "O(1)", Syntax: "key [CAPACITY | SIZE | FILTERS | ITEMS | EXPANSION]",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: "O(1)", Syntax: "key [CAPACITY | SIZE | FILTERS | ITEMS | EXPANSION]",
 			Summary: "Describes a Bloom filter.",
 		}},
 		{Run: debug, Spec: command.Spec{

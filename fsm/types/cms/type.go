@@ -38,12 +38,14 @@ func commands() []datatype.Command {
 	return []datatype.Command{
 		{Run: initByDim, Spec: command.Spec{
 			Name: "cms.initbydim", Arity: 4, Class: command.Write, Flags: fastWrite, KeySpecs: writtenKey,
-			Since: since, Complexity: ofAll, Syntax: "key width:integer depth:integer",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: ofAll, Syntax: "key width:integer depth:integer",
 			Summary: "Creates an empty count-min sketch of a size.", Differences: ofInit,
 		}},
 		{Run: initByProb, Spec: command.Spec{
 			Name: "cms.initbyprob", Arity: 4, Class: command.Write, Flags: fastWrite, KeySpecs: writtenKey,
-			Since: since, Complexity: ofAll, Syntax: "key error:double probability:double",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: ofAll, Syntax: "key error:double probability:double",
 			Summary:     "Creates an empty count-min sketch whose estimates pass an error only with a probability.",
 			Differences: ofInit,
 		}},
@@ -71,7 +73,8 @@ func commands() []datatype.Command {
 		}},
 		{Run: info, Spec: command.Spec{
 			Name: "cms.info", Arity: 2, Class: command.Read, Flags: command.FlagReadonly | command.FlagFast,
-			KeySpecs: readKey, Since: since, Complexity: "O(1)", Syntax: "key",
+			Categories: command.CategoryFast,
+			KeySpecs:   readKey, Since: since, Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the size and the total count of a count-min sketch.",
 		}},
 	}

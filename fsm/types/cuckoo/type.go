@@ -43,7 +43,8 @@ func writes() []datatype.Command {
 	return []datatype.Command{
 		{Run: reserve, Spec: command.Spec{
 			Name: "cf.reserve", Arity: -3, Class: command.Write, Flags: flags | command.FlagFast, KeySpecs: key,
-			Since: since, Complexity: "O(1)",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: "O(1)",
 			Syntax: "key capacity:integer [BUCKETSIZE bucket-size:integer] [MAXITERATIONS max-iterations:integer] " +
 				"[EXPANSION expansion:integer]",
 			Summary: "Creates an empty cuckoo filter.", Differences: "A filter grows to at most 4 GB.",
@@ -77,7 +78,8 @@ func writes() []datatype.Command {
 		}},
 		{Run: compact, Spec: command.Spec{
 			Name: "cf.compact", Arity: 2, Class: command.Write, Flags: command.FlagWrite,
-			KeySpecs: command.OneKey("RW update"), Frees: command.Items,
+			Categories: command.CategoryRead,
+			KeySpecs:   command.OneKey("RW update"), Frees: command.Items,
 			Since: since, Complexity: "O(N*T), N being the number of slots and T that of tables", Syntax: "key",
 			Summary:     "Moves the items of a cuckoo filter to its older tables, and drops empty ones at the end.",
 			Differences: "It is a write, because it changes the filter.",
@@ -111,7 +113,8 @@ func reads() []datatype.Command {
 		}},
 		{Run: info, Spec: command.Spec{
 			Name: "cf.info", Arity: 2, Class: command.Read, Flags: flags, KeySpecs: key,
-			Since: since, Complexity: "O(1)", Syntax: "key",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: "O(1)", Syntax: "key",
 			Summary: "Describes a cuckoo filter.",
 		}},
 		{Run: debug, Spec: command.Spec{

@@ -33,12 +33,14 @@ func writes() []datatype.Command {
 	return []datatype.Command{
 		{Run: create, Spec: command.Spec{
 			Name: "tdigest.create", Arity: -2, Class: command.Write, Flags: flags | command.FlagFast, KeySpecs: key,
-			Since: since, Complexity: "O(1)", Syntax: "key [COMPRESSION compression:integer]",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: "O(1)", Syntax: "key [COMPRESSION compression:integer]",
 			Summary: "Creates an empty t-digest.", Differences: "The compression is at most 100,000.",
 		}},
 		{Run: reset, Spec: command.Spec{
 			Name: "tdigest.reset", Arity: 2, Class: command.Write, Flags: flags | command.FlagFast, KeySpecs: key,
-			Since: since, Complexity: "O(1)", Syntax: "key",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: "O(1)", Syntax: "key",
 			Summary: "Removes all observations from a t-digest.",
 		}},
 		{Run: add, Spec: command.Spec{
@@ -67,42 +69,50 @@ func reads() []datatype.Command {
 	return []datatype.Command{
 		{Run: minimum, Spec: command.Spec{
 			Name: "tdigest.min", Arity: 2, Class: command.Read, Flags: flags, KeySpecs: key,
-			Since: since, Complexity: "O(1)", Syntax: "key",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the least observation of a t-digest.",
 		}},
 		{Run: maximum, Spec: command.Spec{
 			Name: "tdigest.max", Arity: 2, Class: command.Read, Flags: flags, KeySpecs: key,
-			Since: since, Complexity: "O(1)", Syntax: "key",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the greatest observation of a t-digest.",
 		}},
 		{Run: quantile, Spec: command.Spec{
 			Name: "tdigest.quantile", Arity: -3, Class: command.Read, Flags: flags, KeySpecs: key,
-			Since: since, Complexity: complexity, Syntax: "key quantile:double ...",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: complexity, Syntax: "key quantile:double ...",
 			Summary: "Estimates the value below which a fraction of the observations lies.", Differences: ofOne,
 		}},
 		{Run: cdf, Spec: command.Spec{
 			Name: "tdigest.cdf", Arity: -3, Class: command.Read, Flags: flags, KeySpecs: key,
-			Since: since, Complexity: complexity, Syntax: "key value:double ...",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: complexity, Syntax: "key value:double ...",
 			Summary: "Estimates the fraction of observations below a value. Equal ones count half.", Differences: ofOne,
 		}},
 		{Run: rank, Spec: command.Spec{
 			Name: "tdigest.rank", Arity: -3, Class: command.Read, Flags: flags, KeySpecs: key,
-			Since: since, Complexity: complexity, Syntax: "key value:double ...",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: complexity, Syntax: "key value:double ...",
 			Summary: "Estimates the number of observations below a value. Equal ones count half.", Differences: ofOne,
 		}},
 		{Run: reverseRank, Spec: command.Spec{
 			Name: "tdigest.revrank", Arity: -3, Class: command.Read, Flags: flags, KeySpecs: key,
-			Since: since, Complexity: complexity, Syntax: "key value:double ...",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: complexity, Syntax: "key value:double ...",
 			Summary: "Estimates the number of observations above a value. Equal ones count half.", Differences: ofOne,
 		}},
 		{Run: byRank, Spec: command.Spec{
 			Name: "tdigest.byrank", Arity: -3, Class: command.Read, Flags: flags, KeySpecs: key,
-			Since: since, Complexity: complexity, Syntax: "key rank:integer ...",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: complexity, Syntax: "key rank:integer ...",
 			Summary: "Estimates the observation with a rank. The least one has the rank 0.",
 		}},
 		{Run: byReverseRank, Spec: command.Spec{
 			Name: "tdigest.byrevrank", Arity: -3, Class: command.Read, Flags: flags, KeySpecs: key,
-			Since: since, Complexity: complexity, Syntax: "key rank:integer ...",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: complexity, Syntax: "key rank:integer ...",
 			Summary: "Estimates the observation with a rank. The greatest one has the rank 0.",
 		}},
 		{Run: trimmedMean, Spec: command.Spec{
@@ -113,7 +123,8 @@ func reads() []datatype.Command {
 		}},
 		{Run: info, Spec: command.Spec{
 			Name: "tdigest.info", Arity: 2, Class: command.Read, Flags: flags, KeySpecs: key,
-			Since: since, Complexity: "O(1)", Syntax: "key", Tips: []string{"dont_cache"},
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: "O(1)", Syntax: "key", Tips: []string{"dont_cache"},
 			Summary:     "Describes a t-digest.",
 			Differences: "Reads and DUMP do not compress the digest, so more of its nodes may be unmerged.",
 		}},

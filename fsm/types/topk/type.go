@@ -35,7 +35,8 @@ func writes() []datatype.Command {
 	return []datatype.Command{
 		{Run: reserve, Spec: command.Spec{
 			Name: "topk.reserve", Arity: -3, Class: command.Write, Flags: flags | command.FlagFast, KeySpecs: key,
-			Since: since, Complexity: "O(N), N being the size of the sketch",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: "O(N), N being the size of the sketch",
 			Syntax:      "key topk:integer [width:integer depth:integer decay:double]",
 			Summary:     "Creates an empty Top-K sketch.",
 			Differences: "A sketch has at most 512 MB. A key of another type gets the error WRONGTYPE.",
@@ -77,7 +78,8 @@ func reads() []datatype.Command {
 		}},
 		{Run: info, Spec: command.Spec{
 			Name: "topk.info", Arity: 2, Class: command.Read, Flags: flags | command.FlagFast, KeySpecs: key,
-			Since: since, Complexity: "O(1)", Syntax: "key",
+			Categories: command.CategoryFast,
+			Since:      since, Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the settings of a Top-K sketch.",
 		}},
 	}
