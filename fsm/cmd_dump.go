@@ -10,6 +10,7 @@ import (
 
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
+	"redoubt/fsm/script"
 	"redoubt/resp"
 )
 
@@ -33,8 +34,21 @@ func dump(c *call) {
 	}
 	var w rdb.Writer
 	w.Grow(min(size, c.store.maxReplyBytes)) // a growing buffer would need three times the memory
+	if r.Kind == keyspace.Stream {
+		w.UseBacklen(c.store.dumpBacklen())
+	}
 	c.dumpValue(&w, &r)
 	c.bulk(w.Payload())
+}
+
+// dumpBacklen returns the form of the Redis that clients take this node for. They will pass a payload to such a server.
+func (s *executor) dumpBacklen() rdb.Backlen {
+	version := script.RedisVersion
+	if s.redisVersion != nil {
+		version = s.redisVersion()
+	}
+	dialect, _ := rdb.DialectFor("redis-" + version) // an older one has the default form too
+	return dialect.Backlen()
 }
 
 // extraPayloadBytes returns by how much a payload may be longer than its value. A listpack of a stream has the length
@@ -212,7 +226,6 @@ func restore(c *call) {
 	v, ok := c.openPayload(c.args[3])
 	c.refuseIf(!ok, resp.ErrDumpPayload)
 	v.SetMeter(payloadMeter{c})
-	v.TakeOnlyShortBacklens()
 	r, ok := c.restored(v)
 	c.refuseIf(!ok, resp.ErrBadDataFormat)
 	if expiry > 0 && !o.isAbsolute {

@@ -21,8 +21,9 @@ type executor struct {
 	// handlers is handlerByNumber. Go does not allow that handlers refer to the variable that lists them.
 	handlers []handler
 
-	maxBulkBytes  int // DefaultMaxBulkBytes, except in tests
-	maxReplyBytes int // MaxReplyBytes, except in tests
+	maxBulkBytes  int           // DefaultMaxBulkBytes, except in tests
+	maxReplyBytes int           // MaxReplyBytes, except in tests
+	redisVersion  func() string // see Config
 
 	// removed counts what expiry and eviction have removed. Only its growth within a removalQuota matters.
 	removed removals

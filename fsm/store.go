@@ -20,6 +20,8 @@ type Config struct {
 	MaxBulkBytes int    // longest string value (proto-max-bulk-len); 0 means DefaultMaxBulkBytes
 	HighestLevel uint64 // the highest command level that this node supports; 0 means HighestLevel
 	ClusterID    string // only for History
+	// RedisVersion returns what the node reports as its version, in any goroutine. It may be nil.
+	RedisVersion func() string
 	Values       Values // optional: takes the values that do not fit into the Budget
 	Budget       Budget
 	// MakeRoom is called before commands allocate memory, see room.go. With isNeeded they do so whatever it returns.
@@ -95,7 +97,7 @@ func (s *Store) init(c Config, st state, readScripts *keyspace.Space, room *room
 	*s = Store{config: c}
 	s.executor = executor{
 		state: st, handlers: handlerByNumber, room: room,
-		maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, meter: unmetered(),
+		maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, redisVersion: c.RedisVersion, meter: unmetered(),
 		observer: &observer{state: &s.state, readScripts: readScripts},
 	}
 	s.room.awaitFree, s.observer.room = c.AwaitFree, s.room

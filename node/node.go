@@ -264,7 +264,7 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 
 		SnapshotBytes: int(c.SnapshotBytes), SnapshotInterval: c.SnapshotInterval,
 		MinFreeBytes: uint64(c.MinFreeBytes), NoSync: !c.Fsync, NoBallast: n.noBallast, Reserve: n.reserve,
-		Store:          fsm.Config{Databases: c.Databases},
+		Store:          fsm.Config{Databases: c.Databases, RedisVersion: n.server.RedisVersion},
 		Heap:           n.heap,
 		Dumps:          n.redis.dumps,
 		MaxMemoryBytes: c.MaxMemoryBytes, FollowsDisk: c.FollowsDisk, SpillsAll: n.program.SpillsAll,

@@ -218,3 +218,6 @@ func (s *Server) CheckToken(ctx context.Context, given, token string, from net.A
 
 // Settings returns the current settings.
 func (s *Server) Settings() config.Settings { return s.settings.Current() }
+
+// RedisVersion returns the present value of the setting redis-version.
+func (s *Server) RedisVersion() string { return string(s.settings.load().RedisVersion) }

@@ -58,7 +58,7 @@ func TestSettingChangesReportedVersion(t *testing.T) {
 		if got := w.do(t, "HELLO 2"); !strings.Contains(got, "\r\n"+version+"\r\n") {
 			t.Errorf("HELLO lacks %s: %s", version, got)
 		}
-		w.want(t, "EVAL return(redis.REDIS_VERSION) 0", "$5\r\n7.2.4\r\n")
+		w.want(t, "EVAL return(redis.REDIS_VERSION) 0", "$5\r\n7.4.0\r\n")
 		w.want(t, "CONFIG SET redis-version 8.10.1", "+OK\r\n")
 	}
 	if got := w.do(t, "CONFIG SET redis-version 8"); !strings.Contains(got, "three numbers") {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"strconv"
 	"strings"
 )
@@ -60,8 +59,7 @@ func (r *aofReader) next(spareBytes int64) (commands []dbCommand, err error) {
 				return nil, r.damage("SELECT has no number")
 			}
 		default:
-			maxPayloadBytes := int(min(spareBytes/commandCopies, math.MaxInt32))
-			commands = append(commands, dbCommand{r.db, ofReplica(args, maxPayloadBytes)})
+			commands = append(commands, dbCommand{r.db, ofReplica(args)})
 			spareBytes -= (spareBytes - r.spareBytes) / commandCopies // it waits without its copies
 		}
 		if !isInside {

@@ -62,9 +62,8 @@ func (c dbCommand) keys() (keys []key) {
 }
 
 // ofReplica converts a command that Redis has written for its replicas or its AOF, so that a client can send it.
-// It may decompress maxBytes of a payload.
-func ofReplica(args []string, maxBytes int) []string {
-	return withPortablePayload(withoutLimit(withPublicName(args)), maxBytes)
+func ofReplica(args []string) []string {
+	return withPortablePayload(withoutLimit(withPublicName(args)))
 }
 
 // withoutLimit removes LIMIT from XADD and XTRIM with an exact trim. A Redis sends it to its
@@ -145,14 +144,14 @@ func withoutDelay(ms int64) int64 {
 }
 
 // withPortablePayload converts the payload of RESTORE and FUNCTION RESTORE. A server sends it to its
-// replicas as it got it, which may be in a newer version than ours, or with other backlens.
-func withPortablePayload(args []string, maxBytes int) []string {
+// replicas as it got it, which may be in a newer version than ours.
+func withPortablePayload(args []string) []string {
 	i := 3
 	if len(args) > 2 && strings.EqualFold(args[0], "FUNCTION") && strings.EqualFold(args[1], "RESTORE") {
 		i = 2
 	} else if len(args) <= i || !strings.EqualFold(args[0], "RESTORE") {
 		return args
 	}
-	args[i] = string(rdb.Portable([]byte(args[i]), maxBytes))
+	args[i] = string(rdb.Portable([]byte(args[i])))
 	return args
 }

@@ -17,7 +17,7 @@ type Backlen uint8
 
 // The forms are bits, because a damaged value may have both.
 const (
-	// ShortBacklen is the form of Redis since 8.8, of Valkey since 9.1, and of our own DUMP and RESTORE.
+	// ShortBacklen is the form of Redis since 8.8, and of Valkey since 9.1.
 	ShortBacklen Backlen = 1 << iota
 	// LongBacklen begins with an additional zero. It is the form of all older servers, of KeyDB and of Dragonfly.
 	LongBacklen
@@ -48,7 +48,7 @@ func appendBacklen(dst []byte, length int, form Backlen) []byte {
 func (r *reader) skipBacklen(length int) {
 	switch {
 	case !isBorder(length):
-	case len(r.b) > 0 && r.b[0] == 0 && !r.takesOnlyShortBacklens: // the short form begins with 0x7f
+	case len(r.b) > 0 && r.b[0] == 0: // the short form begins with 0x7f
 		r.backlen |= LongBacklen
 		r.take(1)
 	default:
@@ -56,9 +56,6 @@ func (r *reader) skipBacklen(length int) {
 	}
 	r.take(uint64(shortBacklenBytes(length)))
 }
-
-// TakeOnlyShortBacklens makes the long form an error. RESTORE needs that.
-func (v *Value) TakeOnlyShortBacklens() { v.in.takesOnlyShortBacklens = true }
 
 // Backlen returns the form that the value has. It is known when the value was read.
 func (v *Value) Backlen() Backlen { return v.in.backlen }

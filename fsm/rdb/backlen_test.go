@@ -76,7 +76,6 @@ func longestItem(v *Value) (longest int, err error) {
 
 func asRestoreReads(payload []byte) (longest int, err error) {
 	v, _ := OpenAnyVersion(payload, math.MaxInt32)
-	v.TakeOnlyShortBacklens()
 	return longestItem(v)
 }
 
@@ -97,12 +96,9 @@ func TestPayloadsChangeTheirBacklens(t *testing.T) {
 						t.Errorf("%s: form %d does not become form %d", name, from, to)
 					}
 				}
-				if n, err := asRestoreReads(Portable(payload, 0)); n != b.textBytes || err != nil {
-					t.Errorf("%s: the portable form of %d has an item of %d bytes, %v", name, from, n, err)
+				if n, err := asRestoreReads(payload); n != b.textBytes || err != nil {
+					t.Errorf("%s: form %d has an item of %d bytes, %v", name, from, n, err)
 				}
-			}
-			if _, err := asRestoreReads(payloads[LongBacklen]); err == nil {
-				t.Errorf("%s: RESTORE would accept the long form", name)
 			}
 		}
 	}
@@ -194,14 +190,14 @@ func compressedSet(backlen string) []byte {
 
 func TestCompressedListpackChangesOnlyWithinTheLimit(t *testing.T) {
 	long, short := compressedSet("\x00\xff\xff"), compressedSet("\x7f\xff")
-	if n, err := asRestoreReads(Portable(long, 20_000)); n != 16378 || err != nil {
+	if n, err := asRestoreReads(WithBacklen(long, ShortBacklen, 20_000)); n != 16378 || err != nil {
 		t.Errorf("an item of %d bytes, %v", n, err)
 	}
 	damaged := append(bytes.Clone(long[:len(long)-1]), ^long[len(long)-1])
 	for name, change := range map[string][2][]byte{
-		"with too little memory": {long, Portable(long, 10_000)},
-		"in the right form":      {short, Portable(short, 20_000)},
-		"with a wrong checksum":  {damaged, Portable(damaged, 20_000)},
+		"with too little memory": {long, WithBacklen(long, ShortBacklen, 10_000)},
+		"in the right form":      {short, WithBacklen(short, ShortBacklen, 20_000)},
+		"with a wrong checksum":  {damaged, WithBacklen(damaged, ShortBacklen, 20_000)},
 	} {
 		if !bytes.Equal(change[0], change[1]) {
 			t.Errorf("a payload %s has changed", name)

@@ -8,12 +8,8 @@ import (
 )
 
 // Portable returns the payload of another server as one that our RESTORE or FUNCTION RESTORE accepts. Any other
-// payload is returned as it is, also a damaged one and one of an unknown type. maxBytes is that of WithBacklen.
-func Portable(payload []byte, maxBytes int) []byte {
-	return WithBacklen(withOlderVersion(payload), ShortBacklen, maxBytes)
-}
-
-func withOlderVersion(payload []byte) []byte {
+// payload is returned as it is, also a damaged one and one of an unknown type.
+func Portable(payload []byte) []byte {
 	n := len(payload) - footBytes
 	if n < 0 || binary.LittleEndian.Uint16(payload[n:]) <= newestVersion || !isIntact(payload) {
 		return payload

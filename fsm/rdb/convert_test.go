@@ -29,7 +29,7 @@ func TestStreamOfRedis88(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, got := range map[string]string{"value": showValue(e.Value), "payload": show(e.Payload), "portable": show(Portable([]byte(payload), 1000))} {
+	for name, got := range map[string]string{"value": showValue(e.Value), "payload": show(e.Payload), "portable": show(Portable([]byte(payload)))} {
 		if got != want {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, want)
 		}

@@ -259,7 +259,6 @@ func (f *File) entry(form byte, e *Entry) {
 	if isNewStream(form) {
 		e.Payload = withOlderStream(e.Payload, false, in.limits)
 	}
-	e.Payload = WithBacklen(e.Payload, ShortBacklen, maxUnpackedBytes)
 }
 
 // end checks the checksum. Files have one since version 5; 0 means that Redis did not calculate it.

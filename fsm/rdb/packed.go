@@ -13,7 +13,7 @@ const packedEnd = 0xff
 // listpack: total length (4 bytes), number of items (2), items, end mark (1). An item is its
 // encoding, its content, and the length of both, for reading backwards (backlen.go).
 func (r *reader) listpack(b []byte, visit func(item []byte)) {
-	in := reader{b: b, takesOnlyShortBacklens: r.takesOnlyShortBacklens}
+	in := reader{b: b}
 	if head := in.take(6); head == nil || int(binary.LittleEndian.Uint32(head)) != len(b) {
 		r.fail("a listpack of %d bytes has an invalid header", len(b))
 		return

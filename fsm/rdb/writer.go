@@ -25,6 +25,9 @@ type Writer struct {
 	dropsActive bool // Consumer.ActiveMs is not written, so that Redis 7.0 can read streams
 }
 
+// UseBacklen chooses the form of what is written from now on.
+func (w *Writer) UseBacklen(form Backlen) { w.backlen = form }
+
 // Grow reserves memory for n more bytes.
 func (w *Writer) Grow(n int) { w.b = bigbytes.Grow(w.b, n) }
 

@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// RedisVersion is the release of Redis that scripts see. A script can store it, so it belongs to the command
-	// level. Clients see the setting redis-version.
-	RedisVersion    = "7.2.4"
-	redisVersionNum = 7<<16 | 2<<8 | 4
+	// RedisVersion is the release of Redis whose commands scripts can count on. It is the default of the setting
+	// redis-version, which only changes what clients are told.
+	RedisVersion    = "7.4.0"
+	redisVersionNum = 7<<16 | 4<<8
 )
 
 // SHA1 returns the name of a script: the SHA1 of its text in hexadecimal digits.

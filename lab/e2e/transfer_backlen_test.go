@@ -189,6 +189,26 @@ func TestBorderItemsAreImported(t *testing.T) {
 	}
 }
 
+// A client that copies keys by itself passes the payloads on as they are.
+func TestBorderItemsMoveWithDumpAndRestore(t *testing.T) {
+	t.Parallel()
+	for v, reported := range map[redistest.Version]string{redistest.Redis72: "7.4.0", redistest.Redis88: "8.8.0"} {
+		t.Run(string(v), func(t *testing.T) {
+			t.Parallel()
+			p, keys := nodeAlone(t, "--redis-version", reported), newBorderKeys()
+			_, redis := runVersion(t, v, t.TempDir())
+			keys.write(t, redis)
+			for _, way := range []struct{ from, to *resp.Client }{{redis, p.node}, {p.node, redis}} {
+				must(t, way.to, "FLUSHALL")
+				for _, key := range flat(must(t, way.from, "KEYS", "*")) {
+					must(t, way.to, "RESTORE", key, "0", must(t, way.from, "DUMP", key).Str)
+				}
+				keys.read(t, way.to)
+			}
+		})
+	}
+}
+
 func TestBorderItemsGoBack(t *testing.T) {
 	t.Parallel()
 	for _, v := range borderVersions() {
