@@ -65,6 +65,9 @@ func (s *executor) undoWithScript() {
 // EndCommand makes the write that runs end soon with an error, unless it must run to its end.
 func (s *Store) EndCommand(errText string) { s.room.verdict = errText }
 
+// CanEndCommand reports whether a write runs that obeys EndCommand.
+func (s *Store) CanEndCommand() bool { return s.room.mayRefuse }
+
 // LargeCommand reports whether the newest entry, or the one that runs, has a large command, and how that has ended.
 func (s *Store) LargeCommand() (errText string, isLarge bool) { return s.room.errText, s.room.isLarge }
 

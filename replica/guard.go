@@ -37,6 +37,11 @@ func (l *applyLoop) endCommandIfShort(fits bool) {
 	}
 }
 
+// KillScript ends the script that this node executes as the leader, and reports whether there was one.
+func (n *Node) KillScript(canceled <-chan struct{}) (isKilled bool) {
+	return n.apply.applier.KillScript(canceled)
+}
+
 // countLargeCommand is ApplierHooks.LargeCommand.
 func (l *applyLoop) countLargeCommand(errText string) {
 	result := metrics.LargeOverLimit

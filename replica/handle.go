@@ -115,6 +115,12 @@ func (h *Handle) Fullness() fsm.Fullness {
 	return fsm.Fullness{}
 }
 
+// KillScript is Node.KillScript.
+func (h *Handle) KillScript(canceled <-chan struct{}) (isKilled bool) {
+	n := h.node.Load()
+	return n != nil && n.KillScript(canceled)
+}
+
 // MemoryIsFull reports whether commands that need memory should be refused.
 func (h *Handle) MemoryIsFull() bool {
 	n := h.node.Load()

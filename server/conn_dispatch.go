@@ -235,6 +235,7 @@ func (c *conn) run(args [][]byte) {
 		c.runBlocking(cmd, args)
 	case spec.Name == "ft.aggregate":
 		c.aggregate(cmd, args)
+	case spec.KillsScript && c.killScript(cmd, args):
 	case spec.Class != command.Session:
 		c.mayKeep--
 		c.add(cmd, fsm.Command{User: c.user.Load(), DB: c.db, Proto: c.proto, Spec: spec, Args: args})

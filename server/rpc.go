@@ -22,6 +22,8 @@ const (
 	methodSnapshot = "snapshot" // the answer is empty, or the text of an error
 	methodClients  = "clients"  // see cmd_client_list.go
 	methodSlowlog  = "slowlog"  // the answer is a reply to SLOWLOG GET in RESP2
+
+	methodKillScript = "kill-script" // the answer is empty if no script was killed
 )
 
 // ServeRPC answers an RPC of another node. It is for replica.Config.
@@ -39,6 +41,11 @@ func (s *Server) ServeRPC(ctx context.Context, method string, body []byte) (answ
 		return s.serveQuery(body)
 	case methodSlowlog:
 		return s.newestSlowCommands(), true
+	case methodKillScript:
+		if s.node.KillScript(ctx.Done()) {
+			answer = []byte("killed")
+		}
+		return answer, true
 	case pubsub.RPCMethod:
 		return s.subscribers.TakeReport(body)
 	}

@@ -44,6 +44,7 @@ type Node interface {
 	Recent() *replica.Status
 	Fullness() fsm.Fullness
 	MemoryIsFull() bool
+	KillScript(canceled <-chan struct{}) (isKilled bool)
 	TakeSnapshot(context.Context) error
 	ReadSnapshot(ctx context.Context, read func(replica.StateHead, io.Reader)) error
 	OpenFiles(context.Context) (*replica.StateFiles, error)

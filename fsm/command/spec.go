@@ -100,7 +100,7 @@ type Spec struct {
 	Syntax string
 	// Differences describes how redoubt's command differs from Redis's.
 	Differences string
-	Categories  Category // the categories that follow from the flags are added
+	Categories  Category // outside of a Family, those that follow from the flags are added
 	Tips        []string // for clients and proxies
 	Subcommands []*Spec  // sorted by name
 
@@ -109,6 +109,9 @@ type Spec struct {
 
 	// NoTouch marks commands that are no access to their keys for LRU and LFU, such as TYPE.
 	NoTouch bool
+
+	// KillsScript marks the commands that must not wait behind a script of the leader.
+	KillsScript bool
 
 	// ShowsAccesses marks commands that reply what LRU and LFU know about their key.
 	ShowsAccesses bool

@@ -11,8 +11,8 @@ const (
 	ofTheScript = "That of the script"
 	boundedWork = "If it passes script-max-steps or script-max-memory, it ends with an error, " +
 		"and all its changes are undone. redis.log writes nothing, and PUBLISH returns 0."
-	onlyReaders = "Stops only a call with EVAL_RO, EVALSHA_RO or FCALL_RO, on the node that gets the command. " +
-		"Other scripts run on the leader and cannot be stopped, but their work is limited."
+	killsWriters = "Also stops a script that has written, through any node: all its changes are undone. " +
+		"A call with EVAL_RO, EVALSHA_RO or FCALL_RO is stopped only on its own node. Both commands stop scripts and functions."
 )
 
 var scriptingCommands = []*Spec{
@@ -80,10 +80,10 @@ var scriptCommand = container("script", "2.6.0", "Contains the commands on store
 	},
 	helpCommand("5.0.0"),
 	{
-		Name: "kill", Arity: 2, Class: Read, Flags: FlagNoScript | FlagAllowBusy,
+		Name: "kill", Arity: 2, Class: Read, Flags: FlagNoScript | FlagAllowBusy, KillsScript: true,
 		Since: "2.6.0", Complexity: "O(1)",
 		Tips:    []string{"request_policy:all_shards", "response_policy:one_succeeded"},
-		Summary: "Stops a script.", Differences: onlyReaders,
+		Summary: "Stops a script.", Differences: killsWriters,
 	},
 	{
 		Name: "load", Arity: 3, Class: Write, Flags: FlagNoScript | FlagStale, Syntax: "script",
@@ -114,10 +114,10 @@ var functionCommand = container("function", "7.0.0", "Contains the commands on l
 	},
 	helpCommand("7.0.0"),
 	{
-		Name: "kill", Arity: 2, Class: Read, Flags: FlagNoScript | FlagAllowBusy,
+		Name: "kill", Arity: 2, Class: Read, Flags: FlagNoScript | FlagAllowBusy, KillsScript: true,
 		Since: "7.0.0", Complexity: "O(1)",
 		Tips:    []string{"request_policy:all_shards", "response_policy:one_succeeded"},
-		Summary: "Stops a function.", Differences: onlyReaders,
+		Summary: "Stops a function.", Differences: killsWriters,
 	},
 	{
 		Name: "list", Arity: -2, Class: Read, Flags: FlagNoScript,

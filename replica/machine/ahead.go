@@ -219,6 +219,7 @@ func (a *Applier) executeFirst(x *Execution) error {
 		a.keepScratch(result.Replies)
 	}
 	a.store.Time(nil)
+	a.scriptHasEnded()
 	x.Effects = a.store.EndRound()
 	if errText, isLarge := a.store.LargeCommand(); isLarge || errText == resp.ErrTooSlowOnLeader {
 		a.hooks.LargeCommand(errText)

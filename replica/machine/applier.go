@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"redoubt/fsm"
 	"redoubt/raft"
@@ -42,6 +43,7 @@ type Applier struct {
 	paused  []ApplyItem // see disk_pause.go
 	fetches clientFetches
 	ahead   ahead
+	script  atomic.Pointer[runningScript]
 	clients entryClients
 
 	nextReportMs       int64 // of accesses
@@ -208,7 +210,7 @@ func (a *Applier) use(store *fsm.Store) {
 	store.OnFailure(a.hooks.Failed)
 	store.OnKill(a.killScript)
 	store.OnDryRun(a.nextEntries)
-	store.OnPoll(func(bool) {
+	store.OnPoll(func(inScript bool) {
 		if a.hooks.IsStopping() {
 			panic(fsm.Interruption(resp.ErrStopping))
 		}
@@ -217,6 +219,9 @@ func (a *Applier) use(store *fsm.Store) {
 			a.returnExecuted() // they need not wait for a long one
 		}
 		a.endCommandIfLate()
+		if inScript {
+			a.endScriptIfKilled()
+		}
 		a.dropAbandoned()
 	})
 }
