@@ -148,9 +148,6 @@ func TestCondensedEffectsGiveTheSameContent(t *testing.T) {
 	t.Log("seed", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	m, savedBytes := newMirrored(t, spillsAll), 0
-	for _, s := range m.leaders {
-		s.UseDenseForm(true)
-	}
 	for range rounds {
 		m.changeAtRandom(rng, func(s *Space, rng *rand.Rand) {
 			p := savepointOf(s)
