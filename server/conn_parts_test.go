@@ -291,13 +291,14 @@ func TestAScriptThatHasWrittenCanBeKilledThroughEachNode(t *testing.T) {
 	writer := dial(t, "tcp", nodes[0].addr)
 	writer.want(t, "CONFIG SET script-max-steps 2000000000", "+OK\r\n")
 	const endless = `EVAL "redis.call('INCR', 'n') while true do pcall(function() for i = 1, 1e9 do end end) end" 0`
+	isBusy := func() bool {
+		return slices.ContainsFunc(nodes, func(n *instance) bool {
+			return strings.Contains(fmt.Sprint(n.replica.Recent().Problems), "executes a long command")
+		})
+	}
 	for i, kill := range []string{"SCRIPT KILL", "FUNCTION KILL", "SCRIPT KILL"} {
 		writer.send(t, "INCR n\r\n"+endless+"\r\nGET n\r\n")
-		await.Until(t, "the leader runs the script", func() bool {
-			return slices.ContainsFunc(nodes, func(n *instance) bool {
-				return strings.Contains(fmt.Sprint(n.replica.Status()), "executes a long command")
-			})
-		})
+		await.Until(t, "the leader runs the script", isBusy)
 		dial(t, "tcp", nodes[i].addr).want(t, kill, "+OK\r\n")
 		for _, want := range []string{fmt.Sprintf(":%d\r\n", i+1), "-" + resp.ErrScriptKilled + "\r\n", fmt.Sprintf("$1\r\n%d\r\n", i+1)} {
 			if got := writer.reply(t); got != want {
@@ -305,6 +306,7 @@ func TestAScriptThatHasWrittenCanBeKilledThroughEachNode(t *testing.T) {
 			}
 		}
 		dial(t, "tcp", nodes[i].addr).want(t, kill, "-"+resp.ErrNotBusy+"\r\n")
+		await.Until(t, "the leader reports the end of the script", func() bool { return !isBusy() })
 	}
 }
 

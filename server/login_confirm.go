@@ -8,6 +8,7 @@ import (
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
+	"redoubt/raft"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 )
@@ -173,6 +174,9 @@ func (c *conn) confirmationFor(
 ) (reads machine.Consistency, waits bool) {
 	all := []queued{{cmd, args}}
 	switch {
+	case cmd.spec.KillsScript && c.multi == nil && c.server.node.Recent().Role == raft.Leader:
+		// The confirmation would wait behind the script. A leader with old users is deposed, so its script is lost anyway.
+		return reads, false
 	case c.multi != nil && cmd.name == "exec":
 		all = c.multi.queue
 	case c.multi != nil:
