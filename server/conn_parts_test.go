@@ -489,7 +489,7 @@ func postponeWrites(t *testing.T, in *instance, send func()) {
 		close(isBusy)
 		<-sent
 		await.Until(t, "a write waits", func() bool { return in.node.Recent().Pending > 0 })
-		time.Sleep(3200 * time.Millisecond)
+		_ = await.Time(t.Context(), 3200*time.Millisecond) // the delay itself causes the postponement
 		return 0
 	})}
 	go func() { done <- in.node.Execute(b) }()
