@@ -205,6 +205,7 @@ func TestReadsOfCommittedValuesEqualThoseOfAFollower(t *testing.T) {
 }
 
 func TestWhichReadsGetTheCommittedValue(t *testing.T) {
+	needsValuesInPages(t) // a read waits if the earlier value is cold
 	s := newest(Config{})
 	round := func(ms int64, lines ...string) []byte {
 		s.BeginRound(s.Index()+1, RoundOptions{})

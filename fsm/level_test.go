@@ -8,10 +8,11 @@ import (
 
 // newest returns an empty store. Its limits are low, so that an endless script ends soon.
 func newest(c Config) *Store {
-	if *allCold && c.Values == nil {
-		c = withColdValues(c)
-	}
 	s := New(c)
+	if *allCold && c.Values == nil { // after New, so that it asks for room in the usual steps
+		s.config = withColdValues(s.config)
+		s.useValues()
+	}
 	s.settings[scriptMaxSteps], s.settings[scriptMaxMemory], s.settings[commandMaxSteps] = 10_000_000, 64<<20, 50_000_000
 	return s
 }
