@@ -51,6 +51,8 @@ type applyLoop struct {
 	installed        atomic.Uint64 // newest entry of the last snapshot that the leader has sent
 	loading          atomic.Uint64 // the same for the one that is being loaded; usually 0
 
+	script atomic.Pointer[runningScript] // a round writes it too
+
 	applying    sync.Mutex // held during a round; guards all fields below
 	applier     *machine.Applier
 	wasStuck    bool
@@ -92,6 +94,9 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 		Executing:    func() { l.diskHadRoom = !l.raft.recent.Load().DiskFull },
 		LargeCommand: l.countLargeCommand,
 		Polled:       func() { l.guardEntry(0, true) },
+
+		IsScriptKilled: l.isScriptKilled,
+		ScriptEnded:    l.scriptEnded,
 
 		Executed: func(done []*machine.Execution) {
 			l.memory.Store(a.Store().MemoryBytes()) // for checkValueFiles

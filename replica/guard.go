@@ -37,9 +37,44 @@ func (l *applyLoop) endCommandIfShort(fits bool) {
 	}
 }
 
+// runningScript lets another goroutine meet a long script that may write. A flag would not do: the script could end by
+// itself before it sees the flag, and be committed although its killer got OK.
+type runningScript struct{ kill, ended chan struct{} }
+
 // KillScript ends the script that this node executes as the leader, and reports whether there was one.
 func (n *Node) KillScript(canceled <-chan struct{}) (isKilled bool) {
-	return n.apply.applier.KillScript(canceled)
+	s := n.apply.script.Load()
+	if s == nil {
+		return false
+	}
+	select {
+	case s.kill <- struct{}{}:
+		return true
+	case <-s.ended:
+	case <-canceled:
+	}
+	return false
+}
+
+// isScriptKilled is ApplierHooks.IsScriptKilled.
+func (l *applyLoop) isScriptKilled() bool {
+	if l.script.Load() == nil {
+		l.script.Store(&runningScript{make(chan struct{}), make(chan struct{})})
+	}
+	select {
+	case <-l.script.Load().kill:
+		return true
+	default:
+		return false
+	}
+}
+
+// scriptEnded is ApplierHooks.ScriptEnded.
+func (l *applyLoop) scriptEnded() {
+	if s := l.script.Load(); s != nil {
+		l.script.Store(nil)
+		close(s.ended)
+	}
 }
 
 // countLargeCommand is ApplierHooks.LargeCommand.

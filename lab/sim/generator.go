@@ -75,7 +75,8 @@ func newGenerator(rng *rand.Rand) *generator {
 		// of the lengths. Estimates of accesses differ between nodes; evict.go has them in scripts.
 		// The end of a script is an RPC, which needs a goroutine.
 		return f.Name == "watch" || f.Name == "redoubt|import" || f.Name == "lcs" && g.bigShare > 0 ||
-			f.Name == "object|idletime" || f.Name == "object|freq" || f.Name == "script|kill" || f.Name == "function|kill"
+			f.Name == "object|idletime" || f.Name == "object|freq" ||
+			f.Name == "script|kill" || f.Name == "function|kill"
 	})
 	g.commands = syntax.NewGenerator(rng, syntax.Config{
 		Forms: used, Keys: g.keys, Databases: g.databases, OddShare: pick(rng, 0, 0.05, 0.05, 0.3),

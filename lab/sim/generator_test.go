@@ -56,7 +56,8 @@ func TestGeneratorUsesTheCommandTable(t *testing.T) {
 		}
 	}
 	// The first changes a setting. Nodes may differ in the others, so only the scripts of evict.go call them.
-	elsewhere := []string{"redoubt|import", "object|freq", "object|idletime"}
+	// The last two are RPCs, which the simulator does not have.
+	elsewhere := []string{"redoubt|import", "object|freq", "object|idletime", "script|kill", "function|kill"}
 	for _, f := range forms {
 		if !sent[f.Name] && !slices.Contains(elsewhere, f.Name) {
 			t.Errorf("no client sends %s", f.Name)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"sync/atomic"
 
 	"redoubt/fsm"
 	"redoubt/raft"
@@ -43,7 +42,6 @@ type Applier struct {
 	paused  []ApplyItem // see disk_pause.go
 	fetches clientFetches
 	ahead   ahead
-	script  atomic.Pointer[runningScript]
 	clients entryClients
 
 	nextReportMs       int64 // of accesses
@@ -81,6 +79,9 @@ type ApplierHooks struct {
 	Executing func()
 	// LargeCommand is called after a large command, with its error if it was undone. It may be nil.
 	LargeCommand func(errText string)
+	// IsScriptKilled is asked again and again during a script that may write, and ScriptEnded follows. Both may be nil.
+	IsScriptKilled func() bool
+	ScriptEnded    func()
 	// Executed must pass its argument to Machine.Executed.
 	Executed func([]*Execution)
 	// Polled is called again and again during a long entry. It may be nil.
@@ -231,8 +232,9 @@ func (a *Applier) use(store *fsm.Store) {
 var ErrInterrupted = errors.New("replica: an entry was interrupted, because the node stops")
 
 // ErrCommandsInLog means that the log has an entry of commands, or that the leader has sent one.
-var ErrCommandsInLog = errors.New("the cluster is below command level 6, and this version executes no log of commands: " +
-	"run redoubt 0.4.0 on all nodes until the cluster is at level 6, or stop all nodes and start each with this version")
+var ErrCommandsInLog = errors.New("the cluster is below command level 6, and this version executes no log of " +
+	"commands: run redoubt 0.4.0 on all nodes until the cluster is at level 6, or stop all nodes and start each " +
+	"with this version")
 
 // Store returns the keyspace. The caller must not change it.
 func (a *Applier) Store() *fsm.Store { return a.store }

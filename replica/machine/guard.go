@@ -3,8 +3,7 @@ package machine
 import "redoubt/resp"
 
 // No other node executes a command, so the leader may end one by its own clock, heap and disk (see fsm/guard.go). The
-// applier watches the clock, and its owner the rest. Only the goroutine of the applier may call these methods, except
-// KillScript.
+// applier watches the clock, and its owner the rest. Only the goroutine of the applier may call these methods.
 
 // IsInEntry reports whether the applier executes commands or plays effects.
 func (a *Applier) IsInEntry() bool { return a.isPlaying || a.ahead.isExecuting }
@@ -31,42 +30,14 @@ func (a *Applier) endCommandIfLate() {
 // EndCommand makes the command that is being executed end soon. It is undone, and its client gets errText.
 func (a *Applier) EndCommand(errText string) { a.store.EndCommand(errText) }
 
-// runningScript lets another goroutine meet a long script that may write. A flag would not do: the script could end by
-// itself before it sees the flag, and be committed although its killer got OK.
-type runningScript struct{ kill, ended chan struct{} }
-
-// KillScript ends the script that is being executed, and reports whether there was one. Its write is undone.
-func (a *Applier) KillScript(canceled <-chan struct{}) (isKilled bool) {
-	s := a.script.Load()
-	if s == nil {
-		return false
-	}
-	select {
-	case s.kill <- struct{}{}:
-		return true
-	case <-s.ended:
-	case <-canceled:
-	}
-	return false
-}
-
 func (a *Applier) endScriptIfKilled() {
-	if !a.store.CanEndCommand() {
-		return
-	}
-	if a.script.Load() == nil {
-		a.script.Store(&runningScript{make(chan struct{}), make(chan struct{})})
-	}
-	select {
-	case <-a.script.Load().kill:
+	if a.hooks.IsScriptKilled != nil && a.store.CanEndCommand() && a.hooks.IsScriptKilled() {
 		a.store.EndCommand(resp.ErrScriptKilled)
-	default:
 	}
 }
 
 func (a *Applier) scriptHasEnded() {
-	if s := a.script.Load(); s != nil {
-		a.script.Store(nil)
-		close(s.ended)
+	if a.hooks.ScriptEnded != nil {
+		a.hooks.ScriptEnded()
 	}
 }

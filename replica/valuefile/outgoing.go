@@ -26,8 +26,8 @@ func (v *Files) Send(isStopped func() bool) (*Outgoing, error) {
 	return v.send(func(o *Outgoing) error { return o.listValues(isStopped) })
 }
 
-// SendExpanded is Send for a backup in one file. The snapshot is never thin. It may be a file that exists only while it is
-// read, and takes one random read for each value.
+// SendExpanded is Send for a backup in one file. The snapshot is never thin. It may be a file that exists only
+// while it is read, and takes one random read for each value.
 func (v *Files) SendExpanded() (*Outgoing, error) {
 	return v.send(func(o *Outgoing) (err error) {
 		o.Snapshot.Size, err = expandedSize(o.Snapshot)
