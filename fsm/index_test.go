@@ -529,20 +529,20 @@ func TestIndexesNeedTheRightToAllTheirKeys(t *testing.T) {
 	}
 	deletions := []string{"FT.DROPINDEX i DD", "FT.DROP i", "FT._DROPIFX i", "FT.DEL i k0"}
 	for rules, allowed := range map[string][]string{
-		"+@all ~*":                    slices.Concat(reads, writes, deletions),
-		"+@search ~k* ~h*":            slices.Concat(reads, writes, deletions),
-		`+@all ~\\k* ~h*`:             slices.Concat(reads, writes, deletions),
-		"+@all %R~k* %R~h*":           slices.Concat(reads, writes),
-		"+@read ~*":                   reads,
-		"+@all -@search ~*":           nil,
-		"+@all ~k*":                   nil,
-		"+@all ~k ~h":                 nil,
-		"+@all ~k1* ~h*":              nil,
-		"+@all ~k?* ~h*":              nil,
-		"+@all %W~*":                  nil,
-		"+get ~* (+@all ~x*)":         nil,
-		"+@all ~k* (+@all ~h*)":       nil,
-		"+get ~x* (+@read ~k* %R~h*)": reads,
+		"+@all ~*":                     slices.Concat(reads, writes, deletions),
+		"+@search ~k* ~h*":             slices.Concat(reads, writes, deletions),
+		`+@all ~\\k* ~h*`:              slices.Concat(reads, writes, deletions),
+		"+@all %R~k* %R~h*":            slices.Concat(reads, writes),
+		"+@read +ft.info +ft._list ~*": reads,
+		"+@all -@search ~*":            nil,
+		"+@all ~k*":                    nil,
+		"+@all ~k ~h":                  nil,
+		"+@all ~k1* ~h*":               nil,
+		"+@all ~k?* ~h*":               nil,
+		"+@all %W~*":                   nil,
+		"+get ~* (+@all ~x*)":          nil,
+		"+@all ~k* (+@all ~h*)":        nil,
+		"+get ~x* (+@read +ft.info +ft._list ~k* %R~h*)": reads,
 	} {
 		for _, line := range slices.Concat(reads, writes, deletions, []string{"FT._LIST"}) {
 			s := withHashes(newest(Config{}), 1)
