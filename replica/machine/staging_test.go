@@ -188,14 +188,14 @@ func TestEffectsThatTheDiskDoesNotTakeAreUndone(t *testing.T) {
 	n.rest()
 	n.snapshot.failed = true // so none will free room
 	n.Disk(reportOf(12<<20, 8<<20))
-	long := n.submit("EVAL for--[[]]i=1,(20)do--[[]]redis.call('bitop','not','copy','k')end 0")
+	long := n.submit("EVAL for--[[]]i=1,(20)do--[[]]redis.call('bitop','not','copy'..i,'k')end 0")
 	n.onExecution = func() { n.pass(2 * longBacklogMs) }
 	n.pass(100)
 	n.wantReply(long, "-"+resp.ErrAwaitsRoom+"\r\n")
 	short := n.submit("INCR n")
 	n.rest()
 	n.wantReply(short, ":1\r\n")
-	if got := n.applier.Store().ReadBatch(batchOf("EXISTS copy").Commands, 1, nil); string(got) != ":0\r\n" {
+	if got := n.applier.Store().ReadBatch(batchOf("EXISTS copy1").Commands, 1, nil); string(got) != ":0\r\n" {
 		t.Errorf("the key of the refused script exists: %q", got)
 	}
 }
