@@ -34,7 +34,7 @@ func families() (all []command.Family) {
 		for _, c := range t.Commands {
 			if c.Class == command.Read {
 				c.Categories |= command.CategoryRead
-			} else if c.Categories&command.CategoryRead == 0 {
+			} else { // also CF.COMPACT, which Redis has in @read although it changes its key
 				c.Categories |= command.CategoryWrite
 			}
 			f.Rows = append(f.Rows, &c.Spec)

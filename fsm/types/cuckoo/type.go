@@ -78,11 +78,10 @@ func writes() []datatype.Command {
 		}},
 		{Run: compact, Spec: command.Spec{
 			Name: "cf.compact", Arity: 2, Class: command.Write, Flags: command.FlagWrite,
-			Categories: command.CategoryRead,
-			KeySpecs:   command.OneKey("RW update"), Frees: command.Items,
+			KeySpecs: command.OneKey("RW update"), Frees: command.Items,
 			Since: since, Complexity: "O(N*T), N being the number of slots and T that of tables", Syntax: "key",
 			Summary:     "Moves the items of a cuckoo filter to its older tables, and drops empty ones at the end.",
-			Differences: "It is a write, because it changes the filter.",
+			Differences: "It is a write and in @write, because it changes the filter.",
 		}},
 		{Run: loadChunk, Spec: command.Spec{
 			Name: "cf.loadchunk", Arity: 4, Class: command.Write, Flags: flags, KeySpecs: key,
