@@ -174,7 +174,7 @@ func (c *conn) confirmationFor(
 ) (reads machine.Consistency, waits bool) {
 	all := []queued{{cmd, args}}
 	switch {
-	case cmd.spec.KillsScript && c.multi == nil && c.server.node.Recent().Role == raft.Leader:
+	case cmd.spec.KillsScript && c.multi == nil && !c.server.IsCurrent() && c.server.node.Recent().Role == raft.Leader:
 		// The confirmation would wait behind the script. A leader with old users is deposed, so its script is lost anyway.
 		return reads, false
 	case c.multi != nil && cmd.name == "exec":
