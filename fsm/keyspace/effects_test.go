@@ -160,7 +160,7 @@ func TestCondensedEffectsGiveTheSameContent(t *testing.T) {
 					s.condense()
 					savedBytes -= s.recorder.Len()
 				case n < 12:
-					denseChanger{s, rng}.change(oneOf(rng, denseKinds...))
+					denseChanger{s, rng, true}.change(oneOf(rng, denseKinds...))
 				default:
 					changer{s, rng}.edit()()
 				}
