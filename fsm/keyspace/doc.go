@@ -49,7 +49,7 @@
 // # Effects
 //
 // A Space can record its changes as bytes (effects.go). Play repeats them in another Space, and needs no meter and no
-// savepoint for that (effects_play.go).
+// savepoint for that (effects_play.go). Condense keeps the effects of a long script short (effects_net.go).
 //
 // # Cold values
 //
