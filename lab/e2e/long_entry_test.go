@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
-
 )
 
 // longWrite is a command whose effects are one entry of more than 64 MB. It creates the key "long".

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
 )
 
 // The value is longer than an entry of the log may be. Only the node of the client allows it.
