@@ -70,7 +70,7 @@ last_words_of_failed_tests() {
 			for (i = count[$3] - 7; i <= count[$3]; i++) if (i > 0) print substr(said[$3, i % 8], 1, 300)
 			next
 		}
-		/^    / && !/^ *(--- |.*"level":")/ { said[test, ++count[test] % 8] = $0 }'
+		/^    [a-z_0-9]+\.go:[0-9]+: / && !/: log of / { said[test, ++count[test] % 8] = $0 }'
 }
 
 # Drops what packages printed whose tests have passed.
