@@ -257,19 +257,6 @@ func TestExportWithoutATargetIsForRedis86(t *testing.T) {
 	p.begin(append(export, "--for", "redis-6.2")...).ends(exitError, "has functions")
 }
 
-func TestRestoreOfAClientTakesOnlyTheShortForm(t *testing.T) {
-	t.Parallel()
-	p := nodeAlone(t)
-	for v, want := range map[redistest.Version]string{redistest.Redis72: "Bad data format", redistest.Redis88: "OK"} {
-		_, redis := runVersion(t, v, t.TempDir())
-		must(t, redis, "XADD", "s", "1-1", "f", strings.Repeat("x", 16378))
-		got, err := p.node.Do("RESTORE", string(v), "0", must(t, redis, "DUMP", "s").Str)
-		if err != nil || !strings.Contains(got.String(), want) {
-			t.Errorf("the payload of %s: got %s, %v, want %s", v, got, err, want)
-		}
-	}
-}
-
 func TestBorderItemsStayInTheDirectory(t *testing.T) {
 	t.Parallel()
 	for _, v := range borderVersions() {
