@@ -72,8 +72,11 @@ func (n *node) apply() {
 	n.applier.UpMs = n.machine.UpMicros / 1000
 	for i := range items {
 		store := n.applier.Store()
-		round := n.altered(items[i : i+1]) // it may begin with an undo
-		limit, hadOpenRounds := store.MaxMemoryOfNodes(), n.applier.HasOpenRounds() && len(round) == 1
+		round := n.altered(items[i : i+1])
+		if round == nil {
+			return
+		}
+		limit, hadOpenRounds := store.MaxMemoryOfNodes(), n.applier.HasOpenRounds()
 		n.noteReads(items[i])
 		leads, _ := n.leads() // on a leader, any item may let a read or an execution run
 		n.values.mayBeFull = !leads && !hadOpenRounds && mayFindNoRoom(items[i])

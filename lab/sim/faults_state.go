@@ -29,7 +29,7 @@ func (n *node) alterState() {
 	}
 }
 
-// altered returns the round that the applier gets for one item.
+// altered returns the round that the applier gets for one item, or nil if the node has ended.
 func (n *node) altered(round []machine.ApplyItem) []machine.ApplyItem {
 	if _, ok := round[0].(machine.InstallSnapshot); ok {
 		n.alteration.index = 0
@@ -42,19 +42,21 @@ func (n *node) altered(round []machine.ApplyItem) []machine.ApplyItem {
 	if !n.alteration.wanted || n.w.healed || !machine.IsEffects(e) || it.Batch != nil {
 		return round
 	}
-	switch n.applier.Store().OpenRounds() {
-	case 0:
-		round = nil
-	case 1: // a leader plays its own entry only after an undo
-		round = []machine.ApplyItem{machine.Undo{MayBeCommitted: true}}
-	default:
+	if n.applier.Store().OpenRounds() > 1 {
 		return round
+	}
+	if n.applier.HasOpenRounds() { // a leader plays its own entry only after an undo
+		undo := []machine.ApplyItem{machine.Undo{MayBeCommitted: true}}
+		if !n.onDisk(func() error { return n.applier.Round(undo) }) {
+			return nil
+		}
+		n.w.oracle.answeredReads(n) // held ones have run again, on the state before the entry
 	}
 	const recordNumber, listCompressDepth = 2, 70 // a setting without effect
 	e.Data = slices.Concat(e.Data, []byte{recordNumber, listCompressDepth, byte(100 + n.index)})
 	n.alteration = alteration{index: e.Index}
 	n.w.tracef("%s alters its state at index %d", n.id, e.Index)
-	return append(round, &machine.ApplyEntry{Entry: e})
+	return []machine.ApplyItem{&machine.ApplyEntry{Entry: e}}
 }
 
 // endIfDiverged ends the process as replica.Node does. A replay of the log makes its state right.
