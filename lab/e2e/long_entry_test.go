@@ -91,8 +91,8 @@ func (n *testNode) hasLongFrame() bool {
 	})
 }
 
+// It is not parallel, because the load of other tests can cause an election.
 func TestLongEntryIsCommittedWithoutAnElection(t *testing.T) {
-	t.Parallel()
 	eachLongWrite(t, func(c *testCluster, nodes []*testNode, w preparedWrite) {
 		before, _ := nodes[0].status()
 		check(c.t, nodes[1].client().Do(background(c.t), w.command...).Err())
