@@ -14,8 +14,8 @@ import (
 
 // executor executes commands. It is all that the code of a command can reach.
 //
-// Invariant: it can read nothing that only this node knows. TestEntriesCannotReadLocalState checks
-// this.
+// Invariant: it can read nothing that only this node knows, except the version that DUMP must suit.
+// TestEntriesCannotReadLocalState checks this.
 type executor struct {
 	state
 	// handlers is handlerByNumber. Go does not allow that handlers refer to the variable that lists them.
