@@ -11,7 +11,7 @@ import (
 	"redoubt/admin/convert"
 	"redoubt/fsm"
 	"redoubt/raft"
-	"redoubt/replica/machine"
+	"redoubt/replica/applier"
 	"redoubt/wal"
 )
 
@@ -37,7 +37,7 @@ func (r *Restoration) Run(ctx context.Context, w io.Writer) error {
 	}
 	replay, err := r.From.Load(ctx)
 	switch refusal, _ := errors.AsType[*convert.Error](err); {
-	case errors.Is(err, machine.ErrDiverged):
+	case errors.Is(err, applier.ErrDiverged):
 		return fmt.Errorf("%w; --ignore-hashes restores the result of the replay", err)
 	case errors.Is(err, fsm.ErrOldLevel), refusal != nil && refusal.ExitCode == convert.ExitVersion:
 		return errors.Join(err, dir.CancelRestore()) // 0.2.0 may have to restore them, and it needs an empty directory

@@ -18,7 +18,7 @@ import (
 	"redoubt/internal/heap"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/replica/machine"
+	"redoubt/replica/applier"
 	"redoubt/resp"
 	"redoubt/wal"
 )
@@ -83,8 +83,8 @@ func (s *State) catchUp(ctx context.Context, newer *State) error {
 		return nil
 	}
 	defer node.Close()
-	applier := machine.NewApplier(s.Store, s.Meta, 0, machine.ApplierHooks{})
-	for ; s.Meta.Index < newer.Meta.Index; s.Meta.Index = applier.Index() {
+	a := applier.New(s.Store, s.Meta, 0, applier.Hooks{})
+	for ; s.Meta.Index < newer.Meta.Index; s.Meta.Index = a.Index() {
 		page, err := node.After(ctx, s.Meta.Index)
 		if err != nil || len(page.Pack) == 0 {
 			return err
@@ -93,7 +93,7 @@ func (s *State) catchUp(ctx context.Context, newer *State) error {
 		if err != nil {
 			return err
 		}
-		if err := applier.Replay(entries[:min(uint64(len(entries)), newer.Meta.Index-s.Meta.Index)]...); err != nil {
+		if err := a.Replay(entries[:min(uint64(len(entries)), newer.Meta.Index-s.Meta.Index)]...); err != nil {
 			return err
 		}
 	}

@@ -19,8 +19,8 @@ import (
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/replica"
+	"redoubt/replica/applier"
 	"redoubt/replica/changes"
-	"redoubt/replica/machine"
 	"redoubt/replica/memory"
 	"redoubt/server"
 	"redoubt/server/config"
@@ -169,7 +169,7 @@ func (n *Node) run(ctx context.Context) error {
 		n.program.Log.Info("stopping after a signal or SHUTDOWN", "event", "stop")
 		return n.stopAndHandOver()
 	case <-n.replica.Done():
-		if errors.Is(n.replica.Err(), machine.ErrDiverged) {
+		if errors.Is(n.replica.Err(), applier.ErrDiverged) {
 			n.stopLoading()
 			return n.closeReplica() // waits until the state is saved
 		}

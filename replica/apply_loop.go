@@ -11,6 +11,8 @@ import (
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/machine"
 	"redoubt/wal"
 )
@@ -31,7 +33,7 @@ type applyLoop struct {
 	fanout    fanout
 
 	// Any goroutine may use these.
-	applies      *queue[machine.ApplyItem]
+	applies      *queue[applier.Item]
 	showsFailure atomic.Bool // a panic of a command was shown recently
 	saving       sync.Mutex  // held while saveState writes a file
 
@@ -54,7 +56,7 @@ type applyLoop struct {
 	script atomic.Pointer[runningScript] // a round writes it too
 
 	applying    sync.Mutex // held during a round; guards all fields below
-	applier     *machine.Applier
+	applier     *applier.Applier
 	wasStuck    bool
 	diskHadRoom bool // before the executions that run
 	// lastingGarbageBytes is what no cleaning frees, and the error of the estimate. It is negative if keys share
@@ -63,25 +65,25 @@ type applyLoop struct {
 }
 
 // newApplier connects the applier with the other parts of the node.
-func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64) *machine.Applier {
-	var a *machine.Applier
+func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64) *applier.Applier {
+	var a *applier.Applier
 	lastIndex, lastTerm := rec.Last()
 	l.fanout.isNew = func() bool { return a.Index() > lastIndex || a.Term() > lastTerm }
 	l.fanout.index = func() uint64 { return a.Index() }
 	l.fanout.join(store)
 	store.TakeAccesses(l.storage.accesses)
-	a = machine.NewApplier(store, rec.Snapshot, boot, machine.ApplierHooks{
-		Applied: func(a machine.Applied) {
+	a = applier.New(store, rec.Snapshot, boot, applier.Hooks{
+		Applied: func(a applier.Applied) {
 			l.recordMemory(a.Fullness)
 			l.recordViews(a.HoldsViews)
 			l.hasColdValues.Store(a.HasColdValues)
 			l.config.Heap.NoteKeys(a.MaxPinnedBytes, a.PinnedBytes)
 			l.raft.post(l.raft.appliedEvents.of(appliedEvent(a)))
 		},
-		Answered: func(b *machine.Batch) {
+		Answered: func(b *batch.Batch) {
 			// The next command of this client must already see the new memory use.
 			l.recordMemory(a.Store().Fullness())
-			waited := duration(b.Committed - b.Began)
+			waited := duration(b.CommittedMicros - b.BeganMicros)
 			l.metrics.Raft.CommitSeconds.Observe(waited.Seconds())
 			l.config.Latency(EventCommit, waited)
 		},
@@ -98,7 +100,7 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 		IsScriptKilled: l.isScriptKilled,
 		ScriptEnded:    l.scriptEnded,
 
-		Executed: func(done []*machine.Execution) {
+		Executed: func(done []*applier.Execution) {
 			l.memory.Store(a.Store().MemoryBytes()) // for checkValueFiles
 			l.raft.post(executedEvent(done))
 		},
@@ -119,7 +121,7 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 
 		Start:      l.snapshots.startSnapshot,
 		Drop:       func() { close(l.snapshots.dropped) },
-		Later:      func(item machine.ApplyItem) { l.applies.push(item) },
+		Later:      func(item applier.Item) { l.applies.push(item) },
 		Background: l.runInBackground,
 
 		EditQueued: l.applies.edit,
@@ -154,7 +156,7 @@ func (l *applyLoop) loadSnapshot(m raft.SnapshotMeta) (*fsm.Store, error) {
 	return s, nil
 }
 
-func (l *applyLoop) runInBackground(read func() machine.ApplyItem) {
+func (l *applyLoop) runInBackground(read func() applier.Item) {
 	l.life.wg.Go(func() { l.applies.push(read()) })
 }
 
@@ -174,7 +176,7 @@ func (l *applyLoop) recordMemory(f fsm.Fullness) {
 // that read messages or write the log never run a round, because a slow command would then delay heartbeats.
 
 // enqueue passes items to the applier, and wakes somebody who runs it.
-func (l *applyLoop) enqueue(items []machine.ApplyItem) {
+func (l *applyLoop) enqueue(items []applier.Item) {
 	waiter := waiterOf(items) // first, because a round changes the items
 	l.applies.add(items...)
 	if waiter != nil {
@@ -185,30 +187,30 @@ func (l *applyLoop) enqueue(items []machine.ApplyItem) {
 }
 
 // isQueued reports whether an item waits for the next round. It must be of a comparable type.
-func (l *applyLoop) isQueued(item machine.ApplyItem) bool {
-	return l.applies.contains(func(queued machine.ApplyItem) bool { return queued == item })
+func (l *applyLoop) isQueued(item applier.Item) bool {
+	return l.applies.contains(func(queued applier.Item) bool { return queued == item })
 }
 
 // spillSoon may be called again and again while the applier is blocked.
 func (l *applyLoop) spillSoon() {
-	if !l.isQueued(machine.Spill{}) {
-		l.applies.add(machine.Spill{})
+	if !l.isQueued(applier.Spill{}) {
+		l.applies.add(applier.Spill{})
 	}
 	l.applies.wake()
 }
 
 // waiterOf returns the Waiter of one of the batches in items, or nil.
-func waiterOf(items []machine.ApplyItem) machine.Waiter {
+func waiterOf(items []applier.Item) batch.Waiter {
 	for _, item := range items {
-		var b *machine.Batch
+		var b *batch.Batch
 		switch it := item.(type) {
-		case *machine.ApplyEntry:
+		case *applier.ApplyEntry:
 			b = it.Batch
-		case *machine.Execution:
+		case *applier.Execution:
 			b = it.Batch
-		case *machine.ConfirmedReads:
+		case *applier.ConfirmedReads:
 			b = it.Batches[0]
-		case machine.LocalRead:
+		case applier.LocalRead:
 			b = it.Batch
 		}
 		if b != nil && b.Waiter != nil {
@@ -245,7 +247,7 @@ func (l *applyLoop) applyRound() {
 	items := l.applies.take()
 	l.fanout.beginRound()
 	if err := l.applier.Round(items); err != nil {
-		if !errors.Is(err, machine.ErrInterrupted) {
+		if !errors.Is(err, applier.ErrInterrupted) {
 			l.life.fence(err)
 		}
 		return

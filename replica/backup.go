@@ -13,7 +13,7 @@ import (
 	"redoubt/internal/pace"
 	"redoubt/internal/progress"
 	"redoubt/raft"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
@@ -58,7 +58,7 @@ func (n *Node) isTooLongToRead(after uint64) bool {
 
 // WriteState writes a state in the format of a snapshot file. b is the batch whose View has got
 // it.
-func WriteState(w io.Writer, b *machine.Batch, state *fsm.Store) error {
+func WriteState(w io.Writer, b *batch.Batch, state *fsm.Store) error {
 	meta := raft.SnapshotMeta{Index: b.Index, Term: b.Term, Config: b.Members}
 	e, err := wal.EncodeSnapshot(w, meta, rand.Uint64())
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
 	"redoubt/replica/changes"
 	"redoubt/replica/cold"
 	"redoubt/replica/machine"
@@ -326,14 +327,14 @@ func (r *raftLoop) diskSeen(report machine.DiskReport) {
 }
 
 // lacksRoom is ApplierHooks.LacksRoom.
-func (l *applyLoop) lacksRoom(a *machine.Applier) bool {
+func (l *applyLoop) lacksRoom(a *applier.Applier) bool {
 	store := a.Store()
 	isShort := store.CannotSpill() || l.raft.protectsSnapshot.Load() && store.HasColdValues()
 	return l.awaitsCleaning(a) || isShort && a.Index() > l.snapshots.newestSnapshot()
 }
 
 // awaitsCleaning reports whether garbage takes room that the next entry may need, and begins the next step to free it.
-func (l *applyLoop) awaitsCleaning(a *machine.Applier) bool {
+func (l *applyLoop) awaitsCleaning(a *applier.Applier) bool {
 	isCleaning := l.snapshots.cleanings.Load() > 0 // first, so that the figures include a cleaning that has ended
 	store, files := a.Store(), l.storage.values.Files
 	valueBytes, closingBytes := files.UnheldBytes(), files.ClosingBytes()
@@ -416,16 +417,16 @@ func (l *applyLoop) waitWhileStuck(isStuck func() bool) {
 
 // isStateEnding reports whether the applier will soon discard or replace its state. Only the applier calls it.
 func (l *applyLoop) isStateEnding() bool {
-	return l.applies.contains(machine.EndsState) || l.applier.EndsStateLater()
+	return l.applies.contains(applier.EndsState) || l.applier.EndsStateLater()
 }
 
 // checkLoad is Loader.Check for a snapshot of the leader.
 func (l *applyLoop) checkLoad() error {
 	switch {
 	case l.life.isStopping():
-		return machine.ErrInterrupted
+		return applier.ErrInterrupted
 	case l.wasStuck && l.isStateEnding():
-		return machine.ErrAbandoned
+		return applier.ErrAbandoned
 	}
 	return nil
 }
@@ -451,7 +452,7 @@ func (l *applyLoop) noteStuck(isStuck bool) {
 	l.wasStuck = isStuck
 	if isStuck {
 		upMs := time.Since(l.began).Milliseconds()
-		l.applies.edit(func(queued []machine.ApplyItem) { l.applier.ExpireBatches(queued, upMs) })
+		l.applies.edit(func(queued []applier.Item) { l.applier.ExpireBatches(queued, upMs) })
 	}
 }
 

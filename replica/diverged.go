@@ -5,7 +5,8 @@ import (
 	"io"
 
 	"redoubt/fsm"
-	"redoubt/replica/machine"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/memory"
 	"redoubt/wal"
 )
@@ -31,21 +32,21 @@ func (r *raftLoop) actOnHashes() {
 	}
 	disputed := r.machine.Disputed()
 	if disputed && !r.disputed {
-		b := machine.NewBatch()
+		b := batch.New()
 		b.View = func(state *fsm.Store) { r.apply.saveState(b, state) }
-		r.apply.applies.push(machine.LocalRead{Batch: b})
+		r.apply.applies.push(applier.LocalRead{Batch: b})
 	}
 	r.disputed = disputed
 }
 
 // saveIfDiverged is the last task of the applier's goroutine.
-func (l *applyLoop) saveIfDiverged(a *machine.Applier) {
-	if errors.Is(l.life.err(), machine.ErrDiverged) && !a.Store().WasInterrupted() && !a.HasOpenRounds() {
-		l.saveState(&machine.Batch{Index: a.Index(), Term: a.Term(), Members: a.Members()}, a.Store())
+func (l *applyLoop) saveIfDiverged(a *applier.Applier) {
+	if errors.Is(l.life.err(), applier.ErrDiverged) && !a.Store().WasInterrupted() && !a.HasOpenRounds() {
+		l.saveState(&batch.Batch{Index: a.Index(), Term: a.Term(), Members: a.Members()}, a.Store())
 	}
 }
 
-func (l *applyLoop) saveState(b *machine.Batch, state *fsm.Store) {
+func (l *applyLoop) saveState(b *batch.Batch, state *fsm.Store) {
 	l.saving.Lock()
 	defer l.saving.Unlock()
 	id := &l.config.Identity

@@ -3,8 +3,8 @@
 //
 // # The parts
 //
-// Package machine has the rules. They give each batch one honest outcome. Node is everything around
-// the machine. It has the exported methods, and one part for each owner of state:
+// Package machine has the rules. They give each batch one honest outcome. Package applier has the keyspace.
+// Node is everything around these two. It has the exported methods, and one part for each owner of state:
 //
 //	raftLoop     owns the machine (turn.go). A goroutine with an event for the machine takes a
 //	             turn: it handles all waiting events, flushes the core once and starts the effects.

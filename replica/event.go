@@ -4,6 +4,8 @@ import (
 	"sync"
 
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 )
@@ -14,13 +16,13 @@ type event interface{ handle(r *raftLoop) }
 // Each command causes these events, so they must not allocate memory. An interface holds a pointer
 // without an allocation. A batch is one already, and the others come from a pool.
 type (
-	batchEvent   machine.Batch
+	batchEvent   batch.Batch
 	messageEvent peer.Message
 	wroteEvent   uint64 // the number of the newest durable write
-	appliedEvent machine.Applied
+	appliedEvent applier.Applied
 )
 
-func (e *batchEvent) handle(r *raftLoop) { r.machine.Submit((*machine.Batch)(e)) }
+func (e *batchEvent) handle(r *raftLoop) { r.machine.Submit((*batch.Batch)(e)) }
 
 func (e *messageEvent) handle(r *raftLoop) {
 	r.observeReceive(&e.Message)
@@ -34,7 +36,7 @@ func (e *wroteEvent) handle(r *raftLoop) {
 }
 
 func (e *appliedEvent) handle(r *raftLoop) {
-	r.machine.AppliedTo(machine.Applied(*e))
+	r.machine.AppliedTo(applier.Applied(*e))
 	r.appliedEvents.put(e)
 }
 
@@ -69,10 +71,10 @@ type (
 	raiseEvent          machine.Problem
 	resolveEvent        string // the name of the problem
 	membershipEvent     struct{ request *machine.Membership }
-	copiedEvent         struct{ entry *machine.EntryCopy }
+	copiedEvent         struct{ entry *batch.EntryCopy }
 	victimsEvent        []byte // the entry
 	accessesEvent       []byte // the report
-	executedEvent       []*machine.Execution
+	executedEvent       []*applier.Execution
 	lacksRoomEvent      struct {
 		offer            raft.Message
 		fitsWithoutState bool

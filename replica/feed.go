@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"redoubt/fsm"
+	"redoubt/replica/batch"
 	"redoubt/replica/changes"
-	"redoubt/replica/machine"
 )
 
 // Changes returns the feed of this node, or nil if it has none now.
@@ -20,7 +20,7 @@ func (n *Node) SetRetention(r changes.Retention) error {
 	}
 	// This write does nothing. It tells the leader of the feed, and follows all that the leader has executed before it
 	// knew. So a reader that begins now gets no gap. If the write fails, the next message tells the leader.
-	b := machine.NewBatch()
+	b := batch.New()
 	b.Commands = []fsm.Command{{Gone: &fsm.Gone{}}}
 	return n.Execute(b)
 }

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"redoubt/raft"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/wal"
 )
 
@@ -30,7 +30,7 @@ func (r *raftLoop) fetch(f raft.Fetch) {
 }
 
 // copyEntry copies a long entry outside the turn.
-func (r *raftLoop) copyEntry(c *machine.EntryCopy) {
+func (r *raftLoop) copyEntry(c *batch.EntryCopy) {
 	r.life.wg.Go(func() {
 		r.config.Heap.AwaitRoom(c.Bytes())
 		c.Run()

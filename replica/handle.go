@@ -10,6 +10,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/internal/progress"
 	"redoubt/raft"
+	"redoubt/replica/batch"
 	"redoubt/replica/changes"
 	"redoubt/replica/machine"
 	"redoubt/resp"
@@ -128,7 +129,7 @@ func (h *Handle) MemoryIsFull() bool {
 }
 
 // Execute executes a batch, see Node.Execute.
-func (h *Handle) Execute(b *machine.Batch) error {
+func (h *Handle) Execute(b *batch.Batch) error {
 	if n := h.node.Load(); n != nil && n.Recent().Loading == nil {
 		return n.Execute(b)
 	}
@@ -138,10 +139,10 @@ func (h *Handle) Execute(b *machine.Batch) error {
 }
 
 // Submit begins to execute a batch, see Node.Submit. The node must be open.
-func (h *Handle) Submit(b *machine.Batch) { h.node.Load().Submit(b) }
+func (h *Handle) Submit(b *batch.Batch) { h.node.Load().Submit(b) }
 
 // Await waits for such a batch, see Node.Await.
-func (h *Handle) Await(b *machine.Batch) error { return h.node.Load().Await(b) }
+func (h *Handle) Await(b *batch.Batch) error { return h.node.Load().Await(b) }
 
 // Work handles the batches of event loops, see Node.Work.
 func (h *Handle) Work() {
@@ -154,7 +155,7 @@ func (h *Handle) Work() {
 func (h *Handle) Done() <-chan struct{} { return h.done }
 
 // Confirm waits as a read does, see Node.Confirm.
-func (h *Handle) Confirm(reads machine.Consistency) error {
+func (h *Handle) Confirm(reads batch.Consistency) error {
 	if n := h.node.Load(); n != nil && n.Recent().Loading == nil {
 		return n.Confirm(reads)
 	}

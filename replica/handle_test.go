@@ -10,7 +10,7 @@ import (
 	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/internal/progress"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
@@ -34,7 +34,7 @@ func TestHandleAnswersWhileTheNodeLoads(t *testing.T) {
 	if left, ok := l.Left(l.Since.Add(time.Second)); !ok || left != 3*time.Second {
 		t.Errorf("a quarter took 1s, and the rest is said to take %s, %t", left, ok)
 	}
-	b := machine.NewBatch()
+	b := batch.New()
 	for range 2 { // a batch is reused
 		b.Reset()
 		args := [][]byte{[]byte("GET"), []byte("a")}

@@ -8,7 +8,7 @@ import (
 
 	"redoubt/metrics"
 	"redoubt/raft"
-	"redoubt/replica/machine"
+	"redoubt/replica/applier"
 	"redoubt/wal"
 )
 
@@ -93,8 +93,8 @@ func (w *logWriter) run() {
 // leave out a part of the state that they need.
 func refuseCommands(batch []raft.Write) error {
 	for i := range batch {
-		if slices.ContainsFunc(batch[i].Entries, machine.IsCommands) {
-			return machine.ErrCommandsInLog
+		if slices.ContainsFunc(batch[i].Entries, applier.IsCommands) {
+			return applier.ErrCommandsInLog
 		}
 	}
 	return nil

@@ -6,6 +6,8 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 )
@@ -67,28 +69,28 @@ func (r *raftLoop) forget(old, now []raft.Member) {
 }
 
 // observeApply records when a batch is committed or a read is confirmed.
-func (r *raftLoop) observeApply(item machine.ApplyItem) {
-	now := machine.Micros(r.machine.UpMicros)
+func (r *raftLoop) observeApply(item applier.Item) {
+	now := r.machine.UpMicros
 	switch it := item.(type) {
-	case *machine.ApplyEntry:
+	case *applier.ApplyEntry:
 		if it.Batch != nil {
-			it.Batch.Committed = now
+			it.Batch.CommittedMicros = now
 		}
-	case *machine.ConfirmedReads:
+	case *applier.ConfirmedReads:
 		path := r.followerReads
 		if it.ByLease {
 			path = r.leaseReads
 		} else if r.machine.Leads() {
 			path = r.leaderReads
 		}
-		path.Observe(duration(now - it.Batches[0].Began).Seconds())
+		path.Observe(duration(now - it.Batches[0].BeganMicros).Seconds())
 	}
 }
 
-func duration(t machine.Micros) time.Duration { return time.Duration(t) * time.Microsecond }
+func duration[T machine.Micros | int64](t T) time.Duration { return time.Duration(t) * time.Microsecond }
 
 // count counts a batch by its outcome. It runs in the goroutine of the connection.
-func (n *Node) count(b *machine.Batch) {
+func (n *Node) count(b *batch.Batch) {
 	m := n.metrics.Raft
 	if b.HasWrites() {
 		m.Proposals.Inc()
@@ -120,12 +122,12 @@ func (n *Node) count(b *machine.Batch) {
 }
 
 // local reports whether the reads of b need no leader.
-func (n *Node) local(b *machine.Batch) bool {
+func (n *Node) local(b *batch.Batch) bool {
 	return !b.HasWrites() &&
-		(b.Reads == machine.ReadsLocal || b.Reads == machine.ReadsAsConfigured && n.config.LocalReads)
+		(b.Reads == batch.ReadsLocal || b.Reads == batch.ReadsAsConfigured && n.config.LocalReads)
 }
 
-func (n *Node) whyFailed(f machine.Failure) string {
+func (n *Node) whyFailed(f batch.Failure) string {
 	recent := n.raft.recent.Load()
 	switch {
 	case f.IsUncertain && recent.Term != f.Term:

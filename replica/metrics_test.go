@@ -12,6 +12,8 @@ import (
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 )
@@ -219,8 +221,8 @@ func TestStatusWhileTheApplierIsBusy(t *testing.T) {
 	g := newGroup(t, 1, nil)
 	g.want(0, "+OK\r\n", "SET a 1")
 	before := g.nodes[0].Status()
-	busy := make(chan machine.Applied) // no goroutine receives from it, so the applier blocks
-	g.nodes[0].apply.applies.push(machine.StateRequest(busy))
+	busy := make(chan applier.Applied) // no goroutine receives from it, so the applier blocks
+	g.nodes[0].apply.applies.push(applier.StateRequest(busy))
 	s := g.nodes[0].Status()
 	if s.StateHashIndex != before.StateHashIndex || s.StateHash != before.StateHash || s.Store.Keys != 1 {
 		t.Errorf("the status has hash %x at %d with %d keys, want %x at %d", s.StateHash, s.StateHashIndex, s.Store.Keys, before.StateHash, before.StateHashIndex)
@@ -385,7 +387,7 @@ func TestReasonOfARefusal(t *testing.T) {
 	} {
 		n := &Node{}
 		n.raft.recent.Store(&Status{Status: machine.Status{Status: raft.Status{Leader: test.leader}}})
-		if got := n.whyFailed(machine.Failure{Refusal: resp.ErrClusterDown, WasBusy: test.busy}); got != test.want {
+		if got := n.whyFailed(batch.Failure{Refusal: resp.ErrClusterDown, WasBusy: test.busy}); got != test.want {
 			t.Errorf("leader %q, busy %v: %q, want %q", test.leader, test.busy, got, test.want)
 		}
 	}

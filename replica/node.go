@@ -16,6 +16,8 @@ import (
 	"redoubt/internal/tlsconf"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/changes"
 	"redoubt/replica/machine"
 	"redoubt/replica/memory"
@@ -136,7 +138,7 @@ type Node struct {
 
 	// The callers of the methods share these. progress has its own lock, and the others are atomic.
 	progress     progressWatch
-	applierState atomic.Pointer[machine.Applied] // the applier's newest answer to Status
+	applierState atomic.Pointer[applier.Applied] // the applier's newest answer to Status
 	stateQuery   atomic.Pointer[stateQuery]      // the newest one
 
 	switchingFeed sync.Mutex // held while the feed begins or ends
@@ -200,7 +202,7 @@ func open(c Config, l *loading) (_ *Node, err error) {
 	n.apply.history.Store(store.History())
 	n.snapshots.savedHead.Store(new(HeadOf(rec.Snapshot.Index, store)))
 	n.raft.recovered = rec.HardState.Commit
-	n.applierState.Store(&machine.Applied{Index: rec.Snapshot.Index, Hash: store.Hash(), Stats: store.Stats()})
+	n.applierState.Store(&applier.Applied{Index: rec.Snapshot.Index, Hash: store.Hash(), Stats: store.Stats()})
 	n.apply.recordMemory(store.Fullness())
 	if n.raft.machine, err = n.newMachine(&rec, store); err != nil {
 		return nil, errors.Join(err, log.Close())
@@ -259,7 +261,7 @@ func newNode(c *Config, s *storage, log *wal.Log) *Node {
 		config: c, log: c.Log, metrics: c.Metrics, began: n.began, wal: log, storage: s,
 		life: &n.life, raft: &n.raft, snapshots: &n.snapshots, disk: &n.disk,
 
-		applies: newQueue[machine.ApplyItem](),
+		applies: newQueue[applier.Item](),
 		fanout:  fanout{listener: c.Listener, filled: c.Changes, restrictsClients: &n.apply.restrictsClients},
 	}
 	n.apply.fanout.feed.Store(c.Changes)
@@ -384,22 +386,22 @@ func (n *Node) Close() error {
 
 // Execute executes a batch in the cluster, and returns when the batch has its replies. After an
 // error the node has stopped without an answer, and the batch must not be used again.
-func (n *Node) Execute(b *machine.Batch) error {
+func (n *Node) Execute(b *batch.Batch) error {
 	if err := n.submit(b); err != nil {
 		return err
 	}
 	return n.Await(b)
 }
 
-// Submit begins to execute a batch of a machine.Chain, whose Reply must be empty. Await must follow.
-func (n *Node) Submit(b *machine.Batch) {
+// Submit begins to execute a batch of a batch.Chain, whose Reply must be empty. Await must follow.
+func (n *Node) Submit(b *batch.Batch) {
 	if n.submit(b) == nil && b.Waiter != nil { // Await meets the error again
 		b.Waiter.Nudge()
 	}
 }
 
 // Await is the rest of Execute after Submit.
-func (n *Node) Await(b *machine.Batch) error {
+func (n *Node) Await(b *batch.Batch) error {
 	if err := n.awaitAnswer(b); err != nil {
 		return err
 	}
@@ -407,10 +409,10 @@ func (n *Node) Await(b *machine.Batch) error {
 	return nil
 }
 
-func (n *Node) submit(b *machine.Batch) error {
-	b.Began = machine.Micros(time.Since(n.began).Microseconds())
+func (n *Node) submit(b *batch.Batch) error {
+	b.BeganMicros = time.Since(n.began).Microseconds()
 	if b.Chain == nil { // otherwise the next batch would overtake the rest of this one
-		if since := n.ViewsHeldSince(); since != 0 && duration(b.Began-since) > maxViewsAge {
+		if since := n.ViewsHeldSince(); since != 0 && duration(b.BeganMicros-int64(since)) > maxViewsAge {
 			b.SeparateReads()
 		}
 	}
@@ -418,7 +420,7 @@ func (n *Node) submit(b *machine.Batch) error {
 	if err := n.prefetch(b); err != nil {
 		return err
 	}
-	n.disk.measureBefore(b.EntryBytes())
+	n.disk.measureBefore(len(b.Entry))
 	n.raft.inbox.add((*batchEvent)(b))
 	if b.Waiter == nil {
 		n.raft.takeTurns()
@@ -427,7 +429,7 @@ func (n *Node) submit(b *machine.Batch) error {
 }
 
 // awaitAnswer returns when a batch is answered, or with errStopped.
-func (n *Node) awaitAnswer(b *machine.Batch) error {
+func (n *Node) awaitAnswer(b *batch.Batch) error {
 	if b.Waiter == nil {
 		select {
 		case <-b.Done():
@@ -469,8 +471,8 @@ func (n *Node) Work() {
 // Confirm returns when the node has applied all entries that a read with this consistency would see. It
 // also works while the nodes have different states, so that an operator can repair them. The error is a
 // resp.ErrorReply.
-func (n *Node) Confirm(reads machine.Consistency) error {
-	b := machine.NewBatch()
+func (n *Node) Confirm(reads batch.Consistency) error {
+	b := batch.New()
 	b.Reads, b.OnlyLog = reads, true
 	if n.Execute(b) != nil {
 		return resp.ErrorReply(resp.ClusterDown("the node has stopped"))

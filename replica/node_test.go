@@ -19,7 +19,7 @@ import (
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/wal"
 )
 
@@ -123,8 +123,8 @@ func members(size int) (config raft.Configuration) {
 	return config
 }
 
-func batchOf(lines ...string) *machine.Batch {
-	b := machine.NewBatch()
+func batchOf(lines ...string) *batch.Batch {
+	b := batch.New()
 	for _, line := range lines {
 		args := bytes.Fields([]byte(line))
 		spec, text := registry.Commands.Resolve(args)
@@ -317,7 +317,7 @@ func TestLargeTransactionIsExecuted(t *testing.T) {
 		spec, _ := registry.Commands.Resolve(args)
 		exec.Commands = append(exec.Commands, fsm.Command{Proto: 2, Spec: spec, Args: args})
 	}
-	b := machine.NewBatch()
+	b := batch.New()
 	b.Commands = append(b.Commands, fsm.Command{Proto: 2, Exec: exec})
 	if err := g.nodes[0].Execute(b); err != nil || string(b.Reply) != "*4\r\n"+strings.Repeat("+OK\r\n", 4) {
 		t.Fatalf("replied %.100q, %v", b.Reply, err)

@@ -9,7 +9,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/registry"
 	"redoubt/internal/await"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 )
 
 // The consistency that a batch asks for takes priority over the node's configuration.
@@ -22,16 +22,16 @@ func TestReadsAreAsFreshAsTheirBatchSays(t *testing.T) {
 		})
 		last := g.loseMajority()
 		for _, tt := range []struct {
-			reads machine.Consistency
+			reads batch.Consistency
 			want  string
 		}{
-			{machine.ReadsLocal, "$1\r\n1\r\n"},
-			{machine.ReadsLinearizable, "-CLUSTERDOWN "},
-			{machine.ReadsAsConfigured, map[bool]string{true: "$1\r\n1\r\n", false: "-CLUSTERDOWN "}[local]},
+			{batch.ReadsLocal, "$1\r\n1\r\n"},
+			{batch.ReadsLinearizable, "-CLUSTERDOWN "},
+			{batch.ReadsAsConfigured, map[bool]string{true: "$1\r\n1\r\n", false: "-CLUSTERDOWN "}[local]},
 		} {
 			args := [][]byte{[]byte("GET"), []byte("a")}
 			spec, _ := registry.Commands.Resolve(args)
-			b := machine.NewBatch()
+			b := batch.New()
 			b.Reads, b.Commands = tt.reads, []fsm.Command{{Proto: 2, Spec: spec, Args: args}}
 			if err := g.nodes[last].Execute(b); err != nil {
 				t.Fatal(err)

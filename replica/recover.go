@@ -8,6 +8,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
 	"redoubt/replica/machine"
 	"redoubt/wal"
 )
@@ -45,7 +46,7 @@ func (s *storage) applyLog(log *wal.Log, rec *wal.Recovered) (store *fsm.Store, 
 	} else if store, _, err = s.loader().Load(rec.Snapshot); err != nil {
 		return nil, err
 	}
-	a := machine.NewApplier(store, rec.Snapshot, 0, machine.ApplierHooks{})
+	a := applier.New(store, rec.Snapshot, 0, applier.Hooks{})
 	for last, _ := rec.Last(); a.Index() < last; {
 		entries := rec.Entries
 		if older := entries[0].Index - 1 - a.Index(); older > 0 {

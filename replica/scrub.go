@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/replica/machine"
+	"redoubt/replica/applier"
 )
 
 // The hashes that nodes compare change only with writes, so they do not show a bit that flips in memory.
@@ -27,7 +27,7 @@ const (
 // scrubber is the goroutine that scrubs the memory.
 type scrubber struct {
 	life    *lifecycle
-	applies *queue[machine.ApplyItem] // of the applyLoop
+	applies *queue[applier.Item] // of the applyLoop
 
 	scrubbedMs atomic.Int64 // Unix time at which the last scrub ended; 0 = none. Any goroutine may read it.
 }
@@ -47,7 +47,7 @@ func (s *scrubber) scrub() bool {
 	for {
 		var took time.Duration
 		hasRun := make(chan bool, 1)
-		s.applies.push(machine.Scrub{MaxBytes: scrubPartBytes, Run: func(part func() error) {
+		s.applies.push(applier.Scrub{MaxBytes: scrubPartBytes, Run: func(part func() error) {
 			if part != nil {
 				began := time.Now()
 				err := part()

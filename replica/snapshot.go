@@ -13,6 +13,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/applier"
 	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/replica/peer"
@@ -50,7 +51,7 @@ type snapshotter struct {
 }
 
 // startSnapshot writes a snapshot file in another goroutine.
-func (s *snapshotter) startSnapshot(job machine.SnapshotJob) {
+func (s *snapshotter) startSnapshot(job applier.SnapshotJob) {
 	run, meta, view := job.Run, job.Meta, job.View
 	if !job.IsHead {
 		s.apply.fanout.reached(meta.Index)
@@ -69,7 +70,7 @@ func (s *snapshotter) startSnapshot(job machine.SnapshotJob) {
 		if !errors.Is(err, errSnapshotDropped) {
 			s.metrics.Snapshot.Observe(metrics.SnapshotCreate, time.Since(began).Seconds(), err)
 		}
-		s.apply.applies.push(machine.EndView(view))
+		s.apply.applies.push(applier.EndView(view))
 		roomMade := false
 		switch {
 		case err == nil:

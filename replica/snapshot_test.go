@@ -15,8 +15,8 @@ import (
 	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/raft"
+	"redoubt/replica/applier"
 	"redoubt/replica/cold"
-	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -244,8 +244,8 @@ func TestDroppedSnapshotIsNoFailure(t *testing.T) {
 	g, regs := measured(t, 1, nil)
 	g.want(0, "+OK\r\n", "SET a 1")
 	n := g.nodes[0]
-	begin := machine.BeginSnapshot{Run: 1 << 40, Meta: raft.SnapshotMeta{Index: 1, Term: 1, Config: g.config}}
-	n.snapshots.startSnapshot(machine.SnapshotJob{BeginSnapshot: begin, View: fsm.New(fsm.Config{}).View()})
+	begin := applier.BeginSnapshot{Run: 1 << 40, Meta: raft.SnapshotMeta{Index: 1, Term: 1, Config: g.config}}
+	n.snapshots.startSnapshot(applier.SnapshotJob{BeginSnapshot: begin, View: fsm.New(fsm.Config{}).View()})
 	close(n.snapshots.dropped) // as the applier does
 	g.close(0)
 	if got := figure(t, regs["n1"], "redoubt_raft_snapshots_total", "create error"); got != 0 {

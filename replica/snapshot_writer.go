@@ -8,6 +8,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
 	"redoubt/replica/machine"
 	"redoubt/replica/valuefile"
 	"redoubt/wal"
@@ -41,7 +42,7 @@ type SnapshotWriter struct {
 }
 
 // NewSnapshotWriter must be called before the state of the view changes again.
-func NewSnapshotWriter(dir wal.Dir, files *valuefile.Files, job machine.SnapshotJob) *SnapshotWriter {
+func NewSnapshotWriter(dir wal.Dir, files *valuefile.Files, job applier.SnapshotJob) *SnapshotWriter {
 	w := &SnapshotWriter{dir: dir, values: files, next: files.Next(), view: job.View, dirty: job.Dirty}
 	w.isThin = files.Stats().Files > 0 || job.IsBase || job.IsHead
 	w.isHead = job.IsHead

@@ -9,6 +9,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/internal/progress"
 	"redoubt/raft"
+	"redoubt/replica/applier"
 	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/replica/peer"
@@ -167,20 +168,20 @@ func (n *Node) askApplier(patience time.Duration) {
 	}
 }
 
-// stateQuery is a machine.StateRequest that several callers may share.
+// stateQuery is a applier.StateRequest that several callers may share.
 type stateQuery struct {
-	answer chan machine.Applied
+	answer chan applier.Applied
 	stored chan struct{} // closed by the caller that has got the answer
 }
 
 // queueStateQuery returns the query that waits already, if there is one. A blocked applier would otherwise keep the
 // queries of all callers that have given up.
 func (n *Node) queueStateQuery() *stateQuery {
-	if q := n.stateQuery.Load(); q != nil && n.apply.isQueued(machine.StateRequest(q.answer)) {
+	if q := n.stateQuery.Load(); q != nil && n.apply.isQueued(applier.StateRequest(q.answer)) {
 		return q
 	}
-	q := &stateQuery{make(chan machine.Applied, 1), make(chan struct{})}
-	n.apply.applies.push(machine.StateRequest(q.answer))
+	q := &stateQuery{make(chan applier.Applied, 1), make(chan struct{})}
+	n.apply.applies.push(applier.StateRequest(q.answer))
 	n.stateQuery.Store(q)
 	return q
 }

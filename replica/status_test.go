@@ -3,12 +3,12 @@ package replica
 import (
 	"testing"
 
-	"redoubt/replica/machine"
+	"redoubt/replica/applier"
 )
 
 func TestRequestsDoNotPileUpBeforeABlockedApplier(t *testing.T) {
-	n := &Node{apply: applyLoop{applies: newQueue[machine.ApplyItem]()}}
-	n.apply.applies.add(machine.LookAhead{}) // its type is not comparable
+	n := &Node{apply: applyLoop{applies: newQueue[applier.Item]()}}
+	n.apply.applies.add(applier.LookAhead{}) // its type is not comparable
 	for round := range 2 {
 		for range 100 {
 			n.askApplier(0)

@@ -6,8 +6,9 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/cold"
-	"redoubt/replica/machine"
 	"redoubt/replica/memory"
 	"redoubt/wal"
 )
@@ -104,15 +105,15 @@ func (n *Node) runValues() {
 // begins only after its prefetch.
 const maxPrefetchDelay = 100 * time.Millisecond
 
-// prefetch returns when the values of a batch with writes are in the cache, see machine.Prefetch.
-func (n *Node) prefetch(b *machine.Batch) error {
+// prefetch returns when the values of a batch with writes are in the cache, see applier.Prefetch.
+func (n *Node) prefetch(b *batch.Batch) error {
 	if !n.apply.hasColdValues.Load() || !b.NeedsPrefetch() {
 		return nil
 	}
-	if began := machine.Micros(n.apply.roundBegan.Load()); began != 0 && duration(b.Began-began) > maxPrefetchDelay {
+	if began := n.apply.roundBegan.Load(); began != 0 && duration(b.BeganMicros-began) > maxPrefetchDelay {
 		return nil
 	}
-	n.apply.applies.add(machine.Prefetch{Batch: b})
+	n.apply.applies.add(applier.Prefetch{Batch: b})
 	if b.Waiter == nil { // an event loop runs the applier itself
 		n.apply.applies.wake()
 	}

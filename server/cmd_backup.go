@@ -12,6 +12,7 @@ import (
 	"redoubt/internal/bigbytes"
 	"redoubt/internal/progress"
 	"redoubt/replica"
+	"redoubt/replica/batch"
 	"redoubt/replica/machine"
 	"redoubt/replica/valuefile"
 	"redoubt/resp"
@@ -32,12 +33,12 @@ func redoubtBackup(c *conn, args [][]byte, dst []byte) []byte {
 	switch {
 	case isWord(args[2], "state") && len(args) == 3:
 		defer c.holdLogForState()()
-		return c.backupState(dst, args, machine.ReadsLinearizable)
+		return c.backupState(dst, args, batch.ReadsLinearizable)
 	case isWord(args[2], "files"):
 		defer c.holdLogForState()()
 		return c.backupFiles(dst, args)
 	case isWord(args[2], "state") && len(args) == 4 && isWord(args[3], "local"):
-		return c.backupState(dst, args, machine.ReadsLocal)
+		return c.backupState(dst, args, batch.ReadsLocal)
 	case isWord(args[2], "history") && len(args) == 3:
 		return resp.AppendBulkString(dst, c.server.node.History())
 	case isWord(args[2], "done") && len(args) == 3:
@@ -57,23 +58,23 @@ func redoubtBackup(c *conn, args [][]byte, dst []byte) []byte {
 // backupState sends a line with the cluster's id, the number of databases, the index of the newest
 // entry in the state, the log's time in ms and the state's hash. Then comes a snapshot file, up to a
 // mark as in SYNC.
-func (c *conn) backupState(dst []byte, args [][]byte, reads machine.Consistency) []byte {
+func (c *conn) backupState(dst []byte, args [][]byte, reads batch.Consistency) []byte {
 	return c.sendFile(dst, args, c.stateSource(reads), withMark)
 }
 
-func (c *conn) stateSource(reads machine.Consistency) fileSource {
+func (c *conn) stateSource(reads batch.Consistency) fileSource {
 	s := c.server
 	fromView := c.viewSource(reads,
-		func(b *machine.Batch, state *fsm.Store) string { return s.stateLine(replica.HeadOf(b.Index, state)) },
+		func(b *batch.Batch, state *fsm.Store) string { return s.stateLine(replica.HeadOf(b.Index, state)) },
 		s.writeState)
-	if reads == machine.ReadsLocal || !s.node.HasLargeState() { // a local state is wanted as it is in memory
+	if reads == batch.ReadsLocal || !s.node.HasLargeState() { // a local state is wanted as it is in memory
 		return fromView
 	}
 	return s.snapshotSource(reads, fromView)
 }
 
 // writeState shows its progress. Nobody knows the size of the file yet, but it is about that of the data.
-func (s *Server) writeState(b *machine.Batch, state *fsm.Store, w io.Writer) error {
+func (s *Server) writeState(b *batch.Batch, state *fsm.Store, w io.Writer) error {
 	task := s.node.Tasks().Begin(progress.Report{Task: replica.TaskBackup, TotalBytes: state.MemoryBytes()})
 	defer task.End()
 	return replica.WriteState(io.MultiWriter(w, task), b, state)
@@ -110,12 +111,12 @@ func (c *conn) backupFiles(dst []byte, args [][]byte) []byte {
 func (c *conn) filesSource(isStored map[valuefile.FileID]bool) fileSource {
 	s := c.server
 	return func(send func(string, func(io.Writer) error)) error {
-		if err := s.node.Confirm(machine.ReadsLinearizable); err != nil {
+		if err := s.node.Confirm(batch.ReadsLinearizable); err != nil {
 			return err
 		}
 		files, err := c.awaitFiles()
 		if err != nil { // a full disk may refuse the snapshot
-			return c.stateSource(machine.ReadsLinearizable)(send)
+			return c.stateSource(batch.ReadsLinearizable)(send)
 		}
 		defer files.Close()
 		bytes, write := files.Missing(isStored)
@@ -226,7 +227,7 @@ func (s *Server) stateLine(h replica.StateHead) string {
 const snapshotPatience = 20 * time.Second
 
 // snapshotSource sends a new snapshot from the disk. If none is written in time, it uses the other source.
-func (s *Server) snapshotSource(reads machine.Consistency, otherwise fileSource) fileSource {
+func (s *Server) snapshotSource(reads batch.Consistency, otherwise fileSource) fileSource {
 	return func(send func(string, func(io.Writer) error)) error {
 		if err := s.node.Confirm(reads); err != nil {
 			return err

@@ -10,7 +10,7 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 	"redoubt/server/stats"
 	"redoubt/server/status"
@@ -75,7 +75,7 @@ func (c *conn) leaderForRedirect() string {
 // node can execute the command.
 func (c *conn) moved(spec *command.Spec, args [][]byte) string {
 	addr := c.retry.redirect
-	if addr == "" || spec.Class == command.Session || spec.Class == command.Read && c.reads == machine.ReadsLocal {
+	if addr == "" || spec.Class == command.Session || spec.Class == command.Read && c.reads == batch.ReadsLocal {
 		return ""
 	}
 	keys, err := spec.Keys(args)
@@ -89,23 +89,23 @@ func (c *conn) moved(spec *command.Spec, args [][]byte) string {
 // linearizable on every node.
 func readOnly(on bool) handler {
 	return func(c *conn, _ [][]byte, dst []byte) []byte {
-		c.reads = machine.ReadsLinearizable
+		c.reads = batch.ReadsLinearizable
 		if on && c.forCluster {
-			c.reads = machine.ReadsLocal
+			c.reads = batch.ReadsLocal
 		} else if on {
-			c.reads = machine.ReadsAsConfigured
+			c.reads = batch.ReadsAsConfigured
 		}
 		return resp.AppendOK(dst)
 	}
 }
 
 // consistency returns the consistency of the connection's reads.
-func (c *conn) consistency() machine.Consistency {
+func (c *conn) consistency() batch.Consistency {
 	if c.readsAgain() {
-		return machine.ReadsLocal
+		return batch.ReadsLocal
 	}
-	if c.reads == machine.ReadsLocal && c.server.node.Recent().Role == raft.Leader {
-		return machine.ReadsAsConfigured
+	if c.reads == batch.ReadsLocal && c.server.node.Recent().Role == raft.Leader {
+		return batch.ReadsAsConfigured
 	}
 	return c.reads
 }

@@ -9,7 +9,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/search"
 	"redoubt/internal/bigbytes"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
@@ -158,8 +158,8 @@ func (c *conn) refusalOfCursor(cu *cursor, args [][]byte) (errText string) {
 	if cu.proto != c.proto {
 		return errCursorProto
 	}
-	look := func(_ *machine.Batch, state *fsm.Store) { errText = state.RefusalOfIndex(cu.user, cu.index, args) }
-	_, err := c.server.view(machine.ReadsLocal, c.isDead, look)
+	look := func(_ *batch.Batch, state *fsm.Store) { errText = state.RefusalOfIndex(cu.user, cu.index, args) }
+	_, err := c.server.view(batch.ReadsLocal, c.isDead, look)
 	if err != nil {
 		return err.Error()
 	}

@@ -18,7 +18,7 @@ import (
 	"redoubt/internal/await"
 	"redoubt/internal/slow"
 	"redoubt/metrics"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/server/config"
 	"redoubt/server/stats"
 	"redoubt/server/status"
@@ -210,7 +210,7 @@ type gatedNode struct {
 	arrived, opened chan struct{}
 }
 
-func (n *gatedNode) Execute(b *machine.Batch) error {
+func (n *gatedNode) Execute(b *batch.Batch) error {
 	if slices.ContainsFunc(b.Commands, func(c fsm.Command) bool { return c.Class() == command.Write }) {
 		select {
 		case n.arrived <- struct{}{}:
@@ -291,7 +291,7 @@ func TestWriteOfAnotherProtocolIsPendingFromTheCheckOfThePause(t *testing.T) {
 	s, addr, arrived, open := startGated(t)
 	operator, done := dial(t, "tcp", addr), make(chan error, 1)
 	del := func(ctx context.Context) error {
-		b := machine.NewBatch()
+		b := batch.New()
 		b.Commands = []fsm.Command{commandOf(0, "DEL", []byte("k"))}
 		return s.Execute(ctx, b)
 	}

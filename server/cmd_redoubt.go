@@ -10,6 +10,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/batch"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/config"
@@ -176,5 +177,5 @@ func (c *conn) appendMembers(dst []byte) []byte {
 // entries that were committed before the call. If the node cannot guarantee that, newestEntry returns
 // a resp.ErrorReply.
 func (s *Server) newestEntry(isAbandoned func() bool) (index uint64, err error) {
-	return s.view(machine.ReadsLinearizable, isAbandoned, func(*machine.Batch, *fsm.Store) {})
+	return s.view(batch.ReadsLinearizable, isAbandoned, func(*batch.Batch, *fsm.Store) {})
 }

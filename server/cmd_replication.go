@@ -10,7 +10,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/rdb"
 	"redoubt/raft"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
@@ -160,13 +160,13 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 	case !c.readsAllKeys(args):
 		return refuse(resp.ErrNoPermChanges)
 	}
-	head := func(*machine.Batch, *fsm.Store) string {
+	head := func(*batch.Batch, *fsm.Store) string {
 		if len(args) > 1 {
 			return "+FULLRESYNC " + c.server.runID + " 0\r\n"
 		}
 		return ""
 	}
-	write := func(_ *machine.Batch, state *fsm.Store, w io.Writer) error {
+	write := func(_ *batch.Batch, state *fsm.Store, w io.Writer) error {
 		options := fsm.RDBOptions{OnlyFunctions: c.replica.onlyFunctions, MakeRoom: c.server.heap.AwaitRoom}
 		options.Dialect, options.Check = c.syncDialect(), fileWriter{c}.check
 		return state.WriteRDB(options, func(piece []byte) error {
@@ -178,7 +178,7 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 	if c.replica.knowsEOF {
 		framing = withMark
 	}
-	return c.sendFile(dst, args, c.viewSource(machine.ReadsAsConfigured, head, write), framing)
+	return c.sendFile(dst, args, c.viewSource(batch.ReadsAsConfigured, head, write), framing)
 }
 
 // syncDialect returns the dialect that the client has asked for. Otherwise it is one that leaves out nothing, with the
@@ -198,12 +198,12 @@ type fileSource func(send func(head string, write func(io.Writer) error)) error
 
 // viewSource makes a file from one state of the data. The file ends early if its view takes the last memory, or
 // the last room on the disk.
-func (c *conn) viewSource(reads machine.Consistency,
-	head func(*machine.Batch, *fsm.Store) string,
-	write func(*machine.Batch, *fsm.Store, io.Writer) error) fileSource {
+func (c *conn) viewSource(reads batch.Consistency,
+	head func(*batch.Batch, *fsm.Store) string,
+	write func(*batch.Batch, *fsm.Store, io.Writer) error) fileSource {
 	return func(send func(string, func(io.Writer) error)) error {
 		s := c.server
-		_, err := s.view(reads, c.isDead, func(b *machine.Batch, state *fsm.Store) {
+		_, err := s.view(reads, c.isDead, func(b *batch.Batch, state *fsm.Store) {
 			release := s.leaseExport(c.kill)
 			defer release()
 			send(head(b, state), func(w io.Writer) error { return write(b, state, w) })

@@ -13,7 +13,7 @@ import (
 	"redoubt/fsm/rdb"
 	"redoubt/internal/await"
 	"redoubt/replica"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 	"redoubt/server/stats"
 )
@@ -224,7 +224,7 @@ func (s *Server) WriteRDB(ctx context.Context, dialect rdb.Dialect, w io.Writer)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var writeErr error
-	_, err = s.view(machine.ReadsLinearizable, nil, func(_ *machine.Batch, state *fsm.Store) {
+	_, err = s.view(batch.ReadsLinearizable, nil, func(_ *batch.Batch, state *fsm.Store) {
 		options := fsm.RDBOptions{Dialect: dialect, Check: func() error { return context.Cause(ctx) }}
 		if !s.stopping.Load() { // the last save matters more than writes
 			options.MakeRoom = s.heap.AwaitRoom

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/netpoll"
@@ -55,7 +55,7 @@ type shared struct {
 
 	unblocker chan<- bool // of the CLIENT UNBLOCK that waits for endWait; mu guards it
 
-	served atomic.Pointer[machine.Served] // what the node has served to the blocked client
+	served atomic.Pointer[batch.Served] // what the node has served to the blocked client
 
 	followsPauses atomic.Bool // each change of the pause wakes it, see cmd_pause.go
 
@@ -215,7 +215,7 @@ func (c *conn) isDead() bool {
 
 // hasGivenUp reports whether the client has probably left during a wait.
 func (c *conn) hasGivenUp(began time.Time) bool {
-	return time.Since(began).Milliseconds() > machine.HungUpPatienceMs && c.mayHaveHungUp()
+	return time.Since(began).Milliseconds() > batch.HungUpPatienceMs && c.mayHaveHungUp()
 }
 
 func (c *conn) mayHaveHungUp() bool { return c.socket.HasHungUp() || c.mayHideHangUp() }
@@ -234,7 +234,7 @@ func (c *conn) hasFullSocket() bool {
 	return c.socket.Unread() >= fullSocketBytes
 }
 
-// closeIfGone implements machine.Batch.CloseIfGone.
+// closeIfGone implements batch.Batch.CloseIfGone.
 func (c *conn) closeIfGone() {
 	if c.socket.HasHungUp() || c.hasFullSocket() {
 		c.kill()

@@ -12,7 +12,7 @@ import (
 
 	"redoubt/internal/await"
 	"redoubt/replica"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/replica/memory"
 	"redoubt/server/config"
 	"redoubt/server/pubsub"
@@ -69,7 +69,7 @@ type heldNode struct {
 	gate chan struct{}
 }
 
-func (n heldNode) Execute(b *machine.Batch) error {
+func (n heldNode) Execute(b *batch.Batch) error {
 	if b.Long != nil {
 		n.gate <- struct{}{}
 		n.gate <- struct{}{}
@@ -138,7 +138,7 @@ type slowWrites struct {
 	commands *atomic.Int64 // that wait
 }
 
-func (n slowWrites) Execute(b *machine.Batch) error {
+func (n slowWrites) Execute(b *batch.Batch) error {
 	if spec := b.Commands[0].Spec; spec != nil && spec.Name == "incr" {
 		n.commands.Add(int64(len(b.Commands)))
 		<-n.gate
@@ -178,7 +178,7 @@ type slowUsers struct {
 	batchBytes chan int // of the arguments
 }
 
-func (n slowUsers) Execute(b *machine.Batch) error {
+func (n slowUsers) Execute(b *batch.Batch) error {
 	if spec := b.Commands[0].Spec; spec != nil && spec.Name == "redoubt|users" {
 		bytes := 0
 		for _, c := range b.Commands {

@@ -16,7 +16,7 @@ import (
 	"redoubt/internal/heap"
 	"redoubt/internal/slow"
 	"redoubt/replica"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/config"
@@ -447,7 +447,7 @@ func TestAClientThatHasLeftIsClosedAfterALongWaitForAPermit(t *testing.T) {
 		var busy memory.Permit
 		busy.Acquire(s, 1<<30, nil)
 		busy.SetBusy(true)
-		time.AfterFunc(2*machine.HungUpPatienceMs*time.Millisecond, busy.Release)
+		time.AfterFunc(2*batch.HungUpPatienceMs*time.Millisecond, busy.Release)
 	}
 	tests := []struct {
 		name, request, wantOfPatient string

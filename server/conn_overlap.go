@@ -7,12 +7,12 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 )
 
 // Some libraries send the commands of all their threads over one connection, and do not wait for replies. If the other
 // nodes are far away, each command would first wait for the batch before it. So such a connection submits its batch,
-// and reads on. The batches form a machine.Chain, which keeps their order.
+// and reads on. The batches form a batch.Chain, which keeps their order.
 //
 // To all other code, the sent batches and the current one are one long batch: flush finishes all of them. Whatever is
 // unusual about an answer ends the overlap. The connection then waits for all answers, and does the rest one batch
@@ -26,8 +26,8 @@ const maxSentBytes = 4 << 20
 
 // overlap has the batches that a connection has submitted, and whose replies it has not queued yet.
 type overlap struct {
-	chain      *machine.Chain // nil: the connection submits no batch without waiting for it
-	sent       []sentBatch    // the oldest first
+	chain      *batch.Chain // nil: the connection submits no batch without waiting for it
+	sent       []sentBatch  // the oldest first
 	sentBytes  int
 	openWrites int // sent batches with writes that are not awaited
 }
@@ -61,7 +61,7 @@ func (c *conn) submitOrFlush() {
 	c.chain = nil
 	// A client that waits for its replies has sent nothing by now.
 	if c.server.node.Recent().IsFar && c.mayOverlap() && (c.guard.Buffered() > 0 || c.socket.Unread() > 0) {
-		c.chain = new(machine.Chain)
+		c.chain = new(batch.Chain)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"redoubt/internal/await"
 	"redoubt/internal/slow"
 	"redoubt/replica"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/config"
@@ -24,7 +24,7 @@ import (
 type farNode struct {
 	Node
 	mu       sync.Mutex
-	held     []*machine.Batch
+	held     []*batch.Batch
 	received int
 	mostHeld int
 
@@ -37,14 +37,14 @@ func (n *farNode) Recent() *replica.Status {
 	return &status
 }
 
-func (n *farNode) Submit(b *machine.Batch) {
+func (n *farNode) Submit(b *batch.Batch) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.held = append(n.held, b)
 	n.received, n.mostHeld = n.received+1, max(n.mostHeld, len(n.held))
 }
 
-func (n *farNode) Await(b *machine.Batch) error {
+func (n *farNode) Await(b *batch.Batch) error {
 	n.release()
 	err := n.Node.Await(b)
 	if err == nil {

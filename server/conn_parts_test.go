@@ -15,7 +15,7 @@ import (
 	"redoubt/internal/await"
 	"redoubt/internal/slow"
 	"redoubt/replica"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 	"redoubt/server/config"
 )
@@ -38,7 +38,7 @@ type gapNode struct {
 	next *atomic.Pointer[gap]
 }
 
-func (n gapNode) Execute(b *machine.Batch) error {
+func (n gapNode) Execute(b *batch.Batch) error {
 	if err := n.Node.Execute(b); err != nil || !b.HasNext() {
 		return err
 	}
@@ -184,7 +184,7 @@ func checkSlowPipelineEnds(t *testing.T, unreadBytes int) {
 		s.client.Close()
 		began := time.Now()
 		await.Until(t, "the pipeline is slow", func() bool {
-			return time.Since(began).Milliseconds() > machine.HungUpPatienceMs
+			return time.Since(began).Milliseconds() > batch.HungUpPatienceMs
 		})
 	})
 	awaitField(t, s.other, "INFO clients", "connected_clients:1\r\n")
@@ -201,7 +201,7 @@ func TestAReadThatBlocksOthersEndsIfItsClientMayHaveLeft(t *testing.T) {
 		unreadBytes       int
 		hangsUp, isClosed bool
 	}{{100, false, false}, {100, true, true}, {32 << 10, false, true}} {
-		batches, goOn := make(chan *machine.Batch), make(chan struct{})
+		batches, goOn := make(chan *batch.Batch), make(chan struct{})
 		in := startNodes(t, 1, func(v *config.Settings) { v.EventLoops = 0 }, func(*replica.Config) {},
 			func(n Node) Node { return shownKeys{n, batches, goOn} })[0]
 		w := dial(t, "tcp", in.addr)
@@ -225,11 +225,11 @@ func TestAReadThatBlocksOthersEndsIfItsClientMayHaveLeft(t *testing.T) {
 // shownKeys shows each batch of KEYS before it executes it.
 type shownKeys struct {
 	Node
-	batches chan<- *machine.Batch
+	batches chan<- *batch.Batch
 	goOn    <-chan struct{}
 }
 
-func (n shownKeys) Execute(b *machine.Batch) error {
+func (n shownKeys) Execute(b *batch.Batch) error {
 	if len(b.Commands) > 0 && b.Commands[0].Spec != nil && b.Commands[0].Spec.Name == "keys" {
 		n.batches <- b
 		<-n.goOn
@@ -483,7 +483,7 @@ func TestInvalidationsLeaveInAPauseBetweenParts(t *testing.T) {
 func postponeWrites(t *testing.T, in *instance, send func()) {
 	t.Helper()
 	isBusy, sent, done := make(chan struct{}), make(chan struct{}), make(chan error)
-	b := machine.NewBatch()
+	b := batch.New()
 	b.Commands = append(b.Commands, commandOf(0, "DBSIZE"))
 	b.Stopwatch = &fsm.Stopwatch{NowNs: sync.OnceValue(func() int64 {
 		close(isBusy)

@@ -9,7 +9,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/internal/bigbytes"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 	"redoubt/server/netpoll"
 )
@@ -25,7 +25,7 @@ const (
 
 // work is a batch, with what the connection needs for its answer.
 type work struct {
-	batch     *machine.Batch
+	batch     *batch.Batch
 	inBatch   []*servedCommand // the commands of batch, in the same order; nil for a refused or a queued one
 	lit       []byte           // memory for the literals in the batch
 	hashBytes int              // that the commands of batch have got for their passwords
@@ -62,8 +62,8 @@ type pipeline struct {
 	maxOutput      int  // how many bytes of replies may wait
 }
 
-func (c *conn) newBatch() *machine.Batch {
-	b := machine.NewBatch()
+func (c *conn) newBatch() *batch.Batch {
+	b := batch.New()
 	b.Wake, b.IsAbandoned = c.wake, c.isDead
 	b.HasHungUp, b.CloseIfGone = c.mayHaveHungUp, c.closeIfGone
 	if waiter, ok := c.socket.(*netpoll.PolledConn); ok {
@@ -194,7 +194,7 @@ func (c *conn) nextPart() bool {
 	}
 	b.Reply = b.Reply[:0]
 	c.checkOutput(0)
-	isSlow := c.server.now().Sub(c.since).Milliseconds() > machine.HungUpPatienceMs
+	isSlow := c.server.now().Sub(c.since).Milliseconds() > batch.HungUpPatienceMs
 	if len(c.out) > maxIdleBytes || isSlow {
 		if b.IsNextSettled() { // its views keep old pages and files while the client reads
 			defer c.server.node.LeaseView(c.kill)()
@@ -357,7 +357,7 @@ func (c *conn) failBatch() {
 			c.reply(resp.AppendError(nil, resp.Uncertain("the node has stopped")))
 		}
 	}
-	c.batch, c.stopwatch, c.inBatch, c.lit = machine.NewBatch(), nil, nil, nil // nobody will call Wake
+	c.batch, c.stopwatch, c.inBatch, c.lit = batch.New(), nil, nil, nil // nobody will call Wake
 	c.hasHole = true
 	c.enter(closing)
 }
@@ -386,7 +386,7 @@ func (c *conn) shrink() {
 }
 
 // withReplies returns the commands of an executed batch with their replies.
-func withReplies(b *machine.Batch) iter.Seq2[*fsm.Command, []byte] {
+func withReplies(b *batch.Batch) iter.Seq2[*fsm.Command, []byte] {
 	return func(yield func(*fsm.Command, []byte) bool) {
 		replies := b.Reply
 		for i := range b.Commands {

@@ -10,7 +10,7 @@ import (
 
 	"redoubt/fsm/acl"
 	"redoubt/metrics"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/config"
@@ -266,7 +266,7 @@ func (c *conn) useCertificate() {
 	}
 	confirmed := c.server.confirmsNow()
 	if !confirmed && c.server.users.Load().Named(name) == nil {
-		confirmed = c.server.Confirm(machine.ReadsLinearizable) == nil
+		confirmed = c.server.Confirm(batch.ReadsLinearizable) == nil
 	}
 	if u := c.server.users.Load().Named(name); u != nil && u.IsOn() {
 		c.noteLogin(confirmed, func(users *acl.Users) bool {

@@ -10,7 +10,7 @@ import (
 	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
@@ -21,7 +21,7 @@ type refusingNode struct {
 	meanwhile func() // is called before a refusal; it may be nil
 }
 
-func (n *refusingNode) Execute(b *machine.Batch) error {
+func (n *refusingNode) Execute(b *batch.Batch) error {
 	if !slices.ContainsFunc(b.Commands, isRefused) {
 		return n.Node.Execute(b)
 	}
@@ -155,7 +155,7 @@ type deposedNode struct {
 	isDeposed atomic.Bool
 }
 
-func (n *deposedNode) Execute(b *machine.Batch) error {
+func (n *deposedNode) Execute(b *batch.Batch) error {
 	err := n.Node.Execute(b)
 	n.isDeposed.CompareAndSwap(false, b.Index > 0)
 	return err

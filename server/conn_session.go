@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"redoubt/fsm/command"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/server/pubsub"
 )
 
@@ -28,7 +28,7 @@ type session struct {
 type options struct {
 	proto   int // RESP version
 	db      int
-	reads   machine.Consistency // as READONLY or READWRITE has set it
+	reads   batch.Consistency // as READONLY or READWRITE has set it
 	replies replyMode
 
 	multi *transaction // nil outside MULTI

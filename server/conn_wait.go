@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 	"redoubt/server/netpoll"
 )
@@ -278,7 +278,7 @@ func deadline(now time.Time, ms int64) time.Time {
 // get its element, unless the applier has passed it a final reply.
 
 // wake implements replica.Batch.Wake.
-func (c *conn) wake(s *machine.Served) {
+func (c *conn) wake(s *batch.Served) {
 	c.served.Store(s)
 	c.notify(ready)
 }
@@ -357,17 +357,17 @@ func (c *conn) awaitServed(cmd *servedCommand, f fsm.Command, w fsm.Wait) {
 }
 
 // takeServed returns what the applier has passed for this wait, or the zero value.
-func (c *conn) takeServed(since uint64) machine.Served {
+func (c *conn) takeServed(since uint64) batch.Served {
 	s := c.served.Swap(nil)
 	if s == nil || s.Since != since { // perhaps for an earlier command, which has ended with an error
-		return machine.Served{}
+		return batch.Served{}
 	}
 	return *s
 }
 
 // replyServed queues the final reply that the applier has passed. It returns false if the command must
 // be sent again.
-func (c *conn) replyServed(cmd *servedCommand, s machine.Served) bool {
+func (c *conn) replyServed(cmd *servedCommand, s batch.Served) bool {
 	switch {
 	case s.Reply == nil:
 		return false

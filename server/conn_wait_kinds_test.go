@@ -15,8 +15,8 @@ import (
 	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/batch"
 	"redoubt/replica/changes"
-	"redoubt/replica/machine"
 	"redoubt/server/config"
 	"redoubt/server/netpoll"
 	"redoubt/server/stats"
@@ -262,7 +262,7 @@ type busyNode struct {
 	held   atomic.Int64
 }
 
-func (n *busyNode) Execute(b *machine.Batch) error {
+func (n *busyNode) Execute(b *batch.Batch) error {
 	if n.isBusy.Load() {
 		n.held.Add(1)
 		if b.IsAbandoned == nil {

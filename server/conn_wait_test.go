@@ -19,7 +19,7 @@ import (
 	"redoubt/internal/slow"
 	"redoubt/metrics"
 	"redoubt/replica"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 	"redoubt/server/config"
 )
@@ -376,7 +376,7 @@ type watchedNode struct {
 
 	mu   sync.Mutex
 	ways []string
-	wake func(*machine.Served) // of the newest batch
+	wake func(*batch.Served) // of the newest batch
 }
 
 func (n *watchedNode) Recent() *replica.Status {
@@ -385,12 +385,12 @@ func (n *watchedNode) Recent() *replica.Status {
 	return &s
 }
 
-func (n *watchedNode) Execute(b *machine.Batch) error {
+func (n *watchedNode) Execute(b *batch.Batch) error {
 	err := n.Node.Execute(b)
 	way := "confirmed read"
 	if b.Index > 0 {
 		way = "entry"
-	} else if b.Reads == machine.ReadsLocal {
+	} else if b.Reads == batch.ReadsLocal {
 		way = "local read"
 	}
 	n.mu.Lock()
@@ -464,7 +464,7 @@ func TestReplyToAnEarlierBlockingCommand(t *testing.T) {
 	n, _, worker, pusher := startWatched(t)
 	worker.send(t, "BLMOVE q d LEFT LEFT 0\r\n")
 	n.executed(t, 1)
-	n.wake(&machine.Served{Since: 1 << 40, Reply: []byte("$3\r\nold\r\n")})
+	n.wake(&batch.Served{Since: 1 << 40, Reply: []byte("$3\r\nold\r\n")})
 	n.executed(t, 2)
 	pusher.want(t, "RPUSH q x", ":1\r\n")
 	if got := worker.reply(t); got != "$1\r\nx\r\n" {

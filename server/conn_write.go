@@ -8,7 +8,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/bigbytes"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/config"
@@ -35,7 +35,7 @@ const maxKeptReplyBytes = 2 << 20
 
 // lendReplyBuffer gives that buffer to a batch, so that a long reply needs no new memory. An empty c.out belongs to the
 // connection alone: the socket has taken all of its bytes, or else writeUntil has left it to the outbox.
-func (c *conn) lendReplyBuffer(b *machine.Batch) {
+func (c *conn) lendReplyBuffer(b *batch.Batch) {
 	if cap(c.out) > max(maxIdleBytes, cap(b.Reply)) && len(c.out) == 0 && len(b.Reply) == 0 {
 		c.out, b.Reply = b.Reply, c.out
 	}

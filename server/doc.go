@@ -10,7 +10,7 @@
 // # One connection
 //
 // Each connection runs in an event loop (server.go) or in its own goroutine. Its code is the same in both
-// cases, and "its goroutine" means either. It has one [machine.Batch]:
+// cases, and "its goroutine" means either. It has one [batch.Batch]:
 //
 //	guard → reader → pipeline of commands → dispatch → batch → Execute → one write
 //

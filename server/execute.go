@@ -12,7 +12,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 	"redoubt/server/config"
 )
@@ -29,7 +29,7 @@ func commandOf(db int, name string, args ...[]byte) fsm.Command {
 
 // execute executes commands as one batch and returns their replies.
 func (s *Server) execute(commands ...fsm.Command) (replies []byte) {
-	b := machine.NewBatch()
+	b := batch.New()
 	b.Commands = commands
 	return s.repliesTo(b)
 }
@@ -37,7 +37,7 @@ func (s *Server) execute(commands ...fsm.Command) (replies []byte) {
 // read is execute for the reads of a client. A busy node drops them after ctx has ended, so that a client that has
 // left frees its memory. Replies above maxBytes are incomplete; 0 = the default limit.
 func (s *Server) read(ctx context.Context, maxBytes int, commands ...fsm.Command) (replies []byte) {
-	b := machine.NewBatch()
+	b := batch.New()
 	b.Commands, b.MaxReplyBytes = commands, maxBytes
 	b.IsAbandoned = func() bool { return ctx.Err() != nil }
 	return s.repliesTo(b)
@@ -46,7 +46,7 @@ func (s *Server) read(ctx context.Context, maxBytes int, commands ...fsm.Command
 var errStopped = resp.ErrorReply(resp.Uncertain("the node has stopped"))
 
 // repliesTo executes a batch. If the node has stopped, the only reply is errStopped.
-func (s *Server) repliesTo(b *machine.Batch) []byte {
+func (s *Server) repliesTo(b *batch.Batch) []byte {
 	if s.executeParts(b) != nil {
 		return resp.AppendError(nil, string(errStopped))
 	}
@@ -54,7 +54,7 @@ func (s *Server) repliesTo(b *machine.Batch) []byte {
 }
 
 // executeParts executes all parts of a batch, unless their replies pass b.MaxReplyBytes.
-func (s *Server) executeParts(b *machine.Batch) error {
+func (s *Server) executeParts(b *batch.Batch) error {
 	maxBytes := cmp.Or(b.MaxReplyBytes, fsm.MaxReplyBytes)
 	for {
 		if err := s.node.Execute(b); err != nil {
@@ -67,11 +67,11 @@ func (s *Server) executeParts(b *machine.Batch) error {
 }
 
 // view calls look with one state of the data, and returns the index of its newest entry. The error
-// is a resp.ErrorReply. isAbandoned is that of machine.Batch.
+// is a resp.ErrorReply. isAbandoned is that of batch.Batch.
 func (s *Server) view(
-	reads machine.Consistency, isAbandoned func() bool, look func(b *machine.Batch, state *fsm.Store),
+	reads batch.Consistency, isAbandoned func() bool, look func(b *batch.Batch, state *fsm.Store),
 ) (index uint64, err error) {
-	b := machine.NewBatch()
+	b := batch.New()
 	b.Commands, b.Reads = []fsm.Command{commandOf(0, "DBSIZE")}, reads
 	b.IsAbandoned = isAbandoned
 	b.View = func(state *fsm.Store) { look(b, state) }
@@ -104,7 +104,7 @@ func errorOf(replies []byte) error {
 //
 // After ErrClosed and after an error of ctx, nothing was executed. After any other error the node
 // has stopped: reads were not executed, writes may have been.
-func (s *Server) Execute(ctx context.Context, b *machine.Batch) error {
+func (s *Server) Execute(ctx context.Context, b *batch.Batch) error {
 	if !s.enter() {
 		return ErrClosed
 	}
@@ -149,7 +149,7 @@ func (s *Server) enter() bool {
 }
 
 // commandsOf returns the commands of a batch and all their flags, also those in transactions.
-func (s *Server) commandsOf(b *machine.Batch) (rows []*servedCommand, flags command.Flags) {
+func (s *Server) commandsOf(b *batch.Batch) (rows []*servedCommand, flags command.Flags) {
 	for i := range b.Commands {
 		c := &b.Commands[i]
 		if c.Exec == nil {

@@ -24,6 +24,7 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/batch"
 	"redoubt/replica/machine"
 	"redoubt/server/config"
 	"redoubt/server/stats"
@@ -159,7 +160,7 @@ func (in *instance) awaitLeader(t testing.TB) {
 	t.Helper()
 	args := [][]byte{[]byte("DBSIZE")}
 	await.Until(t, "a leader", func() bool {
-		b := machine.NewBatch()
+		b := batch.New()
 		b.Commands = append(b.Commands, fsm.Command{Proto: 2, Spec: registry.Commands.Lookup(args[0]), Args: args})
 		return in.node.Execute(b) == nil && string(b.Reply) == ":0\r\n" && in.node.Recent().CaughtUp
 	})

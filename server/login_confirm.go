@@ -9,6 +9,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/raft"
+	"redoubt/replica/batch"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 )
@@ -38,7 +39,7 @@ func (s *Server) IsCurrent() bool { return s.node.Recent().CaughtUp && !s.isStar
 
 // Confirm returns when the node knows the users that a read with this consistency would see. It waits
 // for an election as a read does. The error is a resp.ErrorReply.
-func (s *Server) Confirm(reads machine.Consistency) error {
+func (s *Server) Confirm(reads batch.Consistency) error {
 	if s.isStarting() {
 		return resp.ErrorReply(resp.ErrLoading)
 	}
@@ -57,7 +58,7 @@ type confirmation struct {
 
 	// The newest failure counts for the rest of its pipeline, so that a pipeline waits only once.
 	failure     error
-	failedReads machine.Consistency
+	failedReads batch.Consistency
 	failedSince time.Time
 }
 
@@ -81,7 +82,7 @@ func (c *conn) noteOpenLogin() {
 // confirmsNow is Confirm, but does not wait for a node that is known to be cut off or slow. Its status
 // is needed most then.
 func (s *Server) confirmsNow() bool {
-	return s.IsCurrent() && s.Confirm(machine.ReadsLinearizable) == nil
+	return s.IsCurrent() && s.Confirm(batch.ReadsLinearizable) == nil
 }
 
 // confirmPassword checks a password again that the known users accept. It returns the user, or nil.
@@ -131,7 +132,7 @@ func (c *conn) isConfirmed(cmd *servedCommand, args [][]byte) bool {
 		c.enter(closing)
 		return false
 	}
-	if waits && reads == machine.ReadsLinearizable {
+	if waits && reads == batch.ReadsLinearizable {
 		c.confirmation.provisional.Store(nil)
 	}
 	return !waits || cmd.spec.Class != command.Session || c.mayRun(cmd, args)
@@ -171,7 +172,7 @@ func (s *Server) knowsLogin(name string) bool {
 // confirmationFor returns how new the users must be for a command.
 func (c *conn) confirmationFor(
 	cmd *servedCommand, args [][]byte, isProvisional bool,
-) (reads machine.Consistency, waits bool) {
+) (reads batch.Consistency, waits bool) {
 	all := []queued{{cmd, args}}
 	switch {
 	case cmd.spec.KillsScript && c.multi == nil && !c.server.IsCurrent() && c.server.node.Recent().Role == raft.Leader:
@@ -186,14 +187,14 @@ func (c *conn) confirmationFor(
 		class := q.cmd.spec.Class
 		if c.server.needsLeader(q.cmd, q.args) ||
 			isProvisional && (class == command.Write || class == command.Read && c.server.IsCurrent()) {
-			return machine.ReadsLinearizable, true
+			return batch.ReadsLinearizable, true
 		}
 		waits = waits || isProvisional && class == command.Read
 	}
 	return c.consistency(), waits
 }
 
-func (c *conn) confirmUsers(reads machine.Consistency) error {
+func (c *conn) confirmUsers(reads batch.Consistency) error {
 	f := &c.confirmation
 	if f.failure == nil || f.failedReads != reads || !f.failedSince.Equal(c.since) {
 		c.socket.Detach()

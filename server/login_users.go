@@ -15,7 +15,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 	"redoubt/server/pubsub"
 )
@@ -206,7 +206,7 @@ func (s *Server) login(name, password []byte) *acl.User {
 		return u
 	}
 	if s.node.Recent().Leader != "" || s.users.Load().Named(string(name)) == nil {
-		_ = s.Confirm(machine.ReadsLinearizable) // after an error, the known users decide
+		_ = s.Confirm(batch.ReadsLinearizable) // after an error, the known users decide
 	}
 	return s.userWith(name, password)
 }

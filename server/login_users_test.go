@@ -23,7 +23,7 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 	"redoubt/server/config"
 )
@@ -575,9 +575,9 @@ func (n *partedNode) Recent() *replica.Status {
 	return &st
 }
 
-func (n *partedNode) Confirm(reads machine.Consistency) error {
+func (n *partedNode) Confirm(reads batch.Consistency) error {
 	n.confirms.Add(1)
-	if reads == machine.ReadsLocal {
+	if reads == batch.ReadsLocal {
 		return nil
 	}
 	if n.isCut.Load() {

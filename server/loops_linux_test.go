@@ -25,7 +25,7 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/server/config"
 	"redoubt/server/stats"
 )
@@ -36,14 +36,14 @@ type slowNode struct {
 	wait func(call string)
 }
 
-func (n slowNode) Execute(b *machine.Batch) error {
+func (n slowNode) Execute(b *batch.Batch) error {
 	if b.Waiter == nil {
 		n.wait("Execute")
 	}
 	return n.Node.Execute(b)
 }
 
-func (n slowNode) Confirm(reads machine.Consistency) error {
+func (n slowNode) Confirm(reads batch.Consistency) error {
 	n.wait("Confirm")
 	return n.Node.Confirm(reads)
 }

@@ -22,8 +22,8 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/batch"
 	"redoubt/replica/changes"
-	"redoubt/replica/machine"
 	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/netpoll"
@@ -34,12 +34,12 @@ import (
 // Node is the replica that a Server serves: a *replica.Handle or *replica.Node, or the simulator's.
 type Node interface {
 	History() string
-	Execute(*machine.Batch) error
-	Submit(*machine.Batch)
-	Await(*machine.Batch) error
+	Execute(*batch.Batch) error
+	Submit(*batch.Batch)
+	Await(*batch.Batch) error
 	Work()
 	Done() <-chan struct{}
-	Confirm(machine.Consistency) error
+	Confirm(batch.Consistency) error
 	Status() replica.Status
 	Recent() *replica.Status
 	Fullness() fsm.Fullness

@@ -8,7 +8,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 	"redoubt/server/stats"
 )
@@ -62,7 +62,7 @@ func (s *Server) recoverFromStatsPanic() {
 
 // account counts the commands of a batch, also those in transactions. The session commands of a
 // transaction run later, see runSessions.
-func (s *Server) account(b *machine.Batch, commands []*servedCommand, elapsed time.Duration) {
+func (s *Server) account(b *batch.Batch, commands []*servedCommand, elapsed time.Duration) {
 	s.count(commands, b.Reply, elapsed)
 	if !slices.ContainsFunc(commands, isExec) {
 		return

@@ -10,7 +10,7 @@ import (
 
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/server/stats"
 	"redoubt/server/status"
 )
@@ -160,8 +160,8 @@ func (s *Server) Stopping() { s.stopping.Store(true) }
 // sends a client to a leader that has failed. During an election it waits for the new leader, as a
 // write does. Leader is "" if there is still none after the command timeout.
 func (c *conn) settled() replica.Status {
-	b := machine.NewBatch() // without commands, it only waits for the leader
-	b.Reads, b.IsAbandoned = machine.ReadsLinearizable, c.isDead
+	b := batch.New() // without commands, it only waits for the leader
+	b.Reads, b.IsAbandoned = batch.ReadsLinearizable, c.isDead
 	_ = c.server.node.Execute(b) // after an error the status has no leader
 	return c.server.node.Status()
 }

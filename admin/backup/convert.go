@@ -15,7 +15,7 @@ import (
 	"redoubt/internal/heap"
 	"redoubt/internal/progress"
 	"redoubt/raft"
-	"redoubt/replica/machine"
+	"redoubt/replica/applier"
 	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
@@ -62,7 +62,7 @@ func (b *Backup) needsConverter(ctx context.Context, s State, upTo uint64) (does
 		return false, nil
 	}
 	err = b.readBeforeEffects(ctx, s, upTo, func(entries []raft.Entry) error {
-		if slices.ContainsFunc(entries, machine.IsCommands) || slices.ContainsFunc(entries, machine.IsCheckpoint) {
+		if slices.ContainsFunc(entries, applier.IsCommands) || slices.ContainsFunc(entries, applier.IsCheckpoint) {
 			does = true
 			return errEnough
 		}
@@ -81,7 +81,7 @@ func (b *Backup) readBeforeEffects(ctx context.Context, s State, upTo uint64, vi
 			return errMixedTerms
 		}
 		term = entries[len(entries)-1].Term
-		switch i := slices.IndexFunc(entries, machine.IsEffects); {
+		switch i := slices.IndexFunc(entries, applier.IsEffects); {
 		case i < 0:
 			return visit(entries)
 		case i > 0:

@@ -8,7 +8,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
-	"redoubt/replica/machine"
+	"redoubt/replica/applier"
 )
 
 // A place may hold entries of commands, and then entries of effects. Usually the rise to fsm.LevelEffects lies between
@@ -20,7 +20,7 @@ import (
 
 // isSameEntry reports whether two entries are one, in any form. They may be abridged.
 func isSameEntry(a, b raft.Entry) bool {
-	if machine.IsEffects(b) {
+	if applier.IsEffects(b) {
 		a, b = b, a
 	}
 	aMs, bMs := timeOf(&a), timeOf(&b)
@@ -29,12 +29,12 @@ func isSameEntry(a, b raft.Entry) bool {
 	switch {
 	case a.Index != b.Index || a.Term != b.Term || a.Type != b.Type:
 		return false
-	case machine.IsEffects(b): // two conversions need not agree in more than their result
+	case applier.IsEffects(b): // two conversions need not agree in more than their result
 		return aMs == bMs && aOrigin == bOrigin && fsm.EffectsHash(a.Data) == fsm.EffectsHash(b.Data)
-	case machine.IsEffects(a) && machine.IsCommands(b):
+	case applier.IsEffects(a) && applier.IsCommands(b):
 		// Effects have the date after the entry, and those of a piece have no origin.
 		return fsm.DateAfter(aMs, bMs) == aMs && (aOrigin == bOrigin || !hasOrigin && !fsm.HasCommands(a.Data))
-	case machine.IsCheckpoint(a) && machine.IsCheckpoint(b): // a replay compares them with its state
+	case applier.IsCheckpoint(a) && applier.IsCheckpoint(b): // a replay compares them with its state
 		return true
 	}
 	return bytes.Equal(a.Data, b.Data)
@@ -54,13 +54,13 @@ func abridged(e raft.Entry) raft.Entry {
 
 // mayFollow is false if only the earlier entries come from a converted node.
 func mayFollow(earlier, later []raft.Entry) bool {
-	return !slices.ContainsFunc(earlier, machine.IsEffects) || !slices.ContainsFunc(later, machine.IsCommands)
+	return !slices.ContainsFunc(earlier, applier.IsEffects) || !slices.ContainsFunc(later, applier.IsCommands)
 }
 
 // mayReplace reports whether the file after a damaged one may follow the entries that a node has now.
 func (r *Run) mayReplace(ctx context.Context, l logFile, entries []raft.Entry) (bool, error) {
 	next, ok := r.known.next(l.Index)
-	if !ok || !slices.ContainsFunc(entries, machine.IsEffects) {
+	if !ok || !slices.ContainsFunc(entries, applier.IsEffects) {
 		return true, nil
 	}
 	later, err := r.known.readLog(ctx, r.Place, next)

@@ -12,7 +12,7 @@ import (
 
 	"redoubt/internal/slow"
 	"redoubt/raft"
-	"redoubt/replica/machine"
+	"redoubt/replica/applier"
 	"redoubt/wal"
 )
 
@@ -126,7 +126,7 @@ func TestConvertedCheckpointFollowsCommands(t *testing.T) {
 		}
 		backUp(t, newRun(other, place))
 		done, err := withConverter(t, other, place).Verify(t.Context())
-		if isWrong != errors.Is(err, machine.ErrDiverged) || !isWrong && (err != nil || done.Compared != 1) {
+		if isWrong != errors.Is(err, applier.ErrDiverged) || !isWrong && (err != nil || done.Compared != 1) {
 			t.Errorf("with a wrong hash: %t; %d hashes were compared: %v", isWrong, done.Compared, err)
 		}
 	}

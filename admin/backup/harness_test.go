@@ -14,7 +14,8 @@ import (
 	"redoubt/fsm/registry"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/replica/machine"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
@@ -72,7 +73,7 @@ func (m *memory) String() string            { return "memory" }
 // cluster is a Source that remembers its state after each entry.
 type cluster struct {
 	rng       *rand.Rand
-	applier   *machine.Applier
+	applier   *applier.Applier
 	entries   []raft.Entry      // all of them, from index 1
 	commands  map[uint64][]byte // by index: what a leader below level 6 would have logged
 	past      []moment          // by index
@@ -97,14 +98,14 @@ func newClusterWith(seed uint64, databases int) *cluster {
 	c := &cluster{rng: rand.New(rand.NewPCG(seed, 1)), term: 1, past: []moment{{}}, databases: databases}
 	c.commands = map[uint64][]byte{}
 	store := fsm.New(fsm.Config{ClusterID: "c1", Databases: databases})
-	c.applier = machine.NewApplier(store, raft.SnapshotMeta{}, 0, machine.ApplierHooks{})
+	c.applier = applier.New(store, raft.SnapshotMeta{}, 0, applier.Hooks{})
 	c.append(raft.EntryNoOp, nil)
 	return c
 }
 
 func (c *cluster) append(kind raft.EntryType, data []byte) {
 	e := raft.Entry{Index: uint64(len(c.entries) + 1), Term: c.term, Type: kind, Data: data}
-	if store := c.applier.Store(); machine.IsCommands(e) {
+	if store := c.applier.Store(); applier.IsCommands(e) {
 		store.BeginRound(e.Index, fsm.RoundOptions{HasCommands: true})
 		store.Apply(e.Index, data, nil)
 		c.commands[e.Index], e.Data = data, slices.Clone(store.EndRound())
@@ -155,7 +156,7 @@ func (c *cluster) State(_ context.Context, stored []valuefile.FileID) (*StateStr
 		return c.thinState(stored)
 	}
 	var file bytes.Buffer
-	b, state := machine.NewBatch(), c.applier.Store().View()
+	b, state := batch.New(), c.applier.Store().View()
 	defer c.applier.Store().EndView(state)
 	b.Index, b.Term = c.newest(), c.term
 	if err := replica.WriteState(&file, b, state); err != nil {

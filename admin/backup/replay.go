@@ -11,7 +11,7 @@ import (
 	"redoubt/internal/progress"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/replica/machine"
+	"redoubt/replica/applier"
 	"redoubt/wal"
 )
 
@@ -55,7 +55,7 @@ func (b *Backup) Cluster() string { return cmp.Or(b.about.Cluster, "unknown") }
 // Replay is a state of the cluster to which the following entries can be applied.
 type Replay struct {
 	backup  *Backup
-	applier *machine.Applier
+	applier *applier.Applier
 	named   Point // the position as a file name has it; at command level 1 only this date goes back
 	state   State // from which it began
 	values  *replica.Scratch
@@ -122,7 +122,7 @@ func (r *Replay) load(ctx context.Context, config fsm.Config) error {
 				payload.Meta().Index, store.Date(), store.Hash()),
 		}
 	}
-	r.applier = machine.NewApplier(store, payload.Meta(), 0, machine.ApplierHooks{})
+	r.applier = applier.New(store, payload.Meta(), 0, applier.Hooks{})
 	return nil
 }
 
@@ -147,7 +147,7 @@ func (r *Replay) Databases() int { return r.backup.heads[r.state].Databases }
 // Now returns the position of the newest applied entry.
 func (r *Replay) Now() Point { return Point{r.applier.Index(), r.Store().Date()} }
 
-// Contradiction returns a machine.ErrDiverged if the log had another hash than the state.
+// Contradiction returns a applier.ErrDiverged if the log had another hash than the state.
 func (r *Replay) Contradiction() error { return r.applier.Contradiction() }
 
 // Forward applies the following entries, up to index or to the next gap. index must not be beyond that of Load.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"redoubt/raft"
-	"redoubt/replica/machine"
+	"redoubt/replica/applier"
 )
 
 func TestRestoreWithAWrongHashInTheLog(t *testing.T) {
@@ -20,7 +20,7 @@ func TestRestoreWithAWrongHashInTheLog(t *testing.T) {
 	c.write()
 	backUp(t, run)
 	b := reopened(t, place)
-	if _, err := b.At(t.Context(), Until{}); !errors.Is(err, machine.ErrDiverged) {
+	if _, err := b.At(t.Context(), Until{}); !errors.Is(err, applier.ErrDiverged) {
 		t.Errorf("the restore returns %v, want ErrDiverged", err)
 	}
 	b.IgnoreHashes = true

@@ -14,8 +14,8 @@ import (
 	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/applier"
 	"redoubt/replica/cold"
-	"redoubt/replica/machine"
 	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
@@ -29,7 +29,7 @@ func (c *cluster) useValueFiles(t *testing.T) {
 	}
 	t.Cleanup(values.Files.Close)
 	store := fsm.New(fsm.Config{ClusterID: "c1", Values: values.Values(), Budget: fsm.Budget{PoolBytes: 1, SpillsAll: true}})
-	c.values, c.applier = values.Files, machine.NewApplier(store, raft.SnapshotMeta{}, 0, machine.ApplierHooks{})
+	c.values, c.applier = values.Files, applier.New(store, raft.SnapshotMeta{}, 0, applier.Hooks{})
 }
 
 func (c *cluster) thinState(stored []valuefile.FileID) (*StateStream, error) {

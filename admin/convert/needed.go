@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"redoubt/fsm"
-	"redoubt/replica/machine"
+	"redoubt/replica/applier"
 	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
@@ -65,8 +65,8 @@ func beginsWithCommands(dir wal.Dir) (does bool, err error) {
 				return cmp.Or(err, isKnown)
 			}
 			for _, e := range entries {
-				after, does = e.Index, machine.IsCommands(e)
-				if does || machine.IsEffects(e) {
+				after, does = e.Index, applier.IsCommands(e)
+				if does || applier.IsEffects(e) {
 					return isKnown
 				}
 			}

@@ -7,6 +7,7 @@ import (
 	"redoubt/admin/convert"
 	"redoubt/fsm"
 	"redoubt/node"
+	"redoubt/replica/applier"
 	"redoubt/replica/machine"
 	"redoubt/wal"
 )
@@ -21,13 +22,13 @@ func exitCode(err error) int {
 	case errors.As(err, new(*wal.CorruptError)):
 		return exitDisk
 	case errors.Is(err, fsm.ErrLevel), errors.Is(err, fsm.ErrOldLevel), errors.Is(err, wal.ErrNewer),
-		errors.Is(err, machine.ErrCommandsInLog), errors.Is(err, node.ErrOldMembers):
+		errors.Is(err, applier.ErrCommandsInLog), errors.Is(err, node.ErrOldMembers):
 		return exitLevel
 	case wal.IsFull(err):
 		return exitFull
 	case errors.Is(err, wal.ErrPoisoned), errors.Is(err, syscall.EIO), errors.Is(err, syscall.EROFS):
 		return exitDisk
-	case errors.Is(err, wal.ErrIdentity), errors.Is(err, machine.ErrRefused), errors.Is(err, machine.ErrDiverged):
+	case errors.Is(err, wal.ErrIdentity), errors.Is(err, machine.ErrRefused), errors.Is(err, applier.ErrDiverged):
 		return exitRefused
 	}
 	return exitError

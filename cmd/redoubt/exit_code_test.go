@@ -8,6 +8,7 @@ import (
 	"redoubt/admin/convert"
 	"redoubt/fsm"
 	"redoubt/node"
+	"redoubt/replica/applier"
 	"redoubt/replica/machine"
 	"redoubt/wal"
 )
@@ -17,7 +18,7 @@ func TestExitCodeOfAnError(t *testing.T) {
 		&wal.CorruptError{}: exitDisk, wal.ErrPoisoned: exitDisk, syscall.EIO: exitDisk, syscall.EROFS: exitDisk,
 		syscall.ENOSPC: exitFull,
 		fsm.ErrLevel:   exitLevel, wal.ErrNewer: exitLevel, fsm.ErrOldLevel: exitLevel,
-		wal.ErrIdentity: exitRefused, machine.ErrRefused: exitRefused, machine.ErrDiverged: exitRefused,
+		wal.ErrIdentity: exitRefused, machine.ErrRefused: exitRefused, applier.ErrDiverged: exitRefused,
 		convert.ErrMissing: exitLevel, node.ErrOldMembers: exitLevel, &convert.Error{ExitCode: exitFull}: exitFull,
 		syscall.ECONNREFUSED: exitError,
 	} {

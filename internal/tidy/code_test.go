@@ -45,7 +45,8 @@ var layers = strings.Fields(`
 	fsm/search/text fsm/search/expr fsm/search/vector fsm/search/schema fsm/search/query fsm/search/index fsm/search
 	fsm/registry fsm
 
-	replica/memory replica/changes replica/valuefile replica/cold replica/peer replica/machine replica
+	replica/memory replica/changes replica/valuefile replica/cold replica/peer
+	replica/batch replica/applier replica/machine replica
 
 	server/netpoll server/config server/pubsub server/stats server/status server
 
@@ -113,7 +114,7 @@ var pure = strings.Fields(`
 	fsm/datatype fsm/document fsm/types/*
 	fsm/search/text fsm/search/expr fsm/search/vector fsm/search/schema fsm/search/query fsm/search/index fsm/search
 	fsm/registry fsm
-	replica/machine`)
+	replica/batch replica/applier replica/machine`)
 
 // allowedInPure lists the packages of the standard library that pure packages may import.
 // math/rand/v2 is only allowed for its types, because the source of randomness is an argument.

@@ -16,7 +16,7 @@ import (
 // reach it. So a property of several commands stands in their rows.
 func TestNoListsOfCommandNames(t *testing.T) {
 	t.Chdir(root)
-	checked := regexp.MustCompile(`^(fsm|replica|replica/machine|server|node|node/web|admin/backup|admin/transfer)$`)
+	checked := regexp.MustCompile(`^(fsm|replica|replica/(batch|applier|machine)|server|node|node/web|admin/backup|admin/transfer)$`)
 	for _, s := range sources(t) {
 		if s.isTest() || !checked.MatchString(s.dir) {
 			continue

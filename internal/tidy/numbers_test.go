@@ -19,7 +19,7 @@ const storedNumbers = "internal/tidy/testdata/stored_numbers.txt"
 
 // withFormats lists the packages that define the bytes of files, entries or messages.
 var withFormats = strings.Fields(`raft wal fsm/keyspace fsm/access fsm/acl fsm
-	replica/changes replica/valuefile replica/cold replica/peer replica/machine server/pubsub admin/backup`)
+	replica/changes replica/valuefile replica/cold replica/peer replica/applier replica/machine server/pubsub admin/backup`)
 
 // onlyInMemory lists the types in these packages whose numbers never leave the process. Only they may use iota.
 var onlyInMemory = map[string]string{
@@ -30,7 +30,6 @@ var onlyInMemory = map[string]string{
 		rangeBy references scoreLayout settingForm touchMode`,
 	"replica/changes": "GapReason",
 	"replica/peer":    "Affiliation lane",
-	"replica/machine": "Consistency trialPhase",
 	"server/pubsub":   "outcome",
 }
 

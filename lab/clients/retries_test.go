@@ -24,7 +24,7 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 	"redoubt/server"
 	"redoubt/server/config"
@@ -105,7 +105,7 @@ type fault struct {
 	refusal string // "": the batch is executed, and then the connection breaks
 }
 
-func (n *faultyNode) Execute(b *machine.Batch) error {
+func (n *faultyNode) Execute(b *batch.Batch) error {
 	if !slices.ContainsFunc(b.Commands, hasFaultKey) {
 		return n.Handle.Execute(b)
 	}
@@ -181,7 +181,7 @@ func startFaulty(t *testing.T, mode string) (n *faultyNode, addr string) {
 		s.Shutdown(context.Background())
 		opened.Close()
 	})
-	await.Until(t, "the node leads", func() bool { return n.Confirm(machine.ReadsLinearizable) == nil })
+	await.Until(t, "the node leads", func() bool { return n.Confirm(batch.ReadsLinearizable) == nil })
 	if mode == "cluster" {
 		go s.ServeCluster(n)
 	} else {

@@ -7,6 +7,8 @@ import (
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/machine"
 )
 
@@ -19,15 +21,15 @@ type snapshotRun struct {
 	isOpen bool // the writer has created its file
 }
 
-func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Applier {
-	var a *machine.Applier
-	a = machine.NewApplier(store, at, n.machine.Boot(), machine.ApplierHooks{
-		Applied: func(a machine.Applied) { // several rounds are reported as one
+func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *applier.Applier {
+	var a *applier.Applier
+	a = applier.New(store, at, n.machine.Boot(), applier.Hooks{
+		Applied: func(a applier.Applied) { // several rounds are reported as one
 			a.Unanswered = append(n.report.Unanswered, a.Unanswered...)
 			n.report = a
 		},
 		Failed:   func(f fsm.Failure) { panic(f.Cause) },
-		Answered: func(*machine.Batch) {},
+		Answered: func(*batch.Batch) {},
 		Load: func(m raft.SnapshotMeta) (*fsm.Store, error) {
 			store, chain, err := n.loader(n.values).Install(m)
 			if err == nil {
@@ -41,8 +43,8 @@ func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Appli
 		Executed:   n.executed,
 		Start:      n.startSnapshot,
 		Drop:       n.snapshotDropped,
-		Later:      func(item machine.ApplyItem) { n.applies = append(n.applies, item) },
-		Background: func(read func() machine.ApplyItem) { n.afterRead(a, read()) },
+		Later:      func(item applier.Item) { n.applies = append(n.applies, item) },
+		Background: func(read func() applier.Item) { n.afterRead(a, read()) },
 	})
 	a.KeepsReplies = true
 	if n.w.plan.Knobs.RewindsSoon {
@@ -68,7 +70,7 @@ func (n *node) runApplier() {
 func (n *node) apply() {
 	items := n.applies
 	n.applies, n.applied = n.applied[:0], items
-	n.applying, n.report = false, machine.Applied{}
+	n.applying, n.report = false, applier.Applied{}
 	n.applier.UpMs = n.machine.UpMicros / 1000
 	for i := range items {
 		store := n.applier.Store()
@@ -80,7 +82,7 @@ func (n *node) apply() {
 		n.noteReads(items[i])
 		leads, _ := n.leads() // on a leader, any item may let a read or an execution run
 		n.values.mayBeFull = !leads && !hadOpenRounds && mayFindNoRoom(items[i])
-		if fetched, ok := items[i].(machine.FetchedRead); ok {
+		if fetched, ok := items[i].(applier.FetchedRead); ok {
 			delete(n.values.fetching, fetched.Batch)
 		}
 		if !n.onDisk(func() error { return cmp.Or(n.applier.Round(round), n.values.failure) }) {
@@ -108,7 +110,7 @@ func (n *node) apply() {
 }
 
 // startSnapshot begins to write a snapshot in pieces.
-func (n *node) startSnapshot(job machine.SnapshotJob) {
+func (n *node) startSnapshot(job applier.SnapshotJob) {
 	n.w.oracle.snapshotMarks(n)
 	n.w.Marks.HeadSnapshotBegun.reachIf(job.IsHead)
 	s := &snapshotRun{run: job.Run, meta: job.Meta, view: job.View}
@@ -127,7 +129,7 @@ func (n *node) snapshotPiece(s *snapshotRun) {
 // snapshotEnded returns the view to the applier.
 func (n *node) snapshotEnded(s *snapshotRun) {
 	n.snapshot = nil
-	n.applies = append(n.applies, machine.EndView(s.view))
+	n.applies = append(n.applies, applier.EndView(s.view))
 	n.runApplier()
 }
 

@@ -8,8 +8,9 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/replica"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/cold"
-	"redoubt/replica/machine"
 	"redoubt/replica/valuefile"
 	"redoubt/wal"
 )
@@ -21,13 +22,13 @@ import (
 type coldValues struct {
 	*cold.Store
 	budget    fsm.Budget
-	mayBeFull bool                    // the heap
-	failure   error                   // of a read, or of another step within a round of the applier
-	fetching  map[*machine.Batch]bool // reads that have stepped aside
+	mayBeFull bool                  // the heap
+	failure   error                 // of a read, or of another step within a round of the applier
+	fetching  map[*batch.Batch]bool // reads that have stepped aside
 }
 
 func (n *node) openValues() (v *coldValues, err error) {
-	v = &coldValues{fetching: map[*machine.Batch]bool{}}
+	v = &coldValues{fetching: map[*batch.Batch]bool{}}
 	var options cold.Options
 	if n.w.plan.Cold {
 		all := fsm.Budget{PoolBytes: 1, SpillsAll: true}
@@ -71,15 +72,15 @@ func (n *node) hasRoom(v *coldValues) bool {
 
 // mayFindNoRoom is false for reads that cannot wait: those of an entry, and those of a chain. They would be postponed
 // or refused, and those of the reference not.
-func mayFindNoRoom(item machine.ApplyItem) bool {
+func mayFindNoRoom(item applier.Item) bool {
 	isRead := func(c fsm.Command) bool { return c.Class() != command.Write }
-	isChained := func(b *machine.Batch) bool { return b.Chain != nil }
+	isChained := func(b *batch.Batch) bool { return b.Chain != nil }
 	switch it := item.(type) {
-	case *machine.ApplyEntry:
+	case *applier.ApplyEntry:
 		return it.Batch == nil || !slices.ContainsFunc(it.Batch.Commands, isRead)
-	case *machine.ConfirmedReads:
+	case *applier.ConfirmedReads:
 		return !slices.ContainsFunc(it.Batches, isChained)
-	case machine.LocalRead:
+	case applier.LocalRead:
 		return !isChained(it.Batch)
 	}
 	return false
@@ -87,8 +88,8 @@ func mayFindNoRoom(item machine.ApplyItem) bool {
 
 // afterRead passes the result of ApplierHooks.Background back. Values take as long as any other use of the disk, so
 // entries and other reads overtake the batch that waits for them.
-func (n *node) afterRead(a *machine.Applier, result machine.ApplyItem) {
-	fetched, ok := result.(machine.FetchedRead)
+func (n *node) afterRead(a *applier.Applier, result applier.Item) {
+	fetched, ok := result.(applier.FetchedRead)
 	if !ok { // so the view outlives some rounds and undos
 		n.after(n.diskUs(), func() {
 			n.applies = append(n.applies, result)

@@ -2,7 +2,7 @@
 // keyspaces and client sessions with a simulated clock, network and disks, which depend only on
 // a seed. The same seed always gives exactly the same run.
 //
-// Real code: raft.Core, machine.Machine and machine.Applier, the log and the snapshot files of
+// Real code: raft.Core, machine.Machine and applier.Applier, the log and the snapshot files of
 // package wal, package fsm, and the connections of package server with their parser, sessions,
 // MULTI and WATCH.
 //

@@ -9,6 +9,8 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/machine"
 )
 
@@ -26,7 +28,7 @@ type executedEntry struct {
 }
 
 // executed is ApplierHooks.Executed. An entry that is executed again replaces its first attempt.
-func (n *node) executed(done []*machine.Execution) {
+func (n *node) executed(done []*applier.Execution) {
 	o := &n.w.oracle
 	for _, x := range done {
 		id := entryID{x.Entry.Index, x.Entry.Term}
@@ -61,7 +63,7 @@ func (o *oracle) committedEffects(c *commit) {
 type referenceClients struct {
 	boot  uint64
 	own   *fsm.OwnBatch
-	final []machine.Served
+	final []batch.Served
 }
 
 func (c *referenceClients) Batch(o fsm.Origin) *fsm.OwnBatch {
@@ -74,12 +76,12 @@ func (c *referenceClients) Batch(o fsm.Origin) *fsm.OwnBatch {
 func (c *referenceClients) Answer(*fsm.OwnBatch) {}
 
 func (c *referenceClients) Wake(w fsm.Woken) {
-	c.final = append(c.final, machine.Served{Since: w.Since, Reply: w.FinalReply})
+	c.final = append(c.final, batch.Served{Since: w.Since, Reply: w.FinalReply})
 }
 
 // appliedEffects compares what a process has made of effects with the reference. wasOpen:
 // the process has executed them, and has not undone them.
-func (o *oracle) appliedEffects(n *node, c *commit, b *machine.Batch, wasOpen bool) {
+func (o *oracle) appliedEffects(n *node, c *commit, b *batch.Batch, wasOpen bool) {
 	r, clients := &n.reference, &referenceClients{boot: n.machine.Boot()}
 	apply := func(batch []fsm.Command) {
 		if batch != nil {
@@ -140,7 +142,7 @@ func (o *oracle) executeLikeLeader(n *node, c *commit, clients *referenceClients
 }
 
 // keptReplies checks a batch whose entry a later leader has committed. It must get the replies of that execution.
-func (o *oracle) keptReplies(n *node, c *commit, b *machine.Batch) {
+func (o *oracle) keptReplies(n *node, c *commit, b *batch.Batch) {
 	if !bytes.Equal(b.Reply, c.result.Replies) && c.result.Refusal == "" {
 		o.w.fail("nothing uncommitted is seen", "%s at index %d: %s",
 			n.id, c.Index, describeDifference(b.Reply, c.result.Replies))
@@ -156,18 +158,18 @@ func (o *oracle) keptReplies(n *node, c *commit, b *machine.Batch) {
 }
 
 // noteReads is called before the applier gets an item.
-func (n *node) noteReads(item machine.ApplyItem) {
+func (n *node) noteReads(item applier.Item) {
 	switch it := item.(type) {
-	case *machine.ConfirmedReads:
+	case *applier.ConfirmedReads:
 		n.reading = append(n.reading, it.Batches...)
-	case machine.LocalRead:
+	case applier.LocalRead:
 		n.reading = append(n.reading, it.Batch)
 	}
 }
 
 // answeredReads is called after each item. A read may be answered many items after its own.
 func (o *oracle) answeredReads(n *node) {
-	n.reading = slices.DeleteFunc(n.reading, func(b *machine.Batch) bool {
+	n.reading = slices.DeleteFunc(n.reading, func(b *batch.Batch) bool {
 		if !b.HasAnswer() {
 			o.w.Marks.ReadHeld.reachIf(n.applier.HasOpenRounds())
 			return false

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"redoubt/replica/machine"
+	"redoubt/replica/applier"
 )
 
 // alteration is the effect of FaultAlterState on a process. The node plays one effect that is
@@ -30,23 +30,23 @@ func (n *node) alterState() {
 }
 
 // altered returns the round that the applier gets for one item, or nil if the node has ended.
-func (n *node) altered(round []machine.ApplyItem) []machine.ApplyItem {
-	if _, ok := round[0].(machine.InstallSnapshot); ok {
+func (n *node) altered(round []applier.Item) []applier.Item {
+	if _, ok := round[0].(applier.InstallSnapshot); ok {
 		n.alteration.index = 0
 	}
-	it, ok := round[0].(*machine.ApplyEntry)
+	it, ok := round[0].(*applier.ApplyEntry)
 	if !ok {
 		return round
 	}
 	e := it.Entry
-	if !n.alteration.wanted || n.w.healed || !machine.IsEffects(e) || it.Batch != nil {
+	if !n.alteration.wanted || n.w.healed || !applier.IsEffects(e) || it.Batch != nil {
 		return round
 	}
 	if n.applier.Store().OpenRounds() > 1 {
 		return round
 	}
 	if n.applier.HasOpenRounds() { // a leader plays its own entry only after an undo
-		undo := []machine.ApplyItem{machine.Undo{MayBeCommitted: true}}
+		undo := []applier.Item{applier.Undo{MayBeCommitted: true}}
 		if !n.onDisk(func() error { return n.applier.Round(undo) }) {
 			return nil
 		}
@@ -56,7 +56,7 @@ func (n *node) altered(round []machine.ApplyItem) []machine.ApplyItem {
 	e.Data = slices.Concat(e.Data, []byte{recordNumber, listCompressDepth, byte(100 + n.index)})
 	n.alteration = alteration{index: e.Index}
 	n.w.tracef("%s alters its state at index %d", n.id, e.Index)
-	return []machine.ApplyItem{&machine.ApplyEntry{Entry: e}}
+	return []applier.Item{&applier.ApplyEntry{Entry: e}}
 }
 
 // endIfDiverged ends the process as replica.Node does. A replay of the log makes its state right.

@@ -8,6 +8,8 @@ import (
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/wal"
@@ -58,7 +60,7 @@ type nodeFaults struct {
 type process struct {
 	log     *wal.Log
 	machine *machine.Machine
-	applier *machine.Applier
+	applier *applier.Applier
 	clock   leaseClock
 
 	values     *coldValues
@@ -78,10 +80,10 @@ type process struct {
 	compact       uint64       // likewise; 0: none
 	writing       bool
 	readyWatch    readyWatch
-	applies       []machine.ApplyItem
-	applied       []machine.ApplyItem // queue of the last round, kept to reuse its memory
+	applies       []applier.Item
+	applied       []applier.Item // queue of the last round, kept to reuse its memory
 	applying      bool
-	report        machine.Applied // of the applier, in this round
+	report        applier.Applied // of the applier, in this round
 	snapshot      *snapshotRun
 	snapshotBytes int64             // size of the newest snapshot file
 	snapshotIndex uint64            // of the newest snapshot that this process has written
@@ -90,8 +92,8 @@ type process struct {
 	sessions      []*session
 	calls         []*call // batches in progress
 
-	reading    []*machine.Batch // reads that the applier has got and not answered
-	executedUs int64            // when the machine gets the newest executions back
+	reading    []*batch.Batch // reads that the applier has got and not answered
+	executedUs int64          // when the machine gets the newest executions back
 
 	isDoomed       bool // see announce.go
 	hasMemoryLimit bool

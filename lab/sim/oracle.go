@@ -11,6 +11,8 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/wal"
@@ -21,16 +23,16 @@ import (
 type oracle struct {
 	w            *World
 	known        []knownNode
-	leaders      map[uint64]int           // by term: index of the leader
-	chains       map[entryID]uint64       // log matching: hash of the history up to each entry
-	commits      []commit                 // by index - 1
-	watchTerms   map[watchID]uint64       // the term in which each WATCH was made
-	origins      map[fsm.Origin]*call     // batches proposed for clients
-	calls        map[*machine.Batch]*call // in progress
-	unknown      []*call                  // with an unknown outcome
-	settled      uint64                   // highest index of any answered command
-	failed       int                      // number of batches that were refused or got -UNCERTAIN
-	history      []*operation             // as the clients have seen them, for Plan.Registers
+	leaders      map[uint64]int         // by term: index of the leader
+	chains       map[entryID]uint64     // log matching: hash of the history up to each entry
+	commits      []commit               // by index - 1
+	watchTerms   map[watchID]uint64     // the term in which each WATCH was made
+	origins      map[fsm.Origin]*call   // batches proposed for clients
+	calls        map[*batch.Batch]*call // in progress
+	unknown      []*call                // with an unknown outcome
+	settled      uint64                 // highest index of any answered command
+	failed       int                    // number of batches that were refused or got -UNCERTAIN
+	history      []*operation           // as the clients have seen them, for Plan.Registers
 	clocks       clockOracle
 	queues       queueOracle
 	long         longOracle
@@ -128,7 +130,7 @@ func newOracle(w *World, bootstrap raft.Configuration) oracle {
 	k := &w.plan.Knobs
 	o := oracle{
 		w: w, leaders: map[uint64]int{}, chains: map[entryID]uint64{}, watchTerms: map[watchID]uint64{},
-		origins: map[fsm.Origin]*call{}, calls: map[*machine.Batch]*call{}, executed: map[entryID]*executedEntry{},
+		origins: map[fsm.Origin]*call{}, calls: map[*batch.Batch]*call{}, executed: map[entryID]*executedEntry{},
 		long: longOracle{}, config: bootstrap, inForce: []raft.Configuration{bootstrap},
 		undisturbed: len(w.plan.Faults) == 0 && !k.Reorder && k.LossPermille == 0 &&
 			k.LoopUs <= 1000 && k.NetUs <= 2000 && k.DiskUs <= 300,
@@ -171,9 +173,9 @@ func (o *oracle) turned(n *node, fx *machine.Effects) {
 	o.turnedMarks(n, v, fx)
 	for _, item := range fx.Apply {
 		switch it := item.(type) {
-		case *machine.ApplyEntry:
+		case *applier.ApplyEntry:
 			o.committed(n, v, &it.Entry)
-		case machine.InstallSnapshot:
+		case applier.InstallSnapshot:
 			v.delivered = it.Meta.Index
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/registry"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
@@ -66,7 +66,7 @@ func isError(reply []byte) bool { return reply[0] == '-' || reply[0] == '!' }
 
 // executed records the commands that were executed for the connection. The client must receive
 // exactly these replies in this order.
-func (c *client) executed(s *session, b *machine.Batch) {
+func (c *client) executed(s *session, b *batch.Batch) {
 	if s.number != c.number {
 		return
 	}

@@ -5,32 +5,32 @@ import (
 	"slices"
 
 	"redoubt/fsm"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 )
 
 // queueOracle follows the elements of queues through the log. Each element must be given to
 // exactly one client or be in a queue at the end. Whether the client receives it is checked
 // elsewhere, see client.took.
 type queueOracle struct {
-	put, given map[string]uint64         // by element: log index
-	last       uint64                    // index of the newest checked entry
-	final      map[uint64]machine.Served // by Since: the replies that a session may use without an entry
+	put, given map[string]uint64       // by element: log index
+	last       uint64                  // index of the newest checked entry
+	final      map[uint64]batch.Served // by Since: the replies that a session may use without an entry
 }
 
 var queueElement = regexp.MustCompile(`<[0-9.]+>`)
 
 // applied checks the reply of the first node that applies an entry. Its reference has applied it, too.
-func (q *queueOracle) applied(w *World, index uint64, reply []byte, woken []machine.Served) {
+func (q *queueOracle) applied(w *World, index uint64, reply []byte, woken []batch.Served) {
 	if index <= q.last {
 		return
 	}
 	q.last = index
 	if q.put == nil {
-		q.put, q.given, q.final = map[string]uint64{}, map[string]uint64{}, map[uint64]machine.Served{}
+		q.put, q.given, q.final = map[string]uint64{}, map[string]uint64{}, map[uint64]batch.Served{}
 	}
 	for _, served := range woken {
 		if served.Reply != nil {
-			q.final[served.Since] = machine.Served{Since: served.Since, Index: index, Reply: served.Reply}
+			q.final[served.Since] = batch.Served{Since: served.Since, Index: index, Reply: served.Reply}
 		}
 	}
 	commands := w.oracle.commandsAt(index)

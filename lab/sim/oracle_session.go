@@ -8,17 +8,17 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/raft"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
 // call is a batch of a session that is processed by the cluster.
 type call struct {
 	session     *session
-	batch       *machine.Batch
+	batch       *batch.Batch
 	sent        []fsm.Command // batch.Commands before the node has postponed any
 	isSettled   bool          // it only collects replies of an earlier call, see fsm.Settled
-	isChained   bool          // its session has not waited for it at once, see machine.Chain
+	isChained   bool          // its session has not waited for it at once, see batch.Chain
 	replies     int           // how many of sent have their replies
 	floor       uint64        // highest position in the log of all commands that were answered before it began
 	point       uint64        // its own position in the log
@@ -34,7 +34,7 @@ type call struct {
 }
 
 // called is called when a session submits a batch.
-func (o *oracle) called(n *node, s *session, b *machine.Batch) *call {
+func (o *oracle) called(n *node, s *session, b *batch.Batch) *call {
 	leads, term := n.leads()
 	c := &call{session: s, batch: b, sent: b.Commands, floor: o.settled, term: term}
 	c.isSettled, c.isChained = b.Commands[0].Settled != nil, b.Chain != nil
@@ -76,7 +76,7 @@ func (o *oracle) committedOrigin(e *raft.Entry) {
 		return
 	}
 	c := o.origins[origin]
-	isOfRead := c != nil && !c.writes // see machine.Chain
+	isOfRead := c != nil && !c.writes // see batch.Chain
 	if isOfRead || c == nil && (givesUp(o.commandsAt(e.Index)) || !fsm.HasCommands(e.Data)) {
 		return
 	}
@@ -136,7 +136,7 @@ func (o *oracle) answered(n *node, c *call) {
 func usesState(c fsm.Command) bool { return c.Class() != command.Session }
 
 // outcomeOf returns the outcome of a batch, as stated by its replies.
-func (o *oracle) outcomeOf(b *machine.Batch, c *call) outcome {
+func (o *oracle) outcomeOf(b *batch.Batch, c *call) outcome {
 	if b.IsReturned() && c.writes && b.Index == 0 { // its proposal was lost
 		return outcomeNever
 	}

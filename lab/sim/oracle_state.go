@@ -7,7 +7,8 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
-	"redoubt/replica/machine"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
@@ -86,39 +87,39 @@ func (r *reference) read(batch []fsm.Command) {
 }
 
 // applied compares the work of the applier with that of the reference.
-func (o *oracle) applied(n *node, item machine.ApplyItem, hadOpenRounds bool) {
+func (o *oracle) applied(n *node, item applier.Item, hadOpenRounds bool) {
 	if o.w.failure != nil {
 		return // an entry may not be committed
 	}
 	switch it := item.(type) {
-	case *machine.ApplyEntry:
+	case *applier.ApplyEntry:
 		if c := &o.commits[it.Entry.Index-1]; c.effects != nil {
 			o.appliedEffects(n, c, it.Batch, hadOpenRounds)
 		} else {
 			n.reference.applyLevel(&c.Entry)
-			o.w.Marks.CheckpointCompared.reachIf(machine.IsCheckpoint(c.Entry))
+			o.w.Marks.CheckpointCompared.reachIf(applier.IsCheckpoint(c.Entry))
 			o.sameState(n, c.Index)
 		}
-	case machine.ExpireHeldReads:
+	case applier.ExpireHeldReads:
 		o.w.Marks.Rewound.reachIf(hadOpenRounds && !n.applier.HasOpenRounds())
-	case machine.DiscardState:
+	case applier.DiscardState:
 		o.w.Marks.StateDiscarded.reach()
 		n.reference.store.DropKeys()
-	case machine.InstallSnapshot:
+	case applier.InstallSnapshot:
 		o.w.Marks.SnapshotInstalled.reach()
 		o.loaded(n, it.Meta.Index)
 	}
 }
 
 // sentOf returns the commands of a batch before the node has postponed any.
-func (o *oracle) sentOf(b *machine.Batch) []fsm.Command {
+func (o *oracle) sentOf(b *batch.Batch) []fsm.Command {
 	if c := o.calls[b]; c != nil {
 		return c.sent
 	}
 	return b.Commands
 }
 
-func (o *oracle) read(n *node, b *machine.Batch) {
+func (o *oracle) read(n *node, b *batch.Batch) {
 	r := &n.reference
 	index := r.store.Index()
 	_, hasFailed := b.Failure()
@@ -148,7 +149,7 @@ func describeDifference(got, want []byte) string {
 
 // sameReplies lets the reference execute a copy of sent, and compares the replies with those of b.
 // index is the position of the batch in the log.
-func (o *oracle) sameReplies(n *node, b *machine.Batch, sent []fsm.Command, index uint64, execute func([]fsm.Command)) {
+func (o *oracle) sameReplies(n *node, b *batch.Batch, sent []fsm.Command, index uint64, execute func([]fsm.Command)) {
 	var watches []fsm.Watch
 	batch := slices.Clone(sent)
 	for i := range batch {
@@ -234,13 +235,13 @@ type stamp struct {
 }
 
 // staged checks the times of the entries that a leader has staged in this turn.
-func (o *oracle) staged(n *node, v *knownNode, items []machine.ApplyItem) {
+func (o *oracle) staged(n *node, v *knownNode, items []applier.Item) {
 	hasExecutions := false
 	for _, item := range items {
 		switch it := item.(type) {
-		case machine.Undo:
+		case applier.Undo:
 			v.holdsStaged = true
-		case *machine.Execution:
+		case *applier.Execution:
 			hasExecutions = true
 			if !v.holdsStaged {
 				o.stamped(n, v, &it.Entry)

@@ -14,6 +14,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/replica"
+	"redoubt/replica/batch"
 	"redoubt/replica/machine"
 	"redoubt/server"
 	"redoubt/server/config"
@@ -169,7 +170,7 @@ func (n *node) wakeSessions() {
 
 // giveUp does what a real connection does if its client disconnects during a batch: it first
 // waits for the answer.
-func (n *node) giveUp(b *machine.Batch) {
+func (n *node) giveUp(b *batch.Batch) {
 	if b.HasNext() { // only the last part can wait
 		return
 	}
@@ -188,7 +189,7 @@ func (n *node) giveUp(b *machine.Batch) {
 var errGone = errors.New("sim: the process is gone")
 
 // Execute implements server.Node.
-func (f *frontEnd) Execute(b *machine.Batch) error {
+func (f *frontEnd) Execute(b *batch.Batch) error {
 	s := f.current
 	n := s.node
 	if !n.up() { // the connection still had commands when it noticed the end
@@ -201,21 +202,21 @@ func (f *frontEnd) Execute(b *machine.Batch) error {
 }
 
 // Submit implements server.Node.
-func (f *frontEnd) Submit(b *machine.Batch) {
+func (f *frontEnd) Submit(b *batch.Batch) {
 	s := f.current
 	s.node.w.Marks.BatchesOverlap.reachIf(len(s.sent) > 0)
 	s.sent = append(s.sent, s.submit(b))
 }
 
 // Await implements server.Node. A connection awaits its batches in order.
-func (f *frontEnd) Await(*machine.Batch) error {
+func (f *frontEnd) Await(*batch.Batch) error {
 	s := f.current
 	oldest := s.sent[0]
 	s.sent = s.sent[1:]
 	return s.await(oldest)
 }
 
-func (s *session) submit(b *machine.Batch) *call {
+func (s *session) submit(b *batch.Batch) *call {
 	n := s.node
 	b.Prepare()
 	c := n.w.oracle.called(n, s, b)
@@ -241,7 +242,7 @@ func (s *session) await(c *call) error {
 }
 
 // Confirm implements server.Node. Nobody changes the users.
-func (f *frontEnd) Confirm(machine.Consistency) error { return nil }
+func (f *frontEnd) Confirm(batch.Consistency) error { return nil }
 
 // Status implements server.Node.
 func (f *frontEnd) Status() replica.Status { return *f.Recent() }

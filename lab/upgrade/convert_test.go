@@ -16,7 +16,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/lab/cluster"
 	"redoubt/raft"
-	"redoubt/replica/machine"
+	"redoubt/replica/applier"
 	"redoubt/resp"
 	"redoubt/wal"
 )
@@ -110,7 +110,7 @@ func momentsOf(t *testing.T, dir string) map[uint64]moment {
 		store, err = fsm.Restore(payload, fsm.Config{})
 		must(t, err)
 	}
-	moments, player := map[uint64]moment{}, machine.NewApplier(store, raft.SnapshotMeta{}, 0, machine.ApplierHooks{})
+	moments, player := map[uint64]moment{}, applier.New(store, raft.SnapshotMeta{}, 0, applier.Hooks{})
 	for _, e := range entries {
 		must(t, player.Replay(e))
 		moments[e.Index] = moment{store.Hash(), store.Date()}
@@ -223,8 +223,8 @@ func wantContents(t *testing.T, version, dir string) {
 	for _, e := range entries {
 		_, isPiece := fsm.EntryPiece(e.Data)
 		has["a piece"] = has["a piece"] || isPiece
-		has["a checkpoint"] = has["a checkpoint"] || machine.IsCheckpoint(e)
-		has["a tail"] = machine.IsCommands(e) && e.Index > found.HardState.Commit
+		has["a checkpoint"] = has["a checkpoint"] || applier.IsCheckpoint(e)
+		has["a tail"] = applier.IsCommands(e) && e.Index > found.HardState.Commit
 	}
 	for _, want := range map[string][]string{
 		"killed": {"no snapshot", "a checkpoint"}, "stopped": {"a full snapshot", "a checkpoint"},

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/replica/batch"
 	"redoubt/replica/changes"
-	"redoubt/replica/machine"
 	"redoubt/resp"
 )
 
@@ -37,7 +37,7 @@ type changesRequest struct {
 func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) *problem {
 	user, p := s.authorizeKey(r)
 	if p == nil {
-		user, p = s.authorizeConfirmed(r, machine.ReadsLinearizable)
+		user, p = s.authorizeConfirmed(r, batch.ReadsLinearizable)
 	}
 	if p == nil {
 		p = fromError(s.config.Server.MayReadChanges(user, []int{0}))

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"redoubt/fsm/acl"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/server"
 )
 
@@ -30,7 +30,7 @@ func (s *Server) authorizeKey(r *http.Request) (user uint64, p *problem) {
 
 // authorizeConfirmed repeats the login of a request when the node knows the users that a read with this
 // consistency would see. Rights must be checked afterwards.
-func (s *Server) authorizeConfirmed(r *http.Request, reads machine.Consistency) (user uint64, p *problem) {
+func (s *Server) authorizeConfirmed(r *http.Request, reads batch.Consistency) (user uint64, p *problem) {
 	if err := s.config.Server.Confirm(reads); err != nil {
 		return 0, fromError(err)
 	}
@@ -60,7 +60,7 @@ func (s *Server) authorizeAction(r *http.Request, name string, command ...string
 	}
 	user, p := s.authorizeByPassword(r)
 	if p == nil {
-		user, p = s.authorizeConfirmed(r, machine.ReadsLinearizable)
+		user, p = s.authorizeConfirmed(r, batch.ReadsLinearizable)
 	}
 	if p == nil {
 		p = fromError(s.config.Server.May(user, command...))

@@ -12,7 +12,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 	"redoubt/server"
 )
@@ -51,7 +51,7 @@ func (s *Server) serveKey(w http.ResponseWriter, r *http.Request, escapedKey str
 	if p == nil && (user != 0 || !s.config.Server.IsCurrent()) {
 		reads := q.reads
 		if q.writes() {
-			reads = machine.ReadsLinearizable
+			reads = batch.ReadsLinearizable
 		}
 		user, p = s.authorizeConfirmed(r, reads)
 	}
@@ -84,7 +84,7 @@ func (s *Server) getKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *
 	var version []fsm.Watch
 	expiry := q.command("PEXPIRETIME")
 	expiry.User = acl.Node
-	b := machine.NewBatch()
+	b := batch.New()
 	b.Commands = []fsm.Command{q.watch(&version), q.command("GET"), expiry}
 	if p := s.submit(w, r, q, b); p != nil {
 		return p
@@ -204,7 +204,7 @@ func allow(w http.ResponseWriter, deadline time.Time) {
 func (s *Server) execute(
 	w http.ResponseWriter, r *http.Request, q *keyRequest, commands ...fsm.Command,
 ) ([]resp.Value, *problem) {
-	b := machine.NewBatch()
+	b := batch.New()
 	b.Commands = commands
 	if p := s.submit(w, r, q, b); p != nil {
 		return nil, p
@@ -214,7 +214,7 @@ func (s *Server) execute(
 
 // submit runs a batch. Afterwards the client gets the full time to receive the response, because the
 // batch may have been executed.
-func (s *Server) submit(w http.ResponseWriter, r *http.Request, q *keyRequest, b *machine.Batch) *problem {
+func (s *Server) submit(w http.ResponseWriter, r *http.Request, q *keyRequest, b *batch.Batch) *problem {
 	ctx, cancel := context.WithTimeout(r.Context(), pauseTimeout)
 	defer cancel()
 	// A read deadline that expires meanwhile would cancel the context of r.

@@ -12,7 +12,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
 	"redoubt/fsm/registry"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
@@ -22,7 +22,7 @@ type keyRequest struct {
 	key    []byte
 	db     int
 	method string
-	reads  machine.Consistency
+	reads  batch.Consistency
 	ttl    string // options of SET: "PX 1500", "KEEPTTL" or ""
 
 	// Conditions; at most one of the first three for a write.
@@ -54,9 +54,9 @@ func (s *Server) parseKeyRequest(r *http.Request, escapedKey string) (*keyReques
 		case name != "consistency" || q.writes():
 			p = badRequest("%s has no parameter %q", q.method, name)
 		case value == "linearizable":
-			q.reads = machine.ReadsLinearizable
+			q.reads = batch.ReadsLinearizable
 		case value == "local":
-			q.reads = machine.ReadsLocal
+			q.reads = batch.ReadsLocal
 		default:
 			p = badRequest("consistency: %q is neither linearizable nor local", value)
 		}

@@ -15,7 +15,7 @@ import (
 	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/replica"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 	"redoubt/server"
 	"redoubt/server/config"
@@ -232,7 +232,7 @@ func (u unsized) Len() {} // hides the length from net/http
 func TestOutcomes(t *testing.T) {
 	full := start(t, options{})
 	full.do("PUT", "/v1/keys/a", "x")
-	limit := machine.NewBatch()
+	limit := batch.New()
 	args := [][]byte{[]byte("REDOUBT"), []byte("SET"), []byte("maxmemory"), []byte("1")}
 	spec, _ := registry.Commands.Resolve(args)
 	limit.Commands = []fsm.Command{{Proto: 2, Spec: spec, Args: args}}

@@ -6,14 +6,14 @@ import (
 	"net/http"
 
 	"redoubt/raft"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 )
 
 // serveSlowlog handles GET /v1/slowlog. It is SLOWLOG GET for any member.
 func (s *Server) serveSlowlog(w http.ResponseWriter, r *http.Request) *problem {
 	q, query, p := s.authorizeQuery(r, "node")
 	if p == nil {
-		q.user, p = s.authorizeConfirmed(r, machine.ReadsLinearizable) // also the default user may have lost the right
+		q.user, p = s.authorizeConfirmed(r, batch.ReadsLinearizable) // also the default user may have lost the right
 	}
 	if p == nil {
 		p = fromError(s.config.Server.May(q.user, "SLOWLOG", "GET"))

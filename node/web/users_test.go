@@ -8,7 +8,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
 	"redoubt/fsm/registry"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 )
 
 // setUser changes a user of the node and of the server.
@@ -19,7 +19,7 @@ func (p *port) setUser(name, rules string) {
 		args = append(args, []byte(rule))
 	}
 	spec, _ := registry.Commands.Resolve(args)
-	b := machine.NewBatch()
+	b := batch.New()
 	b.Commands = []fsm.Command{{Proto: 2, Spec: spec, Args: args}}
 	if err := p.node.Execute(b); err != nil || string(b.Reply) != "+OK\r\n" {
 		p.t.Fatalf("%s, %v", b.Reply, err)

@@ -11,7 +11,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
-	"redoubt/replica/machine"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
@@ -42,13 +42,13 @@ const (
 func (s *Server) authorizeQuery(r *http.Request, names ...string) (*keyRequest, map[string]string, *problem) {
 	user, p := s.authorizeKey(r)
 	if p == nil && (user != 0 || !s.config.Server.IsCurrent()) {
-		user, p = s.authorizeConfirmed(r, machine.ReadsLinearizable)
+		user, p = s.authorizeConfirmed(r, batch.ReadsLinearizable)
 	}
 	if p != nil {
 		return nil, nil, p
 	}
 	query, p := parameters(r)
-	q := &keyRequest{user: user, key: []byte(query["key"]), method: r.Method, reads: machine.ReadsLinearizable}
+	q := &keyRequest{user: user, key: []byte(query["key"]), method: r.Method, reads: batch.ReadsLinearizable}
 	for name, value := range query {
 		switch {
 		case p != nil:
@@ -89,7 +89,7 @@ func (s *Server) withView(
 	s.config.Server.Heap().Admit(pageBytes, displaced(r))
 	var failure any
 	v := &view{keyRequest: q, server: s}
-	b := machine.NewBatch()
+	b := batch.New()
 	b.Commands = []fsm.Command{q.command("TYPE")}
 	b.Commands[0].User = acl.Node
 	b.View = func(store *fsm.Store) {

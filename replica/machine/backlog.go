@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"redoubt/fsm"
+	"redoubt/replica/batch"
 )
 
 // Each member must apply what is in the log. Clients that repeat a slow write after their timeout would add such work
@@ -13,7 +14,7 @@ import (
 //
 // Only the writes of this node count. Otherwise the clients of other nodes could hold its own back for ever.
 //
-// Of many slow writes, the leader executes only the first ones (see maxExecutionDelayMs). Their clients get their
+// Of many slow writes, the leader executes only the first ones (applier/ahead.go). Their clients get their
 // replies first, and would be the first again. So new writes wait a moment for the postponed ones, and those keep their
 // order.
 
@@ -49,9 +50,10 @@ func (m *Machine) awaitsPostponed() bool { return m.upMs() < m.backlog.returnEnd
 
 // sortPostponedFirst puts postponed batches first, the oldest in front. The others keep their order at the end,
 // because their postponedAt-1 wraps around to the highest number.
-func sortPostponedFirst(batches []*Batch) {
-	if slices.ContainsFunc(batches, func(b *Batch) bool { return b.postponedAt > 0 }) {
-		slices.SortStableFunc(batches, func(a, b *Batch) int { return cmp.Compare(a.postponedAt-1, b.postponedAt-1) })
+func sortPostponedFirst(batches []*batch.Batch) {
+	if slices.ContainsFunc(batches, func(b *batch.Batch) bool { return b.PostponedAt > 0 }) {
+		byEntry := func(a, b *batch.Batch) int { return cmp.Compare(a.PostponedAt-1, b.PostponedAt-1) }
+		slices.SortStableFunc(batches, byEntry)
 	}
 }
 
@@ -79,8 +81,8 @@ func (m *Machine) watchBacklog() {
 		return
 	}
 	for _, held := range m.waiting {
-		if !held.isGivenUp(m.upMs()) {
-			held.deadlineMs = max(held.deadlineMs, m.upMs()+m.limits.TimeoutMs)
+		if !held.IsGivenUp(m.upMs()) {
+			held.DeadlineMs = max(held.DeadlineMs, m.upMs()+m.limits.TimeoutMs)
 		}
 	}
 }

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"redoubt/internal/slow"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 )
 
 func TestWritesWaitOutsideTheLogWhileTheApplierIsLate(t *testing.T) {
 	n := newAlone(t)
-	var queued []ApplyItem
+	var queued []applier.Item
 	stall := func(ms int64) {
 		for range ms / 10 {
 			n.UpMicros += 10_000
@@ -45,10 +47,10 @@ func TestACrowdOfLongWritesStarvesNobody(t *testing.T) {
 	slow.Test(t)
 	const clients, rounds, slowWrite = 150, 16, "EVAL for--[[]]i=1,(1e5)do--[[]]end 0"
 	n := newAlone(t)
-	n.applier.hooks.NowMs = n.upMs
-	n.applier.store.OnPoll(func(bool) { n.UpMicros += 20_000 })
+	n.applier.Hooks.NowMs = n.upMs
+	n.applier.Store().OnPoll(func(bool) { n.UpMicros += 20_000 })
 	n.limits.TimeoutMs = 1 << 30
-	batches, replies := make([]*Batch, clients), make([]int, clients)
+	batches, replies := make([]*batch.Batch, clients), make([]int, clients)
 	for i := range batches {
 		batches[i] = batchOf(slowWrite)
 		n.Submit(batches[i])
@@ -56,8 +58,8 @@ func TestACrowdOfLongWritesStarvesNobody(t *testing.T) {
 	for range rounds {
 		n.NowMs, n.UpMicros = n.NowMs+900, n.UpMicros+1000*postponedReturnMs
 		n.rest()
-		var postponed []*Batch
-		byAnswer := func(a, b *Batch) int { return cmp.Compare(a.Index, b.Index) }
+		var postponed []*batch.Batch
+		byAnswer := func(a, b *batch.Batch) int { return cmp.Compare(a.Index, b.Index) }
 		for _, b := range slices.SortedFunc(slices.Values(batches), byAnswer) {
 			switch i := slices.Index(batches, b); {
 			case !b.Answered():

@@ -6,6 +6,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 )
 
@@ -19,7 +20,7 @@ type waiters struct {
 	// its answer. With one entry for each, a cluster that is slow would get more entries than it can commit, for ever.
 	// And a long value would go to each client of a crowd that has left, and come back.
 	later []fsm.Command
-	sent  *Batch
+	sent  *batch.Batch
 	// mayWaitUntilMs is the deadline of the newest blocking command. Until then its client may wait
 	// although nodes does not say so yet.
 	mayWaitUntilMs int64
@@ -48,7 +49,7 @@ func (m *Machine) sendGone() {
 		w.sent = nil
 	}
 	if w.sent == nil && len(w.later) > 0 {
-		w.sent = NewBatch()
+		w.sent = batch.New()
 		w.sent.Commands, w.later = w.later, nil
 		w.sent.Prepare()
 		m.Submit(w.sent)
@@ -56,9 +57,9 @@ func (m *Machine) sendGone() {
 }
 
 // submitted records a batch that ends with a blocking command.
-func (w *waiters) submitted(b *Batch) {
+func (w *waiters) submitted(b *batch.Batch) {
 	if n := len(b.Commands); n > 0 && b.Commands[n-1].Waiting != nil {
-		w.mayWaitUntilMs = b.deadlineMs
+		w.mayWaitUntilMs = b.DeadlineMs
 	}
 }
 
@@ -111,73 +112,4 @@ func (m *Machine) tickWaiters() {
 			}
 		}
 	}
-}
-
-// This file handles batches whose last command is blocked, see fsm.Waiting.
-
-// Served is what an entry has done for a blocking command. A connection that uses Reply must call Node.Replied.
-type Served struct {
-	Since uint64 // the log index at which the client began to wait
-	Index uint64 // of the entry that has served the client
-	// Reply is fsm.Store.FinalReply. It belongs to the state; do not change it. nil: send the command again.
-	Reply []byte
-	// ExpectedBytes is fsm.Woken.ExpectedBytes.
-	ExpectedBytes int
-}
-
-// waits records whether the last command of a batch is blocked.
-func (a *Applier) waits(b *Batch, w *fsm.Wait) {
-	if last := b.Commands[len(b.Commands)-1].Waiting; last != nil {
-		delete(a.waiting, last.Since)
-	}
-	b.Wait = waitOf(b, w)
-	if b.Wait != nil {
-		a.waiting[b.Wait.Since] = b.Wake
-	}
-}
-
-// waitOf returns how the last command of a batch waits, or nil. w is from the result of the batch.
-func waitOf(b *Batch, w *fsm.Wait) *fsm.Wait {
-	if len(b.Commands) == 0 || b.Commands[len(b.Commands)-1].Waiting == nil {
-		return nil
-	}
-	return w
-}
-
-// waitsLate records a client of this node that waits in the state although it already got an
-// answer, because its timeout had ended.
-func (a *Applier) waitsLate(entry []byte, w *fsm.Wait) {
-	if w != nil {
-		if o, _ := fsm.EntryOrigin(entry); o.Boot == a.boot {
-			a.unanswered = append(a.unanswered, w.Since)
-		}
-	}
-}
-
-// wakeClient wakes a client, if it waits at this node. It gets nil if there is nothing to tell it.
-func (a *Applier) wakeClient(served Served) {
-	wake := a.waiting[served.Since]
-	delete(a.waiting, served.Since)
-	switch {
-	case wake == nil:
-	case served.Reply == nil && served.ExpectedBytes == 0:
-		wake(nil)
-	default:
-		wake(new(served))
-	}
-}
-
-// wakeAllAfterSnapshot is called when a snapshot has replaced the state. All waiting clients of this node
-// send their commands again. The snapshot may contain other waiters of this node whose clients
-// already got an answer. These are added to unanswered.
-func (a *Applier) wakeAllAfterSnapshot() {
-	for _, since := range a.store.WaitingSince(a.boot) {
-		if a.waiting[since] == nil {
-			a.unanswered = append(a.unanswered, since)
-		}
-	}
-	for _, since := range slices.Sorted(maps.Keys(a.waiting)) {
-		a.waiting[since](nil)
-	}
-	clear(a.waiting)
 }

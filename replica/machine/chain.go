@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"redoubt/fsm"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
@@ -25,65 +27,17 @@ import (
 //
 // A batch that fails leaves its chain, and the others go on. That is what a connection does without a chain, too.
 
-// Chain orders the batches of one connection. The zero value is ready. The connection must not use a chain again after
-// one of its batches had postponed commands.
-type Chain struct {
-	// Only the machine uses these.
-	queue []*Batch // in order; they have no answer, and the applier has not got them
-	seq   uint64   // of the newest proposal; 0: none
-
-	// Only the applier uses these.
-	isCut       bool
-	heldIndex   uint64 // of its newest heldRead; later reads do not overtake that
-	excessBytes int    // by which the recent replies are longer than fsm.ReservedReplyBytes each
-}
-
-// maxExcessBytes lets a chain have a long reply now and then.
-const maxExcessBytes = 64 << 10
-
-// hasLongReplies reports whether later reads get views. Their replies then take memory only when the connection wants
-// them.
-func (c *Chain) hasLongReplies() bool { return c.excessBytes > maxExcessBytes }
-
-// link is the place of a batch in its chain.
-type link struct {
-	isQueued bool
-	// isStagedRead: it has no writes, but an entry. So the machine treats it as a write.
-	isStagedRead bool
-	isLost       bool            // its proposal is certainly not in the log
-	group        *ConfirmedReads // the newest one that has got the read
-}
-
-func (b *Batch) joinChain() {
-	b.Chain.queue, b.link.isQueued = append(b.Chain.queue, b), true
-}
-
-func (b *Batch) leaveChain() {
-	if b.link.isQueued {
-		i := slices.Index(b.Chain.queue, b)
-		b.Chain.queue, b.link.isQueued = slices.Delete(b.Chain.queue, i, i+1), false
-	}
-}
-
-// earlier returns the batches before b that the machine still has.
-func (b *Batch) earlier() []*Batch {
-	if !b.link.isQueued {
-		return nil
-	}
-	return b.Chain.queue[:slices.Index(b.Chain.queue, b)]
-}
-
-func isRead(b *Batch) bool { return !b.HasWrites() }
+func isRead(b *batch.Batch) bool { return !b.HasWrites() }
 
 // mayProposeInChain applies rules 1 and 5. After false, the batch waits again or is on its way back.
-func (m *Machine) mayProposeInChain(b *Batch) bool {
-	wasProposed, earlier := b.seq != 0, b.earlier()
-	isUnproposed := func(e *Batch) bool { return e.HasWrites() && e.seq == 0 }
+func (m *Machine) mayProposeInChain(b *batch.Batch) bool {
+	wasProposed, earlier := b.Proposal.Seq != 0, b.Earlier()
+	isUnproposed := func(e *batch.Batch) bool { return e.HasWrites() && e.Proposal.Seq == 0 }
 	switch {
 	case wasProposed && len(earlier) == 0: // not sooner, or the cut would return reads that precede an executed write
-		b.link.isLost = true
-		b.leaveChain()
-		m.fx.Apply = append(m.fx.Apply, LocalRead{b})
+		b.Link.IsLost = true
+		b.LeaveChain()
+		m.fx.Apply = append(m.fx.Apply, applier.LocalRead{Batch: b})
 	case wasProposed, slices.ContainsFunc(earlier, isUnproposed):
 		m.waiting = append(m.waiting, b)
 	case m.Leads() && !m.stageReads(earlier):
@@ -95,7 +49,7 @@ func (m *Machine) mayProposeInChain(b *Batch) bool {
 }
 
 // stageReads gives each read among the batches of a chain an entry. It returns false if the leader takes none now.
-func (m *Machine) stageReads(batches []*Batch) bool {
+func (m *Machine) stageReads(batches []*batch.Batch) bool {
 	for _, b := range batches {
 		if isRead(b) {
 			if !m.stageRead(b) {
@@ -109,58 +63,58 @@ func (m *Machine) stageReads(batches []*Batch) bool {
 
 // stagesBehindWrite gives a read an entry at once if it follows a write of its chain that is not committed. Another
 // write is then likely to come soon, and the read would wait for a whole commit from that moment on.
-func (m *Machine) stagesBehindWrite(b *Batch) bool {
-	earlier := b.earlier()
-	isUnproposed := func(e *Batch) bool { return e.seq == 0 }
-	isOpenWrite := func(e *Batch) bool { return !e.link.isStagedRead }
+func (m *Machine) stagesBehindWrite(b *batch.Batch) bool {
+	earlier := b.Earlier()
+	isUnproposed := func(e *batch.Batch) bool { return e.Proposal.Seq == 0 }
+	isOpenWrite := func(e *batch.Batch) bool { return !e.Link.IsStagedRead }
 	return slices.ContainsFunc(earlier, isOpenWrite) && !slices.ContainsFunc(earlier, isUnproposed) && m.stageRead(b)
 }
 
 // stageRead refuses a read if a former leader has got a later write of its chain. That write may still be committed.
-func (m *Machine) stageRead(b *Batch) bool {
-	later := b.Chain.queue[len(b.earlier())+1:]
-	if slices.ContainsFunc(later, func(l *Batch) bool { return l.seq != 0 }) {
+func (m *Machine) stageRead(b *batch.Batch) bool {
+	later := b.Chain.Queue[len(b.Earlier())+1:]
+	if slices.ContainsFunc(later, func(l *batch.Batch) bool { return l.Proposal.Seq != 0 }) {
 		return false
 	}
 	entry := fsm.NewSuccessorEntry(nil)
-	fsm.SetPredecessor(entry, b.Chain.seq)
+	fsm.SetPredecessor(entry, b.Chain.Seq)
 	if m.unconfirmed() || m.proposeEntry(entry) != nil {
 		return false
 	}
-	b.entry, b.link.isStagedRead = entry, true
+	b.Entry, b.Link.IsStagedRead = entry, true
 	m.awaitCommit(b)
 	return true
 }
 
 // namePredecessor is called just before the proposal of a batch.
-func (m *Machine) namePredecessor(b *Batch) {
-	predecessor := b.Chain.seq
-	if slices.ContainsFunc(b.earlier(), isRead) {
+func (m *Machine) namePredecessor(b *batch.Batch) {
+	predecessor := b.Chain.Seq
+	if slices.ContainsFunc(b.Earlier(), isRead) {
 		_ = m.proposeEntry(fsm.AppendEntry(nil, nil)) // if the leader refuses it, the state postpones the write
 		if predecessor == 0 {
 			predecessor = m.seq
 		}
 	}
-	fsm.SetPredecessor(b.entry, predecessor)
+	fsm.SetPredecessor(b.Entry, predecessor)
 }
 
 // handOverEarlierReads applies rule 3, before the applier gets the entry of a batch. If the proposal before that entry
 // is missing, the state postpones the entry, and the reads need not hurry.
-func (m *Machine) handOverEarlierReads(b *Batch) {
-	for m.losses.committed+1 == b.seq && len(b.earlier()) > 0 && isRead(b.Chain.queue[0]) {
-		read := b.Chain.queue[0]
+func (m *Machine) handOverEarlierReads(b *batch.Batch) {
+	for m.losses.committed+1 == b.Proposal.Seq && len(b.Earlier()) > 0 && isRead(b.Chain.Queue[0]) {
+		read := b.Chain.Queue[0]
 		m.withdrawRead(read)
-		read.leaveChain()
-		m.fx.Apply = append(m.fx.Apply, LocalRead{read})
+		read.LeaveChain()
+		m.fx.Apply = append(m.fx.Apply, applier.LocalRead{Batch: read})
 	}
-	b.leaveChain()
+	b.LeaveChain()
 }
 
 // withdrawRead removes a read from the list in which it waits.
-func (m *Machine) withdrawRead(b *Batch) {
-	isIt := func(other *Batch) bool { return other == b }
-	if g := b.link.group; g != nil && slices.Contains(g.Batches, b) {
-		g.Batches = slices.DeleteFunc(g.Batches, isIt)
+func (m *Machine) withdrawRead(b *batch.Batch) {
+	isIt := func(other *batch.Batch) bool { return other == b }
+	if g := b.Link.Group; g != nil && slices.Contains(*g, b) {
+		*g = slices.DeleteFunc(*g, isIt)
 		return
 	}
 	m.waiting = slices.DeleteFunc(m.waiting, isIt)
@@ -170,33 +124,33 @@ func (m *Machine) withdrawRead(b *Batch) {
 
 // answerUncertain answers a batch whose entry may still be committed. Nobody will notice that commit, so the earlier
 // reads of its chain fail too.
-func (m *Machine) answerUncertain(b *Batch, why string) {
-	for _, earlier := range slices.Clone(b.earlier()) {
+func (m *Machine) answerUncertain(b *batch.Batch, why string) {
+	for _, earlier := range slices.Clone(b.Earlier()) {
 		if isRead(earlier) {
 			m.withdrawRead(earlier)
 			earlier.Fail(resp.ErrTryAgain)
 		}
 	}
-	b.uncertain(why)
+	b.FailUncertain(why)
 }
 
 // handOverReads passes confirmed reads to the applier. By rule 2, some may have to stay in their group.
-func (m *Machine) handOverReads(g *ConfirmedReads) (isDone bool) {
+func (m *Machine) handOverReads(g *readGroup) (isDone bool) {
 	if !g.hasChains {
-		m.fx.Apply = append(m.fx.Apply, g)
+		m.fx.Apply = append(m.fx.Apply, &g.ConfirmedReads)
 		return true
 	}
-	var due []*Batch
-	g.Batches = slices.DeleteFunc(g.Batches, func(b *Batch) bool {
-		if b.link.isQueued && b.Chain.queue[0] != b {
+	var due []*batch.Batch
+	g.Batches = slices.DeleteFunc(g.Batches, func(b *batch.Batch) bool {
+		if b.Link.IsQueued && b.Chain.Queue[0] != b {
 			return false
 		}
-		b.leaveChain()
+		b.LeaveChain()
 		due = append(due, b)
 		return true
 	})
 	if len(due) > 0 {
-		m.fx.Apply = append(m.fx.Apply, &ConfirmedReads{Batches: due, ByLease: g.ByLease})
+		m.fx.Apply = append(m.fx.Apply, &applier.ConfirmedReads{Batches: due, ByLease: g.ByLease})
 	}
 	return len(g.Batches) == 0
 }
@@ -205,48 +159,9 @@ func (m *Machine) handOverReads(g *ConfirmedReads) (isDone bool) {
 func (m *Machine) extendChainedReads() {
 	for _, g := range m.reads.confirmed {
 		for _, b := range g.Batches {
-			if b.link.isQueued {
-				b.deadlineMs = max(b.deadlineMs, b.Chain.queue[0].deadlineMs)
+			if b.Link.IsQueued {
+				b.DeadlineMs = max(b.DeadlineMs, b.Chain.Queue[0].DeadlineMs)
 			}
 		}
-	}
-}
-
-// readInChain applies rules 4 and 5.
-func (a *Applier) readInChain(b *Batch) {
-	chain := b.Chain
-	chain.isCut = chain.isCut || b.link.isLost
-	isAnswered := false
-	a.seed++
-	if !chain.isCut && a.HasOpenRounds() {
-		a.readAheadInChain(b)
-		return
-	}
-	if !chain.isCut && !chain.hasLongReplies() {
-		isAnswered = b.read(a.store, a.seed, fsm.ReadLimits{Steps: int64(a.MaxReadSteps), MayNotWait: true}).isAnswered
-		a.store.ForgetMissing()
-	}
-	if !isAnswered {
-		b.postpone(len(b.Commands))
-	}
-	a.endInChain(b)
-	b.finish()
-}
-
-func setNeedsView(commands []fsm.Command, needsView bool) {
-	for i := range commands {
-		commands[i].NeedsView = needsView
-	}
-}
-
-// endInChain gives the postponed reads of a batch their views, unless the later batches return too.
-func (a *Applier) endInChain(b *Batch) {
-	chain := b.Chain
-	if !chain.hasLongReplies() {
-		chain.excessBytes = max(0, chain.excessBytes+len(b.Reply)-len(b.Commands)*fsm.ReservedReplyBytes)
-	}
-	if b.HasNext() && !chain.isCut {
-		a.store.Settle(b.whole[len(b.Commands):])
-		b.appliedMs = a.UpMs
 	}
 }

@@ -6,23 +6,25 @@ import (
 	"testing"
 
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 )
 
 // chainScene is a follower of n2 that has got one batch of a chain for each line. The leader answers no read.
 type chainScene struct {
 	*Machine
-	lines     map[*Batch]string
-	batches   []*Batch
+	lines     map[*batch.Batch]string
+	batches   []*batch.Batch
 	forwarded [][]byte // in the order of their numbers
 }
 
 func newChainScene(lines ...string) *chainScene {
-	s := &chainScene{lines: map[*Batch]string{}}
+	s := &chainScene{lines: map[*batch.Batch]string{}}
 	s.Machine = machineOf(raft.State{HardState: raft.HardState{Term: 5}, Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	hear(s.Machine, "n2", 6, raft.Message{Type: raft.MsgHeartbeat})
 	rest(s.Machine)
-	chain := new(Chain)
+	chain := new(batch.Chain)
 	for _, line := range lines {
 		b := batchOf(line)
 		b.Chain = chain
@@ -47,9 +49,9 @@ func (s *chainScene) commit(seqs ...int) string {
 	var got []string
 	for _, item := range rest(s.Machine).Apply {
 		switch it := item.(type) {
-		case *ApplyEntry:
+		case *applier.ApplyEntry:
 			got = append(got, s.lines[it.Batch])
-		case LocalRead:
+		case applier.LocalRead:
 			got = append(got, s.lines[it.Batch])
 		}
 	}
@@ -68,10 +70,10 @@ func TestEmptyEntryConfirmsTheReadBeforeAWrite(t *testing.T) {
 
 func TestLostWriteReturnsOnlyAfterTheEarlierBatches(t *testing.T) {
 	s := newChainScene("GET a", "INCR a", "INCR lost")
-	refusal := peer.ReplicaMessage{Type: peer.MsgForwardReply, ID: s.batches[2].seq, Boot: s.Boot(), Reject: true}
+	refusal := peer.ReplicaMessage{Type: peer.MsgForwardReply, ID: s.batches[2].Proposal.Seq, Boot: s.Boot(), Reject: true}
 	deliver(s.Machine, "n2", 0, peer.Message{Replica: refusal})
 	s.Tick()
-	if items := rest(s.Machine).Apply; slices.Contains(items, ApplyItem(LocalRead{s.batches[2]})) {
+	if items := rest(s.Machine).Apply; slices.Contains(items, applier.Item(applier.LocalRead{Batch: s.batches[2]})) {
 		t.Fatal("it cuts the chain before the read, which would then run after INCR a")
 	}
 	if got := s.commit(1, 2); got != ", GET a, INCR a, INCR lost" {
@@ -96,7 +98,7 @@ func TestReadWaitsAsLongAsTheWriteBeforeIt(t *testing.T) {
 	s := newChainScene("INCR a", "GET a")
 	hear(s.Machine, "n2", 6, raft.Message{Type: raft.MsgHeartbeat})
 	s.confirmed([]raft.ReadState{{ID: s.reads.id}}, nil)
-	s.batches[0].deadlineMs += 2 * s.limits.TimeoutMs // as behind a long script
+	s.batches[0].DeadlineMs += 2 * s.limits.TimeoutMs // as behind a long script
 	s.UpMicros += 2 * s.limits.TimeoutMs * 1000
 	s.expire()
 	if s.batches[1].Answered() {

@@ -7,6 +7,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
 	"redoubt/replica/peer"
 )
 
@@ -267,7 +268,7 @@ func (m *Machine) expireKeys() {
 
 // continueExpiry adds the next entry at once if the applier has left keys that are due, and has applied the
 // entry before. So writes of clients come in between. If nothing was removed, it waits for the next tick.
-func (m *Machine) continueExpiry(a *Applied) {
+func (m *Machine) continueExpiry(a *applier.Applied) {
 	if a.ExpiryMs == 0 || a.ExpiryMs > a.DateMs || uint64(a.MemoryBytes) == m.memory.data.used || !m.Leads() {
 		return
 	}

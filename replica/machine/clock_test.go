@@ -8,6 +8,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
 	"redoubt/replica/peer"
 )
 
@@ -39,7 +40,7 @@ func TestIdleLeaderRemovesKeys(t *testing.T) {
 func TestKeysExpireWhileTheLeadersApplierIsLate(t *testing.T) {
 	for _, reads := range []bool{true, false} {
 		n := newAlone(t)
-		n.applier.hooks.Applied = func(Applied) {}
+		n.applier.Hooks.Applied = func(applier.Applied) {}
 		n.want("SET k v PX 100", "+OK\r\n")
 		n.NowMs += 101
 		n.UpMicros += 101_000
@@ -236,7 +237,7 @@ func TestSingleNodeFollowsItsClock(t *testing.T) {
 
 func TestNewLeaderContinuesFromTheLog(t *testing.T) {
 	n := newAlone(t)
-	n.AppliedTo(Applied{Index: n.applied, DateIndex: n.applied, DateMs: n.NowMs + 2000})
+	n.AppliedTo(applier.Applied{Index: n.applied, DateIndex: n.applied, DateMs: n.NowMs + 2000})
 	n.UpMicros += 1e6
 	if got := n.logAheadMs(); got != 2900 {
 		t.Errorf("the next entry is %d ms ahead of the clock, want 2900", got)

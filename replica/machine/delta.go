@@ -1,8 +1,6 @@
 package machine
 
-import (
-	"redoubt/raft"
-)
+import "redoubt/raft"
 
 // A full snapshot of a large state takes long, so it must be rare. In between, a node writes deltas, which have only
 // the changed keys. So a crash replays little. A delta cuts the log, but frees no values.

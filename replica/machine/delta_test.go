@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"redoubt/raft"
+	"redoubt/replica/applier"
 )
 
 // large is a node whose full snapshot takes 80,000 bytes. Its snapshots end at once.
@@ -18,8 +19,8 @@ type large struct {
 func newLarge(t *testing.T) *large {
 	n := &large{alone: newAlone(t), deltaBytes: 18_000}
 	n.limits.SnapshotBytes, n.SnapshotFileBytes = 2000, 80_000
-	n.applier.hooks.Drop = func() {}
-	n.applier.hooks.Start = func(job SnapshotJob) {
+	n.applier.Hooks.Drop = func() {}
+	n.applier.Hooks.Start = func(job applier.SnapshotJob) {
 		if job.IsDelta {
 			n.written += "d"
 			n.DeltaDone(job.Run, job.Meta, n.deltaBytes)
@@ -93,7 +94,7 @@ func TestSnapshotIsDueByTheWorkOfTheLog(t *testing.T) {
 	if n.written != "F" {
 		t.Errorf("a script that no replay repeats: %s", n.written)
 	}
-	n.AppliedTo(Applied{Index: n.applied, WorkSteps: 1e7})
+	n.AppliedTo(applier.Applied{Index: n.applied, WorkSteps: 1e7})
 	n.rest()
 	if n.written != "FF" {
 		t.Error(n.written)

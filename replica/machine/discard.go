@@ -1,13 +1,11 @@
 package machine
 
 import (
-	"errors"
 	"slices"
 
-	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
 	"redoubt/replica/peer"
-	"redoubt/resp"
 )
 
 // The old state of a follower may fill its volume, so that the snapshot of the leader has no room. Then it discards
@@ -23,11 +21,6 @@ import (
 
 // ProblemNoState means that the node has discarded its state, and waits for a snapshot.
 const ProblemNoState = "no_state"
-
-// DiscardState deletes the keys and their value files. UpTo is the last entry of the log.
-type DiscardState struct{ UpTo uint64 }
-
-func (DiscardState) isApplyItem() {}
 
 // LacksRoomFor is called for the message of a snapshot that does not fit on the disk. The log that readers hold goes
 // first. The state goes at a later offer, if that helps. loading is the index of the snapshot that the applier loads,
@@ -49,13 +42,13 @@ func (m *Machine) LacksRoomFor(offer raft.Message, fitsWithoutState bool, loadin
 	case m.Stale() || m.unconfirmed(): // its log or its state may be all that is left of something
 	default:
 		m.Discarded(last)
-		m.fx.Apply = append(m.fx.Apply, DiscardState{last})
+		m.fx.Apply = append(m.fx.Apply, applier.DiscardState{UpTo: last})
 	}
 }
 
 // Discarded is for a node that has discarded its state before this start. Call it after Restarted.
 func (m *Machine) Discarded(upTo uint64) {
-	m.discardedUpTo, m.hashes.now = upTo, Checkpoint{}
+	m.discardedUpTo, m.hashes.now = upTo, applier.Checkpoint{}
 	m.snapshot.run++
 	m.snapshot.running, m.snapshot.failed, m.snapshot.headIndex = false, false, 0
 	m.Core.LoseState()
@@ -76,7 +69,7 @@ func (m *Machine) snapshotWithoutState() {
 	s.run++
 	s.running, s.isDelta, s.covered = true, false, 0
 	s.askedIndex, s.headIndex = meta.Index, meta.Index
-	m.fx.Apply = append(m.fx.Apply, BeginSnapshot{Meta: meta, Run: s.run, IsHead: true})
+	m.fx.Apply = append(m.fx.Apply, applier.BeginSnapshot{Meta: meta, Run: s.run, IsHead: true})
 }
 
 // LacksState reports whether the node has discarded its state, and has not got another one.
@@ -112,79 +105,4 @@ func (m *Machine) sendSnapshotAfter(to raft.NodeID, index uint64) bool {
 		return false
 	}
 	return true
-}
-
-func isDiscard(item ApplyItem) bool {
-	_, is := item.(DiscardState)
-	return is
-}
-
-// EndsState reports whether an item discards or replaces the state. The applier may then abandon earlier entries.
-func EndsState(item ApplyItem) bool {
-	_, isInstall := item.(InstallSnapshot)
-	return isInstall || isDiscard(item)
-}
-
-// EndsStateLater reports whether the running round has such an item.
-func (a *Applier) EndsStateLater() bool { return slices.ContainsFunc(a.next, EndsState) }
-
-// discardFirst moves a DiscardState before the other items. Their entries may need the room that it frees.
-func discardFirst(items []ApplyItem) {
-	if i := slices.IndexFunc(items, isDiscard); i > 0 {
-		discard := items[i]
-		copy(items[1:], items[:i])
-		items[0] = discard
-	}
-}
-
-// skips reports whether an item would change or save a state that is discarded.
-func (a *Applier) skips(item ApplyItem) bool {
-	if !a.store.LacksKeys() {
-		return false
-	}
-	switch it := item.(type) {
-	case *ApplyEntry:
-		if it.Batch != nil {
-			it.Batch.uncertain(whyDiscarded)
-		}
-		return true
-	case BeginSnapshot:
-		return !it.IsHead
-	}
-	return false
-}
-
-const whyDiscarded = "the node has deleted its data to make room for a snapshot"
-
-// AbandonEntry ends the entry that runs with a panic, which Round catches. Without such an entry it returns. Only the
-// goroutine of the applier may call it, and an item with EndsState must follow.
-func (a *Applier) AbandonEntry() {
-	if a.isPlaying {
-		a.isAbandoned = true
-		panic(fsm.Interruption(resp.ErrLoading))
-	}
-}
-
-// abandoned lets the rest of a round wait for the end of the state.
-func (a *Applier) abandoned() {
-	a.store.DropKeys()
-	a.index, a.term = a.index-1, a.termBefore // or the feed would pass the entry without its changes
-	a.paused = append(a.paused, a.current)
-	a.isPlaying, a.isAbandoned = false, false
-	a.pauseRestOfRound()
-}
-
-// ErrAbandoned means that a load has ended early, because a discard or a later snapshot follows. ApplierHooks.Load
-// returns it together with a Store that has no keys.
-var ErrAbandoned = errors.New("replica: a later snapshot makes this one useless")
-
-func (a *Applier) pauseRestOfRound() {
-	a.paused = append(a.paused, a.next...)
-	a.current, a.next = nil, nil
-}
-
-func (a *Applier) discard(upTo uint64) error {
-	a.DropSnapshot()
-	a.store.DropKeys()
-	return a.hooks.Discard(upTo)
 }

@@ -7,6 +7,8 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 )
 
@@ -31,7 +33,7 @@ func TestAStateIsDiscardedOnlyIfAMajorityOfOthersHasMore(t *testing.T) {
 	for i, offer := range []raft.Message{offerOf("n2", 2, 12), offerOf("n2", 2, 11), offerOf("n2", 1, 12), offerOf("n3", 2, 12)} {
 		m := behindFollower()
 		m.LacksRoomFor(offer, true, 0)
-		if discards := slices.Contains(rest(m).Apply, ApplyItem(DiscardState{11})); discards != (i == 0) {
+		if discards := slices.Contains(rest(m).Apply, applier.Item(applier.DiscardState{UpTo: 11})); discards != (i == 0) {
 			t.Errorf("%+v of entry %d: %v", offer, offer.Snapshot.Index, discards)
 		}
 	}
@@ -65,7 +67,7 @@ func TestOnlyAStuckLoadIsDiscarded(t *testing.T) {
 			m.Raise(Problem{Name: ProblemNoRoomForValues})
 		}
 		m.LacksRoomFor(offerOf("n2", 2, 30), true, test.load)
-		if slices.Contains(rest(m).Apply, ApplyItem(DiscardState{20})) != test.discards {
+		if slices.Contains(rest(m).Apply, applier.Item(applier.DiscardState{UpTo: 20})) != test.discards {
 			t.Errorf("%+v, stuck is %t: it does the opposite", test.load, test.isStuck)
 		}
 	}
@@ -75,7 +77,7 @@ func TestANodeWithoutAStateOnlyVotes(t *testing.T) {
 	m := behindFollower()
 	m.Discarded(11)
 	b := batchOf("GET k")
-	b.Reads = ReadsLocal
+	b.Reads = batch.ReadsLocal
 	m.Submit(b)
 	entries := []raft.Entry{{Index: 12, Term: 2, Type: raft.EntryNoOp}}
 	hear(m, "n2", 2, raft.Message{Type: raft.MsgAppend, LogIndex: 11, LogTerm: 1, Entries: entries})
@@ -83,7 +85,7 @@ func TestANodeWithoutAStateOnlyVotes(t *testing.T) {
 	hear(m, "n2", 2, offerOf("n2", 2, 11))
 	hear(m, "n2", 2, raft.Message{Type: raft.MsgTimeoutNow})
 	fx := rest(m)
-	head, _ := fx.Apply[0].(BeginSnapshot)
+	head, _ := fx.Apply[0].(applier.BeginSnapshot)
 	if len(fx.Apply) != 1 || !head.IsHead || head.Meta.Index != 11 {
 		t.Errorf("it does more or less than to replace its files: %+v", fx.Apply)
 	}
@@ -107,10 +109,10 @@ func TestANodeWithoutAStateOnlyVotes(t *testing.T) {
 func TestReadsAfterADiscardDoNotSeeAnEmptyState(t *testing.T) {
 	n := newAlone(t)
 	n.want("SET k v", "+OK\r\n")
-	n.applier.hooks.Discard = func(uint64) error { return nil }
-	read, view := batchOf("GET k"), NewBatch()
+	n.applier.Hooks.Discard = func(uint64) error { return nil }
+	read, view := batchOf("GET k"), batch.New()
 	view.View = func(*fsm.Store) {}
-	err := n.applier.Round([]ApplyItem{DiscardState{9}, LocalRead{read}, LocalRead{view}})
+	err := n.applier.Round([]applier.Item{applier.DiscardState{UpTo: 9}, applier.LocalRead{Batch: read}, applier.LocalRead{Batch: view}})
 	if _, hasFailed := view.Failure(); err != nil || !hasFailed || !bytes.HasPrefix(read.Reply, []byte("-LOADING")) {
 		t.Errorf("%v, %v, %q", err, hasFailed, read.Reply)
 	}

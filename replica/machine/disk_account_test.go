@@ -9,6 +9,8 @@ import (
 
 	"redoubt/internal/slow"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
@@ -69,7 +71,7 @@ type volume struct {
 	account    DiskAccount
 	spilled    int64
 	writeSeq   uint64
-	running    *BeginSnapshot
+	running    *applier.BeginSnapshot
 	begun      DiskAccount // when it began
 	snapshots  int
 }
@@ -132,16 +134,16 @@ func (v *volume) perform(fx Effects) {
 	}
 	for _, item := range fx.Apply {
 		switch item := item.(type) {
-		case BeginSnapshot:
+		case applier.BeginSnapshot:
 			v.running, v.begun = &item, v.DiskAccount()
-		case *ApplyEntry:
+		case *applier.ApplyEntry:
 			v.apply(item)
 		}
 	}
 }
 
 // apply lets the data grow up to a third of the volume. Later writes replace older ones.
-func (v *volume) apply(e *ApplyEntry) {
+func (v *volume) apply(e *applier.ApplyEntry) {
 	a := &v.account
 	if b := e.Batch; b != nil {
 		b.Index = e.Entry.Index
@@ -154,7 +156,7 @@ func (v *volume) apply(e *ApplyEntry) {
 			v.spilled += bytes
 		}
 	}
-	v.AppliedTo(Applied{
+	v.AppliedTo(applier.Applied{
 		Index:       e.Entry.Index,
 		MemoryBytes: a.DataBytes, ColdBytes: a.DataBytes - v.snapshotBytesOf(a),
 	})
@@ -182,7 +184,7 @@ func (v *volume) writeSnapshot() {
 
 // send submits commands at the same time. It returns the first refusal, when all have an outcome.
 func (v *volume) send(lines ...string) (refusal string) {
-	var batches []*Batch
+	var batches []*batch.Batch
 	for _, line := range lines {
 		batches = append(batches, batchOf(line))
 		v.Submit(batches[len(batches)-1])
@@ -192,7 +194,7 @@ func (v *volume) send(lines ...string) (refusal string) {
 			v.step()
 		}
 		if refusal == "" {
-			refusal = b.refused
+			refusal = b.Refusal
 		}
 	}
 	return refusal

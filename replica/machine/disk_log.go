@@ -8,6 +8,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/raft"
+	"redoubt/replica/applier"
 	"redoubt/replica/peer"
 )
 
@@ -162,7 +163,7 @@ func (m *Machine) takesBytes(bytes int64, entries []raft.Entry) bool {
 	m.disk.refusedBytes = bytes
 	if m.isLogFull() {
 		a := m.DiskAccount()
-		isFlush := func(e raft.Entry) bool { return isWrite(e) && m.isFlush(e.Data) }
+		isFlush := func(e raft.Entry) bool { return applier.IsWrite(e) && m.isFlush(e.Data) }
 		return a.hasRoomForFlush(bytes) && slices.ContainsFunc(entries, isFlush)
 	}
 	m.disk.refusedBytes = 0

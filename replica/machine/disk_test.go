@@ -10,6 +10,8 @@ import (
 	"redoubt/fsm"
 	"redoubt/internal/slow"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 	"redoubt/resp"
 )
@@ -34,8 +36,8 @@ func TestFollowerForwardsWritesWhileItsLogHasRoom(t *testing.T) {
 		f.Disk(report)
 		f.Submit(b)
 		f.run(10)
-		if string(b.Reply) != test.reply || b.proposed != (test.reply == "") || f.Ready() {
-			t.Errorf("%+v: reply %q, forwarded %v, ready %v", test, b.Reply, b.proposed, f.Ready())
+		if string(b.Reply) != test.reply || b.Proposal.IsSent != (test.reply == "") || f.Ready() {
+			t.Errorf("%+v: reply %q, forwarded %v, ready %v", test, b.Reply, b.Proposal.IsSent, f.Ready())
 		}
 	}
 }
@@ -66,8 +68,8 @@ func TestOnlyWritesThatFreeRoomGoOnWhileTheDiskIsAlmostFull(t *testing.T) {
 		n.Disk(reportOf(test.free, 128<<20))
 		n.Submit(b)
 		n.Flush()
-		if b.proposed != test.isTaken || (b.refused == resp.ErrMisconf) == test.isTaken {
-			t.Errorf("%d bytes, %.20q: reply %q, proposed %v", test.free, test.lines, b.Reply, b.proposed)
+		if b.Proposal.IsSent != test.isTaken || (b.Refusal == resp.ErrMisconf) == test.isTaken {
+			t.Errorf("%d bytes, %.20q: reply %q, proposed %v", test.free, test.lines, b.Reply, b.Proposal.IsSent)
 		}
 	}
 }
@@ -122,9 +124,9 @@ func TestDeletionsLeaveRoomDuringTheWholeCycle(t *testing.T) {
 
 func TestDeletionsGoOnAfterTheSnapshotThatTheyAwait(t *testing.T) {
 	n, report := newAlone(t), reportOf(0, 22<<20)
-	var begun []BeginSnapshot
-	n.applier.hooks.Start = func(job SnapshotJob) { begun = append(begun, job.BeginSnapshot) }
-	n.applier.hooks.Drop = func() {}
+	var begun []applier.BeginSnapshot
+	n.applier.Hooks.Start = func(job applier.SnapshotJob) { begun = append(begun, job.BeginSnapshot) }
+	n.applier.Hooks.Drop = func() {}
 	report.FreeBytes = report.lastBytes() + 6<<20
 	for range 20 {
 		b := batchOf("DEL " + strings.Repeat("k", 900<<10))
@@ -202,7 +204,7 @@ func TestAfterARestartWithoutRoomOnlyDeletionsOfKeysPass(t *testing.T) {
 		n.Disk(report)
 		n.beginCycle()
 		n.snapshot.failed = true
-		n.AppliedTo(Applied{Index: n.applied, MemoryBytes: 120 << 20})
+		n.AppliedTo(applier.Applied{Index: n.applied, MemoryBytes: 120 << 20})
 		n.Disk(report)
 		if _, err := n.roomFor(entryOf(line)); (err == nil) != isTaken {
 			t.Errorf("%s: %v", line, err)
@@ -317,9 +319,9 @@ func TestAReplacedSnapshotDoesNotMakeTheDiskFull(t *testing.T) {
 // The cleaning after a snapshot frees the room for the next one. Before its end, that one would fail.
 func TestADiskThatGetsFullDuringASnapshotAwaitsItsCleaning(t *testing.T) {
 	n := newAlone(t)
-	var begun []BeginSnapshot
-	n.applier.hooks.Start = func(job SnapshotJob) { begun = append(begun, job.BeginSnapshot) }
-	n.applier.hooks.Drop = func() {}
+	var begun []applier.BeginSnapshot
+	n.applier.Hooks.Start = func(job applier.SnapshotJob) { begun = append(begun, job.BeginSnapshot) }
+	n.applier.Hooks.Drop = func() {}
 	n.want("SET k 1", "+OK\r\n")
 	n.RequestSnapshot()
 	n.rest()
@@ -336,15 +338,15 @@ func TestASnapshotPassesPausedEntries(t *testing.T) {
 	n, lacksRoom := newPlayer(t), true
 	n.want("SET k 1", "+OK\r\n")
 	applied := n.applier.Index()
-	var begun []BeginSnapshot
-	hooks := &n.applier.hooks
+	var begun []applier.BeginSnapshot
+	hooks := &n.applier.Hooks
 	hooks.LacksRoom, hooks.Drop = func() bool { return lacksRoom }, func() {}
 	hooks.SnapshotIndex = func() uint64 { return n.snapshot.meta.Index }
-	hooks.Start = func(job SnapshotJob) {
+	hooks.Start = func(job applier.SnapshotJob) {
 		begun = append(begun, job.BeginSnapshot)
 	}
 	write, read := batchOf("SET k 2"), batchOf("GET k")
-	for _, b := range []*Batch{write, read} {
+	for _, b := range []*batch.Batch{write, read} {
 		n.Submit(b)
 		n.rest()
 	}
@@ -356,7 +358,7 @@ func TestASnapshotPassesPausedEntries(t *testing.T) {
 	n.SnapshotDone(begun[0].Run, begun[0].Meta, true)
 	n.rest() // the pause goes on during the cleaning
 	lacksRoom = false
-	n.fx.Apply = append(n.fx.Apply, Spill{})
+	n.fx.Apply = append(n.fx.Apply, applier.Spill{})
 	n.rest()
 	if string(read.Reply) != "$1\r\n2\r\n" || len(begun) != 2 || begun[1].Meta.Index != n.applier.Index() {
 		t.Errorf("after the pause: reply %q, snapshots %+v", read.Reply, begun)
@@ -365,18 +367,18 @@ func TestASnapshotPassesPausedEntries(t *testing.T) {
 
 func TestClientsOfAStuckApplierTimeOut(t *testing.T) {
 	n, lacksRoom := newPlayer(t), true
-	n.applier.hooks.LacksRoom = func() bool { return lacksRoom }
+	n.applier.Hooks.LacksRoom = func() bool { return lacksRoom }
 	write, read := batchOf("SET k 1"), batchOf("GET k")
-	for _, b := range []*Batch{write, read} {
+	for _, b := range []*batch.Batch{write, read} {
 		n.Submit(b)
 		n.rest()
 	}
-	n.applier.ExpireBatches(nil, write.deadlineMs-1)
+	n.applier.ExpireBatches(nil, write.DeadlineMs-1)
 	if write.Answered() || read.Answered() {
 		t.Fatalf("before the timeout: replies %q and %q", write.Reply, read.Reply)
 	}
-	n.applier.ExpireBatches(nil, read.deadlineMs)
-	if !write.unknown || read.refused == "" {
+	n.applier.ExpireBatches(nil, read.DeadlineMs)
+	if !isUncertain(write) || read.Refusal == "" {
 		t.Fatalf("after the timeout: replies %q and %q", write.Reply, read.Reply)
 	}
 	lacksRoom = false
@@ -385,7 +387,7 @@ func TestClientsOfAStuckApplierTimeOut(t *testing.T) {
 
 func TestAnExecutionWaitsForRoomAndReadsPassIt(t *testing.T) {
 	n, lacksRoom := newAlone(t), true
-	n.applier.hooks.LacksRoom = func() bool { return lacksRoom }
+	n.applier.Hooks.LacksRoom = func() bool { return lacksRoom }
 	write := batchOf("SET k 1")
 	n.Submit(write)
 	n.want("GET k", "$-1\r\n")
@@ -393,7 +395,7 @@ func TestAnExecutionWaitsForRoomAndReadsPassIt(t *testing.T) {
 		t.Fatalf("without room, the write has %q", write.Reply)
 	}
 	lacksRoom = false
-	n.fx.Apply = append(n.fx.Apply, Spill{})
+	n.fx.Apply = append(n.fx.Apply, applier.Spill{})
 	n.rest()
 	n.want("GET k", "$1\r\n1\r\n")
 }
@@ -432,7 +434,7 @@ func TestRoomIsReservedForEachPartOfASnapshot(t *testing.T) {
 func TestAnEntryWithoutCommandsPausesIfSomethingExpires(t *testing.T) {
 	n := newPlayer(t)
 	n.want("HSETEX k PX 1000 FIELDS 1 f v", ":1\r\n")
-	n.applier.hooks.LacksRoom = func() bool { return true }
+	n.applier.Hooks.LacksRoom = func() bool { return true }
 	for _, isDue := range []bool{false, true} {
 		n.NowMs, n.UpMicros = n.NowMs+600, n.UpMicros+600_000
 		n.tickClock()
@@ -450,7 +452,7 @@ func TestASlowMemberLeavesRoomToApplyItsLog(t *testing.T) {
 	for m, offer := range map[*Machine]func(last uint64){
 		leader: func(uint64) { leader.Submit(batchOf(line)) },
 		follower: func(last uint64) {
-			entries := []raft.Entry{{Index: last + 1, Term: 1, Type: raft.EntryCommand, Data: batchOf(line).entry}}
+			entries := []raft.Entry{{Index: last + 1, Term: 1, Type: raft.EntryCommand, Data: batchOf(line).Entry}}
 			hear(follower, "n2", 1, raft.Message{
 				Type: raft.MsgAppend, LogIndex: last, LogTerm: min(last, 1), Commit: last + 1, Entries: entries,
 			})
@@ -468,7 +470,7 @@ func TestASlowMemberLeavesRoomToApplyItsLog(t *testing.T) {
 		if logBytes < freeBytes/8 || logBytes > freeBytes/3 {
 			t.Errorf("leader %v: %d MB wait for the applier", m.Leads(), logBytes>>20)
 		}
-		m.AppliedTo(Applied{Index: m.handed})
+		m.AppliedTo(applier.Applied{Index: m.handed})
 		m.Disk(reportOf(freeBytes, 10<<20))
 		if !m.takesEntries(nil) {
 			t.Errorf("leader %v: entries are refused although there is room again", m.Leads())

@@ -1,6 +1,9 @@
 package machine
 
-import "redoubt/replica/peer"
+import (
+	"redoubt/replica/batch"
+	"redoubt/replica/peer"
+)
 
 // When any key has expired, each read waits for an entry with the time (see clockIndex). During a long execution no
 // such entry can come, so one script would stop the reads of all followers. They then read early:
@@ -17,7 +20,7 @@ const lateEntryMs = 50
 
 // hasLateEntry is called on the leader.
 func (m *Machine) hasLateEntry() bool {
-	return len(m.staging.lent) > 0 && m.upMs()-m.staging.lent[0].handedMs > lateEntryMs
+	return len(m.staging.lent) > 0 && m.upMs()-m.staging.lent[0].HandedMs > lateEntryMs
 }
 
 // heardLateEntry is called for each message of the leader.
@@ -32,10 +35,10 @@ func (m *Machine) heardLateEntry(msg *peer.Message) {
 }
 
 // startEarlyReads is startReads with a request of their own for the reads that may do without the time.
-func (m *Machine) startEarlyReads(batches []*Batch) {
-	var early, others []*Batch
+func (m *Machine) startEarlyReads(batches []*batch.Batch) {
+	var early, others []*batch.Batch
 	for _, b := range batches {
-		if b.needsClock || b.awaitsTime || b.Chain != nil || b.View != nil {
+		if b.NeedsClock || b.AwaitsTime || b.Chain != nil || b.View != nil {
 			others = append(others, b)
 		} else {
 			early = append(early, b)
@@ -43,21 +46,10 @@ func (m *Machine) startEarlyReads(batches []*Batch) {
 	}
 	if len(early) > 0 {
 		g := newGroup(early)
-		g.earlyMs = m.logNowMs() + max(0, -m.clockOffsetMs()) + clockToleranceMs
+		g.EarlyMs = m.logNowMs() + max(0, -m.clockOffsetMs()) + clockToleranceMs
 		m.askForIndex(g, 0)
 	}
 	if len(others) > 0 {
 		m.askForIndex(newGroup(others), 0)
 	}
-}
-
-// readEarly is Applier.read for a batch whose keys must not expire until a date.
-func (a *Applier) readEarly(b *Batch, dateMs int64) {
-	if !a.store.MayMeetExpiry(b.Commands, dateMs) {
-		a.read(b)
-		return
-	}
-	b.awaitsTime = true
-	b.postpone(len(b.Commands))
-	b.finish()
 }

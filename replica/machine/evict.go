@@ -2,6 +2,7 @@ package machine
 
 import (
 	"redoubt/fsm/command"
+	"redoubt/replica/applier"
 	"redoubt/replica/peer"
 )
 
@@ -9,14 +10,8 @@ import (
 // victims. The machine passes reports between the tables, and victims to the log. Neither is needed for
 // safety, so nothing is repeated when it is lost.
 
-const (
-	// accessReportMs is the least time between two reports of a node.
-	accessReportMs = 20
-	// maxUnmergedBytes limits the reports that wait for an applier which is busy, or waits for the disk.
-	maxUnmergedBytes = 4 << 20
-	// victimsBytes is about the longest entry with victims.
-	victimsBytes = 64 << 10
-)
+// victimsBytes is about the longest entry with victims.
+const victimsBytes = 64 << 10
 
 // eviction is the state for these rules.
 type eviction struct {
@@ -28,15 +23,6 @@ type eviction struct {
 	unmergedBytes int // that the applier got since it has last reported
 }
 
-// ChooseVictims asks the applier to call the hook Victims.
-type ChooseVictims struct{ seed uint64 }
-
-// MergeAccesses is the report of another member.
-type MergeAccesses struct{ report []byte }
-
-func (ChooseVictims) isApplyItem() {}
-func (MergeAccesses) isApplyItem() {}
-
 // askForVictims is called at each tick, and when the applier has applied entries.
 func (m *Machine) askForVictims() {
 	e := &m.eviction
@@ -45,7 +31,7 @@ func (m *Machine) askForVictims() {
 	}
 	if _, term := m.Core.Leader(); term != e.term || m.applied >= e.entry {
 		e.isAsked = true
-		m.fx.Apply = append(m.fx.Apply, ChooseVictims{m.rng.Uint64()})
+		m.fx.Apply = append(m.fx.Apply, applier.ChooseVictims{Seed: m.rng.Uint64()})
 	}
 }
 
@@ -68,33 +54,9 @@ func (m *Machine) ReportAccesses(report []byte) {
 
 func (m *Machine) heardAccesses(msg *peer.Message) {
 	e := &m.eviction
-	if len(msg.Replica.Data) != 1 || e.unmergedBytes >= maxUnmergedBytes {
+	if len(msg.Replica.Data) != 1 || e.unmergedBytes >= applier.MaxUnmergedBytes {
 		return
 	}
 	e.unmergedBytes += len(msg.Replica.Data[0])
-	m.fx.Apply = append(m.fx.Apply, MergeAccesses{msg.Replica.Data[0]})
-}
-
-// mergeAccesses merges the report of another member. If mustReport is true, the round must call the hook Applied.
-// The machine then passes on more reports.
-func (a *Applier) mergeAccesses(report []byte) (mustReport bool) {
-	a.store.MergeAccesses(report)
-	a.mergedBytes += len(report)
-	if a.mergedBytes < maxUnmergedBytes/4 || a.store.LacksKeys() {
-		return false
-	}
-	a.mergedBytes = 0
-	return true
-}
-
-// reportAccesses is called after each round. The check of readiness causes one when no client does.
-func (a *Applier) reportAccesses() {
-	a.store.RecordAccesses()
-	if a.UpMs < a.nextReportMs {
-		return
-	}
-	if report := a.store.AccessReport(); report != nil {
-		a.nextReportMs = a.UpMs + accessReportMs
-		a.hooks.Accesses(report)
-	}
+	m.fx.Apply = append(m.fx.Apply, applier.MergeAccesses{Report: msg.Replica.Data[0]})
 }

@@ -5,6 +5,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
 	"redoubt/replica/peer"
 )
 
@@ -23,7 +24,7 @@ func TestOneChoiceOfVictimsAtATime(t *testing.T) {
 	wantChoices := func(when string, want int) {
 		t.Helper()
 		m.askForVictims()
-		if got := countItems[ChooseVictims](m); got != want {
+		if got := countItems[applier.ChooseVictims](m); got != want {
 			t.Errorf("%s: the applier is asked %d times, want %d", when, got, want)
 		}
 	}
@@ -45,19 +46,19 @@ func TestOneChoiceOfVictimsAtATime(t *testing.T) {
 
 func TestReportsForABusyApplierAreBounded(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
-	report := peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgAccesses, Data: [][]byte{make([]byte, maxUnmergedBytes/4)}}}
+	report := peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgAccesses, Data: [][]byte{make([]byte, applier.MaxUnmergedBytes/4)}}}
 	for range 10 {
 		m.heardAccesses(&report)
 	}
-	if got := countItems[MergeAccesses](m); got != 4 {
+	if got := countItems[applier.MergeAccesses](m); got != 4 {
 		t.Errorf("a busy applier gets %d reports, want 4", got)
 	}
-	a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: m.AppliedTo})
-	if err := a.Round([]ApplyItem{MergeAccesses{report.Replica.Data[0]}}); err != nil {
+	a := applier.New(newStore(), raft.SnapshotMeta{}, 1, applier.Hooks{Applied: m.AppliedTo})
+	if err := a.Round([]applier.Item{applier.MergeAccesses{Report: report.Replica.Data[0]}}); err != nil {
 		t.Fatal(err)
 	}
 	m.heardAccesses(&report)
-	if got := countItems[MergeAccesses](m); got != 1 {
+	if got := countItems[applier.MergeAccesses](m); got != 1 {
 		t.Errorf("an applier that has caught up gets %d reports, want 1", got)
 	}
 }

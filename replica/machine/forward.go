@@ -5,6 +5,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 	"redoubt/resp"
 )
@@ -47,7 +48,7 @@ func (m *Machine) skipped(seq uint64) {
 	for l := &m.losses; l.committed < min(seq, m.seq); {
 		l.committed++
 		if lost := m.pending[l.committed]; lost != nil {
-			delete(m.pending, lost.seq)
+			delete(m.pending, lost.Proposal.Seq)
 			m.waiting = append(m.waiting, lost)
 		}
 	}
@@ -98,12 +99,12 @@ func (m *Machine) sendForwards() {
 }
 
 // takeBack returns the batches of entries that were certainly not sent.
-func (m *Machine) takeBack(entries [][]byte) (batches []*Batch) {
+func (m *Machine) takeBack(entries [][]byte) (batches []*batch.Batch) {
 	for _, entry := range entries {
 		o, _ := fsm.EntryOrigin(entry)
 		if b := m.pending[o.Seq]; b != nil {
 			delete(m.pending, o.Seq)
-			b.proposed = false
+			b.Proposal.IsSent = false
 			batches = append(batches, b)
 		}
 	}
@@ -160,7 +161,7 @@ func (m *Machine) forwardRefused(msg *peer.ReplicaMessage) {
 	case why == refusedAwaitsRoom:
 		b.Fail(resp.ErrAwaitsRoom)
 	default:
-		b.busy = true
+		b.Proposal.WasRefused = true
 		m.refused = append(m.refused, b)
 	}
 }

@@ -8,6 +8,8 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 	"redoubt/resp"
 )
@@ -57,7 +59,7 @@ func TestRefusalNamesTheProcess(t *testing.T) {
 	m := machineOf(raft.State{HardState: raft.HardState{Term: 5}, Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	hear(m, "n3", 6, raft.Message{Type: raft.MsgHeartbeat})
 	rest(m)
-	entry := batchOf("INCR k").entry
+	entry := batchOf("INCR k").Entry
 	fsm.SetOrigin(entry, fsm.Origin{Boot: 7, Seq: 1})
 	deliver(m, "n2", 6, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{entry}}})
 	if sends := rest(m).Sends; len(sends) != 1 || sends[0].Replica.Type != peer.MsgForwardReply || sends[0].Replica.Boot != 7 || sends[0].Replica.ID != 1 {
@@ -72,7 +74,7 @@ func TestALeaderWithABusyApplierKeepsOnlyTheNewestForwards(t *testing.T) {
 	plan := fsm.PlanMemory(100 << 20)
 	m.limits.MaxPinnedBytes, m.memory.pinned.used = uint64(plan.KeyBytes), uint64(plan.KeyBytes)
 	for seq := range uint64(30) {
-		entry := batchOf("SET k " + strings.Repeat("v", 1<<20-1000)).entry
+		entry := batchOf("SET k " + strings.Repeat("v", 1<<20-1000)).Entry
 		fsm.SetOrigin(entry, fsm.Origin{Boot: 7, Seq: seq + 1})
 		deliver(m, "n2", term, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{entry}}})
 		turns(m)
@@ -106,7 +108,7 @@ func TestForwardOfAnEarlierTermIsIgnored(t *testing.T) {
 		term  uint64
 		taken bool
 	}{{term - 1, false}, {term, true}} {
-		entry := batchOf("INCR k").entry
+		entry := batchOf("INCR k").Entry
 		fsm.SetOrigin(entry, fsm.Origin{Boot: 7, Seq: uint64(seq + 1)})
 		last := m.Core.LastIndex()
 		deliver(m, "n2", tc.term, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{entry}}})
@@ -244,7 +246,7 @@ func TestProposalWaitsForTheTerm(t *testing.T) {
 		m.Wrote(w.Seq)
 	}
 	list := forwardsOf(rest(m).Sends)
-	if len(list) != 1 || len(list[0].Replica.Data) != 1 || &list[0].Replica.Data[0][0] != &inTime.entry[0] {
+	if len(list) != 1 || len(list[0].Replica.Data) != 1 || &list[0].Replica.Data[0][0] != &inTime.Entry[0] {
 		t.Errorf("forwarded afterwards: %+v", list)
 	}
 }
@@ -254,7 +256,7 @@ func TestProposalWaitsForTheTerm(t *testing.T) {
 func TestUnsentProposalIsNotCopied(t *testing.T) {
 	m := followerOf(t)
 	b := batchOf("INCR k")
-	first := &b.entry[0]
+	first := &b.Entry[0]
 	m.Submit(b)
 	for range 3 {
 		m.Unsent(&forwardsOf(rest(m).Sends)[0])
@@ -305,7 +307,7 @@ func TestDeadlinesDoNotJump(t *testing.T) {
 type twoMachines struct {
 	nodes    [2]*Machine
 	lose     func() bool
-	answered map[*Batch]int
+	answered map[*batch.Batch]int
 	writes   int // entries with writes that the follower has applied
 }
 
@@ -313,7 +315,7 @@ type twoMachines struct {
 func newTwoMachines() *twoMachines { return newTwoMachinesWith(1) }
 
 func newTwoMachinesWith(maxUncommittedBytes int) *twoMachines {
-	p := &twoMachines{lose: func() bool { return false }, answered: map[*Batch]int{}}
+	p := &twoMachines{lose: func() bool { return false }, answered: map[*batch.Batch]int{}}
 	disk := raft.State{Snapshot: raft.SnapshotMeta{Config: members(2)}}
 	for i, member := range members(2).Members {
 		rng := rand.New(rand.NewPCG(1, uint64(i)))
@@ -341,13 +343,13 @@ func (p *twoMachines) run(ticks int) {
 		}
 		for _, item := range fx.Apply {
 			switch it := item.(type) {
-			case *ConfirmedReads:
+			case *applier.ConfirmedReads:
 				for _, b := range it.Batches {
 					p.answered[b]++
 				}
-			case *ApplyEntry:
+			case *applier.ApplyEntry:
 				p.answered[it.Batch]++
-				if _, ok := fsm.EntryOrigin(it.Entry.Data); ok && from == 1 && isWrite(it.Entry) {
+				if _, ok := fsm.EntryOrigin(it.Entry.Data); ok && from == 1 && applier.IsWrite(it.Entry) {
 					p.writes++
 				}
 			}
@@ -372,7 +374,7 @@ func TestRequestsSurviveLostMessages(t *testing.T) {
 		for count := 1; count <= 4; count++ {
 			p, sent := newTwoMachines(), 0
 			p.lose = func() bool { sent++; return sent > first && sent <= first+count }
-			batches := []*Batch{batchOf("INCR a"), batchOf("GET a"), batchOf("INCR b"), batchOf("INCR c")}
+			batches := []*batch.Batch{batchOf("INCR a"), batchOf("GET a"), batchOf("INCR b"), batchOf("INCR c")}
 			for i, b := range batches {
 				p.nodes[1].Submit(b)
 				p.run(i % 2)
@@ -397,13 +399,13 @@ func TestRefusalOfTheLeaderIsNotedUntilTheNextAttempt(t *testing.T) {
 	m.Submit(b)
 	rest(m)
 	deliver(m, "n2", 0, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForwardReply, ID: 1, Boot: m.boot, Reject: true}})
-	if !b.busy {
+	if !b.Proposal.WasRefused {
 		t.Error("the leader's refusal is not noted")
 	}
 	m.Tick()
 	sends := forwardsOf(rest(m).Sends)
-	if len(sends) != 1 || b.busy {
-		t.Errorf("the next attempt: %d messages, refused before it is answered: %v", len(sends), b.busy)
+	if len(sends) != 1 || b.Proposal.WasRefused {
+		t.Errorf("the next attempt: %d messages, refused before it is answered: %v", len(sends), b.Proposal.WasRefused)
 	}
 }
 

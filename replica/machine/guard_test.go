@@ -21,8 +21,8 @@ func TestACommandEndsInTimeHoweverSlowItsStepsAre(t *testing.T) {
 		n := newAlone(t)
 		n.want("SET n 1", "+OK\r\n")
 		n.want("REDOUBT SET command-max-steps "+test.maxSteps, "+OK\r\n")
-		n.applier.hooks.NowMs = n.upMs
-		n.applier.hooks.Polled = func() { n.UpMicros += 1000 * test.pollMs }
+		n.applier.Hooks.NowMs = n.upMs
+		n.applier.Hooks.Polled = func() { n.UpMicros += 1000 * test.pollMs }
 		n.want("EVAL redis.call('incr','n')for--[[]]i=1,(1e6)do(tostring)(1)end 0", test.reply+"\r\n")
 		n.want("GET n", "$1\r\n"+test.value+"\r\n")
 	}

@@ -1,16 +1,16 @@
 package machine
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"redoubt/raft"
+	"redoubt/replica/applier"
 	"redoubt/replica/peer"
 )
 
-// Each member reports its checkpoints (checkpoint.go) to all others, and decides for itself. The leader
+// Each member reports its checkpoints (applier/checkpoint.go) to all others, and decides for itself. The leader
 // has no more weight than a follower.
 //   - A majority of the voters has the hash of this node: its state is confirmed.
 //   - A majority of the voters agrees on another hash: this node ends.
@@ -29,14 +29,11 @@ const (
 	disputeWaitMs = 1000
 )
 
-// ErrDiverged means that the state differs from that of a majority at the same index.
-var ErrDiverged = errors.New("replica: the state diverged")
-
 // hashes is what a node knows about its own state and those of the others.
 type hashes struct {
-	own        checkpoints
-	now        Checkpoint // of the newest applied entry
-	reports    map[raft.NodeID]checkpoints
+	own        applier.Checkpoints
+	now        applier.Checkpoint // of the newest applied entry
+	reports    map[raft.NodeID]applier.Checkpoints
 	reportedMs int64
 
 	confirmed    uint64 // newest index at which a majority had the hash of this node
@@ -74,10 +71,10 @@ func (m *Machine) likelyWrong() bool {
 }
 
 // appliedHashes records the checkpoints of the applier.
-func (m *Machine) appliedHashes(a *Applied) {
+func (m *Machine) appliedHashes(a *applier.Applied) {
 	h := &m.hashes
-	isDue := a.Index/checkpointEntries != h.now.index/checkpointEntries
-	h.own, h.now, h.contradicted = a.checkpoints, Checkpoint{a.Index, a.Hash}, a.contradicted
+	isDue := a.Index/applier.CheckpointEntries != h.now.Index/applier.CheckpointEntries
+	h.own, h.now, h.contradicted = a.Checkpoints, applier.Checkpoint{Index: a.Index, Hash: a.Hash}, a.Contradicted
 	if isDue {
 		m.reportHashes()
 	}
@@ -100,10 +97,10 @@ func (m *Machine) tickHashes() {
 func (m *Machine) reportHashes() {
 	h := &m.hashes
 	h.reportedMs = m.upMs()
-	if h.now.index == 0 {
+	if h.now.Index == 0 {
 		return
 	}
-	m.sendToAll(peer.ReplicaMessage{Type: peer.MsgHashes, Data: [][]byte{encodeReport(h.own, h.now)}})
+	m.sendToAll(peer.ReplicaMessage{Type: peer.MsgHashes, Data: [][]byte{applier.EncodeReport(h.own, h.now)}})
 }
 
 // heardHashes handles the report of another member.
@@ -112,9 +109,9 @@ func (m *Machine) heardHashes(msg *peer.Message) {
 	if !ok || member.Incarnation != msg.Incarnation || len(msg.Replica.Data) != 1 {
 		return
 	}
-	m.hashes.reports[msg.From] = decodeReport(m.hashes.reports[msg.From], msg.Replica.Data[0])
+	m.hashes.reports[msg.From] = applier.DecodeReport(m.hashes.reports[msg.From], msg.Replica.Data[0])
 	if report := m.hashes.reports[msg.From]; len(report) > 0 {
-		applied := report[len(report)-1].index
+		applied := report[len(report)-1].Index
 		m.heardApplied(msg.From, applied)
 		m.noteApplied(msg.From, applied)
 	}
@@ -127,22 +124,22 @@ func (m *Machine) compareHashes() {
 	m.findDiffering(&config)
 	differsAt := uint64(0)
 	for own := range h.newestFirst {
-		if own.index < h.confirmed || h.outvoted != nil {
+		if own.Index < h.confirmed || h.outvoted != nil {
 			break
 		}
-		if m.majorityHas(&config, own, own.hash) {
-			m.confirmState(own.index)
+		if m.majorityHas(&config, own, own.Hash) {
+			m.confirmState(own.Index)
 			break
 		}
 		for _, member := range config.Members {
-			hash, ok := h.reports[member.ID].at(own.index)
-			if !ok || hash == own.hash || member.Role != raft.Voter && !member.Outgoing {
+			hash, ok := h.reports[member.ID].At(own.Index)
+			if !ok || hash == own.Hash || member.Role != raft.Voter && !member.Outgoing {
 				continue
 			}
-			differsAt = own.index
+			differsAt = own.Index
 			if m.majorityHas(&config, own, hash) {
 				h.outvoted = fmt.Errorf("%w: at index %d a majority has hash %016x, this node %016x",
-					ErrDiverged, own.index, hash, own.hash)
+					applier.ErrDiverged, own.Index, hash, own.Hash)
 			}
 		}
 	}
@@ -157,7 +154,7 @@ func (m *Machine) compareHashes() {
 }
 
 // newestFirst yields the checkpoints of this node.
-func (h *hashes) newestFirst(yield func(Checkpoint) bool) {
+func (h *hashes) newestFirst(yield func(applier.Checkpoint) bool) {
 	more := yield(h.now)
 	for i := len(h.own) - 1; more && i >= 0; i-- {
 		more = yield(h.own[i])
@@ -165,12 +162,12 @@ func (h *hashes) newestFirst(yield func(Checkpoint) bool) {
 }
 
 // majorityHas reports whether a majority of the voters has hash at the index of own.
-func (m *Machine) majorityHas(config *raft.Configuration, own Checkpoint, hash uint64) bool {
+func (m *Machine) majorityHas(config *raft.Configuration, own applier.Checkpoint, hash uint64) bool {
 	return config.HasQuorum(func(voter raft.Member) bool {
 		if voter.ID == m.Core.ID() {
-			return own.hash == hash
+			return own.Hash == hash
 		}
-		reported, ok := m.hashes.reports[voter.ID].at(own.index)
+		reported, ok := m.hashes.reports[voter.ID].At(own.Index)
 		return ok && reported == hash
 	})
 }
@@ -199,10 +196,10 @@ func (m *Machine) findDiffering(config *raft.Configuration) {
 	for _, member := range config.Members {
 		report := h.reports[member.ID]
 		for own := range h.newestFirst {
-			hash, ok := report.at(own.index)
-			if ok && hash != own.hash {
-				h.differing[member.ID] = own.index
-			} else if ok && own.index >= h.differing[member.ID] {
+			hash, ok := report.At(own.Index)
+			if ok && hash != own.Hash {
+				h.differing[member.ID] = own.Index
+			} else if ok && own.Index >= h.differing[member.ID] {
 				delete(h.differing, member.ID)
 			}
 			if ok || report == nil {
@@ -220,12 +217,12 @@ func (m *Machine) findDiffering(config *raft.Configuration) {
 func (m *Machine) shareCheckpoint(config *raft.Configuration) {
 	h := &m.hashes
 	for _, own := range slices.Backward(h.own) {
-		if own.index <= h.shared || !m.Leads() {
+		if own.Index <= h.shared || !m.Leads() {
 			return
 		}
-		if own.index%checkpointEntries == 0 && m.majorityHas(config, own, own.hash) {
-			if _, err := m.stage(own.entry()); err == nil {
-				h.shared = own.index
+		if own.Index%applier.CheckpointEntries == 0 && m.majorityHas(config, own, own.Hash) {
+			if _, err := m.stage(own.Entry()); err == nil {
+				h.shared = own.Index
 			}
 			return
 		}

@@ -7,6 +7,8 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 	"redoubt/resp"
 )
@@ -15,12 +17,12 @@ import (
 func reportHash(m *Machine, from raft.Member, hash byte) {
 	m.Receive(peer.Message{
 		Message: raft.Message{From: from.ID, Incarnation: from.Incarnation},
-		Replica: peer.ReplicaMessage{Type: peer.MsgHashes, Data: [][]byte{encodeReport(nil, Checkpoint{checkpointEntries, uint64(hash)})}},
+		Replica: peer.ReplicaMessage{Type: peer.MsgHashes, Data: [][]byte{applier.EncodeReport(nil, applier.Checkpoint{Index: applier.CheckpointEntries, Hash: uint64(hash)})}},
 	})
 }
 
 func reachCheckpoint(m *Machine, contradicted uint64) {
-	m.appliedHashes(&Applied{Index: checkpointEntries, Hash: 'a', checkpoints: checkpoints{{checkpointEntries, 'a'}}, contradicted: contradicted})
+	m.appliedHashes(&applier.Applied{Index: applier.CheckpointEntries, Hash: 'a', Checkpoints: applier.Checkpoints{{Index: applier.CheckpointEntries, Hash: 'a'}}, Contradicted: contradicted})
 }
 
 func TestMajorityOfHashes(t *testing.T) {
@@ -102,11 +104,11 @@ func TestDisputeRefusesWritesAndEndsWithASnapshot(t *testing.T) {
 		t.Fatalf("the write does not wait for the third report: %q", b.Reply)
 	}
 	m.UpMicros += disputeWaitMs * 1000
-	forwarded := batchOf("SET b 1").entry
+	forwarded := batchOf("SET b 1").Entry
 	fsm.SetOrigin(forwarded, fsm.Origin{Boot: 7, Seq: 1})
 	deliver(m, "n3", before.Term, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{forwarded}}})
 	refused := slices.ContainsFunc(rest(m).Sends, func(msg peer.Message) bool { return msg.Replica.Result == refusedDiverged })
-	if added := m.Core.LastIndex() - before.LastIndex; !refused || b.refused != resp.ErrDiverged || added > 0 {
+	if added := m.Core.LastIndex() - before.LastIndex; !refused || b.Refusal != resp.ErrDiverged || added > 0 {
 		t.Fatalf("forwarded write refused: %t; own write: %q; %d new entries", refused, b.Reply, added)
 	}
 	m.sendSnapshots([]raft.NodeID{"n3"})
@@ -132,19 +134,19 @@ func TestDisputeAllowsOnlyLocalReads(t *testing.T) {
 		t.Fatal("the read does not wait for the third report")
 	}
 	m.UpMicros += disputeWaitMs * 1000
-	local.Reads = ReadsLocal
+	local.Reads = batch.ReadsLocal
 	m.Submit(local)
-	served := slices.Contains(rest(m).Apply, ApplyItem(LocalRead{local}))
-	if read.refused != resp.ErrDiverged || !served {
+	served := slices.Contains(rest(m).Apply, applier.Item(applier.LocalRead{Batch: local}))
+	if read.Refusal != resp.ErrDiverged || !served {
 		t.Errorf("linearizable read: %q; local read served: %t", read.Reply, served)
 	}
 }
 
 func TestOlderCheckpointDoesNotEndADifference(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
-	m.hashes.reports["n2"] = checkpoints{{4, 'a'}, {5, 'b'}}
+	m.hashes.reports["n2"] = applier.Checkpoints{{Index: 4, Hash: 'a'}, {Index: 5, Hash: 'b'}}
 	for _, index := range []uint64{5, 6} {
-		m.appliedHashes(&Applied{Index: index, Hash: 'a', checkpoints: checkpoints{{4, 'a'}}})
+		m.appliedHashes(&applier.Applied{Index: index, Hash: 'a', Checkpoints: applier.Checkpoints{{Index: 4, Hash: 'a'}}})
 		m.compareHashes()
 		if len(m.hashes.differing) != 1 {
 			t.Errorf("at index %d, n2 does not count as different", index)
@@ -154,8 +156,8 @@ func TestOlderCheckpointDoesNotEndADifference(t *testing.T) {
 
 func TestGoldenReport(t *testing.T) {
 	const golden = "\x01\x00\x00\x00\x00\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00\x03\x00\x00\x00\x00\x00\x00\x00\x04\x00\x00\x00\x00\x00\x00\x00"
-	want := checkpoints{{1, 2}, {3, 4}}
-	if got := encodeReport(want[:1], want[1]); string(got) != golden || !slices.Equal(decodeReport(nil, got), want) {
-		t.Errorf("the report is %q, and is read as %v", got, decodeReport(nil, got))
+	want := applier.Checkpoints{{Index: 1, Hash: 2}, {Index: 3, Hash: 4}}
+	if got := applier.EncodeReport(want[:1], want[1]); string(got) != golden || !slices.Equal(applier.DecodeReport(nil, got), want) {
+		t.Errorf("the report is %q, and is read as %v", got, applier.DecodeReport(nil, got))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/registry"
 	"redoubt/raft"
+	"redoubt/replica/applier"
 )
 
 func TestImportModeWithoutRenewalIsAProblem(t *testing.T) {
@@ -24,7 +25,7 @@ func TestImportModeWithoutRenewalIsAProblem(t *testing.T) {
 		{fsm.ImportStats{IsOn: true, RenewedMs: 2}, 1, true},
 		{fsm.ImportStats{}, 0, false},
 	} {
-		m.AppliedTo(Applied{Import: step.state})
+		m.AppliedTo(applier.Applied{Import: step.state})
 		m.UpMicros += step.waitMs * 1000
 		m.Tick()
 		if m.Problems().Has(ProblemImportStalled) != step.want {

@@ -5,6 +5,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
 	"redoubt/replica/peer"
 )
 
@@ -110,7 +111,7 @@ func (m *Machine) awaitsEarlierEntries() bool {
 // its newest snapshot may still have commands. A member that lacks them gets the snapshot instead.
 func (m *Machine) withholdsCommands(msg *peer.Message) bool {
 	isOld := msg.Type == raft.MsgAppend && msg.LogIndex < m.snapshot.meta.Index
-	if !isOld || !slices.ContainsFunc(msg.Entries, IsCommands) {
+	if !isOld || !slices.ContainsFunc(msg.Entries, applier.IsCommands) {
 		return false
 	}
 	m.levels.hasWithheld = true

@@ -1,12 +1,12 @@
 package machine
 
 import (
-	"errors"
 	"slices"
 	"testing"
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
 	"redoubt/replica/peer"
 )
 
@@ -72,24 +72,6 @@ func TestLevelWaitsForMembersThatAreDown(t *testing.T) {
 	}
 }
 
-func TestApplierStopsAtAnEntryThatItCannotApply(t *testing.T) {
-	for want, data := range map[error][]byte{
-		fsm.ErrLevel:     fsm.LevelEntry(fsm.HighestLevel + 1),
-		ErrCommandsInLog: entryOf("SET b 1"),
-	} {
-		a, leader := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{}), newStore()
-		err := a.Replay(
-			raft.Entry{Index: 1, Type: raft.EntryCommand, Data: fsm.LevelEntry(4)}, // a converted log has these
-			effectsOf(leader, 2, entryOf("SET a 1")),
-			raft.Entry{Index: 3, Type: raft.EntryCommand, Data: data},
-			effectsOf(leader, 4, entryOf("SET a 2")),
-		)
-		if !errors.Is(err, want) || a.Store().Index() != 2 {
-			t.Errorf("entry %d was applied, and the error is %v, want %v", a.Store().Index(), err, want)
-		}
-	}
-}
-
 // A member with 0.4.0 needs the level. A write without the limit could take any memory.
 func TestALogWithoutEffectsGetsLevelAndLimitBeforeItsFirstWrite(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -121,9 +103,9 @@ func TestALogWithoutEffectsGetsLevelAndLimitBeforeItsFirstWrite(t *testing.T) {
 				switch level, _ := fsm.EntryLevel(e.Data); {
 				case level == fsm.LevelEffects:
 					got = append(got, "level")
-				case IsCommands(e) && origin.Boot == 0:
+				case applier.IsCommands(e) && origin.Boot == 0:
 					got = append(got, "limit")
-				case IsCommands(e):
+				case applier.IsCommands(e):
 					got = append(got, "write")
 				}
 			}
@@ -143,14 +125,14 @@ func TestNoMemberGetsTheCommandsBeforeTheSnapshot(t *testing.T) {
 	lead(t, m)
 	confirmsAll(m, "n3")
 	rest(m)
-	m.AppliedTo(Applied{Index: m.handed})
+	m.AppliedTo(applier.Applied{Index: m.handed})
 	_, term := m.Core.Leader()
 	for range 5 {
 		hear(m, "n2", term, raft.Message{Type: raft.MsgHeartbeatReply})
 		hear(m, "n2", term, raft.Message{Type: raft.MsgAppendReply, Reject: true, LogIndex: 1})
 		m.Tick()
 		for _, msg := range rest(m).Sends {
-			if slices.ContainsFunc(msg.Entries, IsCommands) {
+			if slices.ContainsFunc(msg.Entries, applier.IsCommands) {
 				t.Fatalf("%s gets commands", msg.To)
 			}
 		}

@@ -3,6 +3,7 @@ package machine
 import (
 	"slices"
 
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 	"redoubt/resp"
 )
@@ -36,7 +37,7 @@ func (m *Machine) noteProgress() {
 // isExecuting reports whether the applier of this leader works on a long execution, and shows progress.
 func (m *Machine) isExecuting() bool {
 	s, progressMs := &m.staging, m.execution.progressMs
-	return len(s.lent) > 0 && progressMs > s.lent[0].handedMs+longBacklogMs && m.upMs()-progressMs < maxStallMs
+	return len(s.lent) > 0 && progressMs > s.lent[0].HandedMs+longBacklogMs && m.upMs()-progressMs < maxStallMs
 }
 
 // reportExecuting completes a message.
@@ -72,18 +73,18 @@ func (m *Machine) awaitExecution() {
 		batches = append(batches, m.pending[seq])
 	}
 	for _, b := range append(batches, m.reads.batches()...) {
-		if !b.isGivenUp(m.upMs()) {
-			b.deadlineMs = max(b.deadlineMs, m.upMs()+m.limits.TimeoutMs)
+		if !b.IsGivenUp(m.upMs()) {
+			b.DeadlineMs = max(b.DeadlineMs, m.upMs()+m.limits.TimeoutMs)
 		}
 	}
 }
 
 // retryAfterLostLeader proposes a batch again whose leader has not committed it.
-func (m *Machine) retryAfterLostLeader(b *Batch) {
-	if !b.link.isStagedRead {
-		b.lostLeaders++
+func (m *Machine) retryAfterLostLeader(b *batch.Batch) {
+	if !b.Link.IsStagedRead {
+		b.Proposal.LostLeaders++
 	}
-	if b.lostLeaders == maxLostLeaders {
+	if b.Proposal.LostLeaders == maxLostLeaders {
 		b.Fail(resp.ErrLeadersLost)
 		return
 	}

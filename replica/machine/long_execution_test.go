@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"redoubt/raft"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 	"redoubt/resp"
 )
@@ -12,7 +13,7 @@ import (
 func TestALongExecutionCostsNoTimeoutAndNoLeadership(t *testing.T) {
 	n := newExecuting(t)
 	before, script := n.submit("INCR n"), n.submit(pollingScript)
-	var behind *Batch
+	var behind *batch.Batch
 	n.onExecution = func() {
 		if n.upMs() > 600 && behind == nil {
 			behind = n.submit("INCR n")

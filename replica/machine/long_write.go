@@ -6,6 +6,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/bigbytes"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
@@ -26,19 +27,19 @@ const (
 // longWrites has the batches with long entries. They take turns, so the state keeps at most one long entry
 // for each process.
 type longWrites struct {
-	queue   []*Batch
-	id      uint64     // of the long entry of queue[0]
-	sent    int        // its bytes in the pieces so far
-	copying *EntryCopy // makes its next piece
-	piece   *Batch     // its piece that has no answer yet
+	queue   []*batch.Batch
+	id      uint64           // of the long entry of queue[0]
+	sent    int              // its bytes in the pieces so far
+	copying *batch.EntryCopy // makes its next piece
+	piece   *batch.Batch     // its piece that has no answer yet
 	// ending is the batch whose last piece is on its way. The first piece of the next batch would drop its
 	// bytes. It may have returned to its connection, so only compare the pointer.
-	ending *Batch
+	ending *batch.Batch
 }
 
 // submitLong accepts a batch with a long entry.
-func (m *Machine) submitLong(b *Batch) {
-	if len(b.entry) > fsm.MaxLongEntryBytes {
+func (m *Machine) submitLong(b *batch.Batch) {
+	if len(b.Entry) > fsm.MaxLongEntryBytes {
 		b.Fail(resp.ErrEntryTooLarge)
 		return
 	}
@@ -59,13 +60,13 @@ func (m *Machine) sendPieces() {
 			}
 			m.pieceAnswered()
 		case l.copying != nil:
-			if !l.copying.isDone {
+			if !l.copying.IsDone {
 				return
 			}
-			l.piece = NewBatch()
-			l.piece.entry, l.piece.deadlineMs, l.copying = l.copying.to, l.queue[0].deadlineMs, nil
+			l.piece = batch.New()
+			l.piece.Entry, l.piece.DeadlineMs, l.copying = l.copying.To, l.queue[0].DeadlineMs, nil
 			m.start(l.piece)
-		case l.queue[0].isAbandoned():
+		case l.queue[0].WasAbandoned():
 			l.pop().Fail(resp.ErrPiecesDropped)
 		default:
 			m.nextPiece()
@@ -76,18 +77,18 @@ func (m *Machine) sendPieces() {
 // nextPiece asks for the entry of the next piece, or submits the last one.
 func (m *Machine) nextPiece() {
 	l := &m.long
-	whole := l.queue[0].entry
+	whole := l.queue[0].Entry
 	piece := fsm.Piece{ID: l.id, Offset: l.sent, Total: len(whole)}
 	head := fsm.PieceEntry(piece)
 	if piece.IsLast() {
 		l.ending = l.pop()
-		l.ending.entry = head
+		l.ending.Entry = head
 		m.Submit(l.ending)
 		return
 	}
 	data := whole[l.sent:min(l.sent+m.limits.PieceBytes, len(whole))]
 	l.sent += len(data)
-	l.copying = &EntryCopy{to: head, from: data}
+	l.copying = &batch.EntryCopy{To: head, From: data}
 	m.fx.Copy = append(m.fx.Copy, l.copying)
 }
 
@@ -97,24 +98,24 @@ func (m *Machine) pieceAnswered() {
 	l := &m.long
 	piece := l.piece
 	l.piece = nil
-	hasOtherLeader := piece.refused == resp.ErrPiecesDropped
-	if b := l.queue[0]; hasOtherLeader && b.lostLeaders+1 < maxLostLeaders { // only the former one had the pieces
-		b.lostLeaders++
+	hasOtherLeader := piece.Refusal == resp.ErrPiecesDropped // only the former one had the pieces
+	if b := l.queue[0]; hasOtherLeader && b.Proposal.LostLeaders+1 < maxLostLeaders {
+		b.Proposal.LostLeaders++
 		l.id, l.sent = l.id+1, 0
 		return
 	}
 	if piece.Index == 0 {
 		notExecuted, _ := m.timeoutTexts()
-		l.pop().Fail(cmp.Or(piece.refused, notExecuted))
+		l.pop().Fail(cmp.Or(piece.Refusal, notExecuted))
 		return
 	}
 	for _, b := range l.queue {
-		b.deadlineMs = m.upMs() + m.limits.TimeoutMs
+		b.DeadlineMs = m.upMs() + m.limits.TimeoutMs
 	}
 }
 
 // pop removes the first batch from the queue.
-func (l *longWrites) pop() *Batch {
+func (l *longWrites) pop() *batch.Batch {
 	b := l.queue[0]
 	l.queue, l.id, l.sent = slices.Delete(l.queue, 0, 1), l.id+1, 0
 	return b
@@ -126,7 +127,7 @@ func (m *Machine) pendingWrites() int {
 }
 
 // isUndecided reports whether the machine still waits for the commit of a batch.
-func (m *Machine) isUndecided(b *Batch) bool {
+func (m *Machine) isUndecided(b *batch.Batch) bool {
 	for _, pending := range m.pending { // the order does not matter for a search
 		if pending == b {
 			return true
@@ -135,41 +136,24 @@ func (m *Machine) isUndecided(b *Batch) bool {
 	return slices.Contains(m.waiting, b) || slices.Contains(m.refused, b) || m.staging.hasBatch(b)
 }
 
-// Each proposal of a batch changes the head of its entry. But a log or a message may still use the bytes
-// of the attempt before. So a batch that is proposed again needs a copy of its entry.
-
-// EntryCopy asks the node to copy a long entry outside the turn, where it would delay heartbeats. The
-// node calls Run in any goroutine, and then Machine.Copied. It does not refer to the batch, which may be
-// answered and reused meanwhile.
-type EntryCopy struct {
-	from, to []byte
-	isDone   bool // only the turn uses it
-}
-
-// Run makes the copy. It follows the head of a piece, if there is one.
-func (c *EntryCopy) Run() { c.to = bigbytes.Append(c.to, c.from) }
-
-// Bytes returns the length of the copy.
-func (c *EntryCopy) Bytes() int { return len(c.to) + len(c.from) }
-
 // Copied reports that Run has returned.
-func (m *Machine) Copied(c *EntryCopy) { c.isDone = true }
+func (m *Machine) Copied(c *batch.EntryCopy) { c.IsDone = true }
 
 // renewEntry gives a batch an entry that nobody else uses. It returns false if the batch must wait for
 // that.
-func (m *Machine) renewEntry(b *Batch) bool {
+func (m *Machine) renewEntry(b *batch.Batch) bool {
 	switch {
-	case !bigbytes.IsLong(b.entry):
-		b.entry = bigbytes.Append(nil, b.entry)
-	case b.copying == nil:
-		b.copying = &EntryCopy{from: b.entry}
-		m.fx.Copy = append(m.fx.Copy, b.copying)
+	case !bigbytes.IsLong(b.Entry):
+		b.Entry = bigbytes.Append(nil, b.Entry)
+	case b.Proposal.Copy == nil:
+		b.Proposal.Copy = &batch.EntryCopy{From: b.Entry}
+		m.fx.Copy = append(m.fx.Copy, b.Proposal.Copy)
 		return false
-	case !b.copying.isDone:
+	case !b.Proposal.Copy.IsDone:
 		return false
 	default:
-		b.entry, b.copying = b.copying.to, nil
+		b.Entry, b.Proposal.Copy = b.Proposal.Copy.To, nil
 	}
-	b.proposed = false
+	b.Proposal.IsSent = false
 	return true
 }

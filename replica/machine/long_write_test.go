@@ -10,6 +10,8 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 	"redoubt/resp"
 )
@@ -18,7 +20,7 @@ import (
 type longSender struct {
 	*Machine
 	t              *testing.T
-	applier        *Applier
+	applier        *applier.Applier
 	ofLeader       *fsm.Store
 	leader         raft.NodeID
 	term           uint64
@@ -36,7 +38,7 @@ func newLongSender(t *testing.T) *longSender {
 	s := &longSender{t: t, leader: "n2", term: 6, ofLeader: newStore()}
 	s.Machine = machineOf(raft.State{HardState: raft.HardState{Term: 5}, Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	s.limits.LongEntryBytes, s.limits.PieceBytes = 60, 30
-	s.applier = NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: s.AppliedTo, Answered: func(*Batch) {}})
+	s.applier = applier.New(newStore(), raft.SnapshotMeta{}, 1, applier.Hooks{Applied: s.AppliedTo, Answered: func(*batch.Batch) {}})
 	s.commit(fsm.AppendEntry(nil, nil))
 	return s
 }
@@ -62,7 +64,7 @@ func (s *longSender) rest() {
 	}
 }
 
-func (s *longSender) submit(line string) *Batch {
+func (s *longSender) submit(line string) *batch.Batch {
 	b := batchOf(line)
 	s.Submit(b)
 	s.rest()
@@ -101,7 +103,7 @@ func (s *longSender) pass(ms int64) {
 	s.rest()
 }
 
-func (s *longSender) wantReply(b *Batch, prefix string) {
+func (s *longSender) wantReply(b *batch.Batch, prefix string) {
 	s.t.Helper()
 	if !b.Answered() || !strings.HasPrefix(string(b.Reply), prefix) {
 		s.t.Errorf("the reply is %q, want %q", b.Reply, prefix)
@@ -116,7 +118,7 @@ func (s *longSender) wantLength(n int) {
 }
 
 // sendsAgain goes on after the leader has lost the pieces before the last left ones.
-func (s *longSender) sendsAgain(b *Batch, left int) {
+func (s *longSender) sendsAgain(b *batch.Batch, left int) {
 	s.t.Helper()
 	if left < longSetPieces {
 		s.commitSent(1)
@@ -132,8 +134,8 @@ func (s *longSender) sendsAgain(b *Batch, left int) {
 }
 
 func TestLongWriteIsInterruptedAtEachPiece(t *testing.T) {
-	for name, interrupt := range map[string]func(s *longSender, b *Batch, left int, unknown string){
-		"a new leader lacks the pieces": func(s *longSender, b *Batch, left int, _ string) {
+	for name, interrupt := range map[string]func(s *longSender, b *batch.Batch, left int, unknown string){
+		"a new leader lacks the pieces": func(s *longSender, b *batch.Batch, left int, _ string) {
 			s.sent, s.leader, s.term = nil, "n3", 7
 			s.ofLeader = newStore()
 			for _, e := range s.log {
@@ -144,7 +146,7 @@ func TestLongWriteIsInterruptedAtEachPiece(t *testing.T) {
 			s.commit(fsm.AppendEntry(nil, nil))
 			s.sendsAgain(b, left)
 		},
-		"the piece is committed after the timeout": func(s *longSender, b *Batch, left int, unknown string) {
+		"the piece is committed after the timeout": func(s *longSender, b *batch.Batch, left int, unknown string) {
 			s.pass(s.limits.TimeoutMs)
 			s.wantReply(b, unknown)
 			next := s.submit(longSet)
@@ -155,18 +157,18 @@ func TestLongWriteIsInterruptedAtEachPiece(t *testing.T) {
 				s.wantReply(next, ":60")
 			}
 		},
-		"the node stops": func(s *longSender, b *Batch, _ int, unknown string) {
+		"the node stops": func(s *longSender, b *batch.Batch, _ int, unknown string) {
 			s.take()
 			s.Stop()
 			s.wantReply(b, unknown)
 		},
-		"the disks are full": func(s *longSender, b *Batch, _ int, _ string) {
+		"the disks are full": func(s *longSender, b *batch.Batch, _ int, _ string) {
 			o, _ := fsm.EntryOrigin(s.take())
 			deliver(s.Machine, "n2", 0, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForwardReply, ID: o.Seq, Boot: 1, Reject: true, Result: refusedDiskFull}})
 			s.rest()
 			s.wantReply(b, "-MISCONF")
 		},
-		"the state has dropped the bytes": func(s *longSender, b *Batch, left int, _ string) {
+		"the state has dropped the bytes": func(s *longSender, b *batch.Batch, left int, _ string) {
 			tick := fsm.AppendEntry(nil, nil)
 			fsm.Stamp(tick, 3_600_000, 1)
 			s.commit(tick)
@@ -210,7 +212,7 @@ func TestLongWritesShareTheLog(t *testing.T) {
 
 func TestTooLargeTransactionIsRefused(t *testing.T) {
 	s, b := newLongSender(t), batchOf("SET k v")
-	b.entry = make([]byte, fsm.MaxLongEntryBytes+1) // nothing touches this memory
+	b.Entry = make([]byte, fsm.MaxLongEntryBytes+1) // nothing touches this memory
 	s.Submit(b)
 	s.wantReply(b, "-"+resp.ErrEntryTooLarge)
 }
@@ -249,7 +251,7 @@ func TestLongWriteOfAClosedConnectionEnds(t *testing.T) {
 }
 
 // refusedLongWrite returns a follower whose leader n2 has refused a long write, and the entry that n2 got.
-func refusedLongWrite(t *testing.T, b *Batch) (m *Machine, first []byte) {
+func refusedLongWrite(t *testing.T, b *batch.Batch) (m *Machine, first []byte) {
 	m = machineOf(raft.State{HardState: raft.HardState{Term: 5}, Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	hear(m, "n2", 6, raft.Message{Type: raft.MsgHeartbeat})
 	m.Submit(b)

@@ -8,6 +8,8 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 	"redoubt/resp"
 	"redoubt/wal"
@@ -17,10 +19,10 @@ import (
 type Effects struct {
 	Writes     []raft.Write
 	Sends      []peer.Message // valid until the next Flush
-	Apply      []ApplyItem    // valid until the next Flush; the items stay valid
+	Apply      []applier.Item // valid until the next Flush; the items stay valid
 	SnapshotTo []SnapshotSend
 	Fetch      []raft.Fetch // entries to read from the log files
-	Copy       []*EntryCopy
+	Copy       []*batch.EntryCopy
 	Compact    uint64    // entries up to here may be deleted from the log
 	EndReaders bool      // end the readers of value files that keep room from being freed
 	Transfer   Transfer  // only for the log of the node; usually empty
@@ -79,11 +81,11 @@ type Machine struct {
 	admission admission
 	refusal   error
 
-	seq     uint64            // number of the newest proposal of this process
-	round   round             // writes that share an fsync and messages
-	pending map[uint64]*Batch // by seq: batches whose entry may be in a log
-	waiting []*Batch          // not proposed yet: they wait for the next round or for a leader
-	refused []*Batch          // refused by the leader; proposed again after the next tick
+	seq     uint64                  // number of the newest proposal of this process
+	round   round                   // writes that share an fsync and messages
+	pending map[uint64]*batch.Batch // by seq: batches whose entry may be in a log
+	waiting []*batch.Batch          // not proposed yet: they wait for the next round or for a leader
+	refused []*batch.Batch          // refused by the leader; proposed again after the next tick
 	long    longWrites
 	backlog ownBacklog
 	staging staging
@@ -153,10 +155,10 @@ func New(core *raft.Core, newest raft.SnapshotMeta, boot uint64, nowMs int64, rn
 		bootTerm: bootTerm,
 		Core:     core, limits: l, boot: boot, rng: rng, NowMs: nowMs,
 		admission:  admission{foreignAtMs: map[raft.NodeID]int64{}, jumpAtMs: map[raft.NodeID]int64{}},
-		pending:    map[uint64]*Batch{},
+		pending:    map[uint64]*batch.Batch{},
 		seen:       seen{seq: map[uint64]uint64{}, asked: map[uint64]uint64{}},
-		reads:      reads{asked: map[uint64]*ConfirmedReads{}},
-		hashes:     hashes{reports: map[raft.NodeID]checkpoints{}, differing: map[raft.NodeID]uint64{}},
+		reads:      reads{asked: map[uint64]*readGroup{}},
+		hashes:     hashes{reports: map[raft.NodeID]applier.Checkpoints{}, differing: map[raft.NodeID]uint64{}},
 		waiters:    waiters{heard: map[uint64]int64{}},
 		snapshot:   snapshotState{meta: newest, receiving: map[raft.NodeID]uint64{}, sending: map[raft.NodeID]uint64{}},
 		handed:     newest.Index,
@@ -173,18 +175,18 @@ func (m *Machine) Boot() uint64 { return m.boot }
 func (m *Machine) upMs() int64 { return m.UpMicros / 1000 }
 
 // Submit accepts a batch from a connection.
-func (m *Machine) Submit(b *Batch) {
-	b.deadlineMs = m.upMs() + m.limits.TimeoutMs
-	if isSettled(b.Commands) { // it must not fail, because its writes are executed
-		m.fx.Apply = append(m.fx.Apply, LocalRead{b})
+func (m *Machine) Submit(b *batch.Batch) {
+	b.DeadlineMs = m.upMs() + m.limits.TimeoutMs
+	if batch.IsSettled(b.Commands) { // it must not fail, because its writes are executed
+		m.fx.Apply = append(m.fx.Apply, applier.LocalRead{Batch: b})
 		return
 	}
-	if b.refused != "" { // its client has left during the Prefetch
-		b.finish()
+	if b.Refusal != "" { // its client has left during the Prefetch
+		b.Finish()
 		return
 	}
 	if b.Chain != nil {
-		b.joinChain()
+		b.JoinChain()
 	}
 	if !m.memory.takesEntry(b) {
 		b.Fail(resp.ErrTooLongForNodes)
@@ -195,7 +197,7 @@ func (m *Machine) Submit(b *Batch) {
 		b.Fail(notExecuted) // or a long queue would get a few refusals for each timeout
 		return
 	}
-	if len(b.entry) > m.limits.LongEntryBytes && b.Chain == nil {
+	if len(b.Entry) > m.limits.LongEntryBytes && b.Chain == nil {
 		m.submitLong(b)
 		return
 	}
@@ -203,12 +205,12 @@ func (m *Machine) Submit(b *Batch) {
 	m.start(b)
 }
 
-func (m *Machine) readsLocally(b *Batch) bool {
-	return b.entry == nil && (b.Reads == ReadsLocal || b.Reads == ReadsAsConfigured && m.limits.LocalReads)
+func (m *Machine) readsLocally(b *batch.Batch) bool {
+	return b.Entry == nil && (b.Reads == batch.ReadsLocal || b.Reads == batch.ReadsAsConfigured && m.limits.LocalReads)
 }
 
 // start begins the work on a batch, or begins it again.
-func (m *Machine) start(b *Batch) {
+func (m *Machine) start(b *batch.Batch) {
 	if m.Stale() {
 		b.Fail(resp.ErrClusterDown)
 		return
@@ -221,12 +223,12 @@ func (m *Machine) start(b *Batch) {
 		m.readLocally(b)
 		return
 	}
-	if b.entry == nil {
+	if b.Entry == nil {
 		m.reads.queue = append(m.reads.queue, b)
 		return
 	}
 	switch {
-	case m.diskClosed && !m.Leads() && !m.isFlush(b.entry):
+	case m.diskClosed && !m.Leads() && !m.isFlush(b.Entry):
 		b.Fail(resp.ErrMisconfHere) // the reply comes from the entry, which this node would not accept
 	case m.diskHangs() && !m.Leads():
 		notExecuted, _ := m.timeoutTexts()
@@ -245,7 +247,7 @@ const (
 const maxForwardBytes = 1 << 20
 
 // propose sends the batch's entry to the leader, which may be this node.
-func (m *Machine) propose(b *Batch) {
+func (m *Machine) propose(b *batch.Batch) {
 	if m.Disputed() {
 		b.Fail(resp.ErrDiverged)
 		return
@@ -257,19 +259,19 @@ func (m *Machine) propose(b *Batch) {
 	if b.Chain != nil && !m.mayProposeInChain(b) {
 		return
 	}
-	if b.proposed && !m.renewEntry(b) {
+	if b.Proposal.IsSent && !m.renewEntry(b) {
 		m.waiting = append(m.waiting, b)
 		return
 	}
 	if b.Chain != nil {
 		m.namePredecessor(b)
 	}
-	b.busy = false
-	if err := m.proposeEntry(b.entry); errors.Is(err, raft.ErrNoRoom) {
+	b.Proposal.WasRefused = false
+	if err := m.proposeEntry(b.Entry); errors.Is(err, raft.ErrNoRoom) {
 		b.Fail(resp.ErrMisconf)
 		return
 	} else if err != nil {
-		b.busy = true
+		b.Proposal.WasRefused = true
 		m.waiting = append(m.waiting, b)
 		return
 	}
@@ -286,12 +288,12 @@ func (m *Machine) isBlank() bool {
 }
 
 // awaitCommit follows proposeEntry for the entry of a batch.
-func (m *Machine) awaitCommit(b *Batch) {
+func (m *Machine) awaitCommit(b *batch.Batch) {
 	_, term := m.Core.Leader()
-	b.seq, b.term, b.proposed = m.seq, term, true
-	m.pending[b.seq] = b
+	b.Proposal.Seq, b.Proposal.Term, b.Proposal.IsSent = m.seq, term, true
+	m.pending[b.Proposal.Seq] = b
 	if b.Chain != nil {
-		b.Chain.seq = b.seq
+		b.Chain.Seq = b.Proposal.Seq
 	}
 }
 
@@ -329,7 +331,7 @@ func (m *Machine) appendWrite(entry []byte, from raft.NodeID) error {
 		return err
 	}
 	x := m.staging.at(index)
-	x.from, x.timing = from, m.staging.timing
+	x.from, x.SlowFromNs, x.IsMonitored = from, m.staging.timing.slowFromNs, m.staging.timing.marks != 0
 	return nil
 }
 
@@ -382,7 +384,7 @@ func (m *Machine) Receive(msg peer.Message) {
 			msg.Index = max(msg.Index, index)
 		}
 	case raft.MsgAppend:
-		if slices.ContainsFunc(msg.Entries, isWrite) && !m.takesEntries(msg.Entries) {
+		if slices.ContainsFunc(msg.Entries, applier.IsWrite) && !m.takesEntries(msg.Entries) {
 			m.noteDropped(&msg)
 			return // treat it as lost; the leader sends it again
 		}
@@ -396,10 +398,6 @@ func (m *Machine) Receive(msg peer.Message) {
 	}
 	m.Core.Receive(msg.Message)
 }
-
-// isWrite reports whether an entry has writes of clients. Other entries are small and always
-// necessary.
-func isWrite(e raft.Entry) bool { return e.Type == raft.EntryCommand && fsm.HasCommands(e.Data) }
 
 // Tick is called once for each Tick of the core.
 func (m *Machine) Tick() {
@@ -465,17 +463,17 @@ type Restart struct {
 // Restarted is called once, before the first event.
 func (m *Machine) Restarted(r Restart) {
 	m.reads.former.index, m.reads.former.term = r.LastIndex, r.LastTerm
-	m.hashes.now = Checkpoint{m.snapshot.meta.Index, r.SnapshotHash}
+	m.hashes.now = applier.Checkpoint{Index: m.snapshot.meta.Index, Hash: r.SnapshotHash}
 	m.hashes.suspect = r.SuspectIndex
 	m.snapshot.madeMs = -r.SnapshotAgeMs
 }
 
 // AppliedTo records the state of the applier.
-func (m *Machine) AppliedTo(a Applied) {
+func (m *Machine) AppliedTo(a applier.Applied) {
 	if m.applied < m.reads.former.index {
 		m.disk.replayed(a.MemoryBytes)
 	}
-	m.awaitPostponed(a.postponedIndex)
+	m.awaitPostponed(a.PostponedIndex)
 	m.applied = a.Index
 	m.expiryMs = a.ExpiryMs
 	m.levels.inForce = max(m.levels.inForce, a.Level)
@@ -649,7 +647,7 @@ func (m *Machine) canPropose() bool {
 // handOver passes committed entries to the applier, each with the batch that it came from.
 func (m *Machine) handOver(committed []raft.Entry) {
 	m.disk.awaitsApplier = m.Core.AwaitsApplier()
-	items := make([]ApplyEntry, len(committed))
+	items := make([]applier.ApplyEntry, len(committed))
 	for i, e := range committed {
 		item := &items[i]
 		item.Entry = e
@@ -669,7 +667,7 @@ func (m *Machine) handOver(committed []raft.Entry) {
 		m.handed = e.Index
 		m.snapshot.bytesSince += len(e.Data) + entryOverheadBytes
 		m.disk.handedBytes += loggedBytes(e.Data)
-		if isWrite(e) {
+		if applier.IsWrite(e) {
 			m.snapshot.writes++
 		}
 		if e.Term > m.handedTerm {
@@ -683,7 +681,7 @@ func (m *Machine) handOver(committed []raft.Entry) {
 // earlier terms and are not committed by now will never be. So their batches are proposed again.
 func (m *Machine) retryOlderTerms(term uint64) {
 	for _, seq := range sortedKeys(m.pending) {
-		if b := m.pending[seq]; b.term < term {
+		if b := m.pending[seq]; b.Proposal.Term < term {
 			delete(m.pending, seq)
 			m.retryAfterLostLeader(b)
 		}
@@ -695,12 +693,12 @@ func (m *Machine) expire() {
 	notExecuted, unknown := m.timeoutTexts()
 	m.dropAbandoned()
 	if m.Leads() && m.disk.hasDelayed && !m.diskHangs() {
-		m.waiting = failLate(m.waiting, m.expiredMs(), resp.ErrAwaitsRoom)
+		m.waiting = batch.FailLate(m.waiting, m.expiredMs(), resp.ErrAwaitsRoom)
 	}
-	m.waiting = failLate(m.waiting, m.expiredMs(), notExecuted)
+	m.waiting = batch.FailLate(m.waiting, m.expiredMs(), notExecuted)
 	expiredMs := m.expiredMs() - m.snapshotGraceMs()
 	for _, seq := range sortedKeys(m.pending) {
-		if b := m.pending[seq]; expiredMs >= b.deadlineMs {
+		if b := m.pending[seq]; expiredMs >= b.DeadlineMs {
 			delete(m.pending, seq)
 			m.answerUncertain(b, unknown)
 		}
@@ -708,17 +706,6 @@ func (m *Machine) expire() {
 	m.extendChainedReads()
 	m.reads.expire(expiredMs, notExecuted)
 	m.expireHeldReads(notExecuted)
-}
-
-// failLate refuses the batches whose timeout has ended at upMs, and returns the others.
-func failLate(batches []*Batch, upMs int64, text string) []*Batch {
-	return slices.DeleteFunc(batches, func(b *Batch) bool {
-		if upMs < b.deadlineMs {
-			return false
-		}
-		b.Fail(text)
-		return true
-	})
 }
 
 // Stop answers all open batches, because the node stops.
@@ -781,4 +768,15 @@ func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 	}
 	slices.Sort(keys)
 	return keys
+}
+
+// dropAbandoned fails the batches of closed clients that wait for a leader, for room, or for the applier.
+func (m *Machine) dropAbandoned() {
+	m.waiting = slices.DeleteFunc(m.waiting, func(b *batch.Batch) bool {
+		if !b.WasAbandoned() {
+			return false
+		}
+		b.Fail(resp.ErrClosedInQueue)
+		return true
+	})
 }

@@ -10,6 +10,8 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/registry"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 )
 
@@ -41,9 +43,9 @@ func newStore() *fsm.Store { return fsm.New(fsm.Config{Databases: 1}) }
 // flush is Flush for a machine without an applier. The machine does not look into effects, so each entry is its own.
 func flush(m *Machine) Effects {
 	fx := m.Flush()
-	var done []*Execution
+	var done []*applier.Execution
 	for _, item := range fx.Apply {
-		if x, ok := item.(*Execution); ok {
+		if x, ok := item.(*applier.Execution); ok {
 			x.Effects, done = x.Entry.Data, append(done, x)
 		}
 	}
@@ -74,26 +76,6 @@ func effectsOf(leader *fsm.Store, index uint64, commands []byte) raft.Entry {
 	effects := leader.EndRound()
 	leader.Commit(index, effects, nil)
 	return raft.Entry{Index: index, Term: 1, Type: raft.EntryCommand, Data: effects}
-}
-
-// forwardedWrite returns the item for a batch of the node with boot number 1 that another node has executed.
-func forwardedWrite(leader *fsm.Store, index uint64, b *Batch) *ApplyEntry {
-	fsm.SetOrigin(b.entry, fsm.Origin{Boot: 1, Seq: index})
-	return &ApplyEntry{effectsOf(leader, index, b.entry), b}
-}
-
-// writeAsLeader lets an applier without a machine execute a batch, and commits it.
-func writeAsLeader(a *Applier, b *Batch) error {
-	e := raft.Entry{Index: max(a.index, a.store.Index()) + 1, Term: 1, Type: raft.EntryCommand, Data: b.entry}
-	fsm.SetOrigin(e.Data, fsm.Origin{Boot: a.boot, Seq: e.Index})
-	fsm.Stamp(e.Data, 1000, e.Index)
-	x := &Execution{Entry: e, Batch: b}
-	a.hooks.Executed = func([]*Execution) {}
-	if err := a.Round([]ApplyItem{x}); err != nil {
-		return err
-	}
-	e.Data = x.Effects
-	return a.Round([]ApplyItem{&ApplyEntry{e, b}})
 }
 
 func untilQuiet(m *Machine, flush func(*Machine) Effects) Effects {
@@ -180,8 +162,8 @@ func emptyNode(msg raft.Message) raft.Message {
 }
 
 // batchOf returns a batch of commands that is ready for Submit.
-func batchOf(lines ...string) *Batch {
-	b := NewBatch()
+func batchOf(lines ...string) *batch.Batch {
+	b := batch.New()
 	for _, line := range lines {
 		var args [][]byte
 		for _, word := range strings.Fields(line) {
@@ -201,7 +183,7 @@ func batchOf(lines ...string) *Batch {
 type alone struct {
 	*Machine
 	t       *testing.T
-	applier *Applier
+	applier *applier.Applier
 	leader  *fsm.Store // see newPlayer
 }
 
@@ -214,20 +196,20 @@ func newPlayer(t *testing.T) *alone {
 	return n
 }
 
-func (n *alone) executeElsewhere(item ApplyItem) (isExecution bool) {
-	x, isExecution := item.(*Execution)
+func (n *alone) executeElsewhere(item applier.Item) (isExecution bool) {
+	x, isExecution := item.(*applier.Execution)
 	if !isExecution || n.leader == nil {
 		return false
 	}
 	x.Effects = effectsOf(n.leader, x.Entry.Index, x.Entry.Data).Data
-	n.Executed([]*Execution{x})
+	n.Executed([]*applier.Execution{x})
 	return true
 }
 
 func aloneWith(t *testing.T, maxUncommittedBytes int) *alone {
 	disk := raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}}
 	n := &alone{Machine: machineWith(disk, maxUncommittedBytes), t: t}
-	n.applier = NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: n.AppliedTo, Executed: n.Executed, Answered: func(*Batch) {}})
+	n.applier = applier.New(newStore(), raft.SnapshotMeta{}, 1, applier.Hooks{Applied: n.AppliedTo, Executed: n.Executed, Answered: func(*batch.Batch) {}})
 	for leader := raft.NodeID(""); leader == ""; leader, _ = n.Core.Leader() {
 		n.Tick()
 		n.rest()
@@ -278,10 +260,78 @@ func TestTheWaitForMemoryCountsOnlyWithoutALeader(t *testing.T) {
 		if test.hasLeader {
 			hear(m, "n2", 1, raft.Message{Type: raft.MsgHeartbeat})
 		}
-		b.QueuedMs, b.Reads = test.queuedMs, ReadsLocal
+		b.QueuedMs, b.Reads = test.queuedMs, batch.ReadsLocal
 		m.Submit(b)
-		if b.Answered() != test.isRefused || b.unknown {
+		if b.Answered() != test.isRefused || isUncertain(b) {
 			t.Errorf("%+v: the reply is %q", test, b.Reply)
 		}
 	}
+}
+
+func TestAClosedClientDoesNotWaitForALeader(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	open, closed := batchOf("INCR a"), batchOf("INCR b")
+	closed.IsAbandoned = func() bool { return true }
+	for _, b := range []*batch.Batch{open, closed} {
+		b.Prepare()
+		m.Submit(b)
+	}
+	for range expireEveryTicks {
+		m.Tick()
+	}
+	if open.Answered() || !closed.Answered() {
+		t.Errorf("the open client has %q, and the closed one %q", open.Reply, closed.Reply)
+	}
+}
+
+// Writes that arrive during a round are appended when it is over, also those of a follower.
+func TestWritesWaitForTheRound(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	lead(t, m)
+	_, term := m.Core.Leader()
+	want := func(when string, entries int) {
+		t.Helper()
+		got := 0
+		for _, w := range rest(m).Writes {
+			got += len(w.Entries)
+		}
+		if got != entries {
+			t.Fatalf("%s, %d entries are appended, want %d", when, got, entries)
+		}
+	}
+	m.Submit(batchOf("SET a 1"))
+	want("without a round", 1)
+
+	m.Submit(batchOf("SET b 1"))
+	entry := batchOf("SET c 1").Entry
+	fsm.SetOrigin(entry, fsm.Origin{Boot: 7, Seq: 1})
+	deliver(m, "n2", term, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{entry}}})
+	want("during the round", 0)
+
+	hear(m, "n2", term, raft.Message{Type: raft.MsgAppendReply, Index: m.Core.LastIndex()})
+	want("after the round", 2)
+}
+
+func TestTimeoutOfAWriteIgnoresTheWallClock(t *testing.T) {
+	for _, jumpMs := range []int64{-900, 0, 3_600_000} {
+		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+		m.NowMs = 1000
+		lead(t, m)
+		b := batchOf("SET a 1")
+		m.Submit(b)
+		rest(m)
+		m.NowMs += jumpMs
+		for _, upMs := range []int64{m.limits.TimeoutMs - 1, m.limits.TimeoutMs} {
+			m.UpMicros = 1000 * upMs
+			m.expire()
+			if want := upMs == m.limits.TimeoutMs; b.Answered() != want {
+				t.Errorf("the clock jumps by %d ms: after %d ms, answered is %v", jumpMs, upMs, b.Answered())
+			}
+		}
+	}
+}
+
+func isUncertain(b *batch.Batch) bool {
+	f, _ := b.Failure()
+	return f.IsUncertain
 }

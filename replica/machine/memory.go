@@ -9,6 +9,8 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 )
 
@@ -53,7 +55,7 @@ type memoryReport struct {
 // memoryReportMs is how long the limits for the data of a silent member count. It covers a restart.
 const memoryReportMs = 60_000
 
-func (l *memoryLimits) applied(a *Applied) {
+func (l *memoryLimits) applied(a *applier.Applied) {
 	l.peakKeyBytes = max(l.peakKeyBytes, l.pinned.inForce)
 	if fsm.IsMuchLower(uint64(a.MaxPinnedBytes), l.peakKeyBytes) {
 		l.loweredIndex, l.loweredFrom, l.peakKeyBytes = a.Index, max(l.loweredFrom, l.peakKeyBytes), 0
@@ -85,20 +87,20 @@ func (l *memoryLimits) keysUnder(limit uint64) memoryLimit {
 }
 
 // takesEntry reports whether all members have the memory for the entry of b.
-func (l *memoryLimits) takesEntry(b *Batch) bool {
+func (l *memoryLimits) takesEntry(b *batch.Batch) bool {
 	if l.pinned.inForce == 0 {
 		return true
 	}
 	plan := fsm.PlanForKeys(int64(l.pinned.inForce)).WithKeys(int64(l.pinned.used))
 	maxBytes := plan.MaxEntryBytes()
-	if int64(len(b.entry)) < maxBytes/fsm.QueuedBytes { // a command or an argument takes a byte at least
+	if int64(len(b.Entry)) < maxBytes/fsm.QueuedBytes { // a command or an argument takes a byte at least
 		return true
 	}
 	commands, arguments := countCommands(b.Commands)
 	if int64(commands) > plan.MaxQueuedCommands() {
 		return false
 	}
-	bytes := len(b.entry) + fsm.ArgumentBytes*arguments
+	bytes := len(b.Entry) + fsm.ArgumentBytes*arguments
 	return int64(bytes) <= maxBytes
 }
 

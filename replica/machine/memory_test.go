@@ -8,6 +8,8 @@ import (
 	"redoubt/fsm"
 	"redoubt/internal/slow"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 	"redoubt/resp"
 )
@@ -122,7 +124,7 @@ func TestNoEntryIsTooLongForTheSmallestMember(t *testing.T) {
 		m.memory.pinned = memoryLimit{uint64(fsm.PlanMemory(test.heapBytes).KeyBytes), uint64(test.pinnedBytes)}
 		b := batchOf("RPUSH k " + strings.Repeat("v", test.valueBytes) + strings.Repeat(" a", test.arguments))
 		m.Submit(b)
-		if isRefused := b.Answered() && b.refused == resp.ErrTooLongForNodes; isRefused != test.isRefused {
+		if isRefused := b.Answered() && b.Refusal == resp.ErrTooLongForNodes; isRefused != test.isRefused {
 			t.Errorf("%+v: %q", test, b.Reply)
 		}
 	}
@@ -181,9 +183,12 @@ func TestTheFirstWriteOfANewClusterFindsAllLimits(t *testing.T) {
 	n.levels.isLogged, n.limits.HighestLevel = false, fsm.HighestLevel
 	n.limits.MaxMemoryBytes, n.limits.MaxPinnedBytes = 30<<20, 46<<20
 	n.Disk(DiskReport{DiskAccount: DiskAccount{FreeBytes: 90 << 20, MinFreeBytes: 12 << 20}})
-	var limits Applied
-	n.applier = NewApplier(fsm.New(fsm.Config{Databases: 1}), raft.SnapshotMeta{}, 1, ApplierHooks{
-		Applied: n.AppliedTo, Executed: n.Executed, Answered: func(*Batch) { limits = n.applier.state() },
+	var maxMemory, maxRewrite int64
+	n.applier = applier.New(fsm.New(fsm.Config{Databases: 1}), raft.SnapshotMeta{}, 1, applier.Hooks{
+		Applied: n.AppliedTo, Executed: n.Executed,
+		Answered: func(*batch.Batch) {
+			maxMemory, maxRewrite = n.applier.Store().MaxMemoryOfNodes(), n.applier.Store().MaxRewriteBytes()
+		},
 	})
 	b := batchOf("SET k v")
 	n.Submit(b)
@@ -191,8 +196,8 @@ func TestTheFirstWriteOfANewClusterFindsAllLimits(t *testing.T) {
 		n.Tick()
 		n.rest()
 	}
-	if string(b.Reply) != "+OK\r\n" || limits.MaxMemoryOfNodes == 0 || limits.MaxRewriteBytes == 0 {
-		t.Errorf("%q with the limits %d and %d", b.Reply, limits.MaxMemoryOfNodes, limits.MaxRewriteBytes)
+	if string(b.Reply) != "+OK\r\n" || maxMemory == 0 || maxRewrite == 0 {
+		t.Errorf("%q with the limits %d and %d", b.Reply, maxMemory, maxRewrite)
 	}
 }
 
@@ -239,10 +244,10 @@ func TestASmallerNewMemberGetsNoEntryOfTheLargerLimit(t *testing.T) {
 			t.Errorf("%s: the snapshots %v are sent", when, m.fx.SnapshotTo)
 		}
 	}
-	m.memory.applied(&Applied{MaxPinnedBytes: 100})
+	m.memory.applied(&applier.Applied{MaxPinnedBytes: 100})
 	expect("while the leader applies its log", 100, true)
 	m.applied = m.Core.TermStart()
-	m.memory.applied(&Applied{MaxPinnedBytes: 400, PinnedBytes: 50})
+	m.memory.applied(&applier.Applied{MaxPinnedBytes: 400, PinnedBytes: 50})
 	expect("an equal member", 400, false)
 	expect("a member that cannot lower the limit", 50, true)
 	m.reportMemory()
@@ -252,7 +257,7 @@ func TestASmallerNewMemberGetsNoEntryOfTheLargerLimit(t *testing.T) {
 	m.limits.MaxPinnedBytes = 50
 	expect("a member that is as small as its leader", 50, false)
 	expect("before the lower limit", 100, true)
-	m.memory.applied(&Applied{Index: 1, MaxPinnedBytes: 100})
+	m.memory.applied(&applier.Applied{Index: 1, MaxPinnedBytes: 100})
 	expect("before the snapshot", 100, true)
 	m.snapshot.failed = true
 	expect("a member as small as its leader while snapshots fail", 100, false)
@@ -285,7 +290,7 @@ func TestAVoterWithLessMemoryNeedsItForAllThatStaysThere(t *testing.T) {
 		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 		lead(t, m)
 		m.limits.MaxPinnedBytes = 400
-		m.memory.applied(&Applied{MaxPinnedBytes: 400, PinnedBytes: 10, KeptBytes: keptBytes})
+		m.memory.applied(&applier.Applied{MaxPinnedBytes: 400, PinnedBytes: 10, KeptBytes: keptBytes})
 		reply := peer.Message{MaxPinned: 100}
 		reply.Type, reply.From = raft.MsgAppendReply, "n2"
 		m.heardMaxMemory(&reply)
@@ -311,7 +316,7 @@ func TestANewMemberNeedsMemoryForAllThatStaysThere(t *testing.T) {
 		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
 		lead(t, m)
 		m.limits.MaxPinnedBytes = 400
-		m.memory.applied(&Applied{MaxPinnedBytes: 400, PinnedBytes: test.pinnedBytes, KeptBytes: test.keptBytes})
+		m.memory.applied(&applier.Applied{MaxPinnedBytes: 400, PinnedBytes: test.pinnedBytes, KeptBytes: test.keptBytes})
 		rejection := peer.Message{MaxPinned: 100}
 		rejection.Type, rejection.From, rejection.Reject = raft.MsgAppendReply, "n2", true
 		m.heardMaxMemory(&rejection)

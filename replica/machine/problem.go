@@ -52,3 +52,6 @@ func (m *Machine) Resolve(name string) {
 		m.problems = slices.Concat(m.problems[:i], m.problems[i+1:])
 	}
 }
+
+// ProblemNoRoomForValues means that the applier waits, because neither the memory nor the disk takes its values.
+const ProblemNoRoomForValues = "no_room_for_values"

@@ -6,6 +6,8 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 	"redoubt/resp"
 )
@@ -20,37 +22,45 @@ const fullDiskTickMs = 1000
 // section 6.4 of the dissertation): a batch waits until the leader has confirmed an index, and then until this
 // node has applied the entries up to it.
 type reads struct {
-	queue     []*Batch // of this turn
+	queue     []*batch.Batch // of this turn
 	id        uint64
-	asked     map[uint64]*ConfirmedReads // by the number that the core knows
-	confirmed []*ConfirmedReads          // they wait until the applier has the entries up to their index
-	areEarly  bool                       // see early_read.go
+	asked     map[uint64]*readGroup // by the number that the core knows
+	confirmed []*readGroup          // they wait until the applier has the entries up to their index
+	areEarly  bool                  // see early_read.go
 
 	// former is the last entry of the log at the start. Before the restart, clients of this node
 	// may have seen everything up to it.
 	former struct{ index, term uint64 }
-	early  []*Batch // local reads that wait until the state is as new as before the restart
+	early  []*batch.Batch // local reads that wait until the state is as new as before the restart
+}
+
+// readGroup has the reads that share one request for a read index.
+type readGroup struct {
+	applier.ConfirmedReads
+	needsClock bool
+	hasChains  bool
+	index      uint64 // the applier gets them after this entry
 }
 
 // readLocally answers a batch from the local state, but not before the state is as new as before the
 // restart.
-func (m *Machine) readLocally(b *Batch) {
+func (m *Machine) readLocally(b *batch.Batch) {
 	switch {
 	case !m.asNewAsBefore():
 		m.reads.early = append(m.reads.early, b)
 	case b.Chain != nil: // it must wait for its turn
-		m.reads.confirmed = append(m.reads.confirmed, newGroup([]*Batch{b}))
+		m.reads.confirmed = append(m.reads.confirmed, newGroup([]*batch.Batch{b}))
 	default:
-		m.fx.Apply = append(m.fx.Apply, LocalRead{b})
+		m.fx.Apply = append(m.fx.Apply, applier.LocalRead{Batch: b})
 	}
 }
 
-func newGroup(batches []*Batch) *ConfirmedReads {
-	g := &ConfirmedReads{Batches: batches}
+func newGroup(batches []*batch.Batch) *readGroup {
+	g := &readGroup{Batches: batches}
 	for _, b := range batches {
-		g.needsClock = g.needsClock || b.needsClock
+		g.needsClock = g.needsClock || b.NeedsClock
 		if b.Chain != nil {
-			g.hasChains, b.link.group = true, g
+			g.hasChains, b.Link.Group = true, &g.Batches
 		}
 	}
 	return g
@@ -90,7 +100,7 @@ func (m *Machine) startReads() uint64 {
 }
 
 // askForIndex makes the request for a group. It returns its number, or 0.
-func (m *Machine) askForIndex(g *ConfirmedReads, minIndex uint64) uint64 {
+func (m *Machine) askForIndex(g *readGroup, minIndex uint64) uint64 {
 	m.reads.id++
 	m.reads.asked[m.reads.id] = g
 	if x := m.staging.at(minIndex); x != nil {
@@ -112,7 +122,7 @@ func (m *Machine) askAgain(id uint64) {
 
 // holdBack refuses a read of a state that is in doubt, or keeps it for the next turn. It returns false if
 // the read does not depend on the state.
-func (m *Machine) holdBack(b *Batch) bool {
+func (m *Machine) holdBack(b *batch.Batch) bool {
 	switch {
 	case b.OnlyLog:
 		return false
@@ -128,7 +138,7 @@ func (m *Machine) holdBack(b *Batch) bool {
 func (r *reads) complete(msg *peer.Message) {
 	g := r.asked[msg.ID] // nil: it checks the readiness
 	msg.NeedsClock = g != nil && g.needsClock
-	if g == nil && r.areEarly || g != nil && g.earlyMs != 0 {
+	if g == nil && r.areEarly || g != nil && g.EarlyMs != 0 {
 		msg.Marks = peer.IsEarlyRead
 	}
 }
@@ -234,13 +244,13 @@ func (m *Machine) confirmed(states []raft.ReadState, failed []uint64) {
 		}
 		m.reads.early = nil
 	}
-	m.reads.confirmed = slices.DeleteFunc(m.reads.confirmed, func(g *ConfirmedReads) bool {
+	m.reads.confirmed = slices.DeleteFunc(m.reads.confirmed, func(g *readGroup) bool {
 		return g.index <= m.handed && m.handOverReads(g)
 	})
 }
 
 // batches returns the reads that wait for the leader.
-func (r *reads) batches() (all []*Batch) {
+func (r *reads) batches() (all []*batch.Batch) {
 	for _, id := range sortedKeys(r.asked) {
 		all = append(all, r.asked[id].Batches...)
 	}
@@ -252,17 +262,17 @@ func (r *reads) batches() (all []*Batch) {
 
 // expire answers reads whose timeout has ended. They were not executed.
 func (r *reads) expire(upMs int64, text string) {
-	r.queue = failLate(r.queue, upMs, text)
-	r.early = failLate(r.early, upMs, text)
+	r.queue = batch.FailLate(r.queue, upMs, text)
+	r.early = batch.FailLate(r.early, upMs, text)
 	for _, id := range sortedKeys(r.asked) {
 		g := r.asked[id]
-		g.Batches = failLate(g.Batches, upMs, text)
+		g.Batches = batch.FailLate(g.Batches, upMs, text)
 		if len(g.Batches) == 0 {
 			delete(r.asked, id)
 		}
 	}
-	r.confirmed = slices.DeleteFunc(r.confirmed, func(g *ConfirmedReads) bool {
-		g.Batches = failLate(g.Batches, upMs, text)
+	r.confirmed = slices.DeleteFunc(r.confirmed, func(g *readGroup) bool {
+		g.Batches = batch.FailLate(g.Batches, upMs, text)
 		return len(g.Batches) == 0
 	})
 }

@@ -6,6 +6,8 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 )
 
 // Before a crash, a node may have shown any entry of its log. After the restart it serves local
@@ -40,17 +42,17 @@ func TestLocalReadsWaitAfterACrash(t *testing.T) {
 			m := machineOf(disk)
 			m.reads.former.index, m.reads.former.term = disk.Last()
 			b := batchOf("GET a")
-			b.Reads = ReadsLocal
+			b.Reads = batch.ReadsLocal
 			m.Submit(b)
 			served, applied := false, uint64(10)
 			look := func() {
 				for _, item := range rest(m).Apply {
 					switch it := item.(type) {
-					case InstallSnapshot:
+					case applier.InstallSnapshot:
 						applied = it.Meta.Index
-					case *ApplyEntry:
+					case *applier.ApplyEntry:
 						applied = max(applied, it.Entry.Index)
-					case LocalRead:
+					case applier.LocalRead:
 						served = true
 					}
 				}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"redoubt/raft"
+	"redoubt/replica/applier"
 	"redoubt/replica/peer"
 )
 
@@ -52,7 +53,7 @@ func (f *timedFollower) run(ms int) {
 			f.Wrote(f.written)
 		}
 		if !f.applierHangs {
-			f.AppliedTo(Applied{Index: f.handed})
+			f.AppliedTo(applier.Applied{Index: f.handed})
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/raft"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 )
 
@@ -91,7 +92,8 @@ func (m *Machine) proposeWaiting() {
 	if leader, _ := m.Core.Leader(); len(m.waiting) == 0 || leader == "" {
 		return
 	}
-	waiting := slices.DeleteFunc(m.waiting, func(b *Batch) bool { // first, so that a write finds the reads of its chain
+	// The reads go first, so that a write finds those of its chain.
+	waiting := slices.DeleteFunc(m.waiting, func(b *batch.Batch) bool {
 		if isRead(b) {
 			m.reads.queue = append(m.reads.queue, b)
 		}

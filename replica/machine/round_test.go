@@ -31,8 +31,8 @@ func TestWritesGoInRounds(t *testing.T) {
 		{name: "the next one waits for the disk", event: func(uint64) { m.Submit(batchOf("INCR b")) }},
 		{name: "and one of a follower", event: func(uint64) {
 			b := batchOf("INCR c", "INCR d")
-			fsm.SetOrigin(b.entry, fsm.Origin{Boot: 7, Seq: 1})
-			deliver(m, "n3", term, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{b.entry}}})
+			fsm.SetOrigin(b.Entry, fsm.Origin{Boot: 7, Seq: 1})
+			deliver(m, "n3", term, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{b.Entry}}})
 		}},
 		{name: "on this disk it is not committed", micros: 100, event: m.Wrote},
 		{name: "now it is", micros: 100, event: func(uint64) { acknowledge() }, entries: 2},

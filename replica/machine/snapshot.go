@@ -1,6 +1,9 @@
 package machine
 
-import "redoubt/raft"
+import (
+	"redoubt/raft"
+	"redoubt/replica/applier"
+)
 
 // entryOverheadBytes is the size of an entry in the log besides its data.
 const entryOverheadBytes = 64
@@ -85,7 +88,8 @@ func (m *Machine) beginSnapshot(isDelta bool) {
 	s.run++
 	s.askedIndex = m.handed
 	meta := raft.SnapshotMeta{Index: m.handed, Term: m.handedTerm, Config: m.Core.ConfigAt(m.handed)}
-	m.fx.Apply = append(m.fx.Apply, BeginSnapshot{Meta: meta, Run: s.run, IsDelta: isDelta, IsBase: m.paysForDeltas()})
+	begin := applier.BeginSnapshot{Meta: meta, Run: s.run, IsDelta: isDelta, IsBase: m.paysForDeltas()}
+	m.fx.Apply = append(m.fx.Apply, begin)
 }
 
 // maxSnapshotGraceMs bounds the wait of a client if the snapshot hangs.
@@ -207,5 +211,5 @@ func (m *Machine) install(meta raft.SnapshotMeta) {
 	s.run++
 	s.running, s.meta, s.madeMs, s.bytesSince, s.writes = false, meta, m.upMs(), 0, 0
 	s.deltaState = deltaState{fullIndex: meta.Index}
-	m.fx.Apply = append(m.fx.Apply, InstallSnapshot{meta})
+	m.fx.Apply = append(m.fx.Apply, applier.InstallSnapshot{Meta: meta})
 }

@@ -12,12 +12,14 @@ import (
 	"redoubt/internal/heap"
 	"redoubt/internal/slow"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 )
 
 // snapshotIn returns the snapshot that is to be made, and the number of its attempt.
 func snapshotIn(fx Effects) (meta *raft.SnapshotMeta, run uint64) {
 	for _, item := range fx.Apply {
-		if it, ok := item.(BeginSnapshot); ok {
+		if it, ok := item.(applier.BeginSnapshot); ok {
 			return &it.Meta, it.Run
 		}
 	}
@@ -96,7 +98,7 @@ func TestEndOfAnOvertakenSnapshotIsIgnored(t *testing.T) {
 func TestSnapshotIsDueByTheSizeOfTheLog(t *testing.T) {
 	for fileBytes, due := range map[int64]int{0: 2000, 1500: 2000, 5000: 5000} {
 		m := newAlone(t)
-		m.applier.hooks.Start = func(SnapshotJob) {}
+		m.applier.Hooks.Start = func(applier.SnapshotJob) {}
 		m.limits.SnapshotBytes, m.SnapshotFileBytes = 2000, fileBytes
 		written := 0
 		for begun := false; !begun; {
@@ -173,8 +175,8 @@ func TestBatchesOutwaitAnApplierThatASnapshotSlowsDown(t *testing.T) {
 		if test.isStuck {
 			m.Raise(Problem{Name: ProblemNoRoomForValues})
 		}
-		var batches []*Batch
-		var queued []ApplyItem
+		var batches []*batch.Batch
+		var queued []applier.Item
 		long := slices.Repeat([]string{"SET k " + strings.Repeat("x", 50<<10)}, 30)
 		for _, line := range append(long, "SET k v", "GET k") { // the applier gets only the first MB
 			batches = append(batches, batchOf(line))
@@ -263,8 +265,8 @@ func TestAnEndedViewKeepsNoKeysWhileItsItemWaits(t *testing.T) {
 	}
 	runtime.GC()
 	before, _ := heap.Live()
-	item := EndView(n.applier.store.View())
-	n.applier.store.DropKeys()
+	item := applier.EndView(n.applier.Store().View())
+	n.applier.Store().DropKeys()
 	runtime.GC()
 	if after, _ := heap.Live(); before-after < dataBytes/2 {
 		t.Errorf("the heap goes from %d to %d MB", before>>20, after>>20)

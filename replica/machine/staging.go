@@ -5,13 +5,15 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 )
 
 // The leader executes an entry of commands first, and appends its effects in its place.
 //
 //  1. The entry is staged: it gets the index that it will probably have in the log.
-//  2. The applier executes it, after all entries of earlier terms (ahead.go).
+//  2. The applier executes it, after all entries of earlier terms (applier/ahead.go).
 //  3. The effects are appended with the next round. So the applier works while the disks do.
 //
 // Invariant: effects fit only the state that they were computed on. So they are appended only in order, at their index
@@ -21,35 +23,20 @@ import (
 // staging has the entries that wait for their effects or for the log.
 type staging struct {
 	term    uint64 // in which this node has staged entries; 0: it has undone those of its last term
-	entries []*Execution
+	entries []*staged
 	bytes   int64 // what their commands would take in the log
 	handed  int   // how many of entries the applier has got
 	// lent are those that the applier has not returned, also of earlier terms. Their batches have no timeout.
-	lent []*Execution
+	lent []*staged
 	// isUndoing: the entries get new indexes and are executed again, as soon as the applier has returned them.
 	isUndoing bool
 
 	timing wantedTiming // for the entries that are staged now, see forward.go
 }
 
-// Execution asks the applier for the effects of an entry. It must come back through ApplierHooks.Executed.
-type Execution struct {
-	Entry raft.Entry
-	Batch *Batch // of this node, or nil; the applier must not answer it
-	// Effects is nil if the applier has not executed the entry.
-	Effects []byte
-	// Result is only set with Applier.KeepsReplies.
-	Result fsm.Result
-	// IsLate: the applier has postponed the writes, see maxExecutionDelayMs.
-	IsLate bool
-
-	handedMs   int64 // when the applier got it
-	deadlineMs int64 // of Batch
-	timing     wantedTiming
-
-	hasCommands bool // see feed.go
-
-	// Only the machine uses these.
+// staged is an entry of staging.
+type staged struct {
+	applier.Execution
 	from     raft.NodeID // has the client; "": there is none
 	noRoom   error       // why the disks do not take its effects
 	wasLong  bool        // the applier has had it for long
@@ -57,21 +44,6 @@ type Execution struct {
 	ownReads []uint64    // requests that wait for its index
 	reads    []raft.Message
 }
-
-// Undo takes back the rounds from an index on, and returns each Execution that still waits.
-type Undo struct {
-	From uint64
-	term uint64 // of these rounds, unless MayBeCommitted
-	// MayBeCommitted: their effects may be in a log, so their batches may need the replies later.
-	MayBeCommitted bool
-}
-
-// ExpireHeldReads answers the reads whose timeout has ended while they waited for a commit.
-type ExpireHeldReads struct{ errText string }
-
-func (*Execution) isApplyItem()      {}
-func (Undo) isApplyItem()            {}
-func (ExpireHeldReads) isApplyItem() {}
 
 // stage returns the index that an entry will have, unless a change of the members or of the level comes first.
 func (m *Machine) stage(data []byte) (uint64, error) {
@@ -86,12 +58,12 @@ func (m *Machine) stage(data []byte) (uint64, error) {
 	}
 	_, s.term = m.Core.Leader()
 	entry := raft.Entry{Type: raft.EntryCommand, Index: index, Term: s.term, Data: data}
-	s.entries, s.bytes = append(s.entries, &Execution{Entry: entry}), s.bytes+loggedBytes(data)
+	s.entries, s.bytes = append(s.entries, &staged{Entry: entry}), s.bytes+loggedBytes(data)
 	return index, nil
 }
 
 // at returns the entry that is staged with an index, or nil.
-func (s *staging) at(index uint64) *Execution {
+func (s *staging) at(index uint64) *staged {
 	if len(s.entries) == 0 || index < s.entries[0].Entry.Index || index > s.entries[len(s.entries)-1].Entry.Index {
 		return nil
 	}
@@ -102,8 +74,8 @@ func (s *staging) at(index uint64) *Execution {
 func (s *staging) awaitsApplier() bool { return len(s.lent) > 0 || s.handed < len(s.entries) }
 
 // hasBatch reports whether the applier has borrowed a batch.
-func (s *staging) hasBatch(b *Batch) bool {
-	return slices.ContainsFunc(s.lent, func(x *Execution) bool { return x.Batch == b })
+func (s *staging) hasBatch(b *batch.Batch) bool {
+	return slices.ContainsFunc(s.lent, func(x *staged) bool { return x.Batch == b })
 }
 
 // handOverStaged is called at the end of a turn, so that commits and reads find as few open rounds as possible.
@@ -118,23 +90,23 @@ func (m *Machine) handOverStaged() {
 			x.Effects, x.isDone = x.Entry.Data, true
 			continue
 		}
-		x.Batch, x.hasCommands, x.handedMs = m.lend(x.Entry.Data), m.logsCommands(), m.upMs()
+		x.Batch, x.HasCommands, x.HandedMs = m.lend(x.Entry.Data), m.logsCommands(), m.upMs()
 		if x.Batch != nil {
-			x.deadlineMs = x.Batch.deadlineMs
+			x.DeadlineMs = x.Batch.DeadlineMs
 		}
-		s.lent, m.fx.Apply = append(s.lent, x), append(m.fx.Apply, x)
+		s.lent, m.fx.Apply = append(s.lent, x), append(m.fx.Apply, &x.Execution)
 	}
 }
 
 // lend returns the batch of an entry, if its client still waits at this node.
-func (m *Machine) lend(entry []byte) *Batch {
+func (m *Machine) lend(entry []byte) *batch.Batch {
 	origin, _ := fsm.EntryOrigin(entry)
 	b := m.pending[origin.Seq]
 	if b == nil || origin.Boot != m.boot {
 		return nil
 	}
 	delete(m.pending, origin.Seq)
-	if m.expiredMs() >= b.deadlineMs { // or an applier without room would get it again and again
+	if m.expiredMs() >= b.DeadlineMs { // or an applier without room would get it again and again
 		_, unknown := m.timeoutTexts()
 		m.answerUncertain(b, unknown)
 		return nil
@@ -142,26 +114,27 @@ func (m *Machine) lend(entry []byte) *Batch {
 	return b
 }
 
-// Executed takes the results of ApplierHooks.Executed.
-func (m *Machine) Executed(done []*Execution) {
+// Executed takes the results of applier.Hooks.Executed.
+func (m *Machine) Executed(executions []*applier.Execution) {
 	s := &m.staging
-	s.lent = slices.Delete(s.lent, 0, len(done)) // they come back in order
-	if i := slices.IndexFunc(done, func(x *Execution) bool { return x.IsLate }); i >= 0 {
+	done := s.lent[:len(executions)] // they come back in order
+	if i := slices.IndexFunc(done, func(x *staged) bool { return x.IsLate }); i >= 0 {
 		m.round.isOwnFirst = done[i].from == m.Core.ID()
 	}
 	for _, x := range done {
 		b := x.Batch
-		x.Batch, x.isDone, x.wasLong = nil, true, m.upMs()-x.handedMs > longBacklogMs
+		x.Batch, x.isDone, x.wasLong = nil, true, m.upMs()-x.HandedMs > longBacklogMs
 		switch {
 		case b == nil:
-		case b.term < m.handedTerm:
+		case b.Proposal.Term < m.handedTerm:
 			m.retryAfterLostLeader(b)
 		case x.Effects == nil || !x.wasLong:
-			m.pending[b.seq] = b
+			m.pending[b.Proposal.Seq] = b
 		default: // the time of its execution does not count
-			m.pending[b.seq], b.deadlineMs = b, max(b.deadlineMs, m.upMs()+m.limits.TimeoutMs)
+			m.pending[b.Proposal.Seq], b.DeadlineMs = b, max(b.DeadlineMs, m.upMs()+m.limits.TimeoutMs)
 		}
 	}
+	s.lent = slices.Delete(s.lent, 0, len(done))
 }
 
 // appendStaged is called in each turn, before the core is flushed.
@@ -172,7 +145,7 @@ func (m *Machine) appendStaged() {
 	for len(s.entries) > 0 && !s.isUndoing {
 		x := s.entries[0]
 		if x.Entry.Index != m.Core.LastIndex()+1 || x.isDone && (x.Effects == nil || !m.disksTakeEffects(x)) {
-			s.isUndoing, m.fx.Apply = true, append(m.fx.Apply, Undo{From: x.Entry.Index, term: s.term})
+			s.isUndoing, m.fx.Apply = true, append(m.fx.Apply, applier.Undo{From: x.Entry.Index, Term: s.term})
 		} else if !x.isDone || !isRoundOver || !m.appendEffects(x) {
 			return
 		}
@@ -184,7 +157,7 @@ func (m *Machine) appendStaged() {
 
 // disksTakeEffects looks at the disks again if effects are much longer than their commands. They cannot wait for room,
 // because no snapshot begins while their round is open.
-func (m *Machine) disksTakeEffects(x *Execution) bool {
+func (m *Machine) disksTakeEffects(x *staged) bool {
 	const slackBytes = 4 << 10
 	if x.from != "" && len(x.Effects) > len(x.Entry.Data)+slackBytes {
 		_, x.noRoom = m.roomOnDisks(x.Entry.Data, loggedBytes(x.Effects))
@@ -193,7 +166,7 @@ func (m *Machine) disksTakeEffects(x *Execution) bool {
 }
 
 // appendEffects appends those of the first staged entry. It returns false if the core takes no entry now.
-func (m *Machine) appendEffects(x *Execution) bool {
+func (m *Machine) appendEffects(x *staged) bool {
 	s := &m.staging
 	if _, err := m.Core.Propose(x.Effects); err != nil {
 		return false
@@ -226,7 +199,7 @@ func (m *Machine) stageAgain() {
 	s.handed, s.isUndoing = 0, false
 }
 
-func (m *Machine) refuseStaged(x *Execution) {
+func (m *Machine) refuseStaged(x *staged) {
 	origin, _ := fsm.EntryOrigin(x.Entry.Data)
 	why := refusalFor(x.noRoom)
 	if why == refusedForNow && x.wasLong { // each attempt would extend the timeout
@@ -246,7 +219,7 @@ func (m *Machine) undoFormerTerm() {
 	if _, term := m.Core.Leader(); s.term == 0 || m.Leads() && term == s.term {
 		return
 	}
-	m.fx.Apply = append(m.fx.Apply, Undo{MayBeCommitted: true})
+	m.fx.Apply = append(m.fx.Apply, applier.Undo{MayBeCommitted: true})
 	dropped := s.entries
 	*s = staging{lent: s.lent}
 	for _, x := range dropped {
@@ -267,7 +240,7 @@ func (s *staging) deferRead(msg *peer.Message, index uint64) bool {
 	return x != nil
 }
 
-func (m *Machine) continueReads(x *Execution) {
+func (m *Machine) continueReads(x *staged) {
 	for _, id := range x.ownReads {
 		if err := m.Core.Read(id, x.Entry.Index); err != nil {
 			m.askAgain(id)
@@ -282,6 +255,6 @@ func (m *Machine) continueReads(x *Execution) {
 // expireHeldReads is called when timeouts are checked. The applier has no timer of its own.
 func (m *Machine) expireHeldReads(notExecuted string) {
 	if m.staging.term != 0 && (len(m.staging.entries) > 0 || m.handed < m.Core.LastIndex()) {
-		m.fx.Apply = append(m.fx.Apply, ExpireHeldReads{notExecuted})
+		m.fx.Apply = append(m.fx.Apply, applier.ExpireHeldReads{ErrText: notExecuted})
 	}
 }

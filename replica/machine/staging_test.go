@@ -7,6 +7,8 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/applier"
+	"redoubt/replica/batch"
 	"redoubt/replica/peer"
 	"redoubt/resp"
 )
@@ -15,14 +17,14 @@ import (
 type executing struct {
 	*Machine
 	t       *testing.T
-	applier *Applier
+	applier *applier.Applier
 
-	items       []ApplyItem // for the applier
-	isBusy      bool        // the applier takes no items
+	items       []applier.Item // for the applier
+	isBusy      bool           // the applier takes no items
 	confirms    bool
 	log         []raft.Entry
 	sends       []peer.Message
-	snapshots   []SnapshotJob
+	snapshots   []applier.SnapshotJob
 	onExecution func() // is called at each poll
 }
 
@@ -31,10 +33,10 @@ func newExecuting(t *testing.T) *executing {
 	disk := raft.State{HardState: raft.HardState{Term: 1}, Snapshot: raft.SnapshotMeta{Config: members(3)}}
 	n := &executing{Machine: machineOf(disk), t: t, confirms: true, onExecution: func() {}}
 	n.levels.isLogged, n.limits.HighestLevel = false, fsm.HighestLevel
-	n.applier = NewApplier(fsm.New(fsm.Config{Databases: 1}), raft.SnapshotMeta{}, 1, ApplierHooks{
-		Applied: n.AppliedTo, Executed: n.Executed, Answered: func(*Batch) {},
-		Start:  func(job SnapshotJob) { n.snapshots = append(n.snapshots, job) },
-		Later:  func(item ApplyItem) { n.items = append(n.items, item) },
+	n.applier = applier.New(fsm.New(fsm.Config{Databases: 1}), raft.SnapshotMeta{}, 1, applier.Hooks{
+		Applied: n.AppliedTo, Executed: n.Executed, Answered: func(*batch.Batch) {},
+		Start:  func(job applier.SnapshotJob) { n.snapshots = append(n.snapshots, job) },
+		Later:  func(item applier.Item) { n.items = append(n.items, item) },
 		Polled: func() { n.ApplierProgress++; n.onExecution() },
 		NowMs:  n.upMs,
 	})
@@ -88,13 +90,13 @@ func (n *executing) pass(ms int64) {
 	}
 }
 
-func (n *executing) submit(line string) *Batch {
+func (n *executing) submit(line string) *batch.Batch {
 	b := batchOf(line)
 	n.Submit(b)
 	return b
 }
 
-func (n *executing) wantReply(b *Batch, want string) {
+func (n *executing) wantReply(b *batch.Batch, want string) {
 	n.t.Helper()
 	if !b.Answered() || string(b.Reply) != want {
 		n.t.Errorf("the reply is %q, want %q", b.Reply, want)
@@ -111,7 +113,7 @@ func TestAFollowerReadsWhatDoesNotExpireWhileItsLeaderExecutes(t *testing.T) {
 		"HSET fields a 1", "HPEXPIRE fields 10 FIELDS 1 a").Commands)
 	fsm.Stamp(fill, 900, 1)
 	store.Apply(1, fill, nil)
-	applier := NewApplier(store, raft.SnapshotMeta{}, 1, ApplierHooks{})
+	a := applier.New(store, raft.SnapshotMeta{}, 1, applier.Hooks{})
 	for line, isEarly := range map[string]bool{
 		"GET plain": true, "MGET late missing": true, "MGET plain due": false, "HLEN fields": false, "DBSIZE": false,
 	} {
@@ -124,7 +126,7 @@ func TestAFollowerReadsWhatDoesNotExpireWhileItsLeaderExecutes(t *testing.T) {
 					hear(m, "n2", 2, raft.Message{Type: raft.MsgReadIndexReply, ID: msg.ID, Nonce: msg.Nonce, Index: m.handed})
 				}
 			}
-			if err := applier.Round(rest(m).Apply); err != nil {
+			if err := a.Round(rest(m).Apply); err != nil {
 				t.Fatal(err)
 			}
 			return isEarly
@@ -205,31 +207,21 @@ func TestFewLongEffectsWaitForTheirCommit(t *testing.T) {
 	n.submit("SET k " + strings.Repeat("v", 900<<10))
 	n.rest()
 	n.confirms = false
-	var batches []*Batch
+	var batches []*batch.Batch
 	for range 200 {
 		batches = append(batches, n.submit("BITOP NOT copy k"))
 	}
 	n.pass(100)
-	if bytes := n.applier.ahead.openBytes; bytes > maxOpenBytes+2<<20 {
+	bytes := n.Core.UncommittedBytes()
+	for _, x := range n.staging.entries {
+		bytes += len(x.Effects)
+	}
+	if bytes > 66<<20 { // the limit of the applier, and the round that has passed it
 		t.Errorf("%d bytes of effects wait", bytes)
 	}
 	n.pass(3 * n.limits.TimeoutMs)
-	if i := slices.IndexFunc(batches, func(b *Batch) bool { return !b.HasAnswer() }); i >= 0 {
+	if i := slices.IndexFunc(batches, func(b *batch.Batch) bool { return !b.HasAnswer() }); i >= 0 {
 		t.Errorf("batch %d has no answer after its timeout", i)
-	}
-}
-
-// The next entry of another node may never come, and the keys need that memory.
-func TestAnApplierKeepsNoLongReplyForAnotherNode(t *testing.T) {
-	n := newAlone(t)
-	for _, line := range []string{"SETRANGE k 4000000 v", "GETDEL k"} {
-		if _, err := n.append(entryOf(line)); err != nil {
-			t.Fatal(err)
-		}
-		n.rest()
-	}
-	if cap(n.applier.reply) > maxScratchBytes {
-		t.Errorf("it keeps %d bytes", cap(n.applier.reply))
 	}
 }
 

@@ -1,8 +1,9 @@
-package machine
+package applier
 
 import (
 	"slices"
 
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
@@ -18,46 +19,35 @@ const (
 	maxShortConfirmMs = 1000
 )
 
-// dropAbandoned fails the batches of closed clients that wait for a leader, for room, or for the applier.
-func (m *Machine) dropAbandoned() {
-	m.waiting = slices.DeleteFunc(m.waiting, func(b *Batch) bool {
-		if !b.isAbandoned() {
-			return false
-		}
-		b.Fail(resp.ErrClosedInQueue)
-		return true
-	})
-}
-
 // dropAbandoned fails the waiting batches of clients that are gone. It may be called in the middle of an entry.
 func (a *Applier) dropAbandoned() {
-	nowMs := a.hooks.NowMs()
-	if nowMs < max(a.UpMs, a.abandonedCheckedMs)+abandonedCheckMs || a.hooks.EditQueued == nil {
+	nowMs := a.Hooks.NowMs()
+	if nowMs < max(a.UpMs, a.abandonedCheckedMs)+abandonedCheckMs || a.Hooks.EditQueued == nil {
 		return
 	}
 	a.abandonedCheckedMs = nowMs
-	isShort := a.hooks.NeedsViewsMemory != nil && a.hooks.NeedsViewsMemory(true)
-	drop := func(b *Batch) bool {
+	isShort := a.Hooks.NeedsViewsMemory != nil && a.Hooks.NeedsViewsMemory(true)
+	drop := func(b *batch.Batch) bool {
 		switch {
-		case isSettled(b.Commands):
+		case batch.IsSettled(b.Commands):
 			return false
-		case b.isAbandoned(), b.isGivenUp(nowMs):
+		case b.WasAbandoned(), b.IsGivenUp(nowMs):
 			b.Fail(resp.ErrClosedInQueue)
-		case b.OnlyLog && isShort && b.waitedMs(nowMs) > maxShortConfirmMs:
+		case b.OnlyLog && isShort && b.WaitedMs(nowMs) > maxShortConfirmMs:
 			b.Fail(resp.ErrNoMemoryNow)
 		default:
 			return false
 		}
 		return true
 	}
-	a.hooks.EditQueued(func(queued []ApplyItem) {
-		a.endItems(queued, func(item ApplyItem) bool { return dropBatches(item, drop) })
+	a.Hooks.EditQueued(func(queued []Item) {
+		a.endItems(queued, func(item Item) bool { return dropBatches(item, drop) })
 	})
 }
 
 // endItems removes the waiting items for which end returns true, also from queued, the items of the next round.
-func (a *Applier) endItems(queued []ApplyItem, end func(ApplyItem) (isDone bool)) {
-	for _, items := range [][]ApplyItem{a.paused, a.next, queued} {
+func (a *Applier) endItems(queued []Item, end func(Item) (isDone bool)) {
+	for _, items := range [][]Item{a.paused, a.next, queued} {
 		for i, item := range items {
 			if entry, ok := item.(*ApplyEntry); ok && entry.Batch != nil {
 				a.endEntry(entry, end)
@@ -70,7 +60,7 @@ func (a *Applier) endItems(queued []ApplyItem, end func(ApplyItem) (isDone bool)
 }
 
 // endEntry calls end for an entry, which may lose its batch. A blocked client of that batch then leaves a.waiting.
-func (a *Applier) endEntry(entry *ApplyEntry, end func(ApplyItem) bool) {
+func (a *Applier) endEntry(entry *ApplyEntry, end func(Item) bool) {
 	var since uint64 // no waiter has 0
 	if commands := entry.Batch.Commands; len(commands) > 0 && commands[len(commands)-1].Waiting != nil {
 		since = commands[len(commands)-1].Waiting.Since
@@ -81,11 +71,11 @@ func (a *Applier) endEntry(entry *ApplyEntry, end func(ApplyItem) bool) {
 	}
 }
 
-func dropBatches(item ApplyItem, drop func(*Batch) (isAnswered bool)) (isDone bool) {
+func dropBatches(item Item, drop func(*batch.Batch) (isAnswered bool)) (isDone bool) {
 	switch it := item.(type) {
 	case *ApplyEntry: // a client that has only ended its input still gets the reply of a committed write
-		if it.Batch != nil && it.Batch.isAbandoned() {
-			it.Batch.uncertain("the connection was closed")
+		if it.Batch != nil && it.Batch.WasAbandoned() {
+			it.Batch.FailUncertain("the connection was closed")
 			it.Batch = nil
 		}
 	case *ConfirmedReads:

@@ -1,4 +1,4 @@
-package machine
+package applier
 
 import "redoubt/resp"
 
@@ -22,7 +22,7 @@ func (a *Applier) PlaysLargeEffects() bool {
 
 // endCommandIfLate bounds the time for which a command stops all writes, however slow its steps are.
 func (a *Applier) endCommandIfLate() {
-	if a.ahead.isExecuting && a.hooks.NowMs() > a.ahead.deadlineMs {
+	if a.ahead.isExecuting && a.Hooks.NowMs() > a.ahead.deadlineMs {
 		a.store.EndCommand(resp.ErrTooSlowOnLeader)
 	}
 }
@@ -31,13 +31,13 @@ func (a *Applier) endCommandIfLate() {
 func (a *Applier) EndCommand(errText string) { a.store.EndCommand(errText) }
 
 func (a *Applier) endScriptIfKilled() {
-	if a.hooks.IsScriptKilled != nil && a.store.CanEndCommand() && a.hooks.IsScriptKilled() {
+	if a.Hooks.IsScriptKilled != nil && a.store.CanEndCommand() && a.Hooks.IsScriptKilled() {
 		a.store.EndCommand(resp.ErrScriptKilled)
 	}
 }
 
 func (a *Applier) scriptHasEnded() {
-	if a.hooks.ScriptEnded != nil {
-		a.hooks.ScriptEnded()
+	if a.Hooks.ScriptEnded != nil {
+		a.Hooks.ScriptEnded()
 	}
 }

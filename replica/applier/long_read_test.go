@@ -1,4 +1,4 @@
-package machine
+package applier
 
 import (
 	"bytes"
@@ -13,17 +13,18 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/internal/slow"
 	"redoubt/raft"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
 // A long read runs beside the applier on a clone of the state, while the applier continues with
 // entries and short reads. The next long read sees the writes made in between.
 func TestLongReadsRunBesideTheApplier(t *testing.T) {
-	var background []func() ApplyItem
-	a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{
+	var background []func() Item
+	a := New(newStore(), raft.SnapshotMeta{}, 1, Hooks{
 		Applied:    func(Applied) {},
-		Answered:   func(*Batch) {},
-		Background: func(read func() ApplyItem) { background = append(background, read) },
+		Answered:   func(*batch.Batch) {},
+		Background: func(read func() Item) { background = append(background, read) },
 	})
 	a.MaxReadSteps = 50
 	write := func(words ...string) {
@@ -33,10 +34,10 @@ func TestLongReadsRunBesideTheApplier(t *testing.T) {
 			t.Fatalf("%q is not applied: %v", words, err)
 		}
 	}
-	read := func(words ...string) *Batch {
+	read := func(words ...string) *batch.Batch {
 		t.Helper()
 		b := batchOf(strings.Join(words, " "))
-		if err := a.Round([]ApplyItem{LocalRead{b}}); err != nil {
+		if err := a.Round([]Item{LocalRead{b}}); err != nil {
 			t.Fatal(err)
 		}
 		return b
@@ -53,12 +54,12 @@ func TestLongReadsRunBesideTheApplier(t *testing.T) {
 	if short := read("GET", "new"); !short.Answered() || string(short.Reply) != "$5\r\nvalue\r\n" {
 		t.Fatalf("a short read waits, or has the reply %q", short.Reply)
 	}
-	for i, b := range []*Batch{first, second, third} {
+	for i, b := range []*batch.Batch{first, second, third} {
 		ended := background[i]()
 		if want := fmt.Sprintf("*%d\r\n", [3]int{100, 100, 98}[i]); !b.Answered() || !bytes.HasPrefix(b.Reply, []byte(want)) {
 			t.Errorf("long read %d has the reply %.10q, want %q", i+1, b.Reply, want)
 		}
-		if err := a.Round([]ApplyItem{ended}); err != nil {
+		if err := a.Round([]Item{ended}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -71,11 +72,11 @@ func TestALaneDropsOldReadsOfClientsThatHaveHungUp(t *testing.T) {
 	for _, test := range []struct {
 		waitedMs             int64
 		hasHungUp, isDropped bool
-	}{{HungUpPatienceMs, true, false}, {HungUpPatienceMs + 1, false, false}, {HungUpPatienceMs + 1, true, true}} {
-		a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Background: func(read func() ApplyItem) { read() }})
+	}{{batch.HungUpPatienceMs, true, false}, {batch.HungUpPatienceMs + 1, false, false}, {batch.HungUpPatienceMs + 1, true, true}} {
+		a := New(newStore(), raft.SnapshotMeta{}, 1, Hooks{Background: func(read func() Item) { read() }})
 		first, second := batchOf("KEYS *"), batchOf("KEYS *")
 		first.HasHungUp = func() bool { return test.hasHungUp }
-		a.slow.queue, a.UpMs = []*Batch{first, second}, test.waitedMs
+		a.slow.queue, a.UpMs = []*batch.Batch{first, second}, test.waitedMs
 		a.nextLongRead(&a.slow)
 		if bytes.Contains(first.Reply, []byte(resp.ErrClosedInQueue)) != test.isDropped || second.Answered() != test.isDropped {
 			t.Errorf("%+v: %q and %q", test, first.Reply, second.Reply)
@@ -86,7 +87,7 @@ func TestALaneDropsOldReadsOfClientsThatHaveHungUp(t *testing.T) {
 // On a full node each read that begins may cost a garbage collection, and hundreds may wait.
 func TestALaneBeginsNoReadOfAClosedClient(t *testing.T) {
 	begun := 0
-	a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Background: func(func() ApplyItem) { begun++ }})
+	a := New(newStore(), raft.SnapshotMeta{}, 1, Hooks{Background: func(func() Item) { begun++ }})
 	b := batchOf("KEYS *")
 	b.IsAbandoned = func() bool { return true }
 	a.enter(&a.slow, b)
@@ -98,11 +99,11 @@ func TestALaneBeginsNoReadOfAClosedClient(t *testing.T) {
 // The measured time of a long read is the time that it runs beside the applier.
 func TestLongReadsAreTimed(t *testing.T) {
 	nowNs := int64(0)
-	a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Background: func(read func() ApplyItem) { nowNs = 1e9; read() }})
+	a := New(newStore(), raft.SnapshotMeta{}, 1, Hooks{Background: func(read func() Item) { nowNs = 1e9; read() }})
 	a.MaxReadSteps = 0
 	b := batchOf("GET k", "KEYS *")
 	b.Stopwatch = &fsm.Stopwatch{NowNs: func() int64 { nowNs++; return nowNs }}
-	if err := a.Round([]ApplyItem{LocalRead{b}}); err != nil || !b.Answered() {
+	if err := a.Round([]Item{LocalRead{b}}); err != nil || !b.Answered() {
 		t.Fatalf("the read is not answered: %v", err)
 	}
 	got := ""
@@ -116,39 +117,39 @@ func TestLongReadsAreTimed(t *testing.T) {
 type lanes struct {
 	*Applier
 	t          *testing.T
-	background []func() ApplyItem
+	background []func() Item
 	isStopping bool
 }
 
 func newLanes(t *testing.T) *lanes {
 	l := &lanes{t: t}
-	l.Applier = NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{
+	l.Applier = New(newStore(), raft.SnapshotMeta{}, 1, Hooks{
 		Applied:    func(Applied) {},
-		Answered:   func(*Batch) {},
-		Background: func(read func() ApplyItem) { l.background = append(l.background, read) },
+		Answered:   func(*batch.Batch) {},
+		Background: func(read func() Item) { l.background = append(l.background, read) },
 		IsStopping: func() bool { return l.isStopping },
 	})
 	return l
 }
 
-func (l *lanes) write(line string) (*Batch, error) {
+func (l *lanes) write(line string) (*batch.Batch, error) {
 	b := batchOf(line)
 	return b, writeAsLeader(l.Applier, b)
 }
 
-func (l *lanes) begin(line string) *Batch {
+func (l *lanes) begin(line string) *batch.Batch {
 	b := batchOf(line)
 	l.round(LocalRead{b})
 	return b
 }
 
-func (l *lanes) round(item ApplyItem) {
-	if err := l.Round([]ApplyItem{item}); err != nil {
+func (l *lanes) round(item Item) {
+	if err := l.Round([]Item{item}); err != nil {
 		l.t.Fatal(err)
 	}
 }
 
-func (l *lanes) expect(b *Batch, prefix string) {
+func (l *lanes) expect(b *batch.Batch, prefix string) {
 	l.t.Helper()
 	if !b.Answered() || !bytes.HasPrefix(b.Reply, []byte(prefix)) {
 		l.t.Fatalf("%s has the reply %.100q, want %q", b.Commands[0].Args, b.Reply, prefix)
@@ -213,7 +214,7 @@ func TestAReadThatLacksMemoryRunsAgainAlone(t *testing.T) {
 	l.use(store)
 	l.write("SETRANGE long 1000000 x")
 	l.MaxSlowReads, l.MaxReadSteps = 3, 0
-	var reads []*Batch
+	var reads []*batch.Batch
 	for range 5 {
 		reads = append(reads, batchOf("GET long"))
 		l.enter(&l.slow, reads[len(reads)-1])
@@ -234,7 +235,7 @@ func TestLongScriptsEndWhenNobodyWantsThem(t *testing.T) {
 		t.Run(script, func(t *testing.T) {
 			l := newLanes(t)
 			l.write("SETRANGE long 1000000 x")
-			run := func(end func(b *Batch), reply string) {
+			run := func(end func(b *batch.Batch), reply string) {
 				t.Helper()
 				b := l.begin("EVAL_RO " + script + " 0")
 				end(b)
@@ -243,10 +244,10 @@ func TestLongScriptsEndWhenNobodyWantsThem(t *testing.T) {
 				l.expect(l.begin("SCRIPT KILL"), "-NOTBUSY")
 				l.expect(l.begin("EVAL_RO return(1) 0"), ":1")
 			}
-			run(func(*Batch) { l.expect(l.begin("SCRIPT KILL"), "+OK") }, resp.ErrScriptKilled)
-			run(func(*Batch) { l.expect(l.begin("FUNCTION KILL"), "+OK") }, resp.ErrScriptKilled)
-			run(func(b *Batch) { b.IsAbandoned = func() bool { return true } }, resp.ErrStopping)
-			run(func(*Batch) { l.isStopping = true }, resp.ErrStopping)
+			run(func(*batch.Batch) { l.expect(l.begin("SCRIPT KILL"), "+OK") }, resp.ErrScriptKilled)
+			run(func(*batch.Batch) { l.expect(l.begin("FUNCTION KILL"), "+OK") }, resp.ErrScriptKilled)
+			run(func(b *batch.Batch) { b.IsAbandoned = func() bool { return true } }, resp.ErrStopping)
+			run(func(*batch.Batch) { l.isStopping = true }, resp.ErrStopping)
 			if b, err := l.write("EVAL " + script + " 0"); !errors.Is(err, ErrInterrupted) || b.Answered() {
 				t.Errorf("a write while the node stops: %v, %q", err, b.Reply)
 			}
@@ -257,7 +258,7 @@ func TestLongScriptsEndWhenNobodyWantsThem(t *testing.T) {
 func TestALongReadEndsWhenALoadNeedsItsMemory(t *testing.T) {
 	l := newLanes(t)
 	script := l.begin("EVAL_RO while(1)do--[[]]end 0")
-	l.hooks.NeedsViewsMemory = func(bool) bool { return true }
+	l.Hooks.NeedsViewsMemory = func(bool) bool { return true }
 	l.round(l.background[0]())
 	l.expect(script, "-OOM The node has no memory")
 }
@@ -269,8 +270,8 @@ func TestOnlyAnOldReadEndsWhenWritesNeedItsMemory(t *testing.T) {
 	} {
 		l := newLanes(t)
 		script, nowMs := l.begin(line), int64(0)
-		l.hooks.NowMs = func() int64 { nowMs += 7; return nowMs }
-		l.hooks.NeedsViewsMemory = func(isOldRead bool) bool { return isOldRead }
+		l.Hooks.NowMs = func() int64 { nowMs += 7; return nowMs }
+		l.Hooks.NeedsViewsMemory = func(isOldRead bool) bool { return isOldRead }
 		l.round(l.background[0]())
 		l.expect(script, want)
 	}
@@ -279,34 +280,19 @@ func TestOnlyAnOldReadEndsWhenWritesNeedItsMemory(t *testing.T) {
 func TestAnOldReadEndsWhenWritesNeedItsFiles(t *testing.T) {
 	l := newLanes(t)
 	script := l.begin("EVAL_RO for--[[]]i=1,3e6--[[]]do--[[]]end 0")
-	l.hooks.NowMs = func() int64 { return oldReadMs + 1 }
-	l.hooks.NeedsViewsFiles = func() bool { return true }
+	l.Hooks.NowMs = func() int64 { return oldReadMs + 1 }
+	l.Hooks.NeedsViewsFiles = func() bool { return true }
 	l.round(l.background[0]())
 	l.expect(script, "-"+resp.ErrNoDiskForRead)
-}
-
-func TestTheScriptOfALongReadIsKnownFromItsReplyOn(t *testing.T) {
-	const script = "for--[[]]i=1,(1e6)do--[[]]end"
-	byHash := fmt.Sprintf("EVALSHA_RO %x 0", sha1.Sum([]byte(script)))
-	n := newAlone(t)
-	var ends []ApplyItem
-	n.applier.hooks.Background = func(read func() ApplyItem) { ends = append(ends, read()) }
-	long := batchOf("EVAL_RO " + script + " 0")
-	n.Submit(long)
-	n.rest()
-	if !long.Answered() || len(ends) != 1 { // the applier may wait for the memory of this reply
-		t.Fatal("the reply waits for the applier")
-	}
-	n.want(byHash, "$-1\r\n")
 }
 
 func TestLongReadsLeaveAMomentForTheDefragmentation(t *testing.T) {
 	passes := 0
 	budget := fsm.Budget{WantsDefrag: func() bool { passes++; return true }}
-	var running []func() ApplyItem
+	var running []func() Item
 	store := fsm.New(fsm.Config{Values: &keyspace.MemoryValues{}, Budget: budget})
-	a := NewApplier(store, raft.SnapshotMeta{}, 1, ApplierHooks{
-		Background: func(read func() ApplyItem) { running = append(running, read) },
+	a := New(store, raft.SnapshotMeta{}, 1, Hooks{
+		Background: func(read func() Item) { running = append(running, read) },
 	})
 	a.MaxSlowReads = 2
 	for range 10 {
@@ -314,7 +300,7 @@ func TestLongReadsLeaveAMomentForTheDefragmentation(t *testing.T) {
 		a.enter(&a.fast, batchOf("KEYS *"))
 	}
 	for i := range 20 {
-		if err := a.Round([]ApplyItem{running[i](), Spill{}}); err != nil {
+		if err := a.Round([]Item{running[i](), Spill{}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -335,14 +321,14 @@ func TestReadsBetweenWritesGiveUpTheirViews(t *testing.T) {
 		{hasHungUp: true, want: "-" + resp.ErrClosedInQueue},
 	} {
 		store := fsm.New(fsm.Config{MakeRoom: func(_ *fsm.Requester, _ int, isNeeded bool) bool { return !isNeeded || !test.lacksRoom }})
-		var next []ApplyItem
-		a := NewApplier(store, raft.SnapshotMeta{}, 1, ApplierHooks{
-			Applied: func(Applied) {}, Answered: func(*Batch) {},
-			Background:       func(read func() ApplyItem) { next = append(next, read()) },
+		var next []Item
+		a := New(store, raft.SnapshotMeta{}, 1, Hooks{
+			Applied: func(Applied) {}, Answered: func(*batch.Batch) {},
+			Background:       func(read func() Item) { next = append(next, read()) },
 			NeedsViewsMemory: func(isOldRead bool) bool { return isOldRead && test.isShort },
 		})
 		b := batchOf("INCR k", long, "INCR k")
-		a.UpMs, b.HasHungUp = HungUpPatienceMs+1, func() bool { return test.hasHungUp }
+		a.UpMs, b.HasHungUp = batch.HungUpPatienceMs+1, func() bool { return test.hasHungUp }
 		var err error
 		next = append(next, forwardedWrite(newStore(), 1, b))
 		for i := 0; i < len(next) && err == nil; i++ {
@@ -378,7 +364,7 @@ func TestOnlyAnOldReadThatBlocksOthersNeedsAClient(t *testing.T) {
 			l.begin(endless)
 			l.round(l.background[1]()) // it leaves the fast lane
 		}
-		l.hooks.NowMs = func() int64 { nowMs += oldReadMs / 4; return nowMs }
+		l.Hooks.NowMs = func() int64 { nowMs += oldReadMs / 4; return nowMs }
 		l.background[0]()
 		if isClosed != test.isClosed {
 			t.Errorf("%s: the client is closed is %t", test.name, isClosed)
@@ -399,7 +385,7 @@ func TestAStaleLaneServesItsOldestAndNewestReadInTurns(t *testing.T) {
 		l.MaxReadSteps = 0
 		l.begin("KEYS *") // the slow lane
 		l.begin("KEYS *") // the fast lane
-		var batches []*Batch
+		var batches []*batch.Batch
 		for _, queuedMs := range test.queuedMs {
 			batches = append(batches, l.begin("KEYS *"))
 			batches[len(batches)-1].QueuedMs = queuedMs
@@ -417,4 +403,15 @@ func TestAStaleLaneServesItsOldestAndNewestReadInTurns(t *testing.T) {
 			t.Errorf("after waits of %v ms the order is %s, want %s", test.queuedMs, got, test.want)
 		}
 	}
+}
+
+func TestTheScriptOfALongReadIsKnownFromItsReplyOn(t *testing.T) {
+	const script = "for--[[]]i=1,(1e6)do--[[]]end"
+	l := newLanes(t)
+	long := l.begin("EVAL_RO " + script + " 0")
+	l.background[0]()     // the applier does not get its end
+	l.expect(long, "$-1") // the applier may wait for the memory of this reply
+	byHash := l.begin(fmt.Sprintf("EVALSHA_RO %x 0", sha1.Sum([]byte(script))))
+	l.background[1]()
+	l.expect(byHash, "$-1")
 }

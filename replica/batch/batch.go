@@ -1,7 +1,8 @@
-package machine
+package batch
 
 import (
 	"fmt"
+	"slices"
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
@@ -32,8 +33,8 @@ type Batch struct {
 	// Wait.Since. If it gets a Served with a reply, it may use that instead. Wake must not block.
 	Wake func(*Served)
 	// IsAbandoned reports whether the connection was closed. A long write then ends before its next
-	// piece, so that it does not overwrite newer data much later. See also abandoned.go. It may be nil, and must
-	// not block.
+	// piece, so that it does not overwrite newer data much later. See also applier/abandoned.go. It may be nil,
+	// and must not block.
 	IsAbandoned func() bool
 	// HasHungUp is netpoll.Conn.HasHungUp, or nil.
 	HasHungUp func() bool
@@ -62,33 +63,39 @@ type Batch struct {
 	Index, Term uint64
 	// Members has the members at Index. It is set only for View.
 	Members raft.Configuration
-	// Began and Committed are the node's notes for its metrics: when the batch arrived, and when its
+	// BeganMicros and CommittedMicros are the node's notes for its metrics: when the batch arrived, and when its
 	// entry was committed. They count from the start of the process.
-	Began, Committed Micros
+	BeganMicros, CommittedMicros int64
+
+	// The connection uses none of the following. The machine and the applier do, whichever has the batch.
+
+	Entry      []byte // the writes, encoded as a log entry; nil when there are none
+	NeedsClock bool
+	DeadlineMs int64
+	Proposal   Proposal
+	Link       Link
+	Refusal    string // the error reply if the batch was not executed, or ""
+	// PostponedAt is the index of the first entry in a row that was postponed as a whole, or 0. See machine/backlog.go.
+	PostponedAt  uint64
+	IsPrefetched bool
+	AwaitsTime   bool  // an early read of it has failed
+	AppliedMs    int64 // uptime when its newest entry was applied; its settled reads got their views then
 
 	whole    []fsm.Command // all commands, if Commands is only a part of them; otherwise nil
 	from     int           // the position of Commands in whole
 	wasShort bool          // a part of Commands was postponed
+	unknown  bool          // the client got -UNCERTAIN
+	done     chan struct{}
+}
 
-	entry      []byte     // the writes, encoded as a log entry; nil when there are none
-	copying    *EntryCopy // of entry, for the next proposal
-	needsClock bool
-	seq        uint64 // number of its newest proposal in this process; 0: none
-	link       link
-	deadlineMs int64
-	proposed   bool   // a leader may have appended these bytes of entry in term
-	term       uint64 // of the leader it was proposed to
-	refused    string // the error reply if the batch was not executed, or ""
-	unknown    bool   // the client got -UNCERTAIN
-	busy       bool   // the leader refused the last attempt
-	done       chan struct{}
-
-	// postponedAt is the index of the first entry in a row that was postponed as a whole, or 0. See backlog.go.
-	postponedAt  uint64
-	lostLeaders  int // how many leaders were lost before they committed the batch
-	isPrefetched bool
-	awaitsTime   bool  // an early read of it has failed
-	appliedMs    int64 // upMs when its newest entry was applied; its settled reads got their views then
+// Proposal is what the machine knows about its attempts to get the Entry of a batch into the log.
+type Proposal struct {
+	Seq         uint64     // number of the newest attempt in this process; 0: none
+	Term        uint64     // of the leader that got it
+	IsSent      bool       // that leader may have appended these bytes of Entry
+	WasRefused  bool       // the leader refused it
+	LostLeaders int        // how many leaders were lost before they committed the batch
+	Copy        *EntryCopy // of Entry, for the next attempt
 }
 
 // Waiter lets a connection in an event loop wait for its batch, while the loop serves others. The loop
@@ -101,44 +108,46 @@ type Waiter interface {
 	Nudge()
 }
 
-// NewBatch returns an empty batch.
-func NewBatch() *Batch { return &Batch{done: make(chan struct{}, 1)} }
+// New returns an empty batch.
+func New() *Batch { return &Batch{done: make(chan struct{}, 1)} }
 
 // Reset prepares the batch for the next pipeline and keeps its buffers.
 func (b *Batch) Reset() {
 	b.join()
 	clear(b.Commands) // release the arguments
 	b.Commands = b.Commands[:0]
-	b.Reply, b.Reads, b.postponedAt = b.Reply[:0], ReadsAsConfigured, 0
-	b.awaitsTime = false
+	b.Reply, b.Reads, b.PostponedAt = b.Reply[:0], ReadsAsConfigured, 0
+	b.AwaitsTime = false
 	b.resetOutcome()
 }
 
 // resetOutcome forgets the newest execution. The log may keep Long, so only one entry can use it.
 func (b *Batch) resetOutcome() {
-	b.Long, b.copying, b.Wait, b.wasShort = nil, nil, nil, false
+	b.Long, b.Wait, b.wasShort = nil, nil, false
 	b.Index, b.Term = 0, 0
-	b.entry, b.needsClock, b.isPrefetched = nil, false, false
-	b.proposed, b.term, b.lostLeaders, b.seq, b.link = false, 0, 0, 0, link{}
-	b.refused, b.unknown, b.busy = "", false, false
+	b.Entry, b.NeedsClock, b.IsPrefetched = nil, false, false
+	b.Proposal, b.Link = Proposal{}, Link{}
+	b.Refusal, b.unknown = "", false
 }
 
 // HungUpPatienceMs is how long a command may wait although its client has hung up.
 // Programs such as nc end their input and then wait for the replies.
 const HungUpPatienceMs = 5000
 
-// isGivenUp reports whether a batch that has not begun may fail, because its client has probably left. Clients that
+// IsGivenUp reports whether a batch that has not begun may fail, because its client has probably left. Clients that
 // retry after a timeout would otherwise leave work for hours, and take all places of maxclients.
-func (b *Batch) isGivenUp(upMs int64) bool {
-	return b.waitedMs(upMs) > HungUpPatienceMs && b.HasHungUp != nil && b.HasHungUp()
+func (b *Batch) IsGivenUp(upMs int64) bool {
+	return b.WaitedMs(upMs) > HungUpPatienceMs && b.HasHungUp != nil && b.HasHungUp()
 }
 
-func (b *Batch) isAbandoned() bool { return b.IsAbandoned != nil && b.IsAbandoned() }
+// WasAbandoned calls IsAbandoned, if there is one.
+func (b *Batch) WasAbandoned() bool { return b.IsAbandoned != nil && b.IsAbandoned() }
 
-func (b *Batch) waitedMs(upMs int64) int64 { return upMs - int64(b.Began)/1000 + b.QueuedMs }
+// WaitedMs returns how long the client has waited at an uptime.
+func (b *Batch) WaitedMs(upMs int64) int64 { return upMs - b.BeganMicros/1000 + b.QueuedMs }
 
-// postpone shortens Commands by commands that were certainly not executed, see fsm.Result.Postponed.
-func (b *Batch) postpone(commands int) {
+// Postpone shortens Commands by commands that were certainly not executed, see fsm.Result.Postponed.
+func (b *Batch) Postpone(commands int) {
 	if commands == 0 {
 		return
 	}
@@ -152,10 +161,10 @@ func (b *Batch) postpone(commands int) {
 // part needs a view, see fsm.Settled. Call it before Prepare.
 func (b *Batch) SeparateReads() {
 	hasRead := false
-	for i := 0; i < len(b.Commands) && !isSettled(b.Commands); i++ {
+	for i := 0; i < len(b.Commands) && !IsSettled(b.Commands); i++ {
 		class := b.Commands[i].Class()
 		if hasRead && class == command.Write {
-			b.postpone(len(b.Commands) - i)
+			b.Postpone(len(b.Commands) - i)
 			return
 		}
 		hasRead = hasRead || class == command.Read
@@ -176,7 +185,7 @@ func (b *Batch) ViewBytes() (bytes int) {
 	return bytes
 }
 
-// Unanswered returns Commands and all later ones. Call it after Next.
+// Unanswered returns Commands and all later ones. Call it only while the batch is divided into parts.
 func (b *Batch) Unanswered() []fsm.Command { return b.whole[b.from:] }
 
 // HasNext reports whether commands remain after the part that was executed.
@@ -196,9 +205,9 @@ func (b *Batch) Next() bool {
 	b.from += size
 	rest := b.whole[b.from:]
 	switch {
-	case isSettled(rest):
+	case IsSettled(rest):
 		size = 1
-		for isSettled(rest[size:]) {
+		for IsSettled(rest[size:]) {
 			size++
 		}
 	case !b.wasShort:
@@ -223,10 +232,11 @@ func (b *Batch) Restore() {
 // IsNextSettled reports whether the next part only collects the replies of an entry that is applied. The caller
 // must execute it even if nobody wants these, see fsm.Settled.
 func (b *Batch) IsNextSettled() bool {
-	return b.HasNext() && isSettled(b.whole[b.from+len(b.Commands):])
+	return b.HasNext() && IsSettled(b.whole[b.from+len(b.Commands):])
 }
 
-func isSettled(commands []fsm.Command) bool { return len(commands) > 0 && commands[0].Settled != nil }
+// IsSettled reports whether commands begin with a read whose writes are executed, see fsm.Settled.
+func IsSettled(commands []fsm.Command) bool { return len(commands) > 0 && commands[0].Settled != nil }
 
 // join ends the division into parts.
 func (b *Batch) join() {
@@ -272,10 +282,7 @@ func (b *Batch) HasAnswer() bool { return len(b.done) > 0 }
 func (b *Batch) Done() <-chan struct{} { return b.done }
 
 // HasWrites reports whether the batch needs a log entry. It is valid after Prepare.
-func (b *Batch) HasWrites() bool { return b.entry != nil }
-
-// EntryBytes returns the length of the entry with its writes. It is valid after Prepare.
-func (b *Batch) EntryBytes() int { return len(b.entry) }
+func (b *Batch) HasWrites() bool { return b.Entry != nil }
 
 // Failure says why a batch has errors instead of the replies of its commands.
 type Failure struct {
@@ -287,13 +294,13 @@ type Failure struct {
 
 // Failure returns the failure of an answered batch. ok is false if the batch was executed.
 func (b *Batch) Failure() (f Failure, ok bool) {
-	return Failure{b.refused, b.unknown, b.busy, b.term}, b.refused != "" || b.unknown
+	return Failure{b.Refusal, b.unknown, b.Proposal.WasRefused, b.Proposal.Term}, b.Refusal != "" || b.unknown
 }
 
 // Origin identifies the entry with the writes. It is zero without writes, and changes if the writes
 // are proposed again.
 func (b *Batch) Origin() fsm.Origin {
-	o, _ := fsm.EntryOrigin(b.entry)
+	o, _ := fsm.EntryOrigin(b.Entry)
 	return o
 }
 
@@ -304,21 +311,21 @@ func (b *Batch) Prepare() {
 		if b.Commands[i].Class() == command.Write {
 			writes = true
 		}
-		b.needsClock = b.needsClock || b.Commands[i].NeedsClock()
+		b.NeedsClock = b.NeedsClock || b.Commands[i].NeedsClock()
 	}
 	switch {
-	case !writes || isSettled(b.Commands):
+	case !writes || IsSettled(b.Commands):
 	case b.Chain != nil:
-		b.entry = fsm.NewSuccessorEntry(b.Commands)
+		b.Entry = fsm.NewSuccessorEntry(b.Commands)
 	default:
-		b.entry = fsm.NewEntry(b.Commands, b.Long)
+		b.Entry = fsm.NewEntry(b.Commands, b.Long)
 	}
 }
 
 // Fail answers all commands that need the keyspace with an error. The caller must be certain that
 // the batch is never executed.
 func (b *Batch) Fail(text string) {
-	b.refused = text
+	b.Refusal = text
 	b.takeRest()
 	for i := range b.Commands {
 		if c := &b.Commands[i]; c.Class() == command.Session {
@@ -329,11 +336,11 @@ func (b *Batch) Fail(text string) {
 			b.Reply = resp.AppendError(b.Reply, text)
 		}
 	}
-	b.finish()
+	b.Finish()
 }
 
-// uncertain answers a batch whose entry may still be committed. Its reads were not executed.
-func (b *Batch) uncertain(why string) {
+// FailUncertain answers a batch whose entry may still be committed. Its reads were not executed.
+func (b *Batch) FailUncertain(why string) {
 	b.unknown = true
 	b.takeRest()
 	for i := range b.Commands {
@@ -346,11 +353,12 @@ func (b *Batch) uncertain(why string) {
 			b.Reply = resp.AppendError(b.Reply, resp.Uncertain(why))
 		}
 	}
-	b.finish()
+	b.Finish()
 }
 
-func (b *Batch) finish() {
-	b.leaveChain()
+// Finish returns the batch to its connection.
+func (b *Batch) Finish() {
+	b.LeaveChain()
 	notify := b.Notify
 	select {
 	case b.done <- struct{}{}:
@@ -364,4 +372,51 @@ func (b *Batch) finish() {
 		panic(fmt.Sprintf("replica: a batch of %d commands is answered twice, now with %.100q",
 			len(b.Commands), b.Reply))
 	}
+}
+
+// Served is what an entry has done for a blocking command. A connection that uses Reply must call Node.Replied.
+type Served struct {
+	Since uint64 // the log index at which the client began to wait
+	Index uint64 // of the entry that has served the client
+	// Reply is fsm.Store.FinalReply. It belongs to the state; do not change it. nil: send the command again.
+	Reply []byte
+	// ExpectedBytes is fsm.Woken.ExpectedBytes.
+	ExpectedBytes int
+}
+
+// NeedsPrefetch reports whether a batch uses the values of keys, and cannot step aside. It is valid after Prepare.
+// A postponed batch must not miss its turn.
+func (b *Batch) NeedsPrefetch() bool {
+	return b.KeepsItsPlace() && b.PostponedAt == 0 && fsm.NeedsValues(b.Commands)
+}
+
+// KeepsItsPlace reports whether a batch cannot step aside for a value on the disk.
+func (b *Batch) KeepsItsPlace() bool { return b.HasWrites() || b.Chain != nil }
+
+// Each proposal of a batch changes the head of its entry. But a log or a message may still use the bytes
+// of the attempt before. So a batch that is proposed again needs a copy of its entry.
+
+// EntryCopy asks the node to copy a long entry outside the turn, where it would delay heartbeats. The
+// node calls Run in any goroutine, and then Machine.Copied. It does not refer to the batch, which may be
+// answered and reused meanwhile.
+type EntryCopy struct {
+	From, To []byte
+	IsDone   bool // only the turn uses it
+}
+
+// Run makes the copy. It follows the head of a piece, if there is one.
+func (c *EntryCopy) Run() { c.To = bigbytes.Append(c.To, c.From) }
+
+// Bytes returns the length of the copy.
+func (c *EntryCopy) Bytes() int { return len(c.To) + len(c.From) }
+
+// FailLate refuses the batches whose timeout has ended at upMs, and returns the others.
+func FailLate(batches []*Batch, upMs int64, text string) []*Batch {
+	return slices.DeleteFunc(batches, func(b *Batch) bool {
+		if upMs < b.DeadlineMs {
+			return false
+		}
+		b.Fail(text)
+		return true
+	})
 }

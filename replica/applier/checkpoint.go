@@ -1,8 +1,9 @@
-package machine
+package applier
 
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -11,12 +12,12 @@ import (
 )
 
 // All nodes record the hash of their state at the same entries, and compare these checkpoints
-// (hashes.go). The leader also writes some into the log, for replays. Such a hash never ends a
+// (machine/hashes.go). The leader also writes some into the log, for replays. Such a hash never ends a
 // node: only the reports of a majority do.
 
 const (
-	// checkpointEntries is the number of entries between two checkpoints for the log.
-	checkpointEntries = 256
+	// CheckpointEntries is the number of entries between two checkpoints for the log.
+	CheckpointEntries = 256
 	// checkpointMs is the log time between two other checkpoints.
 	checkpointMs = 500
 	// checkpointsKept is how many checkpoints a node remembers, for members that are behind.
@@ -26,29 +27,29 @@ const (
 
 // Checkpoint is the hash of the state at an index.
 type Checkpoint struct {
-	index, hash uint64
+	Index, Hash uint64
 }
 
 // checkVersion marks an entry with a checkpoint. No version of the entries of package fsm has this
 // value.
 const checkVersion = 0xC0
 
-// entry encodes the checkpoint as the data of a log entry:
+// Entry encodes the checkpoint as the data of a log entry:
 //
 //	0   1   version, 0xC0
 //	1   8   index
 //	9   8   hash
-func (c Checkpoint) entry() []byte { return c.append([]byte{checkVersion}) }
+func (c Checkpoint) Entry() []byte { return c.append([]byte{checkVersion}) }
 
 func (c Checkpoint) append(b []byte) []byte {
-	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, c.index), c.hash)
+	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, c.Index), c.Hash)
 }
 
 func readCheckpoint(b []byte) Checkpoint {
 	return Checkpoint{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}
 }
 
-func decodeCheckpoint(entry []byte) (c Checkpoint, ok bool) {
+func DecodeCheckpoint(entry []byte) (c Checkpoint, ok bool) {
 	if len(entry) != 1+checkpointBytes || entry[0] != checkVersion {
 		return c, false
 	}
@@ -57,7 +58,7 @@ func decodeCheckpoint(entry []byte) (c Checkpoint, ok bool) {
 
 // IsCheckpoint reports whether an entry has a checkpoint.
 func IsCheckpoint(e raft.Entry) bool {
-	_, ok := decodeCheckpoint(e.Data)
+	_, ok := DecodeCheckpoint(e.Data)
 	return ok && e.Type == raft.EntryCommand
 }
 
@@ -67,27 +68,27 @@ func IsCommands(e raft.Entry) bool { return e.Type == raft.EntryCommand && fsm.I
 // IsEffects reports whether an entry is one of effects.
 func IsEffects(e raft.Entry) bool { return e.Type == raft.EntryCommand && fsm.IsEffects(e.Data) }
 
-// checkpoints are the newest checkpoints of a node, sorted by index. An element never changes, so
+// Checkpoints are the newest checkpoints of a node, sorted by index. An element never changes, so
 // goroutines can share them.
-type checkpoints []Checkpoint
+type Checkpoints []Checkpoint
 
-func (c checkpoints) with(p Checkpoint) checkpoints {
+func (c Checkpoints) with(p Checkpoint) Checkpoints {
 	return append(c[max(0, len(c)+1-checkpointsKept):], p)
 }
 
-func (c checkpoints) at(index uint64) (hash uint64, ok bool) {
+func (c Checkpoints) At(index uint64) (hash uint64, ok bool) {
 	i, ok := slices.BinarySearchFunc(c, index, func(p Checkpoint, index uint64) int {
-		return cmp.Compare(p.index, index)
+		return cmp.Compare(p.Index, index)
 	})
 	if !ok {
 		return 0, false
 	}
-	return c[i].hash, true
+	return c[i].Hash, true
 }
 
-// encodeReport returns the data of a MsgHashes: index and hash of each checkpoint, and of the present
+// EncodeReport returns the data of a MsgHashes: index and hash of each checkpoint, and of the present
 // state. Idle nodes compare the latter.
-func encodeReport(c checkpoints, now Checkpoint) []byte {
+func EncodeReport(c Checkpoints, now Checkpoint) []byte {
 	b := make([]byte, 0, (len(c)+1)*checkpointBytes)
 	for _, p := range c {
 		b = p.append(b)
@@ -95,8 +96,8 @@ func encodeReport(c checkpoints, now Checkpoint) []byte {
 	return now.append(b)
 }
 
-// decodeReport reuses the memory of old.
-func decodeReport(old checkpoints, b []byte) checkpoints {
+// DecodeReport reuses the memory of old.
+func DecodeReport(old Checkpoints, b []byte) Checkpoints {
 	c := old[:0]
 	for i := range min(len(b)/checkpointBytes, checkpointsKept+1) {
 		c = append(c, readCheckpoint(b[i*checkpointBytes:]))
@@ -106,17 +107,20 @@ func decodeReport(old checkpoints, b []byte) checkpoints {
 
 // compare compares a checkpoint in the log with the own one, if the applier remembers that.
 func (a *Applier) compare(claim Checkpoint) {
-	switch own, ok := a.checkpoints.at(claim.index); {
+	switch own, ok := a.checkpoints.At(claim.Index); {
 	case !ok:
-	case own == claim.hash:
+	case own == claim.Hash:
 		a.compared++
 	default:
-		a.contradicted = claim.index
+		a.contradicted = claim.Index
 		a.contradiction = cmp.Or(a.contradiction,
 			fmt.Errorf("%w: at index %d the log has hash %016x, the replay %016x",
-				ErrDiverged, claim.index, claim.hash, own))
+				ErrDiverged, claim.Index, claim.Hash, own))
 	}
 }
 
 // Contradiction returns an ErrDiverged for the first hash in the log that was not that of the state.
 func (a *Applier) Contradiction() error { return a.contradiction }
+
+// ErrDiverged means that the state differs from that of a majority at the same index.
+var ErrDiverged = errors.New("replica: the state diverged")

@@ -1,21 +1,22 @@
-package machine
+package applier
 
 import (
 	"slices"
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
 // A short entry can spill thousands of pages, and nobody can refuse an entry that is in the log. So the applier pauses
-// between two entries while the disk has no room for them, see ApplierHooks.LacksRoom. Otherwise their values would
+// between two entries while the disk has no room for them, see Hooks.LacksRoom. Otherwise their values would
 // take the room of the next snapshot, or pile up in memory.
 //
 // Only a snapshot frees room. So it does not wait behind the paused entries, but takes the state before them.
 
 // resume returns the items of a round. If the pause is over, they begin with those that have waited.
-func (a *Applier) resume(items []ApplyItem) []ApplyItem {
+func (a *Applier) resume(items []Item) []Item {
 	if !a.IsPaused() || a.mustPause(items) && !slices.ContainsFunc(a.paused, EndsState) {
 		return items
 	}
@@ -27,29 +28,29 @@ func (a *Applier) resume(items []ApplyItem) []ApplyItem {
 func (a *Applier) IsPaused() bool { return len(a.paused) > 0 }
 
 // mustPause is false if a snapshot of the leader comes next. That frees all values, and no own snapshot may pass it.
-func (a *Applier) mustPause(next []ApplyItem) bool {
-	return a.hooks.LacksRoom != nil && a.hooks.LacksRoom() && !slices.ContainsFunc(next, EndsState)
+func (a *Applier) mustPause(next []Item) bool {
+	return a.Hooks.LacksRoom != nil && a.Hooks.LacksRoom() && !slices.ContainsFunc(next, EndsState)
 }
 
 // mustWait reports whether the first item has to wait for the end of a pause.
-func (a *Applier) mustWait(items []ApplyItem) bool {
+func (a *Applier) mustWait(items []Item) bool {
 	switch it := items[0].(type) {
 	case *ApplyEntry:
 		return a.IsPaused() || !a.HasOpenRounds() && a.changesKeys(it.Entry) && a.mustPause(items)
 	case *ConfirmedReads: // they must see all earlier entries
 		return a.IsPaused()
 	case LocalRead: // a settled one has its view, which may hold the room that is awaited
-		return a.IsPaused() && !isSettled(it.Batch.Commands)
+		return a.IsPaused() && !batch.IsSettled(it.Batch.Commands)
 	case BeginSnapshot: // it would write the same file again
-		return a.IsPaused() && a.index <= a.hooks.SnapshotIndex()
+		return a.IsPaused() && a.index <= a.Hooks.SnapshotIndex()
 	}
 	return false
 }
 
 // changesKeys is also true for an entry without commands, if keys or fields expire or are evicted at its time.
 func (a *Applier) changesKeys(e raft.Entry) bool {
-	if isWrite(e) || e.Type != raft.EntryCommand {
-		return isWrite(e)
+	if IsWrite(e) || e.Type != raft.EntryCommand {
+		return IsWrite(e)
 	}
 	dateMs, hasDate := fsm.EntryTime(e.Data)
 	dueMs, isDue := a.store.NextExpiry()
@@ -66,47 +67,44 @@ func (a *Applier) beginSnapshot(b BeginSnapshot) {
 	if !b.IsDelta || job.Dirty == nil || a.AwaitsRoom() {
 		job.IsDelta, job.Dirty = false, nil
 	}
-	a.hooks.Start(job)
+	a.Hooks.Start(job)
 }
-
-// ProblemNoRoomForValues means that the applier waits, because neither the memory nor the disk takes its values.
-const ProblemNoRoomForValues = "no_room_for_values"
 
 // ExpireBatches answers the late batches that wait for the applier, also those in queued, the items of its next round.
 // Their entries stay. The goroutine of the applier may call it in the middle of an entry.
-func (a *Applier) ExpireBatches(queued []ApplyItem, upMs int64) {
-	a.endItems(queued, func(item ApplyItem) bool { return expireItem(item, upMs) })
+func (a *Applier) ExpireBatches(queued []Item, upMs int64) {
+	a.endItems(queued, func(item Item) bool { return expireItem(item, upMs) })
 	a.returnLate(upMs)
-	a.fetches.waiting = slices.DeleteFunc(a.fetches.waiting, func(b *Batch) bool {
-		if b.keepsItsPlace() {
+	a.fetches.waiting = slices.DeleteFunc(a.fetches.waiting, func(b *batch.Batch) bool {
+		if b.KeepsItsPlace() {
 			return expireItem(Prefetch{b}, upMs)
 		}
 		return expireItem(LocalRead{b}, upMs)
 	})
 }
 
-func expireItem(item ApplyItem, upMs int64) (isDone bool) {
+func expireItem(item Item, upMs int64) (isDone bool) {
 	const why = "the disk of this node has no room for values"
 	notExecuted := resp.ClusterDown("Not ready: " + why)
-	expireRead := func(b *Batch) bool {
-		mayFail := b.deadlineMs > 0 && !isSettled(b.Commands) // the writes of a settled batch are executed
-		return mayFail && len(failLate([]*Batch{b}, upMs, notExecuted)) == 0
+	expireRead := func(b *batch.Batch) bool {
+		mayFail := b.DeadlineMs > 0 && !batch.IsSettled(b.Commands) // the writes of a settled batch are executed
+		return mayFail && len(batch.FailLate([]*batch.Batch{b}, upMs, notExecuted)) == 0
 	}
 	switch it := item.(type) {
 	case *ApplyEntry:
-		if it.Batch != nil && upMs >= it.Batch.deadlineMs {
-			it.Batch.uncertain(why)
+		if it.Batch != nil && upMs >= it.Batch.DeadlineMs {
+			it.Batch.FailUncertain(why)
 			it.Batch = nil
 		}
 	case *ConfirmedReads:
-		it.Batches = failLate(it.Batches, upMs, notExecuted)
+		it.Batches = batch.FailLate(it.Batches, upMs, notExecuted)
 		return len(it.Batches) == 0
 	case LocalRead:
 		return expireRead(it.Batch)
 	case FetchedRead:
 		return expireRead(it.Batch)
 	case Prefetch: // its timeout begins after that
-		it.Batch.finish()
+		it.Batch.Finish()
 		return true
 	}
 	return false

@@ -1,4 +1,4 @@
-package machine
+package applier
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
@@ -17,29 +18,30 @@ type Applier struct {
 	// MaxReadSteps limits the work of a batch of reads before it becomes a long read, see
 	// fsm.ReadLimits.
 	MaxReadSteps int
-	// MaxSlowReads is how many long reads of any length run side by side. NewApplier sets it to 1.
+	// MaxSlowReads is how many long reads of any length run side by side. New sets it to 1.
 	MaxSlowReads int
-	// MaxSnapshotWaitMs is how long a snapshot waits for a commit, see rewind. NewApplier sets it to five seconds.
+	// MaxSnapshotWaitMs is how long a snapshot waits for a commit, see rewind. New sets it to five seconds.
 	MaxSnapshotWaitMs int64
 	// KeepsReplies is for the simulator, which checks the replies to the batches of all nodes; see Execution.Result.
 	KeepsReplies bool
 	// UpMs is the time since the process began. The node sets it before each round. No state depends on it.
 	UpMs int64
+	// Hooks are those of New, with defaults.
+	Hooks Hooks
 
 	boot        uint64
 	store       *fsm.Store
-	index, term uint64 // of the newest applied entry, also if it changed no data
-	hooks       ApplierHooks
+	index, term uint64             // of the newest applied entry, also if it changed no data
 	reply       []byte             // scratch for the replies to an entry of another node
 	snapshot    *fsm.Store         // the view that is being written to a file, or nil
 	members     raft.Configuration // at index
 	seed        uint64
 	history     string
-	slow, fast  lane                     // of long reads
-	waiting     map[uint64]func(*Served) // Batch.Wake of blocking commands that wait, by Waiting.Since
-	unanswered  []uint64                 // waiters whose clients already got an answer, such as a timeout
+	slow, fast  lane                           // of long reads
+	waiting     map[uint64]func(*batch.Served) // Batch.Wake of blocking commands that wait, by Waiting.Since
+	unanswered  []uint64                       // waiters whose clients already got an answer, such as a timeout
 
-	paused  []ApplyItem // see disk_pause.go
+	paused  []Item // see disk_pause.go
 	fetches clientFetches
 	ahead   ahead
 	clients entryClients
@@ -51,24 +53,24 @@ type Applier struct {
 
 	mustSpill, isSpillQueued bool
 	hasMoved                 bool // in this round, see report
-	current                  ApplyItem
-	next                     []ApplyItem // the rest of the round
-	termBefore               uint64      // of the entry before index
-	isPlaying, isAbandoned   bool        // an entry is being played; AbandonEntry has ended one
+	current                  Item
+	next                     []Item // the rest of the round
+	termBefore               uint64 // of the entry before index
+	isPlaying, isAbandoned   bool   // an entry is being played; AbandonEntry has ended one
 
-	checkpoints   checkpoints
+	checkpoints   Checkpoints
 	compared      int
 	contradicted  uint64 // newest index at which the log has another hash than the state had
 	contradiction error
 }
 
-// ApplierHooks are called by the goroutine that calls the Applier.
-type ApplierHooks struct {
+// Hooks are called by the goroutine that calls the Applier.
+type Hooks struct {
 	// Applied is called after a round that has changed the state, or has merged many accesses.
 	Applied func(Applied)
 	// Answered is called for a batch of this node that was in the log, before its client gets the
 	// reply.
-	Answered func(*Batch)
+	Answered func(*batch.Batch)
 	// Confirmed is called for a batch with OnlyLog, before its client goes on.
 	Confirmed func()
 	// Load reads the keyspace from an installed snapshot.
@@ -95,14 +97,14 @@ type ApplierHooks struct {
 	// History is called with a new history id, before any reply depends on it. It may be nil.
 	History func(id string)
 	// Background runs a read in another goroutine, and passes its result to a Round.
-	Background func(read func() ApplyItem)
+	Background func(read func() Item)
 	// BeginLongRead is called before Background runs a long read or a scrub. The read or scrub calls end when it is
 	// over. BeginLongRead may be nil.
 	BeginLongRead func() (end func())
 	// Later passes an item to a later Round. It may be nil.
-	Later func(ApplyItem)
+	Later func(Item)
 	// EditQueued passes the items of the next Round to edit, which may replace them. It may be nil.
-	EditQueued func(edit func([]ApplyItem))
+	EditQueued func(edit func([]Item))
 	// Victims and Accesses must pass their results to Machine.Evict and Machine.ReportAccesses.
 	Victims  func(entry []byte)
 	Accesses func(report []byte)
@@ -152,9 +154,9 @@ type Applied struct {
 	WorkSteps          int64
 	MaxMemoryOfNodes   int64
 	MaxMemoryOfClients int64
-	checkpoints        checkpoints
-	postponedIndex     uint64 // newest entry of this node that was postponed as a whole
-	contradicted       uint64 // newest index at which the log has another hash than the state had
+	Checkpoints        Checkpoints
+	PostponedIndex     uint64 // newest entry of this node that was postponed as a whole
+	Contradicted       uint64 // newest index at which the log has another hash than the state had
 	// WaitingNodes has the Origin.Boot of each process whose clients wait in blocking commands.
 	WaitingNodes []uint64
 	// Unanswered has the waiters of this node whose clients already got an answer, such as a
@@ -163,9 +165,9 @@ type Applied struct {
 	Stats      fsm.Stats // only for StateRequest
 }
 
-// NewApplier returns an applier for store, which has the state of the snapshot at. boot is that of the
+// New returns an applier for store, which has the state of the snapshot at. boot is that of the
 // machine.
-func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks ApplierHooks) *Applier {
+func New(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Hooks) *Applier {
 	if hooks.Failed == nil {
 		hooks.Failed = func(fsm.Failure) {}
 	}
@@ -193,13 +195,13 @@ func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Appli
 	a := &Applier{
 		MaxReadSteps:      fsm.MaxReadSteps,
 		MaxSlowReads:      1,
-		MaxSnapshotWaitMs: stuckMs,
+		MaxSnapshotWaitMs: 5000,
 		boot:              boot,
 		index:             at.Index,
 		term:              at.Term,
 		members:           at.Config,
-		hooks:             hooks,
-		waiting:           map[uint64]func(*Served){},
+		Hooks:             hooks,
+		waiting:           map[uint64]func(*batch.Served){},
 	}
 	a.use(store)
 	return a
@@ -208,15 +210,15 @@ func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Appli
 // use makes store the keyspace.
 func (a *Applier) use(store *fsm.Store) {
 	a.store = store
-	store.OnFailure(a.hooks.Failed)
+	store.OnFailure(a.Hooks.Failed)
 	store.OnKill(a.killScript)
 	store.OnDryRun(a.nextEntries)
 	store.OnPoll(func(inScript bool) {
-		if a.hooks.IsStopping() {
+		if a.Hooks.IsStopping() {
 			panic(fsm.Interruption(resp.ErrStopping))
 		}
 		if a.IsInEntry() {
-			a.hooks.Polled()
+			a.Hooks.Polled()
 			a.returnExecuted() // they need not wait for a long one
 		}
 		a.endCommandIfLate()
@@ -253,7 +255,7 @@ func (a *Applier) Compared() int { return a.compared }
 
 // Round executes items in order. After an error the node must stop: a snapshot cannot be loaded,
 // a value cannot be read, the log needs another version, or it is ErrInterrupted.
-func (a *Applier) Round(items []ApplyItem) (err error) {
+func (a *Applier) Round(items []Item) (err error) {
 	defer a.catch(&err)
 	a.store.SetUptime(a.UpMs)
 	a.hasMoved = false
@@ -294,7 +296,7 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 }
 
 // run executes one item.
-func (a *Applier) run(item ApplyItem) error {
+func (a *Applier) run(item Item) error {
 	switch it := item.(type) {
 	case *ApplyEntry:
 		a.hasMoved = true
@@ -302,8 +304,8 @@ func (a *Applier) run(item ApplyItem) error {
 	case *ConfirmedReads:
 		for i, b := range it.Batches {
 			a.prefetchReads(it.Batches, i)
-			if it.earlyMs != 0 {
-				a.readEarly(b, it.earlyMs)
+			if it.EarlyMs != 0 {
+				a.readEarly(b, it.EarlyMs)
 			} else {
 				a.read(b)
 			}
@@ -326,9 +328,9 @@ func (a *Applier) run(item ApplyItem) error {
 	case *endRead:
 		a.endRead(it)
 	case ChooseVictims:
-		a.hooks.Victims(a.store.VictimsEntry(it.seed))
+		a.Hooks.Victims(a.store.VictimsEntry(it.Seed))
 	case MergeAccesses:
-		a.hasMoved = a.mergeAccesses(it.report) || a.hasMoved
+		a.hasMoved = a.mergeAccesses(it.Report) || a.hasMoved
 	case Scrub:
 		if !a.bars(it) {
 			a.scrub(it)
@@ -348,7 +350,7 @@ func (a *Applier) run(item ApplyItem) error {
 	case Undo:
 		a.undo(it)
 	case ExpireHeldReads:
-		a.expireHeldReads(it.errText)
+		a.expireHeldReads(it.ErrText)
 	case DiscardState:
 		a.undo(Undo{})     // it may have overtaken its Undo
 		a.hasMoved = false // the hash of the rest means nothing
@@ -360,10 +362,10 @@ func (a *Applier) run(item ApplyItem) error {
 	return nil
 }
 
-// report calls ApplierHooks.Applied if the state has changed since its last call.
+// report calls Hooks.Applied if the state has changed since its last call.
 func (a *Applier) report() {
 	if a.hasMoved {
-		a.hooks.Applied(a.state())
+		a.Hooks.Applied(a.state())
 		a.unanswered, a.hasMoved = nil, false
 	}
 }
@@ -431,7 +433,7 @@ func (a *Applier) ReplayEach(entries []raft.Entry, after func() error) (err erro
 func (a *Applier) install(meta raft.SnapshotMeta) error {
 	a.DropSnapshot()
 	a.store.DropKeys()
-	store, err := a.hooks.Load(meta)
+	store, err := a.Hooks.Load(meta)
 	if errors.Is(err, ErrAbandoned) {
 		store.InheritAccesses(a.store)
 		a.use(store)
@@ -459,9 +461,9 @@ func (a *Applier) state() Applied {
 		Index:              a.index,
 		Hash:               at.hash,
 		Level:              a.store.Level(),
-		checkpoints:        a.checkpoints,
-		contradicted:       a.contradicted,
-		postponedIndex:     a.postponedIndex,
+		Checkpoints:        a.checkpoints,
+		Contradicted:       a.contradicted,
+		PostponedIndex:     a.postponedIndex,
 		DateMs:             at.dateMs,
 		DateIndex:          at.dateIndex,
 		AheadMs:            at.aheadMs,
@@ -489,11 +491,11 @@ func (a *Applier) state() Applied {
 	return st
 }
 
-func (a *Applier) entry(e raft.Entry, b *Batch) error {
+func (a *Applier) entry(e raft.Entry, b *batch.Batch) error {
 	a.termBefore = a.term
 	a.index, a.term = e.Index, e.Term
 	defer func(beforeMs int64) {
-		if e.Index%checkpointEntries == 0 || a.nowMs()/checkpointMs != beforeMs/checkpointMs {
+		if e.Index%CheckpointEntries == 0 || a.nowMs()/checkpointMs != beforeMs/checkpointMs {
 			a.checkpoints = a.checkpoints.with(Checkpoint{a.index, a.Hash()})
 		}
 	}(a.nowMs())
@@ -505,7 +507,7 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 	if e.Type != raft.EntryCommand {
 		return nil
 	}
-	if claim, ok := decodeCheckpoint(e.Data); ok {
+	if claim, ok := DecodeCheckpoint(e.Data); ok {
 		a.compare(claim)
 		return nil
 	}
@@ -527,38 +529,38 @@ func (a *Applier) keepScratch(replies []byte) {
 }
 
 // finishWrites gives a batch the result of its committed entry.
-func (a *Applier) finishWrites(e raft.Entry, b *Batch, result fsm.Result) {
+func (a *Applier) finishWrites(e raft.Entry, b *batch.Batch, result fsm.Result) {
 	b.Reply = result.Replies
 	if b.Chain != nil {
-		b.Chain.isCut = b.Chain.isCut || result.StopsSuccessors
+		b.Chain.IsCut = b.Chain.IsCut || result.StopsSuccessors
 	}
 	if result.Refusal != "" {
 		b.Fail(result.Refusal)
 		return
 	}
-	b.Index, b.appliedMs = e.Index, a.UpMs
+	b.Index, b.AppliedMs = e.Index, a.UpMs
 	if len(b.Commands) > 0 { // otherwise it is a piece
-		a.hooks.Answered(b)
+		a.Hooks.Answered(b)
 	}
-	b.postpone(result.Postponed)
+	b.Postpone(result.Postponed)
 	switch {
 	case b.Chain != nil:
 		a.endInChain(b)
 	case b.IsReturned():
-		b.postponedAt, a.postponedIndex = cmp.Or(b.postponedAt, e.Index), e.Index
+		b.PostponedAt, a.postponedIndex = cmp.Or(b.PostponedAt, e.Index), e.Index
 	default:
-		b.postponedAt = 0
+		b.PostponedAt = 0
 	}
 	if len(b.Commands) > 0 {
 		a.waits(b, result.Wait)
 	}
-	b.finish()
+	b.Finish()
 }
 
 func (a *Applier) noteHistory() {
-	if a.history == "" && a.hooks.History != nil {
+	if a.history == "" && a.Hooks.History != nil {
 		a.history = a.store.History()
-		a.hooks.History(a.history)
+		a.Hooks.History(a.history)
 	}
 }
 
@@ -568,7 +570,7 @@ const maxScratchBytes = 1 << 20
 // DropSnapshot cancels a running snapshot. Its state was replaced, or the node stops.
 func (a *Applier) DropSnapshot() {
 	if a.snapshot != nil {
-		a.hooks.Drop()
+		a.Hooks.Drop()
 		a.snapshot = nil
 	}
 }
@@ -577,12 +579,12 @@ func (a *Applier) scrub(s Scrub) {
 	view := a.store.View()
 	var run func() error
 	if part, ok := a.store.NextScrub(view, s.MaxBytes); ok {
-		beganMs := a.hooks.NowMs()
-		mustStop := func() bool { return a.hooks.IsStopping() || a.reasonToEndView(a.hooks.NowMs()-beganMs) != "" }
+		beganMs := a.Hooks.NowMs()
+		mustStop := func() bool { return a.Hooks.IsStopping() || a.reasonToEndView(a.Hooks.NowMs()-beganMs) != "" }
 		run = func() error { return part.Run(mustStop) }
 	}
-	noteEnd := a.hooks.BeginLongRead()
-	a.hooks.Background(func() ApplyItem {
+	noteEnd := a.Hooks.BeginLongRead()
+	a.Hooks.Background(func() Item {
 		defer noteEnd()
 		s.Run(run)
 		return EndView(view)
@@ -597,28 +599,25 @@ func (a *Applier) endView(view *fsm.Store) {
 	}
 }
 
-// ApplyItem is one task of the applier: one of the types that follow, those of other files, or an
+// Item is one task of the applier: one of the types that follow, those of other files, or an
 // endRead. Those that each command causes are or hold only a pointer, so that the interface allocates nothing.
-type ApplyItem interface{ isApplyItem() }
+type Item interface{ isItem() }
 
 // ApplyEntry applies a committed entry.
 type ApplyEntry struct {
 	Entry raft.Entry
-	Batch *Batch // the batch of this node that the entry came from, or nil
+	Batch *batch.Batch // the batch of this node that the entry came from, or nil
 }
 
 // ConfirmedReads answers read-only batches that have shared a read index.
 type ConfirmedReads struct {
-	Batches    []*Batch
-	needsClock bool
-	earlyMs    int64 // not 0: the state may lack the time up to this date, see early_read.go
-	hasChains  bool
-	index      uint64 // the applier gets them after this entry
-	ByLease    bool   // the leader has asked nobody
+	Batches []*batch.Batch
+	EarlyMs int64 // not 0: the state may lack the time up to this date, see machine/early_read.go
+	ByLease bool  // the leader has asked nobody
 }
 
 // LocalRead answers a read-only batch that needs no leader. It also returns a lost write of a Chain.
-type LocalRead struct{ Batch *Batch }
+type LocalRead struct{ Batch *batch.Batch }
 
 // BeginSnapshot begins a snapshot of the current state.
 type BeginSnapshot struct {
@@ -626,7 +625,7 @@ type BeginSnapshot struct {
 	Run     uint64 // number of the attempt
 	IsDelta bool   // if the applier can write one
 	IsBase  bool   // the next one may be a delta
-	IsHead  bool   // the state is discarded, and the snapshot only replaces the old files; see discard.go
+	IsHead  bool   // the state is discarded, and the snapshot only replaces the old files; see machine/discard.go
 }
 
 // SnapshotJob is a BeginSnapshot with its state.
@@ -641,7 +640,7 @@ type InstallSnapshot struct{ Meta raft.SnapshotMeta }
 
 // EndView returns the item that releases a view. It frees the pages at once: the item may wait behind the load of a
 // snapshot, which needs their memory.
-func EndView(view *fsm.Store) ApplyItem {
+func EndView(view *fsm.Store) Item {
 	view.LetGo()
 	return endView{view}
 }
@@ -658,21 +657,21 @@ type Scrub struct {
 // StateRequest receives the state, with its statistics.
 type StateRequest chan<- Applied
 
-func (*ApplyEntry) isApplyItem()     {}
-func (*ConfirmedReads) isApplyItem() {}
-func (LocalRead) isApplyItem()       {}
-func (BeginSnapshot) isApplyItem()   {}
-func (InstallSnapshot) isApplyItem() {}
-func (endView) isApplyItem()         {}
-func (*endRead) isApplyItem()        {}
-func (Scrub) isApplyItem()           {}
-func (StateRequest) isApplyItem()    {}
+func (*ApplyEntry) isItem()     {}
+func (*ConfirmedReads) isItem() {}
+func (LocalRead) isItem()       {}
+func (BeginSnapshot) isItem()   {}
+func (InstallSnapshot) isItem() {}
+func (endView) isItem()         {}
+func (*endRead) isItem()        {}
+func (Scrub) isItem()           {}
+func (StateRequest) isItem()    {}
 
 // A round often has many batches of one command. Each would wait for the memory of its key. So the
 // applier lets the store load several keys together. No result depends on that.
 
 // prefetchEntries is called before item i of a round.
-func (a *Applier) prefetchEntries(items []ApplyItem, i int) {
+func (a *Applier) prefetchEntries(items []Item, i int) {
 	if next := toPrefetch(a.store, items, i); next != nil {
 		for _, item := range next {
 			if it, ok := item.(*ApplyEntry); ok {
@@ -684,7 +683,7 @@ func (a *Applier) prefetchEntries(items []ApplyItem, i int) {
 }
 
 // prefetchReads is called before batch i.
-func (a *Applier) prefetchReads(batches []*Batch, i int) {
+func (a *Applier) prefetchReads(batches []*batch.Batch, i int) {
 	if next := toPrefetch(a.store, batches, i); next != nil {
 		for _, b := range next {
 			a.store.QueuePrefetch(b.Commands)
@@ -700,3 +699,7 @@ func toPrefetch[T any](store *fsm.Store, all []T, i int) []T {
 	}
 	return all[i:min(i+fsm.PrefetchBatches, len(all))]
 }
+
+// IsWrite reports whether an entry has writes of clients. Other entries are small and always
+// necessary.
+func IsWrite(e raft.Entry) bool { return e.Type == raft.EntryCommand && fsm.HasCommands(e.Data) }

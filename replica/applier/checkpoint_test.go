@@ -1,4 +1,4 @@
-package machine
+package applier
 
 import (
 	"errors"
@@ -15,24 +15,24 @@ func TestHashInTheLog(t *testing.T) {
 		claim   func(own uint64) Checkpoint
 		differs bool
 	}{
-		{"equal", func(own uint64) Checkpoint { return Checkpoint{checkpointEntries, own} }, false},
-		{"different", func(own uint64) Checkpoint { return Checkpoint{checkpointEntries, own + 1} }, true},
-		{"of an index without a checkpoint", func(own uint64) Checkpoint { return Checkpoint{checkpointEntries - 1, own + 1} }, false},
-		{"from before this node started", func(own uint64) Checkpoint { return Checkpoint{5 * checkpointEntries, own + 1} }, false},
+		{"equal", func(own uint64) Checkpoint { return Checkpoint{CheckpointEntries, own} }, false},
+		{"different", func(own uint64) Checkpoint { return Checkpoint{CheckpointEntries, own + 1} }, true},
+		{"of an index without a checkpoint", func(own uint64) Checkpoint { return Checkpoint{CheckpointEntries - 1, own + 1} }, false},
+		{"from before this node started", func(own uint64) Checkpoint { return Checkpoint{5 * CheckpointEntries, own + 1} }, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: func(Applied) {}})
-			var items []ApplyItem
+			a := New(newStore(), raft.SnapshotMeta{}, 1, Hooks{Applied: func(Applied) {}})
+			var items []Item
 			leader := newStore()
-			for i := uint64(1); i <= checkpointEntries; i++ {
+			for i := uint64(1); i <= CheckpointEntries; i++ {
 				items = append(items, &ApplyEntry{Entry: effectsOf(leader, i, fsm.AppendEntry(nil, nil))})
 			}
 			if err := a.Round(items); err != nil {
 				t.Fatal(err)
 			}
 			claim := tc.claim(a.store.Hash())
-			err := a.Round([]ApplyItem{&ApplyEntry{Entry: raft.Entry{Index: checkpointEntries + 1, Term: 1, Type: raft.EntryCommand, Data: claim.entry()}}})
-			if err != nil || errors.Is(a.Contradiction(), ErrDiverged) != tc.differs || (a.state().contradicted > 0) != tc.differs {
+			err := a.Round([]Item{&ApplyEntry{Entry: raft.Entry{Index: CheckpointEntries + 1, Term: 1, Type: raft.EntryCommand, Data: claim.Entry()}}})
+			if err != nil || errors.Is(a.Contradiction(), ErrDiverged) != tc.differs || (a.state().Contradicted > 0) != tc.differs {
 				t.Fatalf("err = %v, contradiction = %v, want one: %v", err, a.Contradiction(), tc.differs)
 			}
 		})
@@ -41,12 +41,12 @@ func TestHashInTheLog(t *testing.T) {
 
 // TestGoldenEntries pins the entries that are not commands, see docs/dev/FORMATS.md.
 func TestGoldenEntries(t *testing.T) {
-	checkpoint := Checkpoint{index: 256, hash: 0x0102030405060708}
+	checkpoint := Checkpoint{Index: 256, Hash: 0x0102030405060708}
 	const golden = "\xc0\x00\x01\x00\x00\x00\x00\x00\x00\x08\x07\x06\x05\x04\x03\x02\x01"
-	if got := string(checkpoint.entry()); got != golden {
+	if got := string(checkpoint.Entry()); got != golden {
 		t.Errorf("a checkpoint is %q, want %q", got, golden)
 	}
-	if got, ok := decodeCheckpoint([]byte(golden)); got != checkpoint || !ok {
+	if got, ok := DecodeCheckpoint([]byte(golden)); got != checkpoint || !ok {
 		t.Errorf("%q is read as %+v, %t", golden, got, ok)
 	}
 	const level = "\xc1\x02\x00\x00\x00\x00\x00\x00\x00"

@@ -1,4 +1,4 @@
-package machine
+package applier
 
 import (
 	"cmp"
@@ -8,11 +8,12 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
 // The state of a leader is ahead of the commit: it has the open rounds of its executions
-// (staging.go). Nobody may see these before their commit.
+// (machine/staging.go). Nobody may see these before their commit.
 //
 //   - The replies to a write are held until its entry is committed, and so are those to a read that has met an open
 //     round (held.go). A read of small values gets the committed ones from the journal instead.
@@ -28,10 +29,10 @@ type ahead struct {
 	open     []openEntry  // one for each open round, the oldest first
 	undone   []openEntry  // of this node's batches; a later leader may commit them
 	reads    []heldRead
-	barred   []ApplyItem // they wait until no round is open
+	barred   []Item // they wait until no round is open
 
 	awaitsRoom, isExecuting bool
-	deadlineMs              int64         // of the execution that runs, by ApplierHooks.NowMs
+	deadlineMs              int64         // of the execution that runs, by Hooks.NowMs
 	stopwatch               fsm.Stopwatch // for the batches of other nodes
 
 	// While rounds are open.
@@ -58,7 +59,7 @@ const (
 // goOn causes a round for the executions that wait.
 type goOn struct{}
 
-func (goOn) isApplyItem() {}
+func (goOn) isItem() {}
 
 // moment has the figures of a state that must not be ahead of the commit. The others only steer the use of memory and
 // disks, and for that the newest ones are the best.
@@ -108,7 +109,7 @@ func (a *Applier) moment(hash uint64) moment {
 }
 
 // bars reports whether an item must wait until no round is open. It then keeps the item.
-func (a *Applier) bars(item ApplyItem) bool {
+func (a *Applier) bars(item Item) bool {
 	if a.HasOpenRounds() {
 		a.ahead.barred = append(a.ahead.barred, item)
 	}
@@ -148,18 +149,18 @@ func (a *Applier) executeQueued() error {
 	if len(h.queue) == 0 || a.IsPaused() || a.store.LacksKeys() || a.awaitsCommits() || a.index < h.rewoundIndex {
 		return nil
 	}
-	beganMs := a.hooks.NowMs()
+	beganMs := a.Hooks.NowMs()
 	if !a.HasOpenRounds() {
 		h.committed, h.committedMs = a.moment(a.store.Hash()), a.UpMs
 	}
-	a.hooks.Executing()
+	a.Hooks.Executing()
 	h.isExecuting = true
 	done := 0
 	for ; done < len(h.queue) && a.hasMemoryForEffects(); done++ {
-		x, nowMs := h.queue[done], a.hooks.NowMs()
-		if nowMs-beganMs > executionSliceMs && done > 0 && a.hooks.Later != nil {
-			a.hooks.Polled() // it shows the progress
-			a.hooks.Later(goOn{})
+		x, nowMs := h.queue[done], a.Hooks.NowMs()
+		if nowMs-beganMs > executionSliceMs && done > 0 && a.Hooks.Later != nil {
+			a.Hooks.Polled() // it shows the progress
+			a.Hooks.Later(goOn{})
 			break
 		}
 		h.awaitsRoom = a.changesKeys(x.Entry) && a.mustPause(nil)
@@ -169,7 +170,7 @@ func (a *Applier) executeQueued() error {
 		a.fetchForExecutions(done)
 		a.prefetchExecutions(done)
 		h.next, h.deadlineMs = h.queue[done+1:], nowMs+a.store.MaxCommandMs()
-		x.IsLate = nowMs-x.handedMs > maxExecutionDelayMs
+		x.IsLate = nowMs-x.HandedMs > maxExecutionDelayMs
 		if err := a.executeFirst(x); err != nil {
 			return err
 		}
@@ -204,9 +205,9 @@ func (a *Applier) executeFirst(x *Execution) error {
 	e := &x.Entry
 	open := openEntry{index: e.Index, term: e.Term}
 	a.store.BeginRound(e.Index, fsm.RoundOptions{
-		Boot: a.boot, HasCommands: x.hasCommands, KeepsNames: true, IsLate: x.IsLate,
+		Boot: a.boot, HasCommands: x.HasCommands, KeepsNames: true, IsLate: x.IsLate,
 	})
-	a.store.Time(a.stopwatchFor(x.timing))
+	a.store.Time(a.stopwatchFor(x))
 	var result fsm.Result
 	switch {
 	case x.Batch != nil:
@@ -222,11 +223,11 @@ func (a *Applier) executeFirst(x *Execution) error {
 	a.scriptHasEnded()
 	x.Effects = a.store.EndRound()
 	if errText, isLarge := a.store.LargeCommand(); isLarge || errText == resp.ErrTooSlowOnLeader {
-		a.hooks.LargeCommand(errText)
+		a.Hooks.LargeCommand(errText)
 	}
 	open.after, open.outcome.Result.Wait = a.moment(fsm.EffectsHash(x.Effects)), result.Wait
 
-	if x.Batch != nil && x.Batch.Chain != nil && !x.Batch.Chain.isCut && !result.StopsSuccessors {
+	if x.Batch != nil && x.Batch.Chain != nil && !x.Batch.Chain.IsCut && !result.StopsSuccessors {
 		a.settlePostponed(x.Batch, &open.outcome)
 	}
 	if x.Batch != nil {
@@ -243,13 +244,13 @@ func (a *Applier) executeFirst(x *Execution) error {
 }
 
 // stopwatchFor returns what measures the batch of another node, or nil.
-func (a *Applier) stopwatchFor(t wantedTiming) *fsm.Stopwatch {
+func (a *Applier) stopwatchFor(x *Execution) *fsm.Stopwatch {
 	w := &a.ahead.stopwatch
-	if t.slowFromNs == 0 || a.hooks.NowNs == nil {
+	if x.SlowFromNs == 0 || a.Hooks.NowNs == nil {
 		return nil
 	}
-	w.NowNs, w.LeastNs, w.Scripts = a.hooks.NowNs, int64(t.slowFromNs-1), nil
-	if t.marks != 0 {
+	w.NowNs, w.LeastNs, w.Scripts = a.Hooks.NowNs, int64(x.SlowFromNs-1), nil
+	if x.IsMonitored {
 		w.Scripts = map[int][]fsm.ScriptedCommand{}
 	}
 	return w
@@ -258,7 +259,7 @@ func (a *Applier) stopwatchFor(t wantedTiming) *fsm.Stopwatch {
 func (a *Applier) returnExecuted() {
 	if executed := a.ahead.executed; len(executed) > 0 {
 		a.ahead.executed = nil
-		a.hooks.Executed(executed)
+		a.Hooks.Executed(executed)
 	}
 }
 
@@ -270,7 +271,7 @@ func (a *Applier) returnQueued() {
 
 // returnLate is returnQueued if the timeout of a batch has ended, so that the machine can answer it.
 func (a *Applier) returnLate(upMs int64) {
-	isLate := func(x *Execution) bool { return x.Batch != nil && upMs >= x.deadlineMs }
+	isLate := func(x *Execution) bool { return x.Batch != nil && upMs >= x.DeadlineMs }
 	if !a.ahead.isExecuting && slices.ContainsFunc(a.ahead.queue, isLate) {
 		a.returnQueued()
 	}
@@ -282,7 +283,7 @@ func (a *Applier) undo(u Undo) {
 	a.returnQueued()
 	h.rewoundIndex = min(h.rewoundIndex, max(u.From, 1)-1)
 	if !u.MayBeCommitted { // after a rewind, other effects may get their index and term
-		a.dropUndone(func(e *openEntry) bool { return e.index >= u.From && e.term == u.term })
+		a.dropUndone(func(e *openEntry) bool { return e.index >= u.From && e.term == u.Term })
 	}
 	reads := a.takeHeldReads(func(r *heldRead) bool { return r.index >= u.From })
 	for i := range reads {
@@ -310,7 +311,7 @@ func (a *Applier) undo(u Undo) {
 // commit, as a follower does.
 func (a *Applier) rewind() {
 	h := &a.ahead
-	isSnapshot := func(item ApplyItem) bool {
+	isSnapshot := func(item Item) bool {
 		_, is := item.(BeginSnapshot)
 		return is
 	}
@@ -322,7 +323,7 @@ func (a *Applier) rewind() {
 }
 
 // applyEffects applies a committed entry of effects. b is nil if no client waits for it at this node.
-func (a *Applier) applyEffects(e raft.Entry, b *Batch) error {
+func (a *Applier) applyEffects(e raft.Entry, b *batch.Batch) error {
 	clients := &a.clients
 	clients.boot, clients.woken = a.boot, clients.woken[:0]
 	outcome, isOpen := a.outcomeOf(e)
@@ -335,7 +336,7 @@ func (a *Applier) applyEffects(e raft.Entry, b *Batch) error {
 		clients.own = fsm.OwnBatch{Commands: b.Commands, Result: outcome.Result}
 	default:
 		clients.own = fsm.OwnBatch{Commands: b.Commands, Result: fsm.Result{Replies: b.Reply}}
-		setNeedsView(b.Commands, b.Chain != nil && b.Chain.hasLongReplies())
+		setNeedsView(b.Commands, b.Chain != nil && b.Chain.HasLongReplies())
 		a.store.Time(b.Stopwatch)
 	}
 	if isOpen {
@@ -354,7 +355,7 @@ func (a *Applier) applyEffects(e raft.Entry, b *Batch) error {
 		a.waitsLate(e.Data, result.Wait)
 	}
 	for _, w := range clients.woken {
-		a.wakeClient(Served{Since: w.Since, Index: e.Index, Reply: w.FinalReply, ExpectedBytes: w.ExpectedBytes})
+		a.wakeClient(batch.Served{Since: w.Since, Index: e.Index, Reply: w.FinalReply, ExpectedBytes: w.ExpectedBytes})
 	}
 	clear(clients.woken)
 	a.releaseHeldReads(e.Index)
@@ -423,4 +424,49 @@ func (c *entryClients) Batch(o fsm.Origin) *fsm.OwnBatch {
 }
 
 func (c *entryClients) Answer(*fsm.OwnBatch) {}
-func (c *entryClients) Wake(w fsm.Woken)     { c.woken = append(c.woken, w) }
+
+func (c *entryClients) Wake(w fsm.Woken) { c.woken = append(c.woken, w) }
+
+// Execution asks the applier for the effects of an entry. It must come back through Hooks.Executed.
+type Execution struct {
+	Entry raft.Entry
+	Batch *batch.Batch // of this node, or nil; the applier must not answer it
+	// Effects is nil if the applier has not executed the entry.
+	Effects []byte
+	// Result is only set with Applier.KeepsReplies.
+	Result fsm.Result
+	// IsLate: the applier has postponed the writes, see maxExecutionDelayMs.
+	IsLate bool
+
+	HandedMs   int64 // when the applier got it
+	DeadlineMs int64 // of Batch
+	// HasCommands: the effects must include the commands, see machine/feed.go.
+	HasCommands bool
+	// SlowFromNs and IsMonitored say what the SLOWLOG and the MONITOR of the client's node need, as in peer.Message.
+	SlowFromNs  uint64
+	IsMonitored bool
+}
+
+// Undo takes back the rounds from an index on, and returns each Execution that still waits.
+type Undo struct {
+	From uint64
+	Term uint64 // of these rounds, unless MayBeCommitted
+	// MayBeCommitted: their effects may be in a log, so their batches may need the replies later.
+	MayBeCommitted bool
+}
+
+// ExpireHeldReads answers the reads whose timeout has ended while they waited for a commit.
+type ExpireHeldReads struct{ ErrText string }
+
+func (*Execution) isItem()      {}
+func (Undo) isItem()            {}
+func (ExpireHeldReads) isItem() {}
+
+// withoutFirst pops from a queue. One that gets empty keeps its last place, so a single client causes no allocation.
+func withoutFirst[T any](queue []T) []T {
+	clear(queue[:1])
+	if len(queue) == 1 {
+		return queue[:0]
+	}
+	return queue[1:]
+}

@@ -1,10 +1,11 @@
-package machine
+package applier
 
 import (
 	"cmp"
 	"slices"
 
 	"redoubt/fsm"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
@@ -30,12 +31,12 @@ const fastLaneSteps = 500_000
 const oldReadMs = 1000
 
 // contendedPatienceMs is the age from which a read that blocks others calls Batch.CloseIfGone.
-const contendedPatienceMs = 2 * HungUpPatienceMs
+const contendedPatienceMs = 2 * batch.HungUpPatienceMs
 
 // lane runs long reads.
 type lane struct {
-	queue   []*Batch    // that have not started
-	running []*longRead // the oldest first
+	queue   []*batch.Batch // that have not started
+	running []*longRead    // the oldest first
 
 	wantedBytes   int64 // the memory that the first read of the queue has lacked
 	isNewestsTurn bool
@@ -53,14 +54,14 @@ type endRead struct {
 	lane    *lane
 	read    *longRead
 	view    *fsm.Store
-	tooLong *Batch // that was not answered, or nil
+	tooLong *batch.Batch // that was not answered, or nil
 	readOutcome
 }
 
 // read answers a batch of reads from the current state.
-func (a *Applier) read(b *Batch) {
+func (a *Applier) read(b *batch.Batch) {
 	if b.OnlyLog {
-		a.hooks.Confirmed()
+		a.Hooks.Confirmed()
 	}
 	switch {
 	case b.View != nil:
@@ -75,7 +76,7 @@ func (a *Applier) read(b *Batch) {
 }
 
 // tryRead answers a batch if that is quick. fetches is how often the batch has stepped aside.
-func (a *Applier) tryRead(b *Batch, fetches int) {
+func (a *Applier) tryRead(b *batch.Batch, fetches int) {
 	a.seed++
 	switch {
 	case a.readQuickly(b):
@@ -88,14 +89,14 @@ func (a *Applier) tryRead(b *Batch, fetches int) {
 }
 
 // readQuickly is the quick attempt. It returns false if that fails.
-func (a *Applier) readQuickly(b *Batch) bool {
+func (a *Applier) readQuickly(b *batch.Batch) bool {
 	if index := a.store.AwaitedIndex(b.Commands); index > 0 && !a.store.ShowCommitted(b.Commands) {
 		return a.holdRead(b, index)
 	}
-	outcome := b.read(a.store, a.seed, fsm.ReadLimits{Steps: int64(a.MaxReadSteps), MayNotWait: true})
+	outcome := readBatch(b, a.store, a.seed, fsm.ReadLimits{Steps: int64(a.MaxReadSteps), MayNotWait: true})
 	a.store.ShowNewest()
 	if outcome.isAnswered {
-		b.finish()
+		b.Finish()
 		release(outcome.settled)
 	}
 	return outcome.isAnswered
@@ -108,8 +109,8 @@ type readOutcome struct {
 	wantedBytes int64          // the memory that the read has lacked
 }
 
-// read gives the batch its replies, unless it needs more steps or more room.
-func (b *Batch) read(store *fsm.Store, seed uint64, limits fsm.ReadLimits) readOutcome {
+// readBatch gives a batch its replies, unless it needs more steps or more room.
+func readBatch(b *batch.Batch, store *fsm.Store, seed uint64, limits fsm.ReadLimits) readOutcome {
 	limits.ReplyBytes = b.MaxReplyBytes
 	store.Time(b.Stopwatch)
 	result := store.ReadPart(b.Commands, seed, limits, b.Reply)
@@ -117,9 +118,9 @@ func (b *Batch) read(store *fsm.Store, seed uint64, limits fsm.ReadLimits) readO
 	if result.Postponed > 0 && result.Postponed == len(b.Commands) {
 		return readOutcome{wantedBytes: result.WantedBytes}
 	}
-	b.postpone(result.Postponed)
+	b.Postpone(result.Postponed)
 	outcome := readOutcome{isAnswered: true}
-	for rest := b.Commands; isSettled(rest); rest = rest[1:] {
+	for rest := b.Commands; batch.IsSettled(rest); rest = rest[1:] {
 		outcome.settled = append(outcome.settled, rest[0].Settled)
 	}
 	b.Reply, b.Wait = result.Replies, waitOf(b, result.Wait)
@@ -133,21 +134,21 @@ func release(settled []*fsm.Settled) {
 }
 
 // readView passes a view of the state to a batch.
-func (a *Applier) readView(b *Batch) {
+func (a *Applier) readView(b *batch.Batch) {
 	if a.store.LacksKeys() {
 		b.Fail(resp.ErrLoading)
 		return
 	}
 	view := a.store.View()
 	b.Index, b.Term, b.Members = a.index, a.term, a.members
-	a.hooks.Background(func() ApplyItem {
+	a.Hooks.Background(func() Item {
 		b.View(view)
-		defer b.finish()
+		defer b.Finish()
 		return EndView(view)
 	})
 }
 
-func (a *Applier) enter(l *lane, b *Batch) {
+func (a *Applier) enter(l *lane, b *batch.Batch) {
 	a.mustSpill = a.store.Spill() // the read may have lacked room, and thousands may come before the next Spill
 	l.queue = append(l.queue, b)
 	a.nextLongRead(l)
@@ -180,7 +181,7 @@ func (a *Applier) mayBeginRead(l *lane) bool {
 
 // beginRead reads the current state, which is at least as new as the read requires. wantedBytes is the memory that an
 // earlier attempt has lacked. Pages can give way only now, because the views of the lane had them.
-func (a *Applier) beginRead(l *lane, b *Batch, wantedBytes int64) {
+func (a *Applier) beginRead(l *lane, b *batch.Batch, wantedBytes int64) {
 	r := &longRead{contended: make(chan struct{}, 1), isAlone: wantedBytes > 0}
 	l.running = append(l.running, r)
 	limits := fsm.ReadLimits{Steps: fsm.AllSteps, NeedsRoom: !r.isAlone || a.store.GiveWay(wantedBytes)}
@@ -192,12 +193,12 @@ func (a *Applier) beginRead(l *lane, b *Batch, wantedBytes int64) {
 		r.kill = make(chan struct{}, 1)
 	}
 	view.OnPoll(a.pollOfRead(b, r.kill, r.contended))
-	noteEnd := a.hooks.BeginLongRead()
-	a.hooks.Background(func() ApplyItem {
+	noteEnd := a.Hooks.BeginLongRead()
+	a.Hooks.Background(func() Item {
 		defer noteEnd()
-		end := &endRead{lane: l, read: r, view: view, readOutcome: b.read(view, seed, limits)}
+		end := &endRead{lane: l, read: r, view: view, readOutcome: readBatch(b, view, seed, limits)}
 		if end.isAnswered {
-			b.finish()
+			b.Finish()
 		} else {
 			end.tooLong = b
 		}
@@ -207,21 +208,21 @@ func (a *Applier) beginRead(l *lane, b *Batch, wantedBytes int64) {
 }
 
 // reasonToCancel returns the error for a batch that should not begin, or "".
-func (a *Applier) reasonToCancel(b *Batch) (errText string) {
+func (a *Applier) reasonToCancel(b *batch.Batch) (errText string) {
 	switch {
-	case b.isAbandoned(): // as pollOfRead would end it
+	case b.WasAbandoned(): // as pollOfRead would end it
 		return resp.ErrStopping
-	case b.isGivenUp(a.UpMs):
+	case b.IsGivenUp(a.UpMs):
 		return resp.ErrClosedInQueue
-	case isSettled(b.Commands):
-		return a.reasonToEndView(max(b.waitedMs(a.UpMs), a.UpMs-b.appliedMs))
+	case batch.IsSettled(b.Commands):
+		return a.reasonToEndView(max(b.WaitedMs(a.UpMs), a.UpMs-b.AppliedMs))
 	}
 	return ""
 }
 
 // reasonToEndView returns the error for a reader whose view holds what the node needs, or "". Any goroutine may ask.
 func (a *Applier) reasonToEndView(ageMs int64) (errText string) {
-	switch h, isOld := &a.hooks, ageMs > oldReadMs; {
+	switch h, isOld := &a.Hooks, ageMs > oldReadMs; {
 	case h.NeedsViewsMemory != nil && h.NeedsViewsMemory(isOld):
 		return resp.ErrNoMemoryForRead
 	case h.NeedsViewsFiles != nil && isOld && h.NeedsViewsFiles():
@@ -231,19 +232,19 @@ func (a *Applier) reasonToEndView(ageMs int64) (errText string) {
 }
 
 // cancel answers a batch that has not begun. Writes that are executed keep their replies.
-func (a *Applier) cancel(b *Batch, errText string) {
-	if !isSettled(b.Commands) {
+func (a *Applier) cancel(b *batch.Batch, errText string) {
+	if !batch.IsSettled(b.Commands) {
 		b.Fail(errText)
 		return
 	}
 	for i := range b.Commands {
 		b.Commands[i].Settled.Cancel(errText)
 	}
-	b.read(a.store, a.seed, fsm.ReadLimits{Steps: fsm.AllSteps})
-	b.finish()
+	readBatch(b, a.store, a.seed, fsm.ReadLimits{Steps: fsm.AllSteps})
+	b.Finish()
 }
 
-func (l *lane) next() *Batch {
+func (l *lane) next() *batch.Batch {
 	b := l.queue[0]
 	l.queue[0], l.queue = nil, l.queue[1:]
 	return b
@@ -265,24 +266,25 @@ func (l *lane) takeTurns(upMs int64) {
 		return
 	}
 	l.isNewestsTurn = !l.isNewestsTurn
-	if !l.isNewestsTurn || len(l.queue) == 0 || l.queue[0].waitedMs(upMs) <= HungUpPatienceMs {
+	if !l.isNewestsTurn || len(l.queue) == 0 || l.queue[0].WaitedMs(upMs) <= batch.HungUpPatienceMs {
 		return
 	}
-	newest := slices.MinFunc(l.queue, func(a, b *Batch) int { return cmp.Compare(a.waitedMs(upMs), b.waitedMs(upMs)) })
+	byWait := func(a, b *batch.Batch) int { return cmp.Compare(a.WaitedMs(upMs), b.WaitedMs(upMs)) }
+	newest := slices.MinFunc(l.queue, byWait)
 	copy(l.queue[1:], l.queue[:slices.Index(l.queue, newest)])
 	l.queue[0] = newest
 }
 
 // pollOfRead returns the function that ends a long read which nobody wants any more.
-func (a *Applier) pollOfRead(b *Batch, kill, contended <-chan struct{}) func(inScript bool) {
-	beganMs := a.hooks.NowMs()
+func (a *Applier) pollOfRead(b *batch.Batch, kill, contended <-chan struct{}) func(inScript bool) {
+	beganMs := a.Hooks.NowMs()
 	return func(inScript bool) {
-		nowMs := a.hooks.NowMs()
+		nowMs := a.Hooks.NowMs()
 		blocksOthers := len(contended) > 0 && nowMs-beganMs > oldReadMs
-		if blocksOthers && b.waitedMs(nowMs) > contendedPatienceMs && b.CloseIfGone != nil {
+		if blocksOthers && b.WaitedMs(nowMs) > contendedPatienceMs && b.CloseIfGone != nil {
 			b.CloseIfGone()
 		}
-		if a.hooks.IsStopping() || b.isAbandoned() {
+		if a.Hooks.IsStopping() || b.WasAbandoned() {
 			panic(fsm.Interruption(resp.ErrStopping))
 		}
 		if errText := a.reasonToEndView(nowMs - beganMs); errText != "" {
@@ -332,4 +334,15 @@ func (a *Applier) endRead(end *endRead) {
 	}
 	a.nextLongRead(&a.slow)
 	a.nextLongRead(&a.fast)
+}
+
+// readEarly is Applier.read for a batch whose keys must not expire until a date.
+func (a *Applier) readEarly(b *batch.Batch, dateMs int64) {
+	if !a.store.MayMeetExpiry(b.Commands, dateMs) {
+		a.read(b)
+		return
+	}
+	b.AwaitsTime = true
+	b.Postpone(len(b.Commands))
+	b.Finish()
 }

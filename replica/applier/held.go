@@ -1,10 +1,11 @@
-package machine
+package applier
 
 import (
 	"slices"
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/batch"
 	"redoubt/resp"
 )
 
@@ -28,13 +29,13 @@ type heldWatches struct {
 
 // heldRead is a batch of reads whose replies depend on the open round with an index.
 type heldRead struct {
-	batch   *Batch
+	batch   *batch.Batch
 	index   uint64
 	outcome heldOutcome
 }
 
 // holdOutcome lets run execute a batch. Call takeSettled afterwards.
-func holdOutcome(b *Batch, run func() fsm.Result) heldOutcome {
+func holdOutcome(b *batch.Batch, run func() fsm.Result) heldOutcome {
 	o := heldOutcome{isOfBatch: true}
 	for i := range b.Commands {
 		if list := b.Commands[i].Watched; list != nil {
@@ -51,7 +52,7 @@ func holdOutcome(b *Batch, run func() fsm.Result) heldOutcome {
 	return o
 }
 
-func (o *heldOutcome) takeSettled(b *Batch) {
+func (o *heldOutcome) takeSettled(b *batch.Batch) {
 	if o.Result.Postponed == 0 {
 		return
 	}
@@ -62,7 +63,7 @@ func (o *heldOutcome) takeSettled(b *Batch) {
 }
 
 // giveTo gives a batch all but Result.
-func (o *heldOutcome) giveTo(b *Batch) {
+func (o *heldOutcome) giveTo(b *batch.Batch) {
 	for i, settled := range o.settled {
 		b.Commands[i].Settled = settled
 	}
@@ -91,9 +92,9 @@ func (o *heldOutcome) cancelViews() {
 }
 
 // executeBatch executes the entry of a batch in a round.
-func (a *Applier) executeBatch(e *raft.Entry, b *Batch) heldOutcome {
+func (a *Applier) executeBatch(e *raft.Entry, b *batch.Batch) heldOutcome {
 	a.store.Time(b.Stopwatch)
-	setNeedsView(b.Commands, b.Chain != nil && b.Chain.hasLongReplies())
+	setNeedsView(b.Commands, b.Chain != nil && b.Chain.HasLongReplies())
 	outcome := holdOutcome(b, func() fsm.Result { return a.store.ApplyBatch(e.Index, e.Data, b.Commands, b.Reply) })
 	setNeedsView(b.Commands, false)
 	a.store.Time(nil)
@@ -101,12 +102,12 @@ func (a *Applier) executeBatch(e *raft.Entry, b *Batch) heldOutcome {
 }
 
 // settlePostponed gives the postponed reads of a chain their views now. At the commit the state may have later writes.
-func (a *Applier) settlePostponed(b *Batch, o *heldOutcome) {
+func (a *Applier) settlePostponed(b *batch.Batch, o *heldOutcome) {
 	a.store.Settle(b.Commands[len(b.Commands)-o.Result.Postponed:])
 }
 
 // holdRead is the quick attempt for reads that depend on the open round with an index. It returns false if that fails.
-func (a *Applier) holdRead(b *Batch, index uint64) bool {
+func (a *Applier) holdRead(b *batch.Batch, index uint64) bool {
 	outcome := a.readAhead(b)
 	if outcome.Result.Postponed > 0 && outcome.Result.Postponed == len(b.Commands) {
 		return false
@@ -115,7 +116,7 @@ func (a *Applier) holdRead(b *Batch, index uint64) bool {
 	return true
 }
 
-func (a *Applier) readAhead(b *Batch) heldOutcome {
+func (a *Applier) readAhead(b *batch.Batch) heldOutcome {
 	limits := fsm.ReadLimits{Steps: int64(a.MaxReadSteps), ReplyBytes: b.MaxReplyBytes, MayNotWait: true}
 	a.store.Time(b.Stopwatch)
 	defer a.store.Time(nil)
@@ -123,12 +124,12 @@ func (a *Applier) readAhead(b *Batch) heldOutcome {
 }
 
 // readAheadInChain is readInChain while rounds are open. A view has all of them.
-func (a *Applier) readAheadInChain(b *Batch) {
+func (a *Applier) readAheadInChain(b *batch.Batch) {
 	newest := a.ahead.open[len(a.ahead.open)-1].index
 	r := heldRead{batch: b, index: a.store.AwaitedIndex(b.Commands)}
 	r.outcome.Result = fsm.Result{Replies: b.Reply, Postponed: len(b.Commands)}
-	if !b.Chain.hasLongReplies() {
-		isFirst := b.Chain.heldIndex < a.ahead.open[0].index // otherwise an earlier read has seen a newer state
+	if !b.Chain.HasLongReplies() {
+		isFirst := b.Chain.HeldIndex < a.ahead.open[0].index // otherwise an earlier read has seen a newer state
 		if r.index > 0 && isFirst && a.store.ShowCommitted(b.Commands) {
 			r.index = 0
 		}
@@ -141,12 +142,12 @@ func (a *Applier) readAheadInChain(b *Batch) {
 		r.outcome.takeSettled(b)
 		r.index = newest
 	}
-	r.index = min(max(r.index, b.Chain.heldIndex), newest)
+	r.index = min(max(r.index, b.Chain.HeldIndex), newest)
 	if r.index < a.ahead.open[0].index {
 		a.answerHeldRead(&r)
 		return
 	}
-	b.Chain.heldIndex, a.ahead.reads = r.index, append(a.ahead.reads, r)
+	b.Chain.HeldIndex, a.ahead.reads = r.index, append(a.ahead.reads, r)
 }
 
 // takeHeldReads removes some of the held reads, and returns them in order.
@@ -177,12 +178,12 @@ func (a *Applier) answerHeldRead(r *heldRead) {
 	if result.Postponed < len(b.Commands) {
 		b.Reply = result.Replies
 	}
-	b.postpone(result.Postponed)
+	b.Postpone(result.Postponed)
 	b.Wait = waitOf(b, result.Wait)
 	if b.Chain != nil {
 		a.endInChain(b)
 	}
-	b.finish()
+	b.Finish()
 }
 
 // expireHeldReads also fails the late reads that wait until no round is open.
@@ -191,19 +192,19 @@ func (a *Applier) expireHeldReads(errText string) {
 	if a.awaitsCommits() || !a.hasMemoryForEffects() || a.index < a.ahead.rewoundIndex {
 		a.returnLate(a.UpMs)
 	}
-	isLate := func(b *Batch) bool { return a.UpMs >= b.deadlineMs && !isSettled(b.Commands) }
+	isLate := func(b *batch.Batch) bool { return a.UpMs >= b.DeadlineMs && !batch.IsSettled(b.Commands) }
 	for _, r := range a.takeHeldReads(func(r *heldRead) bool { return isLate(r.batch) }) {
 		r.outcome.releaseViews()
 		r.batch.Fail(errText)
 	}
-	failIfLate := func(b *Batch) bool {
+	failIfLate := func(b *batch.Batch) bool {
 		if !isLate(b) {
 			return false
 		}
 		b.Fail(errText)
 		return true
 	}
-	isDone := func(item ApplyItem) bool { return dropBatches(item, failIfLate) }
+	isDone := func(item Item) bool { return dropBatches(item, failIfLate) }
 	a.ahead.barred = slices.DeleteFunc(a.ahead.barred, isDone)
 	for _, l := range [...]*lane{&a.slow, &a.fast} {
 		if a.HasOpenRounds() && len(l.running) == 0 && l.wantedBytes == 0 {
