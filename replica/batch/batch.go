@@ -95,6 +95,7 @@ type Proposal struct {
 	IsSent      bool       // that leader may have appended these bytes of Entry
 	WasRefused  bool       // the leader refused it
 	LostLeaders int        // how many leaders were lost before they committed the batch
+	PiecesTerm  uint64     // if Entry is the last piece of a long one: the term of the leader that has the others
 	Copy        *EntryCopy // of Entry, for the next attempt
 }
 
@@ -203,18 +204,21 @@ func (b *Batch) Next() bool {
 	}
 	size := len(b.Commands)
 	b.from += size
-	rest := b.whole[b.from:]
+	rest, lostLeaders := b.whole[b.from:], 0
 	switch {
 	case IsSettled(rest):
 		size = 1
 		for IsSettled(rest[size:]) {
 			size++
 		}
+	case size == 0 && b.Proposal.LostLeaders > 0: // any of these commands may be what ends the leaders
+		size, lostLeaders = len(rest), b.Proposal.LostLeaders
 	case !b.wasShort:
 		size *= 2
 	}
 	b.Commands = rest[:min(max(size, 1), len(rest))]
 	b.resetOutcome()
+	b.Proposal.LostLeaders = lostLeaders
 	return true
 }
 

@@ -30,6 +30,7 @@ type longWrites struct {
 	queue   []*batch.Batch
 	id      uint64           // of the long entry of queue[0]
 	sent    int              // its bytes in the pieces so far
+	term    uint64           // of the leader that has them
 	copying *batch.EntryCopy // makes its next piece
 	piece   *batch.Batch     // its piece that has no answer yet
 	// ending is the batch whose last piece is on its way. The first piece of the next batch would drop its
@@ -82,7 +83,7 @@ func (m *Machine) nextPiece() {
 	head := fsm.PieceEntry(piece)
 	if piece.IsLast() {
 		l.ending = l.pop()
-		l.ending.Entry = head
+		l.ending.Entry, l.ending.Proposal.PiecesTerm = head, l.term
 		m.Submit(l.ending)
 		return
 	}
@@ -109,9 +110,22 @@ func (m *Machine) pieceAnswered() {
 		l.pop().Fail(cmp.Or(piece.Refusal, notExecuted))
 		return
 	}
+	l.term = piece.Proposal.Term
 	for _, b := range l.queue {
 		b.DeadlineMs = m.upMs() + m.limits.TimeoutMs
 	}
+}
+
+// returnWithoutPieces reports whether a batch has a last piece for a former leader. It then gives the batch back to its
+// connection, which encodes the commands again. To keep the long entry for that would take its memory during each
+// execution.
+func (m *Machine) returnWithoutPieces(b *batch.Batch) bool {
+	if _, term := m.Core.Leader(); b.Proposal.PiecesTerm == 0 || b.Proposal.PiecesTerm == term {
+		return false
+	}
+	b.Postpone(len(b.Commands))
+	b.Finish()
+	return true
 }
 
 // pop removes the first batch from the queue.

@@ -75,6 +75,10 @@ func (s *longSender) commit(data []byte) {
 	e := effectsOf(s.ofLeader, s.last+1, slices.Clone(data))
 	e.Term = s.term
 	s.log = append(s.log, e)
+	s.replicate(e)
+}
+
+func (s *longSender) replicate(e raft.Entry) {
 	hear(s.Machine, s.leader, s.term, raft.Message{Type: raft.MsgAppend, LogIndex: s.last, LogTerm: s.lastTerm, Entries: []raft.Entry{e}, Commit: e.Index})
 	s.last, s.lastTerm = e.Index, e.Term
 	s.rest()
@@ -117,6 +121,36 @@ func (s *longSender) wantLength(n int) {
 	}
 }
 
+// changeLeader elects a member that has the log, but no pieces.
+func (s *longSender) changeLeader() {
+	s.sent, s.term, s.ofLeader = nil, s.term+1, newStore()
+	s.leader = map[raft.NodeID]raft.NodeID{"n2": "n3", "n3": "n2"}[s.leader]
+	for _, e := range s.log {
+		if err := s.ofLeader.Play(e.Index, e.Data, nil); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+}
+
+// submitReturned does what the connection does with a batch that comes back unexecuted.
+func (s *longSender) submitReturned(b *batch.Batch) {
+	if b.HasAnswer() && b.IsReturned() && b.Answered() && b.Next() {
+		b.Prepare()
+		s.Submit(b)
+		s.rest()
+	}
+}
+
+// finishWithNewLeader expects that the write is executed exactly once.
+func (s *longSender) finishWithNewLeader(b *batch.Batch) {
+	s.t.Helper()
+	for s.submitReturned(b); !b.HasAnswer(); s.submitReturned(b) {
+		s.commitSent(1)
+	}
+	s.wantReply(b, ":60")
+	s.wantLength(60)
+}
+
 // sendsAgain goes on after the leader has lost the pieces before the last left ones.
 func (s *longSender) sendsAgain(b *batch.Batch, left int) {
 	s.t.Helper()
@@ -135,16 +169,18 @@ func (s *longSender) sendsAgain(b *batch.Batch, left int) {
 
 func TestLongWriteIsInterruptedAtEachPiece(t *testing.T) {
 	for name, interrupt := range map[string]func(s *longSender, b *batch.Batch, left int, unknown string){
-		"a new leader lacks the pieces": func(s *longSender, b *batch.Batch, left int, _ string) {
-			s.sent, s.leader, s.term = nil, "n3", 7
-			s.ofLeader = newStore()
-			for _, e := range s.log {
-				if err := s.ofLeader.Play(e.Index, e.Data, nil); err != nil {
-					s.t.Fatal(err)
-				}
-			}
+		"a new leader lacks the pieces": func(s *longSender, b *batch.Batch, _ int, _ string) {
+			s.changeLeader()
 			s.commit(fsm.AppendEntry(nil, nil))
-			s.sendsAgain(b, left)
+			s.finishWithNewLeader(b)
+		},
+		"a new leader commits the piece of the former one": func(s *longSender, b *batch.Batch, _ int, _ string) {
+			e := effectsOf(s.ofLeader, s.last+1, slices.Clone(s.take()))
+			e.Term, s.log = s.term, append(s.log, e)
+			s.changeLeader()
+			s.replicate(e)
+			s.commit(fsm.AppendEntry(nil, nil))
+			s.finishWithNewLeader(b)
 		},
 		"the piece is committed after the timeout": func(s *longSender, b *batch.Batch, left int, unknown string) {
 			s.pass(s.limits.TimeoutMs)
@@ -191,6 +227,23 @@ func TestLongWriteIsInterruptedAtEachPiece(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Its execution may be what ends the leaders. The commands before it must not hide that.
+func TestLongWriteIsRefusedAfterTwoLeadersWereLostWithItsLastPiece(t *testing.T) {
+	s, b := newLongSender(t), batchOf("INCR n", longSet)
+	s.Submit(b)
+	s.rest()
+	for range maxLostLeaders {
+		s.submitReturned(b)
+		for p, _ := fsm.EntryPiece(s.sent[0]); !p.IsLast(); p, _ = fsm.EntryPiece(s.sent[0]) {
+			s.commitSent(1)
+		}
+		s.changeLeader()
+		s.commit(fsm.AppendEntry(nil, nil))
+	}
+	s.wantReply(b, "-"+resp.ErrLeadersLost)
+	s.wantLength(0)
 }
 
 // Long writes take turns, each piece has the full timeout, and a short write waits for one piece at most.

@@ -256,6 +256,9 @@ func (m *Machine) propose(b *batch.Batch) {
 		m.waiting = append(m.waiting, b)
 		return
 	}
+	if m.returnWithoutPieces(b) {
+		return
+	}
 	if b.Chain != nil && !m.mayProposeInChain(b) {
 		return
 	}
