@@ -130,7 +130,7 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 	return a
 }
 
-// loadSnapshot is ApplierHooks.Load.
+// loadSnapshot is applier.Hooks.Load.
 func (l *applyLoop) loadSnapshot(m raft.SnapshotMeta) (*fsm.Store, error) {
 	began, loader := time.Now(), l.storage.loader()
 	head, file, err := loader.LoadWithoutKeys(m)

@@ -326,7 +326,7 @@ func (r *raftLoop) diskSeen(report machine.DiskReport) {
 	}
 }
 
-// lacksRoom is ApplierHooks.LacksRoom.
+// lacksRoom is applier.Hooks.LacksRoom.
 func (l *applyLoop) lacksRoom(a *applier.Applier) bool {
 	store := a.Store()
 	isShort := store.CannotSpill() || l.raft.protectsSnapshot.Load() && store.HasColdValues()
@@ -370,7 +370,7 @@ func (l *applyLoop) awaitsCleaning(a *applier.Applier) bool {
 	return false
 }
 
-// needsViewsFiles is ApplierHooks.NeedsViewsFiles.
+// needsViewsFiles is applier.Hooks.NeedsViewsFiles.
 func (l *applyLoop) needsViewsFiles() bool {
 	isShort := l.isPaused.Load() || l.raft.recent.Load().Disk.RoomBytes() < 0
 	return isShort && l.storage.values.Files.ClosingBytes() > 0

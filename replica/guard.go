@@ -56,7 +56,7 @@ func (n *Node) KillScript(canceled <-chan struct{}) (isKilled bool) {
 	return false
 }
 
-// isScriptKilled is ApplierHooks.IsScriptKilled.
+// isScriptKilled is applier.Hooks.IsScriptKilled.
 func (l *applyLoop) isScriptKilled() bool {
 	if l.script.Load() == nil {
 		l.script.Store(&runningScript{make(chan struct{}), make(chan struct{})})
@@ -69,7 +69,7 @@ func (l *applyLoop) isScriptKilled() bool {
 	}
 }
 
-// scriptEnded is ApplierHooks.ScriptEnded.
+// scriptEnded is applier.Hooks.ScriptEnded.
 func (l *applyLoop) scriptEnded() {
 	if s := l.script.Load(); s != nil {
 		l.script.Store(nil)
@@ -77,7 +77,7 @@ func (l *applyLoop) scriptEnded() {
 	}
 }
 
-// countLargeCommand is ApplierHooks.LargeCommand.
+// countLargeCommand is applier.Hooks.LargeCommand.
 func (l *applyLoop) countLargeCommand(errText string) {
 	result := metrics.LargeOverLimit
 	switch errText {

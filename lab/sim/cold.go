@@ -86,7 +86,7 @@ func mayFindNoRoom(item applier.Item) bool {
 	return false
 }
 
-// afterRead passes the result of ApplierHooks.Background back. Values take as long as any other use of the disk, so
+// afterRead passes the result of applier.Hooks.Background back. Values take as long as any other use of the disk, so
 // entries and other reads overtake the batch that waits for them.
 func (n *node) afterRead(a *applier.Applier, result applier.Item) {
 	fetched, ok := result.(applier.FetchedRead)

@@ -27,7 +27,7 @@ type executedEntry struct {
 	isAltered bool // the state of the leader was, so the hash of the effects is wrong
 }
 
-// executed is ApplierHooks.Executed. An entry that is executed again replaces its first attempt.
+// executed is applier.Hooks.Executed. An entry that is executed again replaces its first attempt.
 func (n *node) executed(done []*applier.Execution) {
 	o := &n.w.oracle
 	for _, x := range done {

@@ -70,8 +70,12 @@ func (s *staging) at(index uint64) *staged {
 	return s.entries[index-s.entries[0].Entry.Index]
 }
 
-// awaitsApplier reports whether a staged entry lacks its effects. New writes then wait, and go to the applier together.
-func (s *staging) awaitsApplier() bool { return len(s.lent) > 0 || s.handed < len(s.entries) }
+// awaitsApplier reports whether new writes should wait, and then go to the applier together. They do not wait for an
+// entry that has only the time. A late applier gets those all the time, so each write would take two of its rounds.
+func (s *staging) awaitsApplier() bool {
+	hasWrites := func(x *staged) bool { return fsm.HasCommands(x.Entry.Data) }
+	return s.handed < len(s.entries) || slices.ContainsFunc(s.lent, hasWrites)
+}
 
 // hasBatch reports whether the applier has borrowed a batch.
 func (s *staging) hasBatch(b *batch.Batch) bool {
