@@ -271,8 +271,8 @@ func (a *Applier) returnQueued() {
 
 // returnLate is returnQueued if the timeout of a batch has ended, so that the machine can answer it.
 func (a *Applier) returnLate(upMs int64) {
-	isLate := func(x *Execution) bool { return x.Batch != nil && upMs >= x.DeadlineMs }
-	if !a.ahead.isExecuting && slices.ContainsFunc(a.ahead.queue, isLate) {
+	isOver := func(x *Execution) bool { return x.Batch != nil && upMs >= x.DeadlineMs }
+	if !a.ahead.isExecuting && slices.ContainsFunc(a.ahead.queue, isOver) {
 		a.returnQueued()
 	}
 }

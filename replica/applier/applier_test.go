@@ -113,3 +113,18 @@ func TestAnApplierKeepsNoLongReplyForAnotherNode(t *testing.T) {
 		t.Errorf("it keeps %d bytes", cap(a.reply))
 	}
 }
+
+// The node saves a disputed state with such a batch. It has no client, and so no timeout.
+func TestABatchWithoutATimeoutWaitsForTheCommit(t *testing.T) {
+	l := newLanes(t)
+	l.Hooks.Executed = func([]*Execution) {}
+	l.round(&Execution{Entry: raft.Entry{Index: 1, Type: raft.EntryCommand, Data: entryOf("SET k v")}})
+	b := batch.New()
+	b.View = func(*fsm.Store) {}
+	l.round(LocalRead{b})
+	l.UpMs = 1000
+	l.round(ExpireHeldReads{"late"})
+	if b.Answered() {
+		t.Error("it has timed out")
+	}
+}

@@ -86,26 +86,31 @@ func (a *Applier) ExpireBatches(queued []Item, upMs int64) {
 func expireItem(item Item, upMs int64) (isDone bool) {
 	const why = "the disk of this node has no room for values"
 	notExecuted := resp.ClusterDown("Not ready: " + why)
-	expireRead := func(b *batch.Batch) bool {
-		mayFail := b.DeadlineMs > 0 && !batch.IsSettled(b.Commands) // the writes of a settled batch are executed
-		return mayFail && len(batch.FailLate([]*batch.Batch{b}, upMs, notExecuted)) == 0
-	}
 	switch it := item.(type) {
 	case *ApplyEntry:
 		if it.Batch != nil && upMs >= it.Batch.DeadlineMs {
 			it.Batch.FailUncertain(why)
 			it.Batch = nil
 		}
-	case *ConfirmedReads:
-		it.Batches = batch.FailLate(it.Batches, upMs, notExecuted)
-		return len(it.Batches) == 0
-	case LocalRead:
-		return expireRead(it.Batch)
-	case FetchedRead:
-		return expireRead(it.Batch)
 	case Prefetch: // its timeout begins after that
 		it.Batch.Finish()
 		return true
+	default:
+		return dropBatches(item, func(b *batch.Batch) bool { return failIfLate(b, upMs, notExecuted) })
 	}
 	return false
+}
+
+// isLate reports whether a read must fail. A settled one must not, because its writes are executed. A batch that the
+// node has passed to the applier by itself has no timeout.
+func isLate(b *batch.Batch, upMs int64) bool {
+	return b.DeadlineMs > 0 && upMs >= b.DeadlineMs && !batch.IsSettled(b.Commands)
+}
+
+func failIfLate(b *batch.Batch, upMs int64, errText string) (hasFailed bool) {
+	if !isLate(b, upMs) {
+		return false
+	}
+	b.Fail(errText)
+	return true
 }

@@ -192,23 +192,16 @@ func (a *Applier) expireHeldReads(errText string) {
 	if a.awaitsCommits() || !a.hasMemoryForEffects() || a.index < a.ahead.rewoundIndex {
 		a.returnLate(a.UpMs)
 	}
-	isLate := func(b *batch.Batch) bool { return a.UpMs >= b.DeadlineMs && !batch.IsSettled(b.Commands) }
-	for _, r := range a.takeHeldReads(func(r *heldRead) bool { return isLate(r.batch) }) {
+	for _, r := range a.takeHeldReads(func(r *heldRead) bool { return isLate(r.batch, a.UpMs) }) {
 		r.outcome.releaseViews()
 		r.batch.Fail(errText)
 	}
-	failIfLate := func(b *batch.Batch) bool {
-		if !isLate(b) {
-			return false
-		}
-		b.Fail(errText)
-		return true
-	}
-	isDone := func(item Item) bool { return dropBatches(item, failIfLate) }
+	expire := func(b *batch.Batch) bool { return failIfLate(b, a.UpMs, errText) }
+	isDone := func(item Item) bool { return dropBatches(item, expire) }
 	a.ahead.barred = slices.DeleteFunc(a.ahead.barred, isDone)
 	for _, l := range [...]*lane{&a.slow, &a.fast} {
 		if a.HasOpenRounds() && len(l.running) == 0 && l.wantedBytes == 0 {
-			l.queue = slices.DeleteFunc(l.queue, failIfLate)
+			l.queue = slices.DeleteFunc(l.queue, expire)
 		}
 	}
 }
