@@ -210,18 +210,13 @@ func (n *Node) watchProgress() (stop func()) {
 	}
 }
 
-// progressEvent causes a turn, at whose end the waiters count again.
-type progressEvent struct{}
-
-func (progressEvent) handle(*raftLoop) {}
-
 func (n *Node) askForProgress(called <-chan struct{}) {
 	var known matchIndexes
 	for n.progress.goesOn() {
 		var ok bool
 		known, ok = n.askLeaderForProgress(known)
 		n.progress.set(known)
-		n.raft.post(progressEvent{})
+		n.raft.inTurn(func() {}) // at its end the waiters count again
 		if ok && n.progress.isUrgent() {
 			continue
 		}

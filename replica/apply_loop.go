@@ -13,7 +13,6 @@ import (
 	"redoubt/raft"
 	"redoubt/replica/applier"
 	"redoubt/replica/batch"
-	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -24,7 +23,6 @@ type applyLoop struct {
 	log       *slog.Logger
 	metrics   *metrics.Metrics
 	began     time.Time // start of this process, for the monotonic clock
-	wal       *wal.Log
 	storage   *storage
 	life      *lifecycle
 	raft      *raftLoop
@@ -102,10 +100,10 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 
 		Executed: func(done []*applier.Execution) {
 			l.memory.Store(a.Store().MemoryBytes()) // for checkValueFiles
-			l.raft.post(executedEvent(done))
+			l.raft.inTurn(func() { l.raft.machine.Executed(done) })
 		},
-		Victims:  func(entry []byte) { l.raft.post(victimsEvent(entry)) },
-		Accesses: func(report []byte) { l.raft.post(accessesEvent(report)) },
+		Victims:  func(entry []byte) { l.raft.inTurn(func() { l.raft.machine.Evict(entry) }) },
+		Accesses: func(report []byte) { l.raft.inTurn(func() { l.raft.machine.ReportAccesses(report) }) },
 
 		LacksRoom:     func() bool { return l.lacksRoom(a) },
 		SnapshotIndex: l.snapshots.newestSnapshot,
@@ -261,15 +259,15 @@ func (l *applyLoop) applyRound() {
 func (l *applyLoop) isInLongRound() bool {
 	const longRound = 100 * time.Millisecond
 	began := l.roundBegan.Load()
-	return began != 0 && time.Since(l.began)-duration(machine.Micros(began)) > longRound
+	return began != 0 && time.Since(l.began)-duration(began) > longRound
 }
 
 // maxViewsAge: a client that reads slowly holds the views of its pipeline, which keep old data in memory. After
 // this time, other pipelines get none. So all views are from about one moment, and share that data.
 const maxViewsAge = time.Second
 
-// ViewsHeldSince returns since when reads of pipelines have held views without a break; 0: they hold none.
-func (n *Node) ViewsHeldSince() machine.Micros { return machine.Micros(n.apply.viewsHeldSince.Load()) }
+// ViewsHeldSince returns the uptime in microseconds since which reads of pipelines have held views; 0: they hold none.
+func (n *Node) ViewsHeldSince() int64 { return n.apply.viewsHeldSince.Load() }
 
 func (l *applyLoop) recordViews(areHeld bool) {
 	switch since := l.viewsHeldSince.Load(); {

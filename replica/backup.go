@@ -208,7 +208,7 @@ func (f *StateFiles) Missing(isStored map[valuefile.FileID]bool) (bytes int64, w
 // HoldLog keeps the entries after an index for a time, while the disk has room. It replaces the earlier hold of the
 // same reader.
 func (n *Node) HoldLog(reader, index uint64, d time.Duration) {
-	n.raft.post(holdEvent{reader, index, d.Milliseconds()})
+	n.raft.inTurn(func() { n.raft.machine.HoldLog(reader, index, d.Milliseconds()) })
 }
 
 type fencingReader struct {

@@ -131,7 +131,7 @@ func (n *Node) peerConfig() peer.Config {
 			},
 			Refused: func(by raft.NodeID, reason string) { n.life.fence(refusalOf(by, reason)) },
 			OtherCluster: func(id raft.NodeID, reason string) {
-				n.raft.post(otherClusterEvent{id, reason == peer.ReasonSuccessor})
+				n.raft.inTurn(func() { n.raft.machine.OtherCluster(id, reason == peer.ReasonSuccessor) })
 			},
 			DiskFailed: n.life.fence,
 			LacksRoom:  n.makeRoomForTransfer,

@@ -16,7 +16,7 @@ const fetchPause = 100 * time.Millisecond
 func (r *raftLoop) fetch(f raft.Fetch) {
 	r.life.wg.Go(func() {
 		entries, err := r.wal.EntriesIn(f.After, r.config.Heap.Allocate)
-		answer := func() { r.post(fetchedEvent{f, entries}) }
+		answer := func() { r.inTurn(func() { r.machine.Core.Fetched(f, entries) }) }
 		switch {
 		case err == nil:
 			answer()
@@ -34,6 +34,6 @@ func (r *raftLoop) copyEntry(c *batch.EntryCopy) {
 	r.life.wg.Go(func() {
 		r.config.Heap.AwaitRoom(c.Bytes())
 		c.Run()
-		r.post(copiedEvent{c})
+		r.inTurn(func() { r.machine.Copied(c) })
 	})
 }

@@ -74,7 +74,7 @@ func (n *Node) TransferTo(ctx context.Context, to raft.NodeID) error {
 }
 
 func (n *Node) request(ctx context.Context, r *machine.Membership) error {
-	n.raft.post(membershipEvent{r})
+	n.raft.inTurn(func() { n.raft.machine.RequestMembership(r) })
 	select {
 	case err := <-r.Done():
 		return err

@@ -87,7 +87,9 @@ func (r *raftLoop) observeApply(item applier.Item) {
 	}
 }
 
-func duration[T machine.Micros | int64](t T) time.Duration { return time.Duration(t) * time.Microsecond }
+func duration[T machine.Micros | int64](t T) time.Duration {
+	return time.Duration(t) * time.Microsecond
+}
 
 // count counts a batch by its outcome. It runs in the goroutine of the connection.
 func (n *Node) count(b *batch.Batch) {

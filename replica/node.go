@@ -61,7 +61,7 @@ type Config struct {
 	NoBallast        bool          // set no disk space aside for the time when the disk is full
 	Reserve          *wal.Reserve  // optional: DataDir writes through it
 	LocalReads       bool          // serve reads from the local state, however old it is
-	CacheBytes       int           // optional: how much of the log stays in memory, about; default 8 MB
+	CacheBytes       int           // optional: how much of the log stays in memory, about; default 2 MB
 
 	LongEntryBytes, PieceBytes int // optional, see Limits
 
@@ -258,7 +258,7 @@ func newNode(c *Config, s *storage, log *wal.Log) *Node {
 		writes: newQueue[raft.Write](),
 	}
 	n.apply = applyLoop{
-		config: c, log: c.Log, metrics: c.Metrics, began: n.began, wal: log, storage: s,
+		config: c, log: c.Log, metrics: c.Metrics, began: n.began, storage: s,
 		life: &n.life, raft: &n.raft, snapshots: &n.snapshots, disk: &n.disk,
 
 		applies: newQueue[applier.Item](),
@@ -412,7 +412,7 @@ func (n *Node) Await(b *batch.Batch) error {
 func (n *Node) submit(b *batch.Batch) error {
 	b.BeganMicros = time.Since(n.began).Microseconds()
 	if b.Chain == nil { // otherwise the next batch would overtake the rest of this one
-		if since := n.ViewsHeldSince(); since != 0 && duration(b.BeganMicros-int64(since)) > maxViewsAge {
+		if since := n.ViewsHeldSince(); since != 0 && duration(b.BeganMicros-since) > maxViewsAge {
 			b.SeparateReads()
 		}
 	}
@@ -484,20 +484,20 @@ func (n *Node) Confirm(reads batch.Consistency) error {
 }
 
 // Stopping reports that the process will end soon. The node then tells the leader that it is not ready.
-func (n *Node) Stopping() { n.raft.post(stoppingEvent{}) }
+func (n *Node) Stopping() { n.raft.inTurn(func() { n.raft.machine.IsStopping = true }) }
 
 // GiveUp reports that the client of a blocking command has disconnected. since is its Wait.Since.
 // An element that the client already got goes back.
-func (n *Node) GiveUp(since uint64) { n.raft.post(giveUpEvent(since)) }
+func (n *Node) GiveUp(since uint64) { n.raft.inTurn(func() { n.raft.machine.GiveUp(since) }) }
 
 // Replied reports that the client of a blocking command has got the reply of a Served.
-func (n *Node) Replied(since uint64) { n.raft.post(repliedEvent(since)) }
+func (n *Node) Replied(since uint64) { n.raft.inTurn(func() { n.raft.machine.Replied(since) }) }
 
 // Transfer moves the leadership from this node to a voter, or to the best one if to is empty. It
 // waits until another node leads or ctx ends. On a follower it does nothing.
 func (n *Node) Transfer(ctx context.Context, to raft.NodeID) error {
 	result := make(chan error, 1)
-	n.raft.post(transferEvent{to, result})
+	n.raft.inTurn(func() { result <- n.raft.machine.Core.TransferLeadership(to) })
 	select {
 	case err := <-result:
 		if err != nil {
@@ -512,13 +512,13 @@ func (n *Node) Transfer(ctx context.Context, to raft.NodeID) error {
 
 // TakeSnapshot makes a full snapshot of everything that was applied before the call, and waits for it.
 func (n *Node) TakeSnapshot(ctx context.Context) error {
-	return n.awaitSnapshot(ctx, snapshotWantedEvent{}, func(s *Status) uint64 { return s.FullSnapshotIndex })
+	return n.awaitSnapshot(ctx, n.raft.machine.RequestSnapshot, func(s *Status) uint64 { return s.FullSnapshotIndex })
 }
 
-func (n *Node) awaitSnapshot(ctx context.Context, request event, indexOf func(*Status) uint64) error {
+func (n *Node) awaitSnapshot(ctx context.Context, request func(), indexOf func(*Status) uint64) error {
 	now := n.Status()
 	want := max(now.Applied, now.StateHashIndex) // the applier may be ahead of the machine
-	n.raft.post(request)
+	n.raft.inTurn(request)
 	hasFailed := false
 	err := n.await(ctx, func(s *Status) bool {
 		isDone := indexOf(s) >= want

@@ -78,7 +78,7 @@ func (s *snapshotter) startSnapshot(job applier.SnapshotJob) {
 				"bytes", file.Size, "delta", file.IsDelta(), "seconds", time.Since(began).Seconds())
 			s.noteSnapshot(&file)
 			if file.IsDelta() {
-				s.raft.post(deltaDoneEvent{run, meta, file.Size})
+				s.raft.inTurn(func() { s.raft.machine.DeltaDone(run, meta, file.Size) })
 				return
 			}
 			if !job.IsHead {
@@ -98,7 +98,7 @@ func (s *snapshotter) startSnapshot(job applier.SnapshotJob) {
 		if roomMade { // first, so that TakeSnapshot waits for the second attempt
 			s.raft.post(snapshotWantedEvent{})
 		}
-		s.raft.post(snapshotDoneEvent{run, meta, err == nil})
+		s.raft.inTurn(func() { s.raft.machine.SnapshotDone(run, meta, err == nil) })
 	})
 }
 
@@ -215,7 +215,7 @@ func (r *raftLoop) sendSnapshot(send machine.SnapshotSend) {
 		if !errors.Is(err, peer.ErrGivenUp) {
 			r.metrics.Snapshot.Observe(metrics.SnapshotSend, time.Since(began).Seconds(), err)
 		}
-		tell := func() { r.post(snapshotSentEvent{send, err == nil}) }
+		tell := func() { r.inTurn(func() { r.machine.SnapshotSent(to, send.Run, err == nil) }) }
 		if pause := r.pauses.after(to, err == nil); pause > 0 {
 			time.AfterFunc(pause, tell)
 			return

@@ -136,7 +136,7 @@ const applierTimeout = 2 * time.Second
 func (n *Node) Status() Status {
 	s := *n.raft.recent.Load()
 	fromTurn := make(chan Status, 1)
-	n.raft.post(statusEvent(fromTurn))
+	n.raft.inTurn(func() { fromTurn <- n.raft.status() })
 	select {
 	case s = <-fromTurn:
 	case <-n.life.dead:
@@ -168,7 +168,7 @@ func (n *Node) askApplier(patience time.Duration) {
 	}
 }
 
-// stateQuery is a applier.StateRequest that several callers may share.
+// stateQuery is an applier.StateRequest that several callers may share.
 type stateQuery struct {
 	answer chan applier.Applied
 	stored chan struct{} // closed by the caller that has got the answer
@@ -189,7 +189,7 @@ func (n *Node) queueStateQuery() *stateQuery {
 // await waits until ok returns true for the status.
 func (n *Node) await(ctx context.Context, ok func(*Status) bool) error {
 	done := make(chan struct{})
-	n.raft.post(waiter{ctx, ok, done})
+	n.raft.inTurn(func() { n.raft.waiters = append(n.raft.waiters, waiter{ctx, ok, done}) })
 	select {
 	case <-done:
 		return nil

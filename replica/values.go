@@ -154,7 +154,7 @@ func (n *Node) PrepareRestart(ctx context.Context) {
 		_ = n.TakeSnapshot(ctx)
 	case n.storage.values.Files.Stats().Files > 0:
 		indexOf := func(s *Status) uint64 { return s.SnapshotIndex }
-		_ = n.awaitSnapshot(ctx, quickSnapshotEvent{}, indexOf)
+		_ = n.awaitSnapshot(ctx, n.raft.machine.RequestQuickSnapshot, indexOf)
 	}
 }
 

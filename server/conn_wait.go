@@ -277,7 +277,7 @@ func deadline(now time.Time, ms int64) time.Time {
 // fsm.Waiting). The connection waits until the applier wakes it. Then it sends the command again to
 // get its element, unless the applier has passed it a final reply.
 
-// wake implements replica.Batch.Wake.
+// wake implements batch.Batch.Wake.
 func (c *conn) wake(s *batch.Served) {
 	c.served.Store(s)
 	c.notify(ready)

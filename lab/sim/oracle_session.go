@@ -59,7 +59,7 @@ func cloneArgs(args [][]byte) [][]byte {
 
 // proposed records the present origin of a batch.
 func (o *oracle) proposed(c *call) {
-	if origin := c.batch.Origin(); origin != c.origin && origin != (fsm.Origin{}) {
+	if origin, _ := fsm.EntryOrigin(c.batch.Entry); origin != c.origin && origin != (fsm.Origin{}) {
 		c.attempts++
 		c.origin = origin
 		o.origins[origin] = c

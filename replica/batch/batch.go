@@ -2,7 +2,6 @@ package batch
 
 import (
 	"fmt"
-	"slices"
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
@@ -301,13 +300,6 @@ func (b *Batch) Failure() (f Failure, ok bool) {
 	return Failure{b.Refusal, b.unknown, b.Proposal.WasRefused, b.Proposal.Term}, b.Refusal != "" || b.unknown
 }
 
-// Origin identifies the entry with the writes. It is zero without writes, and changes if the writes
-// are proposed again.
-func (b *Batch) Origin() fsm.Origin {
-	o, _ := fsm.EntryOrigin(b.Entry)
-	return o
-}
-
 // Prepare encodes the writes. It runs before the turn, because others wait for the turn.
 func (b *Batch) Prepare() {
 	writes := false
@@ -413,14 +405,3 @@ func (c *EntryCopy) Run() { c.To = bigbytes.Append(c.To, c.From) }
 
 // Bytes returns the length of the copy.
 func (c *EntryCopy) Bytes() int { return len(c.To) + len(c.From) }
-
-// FailLate refuses the batches whose timeout has ended at upMs, and returns the others.
-func FailLate(batches []*Batch, upMs int64, text string) []*Batch {
-	return slices.DeleteFunc(batches, func(b *Batch) bool {
-		if upMs < b.DeadlineMs {
-			return false
-		}
-		b.Fail(text)
-		return true
-	})
-}

@@ -190,7 +190,6 @@ func (m *Machine) forwarded(msg *peer.Message) {
 		return
 	}
 	m.seen.in(term)
-	m.staging.timing = wantedTiming{msg.SlowFromNs, msg.Marks & peer.IsMonitored}
 	for _, entry := range msg.Replica.Data {
 		o, ok := fsm.EntryOrigin(entry)
 		if !ok || o.Seq <= m.seen.seq[o.Boot] {
@@ -206,11 +205,12 @@ func (m *Machine) forwarded(msg *peer.Message) {
 		if isOpen && isMember && fsm.CheckEntry(entry, m.limits.Databases) == nil {
 			err := m.appendWrite(entry, msg.From)
 			if err == nil {
+				x := m.staging.entries[len(m.staging.entries)-1]
+				x.SlowFromNs, x.IsMonitored = msg.SlowFromNs, msg.Marks&peer.IsMonitored != 0
 				continue
 			}
 			why = refusalFor(err)
 		}
 		m.sendRefusal(msg.From, forwardRefusal(o, why))
 	}
-	m.staging.timing = wantedTiming{}
 }

@@ -340,7 +340,8 @@ func TestLongEntryIsCopiedOutsideTheTurnBeforeItIsProposedAgain(t *testing.T) {
 	if !bytes.Equal(first, sent) {
 		t.Error("the second attempt has changed the bytes of the first")
 	}
-	fsm.SetOrigin(sent, b.Origin())
+	origin, _ := fsm.EntryOrigin(b.Entry)
+	fsm.SetOrigin(sent, origin)
 	if !bytes.Equal(forwards[0].Replica.Data[0], sent) {
 		t.Error("the attempts differ in more than their origin")
 	}

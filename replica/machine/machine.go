@@ -333,8 +333,7 @@ func (m *Machine) appendWrite(entry []byte, from raft.NodeID) error {
 	if err != nil {
 		return err
 	}
-	x := m.staging.at(index)
-	x.from, x.SlowFromNs, x.IsMonitored = from, m.staging.timing.slowFromNs, m.staging.timing.marks != 0
+	m.staging.at(index).from = from
 	return nil
 }
 
@@ -696,9 +695,9 @@ func (m *Machine) expire() {
 	notExecuted, unknown := m.timeoutTexts()
 	m.dropAbandoned()
 	if m.Leads() && m.disk.hasDelayed && !m.diskHangs() {
-		m.waiting = batch.FailLate(m.waiting, m.expiredMs(), resp.ErrAwaitsRoom)
+		m.waiting = failLate(m.waiting, m.expiredMs(), resp.ErrAwaitsRoom)
 	}
-	m.waiting = batch.FailLate(m.waiting, m.expiredMs(), notExecuted)
+	m.waiting = failLate(m.waiting, m.expiredMs(), notExecuted)
 	expiredMs := m.expiredMs() - m.snapshotGraceMs()
 	for _, seq := range sortedKeys(m.pending) {
 		if b := m.pending[seq]; expiredMs >= b.DeadlineMs {
@@ -709,6 +708,17 @@ func (m *Machine) expire() {
 	m.extendChainedReads()
 	m.reads.expire(expiredMs, notExecuted)
 	m.expireHeldReads(notExecuted)
+}
+
+// failLate refuses the batches whose timeout has ended at upMs, and returns the others.
+func failLate(batches []*batch.Batch, upMs int64, text string) []*batch.Batch {
+	return slices.DeleteFunc(batches, func(b *batch.Batch) bool {
+		if upMs < b.DeadlineMs {
+			return false
+		}
+		b.Fail(text)
+		return true
+	})
 }
 
 // Stop answers all open batches, because the node stops.

@@ -262,17 +262,17 @@ func (r *reads) batches() (all []*batch.Batch) {
 
 // expire answers reads whose timeout has ended. They were not executed.
 func (r *reads) expire(upMs int64, text string) {
-	r.queue = batch.FailLate(r.queue, upMs, text)
-	r.early = batch.FailLate(r.early, upMs, text)
+	r.queue = failLate(r.queue, upMs, text)
+	r.early = failLate(r.early, upMs, text)
 	for _, id := range sortedKeys(r.asked) {
 		g := r.asked[id]
-		g.Batches = batch.FailLate(g.Batches, upMs, text)
+		g.Batches = failLate(g.Batches, upMs, text)
 		if len(g.Batches) == 0 {
 			delete(r.asked, id)
 		}
 	}
 	r.confirmed = slices.DeleteFunc(r.confirmed, func(g *readGroup) bool {
-		g.Batches = batch.FailLate(g.Batches, upMs, text)
+		g.Batches = failLate(g.Batches, upMs, text)
 		return len(g.Batches) == 0
 	})
 }

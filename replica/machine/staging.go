@@ -30,8 +30,6 @@ type staging struct {
 	lent []*staged
 	// isUndoing: the entries get new indexes and are executed again, as soon as the applier has returned them.
 	isUndoing bool
-
-	timing wantedTiming // for the entries that are staged now, see forward.go
 }
 
 // staged is an entry of staging.
