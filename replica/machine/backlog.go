@@ -49,7 +49,7 @@ func (m *Machine) awaitPostponed(postponedIndex uint64) {
 func (m *Machine) awaitsPostponed() bool { return m.upMs() < m.backlog.returnEndsMs }
 
 // sortPostponedFirst puts postponed batches first, the oldest in front. The others keep their order at the end,
-// because their postponedAt-1 wraps around to the highest number.
+// because their PostponedAt-1 wraps around to the highest number.
 func sortPostponedFirst(batches []*batch.Batch) {
 	if slices.ContainsFunc(batches, func(b *batch.Batch) bool { return b.PostponedAt > 0 }) {
 		byEntry := func(a, b *batch.Batch) int { return cmp.Compare(a.PostponedAt-1, b.PostponedAt-1) }
