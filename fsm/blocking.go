@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"math"
 	"slices"
 	"strings"
 
@@ -138,55 +137,10 @@ func (c *call) setUndo(args ...[]byte) {
 	c.waiter.undo = args
 }
 
-// newUndo returns the first arguments for setUndo, with room for as many more as the limit may allow. With a plan, a
-// command that cannot succeed ends here, before it has filled all the memory that the plan gives it.
+// newUndo returns the first arguments for setUndo, with room for so many more.
 func (c *call) newUndo(more int, first ...[]byte) [][]byte {
-	allowed := c.store.meter.allowedBytes() / (2 * sliceHeaderBytes)
-	if more > allowed && more > entryFreeBytes && c.store.meter.followsPlan {
-		panic(overLimit(resp.ErrTooMuchMemory))
-	}
-	more = min(more, allowed)
-	c.store.meter.room.take(more * sliceHeaderBytes)
+	c.allocate(more * sliceHeaderBytes)
 	return append(make([][]byte, 0, len(first)+more), first...)
-}
-
-// checkUndo ends a pop if the return of so many items could write too many pages. No limit can refuse a return, and the
-// key may have any cold value by then. The client sends its command again, and then needs no undo.
-func (c *call) checkUndo(items int) {
-	m := c.store.meter
-	bytes := int64(c.store.waiters.undoPages+pagesOfUndo(c.waiter.kind, items)) * pageBytes
-	if m.followsPlan && m.maxRewrittenBytes > 0 && bytes > m.maxRewrittenBytes {
-		panic(overLimit(resp.ErrTooManyRewrites))
-	}
-}
-
-// pagesOfUndo returns how many pages the return of so many items may change. A member has its place in two trees.
-// Elements all go to one end of their list, and may split the page there.
-func pagesOfUndo(kind keyspace.Kind, items int) int {
-	if kind == keyspace.SortedSet {
-		return 2 * items
-	}
-	return 2
-}
-
-// undoPages is pagesOfUndo for a served client. A lock counts nothing.
-func (w *waiter) undoPages() int {
-	if w.undo == nil || w.releasesLock() {
-		return 0
-	}
-	const firstArguments = 3 // ZADD key NX
-	return pagesOfUndo(w.kind, (len(w.undo)-firstArguments)/2)
-}
-
-// countUndo counts one of so many items for setUndo. A single short one is free, so a full node serves its queues. A
-// long one is copied twice. If that does not fit, the client sends its command again, and then needs no undo.
-func (c *call) countUndo(bytes, items int) {
-	switch {
-	case bytes > entryFreeBytes:
-		c.allocate(2 * bytes)
-	case items > 1:
-		c.allocate(bytes)
-	}
 }
 
 // needsUndo reports whether the reply will wait in the state.
@@ -203,6 +157,7 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 	s.wait = nil
 	if since := c.Waiting.Since; since != 0 && logged {
 		w := s.waiters.find(since)
+		s.guard.mayRefuse = s.guard.mayRefuse && w == nil // a client that was served must get its reply
 		switch {
 		case w == nil && c.Waiting.Stop:
 			return dst
@@ -232,7 +187,8 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 		return resp.AppendError(dst, resp.ErrWaitersMemory)
 	}
 	if logged {
-		s.checkCeiling(s.quota.ceiling) // no undo would remove the waiter
+		s.checkWrite()
+		s.guard.mayRefuse = false // no undo would remove the waiter
 	}
 	s.wait = w.wait(0)
 	if logged {
@@ -246,7 +202,7 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 
 // hasRoomFor reports whether one more client may wait. Small waiters always have a part of the bound. Large ones may
 // wait for ever, and the bound falls below their sum when the keys grow.
-func (s *state) hasRoomFor(w *waiter) bool {
+func (s *executor) hasRoomFor(w *waiter) bool {
 	const smallPart = 4
 	bound := s.waitersBound()
 	if s.waitersBytes()+int64(w.bytes()) <= bound {
@@ -346,18 +302,16 @@ func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
 	if d.Reason != acl.Allowed { // the permissions have changed
 		reply = resp.AppendError(reply, NoPermission(d, served.command.Spec))
 	} else {
-		unserved, filledBytes := served, s.meters.waiters.filledBytes
-		errText := s.retryForRoom(&s.meters.waiters, &w.command, seeds, func() {
-			served = unserved
-			s.quota.ceiling = s.ceilingOf(&w.command, s.isFarAboveLimit(s.space.Bytes()))
-			out := s.invoke(&served.command, &served, seeds, true, 0, nil)
-			s.checkCeiling(s.quota.ceiling)
-			if int64(len(out)+bytesOf(served.undo)) > s.storedBound(math.MaxInt64) { // no snapshot has room for it
+		m := &s.meters.waiters
+		replied := m.replied()
+		errText := s.guarded(m, w.command.mayGrow(), func() {
+			reply = s.invoke(&served.command, &served, seeds, true, 0, nil)
+			keptBytes := int64(len(reply) + bytesOf(served.undo)) // by all members, and by each snapshot
+			if keptBytes > s.storedBound(s.maxEffectsBytes()/2) {
 				panic(overLimit(resp.ErrMisconf))
 			}
-			reply = out
 		})
-		s.longestServedBytes = max(s.longestServedBytes, s.meters.waiters.filledBytes-filledBytes)
+		s.longestServedBytes = max(s.longestServedBytes, m.replied()-replied)
 		if errText != "" { // the client's node sends the command again, in an entry of its own
 			s.cancelWaiters(&Gone{Since: w.since}, seeds)
 			return true

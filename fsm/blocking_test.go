@@ -347,7 +347,7 @@ func TestMemoryOfWaiters(t *testing.T) {
 // The push was confirmed, and no client could get an error for the return.
 func TestItemsReturnWhateverTheLimits(t *testing.T) {
 	element := strings.Repeat("e", 200_000)
-	for _, setting := range []int{maxOnDisk, maxRewrite, maxMemory, maxMemoryOfNodes, maxPinned, commandMaxSteps} {
+	for _, setting := range []int{maxMemory, maxMemoryOfNodes, maxPinned, commandMaxSteps} {
 		for _, test := range []struct{ pop, push, count []string }{
 			{[]string{"BLPOP", "k", "0"}, []string{"RPUSH", "k", element}, []string{"LLEN", "k"}},
 			{[]string{"BZPOPMIN", "k", "0"}, []string{"ZADD", "k", "1", element}, []string{"ZCARD", "k"}},
@@ -362,59 +362,6 @@ func TestItemsReturnWhateverTheLimits(t *testing.T) {
 			if reply := s.ReadBatch([]Command{commandIn(0, test.count...)}, 3, nil); string(reply) != ":1\r\n" {
 				t.Errorf("%s with %s 1: the key has %q items", test.pop[0], settingRows[setting].name, reply)
 			}
-		}
-	}
-}
-
-// No limit can refuse a return, and the keys may have other values by then. So the pop must allow for the worst.
-func TestItemsThatReturnToColdValuesFitOnTheDisk(t *testing.T) {
-	slow.Test(t)
-	const rewriteBytes, items = 1 << 20, 600
-	for _, test := range []struct {
-		pop, add string
-		clients  int
-	}{
-		{"BZMPOP 0 1 q0 MIN COUNT 9999", "'zadd',key,i*7907%1e5,item", 1},
-		{"BZPOPMIN q0 0", "'zadd',key,i*7907%1e5,item", items},
-		{"BLPOP q%d 0", "'rpush',key,item", items},
-	} {
-		config, values := measuredConfig(1)
-		s := newest(config)
-		s.settings[maxPinned] = 200 << 20
-		keys := 1 + (items-1)*strings.Count(test.pop, "%")
-		fill := func(prefix string, n int) {
-			const script = "for i=%d,%d do local key,item = '%s'..i%%%d, i*7919%%1e5 ..'%[3]s'..('v'):rep(100) r(%[5]s) end"
-			for i := 0; i < n; i += items {
-				if reply := applyAlone(s, evalOf(fmt.Sprintf(script, i, i+items-1, prefix, keys, test.add))); reply[0] == '-' {
-					t.Fatalf("%s: the fill replies %q", test.pop, reply)
-				}
-			}
-		}
-		fill("cold", 20_000+60*keys)
-		for i := range test.clients {
-			c := commandIn(0, strings.Fields(strings.Replace(test.pop, "%d", fmt.Sprint(i), 1))...)
-			c.Waiting = &Waiting{}
-			applyAlone(s, c)
-		}
-		s.settings[maxRewrite] = rewriteBytes
-		fill("q", items)
-		for i := range keys {
-			if reply := applyAlone(s, commandsOf(fmt.Sprintf("RENAME cold%d q%d", i, i))...); reply != "+OK\r\n" {
-				t.Fatalf("%s: RENAME replies %q", test.pop, reply)
-			}
-		}
-		for s.Spill() {
-		}
-		var gone []Command
-		for _, w := range s.waiters.all {
-			gone = append(gone, Command{Gone: &Gone{Since: w.since}})
-		}
-		before := len(values.all)
-		applyAlone(s, gone...)
-		for s.Spill() {
-		}
-		if spilled := len(values.all) - before; spilled > rewriteBytes {
-			t.Errorf("%s: the return of the items spills %d KB", test.pop, spilled>>10)
 		}
 	}
 }

@@ -104,9 +104,13 @@ func (c *call) dumpValue(w *rdb.Writer, r *keyspace.Record) {
 // propagateValue is propagate for a key that gets a new value. The propagated command is RESTORE with
 // that value, so another server need not compute it.
 func (c *call) propagateValue(key []byte, r *keyspace.Record) {
-	c.countValue(key, r)
+	maxBytes := c.store.maxReplyBytes // the feed must be able to reply with it
 	c.store.observer.computePropagated(func(c *call) {
-		c.propagate("RESTORE", key, c.store.dateOf(r.ExpireAt), c.payload(r), "REPLACE", "ABSTTL")
+		payload := c.payload(r)
+		if len(payload) > maxBytes {
+			panic(overLimit(resp.ErrTooManyChanges))
+		}
+		c.propagate("RESTORE", key, c.store.dateOf(r.ExpireAt), payload, "REPLACE", "ABSTTL")
 	})
 }
 
@@ -205,7 +209,7 @@ func (c *call) entriesOf(s *stream) iter.Seq2[rdb.StreamID, [][]byte] {
 			}
 			fields := c.entryFields(entry)
 			c.count(len(fields) / 2)
-			c.store.meter.room.take(rdb.EntryBytes(fields))
+			c.allocate(rdb.EntryBytes(fields))
 			return yield(rdb.StreamID(readStreamID(r.Key[1:])), fields)
 		})
 	}
@@ -258,7 +262,7 @@ func (m payloadMeter) Borrow(bytes int) {
 
 // openPayload takes what an import takes. For a type that it does not know, the version decides the error.
 func (c *call) openPayload(payload []byte) (v *rdb.Value, ok bool) {
-	maxBytes := min(c.store.maxBulkBytes, c.store.meter.allowedBytes())
+	maxBytes := min(c.store.maxBulkBytes, int(c.store.limits.partBytes))
 	if v, ok = rdb.OpenAnyVersion(payload, maxBytes); ok {
 		return v, true
 	}
@@ -309,12 +313,12 @@ func (c *call) restored(v *rdb.Value) (r keyspace.Record, ok bool) {
 }
 
 func (c *call) restoredCollection(v *rdb.Value) (r keyspace.Record, ok bool) {
-	items, n := c.newItems(&r, v.Kind), 0
+	items, n := c.store.space.EditItems(&r, v.Kind), 0
 	ok = true
 	err := v.Items(func(item rdb.Item) {
 		n++
 		if v.Kind != keyspace.List && len(item.Text) > entryFreeBytes { // it may have been compressed
-			c.borrow(3 * len(item.Text))
+			c.allocate(3 * len(item.Text))
 		}
 		switch v.Kind {
 		case keyspace.List:
@@ -339,12 +343,12 @@ func (c *call) restoredCollection(v *rdb.Value) (r keyspace.Record, ok bool) {
 }
 
 func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
-	s := c.streamOf(c.newItems(&r, keyspace.Stream))
+	s := c.streamOf(c.store.space.EditItems(&r, keyspace.Stream))
 	ok = true
 	in, err := v.Stream(func(id rdb.StreamID, fields [][]byte) {
 		c.count(len(fields))
 		if bytes := bytesOf(fields); ok && bytes > entryFreeBytes { // its block may have been compressed
-			c.borrow(2*bytes + len(fields)*sliceHeaderBytes)
+			c.allocate(2*bytes + len(fields)*sliceHeaderBytes)
 		}
 		if ok = ok && (s.entries == 0 || s.last.less(streamID(id))); ok {
 			s.add(streamID(id), fields)

@@ -103,7 +103,7 @@ func copyKey(c *call) {
 		c.int(0)
 		return
 	}
-	if c.store.meter.followsPlan { // a deep copy may spill, so a refused COPY must not make one
+	if c.store.followsPlan() { // a deep copy may spill, so a refused COPY must not make one
 		c.countBytes(2 * size)
 		r = c.store.space.DeepCopy(&r)
 	}
@@ -468,9 +468,7 @@ func (c *call) flush(db int) {
 	c.changed(db, "flushdb", nil)
 	space := c.store.space
 	c.store.observer.countChanges(space.Len(db))
-	bytes, pinnedBytes := space.Bytes(), space.PinnedBytes()
 	c.store.flushDatabase(db)
-	c.store.meter.countFlush(bytes-space.Bytes(), pinnedBytes-space.PinnedBytes())
 	c.databaseChanged(db)
 }
 
@@ -478,7 +476,7 @@ func (c *call) flush(db int) {
 func (c *call) databaseChanged(db int) {
 	c.store.dataChanged()
 	c.count(c.store.waiters.bytes / (waitedKeyBytes / waitedKeySteps))
-	c.store.meter.room.take(2 * c.store.waiters.bytes) // for a growing list and map of their keys
+	c.allocate(2 * c.store.waiters.bytes) // for a growing list and map of their keys
 	c.store.waiters.databaseChanged(db)
 }
 
@@ -497,7 +495,6 @@ func (c *call) swap(a, b int) {
 		return
 	}
 	c.store.swapDatabases(a, b)
-	c.store.touched = nil
 	c.store.swapped = slices.Clone(c.store.swapped)
 	c.store.swapped[a], c.store.swapped[b] = c.version, c.version
 	c.databaseChanged(a)

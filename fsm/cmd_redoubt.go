@@ -154,15 +154,14 @@ func (s *executor) executeTransactionOnce(r *onceRequest, c *Command, seeds *see
 			return dst
 		}
 		isOld = false
-		start := len(dst)
+		start := int64(len(dst)) - s.meter.replied()
 		s.stopwatch.skip(1)
 		dst = resp.AppendOK(resp.AppendArray(dst, len(commands)))
 		for i := range commands[1:] {
 			inner := &commands[1+i]
 			inner.Proto = 2
 			dst = s.execute(inner, seeds, true, base, dst)
-			s.endInnerWrite()
-			dst = s.endQueued(dst, int64(len(dst)-start))
+			dst = s.endQueued(dst, start)
 		}
 		return dst
 	})

@@ -14,6 +14,7 @@ import (
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/registry"
 	"redoubt/fsm/script"
+	"redoubt/fsm/script/lua"
 	"redoubt/resp"
 )
 
@@ -28,7 +29,7 @@ func eval(c *call) {
 	c.runScript(id, &text, keys, args)
 }
 
-func (s *state) keepReadScript(own *keyspace.Space, id, text []byte) {
+func (s *executor) keepReadScript(own *keyspace.Space, id, text []byte) {
 	if int64(len(text)) > s.codeBound() || own.Get(0, own.Place(id), id, &keyspace.Record{}) {
 		return
 	}
@@ -65,16 +66,9 @@ func (c *call) scriptArguments(errNotInteger string) (keys, args [][]byte) {
 // for a long text, the copy would take longer than many scripts run.
 func (c *call) runScript(id []byte, text *keyspace.Record, keys, args [][]byte) {
 	s := c.store
-	isFirst, isNew := s.scriptUsage.isEmpty(), s.prepares(id, int64(text.Len()), 0)
 	c.needSteps()
-	c.countPreparation(text.Len(), isFirst)
-	s.meter.checkTextCopies(text)
 	p, err := s.compiler.program(c, id, text)
 	c.refuseOn(err)
-	if isNew {
-		s.prepared(id, 2*text.Len()+p.MemoryBytes)
-		defer s.countCompiled(int64(2*text.Len()+p.MemoryBytes), int64(p.MemoryBytes))
-	}
 	if c.version != 0 {
 		s.noteScript(id, text)
 	}
@@ -89,8 +83,40 @@ func MayWrite(s *command.Spec, args [][]byte) bool {
 	return s.Class == command.Write && (!s.HasScript || !script.SaysNoWrites(args[1]))
 }
 
+// RunsScripts reports whether the command runs or compiles scripts or functions, or may do so.
+func (c *Command) RunsScripts() bool {
+	if c.Exec != nil {
+		for i := range c.Exec.Commands {
+			if c.Exec.Commands[i].RunsScripts() {
+				return true
+			}
+		}
+		return false
+	}
+	if c.Spec == nil {
+		return false
+	}
+	if inner, _ := c.Spec.Inner(c.Args); inner != nil {
+		return inner.Categories&command.CategoryScripting != 0
+	}
+	return c.Spec.Categories&command.CategoryScripting != 0
+}
+
 // isScripted reports whether a script has called the command.
 func (c *call) isScripted() bool { return c.store.host.call != nil }
+
+// scriptStepsLeft returns what the next script may take.
+func (s *executor) scriptStepsLeft() int64 {
+	return max(0, int64(s.settings[scriptMaxSteps])-s.scriptSteps)
+}
+
+// needSteps refuses the command if the scripts of this command or transaction have no steps left.
+// Call it before compiling or loading anything.
+func (c *call) needSteps() {
+	if c.store.scriptStepsLeft() == 0 {
+		c.refuse(resp.ScriptEnded(lua.ErrInstructions))
+	}
+}
 
 // runSteps is the cost of running an empty script.
 const runSteps = 10
@@ -104,38 +130,35 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	if isOutOfMemory && flags&script.Unflagged == 0 {
 		c.refuse(s.memoryRefusal())
 	}
-	c.count(runSteps + s.meter.unpaidSteps)
-	s.meter.unpaidSteps = 0
+	c.count(runSteps)
 	most, steps := s.scriptStepsLeft(), s.meter.steps
-	variableBytes, reservedBytes := s.scriptVariableBytes()
 	limits := script.Limits{
 		Instructions: max(0, min(most, steps)) * stepInstructions,
-		MemoryBytes:  variableBytes,
+		MemoryBytes:  s.limits.scriptBytes,
 		Surcharges:   true,
 		ReplyBytes:   int64(len(c.out)) + s.meter.replyBytes,
 		Poll:         s.pollScript,
 		MakeRoom:     s.room.takeFunc,
 	}
 	if steps < most { // an attempt, see ReadLimits
-		limits.MemoryBytes = lowerLimit(limits.MemoryBytes, s.meter.maxAttemptBytes)
+		limits.MemoryBytes = lowerLimit(limits.MemoryBytes, s.room.quickBytes)
 	}
 	m.SetLimits(limits)
 	h := &s.host
 	*h = scriptHost{
 		call: c, db: c.db, readsOnly: reads || flags&script.NoWrites != 0, isOutOfMemory: isOutOfMemory,
-		bytesBefore: s.space.Bytes(), changesBefore: s.space.Changes(), reservedBytes: reservedBytes, reply: h.reply,
+		bytesBefore: s.space.Bytes(), changesBefore: s.space.Changes(), reply: h.reply,
 	}
 	var before savepoint
 	if !reads {
 		s.save(&before)
-		s.noteSaved()
 	}
 	start := len(c.out)
 	out, err := run(m, h)
 	h.call = nil
 	h.dropReply()
 	taken := (limits.Instructions - m.InstructionsLeft()) / stepInstructions
-	s.meter.steps, s.scriptUsage.stepsTaken = steps-taken, s.scriptUsage.stepsTaken+taken
+	s.meter.steps, s.scriptSteps = steps-taken, s.scriptSteps+taken
 	errText := h.errText
 	switch {
 	case err == nil:
@@ -152,11 +175,10 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	switch {
 	case reads:
 	case err == nil:
-		s.meter.unpaidSteps = s.meter.cloneSteps()
 		s.keep(&before)
 	default:
 		s.rollBack(&before)
-		s.meter.undoneScript = errText
+		s.undoneScript = errText
 	}
 	s.meter.reply(len(c.out) - start)
 }
@@ -169,7 +191,6 @@ type scriptHost struct {
 	isOutOfMemory bool   // the first write must not need memory
 	bytesBefore   int64  // of the keyspace
 	changesBefore int64  // of the keyspace
-	reservedBytes int64  // for its variables
 	longestBytes  int    // of the strings that it has written into; the zeros of a bitmap take no memory
 	eventBytes    int    // of its messages
 	errText       string // the reply if the script has passed a limit for memory or disk
@@ -214,15 +235,6 @@ func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, i
 	return h.reply, instructions
 }
 
-// MemoryLeft implements script.Host. The events of its own commands take memory from a script too.
-func (h *scriptHost) MemoryLeft() int64 {
-	s := h.call.store
-	if !s.followsPlan() || int64(s.settings[scriptMaxMemory]) != automatic {
-		return math.MaxInt64
-	}
-	return s.meter.bytesLeftForScript()
-}
-
 func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
 	s := h.call.store
 	s.meter.steps = left / stepInstructions
@@ -230,7 +242,7 @@ func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
 		return left + 1
 	}
 	added := s.space.Bytes() - h.bytesBefore + int64(h.eventBytes-h.longestBytes)
-	if added > s.scriptMemoryBytes() {
+	if added > s.limits.scriptBytes {
 		h.errText = resp.ErrScriptMemory
 		return left + 1
 	}
@@ -241,39 +253,23 @@ func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
 // passed one of them.
 func (h *scriptHost) runMetered(c *Command) bool {
 	s, outer := h.call.store, *h.call
-	m := &h.meter
-	*m = *s.meter.meter
-	m.poll, m.repliesAreFree = s.pollScript, false
-	m.isLocal = false // an Interruption ends the whole script
-	m.onlyCounts, m.replyBytes, m.longReply = false, s.scriptMemoryBytes(), longest{}
-	m.replyBytes = min(m.replyBytes, int64(s.maxReplyBytes)) // a longer reply would be cut
-	m.outerBytes += h.reservedBytes + m.heldBytes
-	errText := s.metered(m, func() {
-		h.reply = h.call.nested(c, h.reply)
-		if c.Class() == command.Write {
-			s.endInnerWrite()
-		}
-	})
-	if errText == resp.ErrCommandFailed || errText != "" && errText == s.room.verdict {
+	m := &h.meter // it is not local, because an Interruption ends the whole script
+	*m = meter{
+		executor: s, isOn: true, steps: s.meter.steps, stepsToLook: s.meter.stepsToLook,
+		replyBytes: min(s.limits.scriptBytes, int64(s.maxReplyBytes)), // a longer reply would be cut
+	}
+	errText := s.metered(m, func() { h.reply = h.call.nested(c, h.reply) })
+	if errText == resp.ErrCommandFailed || errText != "" && errText == s.guard.verdict {
 		panic(overLimit(errText)) // the script must not continue
 	}
-	s.meter.steps, s.meter.freeBytes, s.meter.events = m.steps, m.freeBytes, m.events
-	s.meter.diskCounts, s.meter.filledBytes = m.diskCounts, m.filledBytes
+	s.meter.steps, s.meter.stepsToLook = m.steps, m.stepsToLook
 	if errText != "" {
-		*h.call, h.errText = outer, errorOfScript(errText)
+		*h.call = outer
+	}
+	if errText != "" && errText != resp.ErrTooManySteps { // the interpreter has an error for that
+		h.errText = resp.ErrScriptMemory
 	}
 	return errText == ""
-}
-
-// errorOfScript returns scriptHost.errText for the error of a command that has passed a limit.
-func errorOfScript(errText string) string {
-	switch errText {
-	case resp.ErrTooManySteps: // the interpreter has an error for that
-		return ""
-	case resp.ErrNoRoomForRewrites, resp.ErrMisconf, resp.ErrOOM, resp.ErrOOMByPinned:
-		return errText
-	}
-	return resp.ErrScriptMemory
 }
 
 // resolve finds a command that a script may call, or returns the text of an error.
@@ -309,7 +305,7 @@ func scriptsMayCall(s *command.Spec) bool {
 }
 
 // answer replies to a Session command. It returns false if scripts must not call the command,
-// because its reply can differ between nodes.
+// because it concerns the node or the connection of the client.
 func (h *scriptHost) answer(spec *command.Spec, args [][]byte) (ok bool) {
 	if errText := h.excess(spec, args); errText != "" {
 		h.reply = resp.AppendError(h.reply, errText)
@@ -399,8 +395,7 @@ func (h *scriptHost) denied(c *Command) (d acl.Denial, instructions int64) {
 	return d, (before - s.meter.steps) * stepInstructions
 }
 
-// Log implements script.Host. It writes nothing: otherwise a script could fill the log files of
-// all nodes.
+// Log implements script.Host. It writes nothing: otherwise a script could fill the log file of the leader.
 func (h *scriptHost) Log(int, string) {}
 
 // Seed implements script.Host.
@@ -420,16 +415,10 @@ const compileSteps = 100
 
 func scriptLoad(c *call) {
 	s, body := c.store, c.copied(c.args[2])
-	c.count(compileSteps + len(body))
+	c.count(compileSteps + len(body)/hashedBytes)
 	id := scriptID(body)
-	isNew := s.prepares(id, int64(len(body)), 0)
-	c.needSteps()
-	p, err := s.compiler.program(c, id, &keyspace.Record{Short: body})
+	_, err := s.compiler.program(c, id, &keyspace.Record{Short: body})
 	c.refuseOn(err)
-	if isNew {
-		s.prepared(id, 2*len(body)+p.MemoryBytes)
-		defer s.countCompiled(int64(2*len(body)+p.MemoryBytes), int64(p.MemoryBytes))
-	}
 	s.putCode(scriptCode, id, body, 0)
 	if !s.limitCode() {
 		s.removeCode(scriptCode, id)
@@ -450,7 +439,6 @@ func scriptFlush(c *call) {
 	c.flushOption(c.from(2), resp.ErrScriptFlush)
 	c.store.code.Flush(scriptCode)
 	c.store.compiler.forgetPrograms()
-	c.store.forgetPrepared()
 	c.store.observer.scriptsFlushed()
 	c.ok()
 }
@@ -484,7 +472,6 @@ const (
 // library returns a library of the state in its loaded form.
 func (c *call) library(name []byte) (*script.Library, error) {
 	code, _ := c.store.codeNamed(libraryCode, name)
-	c.store.meter.checkTextCopies(&code)
 	return c.store.compiler.library(c, &code)
 }
 
@@ -502,12 +489,6 @@ func fcall(c *call) {
 	i := slices.IndexFunc(l.Functions, func(f script.Function) bool { return optionIs(c.args[1], f.Name) })
 	f := &l.Functions[i]
 	c.count(i / 8)
-	c.countPreparation(stepsToLoad(l), c.store.scriptUsage.isEmpty())
-	steps := int64(stepsToLoad(l) + loadSteps) // even an empty library needs its globals
-	libraryBytes := cachedBytes(l)
-	if c.store.prepares(r.Bytes(), steps, libraryBytes) {
-		defer c.store.countCompiled(libraryBytes, 0)
-	}
 	c.runIn(f.Flags, func(m *script.Machine, h script.Host) ([]byte, error) {
 		return m.CallFunction(l, f.Name, keys, args, h, c.proto, c.out)
 	})
@@ -564,7 +545,7 @@ func (c *call) deleteLibrary(name []byte) bool {
 	var functions [][]byte
 	s.eachCode(functionNames, func(r *keyspace.Record) {
 		if string(r.Bytes()) == string(name) {
-			functions = appendWithRoom(c, functions, bytes.Clone(r.Key))
+			functions = collect(c, functions, bytes.Clone(r.Key))
 		}
 	})
 	for _, f := range functions {
@@ -597,7 +578,6 @@ func functionLoad(c *call) {
 // functionsChanged emits an event for what was done to the libraries.
 func (c *call) functionsChanged() {
 	c.store.compiler.forgetRemovedLibraries(c.store)
-	c.store.forgetPrepared()
 	c.store.dataChanged()
 	c.changed(c.db, FunctionEvent, nil)
 }
@@ -662,7 +642,6 @@ func functionRestore(c *call) {
 	payload.SetMeter(payloadMeter{c})
 	c.addLibraries(c.loadAll(payload), policy == replace, policy == flush)
 	c.countMemory(int(c.store.code.Bytes())) // for the event
-	c.countPropagated(c.store.code.Bytes())
 	// The payload itself may be of a version that others do not read.
 	c.store.observer.computePropagated(func(c *call) {
 		c.propagate("FUNCTION", "RESTORE", c.store.dumpLibraries(), "FLUSH")
@@ -677,7 +656,7 @@ func (c *call) load(code []byte) *script.Library {
 	m := c.store.compiler.machine()
 	m.OnLoad(c.store.room.takeFunc)
 	l, err := m.LoadNew(bytes.Clone(code), c.store.loadBound())
-	c.store.scriptUsage.stepsTaken += m.LoadInstructions() / stepInstructions
+	c.store.scriptSteps += m.LoadInstructions() / stepInstructions
 	c.refuseOn(err)
 	for _, f := range l.Functions { // each is stored with the name of its library
 		c.countMemory(2*len(f.Name) + len(l.Name) + openedBytes)
@@ -695,7 +674,7 @@ func (c *call) loadAll(payload *rdb.Libraries) (all []*script.Library) {
 			return all
 		}
 		c.refuseIf(len(all) == maxLibraries, resp.ErrTooMuchCode)
-		all = appendWithRoom(c, all, c.load(c.copied(code)))
+		all = collect(c, all, c.load(c.copied(code)))
 	}
 }
 
@@ -718,7 +697,7 @@ func functionList(c *call) {
 	var names [][]byte
 	s.eachCode(libraryCode, func(r *keyspace.Record) {
 		if !hasPattern || c.match(pattern, command.LowerASCII(nil, r.Key)) {
-			names = appendWithRoom(c, names, bytes.Clone(r.Key))
+			names = collect(c, names, bytes.Clone(r.Key))
 		}
 	})
 	c.array(len(names))
@@ -729,7 +708,6 @@ func functionList(c *call) {
 			c.err(err.Error()) // the error is an element of the reply
 			continue
 		}
-		c.count(stepsToLoad(l))
 		c.describe(l, withCode)
 	}
 }

@@ -17,7 +17,8 @@ import (
 // AppendCommandReply appends the reply to COMMAND or one of its subcommands. args is the whole
 // command, checked by Resolve. mustStop may be nil. Otherwise it can end the work for a slow pattern.
 func AppendCommandReply(dst []byte, proto int, args [][]byte, mustStop func() bool) []byte {
-	empty := &executor{maxReplyBytes: math.MaxInt, meter: unmetered()} // no data, no limits
+	empty := &executor{maxReplyBytes: math.MaxInt, room: newRoom(nil, false)} // no data, no limits
+	empty.meter.meter = empty.noMeter()
 	c := &call{store: empty, proto: proto, args: args, out: dst}
 	c.untilRefusal(func(c *call) { describeCommands(c, mustStop) })
 	return c.out
@@ -262,7 +263,6 @@ func (c *call) publish(kind eventKind) {
 	if c.isScripted() {
 		c.store.host.eventBytes += len(c.args[1]) + len(c.args[2])
 	}
-	c.countChange(nil)
 	c.store.observer.published(kind, c.args[1:], replyEnd)
 }
 

@@ -190,7 +190,7 @@ func sorted[V any](c *call, s *sortOptions, elements iter.Seq[[]byte], n int, by
 	}}
 	c.countMemory(first.room(n) * by.itemBytes)
 	first.items = make([]sortItem[V], 0, first.room(n))
-	mayBeCold := c.store.meter.mayBeCold()
+	mayBeCold := c.mayBeCold()
 	// Few data may still be cold. The elements are read once, but BY may read the same page again and again.
 	copiesText := s.by != nil && s.alpha
 	first.bytesOf = func(item sortItem[V]) int {
@@ -252,7 +252,7 @@ func (t *topK[T]) room(n int) int { return min(n, 2*min(t.k, n)) }
 func (t *topK[T]) grow(c *call, n, itemBytes int) {
 	if length := len(t.items); length == cap(t.items) && length < t.room(n) {
 		capacity := min(length+max(length/4, 32), t.room(n))
-		c.borrow(capacity * itemBytes)
+		c.allocate(capacity * itemBytes)
 		t.items = append(make([]T, 0, capacity), t.items...)
 	}
 }
@@ -279,7 +279,7 @@ func (t *topK[T]) sorted() []T {
 	comparisons := 0
 	slices.SortFunc(t.items, func(a, b T) int {
 		comparisons++
-		if comparisons%pollSteps == 0 {
+		if comparisons%lookSteps == 0 {
 			t.poll()
 		}
 		return t.compare(a, b)
@@ -305,7 +305,7 @@ func (c *call) valueByPattern(pattern, element []byte) (value []byte, found bool
 		keyEnd = behind
 	}
 	if nameBytes := len(pattern) + len(element); nameBytes > entryFreeBytes {
-		c.borrow(nameBytes)
+		c.allocate(nameBytes)
 	}
 	r := c.lookupFor(slices.Concat(before, element, keyEnd), keyspace.Hash)
 	switch {
@@ -339,7 +339,7 @@ func (s *sortOptions) each(c *call, elements iter.Seq[[]byte], visit func(value 
 // store stores the result as a list. A value that GET did not find becomes an empty string.
 func (s *sortOptions) store(c *call, elements iter.Seq[[]byte]) {
 	var result keyspace.Record
-	list := c.newItems(&result, keyspace.List)
+	list := c.store.space.EditItems(&result, keyspace.List)
 	s.each(c, elements, func(value []byte, _ bool) { addElement(list, right, element(value)) })
 	c.propagateValue(s.destination, &result)
 	c.storeItems(s.destination, &result, "sortstore")

@@ -18,7 +18,6 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/registry"
-	"redoubt/fsm/script/lua"
 	"redoubt/internal/slow"
 	"redoubt/resp"
 )
@@ -786,8 +785,8 @@ func TestLibrariesThatDisplaceEachOtherCount(t *testing.T) {
 		for i := range 10 * libraries {
 			calls.Commands = append(calls.Commands, commandIn(0, "FCALL", fmt.Sprint("f", i%libraries), "0"))
 		}
-		reply := s.Apply(s.index+1, entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "script-max-steps", "600000"), Command{Proto: 2, Exec: calls}), nil).Replies
-		if ended := strings.Contains(string(reply), resp.ScriptEnded(lua.ErrInstructions)); ended != wantEnd {
+		reply := s.Apply(s.index+1, entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "script-max-steps", "300000", "command-max-steps", "600000"), Command{Proto: 2, Exec: calls}), nil).Replies
+		if ended := isOutOfSteps(string(reply)); ended != wantEnd {
 			t.Errorf("%d libraries: the transaction passes the limit: %v, want %v", libraries, ended, wantEnd)
 		}
 	}

@@ -61,27 +61,23 @@ func (c *compiler) machine() *script.Machine {
 // reset forgets everything. After a panic, the state of the machine is unknown.
 func (c *compiler) reset() { *c = compiler{} }
 
+// quickCompileSteps are counted only when the cache has the result. So a quick read that they end finds it next time.
+const quickCompileSteps = maxProgramBytes / maxLoaded
+
 // textCopies is how often the compiler copies a stored text before it counts anything.
 const textCopies = 3
 
-// checkTextCopies ends a command if the plan has no room for these copies. Stored code may be from a time with fewer
-// keys or larger members. The result must not depend on what this node has compiled already.
-func (m *meter) checkTextCopies(text *keyspace.Record) {
-	m.hold(textCopies * text.Len())
-	m.hold(-textCopies * text.Len())
-}
-
-// program returns a compiled script, and counts its memory for a call. The text of the error is a reply.
+// program returns a compiled script. The text of the error is a reply.
 func (c *compiler) program(user *call, id []byte, text *keyspace.Record) (*script.Program, error) {
-	user.store.meter.checkMemory() // a cache hit checks the limit, so a miss must check it too
 	if kept := cmp.Or(c.programs[string(id)], c.borrowed[string(id)]); kept.isOf(text) {
-		user.store.meter.hold(kept.result.MemoryBytes)
 		return kept.result, nil
 	}
-	user.store.room.take(textCopies * text.Len())
+	user.count(max(0, text.Len()-quickCompileSteps))
+	user.allocate(textCopies * text.Len())
 	body := bytes.Clone(text.Bytes())
 	p, err := c.machine().CompileWithin(string(id), body, user.allocate)
 	if err != nil {
+		user.count(min(len(body), quickCompileSteps))
 		return nil, err
 	}
 	size := max(len(body), minProgramBytes)
@@ -92,7 +88,7 @@ func (c *compiler) program(user *call, id []byte, text *keyspace.Record) (*scrip
 	c.programBytes += size
 	c.memoryBytes += memoryBytes
 	c.programs[string(id)] = &compiled[*script.Program]{result: p, text: body}
-	user.countMiss(len(body))
+	user.count(min(len(body), quickCompileSteps))
 	return p, nil
 }
 
@@ -128,7 +124,7 @@ func (c *compiler) library(user *call, code *keyspace.Record) (*script.Library, 
 		c.libraryBytes = memoryBytes
 	}
 	c.libraries[string(code.Key)] = &compiled[*script.Library]{result: l, text: l.Code}
-	user.countMiss(stepsToLoad(l) + loadSteps)
+	user.count(stepsToLoad(l) + loadSteps)
 	return l, nil
 }
 
@@ -136,8 +132,7 @@ func (c *compiler) library(user *call, code *keyspace.Record) (*script.Library, 
 // do not count, because maxLoaded bounds them. Otherwise a small node could keep only ten short libraries.
 func cachedBytes(l *script.Library) int64 { return l.AllocatedBytes + 2*int64(len(l.Code)+len(l.Name)) }
 
-// forgetRemovedLibraries frees the libraries that were deleted. The others stay, because no meter would count their
-// next load within the same transaction.
+// forgetRemovedLibraries frees the libraries that were deleted.
 func (c *compiler) forgetRemovedLibraries(s *executor) {
 	if c.ofDryRuns != nil {
 		c.ofDryRuns.forgetRemovedLibraries(s)

@@ -18,7 +18,6 @@ import (
 
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
-	"redoubt/fsm/search"
 	"redoubt/fsm/syntax"
 	"redoubt/internal/slow"
 	"redoubt/resp"
@@ -144,38 +143,53 @@ type cost struct {
 	allocated      int64 // bytes
 	inLargeObjects int64 // the part of allocated that is in long slices
 	moved          int64 // the bytes of arguments and replies, of served clients, and by which the data changed
-	held           int64 // what a search has counted at its peak, beyond bytes; it takes back the counts of temporaries
 	isError        bool
 }
 
-// runCounted executes a command as the only one of an entry, and serves the clients that wait.
+// endIfLarge is what a leader does whose heap has only the share of one command.
+func (s *Store) endIfLarge() {
+	if _, isLarge := s.LargeCommand(); isLarge {
+		s.EndCommand(resp.ErrNoMemoryOnLeader)
+	}
+}
+
+// withFullHeap lets endIfLarge answer each request for room.
+func (s *Store) withFullHeap() *Store {
+	s.room.makeRoom = func(int, bool) bool {
+		s.endIfLarge()
+		return true
+	}
+	return s
+}
+
+// runCounted executes a command as the only one of an entry on a full heap, and serves the clients that wait.
 func runCounted(s *Store, c Command) (_ counts, reply []byte) {
 	s.index++
-	s.quota, s.isExpiryBehind = quota{}, s.space.SoonestMs() < s.now
+	s.isExpiryBehind = s.space.SoonestMs() < s.now
 	s.resetMeters()
+	s.beginQuota(0)
+	s.guard = guard{}
+	beforeBytes, asked := s.room.unaskedBytes, s.room.makeRoom
+	var bytes int
+	s.room.makeRoom = func(more int, isNeeded bool) bool {
+		bytes += more
+		s.endIfLarge()
+		return asked == nil || asked(more, isNeeded)
+	}
+	defer func() { s.room.makeRoom = asked }()
 	reply = s.applyWrite(&c, &seeds{}, nil)
-	return counts{s.quota.steps, 2*entryFreeBytes - s.meters.writes.freeBytes - s.meters.waiters.freeBytes}, reply
+	return counts{s.quota.steps, int64(bytes + s.room.unaskedBytes - beforeBytes)}, reply
 }
 
 func measure(s *Store, c Command) (k cost) {
 	var before, after runtime.MemStats
 	var reply []byte
-	var peakBytes int64
 	dataBytes := s.space.Bytes()
-	if c.Spec != nil && c.Spec.Group == search.Group {
-		outer := s.room
-		s.room = newRoom(func(bytes int, _ bool) bool {
-			peakBytes = max(peakBytes, s.meter.commandBytes+s.meter.heldBytes)
-			outer.take(bytes)
-			return true
-		}, true)
-	}
 	runtime.ReadMemStats(&before)
 	k.counts, reply = runCounted(s, c)
 	runtime.ReadMemStats(&after)
 	k.isError = bytes.HasPrefix(reply, []byte("-")) && string(reply) != "-"+resp.ErrNotBusy+"\r\n"
 	k.allocated = int64(after.TotalAlloc - before.TotalAlloc)
-	k.held = max(0, peakBytes-k.bytes)
 	k.inLargeObjects = k.allocated
 	for i, class := range after.BySize {
 		k.inLargeObjects -= int64(class.Size) * int64(class.Mallocs-before.BySize[i].Mallocs)
@@ -187,6 +201,14 @@ func measure(s *Store, c Command) (k cost) {
 		}
 	}
 	return k
+}
+
+// wordBytes returns about the length of words in an entry.
+func wordBytes(words ...[]byte) (n int64) {
+	for _, word := range words {
+		n += 1 + int64(len(word))
+	}
+	return n
 }
 
 // fork returns a copy of s that a command may change.
@@ -204,7 +226,7 @@ func fork(s *Store) *Store {
 func (tr trial) checkMemory(t *testing.T, where string, k cost) {
 	const bytesPerStep = 2 << 10
 	const appendFactor = 6 // append allocates five times the final length of a slice
-	limited := firstBytes/2 + appendFactor*(k.bytes+k.held+k.moved) + 2*int64(tr.large.state.waiters.bytes)
+	limited := firstBytes/2 + appendFactor*(k.bytes+k.moved) + 2*int64(tr.large.state.waiters.bytes)
 	isUnlimited := k.inLargeObjects > limited && !tr.large.command.RunsScripts() && tr.shape.grows != itemLength
 	if isUnlimited || k.allocated > firstBytes+k.steps*bytesPerStep {
 		t.Errorf("%s%s: the counts do not cover the memory: %+v", tr, where, k)

@@ -20,8 +20,8 @@
 //	     │              applyWithReads ──────┐       │     reads keep their place between the writes
 //	     ▼                    ▼              ▼       ▼
 //	  write: records the effects           readOwn: the limits of this node
-//	  applyWrite: attempts, undo, waiters        │
-//	  attemptWrite: limits, the ceiling          │
+//	  applyWrite: undo, waiters, the quota       │
+//	  executeWrite: the meter and the guard      │
 //	     ▼                                       ▼
 //	  execute: rights, the stopwatch, and whether the command may wait
 //	  invoke: the version, the seed, and the handler. Transactions, scripts and waiters enter here
@@ -49,8 +49,9 @@
 //	level.go       command levels
 //	settings.go    the settings of the cluster
 //	plan.go        the shares of the heap
-//	limits.go      the limits of steps, memory and output
-//	room.go        how a command gets memory that values are using
+//	limits.go      the limits that follow from the settings; quota.go has those of a pipeline
+//	meter.go       counts the steps and the reply of a command; reply_buffer.go lets that reply grow
+//	room.go        how a command asks for memory
 //	expire.go      expiry
 //	evict.go       eviction, and the accesses that LRU and LFU need
 //	evict_saved.go the accesses across a restart or an import
@@ -92,7 +93,7 @@
 //  7. Every change of a key emits an event. The entry of effects has it, and the listener of each
 //     node gets it at the commit (events.go).
 //  8. Only the leader executes a write. So any release may change its reply, its steps and its limits.
-//  9. If a command passes its limits or panics, its changes and events are undone (room.go).
+//  9. If a command passes its limits or panics, its changes and events are undone (guard.go).
 //  10. A command that finds a wrong argument or value calls refuse, which replies the error and ends
 //     the command (call.go). It must do so before it replies or changes anything.
 //

@@ -131,7 +131,7 @@ func (s *Store) newDryRunner(maxSteps int64) *dryRunner {
 		r.maxBytes = s.plan().MaxDryRunBytes()
 	}
 	r.room = newRoom(s.room.makeRoom, false)
-	r.entry.makeRoom = r.room.fits
+	r.entry.makeRoom, r.room.quickBytes = r.room.fits, r.maxBytes
 	r.waiters = &waiters{}
 	if kept := s.compiler.ofDryRuns; kept != nil {
 		r.compiler = *kept
@@ -168,19 +168,15 @@ func (r *dryRunner) applyCommand(c *Command, logged *seeds) {
 		c.Exec.Watches = nil // its own first half may have changed them
 	}
 	m := r.newMeter()
-	m.steps, m.maxBytes, m.freeBytes, m.replyBytes = min(m.steps, r.leftSteps), 0, r.maxBytes, r.maxBytes
-	m.longReply = longest{}
-	before := m.progress() + r.compiler.steps()
-	r.room.beginAttempt(true)
+	m.steps, m.replyBytes, m.longValueBytes = min(m.steps, r.leftSteps), r.maxBytes, 0
+	before := m.progress()
+	r.room.begin(true)
 	if r.metered(&m, func() { r.reply = r.execute(c, logged, true, 0, r.reply[:0]) }) == errNoRoom {
 		r.leftSteps = 0
 	}
-	r.room.endAttempt()
-	r.leftSteps -= max(0, m.progress()+r.compiler.steps()-before)
+	r.room.begin(false)
+	r.leftSteps -= max(0, m.progress()-before)
 }
-
-// steps estimates the work for the programs that the compiler has. No meter counts it.
-func (c *compiler) steps() int64 { return int64(c.programBytes) }
 
 // handle is the handler of all commands. One that lacks a page replies null, so its script or transaction goes on.
 func (r *dryRunner) handle(c *call) {

@@ -16,15 +16,11 @@ import (
 // Several edits may be open at the same time. The value of one is valid until another one is
 // done.
 type edit struct {
-	keyspace.Record   // at first the old record; for a missing key it is empty except for Key
-	call              *call
-	db                int
-	place             keyspace.Place
-	existed           bool
-	isLargeCollection bool  // the command may change it in place, see beginPinnedCount
-	isMoved           bool  // the value comes from another key
-	countedBytes      int64 // of the old value, if this script or transaction has written it
-	itemsBytes        int64 // of a collection before the change
+	keyspace.Record // at first the old record; for a missing key it is empty except for Key
+	call            *call
+	db              int
+	place           keyspace.Place
+	existed         bool
 
 	// For wake.
 	servesAll bool         // a stream has a new entry, or replaces another value
@@ -40,15 +36,7 @@ func (c *call) editIn(db int, key []byte) (e edit) {
 	c.countKey(key)
 	e.call, e.db = c, db
 	e.place, _ = c.store.space.Find(db, key, &e.Record)
-	if e.Items != nil {
-		c.countDecoding(&e.Record)
-	}
 	e.begin(key)
-	e.countedBytes = c.store.meter.countedBytes(&e.Record)
-	if e.Items != nil {
-		e.itemsBytes = e.ValueBytes()
-	}
-	e.isLargeCollection = e.itemsBytes > keyspace.MaxWholeBytes
 	return e
 }
 
@@ -74,7 +62,6 @@ func (e *edit) begin(key []byte) {
 	// More fields may have expired than one entry removes.
 	if c.hasExpiredFields(&e.Record) {
 		e.Key, e.existed = key, true
-		e.isLargeCollection = e.ValueBytes() > keyspace.MaxWholeBytes
 		e.expireFields()
 		e.Record = keyspace.Record{}
 		c.store.space.Get(db, e.place, key, &e.Record)
@@ -102,18 +89,9 @@ func (e *edit) setString(value []byte, encoding keyspace.Encoding) {
 // before at.
 func (e *edit) write(at int, b []byte) {
 	e.Kind, e.Encoding = keyspace.String, keyspace.EncodingRaw
-	e.writeBytes(at, b)
+	e.call.store.space.Write(&e.Record, at, b)
 	host := &e.call.store.host
 	host.longestBytes = max(host.longestBytes, e.Len())
-}
-
-// writeBytes is write for a record that has its kind.
-func (e *edit) writeBytes(at int, b []byte) {
-	if e.Len() > keyspace.MaxInlineBytes { // the journal saves the old bytes and their position
-		const positionBytes = 16
-		e.call.store.meter.countJournal(int64(positionBytes + max(0, min(len(b), e.Len()-at))))
-	}
-	e.call.store.space.Write(&e.Record, at, b)
 }
 
 // setRecord copies everything from r except its name.
@@ -121,23 +99,15 @@ func (e *edit) setRecord(r *keyspace.Record) {
 	key := e.Key
 	e.Record = *r
 	e.Key, e.servesAll = key, true
-	if touched := e.call.store.touched; len(touched) > 0 {
-		delete(touched, e.touchedKey())
-	}
 }
 
 // moveTo removes the key and stores its value under the key of another edit. It emits both events after the change.
 func (e *edit) moveTo(to edit, fromEvent, toEvent string) {
 	r := e.Record
 	r.Short = slices.Clone(r.Short) // its memory in the keyspace may be reused
-	e.call.store.meter.countUndo(min(r.ValueBytes(), keyspace.MaxMovedBytes))
-	if r.ValueBytes() > keyspace.MaxWholeBytes {
-		e.call.store.meter.beginPinnedCount()
-	}
 	e.call.store.space.NoteMove(e.db, e.Key, &r)
 	e.take()
 	to.setRecord(&r)
-	to.isMoved = true
 	to.put(true)
 	to.existed = false // for Redis it is a new key
 	to.notifyNew()
@@ -171,9 +141,6 @@ func (e *edit) doneUnwatched(event string) {
 // returns false.
 func (e *edit) put(newVersion bool) (isLeft bool) {
 	if e.Items != nil && e.Items.Len() == 0 {
-		if e.isLargeCollection {
-			e.call.store.meter.beginPinnedCount()
-		}
 		e.take()
 		return false
 	}
@@ -188,27 +155,16 @@ func (e *edit) put(newVersion bool) (isLeft bool) {
 
 // store puts the record into the keyspace, and counts what that costs. All changes within a command must pass here.
 func (e *edit) store() {
-	m := e.call.store.meter
-	e.call.count(recordWriteSteps)
+	bytes := len(e.Key) + len(e.Short)
 	e.checkName()
-	e.call.countMemory(len(e.Key) + len(e.Short))
-	valueBytes := e.ValueBytes()
-	if valueBytes <= keyspace.MaxWholeBytes {
-		m.rewrite(max(0, valueBytes-e.countedBytes))
-		m.CountIfCold(int(e.countedBytes / rewrittenPerStep))
-	} else {
-		m.keepHot(valueBytes)
-	}
-	m.countUndo(int64(len(e.Key) + ArgumentBytes))
-	wasHot := valueBytes > keyspace.MaxWholeBytes && !m.mayBeCold()
-	e.putCountingPinned(valueBytes)
-	e.countWritten(valueBytes, wasHot)
+	e.call.store.meter.Count(recordWriteSteps+2*bytes/copiedBytes, bytes)
+	e.call.store.putKey(e.db, e.place, &e.Record)
 }
 
 // checkName refuses a new key that nobody could delete on a full node.
 func (e *edit) checkName() {
 	s := e.call.store
-	mayBeTooLong := len(e.Key) > longBytes && !e.existed && s.meter.followsPlan
+	mayBeTooLong := len(e.Key) > longBytes && !e.existed && s.followsPlan()
 	if mayBeTooLong && int64(len(e.Key)) > s.settings.leastPlan().MaxKeyNameBytes() {
 		panic(overLimit(resp.ErrKeyNameTooLong))
 	}

@@ -40,6 +40,7 @@ func TestLimitsAreNoPartOfTheFormat(t *testing.T) {
 	hash := s.Hash()
 	for setting := range uint64(settingCount) {
 		isLimit := isMeasured(int(setting)) || setting == scriptMaxSteps || setting == scriptMaxMemory || setting == commandMaxSteps
+		isLimit = isLimit || settingRows[setting].name == "" // it was one
 		s.settings[setting]++
 		if isHashed := s.Hash() != hash; isHashed == isLimit {
 			t.Errorf("%s is in the hash: %t", settingRows[setting].name, isHashed)

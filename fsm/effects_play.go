@@ -62,8 +62,9 @@ func (s *Store) Play(index uint64, entry []byte, clients Clients) error {
 	}
 	s.index, s.committedUsers, s.longEntries = index, s.users, nil // they are from its own time as the leader
 	s.space.BeginEntry()
-	s.room.beginAttempt(false)
-	s.room.guard, s.room.largeBytes = guard{}, quotaBytes
+	s.room.begin(false)
+	s.guard, s.isPlaying = guard{}, true
+	defer func() { s.isPlaying = false }()
 	s.prepareRoom(len(entry), false) // the state may get as much, and values cannot give way at any moment
 	defer s.endDryRuns()
 	return s.deliver(index, entry, clients, true)
@@ -85,8 +86,7 @@ func (s *Store) playOperations(number byte, operations []byte) (err error) {
 		return s.spaces()[number].Play(operations, nil)
 	}
 	m := &s.player.meter
-	m.isOn, m.poll, m.room, m.state = true, s.poll, s.room, &s.state
-	m.steps, m.freeBytes = math.MaxInt64/2, math.MaxInt64
+	m.executor, m.isOn, m.onlyCounts, m.steps = &s.executor, true, true, math.MaxInt64/2
 	if s.metered(m, func() { err = s.space.Play(operations, s.player.between) }) != "" {
 		err = errPlayFailed
 	}

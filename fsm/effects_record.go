@@ -23,6 +23,7 @@ type RoundOptions struct {
 
 	// IsLate: the batch has waited so long that its client may have left. So its writes are postponed.
 	IsLate bool
+	Disk   DiskRoom
 }
 
 // MaxRoundBatches is the most calls of Apply in one round. A waiter is named by the index and the number of that call.
@@ -76,7 +77,7 @@ func (s *Store) BeginRound(index uint64, o RoundOptions) {
 	r.RoundOptions, r.index, r.batches, r.writes, r.flushes = o, index, 0, 0, 0
 	r.entry = make([]byte, effectsHeaderLength, max(effectsHeaderLength, min(s.lastRoundBytes, maxExpectedBytes)))
 	r.numbers, r.settings, r.swapped, r.indexes = s.numbers(), s.settings, s.swapped, s.indexes
-	s.observer.round = r
+	s.observer.round, s.disk = r, o.Disk
 	s.observer.recordSpaces()
 }
 

@@ -9,7 +9,7 @@ import (
 	"redoubt/internal/slow"
 )
 
-// slowLibrary returns a library that takes almost cachedSteps to load.
+// slowLibrary returns a library that takes almost quickCompileSteps to load.
 func slowLibrary(name string) Command {
 	code := "#!lua name=%s\nfor i = 1, 700000 do end " +
 		"redis.register_function{function_name = '%[1]s', callback = function() return 1 end, flags = {'no-writes'}}"
@@ -23,7 +23,7 @@ func TestCallsThatDisplaceEachOtherEndABatch(t *testing.T) {
 		s := newest(Config{})
 		var calls []Command
 		for i := range maxLoaded + 5 {
-			id, text := fmt.Sprint("f", i), fmt.Sprint("return ", i, strings.Repeat(" ", cachedSteps-100))
+			id, text := fmt.Sprint("f", i), fmt.Sprint("return ", i, strings.Repeat(" ", quickCompileSteps-100))
 			load := slowLibrary(id)
 			if strings.HasPrefix(name, "EVAL") {
 				id, load = string(scriptID([]byte(text))), commandIn(0, "SCRIPT", "LOAD", text)
@@ -138,7 +138,7 @@ func TestAPopWhoseUndoCannotFitEndsAtOnce(t *testing.T) {
 	pop := commandIn(0, "BLMPOP", "0", "1", "q", "LEFT", "COUNT", "3000000")
 	pop.Waiting = &Waiting{}
 	applyAlone(s, pop)
-	applyAlone(s, commandIn(0, "RENAME", "long", "q"))
+	applyAlone(s.withFullHeap(), commandIn(0, "RENAME", "long", "q"))
 	if steps, woken := s.quota.steps, len(s.takeWoken()); woken != 1 || steps > 1000 {
 		t.Errorf("%d clients are woken after %d steps", woken, steps)
 	}

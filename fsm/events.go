@@ -128,14 +128,11 @@ func (s *Store) endEvents() {
 // on the time or on random numbers, or if the command changes several keys. commandBuilder.add
 // defines the valid types of args.
 func (c *call) propagate(name string, args ...any) {
-	c.countPropagated(propagatedBytes(name, args))
 	c.store.observer.propagate(name, args...)
 }
 
 // extendPropagated appends a copy of a word to the command of the last call of propagate.
 func (c *call) extendPropagated(word []byte) {
-	c.store.meter.hold(len(word) + ArgumentBytes)
-	c.countPropagated(wordBytes(word))
 	c.store.observer.extendPropagated(word)
 }
 
@@ -219,7 +216,6 @@ func (e *edit) emit(event string) { e.call.changed(e.db, event, e.Key) }
 
 // changed emits an event. For key see Change.Key.
 func (c *call) changed(db int, event string, key []byte) {
-	c.countChange(key)
 	c.store.observer.changed(db, event, key, !c.isServed())
 }
 
@@ -230,7 +226,6 @@ type observer struct {
 	state *state
 	room  *room
 	counters
-	earlierCounters counters // before the current write
 	accessLog
 	onFailure func(Failure) // gets the panics of commands
 	// readScripts are the scripts of EVAL_RO, which cannot store them in the state.
@@ -253,9 +248,6 @@ func (o *observer) hit()  { o.hits++ }
 func (o *observer) miss() { o.misses++ }
 
 func (o *observer) countChanges(n int) { o.changes += uint64(n) }
-
-func (o *observer) saveCounters()    { o.earlierCounters = o.counters }
-func (o *observer) restoreCounters() { o.counters, o.propagated = o.earlierCounters, nil }
 
 // begins is called before each command.
 func (o *observer) begins(c *Command) {
@@ -313,19 +305,20 @@ func (o *observer) extendPropagated(word []byte) {
 }
 
 // computePropagated calls compute, which reads the state and calls propagate, if changes are wanted.
-// compute gets an executor of its own. So its work does not count for the command, and its failure
+// compute gets an executor of its own. So its steps do not count for the command, and a bug in it
 // does not end the command.
 func (o *observer) computePropagated(compute func(c *call)) {
 	if !o.wantsCommands() {
 		return
 	}
-	own := &executor{state: *o.state, maxReplyBytes: MaxReplyBytes, meter: unmetered(), observer: o}
-	own.room, own.meter.room = o.room, o.room
+	own := &executor{state: *o.state, maxReplyBytes: MaxReplyBytes, observer: o, room: o.room}
+	own.meter.meter = own.noMeter()
+	own.updateLimits()
 	own.space = o.state.space.Unmetered()
 	defer func() {
 		switch cause := recover().(type) {
 		case nil:
-		case ReadError, noRoom, Interruption:
+		case ReadError, overLimit, Interruption:
 			panic(cause)
 		default:
 			o.events.areLost = true
@@ -368,7 +361,7 @@ func (o *observer) published(kind eventKind, channelAndText [][]byte, replyEnd i
 	o.record(kind, replyEnd, "", nil, channelAndText)
 }
 
-// record adds an event. eventMeter bounds their memory.
+// record adds an event.
 func (o *observer) record(kind eventKind, number int, event string, key []byte, words [][]byte) {
 	if o.wantsChanges() {
 		o.room.take(len(key) + bytesOf(words))
@@ -539,7 +532,6 @@ func notification(prefix string, db int, name, text []byte) *Message {
 // as a separate change.
 func (e *edit) notifyNew() {
 	if !e.existed && e.call.store.notifies(classNew) {
-		e.call.countChange(e.Key)
 		e.call.store.observer.notify(e.db, "new", e.Key)
 	}
 }

@@ -109,14 +109,6 @@ func (s *Settings) MaxMemoryPolicy() string { return s.policy().name }
 // MaxMemoryOfNodes returns Settings.MaxMemoryOfNodes of the current settings.
 func (s *executor) MaxMemoryOfNodes() int64 { return s.settings.MaxMemoryOfNodes() }
 
-// MaxMemoryOfClients returns the maxmemory of CONFIG SET. It is 0 if none is set, and math.MaxInt64 for no limit.
-func (s *executor) MaxMemoryOfClients() int64 {
-	if limit := int64(s.settings[maxMemory]); limit != automatic {
-		return cmp.Or(limit, math.MaxInt64)
-	}
-	return 0
-}
-
 // MaxPinnedBytes returns the limit for Store.PinnedBytes, 0 for none. It follows from the member with the least
 // memory. The leader updates it.
 func (s *Settings) MaxPinnedBytes() int64 { return int64(s[maxPinned]) }
@@ -131,20 +123,6 @@ func MaxMemoryEntry(bytes int64) []byte { return limitEntry(maxMemoryOfNodes, by
 
 // MaxPinnedEntry returns the log entry that sets what MaxPinnedBytes returns.
 func MaxPinnedEntry(bytes int64) []byte { return limitEntry(maxPinned, bytes) }
-
-// MaxRewriteEntry returns the log entry that sets what MaxRewriteBytes returns.
-func MaxRewriteEntry(bytes int64) []byte { return limitEntry(maxRewrite, bytes) }
-
-// MaxRewriteBytes returns how much of the cold values one command may write again; 0: as much as maxmemory. The leader
-// lets it follow the room on its disk. ceilingOfDisk uses it too.
-func (s *executor) MaxRewriteBytes() int64 { return int64(s.settings[maxRewrite]) }
-
-// MaxOnDiskEntry returns the log entry that sets what MaxOnDiskBytes returns.
-func MaxOnDiskEntry(bytes int64) []byte { return limitEntry(maxOnDisk, bytes) }
-
-// MaxOnDiskBytes returns up to which size short entries may make the data larger; 0: up to maxmemory. The leader sets
-// it while the disks have no room for maxmemory. Unlike that, it evicts nothing.
-func (s *executor) MaxOnDiskBytes() int64 { return int64(s.settings[maxOnDisk]) }
 
 // MaxMemoryOfDisksEntry is MaxMemoryEntry for a majority whose disks are short. If Store.EvictsForDisks is true, the
 // limit may be below the data.
@@ -288,7 +266,8 @@ func (s *state) sumOfDatabases(count func(db int) int) (sum int) {
 func (s *executor) evictExcess() {
 	seeds, left := seeds{mix(s.entry.seed)}, maxEvictedPerEntry
 	left += int(min(max(0, s.space.Bytes()-s.quota.dataBytes)/smallKeyBytes, maxEvictedForGrowth))
-	for quota := s.newRemovalQuota(); (left > 0 || s.hasPinnedMore()) && s.excessBytes() > 0 && quota.isLeft(); left-- {
+	quota := s.newRemovalQuota(s.removalDiskBytes())
+	for ; (left > 0 || s.hasPinnedMore()) && s.excessBytes() > 0 && quota.isLeft(); left-- {
 		switch {
 		case s.canExpire():
 			s.expireSoonest(1)
@@ -443,7 +422,7 @@ type victim struct {
 // evictVictims executes the rest of an entry with tagVictims.
 func (s *executor) evictVictims(list []byte) {
 	goalBytes := s.MemoryBytes() - s.lackingBytes(goalDivisor)
-	quota := s.newRemovalQuota()
+	quota := s.newRemovalQuota(s.removalDiskBytes())
 	for d := (wire.Decoder{Rest: list}); len(d.Rest) > 0 && s.MemoryBytes() > goalBytes && quota.isLeft(); {
 		v := victim{int(d.Uvarint() % uint64(s.databases())), keyspace.Place(d.Uvarint()), d.Uvarint()}
 		if key, ok := s.findVictim(v); ok {

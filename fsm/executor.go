@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"fmt"
-	"math"
 	"slices"
 
 	"redoubt/fsm/access"
@@ -14,8 +13,7 @@ import (
 
 // executor executes commands. It is all that the code of a command can reach.
 //
-// Invariant: it can read nothing that only this node knows, except the version that DUMP must suit.
-// TestEntriesCannotReadLocalState checks this.
+// Invariant: apart from guard.go, it cannot find out who listens. TestEntriesCannotReadLocalState checks this.
 type executor struct {
 	state
 	// handlers is handlerByNumber. Go does not allow that handlers refer to the variable that lists them.
@@ -39,31 +37,34 @@ type executor struct {
 	indexEngine indexEngine
 	changedKeys [][]byte // that the indexes have not followed yet
 	host        scriptHost
-	scriptUsage scriptUsage
-	touched     map[touchedKey]int64 // the sizes of the large values that the command has changed
-	edited      recentPlaces
-	meter       currentMeter
-	meters      meters
-	unusedMeter unusedMeter
-	quota       quota
-	within      int                     // nesting depth: the number of commands that contain the current one
-	savepoints  int                     // the number of open ones
-	journals    [][3]keyspace.Savepoint // of the spaces, for each open savepoint
-	wait        *Wait                   // set if the last command waits
-	waiterName  uint64                  // Waiting.Since for a client that begins to wait
-	importStep  importStep
-	refusal     string // the error for a refused piece of a long entry
+	// scriptSteps were taken by all scripts of the command or transaction. Together they get as many as a single one.
+	scriptSteps  int64
+	undoneScript string // the error of a script that has passed a limit, or ""
+	edited       recentPlaces
+	meter        currentMeter
+	meters       meters
+	limits       limits
+	guard        guard
+	disk         DiskRoom // of the newest round
+	quota        quota
+	within       int                     // nesting depth: the number of commands that contain the current one
+	savepoints   int                     // the number of open ones
+	journals     [][3]keyspace.Savepoint // of the spaces, for each open savepoint
+	wait         *Wait                   // set if the last command waits
+	waiterName   uint64                  // Waiting.Since for a client that begins to wait
+	importStep   importStep
+	refusal      string // the error for a refused piece of a long entry
 	// isExpiryBehind: more keys and fields have expired than the entry has removed.
 	isExpiryBehind bool
 	isInRound      bool // the current entry is not in the log yet, see Store.BeginRound
 	isLate         bool // see RoundOptions
-	isGuarded      bool // the node may end the current write, see guard.go
+	isPlaying      bool // the effects of an entry
 
 	// The executor writes to these, and gets nothing back.
 	observer  *observer
 	stopwatch *Stopwatch // nil: no measurement
 
-	room *room // decides only how often a command runs
+	room *room
 
 	poll, pollScript func() // see Store.OnPoll; they may be nil
 	beforeLogged     func() // starts a dry run before a logged command, if one is due
@@ -96,8 +97,10 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	if end, ok := s.importEnd(); ok && s.now >= end {
 		s.endImportMode()
 	}
-	s.wait, s.quota = nil, s.newQuota(0)
+	s.wait = nil
+	s.room.begin(false)
 	s.resetMeters()
+	s.beginQuota(0)
 	s.removeDue(entry)
 	s.refusal = ""
 	if p, ok := EntryPiece(entry); ok {
@@ -112,11 +115,11 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	if list, ok := entryVictims(entry); ok {
 		s.withoutLimits(func() { s.evictVictims(list) })
 	}
-	s.quota = s.newQuota(len(entry))
+	s.prepareRoom(2*len(entry), false) // for the values and the effects; no page can give way during a command
+	s.beginQuota(len(entry))
 	s.quota.lacksPredecessor = !s.sequences.allows(s.entry.origin, s.entry.predecessor)
 	s.quota.hasEnded = s.quota.lacksPredecessor
 	s.quota.movesBackfill = !HasCommands(entry) && s.entry.seed&behindBit == 0
-	s.meters.writes.events.bytes += 2 * s.quota.entryBytes
 	return entry
 }
 
@@ -158,203 +161,78 @@ func (s *executor) serveFreed() {
 // applyWrite executes a write, and then serves the clients that were waiting for its
 // changes.
 func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
-	if s.quota.hasReturned && c.Gone == nil {
+	q := &s.quota
+	if q.hasReturned && c.Gone == nil {
 		s.serveFreed()
 	}
 	s.renewLimits()
-	before := s.meters.taken()
+	before := s.progress()
 	s.stopwatch.begins(c)
-	s.quota.isFarAboveLimit = s.isFarAboveLimit(s.quota.dataBytes + s.quota.grownBytes)
-	if s.quota.isFarAboveLimit && s.deniesMemoryTo(c) {
+	q.isFarAboveLimit = q.isFarAboveLimit && s.exceedsLimits(s.space.Bytes(), s.space.PinnedBytes())
+	if q.isFarAboveLimit && s.deniesMemoryTo(c) {
 		s.stopwatch.ended(c)
 		return resp.AppendError(dst, s.memoryRefusal())
 	}
-	s.guard(c)
-	s.scriptUsage.begin()
-	out, a := dst, attempts{executor: s, meter: &s.meters.writes, command: c}
-	if c.Gone != nil {
+	s.room.begin(false)
+	out, errText := dst, ""
+	switch {
+	case c.Gone != nil:
 		s.applyGone(c, seeds)
+	case s.meters.writes.isUsedUp():
+		errText = resp.ErrPipelineOverLimit
+	default:
+		var saved savepoint
+		s.beginWrite(&saved, c.Exec != nil || c.User != acl.Node, c.mayGrow())
+		out, errText = s.executeWrite(c, seeds, dst)
+		s.endWrite(&saved, errText)
 	}
-	for c.Gone == nil && a.next(seeds) {
-		out, a.errText = s.attemptWrite(c, a.count > 1, seeds, dst)
-	}
-	errText := a.errText
 	if errText != "" {
-		s.meters.writes.dropAdded()
 		s.stopwatch.ended(c)
-		out, s.room.errText = resp.AppendError(dst, errText), errText
+		out, s.guard.errText = resp.AppendError(dst, errText), errText
 	}
-	scriptSteps := s.scriptUsage.stepsTaken
-	s.quota.hot.add(&s.meters.writes.diskCounts, s.touched) // each waiter clears touched
-	s.quota.hasReturned = c.Gone != nil
-	if !s.quota.hasReturned {
-		s.serveAfterWrite(errText == "", seeds)
+	q.hasReturned = c.Gone != nil
+	if !q.hasReturned {
+		s.serveWaiters(seeds)
 	}
-	after := s.meters.taken()
-	after.bytes = max(after.bytes, before.bytes+int64(len(out)-len(dst))) // the meter has not counted an error
-	s.quota.add(before, after, scriptSteps)
-	s.quota.repliedBytes += int64(len(out) - len(dst))
-	s.quota.grownBytes = s.space.Bytes() - s.quota.dataBytes
-	if m := &s.meters.writes; m.mayBeCold() {
-		s.quota.rewrittenBytes += m.garbageBytes()
-	}
+	s.countInQuota(s.progress()-before, len(out)-len(dst))
 	return out
 }
 
-// serveAfterWrite serves the waiting clients after a write. The reply and the events of the write are still in memory.
-// So their bytes reduce the memory that the plan gives to the waiters.
-func (s *executor) serveAfterWrite(hasPropagated bool, seeds *seeds) {
-	if hasPropagated {
-		s.meters.waiters.outerBytes = s.meters.writes.resultBytes() + s.meters.writes.outerBytes
-	}
-	s.serveWaiters(seeds)
-	s.meters.waiters.outerBytes = 0
-}
+// progress returns a number that grows with the work of the entry.
+func (s *executor) progress() int64 { return s.meters.writes.progress() + s.meters.waiters.progress() }
 
-// applyGone has no meter and one attempt, because no limit may refuse the return of popped items.
+// applyGone has no meter, because no limit may refuse the return of popped items.
 func (s *executor) applyGone(c *Command, seeds *seeds) {
-	clear(s.touched)
-	s.room.beginAttempt(false)
-	s.quota.ceiling = ceiling{}
 	s.execute(c, seeds, true, 0, nil)
 	if s.isInRound {
-		s.observer.reserveEntry(s.meter.meter, 0)
+		s.reserveEntry(0)
 	}
 }
 
-// attemptWrite executes a write within its limits, and below the ceiling for the data.
-func (s *executor) attemptWrite(c *Command, isRepeated bool, seeds *seeds, dst []byte) (_ []byte, errText string) {
+// executeWrite executes a write within its limits. After an error the caller must undo it.
+func (s *executor) executeWrite(c *Command, seeds *seeds, dst []byte) (_ []byte, errText string) {
+	s.meters.writes.onlyCounts = c.Spec != nil && c.Spec.Trims
 	outer := s.beginMetering(&s.meters.writes)
 	defer func() { errText = s.endMetering(outer, recover()) }()
-	if isRepeated {
-		s.scriptUsage.begin()
-		s.stopwatch.repeats()
-	}
-	if c.Exec != nil {
-		s.noteSaved()
-		s.meter.hasInnerScripts = c.RunsScripts()
-	}
-	s.quota.ceiling = s.ceilingOf(c, s.quota.isFarAboveLimit)
 	s.beginImportStep()
 	out := s.execute(c, seeds, true, len(dst), dst)
-	s.undoWithScript()
+	if s.undoneScript != "" { // otherwise EVAL would store its code, and REDOUBT ONCE its error
+		panic(overLimit(s.undoneScript))
+	}
 	s.endImportStep()
-	s.checkCeiling(s.quota.ceiling)
+	if s.room.takenBytes > 0 || s.quota.isTight { // other writes are too small to pass a limit
+		s.checkWrite()
+	}
 	if s.isInRound {
-		s.observer.reserveEntry(s.meter.meter, len(out)-len(dst))
+		s.reserveEntry(len(out) - len(dst))
 	}
 	return out, ""
-}
-
-// ceiling is the size that a command must not leave the data above. The zero value is none.
-type ceiling struct{ bytes, pinnedBytes int64 }
-
-// ceilingOf returns the ceiling for a command. A command has a ceiling only if the disk is short, or if the data are
-// far above the limits.
-//
-// As in Redis, a full node accepts commands such as EXPIRE and XREADGROUP, although they make keys larger. Other writes
-// may have filled the data up to maxBytes already. So the ceiling is a little above maxBytes.
-func (s *executor) ceilingOf(c *Command, isFarAboveLimit bool) ceiling {
-	if !isFarAboveLimit || !s.followsPlan() || !s.MemoryIsFull() || c.frees() >= command.Items {
-		return s.ceilingOfDisk(c)
-	}
-	maxBytes := min(s.meter.maxBytes, math.MaxInt64/2)
-	maxBytes += maxBytes/16 + quotaBytes
-	maxPinnedBytes := s.meter.maxPinnedBytes - s.borrowedBytes()
-	return ceiling{max(maxBytes, s.space.Bytes()), max(maxPinnedBytes, s.space.PinnedBytes())}
-}
-
-// ceilingOfDisk keeps commands from passing maxmemory so far that no snapshot fits on the disk any more.
-func (s *executor) ceilingOfDisk(c *Command) ceiling {
-	roomBytes := int64(s.settings[maxRewrite])
-	if roomBytes == 0 || !s.followsPlan() || s.settings.MaxMemoryBytes() == 0 {
-		return ceiling{}
-	}
-	capacityBytes := s.settings.dataCapacityBytes()
-	if roomBytes >= s.meter.maxBytes-capacityBytes {
-		return ceiling{}
-	}
-	dataBytes := s.space.Bytes()
-	if !s.MemoryIsFull() || c.frees() >= command.Items { // eviction may be late
-		dataBytes += quotaBytes
-	}
-	return ceiling{max(capacityBytes+max(roomBytes/2, capacityBytes/8), dataBytes), math.MaxInt64}
-}
-
-// maxDataOnDiskBytes returns the largest size that the data may have after a command, see MaxOnDiskBytes. The leader
-// sees only the length of an entry, and not how much data the entry adds. Hundreds of short entries can be in the log
-// before the first one has run. So an entry may always add about three times its own length. Beyond that, the data may
-// grow only up to the size that the leader has allowed.
-func (s *executor) maxDataOnDiskBytes(c *Command) int64 {
-	const entryCopies = 3
-	if c.frees() >= command.Items || s.meter.onlyCounts || !s.meter.isOn { // no client could get the error
-		return math.MaxInt64
-	}
-	ofEntry := s.quota.dataBytes + entryCopies*s.quota.entryBytes + pageBytes
-	return max(int64(s.settings[maxOnDisk]), ofEntry, s.space.Bytes())
-}
-
-// growthBytes returns how much the current command may add to the data. A command that can do a part of its work uses
-// this number to stay within the limits.
-func (c *call) growthBytes() int64 {
-	s := c.store
-	bytes := c.maxDataBytes - s.space.Bytes()
-	if ceiling := s.quota.ceiling; ceiling.bytes > 0 {
-		bytes = min(bytes, ceiling.bytes-s.space.Bytes(), ceiling.pinnedBytes-s.space.PinnedBytes())
-	}
-	return bytes
-}
-
-func (s *executor) checkCeiling(c ceiling) {
-	if c.bytes > 0 && (s.space.Bytes() > c.bytes || s.space.PinnedBytes() > c.pinnedBytes) {
-		panic(overLimit(s.memoryRefusal()))
-	}
-}
-
-// endInnerWrite is called after each write of a script or a transaction.
-func (s *executor) endInnerWrite() {
-	s.checkHeldData()
-	s.lowerCeiling()
-}
-
-// checkHeldData ends a command whose old and new data together do not fit on a short disk. checkCeiling is not enough,
-// because it runs only at the end and does not count the old data that the undo keeps. The sum of old and new data may
-// pass the ceiling by twice command-max-rewrite.
-func (s *executor) checkHeldData() {
-	m, roomBytes := s.meter, 2*int64(s.settings[maxRewrite])
-	if s.quota.ceiling.bytes == 0 || roomBytes == 0 || !m.mayBeCold() {
-		return
-	}
-	heldBytes := s.quota.dataBytes + s.quota.grownBytes + min(m.writtenBytes, s.space.Bytes())
-	if heldBytes-roomBytes > s.quota.ceiling.bytes {
-		panic(overLimit(resp.ErrNoRoomForRewrites))
-	}
-}
-
-// lowerCeiling runs between the writes of a script or transaction. While the pinned bytes are above their limit, a
-// write must not reuse the pinned bytes that an earlier write has freed.
-//
-// The reason: a deletion of items can raise the pinned bytes of its key, and a deletion has no ceiling. A client could
-// delete items, replace the key by a new one, and repeat both steps. The pinned bytes would grow without end.
-func (s *executor) lowerCeiling() {
-	c := &s.quota.ceiling
-	if c.bytes == 0 || c.pinnedBytes == math.MaxInt64 {
-		return
-	}
-	s.checkCeiling(ceiling{math.MaxInt64, c.pinnedBytes})
-	c.pinnedBytes = max(s.meter.maxPinnedBytes-s.borrowedBytes(), s.space.PinnedBytes())
-}
-
-func (s *executor) isFarAboveLimit(dataBytes int64) bool {
-	m := &s.meters.writes
-	mayBePinned := m.maxPinnedBytes > 0 && dataBytes*keyspace.MaxPinnedFactor+s.borrowedBytes() > m.maxPinnedBytes
-	return dataBytes > m.maxBytes || mayBePinned && s.PinnedBytes() > m.maxPinnedBytes
 }
 
 // deniesMemoryTo reports whether a logged command gets -OOM. applyWrite calls it when the data are far above the limit.
 //
 // The client's node has checked the command already, but against an older state that was not full. For a late part of a
-// pipeline, that check may be long ago. Without a second check, each entry could add entryFreeBytes to the data.
+// pipeline, that check may be long ago.
 func (s *executor) deniesMemoryTo(c *Command) bool {
 	return c.needsMemory() && s.MemoryIsFull()
 }
@@ -374,95 +252,6 @@ func NeedsMemory(spec *command.Spec, args [][]byte) bool {
 		spec = inner
 	}
 	return spec.Flags&command.FlagDenyOOM != 0
-}
-
-// Each command of an entry has the limits that it would have alone. The entry as a whole has a small quota of the
-// cluster's time and memory. When the first commands have used up the quota, the remaining commands are postponed: the
-// leader skips them, and the client's node sends them again (Result.Postponed). So other clients get a turn between
-// the long commands of a pipeline, and a pipeline as a whole has almost no limit.
-
-const (
-	quotaSteps = 250_000 // about 25 ms
-	quotaBytes = 4 << 20 // of replies and events; and of new data, for which the end of the entry makes room
-)
-
-// quota is what the finished commands of the current entry have taken.
-type quota struct {
-	usage
-	commands     int
-	arguments    int // of the writes, also within scripts
-	entryBytes   int64
-	repliedBytes int64 // the real length of the replies, see renewLimits
-	dataBytes    int64 // of the keyspace before the first command
-	grownBytes   int64 // by which it has grown since
-	pinnedBytes  int64 // of the keyspace before the first command
-	// rewrittenBytes of cold values, also by commands that were undone.
-	rewrittenBytes int64
-	hot            hotChanges
-	indexSteps     int64 // of the updates of indexes
-	movesBackfill  bool  // the end of the entry advances the backfills
-	hasEnded       bool  // a command was postponed, so all later ones are too
-	// For these, see predecessor.go.
-	lacksPredecessor, stopsSuccessors bool
-
-	// hasReturned: the last command was a Gone, which may have put popped items back. Waiters get these items only
-	// after the last Gone in a row. Otherwise each client that is about to leave would get the items and return them.
-	hasReturned bool
-
-	isFarAboveLimit bool    // before the current command
-	ceiling         ceiling // of the current command
-}
-
-func (s *state) newQuota(entryBytes int) quota {
-	return quota{entryBytes: int64(entryBytes), dataBytes: s.space.Bytes(), pinnedBytes: s.space.PinnedBytes()}
-}
-
-// usage is an amount of work, and of replies and events.
-type usage struct{ steps, bytes int64 }
-
-func (u usage) fillsQuota() bool { return u.steps >= quotaSteps || u.bytes >= quotaBytes }
-
-// add counts a command. The steps of its scripts include their compilation, which no meter counts.
-func (s *quota) add(before, after usage, scriptSteps int64) {
-	s.commands++
-	s.steps += max(after.steps-before.steps, scriptSteps)
-	s.bytes += after.bytes - before.bytes
-}
-
-// postpones reports whether a command must wait for another entry. A Gone is never postponed: its client has left, so
-// nobody would send the Gone again.
-func (s *executor) postpones(c *Command) bool {
-	if s.isLate && s.mayComeTooLate(c) {
-		s.quota.hasEnded = true
-	}
-	return (s.quota.isFull() || s.quota.hasEnded) && c.Gone == nil && c.Literal == nil
-}
-
-// mayComeTooLate reports whether RoundOptions.IsLate postpones a command. Any write may be long, whatever its flags
-// say. But a client that is blocked already must be able to get its reply, or to leave.
-func (s *executor) mayComeTooLate(c *Command) bool {
-	isBlocked := c.Gone != nil || c.Waiting != nil && (c.Waiting.Stop || s.waiters.find(c.Waiting.Since) != nil)
-	return c.Class() == command.Write && !isBlocked && (c.Exec != nil || c.User != acl.Node)
-}
-
-func (s *quota) isFull() bool {
-	rewrittenBytes := s.rewrittenBytes + s.hot.garbageBytes()
-	return s.fillsQuota() || s.grownBytes >= quotaBytes || rewrittenBytes >= quotaBytes
-}
-
-// renewLimits gives a later command of the entry its own limits. The commands share two things:
-//
-//   - The memory beyond all limits. Otherwise each command would add entryFreeBytes to the data.
-//   - The buffer of the replies. Otherwise it could pass maxmemory-clients, and the client would lose its pops.
-func (s *executor) renewLimits() {
-	if s.quota.commands == 0 {
-		return
-	}
-	m := &s.meters.writes
-	s.renew(m)
-	m.freeBytes -= max(0, s.quota.grownBytes)
-	m.events.bytes += 2 * s.quota.entryBytes
-	m.replyBytes -= s.quota.repliedBytes
 }
 
 // seeds gives each command its own seed. So the random numbers of a command do not depend on
@@ -494,8 +283,7 @@ const replyHeadBytes = 1 << 10
 // which MaxReplyBytes counts. For logged commands this is the start of their own reply.
 func (s *executor) execute(c *Command, seeds *seeds, logged bool, base int, dst []byte) []byte {
 	if s.within == 0 && c.Literal == nil { // a transaction may contain a Literal
-		s.scriptUsage.begin()
-		s.meter.compiledBytes, s.meter.outerBytes = 0, c.queuedBytes()
+		s.scriptSteps, s.undoneScript = 0, ""
 	}
 	switch {
 	case c.Exec != nil:
@@ -513,32 +301,19 @@ func (s *executor) execute(c *Command, seeds *seeds, logged bool, base int, dst 
 		s.stopwatch.skip(1)
 		return resp.AppendError(dst, NoPermission(d, c.Spec))
 	}
-	began := s.beginTimed(dst)
+	began, start := s.meter.progress(), len(dst)
 	if c.Waiting != nil {
 		dst = s.executeWaiting(c, seeds, logged, base, dst)
 	} else {
 		dst = s.invoke(c, nil, seeds, logged, base, dst)
 	}
-	s.endTimed(c, began, dst)
+	s.endTimed(c, began, len(dst)-start)
 	return dst
 }
 
-// queuedBytes returns the memory of the decoded commands of a transaction, on the node of its client.
-func (c *Command) queuedBytes() int64 {
-	if c.Exec == nil {
-		return 0
-	}
-	return queuedCopies * QueuedBytes * int64(len(c.Exec.Commands))
-}
-
-// beginTimed and endTimed surround a single command of a client, for the stopwatch.
-func (s *executor) beginTimed(dst []byte) (began usage) {
-	s.meter.beginCommand()
-	return usage{steps: s.meter.progress(), bytes: int64(len(dst))}
-}
-
-func (s *executor) endTimed(c *Command, began usage, dst []byte) {
-	s.stopwatch.executed(s.meter.isOn && c.wasQuick(s.meter.progress()-began.steps, len(dst)-int(began.bytes)))
+// endTimed is called after a single command of a client, for the stopwatch. began is meter.progress before it.
+func (s *executor) endTimed(c *Command, began int64, replyBytes int) {
+	s.stopwatch.executed(s.meter.isOn && c.wasQuick(s.meter.progress()-began, replyBytes))
 }
 
 // invoke prepares the call of a command, and calls its handler. If it has a waiter, a blocking command may wait.
@@ -553,8 +328,7 @@ func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base
 	k := &s.call // set field by field: a literal would be built elsewhere and copied
 	k.store, k.now, k.index = s, s.now, s.index
 	k.user, k.db, k.proto, k.spec, k.args, k.watched = c.User, c.DB, c.Proto, c.Spec, c.Args, c.Watched
-	k.waiter, k.logged, k.hasPropagated, k.requirePass = w, logged, false, c.RequirePass
-	k.hasNewItems = false
+	k.waiter, k.logged, k.requirePass = w, logged, c.RequirePass
 	k.seeds.last, k.version, k.base, k.out = seeds.next(), 0, base, dst
 	if s.meter.isOn {
 		k.countArguments()
@@ -567,30 +341,16 @@ func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base
 			s.unindexRemoved() // the command may be a script, whose undo must not forget these keys
 		}
 	}
-	k.maxDataBytes = math.MaxInt64
-	if logged && s.settings[maxOnDisk] > 0 {
-		k.maxDataBytes = s.maxDataOnDiskBytes(c)
-	}
 	defer func() {
 		if k.isRefused { // other panics keep their stack, see endMetering
 			k.isRefused = false
 			_ = recover()
-			out = s.endCall(k)
+			k.updateIndexes()
+			out = k.out
 		}
 	}()
 	s.handlers[c.Spec.Number()](k)
-	return s.endCall(k)
-}
-
-// endCall is called when a handler has replied or refused.
-func (s *executor) endCall(k *call) []byte {
-	if k.hasNewItems {
-		s.countUnstored()
-	}
 	k.updateIndexes()
-	if k.maxDataBytes < math.MaxInt64 && s.space.Bytes() > k.maxDataBytes {
-		panic(overLimit(resp.ErrMisconf))
-	}
 	return k.out
 }
 
@@ -624,7 +384,7 @@ func (s *executor) executeTransaction(c *Command, seeds *seeds, logged bool, bas
 		s.stopwatch.skip(len(c.Exec.Commands))
 		return resp.AppendNullArray(dst, c.Proto)
 	}
-	start := int64(len(dst)) - s.meter.repliedBytes // reads share their meter
+	start := int64(len(dst)) - s.meter.replied() // reads share their meter
 	dst = resp.AppendArray(dst, len(c.Exec.Commands))
 	for i := range c.Exec.Commands {
 		queued := &c.Exec.Commands[i]
@@ -635,19 +395,29 @@ func (s *executor) executeTransaction(c *Command, seeds *seeds, logged bool, bas
 			s.stopwatch.skip(1)
 			dst = resp.AppendError(dst, NoPermissionInExec(d))
 		default:
-			began := s.beginTimed(dst)
+			began, first := s.meter.progress(), len(dst)
 			if logged { // the earlier part of dst may have the replies of other commands
 				base = len(dst)
 			}
 			dst = s.invoke(queued, nil, seeds, logged, base, dst)
-			s.endTimed(queued, began, dst)
-			if logged {
-				s.endInnerWrite()
-			}
+			s.endTimed(queued, began, len(dst)-first)
 		}
-		dst = s.endQueued(dst, int64(len(dst))-start)
+		dst = s.endQueued(dst, start)
 	}
 	return dst
+}
+
+// endQueued is called after each command of a transaction. start is len(dst) less meter.replied before the first one.
+// It returns dst with room for an error.
+//
+// A script that passes a limit undoes its whole transaction, like any other command. If the transaction went on, its
+// journal would keep the values from before each such undo.
+func (s *executor) endQueued(dst []byte, start int64) []byte {
+	if s.undoneScript != "" {
+		panic(overLimit(resp.TransactionUndone(s.undoneScript)))
+	}
+	s.meter.catchUp(int64(len(dst)) - start)
+	return s.withSpare(dst)
 }
 
 // haveChanged reports whether one of the keys has changed since its WATCH.
@@ -760,8 +530,7 @@ func (r *recentPlaces) take() []keyspace.Place {
 
 // rollBack restores the state of a savepoint. The listener gets none of the changes.
 func (s *executor) rollBack(p *savepoint) {
-	s.room.mayRefuse = false
-	s.meters.writes.keepHotForUndo()
+	s.guard.mayRefuse = false
 	for i, space := range s.spaces() {
 		space.RollBack(&s.journals[p.depth][i])
 	}

@@ -159,7 +159,7 @@ func TestEveryRowHasExactlyOneHandler(t *testing.T) {
 
 // infoOf returns what COMMAND INFO says about a row, which need not be in the table.
 func infoOf(s *command.Spec) []byte {
-	c := call{store: &executor{maxReplyBytes: MaxReplyBytes, meter: unmetered()}, proto: 2}
+	c := call{store: &newest(Config{}).executor, proto: 2}
 	c.commandInfo(s)
 	return c.out
 }

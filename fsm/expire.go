@@ -19,9 +19,9 @@ const (
 
 // removalQuota bounds one round of expiry or eviction, because no meter counts that work. Later entries go on.
 type removalQuota struct {
-	executor          *executor
-	before            removals
-	maxRewrittenBytes int64
+	executor     *executor
+	before       removals
+	maxDiskBytes int64 // for takenDiskBytes, because each field may be in a cold leaf
 }
 
 // minRoundBytes is how much of the cold hashes each round may write again.
@@ -32,34 +32,31 @@ const nameOverheadBytes = 16
 
 // removals are the costs of expiry and eviction.
 type removals struct {
-	nameBytes      int64 // with nameOverheadBytes; each name may be in four events
-	rewrittenBytes int64 // each field may be in a cold leaf, which becomes garbage on the disk
-	indexSteps     int64
+	nameBytes  int64 // with nameOverheadBytes; each name may be in four events
+	indexSteps int64
 }
 
-func (s *executor) newRemovalQuota() removalQuota {
-	const rewritePart = 8 // an entry has up to three rounds besides its commands
-	return removalQuota{s, s.removed, max(int64(s.settings[maxRewrite]/rewritePart), minRoundBytes)}
+// newRemovalQuota returns one for a round that may take so much of the disk, or minRoundBytes.
+func (s *executor) newRemovalQuota(diskBytes int64) removalQuota {
+	q := removalQuota{s, s.removed, math.MaxInt64}
+	if s.mayUseDisk() {
+		q.maxDiskBytes = s.takenDiskBytes() + max(diskBytes, minRoundBytes)
+	}
+	return q
 }
+
+// removalDiskBytes is the part of the disk for one round. An entry has up to three of them besides its commands.
+func (s *executor) removalDiskBytes() int64 { return s.disk.WriteBytes / 8 }
 
 func (q removalQuota) isLeft() bool {
 	s := q.executor
-	if s.removed.indexSteps-q.before.indexSteps >= quotaSteps/2+2*s.quota.indexSteps { // it keeps up with the writes
+	switch {
+	case s.removed.indexSteps-q.before.indexSteps >= quotaSteps/2+2*s.quota.indexSteps: // it keeps up with the writes
+		return false
+	case q.maxDiskBytes < math.MaxInt64 && s.takenDiskBytes() >= q.maxDiskBytes:
 		return false
 	}
-	if !s.followsPlan() {
-		return true
-	}
-	return s.removed.nameBytes-q.before.nameBytes < s.settings.leastPlan().MaxRemovedBytes() && q.fieldsLeft() > 0
-}
-
-// fieldsLeft returns for how many more fields the disk has room.
-func (q removalQuota) fieldsLeft() int {
-	s := q.executor
-	if s.settings[maxRewrite] == 0 || !s.meters.writes.mayBeCold() {
-		return math.MaxInt
-	}
-	return int((q.maxRewrittenBytes - s.removed.rewrittenBytes + q.before.rewrittenBytes) / pageBytes)
+	return !s.followsPlan() || s.removed.nameBytes-q.before.nameBytes < s.settings.leastPlan().MaxRemovedBytes()
 }
 
 // expiryCutoff returns the log time up to which keys and fields have expired. With the setting import-mode
@@ -97,8 +94,8 @@ func (s *executor) expireFirst(entry []byte) {
 		s.expireDue(maxExpiredPerEntry)
 		return
 	}
-	quota, seeds := s.newRemovalQuota(), seeds{mix(s.entry.seed)}
-	quota.maxRewrittenBytes = minRoundBytes            // a leader adds more of these entries while they are slow
+	quota := s.newRemovalQuota(0) // a leader adds more of these entries while they are slow
+	seeds := seeds{mix(s.entry.seed)}
 	for range maxExpiredPerTick / maxExpiredPerEntry { // so the savepoints reuse their memory
 		s.expireWithin(quota, maxExpiredPerEntry)
 		s.expireSample(quota, &seeds)
@@ -109,7 +106,9 @@ func (s *executor) expireFirst(entry []byte) {
 }
 
 // expireDue removes up to most expired keys and fields of hashes, in the order of their expiry.
-func (s *executor) expireDue(most int) { s.expireWithin(s.newRemovalQuota(), most) }
+func (s *executor) expireDue(most int) {
+	s.expireWithin(s.newRemovalQuota(s.removalDiskBytes()), most)
+}
 
 func (s *executor) expireWithin(quota removalQuota, most int) {
 	if !s.canExpire() {
@@ -117,7 +116,7 @@ func (s *executor) expireWithin(quota removalQuota, most int) {
 	}
 	s.withoutLimits(func() {
 		for most > 0 && s.canExpire() && quota.isLeft() {
-			most -= s.expireSoonest(min(most, quota.fieldsLeft()))
+			most -= s.expireSoonest(min(most, maxExpiredPerEntry))
 			s.unindexRemoved()
 		}
 	})
@@ -192,10 +191,8 @@ func (s *executor) dropKey(db int, place keyspace.Place, key []byte, event strin
 	s.removeKey(db, place, key)
 }
 
-// emitRemoval emits the event of an expiry or eviction, with its propagated command. If a command has found the expired
-// key or field, the event counts for that command.
+// emitRemoval emits the event of an expiry or eviction, with its propagated command.
 func (s *executor) emitRemoval(propagated [][]byte, db int, event string, key []byte) {
-	s.meter.countEvent(wordBytes(propagated...) + s.changeBytes(key))
 	if s.isTooLongForEvent(key, propagated) {
 		s.observer.loseEvents()
 	}
@@ -229,7 +226,6 @@ func (s *executor) expireFields(
 	}
 	s.emitExpiredFields(db, r.Key, names)
 	s.removed.nameBytes += int64(len(r.Key) + bytesOf(names) + len(names)*nameOverheadBytes)
-	s.removed.rewrittenBytes += int64(len(names)) * min(r.ValueBytes(), pageBytes)
 	if r.Items.Len() == 0 {
 		s.emitRemoval(nil, db, "del", r.Key)
 		s.removeKey(db, place, r.Key)
@@ -271,7 +267,6 @@ func (e *edit) expireFieldsAmong(names [][]byte) {
 	}
 	if len(expired) > 0 {
 		s.emitExpiredFields(e.db, e.Key, expired)
-		e.countedBytes = s.meter.countedBytes(&e.Record)
 		e.Version = s.nextVersion()
 		e.store()
 	}
@@ -281,8 +276,8 @@ func (e *edit) expireFieldsAmong(names [][]byte) {
 // nextRemoval, for a backfill, for nextDrop, or for a waiting client that is due. ok is false if there is no such time.
 func (s *executor) NextExpiry() (ms int64, ok bool) {
 	ms, ok = s.nextRemoval()
-	if s.canBackfill() && (!ok || s.now < ms) {
-		ms, ok = s.now, true
+	if backfillMs, fills := s.nextBackfill(); fills && (!ok || backfillMs < ms) {
+		ms, ok = backfillMs, true
 	}
 	if dropMs, drops := s.nextDrop(); drops && (!ok || dropMs < ms) {
 		ms, ok = dropMs, true

@@ -71,9 +71,8 @@ func (s *Store) writeDatabase(w *rdb.Writer, db int, o RDBOptions) (err error) {
 	if s.space.Len(db) == 0 {
 		return nil
 	}
-	outer := s.meter
-	s.meter = unmetered()
-	s.meter.room = exportRoom(o.MakeRoom)
+	outer := s.room
+	s.room = exportRoom(o.MakeRoom)
 	var stopErr error
 	if o.Check != nil {
 		s.space.OnWait(func() {
@@ -84,7 +83,7 @@ func (s *Store) writeDatabase(w *rdb.Writer, db int, o RDBOptions) (err error) {
 		})
 	}
 	defer func() {
-		s.meter = outer
+		s.room = outer
 		s.space.OnWait(nil)
 		switch p := recover().(type) {
 		case nil, keyspace.Miss:
@@ -114,10 +113,10 @@ func (s *Store) writeDatabase(w *rdb.Writer, db int, o RDBOptions) (err error) {
 // exportRoom returns a room that only a long copy can end. Short ones are garbage at once.
 func exportRoom(makeRoom func(bytes int) bool) *room {
 	if makeRoom == nil {
-		return nil
+		return newRoom(nil, false)
 	}
 	r := newRoom(func(bytes int, _ bool) bool { return bytes < 2*askStepBytes || makeRoom(bytes) }, false)
-	r.beginAttempt(true)
+	r.begin(true)
 	return r
 }
 

@@ -118,8 +118,7 @@ func seedsOfCycles() []int {
 	return seeds
 }
 
-// Each replay of an entry needs its room on the disk again. So whatever a command repeats, it must end within the room
-// that a node keeps for it.
+// Whatever a command repeats, it and its undo must end within the room that the leader has given it.
 func TestNoCycleOfWritesFillsTheDisk(t *testing.T) {
 	slow.Nightly(t)
 	var cycles []writeCycle
@@ -158,7 +157,7 @@ func readsEach(consumer string) string {
 		"r('xreadgroup','group','g'," + consumer + ",'count',1,'streams',k,'>') "
 }
 
-// The count of a single command must cover all that it writes, in whatever order. No sweep helps it here.
+// A single command must end within its room, in whatever order it writes. No sweep helps it here.
 func TestNoCommandWithScatteredItemsFillsTheDisk(t *testing.T) {
 	slow.Nightly(t)
 	for _, test := range scatteredWrites {
@@ -173,10 +172,10 @@ func TestNoCommandWithScatteredItemsFillsTheDisk(t *testing.T) {
 			}
 			s.settings[maxPinned], disk.sweepBytes = 2<<20, 1<<40
 			reply := applyAlone(s, commandIn(0, words...))
-			if reply[0] == '-' && reply != "-"+resp.ErrNoRoomForRewrites+"\r\n" {
+			if reply[0] == '-' && reply != "-"+resp.ErrNoDiskOnLeader+"\r\n" {
 				t.Errorf("%s replies %q", line, reply)
 			}
-			if m := &s.meters.writes; disk.peakBytes > 2*m.maxRewrittenBytes+m.addedBytes {
+			if disk.peakBytes > 2*s.disk.WriteBytes+entryCopies*s.quota.entryBytes {
 				t.Errorf("%s takes %d KB of the disk after %s", line, disk.peakBytes>>10, test.fill)
 			}
 		}
@@ -195,7 +194,7 @@ func TestNoRemovalOfExpiredFieldsFillsTheDisk(t *testing.T) {
 			s.now += 10
 			key, item := fmt.Sprint("1+n%", cycle.keys), fmt.Sprintf("4+4*math.floor(n/%d)", cycle.keys)
 			reply := applyAlone(s, cycle.script(steps, "0", "3999", key, item))
-			if reply[0] != '-' || disk.peakBytes > 3*s.meters.writes.maxRewrittenBytes {
+			if reply[0] != '-' || disk.peakBytes > 3*s.disk.WriteBytes {
 				t.Errorf("%s on hashes of %d fields takes %d KB of the disk: %q", steps, items, disk.peakBytes>>10, reply)
 			}
 		}
@@ -228,13 +227,13 @@ func TestNoValueHidesItsChangesBehindAnotherOne(t *testing.T) {
 	} {
 		s, disk := onShortDisk(t, snapshotOf(s))
 		reply := applyAlone(s, evalOf(fmt.Sprintf("for n=1,%d do %s %s end", values, bring, changes)))
-		if reply[0] != '-' || disk.peakBytes > 2*s.meters.writes.maxRewrittenBytes {
+		if disk.peakBytes > 2*s.disk.WriteBytes {
 			t.Errorf("%s takes %d KB of the disk: %q", bring, disk.peakBytes>>10, reply)
 		}
 	}
 }
 
-// Each batch of entries changes the leaves of all groups. Idle groups and consumers must count nothing.
+// Each batch of entries changes the leaves of all groups, but a sweep frees the earlier versions.
 func TestAStreamWithManyGroupsIsTrimmedAndRestoredOnAShortDisk(t *testing.T) {
 	slow.Test(t)
 	const groups = "r('xadd',k,n,'f',1) if n==2e4 then for g=1,%d do r('xgroup','create',k,g,0) %s end end"
@@ -250,6 +249,7 @@ func TestAStreamWithManyGroupsIsTrimmedAndRestoredOnAShortDisk(t *testing.T) {
 			words = append(words, payloadOfKey(s, "k1"))
 		}
 		disk.sweepBytes = 500 << 10
+		s.useDisk(3 << 20)
 		if reply := applyAlone(s, commandIn(0, words...)); reply[0] == '-' || disk.peakBytes > 4<<20 {
 			t.Errorf("%s takes %d KB of the disk: %q", line, disk.peakBytes>>10, reply)
 		}
@@ -264,7 +264,7 @@ func TestNoDeliveryBetweenPendingEntriesFillsTheDisk(t *testing.T) {
 	s, disk := onShortDisk(t, cycle.snapshot())
 	s.settings[maxPinned] = 16 << 20
 	reply := applyAlone(s, commandsOf("XREADGROUP GROUP g c STREAMS k1 >")...)
-	if !strings.HasPrefix(reply, "*1\r\n") || disk.peakBytes > 2*s.meters.writes.maxRewrittenBytes {
+	if !strings.HasPrefix(reply, "*1\r\n") || disk.peakBytes > 2*s.disk.WriteBytes {
 		t.Errorf("the command takes %d KB of the disk: %.100q", disk.peakBytes>>10, reply)
 	}
 }
@@ -333,7 +333,7 @@ func (d *shortDisk) Append(b []byte) (Address, bool) {
 
 func (d *shortDisk) NeedsSweep(bytes int64) bool { return bytes >= d.sweepBytes }
 
-func (d *shortDisk) Sweep(from uint64, mark func(visit func(Address))) error {
+func (d *shortDisk) Sweep(from uint64, mark func(visit func(Address))) (int64, error) {
 	isNeeded := map[Address]bool{}
 	mark(func(a Address) { isNeeded[a] = true })
 	d.used = slices.DeleteFunc(d.used, func(a Address) bool {
@@ -352,23 +352,27 @@ func onShortDisk(t *testing.T, snapshot []byte) (*Store, *shortDisk) {
 }
 
 func withPoolOnShortDisk(t *testing.T, snapshot []byte, valueBytes int64) (*Store, *shortDisk) {
-	disk := &shortDisk{sweepBytes: 2 << 20}
+	disk := &shortDisk{sweepBytes: 3 << 18} // an eighth of the free space, of which a command gets a third
 	config := Config{Values: disk, Budget: Budget{PoolBytes: 1 + valueBytes, CommandBytes: 128 << 10}}
 	var s *Store
 	config.Budget.Pool = func(countedBytes, _ int64) int64 { // a measurement corrects the count
 		if s == nil {
 			return 1 + valueBytes
 		}
-		return valueBytes + countedBytes - s.space.BytesWithOverhead() + s.ColdBytes() + s.PinnedBytes()
+		return valueBytes + countedBytes - s.space.Bytes() + s.ColdBytes() + s.PinnedBytes()
 	}
 	s, err := Restore(bytes.NewReader(snapshot), config)
 	if err != nil {
 		t.Fatal(err)
 	}
 	disk.used, disk.usedBytes, disk.peakBytes = nil, 0, 0
-	s.settings[maxPinned], s.settings[maxRewrite], s.settings[scriptMaxSteps] = 2<<20, 2<<20, 5e6
+	s.settings[maxPinned], s.settings[scriptMaxSteps] = 2<<20, 5e6
+	s.useDisk(2 << 20)
 	return s, disk
 }
+
+// useDisk gives each entry so much room, as the leader does for a round.
+func (s *Store) useDisk(bytes int64) { s.disk = DiskRoom{WriteBytes: bytes, GrowthBytes: bytes} }
 
 func TestAScriptMayChangeASmallValueAgainAndAgain(t *testing.T) {
 	slow.Test(t)
@@ -399,138 +403,9 @@ func checkCycles(t *testing.T, cycles []writeCycle) {
 
 func checkCycle(t *testing.T, s *Store, disk *shortDisk, c *writeCycle) {
 	applyAlone(s, c.transaction())
-	m := &s.meters.writes
-	mostBytes := quotaBytes + 2*m.maxRewrittenBytes + min(m.addedBytes, s.scriptMemoryBytes()+s.MemoryBytes())
+	mostBytes := quotaBytes + 2*s.disk.WriteBytes + entryCopies*s.quota.entryBytes
 	if disk.peakBytes > mostBytes {
 		t.Errorf("%d MB are on the disk, %d MB may: %+v", disk.peakBytes>>20, mostBytes>>20, *c)
-	}
-}
-
-func TestGarbageHasALimitAlsoIfTheDataAreSmall(t *testing.T) {
-	slow.Test(t)
-	const fill = "r('set','s',('v'):rep(990)) r('set','m',('v'):rep(14000)) " +
-		"for i=1,3e3 do r('hset','h',i,('v'):rep(900/i)) end r('setrange','ballast',%d,1)"
-	for _, test := range []struct {
-		ballastBytes int
-		script       string
-		isRefused    bool
-	}{
-		{0, "for i=1,2e4 do r('setbit','s',1,i%2) end", true},
-		{0, "for i=1,2e4 do r('hexpire','h',99+i,'fields',1,1) end", true},
-		{0, "for i=1,2e4 do r('incr','n') end", false},
-		{0, "for i=1,2e5 do r('incr','n') end", true},
-		{0, "for i=1,2e3 do r('setbit','m',1,i%2) end", false},
-		{8 << 20, "r('del','ballast') for i=1,400 do r('set','m',r('get','m')) end", true},
-		{0, "for i=1,400 do r('set','m',r('get','m')) end", false},
-	} {
-		s := newest(Config{})
-		applyAlone(s, evalOf(fmt.Sprintf(fill, test.ballastBytes)))
-		s.settings[maxPinned], s.settings[maxRewrite] = smallestKeyBytes, 4<<20
-		want := "$-1\r\n"
-		if test.isRefused {
-			want = "-" + resp.ErrNoRoomForRewrites + "\r\n"
-		}
-		if reply := applyAlone(s, evalOf(test.script)); reply != want {
-			t.Errorf("%s: %q", test.script, reply)
-		}
-	}
-}
-
-// The data fit into the memory before and after the script. But the old and the new ones together do not.
-func TestOldAndNewDataOfAScriptShareTheDisk(t *testing.T) {
-	slow.Test(t)
-	const set = "for i=1,%d do r('set','%s'..i,('v'):rep(%d)) end "
-	for _, valueBytes := range []int{10_000, 1_000_000} {
-		for _, test := range []struct {
-			deletedMB, newMB, roomMB int
-			isRefused                bool
-		}{
-			{0, 10, 4, false},
-			{20, 14, 4, false},
-			{20, 24, 4, true},
-			{20, 24, 400, false},
-			{15, 25, 4, true}, // it is below the ceiling at its end
-		} {
-			s, keysPerMB := newest(Config{}), 1_000_000/valueBytes
-			applyAlone(s, evalOf(fmt.Sprintf(set, 20*keysPerMB, "old", valueBytes)))
-			s.settings[maxPinned], s.settings[maxMemoryOfNodes] = 56<<20, 30<<20
-			s.settings[maxRewrite] = uint64(test.roomMB) << 20
-			script := fmt.Sprintf("for i=1,%d do r('del','old'..i) end ", test.deletedMB*keysPerMB)
-			script += fmt.Sprintf(set, test.newMB*keysPerMB, "new", valueBytes)
-			reply := applyAlone(s, evalOf(script))
-			if isRefused := reply[0] == '-'; isRefused != test.isRefused {
-				t.Errorf("%+v with values of %d bytes: %q", test, valueBytes, reply)
-			}
-		}
-	}
-}
-
-func TestEachKindOfTransactionHoldsOnlyWhatTheDiskTakes(t *testing.T) {
-	for _, first := range []string{"GET k", "REDOUBT ONCE 1-1"} {
-		s := newest(Config{})
-		applyAlone(s, evalOf("for i=1,20 do r('set','old'..i,('v'):rep(1e6)) end"))
-		s.settings[maxPinned], s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = 56<<20, 30<<20, 4<<20
-		lines := []string{first}
-		for i := range 25 {
-			lines = append(lines, fmt.Sprint("BITOP NOT new", i, " old1"))
-		}
-		for i := range 20 {
-			lines = append(lines, fmt.Sprint("DEL old", i+1))
-		}
-		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commandsOf(lines...)}})
-		if reply != "-"+resp.ErrNoRoomForRewrites+"\r\n" {
-			t.Errorf("after %s: %.80q", first, reply)
-		}
-	}
-}
-
-func TestTheScriptsOfATransactionShareTheRoomForTheirUndo(t *testing.T) {
-	for _, valueBytes := range []int{10_000, 100_000} {
-		script := evalOf(fmt.Sprintf("for i=1,%d do r('bitop','not',i,'source') end", 1e6/valueBytes))
-		for scripts, isRefused := range map[int]bool{5: false, 50: true} {
-			s := newest(Config{})
-			applyAlone(s, commandIn(0, "SET", "source", strings.Repeat("v", valueBytes)))
-			s.settings[maxPinned], s.settings[maxRewrite] = smallestKeyBytes, 8<<20
-			reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{script}, scripts)}})
-			if reply[0] == '-' != isRefused {
-				t.Errorf("%d scripts with values of %d bytes: %.80q", scripts, valueBytes, reply)
-			}
-		}
-	}
-}
-
-func TestRemovalsBetweenLongItemsCountTheirLeaves(t *testing.T) {
-	s := newest(Config{})
-	applyAlone(s, evalOf("for i=1,1e5 do r('rpush','k','') end for i=1,4e3 do r('rpush','k',('v'):rep(900),1) end"))
-	s.settings[maxPinned] = smallestKeyBytes
-	applyAlone(s, commandIn(0, "LREM", "k", "0", "1"))
-	if counted := s.meters.writes.garbageBytes(); counted < 4e3*900 {
-		t.Errorf("%d bytes count", counted)
-	}
-}
-
-// A search at a random place of a value that is larger than the memory reads the disk. Otherwise a transaction within
-// the limit of steps could read for an hour.
-func TestStepsCoverRandomReadsOfALargeValue(t *testing.T) {
-	slow.Test(t)
-	const members = "local m={} for i=1,5000 do m[i]=(i*3)..('v'):rep(200) end "
-	for _, c := range []struct {
-		fill, script string
-		isRandom     bool
-	}{
-		{"r('zadd',k,n,v)", "r('zdiffstore','d',2,'k1','k1')", true},
-		{"r('hset',k,v,1)", members + "r('hmget','k1',unpack(m))", true},
-		{"r('hset',k,v..'x',1)", members + "r('hdel','k1',unpack(m))", true},
-		{"r('sadd',k,v)", members + "r('smismember','k1',unpack(m))", true},
-		{"r('sadd',k,v)", "r('sdiffstore','d','k1','k1') r('sintercard',2,'k1','k1')", false},
-	} {
-		cycle := writeCycle{keys: 1, items: 25_000, itemBytes: 200, fill: c.fill}
-		s, _ := onShortDisk(t, cycle.snapshot())
-		s.settings[scriptMaxSteps], s.settings[commandMaxSteps], s.settings[maxRewrite] = 1e6, 1e6, 0
-		reply := applyAlone(s, evalOf(c.script))
-		if isRefused := strings.Contains(reply, "too many") || strings.Contains(reply, "steps"); isRefused != c.isRandom {
-			t.Errorf("%s replies %.100q", c.script, reply)
-		}
 	}
 }
 
@@ -542,25 +417,27 @@ func TestNoTrimOfScatteredPendingEntriesFillsTheDisk(t *testing.T) {
 		"for j=1,10 do r('xclaim',k,g,c,0,65000+10*b+j,'force') end end end end"
 	cycle := writeCycle{keys: 1, items: 70_000, fill: groups}
 	s, disk := onShortDisk(t, cycle.snapshot())
-	s.settings[maxRewrite] = 1 << 20
+	s.useDisk(1 << 20)
 	if reply := applyAlone(s, commandsOf("XTRIM k1 MINID 64000 DELREF")...); reply[0] != '-' || disk.peakBytes > 2<<20 {
 		t.Errorf("the trim takes %d KB of the disk: %q", disk.peakBytes>>10, reply)
 	}
 }
 
-// Expired fields may be cold, and a command that looks at their times reads them.
-func TestStepsCoverTheReadsOfExpiredFields(t *testing.T) {
+// Cold values take time that no step counts. Expired fields may be cold too, and a look at their times reads them.
+func TestColdReadsMakeTheLeaderLookAtItsClock(t *testing.T) {
 	const fields, fieldBytes = 8000, 900
 	cycle := writeCycle{keys: 1, items: fields, itemBytes: fieldBytes, fill: "r('hsetex',k,'px',n>1 and 1 or 1e6,'fields',1,n,pad)"}
 	snapshot := cycle.snapshot()
 	for _, line := range []string{"EXISTS k1", "HLEN k1"} {
 		s, _ := onShortDisk(t, snapshot)
 		s.now += 10
-		disk := &readCounter{Values: s.config.Values}
+		disk, looks := &readCounter{Values: s.config.Values}, 0
 		s.space.UseValues(disk, s.config.Budget)
-		k, _ := runCounted(s, commandsOf(line)[0])
-		if disk.bytes == 0 || k.steps < disk.bytes/256 {
-			t.Errorf("%s reads %d KB in %d steps", line, disk.bytes>>10, k.steps)
+		s.space.BeginEntry()
+		s.OnPoll(func(bool) { looks++ })
+		_, reply := runCounted(s, transactionOf(30, line))
+		if disk.bytes == 0 || int64(looks) < max(1, disk.bytes>>23) {
+			t.Errorf("%s reads %d KB with %d looks: %.100q", line, disk.bytes>>10, looks, reply)
 		}
 	}
 }
@@ -606,7 +483,8 @@ func TestNoCycleOfWritesToHotDataFillsTheDisk(t *testing.T) {
 	}
 	for _, c := range cycles {
 		s, disk := withPoolOnShortDisk(t, c.snapshot(), poolBytes)
-		s.settings[maxPinned], s.settings[maxRewrite] = keyBytes, roomBytes
+		s.settings[maxPinned] = keyBytes
+		s.useDisk(roomBytes)
 		checkCycle(t, s, disk, &c)
 	}
 }

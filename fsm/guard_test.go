@@ -213,28 +213,28 @@ func TestWhichCommandsAreLarge(t *testing.T) {
 	queued := func(n int, c Command) Command {
 		return Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{c}, n)}}
 	}
-	ofNode := changes(5000)
+	ofNode := changes(50_000)
 	ofNode.User = acl.Node
 	once := commandIn(0, "REDOUBT", "ONCE", "1000-1")
-	once.Args = append(once.Args, changes(5000).Args...)
+	once.Args = append(once.Args, changes(50_000).Args...)
 	for name, test := range map[string]struct {
 		command Command
 		isLarge bool
 	}{
-		"a thousand changes of cold items": {changes(1000), false},
-		"five thousand of them":            {changes(5000), true},
-		"the same with an id":              {once, true},
-		"the same from the node itself":    {ofNode, false},
-		"the same in a transaction":        {queued(5000, commandIn(0, "HSET", "h", "1", "x")), true},
-		"the same in many scripts":         {queued(50, changes(100)), true},
-		"a script that catches errors":     {evalOf("for i = 1, 5000 do pcall(redis.pcall, 'hset', 'h', i, 'x') end"), true},
-		"many changes of one small key":    {evalOf("for i = 1, 300000 do r('incr', 'n') end"), true},
-		"many copies":                      {evalOf("r('setrange', 's', 1e6, 'x') for i = 1, 20 do r('bitop', 'not', 't', 's') end"), true},
-		"a long reply":                     {Command{Proto: 2, Exec: &Exec{Commands: append(slices.Repeat(commandsOf("HGET h 1"), 5000), changes(1))}}, true},
-		"a long value":                     {commandIn(0, "SET", "k", strings.Repeat("v", 9<<20)), false},
-		"a long computation":               {evalOf("for i = 1, 1e7 do end r('incr', 'n')"), false},
-		"the deletion of a large value":    {commandIn(0, "DEL", "h"), false},
-		"the deletion of all data":         {commandIn(0, "FLUSHALL"), false},
+		"a thousand changes of items":   {changes(1000), false},
+		"fifty thousand of them":        {changes(50_000), true},
+		"the same with an id":           {once, true},
+		"the same from the node itself": {ofNode, false},
+		"the same in a transaction":     {queued(50_000, commandIn(0, "HSET", "h", "1", strings.Repeat("x", 300))), true},
+		"the same in many scripts":      {queued(500, changes(100)), true},
+		"a script that catches errors":  {evalOf("for i = 1, 50000 do pcall(redis.pcall, 'hset', 'h', i, 'x') end"), true},
+		"many changes of one small key": {evalOf("for i = 1, 300000 do r('incr', 'n') end"), true},
+		"many copies":                   {evalOf("r('setrange', 's', 1e6, 'x') for i = 1, 20 do r('bitop', 'not', 't', 's') end"), true},
+		"a long reply":                  {Command{Proto: 2, Exec: &Exec{Commands: append(slices.Repeat(commandsOf("HGET h 1"), 5000), changes(1))}}, true},
+		"a long value":                  {commandIn(0, "SET", "k", strings.Repeat("v", 9<<20)), false},
+		"a long computation":            {evalOf("for i = 1, 1e7 do end r('incr', 'n')"), false},
+		"the deletion of a large value": {commandIn(0, "DEL", "h"), false},
+		"the deletion of all data":      {commandIn(0, "FLUSHALL"), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

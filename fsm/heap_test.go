@@ -58,12 +58,12 @@ func checkKept(t *testing.T, name string, s *Store, c *Command) {
 	s.collectEvents()
 	baseBytes := liveBytes()
 	s.save(&savepoint{})
-	_, reply := runCounted(s, *c)
-	m := &s.meters.writes
-	if c.Exec != nil && reply[0] != '-' && int64(len(reply)) > m.repliedBytes+replyHeadBytes {
-		t.Errorf("%s: the reply has %d bytes, and counts %d", name, len(reply), m.repliedBytes)
+	counts, reply := runCounted(s, *c)
+	repliedBytes := s.meters.writes.replied() + s.limits.replyBytes
+	if c.Exec != nil && reply[0] != '-' && int64(len(reply)) > repliedBytes+replyHeadBytes {
+		t.Errorf("%s: the reply has %d bytes, and counts %d", name, len(reply), repliedBytes)
 	}
-	countedBytes := m.memoryBytes() + s.space.Bytes() + s.keptBytes() + s.compiler.memoryBytes + s.compiler.libraryBytes
+	countedBytes := counts.bytes + s.space.Bytes() + s.keptBytes() + s.compiler.memoryBytes + s.compiler.libraryBytes
 	if grownBytes := liveBytes() - baseBytes; grownBytes > 2*countedBytes+2*slackBytes {
 		t.Errorf("%s: the heap grows by %d KB, and %d KB count", name, grownBytes>>10, countedBytes>>10)
 	}
@@ -201,15 +201,15 @@ func TestAServedClientCountsItsUndo(t *testing.T) {
 
 func TestScriptsThatDisplaceEachOtherCount(t *testing.T) {
 	s := smallestStore()
-	s.settings[scriptMaxSteps] = 1e6
+	s.settings[scriptMaxSteps], s.settings[commandMaxSteps] = 1e6, 2e6
 	var lines []string
-	for i := range 4 {
+	for i := range 16 {
 		body := fmt.Sprint("--", strings.Repeat("x", 70_000), i)
 		applyAlone(s, commandIn(0, "SCRIPT", "LOAD", body))
 		lines = append(lines, fmt.Sprintf("EVALSHA %s 0", scriptID([]byte(body))))
 	}
-	for scripts, isEnded := range map[int]bool{2: false, 4: true} {
-		if reply := applyAlone(s, transactionOf(100, lines[:scripts]...)); strings.Contains(reply, "too many") != isEnded {
+	for scripts, isEnded := range map[int]bool{2: false, 16: true} {
+		if reply := applyAlone(s, transactionOf(100, lines[:scripts]...)); isOutOfSteps(reply) != isEnded {
 			t.Errorf("%d scripts: the reply is %.100q", scripts, reply)
 		}
 	}
@@ -308,39 +308,6 @@ func TestAScriptOverItsLimitUndoesItsTransaction(t *testing.T) {
 	}
 }
 
-func TestTheDeletionOfAChangedStringMakesNoRoomInItsCommand(t *testing.T) {
-	const build = "for k=1,2000 do r('setrange',k,1e6,1) end return 1"
-	for change, isRefused := range map[string]bool{"": false, "r('append',k,1)": true} {
-		s := newest(Config{})
-		s.settings[scriptMaxMemory] = 4 << 30
-		applyAlone(s, evalOf(build))
-		s.settings[maxPinned], s.settings[scriptMaxMemory] = uint64(s.PinnedBytes()), 1<<20
-		if k := measure(s, evalOf("for k=1,2000 do "+change+" r('del',k) end "+build)); k.isError != isRefused {
-			t.Errorf("%q: refused is %v", change, k.isError)
-		}
-	}
-}
-
-func TestADeletionGivesItsTransactionNoMemory(t *testing.T) {
-	slow.Test(t)
-	filled := newest(Config{})
-	applyAlone(filled, evalOf("for i=1,600 do r('sadd','s',('m'):rep(33000)..i) r('rpush','l',('v'):rep(10000)) end"))
-	filled.settings[maxPinned] = uint64(filled.PinnedBytes())
-	filled.settings[scriptMaxMemory] = uint64(1<<64 + automatic)
-	for _, line := range []string{"LRANGE l 0 -1", "EVAL return#('x'):rep(4e6) 0"} {
-		s := fork(filled)
-		for _, first := range []string{"SCARD s", "SADD s x"} {
-			if !measure(s, transactionOf(1, first, "DEL s", line)).isError {
-				t.Errorf("%s after %s is not refused", line, first)
-			}
-		}
-		applyAlone(s, commandIn(0, "DEL", "s"))
-		if measure(s, transactionOf(1, "DEL s", line)).isError {
-			t.Errorf("%s is refused after an earlier deletion", line)
-		}
-	}
-}
-
 func TestATemporaryCollectionGivesItsRoomBack(t *testing.T) {
 	s := smallestStore()
 	applyAlone(s, evalOf("for i=1,10 do r('sadd',0,('m'):rep(33000)..i) end"))
@@ -349,73 +316,10 @@ func TestATemporaryCollectionGivesItsRoomBack(t *testing.T) {
 	}
 }
 
-func TestCostlySearchesCountIfTheyMayBeCold(t *testing.T) {
-	for line, fill := range map[string]string{
-		"SISMEMBER k 1": "for i=1,64 do r('sadd','k',('m'):rep(1000)..i) end",
-		"ZSCORE k 1":    "for i=1,64 do r('zadd','k',0,('m'):rep(900)..i) end",
-		"EXPIRE k 100":  "r('setrange','k',1e8,1)",
-
-		"EVAL repeat--[[]]until(redis.call('append','k',1)%500==0) 0": "r('setrange','k',15e3,1)",
-	} {
-		s, c := newest(Config{}), commandsOf(line)[0]
-		applyAlone(s, evalOf(fill+" r('setrange','ballast',1e7,1)"))
-		s.settings[maxPinned] = 1 << 30
-		hot := measure(s, c)
-		s.settings[maxPinned] = smallestKeyBytes
-		if cold := measure(s, c); cold.steps < 3*hot.steps {
-			t.Errorf("%s takes %d steps, and %d in memory", line, cold.steps, hot.steps)
-		}
-	}
-}
-
-func TestTheDeletionOfAChangedCollectionMakesNoRoomInItsCommand(t *testing.T) {
-	const build = "for i=1,10 do r('sadd',0,('m'):rep(33000)..i) end for k=1,20 do r('sunionstore',k,0) end return 1"
-	const smallKeys = "r('hsetex',0,'ex',99,'fields',1,1,1) for k=1,12000 do r('copy',0,k) end return 1"
-	for _, refill := range []string{build, smallKeys} {
-		for change, isRefused := range map[string]bool{"": false, "r('sadd',k,1)": true} {
-			s := newest(Config{})
-			applyAlone(s, evalOf(build))
-			s.settings[maxPinned] = 8 << 20
-			k := measure(s, evalOf("for k=0,20 do "+change+" r('del',k) end "+refill))
-			if k.isError != isRefused {
-				t.Errorf("%q before %q: refused is %v", change, refill, k.isError)
-			}
-		}
-	}
-}
-
-// The undo restores the members while the new keys are still there.
-func TestATrimMakesNoRoomInItsCommand(t *testing.T) {
-	const refill = " for k=1,200 do r('sunionstore',k,'s') end return 1"
-	for trim, isRefused := range map[string]bool{
-		"r('del','z')": false, "r('zremrangebyrank','z',0,-2)": true, "r('zremrangebyrank','z',0,-1)": true,
-		"r('rename','z','y') r('del','y')": true, "r('move','z',1) r('select',1) r('del','z') r('select',0)": true,
-		"r('rename','z','y') r('rename','y','z') r('del','z') return 1 --": false,
-		"r('expire','z',99) r('flushdb') return 1 --":                      true, "r('flushdb') return 1 --": false,
-	} {
-		s := newest(Config{})
-		applyAlone(s, evalOf("local m=('m'):rep(33000) r('sadd','s',m) for i=1,200 do r('zadd','z',i,m..i) end"))
-		s.settings[maxPinned] = 8 << 20
-		if k := measure(s, evalOf(trim+refill)); k.isError != isRefused {
-			t.Errorf("%s: refused is %v", trim, k.isError)
-		}
-	}
-}
-
-func TestALookupCountsTheItemsThatItMayDecode(t *testing.T) {
-	s := newest(Config{})
-	applyAlone(s, evalOf("for i=1,800 do r('rpush','k','') end r('set','ballast',('v'):rep(1e6))"))
-	s.settings[maxPinned] = 1 << 20
-	for _, c := range commandsOf("LLEN k", "LPOP k 0") {
-		if k := measure(s, c); k.steps < 200 {
-			t.Errorf("%s takes %d steps", c.Args, k.steps)
-		}
-	}
-}
-
 func TestScriptsAndStoredRepliesFitOnAShortDisk(t *testing.T) {
 	s, text := newest(Config{}), strings.Repeat("v", 50_000)
-	s.settings[maxPinned], s.settings[maxRewrite] = 1<<30, 20<<20
+	s.settings[maxPinned] = 1 << 30
+	s.useDisk(20 << 20)
 	applyAlone(s, commandIn(0, "SET", "k", text))
 	for i := range 400 {
 		applyAlone(s, evalOf(fmt.Sprint("--", i, text)))
@@ -430,18 +334,10 @@ func TestScriptsAndStoredRepliesFitOnAShortDisk(t *testing.T) {
 func TestAllThatCommandsLeaveBehindFitsOnTheSmallestVolume(t *testing.T) {
 	const dataBytes = 18 << 20
 	s := newest(Config{})
-	s.settings[maxPinned], s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = 1<<30, dataBytes, 1<<20
+	s.settings[maxPinned], s.settings[maxMemoryOfNodes] = 1<<30, dataBytes
+	s.useDisk(1 << 20)
 	if bytes := s.waitersBound() + s.requestsBound() + s.codeBound() + s.usersBound(); bytes > dataBytes/4 {
 		t.Errorf("a snapshot may have %d KB besides the keys", bytes>>10)
-	}
-}
-
-func TestGrowthThatTheDiskForbidsTakesNoRoomFromWaiters(t *testing.T) {
-	s := newest(Config{})
-	s.settings[maxPinned], s.settings[maxMemoryOfNodes] = 1<<30, 2400<<20
-	s.settings[maxRewrite], s.settings[maxOnDisk] = 1000<<20, 1400<<20
-	if bytes := s.waitersBound(); bytes < 50<<20 {
-		t.Errorf("blocked clients have %d MB", bytes>>20)
 	}
 }
 
@@ -692,26 +588,6 @@ func TestAWaiterGetsALongElementWhoseUndoDoesNotFit(t *testing.T) {
 	}
 }
 
-func TestAReturnedMemberBuildsNoIndexBeyondTheLimitOfKeys(t *testing.T) {
-	for memberBytes, want := range map[int]string{100: ":65\r\n", 15_000: ":64\r\n", 200_000: ":64\r\n"} {
-		s, pop := storeWithKeyLimit(newest(Config{}), 16<<20, 0), commandIn(0, "BZPOPMIN", "q", "0")
-		for i := range 64 {
-			applyAlone(s, commandIn(0, "ZADD", "long", "2", fmt.Sprint(i, strings.Repeat("x", memberBytes))))
-		}
-		pop.Waiting = &Waiting{}
-		applyAlone(s, pop)
-		gone := Command{Gone: &Gone{Since: s.Index()}}
-		applyAlone(s, commandsOf("ZADD q 1 job", "RENAME long q")...)
-		if memberBytes < 200_000 { // these members are not pinned, but the disk is short
-			s.settings[maxRewrite] = 500_000
-		}
-		applyAlone(s, gone)
-		if got := applyAlone(s, commandsOf("ZCARD q")...); got != want || s.PinnedBytes() > 20<<20 {
-			t.Errorf("members of %d bytes: %q, with %d MB of keys", memberBytes, got, s.PinnedBytes()>>20)
-		}
-	}
-}
-
 func spanBytes() int64 {
 	var stats runtime.MemStats
 	runtime.GC()
@@ -766,7 +642,7 @@ type measuringFeed struct {
 
 func (f measuringFeed) Changed(*Change) { f.measure() }
 
-// Only a node with a listener describes the changes. That must take no more memory than all nodes have counted.
+// The description of the changes must ask for its memory too.
 func TestEventsOfManyShortPartsTakeWhatTheyCount(t *testing.T) {
 	slow.Test(t)
 	needsValuesInPages(t)
@@ -796,7 +672,7 @@ func TestEventsOfManyShortPartsTakeWhatTheyCount(t *testing.T) {
 		baseBytes := liveBytes()
 		peakBytes = baseBytes
 		reply := applyAlone(s, commandsOf(c.line)...)
-		countedBytes := s.meters.writes.memoryBytes()
+		countedBytes := s.room.takenBytes
 		if grownBytes := peakBytes - baseBytes; reply[0] == '-' || grownBytes > 2*countedBytes+slackBytes {
 			t.Errorf("%s after %s: the heap grows by %d KB, and %d KB count: %q", c.line, c.each, grownBytes>>10, countedBytes>>10, reply)
 		}
@@ -842,13 +718,9 @@ func TestThePayloadOfAStreamFitsIntoWhatWasCounted(t *testing.T) {
 		s.settings[maxPinned] = 400 << 20
 		applyAlone(s, evalOf(fmt.Sprintf(fill, c.fields, c.fieldBytes, c.entries)))
 		payloadBytes := int64(len(payloadOfKey(s, "s")))
-		runCounted(s, commandIn(0, "DUMP", "s"))
-		if bytes := s.meters.writes.commandBytes; bytes < payloadBytes {
+		counts, _ := runCounted(s, commandIn(0, "DUMP", "s"))
+		if bytes := counts.bytes; bytes < payloadBytes {
 			t.Errorf("%+v: the payload has %d KB, and counts %d", c, payloadBytes>>10, bytes>>10)
-		}
-		applyAlone(s, commandsOf("COPY s t DB 1")...)
-		if bytes := s.meters.writes.events.emittedBytes; bytes < payloadBytes {
-			t.Errorf("%+v: the report has %d KB, and counts %d", c, payloadBytes>>10, bytes>>10)
 		}
 	}
 }
@@ -884,92 +756,7 @@ func TestAFlushFreesTheCompiledScripts(t *testing.T) {
 	}
 }
 
-func TestCodeThatATransactionHasCompiledCountsForIt(t *testing.T) {
-	s := storeWithKeyLimit(newest(Config{}), 48<<20, 0)
-	s.Apply(s.Index()+1, MaxMemoryEntry(4<<30), nil)
-	messages := slices.Repeat([]Command{commandIn(0, "PUBLISH", "c", strings.Repeat("x", 1<<20))}, 50)
-	for _, tt := range []struct {
-		scripts, statements int
-		fits                bool
-	}{{1, 1200, true}, {40, 1200, false}, {40, 1200, false}, {1, 1200, true}, {1, 50_000, false}} { // what the node has compiled before changes nothing
-		var commands []Command
-		for i := range tt.scripts {
-			text := fmt.Sprint("local a,b=1,2 ", strings.Repeat("a=a+b+b+b+b+b+b+b+b ", tt.statements), "return ", i)
-			commands = append(commands, commandIn(0, "EVAL", text, "0"))
-		}
-		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: append(commands, messages...)}})
-		if fits := reply[0] != '-'; fits != tt.fits {
-			t.Errorf("%+v: %.80q", tt, reply)
-		}
-	}
-}
-
-func TestVariablesAndMessagesOfAScriptShareItsMemory(t *testing.T) {
-	const (
-		variables = "local t={} for i=1,300 do t[i]=('x'):rep(32768)..i end "
-		messages  = "for i=1,200 do redis.call('PUBLISH','c',ARGV[1]) end "
-	)
-	s := storeWithKeyLimit(newest(Config{}), 48<<20, 0)
-	s.Apply(s.Index()+1, MaxMemoryEntry(4<<30), nil)
-	earlier := slices.Repeat([]Command{commandIn(0, "PUBLISH", "c", strings.Repeat("x", 1<<20))}, 22)
-	for text, fits := range map[string]bool{
-		variables: true, messages: true, variables + messages: false, messages + variables: false,
-	} {
-		script := commandIn(0, "EVAL", text+"return 7", "0", strings.Repeat("x", 64<<10))
-		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: append(earlier, script)}})
-		if strings.HasSuffix(reply, ":7\r\n") != fits {
-			t.Errorf("%s: %q", text, reply[max(0, len(reply)-80):])
-		}
-	}
-}
-
-func TestTheCommandsOfATransactionTakeMemoryFromItsWork(t *testing.T) {
-	slow.Test(t)
-	s := storeWithKeyLimit(newest(Config{}), 48<<20, 0)
-	most := int(s.plan().MaxQueuedCommands())
-	for _, tt := range []struct {
-		commands, messagesMB int
-		fits                 bool
-	}{{most / 2, 0, true}, {0, 40, true}, {most / 2, 20, true}, {most / 2, 40, false}, {0, 40, true}} {
-		commands := slices.Repeat(commandsOf("DBSIZE"), tt.commands)
-		for range tt.messagesMB {
-			commands = append(commands, commandIn(0, "PUBLISH", "c", strings.Repeat("x", 1<<20)))
-		}
-		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: append(commands, commandsOf("SET k v")...)}})
-		if fits := reply[0] != '-'; fits != tt.fits {
-			t.Errorf("%+v: %.60q", tt, reply)
-		}
-	}
-}
-
-func TestAScriptAtTheBeginningOfALongTransactionGetsLess(t *testing.T) {
-	s := storeWithKeyLimit(newest(Config{}), 48<<20, 0)
-	script := commandIn(0, "EVAL", "local t={} for i=1,400 do t[i]=('x'):rep(32768)..i end return #t", "0")
-	for queued, fits := range map[int]bool{1000: true, int(s.plan().MaxQueuedCommands()) * 3 / 4: false} {
-		commands := append([]Command{script}, slices.Repeat(commandsOf("DBSIZE"), queued)...)
-		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}})
-		if strings.Contains(reply, ":400\r\n") != fits {
-			t.Errorf("before %d commands: %.80q", queued, reply)
-		}
-	}
-}
-
-func TestAScriptGetsOnlyTheMemoryThatItsTransactionLeaves(t *testing.T) {
-	s := storeWithKeyLimit(newest(Config{}), 48<<20, 0)
-	publish := commandIn(0, "PUBLISH", "c", strings.Repeat("x", 1<<20))
-	script := commandIn(0, "EVAL", "local t={} for i=1,400 do t[i]=('x'):rep(32768)..i end return #t", "0")
-	for _, tt := range []struct {
-		messages int
-		fits     bool
-	}{{0, true}, {10, true}, {40, false}, {50, false}} {
-		s.Apply(s.Index()+1, MaxMemoryEntry(4<<30), nil)
-		commands := slices.Repeat([]Command{publish}, tt.messages)
-		if reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}}); reply[0] == '-' {
-			t.Fatalf("%d messages alone: %.60q", tt.messages, reply)
-		}
-		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: append(commands, script)}})
-		if strings.HasSuffix(reply, ":400\r\n") != tt.fits {
-			t.Errorf("after %d messages: %q", tt.messages, reply[max(0, len(reply)-80):])
-		}
-	}
+// isOutOfSteps reports whether a reply has the error of command-max-steps, or of a script that has got only the rest.
+func isOutOfSteps(reply string) bool {
+	return strings.Contains(reply, resp.ErrTooManySteps) || strings.Contains(reply, "too many instructions")
 }

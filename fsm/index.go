@@ -23,9 +23,8 @@ func (s *state) indexDB() int { return s.databases() }
 // indexEngine implements index.Engine.
 type indexEngine struct {
 	typeContext
-	store     index.Store
-	ownCall   call  // for work that is no search command
-	keptBytes int64 // the sum of all calls of Keep
+	store   index.Store
+	ownCall call // for work that is no search command
 }
 
 // openIndexes returns the Store for work without a reply. It is valid until the next call.
@@ -45,29 +44,20 @@ func (e *indexEngine) open(c *call) *index.Store {
 // Allocate asks for room also if no limit applies, as in a deletion or an expiry.
 func (e *indexEngine) Allocate(bytes int) {
 	s := e.call.store
-	if !s.meter.isOn || s.meter.onlyCounts {
+	if !s.meter.isOn {
 		s.room.take(bytes)
 	}
 	e.typeContext.Allocate(bytes)
-}
-
-func (e *indexEngine) Keep(bytes int) {
-	e.keptBytes += int64(bytes)
-	e.allocate(bytes)
-}
-
-func (e *indexEngine) Temporarily(work func()) {
-	m := e.call.store.meter
-	commandBytes, freeBytes, heldBytes := m.commandBytes, m.freeBytes, m.heldBytes-e.keptBytes
-	work()
-	m.commandBytes, m.freeBytes, m.heldBytes = commandBytes, freeBytes, heldBytes+e.keptBytes
 }
 
 func (e *indexEngine) Attempt(leftSteps *int64, work func()) (ok bool) {
 	s := e.call.store
 	m := s.newMeter()
 	m.steps = *leftSteps
+	outer, takenBytes := s.guard, s.room.takenBytes // its memory is garbage afterwards
+	s.guard.mayRefuse, s.guard.mayGrow = true, true
 	ok = s.metered(&m, work) == ""
+	s.guard, s.room.takenBytes = outer, takenBytes
 	steps := *leftSteps - max(m.steps, 0)
 	*leftSteps -= steps
 	s.removed.indexSteps += steps
@@ -101,7 +91,7 @@ func (s *executor) noteChange(db int, key []byte) {
 	}
 	for range s.indexes.Covering(key) {
 		s.meter.MakeRoom(len(key))
-		s.changedKeys = append(withRoomFor(s.changedKeys, 1, s.meter.room), slices.Clone(key))
+		s.changedKeys = append(withRoomFor(s.changedKeys, 1, s.room), slices.Clone(key))
 		return
 	}
 }
@@ -151,16 +141,14 @@ func (s *executor) allowanceOfKey() *index.Allowance {
 
 // updateIndex returns the result of index.Store.Update. With an allowance, the update is forced.
 func (s *executor) updateIndex(d *schema.Definition, key []byte, allowance *index.Allowance) (terms int) {
-	store, m, dataBytes := s.openIndexes(), s.meter, s.space.Bytes()
+	store, m := s.openIndexes(), s.meter
 	if allowance == nil {
-		store.Temporarily(func() { terms = store.Update(d, key) })
-	} else {
-		defer func(before bool) { m.onlyCounts = before }(m.onlyCounts)
-		m.onlyCounts = true
-		store.Temporarily(func() { terms = store.UpdateForced(d, key, allowance) })
-		s.indexes = store.Catalog
+		return store.Update(d, key)
 	}
-	m.freeBytes -= max(0, s.space.Bytes()-dataBytes)
+	defer func(before bool) { m.onlyCounts = before }(m.onlyCounts)
+	m.onlyCounts = true
+	terms = store.UpdateForced(d, key, allowance)
+	s.indexes = store.Catalog
 	return terms
 }
 
@@ -185,8 +173,18 @@ func (s *executor) rebuildIndexes() {
 func (s *executor) canBackfill() bool { return len(s.indexes.Backfills()) > 0 && s.hasRoomForIndexes() }
 
 func (s *executor) hasRoomForIndexes() bool {
-	hasDiskRoom := s.MaxOnDiskBytes() == 0 || s.space.Bytes() < s.MaxOnDiskBytes()
+	hasDiskRoom := s.disk.WriteBytes == 0 || s.space.Bytes()-s.quota.dataBytes < s.disk.GrowthBytes
 	return hasDiskRoom && !s.IsFieldExpiryPaused() && !s.MemoryIsFull()
+}
+
+// nextBackfill returns the log time at which an entry should advance the backfills. Only an entry learns that a short
+// disk has room again.
+func (s *executor) nextBackfill() (ms int64, ok bool) {
+	const shortDiskMs = 1000
+	if s.canBackfill() {
+		return s.now, true
+	}
+	return s.now + shortDiskMs, len(s.indexes.Backfills()) > 0 && !s.IsFieldExpiryPaused() && !s.MemoryIsFull()
 }
 
 // backfill indexes keys for about maxSteps.
@@ -229,11 +227,16 @@ func (s *executor) backfillSome(b index.Backfill, maxSteps int64) (steps int64) 
 
 // backfillKey has the limits of a command. A document that passes them stays unindexed.
 func (s *executor) backfillKey(d *schema.Definition, key []byte) (steps int64) {
-	const maxSteps = 20_000_000 // about two seconds; the clock of the leader ends no backfill
+	const maxSteps = 20_000_000 // about two seconds
 	m := s.newMeter()
 	m.steps = min(m.steps, maxSteps)
 	before := m.progress()
-	errText := s.retryForRoom(&m, &Command{}, &seeds{}, func() { s.updateIndex(d, key, nil) })
+	errText := s.guarded(&m, true, func() {
+		s.updateIndex(d, key, nil)
+		if s.isInRound {
+			s.reserveEntry(0)
+		}
+	})
 	if errText != "" {
 		s.withoutLimits(func() { s.openIndexes().Skip(d, key) })
 	}

@@ -49,9 +49,7 @@ func TestIndexEqualsScan(t *testing.T) {
 	seed := cmp.Or(*compatSeed, rand.Uint64())
 	t.Logf("replay with -compat.seed=%d", seed)
 	w := &indexWorld{T: t, rng: rand.New(rand.NewPCG(seed, 0)), nowMs: 1000, keys: 30}
-	luck := rand.New(rand.NewPCG(seed, 1))
-	isShort := Config{MakeRoom: func(*Requester, int, bool) bool { return luck.IntN(200) > 0 }} // so it repeats commands
-	w.warm, w.cold = newest(Config{}), newest(withColdValues(isShort))
+	w.warm, w.cold = newest(Config{}), newest(withColdValues(Config{}))
 	w.effects = checkEffectsOf(t, newest(Config{}))
 	for i := range cmp.Or(*indexEntries, runsOf(4000)) {
 		if i%1000 == 0 {
@@ -64,7 +62,7 @@ func TestIndexEqualsScan(t *testing.T) {
 		if i%200 == 199 {
 			checkStore(t, w.warm)
 			checkStore(t, w.cold)
-			w.cold.config = withColdValues(isShort) // the old disk frees nothing
+			w.cold.config = withColdValues(Config{}) // the old disk frees nothing
 			w.cold = restored(t, w.cold)
 		}
 	}
@@ -80,6 +78,7 @@ func (w *indexWorld) apply(batch ...Command) string {
 		replies[i] = string(s.ApplyBatch(s.Index()+1, entryOf(w.nowMs, seed, batch...), batch, nil).Replies)
 	}
 	hasSameCounts := w.warm.quota.steps == w.cold.quota.steps && w.warm.quota.indexSteps == w.cold.quota.indexSteps
+	hasSameCounts = hasSameCounts || slices.ContainsFunc(batch, func(c Command) bool { return c.RunsScripts() }) // one may compile
 	if replies[0] != replies[1] || w.warm.Hash() != w.cold.Hash() || !hasSameCounts {
 		w.Fatalf("warm and cold differ: %.300q, %.300q", replies[0], replies[1])
 	}
@@ -433,7 +432,10 @@ func TestADocumentBeyondTheLimitsIsFoundWithoutTheIndex(t *testing.T) {
 		"a backfill": {commandIn(0, "HSET", "h", "t", text.String()), createIndex("i", "hashes")},
 	} {
 		s := storeWithHeap(Config{}, 100, 0)
-		for _, c := range commands {
+		for i, c := range commands {
+			if i == len(commands)-1 {
+				s.withFullHeap()
+			}
 			if reply := applyAlone(s, c); reply[0] == '-' {
 				t.Fatalf("%s: %s", name, reply)
 			}
@@ -441,7 +443,7 @@ func TestADocumentBeyondTheLimitsIsFoundWithoutTheIndex(t *testing.T) {
 		if documentsOf(s) != 0 || countOf(t, s, "w499999") != 1 {
 			t.Errorf("%s: the document is indexed, or is not found", name)
 		}
-		if reply := applyAlone(s, commandIn(0, "HSET", "h", "g", "a")); !strings.Contains(reply, resp.ErrTooMuchMemory) {
+		if reply := applyAlone(s, commandIn(0, "HSET", "h", "g", "a")); !strings.Contains(reply, resp.ErrNoMemoryOnLeader) {
 			t.Errorf("%s: a write replies %q", name, reply)
 		}
 		applyAlone(s, commandIn(0, "HSET", "h", "t", "short"))

@@ -8,9 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/fsm/keyspace"
 	"redoubt/internal/slow"
-	"redoubt/resp"
 )
 
 var keyCycleSeeds = flag.Int("key-cycle-seeds", 400, "seeds of TestNoCycleOfKeysFillsTheDisk; a tenth with -short")
@@ -109,7 +107,8 @@ func TestNoCycleOfKeysFillsTheDisk(t *testing.T) {
 	for _, c := range cycles {
 		for keyBytes, valueBytes := range map[uint64]int64{2 << 20: 0, 8 << 20: 5 << 20} {
 			s, disk := withPoolOnShortDisk(t, c.snapshot(), valueBytes)
-			s.settings[maxPinned], s.settings[maxRewrite] = keyBytes, roomBytes
+			s.settings[maxPinned] = keyBytes
+			s.useDisk(roomBytes)
 			reply := applyAlone(s, c.transaction())
 			if disk.peakBytes > quotaBytes+2*roomBytes+s.MemoryBytes() {
 				t.Errorf("%d MB are on the disk, with %d MB for values: %+v: %.30q", disk.peakBytes>>20, valueBytes>>20, c, reply)
@@ -118,39 +117,7 @@ func TestNoCycleOfKeysFillsTheDisk(t *testing.T) {
 	}
 }
 
-// The changed values cannot leave the memory any more when the keys need it.
-func TestValuesThatATransactionKeepsHotTakeTheRoomOfKeys(t *testing.T) {
-	slow.Test(t)
-	const keyBytes = 48 << 20
-	for _, test := range []struct {
-		first     string
-		pinnedMB  int
-		isRefused bool
-	}{
-		{"return 1", 45, false},
-		{"r('setrange','old1',0,1)", 45, false},
-		{"for i=1,28 do for at=0,1e6-1,16384 do r('setrange','old'..i,at,1) end end", 25, false},
-		{"for i=1,28 do for at=0,1e6-1,16384 do r('setrange','old'..i,at,1) end end", 45, true},
-		{"for i=1,28 do for at=16383,1e6-2,32768 do r('setrange','old'..i,at,11) end end", 45, true},
-		{"for i=1,10 do r('copy','old1','new'..i) end", 45, false},
-		{"r('setrange','makes the data cold',25e6,1)", 20, false},
-		{"r('setrange','makes the data cold',25e6,1)", 45, true},
-	} {
-		s := newest(Config{})
-		applyAlone(s, evalOf("for i=1,28 do r('set','old'..i,('v'):rep(1e6)) end r('sadd','one',('m'):rep(1e5))"))
-		s.settings[maxPinned] = keyBytes
-		commands := []Command{evalOf(test.first)}
-		for i := range test.pinnedMB * 10 {
-			commands = append(commands, commandIn(0, "SUNIONSTORE", fmt.Sprint(i), "one"))
-		}
-		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}})
-		if isRefused := reply[0] == '-'; isRefused != test.isRefused {
-			t.Errorf("%+v: %.60q", test, reply)
-		}
-	}
-}
-
-// Each of these entries has once written many times what it had counted.
+// Each of these entries would write many times as much as its data.
 func TestNoEntryWritesMoreThanItsRoom(t *testing.T) {
 	slow.Test(t)
 	const (
@@ -188,86 +155,10 @@ func TestNoEntryWritesMoreThanItsRoom(t *testing.T) {
 			applyAlone(s, evalOf(fmt.Sprint("local n=", n, " ", test.fill)))
 		}
 		s, disk := onShortDisk(t, snapshotOf(s))
-		s.settings[maxPinned], s.settings[maxRewrite] = 8<<20, roomBytes
+		s.settings[maxPinned] = 8 << 20
+		s.useDisk(roomBytes)
 		if reply := applyAlone(s, test.commands...); disk.peakBytes > quotaBytes+2*roomBytes {
 			t.Errorf("%s: %d MB are on the disk: %.30q", name, disk.peakBytes>>20, reply)
-		}
-	}
-}
-
-func TestTheOldBytesOfAStringCountForTheJournal(t *testing.T) {
-	for step, isRefused := range map[string]bool{"'setrange','k',0": true, "'append','k'": false} {
-		s := newest(Config{})
-		applyAlone(s, commandIn(0, "SET", "k", strings.Repeat("v", 1<<20)))
-		s.settings[maxPinned], s.settings[maxRewrite] = 48<<20, 2<<20
-		reply := applyAlone(s, evalOf("local v=('x'):rep(1e5) for i=1,140 do r("+step+",v) end"))
-		if (reply == "-"+resp.ErrNoRoomForRewrites+"\r\n") != isRefused {
-			t.Errorf("%s: %q", step, reply)
-		}
-	}
-}
-
-// The grant of memory for hot data would also keep the new values, which nothing counts.
-func TestNewValuesSpillAsSoonAsTheDataMayBeCold(t *testing.T) {
-	config, _ := measuredConfig(1)
-	s := newest(config)
-	applyAlone(s, evalOf("for i=1,10 do r('set','old'..i,('v'):rep(1e6)) end"))
-	for s.Spill() {
-	}
-	s.settings[maxPinned] = 16 << 20
-	commands := []Command{
-		evalOf("for i=1,3 do for at=0,1e6-1,16384 do r('setrange','old'..i,at,1) end end"),
-		commandIn(0, "SETRANGE", "more than hotBytes", "4500000", "x"),
-	}
-	for i := range 12 {
-		commands = append(commands, commandIn(0, "BITOP", "NOT", fmt.Sprint("new", i), "old9"))
-	}
-	s.index++
-	s.quota = s.newQuota(0)
-	s.resetMeters()
-	reply := s.applyWrite(&Command{Proto: 2, Exec: &Exec{Commands: commands}}, &seeds{}, nil)
-	if reply[0] == '-' || s.HotBytes() > 6<<20 {
-		t.Errorf("%d MB are in memory: %.50q", s.HotBytes()>>20, reply)
-	}
-}
-
-func TestTheJournalSharesItsRoomWithGarbageAndNewData(t *testing.T) {
-	for _, test := range []struct {
-		changes, garbageMB, newMB int // each change saves 100 KB
-		isRefused                 bool
-	}{
-		{75, 0, 0, false}, {0, 7, 0, false}, {0, 0, 20, false}, {25, 5, 4, false}, {15, 0, 20, false},
-		{60, 0, 10, true}, {50, 4, 8, true},
-	} {
-		s := newest(Config{})
-		applyAlone(s, evalOf("for i=1,700 do r('set',i,('v'):rep(1e4)) end r('hset','h','f',('v'):rep(1e5)) r('set','v',('v'):rep(1e4))"))
-		s.settings[maxPinned], s.settings[maxRewrite] = 8<<20, 8<<20
-		commands := slices.Repeat(commandsOf("HEXPIRE h 99 FIELDS 1 f"), test.changes)
-		for i := range 90 * test.garbageMB {
-			commands = append(commands, commandIn(0, "EXPIRE", fmt.Sprint(i+1), "99"))
-		}
-		for i := range test.newMB {
-			commands = append(commands, commandIn(0, "SETRANGE", fmt.Sprint("new", i), "999999", "x"))
-		}
-		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}})
-		if isRefused := reply[0] == '-'; isRefused != test.isRefused {
-			t.Errorf("%+v: %.60q", test, reply)
-		}
-	}
-}
-
-// The undo of each script may write the whole collection.
-func TestScriptsOfATransactionPayForTheirClones(t *testing.T) {
-	const scripts, listBytes = 5, 4_000_000
-	for removed, isPaid := range map[int]bool{10: false, 200: true} {
-		s := newest(Config{})
-		applyAlone(s, evalOf(fmt.Sprintf("for i=1,%d do r('rpush','k',('v'):rep(1000)) end", listBytes/1000)))
-		applyAlone(s, commandIn(0, "SETRANGE", "ballast", "20000000", "x"))
-		s.settings[maxPinned] = 15 * listBytes // the journal just has no room for the list
-		trim := evalOf(fmt.Sprintf("r('ltrim','k',%d,-1)", removed))
-		applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{trim}, scripts)}})
-		if s.quota.steps > (scripts-1)*listBytes/128 != isPaid {
-			t.Errorf("trims of %d elements take %d steps", removed, s.quota.steps)
 		}
 	}
 }
@@ -287,25 +178,6 @@ func TestATransactionOfConsumersMayTrimALargeQueue(t *testing.T) {
 	}
 }
 
-func TestAPipelineOnManyHotValuesNeedsSeveralEntries(t *testing.T) {
-	for _, last := range []string{"", "r('rpush','q',1)", "r('swapdb',1,2)"} {
-		s := newest(Config{})
-		var pipeline []Command
-		for i := range 20 {
-			applyAlone(s, evalOf(fmt.Sprintf("r('set',%d,('v'):rep(1e6))", i)))
-			pipeline = append(pipeline, evalOf(fmt.Sprintf("for at=0,1e6-1,16384 do r('setrange',%d,at,1) end %s", i, last)))
-			pop := commandIn(0, "BLPOP", "q", "0")
-			pop.Waiting = &Waiting{}
-			applyAlone(s, pop)
-		}
-		s.settings[maxPinned] = 16 << 20
-		applyAlone(s, pipeline...)
-		if s.quota.commands > 5 {
-			t.Errorf("with %q, one entry has %d commands", last, s.quota.commands)
-		}
-	}
-}
-
 func TestAPipelineOnOneSmallValueNeedsOneEntry(t *testing.T) {
 	s := newest(Config{})
 	applyAlone(s, evalOf("r('setrange','ballast',2e7,1) r('set','k',('v'):rep(1e6))"))
@@ -313,61 +185,5 @@ func TestAPipelineOnOneSmallValueNeedsOneEntry(t *testing.T) {
 	applyAlone(s, slices.Repeat(commandsOf("SETBIT k 1 1"), 1000)...)
 	if s.quota.commands != 1000 {
 		t.Errorf("the entry ends after %d commands", s.quota.commands)
-	}
-}
-
-func TestTheCodeThatATransactionRemovesTakesTheRoomOfKeys(t *testing.T) {
-	for _, first := range []string{"DEL none", "SCRIPT FLUSH"} {
-		s := newest(Config{})
-		s.settings[maxPinned] = 48 << 20
-		for i := range 80 {
-			applyAlone(s, commandIn(0, "SCRIPT", "LOAD", fmt.Sprint("return ", i, strings.Repeat(" ", 100_000))))
-		}
-		applyAlone(s, evalOf("r('sadd','one',('m'):rep(1e5))"))
-		commands := commandsOf(first)
-		for i := range 550 {
-			commands = append(commands, commandIn(0, "SUNIONSTORE", fmt.Sprint(i), "one"))
-		}
-		if reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}}); reply[0] != '-' {
-			t.Errorf("after %s, the keys take %d MB", first, s.PinnedBytes()>>20)
-		}
-	}
-}
-
-func TestValuesWithTheSamePlaceCountApart(t *testing.T) {
-	const valueBytes = 100_000
-	s := newest(Config{})
-	applyAlone(s, commandIn(0, "SETRANGE", "ballast", "20000000", "x"))
-	s.settings[maxPinned] = 16 << 20
-	names, transaction := map[keyspace.Place]string{}, &Exec{}
-	for i := 0; len(transaction.Commands) == 0; i++ {
-		name := fmt.Sprint("{tag}", i)
-		place := s.space.Place([]byte(name))
-		if other, found := names[place]; found {
-			transaction.Commands = commandsOf(fmt.Sprint("SETRANGE ", name, " 99999 x"), fmt.Sprint("SETRANGE ", other, " 99999 x"))
-		}
-		names[place] = name
-	}
-	applyAlone(s, Command{Proto: 2, Exec: transaction})
-	if bytes := s.meters.writes.touchedBytes; bytes != 2*valueBytes {
-		t.Errorf("%d bytes count", bytes)
-	}
-}
-
-// The journal copies the items of a short trim, and only refers to those of a long one.
-func TestManyShortTrimsCountForTheJournal(t *testing.T) {
-	slow.Test(t)
-	for script, isRefused := range map[string]bool{
-		"for i=1,100 do r('ltrim','list',127,-1) end":            true,
-		"for i=1,100 do r('xtrim','stream','minid',127*i+1) end": true,
-		"for i=1,10 do r('ltrim','list',1270,-1) end":            false,
-		"for i=1,20 do r('ltrim','list',127,-1) end":             false,
-	} {
-		s := newest(Config{})
-		applyAlone(s, evalOf("for i=1,13000 do r('rpush','list',('v'):rep(900)) r('xadd','stream',i,1,('v'):rep(900)) end"))
-		s.settings[maxPinned], s.settings[maxRewrite] = 16<<20, 2<<20
-		if reply := applyAlone(s, evalOf(script)); reply[0] == '-' != isRefused {
-			t.Errorf("%s: %q", script, reply)
-		}
 	}
 }

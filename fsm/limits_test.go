@@ -69,8 +69,10 @@ func (l *limited) applyEntry(batch []Command) string {
 	index, entry := l.origin.Index()+1, entryOf(1000, 1, batch...)
 	l.events = 0
 	replies := l.origin.applyBatchHeard(index, entry, batch, nil).Replies
+	l.other.BeginRound(index, RoundOptions{HasCommands: true, KeepsNames: true})
 	l.other.Replay(index, entry, nil)
-	if a, b := l.origin.meters.writes, l.other.meters.writes; l.origin.Hash() != l.other.Hash() || a.steps != b.steps || a.replyBytes != b.replyBytes || a.freeBytes != b.freeBytes {
+	l.other.Commit(index, l.other.EndRound(), nil)
+	if a, b := l.origin.meters.writes, l.other.meters.writes; l.origin.Hash() != l.other.Hash() || a.steps != b.steps || a.replyBytes != b.replyBytes {
 		l.t.Fatalf("the nodes differ after %.200q: %+v, %+v", replies, a, b)
 	}
 	return string(replies)
@@ -235,6 +237,7 @@ func TestMemoryOfAnEntry(t *testing.T) {
 	l := newLimited(t, "many elements")
 	l.set(commandMaxSteps, 1e9)
 	l.set(maxMemory, 1<<20)
+	l.origin.maxReplyBytes, l.other.maxReplyBytes = MaxReplyBytes, MaxReplyBytes
 	l.apply(commandsOf("SETRANGE zeros 63000000 x", "SETRANGE a 100000 x")...) // it takes little real memory
 	l.refuses(commandsOf("SORT k BY nothing GET * STORE m")[0], resp.ErrTooMuchMemory)
 	l.refuses(commandsOf("BITOP NOT m zeros")[0], resp.ErrTooMuchMemory)
@@ -274,7 +277,7 @@ func TestSlowWorkOfScriptsCounts(t *testing.T) {
 		s := newest(Config{})
 		executeAlone(s, commandIn(0, "ACL", "SETUSER", "default", "resetkeys", "~*xxy"))
 		executeAlone(s, commandIn(0, "EVAL", "for i = 1, 100 do "+code+" end", "0", argument, argument))
-		return s.scriptUsage.stepsTaken
+		return s.scriptSteps
 	}
 	quickNumbers := strings.NewReplacer("e-310", "e-1", "e-308", "e-1")
 	for _, code := range []string{
@@ -334,40 +337,6 @@ func TestIndexOfASortedSetCounts(t *testing.T) {
 	}
 }
 
-// Intermediate results count as memory. With a limit on the result they are small, so the command passes.
-func TestIntermediateResultsCount(t *testing.T) {
-	l := nearlyFull(t)
-	l.set(scriptMaxSteps, 1e9)
-	l.set(maxMemory, 1<<30)
-	l.apply(commandIn(0, "EVAL", "for i=1,30000 do redis.call('rpush','l',i*7%10) end "+
-		"for i=1,14000 do redis.call('geoadd','z',1,1,i) end", "0"))
-	l.set(maxMemory, uint64(l.origin.space.Bytes()-minSpareBytes+500_000))
-	const near = "GEOSEARCH z FROMLONLAT 1 1 BYRADIUS 1 km"
-	for _, line := range []string{"SORT l", "SORT l ALPHA BY * LIMIT 29000 1", "REDOUBT ONCE 1000-a " + near + " ASC"} {
-		l.refuses(commandsOf(line)[0], resp.ErrTooMuchMemory)
-	}
-	for _, line := range []string{"SORT l LIMIT 0 10 STORE m", "SORT l BY nothing", "REDOUBT ONCE 1000-b " + near + " COUNT 10"} {
-		if reply := l.apply(commandsOf(line)...); reply[0] == '-' {
-			t.Errorf("%s replies %q", line, reply)
-		}
-	}
-}
-
-// A command unpacks a small collection again for each time that it names the key. A sorted set is packed, and not
-// dense, after it has lost a long member.
-func TestUnpackedCollectionsCount(t *testing.T) {
-	l, long := nearlyFull(t), strings.Repeat("x", 700)
-	longer := strings.Repeat(long, 3)
-	l.apply(commandsOf("ZADD z 1 a 2 "+long+" 3 "+longer, "ZREM z "+longer)...)
-	l.apply(commandsOf("ZADD one 1 a", "XADD s 1 a "+long, "XGROUP CREATE s g $")...)
-	for _, c := range commandsOf(
-		"ZINTERSTORE m 3001 one"+strings.Repeat(" z", 3000),
-		"XREADGROUP GROUP g c STREAMS"+strings.Repeat(" s", 3000)+strings.Repeat(" >", 3000),
-	) {
-		l.refuses(c, resp.ErrTooMuchMemory)
-	}
-}
-
 // The memory that a command of a transaction has replaced or released does not count for the next.
 func TestTransactionReusesMemory(t *testing.T) {
 	l := nearlyFull(t)
@@ -414,70 +383,6 @@ func newWeigher(t *testing.T, s *Store) *weigher {
 	return w
 }
 
-// For every write on every shape, the count covers the real events. It is the same without a listener.
-func TestEventsAreCounted(t *testing.T) {
-	slow.Test(t)
-	const n, shortBytes = 100, 200
-	long := strings.Repeat("k", 2000)
-	withLongKeys := func(c Command) Command {
-		c.Args = slices.Clone(c.Args)
-		for i, arg := range c.Args {
-			if string(arg) == "k" || string(arg) == "m" {
-				c.Args[i] = []byte(string(arg) + long)
-			}
-		}
-		return c
-	}
-	more := commandsOf("COPY k m DB 1", "LMOVE k m LEFT LEFT", "SPOP k 3", "SPOP k 90", "PUBLISH k k", "XTRIM k MAXLEN 0 DELREF")
-	for _, sh := range shapes {
-		s := sh.store(n)
-		if !isAtRest(s) {
-			continue
-		}
-		executeAlone(s, commandIn(0, "COPY", "k", "k"+long))
-		for _, c := range append(sh.commands(n, 1), more...) {
-			if c.Class() != command.Write {
-				continue
-			}
-			for events, c := range map[string]Command{"": c, "KEAn": withLongKeys(c)} {
-				w := newWeigher(t, s)
-				classes, _ := parseEventClasses(events)
-				w.set(notifyEvents, uint64(classes))
-				limit := w.origin.newMeter().events.bytes + 2*int64(len(entryOf(1000, 1, c)))
-				w.apply(c)
-				m := w.origin.meters.writes.events
-				if counted := limit - m.bytes + m.long.bytes; w.bytes > shortBytes+2*counted {
-					t.Errorf("%.12q on %s: %d bytes are counted, and %d reported", c.Args, sh.name, counted, w.bytes)
-				}
-			}
-		}
-	}
-}
-
-// Entries remove few expired keys and fields, so a command may find many. It removes and reports those that it names.
-func TestEventsOfExpiryWithinACommandAreCounted(t *testing.T) {
-	const n = 10 * maxExpiredPerEntry
-	for name, c := range map[string]struct{ fill, find string }{
-		"keys":        {"r('set',k..i,1,'px',1)", "r('del',k..i)"},
-		"fields":      {"r('hset',k,'live',1) r('hsetex',k,'px',1,'fields',1,i,1)", "r('hdel',k,i)"},
-		"last fields": {"r('hsetex',k..i,'px',1,'fields',1,'f',1)", "r('del',k..i)"},
-	} {
-		loop := func(body string) Command {
-			return evalOf(fmt.Sprintf("local k=('k'):rep(2000) for i=1,%d do %s end", n, body))
-		}
-		s := newest(Config{})
-		applyAlone(s, loop(c.fill))
-		s.now += 10
-		w := newWeigher(t, s)
-		limit := w.origin.newMeter().events.bytes
-		w.apply(loop(c.find))
-		m := w.origin.meters.writes.events
-		if counted := limit - m.bytes + m.long.bytes; w.bytes < n*2000 || w.bytes > 2*counted {
-			t.Errorf("%s: %d bytes are counted, and %d reported", name, counted, w.bytes)
-		}
-	}
-}
-
 // A short request can make very long events. Then the listener gets all of them, or all nodes refuse the
 // request.
 func TestChangesAreReportedOrRefused(t *testing.T) {
@@ -502,15 +407,21 @@ func TestChangesAreReportedOrRefused(t *testing.T) {
 		{"XTRIM", inGroups, single("XTRIM", key, "MAXLEN", "0", "DELREF"), resp.ErrTooManyChanges},
 		{"XAUTOCLAIM", pending, single("XAUTOCLAIM", key, "g", "d", "0", "0", "COUNT", "1000", "JUSTID"), resp.ErrTooManyChanges},
 		{"script", "r('set','s',mb) r('set','n',n)", single("EVAL",
-			"local v=redis.call('get','s') for i=1,redis.call('get','n') do redis.pcall('set','t',v) end", "0"), resp.ErrScriptMemory},
+			"local v=redis.call('get','s') for i=1,redis.call('get','n') do redis.pcall('set','t',v) end", "0"), resp.ErrTooManyChanges},
 	} {
-		for _, mb := range []int{allowedMB, limitMB + 20} {
+		for _, mb := range []int{allowedMB, 2*limitMB + 20} { // the entry has a key only once
 			if testing.Short() && tc.name != "XTRIM" {
 				continue
 			}
 			t.Run(fmt.Sprint(tc.name, mb), func(t *testing.T) {
 				w := newWeigher(t, newest(Config{}))
-				w.apply(commandIn(0, "EVAL", fmt.Sprint("local r,mb,n=redis.call,string.rep('x',2^20),", mb, " ", tc.fill), "1", key))
+				fill := commandIn(0, "EVAL", fmt.Sprint("local r,mb,n=redis.call,string.rep('x',2^20),", mb, " ", tc.fill), "1", key)
+				for _, s := range []*Store{w.origin, w.other} {
+					s.settings[scriptMaxMemory], s.settings[scriptMaxSteps] = 2<<30, 1e10
+				}
+				if reply := w.apply(fill); reply[0] == '-' {
+					t.Fatal(reply)
+				}
 				w.set(scriptMaxMemory, 4<<20)
 				w.origin.maxReplyBytes, w.other.maxReplyBytes, w.bytes = limitMB<<20, limitMB<<20, 0
 				before := w.origin.space.Digest()
@@ -542,7 +453,7 @@ func TestLimitsOfEvents(t *testing.T) {
 }
 
 // TestCompilingCountsAsScripts: a transaction that only loads scripts and libraries, even if
-// loading fails, may take no more steps than one script.
+// loading fails, ends at a limit of steps.
 func TestCompilingCountsAsScripts(t *testing.T) {
 	slow.Test(t)
 	const maxSteps = 200_000
@@ -556,13 +467,14 @@ func TestCompilingCountsAsScripts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newest(Config{})
-			s.settings[scriptMaxSteps] = maxSteps
+			s.settings[scriptMaxSteps], s.settings[commandMaxSteps] = maxSteps, maxSteps
 			var commands []Command
 			for i := range 100 {
 				commands = append(commands, commandOf("l"+strconv.Itoa(i)))
 			}
 			reply := executeAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}})
-			if refused := strings.Count(reply, resp.ScriptEnded(lua.ErrInstructions)); refused < 90 || refused == 100 {
+			if refused := strings.Count(reply, resp.ScriptEnded(lua.ErrInstructions)); (refused < 90 || refused == 100) &&
+				reply != "-"+resp.ErrTooManySteps+"\r\n" {
 				t.Errorf("%d of 100 commands were refused: %.300q", refused, reply)
 			}
 		})
@@ -616,7 +528,7 @@ func TestScriptsOfTransactionShareTheirLimit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newest(Config{})
-			s.settings[scriptMaxSteps] = 1_000_000
+			s.settings[scriptMaxSteps], s.settings[commandMaxSteps] = 1_000_000, 1_000_000
 			for _, c := range of.before {
 				executeAlone(s, c)
 			}
@@ -624,7 +536,7 @@ func TestScriptsOfTransactionShareTheirLimit(t *testing.T) {
 			for i := range 50 {
 				commands = append(commands, of.calls[i%len(of.calls)], Command{Literal: []byte("+OK\r\n")})
 			}
-			if reply := executeAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}}); !strings.Contains(reply, "too many") {
+			if reply := executeAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}}); !isOutOfSteps(reply) {
 				t.Errorf("50 calls were executed: %.300q", reply)
 			}
 			for _, c := range of.calls {
@@ -724,8 +636,8 @@ func TestAFullNodeDeliversABacklogInParts(t *testing.T) {
 	slow.Test(t)
 	const n = 30_000
 	for name, limit := range map[string]func(s *Store){
-		"a short disk":        func(s *Store) { s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = uint64(s.space.Bytes()), 1<<20 },
-		"a full disk":         func(s *Store) { s.settings[maxOnDisk] = uint64(s.space.Bytes()) },
+		"a short disk":        func(s *Store) { s.useDisk(1 << 20) },
+		"a full disk":         func(s *Store) { s.disk = DiskRoom{WriteBytes: 1 << 20} },
 		"far above its limit": func(s *Store) { s.settings[maxPinned] = 1 << 20 },
 	} {
 		s := newest(Config{})
@@ -831,36 +743,6 @@ func TestASortCanBeInterrupted(t *testing.T) {
 	}
 }
 
-// The values are too small to be cold alone, and the data do not grow.
-func TestNoScriptWritesWithoutEnd(t *testing.T) {
-	slow.Test(t)
-	const prefix = "local r,v=redis.call,('v'):rep(50000) "
-	for step, isRefused := range map[string]bool{
-		"r('set','t',v)": true,
-		"r('setrange','t',50000,'x') r('del','t')": true,
-		"r('rpush','t',v) r('ltrim','t',-2,-1)":    true,
-		"r('xadd','t','maxlen',2,'*','f',v)":       true,
-		"r('setbit',i%100,i,1)":                    true,
-		"r('xdel','stream',i*7)":                   true,
-		"r('append',i%100,('x'):rep(3000))":        true,
-		"r('setbit',i%10,i,1)":                     false,
-		"r('rename',1,'t') r('rename','t',1)":      true, // the journal may get a block each time
-		"if i < 20 then r('rename',i,'t'..i) end":  false,
-		"r('append',1,'x')":                        false,
-		"r('set','t'..i,i%5==0 and v or 1)":        false,
-	} {
-		s := storeWithKeyLimit(newest(Config{}), 8<<20, 4)
-		executeWords(s, []string{"REDOUBT", "SET", "script-max-memory", "100000000"})
-		executeWords(s, []string{"EVAL", prefix + "for i=0,99 do r('set',i,v) end", "0"})
-		executeWords(s, []string{"EVAL", prefix + "for i=1,3000 do r('xadd','stream',i,'f',v:sub(1,800)) end", "0"})
-		s.settings[maxRewrite] = 1 << 20
-		reply, _ := executeWords(s, []string{"EVAL", prefix + "for i=1,400 do " + step + " end", "0"})
-		if (reply[0] == '-') != isRefused {
-			t.Errorf("%s: %q", step, reply)
-		}
-	}
-}
-
 // A full node takes these commands. Each may add a little.
 func TestNoCommandGrowsAFullNodeWithoutEnd(t *testing.T) {
 	slow.Test(t)
@@ -901,23 +783,6 @@ func TestAReplyBeyondItsLimitAsksForRoomToo(t *testing.T) {
 		reply := s.ReadPart(commandsOf("MGET k k k k k k k k"), 1, ReadLimits{Steps: AllSteps, ReplyBytes: limitBytes}, nil).Replies
 		if cap(reply) > mostBytes {
 			t.Errorf("with a limit of %d bytes, the reply takes %d, and has asked for %d", limitBytes, cap(reply), mostBytes)
-		}
-	}
-}
-
-func TestScatteredRemovalsFromAStreamCountAsRewrites(t *testing.T) {
-	slow.Test(t)
-	const fill = `for i=1,ARGV[1] do redis.call('xadd','s','*','f',1)
-		redis.call('xreadgroup','group','g',i%ARGV[2],'streams','s','>') end`
-	for consumers, isRefused := range map[string]bool{"1": false, "2000": true} {
-		s := storeWithKeyLimit(newest(Config{}), 8<<20, 5)
-		executeWords(s, strings.Fields("XGROUP CREATE s g 0 MKSTREAM"))
-		for range 10 {
-			executeWords(s, []string{"EVAL", fill, "0", "2000", consumers})
-		}
-		s.settings[maxRewrite] = 1 << 20
-		if reply, _ := executeWords(s, strings.Fields("XTRIM s MAXLEN 0 DELREF")); (reply != ":20000\r\n") != isRefused {
-			t.Errorf("%s consumers: %q", consumers, reply)
 		}
 	}
 }

@@ -217,8 +217,8 @@ func TestCommandsAskForTheirListsOfArguments(t *testing.T) {
 	}
 }
 
-// A text may be from a time with larger members. No copy of it fits then, and to ask for room is not enough, because
-// the last attempt goes on in any case. So a command must be refused before its copy, and other work must need none.
+// A text may be from a time with larger members. No copy of it fits then, so a command must ask before its
+// copy, and work that nobody can refuse must need none.
 func TestATextFromLargerMembersIsNeverCopied(t *testing.T) {
 	slow.Test(t)
 	const textBytes = 10 << 20

@@ -68,7 +68,7 @@ type longEntry struct {
 func (s *executor) takePiece(p Piece) (whole []byte, errText string) {
 	e := s.removeLongEntry(s.entry.origin.Boot)
 	if p.Offset == 0 {
-		if m := s.newMeter(); s.LongEntryBytes()+int64(p.Total) > m.spareBytes() {
+		if s.LongEntryBytes()+int64(p.Total) > min(s.limits.dataBytes-s.space.Bytes(), s.maxEffectsBytes()) {
 			return nil, resp.ErrTooMuchMemory
 		}
 		if s.exceedsReplies(p.Total) {

@@ -2,8 +2,8 @@ package fsm
 
 // MemoryPlan divides the heap of a node. All that follows from the size of the heap stands in this file.
 //
-// The shares are what each part can have when all parts need theirs at once, and their sum is HeapBytes. Values use
-// whatever the others do not need at the moment, and give it back, see package replica/memory.
+// The shares are what each part can have when all parts need theirs at once, and their sum is HeapBytes. The cache uses
+// whatever the others do not need at the moment, and gives it back, see package replica/memory.
 //
 // The limits of commands follow from the plan of the smallest member.
 type MemoryPlan struct {
@@ -78,10 +78,14 @@ func (p MemoryPlan) addedBytes() int64 { return max(0, minPartBytes-p.partBytes(
 // keyOvershootBytes is how far the keys may pass their limit, because eviction and refusals come a moment late.
 func keyOvershootBytes(keyBytes int64) int64 { return max(keyBytes/keyParts, minPartBytes) }
 
+// ReservedBytes is what the pages of the keyspace leave free, because they cannot give way during a command. Only the
+// cache may borrow it. p must be the plan for keys at their limit.
+func (p MemoryPlan) ReservedBytes() int64 { return p.CommandBytes + p.InFlightBytes }
+
 // MaxAccessTableBytes limits the table for LRU and LFU. Keys of less than 64 bytes may reach that.
 func (p MemoryPlan) MaxAccessTableBytes() int64 { return p.OverheadBytes / 2 }
 
-// MaxCommandBytes limits the sum of what one command or transaction computes, replies and events.
+// MaxCommandBytes limits the effects of one command or transaction.
 func (p MemoryPlan) MaxCommandBytes() int64 { return p.CommandBytes + commandParts*p.addedBytes() }
 
 // MaxKeptBytes limits each of these: blocked clients, scripts and functions, and the ids of REDOUBT ONCE. So together
@@ -98,7 +102,7 @@ func (p MemoryPlan) MaxUserBytes() int64 { return p.MaxCommandBytes() / 8 }
 // The variables of a script may take scriptCopies times what they count, because of copies and fragmentation.
 const scriptCopies = 3
 
-// MaxScriptBytes limits the variables of a script.
+// MaxScriptBytes limits the scripts that stay compiled.
 func (p MemoryPlan) MaxScriptBytes() int64 { return p.MaxCommandBytes() / scriptCopies }
 
 // MaxEntryBytes limits a write, with ArgumentBytes for each argument. It becomes values and events. The log and the

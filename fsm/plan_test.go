@@ -3,11 +3,11 @@ package fsm
 import (
 	"bytes"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
-	"redoubt/fsm/keyspace"
 	"redoubt/internal/slow"
 	"redoubt/resp"
 )
@@ -51,8 +51,8 @@ func TestKeysOfALargeNodeHaveHalfOfItsHeap(t *testing.T) {
 	}
 }
 
-// Each of these commands takes 12 MB or more, in its own way. They share one limit, which follows the keys.
-func TestCommandsGetTheMemoryThatTheKeysLeave(t *testing.T) {
+// Each of these commands takes 12 MB or more, in its own way. That is more than their share.
+func TestLargeCommandsGetWhatTheHeapHasFree(t *testing.T) {
 	slow.Test(t)
 	const fill = `local r, v = redis.call, ('v'):rep(900)
 		for i = ARGV[1], ARGV[1] + 999 do r('rpush', 'list', v) r('sadd', 'set', v .. i) r('set', i, v) end`
@@ -74,57 +74,23 @@ func TestCommandsGetTheMemoryThatTheKeysLeave(t *testing.T) {
 		{"EVAL", "local a " + strings.Repeat("a = function() end ", 10_000), "0"},
 		{"EVAL", "for i = 1, 9 do redis.call('publish', 'c', string.rep('x', 1e6)) end", "0"},
 	} {
-		for unusedBytes, isRefused := range map[int64]bool{1 << 20: true, 32 << 20: false} {
+		for _, isRefused := range []bool{true, false} {
 			s := fork(filled)
-			s.settings[maxPinned] = uint64(s.PinnedBytes() + unusedBytes)
-			s.settings[scriptMaxMemory] = uint64(1<<64 + automatic)
+			s.settings[maxPinned], s.settings[scriptMaxMemory] = 40<<20, 32<<20
+			if isRefused {
+				s.withFullHeap()
+			}
 			before := s.space.Digest()
-			reply, _ := executeWords(s, args)
+			reply := applyAlone(s, commandIn(0, args...))
 			if reply[0] == '-' != isRefused || isRefused && s.space.Digest() != before {
-				t.Errorf("%.60s with %d unused bytes: %.100q", strings.Join(args, " "), unusedBytes, reply)
+				t.Errorf("%.60s on a full heap (%t): %.100q", strings.Join(args, " "), isRefused, reply)
 			}
 		}
 	}
 }
 
-func TestAWriteRunsAgainUntilValuesHaveGivenWay(t *testing.T) {
-	slow.Test(t)
-	for _, line := range []string{
-		"SORT list ALPHA STORE result", "LPOP list 2000", "EVAL return#('x'):rep(2e6) 0", "RENAME list awaited",
-	} {
-		const neededBytes = 3 << 20
-		var s *Store
-		var coldBytes int64
-		isShort, hasOverdrawn := false, false
-		s = newest(Config{Values: &valuesElsewhere{}, Budget: Budget{PoolBytes: 1 << 30}, MakeRoom: func(*Requester, int, bool) bool {
-			coldBytes = max(coldBytes, s.ColdBytes()) // a pop removes cold values too
-			fits := !isShort || coldBytes >= neededBytes
-			hasOverdrawn = hasOverdrawn || !fits && !s.room.mayEnd
-			return fits
-		}})
-		roomy := newest(Config{})
-		for _, each := range []*Store{s, roomy} {
-			const fill = "for i = 1, 20000 do redis.call('set', i, ARGV[1]) end " +
-				"for i = 1, 3000 do redis.call('rpush', 'list', ARGV[1] .. i) end"
-			executeWords(each, []string{"EVAL", fill, "0", strings.Repeat("v", 900)})
-			waiting := commandsOf("BLMPOP 0 1 awaited LEFT COUNT 2000")[0]
-			waiting.Waiting = &Waiting{}
-			applyAlone(each, waiting)
-		}
-		isShort = true
-		reply, _ := executeWords(s, strings.Fields(line))
-		want, _ := executeWords(roomy, strings.Fields(line))
-		if reply != want || s.Hash() != roomy.Hash() || s.Stats().Commands != roomy.Stats().Commands {
-			t.Errorf("%s has another result: %.100q", line, reply)
-		}
-		if hasOverdrawn || coldBytes < neededBytes || s.ColdBytes() > s.MemoryBytes()*2/3 {
-			t.Errorf("%s: overdrawn %t, %d of %d bytes are cold", line, hasOverdrawn, s.ColdBytes(), s.MemoryBytes())
-		}
-	}
-}
-
 func TestAReadSaysHowMuchRoomItWants(t *testing.T) {
-	s := storeWithHeap(Config{MakeRoom: func(*Requester, int, bool) bool { return false }}, 800, 3)
+	s := storeWithHeap(Config{MakeRoom: func(_ *Requester, bytes int, _ bool) bool { return bytes < 1e6 }}, 800, 3)
 	for _, c := range commandsOf("GET k", "EVAL_RO return#redis.call('get','k') 0", "EVAL_RO return#('x'):rep(3e6) 0") {
 		reply := s.ReadPart([]Command{c}, 1, ReadLimits{Steps: AllSteps, NeedsRoom: true}, nil).Replies
 		if len(reply) > 0 || s.postponed != 1 || s.wantedBytes < 3e6 {
@@ -133,39 +99,6 @@ func TestAReadSaysHowMuchRoomItWants(t *testing.T) {
 		if reply := s.ReadBatch([]Command{c}, 1, nil); string(reply) != "-"+resp.ErrNoMemoryForRead+"\r\n" {
 			t.Errorf("%q in its last attempt: %.50q", c.Args, reply)
 		}
-	}
-}
-
-func TestAScriptCountsTheSameIfItIsCompiledAlready(t *testing.T) {
-	s := storeWithHeap(Config{}, 115, 0)
-	var counted []int64
-	for range 2 {
-		executeWords(s, []string{"EVAL", "local a " + strings.Repeat("a = function() end ", 100), "0"})
-		counted = append(counted, s.meters.writes.memoryBytes())
-	}
-	if counted[0] != counted[1] || counted[0] < 100<<10 {
-		t.Errorf("it counts %d bytes", counted)
-	}
-}
-
-// An earlier command of a transaction may have counted more than the plan has.
-func TestAScriptMeetsTheSameLimitIfItIsCompiledAlready(t *testing.T) {
-	for _, isCompiled := range []bool{false, true} {
-		s, text := storeWithHeap(Config{}, 115, 0), &keyspace.Record{Short: []byte("return 1")}
-		c := &call{store: &s.executor}
-		s.meter = currentMeter{new(s.newMeter())}
-		if isCompiled {
-			s.compiler.program(c, []byte("id"), text)
-		}
-		s.meter.heldBytes = 1 << 30
-		func() {
-			defer func() {
-				if got := recover(); got != overLimit(resp.ErrTooMuchMemory) {
-					t.Errorf("compiled: %t; the command ends with %v", isCompiled, got)
-				}
-			}()
-			s.compiler.program(c, []byte("id"), text)
-		}()
 	}
 }
 
@@ -316,24 +249,49 @@ func TestShortArgumentsOfBlockedClientsCount(t *testing.T) {
 	}
 }
 
-func TestAPipelineEndsWhenItHasRewrittenItsShare(t *testing.T) {
-	batch := slices.Repeat(commandsOf("LSET list 0 x"), 2000)
-	for s, isPostponed := range map[*Store]bool{
-		storeWithHeap(Config{}, 32, 0):   true,
-		storeWithHeap(Config{}, 1024, 0): false,
-	} {
-		for range 13 {
-			executeWords(s, []string{"EVAL", "for i = 1, 1000 do redis.call('rpush', 'list', ('v'):rep(900)) end", "0"})
-		}
-		s.ApplyBatch(s.Index()+1, entryOf(2, 2, batch...), batch, nil)
-		if s.postponed > 0 != isPostponed {
-			t.Errorf("%d bytes for keys: %d commands are postponed", s.MaxPinnedBytes(), s.postponed)
+func TestAPipelineEndsWhenItHasTakenItsShareOfTheDisk(t *testing.T) {
+	warm := newest(Config{})
+	applyAlone(warm, evalOf("for i = 1, 13000 do r('rpush', 'list', ('v'):rep(900)) end"))
+	cold, _ := onShortDisk(t, snapshotOf(warm))
+	var batch []Command
+	for i := range 2000 {
+		batch = append(batch, commandIn(0, "LSET", "list", fmt.Sprint(6*i), strings.Repeat("x", 900)))
+	}
+	for s, isPostponed := range map[*Store]bool{cold: true, warm: false} {
+		replies := s.ApplyBatch(s.Index()+1, entryOf(2, 2, batch...), batch, nil).Replies
+		if s.postponed > 0 != isPostponed || strings.Contains(string(replies), "-") {
+			t.Errorf("with %d cold bytes, %d commands are postponed: %.100q", s.ColdBytes(), s.postponed, replies)
 		}
 	}
 }
 
-// A view would keep the values that must give way.
-func TestAReadWithoutRoomRunsAgainAndGetsNoView(t *testing.T) {
+// Otherwise values that could leave the memory would keep the write out for ever.
+func TestValuesGiveWayAfterAWriteHasFoundNoRoom(t *testing.T) {
+	var s *Store
+	s = newest(Config{Values: &valuesElsewhere{}, Budget: Budget{PoolBytes: 1 << 30}, MakeRoom: func(*Requester, int, bool) bool {
+		if s.MaxPinnedBytes() > 0 && s.ColdBytes() == 0 {
+			s.endIfLarge()
+		}
+		return true
+	}})
+	applyAlone(s, evalOf("for i = 1, 20000 do r('set', i, ('v'):rep(900)) end r('rpush', 'l', ('v'):rep(5e6))"))
+	s.settings[maxPinned] = 16 << 20
+	move, before := commandIn(0, "LMOVE", "l", "m", "LEFT", "LEFT"), s.space.Digest()
+	if reply := applyAlone(s, move); reply != "-"+resp.ErrNoMemoryOnLeader+"\r\n" || s.space.Digest() != before {
+		t.Fatalf("the first reply is %.100q", reply)
+	}
+	if reply := applyAlone(s, move); reply[0] != '$' {
+		t.Errorf("the second reply is %.100q", reply)
+	}
+}
+
+func TestTheMeterStaysSmall(t *testing.T) {
+	if fields := reflect.TypeFor[meter]().NumField(); fields > 12 {
+		t.Errorf("it has %d fields: measure, and do not count", fields)
+	}
+}
+
+func TestAReadWithoutRoomBetweenWritesIsAnsweredLater(t *testing.T) {
 	for valueBytes, reads := range map[int]int{3000: 100, 2 << 20: 2} {
 		for _, waitHelps := range []bool{true, false} {
 			hasRoom := true
@@ -344,10 +302,11 @@ func TestAReadWithoutRoomRunsAgainAndGetsNoView(t *testing.T) {
 			executeWords(s, []string{"SET", "k", strings.Repeat("v", valueBytes)})
 			hasRoom = false
 			batch := slices.Repeat(commandsOf("GET k", "INCR n"), reads)
-			replies := string(s.ApplyBatch(s.Index()+1, entryOf(2, 2, batch...), batch, nil).Replies)
+			result := s.ApplyBatch(s.Index()+1, entryOf(2, 2, batch...), batch, nil)
+			replies := string(s.ReadBatch(batch[len(batch)-result.Postponed:], 1, result.Replies))
 			values, refusals := strings.Count(replies, "$"), strings.Count(replies, "-OOM")
-			if s.HoldsViews() || values+refusals != reads || refusals == 0 != waitHelps {
-				t.Errorf("%d bytes, %t: %d views, %d values, %d refusals", valueBytes, waitHelps, s.settledViews, values, refusals)
+			if values+refusals != reads || refusals == 0 != waitHelps || !strings.HasSuffix(replies, fmt.Sprintf(":%d\r\n", reads)) {
+				t.Errorf("%d bytes, %t: %d values, %d refusals", valueBytes, waitHelps, values, refusals)
 			}
 		}
 	}
@@ -437,7 +396,8 @@ func TestServedClientsDoNotGrowAFullNodeWithoutEnd(t *testing.T) {
 // The replies are in each snapshot until their clients have them. One entry can serve any number of groups.
 func TestRepliesOfServedClientsFitOnAShortDisk(t *testing.T) {
 	s := storeWithKeyLimit(newest(Config{}), 500<<20, 0)
-	s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = 18<<20, 10<<20
+	s.settings[maxMemoryOfNodes] = 18 << 20
+	s.useDisk(10 << 20)
 	for group := range 100 {
 		executeWords(s, strings.Fields(fmt.Sprint("XGROUP CREATE s ", group, " $ MKSTREAM")))
 		c := commandIn(0, strings.Fields(fmt.Sprint("XREADGROUP GROUP ", group, " c BLOCK 0 NOACK STREAMS s >"))...)
@@ -453,7 +413,8 @@ func TestRepliesOfServedClientsFitOnAShortDisk(t *testing.T) {
 func TestClientsThatAreSentAwayKnowTheLengthOfTheirReplies(t *testing.T) {
 	for _, valueBytes := range []int{100 << 10, 1 << 20, 6 << 20} {
 		s := storeWithKeyLimit(newest(Config{}), 500<<20, 0)
-		s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = 18<<20, 10<<20
+		s.settings[maxMemoryOfNodes] = 18 << 20
+		s.useDisk(10 << 20)
 		for group := range 200 {
 			executeWords(s, strings.Fields(fmt.Sprint("XGROUP CREATE s", group%2, " ", group, " $ MKSTREAM")))
 			c := commandIn(0, strings.Fields(fmt.Sprint("XREADGROUP GROUP ", group, " c BLOCK 0 STREAMS s", group%2, " >"))...)
@@ -482,7 +443,8 @@ func TestClientsThatAreSentAwayKnowTheLengthOfTheirReplies(t *testing.T) {
 // The state would have the element twice: in the reply, and for its return.
 func TestAClientFetchesALongElementItselfOnAShortDisk(t *testing.T) {
 	s, pop := storeWithKeyLimit(newest(Config{}), 500<<20, 0), commandIn(0, "BLPOP", "q", "0")
-	s.settings[maxMemoryOfNodes], s.settings[maxRewrite], pop.Waiting = 18<<20, 10<<20, &Waiting{}
+	s.settings[maxMemoryOfNodes], pop.Waiting = 18<<20, &Waiting{}
+	s.useDisk(10 << 20)
 	applyAlone(s, pop)
 	applyAlone(s, commandIn(0, "RPUSH", "q", strings.Repeat("v", 8<<20)))
 	if woken := len(s.takeWoken()); woken != 1 || s.KeptBytes() > 1<<20 {
@@ -490,23 +452,6 @@ func TestAClientFetchesALongElementItselfOnAShortDisk(t *testing.T) {
 	}
 	if reply := applyAlone(s, pop); len(reply) < 8<<20 {
 		t.Errorf("the client gets %.100q", reply)
-	}
-}
-
-func TestAWaiterSharesTheMemoryWithTheWriteThatServesIt(t *testing.T) {
-	for messages, isServed := range map[int]bool{0: true, 50: false} {
-		s, pop := storeWithKeyLimit(newest(Config{}), 48<<20, 0), commandIn(0, "BLPOP", "q", "0")
-		pop.Waiting = &Waiting{}
-		applyAlone(s, commandIn(0, "RPUSH", "source", strings.Repeat("v", 7<<20)))
-		applyAlone(s, pop)
-		commands := slices.Repeat([]Command{commandIn(0, "PUBLISH", "c", strings.Repeat("x", 1<<20))}, messages)
-		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: append(commands, commandsOf("RENAME source q")...)}})
-		if reply[0] == '-' || len(s.takeWoken()) != 1 || s.waiters.replyBytes > 0 != isServed {
-			t.Errorf("after %d messages: %.20q, and %d bytes wait for the client", messages, reply, s.waiters.replyBytes)
-		}
-		if !isServed && len(applyAlone(s, pop)) < 7<<20 {
-			t.Error("the client does not get the element when it asks again")
-		}
 	}
 }
 
@@ -572,7 +517,7 @@ func TestWhatCommandsKeepLeavesRoomOnAShortDisk(t *testing.T) {
 	} {
 		s := storeWithKeyLimit(newest(Config{}), 1<<30, 0)
 		s.settings[maxMemory], s.settings[maxMemoryOfNodes] = 2*growthBytes, 2*growthBytes
-		s.Apply(s.Index()+1, MaxRewriteEntry(roomBytes+growthBytes), nil)
+		s.useDisk(roomBytes + growthBytes)
 		applyAlone(s, commandIn(0, "XGROUP", "CREATE", "s", long, "$", "MKSTREAM"))
 		for i := range 250 {
 			c := commandIn(0, words...)
@@ -626,8 +571,9 @@ func TestStoredCodeRunsOnlyIfItsCopiesFit(t *testing.T) {
 	for _, keyBytes := range []int64{512 << 20, 48 << 20} {
 		s.Apply(s.Index()+1, MaxPinnedEntry(keyBytes), nil)
 		for _, use := range uses {
-			reply := applyAlone(s, commandIn(0, use...))
-			if isRefused := strings.Contains(reply, resp.ErrTooMuchMemory); isRefused != (keyBytes == 48<<20) {
+			s.compiler.reset()
+			reply := applyAlone(s.withFullHeap(), commandIn(0, use...))
+			if isRefused := strings.Contains(reply, resp.ErrNoMemoryOnLeader); isRefused != (keyBytes == 48<<20) {
 				t.Errorf("with %d MB for keys, %s replies %.100q", keyBytes>>20, use[0], reply)
 			}
 		}
@@ -667,17 +613,6 @@ func TestOnlyNodesChangeTheMeasuredSettings(t *testing.T) {
 	}
 }
 
-// The leader compares a new maxmemory with the disks only after its entry.
-func TestAHigherMaxmemoryKeepsTheOldOneForShortEntries(t *testing.T) {
-	for value, want := range map[string]uint64{"auto": 0, "1mb": 0, "10gb": 1 << 30, "0": 1 << 30} {
-		s := storeWithHeap(Config{}, 128, 0)
-		applyAlone(s, commandsOf("REDOUBT SET maxmemory "+value)...)
-		if got := s.settings[maxOnDisk]; got != want {
-			t.Errorf("maxmemory %s: maxmemory-on-disk is %d, want %d", value, got, want)
-		}
-	}
-}
-
 // The cache and the budget must agree, or a transaction loads libraries again and again without paying.
 func TestEachLoadOfALibraryIsPaid(t *testing.T) {
 	slow.Test(t)
@@ -692,8 +627,8 @@ func TestEachLoadOfALibraryIsPaid(t *testing.T) {
 		calls = append(calls, commandIn(0, "FCALL", fmt.Sprint("f", i), "0"))
 	}
 	applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat(calls, rounds)}})
-	if len(s.compiler.libraries) < libraries && s.scriptUsage.stepsTaken < (rounds-1)*libraries*stepsToLoad {
-		t.Errorf("%d libraries stay loaded, and %d steps count", len(s.compiler.libraries), s.scriptUsage.stepsTaken)
+	if len(s.compiler.libraries) < libraries && s.quota.steps < (rounds-1)*libraries*stepsToLoad {
+		t.Errorf("%d libraries stay loaded, and %d steps count", len(s.compiler.libraries), s.quota.steps)
 	}
 }
 
@@ -707,34 +642,5 @@ func TestASmallNodeKeepsManyShortLibrariesLoaded(t *testing.T) {
 	}
 	if loaded := len(s.compiler.libraries); loaded != libraries {
 		t.Errorf("%d are loaded", loaded)
-	}
-}
-
-func TestLibrariesThatNoLongerFitTogetherPayForEachLoad(t *testing.T) {
-	const rounds, stepsToLoad = 10, 5000
-	load := func(name string, bytes int) Command {
-		const code = "#!lua name=%s\nlocal s=('x'):rep(%d) for i=1,%d do end redis.register_function('%[1]s', function() end)"
-		return commandIn(0, "FUNCTION", "LOAD", "REPLACE", fmt.Sprintf(code, name, bytes, stepsToLoad*stepInstructions))
-	}
-	calls := commandsOf("FCALL a 0", "FCALL b 0")
-	var addKeys []Command
-	for i := range 350 {
-		addKeys = append(addKeys, commandIn(0, "SUNIONSTORE", fmt.Sprint(i), "one"))
-	}
-	for name, test := range map[string]struct {
-		firstBytes int
-		between    []Command
-	}{
-		"larger libraries": {1, []Command{load("a", 5e6), load("b", 5e6)}},
-		"more keys":        {3e6, addKeys},
-	} {
-		s := newest(Config{})
-		s.settings[maxPinned] = 48 << 20
-		applyAlone(s, load("a", test.firstBytes), load("b", test.firstBytes), evalOf("r('sadd','one',('m'):rep(1e5))"))
-		commands := slices.Concat(calls, test.between, slices.Repeat(calls, rounds))
-		reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}})
-		if reply[0] == '-' || s.scriptUsage.stepsTaken < 2*rounds*stepsToLoad {
-			t.Errorf("%s: %d steps count: %.50q", name, s.scriptUsage.stepsTaken, reply)
-		}
 	}
 }

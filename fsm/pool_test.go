@@ -107,7 +107,7 @@ func checkPool(t *testing.T, shapes []coldShape) {
 				}
 				grown, bound := c.run(values, s, new(transactions[name]))
 				if name == "sort" { // It keeps all elements. It must count them for the command, and not for the pool.
-					bound += values.mostHeldBytes
+					bound += values.mostTakenBytes
 				}
 				if grown > bound {
 					t.Errorf("%s: the heap grows by %d KB, and may by %d", values.name, grown>>10, bound>>10)
@@ -175,7 +175,7 @@ const slackBytes = 128 << 10
 // watch returns how much the heap grows at most during work, and the bound for that.
 func (v *watchedValues) watch(s *Store, work func()) (grownBytes, boundBytes int64) {
 	v.reply = slices.Grow(v.reply[:0], 8*poolReplyBytes)
-	v.store, v.readBytes, v.mostBytes, v.mostHeldBytes, v.mostPinnedBytes = s, 0, 0, 0, s.PinnedBytes()
+	v.store, v.readBytes, v.mostBytes, v.mostTakenBytes, v.mostPinnedBytes = s, 0, 0, 0, s.PinnedBytes()
 	baseBytes, pinnedBytes := liveBytes(), s.PinnedBytes()
 	work()
 	v.measure()
@@ -202,13 +202,13 @@ func (v *watchedValues) growthAfterScrub(s *Store, c *Command) (grownBytes, boun
 	return v.growthOf(s, c)
 }
 
-// The events have a limit of their own. They may take what they have counted for it, in buffers that double.
+// The events have a limit of their own. They may take their length, in buffers that double.
 func (v *watchedValues) growthWithFeed(s *Store, c *Command) (grownBytes, boundBytes int64) {
 	s.Listen(idleFeed{})
 	s.collectEvents()
+	v.mostEventBytes = 0
 	grownBytes, boundBytes = v.growthOf(s, c)
-	left := &s.meters.writes.events
-	return grownBytes, boundBytes + 2*(s.newMeter().events.bytes+left.long.bytes-left.bytes)
+	return grownBytes, boundBytes + 2*v.mostEventBytes
 }
 
 type idleFeed struct{ Listener }
@@ -277,12 +277,13 @@ type watchedValues struct {
 
 	intervalBytes int64 // that are read between two measurements; 0: 4 MB
 
-	readBytes, mostBytes, mostHeldBytes, mostPinnedBytes int64
+	readBytes, mostBytes, mostTakenBytes, mostEventBytes, mostPinnedBytes int64
 }
 
 func (v *watchedValues) measure() {
 	v.readBytes, v.mostBytes = 0, max(v.mostBytes, liveBytes())
-	v.mostHeldBytes = max(v.mostHeldBytes, v.store.meters.writes.heldBytes)
+	v.mostEventBytes = max(v.mostEventBytes, int64(v.store.observer.events.bytes))
+	v.mostTakenBytes = max(v.mostTakenBytes, v.store.room.takenBytes)
 	v.mostPinnedBytes = max(v.mostPinnedBytes, v.store.PinnedBytes())
 }
 
@@ -515,9 +516,17 @@ func TestCommandsCountTheNamesThatTheyCollect(t *testing.T) {
 		values.all = values.all[:0]
 		config := Config{Values: values, Budget: smallBudget}
 		image, maxHeapBytes := sh.thinImage(t, config), int64(0)
-		config.MakeRoom = func(_ *Requester, bytes int, _ bool) bool { return liveBytes()+int64(bytes) <= maxHeapBytes }
+		var s *Store
+		config.MakeRoom = func(_ *Requester, bytes int, _ bool) bool {
+			fits := liveBytes()+int64(bytes) <= maxHeapBytes
+			if !fits && s != nil {
+				s.endIfLarge()
+			}
+			return fits
+		}
 		for line := range strings.SplitSeq(lines, ",") {
-			s, err := RestoreThin(bytes.NewReader(image), config)
+			var err error
+			s, err = RestoreThin(bytes.NewReader(image), config)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -528,32 +537,6 @@ func TestCommandsCountTheNamesThatTheyCollect(t *testing.T) {
 			})
 			if grownBytes > s.plan().MaxCommandBytes()*3/2 {
 				t.Errorf("%s with many %s: the heap grows by %d MB", line, sh.name, grownBytes>>20)
-			}
-		}
-	}
-}
-
-// The room on the disk follows from this count, see MaxSpilledBytes. A count that is too low lets a node stick.
-func TestAnEntrySpillsNoMoreThanItCounts(t *testing.T) {
-	slow.Test(t)
-	values := &watchedValues{t: t, steps: 300_000}
-	for _, sh := range coldShapes {
-		disk := &shortDisk{}
-		config := Config{Values: disk, Budget: smallBudget}
-		image := sh.thinImage(t, config)
-		filled := disk.MemoryValues
-		for name, transaction := range sh.transactions() {
-			*disk, values.name = shortDisk{MemoryValues: filled, sweepBytes: slackBytes}, name+" on "+sh.name
-			s, err := RestoreThin(bytes.NewReader(image), config)
-			if err != nil {
-				t.Fatal(err)
-			}
-			s.Apply(s.Index()+1, MaxPinnedEntry(s.PinnedBytes()), nil)
-			values.executeAndUndo(s, &transaction, func() {})
-			m := &s.meters.writes
-			counted := 2*m.rewrittenBytes + m.addedBytes + 2*m.hotBytes()
-			if spilled := disk.peakBytes; spilled > counted*5/4+slackBytes {
-				t.Errorf("%s and its undo spill %d KB, and count %d", values.name, spilled>>10, counted>>10)
 			}
 		}
 	}
@@ -571,14 +554,14 @@ func TestAllThatLuaKeepsIsCounted(t *testing.T) {
 	}{
 		"descriptions": {library("l", "redis.register_function{function_name='f'..i, callback=function() end, description=s..i}"), "memory"},
 		"callbacks":    {library("l", "local u = s..i redis.register_function('f'..i, function() return u end)"), "memory"},
-		"the name":     {library(strings.Repeat("l", 250_000), "redis.register_function('f'..i, function() end)"), resp.ErrTooMuchMemory},
+		"the name":     {library(strings.Repeat("l", 250_000), "redis.register_function('f'..i, function() end)"), resp.ErrNoMemoryOnLeader},
 		"an error":     {library("l", "local v = redis[s]"), "registering"},
 		"stacks": {evalOf("local t = {} " + loop +
 			"t[i] = coroutine.wrap(function() local a, b = 1, s..i coroutine.yield(function() return a end) end)() end"), "memory"},
 	} {
 		s := newest(Config{})
 		s.settings[maxPinned] = 46 << 20
-		reply := string(s.Apply(1, entryOf(1, 1, test.command), nil).Replies)
+		reply := string(s.withFullHeap().Apply(1, entryOf(1, 1, test.command), nil).Replies)
 		if !strings.Contains(reply, test.want) || len(reply) > 1000 {
 			t.Errorf("%s: the reply is %.200q", name, reply)
 		}
@@ -602,8 +585,8 @@ func TestLateElementsAndNumbersAreCounted(t *testing.T) {
 		s.Apply(1, entryOf(1, 1, evalOf(test.fill)), nil)
 		s.settings[maxPinned] = 12 << 20
 		commands := append(slices.Repeat([]Command{commandIn(0, strings.Fields(test.line)...)}, test.times), commandIn(0, "DEL", "k"))
-		reply := string(s.Apply(2, entryOf(2, 2, Command{Proto: 2, Exec: &Exec{Commands: commands}}), nil).Replies)
-		if !strings.Contains(reply, resp.ErrTooMuchMemory) && !strings.Contains(reply, resp.ErrReplyTooLong) {
+		reply := string(s.withFullHeap().Apply(2, entryOf(2, 2, Command{Proto: 2, Exec: &Exec{Commands: commands}}), nil).Replies)
+		if !strings.Contains(reply, resp.ErrNoMemoryOnLeader) && !strings.Contains(reply, resp.ErrReplyTooLong) {
 			t.Errorf("%s: the reply is %.100q", test.line, reply)
 		}
 	}
@@ -612,12 +595,13 @@ func TestLateElementsAndNumbersAreCounted(t *testing.T) {
 func TestOneCommandPassesMaxmemoryOnlyIfTheDiskHasRoom(t *testing.T) {
 	slow.Test(t)
 	for _, test := range []struct {
-		roomMB     uint64
+		roomMB     int64
 		line, want string
-	}{{900, "COPY l m", ":1"}, {8, "COPY l m", "-OOM"}, {8, "RPUSH l e", ":"}, {8, "RENAME l m", "+OK"}} {
+	}{{900, "COPY l m", ":1"}, {8, "COPY l m", "-" + resp.ErrNoDiskOnLeader}, {8, "RPUSH l e", ":"}, {8, "RENAME l m", "+OK"}} {
 		s := newest(Config{})
 		s.Apply(1, entryOf(1, 1, evalOf("for i=1,20000 do r('rpush','l',('e'):rep(900)) end")), nil)
-		s.settings[maxPinned], s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = 200<<20, 20<<20, test.roomMB<<20
+		s.settings[maxPinned], s.settings[maxMemoryOfNodes] = 200<<20, 20<<20
+		s.useDisk(test.roomMB << 20)
 		reply := s.Apply(2, entryOf(2, 2, commandIn(0, strings.Fields(test.line)...)), nil).Replies
 		if !bytes.HasPrefix(reply, []byte(test.want)) {
 			t.Errorf("%+v: the reply is %q", test, reply)
@@ -647,8 +631,8 @@ func TestShortEntriesTogetherAddOnlyWhatTheDisksTake(t *testing.T) {
 			for i=1,8000 do r('rpush','queue',i) r('xadd','stream','*','f',i) end
 			for i=1,30 do r('xgroup','create','stream',i,0) end`)), nil)
 		s.settings[maxPinned], s.settings[maxMemoryOfNodes] = 200<<20, 900<<20
-		s.Apply(2, MaxOnDiskEntry(8<<20), nil)
 		apply := func(c Command) string {
+			s.disk = DiskRoom{WriteBytes: 8 << 20, GrowthBytes: max(0, 8<<20-s.space.Bytes())}
 			return string(s.Apply(s.index+1, entryOf(int64(s.index)*1000, 2, c), nil).Replies)
 		}
 		var reply string
@@ -680,8 +664,9 @@ func TestShortEntriesTogetherAddOnlyWhatTheDisksTake(t *testing.T) {
 func TestAWorkerCannotGrowTheDataBeyondAShortDisk(t *testing.T) {
 	s := newest(Config{})
 	s.Apply(1, entryOf(1, 1, evalOf("for i=1,500 do r('rpush','l',i) end")), nil)
-	s.settings[maxPinned], s.settings[maxMemoryOfNodes], s.settings[maxRewrite] = 200<<20, 8<<20, 1<<20
+	s.settings[maxPinned], s.settings[maxMemoryOfNodes] = 200<<20, 8<<20
 	for range 500 {
+		s.disk = DiskRoom{WriteBytes: 1 << 20, GrowthBytes: max(0, 9<<20-pageBytes-s.space.Bytes())}
 		s.Apply(s.index+1, entryOf(2, 2, evalOf("r('set',r('lpop','l'),('v'):rep(50000))")), nil)
 	}
 	if bytes := s.space.Bytes(); bytes < 8<<20 || bytes > 9<<20 {
@@ -725,24 +710,6 @@ var scatteredChanges = []string{
 	"r('zadd','k',math.random(1e9),('m'):rep(100)..i)",
 	"r('srem','k',('m'):rep(200)..i) r('sadd','k',('m'):rep(200)..i)",
 	"r('setrange','k',i*300,n)",
-}
-
-func TestAValueThatCountsAsHotStaysInMemory(t *testing.T) {
-	slow.Test(t)
-	const journalBytes = 10_000 * 2 * 256 // it gets up to two items for each change
-	for _, change := range scatteredChanges {
-		config, values := measuredConfig(1)
-		s := newest(config)
-		applyAlone(s, evalOf("for i=1,5000 do local n = i "+change+" end"))
-		for s.Spill() {
-		}
-		s.settings[maxPinned] = 16 << 20
-		before := len(values.all)
-		reply := applyAlone(s, evalOf("for n=1,10000 do local i = math.random(5000) "+change+" end"))
-		if spilled := int64(len(values.all) - before); reply[0] == '-' || spilled > s.MemoryBytes()+journalBytes {
-			t.Errorf("%s: %d KB are spilled for %d KB of data; reply %q", change, spilled>>10, s.MemoryBytes()>>10, reply)
-		}
-	}
 }
 
 func TestALoadSpillsOnlyWhatDoesNotFit(t *testing.T) {
@@ -818,7 +785,8 @@ func TestRemovalsOfColdFieldsFitOnTheDisk(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.settings[maxPinned], s.settings[maxRewrite] = 4<<20, rewriteBytes
+		s.settings[maxPinned] = 4 << 20
+		s.useDisk(rewriteBytes)
 		var commands []Command
 		if test.line != "" {
 			commands = commandsOf(test.line)
@@ -828,15 +796,6 @@ func TestRemovalsOfColdFieldsFitOnTheDisk(t *testing.T) {
 		if spilled := len(values.all) - fileBytes; spilled > rewriteBytes || s.MemoryBytes() >= dataBytes {
 			t.Errorf("%s spills %d KB, and removes %d bytes", name, spilled>>10, dataBytes-s.MemoryBytes())
 		}
-	}
-}
-
-func TestDataMayBeColdIfTheirOverheadFillsTheMemory(t *testing.T) {
-	s := newest(Config{})
-	applyAlone(s, evalOf("for i=1,1000 do r('hsetex',i,'ex',99,'fields',1,1,1) end"))
-	s.settings[maxPinned] = uint64(s.PinnedBytes())
-	if m := s.newMeter(); !m.mayBeCold() {
-		t.Errorf("%d bytes of data, %d are pinned", s.MemoryBytes(), s.PinnedBytes())
 	}
 }
 
@@ -854,7 +813,8 @@ func TestImagesInTheJournalFitOnTheDisk(t *testing.T) {
 		applyAlone(s, evalOf("for i=1,180 do r('hset','pinned',('f'):rep(17000)..i,1) end"))
 		for s.Spill() {
 		}
-		s.settings[maxPinned], s.settings[maxRewrite] = 4<<20, rewriteBytes
+		s.settings[maxPinned] = 4 << 20
+		s.useDisk(rewriteBytes)
 		before := len(values.all)
 		applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{evalOf(script)}, 10)}})
 		if spilled := len(values.all) - before; spilled > 2*rewriteBytes {

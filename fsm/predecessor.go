@@ -63,7 +63,7 @@ func (all *sequences) add(o Origin, isComplete bool) {
 // endSequence is called after the commands of an entry. It cannot know whether a full entry had further commands.
 func (s *executor) endSequence() {
 	hasLongReplies := s.entry.isSuccessor && s.quota.repliedBytes > int64(s.quota.commands)*ReservedReplyBytes
-	s.quota.stopsSuccessors = s.quota.isFull() || s.quota.hasEnded || hasLongReplies
+	s.quota.stopsSuccessors = s.quota.isFull || s.quota.hasEnded || hasLongReplies
 	if s.entry.origin.Boot != 0 {
 		s.sequences.add(s.entry.origin, !s.quota.stopsSuccessors)
 	}

@@ -564,10 +564,9 @@ func (l *tally) Changed(c *Change) {
 
 // figures must be equal on all nodes after each entry.
 type figures struct {
-	hash, woken                         uint64
-	memory, code, requests, nextExpiry  int64
-	entrySteps, steps, waiterSteps      int64
-	replyBytes, freeBytes, waitersBytes int64
+	hash, woken                        uint64
+	memory, code, requests, nextExpiry int64
+	replyBytes, waitersBytes           int64
 }
 
 func figuresOf(s *Store) figures {
@@ -577,7 +576,7 @@ func figuresOf(s *Store) figures {
 		woken = mix(woken ^ since)
 	}
 	return figures{s.Hash(), woken, s.MemoryBytes(), s.code.Bytes(), s.requests.Bytes(), next,
-		s.quota.steps, m.steps, s.meters.waiters.steps, m.replyBytes, m.freeBytes, int64(s.waiters.bytes + s.waiters.replyBytes)}
+		m.replyBytes, int64(s.waiters.bytes + s.waiters.replyBytes)}
 }
 
 // busyNode does between the entries everything that only one node does.
@@ -722,7 +721,7 @@ func compareStores(t *testing.T, seed uint64) (commands int, sum uint64) {
 		if changesMemory && busyChanges.sum != changes.sum {
 			t.Fatal("the stores report different changes")
 		}
-		sum = mix(sum ^ f.hash ^ uint64(f.steps) ^ xxhash.Sum64(want))
+		sum = mix(sum ^ f.hash ^ xxhash.Sum64(want))
 		commands += len(singleCommands(slices.DeleteFunc(batch, func(c Command) bool { return c.Class() != command.Write })))
 	}
 	batch = batch[:0]

@@ -13,7 +13,8 @@ import (
 	"redoubt/internal/slow"
 )
 
-// The memory of a command has many parts, and each has its own count. This file tests that they fit together.
+// The memory of a command has many parts, and each asks for its room. This file tests that together they make the command
+// large before they pass its share.
 
 // A sharePart returns commands that need one kind of memory. They need about n units of shareUnitBytes.
 type sharePart struct {
@@ -66,7 +67,6 @@ var shareParts = []sharePart{
 		}
 		return commands
 	}},
-	{"listed libraries", func(int) []Command { return commandsOf("FUNCTION LIST") }},
 	scriptPart("messages", "local s = ('x'):rep(16384) for i=1,8*n do r('publish','c',s) end"),
 	scriptPart("strings", "for i=1,4*n do t[i] = ('x'):rep(32769)..i end"),
 	scriptPart("tables", "for i=1,1000*n do t[i] = {} end"),
@@ -103,7 +103,7 @@ func runParts(s *Store, commands []Command, makeRoom func(bytes int, _ bool) boo
 		}
 	}
 	s.room = newRoom(makeRoom, false)
-	s.observer.room = s.room
+	s.observer.room, s.room.asked = s.room, s.checkWrite
 	s.collectEvents()
 	queued := append(slices.DeleteFunc(commands, isWaiting), commandsOf("SET k v")...)
 	if int64(len(queued)) > s.plan().MaxQueuedCommands() {

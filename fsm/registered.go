@@ -138,13 +138,11 @@ type registeredValue struct {
 	hasChanged bool
 	event      string // empty: the usual one
 	isRestored bool   // RESTORE builds it, so it has no key yet
-	mayBeCold  bool   // an access may read the disk
 	itemKey    []byte // memory for keyOf
 }
 
 func (v *registeredValue) open(e edit, t *datatype.Type) {
 	*v = registeredValue{edit: e, dataType: t}
-	v.mayBeCold = v.Len() > keyspace.MaxWholeBytes && e.call.store.meter.mayBeCold()
 }
 
 // finish stores an edit. As for modules in Redis, the event is the name of the command.
@@ -163,9 +161,6 @@ func (v *registeredValue) isEmpty() bool {
 }
 
 func (v *registeredValue) Clear() {
-	if v.isLargeCollection && v.hasChanged {
-		v.call.store.meter.beginPinnedCount()
-	}
 	v.ClearValue()
 	v.hasChanged = true
 }
@@ -181,12 +176,9 @@ func (v *registeredValue) HasRoom(steps, bytes int) bool {
 	if s.MemoryIsFull() {
 		return false
 	}
-	roomBytes := min(v.call.growthBytes(), int64(s.meter.allowedBytes()), int64(s.maxBulkBytes)-v.ValueBytes())
+	roomBytes := min(v.call.growthBytes(), s.limits.partBytes, s.maxEffectsBytes(), int64(s.maxBulkBytes)-v.ValueBytes())
 	if s.limitBytes() > 0 && !s.canFree() {
 		roomBytes = min(roomBytes, -s.excessBytes())
-	}
-	if s.MaxRewriteBytes() > 0 {
-		roomBytes = min(roomBytes, s.MaxRewriteBytes())
 	}
 	return int64(bytes) <= roomBytes/share && int64(steps) <= s.meter.steps/share
 }
@@ -211,17 +203,12 @@ func (v *registeredValue) Len() int {
 	return v.Record.Len()
 }
 
-// countAccess counts a read or a write of the bytes from ≤ i < to. Each access to a cold block checks its hash.
+// countAccess counts a read or a write of the bytes from ≤ i < to.
 func (v *registeredValue) countAccess(from, to int) {
-	const coldBlockSteps = 32
 	if from < 0 || from > to || to > v.Len() {
 		panic(fmt.Sprintf("fsm: the bytes from %d to %d of a %s with %d", from, to, v.dataType.Name, v.Len()))
 	}
-	m := v.call.store.meter
-	m.Count(1+(to-from)/copiedBytes, 0)
-	if v.mayBeCold {
-		m.Count(coldBlockSteps, 0)
-	}
+	v.call.count(1 + (to-from)/copiedBytes)
 }
 
 func (v *registeredValue) Uint(at, bytes int) uint64 {
@@ -258,7 +245,7 @@ func (v *registeredValue) Set(b []byte) {
 	v.checkLength(len(b))
 	v.Clear()
 	v.beginChange(keyspace.EncodingRaw)
-	v.Short, v.mayBeCold = b, false
+	v.Short = b
 }
 
 func (v *registeredValue) SetUint(at, bytes int, n uint64) {
@@ -273,7 +260,7 @@ func (v *registeredValue) Write(at int, b []byte) {
 	if v.Long == nil { // the keyspace copies a short value, and does not count that
 		v.call.countBytes(2 * max(v.Len(), min(at+len(b), keyspace.MaxInlineBytes)))
 	}
-	v.writeBytes(at, b)
+	v.call.store.space.Write(&v.Record, at, b)
 	v.countAccess(at, at+len(b))
 }
 
@@ -292,7 +279,6 @@ func (v *registeredValue) Resize(length int) {
 	v.beginChange(keyspace.EncodingRaw)
 	switch {
 	case length < v.Len():
-		v.call.store.meter.countJournal(int64(v.Len() - length))
 		v.call.store.space.Truncate(&v.Record, length)
 	case length-v.Len() > keyspace.MaxWholeBytes && v.dataType.LoadChunk != "" && !v.isRestored:
 		v.extend(length)
@@ -308,11 +294,12 @@ func (v *registeredValue) Resize(length int) {
 func (v *registeredValue) extend(length int) {
 	c := v.call
 	v.checkLength(length)
-	if m := c.store.meter; m.isOn && int64(length-v.Len()) > m.maxBytes-c.store.space.Bytes() {
+	if c.store.meter.isOn && int64(length-v.Len()) > c.store.limits.dataBytes-c.store.space.Bytes() {
 		panic(overLimit(resp.ErrTooMuchMemory))
 	}
 	c.store.space.Extend(&v.Record, length)
 	v.put(true)
+	c.store.checkWrite()
 	v.notifyNew()
 	v.open(c.editIn(v.db, v.Key), v.dataType)
 	v.hasChanged = true
@@ -338,9 +325,6 @@ func (v *registeredValue) items() keyspace.Items {
 
 func (v *registeredValue) editItems() *keyspace.Items {
 	v.beginChange(keyspace.EncodingItems)
-	if v.isRestored && v.Record.Items == nil {
-		return v.call.newItems(&v.Record, v.Kind)
-	}
 	return v.call.store.space.EditItems(&v.Record, v.Kind)
 }
 

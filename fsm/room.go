@@ -1,31 +1,26 @@
 package fsm
 
-import "redoubt/resp"
+import "unsafe"
 
-// The limits say how much memory a command may take. The code in this file gets that memory on this node.
-// Values fill all free memory, so some values must leave first.
-//
-// The cache can give way at any time. Pages cannot, because the command may be reading any of them. So a command that
-// finds no room is undone, pages are spilled, and the command runs again. Its last attempt goes on in any case.
-//
-// Invariant: no result of a logged command depends on the number of its attempts.
+// A command asks the node for room before it allocates. The pages of the keyspace always leave the share of commands
+// free (MemoryPlan.ReservedBytes). Only the cache borrows that memory, and it can give it back at any moment. So a
+// write runs once: a small one goes on in any case, and a large one ends if the heap has no room (guard.go).
 
 // askStepBytes is how much memory commands take before they ask for room.
 const askStepBytes = 256 << 10
 
-// room asks the node for the memory of commands. A nil room asks for nothing.
+// room asks the node for the memory of commands.
 type room struct {
 	makeRoom     func(bytes int, isNeeded bool) (fits bool) // from Config.MakeRoom; it may be nil
 	awaitFree    func(bytes int) (fits bool)                // Config.AwaitFree; it may be nil
+	asked        func()                                     // is called after each request of a write; it may be nil
 	takeFunc     func(bytes int)                            // takeForScript, bound once to save an allocation
 	stepBytes    int
 	unaskedBytes int
-	askedBytes   int64 // in this attempt
-	pacedBytes   int64 // askedBytes at the last step of defragment
-	mayEnd       bool  // the attempt ends with noRoom if there is none
-
-	guard
-	largeBytes int64 // an attempt that asks for more makes its command large; 0: none does
+	takenBytes   int64 // by the current command, with its garbage
+	pacedBytes   int64 // takenBytes at the last step of defragment
+	isOptional   bool  // the work changes nothing, so it ends with noRoom if there is none
+	quickBytes   int64 // the longest allocation of a quick read, see ReadLimits.Steps; 0: no limit
 }
 
 // Requester stands for one goroutine that asks for room. When it asks again, it has allocated what it wanted before.
@@ -43,7 +38,7 @@ func (c *Config) makeRoomForOne(isView bool) func(bytes int, isNeeded bool) bool
 	return func(bytes int, isNeeded bool) bool { return makeRoom(who, bytes, isNeeded) }
 }
 
-// noRoom is the panic that ends an attempt.
+// noRoom is the panic that ends a read.
 type noRoom struct{}
 
 // errNoRoom stands for noRoom among the texts of errors. No client gets it.
@@ -59,7 +54,10 @@ func newRoom(makeRoom func(bytes int, isNeeded bool) bool, asksAlways bool) *roo
 	return r
 }
 
-// take is called before an allocation.
+// begin is called before a command.
+func (r *room) begin(isOptional bool) { r.takenBytes, r.pacedBytes, r.isOptional = 0, 0, isOptional }
+
+// take is called before an allocation. A nil room asks for nothing.
 func (r *room) take(bytes int) {
 	if r == nil {
 		return
@@ -72,143 +70,38 @@ func (r *room) take(bytes int) {
 
 // takeForScript implements script.Limits.MakeRoom.
 func (r *room) takeForScript(bytes int) {
+	r.takenBytes += (scriptCopies - 1) * int64(bytes)
 	if bytes == 0 {
-		r.look()
+		r.ask()
 	} else {
 		r.take(bytes)
-	}
-}
-
-// look lets the node collect garbage if the node needs to. look never ends an attempt: the next attempt must know how
-// much room to make, and only an allocation can tell that.
-func (r *room) look() {
-	if r != nil {
-		r.fits(0)
 	}
 }
 
 // ask asks the node for the bytes that were taken since the last call. The node measures its heap to answer. So ask
 // also notices memory that nobody has counted.
 func (r *room) ask() {
-	if r == nil || r.makeRoom == nil {
-		return
-	}
 	bytes := r.unaskedBytes
 	r.unaskedBytes = 0
-	r.askedBytes += int64(bytes)
-	r.isLarge = r.isLarge || r.largeBytes > 0 && r.askedBytes > r.largeBytes
-	if !r.makeRoom(bytes, !r.mayEnd) && r.mayEnd {
-		r.mayEnd = false
+	r.takenBytes += int64(bytes)
+	fits := r.makeRoom == nil || r.makeRoom(bytes, !r.isOptional)
+	switch {
+	case r.isOptional && !fits:
+		r.isOptional = false
 		panic(noRoom{})
+	case !r.isOptional && r.asked != nil:
+		r.asked()
 	}
-	r.obey()
 }
 
-func (r *room) beginAttempt(mayEnd bool) { r.askedBytes, r.pacedBytes, r.mayEnd = 0, 0, mayEnd }
-func (r *room) endAttempt()              { r.mayEnd, r.mayRefuse = false, false }
+// wantedBytes returns what should be free for a command that has found no room. Nobody knows how far it has got.
+func (r *room) wantedBytes() int64 { return 2 * max(r.takenBytes, askStepBytes) }
 
-// wantedBytes returns the memory to free after noRoom: twice what the attempt has asked for. So each attempt gets about
-// twice as far as the one before, and all attempts together cost about twice as much as the last one.
-func (r *room) wantedBytes() int64 { return 2 * max(r.askedBytes, askStepBytes) }
-
-// defragment is called between the commands of a script or transaction. A second attempt would leave the same gaps in
-// the heap, so the keyspace must close them now.
+// defragment is called between the commands of a script or transaction, which may leave many gaps in the heap.
 func (s *executor) defragment() {
-	if bytes := s.room.askedBytes - s.room.pacedBytes; bytes >= longBytes {
-		s.room.pacedBytes = s.room.askedBytes
+	if bytes := s.room.takenBytes - s.room.pacedBytes; bytes >= longBytes {
+		s.room.pacedBytes = s.room.takenBytes
 		s.space.DefragmentInEntry(bytes)
-	}
-}
-
-// attempts are those at one logged command. One that fails or passes a limit of the meter has no effect:
-//
-//	for a.next(seeds) {
-//		a.errText = s.metered(m, work)
-//	}
-type attempts struct {
-	executor *executor
-	meter    *meter
-	command  *Command
-
-	count   int    // that have begun
-	errText string // of the newest one
-
-	// As they were before the first one.
-	unused     meterCounts
-	firstSeeds seeds
-	arguments  int
-	indexSteps int64
-
-	before      savepoint
-	wantedBytes int64
-}
-
-// next ends an attempt, and begins another one if the command needs it. As a field, seeds would move to the heap.
-func (a *attempts) next(seeds *seeds) bool {
-	s, m, mayEnd := a.executor, a.meter, true
-	if a.count == 0 {
-		if m.isUsedUp() {
-			a.errText = resp.ErrPipelineOverLimit
-			return false
-		}
-		a.unused, a.firstSeeds, a.arguments, a.indexSteps = m.meterCounts, *seeds, s.quota.arguments, s.quota.indexSteps
-		s.observer.saveCounters()
-	} else {
-		s.keepUnless(&a.before, a.errText != "")
-		s.room.endAttempt()
-		if a.errText != errNoRoom {
-			return false
-		}
-		m.meterCounts, *seeds, s.quota.arguments, s.quota.indexSteps = a.unused, a.firstSeeds, a.arguments, a.indexSteps
-		s.call = call{} // it has the reply of the attempt
-		s.observer.restoreCounters()
-		a.wantedBytes = max(2*a.wantedBytes, s.room.wantedBytes())
-		mayEnd = s.space.GiveWay(a.wantedBytes)
-	}
-	a.count++
-	clear(s.touched)
-	s.room.beginAttempt(mayEnd)
-	m.onlyCounts = a.command.Spec != nil && a.command.Spec.Trims
-	s.room.mayRefuse = m == &s.meters.writes && s.isGuarded && !m.onlyCounts
-	s.save(&a.before)
-	s.call.spec = nil
-	return true
-}
-
-// retryForRoom makes the attempts at some work for c, and returns the text of an error.
-func (s *executor) retryForRoom(m *meter, c *Command, seeds *seeds, work func()) (errText string) {
-	a := attempts{executor: s, meter: m, command: c}
-	for a.next(seeds) {
-		a.errText = s.metered(m, work)
-	}
-	return a.errText
-}
-
-// readWithRoom is readOwn for a read between the writes of a batch. If the read finds no room, values are spilled and
-// the read runs again, like a write. The read cannot run later, because the next write changes the state. A view does
-// not help, because the view would keep the values that must leave the memory. The read gets an error if the node has
-// waited for memory in vain.
-func (s *Store) readWithRoom(c *Command, own *localReads, dst []byte) []byte {
-	const maxWaits = 3
-	unused, seeds, counters := s.reads.meterCounts, own.seeds, s.observer.counters
-	for waits := 0; ; {
-		s.wantedBytes = 0
-		s.space.OnWait(s.countDiskWait)
-		out := s.readOwn(c, own, dst)
-		s.space.OnWait(nil)
-		if s.wantedBytes == 0 {
-			return out
-		}
-		s.reads.meterCounts, own.seeds, s.observer.counters = unused, seeds, counters
-		hasRoom := !own.lacksRoom && s.space.GiveWay(s.wantedBytes)
-		if !hasRoom {
-			waits++
-			own.lacksRoom = own.lacksRoom || waits > maxWaits || !s.room.await(int(s.wantedBytes))
-		}
-		if own.lacksRoom {
-			return out
-		}
-		s.stopwatch.repeats()
 	}
 }
 
@@ -242,3 +135,45 @@ func (s *Store) resetReaders() {
 		return true
 	}}
 }
+
+// allocate asks for memory that the command is about to allocate. Unlike countMemory it takes no steps.
+func (c *call) allocate(bytes int) { c.store.room.take(bytes) }
+
+// copied returns text unchanged, and asks for the copies that the command is about to make of it. The text is usually
+// short: a number, a name, or an argument that an error quotes.
+func (c *call) copied(text []byte) []byte {
+	const copies = 6
+	if len(text) > entryFreeBytes {
+		c.allocate(copies * len(text))
+	}
+	return text
+}
+
+// collect is append for a list that grows with the data.
+func collect[T any](c *call, list []T, item T) []T {
+	return append(withRoomFor(list, 1, c.store.room), item)
+}
+
+// withRoomFor returns list with a capacity for n more items. It asks for the memory of a longer one.
+func withRoomFor[T any](list []T, n int, room *room) []T {
+	if len(list)+n <= cap(list) {
+		return list
+	}
+	var item T
+	capacity := len(list) + max(n, len(list)/2, 8)
+	room.take(capacity * int(unsafe.Sizeof(item)))
+	return append(make([]T, 0, capacity), list...)
+}
+
+// askForKeyLists is called before the table of commands finds the keys among args. It makes two lists of them,
+// and one may grow on the way.
+func (s *executor) askForKeyLists(args [][]byte) { s.room.take(3 * len(args) * sliceHeaderBytes) }
+
+// maxBatchBytes bounds the names that work without a limit collects at a time.
+const maxBatchBytes = 1 << 20
+
+// openedBytes is about the memory for each key that a command has open.
+const openedBytes = 256
+
+// sliceHeaderBytes is the memory of a slice without its content.
+const sliceHeaderBytes = 24

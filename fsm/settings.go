@@ -44,9 +44,9 @@ const (
 	lfuLogFactor      = 20
 	lfuDecayTime      = 21 // in minutes
 	maxPinned         = 22 // the limit for what must stay in memory
-	maxRewrite        = 23 // how much of the cold values one command may write again
+	maxRewrite        = 23 // only in stored data; it has no name and no effect
 	fieldExpiryPaused = 24 // 1: fields neither expire nor are evicted, because the disks are short
-	maxOnDisk         = 25 // up to which size short entries may make the data larger
+	maxOnDisk         = 25 // like maxRewrite
 )
 
 // settingCount is the number of settings. A new one comes last.
@@ -105,9 +105,9 @@ var settingRows = [settingCount]struct {
 	lfuLogFactor:      {"lfu-log-factor", "", 10, number, 0, math.MaxInt32},
 	lfuDecayTime:      {"lfu-decay-time", "", 1, number, 0, math.MaxInt32},
 	maxPinned:         {"maxmemory-pinned", "", 0, memory, 0, math.MaxInt64 / 2},
-	maxRewrite:        {"command-max-rewrite", "", 0, memory, 0, math.MaxInt64},
+	maxRewrite:        {},
 	fieldExpiryPaused: {"field-expiry-paused", "", 0, number, 0, 1},
-	maxOnDisk:         {"maxmemory-on-disk", "", 0, memory, 0, math.MaxInt64},
+	maxOnDisk:         {},
 }
 
 // automatic is the value auto of a memoryLimit. The limit then follows from other settings.
@@ -130,7 +130,9 @@ func defaultSettings() (s Settings) {
 // Each calls visit with every name and value of the settings.
 func (s Settings) Each(visit func(name, value string)) {
 	for i, row := range settingRows {
-		visit(row.name, s.text(i))
+		if row.name != "" {
+			visit(row.name, s.text(i))
+		}
 		if row.alias != "" {
 			visit(row.alias, s.text(i))
 		}
@@ -191,7 +193,7 @@ func (s *Settings) read(in io.Reader, level uint64) error {
 
 func settingNamed(name []byte) (i int, ok bool) {
 	for i, row := range settingRows {
-		if optionIs(name, row.name) || row.alias != "" && optionIs(name, row.alias) {
+		if row.name != "" && optionIs(name, row.name) || row.alias != "" && optionIs(name, row.alias) {
 			return i, true
 		}
 	}
@@ -206,7 +208,7 @@ func IsSetting(name []byte) bool {
 
 // isMeasured reports whether the leader sets a setting from the memory and the disks of the members.
 func isMeasured(setting int) bool {
-	return slices.Contains([]int{maxMemoryOfNodes, maxPinned, maxRewrite, fieldExpiryPaused, maxOnDisk}, setting)
+	return slices.Contains([]int{maxMemoryOfNodes, maxPinned, fieldExpiryPaused}, setting)
 }
 
 // CheckSetting returns the main name of a setting, or why text is no value for it.
@@ -272,9 +274,6 @@ func setSettings(c *call) {
 		c.store.keepAboveData(&changed, maxMemoryOfNodes, c.store.MemoryBytes())
 		c.store.keepAboveData(&changed, maxPinned, c.store.pinnedBytesUnder(changed.MaxPinnedBytes()))
 	}
-	if c.user != acl.Node && c.store.followsPlan() {
-		changed.keepDisksSafe(&c.store.settings)
-	}
 	c.store.settings = changed
 	if changed[importMode] == 0 {
 		c.store.endImportMode()
@@ -282,16 +281,6 @@ func setSettings(c *call) {
 		c.store.setImportMode(0)
 	}
 	c.ok()
-}
-
-// keepDisksSafe sets maxmemory-on-disk if a client raises maxmemory above that of the nodes. The leader compares the
-// new value with the disks only later. Until then, short entries may add no more than before.
-func (s *Settings) keepDisksSafe(before *Settings) {
-	oldBytes, newBytes := before.MaxMemoryBytes(), s.MaxMemoryBytes()
-	safeBytes := max(oldBytes, s.MaxMemoryOfNodes())
-	if s[maxOnDisk] == 0 && oldBytes > 0 && s.MaxMemoryOfNodes() > 0 && (newBytes == 0 || newBytes > safeBytes) {
-		s[maxOnDisk] = uint64(safeBytes)
-	}
 }
 
 const (

@@ -140,11 +140,13 @@ func (s *Store) readSettled(c *Command, own *localReads, dst []byte) []byte {
 	defer v.idleViews().Add(c.Settled) // it may have to run again
 	read := *c
 	read.Settled = nil
-	v.reads, v.room, v.stopwatch, v.pollScript = s.reads, s.room, s.stopwatch, s.pollScript
+	v.reads, v.room, v.stopwatch, v.poll, v.pollScript = s.reads, s.room, s.stopwatch, s.poll, s.pollScript
+	v.reads.executor = &v.executor
 	v.space.OnWait(s.poll)
 	v.space.SetMayWait(s.space.MayWait())
 	dst = v.readOwn(&read, own, dst)
 	s.reads, s.wantedBytes, v.wantedBytes = v.reads, v.wantedBytes, 0
+	s.reads.executor = &s.executor
 	v.dropBuffers() // the batch keeps the view
 	return dst
 }

@@ -285,9 +285,7 @@ func (s *Store) restoreKeys(images []*bufio.Reader, isThin bool) (err error) {
 	s.space = s.space.Empty(s.secret)
 	s.useValues()
 	s.space.UseParallel(s.config.Parallel)
-	m := noMeter()
-	m.room = s.room
-	s.space.SetMeter(&m)
+	s.space.SetMeter(s.noMeter())
 	defer s.space.SetMeter(nil)
 	if len(images) == 1 {
 		err = s.space.Load(images[0], isThin)

@@ -452,51 +452,6 @@ func TestReadThatMayNotWaitIsPostponed(t *testing.T) {
 	}
 }
 
-func TestOneCommandLeavesLessGarbageThanTheDiskHolds(t *testing.T) {
-	slow.Test(t)
-	const members = 30_000 // 12 MB with the index
-	remove := func(last string) []string { return []string{"ZREMRANGEBYRANK", "z", "0", last} }
-	removeEach := func(members string) []string {
-		return []string{"EVAL", "for i = 1, ARGV[1] do redis.call('zpopmin', 'z') end", "0", members}
-	}
-	touch := func(times string) []string {
-		return []string{"EVAL", "for i = 1, ARGV[1] do redis.call('expire', 'k', i + 9) end", "0", times}
-	}
-	move := func(times string) []string {
-		const script = "local k = 'k' for i = 1, ARGV[1] do redis.call('rename', k, i) k = i end"
-		return []string{"EVAL", script, "0", times}
-	}
-	for _, test := range []struct {
-		maxPinnedMB int64
-		args        []string
-		isRefused   bool
-	}{
-		{8, remove("3000"), false},
-		{8, remove("10000"), false}, // in one pass through the index
-		{8, removeEach("10000"), true},
-		{8, remove("-100"), false}, // the index of the rest is new
-		{100, removeEach("10000"), false},
-		{8, touch("3000"), false}, // sweeps leave only the last version
-		{8, move("500"), false},
-		{8, move("1500"), true},
-		{100, move("1500"), false},
-	} {
-		s := newest(Config{})
-		add := []string{"ZADD", "z"}
-		for i := range members {
-			add = append(add, fmt.Sprint(i), fmt.Sprintf("%0150d", i))
-		}
-		s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "k", strings.Repeat("v", 16_000)), commandIn(0, add...)), nil)
-		s.Apply(2, MaxPinnedEntry(test.maxPinnedMB<<20), nil)
-		s.Apply(3, MaxMemoryEntry(32<<20), nil)
-		before := s.space.Digest()
-		reply := string(s.Apply(4, entryOf(2, 2, commandIn(0, test.args...)), nil).Replies)
-		if isRefused := reply[0] == '-'; isRefused != test.isRefused || isRefused != (s.space.Digest() == before) {
-			t.Errorf("%+v: %q", test, reply)
-		}
-	}
-}
-
 // valuesElsewhere keeps values in one buffer that never grows, so they do not change the size of the heap.
 type valuesElsewhere struct {
 	keyspace.MemoryValues

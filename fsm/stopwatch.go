@@ -1,9 +1,6 @@
 package fsm
 
 import (
-	"maps"
-	"slices"
-
 	"redoubt/fsm/command"
 )
 
@@ -130,16 +127,6 @@ func (w *Stopwatch) begins(c *Command) {
 	if c.Exec != nil {
 		w.execEnd = w.done + len(c.Exec.Commands)
 	}
-}
-
-// repeats is called before another attempt of the newest command or transaction.
-func (w *Stopwatch) repeats() {
-	if w == nil {
-		return
-	}
-	w.done, w.timed = w.began, min(w.timed, w.began)
-	w.slow = slices.DeleteFunc(w.slow, func(c slowCommand) bool { return c.number >= w.began })
-	maps.DeleteFunc(w.Scripts, func(number int, _ []ScriptedCommand) bool { return number >= w.began })
 }
 
 // ended is called for a command or transaction that has failed or passed a limit.

@@ -14,7 +14,7 @@ import (
 	"redoubt/resp"
 )
 
-// Config must be the same on every node, except for HighestLevel and what is optional: replies depend on it.
+// Config must be the same on every node, except for HighestLevel and what is optional.
 type Config struct {
 	Databases    int    // numbered from 0; 0 means DefaultDatabases
 	MaxBulkBytes int    // longest string value (proto-max-bulk-len); 0 means DefaultMaxBulkBytes
@@ -97,10 +97,12 @@ func (s *Store) init(c Config, st state, readScripts *keyspace.Space, room *room
 	*s = Store{config: c}
 	s.executor = executor{
 		state: st, handlers: handlerByNumber, room: room,
-		maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, redisVersion: c.RedisVersion, meter: unmetered(),
+		maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, redisVersion: c.RedisVersion,
 		observer: &observer{state: &s.state, readScripts: readScripts},
 	}
-	s.room.awaitFree, s.observer.room = c.AwaitFree, s.room
+	s.meter.meter = s.noMeter()
+	s.updateLimits()
+	s.room.awaitFree, s.room.asked, s.observer.room = c.AwaitFree, s.checkWrite, s.room
 	s.observer.accesses, s.readAccesses = &access.Table{}, s.observer.updatedAccesses
 	s.beforeLogged, s.countDiskWait = s.dryRunIfDue, s.endAfterManyWaits
 	s.player.between = s.betweenOperations
@@ -211,7 +213,7 @@ func (s *Store) beginReadsOfBatch(seed uint64, dst []byte) localReads {
 	s.postponed, s.diskWaits = 0, 0
 	// Longer reads are settled, so that they delay nobody and their replies leave in parts.
 	s.reads.steps = min(s.reads.steps, quotaSteps)
-	s.reads.replyBytes, s.reads.longReply = min(s.reads.replyBytes, 2*quotaBytes), longest{}
+	s.reads.replyBytes, s.reads.longValueBytes = min(s.reads.replyBytes, 2*quotaBytes), 0
 	s.stopwatch.start()
 	return localReads{seeds: seeds{seed}, first: len(dst), base: len(dst)}
 }
@@ -292,7 +294,9 @@ func (s *Store) readBetweenWrites(
 ) (_ []byte, isSettled bool) {
 	start, needsView := len(dst), followsSettled || c.NeedsView
 	if !needsView {
-		dst = s.readWithRoom(c, own, dst)
+		s.space.OnWait(s.countDiskWait)
+		dst = s.readOwn(c, own, dst)
+		s.space.OnWait(nil)
 	}
 	if needsView || s.reads.isUsedUp() {
 		s.settle(ofBatch, own)
@@ -314,13 +318,13 @@ func (s *Store) endAfterManyWaits() {
 
 // dropBuffers frees the memory that later commands would reuse.
 func (s *Store) dropBuffers() {
-	s.call, s.host, s.scriptUsage, s.observer.propagated = call{}, scriptHost{}, scriptUsage{}, nil
+	s.call, s.host, s.observer.propagated = call{}, scriptHost{}, nil
 	s.compiler.reset()
 }
 
 func (s *Store) beginEntry(index uint64, entry []byte) (executed []byte) {
 	r := s.observer.round
-	s.isInRound, s.isLate, s.room.guard = r != nil, r != nil && r.IsLate, guard{}
+	s.isInRound, s.isLate, s.guard = r != nil, r != nil && r.IsLate, guard{}
 	switch {
 	case r != nil:
 		s.waiterName = s.joinRound(r, index)
@@ -359,9 +363,8 @@ func (s *Store) forgetEntry(entry []byte) {
 }
 
 func (s *Store) resetReads() {
-	s.renew(&s.reads)
-	s.reads.freeBytes, s.reads.isLocal = leastSpareBytes(s.clientBytes()), true
-	s.reads.followsPlan, s.reads.entryDataBytes = false, 0 // a read may take what this node has free
+	s.reads = s.newMeter()
+	s.reads.isLocal, s.room.quickBytes = true, 0
 }
 
 // readOwn appends the reply of a read to dst. The work and the reply concern only this node.
@@ -380,9 +383,9 @@ func (s *Store) readOwn(c *Command, own *localReads, dst []byte) (out []byte) {
 	s.observer.beginOwn(c)
 	s.stopwatch.begins(c)
 	s.readScripts, s.killScript = s.observer.readScripts, s.onKill
-	s.room.beginAttempt(true)
+	s.room.begin(true)
 	errText := s.metered(&s.reads, func() { out = s.execute(c, &own.seeds, false, own.base, dst) })
-	s.room.endAttempt()
+	s.room.isOptional = false
 	s.readScripts, s.killScript = nil, nil
 	switch errText {
 	case "":
@@ -573,7 +576,7 @@ func (s *Store) readPart(batch []Command, own *localReads, limits ReadLimits, ds
 			if c.Class() == command.Write && c.Settled == nil {
 				panic("fsm: a write in a batch of reads")
 			}
-			if (usage{steps: steps, bytes: int64(end - start)}).fillsQuota() && c.Literal == nil {
+			if fillsQuota(steps, int64(end-start)) && c.Literal == nil {
 				return dst
 			}
 			if c.Settled != nil && c.Settled.ownsLongReply && end > start {
@@ -609,7 +612,7 @@ func (s *Store) limitReads(limits ReadLimits) {
 	}
 	s.reads.steps = limits.Steps
 	if s.settings.MaxPinnedBytes() > 0 {
-		s.reads.maxAttemptBytes = s.settings.leastPlan().MaxQuickReadBytes()
+		s.room.quickBytes = s.settings.leastPlan().MaxQuickReadBytes()
 	}
 }
 
@@ -648,6 +651,7 @@ func (s *Store) undoReads(a *readAttempt, batch []Command) {
 }
 
 func (s *Store) endAttempt(a *readAttempt) {
+	s.room.quickBytes = 0
 	s.call.args, s.call.out, s.observer.propagated = nil, nil, nil // they may be long, and the next command needs room
 	if a.scripts != nil {
 		s.observer.readScripts.Keep(a.scripts)
@@ -690,13 +694,13 @@ func (s *Store) View() *Store {
 // Interruption is a panic that ends a command from outside. Its text is an error reply.
 type Interruption string
 
-// OnPoll makes long commands call poll every few milliseconds. poll may panic with an Interruption. A read of
+// OnPoll makes long commands call poll about every millisecond. poll may panic with an Interruption. A read of
 // this node then gets it as its reply. In a logged command the panic continues, and the Store must not be used
 // any more. Views do not inherit poll.
 func (s *Store) OnPoll(poll func(inScript bool)) {
 	pollAndObey := func(inScript bool) {
 		poll(inScript)
-		s.room.obey()
+		s.obey()
 	}
 	s.poll, s.pollScript = func() { pollAndObey(false) }, func() { pollAndObey(true) }
 }

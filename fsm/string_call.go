@@ -22,7 +22,7 @@ func onStrings(run func(datatype.StringCall)) handler {
 }
 
 func (c *stringCall) CountBytes(n int)    { c.countBytes(n) }
-func (c *stringCall) MakeRoom(bytes int)  { c.store.meter.room.take(bytes) }
+func (c *stringCall) MakeRoom(bytes int)  { c.allocate(bytes) }
 func (c *stringCall) MaxStringBytes() int { return c.store.maxBulkBytes }
 func (c *stringCall) MaxSparseBytes() int { return c.store.limit(hllMaxSparseBytes) }
 
@@ -31,7 +31,7 @@ func (c *stringCall) ReadString(key []byte) keyspace.Record { return c.lookupStr
 func (c *stringCall) ReadStrings(keys [][]byte) (list []keyspace.Record) {
 	for _, key := range keys {
 		r := c.lookupString(key)
-		c.store.meter.hold(openedBytes)
+		c.allocate(openedBytes)
 		list = collect(c.call, list, r)
 	}
 	return list

@@ -231,7 +231,7 @@ func (c *call) scanItems(
 		})
 	}, func(r *keyspace.Record) {
 		isTaken := items.has(r) && (options.pattern == nil || c.match(options.pattern, key(r)))
-		areTaken = appendWithRoom(c, areTaken, isTaken)
+		areTaken = collect(c, areTaken, isTaken)
 	})
 	c.array(2)
 	c.bulkString(strconv.FormatUint(next, 10))

@@ -259,7 +259,7 @@ func (s *geoSearch) find(c *call, items *keyspace.Items) []geoMatch {
 	found, matches := topK[geoMatch]{k: int(min(cmp.Or(s.count, math.MaxInt), math.MaxInt)), compare: s.compare}, 0
 	found.poll = c.poll
 	found.bytesOf = func(m geoMatch) int { return len(m.member) }
-	mayBeCold := c.store.meter.mayBeCold()
+	mayBeCold := c.mayBeCold()
 	for _, scores := range s.area.Scores() {
 		c.count(areaSteps)
 		from, to := items.Rank(keyspace.AppendScore(nil, scores.Min)), items.Rank(keyspace.AppendScore(nil, scores.Max))

@@ -198,7 +198,7 @@ func (c *call) hasLiveField(r *keyspace.Record) bool {
 // withoutExpired returns a copy of a hash without its expired fields. It is for reading.
 func (c *call) withoutExpired(r *keyspace.Record) (live keyspace.Record) {
 	live.Encoding = r.Encoding
-	items := c.newItems(&live, keyspace.Hash)
+	items := c.store.space.EditItems(&live, keyspace.Hash)
 	all := c.store.space.Items(r)
 	all.Between(0, all.Len(), func(item *keyspace.Record) bool {
 		if !item.Expired(c.store.expiryCutoff()) {

@@ -234,7 +234,7 @@ func lrem(c *call) {
 	for from, to := 0, e.Items.Len(); from < to; {
 		var found []int
 		c.search(e.Items, c.args[3], from, to, dir, func(at int) bool {
-			found = appendWithRoom(c, found, at)
+			found = collect(c, found, at)
 			return int64(removed+len(found)) != count && len(found) < removedAtOnce
 		})
 		if dir == backwards {
@@ -356,11 +356,10 @@ func (c *call) setUndoOfElements(e *edit, side direction, count int64) {
 		push = []byte("RPUSH")
 	}
 	from, to := side.first(count, e.Items.Len())
-	c.checkUndo(to - from)
 	args := c.newUndo(to-from, push, e.Key)
 	c.walkItems(e.Items, from, to, side.reversed(), func(r *keyspace.Record) bool {
 		c.countMemory(2 * sliceHeaderBytes)
-		c.countUndo(r.Len(), to-from)
+		c.allocate(2 * r.Len())
 		args = append(args, r.Bytes())
 		return true
 	})

@@ -141,7 +141,7 @@ func (c *call) storeCombined(combine setOperation) {
 
 func (c *call) combined(keys [][]byte, combine setOperation) (result keyspace.Record) {
 	sets := c.lookupSets(keys)
-	c.newItems(&result, keyspace.Set)
+	c.store.space.EditItems(&result, keyspace.Set)
 	combine(c, sets, &result)
 	return result
 }

@@ -93,7 +93,7 @@ type stream struct {
 }
 
 func (c *call) streamOf(items *keyspace.Items) *stream {
-	s := &stream{items: items, room: c.store.meter.room}
+	s := &stream{items: items, room: c.store.room}
 	var r keyspace.Record
 	if items.Len() > 0 && items.Get([]byte{tagHead}, &r) {
 		s.last, s.deleted = readStreamID(r.Short), readStreamID(r.Short[16:])
@@ -196,7 +196,7 @@ func (c *call) entryWith(r *keyspace.Record, numbers ...int64) {
 	c.array(2 + len(numbers))
 	c.bulkString(readStreamID(r.Key[1:]).String())
 	if r.Long != nil {
-		c.borrow(r.Len())
+		c.allocate(r.Len())
 	}
 	fields := c.entryFields(r.Bytes())
 	c.count(1 + len(fields)/4)
@@ -214,7 +214,7 @@ func (c *call) entryWith(r *keyspace.Record, numbers ...int64) {
 func (c *call) entryFields(entry []byte) [][]byte {
 	d := wire.Decoder{Rest: entry}
 	count := int(d.Uvarint())
-	c.borrow(count * sliceHeaderBytes)
+	c.allocate(count * sliceHeaderBytes)
 	fields := make([][]byte, count)
 	for i := range fields {
 		fields[i] = d.Sized()
@@ -273,7 +273,7 @@ func (c *call) streamID(arg []byte) streamID {
 // streamIDs reads several ids.
 func (c *call) streamIDs(args [][]byte) (ids []streamID) {
 	for _, arg := range args {
-		ids = appendWithRoom(c, ids, c.streamID(arg))
+		ids = collect(c, ids, c.streamID(arg))
 	}
 	return ids
 }
@@ -449,7 +449,7 @@ func xadd(c *call) {
 	c.refuseIf(s.last == maxStreamID, resp.ErrStreamExhausted)
 	given, ok := s.idFor(id, c.store.Date())
 	c.refuseIf(!ok, resp.ErrStreamSmallID)
-	c.store.meter.room.take(bytesOf(c.args)) // add joins the fields before it stores them
+	c.allocate(bytesOf(c.args)) // add joins the fields before it stores them
 	s.add(given, fields)
 	e.servesAll = true
 	trimmed, gap := c.trim(&e, s, &t)
@@ -801,32 +801,19 @@ func (c *call) trimReferenced(e *edit, s *stream, t *trimOptions) (removed int, 
 func (c *call) trimAndAcknowledge(e *edit, s *stream, n int) {
 	const batchEntries = 1024 // bounds the memory, and the length of an event
 	groups := c.groups(s)
-	changes := make([]int, len(groups)) // the batches that have changed each group
 	for ; n > 0; n -= batchEntries {
 		var ids []streamID
 		from, to := s.entriesAt, s.entriesAt+min(n, batchEntries)
 		s.items.Between(from, to, func(r *keyspace.Record) bool {
-			ids = appendWithRoom(c, ids, idOf(r))
+			ids = collect(c, ids, idOf(r))
 			return true
 		})
-		for i, g := range groups {
-			items := s.items.Len()
+		for _, g := range groups {
 			c.acknowledgeInBatches(e, g, ids)
-			if s.items.Len() < items {
-				changes[i]++
-				s.items.CountLeaves(c.newLeavesOfTrim(g, changes[i]))
-			}
 		}
 		s.items.RemoveBetween(from, to)
 		s.entries -= len(ids)
 	}
-}
-
-// newLeavesOfTrim estimates how many leaves of a group a batch changes for the first time. It counts at most one for
-// each part of the group, and the keyspace counts the others. A sweep frees a leaf that is changed again.
-func (c *call) newLeavesOfTrim(g *streamGroup, batch int) int {
-	mayHaveNewConsumer := batch <= g.s.countOf(g.consumersKey())
-	return countPresent(batch == 1) + countPresent(mayHaveNewConsumer) + countPresent(g.hasIndex)
 }
 
 func (c *call) acknowledgeInBatches(e *edit, g *streamGroup, ids []streamID) {

@@ -29,7 +29,7 @@ func xclaim(c *call) {
 		if !ok {
 			break
 		}
-		ids = appendWithRoom(c, ids, id)
+		ids = collect(c, ids, id)
 	}
 	o := c.xclaimOptions(args)
 	if g.last.less(o.last) {
@@ -43,7 +43,7 @@ func xclaim(c *call) {
 	var claimed []streamID
 	for _, id := range ids {
 		if c.claim(&e, g, id, minIdleMs, &o) {
-			claimed = appendWithRoom(c, claimed, id)
+			claimed = collect(c, claimed, id)
 		}
 	}
 	g.write()
@@ -165,9 +165,9 @@ func xautoclaim(c *call) {
 	var claimed, deleted []streamID
 	for _, id := range candidates {
 		if c.claim(&e, g, id, 0, &o) {
-			claimed = appendWithRoom(c, claimed, id)
+			claimed = collect(c, claimed, id)
 		} else {
-			deleted = appendWithRoom(c, deleted, id)
+			deleted = collect(c, deleted, id)
 		}
 	}
 	g.write()

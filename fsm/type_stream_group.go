@@ -196,11 +196,11 @@ func (g *streamGroup) acknowledgeSorted(c *call, ids []streamID, maxBytes int) (
 	var indexed []delivery
 	g.s.items.RemoveSorted(keys, func(r *keyspace.Record) {
 		p := g.s.readPending(r)
-		acknowledged = appendWithRoom(c, acknowledged, p.id)
-		owned = appendWithRoom(c, owned, p.id.append(g.ownedKey(p.consumer)))
+		acknowledged = collect(c, acknowledged, p.id)
+		owned = collect(c, owned, p.id.append(g.ownedKey(p.consumer)))
 		maxBytes -= len(owned[len(owned)-1])
 		if g.hasIndex {
-			indexed = appendWithRoom(c, indexed, deliveryOf(r))
+			indexed = collect(c, indexed, deliveryOf(r))
 		}
 	})
 	slices.SortFunc(owned, bytes.Compare)
@@ -258,7 +258,7 @@ func (c *call) acknowledgeAll(g *streamGroup, consumer []byte) int {
 			return yield(idOf(owned).append(key[:len(key)-idBytes]))
 		})
 	}
-	c.allocate((to - from) * collectedBytes) // for the positions
+	c.allocate((to - from) * sliceHeaderBytes) // for the positions
 	var indexed []delivery
 	g.s.items.RemoveSorted(keys, func(pending *keyspace.Record) {
 		if g.hasIndex {
@@ -569,7 +569,7 @@ type groupRead struct {
 
 func xreadgroup(c *call) {
 	o := c.xreadOptions(true)
-	o.reserve = c.store.newReserve()
+	o.reserve = c.newReserve()
 	o.growthBytes = c.growthBytes() / 2 // the rest is for the last entry, and for other consumers
 	c.allocate(len(o.keys) * openedBytes)
 	reads := make([]groupRead, 0, len(o.keys))
@@ -698,7 +698,26 @@ func (c *call) hasRoomForEntry(o *xreadOptions) bool {
 	if o.longestBytes == 0 || c.isScripted() {
 		return true
 	}
-	return o.growthBytes >= 0 && c.store.meter.keeps(o.reserve, o.longestBytes)
+	s := c.store
+	if s.disk.WriteBytes > 0 && s.takenDiskBytes() > s.disk.WriteBytes/4 {
+		return false // the remaining streams need the rest: the command changes a page in each
+	}
+	return o.growthBytes >= 0 && s.meter.steps >= o.reserve.steps &&
+		s.meter.replyBytes-int64(o.longestBytes) >= o.reserve.replyBytes
+}
+
+// reserve is a part of the limits of a meter, which a command leaves for its end.
+type reserve struct{ steps, replyBytes int64 }
+
+// newReserve returns an eighth of what is left. The reply also stays within an eighth of the capacity, because
+// by default the replies of all clients may take no more than the whole.
+func (c *call) newReserve() reserve {
+	s, m := c.store, c.store.meter
+	r := reserve{m.steps / 8, m.replyBytes / 8}
+	if s.settings.hasLimit() {
+		r.replyBytes = max(r.replyBytes, m.replyBytes-s.capacityBytes()/8)
+	}
+	return r
 }
 
 // entriesThatFit replies an array of up to n entries, and returns their number.

@@ -74,7 +74,7 @@ func (c *call) pendingSummary(g *streamGroup) {
 		if n := g.s.countOf(g.ownedKey(who.name)); n > 0 {
 			c.countMemory(sliceHeaderBytes + 8)
 			c.allocate(len(who.name))
-			owners = appendWithRoom(c, owners, owner{slices.Clone(who.name), n}) // the name would keep its page
+			owners = collect(c, owners, owner{slices.Clone(who.name), n}) // the name would keep its page
 		}
 	})
 	c.array(len(owners))
@@ -105,7 +105,7 @@ func (c *call) infoStream() *stream {
 func (c *call) groups(s *stream) (groups []*streamGroup) {
 	const groupBytes = 96
 	from, to := s.span([]byte{tagGroup})
-	if m := c.store.meter; m.followsPlan && m.onlyCounts { // a trim may take any time, but not any memory
+	if m := c.store.meter; m.onlyCounts { // a trim may take any time, but not any memory
 		m.onlyCounts = false
 		defer func() { m.onlyCounts = true }()
 	}
@@ -114,7 +114,7 @@ func (c *call) groups(s *stream) (groups []*streamGroup) {
 		r := s.items.At(i)
 		c.allocate(len(r.Key))
 		g, _ := s.group(append([]byte(nil), c.copied(r.Key[1:])...))
-		groups = appendWithRoom(c, groups, g)
+		groups = collect(c, groups, g)
 	}
 	return groups
 }

@@ -130,7 +130,7 @@ func xread(c *call) {
 		if next, ok := after.next(); ok {
 			if from, to := s.between(next, maxStreamID); from < to {
 				c.allocate(2 * openedBytes)
-				ranges = appendWithRoom(c, ranges, streamRange{key, s, from, c.upTo(from, to, o.count)})
+				ranges = collect(c, ranges, streamRange{key, s, from, c.upTo(from, to, o.count)})
 			}
 		}
 	}

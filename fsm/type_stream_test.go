@@ -107,15 +107,14 @@ func TestClaimWorksThroughALongBacklogInParts(t *testing.T) {
 		reply := "*-1\r\n"
 		for calls := 0; reply == "*-1\r\n" && calls < 10; calls++ {
 			reply = applyAlone(s, commandsOf(claim)...)
-			if m := &s.meters.writes; before != "" && m.memoryBytes() > 4<<20 {
-				t.Errorf("%s: one call takes %d MB", name, m.memoryBytes()>>20)
+			if before != "" && len(reply) > 2<<20 {
+				t.Errorf("%s: one call takes %d MB", name, len(reply)>>20)
 			}
 		}
 		if !strings.HasPrefix(reply, "*1\r\n") {
 			t.Errorf("%s: the reply is %.100q", name, reply)
 		}
-		applyAlone(s, commandsOf("XREADGROUP GROUP g c STREAMS k 0")...)
-		if bytes := s.meters.writes.heldBytes; bytes > 2<<20 {
+		if bytes := len(applyAlone(s, commandsOf("XREADGROUP GROUP g c STREAMS k 0")...)); bytes > 4<<20 {
 			t.Errorf("%s: a read of the history holds %d MB", name, bytes>>20)
 		}
 	}

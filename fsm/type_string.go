@@ -537,7 +537,7 @@ func (t *lcsTable) runs(c *call, minLength int64) []lcsRun {
 		if n := len(runs); n > 0 && runs[n-1].a == i+1 && runs[n-1].b == j+1 {
 			runs[n-1] = lcsRun{i, j, runs[n-1].length + 1}
 		} else {
-			runs = appendWithRoom(c, runs, lcsRun{i, j, 1})
+			runs = collect(c, runs, lcsRun{i, j, 1})
 		}
 	})
 	return slices.DeleteFunc(runs, func(r lcsRun) bool { return int64(r.length) < minLength })

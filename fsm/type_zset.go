@@ -191,20 +191,7 @@ func (c *call) countIndex(bytes int) {
 	if bytes == 0 {
 		return
 	}
-	s := c.store
-	s.meter.Count(insertSteps+bytes/hashedBytes, bytes)
-	if !s.meter.isOn && s.followsPlan() && !s.hasRoomForIndex(int64(bytes)) {
-		panic(overLimit(resp.ErrTooMuchMemory))
-	}
-}
-
-// hasRoomForIndex is for the return of a popped member. That has no meter, but it must not double sets for which the
-// nodes have no memory or disk.
-func (s *executor) hasRoomForIndex(bytes int64) bool {
-	keyBytes, diskBytes := s.settings.MaxPinnedBytes(), int64(s.settings[maxRewrite])
-	grownBytes := s.space.Bytes() - s.quota.dataBytes
-	fitsOnDisk := diskBytes == 0 || grownBytes+bytes <= diskBytes
-	return fitsOnDisk && s.PinnedBytes()+bytes <= keyBytes+keyOvershootBytes(keyBytes)
+	c.store.meter.Count(insertSteps+bytes/hashedBytes, bytes)
 }
 
 func zsetEncoding(r *keyspace.Record) string {
@@ -389,7 +376,7 @@ func zrangestore(c *call) {
 
 // newSortedSet returns a sorted set that does not belong to a key yet.
 func (c *call) newSortedSet() (r keyspace.Record) {
-	c.newItems(&r, keyspace.SortedSet)
+	c.store.space.EditItems(&r, keyspace.SortedSet)
 	return r
 }
 
@@ -637,13 +624,12 @@ func (c *call) setUndoOfMembers(e *edit, end direction, count int64) {
 		return
 	}
 	from, to := end.first(count, e.Items.Len())
-	c.checkUndo(to - from)
 	args := c.newUndo(2*(to-from), []byte("ZADD"), e.Key, []byte("NX"))
 	c.walkItems(e.Items, from, to, end, func(r *keyspace.Record) bool {
 		score, member := keyspace.ScoreOf(r)
 		c.countMemory(4 * sliceHeaderBytes)
 		text := strconv.AppendFloat(nil, score, 'g', -1, 64)
-		c.countUndo(2*len(text)+len(member), to-from)
+		c.allocate(2 * (len(text) + len(member)))
 		args = append(args, text, member)
 		return true
 	})
@@ -828,7 +814,7 @@ func (c *call) parseCombination(args arguments, allowed combinationOptions) (o z
 	for range n {
 		r := c.lookup(args.next())
 		c.refuseIf(r.Exists() && r.Kind != keyspace.SortedSet && r.Kind != keyspace.Set, resp.ErrWrongType)
-		c.store.meter.hold(2 * openedBytes)
+		c.allocate(2 * openedBytes)
 		o.inputs = collect(c, o.inputs, scoredSet{c.store.space.Items(&r), r.Kind, 1})
 	}
 	for _, word := range args { // it may be a weight

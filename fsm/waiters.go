@@ -27,7 +27,6 @@ type waiters struct {
 	smallBytes int          // the memory of the waiters with few keys
 	replyBytes int          // of the stored replies
 	undoBytes  int          // of their undo commands
-	undoPages  int          // that the undo commands may write again
 	digest     uint64       // the sum of their hashes; part of Store.Hash
 	changed    []changedKey // their waiters were not served yet
 	woken      []uint64     // clients that were served or removed, by Waiting.Since
@@ -172,7 +171,6 @@ func (ws *waiters) add(w *waiter) {
 	ws.smallBytes += w.smallBytes()
 	ws.replyBytes += len(w.reply)
 	ws.undoBytes += bytesOf(w.undo)
-	ws.undoPages += w.undoPages()
 	i, known := ws.node(w.boot)
 	if !known {
 		ws.nodes = slices.Insert(ws.nodes, i, waitingNode{boot: w.boot})
@@ -271,7 +269,6 @@ func (ws *waiters) remove(w *waiter) {
 	ws.smallBytes -= w.smallBytes()
 	ws.replyBytes -= len(w.reply)
 	ws.undoBytes -= bytesOf(w.undo)
-	ws.undoPages -= w.undoPages()
 	i, _ := searchWaiters(ws.all, w.since)
 	ws.all = deleteAt(ws.all, i)
 	i, _ = ws.node(w.boot)
@@ -289,7 +286,6 @@ func (ws *waiters) serve(w, served *waiter) {
 	ws.all[i] = served
 	ws.replyBytes += len(served.reply)
 	ws.undoBytes += bytesOf(served.undo)
-	ws.undoPages += served.undoPages()
 	ws.digest += served.hash() - w.hash()
 	ws.woken = append(ws.woken, w.since)
 	ws.noteLock(served)

@@ -56,7 +56,7 @@ type applyLoop struct {
 	applying    sync.Mutex // held during a round; guards all fields below
 	applier     *applier.Applier
 	wasStuck    bool
-	diskHadRoom bool // before the executions that run
+	diskHadRoom bool // before the execution that runs
 	// lastingGarbageBytes is what no cleaning frees, and the error of the estimate. It is negative if keys share
 	// values.
 	lastingGarbageBytes int64
@@ -91,7 +91,7 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 		History:   func(id string) { l.history.Store(id) },
 		Failed:    l.commandFailed,
 
-		Executing:    func() { l.diskHadRoom = !l.raft.recent.Load().DiskFull },
+		DiskRoom:     l.diskRoom,
 		LargeCommand: l.countLargeCommand,
 		Polled:       func() { l.guardEntry(0, true) },
 

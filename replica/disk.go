@@ -350,7 +350,7 @@ func (l *applyLoop) awaitsCleaning(a *applier.Applier) bool {
 	l.lastingGarbageBytes = min(l.lastingGarbageBytes, garbageBytes)
 	freeableBytes := garbageBytes - l.lastingGarbageBytes + closingBytes
 	switch {
-	case !account.NeedsCleaning(store.MaxSpilledBytes(), freeableBytes):
+	case !account.NeedsCleaning(freeableBytes):
 		return false
 	case isCleaning:
 		return true
@@ -374,6 +374,13 @@ func (l *applyLoop) awaitsCleaning(a *applier.Applier) bool {
 func (l *applyLoop) needsViewsFiles() bool {
 	isShort := l.isPaused.Load() || l.raft.recent.Load().Disk.RoomBytes() < 0
 	return isShort && l.storage.values.Files.ClosingBytes() > 0
+}
+
+// diskRoom is applier.Hooks.DiskRoom.
+func (l *applyLoop) diskRoom(majoritySpareBytes int64) fsm.DiskRoom {
+	l.diskHadRoom = !l.raft.recent.Load().DiskFull
+	account := l.accountOfApplier(l.applier.Store(), l.storage.values.Files.UnheldBytes())
+	return account.RoomForEntry(majoritySpareBytes)
 }
 
 // accountOfApplier returns the newest measurement with the present values. The machine learns of them only after a

@@ -6,9 +6,8 @@ import (
 	"redoubt/resp"
 )
 
-// The leader ends a large command if it runs out of memory or disk. The other members must play what has passed, so the
-// command ends before the node is in danger: the heap has reached its own limit, or the values have reached the reserve
-// of the log.
+// The leader ends a large command if its heap has no room, or if another program fills its disk. The other members must
+// play what has passed, so the command ends before the node is in danger, and before any client is closed for it.
 //
 // A follower may still need more memory for the effects than the leader did. It does not pass its limit either. It
 // waits for a snapshot of the leader, which has the result.
@@ -20,7 +19,7 @@ func (l *applyLoop) guardEntry(bytes int, fits bool) {
 	}
 	switch {
 	case l.applier.ExecutesLargeCommand():
-		l.endCommandIfShort(fits)
+		l.endCommandIfShort(bytes, fits)
 	case l.applier.PlaysLargeEffects() && !fits && l.raft.recent.Load().Role != raft.Leader:
 		l.waitWhileStuck(func() bool {
 			return l.raft.recent.Load().Role != raft.Leader && l.config.Heap.StillLacksRoom(bytes)
@@ -28,7 +27,8 @@ func (l *applyLoop) guardEntry(bytes int, fits bool) {
 	}
 }
 
-func (l *applyLoop) endCommandIfShort(fits bool) {
+func (l *applyLoop) endCommandIfShort(bytes int, fits bool) {
+	fits = fits && l.config.Heap.HasRoomForUndo(bytes)
 	switch isFull := l.storage.values.Files.IsFull(); {
 	case isFull && (l.diskHadRoom || !fits): // a deletion on a short disk may go on in memory
 		l.applier.EndCommand(resp.ErrNoDiskOnLeader)

@@ -72,7 +72,7 @@ func (m *shortMachine) watch(n *Node) {
 	n.config.Heap.OnAsked(func(bytes int, fits bool) {
 		n.apply.guardEntry(bytes, fits)
 		m.isLarge.Store(n.apply.applier.ExecutesLargeCommand() || n.apply.applier.PlaysLargeEffects())
-	})
+	}, n.apply.applier.ExecutesLargeCommand)
 }
 
 // doScript is do for a client whose script stands between two other commands.

@@ -338,7 +338,7 @@ func (n *Node) start(rec *wal.Recovered, store *fsm.Store) {
 	n.apply.applier = n.apply.newApplier(rec, store, n.raft.machine.Boot())
 	n.storage.values.Failed = n.life.fence
 	c.Heap.OnOverdraft(n.apply.awaitDisk)
-	c.Heap.OnAsked(n.apply.guardEntry)
+	c.Heap.OnAsked(n.apply.guardEntry, n.apply.applier.ExecutesLargeCommand)
 	n.life.wg.Go(n.runValues)
 	n.life.wg.Go(n.apply.run)
 	n.life.wg.Go(n.logWriter.run)

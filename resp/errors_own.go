@@ -38,8 +38,6 @@ const (
 
 	ErrTooManySteps      = "ERR The command or its pipeline needs more steps than command-max-steps allows" + notExecutedTail
 	ErrReplyTooLong      = "ERR The replies of the command or its pipeline need too much memory" + notExecutedTail
-	ErrTooManyRewrites   = "ERR The command would write more than maxmemory to the disk, because the data is larger than the memory: divide it" + notExecutedTail
-	ErrNoRoomForRewrites = "ERR The command would write more to the disk than one command may: divide it" + notExecutedTail
 	ErrTooManyChanges    = "ERR The changes of the command or its pipeline need too much memory" + notExecutedTail
 	ErrTooMuchMemory     = "OOM The command needs much more memory than maxmemory allows" + notExecutedTail
 	ErrTooLongForNodes   = "OOM The command is too long for the memory of the smallest node: divide it, or give the nodes more memory" + notExecutedTail
@@ -142,12 +140,10 @@ var limitErrors = [...]struct{ prefix, setting string }{
 	{ErrScriptMemory, "script-max-memory"},
 	{ErrReplyTooLong, "maxmemory"},
 	{ErrTooManyChanges, "maxmemory"},
-	{ErrTooManyRewrites, "maxmemory"},
-	{ErrNoRoomForRewrites, "command-max-rewrite"},
 	{ErrTooMuchMemory, "maxmemory"},
 	{ErrTooLongForNodes, "max-process-memory"},
 	{ErrNoMemoryOnLeader, "max-process-memory"},
-	{ErrNoDiskOnLeader, "command-max-rewrite"},
+	{ErrNoDiskOnLeader, "data-dir"},
 	{ErrKeyNameTooLong, "max-process-memory"},
 	{ErrNoMemoryForRead, "max-process-memory"},
 	{ErrNoMemoryNow, "max-process-memory"},

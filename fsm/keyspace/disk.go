@@ -39,7 +39,7 @@ type Values interface {
 	// NeedsSweep reports whether Sweep is worth its time, after one entry has appended so many bytes without one.
 	NeedsSweep(bytes int64) bool
 	// Sweep frees the bytes from an offset on, except those that mark visits. It may call mark more than once.
-	Sweep(from uint64, mark func(visit func(Address))) error
+	Sweep(from uint64, mark func(visit func(Address))) (freedBytes int64, err error)
 	// Damaged is called for bytes that do not match their digest. It returns an error that says where they are.
 	Damaged(a Address) error
 	// Hold returns Values for another goroutine. They can read all present addresses until Release.
@@ -112,6 +112,7 @@ func (s *Space) OnWait(f func()) { s.disk.onWait = f }
 
 func (d *disk) beginWait() {
 	d.waits++
+	d.countCold(readSteps)
 	d.poll()
 }
 
@@ -190,6 +191,7 @@ func (s *Space) FetchMissing(isUrgent bool) (wait func()) {
 
 // read returns the bytes at an address. The caller must check them, and call damaged if they are wrong.
 func (d *disk) read(a Address) []byte {
+	d.countCold(a.Length / hashedBytesPerStep)
 	if !d.isScan {
 		if b := d.values.Cached(a); b != nil {
 			d.countForeseen(a)
@@ -263,12 +265,15 @@ func (m *MemoryValues) ReadMany(addresses []Address, _ int) (parts [][]byte, err
 }
 
 // Sweep implements Values.
-func (m *MemoryValues) Sweep(from uint64, mark func(visit func(Address))) error {
+func (m *MemoryValues) Sweep(from uint64, mark func(visit func(Address))) (freedBytes int64, _ error) {
 	kept := slices.Clone(m.all) // a result of Hold may use the old slice
 	clear(kept[from-1:])
 	mark(func(a Address) { kept[a.Offset-1] = m.Cached(a) })
+	for i := from - 1; i < uint64(len(kept)); i++ {
+		freedBytes += int64(len(m.all[i]) - len(kept[i]))
+	}
 	m.all = kept
-	return nil
+	return freedBytes, nil
 }
 
 var errDigest = errors.New("its bytes do not match their digest")

@@ -11,7 +11,7 @@ import "slices"
 // work gets no Clone, because a collection refers to its Space, and so to the meter and the journal.
 func (s *Space) DryRun(maxBytes int64, work func()) {
 	databases, meter, saved, hint := s.databases, s.meter, s.journal, s.hint
-	scrub, changes, counted, d := s.scrub, s.changes, s.counted, s.disk
+	scrub, changes, d := s.scrub, s.changes, s.disk
 	held, dirty, recorder := s.hold(), s.SwapDirtySet(false), s.recorder
 	d.finishForecast()
 	s.databases, s.meter, s.journal, s.hint, s.changes = slices.Clone(databases), nil, journal{}, nil, new(int64)
@@ -20,7 +20,7 @@ func (s *Space) DryRun(maxBytes int64, work func()) {
 	defer func() {
 		d.forecast = s.disk.forecast
 		s.databases, s.meter, s.journal, s.hint = databases, meter, saved, hint
-		s.scrub, s.changes, s.counted, s.disk, s.dirty = scrub, changes, counted, d, dirty
+		s.scrub, s.changes, s.disk, s.dirty = scrub, changes, d, dirty
 		s.recorder = recorder
 		s.release(held)
 	}()

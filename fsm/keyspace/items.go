@@ -88,7 +88,6 @@ func (s *Space) EditItems(r *Record, kind Kind) *Items {
 	case s.editsCopy(r):
 		r.Items = it.clone(s)
 	}
-	s.counted.puts = streamPuts{}
 	return r.Items
 }
 
@@ -172,7 +171,6 @@ func (it *Items) Get(key []byte, r *Record) (found bool) {
 	it.countFind(len(key))
 	if !it.isOrdered() {
 		place := it.place(key)
-		it.countSearch(place)
 		found = it.find(it.space.disk, place, key, r)
 	} else if position, isThere := it.position(key); isThere {
 		l, i := it.leafAt(it.space.disk, position)
@@ -199,20 +197,16 @@ func (it *Items) Put(r *Record) {
 	if it.isDense && it.putDense(r) {
 		return
 	}
-	it.countRewrite(1)
 	it.store(r)
 }
 
-// putInStream counts after the change, because only the search tells where the item goes.
 func (it *Items) putInStream(r *Record) {
 	var old Record
-	tag, place := r.Key[0], streamPlace(r.Key)
+	place := streamPlace(r.Key)
 	to, found := it.locate(it.space.disk, place, r.Key, &old)
-	position := it.positionOf(to)
 	it.saveItem(&it.tree, place, r.Key, &old)
 	g := it.generations()
 	it.putAt(g, to, found, place, canonical(g, r))
-	it.countDistance(it.space.counted.puts.note(tag, position, !found))
 }
 
 func (it *Items) store(r *Record) {
@@ -261,7 +255,6 @@ func (it *Items) Expired(nowMs int64, visit func(position int)) {
 	}
 	it.root.expired(it.space.disk, nowMs, 0, func(position int) {
 		it.space.count(findSteps, 0)
-		it.countColdItems(1)
 		visit(position)
 	})
 }
@@ -275,7 +268,6 @@ func (it *Items) HasLive(nowMs int64) bool {
 	const timesPerStep = 16
 	expired := it.root.leadingExpired(it.space.disk, nowMs)
 	it.space.count(expired/timesPerStep, 0)
-	it.countColdItems(expired)
 	return expired < it.Len()
 }
 
@@ -306,7 +298,6 @@ func (it *Items) Remove(key []byte) bool {
 	}
 	var old Record
 	place := it.place(key)
-	it.countSearch(place)
 	to, found := it.locate(it.space.disk, place, key, &old)
 	if !found {
 		return false
@@ -317,7 +308,6 @@ func (it *Items) Remove(key []byte) bool {
 		it.space.count(0, stub(old.Short).address().Length)
 	}
 	it.space.count(itemWriteSteps, len(key))
-	it.countRewrite(1)
 	if c := it.recording(); c != nil {
 		c.bytes = wire.AppendSized(append(c.bytes, stepRemoveItem), key)
 	}
@@ -375,13 +365,7 @@ func (it *Items) RemoveBetween(from, to int) {
 	}
 	if it.kind == SortedSet { // each member is also removed from the index
 		it.space.count((to-from)*itemWriteSteps, 0)
-		changes := min(to-from, it.Len()-(to-from)) // unindex may build a new index from the rest
-		it.countPasses(changes, min(to-from, maxSavedAtOnce), 1)
-		it.countEdge(to - from)
 		it.Between(from, to, func(*Record) bool { return true })
-	}
-	if it.kind == Stream && from < to {
-		it.CountLeaves(1)
 	}
 	it.saveBetween(it.undoOfRemoval(), from, to)
 	if it.members != nil {
@@ -411,7 +395,6 @@ func (it *Items) RemoveEach(positions []int) {
 		it.removeEachDense(positions)
 		return
 	}
-	it.countThinning(positions)
 	if c := it.recording(); c != nil {
 		c.bytes = appendRemoveEach(c.bytes, positions)
 	}

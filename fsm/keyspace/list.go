@@ -40,7 +40,6 @@ func (it *Items) Replace(position int, r *Record) {
 			return
 		}
 	}
-	it.countRewrite(1)
 	if c := it.recording(); c != nil {
 		c.bytes = appendElement(c.bytes, stepReplace, position, r)
 	}

@@ -57,7 +57,6 @@ func (r *Record) SetEncoding(e Encoding) {
 		it.reorderDense(next)
 		return
 	}
-	it.countLeafBytes(it.totals.bytes)
 	if c := it.recording(); c != nil {
 		c.bytes = append(c.bytes, stepReorder, byte(e))
 	}

@@ -14,8 +14,7 @@ import "cmp"
 // So an entry and its undo pass the pool by the growth of the pinned data, and by at most four times
 // Budget.CommandBytes: one for changed values, one for the journal of a transaction, one for that of its current
 // script, and one for the slices of the journal. A large value that the entry changes and then removes stays until the
-// entry ends. While Values has no room, only Budget.Pool can stop an entry. Space.KeepParts adds memory that the node
-// has found free.
+// entry ends. While Values has no room, only Budget.Pool can stop an entry.
 
 // Budget says when values leave the memory of a Space. It is private to a node.
 type Budget struct {
@@ -73,14 +72,6 @@ type account struct {
 	spilledAtBytes int64
 	// stubbedBytes is the length of the new strings that got a stub at once.
 	stubbedBytes int
-	grant        grant
-}
-
-// grant is the memory that an entry has for the leaves and blocks of its large values, see Space.KeepParts.
-type grant struct {
-	spilledBytes  int64 // of such parts, since the grant has last grown
-	measuredBytes int64 // by which overdrawnBytes may be above 0
-	countedBytes  int64 // by which the count may be above its limit
 }
 
 // The memory of a child of a node, and of an element of leaf.large.
@@ -165,62 +156,9 @@ func (g *generations) free(made uint64, bytes int64) {
 }
 
 // hasNoRoom reports whether a change must spill.
-func (d *disk) hasNoRoom() bool { return d.hasNoRoomWith(grant{}) }
-
-// hasNoRoomForParts is hasNoRoom for the leaves and blocks of a large value.
-func (d *disk) hasNoRoomForParts() bool { return d.hasNoRoomWith(d.grant) }
-
-// hasNoRoomFor is the one of these two that applies to a record.
-func (d *disk) hasNoRoomFor(r *Record) bool {
-	return d.hasNoRoom() && (d.hasNoRoomForParts() || r.isStub || r.ValueBytes() <= MaxWholeBytes)
-}
-
-func (d *disk) hasNoRoomWith(g grant) bool {
-	b := &d.budget
-	if d.overdrawnBytes > g.measuredBytes {
-		return true
-	}
-	return b.PoolBytes > 0 && d.aboveFreeBytes() > b.commandBytes()+g.countedBytes || b.SpillsAll
-}
-
-func (a *account) aboveFreeBytes() int64 { return a.grownBytes - max(0, a.pinnedBytes) - a.freeBytes }
-
-// SpillsParts reports whether the entry has spilled many parts of its own large values. If it changes them again and
-// again, each change leaves garbage on the disk.
-func (s *Space) SpillsParts() bool {
-	d := s.disk
-	return d.budget.Pool != nil && (d.grant.measuredBytes > 0 || d.needsLargerGrant())
-}
-
-func (d *disk) needsLargerGrant() bool { return d.grant.spilledBytes > d.budget.commandBytes()/2 }
-
-// KeepParts keeps the next change from spilling leaves and blocks of the command's large values. valueBytes is the size
-// of all large values that the command has changed.
-//
-// After many changes, the entry has counted more memory than it really uses. So KeepParts lifts the counted limit, and
-// only the node's measurement of the heap still limits the entry. The entry may pass the measured limit by valueBytes,
-// and after a further call by twice as much. If needsRoom is true, the caller must ask the node for valueBytes.
-func (s *Space) KeepParts(valueBytes int64) (needsRoom bool) {
-	g := &s.disk.grant
-	g.countedBytes = max(0, s.disk.aboveFreeBytes()) + valueBytes
-	if !s.disk.needsLargerGrant() {
-		return false
-	}
-	g.measuredBytes = max(g.measuredBytes, valueBytes+min(g.measuredBytes, valueBytes))
-	g.spilledBytes = 0
-	return true
-}
-
-// StopKeepingParts ends the effect of KeepParts. The parts that are in memory stay there until their next change.
-func (s *Space) StopKeepingParts() { s.disk.grant = grant{} }
-
-// KeepPartsForUndo is KeepParts before a RollBack. A RollBack needs more memory for a while, because it restores the
-// changed values first and frees the new values last.
-func (s *Space) KeepPartsForUndo(valueBytes int64) {
-	if d := s.disk; d.budget.Pool != nil {
-		d.grant.countedBytes = max(0, d.aboveFreeBytes()) + valueBytes
-		d.grant.measuredBytes = max(d.grant.measuredBytes, min(d.overdrawnBytes+valueBytes, 3*valueBytes))
-	}
+func (d *disk) hasNoRoom() bool {
+	b, aboveFreeBytes := &d.budget, d.grownBytes-max(0, d.pinnedBytes)-d.freeBytes
+	return d.overdrawnBytes > 0 || b.PoolBytes > 0 && aboveFreeBytes > b.commandBytes() || b.SpillsAll
 }
 
 // roomBytes returns what is free in the pool. It is negative if the entry has taken more.
@@ -356,13 +294,13 @@ func (t *tree) makeRoom(g *generations) {
 }
 
 func (t *tree) mustSpill(d *disk) bool {
-	return d.hasNoRoomForParts() && !t.isDatabase && !t.neverSpills && !d.isStubSized(t)
+	return d.hasNoRoom() && !t.isDatabase && !t.neverSpills && !d.isStubSized(t)
 }
 
 // makeRoom spills blocks of a Blob if the entry has no room left. It is called after each change of the Blob.
 // It skips a Blob of one block, because Space.write spills that as a whole.
 func (t *Blob) makeRoom(g *generations) {
-	if g.disk.hasNoRoomForParts() && t.length > blockBytes {
+	if g.disk.hasNoRoom() && t.length > blockBytes {
 		spillerOfChange(g.disk).blocks(t, g)
 	}
 }
@@ -371,7 +309,7 @@ func (t *Blob) makeRoom(g *generations) {
 func (s *Space) write(db int, to route, found bool, place Place, r *Record) {
 	t, g := &s.databases[db], &s.generations
 	before := t.totals
-	if s.disk.hasNoRoomFor(r) {
+	if s.disk.hasNoRoom() {
 		key := outsidePage(r.Key) // it may point into the replaced record
 		t.putAt(g, to, found, uint32(place), r)
 		position, _ := t.rank(nil, uint32(place), key)

@@ -345,9 +345,6 @@ func (j *journal) noteCopy(value any) {
 	j.copies[value] = true
 }
 
-// MaxMovedBytes is the most that the journal writes to Values for a value that moves to another key.
-const MaxMovedBytes = maxStubLength
-
 // takeBack notices a value that moves to another key.
 func (j *journal) takeBack(r *Record) {
 	if len(j.keys) == j.firstKey {

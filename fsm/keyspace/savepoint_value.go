@@ -67,7 +67,7 @@ func (s *Space) beginRestore(next *Items) {
 	if last == nil || last == next || last.isPinned || (&large{items: last}).fitsStub() {
 		return
 	}
-	if s.disk.hasNoRoomFor(&Record{Items: last}) {
+	if s.disk.hasNoRoom() {
 		spillerOfChange(s.disk).collection(last)
 	}
 }
@@ -75,14 +75,8 @@ func (s *Space) beginRestore(next *Items) {
 // maxSavedAtOnce is the number of items from which on a clone of their collection is cheaper.
 const maxSavedAtOnce = 128
 
-// MaxRemovedBytes is about the most that the journal copies when neighbouring items are removed at once.
-const MaxRemovedBytes = maxSavedAtOnce * maxInline
-
 // mustSave reports whether the caller must save n items before it changes them.
 func (it *Items) mustSave(n int) bool {
-	if n >= maxSavedAtOnce {
-		it.countClone()
-	}
 	j := &it.space.journal
 	if !j.isOpen {
 		return false
@@ -118,7 +112,7 @@ func (it *Items) save(undo undoKind) *oldValue {
 // After a change in place, the journal would keep it in memory although its key gets a stub.
 func (s *Space) editsCopy(r *Record) bool {
 	j := &s.journal
-	isTight := j.hasSpilled || s.disk.hasNoRoomFor(r)
+	isTight := j.hasSpilled || s.disk.hasNoRoom()
 	return isTight && j.isOpen && !j.isCovered && r.made() <= j.epoch && r.takesLittleMemory()
 }
 

@@ -80,7 +80,6 @@ func (it *Items) Score(member []byte) (score float64, found bool) {
 	if it.members != nil {
 		var r Record
 		place := it.space.itemPlace(member)
-		it.countSearch(place)
 		if !it.members.find(it.space.disk, place, member, &r) {
 			return 0, false
 		}
@@ -111,7 +110,6 @@ func (it *Items) SetScore(member []byte, score float64) {
 		}
 	}
 	it.space.countWrite(len(member)) // for the index
-	it.countRewrite(2)
 	if c := it.recording(); c != nil {
 		c.bytes = appendSetScore(c.bytes, member, score)
 	}
@@ -156,7 +154,6 @@ func (it *Items) RemoveMember(member []byte) bool {
 		return false
 	}
 	it.space.count(2*itemWriteSteps, 2*len(member))
-	it.countRewrite(2)
 	if c := it.recording(); c != nil {
 		c.bytes = wire.AppendSized(append(c.bytes, stepRemoveMember), member)
 	}
@@ -253,7 +250,7 @@ func (it *Items) walkMembers(from uint32, visit func(place uint32, r *Record) bo
 		return
 	}
 	it.members.walk(it.space.disk, from, func(place uint32, r *Record) bool {
-		it.space.borrow(r.Key)
+		it.space.makeRoom(r.Key)
 		return visit(place, itemOf(r))
 	})
 }

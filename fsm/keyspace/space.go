@@ -13,7 +13,6 @@ type Space struct {
 	generations
 	origin      *Space // the Space that a clone was made from
 	meter       Meter
-	counted     lastCounted
 	journal     journal
 	openUndos   int
 	hint        *Hint // for the key that is used next; may be nil
@@ -345,14 +344,6 @@ func (s *Space) Bytes() int64 {
 	n := int64(0)
 	for db := range s.databases {
 		n += s.databases[db].totals.bytes
-	}
-	return n
-}
-
-// BytesWithOverhead is Bytes with the memory that its estimate lacks. It also depends only on the content.
-func (s *Space) BytesWithOverhead() (n int64) {
-	for db := range s.databases {
-		n += s.databases[db].totals.bytes + s.databases[db].totals.overhead
 	}
 	return n
 }

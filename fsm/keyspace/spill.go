@@ -344,7 +344,6 @@ func (p *spiller) blocks(t *Blob, g *generations) (isFinished bool) {
 		if !t.isShared(g, b) {
 			t.grown(g, -a.Length)
 		}
-		g.disk.grant.spilledBytes += int64(a.Length)
 		b.data, b.offset = nil, a.Offset
 		t.coldBytes += a.Length
 	}
@@ -387,7 +386,6 @@ func (p *spiller) leaf(t *tree, g *generations, c *child, position int) {
 	if !ok {
 		return
 	}
-	g.disk.grant.spilledBytes += int64(a.Length)
 	before := c.storedTotals()
 	cold := g.disk.newColdLeaf(c, before, appendStubHead(nil, a, flags, xxhash.Sum64(b)))
 	_, _, sums := cold.coldSums()

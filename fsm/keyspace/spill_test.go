@@ -127,13 +127,8 @@ type sumMeter struct{ steps, bytes int }
 
 func (m *sumMeter) Count(steps, bytes int) { m.steps, m.bytes = m.steps+steps, m.bytes+bytes }
 
-func (m *sumMeter) MakeRoom(int)          {}
-func (m *sumMeter) Borrow(int)            {}
-func (m *sumMeter) CountSearch(int64)     {}
-func (m *sumMeter) CountClone(int64)      {}
-func (m *sumMeter) CountIfCold(steps int) { m.Count(steps, 0) }
-
-func (m *sumMeter) CountRewrite(r Rewrite) { m.bytes += int(r.ValueBytes + r.MostBytes) }
+func (m *sumMeter) MakeRoom(int)  {}
+func (m *sumMeter) CountCold(int) {}
 
 // Two Spaces get the same changes. One of them spills, has no room at times, and is loaded from its images.
 func TestNothingDependsOnWhatIsCold(t *testing.T) {

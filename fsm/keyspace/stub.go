@@ -121,14 +121,6 @@ func (l *large) fitsStub() bool {
 	return l.key == nil && l.blob.length <= blockBytes
 }
 
-// DecodedItems returns how many items each lookup of r decodes while it is cold.
-func (r *Record) DecodedItems() int {
-	if r.Items == nil || !(&large{items: r.Items}).fitsStub() {
-		return 0
-	}
-	return r.Items.Len()
-}
-
 // isStubSized reports whether a collection is so small that its parts must not be cold. It could not get a stub then,
 // and would take much more memory than PinnedBytes says.
 func (d *disk) isStubSized(t *tree) bool {

@@ -19,6 +19,7 @@ import (
 // appended describes what the current entry has written to Values.
 type appended struct {
 	offsets      offsetsSince
+	bytes        int64 // without those that a sweep has freed
 	unsweptBytes int64
 	command      commandValues
 }
@@ -56,6 +57,7 @@ func (s *Space) append(b []byte) (Address, bool) {
 		if j.epoch != savesAll {
 			j.offsets = cmp.Or(j.offsets, offsetsSince(a.Offset))
 		}
+		e.bytes += int64(a.Length)
 		e.unsweptBytes += int64(a.Length)
 		s.noteAppended(a)
 	}
@@ -119,6 +121,9 @@ func (s *Space) BeginEntry() {
 	s.entryDefrag.isRunning = false
 }
 
+// WrittenBytes returns by how much the current entry has made Values grow.
+func (s *Space) WrittenBytes() int64 { return s.disk.appended.bytes }
+
 // Sweep frees the garbage of the current entry, if Values needs the room. The caller must not use a Record afterwards
 // that it has got before.
 func (s *Space) Sweep() {
@@ -138,9 +143,11 @@ func (s *Space) sweepIfNeeded() {
 
 func (d *disk) sweep(from uint64, mark func(visit func(Address))) {
 	d.forecast, d.missing = forecast{}, nil // they may name garbage
-	if err := d.values.Sweep(from, mark); err != nil {
+	freedBytes, err := d.values.Sweep(from, mark)
+	if err != nil {
 		d.fail(err)
 	}
+	d.appended.bytes -= freedBytes
 }
 
 // mark visits the addresses of the current entry that are still needed. It may visit one more than once.

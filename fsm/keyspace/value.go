@@ -96,12 +96,6 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 	if grown := length - r.Len(); s.meter != nil {
 		hashed := min(length, blockBytes) / 8 // hashing is faster than copying
 		s.meter.Count((len(b)+hashed+grown/tableShare)/hashedBytesPerStep, recordBytes+max(grown, len(b)))
-		if grown == 0 {
-			s.meter.CountRewrite(Rewrite{ValueBytes: int64(length), MostBytes: blockBytes})
-		}
-		if at < r.Len() && at/blockBytes < (at+len(b)-1)/blockBytes { // a second block
-			s.meter.CountRewrite(Rewrite{ValueBytes: int64(length), MostBytes: blockBytes})
-		}
 	}
 	t := s.editBlob(r, at, len(b))
 	if c := s.recordingOf(t); c != nil {
@@ -198,7 +192,7 @@ func (s *Space) DeepCopy(r *Record) Record {
 		return c
 	}
 	s.take(-d.leftBytes)
-	if s.disk.hasNoRoomForParts() {
+	if s.disk.hasNoRoom() {
 		(&spiller{space: s, leftBytes: math.MaxInt64}).parts(&c, &s.generations)
 	}
 	return c

@@ -18,9 +18,6 @@ type Host interface {
 	// cost of the command, as a number of instructions that take the same time.
 	Call(args [][]byte, proto int, left int64) (reply []byte, instructions int64)
 
-	// MemoryLeft is called after each Call. It returns the most that Limits.MemoryBytes may be from now on.
-	MemoryLeft() (bytes int64)
-
 	// MayCall reports whether the user may run a command, and whether the command exists.
 	// instructions is the cost of the check.
 	MayCall(args [][]byte) (allowed, exists bool, instructions int64)

@@ -73,7 +73,6 @@ func (e *environment) call(c *lua.Call, raises bool) {
 	}
 	reply, instructions := e.run.host.Call(args, e.run.scriptProto, e.lua.InstructionsLeft())
 	e.lua.Charge(int(instructions))
-	e.lua.LowerMemoryLimit(e.run.host.MemoryLeft())
 	reader := replyReader{m: e.lua, rest: reply}
 	v := reader.value()
 	if raises && reply[0] == '-' {

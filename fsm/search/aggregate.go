@@ -303,7 +303,7 @@ func (r *aggregateRequest) parseSort(a *schema.Args) {
 func (r *aggregateRequest) run() (rows []row) {
 	outputs := make([]output, len(r.stages)+1)
 	outputs[len(r.stages)] = func(last row) bool {
-		r.found.Keep(last.bytes())
+		r.found.Allocate(last.bytes())
 		rows = append(rows, last)
 		return true
 	}

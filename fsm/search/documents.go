@@ -14,19 +14,17 @@ func getDocuments(c Call) {
 	x, keys := c.Indexes().Open(d), c.Args()[2:]
 	c.Array(len(keys))
 	for _, key := range keys {
-		x.Temporarily(func() {
-			document := x.Member(key)
-			if document == nil {
-				c.Null()
-				return
-			}
-			content := (&hit{request: &request{Call: c, definition: d}, document: document}).content()
-			c.Array(2 * len(content)) // it is no map in RESP3 either
-			for _, field := range content {
-				c.Bulk(field.name)
-				replyValue(c, field.value)
-			}
-		})
+		document := x.Member(key)
+		if document == nil {
+			c.Null()
+			continue
+		}
+		content := (&hit{request: &request{Call: c, definition: d}, document: document}).content()
+		c.Array(2 * len(content)) // it is no map in RESP3 either
+		for _, field := range content {
+			c.Bulk(field.name)
+			replyValue(c, field.value)
+		}
 	}
 }
 

@@ -172,11 +172,9 @@ func (r *request) firstBy(most int, isDescending bool, valueAt func(position int
 	}
 	for position, id := range r.found.Hits {
 		engine.Count(1)
-		engine.Temporarily(func() {
-			if h := (ranked{id, valueAt(position)}); first.wants(h) {
-				first.add(ranked{id, owned(engine, h.value)})
-			}
-		})
+		if h := (ranked{id, valueAt(position)}); first.wants(h) {
+			first.add(ranked{id, owned(engine, h.value)})
+		}
 	}
 	for _, h := range first.sorted() {
 		ids = append(ids, h.id)

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"redoubt/fsm/search/expr"
-	"redoubt/fsm/search/index"
 )
 
 // row is one result of FT.AGGREGATE on its way through the stages. It owns its memory.
@@ -138,13 +137,13 @@ func (s *sortStage) end(out output) {
 		return
 	}
 	rows := s.first.sorted()
-	passAll(s.request.found, rows[min(s.limit().offset, len(rows)):], out)
+	passAll(rows[min(s.limit().offset, len(rows)):], out)
 }
 
-// passAll counts the memory of the later stages only for one row at a time.
-func passAll[T any](e index.Engine, things []T, out func(T) (wantsMore bool)) {
+// passAll passes things to the next stage while it wants more.
+func passAll[T any](things []T, out func(T) (wantsMore bool)) {
 	for i, wantsMore := 0, true; i < len(things) && wantsMore; i++ {
-		e.Temporarily(func() { wantsMore = out(things[i]) })
+		wantsMore = out(things[i])
 	}
 }
 
@@ -211,23 +210,18 @@ func (s *groupStage) groupOf(keys []expr.Value) *group {
 	if g := s.byKey[string(s.key)]; g != nil {
 		return g
 	}
-	engine.Keep(groupBytes + len(s.key) + row{values: keys}.bytes() + accumulatorBytes*len(s.reducers))
+	engine.Allocate(groupBytes + len(s.key) + row{values: keys}.bytes() + accumulatorBytes*len(s.reducers))
 	g := &group{keys: slices.Clone(keys)}
 	for _, reducer := range s.reducers {
-		g.accumulators = append(g.accumulators, reducer.New(keeper{engine}, s.request.Random()))
+		g.accumulators = append(g.accumulators, reducer.New(engine, s.request.Random()))
 	}
 	s.groups, s.byKey[string(s.key)] = append(s.groups, g), g
 	return g
 }
 
-// keeper counts memory until the command ends.
-type keeper struct{ index.Engine }
-
-func (k keeper) Allocate(bytes int) { k.Keep(bytes) }
-
 func (s *groupStage) end(out output) {
 	s.request.total = len(s.groups)
-	passAll(s.request.found, s.groups, func(g *group) bool {
+	passAll(s.groups, func(g *group) bool {
 		r := s.request.newRow(s.output)
 		copy(r.values, g.keys)
 		for i, a := range g.accumulators {

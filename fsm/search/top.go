@@ -31,7 +31,7 @@ func (t *top[T]) add(thing T) {
 	const leastBatch = 16
 	t.bytes += t.bytesOf(thing)
 	if t.bytes > t.keptBytes {
-		t.engine.Keep(t.bytes - t.keptBytes)
+		t.engine.Allocate(t.bytes - t.keptBytes)
 		t.keptBytes = t.bytes
 	}
 	t.list = append(t.list, thing)

@@ -217,9 +217,9 @@ func TestNoStateInPackageVariables(t *testing.T) {
 	}
 }
 
-// What a log entry does depends on the log alone. Commands get an fsm.executor and not the Store.
+// What a command does must not depend on who listens or leads. Commands get an fsm.executor and not the Store.
 // They may use its parts that belong to one node only by calls that return nothing. The compiler is
-// an exception: its results depend only on the arguments.
+// an exception: its results depend only on the arguments. So is guard.go, which measures the effects.
 func TestEntriesCannotReadLocalState(t *testing.T) {
 	t.Chdir(root)
 	p := loadTypes(t, "fsm")
@@ -229,6 +229,9 @@ func TestEntriesCannotReadLocalState(t *testing.T) {
 	local := []string{"Store", "Config", "Listener", "observer", "Stopwatch", "compiler", "round", "effectsReader"}
 	outside := []string{"New", "newStore", "restoreStore", "RestoreWithoutKeys", "Diff"} // they create or get a Store
 	for _, f := range p.files {
+		if strings.HasPrefix(p.at(f), "fsm/guard.go:") {
+			continue
+		}
 		for _, d := range f.Decls {
 			if fn, ok := d.(*ast.FuncDecl); ok && (fn.Recv == nil && slices.Contains(outside, fn.Name.Name) ||
 				fn.Recv != nil && slices.Contains(local, name(fn.Recv.List[0].Type))) {

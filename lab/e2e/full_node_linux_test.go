@@ -395,7 +395,15 @@ func consumeOnAFullVolume(t *testing.T, fillScript string) {
 	})
 }
 
-// These entries are short, and all are in the log before the first has run. No cleaning frees what they write.
+// awaitShortDisk returns when the node has measured that its disk has less room.
+func (c *testCluster) awaitShortDisk(n *testNode, freeBytes uint64) {
+	c.await("the measurement of the short disk", func() bool {
+		s, _ := n.status()
+		return s.DiskFreeBytes > 0 && s.DiskFreeBytes < freeBytes
+	})
+}
+
+// These commands are short, and all wait at the leader before the first has run. No cleaning frees what they write.
 func TestShortEntriesAddNoMoreThanTheDiskTakes(t *testing.T) {
 	c, client := nodeWithColdList(t, 3072, strings.Repeat("e", 400))
 	n := c.nodes[0]
@@ -410,15 +418,13 @@ func TestShortEntriesAddNoMoreThanTheDiskTakes(t *testing.T) {
 	}
 	must(t, client, "SAVE")
 	n.fill(t, 200<<20)
-	c.await("a limit for the short disk", func() bool {
-		limit, _ := strconv.Atoi(must(t, client, "CONFIG", "GET", "command-max-rewrite").Array[1].Str)
-		return limit < 80<<20
-	})
+	c.awaitShortDisk(n, 220<<20)
 	must(t, client, "BITCOUNT", "source") // so no writer waits for it before its entry
 	flushTogether(t, n, writers)
 	for _, w := range writers {
 		reply, err := w.Receive()
-		if err = cmp.Or(err, reply.Err()); err != nil && resp.ErrorCode(err) != "MISCONF" {
+		if err = cmp.Or(err, reply.Err()); err != nil && resp.ErrorCode(err) != "MISCONF" &&
+			err.Error() != resp.ErrNoDiskOnLeader {
 			t.Fatal(err)
 		}
 	}
@@ -431,10 +437,7 @@ func TestOneCommandLeavesRoomOnAShortDisk(t *testing.T) {
 	element := strings.Repeat("e", 500)
 	c, client := nodeWithColdList(t, 600, element)
 	c.nodes[0].fill(t, 100<<20)
-	c.await("a limit for the short disk", func() bool {
-		limit, _ := strconv.Atoi(must(t, client, "CONFIG", "GET", "command-max-rewrite").Array[1].Str)
-		return limit > 0 && limit < 50<<20
-	})
+	c.awaitShortDisk(c.nodes[0], 120<<20)
 	const changeAll = "for i = 0, 299999, 7 do redis.call('LSET', 'list', i, 'x') end"
 	if _, err := client.Call("EVAL", changeAll, "0"); resp.ErrorCode(err) != "ERR" {
 		t.Errorf("a change of all pages: %v", err)

@@ -54,7 +54,6 @@ func newNode() *node {
 	n := &node{store: fsm.New(fsm.Config{Budget: plan.Budget()})}
 	for _, entry := range [][]byte{
 		fsm.MaxPinnedEntry(plan.KeyBytes), fsm.MaxMemoryEntry(40 << 30),
-		fsm.MaxRewriteEntry(10 << 30), fsm.MaxOnDiskEntry(40 << 30),
 	} {
 		n.stamp(entry)
 		n.store.Apply(n.index, entry, nil)

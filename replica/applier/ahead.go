@@ -153,7 +153,6 @@ func (a *Applier) executeQueued() error {
 	if !a.HasOpenRounds() {
 		h.committed, h.committedMs = a.moment(a.store.Hash()), a.UpMs
 	}
-	a.Hooks.Executing()
 	h.isExecuting = true
 	done := 0
 	for ; done < len(h.queue) && a.hasMemoryForEffects(); done++ {
@@ -206,6 +205,7 @@ func (a *Applier) executeFirst(x *Execution) error {
 	open := openEntry{index: e.Index, term: e.Term}
 	a.store.BeginRound(e.Index, fsm.RoundOptions{
 		Boot: a.boot, HasCommands: x.HasCommands, KeepsNames: true, IsLate: x.IsLate,
+		Disk: a.Hooks.DiskRoom(x.SpareBytes),
 	})
 	a.store.Time(a.stopwatchFor(x))
 	var result fsm.Result
@@ -222,7 +222,8 @@ func (a *Applier) executeFirst(x *Execution) error {
 	a.store.Time(nil)
 	a.scriptHasEnded()
 	x.Effects = a.store.EndRound()
-	if errText, isLarge := a.store.LargeCommand(); isLarge || errText == resp.ErrTooSlowOnLeader {
+	if errText, isLarge := a.store.LargeCommand(); isLarge || errText == resp.ErrTooSlowOnLeader ||
+		errText == resp.ErrNoDiskOnLeader {
 		a.Hooks.LargeCommand(errText)
 	}
 	open.after, open.outcome.Result.Wait = a.moment(fsm.EffectsHash(x.Effects)), result.Wait
@@ -440,6 +441,8 @@ type Execution struct {
 
 	HandedMs   int64 // when the applier got it
 	DeadlineMs int64 // of Batch
+	// SpareBytes is the room that the followers of a majority had on their disks at that time.
+	SpareBytes int64
 	// HasCommands: the effects must include the commands, see machine/feed.go.
 	HasCommands bool
 	// SlowFromNs and IsMonitored say what the SLOWLOG and the MONITOR of the client's node need, as in peer.Message.

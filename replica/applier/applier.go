@@ -77,8 +77,8 @@ type Hooks struct {
 	Load func(raft.SnapshotMeta) (*fsm.Store, error)
 	// Discard deletes the value files, see DiscardState.
 	Discard func(upTo uint64) error
-	// Executing is called before a series of executions. It may be nil.
-	Executing func()
+	// DiskRoom returns the room for the next execution, which brings Execution.SpareBytes. It may be nil.
+	DiskRoom func(majoritySpareBytes int64) fsm.DiskRoom
 	// LargeCommand is called after a large command, with its error if it was undone. It may be nil.
 	LargeCommand func(errText string)
 	// IsScriptKilled is asked again and again during a script that may write, and ScriptEnded follows. Both may be nil.
@@ -138,25 +138,22 @@ type Applied struct {
 	Import      fsm.ImportStats
 	MemoryBytes int64
 	// For these, see fsm.Store and fsm.Settings.
-	PinnedBytes        int64
-	ColdBytes          int64
-	KeptBytes          int64
-	MaxPinnedBytes     int64
-	MaxRewriteBytes    int64
-	MaxOnDiskBytes     int64
-	IsExpiryPaused     bool // fields neither expire nor are evicted, because the disks are short
-	HasColdValues      bool
-	Fullness           fsm.Fullness
-	NeedsVictims       bool
-	EvictsForDisks     bool
-	HoldsViews         bool
-	HasDirtySet        bool
-	WorkSteps          int64
-	MaxMemoryOfNodes   int64
-	MaxMemoryOfClients int64
-	Checkpoints        Checkpoints
-	PostponedIndex     uint64 // newest entry of this node that was postponed as a whole
-	Contradicted       uint64 // newest index at which the log has another hash than the state had
+	PinnedBytes      int64
+	ColdBytes        int64
+	KeptBytes        int64
+	MaxPinnedBytes   int64
+	IsExpiryPaused   bool // fields neither expire nor are evicted, because the disks are short
+	HasColdValues    bool
+	Fullness         fsm.Fullness
+	NeedsVictims     bool
+	EvictsForDisks   bool
+	HoldsViews       bool
+	HasDirtySet      bool
+	WorkSteps        int64
+	MaxMemoryOfNodes int64
+	Checkpoints      Checkpoints
+	PostponedIndex   uint64 // newest entry of this node that was postponed as a whole
+	Contradicted     uint64 // newest index at which the log has another hash than the state had
 	// WaitingNodes has the Origin.Boot of each process whose clients wait in blocking commands.
 	WaitingNodes []uint64
 	// Unanswered has the waiters of this node whose clients already got an answer, such as a
@@ -177,8 +174,8 @@ func New(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Hooks) *Appl
 	if hooks.BeginLongRead == nil {
 		hooks.BeginLongRead = func() func() { return func() {} }
 	}
-	if hooks.Executing == nil {
-		hooks.Executing = func() {}
+	if hooks.DiskRoom == nil {
+		hooks.DiskRoom = func(int64) fsm.DiskRoom { return fsm.DiskRoom{} }
 	}
 	if hooks.LargeCommand == nil {
 		hooks.LargeCommand = func(string) {}
@@ -458,35 +455,33 @@ func (a *Applier) state() Applied {
 		at = a.moment(a.store.Hash())
 	}
 	st := Applied{
-		Index:              a.index,
-		Hash:               at.hash,
-		Level:              a.store.Level(),
-		Checkpoints:        a.checkpoints,
-		Contradicted:       a.contradicted,
-		PostponedIndex:     a.postponedIndex,
-		DateMs:             at.dateMs,
-		DateIndex:          at.dateIndex,
-		AheadMs:            at.aheadMs,
-		ExpiryMs:           at.expiryMs,
-		Import:             a.store.Import(),
-		MemoryBytes:        a.store.MemoryBytes(),
-		PinnedBytes:        a.store.PinnedBytes(),
-		ColdBytes:          a.store.ColdBytes(),
-		KeptBytes:          a.store.KeptBytes(),
-		MaxPinnedBytes:     a.store.MaxPinnedBytes(),
-		HasColdValues:      a.store.HasColdValues(),
-		Fullness:           a.store.Fullness(),
-		EvictsForDisks:     a.store.EvictsForDisks(),
-		NeedsVictims:       a.store.NeedsVictims(),
-		HoldsViews:         a.store.HoldsViews(),
-		HasDirtySet:        a.store.HasDirtySet(),
-		WorkSteps:          a.store.WorkSteps(),
-		MaxMemoryOfNodes:   a.store.MaxMemoryOfNodes(),
-		MaxMemoryOfClients: a.store.MaxMemoryOfClients(),
-		WaitingNodes:       a.store.WaitingNodes(nil),
-		Unanswered:         a.unanswered,
+		Index:            a.index,
+		Hash:             at.hash,
+		Level:            a.store.Level(),
+		Checkpoints:      a.checkpoints,
+		Contradicted:     a.contradicted,
+		PostponedIndex:   a.postponedIndex,
+		DateMs:           at.dateMs,
+		DateIndex:        at.dateIndex,
+		AheadMs:          at.aheadMs,
+		ExpiryMs:         at.expiryMs,
+		Import:           a.store.Import(),
+		MemoryBytes:      a.store.MemoryBytes(),
+		PinnedBytes:      a.store.PinnedBytes(),
+		ColdBytes:        a.store.ColdBytes(),
+		KeptBytes:        a.store.KeptBytes(),
+		MaxPinnedBytes:   a.store.MaxPinnedBytes(),
+		HasColdValues:    a.store.HasColdValues(),
+		Fullness:         a.store.Fullness(),
+		EvictsForDisks:   a.store.EvictsForDisks(),
+		NeedsVictims:     a.store.NeedsVictims(),
+		HoldsViews:       a.store.HoldsViews(),
+		HasDirtySet:      a.store.HasDirtySet(),
+		WorkSteps:        a.store.WorkSteps(),
+		MaxMemoryOfNodes: a.store.MaxMemoryOfNodes(),
+		WaitingNodes:     a.store.WaitingNodes(nil),
+		Unanswered:       a.unanswered,
 	}
-	st.MaxRewriteBytes, st.MaxOnDiskBytes = a.store.MaxRewriteBytes(), a.store.MaxOnDiskBytes()
 	st.IsExpiryPaused = a.store.IsFieldExpiryPaused()
 	return st
 }

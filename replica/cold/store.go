@@ -235,15 +235,16 @@ func (s *Store) fetch(files *valuefile.Set, a fsm.Address, uses byte) ([]byte, e
 
 func (v values) NeedsSweep(bytes int64) bool { return v.store.Files.NeedsSweep(bytes) }
 
-func (v values) Sweep(from uint64, mark func(visit func(fsm.Address))) error {
-	err := v.store.Files.SweepFrom(from, func(visit func(valuefile.Extent) error) (err error) {
+func (v values) Sweep(from uint64, mark func(visit func(fsm.Address))) (freedBytes int64, err error) {
+	before := v.store.Files.Stats().FileBytes
+	err = v.store.Files.SweepFrom(from, func(visit func(valuefile.Extent) error) (err error) {
 		mark(func(a fsm.Address) { err = cmp.Or(err, visit(valuefile.Extent(a))) })
 		return err
 	})
 	if err != nil {
 		v.store.Failed(err)
 	}
-	return err
+	return before - v.store.Files.Stats().FileBytes, err
 }
 
 func (v values) Damaged(a fsm.Address) error {

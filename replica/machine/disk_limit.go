@@ -123,51 +123,25 @@ func (m *Machine) limitOfMajority(limitOf func(raft.NodeID) uint64) uint64 {
 	return math.MaxUint64
 }
 
-// minRewriteBytes lets deletions of usual sizes pass on any disk.
-const minRewriteBytes = 1 << 20
+// minWriteBytes lets deletions of usual sizes pass on any disk.
+const minWriteBytes = 1 << 20
 
-// rewriteLimit returns how much of the cold values one command may write again. The applier cannot pause within an
-// entry, so the command and its undo get a third of the room each. The last third is for the garbage of earlier
-// entries, see NeedsCleaning. The current limit stays if it is between half of the safe maximum and that maximum.
-func rewriteLimit(spareBytes int64, inForce uint64) uint64 {
-	most := uint64(max(spareBytes/3, 0))
-	if inForce > 0 && most/2 <= inForce && inForce <= most {
-		return inForce
+// RoomForEntry returns what the leader may let one entry take, if a majority has so many spare bytes. The applier
+// cannot pause within an entry, so the commands and their undo get a third of the room each. The last third is for the
+// garbage of earlier entries.
+func (a *DiskAccount) RoomForEntry(majoritySpareBytes int64) fsm.DiskRoom {
+	spareBytes := min(a.spareBytes(), majoritySpareBytes)
+	return fsm.DiskRoom{
+		WriteBytes:  max(spareBytes/3, minWriteBytes),
+		GrowthBytes: max(spareBytes-a.MinFreeBytes/2, 0) / 3, // deletions and the cleaning need the rest
 	}
-	return max(most/4*3, minRewriteBytes)
 }
 
-// limitOnDisk returns the size to which short entries may make the data grow, or 0 if maxmemory is low enough. That
-// follows the disks late, and never falls below the data unless a policy evicts. This limit follows at once.
-func (m *Machine) limitOnDisk() uint64 {
-	l, a := &m.memory, m.measuredAccount()
-	ofDisks := min(m.limitOfActiveMajority(m.limitOfDisk), uint64(a.dataLimit(a.ownBytes())))
-	maxBytes := cmp.Or(l.ofClientsBytes, l.data.inForce)
-	if !fsm.IsMuchLower(ofDisks, maxBytes) && (l.onDisk.inForce == 0 || ofDisks >= maxBytes) {
-		return 0
-	}
-	roomBytes := m.spareBytesOfMajority() - a.MinFreeBytes/2 // deletions and the cleaning need the rest
-	return growthLimit(roomBytes, memoryLimit{l.onDisk.inForce, l.data.used})
-}
-
-// growthLimit gives new data as much room as rewriteLimit gives a command. Without room the limit does not rise, or
-// consumers could take the reserve bit by bit. It then falls in steps, or each deletion would cause an entry.
-func growthLimit(roomBytes int64, l memoryLimit) uint64 {
-	leftBytes := l.inForce - min(l.used, l.inForce)
-	wantedBytes := rewriteLimit(roomBytes, leftBytes)
-	if wantedBytes == minRewriteBytes && l.inForce > 0 && leftBytes <= 2*wantedBytes {
-		return l.inForce
-	}
-	return l.used + wantedBytes
-}
-
-// spareBytesOfMajority returns the DiskAccount.spareBytes that both this leader and a majority have.
-func (m *Machine) spareBytesOfMajority() int64 {
-	a := m.DiskAccount()
-	ofMajority := m.limitOfActiveMajority(func(id raft.NodeID) uint64 {
+// spareBytesOfFollowers returns the DiskAccount.spareBytes that the followers of a majority have.
+func (m *Machine) spareBytesOfFollowers() int64 {
+	return int64(m.limitOfActiveMajority(func(id raft.NodeID) uint64 {
 		return uint64(max(1, m.windowOf(id).spareBytes()))
-	})
-	return min(a.spareBytes(), int64(ofMajority))
+	}))
 }
 
 // limitOfActiveMajority is limitOfMajority without the members that are down. If no majority answers, it returns
@@ -182,8 +156,8 @@ func (m *Machine) limitOfActiveMajority(limitOf func(raft.NodeID) uint64) uint64
 	return lower(limit, math.MaxInt64)
 }
 
-// NeedsCleaning reports whether garbage must go before an entry that may write entryBytes. Garbage may always take
-// a third of the room. Otherwise a disk that is shorter than the leader's would be cleaned after each entry.
-func (a *DiskAccount) NeedsCleaning(entryBytes, garbageBytes int64) bool {
-	return a.spareBytes() < entryBytes && garbageBytes > max(a.spareBytes()/2, a.worthBytes())
+// NeedsCleaning reports whether garbage must go before the next entry. Garbage may always take half of the room.
+// Otherwise a short disk would be cleaned after each entry.
+func (a *DiskAccount) NeedsCleaning(garbageBytes int64) bool {
+	return garbageBytes > max(a.spareBytes(), a.worthBytes())
 }

@@ -1,7 +1,7 @@
 package machine
 
 import (
-	"slices"
+	"math"
 	"strings"
 	"testing"
 
@@ -100,96 +100,6 @@ func TestOnlyShortDisksOfAMajorityLowerTheLimit(t *testing.T) {
 	}
 }
 
-func TestLimitOfRewritesFollowsTheRoom(t *testing.T) {
-	var limit uint64
-	for _, step := range []struct{ freeMB, limitMB int64 }{{900, 225}, {700, 225}, {1200, 225}, {600, 150}, {0, 1}, {120, 30}} {
-		a := DiskAccount{FreeBytes: step.freeMB << 20}
-		limit = rewriteLimit(a.spareBytes(), limit)
-		if int64(limit) != step.limitMB<<20 {
-			t.Errorf("%+v: %d bytes", step, limit)
-		}
-	}
-}
-
-func TestLimitOnDiskStaysAheadOfTheDataWhileThereIsRoom(t *testing.T) {
-	var limit uint64
-	for _, step := range []struct{ roomKB, dataKB, limitKB uint64 }{
-		{400_000, 50_000, 150_000}, {380_000, 70_000, 150_000}, {300_000, 150_000, 225_000}, // the data grow
-		{40_000, 150_000, 160_000},                                          // another program takes room
-		{0, 150_000, 151_024}, {0, 149_900, 151_024}, {0, 100_000, 101_024}, // deletions
-		{0, 101_000, 101_024}, {0, 103_000, 101_024}, {8000, 103_000, 105_000}, // consumers, and then room
-	} {
-		limit = growthLimit(int64(step.roomKB<<10), memoryLimit{limit, step.dataKB << 10})
-		if (limit+512)>>10 != step.limitKB {
-			t.Errorf("%+v: %d bytes", step, limit)
-		}
-	}
-}
-
-func TestLimitOnDiskCountsOnlyMembersThatAnswer(t *testing.T) {
-	for _, isThirdUp := range []bool{true, false} {
-		m := leaderOf(t, members(3))
-		_, term := m.Core.Leader()
-		m.Disk(reportOf(100<<30, 128<<20))
-		m.ticks += 1000
-		reply := peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}}
-		if isThirdUp {
-			deliver(m, "n3", term, reply)
-		}
-		reply.MaxOnDisk = 20 << 20
-		deliver(m, "n2", term, reply)
-		m.memory.data = memoryLimit{inForce: 1 << 30, used: 100 << 20}
-		if limit := m.limitOnDisk(); (limit == 0) != isThirdUp {
-			t.Errorf("the third member is up: %t; the limit is %d", isThirdUp, limit)
-		}
-	}
-}
-
-func TestTheDiskAlsoBoundsAMaxmemoryOfConfigSet(t *testing.T) {
-	for value, isBounded := range map[string]bool{"auto": false, "50mb": false, "10gb": true, "0": true} {
-		n := newAlone(t)
-		n.Disk(reportOf(400<<20, 128<<20))
-		n.want("REDOUBT SET maxmemory "+value, "+OK\r\n")
-		n.memory.data.inForce = 100 << 20
-		if limit := n.limitOnDisk(); (limit > 0) != isBounded {
-			t.Errorf("maxmemory %s: the limit is %d", value, limit)
-		}
-	}
-}
-
-func TestANewLeaderWritesTheLimitOfAShortDiskBeforeTheFirstWrite(t *testing.T) {
-	n := newAlone(t)
-	n.Disk(reportOf(400<<20, 128<<20))
-	n.memory.pinned.inForce, n.memory.data = 1<<30, memoryLimit{inForce: 1 << 30, used: 100 << 20}
-	rewrite := fsm.MaxRewriteEntry(int64(rewriteLimit(n.spareBytesOfMajority(), 0)))
-	n.staging.bytes = loggedBytes(rewrite) // it takes room too
-	onDisk := fsm.MaxOnDiskEntry(int64(n.limitOnDisk()))
-	n.staging.bytes = 0
-	want := []string{string(rewrite), string(onDisk), string(entryOf("SET a 1")), string(entryOf("SET b 2"))}
-	for _, line := range []string{"SET a 1", "SET b 2"} {
-		if err := n.appendWrite(entryOf(line), n.Core.ID()); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got := takeStaged(n.Machine); !slices.Equal(got, want) {
-		t.Errorf("the log has %q, want %q", got, want)
-	}
-}
-
-func TestACommandAndItsUndoFitUnlessACleaningComesFirst(t *testing.T) {
-	const roomBytes = 900 << 20
-	for inForce := uint64(0); inForce < roomBytes; inForce += 10 << 20 {
-		clean := DiskAccount{FreeBytes: roomBytes}
-		entryBytes := 2 * int64(rewriteLimit(clean.spareBytes(), inForce))
-		for garbageBytes := int64(0); garbageBytes < roomBytes; garbageBytes += 10 << 20 {
-			a := DiskAccount{FreeBytes: roomBytes - garbageBytes}
-			if fits := entryBytes <= a.FreeBytes; fits == a.NeedsCleaning(entryBytes, garbageBytes) {
-				t.Fatalf("an entry of %d bytes beside %d of garbage: fits and waits are both %t", entryBytes, garbageBytes, fits)
-			}
-		}
-	}
-}
-
 // Otherwise a cache would evict keys because of a slow reader.
 func TestFilesThatReadersHoldDoNotLowerTheLimit(t *testing.T) {
 	free := DiskAccount{FreeBytes: 1000}
@@ -223,6 +133,49 @@ func TestTheExpiryOfFieldsPausesWhileAMajorityTakesNoDeletionsOfItems(t *testing
 		m.writeExpiryPause()
 		if got := strings.Join(takeStaged(m), ""); got != string(test.want) {
 			t.Errorf("%s: the entry is %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func TestTheRoomOfAnEntryCountsOnlyMembersThatAnswer(t *testing.T) {
+	for _, isThirdUp := range []bool{true, false} {
+		m := leaderOf(t, members(3))
+		_, term := m.Core.Leader()
+		m.ticks += 1000
+		reply := peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}}
+		if isThirdUp {
+			deliver(m, "n3", term, reply)
+		}
+		reply.Windows = [...]uint64{10 << 20, 20 << 20, 20 << 20, 20 << 20}
+		deliver(m, "n2", term, reply)
+		if bytes := m.spareBytesOfFollowers(); (bytes > 20<<20) != isThirdUp {
+			t.Errorf("the third member is up: %t; the followers have %d bytes", isThirdUp, bytes)
+		}
+	}
+}
+
+func TestAnEntryAndItsUndoFitIntoTheShorterDisk(t *testing.T) {
+	for freeBytes := int64(10 << 20); freeBytes < 900<<20; freeBytes += 10 << 20 {
+		for _, ofMajority := range []int64{freeBytes / 2, math.MaxInt64} {
+			a := DiskAccount{FreeBytes: freeBytes, MinFreeBytes: 16 << 20}
+			room, spareBytes := a.RoomForEntry(ofMajority), min(a.spareBytes(), ofMajority)
+			if room.WriteBytes < minWriteBytes || 3*room.WriteBytes > spareBytes || room.GrowthBytes >= room.WriteBytes {
+				t.Errorf("with %d spare bytes an entry gets %+v", spareBytes, room)
+			}
+		}
+	}
+	full := DiskAccount{FreeBytes: 1 << 20, MinFreeBytes: 16 << 20}
+	if room := full.RoomForEntry(math.MaxInt64); room != (fsm.DiskRoom{WriteBytes: minWriteBytes}) {
+		t.Errorf("on a full disk an entry gets %+v", room)
+	}
+}
+
+func TestACleaningComesFirstIfGarbageHasHalfOfTheRoom(t *testing.T) {
+	const roomBytes = 900 << 20
+	for garbageBytes := int64(0); garbageBytes < roomBytes; garbageBytes += 10 << 20 {
+		a := DiskAccount{FreeBytes: roomBytes - garbageBytes}
+		if waits := a.NeedsCleaning(garbageBytes); waits != (garbageBytes > roomBytes/2) {
+			t.Errorf("with %d bytes of garbage the entry waits: %t", garbageBytes, waits)
 		}
 	}
 }

@@ -170,7 +170,8 @@ func TestTheRoomForOneCommandIsThatOfTheLeaderAndOfAMajority(t *testing.T) {
 		for id, megabytes := range map[raft.NodeID]int64{"n2": test.secondMB, "n3": test.thirdMB} {
 			m.disk.windows.set(id, logWindow{writeBytes: megabytes << 19, consumerBytes: megabytes << 20})
 		}
-		if got := (m.spareBytesOfMajority() + 1<<19) >> 20; got != test.wantMB {
+		a := m.DiskAccount()
+		if got := (min(a.spareBytes(), m.spareBytesOfFollowers()) + 1<<19) >> 20; got != test.wantMB {
 			t.Errorf("%+v: %d MB", test, got)
 		}
 	}

@@ -323,7 +323,6 @@ func (m *Machine) appendWrite(entry []byte, from raft.NodeID) error {
 	if m.logLevel() == 0 || m.awaitsFirstLimits() || !m.memory.takesNow(len(entry), uncommittedBytes) {
 		return raft.ErrBusy
 	}
-	m.renewLimitsOfDisks()
 	entry, err := m.roomFor(entry)
 	m.disk.hasDelayed = errors.Is(err, errAwaitsRoom)
 	if err != nil {

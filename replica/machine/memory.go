@@ -20,9 +20,6 @@ import (
 type memoryLimits struct {
 	data            memoryLimit // for all data, wherever they lie
 	pinned          memoryLimit // for the part that must stay in memory
-	rewrite         memoryLimit // for one command, see rewriteLimit
-	ofClientsBytes  uint64      // replaces data.inForce, unless it is 0
-	onDisk          memoryLimit // for what short entries add, see limitOnDisk
 	isExpiryPaused  bool        // fields neither expire nor are evicted
 	hasColdValues   bool
 	lookAheadBytes  int // since the newest report of the applier
@@ -35,11 +32,11 @@ type memoryLimits struct {
 	peakNeededBytes uint64 // since the newest full snapshot began
 
 	// Only used by the leader.
-	heard       byMember[memoryReport]
-	term        uint64
-	termOfDisks uint64 // of the newest writeLimitsOfDisks
-	entry       uint64 // the state must have this index before a limit changes
-	isFirst     bool   // a new cluster holds writes back until it has its limits
+	heard      byMember[memoryReport]
+	term       uint64
+	spareBytes int64  // see spareBytesOfFollowers; as at the newest tick
+	entry      uint64 // the state must have this index before a limit changes
+	isFirst    bool   // a new cluster holds writes back until it has its limits
 }
 
 // memoryLimit is one limit in the state, and what the state uses of it.
@@ -61,16 +58,12 @@ func (l *memoryLimits) applied(a *applier.Applied) {
 		l.loweredIndex, l.loweredFrom, l.peakKeyBytes = a.Index, max(l.loweredFrom, l.peakKeyBytes), 0
 	}
 	l.data = memoryLimit{uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)}
-	if bytes := uint64(a.MaxMemoryOfClients); bytes != l.ofClientsBytes {
-		l.ofClientsBytes, l.termOfDisks = bytes, 0 // renewLimitsOfDisks runs again before the next write
-	}
 	l.pinned = memoryLimit{uint64(a.MaxPinnedBytes), uint64(a.PinnedBytes)}
 	l.neededBytes = uint64(fsm.NeededKeyBytes(a.PinnedBytes, a.KeptBytes))
 	l.peakNeededBytes = max(l.peakNeededBytes, l.neededBytes)
 	l.hasColdValues, l.isFull = a.HasColdValues, a.Fullness.IsFull
 	l.lookAheadBytes = 0
 	l.evicts = a.EvictsForDisks
-	l.rewrite.inForce, l.onDisk.inForce = uint64(a.MaxRewriteBytes), uint64(a.MaxOnDiskBytes)
 	l.isExpiryPaused = a.IsExpiryPaused
 }
 
@@ -153,6 +146,7 @@ func (m *Machine) tickMemory() {
 		return
 	}
 	m.noteTermOfLimits()
+	l.spareBytes = m.spareBytesOfFollowers()
 	if m.mayWriteLimits() {
 		m.writeLimits()
 	}
@@ -162,6 +156,7 @@ func (m *Machine) noteTermOfLimits() {
 	l := &m.memory
 	if _, term := m.Core.Leader(); l.term != term {
 		l.term, l.entry = term, m.Core.LastIndex() // an older state may have less data
+		l.spareBytes = m.spareBytesOfFollowers()
 		l.isFirst = l.data.inForce == 0 && l.data.used < m.limits.MaxMemoryBytes
 		for i := range l.heard { // the time without a leader does not count as silence
 			l.heard[i].value.upMs = m.upMs()
@@ -190,7 +185,6 @@ func (m *Machine) writeLimits() {
 	for _, member := range m.Core.Members() {
 		data = lower(data, m.dataLimitFor(m.memoryOf(member.ID).data))
 	}
-	m.writeLimitsOfDisks()
 	m.writeExpiryPause()
 	switch ofDisks := m.limitOfDisks(); {
 	case ofDisks >= cmp.Or(data, math.MaxUint64):
@@ -199,27 +193,6 @@ func (m *Machine) writeLimits() {
 		m.writeLimit(l.data, ofDisks, fsm.MaxMemoryOfDisksEntry)
 	default:
 		m.writeLimit(l.data, m.lowered(l.data, data, ofDisks), fsm.MaxMemoryEntry)
-	}
-}
-
-// writeLimitsOfDisks bounds what short entries write.
-func (m *Machine) writeLimitsOfDisks() {
-	l := &m.memory
-	if !m.disk.isMeasured || m.diskClosed {
-		return
-	}
-	_, l.termOfDisks = m.Core.Leader()
-	if l.hasLimitsOfDisks() {
-		m.writeLimit(l.rewrite, rewriteLimit(m.spareBytesOfMajority(), l.rewrite.inForce), fsm.MaxRewriteEntry)
-		m.writeLimit(l.onDisk, m.limitOnDisk(), fsm.MaxOnDiskEntry)
-	}
-}
-
-// renewLimitsOfDisks comes before each write of a client. The limits in the log may be from a time with more room,
-// and all clients that have waited for a leader would be quicker than its first tick.
-func (m *Machine) renewLimitsOfDisks() {
-	if _, term := m.Core.Leader(); m.memory.termOfDisks != term && m.Leads() {
-		m.writeLimitsOfDisks()
 	}
 }
 

@@ -183,11 +183,11 @@ func TestTheFirstWriteOfANewClusterFindsAllLimits(t *testing.T) {
 	n.levels.isLogged, n.limits.HighestLevel = false, fsm.HighestLevel
 	n.limits.MaxMemoryBytes, n.limits.MaxPinnedBytes = 30<<20, 46<<20
 	n.Disk(DiskReport{DiskAccount: DiskAccount{FreeBytes: 90 << 20, MinFreeBytes: 12 << 20}})
-	var maxMemory, maxRewrite int64
+	var maxMemory, maxPinned int64
 	n.applier = applier.New(fsm.New(fsm.Config{Databases: 1}), raft.SnapshotMeta{}, 1, applier.Hooks{
 		Applied: n.AppliedTo, Executed: n.Executed,
 		Answered: func(*batch.Batch) {
-			maxMemory, maxRewrite = n.applier.Store().MaxMemoryOfNodes(), n.applier.Store().MaxRewriteBytes()
+			maxMemory, maxPinned = n.applier.Store().MaxMemoryOfNodes(), n.applier.Store().MaxPinnedBytes()
 		},
 	})
 	b := batchOf("SET k v")
@@ -196,8 +196,8 @@ func TestTheFirstWriteOfANewClusterFindsAllLimits(t *testing.T) {
 		n.Tick()
 		n.rest()
 	}
-	if string(b.Reply) != "+OK\r\n" || maxMemory == 0 || maxRewrite == 0 {
-		t.Errorf("%q with the limits %d and %d", b.Reply, maxMemory, maxRewrite)
+	if string(b.Reply) != "+OK\r\n" || maxMemory == 0 || maxPinned == 0 {
+		t.Errorf("%q with the limits %d and %d", b.Reply, maxMemory, maxPinned)
 	}
 }
 

@@ -1,6 +1,8 @@
 package machine
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
 	"redoubt/fsm"
@@ -93,6 +95,7 @@ func (m *Machine) handOverStaged() {
 			continue
 		}
 		x.Batch, x.HasCommands, x.HandedMs = m.lend(x.Entry.Data), m.logsCommands(), m.upMs()
+		x.SpareBytes = cmp.Or(m.memory.spareBytes, math.MaxInt64)
 		if x.Batch != nil {
 			x.DeadlineMs = x.Batch.DeadlineMs
 		}

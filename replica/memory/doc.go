@@ -7,20 +7,19 @@
 //	gate.go          input for code that does not count its memory: TLS and HTTP
 //
 // fsm.MemoryPlan gives each part of a node a share. Most parts use little of theirs most of the time. So the pool gets
-// all that is free: it has the pages of the keyspace, and the cache of cold values has what they leave of it.
+// all that is free: it has the pages of the keyspace, and the cache of cold values has what they leave of it. The pages
+// always leave the shares of commands and of bytes in flight, because only the cache can give way at any moment.
 //
 // The Heap does not add up estimates. After each garbage collection it reads what is really in use, with the gaps
 // between objects and with all that nobody counts. When others need memory, it gets that in this order:
 //
 //  1. The cache drops values.
 //  2. While a snapshot runs, writes wait for it. It frees the pages that they have copied.
-//  3. The keyspace spills values. A command that cannot wait for that is undone and runs again (fsm/room.go).
+//  3. The keyspace spills values. A write cannot wait for that: a large one ends here (fsm/guard.go).
 //  4. Exports end, and the largest clients beyond their share are closed.
 //  5. If that was in vain, each client counts with the most that it has ever held. Connections with much
 //     unfinished input are closed.
 //  6. While the applier is blocked, the node takes no input beyond its limit.
-//
-// None of this changes the result of a logged command.
 //
 // # Why things wait
 //

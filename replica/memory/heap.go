@@ -38,8 +38,6 @@ const (
 
 	// pagesPerGarbage is as in tuning.PaceGC.
 	pagesPerGarbage = 8
-	// smallGarbageBytes is the room for garbage in a small heap. A collection of that heap takes only milliseconds.
-	smallGarbageBytes = 16 << 20
 
 	// While memory is short, a snapshot must write snapshotPace bytes for each byte that the keyspace allocates.
 	snapshotPace  = 16
@@ -71,13 +69,14 @@ type Heap struct {
 	gates       gates
 	isOverdrawn atomic.Bool // a wait was in vain, so nobody waits for a while
 
-	// isThrashing: so little is free that the collector runs all the time. A second attempt costs less. Only one
-	// command learns that for each collection, because the figure is old after its spill.
+	// isThrashing: so little is free that the collector runs all the time. A read had better run again. Only
+	// one learns that for each collection, because the figure is old after its spill.
 	isThrashing atomic.Bool
 	isExhausted atomic.Bool // the newest collection has left the heap above its limit
 
 	gaps      gapWatch
 	awaitDisk func() bool
+	mayRefuse func() bool
 	asked     func(bytes int, fits bool) // called after each request that the applier cannot do without
 
 	keyBytes, pinnedBytes atomic.Int64 // the limit of the keys, and what they take
@@ -106,7 +105,8 @@ type reservation struct {
 // NewHeap returns the Heap of a node with so many bytes; 0: there is no limit. runtime may be nil.
 func NewHeap(heapBytes int64, runtime Runtime) *Heap {
 	h := &Heap{plan: fsm.PlanMemory(heapBytes), holders: map[*func()]bool{}}
-	h.awaitDisk, h.asked = func() bool { return false }, func(int, bool) {}
+	never := func() bool { return false }
+	h.awaitDisk, h.mayRefuse, h.asked = never, never, func(int, bool) {}
 	if heapBytes > 0 {
 		h.runtime = runtime
 	}
@@ -261,6 +261,8 @@ func (h *Heap) findRoom(isApplier bool, bytes int, isNeeded bool, allocate func(
 		return false
 	case isApplier && h.awaitLongReads(bytes, allocate):
 		return true
+	case isApplier && h.mayRefuse():
+		return false
 	case h.isOverdrawn.Load() && int64(bytes) <= h.marginBytes(): // a long one could end the node
 		return false
 	case h.await(bytes, allocate):
@@ -319,9 +321,17 @@ func (h *Heap) CollectIfFull() {
 // takes no values, and report whether it has waited. Call OnOverdraft before the applier runs.
 func (h *Heap) OnOverdraft(await func() bool) { h.awaitDisk = await }
 
-// OnAsked makes the applier call asked after each request for memory that it cannot do without. asked may panic. Call
-// OnAsked before the applier runs.
-func (h *Heap) OnAsked(asked func(bytes int, fits bool)) { h.asked = asked }
+// OnAsked makes the applier call asked after each request for memory that it cannot do without. asked may panic.
+// mayRefuse reports whether asked ends the command if it has no room; nobody else has to let go for such a command.
+// Call OnAsked before the applier runs.
+func (h *Heap) OnAsked(asked func(bytes int, fits bool), mayRefuse func() bool) {
+	h.asked, h.mayRefuse = asked, mayRefuse
+}
+
+// HasRoomForUndo reports whether so many more bytes leave the heap room for an undo, which allocates before it frees.
+func (h *Heap) HasRoomForUndo(bytes int) bool {
+	return h.tryAllocate(bytes+int(h.plan.GarbageBytes()/2), nil)
+}
 
 // StillLacksRoom reports whether the heap would be over its limit with so many more bytes. The applier calls it while
 // it is stuck. It answers late batches meanwhile, so it counts as running.
@@ -523,7 +533,7 @@ func (h *Heap) resize(freeBytes int64) {
 	h.poolBytes = h.pageBytes.Load() + h.cacheBytes() + freeBytes
 	isExhausted := h.spareBytes() < -h.plan.GarbageBytes()
 	if h.cycle > h.snapshotCycle || isExhausted { // no spill frees a page that a snapshot still needs
-		h.maxPageBytes.Store(h.poolBytes - h.plan.MinCacheBytes() - h.headroomBytes())
+		h.maxPageBytes.Store(h.poolBytes - h.plan.MinCacheBytes() - h.plan.ReservedBytes())
 	}
 	h.isExhausted.Store(isExhausted)
 	h.isThrashing.Store(h.spareBytes() < -h.plan.GarbageBytes()*2/3)
@@ -535,17 +545,10 @@ func (h *Heap) resize(freeBytes int64) {
 	}
 }
 
-// headroomBytes returns what the pool leaves for garbage besides the plan, because a collection takes time for each
-// page. As long as nothing is cold, more collections of a small heap cost less than a spill. Then the gaps count as
-// headroom. A large heap needs its headroom for the first spills: they only leave gaps, until all pages of a span have
-// gone, and that would take dozens of collections.
+// headroomBytes returns what the cache leaves for garbage besides the plan, because a collection takes time for each
+// page.
 func (h *Heap) headroomBytes() int64 {
-	garbageBytes := h.plan.GarbageBytes()
-	if h.cacheBytes() == 0 {
-		smallBytes := min(garbageBytes, smallGarbageBytes)
-		return max(0, garbageBytes-smallBytes-min(h.gapBytes, smallBytes/2))
-	}
-	return min(h.pageBytes.Load()/pagesPerGarbage, garbageBytes)
+	return min(h.pageBytes.Load()/pagesPerGarbage, h.plan.GarbageBytes())
 }
 
 // spareBytes returns the part of the pool that the cache can give.

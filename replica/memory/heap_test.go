@@ -86,13 +86,13 @@ func TestPoolGetsWhatOthersLeave(t *testing.T) {
 	p := newProcess(1000, 0)
 	for _, step := range []struct{ otherMB, pagesMB, cachedMB int64 }{
 		{100, 1000, 300},
-		{350, 1000, 50}, // the cache gives way first
-		{500, 875, 25},
-		{100, 875, 425},
+		{150, 1000, 250}, // the cache gives way first
+		{500, 675, 25},   // the pages leave the shares of commands and clients
+		{100, 675, 640},
 	} {
 		p.setOther(step.otherMB)
 		p.spill()
-		if p.pages != step.pagesMB*mb || p.cached != step.cachedMB*mb {
+		if p.pages != step.pagesMB*mb || p.cached/mb != step.cachedMB {
 			t.Errorf("%+v: the pages have %d MB, and the cache %d", step, p.pages/mb, p.cached/mb)
 		}
 	}

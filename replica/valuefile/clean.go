@@ -87,8 +87,9 @@ func (v *Files) Sweep(values EachValue, next uint64) error {
 	return v.sweep(values, from, next)
 }
 
-// sweepFraction: one entry may fill this part of the free space between two sweeps.
-const sweepFraction = 4
+// sweepFraction: one entry may fill this part of the free space between two sweeps. That is less than the
+// leader lets it take.
+const sweepFraction = 8
 
 // NeedsSweep reports whether SweepFrom is due, because one entry has appended so many bytes.
 func (v *Files) NeedsSweep(bytes int64) bool {

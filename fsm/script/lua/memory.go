@@ -123,15 +123,6 @@ const announcedBytes = 4 << 10
 // MemoryBytes estimates the memory that the run uses, including recent garbage.
 func (m *Machine) MemoryBytes() int64 { return m.memory.limit - m.memory.trigger + m.memory.fresh }
 
-// LowerMemoryLimit makes the limit of the run at most so many bytes. Like Alloc, it may end the run.
-func (m *Machine) LowerMemoryLimit(bytes int64) {
-	if u := &m.memory; bytes < u.limit {
-		u.trigger -= u.limit - bytes
-		u.limit = bytes
-		m.Alloc(0)
-	}
-}
-
 // countMemory counts the memory in use. It fails if this memory and n more bytes pass the
 // limit.
 func (m *Machine) countMemory(n int64) {

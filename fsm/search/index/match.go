@@ -186,21 +186,18 @@ func (s *Search) frequencyIn(set *termSet, r Row) float64 {
 func (n *node) needsPositions() bool { return n.Slop != query.AnySlop || n.IsInOrder }
 
 // areNear reports whether the words of the children stand as near and in the order as an And wants it.
-func (s *Search) areNear(n *node, r Row) (areNear bool) {
-	s.Temporarily(func() {
-		var lists [][]int
-		starts := s.fieldStarts(r)
-		for _, child := range n.children {
-			positions := s.appendPositions(nil, child, r, starts)
-			if len(positions) > 0 { // a tag or a negation has none
-				s.countSort(len(positions))
-				slices.Sort(positions)
-				lists = append(lists, positions)
-			}
+func (s *Search) areNear(n *node, r Row) bool {
+	var lists [][]int
+	starts := s.fieldStarts(r)
+	for _, child := range n.children {
+		positions := s.appendPositions(nil, child, r, starts)
+		if len(positions) > 0 { // a tag or a negation has none
+			s.countSort(len(positions))
+			slices.Sort(positions)
+			lists = append(lists, positions)
 		}
-		areNear = len(lists) < 2 || s.hasWindow(n, lists)
-	})
-	return areNear
+	}
+	return len(lists) < 2 || s.hasWindow(n, lists)
 }
 
 // fieldStarts returns the position at which each field begins. As in Redis, a slop reaches from one field to the next.

@@ -27,7 +27,7 @@ func (s *Search) vectorSearchOf(q *query.Node) *vectorSearch {
 		const bytesPerDimension = 16
 		f := q.Fields[0]
 		s.Count(f.Vector.Dimensions / 4)
-		s.Keep(f.Vector.Dimensions * bytesPerDimension)
+		s.Allocate(f.Vector.Dimensions * bytesPerDimension)
 		s.vectors[q] = &vectorSearch{s, f, f.Vector.NewQuery(q.Text), map[ID]float64{}}
 	}
 	return s.vectors[q]
@@ -52,25 +52,23 @@ func (v *vectorSearch) measure(id ID, r Row) (least float64, hasVector bool) {
 		return known, true
 	}
 	least = math.NaN()
-	v.Temporarily(func() {
-		key := r.Key()
-		if r == nil {
-			key = v.Key(id)
+	key := r.Key()
+	if r == nil {
+		key = v.Key(id)
+	}
+	d := v.Document(key)
+	if d == nil { // it has expired, and the search drops it later
+		return least, false
+	}
+	_ = v.eachValue(d, v.field, func(blob []byte) { // a document with a wrong value is no hit
+		v.Count(v.field.Vector.Dimensions / dimensionsPerStep)
+		if measured := v.target.Measure(blob); measured < least || math.IsNaN(least) {
+			least = measured
 		}
-		d := v.Document(key)
-		if d == nil { // it has expired, and the search drops it later
-			return
-		}
-		_ = v.eachValue(d, v.field, func(blob []byte) { // a document with a wrong value is no hit
-			v.Count(v.field.Vector.Dimensions / dimensionsPerStep)
-			if measured := v.target.Measure(blob); measured < least || math.IsNaN(least) {
-				least = measured
-			}
-			hasVector = true
-		})
+		hasVector = true
 	})
 	if hasVector {
-		v.Keep(knownBytes)
+		v.Allocate(knownBytes)
 		v.distances[id] = least
 	}
 	return least, hasVector
@@ -189,7 +187,7 @@ func (c *candidates) add(b bounds) {
 	}
 	if len(c.list) == cap(c.list) {
 		c.prune()
-		c.list = grown(c.Keep, c.list, len(c.list)+1, boundsSize)
+		c.list = grown(c.Allocate, c.list, len(c.list)+1, boundsSize)
 	}
 	c.list = append(c.list, b)
 }

@@ -101,7 +101,7 @@ func (s *Search) byCost(nodes []*node) []*node {
 
 // find returns a list that the caller owns.
 func (s *Search) find(n *node) (ids []ID) {
-	s.Temporarily(func() { ids = s.findAny(n) })
+	ids = s.findAny(n)
 	s.Allocate(idSize * len(ids))
 	return ids
 }
@@ -123,8 +123,7 @@ func (s *Search) findAny(n *node) (ids []ID) {
 		}
 	default:
 		for _, child := range n.children {
-			var more []ID
-			s.Temporarily(func() { more = s.find(child) })
+			more := s.find(child)
 			ids = append(s.withRoom(ids, len(more)), more...)
 		}
 		for _, set := range n.sets {
@@ -177,11 +176,8 @@ func (s *Search) filter(ids []ID, n *node) []ID {
 	case n.Op == query.And:
 		return s.filterAll(ids, n, s.byCost(n.children))
 	case n.Op == query.Not:
-		s.Temporarily(func() {
-			s.Allocate(idSize * len(ids))
-			ids = s.keepIf(ids, s.filter(slices.Clone(ids), n.children[0]), false)
-		})
-		return ids
+		s.Allocate(idSize * len(ids))
+		return s.keepIf(ids, s.filter(slices.Clone(ids), n.children[0]), false)
 	case n.Op == query.VectorRange:
 		return n.vectors.within(ids, n.Max)
 	case n.Op == query.Term && len(n.Fields) == 1 && n.Fields[0].Type == schema.Tag:
@@ -192,8 +188,7 @@ func (s *Search) filter(ids []ID, n *node) []ID {
 	case rowBlocks*len(ids) < s.cost(n):
 		return s.filterRows(ids, func(id ID, r Row) bool { return s.matches(n, id, r) })
 	}
-	s.Temporarily(func() { ids = s.keepIf(ids, s.find(n), true) })
-	return ids
+	return s.keepIf(ids, s.find(n), true)
 }
 
 // filterAll applies some children of an And, and then its rules for positions.
@@ -210,11 +205,9 @@ func (s *Search) filterAll(ids []ID, and *node, children []*node) []ID {
 func (s *Search) filterRows(ids []ID, isWanted func(ID, Row) bool) []ID {
 	kept := ids[:0]
 	for _, id := range ids {
-		s.Temporarily(func() {
-			if isWanted(id, s.storedRow(id)) {
-				kept = append(kept, id)
-			}
-		})
+		if isWanted(id, s.storedRow(id)) {
+			kept = append(kept, id)
+		}
 	}
 	return kept
 }

@@ -211,7 +211,7 @@ func (x *Index) postingsAt(position int, list []byte) (postings []posting) {
 func (s *Store) borrow(bytes int) {
 	const minBytes = 16 << 10
 	if bytes >= minBytes {
-		s.Temporarily(func() { s.Allocate(bytes + minBytes) }) // Go rounds a long slice up
+		s.Allocate(bytes + minBytes) // Go rounds a long slice up
 	}
 }
 

@@ -35,7 +35,7 @@ type frequency struct {
 func (s *Search) countFresh(id ID, r Row) {
 	for _, set := range s.scored {
 		if value := s.frequencyIn(set, r); value >= 0 {
-			set.fresh = append(grown(s.Keep, set.fresh, 1, postingSize), frequency{id, value})
+			set.fresh = append(grown(s.Allocate, set.fresh, 1, postingSize), frequency{id, value})
 		}
 	}
 }
@@ -54,7 +54,7 @@ func (s *Search) Scores(scorer Scorer) []float64 {
 	if hasWords {
 		lengths := s.lengths()
 		for _, set := range s.scored {
-			s.Temporarily(func() { s.addScores(scores, lengths, set, scorer) })
+			s.addScores(scores, lengths, set, scorer)
 		}
 	}
 	for i, id := range s.Hits {
@@ -86,13 +86,11 @@ func (s *Search) factor(id ID, scorer Scorer) float64 {
 		return 1
 	}
 	if s.ScoreField.Identifier != "" || isDivided {
-		s.Temporarily(func() {
-			r := s.Row(id)
-			factor = s.documentScore(r)
-			if isDivided {
-				factor /= s.highestFrequency(r)
-			}
-		})
+		r := s.Row(id)
+		factor = s.documentScore(r)
+		if isDivided {
+			factor /= s.highestFrequency(r)
+		}
 	}
 	return factor
 }

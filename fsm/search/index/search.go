@@ -65,29 +65,27 @@ func (s *Search) Key(id ID) (key []byte) {
 	if hit, isFresh := s.fresh[id]; isFresh {
 		key = hit.key
 	} else {
-		s.Temporarily(func() { key = s.storedRow(id).Key() })
+		key = s.storedRow(id).Key()
 	}
 	s.Allocate(len(key))
 	return slices.Clone(key)
 }
 
 // Each calls visit with the position and the key of some hits, until it returns false. It reads their cold documents
-// side by side if they are needed. What visit allocates counts only during its call.
+// side by side if they are needed.
 func (s *Search) Each(ids []ID, needsDocuments bool, visit func(position int, key []byte) bool) {
 	goesOn := true
 	for first := 0; first < len(ids) && goesOn; first += fetchedKeys {
-		s.Temporarily(func() {
-			var keys [][]byte
-			for _, id := range ids[first:min(first+fetchedKeys, len(ids))] {
-				keys = append(keys, s.Key(id))
-			}
-			if needsDocuments {
-				s.Space.Fetch(DocumentsDB, keys)
-			}
-			for i := 0; i < len(keys) && goesOn; i++ {
-				s.Temporarily(func() { goesOn = visit(first+i, keys[i]) })
-			}
-		})
+		var keys [][]byte
+		for _, id := range ids[first:min(first+fetchedKeys, len(ids))] {
+			keys = append(keys, s.Key(id))
+		}
+		if needsDocuments {
+			s.Space.Fetch(DocumentsDB, keys)
+		}
+		for i := 0; i < len(keys) && goesOn; i++ {
+			goesOn = visit(first+i, keys[i])
+		}
 	}
 }
 
@@ -131,8 +129,8 @@ func (x *Index) TagValues(f *schema.Field) (tags [][]byte) {
 	const headerBytes = 24
 	add := func(tag []byte) {
 		if len(tags) == 0 || !slices.Equal(tags[len(tags)-1], tag) {
-			x.Keep(len(tag))
-			tags = append(grown(x.Keep, tags, 1, headerBytes), slices.Clone(tag))
+			x.Allocate(len(tag))
+			tags = append(grown(x.Allocate, tags, 1, headerBytes), slices.Clone(tag))
 		}
 	}
 	s := x.Search(&query.Query{Root: &query.Node{Op: query.Or}})
@@ -144,11 +142,9 @@ func (x *Index) TagValues(f *schema.Field) (tags [][]byte) {
 		return true
 	})
 	for key := range x.Fetched(x.staleKeys()) {
-		x.Temporarily(func() {
-			for _, tag := range x.terms(f, x.column(x.versionOf(x.Document(key)).row, f)) {
-				add(tag)
-			}
-		})
+		for _, tag := range x.terms(f, x.column(x.versionOf(x.Document(key)).row, f)) {
+			add(tag)
+		}
 	}
 	x.countSort(len(tags))
 	slices.SortFunc(tags, slices.Compare)

@@ -78,29 +78,27 @@ func (s *Search) readStale(root *node) (hits []ID) {
 	const hitBytes = 128 // a map may be less than half full
 	lastID := s.LastID
 	for key := range s.Fetched(s.staleKeys()) {
-		s.Temporarily(func() {
-			id, old := s.Index.find(key)
-			if old != nil {
-				s.stale = append(grown(s.Keep, s.stale, 1, idSize), id)
-				s.documents, s.words = s.documents-1, s.words-s.length(old)
-			}
-			row := s.versionOf(s.Document(key)).row
-			if row == nil {
-				return
-			}
-			if old == nil {
-				lastID++
-				id = lastID
-			}
-			words := s.length(row)
-			s.documents, s.words = s.documents+1, s.words+words
-			s.countFresh(id, row)
-			if s.matches(root, id, row) {
-				s.Keep(hitBytes)
-				s.fresh[id] = freshHit{key, words}
-				hits = append(grown(s.Keep, hits, 1, idSize), id)
-			}
-		})
+		id, old := s.Index.find(key)
+		if old != nil {
+			s.stale = append(grown(s.Allocate, s.stale, 1, idSize), id)
+			s.documents, s.words = s.documents-1, s.words-s.length(old)
+		}
+		row := s.versionOf(s.Document(key)).row
+		if row == nil {
+			continue
+		}
+		if old == nil {
+			lastID++
+			id = lastID
+		}
+		words := s.length(row)
+		s.documents, s.words = s.documents+1, s.words+words
+		s.countFresh(id, row)
+		if s.matches(root, id, row) {
+			s.Allocate(hitBytes)
+			s.fresh[id] = freshHit{key, words}
+			hits = append(grown(s.Allocate, hits, 1, idSize), id)
+		}
 	}
 	s.stale = s.sorted(s.stale)
 	return hits

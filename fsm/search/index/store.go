@@ -10,14 +10,10 @@ import (
 	"redoubt/internal/wire"
 )
 
-// Engine is what indexes need of the state machine. Count, Allocate and Keep end the work if it has passed a limit.
+// Engine is what indexes need of the state machine. Count and Allocate end the work if it has passed a limit.
 // Then the engine undoes its changes.
 type Engine interface {
 	schema.Context
-	// Temporarily calls work. What that counts with Allocate counts only until it returns.
-	Temporarily(work func())
-	// Keep is Allocate for memory that stays after Temporarily.
-	Keep(bytes int)
 	// Attempt calls work, which must change nothing, with limits of its own. It returns false if work has passed one.
 	// It subtracts the steps that work has taken.
 	Attempt(leftSteps *int64, work func()) (ok bool)
