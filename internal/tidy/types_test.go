@@ -229,7 +229,7 @@ func TestEntriesCannotReadLocalState(t *testing.T) {
 	local := []string{"Store", "Config", "Listener", "observer", "Stopwatch", "compiler", "round", "effectsReader"}
 	outside := []string{"New", "newStore", "restoreStore", "RestoreWithoutKeys", "Diff"} // they create or get a Store
 	for _, f := range p.files {
-		if strings.HasPrefix(p.at(f), "fsm/guard.go:") {
+		if p.at(f).Filename == "fsm/guard.go" {
 			continue
 		}
 		for _, d := range f.Decls {
