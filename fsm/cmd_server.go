@@ -261,7 +261,9 @@ func (c *call) publish(kind eventKind) {
 		replyEnd = len(c.out)
 	}
 	if c.isScripted() {
-		c.store.host.eventBytes += len(c.args[1]) + len(c.args[2])
+		bytes := len(c.args[1]) + len(c.args[2])
+		c.store.host.eventBytes += bytes
+		c.store.quota.movedBytes += int64(bytes)
 	}
 	c.store.observer.published(kind, c.args[1:], replyEnd)
 }

@@ -177,14 +177,6 @@ func (c *call) growthBytes() int64 {
 // mayGrow reports whether no size of the data ends the command.
 func (c *Command) mayGrow() bool { return c.frees() >= command.Items }
 
-// effectsBytes returns the length of the effects of the entry so far.
-func (s *executor) effectsBytes() int64 {
-	if r := s.observer.round; r != nil {
-		return int64(len(r.entry) + s.observer.waitingBytes())
-	}
-	return 0
-}
-
 // maxEffectsBytes limits the effects of a write. Each member must hold them in its memory, so they get no more than a
 // command of the smallest one.
 func (s *executor) maxEffectsBytes() int64 {

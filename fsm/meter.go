@@ -198,6 +198,9 @@ func (m *meter) take(bytes int) {
 	if int64(bytes) > s.limits.partBytes && !m.onlyCounts {
 		panic(overLimit(resp.ErrTooMuchMemory))
 	}
+	if !s.room.isOptional {
+		s.quota.movedBytes += int64(bytes)
+	}
 	m.announce(bytes)
 }
 

@@ -644,3 +644,15 @@ func TestASmallNodeKeepsManyShortLibrariesLoaded(t *testing.T) {
 		t.Errorf("%d are loaded", loaded)
 	}
 }
+
+// Each member holds an entry in its memory, however short its commands are. Where it ends must not depend on the feed.
+func TestAPipelineEndsWhenItHasMovedItsShare(t *testing.T) {
+	for _, line := range []string{"BITOP NOT t s", "EVAL redis.call('publish','c',redis.call('get','s')) 0"} {
+		s := newest(Config{})
+		applyAlone(s, commandIn(0, "SET", "s", strings.Repeat("v", 1<<20)))
+		applyAlone(s, slices.Repeat(commandsOf(line), 20)...)
+		if s.quota.commands > 5 {
+			t.Errorf("one entry has %d times %s", s.quota.commands, line)
+		}
+	}
+}

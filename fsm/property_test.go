@@ -644,7 +644,7 @@ func (n *busyNode) apply(entry []byte, batch []Command) (replies []byte) {
 		}
 	}
 	rng := rand.New(rand.NewPCG(n.Index(), 0))
-	n.room.makeRoom = func(int, bool) bool { return n.readScripts != nil || rng.IntN(8) > 0 } // writes run again
+	n.room.makeRoom = func(int, bool) bool { return n.readScripts != nil || rng.IntN(8) > 0 } // writes go on
 	n.room.stepBytes = 0
 	rest := n.applyBatchHeard(n.Index()+1, entry, batch, nil).Replies
 	for _, c := range batch {

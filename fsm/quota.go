@@ -13,7 +13,7 @@ import (
 const (
 	quotaSteps = 250_000 // about 25 ms
 	quotaWaits = 800     // for a quick disk, that is as long
-	quotaBytes = 4 << 20 // of replies and effects; and of new data, for which the end of the entry makes room
+	quotaBytes = 4 << 20 // of replies and moved bytes; and of new data, for which the end of the entry makes room
 )
 
 // quota is what the finished commands of the current entry have taken.
@@ -30,6 +30,7 @@ type quota struct {
 	steps        int64
 	indexSteps   int64 // of the updates of indexes
 	repliedBytes int64
+	movedBytes   int64 // that the writes have counted and published; their effects are about as long
 	isFull       bool
 
 	movesBackfill bool // the end of the entry advances the backfills
@@ -62,7 +63,7 @@ func (s *executor) countInQuota(steps int64, replyBytes int) {
 	q.commands++
 	q.steps += steps
 	q.repliedBytes += int64(replyBytes)
-	bytes := q.repliedBytes + max(0, s.effectsBytes()-q.entryBytes)
+	bytes := q.repliedBytes + max(0, q.movedBytes-2*q.entryBytes)
 	q.isFull = fillsQuota(q.steps, max(bytes, s.space.Bytes()-q.dataBytes)) || s.mayUseDisk() && s.hasUsedDisk()
 }
 
