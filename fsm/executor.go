@@ -115,7 +115,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	if list, ok := entryVictims(entry); ok {
 		s.withoutLimits(func() { s.evictVictims(list) })
 	}
-	s.prepareRoom(2*len(entry), false) // for the values and the effects; no page can give way during a command
+	s.prepareRoom((heapCopies-1)*len(entry), false) // no page can give way during a command
 	s.beginQuota(len(entry))
 	s.quota.lacksPredecessor = !s.sequences.allows(s.entry.origin, s.entry.predecessor)
 	s.quota.hasEnded = s.quota.lacksPredecessor

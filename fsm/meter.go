@@ -176,7 +176,7 @@ func (m *meter) look() {
 	}
 	if m.stepsToLook < 0 {
 		m.stepsToLook = lookSteps
-		m.executor.room.take(askStepBytes)
+		m.executor.room.look(askStepBytes)
 		m.executor.pollNow()
 	}
 }

@@ -72,9 +72,21 @@ func (r *room) take(bytes int) {
 func (r *room) takeForScript(bytes int) {
 	r.takenBytes += (scriptCopies - 1) * int64(bytes)
 	if bytes == 0 {
-		r.ask()
+		r.look(0)
 	} else {
 		r.take(bytes)
+	}
+}
+
+// look lets the node measure its heap after work that may have left so much garbage. It seldom ends a read, because one
+// that runs again keeps its request in memory for longer.
+func (r *room) look(garbageBytes int) {
+	if r.isOptional {
+		r.fits(0)
+		r.take(garbageBytes / 8)
+	} else {
+		r.unaskedBytes += garbageBytes
+		r.ask()
 	}
 }
 
