@@ -78,9 +78,9 @@ func (p MemoryPlan) addedBytes() int64 { return max(0, minPartBytes-p.partBytes(
 // keyOvershootBytes is how far the keys may pass their limit, because eviction and refusals come a moment late.
 func keyOvershootBytes(keyBytes int64) int64 { return max(keyBytes/keyParts, minPartBytes) }
 
-// ReservedBytes is what the pages of the keyspace leave free, because they cannot give way during a command. Only the
-// cache may borrow it. p must be the plan for keys at their limit.
-func (p MemoryPlan) ReservedBytes() int64 { return p.CommandBytes + p.InFlightBytes }
+// MaxPageBytes limits the pages of the keyspace, because they cannot give way during a command. Only the cache may
+// borrow the other shares. p must be the plan for keys at their limit.
+func (p MemoryPlan) MaxPageBytes() int64 { return p.KeyBytes + p.OverheadBytes + p.ValueBytes }
 
 // MaxAccessTableBytes limits the table for LRU and LFU. Keys of less than 64 bytes may reach that.
 func (p MemoryPlan) MaxAccessTableBytes() int64 { return p.OverheadBytes / 2 }

@@ -63,7 +63,7 @@ func (s *executor) countInQuota(steps int64, replyBytes int) {
 	q.commands++
 	q.steps += steps
 	q.repliedBytes += int64(replyBytes)
-	bytes := q.repliedBytes + max(0, q.movedBytes-2*q.entryBytes)
+	bytes := q.repliedBytes + max(0, q.movedBytes-heapCopies*q.entryBytes)
 	q.isFull = fillsQuota(q.steps, max(bytes, s.space.Bytes()-q.dataBytes)) || s.mayUseDisk() && s.hasUsedDisk()
 }
 

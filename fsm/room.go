@@ -3,7 +3,7 @@ package fsm
 import "unsafe"
 
 // A command asks the node for room before it allocates. The pages of the keyspace always leave the share of commands
-// free (MemoryPlan.ReservedBytes). Only the cache borrows that memory, and it can give it back at any moment. So a
+// free (MemoryPlan.MaxPageBytes). Only the cache borrows that memory, and it can give it back at any moment. So a
 // write runs once: a small one goes on in any case, and a large one ends if the heap has no room (guard.go).
 
 // askStepBytes is how much memory commands take before they ask for room.

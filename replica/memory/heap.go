@@ -533,7 +533,7 @@ func (h *Heap) resize(freeBytes int64) {
 	h.poolBytes = h.pageBytes.Load() + h.cacheBytes() + freeBytes
 	isExhausted := h.spareBytes() < -h.plan.GarbageBytes()
 	if h.cycle > h.snapshotCycle || isExhausted { // no spill frees a page that a snapshot still needs
-		h.maxPageBytes.Store(h.poolBytes - h.plan.MinCacheBytes() - h.plan.ReservedBytes())
+		h.maxPageBytes.Store(min(h.poolBytes-h.plan.MinCacheBytes(), h.plan.MaxPageBytes()))
 	}
 	h.isExhausted.Store(isExhausted)
 	h.isThrashing.Store(h.spareBytes() < -h.plan.GarbageBytes()*2/3)

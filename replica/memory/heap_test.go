@@ -87,8 +87,8 @@ func TestPoolGetsWhatOthersLeave(t *testing.T) {
 	for _, step := range []struct{ otherMB, pagesMB, cachedMB int64 }{
 		{100, 1000, 300},
 		{150, 1000, 250}, // the cache gives way first
-		{500, 675, 25},   // the pages leave the shares of commands and clients
-		{100, 675, 640},
+		{500, 975, 25},
+		{100, 975, 325},
 	} {
 		p.setOther(step.otherMB)
 		p.spill()
