@@ -225,7 +225,7 @@ func TestWhichCommandsAreLarge(t *testing.T) {
 		"fifty thousand of them":        {changes(50_000), true},
 		"the same with an id":           {once, true},
 		"the same from the node itself": {ofNode, false},
-		"the same in a transaction":     {queued(50_000, commandIn(0, "HSET", "h", "1", strings.Repeat("x", 300))), true},
+		"the same in a transaction":     {queued(50_000, commandIn(0, "HSET", "h", "1", "x")), true},
 		"the same in many scripts":      {queued(500, changes(100)), true},
 		"a script that catches errors":  {evalOf("for i = 1, 50000 do pcall(redis.pcall, 'hset', 'h', i, 'x') end"), true},
 		"many changes of one small key": {evalOf("for i = 1, 300000 do r('incr', 'n') end"), true},

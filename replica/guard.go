@@ -28,7 +28,7 @@ func (l *applyLoop) guardEntry(bytes int, fits bool) {
 }
 
 func (l *applyLoop) endCommandIfShort(bytes int, fits bool) {
-	fits = fits && l.config.Heap.HasRoomForUndo(bytes)
+	fits = fits && l.config.Heap.HasRoom(bytes)
 	switch isFull := l.storage.values.Files.IsFull(); {
 	case isFull && (l.diskHadRoom || !fits): // a deletion on a short disk may go on in memory
 		l.applier.EndCommand(resp.ErrNoDiskOnLeader)

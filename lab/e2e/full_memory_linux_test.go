@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
@@ -308,6 +309,15 @@ func TestFullMemorySurvivesACrowdOfHTTPCommands(t *testing.T) {
 		c.wantAllRunning()
 		_, err := dialRedis(t, c.nodes[0].Addr).Call("EXISTS", "a")
 		return err == nil
+	})
+	c.await("room for one such command", func() bool {
+		response, err := http.Post("http://"+c.nodes[0].HTTPAddr+"/v1/command", "text/plain", strings.NewReader(line))
+		if err != nil {
+			return false
+		}
+		defer response.Body.Close()
+		reply, _ := io.ReadAll(response.Body)
+		return string(reply) == ":0\r\n"
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
+	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server"
 )
@@ -71,7 +72,7 @@ type parsedCommand struct {
 	request  []byte // in RESP
 }
 
-// readCommand parses one line at a time, because nothing counts that memory.
+// readCommand parses one line at a time, so that all do not count on the same room.
 func (s *Server) readCommand(w http.ResponseWriter, r *http.Request) (*parsedCommand, *problem) {
 	body := s.bodyOf(w, r, maxCommandBytes)
 	defer body.release() // the command needs a permit of its own
@@ -85,6 +86,9 @@ func (s *Server) readCommand(w http.ResponseWriter, r *http.Request) (*parsedCom
 	}
 	s.encoding.Lock()
 	defer s.encoding.Unlock()
+	if !s.hasRoomToParse(line) {
+		return nil, fromError(resp.ErrorReply(resp.ErrNoMemoryNow))
+	}
 	args, ok := resp.SplitWords(line)
 	if !ok || len(args) == 0 {
 		return nil, badRequest("the command is empty, or its quotes are wrong")
@@ -98,6 +102,14 @@ func (s *Server) readCommand(w http.ResponseWriter, r *http.Request) (*parsedCom
 		return nil, badRequest("%s needs a connection that stays open", name)
 	}
 	return &parsedCommand{spec.Name, !onlyReads(spec, args), resp.AppendCommand(nil, args...)}, nil
+}
+
+// hasRoomToParse asks the heap for the lists of the arguments, here and in the server. It does not wait, because all
+// other commands would wait behind this one.
+func (s *Server) hasRoomToParse(line []byte) bool {
+	const lists = 3
+	listBytes := lists * fsm.ArgumentBytes * (1 + bytes.Count(line, []byte(" ")))
+	return listBytes < memory.LongBytes || s.config.Server.Heap().HasRoom(listBytes)
 }
 
 // onlyReads reports whether a command is known to change nothing. All others are actions.

@@ -328,8 +328,9 @@ func (h *Heap) OnAsked(asked func(bytes int, fits bool), mayRefuse func() bool) 
 	h.asked, h.mayRefuse = asked, mayRefuse
 }
 
-// HasRoomForUndo reports whether so many more bytes leave the heap room for an undo, which allocates before it frees.
-func (h *Heap) HasRoomForUndo(bytes int) bool {
+// HasRoom reports whether so many more bytes leave the heap half of its room for garbage. It is for work that may be
+// refused, and that allocates more than it knows, such as a write that must still be undone. It does not wait.
+func (h *Heap) HasRoom(bytes int) bool {
 	return h.tryAllocate(bytes+int(h.plan.GarbageBytes()/2), nil)
 }
 
