@@ -132,6 +132,7 @@ func (c *call) setUndo(args ...[]byte) {
 		return
 	}
 	for i, arg := range args {
+		c.allocate(len(arg)) // only now, because the heap keeps no room for a copy that comes later
 		args[i] = append([]byte{}, arg...)
 	}
 	c.waiter.undo = args

@@ -126,7 +126,7 @@ const runSteps = 10
 func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) ([]byte, error)) {
 	s, m, reads := c.store, c.store.compiler.machine(), c.spec.Class == command.Read
 	c.refuseIf(reads && flags&(script.NoWrites|script.Unflagged) == 0, resp.ErrScriptWrites)
-	isOutOfMemory := flags&(script.AllowOOM|script.NoWrites) == 0 && s.MemoryIsFull()
+	isOutOfMemory := flags&(script.AllowOOM|script.NoWrites) == 0 && !s.hadMemoryAtExec && s.MemoryIsFull()
 	if isOutOfMemory && flags&script.Unflagged == 0 {
 		c.refuse(s.memoryRefusal())
 	}

@@ -55,3 +55,14 @@ func TestCursorsHave31Bits(t *testing.T) {
 		}
 	}
 }
+
+// Redis returns a whole collection only if it is small in bytes too.
+func TestAScanOfFewLongItemsObeysItsCount(t *testing.T) {
+	for scan, add := range map[string]string{"HSCAN": "'hset','k',i,v", "SSCAN": "'sadd','k',v..i"} {
+		s := newest(Config{})
+		applyAlone(s, evalOf("local v=('v'):rep(1e5) for i=1,40 do r("+add+") end"))
+		if reply := s.ReadBatch(commandsOf(scan+" k 0 COUNT 1"), 1, nil); len(reply) > 3e5 || len(reply) < 1e5 {
+			t.Errorf("%s replies %d bytes", scan, len(reply))
+		}
+	}
+}

@@ -734,3 +734,26 @@ func TestACacheRefusesWritesWhileItsKeysAreFarAboveTheirLimit(t *testing.T) {
 		}
 	}
 }
+
+// As in Redis, only the state before EXEC decides. Otherwise a transfer could take the money and not give it.
+func TestATransactionThatCrossesMaxmemoryRunsAllItsScripts(t *testing.T) {
+	const give = "return(redis.call('incrby','b',10))"
+	for name, script := range map[string]Command{
+		"a script":            commandIn(0, "EVAL", give, "0"),
+		"a script with flags": commandIn(0, "EVAL", "#!lua\n"+give, "0"),
+		"a function":          commandIn(0, "FCALL", "give", "0"),
+	} {
+		for _, first := range []string{"DECRBY a 10", "REDOUBT ONCE 1-1"} {
+			s := newest(Config{})
+			applyAlone(s, commandIn(0, "FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('give', function() "+give+" end)"))
+			s.settings[maxMemory] = uint64(s.MemoryBytes()) + 1<<20
+			commands := append(commandsOf(first, "SETRANGE blob 3000000 x"), script)
+			if reply := applyAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}}); !strings.HasSuffix(reply, ":10\r\n") {
+				t.Errorf("%s after %s: %q", name, first, reply)
+			}
+			if reply := applyAlone(s, script); !strings.Contains(reply, "OOM") {
+				t.Errorf("%s on the full node: %q", name, reply)
+			}
+		}
+	}
+}

@@ -59,6 +59,9 @@ type executor struct {
 	isInRound      bool // the current entry is not in the log yet, see Store.BeginRound
 	isLate         bool // see RoundOptions
 	isPlaying      bool // the effects of an entry
+	// hadMemoryAtExec: the current transaction began below maxmemory. So none of its scripts gets -OOM, which would
+	// leave it half done.
+	hadMemoryAtExec bool
 
 	// The executor writes to these, and gets nothing back.
 	observer  *observer
@@ -284,6 +287,7 @@ const replyHeadBytes = 1 << 10
 func (s *executor) execute(c *Command, seeds *seeds, logged bool, base int, dst []byte) []byte {
 	if s.within == 0 && c.Literal == nil { // a transaction may contain a Literal
 		s.scriptSteps, s.undoneScript = 0, ""
+		s.hadMemoryAtExec = c.Exec != nil && !s.MemoryIsFull()
 	}
 	switch {
 	case c.Exec != nil:

@@ -760,3 +760,28 @@ func TestAFlushFreesTheCompiledScripts(t *testing.T) {
 func isOutOfSteps(reply string) bool {
 	return strings.Contains(reply, resp.ErrTooManySteps) || strings.Contains(reply, "too many instructions")
 }
+
+// The heap answers for the present moment. It keeps no room for what a command allocates after its next request.
+func TestAServedClientAsksForEachCopyWhenItMakesIt(t *testing.T) {
+	needsValuesInPages(t)
+	const elementBytes = 2 << 20
+	for pop, add := range map[string]string{"BLMPOP 0 1 q LEFT": "'rpush','l'", "BZMPOP 0 1 q MIN": "'zadd','l',i"} {
+		var allowedBytes, excessBytes int64
+		s := newest(Config{MakeRoom: func(_ *Requester, bytes int, _ bool) bool {
+			if allowedBytes > 0 {
+				excessBytes = max(excessBytes, largeObjectBytes()-allowedBytes)
+				allowedBytes = largeObjectBytes() + int64(bytes)
+			}
+			return true
+		}})
+		applyAlone(s, evalOf(fmt.Sprintf("for i=1,8 do r(%s,('v'):rep(%d)..i) end", add, elementBytes)))
+		waiting := commandsOf(pop + " COUNT 8")[0]
+		waiting.Waiting = &Waiting{}
+		applyAlone(s, waiting)
+		allowedBytes = largeObjectBytes()
+		applyAlone(s, commandIn(0, "RENAME", "l", "q"))
+		if excessBytes > 2*elementBytes || s.waiters.servedBytes() == 0 {
+			t.Errorf("%s allocates %d MB without asking", pop, excessBytes>>20)
+		}
+	}
+}

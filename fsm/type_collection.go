@@ -202,7 +202,7 @@ func (c *call) negatable(arg []byte) int64 {
 func (c *call) randomBelow(n int) int { return int(c.random() % uint64(n)) }
 
 // maxWholeScan is the maximum size of a collection that HSCAN, SSCAN and ZSCAN reply completely
-// in one call, independent of COUNT.
+// in one call, independent of COUNT, unless its items are long.
 const maxWholeScan = 128
 
 // scanItems implements HSCAN, SSCAN and ZSCAN. parts is the number of parts of each item. key
@@ -220,7 +220,7 @@ func (c *call) scanItems(
 		options = c.scanOptions(c.from(3))
 		c.refuseIf(options.kind != nil, resp.ErrSyntax)
 	}
-	if items.all.Len() <= maxWholeScan {
+	if items.all.Len() <= maxWholeScan && collection.ValueBytes() <= longBytes {
 		options.count = maxWholeScan
 	}
 	var areTaken []bool // the records themselves would take more memory than the collection

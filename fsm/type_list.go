@@ -359,7 +359,7 @@ func (c *call) setUndoOfElements(e *edit, side direction, count int64) {
 	args := c.newUndo(to-from, push, e.Key)
 	c.walkItems(e.Items, from, to, side.reversed(), func(r *keyspace.Record) bool {
 		c.countMemory(2 * sliceHeaderBytes)
-		c.allocate(2 * r.Len())
+		c.allocate(r.Len())
 		args = append(args, r.Bytes())
 		return true
 	})

@@ -629,7 +629,7 @@ func (c *call) setUndoOfMembers(e *edit, end direction, count int64) {
 		score, member := keyspace.ScoreOf(r)
 		c.countMemory(4 * sliceHeaderBytes)
 		text := strconv.AppendFloat(nil, score, 'g', -1, 64)
-		c.allocate(2 * (len(text) + len(member)))
+		c.allocate(len(text) + len(member))
 		args = append(args, text, member)
 		return true
 	})
