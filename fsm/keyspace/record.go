@@ -519,9 +519,6 @@ const (
 	minShortItemsBytes = 3 * minColdBytes / 2 // such a leaf is long enough to be cold
 )
 
-// MaxPinnedFactor bounds Space.PinnedBytes divided by Space.Bytes.
-const MaxPinnedFactor = 16
-
 // pinnedBytes returns totals.pinned. b is as for largeTotals. freedBytes of totals.resident do not count.
 func (l *large) pinnedBytes(b []byte, freedBytes int64) int64 {
 	if l.fitsStub() {

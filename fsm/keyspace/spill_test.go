@@ -642,7 +642,7 @@ func TestTheSmallestHashWithAnExpiryCountsAsPinned(t *testing.T) {
 	s.EditItems(&r, Hash).Put(&Record{Kind: String, ExpireAt: 1})
 	putKey(s, "", r)
 	heap, pinned := int64(heapOf(&s.databases[0].root)), s.PinnedBytes()
-	if heap > pinned*5/4 || pinned > MaxPinnedFactor*s.Bytes() {
+	if heap > pinned*5/4 || pinned > 16*s.Bytes() {
 		t.Errorf("%d bytes are in memory; %d of %d are pinned", heap, pinned, s.Bytes())
 	}
 }
