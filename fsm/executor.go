@@ -118,7 +118,8 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	if list, ok := entryVictims(entry); ok {
 		s.withoutLimits(func() { s.evictVictims(list) })
 	}
-	s.prepareRoom((heapCopies-1)*len(entry), false) // no page can give way during a command
+	// No page can give way during a command. One more copy is the room for its undo.
+	s.prepareRoom((heapCopies+1)*len(entry), false)
 	s.beginQuota(len(entry))
 	s.quota.lacksPredecessor = !s.sequences.allows(s.entry.origin, s.entry.predecessor)
 	s.quota.hasEnded = s.quota.lacksPredecessor

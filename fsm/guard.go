@@ -35,7 +35,8 @@ type DiskRoom struct {
 // entryCopies: the node has checked the length of an entry against its disk, which covers about so much new data.
 const entryCopies = 3
 
-// heapCopies is how often a write may copy its arguments: into values, operations, events and the entry of effects.
+// heapCopies is how often a write may copy its arguments: into values, into operations and events, and these two
+// into the entry of effects.
 const heapCopies = 5
 
 // pageBytes is about the size of a leaf of a collection.
@@ -67,8 +68,7 @@ func (s *executor) isLarge() bool {
 	if s.isPlaying {
 		return s.room.takenBytes > quotaBytes
 	}
-	ownBytes := heapCopies * s.quota.entryBytes // the node has admitted the write, so its copies must get room
-	return s.limits.largeBytes > 0 && s.canEnd() && s.room.takenBytes > s.limits.largeBytes+ownBytes
+	return s.limits.largeBytes > 0 && s.canEnd() && s.room.takenBytes > s.limits.largeBytes+s.quota.entryBytes
 }
 
 // beginWrite is called before a write that endWrite may undo.

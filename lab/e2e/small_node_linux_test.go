@@ -80,6 +80,15 @@ func (w *longWriter) send(commands ...[]string) bool {
 	return true
 }
 
+// A write runs only once, so the values must have given way before it begins.
+func TestOneClientWritesTheLongestValueAgainAndAgain(t *testing.T) {
+	_, client := smallNode(t)
+	value := strings.Repeat("v", 9e6)
+	for i := range 25 {
+		must(t, client, "SET", strconv.Itoa(i%12), value)
+	}
+}
+
 // However many long commands arrive, the kernel never has to kill a node.
 func TestLongCommandsFitIntoLittleMemory(t *testing.T) {
 	for i, test := range []struct {
