@@ -395,11 +395,13 @@ func consumeOnAFullVolume(t *testing.T, fillScript string) {
 	})
 }
 
-// awaitShortDisk returns when the node has measured that its disk has less room.
-func (c *testCluster) awaitShortDisk(n *testNode, freeBytes uint64) {
+// awaitShortDisk returns when the node has measured what a fill has left. That includes its reserve.
+func (c *testCluster) awaitShortDisk(n *testNode) {
 	c.await("the measurement of the short disk", func() bool {
-		s, _ := n.status()
-		return s.DiskFreeBytes > 0 && s.DiskFreeBytes < freeBytes
+		var volume syscall.Statfs_t
+		check(c.t, syscall.Statfs(n.DataDir, &volume))
+		s, ok := n.status()
+		return ok && int64(s.DiskFreeBytes) < int64(volume.Bavail)*volume.Bsize+n.reserveBytes()+8<<20
 	})
 }
 
@@ -418,7 +420,7 @@ func TestShortEntriesAddNoMoreThanTheDiskTakes(t *testing.T) {
 	}
 	must(t, client, "SAVE")
 	n.fill(t, 200<<20)
-	c.awaitShortDisk(n, 220<<20)
+	c.awaitShortDisk(n)
 	must(t, client, "BITCOUNT", "source") // so no writer waits for it before its entry
 	flushTogether(t, n, writers)
 	for _, w := range writers {
@@ -437,7 +439,7 @@ func TestOneCommandLeavesRoomOnAShortDisk(t *testing.T) {
 	element := strings.Repeat("e", 500)
 	c, client := nodeWithColdList(t, 600, element)
 	c.nodes[0].fill(t, 100<<20)
-	c.awaitShortDisk(c.nodes[0], 120<<20)
+	c.awaitShortDisk(c.nodes[0])
 	const changeAll = "for i = 0, 299999, 7 do redis.call('LSET', 'list', i, 'x') end"
 	if _, err := client.Call("EVAL", changeAll, "0"); resp.ErrorCode(err) != "ERR" {
 		t.Errorf("a change of all pages: %v", err)
