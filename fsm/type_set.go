@@ -172,9 +172,11 @@ func (c *call) intersectToStore(sets []keyspace.Items, result *keyspace.Record) 
 // common calls visit for the members that all sets contain, until it returns false.
 func (c *call) common(sets []keyspace.Items, visit func(member []byte) bool) {
 	slices.SortFunc(sets, func(a, b keyspace.Items) int { return cmp.Compare(a.Len(), b.Len()) })
-	sets[0].Between(0, sets[0].Len(), func(r *keyspace.Record) bool {
-		return c.find(sets[1:], r.Key, false) || visit(r.Key)
-	})
+	if len(sets) == 1 {
+		sets[0].Between(0, sets[0].Len(), func(r *keyspace.Record) bool { return visit(r.Key) })
+		return
+	}
+	sets[0].Intersect(&sets[1], func(member []byte) bool { return c.find(sets[2:], member, false) || visit(member) })
 }
 
 // find reports whether at least one set contains the member or, if has is false, whether at
