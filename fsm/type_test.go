@@ -604,6 +604,39 @@ func TestCompatHyperLogLog(t *testing.T) {
 	}
 }
 
+// PFADD changes dense registers in place. The model is one Sketch.
+func TestPFAddAgreesWithASketch(t *testing.T) {
+	for seed, config := range []Config{{}, withColdValues(Config{})} {
+		rng := rand.New(rand.NewPCG(uint64(seed), 0))
+		s, want := fixedSession(), hll.New()
+		s.origin = newest(config)
+		for round := range 400 {
+			add, changed := words("PFADD", "h"), round == 0
+			for range rng.IntN(1 + 30*(round%2) + 1) {
+				element, raised := fmt.Append(nil, rng.IntN(6000)), false
+				want, raised, _ = want.Add(element, 3000)
+				add, changed = append(add, element), changed || raised
+			}
+			if changed {
+				want.Outdate()
+			}
+			replies := s.run(t, [][][]byte{add, words("GET", "h")})
+			if !bytes.Equal(bytes.Join(replies, nil), resp.AppendBulk(resp.AppendBool(nil, changed, 2), want)) {
+				t.Fatalf("seed %d, round %d: PFADD replies %q, want %v, or the value differs", seed, round, replies[0], changed)
+			}
+			if round%10 == 9 { // only a value from Redis has a valid estimate
+				want[hll.HeadBytes-1] = 0
+				s.run(t, [][][]byte{words("SET", "h", string(want))})
+			}
+			for config.Values != nil && s.origin.Spill() {
+			}
+		}
+		if !want.IsDense() {
+			t.Errorf("seed %d: the registers are still sparse", seed)
+		}
+	}
+}
+
 // FuzzHyperLogLog: even if a client changes a HyperLogLog with SET or SETRANGE, the commands
 // reply and do not panic.
 func FuzzHyperLogLog(f *testing.F) {

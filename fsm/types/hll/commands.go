@@ -10,7 +10,20 @@ import (
 
 // PFAdd implements PFADD.
 func PFAdd(c datatype.StringCall) {
-	e := c.EditString(c.Args()[1])
+	e, add := c.EditString(c.Args()[1]), addToSparse
+	if e.Record().Exists() && headOf(c, e.Record()).IsDense() {
+		add = addToDense
+	}
+	if !add(c, e) {
+		c.Int(0)
+		return
+	}
+	e.Done(true, "pfadd")
+	c.Int(1)
+}
+
+// addToSparse also creates a missing key. The result may be dense.
+func addToSparse(c datatype.StringCall, e datatype.StringEdit) (changed bool) {
 	h, changed := New(), true
 	if e.Record().Exists() {
 		h, changed = slices.Clone(sketch(c, e.Record())), false
@@ -21,12 +34,34 @@ func PFAdd(c datatype.StringCall) {
 		c.RefuseIf(!ok, resp.ErrHLLDamaged)
 		h, changed = next, changed || raised
 	}
-	if !changed {
-		c.Int(0)
-		return
+	if changed {
+		h.Outdate()
+		e.Set(h)
 	}
-	store(e, h)
-	c.Int(1)
+	return changed
+}
+
+// addToDense reads and writes only the registers of the elements. So it makes no copy of the 12 KB.
+func addToDense(c datatype.StringCall, e datatype.StringEdit) (changed bool) {
+	var group [groupBytes]byte
+	for _, element := range c.Args()[2:] {
+		c.Count(1)
+		index, value := registerOf(element)
+		e.Record().ReadAt(group[:], groupAt(index))
+		if raiseInGroup(group[:], index, value) {
+			e.Write(groupAt(index), group[:])
+			changed = true
+		}
+	}
+	if !changed {
+		return false
+	}
+	head := headOf(c, e.Record())
+	if _, isCached := head.Cached(); isCached {
+		head.Outdate()
+		e.Write(0, head)
+	}
+	return true
 }
 
 // PFCount implements PFCOUNT. Redis stores the estimate in the value, but here a read changes nothing.
@@ -60,7 +95,9 @@ func PFMerge(c datatype.StringCall) {
 			}
 		}
 	}
-	store(e, h)
+	h.Outdate()
+	e.Set(h)
+	e.Done(true, "pfadd")
 	c.OK()
 }
 
@@ -90,18 +127,18 @@ func mergeKeys(c datatype.StringCall, keys [][]byte) (merged *Registers, dense b
 	return merged, dense
 }
 
-// sketch returns the HyperLogLog in a string. It refuses other strings.
-func sketch(c datatype.StringCall, r *keyspace.Record) Sketch {
-	var head [HeadBytes]byte
-	r.ReadAt(head[:], 0)
-	c.RefuseIf(!HasValidHead(head[:], r.Len()), resp.ErrNotHLL)
+// headOf returns a copy of the header of the HyperLogLog in a string. It refuses other strings.
+func headOf(c datatype.StringCall, r *keyspace.Record) Sketch {
+	head := make(Sketch, HeadBytes)
+	r.ReadAt(head, 0)
+	c.RefuseIf(!HasValidHead(head, r.Len()), resp.ErrNotHLL)
 	c.RefuseIf(r.Len() > MaxBytes, resp.ErrHLLDamaged)
-	c.CountBytes(r.Len())
-	return r.Bytes()
+	return head
 }
 
-func store(e datatype.StringEdit, h Sketch) {
-	h.Outdate()
-	e.Set(h)
-	e.Done(true, "pfadd")
+// sketch returns the HyperLogLog in a string. It refuses other strings.
+func sketch(c datatype.StringCall, r *keyspace.Record) Sketch {
+	headOf(c, r)
+	c.CountBytes(r.Len())
+	return r.Bytes()
 }

@@ -73,10 +73,15 @@ func (h Sketch) Outdate() { h[15] |= 1 << 7 }
 // Add adds an element to h and returns the result. The result stays sparse up to maxSparse
 // bytes. If ok is false, h is damaged.
 func (h Sketch) Add(element []byte, maxSparse int) (result Sketch, changed, ok bool) {
+	index, value := registerOf(element)
+	return h.Raise(index, value, maxSparse)
+}
+
+// registerOf returns the register of an element, and the value that this must at least have.
+func registerOf(element []byte) (index int, value uint8) {
 	const seed = 0xadc83b19
 	hash := murmur.Sum64(element, seed)
-	value := bits.TrailingZeros64(hash>>indexBits|1<<(maxValue-1)) + 1
-	return h.Raise(int(hash%registerCount), uint8(value), maxSparse)
+	return int(hash % registerCount), uint8(bits.TrailingZeros64(hash>>indexBits|1<<(maxValue-1)) + 1)
 }
 
 // Raise sets a register to value, unless its value is already at least as high.
@@ -84,14 +89,23 @@ func (h Sketch) Raise(index int, value uint8, maxSparse int) (result Sketch, cha
 	if !h.IsDense() {
 		return h.raiseSparse(index, value, maxSparse)
 	}
-	four, shift := h[HeadBytes+index/4*3:], index%4*6
-	word := uint32(four[0]) | uint32(four[1])<<8 | uint32(four[2])<<16
+	return h, raiseInGroup(h[groupAt(index):], index, value), true
+}
+
+// groupBytes hold four dense registers.
+const groupBytes = 3
+
+// groupAt returns the offset of the group that has a dense register.
+func groupAt(index int) int { return HeadBytes + index/4*groupBytes }
+
+func raiseInGroup(group []byte, index int, value uint8) (changed bool) {
+	word, shift := uint32(group[0])|uint32(group[1])<<8|uint32(group[2])<<16, index%4*6
 	if uint8(word>>shift&63) >= value {
-		return h, false, true
+		return false
 	}
 	word = word&^(63<<shift) | uint32(value)<<shift
-	four[0], four[1], four[2] = byte(word), byte(word>>8), byte(word>>16)
-	return h, true, true
+	group[0], group[1], group[2] = byte(word), byte(word>>8), byte(word>>16)
+	return true
 }
 
 func (h Sketch) raiseSparse(index int, value uint8, maxSparse int) (result Sketch, changed, ok bool) {
