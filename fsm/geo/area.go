@@ -15,14 +15,15 @@ type Area struct {
 
 func (a *Area) isBox() bool { return a.Width != 0 || a.Height != 0 }
 
-// Contains reports whether a place is in the area, and returns its distance from the center.
+// Contains reports whether a place is in the area, and if so returns its distance from the center.
 func (a *Area) Contains(p Point) (distance float64, ok bool) {
 	if !a.isBox() {
-		distance = Distance(a.Center, p)
-		return distance, distance <= a.Radius
+		return distanceWithin(a.Center, p, a.Radius)
 	}
-	sameLon, sameLat := Point{p.Lon, a.Center.Lat}, Point{a.Center.Lon, p.Lat}
-	if Distance(p, sameLon) > a.Height/2 || Distance(p, sameLat) > a.Width/2 {
+	if _, ok := distanceWithin(p, Point{p.Lon, a.Center.Lat}, a.Height/2); !ok {
+		return 0, false
+	}
+	if _, ok := distanceWithin(p, Point{a.Center.Lon, p.Lat}, a.Width/2); !ok {
 		return 0, false
 	}
 	return Distance(a.Center, p), true

@@ -87,6 +87,23 @@ func TestScoresOfAnArea(t *testing.T) {
 	})
 }
 
+// The limits are at the distance itself, where a bound that is too high would show.
+func TestTheLowerBoundExcludesNoPlace(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		a, b := point(t, "a"), point(t, "b")
+		share := math.Pow(10, -rapid.Float64Range(0, 9).Draw(t, "nearness"))
+		for _, b := range []Point{b, {a.Lon + share*(b.Lon-a.Lon), a.Lat + share*(b.Lat-a.Lat)}, {-a.Lon, a.Lat}} {
+			want := Distance(a, b)
+			if got, ok := distanceWithin(a, b, want); !ok || got != want {
+				t.Errorf("from %v to %v: got %v and %v, want %v", a, b, got, ok, want)
+			}
+			if _, ok := distanceWithin(a, b, math.Nextafter(want, -1)); ok {
+				t.Errorf("from %v to %v it is less than %v", a, b, want)
+			}
+		}
+	})
+}
+
 // TestTrigonometry compares with package math, which is correct except for the last bit.
 func TestTrigonometry(t *testing.T) {
 	near := func(got, want, at float64) {

@@ -105,6 +105,21 @@ func Distance(a, b Point) float64 {
 	return 2 * earthRadius * asin(math.Sqrt(h))
 }
 
+// distanceWithin is Distance if that is at most limit. Most places that a search looks at are too far away. For them
+// a lower bound is enough: the haversine formula with the first terms of each series, and without the arcsine.
+func distanceWithin(a, b Point, limit float64) (distance float64, ok bool) {
+	const margin = 1 - 1e-9 // for the rounding of both formulas
+	latA, latB := radians(a.Lat), radians(b.Lat)
+	u := sinAtLeast((latB - latA) / 2)
+	v := sinAtLeast((radians(b.Lon) - radians(a.Lon)) / 2)
+	h := float64(u*u) + float64(cosAtLeast(latA)*cosAtLeast(latB)*v*v)
+	if 2*earthRadius*margin*math.Sqrt(h) > limit {
+		return 0, false
+	}
+	distance = Distance(a, b)
+	return distance, distance <= limit
+}
+
 func radians(degrees float64) float64 { return float64(degrees * (math.Pi / 180)) }
 
 func degrees(radians float64) float64 { return float64(radians / (math.Pi / 180)) }

@@ -20,6 +20,21 @@ func sin(x float64) float64 {
 // cos returns the cosine of an angle from -π/2 to π/2.
 func cos(x float64) float64 { return sin(math.Pi/2 - math.Abs(x)) }
 
+// sinAtLeast returns a lower bound of |sin(x)|, for an angle from -π to π.
+func sinAtLeast(x float64) float64 {
+	x = math.Abs(x)
+	if x > math.Pi/2 {
+		x = math.Pi - x
+	}
+	return x - float64(x*x*x*(1.0/6))
+}
+
+// cosAtLeast returns a lower bound of cos(x), for the latitude of a place on the map.
+func cosAtLeast(x float64) float64 {
+	square := float64(x * x)
+	return 1 - float64(square*(1.0/2-float64(square*(1.0/24-float64(square*(1.0/720))))))
+}
+
 // asin returns the arcsine. It treats values above 1 as 1.
 func asin(x float64) float64 {
 	x = min(x, 1)
