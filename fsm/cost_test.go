@@ -634,7 +634,7 @@ func (sh *shape) commands(n, tries int) (all []Command) {
 	random := rand.New(source)
 	g := generatorOfShapes(random)
 	extremes := []string{
-		strconv.Itoa(n), strconv.Itoa(-n / 100), strings.Repeat("1", 900), "*" + strings.Repeat("a", 30) + "b", "1e-310",
+		strconv.Itoa(n), strconv.Itoa(-n / 100), strings.Repeat("1", 900), "*" + strings.Repeat("a", 30) + "b*", "1e-310",
 	}
 	for _, form := range registry.Commands.Forms() {
 		if form.Group != "generic" && sh.groups != "all" && !slices.Contains(strings.Fields(sh.groups), form.Group) {

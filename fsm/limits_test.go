@@ -139,7 +139,7 @@ func TestRepeatedWorkIsLimited(t *testing.T) {
 		{"long members", "SUNIONSTORE m k l"},
 		{"long string", "BITOP NOT m k"},
 		{"zeros", "BITPOS k 1"},
-		{"long keys", "KEYS *aaaaaaaab"},
+		{"long keys", "KEYS *aaaaaaaab*"},
 		{"many scores", "ZINTERCARD 2 k l"},
 		{"sparse HyperLogLog", "PFMERGE m k"},
 		{"nothing", "INCRBYFLOAT m 1e-4900"},

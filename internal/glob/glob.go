@@ -1,55 +1,15 @@
 package glob
 
-import (
-	"bytes"
-)
-
 // Match reports whether s matches a pattern of KEYS and SCAN, exactly as in Redis: * ? [a-c]
 // [^x], and \ before a literal character. This includes Redis's special cases: a class that is
 // not closed ends with the pattern, ranges compare bytes as signed numbers, and the empty
 // string matches only the empty pattern.
 //
-// Every part of a pattern except * matches exactly one byte. Therefore, after a mismatch, it is
-// enough to extend the last *, never an earlier one. This takes at most len(pattern)×len(s)
-// steps. Trying all combinations would take exponential time.
-// With only one *, the time is linear.
-func Match(pattern, s []byte) bool { return match(pattern, s, func(int) {}) }
-
-func match(pattern, s []byte, count func(comparisons int)) bool {
-	if len(s) > 0 && bytes.Count(pattern, []byte("*")) == 1 {
-		count(len(pattern))
-		return matchOneStar(pattern, s)
-	}
-	return MatchCounting(pattern, s, count)
-}
-
-// matchOneStar gives the * all bytes that the parts after it do not need.
-func matchOneStar(pattern, s []byte) bool {
-	for len(pattern) > 0 {
-		if pattern[0] == '*' {
-			pattern = pattern[1:]
-			s = s[max(0, len(s)-countParts(pattern)):]
-			continue
-		}
-		if len(s) == 0 {
-			return false
-		}
-		n, ok := matchOne(pattern, s[0])
-		if !ok {
-			return false
-		}
-		pattern, s = pattern[n:], s[1:]
-	}
-	return len(s) == 0
-}
-
-func countParts(pattern []byte) (parts int) {
-	for ; len(pattern) > 0; parts++ {
-		n, _ := matchOne(pattern, 0)
-		pattern = pattern[n:]
-	}
-	return parts
-}
+// Every part of a pattern except * matches exactly one byte. So the run of parts before the first * must match the
+// beginning of s, and the run after the last * its end. For each run between them, its first match is as good as any
+// other. This takes at most len(pattern)×len(s) steps, and linear time with only one *. Trying all combinations would
+// take exponential time.
+func Match(pattern, s []byte) bool { return MatchCounting(pattern, s, func(int) {}) }
 
 // Matcher is Match for work that can take minutes. It asks MustStop every few milliseconds.
 type Matcher struct {
@@ -65,7 +25,7 @@ func (m *Matcher) Match(pattern, s []byte) bool {
 			_ = recover()
 		}
 	}()
-	return !m.HasStopped && match(pattern, s, m.count)
+	return !m.HasStopped && MatchCounting(pattern, s, m.count)
 }
 
 func (m *Matcher) count(comparisons int) {
@@ -87,39 +47,54 @@ func MatchCounting(pattern, s []byte, count func(comparisons int)) bool {
 	if len(s) == 0 {
 		return len(pattern) == 0
 	}
-	p, i, compared := 0, 0, 0
-	star, retry := -1, 0 // position after the last *, and the next position in s to try
-	for i < len(s) {
-		if p < len(pattern) && pattern[p] == '*' {
-			p++
-			star, retry = p, i
-			continue
+	read, parts, ok := matchRun(pattern, s)
+	if !ok {
+		return false
+	}
+	for compared := 0; read < len(pattern); {
+		pattern, s = pattern[read+len("*"):], s[parts:]
+		if read, parts = measureRun(pattern); read == len(pattern) {
+			s = s[max(0, len(s)-parts):]
 		}
-		if p < len(pattern) {
-			n, ok := matchOne(pattern[p:], s[i])
-			compared += n
-			if compared >= together {
+		for ; ; s = s[1:] {
+			if len(s) < parts {
+				return false
+			}
+			tried, _, ok := matchRun(pattern, s)
+			if ok {
+				break
+			}
+			if compared += tried; compared >= together {
 				count(compared)
 				compared = 0
 			}
-			if ok {
-				p, i = p+n, i+1
-				continue
-			}
 		}
-		if star < 0 {
-			return false
-		}
-		if star == len(pattern) {
-			return true
-		}
-		retry++
-		p, i = star, retry
 	}
-	for p < len(pattern) && pattern[p] == '*' {
-		p++
+	return parts == len(s)
+}
+
+// measureRun returns the length and the number of the parts before the first *.
+func measureRun(pattern []byte) (length, parts int) {
+	for ; length < len(pattern) && pattern[length] != '*'; parts++ {
+		n, _ := matchOne(pattern[length:], 0)
+		length += n
 	}
-	return p == len(pattern)
+	return length, parts
+}
+
+// matchRun matches the parts before the first * with the beginning of s. It returns how much of both it has read.
+func matchRun(pattern, s []byte) (read, parts int, ok bool) {
+	for ok = true; ok && read < len(pattern) && pattern[read] != '*'; parts++ {
+		if parts == len(s) {
+			return read, parts, false
+		}
+		n := 1
+		if c := pattern[read]; c != s[parts] || c == '[' || c == '\\' { // most parts are the byte itself
+			n, ok = matchOne(pattern[read:], s[parts])
+		}
+		read += n
+	}
+	return read, parts, ok
 }
 
 // matchOne matches c with the first part of a pattern, which must not be *. It returns the

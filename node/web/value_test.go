@@ -184,7 +184,7 @@ func TestPagesAreBounded(t *testing.T) {
 	p.command("SET", strings.Repeat("a", 1<<20), "v")
 	p.run([]step{
 		{request: "GET /v1/search", code: 200, want: `~a","cut":true}`},
-		{request: "GET /v1/search?match=*" + strings.Repeat("a", 20000) + "b", code: 422, want: "~takes too long"},
+		{request: "GET /v1/search?match=*" + strings.Repeat("a", 20000) + "b*", code: 422, want: "~takes too long"},
 	})
 }
 

@@ -70,8 +70,8 @@ func TestOnlyClientsWithCostlyPatternsAreClosed(t *testing.T) {
 		format            string
 	}{
 		"many patterns":  {1, 300, "*%d"},
-		"a long pattern": {1, 1, "*" + channel[:200] + "%d"},
-		"many clients":   {40, 1, "*" + channel[:200] + "%d"},
+		"a long pattern": {1, 1, "*" + channel[:200] + "%d*"},
+		"many clients":   {40, 1, "*" + channel[:200] + "%d*"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			in := startHubs(t)[0]
@@ -126,7 +126,7 @@ func TestPatternsOfOtherNodesHaveABudget(t *testing.T) {
 	nodes := startHubs(t)
 	smallBudget(nodes[0])
 	channel := strings.Repeat("a", 400)
-	subscribeToPatterns(nodes[1], 1, "*"+channel[:200]+"%d")
+	subscribeToPatterns(nodes[1], 1, "*"+channel[:200]+"%d*")
 	subscribeToPatterns(nodes[0], 1, "*[a%d]")
 	subscribe(nodes[2], Channel, channel)
 	for range 1000 {
@@ -162,7 +162,7 @@ func TestOrdinaryPatternsDoNotPayForOthers(t *testing.T) {
 	channel := "costly:" + strings.Repeat("a", 400)
 	var costly, ordinary [2]*client
 	for i := range 2 {
-		costly[i] = subscribeToPatterns(nodes[i], 1, "costly:*"+strings.Repeat("a", 200)+"%d")
+		costly[i] = subscribeToPatterns(nodes[i], 1, "costly:*"+strings.Repeat("a", 200)+"%d*")
 		ordinary[i] = subscribeToPatterns(nodes[i], 3, "room:*[%d-9]")
 	}
 	for i := range 100 {
