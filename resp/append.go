@@ -34,7 +34,13 @@ func AppendError(dst []byte, s string) []byte {
 func AppendInt(dst []byte, n int64) []byte { return redcon.AppendInt(dst, n) }
 
 // AppendBulk appends a bulk string. If b is nil, the string is empty and not null.
-func AppendBulk(dst, b []byte) []byte { return appendBulk(dst, b) }
+func AppendBulk(dst, b []byte) []byte {
+	if len(b) >= shortLength || len(b)+overheadBytes > cap(dst)-len(dst) {
+		return appendBulk(dst, b)
+	}
+	dst = append(appendShortHead(dst, '$', uint8(len(b))), b...)
+	return append(dst, '\r', '\n')
+}
 
 // AppendBulkChunks appends a bulk string that comes in chunks. length is their total length in
 // bytes.
@@ -76,12 +82,12 @@ func AppendNullArray(dst []byte, proto int) []byte {
 }
 
 // AppendArray appends the header of an array. The caller appends the n values after it.
-func AppendArray(dst []byte, n int) []byte { return redcon.AppendArray(dst, n) }
+func AppendArray(dst []byte, n int) []byte { return appendHead(dst, '*', n) }
 
 // AppendMap appends the header of a map. The caller appends n pairs, that is 2n values, after it.
 func AppendMap(dst []byte, n, proto int) []byte {
 	if proto == 2 {
-		return redcon.AppendArray(dst, 2*n)
+		return AppendArray(dst, 2*n)
 	}
 	return appendHead(dst, '%', n)
 }
@@ -155,7 +161,7 @@ func AppendBigNumber(dst []byte, digits string, proto int) []byte {
 
 // AppendCommand appends a request: an array of bulk strings.
 func AppendCommand[T string | []byte](dst []byte, args ...T) []byte {
-	dst = redcon.AppendArray(dst, len(args))
+	dst = AppendArray(dst, len(args))
 	for _, arg := range args {
 		dst = appendBulk(dst, arg)
 	}
@@ -164,12 +170,26 @@ func AppendCommand[T string | []byte](dst []byte, args ...T) []byte {
 
 func appendAggregate(dst []byte, kind byte, n, proto int) []byte {
 	if proto == 2 {
-		return redcon.AppendArray(dst, n)
+		return AppendArray(dst, n)
 	}
 	return appendHead(dst, kind, n)
 }
 
+// Most lengths in replies are below shortLength. For these, calls of strconv and bigbytes would take longer than the
+// copy of the value.
+const shortLength = 100
+
+func appendShortHead(dst []byte, kind byte, n uint8) []byte {
+	if n < 10 {
+		return append(dst, kind, '0'+n, '\r', '\n')
+	}
+	return append(dst, kind, '0'+n/10, '0'+n%10, '\r', '\n')
+}
+
 func appendHead(dst []byte, kind byte, n int) []byte {
+	if uint(n) < shortLength {
+		return appendShortHead(dst, kind, uint8(n))
+	}
 	dst = append(dst, kind)
 	dst = strconv.AppendInt(dst, int64(n), 10)
 	return append(dst, '\r', '\n')

@@ -1,7 +1,9 @@
 package resp
 
 import (
+	"fmt"
 	"math"
+	"strings"
 	"testing"
 )
 
@@ -60,4 +62,16 @@ func TestAppendVerbatimRefusesBadFormat(t *testing.T) {
 		}
 	}()
 	AppendVerbatim(nil, "text", "", 3)
+}
+
+func TestHeadsOfEachLength(t *testing.T) {
+	for n := range 1100 {
+		text := strings.Repeat("x", n)
+		want := fmt.Sprintf("*%d\r\n$%[1]d\r\n%s\r\n", n, text)
+		for _, capacity := range []int{0, n, 2000} {
+			if got := AppendBulk(AppendArray(make([]byte, 0, capacity), n), []byte(text)); string(got) != want {
+				t.Errorf("length %d, capacity %d: got %.40q, want %.40q", n, capacity, got, want)
+			}
+		}
+	}
 }
