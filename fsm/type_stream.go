@@ -78,10 +78,15 @@ func readStreamID(b []byte) streamID {
 	return streamID{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])}
 }
 
-func (id streamID) String() string {
-	ms := strconv.AppendUint(make([]byte, 0, 48), id.Ms, 10)
-	return string(strconv.AppendUint(append(ms, '-'), id.Seq, 10))
+// maxIDTextBytes is the length of the highest id in a reply.
+const maxIDTextBytes = 20 + len("-") + 20
+
+func (id streamID) appendText(dst []byte) []byte {
+	dst = strconv.AppendUint(dst, id.Ms, 10)
+	return strconv.AppendUint(append(dst, '-'), id.Seq, 10)
 }
+
+func (id streamID) String() string { return string(id.appendText(make([]byte, 0, maxIDTextBytes))) }
 
 // stream is a stream that a command reads or changes.
 type stream struct {
@@ -194,16 +199,17 @@ func (c *call) entry(r *keyspace.Record) { c.entryWith(r) }
 // entryWith is entry with numbers at the end.
 func (c *call) entryWith(r *keyspace.Record, numbers ...int64) {
 	c.array(2 + len(numbers))
-	c.bulkString(readStreamID(r.Key[1:]).String())
+	c.bulk(readStreamID(r.Key[1:]).appendText(make([]byte, 0, maxIDTextBytes)))
 	if r.Long != nil {
 		c.allocate(r.Len())
 	}
-	fields := c.entryFields(r.Bytes())
-	c.count(1 + len(fields)/4)
-	c.store.meter.expectReply(r.Len() + frameBytes*len(fields))
-	c.array(len(fields))
-	for _, b := range fields {
-		c.bulk(b)
+	d := wire.Decoder{Rest: r.Bytes()}
+	fields := int(d.Uvarint())
+	c.count(1 + fields/4)
+	c.store.meter.expectReply(r.Len() + frameBytes*fields)
+	c.array(fields)
+	for range fields {
+		c.bulk(d.Sized())
 	}
 	for _, n := range numbers {
 		c.int(n)
