@@ -122,7 +122,7 @@ func (c *call) needSteps() {
 const runSteps = 10
 
 // runIn calls run, which executes a script or a function with these flags, and replies its
-// result. If it passes a limit, runIn undoes all its changes.
+// result. It needs no savepoint: a script that passes a limit ends its whole write, see executor.undoneScript.
 func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) ([]byte, error)) {
 	s, m, reads := c.store, c.store.compiler.machine(), c.spec.Class == command.Read
 	c.refuseIf(reads && flags&(script.NoWrites|script.Unflagged) == 0, resp.ErrScriptWrites)
@@ -149,10 +149,6 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 		call: c, db: c.db, readsOnly: reads || flags&script.NoWrites != 0, isOutOfMemory: isOutOfMemory,
 		bytesBefore: s.space.Bytes(), changesBefore: s.space.Changes(), reply: h.reply,
 	}
-	var before savepoint
-	if !reads {
-		s.save(&before)
-	}
 	start := len(c.out)
 	out, err := run(m, h)
 	h.call = nil
@@ -172,13 +168,9 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 			s.meter.steps = -1
 		}
 	}
-	switch {
-	case reads:
-	case err == nil:
-		s.keep(&before)
-	default:
-		s.rollBack(&before)
+	if err != nil && !reads {
 		s.undoneScript = errText
+		s.changedKeys, s.guard.mayRefuse = nil, false // until the undo, no index and no verdict may see the half-done work
 	}
 	s.meter.reply(len(c.out) - start)
 }
