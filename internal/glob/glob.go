@@ -53,7 +53,8 @@ func MatchCounting(pattern, s []byte, count func(comparisons int)) bool {
 	}
 	for compared := 0; read < len(pattern); {
 		pattern, s = pattern[read+len("*"):], s[parts:]
-		if read, parts = measureRun(pattern); read == len(pattern) {
+		read, parts = measureRun(pattern)
+		if read == len(pattern) {
 			s = s[max(0, len(s)-parts):]
 		}
 		for ; ; s = s[1:] {
@@ -64,7 +65,8 @@ func MatchCounting(pattern, s []byte, count func(comparisons int)) bool {
 			if ok {
 				break
 			}
-			if compared += tried; compared >= together {
+			compared += tried
+			if compared >= together {
 				count(compared)
 				compared = 0
 			}
