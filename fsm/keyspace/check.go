@@ -81,9 +81,9 @@ func (c *checker) leaf(k *child) error {
 		}
 		c.begun, c.place, c.key = true, place, r.Key
 		if c.deep {
-			c.totals.add(k.freshTotals(c.space.disk, i))
+			c.totals.add(new(k.freshTotals(c.space.disk, i)))
 		} else {
-			c.totals.add(k.totalsOf(k.page.record(i)))
+			c.totals.add(new(k.totalsOf(k.page.record(i))))
 		}
 	}
 	return k.checkSum()
@@ -98,7 +98,7 @@ func (c *checker) coldLeaf(k *child) error {
 		return c.coldItems(k, c.space.disk.leaf(k))
 	}
 	_, _, sums := k.coldSums()
-	c.totals.add(sums)
+	c.totals.add(&sums)
 	c.begun, c.place, c.key = true, k.page.place(0), k.key(0)
 	return nil
 }
@@ -107,7 +107,7 @@ func (c *checker) coldLeaf(k *child) error {
 func (c *checker) coldItems(k *child, l *leaf) error {
 	_, _, sums := k.coldSums()
 	want := c.totals
-	want.add(sums)
+	want.add(&sums)
 	if err := c.leaf(&child{leaf: *l, count: k.count, soonest: k.soonest}); err != nil {
 		return err
 	}
@@ -257,12 +257,12 @@ func (c *child) contentTotals(d *disk) (t totals) {
 			if d != nil {
 				d.leaf(l) // it compares the page with its hash
 			}
-			t.add(l.storedTotals())
+			t.add(new(l.storedTotals()))
 			return true
 		}
 		d.poll()
 		for i := range l.page.count() {
-			t.add(l.freshTotals(d, i))
+			t.add(new(l.freshTotals(d, i)))
 		}
 		return true
 	})

@@ -239,7 +239,7 @@ func (m *Image) count(l *leaf, items bool) error {
 		if isStub(l.page.record(i)) && m.space.Place(l.key(i)) != Place(l.page.place(i)) {
 			return damaged(m.db-1, wrongPlace)
 		}
-		m.found.add(l.freshTotals(nil, i))
+		m.found.add(new(l.freshTotals(nil, i)))
 	}
 	return nil
 }

@@ -229,7 +229,7 @@ func (in *reader) pageBytes() (leaf, error) {
 func (in *reader) appendLeaf(b *builder, c *child) {
 	s := in.space
 	b.tree.appendLeaf(&s.generations, c)
-	b.tree.totals.add(b.check.totals)
+	b.tree.totals.add(&b.check.totals)
 	if !in.isStub {
 		in.makeRoom(b)
 	}

@@ -77,7 +77,7 @@ func (s *Space) EditItems(r *Record, kind Kind) *Items {
 			it.root.leaf = leaf{page: s.unpack(it.form, r.Short, spare), made: s.current}
 			it.root.sum()
 			for i := range it.root.count {
-				it.totals.add(it.root.totalsOf(it.root.page.record(i)))
+				it.totals.add(new(it.root.totalsOf(it.root.page.record(i))))
 			}
 			it.order = it.links(0, it.root.count)
 			s.count(it.root.count/2, 0)

@@ -127,7 +127,18 @@ func (l *leaf) largeOf(b []byte, at layout) *large {
 
 // hasLarge reports whether any record is large. Removed large records leave gaps in larges.
 func (l *leaf) hasLarge() bool {
-	return slices.ContainsFunc(l.larges(), func(big large) bool { return !big.isGap() })
+	return l.gaps() < len(l.larges())
+}
+
+// gaps returns how many of the large values were removed.
+func (l *leaf) gaps() (n int) {
+	all := l.larges()
+	for i := range all {
+		if all[i].isGap() {
+			n++
+		}
+	}
+	return n
 }
 
 // appendLarge appends a large value and returns its position.
@@ -246,7 +257,7 @@ func (l *leaf) resize(g *generations, need int) {
 		*l = leaf{page: newPage(pageHead + need), made: g.current}
 		return
 	}
-	if l.page.dead() > 0 || slices.ContainsFunc(l.larges(), large.isGap) {
+	if l.page.dead() > 0 || l.gaps() > 0 {
 		*l = l.excerpt(g, 0, l.page.count(), spare)
 		return
 	}
@@ -266,16 +277,12 @@ func (l *leaf) resize(g *generations, need int) {
 	g.leaveGarbage(int64(len(old) + largeBytes*len(l.larges())))
 }
 
-// compact resizes a leaf if a quarter of its memory is unused, and reports whether it did.
-func (l *leaf) compact(g *generations) bool {
-	deadBytes, larges := l.page.dead(), l.larges()
-	for i := range larges {
-		if larges[i].isGap() {
-			deadBytes += largeBytes
-		}
-	}
-	allBytes := len(l.page) + largeBytes*len(larges)
-	isSparse := deadBytes > allBytes/8 && deadBytes+l.page.free() > allBytes/4 // a new page has free space, too
+// compact resizes a leaf if a quarter of its memory is unused, and more than slackBytes. It reports whether it did.
+func (l *leaf) compact(g *generations, slackBytes int) bool {
+	deadBytes := l.page.dead() + largeBytes*l.gaps()
+	allBytes := len(l.page) + largeBytes*len(l.larges())
+	unusedBytes := deadBytes + l.page.free()
+	isSparse := deadBytes > allBytes/8 && unusedBytes > max(allBytes/4, slackBytes) // a new page has free space, too
 	if isSparse {
 		l.resize(g, 0)
 	}
@@ -300,14 +307,6 @@ func (l *leaf) put(i int, replace bool, place uint32, r *Record) {
 		old := p.record(i)
 		at := layoutOf(old)
 		oldKey = l.drop(old, at)
-		if r.fitsOver(old, at, size) {
-			if r.isLarge() {
-				ref = l.addLarge(r, oldKey)
-			}
-			appendRecord(old[:0], r, ref)
-			p.setDead(p.dead() + at.size - size)
-			return
-		}
 		p.setDead(p.dead() + at.size)
 	} else {
 		n := p.count()
@@ -321,6 +320,23 @@ func (l *leaf) put(i int, replace bool, place uint32, r *Record) {
 	appendRecord(p[len(p)-used:len(p)-used], r, ref)
 	p.setUsed(used)
 	p.setIndex(i, place, used)
+}
+
+// overwrite replaces an encoded record by r, which takes size bytes and must pass fitsOver. The leaf must not be frozen.
+func (l *leaf) overwrite(old []byte, at layout, r *Record, size int) {
+	ref := uint16(0)
+	switch {
+	case !r.isLarge():
+		l.drop(old, at)
+	case holdsLarge(old):
+		ref = binary.LittleEndian.Uint16(old[at.value:])
+		big := &(*l.large)[ref]
+		big.set(r, big.key)
+	default:
+		ref = l.addLarge(r, nil)
+	}
+	appendRecord(old[:0], r, ref)
+	l.page.setDead(l.page.dead() + at.size - size)
 }
 
 // widen replaces record i by r, which must pass mayWiden. The records before it in memory move into the free space.
@@ -357,23 +373,17 @@ func (r *Record) fitsOver(old []byte, at layout, size int) bool {
 	return size <= at.size && !gainsField && (!r.isStub || r.mayOverwrite || old[0]&headLarge != 0)
 }
 
-// addLarge stores the large value of r outside the page and returns its position. oldKey is the long key of the
-// replaced record, or nil. No long key ever changes, so the new record can share it.
+// addLarge stores the large value of r outside the page and returns its position. For oldKey see large.set.
 func (l *leaf) addLarge(r *Record, oldKey []byte) uint16 {
-	big := large{blob: r.Long, items: r.Items}
-	switch {
-	case len(r.Key) <= maxInline:
-	case bytes.Equal(r.Key, oldKey):
-		big.key = oldKey
-	default:
-		big.key = bytes.Clone(r.Key)
+	all, i := l.larges(), 0
+	for i < len(all) && !all[i].isGap() {
+		i++
 	}
-	big.note(r)
-	if i := slices.IndexFunc(l.larges(), large.isGap); i >= 0 {
-		(*l.large)[i] = big
-		return uint16(i)
+	if i == len(all) {
+		l.appendLarge(large{})
 	}
-	return uint16(l.appendLarge(big))
+	(*l.large)[i].set(r, oldKey)
+	return uint16(i)
 }
 
 // drop removes the large value of an encoded record, if it has one. It returns the key if that is long.

@@ -207,7 +207,7 @@ func (s *Space) openAccount() (excessBytes int64) {
 
 func (s *Space) allTotals() (all totals) {
 	for db := range s.databases {
-		all.add(s.databases[db].totals)
+		all.add(&s.databases[db].totals)
 	}
 	return all
 }

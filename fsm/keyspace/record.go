@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -136,6 +137,21 @@ type large struct {
 	soonest int64 // earliest expiry of the key and its items
 }
 
+// set makes l the large part of r, and computes totals and soonest. oldKey is the long key of a replaced record, or
+// nil. No long key ever changes, so the new record can share it.
+func (l *large) set(r *Record, oldKey []byte) {
+	switch {
+	case len(r.Key) <= maxInline:
+		l.key = nil
+	case bytes.Equal(r.Key, oldKey):
+		l.key = oldKey
+	default:
+		l.key = bytes.Clone(r.Key)
+	}
+	l.blob, l.items = r.Long, r.Items
+	l.note(r)
+}
+
 // note computes totals and soonest.
 func (l *large) note(r *Record) {
 	b := appendRecord(make([]byte, 0, 128), r, 0)
@@ -154,7 +170,7 @@ func (l *large) made() uint64 {
 }
 
 // isGap reports whether the record was removed.
-func (l large) isGap() bool { return l.blob == nil && l.items == nil }
+func (l *large) isGap() bool { return l.blob == nil && l.items == nil }
 
 // The encoding of a record in a page. The digest of the keyspace is computed from these bytes.
 // Invariant: they depend only on the content.
@@ -257,7 +273,14 @@ func keyExpiry(b []byte) int64 {
 	if b[0]&headExpiry == 0 {
 		return never
 	}
-	return int64(binary.LittleEndian.Uint64(b[layoutOf(b).key-8:]))
+	return layoutOf(b).keyExpiry(b)
+}
+
+func (at layout) keyExpiry(b []byte) int64 {
+	if b[0]&headExpiry == 0 {
+		return never
+	}
+	return int64(binary.LittleEndian.Uint64(b[at.key-8:]))
 }
 
 // never is the expiry of keys that do not expire, so that min can be used.
@@ -376,7 +399,7 @@ func (t totals) withoutCold() totals {
 // oneLock lets totals.expires hold two counts: expiries in the low 32 bits, and locks in the high 32 bits.
 const oneLock = 1 << 32
 
-func (t *totals) add(o totals) {
+func (t *totals) add(o *totals) {
 	t.bytes += o.bytes
 	t.digest += o.digest
 	t.expires += o.expires
@@ -391,7 +414,7 @@ func (t *totals) add(o totals) {
 	t.cold += o.cold
 }
 
-func (t *totals) subtract(o totals) {
+func (t *totals) subtract(o *totals) {
 	t.bytes -= o.bytes
 	t.digest -= o.digest
 	t.expires -= o.expires
@@ -415,7 +438,7 @@ func (l *leaf) totalsOf(b []byte) totals {
 	at := layoutOf(b)
 	switch {
 	case b[0]&headLarge == 0:
-		return smallTotals(b[:at.size], at)
+		return smallTotals(b, at)
 	case isStub(b):
 		return stubTotals(b, at)
 	}
@@ -425,24 +448,33 @@ func (l *leaf) totalsOf(b []byte) totals {
 // memoryOf estimates the memory of an encoded record of some size.
 func memoryOf(size int) int64 { return int64(size + size/8 + recordBytes) }
 
-func smallTotals(b []byte, at layout) totals {
-	t := expiryTotals(b)
-	t.bytes, t.digest = memoryOf(len(b)), xxhash.Sum64(b)
-	t.pinned = at.pinnedBytes(at.size - at.value)
-	if isShortValue(b, at.size-at.value) {
-		t.shortValues = t.pinned - at.pinnedBytes(stubBytes)
-	}
+func smallTotals(b []byte, at layout) (t totals) {
+	t.countSmall(b, at, 1)
 	return t
 }
 
-func expiryTotals(b []byte) (t totals) {
+// countSmall adds an encoded record that is all in its page, or with the sign −1 subtracts it. It returns the memory of
+// that record.
+func (t *totals) countSmall(b []byte, at layout, sign int64) (bytes int64) {
+	bytes, pinned := memoryOf(at.size), at.pinnedBytes(at.size-at.value)
+	t.bytes += sign * bytes
+	t.pinned += sign * pinned
+	if isShortValue(b, at.size-at.value) {
+		t.shortValues += sign * (pinned - at.pinnedBytes(stubBytes))
+	}
+	t.countExpiry(b, at, sign)
+	t.digest += uint64(sign) * xxhash.Sum64(b[:at.size])
+	return bytes
+}
+
+func (t *totals) countExpiry(b []byte, at layout, sign int64) {
 	if b[0]&headExpiry != 0 {
-		t.expires, t.expirySum = 1, uint64(keyExpiry(b))
+		t.expires += sign
+		t.expirySum += uint64(sign * at.keyExpiry(b))
 		if b[0]&headType == headLock {
-			t.expires += oneLock
+			t.expires += sign * oneLock
 		}
 	}
-	return t
 }
 
 // largeTotals returns the totals of a large record. b is its encoding with position 0.

@@ -85,8 +85,9 @@ func (s stub) digest() uint64          { return binary.LittleEndian.Uint64(s[10:
 func (s stub) bytes() int64            { return int64(binary.LittleEndian.Uint16(s[stubHeadBytes:])) }
 
 // stubTotals returns the totals of an encoded record with a stub.
-func stubTotals(b []byte, at layout) totals {
-	s, t := stub(b[at.value:at.size]), expiryTotals(b)
+func stubTotals(b []byte, at layout) (t totals) {
+	s := stub(b[at.value:at.size])
+	t.countExpiry(b, at, 1)
 	t.bytes, t.digest = s.bytes(), s.digest()
 	t.pinned = at.pinnedBytes(s.address().Length)
 	if s.isLarge() {

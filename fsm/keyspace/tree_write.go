@@ -18,7 +18,17 @@ func (t *tree) putAt(g *generations, to route, found bool, place uint32, r *Reco
 
 // insert adds a record before the one at a position. The records of this tree have no places.
 func (t *tree) insert(g *generations, position int, r *Record) {
-	t.change(&writer{g: g, totals: &t.totals, position: position}, 0, r)
+	t.change(&writer{g: g, totals: &t.totals, position: position, slackBytes: t.slackBytes(position, position)}, 0, r)
+}
+
+// slackBytes returns how much memory a change of the positions from ≤ i < to may leave unused. That is only allowed at
+// the ends of a large tree. Otherwise a queue would copy each page a dozen times while it fills and drains.
+func (t *tree) slackBytes(from, to int) int {
+	const slackShare = 16
+	if from > 0 && to < t.root.count {
+		return 0
+	}
+	return int(min(maxPage, (t.totals.bytes-t.totals.cold)/slackShare))
 }
 
 // replace replaces the record at a position. The records of this tree have no places.
@@ -116,6 +126,9 @@ func (t *tree) removeBetween(g *generations, from, to int) {
 	sumsRest := to-from > t.root.count/2
 	for from < to {
 		w := writer{g: g, totals: &t.totals, position: from, existing: true, sumsRest: sumsRest}
+		if to-from == 1 {
+			w.slackBytes = t.slackBytes(from, to)
+		}
 		to -= t.removeUpTo(&w, to-from)
 	}
 	if sumsRest {
@@ -162,6 +175,8 @@ type writer struct {
 	each     []int // see removeEach; position began as the last of them
 	sumsRest bool  // the caller computes the totals afterwards
 	isSpill  bool  // the caller compacts the leaf afterwards
+	// slackBytes is how much of its page the leaf may leave unused, see tree.slackBytes.
+	slackBytes int
 	// hasCompacted: put has given the leaf a smaller page.
 	hasCompacted bool
 }
@@ -236,34 +251,63 @@ func (w *writer) put(c *child, place uint32, r *Record) (right *child) {
 // putLeaf is put for a leaf. r is nil for splitLeaf.
 func (w *writer) putLeaf(c *child, place uint32, r *Record) (right *child) {
 	w.beginLeaf(c)
-	i, replace := w.record(), w.existing
+	i := w.record()
 	if r == nil {
 		return w.splitAt(c, i)
 	}
-	size, fitsOver := encodedSize(r), false
-	if replace {
+	size, oldExpiry := encodedSize(r), int64(never)
+	if w.existing {
 		old := c.page.record(i)
-		fitsOver = r.fitsOver(old, layoutOf(old), size) || w.widens(c, i, r)
+		at := layoutOf(old)
 		if r.isStub && isStub(old) {
 			w.g.disk.values.Inherit(stub(r.Short).address(), stubOf(old).address())
 		}
-		w.subtract(c, old)
-	}
-	need := size + entryOf(w.hasPlaces())
-	if n := c.page.count(); n > 1 && !fitsOver && c.live()+need > maxPage && c.page.free() < need {
-		right = w.split(c, i, replace)
-		n = c.page.count()
-		if n > 0 && i >= n {
-			w.write(right, i-n, replace, place, r)
-			return right
+		dropsLarge := holdsLarge(old) && !r.isLarge()
+		oldExpiry = w.subtract(c, old, at)
+		if w.overwrite(c, i, at, r, size) {
+			w.add(c, i, oldExpiry)
+			w.hasCompacted = (size < at.size || dropsLarge) && !w.isSpill && c.compact(w.g, 0)
+			return nil
 		}
 	}
-	w.write(c, i, replace, place, r)
+	need := size + entryOf(w.hasPlaces())
+	if n := c.page.count(); n > 1 && c.live()+need > maxPage && c.page.free() < need {
+		right = w.split(c, i, w.existing)
+		if n = c.page.count(); n > 0 && i >= n {
+			c, i = right, i-n
+		}
+	}
+	if w.existing {
+		need = size
+	} else {
+		c.count++
+	}
+	if w.g.frozen(c.made) || c.page.free() < need {
+		c.resize(w.g, max(need, min(w.slackBytes, maxPage-pageHead-c.live())))
+	}
+	if c.page.count() == 0 {
+		c.page.begin(w.hasPlaces())
+	}
+	c.leaf.put(i, w.existing, place, r)
+	w.add(c, i, oldExpiry)
+	w.hasCompacted = w.existing && !w.isSpill && c.compact(w.g, 0)
 	return right
 }
 
-func (w *writer) widens(c *child, i int, r *Record) bool {
-	return c.page.mayWiden(i, r) && !w.g.frozen(c.made)
+// overwrite replaces record i where it is, if r fits there. size is that of r.
+func (w *writer) overwrite(c *child, i int, at layout, r *Record, size int) (fits bool) {
+	switch isFrozen := w.g.frozen(c.made); {
+	case r.fitsOver(c.page.record(i), at, size):
+		if isFrozen {
+			c.resize(w.g, 0)
+		}
+		c.leaf.overwrite(c.page.record(i), at, r, size)
+	case !isFrozen && c.page.mayWiden(i, r):
+		c.page.widen(i, r)
+	default:
+		return false
+	}
+	return true
 }
 
 // beginLeaf is called before a change of a leaf.
@@ -275,29 +319,52 @@ func (w *writer) beginLeaf(c *child) {
 	}
 }
 
-// grownBy returns what an encoded record with the totals t counts in the account.
-// A large value counts its parts itself.
-func (l *leaf) grownBy(b []byte, t totals) int64 {
-	if t.bytes > MaxWholeBytes && holdsLarge(b) {
-		if blob := l.largeOf(b, layoutOf(b)).blob; blob == nil || blob.length > blockBytes {
-			return 0
-		}
+// grownBytes returns what a large value counts in the account. A long one counts its parts itself.
+func (l *large) grownBytes() int64 {
+	if l.totals.bytes > MaxWholeBytes && (l.blob == nil || l.blob.length > blockBytes) {
+		return 0
 	}
-	return t.bytes - t.cold
+	return l.totals.bytes - l.totals.cold
 }
 
-// subtract is called for an encoded record before it is replaced or removed.
-func (w *writer) subtract(c *child, b []byte) {
-	t := c.totalsOf(b)
-	w.totals.subtract(t)
-	made := w.g.current // of the page, which the change has copied if that was necessary
-	if holdsLarge(b) {
-		made = c.largeOf(b, layoutOf(b)).made()
-	}
-	w.g.free(made, c.grownBy(b, t))
-	if isStub(b) {
+// subtract is called for an encoded record before it is replaced or removed. It returns the earliest expiry in it.
+func (w *writer) subtract(c *child, b []byte, at layout) (expiry int64) {
+	switch {
+	case b[0]&headLarge == 0: // the change copies a frozen page, so the bytes are free in any case
+		w.g.free(w.g.current, w.totals.countSmall(b, at, -1))
+	case isStub(b):
+		t := stubTotals(b, at)
+		w.totals.subtract(&t)
+		w.g.free(w.g.current, t.bytes-t.cold)
 		w.g.disk.values.Forget(stubOf(b).address())
+	default:
+		big := c.largeOf(b, at)
+		w.totals.subtract(&big.totals)
+		w.g.free(big.made(), big.grownBytes())
+		return big.soonest
 	}
+	return at.keyExpiry(b)
+}
+
+// add is the opposite of subtract, for record i after it was written. oldExpiry is from subtract, or never.
+func (w *writer) add(c *child, i int, oldExpiry int64) {
+	b := c.page.record(i)
+	at := layoutOf(b)
+	expiry := at.keyExpiry(b)
+	switch {
+	case b[0]&headLarge == 0:
+		w.g.take(w.totals.countSmall(b, at, 1))
+	case isStub(b):
+		t := stubTotals(b, at)
+		w.totals.add(&t)
+		w.g.take(t.bytes - t.cold)
+	default:
+		big := c.largeOf(b, at)
+		w.totals.add(&big.totals)
+		w.g.take(big.grownBytes())
+		expiry = big.soonest
+	}
+	c.correct(oldExpiry, expiry)
 }
 
 // split moves the second half of a leaf to a new one. If the new record is at an end of the
@@ -319,43 +386,20 @@ func (w *writer) split(c *child, at int, replace bool) *child {
 }
 
 func (w *writer) splitAt(c *child, cut int) *child {
-	right := &child{leaf: c.excerpt(w.g, cut, c.page.count(), 0)}
+	n := c.page.count()
+	isKept := (cut == 0 || cut == n) && !w.g.frozen(c.made) && c.live() >= len(c.page)*7/8
+	if isKept { // a copy would be no smaller
+		empty := &child{soonest: never, leaf: leaf{made: w.g.current}}
+		if cut == 0 {
+			*c, *empty = *empty, *c
+		}
+		return empty
+	}
+	right := &child{leaf: c.excerpt(w.g, cut, n, 0)}
 	c.leaf = c.excerpt(w.g, 0, cut, 0)
 	right.sum()
 	c.sum()
 	return right
-}
-
-// write writes a record to a leaf. If necessary, the leaf gets a larger page.
-func (w *writer) write(c *child, i int, replace bool, place uint32, r *Record) {
-	old, need, widens := int64(never), encodedSize(r), false
-	if replace {
-		b := c.page.record(i)
-		old = c.expiryOf(b)
-		if r.fitsOver(b, layoutOf(b), need) {
-			need = 0 // the new record replaces the old one in place
-		}
-		widens = w.widens(c, i, r)
-	} else {
-		need += entryOf(w.hasPlaces())
-		c.count++
-	}
-	if !widens && (w.g.frozen(c.made) || c.page.free() < need) {
-		c.resize(w.g, need)
-	}
-	if c.page.count() == 0 {
-		c.page.begin(w.hasPlaces())
-	}
-	if widens {
-		c.page.widen(i, r)
-	} else {
-		c.leaf.put(i, replace, place, r)
-	}
-	t := c.totalsOf(c.page.record(i))
-	w.totals.add(t)
-	w.g.take(c.grownBy(c.page.record(i), t))
-	c.correct(old, c.expiryOf(c.page.record(i)))
-	w.hasCompacted = replace && !w.isSpill && c.compact(w.g)
 }
 
 // remove removes a record below c and some of those after it, at most most records in total. With
@@ -387,7 +431,7 @@ func (w *writer) removeChildren(c *child, from, most int) (removed int) {
 	for ; to < len(n.children) && removed+n.children[to].count <= most; to++ {
 		removed += n.children[to].count
 		if !w.sumsRest {
-			w.totals.subtract(n.children[to].storedTotals())
+			w.totals.subtract(new(n.children[to].storedTotals()))
 		}
 	}
 	n.drop(from, to)
@@ -412,8 +456,7 @@ func (w *writer) removeLeaf(c *child, most int) (removed int) {
 	to, soonest := min(from+most, c.count), int64(never)
 	for i := from; i < to; i++ {
 		b := c.page.record(i)
-		soonest = min(soonest, c.expiryOf(b))
-		w.subtract(c, b)
+		soonest = min(soonest, w.subtract(c, b, layoutOf(b)))
 	}
 	if w.g.frozen(c.made) {
 		c.resize(w.g, 0)
@@ -421,7 +464,7 @@ func (w *writer) removeLeaf(c *child, most int) (removed int) {
 	c.leaf.remove(from, to)
 	c.count -= to - from
 	c.correct(soonest, never)
-	c.compact(w.g)
+	c.compact(w.g, w.slackBytes)
 	return to - from
 }
 
@@ -548,11 +591,11 @@ func (c *child) storedTotals() (t totals) {
 	c.leaves(func(l *child) bool {
 		if l.isCold() {
 			_, _, sums := l.coldSums()
-			t.add(sums)
+			t.add(&sums)
 			return true
 		}
 		for i := range l.page.count() {
-			t.add(l.totalsOf(l.page.record(i)))
+			t.add(new(l.totalsOf(l.page.record(i))))
 		}
 		return true
 	})
