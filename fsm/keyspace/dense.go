@@ -80,7 +80,7 @@ func (it *Items) becomeTree() {
 	for i := range n {
 		d.read(&r)
 		if it.hasPlaces() {
-			it.putIn(&it.tree, it.place(r.Key), &r)
+			it.putIn(&it.tree, &r)
 		} else {
 			it.insertAt(i, &r)
 		}

@@ -170,8 +170,7 @@ func (it *Items) Get(key []byte, r *Record) (found bool) {
 	}
 	it.countFind(len(key))
 	if !it.isOrdered() {
-		place := it.place(key)
-		found = it.find(it.space.disk, place, key, r)
+		found = it.space.findItem(&it.tree, it.place(key), key, r)
 	} else if position, isThere := it.position(key); isThere {
 		l, i := it.leafAt(it.space.disk, position)
 		it.space.disk.decode(l, i, r)
@@ -190,46 +189,62 @@ func (it *Items) Put(r *Record) {
 	if c := it.recording(); c != nil {
 		c.bytes = appendPutItem(c.bytes, r)
 	}
-	if it.kind == Stream {
-		it.putInStream(r)
-		return
-	}
 	if it.isDense && it.putDense(r) {
 		return
 	}
 	it.store(r)
 }
 
-func (it *Items) putInStream(r *Record) {
-	var old Record
-	place := streamPlace(r.Key)
-	to, found := it.locate(it.space.disk, place, r.Key, &old)
-	it.saveItem(&it.tree, place, r.Key, &old)
-	g := it.generations()
-	it.putAt(g, to, found, place, canonical(g, r))
+// findItem reads the record of a key in the tree of a collection into r, and reports whether it exists.
+func (s *Space) findItem(t *tree, place uint32, key []byte, r *Record) bool {
+	to, l, found := t.search(s.disk, place, key)
+	s.itemRoute.record = noRecord
+	if found {
+		s.itemRoute = to
+		s.disk.decode(l, to.record, r)
+	}
+	return found
+}
+
+// locate searches a key in t, which is it.tree or it.members, before a change. It reads the old record into r, which
+// may have a stub then.
+func (it *Items) locate(t *tree, key []byte, r *Record) (to route, place uint32, found bool) {
+	s := it.space
+	if l := t.follow(s.itemRoute, key); l != nil {
+		l.decode(l.page.record(s.itemRoute.record), r)
+		return s.itemRoute, l.page.place(s.itemRoute.record), true
+	}
+	if t == it.members {
+		place = s.itemPlace(key)
+	} else {
+		place = it.place(key)
+	}
+	to, found = t.locate(s.disk, place, key, r)
+	return to, place, found
 }
 
 func (it *Items) store(r *Record) {
 	if it.isOrdered() {
 		it.putOrdered(r)
 	} else {
-		it.putIn(&it.tree, it.place(r.Key), r)
+		it.putIn(&it.tree, r)
 	}
 }
 
 // putIn puts a record into t, which is it.tree or it.members.
-func (it *Items) putIn(t *tree, place uint32, r *Record) {
+func (it *Items) putIn(t *tree, r *Record) {
 	var old Record
-	to, found := t.locate(it.space.disk, place, r.Key, &old)
+	to, place, found := it.locate(t, r.Key, &old)
 	it.saveItem(t, place, r.Key, &old)
 	g := it.generations()
 	t.putAt(g, to, found, place, canonical(g, r))
+	it.space.itemRoute.record = noRecord
 }
 
 // removeFrom is the opposite of putIn. The record must exist.
-func (it *Items) removeFrom(t *tree, place uint32, key []byte) {
+func (it *Items) removeFrom(t *tree, key []byte) {
 	var old Record
-	to, found := t.locate(it.space.disk, place, key, &old)
+	to, place, found := it.locate(t, key, &old)
 	if !found {
 		panic(errNoRecord)
 	}
@@ -297,8 +312,7 @@ func (it *Items) Remove(key []byte) bool {
 		return found
 	}
 	var old Record
-	place := it.place(key)
-	to, found := it.locate(it.space.disk, place, key, &old)
+	to, place, found := it.locate(&it.tree, key, &old)
 	if !found {
 		return false
 	}
@@ -379,9 +393,9 @@ func (it *Items) RemoveBetween(from, to int) {
 		}
 		return
 	}
-	it.order -= it.links(from, to)
+	before, after := it.neighbours(from, to)
+	it.order += link(before, after) - it.linksBetween(before, from, to, after)
 	it.removeBetween(it.generations(), from, to)
-	it.order += it.links(from, from)
 }
 
 // RemoveEach removes the items at ascending positions. In a list it reads the elements between them. Not

@@ -376,7 +376,7 @@ func TestARouteTellsItsPosition(t *testing.T) {
 		it.Put(&Record{Key: keyOf(2*i + 1), Kind: String, Short: make([]byte, maxInline/2)})
 	}
 	for i := range 2*items + 1 { // the even ones are missing
-		to, _ := it.locate(s.disk, streamPlace(keyOf(i)), keyOf(i), &Record{})
+		to, _ := it.tree.locate(s.disk, streamPlace(keyOf(i)), keyOf(i), &Record{})
 		if got := it.positionOf(to); got != i/2 {
 			t.Fatalf("key %d has the position %d, want %d", i, got, i/2)
 		}

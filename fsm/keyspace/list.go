@@ -26,10 +26,10 @@ func (it *Items) Insert(position int, r *Record) {
 
 func (it *Items) insertAt(position int, r *Record) {
 	it.saveBetween(removeElement, position, position)
-	it.order -= it.links(position, position)
+	before, after := it.neighbours(position, position)
 	g := it.generations()
 	it.insert(g, position, canonical(g, r))
-	it.order += it.links(position, position+1)
+	it.order += it.linksBetween(before, position, position+1, after) - link(before, after)
 }
 
 // Replace replaces the list element at position.
@@ -44,10 +44,11 @@ func (it *Items) Replace(position int, r *Record) {
 		c.bytes = appendElement(c.bytes, stepReplace, position, r)
 	}
 	it.saveBetween(replaceElement, position, position+1)
-	it.order -= it.links(position, position+1)
+	before, after := it.neighbours(position, position+1)
+	it.order -= it.linksBetween(before, position, position+1, after)
 	g := it.generations()
 	it.replace(g, position, canonical(g, r))
-	it.order += it.links(position, position+1)
+	it.order += it.linksBetween(before, position, position+1, after)
 }
 
 // Search calls visit with the position of each list element that equals element, until visit returns false. It goes
@@ -88,33 +89,55 @@ func (it *Items) nextEquals(w *walker, l *leaf, i int, element []byte) bool {
 
 // links returns the part of the sum that belongs to the elements at positions from ≤ i < to:
 // all pairs that contain one of them.
-func (it *Items) links(from, to int) (order uint64) {
-	if it.ordering == EncodingListed {
-		return it.keyLinks(from, to)
+func (it *Items) links(from, to int) uint64 {
+	before, after := it.neighbours(from, to)
+	return it.linksBetween(before, from, to, after)
+}
+
+// neighbours returns the hashes of the elements around some positions. A change needs them before and after.
+func (it *Items) neighbours(from, to int) (before, after uint64) {
+	return it.hashAt(from - 1), it.hashAt(to)
+}
+
+// linksBetween is links for a caller that has the neighbours.
+func (it *Items) linksBetween(before uint64, from, to int, after uint64) (order uint64) {
+	add := func(hash uint64) { order, before = order+link(before, hash), hash }
+	switch {
+	case it.ordering == EncodingListed || to-from == 1:
+		for i := from; i < to; i++ {
+			add(it.hashAt(i))
+		}
+	case it.kind == List: // a walk reads ahead
+		w := it.walker(it.space.disk, from, to, 1)
+		w.keepsLargeStubs = true
+		it.root.between(&w, from, to, func(r *Record) bool {
+			add(elementHash(r))
+			return true
+		})
 	}
-	if it.kind != List {
-		return 0
-	}
-	last := it.hashAt(from - 1)
-	w := it.walker(it.space.disk, from, to, 1)
-	w.keepsLargeStubs = true
-	it.root.between(&w, from, to, func(r *Record) bool {
-		hash := elementHash(r)
-		order, last = order+link(last, hash), hash
-		return true
-	})
-	return order + link(last, it.hashAt(to))
+	add(after)
+	return order
 }
 
 // link returns what two neighbours with these hashes add to the sum.
 func link(first, second uint64) uint64 { return bits.RotateLeft64(first, 31)*digestFactor ^ second }
 
-// hashAt returns the hash of element i, or 0 before the first and after the last element.
+// hashAt returns the hash of element i. It is 0 before the first and after the last element, and in a collection whose
+// order follows from its items.
+//
+// With EncodingListed it is that of the key, so a new value does not change the sum. Only the beginning of a long key
+// is read, because the meter does not count the neighbours of an item.
 func (it *Items) hashAt(i int) uint64 {
-	if i < 0 || i >= it.root.count {
+	if i < 0 || i >= it.root.count || it.kind != List && it.ordering != EncodingListed {
 		return 0
 	}
-	_, r := it.storedAt(it.space.disk, i)
+	l, at := it.leafAt(it.space.disk, i)
+	if it.kind != List {
+		key := l.key(at)
+		return xxhash.Sum64(key[:min(len(key), maxInline)]) | 1
+	}
+	var r Record
+	l.decode(l.page.record(at), &r)
 	if r.isStub && !stub(r.Short).isLarge() {
 		it.space.disk.load(&r)
 	}

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"sort"
-
-	"github.com/cespare/xxhash/v2"
 )
 
 // A hash or a set with one of the following encodings has an order that clients can rely on. Its
@@ -129,24 +127,4 @@ func CompareIntegers(a, b []byte) int {
 		return cmp.Compare(len(a), len(b))
 	}
 	return bytes.Compare(a, b)
-}
-
-// keyLinks is links for EncodingListed. It reads only the keys, so a new value does not change it.
-func (it *Items) keyLinks(from, to int) (order uint64) {
-	last := it.keyHashAt(from - 1)
-	for i := from; i <= to; i++ {
-		hash := it.keyHashAt(i)
-		order, last = order+link(last, hash), hash
-	}
-	return order
-}
-
-// keyHashAt is like hashAt. It reads only the beginning of a long key, because the meter does not
-// count the neighbours of an item.
-func (it *Items) keyHashAt(i int) uint64 {
-	if i < 0 || i >= it.root.count {
-		return 0
-	}
-	key := it.keyAt(it.space.disk, i)
-	return xxhash.Sum64(key[:min(len(key), maxInline)]) | 1
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sort"
 )
 
 // page stores records in one block of memory. It contains no pointers, so Go's garbage
@@ -186,31 +185,58 @@ func (l *leaf) seek(place uint32, key []byte) (i int, found bool) {
 	if bytes.Equal(l.key(i), key) { // most places have only one key
 		return i, true
 	}
-	behind, found := sort.Find(n-i, func(j int) int { return -l.compare(i+j, place, key) })
-	return i + behind, found
+	for end := n; i < end; {
+		middle := (i + end) / 2
+		switch order := l.compare(middle, place, key); {
+		case order < 0:
+			i = middle + 1
+		case order > 0:
+			end = middle
+		default:
+			return middle, true
+		}
+	}
+	return i, false
 }
 
-// seek returns the position of the first record whose place is at least place.
+// seek returns the position of the first record whose place is at least place. It gallops from a guess, so that uneven
+// places, such as scores, cost no more than two binary searches.
 func (p page) seek(place uint32) int {
-	last := p.count() - 1
-	if last < 0 || place <= p.place(0) {
+	n := p.count()
+	if n == 0 || place == 0 {
 		return 0
 	}
-	i := guessPosition(place, p.place(0), p.place(last), 0, last)
-	for i > 0 && p.place(i-1) >= place {
-		i--
+	placeAt := func(i int) uint32 { return binary.LittleEndian.Uint32(p[pageHead+i*6+2:]) }
+	low, high := 0, n-1
+	switch {
+	case !p.hasPlaces() || place > placeAt(high):
+		return n
+	case place <= placeAt(low):
+		return 0
 	}
-	for i <= last && p.place(i) < place {
-		i++
+	i := guessPosition(place, placeAt(low), placeAt(high), low, high)
+	for step := 1; high-low > 1; step *= 2 { // placeAt(low) < place ≤ placeAt(high)
+		if placeAt(i) < place {
+			low, i = i, i+step
+		} else {
+			high, i = i, i-step
+		}
+		if i <= low || i >= high {
+			i = (low + high) / 2
+		}
 	}
-	return i
+	return high
 }
 
 // excerpt returns a new leaf with the records from ≤ i < to and with spare bytes of free space.
 func (l *leaf) excerpt(g *generations, from, to, spare int) leaf {
 	size := pageHead + spare
-	for i := from; i < to; i++ {
-		size += l.page.entry() + layoutOf(l.page.record(i)).size
+	if from == 0 && to > 0 && to == l.page.count() {
+		size = l.live() + spare
+	} else {
+		for i := from; i < to; i++ {
+			size += l.page.entry() + layoutOf(l.page.record(i)).size
+		}
 	}
 	next := leaf{page: newPage(size), made: g.current}
 	next.appendFrom(l, from, to)

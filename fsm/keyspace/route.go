@@ -1,6 +1,9 @@
 package keyspace
 
-import "bytes"
+import (
+	"bytes"
+	"math"
+)
 
 // route leads from the root of a tree to a record, or to the position at which it must be added. It
 // has positions and no pointers. So it stays right when nodes and pages are copied, and an old
@@ -47,9 +50,16 @@ func countOf(children []child) (records int) {
 	return records
 }
 
-// follow returns the leaf at the end of a route if the route leads to the key, and otherwise nil.
+// A change mostly follows the search for the same key. So a search leaves its route in the Space, and a change tries
+// that first. A route with this record saves the attempt, which may wait for the memory.
+const noRecord = math.MaxInt
+
+// follow returns the leaf at the end of a route if that is in memory and has the key there, and otherwise nil.
 func (t *tree) follow(to route, key []byte) *leaf {
 	c := &t.root
+	if to.record >= c.count {
+		return nil
+	}
 	for ; c.node != nil; to.children >>= 8 {
 		i := int(to.children & 0xff)
 		if i >= len(c.node.children) {
@@ -57,7 +67,7 @@ func (t *tree) follow(to route, key []byte) *leaf {
 		}
 		c = &c.node.children[i]
 	}
-	if to.record >= c.count || !bytes.Equal(c.key(to.record), key) {
+	if to.record >= c.count || c.isCold() || !bytes.Equal(c.key(to.record), key) {
 		return nil
 	}
 	return &c.leaf

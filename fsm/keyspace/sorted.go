@@ -49,13 +49,20 @@ func ScoreOf(r *Record) (score float64, member []byte) {
 }
 
 // scoredItem returns the item for a member with a score.
-func scoredItem(score float64, member []byte) *Record {
+func scoredItem(score float64, member []byte) Record {
 	key := make([]byte, 0, scoreBytes+len(member))
-	r := &Record{Kind: String, Key: append(AppendScore(key, score), member...)}
+	r := Record{Kind: String, Key: append(AppendScore(key, score), member...)}
 	if score == 0 && math.Signbit(score) {
 		r.Short = []byte{'-'}
 	}
 	return r
+}
+
+// scoreInIndex returns the score in a record of members.
+func scoreInIndex(r *Record) float64 {
+	b := r.Bytes()
+	score, _ := ScoreOf(&Record{Key: b[:scoreBytes], Short: b[scoreBytes:]})
+	return score
 }
 
 // itemOf converts a record of members to the item of the sorted set. The value of the record is
@@ -79,13 +86,10 @@ func (it *Items) Score(member []byte) (score float64, found bool) {
 	it.open()
 	if it.members != nil {
 		var r Record
-		place := it.space.itemPlace(member)
-		if !it.members.find(it.space.disk, place, member, &r) {
+		if !it.space.findItem(it.members, it.space.itemPlace(member), member, &r) {
 			return 0, false
 		}
-		b := r.Bytes()
-		score, _ = ScoreOf(&Record{Key: b[:scoreBytes], Short: b[scoreBytes:]})
-		return score, true
+		return scoreInIndex(&r), true
 	}
 	it.eachCandidate(member, func(r *Record) bool {
 		found = bytes.Equal(r.Key[scoreBytes:], member)
@@ -105,7 +109,7 @@ func (it *Items) SetScore(member []byte, score float64) {
 	}
 	if it.isDense {
 		it.removeDense(member)
-		if it.putDense(scoredItem(score, member)) {
+		if it.putDense(new(scoredItem(score, member))) {
 			return
 		}
 	}
@@ -113,22 +117,35 @@ func (it *Items) SetScore(member []byte, score float64) {
 	if c := it.recording(); c != nil {
 		c.bytes = appendSetScore(c.bytes, member, score)
 	}
-	old, found := it.Score(member)
+	old, found := it.scoreBeforeChange(member)
 	if it.Len() >= maxSearched {
 		it.space.makeRoom(member) // for the index; the counts cover only two copies
 	}
-	item := scoredItem(score, member)
+	item := new(scoredItem(score, member))
 	if found {
 		AppendScore(item.Key[:0], old) // a long member needs no second copy
-		it.removeItem(item)
+		it.removeFrom(&it.tree, item.Key)
 		AppendScore(item.Key[:0], score)
 	}
-	it.putIn(&it.tree, binary.BigEndian.Uint32(item.Key), item)
+	it.putIn(&it.tree, item)
 	if it.members != nil {
 		it.indexMember(item)
 	} else if it.root.count > maxSearched {
 		it.indexMembers()
 	}
+}
+
+// scoreBeforeChange is Score for a member that the command has probably searched already.
+func (it *Items) scoreBeforeChange(member []byte) (score float64, found bool) {
+	if s := it.space; it.members != nil {
+		if l := it.members.follow(s.itemRoute, member); l != nil {
+			var r Record
+			it.countFind(len(member))
+			s.disk.decode(l, s.itemRoute.record, &r)
+			return scoreInIndex(&r), true
+		}
+	}
+	return it.Score(member)
 }
 
 // IndexBytes returns the size of the index if SetScore for this member may have to build it, and otherwise 0.
@@ -157,15 +174,11 @@ func (it *Items) RemoveMember(member []byte) bool {
 	if c := it.recording(); c != nil {
 		c.bytes = wire.AppendSized(append(c.bytes, stepRemoveMember), member)
 	}
-	it.removeItem(scoredItem(score, member))
+	it.removeFrom(&it.tree, scoredItem(score, member).Key)
 	if it.members != nil {
-		it.removeFrom(it.members, it.space.itemPlace(member), member)
+		it.removeFrom(it.members, member)
 	}
 	return true
-}
-
-func (it *Items) removeItem(r *Record) {
-	it.removeFrom(&it.tree, binary.BigEndian.Uint32(r.Key), r.Key)
 }
 
 // indexMembers creates the index members.
@@ -182,7 +195,7 @@ func (it *Items) indexMembers() {
 func (it *Items) indexMember(item *Record) {
 	score, member := item.Key[:scoreBytes], item.Key[scoreBytes:]
 	r := Record{Kind: String, Key: member, Short: slices.Concat(score, item.Bytes())}
-	it.putIn(it.members, it.space.itemPlace(member), &r)
+	it.putIn(it.members, &r)
 }
 
 // unindex removes the items at positions from ≤ i < to from the index. They must have been saved. If
@@ -198,7 +211,7 @@ func (it *Items) unindex(from, to int) {
 			return false
 		}
 		_, member := ScoreOf(r)
-		it.removeFrom(it.members, it.space.itemPlace(member), member)
+		it.removeFrom(it.members, member)
 		from++
 		return true
 	})
@@ -236,7 +249,7 @@ func (it *Items) unindexInOnePass(first, last []byte) {
 			return foundBytes < maxPage
 		})
 		for _, member := range found {
-			it.removeFrom(it.members, it.space.itemPlace(member), member)
+			it.removeFrom(it.members, member)
 		}
 		hasMore = foundBytes >= maxPage
 	}

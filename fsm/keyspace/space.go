@@ -16,6 +16,8 @@ type Space struct {
 	journal     journal
 	openUndos   int
 	hint        *Hint // for the key that is used next; may be nil
+	keyRoute    route // of the last key that was found, see noRecord
+	itemRoute   route // the same for an item with a hashed place
 	scrub       scrub
 	hand        hand
 	defrag      defrag
@@ -74,8 +76,18 @@ func (s *Space) Get(db int, place Place, key []byte, r *Record) bool {
 		_, found := s.find(s.disk, db, key, r)
 		return found
 	}
-	found := s.databases[db].find(s.disk, uint32(place), key, r)
+	found := s.findAt(s.disk, db, place, key, r)
 	r.wasRead = r.wasRead || found
+	return found
+}
+
+func (s *Space) findAt(d *disk, db int, place Place, key []byte, r *Record) bool {
+	to, l, found := s.databases[db].search(nil, uint32(place), key)
+	s.keyRoute.record = noRecord
+	if found {
+		s.keyRoute = to
+		d.decode(l, to.record, r)
+	}
 	return found
 }
 
@@ -125,7 +137,7 @@ func (s *Space) find(d *disk, db int, key []byte, r *Record) (_ Place, found boo
 		return Place(l.page.place(s.hint.record)), true
 	}
 	place := s.Place(key)
-	return place, s.databases[db].find(d, uint32(place), key, r)
+	return place, s.findAt(d, db, place, key, r)
 }
 
 // PlaceIn is Place for a key that may exist in a database. With a hint it needs no hash.
@@ -141,15 +153,21 @@ func (s *Space) hinted(db int, key []byte) *leaf {
 	if s.hint == nil {
 		return nil
 	}
-	return s.databases[db].follow(s.hint.route, key)
+	l := s.databases[db].follow(s.hint.route, key)
+	if l != nil {
+		s.keyRoute = s.hint.route
+	}
+	return l
 }
 
-// search is tree.search, but tries the hint first.
+// search is tree.search, but tries the route of the last key first.
 func (s *Space) search(db int, place Place, key []byte) (_ route, _ *leaf, found bool) {
-	if l := s.hinted(db, key); l != nil {
-		return s.hint.route, l, true
+	t := &s.databases[db]
+	if l := t.follow(s.keyRoute, key); l != nil {
+		return s.keyRoute, l, true
 	}
-	return s.databases[db].search(nil, uint32(place), key)
+	s.keyRoute.record = noRecord
+	return t.search(nil, uint32(place), key)
 }
 
 // Put adds a record or replaces the one with the same key. It copies Key and Short, which may

@@ -174,7 +174,7 @@ func TestTreeOrder(t *testing.T) {
 		}
 		for key := range want {
 			var r Record
-			tr.find(nil, uint32(key[0]+key[4])%places, []byte(key), &r)
+			tr.locate(nil, uint32(key[0]+key[4])%places, []byte(key), &r)
 			if string(r.Short) != key {
 				t.Fatalf("%q is not found", key)
 			}

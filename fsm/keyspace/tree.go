@@ -96,16 +96,7 @@ func (c *child) first() *child {
 	return c
 }
 
-// find reads the record of a key into r and reports whether it exists.
-func (t *tree) find(d *disk, place uint32, key []byte, r *Record) bool {
-	to, l, found := t.search(d, place, key)
-	if found {
-		d.decode(l, to.record, r)
-	}
-	return found
-}
-
-// locate is find, and also returns the route to the key. The record may have a stub.
+// locate reads the record of a key into r if it exists, and returns the route to the key. The record may have a stub.
 func (t *tree) locate(d *disk, place uint32, key []byte, r *Record) (_ route, found bool) {
 	to, l, found := t.search(d, place, key)
 	if found {
