@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // Check reads the whole content. It returns an error if pages, counts or digests are
@@ -12,6 +13,9 @@ func (s *Space) Check() (err error) {
 	defer CatchReadError(&err)
 	defer s.disk.scanning()()
 	for db := range s.databases {
+		if s.Len(db) > 0 && !slices.Contains(s.used, db) {
+			return fmt.Errorf("database %d is missing from the sums", db)
+		}
 		c := checker{space: s, deep: true}
 		if err := c.tree(&s.databases[db]); err != nil {
 			return fmt.Errorf("database %d: %w", db, err)

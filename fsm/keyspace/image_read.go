@@ -127,6 +127,7 @@ func (in *reader) databaseNumber() (int, error) {
 }
 
 func (in *reader) beginDatabase(db int) {
+	in.space.use(db)
 	in.db, in.database = db, builder{tree: &in.space.databases[db], check: checker{space: in.space}}
 }
 

@@ -81,7 +81,7 @@ func (r *Record) CopyBytes() int { return r.Len() / tableShare }
 
 // Unmetered returns s for reads that do not count. They still ask for room. The result is valid until s changes.
 func (s *Space) Unmetered() *Space {
-	u := &Space{databases: s.databases, secret: s.secret, generations: generations{disk: s.disk}}
+	u := &Space{databases: s.databases, used: s.used, secret: s.secret, generations: generations{disk: s.disk}}
 	if s.meter != nil {
 		u.meter = withoutCounts{s.meter}
 	}

@@ -206,7 +206,7 @@ func (s *Space) openAccount() (excessBytes int64) {
 }
 
 func (s *Space) allTotals() (all totals) {
-	for db := range s.databases {
+	for _, db := range s.used {
 		all.add(&s.databases[db].totals)
 	}
 	return all
@@ -247,7 +247,7 @@ func (d *disk) excessBytes(all *totals) (n int64, isSpilling bool) {
 // PinnedBytes estimates what cannot leave the memory: keys, stubs and short values. It depends only on the content.
 // Many small hashes with fields that expire make it larger than Bytes.
 func (s *Space) PinnedBytes() (n int64) {
-	for db := range s.databases {
+	for _, db := range s.used {
 		n += s.databases[db].totals.pinnedBytes()
 	}
 	return n
@@ -266,7 +266,7 @@ func (s *Space) HotBytes() int64 {
 
 // ColdBytes estimates the part of Bytes that is not in the memory of this Space.
 func (s *Space) ColdBytes() (n int64) {
-	for db := range s.databases {
+	for _, db := range s.used {
 		n += s.databases[db].totals.cold
 	}
 	return n
@@ -308,7 +308,10 @@ func (t *Blob) makeRoom(g *generations) {
 // write stores the record of a key, which a search has found or not.
 func (s *Space) write(db int, to route, found bool, place Place, r *Record) {
 	t, g := &s.databases[db], &s.generations
-	before := t.totals
+	if t.root.count == 0 {
+		s.use(db)
+	}
+	before := t.totals.sizes()
 	if s.disk.hasNoRoom() {
 		key := outsidePage(r.Key) // it may point into the replaced record
 		t.putAt(g, to, found, uint32(place), r)
@@ -317,23 +320,28 @@ func (s *Space) write(db int, to route, found bool, place Place, r *Record) {
 	} else {
 		t.putAt(g, to, found, uint32(place), r)
 	}
-	s.disk.settle(&before, &t.totals)
+	s.disk.settle(before, t.totals.sizes())
 }
 
 // erase removes the record of a key.
 func (s *Space) erase(db int, to route) {
 	t := &s.databases[db]
-	before := t.totals
+	before := t.totals.sizes()
 	t.removeAt(&s.generations, to)
-	s.disk.settle(&before, &t.totals)
+	s.disk.settle(before, t.totals.sizes())
 }
+
+// sizes are those of a database.
+type sizes struct{ pinnedBytes, memoryBytes int64 }
+
+func (t *totals) sizes() sizes { return sizes{t.pinnedBytes(), t.memoryBytes()} }
 
 // settle corrects grownBytes after the change of a key. The change must count at least the memory that the database has
 // gained, up to maxStubLength. For example, a collection that was read from a stub was never counted, so the removal of
 // its items must not count as freed memory. A value above maxStubLength has counted its parts itself.
-func (d *disk) settle(before, after *totals) {
-	d.pinnedBytes += after.pinnedBytes() - before.pinnedBytes()
-	gainedBytes := after.memoryBytes() - before.memoryBytes()
+func (d *disk) settle(before, after sizes) {
+	d.pinnedBytes += after.pinnedBytes - before.pinnedBytes
+	gainedBytes := after.memoryBytes - before.memoryBytes
 	d.grownBytes = max(d.grownBytes, d.settledBytes+min(gainedBytes, maxStubLength))
 	d.settledBytes = d.grownBytes
 }

@@ -9,6 +9,7 @@ import (
 // goroutine may use a Clone.
 type Space struct {
 	databases []tree
+	used      []int // the databases that have ever had a key; sums need not visit the others
 	secret    Secret
 	generations
 	origin      *Space // the Space that a clone was made from
@@ -282,6 +283,13 @@ func (s *Space) Flush(db int) {
 	}
 }
 
+// use is called when a database may get its first key.
+func (s *Space) use(db int) {
+	if !slices.Contains(s.used, db) {
+		s.used = append(slices.Clip(s.used), db) // clones share it
+	}
+}
+
 // Swap exchanges two databases.
 func (s *Space) Swap(a, b int) {
 	if a == b {
@@ -292,6 +300,8 @@ func (s *Space) Swap(a, b int) {
 	}
 	s.saveDatabases(oldKey{db: a, otherDB: b}, 0)
 	s.databases[a], s.databases[b] = s.databases[b], s.databases[a]
+	s.use(a)
+	s.use(b)
 	s.dirty = nil
 }
 
@@ -299,7 +309,7 @@ func (s *Space) Swap(a, b int) {
 // shared pages first. Release ends this copying.
 func (s *Space) Clone() *Space {
 	held := s.hold()
-	c := &Space{databases: slices.Clone(s.databases), secret: s.secret, origin: s}
+	c := &Space{databases: slices.Clone(s.databases), used: s.used, secret: s.secret, origin: s}
 	c.current, c.newest, c.clones, c.changes = s.current, held, []uint64{held}, new(int64)
 	c.disk = &disk{space: c}
 	if s.disk.values != nil {
@@ -314,7 +324,7 @@ func (s *Space) LetGo() {
 	for _, clone := range s.journal.clones {
 		clone.LetGo()
 	}
-	s.databases, s.journal = nil, journal{}
+	s.databases, s.used, s.journal = nil, nil, journal{}
 	s.releaseValues()
 }
 
@@ -360,7 +370,7 @@ func (s *Space) Locks(db int) int { return int(s.databases[db].totals.expires / 
 // the same on all nodes.
 func (s *Space) Bytes() int64 {
 	n := int64(0)
-	for db := range s.databases {
+	for _, db := range s.used {
 		n += s.databases[db].totals.bytes
 	}
 	return n
@@ -395,7 +405,7 @@ func (s *Space) recordTotals(db int, place Place, key []byte) totals {
 // every write updates it.
 func (s *Space) Digest() uint64 {
 	sum := uint64(0)
-	for db := range s.databases {
+	for _, db := range s.used {
 		sum += bits.RotateLeft64(s.databases[db].totals.digest*digestFactor, db)
 	}
 	return sum
@@ -419,7 +429,7 @@ func (s *Space) Soonest() (db int, place Place, r Record, ok bool) {
 // SoonestMs returns the earliest expiry of all keys and items; math.MaxInt64: nothing expires.
 func (s *Space) SoonestMs() int64 {
 	at := int64(never)
-	for db := range s.databases {
+	for _, db := range s.used {
 		at = min(at, s.databases[db].root.soonest)
 	}
 	return at
