@@ -14,11 +14,12 @@ import (
 
 // openRound is one that was neither committed nor undone.
 type openRound struct {
-	index   uint64
-	before  state
-	undos   [3]keyspace.Undo // of before.spaces
-	waiters []oldWaiter
-	changes uint64 // observer.changes
+	index     uint64
+	before    state
+	sequences sequences        // before it, too
+	undos     [3]keyspace.Undo // of before.spaces
+	waiters   []oldWaiter
+	changes   uint64 // observer.changes
 }
 
 // oldWaiter is what had a name before a change. It may be nil.
@@ -51,7 +52,7 @@ func (s *Store) openRound(index uint64) *openRound {
 	}
 	r := a.idle[len(a.idle)-1]
 	a.idle, a.rounds = a.idle[:len(a.idle)-1], append(a.rounds, r)
-	r.index, r.before, r.changes = index, s.state, s.observer.changes
+	r.index, r.before, r.sequences, r.changes = index, s.state, s.sequences, s.observer.changes
 	r.before.longEntries = slices.Clone(s.longEntries)
 	for i, space := range s.spaces() {
 		space.BeginUndo(&r.undos[i])
@@ -90,7 +91,7 @@ func (s *Store) UndoRound() {
 		space.RollBackTo(&r.undos[i])
 	}
 	hasOtherSpaces := s.space != r.before.space // it was the first entry
-	s.state, s.observer.changes = r.before, r.changes
+	s.state, s.sequences, s.observer.changes = r.before, r.sequences, r.changes
 	s.waiters = ws
 	if hasOtherSpaces {
 		s.useValues()

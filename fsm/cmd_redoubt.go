@@ -131,6 +131,7 @@ func (s *executor) onceOnly(r *onceRequest, proto int, dst []byte, execute func(
 		return dst
 	}
 	value := appendKeptReply(binary.LittleEndian.AppendUint64(nil, r.sum), reply)
+	s.saveAllSpaces()
 	s.requests.Put(0, place, &keyspace.Record{
 		Kind: keyspace.String, Key: r.id, Short: value, ExpireAt: r.ms + onceMs, Version: r.owner(),
 	})
@@ -225,6 +226,7 @@ func (s *executor) forgetRequests(maxBytes int64) {
 func (s *executor) forgetRequest() (ms int64) {
 	_, place, r, _ := s.requests.Soonest()
 	ms = r.ExpireAt - onceMs
+	s.saveAllSpaces()
 	s.requests.Remove(0, place, r.Key)
 	return ms
 }

@@ -429,7 +429,7 @@ func scriptExists(c *call) {
 
 func scriptFlush(c *call) {
 	c.flushOption(c.from(2), resp.ErrScriptFlush)
-	c.store.code.Flush(scriptCode)
+	c.store.flushCode(scriptCode)
 	c.store.compiler.forgetPrograms()
 	c.store.observer.scriptsFlushed()
 	c.ok()
@@ -490,6 +490,7 @@ func fcall(c *call) {
 func (c *call) addLibraries(libraries []*script.Library, replace, flush bool) {
 	s := c.store
 	var before keyspace.Savepoint
+	s.saveAllSpaces() // the outer savepoints must come first
 	s.code.Savepoint(&before)
 	if flush {
 		s.flushLibraries()
@@ -591,8 +592,8 @@ func functionFlush(c *call) {
 }
 
 func (s *executor) flushLibraries() {
-	s.code.Flush(libraryCode)
-	s.code.Flush(functionNames)
+	s.flushCode(libraryCode)
+	s.flushCode(functionNames)
 }
 
 func functionDump(c *call) {
@@ -761,13 +762,20 @@ func (s *executor) codeNamed(kind int, name []byte) (r keyspace.Record, ok bool)
 }
 
 func (s *executor) putCode(kind int, name, text []byte, expireAt int64) {
+	s.saveAllSpaces()
 	s.code.Put(kind, s.code.Place(name), &keyspace.Record{
 		Kind: keyspace.String, Encoding: keyspace.EncodingRaw, Key: name, Short: text, ExpireAt: expireAt,
 	})
 }
 
 func (s *executor) removeCode(kind int, name []byte) {
+	s.saveAllSpaces()
 	s.code.Remove(kind, s.code.Place(name), name)
+}
+
+func (s *executor) flushCode(kind int) {
+	s.saveAllSpaces()
+	s.code.Flush(kind)
 }
 
 // eachCode calls visit for all records of a kind.

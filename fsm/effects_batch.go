@@ -85,7 +85,7 @@ func (d *effectsReader) playOwnBatch(lacksPredecessor bool) {
 	for ; done < len(head) && !lacksPredecessor && !d.Failed; done++ {
 		c, isSettled := &head[done], settled > 0
 		if c.Class() != command.Write {
-			dst, isSettled = s.readBetweenWrites(c, c, &reads, isSettled, dst)
+			dst, isSettled = s.readBetweenWrites(c, &reads, isSettled, dst)
 		} else if reply, hasReply := d.playWrite(c); hasReply {
 			dst = d.answerWrite(c, reply, &reads, isSettled, dst)
 		} else {

@@ -50,6 +50,8 @@ type executor struct {
 	within       int                     // nesting depth: the number of commands that contain the current one
 	savepoints   int                     // the number of open ones
 	journals     [][3]keyspace.Savepoint // of the spaces, for each open savepoint
+	savesAll     int                     // so many of the open ones have one of each space, see saveAllSpaces
+	sequences    sequences               // only the leader has them
 	wait         *Wait                   // set if the last command waits
 	waiterName   uint64                  // Waiting.Since for a client that begins to wait
 	importStep   importStep
@@ -333,7 +335,10 @@ func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base
 	k := &s.call // set field by field: a literal would be built elsewhere and copied
 	k.store, k.now, k.index = s, s.now, s.index
 	k.user, k.db, k.proto, k.spec, k.args, k.watched = c.User, c.DB, c.Proto, c.Spec, c.Args, c.Watched
-	k.waiter, k.logged, k.requirePass = w, logged, c.RequirePass
+	k.waiter, k.logged, k.requirePass = w, logged, nil
+	if !logged { // the reply of a write must not depend on the node of its client
+		k.requirePass = c.RequirePass
+	}
 	k.seeds.last, k.version, k.base, k.out = seeds.next(), 0, base, dst
 	if s.meter.isOn {
 		k.countArguments()
@@ -491,20 +496,35 @@ func (s *executor) save(p *savepoint) {
 	if p.depth == len(s.journals) {
 		s.journals = append(s.journals, [3]keyspace.Savepoint{})
 	}
-	for i, space := range s.spaces() {
-		space.Savepoint(&s.journals[p.depth][i])
-	}
+	s.space.Savepoint(&s.journals[p.depth][keysSpace])
 	s.observer.save(p.depth)
 	s.savepoints++
 }
 
-// keep keeps the changes since the newest savepoint.
-func (s *executor) keep(p *savepoint) {
-	for i, space := range s.spaces() {
-		space.Keep(&s.journals[p.depth][i])
+// saveAllSpaces must precede a change of state.code or state.requests. Few commands make one, so the open savepoints
+// cover these spaces only from then on.
+func (s *executor) saveAllSpaces() {
+	for ; s.savesAll < s.savepoints; s.savesAll++ {
+		for i, space := range s.spaces() {
+			if i != keysSpace {
+				space.Savepoint(&s.journals[s.savesAll][i])
+			}
+		}
 	}
-	s.savepoints = p.depth
 }
+
+// endSavepoints ends p and all newer ones. end is called for each space that p covers.
+func (s *executor) endSavepoints(p *savepoint, end func(*keyspace.Space, *keyspace.Savepoint)) {
+	for i, space := range s.spaces() {
+		if i == keysSpace || p.depth < s.savesAll {
+			end(space, &s.journals[p.depth][i])
+		}
+	}
+	s.savepoints, s.savesAll = p.depth, min(s.savesAll, p.depth)
+}
+
+// keep keeps the changes since the newest savepoint.
+func (s *executor) keep(p *savepoint) { s.endSavepoints(p, (*keyspace.Space).Keep) }
 
 // keepUnless ends the newest savepoint.
 func (s *executor) keepUnless(p *savepoint, hasFailed bool) {
@@ -536,10 +556,8 @@ func (r *recentPlaces) take() []keyspace.Place {
 // rollBack restores the state of a savepoint. The listener gets none of the changes.
 func (s *executor) rollBack(p *savepoint) {
 	s.guard.mayRefuse = false
-	for i, space := range s.spaces() {
-		space.RollBack(&s.journals[p.depth][i])
-	}
-	s.state, s.savepoints, s.changedKeys = p.state, p.depth, nil
+	s.endSavepoints(p, (*keyspace.Space).RollBack)
+	s.state, s.changedKeys = p.state, nil
 	for _, place := range s.edited.take() {
 		s.space.Recount(place)
 	}

@@ -45,9 +45,8 @@ type state struct {
 	forgottenAhead uint64 // forgotten, as it was before the date was set back
 	imports        importState
 
-	// Only the leader has these. Hash and snapshots leave them out.
-	sequences   sequences
-	longEntries []longEntry // in the order of their newest pieces
+	// longEntries are in the order of their newest pieces. Only the leader has them. Hash and snapshots leave them out.
+	longEntries []longEntry
 }
 
 func newState(databases int) state {

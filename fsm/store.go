@@ -189,9 +189,9 @@ func (s *Store) Replay(index uint64, entry []byte, scratch []byte) Result {
 	return s.Apply(index, entry, scratch[:0])
 }
 
-// ApplyBatch is Apply on the node that made entry from batch. It appends the replies of the commands of
-// batch in order, except those that are Postponed. Commands that are not in the entry run at their position
-// between the writes. After a Refusal there are no replies.
+// ApplyBatch is Apply on the node that made entry from batch, so it need not decode the commands again. It appends the
+// replies of the commands of batch in order, except those that are Postponed. Commands that are not in the entry run at
+// their position between the writes. After a Refusal there are no replies.
 func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []byte) Result {
 	entry = s.beginEntry(index, entry)
 	if s.refusal != "" {
@@ -199,10 +199,10 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 	}
 	own := s.beginReadsOfBatch(^s.entry.seed, dst)
 	head, tail := splitAfterWrites(batch)
-	dst = s.applyWithReads(head, &own, dst)
-	if len(s.nextWrites()) > 0 {
-		panic(fmt.Sprintf("fsm: entry %d has more writes than its batch", index))
+	if hasWrites := len(head) > 0 && head[len(head)-1].Class() == command.Write; hasWrites != (len(s.entry.Rest) > 0) {
+		panic(fmt.Sprintf("fsm: entry %d was not made from its batch", index))
 	}
+	dst = s.applyWithReads(head, &own, dst)
 	dst = s.readAfterWrites(tail, &own, dst)
 	s.endEntry(entry)
 	return s.resultOfEntry(dst)
@@ -248,11 +248,10 @@ type localReads struct {
 	lacksRoom bool // a wait for memory has failed, so later reads do not wait
 }
 
-// applyWithReads executes the writes of the entry, and the reads of batch between them.
+// applyWithReads executes the writes of batch, and its reads between them.
 func (s *Store) applyWithReads(batch []Command, own *localReads, dst []byte) []byte {
 	logged, settled := seeds{s.entry.seed}, 0
-	for part := range slices.Chunk(batch, blockCommands) {
-		block := s.withWrites(part)
+	for block := range slices.Chunk(batch, blockCommands) {
 		s.prefetchBlock(block)
 		for i := range block {
 			s.useHint(i)
@@ -264,33 +263,31 @@ func (s *Store) applyWithReads(batch []Command, own *localReads, dst []byte) []b
 			case s.postponed > 0 || s.quota.lacksPredecessor || s.postpones(c):
 				s.postponed++
 			case isWrite && settled > 0:
-				s.observer.beginOwn(&part[i])
-				s.settleWrite(&part[i], s.write(c, &logged, nil))
+				s.observer.beginOwn(c)
+				s.settleWrite(c, s.write(c, &logged, nil))
 				settled++
 			case isWrite:
-				s.observer.beginOwn(&part[i])
+				s.observer.beginOwn(c)
 				dst = s.write(c, &logged, dst)
 				if start-own.base > s.maxReplyBytes {
 					dst = dst[:start] // truncated already
 				}
 			default:
 				var isSettled bool
-				dst, isSettled = s.readBetweenWrites(c, &part[i], own, settled > 0, dst)
+				dst, isSettled = s.readBetweenWrites(c, own, settled > 0, dst)
 				if isSettled {
 					settled++
 				}
 			}
 		}
-		clear(block)
 	}
 	s.postponed += settled
 	return dst
 }
 
-// readBetweenWrites answers c, or settles ofBatch, which is the same command in the batch. All commands that follow a
-// settled one are settled too.
+// readBetweenWrites answers c, or settles it. All commands that follow a settled one are settled too.
 func (s *Store) readBetweenWrites(
-	c, ofBatch *Command, own *localReads, followsSettled bool, dst []byte,
+	c *Command, own *localReads, followsSettled bool, dst []byte,
 ) (_ []byte, isSettled bool) {
 	start, needsView := len(dst), followsSettled || c.NeedsView
 	if !needsView {
@@ -299,7 +296,7 @@ func (s *Store) readBetweenWrites(
 		s.space.OnWait(nil)
 	}
 	if needsView || s.reads.isUsedUp() {
-		s.settle(ofBatch, own)
+		s.settle(c, own)
 		return dst[:start], true
 	}
 	return dst, false
@@ -400,33 +397,16 @@ func (s *Store) readOwn(c *Command, own *localReads, dst []byte) (out []byte) {
 // nextWrites decodes the next commands of the entry.
 func (s *Store) nextWrites() []Command {
 	s.entry.forget()
-	n := 0
-	for n < len(s.block) && s.nextWrite(&s.block[n]) {
-		n++
-	}
-	return s.block[:n]
-}
-
-// withWrites returns a part of a batch in which the writes are replaced by those of the entry.
-func (s *Store) withWrites(part []Command) []Command {
-	s.entry.forget()
-	for i := range part {
-		if part[i].Class() != command.Write {
-			s.block[i] = part[i]
-		} else if !s.nextWrite(&s.block[i]) {
-			panic(fmt.Sprintf("fsm: entry %d has fewer writes than its batch", s.index))
+	for n := range s.block {
+		hasMore, err := s.entry.next(&s.block[n])
+		if err != nil {
+			panic(fmt.Sprintf("fsm: entry %d: %v", s.index, err))
+		}
+		if !hasMore {
+			return s.block[:n]
 		}
 	}
-	return s.block[:len(part)]
-}
-
-// nextWrite decodes the next command of the entry.
-func (s *Store) nextWrite(c *Command) bool {
-	more, err := s.entry.next(c)
-	if err != nil {
-		panic(fmt.Sprintf("fsm: entry %d: %v", s.index, err))
-	}
-	return more
+	return s.block[:]
 }
 
 // Command is one command from a connection. Exactly one of these is set: Args with Spec, Exec,
