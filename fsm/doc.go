@@ -32,7 +32,8 @@
 //
 // The engine:
 //
-//	store.go       Store: applies entries, executes reads, makes views, prefetches keys
+//	store.go       Store: applies entries, executes reads, makes views
+//	prefetch.go    finds the keys of several commands together
 //	settled.go     commands whose replies wait, although their entry is applied
 //	state.go       the replicated state, its hash, its two times and its history id
 //	executor.go    runs commands and transactions, and undoes them

@@ -65,6 +65,8 @@ type executor struct {
 	// leave it half done.
 	hadMemoryAtExec bool
 
+	argumentPrefetcher keyspace.Prefetcher // see call.prefetched
+
 	// The executor writes to these, and gets nothing back.
 	observer  *observer
 	stopwatch *Stopwatch // nil: no measurement

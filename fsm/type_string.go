@@ -33,8 +33,8 @@ func (c *call) stringOrNull(r *keyspace.Record) {
 
 func mget(c *call) {
 	c.array(len(c.args) - 1)
-	for _, key := range c.args[1:] {
-		if r := c.lookup(key); r.Kind == keyspace.String {
+	for i := range c.prefetched(1) {
+		if r := c.lookup(c.args[i]); r.Kind == keyspace.String {
 			c.string(&r)
 		} else {
 			c.null()
@@ -176,7 +176,7 @@ func msetEx(c *call) {
 
 // setAll sets the keys of an MSET.
 func (c *call) setAll() {
-	for i := 1; i < len(c.args); i += 2 {
+	for i := range c.prefetched(2) {
 		c.setString(c.args[i], c.args[i+1], 0)
 	}
 }

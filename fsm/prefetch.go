@@ -1,0 +1,96 @@
+package fsm
+
+import (
+	"iter"
+
+	"redoubt/fsm/keyspace"
+)
+
+// minPrefetchBytes is the size below which the keyspace is in the processor's cache anyway.
+const minPrefetchBytes = 1 << 20
+
+// prefetchBlock finds the first keys of a block of commands together (keyspace.Prefetcher). Without it, GETs of
+// random keys among a million in batches of 16 take several times as long. It changes no result.
+func (s *Store) prefetchBlock(block []Command) {
+	clear(s.hints[:len(block)])
+	if len(block) == 1 || !s.NeedsPrefetch() {
+		return
+	}
+	for i := range block {
+		s.hints[i] = s.queueKey(&block[i])
+	}
+	s.prefetcher.Run()
+}
+
+// queueKey gives the first key of a command to the prefetcher.
+func (s *Store) queueKey(c *Command) *keyspace.Hint {
+	if c.Spec == nil || c.Spec.FirstKey == 0 || c.Spec.FirstKey >= len(c.Args) {
+		return nil
+	}
+	return s.prefetcher.Add(s.space, c.DB, c.Args[c.Spec.FirstKey])
+}
+
+// useHint tells the keyspace where prefetchBlock has found the key of command i of the block.
+func (s *Store) useHint(i int) { s.space.UseHint(s.hints[i]) }
+
+// prefetched returns the positions of the keys of a command whose arguments are groups of a size, each with a key at
+// its beginning. It finds the keys together, like prefetchBlock.
+func (c *call) prefetched(groupSize int) iter.Seq[int] {
+	return func(yield func(at int) bool) {
+		s := c.store
+		const minKeys = 4
+		isWorthIt := len(c.args) > minKeys*groupSize && s.NeedsPrefetch()
+		for first := 1; first < len(c.args); first += groupSize * keyspace.PrefetchKeys {
+			var hints [keyspace.PrefetchKeys]*keyspace.Hint
+			n := min(len(hints), (len(c.args)-first)/groupSize)
+			if isWorthIt {
+				for i := range n {
+					hints[i] = s.argumentPrefetcher.Add(s.space, c.db, c.args[first+i*groupSize])
+				}
+				s.argumentPrefetcher.Run()
+			}
+			for i, hint := range hints[:n] {
+				s.space.UseHint(hint)
+				if !yield(first + i*groupSize) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Clients without pipelines send batches of one command. The following methods load the keys of several
+// such batches together. Call QueuePrefetch or QueueEntryPrefetch for at most PrefetchBatches batches, and
+// then Prefetch.
+
+// PrefetchBatches is the number of batches whose keys are loaded together.
+const PrefetchBatches = keyspace.PrefetchKeys
+
+// NeedsPrefetch reports whether the keyspace is too large for the processor's cache.
+func (s *executor) NeedsPrefetch() bool { return s.space.Bytes() >= minPrefetchBytes }
+
+// QueuePrefetch announces a batch.
+func (s *Store) QueuePrefetch(batch []Command) {
+	if len(batch) == 1 {
+		s.queueKey(&batch[0])
+	}
+}
+
+// maxPrefetchEntryBytes bounds the entries that are decoded twice.
+const maxPrefetchEntryBytes = 512
+
+// QueueEntryPrefetch announces an entry. It ignores data of any other kind.
+func (s *Store) QueueEntryPrefetch(entry []byte) {
+	r, c := &s.prefetchReader, Command{}
+	if len(entry) > maxPrefetchEntryBytes || r.reset(entry, s.databases()) != nil || r.Byte() != tagCommand {
+		return
+	}
+	r.forget()
+	r.single(&c)
+	if !r.Failed && len(r.Rest) == 0 {
+		s.queueKey(&c)
+	}
+}
+
+// Prefetch loads the keys of the announced batches into the processor's cache.
+func (s *Store) Prefetch() { s.prefetcher.Run() }
