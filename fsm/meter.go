@@ -247,8 +247,8 @@ func (m *meter) reply(length int) {
 	if m.replyBytes < 0 && !m.onlyCounts {
 		panic(overLimit(resp.ErrReplyTooLong))
 	}
-	if !m.repliesAreFree {
-		m.Count(2*length/copiedBytes, 0)
+	if steps := 2 * length / copiedBytes; steps > 0 && !m.repliesAreFree {
+		m.Count(steps, 0)
 	}
 }
 

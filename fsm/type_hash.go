@@ -127,7 +127,7 @@ func hincrby(c *call) {
 	if e.Items.Get(c.args[2], &r) {
 		n = c.sum(c.integerOr(numberText(&r), resp.ErrHashNotInteger), by)
 	}
-	c.setFieldUntil(&e.Record, c.args[2], strconv.AppendInt(nil, n, 10), r.ExpireAt)
+	c.setFieldUntil(&e.Record, c.args[2], strconv.AppendInt(c.digits[:0], n, 10), r.ExpireAt)
 	e.done("hincrby")
 	c.int(n)
 }

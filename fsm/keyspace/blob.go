@@ -85,6 +85,11 @@ const blockBytes = 16 << 10
 
 // newBlob returns a Blob with a copy of b, for a record of a kind.
 func newBlob(g *generations, kind Kind, b []byte) *Blob {
+	if 0 < len(b) && len(b) <= blockBytes { // the usual one needs two allocations, and no zeros
+		t := borrowedBlob(g, kind, slices.Clone(b))
+		t.blocks[0].made = g.current
+		return t
+	}
 	t := &Blob{made: g.current, hasCells: kind.IsRegistered()}
 	t.write(g, 0, b)
 	return t

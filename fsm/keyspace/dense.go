@@ -197,14 +197,15 @@ func (it *Items) betweenDense(from, to int, visit func(r *Record) bool) {
 		return
 	}
 	var r Record
-	d := it.reader(it.offsetOf(from), to-from)
+	d, count := it.reader(it.offsetOf(from), to-from), walkCount{space: it.space}
 	for range to - from {
 		d.read(&r)
-		it.space.count(1, r.size())
+		count.add(&r)
 		if !visit(&r) {
-			return
+			break
 		}
 	}
+	count.flush()
 }
 
 // backwardsDense is Backwards.

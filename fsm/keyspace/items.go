@@ -354,7 +354,12 @@ func (it *Items) Between(from, to int, visit func(r *Record) bool) {
 		return
 	}
 	it.open()
-	it.between(it.space.disk, from, to, it.space.counting(visit))
+	count := walkCount{space: it.space}
+	it.between(it.space.disk, from, to, func(r *Record) bool {
+		count.add(r)
+		return visit(r)
+	})
+	count.flush()
 }
 
 // Backwards is like Between, but begins with the last item.
@@ -364,7 +369,12 @@ func (it *Items) Backwards(from, to int, visit func(r *Record) bool) {
 		return
 	}
 	it.open()
-	it.backwards(it.space.disk, from, to, it.space.counting(visit))
+	count := walkCount{space: it.space}
+	it.backwards(it.space.disk, from, to, func(r *Record) bool {
+		count.add(r)
+		return visit(r)
+	})
+	count.flush()
 }
 
 // RemoveBetween removes the items at positions from ≤ i < to.

@@ -72,10 +72,10 @@ func (it *Items) Search(element []byte, first, end, step int, visit func(positio
 
 // nextEquals compares the next element of a walk, which is record i of l. A short one needs no decoding.
 func (it *Items) nextEquals(w *walker, l *leaf, i int, element []byte) bool {
-	if b := l.page.record(i); b[0] == byte(String) && b[2] < 0x80 { // it has no key, and begins at offset 3
+	if _, value, isPlain := plainItem(l.page.record(i)); isPlain {
 		w.position += w.step
-		it.space.count(1, int(b[2]))
-		return bytes.Equal(b[3:3+int(b[2])], element)
+		it.space.count(1, len(value))
+		return bytes.Equal(value, element)
 	}
 	var r Record
 	w.decode(l, i, &r)

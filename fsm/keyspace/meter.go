@@ -57,12 +57,23 @@ func (s *Space) countWrites(n, bytes int) {
 	}
 }
 
-// counting returns visit with a count for each item.
-func (s *Space) counting(visit func(r *Record) bool) func(r *Record) bool {
-	return func(r *Record) bool {
-		s.count(1, r.size())
-		return visit(r)
+// walkCount counts the items of a walk. It calls the meter only now and then, which would take as long as the rest.
+type walkCount struct {
+	space *Space
+	steps int
+}
+
+func (c *walkCount) add(r *Record) {
+	const maxUncountedSteps = 32
+	if c.steps += 1 + r.size()/hashedBytesPerStep; c.steps > maxUncountedSteps {
+		c.flush()
 	}
+}
+
+// flush must be called at the end.
+func (c *walkCount) flush() {
+	c.space.count(c.steps, 0)
+	c.steps = 0
 }
 
 // size returns the length of the key and the value of an item.

@@ -100,8 +100,8 @@ func (it *Items) position(key []byte) (position int, found bool) {
 func (l *leaf) scan(key []byte) int {
 	n, last := l.page.count(), len(key)-1
 	for i := range n {
-		if b := l.page.record(i); b[0] == byte(String) && b[1]|b[2] < 0x80 { // the key begins at offset 3
-			if int(b[1]) != len(key) || last >= 0 && b[3+last] != key[last] {
+		if other, _, isPlain := plainItem(l.page.record(i)); isPlain {
+			if len(other) != len(key) || last >= 0 && other[last] != key[last] {
 				continue
 			}
 		}

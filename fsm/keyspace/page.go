@@ -149,6 +149,9 @@ func (l *leaf) appendLarge(big large) int {
 
 func (l *leaf) key(i int) []byte {
 	b := l.page.record(i)
+	if key, _, isPlain := plainItem(b); isPlain {
+		return key
+	}
 	at := layoutOf(b)
 	if holdsLarge(b) {
 		if key := l.largeOf(b, at).key; key != nil {

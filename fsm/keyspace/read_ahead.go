@@ -105,7 +105,14 @@ func (w *walker) leaf(c *child) *leaf {
 
 // decode is disk.decode for the next record.
 func (w *walker) decode(l *leaf, i int, r *Record) {
-	l.decode(l.page.record(i), r)
+	b := l.page.record(i)
+	if key, value, isPlain := plainItem(b); isPlain {
+		r.Kind, r.Encoding, r.isStub, r.Version, r.ExpireAt = String, 0, false, 0, 0
+		r.Key, r.Short, r.Long, r.Items = key, value, nil, nil
+		w.position += w.step
+		return
+	}
+	l.decode(b, r)
 	switch {
 	case r.Long != nil, r.isStub && w.disk == nil:
 		w.disk.load(r)

@@ -224,6 +224,16 @@ func uvarint(b []byte, at int) (value, next int) {
 	return int(b[at]&0x7f) | int(b[at+1])<<7, at + 2
 }
 
+// plainItem returns the parts of an encoded record if it is like most items: short, and without an expiry.
+func plainItem(b []byte) (key, value []byte, isPlain bool) {
+	if b[0] != byte(String) || b[1]|b[2] >= 0x80 {
+		return nil, nil, false
+	}
+	keyEnd := 3 + int(b[1])
+	end := keyEnd + int(b[2])
+	return b[3:keyEnd:keyEnd], b[keyEnd:end:end], true
+}
+
 // decode decodes the record at the beginning of b into r.
 func (l *leaf) decode(b []byte, r *Record) {
 	at, head := layoutOf(b), b[0]
