@@ -65,7 +65,8 @@ type walkCount struct {
 
 func (c *walkCount) add(r *Record) {
 	const maxUncountedSteps = 32
-	if c.steps += 1 + r.size()/hashedBytesPerStep; c.steps > maxUncountedSteps {
+	c.steps += 1 + r.size()/hashedBytesPerStep
+	if c.steps > maxUncountedSteps {
 		c.flush()
 	}
 }

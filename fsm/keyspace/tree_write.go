@@ -273,7 +273,7 @@ func (w *writer) putLeaf(c *child, place uint32, r *Record) (right *child) {
 	need := size + entryOf(w.hasPlaces())
 	if n := c.page.count(); n > 1 && c.live()+need > maxPage && c.page.free() < need {
 		right = w.split(c, i, w.existing)
-		if n = c.page.count(); n > 0 && i >= n {
+		if n := c.page.count(); n > 0 && i >= n {
 			c, i = right, i-n
 		}
 	}
