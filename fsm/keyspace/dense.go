@@ -41,8 +41,9 @@ func (r *Record) IsDense() bool {
 // editDense returns a dense copy of a collection that is dense, packed or missing.
 func (s *Space) editDense(f form, stored []byte) *Items {
 	const spareBytes = 64 // for items to be added
-	it := &Items{tree: newTree(), form: f, isDense: true, isNew: true, space: s, made: s.current}
-	it.small = make([]byte, denseHeadBytes, len(stored)+spareBytes)
+	it := s.denseMemory.take()
+	small := slices.Grow(it.small[:0], len(stored)+spareBytes)[:denseHeadBytes]
+	*it = Items{tree: newTree(), form: f, isDense: true, isNew: true, space: s, made: s.current, small: small}
 	if isDense(stored) {
 		it.small, it.root.count = append(it.small[:0], stored...), denseCount(stored)
 		s.count(0, len(stored))
@@ -58,17 +59,41 @@ func (s *Space) editDense(f form, stored []byte) *Items {
 	return it
 }
 
+// denseMemory lets the first dense copy of each command use the memory of the one before. Put stores only its bytes, so
+// nobody needs a copy after its command. Space.Sweep says when that has ended.
+type denseMemory struct {
+	items   *Items
+	isInUse bool
+}
+
+func (m *denseMemory) take() *Items {
+	if m.isInUse {
+		return new(Items)
+	}
+	if m.items == nil {
+		m.items = new(Items)
+	}
+	m.isInUse = true
+	return m.items
+}
+
+func (m *denseMemory) release() {
+	if m.isInUse && !m.items.isDense { // it has become a tree, which a key may have
+		m.items = nil
+	}
+	m.isInUse = false
+}
+
 // storedDense returns the record to store for a dense collection. Under a long key, that has a tree.
-func (s *Space) storedDense(r *Record) *Record {
-	b := r.Short
+func (s *Space) storedDense(r *Record) Record {
+	stored := *r
 	if r.Items != nil {
-		b = r.Items.small
+		stored.Short, stored.Items = r.Items.small, nil
 	}
-	r = r.with(b, nil)
-	if len(r.Key) > maxInline || len(r.Key)+len(b) > MaxDenseBytes {
-		s.EditItems(r, r.Kind).becomeTree()
+	if len(r.Key) > maxInline || len(r.Key)+len(stored.Short) > MaxDenseBytes {
+		s.EditItems(&stored, r.Kind).becomeTree()
 	}
-	return r
+	return stored
 }
 
 // becomeTree ends the dense form. Items that were read from it stay valid.

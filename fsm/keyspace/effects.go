@@ -326,14 +326,16 @@ func (r *Record) patchableBytes() []byte {
 	return r.Bytes()
 }
 
-// strideBytes are compared at once, with the vector instructions of bytes.Equal.
-const strideBytes = 256
+// So many bytes are compared at once, with the vector instructions of bytes.Equal.
+const longStrideBytes, shortStrideBytes = 256, 64
 
 // commonPrefix returns how many bytes at the beginnings are equal.
 func commonPrefix(a, b []byte) (n int) {
 	most := min(len(a), len(b))
-	for n+strideBytes <= most && bytes.Equal(a[n:n+strideBytes], b[n:n+strideBytes]) {
-		n += strideBytes
+	for _, stride := range [...]int{longStrideBytes, shortStrideBytes} {
+		for n+stride <= most && bytes.Equal(a[n:n+stride], b[n:n+stride]) {
+			n += stride
+		}
 	}
 	for ; n+8 <= most; n += 8 {
 		if x := binary.LittleEndian.Uint64(a[n:]) ^ binary.LittleEndian.Uint64(b[n:]); x != 0 {
@@ -349,8 +351,10 @@ func commonPrefix(a, b []byte) (n int) {
 // commonSuffix returns how many bytes at the ends are equal.
 func commonSuffix(a, b []byte) (n int) {
 	most := min(len(a), len(b))
-	for n+strideBytes <= most && bytes.Equal(a[len(a)-n-strideBytes:len(a)-n], b[len(b)-n-strideBytes:len(b)-n]) {
-		n += strideBytes
+	for _, stride := range [...]int{longStrideBytes, shortStrideBytes} {
+		for n+stride <= most && bytes.Equal(a[len(a)-n-stride:len(a)-n], b[len(b)-n-stride:len(b)-n]) {
+			n += stride
+		}
 	}
 	for ; n+8 <= most; n += 8 {
 		if x := binary.LittleEndian.Uint64(a[len(a)-n-8:]) ^ binary.LittleEndian.Uint64(b[len(b)-n-8:]); x != 0 {

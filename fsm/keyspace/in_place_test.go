@@ -150,3 +150,30 @@ func TestSearchInPageFindsUnevenAndRepeatedPlaces(t *testing.T) {
 		}
 	}
 }
+
+func TestDenseCopiesOfOneCommandAreSeparateAndLaterOnesReuseTheMemory(t *testing.T) {
+	s := New(1, Secret{1, 2})
+	var first, second Record
+	s.EditItems(&first, List).Insert(0, &Record{Kind: String, Short: []byte("first")})
+	s.EditItems(&second, List).Insert(0, &Record{Kind: String, Short: []byte("second")})
+	putKey(s, "first", first)
+	putKey(s, "second", second)
+	s.Sweep()
+	putItems(s, "tree", List, 1000, 20) // it begins as a dense one
+	before := contentOfSpace(t, s)
+
+	key := []byte("second")
+	allocations := testing.AllocsPerRun(10, func() {
+		s.Sweep()
+		var r Record
+		place, _ := s.Find(0, key, &r)
+		s.EditItems(&r, List).Replace(0, &Record{Kind: String, Short: key})
+		s.Put(0, place, &r)
+	})
+	if after := contentOfSpace(t, s); after != before || allocations > 0 {
+		t.Errorf("the content has gone from %s to %s, with %v allocations for a change", before, after, allocations)
+	}
+	if firstItems := itemsOf(s, "first"); string(firstItems.At(0).Short) != "first" {
+		t.Errorf("the first list has %q", firstItems.At(0).Short)
+	}
+}

@@ -261,8 +261,13 @@ func (l *leaf) appendFrom(o *leaf, from, to int) {
 	if n == 0 && from < to {
 		p.begin(o.page.hasPlaces())
 	}
-	for i := from; i < to; i, n = i+1, n+1 {
-		b := o.page.record(i)
+	var index []byte // of the new records
+	if from < to {
+		index = p[p.index(n):p.index(n+to-from)]
+		copy(index, o.page[o.page.index(from):])
+	}
+	for ; len(index) > 0; index = index[p.entry():] {
+		b := o.page[len(o.page)-int(binary.LittleEndian.Uint16(index)):]
 		at := layoutOf(b)
 		used += at.size
 		copy(p[len(p)-used:], b[:at.size])
@@ -270,9 +275,9 @@ func (l *leaf) appendFrom(o *leaf, from, to int) {
 			ref := l.appendLarge(*o.largeOf(b, at))
 			binary.LittleEndian.PutUint16(p[len(p)-used+at.value:], uint16(ref))
 		}
-		p.setIndex(n, o.page.place(i), used)
+		binary.LittleEndian.PutUint16(index, uint16(used))
 	}
-	p.setCount(n)
+	p.setCount(n + to - from)
 	p.setUsed(used)
 	if l.large != nil {
 		*l.large = fitted(*l.large, 0)

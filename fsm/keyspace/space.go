@@ -19,6 +19,7 @@ type Space struct {
 	hint        *Hint // for the key that is used next; may be nil
 	keyRoute    route // of the last key that was found, see noRecord
 	itemRoute   route // the same for an item with a hashed place
+	denseMemory denseMemory
 	scrub       scrub
 	hand        hand
 	defrag      defrag
@@ -180,7 +181,7 @@ func (s *Space) Put(db int, place Place, r *Record) {
 		s.EditItems(r, r.Kind)
 	}
 	if r.IsDense() {
-		r = s.storedDense(r)
+		r = new(s.storedDense(r))
 	}
 	if s.recorder != nil {
 		s.reserveEffects(r)

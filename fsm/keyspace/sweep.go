@@ -124,10 +124,11 @@ func (s *Space) BeginEntry() {
 // WrittenBytes returns by how much the current entry has made Values grow.
 func (s *Space) WrittenBytes() int64 { return s.disk.appended.bytes }
 
-// Sweep frees the garbage of the current entry, if Values needs the room. The caller must not use a Record afterwards
-// that it has got before.
+// Sweep frees the garbage of the current entry, if Values needs the room. The caller must not use a Record or Items
+// afterwards that it has got before.
 func (s *Space) Sweep() {
-	if s.disk.appended.unsweptBytes > 0 { // this function is inlined
+	s.denseMemory.release()
+	if s.disk.appended.unsweptBytes > 0 {
 		s.sweepIfNeeded()
 	}
 }
