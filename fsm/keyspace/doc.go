@@ -28,7 +28,8 @@
 // string is hashed (cells.go).
 //
 // A Prefetcher searches several keys together. It gives a Hint for each, which saves the hash and the
-// search when the key is used. A hint is checked before use, so no result depends on it (route.go).
+// search when the key is used. A search also leaves its route for the change that follows. Hints and routes are checked
+// before use, so no result depends on them (route.go).
 //
 // # Clones
 //
