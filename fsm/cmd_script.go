@@ -21,12 +21,13 @@ import (
 // eval implements EVAL and EVAL_RO script numkeys [key ...] [arg ...].
 func eval(c *call) {
 	keys, args := c.scriptArguments(resp.ErrNotInteger)
-	id := scriptID(c.copied(c.args[1]))
+	id := c.store.compiler.idOf(c.copied(c.args[1]))
 	text := keyspace.Record{Kind: keyspace.String, Key: id, Short: c.args[1]}
 	if own := c.store.readScripts; own != nil {
 		c.store.keepReadScript(own, id, c.args[1])
 	}
-	c.runScript(id, &text, keys, args)
+	stored, _ := c.store.codeNamed(scriptCode, id)
+	c.runScript(id, &text, c.store.isScriptNoted(&stored), keys, args)
 }
 
 func (s *executor) keepReadScript(own *keyspace.Space, id, text []byte) {
@@ -51,7 +52,7 @@ func evalSHA(c *call) {
 	r, known := c.store.codeNamed(scriptCode, id)
 	own := c.store.readScripts
 	c.refuseIf(!known && (own == nil || !own.Get(0, own.Place(id), id, &r)), resp.ErrNoScript)
-	c.runScript(id, &r, keys, args)
+	c.runScript(id, &r, known && c.store.isScriptNoted(&r), keys, args)
 }
 
 // scriptArguments returns the keys and the other arguments.
@@ -64,12 +65,12 @@ func (c *call) scriptArguments(errNotInteger string) (keys, args [][]byte) {
 
 // runScript runs a script whose text is the string of a record. It avoids a copy of the text:
 // for a long text, the copy would take longer than many scripts run.
-func (c *call) runScript(id []byte, text *keyspace.Record, keys, args [][]byte) {
+func (c *call) runScript(id []byte, text *keyspace.Record, isNoted bool, keys, args [][]byte) {
 	s := c.store
 	c.needSteps()
 	p, err := s.compiler.program(c, id, text)
 	c.refuseOn(err)
-	if c.version != 0 {
+	if c.version != 0 && !isNoted {
 		s.noteScript(id, text)
 	}
 	c.runIn(p.Flags, func(m *script.Machine, h script.Host) ([]byte, error) {
@@ -791,16 +792,17 @@ func (s *executor) eachCode(kind int, visit func(r *keyspace.Record)) {
 // use.
 //
 // ExpireAt of the record is the total number of scripts at the time of the last use. So the
-// script with the oldest use is removed first. To avoid a change for every use, noteScript
-// updates ExpireAt only after many new scripts.
+// script with the oldest use is removed first.
 func (s *executor) noteScript(id []byte, text *keyspace.Record) {
-	r, known := s.codeNamed(scriptCode, id)
-	if known && (r.ExpireAt == 0 || int64(s.scripts)-r.ExpireAt < maxScripts/4) {
-		return
-	}
 	s.scripts++
 	s.putCode(scriptCode, id, text.Bytes(), int64(s.scripts))
 	s.limitCode()
+}
+
+// isScriptNoted reports whether the use of a script needs no noteScript. To avoid a change for every use, ExpireAt is
+// updated only after many new scripts.
+func (s *executor) isScriptNoted(stored *keyspace.Record) bool {
+	return stored.Exists() && (stored.ExpireAt == 0 || int64(s.scripts)-stored.ExpireAt < maxScripts/4)
 }
 
 // limitCode removes scripts of EVAL until the code is within its limits. It returns false if

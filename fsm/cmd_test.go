@@ -594,6 +594,18 @@ func TestOldScriptsAreRemoved(t *testing.T) {
 	}
 }
 
+func TestEvalTellsScriptsWithOneQuickHashApart(t *testing.T) {
+	s, start := newest(Config{}), strings.Repeat(" ", longBytes)
+	for _, n := range []string{"1", "2", "1", "1", "2"} {
+		text := start + "return " + n
+		for _, c := range []Command{commandIn(0, "EVAL", text, "0"), commandIn(0, "EVALSHA", string(scriptID([]byte(text))), "0")} {
+			if reply := executeAlone(s, c); reply != ":"+n+"\r\n" {
+				t.Errorf("%s of script %s replies %q", c.Spec.Name, n, reply)
+			}
+		}
+	}
+}
+
 // TestStoppedScriptsAreUndone stops random scripts after random numbers of steps. At every point, all
 // changes of the script must be undone.
 func TestStoppedScriptsAreUndone(t *testing.T) {

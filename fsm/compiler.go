@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"redoubt/fsm/keyspace"
+	"redoubt/fsm/murmur"
 	"redoubt/fsm/script"
 )
 
@@ -16,6 +17,7 @@ import (
 type compiler struct {
 	lua          *script.Machine
 	programs     map[string]*compiled[*script.Program] // by their SHA1 in hex
+	ids          map[uint64][]byte                     // of the programs, by textHash
 	programBytes int                                   // length of their text
 	memoryBytes  int64                                 // of the programs
 	libraries    map[string]*compiled[*script.Library] // by their name
@@ -52,11 +54,23 @@ func (c *compiled[T]) isOf(text *keyspace.Record) bool {
 // machine returns the machine that runs scripts. A script leaves nothing in it.
 func (c *compiler) machine() *script.Machine {
 	if c.lua == nil {
-		c.lua = script.New(script.Limits{})
+		c.lua, c.ids = script.New(script.Limits{}), map[uint64][]byte{}
 		c.programs, c.libraries = map[string]*compiled[*script.Program]{}, map[string]*compiled[*script.Library]{}
 	}
 	return c.lua
 }
+
+// idOf is scriptID. It saves the SHA1 if the script is compiled: many clients send the text with each call.
+func (c *compiler) idOf(text []byte) []byte {
+	id := c.ids[textHash(text)]
+	if kept := c.programs[string(id)]; kept != nil && bytes.Equal(kept.text, text) {
+		return id
+	}
+	return scriptID(text)
+}
+
+// textHash reads only the beginning of a very long text. A collision costs only the SHA1.
+func textHash(text []byte) uint64 { return murmur.Sum64(text[:min(len(text), longBytes)], 0) }
 
 // reset forgets everything. After a panic, the state of the machine is unknown.
 func (c *compiler) reset() { *c = compiler{} }
@@ -88,12 +102,14 @@ func (c *compiler) program(user *call, id []byte, text *keyspace.Record) (*scrip
 	c.programBytes += size
 	c.memoryBytes += memoryBytes
 	c.programs[string(id)] = &compiled[*script.Program]{result: p, text: body}
+	c.ids[textHash(body)] = bytes.Clone(id)
 	user.count(min(len(body), quickCompileSteps))
 	return p, nil
 }
 
 func (c *compiler) forgetPrograms() {
 	clear(c.programs)
+	clear(c.ids)
 	c.programBytes, c.memoryBytes = 0, 0
 }
 
