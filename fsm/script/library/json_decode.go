@@ -59,9 +59,13 @@ const (
 	tokenEnd         = "T_END"
 )
 
-const signs = "{}[]:,"
+// signTokens has the tokens that are one byte.
+var signTokens = [256]string{
+	'{': tokenObjectBegin, '}': tokenObjectEnd, '[': tokenArrayBegin, ']': tokenArrayEnd,
+	':': tokenColon, ',': tokenComma,
+}
 
-var signTokens = [...]string{tokenObjectBegin, tokenObjectEnd, tokenArrayBegin, tokenArrayEnd, tokenColon, tokenComma}
+func isJSONBlank(b byte) bool { return b == ' ' || b == '\t' || b == '\n' || b == '\r' }
 
 func (d *jsonDecoder) fail(expected string, found token) {
 	d.c.Errorf("Expected %s but found %s at character %d", expected, found.kind, found.at+1)
@@ -132,7 +136,7 @@ func (d *jsonDecoder) array() lua.Value {
 }
 
 func (d *jsonDecoder) next() token {
-	for d.at < len(d.data) && strings.IndexByte(" \t\n\r", d.data[d.at]) >= 0 {
+	for d.at < len(d.data) && isJSONBlank(d.data[d.at]) {
 		d.at++
 	}
 	t := token{at: d.at}
@@ -145,9 +149,9 @@ func (d *jsonDecoder) next() token {
 		d.readString(&t)
 	case b == '-' || '0' <= b && b <= '9':
 		d.readNumber(&t)
-	case strings.IndexByte(signs, b) >= 0:
+	case signTokens[b] != "":
 		d.at++
-		t.kind = signTokens[strings.IndexByte(signs, b)]
+		t.kind = signTokens[b]
 	case d.skip("true"):
 		t.kind, t.value = tokenBoolean, lua.True
 	case d.skip("false"):

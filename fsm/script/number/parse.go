@@ -11,9 +11,17 @@ import (
 // Parse reads a number as Lua's tonumber does: decimal, hexadecimal, "inf" or "nan", with
 // blanks around it. As in C, a zero byte ends the text.
 func Parse(text string) (float64, bool) {
-	text, _, _ = strings.Cut(text, "\x00")
 	f, n := ParsePrefix(text)
-	return f, n > 0 && strings.Trim(text[n:], blanks) == ""
+	end := blanksEnd(text, n)
+	return f, n > 0 && (end == len(text) || text[end] == 0)
+}
+
+// blanksEnd returns the position of the first byte from at on that is not one of the blanks.
+func blanksEnd(text string, at int) int {
+	for at < len(text) && (text[at] == ' ' || '\t' <= text[at] && text[at] <= '\r') {
+		at++
+	}
+	return at
 }
 
 // ParseCopies is how often the functions of this file may copy their text. Each error of strconv has a copy.
@@ -24,7 +32,7 @@ const blanks = " \t\n\v\f\r"
 // ParsePrefix reads the longest number at the beginning of text, as strtod does. It returns the
 // number of bytes read, or 0 if there is no number. Blanks may precede the number.
 func ParsePrefix(text string) (f float64, length int) {
-	at := len(text) - len(strings.TrimLeft(text, blanks))
+	at := blanksEnd(text, 0)
 	negative := false
 	if at < len(text) && (text[at] == '-' || text[at] == '+') {
 		negative = text[at] == '-'
@@ -40,8 +48,27 @@ func ParsePrefix(text string) (f float64, length int) {
 	return f, at + n
 }
 
+// parseWhole reads the numbers that scripts have most often: a few digits, which a float64 stores exactly. For all
+// other texts the length is 0.
+func parseWhole(text string) (f float64, length int) {
+	const maxExactDigits = 15
+	n := int64(0)
+	for ; length < len(text) && isDigit(text[length]); length++ {
+		if length == maxExactDigits {
+			return 0, 0
+		}
+		n = 10*n + int64(text[length]-'0')
+	}
+	if length < len(text) && (text[length] == '.' || text[length]|0x20 == 'e' || text[length]|0x20 == 'x') {
+		return 0, 0
+	}
+	return float64(n), length
+}
+
 func parseUnsigned(text string) (f float64, length int) {
-	switch {
+	switch whole, digits := parseWhole(text); {
+	case digits > 0:
+		return whole, digits
 	case hasPrefixFold(text, "infinity"):
 		return math.Inf(1), len("infinity")
 	case hasPrefixFold(text, "inf"):

@@ -24,11 +24,24 @@ func TestParseRoundsLikeStrconv(t *testing.T) {
 		halfway.Add(halfway, big.NewFloat(math.Nextafter(low, math.Inf(1))))
 		halfway.Quo(halfway, big.NewFloat(2))
 		texts = append(texts, halfway.Text('e', rng.IntN(790)), fmt.Sprintf("%de%d", rng.Uint64(), rng.IntN(700)-370))
+		whole := fmt.Sprint(rng.Uint64() >> rng.IntN(64))
+		texts = append(texts, whole, "-"+whole, "00"+whole, whole+".5", whole+"E2")
 	}
 	for _, text := range texts {
 		want, _ := strconv.ParseFloat(text, 64)
 		if got, ok := Parse(text); !ok || math.Float64bits(got) != math.Float64bits(want) {
 			t.Errorf("seed %d: %s is %v, want %v", seed, text, got, want)
+		}
+	}
+}
+
+func TestWhatMaySurroundANumber(t *testing.T) {
+	for text, want := range map[string]bool{
+		"12": true, " \t\n\v\f\r12 \t\n\v\f\r": true, "12\x00x": true, "12 \x00x": true, "0xc": true, "0XC": true,
+		"": false, " ": false, "\x0012": false, "12x": false, "12e": false, "12 1": false, "\b12": false, "12\x0e": false,
+	} {
+		if got, ok := Parse(text); ok != want || ok && got != 12 {
+			t.Errorf("%q: got %v and %v, want %v", text, got, ok, want)
 		}
 	}
 }
