@@ -173,24 +173,30 @@ func (e *environment) commandArguments(c *lua.Call) (args [][]byte, errText stri
 		return nil, "Please specify at least one argument for this redis lib call"
 	}
 	clear(e.args) // a shorter command would keep the last ones
-	e.args, e.numbers = e.args[:0], e.numbers[:0]
-	for i := range c.Count() {
-		v := c.Arg(i + 1)
+	if c.Count() > cap(e.args) {
+		e.args = make([][]byte, c.Count())
+	}
+	args = e.args[:c.Count()]
+	e.args, e.numbers = args, e.numbers[:0]
+	instructions := 0
+	for i, v := range c.Args() {
 		if s, ok := v.AsString(); ok {
-			e.args = append(e.args, lend(s))
-			e.lua.Charge(len(s) / 16)
+			args[i] = lend(s)
+			instructions += len(s) / 16
 			continue
 		}
 		f, ok := v.AsNumber()
 		if !ok {
-			return nil, "Lua redis lib command arguments must be strings or integers"
+			args, errText = nil, "Lua redis lib command arguments must be strings or integers"
+			break
 		}
 		start := len(e.numbers)
 		e.numbers = e.appendArgument(e.numbers, f) // if numbers grows, earlier arguments keep the old memory
 		e.lua.Surcharge(len(e.numbers) - start)
-		e.args = append(e.args, e.numbers[start:len(e.numbers):len(e.numbers)])
+		args[i] = e.numbers[start:len(e.numbers):len(e.numbers)]
 	}
-	return e.args, ""
+	e.lua.Charge(instructions)
+	return args, errText
 }
 
 // appendArgument appends a number as an argument of a command.

@@ -140,8 +140,7 @@ func (e *environment) reply(name string, dst []byte, prepare func() (f lua.Value
 		e.run.reply = dst
 		_, err = e.lua.Call(e.convert, result)
 	}
-	var failure *lua.Error
-	if errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*lua.Error](err); ok {
 		err = e.lua.Protect(func() {
 			e.lua.Copied(failure.Source)
 			e.lua.Copied(plainErrorText(failure))

@@ -15,27 +15,38 @@ type replyReader struct {
 	rest []byte
 }
 
-// line returns the type of a reply and the rest of its first line.
-func (r *replyReader) line() (kind byte, text []byte) {
+// line returns the rest of the current line.
+func (r *replyReader) line() []byte {
 	end := bytes.IndexByte(r.rest, '\n')
-	kind, text = r.rest[0], r.rest[1:end-1]
+	text := r.rest[:end-1]
 	r.rest = r.rest[end+1:]
-	return kind, text
+	return text
+}
+
+// integer is line for a number. The server has written it, so it needs no check.
+func (r *replyReader) integer() (n int64) {
+	text, sign := r.rest, int64(1)
+	if text[0] == '-' {
+		text, sign = text[1:], -1
+	}
+	for ; text[0] != '\r'; text = text[1:] {
+		n = 10*n + int64(text[0]-'0')
+	}
+	r.rest = text[len("\r\n"):]
+	return sign * n
 }
 
 func (r *replyReader) value() lua.Value {
 	r.m.Charge(1)
-	kind, text := r.line()
+	kind := r.rest[0]
+	r.rest = r.rest[1:]
 	switch kind {
 	case ':':
-		n, _ := strconv.ParseInt(string(text), 10, 64)
-		return lua.Number(float64(n))
+		return lua.Number(float64(r.integer()))
 	case '$', '=', '*', '~', '%':
-		n, _ := strconv.Atoi(string(text))
-		if n < 0 {
-			return lua.False
-		}
-		return r.sized(kind, n)
+		return r.sized(kind, int(r.integer()))
+	}
+	switch text := r.line(); kind {
 	case '+':
 		return r.field("ok", r.m.NewString(text))
 	case '-':
@@ -58,6 +69,9 @@ func (r *replyReader) value() lua.Value {
 
 // sized reads a reply whose length is known.
 func (r *replyReader) sized(kind byte, n int) lua.Value {
+	if n < 0 {
+		return lua.False
+	}
 	switch kind {
 	case '$':
 		return r.m.NewString(r.bulk(n))

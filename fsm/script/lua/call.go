@@ -39,6 +39,9 @@ func (c *Call) Arg(i int) Value {
 	return c.co.stack[c.base+i-1]
 }
 
+// Args returns all arguments. They are valid until the function calls back or pushes a result.
+func (c *Call) Args() []Value { return c.co.stack[c.base : c.base+c.count] }
+
 // Push adds a result.
 func (c *Call) Push(v Value) {
 	if c.top == len(c.co.stack) {
