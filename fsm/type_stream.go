@@ -103,16 +103,14 @@ func (c *call) streamOf(items *keyspace.Items) *stream {
 	if items.Len() > 0 && items.Get([]byte{tagHead}, &r) {
 		s.last, s.deleted = readStreamID(r.Short), readStreamID(r.Short[16:])
 		s.added = binary.BigEndian.Uint64(r.Short[32:])
+		s.count()
 	}
-	s.count()
 	return s
 }
 
+// count finds the entries of a stream that has its head. That is the only item before them.
 func (s *stream) count() {
-	if s.items.Len() == 0 {
-		return
-	}
-	s.entriesAt = s.items.Rank([]byte{tagEntry})
+	s.entriesAt = 1
 	s.entries = s.items.Rank([]byte{tagGroup}) - s.entriesAt
 }
 
@@ -199,7 +197,7 @@ func (c *call) entry(r *keyspace.Record) { c.entryWith(r) }
 // entryWith is entry with numbers at the end.
 func (c *call) entryWith(r *keyspace.Record, numbers ...int64) {
 	c.array(2 + len(numbers))
-	c.bulk(readStreamID(r.Key[1:]).appendText(make([]byte, 0, maxIDTextBytes)))
+	c.id(readStreamID(r.Key[1:]))
 	if r.Long != nil {
 		c.allocate(r.Len())
 	}

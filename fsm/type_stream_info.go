@@ -85,7 +85,8 @@ func (c *call) pendingSummary(g *streamGroup) {
 	}
 }
 
-func (c *call) id(id streamID) { c.bulkString(id.String()) }
+func (c *call) id(id streamID) { c.bulk(id.appendText(make([]byte, 0, maxIDTextBytes))) }
+
 func (c *call) intOrNull(n int64, ok bool) {
 	if ok {
 		c.int(n)
