@@ -7,6 +7,8 @@ import (
 	"math/big"
 	"strconv"
 	"strings"
+
+	"redoubt/resp"
 )
 
 // INCRBYFLOAT uses the C type long double of x86-64: a mantissa of 64 bits and exponents up to
@@ -144,6 +146,9 @@ func looseDouble(b []byte) (f float64, inRange, ok bool) {
 // strtod also reports whether the number is in the range of a double. If not, the result is
 // infinite or 0.
 func strtod(text string) (f float64, inRange, ok bool) {
+	if n, isInteger := resp.ParseInt([]byte(text)); isInteger { // most scores are
+		return float64(n), true, true
+	}
 	mantissa, exponentMarks := strings.TrimLeft(text, "+-"), "eE"
 	isHex := strings.HasPrefix(mantissa, "0x") || strings.HasPrefix(mantissa, "0X")
 	if isHex {

@@ -3,8 +3,10 @@ package fsm
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -491,6 +493,21 @@ func TestSDiffOfSmallAndLargeSets(t *testing.T) {
 		}
 		if got := run("SMISMEMBER", "d", "a", "b", "c", "d", "e", "f", "g", "h", "i", "j"); got != "[:0 :1 :0 :1 :1 :1 :1 :1 :1 :0]" {
 			t.Errorf("others with %d more members: of a to j there are %s", extra, got)
+		}
+	}
+}
+
+func TestWholeScoresRoundLikeStrconv(t *testing.T) {
+	seed := rand.Uint64()
+	rng := rand.New(rand.NewPCG(seed, 0))
+	texts := []string{"0", "-0", "007", "9007199254740993", "-9223372036854775808", "9223372036854775808"}
+	for range 1000 {
+		texts = append(texts, fmt.Sprint(int64(rng.Uint64())>>rng.IntN(64)))
+	}
+	for _, text := range texts {
+		want, _ := strconv.ParseFloat(text, 64)
+		if got, ok := parseDouble([]byte(text)); !ok || math.Float64bits(got) != math.Float64bits(want) {
+			t.Errorf("seed %d: %s is %v, want %v", seed, text, got, want)
 		}
 	}
 }
