@@ -205,6 +205,10 @@ func (c *call) entryWith(r *keyspace.Record, numbers ...int64) {
 	fields := int(d.Uvarint())
 	c.count(1 + fields/4)
 	c.store.meter.expectReply(r.Len() + frameBytes*fields)
+	if r.Long != nil && !c.isFull() { // a buffer that grows field by field would be copied many times
+		const leastFrameBytes = len("$\r\n\r\n") // the entry has the length already
+		c.out = c.store.reserveReply(c.out, r.Len()+leastFrameBytes*fields)
+	}
 	c.array(fields)
 	for range fields {
 		c.bulk(d.Sized())
