@@ -170,8 +170,8 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 		}
 	}
 	if err != nil && !reads {
-		s.undoneScript = errText
-		s.changedKeys, s.guard.mayRefuse = nil, false // until the undo, no index and no verdict may see the half-done work
+		// Until the undo, no index may follow the half-done work, and no verdict may replace the error.
+		s.undoneScript, s.changedKeys, s.guard.mayRefuse = errText, nil, false
 	}
 	s.meter.reply(len(c.out) - start)
 }
