@@ -108,7 +108,10 @@ func NeedsValues(batch []Command) bool {
 // NoteEntry is NoteBatch for the commands or the effects of an entry. It ignores data of any other kind.
 func (s *Store) NoteEntry(entry []byte) {
 	if IsEffects(entry) {
-		s.eachOperations(entry[effectsHeaderLength:], s.space.NoteEffects)
+		s.eachOperations(entry[effectsHeaderLength:], func(operations []byte) bool {
+			s.space.NoteEffects(operations)
+			return true
+		})
 		return
 	}
 	r, c := &s.prefetchReader, Command{}

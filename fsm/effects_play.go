@@ -11,6 +11,7 @@ import (
 	"redoubt/fsm/access"
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
+	"redoubt/fsm/keyspace"
 	"redoubt/fsm/registry"
 )
 
@@ -63,7 +64,7 @@ func (s *Store) Play(index uint64, entry []byte, clients Clients) error {
 	s.index, s.committedUsers, s.longEntries = index, s.users, nil // they are from its own time as the leader
 	s.space.BeginEntry()
 	s.room.begin(false)
-	s.guard, s.isPlaying = guard{}, true
+	s.guard, s.isPlaying, s.player.hints = guard{}, true, nil
 	defer func() { s.isPlaying = false }()
 	s.prepareRoom(len(entry), false) // the state may get as much, and values cannot give way at any moment
 	defer s.endDryRuns()
@@ -75,6 +76,9 @@ type player struct {
 	meter   meter             // it has no limits, but asks for room and polls
 	between func(rest []byte) // Store.betweenOperations, bound once to save an allocation
 	rest    []byte            // the operations of the current record that are not played yet; nil: none is played
+
+	hints []*keyspace.Hint             // for the next operations, see hintOperation
+	queue func(operations []byte) bool // Store.queueOperations, bound once
 }
 
 var errPlayFailed = errors.New("the player has met a bug")
@@ -102,6 +106,7 @@ func (s *Store) betweenOperations(rest []byte) {
 	}
 	s.player.rest = rest
 	s.dryRunIfDue()
+	s.hintOperation(rest)
 }
 
 // Commit is Play for the oldest result of EndRound that was not committed yet. The state has its changes already.
@@ -129,7 +134,7 @@ type effectsReader struct {
 	timedCommands int    // how many numbers that has
 
 	// peek gets the operations on keys if the reader only looks for them, see effects_fetch.go.
-	peek func(operations []byte)
+	peek func(operations []byte) (goesOn bool)
 
 	answers []*OwnBatch
 	woken   []Woken
@@ -232,8 +237,8 @@ func (d *effectsReader) change(kind byte) {
 		number, operations := d.Byte(), d.Sized()
 		if number == keysSpace {
 			d.operations = operations
-			if d.peek != nil {
-				d.peek(operations)
+			if d.peek != nil && !d.peek(operations) {
+				d.Rest = nil
 			}
 		}
 		if !d.failIf(int(number) >= len(recorders{}), errEffectsNumber) && d.plays() {

@@ -410,7 +410,10 @@ func TestEffectsOfAScriptAreAboutAsLongAsItsResult(t *testing.T) {
 		batch := []Command{evalOf(script)}
 		effects, outcome := n.send(leaderBoot, entryOf(2, 2, batch...), batch)
 		operationBytes := 0
-		n.leader.eachOperations(effects[effectsHeaderLength:], func(operations []byte) { operationBytes += len(operations) })
+		n.leader.eachOperations(effects[effectsHeaderLength:], func(operations []byte) bool {
+			operationBytes += len(operations)
+			return true
+		})
 		if operationBytes > 1<<20 || strings.Contains(outcome, "ERR") {
 			t.Errorf("%s: %d bytes, %s", script, operationBytes, outcome)
 		}

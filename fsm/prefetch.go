@@ -33,6 +33,34 @@ func (s *Store) queueKey(c *Command) *keyspace.Hint {
 // useHint tells the keyspace where prefetchBlock has found the key of command i of the block.
 func (s *Store) useHint(i int) { s.space.UseHint(s.hints[i]) }
 
+// hintOperation is prefetchBlock and useHint for a node that plays effects. rest begins with the next operation.
+func (s *Store) hintOperation(rest []byte) {
+	p := &s.player
+	if len(p.hints) == 0 && s.NeedsPrefetch() {
+		p.hints = s.hints[:0]
+		if s.queueOperations(rest) {
+			s.eachOperations(s.effectsReader.Rest, p.queue)
+		}
+		s.prefetcher.Run()
+	}
+	if len(p.hints) > 0 {
+		s.space.UseHint(p.hints[0])
+		p.hints = p.hints[1:]
+	}
+}
+
+// queueOperations gives their keys to the prefetcher, as long as it has room.
+func (s *Store) queueOperations(operations []byte) (hasRoom bool) {
+	p := &s.player
+	for db, key := range s.space.KeysOfEffects(operations) {
+		p.hints = append(p.hints, s.prefetcher.Add(s.space, db, key))
+		if len(p.hints) == blockCommands {
+			return false
+		}
+	}
+	return true
+}
+
 // prefetched returns the positions of the keys of a command whose arguments are groups of a size, each with a key at
 // its beginning. It finds the keys together, like prefetchBlock.
 func (c *call) prefetched(groupSize int) iter.Seq[int] {

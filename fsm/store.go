@@ -63,6 +63,7 @@ type Store struct {
 	idleRound      *round     // its memory is reused
 	lastRoundBytes int
 	effectsReader  effectsReader
+	effectsPeeker  effectsReader // see eachOperations
 	player         player
 
 	// Memory that every entry reuses.
@@ -105,7 +106,7 @@ func (s *Store) init(c Config, st state, readScripts *keyspace.Space, room *room
 	s.room.awaitFree, s.room.asked, s.observer.room = c.AwaitFree, s.checkWrite, s.room
 	s.observer.accesses, s.readAccesses = &access.Table{}, s.observer.updatedAccesses
 	s.beforeLogged, s.countDiskWait = s.dryRunIfDue, s.endAfterManyWaits
-	s.player.between = s.betweenOperations
+	s.player.between, s.player.queue = s.betweenOperations, s.queueOperations
 	s.resetReaders()
 }
 

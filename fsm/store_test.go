@@ -447,6 +447,56 @@ func TestPrefetchChangesNoReply(t *testing.T) {
 	}
 }
 
+// The keys of one command and those of the effects are found together, although the first ones move the later ones.
+func TestPrefetchOfArgumentsAndEffectsChangesNoResult(t *testing.T) {
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	rng, s, want := rand.New(rand.NewPCG(seed, 0)), newest(Config{}), map[string]string{}
+	check := checkEffectsOf(t, s)
+	run := func(words ...string) []byte {
+		return check.apply(s.Index()+1, entryOf(1, 1, commandIn(0, words...))).Replies
+	}
+	run("SETRANGE", "ballast", fmt.Sprint(minPrefetchBytes), "x")
+	for range 100 {
+		write, read := []string{"MSET"}, []string{"MGET"}
+		for range 1 + rng.IntN(40) {
+			key, value := fmt.Sprint("key", rng.IntN(300)), strings.Repeat("v", rng.IntN(900))
+			write, want[key] = append(write, key, value), value
+			read = append(read, key)
+		}
+		run(write...)
+		replies := resp.AppendArray(nil, len(read)-1)
+		for _, key := range read[1:] {
+			replies = resp.AppendBulkString(replies, want[key])
+		}
+		if got := s.ReadBatch([]Command{commandIn(0, read...)}, 1, nil); !bytes.Equal(got, replies) {
+			t.Fatalf("%q replies %.300q", read, got)
+		}
+	}
+	if !check.followers[0].NeedsPrefetch() {
+		t.Error("the keyspace is too small for the test")
+	}
+}
+
+func TestPrefetchAcceptsDamagedEffects(t *testing.T) {
+	s := newest(Config{})
+	_, entries := someEffects(t)
+	for _, entry := range entries {
+		for i := effectsHeaderLength; i < len(entry); i++ {
+			damaged := slices.Clone(entry)
+			damaged[i] ^= 1 << (i % 8)
+			for _, records := range [][]byte{damaged[effectsHeaderLength:], entry[effectsHeaderLength:i]} {
+				s.player.hints = nil
+				s.eachOperations(records, s.queueOperations)
+				s.Prefetch()
+			}
+		}
+	}
+	if s.Hash() != newest(Config{}).Hash() {
+		t.Error("the state has changed")
+	}
+}
+
 func TestPrefetchAcceptsAnyEntry(t *testing.T) {
 	s := newest(Config{})
 	entry := entryOf(1, 1, commandIn(3, "SET", "key", "value"))

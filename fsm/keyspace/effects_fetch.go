@@ -1,6 +1,10 @@
 package keyspace
 
-import "redoubt/internal/wire"
+import (
+	"iter"
+
+	"redoubt/internal/wire"
+)
 
 // An operation that changes a cold value makes the player wait for the disk. This file finds such values in advance,
 // so that they are read side by side. No result depends on it, so it passes over damaged effects in silence.
@@ -10,6 +14,17 @@ func (s *Space) NoteEffects(effects []byte) {
 	for p := (player{space: s, Decoder: wire.Decoder{Rest: effects}}); len(p.Rest) > 0; {
 		if db, key, needsValue := p.skipOperation(); needsValue && !p.Failed {
 			s.NoteKey(db, key)
+		}
+	}
+}
+
+// KeysOfEffects returns the database and the key of each operation. The key is nil if it has none.
+func (s *Space) KeysOfEffects(effects []byte) iter.Seq2[int, []byte] {
+	return func(yield func(db int, key []byte) bool) {
+		for p := (player{space: s, Decoder: wire.Decoder{Rest: effects}}); len(p.Rest) > 0; {
+			if db, key, _ := p.skipOperation(); !yield(db, key) {
+				return
+			}
 		}
 	}
 }
@@ -44,7 +59,9 @@ func (p *player) skipOperation() (db int, key []byte, needsValue bool) {
 	case opRemove:
 		return db, p.Sized(), false
 	}
-	key = p.head().Key
+	key = p.Sized()
+	p.Bytes(fixedHeadBytes)
+	p.Uvarint()
 	switch op {
 	case opBytes:
 		p.Sized()

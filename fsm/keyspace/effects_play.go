@@ -105,21 +105,26 @@ func (p *player) operation() {
 	}
 }
 
-// head reads the head of a record.
-func (p *player) head() Record {
-	return Record{
-		Key: p.Sized(), Kind: Kind(p.Byte()), Encoding: Encoding(p.Byte()), Version: p.uint64(),
-		ExpireAt: int64(p.upTo(math.MaxInt64)),
+// fixedHeadBytes are kind, encoding and version in the head of a record.
+const fixedHeadBytes = 1 + 1 + 8
+
+// head reads the head of a record into r.
+func (p *player) head(r *Record) {
+	r.Key = p.Sized()
+	if b := p.Bytes(fixedHeadBytes); b != nil {
+		r.Kind, r.Encoding, r.Version = Kind(b[0]), Encoding(b[1]), binary.LittleEndian.Uint64(b[2:])
 	}
+	r.ExpireAt = int64(p.upTo(math.MaxInt64))
 }
 
 // put executes an operation that stores a key.
 func (p *player) put(op operation, db int) {
-	s, head := p.space, p.head()
+	s, head := p.space, Record{}
+	p.head(&head)
 	if !p.require(isValidType(head.Kind, head.Encoding, head.Version != 0), errValueForm) {
 		return
 	}
-	place, r := s.Place(head.Key), head
+	place, r := s.PlaceIn(db, head.Key), head
 	switch op {
 	case opBytes:
 		r.Short = p.Sized()

@@ -84,10 +84,8 @@ func (s *Space) Get(db int, place Place, key []byte, r *Record) bool {
 }
 
 func (s *Space) findAt(d *disk, db int, place Place, key []byte, r *Record) bool {
-	to, l, found := s.databases[db].search(nil, uint32(place), key)
-	s.keyRoute.record = noRecord
+	to, l, found := s.search(db, place, key)
 	if found {
-		s.keyRoute = to
 		d.decode(l, to.record, r)
 	}
 	return found
@@ -150,26 +148,27 @@ func (s *Space) PlaceIn(db int, key []byte) Place {
 	return s.Place(key)
 }
 
-// hinted returns the leaf of a key if the hint leads to that key, and otherwise nil.
+// hinted returns the leaf of a key if the hint leads to that key, and otherwise nil. It begins the use of a new key.
 func (s *Space) hinted(db int, key []byte) *leaf {
-	if s.hint == nil {
-		return nil
+	if s.hint != nil {
+		if l := s.databases[db].follow(s.hint.route, key); l != nil {
+			s.keyRoute = s.hint.route
+			return l
+		}
 	}
-	l := s.databases[db].follow(s.hint.route, key)
-	if l != nil {
-		s.keyRoute = s.hint.route
-	}
-	return l
+	s.keyRoute.record = noRecord
+	return nil
 }
 
 // search is tree.search, but tries the route of the last key first.
-func (s *Space) search(db int, place Place, key []byte) (_ route, _ *leaf, found bool) {
+func (s *Space) search(db int, place Place, key []byte) (to route, l *leaf, found bool) {
 	t := &s.databases[db]
 	if l := t.follow(s.keyRoute, key); l != nil {
 		return s.keyRoute, l, true
 	}
-	s.keyRoute.record = noRecord
-	return t.search(nil, uint32(place), key)
+	to, l, found = t.search(nil, uint32(place), key)
+	s.keyRoute = to
+	return to, l, found
 }
 
 // Put adds a record or replaces the one with the same key. It copies Key and Short, which may

@@ -264,7 +264,7 @@ func (w *writer) putLeaf(c *child, place uint32, r *Record) (right *child) {
 		}
 		dropsLarge := holdsLarge(old) && !r.isLarge()
 		oldExpiry = w.subtract(c, old, at)
-		if w.overwrite(c, i, at, r, size) {
+		if w.overwrite(c, i, old, at, r, size) {
 			w.add(c, i, oldExpiry)
 			w.hasCompacted = (size < at.size || dropsLarge) && !w.isSpill && c.compact(w.g, 0)
 			return nil
@@ -294,14 +294,15 @@ func (w *writer) putLeaf(c *child, place uint32, r *Record) (right *child) {
 	return right
 }
 
-// overwrite replaces record i where it is, if r fits there. size is that of r.
-func (w *writer) overwrite(c *child, i int, at layout, r *Record, size int) (fits bool) {
+// overwrite replaces record i, which is old, where it is, if r fits there. size is that of r.
+func (w *writer) overwrite(c *child, i int, old []byte, at layout, r *Record, size int) (fits bool) {
 	switch isFrozen := w.g.frozen(c.made); {
-	case r.fitsOver(c.page.record(i), at, size):
+	case r.fitsOver(old, at, size):
 		if isFrozen {
 			c.resize(w.g, 0)
+			old = c.page.record(i)
 		}
-		c.leaf.overwrite(c.page.record(i), at, r, size)
+		c.leaf.overwrite(old, at, r, size)
 	case !isFrozen && c.page.mayWiden(i, r):
 		c.page.widen(i, r)
 	default:

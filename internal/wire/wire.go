@@ -31,7 +31,14 @@ func (d *Decoder) Bytes(n uint64) []byte {
 }
 
 // Sized reads what AppendSized has written.
-func (d *Decoder) Sized() []byte { return d.Bytes(d.Uvarint()) }
+func (d *Decoder) Sized() []byte {
+	if b := d.Rest; len(b) > 0 && b[0] < 0x80 && int(b[0]) < len(b) { // most fields are short
+		end := 1 + int(b[0])
+		d.Rest = b[end:]
+		return b[1:end:end]
+	}
+	return d.Bytes(d.Uvarint())
+}
 
 // Byte reads one byte.
 func (d *Decoder) Byte() byte {
