@@ -206,8 +206,10 @@ func (it *Items) unindex(from, to int) {
 		it.members = nil
 		return
 	}
+	const passShare = 8 // a search at a random place takes about as long as a pass over so many members
+	isMany := n >= maxSavedAtOnce && n >= it.Len()/passShare
 	it.between(it.space.disk, from, to, func(r *Record) bool {
-		if it.members.totals.cold > 0 && it.outnumberLeaves(to-from) {
+		if isMany || it.members.totals.cold > 0 && it.outnumberLeaves(to-from) {
 			return false
 		}
 		_, member := ScoreOf(r)
