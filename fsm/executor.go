@@ -484,7 +484,7 @@ func watch(c *call) {
 	c.ok()
 }
 
-// savepoint is the state before a logged command or a script. Waiters are not saved: they are added
+// savepoint is the state before a write. Waiters are not saved: they are added
 // and removed only when a command has ended.
 type savepoint struct {
 	state

@@ -237,7 +237,7 @@ func (it *Items) putIn(t *tree, r *Record) {
 	to, place, found := it.locate(t, r.Key, &old)
 	it.saveItem(t, place, r.Key, &old)
 	g := it.generations()
-	t.putAt(g, to, found, place, canonical(g, r))
+	t.putAt(g, to, found, place, new(canonical(g, r)))
 	it.space.itemRoute.record = noRecord
 }
 

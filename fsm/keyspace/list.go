@@ -28,7 +28,7 @@ func (it *Items) insertAt(position int, r *Record) {
 	it.saveBetween(removeElement, position, position)
 	before, after := it.neighbours(position, position)
 	g := it.generations()
-	it.insert(g, position, canonical(g, r))
+	it.insert(g, position, new(canonical(g, r)))
 	it.order += it.linksBetween(before, position, position+1, after) - link(before, after)
 }
 
@@ -47,7 +47,7 @@ func (it *Items) Replace(position int, r *Record) {
 	before, after := it.neighbours(position, position+1)
 	it.order -= it.linksBetween(before, position, position+1, after)
 	g := it.generations()
-	it.replace(g, position, canonical(g, r))
+	it.replace(g, position, new(canonical(g, r)))
 	it.order += it.linksBetween(before, position, position+1, after)
 }
 

@@ -77,7 +77,7 @@ func (it *Items) putOrdered(r *Record) {
 	}
 	it.saveBetween(replaceElement, position, position+1)
 	g := it.generations()
-	it.replace(g, position, canonical(g, r))
+	it.replace(g, position, new(canonical(g, r)))
 }
 
 // position returns where the item with a key is, or where it must be added.

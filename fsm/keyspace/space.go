@@ -195,7 +195,10 @@ func (s *Space) Put(db int, place Place, r *Record) {
 		old = l.page.record(to.record)
 	}
 	s.saveKey(db, place, r.Key, l, old, r)
-	before, stored := s.databases[db].totals.digest, s.toStore(r)
+	before, stored := s.databases[db].totals.digest, r
+	if r.isLarge() || len(r.Short) > maxInline || s.disk.isFull { // any other record is stored as it is
+		stored = new(s.toStore(r))
+	}
 	if s.recorder != nil {
 		s.recordPut(db, given, stored, l, old)
 	}
@@ -226,26 +229,28 @@ func (s *Space) shrunk(r *Record) *Record {
 
 // canonical returns r in a form that depends only on its content, not on its history: values
 // that fit are stored in the page.
-func canonical(g *generations, r *Record) *Record {
+func canonical(g *generations, r *Record) (c Record) {
+	c = *r
 	longKey := len(r.Key) > maxInline
 	if !r.HasBytes() {
 		if r.Items != nil && !longKey {
 			if small, ok := r.Items.packed(g.disk); ok {
-				return r.with(small, nil)
+				c.Short, c.Items = small, nil
 			}
 		}
-		return r
+		return c
 	}
 	if r.Long.isBorrowed() {
 		r.Long.writableBlock(g, 0)
 	}
 	switch inline := r.Len() <= maxInline && !longKey; {
 	case inline == (r.Long == nil):
-		return r
 	case inline:
-		return r.with(r.Bytes(), nil)
+		c.Short, c.Long = r.Bytes(), nil
+	default:
+		c.Short, c.Long = nil, newBlob(g, r.Kind, r.Short)
 	}
-	return r.with(nil, newBlob(g, r.Kind, r.Short))
+	return c
 }
 
 // with returns a copy of r with another value.

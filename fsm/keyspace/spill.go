@@ -282,7 +282,7 @@ const maxStubbedBytes = 2 << 20
 
 // toStore returns the form in which Put stores r. While the pages are full, a new string gets a stub at once. In its
 // page it would make that grow and shrink again, which takes three times as long as the rest of a SET.
-func (s *Space) toStore(r *Record) *Record {
+func (s *Space) toStore(r *Record) Record {
 	d, minBytes := s.disk, minColdBytes
 	if d.spillsShort {
 		minBytes = minShortBytes
@@ -296,7 +296,7 @@ func (s *Space) toStore(r *Record) *Record {
 		}
 		(&spiller{space: s}).giveStub(&stubbed, stubbed.totals())
 		if stubbed.isStub {
-			return &stubbed
+			return stubbed
 		}
 	}
 	return canonical(&s.generations, r)

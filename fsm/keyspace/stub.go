@@ -147,9 +147,9 @@ func (it *Items) inMemory(s *Space) *Items {
 		g, place := &s.generations, l.page.place(at)
 		if it.hasPlaces() {
 			to, _, _ := c.search(s.disk, place, r.Key)
-			c.putAt(g, to, false, place, canonical(g, &r))
+			c.putAt(g, to, false, place, new(canonical(g, &r)))
 		} else {
-			c.insert(g, i, canonical(g, &r))
+			c.insert(g, i, new(canonical(g, &r)))
 		}
 	}
 	return c
