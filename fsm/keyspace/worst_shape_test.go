@@ -78,6 +78,9 @@ func (w worstShape) record(s *Space) (r Record) {
 			h.changeItem(it, i, false)
 		}
 	}
+	if it.isDense { // a collection that was larger stays a tree
+		it.becomeTree()
+	}
 	w.reshape(&it.tree, it.generations())
 	if it.members != nil {
 		w.reshape(it.members, it.generations())
