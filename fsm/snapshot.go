@@ -75,6 +75,9 @@ func (s *Store) SwapDirtySet(goesOn bool) *DirtySet { return s.space.SwapDirtySe
 // HasDirtySet reports whether SwapDirtySet would return one.
 func (s *Store) HasDirtySet() bool { return s.space.HasDirtySet() }
 
+// IsDirtySetFilling reports whether that set will soon be too large to be kept.
+func (s *Store) IsDirtySetFilling() bool { return s.space.IsDirtySetFilling() }
+
 // Delta is ThinSnapshot with only the changed keys. The other parts of the state are complete.
 func (s *Store) Delta(dirty *DirtySet) *Snapshot {
 	n := s.Snapshot()

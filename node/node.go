@@ -262,7 +262,7 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 		MaxElectionTimeout: c.MaxElectionTimeout, CommandTimeout: c.CommandTimeout,
 		LocalReads: c.Reads == "local", LeaseClock: clock,
 
-		SnapshotBytes: int(c.SnapshotBytes), SnapshotInterval: c.SnapshotInterval,
+		SnapshotBytes: int(c.SnapshotBytes), StretchesLog: c.StretchesLog, SnapshotInterval: c.SnapshotInterval,
 		MinFreeBytes: uint64(c.MinFreeBytes), NoSync: !c.Fsync, NoBallast: n.noBallast, Reserve: n.reserve,
 		Store:          fsm.Config{Databases: c.Databases, RedisVersion: n.server.RedisVersion},
 		Heap:           n.heap,

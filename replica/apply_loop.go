@@ -46,6 +46,7 @@ type applyLoop struct {
 	restrictsClients atomic.Bool // a client without a password may not do everything
 	isPaused         atomic.Bool
 	roundBegan       atomic.Int64  // in microseconds since began; 0: no round runs
+	busyNs           atomic.Int64  // the time of all rounds that have ended
 	viewsHeldSince   atomic.Int64  // since when reads of pipelines have held views; 0: they hold none
 	progress         atomic.Uint64 // grows while the applier works within an entry
 	installed        atomic.Uint64 // newest entry of the last snapshot that the leader has sent
@@ -252,7 +253,9 @@ func (l *applyLoop) applyRound() {
 	}
 	l.notePause()
 	l.fanout.reached(l.applier.Index())
-	l.metrics.Raft.ApplySeconds.Observe(time.Since(began).Seconds())
+	took := time.Since(began)
+	l.busyNs.Add(int64(took))
+	l.metrics.Raft.ApplySeconds.Observe(took.Seconds())
 }
 
 // isInLongRound may be called by any goroutine.

@@ -55,6 +55,7 @@ type Config struct {
 
 	CommandTimeout   time.Duration // each batch gets an answer within this time
 	SnapshotBytes    int           // log bytes that make a snapshot due, if they are more than the newest one
+	StretchesLog     bool          // optional: the log may grow further while it takes little time and room
 	SnapshotInterval time.Duration // optional: the maximum age of the newest snapshot
 	MinFreeBytes     uint64        // optional: with less free space, writes are refused
 	NoSync           bool          // do not sync the log: confirmed writes may be lost
@@ -301,6 +302,7 @@ func (n *Node) newMachine(rec *wal.Recovered, store *fsm.Store) (*machine.Machin
 		Databases:      c.Store.Databases,
 		HighestLevel:   cmp.Or(c.Store.HighestLevel, fsm.HighestLevel),
 		SnapshotBytes:  c.SnapshotBytes,
+		StretchesLog:   c.StretchesLog,
 		SnapshotAgeMs:  c.SnapshotInterval.Milliseconds(),
 		SampleEveryMs:  machine.SampleEveryMs,
 		Tick:           machine.Micros(c.Tick.Microseconds()),

@@ -195,6 +195,7 @@ func (r *raftLoop) refresh() {
 	r.machine.HearsChanges = r.config.Listener != nil && r.config.Listener.HearsChanges()
 	r.machine.KeepsChanges = r.apply.fanout.feed.Load() != nil
 	r.machine.ApplierProgress = r.apply.progress.Load()
+	r.machine.ApplierBusyMs = time.Duration(r.apply.busyNs.Load()).Milliseconds()
 	if !r.config.NoSync {
 		r.machine.DurableFrames = r.wal.Stats().LastSeq
 	}

@@ -37,6 +37,21 @@ func (s *Space) SwapDirtySet(goesOn bool) *DirtySet {
 // HasDirtySet reports whether SwapDirtySet would return one.
 func (s *Space) HasDirtySet() bool { return s.dirty != nil }
 
+// IsDirtySetFilling reports whether the set has three quarters of its limit. The rest is for the changes until a delta
+// begins.
+func (s *Space) IsDirtySetFilling() bool {
+	d := s.dirty
+	return d != nil && d.count > d.nextCheck/4*3 && d.count > s.maxDirtyPlaces()/4*3
+}
+
+func (s *Space) maxDirtyPlaces() int {
+	places := minDirtyPlaces
+	for db := range s.databases {
+		places += s.Len(db) / dirtyShare
+	}
+	return places
+}
+
 func (s *Space) markDirty(db int, place Place) {
 	d := s.dirty
 	if d == nil {
@@ -53,10 +68,7 @@ func (s *Space) markDirty(db int, place Place) {
 	if d.count <= d.nextCheck {
 		return
 	}
-	d.nextCheck = minDirtyPlaces
-	for db := range s.databases {
-		d.nextCheck += s.Len(db) / dirtyShare
-	}
+	d.nextCheck = s.maxDirtyPlaces()
 	if d.count > d.nextCheck {
 		s.dirty = nil
 	}

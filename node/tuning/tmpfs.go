@@ -13,8 +13,6 @@ import (
 // The files on tmpfs count as memory of the container, and the kernel kills a node that writes too many. So the
 // process and the files share that memory.
 const (
-	tmpfsMagic = 0x01021994
-
 	processFifths  = 2
 	copiesOfData   = 4        // two snapshots, the one that is being written, and the log
 	otherFileBytes = 32 << 20 // the ballast, and two segments of the log
@@ -24,7 +22,7 @@ const (
 // memoryWithFiles returns the memory of a container that also holds the data directory, or 0.
 func memoryWithFiles(c *config.Settings) int64 {
 	volume, ok := c.StatVolume()
-	if !ok || volume.Type != tmpfsMagic {
+	if !ok || volume.Type != config.TmpfsMagic {
 		return 0
 	}
 	limit, _ := memlimit.FromCgroup() // 0 after an error

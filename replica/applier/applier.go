@@ -149,6 +149,7 @@ type Applied struct {
 	EvictsForDisks   bool
 	HoldsViews       bool
 	HasDirtySet      bool
+	IsSetFilling     bool // the set of changed keys, see fsm.Store.IsDirtySetFilling
 	WorkSteps        int64
 	MaxMemoryOfNodes int64
 	Checkpoints      Checkpoints
@@ -482,7 +483,7 @@ func (a *Applier) state() Applied {
 		WaitingNodes:     a.store.WaitingNodes(nil),
 		Unanswered:       a.unanswered,
 	}
-	st.IsExpiryPaused = a.store.IsFieldExpiryPaused()
+	st.IsExpiryPaused, st.IsSetFilling = a.store.IsFieldExpiryPaused(), a.store.IsDirtySetFilling()
 	return st
 }
 

@@ -8,6 +8,9 @@ import "redoubt/raft"
 const (
 	// deltasPerSnapshot is how much more often than a full snapshot a delta is due.
 	deltasPerSnapshot = 8
+	// earlyDeltaFraction of its log must precede any delta, because few changes fill the set of a state with few keys.
+	// So MaxDeltas of them take as much log as a full snapshot.
+	earlyDeltaFraction = MaxDeltas / deltasPerSnapshot
 	// MaxDeltas bounds the files that a load reads at once. A stop may add as many again.
 	MaxDeltas = 32
 )
@@ -20,10 +23,11 @@ type Deltas struct {
 }
 
 type deltaState struct {
-	deltas      Deltas
-	fullIndex   uint64 // of the newest full snapshot
-	hasDirtySet bool   // the store tracks the changes for a delta
-	isAnyWanted bool
+	deltas       Deltas
+	fullIndex    uint64 // of the newest full snapshot
+	hasDirtySet  bool   // the store tracks the changes for a delta
+	isSetFilling bool   // it will soon drop them, because they are too many
+	isAnyWanted  bool
 	// Of the newest attempt.
 	isDelta      bool
 	coveredBytes int
@@ -57,6 +61,14 @@ func (m *Machine) canWriteDelta() bool {
 func (m *Machine) deltaDueBytes() int {
 	nextBytes := min(m.snapshot.deltas.NewestBytes, m.SnapshotFileBytes)
 	return max(m.dueBytes()/deltasPerSnapshot, m.dueBytesAfter(nextBytes)/2, int(nextBytes), m.limits.SnapshotBytes)
+}
+
+// isDeltaDue is true earlier if the set of changed keys is about to be lost, because the log would then grow until the
+// next full snapshot.
+func (m *Machine) isDeltaDue() bool {
+	s, dueBytes := &m.snapshot, m.deltaDueBytes()
+	isLastChance := s.isSetFilling && s.replayBytes() > dueBytes/earlyDeltaFraction
+	return isLastChance && !m.isLogCheap(m.dueBytes()) || m.hasOutgrown(dueBytes)
 }
 
 // hasEnoughDeltas reports whether one more would make them larger than their base, or too many.

@@ -236,3 +236,56 @@ func TestWritesAreThrottledForAMemberThatGainsTooSlowly(t *testing.T) {
 		}
 	}
 }
+
+// Each key is written once, so the set of changed keys grows as fast as it can. By the size of the log alone, a delta
+// would be due after a quarter of the keys.
+func TestADeltaComesBeforeTheSetOfChangedKeysIsLost(t *testing.T) {
+	const keys = 4000
+	for name, test := range map[string]struct {
+		valueBytes int
+		stretches  bool
+		msPerWrite int64
+		want       string
+	}{
+		"short values":                       {100, false, 0, "dddd"},
+		"long values":                        {3000, false, 0, "dddd"},
+		"the whole log would be slow":        {100, true, 10, "dddd"},
+		"the whole log would be long":        {3000, true, 0, "dddd"},
+		"the whole log would still be cheap": {100, true, 1, ""},
+	} {
+		n, value := newLarge(t), strings.Repeat("v", test.valueBytes)
+		overwrite := func(keys int) {
+			for first := 0; first < keys; first += 10 {
+				command := "MSET"
+				for key := first; key < first+10; key++ {
+					command += " " + strconv.Itoa(key) + " " + value
+				}
+				n.ApplierBusyMs += test.msPerWrite
+				n.want(command, "+OK\r\n")
+			}
+		}
+		overwrite(keys)
+		n.limits.SnapshotBytes, n.limits.StretchesLog = 110_000, test.stretches
+		n.SnapshotFileBytes = int64(2 * keys * test.valueBytes)
+		n.RequestSnapshot()
+		n.rest()
+		n.Disk(DiskReport{FreeBytes: 1 << 30})
+		n.written = ""
+		overwrite(keys / 2)
+		if n.written != test.want {
+			t.Errorf("%s: got %q, want %q", name, n.written, test.want)
+		}
+	}
+}
+
+// A state may be large although it has few keys. Each 32 deltas would cost a full snapshot of it.
+func TestAFewChangesOfFewKeysMakeNoDeltaDue(t *testing.T) {
+	n := newLarge(t)
+	n.SnapshotFileBytes = 80_000_000
+	for i := range 1000 {
+		n.want("SET "+strconv.Itoa(i%100)+" v", "+OK\r\n")
+	}
+	if n.written != "F" {
+		t.Error(n.written)
+	}
+}

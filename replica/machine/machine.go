@@ -42,8 +42,9 @@ type Limits struct {
 	HighestLevel uint64 // highest command level of this version
 	LocalReads   bool   // reads use the local state unless they ask for more
 	TimeoutMs    int64  // a batch gets an answer within this time, unless the applier already has it
-	// SnapshotBytes: growth of the log after which a snapshot is due, if it is also more than half of the newest one.
+	// SnapshotBytes: growth of the log after which a snapshot is due, if it is also more than the newest one.
 	SnapshotBytes int
+	StretchesLog  bool  // a log that takes little time and room may grow further, see isLogCheap
 	SampleEveryMs int64 // time between two reads that check readiness; 0 = a node with a leader has caught up
 	SnapshotAgeMs int64 // age of the newest snapshot after which the next is due; 0 = no limit
 
@@ -76,6 +77,7 @@ type Machine struct {
 	HearsChanges      bool   // clients wait for changes outside the state, such as in XREAD
 	KeepsChanges      bool   // the node has a feed of changes
 	ApplierProgress   uint64 // grows while the applier works within an entry
+	ApplierBusyMs     int64  // the time of all its rounds
 
 	stale     staleCheck
 	admission admission
@@ -488,7 +490,7 @@ func (m *Machine) AppliedTo(a applier.Applied) {
 	m.continueExpiry(&a)
 	m.memory.applied(&a)
 	m.disk.coldBytes, m.disk.keptBytes = a.ColdBytes, a.KeptBytes
-	m.snapshot.steps, m.snapshot.hasDirtySet = a.WorkSteps, a.HasDirtySet
+	m.snapshot.steps, m.snapshot.hasDirtySet, m.snapshot.isSetFilling = a.WorkSteps, a.HasDirtySet, a.IsSetFilling
 	m.snapshot.stepsBefore = min(m.snapshot.stepsBefore, a.WorkSteps) // a loaded state begins at 0
 	m.eviction.isDue, m.eviction.unmergedBytes = a.NeedsVictims, 0
 	m.askForVictims()

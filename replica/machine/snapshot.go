@@ -21,6 +21,7 @@ type snapshotState struct {
 	failed             bool  // the newest attempt failed
 	bytesSince         int   // of the entries applied since the last snapshot began
 	steps, stepsBefore int64 // Applied.WorkSteps now, and at that time
+	busyMsBefore       int64 // Machine.ApplierBusyMs at that time
 	writes             int   // applied entries with writes that no snapshot has
 	covered            int   // how many of them the running snapshot has
 	deltaState
@@ -50,6 +51,32 @@ func (s *snapshotState) replayBytes() int {
 	return max(s.bytesSince, bytesPerStep*int(s.steps-s.stepsBefore))
 }
 
+// A snapshot shortens the next start, and frees room. With Limits.StretchesLog it waits while neither is worth much.
+const (
+	quickReplayMs = 2000
+	// maxStretch × Limits.SnapshotBytes bounds what a start reads from a slow disk. No running node measures that.
+	maxStretch = 8
+	// stretchFraction of the room may be taken for this. Other programs may count on the same room.
+	stretchFraction = 16
+)
+
+// isLogCheap reports whether the log after the newest snapshot would take little time and room if it grew to so many
+// bytes. A replay repeats only a part of what the applier has done since that snapshot, so it takes no longer.
+func (m *Machine) isLogCheap(bytes int) bool {
+	if !m.limits.StretchesLog || !m.disk.isMeasured || bytes > maxStretch*m.limits.SnapshotBytes {
+		return false
+	}
+	s, a := &m.snapshot, m.DiskAccount()
+	replayMs := (m.ApplierBusyMs - s.busyMsBefore) * int64(bytes) / int64(s.replayBytes())
+	return replayMs < quickReplayMs && int64(bytes) < a.RoomBytes()/stretchFraction
+}
+
+// hasOutgrown reports whether the log is longer than dueBytes, and no longer cheap.
+func (m *Machine) hasOutgrown(dueBytes int) bool {
+	bytes := m.snapshot.replayBytes()
+	return bytes > dueBytes && !m.isLogCheap(bytes)
+}
+
 // RequestSnapshot makes a full snapshot due.
 func (m *Machine) RequestSnapshot() { m.snapshot.wanted = true }
 
@@ -70,9 +97,9 @@ func (m *Machine) snapshotIfDue() {
 	case m.handed == s.meta.Index:
 	case s.isAnyWanted, m.hasManyConfigs():
 		m.beginSnapshot(m.canWriteDelta())
-	case s.replayBytes() > m.deltaDueBytes() && len(s.receiving) == 0 && m.canWriteDelta():
+	case m.isDeltaDue() && len(s.receiving) == 0 && m.canWriteDelta():
 		m.beginSnapshot(!m.hasEnoughDeltas())
-	case s.replayBytes() > m.dueBytes():
+	case m.hasOutgrown(m.dueBytes()):
 		m.beginSnapshot(false)
 	}
 }
@@ -81,6 +108,7 @@ func (m *Machine) beginSnapshot(isDelta bool) {
 	s := &m.snapshot
 	s.running, s.isDelta, s.wanted, s.isAnyWanted = true, isDelta, false, false
 	s.coveredBytes, s.bytesSince, s.stepsBefore, s.covered = s.bytesSince, 0, s.steps, s.writes
+	s.busyMsBefore, s.isSetFilling = m.ApplierBusyMs, false
 	if !isDelta {
 		m.beginCycle()
 		m.memory.peakNeededBytes = m.memory.neededBytes

@@ -273,3 +273,37 @@ func TestAnEndedViewKeepsNoKeysWhileItsItemWaits(t *testing.T) {
 	}
 	runtime.KeepAlive([]any{n, item})
 }
+
+// Each write adds 10,000 bytes to the log. By its size alone, a snapshot is due after the fifth one.
+func TestASnapshotWaitsWhileTheLogTakesLittleTimeAndRoom(t *testing.T) {
+	const roomy = 1 << 30
+	for name, test := range map[string]struct {
+		stretches             bool
+		msPerWrite, freeBytes int64
+		wantWrites            int
+	}{
+		"the operator has set the size": {false, 1, roomy, 5},
+		"the disk is not measured":      {true, 1, 0, 5},
+		"slow writes":                   {true, 1000, roomy, 5},
+		"a replay would take 2 s":       {true, 100, roomy, 20},
+		"quick writes":                  {true, 1, roomy, 40},
+		"a sixteenth of the room":       {true, 1, 1_900_000, 11},
+		"a small disk":                  {true, 1, 500_000, 5},
+	} {
+		n := newLarge(t)
+		n.limits.SnapshotBytes, n.limits.StretchesLog, n.SnapshotFileBytes = 50_000, test.stretches, 10_000
+		for _, want := range []string{"FF", "FFF"} { // each snapshot begins the count again
+			if test.freeBytes > 0 {
+				n.Disk(DiskReport{FreeBytes: test.freeBytes, WriteSeq: n.persisted})
+			}
+			writes := 0
+			for ; n.written != want && writes < 100; writes++ {
+				n.ApplierBusyMs += test.msPerWrite
+				n.write(1)
+			}
+			if writes != test.wantWrites {
+				t.Errorf("%s: %s after %d writes, want %d", name, want, writes, test.wantWrites)
+			}
+		}
+	}
+}

@@ -15,8 +15,8 @@ const minFreeFraction = 10
 // dataFraction: by default, the data may take a third of the volume. Its files take up to twice as much.
 const dataFraction = 3
 
-// FitVolume derives the default of maxmemory, and lowers that of min-free-bytes on a small volume. If the size is
-// unknown, the defaults stay, and opening the directory will report the error.
+// FitVolume derives the defaults of maxmemory and snapshot-bytes, and lowers that of min-free-bytes on a small volume.
+// If the size is unknown, the defaults stay, and opening the directory will report the error.
 func (s *Settings) FitVolume() {
 	volume, ok := s.StatVolume()
 	if !ok {
@@ -24,6 +24,7 @@ func (s *Settings) FitVolume() {
 	}
 	volumeBytes := int64(volume.TotalBytes)
 	s.VolumeBytes = volumeBytes
+	s.StretchesLog = !s.Given("snapshot-bytes") && volume.Type != TmpfsMagic // there the log takes memory
 	if fitting := volumeBytes / minFreeFraction; fitting < s.MinFreeBytes && !s.Given("min-free-bytes") {
 		s.MinFreeBytes, s.origins["min-free-bytes"] = fitting, originDerived
 	}
@@ -43,8 +44,9 @@ func (s *Settings) StatVolume() (_ wal.Volume, ok bool) {
 
 // The types of file systems in statfs(2) of Linux.
 const (
-	ext4Magic = 0xef53
-	xfsMagic  = 0x58465342
+	ext4Magic  = 0xef53
+	xfsMagic   = 0x58465342
+	TmpfsMagic = 0x01021994
 )
 
 // CanReserveSpace reports whether a wal.Reserve works on the volume. ZFS only pretends to allocate blocks, snapshots

@@ -523,3 +523,16 @@ func inWorkingDir(t *testing.T, name string) string {
 	}
 	return filepath.Join(dir, name)
 }
+
+func TestOnlyTheDefaultOfSnapshotBytesIsStretched(t *testing.T) {
+	dir := t.TempDir()
+	byDefault, given := load(t, "--data-dir", dir), load(t, "--data-dir", dir, "--snapshot-bytes", "64mb")
+	if volume, ok := given.StatVolume(); !ok || volume.Type == TmpfsMagic {
+		t.Skip("the log would take memory here")
+	}
+	byDefault.FitVolume()
+	given.FitVolume()
+	if !byDefault.StretchesLog || given.StretchesLog {
+		t.Errorf("stretched by default: %v; with the setting: %v", byDefault.StretchesLog, given.StretchesLog)
+	}
+}

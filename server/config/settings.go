@@ -70,7 +70,7 @@ type Settings struct {
 	MaxMemoryBytes   int64         `name:"maxmemory" group:"Storage" placeholder:"BYTES" default:"0" shown:"a third of the volume, or less if others fill it" live:"" help:"Limit for the data on this node, in memory and on the disk together; 0 = no limit and no eviction, but writes are refused when the keys fill the memory. The lowest value of all members is the limit of the cluster, until CONFIG SET sets another one for the cluster. Above the limit, writes that may need memory are refused, or keys are evicted: see docs/operations/MEMORY.md."`
 	Databases        int           `name:"databases" placeholder:"N" min:"1" max:"1024" default:"16" help:"Number of databases for SELECT. It must be the same on every node, and it can never change."`
 	ProcessBytes     int64         `name:"max-process-memory" placeholder:"BYTES" default:"0" shown:"that of the container or machine" help:"Use no more memory than this. Values that do not fit stay on the disk: see docs/operations/MEMORY.md."`
-	SnapshotBytes    int64         `name:"snapshot-bytes" placeholder:"BYTES" min:"64kb" default:"64mb" help:"Take a snapshot when the log since the last one is larger than this and larger than that snapshot, or earlier if the disk is short. A larger state gets deltas in between."`
+	SnapshotBytes    int64         `name:"snapshot-bytes" placeholder:"BYTES" min:"64kb" default:"64mb" shown:"64mb; up to 512mb while a start would replay the log within 2 s, and it takes less than a sixteenth of the free room" help:"Take a snapshot when the log since the last one is larger than this and larger than that snapshot, or earlier if the disk is short. A larger state gets deltas in between."`
 	SnapshotInterval time.Duration `name:"snapshot-interval" placeholder:"DURATION" max:"720h" default:"1h" help:"Also take a snapshot when the last one is this old and there were writes since; 0s = never."`
 	MinFreeBytes     int64         `name:"min-free-bytes" placeholder:"BYTES" default:"128mb" shown:"128mb, or a tenth of a smaller disk" help:"A node keeps this much of its disk free, besides the room for its next snapshot. A leader that cannot do so transfers leadership. If no majority of the members can, the cluster refuses writes. Reads and deletions continue."`
 	ChangesRetention Retention     `name:"changes-retention" placeholder:"BYTES|DURATION" default:"0" live:"" help:"How many changes of keys this node keeps for the feed of changes (docs/HTTP.md#changes): a size such as 1gb, or a time such as 24h; 0 = none. Each node has its own feed. While any node has one, the log of all nodes is about twice as long."`
@@ -138,6 +138,8 @@ type Derived struct {
 	VolumeBytes int64
 	// FollowsDisk says that MaxMemoryBytes comes from the volume, and so changes with the room on it.
 	FollowsDisk bool
+	// StretchesLog says that nobody has chosen SnapshotBytes, so a log that costs little may grow further.
+	StretchesLog bool
 	// DefaultMemoryBytes is the part of that on which the limits of clients are based.
 	DefaultMemoryBytes int64
 	// PlaceTimeout is how long a connection above MaxClients may wait before its first command.
