@@ -225,6 +225,15 @@ func (w *Stopwatch) add(c *Command, t timing) {
 	w.lookedNs = w.NowNs()
 }
 
+// CopySlow gives another Stopwatch what was found for a part of the batch. first and end are numbers of commands.
+func (w *Stopwatch) CopySlow(to *Stopwatch, first, end int) {
+	for _, slow := range w.slow {
+		if slow.number >= first && slow.number < end {
+			to.slow = append(to.slow, slowCommand{slow.number - first, slow.tookNs})
+		}
+	}
+}
+
 // Take calls slow for each slow command and then forgets them. batch must be the batch that was
 // measured.
 func (w *Stopwatch) Take(batch []Command, slow func(c *Command, tookNs int64)) {
