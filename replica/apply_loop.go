@@ -83,7 +83,9 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 			// The next command of this client must already see the new memory use.
 			l.recordMemory(a.Store().Fullness())
 			waited := duration(b.CommittedMicros - b.BeganMicros)
-			l.metrics.Raft.CommitSeconds.Observe(waited.Seconds())
+			for range max(1, len(b.Bundled)) {
+				l.metrics.Raft.CommitSeconds.Observe(waited.Seconds())
+			}
 			l.config.Latency(EventCommit, waited)
 		},
 		Confirmed: func() { l.recordMemory(a.Store().Fullness()) },

@@ -52,6 +52,10 @@ func (c *client) start() { c.w.after(c.rng.Int64N(1_000_000), c.think) }
 
 // again continues after a pause.
 func (c *client) again() {
+	if beatUs := c.w.plan.Knobs.ThinkUs; c.w.plan.Lockstep {
+		c.w.after(beatUs-c.w.nowUs%beatUs, c.think)
+		return
+	}
 	c.w.after(exponential(c.rng, c.w.plan.Knobs.ThinkUs)+1, c.think)
 }
 
@@ -75,6 +79,9 @@ func (c *client) think() {
 func (c *client) connect() {
 	c.disconnect()
 	n := pick(c.rng, c.w.nodes...)
+	if c.w.plan.Lockstep && c.rng.IntN(4) > 0 {
+		n = c.w.nodes[c.w.plan.Seed%uint64(c.w.plan.Nodes)]
+	}
 	c.w.after(c.delayUs(), func() {
 		if !n.up() || n.paused() {
 			c.again()

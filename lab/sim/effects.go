@@ -147,9 +147,7 @@ func (o *oracle) keptReplies(n *node, c *commit, b *batch.Batch) {
 		o.w.fail("nothing uncommitted is seen", "%s at index %d: %s",
 			n.id, c.Index, describeDifference(b.Reply, c.result.Replies))
 	}
-	if call := o.calls[b]; call != nil {
-		call.point = c.Index
-	}
+	o.placed(n, b, c.Index)
 	for _, sent := range o.sentOf(b) {
 		if sent.Watched != nil {
 			o.noteWatches(n, *sent.Watched)

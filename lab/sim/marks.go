@@ -165,6 +165,8 @@ type Marks struct {
 	TransactionInPieces         Mark `is:"a transaction arrives in several pipelines"`
 	LongPipeline                Mark `is:"a batch of 20 commands or more is answered"`
 	EntryCut                    Mark `is:"an entry has used its share, and its other writes are postponed"`
+	BundleCommitted             Mark `is:"the batches of several connections are committed as one entry"`
+	BundleDissolved             Mark `is:"a batch of such a bundle is proposed again alone"`
 	BatchPostponed              Mark `is:"a whole batch is postponed"`
 	ReadSettled                 Mark `is:"a read between two writes is answered after its entry"`
 	PartFailed                  Mark `is:"a later part of a pipeline is refused, or its outcome is unknown"`

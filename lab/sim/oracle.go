@@ -27,7 +27,7 @@ type oracle struct {
 	chains       map[entryID]uint64     // log matching: hash of the history up to each entry
 	commits      []commit               // by index - 1
 	watchTerms   map[watchID]uint64     // the term in which each WATCH was made
-	origins      map[fsm.Origin]*call   // batches proposed for clients
+	origins      map[fsm.Origin][]*call // batches proposed for clients
 	calls        map[*batch.Batch]*call // in progress
 	unknown      []*call                // with an unknown outcome
 	settled      uint64                 // highest index of any answered command
@@ -130,7 +130,7 @@ func newOracle(w *World, bootstrap raft.Configuration) oracle {
 	k := &w.plan.Knobs
 	o := oracle{
 		w: w, leaders: map[uint64]int{}, chains: map[entryID]uint64{}, watchTerms: map[watchID]uint64{},
-		origins: map[fsm.Origin]*call{}, calls: map[*batch.Batch]*call{}, executed: map[entryID]*executedEntry{},
+		origins: map[fsm.Origin][]*call{}, calls: map[*batch.Batch]*call{}, executed: map[entryID]*executedEntry{},
 		long: longOracle{}, config: bootstrap, inForce: []raft.Configuration{bootstrap},
 		undisturbed: len(w.plan.Faults) == 0 && !k.Reorder && k.LossPermille == 0 &&
 			k.LoopUs <= 1000 && k.NetUs <= 2000 && k.DiskUs <= 300,

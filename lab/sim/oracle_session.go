@@ -31,6 +31,7 @@ type call struct {
 	term        uint64     // of the node when it began
 	outcome     outcome
 	origin      fsm.Origin // of the newest attempt
+	position    int        // in the bundle of that attempt; -1: it was alone
 }
 
 // called is called when a session submits a batch.
@@ -59,10 +60,12 @@ func cloneArgs(args [][]byte) [][]byte {
 
 // proposed records the present origin of a batch.
 func (o *oracle) proposed(c *call) {
-	if origin, _ := fsm.EntryOrigin(c.batch.Entry); origin != c.origin && origin != (fsm.Origin{}) {
+	proposed := cmp.Or(c.batch.Bundle, c.batch)
+	if origin, _ := fsm.EntryOrigin(proposed.Entry); origin != c.origin && origin != (fsm.Origin{}) {
+		o.w.Marks.BundleDissolved.reachIf(c.position > 0 && !proposed.IsBundle())
 		c.attempts++
-		c.origin = origin
-		o.origins[origin] = c
+		c.origin, c.position = origin, slices.Index(proposed.Bundled, c.batch)
+		o.origins[origin] = append(o.origins[origin], c)
 	}
 }
 
@@ -75,25 +78,50 @@ func (o *oracle) committedOrigin(e *raft.Entry) {
 	if !ok {
 		return
 	}
-	c := o.origins[origin]
-	isOfRead := c != nil && !c.writes // see batch.Chain
-	if isOfRead || c == nil && (givesUp(o.commandsAt(e.Index)) || !fsm.HasCommands(e.Data)) {
-		return
-	}
-	if c == nil {
+	calls := o.origins[origin]
+	if len(calls) == 0 && !givesUp(o.commandsAt(e.Index)) && fsm.HasCommands(e.Data) {
 		o.w.fail("at most once", "the batch committed at index %d was not proposed by any client", e.Index)
-		return
 	}
-	c.committedAt, c.index = o.w.moment(), e.Index
+	o.w.Marks.BundleCommitted.reachIf(len(calls) > 1)
+	for _, c := range calls {
+		if c.writes { // otherwise see batch.Chain
+			o.committedCall(c, e.Index)
+		}
+	}
+}
+
+func (o *oracle) committedCall(c *call, index uint64) {
+	c.committedAt, c.index = o.w.moment(), index
 	c.commits++
 	if c.commits > 1 {
-		o.w.fail("at most once", "a batch is committed again at index %d", e.Index)
+		o.w.fail("at most once", "a batch is committed again at index %d", index)
 	}
 	switch c.outcome {
 	case outcomeNever:
-		o.w.fail("refused is never executed", "a batch that was refused is committed at index %d", e.Index)
+		o.w.fail("refused is never executed", "a batch that was refused is committed at index %d", index)
 	case outcomeUnknown:
 		o.w.Marks.UnknownCommitted.reach()
+	}
+}
+
+// placed records the position in the log of a batch that has its replies. Each batch of a bundle must have its own.
+func (o *oracle) placed(n *node, b *batch.Batch, index uint64) {
+	if c := o.calls[b]; c != nil {
+		c.point = index
+	}
+	var replies []byte
+	for _, inner := range b.Bundled {
+		o.placed(n, inner, index)
+		rest := inner.Reply
+		for range inner.Commands {
+			var reply []byte
+			reply, rest, _ = resp.CutReply(rest)
+			replies = append(replies, reply...)
+		}
+	}
+	if b.IsBundle() && !bytes.Equal(replies, b.Reply) {
+		o.w.fail("nothing uncommitted is seen", "%s divides the replies of index %d: %s",
+			n.id, index, describeDifference(replies, b.Reply))
 	}
 }
 
@@ -174,7 +202,9 @@ func (o *oracle) committedUnknown() []*call {
 			calls = append(calls, c)
 		}
 	}
-	slices.SortFunc(calls, func(a, b *call) int { return cmp.Compare(a.index, b.index) })
+	slices.SortFunc(calls, func(a, b *call) int {
+		return cmp.Or(cmp.Compare(a.index, b.index), cmp.Compare(a.position, b.position))
+	})
 	return calls
 }
 

@@ -116,6 +116,9 @@ func (o *oracle) sentOf(b *batch.Batch) []fsm.Command {
 	if c := o.calls[b]; c != nil {
 		return c.sent
 	}
+	if b.IsBundle() && b.HasNext() {
+		return b.Unanswered()
+	}
 	return b.Commands
 }
 
@@ -170,9 +173,7 @@ func (o *oracle) sameReplies(n *node, b *batch.Batch, sent []fsm.Command, index 
 	}
 	o.checkIndex(n, b.Reply)
 	o.noteWatches(n, watches)
-	if c := o.calls[b]; c != nil {
-		c.point = index
-	}
+	o.placed(n, b, index)
 }
 
 func (o *oracle) noteWatches(n *node, watches []fsm.Watch) {

@@ -30,9 +30,11 @@ type Plan struct {
 	// Leases turns lease reads on. With MixedLeases, some processes promise less or nothing.
 	Leases, MixedLeases bool `json:",omitempty"`
 	LosesAnnounced      bool `json:",omitempty"` // see announce.go
-	Clients             []ClientPlan
-	Knobs               Knobs
-	Faults              []Fault
+	// Lockstep: the clients prefer one node, and send at the same moments. So their writes form bundles.
+	Lockstep bool `json:",omitempty"`
+	Clients  []ClientPlan
+	Knobs    Knobs
+	Faults   []Fault
 }
 
 // ClientPlan describes one client.
@@ -163,6 +165,9 @@ func NewPlan(seed uint64) *Plan {
 	}
 	if p.stream(streamPlan, 44, 0).IntN(4) == 0 {
 		p.Knobs.LongFrameBytes = 200
+	}
+	if p.stream(streamPlan, 46, 0).IntN(2) == 0 && p.Registers && len(p.Clients) > 1 && !needsAllWrites {
+		p.Lockstep, p.Knobs.ClientUs, p.Knobs.LoopUs = true, 20, max(p.Knobs.LoopUs, 1000)
 	}
 	p.Knobs.RewindsSoon = p.stream(streamPlan, 45, 0).IntN(2) == 0
 	p.Knobs.SlowExecutions = len(p.Faults) > 0 && !needsAllWrites

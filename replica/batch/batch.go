@@ -44,6 +44,8 @@ type Batch struct {
 	// Chain is set if the connection may submit further batches before this one has its answer. Such a batch must be
 	// short and must not block. Chain must be nil again before the next part.
 	Chain *Chain
+	// MayShareEntry allows the node to give the writes of other connections the same Index, see bundle.go.
+	MayShareEntry bool
 	// Notify is called by any goroutine when the batch has its answer. It may be nil, and must not block.
 	Notify func()
 	// Wait is set if the last command is blocked and has no reply yet. It is valid after Execute.
@@ -80,6 +82,10 @@ type Batch struct {
 	AwaitsTime   bool  // an early read of it has failed
 	AppliedMs    int64 // uptime when its newest entry was applied; its settled reads got their views then
 
+	Bundled []*Batch // only a bundle has them
+	Bundle  *Batch   // that has this batch, or nil
+
+	canJoin  bool
 	whole    []fsm.Command // all commands, if Commands is only a part of them; otherwise nil
 	from     int           // the position of Commands in whole
 	wasShort bool          // a part of Commands was postponed
@@ -126,7 +132,7 @@ func (b *Batch) resetOutcome() {
 	b.Long, b.Wait, b.wasShort = nil, nil, false
 	b.Index, b.Term = 0, 0
 	b.Entry, b.NeedsClock, b.IsPrefetched = nil, false, false
-	b.Proposal, b.Link = Proposal{}, Link{}
+	b.Proposal, b.Link, b.Bundle = Proposal{}, Link{}, nil
 	b.Refusal, b.unknown = "", false
 }
 
@@ -137,11 +143,19 @@ const HungUpPatienceMs = 5000
 // IsGivenUp reports whether a batch that has not begun may fail, because its client has probably left. Clients that
 // retry after a timeout would otherwise leave work for hours, and take all places of maxclients.
 func (b *Batch) IsGivenUp(upMs int64) bool {
+	if b.IsBundle() {
+		return b.allBundled(func(inner *Batch) bool { return inner.IsGivenUp(upMs) })
+	}
 	return b.WaitedMs(upMs) > HungUpPatienceMs && b.HasHungUp != nil && b.HasHungUp()
 }
 
 // WasAbandoned calls IsAbandoned, if there is one.
-func (b *Batch) WasAbandoned() bool { return b.IsAbandoned != nil && b.IsAbandoned() }
+func (b *Batch) WasAbandoned() bool {
+	if b.IsBundle() {
+		return b.allBundled((*Batch).WasAbandoned)
+	}
+	return b.IsAbandoned != nil && b.IsAbandoned()
+}
 
 // WaitedMs returns how long the client has waited at an uptime.
 func (b *Batch) WaitedMs(upMs int64) int64 { return upMs - b.BeganMicros/1000 + b.QueuedMs }
@@ -316,6 +330,7 @@ func (b *Batch) Prepare() {
 	default:
 		b.Entry = fsm.NewEntry(b.Commands, b.Long)
 	}
+	b.canJoin = b.MayShareEntry && b.Entry != nil && b.Chain == nil && b.whole == nil && b.hasOnlyShortWrites()
 }
 
 // Fail answers all commands that need the keyspace with an error. The caller must be certain that
@@ -354,6 +369,10 @@ func (b *Batch) FailUncertain(why string) {
 
 // Finish returns the batch to its connection.
 func (b *Batch) Finish() {
+	if b.IsBundle() {
+		b.finishBundled()
+		return
+	}
 	b.LeaveChain()
 	notify := b.Notify
 	select {

@@ -6,7 +6,7 @@
 // and talk only through items and hooks.
 //
 //	machine.go     a turn: Submit, Receive, Tick, Flush
-//	chain.go       orders several batches of one connection
+//	chain.go       orders several batches of one connection; bundle.go joins those of several connections
 //	forward.go     a follower passes its writes to the leader; long_write.go does so in pieces
 //	staging.go     the leader lets its applier execute a write, and appends the effects; round.go says when
 //	read.go        a read waits for its read index; early_read.go and long_execution.go bridge a long command
@@ -31,6 +31,9 @@
 //
 // The client gets -UNCERTAIN only if its timeout ends before the outcome is known, if a snapshot that
 // may contain the entry replaces the state, or if the node stops.
+//
+// The short writes of several connections may be one batch, a bundle. It has one origin and one outcome. Where another
+// batch would be proposed again or refused, a bundle is dissolved (batch/bundle.go).
 //
 // The leader ends a batch early if its commands take long. The connection submits the others as the next part.
 //

@@ -154,6 +154,8 @@ func (m *Machine) forwardRefused(msg *peer.ReplicaMessage) {
 	}
 	delete(m.pending, msg.ID)
 	switch why := msg.Result; {
+	case b.IsBundle(): // the reason may not hold for each of its batches
+		m.waiting = append(m.waiting, b)
 	case why == refusedDiskFull:
 		b.Fail(resp.ErrMisconf)
 	case why == refusedDiverged:

@@ -272,7 +272,10 @@ func (m *Machine) propose(b *batch.Batch) {
 		m.namePredecessor(b)
 	}
 	b.Proposal.WasRefused = false
-	if err := m.proposeEntry(b.Entry); errors.Is(err, raft.ErrNoRoom) {
+	if err := m.proposeEntry(b.Entry); err != nil && b.IsBundle() {
+		m.proposeAll(b.Dissolve())
+		return
+	} else if errors.Is(err, raft.ErrNoRoom) {
 		b.Fail(resp.ErrMisconf)
 		return
 	} else if err != nil {

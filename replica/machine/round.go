@@ -93,24 +93,19 @@ func (m *Machine) proposeWaiting() {
 		return
 	}
 	// The reads go first, so that a write finds those of its chain.
-	waiting := slices.DeleteFunc(m.waiting, func(b *batch.Batch) bool {
+	waiting := slices.DeleteFunc(dissolveBundles(m.waiting), func(b *batch.Batch) bool {
 		if isRead(b) {
 			m.reads.queue = append(m.reads.queue, b)
 		}
 		return isRead(b)
 	})
+	if m.holdsWrites() || m.awaitsPostponed() {
+		m.waiting = waiting
+		return
+	}
 	m.waiting = nil
-	isHeld := m.holdsWrites() || m.awaitsPostponed()
-	if !isHeld {
-		sortPostponedFirst(waiting)
-	}
-	for _, b := range waiting {
-		if isHeld {
-			m.waiting = append(m.waiting, b)
-		} else {
-			m.propose(b)
-		}
-	}
+	sortPostponedFirst(waiting)
+	m.proposeAll(waiting)
 }
 
 func (m *Machine) roundOver() bool {

@@ -1,0 +1,124 @@
+package batch
+
+import (
+	"slices"
+
+	"redoubt/fsm"
+	"redoubt/fsm/command"
+	"redoubt/resp"
+)
+
+// An entry costs more than a short write: on the leader, in the log and on each follower. So the short writes that wait
+// together at a node are proposed as one batch, a bundle. To the leader and to the log it is one pipeline. Its outcome
+// is right for each batch in it:
+//
+//   - A command that fails does so alone, as in any pipeline.
+//   - If the leader postpones commands, each batch gets back its own ones.
+//   - A bundle is proposed only once. After a refusal or a loss it is dissolved, and each batch goes on alone. So none
+//     is refused for the size or the kind of another one.
+
+const (
+	// MaxBundled bounds the closed connections that one open connection keeps waiting, see WasAbandoned.
+	MaxBundled = 64
+	// A longer batch gains less than its copy costs.
+	maxJoinCommands, maxJoinBytes = 16, 2 << 10
+	// maxCopiedReplyBytes: longer replies stay in the memory of their bundle.
+	maxCopiedReplyBytes = 64 << 10
+)
+
+// CanJoin reports whether a batch may go into a bundle. It is valid after Prepare.
+func (b *Batch) CanJoin() bool { return b.canJoin && b.Proposal == Proposal{} }
+
+func (b *Batch) hasOnlyShortWrites() bool {
+	if len(b.Commands) > maxJoinCommands || len(b.Entry) > maxJoinBytes {
+		return false
+	}
+	for i := range b.Commands {
+		if !isPlainWrite(&b.Commands[i]) {
+			return false
+		}
+	}
+	return true
+}
+
+// isPlainWrite is false for scripts, transactions and commands that may block, because they have rules for their entry.
+// It is also false for a removal with a count, because the commands of an entry share the limit for replies.
+func isPlainWrite(c *fsm.Command) bool {
+	s := c.Spec
+	if s == nil || s.Class != command.Write || c.Waiting != nil || s.FirstKey == 0 {
+		return false
+	}
+	return s.Frees == command.Never || len(c.Args) == max(s.Arity, -s.Arity)
+}
+
+// Join returns a bundle, which is prepared as its batches are. They are answered when it is.
+func Join(batches []*Batch) *Batch {
+	bundle := &Batch{Bundled: slices.Clone(batches), BeganMicros: batches[0].BeganMicros}
+	commands, entryBytes := 0, 0
+	for _, b := range batches {
+		commands, entryBytes = commands+len(b.Commands), entryBytes+len(b.Entry)
+	}
+	bundle.Entry = fsm.AppendEntry(make([]byte, 0, entryBytes), nil)
+	headerBytes := len(bundle.Entry) // only the commands follow it
+	bundle.Commands = make([]fsm.Command, 0, commands)
+	bundle.Reply = make([]byte, 0, commands*len(":1000\r\n"))
+	for _, b := range batches {
+		b.Bundle, b.canJoin = bundle, false
+		bundle.Commands = append(bundle.Commands, b.Commands...)
+		bundle.Entry = append(bundle.Entry, b.Entry[headerBytes:]...)
+		bundle.NeedsClock, bundle.DeadlineMs = bundle.NeedsClock || b.NeedsClock, max(bundle.DeadlineMs, b.DeadlineMs)
+		if bundle.Waiter == nil {
+			bundle.Waiter = b.Waiter
+		}
+		if w := b.Stopwatch; w != nil && (bundle.Stopwatch == nil || w.LeastNs < bundle.Stopwatch.LeastNs) {
+			bundle.Stopwatch = &fsm.Stopwatch{NowNs: w.NowNs, LeastNs: w.LeastNs}
+		}
+	}
+	return bundle
+}
+
+// IsBundle reports whether a batch comes from Join.
+func (b *Batch) IsBundle() bool { return b.Bundled != nil }
+
+// Dissolve returns the batches of a bundle that is certainly never executed. They join no other one.
+func (b *Batch) Dissolve() []*Batch {
+	for _, inner := range b.Bundled {
+		inner.Bundle, inner.DeadlineMs, inner.Proposal.LostLeaders = nil, b.DeadlineMs, b.Proposal.LostLeaders
+	}
+	return b.Bundled
+}
+
+// finishBundled is Finish for a bundle.
+func (b *Batch) finishBundled() {
+	replies, first := b.Reply, 0
+	for _, inner := range b.Bundled {
+		end, rest := min(first+len(inner.Commands), len(b.Commands)), replies
+		for range end - first {
+			_, rest, _ = resp.CutReply(rest)
+		}
+		inner.addReplies(replies[:len(replies)-len(rest)])
+		inner.Postpone(len(inner.Commands) - (end - first))
+		if inner.IsReturned() {
+			inner.PostponedAt = b.Index
+		}
+		if inner.Stopwatch != nil {
+			b.Stopwatch.CopySlow(inner.Stopwatch, first, end)
+		}
+		inner.Index, inner.Proposal, inner.Refusal, inner.unknown = b.Index, b.Proposal, b.Refusal, b.unknown
+		replies, first = rest, end
+		inner.Finish()
+	}
+}
+
+func (b *Batch) addReplies(replies []byte) {
+	if len(b.Reply) == 0 && len(replies) > maxCopiedReplyBytes {
+		b.Reply = slices.Clip(replies)
+		return
+	}
+	b.Reply = append(b.Reply, replies...)
+}
+
+// allBundled reports whether something is true for each batch of a bundle.
+func (b *Batch) allBundled(is func(*Batch) bool) bool {
+	return !slices.ContainsFunc(b.Bundled, func(inner *Batch) bool { return !is(inner) })
+}
