@@ -414,6 +414,13 @@ func executedIn(f *fsm.Command, reply []byte) iter.Seq2[*fsm.Command, []byte] {
 	}
 }
 
+// mayHaveError is false if some replies certainly have no error. A search for its first byte costs far less than a walk
+// through all elements, unless these are long.
+func mayHaveError(replies []byte) bool {
+	const maxSearchedBytes = 32 << 10
+	return len(replies) > maxSearchedBytes || bytes.IndexByte(replies, '-') >= 0
+}
+
 // nextReply removes the first reply and returns it.
 func nextReply(replies *[]byte) (first []byte) {
 	first, *replies, _ = resp.CutReply(*replies)

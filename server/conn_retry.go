@@ -66,7 +66,7 @@ func (c *conn) endPiece(bytes int64) {
 		u.hasEnded = true
 	case c.guard.Buffered() > 0:
 		return
-	case !resp.InvitesRetry(c.out):
+	case !c.invitesRetry():
 		u.hasEnded = !isLong || u.commands == 1
 	case isLong:
 		u.hasEnded = !c.getsInputWithin(longPieceWait)
@@ -75,6 +75,8 @@ func (c *conn) endPiece(bytes int64) {
 	}
 	u.unbrokenBytes = 0
 }
+
+func (c *conn) invitesRetry() bool { return mayHaveError(c.out) && resp.InvitesRetry(c.out) }
 
 // getsInputWithin waits until the client sends something. The bytes stay in the buffer.
 func (c *conn) getsInputWithin(wait time.Duration) bool {
@@ -88,7 +90,7 @@ func (c *conn) getsInputWithin(wait time.Duration) bool {
 
 // preventUnsafeRetry is called before the queued replies leave.
 func (c *conn) preventUnsafeRetry() {
-	if c.retry.isSafeToRepeat() || !resp.InvitesRetry(c.out) {
+	if c.retry.isSafeToRepeat() || !c.invitesRetry() {
 		return
 	}
 	if c.grow(&c.out, resp.WithoutRetryBytes(c.out)) {

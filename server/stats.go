@@ -90,13 +90,16 @@ func (s *Server) count(commands []*servedCommand, replies []byte, elapsed time.D
 	// pipeline has many different commands.
 	var memory [8]tally
 	tallies := memory[:0]
+	mayHaveFailed := mayHaveError(replies)
 	for _, cmd := range commands {
 		failed := 0
-		if len(replies) > 0 && replies[0] == '-' {
-			s.stats.Error(replies)
-			failed = 1
+		if mayHaveFailed && len(replies) > 0 {
+			if replies[0] == '-' {
+				s.stats.Error(replies)
+				failed = 1
+			}
+			_, replies, _ = resp.CutReply(replies)
 		}
-		_, replies, _ = resp.CutReply(replies)
 		if cmd == nil {
 			continue
 		}
