@@ -269,7 +269,6 @@ func (a *Applier) Round(items []Item) (err error) {
 		}
 		a.current, a.next = item, items[i+1:]
 		a.fetchForEntries(items, i)
-		a.prefetchEntries(items, i)
 		err = a.run(item)
 		if errors.Is(err, ErrAbandoned) {
 			a.pauseRestOfRound()
@@ -665,18 +664,6 @@ func (StateRequest) isItem()    {}
 
 // A round often has many batches of one command. Each would wait for the memory of its key. So the
 // applier lets the store load several keys together. No result depends on that.
-
-// prefetchEntries is called before item i of a round.
-func (a *Applier) prefetchEntries(items []Item, i int) {
-	if next := toPrefetch(a.store, items, i); next != nil {
-		for _, item := range next {
-			if it, ok := item.(*ApplyEntry); ok {
-				a.store.QueueEntryPrefetch(it.Entry.Data)
-			}
-		}
-		a.store.Prefetch()
-	}
-}
 
 // prefetchReads is called before batch i.
 func (a *Applier) prefetchReads(batches []*batch.Batch, i int) {
