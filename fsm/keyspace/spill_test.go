@@ -622,6 +622,7 @@ func TestShortValuesLeaveWhateverTheErrorOfTheCount(t *testing.T) {
 	for _, longEvery := range []int{1, 100, keys} {
 		pool := func(int64, int64) int64 { return roomBytes + errorBytes }
 		s, _ := spilling(Budget{PoolBytes: roomBytes, SlopeBytes: roomBytes, Pool: pool})
+		s.use(1)
 		s.databases[1].totals.unallocated = -errorBytes
 		for i := range keys {
 			putKey(s, fmt.Sprint("k", i), Record{Kind: String, Short: make([]byte, 100)})
