@@ -6,6 +6,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/replica/batch"
+	"redoubt/resp"
 )
 
 // queueOracle follows the elements of queues through the log. Each element must be given to
@@ -19,8 +20,8 @@ type queueOracle struct {
 
 var queueElement = regexp.MustCompile(`<[0-9.]+>`)
 
-// applied checks the reply of the first node that applies an entry. Its reference has applied it, too.
-func (q *queueOracle) applied(w *World, index uint64, reply []byte, woken []batch.Served) {
+// applied checks the replies of the first node that applies an entry. Its reference has applied it, too.
+func (q *queueOracle) applied(w *World, index uint64, replies []byte, woken []batch.Served) {
 	if index <= q.last {
 		return
 	}
@@ -38,15 +39,19 @@ func (q *queueOracle) applied(w *World, index uint64, reply []byte, woken []batc
 		w.Marks.WaiterGone.reachIf(commands[0].Gone.Since != 0)
 		w.Marks.WaitingNodeGone.reachIf(commands[0].Gone.Boot != 0)
 	}
-	if !w.plan.Queues || len(commands) == 0 || commands[0].Spec == nil {
-		return
-	}
-	switch c := &commands[0]; c.Spec.Name {
-	case "lpush", "rpush":
-		q.put[string(c.Args[2])] = index
-	default:
-		w.Marks.ServedAfterWaiting.reachIf(c.Waiting != nil && c.Waiting.Since != 0 && len(reply) > 0)
-		q.give(w, c, reply, index)
+	for i := 0; w.plan.Queues && i < len(commands) && commands[i].Spec != nil; i++ { // a bundle has several
+		if i > 0 && len(replies) == 0 { // the others were postponed
+			return
+		}
+		var reply []byte
+		reply, replies, _ = resp.CutReply(replies)
+		switch c := &commands[i]; c.Spec.Name {
+		case "lpush", "rpush":
+			q.put[string(c.Args[2])] = index
+		default:
+			w.Marks.ServedAfterWaiting.reachIf(c.Waiting != nil && c.Waiting.Since != 0 && len(reply) > 0)
+			q.give(w, c, reply, index)
+		}
 	}
 }
 
