@@ -18,14 +18,15 @@ type storedCounter struct {
 	ends  []backup.Point // after each backup
 }
 
-func (s *storedCounter) backUp(program string) {
+func (s *storedCounter) backUp(program string, flags ...string) {
 	s.Helper()
 	addr := s.cluster.Nodes[0].Addr
 	for range 300 { // so that checkpoints come
 		ask(s.T, addr, "INCR filler")
 	}
 	ask(s.T, addr, "INCR stored")
-	if said := run(s.T, ".", program, "backup", "--to", s.place, "--addr", addr); strings.Contains(said, "GAP") {
+	args := append([]string{"backup", "--to", s.place, "--addr", addr}, flags...)
+	if said := run(s.T, ".", program, args...); strings.Contains(said, "GAP") {
 		s.Error(said)
 	}
 	s.ends = append(s.ends, s.open().Ranges()[0].End)

@@ -286,8 +286,9 @@ func TestGoldenBackupsGoOn(t *testing.T) {
 		s := &storedCounter{running: r, place: filepath.Join(unpacked, "backup")}
 		isAbout := func(file string) bool { return strings.Contains(file, "/BACKUP ") }
 		before := slices.DeleteFunc(files(t, s.place), isAbout)
-		s.backUp(present)
-		s.backUp(present)
+		for range 2 { // by default, the age of the golden state would cause a new one
+			s.backUp(present, "--state-every", "36500d")
+		}
 		if after := files(t, s.place); slices.ContainsFunc(before, func(f string) bool { return !slices.Contains(after, f) }) {
 			t.Errorf("%s: files of the place were rewritten", version)
 		}
