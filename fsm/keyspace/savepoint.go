@@ -123,13 +123,13 @@ func (s *Space) Keep(p *Savepoint) {
 	j.firstKey, j.firstValue, j.outerOffsets = p.outer.firstKey, p.outer.firstValue, p.outer.outerOffsets
 	j.size, j.heldBytes = j.size+p.outer.size, j.heldBytes+p.outer.heldBytes
 	j.hasSpilled = j.hasSpilled || p.outer.hasSpilled
-	if p.outer.size > 0 && s.fitJournal() { // a single script ends here
+	if p.outer.size > 0 && s.fitJournal() { // the outer savepoint has got many changes at once
 		s.saveAll()
 	}
 }
 
-// returnToEpoch forgets the changes since p that the outer savepoint would not have saved. Otherwise a transaction of
-// many scripts would keep each state of a value.
+// returnToEpoch forgets the changes since p that the outer savepoint would not have saved. Otherwise many inner
+// savepoints would keep each state of a value.
 func (j *journal) returnToEpoch(p *Savepoint) {
 	j.epoch, j.offsets = p.outer.epoch, cmp.Or(p.outer.offsets, j.offsets)
 	keys := slices.DeleteFunc(j.keys[p.keys:], func(old oldKey) bool {
