@@ -202,13 +202,12 @@ func difference(source, target *content, nowMs int64) string {
 // registersOf returns the registers of a HyperLogLog, one in each byte, and any other text as it
 // is. Two servers may encode the same registers differently.
 func registersOf(text []byte) []byte {
-	const headBytes = 16
-	if len(text) <= headBytes || !bytes.HasPrefix(text, []byte("HYLL")) {
+	if len(text) <= hll.HeadBytes || !bytes.HasPrefix(text, []byte("HYLL")) {
 		return text
 	}
 	if registers, ok := hll.RegistersOf(text); ok {
 		return registers
 	}
 	// A client has damaged it, but Redis may have stored a count before.
-	return slices.Concat(text[:8], text[headBytes:])
+	return slices.Concat(text[:8], text[hll.HeadBytes:])
 }

@@ -66,16 +66,20 @@ func addToDense(c datatype.StringCall, e datatype.StringEdit) (changed bool) {
 
 // PFCount implements PFCOUNT. Redis stores the estimate in the value, but here a read changes nothing.
 func PFCount(c datatype.StringCall) {
-	if len(c.Args()) == 2 {
-		if r := c.ReadString(c.Args()[1]); r.Exists() {
-			if n, ok := sketch(c, &r).Cached(); ok {
-				c.Int(int64(n))
-				return
-			}
-		}
+	h := New()
+	if len(c.Args()) > 2 {
+		h, _ = mergeKeys(c, c.Args()[1:])
+		h.Outdate()
+	} else if r := c.ReadString(c.Args()[1]); r.Exists() {
+		h = sketch(c, &r)
 	}
-	merged, _ := mergeKeys(c, c.Args()[1:])
-	c.Int(merged.Estimate())
+	if n, ok := h.Cached(); ok {
+		c.Int(int64(n))
+		return
+	}
+	n, ok := h.Estimate()
+	c.RefuseIf(!ok, resp.ErrHLLDamaged)
+	c.Int(n)
 }
 
 // PFMerge implements PFMERGE.
@@ -83,16 +87,16 @@ func PFMerge(c datatype.StringCall) {
 	merged, dense := mergeKeys(c, c.Args()[1:])
 	e, h := c.EditString(c.Args()[1]), New()
 	if e.Record().Exists() {
-		h = slices.Clone(Sketch(e.Record().Bytes()))
+		h = e.Record().Bytes()
 	}
 	if dense {
-		h = merged.Dense(h)
+		copy(merged[5:], h[5:HeadBytes]) // as in Redis, the rest of the header stays
+		h = merged
 	} else {
-		for i, value := range merged {
-			if value > 0 {
-				c.Count(raiseSteps(h))
-				h, _, _ = h.Raise(i, value, c.MaxSparseBytes())
-			}
+		h = slices.Clone(h)
+		for i, value := range merged.registers {
+			c.Count(raiseSteps(h))
+			h, _, _ = h.Raise(i, value, c.MaxSparseBytes())
 		}
 	}
 	h.Outdate()
@@ -112,10 +116,10 @@ func raiseSteps(h Sketch) int {
 	return 1 + len(h)/32
 }
 
-// mergeKeys returns the maximum of each register over several keys, and whether one of the
+// mergeKeys returns the maximum of each register over several keys as a dense Sketch, and whether one of the
 // HyperLogLogs is dense.
-func mergeKeys(c datatype.StringCall, keys [][]byte) (merged *Registers, dense bool) {
-	merged = new(Registers)
+func mergeKeys(c datatype.StringCall, keys [][]byte) (merged Sketch, dense bool) {
+	merged = New().newDense()
 	for _, key := range keys {
 		c.Count(mergeSteps)
 		if r := c.ReadString(key); r.Exists() {

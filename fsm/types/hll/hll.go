@@ -127,12 +127,11 @@ func (h Sketch) raiseSparse(index int, value uint8, maxSparse int) (result Sketc
 	runs = appendRun(runs, value, 1)
 	runs = appendRun(runs, old, first+n-1-index)
 	if value > maxSparseValue || len(runs) > size && len(h)-size+len(runs) > maxSparse {
-		var r Registers
-		if !r.Merge(h) {
+		dense := h.newDense()
+		if !dense.Merge(h) {
 			return h, false, false
 		}
-		r[index] = value
-		return r.Dense(h), true, true
+		return dense.Raise(index, value, maxSparse)
 	}
 	h = slices.Replace(h, at, at+size, runs...)
 	return h.joinRuns(before), true, true
@@ -181,69 +180,121 @@ func appendRun(dst []byte, value uint8, n int) []byte {
 	return append(dst, 1<<6|uint8((n-1)>>8), uint8(n-1))
 }
 
-// Registers are the registers of a HyperLogLog, one byte each.
-type Registers [registerCount]uint8
+// newDense returns a dense Sketch with empty registers, and otherwise the header of h.
+func (h Sketch) newDense() Sketch {
+	dense := make(Sketch, denseBytes)
+	copy(dense, h[:HeadBytes])
+	dense[4] = 0
+	return dense
+}
+
+// eachRun calls visit for the runs of a sparse Sketch that are not zero. It returns false if h is damaged.
+func (h Sketch) eachRun(visit func(first, n int, value uint8)) (ok bool) {
+	first := 0
+	for at := HeadBytes; at < len(h); {
+		value, n, size := h.run(at)
+		if n == 0 || first+n > registerCount {
+			return false
+		}
+		if value > 0 {
+			visit(first, n, value)
+		}
+		first, at = first+n, at+size
+	}
+	return first == registerCount
+}
+
+// eightAt returns the eight dense registers of two groups. It loads the word that ends with them, because the last
+// group has nothing after it.
+func (h Sketch) eightAt(at int) uint64 { return binary.LittleEndian.Uint64(h[at-2:at+6]) >> 16 }
+
+// registers returns the dense registers that are not zero, with their indexes.
+func (h Sketch) registers(yield func(index int, value uint8) bool) {
+	for first := 0; first < registerCount; first += 8 {
+		for i, eight := first, h.eightAt(groupAt(first)); eight != 0; i, eight = i+1, eight>>6 {
+			if eight&63 != 0 && !yield(i, uint8(eight&63)) {
+				return
+			}
+		}
+	}
+}
 
 // RegistersOf returns the registers of a HyperLogLog, one in each byte. It returns false if text is
 // none, or is damaged.
 func RegistersOf(text []byte) ([]byte, bool) {
-	var r Registers
-	ok := HasValidHead(text, len(text)) && r.Merge(text)
-	return r[:], ok
+	if !HasValidHead(text, len(text)) {
+		return nil, false
+	}
+	dense, all := New().newDense(), make([]byte, registerCount)
+	ok := dense.Merge(text)
+	for i, value := range dense.registers {
+		all[i] = value
+	}
+	return all, ok
 }
 
-// Merge raises all registers at least to the values of h. It returns false if h is damaged.
-func (r *Registers) Merge(h Sketch) (ok bool) {
+// Merge raises the registers of a dense Sketch at least to those of another one. It returns false if that is damaged.
+func (h Sketch) Merge(other Sketch) (ok bool) {
+	if !other.IsDense() {
+		return other.eachRun(func(first, n int, value uint8) {
+			for i := first; i < first+n; i++ {
+				raiseInGroup(h[groupAt(i):], i, value)
+			}
+		})
+	}
+	for at := denseBytes - 2*groupBytes; at >= HeadBytes; at -= 2 * groupBytes { // no load waits for the last store
+		a, b := h.eightAt(at), other.eightAt(at)
+		eight := maxOfEven(a, b) | maxOfEven(a>>6, b>>6)<<6
+		binary.LittleEndian.PutUint32(h[at:], uint32(eight))
+		binary.LittleEndian.PutUint16(h[at+4:], uint16(eight>>32))
+	}
+	return true
+}
+
+// maxOfEven returns the maximum of every second register. The gaps between them take the borrow of the comparison.
+func maxOfEven(a, b uint64) uint64 {
+	const even, gaps = 0x03f_03f_03f_03f, 0x040_040_040_040
+	a, b = a&even, b&even
+	isA := ((a | gaps) - b) & gaps
+	return b ^ (a^b)&(isA-isA>>6)
+}
+
+// countByValue returns how many registers have each value. It returns false if h is damaged.
+func (h Sketch) countByValue() (count [64]int, ok bool) {
+	// Most registers have one of a few values. With one table, each increment would wait for the one before it.
+	var tables [4][64]int32
 	if h.IsDense() {
-		for i := range registerCount / 4 {
-			four := h[HeadBytes+3*i:]
-			word := uint32(four[0]) | uint32(four[1])<<8 | uint32(four[2])<<16
-			for j := range 4 {
-				r[4*i+j] = max(r[4*i+j], uint8(word>>(6*j)&63))
+		for at := HeadBytes; at < denseBytes; at += 2 * groupBytes {
+			for rest := h.eightAt(at); rest != 0; rest >>= 24 {
+				tables[0][rest&63]++
+				tables[1][rest>>6&63]++
+				tables[2][rest>>12&63]++
+				tables[3][rest>>18&63]++
 			}
 		}
-		return true
+	} else if !h.eachRun(func(_, n int, value uint8) { tables[0][value] += int32(n) }) {
+		return count, false
 	}
-	first := 0
-	for at := HeadBytes; at < len(h); {
-		value, n, size := h.run(at)
-		if n == 0 || first+n > len(r) {
-			return false
-		}
-		for i := first; value > 0 && i < first+n; i++ {
-			r[i] = max(r[i], value)
-		}
-		first, at = first+n, at+size
+	count[0] = registerCount // both loops skip zeros
+	for value := 1; value < len(count); value++ {
+		count[value] = int(tables[0][value] + tables[1][value] + tables[2][value] + tables[3][value])
+		count[0] -= count[value]
 	}
-	return first == len(r)
+	return count, true
 }
 
-// Dense returns a dense HyperLogLog with these registers and the header of another one.
-func (r *Registers) Dense(head Sketch) Sketch {
-	h := append(make(Sketch, 0, denseBytes), head[:HeadBytes]...)
-	h[4] = 0
-	for i := 0; i < len(r); i += 4 {
-		word := uint32(r[i]) | uint32(r[i+1])<<6 | uint32(r[i+2])<<12 | uint32(r[i+3])<<18
-		h = append(h, byte(word), byte(word>>8), byte(word>>16))
-	}
-	return h
-}
-
-// Estimate returns the probable number of different elements. It uses the improved raw
+// Estimate returns the probable number of different elements, or false if h is damaged. It uses the improved raw
 // estimator of Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches",
 // 2017. The conversions to float64 force the same rounding on all processors.
-func (r *Registers) Estimate() int64 {
-	var count [64]int // of registers by value
-	for _, value := range r {
-		count[value]++
-	}
+func (h Sketch) Estimate() (n int64, ok bool) {
+	count, ok := h.countByValue()
 	const m = float64(registerCount)
 	z := m * tau(1-float64(float64(count[maxValue])/m))
 	for value := maxValue - 1; value > 0; value-- {
 		z = (z + float64(count[value])) / 2
 	}
 	z += float64(m * sigma(float64(count[0])/m))
-	return int64(math.Round(m * m / (2 * math.Ln2) / z))
+	return int64(math.Round(m * m / (2 * math.Ln2) / z)), ok
 }
 
 func sigma(x float64) float64 {
