@@ -84,15 +84,15 @@ const (
 
 // combine computes the combination of strings in pieces and passes them to write.
 func combine(sources []keyspace.Record, length int, op operation, write func(at int, b []byte)) {
-	var piece [combinedBytes]byte
-	var results, notes [combinedBytes / 8]uint64
-	for at := 0; at < length; at += len(piece) {
-		sources[0].ReadAt(piece[:], at)
+	size := min(combinedBytes, (length+7)&^7)
+	piece, results, notes := make([]byte, size), make([]uint64, size/8), make([]uint64, size/8)
+	for at := 0; at < length; at += size {
+		sources[0].ReadAt(piece, at)
 		for i := range results {
 			results[i], notes[i] = op.start(binary.LittleEndian.Uint64(piece[8*i:]))
 		}
 		for _, r := range sources[1:] {
-			r.ReadAt(piece[:], at)
+			r.ReadAt(piece, at)
 			for i := range results {
 				results[i], notes[i] = op.next(results[i], notes[i], binary.LittleEndian.Uint64(piece[8*i:]))
 			}
@@ -100,6 +100,6 @@ func combine(sources []keyspace.Record, length int, op operation, write func(at 
 		for i, word := range results {
 			binary.LittleEndian.PutUint64(piece[8*i:], word)
 		}
-		write(at, piece[:min(len(piece), length-at)])
+		write(at, piece[:min(size, length-at)])
 	}
 }

@@ -1,6 +1,7 @@
 package bitmap
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math/bits"
 	"slices"
@@ -134,21 +135,23 @@ func bitPosRange(c datatype.StringCall, length int64) (from, to int64) {
 // findBit returns the first position from ≤ i < to at which bit is, or -1.
 func findBit(c datatype.StringCall, r *keyspace.Record, bit byte, from, to int64) int64 {
 	none := -bit ^ 0xff // a byte that does not contain the bit
-	eight := uint64(none) * 0x0101010101010101
+	const runBytes = 512
 	at := from &^ 7
 	for chunk := range r.Chunks(int(from>>3), int((to+7)>>3)) {
 		c.CountBytes(len(chunk))
-		for len(chunk) > 0 {
-			if len(chunk) >= 8 && binary.LittleEndian.Uint64(chunk) == eight {
-				chunk, at = chunk[8:], at+64
+		for run := range slices.Chunk(chunk, runBytes) {
+			if bytes.Count(run, []byte{none}) == len(run) { // it uses the vector instructions of the processor
+				at += 8 * int64(len(run))
 				continue
 			}
-			for i := max(from, at); i < min(to, at+8); i++ {
-				if chunk[0]>>(7-i&7)&1 == bit {
-					return i
+			for _, b := range run {
+				for i := max(from, at); b != none && i < min(to, at+8); i++ {
+					if b>>(7-i&7)&1 == bit {
+						return i
+					}
 				}
+				at += 8
 			}
-			chunk, at = chunk[1:], at+8
 		}
 	}
 	return -1
