@@ -21,6 +21,7 @@ func TestEarlierRunsHaveNoEffect(t *testing.T) {
 		{"return #ARGV[1]", [][]byte{bytes.Repeat(long, 5)}}, // more than the limit
 		{"return #KEYS + #ARGV", bytes.SplitAfter(long[:5000], []byte("x"))},
 		{"local function f(n) if n == 0 then return 0 end return 1 + f(n - 1) end return f(5000)", nil},
+		{"local function f(...) return 1 end return f(unpack({}, 1, 100))", nil}, // its stack grows once, and is kept
 		{"local function f(n) return 1 + f(n + 1) end return f(1)", nil},
 		{"local t = {} for i = 1, 1e9 do t[i] = {} end", nil},
 		{"while true do end", nil},

@@ -49,6 +49,7 @@ func (c *Call) Push(v Value) {
 	}
 	c.co.stack[c.top] = v
 	c.top++
+	c.co.dirty = max(c.co.dirty, c.top)
 }
 
 // PushAll adds several results.

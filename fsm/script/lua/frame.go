@@ -74,9 +74,8 @@ func (m *Machine) enter(co *thread, f *Function, at, count, want int) {
 	}
 	p := f.proto
 	base := at + 1
-	if base+count+registers > len(co.stack) {
-		co.grow(m, base+count)
-	}
+	co.grow(m, base+count)
+	co.dirty = max(co.dirty, base+count+p.registers)
 	m.chargeMoves(max(0, p.parameters-count))
 	extra := 0
 	if p.isVararg {

@@ -4,7 +4,6 @@ package lua
 // next call. The error is an *Error or an *OverLimit.
 func (m *Machine) Call(f Value, args ...Value) ([]Value, error) {
 	co := m.main
-	m.isStackEmpty = false
 	var n int
 	err := m.Protect(func() { n = m.callAt(co, 0, f, args) })
 	if err != nil {

@@ -22,7 +22,6 @@ type Machine struct {
 	memory       memory
 	lastID       uint64
 	touched      bool
-	isStackEmpty bool
 	scratch      []byte
 }
 
@@ -64,6 +63,7 @@ const (
 // functions and the table coroutine.
 func New() *Machine {
 	m := &Machine{main: &thread{}}
+	m.main.reset()
 	m.Start(Setup, Limits{Instructions: 1 << 62, MemoryBytes: 1 << 62})
 	m.globals = m.NewTable(0, 64)
 	m.addBasics()
@@ -87,9 +87,8 @@ func (m *Machine) Start(phase Phase, limits Limits) {
 
 // DropStack frees the local variables of a run that has ended.
 func (m *Machine) DropStack() {
-	if !m.isStackEmpty {
+	if m.main.dirty > 0 {
 		m.main.reset()
-		m.isStackEmpty = true
 	}
 }
 

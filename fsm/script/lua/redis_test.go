@@ -1,6 +1,7 @@
 package lua
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -74,6 +75,13 @@ func evalLikeRedis(t testing.TB, source string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer func() {
+		m.DropStack()
+		stack := m.main.stack[:cap(m.main.stack)]
+		if at := slices.IndexFunc(stack, func(v Value) bool { return v != Nil }); at >= 0 {
+			t.Errorf("%s leaves a value at position %d of the stack", source, at)
+		}
+	}()
 	results, err := m.Call(m.Load(p))
 	if err != nil {
 		return err.Error()

@@ -9,6 +9,7 @@ type thread struct {
 	open   *upvalue // variables of running functions that closures share, the topmost first
 	top    int      // the position after the values, if the next instruction takes all values; otherwise 0
 	from   int      // the yielded values are between from and top
+	dirty  int      // all values from this position on are nil
 	status status
 	depth  int // m.depth at the last resume: the coroutine can yield only at this depth
 }
@@ -33,6 +34,7 @@ const (
 	registers    = 256 // that an instruction can address; every frame has room for all of them
 	minPushes    = 32  // that a function written in Go can push before the stack grows
 	initialStack = registers + 2*minPushes
+	maxIdleStack = 2 * initialStack // enough for a script with as many variables as Lua allows
 	maxStack     = 1 << 20
 	firstFrames  = 8
 	maxFrames    = 19999
@@ -50,26 +52,34 @@ func (m *Machine) newThread() *thread {
 // reset restores the initial state of a thread. The stack may have grown in an earlier run, and
 // this must not count in the next one.
 func (co *thread) reset() {
-	if len(co.stack) == initialStack && cap(co.frames) == firstFrames {
-		clear(co.stack)
+	if cap(co.stack) <= maxIdleStack && cap(co.frames) == firstFrames {
+		clear(co.stack[:co.dirty])
 		clear(co.frames[:firstFrames])
-		co.frames = co.frames[:0]
+		co.stack, co.frames = co.stack[:initialStack], co.frames[:0]
 	} else {
 		co.stack, co.frames = make([]Value, initialStack), make([]frame, 0, firstFrames)
 	}
-	co.open, co.top, co.status = nil, 0, suspended
+	co.open, co.top, co.dirty, co.status = nil, 0, 0, suspended
 }
 
 // grow makes room for n values, and for all registers after them.
 func (co *thread) grow(m *Machine, n int) {
-	if n+registers <= len(co.stack) {
-		return
+	if n+registers > len(co.stack) {
+		co.enlarge(m, n)
 	}
+	co.dirty = max(co.dirty, n)
+}
+
+func (co *thread) enlarge(m *Machine, n int) {
 	if n > maxStack {
 		m.fail("stack overflow")
 	}
 	size := max(2*len(co.stack), n+registers)
 	m.Alloc(size * valueBytes)
+	if size <= cap(co.stack) {
+		co.stack = co.stack[:size]
+		return
+	}
 	stack := make([]Value, size)
 	copy(stack, co.stack)
 	for up := co.open; up != nil; up = up.next {
