@@ -8,7 +8,9 @@ import (
 // fixedHost replies the same to all commands.
 type fixedHost struct{ testHost }
 
-func (*fixedHost) Call([][]byte, int, int64) ([]byte, int64) { return []byte("$3\r\nabc\r\n"), 0 }
+func (*fixedHost) Call([][]byte, int, int64) ([]byte, int64) { return fixedReply, 0 }
+
+var fixedReply = []byte("$3\r\nabc\r\n")
 
 func BenchmarkScripts(b *testing.B) {
 	for _, bench := range []struct{ name, source string }{

@@ -13,12 +13,13 @@ import (
 // environment is a Lua machine with the globals of Redis. All scripts share one environment.
 // Each library has its own.
 type environment struct {
-	lua     *lua.Machine
-	convert lua.Value // converts its argument to a reply and appends it to run.reply
-	run     run
-	hidden  *lua.Table // the globals that a library cannot use while it loads
-	args    [][]byte   // of redis.call; kept to reuse the memory
-	numbers []byte     // the digits of the arguments that are numbers
+	lua        *lua.Machine
+	convert    lua.Value // converts its argument to a reply and appends it to run.reply
+	run        run
+	hidden     *lua.Table // the globals that a library cannot use while it loads
+	keys, argv *lua.Value // the globals KEYS and ARGV of scripts
+	args       [][]byte   // of redis.call; kept to reuse the memory
+	numbers    []byte     // the digits of the arguments that are numbers
 }
 
 // run is one call of a script or function.
@@ -58,7 +59,8 @@ func (e *environment) addClock() {
 	e.lua.Globals().SetString("os", t.Value())
 }
 
-func (e *environment) start(limits Limits, host Host, proto int) {
+func (e *environment) start(limits Limits, spares *lua.Spares, host Host, proto int) {
+	limits.Spares = spares
 	e.lua.Start(lua.Run, limits)
 	e.run = run{host: host, limit: limits.Instructions, replyBytes: limits.ReplyBytes, proto: proto, scriptProto: 2}
 }
@@ -69,7 +71,7 @@ const maxIdleArgs = 256
 // end frees what a run has left. No limit would count it, and each loaded library has its own environment.
 func (e *environment) end() {
 	e.run = run{}
-	e.lua.DropStack()
+	e.lua.End()
 	clear(e.args)
 	if cap(e.args) > maxIdleArgs {
 		e.args, e.numbers = nil, nil
@@ -85,24 +87,18 @@ func (e *environment) list(texts [][]byte) lua.Value {
 	return t.Value()
 }
 
-// setArguments sets KEYS and ARGV.
-func (e *environment) setArguments(keys, args lua.Value) {
-	globals := e.lua.Globals()
-	globals.SetReadonly(false)
-	globals.SetString("KEYS", keys)
-	globals.SetString("ARGV", args)
-	globals.SetReadonly(true)
-}
-
 // openToScripts adds the globals that scripts of EVAL use.
 func (e *environment) openToScripts() {
 	t := e.redisTable()
 	e.setFunction(t, "breakpoint", func(c *lua.Call) { c.Push(lua.False) })
 	e.setFunction(t, "debug", func(*lua.Call) {})
 	e.setFunction(t, "replicate_commands", func(c *lua.Call) { c.Push(lua.True) })
-	e.lua.Globals().SetString("redis", t.Value())
+	globals := e.lua.Globals()
+	globals.SetString("redis", t.Value())
+	globals.SetString("KEYS", lua.False)
+	globals.SetString("ARGV", lua.False)
 	e.protect()
-	e.setArguments(lua.False, lua.False)
+	e.keys, e.argv = globals.Field("KEYS"), globals.Field("ARGV")
 }
 
 // openToLoading leaves only the table redis, with the functions that a loading library may

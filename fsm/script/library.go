@@ -17,8 +17,6 @@ type Library struct {
 	Functions []Function
 	// AllocatedBytes is the most that the library keeps while it is loaded. It depends only on Code.
 	AllocatedBytes int64
-	// MemoryBytes is an estimate. It may lack the code and the functions.
-	MemoryBytes int64
 
 	loadInstructions, waivedInstructions int64
 
@@ -162,7 +160,6 @@ func (m *Machine) load(l *Library, source []byte, limits lua.Limits) error {
 	}
 	l.loadInstructions = loadLimits.Instructions - e.lua.InstructionsLeft()
 	l.waivedInstructions = e.lua.WaivedInstructions()
-	l.MemoryBytes = e.lua.MemoryBytes()
 	if err := e.lua.Protect(e.openToFunctions); err != nil {
 		return errors.New(resp.LibraryFailed(plainErrorText(err)))
 	}
@@ -187,7 +184,7 @@ func (m *Machine) CallFunction(
 		*l = *again
 	}
 	e := l.loaded
-	e.start(m.limits, host, proto)
+	e.start(m.limits, &m.spares, host, proto)
 	dst, err := e.reply(name, dst, func() (lua.Value, []lua.Value) {
 		return l.function(name).callback, []lua.Value{e.list(keys), e.list(args)}
 	})

@@ -43,6 +43,7 @@ type Machine struct {
 	limits  Limits
 	left    int64        // instructions that the last run did not use
 	loading int64        // instructions that the last Load has used
+	spares  lua.Spares   // of all environments
 	scripts *environment // nil if the next script needs a new environment
 }
 
@@ -59,12 +60,8 @@ type Program struct {
 	code        *lua.Program
 }
 
-// Compile compiles the script with this SHA1. The text of the error is meant for the client.
-func (m *Machine) Compile(sha string, body []byte) (*Program, error) {
-	return m.CompileWithin(sha, body, func(int) {})
-}
-
-// CompileWithin is Compile, and passes the parts of Program.MemoryBytes to allocate. That may panic.
+// CompileWithin compiles the script with this SHA1, and passes the parts of Program.MemoryBytes to allocate. That may
+// panic. The text of the error is meant for the client.
 func (m *Machine) CompileWithin(sha string, body []byte, allocate func(bytes int)) (*Program, error) {
 	flags, source, errText := scriptFlags(body)
 	if errText != "" {
@@ -100,12 +97,12 @@ func (m *Machine) environment() *environment {
 // unchanged, and the caller must undo the writes of the script.
 func (m *Machine) Run(p *Program, keys, args [][]byte, host Host, proto int, dst []byte) ([]byte, error) {
 	e := m.environment()
-	e.start(m.limits, host, proto)
+	e.start(m.limits, &m.spares, host, proto)
 	dst, err := e.reply(p.sha, dst, func() (lua.Value, []lua.Value) {
-		e.setArguments(e.list(keys), e.list(args))
+		*e.keys, *e.argv = e.list(keys), e.list(args)
 		return e.lua.Load(p.code), nil
 	})
-	e.setArguments(lua.False, lua.False) // release KEYS and ARGV: they may be long
+	*e.keys, *e.argv = lua.False, lua.False // they may be long
 	m.left = e.lua.InstructionsLeft()
 	if e.lua.Touched() { // a script can change only the settings of cjson
 		m.payForEnvironment()

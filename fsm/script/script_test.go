@@ -61,6 +61,11 @@ func (h *testHost) Seed() uint32 { return 7 }
 
 func (h *testHost) MemoryLeft() int64 { return 1 << 62 }
 
+// Compile is CompileWithin without a bound.
+func (m *Machine) Compile(sha string, body []byte) (*Program, error) {
+	return m.CompileWithin(sha, body, func(int) {})
+}
+
 // eval runs a script with an empty list of keys.
 func eval(t testing.TB, m *Machine, source string, proto int, args ...string) string {
 	t.Helper()

@@ -1,10 +1,6 @@
 package library
 
-import (
-	"strings"
-
-	"redoubt/fsm/script/lua"
-)
+import "redoubt/fsm/script/lua"
 
 // functions are the functions of one library, in the order in which pairs returns them.
 type functions []struct {
@@ -104,7 +100,7 @@ func substring(m *lua.Machine, s string) lua.Value {
 		return lua.String(singleBytes[s[0] : int(s[0])+1])
 	}
 	m.Alloc(len(s))
-	return lua.String(strings.Clone(s))
+	return m.Clone(s)
 }
 
 // text is a buffer for a string. It charges for every added byte.

@@ -320,7 +320,4 @@ func (c *Call) load(source, name string) {
 }
 
 // Load makes a function from a program.
-func (m *Machine) Load(p *Program) Value {
-	m.Alloc(functionBytes)
-	return (&Function{object: m.newObject(), proto: p.main}).Value()
-}
+func (m *Machine) Load(p *Program) Value { return m.closure(nil, nil, p.main).Value() }

@@ -211,9 +211,12 @@ func (c *compiler) addConstant(v Value, hash uint32) int {
 func (c *compiler) stringConstant(s string) int {
 	k, known := c.strings[s]
 	if !known {
-		s = strings.Clone(s) // a part of the source would keep the whole source in memory
-		k = c.addConstant(String(s), hashString(s))
-		c.strings[s] = k
+		v, hash := String(strings.Clone(s)), hashString(s) // a part of the source would keep the whole source in memory
+		if global := c.m.globals.findString(v, hash); global != nil {
+			v = global.key // a lookup need not compare the bytes then
+		}
+		k = c.addConstant(v, hash)
+		c.strings[v.str()] = k
 	}
 	return k
 }

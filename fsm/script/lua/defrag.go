@@ -68,9 +68,7 @@ func (d *defrag) table(t *Table) {
 }
 
 func (d *defrag) function(f *Function) {
-	if len(f.captured) > inlineCaptures {
-		f.captured = moved(d.m, f.captured, 8)
-	}
+	f.captured = moved(d.m, f.captured, 8)
 	d.values(f.held)
 	for _, up := range f.captured {
 		if up.owner == nil && up.mark == d.m.memory.mark && d.mayChange(up.guard) {

@@ -10,7 +10,8 @@
 // New makes a Machine. Start begins a run and sets its limits. Compile translates source text
 // to a Program, which never changes. Machine.Load makes a function from the Program, and
 // Machine.Call calls the function. An error is an *Error, which a script can catch with pcall,
-// or an *OverLimit, which it cannot catch.
+// or an *OverLimit, which it cannot catch. End frees the objects of a run, so that the next one
+// can use them again: see Spares.
 //
 // # Values
 //

@@ -2,10 +2,10 @@ package lua
 
 import (
 	"math"
-
-	"redoubt/internal/bigbytes"
+	"slices"
 
 	"redoubt/fsm/script/number"
+	"redoubt/internal/bigbytes"
 )
 
 // finish executes an instruction that run does not handle itself: one with metamethods,
@@ -78,8 +78,8 @@ func (m *Machine) setAt(co *thread, at int, v Value) { co.stack[at] = v }
 
 func (m *Machine) closure(co *thread, fr *frame, p *proto) *Function {
 	m.Alloc(functionBytes + 8*len(p.captures))
-	f := newClosure(len(p.captures))
-	f.object, f.proto = m.newObject(), p
+	f := &m.spares.functions.make(1)[0]
+	f.object, f.proto, f.captured = m.newObject(), p, m.spares.captures.make(len(p.captures))
 	for i, up := range p.captures {
 		if up.register {
 			f.captured[i] = co.share(m, int(fr.base)+int(up.index))
@@ -88,22 +88,6 @@ func (m *Machine) closure(co *thread, fr *frame, p *proto) *Function {
 		}
 	}
 	return f
-}
-
-const inlineCaptures = 2
-
-// newClosure saves an allocation for functions that capture only one or two variables, which is
-// the usual case.
-func newClosure(captured int) *Function {
-	if captured == 0 || captured > inlineCaptures {
-		return &Function{captured: make([]*upvalue, captured)}
-	}
-	f := &struct {
-		Function
-		room [inlineCaptures]*upvalue
-	}{}
-	f.captured = f.room[:captured]
-	return &f.Function
 }
 
 func (m *Machine) varargs(co *thread, fr *frame, a, want int) {
@@ -225,30 +209,25 @@ func (m *Machine) length(x Value, at int) Value {
 	return m.binary(eventLength, "get length of", x, Nil, false, at, at)
 }
 
-// concat joins the values between two positions of the stack, from right to left.
+// concat joins the values between two positions of the stack, from right to left. Some need a metamethod.
 func (m *Machine) concat(co *thread, from, to int) Value {
-	last := co.stack[to]
-	for to > from {
-		if !isText(last) || !isText(co.stack[to-1]) {
-			last = m.binary(eventConcat, "concatenate", co.stack[to-1], last, isText(co.stack[to-1]), to-1, to)
-			to--
-			continue
+	for ; to > from; to-- {
+		v := m.join(co.stack[to-1 : to+1])
+		if left := co.stack[to-1]; v.IsNil() {
+			v = m.binary(eventConcat, "concatenate", left, co.stack[to], isText(left), to-1, to)
 		}
-		n := 1
-		for to-n > from && isText(co.stack[to-n-1]) {
-			n++
-		}
-		co.stack[to] = last
-		last = m.join(co.stack[to-n : to+1])
-		to -= n
+		co.stack[to-1] = v
 	}
-	return last
+	return co.stack[from]
 }
 
 func isText(v Value) bool { return v.isString() || v.isNumber() }
 
-// join returns one string that consists of strings and numbers.
+// join returns one string that consists of strings and numbers, or nil if a part is neither.
 func (m *Machine) join(parts []Value) Value {
+	if slices.ContainsFunc(parts, func(v Value) bool { return !isText(v) }) {
+		return Nil
+	}
 	bytes := 0
 	for i, v := range parts {
 		if v.isNumber() {
@@ -259,7 +238,7 @@ func (m *Machine) join(parts []Value) Value {
 	}
 	m.Charge(bytes / bytesPerInstruction)
 	m.Alloc(bytes + stringBytes)
-	joined := make([]byte, 0, bytes)
+	joined := m.spares.buffer(bytes)
 	for _, v := range parts {
 		joined = bigbytes.Append(joined, v.str())
 	}

@@ -74,7 +74,9 @@ func (m *Machine) enter(co *thread, f *Function, at, count, want int) {
 	}
 	p := f.proto
 	base := at + 1
-	co.grow(m, base+count)
+	if base+count+registers > len(co.stack) {
+		co.grow(m, base+count)
+	}
 	co.dirty = max(co.dirty, base+count+p.registers)
 	m.chargeMoves(max(0, p.parameters-count))
 	extra := 0
@@ -218,7 +220,9 @@ func (co *thread) share(m *Machine, index int) *upvalue {
 	m.chargeMoves(passed)
 	if *link == nil || (*link).index < index {
 		m.Alloc(upvalueBytes)
-		*link = &upvalue{at: &co.stack[index], owner: co, index: index, next: *link}
+		up := &m.spares.upvalues.make(1)[0]
+		up.at, up.owner, up.index, up.next = &co.stack[index], co, index, *link
+		*link = up
 	}
 	return *link
 }

@@ -6,10 +6,7 @@ func (m *Machine) Call(f Value, args ...Value) ([]Value, error) {
 	co := m.main
 	var n int
 	err := m.Protect(func() { n = m.callAt(co, 0, f, args) })
-	if err != nil {
-		return nil, err
-	}
-	return co.stack[:n], nil
+	return co.stack[:n], err
 }
 
 // Protected is like Call, but an error that a script may catch ends only f, and Protected

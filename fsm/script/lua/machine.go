@@ -22,7 +22,8 @@ type Machine struct {
 	memory       memory
 	lastID       uint64
 	touched      bool
-	scratch      []byte
+	spares       *Spares
+	scratch      [1024]byte
 }
 
 // maxGoDepth bounds the recursion in Go. The causes are functions that call back, such as pcall
@@ -46,6 +47,8 @@ type Limits struct {
 	// MakeRoom gets the length of new memory before it is allocated. With each Poll it gets 0, and should then look
 	// for memory that nobody has announced. Like Poll, it may panic or be nil.
 	MakeRoom func(bytes int)
+	// Spares may be nil. Otherwise call End after the run, before another one gets them.
+	Spares *Spares
 }
 
 // Phase is the phase in which an object is created. tostring shows the numbers of objects.
@@ -63,7 +66,6 @@ const (
 // functions and the table coroutine.
 func New() *Machine {
 	m := &Machine{main: &thread{}}
-	m.main.reset()
 	m.Start(Setup, Limits{Instructions: 1 << 62, MemoryBytes: 1 << 62})
 	m.globals = m.NewTable(0, 64)
 	m.addBasics()
@@ -76,20 +78,16 @@ func New() *Machine {
 func (m *Machine) Start(phase Phase, limits Limits) {
 	m.instructions = min(limits.Instructions, pollInstructions)
 	m.reserve, m.poll, m.surcharges = limits.Instructions-m.instructions, limits.Poll, limits.Surcharges
-	m.makeRoom, m.waived = limits.MakeRoom, 0
+	m.makeRoom, m.spares, m.waived = limits.MakeRoom, limits.Spares, 0
+	if m.spares == nil {
+		m.spares = new(Spares)
+	}
 	m.memory = memory{limit: limits.MemoryBytes, trigger: limits.MemoryBytes, mark: m.memory.mark}
 	m.memory.phase, m.memory.maxAllocated = phase, limits.AllocatedBytes
 	m.lastID = uint64(phase) << 32
 	m.touched = false
 	m.depth, m.inGo, m.running = 0, false, m.main
-	m.DropStack()
-}
-
-// DropStack frees the local variables of a run that has ended.
-func (m *Machine) DropStack() {
-	if m.main.dirty > 0 {
-		m.main.reset()
-	}
+	m.main.reset()
 }
 
 // Globals returns the table of global variables.
@@ -102,12 +100,7 @@ func (m *Machine) SetStringMetatable(meta *Table) { m.stringMeta = meta }
 // Scratch returns an empty buffer in which a function written in Go can build a text. All calls
 // return the same buffer. So the function must not call back into the machine while it uses the
 // buffer.
-func (m *Machine) Scratch() []byte {
-	if m.scratch == nil {
-		m.scratch = make([]byte, 0, 1024)
-	}
-	return m.scratch
-}
+func (m *Machine) Scratch() []byte { return m.scratch[:0] }
 
 // InstructionsLeft returns how many instructions the run may still execute.
 func (m *Machine) InstructionsLeft() int64 { return max(0, m.instructions+m.reserve) }

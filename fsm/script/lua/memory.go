@@ -95,6 +95,9 @@ func (m *Machine) Announce(n int) {
 	}
 	n, u.unannounced = u.unannounced, 0
 	u.allocated += int64(n)
+	if u.allocated > maxSparedBytes {
+		m.spares.abandon()
+	}
 	if u.maxAllocated > 0 && u.allocated > u.maxAllocated {
 		panic(errMemory)
 	}
@@ -119,9 +122,6 @@ func (c *Call) Keep(values ...Value) {
 
 // announcedBytes is the least sum of allocations for Limits.MakeRoom.
 const announcedBytes = 4 << 10
-
-// MemoryBytes estimates the memory that the run uses, including recent garbage.
-func (m *Machine) MemoryBytes() int64 { return m.memory.limit - m.memory.trigger + m.memory.fresh }
 
 // countMemory counts the memory in use. It fails if this memory and n more bytes pass the
 // limit.

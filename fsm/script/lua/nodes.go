@@ -130,7 +130,7 @@ func (t *Table) resizeNodes(size int) {
 	}
 	t.m.Alloc(size * nodeBytes)
 	old := t.nodes
-	t.nodes, t.used, t.numeric = make([]node, size), 0, false
+	t.nodes, t.used, t.numeric = t.m.spares.nodes.make(size), 0, false
 	for i := range old {
 		if n := &old[i]; !n.value.IsNil() {
 			t.link(n.key, n.hash, n.value)

@@ -17,8 +17,10 @@ func (v Value) ToNumber() (float64, bool) {
 func (m *Machine) ToString(v Value) (string, bool) {
 	if v.isNumber() {
 		m.Surcharge(number.AppendCost(v.float()))
+		var buf [32]byte
+		v = m.Clone(string(number.Append(buf[:0], v.float())))
 	}
-	return v.ToString()
+	return v.AsString()
 }
 
 // ToString converts v as string functions do. v must be a string or a number.

@@ -82,7 +82,8 @@ func (m *Machine) NewFunction(f GoFunction, held ...Value) Value {
 // NewTable returns an empty table with room for the given numbers of elements and other keys.
 func (m *Machine) NewTable(elements, keys int) *Table {
 	m.Alloc(tableBytes)
-	t := &Table{object: m.newObject(), m: m}
+	t := &m.spares.tables.make(1)[0]
+	t.object, t.m = m.newObject(), m
 	if elements > 0 {
 		t.growArray(elements)
 	}
@@ -101,5 +102,8 @@ func (m *Machine) NewText(text string) Value {
 // NewString copies b into a new string.
 func (m *Machine) NewString(b []byte) Value {
 	m.Alloc(len(b) + stringBytes)
-	return String(string(b))
+	return m.Clone(ownedString(b).str())
 }
+
+// Clone is String for a copy of s.
+func (m *Machine) Clone(s string) Value { return ownedString(append(m.spares.buffer(len(s)), s...)) }

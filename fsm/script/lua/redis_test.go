@@ -76,7 +76,7 @@ func evalLikeRedis(t testing.TB, source string) string {
 		t.Fatal(err)
 	}
 	defer func() {
-		m.DropStack()
+		m.End()
 		stack := m.main.stack[:cap(m.main.stack)]
 		if at := slices.IndexFunc(stack, func(v Value) bool { return v != Nil }); at >= 0 {
 			t.Errorf("%s leaves a value at position %d of the stack", source, at)

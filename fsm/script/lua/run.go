@@ -186,6 +186,12 @@ frames:
 					r[i.a()].setNumber(float64(b.table().Len()))
 					continue
 				}
+			case opConcat:
+				fr.pc = int32(pc)
+				if v := m.join(r[i.b() : int(i.c())+1]); !v.IsNil() {
+					r[i.a()] = v
+					continue
+				}
 			case opJump:
 				pc += m.jump(i.d())
 				continue

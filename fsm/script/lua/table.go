@@ -179,7 +179,7 @@ func (t *Table) growArray(n int) {
 		t.m.fail("table overflow")
 	}
 	t.m.Alloc(n * valueBytes)
-	grown := make([]Value, len(t.array), n)
+	grown := t.m.spares.arrays.make(n)[:len(t.array)]
 	copy(grown, t.array)
 	t.array = grown
 }
@@ -294,6 +294,10 @@ func (t *Table) All(yield func(key, value Value) bool) {
 		}
 	}
 }
+
+// Field returns the place of t[name], which must exist, for writes to a readonly table. It is valid until
+// Machine.Touched, because the content of the table may move after that.
+func (t *Table) Field(name string) *Value { return &t.findString(String(name), hashString(name)).value }
 
 // Metatable returns the metatable, or nil.
 func (t *Table) Metatable() *Table { return t.meta }

@@ -53,7 +53,7 @@ func (m *Machine) newThread() *thread {
 // this must not count in the next one.
 func (co *thread) reset() {
 	if cap(co.stack) <= maxIdleStack && cap(co.frames) == firstFrames {
-		clear(co.stack[:co.dirty])
+		clear(co.stack[:min(co.dirty, len(co.stack))])
 		clear(co.frames[:firstFrames])
 		co.stack, co.frames = co.stack[:initialStack], co.frames[:0]
 	} else {
@@ -64,13 +64,10 @@ func (co *thread) reset() {
 
 // grow makes room for n values, and for all registers after them.
 func (co *thread) grow(m *Machine, n int) {
-	if n+registers > len(co.stack) {
-		co.enlarge(m, n)
-	}
 	co.dirty = max(co.dirty, n)
-}
-
-func (co *thread) enlarge(m *Machine, n int) {
+	if n+registers <= len(co.stack) {
+		return
+	}
 	if n > maxStack {
 		m.fail("stack overflow")
 	}
