@@ -3,7 +3,6 @@ package fsm
 import (
 	"bytes"
 	"crypto/sha1"
-	"encoding/hex"
 	"math"
 	"slices"
 	"strconv"
@@ -48,7 +47,7 @@ func (s *executor) keepReadScript(own *keyspace.Space, id, text []byte) {
 func evalSHA(c *call) {
 	c.refuseIf(len(c.args[1]) != scriptIDBytes, resp.ErrNoScript)
 	keys, args := c.scriptArguments(resp.ErrNotInteger)
-	id := command.LowerASCII(nil, c.args[1])
+	id := command.LowerASCII(make([]byte, 0, scriptIDBytes), c.args[1])
 	r, known := c.store.codeNamed(scriptCode, id)
 	own := c.store.readScripts
 	c.refuseIf(!known && (own == nil || !own.Get(0, own.Place(id), id, &r)), resp.ErrNoScript)
@@ -147,12 +146,16 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	m.SetLimits(limits)
 	h := &s.host
 	*h = scriptHost{
-		call: c, db: c.db, readsOnly: reads || flags&script.NoWrites != 0, isOutOfMemory: isOutOfMemory,
+		call: c, readsOnly: reads || flags&script.NoWrites != 0, isOutOfMemory: isOutOfMemory,
 		bytesBefore: s.space.Bytes(), changesBefore: s.space.Changes(), reply: h.reply,
 	}
-	start := len(c.out)
+	h.command.User, h.command.DB = c.user, c.db
+	start, outer := len(c.out), *c
 	out, err := run(m, h)
-	h.call = nil
+	if err != nil { // a command that passes a limit does not restore the call
+		*c = outer
+	}
+	h.call, h.command.Args = nil, nil
 	h.dropReply()
 	taken := (limits.Instructions - m.InstructionsLeft()) / stepInstructions
 	s.meter.steps, s.scriptSteps = steps-taken, s.scriptSteps+taken
@@ -179,7 +182,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 // scriptHost implements script.Host: it is the server as a script sees it.
 type scriptHost struct {
 	call          *call
-	db            int // SELECT within a script ends with the script
+	command       Command // the one that it calls. SELECT within a script ends with the script
 	readsOnly     bool
 	isOutOfMemory bool   // the first write must not need memory
 	bytesBefore   int64  // of the keyspace
@@ -213,56 +216,43 @@ func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, i
 		h.reply = resp.AppendError(h.reply, errText)
 		return h.reply, 0
 	}
-	c := Command{User: h.call.user, DB: h.db, Proto: proto, Spec: spec, Args: args}
-	d, instructions := h.denied(&c)
+	c := &h.command
+	c.Proto, c.Spec, c.Args = proto, spec, args
+	d, instructions := h.denied(c)
 	if d.Reason != acl.Allowed {
 		h.reply = resp.AppendError(h.reply, resp.NoPermInScript(denialText(d, spec)))
 		return h.reply, instructions
 	}
 	if spec.Class != command.Session {
-		instructions += h.run(&c, left)
+		instructions += h.run(left)
 	} else if !h.answer(spec, args) {
 		h.reply = resp.AppendError(h.reply, resp.ErrNotInScript)
 	}
-	h.call.store.stopwatch.called(h.db, args)
+	h.call.store.stopwatch.called(c.DB, args)
 	return h.reply, instructions
 }
 
-func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
+// run runs h.command within the limits of the script. If it passes one, it costs more than is left.
+func (h *scriptHost) run(left int64) (instructions int64) {
 	s := h.call.store
-	s.meter.steps = left / stepInstructions
-	if !h.runMetered(c) {
-		return left + 1
-	}
-	added := s.space.Bytes() - h.bytesBefore + int64(h.eventBytes-h.longestBytes)
-	if added > s.limits.scriptBytes {
-		h.errText = resp.ErrScriptMemory
-		return left + 1
-	}
-	return left - s.meter.steps*stepInstructions
-}
-
-// runMetered runs a command within the limits of the script. It returns false if the command has
-// passed one of them.
-func (h *scriptHost) runMetered(c *Command) bool {
-	s, outer := h.call.store, *h.call
 	m := &h.meter // it is not local, because an Interruption ends the whole script
 	*m = meter{
-		executor: s, isOn: true, steps: s.meter.steps, stepsToLook: s.meter.stepsToLook,
+		executor: s, isOn: true, steps: left / stepInstructions, stepsToLook: s.meter.stepsToLook,
 		replyBytes: min(s.limits.scriptBytes, int64(s.maxReplyBytes)), // a longer reply would be cut
 	}
-	errText := s.metered(m, func() { h.reply = h.call.nested(c, h.reply) })
+	errText := s.metered(m, func() { h.reply = h.call.nested(&h.command, h.reply) })
 	if errText == resp.ErrCommandFailed || errText != "" && errText == s.guard.verdict {
 		panic(overLimit(errText)) // the script must not continue
 	}
 	s.meter.steps, s.meter.stepsToLook = m.steps, m.stepsToLook
-	if errText != "" {
-		*h.call = outer
-	}
-	if errText != "" && errText != resp.ErrTooManySteps { // the interpreter has an error for that
+	switch {
+	case errText == resp.ErrTooManySteps: // the interpreter has an error for that
+	case errText != "" || s.space.Bytes()-h.bytesBefore+int64(h.eventBytes-h.longestBytes) > s.limits.scriptBytes:
 		h.errText = resp.ErrScriptMemory
+	default:
+		return left - m.steps*stepInstructions
 	}
-	return errText == ""
+	return left + 1
 }
 
 // resolve finds a command that a script may call, or returns the text of an error.
@@ -321,7 +311,7 @@ func (h *scriptHost) answer(spec *command.Spec, args [][]byte) (ok bool) {
 		case !h.call.isDatabase(db):
 			h.reply = resp.AppendError(h.reply, resp.ErrDBIndex)
 		default:
-			h.db, h.reply = int(db), resp.AppendOK(h.reply)
+			h.command.DB, h.reply = int(db), resp.AppendOK(h.reply)
 		}
 	case "time":
 		h.reply = resp.AppendArray(h.reply, 2)
@@ -398,10 +388,7 @@ func (h *scriptHost) Seed() uint32 { return uint32(h.call.random()) }
 const scriptIDBytes = 2 * sha1.Size
 
 // scriptID returns the SHA1 name of a script, as EVALSHA expects it.
-func scriptID(body []byte) []byte {
-	sum := sha1.Sum(body)
-	return hex.AppendEncode(make([]byte, 0, scriptIDBytes), sum[:])
-}
+func scriptID(body []byte) []byte { return []byte(script.SHA1(body)) }
 
 // compileSteps is the cost of compiling an empty script.
 const compileSteps = 100
