@@ -77,6 +77,7 @@ func PFCount(c datatype.StringCall) {
 		c.Int(int64(n))
 		return
 	}
+	c.Count(mergeSteps)
 	n, ok := h.Estimate()
 	c.RefuseIf(!ok, resp.ErrHLLDamaged)
 	c.Int(n)

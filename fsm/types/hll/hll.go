@@ -222,11 +222,8 @@ func (h Sketch) registers(yield func(index int, value uint8) bool) {
 // RegistersOf returns the registers of a HyperLogLog, one in each byte. It returns false if text is
 // none, or is damaged.
 func RegistersOf(text []byte) ([]byte, bool) {
-	if !HasValidHead(text, len(text)) {
-		return nil, false
-	}
 	dense, all := New().newDense(), make([]byte, registerCount)
-	ok := dense.Merge(text)
+	ok := HasValidHead(text, len(text)) && dense.Merge(text)
 	for i, value := range dense.registers {
 		all[i] = value
 	}
