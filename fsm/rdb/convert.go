@@ -17,7 +17,7 @@ func Portable(payload []byte) []byte {
 	if n > 0 && isNewStream(payload[0]) {
 		return withOlderStream(payload, false, Limits{})
 	}
-	if _, isKnown := shapes[payload[0]]; !isKnown && n > 0 && payload[0] != formLibrary {
+	if shapes[payload[0]] == "" && n > 0 && payload[0] != formLibrary {
 		return payload
 	}
 	w := Writer{b: slices.Clone(payload[:n]), version: newestVersion}

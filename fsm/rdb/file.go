@@ -75,6 +75,13 @@ type File struct {
 	key      []byte // of the last value; nil before the first
 	long     *Value // the last value, if it was too long for a payload
 	longAt   uint64 // where it begins in the file
+
+	newest struct { // each entry uses the memory of the one before
+		Entry
+		value   Value
+		in      reader
+		payload []byte
+	}
 }
 
 // Entry is a key with its value, or the code of a library or a script. It is valid until the next
@@ -143,7 +150,8 @@ func (f *File) Next() (*Entry, error) {
 		f.in.hasRepetitions = false
 		f.omit("the ids by which XADD IDMP finds repetitions", f.key, false)
 	}
-	e := Entry{IdleSeconds: -1, Frequency: -1}
+	e := &f.newest.Entry
+	*e = Entry{IdleSeconds: -1, Frequency: -1}
 	var metadata []keyMetadata
 	for f.in.err == nil {
 		switch op := f.in.byte(); op {
@@ -158,13 +166,13 @@ func (f *File) Next() (*Entry, error) {
 		case formLibrary:
 			e.Library = f.in.text()
 			if f.in.err == nil {
-				return &e, nil
+				return e, nil
 			}
 		case opAuxiliary:
 			name, text := strings.ToLower(string(f.in.text())), f.in.text()
 			if name == "lua" && f.in.err == nil {
 				e.Script = text
-				return &e, nil
+				return e, nil
 			}
 			f.auxiliary(name, text)
 		case opEnd:
@@ -177,10 +185,10 @@ func (f *File) Next() (*Entry, error) {
 			if f.skipNote(op) {
 				continue
 			}
-			f.entry(op, &e)
+			f.entry(op, e)
 			f.omitMetadata(metadata)
 			if f.in.err == nil {
-				return &e, nil
+				return e, nil
 			}
 		}
 	}
@@ -219,7 +227,6 @@ func (f *File) skipNote(op byte) bool {
 
 func (f *File) entry(form byte, e *Entry) {
 	in := &f.in
-	shape, isKnown := shapes[form]
 	switch {
 	case form == formModuleOld:
 		in.fail("the file has values of modules of a release candidate of Redis 4.0")
@@ -227,7 +234,7 @@ func (f *File) entry(form byte, e *Entry) {
 	case (form == formHashExpiringOld || form == formHashTriplesOld) && !f.isValkey:
 		in.fail("the file has hashes of a release candidate of Redis 7.4: load it with Redis 7.4 or newer, and SAVE")
 		return
-	case !isKnown, f.isValkey && form > formHashValkey: // from there on, Valkey has its own numbers
+	case shapes[form] == "", f.isValkey && form > formHashValkey: // from there on, Valkey has its own numbers
 		in.fail("byte %d: %s", in.offset()-1, f.describeType(form))
 		return
 	}
@@ -236,26 +243,28 @@ func (f *File) entry(form byte, e *Entry) {
 	at := in.offset()
 	in.keep()
 	defer in.release()
-	in.skipShape(shape)
+	in.skipShape(shapes[form])
 	if in.err != nil {
 		return
 	}
-	e.Value = newValue(form, in.kept())
+	body := in.kept()
+	f.newest.value, e.Value = valueOf(form, body, &f.newest.in), &f.newest.value
 	if in.hasTooMuch() {
 		in.b = in.window.b[in.window.mark:]
 		in.backlen, e.Value.in = 0, in
 		f.long, f.longAt = e.Value, at
 		return
 	}
-	body := in.kept()
-	w := Writer{b: make([]byte, 0, 1+len(body)+footBytes)}
+	w := Writer{b: f.newest.payload[:0]}
+	w.Grow(1 + len(body) + footBytes)
 	if form > formStream2 {
 		w.version = newestVersion
 	}
 	w.byte(form)
 	w.append(body)
 	e.Payload = w.Payload()
-	e.Value.in = &reader{b: e.Payload[1 : 1+len(body)], spare: maxTextBytes, limits: in.limits}
+	f.newest.payload = e.Payload
+	f.newest.in = reader{b: e.Payload[1 : 1+len(body)], spare: maxTextBytes, limits: in.limits}
 	if isNewStream(form) {
 		e.Payload = withOlderStream(e.Payload, false, in.limits)
 	}

@@ -38,7 +38,7 @@ const (
 	nodeListpack = 2
 )
 
-var kinds = map[byte]keyspace.Kind{
+var kinds = [256]keyspace.Kind{
 	formString: keyspace.String,
 	formList:   keyspace.List, formListZiplist: keyspace.List,
 	formQuicklist: keyspace.List, formQuicklist2: keyspace.List,

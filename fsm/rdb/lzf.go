@@ -3,6 +3,7 @@ package rdb
 // LZF is a sequence of literal bytes, and of copies of earlier output. See
 // http://oldhome.schmorp.de/marc/liblzf.html.
 const (
+	maxCodeBytes     = 1 + 32
 	maxCopyBytes     = 264
 	maxDistanceBytes = 8 << 10
 )
@@ -65,13 +66,13 @@ type lzfReader struct {
 
 // readUpTo appends to the earlier output until that has wantedBytes, or the string ends.
 func (z *lzfReader) readUpTo(out []byte, wantedBytes int) []byte {
-	for z.packedBytes > 0 && len(out) < wantedBytes && z.in.err == nil {
-		code := int(z.byte())
-		if code < 32 {
-			out = append(out, z.take(z.produce(code+1))...)
-		} else {
-			out = z.appendCopy(out, code)
+	for z.packedBytes > 0 && len(out) < wantedBytes {
+		codeBytes := min(z.packedBytes, maxCodeBytes)
+		if uint64(len(z.in.b)) < codeBytes && !z.in.refill(codeBytes) {
+			z.fail()
+			return out
 		}
+		out = z.appendCode(out, z.in.b[:codeBytes])
 	}
 	if z.packedBytes == 0 && z.length > 0 {
 		z.fail()
@@ -79,48 +80,40 @@ func (z *lzfReader) readUpTo(out []byte, wantedBytes int) []byte {
 	return out
 }
 
-func (z *lzfReader) appendCopy(out []byte, code int) []byte {
-	n := code >> 5
-	if n == 7 {
-		n += int(z.byte())
+// appendCode executes the code at the beginning of b: some literal bytes, or a copy.
+func (z *lzfReader) appendCode(out, b []byte) []byte {
+	const shortestCopy, longCopy = 1 << 5, 7 << 5 // lower first bytes begin literals
+	head := int(b[0])
+	size, n := 2, head>>5+2
+	if head < shortestCopy {
+		size, n = head+2, head+1
+	} else if head >= longCopy {
+		size = 3
 	}
-	from := len(out) - 1 - (code&31)<<8 - int(z.byte())
-	if from < 0 || uint64(n+2) > z.length {
+	if size > len(b) || head < shortestCopy && uint64(n) > z.length {
+		z.fail()
+		return out
+	}
+	z.in.b, z.packedBytes = z.in.b[size:], z.packedBytes-uint64(size)
+	if head < shortestCopy {
+		z.length -= uint64(n)
+		return append(out, b[1:size]...)
+	}
+	if head >= longCopy {
+		n += int(b[1])
+	}
+	from := len(out) - 1 - (head&31)<<8 - int(b[size-1])
+	if from < 0 || uint64(n) > z.length {
 		if z.packedBytes > 0 { // RESTORE ignores a wrong copy after the last byte, and logs may have that
 			z.fail()
 		}
 		return out
 	}
-	for i := range z.produce(n + 2) { // byte by byte, because a copy may overlap its own output
-		out = append(out, out[from+i])
+	z.length -= uint64(n)
+	for end := len(out) + n; len(out) < end; { // a copy that overlaps its own output repeats
+		out = append(out, out[from:min(len(out), from+end-len(out))]...)
 	}
 	return out
-}
-
-// produce counts n bytes of output and returns n, or 0 if they are too many.
-func (z *lzfReader) produce(n int) int {
-	if uint64(n) > z.length {
-		z.fail()
-		return 0
-	}
-	z.length -= uint64(n)
-	return n
-}
-
-func (z *lzfReader) take(n int) []byte {
-	if uint64(n) > z.packedBytes {
-		z.fail()
-		return nil
-	}
-	z.packedBytes -= uint64(n)
-	return z.in.take(uint64(n))
-}
-
-func (z *lzfReader) byte() byte {
-	if b := z.take(1); len(b) > 0 {
-		return b[0]
-	}
-	return 0
 }
 
 func (z *lzfReader) fail() { z.in.fail("a compressed string is damaged") }

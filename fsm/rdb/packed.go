@@ -1,9 +1,6 @@
 package rdb
 
-import (
-	"encoding/binary"
-	"strconv"
-)
+import "encoding/binary"
 
 // Redis stores a small collection as one packed string. These functions call visit for each item.
 // Numbers are passed in decimal.
@@ -38,19 +35,19 @@ func (r *reader) listpackItem() []byte {
 	head := r.byte()
 	switch {
 	case head < 0x80:
-		return strconv.AppendInt(nil, int64(head), 10)
+		return r.decimal(int64(head))
 	case head < 0xc0:
 		return r.take(uint64(head & 0x3f))
 	case head < 0xe0:
 		n := int64(head&0x1f)<<8 | int64(r.byte())
-		return strconv.AppendInt(nil, n<<(64-thirteenBits)>>(64-thirteenBits), 10)
+		return r.decimal(n << (64 - thirteenBits) >> (64 - thirteenBits))
 	case head < 0xf0:
 		return r.take(uint64(head&0x0f)<<8 | uint64(r.byte()))
 	case head == 0xf0:
 		return r.take(uint64(uint32(littleEndian(r.take(4)))))
 	case head <= 0xf4:
 		size := [...]uint64{2, 3, 4, 8}[head-0xf1]
-		return strconv.AppendInt(nil, littleEndian(r.take(size)), 10)
+		return r.decimal(littleEndian(r.take(size)))
 	}
 	r.fail("an item begins with %#x", head)
 	return nil
@@ -86,14 +83,14 @@ func (r *reader) ziplistItem() []byte {
 		}
 		return nil
 	case 0xf1 <= head && head <= 0xfd:
-		return strconv.AppendInt(nil, int64(head&0x0f)-1, 10)
+		return r.decimal(int64(head&0x0f) - 1)
 	}
 	size, ok := map[byte]uint64{0xc0: 2, 0xd0: 4, 0xe0: 8, 0xf0: 3, 0xfe: 1}[head]
 	if !ok {
 		r.fail("an item begins with %#x", head)
 		return nil
 	}
-	return strconv.AppendInt(nil, littleEndian(r.take(size)), 10)
+	return r.decimal(littleEndian(r.take(size)))
 }
 
 // intset: size of a number (4 bytes), how many numbers (4), the numbers.
@@ -105,7 +102,7 @@ func (r *reader) intset(b []byte, visit func(item []byte)) {
 		return
 	}
 	for range n {
-		visit(strconv.AppendInt(nil, littleEndian(in.take(size)), 10))
+		visit(in.decimal(littleEndian(in.take(size))))
 	}
 }
 

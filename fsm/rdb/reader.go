@@ -2,6 +2,7 @@ package rdb
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -17,8 +18,9 @@ type reader struct {
 	err    error
 	window *window // the file that b is a part of; nil = b has all bytes
 
-	meter     Meter // may be nil
-	mostItems int   // of a block of a stream
+	meter     Meter  // may be nil
+	mostItems int    // of a block of a stream
+	digits    []byte // empty; decimal uses its capacity
 
 	limits         Limits // a field of 0 is no limit
 	heldGroupBytes int64  // of the current stream
@@ -78,10 +80,7 @@ var errShort = errors.New("the payload ends too early")
 // take returns the next n bytes.
 func (r *reader) take(n uint64) []byte {
 	if n > uint64(len(r.b)) && !r.refill(n) {
-		if r.err == nil {
-			r.err = errShort
-		}
-		r.b = nil
+		r.b, r.err = nil, cmp.Or(r.err, errShort)
 		return nil
 	}
 	b := r.b[:n:n]
@@ -152,11 +151,11 @@ func (r *reader) text() []byte {
 func (r *reader) encodedText(encoding uint64) []byte {
 	switch encoding {
 	case textInt8:
-		return strconv.AppendInt(nil, int64(int8(r.byte())), 10)
+		return r.decimal(int64(int8(r.byte())))
 	case textInt16:
-		return strconv.AppendInt(nil, littleEndian(r.take(2)), 10)
+		return r.decimal(littleEndian(r.take(2)))
 	case textInt32:
-		return strconv.AppendInt(nil, littleEndian(r.take(4)), 10)
+		return r.decimal(littleEndian(r.take(4)))
 	case textLZF:
 		packed, length := r.number(), r.number()
 		return r.unpack(packed, length)
@@ -185,6 +184,17 @@ func (r *reader) chunks(chunkBytes int, visit func([]byte)) {
 
 // maxDigits is the length of the longest int64.
 const maxDigits = 20
+
+// decimal returns the text of a number. Several share one allocation, and none is overwritten.
+func (r *reader) decimal(n int64) []byte {
+	const maxSharedBytes = 1 << 10
+	if cap(r.digits) < maxDigits {
+		r.digits = make([]byte, 0, min(maxDigits+2*len(r.b), maxSharedBytes))
+	}
+	text := strconv.AppendInt(r.digits, n, 10)
+	r.digits = text[len(text):]
+	return slices.Clip(text)
+}
 
 // parseInt is strconv.ParseInt, which would copy a long item twice. Logs may have numbers with many leading zeros.
 func parseInt(text []byte) (n int64, ok bool) {

@@ -11,7 +11,7 @@ import "strings"
 //	m      the parts of a module's value
 //	i      no part: the reader notes that the stream has ids of XADD IDMP
 //	[...]  a number n, and then n times the parts in the brackets
-var shapes = map[byte]string{
+var shapes = [256]string{
 	formString: "t", formModule: "nm",
 	formList: "[t]", formListZiplist: "t", formQuicklist: "[t]", formQuicklist2: "[nt]",
 	formSet: "[t]", formSetIntset: "t", formSetListpack: "t",

@@ -60,8 +60,9 @@ const (
 func (v *Value) Stream(visit func(id StreamID, fields [][]byte)) (*Stream, error) {
 	r := v.in
 	r.heldGroupBytes = 0
+	var items [][]byte
 	for n := r.number(); n > 0 && r.err == nil; n-- {
-		r.streamBlock(r.text(), r.text(), visit)
+		items = r.streamBlock(r.text(), r.text(), items, visit)
 	}
 	s := &Stream{Entries: r.number(), Last: r.id()}
 	s.Added = s.Entries
@@ -96,9 +97,8 @@ func readID(b []byte) StreamID {
 
 // streamBlock reads a listpack of entries. It begins with the number of entries, the number of
 // deleted entries, and the field names of the first entry. The IDs of the entries are relative to
-// that of the block.
-func (r *reader) streamBlock(name, block []byte, visit func(id StreamID, fields [][]byte)) {
-	var items [][]byte
+// that of the block. items is empty, and is returned as memory for the next block.
+func (r *reader) streamBlock(name, block []byte, items [][]byte, visit func(id StreamID, fields [][]byte)) [][]byte {
 	r.listpack(block, func(item []byte) {
 		if len(items) == r.mostItems {
 			r.count(itemBytes)
@@ -128,6 +128,8 @@ func (r *reader) streamBlock(name, block []byte, visit func(id StreamID, fields 
 	if in.isBad || len(in.items) > 0 {
 		r.fail("a block of entries is damaged")
 	}
+	clear(items) // they would keep the block
+	return items[:0]
 }
 
 // newList returns an empty list for n items of a block. It asks for the memory of a long one.

@@ -19,11 +19,11 @@ type Value struct {
 // Open checks the version and the checksum of a DUMP payload. If they are wrong, ok is false.
 // maxBytes limits the total size of the decompressed strings.
 func Open(payload []byte, maxBytes int) (v *Value, ok bool) {
-	content, ok := withoutFoot(payload)
-	if !ok || len(content) == 0 {
+	n := len(payload) - footBytes
+	if n < 1 || binary.LittleEndian.Uint16(payload[n:]) > newestVersion || !isIntact(payload) {
 		return nil, false
 	}
-	return &Value{Kind: kinds[content[0]], form: content[0], in: &reader{b: content[1:], spare: uint64(maxBytes)}}, true
+	return &Value{Kind: kinds[payload[0]], form: payload[0], in: &reader{b: payload[1:n], spare: uint64(maxBytes)}}, true
 }
 
 // OpenAnyVersion is like Open, but also accepts payloads of newer servers, whose usual types have
@@ -33,27 +33,17 @@ func OpenAnyVersion(payload []byte, maxBytes int) (v *Value, ok bool) {
 	if n < 1 || !isIntact(payload) {
 		return nil, false
 	}
-	v = newValue(payload[0], payload[1:n])
-	v.in = &reader{b: payload[1:n], spare: uint64(maxBytes)}
+	v = new(valueOf(payload[0], payload[1:n], &reader{b: payload[1:n], spare: uint64(maxBytes)}))
 	return v, v.Kind != keyspace.Missing || v.Module != ""
 }
 
-// newValue returns a Value without a reader. head is the beginning of its bytes.
-func newValue(form byte, head []byte) *Value {
-	v := &Value{Kind: kindOf(form), form: form}
+// valueOf returns a Value whose bytes begin with head.
+func valueOf(form byte, head []byte, in *reader) Value {
+	v := Value{Kind: kindOf(form), form: form, in: in}
 	if form == formModule {
 		v.Module = moduleName((&reader{b: head}).number())
 	}
 	return v
-}
-
-// withoutFoot returns the payload without its version and checksum. ok is false if they are wrong.
-func withoutFoot(payload []byte) (content []byte, ok bool) {
-	n := len(payload) - footBytes
-	if n < 0 || binary.LittleEndian.Uint16(payload[n:]) > newestVersion || !isIntact(payload) {
-		return nil, false
-	}
-	return payload[:n], true
 }
 
 // Text returns the value of a string. It may share memory with the payload.
@@ -152,7 +142,7 @@ func (v *Value) items(visit func(item []byte)) {
 		case formHashValkey:
 			visit(r.text())
 			visit(r.text())
-			visit(strconv.AppendInt(nil, max(int64(r.uint64()), 0), 10)) // -1: never
+			visit(r.decimal(max(int64(r.uint64()), 0))) // -1: never
 		case formSortedSet:
 			visit(r.text())
 			visit(r.scoreText())
@@ -180,7 +170,7 @@ func (r *reader) expiringHash(visit func(text []byte)) {
 		}
 		visit(r.text())
 		visit(r.text())
-		visit(strconv.AppendInt(nil, int64(expireAt), 10))
+		visit(r.decimal(int64(expireAt)))
 	}
 }
 
