@@ -177,7 +177,7 @@ func runCounted(s *Store, c Command) (_ counts, reply []byte) {
 		return asked == nil || asked(more, isNeeded)
 	}
 	defer func() { s.room.makeRoom = asked }()
-	reply = s.applyWrite(&c, &seeds{}, nil)
+	reply, _ = s.applyWrite(&c, &seeds{}, nil)
 	return counts{s.quota.steps, int64(bytes + s.room.unaskedBytes - beforeBytes)}, reply
 }
 

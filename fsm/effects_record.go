@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 
@@ -62,7 +63,6 @@ type countedReply struct {
 // BeginRound makes the next calls of Apply, Replay and ApplyBatch parts of one entry of effects. They all must have its
 // index. The Listener gets nothing of them before Commit, and their Results are not final until then.
 func (s *Store) BeginRound(index uint64, o RoundOptions) {
-	const maxExpectedBytes = 64 << 10
 	if index <= s.index {
 		panic(fmt.Sprintf("fsm: round %d after entry %d", index, s.index))
 	}
@@ -75,7 +75,7 @@ func (s *Store) BeginRound(index uint64, o RoundOptions) {
 	r := s.idleRound
 	r.ahead, r.open = &s.ahead, s.openRound(index)
 	r.RoundOptions, r.index, r.batches, r.writes, r.flushes = o, index, 0, 0, 0
-	r.entry = make([]byte, effectsHeaderLength, max(effectsHeaderLength, min(s.lastRoundBytes, maxExpectedBytes)))
+	r.entry = append(r.entry[:0], make([]byte, effectsHeaderLength)...)
 	r.numbers, r.settings, r.swapped, r.indexes = s.numbers(), s.settings, s.swapped, s.indexes
 	s.observer.round, s.disk = r, o.Disk
 	s.observer.recordSpaces()
@@ -111,10 +111,15 @@ func (s *Store) EndRound() (entry []byte) {
 		space.Record(nil)
 		space.EndChanges(&r.open.undos[i])
 	}
-	s.index, s.lastRoundBytes = r.index, len(entry)
+	s.index = r.index
 	s.waiters.woken = s.waiters.woken[:0] // Commit finds them in the entry
-	s.observer.round, r.entry, r.users, r.indexes, r.counted = nil, nil, nil, nil, nil
-	return entry
+	s.observer.round, r.users, r.indexes, r.counted = nil, nil, nil, nil
+	if cap(entry) > askStepBytes {
+		r.entry = nil
+		return entry
+	}
+	r.entry = entry // nobody knows the length in advance, and a growing entry would leave three times as much garbage
+	return bytes.Clone(entry)
 }
 
 // joinRound is called before an entry of commands. It returns the name for its waiter.

@@ -166,9 +166,9 @@ func (s *executor) serveFreed() {
 	}
 }
 
-// applyWrite executes a write, and then serves the clients that were waiting for its
-// changes.
-func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
+// applyWrite executes a write, and then serves the clients that were waiting for its changes. A write that is postponed
+// has no effect and no reply.
+func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) (_ []byte, isPostponed bool) {
 	q := &s.quota
 	if q.hasReturned && c.Gone == nil {
 		s.serveFreed()
@@ -179,7 +179,7 @@ func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
 	q.isFarAboveLimit = q.isFarAboveLimit && s.exceedsLimits(s.space.Bytes(), s.space.PinnedBytes())
 	if q.isFarAboveLimit && s.deniesMemoryTo(c) {
 		s.stopwatch.ended(c)
-		return resp.AppendError(dst, s.memoryRefusal())
+		return resp.AppendError(dst, s.memoryRefusal()), false
 	}
 	s.room.begin(false)
 	out, errText := dst, ""
@@ -194,6 +194,10 @@ func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
 		out, errText = s.executeWrite(c, seeds, dst)
 		s.endWrite(&saved, errText)
 	}
+	if errText == resp.ErrReplyTooLong && q.repliedBytes > 0 { // it may fit alone, see renewLimits
+		q.hasEnded = true
+		return dst, true
+	}
 	if errText != "" {
 		s.stopwatch.ended(c)
 		out, s.guard.errText = resp.AppendError(dst, errText), errText
@@ -203,7 +207,7 @@ func (s *executor) applyWrite(c *Command, seeds *seeds, dst []byte) []byte {
 		s.serveWaiters(seeds)
 	}
 	s.countInQuota(s.progress()-before, len(out)-len(dst))
-	return out
+	return out, false
 }
 
 // progress returns a number that grows with the work of the entry.

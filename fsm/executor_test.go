@@ -224,7 +224,8 @@ func executeAlone(s *Store, c Command) string {
 	s.resetMeters()
 	seeds := seeds{s.index}
 	defer s.deliverCollected()
-	return string(s.applyWrite(&c, &seeds, nil))
+	reply, _ := s.applyWrite(&c, &seeds, nil)
+	return string(reply)
 }
 
 // TestNested: a nested command has its own database, protocol and reply. The outer command then

@@ -98,6 +98,32 @@ func transactionOf(times int, lines ...string) Command {
 	return Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat(commandsOf(lines...), times)}}
 }
 
+// The commands of an entry may be those of several clients.
+func TestAWriteIsPostponedIfItsReplyFitsOnlyAlone(t *testing.T) {
+	const items, itemBytes = 6, 100 << 10
+	pop := commandsOf(fmt.Sprint("LPOP queue ", items))[0]
+	for name, c := range map[string]Command{
+		"a command":     pop,
+		"a script":      commandIn(0, "EVAL", "return redis.call('lpop','queue',ARGV[1])", "0", fmt.Sprint(items)),
+		"a transaction": transactionOf(items, "LPOP queue"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLimited(t, shapes[0].name)
+			for range 2 * items {
+				l.apply(commandIn(0, "RPUSH", "queue", strings.Repeat("x", itemBytes)))
+			}
+			incr := commandsOf("INCR counter")[0]
+			first := l.applyEntry([]Command{pop, c, incr})
+			if l.origin.postponed != 2 || l.other.postponed != 2 {
+				t.Fatalf("%d and %d commands are postponed after %.100q, want 2", l.origin.postponed, l.other.postponed, first)
+			}
+			if got := l.apply(c, incr); got != first+":1\r\n" {
+				t.Errorf("the second part replies %.50q", got)
+			}
+		})
+	}
+}
+
 // Such entries are accepted while the disks are full.
 func TestEntryFrees(t *testing.T) {
 	for name, tt := range map[string]struct {

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"redoubt/fsm/command"
 )
 
 // oneReceiver has a subscriber for each message.
@@ -88,25 +90,24 @@ func TestTheRepliesOfWritesFitIntoTheMemoryForClients(t *testing.T) {
 	for count := 22; count < 30; count++ {
 		pop := fmt.Sprint("LPOP q ", count)
 		check(pop, count*1e6, commandsOf(pop)...)
-		leastBytes := (3 + count) * 1e6
-		if int64(leastBytes) > plan.MaxClientBytes() {
-			leastBytes = 3e6 // the second one is refused
-		}
-		check(pop+" in a pipeline", leastBytes, commandsOf("LPOP q 3", pop)...)
+		check(pop+" in a pipeline", (3+count)*1e6, commandsOf("LPOP q 3", pop)...)
 	}
 	transaction := append(commandsOf("GETDEL long"), evalOf("return r('get','s')"))
 	check("a script behind a long reply", 21e6, Command{Proto: 2, Exec: &Exec{Commands: transaction}})
 }
 
-// answerInParts returns the length of all replies, and the largest buffer. Only reads and settled commands may be
-// postponed.
+// answerInParts returns the length of all replies, and the largest buffer.
 func answerInParts(s *Store, entry []byte, batch []Command) (repliedBytes, mostBytes int) {
 	for part := s.applyBatchHeard(s.Index()+1, entry, batch, nil).Replies; ; {
 		repliedBytes, mostBytes = repliedBytes+len(part), max(mostBytes, cap(part))
 		if s.postponed == 0 {
 			return repliedBytes, mostBytes
 		}
-		part = s.ReadPart(batch[len(batch)-s.postponed:], 1, ReadLimits{Steps: AllSteps}, nil).Replies
+		if rest := batch[len(batch)-s.postponed:]; rest[0].Class() == command.Write && rest[0].Settled == nil {
+			part = s.applyBatchHeard(s.Index()+1, entryOf(1000, 1, rest...), rest, nil).Replies
+		} else {
+			part = s.ReadPart(rest, 1, ReadLimits{Steps: AllSteps}, nil).Replies
+		}
 	}
 }
 

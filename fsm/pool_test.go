@@ -161,7 +161,7 @@ func (v *watchedValues) executeAndUndo(s *Store, c *Command, between func()) {
 	hash := s.Hash()
 	var before savepoint
 	s.save(&before)
-	v.reply = s.applyWrite(c, &seeds{}, v.reply[:0])
+	v.reply, _ = s.applyWrite(c, &seeds{}, v.reply[:0])
 	between()
 	s.rollBack(&before)
 	if s.Hash() != hash {

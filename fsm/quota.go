@@ -95,7 +95,8 @@ func (s *executor) mayComeTooLate(c *Command) bool {
 }
 
 // renewLimits gives a later command of the entry its own limits. The commands share the buffer of the replies.
-// Otherwise it could pass maxmemory-clients, and the client would lose its pops.
+// Otherwise it could pass maxmemory-clients, and the client would lose its pops. So a command whose reply does not fit
+// behind the others is undone and postponed.
 func (s *executor) renewLimits() {
 	if s.quota.commands > 0 {
 		s.meters.writes = s.newMeter()

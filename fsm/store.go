@@ -61,7 +61,6 @@ type Store struct {
 	ahead          ahead
 	committedUsers *acl.Users // while there are open rounds
 	idleRound      *round     // its memory is reused
-	lastRoundBytes int
 	effectsReader  effectsReader
 	effectsPeeker  effectsReader // see eachOperations
 	player         player
@@ -142,14 +141,15 @@ func (s *Store) resultOfEntry(replies []byte) Result {
 // write executes a write of the current entry, and records its effects if there is a round.
 func (s *Store) write(c *Command, seeds *seeds, dst []byte) []byte {
 	r := s.observer.round
-	if r == nil {
-		return s.applyWrite(c, seeds, dst)
-	}
-	if r.hasReplies { // the node of the client gets the time of each write
+	if r != nil && r.hasReplies { // the node of the client gets the time of each write
 		s.stopwatch.start()
 	}
-	out := s.applyWrite(c, seeds, dst)
-	s.recordWrite(r, c, out, len(dst))
+	out, isPostponed := s.applyWrite(c, seeds, dst)
+	if isPostponed {
+		s.postponed++
+	} else if r != nil {
+		s.recordWrite(r, c, out, len(dst))
+	}
 	return out
 }
 
@@ -265,8 +265,10 @@ func (s *Store) applyWithReads(batch []Command, own *localReads, dst []byte) []b
 				s.postponed++
 			case isWrite && settled > 0:
 				s.observer.beginOwn(c)
-				s.settleWrite(c, s.write(c, &logged, nil))
-				settled++
+				if reply := s.write(c, &logged, nil); s.postponed == 0 {
+					s.settleWrite(c, reply)
+					settled++
+				}
 			case isWrite:
 				s.observer.beginOwn(c)
 				dst = s.write(c, &logged, dst)
