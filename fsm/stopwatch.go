@@ -225,13 +225,24 @@ func (w *Stopwatch) add(c *Command, t timing) {
 	w.lookedNs = w.NowNs()
 }
 
-// CopySlow gives another Stopwatch what was found for a part of the batch. first and end are numbers of commands.
-func (w *Stopwatch) CopySlow(to *Stopwatch, first, end int) {
+// CopySlow gives another Stopwatch what was found for a part of the batch. before has the commands before that part.
+func (w *Stopwatch) CopySlow(to *Stopwatch, before, part []Command) {
+	if len(w.slow) == 0 {
+		return
+	}
+	first, length := numbersOf(before), numbersOf(part)
 	for _, slow := range w.slow {
-		if slow.number >= first && slow.number < end {
-			to.slow = append(to.slow, slowCommand{slow.number - first, slow.tookNs})
+		if number := slow.number - first; 0 <= number && number < length {
+			to.slow = append(to.slow, slowCommand{number, slow.tookNs})
 		}
 	}
+}
+
+func numbersOf(commands []Command) (n int) {
+	for i := range commands {
+		n += commands[i].numbers()
+	}
+	return n
 }
 
 // Take calls slow for each slow command and then forgets them. batch must be the batch that was

@@ -437,7 +437,7 @@ func (c *conn) freeSessionIfClosed() (end func()) {
 
 // bufferBytes returns the memory that the connection reuses for each pipeline.
 func (c *conn) bufferBytes() int {
-	return c.reader.BufferBytes() + cap(c.out) + cap(c.lit) + cap(c.batch.Reply) +
+	return c.reader.BufferBytes() + cap(c.out) + cap(c.lit) + cap(c.batch.Reply) + cap(c.batch.Spare) +
 		cap(c.batch.Commands)*int(unsafe.Sizeof(fsm.Command{})) + cap(c.inBatch)*int(unsafe.Sizeof(c.inBatch[0]))
 }
 
@@ -477,7 +477,7 @@ func (s *Server) isCrowded() bool {
 func (c *conn) releaseBuffers() {
 	c.keepsUntil = time.Time{}
 	c.reader.Release()
-	c.out, c.batch.Reply = nil, nil
+	c.out, c.batch.Reply, c.batch.Spare = nil, nil, nil
 	if len(c.batch.Commands) == 0 { // a pause may come between two parts of a batch
 		c.lit, c.inBatch, c.batch.Commands = newLiterals(), nil, nil
 	}

@@ -75,6 +75,12 @@ func (net *network) send(from *node, msg *peer.Message) bool {
 	if l.lost(k) || from.losesAppend(msg) {
 		return l.rng.IntN(2) == 0
 	}
+	if msg.Replica.Type == peer.MsgForward { // a duplicate may arrive when the batch has reused the memory
+		msg.Replica.Data = slices.Clone(msg.Replica.Data)
+		for i, entry := range msg.Replica.Data {
+			msg.Replica.Data[i] = slices.Clone(entry)
+		}
+	}
 	lane := 0
 	if msg.Type == raft.MsgAppend || len(msg.Entries)+len(msg.Replica.Data) > 0 {
 		lane = 1

@@ -44,7 +44,8 @@ type Batch struct {
 	// Chain is set if the connection may submit further batches before this one has its answer. Such a batch must be
 	// short and must not block. Chain must be nil again before the next part.
 	Chain *Chain
-	// MayShareEntry allows the node to give the writes of other connections the same Index, see bundle.go.
+	// MayShareEntry allows the node to give the writes of other connections the same Index, see bundle.go. The Stopwatch
+	// then gets no Scripts.
 	MayShareEntry bool
 	// Notify is called by any goroutine when the batch has its answer. It may be nil, and must not block.
 	Notify func()
@@ -59,6 +60,8 @@ type Batch struct {
 	Stopwatch *fsm.Stopwatch
 	// Reply has the replies to all Commands, in order. It is valid after Execute.
 	Reply []byte
+	// Spare is memory that the next Entry reuses. The connection may drop it.
+	Spare []byte
 	// Index is the log index of the entry with the writes, or 0. It is valid after Execute. For View,
 	// Index and Term are those of the newest entry in the state.
 	Index, Term uint64
@@ -85,12 +88,13 @@ type Batch struct {
 	Bundled []*Batch // only a bundle has them
 	Bundle  *Batch   // that has this batch, or nil
 
-	canJoin  bool
-	whole    []fsm.Command // all commands, if Commands is only a part of them; otherwise nil
-	from     int           // the position of Commands in whole
-	wasShort bool          // a part of Commands was postponed
-	unknown  bool          // the client got -UNCERTAIN
-	done     chan struct{}
+	ownsEntry bool // its memory may become Spare
+	canJoin   bool
+	whole     []fsm.Command // all commands, if Commands is only a part of them; otherwise nil
+	from      int           // the position of Commands in whole
+	wasShort  bool          // a part of Commands was postponed
+	unknown   bool          // the client got -UNCERTAIN
+	done      chan struct{}
 }
 
 // Proposal is what the machine knows about its attempts to get the Entry of a batch into the log.
@@ -127,11 +131,18 @@ func (b *Batch) Reset() {
 	b.resetOutcome()
 }
 
+// maxSpareBytes is the largest Spare that a batch keeps.
+const maxSpareBytes = MaxBundled * maxJoinBytes
+
 // resetOutcome forgets the newest execution. The log may keep Long, so only one entry can use it.
 func (b *Batch) resetOutcome() {
+	// The log has effects. Once these are committed, no leader and no message needs the commands.
+	if b.ownsEntry && b.Index > 0 && cap(b.Entry) <= maxSpareBytes {
+		b.Spare = b.Entry[:0]
+	}
 	b.Long, b.Wait, b.wasShort = nil, nil, false
 	b.Index, b.Term = 0, 0
-	b.Entry, b.NeedsClock, b.IsPrefetched = nil, false, false
+	b.Entry, b.ownsEntry, b.NeedsClock, b.IsPrefetched = nil, false, false, false
 	b.Proposal, b.Link, b.Bundle = Proposal{}, Link{}, nil
 	b.Refusal, b.unknown = "", false
 }
@@ -316,21 +327,30 @@ func (b *Batch) Failure() (f Failure, ok bool) {
 
 // Prepare encodes the writes. It runs before the turn, because others wait for the turn.
 func (b *Batch) Prepare() {
-	writes := false
+	hasWrites, hasOnlyWrites := false, true
 	for i := range b.Commands {
-		if b.Commands[i].Class() == command.Write {
-			writes = true
-		}
-		b.NeedsClock = b.NeedsClock || b.Commands[i].NeedsClock()
+		c := &b.Commands[i]
+		isWrite := c.Class() == command.Write
+		hasWrites, hasOnlyWrites = hasWrites || isWrite, hasOnlyWrites && isWrite && c.Waiting == nil && c.Gone == nil
+		b.NeedsClock = b.NeedsClock || c.NeedsClock()
 	}
 	switch {
-	case !writes || IsSettled(b.Commands):
+	case !hasWrites || IsSettled(b.Commands):
 	case b.Chain != nil:
 		b.Entry = fsm.NewSuccessorEntry(b.Commands)
-	default:
+	case b.Long != nil:
 		b.Entry = fsm.NewEntry(b.Commands, b.Long)
+	default:
+		b.Entry = fsm.AppendEntry(b.takeSpare(), b.Commands)
 	}
-	b.canJoin = b.MayShareEntry && b.Entry != nil && b.Chain == nil && b.whole == nil && b.hasOnlyShortWrites()
+	isShort := len(b.Commands) <= maxJoinCommands && len(b.Entry) <= maxJoinBytes
+	b.canJoin = b.MayShareEntry && b.Entry != nil && b.Chain == nil && b.whole == nil && hasOnlyWrites && isShort
+}
+
+// takeSpare returns the memory for Entry. It may be nil.
+func (b *Batch) takeSpare() (spare []byte) {
+	spare, b.Spare, b.ownsEntry = b.Spare, nil, true
+	return spare
 }
 
 // Fail answers all commands that need the keyspace with an error. The caller must be certain that

@@ -4,24 +4,26 @@ import (
 	"slices"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
-// An entry costs more than a short write: on the leader, in the log and on each follower. So the short writes that wait
-// together at a node are proposed as one batch, a bundle. To the leader and to the log it is one pipeline. Its outcome
-// is right for each batch in it:
+// An entry costs more than a short write: on the leader, in the log and on each follower. So the batches of writes that
+// wait together at a node are proposed as one batch, a bundle. To the leader and to the log it is one pipeline. Its
+// outcome is right for each batch in it:
 //
-//   - A command that fails does so alone, as in any pipeline.
+//   - A command that fails does so alone, and has the limits that it would have alone, as in any pipeline.
 //   - If the leader postpones commands, each batch gets back its own ones.
 //   - A bundle is proposed only once. After a refusal or a loss it is dissolved, and each batch goes on alone. So none
 //     is refused for the size or the kind of another one.
+//
+// A batch with a read stays alone: its replies have the limit of its client, and it may need a view. So does one that
+// may block, because an entry has only one waiter.
 
 const (
 	// MaxBundled bounds the closed connections that one open connection keeps waiting, see WasAbandoned.
 	MaxBundled = 64
-	// A longer batch gains less than its copy costs.
-	maxJoinCommands, maxJoinBytes = 16, 2 << 10
+	// A longer batch gains less than its copy costs. Together with MaxBundled, they bound the memory of a bundle.
+	maxJoinCommands, maxJoinBytes = 64, 8 << 10
 	// maxCopiedReplyBytes: longer replies stay in the memory of their bundle.
 	maxCopiedReplyBytes = 64 << 10
 )
@@ -29,39 +31,18 @@ const (
 // CanJoin reports whether a batch may go into a bundle. It is valid after Prepare.
 func (b *Batch) CanJoin() bool { return b.canJoin && b.Proposal == Proposal{} }
 
-func (b *Batch) hasOnlyShortWrites() bool {
-	if len(b.Commands) > maxJoinCommands || len(b.Entry) > maxJoinBytes {
-		return false
+// Join returns a bundle, which is prepared as its batches are. They are answered when it is. It takes the memory of an
+// old bundle if that is answered. old may be nil.
+func Join(batches []*Batch, old *Batch) *Batch {
+	bundle := old
+	if old == nil || !old.Answered() {
+		bundle = New()
 	}
-	for i := range b.Commands {
-		if !isPlainWrite(&b.Commands[i]) {
-			return false
-		}
-	}
-	return true
-}
-
-// isPlainWrite is false for scripts, transactions and commands that may block, because they have rules for their entry.
-// It is also false for a removal with a count, because the commands of an entry share the limit for replies.
-func isPlainWrite(c *fsm.Command) bool {
-	s := c.Spec
-	if s == nil || s.Class != command.Write || c.Waiting != nil || s.FirstKey == 0 {
-		return false
-	}
-	return s.Frees == command.Never || len(c.Args) == max(s.Arity, -s.Arity)
-}
-
-// Join returns a bundle, which is prepared as its batches are. They are answered when it is.
-func Join(batches []*Batch) *Batch {
-	bundle := &Batch{Bundled: slices.Clone(batches), BeganMicros: batches[0].BeganMicros}
-	commands, entryBytes := 0, 0
-	for _, b := range batches {
-		commands, entryBytes = commands+len(b.Commands), entryBytes+len(b.Entry)
-	}
-	bundle.Entry = fsm.AppendEntry(make([]byte, 0, entryBytes), nil)
+	bundle.Reset()
+	bundle.Bundled, bundle.BeganMicros = append(bundle.Bundled[:0], batches...), batches[0].BeganMicros
+	bundle.DeadlineMs, bundle.Waiter, bundle.Stopwatch = 0, nil, nil
+	bundle.Entry = fsm.AppendEntry(bundle.takeSpare(), nil)
 	headerBytes := len(bundle.Entry) // only the commands follow it
-	bundle.Commands = make([]fsm.Command, 0, commands)
-	bundle.Reply = make([]byte, 0, commands*len(":1000\r\n"))
 	for _, b := range batches {
 		b.Bundle, b.canJoin = bundle, false
 		bundle.Commands = append(bundle.Commands, b.Commands...)
@@ -102,12 +83,16 @@ func (b *Batch) finishBundled() {
 			inner.PostponedAt = b.Index
 		}
 		if inner.Stopwatch != nil {
-			b.Stopwatch.CopySlow(inner.Stopwatch, first, end)
+			b.Stopwatch.CopySlow(inner.Stopwatch, b.Commands[:first], b.Commands[first:end])
 		}
 		inner.Index, inner.Proposal, inner.Refusal, inner.unknown = b.Index, b.Proposal, b.Refusal, b.unknown
 		replies, first = rest, end
 		inner.Finish()
 	}
+	if cap(b.Reply) > maxCopiedReplyBytes { // see addReplies
+		b.Reply = nil
+	}
+	b.done <- struct{}{}
 }
 
 func (b *Batch) addReplies(replies []byte) {

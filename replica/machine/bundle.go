@@ -18,7 +18,9 @@ func (m *Machine) proposeAll(batches []*batch.Batch) {
 			n++
 		}
 		if n > 1 {
-			m.propose(batch.Join(batches[:n]))
+			newest := batch.Join(batches[:n], m.bundles[1])
+			m.bundles = [2]*batch.Batch{newest, m.bundles[0]}
+			m.propose(newest)
 		} else {
 			m.propose(batches[0])
 		}

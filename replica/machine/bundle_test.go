@@ -80,18 +80,95 @@ func TestShortWritesOfSeveralClientsShareAnEntry(t *testing.T) {
 	}
 }
 
+// transactionOf returns the batch of a connection that has sent MULTI, some commands and EXEC.
+func transactionOf(lines ...string) *batch.Batch {
+	b := batch.New()
+	b.Commands = []fsm.Command{{Proto: 2, Exec: &fsm.Exec{Commands: batchOf(lines...).Commands}}}
+	b.MayShareEntry = true
+	b.Prepare()
+	return b
+}
+
+func TestScriptsAndTransactionsOfSeveralClientsShareAnEntry(t *testing.T) {
+	for name, n := range map[string]*alone{"on the leader": newAlone(t), "on a follower": newPlayer(t)} {
+		batches := ofClients(
+			"EVAL return{1,{'a\\r\\n',{}},false} 0", "EVAL return(redis.error_reply('NO\\r\\n+OK')) 0",
+			"EVAL ( 0", "PUBLISH c m", "INCR a")
+		batches = slices.Insert(batches, 2, transactionOf("INCR a", "GET a", "LPUSH a x"))
+		submitAll(n.Machine, batches)
+		n.rest()
+		want := []string{
+			"*3\r\n:1\r\n*2\r\n$3\r\na\r\n\r\n*0\r\n$-1\r\n", "-ERR NO  +OK\r\n",
+			"*3\r\n:1\r\n$1\r\n1\r\n-" + resp.ErrWrongType + "\r\n", "-ERR", ":0\r\n", ":2\r\n",
+		}
+		for i, got := range repliesOf(batches) {
+			isRight := got == want[i] || want[i] == "-ERR" && strings.HasPrefix(got, "-ERR Error compiling")
+			if !isRight || batches[i].Index != n.applied {
+				t.Errorf("%s: batch %d got %q in entry %d, want %q in %d", name, i, got, batches[i].Index, want[i], n.applied)
+			}
+		}
+	}
+}
+
+func TestABatchThatMayBlockJoinsNoBundle(t *testing.T) {
+	m, batches := newFollower(), ofClients("INCR a", "BLPOP l 0", "INCR b")
+	batches[1].Commands[0].Waiting = &fsm.Waiting{}
+	batches[1].Prepare()
+	submitAll(m, batches)
+	if got := len(forwardedBy(m)); got != 3 {
+		t.Errorf("%d entries, want 3", got)
+	}
+}
+
+func TestTheMemoryOfAnEntryIsReusedOnlyAfterItsCommit(t *testing.T) {
+	reusesEntry := func(b *batch.Batch) bool {
+		first, commands := &b.Entry[0], slices.Clone(b.Commands)
+		b.Reset()
+		b.Commands = commands
+		b.Prepare()
+		return first == &b.Entry[0]
+	}
+	n, committed := newAlone(t), batchOf("INCR a")
+	n.Submit(committed)
+	n.rest()
+	m, uncertain := newFollower(), batchOf("INCR a")
+	m.Submit(uncertain)
+	rest(m)
+	m.Stop()
+	if !reusesEntry(committed) || reusesEntry(uncertain) {
+		t.Error("only the committed entry must be reused: a message may still have the other one")
+	}
+}
+
+func TestLaterBundlesLeaveTheRepliesOfEarlierOnesAlone(t *testing.T) {
+	n := newAlone(t)
+	var batches []*batch.Batch
+	var want []string
+	for round := range 8 {
+		text := strings.Repeat(fmt.Sprint(round), 10+round%2*100_000)
+		n.want("SET k "+text, "+OK\r\n")
+		batches = append(batches, ofClients("GETDEL k", "INCR a")...)
+		want = append(want, string(resp.AppendBulkString(nil, text)), fmt.Sprintf(":%d\r\n", round+1))
+		submitAll(n.Machine, batches[2*round:])
+		n.rest()
+	}
+	if got := repliesOf(batches); !slices.Equal(got, want) {
+		t.Errorf("got %.20q, want %.20q", got, want)
+	}
+}
+
 func TestWhichBatchesShareAnEntry(t *testing.T) {
 	for pipeline, wantEntries := range map[string]int{
 		"SET k v EX 10":                         1,
 		"MSET a 1 b 2":                          1,
 		"LPOP l":                                1,
 		"INCR k; EXPIRE k 10":                   1,
-		"LPOP l 1000":                           3,
+		"LPOP l 1000":                           1,
+		"EVAL return(1) 1 k":                    1,
+		"PUBLISH c m":                           1,
 		"SET k v; GET k":                        3,
-		"EVAL return(1) 1 k":                    3,
-		"FLUSHALL":                              3,
-		"SET k " + strings.Repeat("v", 3000):    3,
-		strings.Repeat("INCR k;", 16) + "DEL k": 3,
+		"SET k " + strings.Repeat("v", 9000):    3,
+		strings.Repeat("INCR k;", 64) + "DEL k": 3,
 	} {
 		m := newFollower()
 		submitAll(m, ofClients("INCR a", pipeline, "INCR b"))
@@ -102,7 +179,7 @@ func TestWhichBatchesShareAnEntry(t *testing.T) {
 }
 
 func TestABundleIsOnePipelineToTheLeader(t *testing.T) {
-	bundle := batch.Join(ofClients("INCR a", "SET b 1; DEL c"))
+	bundle := batch.Join(ofClients("INCR a", "SET b 1; DEL c"), nil)
 	if want := batchOf("INCR a", "SET b 1", "DEL c").Entry; !slices.Equal(bundle.Entry, want) {
 		t.Errorf("got %q, want %q", bundle.Entry, want)
 	}
@@ -210,7 +287,7 @@ func TestABundleIsAbandonedWhenAllItsClientsAreClosed(t *testing.T) {
 		b.IsAbandoned = func() bool { return i < closed }
 		b.HasHungUp = b.IsAbandoned
 	}
-	bundle := batch.Join(batches)
+	bundle := batch.Join(batches, nil)
 	for ; closed <= len(batches); closed++ {
 		want := closed == len(batches)
 		if bundle.WasAbandoned() != want || bundle.IsGivenUp(2*batch.HungUpPatienceMs) != want {
@@ -221,6 +298,7 @@ func TestABundleIsAbandonedWhenAllItsClientsAreClosed(t *testing.T) {
 
 func TestASlowCommandOfABundleIsShownToItsOwnClient(t *testing.T) {
 	n, batches := newAlone(t), ofClients("INCR a", "INCR a; MSET a 1 b 2 c 3 d 4", "INCR a")
+	batches[0] = transactionOf("INCR a", "INCR a") // each of its commands has a number
 	var nowNs int64
 	for _, b := range batches {
 		b.Stopwatch = &fsm.Stopwatch{NowNs: func() int64 { nowNs += 1000; return nowNs }, LeastNs: 1}
