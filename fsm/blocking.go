@@ -29,8 +29,7 @@ import (
 // it waits, it replies nothing, and Result.Wait describes it. Without Waiting, a blocking
 // command replies immediately, as in a transaction.
 type Waiting struct {
-	// Since is the log index at which the client began to wait, or a higher number that follows from it (see
-	// MaxRoundBatches); 0 means that it begins now.
+	// Since is the log index at which the client began to wait; 0 means that it begins now.
 	// Reads do not wait in the replicated state: for them, any other number means that the
 	// client has waited.
 	Since uint64
@@ -193,7 +192,7 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 	}
 	s.wait = w.wait(0)
 	if logged {
-		w.since, w.boot = s.waiterName, s.entry.origin.Boot
+		w.since, w.boot = s.index, s.entry.origin.Boot
 		w.copyArguments()
 		s.waiters.add(w)
 		s.wait.Since = w.since

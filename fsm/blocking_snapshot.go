@@ -88,7 +88,7 @@ func (s *Store) readWaiters(snapshot io.Reader) error {
 		if err != nil {
 			return err
 		}
-		if w.since <= last || w.since/MaxRoundBatches > s.index {
+		if w.since <= last || w.since > s.index {
 			return errors.New("the clients that wait are not in order")
 		}
 		last = w.since

@@ -13,7 +13,7 @@ import (
 // Invariant: at the reply of a write, all that a read can see is up to date. So a node can run the reads of a pipeline
 // there. Counters follow at the end of the batch.
 
-// The header has the version 1, the date after the entry 8, Store.Hash 8, the origin of the first batch 16, the last
+// The header has the version 1, the date after the entry 8, Store.Hash 8, the origin of the batch 16, the last
 // version of a key 8, and flags 1. Version, date and origin are where an entry of commands has them. Records follow
 // until the end.
 const (
@@ -53,7 +53,7 @@ const (
 	recordEvents     = 15 // where the reply of the write has begun, string with events of any kind
 	recordEventsLost = 16
 	recordWoken      = 17 // since, expected bytes
-	recordBatch      = 18 // flags 1; with batchHasOrigin: boot 8, seq; refusal
+	recordBatch      = 18 // flags 1, refusal
 	recordReply      = 19 // string; one for each executed write of a batch with batchHasReplies
 	recordBatchEnd   = 20 // flags 1; with batchWaits: since, timeout
 
@@ -66,7 +66,7 @@ const (
 const (
 	batchHasReplies       = 1
 	batchLacksPredecessor = 2
-	batchHasOrigin        = 4 // it is not the first batch
+	batchHasOrigin        = 4 // reserved: no release has written it
 )
 
 // The flags of recordBatchEnd. A converted log may have the flag 1, which means nothing any more.

@@ -6,19 +6,18 @@ import (
 	"redoubt/fsm/command"
 )
 
-// This file has the part of an effectsReader that answers the batches of this node.
+// This file has the part of an effectsReader that answers a batch of this node.
 
 // batch reads a recordBatch, and all up to its end.
 func (d *effectsReader) batch() {
-	flags, origin, refusal := d.batchHead()
+	flags, refusal := d.Byte(), d.Sized()
 	d.isInBatch, d.own, d.counts = true, nil, d.counts[:0]
 	if d.clients != nil && !d.Failed {
-		d.own = d.clients.Batch(origin)
+		d.own = d.clients.Batch(d.origin)
 	}
 	switch {
 	case d.own == nil:
 		d.endBatch()
-		return
 	case flags&batchHasReplies == 0:
 		d.endBatch()
 		d.store.writeHeldCounts(&d.own.Result, d.counts)
@@ -26,16 +25,7 @@ func (d *effectsReader) batch() {
 		d.own.Result.Refusal = string(refusal)
 		d.playOwnBatch(flags&batchLacksPredecessor != 0)
 	}
-	d.answers, d.own = append(d.answers, d.own), nil
-}
-
-// batchHead reads the fields of a recordBatch.
-func (d *effectsReader) batchHead() (flags byte, origin Origin, refusal []byte) {
-	flags, origin = d.Byte(), d.origin
-	if flags&batchHasOrigin != 0 {
-		origin = Origin{Boot: d.uint64(), Seq: d.Uvarint()}
-	}
-	return flags, origin, d.Sized()
+	d.own = nil
 }
 
 // nextReply reads the records of the next write. ok is false if the batch has no further reply.

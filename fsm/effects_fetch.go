@@ -12,7 +12,8 @@ func (s *Store) eachOperations(records []byte, visit func(operations []byte) boo
 	for len(d.Rest) > 0 {
 		switch kind := d.Byte(); kind {
 		case recordBatch:
-			d.batchHead()
+			d.Byte()
+			d.Sized()
 		case recordReply:
 			d.Sized()
 		case recordBatchEnd:

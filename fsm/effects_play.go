@@ -19,9 +19,8 @@ import (
 type Clients interface {
 	// Batch returns the batch with an origin, or nil if that is of another process.
 	Batch(Origin) *OwnBatch
-	// Answer is called for each result of Batch, after the Listener has got all of the entry.
-	Answer(*OwnBatch)
-	// Wake is called after Answer, for the waiters of all nodes that were served or removed.
+	// Wake is called for the waiters of all nodes that were served or removed, after the Listener has got all of the
+	// entry.
 	Wake(Woken)
 }
 
@@ -53,7 +52,7 @@ var (
 )
 
 // Play changes the state by a committed entry of effects, and delivers its messages and replies. It executes only the
-// reads of own batches, each at its place among the writes. clients may be nil.
+// reads of an own batch, each at its place among the writes. clients may be nil.
 //
 // The entry is untrusted input. After ErrOtherState all of it is played and delivered. After any other error the Store
 // must not be used any more, and clients have got nothing.
@@ -136,8 +135,7 @@ type effectsReader struct {
 	// peek gets the operations on keys if the reader only looks for them, see effects_fetch.go.
 	peek func(operations []byte) (goesOn bool)
 
-	answers []*OwnBatch
-	woken   []Woken
+	woken []Woken
 }
 
 func (s *Store) deliver(index uint64, entry []byte, clients Clients, changesState bool) error {
@@ -170,9 +168,6 @@ func (s *Store) deliver(index uint64, entry []byte, clients Clients, changesStat
 	if d.Failed {
 		return fmt.Errorf("fsm: entry %d: %w", index, d.err())
 	}
-	for _, b := range d.answers {
-		clients.Answer(b)
-	}
 	for i := 0; i < len(d.woken) && clients != nil; i++ {
 		clients.Wake(d.woken[i])
 	}
@@ -184,7 +179,7 @@ func (s *Store) deliver(index uint64, entry []byte, clients Clients, changesStat
 
 // reset drops all references to the entry, and keeps the memory of short lists.
 func (d *effectsReader) reset() {
-	*d = effectsReader{answers: emptied(d.answers), woken: emptied(d.woken)}
+	*d = effectsReader{woken: emptied(d.woken)}
 }
 
 func emptied[T any](list []T) []T {

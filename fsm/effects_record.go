@@ -19,22 +19,16 @@ type RoundOptions struct {
 	Boot uint64
 	// HasCommands: each change has its Change.Command, for a feed. That makes the entry about twice as long.
 	HasCommands bool
-	// KeepsNames: a waiter is named by the index alone. The round may have only one batch.
-	KeepsNames bool
 
 	// IsLate: the batch has waited so long that its client may have left. So its writes are postponed.
 	IsLate bool
 	Disk   DiskRoom
 }
 
-// MaxRoundBatches is the most calls of Apply in one round. A waiter is named by the index and the number of that call.
-const MaxRoundBatches = 1 << 16
-
 // round collects an entry of effects.
 type round struct {
 	RoundOptions
 	index           uint64
-	batches         int
 	writes, flushes int // that were executed
 	entry           []byte
 	spaces          recorders
@@ -48,7 +42,7 @@ type round struct {
 	users    *acl.Users
 	indexes  *index.Catalog
 
-	// Of the current batch.
+	// Of its batch.
 	hasOrigin, hasReplies bool
 	counted               []countedReply
 	countedBefore         int // by the writes before the newest one
@@ -60,8 +54,8 @@ type countedReply struct {
 	settled *Settled // whose reply it is; nil: it is in Result.Replies
 }
 
-// BeginRound makes the next calls of Apply, Replay and ApplyBatch parts of one entry of effects. They all must have its
-// index. The Listener gets nothing of them before Commit, and their Results are not final until then.
+// BeginRound makes the next call of Apply, Replay or ApplyBatch an entry of effects. That call must have the same
+// index. The Listener gets nothing of it before Commit, and its Result is not final until then.
 func (s *Store) BeginRound(index uint64, o RoundOptions) {
 	if index <= s.index {
 		panic(fmt.Sprintf("fsm: round %d after entry %d", index, s.index))
@@ -74,9 +68,10 @@ func (s *Store) BeginRound(index uint64, o RoundOptions) {
 	}
 	r := s.idleRound
 	r.ahead, r.open = &s.ahead, s.openRound(index)
-	r.RoundOptions, r.index, r.batches, r.writes, r.flushes = o, index, 0, 0, 0
+	r.RoundOptions, r.index, r.writes, r.flushes, r.countedBefore = o, index, 0, 0, 0
 	r.entry = append(r.entry[:0], make([]byte, effectsHeaderLength)...)
 	r.numbers, r.settings, r.swapped, r.indexes = s.numbers(), s.settings, s.swapped, s.indexes
+	r.users, s.waiters.round = s.users, r
 	s.observer.round, s.disk = r, o.Disk
 	s.observer.recordSpaces()
 }
@@ -112,7 +107,7 @@ func (s *Store) EndRound() (entry []byte) {
 		space.EndChanges(&r.open.undos[i])
 	}
 	s.index = r.index
-	s.waiters.woken = s.waiters.woken[:0] // Commit finds them in the entry
+	s.waiters.round, s.waiters.woken = nil, s.waiters.woken[:0] // Commit finds them in the entry
 	s.observer.round, r.users, r.indexes, r.counted = nil, nil, nil, nil
 	if cap(entry) > askStepBytes {
 		r.entry = nil
@@ -120,20 +115,6 @@ func (s *Store) EndRound() (entry []byte) {
 	}
 	r.entry = entry // nobody knows the length in advance, and a growing entry would leave three times as much garbage
 	return bytes.Clone(entry)
-}
-
-// joinRound is called before an entry of commands. It returns the name for its waiter.
-func (s *Store) joinRound(r *round, index uint64) (waiterName uint64) {
-	if index != r.index || r.batches == MaxRoundBatches || r.KeepsNames && r.batches > 0 {
-		panic(fmt.Sprintf("fsm: entry %d as batch %d of round %d", index, r.batches, r.index))
-	}
-	r.batches++
-	r.users, s.waiters.round = s.users, r // a defragmentation may have replaced both
-	r.counted, r.countedBefore = nil, 0
-	if r.KeepsNames {
-		return index
-	}
-	return index*MaxRoundBatches + uint64(r.batches-1)
 }
 
 // recordBatch is called before the first write. Nobody waits for an entry without an origin.
@@ -147,14 +128,8 @@ func (s *Store) recordBatch(r *round) {
 		return
 	}
 	flags := flagIf(r.hasReplies, batchHasReplies) | flagIf(s.quota.lacksPredecessor, batchLacksPredecessor)
-	if r.batches == 1 {
-		SetOrigin(r.entry, o)
-		r.entry = append(r.entry, recordBatch, flags)
-	} else {
-		r.entry = binary.LittleEndian.AppendUint64(append(r.entry, recordBatch, flags|batchHasOrigin), o.Boot)
-		r.entry = binary.AppendUvarint(r.entry, o.Seq)
-	}
-	r.entry = wire.AppendSized(r.entry, s.refusal)
+	SetOrigin(r.entry, o)
+	r.entry = wire.AppendSized(append(r.entry, recordBatch, flags), s.refusal)
 }
 
 // recordWrite is called after a write whose reply begins at start. Only a Gone runs after a postponed write, and its
@@ -190,7 +165,6 @@ func (r *round) recordTiming(t timing) {
 func (s *Store) recordBatchEnd(r *round) {
 	s.recordNumbers(r)
 	s.recordPart(r, 0)
-	s.waiters.round = nil
 	if !r.hasOrigin {
 		return
 	}

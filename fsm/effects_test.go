@@ -44,7 +44,7 @@ func checkEffectsOf(t failer, leader *Store) *effectsCheck {
 // apply is Store.Apply on the leader.
 func (c *effectsCheck) apply(index uint64, entry []byte) Result {
 	c.t.Helper()
-	c.leader.BeginRound(index, RoundOptions{HasCommands: true, KeepsNames: true})
+	c.leader.BeginRound(index, RoundOptions{HasCommands: true})
 	result := c.leader.Apply(index, entry, nil)
 	effects := c.leader.EndRound()
 	c.leader.Commit(index, effects, nil)
@@ -133,10 +133,9 @@ func (l *transcript) take() (text string) {
 // member is a store with its clients.
 type member struct {
 	*Store
-	heard    transcript
-	batches  map[Origin]*OwnBatch
-	answered []*OwnBatch
-	woken    []Woken
+	heard   transcript
+	batches map[Origin]*OwnBatch
+	woken   []Woken
 }
 
 func newMember(c Config) *member {
@@ -147,7 +146,6 @@ func newMember(c Config) *member {
 }
 
 func (m *member) Batch(o Origin) *OwnBatch { return m.batches[o] }
-func (m *member) Answer(b *OwnBatch)       { m.answered = append(m.answered, b) }
 func (m *member) Wake(w Woken)             { m.woken = append(m.woken, w) }
 
 func (m *member) play(t failer, index uint64, effects []byte) {
@@ -193,7 +191,7 @@ func (n *trio) send(boot uint64, entry []byte, batch []Command) (effects []byte,
 	want.Result = n.single.applyBatchHeard(index, entry, want.Commands, []byte("before"))
 
 	own := n.follower
-	n.leader.BeginRound(index, RoundOptions{Boot: leaderBoot, HasCommands: true, KeepsNames: true})
+	n.leader.BeginRound(index, RoundOptions{Boot: leaderBoot, HasCommands: true})
 	got.Result.Replies = []byte("before")
 	if boot == leaderBoot {
 		own, got.Result = n.leader, n.leader.ApplyBatch(index, entry, got.Commands, got.Result.Replies)
@@ -213,10 +211,9 @@ func (n *trio) send(boot uint64, entry []byte, batch []Command) (effects []byte,
 	// A follower runs the last reads of a batch after the evictions at its end, and the leader before. Both are right.
 	_, lastReads := splitAfterWrites(batch)
 	mayDiffer := own == n.follower && len(lastReads) > 0 && n.single.evicted > evicted
-	if got := own.outcome(got); got != outcome && !mayDiffer || len(own.answered) != 1 {
+	if got := own.outcome(got); got != outcome && !mayDiffer {
 		n.t.Fatalf("entry %d:\n%s got %.3000s\nwant %.3000s", index, describeBatch(batch), got, outcome)
 	}
-	own.answered = nil
 	n.compareDeliveries()
 	return effects, outcome
 }
@@ -322,47 +319,6 @@ func TestEffectsTellAClientWhatIsPostponed(t *testing.T) {
 		if _, got := n.send(boot, PieceEntry(Piece{ID: 1, Offset: 5, Total: 5}), nil); !strings.Contains(got, "TRYAGAIN") {
 			t.Errorf("a last piece without the others gets %s", got)
 		}
-	}
-}
-
-func TestARoundHasBatchesOfManyNodes(t *testing.T) {
-	leader, follower := newMember(Config{}), newMember(Config{})
-	leader.BeginRound(5, RoundOptions{Boot: leaderBoot})
-	var batches []*OwnBatch
-	for i, lines := range [][]string{
-		{"INCR n", "BLPOP q 0"}, {"GET n", "INCR n", "BLMOVE q done LEFT LEFT 0"}, {"INCR n", "BLPOP q 0"}, {"RPUSH q a b", "GET n"},
-	} {
-		b, origin := &OwnBatch{Commands: commandsOf(lines...)}, Origin{leaderBoot + uint64(i%2), uint64(1 + i)}
-		if i < 3 {
-			b.Commands[len(lines)-1].Waiting = &Waiting{}
-		}
-		entry := entryOf(someDateMs, 1, b.Commands...)
-		SetOrigin(entry, origin)
-		batches = append(batches, b)
-		if origin.Boot == leaderBoot {
-			leader.batches[origin], b.Result = b, leader.ApplyBatch(5, entry, b.Commands, nil)
-		} else {
-			follower.batches[origin] = b
-			leader.Replay(5, entry, nil)
-		}
-	}
-	effects := leader.EndRound()
-	leader.Commit(5, effects, leader)
-	follower.play(t, 5, effects)
-
-	for i, want := range []string{":1\r\n", "$1\r\n1\r\n:2\r\n", ":3\r\n", ":2\r\n$1\r\n3\r\n"} {
-		if r := batches[i].Result; string(r.Replies) != want || i < 3 && r.Wait.Since != 5*MaxRoundBatches+uint64(i) {
-			t.Errorf("batch %d: got %+v, want %q", i, r, want)
-		}
-	}
-	want := fmt.Sprint([]Woken{{Since: 5 * MaxRoundBatches}, {Since: 5*MaxRoundBatches + 1, FinalReply: []byte("$1\r\nb\r\n")}})
-	if fmt.Sprint(leader.woken) != want || fmt.Sprint(follower.woken) != want {
-		t.Errorf("the leader wakes %v and the follower %v, want %s", leader.woken, follower.woken, want)
-	}
-	next := restored(t, follower.Store)
-	next.Apply(6, entryOf(someDateMs, 1, Command{Gone: &Gone{Since: 5 * MaxRoundBatches}}), nil)
-	if got := showReply(next.waiters.find(5*MaxRoundBatches + 2).reply); got != `["q" "a"]` {
-		t.Errorf("after the first client has gone, the third one gets %s", got)
 	}
 }
 
@@ -480,11 +436,12 @@ func TestAFollowerNoticesThatItsStateDiffers(t *testing.T) {
 	n.follower.space.Flush(0)
 	entry := entryOf(someDateMs, 1, commandIn(0, "SET", "other", "v"))
 	SetOrigin(entry, Origin{followerBoot, 9})
-	n.follower.batches[Origin{followerBoot, 9}] = &OwnBatch{Commands: commandsOf("SET other v")}
+	own := &OwnBatch{Commands: commandsOf("SET other v")}
+	n.follower.batches[Origin{followerBoot, 9}] = own
 	n.leader.BeginRound(2, RoundOptions{})
 	n.leader.Apply(2, entry, nil)
-	if err := n.follower.Play(2, n.leader.EndRound(), n.follower); !errors.Is(err, ErrOtherState) || len(n.follower.answered) != 1 {
-		t.Errorf("got %v, and %d answers", err, len(n.follower.answered))
+	if err := n.follower.Play(2, n.leader.EndRound(), n.follower); !errors.Is(err, ErrOtherState) || string(own.Result.Replies) != "+OK\r\n" {
+		t.Errorf("got %v, and the reply %q", err, own.Result.Replies)
 	}
 }
 

@@ -53,7 +53,6 @@ type executor struct {
 	savesAll     int                     // so many of the open ones have one of each space, see saveAllSpaces
 	sequences    sequences               // only the leader has them
 	wait         *Wait                   // set if the last command waits
-	waiterName   uint64                  // Waiting.Since for a client that begins to wait
 	importStep   importStep
 	refusal      string // the error for a refused piece of a long entry
 	// isExpiryBehind: more keys and fields have expired than the entry has removed.

@@ -218,7 +218,6 @@ func madeUp(s *Store, class command.Class, handle handler) Command {
 // executeAlone runs a command in a separate entry.
 func executeAlone(s *Store, c Command) string {
 	s.index++
-	s.waiterName = s.index
 	s.collectEvents()
 	s.resetReads()
 	s.resetMeters()

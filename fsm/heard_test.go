@@ -24,7 +24,7 @@ func (s *Store) inOwnRound(index uint64, entry []byte, apply func(entry []byte) 
 		defer SetOrigin(entry, Origin{})
 	}
 	client := onlyClient{woken: slices.Clone(s.waiters.woken)}
-	s.BeginRound(index, RoundOptions{Boot: origin.Boot, HasCommands: true, KeepsNames: true})
+	s.BeginRound(index, RoundOptions{Boot: origin.Boot, HasCommands: true})
 	client.Result = apply(entry)
 	s.Commit(index, s.EndRound(), &client)
 	s.waiters.woken = client.woken
@@ -37,7 +37,6 @@ type onlyClient struct {
 }
 
 func (c *onlyClient) Batch(Origin) *OwnBatch { return &c.OwnBatch }
-func (c *onlyClient) Answer(*OwnBatch)       {}
 func (c *onlyClient) Wake(w Woken)           { c.woken = append(c.woken, w.Since) }
 
 // collectEvents makes the next calls of applyWrite record their events as in a round, but no other effects.

@@ -69,7 +69,7 @@ func (l *limited) applyEntry(batch []Command) string {
 	index, entry := l.origin.Index()+1, entryOf(1000, 1, batch...)
 	l.events = 0
 	replies := l.origin.applyBatchHeard(index, entry, batch, nil).Replies
-	l.other.BeginRound(index, RoundOptions{HasCommands: true, KeepsNames: true})
+	l.other.BeginRound(index, RoundOptions{HasCommands: true})
 	l.other.Replay(index, entry, nil)
 	l.other.Commit(index, l.other.EndRound(), nil)
 	if a, b := l.origin.meters.writes, l.other.meters.writes; l.origin.Hash() != l.other.Hash() || a.steps != b.steps || a.replyBytes != b.replyBytes {

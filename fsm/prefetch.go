@@ -87,9 +87,8 @@ func (c *call) prefetched(groupSize int) iter.Seq[int] {
 	}
 }
 
-// Clients without pipelines send batches of one command. The following methods load the keys of several
-// such batches together. Call QueuePrefetch or QueueEntryPrefetch for at most PrefetchBatches batches, and
-// then Prefetch.
+// Clients without pipelines send batches of one command. Their writes come in bundles. The following methods load the
+// keys of several such reads together. Call QueuePrefetch for at most PrefetchBatches batches, and then Prefetch.
 
 // PrefetchBatches is the number of batches whose keys are loaded together.
 const PrefetchBatches = keyspace.PrefetchKeys
@@ -101,22 +100,6 @@ func (s *executor) NeedsPrefetch() bool { return s.space.Bytes() >= minPrefetchB
 func (s *Store) QueuePrefetch(batch []Command) {
 	if len(batch) == 1 {
 		s.queueKey(&batch[0])
-	}
-}
-
-// maxPrefetchEntryBytes bounds the entries that are decoded twice.
-const maxPrefetchEntryBytes = 512
-
-// QueueEntryPrefetch announces an entry. It ignores data of any other kind.
-func (s *Store) QueueEntryPrefetch(entry []byte) {
-	r, c := &s.prefetchReader, Command{}
-	if len(entry) > maxPrefetchEntryBytes || r.reset(entry, s.databases()) != nil || r.Byte() != tagCommand {
-		return
-	}
-	r.forget()
-	r.single(&c)
-	if !r.Failed && len(r.Rest) == 0 {
-		s.queueKey(&c)
 	}
 }
 

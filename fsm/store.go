@@ -325,13 +325,8 @@ func (s *Store) dropBuffers() {
 func (s *Store) beginEntry(index uint64, entry []byte) (executed []byte) {
 	r := s.observer.round
 	s.isInRound, s.isLate, s.guard = r != nil, r != nil && r.IsLate, guard{}
-	switch {
-	case r != nil:
-		s.waiterName = s.joinRound(r, index)
-	case index <= s.index:
-		panic(fmt.Sprintf("fsm: entry %d applied after %d", index, s.index))
-	default:
-		s.waiterName = index
+	if index <= s.index || r != nil && index != r.index {
+		panic(fmt.Sprintf("fsm: entry %d applied after %d, or in the round of another one", index, s.index))
 	}
 	s.observer.beginEntry()
 	executed = s.begin(index, entry)

@@ -497,23 +497,6 @@ func TestPrefetchAcceptsDamagedEffects(t *testing.T) {
 	}
 }
 
-func TestPrefetchAcceptsAnyEntry(t *testing.T) {
-	s := newest(Config{})
-	entry := entryOf(1, 1, commandIn(3, "SET", "key", "value"))
-	for at := range entry {
-		for b := range 256 {
-			changed := append([]byte(nil), entry...)
-			changed[at] = byte(b)
-			s.QueueEntryPrefetch(changed)
-			s.QueueEntryPrefetch(changed[:at])
-			s.Prefetch()
-		}
-	}
-	if s.Hash() != newest(Config{}).Hash() {
-		t.Error("the state has changed")
-	}
-}
-
 // The clock of this test advances by 10 ms with each reading. So the list of slow commands
 // shows when the stopwatch has read the clock.
 func TestStopwatch(t *testing.T) {

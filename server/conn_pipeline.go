@@ -273,7 +273,8 @@ func (c *conn) executeBatch() bool {
 func (c *conn) prepareBatch() {
 	b := c.batch
 	b.MaxReplyBytes, b.Stopwatch, b.Reads = c.maxOutput, c.timed(), c.consistency()
-	b.MayShareEntry = c.tracker == nil && !c.server.isMonitored() // NOLOOP knows the client's own changes by their index
+	// NOLOOP knows the client's own changes by their index.
+	b.MayShareEntry = c.tracker == nil && !c.server.isMonitored()
 }
 
 // noteAnswer updates the session and the statistics after a part of the batch was executed.

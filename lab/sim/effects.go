@@ -73,8 +73,6 @@ func (c *referenceClients) Batch(o fsm.Origin) *fsm.OwnBatch {
 	return c.own
 }
 
-func (c *referenceClients) Answer(*fsm.OwnBatch) {}
-
 func (c *referenceClients) Wake(w fsm.Woken) {
 	c.final = append(c.final, batch.Served{Since: w.Since, Reply: w.FinalReply})
 }
@@ -127,7 +125,7 @@ func (o *oracle) play(store *fsm.Store, c *commit, clients fsm.Clients) {
 // executeLikeLeader executes the commands of an entry on the committed state.
 func (o *oracle) executeLikeLeader(n *node, c *commit, clients *referenceClients) {
 	store := n.reference.store
-	store.BeginRound(c.Index, fsm.RoundOptions{Boot: clients.boot, KeepsNames: true, IsLate: c.executed.isLate})
+	store.BeginRound(c.Index, fsm.RoundOptions{Boot: clients.boot, IsLate: c.executed.isLate})
 	if own := clients.own; own != nil {
 		own.Result = store.ApplyBatch(c.Index, c.Data, own.Commands, nil)
 	} else {

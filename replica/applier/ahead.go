@@ -167,7 +167,6 @@ func (a *Applier) executeQueued() error {
 			break
 		}
 		a.fetchForExecutions(done)
-		a.prefetchExecutions(done)
 		h.next, h.deadlineMs = h.queue[done+1:], nowMs+a.store.MaxCommandMs()
 		x.IsLate = nowMs-x.HandedMs > maxExecutionDelayMs
 		if err := a.executeFirst(x); err != nil {
@@ -190,21 +189,12 @@ func (a *Applier) hasMemoryForEffects() bool {
 	return bytes < maxOpenBytes
 }
 
-func (a *Applier) prefetchExecutions(i int) {
-	if next := toPrefetch(a.store, a.ahead.queue, i); next != nil {
-		for _, x := range next {
-			a.store.QueueEntryPrefetch(x.Entry.Data)
-		}
-		a.store.Prefetch()
-	}
-}
-
 // executeFirst executes an entry before it is in the log.
 func (a *Applier) executeFirst(x *Execution) error {
 	e := &x.Entry
 	open := openEntry{index: e.Index, term: e.Term}
 	a.store.BeginRound(e.Index, fsm.RoundOptions{
-		Boot: a.boot, HasCommands: x.HasCommands, KeepsNames: true, IsLate: x.IsLate,
+		Boot: a.boot, HasCommands: x.HasCommands, IsLate: x.IsLate,
 		Disk: a.Hooks.DiskRoom(x.SpareBytes),
 	})
 	a.store.Time(a.stopwatchFor(x))
@@ -410,7 +400,7 @@ func (a *Applier) dropUndone(isOver func(*openEntry) bool) {
 	})
 }
 
-// entryClients is fsm.Clients for an entry with one batch.
+// entryClients implements fsm.Clients.
 type entryClients struct {
 	boot  uint64
 	own   fsm.OwnBatch
@@ -423,8 +413,6 @@ func (c *entryClients) Batch(o fsm.Origin) *fsm.OwnBatch {
 	}
 	return &c.own
 }
-
-func (c *entryClients) Answer(*fsm.OwnBatch) {}
 
 func (c *entryClients) Wake(w fsm.Woken) { c.woken = append(c.woken, w) }
 

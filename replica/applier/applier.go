@@ -667,20 +667,13 @@ func (StateRequest) isItem()    {}
 
 // prefetchReads is called before batch i.
 func (a *Applier) prefetchReads(batches []*batch.Batch, i int) {
-	if next := toPrefetch(a.store, batches, i); next != nil {
-		for _, b := range next {
-			a.store.QueuePrefetch(b.Commands)
-		}
-		a.store.Prefetch()
+	if i%fsm.PrefetchBatches != 0 || i == len(batches)-1 || !a.store.NeedsPrefetch() {
+		return
 	}
-}
-
-// toPrefetch returns the group that begins at position i, or nil if there is none or a prefetch gains nothing.
-func toPrefetch[T any](store *fsm.Store, all []T, i int) []T {
-	if i%fsm.PrefetchBatches != 0 || i == len(all)-1 || !store.NeedsPrefetch() {
-		return nil
+	for _, b := range batches[i:min(i+fsm.PrefetchBatches, len(batches))] {
+		a.store.QueuePrefetch(b.Commands)
 	}
-	return all[i:min(i+fsm.PrefetchBatches, len(all))]
+	a.store.Prefetch()
 }
 
 // IsWrite reports whether an entry has writes of clients. Other entries are small and always

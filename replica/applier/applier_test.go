@@ -91,7 +91,7 @@ func batchOf(lines ...string) *batch.Batch {
 
 // effectsOf executes commands as another node does when it leads, and returns the entry for the log.
 func effectsOf(leader *fsm.Store, index uint64, commands []byte) raft.Entry {
-	leader.BeginRound(index, fsm.RoundOptions{KeepsNames: true})
+	leader.BeginRound(index, fsm.RoundOptions{})
 	leader.Apply(index, commands, nil)
 	effects := leader.EndRound()
 	leader.Commit(index, effects, nil)

@@ -44,8 +44,8 @@ type Batch struct {
 	// Chain is set if the connection may submit further batches before this one has its answer. Such a batch must be
 	// short and must not block. Chain must be nil again before the next part.
 	Chain *Chain
-	// MayShareEntry allows the node to give the writes of other connections the same Index, see bundle.go. The Stopwatch
-	// then gets no Scripts.
+	// MayShareEntry allows the node to give the writes of other connections the same Index, see bundle.go. The
+	// Stopwatch then gets no Scripts.
 	MayShareEntry bool
 	// Notify is called by any goroutine when the batch has its answer. It may be nil, and must not block.
 	Notify func()

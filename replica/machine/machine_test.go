@@ -71,7 +71,7 @@ func takeStaged(m *Machine) (entries []string) {
 
 // effectsOf executes commands as another node does when it leads, and returns the entry for the log.
 func effectsOf(leader *fsm.Store, index uint64, commands []byte) raft.Entry {
-	leader.BeginRound(index, fsm.RoundOptions{KeepsNames: true})
+	leader.BeginRound(index, fsm.RoundOptions{})
 	leader.Apply(index, commands, nil)
 	effects := leader.EndRound()
 	leader.Commit(index, effects, nil)

@@ -90,7 +90,7 @@ func (s *server) apply(commands ...fsm.Command) []byte {
 	fsm.Stamp(entry, s.w.now.UnixMilli(), s.w.rng.Uint64())
 	first := len(s.feed)
 	index := uint64(len(s.log) + 1)
-	s.store.BeginRound(index, fsm.RoundOptions{HasCommands: true, KeepsNames: true})
+	s.store.BeginRound(index, fsm.RoundOptions{HasCommands: true})
 	reply := s.store.ApplyBatch(index, entry, commands, nil).Replies
 	s.store.Commit(index, s.store.EndRound(), nil)
 	s.propagate(s.feed[first:])
