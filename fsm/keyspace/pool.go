@@ -12,8 +12,8 @@ import "cmp"
 // A change spills only its own value, because the command may be in the middle of reading any other.
 //
 // So an entry and its undo pass the pool by the growth of the pinned data, and by at most four times
-// Budget.CommandBytes: one for changed values, one for the journal of a transaction, one for that of its current
-// script, and one for the slices of the journal. A large value that the entry changes and then removes stays until the
+// Budget.CommandBytes: one for changed values, one for the journal of the entry, one for that of its current
+// command, and one for the slices of the journal. A large value that the entry changes and then removes stays until the
 // entry ends. While Values has no room, only Budget.Pool can stop an entry.
 
 // Budget says when values leave the memory of a Space. It is private to a node.

@@ -1,9 +1,6 @@
 package keyspace
 
 import (
-	"cmp"
-	"slices"
-
 	"redoubt/internal/bigbytes"
 )
 
@@ -43,10 +40,9 @@ type span struct {
 	// offsets has what was appended since the savepoint. A key gets a stub with such an offset only when it changes.
 	// So the journal has saved that key already.
 	offsets              offsetsSince
-	outerOffsets         offsetsSince // the same for the savepoint around this one
-	firstKey, firstValue int          // the positions from which spillJournal goes on
-	size                 int64        // the memory that the journal takes for the changes
-	heldBytes            int64        // of large values and databases that it keeps; the account has not freed them
+	firstKey, firstValue int   // the positions from which spillJournal goes on
+	size                 int64 // the memory that the journal takes for the changes
+	heldBytes            int64 // of large values and databases that it keeps; the account has not freed them
 }
 
 // oldKey undoes one change of the databases: a flush, a swap, or else the change of a key.
@@ -73,30 +69,27 @@ const (
 
 // Savepoint is a content of a Space to which RollBack can return.
 type Savepoint struct {
-	keys, values, clones, bytes, refs int
-	effectsBytes                      int
-	epoch                             uint64
-	outer                             span
+	keys, values, clones, bytes int
+	effectsBytes                int
+	outer                       span
 }
 
 // Savepoint begins changes that end with Keep or RollBack, and stores in p what these need.
-// Savepoints may be nested. No change of a value may be in progress, and no clone may be made or
-// released before the end.
+// No change of a value may be in progress, and no clone may be made or released before the end.
+//
+// A savepoint may be inside an Undo or another savepoint. These get all that it has saved, also what they have saved
+// already. So many changes that are undone together should share one savepoint.
 func (s *Space) Savepoint(p *Savepoint) {
 	j := &s.journal
 	if j.isOpen {
 		s.spillHeldValues()
 	}
 	p.keys, p.values, p.clones, p.bytes, p.outer = len(j.keys), len(j.values), len(j.clones), len(j.bytes), j.span
-	p.refs, p.epoch = len(j.refs), s.next()
 	if s.recorder != nil {
 		p.effectsBytes = len(s.recorder.effects)
 		s.recorder.fixedBytes = p.effectsBytes
 	}
-	j.span = span{isOpen: !s.disk.isDry, epoch: p.epoch, firstKey: p.keys, firstValue: p.values}
-	if p.outer.isOpen {
-		j.outerOffsets = p.outer.offsets
-	}
+	j.span = span{isOpen: !s.disk.isDry, epoch: s.next(), firstKey: p.keys, firstValue: p.values}
 }
 
 // spillHeldValues is called before an inner savepoint. The outer changes cannot spill until its end, whatever memory
@@ -117,32 +110,12 @@ func (s *Space) Keep(p *Savepoint) {
 	}
 	if p.outer.epoch == savesAll {
 		j.epoch, j.offsets = savesAll, 0
-	} else if j.epoch == p.epoch && !j.isCovered {
-		j.returnToEpoch(p)
 	}
-	j.firstKey, j.firstValue, j.outerOffsets = p.outer.firstKey, p.outer.firstValue, p.outer.outerOffsets
+	j.firstKey, j.firstValue = p.outer.firstKey, p.outer.firstValue
 	j.size, j.heldBytes = j.size+p.outer.size, j.heldBytes+p.outer.heldBytes
 	j.hasSpilled = j.hasSpilled || p.outer.hasSpilled
 	if p.outer.size > 0 && s.fitJournal() { // the outer savepoint has got many changes at once
 		s.saveAll()
-	}
-}
-
-// returnToEpoch forgets the changes since p that the outer savepoint would not have saved. Otherwise many inner
-// savepoints would keep each state of a value.
-func (j *journal) returnToEpoch(p *Savepoint) {
-	j.epoch, j.offsets = p.outer.epoch, cmp.Or(p.outer.offsets, j.offsets)
-	keys := slices.DeleteFunc(j.keys[p.keys:], func(old oldKey) bool {
-		return old.record.made() > j.epoch || j.offsets.hasStubOf(&old.record) || old.run.isAfter(j.epoch)
-	})
-	values := slices.DeleteFunc(j.values[p.values:], func(old oldValue) bool {
-		return old.since > j.epoch || old.run.isAfter(j.epoch)
-	})
-	j.keys, j.values = j.keys[:p.keys+len(keys)], j.values[:p.values+len(values)]
-	if j.hasSpilled {
-		limitRuns(keys, j.epoch)
-		limitRuns(values, j.epoch)
-		j.dropRefsAfter(p.refs)
 	}
 }
 

@@ -2,10 +2,8 @@ package keyspace
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/binary"
 	"io"
-	"math"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -25,11 +23,8 @@ import (
 type run struct {
 	count  int
 	blocks []runBlock
-	// addresses is a second stream. It has those addresses of the current entry that the changes contain, each with the
-	// generation of its change.
+	// addresses is a second stream. It has those addresses of the current entry that the changes contain.
 	addresses []runBlock
-	epoch     uint64 // an undo skips the changes of later values, see journal.returnToEpoch
-	oldest    uint64 // the lowest generation of these values
 }
 
 type runBlock struct {
@@ -44,14 +39,11 @@ func (r *run) eachAddress(d *disk, visit func(Address)) {
 	}
 	in := bufio.NewReader(&runStream{disk: d, blocks: r.addresses})
 	for {
-		generation, err := binary.ReadUvarint(in)
+		offset, err := binary.ReadUvarint(in)
 		if err == io.EOF {
 			return
 		}
-		a := Address{must(binary.ReadUvarint(in)), int(must(binary.ReadUvarint(in)))}
-		if must(generation, err) <= r.epoch {
-			visit(a)
-		}
+		visit(Address{must(offset, err), int(must(binary.ReadUvarint(in)))})
 	}
 }
 
@@ -106,9 +98,8 @@ func (j *journal) refTo(value any) int {
 type change[T any] interface {
 	*T
 	spilled() **run
-	dropsLargeValue() bool
 	writeTo(w *runWriter)
-	readFrom(in *runReader) (isNeeded bool)
+	readFrom(in *runReader)
 	restore(s *Space)
 }
 
@@ -127,12 +118,11 @@ func spillRuns[T any, P change[T]](w *runWriter, all []T, from int) []T {
 	return kept
 }
 
-// runLength returns how many of the first changes belong to one run. A large value gets its own. So Keep can also drop
-// its many addresses.
+// runLength returns how many of the first changes belong to one run.
 func runLength[T any, P change[T]](all []T) int {
-	isAlone := func(i int) bool { return *P(&all[i]).spilled() != nil || P(&all[i]).dropsLargeValue() }
+	isRun := func(i int) bool { return *P(&all[i]).spilled() != nil }
 	n := 1
-	for n < len(all) && !isAlone(0) && !isAlone(n) {
+	for n < len(all) && !isRun(0) && !isRun(n) {
 		n++
 	}
 	return n
@@ -140,7 +130,7 @@ func runLength[T any, P change[T]](all []T) int {
 
 // writeRun returns one run in place of the changes. Without room it returns the changes.
 func writeRun[T any, P change[T]](w *runWriter, changes []T) []T {
-	w.run = &run{count: len(changes), epoch: math.MaxUint64, oldest: math.MaxUint64}
+	w.run = &run{count: len(changes)}
 	for i := len(changes) - 1; i >= 0 && !w.isFull; i-- {
 		P(&changes[i]).writeTo(w)
 		w.flush(blockBytes)
@@ -152,30 +142,6 @@ func writeRun[T any, P change[T]](w *runWriter, changes []T) []T {
 	changes[0] = *new(T)
 	*P(&changes[0]).spilled() = w.run
 	return changes[:1]
-}
-
-// isAfter reports whether the run exists, and has only changes of values that are newer than epoch.
-func (r *run) isAfter(epoch uint64) bool { return r != nil && r.oldest > epoch }
-
-// limitRuns makes the runs among some changes forget those of values that are newer than epoch.
-func limitRuns[T any, P change[T]](all []T, epoch uint64) {
-	for i := range all {
-		if r := *P(&all[i]).spilled(); r != nil {
-			r.epoch = epoch
-		}
-	}
-}
-
-// dropRefsAfter frees the values from a position on that only such forgotten changes refer to.
-func (j *journal) dropRefsAfter(from int) {
-	for i := from; i < len(j.refs); i++ {
-		var r Record
-		r.setLargeValue(j.refs[i])
-		if r.made() > j.epoch {
-			delete(j.refPositions, j.refs[i])
-			j.refs[i] = nil
-		}
-	}
 }
 
 // setLargeValue takes a result of largeValue.
@@ -198,13 +164,12 @@ func restoreAll[T any, P change[T]](s *Space, all []T) {
 }
 
 func restoreRun[T any, P change[T]](s *Space, r *run) {
-	in := newRunReader(s, &runStream{disk: s.disk, blocks: r.blocks})
-	in.epoch = r.epoch
+	stream := bufio.NewReader(&runStream{disk: s.disk, blocks: r.blocks})
+	in := &runReader{reader{r: stream, space: s, db: -1, isThin: true}}
 	old := P(new(T))
 	for range r.count {
-		if old.readFrom(in) {
-			old.restore(s)
-		}
+		old.readFrom(in)
+		old.restore(s)
 		*old = *new(T)
 		s.Sweep()
 	}
@@ -213,56 +178,35 @@ func restoreRun[T any, P change[T]](s *Space, r *run) {
 func (old *oldKey) spilled() **run   { return &old.run }
 func (old *oldValue) spilled() **run { return &old.run }
 
-func (old *oldKey) dropsLargeValue() bool { return old.isDropped && !old.record.takesLittleMemory() }
-
-func (old *oldValue) dropsLargeValue() bool {
-	return old.isDropped() && !old.record.takesLittleMemory()
-}
-
-func (old *oldValue) isDropped() bool { return old.undo != restoreBytes }
-
 func (old *oldKey) writeTo(w *runWriter) {
-	if j := &w.space.journal; j.outerOffsets.hasStubOf(&old.record) { // only the inner savepoint needs it
-		w.generation(j.epoch)
-	} else {
-		w.generation(old.record.made())
-	}
 	w.numbers(uint64(old.db), uint64(old.otherDB), uint64(old.place))
 	w.record(&old.record, old.isDropped && !w.space.journal.copies[old.record.largeValue()])
 	w.tree(old.flushed)
 }
 
-func (old *oldKey) readFrom(in *runReader) (isNeeded bool) {
-	isNeeded = in.number() <= in.epoch
+func (old *oldKey) readFrom(in *runReader) {
 	old.db, old.otherDB, old.place = int(in.number()), int(in.number()), Place(in.number())
-	in.record(&old.record, isNeeded)
+	in.record(&old.record)
 	old.flushed = in.tree(form{})
-	return isNeeded
 }
 
 func (old *oldValue) writeTo(w *runWriter) {
-	w.generation(old.since)
 	w.numbers(uint64(old.undo), uint64(old.place), uint64(old.position), uint64(old.length), old.order)
 	w.flag(old.hadIndex)
 	w.ref(old.items)
 	isShared := old.undo == restoreItems && w.space.journal.copies[old.items]
-	if isShared {
-		old.record.Items.made = old.since // dropRefsAfter must keep it as long as this change
-	}
-	w.record(&old.record, old.isDropped() && !isShared)
+	w.record(&old.record, old.undo != restoreBytes && !isShared)
 }
 
-func (old *oldValue) readFrom(in *runReader) (isNeeded bool) {
-	isNeeded = in.number() <= in.epoch
+func (old *oldValue) readFrom(in *runReader) {
 	old.undo, old.place = undoKind(in.number()), uint32(in.number())
 	old.position, old.length, old.order = int(in.number()), int(in.number()), in.number()
 	old.hadIndex = in.flag()
 	old.items, _ = in.ref().(*Items)
-	if old.undo == restoreItems && isNeeded { // the image needs their memory
+	if old.undo == restoreItems { // the image needs their memory
 		old.items.tree, old.items.members = newTree(), nil
 	}
-	in.record(&old.record, isNeeded)
-	return isNeeded
+	in.record(&old.record)
 }
 
 type runWriter struct {
@@ -270,9 +214,7 @@ type runWriter struct {
 	run       *run
 	buffer    []byte
 	addresses []byte // the buffer for run.addresses
-	spare     []byte // the buffer for apart
 	isFull    bool   // Values has no room
-	ofValue   uint64 // the generation of the current change
 }
 
 // flush moves each buffer to Values if it has at least minBytes.
@@ -301,7 +243,6 @@ func (w *runWriter) appendBlocks(blocks []runBlock, buffer []byte) []runBlock {
 // keep protects an address in the run from sweeps.
 func (w *runWriter) keep(a Address) {
 	if w.space.disk.appended.offsets.contains(a) {
-		w.addresses = binary.AppendUvarint(w.addresses, w.ofValue)
 		w.addresses = binary.AppendUvarint(w.addresses, a.Offset)
 		w.addresses = binary.AppendUvarint(w.addresses, uint64(a.Length))
 	}
@@ -311,12 +252,6 @@ func (w *runWriter) numbers(all ...uint64) {
 	for _, n := range all {
 		w.buffer = binary.AppendUvarint(w.buffer, n)
 	}
-}
-
-// generation writes the first number of a change: the generation of its value.
-func (w *runWriter) generation(ofValue uint64) {
-	w.ofValue, w.run.oldest = ofValue, min(w.run.oldest, ofValue)
-	w.numbers(ofValue)
 }
 
 func (w *runWriter) flag(isSet bool) {
@@ -357,32 +292,13 @@ func (w *runWriter) record(r *Record, isDropped bool) {
 		}
 	case r.Long != nil:
 		w.numbers(savedBlob)
-		w.apart(func() { w.image(task{large: &large{blob: r.Long}}) })
+		w.image(task{large: &large{blob: r.Long}})
 	default:
 		w.numbers(savedItems)
-		w.apart(func() {
-			w.numbers(uint64(r.Items.imageByte()), r.Items.order)
-			w.tree(&r.Items.tree)
-			w.tree(r.Items.members)
-		})
+		w.numbers(uint64(r.Items.imageByte()), r.Items.order)
+		w.tree(&r.Items.tree)
+		w.tree(r.Items.members)
 	}
-}
-
-// apart calls write, and stores a long output in separate blocks. So a sweep can free the image of a value when no
-// undo needs it any more.
-func (w *runWriter) apart(write func()) {
-	blocks, buffer := w.run.blocks, w.buffer
-	w.run.blocks, w.buffer = nil, w.spare[:0]
-	write()
-	w.flush(maxInline)
-	ownBlocks, rest := w.run.blocks, w.buffer
-	w.run.blocks, w.buffer, w.spare = blocks, buffer, rest
-	w.numbers(uint64(len(ownBlocks)))
-	for _, b := range ownBlocks {
-		w.numbers(b.address.Offset, uint64(b.address.Length), b.hash)
-		w.keep(b.address)
-	}
-	w.bytes(rest)
 }
 
 // tree also takes nil.
@@ -434,15 +350,7 @@ func (r *runStream) Read(p []byte) (int, error) {
 }
 
 // runReader is the opposite of runWriter.
-type runReader struct {
-	reader
-	epoch uint64 // of the run
-}
-
-func newRunReader(s *Space, from io.Reader) *runReader {
-	const bufferBytes = 256 // each image gets a reader, and runStream has a buffer already
-	return &runReader{reader: reader{r: bufio.NewReaderSize(from, bufferBytes), space: s, db: -1, isThin: true}}
-}
+type runReader struct{ reader }
 
 // must is for bytes that have passed their check, so an error is a bug.
 func must[T any](value T, err error) T {
@@ -457,8 +365,7 @@ func (in *runReader) flag() bool     { return in.number() == 1 }
 func (in *runReader) bytes() []byte  { return must(bigbytes.Read(in.r, in.number())) }
 func (in *runReader) ref() any       { return in.space.journal.refs[in.number()] }
 
-// record decodes a large value only if isNeeded. Otherwise a sweep may have freed its image.
-func (in *runReader) record(r *Record, isNeeded bool) {
+func (in *runReader) record(r *Record) {
 	r.Kind, r.Encoding = Kind(in.number()), Encoding(in.number())
 	r.Version, r.ExpireAt = in.number(), int64(in.number())
 	r.Key, r.Short = in.bytes(), in.bytes()
@@ -468,24 +375,10 @@ func (in *runReader) record(r *Record, isNeeded bool) {
 	case savedRef:
 		r.setLargeValue(in.ref())
 	case savedBlob:
-		if image := in.apart(); isNeeded {
-			r.Long = must(image.large(true)).blob
-		}
+		r.Long = must(in.large(true)).blob
 	case savedItems:
-		if image := in.apart(); isNeeded {
-			r.Items = image.collection()
-		}
+		r.Items = in.collection()
 	}
-}
-
-// apart returns a reader for what runWriter.apart has written.
-func (in *runReader) apart() *runReader {
-	blocks := make([]runBlock, in.number())
-	for i := range blocks {
-		blocks[i] = runBlock{Address{in.number(), int(in.number())}, in.number()}
-	}
-	stream, rest := &runStream{disk: in.space.disk, blocks: blocks}, bytes.NewReader(in.bytes())
-	return newRunReader(in.space, io.MultiReader(stream, rest))
 }
 
 func (in *runReader) collection() *Items {

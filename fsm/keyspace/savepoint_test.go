@@ -270,8 +270,7 @@ func savepointOf(s *Space) (p Savepoint) {
 	return p
 }
 
-// Keep forgets a part of the changes of each script, also if they are on the disk already.
-func TestRollBackOfManyScriptsWithASpilledJournal(t *testing.T) {
+func TestRollBackOfManyInnerSavepointsWithASpilledJournal(t *testing.T) {
 	slow.Test(t)
 	seed := rand.Uint64()
 	t.Log("seed", seed)
@@ -293,18 +292,18 @@ func TestRollBackOfManyScriptsWithASpilledJournal(t *testing.T) {
 			view.Release()
 			view = nil
 		}
-		before, transaction := contentOfSpace(t, s), savepointOf(s)
+		before, outer := contentOfSpace(t, s), savepointOf(s)
 		for range 6 {
 			edit(4)
-			script := savepointOf(s)
+			inner := savepointOf(s)
 			edit(6)
 			if c.rng.IntN(10) == 0 {
-				s.RollBack(&script)
+				s.RollBack(&inner)
 			} else {
-				s.Keep(&script)
+				s.Keep(&inner)
 			}
 		}
-		s.RollBack(&transaction)
+		s.RollBack(&outer)
 		if contentOfSpace(t, s) != before {
 			t.Fatal("RollBack has not restored the content")
 		}
@@ -342,14 +341,12 @@ func TestATransactionKeepsOnlyTheFirstImageOfAValue(t *testing.T) {
 	s, trim := largeList(Budget{PoolBytes: 100 << 20, CommandBytes: 100 << 20})
 	content, transaction, firstBlocks := contentOfSpace(t, s), savepointOf(s), 0
 	for range 3 {
-		script := savepointOf(s)
 		trim()
 		s.spillJournal()
-		s.Keep(&script)
 		firstBlocks = cmp.Or(firstBlocks, spilledBlocks(s))
 	}
 	if blocks := spilledBlocks(s); blocks != firstBlocks {
-		t.Errorf("the journal has %d blocks, and %d after the first script", blocks, firstBlocks)
+		t.Errorf("the journal has %d blocks, and %d after the first command", blocks, firstBlocks)
 	}
 	s.RollBack(&transaction)
 	if contentOfSpace(t, s) != content {
@@ -357,10 +354,10 @@ func TestATransactionKeepsOnlyTheFirstImageOfAValue(t *testing.T) {
 	}
 }
 
-func TestATransactionGivesWayBeforeItsScriptBegins(t *testing.T) {
+func TestAnUndoGivesWayBeforeItsNextCommandBegins(t *testing.T) {
 	s, _ := largeList(Budget{PoolBytes: 3 << 20, CommandBytes: 64 << 10})
 	s.openAccount()
-	savepointOf(s)
+	s.BeginUndo(new(Undo))
 	s.Remove(0, s.Place([]byte("k")), []byte("k"))
 	savepointOf(s)
 	if s.journal.keys[0].run == nil {

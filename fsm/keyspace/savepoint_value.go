@@ -16,8 +16,7 @@ type oldValue struct {
 	length   int    // of the string
 	items    *Items
 	record   Record
-	since    uint64 // the generation in which the value was made, or last saved as a whole
-	run      *run   // as in oldKey
+	run      *run // as in oldKey
 }
 
 type undoKind uint8
@@ -82,7 +81,7 @@ func (it *Items) mustSave(n int) bool {
 		return false
 	}
 	needsClone := it.space.fitJournal() // it may have to spill an earlier clone of this collection
-	if it.since() > j.epoch {
+	if max(it.made, it.savedIn) > j.epoch {
 		return false
 	}
 	if j.isCovered && !it.space.frozen(it.made) { // it is newer than the clone, so RollBack drops it
@@ -99,12 +98,10 @@ func (it *Items) mustSave(n int) bool {
 	return false
 }
 
-func (it *Items) since() uint64 { return max(it.made, it.savedIn) }
-
 func (it *Items) save(undo undoKind) *oldValue {
 	j := &it.space.journal
 	hadIndex := it.members != nil
-	j.values = append(j.values, oldValue{undo: undo, items: it, order: it.order, hadIndex: hadIndex, since: it.since()})
+	j.values = append(j.values, oldValue{undo: undo, items: it, order: it.order, hadIndex: hadIndex})
 	return &j.values[len(j.values)-1]
 }
 
@@ -202,7 +199,7 @@ func (s *Space) saveBytes(t *Blob, at, n int) {
 	}
 	save := func(position int, b []byte) {
 		s.fitJournal()
-		old := oldValue{undo: restoreBytes, position: position, length: t.length, since: t.made}
+		old := oldValue{undo: restoreBytes, position: position, length: t.length}
 		old.record = Record{Long: t, Short: b}
 		j.own(&old.record, nil)
 		j.values = append(j.values, old)

@@ -43,11 +43,6 @@ type offsetsSince uint64
 
 func (o offsetsSince) contains(a Address) bool { return o != 0 && a.Offset >= uint64(o) }
 
-// hasStubOf reports whether r has a stub with one of the offsets.
-func (o offsetsSince) hasStubOf(r *Record) bool {
-	return r.isStub && o.contains(stub(r.Short).address())
-}
-
 // append is Values.Append for changes and spills.
 func (s *Space) append(b []byte) (Address, bool) {
 	a, ok := s.disk.values.Append(b)
