@@ -102,31 +102,20 @@ func (s *sortOptions) limit(n int) (from, to int) {
 }
 
 // stored returns the elements at positions from ≤ i < to in their stored order. If the reply keeps this
-// order but starts at the end, the positions count from there. It counts all its work before it returns.
+// order but starts at the end, the positions count from there.
 func (s *sortOptions) stored(c *call, r *keyspace.Record, items *keyspace.Items, from, to int) iter.Seq[[]byte] {
 	dir := forwards
 	if s.unsorted && s.descending && r.Kind != keyspace.Set {
 		dir, from, to = backwards, items.Len()-to, items.Len()-from
 	}
-	count := func(item *keyspace.Record) bool {
-		if r.Kind == keyspace.List && item.Long != nil {
-			c.countMemory(item.Len())
-		}
-		c.count(memberSteps)
-		return true
-	}
-	c.walkItems(items, from, to, dir, count)
 	return func(yield func([]byte) bool) {
-		counted := c.store.space.Unmetered().Items(r)
-		c.walkItems(&counted, from, to, dir, func(item *keyspace.Record) bool {
-			switch r.Kind {
-			case keyspace.List:
-				return yield(item.Bytes())
-			case keyspace.Set:
-				return yield(item.Key)
-			default:
-				return yield(memberOf(item))
+		c.walkItems(items, from, to, dir, func(item *keyspace.Record) bool {
+			c.count(memberSteps)
+			if r.Kind == keyspace.List {
+				return yield(c.bytes(item))
 			}
+			_, member := items.Member(item)
+			return yield(member)
 		})
 	}
 }
@@ -140,9 +129,8 @@ type sortItem[V any] struct {
 
 // sortOrder says how values of one type are found and compared.
 type sortOrder[V any] struct {
-	valueOf   func(c *call, s *sortOptions, text sortText) V
-	compare   func(a, b V) int
-	itemBytes int
+	valueOf func(c *call, s *sortOptions, text sortText) V
+	compare func(a, b V) int
 }
 
 // sortText is an element, or what BY finds for it.
@@ -162,8 +150,7 @@ var orderOfNumbers = sortOrder[float64]{
 		c.refuseIf(!ok || !inRange, resp.ErrSortNotFloat)
 		return number
 	},
-	compare:   cmp.Compare[float64],
-	itemBytes: 24,
+	compare: cmp.Compare[float64],
 }
 
 // orderOfTexts puts elements without a text before the others.
@@ -172,7 +159,6 @@ var orderOfTexts = sortOrder[sortText]{
 	compare: func(a, b sortText) int {
 		return cmp.Or(countPresent(a.found)-countPresent(b.found), bytes.Compare(a.text, b.text))
 	},
-	itemBytes: 48,
 }
 
 // sorted sorts n elements, and returns those within LIMIT. If values are equal, the elements themselves
@@ -188,7 +174,7 @@ func sorted[V any](c *call, s *sortOptions, elements iter.Seq[[]byte], n int, by
 		}
 		return strings.Compare(a.element, b.element)
 	}}
-	c.countMemory(first.room(n) * by.itemBytes)
+	c.countMemory(first.room(n) * int(unsafe.Sizeof(sortItem[V]{})))
 	first.items = make([]sortItem[V], 0, first.room(n))
 	mayBeCold := c.mayBeCold()
 	// Few data may still be cold. The elements are read once, but BY may read the same page again and again.

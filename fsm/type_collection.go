@@ -108,6 +108,35 @@ func (c *call) popCount() (count int64, isGiven bool) {
 	return c.atLeast(0, c.args[2], resp.ErrNotPositive), true
 }
 
+// newCollection is a set or a sorted set that does not belong to a key yet.
+type newCollection struct {
+	keyspace.Record
+	batch keyspace.Batch
+}
+
+func (c *call) newCollection(kind keyspace.Kind) (n newCollection) {
+	n.batch.Into = c.store.space.EditItems(&n.Record, kind)
+	return n
+}
+
+// addTo uses the batch as soon as no member can change the encoding any more.
+func (c *call) addTo(n *newCollection, member []byte, score float64) {
+	switch {
+	case n.Encoding == keyspace.EncodingRaw:
+		n.batch.Add(member, score)
+	case n.Kind == keyspace.Set:
+		c.addMember(&n.Record, member)
+	default:
+		c.setScore(&n.Record, member, score)
+	}
+}
+
+// complete returns the record with all members.
+func (n *newCollection) complete() *keyspace.Record {
+	n.batch.Flush()
+	return &n.Record
+}
+
 // storeItems stores a collection under a key and replies its size. It replaces any old value.
 // An empty collection removes the key.
 func (c *call) storeItems(key []byte, r *keyspace.Record, event string) {

@@ -152,20 +152,20 @@ func (c *call) searchGeo(key []byte, options [][]byte, allowed geoOptions, s *ge
 		s.reply(c, found)
 		return
 	}
-	result := c.newSortedSet()
+	result := c.newCollection(keyspace.SortedSet)
 	for i := range found {
 		score := found[i].score
 		if s.storeDistance {
 			score = found[i].distance / s.unit
 		}
-		c.setScore(&result, found[i].member, score)
+		c.addTo(&result, found[i].member, score)
 	}
 	event := "georadiusstore"
 	if s.fixed == nil {
 		event = "geosearchstore"
 	}
-	c.propagateValue(s.destination, &result)
-	c.storeItems(s.destination, &result, event)
+	c.propagateValue(s.destination, result.complete())
+	c.storeItems(s.destination, &result.Record, event)
 }
 
 // parse reads options.

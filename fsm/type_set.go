@@ -130,20 +130,18 @@ func sdiff(c *call)       { c.replyCombined((*call).subtract) }
 func sdiffstore(c *call)  { c.storeCombined((*call).subtract) }
 
 // setOperation combines sets and adds the members to result. It may change the order of sets.
-type setOperation func(c *call, sets []keyspace.Items, result *keyspace.Record)
+type setOperation func(c *call, sets []keyspace.Items, result *newCollection)
 
 func (c *call) replyCombined(combine setOperation) { c.members(c.combined(c.args[1:], combine).Items) }
 
 func (c *call) storeCombined(combine setOperation) {
-	result := c.combined(c.args[2:], combine)
-	c.storeItems(c.args[1], &result, c.spec.Name)
+	c.storeItems(c.args[1], c.combined(c.args[2:], combine), c.spec.Name)
 }
 
-func (c *call) combined(keys [][]byte, combine setOperation) (result keyspace.Record) {
-	sets := c.lookupSets(keys)
-	c.store.space.EditItems(&result, keyspace.Set)
+func (c *call) combined(keys [][]byte, combine setOperation) *keyspace.Record {
+	sets, result := c.lookupSets(keys), c.newCollection(keyspace.Set)
 	combine(c, sets, &result)
-	return result
+	return result.complete()
 }
 
 // lookupSets is lookupItems for several sets.
@@ -157,16 +155,16 @@ func (c *call) lookupSets(keys [][]byte) []keyspace.Items {
 }
 
 // intersect keeps the order of the smallest set, as Redis does.
-func (c *call) intersect(sets []keyspace.Items, result *keyspace.Record) {
+func (c *call) intersect(sets []keyspace.Items, result *newCollection) {
 	c.common(sets, func(member []byte) bool {
-		c.appendMember(result, member)
+		c.appendMember(&result.Record, member)
 		return true
 	})
 }
 
-func (c *call) intersectToStore(sets []keyspace.Items, result *keyspace.Record) {
+func (c *call) intersectToStore(sets []keyspace.Items, result *newCollection) {
 	c.intersect(sets, result)
-	c.preferIntset(result)
+	c.preferIntset(result.complete())
 }
 
 // common calls visit for the members that all sets contain, until it returns false.
@@ -191,10 +189,10 @@ func (c *call) find(sets []keyspace.Items, member []byte, has bool) bool {
 	return false
 }
 
-func (c *call) unite(sets []keyspace.Items, result *keyspace.Record) {
+func (c *call) unite(sets []keyspace.Items, result *newCollection) {
 	for i := range sets {
 		sets[i].Between(0, sets[i].Len(), func(r *keyspace.Record) bool {
-			c.addMember(result, r.Key)
+			c.addTo(result, r.Key, 0)
 			return true
 		})
 	}
@@ -203,7 +201,7 @@ func (c *call) unite(sets []keyspace.Items, result *keyspace.Record) {
 // subtract uses one of two algorithms, as Redis does. It searches for each member of the first
 // set in all others. Or, if the others are small, it copies the first set and removes their
 // members.
-func (c *call) subtract(sets []keyspace.Items, result *keyspace.Record) {
+func (c *call) subtract(sets []keyspace.Items, result *newCollection) {
 	first, others := &sets[0], sets[1:]
 	existing, members := 0, 0
 	for i := range sets {
@@ -213,16 +211,17 @@ func (c *call) subtract(sets []keyspace.Items, result *keyspace.Record) {
 	if first.Len()*existing/2 <= members {
 		first.Between(0, first.Len(), func(r *keyspace.Record) bool {
 			if !c.find(others, r.Key, true) {
-				c.addMember(result, r.Key)
+				c.addTo(result, r.Key, 0)
 			}
 			return true
 		})
 		return
 	}
 	c.unite(sets[:1], result)
+	rest := result.complete().Items
 	for i := range others {
 		others[i].Between(0, others[i].Len(), func(r *keyspace.Record) bool {
-			result.Items.Remove(r.Key)
+			rest.Remove(r.Key)
 			return true
 		})
 	}

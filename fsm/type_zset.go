@@ -178,20 +178,10 @@ func (c *call) setScore(r *keyspace.Record, member []byte, score float64) {
 	if score == 0 && r.Encoding != keyspace.EncodingRaw {
 		score = 0
 	}
-	c.countIndex(r.Items.IndexBytes(member))
 	r.Items.SetScore(member, score)
 	if r.Items.Len() > c.store.limit(zsetMaxEntries) {
 		r.Encoding = keyspace.EncodingRaw
 	}
-}
-
-// countIndex counts the index of a sorted set, which hashes and copies all members.
-func (c *call) countIndex(bytes int) {
-	const insertSteps = 200 // of 65 members
-	if bytes == 0 {
-		return
-	}
-	c.store.meter.Count(insertSteps+bytes/hashedBytes, bytes)
 }
 
 func zsetEncoding(r *keyspace.Record) string {
@@ -374,21 +364,15 @@ func zrangestore(c *call) {
 	c.storeItems(c.args[1], &result, "zrangestore")
 }
 
-// newSortedSet returns a sorted set that does not belong to a key yet.
-func (c *call) newSortedSet() (r keyspace.Record) {
-	c.store.space.EditItems(&r, keyspace.SortedSet)
-	return r
-}
-
 // copyMembers returns a new sorted set with the members at positions from ≤ i < to.
 func (c *call) copyMembers(items *keyspace.Items, from, to int) keyspace.Record {
-	result := c.newSortedSet()
+	result := c.newCollection(keyspace.SortedSet)
 	items.Between(from, to, func(r *keyspace.Record) bool {
 		score, member := keyspace.ScoreOf(r)
-		c.setScore(&result, member, score)
+		c.addTo(&result, member, score)
 		return true
 	})
-	return result
+	return *result.complete()
 }
 
 func (c *call) countRange(by rangeBy) {
@@ -429,9 +413,7 @@ type span interface {
 func (c *call) parseSpan(by rangeBy, low, high []byte) span {
 	switch by {
 	case byScore:
-		scores := scoreSpan{c.parseScoreEnd(low, false), c.parseScoreEnd(high, true)}
-		c.refuseIf(scores.low == nil || scores.high == nil, resp.ErrMinMaxNotFloat)
-		return scores
+		return scoreSpan{c.parseScoreEnd(low, false), c.parseScoreEnd(high, true)}
 	case byLex:
 		return lexSpan{c.parseLexEnd(low), c.parseLexEnd(high)}
 	default:
@@ -446,15 +428,12 @@ func (s rankSpan) find(items *keyspace.Items, _ bool, _ int) (from, to int) { re
 // scoreSpan contains the keys between which the items are, in the format of Items.Rank.
 type scoreSpan struct{ low, high []byte }
 
-// parseScoreEnd reads a score. A "(" before it excludes the score. For an invalid score it returns
-// nil and does not refuse, because the work for the other end counts, too.
+// parseScoreEnd reads a score. A "(" before it excludes the score.
 func (c *call) parseScoreEnd(b []byte, isHigh bool) (key []byte) {
 	b, excluded := bytes.CutPrefix(b, []byte("("))
 	c.countNumber(b)
 	score, ok := parseLooseDouble(c.copied(b))
-	if !ok {
-		return nil
-	}
+	c.refuseIf(!ok, resp.ErrMinMaxNotFloat)
 	key = keyspace.AppendScore(nil, score)
 	if excluded != isHigh { // the end is after all items with this score
 		binary.BigEndian.PutUint64(key, binary.BigEndian.Uint64(key)+1)
@@ -648,7 +627,7 @@ func zinterstore(c *call) { c.storeScored(scoredIntersection, takesWeights) }
 func zdiffstore(c *call)  { c.storeScored(scoredDifference, 0) }
 
 // combineScored combines several sets and adds the members to result.
-type combineScored func(c *call, o *zsetOperation, result *keyspace.Record)
+type combineScored func(c *call, o *zsetOperation, result *newCollection)
 
 func (c *call) replyScored(combine combineScored, options combinationOptions) {
 	o := c.parseCombination(c.args[1:], options)
@@ -669,30 +648,27 @@ func (c *call) storeScored(combine combineScored, options combinationOptions) {
 
 // combinedScores returns the result in the form that is a skiplist in Redis.
 func (c *call) combinedScores(combine combineScored, o *zsetOperation) keyspace.Record {
-	result := c.newSortedSet()
+	result := c.newCollection(keyspace.SortedSet)
 	result.Encoding = keyspace.EncodingRaw
 	combine(c, o, &result)
-	return result
+	return *result.complete()
 }
 
-func scoredUnion(c *call, o *zsetOperation, result *keyspace.Record) {
+func scoredUnion(c *call, o *zsetOperation, result *newCollection) {
 	inputs := o.sorted()
+	result.batch.Combine = o.aggregate
 	for i := range inputs {
 		in := &inputs[i]
 		in.each(c, func(member []byte, score float64) bool {
-			score = orZero(in.weighted(score))
-			if sum, found := result.Items.Score(member); found {
-				score = o.aggregate(sum, score)
-			}
-			c.setScore(result, member, score)
+			c.addTo(result, member, orZero(in.weighted(score)))
 			return true
 		})
 	}
 }
 
-func scoredIntersection(c *call, o *zsetOperation, result *keyspace.Record) {
+func scoredIntersection(c *call, o *zsetOperation, result *newCollection) {
 	o.eachCommon(c, func(member []byte, score float64) bool {
-		c.setScore(result, member, score)
+		c.addTo(result, member, score)
 		return true
 	})
 }
@@ -714,14 +690,14 @@ func (o *zsetOperation) eachCommon(c *call, visit func(member []byte, score floa
 	})
 }
 
-func scoredDifference(c *call, o *zsetOperation, result *keyspace.Record) {
+func scoredDifference(c *call, o *zsetOperation, result *newCollection) {
 	o.inputs[0].each(c, func(member []byte, score float64) bool {
 		for i := range o.inputs[1:] {
 			if _, found := o.inputs[1+i].score(member); found {
 				return true
 			}
 		}
-		c.setScore(result, member, score)
+		c.addTo(result, member, score)
 		return true
 	})
 }
@@ -795,10 +771,7 @@ const memberSteps = 10
 // each calls visit for all members, until it returns false.
 func (s *scoredSet) each(c *call, visit func(member []byte, score float64) bool) {
 	s.Between(0, s.Len(), func(r *keyspace.Record) bool {
-		score, member := 1.0, r.Key
-		if s.kind == keyspace.SortedSet {
-			score, member = keyspace.ScoreOf(r)
-		}
+		score, member := s.Member(r)
 		c.count(memberSteps)
 		return visit(member, score)
 	})

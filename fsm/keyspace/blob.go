@@ -91,7 +91,13 @@ func newBlob(g *generations, kind Kind, b []byte) *Blob {
 		return t
 	}
 	t := &Blob{made: g.current, hasCells: kind.IsRegistered()}
-	t.write(g, 0, b)
+	t.grow(g, len(b))
+	for i := range t.blocks { // write would fill each block with zeros first
+		t.blocks[i] = block{data: slices.Clone(b[i*blockBytes:][:t.blockLength(i)]), made: g.current}
+		t.markStale(i)
+		t.grown(g, t.blockLength(i))
+		t.makeRoom(g)
+	}
 	return t
 }
 

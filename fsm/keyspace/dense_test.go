@@ -247,6 +247,21 @@ func TestTheJournalSavesALongDenseCollectionOnce(t *testing.T) {
 	}
 }
 
+func TestTheJournalSavesALongDenseCollectionAgainAfterASwap(t *testing.T) {
+	c := newDenseChanger(1, true)
+	c.setLongDense(1)
+	c.Swap(0, 1)
+	c.setLongDense(2)
+	before, p := contentOfSpace(t, c.Space), savepointOf(c.Space)
+	c.setLongDense(3)
+	c.Swap(0, 1)
+	c.setLongDense(4)
+	c.RollBack(&p)
+	if contentOfSpace(t, c.Space) != before {
+		t.Error("RollBack has not restored both databases")
+	}
+}
+
 func TestADenseCollectionGrowsInItsPage(t *testing.T) {
 	c, newPages := newDenseChanger(1, true), 0
 	for range maxDenseItems {

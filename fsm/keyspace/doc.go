@@ -23,6 +23,7 @@
 // collection is stored inside the record of its key (packed.go), where it stores numbers as numbers
 // (dense.go). A larger one has a tree of its own (items.go).
 // The encoding of a hash or a set can ask for the order of insertion, or for the order of numbers (ordered.go).
+// A command that makes a large set or sorted set writes whole pages (batch.go).
 //
 // The value of a registered type is stored like a string or like a stream. Only the Kind differs, and how a long
 // string is hashed (cells.go).

@@ -133,6 +133,7 @@ func (p *player) put(op operation, db int) {
 		r.Short, r.Long, r.Items = p.patched(r.patchableBytes()), nil, nil
 	case opNew:
 		s.makeEmpty(&r)
+		p.firstScores(r.Items)
 		p.steps(&r)
 	case opChanged:
 		p.require(s.Get(db, place, head.Key, &r), errMissing)
@@ -202,6 +203,22 @@ func (p *player) takeSource(op operation, r *Record) {
 	}
 }
 
+// firstScores executes the steps that fill a new sorted set. The items of other collections come in their order.
+func (p *player) firstScores(it *Items) {
+	batch := Batch{Into: it}
+	for it != nil && it.kind == SortedSet && len(p.Rest) > 0 && p.Rest[0] == stepSetScore {
+		p.Byte()
+		p.setScore(batch.Add)
+	}
+	batch.Flush()
+}
+
+func (p *player) setScore(set func(member []byte, score float64)) {
+	if member, score := p.Sized(), math.Float64frombits(p.uint64()); p.require(!math.IsNaN(score), errOutOfRange) {
+		set(member, score)
+	}
+}
+
 // steps changes the large value of r.
 func (p *player) steps(r *Record) {
 	for what := p.Byte(); what != endOfSteps; what = p.Byte() {
@@ -261,9 +278,7 @@ func (p *player) stepOfItems(what step, r *Record) {
 			it.RemoveEach(positions)
 		}
 	case what == stepSetScore && it.kind == SortedSet:
-		if member, score := p.Sized(), math.Float64frombits(p.uint64()); p.require(!math.IsNaN(score), errOutOfRange) {
-			it.SetScore(member, score)
-		}
+		p.setScore(it.SetScore)
 	case what == stepRemoveMember && it.kind == SortedSet:
 		if member := p.Sized(); !p.Failed {
 			p.require(it.RemoveMember(member), errMissing)

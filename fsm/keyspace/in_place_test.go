@@ -50,6 +50,17 @@ func changesInPlace(rng *rand.Rand) map[string]func(*Space) {
 			it.Score(member)
 			it.SetScore(member, rng.Float64())
 		}),
+		"a long string of several blocks": changeKey("long", func(_ *Space, r *Record) {
+			r.Short, r.Long = text(blockBytes+rng.IntN(2*blockBytes)), nil
+		}),
+		"a sorted set from a batch": changeKey("sorted", func(s *Space, r *Record) {
+			r.ClearValue()
+			batch := Batch{Into: s.EditItems(r, SortedSet)}
+			for i := range minBatched + 100 {
+				batch.Add(fmt.Append(nil, i), rng.Float64())
+			}
+			batch.Flush()
+		}),
 		"a push at each end": ofItems("list", func(it *Items) {
 			it.Insert(0, &Record{Kind: String, Short: text(100)})
 			it.Insert(it.Len(), &Record{Kind: String, Short: text(100)})

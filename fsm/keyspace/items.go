@@ -294,7 +294,7 @@ func (it *Items) Rank(key []byte) int {
 		return position
 	}
 	it.open()
-	position, _ := it.rank(it.space.disk, it.place(key), key)
+	position := it.rank(it.space.disk, it.place(key), key)
 	return position
 }
 
@@ -315,11 +315,6 @@ func (it *Items) Remove(key []byte) bool {
 	to, place, found := it.locate(&it.tree, key, &old)
 	if !found {
 		return false
-	}
-	if old.Long != nil {
-		it.space.count(0, old.Len())
-	} else if old.isStub && stub(old.Short).isLarge() {
-		it.space.count(0, stub(old.Short).address().Length)
 	}
 	it.space.count(itemWriteSteps, len(key))
 	if c := it.recording(); c != nil {
@@ -353,9 +348,14 @@ func (it *Items) Between(from, to int, visit func(r *Record) bool) {
 		it.betweenDense(from, to, visit)
 		return
 	}
+	it.each(from, to, 1, visit)
+}
+
+// each visits the items of a tree from the position first in steps of 1 or −1, and stops before end.
+func (it *Items) each(first, end, step int, visit func(r *Record) bool) {
 	it.open()
-	count := walkCount{space: it.space}
-	it.between(it.space.disk, from, to, func(r *Record) bool {
+	w, count := it.walker(it.space.disk, first, end, step), walkCount{space: it.space}
+	it.root.each(&w, first, func(r *Record) bool {
 		count.add(r)
 		return visit(r)
 	})
@@ -368,13 +368,7 @@ func (it *Items) Backwards(from, to int, visit func(r *Record) bool) {
 		it.backwardsDense(from, to, visit)
 		return
 	}
-	it.open()
-	count := walkCount{space: it.space}
-	it.backwards(it.space.disk, from, to, func(r *Record) bool {
-		count.add(r)
-		return visit(r)
-	})
-	count.flush()
+	it.each(to-1, from-1, -1, visit)
 }
 
 // RemoveBetween removes the items at positions from ≤ i < to.

@@ -110,7 +110,7 @@ func (it *Items) linksBetween(before uint64, from, to int, after uint64) (order 
 	case it.kind == List: // a walk reads ahead
 		w := it.walker(it.space.disk, from, to, 1)
 		w.keepsLargeStubs = true
-		it.root.between(&w, from, to, func(r *Record) bool {
+		it.root.each(&w, from, func(r *Record) bool {
 			add(elementHash(r))
 			return true
 		})

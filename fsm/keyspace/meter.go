@@ -65,7 +65,7 @@ type walkCount struct {
 
 func (c *walkCount) add(r *Record) {
 	const maxUncountedSteps = 32
-	c.steps += 1 + r.size()/hashedBytesPerStep
+	c.steps += 1 + int(uint(r.size())/hashedBytesPerStep)
 	if c.steps > maxUncountedSteps {
 		c.flush()
 	}

@@ -25,11 +25,8 @@ func (it *Items) packed(d *disk) (b []byte, ok bool) {
 	if it.isPinned || it.SoonestMs() != never || it.totals.bytes > maxTotalBytes {
 		return nil, false
 	}
-	if it.totals.cold > 0 {
-		return it.packedFromCold(d)
-	}
 	size := 0
-	if !it.root.leaves(func(l *child) bool {
+	if it.totals.cold == 0 && !it.root.leaves(func(l *child) bool {
 		n := l.page.count()
 		size += l.live() - l.page.index(n) - n // without the index and the head bytes of the records
 		return size <= maxInline && !l.hasLarge()
@@ -37,21 +34,12 @@ func (it *Items) packed(d *disk) (b []byte, ok bool) {
 		return nil, false
 	}
 	b = make([]byte, 0, size)
-	it.root.leaves(func(l *child) bool {
-		for i := range l.page.count() {
-			item := l.page.record(i)
-			b = append(b, item[1:layoutOf(item).size]...)
-		}
-		return true
-	})
-	return b, true
-}
-
-// packedFromCold is a slower form of packed that reads cold values.
-func (it *Items) packedFromCold(d *disk) (b []byte, ok bool) {
 	ok = it.between(d, 0, it.root.count, func(r *Record) bool {
-		b = append(b, appendRecord(nil, r, 0)[1:]...)
-		return len(b) <= maxInline && !r.isLarge()
+		if r.isLarge() {
+			return false
+		}
+		b = append(append(appendNumbers(b, len(r.Key), len(r.Short)), r.Key...), r.Short...)
+		return len(b) <= maxInline
 	})
 	return b, ok
 }
@@ -98,16 +86,12 @@ func countPacked(b []byte) (count int) {
 
 // findPacked reads the item with the given key into r and reports whether it exists.
 func findPacked(b, key []byte, r *Record) bool {
-	for len(b) > 0 {
-		keyLen, n := uvarint(b, 0)
-		valueLen, n := uvarint(b, n)
-		value := n + keyLen
-		end := value + valueLen
-		if bytes.Equal(b[n:value], key) {
-			*r = Record{Kind: String, Key: b[n:value:value], Short: b[value:end:end]}
+	for item := new(Record); len(b) > 0; {
+		b = readPacked(b, item)
+		if bytes.Equal(item.Key, key) {
+			*r = *item
 			return true
 		}
-		b = b[end:]
 	}
 	return false
 }
@@ -116,8 +100,9 @@ func findPacked(b, key []byte, r *Record) bool {
 func readPacked(b []byte, r *Record) (rest []byte) {
 	keyLen, n := uvarint(b, 0)
 	valueLen, n := uvarint(b, n)
-	*r = Record{Kind: String, Key: b[n : n+keyLen], Short: b[n+keyLen : n+keyLen+valueLen]}
-	return b[n+keyLen+valueLen:]
+	value, end := n+keyLen, n+keyLen+valueLen
+	*r = Record{Kind: String, Key: b[n:value:value], Short: b[value:end:end]}
+	return b[end:]
 }
 
 // packedSize returns the size of the first item of b.

@@ -1,7 +1,5 @@
 package keyspace
 
-import "cmp"
-
 // A Space keeps its memory within a Budget in two ways. Its callers need not do anything for that.
 //
 //   - Between entries, Spill moves values out until the content fits into its share of the pool.
@@ -45,14 +43,22 @@ type Budget struct {
 
 const defaultCommandBytes = 1 << 20
 
-func (b *Budget) commandBytes() int64 { return cmp.Or(b.CommandBytes, defaultCommandBytes) }
+func (b *Budget) commandBytes() int64 { return b.commandBytesOr(defaultCommandBytes) }
+
+// commandBytesOr does without cmp.Or, whose loop would be a part of each change.
+func (b *Budget) commandBytesOr(otherwise int64) int64 {
+	if b.CommandBytes == 0 {
+		return otherwise
+	}
+	return b.CommandBytes
+}
 
 // journalBytes is the memory that the journal of a savepoint may always take.
 func (b *Budget) journalBytes() int64 {
 	if b.SpillsAll {
 		return 2 * savedBytes
 	}
-	return cmp.Or(b.CommandBytes, maxJournalBytes)
+	return b.commandBytesOr(maxJournalBytes)
 }
 
 // account counts the memory of the current entry.
@@ -315,7 +321,7 @@ func (s *Space) write(db int, to route, found bool, place Place, r *Record) {
 	if s.disk.hasNoRoom() {
 		key := outsidePage(r.Key) // it may point into the replaced record
 		t.putAt(g, to, found, uint32(place), r)
-		position, _ := t.rank(nil, uint32(place), key)
+		position := t.rank(nil, uint32(place), key)
 		spillerOfChange(s.disk).records(t, g, position, position+1)
 	} else {
 		t.putAt(g, to, found, uint32(place), r)

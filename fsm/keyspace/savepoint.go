@@ -1,6 +1,8 @@
 package keyspace
 
 import (
+	"bytes"
+
 	"redoubt/internal/bigbytes"
 )
 
@@ -18,14 +20,6 @@ type journal struct {
 	refPositions map[any]int
 	copies       map[any]bool // large values that share their pages with a saved one, see Record.isCopy
 	restoring    *Items       // the collection that RollBack has changed last
-	// denseKeys has the generation in which a key was saved before it got a long dense value. A script may change
-	// that value many times, and the journal needs only the first version.
-	denseKeys map[denseKey]uint64
-}
-
-type denseKey struct {
-	db  int
-	key string
 }
 
 // span describes the changes since the newest open savepoint.
@@ -76,9 +70,7 @@ type Savepoint struct {
 
 // Savepoint begins changes that end with Keep or RollBack, and stores in p what these need.
 // No change of a value may be in progress, and no clone may be made or released before the end.
-//
-// A savepoint may be inside an Undo or another savepoint. These get all that it has saved, also what they have saved
-// already. So many changes that are undone together should share one savepoint.
+// An Undo or a savepoint around it gets all that it saves, so many changes that end together should share one.
 func (s *Space) Savepoint(p *Savepoint) {
 	j := &s.journal
 	if j.isOpen {
@@ -153,7 +145,7 @@ func (s *Space) Recount(place Place) {
 }
 
 func (t *tree) recount(g *generations, place Place) {
-	first, _ := t.rank(nil, uint32(place), nil)
+	first := t.rank(nil, uint32(place), nil)
 	for position := first; position < t.root.count; position++ {
 		c, i := t.childAt(position)
 		if c.page.place(i) != uint32(place) {
@@ -194,9 +186,10 @@ func (s *Space) restoreKey(old *oldKey) {
 
 // restore puts an item, or removes its key if it is a missing record.
 func (t *tree) restore(g *generations, place uint32, r *Record) {
+	to, _, found := t.search(g.disk, place, r.Key)
 	if r.Exists() {
-		t.put(g, place, r)
-	} else if to, _, found := t.search(g.disk, place, r.Key); found {
+		t.putAt(g, to, found, place, r)
+	} else if found {
 		t.removeAt(g, to)
 	}
 }
@@ -208,7 +201,7 @@ func (j *journal) cut(p *Savepoint) {
 		return
 	}
 	if !j.isOpen {
-		j.refs, j.refPositions, j.copies, j.denseKeys = nil, nil, nil, nil
+		j.refs, j.refPositions, j.copies = nil, nil, nil
 	}
 	j.releaseClones(p)
 	j.keys, j.values = truncate(j.keys, p.keys), truncate(j.values, p.values)
@@ -266,11 +259,8 @@ func (s *Space) saveKey(db int, place Place, key []byte, l *leaf, old []byte, ne
 	if !s.mustSave() {
 		return
 	}
-	if len(j.denseKeys) > 0 && old != nil && !holdsLarge(old) && j.denseKeys[denseKey{db, string(key)}] > j.epoch {
+	if len(next.Short) > maxInline && old != nil && !holdsLarge(old) && j.hasRecent(db, place, key) {
 		return
-	}
-	if len(next.Short) > maxInline && next.IsDense() {
-		j.noteDense(denseKey{db, string(key)}, s.current)
 	}
 	if old != nil && isStub(old) && j.offsets.contains(stubOf(old).address()) { // saved already
 		return
@@ -303,12 +293,20 @@ func (s *Space) saveKey(db int, place Place, key []byte, l *leaf, old []byte, ne
 	}
 }
 
-func (j *journal) noteDense(key denseKey, generation uint64) {
-	if j.denseKeys == nil {
-		j.denseKeys = map[denseKey]uint64{}
+// hasRecent reports whether a key is among the last ones that the savepoint has saved. A script may change a long dense
+// value many times, and the journal needs only the first version.
+func (j *journal) hasRecent(db int, place Place, key []byte) bool {
+	const maxRecentKeys = 64
+	for i := len(j.keys) - 1; i >= max(j.firstKey, len(j.keys)-maxRecentKeys); i-- {
+		old := &j.keys[i]
+		if old.run != nil || old.flushed != nil || old.db != old.otherDB { // before it, the name may mean another key
+			return false
+		}
+		if old.place == place && old.db == db && bytes.Equal(old.record.Key, key) {
+			return true
+		}
 	}
-	j.denseKeys[key] = generation
-	j.size += int64(savedBytes + len(key.key))
+	return false
 }
 
 func (j *journal) noteCopy(value any) {
@@ -341,7 +339,6 @@ func (j *journal) hold(r *Record) {
 
 // saveDatabases saves a flush or a swap.
 func (s *Space) saveDatabases(old oldKey, heldBytes int64) {
-	s.journal.denseKeys = nil // the names mean other keys now
 	if j := &s.journal; s.mustSave() {
 		j.keys = append(j.keys, old)
 		j.size, j.heldBytes = j.size+2*savedBytes, j.heldBytes+heldBytes

@@ -67,7 +67,7 @@ func (s *Space) spillJournal() {
 	j.hasSpilled, j.isRefused = true, w.isFull
 	if !w.isFull {
 		j.firstKey, j.firstValue, j.size, j.heldBytes = len(j.keys), len(j.values), 0, 0
-		j.bytes, j.denseKeys = nil, nil
+		j.bytes = nil
 	}
 }
 
@@ -107,25 +107,19 @@ type change[T any] interface {
 func spillRuns[T any, P change[T]](w *runWriter, all []T, from int) []T {
 	kept := all[:from]
 	for rest := all[from:]; len(rest) > 0; {
-		changes := rest[:runLength[T, P](rest)]
+		n := 0
+		for n < len(rest) && *P(&rest[n]).spilled() == nil { // an inner savepoint may have left runs
+			n++
+		}
+		changes := rest[:max(n, 1)]
 		rest = rest[len(changes):]
-		if *P(&changes[0]).spilled() == nil && !w.isFull { // an inner savepoint may have left a run
+		if n > 0 {
 			changes = writeRun[T, P](w, changes)
 		}
 		kept = append(kept, changes...)
 	}
 	clear(all[len(kept):])
 	return kept
-}
-
-// runLength returns how many of the first changes belong to one run.
-func runLength[T any, P change[T]](all []T) int {
-	isRun := func(i int) bool { return *P(&all[i]).spilled() != nil }
-	n := 1
-	for n < len(all) && !isRun(0) && !isRun(n) {
-		n++
-	}
-	return n
 }
 
 // writeRun returns one run in place of the changes. Without room it returns the changes.

@@ -89,7 +89,7 @@ func (s *Space) NextScrub(clone *Space, maxBytes int64) (part ScrubPart, ok bool
 
 // placeAfter returns the place that is about so many bytes after from.
 func (t *tree) placeAfter(from Place, bytes int64) Place {
-	position, _ := t.rank(nil, uint32(from), nil)
+	position := t.rank(nil, uint32(from), nil)
 	position += int(bytes / max(1, t.totals.bytes/int64(t.root.count)))
 	if position >= t.root.count-1 {
 		return lastPlace

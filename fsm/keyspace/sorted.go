@@ -48,14 +48,26 @@ func ScoreOf(r *Record) (score float64, member []byte) {
 	return math.Float64frombits(b), r.Key[scoreBytes:]
 }
 
+// Member is ScoreOf for a sorted set or a set. The members of a set have the score 1.
+func (it *Items) Member(r *Record) (score float64, member []byte) {
+	if it.kind == SortedSet {
+		return ScoreOf(r)
+	}
+	return 1, r.Key
+}
+
 // scoredItem returns the item for a member with a score.
 func scoredItem(score float64, member []byte) Record {
 	key := make([]byte, 0, scoreBytes+len(member))
-	r := Record{Kind: String, Key: append(AppendScore(key, score), member...)}
+	return Record{Kind: String, Key: append(AppendScore(key, score), member...), Short: signOfZero(score)}
+}
+
+// signOfZero returns the value of an item.
+func signOfZero(score float64) []byte {
 	if score == 0 && math.Signbit(score) {
-		r.Short = []byte{'-'}
+		return []byte{'-'}
 	}
-	return r
+	return nil
 }
 
 // scoreInIndex returns the score in a record of members.
@@ -131,6 +143,7 @@ func (it *Items) SetScore(member []byte, score float64) {
 	if it.members != nil {
 		it.indexMember(item)
 	} else if it.root.count > maxSearched {
+		it.space.countWrites(it.Len(), int(it.totals.bytes))
 		it.indexMembers()
 	}
 }
@@ -146,19 +159,6 @@ func (it *Items) scoreBeforeChange(member []byte) (score float64, found bool) {
 		}
 	}
 	return it.Score(member)
-}
-
-// IndexBytes returns the size of the index if SetScore for this member may have to build it, and otherwise 0.
-// The result does not depend on whether this node has the index already. The meter does not count that
-// work.
-func (it *Items) IndexBytes(member []byte) (n int) {
-	if it.isDense || it.Len() != maxSearched {
-		return 0
-	}
-	if _, found := it.Score(member); found {
-		return 0
-	}
-	return int(it.totals.bytes) + len(member)
 }
 
 // RemoveMember removes a member from a sorted set and reports whether it existed.

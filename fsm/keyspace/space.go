@@ -398,12 +398,8 @@ func (s *Space) recordTotals(db int, place Place, key []byte) totals {
 			return r.totals()
 		}
 	}
-	c := &s.databases[db].root
-	for c.node != nil {
-		c = &c.node.children[c.node.seek(nil, uint32(place), key)]
-	}
-	i, _ := c.seek(uint32(place), key)
-	return c.totalsOf(c.page.record(i))
+	to, l, _ := s.databases[db].search(nil, uint32(place), key)
+	return l.totalsOf(l.page.record(to.record))
 }
 
 // Digest returns a hash of the content, including versions and expiries. It is cheap, because

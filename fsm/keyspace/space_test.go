@@ -161,7 +161,7 @@ func TestTreeOrder(t *testing.T) {
 				n = i * 7919 % 10007
 			}
 			key := fmt.Sprintf("%08d", n)
-			tr.put(g, uint32(key[0]+key[4])%places, &Record{Kind: String, Key: []byte(key), Short: []byte(key)})
+			tr.restore(g, uint32(key[0]+key[4])%places, &Record{Kind: String, Key: []byte(key), Short: []byte(key)})
 			want[key] = true
 			if add == 3 && i%3 == 0 {
 				for gone := range want { // any

@@ -157,18 +157,10 @@ func (c *child) at(position int) (i, within int) {
 	return i, position - begin
 }
 
-// rank returns the number of records before (place, key) and whether that key exists.
-func (t *tree) rank(d *disk, place uint32, key []byte) (position int, found bool) {
-	c := &t.root
-	for c.node != nil {
-		i := c.node.seek(d, place, key)
-		for j := range i {
-			position += c.node.children[j].count
-		}
-		c = &c.node.children[i]
-	}
-	i, found := d.leaf(c).seek(place, key)
-	return position + i, found
+// rank returns the number of records before (place, key).
+func (t *tree) rank(d *disk, place uint32, key []byte) int {
+	to, _, _ := t.search(d, place, key)
+	return t.positionOf(to)
 }
 
 // finger finds ascending keys in a tree that does not change. It searches from the root only once for
@@ -203,7 +195,7 @@ func (f *finger) reach(place uint32, key []byte) bool {
 	if f.leaf != nil && f.leaf.compare(f.leaf.page.count()-1, place, key) >= 0 {
 		return true
 	}
-	next, _ := f.tree.rank(f.disk, place, key)
+	next := f.tree.rank(f.disk, place, key)
 	if next == f.tree.root.count {
 		return false
 	}
@@ -216,31 +208,34 @@ func (f *finger) reach(place uint32, key []byte) bool {
 // result of the last call.
 func (t *tree) between(d *disk, from, to int, visit func(r *Record) bool) bool {
 	w := t.walker(d, from, to, 1)
-	return t.root.between(&w, from, to, visit)
+	return t.root.each(&w, from, visit)
 }
 
-func (c *child) between(w *walker, from, to int, visit func(r *Record) bool) bool {
-	if from >= to {
+// each is between for the records of a walk that are below c. at is the position of the next one within c.
+func (c *child) each(w *walker, at int, visit func(r *Record) bool) bool {
+	if (w.end-w.position)*w.step <= 0 {
 		return true
 	}
 	if c.node != nil {
-		for i, at := c.at(from); from < to; i, at = i+1, 0 {
-			k := &c.node.children[i]
-			n := min(to-from, k.count-at)
-			if !k.between(w, at, at+n, visit) {
-				return false
+		children := c.node.children
+		for i, at := c.at(at); children[i].each(w, at, visit); {
+			i, at = i+w.step, 0
+			if w.position == w.end || i < 0 || i == len(children) {
+				return true
 			}
-			from += n
+			if w.step < 0 {
+				at = children[i].count - 1
+			}
 		}
-		return true
+		return false
 	}
 	var r Record
 	l := w.leaf(c)
-	if from == 0 && to == c.count {
+	if at == 0 && w.end-w.position >= c.count {
 		prefetch(l.page)
 	}
-	for i := from; i < to; i++ {
-		w.decode(l, i, &r)
+	for end, step := max(-1, min(at+w.end-w.position, c.count)), w.step; at != end; at += step {
+		w.decode(l, at, &r)
 		if !visit(&r) {
 			return false
 		}
@@ -258,41 +253,6 @@ func prefetch(p page) (sum byte) {
 		sum += p[i]
 	}
 	return sum
-}
-
-// backwards is like between, but begins with the last record.
-func (t *tree) backwards(d *disk, from, to int, visit func(r *Record) bool) {
-	w := t.walker(d, to-1, from-1, -1)
-	t.root.backwards(&w, from, to, visit)
-}
-
-func (c *child) backwards(w *walker, from, to int, visit func(r *Record) bool) bool {
-	if from >= to {
-		return true
-	}
-	if c.node != nil {
-		i, last := c.at(to - 1)
-		for end := last + 1; ; end = c.node.children[i].count {
-			n := min(to-from, end)
-			if !c.node.children[i].backwards(w, end-n, end, visit) {
-				return false
-			}
-			to -= n
-			if from == to {
-				return true
-			}
-			i--
-		}
-	}
-	var r Record
-	l := w.leaf(c)
-	for i := to - 1; i >= from; i-- {
-		w.decode(l, i, &r)
-		if !visit(&r) {
-			return false
-		}
-	}
-	return true
 }
 
 // walk calls visit for the records whose place is at least from, until visit returns false.

@@ -5,13 +5,7 @@ import (
 	"slices"
 )
 
-// put adds a record or replaces the one with the same key.
-func (t *tree) put(g *generations, place uint32, r *Record) {
-	to, _, found := t.search(g.disk, place, r.Key)
-	t.putAt(g, to, found, place, r)
-}
-
-// putAt is put for a caller that has searched the key.
+// putAt adds a record, or replaces the one that a search for its key has found.
 func (t *tree) putAt(g *generations, to route, found bool, place uint32, r *Record) {
 	t.change(&writer{g: g, totals: &t.totals, position: byKey, route: to, existing: found}, place, r)
 }
