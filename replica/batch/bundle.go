@@ -31,31 +31,37 @@ const (
 // CanJoin reports whether a batch may go into a bundle. It is valid after Prepare.
 func (b *Batch) CanJoin() bool { return b.canJoin && b.Proposal == Proposal{} }
 
-// Join returns a bundle, which is prepared as its batches are. They are answered when it is. It takes the memory of an
-// old bundle if that is answered. old may be nil.
-func Join(batches []*Batch, old *Batch) *Batch {
-	bundle := old
-	if old == nil || !old.Answered() {
-		bundle = New()
+// Join makes a bundle of a batch that is new, or was a bundle and is Answered. It is prepared as its batches are, and
+// they are answered when it is.
+func (b *Batch) Join(batches []*Batch) {
+	commands, entryBytes := 0, 0
+	for _, inner := range batches {
+		commands, entryBytes = commands+len(inner.Commands), entryBytes+len(inner.Entry)
 	}
-	bundle.Reset()
-	bundle.Bundled, bundle.BeganMicros = append(bundle.Bundled[:0], batches...), batches[0].BeganMicros
-	bundle.DeadlineMs, bundle.Waiter, bundle.Stopwatch = 0, nil, nil
-	bundle.Entry = fsm.AppendEntry(bundle.takeSpare(), nil)
-	headerBytes := len(bundle.Entry) // only the commands follow it
-	for _, b := range batches {
-		b.Bundle, b.canJoin = bundle, false
-		bundle.Commands = append(bundle.Commands, b.Commands...)
-		bundle.Entry = append(bundle.Entry, b.Entry[headerBytes:]...)
-		bundle.NeedsClock, bundle.DeadlineMs = bundle.NeedsClock || b.NeedsClock, max(bundle.DeadlineMs, b.DeadlineMs)
-		if bundle.Waiter == nil {
-			bundle.Waiter = b.Waiter
+	b.Empty()
+	b.Commands = slices.Grow(b.Commands, commands)
+	b.Bundled, b.BeganMicros = append(b.Bundled, batches...), batches[0].BeganMicros
+	b.Entry = fsm.AppendEntry(slices.Grow(b.takeSpare(), entryBytes), nil)
+	headerBytes := len(b.Entry) // only the commands follow it
+	for _, inner := range batches {
+		inner.Bundle, inner.canJoin = b, false
+		b.Commands = append(b.Commands, inner.Commands...)
+		b.Entry = append(b.Entry, inner.Entry[headerBytes:]...)
+		b.NeedsClock, b.DeadlineMs = b.NeedsClock || inner.NeedsClock, max(b.DeadlineMs, inner.DeadlineMs)
+		if b.Waiter == nil {
+			b.Waiter = inner.Waiter
 		}
-		if w := b.Stopwatch; w != nil && (bundle.Stopwatch == nil || w.LeastNs < bundle.Stopwatch.LeastNs) {
-			bundle.Stopwatch = &fsm.Stopwatch{NowNs: w.NowNs, LeastNs: w.LeastNs}
+		if w := inner.Stopwatch; w != nil && (b.Stopwatch == nil || w.LeastNs < b.Stopwatch.LeastNs) {
+			b.Stopwatch = &fsm.Stopwatch{NowNs: w.NowNs, LeastNs: w.LeastNs}
 		}
 	}
-	return bundle
+}
+
+// Empty is Reset for a bundle. It then refers to no connection any more.
+func (b *Batch) Empty() {
+	b.Reset()
+	clear(b.Bundled)
+	b.Bundled, b.DeadlineMs, b.Waiter, b.Stopwatch = b.Bundled[:0], 0, nil, nil
 }
 
 // IsBundle reports whether a batch comes from Join.

@@ -18,13 +18,35 @@ func (m *Machine) proposeAll(batches []*batch.Batch) {
 			n++
 		}
 		if n > 1 {
-			newest := batch.Join(batches[:n], m.bundles[1])
-			m.bundles = [2]*batch.Batch{newest, m.bundles[0]}
-			m.propose(newest)
+			bundle := m.idleBundle()
+			bundle.Join(batches[:n])
+			m.propose(bundle)
 		} else {
 			m.propose(batches[0])
 		}
 		batches = batches[max(n, 1):]
+	}
+}
+
+// idleBundle returns a batch for Join. That of an earlier bundle has the memory already.
+func (m *Machine) idleBundle() *batch.Batch {
+	if i := slices.IndexFunc(m.bundles, (*batch.Batch).Answered); i >= 0 {
+		return m.bundles[i]
+	}
+	m.bundles = append(m.bundles, batch.New())
+	return m.bundles[len(m.bundles)-1]
+}
+
+// tickBundles frees the memory of connections that may be closed, and now and then that of the bundles.
+func (m *Machine) tickBundles() {
+	const keptTicks = 100
+	for _, b := range m.bundles {
+		if b.HasAnswer() {
+			b.Empty()
+		}
+	}
+	if m.ticks%keptTicks == 0 {
+		m.bundles = nil
 	}
 }
 

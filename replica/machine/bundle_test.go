@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -110,6 +111,24 @@ func TestScriptsAndTransactionsOfSeveralClientsShareAnEntry(t *testing.T) {
 	}
 }
 
+func TestEachBatchOfABundleHasTheRightsOfItsUser(t *testing.T) {
+	n := newAlone(t)
+	n.want("ACL SETUSER counter on nopass ~count +incr +eval", "+OK\r\n")
+	batches := ofClients("INCR a", "INCR a; INCR count; DEL count", "EVAL return(redis.pcall('incr','a')) 0", "INCR a")
+	for _, b := range batches[1:3] {
+		for i := range b.Commands {
+			b.Commands[i].User = n.applier.Store().Users().Named("counter").ID
+		}
+		b.Prepare()
+	}
+	submitAll(n.Machine, batches)
+	n.rest()
+	want := regexp.MustCompile(`^:1\r\n\|-NOPERM .*\n:1\r\n-NOPERM .*\n\|-.*permissions.*\n\|:2\r\n$`)
+	if got := strings.Join(repliesOf(batches), "|"); !want.MatchString(got) || batches[0].Index != batches[3].Index {
+		t.Errorf("got %q in the entries %d to %d", got, batches[0].Index, batches[3].Index)
+	}
+}
+
 func TestABatchThatMayBlockJoinsNoBundle(t *testing.T) {
 	m, batches := newFollower(), ofClients("INCR a", "BLPOP l 0", "INCR b")
 	batches[1].Commands[0].Waiting = &fsm.Waiting{}
@@ -179,7 +198,8 @@ func TestWhichBatchesShareAnEntry(t *testing.T) {
 }
 
 func TestABundleIsOnePipelineToTheLeader(t *testing.T) {
-	bundle := batch.Join(ofClients("INCR a", "SET b 1; DEL c"), nil)
+	bundle := batch.New()
+	bundle.Join(ofClients("INCR a", "SET b 1; DEL c"))
 	if want := batchOf("INCR a", "SET b 1", "DEL c").Entry; !slices.Equal(bundle.Entry, want) {
 		t.Errorf("got %q, want %q", bundle.Entry, want)
 	}
@@ -287,7 +307,8 @@ func TestABundleIsAbandonedWhenAllItsClientsAreClosed(t *testing.T) {
 		b.IsAbandoned = func() bool { return i < closed }
 		b.HasHungUp = b.IsAbandoned
 	}
-	bundle := batch.Join(batches, nil)
+	bundle := batch.New()
+	bundle.Join(batches)
 	for ; closed <= len(batches); closed++ {
 		want := closed == len(batches)
 		if bundle.WasAbandoned() != want || bundle.IsGivenUp(2*batch.HungUpPatienceMs) != want {

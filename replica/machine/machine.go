@@ -88,7 +88,7 @@ type Machine struct {
 	pending map[uint64]*batch.Batch // by seq: batches whose entry may be in a log
 	waiting []*batch.Batch          // not proposed yet: they wait for the next round or for a leader
 	refused []*batch.Batch          // refused by the leader; proposed again after the next tick
-	bundles [2]*batch.Batch         // the newest one first; the next one may take the memory of the other
+	bundles []*batch.Batch          // of the last ticks, see idleBundle
 	long    longWrites
 	backlog ownBacklog
 	staging staging
@@ -422,11 +422,11 @@ func (m *Machine) Tick() {
 		m.watchBacklog()
 		m.awaitExecution()
 		m.expire()
-		clear(m.bundles[:]) // they refer to the memory of their clients
 	}
 	if m.ticks%compactEveryTicks == 0 {
 		m.compactLog()
 	}
+	m.tickBundles()
 	m.tickDate()
 	m.expireKeys()
 	m.tickMemory()
