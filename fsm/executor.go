@@ -230,6 +230,9 @@ func (s *executor) executeWrite(c *Command, seeds *seeds, dst []byte) (_ []byte,
 	if s.undoneScript != "" { // otherwise EVAL would store its code, and REDOUBT ONCE its error
 		panic(overLimit(s.undoneScript))
 	}
+	if len(out)-len(dst) > s.maxReplyBytes { // it is cut, because the meter counts heads only roughly
+		panic(overLimit(resp.ErrReplyTooLong))
+	}
 	s.endImportStep()
 	if s.room.takenBytes > 0 || s.quota.isTight { // other writes are too small to pass a limit
 		s.checkWrite()

@@ -223,6 +223,7 @@ func executeAlone(s *Store, c Command) string {
 	s.resetMeters()
 	seeds := seeds{s.index}
 	defer s.deliverCollected()
+	s.quota.repliedBytes = 0
 	reply, _ := s.applyWrite(&c, &seeds, nil)
 	return string(reply)
 }

@@ -98,6 +98,15 @@ func transactionOf(times int, lines ...string) Command {
 	return Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat(commandsOf(lines...), times)}}
 }
 
+// The meter counts 1,008 bytes for an element that takes 1,009. A cut reply would lose the popped elements.
+func TestAWriteIsRefusedIfOnlyTheHeadsOfItsReplyPassTheLimit(t *testing.T) {
+	l := newLimited(t, shapes[0].name)
+	for range 1040 {
+		l.apply(commandIn(0, "RPUSH", "queue", strings.Repeat("x", 1000)))
+	}
+	l.refuses(commandsOf("LPOP queue 1040")[0], resp.ErrReplyTooLong)
+}
+
 // The commands of an entry may be those of several clients.
 func TestAWriteIsPostponedIfItsReplyFitsOnlyAlone(t *testing.T) {
 	const items, itemBytes = 6, 100 << 10
