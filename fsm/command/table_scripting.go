@@ -48,7 +48,8 @@ var scriptingCommands = []*Spec{
 		Name: "fcall", Arity: -3, Class: Write, Flags: scriptFlags, KeySpecs: scriptedKeys("RW access update"),
 		Frees: Perhaps,
 		Since: "7.0.0", Complexity: "That of the function", Syntax: "function numkeys:integer [key ...] [arg ...]",
-		Summary: "Calls a function of a library.", Differences: boundedWork,
+		Summary:     "Calls a function of a library.",
+		Differences: boundedWork + " At each call, the variables of the library have the values that they had after its load.",
 	},
 	{
 		Name: "fcall_ro", Arity: -3, Class: Read, Flags: scriptFlags | FlagReadonly,
