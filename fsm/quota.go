@@ -64,7 +64,8 @@ func (s *executor) countInQuota(steps int64, replyBytes int) {
 	q.steps += steps
 	q.repliedBytes += int64(replyBytes)
 	bytes := q.repliedBytes + max(0, q.movedBytes-heapCopies*q.entryBytes)
-	q.isFull = fillsQuota(q.steps, max(bytes, s.space.Bytes()-q.dataBytes)) || s.mayUseDisk() && s.hasUsedDisk()
+	bytes = max(bytes, s.space.Bytes()-q.dataBytes)
+	q.isFull = q.steps >= quotaSteps || bytes >= quotaBytes || s.mayUseDisk() && s.hasUsedDisk()
 }
 
 // mayUseDisk reports whether the entry has a limit of the disk, and cold values that could reach it.
@@ -75,8 +76,6 @@ func (s *executor) hasUsedDisk() bool {
 	maxBytes := min(quotaBytes, s.disk.WriteBytes/2)
 	return s.space.Waits()-s.quota.waits >= quotaWaits || s.takenDiskBytes() >= maxBytes
 }
-
-func fillsQuota(steps, bytes int64) bool { return steps >= quotaSteps || bytes >= quotaBytes }
 
 // postpones reports whether a command must wait for another entry. A Gone is never postponed: its client has left, so
 // nobody would send the Gone again.

@@ -490,6 +490,10 @@ func (c *Command) NeedsClock() bool {
 // one millisecond.
 const MaxReadSteps = 10_000
 
+// readPartBytes of replies end a part of the reads. Their copy takes less than MaxReadSteps, and the connection can use
+// one buffer for all parts. Parts of 4 MB took five times the CPU time.
+const readPartBytes = 768 << 10
+
 // ReadLimits are the limits of ReadPart.
 type ReadLimits struct {
 	// Steps is the limit of an attempt. If the commands need more, all of them are Postponed. The same
@@ -510,7 +514,7 @@ type ReadLimits struct {
 const AllSteps = -1
 
 // ReadPart executes commands on the current state and appends their replies to dst. None of them may
-// write, and the state does not change. When they have used the quota of an entry, the others are Postponed.
+// write, and the state does not change. After the steps of an entry or long replies, the others are Postponed.
 func (s *Store) ReadPart(batch []Command, seed uint64, limits ReadLimits, dst []byte) Result {
 	own := localReads{seeds: seeds{seed}, first: len(dst), base: len(dst)}
 	if limits.ReplyBytes > 0 {
@@ -554,7 +558,7 @@ func (s *Store) readPart(batch []Command, own *localReads, limits ReadLimits, ds
 			if c.Class() == command.Write && c.Settled == nil {
 				panic("fsm: a write in a batch of reads")
 			}
-			if fillsQuota(steps, int64(end-start)) && c.Literal == nil {
+			if (steps >= quotaSteps || end-start >= readPartBytes) && c.Literal == nil {
 				return dst
 			}
 			if c.Settled != nil && c.Settled.ownsLongReply && end > start {

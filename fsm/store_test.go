@@ -478,6 +478,17 @@ func TestPrefetchOfArgumentsAndEffectsChangesNoResult(t *testing.T) {
 	}
 }
 
+// Otherwise they would run again on a view, and need a buffer that no connection keeps.
+func TestAPipelineOfLongRepliesIsReadInQuickParts(t *testing.T) {
+	s := newest(Config{})
+	applyAlone(s, commandsOf("SETRANGE k 40000 x")...)
+	batch := slices.Repeat(commandsOf("GET k"), 100)
+	result := s.ReadPart(batch, 1, ReadLimits{Steps: MaxReadSteps}, nil)
+	if result.Postponed == 0 || result.Postponed == len(batch) || len(result.Replies) > longBytes {
+		t.Errorf("%d bytes are replied, and %d commands are postponed", len(result.Replies), result.Postponed)
+	}
+}
+
 func TestPrefetchAcceptsDamagedEffects(t *testing.T) {
 	s := newest(Config{})
 	_, entries := someEffects(t)
