@@ -11,6 +11,7 @@ import (
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
+	"redoubt/resp"
 )
 
 type failer interface {
@@ -207,6 +208,7 @@ func (n *trio) send(boot uint64, entry []byte, batch []Command) (effects []byte,
 	n.follower.play(n.t, index, effects)
 	delete(own.batches, origin)
 
+	n.checkCountOfReplies(want)
 	outcome = n.single.outcome(want)
 	// A follower runs the last reads of a batch after the evictions at its end, and the leader before. Both are right.
 	_, lastReads := splitAfterWrites(batch)
@@ -216,6 +218,21 @@ func (n *trio) send(boot uint64, entry []byte, batch []Command) (effects []byte,
 	}
 	n.compareDeliveries()
 	return effects, outcome
+}
+
+// checkCountOfReplies checks Command.HasWholeReply, on which bundles rely.
+func (n *trio) checkCountOfReplies(b *OwnBatch) {
+	n.t.Helper()
+	answered, rest, isWhole := b.Commands[:len(b.Commands)-b.Result.Postponed], b.Result.Replies[len("before"):], true
+	if b.Result.Refusal != "" || slices.ContainsFunc(answered, func(c Command) bool { return !c.HasWholeReply() }) {
+		return
+	}
+	for i := 0; i < len(answered) && isWhole; i++ {
+		_, rest, isWhole = resp.CutReply(rest)
+	}
+	if !isWhole || len(rest) > 0 {
+		n.t.Fatalf("%s have the replies %.3000q", describeBatch(answered), b.Result.Replies)
+	}
 }
 
 func (n *trio) compareDeliveries() {

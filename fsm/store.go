@@ -468,6 +468,16 @@ func (c *Command) Class() command.Class {
 	return c.Spec.Class
 }
 
+// HasWholeReply reports whether an executed command adds exactly one reply. A blocking command may add none, and an
+// empty Literal leaves a hole in the reply of its transaction, which the connection fills.
+func (c *Command) HasWholeReply() bool {
+	isLiteral := func(queued Command) bool { return queued.Literal != nil }
+	if c.Exec != nil {
+		return !slices.ContainsFunc(c.Exec.Commands, isLiteral)
+	}
+	return c.Spec != nil && c.Waiting == nil
+}
+
 // NeedsClock reports whether the reply contains a time. It is false if the reply depends on
 // time only because keys expire.
 func (c *Command) NeedsClock() bool {

@@ -95,6 +95,31 @@ func TestATransactionWithoutRoomForItsEntryIsRefused(t *testing.T) {
 
 // After an error a WATCH has no effect, so the next EXEC must fail. The client may have sent it without
 // checking the reply to WATCH.
+// The node joins the writes of several connections, and divides their replies again.
+func TestTransactionsWithSessionCommandsGetTheirOwnRepliesInACrowd(t *testing.T) {
+	t.Parallel()
+	in := start(t, nil)
+	sessionCommands := [][2]string{
+		{"PING", "+PONG"}, {"SELECT 0", "+OK"}, {"ECHO x", "$1\r\nx"}, {"UNWATCH", "+OK"}, {"CLIENT SETNAME a", "+OK"},
+		{"GET missing", "$-1"}, {"PUBLISH c m", ":0"}, {"EVAL return(7) 0", ":7"},
+	}
+	var clients []*wire
+	for range 4 * len(sessionCommands) {
+		clients = append(clients, dial(t, "tcp", in.addr))
+	}
+	for round := 1; round <= 50; round++ {
+		for i, w := range clients {
+			w.send(t, fmt.Sprintf("MULTI\r\nINCRBY n%d %d\r\n%s\r\nEXEC\r\n", i, i, sessionCommands[i%len(sessionCommands)][0]))
+		}
+		for i, w := range clients {
+			want := fmt.Sprintf("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:%d\r\n%s\r\n", round*i, sessionCommands[i%len(sessionCommands)][1])
+			if got := w.reply(t) + w.reply(t) + w.reply(t) + w.reply(t); got != want {
+				t.Fatalf("client %d got %q, want %q", i, got, want)
+			}
+		}
+	}
+}
+
 func TestExecAfterARefusedWatch(t *testing.T) {
 	t.Parallel()
 	in := startNodes(t, 1, nil, func(c *replica.Config) { c.MinFreeBytes = 1 << 62 })[0] // more than any disk has

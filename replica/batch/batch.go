@@ -331,7 +331,7 @@ func (b *Batch) Prepare() {
 	for i := range b.Commands {
 		c := &b.Commands[i]
 		isWrite := c.Class() == command.Write
-		hasWrites, hasOnlyWrites = hasWrites || isWrite, hasOnlyWrites && isWrite && c.Waiting == nil && c.Gone == nil
+		hasWrites, hasOnlyWrites = hasWrites || isWrite, hasOnlyWrites && isWrite && c.HasWholeReply()
 		b.NeedsClock = b.NeedsClock || c.NeedsClock()
 	}
 	switch {

@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"fmt"
 	"slices"
 
 	"redoubt/fsm"
@@ -17,7 +18,7 @@ import (
 //     is refused for the size or the kind of another one.
 //
 // A batch with a read stays alone: its replies have the limit of its client, and it may need a view. So does one that
-// may block, because an entry has only one waiter.
+// may block or has a session command, because the replies of a bundle are divided by counting them.
 
 const (
 	// MaxBundled bounds the closed connections that one open connection keeps waiting, see WasAbandoned.
@@ -77,13 +78,11 @@ func (b *Batch) Dissolve() []*Batch {
 
 // finishBundled is Finish for a bundle.
 func (b *Batch) finishBundled() {
-	replies, first := b.Reply, 0
-	for _, inner := range b.Bundled {
-		end, rest := min(first+len(inner.Commands), len(b.Commands)), replies
-		for range end - first {
-			_, rest, _ = resp.CutReply(rest)
-		}
-		inner.addReplies(replies[:len(replies)-len(rest)])
+	first := 0
+	for i, replies := range b.dividedReplies(make([][]byte, 0, MaxBundled)) {
+		inner := b.Bundled[i]
+		end := min(first+len(inner.Commands), len(b.Commands))
+		inner.addReplies(replies)
 		inner.Postpone(len(inner.Commands) - (end - first))
 		if inner.IsReturned() {
 			inner.PostponedAt = b.Index
@@ -92,13 +91,30 @@ func (b *Batch) finishBundled() {
 			b.Stopwatch.CopySlow(inner.Stopwatch, b.Commands[:first], b.Commands[first:end])
 		}
 		inner.Index, inner.Proposal, inner.Refusal, inner.unknown = b.Index, b.Proposal, b.Refusal, b.unknown
-		replies, first = rest, end
+		first = end
 		inner.Finish()
 	}
 	if cap(b.Reply) > maxCopiedReplyBytes { // see addReplies
 		b.Reply = nil
 	}
 	b.done <- struct{}{}
+}
+
+// dividedReplies appends the replies of each batch to parts. It checks their number first, so that no client can get
+// those of another one.
+func (b *Batch) dividedReplies(parts [][]byte) [][]byte {
+	rest, left, isWhole := b.Reply, len(b.Commands), true
+	for _, inner := range b.Bundled {
+		replies, count := rest, min(len(inner.Commands), left)
+		for i := 0; i < count && isWhole; i++ {
+			_, rest, isWhole = resp.CutReply(rest)
+		}
+		parts, left = append(parts, replies[:len(replies)-len(rest)]), left-count
+	}
+	if !isWhole || len(rest) > 0 {
+		panic(fmt.Sprintf("replica: a bundle of %d commands has another number of replies", len(b.Commands)))
+	}
+	return parts
 }
 
 func (b *Batch) addReplies(replies []byte) {
