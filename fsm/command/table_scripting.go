@@ -49,7 +49,7 @@ var scriptingCommands = []*Spec{
 		Frees: Perhaps,
 		Since: "7.0.0", Complexity: "That of the function", Syntax: "function numkeys:integer [key ...] [arg ...]",
 		Summary:     "Calls a function of a library.",
-		Differences: boundedWork + " At each call, the variables of the library have the values that they had after its load.",
+		Differences: boundedWork + " Each call finds the variables of the library as they were after its load.",
 	},
 	{
 		Name: "fcall_ro", Arity: -3, Class: Read, Flags: scriptFlags | FlagReadonly,

@@ -35,14 +35,9 @@ func (b *Batch) CanJoin() bool { return b.canJoin && b.Proposal == Proposal{} }
 // Join makes a bundle of a batch that is new, or was a bundle and is Answered. It is prepared as its batches are, and
 // they are answered when it is.
 func (b *Batch) Join(batches []*Batch) {
-	commands, entryBytes := 0, 0
-	for _, inner := range batches {
-		commands, entryBytes = commands+len(inner.Commands), entryBytes+len(inner.Entry)
-	}
 	b.Empty()
-	b.Commands = slices.Grow(b.Commands, commands)
 	b.Bundled, b.BeganMicros = append(b.Bundled, batches...), batches[0].BeganMicros
-	b.Entry = fsm.AppendEntry(slices.Grow(b.takeSpare(), entryBytes), nil)
+	b.Entry = fsm.AppendEntry(b.takeSpare(), nil)
 	headerBytes := len(b.Entry) // only the commands follow it
 	for _, inner := range batches {
 		inner.Bundle, inner.canJoin = b, false
