@@ -89,6 +89,9 @@ func (b *Batch) collect(member []byte, score float64) {
 	s.count(1, len(member))
 	s.leaveGarbage(int64(len(member) + batchedBytes))
 	if len(b.members) == cap(b.members) { // append would add only a quarter, and leave much more garbage
+		if s.meter != nil {
+			s.meter.MakeRoom(2 * (from + batchedBytes*len(b.members)))
+		}
 		b.members, b.texts = slices.Grow(b.members, len(b.members)), slices.Grow(b.texts, from)
 	}
 	b.texts = append(b.texts, member...)
