@@ -312,34 +312,39 @@ func (c *call) restored(v *rdb.Value) (r keyspace.Record, ok bool) {
 	}
 }
 
-func (c *call) restoredCollection(v *rdb.Value) (r keyspace.Record, ok bool) {
-	items, n := c.store.space.EditItems(&r, v.Kind), 0
+func (c *call) restoredCollection(v *rdb.Value) (_ keyspace.Record, ok bool) {
+	to, n := c.newCollection(v.Kind), 0
+	if fields := v.AnnouncedFields(); fields > 0 && !c.fits(fields, hashMaxEntries) {
+		to.SetEncoding(keyspace.EncodingRaw) // a listpack would compare each field with all others
+	}
 	ok = true
 	err := v.Items(func(item rdb.Item) {
 		n++
 		if v.Kind != keyspace.List && len(item.Text) > entryFreeBytes { // it may have been compressed
 			c.allocate(3 * len(item.Text))
 		}
-		switch v.Kind {
-		case keyspace.List:
-			addElement(items, right, element(item.Text))
-		case keyspace.Set:
-			c.appendMember(&r, item.Text)
-		case keyspace.Hash:
-			c.setFieldUntil(&r, item.Text, item.Value, c.store.restoredFieldExpiry(item.ExpireAt))
-		case keyspace.SortedSet:
+		switch expireAt := c.store.restoredFieldExpiry(item.ExpireAt); {
+		case v.Kind == keyspace.List:
+			addElement(to.Items, right, element(item.Text))
+		case v.Kind == keyspace.SortedSet:
 			c.countNumber(item.Value)
 			score, err := strconv.ParseFloat(string(c.copied(item.Value)), 64)
 			if ok = ok && err == nil && !math.IsNaN(score); ok {
-				c.setScore(&r, item.Text, score)
+				c.addTo(&to, item.Text, score)
 			}
-		case keyspace.String, keyspace.Stream, keyspace.Pinned: // they do not come here
+		case to.Encoding == keyspace.EncodingRaw:
+			to.batch.Put(&keyspace.Record{Kind: keyspace.String, Key: item.Text, Short: item.Value, ExpireAt: expireAt})
+		case v.Kind == keyspace.Set:
+			c.appendMember(&to.Record, item.Text)
+		default:
+			c.setFieldUntil(&to.Record, item.Text, item.Value, expireAt)
 		}
 	})
+	r := to.complete()
 	if v.Kind == keyspace.Set && r.Encoding == keyspace.EncodingRaw {
-		c.preferIntset(&r)
+		c.preferIntset(r)
 	}
-	return r, ok && err == nil && n > 0 && n == items.Len()
+	return *r, ok && err == nil && n > 0 && n == r.Items.Len()
 }
 
 func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {

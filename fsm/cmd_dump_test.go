@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"encoding/binary"
+	"fmt"
 	"hash/crc64"
 	"strings"
 	"testing"
@@ -52,5 +53,34 @@ func TestACompressedPayloadCountsAsMuchAsAPlainOne(t *testing.T) {
 	reply := applyAlone(s, commandIn(0, "RESTORE", "a", "0", withVersion(string(payload)+strings.Repeat("\x00", 10), 9)))
 	if reply != "+OK\r\n" || s.quota.steps < length/4 {
 		t.Errorf("%q after %d steps", reply, s.quota.steps)
+	}
+}
+
+func TestRestoreKeepsAValueOfAnySizeAndRefusesRepeatedMembers(t *testing.T) {
+	for _, write := range []string{"RPUSH k m%05d", "SADD k m%05d", "HSET k m%05[1]d %[1]d", "ZADD k %[1]d.5 m%05[1]d", "XADD k %[1]d-1 f m%05[1]d"} {
+		for _, size := range []int{10, 300, 3000} {
+			s := newest(Config{})
+			for i := range size {
+				applyAlone(s, commandIn(0, strings.Fields(fmt.Sprintf(write, i))...))
+			}
+			dump := func(key string) string { return decodeReply(s.ReadBatch(commandsOf("DUMP "+key), 1, nil)).(string) }
+			payload := dump("k")
+			if reply := applyAlone(s, commandIn(0, "RESTORE", "copy", "0", payload)); reply != "+OK\r\n" || dump("copy") != payload {
+				t.Errorf("%s, %d times: the copy differs, and the reply is %q", write, size, reply)
+			}
+			if was, is := s.ReadBatch(commandsOf("OBJECT ENCODING k"), 1, nil), s.ReadBatch(commandsOf("OBJECT ENCODING copy"), 1, nil); string(is) != string(was) {
+				t.Errorf("%s, %d times: the encoding is %q, want %q", write, size, is, was)
+			}
+			if err := s.Verify(); err != nil {
+				t.Errorf("%s, %d times: %v", write, size, err)
+			}
+			if strings.HasPrefix(write, "RPUSH") || strings.HasPrefix(write, "XADD") {
+				continue
+			}
+			repeated := withVersion(strings.Replace(payload, fmt.Sprintf("m%05d", size-1), "m00000", 1), 11)
+			if reply := applyAlone(s, commandIn(0, "RESTORE", "other", "0", repeated)); reply != "-"+resp.ErrBadDataFormat+"\r\n" {
+				t.Errorf("%s, %d times: the reply to a repeated member is %q", write, size, reply)
+			}
+		}
 	}
 }

@@ -108,7 +108,7 @@ func (c *call) popCount() (count int64, isGiven bool) {
 	return c.atLeast(0, c.args[2], resp.ErrNotPositive), true
 }
 
-// newCollection is a set or a sorted set that does not belong to a key yet.
+// newCollection is a collection that does not belong to a key yet.
 type newCollection struct {
 	keyspace.Record
 	batch keyspace.Batch
@@ -119,7 +119,7 @@ func (c *call) newCollection(kind keyspace.Kind) (n newCollection) {
 	return n
 }
 
-// addTo uses the batch as soon as no member can change the encoding any more.
+// addTo adds to a set or a sorted set. It uses the batch as soon as no member can change the encoding any more.
 func (c *call) addTo(n *newCollection, member []byte, score float64) {
 	switch {
 	case n.Encoding == keyspace.EncodingRaw:

@@ -6,11 +6,11 @@ import (
 	"slices"
 )
 
-// A Batch fills a new set or sorted set. It collects members, sorts them, and writes whole pages. Single changes would
-// search for each member, wait for the memory of a random leaf, and copy each page many times while it grows.
+// A Batch fills a new set, sorted set or hash. It collects items, sorts them, and writes whole pages. Single changes
+// would search for each item, wait for the memory of a random leaf, and copy each page many times while it grows.
 //
 // No key may have the collection, so neither the journal nor the effects need its changes. Nobody may use it between
-// Add and Flush. A set must not be ordered by its encoding.
+// Add or Put and Flush. A set or a hash must not be ordered by its encoding.
 type Batch struct {
 	Into *Items
 	// Combine returns the score of a member that is added again. nil: the later score counts.
@@ -22,38 +22,55 @@ type Batch struct {
 }
 
 type batched struct {
-	place    uint32
-	from, to uint32 // in Batch.texts
-	score    float64
+	place         uint32
+	from, to, end uint32 // in Batch.texts: the member or key, and then the value
+	score         float64
 }
 
 const (
 	batchedBytes       = 24 + 32 // with what sort needs
 	maxBatchBytes      = 256 << 20
 	comparisonsPerStep = 4
-	minBatched         = 1 << 10 // from so many members on, whole pages pay
+	minBatched         = 256 // from so many members on, whole pages pay
 )
 
-// Add adds a member. A set ignores the score.
+// Add adds a member to a set or a sorted set. A set ignores the score.
 func (b *Batch) Add(member []byte, score float64) {
-	it := b.Into
-	if len(member) > maxInline || int64(len(b.texts)+batchedBytes*len(b.members)) > b.maxBytes {
-		b.Flush()
-	}
-	if b.maxBytes == 0 && it.Len() >= minBatched {
-		b.begin()
-	}
-	switch {
-	case b.maxBytes > 0 && len(member) <= maxInline:
-		b.collect(member, score)
+	switch it, r := b.Into, (Record{Kind: String, Key: member}); {
 	case it.kind == Set:
-		it.Put(&Record{Kind: String, Key: member})
+		b.Put(&r)
+	case b.takes(&r):
+		b.collect(&r, score)
 	default:
 		if earlier, found := it.Score(member); found {
 			score = b.combined(earlier, score)
 		}
 		it.SetScore(member, score)
 	}
+}
+
+// Put is Items.Put.
+func (b *Batch) Put(r *Record) {
+	if b.takes(r) {
+		b.collect(r, 0)
+	} else {
+		b.Into.Put(r)
+	}
+}
+
+// takes reports whether r can be collected. If not, the collection has all earlier items.
+func (b *Batch) takes(r *Record) bool {
+	if r.size() > maxInline || r.ExpireAt != 0 {
+		b.Flush()
+		return false
+	}
+	if int64(len(b.texts)+batchedBytes*len(b.members)) > b.maxBytes {
+		b.Flush()
+	}
+	if b.maxBytes == 0 && b.Into.Len() >= minBatched && !b.Into.isDense {
+		b.begin()
+	}
+	return b.maxBytes > 0
 }
 
 func (b *Batch) combined(earlier, later float64) float64 {
@@ -70,12 +87,16 @@ func (b *Batch) begin() {
 	if d.budget.PoolBytes > 0 { // most of the room is for the result
 		b.maxBytes = min(b.maxBytes, 1+(max(0, d.roomBytes())+d.budget.commandBytes())/4)
 	}
-	if it.totals.bytes > b.maxBytes {
+	if it.totals.bytes > b.maxBytes || it.SoonestMs() != never {
 		return
 	}
 	it.Between(0, it.Len(), func(r *Record) bool {
-		score, member := it.Member(r)
-		b.collect(member, score)
+		if it.kind == SortedSet {
+			score, member := ScoreOf(r)
+			b.collect(&Record{Key: member}, score)
+		} else {
+			b.collect(r, 0)
+		}
 		return true
 	})
 	it.tree = newTree()
@@ -84,18 +105,19 @@ func (b *Batch) begin() {
 	}
 }
 
-func (b *Batch) collect(member []byte, score float64) {
+func (b *Batch) collect(r *Record, score float64) {
 	s, from := b.Into.space, len(b.texts)
-	s.count(1, len(member))
-	s.leaveGarbage(int64(len(member) + batchedBytes))
+	s.count(1, r.size())
+	s.leaveGarbage(int64(r.size() + batchedBytes))
 	if len(b.members) == cap(b.members) { // append would add only a quarter, and leave much more garbage
 		if s.meter != nil {
 			s.meter.MakeRoom(2 * (from + batchedBytes*len(b.members)))
 		}
 		b.members, b.texts = slices.Grow(b.members, len(b.members)), slices.Grow(b.texts, from)
 	}
-	b.texts = append(b.texts, member...)
-	b.members = append(b.members, batched{s.itemPlace(member), uint32(from), uint32(len(b.texts)), score})
+	b.texts = append(append(b.texts, r.Key...), r.Bytes()...)
+	to, end := uint32(from+len(r.Key)), uint32(len(b.texts))
+	b.members = append(b.members, batched{s.itemPlace(r.Key), uint32(from), to, end, score})
 }
 
 func (b *Batch) text(m batched) []byte { return b.texts[m.from:m.to] }
@@ -107,10 +129,10 @@ func (b *Batch) Flush() {
 	}
 	b.sort(func(x, y batched) int { return bytes.Compare(b.text(x), b.text(y)) })
 	b.joinEqual()
-	if it := b.Into; it.kind == Set {
-		b.write(&it.tree, func(r *Record, m batched) { r.Key = b.text(m) })
-	} else {
+	if it := b.Into; it.kind == SortedSet {
 		b.writeScored()
+	} else {
+		b.write(&it.tree, func(r *Record, m batched) { r.Key, r.Short = b.text(m), b.texts[m.to:m.end] })
 	}
 	b.members, b.texts = b.members[:0], b.texts[:0]
 }
@@ -142,13 +164,14 @@ func (b *Batch) sort(compare func(x, y batched) int) {
 	b.members = sorted
 }
 
-// joinEqual leaves each member once. If a sorted set has it already, it removes the item with the old score.
+// joinEqual keeps the last of equal members. If a sorted set has it already, it removes the item with the old score.
 func (b *Batch) joinEqual() {
 	it, distinct := b.Into, b.members[:0]
 	for _, m := range b.members {
 		last := len(distinct) - 1
 		if last >= 0 && distinct[last].place == m.place && bytes.Equal(b.text(distinct[last]), b.text(m)) {
-			distinct[last].score = b.combined(distinct[last].score, m.score)
+			m.score = b.combined(distinct[last].score, m.score)
+			distinct[last] = m
 			continue
 		}
 		if it.kind == SortedSet && it.members.root.count > 0 {
@@ -205,6 +228,7 @@ func (b *Batch) write(t *tree, fill func(r *Record, m batched)) {
 		c.count++
 	}
 	if c.count > 0 {
+		c.resize(w.g, 0) // it may be nearly empty
 		t.appendLeaf(w.g, c)
 	}
 }

@@ -75,6 +75,14 @@ type Item struct {
 	ExpireAt int64  // Unix time in ms at which a field expires; 0 = never
 }
 
+// AnnouncedFields returns how many fields the payload of a large hash claims to have, or else 0. Call it before Items.
+func (v *Value) AnnouncedFields() int {
+	if v.form != formHash {
+		return 0
+	}
+	return int(min((&reader{b: v.in.b}).number(), math.MaxInt32))
+}
+
 // Items calls visit for all items of a list, a set, a sorted set or a hash.
 func (v *Value) Items(visit func(Item)) error {
 	size := 1 // number of strings per item
