@@ -16,7 +16,7 @@ import (
 	"redoubt/wal"
 )
 
-// writesWithCheckpoints appends a checkpoint soon after each 256th entry, as a leader does.
+// writesWithCheckpoints appends a checkpoint soon after each 256th entry, as a leader with release 0.4.0 does.
 func (c *cluster) writesWithCheckpoints(count int) {
 	for range count {
 		c.write()
@@ -126,8 +126,14 @@ func TestConvertedCheckpointFollowsCommands(t *testing.T) {
 		}
 		backUp(t, newRun(other, place))
 		done, err := withConverter(t, other, place).Verify(t.Context())
-		if isWrong != errors.Is(err, applier.ErrDiverged) || !isWrong && (err != nil || done.Compared != 1) {
-			t.Errorf("with a wrong hash: %t; %d hashes were compared: %v", isWrong, done.Compared, err)
+		hashes := 1 // of the checkpoint
+		for _, e := range other.entries[258-done.Entries:] {
+			if applier.IsEffects(e) {
+				hashes++
+			}
+		}
+		if isWrong != errors.Is(err, applier.ErrDiverged) || !isWrong && (err != nil || done.Compared != hashes) {
+			t.Errorf("with a wrong hash: %t; %d of %d hashes were compared: %v", isWrong, done.Compared, hashes, err)
 		}
 	}
 }
@@ -195,7 +201,7 @@ func TestCommandsNeverFollowEffects(t *testing.T) {
 func TestSizeOfALogFileWithALongFrame(t *testing.T) {
 	slow.Test(t)
 	place, l := newPlace(), logFile{First: 1, Index: 1}
-	pack := wal.PackEntries(nil, []raft.Entry{{Index: 1, Term: 1, Data: []byte(strings.Repeat("x", 65<<20))}})
+	pack := wal.PackChain(nil, []raft.Entry{{Index: 1, Term: 1, Data: []byte(strings.Repeat("x", 65<<20))}}).Joined()
 	place.files[l.name()] = pack
 	for size, isWhole := range map[int]bool{len(pack): true, len(pack) - 1: false, wal.PackHeadBytes: false} {
 		if err := checkLogSize(t.Context(), place, l, int64(size)); (err == nil) != isWhole {

@@ -196,7 +196,7 @@ type Marks struct {
 	ValuesCompacted             Mark `is:"value files are compacted"`
 	KeyFellDue                  Mark `is:"a key expires"`
 	ClockBehind                 Mark `is:"a leader's clock is behind the time of the log"`
-	CheckpointCompared          Mark `is:"states are compared through the log"`
+	HashInLogCompared           Mark `is:"states are compared through the log"`
 	DivergedLeaderEnds          Mark `is:"a leader with another state ends"`
 	DivergedFollowerEnds        Mark `is:"a follower with another state ends"`
 	LevelRaised                 Mark `is:"the command level is raised"`

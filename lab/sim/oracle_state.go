@@ -95,9 +95,9 @@ func (o *oracle) applied(n *node, item applier.Item, hadOpenRounds bool) {
 	case *applier.ApplyEntry:
 		if c := &o.commits[it.Entry.Index-1]; c.effects != nil {
 			o.appliedEffects(n, c, it.Batch, hadOpenRounds)
+			o.w.Marks.HashInLogCompared.reachIf(n.applier.Compared() > 0)
 		} else {
 			n.reference.applyLevel(&c.Entry)
-			o.w.Marks.CheckpointCompared.reachIf(applier.IsCheckpoint(c.Entry))
 			o.sameState(n, c.Index)
 		}
 	case applier.ExpireHeldReads:

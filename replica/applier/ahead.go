@@ -363,6 +363,8 @@ func (a *Applier) play(e raft.Entry) error {
 		a.contradicted, a.contradiction = e.Index, cmp.Or(a.contradiction, fmt.Errorf("%w: %w", ErrDiverged, err))
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrDiverged, err)
+	default:
+		a.compared++
 	}
 	a.mustSpill = a.store.SpillAfterEntry()
 	return nil

@@ -12,11 +12,11 @@ import (
 )
 
 // All nodes record the hash of their state at the same entries, and compare these checkpoints
-// (machine/hashes.go). The leader also writes some into the log, for replays. Such a hash never ends a
+// (machine/hashes.go). A replay compares the hash in each entry of effects. Such a hash never ends a
 // node: only the reports of a majority do.
 
 const (
-	// CheckpointEntries is the number of entries between two checkpoints for the log.
+	// CheckpointEntries is the number of entries between two checkpoints. Release 0.4.0 also writes these into the log.
 	CheckpointEntries = 256
 	// checkpointMs is the log time between two other checkpoints.
 	checkpointMs = 500
@@ -30,16 +30,12 @@ type Checkpoint struct {
 	Index, Hash uint64
 }
 
-// checkVersion marks an entry with a checkpoint. No version of the entries of package fsm has this
-// value.
-const checkVersion = 0xC0
-
-// Entry encodes the checkpoint as the data of a log entry:
+// checkVersion marks an entry with a checkpoint. No version of the entries of package fsm has this value.
 //
 //	0   1   version, 0xC0
 //	1   8   index
 //	9   8   hash
-func (c Checkpoint) Entry() []byte { return c.append([]byte{checkVersion}) }
+const checkVersion = 0xC0
 
 func (c Checkpoint) append(b []byte) []byte {
 	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, c.Index), c.Hash)

@@ -8,7 +8,7 @@ import (
 	"redoubt/raft"
 )
 
-// The applier notices a hash in the log that is not its own, and continues.
+// A leader with release 0.4.0 writes checkpoints into the log. The applier notices one that is not its own, and continues.
 func TestHashInTheLog(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
@@ -31,7 +31,7 @@ func TestHashInTheLog(t *testing.T) {
 				t.Fatal(err)
 			}
 			claim := tc.claim(a.store.Hash())
-			err := a.Round([]Item{&ApplyEntry{Entry: raft.Entry{Index: CheckpointEntries + 1, Term: 1, Type: raft.EntryCommand, Data: claim.Entry()}}})
+			err := a.Round([]Item{&ApplyEntry{Entry: raft.Entry{Index: CheckpointEntries + 1, Term: 1, Type: raft.EntryCommand, Data: claim.append([]byte{checkVersion})}}})
 			if err != nil || errors.Is(a.Contradiction(), ErrDiverged) != tc.differs || (a.state().Contradicted > 0) != tc.differs {
 				t.Fatalf("err = %v, contradiction = %v, want one: %v", err, a.Contradiction(), tc.differs)
 			}
@@ -43,9 +43,6 @@ func TestHashInTheLog(t *testing.T) {
 func TestGoldenEntries(t *testing.T) {
 	checkpoint := Checkpoint{Index: 256, Hash: 0x0102030405060708}
 	const golden = "\xc0\x00\x01\x00\x00\x00\x00\x00\x00\x08\x07\x06\x05\x04\x03\x02\x01"
-	if got := string(checkpoint.Entry()); got != golden {
-		t.Errorf("a checkpoint is %q, want %q", got, golden)
-	}
 	if got, ok := DecodeCheckpoint([]byte(golden)); got != checkpoint || !ok {
 		t.Errorf("%q is read as %+v, %t", golden, got, ok)
 	}
@@ -55,5 +52,16 @@ func TestGoldenEntries(t *testing.T) {
 	}
 	if got, ok := fsm.EntryLevel([]byte(level)); got != 2 || !ok {
 		t.Errorf("%q raises the level to %d, %t", level, got, ok)
+	}
+}
+
+// A log needs no checkpoints, because each entry of effects has the hash of its leader.
+func TestEachEntryOfEffectsIsCompared(t *testing.T) {
+	a, leader := New(newStore(), raft.SnapshotMeta{}, 1, Hooks{Applied: func(Applied) {}}), newStore()
+	for i := uint64(1); i <= 3; i++ {
+		err := a.Round([]Item{&ApplyEntry{Entry: effectsOf(leader, i, fsm.AppendEntry(nil, nil))}})
+		if err != nil || a.Contradiction() != nil || a.Compared() != int(i) {
+			t.Fatalf("entry %d: err = %v, contradiction = %v, %d hashes were compared", i, err, a.Contradiction(), a.Compared())
+		}
 	}
 }

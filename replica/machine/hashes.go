@@ -37,7 +37,6 @@ type hashes struct {
 	reportedMs int64
 
 	confirmed    uint64 // newest index at which a majority had the hash of this node
-	shared       uint64 // index of the newest checkpoint that this node has written into the log
 	contradicted uint64 // newest index at which the log has another hash than the state had
 	suspect      uint64 // index at which the state differed before this process began; 0 = never
 
@@ -150,7 +149,6 @@ func (m *Machine) compareHashes() {
 		h.disputed, h.disputedMs = differsAt, m.upMs()
 		m.reportHashes()
 	}
-	m.shareCheckpoint(&config)
 }
 
 // newestFirst yields the checkpoints of this node.
@@ -209,23 +207,6 @@ func (m *Machine) findDiffering(config *raft.Configuration) {
 	}
 	if len(h.differing) < before && h.disputed == 0 {
 		m.snapshot.wanted = true // a replay of the log might bring the difference back
-	}
-}
-
-// shareCheckpoint writes the newest checkpoint that a majority has into the log, once, if this node
-// is the leader.
-func (m *Machine) shareCheckpoint(config *raft.Configuration) {
-	h := &m.hashes
-	for _, own := range slices.Backward(h.own) {
-		if own.Index <= h.shared || !m.Leads() {
-			return
-		}
-		if own.Index%applier.CheckpointEntries == 0 && m.majorityHas(config, own, own.Hash) {
-			if _, err := m.stage(own.Entry()); err == nil {
-				h.shared = own.Index
-			}
-			return
-		}
 	}
 }
 

@@ -78,14 +78,14 @@ func TestMajorityOfHashes(t *testing.T) {
 	}
 }
 
-func TestOnlyTheHashOfAMajorityIsLogged(t *testing.T) {
+func TestReportsOfHashesWriteNothingIntoTheLog(t *testing.T) {
 	config := members(3)
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
 	lead(t, m)
 	reachCheckpoint(m, 0)
 	for i, hash := range []byte("baa") {
 		reportHash(m, config.Members[1], hash)
-		if got := len(m.staging.entries); got != min(i, 1) {
+		if got := len(m.staging.entries); got != 0 {
 			t.Fatalf("%d entries after report %d", got, i)
 		}
 	}

@@ -40,7 +40,7 @@ type staged struct {
 	from     raft.NodeID // has the client; "": there is none
 	noRoom   error       // why the disks do not take its effects
 	wasLong  bool        // the applier has had it for long
-	isDone   bool        // the applier has returned it, or it needs no execution
+	isDone   bool        // the applier has returned it
 	ownReads []uint64    // requests that wait for its index
 	reads    []raft.Message
 }
@@ -90,10 +90,6 @@ func (m *Machine) handOverStaged() {
 	}
 	for ; s.handed < len(s.entries); s.handed++ {
 		x := s.entries[s.handed]
-		if !fsm.IsCommands(x.Entry.Data) {
-			x.Effects, x.isDone = x.Entry.Data, true
-			continue
-		}
 		x.Batch, x.HasCommands, x.HandedMs = m.lend(x.Entry.Data), m.logsCommands(), m.upMs()
 		x.SpareBytes = cmp.Or(m.memory.spareBytes, math.MaxInt64)
 		if x.Batch != nil {
