@@ -282,7 +282,7 @@ func TestPermissionsHideData(t *testing.T) {
 // isHarmless excludes commands on all keys. It also excludes replies that depend on the number
 // of earlier commands: the id of a stream entry and the token of a lock.
 func isHarmless(args [][]byte) bool {
-	if commands, _ := syntax.Scripted(args); commands != nil {
+	if commands, _ := scriptedCommands(args); commands != nil {
 		return !slices.ContainsFunc(commands, func(c [][]byte) bool { return !isHarmless(c) })
 	}
 	s, errText := registry.Commands.Resolve(args)

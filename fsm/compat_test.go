@@ -20,7 +20,6 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/registry"
-	"redoubt/fsm/syntax"
 	"redoubt/internal/slow"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
@@ -609,7 +608,7 @@ var unsent = []struct {
 		return isNewer(args)
 	}},
 	{"EVAL_RO: redoubt does not keep the script for EVALSHA and SCRIPT EXISTS", func(args [][]byte, _ *compatSession) bool {
-		commands, _ := syntax.Scripted(args)
+		commands, _ := scriptedCommands(args)
 		return isCommand(args, "eval_ro") && commands == nil
 	}},
 	{"SCRIPT DEBUG: Redis does not take it in a pipeline", func(args [][]byte, _ *compatSession) bool {
@@ -697,7 +696,7 @@ var unsent = []struct {
 const comparedVersion = "7.2.0"
 
 func isUnsent(args [][]byte, s *compatSession) bool {
-	commands, isWhole := syntax.Scripted(args)
+	commands, isWhole := scriptedCommands(args)
 	if !isWhole {
 		return true
 	}
@@ -740,7 +739,7 @@ func (c *comparer) sameReply(args [][]byte, redis, ours []byte) bool {
 	if s == nil || redis[0] == '-' || ours[0] == '-' {
 		return false
 	}
-	if commands, _ := syntax.Scripted(args); commands != nil {
+	if commands, _ := scriptedCommands(args); commands != nil {
 		return c.sameReplies(commands, redis, ours)
 	}
 	known, ok := mayDiffer[s.Name]

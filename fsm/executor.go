@@ -341,7 +341,7 @@ func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base
 	}
 	s.observer.begins(c)
 	k := &s.call // set field by field: a literal would be built elsewhere and copied
-	k.store, k.now, k.index = s, s.now, s.index
+	k.store, k.now = s, s.now
 	k.user, k.db, k.proto, k.spec, k.args, k.watched = c.User, c.DB, c.Proto, c.Spec, c.Args, c.Watched
 	k.waiter, k.logged, k.requirePass = w, logged, nil
 	if !logged { // the reply of a write must not depend on the node of its client

@@ -805,7 +805,7 @@ func TestFormsMatchTheTable(t *testing.T) {
 				t.Errorf("%s does not fit the arity: %s", quoteCommand(args), errText)
 				break
 			}
-			if commands, _ := syntax.Scripted(args); commands != nil {
+			if commands, _ := scriptedCommands(args); commands != nil {
 				continue // keys of nested commands are not keys of this command
 			}
 			if s.InnerAt > 0 {
@@ -952,4 +952,23 @@ func runsOf(all int) int {
 		return all / 4
 	}
 	return all
+}
+
+// scriptedCommands returns the commands that a script of a syntax.Generator runs; nil: args is another
+// command. isWhole is false if args was changed after it was made.
+func scriptedCommands(args [][]byte) (commands [][][]byte, isWhole bool) {
+	if len(args) < 2 || !syntax.IsRunner(string(args[1])) {
+		return nil, true
+	}
+	if len(args) < 3 || string(args[2]) != "0" {
+		return nil, false
+	}
+	for rest := args[3:]; len(rest) > 0; {
+		n, err := strconv.Atoi(string(rest[0]))
+		if err != nil || n < 1 || n >= len(rest) {
+			return nil, false
+		}
+		commands, rest = append(commands, rest[1:1+n]), rest[1+n:]
+	}
+	return commands, true
 }

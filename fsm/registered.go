@@ -328,11 +328,6 @@ func (v *registeredValue) editItems() *keyspace.Items {
 	return v.call.store.space.EditItems(&v.Record, v.Kind)
 }
 
-func (v *registeredValue) ItemCount() int {
-	items := v.items()
-	return items.Len()
-}
-
 func (v *registeredValue) Item(name []byte) (value []byte, found bool) {
 	var item keyspace.Record
 	items := v.items()

@@ -21,7 +21,6 @@ type Stopwatch struct {
 	lookedNs int64         // the last time that was read from the clock
 	timed    int           // the number of commands executed at that time
 	done     int           // the number of commands executed now
-	began    int           // done before the newest command or transaction
 	execEnd  int           // done at the end of the newest transaction
 
 	scriptedBytes int // the memory of Scripts
@@ -87,9 +86,6 @@ func (c *Command) wasQuick(steps int64, replyBytes int) bool {
 // Time makes w measure all later batches; nil stops the measurement.
 func (s *Store) Time(w *Stopwatch) { s.stopwatch = w }
 
-// Reset forgets the newest batch, for a batch that no Store executes.
-func (w *Stopwatch) Reset() { w.start() }
-
 func (w *Stopwatch) start() {
 	if w != nil {
 		w.slow, w.timed, w.done, w.scriptedBytes = nil, 0, 0, 0
@@ -120,11 +116,7 @@ func (w *Stopwatch) executed(wasQuick bool) {
 
 // begins is called before a command or transaction.
 func (w *Stopwatch) begins(c *Command) {
-	if w == nil {
-		return
-	}
-	w.began = w.done
-	if c.Exec != nil {
+	if w != nil && c.Exec != nil {
 		w.execEnd = w.done + len(c.Exec.Commands)
 	}
 }

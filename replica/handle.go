@@ -162,14 +162,6 @@ func (h *Handle) Confirm(reads batch.Consistency) error {
 	return errLoading
 }
 
-// Err returns why the node stopped by itself, or nil.
-func (h *Handle) Err() error {
-	if n := h.node.Load(); n != nil {
-		return n.Err()
-	}
-	return nil
-}
-
 // errLoading is returned by methods that need an open node.
 const errLoading = resp.ErrorReply(resp.ErrLoading)
 

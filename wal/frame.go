@@ -41,15 +41,12 @@ func frameSeed(incarnation uint64) uint32 {
 	return crc32.Checksum(binary.LittleEndian.AppendUint64(nil, incarnation), castagnoli)
 }
 
-// beginFrame empties dst and reserves room for the header, which sealFrame writes.
+// beginFrame empties dst and reserves room for the header, which sealChain writes.
 func beginFrame(dst []byte) []byte {
 	return append(dst[:0], make([]byte, frameHeaderBytes)...)
 }
 
-// sealFrame writes the header of frame f.
-func sealFrame(f []byte, seed uint32, seq uint64) { sealChain(&bigbytes.Chain{Own: f}, seed, seq) }
-
-// sealChain is sealFrame for a frame that may refer to long entries.
+// sealChain writes the header of a frame, which may refer to long entries.
 func sealChain(c *bigbytes.Chain, seed uint32, seq uint64) {
 	if isLongFrame(c.Own) {
 		sealLongChain(c, seed, seq)
@@ -137,10 +134,6 @@ func appendHardState(dst []byte, h raft.HardState) []byte {
 	dst = binary.LittleEndian.AppendUint64(dst, h.Term)
 	dst = binary.LittleEndian.AppendUint64(dst, h.Commit)
 	return append(dst, h.Vote...)
-}
-
-func appendEntry(dst []byte, e *raft.Entry) []byte {
-	return bigbytes.Append(appendEntryHead(dst, e, len(e.Data) > maxShortEntryBytes), e.Data)
 }
 
 // appendEntryHead appends the record of an entry without the data.

@@ -258,11 +258,18 @@ func TestEntriesAtTheRealLimits(t *testing.T) {
 		if size > math.MaxInt32 {
 			continue // a pack is one more copy
 		}
-		pack := PackEntries(nil, []raft.Entry{e})
-		next := PackEntries(nil, entries(2, 2, 1))
+		pack := PackChain(nil, []raft.Entry{e}).Joined()
+		next := PackChain(nil, entries(2, 2, 1)).Joined()
 		es, err := UnpackEntries("pack", slices.Concat(pack, next))
 		if err != nil || len(es) != 2 || !isEqual(es[:1]) || isLongFrame(pack) != (size > maxShortEntryBytes) {
 			t.Errorf("%d bytes: a pack of version %d has %d entries, %v", size, pack[12], len(es), err)
 		}
 	}
+}
+
+// sealFrame writes the header of frame f.
+func sealFrame(f []byte, seed uint32, seq uint64) { sealChain(&bigbytes.Chain{Own: f}, seed, seq) }
+
+func appendEntry(dst []byte, e *raft.Entry) []byte {
+	return bigbytes.Append(appendEntryHead(dst, e, len(e.Data) > maxShortEntryBytes), e.Data)
 }

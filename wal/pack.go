@@ -16,17 +16,8 @@ import (
 // own frames.
 var packSeed = frameSeed(0)
 
-// PackEntries appends a frame with entries in a row, of which there is at least one, to
-// dst.
-func PackEntries(dst []byte, entries []raft.Entry) []byte {
-	pack := PackChain(nil, entries).Joined()
-	if len(dst) == 0 {
-		return pack
-	}
-	return append(dst, pack...)
-}
-
-// PackChain returns a pack that refers to the data of long entries. It uses the memory of buffer for the rest.
+// PackChain returns a pack of entries in a row, of which there is at least one. It refers to the data of long entries,
+// and uses the memory of buffer for the rest.
 func PackChain(buffer []byte, entries []raft.Entry) *bigbytes.Chain {
 	c := &bigbytes.Chain{Own: append(buffer[:0], make([]byte, frameHeaderBytes)...)}
 	if needsLongFrame(entries) {

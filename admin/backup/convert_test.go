@@ -80,7 +80,7 @@ func withConverter(t *testing.T, c *cluster, p Place) *Backup {
 	effects := filepath.Join(dir, "effects")
 	self, err := os.Executable()
 	err = errors.Join(err,
-		os.Symlink(self, filepath.Join(dir, convert.Name)), os.WriteFile(effects, wal.PackEntries(nil, c.entries), 0o600))
+		os.Symlink(self, filepath.Join(dir, convert.Name)), os.WriteFile(effects, wal.PackChain(nil, c.entries).Joined(), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -184,7 +184,7 @@ func (c *cluster) After(_ context.Context, index uint64) (*Page, error) {
 				some[i].Data = data
 			}
 		}
-		page.Pack = wal.PackEntries(nil, some)
+		page.Pack = wal.PackChain(nil, some).Joined()
 	}
 	return page, nil
 }

@@ -260,7 +260,7 @@ func TestBackupOfThePreview(t *testing.T) {
 	file := logFile{first, Point{c.newest(), c.applier.Store().Date()}}
 	if err := errors.Join(about{Version: 1, Cluster: "c1", Databases: fsm.DefaultDatabases}.store(t.Context(), place),
 		place.Put(t.Context(), stream.State.name(), stream),
-		place.Put(t.Context(), file.name(), bytes.NewReader(wal.PackEntries(nil, c.entries[first-1:])))); err != nil {
+		place.Put(t.Context(), file.name(), bytes.NewReader(wal.PackChain(nil, c.entries[first-1:]).Joined()))); err != nil {
 		t.Fatal(err)
 	}
 	wantIntact(t, c, place)

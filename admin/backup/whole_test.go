@@ -168,8 +168,8 @@ func TestNewestLogFileWithAChangedByteIsStoredAgain(t *testing.T) {
 func TestSizeOfALogFileWithSeveralPacks(t *testing.T) {
 	c, place, l := newCluster(1), newPlace(), logFile{1, Point{Index: 6}}
 	c.writes(5)
-	first := wal.PackEntries(nil, c.entries[:2])
-	content := wal.PackEntries(first, c.entries[2:])
+	first := wal.PackChain(nil, c.entries[:2]).Joined()
+	content := slices.Concat(first, wal.PackChain(nil, c.entries[2:]).Joined())
 	for length := range len(content) + 1 {
 		place.files[l.name()] = content[:length]
 		err := checkLogSize(t.Context(), place, l, int64(length))

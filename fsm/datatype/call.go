@@ -74,7 +74,6 @@ type Value interface {
 	// Chunks returns them in parts, without a copy.
 	Chunks(from, to int) iter.Seq[[]byte]
 
-	ItemCount() int
 	Item(name []byte) (value []byte, found bool)
 	// Rank returns the number of items before a name.
 	Rank(name []byte) int

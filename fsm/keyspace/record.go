@@ -573,14 +573,6 @@ func (l *large) pinnedBytes(b []byte, freedBytes int64) int64 {
 	return own + l.items.pinnedBytes(freedBytes)
 }
 
-// PinnedBytes estimates what must stay in memory of a value with more than MaxWholeBytes.
-func (r *Record) PinnedBytes() int64 {
-	if it := r.Items; it != nil {
-		return it.pinnedBytes(it.totals.longKeys)
-	}
-	return (&Blob{length: r.Len()}).pinnedBytes()
-}
-
 func (t *Blob) pinnedBytes() int64 {
 	return min(t.bytes(), emptyBlobBytes+coldBlockBytes*int64(t.length/blockBytes))
 }

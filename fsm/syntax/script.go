@@ -57,26 +57,8 @@ func (g *Generator) script(dst [][]byte, runner string) [][]byte {
 
 const scripting = "scripting" // the group
 
-// Scripted returns the commands that a script of a Generator runs; nil: args is another
-// command. isWhole is false if args was changed after it was made.
-func Scripted(args [][]byte) (commands [][][]byte, isWhole bool) {
-	if len(args) < 2 || !isRunner(string(args[1])) {
-		return nil, true
-	}
-	if len(args) < 3 || string(args[2]) != "0" {
-		return nil, false
-	}
-	for rest := args[3:]; len(rest) > 0; {
-		n, err := strconv.Atoi(string(rest[0]))
-		if err != nil || n < 1 || n >= len(rest) {
-			return nil, false
-		}
-		commands, rest = append(commands, rest[1:1+n]), rest[1+n:]
-	}
-	return commands, true
-}
-
-func isRunner(text string) bool {
+// IsRunner reports whether text is a script of a Generator, or names one.
+func IsRunner(text string) bool {
 	switch text {
 	case runCommands, runReads, nameOf(runCommands), "run", "read":
 		return true

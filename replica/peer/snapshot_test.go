@@ -175,7 +175,7 @@ func TestSnapshotTransfer(t *testing.T) {
 		}
 		expectSnapshot(t, n2, payload)
 	}
-	if s := n1.Peers()[0]; s.BytesOut < 5<<20 || s.BytesOut > 6<<20 || s.SnapshotSize != 0 {
+	if s := n1.Peers()[0]; s.BytesOut < 5<<20 || s.BytesOut > 6<<20 || n1.snapshotTo("n2") != nil {
 		t.Errorf("%+v", s)
 	}
 }
@@ -300,8 +300,8 @@ func TestSnapshotSendsThatEnd(t *testing.T) {
 	if got := receive(t, done); got != "first true" { // superseded
 		t.Errorf("got %s", got)
 	}
-	if s := n1.Peers()[0]; s.SnapshotSize != f.Size || s.SnapshotSent != 0 {
-		t.Errorf("%+v", s)
+	if s := n1.snapshotTo("n2"); s == nil || s.out.Bytes() != f.Size || s.acked.Load() != 0 {
+		t.Error("the second snapshot does not wait at its beginning")
 	}
 	expectNone(t, "done", done)
 	n1.SetMembers(nil)
@@ -380,4 +380,14 @@ func TestOnlyOneSnapshotIsReceivedAtATime(t *testing.T) {
 		t.Errorf("a later leader got %q", got)
 	}
 	readAll(t, again)
+}
+
+// snapshotTo returns the snapshot that is being sent to a member, or nil.
+func (t *Transport) snapshotTo(id raft.NodeID) *snapshotSend {
+	t.mu.Lock()
+	p := t.peers[id]
+	t.mu.Unlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.snapshot
 }

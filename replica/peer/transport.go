@@ -205,8 +205,6 @@ type PeerState struct {
 	BytesIn       uint64
 	Drops         uint64 // messages that were not sent
 	Reconnects    uint64 // opened streams, without the first ones
-	SnapshotSent  int64  // confirmed bytes of the current snapshot
-	SnapshotSize  int64  // 0 = no current snapshot
 }
 
 // New returns a transport that dials. It accepts connections after Start.
@@ -425,11 +423,6 @@ func (p *peer) state() PeerState {
 		if moved == len(p.streams) {
 			s.Addr = k.addr
 		}
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.snapshot != nil {
-		s.SnapshotSent, s.SnapshotSize = p.snapshot.acked.Load(), p.snapshot.out.Bytes()
 	}
 	return s
 }

@@ -30,11 +30,7 @@ func (s Space) NewQuery(blob []byte) *Query {
 	return q
 }
 
-// Distance returns the distance to a blob by the metric. It has the precision of a float32, unless the type is
-// Float64. An undefined distance is +Inf, such as the Cosine distance of a zero vector.
-func (q *Query) Distance(blob []byte) float64 { return Ordered(q.Measure(blob)) }
-
-// Ordered turns a result of Measure into that of Distance, so that an undefined distance sorts last.
+// Ordered turns an undefined result of Measure into +Inf, so that it sorts last.
 func Ordered(measured float64) float64 {
 	if math.IsNaN(measured) {
 		return math.Inf(1)
@@ -42,7 +38,8 @@ func Ordered(measured float64) float64 {
 	return measured
 }
 
-// Measure is Distance, but an undefined distance is NaN.
+// Measure returns the distance to a blob by the metric. It has the precision of a float32, unless the type is
+// Float64. An undefined distance is NaN, such as the Cosine distance of a zero vector.
 func (q *Query) Measure(blob []byte) float64 {
 	var differences, products, squares float64
 	for i, y := range q.elements {
@@ -62,7 +59,7 @@ func (q *Query) Measure(blob []byte) float64 {
 	return q.round(distance)
 }
 
-// Bounds returns numbers with low ≤ Distance(blob) ≤ high, where code is that of the blob. They are never NaN.
+// Bounds returns numbers with low ≤ Ordered(Measure(blob)) ≤ high, where code is that of the blob. Neither is NaN.
 // They are -Inf and +Inf if a vector is not finite, or if its largest magnitude lies beyond 2^±200.
 func (q *Query) Bounds(code []byte) (low, high float64) {
 	h := headOf(code)

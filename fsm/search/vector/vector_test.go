@@ -311,3 +311,6 @@ func BenchmarkVectorsOf768(b *testing.B) {
 		}
 	})
 }
+
+// Distance is the number by which a search sorts.
+func (q *Query) Distance(blob []byte) float64 { return Ordered(q.Measure(blob)) }
