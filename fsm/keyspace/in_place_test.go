@@ -36,6 +36,9 @@ func changesInPlace(rng *rand.Rand) map[string]func(*Space) {
 		"a short string": changeKey("key7", func(_ *Space, r *Record) { r.Short = text(10 + rng.IntN(4)) }),
 		"an expiry":      changeKey("key7", func(_ *Space, r *Record) { r.ExpireAt = rng.Int64N(3) }),
 		"a long string":  changeKey("long", func(_ *Space, r *Record) { r.Short, r.Long = text(990+rng.IntN(20)), nil }),
+		"a long string of the same length": changeKey("long", func(_ *Space, r *Record) {
+			*r = Record{Kind: String, Key: r.Key, Short: text(5000)}
+		}),
 		"a field that was read": ofItems("hash", func(it *Items) {
 			key := name()
 			it.Get(key, new(Record))
@@ -136,6 +139,20 @@ func TestQueueAllocatesLittleMoreThanItsElements(t *testing.T) {
 		if bytes := (after.TotalAlloc - before.TotalAlloc) / moves; bytes > 2*elementBytes {
 			t.Errorf("a move of %d bytes allocates %d (from the head: %v)", elementBytes, bytes, isFromHead)
 		}
+	}
+}
+
+func TestALongStringIsOverwrittenWithoutANewBlock(t *testing.T) {
+	s, value := spaceForChangesInPlace(), bytes.Repeat([]byte{'y'}, 5000)
+	key, block := []byte("long"), func() *byte {
+		var r Record
+		s.Peek(0, []byte("long"), &r)
+		return &r.Long.blocks[0].data[0]
+	}
+	before := block()
+	s.Put(0, s.Place(key), &Record{Kind: String, Key: key, Short: value})
+	if block() != before || *before != 'y' {
+		t.Error("the string has another block, or its old bytes")
 	}
 }
 

@@ -188,6 +188,8 @@ func (s *Space) Put(db int, place Place, r *Record) {
 	given := r
 	if r.Items != nil {
 		r = s.shrunk(r)
+	} else if len(r.Short) > maxInline {
+		r = s.overwritten(db, r)
 	}
 	to, l, found := s.search(db, place, r.Key)
 	var old []byte

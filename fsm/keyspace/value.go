@@ -104,6 +104,23 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 	t.write(&s.generations, at, b)
 }
 
+// overwritten returns r in the block of the string that it replaces, if that has its length and is in memory. So a SET
+// leaves no garbage. The effects still have the whole value, because the string may be cold on a follower.
+func (s *Space) overwritten(db int, r *Record) *Record {
+	if r.Kind != String || len(r.Short) > blockBytes || r.wasRead || s.disk.isFull { // a patch needs the old bytes
+		return r
+	}
+	var old Record
+	s.Peek(db, r.Key, &old)
+	if old.Kind != String || old.Long == nil || old.Len() != len(r.Short) || old.Long.coldBytes > 0 {
+		return r
+	}
+	s.editBlob(&old, 0, old.Len()).write(&s.generations, 0, r.Short)
+	r = r.with(nil, old.Long)
+	r.isCopy = old.isCopy
+	return r
+}
+
 // editBlob returns r.Long for a change of n bytes from offset at on.
 func (s *Space) editBlob(r *Record, at, n int) *Blob {
 	r.disk = s.disk
