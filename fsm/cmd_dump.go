@@ -317,6 +317,9 @@ func (c *call) restoredCollection(v *rdb.Value) (_ keyspace.Record, ok bool) {
 	if fields := v.AnnouncedFields(); fields > 0 && !c.fits(fields, hashMaxEntries) {
 		to.SetEncoding(keyspace.EncodingRaw) // a listpack would compare each field with all others
 	}
+	if v.IsSkiplist() { // a listpack would change -0 to 0
+		to.Encoding = keyspace.EncodingRaw
+	}
 	ok = true
 	err := v.Items(func(item rdb.Item) {
 		n++
@@ -343,6 +346,8 @@ func (c *call) restoredCollection(v *rdb.Value) (_ keyspace.Record, ok bool) {
 	r := to.complete()
 	if v.Kind == keyspace.Set && r.Encoding == keyspace.EncodingRaw {
 		c.preferIntset(r)
+	} else if v.IsSkiplist() {
+		c.preferListpack(r)
 	}
 	return *r, ok && err == nil && n > 0 && n == r.Items.Len()
 }

@@ -84,3 +84,20 @@ func TestRestoreKeepsAValueOfAnySizeAndRefusesRepeatedMembers(t *testing.T) {
 		}
 	}
 }
+
+// Only a listpack changes -0 to 0, and Redis chooses the encoding before it adds the members.
+func TestALargeSortedSetKeepsTheSignOfZero(t *testing.T) {
+	s, zadd := newest(Config{}), []string{"ZADD", "added"}
+	for i := range 300 {
+		zadd = append(zadd, "-0", fmt.Sprint(i))
+	}
+	dump := func(key string) string { return decodeReply(s.ReadBatch(commandsOf("DUMP "+key), 1, nil)).(string) }
+	applyAlone(s, commandIn(0, zadd...), commandIn(0, "ZRANGESTORE", "ranged", "added", "0", "-1"))
+	applyAlone(s, commandIn(0, "RESTORE", "restored", "0", dump("added")))
+	for _, key := range []string{"added", "ranged", "restored"} {
+		reply := string(s.ReadBatch(commandsOf("ZRANGE "+key+" 0 -1 WITHSCORES"), 1, nil))
+		if got := strings.Count(reply, "-0\r\n"); got != 300 {
+			t.Errorf("%s has %d scores of -0, want 300", key, got)
+		}
+	}
+}

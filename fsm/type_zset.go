@@ -123,6 +123,7 @@ type scoredMember struct {
 // addMembers implements ZADD after its arguments were parsed.
 func (c *call) addMembers(o *zaddOptions, members []scoredMember) {
 	e := c.editItems(c.args[1], keyspace.SortedSet)
+	c.expectMembers(&e.Record, len(members))
 	if o.incr {
 		c.addScore(&e, o, members[0].member, members[0].score)
 		return
@@ -367,6 +368,7 @@ func zrangestore(c *call) {
 // copyMembers returns a new sorted set with the members at positions from ≤ i < to.
 func (c *call) copyMembers(items *keyspace.Items, from, to int) keyspace.Record {
 	result := c.newCollection(keyspace.SortedSet)
+	c.expectMembers(&result.Record, to-from)
 	items.Between(from, to, func(r *keyspace.Record) bool {
 		score, member := keyspace.ScoreOf(r)
 		c.addTo(&result, member, score)
@@ -638,12 +640,24 @@ func (c *call) replyScored(combine combineScored, options combinationOptions) {
 func (c *call) storeScored(combine combineScored, options combinationOptions) {
 	o := c.parseCombination(c.args[2:], options)
 	result := c.combinedScores(combine, &o)
-	if n := result.Items.Len(); n <= c.store.limit(zsetMaxEntries) {
-		if small := c.copyMembers(result.Items, 0, n); small.Encoding != keyspace.EncodingRaw {
-			result = small // Redis stores it as a listpack
+	c.preferListpack(&result)
+	c.storeItems(c.args[1], &result, c.spec.Name)
+}
+
+// preferListpack gives a new sorted set the encoding of a small one, if Redis would.
+func (c *call) preferListpack(r *keyspace.Record) {
+	if n := r.Items.Len(); n <= c.store.limit(zsetMaxEntries) {
+		if small := c.copyMembers(r.Items, 0, n); small.Encoding != keyspace.EncodingRaw {
+			*r = small
 		}
 	}
-	c.storeItems(c.args[1], &result, c.spec.Name)
+}
+
+// expectMembers chooses the encoding before many members are added, as Redis does. So none of them loses a -0.
+func (c *call) expectMembers(r *keyspace.Record, members int) {
+	if members > c.store.limit(zsetMaxEntries) {
+		r.Encoding = keyspace.EncodingRaw
+	}
 }
 
 // combinedScores returns the result in the form that is a skiplist in Redis.

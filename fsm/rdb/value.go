@@ -83,6 +83,9 @@ func (v *Value) AnnouncedFields() int {
 	return int(min((&reader{b: v.in.b}).number(), math.MaxInt32))
 }
 
+// IsSkiplist reports whether the value is a sorted set that was not stored as one string.
+func (v *Value) IsSkiplist() bool { return v.form == formSortedSet || v.form == formSortedSet2 }
+
 // Items calls visit for all items of a list, a set, a sorted set or a hash.
 func (v *Value) Items(visit func(Item)) error {
 	size := 1 // number of strings per item
