@@ -327,6 +327,9 @@ func (it *Items) removeDense(name []byte) (found bool) {
 // removeBetweenDense is RemoveBetween.
 func (it *Items) removeBetweenDense(from, to int) {
 	it.checkRange(from, to)
+	if it.kind == SortedSet { // as in a tree, so that the steps of a command grow evenly
+		it.space.count((to-from)*itemWriteSteps, 0)
+	}
 	if from < to {
 		start := it.offsetOf(from)
 		it.splice(start, it.skip(start, to-from), nil, it.Len()-(to-from))
