@@ -90,6 +90,7 @@ type Batch struct {
 
 	ownsEntry bool // its memory may become Spare
 	canJoin   bool
+	isIdle    bool          // see Reclaim
 	whole     []fsm.Command // all commands, if Commands is only a part of them; otherwise nil
 	from      int           // the position of Commands in whole
 	wasShort  bool          // a part of Commands was postponed

@@ -32,11 +32,10 @@ const (
 // CanJoin reports whether a batch may go into a bundle. It is valid after Prepare.
 func (b *Batch) CanJoin() bool { return b.canJoin && b.Proposal == Proposal{} }
 
-// Join makes a bundle of a batch that is new, or was a bundle and is Answered. It is prepared as its batches are, and
-// they are answered when it is.
+// Join makes a bundle of a batch that is new, or for which Reclaim is true. It is prepared as its batches are, and they
+// are answered when it is.
 func (b *Batch) Join(batches []*Batch) {
-	b.Empty()
-	b.Bundled, b.BeganMicros = append(b.Bundled, batches...), batches[0].BeganMicros
+	b.isIdle, b.Bundled, b.BeganMicros = false, append(b.Bundled, batches...), batches[0].BeganMicros
 	b.Entry = fsm.AppendEntry(b.takeSpare(), nil)
 	headerBytes := len(b.Entry) // only the commands follow it
 	for _, inner := range batches {
@@ -53,11 +52,14 @@ func (b *Batch) Join(batches []*Batch) {
 	}
 }
 
-// Empty is Reset for a bundle. It then refers to no connection any more.
-func (b *Batch) Empty() {
-	b.Reset()
-	clear(b.Bundled)
-	b.Bundled, b.DeadlineMs, b.Waiter, b.Stopwatch = b.Bundled[:0], 0, nil, nil
+// Reclaim reports whether a bundle is answered, so that Join may use it again. It then refers to no connection.
+func (b *Batch) Reclaim() (isIdle bool) {
+	if b.Answered() {
+		b.Reset()
+		clear(b.Bundled)
+		b.Bundled, b.DeadlineMs, b.Waiter, b.Stopwatch, b.isIdle = b.Bundled[:0], 0, nil, nil, true
+	}
+	return b.isIdle
 }
 
 // IsBundle reports whether a batch comes from Join.

@@ -30,7 +30,7 @@ func (m *Machine) proposeAll(batches []*batch.Batch) {
 
 // idleBundle returns a batch for Join. That of an earlier bundle has the memory already.
 func (m *Machine) idleBundle() *batch.Batch {
-	if i := slices.IndexFunc(m.bundles, (*batch.Batch).Answered); i >= 0 {
+	if i := slices.IndexFunc(m.bundles, (*batch.Batch).Reclaim); i >= 0 {
 		return m.bundles[i]
 	}
 	m.bundles = append(m.bundles, batch.New())
@@ -41,9 +41,7 @@ func (m *Machine) idleBundle() *batch.Batch {
 func (m *Machine) tickBundles() {
 	const keptTicks = 100
 	for _, b := range m.bundles {
-		if b.HasAnswer() {
-			b.Empty()
-		}
+		b.Reclaim()
 	}
 	if m.ticks%keptTicks == 0 {
 		m.bundles = nil
