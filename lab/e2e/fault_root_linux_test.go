@@ -439,7 +439,7 @@ func TestNoRoomForTheRDBFile(t *testing.T) {
 }
 
 func TestSaveOnAFullDiskFails(t *testing.T) {
-	c := newCluster(t, 1, "--maxmemory", "0")
+	c := newCluster(t, 1, "--maxmemory", "0", "--snapshot-bytes", "1gb") // or a slow script would cause a snapshot
 	c.onSmallDisks("size=200m")
 	c.startAll()
 	client := dialRedis(t, c.nodes[0].Addr)
