@@ -139,7 +139,7 @@ const (
 	gcCheckInterval  = time.Second
 
 	// A node that allocates fast gets more headroom, so that it collects only busyCollections times in an interval.
-	busyCollections      = 4
+	busyCollections      = 8
 	maxBusyHeadroomBytes = 64 << 20
 )
 

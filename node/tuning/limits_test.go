@@ -76,7 +76,7 @@ func TestHeadroomFollowsTheHeap(t *testing.T) {
 func TestHeadroomFollowsTheAllocations(t *testing.T) {
 	for _, tt := range []struct{ heapMB, earlierMB, newMB, wantMB int64 }{
 		{0, 0, 10, 8},
-		{0, 0, 160, 40},
+		{0, 0, 320, 40},
 		{0, 0, 5000, 64},
 		{0, 64, 0, 32},
 		{512, 0, 5000, 32},
