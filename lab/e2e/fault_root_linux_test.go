@@ -440,11 +440,13 @@ func TestNoRoomForTheRDBFile(t *testing.T) {
 
 func TestSaveOnAFullDiskFails(t *testing.T) {
 	c := newCluster(t, 1, "--maxmemory", "0", "--snapshot-bytes", "1gb") // or a slow script would cause a snapshot
-	c.onSmallDisks("size=200m")
+	c.onSmallDisks("size=400m")
 	c.startAll()
 	client := dialRedis(t, c.nodes[0].Addr)
 	must(t, client, "EVAL", "for i = 1, 300000 do redis.call('SET', i, string.rep('v', 100)) end", "0")
+	check(t, c.nodes[0].Pause()) // or it would see the disk fill, and take a snapshot in time
 	free := c.nodes[0].fill(t, 1<<20)
+	check(t, c.nodes[0].Continue())
 	if reply, err := client.Call("SAVE"); resp.ErrorCode(err) != "ERR" {
 		t.Errorf("SAVE: %v, %v", reply, err)
 	}
