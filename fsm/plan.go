@@ -27,9 +27,18 @@ const (
 	plannedParts = keyParts + overheadParts + commandParts + inFlightParts + valueParts
 	// The runtime gets the last part. In a small heap it gets minRuntimeBytes, up to a quarter.
 	minRuntimeBytes = 28 << 20
+	// programBytes of that are no garbage.
+	programBytes = 8 << 20
 	// minPartBytes keeps the limits of commands usable in a heap that is far too small.
 	minPartBytes = 4 << 20
 )
+
+// HeapBytesOf returns the heap of a process with so much memory.
+func HeapBytesOf(memoryBytes int64) int64 { return memoryBytes / 10 * 9 }
+
+// UsableBytesOf returns what the heap and the kernel may take of that memory together. The rest is a margin, because
+// neither keeps its limit exactly.
+func UsableBytesOf(memoryBytes int64) int64 { return memoryBytes / 20 * 19 }
 
 // PlanMemory returns the plan for a heap whose keys are at their limit.
 func PlanMemory(heapBytes int64) MemoryPlan {
@@ -126,15 +135,26 @@ func (p MemoryPlan) MaxQueuedCommands() int64 {
 	return p.MaxCommandBytes() / (queuedCopies * QueuedBytes)
 }
 
+// ClientBytes is the budget of all connections, with their memory in the kernel: all that the other parts leave.
+func (p MemoryPlan) ClientBytes() int64 {
+	if p.HeapBytes == 0 {
+		return 0
+	}
+	kernelBytes := UsableBytesOf(p.HeapBytes/9*10) - p.HeapBytes
+	return p.InFlightBytes + max(p.addedBytes(), p.RuntimeBytes-p.GarbageBytes()-programBytes+kernelBytes)
+}
+
+// LeastHeapBytes is what the heap keeps if others in its container need memory. With less, it would only collect.
+func (p MemoryPlan) LeastHeapBytes() int64 {
+	return p.KeyBytes + p.OverheadBytes + p.ValueBytes + p.GarbageBytes() + programBytes
+}
+
 // MaxClientBytes is the default of maxmemory-clients, and so the longest reply. It is about InFlightBytes without keys.
-// Clients can have more than InFlightBytes only while nobody else needs that memory.
+// Clients that pass ClientBytes are closed as soon as another part needs its share.
 func (p MemoryPlan) MaxClientBytes() int64 { return p.HeapBytes / 4 }
 
-// ConnectionBytes is about the memory of an idle connection.
+// ConnectionBytes is the price of a connection: about its memory while it is idle, half of it in the kernel.
 const ConnectionBytes = 8 << 10
-
-// MaxClients limits the default of maxclients. The sockets also need memory in the kernel, which is not in the heap.
-func (p MemoryPlan) MaxClients() int64 { return p.MaxClientBytes() / ConnectionBytes }
 
 // MaxArguments limits those of one command.
 func (p MemoryPlan) MaxArguments() int64 { return p.MaxClientBytes() / 2 / ArgumentBytes }

@@ -40,7 +40,9 @@ type Program struct {
 	Turned func(now time.Time) // optional, see replica.Config
 	// Runtime is optional. It is for a process that has only this node.
 	Runtime memory.Runtime
-	Pprof   http.Handler // optional: serves /debug/pprof/
+	// FollowMemory is optional. It sets the limits of the heap until its context ends.
+	FollowMemory func(context.Context, *memory.Heap)
+	Pprof        http.Handler // optional: serves /debug/pprof/
 	// SpillsAll is for tests, see replica.Config.
 	SpillsAll bool
 	// Started is optional. A single node calls it when it is ready, and any other when it has loaded its data.
@@ -131,6 +133,9 @@ func (n *Node) build(ctx context.Context) context.Context {
 // run serves the ports first, and then loads the data. So clients get a reply while the node loads.
 func (n *Node) run(ctx context.Context) error {
 	n.tasks.Go(func() { n.reloadCertificates(ctx) })
+	if follow := n.program.FollowMemory; follow != nil {
+		n.tasks.Go(func() { follow(ctx, n.heap) })
+	}
 	values, err := n.readStartValues()
 	n.server.HoldClients(!values.areNone() || err != nil)
 	failed := make(chan error, len(n.clients)+5)

@@ -118,7 +118,7 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 			return (isOldRead || l.isLoading()) && l.config.Heap.IsShort()
 		},
 		NeedsViewsFiles: l.needsViewsFiles,
-		BeginLongRead:   l.config.Heap.BeginLongRead,
+		BeginLongRead:   l.config.Heap.Views.BeginLongRead,
 
 		Start:      l.snapshots.startSnapshot,
 		Drop:       func() { close(l.snapshots.dropped) },
@@ -127,7 +127,7 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 
 		EditQueued: l.applies.edit,
 	})
-	a.MaxSlowReads = min(runtime.NumCPU(), runtime.GOMAXPROCS(0), l.config.Heap.MaxLongReads())
+	a.MaxSlowReads = l.config.Heap.Views.MaxLongReads(min(runtime.NumCPU(), runtime.GOMAXPROCS(0)))
 	return a
 }
 

@@ -34,7 +34,7 @@ func (n *Node) Committed(after, upTo uint64) ([]raft.Entry, error) {
 	if n.isTooLongToRead(after) {
 		return nil, ErrCut
 	}
-	entries, err := n.wal.EntriesIn(after, n.config.Heap.Allocate)
+	entries, err := n.wal.EntriesIn(after, n.config.allocate)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (n *Node) isTooLongToRead(after uint64) bool {
 	plan := n.config.Heap.Plan().WithKeys(0)
 	bytes := n.wal.SpanBytes(after)
 	isLong := plan.HeapBytes > 0 && bytes > plan.MaxEntryBytes()*3/2 // short entries may come first
-	return isLong && (bytes > plan.HeapBytes || !n.config.Heap.AwaitRoom(int(bytes)))
+	return isLong && (bytes > plan.HeapBytes || !n.config.Heap.AwaitRoom(int(bytes), nil))
 }
 
 // WriteState writes a state in the format of a snapshot file. b is the batch whose View has got

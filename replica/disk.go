@@ -405,7 +405,7 @@ func (l *applyLoop) awaitDisk() (hasWaited bool) {
 	if !files.IsFull() || l.applier.ExecutesLargeCommand() {
 		return false
 	}
-	l.waitWhileStuck(func() bool { return files.IsFull() && l.config.Heap.StillLacksRoom(0) })
+	l.waitWhileStuck(func() bool { return files.IsFull() && !l.config.Heap.HasRoom(0) })
 	return true
 }
 

@@ -52,8 +52,8 @@ func (l *applyLoop) saveState(b *batch.Batch, state *fsm.Store) {
 	id := &l.config.Identity
 	about := wal.DivergedState{Index: b.Index, Hash: state.Hash(), ClusterID: id.ClusterID, Databases: id.Databases}
 	path, err := l.config.DataDir.SaveDiverged(about, func(w io.Writer) error {
-		defer l.config.Heap.BeginSnapshot()()
-		return WriteState(pacedWriter{w, l.config.Heap}, b, state)
+		defer l.config.Heap.Views.BeginSnapshot()()
+		return WriteState(pacedWriter{w, &l.config.Heap.Views}, b, state)
 	})
 	if err == nil {
 		l.log.Warn("the state of this node is saved; see redoubt help state", "event", "diverged", "file", path)
@@ -68,11 +68,11 @@ func (l *applyLoop) saveState(b *batch.Batch, state *fsm.Store) {
 // pacedWriter slows down writes while memory is short, as a snapshot does. It does not leave the room of the next
 // snapshot, because the file also marks the node as suspect.
 type pacedWriter struct {
-	file io.Writer
-	heap *memory.Heap
+	file  io.Writer
+	views *memory.Views
 }
 
 func (w pacedWriter) Write(piece []byte) (int, error) {
-	w.heap.SnapshotWrote(int64(len(piece)))
+	w.views.SnapshotWrote(int64(len(piece)))
 	return w.file.Write(piece)
 }

@@ -15,7 +15,7 @@ const fetchPause = 100 * time.Millisecond
 // meanwhile.
 func (r *raftLoop) fetch(f raft.Fetch) {
 	r.life.wg.Go(func() {
-		entries, err := r.wal.EntriesIn(f.After, r.config.Heap.Allocate)
+		entries, err := r.wal.EntriesIn(f.After, r.config.allocate)
 		answer := func() { r.inTurn(func() { r.machine.Core.Fetched(f, entries) }) }
 		switch {
 		case err == nil:
@@ -29,10 +29,16 @@ func (r *raftLoop) fetch(f raft.Fetch) {
 	})
 }
 
+// allocate is make for entries. It goes on after a wait in vain, because they may be needed to free memory.
+func (c *Config) allocate(bytes int) []byte {
+	c.Heap.AwaitRoom(bytes, nil)
+	return make([]byte, bytes)
+}
+
 // copyEntry copies a long entry outside the turn.
 func (r *raftLoop) copyEntry(c *batch.EntryCopy) {
 	r.life.wg.Go(func() {
-		r.config.Heap.AwaitRoom(c.Bytes())
+		r.config.Heap.AwaitRoom(c.Bytes(), nil)
 		c.Run()
 		r.inTurn(func() { r.machine.Copied(c) })
 	})

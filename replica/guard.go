@@ -22,13 +22,14 @@ func (l *applyLoop) guardEntry(bytes int, fits bool) {
 		l.endCommandIfShort(bytes, fits)
 	case l.applier.PlaysLargeEffects() && !fits && l.raft.recent.Load().Role != raft.Leader:
 		l.waitWhileStuck(func() bool {
-			return l.raft.recent.Load().Role != raft.Leader && l.config.Heap.StillLacksRoom(bytes)
+			return l.raft.recent.Load().Role != raft.Leader && !l.config.Heap.HasRoom(bytes)
 		})
 	}
 }
 
 func (l *applyLoop) endCommandIfShort(bytes int, fits bool) {
-	fits = fits && l.config.Heap.HasRoom(bytes)
+	// The command allocates more than it knows, and must still be undone.
+	fits = fits && l.config.Heap.HasRoom(bytes+int(l.config.Heap.Plan().GarbageBytes()/2))
 	switch isFull := l.storage.values.Files.IsFull(); {
 	case isFull && (l.diskHadRoom || !fits): // a deletion on a short disk may go on in memory
 		l.applier.EndCommand(resp.ErrNoDiskOnLeader)

@@ -339,9 +339,14 @@ func (n *Node) start(rec *wal.Recovered, store *fsm.Store) {
 	}
 	n.apply.applier = n.apply.newApplier(rec, store, n.raft.machine.Boot())
 	n.storage.values.Failed = n.life.fence
-	c.Heap.OnOverdraft(n.apply.awaitDisk)
-	c.Heap.OnAsked(n.apply.guardEntry, n.apply.applier.ExecutesLargeCommand)
-	n.life.wg.Go(n.runValues)
+	stopWatching := c.Heap.Watch(memory.Applier{
+		Spill: n.apply.spillSoon, AwaitDisk: n.apply.awaitDisk,
+		Asked: n.apply.guardEntry, MayRefuse: n.apply.applier.ExecutesLargeCommand,
+	})
+	n.life.wg.Go(func() {
+		defer stopWatching()
+		n.runValues()
+	})
 	n.life.wg.Go(n.apply.run)
 	n.life.wg.Go(n.logWriter.run)
 	n.life.wg.Go(n.disk.run)

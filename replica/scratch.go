@@ -32,7 +32,7 @@ func NewReplayScratch(directory string, c *fsm.Config) *Scratch {
 	h := processHeap()
 	values := cold.Scratch(directory, valueOptions(h))
 	c.Values = values.Values()
-	shareHeap(c, values, h)
+	h.UseCache(c, values)
 	return &Scratch{Files: values.Files}
 }
 

@@ -115,7 +115,7 @@ func (d *diskWatcher) releaseBallast() bool {
 func (s *snapshotter) writeSnapshot(
 	w *SnapshotWriter, meta raft.SnapshotMeta, dropped <-chan struct{},
 ) (wal.SnapshotFile, error) {
-	letGo := s.config.Heap.BeginSnapshot()
+	letGo := s.config.Heap.Views.BeginSnapshot()
 	defer letGo()
 	if err := w.Create(meta, rand.Uint64(), s.newestSnapshot(), s.config.MinFreeBytes); err != nil {
 		return wal.SnapshotFile{}, err
@@ -130,7 +130,7 @@ func (s *snapshotter) writeSnapshot(
 			return wal.SnapshotFile{}, err
 		}
 		s.writingBytes.Add(w.pieceBytes())
-		s.config.Heap.SnapshotWrote(w.pieceBytes())
+		s.config.Heap.Views.SnapshotWrote(w.pieceBytes())
 	}
 	letGo()
 	s.apply.fanout.keep() // the next start may begin with this snapshot

@@ -128,6 +128,7 @@ func (r *raftLoop) turn() {
 		r.machine.Stalled(lost)
 	}
 	for range ticks {
+		r.machine.SetMaxPinnedBytes(uint64(r.config.Heap.Plan().KeyBytes))
 		r.machine.Tick()
 	}
 	r.handle(events)

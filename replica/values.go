@@ -45,21 +45,16 @@ func (s *storage) openValues() (err error) {
 	}
 	s.valuesDue, c.Store.Values = due, s.values.Values()
 	if !c.SpillsAll {
-		shareHeap(&c.Store, s.values, c.Heap)
-		c.Store.IdleViews = c.Heap.IdleViews()
+		c.Heap.UseCache(&c.Store, s.values)
+		c.Store.IdleViews = &c.Heap.Views
 	}
 	return nil
 }
 
 func valueOptions(h *memory.Heap) cold.Options {
-	options := cold.Options{CacheBytes: h.Plan().MinCacheBytes(), Allocated: h.CollectIfFull}
+	options := cold.Options{CacheBytes: h.Plan().MinCacheBytes(), Allocated: func() { h.HasRoom(0) }}
 	options.Files.MaxPendingBytes = h.Plan().MaxQueueBytes()
 	return options
-}
-
-// shareHeap makes the values and their cache give way to commands.
-func shareHeap(store *fsm.Config, values *cold.Store, h *memory.Heap) {
-	store.Budget, store.MakeRoom, store.AwaitFree = h.UseCache(values), h.MakeRoomFor, h.AwaitFree
 }
 
 func (s *storage) closeValues() {
@@ -70,8 +65,6 @@ func (s *storage) closeValues() {
 
 // runValues writes the values that the applier has spilled.
 func (n *Node) runValues() {
-	stopWatching := n.config.Heap.Watch(n.apply.spillSoon)
-	defer stopWatching()
 	files := n.storage.values.Files
 	var measuredBytes int64
 	timer := time.NewTimer(0)

@@ -435,8 +435,7 @@ func (c *conn) query(q clientQuery, members []raft.NodeID) []memberResult {
 		r := &results[own]
 		r.err = r.collect(q, func(q *clientQuery) (clientResult, error) {
 			if q.After > 0 {
-				c.awaitHeapFor(pageMemoryBytes)
-				s.heap.Allocated(pageMemoryBytes)
+				_ = c.admit(pageMemoryBytes) // nobody gets the list of a closed client
 			}
 			return s.runQuery(q, c), nil
 		})
@@ -512,7 +511,7 @@ func (s *Server) queryMember(ctx context.Context, q clientQuery, r *memberResult
 		return ctx.Err()
 	}
 	return r.collect(q, func(q *clientQuery) (clientResult, error) {
-		if q.After > 0 && !s.heap.Admit(pageMemoryBytes, ctx.Done()) {
+		if q.After > 0 && !s.budget.Admit(pageMemoryBytes, ctx.Done()) {
 			return clientResult{}, ctx.Err()
 		}
 		return s.callForPage(ctx, id, q, timeout)

@@ -221,7 +221,7 @@ func (m *migration) read(ctx context.Context, keys [][]byte) (values []movedValu
 	}
 	var permit memory.Permit
 	defer permit.Release()
-	m.server.admitOwnWork(&permit, len(keys)*batchedKeyBytes)
+	m.admit(&permit, len(keys))
 	var watches []fsm.Watch
 	watch := commandOf(m.db, "WATCH", keys...)
 	watch.Watched = &watches
@@ -318,7 +318,7 @@ func (m *migration) holdCopies(v *movedValue) bool {
 	if m.values.IsClosed() {
 		return false
 	}
-	m.server.heap.AwaitRoom(copies * len(v.dump))
+	m.server.heap.AwaitRoom(copies*len(v.dump), nil)
 	return true
 }
 
@@ -389,11 +389,17 @@ func (m *migration) noteRefusal(refusal error) {
 	}
 }
 
+// admit waits for the memory of a batch. No client can delay that work.
+func (m *migration) admit(p *memory.Permit, keys int) {
+	m.server.budget.Acquire(p, memory.Small, keys*batchedKeyBytes, m.server.closing)
+	p.SetBusy(true)
+}
+
 // delete deletes each key that has not changed since it was read.
 func (m *migration) delete(accepted []fsm.Watch) (errText string) {
 	var permit memory.Permit
 	defer permit.Release()
-	m.server.admitOwnWork(&permit, len(accepted)*batchedKeyBytes)
+	m.admit(&permit, len(accepted))
 	errText = m.denial()
 	if errText != "" {
 		return errText

@@ -146,8 +146,16 @@ func (c *conn) fitsIntoEntry(cmd *servedCommand, args [][]byte) bool {
 	if !t.isLogged || t.entryBytes < memory.LongBytes {
 		return true
 	}
-	maxBytes := c.server.heap.MaxEntryBytes()
+	maxBytes := c.server.MaxEntryBytes()
 	return maxBytes == 0 || int64(t.entryBytes) <= maxBytes
+}
+
+// MaxEntryBytes returns the present limit of a write on the smallest member, or 0 if that is not known.
+func (s *Server) MaxEntryBytes() int64 {
+	if _, least := s.heap.Shares(); least.HeapBytes > 0 {
+		return least.MaxEntryBytes()
+	}
+	return 0
 }
 
 // cloneArgs copies arguments that are kept for long. The arguments of a pipeline share memory, so

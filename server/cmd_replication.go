@@ -167,7 +167,7 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 		return ""
 	}
 	write := func(_ *batch.Batch, state *fsm.Store, w io.Writer) error {
-		options := fsm.RDBOptions{OnlyFunctions: c.replica.onlyFunctions, MakeRoom: c.server.heap.AwaitRoom}
+		options := fsm.RDBOptions{OnlyFunctions: c.replica.onlyFunctions, MakeRoom: c.server.awaitRoom}
 		options.Dialect, options.Check = c.syncDialect(), fileWriter{c}.check
 		return state.WriteRDB(options, func(piece []byte) error {
 			_, err := w.Write(piece)

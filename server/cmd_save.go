@@ -14,6 +14,7 @@ import (
 	"redoubt/internal/await"
 	"redoubt/replica"
 	"redoubt/replica/batch"
+	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/stats"
 )
@@ -212,11 +213,16 @@ var errShortOfRoom = errors.New("writes need the room of the old values that it 
 
 // leaseExport is Node.LeaseView for a view that is read in its own goroutine. So the applier can wait for its end.
 func (s *Server) leaseExport(stop func()) (release func()) {
-	releaseView, endRead := s.node.LeaseView(stop), s.heap.BeginLongRead()
+	releaseView, endRead := s.node.LeaseView(stop), s.heap.Views.BeginLongRead()
 	return func() {
 		releaseView()
 		endRead()
 	}
+}
+
+// awaitRoom implements fsm.RDBOptions.MakeRoom.
+func (s *Server) awaitRoom(bytes int) (fits bool) {
+	return s.heap.HasRoom(bytes) || s.heap.AwaitRoom(max(bytes, memory.LongBytes), nil)
 }
 
 // WriteRDB writes one state that has all confirmed writes as an RDB file, and returns its index.
@@ -227,7 +233,7 @@ func (s *Server) WriteRDB(ctx context.Context, dialect rdb.Dialect, w io.Writer)
 	_, err = s.view(batch.ReadsLinearizable, nil, func(_ *batch.Batch, state *fsm.Store) {
 		options := fsm.RDBOptions{Dialect: dialect, Check: func() error { return context.Cause(ctx) }}
 		if !s.stopping.Load() { // the last save matters more than writes
-			options.MakeRoom = s.heap.AwaitRoom
+			options.MakeRoom = s.awaitRoom
 			release := s.leaseExport(func() { cancel(errShortOfRoom) })
 			defer release()
 		}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"redoubt/replica/batch"
-	"redoubt/replica/memory"
 	"redoubt/resp"
 	"redoubt/server/netpoll"
 	"redoubt/server/stats"
@@ -61,6 +60,7 @@ type shared struct {
 
 	// awaitsLongEntry is true while the node executes a long request. A closed connection would free no memory then.
 	awaitsLongEntry atomic.Bool
+	owesWrites      atomic.Bool  // long replies of writes wait for the client, see noteWriteReply
 	sessionBytes    atomic.Int64 // the memory of the session
 
 	resentSince atomic.Pointer[time.Time] // the beginning of a batch that was postponed as a whole, or nil
@@ -80,13 +80,13 @@ func newConn(s *Server, socket netpoll.Conn) *conn {
 	c.signalled = make(chan struct{}, 1)
 	c.options, c.waitsSince = defaultOptions(), c.began
 	c.work = work{since: c.began, batch: c.newBatch(), lit: newLiterals()}
-	c.permit, c.resume = &memory.Permit{}, func() {}
+	c.resume = func() {}
 	if waiter := c.batch.Waiter; waiter != nil {
 		c.resume = waiter.Resume
 	}
 	c.buffers, c.outbox = c.newBuffers(), newOutbox(c)
 	c.guard = resp.NewGuard(requests{c}, resp.UnauthenticatedLimits())
-	c.guard.Allocate, c.guard.Reserve, c.guard.MakeRoom = c.allocate, c.reserve, c.awaitRoom
+	c.guard.Allocate, c.guard.Reserve, c.guard.MakeRoom = c.allocate, c.reserve, c.claim
 	c.reader = resp.NewReader(c.guard)
 	c.reader.UsePool(&s.requests)
 	if s.isCrowded() {
@@ -107,7 +107,7 @@ func (c *conn) newBuffers() *Buffers {
 		c.kill()
 		c.outbox.close() // at once, or further clients would be closed for its memory
 	})
-	b.spared = c.isSpared
+	b.conn = c
 	return b
 }
 

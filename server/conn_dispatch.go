@@ -47,8 +47,6 @@ type row struct {
 	// costly: the handler needs much memory although its reply is short, for example to look at all clients. Only a few
 	// run at a time.
 	costly bool
-	// listsMembers: the reply may grow with the number of members.
-	listsMembers bool
 	// local: the command only concerns its connection, or shows the status. It works without a leader.
 	local bool
 	// listens: the command asks for messages. These come from the log, in order with the changes of users.
@@ -62,9 +60,13 @@ type row struct {
 
 // call calls the handler.
 func (cmd *servedCommand) call(c *conn, args [][]byte, dst []byte) []byte {
-	members := len(c.server.node.Recent().Config.Members)
-	if s, bytes := c.server.admission.forHandler(cmd, args, members); s != nil {
-		defer c.admitWork(s, bytes).Release()
+	// Each argument may become an entry of a table. The heap shows that too late if hundreds of handlers have begun.
+	workBytes := subscribedNameBytes * len(args)
+	if cmd.report || cmd.costly {
+		workBytes += reportBytes
+	}
+	if workBytes > handlerBytes {
+		defer c.admitOwnWork(workBytes).Release()
 		if c.isDead() && (cmd.report || c.phase != inExec) {
 			return resp.AppendNull(dst, c.proto) // nobody gets it
 		}
@@ -72,10 +74,10 @@ func (cmd *servedCommand) call(c *conn, args [][]byte, dst []byte) []byte {
 	bytes := argumentBytes(args) // a handler may keep them, or repeat them in its reply
 	if !cmd.quick {
 		c.socket.Detach()
-		bytes += handlerBytes + statusBytesPerMember*members
+		bytes += handlerBytes
 	}
 	// A short command runs also for a client that was closed, because it may be a part of a transaction.
-	if bytes >= handlerBytes && !c.claim(bytes) && bytes >= memory.LongBytes {
+	if bytes >= handlerBytes && c.claim(bytes) != nil && bytes >= memory.LongBytes {
 		return resp.AppendNull(dst, c.proto)
 	}
 	if cmd.spec.Flags&command.FlagWrite != 0 {
@@ -95,14 +97,7 @@ func handlers() []row {
 	return slices.Concat(infoHandlers(), aclHandlers(), connectionHandlers(),
 		transactionHandlers(), clientHandlers(), pubsubHandlers(), adminHandlers(), saveHandlers(),
 		commandHandlers(), helpHandlers(), redoubtHandlers(), cursorHandlers(),
-		failoverHandlers(), syncHandlers(), listingMembers(sentinelHandlers()), listingMembers(clusterHandlers()))
-}
-
-func listingMembers(rows []row) []row {
-	for i := range rows {
-		rows[i].listsMembers = true
-	}
-	return rows
+		failoverHandlers(), syncHandlers(), sentinelHandlers(), clusterHandlers())
 }
 
 func connectionHandlers() []row {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"redoubt/fsm"
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/internal/connlimit"
@@ -40,9 +41,27 @@ type slots struct {
 	clients, operators, largeLogins connlimit.Pool
 }
 
+// tlsConnectionBytes is fsm.ConnectionBytes with a stack, and with buffers for the longest records of TLS.
+const tlsConnectionBytes = 48 << 10
+
+// priceBytes returns what the connection takes of memory.Budget, besides its buffers and its work.
+func (c *conn) priceBytes() int64 {
+	if c.tlsConn() != nil {
+		return tlsConnectionBytes
+	}
+	return fsm.ConnectionBytes
+}
+
+// maxClients is maxclients, or less if the memory has no room for so many.
+func (s *Server) maxClients() int {
+	return min(s.settings.load().MaxClients, max(1, s.budget.MaxConnections()-SpareFiles))
+}
+
 // maxSlots limits the connections other than those of operators.
-func (v *values) maxSlots() int {
-	return min(v.MaxClients+v.MaxUnauthenticated, cmp.Or(v.MaxConnections, math.MaxInt)-operatorSlots)
+func (s *Server) maxSlots() int {
+	v := s.settings.load()
+	most := min(cmp.Or(v.MaxConnections, math.MaxInt), s.budget.MaxConnections())
+	return min(v.MaxClients+v.MaxUnauthenticated, max(most, SpareFiles)-operatorSlots)
 }
 
 // admit adds a connection to the list. It returns nil if the connection was refused.
@@ -57,7 +76,11 @@ func (s *Server) admit(socket netpoll.Conn) *conn {
 		return nil
 	}
 	c := newConn(s, socket)
-	c.ordinary = s.slots.clients.Enter(v.maxSlots(), c.displace)
+	if c.isLoggedIn() && s.maxClients() < v.MaxClients { // each waiting socket would take memory
+		c.ordinary = s.slots.clients.EnterIfFree(s.maxSlots(), c.displace)
+	} else {
+		c.ordinary = s.slots.clients.Enter(s.maxSlots(), c.displace)
+	}
 	if c.ordinary == nil {
 		s.refuse(socket, metrics.RejectedMaxClients, resp.ErrMaxClients)
 		return nil
@@ -100,11 +123,11 @@ func (c *conn) displace() {
 
 // becomeClient gives an authenticated connection one of the slots of maxclients, if one is free.
 func (c *conn) becomeClient() bool {
-	v := c.server.settings.load()
-	if c.reserved != nil && c.server.slots.clients.Kept() < v.MaxClients {
-		c.ordinary = c.takeSlot(&c.server.slots.clients, v.maxSlots())
+	maxClients := c.server.maxClients()
+	if c.reserved != nil && c.server.slots.clients.Kept() < maxClients {
+		c.ordinary = c.takeSlot(&c.server.slots.clients, c.server.maxSlots())
 	}
-	if c.ordinary.Keep(v.MaxClients) {
+	if c.ordinary.Keep(maxClients) {
 		c.access = admitted
 		c.reserved.Leave()
 		c.reserved = nil
@@ -116,7 +139,7 @@ func (c *conn) becomeClient() bool {
 
 // holdSlot protects a login that the known users accept, while it waits for the leader.
 func (c *conn) holdSlot() {
-	if c.ordinary.Keep(c.server.settings.load().MaxClients) {
+	if c.ordinary.Keep(c.server.maxClients()) {
 		c.largeLogin.Leave()
 		c.largeLogin = nil
 	}
@@ -225,7 +248,7 @@ func (s *Server) Refused(reason string, client net.Addr) {
 	var text string
 	switch reason {
 	case metrics.RejectedMaxClients:
-		text = "client refused: maxclients is reached"
+		text = "client refused: maxclients is reached, or the memory has no room for more connections"
 	case metrics.RejectedIdle:
 		text = "idle connection closed: the places for connections without a login, or those for operators, are full"
 	case metrics.RejectedHTTP:
@@ -238,7 +261,7 @@ func (s *Server) Refused(reason string, client net.Addr) {
 		return
 	}
 	s.warnRateLimited(text, "event", "refused", "reason", reason,
-		"client", client.String(), "maxclients", s.settings.load().MaxClients)
+		"client", client.String(), "maxclients", s.maxClients())
 }
 
 // rateLimitedWarning is the state of a warning that anybody can cause without a login.

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 	"unsafe"
 
@@ -17,7 +16,7 @@ import (
 // The memory of clients is counted as it is in the heap:
 //
 //   - A connection counts its buffers with their capacity, and what its session keeps. Up to smallClientBytes it
-//     counts nothing, because maxclients limits that. The same holds for its socket, its stack and TLS.
+//     counts nothing, because its price covers that. The same holds for its socket, its stack and TLS.
 //   - A text that waits in outboxes counts once, however many clients wait for it (conn_queue.go).
 //   - Each cursor of FT.AGGREGATE counts as a client (cursor.go).
 //   - The keys of CLIENT TRACKING count too. They belong to no client, and have a limit of their own.
@@ -73,9 +72,8 @@ func (s *Server) maxLogBytes() int {
 
 // clientMemory adds up the buffers of all clients.
 type clientMemory struct {
-	heap     *memory.Heap
-	bytes    atomic.Int64
-	evicting sync.Mutex // held while clients are closed
+	budget   *memory.Budget // has their sum
+	evicting sync.Mutex     // held while clients are closed
 
 	mu      sync.Mutex
 	held    map[*Buffers]holding // of the clients that are not small
@@ -97,26 +95,16 @@ func (h holding) unshared() int64 { return h.own + h.inherited }
 func (h holding) inOutbox() int64 { return max(h.queued, h.share) }
 func (h holding) sum() int64      { return h.unshared() + h.inOutbox() }
 
-func (m *clientMemory) add(bytes int) {
-	if bytes != 0 {
-		m.bytes.Add(int64(bytes))
-	}
-	if bytes > 0 {
-		m.heap.Allocated(bytes)
-	}
-}
-
 // Buffers is the memory of one client: unanswered requests and unread replies. It belongs to the
 // goroutine that serves the client.
 type Buffers struct {
 	server  *Server
 	client  string
-	close   func()      // called from any goroutine
-	spared  func() bool // optional: reports whether the client must not be closed
+	close   func() // called from any goroutine
+	conn    *conn  // nil: the client does not use RESP
 	counted int64
-	peak    atomic.Int64 // the most that it has held
-	queued  int64        // guarded by the lock of the outbox
-	closed  bool         // guarded by clientMemory.mu
+	queued  int64 // guarded by the lock of the outbox
+	closed  bool  // guarded by clientMemory.mu
 
 	inherited int64 // guarded by the lock of the hub
 }
@@ -124,7 +112,7 @@ type Buffers struct {
 // Buffers counts the memory of a client that does not use RESP. close is called if it uses too
 // much.
 func (s *Server) Buffers(client string, close func()) *Buffers {
-	return &Buffers{server: s, client: client, close: close, spared: func() bool { return false }}
+	return &Buffers{server: s, client: client, close: close}
 }
 
 // Hold sets how many bytes the client uses now. Use 0 when the client has disconnected.
@@ -139,7 +127,6 @@ func (b *Buffers) Hold(bytes int) {
 	b.counted = n
 	b.update(func(h *holding) { h.own, h.changedAt = n, time.Now() })
 	if n > before {
-		b.server.heap.Allocated(int(n - before))
 		b.server.limitClientMemory()
 	}
 }
@@ -176,7 +163,6 @@ func (b *Buffers) update(change func(*holding)) {
 		m.changed = m.held[b]
 		change(&m.changed)
 		m.set(b, m.changed)
-		b.peak.Store(max(m.changed.sum(), b.peak.Load()))
 	}
 }
 
@@ -189,7 +175,7 @@ func (b *Buffers) IsClosed() bool {
 }
 
 func (m *clientMemory) set(b *Buffers, h holding) {
-	m.bytes.Add(h.unshared() - m.held[b].unshared())
+	m.budget.AddBuffers(h.unshared() - m.held[b].unshared())
 	if h.sum() == 0 {
 		delete(m.held, b)
 	} else {
@@ -223,7 +209,7 @@ func (m *clientMemory) inClosingOrder(limit int64) []*Buffers {
 			idleBytes += h.unshared() + h.share
 		}
 	}
-	activeBytes = min(activeBytes, m.bytes.Load()-idleBytes) // the first sum has a shared text many times
+	activeBytes = min(activeBytes, m.budget.BufferBytes()-idleBytes) // the first sum has a shared text many times
 	if activeBytes > limit/activePart {
 		return all
 	}
@@ -253,7 +239,7 @@ func (m *clientMemory) evict(b *Buffers) (bytes int64) {
 }
 
 // usedClientMemory returns the memory of all clients.
-func (s *Server) usedClientMemory() int64 { return s.buffers.bytes.Load() + s.tracking.Bytes() }
+func (s *Server) usedClientMemory() int64 { return s.budget.BufferBytes() + s.tracking.Bytes() }
 
 // limitClientMemory closes the clients that hold the most until the others are within the
 // limit. Their memory becomes free when their goroutines end. The caller must not hold the lock of an outbox.
@@ -262,92 +248,40 @@ func (s *Server) limitClientMemory() {
 }
 
 // limitMessageMemory is limitClientMemory after a message. A shortage holds back requests and so their replies. But
-// messages come from entries that are committed already. So their receivers get no time to read in an exhausted heap.
-// NO-EVICT only makes a receiver the last to go.
+// messages come from entries that are committed already. So their receivers get no time to read in a heap without room.
 func (s *Server) limitMessageMemory() {
 	s.limitClientMemory()
-	if !s.heap.IsExhausted() {
-		return
+	if s.heap.IsShort() {
+		s.closeClientsBeyondBudget()
 	}
-	shareBytes := s.heap.InFlightBytes()
+}
+
+// closeClientsBeyondBudget closes the spared ones last: the end of the node would close them too.
+func (s *Server) closeClientsBeyondBudget() {
+	own, _ := s.heap.Shares()
+	shareBytes := max(s.budget.LeftForBuffers(), own.InFlightBytes)
 	s.closeClientsAbove(shareBytes, (*Buffers).isSpared)
-	if s.buffers.bytes.Load() > shareBytes {
-		s.closeClientsAbove(shareBytes, (*Buffers).hasLittleQueued)
-	}
+	s.closeClientsAbove(shareBytes, (*Buffers).isInLongEntry)
 }
 
-// hasLittleQueued reports whether most of a client's memory is not in its outbox.
-func (b *Buffers) hasLittleQueued() bool {
-	m := &b.server.buffers
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.held[b].inOutbox() <= m.held[b].unshared()
-}
+func (b *Buffers) isSpared() bool { return b.conn != nil && b.conn.isSpared() }
 
-func (b *Buffers) isSpared() bool { return b.spared() }
+func (b *Buffers) isInLongEntry() bool { return b.conn != nil && b.conn.awaitsLongEntry.Load() }
 
-// letGoOfMemory is called when the heap is exhausted. The buffers of clients keep their share of it, and so do the
-// connections themselves. Only some of those are closed at a time, because that may be enough.
+// letGoOfMemory is called when the heap is exhausted. It takes the clients back to their budget: first their buffers,
+// and then the connections themselves. Only some of those are closed at a time, because that may be enough.
 func (s *Server) letGoOfMemory() {
 	const closedPart = 4
-	shareBytes := s.heap.InFlightBytes()
-	// No client owns the tracked names, and each may keep a span.
-	if bytes := s.tracking.Bytes(); bytes > shareBytes/2 || bytes > 0 && s.heap.IsFragmented() {
+	if s.tracking.Bytes() > s.budget.LeftForBuffers()/trackingPart { // no client owns these names
 		s.tracking.Missed()
 	}
-	if s.heap.IsBeyondPlan() {
-		s.closeSuspectsAbove(shareBytes)
+	s.closeClientsBeyondBudget()
+	stackBytes := handlerBytes * int64(s.stats.Blocked.Load())
+	if leftBytes := s.budget.LeftForBuffers() - stackBytes; leftBytes < 0 {
+		own, _ := s.heap.Shares()
+		excess := s.budget.Connections() * -leftBytes / (own.ClientBytes() - leftBytes)
+		s.closeConnections(int(excess/closedPart), metrics.RejectedMemory)
 	}
-	if s.usedClientMemory() > shareBytes {
-		s.closeClientsAbove(shareBytes, (*Buffers).isSpared)
-		return
-	}
-	excess := 0
-	for _, c := range s.connections() {
-		if c.tlsConn() != nil {
-			shareBytes -= tlsConnectionBytes
-		} else {
-			shareBytes -= fsm.ConnectionBytes
-		}
-		if c.loadView().phase.isBlocked() { // it keeps its stack
-			shareBytes -= handlerBytes
-		}
-		if shareBytes < 0 {
-			excess++
-		}
-	}
-	if excess >= closedPart {
-		s.closeConnections(excess/closedPart, metrics.RejectedMemory)
-	}
-}
-
-// closeSuspectsAbove is the last resort, for memory that no count shows. NO-EVICT protects nobody here: the
-// end of the node would close all.
-func (s *Server) closeSuspectsAbove(limit int64) {
-	s.buffers.evicting.Lock()
-	defer s.buffers.evicting.Unlock()
-	open := slices.DeleteFunc(s.connections(), func(c *conn) bool { return c.awaitsLongEntry.Load() })
-	isFragmented := s.heap.IsFragmented()
-	slices.SortFunc(open, func(a, b *conn) int {
-		return cmp.Compare(a.suspectedBytes(isFragmented), b.suspectedBytes(isFragmented))
-	})
-	for _, c := range open {
-		limit -= c.suspectedBytes(isFragmented)
-		if limit < 0 {
-			s.Refused(metrics.RejectedMemory, c.addrs.Remote)
-			c.buffers.close()
-		}
-	}
-}
-
-// suspectedBytes returns how much a client may hold beyond its count. Either it was large once, or each of its names
-// keeps a whole span of the allocator.
-func (c *conn) suspectedBytes(isFragmented bool) int64 {
-	const namesPerSpan = 32
-	if isFragmented {
-		return max(c.buffers.peak.Load(), namesPerSpan*c.sessionBytes.Load())
-	}
-	return c.buffers.peak.Load()
 }
 
 // closeClientsAbove closes the largest clients that are not spared, until the memory of all is within the limit.
@@ -401,12 +335,9 @@ func (c *conn) countMemory() {
 	c.buffers.Hold(n)
 }
 
-// isSpared reports whether the limit must not close the client. NO-EVICT does not protect a session that alone passes
-// the plan. The heap would close it only after its next command has waited in vain.
+// isSpared reports whether maxmemory-clients must not close the client.
 func (c *conn) isSpared() bool {
-	planBytes := c.server.heap.Plan().MaxClientBytes()
-	isWithinPlan := planBytes == 0 || c.sessionBytes.Load() <= planBytes
-	return c.loadView().NoEvict && isWithinPlan || c.awaitsLongEntry.Load()
+	return c.loadView().NoEvict || c.awaitsLongEntry.Load() || c.owesWrites.Load()
 }
 
 // holdsOnlyItsRequest reports whether the permit of a long request covers all that the connection holds.
@@ -470,7 +401,7 @@ func (c *conn) beginIdle() {
 // isCrowded reports whether connections must give their empty buffers back at once.
 func (s *Server) isCrowded() bool {
 	limit := s.settings.load().clientMemoryBytes()
-	return limit > 0 && s.usedClientMemory()+s.heap.Sockets()*smallClientBytes > limit/sparePart
+	return limit > 0 && s.usedClientMemory()+s.budget.Connections()*smallClientBytes > limit/sparePart
 }
 
 // releaseBuffers gives back the buffers of an idle connection.

@@ -82,7 +82,7 @@ func (c *conn) makeRoomToParse(spec *command.Spec, args [][]byte) bool {
 		bytes = t.parseBytes
 	}
 	isLong := bytes >= memory.LongBytes
-	if limit := c.server.heap.MaxCommandBytes(); isLong && limit > 0 && int64(bytes) > limit {
+	if _, least := c.server.heap.Shares(); isLong && least.HeapBytes > 0 && int64(bytes) > least.MaxCommandBytes() {
 		return false
 	}
 	c.admitHashes(maxHashBytes(spec, args))

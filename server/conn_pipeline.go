@@ -237,14 +237,6 @@ func (c *conn) queueReplies() {
 
 // execute runs the batch. It returns false if the node has stopped; then the connection ends.
 func (c *conn) execute() bool {
-	if !c.executeBatch() {
-		return false
-	}
-	c.writeBeforeLongReply() // now the lease of the permit runs, so a slow reader delays nobody
-	return true
-}
-
-func (c *conn) executeBatch() bool {
 	if len(c.subs.New) > 0 {
 		c.write() // the confirmation of a subscription must come first
 	}
@@ -258,7 +250,7 @@ func (c *conn) executeBatch() bool {
 		c.permit.SetBusy(true)
 		defer c.permit.SetBusy(false)
 	}
-	if c.permit.IsOf(c.server.admission.long) && c.multi == nil && c.holdsOnlyItsRequest() {
+	if c.permit.IsLong() && c.multi == nil && c.holdsOnlyItsRequest() {
 		c.awaitsLongEntry.Store(true)
 		defer c.awaitsLongEntry.Store(false)
 	}
@@ -289,6 +281,7 @@ func (c *conn) noteAnswer() {
 	}
 	if b.Index > 0 {
 		c.lastWrite = b.Index
+		c.noteWriteReply(len(b.Reply))
 		if c.tracker != nil && c.tracker.NoLoop {
 			c.server.tracking.DropOwn(c.tracker, b.Index)
 		}

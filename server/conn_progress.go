@@ -1,6 +1,12 @@
 package server
 
-import "time"
+import (
+	"errors"
+	"time"
+
+	"redoubt/resp"
+	"redoubt/server/config"
+)
 
 // A client that reads slowly is not dead. But a write tells little about that: the kernel lets it go on only
 // when a third of the socket's buffer is free, and that may be megabytes. So a write has no deadline, which TLS
@@ -10,10 +16,8 @@ const (
 	// writeChunkBytes limits one write. Its end is the only progress that is seen if the system does not say how
 	// many bytes wait in a socket.
 	writeChunkBytes = 64 << 10
-	// fullTimeout replaces WriteTimeout when the waiting replies have reached their limit.
-	fullTimeout = 5 * time.Second
-	// checksPerTimeout is how often the watchdog looks within the shorter timeout.
-	checksPerTimeout = 5
+	// checksPerTimeout is how often the watchdog looks within WriteTimeout.
+	checksPerTimeout = 30
 
 	// A pipeline waits for its reader when the replies take this part of their limit. The next batch needs the rest.
 	pacedPart = 4
@@ -34,45 +38,79 @@ func (c *conn) keepPaceWithReader() (isAlive bool) {
 	if len(c.out) > maxQueuedBytes {
 		c.write()
 	}
-	if c.behind && c.outbox.awaitReader(int64(c.maxOutput/pacedPart)) {
+	if c.behind && c.awaitReader() {
 		c.startClock()
 	}
 	return !c.isDead()
 }
 
-// writeBeforeLongReply writes the earlier replies before a long one counts for maxmemory-clients. All together could
-// close a client that reads well. Only one reply of the server may wait uncounted. An exhausted heap closes its client.
-func (c *conn) writeBeforeLongReply() {
-	b, hasEarlier := c.batch, c.behind || len(c.out) > maxIdleBytes
-	if !hasEarlier || cap(b.Reply) <= c.maxOutput/pacedPart || b.IsNextSettled() { // see nextPart
-		return
+// awaitReader waits until few replies are left. Many clients send a whole pipeline before they read, so it takes their
+// commands meanwhile. It gives up if these need too much memory, because the client would then wait for ever.
+func (c *conn) awaitReader() (hasWaited bool) {
+	v, mayWait := c.server.settings.load(), int64(c.maxOutput/pacedPart)
+	if limit := v.clientMemoryBytes(); limit > 0 && c.server.usedClientMemory() > limit/2 {
+		mayWait = 0
 	}
-	if !c.server.uncountedReply.TryLock() {
-		return
+	pause := v.WriteTimeout / pausesPerTimeout
+	for {
+		waited, isPaused := c.outbox.awaitReader(mayWait, pause)
+		hasWaited = hasWaited || waited
+		if !isPaused {
+			return hasWaited
+		}
+		// A limit that an operator has set is for closing such clients, as in Redis. That loses nothing but reads.
+		isLimited := v.ClientMemory.Percent == 0 && v.ClientMemory.Bytes > 0 || v.Output.Normal != config.OutputLimit{}
+		if isLimited && !c.owesWrites.Load() || !c.readAheadOfReplies(pause/pausesPerTimeout) {
+			c.outbox.stopPacing()
+			return true
+		}
 	}
-	defer c.server.uncountedReply.Unlock()
-	defer c.server.heap.OnExhausted(c.buffers.close)()
-	reply := b.Reply
-	b.Reply = nil
-	c.write()
-	c.outbox.awaitReader(0)
-	b.Reply = reply
 }
 
-// awaitReader waits until at most mayWait bytes are left, but only while the client reads. Many clients send a whole
-// pipeline first. Only the connection itself may call it.
-func (o *outbox) awaitReader(mayWait int64) (hasWaited bool) {
-	socket, pause := o.conn.socket, o.conn.server.settings.load().WriteTimeout/pausesPerTimeout
+// readAheadOfReplies reads until the client has been silent for a while. It returns false if there is no room for more.
+func (c *conn) readAheadOfReplies(silence time.Duration) (hasRoom bool) {
+	c.releasePermit()
+	c.hasWaited, c.isPacing = true, true
+	defer func() { c.isPacing = false }()
+	for c.guard.Buffered() < c.maxOutput/pacedPart {
+		c.until = time.Now().Add(silence)
+		if err := c.guard.ReadAhead(); err != nil { // the end of the input comes again, after the commands
+			return !errors.Is(err, resp.ErrQueryTooLong)
+		}
+	}
+	return false
+}
+
+// readsAhead reports whether the connection reads in the middle of a pipeline, until c.until.
+func (c *conn) readsAhead() bool { return c.phase.waits() || c.isPacing }
+
+// noteWriteReply is called before the reply of a write is queued. A client that is closed would never get what it has
+// popped. So it has until WriteTimeout to read, unless the heap is exhausted.
+func (c *conn) noteWriteReply(bytes int) {
+	if c.behind || len(c.out)+bytes > smallClientBytes {
+		c.owesWrites.Store(true)
+	}
+}
+
+// awaitReader waits until at most mayWait bytes are left, or until the client has read nothing during a pause. Only the
+// connection itself may call it.
+func (o *outbox) awaitReader(mayWait int64, pause time.Duration) (hasWaited, isPaused bool) {
+	socket := o.conn.socket
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for o.writing && o.queue.waiting > mayWait && !o.watchdog.isPaused {
+	for o.writing && o.queue.waiting > mayWait && !o.watchdog.isUnpaced && !isPaused {
 		written, unsentBytes := o.queue.written(), socket.Unsent()
 		socket.Detach()
 		isLate := o.awaitProgress(pause)
-		o.watchdog.isPaused = isLate && o.queue.written() == written && socket.Unsent() == unsentBytes
-		hasWaited = true
+		hasWaited, isPaused = true, isLate && o.queue.written() == written && socket.Unsent() == unsentBytes
 	}
-	return hasWaited
+	return hasWaited, isPaused
+}
+
+func (o *outbox) stopPacing() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.watchdog.isUnpaced = true
 }
 
 // awaitProgress is o.progress.Wait with a timeout. The caller holds o.mu.
@@ -91,7 +129,7 @@ type writeWatchdog struct {
 	timer     *time.Timer
 	isRunning bool // the timer
 	isSending bool
-	isPaused  bool // awaitReader has waited in vain, and nothing was written since
+	isUnpaced bool // conn.awaitReader has given up, and nothing was written since
 	movedAt   time.Time
 	seen      traffic
 
@@ -144,7 +182,7 @@ func (o *outbox) endSending() {
 
 // checkLater sets the timer. The caller holds o.mu.
 func (o *outbox) checkLater() {
-	w, delay := &o.watchdog, min(o.conn.server.settings.load().WriteTimeout, fullTimeout)/checksPerTimeout
+	w, delay := &o.watchdog, o.conn.server.settings.load().WriteTimeout/checksPerTimeout
 	w.isRunning = true
 	if w.timer == nil {
 		w.timer = time.AfterFunc(delay, o.checkProgress)
@@ -187,12 +225,6 @@ func (o *outbox) checkProgress() {
 // isStalled reports whether the client has had its time. A subscriber has only the limits of memory, as in Redis,
 // because it cannot choose when messages come. The caller holds o.mu.
 func (o *outbox) isStalled(isLeaving bool) bool {
-	timeout := o.conn.server.settings.load().WriteTimeout
-	switch {
-	case o.isFull:
-		timeout = min(timeout, fullTimeout)
-	case o.pubsub && !isLeaving:
-		return false
-	}
-	return time.Since(o.watchdog.movedAt) > timeout
+	isExempt := o.pubsub && !o.isFull && !isLeaving
+	return !isExempt && time.Since(o.watchdog.movedAt) > o.conn.server.settings.load().WriteTimeout
 }

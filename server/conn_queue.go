@@ -5,13 +5,14 @@ import (
 	"unsafe"
 
 	"redoubt/internal/bigbytes"
+	"redoubt/replica/memory"
 	"redoubt/server/pubsub"
 )
 
 // sendQueue has the bytes that wait for a client, in their order, and counts their memory. The lock of the outbox
 // guards it.
 type sendQueue struct {
-	memory *clientMemory
+	budget *memory.Budget
 
 	spans   []pubsub.Span // those from first on wait
 	first   int
@@ -54,7 +55,7 @@ func (q *sendQueue) push(s pubsub.Span) (hasGrown bool) {
 	if s.Block != q.lent {
 		bytes += s.Block.Hold()
 	}
-	q.memory.add(bytes)
+	q.budget.AddBuffers(int64(bytes))
 	return bytes > 0
 }
 
@@ -85,7 +86,7 @@ func (q *sendQueue) lendBehind(replies []byte) {
 	case b != nil && last.Block == b && len(b.Bytes)+len(replies) <= maxJoinedBytes:
 		before := b.Release()
 		b.Bytes = append(b.Bytes, replies...)
-		q.memory.add(b.Hold() - before)
+		q.budget.AddBuffers(int64(b.Hold() - before))
 		q.push(pubsub.Span{Block: b, From: last.To, To: uint32(len(b.Bytes))})
 	case len(replies) <= maxTrimmedBytes && len(replies) < cap(replies)-cap(replies)/8:
 		q.lend(slices.Clone(replies))
@@ -98,7 +99,7 @@ func (q *sendQueue) lendBehind(replies []byte) {
 func (q *sendQueue) keep() {
 	if q.lent != nil && q.lent.Bytes != nil {
 		q.replies, q.lent = q.lent, nil
-		q.memory.add(q.replies.Hold())
+		q.budget.AddBuffers(int64(q.replies.Hold()))
 	}
 }
 
@@ -139,7 +140,7 @@ func (q *sendQueue) advance(bytes int64) {
 	if q.first > len(q.spans)/2 {
 		q.compact()
 	}
-	q.memory.add(q.listBytes() - freed)
+	q.budget.AddBuffers(int64(q.listBytes() - freed))
 }
 
 // release returns how much memory is no longer counted.

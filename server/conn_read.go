@@ -21,11 +21,12 @@ import (
 type input struct {
 	guard         *resp.Guard
 	reader        *resp.Reader
-	framed        *values        // the limits that the guard uses; nil = those before AUTH
-	answeredBytes int64          // bytes of all earlier pipelines
-	permit        *memory.Permit // conn_admission.go
-	hasWaited     bool           // the connection has waited, so it must be admitted again
-	gate          *memory.Gate   // in front of TLS; nil without it
+	framed        *values       // the limits that the guard uses; nil = those before AUTH
+	answeredBytes int64         // bytes of all earlier pipelines
+	permit        memory.Permit // conn_admission.go
+	hasWaited     bool          // the connection has waited, so it must be admitted again
+	isPacing      bool          // see readAheadOfReplies
+	gate          *memory.Gate  // in front of TLS; nil without it
 }
 
 // readPipeline waits for commands. It returns none after it has given the buffers back or has taken answers, so that
@@ -133,8 +134,8 @@ func (r requests) Read(p []byte) (int, error) {
 	if !c.isLoggedIn() && c.guard.BufferBytes() > smallLoginBytes {
 		c.noteLargeLogin()
 	}
-	if c.phase.waits() {
-		return c.read(p, c.until) // park handles the errors
+	if c.readsAhead() {
+		return c.read(p, c.until) // its caller handles the errors
 	}
 	for !c.server.isClosing() && !c.isRevoked() {
 		if c.hasAnswer() {
@@ -161,7 +162,7 @@ func (c *conn) read(p []byte, until time.Time) (int, error) {
 	c.followLimits() // the limits may have changed meanwhile
 	if n > 0 {
 		c.gate.Finished()
-		c.awaitHeap()
+		c.awaitHeap(0)
 	}
 	return n, err
 }
@@ -201,13 +202,6 @@ func (s *Server) wakeReaders() {
 // Until its handshake has ended, a TLS connection has the limits of a connection that has not
 // authenticated. The client's certificate can name its user.
 
-const (
-	// recordBytes is the longest record of TLS. A connection keeps the buffer for its longest one.
-	recordBytes = 16 << 10
-	// tlsConnectionBytes is what fsm.ConnectionBytes is without TLS.
-	tlsConnectionBytes = 3 * recordBytes
-)
-
 // tlsConn returns the socket of a connection that needs a handshake, or nil.
 func (c *conn) tlsConn() *netpoll.BlockingConn {
 	if socket, ok := c.socket.(*netpoll.BlockingConn); ok && socket.NeedsHandshake() {
@@ -222,7 +216,7 @@ func (c *conn) handshake() bool {
 	if socket == nil {
 		return true
 	}
-	c.gate = c.server.heap.NewGate(0, c.dead, func() {
+	c.gate = memory.NewGate(c.server.heap, 0, c.dead, func() {
 		c.server.Refused(metrics.RejectedMemory, c.addrs.Remote)
 		c.buffers.close()
 	})

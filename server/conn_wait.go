@@ -172,6 +172,7 @@ func (c *conn) sleep(until time.Time) signal {
 // sleepWhileFull is sleep for a connection that has read all that it may. It would not notice the end of its
 // client, so the wait must end soon.
 func (c *conn) sleepWhileFull(until time.Time) signal {
+	const fullTimeout = 5 * time.Second
 	limit := c.server.now().Add(min(fullTimeout, c.server.settings.load().WriteTimeout))
 	if !until.IsZero() && until.Before(limit) {
 		return c.sleep(until)
@@ -294,7 +295,7 @@ func (c *conn) awaitServed(cmd *servedCommand, f fsm.Command, w fsm.Wait) {
 	defer c.served.Store(nil)
 	if w.Since == 0 {
 		// It has no permit any more, and the reads of a crowd end together.
-		if c.awaitRoom(c.awaitedBytes) != nil || c.isDead() { // perhaps closed for these bytes
+		if c.admit(c.awaitedBytes) != nil || !c.makeRoom(c.awaitedBytes) { // perhaps closed for these bytes
 			c.enter(closing)
 			return
 		}
@@ -378,6 +379,7 @@ func (c *conn) replyServed(cmd *servedCommand, s batch.Served) bool {
 	}
 	c.server.node.Replied(s.Since)
 	c.lastWrite = s.Index
+	c.noteWriteReply(len(s.Reply))
 	c.server.count([]*servedCommand{cmd}, s.Reply, c.clocked)
 	c.reply(s.Reply)
 	c.checkOutput(0)

@@ -79,7 +79,7 @@ func (c *conn) grow(buffer *[]byte, bytes int) (ok bool) {
 
 func (c *conn) growLong(buffer *[]byte, need int) (ok bool) {
 	capacity := bigbytes.Capacity(*buffer, need, c.maxOutput-need)
-	if !c.claim(capacity - cap(*buffer)) {
+	if c.claim(capacity-cap(*buffer)) != nil {
 		return false
 	}
 	grown := c.allocate(capacity)
@@ -134,6 +134,9 @@ func (c *conn) writeUntil(mayWait int) {
 		c.outbox.keepReplies()
 		c.behind = c.outbox.await(end, mayWait)
 	}
+	if c.owesWrites.Load() && (!c.behind || c.getsMessages()) {
+		c.owesWrites.Store(false)
+	}
 	if c.isDead() {
 		c.enter(closing)
 	}
@@ -144,7 +147,7 @@ func (c *conn) writeUntil(mayWait int) {
 // writeReplies also activates the new subscriptions, which takes most of their memory.
 func (c *conn) writeReplies() (end int64, waits bool) {
 	if bytes := c.subs.NewBytes(); bytes > handlerBytes {
-		defer c.admitWork(c.server.admission.handlers, bytes).Release()
+		defer c.admitOwnWork(bytes).Release()
 		c.makeRoom(bytes)
 		if c.isDead() { // it has not waited
 			c.outbox.close()
@@ -182,7 +185,7 @@ type outbox struct {
 }
 
 func newOutbox(c *conn) *outbox {
-	o := &outbox{conn: c, proto: c.proto, queue: sendQueue{memory: &c.server.buffers}}
+	o := &outbox{conn: c, proto: c.proto, queue: sendQueue{budget: c.server.budget}}
 	o.progress.L = &o.mu
 	return o
 }
@@ -367,7 +370,7 @@ func (o *outbox) flushLocked(byOwner bool, buffer []byte) {
 			o.wrote(n)
 		}
 		if n < len(chunk) {
-			o.finishLater(bytes.Clone(chunk[n:min(n+maxWaitingCopyBytes, len(chunk))]))
+			go o.finish(bytes.Clone(chunk[n:min(n+maxWaitingCopyBytes, len(chunk))]))
 			return
 		}
 	}
@@ -376,15 +379,6 @@ func (o *outbox) flushLocked(byOwner bool, buffer []byte) {
 // maxWaitingCopyBytes limits the copy of the queue's first bytes with which a goroutine waits for the client.
 // Thousands may wait with the same bytes.
 const maxWaitingCopyBytes = 2 << 10
-
-// finishLater starts the goroutine. With TLS each subscriber needs one for each message, with a stack and a record.
-func (o *outbox) finishLater(chunk []byte) {
-	if o.conn.tlsConn() == nil {
-		go o.finish(chunk)
-		return
-	}
-	o.conn.server.heap.Go(2*recordBytes, func() { o.finish(chunk) })
-}
 
 // finish writes the first bytes of the queue, and then its rest. It waits for the client.
 func (o *outbox) finish(chunk []byte) {
@@ -407,7 +401,7 @@ func (o *outbox) wrote(bytes int) {
 		return
 	}
 	o.queue.advance(int64(bytes))
-	o.watchdog.isPaused = o.watchdog.isPaused && bytes == 0
+	o.watchdog.isUnpaced = o.watchdog.isUnpaced && bytes == 0
 	if !o.softSince.IsZero() && o.queue.waiting <= o.limit().SoftBytes {
 		o.softSince = time.Time{}
 	}

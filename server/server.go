@@ -124,8 +124,8 @@ type Server struct {
 
 	timedWaiters atomic.Int64 // number of blocked clients that time alone can serve, see cmd_pause.go
 
-	heap      *memory.Heap
-	admission admission // conn_admission.go
+	heap   *memory.Heap
+	budget *memory.Budget // conn_admission.go
 
 	slots       slots
 	throttle    *loginThrottle
@@ -134,8 +134,7 @@ type Server struct {
 	subscribers *pubsub.Hub
 	awaited     awaitedEntries
 
-	recheckBudget  recheckBudget // only the applier uses it
-	uncountedReply sync.Mutex    // only one long reply may wait uncounted
+	recheckBudget recheckBudget // only the applier uses it
 
 	tracking    *pubsub.Tracking
 	led         formerLeader
@@ -202,9 +201,10 @@ func New(c Config) *Server {
 		MaxKeys:  func() int { return s.settings.load().TrackingMaxKeys },
 		MaxBytes: func() int64 { return s.settings.load().clientMemoryBytes() / trackingPart },
 	})
-	s.admission, s.buffers.heap = s.newAdmission(), s.heap
+	s.budget = memory.NewBudget(s.heap, func() int64 { return s.settings.load().clientMemoryBytes() })
+	s.buffers.budget = s.budget
 	s.slowlog.MaxBytes, s.aclEvents.maxBytes = s.maxLogBytes(), s.maxLogBytes()
-	s.throttle = newLoginThrottle(s.heap.Plan().MaxClients())
+	s.throttle = newLoginThrottle(s.heap.Plan().MaxClientBytes() / fsm.ConnectionBytes)
 	s.heap.OnExhausted(s.letGoOfMemory)
 	s.stats = stats.NewCounters(c.Metrics)
 	s.commands = newCommands(s.stats)
@@ -240,7 +240,7 @@ func (s *Server) serveAll(l net.Listener, forCluster bool) error {
 		nc, err := l.Accept()
 		if err == nil {
 			delay = 0
-			s.heap.Admit(fsm.ConnectionBytes, s.closing)
+			s.budget.Admit(fsm.ConnectionBytes, s.closing)
 			s.accept(nc, forCluster)
 			continue
 		}
@@ -345,7 +345,7 @@ func (s *Server) register(c *conn) bool {
 	c.id = s.nextID
 	s.nextID++
 	s.conns[c.id] = c
-	s.heap.AddSockets(1)
+	s.budget.AddConnection(1, c.priceBytes())
 	s.work.Add(1)
 	return true
 }
@@ -353,7 +353,7 @@ func (s *Server) register(c *conn) bool {
 func (s *Server) unregister(c *conn) {
 	defer s.work.Done()
 	c.leaveSlots()
-	s.heap.AddSockets(-1)
+	s.budget.AddConnection(-1, c.priceBytes())
 	c.buffers.Hold(0)
 	c.outbox.close()
 	s.mu.Lock()

@@ -135,6 +135,7 @@ func runNode(ctx context.Context, c *config.Settings, program node.Program, stdo
 	go tuning.PaceGC(ctx)
 
 	program.Revision, program.Runtime = revision(), heap.Runtime{}
+	program.FollowMemory = tuning.FollowMemory(c.ProcessBytes, log)
 	program.Greeting, program.Log, program.LinesDropped = greeting, log, logOutput.dropped.Load
 	program.Reload, program.Turned = hangUps, sysmon.Turned
 	program.Started = func() { reportStart(c, greeting, log) }

@@ -1,2 +1,2 @@
-// Package heap reads the limit and the size of the heap from the Go runtime. It changes no setting.
+// Package heap reads the limit and the size of the heap from the Go runtime, and moves that limit.
 package heap

@@ -37,9 +37,10 @@ type Usage struct {
 // Runtime is the Go runtime of this process.
 type Runtime struct{}
 
+const classes = "/memory/classes/"
+
 // Usage takes about a microsecond.
 func (Runtime) Usage() Usage {
-	const classes = "/memory/classes/"
 	samples := [...]metrics.Sample{
 		{Name: classes + "total:bytes"}, {Name: classes + "heap/free:bytes"}, {Name: classes + "heap/released:bytes"},
 		{Name: classes + "heap/objects:bytes"}, {Name: classes + "heap/unused:bytes"},
@@ -52,6 +53,22 @@ func (Runtime) Usage() Usage {
 	return Usage{
 		UsedBytes: usedBytes, NeededBytes: usedBytes - bytes(3) + liveBytes, GapBytes: bytes(4), Cycle: cycle,
 		AllocatedBytes: bytes(5),
+	}
+}
+
+// SetLimit sets the limit of the runtime. Free pages above it go back to the kernel at once, because the runtime would
+// take seconds for that in an idle process.
+func (Runtime) SetLimit(bytes int64) {
+	const leastFreeBytes = 1 << 20
+	if bytes != LimitBytes() {
+		debug.SetMemoryLimit(bytes)
+	}
+	samples := [...]metrics.Sample{{Name: classes + "total:bytes"}, {Name: classes + "heap/released:bytes"},
+		{Name: classes + "heap/free:bytes"}}
+	metrics.Read(samples[:])
+	residentBytes, freeBytes := int64(samples[0].Value.Uint64()-samples[1].Value.Uint64()), samples[2].Value.Uint64()
+	if residentBytes > bytes+leastFreeBytes && freeBytes > leastFreeBytes {
+		debug.FreeOSMemory()
 	}
 }
 

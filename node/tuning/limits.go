@@ -11,8 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
-
 	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/internal/heap"
@@ -39,27 +37,15 @@ func Fit(c *config.Settings, log *slog.Logger) error {
 	}
 	LimitMemory(c.ProcessBytes, log)
 	c.FitHeap(heap.LimitBytes())
-	fitPlan(c, log)
+	if c.HeapBytes > 0 && c.HeapBytes < fsm.HeapBytesOf(fsm.MinNodeBytes) {
+		log.Warn("a node needs "+humanize.Bytes(fsm.MinNodeBytes)+" of memory: with less, heavy load can get it killed",
+			"event", "memory")
+	}
 	c.FitVolume()
 	if dataBytes > 0 {
 		fitData(c, dataBytes, log)
 	}
 	return nil
-}
-
-// fitPlan lowers the default of maxclients on a small node.
-func fitPlan(c *config.Settings, log *slog.Logger) {
-	if c.HeapBytes == 0 {
-		return
-	}
-	if c.HeapBytes < fsm.MinNodeBytes/10*9 {
-		log.Warn("a node needs "+humanize.Bytes(fsm.MinNodeBytes)+" of memory: with less, heavy load can get it killed",
-			"event", "memory")
-	}
-	if most := fsm.PlanMemory(c.HeapBytes).MaxClients(); most < int64(c.MaxClients) && !c.Given("maxclients") {
-		log.Info("maxclients lowered because of the memory", "event", "config", "maxclients", most)
-		c.MaxClients = int(most)
-	}
 }
 
 // maxEventLoops limits the default. All loops share one applier. Eight are enough to keep it busy.
@@ -114,23 +100,6 @@ func fitClients(c *config.Settings, limit uint64, log *slog.Logger) error {
 		c.MaxClients = int(left)
 	}
 	return nil
-}
-
-// LimitMemory sets the memory limit of the Go runtime to nine tenths of the memory of the container
-// or machine. Without it, the heap could double before the next collection, and the kernel would
-// kill the node. GOMEMLIMIT and AUTOMEMLIMIT in the environment have priority. processBytes lowers the result of
-// all these, unless it is 0.
-func LimitMemory(processBytes int64, log *slog.Logger) {
-	limit, err := memlimit.Set(memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)))
-	if own := processBytes / 10 * 9; own > 0 && own < debug.SetMemoryLimit(-1) {
-		debug.SetMemoryLimit(own)
-		limit, err = own, nil
-	}
-	if err != nil {
-		log.Warn("no limit for the heap", "event", "memory", "err", err)
-		return
-	}
-	log.Info("the node may use up to "+humanize.Bytes(limit)+" of memory", "event", "memory", "bytes", limit)
 }
 
 const (

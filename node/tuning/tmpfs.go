@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"log/slog"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
-
 	"redoubt/internal/humanize"
 	"redoubt/server/config"
 )
@@ -25,7 +23,7 @@ func memoryWithFiles(c *config.Settings) int64 {
 	if !ok || volume.Type != config.TmpfsMagic {
 		return 0
 	}
-	limit, _ := memlimit.FromCgroup() // 0 after an error
+	limit := uint64(findContainer(0).account().LimitBytes)
 	// Outside the image, the operator has chosen the size of a small tmpfs.
 	if c.Defaults != config.InContainer && volume.TotalBytes < limit/2 {
 		return 0

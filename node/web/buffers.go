@@ -97,13 +97,10 @@ var errNoMemoryForBody = errors.New("the node has no memory for the body at the 
 func (b *countingBody) grown(full []byte) ([]byte, error) {
 	b.bufferBytes = min(2*len(full), max(b.expectedBytes(), len(full))+1)
 	b.buffers.Hold(b.bufferBytes)
-	if b.buffers.IsClosed() {
+	if b.buffers.IsClosed() || !b.server.MakeRoom(b.bufferBytes, nil) { // its permit counts until it ends
 		return nil, errNoMemoryForBody
 	}
-	larger := b.server.AllocateRequest(b.bufferBytes)
-	if larger == nil {
-		return nil, errNoMemoryForBody
-	}
+	larger := make([]byte, b.bufferBytes)
 	return larger[:bigbytes.Copy(larger, full)], nil
 }
 

@@ -109,7 +109,8 @@ func (s *Server) readCommand(w http.ResponseWriter, r *http.Request) (*parsedCom
 func (s *Server) hasRoomToParse(line []byte) bool {
 	const lists = 3
 	listBytes := lists * fsm.ArgumentBytes * (1 + bytes.Count(line, []byte(" ")))
-	return listBytes < memory.LongBytes || s.config.Server.Heap().HasRoom(listBytes)
+	heap := s.config.Server.Heap()
+	return listBytes < memory.LongBytes || heap.HasRoom(listBytes+int(heap.Plan().GarbageBytes()/2))
 }
 
 // onlyReads reports whether a command is known to change nothing. All others are actions.
@@ -146,7 +147,7 @@ func (s *Server) readReply(conn io.Reader, buffers *server.Buffers) ([]byte, err
 		if len(reply) == cap(reply) {
 			bytes := max(2*len(reply), 4<<10)
 			buffers.Hold(bytes)
-			if buffers.IsClosed() || bytes > pageBytes && !s.config.Server.Heap().AwaitRoom(bytes) {
+			if buffers.IsClosed() || bytes > pageBytes && !s.config.Server.Heap().AwaitRoom(bytes, nil) {
 				return reply, nil
 			}
 			reply = append(make([]byte, 0, bytes), reply...)

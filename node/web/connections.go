@@ -63,7 +63,7 @@ func (l listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.server.config.Server.Heap().Admit(connectionBytes, nil)
+	l.server.config.Server.Budget().Admit(connectionBytes, nil)
 	return &connection{Conn: nc, server: l.server}, nil
 }
 
@@ -154,7 +154,7 @@ func (s *Server) open(ctx context.Context, nc net.Conn) context.Context {
 	c := nc.(*connection)
 	ctx, c.end = context.WithCancel(ctx)
 	c.ended = ctx.Done()
-	c.gate = s.config.Server.Heap().NewGate(0, c.ended, c.displace)
+	c.gate = memory.NewGate(s.config.Server.Heap(), 0, c.ended, c.displace)
 	if secured, ok := c.Conn.(*tlsconf.Conn); ok {
 		secured.Gate = c.gate
 	}
@@ -194,7 +194,8 @@ func (s *Server) letGoOfMemory() {
 	for open > MaxConns-maxAuthorized && s.slots.CloseOldest() { // the newest ones may be probes
 		open--
 	}
-	shareBytes := s.config.Server.Heap().InFlightBytes() / 2 // the other half is for their buffers
+	own, _ := s.config.Server.Heap().Shares()
+	shareBytes := own.InFlightBytes / 2 // the other half is for their buffers
 	s.slots.CloseKeptAbove(int(shareBytes / connectionBytes))
 }
 

@@ -141,7 +141,7 @@ func (s *Server) readEdit(body *countingBody) (*edit, *problem) {
 	}
 	s.decoding.Lock()
 	defer s.decoding.Unlock()
-	s.config.Server.Heap().AwaitRoom(copies * len(text))
+	s.config.Server.Heap().AwaitRoom(copies*len(text), nil)
 	var e edit
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()

@@ -161,7 +161,7 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *
 // valueLimit returns the limit for the value of a request, and the error for a longer one. So a value that the cluster
 // would refuse gets no memory.
 func (s *Server) valueLimit(contentLength int64) (maxBytes int64, tooLong *problem) {
-	bulkBytes, entryBytes := int64(s.config.Server.Settings().MaxBulkBytes), s.config.Server.Heap().MaxEntryBytes()
+	bulkBytes, entryBytes := int64(s.config.Server.Settings().MaxBulkBytes), s.config.Server.MaxEntryBytes()
 	if entryBytes > 0 && entryBytes < bulkBytes && contentLength <= bulkBytes {
 		return entryBytes, fromError(resp.ErrorReply(resp.ErrTooLongForNodes))
 	}

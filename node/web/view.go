@@ -86,7 +86,7 @@ func (s *Server) withView(
 	case <-r.Context().Done():
 		return "", unavailable("TOOMANY", "too many pages are read at the same time")
 	}
-	s.config.Server.Heap().Admit(pageBytes, displaced(r))
+	s.config.Server.Budget().Admit(pageBytes, displaced(r))
 	var failure any
 	v := &view{keyRequest: q, server: s}
 	b := batch.New()
@@ -94,7 +94,7 @@ func (s *Server) withView(
 	b.Commands[0].User = acl.Node
 	b.View = func(store *fsm.Store) {
 		defer func() { failure = recover() }() // in this goroutine, a panic would stop the node
-		defer s.config.Server.Heap().BeginLongRead()()
+		defer s.config.Server.Heap().Views.BeginLongRead()()
 		defer v.releaseRoom()
 		v.store = store
 		p = read(v)
@@ -119,7 +119,7 @@ func (s *Server) encodePage(page any, jsonBytes int) (string, *problem) {
 	const copies = 7 // a buffer that grows by quarters, its copy, and the string
 	s.encoding.Lock()
 	defer s.encoding.Unlock()
-	if bytes := copies * jsonBytes; !s.config.Server.Heap().AwaitRoom(bytes) && bytes > pageBytes {
+	if bytes := copies * jsonBytes; !s.config.Server.Heap().AwaitRoom(bytes, nil) && bytes > pageBytes {
 		return "", fromError(resp.ErrorReply(resp.ErrNoMemoryForRead))
 	}
 	return encoded(json.Marshal(page)), nil
@@ -178,7 +178,7 @@ func (v *view) awaitRoom(reply []byte) (fits bool) {
 		v.isLong = true
 	}
 	heap := v.server.config.Server.Heap()
-	return !heap.IsShort() && heap.AwaitRoom(decodedBytes) // the applier may wait for this view
+	return !heap.IsShort() && heap.AwaitRoom(decodedBytes, nil) // the applier may wait for this view
 }
 
 func (v *view) releaseRoom() {

@@ -21,7 +21,7 @@ import (
 // So no read gets an error because others have run beside it.
 //
 // A queue may hold hours of reads whose clients have left, and a full socket hides that. So a stale queue serves its
-// oldest and its newest read in turns, as memory.Semaphore does. An old read that blocks others ends if its
+// oldest and its newest read in turns, as memory.Budget does. An old read that blocks others ends if its
 // client seems to have left.
 
 // fastLaneSteps is about 50 ms of work.

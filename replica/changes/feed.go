@@ -274,8 +274,11 @@ func (f *Feed) askRoomFor(c *fsm.Change) (fits bool) {
 	f.mu.Unlock()
 	defer f.mu.Lock()
 	heap := f.config.Heap
-	isNeeded := int64(need) <= heap.Plan().CommandBytes
-	return heap.MakeRoom(capacity, isNeeded) || isNeeded
+	if int64(need) > heap.Plan().CommandBytes {
+		return heap.HasRoom(capacity)
+	}
+	heap.AwaitRoom(capacity, nil)
+	return true
 }
 
 // Reached is called when all changes up to index were added.

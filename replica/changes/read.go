@@ -56,7 +56,8 @@ func (f *Feed) Now() Position {
 
 // Read returns a reader for the changes after a position.
 func (f *Feed) Read(after Position, filter Filter) *Reader {
-	return &Reader{Reserve: f.config.Heap.AwaitRoom, Free: func() {}, feed: f, filter: filter, at: after}
+	reserve := func(bytes int) bool { return f.config.Heap.AwaitRoom(bytes, nil) }
+	return &Reader{Reserve: reserve, Free: func() {}, feed: f, filter: filter, at: after}
 }
 
 // ReadBytes returns the sum of all reads. A change keeps the memory of its whole read.

@@ -134,6 +134,9 @@ func (m *Machine) tooSmall(l memoryLimit, limit uint64) bool {
 	return limit > 0 && limit < needed && (l.inForce == 0 || limit < l.inForce)
 }
 
+// SetMaxPinnedBytes changes Limits.MaxPinnedBytes, which follows the memory of the node.
+func (m *Machine) SetMaxPinnedBytes(bytes uint64) { m.limits.MaxPinnedBytes = bytes }
+
 // tickMemory writes the smallest limits into the log when they have changed, if this node is the
 // leader.
 func (m *Machine) tickMemory() {

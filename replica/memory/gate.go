@@ -50,7 +50,7 @@ type Gate struct {
 
 // NewGate returns nil if the heap has no limit. Less than freeBytes of unfinished input never wait. end must close the
 // connection and the channel ended, and must not block. The caller must call Close.
-func (h *Heap) NewGate(freeBytes int64, ended <-chan struct{}, end func()) *Gate {
+func NewGate(h *Heap, freeBytes int64, ended <-chan struct{}, end func()) *Gate {
 	if h.runtime == nil {
 		return nil
 	}
@@ -75,7 +75,7 @@ func (g *Gate) Received(bytes int) (goesOn bool) {
 		return false
 	}
 	g.heap.checkForTurn()
-	if !g.heap.Admit(bytes, g.ended) {
+	if !g.heap.admit(bytes, g.ended) {
 		<-g.heap.gates.turns
 		return false
 	}

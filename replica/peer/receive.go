@@ -122,8 +122,8 @@ func (t *Transport) serveInbound(ctx context.Context, conn net.Conn, proven func
 func (t *Transport) allocator(in *inbound) func(bytes int) []byte {
 	heap := t.config.Heap
 	return func(bytes int) []byte {
-		if b := heap.AllocateIfFits(bytes); b != nil {
-			return b
+		if bytes < memory.LongBytes || t.awaitRoom(bytes) {
+			return make([]byte, bytes)
 		}
 		if int64(bytes) > heap.Plan().WithKeys(0).MaxEntryBytes()+memory.LongBytes {
 			return nil
@@ -135,13 +135,20 @@ func (t *Transport) allocator(in *inbound) func(bytes int) []byte {
 	}
 }
 
+// awaitRoom gives up before the sender closes a link that takes no data.
+func (t *Transport) awaitRoom(bytes int) (fits bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), memory.MaxIdleWait)
+	defer cancel()
+	return t.config.Heap.AwaitRoom(bytes, ctx.Done())
+}
+
 // distrust puts a gate in front of TLS, until trust is called. The messages of a member must never wait at it.
 func (t *Transport) distrust(k *link) (trust func()) {
 	secured, ok := k.Conn.(*tlsconf.Conn)
 	if !ok {
 		return func() {}
 	}
-	gate := t.config.Heap.NewGate(usualHandshakeBytes, k.ctx.Done(), k.cancel)
+	gate := memory.NewGate(t.config.Heap, usualHandshakeBytes, k.ctx.Done(), k.cancel)
 	secured.Gate = gate
 	return func() {
 		secured.Gate = nil
