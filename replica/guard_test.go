@@ -44,6 +44,7 @@ func (m *shortMachine) Usage() heap.Usage {
 
 func (m *shortMachine) Collect()               { m.cycle.Add(1) }
 func (m *shortMachine) AfterCollection(func()) {}
+func (*shortMachine) SetLimit(int64)           {}
 
 func (m *shortMachine) OpenFile(path string, flag int, perm fs.FileMode) (wal.File, error) {
 	f, err := m.FS.OpenFile(path, flag, perm)

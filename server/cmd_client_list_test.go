@@ -297,6 +297,7 @@ func (r *garbageRuntime) fill() (wasFull bool)   { return r.usedBytes.Swap(1<<40
 func (r *garbageRuntime) Usage() heap.Usage      { return heap.Usage{UsedBytes: r.usedBytes.Load()} }
 func (r *garbageRuntime) Collect()               { r.usedBytes.Store(0) }
 func (r *garbageRuntime) AfterCollection(func()) {}
+func (*garbageRuntime) SetLimit(int64)           {}
 
 func TestEachPageWaitsForTheHeap(t *testing.T) {
 	slow.Test(t)

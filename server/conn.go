@@ -60,8 +60,7 @@ type shared struct {
 
 	// awaitsLongEntry is true while the node executes a long request. A closed connection would free no memory then.
 	awaitsLongEntry atomic.Bool
-	owesWrites      atomic.Bool  // long replies of writes wait for the client, see noteWriteReply
-	sessionBytes    atomic.Int64 // the memory of the session
+	owesWrites      atomic.Bool // long replies of writes wait for the client, see noteWriteReply
 
 	resentSince atomic.Pointer[time.Time] // the beginning of a batch that was postponed as a whole, or nil
 

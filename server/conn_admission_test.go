@@ -23,6 +23,24 @@ func withClientMemory(bytes int64) func(*config.Settings) {
 	return func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: bytes} }
 }
 
+// occupy holds a part of the budget, as a request does that waits for a slow disk.
+func occupy(t *testing.T, in *instance, kind memory.Kind, bytes int) (release func()) {
+	var busy memory.Permit
+	in.budget.Acquire(&busy, kind, bytes, nil)
+	busy.SetBusy(true)
+	release = sync.OnceFunc(busy.Release)
+	t.Cleanup(release)
+	return release
+}
+
+// leaveRoomForOne lets only one small request at a time pass, in a node with 64 MB for clients.
+func leaveRoomForOne(t *testing.T, in *instance) {
+	const reserveBytes = 8 << 20
+	in.budget.Leases[memory.Small] = await.Patience
+	occupy(t, in, memory.Small, reserveBytes)
+	occupy(t, in, memory.Long, 1<<30)
+}
+
 // Together, these requests are several times as long as the limit.
 func TestLongRequestsWaitForEachOther(t *testing.T) {
 	t.Parallel()
@@ -33,7 +51,7 @@ func TestLongRequestsWaitForEachOther(t *testing.T) {
 	}
 	for _, commands := range [][][]string{{{"SET", "k", value}}, append(transaction, []string{"EXEC"})} {
 		in, request := start(t, withClientMemory(24<<20)), pipelineOf(commands...)
-		in.admission.long.LeaseTime = await.Patience
+		in.budget.Leases[memory.Long] = await.Patience
 		var running sync.WaitGroup
 		for range 10 {
 			w := dial(t, "tcp", in.addr)
@@ -95,28 +113,6 @@ func TestClientOfALongEntryIsNotClosed(t *testing.T) {
 	}
 }
 
-// Otherwise each client could make its session safe from the limit.
-func TestALongEntryDoesNotProtectALargeSession(t *testing.T) {
-	t.Parallel()
-	gate := make(chan struct{})
-	in := startNodes(t, 1, func(v *config.Settings) { withClientMemory(8 << 20)(v); v.EventLoops = 0 },
-		func(*replica.Config) {}, func(n Node) Node { return heldNode{n, gate} })[0]
-	writer := dial(t, "tcp", in.addr)
-	writer.do(t, "HELLO 3")
-	for in.usedClientMemory() < 5<<20 {
-		writer.exchange(t, pipelineOf([]string{"SUBSCRIBE", fmt.Sprintf("%0100000d", in.usedClientMemory())}), 1)
-	}
-	writer.exchange(t, pipelineOf([]string{"SET", "k", strings.Repeat("v", 500_000)}), 0)
-	<-gate
-	other := in.Buffers("other", func() {})
-	other.Hold(4 << 20)
-	await.Until(t, "the session is free although its write waits", func() bool { return len(in.subscribers.Names(pubsub.Channel)) == 0 })
-	<-gate
-	if closed := in.Stats().EvictedClients; other.IsClosed() || closed != 1 {
-		t.Errorf("%d clients are closed, the smaller one: %t", closed, other.IsClosed())
-	}
-}
-
 func TestSmallNodeTakesFewerArguments(t *testing.T) {
 	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.HeapBytes = 32_000_000 })
@@ -152,7 +148,7 @@ func TestACrowdOfPipelinesWaitsAndSmallRequestsPass(t *testing.T) {
 	gate, waiting := make(chan struct{}), new(atomic.Int64)
 	in := startNodes(t, 1, func(v *config.Settings) { withClientMemory(64 << 20)(v); v.EventLoops = 0 },
 		func(*replica.Config) {}, func(n Node) Node { return slowWrites{n, gate, waiting} })[0]
-	in.admission.short = in.heap.NewSemaphore(await.Patience, func() int64 { return 1 })
+	leaveRoomForOne(t, in)
 	request := bytes.Repeat(pipelineOf([]string{"INCR", "a"}), commands)
 	var crowd []*wire
 	for range clients {
@@ -196,7 +192,7 @@ func TestTheHashesOfPasswordsCountAsAPartOfTheRequest(t *testing.T) {
 	gate, batchBytes := make(chan struct{}), make(chan int, clients+pipelined)
 	in := startNodes(t, 1, func(v *config.Settings) { withClientMemory(64 << 20)(v); v.EventLoops = 0 },
 		func(*replica.Config) {}, func(n Node) Node { return slowUsers{n, gate, batchBytes} })[0]
-	in.admission.short = in.heap.NewSemaphore(await.Patience, func() int64 { return 1 })
+	leaveRoomForOne(t, in)
 	load := pipelineOf([]string{"REDOUBT", "USERS", "LOAD", "user a wrong" + strings.Repeat(" >", 300)})
 	var crowd []*wire
 	for range clients {
@@ -223,7 +219,7 @@ func TestTheHashesOfPasswordsCountAsAPartOfTheRequest(t *testing.T) {
 func TestPausedWritersDoNotDelayReaders(t *testing.T) {
 	t.Parallel()
 	in, request := start(t, withClientMemory(8<<20)), pipelineOf([]string{"SET", "k", strings.Repeat("v", 20_000)})
-	in.admission.short.LeaseTime = time.Hour
+	in.budget.Leases[memory.Small] = time.Hour
 	reader := dial(t, "tcp", in.addr)
 	reader.do(t, "CLIENT PAUSE 3600000 WRITE")
 	for range 80 {
@@ -236,7 +232,7 @@ func TestPausedWritersDoNotDelayReaders(t *testing.T) {
 func TestSlowSendersDoNotDelayShortRequests(t *testing.T) {
 	t.Parallel()
 	in := start(t, withClientMemory(8<<20))
-	in.admission.short.LeaseTime, in.admission.medium.LeaseTime = time.Hour, time.Hour
+	in.budget.Leases[memory.Small], in.budget.Leases[memory.Long] = time.Hour, time.Hour
 	set := func(bytes int) []byte { return pipelineOf([]string{"SET", "k", strings.Repeat("v", bytes)}) }
 	for range 20 {
 		dial(t, "tcp", in.addr).exchange(t, set(200_000)[:8000], 0)
@@ -250,12 +246,12 @@ func TestHandlerWithManyArgumentsWaitsForAPermit(t *testing.T) {
 	in := start(t, withClientMemory(24<<20))
 	var all memory.Permit
 	defer all.Release()
-	all.Acquire(in.admission.handlers, 1<<30, nil)
+	in.budget.Acquire(&all, memory.Own, 1<<30, nil)
 	w := dial(t, "tcp", in.addr)
 	w.want(t, "CLIENT TRACKING ON"+strings.Repeat(" NOLOOP", 100), "+OK\r\n")
 	var next memory.Permit
 	defer next.Release()
-	if !next.Request(in.admission.handlers, 1, func() {}) {
+	if !in.budget.Request(&next, memory.Own, 1, func() {}) {
 		t.Error("the command has run before the lease of the other permit has ended")
 	}
 }

@@ -318,11 +318,11 @@ func TestAListOfChannelsCountsWhileASlowPatternRuns(t *testing.T) {
 	for i := range channels {
 		subscriber.do(t, fmt.Sprint("SUBSCRIBE ", strings.Repeat("a", 1000), i))
 	}
-	before := in.buffers.bytes.Load()
+	before := in.budget.BufferBytes()
 	slow := dial(t, "tcp", in.addr)
 	id := strings.Trim(slow.do(t, "CLIENT ID"), ":\r\n")
 	slow.send(t, "PUBSUB CHANNELS *"+strings.Repeat("[bcdefghijklmnopqrstuvwxyza]", 300)+"b*\r\n")
-	isCounted := func() bool { return in.buffers.bytes.Load() > before+channels*stringHeaderBytes/2 }
+	isCounted := func() bool { return in.budget.BufferBytes() > before+channels*stringHeaderBytes/2 }
 	await.Until(t, "the list counts", isCounted)
 	dial(t, "tcp", in.addr).want(t, "CLIENT KILL ID "+id, ":1\r\n")
 	await.Until(t, "the list is free", func() bool { return !isCounted() })
@@ -448,57 +448,13 @@ func TestLogsOfAnyLengthFollowTheHeap(t *testing.T) {
 }
 
 // hiddenMemory is a runtime whose heap has only memory that nobody counts.
-type hiddenMemory struct{ bytes, gapBytes atomic.Int64 }
+type hiddenMemory struct{ bytes atomic.Int64 }
 
-func (m *hiddenMemory) Usage() heap.Usage {
-	return heap.Usage{UsedBytes: m.bytes.Load(), GapBytes: m.gapBytes.Load()}
-}
+func (m *hiddenMemory) Usage() heap.Usage { return heap.Usage{UsedBytes: m.bytes.Load()} }
 
+func (*hiddenMemory) SetLimit(int64)         {}
 func (*hiddenMemory) Collect()               {}
 func (*hiddenMemory) AfterCollection(func()) {}
-
-func TestMemoryThatNoCountShowsClosesThoseWhoWereLarge(t *testing.T) {
-	t.Parallel()
-	const heapBytes = 16 << 20
-	var hidden hiddenMemory
-	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(heapBytes, &hidden) })[0]
-	small, large := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
-	large.want(t, "CLIENT NO-EVICT ON", "+OK\r\n")
-	large.exchange(t, []byte(encoded("ECHO", strings.Repeat("x", bigBytes))), 1)
-	hidden.bytes.Store(2 * heapBytes)
-	in.heap.Allocated(heapBytes)
-	large.closed(t)
-	hidden.bytes.Store(0)
-	small.want(t, "PING", "+PONG\r\n")
-}
-
-func TestAHeapFullOfGapsClosesThoseWhoKeepManyNames(t *testing.T) {
-	t.Parallel()
-	const heapBytes = 16 << 20
-	var hidden hiddenMemory
-	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(heapBytes, &hidden) })[0]
-	few, many := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
-	few.want(t, "WATCH k", "+OK\r\n")
-	for i := range 1000 {
-		many.want(t, fmt.Sprintf("WATCH %0200d", i), "+OK\r\n")
-	}
-	hidden.gapBytes.Store(heapBytes)
-	hidden.bytes.Store(2 * heapBytes)
-	in.heap.Allocated(heapBytes)
-	many.closed(t)
-	hidden.bytes.Store(0)
-	few.want(t, "PING", "+PONG\r\n")
-}
-
-// exhaustedRuntime shows a heap without room for garbage after each collection. Nobody has to wait for room in it.
-type exhaustedRuntime struct {
-	hiddenMemory
-	cycle atomic.Uint64
-}
-
-func (r *exhaustedRuntime) Usage() heap.Usage {
-	return heap.Usage{NeededBytes: r.bytes.Load(), Cycle: r.cycle.Add(1)}
-}
 
 func TestAnExhaustedHeapClosesASubscriberThatIsBehindAtOnce(t *testing.T) {
 	t.Parallel()
@@ -509,7 +465,7 @@ func TestAnExhaustedHeapClosesASubscriberThatIsBehindAtOnce(t *testing.T) {
 
 func checkSubscriberIsClosed(t *testing.T, noEvict string) {
 	const heapBytes = 64 << 20
-	var runtime exhaustedRuntime
+	var runtime hiddenMemory
 	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(heapBytes, &runtime) })[0]
 	subscriber := dial(t, "tcp", in.addr)
 	subscriber.want(t, "CLIENT NO-EVICT "+noEvict, "+OK\r\n")
@@ -526,12 +482,14 @@ func checkSubscriberIsClosed(t *testing.T, noEvict string) {
 		t.Fatal("the subscriber is closed although the heap has room")
 	}
 	runtime.bytes.Store(2 * heapBytes)
-	in.heap.MakeRoom(0, false)
+	in.heap.Allocated(heapBytes)
+	await.Until(t, "the heap is short", in.heap.IsShort)
 	in.subscribers.Publish(&fsm.Message{Channel: []byte("other"), Text: make([]byte, 10_000)})
 	in.subscribers.Deliver()
 	if closed := in.Stats().EvictedClients; closed != 1 {
 		t.Errorf("%d clients are closed", closed)
 	}
+	runtime.bytes.Store(0)
 	bystander.reply(t)
 	bystander.exchange(t, []byte(encoded("PING")), 1)
 }

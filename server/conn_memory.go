@@ -26,8 +26,6 @@ import (
 
 const (
 	smallClientBytes = 8 << 10
-	// largeSessionBytes is as much as the shortest long request.
-	largeSessionBytes = longRequestBytes / inFlightCopies
 	// trackingPart: the keys of CLIENT TRACKING may take this part of the limit.
 	trackingPart = 4
 	// A connection keeps its empty buffers for keepBuffersFor, so that a busy one need not allocate them for each
@@ -35,10 +33,6 @@ const (
 	leastBufferBytes = 2 << 10
 	keepBuffersFor   = time.Second
 	sparePart        = 8
-	// A client is idle if it has shown no activity for idleAfter, see holding.changedAt.
-	// The active clients can always get 1/activePart of the limit.
-	idleAfter  = 2 * time.Second
-	activePart = 4
 )
 
 // minSharedBytes is the smallest maxmemory for which the percentage counts. An operator who sets
@@ -87,13 +81,10 @@ type holding struct {
 	inherited int64 // counts for this client because others have left
 	queued    int64 // in its outbox, where others may share it
 	share     int64 // see sendQueue.shareBytes; 0 unless the outbox waits
-
-	changedAt time.Time // when own has changed, or the queue has begun or become shorter
 }
 
 func (h holding) unshared() int64 { return h.own + h.inherited }
-func (h holding) inOutbox() int64 { return max(h.queued, h.share) }
-func (h holding) sum() int64      { return h.unshared() + h.inOutbox() }
+func (h holding) sum() int64      { return h.unshared() + max(h.queued, h.share) }
 
 // Buffers is the memory of one client: unanswered requests and unread replies. It belongs to the
 // goroutine that serves the client.
@@ -125,7 +116,7 @@ func (b *Buffers) Hold(bytes int) {
 		return
 	}
 	b.counted = n
-	b.update(func(h *holding) { h.own, h.changedAt = n, time.Now() })
+	b.update(func(h *holding) { h.own = n })
 	if n > before {
 		b.server.limitClientMemory()
 	}
@@ -135,17 +126,9 @@ func (b *Buffers) Hold(bytes int) {
 func (b *Buffers) noteQueue(bytes int64) {
 	if n := bytes - bytes%smallClientBytes; n != b.queued {
 		b.queued = n
-		b.update(func(h *holding) {
-			if h.queued == 0 || n < h.queued { // a queue that only grows shows no activity of its client
-				h.changedAt = time.Now()
-			}
-			h.queued = n
-		})
+		b.update(func(h *holding) { h.queued = n })
 	}
 }
-
-// noteActivity shows that a client is not idle, although its memory stays the same.
-func (b *Buffers) noteActivity() { b.update(func(h *holding) { h.changedAt = time.Now() }) }
 
 func (b *Buffers) noteShare(bytes int64) { b.update(func(h *holding) { h.share = bytes }) }
 
@@ -189,31 +172,12 @@ func (m *clientMemory) evictedClients() uint64 {
 	return m.evicted
 }
 
-// inClosingOrder returns the largest client first. But the active ones come last if together they hold little.
-// Otherwise idle clients could fill the limit for ever, and each request that is larger than they are would be closed.
-func (m *clientMemory) inClosingOrder(limit int64) []*Buffers {
+func (m *clientMemory) largestFirst() []*Buffers {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	all := slices.SortedFunc(maps.Keys(m.held), func(a, b *Buffers) int {
+	return slices.SortedFunc(maps.Keys(m.held), func(a, b *Buffers) int {
 		return cmp.Compare(m.held[b].sum(), m.held[a].sum())
 	})
-	var idle, active []*Buffers
-	var activeBytes, idleBytes int64
-	idleSince := time.Now().Add(-idleAfter)
-	for _, b := range all {
-		if h := m.held[b]; h.changedAt.After(idleSince) {
-			active = append(active, b)
-			activeBytes += h.sum()
-		} else {
-			idle = append(idle, b)
-			idleBytes += h.unshared() + h.share
-		}
-	}
-	activeBytes = min(activeBytes, m.budget.BufferBytes()-idleBytes) // the first sum has a shared text many times
-	if activeBytes > limit/activePart {
-		return all
-	}
-	return append(idle, active...)
 }
 
 func (m *clientMemory) sumOf(clients []*Buffers) (bytes int64) {
@@ -294,7 +258,7 @@ func (s *Server) closeClientsAbove(limit int64, isSpared func(*Buffers) bool) {
 	defer m.evicting.Unlock()
 	// If spared clients and tracked keys pass the limit, the end of all others would not help. So these keep a part.
 	const leastPart = 8
-	all, keptBytes := m.inClosingOrder(limit), int64(0)
+	all, keptBytes := m.largestFirst(), int64(0)
 	others := slices.DeleteFunc(slices.Clone(all), isSpared)
 	bytes := m.sumOf(others)
 	if m.sumOf(all)-bytes+s.tracking.Bytes() > limit-limit/leastPart {
@@ -322,11 +286,7 @@ func (s *Server) closeClient(b *Buffers, limit int64) (bytes int64) {
 
 // countMemory records how much this connection holds, besides its outbox.
 func (c *conn) countMemory() {
-	n := c.session.memoryBytes()
-	if int64(n) != c.sessionBytes.Load() { // a load is much cheaper than a store
-		c.sessionBytes.Store(int64(n))
-	}
-	n += c.bufferBytes() + c.reader.PipelineBytes() + c.hashBytes + c.awaitedBytes + c.sentBytes
+	n := c.session.memoryBytes() + c.bufferBytes() + c.reader.PipelineBytes() + c.hashBytes + c.awaitedBytes + c.sentBytes
 	// The transaction is committed. So its memory alone must not close the client.
 	n += min(c.executedBytes, max(0, c.maxOutput/4*3-n))
 	if t := c.multi; t != nil && t.long != nil && t.long == c.long {
@@ -338,32 +298,6 @@ func (c *conn) countMemory() {
 // isSpared reports whether maxmemory-clients must not close the client.
 func (c *conn) isSpared() bool {
 	return c.loadView().NoEvict || c.awaitsLongEntry.Load() || c.owesWrites.Load()
-}
-
-// holdsOnlyItsRequest reports whether the permit of a long request covers all that the connection holds.
-func (c *conn) holdsOnlyItsRequest() bool {
-	_, queuedBytes := c.outbox.figures()
-	return queuedBytes+int64(c.session.memoryBytes()) <= largeSessionBytes
-}
-
-// freeSessionIfClosed is called before the connection waits for the node. If the connection is closed meanwhile, a
-// goroutine frees its session at once. The command of that client may need this memory.
-// The connection must not use its session until it has called end.
-func (c *conn) freeSessionIfClosed() (end func()) {
-	var goroutine sync.WaitGroup
-	ended := make(chan struct{})
-	goroutine.Go(func() {
-		select {
-		case <-ended:
-		case <-c.dead:
-			c.unsubscribeAll()
-			c.watch, c.name, c.libName, c.libVersion = &watches{broken: true}, nil, nil, nil
-		}
-	})
-	return func() {
-		close(ended)
-		goroutine.Wait()
-	}
 }
 
 // bufferBytes returns the memory that the connection reuses for each pipeline.

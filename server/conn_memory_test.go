@@ -442,12 +442,8 @@ func TestAClientThatHasLeftIsClosedAfterALongWaitForAPermit(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 1 << 20} })
-	a := &in.admission
-	for _, s := range []*memory.Semaphore{a.short, a.medium, a.long, a.reports, a.handlers} {
-		var busy memory.Permit
-		busy.Acquire(s, 1<<30, nil)
-		busy.SetBusy(true)
-		time.AfterFunc(2*batch.HungUpPatienceMs*time.Millisecond, busy.Release)
+	for _, kind := range []memory.Kind{memory.Small, memory.Long, memory.Own} {
+		time.AfterFunc(2*batch.HungUpPatienceMs*time.Millisecond, occupy(t, in, kind, 1<<30))
 	}
 	tests := []struct {
 		name, request, wantOfPatient string
@@ -482,17 +478,15 @@ func TestTheEndOfAWaitNeedsAPermit(t *testing.T) {
 	id := blocked.id(t)
 	blocked.send(t, "BLPOP q 0\r\n")
 	awaitBlocked(t, in, 1)
-	var busy memory.Permit
-	busy.Acquire(in.admission.short, 1<<30, nil)
-	busy.SetBusy(true)
+	release := occupy(t, in, memory.Small, 1<<30)
 	var isReleased atomic.Bool
 	time.AfterFunc(time.Second, func() {
 		isReleased.Store(true)
-		busy.Release()
+		release()
 	})
 	other.send(t, "CLIENT UNBLOCK "+id+"\r\n")
 	if got := blocked.reply(t); got != "*-1\r\n" || !isReleased.Load() {
-		t.Errorf("the reply is %q, and the semaphore has room is %t", got, isReleased.Load())
+		t.Errorf("the reply is %q, and the budget has room is %t", got, isReleased.Load())
 	}
 }
 
@@ -511,10 +505,8 @@ func TestClientsThatExpectLongRepliesWaitApart(t *testing.T) {
 		crowd[group].send(t, fmt.Sprint("XREADGROUP GROUP ", group, " c BLOCK 0 STREAMS s >\r\n"))
 		await.Until(t, "the client waits", func() bool { return int(in.Server.stats.Blocked.Load()) == group+1 })
 	}
-	var busy memory.Permit
-	busy.Acquire(in.admission.woken, 1<<30, nil)
-	busy.SetBusy(true)
-	do(t, other, "XADD s 1 f "+value)
+	release := occupy(t, in, memory.Long, 1<<30)
+	do(t, other, "EVAL redis.call('XADD','s',1,'f',('v'):rep(2^20)) 0")
 	crowd[0].reply(t) // the entry itself has served the first ones
 
 	worker := dial(t, "tcp", in.addr)
@@ -533,7 +525,7 @@ func TestClientsThatExpectLongRepliesWaitApart(t *testing.T) {
 	await.Until(t, "the server sees the hang-up", func() bool {
 		return slices.ContainsFunc(in.connections(), func(c *conn) bool { return c.socket.HasHungUp() })
 	})
-	busy.Release()
+	release()
 	for _, client := range crowd[1 : clients-1] {
 		if reply := client.reply(t); !strings.Contains(reply, value) {
 			t.Fatalf("a client gets %.80q", reply)
@@ -544,10 +536,10 @@ func TestClientsThatExpectLongRepliesWaitApart(t *testing.T) {
 	}
 }
 
-// The share of this heap has room for 200 idle connections.
+// The share of this heap has room for these clients, but not with their stacks.
 func TestAnExhaustedHeapCountsTheStacksOfBlockedClients(t *testing.T) {
 	t.Parallel()
-	const clients = 120
+	const clients = 300
 	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(8<<20, nil) })[0]
 	var all []*wire
 	for range clients {
@@ -567,19 +559,6 @@ func TestAnExhaustedHeapCountsTheStacksOfBlockedClients(t *testing.T) {
 	}
 }
 
-type fragmentedRuntime struct{ garbageRuntime }
-
-func (*fragmentedRuntime) Usage() heap.Usage { return heap.Usage{GapBytes: 1 << 29} }
-
-func TestAnExhaustedHeapWithGapsForgetsTrackedKeys(t *testing.T) {
-	t.Parallel()
-	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(1<<30, &fragmentedRuntime{}) })[0]
-	w := tracking3(t, in, "")
-	w.want(t, "GET k", "_\r\n")
-	in.letGoOfMemory()
-	w.wantMessage(t, invalidatedAll)
-}
-
 // The server can free an outbox at any time, but not the buffers of a connection that waits.
 func TestInACrowdRepliesLeaveBeforeTheNextCommandWaits(t *testing.T) {
 	t.Parallel()
@@ -592,10 +571,7 @@ func TestInACrowdRepliesLeaveBeforeTheNextCommandWaits(t *testing.T) {
 				w.want(t, "SET k "+long, "+OK\r\n")
 				crowd := in.Buffers("crowd", func() {})
 				crowd.Hold(200 << 10)
-				var busy memory.Permit
-				busy.Acquire(in.admission.reports, 1<<30, nil)
-				busy.SetBusy(true)
-				defer busy.Release()
+				defer occupy(t, in, memory.Own, 1<<30)()
 				w.send(t, first+"\r\n"+report+"\r\n")
 				if got := w.reply(t); !strings.Contains(got, long) {
 					t.Errorf("the first reply is %.40q", got)
@@ -626,7 +602,8 @@ func TestSparedClientsCannotGetAllOthersClosed(t *testing.T) {
 	const limit = 1 << 20
 	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: limit} })
 	spared, small, large := in.Buffers("spared", func() {}), in.Buffers("small", func() {}), in.Buffers("large", func() {})
-	spared.spared = func() bool { return true }
+	spared.conn = &conn{}
+	spared.conn.seen.NoEvict = true
 	spared.Hold(2 * limit)
 	small.Hold(limit / 16)
 	large.Hold(limit / 4)
@@ -641,8 +618,8 @@ func TestASmallClientIsClosedIfNobodyElseExplainsTheMemory(t *testing.T) {
 	const limit = 1 << 20
 	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: limit} })
 	small := in.Buffers("small", func() {})
-	in.buffers.add(2 * limit)
-	defer in.buffers.add(-2 * limit)
+	in.budget.AddBuffers(2 * limit)
+	defer in.budget.AddBuffers(-2 * limit)
 	small.Hold(limit / 16)
 	if !small.IsClosed() {
 		t.Error("the client stays")
@@ -653,74 +630,28 @@ func TestAnExhaustedHeapForgetsTrackedKeysBeforeItClosesClients(t *testing.T) {
 	t.Parallel()
 	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(8<<20, nil) })[0]
 	w := tracking3(t, in, "")
-	for i := 0; in.tracking.Bytes() <= in.heap.InFlightBytes()/2; i++ {
+	for i := 0; in.tracking.Bytes() <= in.budget.LeftForBuffers()/trackingPart; i++ {
 		w.want(t, fmt.Sprintf("GET %01000d", i), "_\r\n")
 	}
 	in.letGoOfMemory()
 	w.wantMessage(t, invalidatedAll)
 }
 
-func TestIdleClientsLeaveAPartOfTheLimitToActiveOnes(t *testing.T) {
+func TestAnExhaustedHeapClosesSparedClientsLast(t *testing.T) {
 	t.Parallel()
-	const limit, idleClients = 1 << 20, 32
-	for _, test := range []struct{ activeBytes, wantIdleClosed int }{
-		{limit / 8, idleClients / 8},
-		{limit / activePart, idleClients / activePart},
-		{limit / 2, 0},
-	} {
-		in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: limit} })
-		idleClosed := 0
-		for range idleClients {
-			idle := in.Buffers("idle", func() { idleClosed++ })
-			idle.Hold(limit / idleClients)
-			idle.update(func(h *holding) { h.changedAt = h.changedAt.Add(-idleAfter) })
-		}
-		active := in.Buffers("active", func() {})
-		active.Hold(test.activeBytes)
-		if idleClosed != test.wantIdleClosed || active.IsClosed() != (idleClosed == 0) {
-			t.Errorf("%+v: %d idle clients are closed, the active one: %t", test, idleClosed, active.IsClosed())
-		}
+	in := startNodes(t, 1, withClientMemory(1<<30), func(c *replica.Config) { c.Heap = memory.NewHeap(64<<20, nil) })[0]
+	leftBytes := int(in.budget.LeftForBuffers())
+	spared, other := in.Buffers("spared", func() {}), in.Buffers("other", func() {})
+	spared.conn = &conn{}
+	spared.conn.seen.NoEvict = true
+	spared.Hold(leftBytes * 3 / 4)
+	other.Hold(leftBytes / 2)
+	if in.letGoOfMemory(); spared.IsClosed() || !other.IsClosed() {
+		t.Fatalf("closed: spared %t, other %t", spared.IsClosed(), other.IsClosed())
 	}
-}
-
-func TestNoEvictDoesNotProtectASessionBeyondThePlan(t *testing.T) {
-	t.Parallel()
-	const heapBytes, nameBytes = 64 << 20, 100_000
-	in := startNodes(t, 1, withClientMemory(1<<20), func(c *replica.Config) { c.Heap = memory.NewHeap(heapBytes, nil) })[0]
-	w := dial(t, "tcp", in.addr)
-	w.want(t, "CLIENT NO-EVICT ON", "+OK\r\n")
-	planBytes, mostBytes := in.heap.Plan().MaxClientBytes(), int64(0)
-	for i := 0; in.Stats().EvictedClients == 0 && mostBytes < 2*planBytes; i++ {
-		_, _ = io.WriteString(w.Conn, encoded("SUBSCRIBE", fmt.Sprintf("%0*d", nameBytes, i)))
-		_, _ = io.CopyN(io.Discard, w.Conn, nameBytes)
-		mostBytes = max(mostBytes, in.usedClientMemory())
-	}
-	if mostBytes < planBytes*7/8 || mostBytes > planBytes*9/8 {
-		t.Errorf("the client has held %d KB, and the plan has %d KB", mostBytes>>10, planBytes>>10)
-	}
-}
-
-func TestASubscriberIsActiveWhileItReads(t *testing.T) {
-	t.Parallel()
-	const kb = 1 << 10
-	for _, test := range []struct {
-		fromBytes, toBytes int64
-		isActive           bool
-	}{{0, 64 * kb, true}, {128 * kb, 64 * kb, true}, {32 * kb, 64 * kb, false}} {
-		in := start(t, nil)
-		idle, subscriber := in.Buffers("idle", func() {}), in.Buffers("subscriber", func() {})
-		idle.Hold(16 * kb)
-		subscriber.noteQueue(test.fromBytes)
-		for _, b := range []*Buffers{idle, subscriber} {
-			b.update(func(h *holding) { h.changedAt = time.Time{} })
-		}
-		subscriber.noteQueue(test.toBytes)
-		for range 100 { // they share one text
-			in.Buffers("other", func() {}).noteQueue(8 * kb)
-		}
-		if isLast := in.buffers.inClosingOrder(1 << 20)[0] == idle; isLast != test.isActive {
-			t.Errorf("%+v: it goes last: %t", test, isLast)
-		}
+	spared.Hold(2 * leftBytes)
+	if in.letGoOfMemory(); !spared.IsClosed() {
+		t.Error("a spared client keeps more than the budget")
 	}
 }
 

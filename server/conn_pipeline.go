@@ -250,7 +250,7 @@ func (c *conn) execute() bool {
 		c.permit.SetBusy(true)
 		defer c.permit.SetBusy(false)
 	}
-	if c.permit.IsLong() && c.multi == nil && c.holdsOnlyItsRequest() {
+	if c.permit.IsLong() && c.multi == nil {
 		c.awaitsLongEntry.Store(true)
 		defer c.awaitsLongEntry.Store(false)
 	}
@@ -305,9 +305,6 @@ func (c *conn) noteAnswer() {
 // executeSome repeats a batch that was postponed as a whole, as long as its client waits.
 func (c *conn) executeSome() error {
 	b, began := c.batch, c.since.Add(c.clocked)
-	if c.sessionBytes.Load() > largeSessionBytes {
-		defer c.freeSessionIfClosed()()
-	}
 	defer c.resentSince.Store(nil)
 	for {
 		if err := c.server.node.Execute(b); err != nil || len(b.Commands) > 0 || b.IsNextSettled() {

@@ -140,7 +140,6 @@ func (cs *cursors) use(id int64, user uint64, index []byte) *cursor {
 		return nil
 	}
 	cu.expiry.Reset(cu.maxIdle)
-	cu.buffers.noteActivity()
 	return cu
 }
 

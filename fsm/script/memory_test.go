@@ -434,83 +434,12 @@ func TestLibrariesAskForWhatManyValuesNeed(t *testing.T) {
 	}
 }
 
-// spansHost measures the heap with its gaps when a script calls redis.log.
-type spansHost struct {
-	fixedHost
-	bytes int64
-}
-
-func (h *spansHost) Log(int, string) {
-	runtime.GC()
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	h.bytes = int64(stats.HeapInuse)
-}
-
-// thinning makes values of one size after the other, and keeps a few of each size.
-const thinning = `local kept = {}
-	for bytes = 96, 2048, 32 do
-		local all = {}
-		for i = 1, 5e5 / bytes do all[i] = %s end
-		for i = 1, #all, math.floor(16000 / bytes) do kept[#kept+1] = all[i] end
-	end
-	redis.log(0, 'end')`
-
-func TestTheLimitCoversTheGapsInTheHeap(t *testing.T) {
-	const limitBytes = 4 << 20
-	for _, value := range []string{
-		"('x'):rep(bytes)", "{[('x'):rep(bytes)] = 1}", "{unpack({}, 1, bytes / 16)}", "('x'):rep(bytes):gmatch('')",
-		"(function(s) return function() return s end end)(('x'):rep(bytes))",
-	} {
-		m := New(Limits{Instructions: 1e9, MemoryBytes: limitBytes, Surcharges: true})
-		p, err := m.Compile("", fmt.Appendf(nil, thinning, value))
-		if err != nil {
-			t.Fatal(err)
-		}
-		var before, after spansHost
-		before.Log(0, "")
-		reply, err := m.Run(p, nil, nil, &after, 2, nil)
-		if grownBytes := after.bytes - before.bytes; string(reply) != "$-1\r\n" || grownBytes > 3*limitBytes {
-			t.Errorf("%s: the heap grows by %d MB: %q, %v", value, grownBytes>>20, reply, err)
-		}
-	}
-}
-
 func TestALibraryMakesLittleGarbageWhileItLoads(t *testing.T) {
 	const code = "#!lua name=l\nlocal s = 'x' for i=1,10 do s = s..s end for i=1,%d do local u = s..i end " +
 		"redis.register_function('f', function() end)"
 	for garbageKB, isRefused := range map[int]bool{15_000: false, 40_000: true} {
 		if _, err := New(testLimits).LoadNew(fmt.Appendf(nil, code, garbageKB), 24<<20); (err != nil) != isRefused {
 			t.Errorf("%d KB: %v", garbageKB, err)
-		}
-	}
-}
-
-// With these limits, a defragmentation begins in each kind of allocation.
-func TestNoResultDependsOnADefragmentation(t *testing.T) {
-	slow.Test(t)
-	const source = `local long, out = ('l'):rep(300), ''
-		for round = 1, 40 do
-			local t, text = {[long] = long}, long .. round
-			for i = 40, 1, -1 do t[i] = i % 3 == 0 and text or 'v' .. i end
-			table.sort(t, function(a, b) return a .. '' < b end)
-			local step = coroutine.wrap(function() for k, v in pairs(t) do coroutine.yield(k .. v .. #text) end end)
-			for part in step do out = redis.sha1hex(out .. part) end
-		end
-		return out`
-	run := func(limitBytes int64) string {
-		m := New(Limits{Instructions: 1e9, MemoryBytes: limitBytes, Surcharges: true})
-		p, err := m.Compile("", []byte(source))
-		if err != nil {
-			t.Fatal(err)
-		}
-		reply, _ := m.Run(p, nil, nil, &fixedHost{}, 2, nil)
-		return string(reply)
-	}
-	want := run(1 << 30)
-	for limitBytes := int64(100_000); limitBytes < 120_000; limitBytes += 200 {
-		if got := run(limitBytes); got != want || want[0] != '$' {
-			t.Fatalf("with %d bytes: %q, want %q", limitBytes, got, want)
 		}
 	}
 }

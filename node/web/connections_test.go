@@ -104,7 +104,7 @@ func TestAnExhaustedHeapClosesTheNewestRequestsBeyondTheirShare(t *testing.T) {
 	heap := memory.NewHeap(32<<20, nil)
 	p := start(t, options{heap: heap, values: func(v *config.Settings) { v.RequirePass = "geheim" }})
 	send := p.connector()
-	share := int(heap.InFlightBytes() / 2 / connectionBytes)
+	share := int(heap.Plan().WithKeys(0).InFlightBytes / 2 / connectionBytes)
 	var clients []net.Conn
 	for i := range share + 10 {
 		clients = append(clients, send(slowPut))

@@ -66,6 +66,7 @@ type fullHeap struct{}
 func (fullHeap) Usage() heap.Usage      { return heap.Usage{UsedBytes: 1 << 30} }
 func (fullHeap) Collect()               {}
 func (fullHeap) AfterCollection(func()) {}
+func (fullHeap) SetLimit(int64)         {}
 
 // A full heap waits for the disk, and the feed may have the room.
 func TestAFeedGivesWayWhileItsChangeWaitsForMemory(t *testing.T) {

@@ -24,6 +24,9 @@ import (
 // A slow client must not stop the others. So a permit is a lease, which runs while somebody waits. After its end the
 // client goes on without a permit until Renew, and only its buffers count.
 type Budget struct {
+	// Leases must not change after the first use.
+	Leases [kinds]time.Duration
+
 	heap       *Heap
 	limitBytes func() int64 // maxmemory-clients; 0: none
 
@@ -62,8 +65,6 @@ const (
 	staleAfter = 5 * time.Second
 )
 
-var leases = [kinds]time.Duration{Small: 200 * time.Millisecond, Long: time.Second, Own: time.Second}
-
 // queue serves its waiters in order. But it may hold minutes of work for clients that have left, and TCP hides that
 // behind their unread bytes. So while the first waiter is stale, every second turn goes to the newest one (adaptive
 // LIFO). A timeout would also close those that still wait.
@@ -76,7 +77,10 @@ type queue struct {
 
 // NewBudget returns the budget of a heap. limitBytes may lower it.
 func NewBudget(h *Heap, limitBytes func() int64) *Budget {
-	return &Budget{heap: h, limitBytes: limitBytes, holders: map[*Permit]struct{}{}}
+	return &Budget{
+		Leases: [kinds]time.Duration{Small: 200 * time.Millisecond, Long: time.Second, Own: time.Second},
+		heap:   h, limitBytes: limitBytes, holders: map[*Permit]struct{}{},
+	}
 }
 
 // AddConnection counts a connection, or its end if n is -1.
@@ -299,7 +303,7 @@ func (b *Budget) tick() {
 		if !p.isBusy.Load() {
 			p.age += tickTime
 		}
-		if p.age >= leases[p.kind] {
+		if p.age >= b.Leases[p.kind] {
 			b.expire(p)
 		}
 	}

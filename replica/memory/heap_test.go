@@ -58,6 +58,7 @@ func (p *process) spill() {
 }
 
 func (p *process) AfterCollection(func()) {}
+func (*process) SetLimit(int64)           {}
 
 func (p *process) Collect() {
 	p.mu.Lock()

@@ -69,6 +69,7 @@ type fullRuntime struct{}
 func (fullRuntime) Usage() heap.Usage      { return heap.Usage{UsedBytes: 1 << 40, NeededBytes: 1 << 40} }
 func (fullRuntime) Collect()               {}
 func (fullRuntime) AfterCollection(func()) {}
+func (fullRuntime) SetLimit(int64)         {}
 
 func TestOnlyOneMessageWithinThePlanPassesAFullHeap(t *testing.T) {
 	transport := &Transport{config: Config{Heap: memory.NewHeap(115<<20, fullRuntime{})}}

@@ -10,11 +10,14 @@ type counter struct {
 	references map[unsafe.Pointer]int32 // how often the count has reached each long string and each piece of code
 }
 
+// spanBytes is the unit in which Go's allocator takes memory for small objects.
+const spanBytes = 8 << 10
+
 // referenceBytes is what an entry of counter.references allocates, with the garbage of a growing map.
 const referenceBytes = 80
 
-// reachable returns the size in bytes of all values that the run can still use. It prepares d, unless that is nil.
-func (m *Machine) reachable(d *defrag) int64 {
+// reachable returns the size in bytes of all values that the run can still use.
+func (m *Machine) reachable() int64 {
 	u := &m.memory
 	u.mark++
 	c := counter{m: m, mark: u.mark, unvisited: worklist{m: m}}
@@ -24,16 +27,9 @@ func (m *Machine) reachable(d *defrag) int64 {
 	}
 	bytes, visited := c.visitRoots(), 0
 	for !c.unvisited.isEmpty() {
-		v := c.unvisited.pop()
-		n, b := c.visitParts(v)
+		n, b := c.visitParts(c.unvisited.pop())
 		visited += n
 		bytes += b
-		if d != nil {
-			d.objects.push(v)
-		}
-	}
-	if d != nil {
-		d.references = c.references
 	}
 	m.instructions -= int64(visited) / 8
 	return bytes
@@ -93,7 +89,7 @@ func (c *counter) visitProto(p *proto) int64 {
 	bytes += c.visit(String(p.source)) + c.visitAll(p.constants)
 	if c.m.surcharges {
 		bytes += int64(len(p.captures))*24 + c.visit(String(p.text))
-		bytes += 2 * spanBytes // code does not move
+		bytes += 2 * spanBytes // it may be all that keeps these spans
 	}
 	for _, inner := range p.functions {
 		bytes += c.visitProto(inner)

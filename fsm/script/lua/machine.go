@@ -83,7 +83,7 @@ func (m *Machine) Start(phase Phase, limits Limits) {
 		m.spares = new(Spares)
 	}
 	m.memory = memory{limit: limits.MemoryBytes, trigger: limits.MemoryBytes, mark: m.memory.mark}
-	m.memory.phase, m.memory.maxAllocated = phase, limits.AllocatedBytes
+	m.memory.maxAllocated = limits.AllocatedBytes
 	m.lastID = uint64(phase) << 32
 	m.touched = false
 	m.depth, m.inGo, m.running = 0, false, m.main

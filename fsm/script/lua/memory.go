@@ -12,9 +12,6 @@ type memory struct {
 	pinned  int64 // allocated by running functions written in Go, which may still use all of it
 	mark    uint32
 
-	phase   Phase
-	unmoved int64 // allocated since the last defrag
-
 	kept []Value // the host holds them until the run ends
 
 	unannounced             int   // bytes that Limits.MakeRoom has not got yet
@@ -32,7 +29,7 @@ const (
 )
 
 // Alloc must be called before n bytes are allocated for something that a script can keep. It
-// ends the run if the memory in use would pass the limit. It may move the content of any table, see defrag.go.
+// ends the run if the memory in use would pass the limit.
 func (m *Machine) Alloc(n int) {
 	u := &m.memory
 	u.fresh += int64(n)
@@ -133,16 +130,12 @@ func (m *Machine) countMemory(n int64) {
 	if n+u.pinned > u.limit {
 		panic(errMemory)
 	}
-	due := m.dueDefrag()
-	alive := m.reachable(due) + n + u.pinned
+	alive := m.reachable() + n + u.pinned
 	if alive > u.limit {
 		panic(errMemory)
 	}
 	u.fresh = 0
 	u.trigger = max(u.limit-alive, u.limit/4)
-	if due != nil {
-		due.run()
-	}
 }
 
 // NeedsReplacement reports whether memory.mark may overflow soon. A count would then skip objects,

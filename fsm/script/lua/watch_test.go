@@ -51,7 +51,7 @@ func TestAMachineIsReplacedBeforeItsMarksOverflow(t *testing.T) {
 		t.Error("the machine is replaced too early")
 	}
 	m.Start(Run, testLimits)
-	m.reachable(nil)
+	m.reachable()
 	if !m.NeedsReplacement() {
 		t.Errorf("the machine stays after %d counts", m.memory.mark)
 	}
