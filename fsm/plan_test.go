@@ -42,6 +42,25 @@ func TestSharesAddUpToTheHeap(t *testing.T) {
 	}
 }
 
+// All parts of a node take their whole budgets at once.
+func TestBudgetsAddUpToAtMostTheMemory(t *testing.T) {
+	for memoryBytes := int64(MinNodeBytes); memoryBytes < 1<<40; memoryBytes += memoryBytes/7 + 1 {
+		full := PlanMemory(HeapBytesOf(memoryBytes))
+		for pinnedBytes := int64(0); pinnedBytes < memoryBytes; pinnedBytes += memoryBytes / 20 {
+			p := full.WithKeys(pinnedBytes)
+			sum := p.KeyBytes + p.OverheadBytes + p.ValueBytes + p.MaxCommandBytes() + p.ClientBytes() +
+				p.GarbageBytes() + programBytes
+			if sum > UsableBytesOf(memoryBytes)+memoryBytes/1000 || sum > memoryBytes {
+				t.Fatalf("the budgets of %d bytes add up to %d: %+v", memoryBytes, sum, p)
+			}
+		}
+		leftByPages := full.HeapBytes - full.MaxPageBytes() - full.RuntimeBytes
+		if leftByPages < full.CommandBytes+full.InFlightBytes {
+			t.Fatalf("the pages borrow the shares of commands and clients: %+v", full)
+		}
+	}
+}
+
 // Otherwise each full cache would be too small after an upgrade.
 func TestKeysOfALargeNodeHaveHalfOfItsHeap(t *testing.T) {
 	for _, heapBytes := range []int64{512 << 20 / 10 * 9, 1<<30 + 7, 1 << 40} {

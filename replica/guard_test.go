@@ -70,10 +70,13 @@ func (f shortFile) WriteAt(p []byte, offset int64) (int, error) {
 func (m *shortMachine) watch(n *Node) {
 	n.apply.applying.Lock()
 	defer n.apply.applying.Unlock()
-	n.config.Heap.OnAsked(func(bytes int, fits bool) {
+	asked := func(bytes int, fits bool) {
 		n.apply.guardEntry(bytes, fits)
 		m.isLarge.Store(n.apply.applier.ExecutesLargeCommand() || n.apply.applier.PlaysLargeEffects())
-	}, n.apply.applier.ExecutesLargeCommand)
+	}
+	n.config.Heap.Watch(memory.Applier{
+		Spill: n.apply.spillSoon, AwaitDisk: n.apply.awaitDisk, Asked: asked, MayRefuse: n.apply.applier.ExecutesLargeCommand,
+	})
 }
 
 // doScript is do for a client whose script stands between two other commands.

@@ -511,7 +511,7 @@ func (s *Server) queryMember(ctx context.Context, q clientQuery, r *memberResult
 		return ctx.Err()
 	}
 	return r.collect(q, func(q *clientQuery) (clientResult, error) {
-		if q.After > 0 && !s.budget.Admit(pageMemoryBytes, ctx.Done()) {
+		if q.After > 0 && !s.heap.Input.Admit(pageMemoryBytes, ctx.Done()) {
 			return clientResult{}, ctx.Err()
 		}
 		return s.callForPage(ctx, id, q, timeout)

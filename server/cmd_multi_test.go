@@ -51,8 +51,8 @@ func TestLongTransactionTakesLinearWork(t *testing.T) {
 func TestATransactionThatNoEntryCanHoldIsRefusedWhileItIsQueued(t *testing.T) {
 	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(115<<20, nil) })[0]
 	w := dial(t, "tcp", in.addr)
-	await.Until(t, "the limit", func() bool { return in.Heap().MaxEntryBytes() > 0 })
-	value := strings.Repeat("v", int(in.Heap().MaxEntryBytes()*2/5))
+	await.Until(t, "the limit", func() bool { return in.MaxEntryBytes() > 0 })
+	value := strings.Repeat("v", int(in.MaxEntryBytes()*2/5))
 	const queued, tooLong = "+QUEUED\r\n", "-" + resp.ErrTooLongForNodes + "\r\n"
 	for _, test := range []struct {
 		names      []string

@@ -78,7 +78,7 @@ func (c *conn) acquire(p *memory.Permit, kind memory.Kind, bytes int) (waited ti
 		waited = time.Since(began)
 	}
 	c.awaitHeap(0)
-	c.server.heap.Allocated(bytes)
+	c.server.heap.Input.Allocated(bytes)
 	return waited
 }
 
@@ -127,16 +127,16 @@ func (c *conn) releasePermit() {
 // awaitHeap returns when the heap has no shortage. An event loop rarely lets a connection get here during one. The more
 // bytes each will allocate, the fewer of a crowd go on together.
 func (c *conn) awaitHeap(bytes int) {
-	if c.server.heap.Shortage() != nil {
+	if c.server.heap.Input.Shortage() != nil {
 		c.socket.Detach()
-		c.server.budget.Admit(handlerBytes+bytes, c.dead)
+		c.server.heap.Input.Admit(handlerBytes+bytes, c.dead)
 	}
 }
 
 // admit is called before an allocation that no permit covers. A closed connection gets no memory. A shortage may
 // close hundreds at once, and that ends their waits.
 func (c *conn) admit(bytes int) error {
-	c.server.heap.Allocated(bytes)
+	c.server.heap.Input.Allocated(bytes)
 	c.awaitHeap(bytes)
 	if c.isDead() {
 		return net.ErrClosed
@@ -193,9 +193,6 @@ func (s *Server) MakeRoom(bytes int, canceled <-chan struct{}) (fits bool) {
 
 // Heap returns the heap of the node, for other protocols.
 func (s *Server) Heap() *memory.Heap { return s.heap }
-
-// Budget returns the memory of all connections, for other protocols.
-func (s *Server) Budget() *memory.Budget { return s.budget }
 
 // AdmitValue waits until a client of another protocol may send a value of this length, or until canceled is
 // closed. The caller must release the permit.

@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -14,8 +13,8 @@ import (
 	"redoubt/replica"
 	"redoubt/replica/batch"
 	"redoubt/replica/memory"
+	"redoubt/resp"
 	"redoubt/server/config"
-	"redoubt/server/pubsub"
 	"redoubt/server/stats"
 )
 
@@ -254,4 +253,27 @@ func TestHandlerWithManyArgumentsWaitsForAPermit(t *testing.T) {
 	if !in.budget.Request(&next, memory.Own, 1, func() {}) {
 		t.Error("the command has run before the lease of the other permit has ended")
 	}
+}
+
+func TestAConnectionWithoutRoomIsRefusedAtOnce(t *testing.T) {
+	t.Parallel()
+	const refusal = "-" + resp.ErrMaxClients + "\r\n"
+	in := startNodes(t, 1, func(v *config.Settings) { v.PlaceTimeout = time.Hour },
+		func(c *replica.Config) { c.Heap = memory.NewHeap(4<<20, nil) })[0]
+	first := dial(t, "tcp", in.addr)
+	first.do(t, "SET k v")
+	for range in.maxClients() - 1 {
+		dial(t, "tcp", in.addr).want(t, "PING", "+PONG\r\n")
+	}
+	if in.maxClients() >= in.Settings().MaxClients {
+		t.Fatal("the memory does not bind")
+	}
+	dial(t, "tcp", in.addr).want(t, "CONFIG GET databases", "*2\r\n$9\r\ndatabases\r\n$2\r\n16\r\n") // an operator
+	for range operatorSlots {
+		dial(t, "tcp", in.addr)
+	}
+	if got := dial(t, "tcp", in.addr).closed(t); got != refusal {
+		t.Errorf("a silent client gets %q", got)
+	}
+	first.want(t, "GET k", "$1\r\nv\r\n")
 }

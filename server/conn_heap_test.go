@@ -482,7 +482,7 @@ func checkSubscriberIsClosed(t *testing.T, noEvict string) {
 		t.Fatal("the subscriber is closed although the heap has room")
 	}
 	runtime.bytes.Store(2 * heapBytes)
-	in.heap.Allocated(heapBytes)
+	in.heap.Input.Allocated(heapBytes)
 	await.Until(t, "the heap is short", in.heap.IsShort)
 	in.subscribers.Publish(&fsm.Message{Channel: []byte("other"), Text: make([]byte, 10_000)})
 	in.subscribers.Deliver()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -229,12 +230,18 @@ func (s *Server) CannotOpen(err error, outOfFiles bool) {
 	}
 }
 
-// closeConnections closes those without a login first, then the newest ones.
+// closeConnections closes those without a login first, then those with the fullest sockets, then the newest ones.
 func (s *Server) closeConnections(n int, reason string) {
 	for n > 0 && s.slots.clients.CloseOldest() {
 		n--
 	}
-	open := s.sortedConnections()
+	open, socketBytes := s.sortedConnections(), map[*conn]int{}
+	for _, c := range open {
+		if bytes := c.socket.Unread() + c.socket.Unsent(); bytes > smallRequestBytes {
+			socketBytes[c] = bytes
+		}
+	}
+	slices.SortStableFunc(open, func(a, b *conn) int { return cmp.Compare(socketBytes[a], socketBytes[b]) })
 	for _, c := range open[max(len(open)-n, 0):] {
 		s.Refused(reason, c.addrs.Remote)
 		c.kill()

@@ -1,15 +1,18 @@
 package server
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"redoubt/internal/await"
 	"redoubt/internal/slow"
+	"redoubt/replica/memory"
 	"redoubt/server/config"
 	"redoubt/server/netpoll"
 	"redoubt/server/pubsub"
@@ -123,6 +126,60 @@ func TestAPipelineKeepsPaceWithItsReader(t *testing.T) {
 	}
 }
 
+// Each client sends more than the sockets take, and reads only afterwards. All replies are four times the limit.
+func TestClientsThatSendAWholePipelineFirstGetAllThatTheyPop(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	const elements, size = 16_000, 16_000
+	for _, clients := range []int{1, 8} {
+		t.Run(fmt.Sprint(clients, " clients"), func(t *testing.T) {
+			in := start(t, withClientMemory(64<<20))
+			key, producer := strings.Repeat("q", 700), dial(t, "tcp", in.addr)
+			producer.do(t, fmt.Sprintf(`EVAL "for i = 1, %d do redis.call('RPUSH', KEYS[1], ('x'):rep(%d)) end" 1 %s`,
+				elements, size, key))
+			var consumers sync.WaitGroup
+			var poppedBytes atomic.Int64
+			for range clients {
+				consumer := dial(t, "tcp", in.addr)
+				consumers.Go(func() {
+					_, err := io.WriteString(consumer, strings.Repeat(encoded("LPOP", key), elements/clients))
+					await.Until(t, "the node has paused", func() bool { return in.usedClientMemory() > 16<<20 || poppedBytes.Load() > 0 })
+					for i := 0; i < elements/clients && err == nil; i++ {
+						var reply []byte
+						reply, err = consumer.readReply(nil)
+						poppedBytes.Add(int64(len(reply)))
+					}
+					if err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			if consumers.Wait(); poppedBytes.Load() < elements*size {
+				t.Errorf("the replies have %d bytes", poppedBytes.Load())
+			}
+		})
+	}
+}
+
+// Others take the memory while the client pauses. Its pops must neither go on nor get lost.
+func TestAClientThatOwesPopsOutlastsTheLimit(t *testing.T) {
+	t.Parallel()
+	const limit, elements = 32 << 20, 200
+	in := start(t, func(v *config.Settings) { withClientMemory(limit)(v); v.WriteTimeout = time.Hour })
+	producer, consumer := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	producer.do(t, fmt.Sprintf(`EVAL "for i = 1, %d do redis.call('RPUSH', 'q', ('x'):rep(5e5)) end" 0`, elements))
+	consumer.send(t, strings.Repeat("LPOP q\r\n", elements))
+	await.Until(t, "the replies wait", func() bool { return in.usedClientMemory() > limit/pacedPart })
+	for range 40 {
+		in.Buffers("other", func() {}).Hold(limit / 32)
+	}
+	for range elements {
+		if reply := consumer.reply(t); len(reply) < 5e5 {
+			t.Fatalf("the reply is %.40q", reply)
+		}
+	}
+}
+
 // Each reply fits into the limit, but not both together.
 func TestALongReplyWaitsForTheEarlierOnes(t *testing.T) {
 	t.Parallel()
@@ -190,7 +247,7 @@ func TestAConnectionCopiesLittleOfItsQueue(t *testing.T) {
 
 func TestAQueueJoinsShortTextsInTheBufferOfItsCaller(t *testing.T) {
 	t.Parallel()
-	q := sendQueue{memory: &start(t, nil).buffers}
+	q := sendQueue{budget: memory.NewBudget(memory.NewHeap(0, nil), nil)}
 	for _, text := range []string{"one ", "two ", strings.Repeat("x", maxJoinedBytes)} {
 		q.push((&pubsub.Block{Bytes: []byte(text)}).Whole())
 	}

@@ -240,7 +240,7 @@ func (s *Server) serveAll(l net.Listener, forCluster bool) error {
 		nc, err := l.Accept()
 		if err == nil {
 			delay = 0
-			s.budget.Admit(fsm.ConnectionBytes, s.closing)
+			s.heap.Input.Admit(fsm.ConnectionBytes, s.closing)
 			s.accept(nc, forCluster)
 			continue
 		}
@@ -407,7 +407,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // startLoops starts the event loops. Without them each connection gets a goroutine. The caller holds s.mu.
 func (s *Server) startLoops() {
 	for range s.settings.load().EventLoops {
-		l, err := netpoll.NewLoop(s.node.Work, s.stallTime, s.heap)
+		l, err := netpoll.NewLoop(s.node.Work, s.stallTime, &s.heap.Input)
 		if err != nil {
 			if !errors.Is(err, errors.ErrUnsupported) {
 				s.log.Warn("fewer event loops than event-loops says",

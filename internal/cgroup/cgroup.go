@@ -58,7 +58,8 @@ func directories(path string, mounts []*procfs.MountInfo, isV1 bool) (dirs []str
 		_, hasMemory := mount.SuperOptions["memory"]
 		isOfVersion := isV1 && mount.FSType == "cgroup" && hasMemory || !isV1 && mount.FSType == "cgroup2"
 		below, err := filepath.Rel(mount.Root, path)
-		if !isOfVersion || err != nil || !filepath.IsLocal(below) {
+		isOutside := err != nil || !filepath.IsLocal(below) || strings.HasPrefix(path, "/..") // of its namespace
+		if !isOfVersion || isOutside {
 			continue
 		}
 		for ; below != "."; below = filepath.Dir(below) {

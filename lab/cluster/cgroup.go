@@ -36,6 +36,14 @@ func NewCgroup(memoryBytes int64) (Cgroup, error) {
 	return g, nil
 }
 
+// SetLimit changes the limit, as docker update does. With cgroup v1 it fails if the processes need more.
+func (g Cgroup) SetLimit(memoryBytes int64) error {
+	if ownGroupV1("memory") != "" {
+		return g.set("memory.limit_in_bytes", memoryBytes)
+	}
+	return g.set("memory.max", memoryBytes)
+}
+
 // ownGroupV1 returns the directory of this process for a controller of cgroup v1, or "".
 func ownGroupV1(controller string) string {
 	own, _ := os.ReadFile("/proc/self/cgroup") // without it, the next step fails

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	machine "github.com/pbnjay/memory"
+
 	"redoubt/fsm"
 	"redoubt/internal/heap"
 	"redoubt/server/config"
@@ -21,23 +23,25 @@ func load(t *testing.T, args ...string) *config.Settings {
 	return c
 }
 
-// The heap has a limit, unless the environment sets another one.
 func TestHeapHasALimit(t *testing.T) {
-	before := debug.SetMemoryLimit(math.MaxInt64)
-	defer debug.SetMemoryLimit(before)
-	limit := func() int64 {
-		LimitMemory(0, slog.New(slog.DiscardHandler))
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	const mb = 1 << 20
+	limit := func(ofEnvironment, processBytes int64) int64 {
+		debug.SetMemoryLimit(ofEnvironment) // the runtime reads GOMEMLIMIT only at its start
+		LimitMemory(processBytes, slog.New(slog.DiscardHandler))
 		return debug.SetMemoryLimit(-1)
 	}
-	t.Setenv("AUTOMEMLIMIT", "off")
-	if got := limit(); got != math.MaxInt64 {
-		t.Errorf("turned off, the limit is %d", got)
+	t.Setenv("GOMEMLIMIT", "")
+	if got := limit(math.MaxInt64, 0); got < 100*mb || got > int64(machine.TotalMemory()) {
+		t.Errorf("the limit is %d by default", got)
 	}
-	t.Setenv("AUTOMEMLIMIT", "0.5")
-	half := limit()
-	t.Setenv("AUTOMEMLIMIT", "0.9")
-	if most := limit(); half < 1<<20 || half >= math.MaxInt64/4 || most <= half {
-		t.Errorf("limits %d and %d for a half and for nine tenths", half, most)
+	t.Setenv("GOMEMLIMIT", "is set")
+	for _, test := range []struct{ ofEnvironment, processBytes, want int64 }{
+		{math.MaxInt64, 0, math.MaxInt64}, {1 << 50, 0, 1 << 50}, {1 << 50, 200 * mb, 180 * mb}, {150 * mb, 200 * mb, 150 * mb},
+	} {
+		if got := limit(test.ofEnvironment, test.processBytes); got != test.want {
+			t.Errorf("%+v: the limit is %d", test, got)
+		}
 	}
 }
 

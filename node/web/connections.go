@@ -63,7 +63,7 @@ func (l listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.server.config.Server.Budget().Admit(connectionBytes, nil)
+	l.server.config.Server.Heap().Input.Admit(connectionBytes, nil)
 	return &connection{Conn: nc, server: l.server}, nil
 }
 

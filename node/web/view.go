@@ -86,7 +86,7 @@ func (s *Server) withView(
 	case <-r.Context().Done():
 		return "", unavailable("TOOMANY", "too many pages are read at the same time")
 	}
-	s.config.Server.Budget().Admit(pageBytes, displaced(r))
+	s.config.Server.Heap().Input.Admit(pageBytes, displaced(r))
 	var failure any
 	v := &view{keyRequest: q, server: s}
 	b := batch.New()

@@ -274,11 +274,8 @@ func (f *Feed) askRoomFor(c *fsm.Change) (fits bool) {
 	f.mu.Unlock()
 	defer f.mu.Lock()
 	heap := f.config.Heap
-	if int64(need) > heap.Plan().CommandBytes {
-		return heap.HasRoom(capacity)
-	}
-	heap.AwaitRoom(capacity, nil)
-	return true
+	isNeeded := int64(need) <= heap.Plan().CommandBytes
+	return heap.MakeRoom(nil, capacity, isNeeded) || isNeeded
 }
 
 // Reached is called when all changes up to index were added.

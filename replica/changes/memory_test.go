@@ -78,7 +78,7 @@ func TestAFeedGivesWayWhileItsChangeWaitsForMemory(t *testing.T) {
 	go f.Run()
 	defer f.Close()
 	var hasGivenWay atomic.Bool
-	h.OnOverdraft(func() bool {
+	awaitDisk := func() bool {
 		go func() {
 			f.MakeRoom(1)
 			f.Sync()
@@ -86,7 +86,8 @@ func TestAFeedGivesWayWhileItsChangeWaitsForMemory(t *testing.T) {
 		}()
 		await.Until(t, "the feed has given way", hasGivenWay.Load)
 		return true
-	})
+	}
+	defer h.Watch(memory.Applier{Spill: func() {}, AwaitDisk: awaitDisk, Asked: func(int, bool) {}})()
 	f.Changed(&fsm.Change{Index: 1, Event: "set", Key: make([]byte, 3<<20)})
 	if !hasGivenWay.Load() {
 		t.Error("the change has not waited")

@@ -108,7 +108,7 @@ func (b *Budget) AddBuffers(bytes int64) {
 		b.bufferBytes.Add(bytes)
 	}
 	if bytes > 0 {
-		b.heap.Allocated(int(bytes))
+		b.heap.Input.Allocated(int(bytes))
 	}
 }
 
@@ -122,12 +122,6 @@ func (b *Budget) LeftForBuffers() (bytes int64) {
 		return math.MaxInt64
 	}
 	return own.ClientBytes() - b.priceBytes.Load() - b.heap.socketBytes.Load()
-}
-
-// Admit is called before an allocation that is too small for a permit. It waits while the heap has a shortage, and
-// returns false if canceled was closed first.
-func (b *Budget) Admit(bytes int, canceled <-chan struct{}) (isAdmitted bool) {
-	return b.heap.admit(bytes, canceled)
 }
 
 // hasRoomFor follows the member with the least memory, because each member gets all entries.
@@ -190,7 +184,7 @@ func (b *Budget) Request(p *Permit, kind Kind, bytes int, wake func()) (isGrante
 	return p.place == nil
 }
 
-// Acquire is Request and Admit for a goroutine that may block. It returns false if canceled was closed first.
+// Acquire is Request and Input.Admit for a goroutine that may block. It returns false if canceled was closed first.
 func (b *Budget) Acquire(p *Permit, kind Kind, bytes int, canceled <-chan struct{}) (isGranted bool) {
 	granted := make(chan struct{})
 	if !b.Request(p, kind, bytes, func() { close(granted) }) {
@@ -201,7 +195,7 @@ func (b *Budget) Acquire(p *Permit, kind Kind, bytes int, canceled <-chan struct
 			return false
 		}
 	}
-	return b.heap.admit(bytes, canceled)
+	return b.heap.Input.Admit(bytes, canceled)
 }
 
 // Renew makes the next Request wait again if the lease has ended. Call it when the client no longer delays the work.
@@ -261,7 +255,7 @@ func (q *queue) endWait(p *Permit) {
 func (b *Budget) grantWaiters() {
 	for kind := range kinds {
 		q := &b.queues[kind]
-		for q.waiters.Len() > 0 && b.heap.Shortage() == nil {
+		for q.waiters.Len() > 0 && b.heap.Input.Shortage() == nil {
 			p := q.waiters.Front().Value.(*Permit)
 			if q.isNewestsTurn && b.clock-p.queuedAt > staleAfter {
 				p = q.waiters.Back().Value.(*Permit)
@@ -291,7 +285,7 @@ func (b *Budget) tick() {
 	b.isTicking = false
 	defer b.tickLater()
 	b.clock += tickTime
-	if b.heap.Shortage() != nil { // the holders wait for the node
+	if b.heap.Input.Shortage() != nil { // the holders wait for the node
 		return
 	}
 	for kind := range Own {

@@ -4,13 +4,17 @@ import (
 	"context"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"redoubt/fsm"
 )
 
-func TestSemaphore(t *testing.T) {
+// newBudget has 100 MB besides the reserves. The sizes in these tests are megabytes.
+func newBudget() *Budget { return NewBudget(NewHeap(0, nil), func() int64 { return 134 * mb }) }
+
+func TestPermitsWaitForEachOther(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		clients int
@@ -27,20 +31,20 @@ func TestSemaphore(t *testing.T) {
 		{"a slow node gets no more requests", 3, 500, time.Minute, true, 2 * time.Minute},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, began := NewHeap(0, nil).NewSemaphore(time.Second, func() int64 { return 100 }), time.Now()
+			s, began := newBudget(), time.Now()
 			var clients sync.WaitGroup
 			for range test.clients {
 				clients.Go(func() {
 					var permit Permit
-					permit.Acquire(s, test.bytes, nil)
+					s.Acquire(&permit, Long, test.bytes*mb, nil)
 					permit.SetBusy(test.isBusy)
 					<-time.After(test.takes)
 					permit.Release()
 				})
 			}
 			clients.Wait()
-			if waited := time.Since(began) - test.takes; waited != test.waits || s.usedBytes != 0 {
-				t.Errorf("%s: the last one waits %v, and %d bytes stay", test.name, waited, s.usedBytes)
+			if waited := time.Since(began) - test.takes; waited != test.waits || s.queues[Long].usedBytes != 0 {
+				t.Errorf("%s: the last one waits %v, and %d bytes stay", test.name, waited, s.queues[Long].usedBytes)
 			}
 		})
 	}
@@ -48,11 +52,11 @@ func TestSemaphore(t *testing.T) {
 
 func TestAnExpiredPermitWaitsAgainAfterRenew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := NewHeap(0, nil).NewSemaphore(time.Second, func() int64 { return 100 })
+		s := newBudget()
 		var slow, second, third Permit
-		asks := func(p *Permit) bool { return p.Request(s, 500, func() {}) }
-		slow.Acquire(s, 200, nil)
-		second.Acquire(s, 200, nil)
+		asks := func(p *Permit) bool { return s.Request(p, Long, 500*mb, func() {}) }
+		s.Acquire(&slow, Long, 200*mb, nil)
+		s.Acquire(&second, Long, 200*mb, nil)
 		if asks(&third) || !asks(&slow) {
 			t.Fatal("only the client whose lease has ended must go on")
 		}
@@ -75,11 +79,10 @@ func TestPermitsThatGrowStayWithinTheCapacityAndEnd(t *testing.T) {
 	t.Log("seed", seed)
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		s := NewHeap(0, nil).NewSemaphore(time.Second, func() int64 {
-			return capacityBytes >> (time.Since(began) / time.Second % 4)
+		s := NewBudget(NewHeap(0, nil), func() int64 {
+			return capacityBytes * mb >> (time.Since(began) / time.Second % 4)
 		})
 		var clients sync.WaitGroup
-		var heldBytes atomic.Int64
 		for i := range uint64(300) {
 			clients.Go(func() {
 				var permit Permit
@@ -89,16 +92,17 @@ func TestPermitsThatGrowStayWithinTheCapacityAndEnd(t *testing.T) {
 				for range steps {
 					moreBytes := 1 + random.IntN(maxStepBytes)
 					bytes += moreBytes
-					if !permit.Acquire(s, bytes, patience.Done()) {
+					if !s.Acquire(&permit, Long, bytes*mb, patience.Done()) {
 						t.Error("a client waits for ever")
 					}
 					permit.SetBusy(true)
-					if held := heldBytes.Add(int64(moreBytes)); held > capacityBytes+2*steps*maxStepBytes {
-						t.Errorf("the clients hold %d bytes", held)
+					s.mu.Lock()
+					if held := s.queues[Long].usedBytes / mb; held > capacityBytes+steps*maxStepBytes {
+						t.Errorf("the clients hold %d MB", held)
 					}
+					s.mu.Unlock()
 					<-time.After(time.Duration(random.IntN(50)) * time.Millisecond)
 				}
-				heldBytes.Add(-int64(bytes))
 				permit.Release()
 			})
 		}
@@ -109,11 +113,10 @@ func TestPermitsThatGrowStayWithinTheCapacityAndEnd(t *testing.T) {
 // A crowd of quick reports may wait behind a few slow ones, and would take the memory if it went on at once.
 func TestSlowWorkLetsNoCrowdIn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, began := NewHeap(0, nil).NewSemaphore(time.Second, func() int64 { return 100 }), time.Now()
-		s.IsForWork = true
+		s, began := newBudget(), time.Now()
 		var clients sync.WaitGroup
 		for range 21 {
-			clients.Go(func() { new(Permit).Acquire(s, 500, nil) })
+			clients.Go(func() { s.Acquire(new(Permit), Own, 500*mb, nil) })
 		}
 		clients.Wait()
 		if waited := time.Since(began); waited != 20*time.Second {
@@ -126,12 +129,12 @@ func TestSlowWorkLetsNoCrowdIn(t *testing.T) {
 func TestNewClientsAndAStaleCrowdTakeTurns(t *testing.T) {
 	const crowdClients, turn = 1000, time.Second / 10
 	synctest.Test(t, func(t *testing.T) {
-		s, began := NewHeap(0, nil).NewSemaphore(time.Second, func() int64 { return 100 }), time.Now()
+		s, began := newBudget(), time.Now()
 		work := func() (waited time.Duration) {
 			var permit Permit
 			defer permit.Release()
 			asked := time.Now()
-			permit.Acquire(s, 500, nil)
+			s.Acquire(&permit, Long, 500*mb, nil)
 			<-time.After(turn)
 			return time.Since(asked) - turn
 		}
@@ -161,4 +164,42 @@ func TestNewClientsAndAStaleCrowdTakeTurns(t *testing.T) {
 		stop()
 		others.Wait()
 	})
+}
+
+// Each kind has taken all that it can get. Then the others still get their reserves, and together they keep the budget.
+func TestEachKindOfWorkHasAReserveWithinTheBudget(t *testing.T) {
+	const permitBytes = 64 << 10
+	for first := range kinds {
+		synctest.Test(t, func(t *testing.T) {
+			b := NewBudget(NewHeap(1600*mb, nil), func() int64 { return 0 })
+			b.AddConnection(1000, fsm.ConnectionBytes)
+			b.AddBuffers(50 * mb)
+			leftBytes := b.LeftForBuffers() - b.BufferBytes()
+			for i := range kinds {
+				kind, permit := (first+i)%kinds, new(Permit)
+				for ; b.Request(permit, kind, permitBytes, func() {}); permit = new(Permit) {
+					leftBytes -= permitBytes
+				}
+				permit.Release()
+				if bytes := b.queues[kind].usedBytes; bytes == 0 || kind != Long && bytes < 50*mb {
+					t.Errorf("after kind %d, kind %d gets %d MB", first, kind, bytes/mb)
+				}
+			}
+			if leftBytes < -int64(kinds)*permitBytes {
+				t.Errorf("after kind %d, they pass the budget by %d KB", first, -leftBytes>>10)
+			}
+		})
+	}
+}
+
+func TestConnectionsGetWhatTheKeysLeave(t *testing.T) {
+	h := NewHeap(fsm.HeapBytesOf(fsm.MinNodeBytes), nil)
+	b := NewBudget(h, func() int64 { return 0 })
+	empty := b.MaxConnections()
+	h.NoteKeys(h.Plan().KeyBytes, h.Plan().KeyBytes)
+	full := b.MaxConnections()
+	b.AddConnection(10, 6*fsm.ConnectionBytes)
+	if dear := b.MaxConnections(); empty < 3500 || full < 1500 || full > empty || dear != full/6 {
+		t.Errorf("%d without keys, %d with all, %d with TLS", empty, full, dear)
+	}
 }

@@ -2,6 +2,7 @@
 //
 //	heap.go    the limit, the size of the pool, and room for an allocation
 //	guard.go   what happens when the heap has no room
+//	input.go   no new input while the heap is over its limit
 //	budget.go  the memory of all connections
 //	gate.go    input for code that does not count its memory: TLS and HTTP
 //	views.go   readers of old states, which hold replaced pages

@@ -75,7 +75,7 @@ func (g *Gate) Received(bytes int) (goesOn bool) {
 		return false
 	}
 	g.heap.checkForTurn()
-	if !g.heap.admit(bytes, g.ended) {
+	if !g.heap.Input.Admit(bytes, g.ended) {
 		<-g.heap.gates.turns
 		return false
 	}
@@ -88,7 +88,7 @@ func (g *Gate) Received(bytes int) (goesOn bool) {
 func (h *Heap) checkForTurn() {
 	const usedPart = 4 // others allocate too
 	if h.gates.safeTurns.Add(-1) < 0 {
-		h.gates.safeTurns.Store(h.checkLimit() / usedPart / turnBytes)
+		h.gates.safeTurns.Store(h.Input.checkLimit() / usedPart / turnBytes)
 	}
 }
 

@@ -16,7 +16,7 @@ type testGate struct {
 
 func (p *process) newGate(freeBytes int64) testGate {
 	ended := make(chan struct{})
-	return testGate{p.NewGate(freeBytes, ended, sync.OnceFunc(func() { close(ended) })), ended}
+	return testGate{NewGate(p.Heap, freeBytes, ended, sync.OnceFunc(func() { close(ended) })), ended}
 }
 
 func (g testGate) isEnded() bool {

@@ -10,10 +10,6 @@ import (
 // The guard runs while somebody has found no room, even without the cache. It works in rounds, each of which ends with
 // a collection. The applier spills values, and old long reads end. If that takes more than holderGrace, all holders
 // beyond their share let go: exports end, and the largest clients are closed.
-//
-// Clients allocate in many places and in small pieces. A burst of them fills the heap faster than a collection can
-// show it. So they report about how much they allocate, and the Heap looks at its real size after each LongBytes. If
-// it is over its limit, a shortage begins: the node takes no new input until the guard has made room.
 
 const (
 	roundPause = 25 * time.Millisecond
@@ -21,8 +17,6 @@ const (
 	holderGrace = 250 * time.Millisecond
 	// A wait is in vain after MaxIdleWait in which nothing has given way, or after maxWait.
 	MaxIdleWait, maxWait = 2 * time.Second, 30 * time.Second
-	// recoveryBytes is the room with which a shortage ends, so that the next one does not follow at once.
-	recoveryBytes = 4 << 20
 )
 
 type guard struct {
@@ -30,10 +24,6 @@ type guard struct {
 	isOverdrawn atomic.Bool  // a wait was in vain, so short allocations do not wait for a while
 	spills      atomic.Int64 // they show that values give way
 	signsOfLife atomic.Int64 // they show that the applier runs
-
-	uncheckedBytes atomic.Int64
-	groupBytes     atomic.Int64                  // of the callers that admit has let go on together
-	shortage       atomic.Pointer[chan struct{}] // nil: there is none
 
 	waiters []*waiter // Heap.mu guards them; the guard runs while there are any
 
@@ -147,81 +137,5 @@ func isClosed(c <-chan struct{}) bool {
 func (h *Heap) overdraw() {
 	if !h.isOverdrawn.Swap(true) {
 		time.AfterFunc(2*MaxIdleWait, func() { h.isOverdrawn.Store(false) })
-	}
-}
-
-// Allocated reports memory of a client. An estimate is enough. It does not block.
-func (h *Heap) Allocated(bytes int) {
-	if h.runtime == nil || h.uncheckedBytes.Add(int64(bytes)) < LongBytes {
-		return
-	}
-	h.uncheckedBytes.Store(0)
-	h.checkLimit()
-}
-
-func (h *Heap) checkLimit() (freeBytes int64) {
-	freeBytes = h.limitBytes.Load() - h.runtime.Usage().UsedBytes
-	if freeBytes < 0 {
-		h.beginShortage()
-	}
-	return freeBytes
-}
-
-// Shortage returns nil if the node takes new input. Otherwise the channel is closed when it does so again.
-func (h *Heap) Shortage() (ended <-chan struct{}) {
-	if shortage := h.shortage.Load(); shortage != nil {
-		return *shortage
-	}
-	return nil
-}
-
-// admit waits until there is no shortage, and calls Allocated. It returns false if canceled was closed first.
-//
-// The callers that have waited go on in groups, each of which begins the next shortage. The size of the heap would show
-// them too late, because the collector stops them all before their allocations.
-func (h *Heap) admit(bytes int, canceled <-chan struct{}) (isAdmitted bool) {
-	hasWaited := false
-	for ended := h.Shortage(); ended != nil; ended = h.Shortage() {
-		select {
-		case <-ended:
-			hasWaited = true
-		case <-canceled:
-			return false
-		}
-	}
-	if hasWaited && h.groupBytes.Add(int64(bytes)) > h.marginBytes() {
-		h.beginShortage()
-	}
-	h.Allocated(bytes)
-	return true
-}
-
-func (h *Heap) beginShortage() {
-	ended := make(chan struct{})
-	if !h.shortage.CompareAndSwap(nil, &ended) {
-		return
-	}
-	go func() {
-		h.endShortage()
-		h.shortage.Store(nil)
-		close(ended)
-	}()
-}
-
-// endShortage does not return while the heap is over its limit and the applier is blocked, for example by a stalled
-// disk. No command could free memory then, and even a closed connection keeps its request.
-func (h *Heap) endShortage() {
-	if h.groupBytes.Swap(0) > h.marginBytes() {
-		h.runtime.Collect()
-	}
-	recovery, signsOfLife := request{bytes: recoveryBytes}, h.signsOfLife.Load()
-	if h.tryRoom(recovery) || !h.isOverdrawn.Load() && h.await(recovery, nil) {
-		return
-	}
-	h.askOthers(true)
-	own, _ := h.Shares()
-	h.gates.closeAbove(own.InFlightBytes)
-	for h.applier.Load() != nil && h.signsOfLife.Load() == signsOfLife && h.runtime.Usage().UsedBytes > h.mostBytes() {
-		h.await(recovery, nil)
 	}
 }

@@ -53,6 +53,7 @@ const (
 
 // Heap gives out the memory of one node. All methods are safe for concurrent use.
 type Heap struct {
+	Input Input
 	Views Views
 
 	runtime Runtime // nil: the pool keeps its first size, and all allocations fit
@@ -100,6 +101,7 @@ func NewHeap(heapBytes int64, runtime Runtime) *Heap {
 	h.holders = map[*func()]bool{}
 	h.gates.turns = make(chan struct{}, max(minTurns, h.marginBytes()/turnBytes))
 	h.gates.open = map[*Gate]struct{}{}
+	h.Input.heap = h
 	h.Views.init(h)
 	return h
 }
@@ -136,7 +138,7 @@ func (h *Heap) SetLimits(l Limits) {
 		h.resize()
 		h.fitCache(0)
 		h.mu.Unlock()
-		h.checkLimit()
+		h.Input.checkLimit()
 	}
 	h.runtime.SetLimit(limitBytes)
 	if l.LeftBytes < limitBytes && l.SocketBytes > 0 { // the heap has nothing more to give, but clients may
@@ -148,10 +150,7 @@ func (h *Heap) SetLimits(l Limits) {
 func (h *Heap) UseCache(store *fsm.Config, c Cache) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.cache, store.Budget = c, h.Plan().Budget()
-	store.MakeRoom = func(who *fsm.Requester, bytes int, isNeeded bool) bool {
-		return h.findRoom(request{bytes: int64(bytes), who: who, allocates: true}, isNeeded)
-	}
+	h.cache, store.Budget, store.MakeRoom = c, h.Plan().Budget(), h.MakeRoom
 	store.AwaitFree = func(bytes int) bool { return h.findRoom(request{bytes: int64(bytes)}, true) }
 	if h.Plan().HeapBytes > 0 {
 		store.Budget.Pool, store.Budget.Collect, store.Budget.WantsDefrag = h.pool, h.spilled, h.gaps.wantsDefrag
@@ -205,7 +204,11 @@ type request struct {
 	who       *fsm.Requester // nil: the applier, or not known
 }
 
-// findRoom is for the applier and for the readers of views.
+// MakeRoom implements fsm.Config.MakeRoom. Only the applier and the readers of views call it.
+func (h *Heap) MakeRoom(who *fsm.Requester, bytes int, isNeeded bool) (fits bool) {
+	return h.findRoom(request{bytes: int64(bytes), who: who, allocates: true}, isNeeded)
+}
+
 func (h *Heap) findRoom(r request, isNeeded bool) (fits bool) {
 	fits = h.tryRoom(r) || h.Views.awaitSnapshot(r.bytes, r.bytes) && h.tryRoom(r)
 	a := h.applier.Load()
@@ -323,7 +326,7 @@ func (h *Heap) resize() {
 		h.askOthers(isExhausted && h.isOverdrawn.Load()) // no wait would ask the holders now
 	}
 	if isExhausted && !h.isOverdrawn.Load() {
-		h.beginShortage()
+		h.Input.beginShortage()
 	}
 }
 

@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,7 +17,11 @@ const mb = 1 << 20
 // process is the model of a node with a heap of 1,600 MB, of which 100 to 200 are for garbage. Its cache is always full.
 type process struct {
 	*Heap
+	store  fsm.Config
 	budget fsm.Budget
+
+	mayRefuse, isDiskFull, askedForDisk bool
+	runtimeLimitBytes                   int64
 
 	mu                            sync.Mutex
 	pages, cached, other, garbage int64
@@ -26,12 +31,22 @@ type process struct {
 func newProcess(pagesMB, otherMB int64) *process {
 	p := &process{pages: pagesMB * mb}
 	p.Heap = NewHeap(1600*mb, p)
-	p.budget = p.UseCache(p)
+	p.UseCache(&p.store, p)
+	p.budget = p.store.Budget
 	p.budget.Pool(p.pages, 0)
-	p.Watch(func() { p.poolCalls.Add(1) }) // the applier runs, and frees nothing
+	p.onSpill(func() { p.signsOfLife.Add(1) }) // the applier runs, and frees nothing
 	p.setOther(otherMB)
 	return p
 }
+
+func (p *process) onSpill(spill func()) {
+	p.Watch(Applier{
+		Spill: spill, Asked: func(int, bool) {}, MayRefuse: func() bool { return p.mayRefuse },
+		AwaitDisk: func() bool { p.askedForDisk = true; return p.isDiskFull },
+	})
+}
+
+func (p *process) SetLimit(bytes int64) { p.runtimeLimitBytes = bytes }
 
 // setOther changes the memory that nobody counts. A collection follows.
 func (p *process) setOther(megabytes int64) {
@@ -58,7 +73,6 @@ func (p *process) spill() {
 }
 
 func (p *process) AfterCollection(func()) {}
-func (*process) SetLimit(int64)           {}
 
 func (p *process) Collect() {
 	p.mu.Lock()
@@ -110,7 +124,7 @@ func TestOnlyAnAllocationBeyondTheLimitWaitsForACollection(t *testing.T) {
 	} {
 		p := newProcess(1000, 100)
 		before := p.Usage().Cycle
-		if fits := p.MakeRoom(test.megabytes*mb, false); fits != test.fits || p.Usage().Cycle > before != test.collects {
+		if fits := p.MakeRoom(nil, test.megabytes*mb, false); fits != test.fits || p.Usage().Cycle > before != test.collects {
 			t.Errorf("%+v: fits is %t after %d collections", test, fits, p.Usage().Cycle-before)
 		}
 	}
@@ -121,10 +135,10 @@ func TestAllocationWaitsUntilValuesAreSpilled(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p, began := newProcess(1300, 50), time.Now()
 			if spills {
-				p.Watch(func() { go p.spill() })
+				p.onSpill(func() { go p.spill() })
 			}
-			p.AwaitRoom(300 * mb)
-			if waited := time.Since(began); waited == 0 || waited < maxWait != spills || p.MakeRoom(300*mb, false) != spills {
+			p.AwaitRoom(300*mb, nil)
+			if waited := time.Since(began); waited == 0 || waited < MaxIdleWait != spills || p.MakeRoom(nil, 300*mb, false) != spills {
 				t.Errorf("spills is %t: it waits %v", spills, waited)
 			}
 		})
@@ -135,7 +149,7 @@ func TestWritesWaitForASnapshotOnlyWhileMemoryIsShort(t *testing.T) {
 	for copiedMB, waits := range map[int64]bool{100: false, 500: true} {
 		synctest.Test(t, func(t *testing.T) {
 			p := newProcess(1000, 0)
-			defer p.BeginSnapshot()()
+			defer p.Views.BeginSnapshot()()
 			p.setOther(copiedMB)
 			poolBytes := make(chan int64, 1)
 			go func() { poolBytes <- p.budget.Pool(1000*mb, mb) }()
@@ -143,7 +157,7 @@ func TestWritesWaitForASnapshotOnlyWhileMemoryIsShort(t *testing.T) {
 			if len(poolBytes) == 0 != waits {
 				t.Errorf("with %d MB of copies, waits is not %t", copiedMB, waits)
 			}
-			p.SnapshotWrote(snapshotPace * mb)
+			p.Views.SnapshotWrote(snapshotPace * mb)
 			if got := <-poolBytes; got < 1000*mb {
 				t.Errorf("data that fit are spilled: the pool has %d MB", got/mb)
 			}
@@ -158,7 +172,7 @@ func TestHoldersLetGoLast(t *testing.T) {
 		p.OnExhausted(func() { t.Error("a holder is called after its end") })()
 		for _, step := range []struct{ otherMB, calls int64 }{{400, 0}, {550, 0}, {600, 1}} {
 			p.setOther(step.otherMB)
-			p.Admit(0, nil)
+			p.Input.Admit(0, nil)
 			if calls.Load() != step.calls {
 				t.Errorf("%+v: %d calls", step, calls.Load())
 			}
@@ -170,7 +184,7 @@ func TestACommandThatCannotEndGetsTheMemoryOfHolders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, began := newProcess(1000, 450), time.Now()
 		p.OnExhausted(func() { p.setOther(0) })
-		if p.MakeRoom(300*mb, false) || !p.MakeRoom(300*mb, true) || time.Since(began) < holderGrace {
+		if p.MakeRoom(nil, 300*mb, false) || !p.MakeRoom(nil, 300*mb, true) || time.Since(began) < holderGrace {
 			t.Errorf("after %v the others have %d MB", time.Since(began), p.other/mb)
 		}
 	})
@@ -180,9 +194,9 @@ func TestAHeapThatStaysTooFullDoesNotStopTheApplier(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, began := newProcess(1700, 0), time.Now()
 		for range 100 {
-			p.MakeRoom(mb, true)
+			p.MakeRoom(nil, mb, true)
 		}
-		if waited := time.Since(began); waited != maxWait {
+		if waited := time.Since(began); waited != MaxIdleWait {
 			t.Errorf("it waits %v", waited)
 		}
 	})
@@ -192,11 +206,11 @@ func TestAHeapThatStaysTooFullDoesNotStopTheApplier(t *testing.T) {
 func TestALongAllocationWaitsAlsoAfterAWaitInVain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newProcess(1000, 700)
-		if p.MakeRoom(mb, true) {
+		if p.MakeRoom(nil, mb, true) {
 			t.Fatal("the heap has room")
 		}
 		p.OnExhausted(func() { p.setOther(0) })
-		if !p.MakeRoom(300*mb, true) {
+		if !p.MakeRoom(nil, 300*mb, true) {
 			t.Errorf("the others still have %d MB", p.other/mb)
 		}
 	})
@@ -205,35 +219,15 @@ func TestALongAllocationWaitsAlsoAfterAWaitInVain(t *testing.T) {
 func TestTheApplierWaitsForALongReadThatEndsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newProcess(1000, 500)
-		end := p.BeginLongRead()
-		time.AfterFunc(30*time.Second+time.Millisecond, func() {
+		end := p.Views.BeginLongRead()
+		time.AfterFunc(20*time.Second+time.Millisecond, func() {
 			if p.IsShort() {
 				p.setOther(0)
 			}
 			end()
 		})
-		if !p.MakeRoom(300*mb, true) {
+		if !p.MakeRoom(nil, 300*mb, true) {
 			t.Error("it passes the limit")
-		}
-	})
-}
-
-func TestAnOverdrawnApplierWaitsOnlyWhileAReaderRunsAndOnceIfThatHangs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newProcess(1000, 700)
-		waited := func() time.Duration {
-			began := time.Now()
-			p.MakeRoom(0, true)
-			return time.Since(began)
-		}
-		end := p.BeginLongRead()
-		if first, second := waited(), waited(); first < maxLongReadWait || second > 0 {
-			t.Errorf("it waits %v for a reader that hangs, and then %v", first, second)
-		}
-		end()
-		time.AfterFunc(time.Second, p.BeginLongRead())
-		if took := waited(); took < time.Second || took > time.Second+maxWait+2*waitPause {
-			t.Errorf("it waits %v for a read of a second", took)
 		}
 	})
 }
@@ -241,14 +235,14 @@ func TestAnOverdrawnApplierWaitsOnlyWhileAReaderRunsAndOnceIfThatHangs(t *testin
 func TestShortAllocationsAskTheHoldersAlsoAfterAWaitInVain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newProcess(1000, 700)
-		if p.MakeRoom(mb, true) {
+		if p.MakeRoom(nil, mb, true) {
 			t.Fatal("the heap has room")
 		}
-		p.Admit(0, nil) // until the shortage has ended
+		p.Input.Admit(0, nil) // until the shortage has ended
 		p.OnExhausted(func() { p.setOther(0) })
-		p.MakeRoom(mb, true)
+		p.MakeRoom(nil, mb, true)
 		synctest.Wait()
-		if !p.MakeRoom(mb, true) {
+		if !p.MakeRoom(nil, mb, true) {
 			t.Errorf("the others still have %d MB", p.other/mb)
 		}
 	})
@@ -284,21 +278,21 @@ func TestAShortageHoldsClientsBack(t *testing.T) {
 		waits              time.Duration
 	}{
 		{"garbage", 900, 0, false, 0},
-		{"values that can leave", 0, 700, true, waitPause},
-		{"nothing helps", 0, 700, false, maxWait},
+		{"values that can leave", 0, 700, true, roundPause},
+		{"nothing helps", 0, 700, false, MaxIdleWait},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p, began := newProcess(1000, 0), time.Now()
 			if test.spills {
-				p.Watch(func() { go p.spill() })
+				p.onSpill(func() { go p.spill() })
 			}
 			p.garbage, p.other = test.garbageMB*mb, test.otherMB*mb // no collection has seen them
 			for range 10_000 {
-				p.Admit(1000, nil)
+				p.Input.Admit(1000, nil)
 				synctest.Wait()
 			}
-			fits := p.Usage().UsedBytes <= p.plan.HeapBytes
-			if waited := time.Since(began); waited != test.waits || fits != (waited < maxWait) {
+			fits := p.Usage().UsedBytes <= p.Plan().HeapBytes
+			if waited := time.Since(began); waited != test.waits || fits != (waited < MaxIdleWait) {
 				t.Errorf("%s: clients wait %v, and the heap has %d MB", test.name, waited, p.Usage().UsedBytes/mb)
 			}
 		})
@@ -308,11 +302,11 @@ func TestAShortageHoldsClientsBack(t *testing.T) {
 func TestAShortageLastsWhileTheApplierStands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, began := newProcess(1000, 0), time.Now()
-		p.Watch(func() {})
+		p.onSpill(func() {})
 		p.setOther(700)
 		time.AfterFunc(time.Minute, p.spill)
-		p.Admit(0, nil)
-		if waited := time.Since(began); waited < time.Minute || waited > time.Minute+maxWait {
+		p.Input.Admit(0, nil)
+		if waited := time.Since(began); waited < time.Minute || waited > time.Minute+MaxIdleWait {
 			t.Errorf("a client waits %v", waited)
 		}
 	})
@@ -322,12 +316,12 @@ func TestAShortageLastsWhileTheApplierStands(t *testing.T) {
 func TestAShortageEndsWhileTheApplierWaitsForTheDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, began := newProcess(1000, 0), time.Now()
-		p.Watch(func() {})
+		p.onSpill(func() {})
 		p.setOther(700)
 		time.AfterFunc(time.Minute, p.spill)
-		time.AfterFunc(time.Second, func() { p.StillLacksRoom(0) })
-		p.Admit(0, nil)
-		if waited := time.Since(began); waited > 2*maxWait {
+		time.AfterFunc(time.Second, func() { p.HasRoom(0) })
+		p.Input.Admit(0, nil)
+		if waited := time.Since(began); waited > 2*MaxIdleWait {
 			t.Errorf("a client waits %v", waited)
 		}
 	})
@@ -337,11 +331,11 @@ func TestOnlyTheApplierWaitsForTheDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, who := range []fsm.Requester{{}, {IsView: true}} {
 			for _, bytes := range []int{mb, 200 * mb} {
-				p, hasWaited := newProcess(1300, 400), false
-				p.OnOverdraft(func() bool { hasWaited = true; return true })
-				p.MakeRoomFor(&who, bytes, true)
-				if hasWaited == who.IsView {
-					t.Errorf("%+v with %d bytes: waited is %t", who, bytes, hasWaited)
+				p := newProcess(1300, 400)
+				p.isDiskFull = true
+				p.MakeRoom(&who, bytes, true)
+				if p.askedForDisk == who.IsView {
+					t.Errorf("%+v with %d bytes: waited is %t", who, bytes, p.askedForDisk)
 				}
 			}
 		}
@@ -353,7 +347,7 @@ func TestACrowdGoesOnInGroups(t *testing.T) {
 		p := newProcess(1000, 700)
 		var all sync.WaitGroup
 		for range 1000 {
-			all.Go(func() { p.Admit(mb, nil) })
+			all.Go(func() { p.Input.Admit(mb, nil) })
 		}
 		synctest.Wait()
 		p.setOther(0)
@@ -361,53 +355,6 @@ func TestACrowdGoesOnInGroups(t *testing.T) {
 		all.Wait()
 		if groups := p.Usage().Cycle - before; groups < 10 {
 			t.Errorf("1,000 MB are admitted in %d groups", groups)
-		}
-	})
-}
-
-func TestGoroutinesStartAfterAShortage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p, began := newProcess(1000, 700), time.Now()
-		var all sync.WaitGroup
-		for range 100 {
-			all.Add(1)
-			p.Go(1000, func() {
-				defer all.Done()
-				if waited := time.Since(began); waited != maxWait {
-					t.Errorf("one starts after %v", waited)
-				}
-			})
-		}
-		all.Wait()
-	})
-}
-
-func TestOnlyANeededAllocationPassesTheLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		if newProcess(1000, 0).AllocateIfFits(mb) == nil {
-			t.Error("there is room, but no buffer")
-		}
-		full := newProcess(1300, 400)
-		if full.AllocateIfFits(mb) != nil || full.Allocate(mb) == nil {
-			t.Error("a full heap must give only the needed buffer")
-		}
-	})
-}
-
-func TestOnlyAnOpenClientWithinTheSharePassesTheLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		full := newProcess(1300, 400)
-		shareBytes := int(full.InFlightBytes())
-		for _, c := range []struct {
-			bytes            int
-			isClosed, getsIt bool
-		}{{mb, false, true}, {mb, true, false}, {shareBytes + 1, false, false}} {
-			if b := full.AllocateForClient(c.bytes, func() bool { return c.isClosed }); (b != nil) != c.getsIt {
-				t.Errorf("%+v: the buffer has %d bytes", c, len(b))
-			}
-		}
-		if ended := full.Shortage(); ended != nil {
-			<-ended
 		}
 	})
 }
@@ -424,108 +371,139 @@ func TestASpillAboveTheLimitCollectsOnlyWhenThatFreesMuch(t *testing.T) {
 				t.Errorf("%d MB of garbage: collects is not %t, or it waited %v", garbageMB, collects, time.Since(began))
 			}
 		}
-		full.Admit(0, nil)
+		full.Input.Admit(0, nil)
 	})
 }
 
-func TestAClientWaitsAsLongAsValuesGiveWay(t *testing.T) {
+func TestAWaitLastsAsLongAsOthersGiveWay(t *testing.T) {
 	for name, test := range map[string]struct {
 		progress func(*process)
 		wantWait time.Duration
 	}{
-		"nothing happens": {func(*process) {}, maxWait},
-		"a slow spill":    {func(p *process) { p.budget.Collect() }, maxClientWait},
-		"a snapshot":      {func(p *process) { p.SnapshotWrote(mb) }, maxClientWait},
+		"nothing happens":   {func(*process) {}, MaxIdleWait},
+		"a slow spill":      {func(p *process) { p.spills.Add(1) }, maxWait},
+		"a snapshot":        {func(p *process) { p.Views.SnapshotWrote(mb) }, maxWait},
+		"a read that hangs": {func(p *process) { p.Views.BeginLongRead() }, maxWait},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			full, began := newProcess(1300, 400), time.Now()
-			isClosed := func() bool { test.progress(full); return false }
-			if full.AwaitRoomForClient(mb, isClosed) || time.Since(began).Round(time.Second) != test.wantWait {
+			full.onSpill(func() {
+				full.signsOfLife.Add(1)
+				test.progress(full)
+			})
+			if full.AwaitRoom(mb, nil) || time.Since(began).Round(time.Second) != test.wantWait {
 				t.Errorf("%s: the client has waited %v", name, time.Since(began))
 			}
-			full.Admit(0, nil)
+			full.Input.Admit(0, nil)
 		})
 	}
 }
 
-// A command allocates only after MakeRoom has returned.
-func TestTwoCommandsDoNotGetTheSameRoom(t *testing.T) {
+func TestACommandThatMayBeRefusedTakesNothingFromOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, began := newProcess(1000, 450), time.Now()
+		p.mayRefuse = true
+		p.OnExhausted(func() { t.Error("a holder must let go") })
+		if p.MakeRoom(nil, 300*mb, true) || time.Since(began) > 0 {
+			t.Errorf("it has room, or has waited %v", time.Since(began))
+		}
+	})
+}
+
+// An allocation follows only after the answer. A command may also ask for more than it takes, a million times.
+func TestRoomIsPromisedToOneAllocationUntilACollection(t *testing.T) {
+	script, other := &fsm.Requester{}, &fsm.Requester{}
 	for _, test := range []struct {
-		name               string
-		megabytes          int
-		allocates, bothFit bool
+		name     string
+		first    func(*process) bool
+		collects bool
 	}{
-		{"there is room for one", 400, true, false},
-		{"there is room for both", 200, true, true},
-		{"the first one takes nothing", 400, false, true},
+		{"another one has asked", func(p *process) bool { return p.MakeRoom(other, 150*mb, false) }, true},
+		{"a client has asked", func(p *process) bool { return p.AwaitRoom(150*mb, nil) }, true},
+		{"there is room for both", func(p *process) bool { return p.MakeRoom(other, 50*mb, false) }, false},
+		{"it has asked itself", func(p *process) bool { return p.MakeRoom(script, 150*mb, false) }, false},
+		{"nothing follows", func(p *process) bool { return p.store.AwaitFree(150*mb) && p.HasRoom(150*mb) }, false},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			p, bytes := newProcess(1000, 100), test.megabytes*mb
-			if !p.MakeRoom(bytes, false) {
-				t.Fatalf("%s: the first one has no room", test.name)
-			}
-			secondFits := make(chan bool, 1)
-			go func() { secondFits <- p.MakeRoom(bytes, false) }()
-			synctest.Wait()
-			if test.allocates {
-				p.mu.Lock()
-				p.other, p.usage.AllocatedBytes = p.other+int64(bytes), int64(bytes)
-				p.mu.Unlock()
-			}
-			if fits := <-secondFits; fits != test.bothFit {
-				t.Errorf("%s: fits is %t for the second one", test.name, fits)
-			}
-		})
+		p := newProcess(1000, 100)
+		before := p.Usage().Cycle
+		fits := test.first(p) && p.MakeRoom(script, 150*mb, false)
+		if !fits || p.Usage().Cycle > before != test.collects {
+			t.Errorf("%s: fits is %t after %d collections", test.name, fits, p.Usage().Cycle-before)
+		}
 	}
 }
 
-// The first request is never used. Each of the others needs a moment between its answer and its allocation.
-func TestACrowdBehindAnUnusedRequestGetsItsRoomInTurns(t *testing.T) {
+func TestWaitersOfOneRoundDoNotGetTheSameRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const crowd = 5
-		p, answered := newProcess(1000, 100), make(chan time.Time)
-		p.MakeRoom(400*mb, false)
+		p, answered := newProcess(1000, 450), make(chan time.Time)
 		for range crowd {
 			go func() {
-				p.AwaitRoom(400 * mb)
+				p.AwaitRoom(400*mb, nil)
 				answered <- time.Now()
 			}()
 		}
-		last := <-answered
-		for range crowd - 1 {
+		synctest.Wait()
+		p.setOther(100)
+		for last := (time.Time{}); p.wantedBytes.Load() > 0; {
 			now := <-answered
-			if now.Sub(last) < maxReservationPauses*reservationPause/2 {
-				t.Errorf("two get the same room within %v", now.Sub(last))
+			if now.Equal(last) {
+				t.Error("two get the same room")
 			}
 			last = now
 		}
 	})
 }
 
-// A command may ask for more than it takes, a million times.
-func TestARequesterWaitsOnlyForOthers(t *testing.T) {
+// The cache gives way first. The pages keep leaving the shares of commands and clients.
+func TestTheHeapGivesWayToOthersInItsContainer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, script, other := newProcess(1000, 100), &fsm.Requester{}, &fsm.Requester{}
-		began := time.Now()
-		for range 10 {
-			p.MakeRoomFor(script, 400*mb, false)
-		}
-		if waited := time.Since(began); waited > 0 {
-			t.Errorf("it has waited %v for itself", waited)
-		}
-		p.MakeRoomFor(other, 400*mb, false)
-		if time.Since(began) == 0 {
-			t.Error("another one has not waited")
+		p := newProcess(1000, 0)
+		p.NoteKeys(800*mb, 400*mb)
+		for _, step := range []struct{ planMB, leftMB, limitMB, pagesMB int64 }{
+			{1600, 1680, 1600, 1000},
+			{1600, 1500, 1500, 1000},
+			{1600, 1200, 1200, 800},
+			{1600, 100, 750, 350}, // the keys need the rest
+			{1600, 1680, 1600, 350},
+			{3200, 3360, 3200, 350},
+		} {
+			p.SetLimits(Limits{PlanBytes: step.planMB * mb, LeftBytes: step.leftMB * mb})
+			p.spill()
+			p.setOther(0)
+			p.Input.Admit(0, nil)
+			usedBytes := p.Usage().NeededBytes
+			if p.runtimeLimitBytes/mb != step.limitMB || p.pages/mb != step.pagesMB || usedBytes > p.runtimeLimitBytes {
+				t.Errorf("%+v: a limit of %d MB, %d MB of pages, %d MB in all",
+					step, p.runtimeLimitBytes/mb, p.pages/mb, usedBytes/mb)
+			}
+			if p.Plan().KeyBytes != step.planMB*mb/2 {
+				t.Errorf("%+v: the keys may take %d MB", step, p.Plan().KeyBytes/mb)
+			}
 		}
 	})
 }
 
-func TestNobodyWaitsForMemoryThatOnlyHadToBeFree(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p, began := newProcess(1000, 100), time.Now()
-		fits := p.AwaitFree(400*mb) && p.AwaitFree(399*mb) && p.MakeRoom(400*mb, false)
-		if waited := time.Since(began); !fits || waited > 0 {
-			t.Errorf("fits is %t after %v", fits, waited)
-		}
-	})
+func TestHoldersLetGoIfSocketsTakeWhatTheHeapCannotGive(t *testing.T) {
+	for _, test := range []struct {
+		leftMB, socketMB int64
+		letGo            bool
+	}{{1500, 180, false}, {100, 0, false}, {100, 1000, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			p, letGo := newProcess(100, 0), new(atomic.Bool)
+			p.OnExhausted(func() { letGo.Store(true) })
+			p.SetLimits(Limits{1600 * mb, test.leftMB * mb, test.socketMB * mb})
+			p.Input.Admit(0, nil)
+			if synctest.Wait(); letGo.Load() != test.letGo {
+				t.Errorf("%+v", test)
+			}
+		})
+	}
+}
+
+// The memory of a node is understood only as long as it has few doors.
+func TestHeapHasFewMethods(t *testing.T) {
+	if n := reflect.TypeFor[*Heap]().NumMethod(); n > 12 {
+		t.Errorf("it has %d", n)
+	}
 }

@@ -44,7 +44,7 @@ type Loop struct {
 	yields    bool // the runner should let Go's scheduler run
 }
 
-// Heap is the memory from which a Loop takes its stacks. Its methods must not block. See memory.Heap.
+// Heap is the memory from which a Loop takes its stacks. Its methods must not block. See memory.Input.
 type Heap interface {
 	Allocated(bytes int)
 	// Shortage returns nil, or a channel that is closed when connections may read again.
