@@ -32,6 +32,20 @@ func kindOf(p *memory.Permit, bytes int, isComplete bool) memory.Kind {
 	return memory.Small
 }
 
+// workBytes returns the memory that a session command needs while it runs. The heap would show that too late if hundreds
+// of handlers have begun. Each argument may become an entry of a table, and a slow handler may list all members.
+func (cmd *servedCommand) workBytes(args [][]byte, members int) (bytes int) {
+	const usualMembers, memberBytes = 7, 16 << 10
+	bytes = subscribedNameBytes * len(args)
+	if !cmd.quick {
+		bytes += memberBytes * max(0, members-usualMembers)
+	}
+	if cmd.report || cmd.costly {
+		bytes += reportBytes
+	}
+	return bytes
+}
+
 // reserve implements resp.Guard.Reserve. A client without a login gets little memory, and must not delay others.
 func (c *conn) reserve(requestBytes, commands, arguments int) error {
 	if c.readsAhead() { // it has no permit, and only doubles its buffer

@@ -60,12 +60,7 @@ type row struct {
 
 // call calls the handler.
 func (cmd *servedCommand) call(c *conn, args [][]byte, dst []byte) []byte {
-	// Each argument may become an entry of a table. The heap shows that too late if hundreds of handlers have begun.
-	workBytes := subscribedNameBytes * len(args)
-	if cmd.report || cmd.costly {
-		workBytes += reportBytes
-	}
-	if workBytes > handlerBytes {
+	if workBytes := cmd.workBytes(args, len(c.server.node.Recent().Config.Members)); workBytes > handlerBytes {
 		defer c.admitOwnWork(workBytes).Release()
 		if c.isDead() && (cmd.report || c.phase != inExec) {
 			return resp.AppendNull(dst, c.proto) // nobody gets it

@@ -13,7 +13,6 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
-	"redoubt/internal/heap"
 	"redoubt/internal/slow"
 	"redoubt/replica"
 	"redoubt/replica/batch"

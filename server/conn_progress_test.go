@@ -279,15 +279,18 @@ func TestStuckSubscribersCountTheirBlocksAndGiveWay(t *testing.T) {
 		c.outbox.Flush()
 	}
 	await.Until(t, "the blocks count for their clients", func() bool {
-		return in.buffers.sumOf(in.buffers.inClosingOrder(limit)) >= subscribers*blockBytes
+		return in.buffers.sumOf(in.buffers.largestFirst()) >= subscribers*blockBytes
 	})
-	larger, smaller := in.Buffers("larger than all", func() {}), in.Buffers("larger than each", func() {})
+	larger, smaller := in.Buffers("larger than all", func() {}), in.Buffers("smaller than each", func() {})
 	larger.Hold(2 * limit)
 	if closed := in.Stats().EvictedClients; !larger.IsClosed() || closed != 1 {
 		t.Errorf("%d clients are closed, the largest one: %t", closed, larger.IsClosed())
 	}
-	smaller.Hold(4 * blockBytes)
-	if closed := in.Stats().EvictedClients - 1; smaller.IsClosed() || closed != 4 {
+	for range 3 {
+		in.Buffers("other", func() {}).Hold(blockBytes / 2)
+	}
+	smaller.Hold(blockBytes / 2)
+	if closed := in.Stats().EvictedClients - 1; smaller.IsClosed() || closed != 1 {
 		t.Errorf("%d more clients are closed, the one that is not stuck: %t", closed, smaller.IsClosed())
 	}
 }

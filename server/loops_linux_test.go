@@ -221,7 +221,13 @@ func TestNoSlotIsAwaitedInTheLoop(t *testing.T) {
 // Thousands of handlers may run at once. So one that takes much memory needs a permit.
 func TestEachCostlyHandlerNeedsAPermit(t *testing.T) {
 	slow.Test(t)
-	const idleClients, learners, maxBytes = 500, 100, 2*handlerBytes + 100*2*statusBytesPerMember
+	for learners, maxBytes := range map[int]uint64{0: 4 * handlerBytes, 100: 2*handlerBytes + 200<<10} {
+		t.Run(fmt.Sprint(learners, " learners"), func(t *testing.T) { checkCostlyHandlers(t, learners, maxBytes) })
+	}
+}
+
+func checkCostlyHandlers(t *testing.T, learners int, maxBytes uint64) {
+	const idleClients = 500
 	in := start(t, nil)
 	for range idleClients {
 		dial(t, "tcp", in.addr).want(t, "PING", "+PONG\r\n")
@@ -246,12 +252,12 @@ func TestEachCostlyHandlerNeedsAPermit(t *testing.T) {
 		if cmd == nil || slices.Contains([]string{"sync", "psync", "shutdown"}, cmd.name) { // see maxSyncs
 			continue
 		}
-		permits, _ := in.admission.forHandler(cmd, args, learners)
+		hasPermit := cmd.workBytes(args, 1+learners) > handlerBytes
 		bytes := allocated(line)
-		for try := 0; try < 20 && permits == nil && bytes > maxBytes; try++ { // a snapshot may allocate meanwhile
+		for try := 0; try < 20 && !hasPermit && bytes > maxBytes; try++ { // a snapshot may allocate meanwhile
 			bytes = min(bytes, allocated(line))
 		}
-		if permits == nil && bytes > maxBytes {
+		if !hasPermit && bytes > maxBytes {
 			t.Errorf("%s takes %d KB", line, bytes>>10)
 		}
 	}
