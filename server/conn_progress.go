@@ -16,8 +16,8 @@ const (
 	// writeChunkBytes limits one write. Its end is the only progress that is seen if the system does not say how
 	// many bytes wait in a socket.
 	writeChunkBytes = 64 << 10
-	// checksPerTimeout is how often the watchdog looks within WriteTimeout.
-	checksPerTimeout = 30
+	// checksPerTimeout is how often the watchdog looks within WriteTimeout, and at least once a second.
+	checksPerTimeout = 5
 
 	// A pipeline waits for its reader when the replies take this part of their limit. The next batch needs the rest.
 	pacedPart = 4
@@ -182,7 +182,7 @@ func (o *outbox) endSending() {
 
 // checkLater sets the timer. The caller holds o.mu.
 func (o *outbox) checkLater() {
-	w, delay := &o.watchdog, o.conn.server.settings.load().WriteTimeout/checksPerTimeout
+	w, delay := &o.watchdog, min(o.conn.server.settings.load().WriteTimeout/checksPerTimeout, time.Second)
 	w.isRunning = true
 	if w.timer == nil {
 		w.timer = time.AfterFunc(delay, o.checkProgress)
