@@ -12,8 +12,8 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
-	"redoubt/fsm/syntax"
 	"redoubt/internal/slow"
+	"redoubt/lab/commandgen"
 	"redoubt/resp"
 )
 
@@ -237,13 +237,13 @@ func TestPermissionsHideData(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		now := func() int64 { return transcriptAt }
 		worlds := []*session{newSession(2, now), newSession(2, now)}
-		config := syntax.Config{
+		config := commandgen.Config{
 			Forms: registry.Commands.Forms(), Keys: []string{"a", "a1", "r", "secret", "STORE"}, Databases: 1, OddShare: 0.3,
 			Value: func() string { return "7" }, DurationMs: func() int64 { return 1e6 }, MomentMs: func() int64 { return transcriptAt + 1e6 },
 		}
-		g := syntax.NewGenerator(rng, config)
+		g := commandgen.NewGenerator(rng, config)
 		config.Keys = []string{"secret", "STORE"}
-		owner := syntax.NewGenerator(rng, config)
+		owner := commandgen.NewGenerator(rng, config)
 		for range 300 {
 			if args := owner.Command(); rng.IntN(3) == 0 && isHarmless(args) && registry.Commands.Lookup(args[0]).Group != "scripting" {
 				worlds[0].run(t, [][][]byte{args})

@@ -13,8 +13,8 @@ import (
 
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/registry"
-	"redoubt/fsm/syntax"
 	"redoubt/internal/slow"
+	"redoubt/lab/commandgen"
 	"redoubt/resp"
 )
 
@@ -65,7 +65,7 @@ func randomPipelines(seed uint64, isLeftOut func(args [][]byte, s *compatSession
 		deadlines++
 		return (1000 + 100*deadlines) * 1000
 	}
-	g := syntax.NewGenerator(rng, syntax.Config{
+	g := commandgen.NewGenerator(rng, commandgen.Config{
 		Forms: registry.Commands.Forms(), Databases: compatDatabases, OddShare: 0.25,
 		Keys:       []string{"a", "b", "c", "d", "e", "f{z}", "g", "h", "", "\x00\xff", "\r\n i"},
 		Value:      func() string { return randomValue(rng) },
@@ -119,7 +119,7 @@ type compatSession struct {
 }
 
 // next mixes the generator's commands with those that change the session.
-func (s *compatSession) next(rng *rand.Rand, g *syntax.Generator) [][]byte {
+func (s *compatSession) next(rng *rand.Rand, g *commandgen.Generator) [][]byte {
 	if then := s.then; then != nil {
 		s.then = nil
 		return then

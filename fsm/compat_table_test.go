@@ -15,6 +15,7 @@ import (
 	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 	"redoubt/internal/slow"
+	"redoubt/lab/commandgen"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
 )
@@ -264,7 +265,7 @@ func TestNewerChangesAreOldCommands(t *testing.T) {
 
 func (f *newerFamily) pipelines(t *testing.T, seed uint64) (pipelines [][][][]byte) {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	g := syntax.NewGenerator(rng, syntax.Config{
+	g := commandgen.NewGenerator(rng, commandgen.Config{
 		Forms: slices.DeleteFunc(registry.Commands.Forms(), func(form syntax.Form) bool { return !slices.Contains(strings.Fields(f.forms), form.Name) }),
 		Keys:  []string{"a", "b"}, Databases: 1, OddShare: 0.6,
 		Value:      func() string { return randomValue(rng) },
@@ -601,7 +602,7 @@ func randomRule(rng *rand.Rand) string {
 
 // randomRequests returns a function that generates commands, including Session commands.
 func randomRequests(rng *rand.Rand) func() [][]byte {
-	g := syntax.NewGenerator(rng, syntax.Config{
+	g := commandgen.NewGenerator(rng, commandgen.Config{
 		Forms: registry.Commands.Forms(), Keys: []string{"a", "a1", "b", "b1", "c"}, Databases: 3, OddShare: 0.1,
 		Value: func() string { return "value" }, DurationMs: func() int64 { return 1000 }, MomentMs: func() int64 { return 1000 },
 	})

@@ -18,8 +18,8 @@ import (
 
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
-	"redoubt/fsm/syntax"
 	"redoubt/internal/slow"
+	"redoubt/lab/commandgen"
 	"redoubt/resp"
 )
 
@@ -674,8 +674,8 @@ func expandedWords(line string, repeats int) (words []string) {
 	return words
 }
 
-func generatorOfShapes(random *rand.Rand) *syntax.Generator {
-	return syntax.NewGenerator(random, syntax.Config{
+func generatorOfShapes(random *rand.Rand) *commandgen.Generator {
+	return commandgen.NewGenerator(random, commandgen.Config{
 		Forms: registry.Commands.Forms(), Keys: []string{"k", "l"}, Databases: 2,
 		Value:      func() string { return "a" },
 		DurationMs: func() int64 { return 9000 },

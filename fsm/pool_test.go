@@ -16,8 +16,8 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/registry"
-	"redoubt/fsm/syntax"
 	"redoubt/internal/slow"
+	"redoubt/lab/commandgen"
 	"redoubt/resp"
 )
 
@@ -348,7 +348,7 @@ func (sh *coldShape) transactions() map[string]Command {
 			return args
 		})
 	}
-	g := syntax.NewGenerator(random, syntax.Config{
+	g := commandgen.NewGenerator(random, commandgen.Config{
 		Forms: registry.Commands.Forms(), Keys: []string{"K"}, Databases: 2,
 		Value:      func() string { return strings.Repeat("w", 200) },
 		DurationMs: func() int64 { return 9000 },

@@ -19,7 +19,7 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/registry"
-	"redoubt/fsm/syntax"
+	"redoubt/lab/commandgen"
 )
 
 // vocabulary contains useful arguments for most commands: few keys in few slots, so that
@@ -318,7 +318,7 @@ var (
 // functions, transactions, REDOUBT ONCE, blocking commands, users and settings.
 type traffic struct {
 	rng                                    *rand.Rand
-	g                                      *syntax.Generator
+	g                                      *commandgen.Generator
 	ms                                     int64
 	statements, lines, programs, libraries []string
 	hasLongValues                          bool
@@ -330,7 +330,7 @@ func newTraffic(seed uint64) *traffic {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	c := &traffic{rng: rng, ms: 1_000_000_000}
 	c.statements, c.lines = strings.Split(strings.TrimSpace(randomStatements), "\n"), strings.Split(strings.TrimSpace(randomCommands), "\n")
-	c.g = syntax.NewGenerator(rng, syntax.Config{
+	c.g = commandgen.NewGenerator(rng, commandgen.Config{
 		Forms: registry.Commands.Forms(), Databases: propertyConfig.Databases, OddShare: 0.1,
 		Keys:       []string{"a", "b", "c", "d", "e", "f{z}", "g", "h", "", "\x00\xff"},
 		Value:      func() string { return randomValue(rng) },
@@ -785,7 +785,7 @@ func TestIndexOfASortedSetIsInvisible(t *testing.T) {
 // match the arity, and its keys must be where the KeySpecs say.
 func TestFormsMatchTheTable(t *testing.T) {
 	forms := registry.Commands.Forms()
-	g := syntax.NewGenerator(rand.New(rand.NewPCG(1, 1)), syntax.Config{
+	g := commandgen.NewGenerator(rand.New(rand.NewPCG(1, 1)), commandgen.Config{
 		Forms: forms, Keys: []string{"key 1", "key 2", "key 3"}, Databases: 16,
 		Value:      func() string { return "text" },
 		DurationMs: func() int64 { return 1000 },
@@ -793,7 +793,7 @@ func TestFormsMatchTheTable(t *testing.T) {
 	})
 	for i := range forms {
 		f := &forms[i]
-		if names := f.Unmakeable(); names != nil {
+		if names := commandgen.Unmakeable(f); names != nil {
 			t.Errorf("%s: nobody knows what values the arguments %q take. Give them the names that Redis gives them "+
 				"(COMMAND DOCS), or add a line to makers in fsm/syntax/values.go", f.Name, names)
 			continue
@@ -954,10 +954,10 @@ func runsOf(all int) int {
 	return all
 }
 
-// scriptedCommands returns the commands that a script of a syntax.Generator runs; nil: args is another
+// scriptedCommands returns the commands that a script of a commandgen.Generator runs; nil: args is another
 // command. isWhole is false if args was changed after it was made.
 func scriptedCommands(args [][]byte) (commands [][][]byte, isWhole bool) {
-	if len(args) < 2 || !syntax.IsRunner(string(args[1])) {
+	if len(args) < 2 || !commandgen.IsRunner(string(args[1])) {
 		return nil, true
 	}
 	if len(args) < 3 || string(args[2]) != "0" {

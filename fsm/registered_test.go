@@ -20,6 +20,7 @@ import (
 	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
 	"redoubt/internal/slow"
+	"redoubt/lab/commandgen"
 	"redoubt/resp/redistest"
 )
 
@@ -75,7 +76,7 @@ func isOfRegisteredType(args [][]byte) bool {
 
 // generator returns a function that makes commands of the forms.
 func (t *typeTest) generator(forms []syntax.Form, oddShare float64, keys ...string) func() Command {
-	g := syntax.NewGenerator(t.rng, syntax.Config{
+	g := commandgen.NewGenerator(t.rng, commandgen.Config{
 		Forms: forms, Keys: keys, Databases: 1, OddShare: oddShare,
 		Value:      func() string { return randomValue(t.rng) },
 		DurationMs: func() int64 { return 1e9 },
@@ -147,7 +148,7 @@ func (t *typeTest) description() {
 		t.Fatal("the Name has not nine characters, or the Title is missing")
 	}
 	for _, form := range t.forms {
-		if names := form.Unmakeable(); names != nil {
+		if names := commandgen.Unmakeable(&form); names != nil {
 			t.Fatalf("%s: Samples lacks %q", form.Name, names)
 		}
 	}

@@ -16,8 +16,8 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/registry"
-	"redoubt/fsm/syntax"
 	"redoubt/internal/slow"
+	"redoubt/lab/commandgen"
 	"redoubt/resp"
 )
 
@@ -268,7 +268,7 @@ func TestRepliesThatShowAnAge(t *testing.T) {
 		var c Command
 		var aging [][]byte
 		for _, key := range keys {
-			g := syntax.NewGenerator(rand.New(rand.NewPCG(1, 1)), syntax.Config{
+			g := commandgen.NewGenerator(rand.New(rand.NewPCG(1, 1)), commandgen.Config{
 				Forms: registry.Commands.Forms(), Keys: []string{key}, Databases: 1,
 				Value: func() string { return "a" }, DurationMs: func() int64 { return 1 }, MomentMs: func() int64 { return 1 },
 			})

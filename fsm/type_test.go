@@ -15,6 +15,7 @@ import (
 	"redoubt/fsm/syntax"
 	"redoubt/fsm/types/hll"
 	"redoubt/internal/slow"
+	"redoubt/lab/commandgen"
 	"redoubt/resp"
 )
 
@@ -560,7 +561,7 @@ func TestCompatLargeSortedSet(t *testing.T) {
 			}
 			populate = append(populate, []byte(score), fmt.Appendf(nil, "%c%d", "abcd"[i%4], i))
 		}
-		g := syntax.NewGenerator(rng, syntax.Config{Forms: forms, Keys: []string{"z"}, OddShare: 0.1,
+		g := commandgen.NewGenerator(rng, commandgen.Config{Forms: forms, Keys: []string{"z"}, OddShare: 0.1,
 			Value: func() string { return randomValue(rng) }})
 		pipeline := [][][]byte{populate}
 		for len(pipeline) < 100 {

@@ -80,7 +80,7 @@ func (t *Table) CommandsOf(category string) []string {
 }
 
 // Forms describes the commands on the keyspace for generators of random commands
-// (syntax.Generator).
+// (lab/commandgen).
 func (t *Table) Forms() (forms []syntax.Form) {
 	t.Each(func(s *Spec) {
 		if s.Class != Session {

@@ -15,6 +15,18 @@ type Argument struct {
 	Parts    []Argument // of a oneof or a block
 }
 
+// Form describes a command for a generator of random commands.
+type Form struct {
+	Name      string // "set", "object|encoding"
+	Group     string // Redis's command group: string, generic, ...
+	Arity     int    // includes the name; negative: minimum
+	Arguments []Argument
+	// Samples has usual values by the name of an argument. They replace those of this package.
+	Samples map[string][]string
+	// Sweeping commands change keys that are not among their arguments: FLUSHALL.
+	Sweeping bool
+}
+
 // Parse parses the syntax of a command. It panics if the syntax is invalid.
 func Parse(s string) []Argument {
 	for _, mark := range []string{"[", "]", "<", ">"} {

@@ -17,6 +17,7 @@ import (
 	"redoubt/fsm/syntax"
 	"redoubt/internal/freeport"
 	"redoubt/lab/cluster"
+	"redoubt/lab/commandgen"
 	"redoubt/resp"
 )
 
@@ -113,7 +114,7 @@ func scribble(ctx context.Context, nodes []*testNode, seed uint64) {
 	for i := range 100 {
 		keys = append(keys, fmt.Sprintf("s%d", i))
 	}
-	g := syntax.NewGenerator(rng, syntax.Config{
+	g := commandgen.NewGenerator(rng, commandgen.Config{
 		Forms: forms, Databases: 3, Keys: keys, OddShare: 0.05,
 		Value:      func() string { return strconv.Itoa(rng.IntN(1000)) },
 		DurationMs: func() int64 { return []int64{5, 50, 500, 1_000_000_000}[rng.IntN(4)] },

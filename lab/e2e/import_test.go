@@ -14,6 +14,7 @@ import (
 	"redoubt/fsm/syntax"
 	"redoubt/internal/await"
 	"redoubt/internal/freeport"
+	"redoubt/lab/commandgen"
 	"redoubt/resp"
 )
 
@@ -75,11 +76,11 @@ func fill(t *testing.T, c *resp.Client, seed uint64) {
 }
 
 // newTraffic generates commands on keys of all types.
-func newTraffic(rng *rand.Rand, momentMs, durationMs func() int64) *syntax.Generator {
-	return syntax.NewGenerator(rng, trafficConfig(rng, momentMs, durationMs))
+func newTraffic(rng *rand.Rand, momentMs, durationMs func() int64) *commandgen.Generator {
+	return commandgen.NewGenerator(rng, trafficConfig(rng, momentMs, durationMs))
 }
 
-func trafficConfig(rng *rand.Rand, momentMs, durationMs func() int64) syntax.Config {
+func trafficConfig(rng *rand.Rand, momentMs, durationMs func() int64) commandgen.Config {
 	forms := slices.DeleteFunc(registry.Commands.Forms(), func(f syntax.Form) bool {
 		mayWait := f.Name[0] == 'b' || strings.HasPrefix(f.Name, "xread")
 		return mayWait || f.Sweeping || !slices.Contains(strings.Fields("string list hash set sorted-set stream geo hyperloglog"), f.Group)
@@ -88,13 +89,13 @@ func trafficConfig(rng *rand.Rand, momentMs, durationMs func() int64) syntax.Con
 	for i := range 200 {
 		keys = append(keys, fmt.Sprintf("k%d", i))
 	}
-	return syntax.Config{
+	return commandgen.Config{
 		Forms: forms, Databases: 3, Keys: keys, OddShare: 0.1, MomentMs: momentMs,
 		Value: func() string { return strconv.Itoa(rng.IntN(1000)) }, DurationMs: durationMs,
 	}
 }
 
-func sendTraffic(t *testing.T, c *resp.Client, g *syntax.Generator, count int) {
+func sendTraffic(t *testing.T, c *resp.Client, g *commandgen.Generator, count int) {
 	t.Helper()
 	for range count {
 		var args []string

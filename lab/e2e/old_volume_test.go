@@ -14,6 +14,7 @@ import (
 	"redoubt/fsm/syntax"
 	"redoubt/fsm/types/hll"
 	"redoubt/internal/await"
+	"redoubt/lab/commandgen"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
 )
@@ -62,7 +63,7 @@ func writeRandomData(t *testing.T, v redistest.Version, dir string, flags ...str
 	traffic.OddShare = 0 // such arguments crash Redis 6, and Valkey accepts expiries that Redis refuses
 	// Only Redis stores the count of a HyperLogLog, and commands on strings would show it.
 	traffic.Forms = slices.DeleteFunc(traffic.Forms, func(f syntax.Form) bool { return f.Name == "pfcount" })
-	g := syntax.NewGenerator(rng, traffic)
+	g := commandgen.NewGenerator(rng, traffic)
 	for round := range 6 {
 		must(t, c, "SELECT", strconv.Itoa(round%3))
 		sendTraffic(t, c, g, 2000)

@@ -9,6 +9,7 @@ import (
 
 	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
+	"redoubt/lab/commandgen"
 )
 
 // forms are the syntax of all commands that clients send.
@@ -20,7 +21,7 @@ type generator struct {
 	rng       *rand.Rand
 	databases int
 	keys      []string
-	commands  *syntax.Generator
+	commands  *commandgen.Generator
 	request   [][]byte // the newest request that is executed once; it is sometimes sent again
 
 	maxPipeline      int
@@ -78,7 +79,7 @@ func newGenerator(rng *rand.Rand) *generator {
 			f.Name == "object|idletime" || f.Name == "object|freq" ||
 			f.Name == "script|kill" || f.Name == "function|kill"
 	})
-	g.commands = syntax.NewGenerator(rng, syntax.Config{
+	g.commands = commandgen.NewGenerator(rng, commandgen.Config{
 		Forms: used, Keys: g.keys, Databases: g.databases, OddShare: pick(rng, 0, 0.05, 0.05, 0.3),
 		Value: g.value, DurationMs: g.duration, MomentMs: g.moment,
 	})

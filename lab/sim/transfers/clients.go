@@ -9,13 +9,14 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/registry"
 	"redoubt/fsm/syntax"
+	"redoubt/lab/commandgen"
 )
 
 // startClients fills the source, and sets w.write.
 func (w *world) startClients() {
 	duration := func() int64 { return pick[int64](w.rng, 5, 100, 1500, 5000, 3_600_000, 3_600_000) }
 	keys := strings.Split("a b c d e f g h i j k l", " ")[:3+w.rng.IntN(10)]
-	g := syntax.NewGenerator(w.rng, syntax.Config{
+	g := commandgen.NewGenerator(w.rng, commandgen.Config{
 		Forms: slices.DeleteFunc(registry.Commands.Forms(), w.isLeftOut), Keys: keys, Databases: databases,
 		Value: func() string {
 			return pick(w.rng, fmt.Sprint(w.rng.IntN(100)), fmt.Sprint("v", w.rng.IntN(1000)), "", "\r\n\x00\xff")

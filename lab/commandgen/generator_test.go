@@ -1,4 +1,4 @@
-package syntax
+package commandgen
 
 import (
 	"bytes"
@@ -6,9 +6,11 @@ import (
 	"math/rand/v2"
 	"regexp"
 	"testing"
+
+	"redoubt/fsm/syntax"
 )
 
-func testConfig(forms ...Form) Config {
+func testConfig(forms ...syntax.Form) Config {
 	return Config{
 		Forms: forms, Keys: []string{"k1", "k2"}, Databases: 4,
 		Value:      func() string { return "text" },
@@ -32,8 +34,8 @@ func TestGenerator(t *testing.T) {
 			`k[12]( (MAXLEN|MINID)( [=~])? \d)? (\*|[-\d*]+)( \S+ \S+)+`, "MINID ~"},
 		{"[BLOCK milliseconds:integer] STREAMS <key ... id ...>", `(BLOCK [15] )?STREAMS (k. \S+|k. k. \S+ \S+|k. k. k. \S+ \S+ \S+)`, "BLOCK"},
 	} {
-		form := Form{Name: "x", Group: "string", Arguments: Parse(test.syntax)}
-		if names := form.Unmakeable(); names != nil {
+		form := syntax.Form{Name: "x", Group: "string", Arguments: syntax.Parse(test.syntax)}
+		if names := Unmakeable(&form); names != nil {
 			t.Errorf("%s: no maker for %q", test.syntax, names)
 			continue
 		}
@@ -55,8 +57,8 @@ func TestGenerator(t *testing.T) {
 }
 
 func TestArgumentsWithoutMaker(t *testing.T) {
-	form := Form{Name: "x", Arguments: Parse("key [colour | SIZE size:integer]")}
-	if got := fmt.Sprint(form.Unmakeable()); got != "[colour:string]" {
+	form := syntax.Form{Name: "x", Arguments: syntax.Parse("key [colour | SIZE size:integer]")}
+	if got := fmt.Sprint(Unmakeable(&form)); got != "[colour:string]" {
 		t.Errorf("got %s", got)
 	}
 }
@@ -64,9 +66,9 @@ func TestArgumentsWithoutMaker(t *testing.T) {
 // TestGeneratorIsRepeatable: the output depends only on the source of random numbers.
 func TestGeneratorIsRepeatable(t *testing.T) {
 	config := testConfig(
-		Form{Name: "set", Group: "string", Arguments: Parse("key value [GET]")},
-		Form{Name: "lpush", Group: "list", Arguments: Parse("key element ...")},
-		Form{Name: "flushall", Group: "server", Sweeping: true},
+		syntax.Form{Name: "set", Group: "string", Arguments: syntax.Parse("key value [GET]")},
+		syntax.Form{Name: "lpush", Group: "list", Arguments: syntax.Parse("key element ...")},
+		syntax.Form{Name: "flushall", Group: "server", Sweeping: true},
 	)
 	config.OddShare = 0.5
 	for seed := range uint64(20) {

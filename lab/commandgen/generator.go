@@ -1,27 +1,17 @@
-package syntax
+package commandgen
 
 import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
-)
 
-// Form describes a command for Generator.
-type Form struct {
-	Name      string // "set", "object|encoding"
-	Group     string // Redis's command group: string, generic, ...
-	Arity     int    // includes the name; negative: minimum
-	Arguments []Argument
-	// Samples has usual values by the name of an argument. They replace those of this package.
-	Samples map[string][]string
-	// Sweeping commands change keys that are not among their arguments: FLUSHALL.
-	Sweeping bool
-}
+	"redoubt/fsm/syntax"
+)
 
 // Config contains the settings of a Generator.
 type Config struct {
-	Forms []Form
+	Forms []syntax.Form
 	// Keys should be few, so that commands use the same keys. Each key is used mainly by the
 	// commands of one group, so that it usually has the right type.
 	Keys      []string
@@ -89,7 +79,7 @@ func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(c
 // Command returns a random command.
 func (g *Generator) Command() [][]byte { return g.Make(g.form()) }
 
-func (g *Generator) form() *Form {
+func (g *Generator) form() *syntax.Form {
 	n := g.rng.IntN(g.total)
 	for i, w := range g.weights {
 		n -= w
@@ -101,7 +91,7 @@ func (g *Generator) form() *Form {
 }
 
 // Make returns a random command of the given form.
-func (g *Generator) Make(f *Form) [][]byte {
+func (g *Generator) Make(f *syntax.Form) [][]byte {
 	g.group, g.repeats, g.odd = f.Group, 1+g.rng.IntN(3), g.rng.Float64() < g.OddShare
 	g.samples = f.Samples
 	var args [][]byte
@@ -122,7 +112,7 @@ func (g *Generator) Make(f *Form) [][]byte {
 }
 
 // mangle removes an argument, repeats one or adds some.
-func (g *Generator) mangle(args [][]byte, start int, all []Argument) [][]byte {
+func (g *Generator) mangle(args [][]byte, start int, all []syntax.Argument) [][]byte {
 	switch i := start + g.rng.IntN(len(args)-start); g.rng.IntN(4) {
 	case 0:
 		return slices.Concat(args[:i], args[i+1:])
@@ -134,7 +124,7 @@ func (g *Generator) mangle(args [][]byte, start int, all []Argument) [][]byte {
 }
 
 // sequence appends the values of arguments. Options may be in any order.
-func (g *Generator) sequence(dst [][]byte, all []Argument) [][]byte {
+func (g *Generator) sequence(dst [][]byte, all []syntax.Argument) [][]byte {
 	for len(all) > 0 {
 		options := 0
 		for options < len(all) && isOption(&all[options]) {
@@ -158,19 +148,19 @@ func (g *Generator) sequence(dst [][]byte, all []Argument) [][]byte {
 }
 
 // isOption reports whether an argument is optional and begins with a literal word.
-func isOption(a *Argument) bool { return a.Optional && beginsWithToken(a) }
+func isOption(a *syntax.Argument) bool { return a.Optional && beginsWithToken(a) }
 
-func beginsWithToken(a *Argument) bool {
+func beginsWithToken(a *syntax.Argument) bool {
 	switch {
 	case a.Token != "":
 		return true
 	case a.Kind == "oneof":
-		return !slices.ContainsFunc(a.Parts, func(part Argument) bool { return !beginsWithToken(&part) })
+		return !slices.ContainsFunc(a.Parts, func(part syntax.Argument) bool { return !beginsWithToken(&part) })
 	}
 	return a.Kind == "block" && beginsWithToken(&a.Parts[0])
 }
 
-func (g *Generator) argument(dst [][]byte, a *Argument) [][]byte {
+func (g *Generator) argument(dst [][]byte, a *syntax.Argument) [][]byte {
 	repeats := 1
 	if a.Multiple {
 		repeats = g.repeats
@@ -211,9 +201,9 @@ func (g *Generator) anyKey() string {
 }
 
 // Unmakeable returns the names of the arguments for which there is no maker.
-func (f *Form) Unmakeable() (names []string) {
-	var look func(all []Argument)
-	look = func(all []Argument) {
+func Unmakeable(f *syntax.Form) (names []string) {
+	var look func(all []syntax.Argument)
+	look = func(all []syntax.Argument) {
 		for i := range all {
 			a := &all[i]
 			look(a.Parts)

@@ -1,4 +1,4 @@
-package syntax
+package commandgen
 
 import (
 	"crypto/sha1" // for the names of scripts

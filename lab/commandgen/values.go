@@ -1,13 +1,17 @@
-package syntax
+package commandgen
 
-import "strconv"
+import (
+	"strconv"
+
+	"redoubt/fsm/syntax"
+)
 
 // maker returns a random value for an argument.
 type maker func(*Generator) string
 
 // makerOf finds the maker of an argument: among the samples of its form, by token and name, by name and type, by name,
 // or by type. nil: there is none.
-func makerOf(a *Argument, samples map[string][]string) maker {
+func makerOf(a *syntax.Argument, samples map[string][]string) maker {
 	if usual := samples[a.Name]; usual != nil {
 		odd := map[string][]string{"integer": oddIntegers, "double": oddFloats, "string": {""}}[a.Kind]
 		return either(oneOf(usual...), odd)
