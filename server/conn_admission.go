@@ -21,7 +21,7 @@ const (
 	smallRequestBytes    = 4 << 10
 	arrivingRequestBytes = 192 << 10 // from here on, a request that has not arrived counts as long: it may be slow
 	longRequestBytes     = 1 << 20
-	reportBytes          = 1 << 20  // a guess, because the length is known only afterwards
+	reportBytes          = 2 << 20  // a guess, because the length is known only afterwards
 	handlerBytes         = 16 << 10 // its stack, and what it makes of a short request
 )
 

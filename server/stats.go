@@ -24,7 +24,7 @@ func (s *Server) Stats() stats.Clients {
 	}
 	v := s.settings.load()
 	return stats.Clients{
-		Connected: connected, MaxClients: v.MaxClients, EventLoops: len(loops), EventLoopStalls: stalls,
+		Connected: connected, MaxClients: s.maxClients(), EventLoops: len(loops), EventLoopStalls: stalls,
 		ClientMemoryBytes: s.usedClientMemory(), MaxClientMemoryBytes: v.clientMemoryBytes(),
 		EvictedClients: s.buffers.evictedClients(),
 		Subscribed:     s.subscribers.OwnNames(),

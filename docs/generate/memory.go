@@ -15,10 +15,9 @@ var planRows = []struct {
 	{"keys", func(p fsm.MemoryPlan) int64 { return p.KeyBytes }},
 	{"their overhead", func(p fsm.MemoryPlan) int64 { return p.OverheadBytes }},
 	{"one command", func(p fsm.MemoryPlan) int64 { return p.CommandBytes }},
-	{"bytes in flight", func(p fsm.MemoryPlan) int64 { return p.InFlightBytes }},
+	{"connections", fsm.MemoryPlan.ClientBytes},
 	{"values, at least", func(p fsm.MemoryPlan) int64 { return p.ValueBytes }},
-	{"the program and garbage", func(p fsm.MemoryPlan) int64 { return p.RuntimeBytes }},
-	{"**the heap**", func(p fsm.MemoryPlan) int64 { return p.HeapBytes }},
+	{"garbage, at least", fsm.MemoryPlan.GarbageBytes},
 	{"the longest write", fsm.MemoryPlan.MaxEntryBytes},
 	{"the longest reply", fsm.MemoryPlan.MaxClientBytes},
 }
@@ -29,7 +28,7 @@ func planTable() string {
 	for _, row := range planRows {
 		b.WriteString("| " + row.name)
 		for _, nodeBytes := range []int64{fsm.MinNodeBytes, 512 << 20, 2 << 30} {
-			plan := fsm.PlanMemory(nodeBytes / 10 * 9)
+			plan := fsm.PlanMemory(fsm.HeapBytesOf(nodeBytes))
 			empty, full := row.bytes(plan.WithKeys(0))>>20, row.bytes(plan)>>20
 			fmt.Fprintf(&b, " | %d", empty)
 			if full != empty {

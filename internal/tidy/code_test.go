@@ -27,7 +27,7 @@ const (
 
 // layers lists the packages from the lowest to the highest. A package may import only those before it.
 var layers = strings.Fields(`
-	internal/await internal/slow internal/bigbytes internal/wire internal/glob internal/humanize internal/heap internal/s3test
+	internal/await internal/slow internal/bigbytes internal/wire internal/glob internal/humanize internal/cgroup internal/heap internal/s3test
 	internal/pace internal/shrink internal/progress internal/connlimit internal/typed internal/tlsconf internal/freeport internal/cli internal/tidy
 
 	metrics

@@ -122,7 +122,7 @@ func (t *table) clients(c *Clients) {
 	one(t, "redoubt_connected_clients", "Client connections, excluding node-to-node links.", c.Connected)
 	one(t, "redoubt_blocked_clients",
 		"Clients that wait in a blocking command, in WAIT or for the end of CLIENT PAUSE.", c.Blocked.Load())
-	one(t, "redoubt_max_clients", "Configured connection limit.", c.MaxClients)
+	one(t, "redoubt_max_clients", "Limit of clients: maxclients, or less if the memory binds.", c.MaxClients)
 	one(t, "redoubt_client_memory_bytes", "Bytes in the buffers of all clients: requests and waiting replies.",
 		c.ClientMemoryBytes)
 	one(t, "redoubt_client_memory_max_bytes", "The limit of maxmemory-clients, 0 for none.", c.MaxClientMemoryBytes)
