@@ -286,7 +286,7 @@ func TestStuckSubscribersCountTheirBlocksAndGiveWay(t *testing.T) {
 	if closed := in.Stats().EvictedClients; !larger.IsClosed() || closed != 1 {
 		t.Errorf("%d clients are closed, the largest one: %t", closed, larger.IsClosed())
 	}
-	for range 3 {
+	for range 2 {
 		in.Buffers("other", func() {}).Hold(blockBytes / 2)
 	}
 	smaller.Hold(blockBytes / 2)

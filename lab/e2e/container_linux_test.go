@@ -22,7 +22,7 @@ const coldValues, coldValueBytes = 8000, 15_000
 func fillCacheAndKeys(t *testing.T, n *testNode, client *resp.Client, part float64) {
 	value := strings.Repeat("v", coldValueBytes)
 	pipelined(t, client, coldValues, func(i int) ([]string, string) { return []string{"SET", strconv.Itoa(i), value}, "" })
-	const script = "for i = ARGV[1] + 1, ARGV[1] + 1000 do redis.call('set', ('key:%0160d'):format(i), 1) end"
+	const script = "for i = ARGV[1] + 1, ARGV[1] + 1000 do redis.call('set', ('k'):rep(150) .. i, 1) end"
 	wantedBytes := part * float64(memoryField(t, n, "maxmemory_pinned"))
 	for first := 0; float64(memoryField(t, n, "used_memory_pinned")) < wantedBytes; first += 1000 {
 		if _, err := client.Call("EVAL", script, "0", strconv.Itoa(first)); resp.ErrorCode(err) != "OOM" {
