@@ -194,6 +194,9 @@ func (p MemoryPlan) MaxQueueBytes() int64 { return p.partBytes() / 3 }
 // GarbageBytes is what values leave free, so that the collector does not run all the time.
 func (p MemoryPlan) GarbageBytes() int64 { return max(p.partBytes(), p.RuntimeBytes*2/5) }
 
+// MarginBytes is how far the heap may pass its limit, because the runtime does not keep it exactly.
+func (p MemoryPlan) MarginBytes() int64 { return p.GarbageBytes() / 4 }
+
 // MinCacheBytes is the quarter of ValueBytes that Budget leaves.
 func (p MemoryPlan) MinCacheBytes() int64 { return p.ValueBytes / 4 }
 

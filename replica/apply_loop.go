@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica/applier"
@@ -238,7 +239,7 @@ func (l *applyLoop) applyRounds() {
 
 // applyRound executes all waiting items. The caller holds l.applying.
 func (l *applyLoop) applyRound() {
-	if isClosed(l.life.quit) {
+	if await.IsClosed(l.life.quit) {
 		return
 	}
 	began := time.Now()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/internal/tlsconf"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -445,7 +446,7 @@ func (n *Node) awaitAnswer(b *batch.Batch) error {
 		}
 	}
 	for {
-		stopped := isClosed(n.life.dead) // first, because the node may answer just before it stops
+		stopped := await.IsClosed(n.life.dead) // first, because the node may answer just before it stops
 		switch {
 		case b.Answered():
 			return nil
@@ -456,17 +457,8 @@ func (n *Node) awaitAnswer(b *batch.Batch) error {
 	}
 }
 
-func (l *lifecycle) isStopping() bool { return isClosed(l.quit) }
+func (l *lifecycle) isStopping() bool { return await.IsClosed(l.quit) }
 func (l *applyLoop) isLoading() bool  { return l.loading.Load() != 0 }
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
 
 // Work handles the batches that have a Waiter: it takes a turn for all of them, and runs the applier if
 // nobody else does. So it takes as long as their commands.

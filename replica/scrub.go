@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/replica/applier"
 )
 
@@ -76,7 +77,7 @@ func (l *lifecycle) sleep(d time.Duration) bool {
 	case <-l.quit:
 		return false
 	case <-time.After(d):
-		return !isClosed(l.quit)
+		return !await.IsClosed(l.quit)
 	}
 }
 

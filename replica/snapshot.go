@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica/applier"
@@ -122,7 +123,7 @@ func (s *snapshotter) writeSnapshot(
 	}
 	for last := false; !last; {
 		err := errSnapshotDropped
-		if !isClosed(dropped) {
+		if !await.IsClosed(dropped) {
 			last, err = w.WritePiece(snapshotPieceBytes)
 		}
 		if err != nil {

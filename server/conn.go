@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"redoubt/internal/await"
 	"redoubt/replica/batch"
 	"redoubt/resp"
 	"redoubt/server/netpoll"
@@ -203,14 +204,7 @@ func (c *conn) kill() {
 	})
 }
 
-func (c *conn) isDead() bool {
-	select {
-	case <-c.dead:
-		return true
-	default:
-		return false
-	}
-}
+func (c *conn) isDead() bool { return await.IsClosed(c.dead) }
 
 // hasGivenUp reports whether the client has probably left during a wait.
 func (c *conn) hasGivenUp(began time.Time) bool {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/replica/changes"
 	"redoubt/replica/memory"
@@ -177,32 +178,37 @@ func (c *conn) claim(bytes int) error {
 	return nil
 }
 
-// makeRoom prepares the heap for an allocation of the connection. See Server.MakeRoom.
+// makeRoom prepares the heap for a copy of a request. It returns false if the copy would endanger the node.
 func (c *conn) makeRoom(bytes int) (fits bool) {
 	if bytes < memory.LongBytes {
 		return true
 	}
 	c.socket.Detach()
-	return c.server.MakeRoom(bytes, c.dead) && !c.isDead() // no limit counts a closed client
+	return c.server.heap.AwaitRoom(bytes, c.dead) || int64(bytes) <= c.server.heap.Plan().MarginBytes()
 }
 
 // allocate returns the buffer for a request or a reply. After nil the connection must be closed. It implements
 // resp.Guard.Allocate.
 func (c *conn) allocate(bytes int) []byte {
-	if c.makeRoom(bytes) {
-		return make([]byte, bytes)
+	if bytes >= memory.LongBytes {
+		c.socket.Detach()
 	}
-	if !c.isDead() {
+	b := c.server.Allocate(bytes, c.dead)
+	if b == nil && !c.isDead() {
 		c.server.Refused(metrics.RejectedMemory, c.addrs.Remote)
 	}
-	return nil
+	return b
 }
 
-// MakeRoom prepares the heap for an allocation of a client. It returns false if that would endanger the node. What
-// stays within the share of bytes in flight passes also after a wait in vain, because it may be what frees memory.
-func (s *Server) MakeRoom(bytes int, canceled <-chan struct{}) (fits bool) {
-	own, _ := s.heap.Shares()
-	return s.heap.AwaitRoom(bytes, canceled) || int64(bytes) <= own.InFlightBytes
+// Allocate returns the buffer of a client, or nil. After a wait in vain, an open client still gets one within the share
+// of bytes in flight, because its command may be what frees memory. No limit counts a closed client.
+func (s *Server) Allocate(bytes int, closed <-chan struct{}) []byte {
+	if !s.heap.AwaitRoom(bytes, closed) {
+		if own, _ := s.heap.Shares(); int64(bytes) > own.InFlightBytes || await.IsClosed(closed) {
+			return nil
+		}
+	}
+	return make([]byte, bytes)
 }
 
 // Heap returns the heap of the node, for other protocols.
@@ -236,7 +242,7 @@ func (s *Server) ReadChanges(feed *changes.Feed, after changes.Position, filter 
 		defer permit.SetBusy(false)
 		own, _ := s.heap.Shares()
 		withReplyBytes := 2 * bytes
-		return s.heap.AwaitRoom(withReplyBytes, s.closing) || int64(bytes) <= own.InFlightBytes // as in MakeRoom
+		return s.heap.AwaitRoom(withReplyBytes, s.closing) || int64(bytes) <= own.InFlightBytes // as in Allocate
 	}
 	r.Free = func() {
 		heldBytes = 0

@@ -33,11 +33,11 @@ func occupy(t *testing.T, in *instance, kind memory.Kind, bytes int) (release fu
 }
 
 // leaveRoomForOne lets only one small request at a time pass, in a node with 64 MB for clients.
-func leaveRoomForOne(t *testing.T, in *instance) {
+func leaveRoomForOne(t *testing.T, in *instance) (release func()) {
 	const reserveBytes = 8 << 20
 	in.budget.Leases[memory.Small] = await.Patience
 	occupy(t, in, memory.Small, reserveBytes)
-	occupy(t, in, memory.Long, 1<<30)
+	return occupy(t, in, memory.Long, 1<<30)
 }
 
 // Together, these requests are several times as long as the limit.
@@ -191,7 +191,7 @@ func TestTheHashesOfPasswordsCountAsAPartOfTheRequest(t *testing.T) {
 	gate, batchBytes := make(chan struct{}), make(chan int, clients+pipelined)
 	in := startNodes(t, 1, func(v *config.Settings) { withClientMemory(64 << 20)(v); v.EventLoops = 0 },
 		func(*replica.Config) {}, func(n Node) Node { return slowUsers{n, gate, batchBytes} })[0]
-	leaveRoomForOne(t, in)
+	release := leaveRoomForOne(t, in)
 	load := pipelineOf([]string{"REDOUBT", "USERS", "LOAD", "user a wrong" + strings.Repeat(" >", 300)})
 	var crowd []*wire
 	for range clients {
@@ -207,6 +207,7 @@ func TestTheHashesOfPasswordsCountAsAPartOfTheRequest(t *testing.T) {
 	for _, w := range crowd {
 		w.exchange(t, nil, 1)
 	}
+	release()
 	crowd[0].exchange(t, bytes.Repeat(load, pipelined), pipelined)
 	for len(batchBytes) > 0 {
 		if bytes := <-batchBytes; bytes > maxBatchBytes*11/10 {

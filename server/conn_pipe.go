@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 
+	"redoubt/internal/await"
 	"redoubt/server/netpoll"
 )
 
@@ -60,11 +61,4 @@ type pipeSocket struct {
 	left <-chan struct{}
 }
 
-func (p *pipeSocket) HasHungUp() bool {
-	select {
-	case <-p.left:
-		return true
-	default:
-		return false
-	}
-}
+func (p *pipeSocket) HasHungUp() bool { return await.IsClosed(p.left) }

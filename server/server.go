@@ -16,6 +16,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
+	"redoubt/internal/await"
 	"redoubt/internal/connlimit"
 	"redoubt/internal/progress"
 	"redoubt/internal/tlsconf"
@@ -292,14 +293,7 @@ func (s *Server) port() int {
 	return port
 }
 
-func (s *Server) isClosing() bool {
-	select {
-	case <-s.closing:
-		return true
-	default:
-		return false
-	}
-}
+func (s *Server) isClosing() bool { return await.IsClosed(s.closing) }
 
 // accept serves a connection in an event loop or in a new goroutine, or refuses it.
 func (s *Server) accept(nc net.Conn, forCluster bool) {

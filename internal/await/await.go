@@ -56,3 +56,13 @@ func Time(ctx context.Context, d time.Duration) error {
 	}
 	return ctx.Err()
 }
+
+// IsClosed reports whether a channel that carries no values is closed. It does not wait.
+func IsClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

@@ -48,7 +48,9 @@ func TestAHerdOfReadersIsServedOrRefused(t *testing.T) {
 	for _, herd := range []struct{ clients, leastServed int64 }{{1000, 1000}, {3400, 1500}} {
 		var clients []*resp.Client
 		for range herd.clients {
-			clients = append(clients, dialRedis(t, c.nodes[0].Addr))
+			client, err := resp.Dial(c.nodes[0].Addr, await.Patience)
+			check(t, err)
+			clients = append(clients, client)
 		}
 		var running sync.WaitGroup
 		var served atomic.Int64

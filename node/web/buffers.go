@@ -97,10 +97,13 @@ var errNoMemoryForBody = errors.New("the node has no memory for the body at the 
 func (b *countingBody) grown(full []byte) ([]byte, error) {
 	b.bufferBytes = min(2*len(full), max(b.expectedBytes(), len(full))+1)
 	b.buffers.Hold(b.bufferBytes)
-	if b.buffers.IsClosed() || !b.server.MakeRoom(b.bufferBytes, nil) { // its permit counts until it ends
+	if b.buffers.IsClosed() {
 		return nil, errNoMemoryForBody
 	}
-	larger := make([]byte, b.bufferBytes)
+	larger := b.server.Allocate(b.bufferBytes, nil) // its permit counts until it ends
+	if larger == nil {
+		return nil, errNoMemoryForBody
+	}
 	return larger[:bigbytes.Copy(larger, full)], nil
 }
 

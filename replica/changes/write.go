@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 	"time"
+
+	"redoubt/internal/await"
 )
 
 // Run writes waiting frames until Close.
@@ -109,14 +111,7 @@ func (f *Feed) next() (next sealed, goOn bool) {
 	}
 }
 
-func (f *Feed) isClosing() bool {
-	select {
-	case <-f.closing:
-		return true
-	default:
-		return false
-	}
-}
+func (f *Feed) isClosing() bool { return await.IsClosed(f.closing) }
 
 func (f *Feed) write(s sealed) error {
 	if s.frame == nil {

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"redoubt/internal/await"
 )
 
 // The guard runs while somebody has found no room, even without the cache. It works in rounds, each of which ends with
@@ -105,7 +107,7 @@ func (h *Heap) answerWaiters(progressAt time.Time) (oldest time.Time) {
 	h.waiters = slices.DeleteFunc(h.waiters, func(w *waiter) bool {
 		isInVain := min(time.Since(progressAt), time.Since(w.began)) >= MaxIdleWait || time.Since(w.began) >= maxWait
 		switch {
-		case isClosed(w.canceled), h.applier.Load() == nil:
+		case await.IsClosed(w.canceled), h.applier.Load() == nil:
 			w.fits <- false
 		case h.grant(w.request, usage, h.limitBytes.Load()):
 			w.fits <- true
@@ -121,15 +123,6 @@ func (h *Heap) answerWaiters(progressAt time.Time) (oldest time.Time) {
 		return time.Time{}
 	}
 	return h.waiters[0].began
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }
 
 // overdraw is called after a wait in vain. For a while nobody waits again: perhaps only the end of a command can help,

@@ -293,7 +293,7 @@ func (h *Heap) collect(wantedBytes int64) heap.Usage {
 
 // mostBytes is the limit with the margin that the runtime needs to keep it.
 func (h *Heap) mostBytes() int64   { return h.limitBytes.Load() + h.marginBytes() }
-func (h *Heap) marginBytes() int64 { return h.plan.Load().GarbageBytes() / 4 }
+func (h *Heap) marginBytes() int64 { return h.plan.Load().MarginBytes() }
 
 // measure gives the pool a new size after a collection, and makes the cache leave wantedBytes.
 func (h *Heap) measure(wantedBytes int64) (usage heap.Usage) {
