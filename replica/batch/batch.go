@@ -5,7 +5,6 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
-	"redoubt/internal/await"
 	"redoubt/internal/bigbytes"
 	"redoubt/raft"
 	"redoubt/resp"
@@ -295,7 +294,14 @@ const (
 )
 
 // Answered reports whether the batch has its replies. It returns true only once.
-func (b *Batch) Answered() bool { return await.IsClosed(b.done) }
+func (b *Batch) Answered() bool {
+	select {
+	case <-b.done:
+		return true
+	default:
+		return false
+	}
+}
 
 // HasAnswer reports whether Answered would return true.
 func (b *Batch) HasAnswer() bool { return len(b.done) > 0 }
