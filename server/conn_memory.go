@@ -236,7 +236,7 @@ func (b *Buffers) isInLongEntry() bool { return b.conn != nil && b.conn.awaitsLo
 // and then the connections themselves. Only some of those are closed at a time, because that may be enough.
 func (s *Server) letGoOfMemory() {
 	const closedPart = 4
-	if s.tracking.Bytes() > s.budget.LeftForBuffers()/trackingPart { // no client owns these names
+	if s.tracking.Bytes() > max(0, s.budget.LeftForBuffers())/trackingPart { // no client owns these names
 		s.tracking.Missed()
 	}
 	s.closeClientsBeyondBudget()

@@ -73,7 +73,7 @@ func (c *conn) readAheadOfReplies(silence time.Duration) (hasRoom bool) {
 	c.hasWaited, c.isPacing = true, true
 	defer func() { c.isPacing = false }()
 	for c.guard.Buffered() < c.maxOutput/pacedPart {
-		c.until = time.Now().Add(silence)
+		c.until = c.server.now().Add(silence)
 		if err := c.guard.ReadAhead(); err != nil { // the end of the input comes again, after the commands
 			return !errors.Is(err, resp.ErrQueryTooLong)
 		}

@@ -97,9 +97,10 @@ func (g Group) Read(machineBytes int64) (a Account) {
 		kernelBytes := stat["kernel_stack"] + stat["pagetables"] + stat["percpu"] + stat["slab_unreclaimable"]
 		usedBytes, a.SocketBytes = stat["anon"]+stat["shmem"]+kernelBytes, stat["sock"]
 	}
-	own, _ := g.process.Statm()
-	ownBytes := int64(own.ResidentBytes() - own.SHRBytes())
-	a.OthersBytes = max(0, usedBytes-ownBytes) + a.SocketBytes
+	a.OthersBytes = a.SocketBytes
+	if own, err := g.process.Statm(); err == nil { // or the heap would give way to itself
+		a.OthersBytes += max(0, usedBytes-int64(own.ResidentBytes()-own.SHRBytes()))
+	}
 	return a
 }
 
