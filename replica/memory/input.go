@@ -91,8 +91,7 @@ func (in *Input) awaitRecovery() {
 		return
 	}
 	h.askOthers(true)
-	own, _ := h.Shares()
-	h.gates.closeAbove(own.InFlightBytes)
+	h.gates.closeAbove(h.Plan().InFlightBytes)
 	for h.applier.Load() != nil && h.signsOfLife.Load() == signsOfLife && h.runtime.Usage().UsedBytes > h.mostBytes() {
 		h.await(recovery, nil)
 	}
