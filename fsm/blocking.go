@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -23,7 +24,8 @@ import (
 // A change that can serve nobody wakes nobody, see edit.wake.
 //
 // Commands such as BLMOVE leave their items in the state, so step 3 returns nothing. Their reply is
-// final after step 1, and the node may skip step 2: see Woken.FinalReply.
+// final after step 1, and the node may skip step 2: see Woken.FinalReply. If step 2 finds no waiter, step 3 may
+// have dropped such a reply. So the outcome is unknown, unless the node has seen that nobody served it: see NoWaiter.
 
 // Waiting allows a blocking command to wait. The command must be the last one of its batch. If
 // it waits, it replies nothing, and Result.Wait describes it. Without Waiting, a blocking
@@ -37,6 +39,9 @@ type Waiting struct {
 	Stop bool
 }
 
+// NoWaiter is Waiting.Since of a client whose waiter was removed before anything served it.
+const NoWaiter = math.MaxUint64
+
 // MayWait reports whether a command waits if it finds nothing.
 func MayWait(s *command.Spec, args [][]byte) bool {
 	if s.Class == command.Session || s.Flags&command.FlagBlocking == 0 {
@@ -49,7 +54,7 @@ func MayWait(s *command.Spec, args [][]byte) bool {
 // MayHaveRun reports whether a command that is sent again may have an effect even if it is refused now.
 // A push may have served it, and nothing undoes these commands.
 func (c *Command) MayHaveRun() bool {
-	if c.Waiting == nil || c.Waiting.Since == 0 {
+	if c.Waiting == nil || c.Waiting.Since == 0 || c.Waiting.Since == NoWaiter {
 		return false
 	}
 	return c.Spec.ServedForGood
@@ -159,6 +164,8 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 		w := s.waiters.find(since)
 		s.guard.mayRefuse = s.guard.mayRefuse && w == nil // a client that was served must get its reply
 		switch {
+		case w == nil && c.MayHaveRun():
+			return resp.AppendError(dst, resp.ErrWaiterLost)
 		case w == nil && c.Waiting.Stop:
 			return dst
 		case w == nil: // it was removed while its node was not reachable

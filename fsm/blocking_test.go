@@ -583,3 +583,72 @@ func TestWaitersThatHaveLeftKeepNoMemory(t *testing.T) {
 	}
 	runtime.KeepAlive(q)
 }
+
+// The index of a sorted set, which its 65th member builds, doubles its memory.
+func TestAMemberReturnsToASetOfAnySize(t *testing.T) {
+	for _, line := range []string{"BZPOPMIN q 0", "BZPOPMAX q 0", "BZMPOP 0 1 q MIN COUNT 2"} {
+		for _, members := range []int{1, 63, 64, 65} {
+			for _, isNodeGone := range []bool{false, true} {
+				s, pop := storeWithKeyLimit(newest(Config{}), 16<<20, 0), commandsOf(line)[0]
+				member := strings.Repeat("x", 12<<20/max(members, 64))
+				if members > 64 {
+					member = member[:len(member)/2]
+				}
+				for i := range members {
+					applyAlone(s, commandIn(0, "ZADD", "long", "2", fmt.Sprint(i, member)))
+				}
+				pop.Waiting = &Waiting{}
+				entry := entryOf(1, 1, pop)
+				SetOrigin(entry, Origin{Boot: 7, Seq: 1})
+				s.Apply(s.Index()+1, entry, nil)
+				gone := &Gone{Since: s.Index()}
+				if isNodeGone {
+					gone = &Gone{Boot: 7}
+				}
+				applyAlone(s, commandsOf("ZADD q 1 job", "RENAME long q")...)
+				applyAlone(s, Command{Gone: gone})
+				got := applyAlone(s, commandsOf("ZCARD q", "ZSCORE q job")...)
+				if want := fmt.Sprintf(":%d\r\n$1\r\n1\r\n", members+1); got != want {
+					t.Errorf("%s, %d members, %+v: got %q, want %q", line, members, gone, got, want)
+				}
+			}
+		}
+	}
+}
+
+// The leader removes the waiters of a silent node, also those that have their reply. The node may never see that.
+func TestAServedClientIsNotToldOtherwise(t *testing.T) {
+	for _, tt := range []struct {
+		wait, push, taken string
+		isUndone          bool
+	}{
+		{"BLMOVE q d LEFT LEFT 0", "RPUSH q a b", "LLEN d", false},
+		{"BRPOPLPUSH q d 0", "RPUSH q a b", "LLEN d", false},
+		{"XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "XADD s * k a", "XPENDING s g", false},
+		{"BLPOP q 0", "RPUSH q a", "", true},
+		{"BLMPOP 0 1 q LEFT", "RPUSH q a", "", true},
+		{"BZPOPMIN q 0", "ZADD q 1 a", "", true},
+	} {
+		for _, stop := range []bool{false, true} {
+			s, wait := newest(Config{}), commandsOf(tt.wait)[0]
+			applyAlone(s, commandsOf("XGROUP CREATE s g $ MKSTREAM")...)
+			wait.Waiting = &Waiting{}
+			applyAlone(s, wait)
+			wait.Waiting = &Waiting{Since: s.Index(), Stop: stop}
+			applyAlone(s, commandsOf(tt.push)...)
+			applyAlone(s, Command{Gone: &Gone{Since: wait.Waiting.Since}})
+			reply := applyAlone(s, wait)
+			if tt.isUndone {
+				left := applyAlone(s, commandsOf("EXISTS q")...)
+				if hasElement := strings.Contains(reply, "\r\na\r\n"); hasElement == stop || hasElement == (left == ":1\r\n") {
+					t.Errorf("%s, stop %t: the client gets %q, and EXISTS says %q", tt.wait, stop, reply, left)
+				}
+				continue
+			}
+			taken := applyAlone(s, commandsOf(tt.taken)...)
+			if !strings.HasPrefix(reply, "-UNCERTAIN") || !strings.HasPrefix(strings.TrimPrefix(taken, "*4\r\n"), ":1\r\n") {
+				t.Errorf("%s, stop %t: the client gets %q, and %s says %q", tt.wait, stop, reply, tt.taken, taken)
+			}
+		}
+	}
+}

@@ -37,6 +37,8 @@ type Woken struct {
 	// FinalReply is that of a served client if no later entry can undo its command. It refers to the entry. The waiter
 	// stays in the state until a Gone removes it, so a node that has missed the entry finds the reply in a snapshot.
 	FinalReply []byte
+	// IsRemoved: the waiter has left the state. If that is the first news of it, nothing has served it.
+	IsRemoved bool
 	// ExpectedBytes estimates the reply of a client that was removed, and must execute its command again. One entry may
 	// wake thousands of them, and each may get the same long value. It is 0 for a served client.
 	ExpectedBytes int
@@ -209,7 +211,8 @@ func (d *effectsReader) record(kind byte) {
 			l.Missed()
 		}
 	case recordWoken:
-		d.woken = append(d.woken, Woken{Since: d.Uvarint(), ExpectedBytes: int(min(d.Uvarint(), MaxReplyBytes))})
+		since, expectedBytes := d.Uvarint(), int(min(d.Uvarint(), MaxReplyBytes))
+		d.woken = append(d.woken, Woken{Since: since, IsRemoved: true, ExpectedBytes: expectedBytes})
 	case recordWaiterAdded:
 		d.waiterAdded()
 	case recordWaiterServed:

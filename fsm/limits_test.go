@@ -300,6 +300,9 @@ func TestRepliesOfWaitersAreBounded(t *testing.T) {
 		t.Errorf("%d clients are woken, and their replies take %d bytes", woken, kept)
 	}
 	for i, c := range clients {
+		if l.origin.waiters.find(c.Waiting.Since) == nil { // its node gets Woken.IsRemoved
+			c.Waiting.Since = NoWaiter
+		}
 		if reply := l.apply(c); !strings.Contains(reply, value) {
 			t.Errorf("client %d gets %.100q", i, reply)
 		}

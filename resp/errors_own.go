@@ -14,6 +14,7 @@ const (
 	ErrWaitersMemory  = "ERR The commands of all blocked clients take too much memory; this one was not executed"
 	ErrTryAgain       = "TRYAGAIN The leader is changing; the command was not executed"
 	ErrUncertain      = "UNCERTAIN Leadership was lost before the outcome was known" + uncertainTail
+	ErrWaiterLost     = "UNCERTAIN The blocked client has lost its place" + uncertainTail
 	ErrEntryTooLarge  = "ERR The transaction is too large; the command was not executed"
 	ErrStopping       = "CLUSTERDOWN The node is stopping; the command was not executed"
 	ErrScriptKilled   = "ERR Script killed by user with SCRIPT KILL..."

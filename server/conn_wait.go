@@ -316,6 +316,9 @@ func (c *conn) awaitServed(cmd *servedCommand, f fsm.Command, w fsm.Wait) {
 		if c.replyServed(cmd, served) {
 			return
 		}
+		if served.IsRemoved {
+			w.Since = fsm.NoWaiter
+		}
 		if !c.admitWoken(served.ExpectedBytes) {
 			c.enter(closing)
 			break
@@ -335,6 +338,7 @@ func (c *conn) awaitServed(cmd *servedCommand, f fsm.Command, w fsm.Wait) {
 			continue
 		}
 		if isPaused && len(b.Reply) == 0 {
+			w.Since = fsm.NoWaiter
 			c.endBatch()
 			c.notify(c.awaitEndOfPause(cmd, f.Args, until))
 			continue

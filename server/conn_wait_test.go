@@ -373,6 +373,7 @@ func TestCommitsFromPushToReply(t *testing.T) {
 type watchedNode struct {
 	Node
 	inDoubt atomic.Bool
+	since   atomic.Uint64 // of the newest waiter
 
 	mu   sync.Mutex
 	ways []string
@@ -387,6 +388,9 @@ func (n *watchedNode) Recent() *replica.Status {
 
 func (n *watchedNode) Execute(b *batch.Batch) error {
 	err := n.Node.Execute(b)
+	if b.Wait != nil {
+		n.since.Store(b.Wait.Since)
+	}
 	way := "confirmed read"
 	if b.Index > 0 {
 		way = "entry"
@@ -453,6 +457,26 @@ func TestWaysOfBlockedCommands(t *testing.T) {
 		reply := worker.reply(t)
 		if got := n.executed(t, 0); !slices.Equal(got, tt.want) || strings.HasSuffix(reply, "\r\nx\r\n") != (tt.push != "") {
 			t.Errorf("%s, in doubt %v: %q after %q, want %q", tt.wait, tt.inDoubt, reply, got, tt.want)
+		}
+	}
+}
+
+// The node has seen that its waiter was removed, and that nothing had served it. So the outcome is known.
+func TestAClientThatLosesItsPlaceWaitsAgain(t *testing.T) {
+	t.Parallel()
+	for wait, push := range map[string]string{
+		"BLMOVE q d LEFT LEFT 0":                   "RPUSH q x",
+		"XREADGROUP GROUP g c BLOCK 0 STREAMS s >": "XADD s * k x",
+	} {
+		n, _, worker, pusher := startWatched(t)
+		pusher.want(t, "XGROUP CREATE s g $ MKSTREAM", "+OK\r\n")
+		worker.send(t, wait+"\r\n")
+		n.executed(t, 1)
+		n.GiveUp(n.since.Load())
+		n.executed(t, 2)
+		pusher.do(t, push)
+		if got := worker.reply(t); !strings.HasSuffix(got, "\r\nx\r\n") {
+			t.Errorf("%s: the client got %q", wait, got)
 		}
 	}
 }

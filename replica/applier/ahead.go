@@ -346,7 +346,9 @@ func (a *Applier) applyEffects(e raft.Entry, b *batch.Batch) error {
 		a.waitsLate(e.Data, result.Wait)
 	}
 	for _, w := range clients.woken {
-		a.wakeClient(batch.Served{Since: w.Since, Index: e.Index, Reply: w.FinalReply, ExpectedBytes: w.ExpectedBytes})
+		a.wakeClient(batch.Served{
+			Since: w.Since, Index: e.Index, Reply: w.FinalReply, IsRemoved: w.IsRemoved, ExpectedBytes: w.ExpectedBytes,
+		})
 	}
 	clear(clients.woken)
 	a.releaseHeldReads(e.Index)

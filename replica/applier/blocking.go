@@ -43,7 +43,7 @@ func (a *Applier) wakeClient(served batch.Served) {
 	delete(a.waiting, served.Since)
 	switch {
 	case wake == nil:
-	case served.Reply == nil && served.ExpectedBytes == 0:
+	case served.Reply == nil && !served.IsRemoved:
 		wake(nil)
 	default:
 		wake(new(served))

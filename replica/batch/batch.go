@@ -416,7 +416,8 @@ type Served struct {
 	Index uint64 // of the entry that has served the client
 	// Reply is fsm.Store.FinalReply. It belongs to the state; do not change it. nil: send the command again.
 	Reply []byte
-	// ExpectedBytes is fsm.Woken.ExpectedBytes.
+	// These are as in fsm.Woken.
+	IsRemoved     bool
 	ExpectedBytes int
 }
 
