@@ -213,8 +213,19 @@ func RestoreWithoutKeys(r io.Reader, c Config) (*Store, error) {
 
 func restoreStore(streams []io.Reader, c Config, isThin bool) (s *Store, err error) {
 	var images []*bufio.Reader
+	var readBytes int64
 	for i := 0; i < len(streams) && err == nil; i++ {
-		s, images = New(c), append(images, bufio.NewReaderSize(streams[i], 64<<10))
+		checked := readerFunc(func(p []byte) (int, error) {
+			if c.CheckLoad != nil {
+				if err := c.CheckLoad(s.MemoryNeed(), readBytes); err != nil {
+					return 0, err
+				}
+			}
+			n, err := streams[i].Read(p)
+			readBytes += int64(n)
+			return n, err
+		})
+		s, images = New(c), append(images, bufio.NewReaderSize(checked, 64<<10))
 		err = s.restoreHead(images[i]) // that of the last stream counts
 	}
 	if err == nil {
@@ -228,6 +239,10 @@ func restoreStore(streams []io.Reader, c Config, isThin bool) (s *Store, err err
 	}
 	return s, nil
 }
+
+type readerFunc func(p []byte) (int, error)
+
+func (read readerFunc) Read(p []byte) (int, error) { return read(p) }
 
 // restoreHead reads everything before the keys.
 func (s *Store) restoreHead(in *bufio.Reader) error {

@@ -33,7 +33,8 @@ type applyLoop struct {
 	// Any goroutine may use these.
 	applies      *queue[applier.Item]
 	showsFailure atomic.Bool // a panic of a command was shown recently
-	saving       sync.Mutex  // held while saveState writes a file
+	refused      atomic.Pointer[refusedEntry]
+	saving       sync.Mutex // held while saveState writes a file
 
 	// A round writes these, and any goroutine may read them.
 	history          atomic.Value // a string, see Node.History
@@ -133,6 +134,9 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 
 // loadSnapshot is applier.Hooks.Load.
 func (l *applyLoop) loadSnapshot(m raft.SnapshotMeta) (*fsm.Store, error) {
+	if l.refused.Swap(nil) != nil { // or the leader would send the next snapshot during the load
+		l.noteStuck(false)
+	}
 	began, loader := time.Now(), l.storage.loader()
 	head, file, err := loader.LoadWithoutKeys(m)
 	if err != nil {

@@ -122,10 +122,11 @@ func (n *Node) peerConfig() peer.Config {
 		RecoveredFrom: recoveredFrom,
 		Heap:          n.config.Heap,
 		Handler: peer.Handler{
-			Message:  n.receive,
-			LinkDown: func(id raft.NodeID) { n.raft.post(linkDownEvent(id)) },
-			ServeRPC: n.serveRPC,
-			Verify:   n.verify,
+			Message:     n.receive,
+			LacksMemory: n.apply.refuseEntry,
+			LinkDown:    func(id raft.NodeID) { n.raft.post(linkDownEvent(id)) },
+			ServeRPC:    n.serveRPC,
+			Verify:      n.verify,
 			TrustsRefusal: func(id raft.NodeID) bool {
 				return trustsRefusal(&n.raft.members.Load().config, c.Identity.NodeID, id)
 			},

@@ -393,10 +393,7 @@ func (l *applyLoop) accountOfApplier(store *fsm.Store, valueBytes int64) machine
 	return a
 }
 
-const (
-	stuckText       = "memory and disk are full: the node applies no writes until the disk has room"
-	lacksMemoryText = "a large command needs more memory than this node has: it waits for a snapshot of the leader"
-)
+const stuckText = "memory and disk are full: the node applies no writes until the disk has room"
 
 // awaitDisk stops the applier in the middle of an entry, where the kernel would otherwise kill the node. The leader
 // prevents that for its own disk, but this one may be fuller. The node still votes.
@@ -444,7 +441,7 @@ func (l *applyLoop) notePause() {
 	if l.applier.AwaitsRoom() && !l.wasStuck {
 		l.disk.measureSoon() // that causes the next round
 	}
-	l.noteStuck(l.applier.AwaitsRoom() && l.applier.Store().CannotSpill())
+	l.noteStuck(l.applier.AwaitsRoom() && l.applier.Store().CannotSpill() || l.refusedBytes() > 0)
 }
 
 // noteStuck shows whether the applier waits for room that may never come. Its clients must not wait as long.
@@ -464,8 +461,10 @@ func (l *applyLoop) noteStuck(isStuck bool) {
 }
 
 func (l *applyLoop) whyStuck() string {
-	if l.applier.PlaysLargeEffects() && !l.storage.values.Files.IsFull() {
-		return lacksMemoryText
+	need := l.applier.MemoryNeed()
+	need.EntryBytes = max(need.EntryBytes, l.refusedBytes())
+	if need.EntryBytes > 0 && !l.storage.values.Files.IsFull() {
+		return need.Shortage(l.config.Heap.Plan()).Error()
 	}
 	return stuckText
 }

@@ -14,8 +14,12 @@ const fetchPause = 100 * time.Millisecond
 // fetch reads entries from the log files that are no longer in memory. The log writer continues
 // meanwhile.
 func (r *raftLoop) fetch(f raft.Fetch) {
+	allocate := r.config.Heap.Allocate
+	if f.For == r.config.Identity.NodeID {
+		allocate = r.apply.allocateEntries
+	}
 	r.life.wg.Go(func() {
-		entries, err := r.wal.EntriesIn(f.After, r.config.Heap.Allocate)
+		entries, err := r.wal.EntriesIn(f.After, allocate)
 		answer := func() { r.inTurn(func() { r.machine.Core.Fetched(f, entries) }) }
 		switch {
 		case err == nil:

@@ -10,7 +10,8 @@ import (
 // play what has passed, so the command ends before the node is in danger, and before any client is closed for it.
 //
 // A follower may still need more memory for the effects than the leader did. It does not pass its limit either. It
-// waits for a snapshot of the leader, which has the result.
+// waits for a snapshot of the leader, which has the result. So does one whose memory is too small for the keys of an
+// entry, or for the entry itself. If nobody can help a node in this way, it stops. Both say how much memory they need.
 
 // guardEntry is called when the applier has asked for memory, and again and again during a long entry.
 func (l *applyLoop) guardEntry(bytes int, fits bool) {
@@ -20,11 +21,48 @@ func (l *applyLoop) guardEntry(bytes int, fits bool) {
 	switch {
 	case l.applier.ExecutesLargeCommand():
 		l.endCommandIfShort(bytes, fits)
-	case l.applier.PlaysLargeEffects() && !fits && l.raft.recent.Load().Role != raft.Leader:
-		l.waitWhileStuck(func() bool {
-			return l.raft.recent.Load().Role != raft.Leader && l.config.Heap.StillLacksRoom(bytes)
-		})
+	case l.applier.IsInEntry() && l.applier.MemoryNeed().Check(l.config.Heap.Plan()) != nil:
+		if l.waitWhileStuck(l.follows); !l.follows() {
+			l.life.fence(l.applier.MemoryNeed().Shortage(l.config.Heap.Plan()))
+		}
+	case l.applier.PlaysLargeEffects() && !fits && l.follows():
+		l.waitWhileStuck(func() bool { return l.follows() && l.config.Heap.StillLacksRoom(bytes) })
 	}
+}
+
+func (l *applyLoop) follows() bool { return l.raft.recent.Load().Role != raft.Leader }
+
+// allocateEntries returns the memory for entries of the own log that the applier needs. If they are longer than the plan
+// expects and there is no room, it returns nil.
+func (l *applyLoop) allocateEntries(bytes int) []byte {
+	heap := l.config.Heap
+	if int64(bytes) <= heap.Plan().WithKeys(0).MaxEntryBytes() {
+		return heap.Allocate(bytes)
+	}
+	b := heap.AllocateIfFits(bytes)
+	if b == nil {
+		l.refuseEntry(int64(bytes))
+	}
+	return b
+}
+
+// refusedEntry is one for which the node had no memory while its state had this index.
+type refusedEntry struct {
+	index uint64
+	bytes int64
+}
+
+// refuseEntry may be called by any goroutine.
+func (l *applyLoop) refuseEntry(bytes int64) {
+	l.refused.Store(&refusedEntry{l.raft.recent.Load().Applied, bytes})
+}
+
+// refusedBytes returns the length of the entry that keeps the node from going on, or 0.
+func (l *applyLoop) refusedBytes() int64 {
+	if r := l.refused.Load(); r != nil && r.index == l.applier.Index() {
+		return r.bytes
+	}
+	return 0
 }
 
 func (l *applyLoop) endCommandIfShort(bytes int, fits bool) {

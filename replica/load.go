@@ -28,7 +28,6 @@ type storage struct {
 func (s *storage) load(progress *loading) (log *wal.Log, rec wal.Recovered, store *fsm.Store, err error) {
 	options := s.config.logOptions()
 	options.Accept = func(_ *wal.Log, snapshot *wal.SnapshotFile) (err error) {
-		s.config.warnOfLessMemory(snapshot)
 		s.loadAccesses()
 		began := time.Now()
 		store, err = s.loadState(snapshot, progress)
@@ -89,22 +88,11 @@ func (s *storage) loadAccesses() {
 	}
 }
 
-// warnOfLessMemory logs before the load, because an OOM kill leaves no log line. It leaves all errors to the load.
-func (c *Config) warnOfLessMemory(snapshot *wal.SnapshotFile) {
-	if snapshot == nil || c.Heap == nil {
-		return
-	}
-	head, err := readState(*snapshot, fsm.ReadHead)
-	if own := c.Heap.Plan().KeyBytes; err == nil && fsm.IsMuchLower(uint64(own), uint64(head.KeyBytes)) {
-		c.Log.Warn("the snapshot is from a time with more memory; if the kernel kills this start, give the node more",
-			"event", "less_memory", "key_bytes", own, "earlier_key_bytes", head.KeyBytes)
-	}
-}
-
 func (c *Config) logOptions() wal.Options {
 	options := wal.Options{NoSync: c.NoSync, CacheBytes: c.CacheBytes}
 	if c.Heap != nil {
 		options.FrameBytes = int(min(c.Heap.Plan().MaxQueueBytes(), wal.DefaultFrameBytes))
+		options.CheckLong = func(bytes int64) error { return fsm.MemoryNeed{EntryBytes: bytes}.Check(c.Heap.Plan()) }
 	}
 	options.HighestLevel = cmp.Or(c.Store.HighestLevel, fsm.HighestLevel)
 	if c.NoBallast {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"redoubt/fsm"
+	"redoubt/fsm/registry"
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -21,40 +23,48 @@ import (
 	"redoubt/wal"
 )
 
-// directoryWith returns the settings of a stopped node whose snapshot has the state after an entry of commands.
-func directoryWith(t *testing.T, entry []byte) *Config {
+// directoryWith returns the settings of a stopped node whose snapshot has the state after entries of commands.
+func directoryWith(t *testing.T, entries ...[]byte) *Config {
 	t.Helper()
 	c := &Config{DataDir: newDir(t), Metrics: metrics.New(prometheus.NewRegistry()), Log: slog.New(slog.DiscardHandler)}
 	c.Identity = wal.Identity{ClusterID: strings.Repeat("0", 32), NodeID: "n1", Incarnation: 1, Bootstrap: members(1)}
 	store := fsm.New(c.Store)
-	store.Apply(1, entry, nil)
+	for i, entry := range entries {
+		store.Apply(uint64(i+1), entry, nil)
+	}
 	var state bytes.Buffer
 	if err := errors.Join(c.DataDir.CreateIdentity(c.Identity), Encode(&state, store)); err != nil {
 		t.Fatal(err)
 	}
-	writeOnlySnapshot(t, c, 1, state.Bytes())
+	writeOnlySnapshot(t, c, store.Index(), state.Bytes())
 	return c
 }
 
-func TestAStartWarnsBeforeItLoadsTheStateOfALargerNode(t *testing.T) {
-	const earlierHeapBytes = 1 << 30
-	limit := fsm.MaxPinnedEntry(fsm.PlanMemory(earlierHeapBytes).KeyBytes)
-	for heapBytes, wantsWarning := range map[int64]bool{
-		earlierHeapBytes / 8: true, earlierHeapBytes - 1<<20: false, 2 * earlierHeapBytes: false, 0: false,
-	} {
-		var lines strings.Builder
-		c := directoryWith(t, limit)
-		c.Heap, c.Log = memory.NewHeap(heapBytes, nil), slog.New(slog.NewTextHandler(&lines, nil))
+func TestAStartSaysHowMuchMemoryItsSnapshotNeeds(t *testing.T) {
+	entries := [][]byte{fsm.MaxPinnedEntry(fsm.PlanMemory(1 << 30).KeyBytes)}
+	for i := range 200 {
+		args := [][]byte{[]byte("MSET")}
+		for k := range 100 {
+			args = append(args, fmt.Appendf(nil, "%500d%500d", i, k), nil)
+		}
+		entries = append(entries, fsm.AppendEntry(nil, []fsm.Command{{Spec: registry.Commands.LookupArgs(args), Proto: 2, Args: args}}))
+	}
+	load := func(megabytes int64) error {
+		c := directoryWith(t, entries...)
+		c.Heap = memory.NewHeap(megabytes<<20/10*9, nil)
 		log, _, _, err := (&storage{config: c}).load(&loading{})
 		if err != nil {
-			t.Fatal(err)
+			return err
 		}
-		if err := log.Close(); err != nil {
-			t.Fatal(err)
-		}
-		if strings.Contains(lines.String(), "event=less_memory") != wantsWarning {
-			t.Errorf("a heap of %d bytes: want a warning: %t, the log has:\n%s", heapBytes, wantsWarning, &lines)
-		}
+		return log.Close()
+	}
+	_, advice, _ := strings.Cut(fmt.Sprint(load(32)), "the node has 32 MB, ")
+	var megabytes int64
+	if _, err := fmt.Sscanf(advice, "give it %d MB", &megabytes); err != nil || megabytes > 100 {
+		t.Fatalf("20 MB of keys get the advice %q", advice)
+	}
+	if err := load(megabytes); err != nil {
+		t.Errorf("with %d MB: %v", megabytes, err)
 	}
 }
 

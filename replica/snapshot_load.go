@@ -29,11 +29,13 @@ type Loader struct {
 	// Check is called before each read. Its error ends the load. It may be nil.
 	Check func() error
 
-	isStart bool // the node does not run yet, so it cannot wait for room on its disk
+	plan    fsm.MemoryPlan // keys that do not fit into it end the load
+	isStart bool           // the node does not run yet, so it cannot wait for room on its disk
 }
 
 func (s *storage) loader() Loader {
-	return Loader{Dir: s.config.DataDir, Values: s.values, Store: s.config.Store, Tasks: s.tasks}
+	c := s.config
+	return Loader{Dir: c.DataDir, Values: s.values, Store: c.Store, Tasks: s.tasks, plan: c.Heap.Plan()}
 }
 
 // Load returns the state at an index, and its files. It deletes older files. Otherwise a node that often restarts or
@@ -192,10 +194,15 @@ func (l Loader) decode(chain wal.Chain, states []io.Reader) (*fsm.Store, error) 
 		})
 		l.Check = func() error { return l.checkRoom(removeUnused) }
 	}
-	if l.Check != nil {
-		for i, state := range states {
-			states[i] = guardedReader{state, l.Check}
+	l.Store.CheckLoad = func(loaded fsm.MemoryNeed, readBytes int64) error {
+		switch {
+		case loaded.Check(l.plan) != nil: // keys are in the order of their hashes, so the rest is like the beginning
+			allBytes := int64(float64(loaded.KeyBytes) * float64(chain.Bytes()) / float64(readBytes))
+			return fsm.MemoryNeed{KeyBytes: min(allBytes, cmp.Or(loaded.LimitBytes, allBytes))}.Shortage(l.plan)
+		case l.Check != nil:
+			return l.Check()
 		}
+		return nil
 	}
 	if chain[0].IsThin {
 		return fsm.RestoreThin(states[0], l.Store, states[1:]...)
@@ -220,19 +227,6 @@ func (l Loader) checkRoom(removeUnused func() error) error {
 		return fsm.ErrNoRoom
 	}
 	return nil
-}
-
-// guardedReader fails as soon as check does.
-type guardedReader struct {
-	r     io.Reader
-	check func() error
-}
-
-func (g guardedReader) Read(p []byte) (int, error) {
-	if err := g.check(); err != nil {
-		return 0, err
-	}
-	return g.r.Read(p)
 }
 
 // DeltasOf returns what the machine must know about the files of the newest snapshot, which may be none.

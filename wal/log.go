@@ -45,6 +45,9 @@ type Options struct {
 	// Accept is called by Open when it has read the log, and before it changes any file. An error ends
 	// Open. Accept may call only Entries of the log. Optional.
 	Accept func(log *Log, snapshot *SnapshotFile) error
+	// CheckLong is called by Open before it reads the log, with the size of the longest segment that has a long entry,
+	// or 0. It will take so much memory. An error ends Open. Optional.
+	CheckLong func(bytes int64) error
 	// BallastBytes is the size of the ballast file; 0: 16 MB, or less on a small volume; negative: no ballast.
 	BallastBytes int64
 }

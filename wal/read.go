@@ -20,14 +20,19 @@ func (l *Log) Entries(after uint64) ([]raft.Entry, error) {
 	return l.EntriesIn(after, func(bytes int) []byte { return make([]byte, bytes) })
 }
 
-// EntriesIn is Entries for a caller that provides the memory. allocate may block.
+// EntriesIn is Entries for a caller that provides the memory. allocate may block. If it returns nil, there are
+// no entries.
 func (l *Log) EntriesIn(after uint64, allocate func(bytes int) []byte) ([]raft.Entry, error) {
 	for {
 		s, last := l.index.find(after + 1)
 		if last <= after {
 			return nil, nil
 		}
-		entries, err := l.readSpan(s, after+1, last, allocate(int(s.to-s.from)))
+		data := allocate(int(s.to - s.from))
+		if data == nil {
+			return nil, nil
+		}
+		entries, err := l.readSpan(s, after+1, last, data)
 		if now, _ := l.index.find(after + 1); err != nil && now.segment != s.segment {
 			continue // the segment was removed in the meantime
 		}

@@ -93,6 +93,13 @@ func scanSegments(d Dir, seed uint32, o Options, snapshotIndex uint64) (*scan, e
 	if err != nil {
 		return nil, err
 	}
+	longBytes, err := s.longestOf(firsts)
+	if err == nil && o.CheckLong != nil {
+		err = o.CheckLong(longBytes)
+	}
+	if err != nil {
+		return nil, err
+	}
 	if s.bufferBytes, err = s.longestOf(firsts[:max(0, len(firsts)-1)]); err != nil {
 		return nil, err
 	}

@@ -58,8 +58,17 @@ func (s *Space) beginLoad(isThin bool) {
 }
 
 func (s *Space) endLoad() {
-	s.hand, s.disk.pool.isLoading = hand{}, false
+	s.hand, s.disk.pool.isLoading, s.disk.pool.keyless = hand{}, false, nil
 	s.openAccount()
+}
+
+// LoadedBytes is PinnedBytes, but during a load it includes the collections that have no key yet.
+func (s *Space) LoadedBytes() int64 {
+	bytes := s.PinnedBytes()
+	for _, it := range s.disk.pool.keyless {
+		bytes += it.pinnedBytes(it.totals.longKeys)
+	}
+	return bytes
 }
 
 // reader reads an image.
@@ -175,6 +184,9 @@ func (in *reader) uncheckedLeaf(hasItems bool) (c child, err error) {
 			return c, err
 		}
 		c.appendLarge(big)
+	}
+	if !hasItems {
+		in.space.disk.pool.keyless = nil
 	}
 	return c, nil
 }
@@ -451,6 +463,9 @@ func (in *reader) block(t *Blob, i int) error {
 // items reads a collection.
 func (in *reader) items(f form) (*Items, error) {
 	it := &Items{tree: f.emptyTree(), form: f, space: in.space, made: in.space.current}
+	if pool := &in.space.disk.pool; in.isLoad() {
+		pool.keyless = append(pool.keyless, it)
+	}
 	end, err := in.pages(&it.tree, f)
 	switch {
 	case err != nil:

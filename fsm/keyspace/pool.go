@@ -132,6 +132,7 @@ type poolUse struct {
 	usedBytes              int64 // at the beginning of the entry
 	newBytes, garbageBytes int64
 	isLoading              bool
+	keyless                []*Items // see LoadedBytes
 
 	isFreeing    bool  // all that is allocated now replaces other memory, see beginFreeing
 	freeingBytes int64 // of such allocations, since the last call

@@ -190,15 +190,19 @@ func (s *Space) Copy(r *Record) Record {
 // DeepCopy is Copy, but the two share only what is cold. The pool counts shared memory for each key, and no spill of
 // one key frees it. So a few megabytes could count as gigabytes, and a defragmentation would make these real.
 func (s *Space) DeepCopy(r *Record) Record {
-	c, d := *r, copier{takesAll: true}
-	switch {
-	case r.largeValue() == nil || s.disk.isDry:
+	if r.largeValue() == nil || s.disk.isDry {
 		return s.Copy(r)
-	case r.Long != nil:
+	}
+	if b := &s.disk.budget; b.PoolBytes > 0 && r.ValueBytes() > max(MaxWholeBytes, s.disk.roomBytes()+b.commandBytes()) {
+		r = new(s.Copy(r)) // it spills first, because the memory may not hold it twice even for a moment
+		(&spiller{space: s, leftBytes: math.MaxInt64}).parts(r, &s.generations)
+	}
+	c, d := *r, copier{takesAll: true}
+	if r.Long != nil {
 		r.Long.digest()
 		c.Long = d.copyBlob(r.Long)
 		c.Long.made, c.Long.shared, c.Long.isNew = s.current, 0, true
-	default:
+	} else {
 		c.Items = r.Items.copied(s)
 		c.Items.shared, c.Items.isNew = 0, true
 		s.disk.appended.command.reset() // no generation says that the cold leaves are shared

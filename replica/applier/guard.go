@@ -1,6 +1,9 @@
 package applier
 
-import "redoubt/resp"
+import (
+	"redoubt/fsm"
+	"redoubt/resp"
+)
 
 // No other node executes a command, so the leader may end one by its own clock, heap and disk (see fsm/guard.go). The
 // applier watches the clock, and its owner the rest. Only the goroutine of the applier may call these methods.
@@ -18,6 +21,15 @@ func (a *Applier) ExecutesLargeCommand() bool {
 func (a *Applier) PlaysLargeEffects() bool {
 	_, isLarge := a.store.LargeCommand()
 	return a.isPlaying && isLarge
+}
+
+// MemoryNeed returns that of the state, and of the entry that is being played.
+func (a *Applier) MemoryNeed() fsm.MemoryNeed {
+	need := a.store.MemoryNeed()
+	if it, ok := a.current.(*ApplyEntry); ok && a.isPlaying {
+		need.EntryBytes = int64(len(it.Entry.Data))
+	}
+	return need
 }
 
 // endCommandIfLate bounds the time for which a command stops all writes, however slow its steps are.

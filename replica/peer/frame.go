@@ -30,11 +30,12 @@ var errNoMemory = errors.New("this node has no memory for a message")
 // frameReader reads the RESP commands of a peer. It accepts only arrays of bulk strings with
 // numbers in their shortest form. Anything else ends the connection.
 type frameReader struct {
-	r        *bufio.Reader
-	allocate func(bytes int) []byte // nil: there is no memory
+	r *bufio.Reader
+	// allocate returns the memory for the beginning of a string of wholeBytes, or nil if there is none.
+	allocate func(bytes, wholeBytes int) []byte
 }
 
-func allocate(bytes int) []byte { return make([]byte, bytes) }
+func allocate(bytes, _ int) []byte { return make([]byte, bytes) }
 
 func newFrameReader(r io.Reader, bufferBytes int) frameReader {
 	return frameReader{bufio.NewReaderSize(r, bufferBytes), allocate}
@@ -99,7 +100,7 @@ func (f frameReader) bulkInto(buf []byte, maxBytes int) ([]byte, error) {
 	buf = buf[:0]
 	for len(buf) < n {
 		if len(buf) == cap(buf) {
-			grown := f.allocate(bigbytes.NextCapacity(n, max(eagerBytes, growth*len(buf)), growth))
+			grown := f.allocate(bigbytes.NextCapacity(n, max(eagerBytes, growth*len(buf)), growth), n)
 			if grown == nil {
 				return nil, fmt.Errorf("%w of %d bytes", errNoMemory, n)
 			}

@@ -75,7 +75,7 @@ func TestOnlyOneMessageWithinThePlanPassesAFullHeap(t *testing.T) {
 	first, second := transport.allocator(&inbound{}), transport.allocator(&inbound{})
 	for _, step := range []struct {
 		name     string
-		allocate func(int) []byte
+		allocate func(int, int) []byte
 		bytes    int
 		gets     bool
 	}{
@@ -85,7 +85,7 @@ func TestOnlyOneMessageWithinThePlanPassesAFullHeap(t *testing.T) {
 		{"another one", second, 1 << 20, false},
 		{"a short one", second, 1 << 10, true},
 	} {
-		if gets := step.allocate(step.bytes) != nil; gets != step.gets {
+		if gets := step.allocate(step.bytes, step.bytes) != nil; gets != step.gets {
 			t.Errorf("%s: it gets memory is %t", step.name, gets)
 		}
 	}
@@ -118,11 +118,11 @@ func TestAWrongLengthGetsMemoryOnlyForWhatArrives(t *testing.T) {
 		head := fmt.Sprintf("$%d\r\n", length)
 		in := io.MultiReader(strings.NewReader(head), bytes.NewReader(make([]byte, sentBytes)))
 		f := newFrameReader(in, readBufferBytes)
-		f.allocate = func(bytes int) []byte {
+		f.allocate = func(bytes, wholeBytes int) []byte {
 			if bytes > growth*sentBytes {
 				t.Fatalf("a length of %d gets %d bytes", length, bytes)
 			}
-			return allocate(bytes)
+			return allocate(bytes, wholeBytes)
 		}
 		if _, err := f.bulk(anyBytes); !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, errProtocol) {
 			t.Errorf("a length of %d: %v", length, err)

@@ -119,13 +119,16 @@ func (t *Transport) serveInbound(ctx context.Context, conn net.Conn, proven func
 
 // allocator returns the source of memory for the messages of a connection. An entry of the leader may be what frees
 // memory, so it need not fit. But that holds for only one connection at a time, and only within the plan.
-func (t *Transport) allocator(in *inbound) func(bytes int) []byte {
+func (t *Transport) allocator(in *inbound) func(bytes, wholeBytes int) []byte {
 	heap := t.config.Heap
-	return func(bytes int) []byte {
+	return func(bytes, wholeBytes int) []byte {
 		if b := heap.AllocateIfFits(bytes); b != nil {
 			return b
 		}
 		if int64(bytes) > heap.Plan().WithKeys(0).MaxEntryBytes()+memory.LongBytes {
+			if lacks := t.config.Handler.LacksMemory; lacks != nil {
+				lacks(int64(wholeBytes))
+			}
 			return nil
 		}
 		if t.overdrawing.Load() != in && !t.overdrawing.CompareAndSwap(nil, in) {

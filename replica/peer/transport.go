@@ -62,6 +62,8 @@ type Handler struct {
 	DiskFailed func(err error)
 	// LacksRoom gets the message and the size of a transfer that the disk has no room for. Optional.
 	LacksRoom func(offer raft.Message, bytes int64)
+	// LacksMemory gets the length of a message that is beyond the plan of this node, and has found no room. Optional.
+	LacksMemory func(bytes int64)
 	// Ignores follows the Message of a snapshot. It waits until the node has handled that, and reports whether the
 	// node has no use for the files. Optional.
 	Ignores func(snapshot raft.SnapshotMeta) bool
