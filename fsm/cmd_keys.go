@@ -572,7 +572,9 @@ func objectRefCount(c *call) {
 
 func objectIdleTime(c *call) {
 	if r := c.lookupObject(); r.Exists() {
-		c.refuseIf(c.store.accessRules().IsLFU, resp.ErrIsLFU)
+		order := c.store.settings.policy().order
+		c.refuseIf(order == byFrequency, resp.ErrIsLFU)
+		c.refuseIf(order != byLastAccess && order != byLastChange, resp.ErrNotLRU) // reads are not recorded
 		c.int(c.accesses().IdleMs(c.store.accessKey(c.db, &r)) / 1000)
 	}
 }

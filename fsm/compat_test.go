@@ -588,7 +588,7 @@ var mayDiffer = map[string]struct {
 	"xinfo|consumers": {"time passes between the two", sameButTimes},
 	"xinfo|stream":    {"time passes between the two, and redoubt has no radix tree", sameButTimes},
 	"object|encoding": {"Redis remembers that a list was larger", sameEncoding},
-	"object|idletime": {"reads leave no trace in redoubt", sameKind},
+	"object|idletime": {"it needs an LRU policy in redoubt", needsLRU},
 	"object|refcount": {"Redis shares small integers among keys", sameKind},
 	"lolwut":          {"each server draws something else", func(_ [][]byte, _, _ []byte) bool { return true }},
 	"dump":            {"the forms of values are others", sameKind},
@@ -866,4 +866,9 @@ func (e expiredKeys) withoutLateDeletions(pipeline [][][]byte, redis, ours []str
 		}
 	}
 	return kept
+}
+
+func needsLRU(args [][]byte, a, b []byte) bool {
+	const refusal = "-" + resp.ErrNotLRU + "\r\n"
+	return sameKind(args, a, b) || string(a) == refusal && b[0] == ':' || string(b) == refusal && a[0] == ':'
 }

@@ -360,7 +360,7 @@ func TestUsersOfALaterRoundWaitForItsCommit(t *testing.T) {
 
 func TestEffectsChangeWhatANodeKeepsBesideTheState(t *testing.T) {
 	n := newTrio(t, Config{})
-	n.sendLines(followerBoot, "SET k v", "EVAL_RO return(1) 0")
+	n.sendLines(followerBoot, "REDOUBT SET maxmemory-policy volatile-lru", "SET k v", "EVAL_RO return(1) 0")
 	payload := payloadOfKey(n.single.Store, "k")
 	restore := []Command{commandIn(0, "RESTORE", "idle", "0", payload, "IDLETIME", "500"), commandIn(0, "SCRIPT", "FLUSH")}
 	n.send(leaderBoot, entryOf(someDateMs, 1, restore...), restore)

@@ -463,9 +463,8 @@ func TestWhatCountsAsAnAccess(t *testing.T) {
 		{"allkeys-lru", noTouch("TOUCH k"), idle, 10},
 		{"allkeys-lru", restore("IDLETIME", "1000"), idle, 1010},
 		{"allkeys-lru", restore("FREQ", "100"), idle, 10},
-		{"noeviction", commandsOf("GET k"), idle, 110},
-		{"noeviction", commandsOf("TOUCH k"), idle, 10},
-		{"noeviction", restore("IDLETIME", "1000"), idle, 1010},
+		{"allkeys-lrm", commandsOf("GET k", "TOUCH k"), idle, 110},
+		{"allkeys-lrm", restore("IDLETIME", "1000"), idle, 1010},
 		{"allkeys-lfu", commandsOf("TYPE k"), freq, 4},
 		{"allkeys-lfu", commandsOf("GET k"), freq, 6},
 		{"allkeys-lfu", commandsOf("SET k w"), freq, 6},
@@ -495,17 +494,44 @@ func dumpOfString(value string) string {
 	return strings.TrimSuffix(payload, "\r\n")
 }
 
-// A script stores what OBJECT says. Only the leader knows of the reads.
-func TestEntriesDoNotSeeAccesses(t *testing.T) {
-	for policy, subcommand := range map[string]string{"allkeys-lru": "IDLETIME", "allkeys-lfu": "FREQ"} {
+// A job deletes idle keys. It must not take one that was just read at any node, however it asks.
+func TestIdleTimeIsRightOrAnError(t *testing.T) {
+	const keys = 5000 // so that some buckets of the table overflow
+	for _, policy := range policyNames() {
+		if strings.HasSuffix(policy, "lrm") { // there it is the time since the last change, as in Redis
+			continue
+		}
 		c := newCache(t, policy)
-		c.do(c.leader, "SET k v")
-		c.nowMs += 5000
+		c.send(c.leader, commandIn(0, "EVAL", "for i=0,ARGV[1] do redis.call('set',i,1) end", "0", fmt.Sprint(keys)))
+		c.nowMs += 100_000
 		c.send(c.leader)
-		c.leader.ReadBatch(commandsOf("GET k", "GET k"), 1, nil)
-		script := commandIn(0, "EVAL", "redis.call('set','seen',redis.call('object',ARGV[1],'k'))", "0", subcommand)
-		if got := c.send(c.leader, script, commandsOf("GET seen")[0]); got != "$-1\r\n$1\r\n5\r\n" {
-			t.Errorf("%s: got %q", policy, got)
+		for range 2 { // the table grows during the first pass
+			for i := range keys {
+				c.do([]*Store{c.leader, c.follower}[i%2], fmt.Sprint("GET ", i))
+			}
+			c.nowMs += 100
+		}
+		const sinceReadSeconds = keys*10/1000 + 1
+		wrong := map[string]int{}
+		for i := range keys {
+			ask := commandsOf(fmt.Sprint("OBJECT IDLETIME ", i))
+			script := commandIn(0, "EVAL", "redis.call('set','w',1) return redis.call('object','idletime',ARGV[1])", "0", fmt.Sprint(i))
+			view, nowMs := c.follower.ViewFor(ask), c.nowMs
+			replies := map[string]string{"view": string(view.ReadBatch(ask, 1, nil))}
+			c.follower.EndView(view)
+			replies["leader"], replies["follower"] = string(c.leader.ReadBatch(ask, 1, nil)), string(c.follower.ReadBatch(ask, 1, nil))
+			if i%100 == 0 {
+				replies["script"] = string(c.leader.ApplyBatch(c.leader.Index()+1, entryOf(nowMs, 1, script), []Command{script}, nil).Replies)
+			}
+			for way, reply := range replies {
+				seconds, isNumber := resp.ParseInt([]byte(strings.Trim(reply, ":\r\n")))
+				if isNumber != strings.HasSuffix(policy, "lru") || seconds > sinceReadSeconds {
+					wrong[way]++
+				}
+			}
+		}
+		if len(wrong) > 0 {
+			t.Errorf("%s: wrong replies for %d keys: %v", policy, keys, wrong)
 		}
 	}
 }

@@ -84,7 +84,9 @@ echo "tests of Redis $version, through the $role on port $port"
 failed=0
 for unit in "${units[@]}"; do
 	redis-cli -p $port acl deluser bob >/dev/null # several units create this user and leave it behind
-	redis-cli -p $port config set maxmemory auto maxmemory-policy noeviction >/dev/null
+	policy=noeviction
+	[ "$unit" != unit/introspection-2 ] || policy=volatile-lru # OBJECT IDLETIME needs it
+	redis-cli -p $port config set maxmemory auto maxmemory-policy $policy >/dev/null
 	(cd "$tests" && ./runtest --host 127.0.0.1 --port $port --baseport $((port + 100)) "${options[@]}" \
 		--skipfile "$work/skipped" --single "$unit" \
 		--tags "-needs:debug -needs:repl -needs:save -needs:reset -needs:pfdebug") ||

@@ -111,7 +111,7 @@ func TestCounterDecays(t *testing.T) {
 func (t *Table) share(keys []Key) int {
 	known := 0
 	for _, k := range keys {
-		if t.IdleMs(k) < t.nowMs-startMs {
+		if t.Rank(k).IdleMs() < t.nowMs-startMs {
 			known++
 		}
 	}

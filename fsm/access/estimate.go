@@ -18,8 +18,9 @@ type Key struct {
 // stamp is not 0, and most changes of the key change it.
 func (k Key) stamp() uint8 { return uint8(k.ChangedMs%math.MaxUint8) + 1 }
 
-// IdleMs estimates the time since the last access to a key.
-func (t *Table) IdleMs(k Key) int64 { return t.idleMs(k, t.find(k.Hash)) }
+// IdleMs estimates the time since the last access to a key. If the table may have forgotten it, the result is rather
+// too short, because users delete what is idle.
+func (t *Table) IdleMs(k Key) int64 { return t.idleMs(k, t.findOrOldest(k.Hash)) }
 
 func (t *Table) idleMs(k Key, c *cell) int64 {
 	unchangedMs := max(t.nowMs-k.ChangedMs, 0)

@@ -1,6 +1,9 @@
 package access
 
-import "math/bits"
+import (
+	"math/bits"
+	"slices"
+)
 
 // Hash identifies a key. It must be the same on all nodes.
 type Hash uint32
@@ -79,6 +82,18 @@ func (t *Table) find(h Hash) *cell {
 	return nil
 }
 
+// findOrOldest is find. But under LRU a full bucket may have forgotten the key, which was then older than all its cells.
+func (t *Table) findOrOldest(h Hash) *cell {
+	if c := t.find(h); c != nil || len(t.pages) == 0 || t.rules.IsLFU || slices.Contains(t.bucketOf(h)[:], 0) {
+		return c
+	}
+	var idleMs int64
+	for _, c := range t.bucketOf(h) {
+		idleMs = max(idleMs, c.idleMs(t.nowMs))
+	}
+	return new(newCell(h, t.nowMs-idleMs, 0))
+}
+
 // put stores the cell of a key. old is the result of find.
 func (t *Table) put(h Hash, old *cell, c cell) {
 	if old != nil {
@@ -154,7 +169,7 @@ func (t *Table) shrink() {
 func (t *Table) Extract(keys []Hash) *Table {
 	part := &Table{rules: t.rules, nowMs: t.nowMs, keys: pageCells * len(keys)}
 	for _, h := range keys {
-		if c := t.find(h); c != nil {
+		if c := t.findOrOldest(h); c != nil {
 			part.put(h, part.find(h), *c)
 		}
 	}
