@@ -2,9 +2,9 @@ package fsm
 
 import "fmt"
 
-// The limits of the cluster keep the state within the plan of the smallest member. But a node may have less memory than
-// when its snapshot or its log were written, and nobody can refuse what is in them. So it looks before it takes more.
-// A kill by the kernel would leave no word, and a heap that is nearly full only crawls.
+// The limits of the cluster keep the state within the plan of the smallest member. But a node may have less memory
+// than when its snapshot or its log were written, and nobody can refuse what is in them. So it looks before it takes
+// more. A kill by the kernel would leave no word, and a heap that is nearly full only crawls.
 
 // MemoryNeed is what a node must hold in its memory at once.
 type MemoryNeed struct {
@@ -19,7 +19,7 @@ func (s *Store) MemoryNeed() MemoryNeed {
 	return MemoryNeed{KeyBytes: s.space.LoadedBytes() + s.KeptBytes(), LimitBytes: s.settings.MaxPinnedBytes()}
 }
 
-// Check returns the Shortage, unless a node with this plan can go on. Keys count only if their limit is from a larger plan.
+// Check returns the Shortage, unless a node with this plan can go on. Keys count only under the limit of a larger plan.
 func (n MemoryNeed) Check(own MemoryPlan) error {
 	bytes := n.EntryBytes
 	if n.LimitBytes == 0 || IsMuchLower(uint64(own.KeyBytes), uint64(n.LimitBytes)) {
@@ -34,7 +34,7 @@ func (n MemoryNeed) Check(own MemoryPlan) error {
 // Shortage returns an error that names the memory of a process which is enough.
 func (n MemoryNeed) Shortage(own MemoryPlan) error {
 	enough := PlanForKeys(max(n.LimitBytes, max(n.KeyBytes, own.KeyBytes)+n.EntryBytes))
-	return fmt.Errorf("too little memory for %d bytes of keys and %d bytes of a write: the node has %d MB, give it %d MB",
+	return fmt.Errorf("too little memory for %d bytes of keys and %d of a write: the node has %d MB, give it %d MB",
 		n.KeyBytes, n.EntryBytes, own.processMB(), enough.processMB())
 }
 

@@ -31,7 +31,7 @@ type Config struct {
 	AwaitFree func(bytes int) (fits bool)
 	Parallel  keyspace.Parallel // optional: lets the load of a snapshot use all cores
 	IdleViews IdleViews         // optional
-	// CheckLoad is called before each read of a snapshot, with what is loaded so far. Its error ends the load. Optional.
+	// CheckLoad is called before each read of a snapshot, with what is loaded so far. An error ends it. Optional.
 	CheckLoad func(loaded MemoryNeed, readBytes int64) error
 }
 

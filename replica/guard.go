@@ -22,7 +22,8 @@ func (l *applyLoop) guardEntry(bytes int, fits bool) {
 	case l.applier.ExecutesLargeCommand():
 		l.endCommandIfShort(bytes, fits)
 	case l.applier.IsInEntry() && l.applier.MemoryNeed().Check(l.config.Heap.Plan()) != nil:
-		if l.waitWhileStuck(l.follows); !l.follows() {
+		l.waitWhileStuck(l.follows)
+		if !l.follows() {
 			l.life.fence(l.applier.MemoryNeed().Shortage(l.config.Heap.Plan()))
 		}
 	case l.applier.PlaysLargeEffects() && !fits && l.follows():
@@ -32,8 +33,8 @@ func (l *applyLoop) guardEntry(bytes int, fits bool) {
 
 func (l *applyLoop) follows() bool { return l.raft.recent.Load().Role != raft.Leader }
 
-// allocateEntries returns the memory for entries of the own log that the applier needs. If they are longer than the plan
-// expects and there is no room, it returns nil.
+// allocateEntries returns the memory for entries of the own log that the applier needs. If they are longer than the
+// plan expects and there is no room, it returns nil.
 func (l *applyLoop) allocateEntries(bytes int) []byte {
 	heap := l.config.Heap
 	if int64(bytes) <= heap.Plan().WithKeys(0).MaxEntryBytes() {

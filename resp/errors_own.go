@@ -23,7 +23,7 @@ const (
 	ErrMisconf        = "MISCONF The disk is almost full: writes are refused and reads go on until space is freed; the command was not executed"
 	ErrAwaitsRoom     = "TRYAGAIN The disk is short, and no snapshot has freed room yet; the command was not executed"
 	ErrMisconfHere    = "MISCONF The disk of this node is full: other nodes may accept writes; the command was not executed"
-	ErrNotLRU         = "ERR An LRU maxmemory policy is not selected, idle time not tracked. Set maxmemory-policy volatile-lru; with maxmemory 0 it evicts nothing"
+	ErrNotLRU         = "ERR An LRU maxmemory policy is not selected, idle time not tracked"
 	ErrNoChanges      = "ERR This node keeps no changes: they are switched on with changes-retention"
 	ErrMigrateRefused = "IOERR error or timeout writing to target instance" // Redis builds this text from parts
 	ErrMigrateIO      = "IOERR error or timeout reading or writing to target instance"

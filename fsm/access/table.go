@@ -82,7 +82,7 @@ func (t *Table) find(h Hash) *cell {
 	return nil
 }
 
-// findOrOldest is find. But under LRU a full bucket may have forgotten the key, which was then older than all its cells.
+// findOrOldest is find. But under LRU a full bucket may have forgotten the key, which was older than all its cells.
 func (t *Table) findOrOldest(h Hash) *cell {
 	if c := t.find(h); c != nil || len(t.pages) == 0 || t.rules.IsLFU || slices.Contains(t.bucketOf(h)[:], 0) {
 		return c

@@ -193,7 +193,8 @@ func (s *Space) DeepCopy(r *Record) Record {
 	if r.largeValue() == nil || s.disk.isDry {
 		return s.Copy(r)
 	}
-	if b := &s.disk.budget; b.PoolBytes > 0 && r.ValueBytes() > max(MaxWholeBytes, s.disk.roomBytes()+b.commandBytes()) {
+	roomBytes := s.disk.roomBytes() + s.disk.budget.commandBytes()
+	if s.disk.budget.PoolBytes > 0 && r.ValueBytes() > max(MaxWholeBytes, roomBytes) {
 		r = new(s.Copy(r)) // it spills first, because the memory may not hold it twice even for a moment
 		(&spiller{space: s, leftBytes: math.MaxInt64}).parts(r, &s.generations)
 	}
