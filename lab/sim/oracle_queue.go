@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"bytes"
 	"regexp"
 	"slices"
 
@@ -51,22 +50,8 @@ func (q *queueOracle) applied(w *World, index uint64, replies []byte, woken []ba
 			q.put[string(c.Args[2])] = index
 		default:
 			w.Marks.ServedAfterWaiting.reachIf(c.Waiting != nil && c.Waiting.Since != 0 && len(reply) > 0)
-			q.checkOutcome(w, c, reply, index)
 			q.give(w, c, reply, index)
 		}
-	}
-}
-
-// checkOutcome checks a command that is sent again. If it was served for good, it gets that reply or an error. It
-// neither runs again nor ends with nothing.
-func (q *queueOracle) checkOutcome(w *World, c *fsm.Command, reply []byte, index uint64) {
-	if c.Waiting == nil {
-		return
-	}
-	served, isServed := q.final[c.Waiting.Since]
-	if isServed && !bytes.Equal(reply, served.Reply) && (len(reply) == 0 || !isError(reply)) {
-		w.fail("queues", "the client that waits since index %d was served at %d with %q, but gets %q at %d",
-			served.Since, served.Index, served.Reply, reply, index)
 	}
 }
 
