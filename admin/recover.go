@@ -98,7 +98,7 @@ func (s *survivor) findConverter() (*convert.Converter, error) {
 	if s.found.LostEnd != nil {
 		return nil, nil
 	}
-	if isNeeded, err := convert.IsNeeded(s.dir); !isNeeded {
+	if isNeeded, err := convert.IsNeeded(s.dir, 0); !isNeeded {
 		return nil, err
 	}
 	return convert.Find()

@@ -157,7 +157,7 @@ func CopyState(ctx context.Context, login resp.Servers, from, dataDir string, w 
 		return fmt.Errorf("%s has no state of the cluster that %s belongs to", from, dataDir)
 	}
 	// The copy is at fsm.LevelEffects, and no converter executes commands after such a state.
-	if isOld, err := convert.IsNeeded(to.dir); err != nil {
+	if isOld, err := convert.IsNeeded(to.dir, 0); err != nil {
 		return err
 	} else if isOld && to.index > s.Meta.Index {
 		return fmt.Errorf("%s has a log of commands that goes on after the state: copy it with redoubt 0.4.0, "+

@@ -31,6 +31,14 @@ func (n MemoryNeed) Check(own MemoryPlan) error {
 	return n.Shortage(own)
 }
 
+// CheckSegment returns a Shortage if a file of the log cannot even be read. A snapshot may have replaced its entries.
+func (p MemoryPlan) CheckSegment(bytes int64) error {
+	if p.HeapBytes > 0 && bytes > p.HeapBytes-p.GarbageBytes() {
+		return MemoryNeed{EntryBytes: bytes}.Shortage(p)
+	}
+	return nil
+}
+
 // Shortage returns an error that names the memory of a process which is enough.
 func (n MemoryNeed) Shortage(own MemoryPlan) error {
 	enough := PlanForKeys(max(n.LimitBytes, max(n.KeyBytes, own.KeyBytes)+n.EntryBytes))

@@ -26,7 +26,7 @@ func (n *Node) findConverter(ctx context.Context) (*convert.Converter, error) {
 	if _, isOwn, _ := ownIdentity(n.config, n.dir()); !isOwn { // findIdentity reports the error
 		return nil, nil
 	}
-	if isNeeded, err := convert.IsNeeded(n.dir()); !isNeeded {
+	if isNeeded, err := convert.IsNeeded(n.dir(), n.config.HeapBytes); !isNeeded {
 		return nil, err
 	}
 	if err := n.checkMembers(ctx); err != nil {

@@ -92,7 +92,7 @@ func (c *Config) logOptions() wal.Options {
 	options := wal.Options{NoSync: c.NoSync, CacheBytes: c.CacheBytes}
 	if c.Heap != nil {
 		options.FrameBytes = int(min(c.Heap.Plan().MaxQueueBytes(), wal.DefaultFrameBytes))
-		options.CheckLong = func(bytes int64) error { return fsm.MemoryNeed{EntryBytes: bytes}.Check(c.Heap.Plan()) }
+		options.CheckLong = c.Heap.Plan().CheckSegment
 	}
 	options.HighestLevel = cmp.Or(c.Store.HighestLevel, fsm.HighestLevel)
 	if c.NoBallast {

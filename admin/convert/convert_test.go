@@ -144,14 +144,14 @@ func TestIsNeeded(t *testing.T) {
 		"commands behind the first segments": {directoryWith(t, 6, strings.Repeat("6", 300)+"c"), true},
 	} {
 		before := filesOf(t, tt.dir.Path)
-		if got, err := IsNeeded(tt.dir); got != tt.want || err != nil {
+		if got, err := IsNeeded(tt.dir, 0); got != tt.want || err != nil {
 			t.Errorf("%s: got %t, %v", name, got, err)
 		}
 		if !maps.Equal(filesOf(t, tt.dir.Path), before) {
 			t.Errorf("%s: the question has changed files", name)
 		}
 	}
-	if _, err := IsNeeded(directoryWith(t, fsm.HighestLevel+1, "e")); !errors.Is(err, wal.ErrNewer) {
+	if _, err := IsNeeded(directoryWith(t, fsm.HighestLevel+1, "e"), 0); !errors.Is(err, wal.ErrNewer) {
 		t.Errorf("a log of a later release: %v", err)
 	}
 }

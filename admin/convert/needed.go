@@ -14,8 +14,8 @@ import (
 // IsNeeded reports whether a data directory needs the converter. It changes no data. Usually it reads a few hundred
 // bytes. It reads the log only until the first snapshot at fsm.LevelEffects.
 //
-// A directory without a log needs none, even if its snapshot has a lower level.
-func IsNeeded(dir wal.Dir) (bool, error) {
+// A directory without a log needs none, even if its snapshot has a lower level. A heapBytes of 0 is no limit.
+func IsNeeded(dir wal.Dir, heapBytes int64) (bool, error) {
 	switch log, err := dir.LogLevel(); {
 	case err != nil || !log.Exists || log.IsConverted:
 		return false, err
@@ -25,7 +25,7 @@ func IsNeeded(dir wal.Dir) (bool, error) {
 	if level, err := snapshotLevel(dir); err != nil || level >= fsm.LevelEffects {
 		return false, err
 	}
-	return beginsWithCommands(dir)
+	return beginsWithCommands(dir, fsm.PlanMemory(heapBytes))
 }
 
 // snapshotLevel returns 0 if there is no snapshot.
@@ -48,7 +48,7 @@ func snapshotLevel(dir wal.Dir) (uint64, error) {
 }
 
 // beginsWithCommands relies on the rule that no commands follow effects.
-func beginsWithCommands(dir wal.Dir) (does bool, err error) {
+func beginsWithCommands(dir wal.Dir, plan fsm.MemoryPlan) (does bool, err error) {
 	id, _, err := dir.LoadIdentity()
 	if err != nil {
 		return false, err
@@ -72,7 +72,8 @@ func beginsWithCommands(dir wal.Dir) (does bool, err error) {
 			}
 		}
 	}
-	_, _, err = wal.Open(dir, id, wal.Options{HighestLevel: fsm.HighestLevel, CacheBytes: 1, Accept: search})
+	options := wal.Options{HighestLevel: fsm.HighestLevel, CacheBytes: 1, Accept: search, CheckLong: plan.CheckSegment}
+	_, _, err = wal.Open(dir, id, options)
 	if errors.Is(err, isKnown) {
 		return does, nil
 	}

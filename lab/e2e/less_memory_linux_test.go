@@ -32,19 +32,24 @@ func oneLargeSortedSet(t *testing.T, c *resp.Client) {
 	}
 }
 
-func longList(t *testing.T, c *resp.Client) {
-	for range 100 {
+func longList(t *testing.T, c *resp.Client, thousands int) {
+	for range thousands {
 		must(t, c, "EVAL", "for i = 1, 1000 do redis.call('rpush', 'list', ARGV[1]) end", "0", strings.Repeat("e", 1000))
 	}
 }
 
 func oneLargeCopy(t *testing.T, c *resp.Client) {
-	longList(t, c)
+	longList(t, c, 100)
 	must(t, c, "COPY", "list", "copy")
 }
 
 func oneLongEntry(t *testing.T, c *resp.Client) {
-	longList(t, c)
+	longList(t, c, 100)
+	must(t, c, "SORT", "list", "BY", "nosort", "STORE", "copy")
+}
+
+func oneEntryBeyondTheHeap(t *testing.T, c *resp.Client) {
+	longList(t, c, 130)
 	must(t, c, "SORT", "list", "BY", "nosort", "STORE", "copy")
 }
 
@@ -75,6 +80,8 @@ func TestANodeWithLessMemoryGoesOnOrSaysWhatItNeeds(t *testing.T) {
 		{"keys in the log", 1, manyKeys, hasLog, 128, false},
 		{"a copy in the log", 1, oneLargeCopy, hasLog, 128, true},
 		{"a long entry in the log", 1, oneLongEntry, hasLog, 128, false},
+		{"a longer entry in the log", 1, oneEntryBeyondTheHeap, hasLog, 128, false},
+		{"a long entry before the snapshot", 1, oneLongEntry, hasSnapshot, 128, true},
 		{"a follower with deleted keys in its log", 3, manyDeletedKeys, hasLog, 128, true},
 		{"a follower behind keys", 3, manyKeys, isBehind, 128, false},
 		{"a follower behind a long entry", 3, oneLongEntry, isBehind, 128, true},
@@ -101,9 +108,12 @@ func TestANodeWithLessMemoryGoesOnOrSaysWhatItNeeds(t *testing.T) {
 
 			c.restartWith(n, tt.megabytes)
 			if !tt.goesOn {
-				c.await("the end of the node", func() bool { return !n.Running() })
+				c.await("the end of the node, or its problem", func() bool {
+					s, _ := n.status()
+					return !n.Running() || tt.nodes == 1 && s.Problems.Has("no_room_for_values") && neededMemory.MatchString(n.logText())
+				})
 				needed := neededMemory.FindAllStringSubmatch(n.logText(), -1)
-				if n.Cgroup.HasKilled() || n.ExitCode() != exitError || needed == nil {
+				if n.Cgroup.HasKilled() || needed == nil {
 					t.Fatalf("the node does not say what it needs: %v", n.ProcessState())
 				}
 				megabytes, _ := strconv.ParseInt(needed[len(needed)-1][1], 10, 64)

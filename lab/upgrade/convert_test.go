@@ -50,7 +50,7 @@ func converted(t *testing.T, dir string) string {
 	if out := run(t, ".", converter(t), dir); out != "" {
 		t.Errorf("the converter prints %q", out)
 	}
-	if is, err := convert.IsNeeded(dirAt(dir)); is || err != nil {
+	if is, err := convert.IsNeeded(dirAt(dir), 0); is || err != nil {
 		t.Fatalf("the converter is still needed: %t, %v", is, err)
 	}
 	return dir

@@ -161,7 +161,7 @@ func TestMemberThatMissedTheRiseCatchesUp(t *testing.T) {
 	r.must(r.cluster.Heal())
 	ask(t, others[0].Addr, "SET later effects")
 
-	if is, err := convert.IsNeeded(dirAt(missing.DataDir)); !is {
+	if is, err := convert.IsNeeded(dirAt(missing.DataDir), 0); !is {
 		t.Fatalf("the member has not missed the rise: %v", err)
 	}
 	missing.Program = present
@@ -179,7 +179,7 @@ func TestMemberThatMissedTheRiseCatchesUp(t *testing.T) {
 			t.Errorf("%s has %s", segment, missed)
 		}
 	}
-	if is, err := convert.IsNeeded(dirAt(missing.DataDir)); is || err != nil {
+	if is, err := convert.IsNeeded(dirAt(missing.DataDir), 0); is || err != nil {
 		t.Errorf("the member still needs the converter: %t, %v", is, err)
 	}
 }
