@@ -575,6 +575,7 @@ func objectIdleTime(c *call) {
 		order := c.store.settings.policy().order
 		c.refuseIf(order == byFrequency, resp.ErrIsLFU)
 		c.refuseIf(order != byLastAccess && order != byLastChange, resp.ErrNotLRU) // reads are not recorded
+		c.refuseIf(order == byLastAccess && c.logged, resp.ErrIdleTimeInWrite)
 		c.int(c.accesses().IdleMs(c.store.accessKey(c.db, &r)) / 1000)
 	}
 }

@@ -515,13 +515,13 @@ func (s *Store) rankedSample(seeds *seeds, isNamed map[victim]bool) []candidate 
 }
 
 // Each node records the accesses of its own clients, and reports them to the others (package access). Only
-// the policies LRU and LFU record commands. With the others, only RESTORE reaches the table.
+// the policies LRU and LFU record all commands. With the others, only TOUCH and RESTORE reach the table.
 
 // touchMode says which accesses of the current command are recorded.
 type touchMode uint8
 
 const (
-	touchNothing  touchMode = iota // the client is one of another node, or the policy needs no accesses
+	touchNothing  touchMode = iota // the client is one of another node
 	touchOnDemand                  // only TOUCH
 	touchAll
 )
@@ -541,12 +541,8 @@ func (o *observer) beginEntry() { o.touchMode, o.entryUpMs = touchNothing, o.upM
 
 // beginOwn is called before a command of a client of this node.
 func (o *observer) beginOwn(c *Command) {
-	switch {
-	case !o.state.settings.policy().needsAccesses():
-		o.touchMode = touchNothing
-	case c.NoTouch:
-		o.touchMode = touchOnDemand
-	default:
+	o.touchMode = touchOnDemand
+	if !c.NoTouch && o.state.settings.policy().needsAccesses() {
 		o.touchMode = touchAll
 	}
 }
@@ -628,9 +624,9 @@ func (s *state) noAccesses() *access.Table {
 	return &t
 }
 
-// accesses returns the table that a command may read. A write gets that of the leader, because only it executes.
+// accesses returns the table that a command may read.
 func (c *call) accesses() *access.Table {
-	if c.store.readAccesses == nil {
+	if c.logged || c.store.readAccesses == nil {
 		return c.store.noAccesses()
 	}
 	return c.store.readAccesses()

@@ -463,7 +463,8 @@ func TestWhatCountsAsAnAccess(t *testing.T) {
 		{"allkeys-lru", noTouch("TOUCH k"), idle, 10},
 		{"allkeys-lru", restore("IDLETIME", "1000"), idle, 1010},
 		{"allkeys-lru", restore("FREQ", "100"), idle, 10},
-		{"allkeys-lrm", commandsOf("GET k", "TOUCH k"), idle, 110},
+		{"allkeys-lrm", commandsOf("GET k"), idle, 110},
+		{"allkeys-lrm", commandsOf("TOUCH k"), idle, 10},
 		{"allkeys-lrm", restore("IDLETIME", "1000"), idle, 1010},
 		{"allkeys-lfu", commandsOf("TYPE k"), freq, 4},
 		{"allkeys-lfu", commandsOf("GET k"), freq, 6},
@@ -492,6 +493,21 @@ func dumpOfString(value string) string {
 	reply := applyAlone(s, commandIn(0, "SET", "k", value), commandIn(0, "DUMP", "k"))
 	_, payload, _ := strings.Cut(strings.TrimPrefix(reply, "+OK\r\n"), "\r\n")
 	return strings.TrimSuffix(payload, "\r\n")
+}
+
+// A script stores what OBJECT says. Only the leader knows of the reads.
+func TestEntriesDoNotSeeAccesses(t *testing.T) {
+	for policy, subcommand := range map[string]string{"allkeys-lrm": "IDLETIME", "allkeys-lfu": "FREQ"} {
+		c := newCache(t, policy)
+		c.do(c.leader, "SET k v")
+		c.nowMs += 5000
+		c.send(c.leader)
+		c.leader.ReadBatch(commandsOf("GET k", "TOUCH k"), 1, nil)
+		script := commandIn(0, "EVAL", "redis.call('set','seen',redis.call('object',ARGV[1],'k'))", "0", subcommand)
+		if got := c.send(c.leader, script, commandsOf("GET seen")[0]); got != "$-1\r\n$1\r\n5\r\n" {
+			t.Errorf("%s: got %q", policy, got)
+		}
+	}
 }
 
 // A job deletes idle keys. It must not take one that was just read at any node, however it asks.
@@ -525,7 +541,7 @@ func TestIdleTimeIsRightOrAnError(t *testing.T) {
 			}
 			for way, reply := range replies {
 				seconds, isNumber := resp.ParseInt([]byte(strings.Trim(reply, ":\r\n")))
-				if isNumber != strings.HasSuffix(policy, "lru") || seconds > sinceReadSeconds {
+				if isNumber != (strings.HasSuffix(policy, "lru") && way != "script") || seconds > sinceReadSeconds {
 					wrong[way]++
 				}
 			}

@@ -80,7 +80,7 @@ type executor struct {
 	readScripts *keyspace.Space
 	// killScript is set like readScripts, see Store.OnKill.
 	killScript func() bool
-	// readAccesses may be nil, see call.accesses.
+	// readAccesses is for the commands that are not logged, see call.accesses.
 	readAccesses  func() *access.Table
 	isInterrupted bool // an Interruption has ended a logged command
 }

@@ -167,3 +167,6 @@ func LimitOf(reply []byte) (setting string) {
 	}
 	return ""
 }
+
+// ErrIdleTimeInWrite: what a write does must not depend on the reads that one node knows of.
+const ErrIdleTimeInWrite = "ERR Idle time is not known in a script or transaction that may write"

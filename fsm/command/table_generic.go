@@ -220,14 +220,15 @@ var objectSubcommands = []*Spec{
 	}),
 	objectSubcommand(Spec{
 		Name: "freq", Class: Read, Since: "4.0.0", NoTouch: true, ShowsAccesses: true,
-		Summary:     "Returns the access frequency of a key.",
-		Differences: "It is an estimate of this node.",
+		Summary: "Returns the access frequency of a key.",
+		Differences: "It is an estimate of this node. In a script or transaction that may write, " +
+			"it is the frequency of a key that was not used since its last change.",
 	}),
 	objectSubcommand(Spec{
 		Name: "idletime", Class: Read, Since: "2.2.3", NeedsClock: true, NoTouch: true, ShowsAccesses: true,
 		Summary: "Returns the number of seconds since the last access to a key.",
-		Differences: "It is an error unless maxmemory-policy is one of LRU or LRM. It is an estimate, which has the " +
-			"reads at all nodes since this node has run with an LRU policy.",
+		Differences: "It needs a policy of LRU or LRM. With LRU it is an estimate, which has the reads at all nodes " +
+			"since this one has run with that policy, and an error in a script or transaction that may write.",
 	}),
 	objectSubcommand(Spec{
 		Name: "refcount", Class: Read, Since: "2.2.3", NoTouch: true,

@@ -40,8 +40,8 @@ func (c *withCache) command(rng *rand.Rand) [][]byte {
 	case 2:
 		c.locks++
 		return words("REDOUBT", "LOCK", lockPrefix+strconv.Itoa(c.user)+"."+strconv.Itoa(c.locks), "owner", "9000000")
-	case 3: // the reference knows other accesses than the leader, so the number must not be stored
-		const script = "return redis.call('set','seen',type(redis.pcall('object',ARGV[1],KEYS[1])))"
+	case 3: // the nodes know different accesses, but must store the same
+		const script = "return redis.call('set','seen',cjson.encode(redis.pcall('object',ARGV[1],KEYS[1])))"
 		return words("EVAL", script, "1", key, pick(rng, "idletime", "freq"))
 	case 4, 5, 6:
 		return words("SET", key, strings.Repeat("v", rng.IntN(400)))
