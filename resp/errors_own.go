@@ -14,6 +14,7 @@ const (
 	ErrWaitersMemory  = "ERR The commands of all blocked clients take too much memory; this one was not executed"
 	ErrTryAgain       = "TRYAGAIN The leader is changing; the command was not executed"
 	ErrUncertain      = "UNCERTAIN Leadership was lost before the outcome was known" + uncertainTail
+	ErrWaiterLost     = "UNCERTAIN The blocked client has lost its place" + uncertainTail
 	ErrEntryTooLarge  = "ERR The transaction is too large; the command was not executed"
 	ErrStopping       = "CLUSTERDOWN The node is stopping; the command was not executed"
 	ErrScriptKilled   = "ERR Script killed by user with SCRIPT KILL..."
@@ -22,6 +23,7 @@ const (
 	ErrMisconf        = "MISCONF The disk is almost full: writes are refused and reads go on until space is freed; the command was not executed"
 	ErrAwaitsRoom     = "TRYAGAIN The disk is short, and no snapshot has freed room yet; the command was not executed"
 	ErrMisconfHere    = "MISCONF The disk of this node is full: other nodes may accept writes; the command was not executed"
+	ErrNotLRU         = "ERR An LRU maxmemory policy is not selected, idle time not tracked"
 	ErrNoChanges      = "ERR This node keeps no changes: they are switched on with changes-retention"
 	ErrMigrateRefused = "IOERR error or timeout writing to target instance" // Redis builds this text from parts
 	ErrMigrateIO      = "IOERR error or timeout reading or writing to target instance"
@@ -165,3 +167,6 @@ func LimitOf(reply []byte) (setting string) {
 	}
 	return ""
 }
+
+// ErrIdleTimeInWrite: what a write does must not depend on the reads that one node knows of.
+const ErrIdleTimeInWrite = "ERR Idle time is not known in a script or transaction that may write"

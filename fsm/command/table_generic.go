@@ -227,8 +227,8 @@ var objectSubcommands = []*Spec{
 	objectSubcommand(Spec{
 		Name: "idletime", Class: Read, Since: "2.2.3", NeedsClock: true, NoTouch: true, ShowsAccesses: true,
 		Summary: "Returns the number of seconds since the last access to a key.",
-		Differences: "It is an estimate of this node. Without an LRU policy, only changes and TOUCH are accesses. " +
-			"In a script or transaction that may write, only changes are.",
+		Differences: "It needs a policy of LRU or LRM. With LRU it is an estimate, which has the reads at all nodes " +
+			"since this one has run with that policy, and an error in a script or transaction that may write.",
 	}),
 	objectSubcommand(Spec{
 		Name: "refcount", Class: Read, Since: "2.2.3", NoTouch: true,
