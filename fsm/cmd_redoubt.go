@@ -208,15 +208,18 @@ func appendOnceReply(dst, reply []byte, proto int) []byte {
 	return append(dst, reply...)
 }
 
-// forgetRequests removes requests that are too old, up to the limit of one entry. It also
-// removes the oldest ones until the rest takes at most maxBytes.
-func (s *executor) forgetRequests(maxBytes int64) {
-	for range maxExpiredPerEntry {
-		if s.requests.SoonestMs() >= s.Date() {
-			break
-		}
+// forgetOldRequests removes requests that are too old, in the background.
+func (s *executor) forgetOldRequests() {
+	if s.requests.SoonestMs() >= s.Date() {
+		return
+	}
+	for j := s.beginJob(); j.goesOn() && s.requests.SoonestMs() < s.Date(); {
 		s.forgotten = max(s.forgotten, uint64(s.forgetRequest())) // the date may go back
 	}
+}
+
+// forgetRequests removes the oldest requests until the rest takes at most maxBytes.
+func (s *executor) forgetRequests(maxBytes int64) {
 	for s.requests.Bytes() > maxBytes {
 		s.forgotten = max(s.forgotten, uint64(s.forgetRequest()))
 	}

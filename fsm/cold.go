@@ -172,7 +172,7 @@ func (s *Store) forgetCommands() {
 	old, kept := *s, *s.observer
 	s.init(old.config, old.state, kept.readScripts, old.room)
 	s.maxBulkBytes, s.maxReplyBytes, s.old = old.maxBulkBytes, old.maxReplyBytes, old.old
-	s.poll, s.pollScript, s.onKill = old.poll, old.pollScript, old.onKill
+	s.poll, s.pollScript, s.onKill, s.timeBudget = old.poll, old.pollScript, old.onKill, old.timeBudget
 	s.settledViews, s.deliveredUsers = old.settledViews, old.deliveredUsers
 	s.dryRuns = dryRuns{nextEntries: old.dryRuns.nextEntries, count: old.dryRuns.count}
 	o := s.observer

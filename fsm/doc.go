@@ -53,6 +53,7 @@
 //	limits.go      the limits that follow from the settings; quota.go has those of a pipeline
 //	meter.go       counts the steps and the reply of a command; reply_buffer.go lets that reply grow
 //	room.go        how a command asks for memory
+//	background.go  the budget of the work that no client has asked for
 //	expire.go      expiry
 //	evict.go       eviction, and the accesses that LRU and LFU need
 //	evict_saved.go the accesses across a restart or an import
@@ -84,7 +85,7 @@
 //     after a clock was set back (state.go).
 //  2. A read changes nothing: it does not remove expired keys. Hits, misses and accesses are
 //     recorded outside the replicated state.
-//  3. Every entry removes a bounded number of expired keys and fields, in the order of (expiry,
+//  3. Entries remove expired keys and fields while the budget has time, in the order of (expiry,
 //     database, key). They go before any key is evicted (expire.go).
 //  4. A command changes a key only through edit and done (edit.go).
 //  5. Every change of a key gives it a new version (state.nextVersion). SWAPDB gives a new
@@ -108,7 +109,7 @@
 //	offset  size
 //	     0     1  version, 1
 //	     1     8  time in ms              Stamp
-//	     9     8  seed, see MarkSeed      Stamp
+//	     9     8  seed                    Stamp
 //	    17     8  boot, 0: no origin      SetOrigin
 //	    25     8  seq                     SetOrigin
 //	    33        commands until the end

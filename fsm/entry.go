@@ -125,7 +125,7 @@ func HasCommands(entry []byte) bool {
 	return len(entry) > headerLength && entry[headerLength] != tagVictims
 }
 
-// entryVictims returns the list of a Store.VictimsEntry.
+// entryVictims returns the list of a result of Store.WithVictims.
 func entryVictims(entry []byte) (list []byte, ok bool) {
 	return bytes.CutPrefix(entry[headerLength:], []byte{tagVictims})
 }
@@ -190,17 +190,6 @@ func appendFlag(dst []byte, flag bool) []byte {
 		return append(dst, 1)
 	}
 	return append(dst, 0)
-}
-
-// behindBit marks an entry that the leader has taken while its applier was behind. Such an entry moves no backfill.
-const behindBit = 1 << 63
-
-// MarkSeed returns the seed for Stamp. isBehind says whether the applier of the leader is behind.
-func MarkSeed(random uint64, isBehind bool) uint64 {
-	if isBehind {
-		return random | behindBit
-	}
-	return random &^ behindBit
 }
 
 // Stamp sets the time and the seed of an entry. Only the leader calls it.

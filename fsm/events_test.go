@@ -355,18 +355,18 @@ func TestChangesOfDueKeys(t *testing.T) {
 	s := newSession(2, func() int64 { return now })
 	s.listen()
 	var fill [][][]byte
-	for i := range maxExpiredPerEntry + 10 {
+	for i := range piecesWithoutBudget + 10 {
 		key := fmt.Sprintf("due%d", i)
 		fill = append(fill, words("SADD", key, "x"), words("PEXPIREAT", key, fmt.Sprint(now+1000+int64(i))))
 	}
 	s.run(t, fill)
 	s.forget(t)
 	now += 1_000_000
-	last := fmt.Sprintf("due%d", maxExpiredPerEntry+9)
+	last := fmt.Sprintf("due%d", piecesWithoutBudget+9)
 	s.run(t, [][][]byte{words("SADD", "live", "y"), words("SUNIONSTORE", "all", last, "live")})
 	changes := s.forget(t).changes
 	for i, want := range []string{"0 sadd live: SADD live y", "0 expired " + last + ": DEL " + last, "0 sunionstore all: SUNIONSTORE all " + last + " live"} {
-		if got := changes[maxExpiredPerEntry+i].text(); got != want {
+		if got := changes[piecesWithoutBudget+i].text(); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

@@ -190,19 +190,9 @@ func (s *state) withinPinned(limit int64) int64 {
 // limitBytes returns the limit for MemoryBytes, 0 for none.
 func (s *state) limitBytes() int64 { return s.withinPinned(s.settings.MaxMemoryBytes()) }
 
-const (
-	// maxEvictedPerEntry bounds the evictions of one entry to some milliseconds of work. So a
-	// lower limit does not block other commands. NextExpiry reports that more evictions are
-	// due.
-	maxEvictedPerEntry = 2048
-	// An entry may remove one more key for each smallKeyBytes that it has added, up to
-	// maxEvictedForGrowth. So small keys can make room for large values.
-	smallKeyBytes       = 64
-	maxEvictedForGrowth = 64 << 10
-	// evictionTries is how many keys a random policy examines. If it may evict none of them, such
-	// keys are rare. Then it takes one that expires soon.
-	evictionTries = 16
-)
+// evictionTries is how many keys a random policy examines. If it may evict none of them, such keys are rare. Then it
+// takes one that expires soon.
+const evictionTries = 16
 
 // excessBytes returns by how much the data exceeds its limit.
 func (s *executor) excessBytes() int64 {
@@ -261,17 +251,15 @@ func (s *state) sumOfDatabases(count func(db int) int) (sum int) {
 	return sum
 }
 
-// evictExcess removes keys until the data is within the limit, or until the maximum for one
-// entry is reached.
+// evictExcess removes keys until the data is within the limit. That is background work, so a lower limit does not block
+// other commands.
 func (s *executor) evictExcess() {
-	seeds, left := seeds{mix(s.entry.seed)}, maxEvictedPerEntry
-	left += int(min(max(0, s.space.Bytes()-s.quota.dataBytes)/smallKeyBytes, maxEvictedForGrowth))
-	quota := s.newRemovalQuota(s.removalDiskBytes())
-	for ; (left > 0 || s.hasPinnedMore()) && s.excessBytes() > 0 && quota.isLeft(); left-- {
+	seeds, j := seeds{mix(s.entry.seed)}, s.beginJob()
+	for (j.hasTime() || s.mustEvict()) && s.excessBytes() > 0 && j.hasRoom() {
 		switch {
 		case s.canExpire():
-			s.expireSoonest(1)
-		case s.waitsForVictims() || !s.canEvict():
+			s.expireSoonest(onlyOne)
+		case s.settings.policy().isByAge() && !s.mustEvict() || !s.canEvict():
 			return
 		default:
 			s.evictOne(&seeds)
@@ -281,9 +269,28 @@ func (s *executor) evictExcess() {
 	}
 }
 
-// hasPinnedMore reports whether the entry has raised the pinned bytes. Eviction then goes on, also among tiny keys.
-func (s *executor) hasPinnedMore() bool {
-	return s.followsPlan() && s.space.PinnedBytes() > s.quota.pinnedBytes
+// needsEviction reports whether an entry without commands would evict keys.
+func (s *executor) needsEviction() bool {
+	return s.settings.policy().order != evictsNothing && (s.NeedsVictims() || s.excessBytes() > 0 && s.canEvict())
+}
+
+// mustEvict reports whether the writes of the entry have outrun the eviction, so that it can wait neither for time nor
+// for victims. They never evict more than they have added. So after the limit was lowered, the right keys go.
+func (s *executor) mustEvict() bool {
+	overshoot := s.limitBytes() / overshootDivisor
+	if s.settings.policy().isByAge() {
+		overshoot = max(overshoot, minOvershootBytes)
+	}
+	isFar := s.excessBytes() > overshoot
+	if keyBytes := s.settings.MaxPinnedBytes(); s.followsPlan() {
+		isFar = isFar || s.PinnedBytes() > keyBytes+keyOvershootBytes(keyBytes)/2
+	}
+	return isFar && s.hasGrown()
+}
+
+// hasGrown reports whether the commands of the entry have added data, or have raised the pinned bytes.
+func (s *executor) hasGrown() bool {
+	return s.space.Bytes() > s.quota.dataBytes || s.followsPlan() && s.space.PinnedBytes() > s.quota.pinnedBytes
 }
 
 func (s *executor) evictOne(seeds *seeds) {
@@ -309,7 +316,7 @@ func (s *executor) evictOne(seeds *seeds) {
 	case s.IsFieldExpiryPaused():
 		s.evictKey(s.soonestOfSample(seeds, evictionTries))
 	default: // a hash field with an expiry is evicted like a key
-		s.expireFields(db, place, &r, soonestMs+1, 1)
+		s.expireFields(db, place, &r, soonestMs+1, onlyOne)
 	}
 }
 
@@ -363,10 +370,9 @@ func (s *state) soonestOfSample(seeds *seeds, n int) (soonestDB int, soonest key
 }
 
 // LRU and LFU need to know which keys are read, and no entry can know that. So the leader chooses the victims with
-// its table of accesses, and names them in an entry. LRM takes the same way. The entry is only advice: each node
-// checks with the state whether a victim must still go.
+// its table of accesses, and names them in an entry without commands before it executes that. LRM takes the same way.
 //
-// Writes go on while the advice is on its way. So the leader begins a little below the limit, and the data may
+// Writes go on until such an entry has its turn. So the leader begins a little below the limit, and the data may
 // pass the limit for a moment. If writes are faster than the leader, their entries evict random keys.
 
 const (
@@ -377,24 +383,11 @@ const (
 	overshootDivisor  = 16
 	minOvershootBytes = 4 * quotaBytes
 
-	maxVictims = 4096 // of one entry; they take some milliseconds
 	// Keys are compared in samples of sampleRuns runs.
 	sampleRuns       = 20
 	sampleRunKeys    = 16
 	samplesPerVictim = 10
 )
-
-// waitsForVictims reports whether the current entry leaves the excess to the leader. It never evicts more than it
-// has added. So after the limit was lowered, the right keys go.
-func (s *executor) waitsForVictims() bool {
-	overshoot := max(s.limitBytes()/overshootDivisor, minOvershootBytes)
-	isNear := s.excessBytes() <= overshoot
-	if keyBytes := s.settings.MaxPinnedBytes(); s.followsPlan() {
-		isNear = isNear && s.PinnedBytes() <= keyBytes+keyOvershootBytes(keyBytes)/2
-	}
-	hasGrown := s.space.Bytes() > s.quota.dataBytes || s.hasPinnedMore()
-	return s.settings.policy().isByAge() && (isNear || !hasGrown)
-}
 
 // lackingBytes returns how much victims must free so that 1/divisor of the limit is free. It returns 0 if
 // victims must not be evicted now.
@@ -409,7 +402,7 @@ func (s *executor) lackingBytes(divisor int64) int64 {
 	return lacking
 }
 
-// NeedsVictims reports whether the leader should append a Store.VictimsEntry.
+// NeedsVictims reports whether the leader should add an entry for Store.WithVictims.
 func (s *executor) NeedsVictims() bool { return s.lackingBytes(startDivisor) > 0 }
 
 // victim names a key in few bytes. A later change of the key spares it.
@@ -421,9 +414,8 @@ type victim struct {
 
 // evictVictims executes the rest of an entry with tagVictims.
 func (s *executor) evictVictims(list []byte) {
-	goalBytes := s.MemoryBytes() - s.lackingBytes(goalDivisor)
-	quota := s.newRemovalQuota(s.removalDiskBytes())
-	for d := (wire.Decoder{Rest: list}); len(d.Rest) > 0 && s.MemoryBytes() > goalBytes && quota.isLeft(); {
+	goalBytes, j := s.MemoryBytes()-s.lackingBytes(goalDivisor), s.beginJob()
+	for d := (wire.Decoder{Rest: list}); j.goesOn() && len(d.Rest) > 0 && s.MemoryBytes() > goalBytes; {
 		v := victim{int(d.Uvarint() % uint64(s.databases())), keyspace.Place(d.Uvarint()), d.Uvarint()}
 		if key, ok := s.findVictim(v); ok {
 			s.dropKey(v.db, v.place, key, "evicted")
@@ -442,15 +434,16 @@ func (s *state) findVictim(v victim) (key []byte, ok bool) {
 	return key, ok
 }
 
-// VictimsEntry returns a log entry that evicts the keys which this node ranks lowest, or nil if none must go.
-func (s *Store) VictimsEntry(seed uint64) []byte {
-	lacking := s.lackingBytes(goalDivisor)
-	if lacking == 0 {
-		return nil
+// WithVictims takes a stamped entry without commands. It returns a copy that also evicts the keys which this node ranks
+// lowest, or the entry itself if none must go.
+func (s *Store) WithVictims(entry []byte) []byte {
+	if !s.NeedsVictims() {
+		return entry
 	}
-	entry := append(AppendEntry(nil, nil), tagVictims)
-	seeds, isNamed := seeds{seed}, map[victim]bool{}
-	for lacking > 0 && len(isNamed) < maxVictims {
+	lacking := s.lackingBytes(goalDivisor)
+	seeds, isNamed := seeds{binary.LittleEndian.Uint64(entry[seedOffset:])}, map[victim]bool{}
+	entry, j := append(slices.Clip(entry), tagVictims), s.beginJob()
+	for s.pieces = 0; j.hasTime() && lacking > 0; s.pieces = len(isNamed) { // each takes a piece of the entry
 		sample := s.rankedSample(&seeds, isNamed)
 		if len(sample) == 0 {
 			break

@@ -109,27 +109,27 @@ func TestKeysWithTheLatestExpiryAreEvictedAlikeOnAllNodes(t *testing.T) {
 }
 
 // TestEvictionIsBounded: after the limit was lowered, the evictions take several entries.
-// NextExpiry asks for the next entry immediately, until there is nothing left to evict.
+// The store asks for the next entry immediately, until there is nothing left to evict.
 func TestEvictionIsBounded(t *testing.T) {
 	s := newest(Config{})
-	const keys = 3 * maxEvictedPerEntry
+	const keys = 3 * piecesWithoutBudget
 	var cmds []Command
 	for i := range keys {
 		cmds = append(cmds, commandIn(0, "SET", fmt.Sprint(i), "v", "PX", "1000000"))
 	}
 	s.Apply(1, entryOf(1, 1, append(cmds, commandIn(0, "SET", "lasting", "v"))...), nil)
 	s.Apply(2, entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "maxmemory", "1", "maxmemory-policy", "volatile-ttl")), nil)
-	for left := keys - maxEvictedPerEntry; left > 0; left -= maxEvictedPerEntry {
-		if ms, ok := s.NextExpiry(); !ok || ms != s.Now() || s.MemoryIsFull() {
-			t.Fatalf("with %d keys too many the next entry is wanted at %d, %v", left, ms, ok)
+	for left := keys - piecesWithoutBudget; left > 0; left -= piecesWithoutBudget {
+		if !s.HasBackgroundWork() || s.MemoryIsFull() {
+			t.Fatalf("with %d keys too many, no entry is wanted, or the memory is full", left)
 		}
 		s.Apply(s.Index()+1, entryOf(1, 1), nil)
-		if got := s.Stats().Keys; got != left-maxEvictedPerEntry+1 {
+		if got := s.Stats().Keys; got != left-piecesWithoutBudget+1 {
 			t.Fatalf("%d keys of %d are left after one entry", got, left)
 		}
 	}
-	if _, ok := s.NextExpiry(); ok || !s.MemoryIsFull() {
-		t.Error("nothing can be evicted, and NextExpiry wants an entry, or there is room")
+	if s.HasBackgroundWork() || !s.MemoryIsFull() {
+		t.Error("nothing can be evicted, and the store wants an entry, or there is room")
 	}
 }
 
@@ -255,10 +255,12 @@ func TestRefusalInAScriptNamesItsLimit(t *testing.T) {
 	}
 }
 
+func victimsEntry(s *Store, seed uint64) []byte { return s.WithVictims(entryOf(0, seed)) }
+
 // evictAsLeader lets the first node name victims until there is room, and applies these entries on all nodes.
 func evictAsLeader(nodes ...*Store) {
 	for leader := nodes[0]; leader.NeedsVictims(); {
-		entry, evicted := leader.VictimsEntry(leader.Index()), leader.evicted
+		entry, evicted := victimsEntry(leader, leader.Index()), leader.evicted
 		for _, s := range nodes {
 			s.Apply(s.Index()+1, entry, nil)
 		}
@@ -372,7 +374,7 @@ func TestVictimsAreOnlyAdvice(t *testing.T) {
 		c := newCache(t, "allkeys-lru")
 		c.do(c.leader, "SET k v")
 		c.limitTo(1)
-		entry := c.leader.VictimsEntry(1)
+		entry := victimsEntry(c.leader, 1)
 		c.do(c.leader, "SET later v", line)
 		c.follower.Apply(c.follower.Index()+1, entry, nil)
 		if c.follower.evicted != evicted {
@@ -385,7 +387,7 @@ func TestAnyListOfVictimsIsValid(t *testing.T) {
 	c := newCache(t, "allkeys-lru")
 	c.each(2, "SET k# v")
 	c.limitTo(1)
-	entry := c.leader.VictimsEntry(1)
+	entry := victimsEntry(c.leader, 1)
 	for end := headerLength; end <= len(entry); end++ {
 		damaged := append(slices.Clone(entry[:end]), tagVictims, 0xff, 0xff)
 		if err := CheckEntry(damaged, DefaultDatabases); err != nil || HasCommands(damaged) {
@@ -409,8 +411,8 @@ func TestEntriesEvictWhenTheLeaderIsLate(t *testing.T) {
 	}
 	evicted := c.leader.evicted
 	c.limitTo(1)
-	if _, isDue := c.leader.NextExpiry(); c.leader.evicted > evicted || isDue || !c.leader.NeedsVictims() {
-		t.Errorf("a lower limit evicts %d random keys; it wants an empty entry: %t", c.leader.evicted-evicted, isDue)
+	if c.leader.evicted > evicted || !c.leader.NeedsVictims() {
+		t.Errorf("a lower limit evicts %d random keys, or needs no victims", c.leader.evicted-evicted)
 	}
 }
 
@@ -582,7 +584,7 @@ func TestExpiredKeysMakeRoom(t *testing.T) {
 }
 
 func TestLockIsHandedOverBehindExpiredKeys(t *testing.T) {
-	s, waits := withExpired(3*maxExpiredPerTick), commandsOf("REDOUBT LOCK l second 9000 BLOCK 0")[0]
+	s, waits := withExpired(3*piecesWithoutBudget), commandsOf("REDOUBT LOCK l second 9000 BLOCK 0")[0]
 	waits.Waiting = &Waiting{}
 	applyAlone(s, commandsOf("REDOUBT LOCK l first 600")...)
 	applyAlone(s, waits)
@@ -611,7 +613,7 @@ func TestNoEvictionWithoutMaxMemory(t *testing.T) {
 			s.settings[maxMemoryPolicy], s.settings[maxPinned] = uint64(number), uint64(s.PinnedBytes()/2)
 			s.settings[maxMemory], s.settings[maxMemoryOfNodes] = tt.limit, tt.ofNodes
 			applyAlone(s)
-			evictAsLeader(s)
+			tickWhileDue(s)
 			if evicts := tt.evicts && policy.order != evictsNothing; (s.evicted > 0) != evicts || s.MemoryIsFull() == evicts {
 				t.Errorf("%s, %+v: %d keys are evicted; full: %t", policy.name, tt, s.evicted, s.MemoryIsFull())
 			}

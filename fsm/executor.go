@@ -23,8 +23,8 @@ type executor struct {
 	maxReplyBytes int           // MaxReplyBytes, except in tests
 	redisVersion  func() string // see Config
 
-	// removed counts what expiry and eviction have removed. Only its growth within a removalQuota matters.
-	removed removals
+	timeBudget TimeBudget // it may be nil
+	pieces     int        // of background work in the current entry, if there is no timeBudget
 	// longestServedBytes is the length of the longest recent reply to a waiter. It restarts at 0 when no reply is
 	// stored. It is for Woken.ExpectedBytes.
 	longestServedBytes int64
@@ -107,6 +107,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	s.room.begin(false)
 	s.resetMeters()
 	s.beginQuota(0)
+	s.pieces = 0
 	s.removeDue(entry)
 	s.refusal = ""
 	if p, ok := EntryPiece(entry); ok {
@@ -126,7 +127,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	s.beginQuota(len(entry))
 	s.quota.lacksPredecessor = !s.sequences.allows(s.entry.origin, s.entry.predecessor)
 	s.quota.hasEnded = s.quota.lacksPredecessor
-	s.quota.movesBackfill = !HasCommands(entry) && s.entry.seed&behindBit == 0
+	s.quota.movesBackfill = !HasCommands(entry)
 	return entry
 }
 
@@ -135,6 +136,7 @@ func (s *executor) removeDue(entry []byte) {
 	s.expireFirst(entry)
 	s.isExpiryBehind = s.space.SoonestMs() < s.now
 	if s.requests.Len(0) > 0 {
+		s.forgetOldRequests()
 		s.forgetRequests(s.requestsBound())
 	}
 	s.waiters.noteDue(s.now)
@@ -145,10 +147,10 @@ func (s *executor) removeDue(entry []byte) {
 // end frees memory after the commands of an entry have run.
 func (s *executor) end() {
 	s.endSequence()
-	if s.isExpiryBehind {
-		s.expireDue(s.quota.arguments)
+	if s.isExpiryBehind && s.hasGrown() {
+		s.expireForWrites()
 	}
-	if s.quota.movesBackfill {
+	if s.quota.movesBackfill && s.canBackfill() {
 		s.backfill()
 	}
 	if s.excessBytes() > 0 {

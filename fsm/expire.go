@@ -7,57 +7,8 @@ import (
 	"redoubt/fsm/keyspace"
 )
 
-// An entry removes a bounded number of expired keys and fields. So a million keys with the same expiry do not
-// block other commands. NextExpiry reports that more of them remain, and the leader then adds entries without
-// commands.
-//
-// An entry also removes one for each argument of its writes. So expiry keeps up with any rate of writes.
-const (
-	maxExpiredPerEntry = 256
-	maxExpiredPerTick  = 4096 // by an entry without commands
-)
-
-// removalQuota bounds one round of expiry or eviction, because no meter counts that work. Later entries go on.
-type removalQuota struct {
-	executor     *executor
-	before       removals
-	maxDiskBytes int64 // for takenDiskBytes, because each field may be in a cold leaf
-}
-
-// minRoundBytes is how much of the cold hashes each round may write again.
-const minRoundBytes = maxExpiredPerEntry * pageBytes
-
-// nameOverheadBytes is what an event takes besides the name. Without it, millions of short names would fit a round.
-const nameOverheadBytes = 16
-
-// removals are the costs of expiry and eviction.
-type removals struct {
-	nameBytes  int64 // with nameOverheadBytes; each name may be in four events
-	indexSteps int64
-}
-
-// newRemovalQuota returns one for a round that may take so much of the disk, or minRoundBytes.
-func (s *executor) newRemovalQuota(diskBytes int64) removalQuota {
-	q := removalQuota{s, s.removed, math.MaxInt64}
-	if s.mayUseDisk() {
-		q.maxDiskBytes = s.takenDiskBytes() + max(diskBytes, minRoundBytes)
-	}
-	return q
-}
-
-// removalDiskBytes is the part of the disk for one round. An entry has up to three of them besides its commands.
-func (s *executor) removalDiskBytes() int64 { return s.disk.WriteBytes / 8 }
-
-func (q removalQuota) isLeft() bool {
-	s := q.executor
-	switch {
-	case s.removed.indexSteps-q.before.indexSteps >= quotaSteps/2+2*s.quota.indexSteps: // it keeps up with the writes
-		return false
-	case q.maxDiskBytes < math.MaxInt64 && s.takenDiskBytes() >= q.maxDiskBytes:
-		return false
-	}
-	return !s.followsPlan() || s.removed.nameBytes-q.before.nameBytes < s.settings.leastPlan().MaxRemovedBytes()
-}
+// The removal of expired keys and fields is background work. So a million keys with the same expiry do not block other
+// commands. NextExpiry reports that more of them remain, and the leader then adds entries without commands.
 
 // expiryCutoff returns the log time up to which keys and fields have expired. With the setting import-mode
 // another server decides what expires, so nothing expires here.
@@ -90,62 +41,66 @@ func (s *executor) canExpire() bool {
 
 // expireFirst is the expiry at the beginning of an entry.
 func (s *executor) expireFirst(entry []byte) {
-	if HasCommands(entry) {
-		s.expireDue(maxExpiredPerEntry)
+	if !s.hasExpired() {
 		return
 	}
-	quota := s.newRemovalQuota(0) // a leader adds more of these entries while they are slow
-	seeds := seeds{mix(s.entry.seed)}
-	for range maxExpiredPerTick / maxExpiredPerEntry { // so the savepoints reuse their memory
-		s.expireWithin(quota, maxExpiredPerEntry)
-		s.expireSample(quota, &seeds)
-	}
-	if s.hasExpired() {
+	j := s.beginJob()
+	s.expireWhile(j.goesOn)
+	if s.hasExpired() && !HasCommands(entry) {
+		s.expireBehindFields(j)
 		s.wakeExpiredLocks()
 	}
 }
 
-// expireDue removes up to most expired keys and fields of hashes, in the order of their expiry.
-func (s *executor) expireDue(most int) {
-	s.expireWithin(s.newRemovalQuota(s.removalDiskBytes()), most)
+// expireForWrites is the work of the entry's writes, so it needs no time of the budget. While they have added data, it
+// removes a key or field for each of their arguments. So expiry keeps up with any rate of writes.
+func (s *executor) expireForWrites() {
+	j, left := s.beginJob(), s.quota.arguments
+	s.expireWhile(func() bool {
+		left--
+		return left >= 0 && s.hasGrown() && j.hasRoom()
+	})
 }
 
-func (s *executor) expireWithin(quota removalQuota, most int) {
-	if !s.canExpire() {
-		return
-	}
+// expireWhile removes expired keys and fields of hashes, in the order of their expiry.
+func (s *executor) expireWhile(goesOn func() bool) {
 	s.withoutLimits(func() {
-		for most > 0 && s.canExpire() && quota.isLeft() {
-			most -= s.expireSoonest(min(most, maxExpiredPerEntry))
+		for goesOn() && s.canExpire() {
+			s.expireSoonest(goesOn)
 			s.unindexRemoved()
 		}
 	})
 }
 
-// expireSample finds keys that have expired behind a field whose expiry is paused. Their removal writes no page, and
-// may be what ends the pause.
-func (s *executor) expireSample(quota removalQuota, seeds *seeds) {
-	if !s.hasExpired() || s.canExpire() {
+// expireBehindFields finds the keys that have expired after a field whose expiry is paused. Their removal writes no
+// page, and may be what ends the pause. It begins at a random key, because one entry may not get through all.
+func (s *executor) expireBehindFields(j job) {
+	if s.canExpire() {
 		return
 	}
+	db, position := s.samplePosition(&seeds{mix(s.entry.seed)}, s.space.Len)
 	s.withoutLimits(func() {
-		for i := 0; i < maxExpiredPerEntry && quota.isLeft(); i++ {
-			if db, r := s.sampleKey(seeds); r.Expired(s.expiryCutoff()) {
+		for left := s.sumOfDatabases(s.space.Len); j.goesOn() && left > 0; left-- {
+			for position >= s.space.Len(db) {
+				db, position = (db+1)%s.databases(), 0
+			}
+			if r := s.space.At(db, position); r.Expired(s.expiryCutoff()) {
 				s.expireKey(db, s.space.Place(r.Key), r.Key)
 				s.unindexRemoved()
+			} else {
+				position++
 			}
 		}
 	})
 }
 
-// expireSoonest removes the key that has expired first, or up to most fields. It returns their number.
-func (s *executor) expireSoonest(most int) (removed int) {
-	db, place, r, _ := s.space.Soonest()
-	if !r.Expired(s.expiryCutoff()) {
-		return s.expireFields(db, place, &r, s.expiryCutoff(), most)
+// expireSoonest removes the key that has expired first, or fields as expireFields does.
+func (s *executor) expireSoonest(goesOn func() bool) {
+	if db, place, r, _ := s.space.Soonest(); r.Expired(s.expiryCutoff()) {
+		s.expireKey(db, place, r.Key)
+	} else {
+		s.expireFields(db, place, &r, s.expiryCutoff(), goesOn)
 	}
-	s.expireKey(db, place, r.Key)
-	return 1
 }
 
 // wakeExpiredLocks lets clients get the locks that have expired behind many other keys.
@@ -186,7 +141,6 @@ func (s *executor) expireKey(db int, place keyspace.Place, key []byte) {
 func (s *executor) dropKey(db int, place keyspace.Place, key []byte, event string) {
 	// The event comes before the removal, because key may point into the keyspace.
 	s.emitRemoval([][]byte{[]byte("DEL"), key}, db, event, key)
-	s.removed.nameBytes += int64(len(key) + nameOverheadBytes)
 	s.waiters.keyChanged(db, key)
 	s.removeKey(db, place, key)
 }
@@ -210,22 +164,19 @@ func (s *state) isTooLongForEvent(key []byte, propagated [][]byte) bool {
 	return int64(len(key)) > s.settings.leastPlan().MaxKeyNameBytes() || bytes > s.plan().MaxCommandBytes()
 }
 
-// expireFields removes up to most fields of a hash that expire before beforeMs. With the last
-// field, it removes the key. It returns the number of removed fields. After the call, the
-// record is invalid.
-func (s *executor) expireFields(
-	db int, place keyspace.Place, r *keyspace.Record, beforeMs int64, most int,
-) (removed int) {
+// expireFields removes the first field of a hash that expires before beforeMs, and more of them while goesOn agrees.
+// With the last field, it removes the key. After the call, the record is invalid.
+func (s *executor) expireFields(db int, place keyspace.Place, r *keyspace.Record, beforeMs int64, goesOn func() bool) {
 	items := s.space.EditItems(r, keyspace.Hash)
 	var names [][]byte
-	for leftBytes := maxBatchBytes; leftBytes > 0 && len(names) < most && items.SoonestMs() < beforeMs; {
+	for leftBytes, hasMore := maxBatchBytes, true; hasMore; {
 		name := items.Soonest().Key
 		items.Remove(name)
 		names = append(names, name)
-		leftBytes -= len(name) + nameOverheadBytes
+		leftBytes -= len(name) + pageBytes // the job sees the rewritten leaves only after the edit
+		hasMore = leftBytes > 0 && items.SoonestMs() < beforeMs && goesOn()
 	}
 	s.emitExpiredFields(db, r.Key, names)
-	s.removed.nameBytes += int64(len(r.Key) + bytesOf(names) + len(names)*nameOverheadBytes)
 	if r.Items.Len() == 0 {
 		s.emitRemoval(nil, db, "del", r.Key)
 		s.removeKey(db, place, r.Key)
@@ -233,8 +184,10 @@ func (s *executor) expireFields(
 		r.Version = s.nextVersion()
 		s.putKey(db, place, r)
 	}
-	return len(names)
 }
+
+// onlyOne is an argument for expireFields.
+func onlyOne() bool { return false }
 
 func (s *executor) emitExpiredFields(db int, key []byte, names [][]byte) {
 	s.emitRemoval(append([][]byte{[]byte("HDEL"), key}, names...), db, "hexpired", key)
@@ -288,13 +241,9 @@ func (s *executor) NextExpiry() (ms int64, ok bool) {
 	return ms, ok
 }
 
-// nextRemoval returns the log time in ms at which the next key expires. If any entry would
-// evict keys, it returns the current log time. With import-mode it returns the end of the mode. ok is
-// false if nothing is due at any time. It visits each database.
+// nextRemoval returns the log time in ms at which the next key expires. With import-mode it returns the end of the
+// mode. ok is false if nothing is due at any time. It visits each database.
 func (s *executor) nextRemoval() (ms int64, ok bool) {
-	if s.excessBytes() > 0 && s.canEvict() && !s.settings.policy().isByAge() {
-		return s.now, true
-	}
 	if s.settings[importMode] != 0 {
 		return s.importEnd()
 	}

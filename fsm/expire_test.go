@@ -36,7 +36,7 @@ func TestWritesToAHashWithExpiredFields(t *testing.T) {
 		full := (&shape{fill: fill}).store(n)
 		full.now += 2
 		removed := restored(t, full)
-		removed.expireDue(2 * n)
+		removed.expireWhile(func() bool { return true })
 		for _, c := range commandsOf(writesOnAHash...) {
 			behind, current, target := fork(full), fork(removed), fork(full)
 			target.settings[importMode] = 1
@@ -50,7 +50,7 @@ func TestWritesToAHashWithExpiredFields(t *testing.T) {
 					applyAlone(target, commandIn(change.DB, texts(change.Command)...))
 				}
 			}
-			if got != want || words > maxExpiredPerEntry+50 {
+			if got != want || words > piecesWithoutBudget+50 {
 				t.Errorf("%s: %s replies %q, want %q, and its entry reports %d words", name, c.Args, got, want, words)
 			}
 			if steps := measure(fork(full), c).steps; steps > n/4 && c.Spec.Name != "copy" {
@@ -92,15 +92,13 @@ func TestAnEntryRemovesFewLongNames(t *testing.T) {
 		s := newest(Config{})
 		s.applyHeard(1, entryOf(1, 1, evalOf(fmt.Sprintf("for i=1,%d do local long = i..('k'):rep(%d) %s end", keys, nameBytes, test.write))), nil)
 		s.settings[maxPinned] = 46 << 20
+		s.UseTimeBudget(fixedTime(true))
+		s.Listen(idleFeed{})
 		if test.policy != "" {
 			s.settings[maxMemoryPolicy], s.settings[maxMemoryOfNodes] = uint64(slices.Index(policyNames(), test.policy)), 1
 		}
 		for left := keys; left > 0; left = s.space.Len(0) {
-			entry := s.VictimsEntry(1)
-			if entry == nil {
-				entry = entryOf(100, 1)
-			}
-			s.applyHeard(s.index+1, entry, nil)
+			s.applyHeard(s.index+1, s.WithVictims(entryOf(100, 1)), nil)
 			if removed := left - s.space.Len(0); removed == 0 || removed*nameBytes > 2<<20 {
 				t.Errorf("%s: an entry removes %d of %d keys", name, removed, left)
 				break

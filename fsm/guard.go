@@ -30,6 +30,8 @@ type DiskRoom struct {
 	WriteBytes int64
 	// GrowthBytes limits the new data. It is 0 if the disks have room only for deletions.
 	GrowthBytes int64
+	// BackgroundBytes limits the new data of background work. It is 0 while clients still have some room.
+	BackgroundBytes int64
 }
 
 // entryCopies: the node has checked the length of an entry against its disk, which covers about so much new data.
@@ -220,6 +222,14 @@ func (o *observer) growEntry(bytes int) {
 		o.room.take(capacity)
 		r.entry = bigbytes.WithCapacity(r.entry, capacity)
 	}
+}
+
+// waitingEffectsBytes returns the length of the effects since the last write.
+func (s *executor) waitingEffectsBytes() int64 {
+	if !s.isInRound {
+		return 0
+	}
+	return int64(s.observer.waitingBytes())
 }
 
 // waitingBytes returns the length of the operations and events that the entry of the round has not got yet.

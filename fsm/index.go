@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"slices"
 
 	"redoubt/fsm/acl"
@@ -60,7 +61,6 @@ func (e *indexEngine) Attempt(leftSteps *int64, work func()) (ok bool) {
 	s.guard, s.room.takenBytes = outer, takenBytes
 	steps := *leftSteps - max(m.steps, 0)
 	*leftSteps -= steps
-	s.removed.indexSteps += steps
 	e.count(int(steps))
 	return ok
 }
@@ -99,22 +99,20 @@ func (s *executor) noteChange(db int, key []byte) {
 // updateIndexes follows the keys that a command has changed.
 func (c *call) updateIndexes() {
 	if len(c.store.changedKeys) > 0 {
-		c.store.quota.indexSteps += c.store.followChanges(c.spec.Frees >= command.Later)
+		c.store.followChanges(c.spec.Frees >= command.Later)
 	}
 }
 
 // unindexRemoved follows the keys that expiry or eviction have changed.
 func (s *executor) unindexRemoved() {
 	if len(s.changedKeys) > 0 {
-		steps := s.followChanges(true)
-		s.removed.indexSteps += steps
+		s.followChanges(true)
 	}
 }
 
-// followChanges returns about the steps that it has taken, also if no meter counts them. With isForced, no limit
-// refuses the update for one key. The limit of steps still ends a command after each key.
-func (s *executor) followChanges(isForced bool) (steps int64) {
-	const documentSteps, termSteps = 150, 25
+// followChanges updates the indexes. With isForced, no limit refuses the update for one key. The limit of steps still
+// ends a command after each key.
+func (s *executor) followChanges(isForced bool) {
 	keys := s.changedKeys
 	s.changedKeys = nil
 	for i := 0; i < len(keys) && s.indexes != nil; i++ {
@@ -123,33 +121,32 @@ func (s *executor) followChanges(isForced bool) (steps int64) {
 			allowance = s.allowanceOfKey()
 		}
 		for d := range s.indexes.Covering(keys[i]) {
-			steps += documentSteps + termSteps*int64(s.updateIndex(d, keys[i], allowance))
+			s.updateIndex(d, keys[i], allowance)
 		}
 		s.meter.Count(0, 0)
 	}
-	return steps
 }
 
 // allowanceOfKey lets no removal make the indexes of a full node larger.
 func (s *executor) allowanceOfKey() *index.Allowance {
 	const maxSteps, maxBytes = 4 * quotaSteps, 64 << 10
-	if !s.hasRoomForIndexes() {
+	if !s.hasDiskForIndexes(s.disk.GrowthBytes) || s.MemoryIsFull() {
 		return &index.Allowance{Steps: maxSteps}
 	}
 	return &index.Allowance{Steps: maxSteps, Bytes: maxBytes}
 }
 
-// updateIndex returns the result of index.Store.Update. With an allowance, the update is forced.
-func (s *executor) updateIndex(d *schema.Definition, key []byte, allowance *index.Allowance) (terms int) {
+// updateIndex follows one key. With an allowance, the update is forced.
+func (s *executor) updateIndex(d *schema.Definition, key []byte, allowance *index.Allowance) {
 	store, m := s.openIndexes(), s.meter
 	if allowance == nil {
-		return store.Update(d, key)
+		store.Update(d, key)
+		return
 	}
 	defer func(before bool) { m.onlyCounts = before }(m.onlyCounts)
 	m.onlyCounts = true
-	terms = store.UpdateForced(d, key, allowance)
+	store.UpdateForced(d, key, allowance)
 	s.indexes = store.Catalog
-	return terms
 }
 
 // dropIndexes is for a flush of the documents. As in Redis, the indexes go with them.
@@ -165,39 +162,53 @@ func (s *executor) rebuildIndexes() {
 	s.indexes, s.quota.movesBackfill = store.Catalog, true
 }
 
-// Backfills. They advance in entries without commands, which NextExpiry asks for. So the writes of clients come in
-// between. The entry that begins a backfill also advances it, and that is enough for a small database.
-// A leader also adds such entries while its applier is behind. Those advance nothing, or it would never catch up.
+// Backfills. They advance in entries without commands, which HasBackgroundWork asks for. So the writes of clients come
+// in between. The entry that begins a backfill also advances it, and that is enough for a small database.
 
-// canBackfill is false while the memory or the disks are full. Searches are complete meanwhile, but slower.
-func (s *executor) canBackfill() bool { return len(s.indexes.Backfills()) > 0 && s.hasRoomForIndexes() }
+// backfillDivisor: a backfill leaves 1/backfillDivisor of the memory to clients.
+const backfillDivisor = 16
 
-func (s *executor) hasRoomForIndexes() bool {
-	hasDiskRoom := s.disk.WriteBytes == 0 || s.space.Bytes()-s.quota.dataBytes < s.disk.GrowthBytes
-	return hasDiskRoom && !s.IsFieldExpiryPaused() && !s.MemoryIsFull()
+// canBackfill is false while room is short, or an eviction is due. Searches are complete meanwhile, but slower.
+func (s *executor) canBackfill() bool {
+	return len(s.indexes.Backfills()) > 0 && s.hasRoomForBackfill() && !s.needsEviction()
 }
 
-// nextBackfill returns the log time at which an entry should advance the backfills. Only an entry learns that a short
-// disk has room again.
+func (s *executor) hasRoomForBackfill() bool {
+	return s.hasDiskForIndexes(s.disk.BackgroundBytes) && s.hasMemoryForBackfill()
+}
+
+// hasMemoryForBackfill is true for a cache, which is always full but makes room.
+func (s *executor) hasMemoryForBackfill() bool {
+	return s.excessBytes() <= -s.limitBytes()/backfillDivisor || s.canEvict()
+}
+
+// hasDiskForIndexes reports whether the entry has added less than one of the limits in DiskRoom.
+func (s *executor) hasDiskForIndexes(maxBytes int64) bool {
+	return !s.IsFieldExpiryPaused() && (s.disk.WriteBytes == 0 || max(0, s.space.Bytes()-s.quota.dataBytes) < maxBytes)
+}
+
+// StalledIndex returns the quoted name of an index whose backfill lacks room, or "". Only a leader knows the disks.
+func (s *Store) StalledIndex() string {
+	if len(s.indexes.Backfills()) == 0 || s.hasRoomForBackfill() {
+		return ""
+	}
+	return fmt.Sprintf("%.100q", s.indexes.Backfills()[0].Name)
+}
+
+// nextBackfill returns the log time at which a backfill tries again. Only an entry learns that a short disk has room.
 func (s *executor) nextBackfill() (ms int64, ok bool) {
 	const shortDiskMs = 1000
-	if s.canBackfill() {
-		return s.now, true
-	}
-	return s.now + shortDiskMs, len(s.indexes.Backfills()) > 0 && !s.IsFieldExpiryPaused() && !s.MemoryIsFull()
+	return s.now + shortDiskMs, len(s.indexes.Backfills()) > 0 && !s.IsFieldExpiryPaused() && s.hasMemoryForBackfill()
 }
 
-// backfill indexes keys for about maxSteps.
 func (s *executor) backfill() {
-	const maxSteps = quotaSteps / 4 // a step of an index takes longer than others
-	for leftSteps := int64(maxSteps); leftSteps > 0 && s.canBackfill(); {
-		steps := s.backfillSome(s.indexes.Backfills()[0], leftSteps)
-		leftSteps -= steps
+	for j := s.beginJob(); j.goesOn() && s.canBackfill(); {
+		s.backfillSome(s.indexes.Backfills()[0], j)
 	}
 }
 
-// backfillSome returns the steps that it has taken.
-func (s *executor) backfillSome(b index.Backfill, maxSteps int64) (steps int64) {
+// backfillSome indexes the next keys, at least those of one place.
+func (s *executor) backfillSome(b index.Backfill, j job) {
 	const visitedKeys = 4096
 	d := s.indexes.Named(b.Name)
 	var keys [][]byte
@@ -206,12 +217,12 @@ func (s *executor) backfillSome(b index.Backfill, maxSteps int64) (steps int64) 
 	s.withoutLimits(func() { keys, next, isAtEnd = s.openIndexes().Open(d).NextKeys(b.Cursor, visitedKeys) })
 	for _, key := range keys {
 		place := s.space.Place(key)
-		if place != b.Cursor && (steps >= maxSteps || !s.canBackfill()) {
+		if place != b.Cursor && (!j.goesOn() || !s.canBackfill()) {
 			next, isAtEnd = place, false
 			break
 		}
 		b.Cursor = place
-		steps += s.backfillKey(d, key)
+		s.backfillKey(d, key)
 	}
 	s.withoutLimits(func() {
 		store := s.openIndexes()
@@ -222,15 +233,13 @@ func (s *executor) backfillSome(b index.Backfill, maxSteps int64) (steps int64) 
 		}
 		s.indexes = store.Catalog
 	})
-	return steps + int64(visitedKeys/(1+len(keys))+len(s.indexes.Backfills()))
 }
 
 // backfillKey has the limits of a command. A document that passes them stays unindexed.
-func (s *executor) backfillKey(d *schema.Definition, key []byte) (steps int64) {
+func (s *executor) backfillKey(d *schema.Definition, key []byte) {
 	const maxSteps = 20_000_000 // about two seconds
 	m := s.newMeter()
 	m.steps = min(m.steps, maxSteps)
-	before := m.progress()
 	errText := s.guarded(&m, true, func() {
 		s.updateIndex(d, key, nil)
 		if s.isInRound {
@@ -240,7 +249,6 @@ func (s *executor) backfillKey(d *schema.Definition, key []byte) (steps int64) {
 	if errText != "" {
 		s.withoutLimits(func() { s.openIndexes().Skip(d, key) })
 	}
-	return m.progress() - before
 }
 
 // Commands.

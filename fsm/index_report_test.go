@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -49,7 +50,7 @@ func TestStatsShowABackfill(t *testing.T) {
 	}
 	applyLines(t, s, "FT.CREATE numbers SCHEMA n NUMERIC")
 	x := s.Stats().Indexes[0]
-	if seen := 1 - x.ShareLeft; x.Backfills != 1 || seen == 0 || int(5000*seen)/250 != x.Documents/250 {
+	if seen := 1 - x.ShareLeft; x.Backfills != 1 || seen == 0 || math.Abs(5000*seen-float64(x.Documents)) > 100 {
 		t.Errorf("the numbers are %+v", x)
 	}
 }

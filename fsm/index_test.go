@@ -77,7 +77,7 @@ func (w *indexWorld) apply(batch ...Command) string {
 	for i, s := range []*Store{w.warm, w.cold} {
 		replies[i] = string(s.ApplyBatch(s.Index()+1, entryOf(w.nowMs, seed, batch...), batch, nil).Replies)
 	}
-	hasSameCounts := w.warm.quota.steps == w.cold.quota.steps && w.warm.quota.indexSteps == w.cold.quota.indexSteps
+	hasSameCounts := w.warm.quota.steps == w.cold.quota.steps
 	hasSameCounts = hasSameCounts || slices.ContainsFunc(batch, func(c Command) bool { return c.RunsScripts() }) // one may compile
 	if replies[0] != replies[1] || w.warm.Hash() != w.cold.Hash() || !hasSameCounts {
 		w.Fatalf("warm and cold differ: %.300q, %.300q", replies[0], replies[1])
@@ -327,7 +327,7 @@ func TestASearchIsCompleteDuringABackfill(t *testing.T) {
 	s := withHashes(newest(Config{}), hashes)
 	applyAlone(s, createIndex("i", "hashes"))
 	entries := 0
-	for _, isDue := s.NextExpiry(); isDue; _, isDue = s.NextExpiry() {
+	for s.HasBackgroundWork() {
 		before := documentsOf(s)
 		if count := countOf(t, s, "@g:{a} all"); count != hashes {
 			t.Fatalf("a search finds %d documents while %d are indexed", count, before)
@@ -338,18 +338,6 @@ func TestASearchIsCompleteDuringABackfill(t *testing.T) {
 	}
 	if entries < 3 || documentsOf(s) != hashes {
 		t.Errorf("%d entries have indexed %d documents", entries, documentsOf(s))
-	}
-}
-
-func TestABackfillWaitsWhileTheApplierIsBehind(t *testing.T) {
-	s := withHashes(newest(Config{}), 3000)
-	applyAlone(s, createIndex("i", "hashes"))
-	for _, isBehind := range []bool{true, false} {
-		before := documentsOf(s)
-		s.Apply(s.Index()+1, entryOf(1000, MarkSeed(1, isBehind)), nil)
-		if hasWaited := documentsOf(s) == before; hasWaited != isBehind {
-			t.Errorf("behind is %v, and the backfill has waited: %v", isBehind, hasWaited)
-		}
 	}
 }
 
@@ -393,11 +381,12 @@ func TestABackfillWaitsForMemory(t *testing.T) {
 	for range 10 {
 		tick(s, 1000)
 	}
-	if _, isDue := s.NextExpiry(); isDue || s.MemoryBytes() > limitBytes+1000 || countOf(t, s, "all") != hashes {
+	if _, isDue := s.NextExpiry(); isDue || s.HasBackgroundWork() || s.MemoryBytes() > limitBytes ||
+		countOf(t, s, "all") != hashes {
 		t.Fatalf("a full node has %d bytes of %d, asks for entries, or misses documents", s.MemoryBytes(), limitBytes)
 	}
 	applyAlone(s, commandIn(0, "REDOUBT", "SET", "maxmemory", "0"))
-	for _, isDue := s.NextExpiry(); isDue; _, isDue = s.NextExpiry() {
+	for s.HasBackgroundWork() {
 		tick(s, 1000)
 	}
 	if documentsOf(s) != hashes {

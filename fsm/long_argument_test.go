@@ -129,7 +129,7 @@ func TestEachUseAsksForTheCopiesOfALongStoredText(t *testing.T) {
 			},
 			"its expiry": func(s *Store) {
 				s.now += 1e6
-				s.expireDue(maxExpiredPerEntry)
+				s.expireWhile(s.beginJob().goesOn)
 			},
 			"a snapshot": func(s *Store) {
 				piece, snapshot := make([]byte, 0, 8<<10), s.Snapshot()

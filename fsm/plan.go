@@ -145,9 +145,6 @@ func (p MemoryPlan) MaxChangesBytes() int64 { return max(p.MaxClientBytes()/2, 2
 // MaxQuickReadBytes limits a read that runs beside others, see ReadLimits.Steps.
 func (p MemoryPlan) MaxQuickReadBytes() int64 { return max(p.partBytes(), longBytes) }
 
-// MaxRemovedBytes limits the names that one round of expiry or eviction removes, besides the last one.
-func (p MemoryPlan) MaxRemovedBytes() int64 { return p.MaxCommandBytes() / 8 }
-
 // MaxDryRunBytes limits each of the four things that a dry run allocates.
 func (p MemoryPlan) MaxDryRunBytes() int64 { return p.MaxCommandBytes() / 8 }
 

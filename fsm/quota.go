@@ -28,7 +28,6 @@ type quota struct {
 	commands     int
 	arguments    int // of the writes, also within scripts
 	steps        int64
-	indexSteps   int64 // of the updates of indexes
 	repliedBytes int64
 	movedBytes   int64 // that the writes have counted and published; their effects are about as long
 	isFull       bool

@@ -3,7 +3,6 @@ package fsm
 import (
 	"bytes"
 	"fmt"
-	"math"
 	"runtime"
 	"slices"
 	"sort"
@@ -159,7 +158,7 @@ func TestThePartsOfACommandFitIntoItsShare(t *testing.T) {
 	}
 }
 
-// An entry removes a key for each of its arguments, and a script can have millions.
+// Time is no bound for the memory: an entry removes a key for each of its arguments, and a script can have millions.
 func TestTheExpiryOfShortNamesFitsIntoTheShare(t *testing.T) {
 	slow.Test(t)
 	s := storeWithKeyLimit(newest(Config{}), 32<<20, 0)
@@ -167,11 +166,10 @@ func TestTheExpiryOfShortNamesFitsIntoTheShare(t *testing.T) {
 	for first := 0; first < 400_000; first += 20_000 {
 		applyAlone(s, evalOf(fmt.Sprint("for i=1,2e4 do r('set',struct.pack('I3',i+", first, "),'','px',1) end")))
 	}
-	s.Listen(idleFeed{})
-	s.collectEvents()
-	s.now += 1000
-	s.expireDue(math.MaxInt)
-	if bytes := int64(s.observer.events.bytes); bytes == 0 || bytes > s.settings.leastPlan().MaxCommandBytes()/2 {
+	s.UseTimeBudget(fixedTime(true))
+	s.BeginRound(s.index+1, RoundOptions{HasCommands: true})
+	tick(s, s.now+1000)
+	if bytes := int64(len(s.EndRound())); s.expired == 0 || bytes > s.settings.leastPlan().MaxCommandBytes()/2 {
 		t.Errorf("the reports of %d keys take %d KB", s.expired, bytes>>10)
 	}
 }

@@ -750,6 +750,9 @@ type DatabaseStats struct {
 	AverageTTLMs      int64
 }
 
+// ExecutedCommands returns Stats.Commands.
+func (s *Store) ExecutedCommands() uint64 { return s.observer.commands }
+
 // Stats returns the current numbers. It visits each database and each index.
 func (s *Store) Stats() Stats {
 	st := Stats{

@@ -17,12 +17,12 @@ import (
 	"redoubt/resp"
 )
 
-// TestExpiryOrder: keys are removed in the order of their expiry, at most maxExpiredPerTick in
+// TestExpiryOrder: keys are removed in the order of their expiry, at most piecesWithoutBudget in
 // one entry. NextExpiry returns the time of the next removal.
 func TestExpiryOrder(t *testing.T) {
 	s := newest(Config{})
 	random := rand.New(rand.NewPCG(1, 2))
-	const keys = 3 * maxExpiredPerTick
+	const keys = 3 * piecesWithoutBudget
 	var cmds []Command
 	for i := range keys {
 		at := fmt.Sprint(1000 + random.IntN(keys/32))
@@ -50,7 +50,7 @@ func TestExpiryOrder(t *testing.T) {
 			t.Fatal("other keys went on a restored node")
 		}
 		gone := left - s.Stats().Keys
-		if gone == 0 || gone > maxExpiredPerTick {
+		if gone == 0 || gone > piecesWithoutBudget {
 			t.Fatalf("%d keys went with one entry", gone)
 		}
 		if after, ok := s.NextExpiry(); ok && after < next {
@@ -66,7 +66,7 @@ func TestExpiryOrder(t *testing.T) {
 func TestExpiredKeysBeforeRemoval(t *testing.T) {
 	s := newest(Config{})
 	var cmds []Command
-	for i := range maxExpiredPerTick {
+	for i := range piecesWithoutBudget {
 		cmds = append(cmds, commandIn(0, "SET", fmt.Sprint("first", i), "v", "PXAT", "1000"))
 	}
 	cmds = append(cmds, commandIn(0, "SET", "last", "v", "PXAT", "1001"))
@@ -89,7 +89,7 @@ func TestExpiredKeysBeforeRemoval(t *testing.T) {
 	if got := s.ReadBatch([]Command{exec}, 1, nil); string(got) != "*1\r\n:0\r\n" {
 		t.Fatalf("EXEC replied %q", got)
 	}
-	if st := s.Stats(); st.ExpiredKeys != maxExpiredPerTick+1 {
+	if st := s.Stats(); st.ExpiredKeys != piecesWithoutBudget+1 {
 		t.Fatalf("%d keys expired", st.ExpiredKeys)
 	}
 }
@@ -745,12 +745,13 @@ func TestAPauseEvictsOnlyKeys(t *testing.T) {
 		applyAlone(s, commandsOf("HSETEX h EX 100 FIELDS 2 a 1 b 2", "SET k v EX 200")...)
 		s.Apply(s.Index()+1, FieldExpiryPauseEntry(1), nil)
 		applyAlone(s, commandsOf("REDOUBT SET maxmemory 1 maxmemory-policy "+policy)...)
-		if victims := s.VictimsEntry(1); victims != nil {
+		if victims := victimsEntry(s, 1); len(victims) > headerLength {
 			s.Apply(s.Index()+1, victims, nil)
 		}
 		applyAlone(s)
 		got := string(s.ReadBatch(commandsOf("HLEN h", "EXISTS k"), 1, nil))
-		if dueMs, _ := s.NextExpiry(); got != ":2\r\n:0\r\n" || !s.MemoryIsFull() || dueMs <= s.Now() {
+		if dueMs, _ := s.NextExpiry(); got != ":2\r\n:0\r\n" || !s.MemoryIsFull() || dueMs <= s.Now() ||
+			s.HasBackgroundWork() {
 			t.Errorf("%s: %q, and the next entry is due in %d ms", policy, got, dueMs-s.Now())
 		}
 	}

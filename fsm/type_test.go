@@ -328,8 +328,8 @@ func sameWords(a, b string) bool {
 func TestManyFieldsExpireAtOnce(t *testing.T) {
 	now := int64(transcriptAt)
 	s := newSession(2, func() int64 { return now })
-	set, expire := words("HSET", "h", "kept", "x"), words("HPEXPIRE", "h", "5", "FIELDS", fmt.Sprint(5*maxExpiredPerEntry))
-	for i := range 5 * maxExpiredPerEntry {
+	set, expire := words("HSET", "h", "kept", "x"), words("HPEXPIRE", "h", "5", "FIELDS", fmt.Sprint(5*piecesWithoutBudget))
+	for i := range 5 * piecesWithoutBudget {
 		set = append(set, fmt.Append(nil, i), []byte("v"))
 		expire = append(expire, fmt.Append(nil, i))
 	}
@@ -360,7 +360,7 @@ func TestReadsOfAHashWithExpiredFields(t *testing.T) {
 		behind := (&shape{fill: fill}).store(n)
 		behind.now += 2
 		removed := restored(t, behind)
-		removed.expireDue(2 * n)
+		removed.expireWhile(func() bool { return true })
 		for lines, maxSteps := range map[string]int64{single: 100, bounded: int64(100 + 10*n/every), whole: 100 * n} {
 			for _, c := range commandsOf(strings.Split(lines, ",")...) {
 				got, want := behind.ReadBatch([]Command{c}, 1, nil), removed.ReadBatch([]Command{c}, 1, nil)

@@ -105,7 +105,6 @@ func (l *applyLoop) newApplier(rec *wal.Recovered, store *fsm.Store, boot uint64
 			l.memory.Store(a.Store().MemoryBytes()) // for checkValueFiles
 			l.raft.inTurn(func() { l.raft.machine.Executed(done) })
 		},
-		Victims:  func(entry []byte) { l.raft.inTurn(func() { l.raft.machine.Evict(entry) }) },
 		Accesses: func(report []byte) { l.raft.inTurn(func() { l.raft.machine.ReportAccesses(report) }) },
 
 		LacksRoom:     func() bool { return l.lacksRoom(a) },

@@ -406,7 +406,7 @@ func (r *replay) expire() error {
 		return err
 	}
 	for r.ctx.Err() == nil {
-		if ms, ok := r.store.NextExpiry(); !ok || ms > r.nowMs {
+		if ms, ok := r.store.NextExpiry(); (!ok || ms > r.nowMs) && !r.store.HasBackgroundWork() {
 			break
 		}
 		r.applyEntry()

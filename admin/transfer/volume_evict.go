@@ -51,12 +51,7 @@ func (r *replay) setLimit(maxMemory, policy string) error {
 
 // evictSome does what a leader does. LRU and LFU need a list of victims, and other policies evict in any entry.
 func (r *replay) evictSome() {
-	index := r.store.Index() + 1
-	entry := r.store.VictimsEntry(index)
-	if entry == nil {
-		r.applyEntry()
-		return
-	}
+	index, entry := r.store.Index()+1, fsm.AppendEntry(nil, nil)
 	fsm.Stamp(entry, r.nowMs, index)
-	r.reply = r.store.Apply(index, entry, r.reply[:0]).Replies
+	r.reply = r.store.Apply(index, r.store.WithVictims(entry), r.reply[:0]).Replies
 }

@@ -38,7 +38,6 @@ func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *applier.Appli
 			return store, err
 		},
 		Discard:    n.values.Files.Discard,
-		Victims:    func(entry []byte) { n.postSoon(func(m *machine.Machine) { m.Evict(entry) }) },
 		Accesses:   func(report []byte) { n.postSoon(func(m *machine.Machine) { m.ReportAccesses(report) }) },
 		Executed:   n.executed,
 		Start:      n.startSnapshot,

@@ -34,7 +34,7 @@ func (n *node) executed(done []*applier.Execution) {
 		id := entryID{x.Entry.Index, x.Entry.Term}
 		n.w.Marks.ExecutedAgain.reachIf(o.executed[id] != nil)
 		if x.Effects != nil {
-			o.executed[id] = &executedEntry{bytes.Clone(x.Entry.Data), x.Result, x.IsLate, n.alteration.index != 0}
+			o.executed[id] = &executedEntry{bytes.Clone(x.Executed), x.Result, x.IsLate, n.alteration.index != 0}
 		}
 	}
 	const longUs = 200_000 // so that faults come in between

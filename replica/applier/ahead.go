@@ -192,6 +192,10 @@ func (a *Applier) hasMemoryForEffects() bool {
 // executeFirst executes an entry before it is in the log.
 func (a *Applier) executeFirst(x *Execution) error {
 	e := &x.Entry
+	x.Executed = e.Data
+	if !fsm.HasCommands(e.Data) {
+		x.Executed = a.prepareBackground(e.Data)
+	}
 	open := openEntry{index: e.Index, term: e.Term}
 	a.store.BeginRound(e.Index, fsm.RoundOptions{
 		Boot: a.boot, HasCommands: x.HasCommands, IsLate: x.IsLate,
@@ -204,9 +208,9 @@ func (a *Applier) executeFirst(x *Execution) error {
 		open.outcome = a.executeBatch(e, x.Batch)
 		result = open.outcome.Result
 	case a.KeepsReplies:
-		result = a.store.Apply(e.Index, e.Data, nil)
+		result = a.store.Apply(e.Index, x.Executed, nil)
 	default:
-		result = a.store.Replay(e.Index, e.Data, a.reply)
+		result = a.store.Replay(e.Index, x.Executed, a.reply)
 		a.keepScratch(result.Replies)
 	}
 	a.store.Time(nil)
@@ -422,6 +426,8 @@ func (c *entryClients) Wake(w fsm.Woken) { c.woken = append(c.woken, w) }
 type Execution struct {
 	Entry raft.Entry
 	Batch *batch.Batch // of this node, or nil; the applier must not answer it
+	// Executed is the data of Entry, with the victims that the applier has chosen.
+	Executed []byte
 	// Effects is nil if the applier has not executed the entry.
 	Effects []byte
 	// Result is only set with Applier.KeepsReplies.

@@ -46,6 +46,8 @@ type Applier struct {
 	ahead   ahead
 	clients entryClients
 
+	timeBudget timeBudget
+
 	nextReportMs       int64 // of accesses
 	mergedBytes        int   // of the reports of accesses from other members
 	abandonedCheckedMs int64
@@ -105,8 +107,7 @@ type Hooks struct {
 	Later func(Item)
 	// EditQueued passes the items of the next Round to edit, which may replace them. It may be nil.
 	EditQueued func(edit func([]Item))
-	// Victims and Accesses must pass their results to Machine.Evict and Machine.ReportAccesses.
-	Victims  func(entry []byte)
+	// Accesses must pass its argument to Machine.ReportAccesses.
 	Accesses func(report []byte)
 	// LacksRoom reports whether the next write must wait for the disk. It must be false once the newest snapshot has
 	// all applied entries and its cleaning has ended, because another one would free nothing. It may be nil.
@@ -122,7 +123,7 @@ type Hooks struct {
 	NeedsViewsFiles func() bool
 	// NowMs is the clock for the age of long reads, in any goroutine. Optional.
 	NowMs func() int64
-	// NowNs is the clock for the commands of other nodes. Optional.
+	// NowNs is the clock for background work, and for the commands of other nodes. Optional.
 	NowNs func() int64
 }
 
@@ -145,7 +146,7 @@ type Applied struct {
 	IsExpiryPaused   bool // fields neither expire nor are evicted, because the disks are short
 	HasColdValues    bool
 	Fullness         fsm.Fullness
-	NeedsVictims     bool
+	StalledIndex     string
 	EvictsForDisks   bool
 	HoldsViews       bool
 	HasDirtySet      bool
@@ -161,6 +162,8 @@ type Applied struct {
 	// timeout. They must be removed from the state.
 	Unanswered []uint64
 	Stats      fsm.Stats // only for StateRequest
+
+	HasBackgroundWork bool // see fsm.Store
 }
 
 // New returns an applier for store, which has the state of the snapshot at. boot is that of the
@@ -199,6 +202,7 @@ func New(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Hooks) *Appl
 		term:              at.Term,
 		members:           at.Config,
 		Hooks:             hooks,
+		timeBudget:        timeBudget{nowNs: hooks.NowNs},
 		waiting:           map[uint64]func(*batch.Served){},
 	}
 	a.use(store)
@@ -211,6 +215,9 @@ func (a *Applier) use(store *fsm.Store) {
 	store.OnFailure(a.Hooks.Failed)
 	store.OnKill(a.killScript)
 	store.OnDryRun(a.nextEntries)
+	if a.timeBudget.nowNs != nil {
+		store.UseTimeBudget(&a.timeBudget)
+	}
 	store.OnPoll(func(inScript bool) {
 		if a.Hooks.IsStopping() {
 			panic(fsm.Interruption(resp.ErrStopping))
@@ -324,8 +331,6 @@ func (a *Applier) run(item Item) error {
 		a.endView(it.view)
 	case *endRead:
 		a.endRead(it)
-	case ChooseVictims:
-		a.Hooks.Victims(a.store.VictimsEntry(it.Seed))
 	case MergeAccesses:
 		a.hasMoved = a.mergeAccesses(it.Report) || a.hasMoved
 	case Scrub:
@@ -474,7 +479,7 @@ func (a *Applier) state() Applied {
 		HasColdValues:    a.store.HasColdValues(),
 		Fullness:         a.store.Fullness(),
 		EvictsForDisks:   a.store.EvictsForDisks(),
-		NeedsVictims:     a.store.NeedsVictims(),
+		StalledIndex:     a.store.StalledIndex(),
 		HoldsViews:       a.store.HoldsViews(),
 		HasDirtySet:      a.store.HasDirtySet(),
 		WorkSteps:        a.store.WorkSteps(),
@@ -483,6 +488,7 @@ func (a *Applier) state() Applied {
 		Unanswered:       a.unanswered,
 	}
 	st.IsExpiryPaused, st.IsSetFilling = a.store.IsFieldExpiryPaused(), a.store.IsDirtySetFilling()
+	st.HasBackgroundWork = a.store.HasBackgroundWork()
 	return st
 }
 

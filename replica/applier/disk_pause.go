@@ -47,14 +47,14 @@ func (a *Applier) mustWait(items []Item) bool {
 	return false
 }
 
-// changesKeys is also true for an entry without commands, if keys or fields expire or are evicted at its time.
+// changesKeys is also true for an entry without commands, if it has background work.
 func (a *Applier) changesKeys(e raft.Entry) bool {
 	if IsWrite(e) || e.Type != raft.EntryCommand {
 		return IsWrite(e)
 	}
 	dateMs, hasDate := fsm.EntryTime(e.Data)
 	dueMs, isDue := a.store.NextExpiry()
-	return hasDate && isDue && dueMs <= max(a.store.Now(), dateMs+a.store.AheadMs())
+	return hasDate && (a.store.HasBackgroundWork() || isDue && dueMs <= max(a.store.Now(), dateMs+a.store.AheadMs()))
 }
 
 func (a *Applier) beginSnapshot(b BeginSnapshot) {

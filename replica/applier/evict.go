@@ -7,13 +7,9 @@ const (
 	MaxUnmergedBytes = 4 << 20
 )
 
-// ChooseVictims asks the applier to call the hook Victims.
-type ChooseVictims struct{ Seed uint64 }
-
 // MergeAccesses is the report of another member.
 type MergeAccesses struct{ Report []byte }
 
-func (ChooseVictims) isItem() {}
 func (MergeAccesses) isItem() {}
 
 // mergeAccesses merges the report of another member. If mustReport is true, the round must call the hook Applied.

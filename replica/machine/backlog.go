@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"redoubt/fsm"
 	"redoubt/replica/batch"
 )
 
@@ -23,8 +22,6 @@ const (
 	longBacklogMs = 250
 	// postponedReturnMs is the time in which connections submit their postponed batches again.
 	postponedReturnMs = 20
-	// behindMs is how long the applier may need for its queue before the leader marks new entries, see fsm.MarkSeed.
-	behindMs = 10
 )
 
 // ownBacklog has the entries of this node that the applier has got.
@@ -36,8 +33,6 @@ type ownBacklog struct {
 
 	returnEndsMs int64 // until then, postponed batches are expected back
 }
-
-func (m *Machine) newSeed() uint64 { return fsm.MarkSeed(m.rng.Uint64(), m.isApplierBehind(behindMs)) }
 
 // awaitPostponed holds new writes back if the newest round has postponed a batch. Call it before m.applied changes.
 func (m *Machine) awaitPostponed(postponedIndex uint64) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/raft"
 	"redoubt/replica/applier"
 	"redoubt/replica/peer"
@@ -53,7 +54,7 @@ func (m *Machine) append(entry []byte) (uint64, error) {
 }
 
 func (m *Machine) appendAt(entry []byte, now logTime) (uint64, error) {
-	fsm.Stamp(entry, now.tenths/10, m.newSeed())
+	fsm.Stamp(entry, now.tenths/10, m.rng.Uint64())
 	index, err := m.stage(entry)
 	if err == nil {
 		_, term := m.Core.Leader()
@@ -247,14 +248,14 @@ func (m *Machine) reportSetBack(ms int64) {
 		"the cluster's clock went back by %.0f s: if it was ahead, keys have expired too early", float64(ms)/1000)})
 }
 
-// expireKeys advances log time when a key expires, if this node is the leader. An entry deletes
-// only a limited number of expired keys, so more entries may follow.
+// expireKeys advances log time when a key expires, if this node is the leader. It also adds the entries for other
+// background work. One entry has only a slice of time for that, so more may follow.
 func (m *Machine) expireKeys() {
 	leader, term := m.Core.Leader()
 	if leader == m.Core.ID() && m.missesExpiries() && !m.diskClosed && m.upMs()-m.logged.upMs >= lateApplierMs {
 		m.tickClock()
 	}
-	if leader != m.Core.ID() || m.expiryMs == 0 || m.expiryMs > m.logNowMs() {
+	if leader != m.Core.ID() || !m.hasWorkAt(m.logNowMs()) {
 		return
 	}
 	if m.memory.isExpiryPaused && (m.diskClosed || m.upMs()-m.logged.upMs < fullDiskTickMs) {
@@ -266,10 +267,16 @@ func (m *Machine) expireKeys() {
 	}
 }
 
-// continueExpiry adds the next entry at once if the applier has left keys that are due, and has applied the
-// entry before. So writes of clients come in between. If nothing was removed, it waits for the next tick.
+// hasWorkAt lets evictions stop where the deletions of clients do.
+func (m *Machine) hasWorkAt(dateMs int64) bool {
+	const entryBytes = 64 << 10
+	return m.expiryMs != 0 && m.expiryMs <= dateMs || m.hasWork && m.disksTake(entryBytes, command.AtOnce)
+}
+
+// continueExpiry adds the next entry at once if the applier has left background work, and has applied the
+// entry before. So writes of clients come in between. If the data have not changed, it waits for the next tick.
 func (m *Machine) continueExpiry(a *applier.Applied) {
-	if a.ExpiryMs == 0 || a.ExpiryMs > a.DateMs || uint64(a.MemoryBytes) == m.memory.data.used || !m.Leads() {
+	if !m.hasWorkAt(a.DateMs) || uint64(a.MemoryBytes) == m.memory.data.used || !m.Leads() {
 		return
 	}
 	if _, term := m.Core.Leader(); m.expiryEntry.term != term || a.Index >= m.expiryEntry.index {

@@ -134,6 +134,8 @@ func (a *DiskAccount) RoomForEntry(majoritySpareBytes int64) fsm.DiskRoom {
 	return fsm.DiskRoom{
 		WriteBytes:  max(spareBytes/3, minWriteBytes),
 		GrowthBytes: max(spareBytes-a.MinFreeBytes/2, 0) / 3, // deletions and the cleaning need the rest
+
+		BackgroundBytes: max(min(a.RoomBytes(), spareBytes-a.MinFreeBytes)-a.MinFreeBytes/2, 0) / 3,
 	}
 }
 

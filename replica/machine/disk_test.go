@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/fsm"
 	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/replica/applier"
@@ -487,7 +486,8 @@ func TestOwnEntriesOfALeaderLeaveTheLastBytes(t *testing.T) {
 		}
 	}
 	evict := func(n *alone) {
-		n.Evict(fsm.AppendEntry(nil, nil))
+		n.hasWork = true
+		n.continueExpiry(&applier.Applied{Index: n.applied})
 		n.rest()
 	}
 	for name, test := range map[string]struct {

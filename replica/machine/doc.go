@@ -41,6 +41,6 @@
 //
 // The leader adds its time to every entry, and the keyspace knows no other time. If the clock is
 // behind the log, log time continues with the monotonic clock (clock.go). When a key expires
-// and nobody writes, the leader adds an entry without commands, called a tick. A read waits for such a
-// tick if it could see an expired key or if its reply shows a time.
+// and nobody writes, the leader adds an entry without commands, called a tick. It does so for other background
+// work too. A read waits for a tick if it could see an expired key or if its reply shows a time.
 package machine

@@ -1,9 +1,9 @@
 package machine
 
 import (
+	"fmt"
 	"testing"
 
-	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/applier"
 	"redoubt/replica/peer"
@@ -19,29 +19,21 @@ func countItems[T any](m *Machine) (n int) {
 	return n
 }
 
-func TestOneChoiceOfVictimsAtATime(t *testing.T) {
-	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
-	wantChoices := func(when string, want int) {
-		t.Helper()
-		m.askForVictims()
-		if got := countItems[applier.ChooseVictims](m); got != want {
-			t.Errorf("%s: the applier is asked %d times, want %d", when, got, want)
+// The leader adds entries for victims by itself, and reads do not wait for them.
+func TestAnIdleLeaderEvictsDownToTheLimit(t *testing.T) {
+	for _, policy := range []string{"allkeys-lru", "allkeys-random"} {
+		n := newAlone(t)
+		n.want("EVAL for--[[]]i=1,(5000)do(redis).call('set',i,1)end 0", "$-1\r\n")
+		limit := n.applier.Store().MemoryBytes() / 2
+		n.want(fmt.Sprint("REDOUBT SET maxmemory-policy ", policy, " maxmemory ", limit), "+OK\r\n")
+		if n.hasWork && n.clockIndex(false) != 0 {
+			t.Errorf("%s: a read waits for an entry", policy)
+		}
+		n.pass(10)
+		if bytes := n.applier.Store().MemoryBytes(); bytes > limit || bytes < limit-limit/16 || n.hasWork {
+			t.Errorf("%s: the data take %d bytes of %d; there is more work: %t", policy, bytes, limit, n.hasWork)
 		}
 	}
-	m.eviction.isDue = true
-	wantChoices("as a follower", 0)
-	m.eviction.isDue = false
-	lead(t, m)
-	wantChoices("below the limit", 0)
-	m.eviction.isDue = true
-	wantChoices("above the limit", 1)
-	wantChoices("while the applier chooses", 0)
-	m.Evict(nil)
-	wantChoices("after a choice without victims", 1)
-	m.Evict(fsm.MaxMemoryEntry(1)) // the machine does not look into the entry
-	wantChoices("while the victims are still there", 0)
-	m.applied = m.eviction.entry
-	wantChoices("after the entry is applied", 1)
 }
 
 func TestReportsForABusyApplierAreBounded(t *testing.T) {

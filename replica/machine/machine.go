@@ -117,7 +117,8 @@ type Machine struct {
 	clocks   clocks
 	applied  uint64
 	expiryMs int64 // when the next key expires; 0 = never
-	// expiryEntry is the newest entry that this leader has added to remove keys.
+	hasWork  bool  // for the background, besides expiry
+	// expiryEntry is the newest entry that this leader has added for background work.
 	expiryEntry clockStamp
 	ticks       uint64
 	heard       byMember[uint64] // tick of the newest message from each member
@@ -130,6 +131,10 @@ type Machine struct {
 	peers       byMember[peerReport]
 	feeds       byMember[feedReport]
 
+	unmergedBytes int    // of the reports of accesses that the applier got since it has last reported
+	stalledIndex  string // see applier.Applied
+	backfilledMs  int64  // when no backfill last lacked room
+
 	requests  []*Membership
 	requestID uint64
 
@@ -137,7 +142,6 @@ type Machine struct {
 	catchUp    catchUp
 	disk       diskState
 	memory     memoryLimits
-	eviction   eviction
 	levels     levels
 	waiters    waiters
 	timing     timing
@@ -430,7 +434,7 @@ func (m *Machine) Tick() {
 	m.tickDate()
 	m.expireKeys()
 	m.tickMemory()
-	m.askForVictims()
+	m.reportBackfill()
 	m.tickHashes()
 	m.tickWaiters()
 	m.tickImport()
@@ -483,7 +487,7 @@ func (m *Machine) AppliedTo(a applier.Applied) {
 	}
 	m.awaitPostponed(a.PostponedIndex)
 	m.applied = a.Index
-	m.expiryMs = a.ExpiryMs
+	m.expiryMs, m.hasWork = a.ExpiryMs, a.HasBackgroundWork
 	m.levels.inForce = max(m.levels.inForce, a.Level)
 	m.waiters.nodes = a.WaitingNodes
 	for _, since := range a.Unanswered {
@@ -497,8 +501,7 @@ func (m *Machine) AppliedTo(a applier.Applied) {
 	m.disk.coldBytes, m.disk.keptBytes = a.ColdBytes, a.KeptBytes
 	m.snapshot.steps, m.snapshot.hasDirtySet, m.snapshot.isSetFilling = a.WorkSteps, a.HasDirtySet, a.IsSetFilling
 	m.snapshot.stepsBefore = min(m.snapshot.stepsBefore, a.WorkSteps) // a loaded state begins at 0
-	m.eviction.isDue, m.eviction.unmergedBytes = a.NeedsVictims, 0
-	m.askForVictims()
+	m.stalledIndex, m.unmergedBytes = a.StalledIndex, 0
 	m.Core.Applied(a.Index)
 	m.appliedHashes(&a)
 }

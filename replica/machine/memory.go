@@ -357,7 +357,22 @@ func (m *Machine) lacksRoomToVote(id raft.NodeID) bool {
 const (
 	ProblemMemory = "memory_too_small"
 	problemPinned = "keys_fill_memory"
+	problemIndex  = "index_does_not_fit"
 )
+
+// stalledBackfillMs is how long a backfill may lack room before this is a problem. A snapshot may bring some.
+const stalledBackfillMs = 3000
+
+// reportBackfill is called at each tick. Only the leader knows whether the disks of a majority have room.
+func (m *Machine) reportBackfill() {
+	if m.stalledIndex == "" || !m.Leads() {
+		m.backfilledMs = m.upMs()
+		m.Resolve(problemIndex)
+	} else if m.upMs()-m.backfilledMs >= stalledBackfillMs {
+		m.Raise(Problem{Name: problemIndex, Text: "the search index " + m.stalledIndex + " does not fit, so its " +
+			"backfill pauses and its searches are slow: delete keys, drop it, or give all members more memory or disk"})
+	}
+}
 
 func (m *Machine) reportMemory() {
 	own, l := m.memoryOf(m.Core.ID()), &m.memory

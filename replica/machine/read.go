@@ -165,12 +165,9 @@ func (m *Machine) sampleApply() {
 
 // missesExpiries reports whether the applier is late. Then keys may expire that this node does not know
 // yet, but that other nodes serve.
-func (m *Machine) missesExpiries() bool { return m.isApplierBehind(lateApplierMs) }
-
-// isApplierBehind reports whether the applier has worked on its entries for more than maxMs, or was late before them.
-func (m *Machine) isApplierBehind(maxMs int64) bool {
+func (m *Machine) missesExpiries() bool {
 	s := &m.applySample
-	return m.applied < m.handed && s.running && (s.late || m.upMs()-s.beganMs > maxMs)
+	return m.applied < m.handed && s.running && (s.late || m.upMs()-s.beganMs > lateApplierMs)
 }
 
 // clockIndex returns the index that a read must wait for to see the current time. If log time is

@@ -209,7 +209,7 @@ func (m *Machine) refuseStaged(x *staged) {
 	m.refuse(x.from, forwardRefusal(origin, why))
 	timeMs, _ := fsm.EntryTime(x.Entry.Data)
 	empty := fsm.AppendEntry(nil, nil)
-	fsm.Stamp(empty, timeMs, m.newSeed())
+	fsm.Stamp(empty, timeMs, m.rng.Uint64())
 	m.staging.bytes += loggedBytes(empty) - loggedBytes(x.Entry.Data)
 	x.Entry.Data, x.from = empty, ""
 }

@@ -9,11 +9,11 @@ import (
 	"redoubt/fsm/search/text"
 )
 
-// Update lets an index follow the change of a key. It returns how many terms it has looked at.
-func (s *Store) Update(d *schema.Definition, key []byte) (terms int) {
+// Update lets an index follow the change of a key.
+func (s *Store) Update(d *schema.Definition, key []byte) {
 	x := s.Open(d)
 	id, old := x.find(key)
-	return x.replace(key, id, old, x.versionOf(x.documentAt(key, 0)), false)
+	x.replace(key, id, old, x.versionOf(x.documentAt(key, 0)), false)
 }
 
 // Allowance is what UpdateForced may take for one key, in all indexes together.
@@ -25,13 +25,14 @@ type Allowance struct {
 // UpdateForced is Update for a change that no limit may refuse: a deletion, an expiry or an eviction. Such a change
 // seldom adds terms. But the loss of a wrong field lets a whole document in. Beyond the allowance, the key becomes
 // stale in a way that takes no memory. So the Catalog may change.
-func (s *Store) UpdateForced(d *schema.Definition, key []byte, left *Allowance) (terms int) {
+func (s *Store) UpdateForced(d *schema.Definition, key []byte, left *Allowance) {
 	x := s.Open(d)
 	id, old := x.find(key)
 	var r keyspace.Record
 	place, _ := s.Space.Peek(DocumentsDB, key, &r)
 	if r.Kind != x.kind() {
-		return x.replace(key, id, old, version{}, false)
+		x.replace(key, id, old, version{}, false)
+		return
 	}
 	var v version
 	var addedBytes int
@@ -39,17 +40,15 @@ func (s *Store) UpdateForced(d *schema.Definition, key []byte, left *Allowance) 
 		v = x.versionOf(x.documentAt(key, 0))
 		addedBytes = x.addedBytes(old, v.row)
 	})
-	switch {
+	switch cursor, isRunning := s.Catalog.Cursor(d.Name); {
 	case isRead && addedBytes <= left.Bytes:
 		left.Bytes -= addedBytes
-		return x.replace(key, id, old, v, false)
+		x.replace(key, id, old, v, false)
 	case old != nil || x.isUnindexed(key):
-		return x.replace(key, id, old, version{}, true)
-	}
-	if cursor, isRunning := s.Catalog.Cursor(d.Name); !isRunning || cursor > place {
+		x.replace(key, id, old, version{}, true)
+	case !isRunning || cursor > place:
 		s.SetCursor(d, place)
 	}
-	return len(s.Catalog.Backfills()) / 64
 }
 
 // addedBytes estimates by how much an index grows if a row replaces another one. What it loses does not count.
@@ -86,15 +85,14 @@ func (s *Store) Skip(d *schema.Definition, key []byte) {
 type change struct {
 	*Index
 	id        ID
-	terms     int
 	wordsDiff int // by which the document grows
 }
 
-func (x *Index) replace(key []byte, id ID, old Row, v version, isUnindexed bool) (terms int) {
+func (x *Index) replace(key []byte, id ID, old Row, v version, isUnindexed bool) {
 	x.Allocate(len(old))
 	wasUnindexed := old == nil && x.isUnindexed(key)
 	if bytes.Equal(old, v.row) && v.err == nil && isUnindexed == wasUnindexed {
-		return 0
+		return
 	}
 	old = slices.Clone(old)
 	x.edit()
@@ -113,7 +111,6 @@ func (x *Index) replace(key []byte, id ID, old Row, v version, isUnindexed bool)
 		c.replaceRow(key, old, v)
 	}
 	x.save()
-	return c.terms
 }
 
 func (c *change) replaceRow(key []byte, old Row, v version) {
@@ -213,7 +210,6 @@ func (c *change) setMissing(f *schema.Field, isMissing bool) {
 // replaceTerms walks through the sorted terms of both sides.
 func (c *change) replaceTerms(f *schema.Field, from, to side) {
 	before, after := c.distinctTerms(f, from.column), c.distinctTerms(f, to.column)
-	c.terms += len(before) + len(after)
 	c.Postings += len(after) - len(before)
 	if f.Type == schema.Text {
 		c.wordsDiff += sumOfCounts(after) - sumOfCounts(before)
@@ -303,7 +299,7 @@ func codeName(f *schema.Field, id ID, number int) []byte {
 }
 
 func (c *change) replaceCodes(f *schema.Field, from side, blobs [][]byte) {
-	const dimensionsPerStep, dimensionsPerTerm = 8, 256
+	const dimensionsPerStep = 8
 	number := 0
 	for range parts(from.column) {
 		if number >= len(blobs) {
@@ -311,7 +307,6 @@ func (c *change) replaceCodes(f *schema.Field, from side, blobs [][]byte) {
 		}
 		number++
 	}
-	c.terms += max(number, len(blobs)) * (1 + f.Vector.Dimensions/dimensionsPerTerm)
 	for number, blob := range blobs {
 		c.Count(f.Vector.Dimensions / dimensionsPerStep)
 		c.pinned.set(codeName(f, c.id, number), f.Vector.AppendCode(nil, blob))
