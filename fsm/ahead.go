@@ -133,6 +133,9 @@ func (s *Store) AwaitedIndex(reads []Command) uint64 {
 		return 0
 	}
 	index, newest := a.ofAll, a.rounds[len(a.rounds)-1].index
+	if s.hasExpired() { // the time of an open round may be what hides a key
+		return newest
+	}
 	if !s.eachKeyOf(reads, func(_ int, key []byte) { index = max(index, s.newestChangeOf(key)) }) {
 		return newest
 	}
@@ -147,7 +150,7 @@ func (s *Store) AwaitedIndex(reads []Command) uint64 {
 func (s *Store) ShowCommitted(reads []Command) bool {
 	a := &s.ahead
 	oldest := a.rounds[0].index
-	if a.ofAll >= oldest {
+	if a.ofAll >= oldest || s.hasExpired() {
 		return false
 	}
 	a.undos = a.undos[:0]
@@ -166,14 +169,16 @@ func (s *Store) ShowCommitted(reads []Command) bool {
 
 // MayMeetExpiry reports whether the replies to some reads could be different at a later date.
 func (s *Store) MayMeetExpiry(reads []Command, dateMs int64) bool {
-	cutoff, isDue := s.logTime(dateMs), false
-	if s.space.SoonestMs() >= cutoff {
+	cutoff, isDue, rounds := s.logTime(dateMs), false, s.ahead.rounds
+	if s.space.SoonestMs() >= cutoff && len(rounds) == 0 {
 		return false
 	}
 	hasOnlyKeys := s.eachKeyOf(reads, func(db int, key []byte) {
 		var r keyspace.Record
 		_, found := s.space.Peek(db, key, &r)
-		isDue = isDue || found && (r.Expired(cutoff) || r.Items != nil && r.Items.SoonestMs() < cutoff)
+		isVisible := found && !r.Expired(s.expiryCutoff())
+		isDue = isDue || isVisible && (r.Expired(cutoff) || r.Items != nil && r.Items.SoonestMs() < cutoff)
+		isDue = isDue || len(rounds) > 0 && s.newestChangeOf(key) >= rounds[0].index // the read may see its old record
 	})
 	return isDue || !hasOnlyKeys
 }
@@ -190,8 +195,6 @@ func (s *Store) eachKeyOf(reads []Command, visit func(db int, key []byte)) bool 
 	for i := range reads {
 		switch c := &reads[i]; {
 		case c.Settled != nil || c.Literal != nil:
-		case s.hasExpired(): // the time of an open round may be what hides a key
-			return false
 		case c.Exec != nil:
 			for _, w := range c.Exec.Watches {
 				visit(w.DB, w.Key)

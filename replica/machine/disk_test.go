@@ -523,9 +523,7 @@ func TestWithoutRoomForTheTimeAReadShowsNoExpiredKey(t *testing.T) {
 	n.snapshot.wanted = false
 	n.want("GET k", "$1\r\nv\r\n")
 	n.pass(101)
-	read := batchOf("GET k")
-	n.Submit(read)
-	n.rest()
+	read := n.read("GET k")
 	if read.Answered() {
 		t.Errorf("the read gets %q", read.Reply)
 	}

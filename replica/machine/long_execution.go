@@ -42,7 +42,7 @@ func (m *Machine) isExecuting() bool {
 
 // reportExecuting completes a message.
 func (m *Machine) reportExecuting(msg *peer.Message) {
-	if !m.hasLateEntry() {
+	if !m.hasLateEntry() && (!m.reads.areEarly || !m.Leads()) {
 		return
 	}
 	msg.Marks |= peer.HasLateEntry

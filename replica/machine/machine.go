@@ -433,6 +433,7 @@ func (m *Machine) Tick() {
 	m.tickBundles()
 	m.tickDate()
 	m.expireKeys()
+	m.tickEarlyReads()
 	m.tickMemory()
 	m.reportBackfill()
 	m.tickHashes()

@@ -83,10 +83,15 @@ func (m *Machine) startReads() uint64 {
 	if m.Leads() {
 		batches = slices.DeleteFunc(batches, m.stagesBehindWrite)
 	}
-	if m.reads.areEarly && !m.Leads() {
-		m.startEarlyReads(batches)
+	if m.reads.areEarly {
+		m.startTimedReads(m.startEarlyReads(batches))
 		return 0 // so the check of readiness does not wait for the time
 	}
+	return m.startTimedReads(batches)
+}
+
+// startTimedReads makes the request for reads that must see the present time.
+func (m *Machine) startTimedReads(batches []*batch.Batch) uint64 {
 	if len(batches) == 0 {
 		return 0
 	}
@@ -170,49 +175,40 @@ func (m *Machine) missesExpiries() bool {
 	return m.applied < m.handed && s.running && (s.late || m.upMs()-s.beganMs > lateApplierMs)
 }
 
-// clockIndex returns the index that a read must wait for to see the current time. If log time is
-// too old, it adds an entry with the time. This is so if a key has expired since, if one may have, or
-// if the reply shows the time. With almost no disk space only the first reason counts, because it adds
-// at most one entry per key. While the expiry is paused, any key may have expired.
+// clockIndex returns the index that a read must wait for to see the current time. If log time is too old, it adds an
+// entry with the time. This is so if a key may have expired since, or if the reply shows the time. It returns
+// nextStaged if the disks have no room for that entry now.
 func (m *Machine) clockIndex(needsClock bool) uint64 {
-	var wanted int64
 	now := m.logNowMs()
-	isDue := m.expiryMs != 0 && m.expiryMs <= now
-	if isDue {
-		wanted = m.expiryMs
-	}
-	if (needsClock || m.missesExpiries()) && !m.diskClosed || m.memory.isExpiryPaused {
-		wanted = max(wanted, now-clockSlackMs)
-	} else if !isDue {
+	wanted := now - clockSlackMs
+	if m.expiryMs != 0 && m.expiryMs <= now { // it stays in the past while expired keys are left, and more may expire
+		wanted = max(wanted, m.expiryMs)
+	} else if !needsClock && !m.missesExpiries() {
 		return 0
 	}
-	_, term := m.Core.Leader()
-	if m.stamp.term != term || m.stamp.ms() < wanted {
-		if m.hasOnlyRoomForFlush() { // the read could show an expired key, so it waits for the next entry
-			return m.Core.LastIndex() + 1
-		}
-		m.tickClock()
-	}
-	if m.stamp.term != term {
-		return 0
+	if _, term := m.Core.Leader(); (m.stamp.term != term || m.stamp.ms() < wanted) && !m.tickClock() {
+		m.undoFormerTerm()
+		m.staging.term = term
+		return nextStaged
 	}
 	return m.stamp.index
 }
 
-// tickClock adds an entry that contains only the time. If the core accepts no entry now, log time stays as it is.
-// A full disk is no reason to refuse it, because expired keys would then be returned. But when the rest of the disk is
-// for deletions, reads and expiries must not use that up.
-func (m *Machine) tickClock() {
-	if m.upMs()-m.logged.upMs >= fullDiskTickMs || m.disksTake(entryOverheadBytes, command.Later) {
-		m.tickClockNow()
-	}
+// tickClock adds an entry that contains only the time. When the rest of the disk is for deletions, reads and expiries
+// must not use that up. So it then waits until the newest entry is fullDiskTickMs old.
+func (m *Machine) tickClock() (isAdded bool) {
+	return (m.upMs()-m.logged.upMs >= fullDiskTickMs || m.hasRoomForTime()) && m.tickClockNow()
 }
 
+func (m *Machine) hasRoomForTime() bool { return m.disksTake(entryOverheadBytes, command.Later) }
+
 // tickClockNow is tickClock without the rate limit. It still leaves the room for FLUSHALL.
-func (m *Machine) tickClockNow() {
-	if !m.hasOnlyRoomForFlush() {
-		_, _ = m.append(fsm.AppendEntry(nil, nil))
+func (m *Machine) tickClockNow() (isAdded bool) {
+	if m.hasOnlyRoomForFlush() {
+		return false
 	}
+	_, err := m.append(fsm.AppendEntry(nil, nil))
+	return err == nil
 }
 
 func (m *Machine) hasOnlyRoomForFlush() bool {

@@ -32,7 +32,11 @@ type staging struct {
 	lent []*staged
 	// isUndoing: the entries get new indexes and are executed again, as soon as the applier has returned them.
 	isUndoing bool
+	next      staged // it only collects the reads that wait for nextStaged
 }
+
+// nextStaged stands for the index of the entry that will be staged next.
+const nextStaged = math.MaxUint64
 
 // staged is an entry of staging.
 type staged struct {
@@ -58,12 +62,16 @@ func (m *Machine) stage(data []byte) (uint64, error) {
 	}
 	_, s.term = m.Core.Leader()
 	entry := raft.Entry{Type: raft.EntryCommand, Index: index, Term: s.term, Data: data}
-	s.entries, s.bytes = append(s.entries, &staged{Entry: entry}), s.bytes+loggedBytes(data)
+	s.entries = append(s.entries, &staged{Entry: entry, ownReads: s.next.ownReads, reads: s.next.reads})
+	s.bytes, s.next.ownReads, s.next.reads = s.bytes+loggedBytes(data), nil, nil
 	return index, nil
 }
 
 // at returns the entry that is staged with an index, or nil.
 func (s *staging) at(index uint64) *staged {
+	if index == nextStaged {
+		return &s.next
+	}
 	if len(s.entries) == 0 || index < s.entries[0].Entry.Index || index > s.entries[len(s.entries)-1].Entry.Index {
 		return nil
 	}
@@ -221,13 +229,19 @@ func (m *Machine) undoFormerTerm() {
 		return
 	}
 	m.fx.Apply = append(m.fx.Apply, applier.Undo{MayBeCommitted: true})
-	dropped := s.entries
-	*s = staging{lent: s.lent}
-	for _, x := range dropped {
-		for _, id := range x.ownReads {
-			m.askAgain(id)
-		}
+	for _, x := range s.entries {
+		m.dropReads(x)
 	}
+	m.dropReads(&s.next)
+	*s = staging{lent: s.lent}
+}
+
+// dropReads lets the requests begin again. Followers repeat theirs by themselves.
+func (m *Machine) dropReads(x *staged) {
+	for _, id := range x.ownReads {
+		m.askAgain(id)
+	}
+	x.ownReads, x.reads = nil, nil
 }
 
 // A read that needs the time of a staged entry goes to the core only with the final index of that entry.
