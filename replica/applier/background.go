@@ -4,21 +4,22 @@ package applier
 // from clients, however many entries wait. Only a node without clients gives it more.
 
 const (
-	// maxSavedNs is the longest run of a job, besides one piece. Jobs get a turn only once for each commit. With less,
-	// LRU would not keep up with long pipelines.
-	maxSavedNs = 50_000_000
-	// idleSliceNs is what each entry gets besides, while there are no clients.
-	idleSliceNs = executionSliceMs * 1_000_000
+	// sliceNs is the most that jobs can save, and so their longest run besides one piece.
+	sliceNs = executionSliceMs * 1_000_000
+	// victimsSliceNs replaces it while LRU or LFU evict. They get one turn for each commit, and must keep up with long
+	// pipelines.
+	victimsSliceNs = 5 * sliceNs
 	// maxDebtNs keeps a pause of the process from stopping all background work for as long again.
 	maxDebtNs = 1_000_000_000
 )
 
 // timeBudget implements fsm.TimeBudget.
 type timeBudget struct {
-	nowNs    func() int64
-	leftNs   int64 // negative after a piece that took more than was left
-	lookedNs int64
-	commands uint64 // that the store had executed at the last entry without commands
+	nowNs      func() int64
+	leftNs     int64 // negative after a piece that took more than was left
+	maxSavedNs int64
+	lookedNs   int64
+	commands   uint64 // that the store had executed at the last entry without commands
 }
 
 func (b *timeBudget) BeginJob() { b.earn(b.elapsedNs()) }
@@ -28,7 +29,7 @@ func (b *timeBudget) HasTime() bool {
 	return b.leftNs > 0
 }
 
-func (b *timeBudget) earn(ns int64) { b.leftNs = min(b.leftNs+ns, maxSavedNs) }
+func (b *timeBudget) earn(ns int64) { b.leftNs = min(b.leftNs+ns, max(b.maxSavedNs, sliceNs)) }
 
 func (b *timeBudget) elapsedNs() int64 {
 	beforeNs := b.lookedNs
@@ -39,10 +40,14 @@ func (b *timeBudget) elapsedNs() int64 {
 // prepareBackground returns what to execute for an entry without commands: that entry with victims, if some must go.
 func (a *Applier) prepareBackground(entry []byte) []byte {
 	b := &a.timeBudget
+	b.maxSavedNs = sliceNs
+	if a.store.NeedsVictims() {
+		b.maxSavedNs = victimsSliceNs
+	}
 	if commands := a.store.ExecutedCommands(); commands != b.commands {
 		b.commands = commands
 	} else { // no client has come since the last such entry
-		b.earn(idleSliceNs)
+		b.earn(sliceNs)
 	}
 	if b.nowNs != nil {
 		b.BeginJob()

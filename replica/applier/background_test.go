@@ -101,12 +101,12 @@ func (n *backgroundNode) round(item Item) {
 
 // A piece reads a few values. The choice of victims comes on top of the saved time, and takes no longer than that.
 func TestEachJobKeepsToTheBudget(t *testing.T) {
-	const maxStepNs, maxItems = 2*maxSavedNs + 5*diskWaitNs, maxSavedNs/lookNs + 1
 	for name, job := range backgroundJobs() {
-		shares := int64(1)
+		shares, maxSavedNs := int64(1), int64(sliceNs)
 		if name == "LRU eviction" {
-			shares++
+			shares, maxSavedNs = 2, victimsSliceNs
 		}
+		maxStepNs, maxItems := shares*maxSavedNs+5*diskWaitNs, int(maxSavedNs/lookNs+1)
 		for _, clientNs := range []int64{0, 4 * diskWaitNs, 100 * maxSavedNs} {
 			n, steps, workNs := job.newNode(t), int64(0), int64(0)
 			for left := job.left(n.store.Stats()); left > 0; steps++ {
@@ -121,7 +121,7 @@ func TestEachJobKeepsToTheBudget(t *testing.T) {
 				}
 			}
 			switch stepNs := workNs / steps; {
-			case clientNs == 0 && stepNs < idleSliceNs/2:
+			case clientNs == 0 && stepNs < sliceNs/2:
 				t.Errorf("%s: without clients, an entry works only for %d µs", name, stepNs/1000)
 			case clientNs > 0 && workNs > shares*(steps*(clientNs+4*lookNs)+maxSavedNs):
 				t.Errorf("%s: an entry takes %d µs after clients had %d µs", name, stepNs/1000, clientNs/1000)
