@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/fsm"
 	"redoubt/internal/slow"
 	"redoubt/raft"
 	"redoubt/replica/applier"
@@ -487,7 +486,8 @@ func TestOwnEntriesOfALeaderLeaveTheLastBytes(t *testing.T) {
 		}
 	}
 	evict := func(n *alone) {
-		n.Evict(fsm.AppendEntry(nil, nil))
+		n.hasWork = true
+		n.continueExpiry(&applier.Applied{Index: n.applied})
 		n.rest()
 	}
 	for name, test := range map[string]struct {
@@ -523,9 +523,7 @@ func TestWithoutRoomForTheTimeAReadShowsNoExpiredKey(t *testing.T) {
 	n.snapshot.wanted = false
 	n.want("GET k", "$1\r\nv\r\n")
 	n.pass(101)
-	read := batchOf("GET k")
-	n.Submit(read)
-	n.rest()
+	read := n.read("GET k")
 	if read.Answered() {
 		t.Errorf("the read gets %q", read.Reply)
 	}
