@@ -103,7 +103,6 @@ func (s *Store) playOperations(number byte, operations []byte) (err error) {
 func (s *Store) betweenOperations(rest []byte) {
 	if played := len(s.player.rest) - len(rest); played > 0 {
 		s.player.meter.Count(recordWriteSteps, played)
-		s.defragment()
 	}
 	s.player.rest = rest
 	s.dryRunIfDue()

@@ -338,7 +338,6 @@ func (s *executor) invoke(c *Command, w *waiter, seeds *seeds, logged bool, base
 	if logged {
 		s.space.Sweep()
 		s.space.Condense()
-		s.defragment()
 		s.beforeLogged()
 	}
 	s.observer.begins(c)

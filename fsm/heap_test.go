@@ -595,23 +595,6 @@ func spanBytes() int64 {
 	return int64(stats.HeapInuse)
 }
 
-// Each script leaves one long key in each span of one size.
-func TestATransactionClosesItsGapsInTheHeap(t *testing.T) {
-	const script = "local n = %d for i=1,4e6/n do ARGV[i] = ('x'):rep(n) " +
-		"if i %% math.floor(8192/n) == 0 then r('set', ('%%099d'):format(i)..('k'):rep(n-99), 1) end end"
-	var queued []Command
-	for _, bytes := range []int{1024, 1152, 1280, 1408, 1536, 1792, 2048, 2304} {
-		queued = append(queued, evalOf(fmt.Sprintf(script, bytes)))
-	}
-	s, baseBytes := newest(Config{MakeRoom: func(*Requester, int, bool) bool { return true }}), spanBytes()
-	applyAlone(s)
-	s.space.UseValues(nil, Budget{WantsDefrag: func() bool { return true }})
-	runCounted(s, Command{Proto: 2, Exec: &Exec{Commands: queued}})
-	if grownBytes := spanBytes() - baseBytes; grownBytes > 3*s.MemoryBytes() {
-		t.Errorf("%d KB of keys keep %d KB of spans", s.MemoryBytes()>>10, grownBytes>>10)
-	}
-}
-
 func TestASettledReadKeepsNoMemoryOfItsRun(t *testing.T) {
 	for _, read := range []string{"GET long", "EVAL_RO return(1) 0", "FCALL_RO f 0"} {
 		s := newest(Config{})

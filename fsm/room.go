@@ -18,7 +18,6 @@ type room struct {
 	stepBytes    int
 	unaskedBytes int
 	takenBytes   int64 // by the current command, with its garbage
-	pacedBytes   int64 // takenBytes at the last step of defragment
 	isOptional   bool  // the work changes nothing, so it ends with noRoom if there is none
 	quickBytes   int64 // the longest allocation of a quick read, see ReadLimits.Steps; 0: no limit
 }
@@ -55,7 +54,7 @@ func newRoom(makeRoom func(bytes int, isNeeded bool) bool, asksAlways bool) *roo
 }
 
 // begin is called before a command.
-func (r *room) begin(isOptional bool) { r.takenBytes, r.pacedBytes, r.isOptional = 0, 0, isOptional }
+func (r *room) begin(isOptional bool) { r.takenBytes, r.isOptional = 0, isOptional }
 
 // take is called before an allocation. A nil room asks for nothing.
 func (r *room) take(bytes int) {
@@ -108,14 +107,6 @@ func (r *room) ask() {
 
 // wantedBytes returns what should be free for a command that has found no room. Nobody knows how far it has got.
 func (r *room) wantedBytes() int64 { return 2 * max(r.takenBytes, askStepBytes) }
-
-// defragment is called between the commands of a script or transaction, which may leave many gaps in the heap.
-func (s *executor) defragment() {
-	if bytes := s.room.takenBytes - s.room.pacedBytes; bytes >= longBytes {
-		s.room.pacedBytes = s.room.takenBytes
-		s.space.DefragmentInEntry(bytes)
-	}
-}
 
 // fits reports whether an allocation that is not needed has room.
 func (r *room) fits(bytes int) bool { return r.makeRoom == nil || r.makeRoom(bytes, false) }

@@ -33,8 +33,8 @@ func kindOf(p *memory.Permit, bytes int, isComplete bool) memory.Kind {
 	return memory.Small
 }
 
-// workBytes returns the memory that a session command needs while it runs. The heap would show that too late if hundreds
-// of handlers have begun. Each argument may become an entry of a table, and a slow handler may list all members.
+// workBytes returns the memory that a session command needs while it runs. The heap would show that too late if
+// hundreds have begun. Each argument may become an entry of a table, and a slow handler may list all members.
 func (cmd *servedCommand) workBytes(args [][]byte, members int) (bytes int) {
 	const usualMembers, memberBytes = 7, 16 << 10
 	bytes = subscribedNameBytes * len(args)

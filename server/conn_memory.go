@@ -286,7 +286,8 @@ func (s *Server) closeClient(b *Buffers, limit int64) (bytes int64) {
 
 // countMemory records how much this connection holds, besides its outbox.
 func (c *conn) countMemory() {
-	n := c.session.memoryBytes() + c.bufferBytes() + c.reader.PipelineBytes() + c.hashBytes + c.awaitedBytes + c.sentBytes
+	n := c.session.memoryBytes() + c.bufferBytes() + c.reader.PipelineBytes()
+	n += c.hashBytes + c.awaitedBytes + c.sentBytes
 	// The transaction is committed. So its memory alone must not close the client.
 	n += min(c.executedBytes, max(0, c.maxOutput/4*3-n))
 	if t := c.multi; t != nil && t.long != nil && t.long == c.long {

@@ -645,11 +645,13 @@ func TestAnExhaustedHeapClosesSparedClientsLast(t *testing.T) {
 	spared.conn.seen.NoEvict = true
 	spared.Hold(leftBytes * 3 / 4)
 	other.Hold(leftBytes / 2)
-	if in.letGoOfMemory(); spared.IsClosed() || !other.IsClosed() {
+	in.letGoOfMemory()
+	if spared.IsClosed() || !other.IsClosed() {
 		t.Fatalf("closed: spared %t, other %t", spared.IsClosed(), other.IsClosed())
 	}
 	spared.Hold(2 * leftBytes)
-	if in.letGoOfMemory(); !spared.IsClosed() {
+	in.letGoOfMemory()
+	if !spared.IsClosed() {
 		t.Error("a spared client keeps more than the budget")
 	}
 }

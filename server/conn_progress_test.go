@@ -154,7 +154,8 @@ func TestClientsThatSendAWholePipelineFirstGetAllThatTheyPop(t *testing.T) {
 					}
 				})
 			}
-			if consumers.Wait(); poppedBytes.Load() < elements*size {
+			consumers.Wait()
+			if poppedBytes.Load() < elements*size {
 				t.Errorf("the replies have %d bytes", poppedBytes.Load())
 			}
 		})

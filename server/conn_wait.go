@@ -295,7 +295,7 @@ func (c *conn) awaitServed(cmd *servedCommand, f fsm.Command, w fsm.Wait) {
 	defer c.served.Store(nil)
 	if w.Since == 0 {
 		// It has no permit any more, and the reads of a crowd end together.
-		if c.admit(c.awaitedBytes) != nil || !c.makeRoom(c.awaitedBytes) || c.isDead() { // perhaps closed for these bytes
+		if c.admit(c.awaitedBytes) != nil || !c.makeRoom(c.awaitedBytes) || c.isDead() {
 			c.enter(closing)
 			return
 		}

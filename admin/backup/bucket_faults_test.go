@@ -21,8 +21,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"redoubt/internal/s3test"
 	"redoubt/internal/slow"
+	"redoubt/lab/s3test"
 )
 
 const (

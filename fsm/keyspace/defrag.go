@@ -9,7 +9,7 @@ import (
 // others keep all these spans. So a Space defragments itself when its node asks for that: it copies each of its objects
 // once. The copies fill a few spans, and the others become free. No content changes, and no generation.
 //
-// Usually the pass runs between entries. But one long entry can leave any amount of gaps, so it runs a pass of its own.
+// The pass runs between entries. A long write that leaves too many gaps ends like any other that fills the heap.
 
 // maxMovedBytes is the largest object that shares its span with others.
 const maxMovedBytes = 32 << 10
@@ -28,20 +28,8 @@ type copier struct {
 	leftBytes int64 // of its work
 	// takesAll: it also copies full blocks. A defragmentation does not, because each of them fills a span.
 	takesAll bool
-	// entry is the Space if one of its entries runs, and otherwise nil.
-	entry *Space
-	// hasOpenUndos: a journal may need any Items or Blob.
+	// hasOpenUndos: a journal may need any Items or Blob. Then only their parts can move.
 	hasOpenUndos bool
-}
-
-// spares reports whether a clone may have an object. Then a copy would free nothing, and a reader may be using it.
-func (d *copier) spares(made uint64) bool {
-	return d.entry != nil && d.entry.frozen(made)
-}
-
-// isInJournal reports whether an undo may need this very Items or Blob. Then only its parts can move.
-func (d *copier) isInJournal(made uint64) bool {
-	return d.hasOpenUndos || d.entry != nil && made <= d.entry.journal.epoch
 }
 
 // maxOwedBytes bounds the step after such a wait.
@@ -54,8 +42,8 @@ func (s *Space) DefragWaits() bool { return s.defrag.owedBytes > 0 }
 // it waits until there is no clone. No savepoint may be open.
 func (s *Space) defragment(bytes int64) (hasMore bool) {
 	d := &s.defrag
-	if !d.isRunning && s.wantsDefrag() {
-		*d = defrag{isRunning: true}
+	if isWanted := s.disk.budget.WantsDefrag; !d.isRunning && isWanted != nil && isWanted() {
+		*d, s.hasBegunDefrag = defrag{isRunning: true}, true
 	}
 	if !d.isRunning {
 		return false
@@ -69,13 +57,6 @@ func (s *Space) defragment(bytes int64) (hasMore bool) {
 	return d.isRunning
 }
 
-func (s *Space) wantsDefrag() bool {
-	ask := s.disk.budget.WantsDefrag
-	isWanted := ask != nil && ask()
-	s.hasBegunDefrag = s.hasBegunDefrag || isWanted
-	return isWanted
-}
-
 // HasBegunDefrag reports whether the node has asked for a pass since the last call.
 func (s *Space) HasBegunDefrag() (hasBegun bool) {
 	hasBegun, s.hasBegunDefrag = s.hasBegunDefrag, false
@@ -87,27 +68,6 @@ func (s *Space) BeginDefrag() { s.defrag = defrag{isRunning: true} }
 
 // ContinueDefrag is the part of Spill that such a Space needs.
 func (s *Space) ContinueDefrag() (hasMore bool) { return s.defragment(spillStepBytes) }
-
-// entryDefragPace is how many bytes the pass of an entry copies for each byte that the entry allocates. So new gaps
-// take at most that part of the content until the pass ends.
-const entryDefragPace = 8
-
-// DefragmentInEntry is called between the commands of an entry, with the bytes that they have allocated since the last
-// call. It cannot wait for clones, so it passes what they have. The caller must not use a Record afterwards that it
-// has got before.
-func (s *Space) DefragmentInEntry(allocatedBytes int64) {
-	if s.disk.isDry {
-		return
-	}
-	d := &s.entryDefrag
-	if !d.isRunning && s.wantsDefrag() {
-		*d = defrag{isRunning: true, copier: copier{entry: s}}
-		s.defrag = defrag{isRunning: true} // for the rest
-	}
-	if d.isRunning {
-		d.step(s, entryDefragPace*allocatedBytes)
-	}
-}
 
 func (d *defrag) step(s *Space, bytes int64) {
 	d.leftBytes, d.hasOpenUndos = bytes, s.openUndos > 0
@@ -129,19 +89,14 @@ func (d *defrag) nextKey(t *tree) {
 		d.copyPath(t, d.position)
 	}
 	c, i := t.childAt(d.position)
-	if d.entry != nil { // it may find nothing to copy
-		d.leftBytes -= leafWorkBytes
-	}
 	if c.large == nil {
 		d.position, d.within = d.position+c.count-i, 0
 		return
 	}
-	it := c.recordAt(i).Items
-	isCopied := it != nil && !d.spares(it.made)
-	switch {
-	case isCopied && d.within < it.Len():
+	switch it := c.recordAt(i).Items; {
+	case it != nil && d.within < it.Len():
 		d.within += d.copyPath(&it.tree, d.within)
-	case isCopied && it.members != nil && d.within < 2*it.Len():
+	case it != nil && it.members != nil && d.within < 2*it.Len():
 		d.within += d.copyPath(it.members, d.within-it.Len())
 	default:
 		d.position, d.within = d.position+1, 0
@@ -158,9 +113,6 @@ func (d *copier) copyTree(t *tree) {
 func (d *copier) copyPath(t *tree, position int) int {
 	c := &t.root
 	for c.node != nil {
-		if d.spares(c.node.made) {
-			return c.count - position
-		}
 		if position == 0 {
 			c.node = new(*c.node)
 			c.node.from, c.node.children = slices.Clone(c.node.from), slices.Clone(c.node.children)
@@ -170,7 +122,7 @@ func (d *copier) copyPath(t *tree, position int) int {
 		i, within := c.at(position)
 		c, position = &c.node.children[i], within
 	}
-	if position == 0 && !d.spares(c.made) {
+	if position == 0 {
 		d.copyLeaf(&c.leaf)
 	}
 	return c.count - position
@@ -183,7 +135,7 @@ func (d *copier) copyLeaf(l *leaf) {
 	}
 	l.large = new(slices.Clone(*l.large))
 	for i := range *l.large {
-		if big := &(*l.large)[i]; !big.isGap() && !d.spares(big.made()) {
+		if big := &(*l.large)[i]; !big.isGap() {
 			d.copyLarge(big)
 		}
 	}
@@ -191,12 +143,12 @@ func (d *copier) copyLeaf(l *leaf) {
 
 func (d *copier) copyLarge(big *large) {
 	big.key = d.copyOf(big.key)
-	switch isInJournal := d.isInJournal(big.made()); {
-	case big.blob != nil && isInJournal:
+	switch {
+	case big.blob != nil && d.hasOpenUndos:
 		*big.blob = *d.copyBlob(big.blob)
 	case big.blob != nil:
 		big.blob = d.copyBlob(big.blob)
-	case !isInJournal:
+	case !d.hasOpenUndos:
 		big.items = new(*big.items)
 	}
 }
@@ -205,7 +157,7 @@ func (d *copier) copyBlob(t *Blob) *Blob {
 	c := *t
 	c.blocks = slices.Clone(t.blocks)
 	for i := range c.blocks {
-		if b := &c.blocks[i]; b.data != nil && (d.takesAll || i == len(c.blocks)-1) && !d.spares(b.made) {
+		if b := &c.blocks[i]; b.data != nil && (d.takesAll || i == len(c.blocks)-1) {
 			b.data = d.copyOf(b.data)
 		}
 	}

@@ -42,26 +42,3 @@ func TestDefragFreesTheSpansOfRemovedKeys(t *testing.T) {
 		t.Errorf("the spans take %d bytes, and %d before", after, before)
 	}
 }
-
-func TestAnEntryClosesItsOwnGaps(t *testing.T) {
-	slow.Test(t)
-	for _, hasClone := range []bool{false, true} {
-		base := spanBytes()
-		s, _ := spilling(Budget{PoolBytes: 100 << 20, CommandBytes: 64 << 10, WantsDefrag: func() bool { return true }})
-		putKey(s, "older", Record{Kind: String, Short: make([]byte, 2000)})
-		if hasClone {
-			s.Clone()
-		}
-		first, p := contentOfSpace(t, s), savepointOf(s)
-		leaveGaps(s)
-		before, content := spanBytes()-base, contentOfSpace(t, s)
-		s.DefragmentInEntry(before)
-		if after := spanBytes() - base; after > before/2 || contentOfSpace(t, s) != content {
-			t.Errorf("hasClone is %v: the spans take %d bytes, and %d before", hasClone, after, before)
-		}
-		s.RollBack(&p)
-		if contentOfSpace(t, s) != first {
-			t.Errorf("hasClone is %v: RollBack has not restored the content", hasClone)
-		}
-	}
-}

@@ -23,7 +23,6 @@ func (c changer) blob() []byte {
 
 // edit changes the value of a key. The change is incomplete until put is called.
 func (c changer) edit() (put func()) {
-	c.DefragmentInEntry(c.Bytes() / 20) // only with Budget.WantsDefrag
 	db, key, other := c.rng.IntN(2), fmt.Append(nil, c.rng.IntN(4)), fmt.Append(nil, c.rng.IntN(4))
 	r := []Record{
 		{Kind: String}, {Kind: List}, {Kind: Hash}, {Kind: SortedSet},

@@ -23,7 +23,6 @@ type Space struct {
 	scrub       scrub
 	hand        hand
 	defrag      defrag
-	entryDefrag defrag
 
 	hasBegunDefrag bool      // since the last call of HasBegunDefrag
 	dirty          *DirtySet // nil: the changes are not known

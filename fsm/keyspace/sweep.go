@@ -113,7 +113,6 @@ func (d *disk) sweepCommand() {
 // RollBack. No savepoint may be open, but an Undo may.
 func (s *Space) BeginEntry() {
 	s.disk.appended = appended{}
-	s.entryDefrag.isRunning = false
 }
 
 // WrittenBytes returns by how much the current entry has made Values grow.

@@ -27,7 +27,7 @@ const (
 
 // layers lists the packages from the lowest to the highest. A package may import only those before it.
 var layers = strings.Fields(`
-	internal/await internal/slow internal/bigbytes internal/wire internal/glob internal/humanize internal/cgroup internal/heap internal/s3test
+	internal/await internal/slow internal/bigbytes internal/wire internal/glob internal/humanize internal/cgroup internal/heap
 	internal/pace internal/shrink internal/progress internal/connlimit internal/typed internal/tlsconf internal/freeport internal/cli internal/tidy
 
 	metrics
@@ -54,7 +54,7 @@ var layers = strings.Fields(`
 
 	node/web node/tuning node/redisdir node node/nodetest
 
-	lab/traffic lab/instructions lab/sim lab/sim/sweep lab/sim/transfers lab/sim/mutant
+	lab/s3test lab/commandgen lab/traffic lab/instructions lab/sim lab/sim/sweep lab/sim/transfers lab/sim/mutant
 	lab/cluster lab/cluster/testprogram
 	lab/clients lab/kubernetes lab/upgrade lab/probe lab/chaos lab/prove lab/demo lab/e2e
 
@@ -76,7 +76,6 @@ var libraryUsers = map[string][]string{
 	"charm.land/bubbletea":                   {"admin/screen"},
 	"charm.land/lipgloss":                    {"admin/screen", "admin/watch", "lab/demo"},
 	"github.com/HdrHistogram":                {"bench"},
-	"github.com/KimMachineGun":               {"node/tuning"},
 	"github.com/anishathalye":                {"lab/sim", "lab/probe"},
 	"github.com/blevesearch/snowballstem":    {"fsm/search/text"},
 	"github.com/cespare/xxhash":              {"fsm/keyspace", "replica/valuefile", "lab/sim", "admin/transfer"},
@@ -84,8 +83,8 @@ var libraryUsers = map[string][]string{
 	"github.com/google/go-containerregistry": {"deploy/image"},
 	"github.com/grafana":                     {"grafana/generate"},
 	"github.com/minio/minio-go":              {"admin/backup"},
-	"github.com/pbnjay/memory":               {"server/stats"},
-	"github.com/prometheus":                  {"metrics", "server/stats", "node", "lab/sim", "node/web"},
+	"github.com/pbnjay/memory":               {"server/stats", "node/tuning"},
+	"github.com/prometheus":                  {"metrics", "server/stats", "node", "lab/sim", "node/web", "internal/cgroup", "node/tuning"},
 	"github.com/redis/go-redis":              {"bench"},
 	"github.com/tidwall/redcon":              {"resp"},
 	"github.com/tidwall/wal":                 {"replica/changes"},

@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/internal/s3test"
 	"redoubt/internal/tlsconf"
+	"redoubt/lab/s3test"
 )
 
 // meteredLink passes connections on, and counts their bytes in both directions.

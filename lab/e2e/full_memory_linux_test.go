@@ -87,6 +87,10 @@ func heavyLoads() []heavyLoad {
 		{"variables that leave gaps", 1, false, one("EVAL", `local kept = {} for n = 96, 1024, 16 do
 			local all = {} for i = 1, 1.5e6 / n do all[i] = ('x'):rep(n) end
 			for i = 1, #all, math.floor(16000 / n) do kept[#kept + 1] = all[i] end end`, "0")},
+		{"keys that leave gaps", 1, false, one("EVAL", `for n = 1024, 8192, 128 do local all = {}
+			for i = 1, 1.5e6 / n do all[i] = ('x'):rep(n)
+				if i % math.floor(16000 / n) == 0 then redis.call('set', all[i] .. i, 1) end
+			end end string.rep('x', 1e9)`, "0")},
 		{"messages", 1, false, one("EVAL", "for i = 1, 1e9 do redis.call('publish', 'c', ('m'):rep(900)) end", "0")},
 		{"all keys change beside a snapshot", 1, false, append(one("BGSAVE"), one("EVAL", expire+persist, "0")...)},
 		{"a slow export", 1, true, one("SYNC")},

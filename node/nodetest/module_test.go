@@ -23,7 +23,7 @@ func goCommand(t *testing.T, dir string, args ...string) string {
 // A program with a node gets nothing that only the program redoubt needs.
 func TestDependencies(t *testing.T) {
 	t.Parallel()
-	unwanted := regexp.MustCompile(`minio|charm|porcupine|automemlimit|net/http/pprof|redoubt/(lab|node/tuning)`)
+	unwanted := regexp.MustCompile(`minio|charm|porcupine|net/http/pprof|redoubt/(lab|node/tuning)`)
 	for line := range strings.Lines(goCommand(t, ".", "list", "-deps", "-f", "{{.ImportPath}} {{.Imports}}")) {
 		name, imports, _ := strings.Cut(line, " ")
 		if unwanted.MatchString(name) {

@@ -257,8 +257,9 @@ func (h *Heap) tryRoom(r request) (fits bool) {
 	if h.runtime == nil || h.grant(r, usage, h.mostBytes()) {
 		return true
 	}
-	// A heap may stay above its limit. Then a collection for each piece of garbage would stop the work that frees memory.
-	if r.bytes == 0 && usage.UsedBytes-usage.NeededBytes < h.marginBytes()/2 && usage.NeededBytes > h.limitBytes.Load() {
+	// A heap may stay above its limit. Then a collection for each piece of garbage would stop all work.
+	hasLittleGarbage := usage.UsedBytes-usage.NeededBytes < h.marginBytes()/2
+	if r.bytes == 0 && hasLittleGarbage && usage.NeededBytes > h.limitBytes.Load() {
 		return false
 	}
 	h.fitCache(r.bytes)

@@ -494,7 +494,8 @@ func TestHoldersLetGoIfSocketsTakeWhatTheHeapCannotGive(t *testing.T) {
 			p.OnExhausted(func() { letGo.Store(true) })
 			p.SetLimits(Limits{1600 * mb, test.leftMB * mb, test.socketMB * mb})
 			p.Input.Admit(0, nil)
-			if synctest.Wait(); letGo.Load() != test.letGo {
+			synctest.Wait()
+			if letGo.Load() != test.letGo {
 				t.Errorf("%+v", test)
 			}
 		})
