@@ -216,16 +216,16 @@ func (s *Server) limitClientMemory() {
 func (s *Server) limitMessageMemory() {
 	s.limitClientMemory()
 	if s.heap.IsShort() {
-		s.closeClientsBeyondBudget()
+		s.closeClientsBeyondShare()
 	}
 }
 
-// closeClientsBeyondBudget closes the spared ones last: the end of the node would close them too.
-func (s *Server) closeClientsBeyondBudget() {
+// closeClientsBeyondShare leaves the buffers what the pages never take. The spared clients go last, and only beyond
+// what slow readers may hold (conn.awaitReader). The end of the node would close them too.
+func (s *Server) closeClientsBeyondShare() {
 	own, _ := s.heap.Shares()
-	shareBytes := max(s.budget.LeftForBuffers(), own.InFlightBytes)
-	s.closeClientsAbove(shareBytes, (*Buffers).isSpared)
-	s.closeClientsAbove(shareBytes, (*Buffers).isInLongEntry)
+	s.closeClientsAbove(own.InFlightBytes, (*Buffers).isSpared)
+	s.closeClientsAbove(max(own.InFlightBytes, own.MaxClientBytes()/2), (*Buffers).isInLongEntry)
 }
 
 func (b *Buffers) isSpared() bool { return b.conn != nil && b.conn.isSpared() }
@@ -236,13 +236,18 @@ func (b *Buffers) isInLongEntry() bool { return b.conn != nil && b.conn.awaitsLo
 // and then the connections themselves. Only some of those are closed at a time, because that may be enough.
 func (s *Server) letGoOfMemory() {
 	const closedPart = 4
-	if s.tracking.Bytes() > max(0, s.budget.LeftForBuffers())/trackingPart { // no client owns these names
+	own, _ := s.heap.Shares()
+	if s.tracking.Bytes() > own.InFlightBytes/2 { // no client owns these names
 		s.tracking.Missed()
 	}
-	s.closeClientsBeyondBudget()
-	stackBytes := handlerBytes * int64(s.stats.Blocked.Load())
-	if leftBytes := s.budget.LeftForBuffers() - stackBytes; leftBytes < 0 {
-		own, _ := s.heap.Shares()
+	s.closeClientsBeyondShare()
+	leftBytes := s.budget.LeftForBuffers()
+	for _, c := range s.connections() {
+		if v := c.loadView(); v.phase.isBlocked() || c.guard.BytesRead()-v.answeredBytes >= leastBufferBytes {
+			leftBytes -= handlerBytes // it keeps its stack while it waits
+		}
+	}
+	if leftBytes < 0 {
 		excess := s.budget.Connections() * -leftBytes / (own.ClientBytes() - leftBytes)
 		s.closeConnections(int(excess/closedPart), metrics.RejectedMemory)
 	}

@@ -629,7 +629,7 @@ func TestAnExhaustedHeapForgetsTrackedKeysBeforeItClosesClients(t *testing.T) {
 	t.Parallel()
 	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Heap = memory.NewHeap(8<<20, nil) })[0]
 	w := tracking3(t, in, "")
-	for i := 0; in.tracking.Bytes() <= in.budget.LeftForBuffers()/trackingPart; i++ {
+	for i := 0; in.tracking.Bytes() <= in.heap.Plan().WithKeys(0).InFlightBytes/2; i++ {
 		w.want(t, fmt.Sprintf("GET %01000d", i), "_\r\n")
 	}
 	in.letGoOfMemory()
@@ -639,7 +639,7 @@ func TestAnExhaustedHeapForgetsTrackedKeysBeforeItClosesClients(t *testing.T) {
 func TestAnExhaustedHeapClosesSparedClientsLast(t *testing.T) {
 	t.Parallel()
 	in := startNodes(t, 1, withClientMemory(1<<30), func(c *replica.Config) { c.Heap = memory.NewHeap(64<<20, nil) })[0]
-	leftBytes := int(in.budget.LeftForBuffers())
+	leftBytes := int(in.heap.Plan().WithKeys(0).InFlightBytes)
 	spared, other := in.Buffers("spared", func() {}), in.Buffers("other", func() {})
 	spared.conn = &conn{}
 	spared.conn.seen.NoEvict = true

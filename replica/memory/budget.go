@@ -126,18 +126,22 @@ func (b *Budget) LeftForBuffers() (bytes int64) {
 
 // hasRoomFor follows the member with the least memory, because each member gets all entries.
 func (b *Budget) hasRoomFor(p *Permit) bool {
-	own, least := b.heap.Shares()
-	budgetBytes := min(cmp.Or(own.ClientBytes(), math.MaxInt64), cmp.Or(least.ClientBytes(), math.MaxInt64))
-	leftBytes := budgetBytes - b.priceBytes.Load() - b.bufferBytes.Load()
+	plan, least := b.heap.Shares()
+	if least.HeapBytes > 0 && (plan.HeapBytes == 0 || least.HeapBytes < plan.HeapBytes) {
+		plan = least
+	}
+	budgetBytes := cmp.Or(plan.ClientBytes(), math.MaxInt64)
+	sharedBytes := cmp.Or(plan.InFlightBytes, math.MaxInt64) // the pages leave no more of the heap for certain
 	if limitBytes := b.limitBytes(); limitBytes > 0 {
-		budgetBytes, leftBytes = min(budgetBytes, max(limitBytes, minBudgetBytes)), min(leftBytes, limitBytes)
+		budgetBytes = min(budgetBytes, max(limitBytes, minBudgetBytes))
 	}
 	reserveBytes := budgetBytes / reservePart
+	sharedBytes = min(sharedBytes, budgetBytes-2*reserveBytes-b.priceBytes.Load()-b.bufferBytes.Load())
 	if p.kind == Long {
 		reserveBytes = 0
 	}
 	othersBytes := b.queues[Small].usedBytes + b.queues[Long].usedBytes + b.queues[Own].usedBytes - p.bytes
-	return othersBytes <= leftBytes-2*(budgetBytes/reservePart) || b.queues[p.kind].usedBytes-p.bytes <= reserveBytes
+	return othersBytes <= sharedBytes || b.queues[p.kind].usedBytes-p.bytes <= reserveBytes
 }
 
 // Permit has the bytes of one piece of work. The zero value has none. Only one goroutine at a time may use it.
