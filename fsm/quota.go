@@ -64,7 +64,9 @@ func (s *executor) countInQuota(steps int64, replyBytes int) {
 	q.repliedBytes += int64(replyBytes)
 	bytes := q.repliedBytes + max(0, q.movedBytes-heapCopies*q.entryBytes)
 	bytes = max(bytes, s.space.Bytes()-q.dataBytes)
-	q.isFull = q.steps >= quotaSteps || bytes >= quotaBytes || s.mayUseDisk() && s.hasUsedDisk()
+	// A slow reader is paused only between two parts, so their replies are as short as those of reads.
+	isLong := bytes >= quotaBytes || q.repliedBytes >= readPartBytes
+	q.isFull = q.steps >= quotaSteps || isLong || s.mayUseDisk() && s.hasUsedDisk()
 }
 
 // mayUseDisk reports whether the entry has a limit of the disk, and cold values that could reach it.

@@ -92,7 +92,11 @@ func (c *Config) logOptions() wal.Options {
 	options := wal.Options{NoSync: c.NoSync, CacheBytes: c.CacheBytes}
 	if c.Heap != nil {
 		options.FrameBytes = int(min(c.Heap.Plan().MaxQueueBytes(), wal.DefaultFrameBytes))
-		options.CheckLong = c.Heap.Plan().CheckSegment
+		options.CheckLong = func(bytes int64) error {
+			const copies = 3                    // the scan, the library and its first write; none of them asks for room
+			c.Heap.HasRoom(int(copies * bytes)) // so an earlier look at the log has left no garbage
+			return c.Heap.Plan().CheckSegment(bytes)
+		}
 	}
 	options.HighestLevel = cmp.Or(c.Store.HighestLevel, fsm.HighestLevel)
 	if c.NoBallast {

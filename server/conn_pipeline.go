@@ -126,6 +126,9 @@ func (c *conn) endPipeline(last [][]byte) {
 	c.mayKeep = 0
 	c.endPiece(pieceBytes)
 	c.write()
+	if c.owesWrites.Load() {
+		c.noteWritesRead()
+	}
 	c.reserved.Idle()
 	c.beginIdle()
 }

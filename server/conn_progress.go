@@ -92,6 +92,13 @@ func (c *conn) noteWriteReply(bytes int) {
 	}
 }
 
+// noteWritesRead ends that protection after a pipeline. What the kernel has not sent would be lost too.
+func (c *conn) noteWritesRead() {
+	if c.getsMessages() || !c.behind && c.guard.Buffered() == 0 && c.socket.Unsent() == 0 {
+		c.owesWrites.Store(false)
+	}
+}
+
 // awaitReader waits until at most mayWait bytes are left, or until the client has read nothing during a pause. Only the
 // connection itself may call it.
 func (o *outbox) awaitReader(mayWait int64, pause time.Duration) (hasWaited, isPaused bool) {

@@ -134,9 +134,6 @@ func (c *conn) writeUntil(mayWait int) {
 		c.outbox.keepReplies()
 		c.behind = c.outbox.await(end, mayWait)
 	}
-	if c.owesWrites.Load() && (!c.behind || c.getsMessages()) {
-		c.owesWrites.Store(false)
-	}
 	if c.isDead() {
 		c.enter(closing)
 	}

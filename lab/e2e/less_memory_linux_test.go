@@ -43,6 +43,8 @@ func oneLargeCopy(t *testing.T, c *resp.Client) {
 	must(t, c, "COPY", "list", "copy")
 }
 
+func oneLongValue(t *testing.T, c *resp.Client) { must(t, c, "SET", "long", strings.Repeat("v", 32<<20)) }
+
 func oneLongEntry(t *testing.T, c *resp.Client) {
 	longList(t, c, 100)
 	must(t, c, "SORT", "list", "BY", "nosort", "STORE", "copy")
@@ -79,6 +81,7 @@ func TestANodeWithLessMemoryGoesOnOrSaysWhatItNeeds(t *testing.T) {
 		{"values in the snapshot", 1, oneLargeCopy, hasSnapshot, 128, true},
 		{"keys in the log", 1, manyKeys, hasLog, 128, false},
 		{"a copy in the log", 1, oneLargeCopy, hasLog, 128, true},
+		{"a long value in the log", 1, oneLongValue, hasLog, 128, true},
 		{"a long entry in the log", 1, oneLongEntry, hasLog, 128, false},
 		{"a longer entry in the log", 1, oneEntryBeyondTheHeap, hasLog, 128, false},
 		{"a long entry before the snapshot", 1, oneLongEntry, hasSnapshot, 128, true},
