@@ -588,7 +588,7 @@ var mayDiffer = map[string]struct {
 	"xinfo|consumers": {"time passes between the two", sameButTimes},
 	"xinfo|stream":    {"time passes between the two, and redoubt has no radix tree", sameButTimes},
 	"object|encoding": {"Redis remembers that a list was larger", sameEncoding},
-	"object|idletime": {"it needs an LRU policy in redoubt", needsLRU},
+	"object|idletime": {"it is an estimate", sameKind},
 	"object|refcount": {"Redis shares small integers among keys", sameKind},
 	"lolwut":          {"each server draws something else", func(_ [][]byte, _, _ []byte) bool { return true }},
 	"dump":            {"the forms of values are others", sameKind},
@@ -736,6 +736,9 @@ func (c *comparer) sameReply(args [][]byte, redis, ours []byte) bool {
 	if s != nil && strings.HasPrefix(s.Name, "sort") && string(redis) == "-"+resp.ErrSortNotFloat+"\r\n" {
 		return true // it may have used the errno of an earlier command
 	}
+	if s != nil && s.Name == "object|idletime" && string(ours) == "-"+resp.ErrNotLRU+"\r\n" {
+		return redis[0] == ':' // Redis records reads under each policy
+	}
 	if s == nil || redis[0] == '-' || ours[0] == '-' {
 		return false
 	}
@@ -866,9 +869,4 @@ func (e expiredKeys) withoutLateDeletions(pipeline [][][]byte, redis, ours []str
 		}
 	}
 	return kept
-}
-
-func needsLRU(args [][]byte, a, b []byte) bool {
-	const refusal = "-" + resp.ErrNotLRU + "\r\n"
-	return sameKind(args, a, b) || string(a) == refusal && b[0] == ':' || string(b) == refusal && a[0] == ':'
 }
