@@ -254,6 +254,7 @@ func TestRepliesThatShowAnAge(t *testing.T) {
 	for _, line := range []string{
 		"SET string 1", "RPUSH list a", "HSET hash a 1 b 2", "HEXPIRE hash 9000 FIELDS 2 a b", "SADD set a", "ZADD zset 1 a",
 		"XADD stream 1-1 a b", "XGROUP CREATE stream g1 0", "XREADGROUP GROUP g1 c1 STREAMS stream >",
+		"REDOUBT SET maxmemory-policy allkeys-lru", // for OBJECT IDLETIME
 	} {
 		writes = append(writes, commandIn(0, strings.Fields(line)...))
 	}

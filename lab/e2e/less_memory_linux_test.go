@@ -43,7 +43,9 @@ func oneLargeCopy(t *testing.T, c *resp.Client) {
 	must(t, c, "COPY", "list", "copy")
 }
 
-func oneLongValue(t *testing.T, c *resp.Client) { must(t, c, "SET", "long", strings.Repeat("v", 32<<20)) }
+func oneLongValue(t *testing.T, c *resp.Client) {
+	must(t, c, "SET", "long", strings.Repeat("v", 32<<20))
+}
 
 func oneLongEntry(t *testing.T, c *resp.Client) {
 	longList(t, c, 100)
