@@ -230,14 +230,14 @@ func (s *Server) CannotOpen(err error, outOfFiles bool) {
 	}
 }
 
-// closeConnections closes those without a login first, then those with the fullest sockets, then the newest ones.
+// closeConnections closes those without a login first, then the newest ones. For memory, full sockets go before these.
 func (s *Server) closeConnections(n int, reason string) {
 	for n > 0 && s.slots.clients.CloseOldest() {
 		n--
 	}
 	open, socketBytes := s.sortedConnections(), map[*conn]int{}
 	for _, c := range open {
-		if bytes := c.socket.Unread() + c.socket.Unsent(); bytes > smallRequestBytes {
+		if bytes := c.socket.Unread() + c.socket.Unsent(); bytes > smallRequestBytes && reason == metrics.RejectedMemory {
 			socketBytes[c] = bytes
 		}
 	}
