@@ -135,7 +135,7 @@ func TestAllocationWaitsUntilValuesAreSpilled(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p, began := newProcess(1300, 50), time.Now()
 			if spills {
-				p.onSpill(func() { go p.spill() })
+				p.onSpill(func() { time.AfterFunc(time.Millisecond, p.spill) })
 			}
 			p.AwaitRoom(300*mb, nil)
 			if waited := time.Since(began); waited == 0 || waited < MaxIdleWait != spills || p.MakeRoom(nil, 300*mb, false) != spills {
@@ -284,7 +284,7 @@ func TestAShortageHoldsClientsBack(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p, began := newProcess(1000, 0), time.Now()
 			if test.spills {
-				p.onSpill(func() { go p.spill() })
+				p.onSpill(func() { time.AfterFunc(time.Millisecond, p.spill) })
 			}
 			p.garbage, p.other = test.garbageMB*mb, test.otherMB*mb // no collection has seen them
 			for range 10_000 {
@@ -362,6 +362,7 @@ func TestACrowdGoesOnInGroups(t *testing.T) {
 func TestASpillAboveTheLimitCollectsOnlyWhenThatFreesMuch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		full, began := newProcess(1300, 400), time.Now()
+		synctest.Wait() // its shortage begins with a collection
 		for garbageMB, collects := range map[int64]bool{1: false, 20: true} {
 			full.Collect()
 			before := full.Usage().Cycle
@@ -464,11 +465,12 @@ func TestTheHeapGivesWayToOthersInItsContainer(t *testing.T) {
 			{1600, 1680, 1600, 1000},
 			{1600, 1500, 1500, 1000},
 			{1600, 1200, 1200, 800},
-			{1600, 100, 750, 350}, // the keys need the rest
-			{1600, 1680, 1600, 350},
-			{3200, 3360, 3200, 350},
+			{1600, 100, 750, 346}, // the keys need the rest, and the shortage asks for recoveryBytes
+			{1600, 1680, 1600, 346},
+			{3200, 3360, 3200, 346},
 		} {
 			p.SetLimits(Limits{PlanBytes: step.planMB * mb, LeftBytes: step.leftMB * mb})
+			synctest.Wait()
 			p.spill()
 			p.setOther(0)
 			p.Input.Admit(0, nil)
