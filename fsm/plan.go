@@ -150,7 +150,7 @@ func (p MemoryPlan) LeastHeapBytes() int64 {
 }
 
 // MaxClientBytes is the default of maxmemory-clients, and so the longest reply. It is about InFlightBytes without keys.
-// Clients that pass ClientBytes are closed as soon as another part needs its share.
+// Clients can have more than InFlightBytes only while nobody else needs that memory.
 func (p MemoryPlan) MaxClientBytes() int64 { return p.HeapBytes / 4 }
 
 // ConnectionBytes is the price of a connection: about its memory while it is idle, half of it in the kernel.

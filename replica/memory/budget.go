@@ -16,7 +16,7 @@ import (
 //   - Each connection has a fixed price. One for which there is no room is refused.
 //   - Buffers count where they grow. Only their client can free them.
 //   - Work needs a Permit before it gets memory, and the node frees that by itself. While a request waits, TCP holds
-//     its bytes back. Work gets what the others leave, and at least 1/workPart of the budget.
+//     its bytes back. Besides its reserves, work gets what the others leave, up to InFlightBytes.
 //
 // Nobody knows the length of a request before it has arrived. So a permit grows whenever the others are within the
 // capacity, and one that must wait gives its bytes back. Otherwise all requests could wait for each other.
