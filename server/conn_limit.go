@@ -230,14 +230,15 @@ func (s *Server) CannotOpen(err error, outOfFiles bool) {
 	}
 }
 
-// closeConnections closes those without a login first, then the newest ones. For memory, full sockets go before these.
+// closeConnections closes those without a login first, then the newest ones. For memory, full sockets come second.
 func (s *Server) closeConnections(n int, reason string) {
 	for n > 0 && s.slots.clients.CloseOldest() {
 		n--
 	}
 	open, socketBytes := s.sortedConnections(), map[*conn]int{}
 	for _, c := range open {
-		if bytes := c.socket.Unread() + c.socket.Unsent(); bytes > smallRequestBytes && reason == metrics.RejectedMemory {
+		bytes := c.socket.Unread() + c.socket.Unsent()
+		if bytes > smallRequestBytes && reason == metrics.RejectedMemory {
 			socketBytes[c] = bytes
 		}
 	}
