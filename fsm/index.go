@@ -38,7 +38,9 @@ func (s *executor) openIndexes() *index.Store {
 func (e *indexEngine) open(c *call) *index.Store {
 	s := c.store
 	e.call = c
-	e.store = index.Store{Engine: e, Space: s.space, DB: s.indexDB(), Catalog: s.indexes, CutoffMs: s.expiryCutoff()}
+	e.store = index.Store{
+		Engine: e, Space: s.space, DB: s.indexDB(), Catalog: s.indexes, Level: s.level, CutoffMs: s.expiryCutoff(),
+	}
 	return &e.store
 }
 

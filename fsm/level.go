@@ -8,7 +8,7 @@ import (
 
 // HighestLevel is the highest command level that this version supports. A level defines what may be stored. So if a
 // version stores something new, it must introduce a new level here, and do so only if the state has that level.
-const HighestLevel = 6
+const HighestLevel = 7
 
 // LevelEffects is the first level at which the log has effects, and the lowest level of a Store. Of the levels below,
 // only snapshots are read (snapshot_old.go).

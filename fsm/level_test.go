@@ -6,9 +6,10 @@ import (
 	"testing"
 )
 
-// newest returns an empty store. Its limits are low, so that an endless script ends soon.
+// newest returns an empty store at its highest level. Its limits are low, so that an endless script ends soon.
 func newest(c Config) *Store {
 	s := New(c)
+	s.level = s.config.HighestLevel
 	if *allCold && c.Values == nil { // after New, so that it asks for room in the usual steps
 		s.config = withColdValues(s.config)
 		s.useValues()

@@ -58,6 +58,9 @@ const (
 	uncertainTail   = "; the command may or may not have taken effect"
 )
 
+// ErrLevel is the reply to a command that would store what some member cannot read yet.
+const ErrLevel = "ERR The command needs a newer version of redoubt on every member of the cluster; it was not executed"
+
 // ErrCommandFailed is the reply to a command or transaction that has met a bug of redoubt.
 const ErrCommandFailed = "ERR internal error; the command had no effect. The log of the server has the details"
 

@@ -19,7 +19,12 @@ const (
 
 // Commands returns the rows of the commands.
 func Commands() []Command {
-	all := slices.Concat(definitionCommands(), idempotentCommands(), queryCommands(), documentCommands())
+	all := slices.Concat(
+		definitionCommands(),
+		idempotentCommands(),
+		queryCommands(),
+		documentCommands(),
+	)
 	for i := range all {
 		all[i].Since = since
 	}

@@ -108,8 +108,8 @@ func TestVersionsWithOtherErrorTexts(t *testing.T) {
 // newerVersion has a higher command level. From that level on, DECR subtracts 2. GETDEL has a bug.
 func newerVersion(t *testing.T) string {
 	return anotherVersion(t,
-		change{"fsm/level.go", "const HighestLevel = 6\n", "const HighestLevel = 7\n"},
-		change{"fsm/type_string.go", "c.add(-1)", "c.add(-max(1, int64(c.store.level)-5))"},
+		change{"fsm/level.go", "const HighestLevel = 7\n", "const HighestLevel = 8\n"},
+		change{"fsm/type_string.go", "c.add(-1)", "c.add(-max(1, int64(c.store.level)-6))"},
 		change{"fsm/type_string.go", "func getDel(c *call) {", "func getDel(c *call) { defer panic(`a bug`)"})
 }
 

@@ -31,6 +31,7 @@ type Store struct {
 	Space   *keyspace.Space
 	DB      int // the hidden database
 	Catalog *Catalog
+	Level   uint64 // the command level, which says what may be stored
 	// CutoffMs is the log time up to which keys and fields have expired. Only searches use it. An index describes what
 	// is stored, because the removal of what has expired is a change like any other.
 	CutoffMs int64
