@@ -15,15 +15,15 @@ func create(c Call) {
 	c.RefuseIf(isTaken(c, c.Args()[1]), "Index already exists")
 	d := schema.Parse(c, c.Args()[1:])
 	checkRights(c, d)
-	redefine(c, d)
+	redefine(c, d, 0)
 }
 
 // redefine stores a definition with new fields.
-func redefine(c Call, d *schema.Definition) {
+func redefine(c Call, d *schema.Definition, firstNewField int) {
 	d.CheckArgs(c)
 	c.Indexes().Define(d)
 	if !d.SkipsScan {
-		c.Indexes().SetCursor(d, 0)
+		c.Indexes().BeginBackfill(d, firstNewField)
 	}
 	done(c)
 }
@@ -70,9 +70,9 @@ func addedFields(c Call) (a *schema.Args, skipsScan bool) {
 func alter(c Call) {
 	d := existing(c, errUnknownIndex)
 	a, skipsScan := addedFields(c)
-	d = d.WithFields(a)
-	d.SkipsScan = skipsScan
-	redefine(c, d)
+	altered := d.WithFields(a)
+	altered.SkipsScan = skipsScan
+	redefine(c, altered, len(d.Fields))
 }
 
 func alterIfMissing(c Call) {

@@ -28,10 +28,10 @@ type request struct {
 }
 
 func newRequest(c Call) request {
-	d := queried(c)
+	d, usual := queried(c), defaultsOf(c)
 	return request{
-		Call: c, definition: d, scorer: index.BM25,
-		options: query.Options{Dialect: 1, Language: d.Language, Slop: query.AnySlop},
+		Call: c, definition: d, scorer: usual.scorer,
+		options: query.Options{Dialect: usual.dialect, Language: d.Language, Slop: query.AnySlop},
 	}
 }
 
@@ -98,10 +98,9 @@ func (r *request) parseInFields(names [][]byte) {
 }
 
 func (r *request) parseScorer(name []byte) {
-	all := []index.Scorer{index.BM25, index.OldBM25, index.TFIDF, index.TFIDFDocNorm, index.DisMax, index.DocScore}
-	i := slices.IndexFunc(all, func(s index.Scorer) bool { return command.OptionIs(name, string(s)) })
+	i := slices.IndexFunc(index.Scorers, func(s index.Scorer) bool { return command.OptionIs(name, string(s)) })
 	r.RefuseIf(i < 0, schema.Unsupported("the scorer "+schema.Quoted(name)))
-	r.scorer = all[i]
+	r.scorer = index.Scorers[i]
 }
 
 // field returns nil if the index has no such field.

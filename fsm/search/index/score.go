@@ -25,6 +25,9 @@ const (
 	DocScore     Scorer = "DOCSCORE"
 )
 
+// Scorers lists all of them.
+var Scorers = []Scorer{BM25, OldBM25, TFIDF, TFIDFDocNorm, DisMax, DocScore}
+
 // frequency says how often a document has a word, times the weights of the fields.
 type frequency struct {
 	id    ID

@@ -69,7 +69,10 @@ type Node struct {
 	Area      geo.Area
 	Keys      [][]byte
 
-	DistanceName string // of a node with a vector
+	// Of a node with a vector.
+	DistanceName string
+	EFRuntime    int     // 0: that of the field
+	Epsilon      float64 // 0: that of the field
 }
 
 // Options are those of the command that change the meaning of a query.

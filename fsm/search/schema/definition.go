@@ -21,6 +21,7 @@ type Definition struct {
 	Filter      *expr.Expression // nil: all documents with a prefix are covered
 	filterBytes int              // the memory of Filter
 
+	WordRule text.Rule
 	Language text.Language
 	Score    float64
 	// A document may name its own language and score, and may have a payload. The zero Source means that it cannot.

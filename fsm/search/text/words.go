@@ -32,6 +32,29 @@ func Words(text []byte) iter.Seq[[]byte] {
 	}
 }
 
+// Rule says how an index cuts a text into words.
+type Rule uint8
+
+// Span is the place of a word in a text, in bytes.
+type Span struct{ From, To int }
+
+// Spans is like Words, but also yields the place of each word.
+func (Rule) Spans(text []byte) iter.Seq2[Span, []byte] {
+	return func(yield func(Span, []byte) bool) {
+		var word, rest []byte
+		for from := 0; from < len(text); from = len(text) - len(rest) {
+			word, rest = cutWord(word[:0], text[from:])
+			to := len(text) - len(rest)
+			if rest != nil {
+				to-- // the separator
+			}
+			if len(word) > 0 && !yield(Span{from, to}, word) {
+				return
+			}
+		}
+	}
+}
+
 // longTextBytes is the length from which Words makes room for the longest possible word. Otherwise that would grow in
 // many steps.
 const longTextBytes = 16 << 10
