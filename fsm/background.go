@@ -2,8 +2,8 @@ package fsm
 
 import "math"
 
-// Background work is what no client has asked for: expiry, eviction, backfills, and the removal of old requests. The
-// leader does it within its entries, as jobs of small pieces. All jobs share one TimeBudget.
+// Background work is what no client has asked for: expiry, eviction, work on indexes, and the removal of old requests.
+// The leader does it within its entries, as jobs of small pieces. All jobs share one TimeBudget.
 //
 // A new job is a loop over job.goesOn in executor.end, and a condition in HasBackgroundWork.
 
@@ -63,4 +63,4 @@ func (j job) hasRoom() bool {
 }
 
 // HasBackgroundWork reports whether the leader should add an entry without commands now. For expiry, see NextExpiry.
-func (s *executor) HasBackgroundWork() bool { return s.needsEviction() || s.canBackfill() }
+func (s *executor) HasBackgroundWork() bool { return s.needsEviction() || s.hasIndexWork() }

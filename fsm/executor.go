@@ -150,8 +150,8 @@ func (s *executor) end() {
 	if s.isExpiryBehind && s.hasGrown() {
 		s.expireForWrites()
 	}
-	if s.quota.movesBackfill && s.canBackfill() {
-		s.backfill()
+	if s.quota.movesBackfill && s.hasIndexWork() {
+		s.workOnIndexes()
 	}
 	if s.excessBytes() > 0 {
 		s.withoutLimits(s.evictExcess)

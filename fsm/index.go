@@ -142,11 +142,11 @@ func (s *executor) updateIndex(d *schema.Definition, key []byte, allowance *inde
 	store, m := s.openIndexes(), s.meter
 	if allowance == nil {
 		store.Update(d, key)
-		return
+	} else {
+		defer func(before bool) { m.onlyCounts = before }(m.onlyCounts)
+		m.onlyCounts = true
+		store.UpdateForced(d, key, allowance)
 	}
-	defer func(before bool) { m.onlyCounts = before }(m.onlyCounts)
-	m.onlyCounts = true
-	store.UpdateForced(d, key, allowance)
 	s.indexes = store.Catalog
 }
 

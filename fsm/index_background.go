@@ -8,7 +8,7 @@ import (
 	"redoubt/fsm/search/schema"
 )
 
-// Backfills. They advance in entries without commands, which HasBackgroundWork asks for. So the writes of clients come
+// Backfills and moves of vectors advance in entries without commands, which HasBackgroundWork asks for. So the writes of clients come
 // in between. The entry that begins a backfill also advances it, and that is enough for a small database.
 
 // backfillDivisor: a backfill leaves 1/backfillDivisor of the memory to clients.
@@ -41,16 +41,41 @@ func (s *Store) StalledIndex() string {
 	return fmt.Sprintf("%.100q", s.indexes.Backfills()[0].Name)
 }
 
-// nextBackfill returns the log time at which a backfill tries again. Only an entry learns that a short disk has room.
+// nextBackfill returns the log time at which a backfill or a move tries again. Only an entry learns that a short disk
+// has room.
 func (s *executor) nextBackfill() (ms int64, ok bool) {
 	const shortDiskMs = 1000
-	return s.now + shortDiskMs, len(s.indexes.Backfills()) > 0 && !s.IsFieldExpiryPaused() && s.hasMemoryForBackfill()
+	isWanted := len(s.indexes.Backfills()) > 0 && s.hasMemoryForBackfill() || s.indexes.HasMoves(s.level)
+	return s.now + shortDiskMs, isWanted && !s.IsFieldExpiryPaused()
 }
 
-func (s *executor) backfill() {
-	for j := s.beginJob(); j.goesOn() && s.canBackfill(); {
-		s.backfillSome(s.indexes.Backfills()[0], j)
+// canMoveVectors needs no free memory, because a move takes about as much as it frees.
+func (s *executor) canMoveVectors() bool {
+	return s.indexes.HasMoves(s.level) && s.hasDiskForIndexes(s.disk.BackgroundBytes) && !s.needsEviction()
+}
+
+func (s *executor) hasIndexWork() bool {
+	return s.indexes != nil && (s.canBackfill() || s.canMoveVectors())
+}
+
+// workOnIndexes lets moves come first. A backfill causes them, and its vectors find better partitions after them.
+func (s *executor) workOnIndexes() {
+	for j := s.beginJob(); j.goesOn() && s.hasIndexWork(); {
+		if s.canMoveVectors() {
+			s.moveVectors()
+		} else {
+			s.backfillSome(s.indexes.Backfills()[0], j)
+		}
 	}
+}
+
+// moveVectors reads only documents that were within the limits when they were indexed.
+func (s *executor) moveVectors() {
+	s.withoutLimits(func() {
+		store := s.openIndexes()
+		store.MoveVectors()
+		s.indexes = store.Catalog
+	})
 }
 
 // backfillSome indexes the next keys, at least those of one place.
@@ -75,7 +100,8 @@ func (s *executor) backfillSome(b index.Backfill, j job) {
 		if isAtEnd {
 			store.EndBackfill(d)
 		} else {
-			store.SetCursor(d, next)
+			b.Cursor = next
+			store.SetBackfill(d, b)
 		}
 		s.indexes = store.Catalog
 	})

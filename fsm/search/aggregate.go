@@ -121,7 +121,7 @@ func aggregate(c Call) {
 	var rows []row
 	r.withTimeout(func() {
 		if r.hasScores {
-			scores = r.found.Scores(r.scorer)
+			scores = r.found.Scores(index.Scoring{Scorer: r.scorer, TanhFactor: 4})
 		}
 		rows = r.run()
 	})

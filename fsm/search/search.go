@@ -146,11 +146,9 @@ func (r *searchRequest) first(most int) []index.ID {
 	switch f := r.field(r.sortBy); {
 	case most == 0:
 		return nil
-	case r.sortValue == nil && r.found.HasEqualScores(r.scorer):
-		return hits[:min(most, len(hits))]
 	case r.sortValue == nil:
-		r.computeScores()
-		return r.firstBy(most, false, func(position int) expr.Value { return expr.NumberOf(-r.scores[position]) })
+		ids, _ := r.found.Best(index.Scoring{Scorer: r.scorer, TanhFactor: 4}, most)
+		return ids
 	case f != nil:
 		if ids, ok := r.found.FirstByNumber(f, r.isDescending, most); ok {
 			return ids
@@ -184,7 +182,7 @@ func (r *request) firstBy(most int, isDescending bool, valueAt func(position int
 
 func (r *searchRequest) computeScores() {
 	if r.scores == nil {
-		r.scores = r.found.Scores(r.scorer)
+		r.scores = r.found.Scores(index.Scoring{Scorer: r.scorer, TanhFactor: 4})
 	}
 }
 

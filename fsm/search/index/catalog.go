@@ -23,6 +23,7 @@ type Catalog struct {
 	prefixLengths   *tree[int, int] // how many prefixes of the definitions have each length
 	memoryBytes     int64
 	backfills       []Backfill
+	moves           moves
 }
 
 type named = tree[string, *schema.Definition]
@@ -125,6 +126,8 @@ const (
 	rowsKey       = "r"
 	postingsKey   = "p"
 	backfillsKey  = "b"
+	movesKey      = "v"
+	partitionsKey = "x"
 )
 
 var errDamaged = errors.New("the definition of an index is damaged")
@@ -187,6 +190,7 @@ func (c *Catalog) Reloaded(space *keyspace.Space, db int, names [][]byte) (_ *Ca
 	}
 	encoded, _ := stored(backfillsKey)
 	c.backfills = decodeBackfills(encoded)
+	c.moves = decodeMoves(stored(movesKey))
 	if slices.ContainsFunc(c.backfills, func(b Backfill) bool { return c.Named(b.Name) == nil }) {
 		return nil, errDamaged
 	}
@@ -242,6 +246,9 @@ func (s *Store) Drop(d *schema.Definition) {
 	s.clear(d)
 	s.remove([]byte(definitionKey + d.Name))
 	s.replaceDefinition(d, nil)
+	if s.Catalog == nil {
+		s.remove([]byte(movesKey))
+	}
 }
 
 // replaceDefinition takes nil for an index that is new or dropped.
@@ -275,6 +282,9 @@ func (c *Catalog) changeSteps(d *schema.Definition) int {
 func (s *Store) clear(d *schema.Definition) {
 	s.remove([]byte(rowsKey + d.Name))
 	s.remove([]byte(postingsKey + d.Name))
+	for f := range approximateFields(d) {
+		s.remove([]byte(partitionsKeyOf(d, f)))
+	}
 }
 
 // DropAll removes all indexes.

@@ -51,6 +51,9 @@ func (s *Search) prepare(q *query.Node, weight float64) *node {
 	s.Count(nodeSteps + len(q.Fields))
 	s.Allocate(nodeBytes + 2*len(q.Text))
 	n := &node{Node: q, sets: s.setsOf(q)}
+	for _, f := range q.Fields {
+		s.lastField = max(s.lastField, f.Number)
+	}
 	weight = min(weight*q.Weight, math.MaxFloat32)
 	if q.Op == query.Not {
 		weight = 0
@@ -155,7 +158,7 @@ func (s *Search) matches(n *node, id ID, r Row) bool {
 	case query.Not:
 		return !s.matches(n.children[0], id, r)
 	case query.VectorRange:
-		distance, hasVector := n.vectors.distance(id, r)
+		distance, hasVector := n.vectors.distance(id, r.Key())
 		return hasVector && distance <= n.Max
 	case query.Missing:
 		return sideOf(r, r.columns(), n.Fields[0].Number).isMissing()

@@ -3,20 +3,24 @@ package index
 import (
 	"cmp"
 	"math"
-	"slices"
 
 	"redoubt/fsm/keyspace"
+	"redoubt/fsm/search/partition"
 	"redoubt/fsm/search/query"
 	"redoubt/fsm/search/schema"
 	"redoubt/fsm/search/vector"
 )
 
-// A search for vectors is exact. It scans the codes, which give a lower and an upper bound for each distance. Then it
-// reads only the documents that these bounds cannot decide. A document with several vectors has the least distance.
+// A search for vectors gets a lower and an upper bound for each distance. Then it reads only the documents that these
+// bounds cannot decide, so each distance in a reply is exact. A document with several vectors has the least distance.
+//
+// The bounds of codes are certain, and all codes are scanned. Those of partitions are only probable, and far partitions
+// are left out.
 
 // vectorSearch has the distances from one vector.
 type vectorSearch struct {
 	*Search
+	node      *query.Node
 	field     *schema.Field
 	target    *vector.Query
 	distances map[ID]float64 // that are known, as measure returns them
@@ -24,11 +28,11 @@ type vectorSearch struct {
 
 func (s *Search) vectorSearchOf(q *query.Node) *vectorSearch {
 	if s.vectors[q] == nil {
-		const bytesPerDimension = 16
+		const bytesPerDimension = 32
 		f := q.Fields[0]
 		s.Count(f.Vector.Dimensions / 4)
-		s.Allocate(f.Vector.Dimensions * bytesPerDimension)
-		s.vectors[q] = &vectorSearch{s, f, f.Vector.NewQuery(q.Text), map[ID]float64{}}
+		s.Allocate(f.Vector.RotatedDimensions() * bytesPerDimension)
+		s.vectors[q] = &vectorSearch{s, q, f, f.Vector.NewQuery(q.Text), map[ID]float64{}}
 	}
 	return s.vectors[q]
 }
@@ -40,20 +44,19 @@ func (s *Search) Distance(q *query.Node, id ID) (distance float64, ok bool) {
 }
 
 // distance is never NaN, so it can be compared.
-func (v *vectorSearch) distance(id ID, r Row) (least float64, hasVector bool) {
-	least, hasVector = v.measure(id, r)
+func (v *vectorSearch) distance(id ID, key []byte) (least float64, hasVector bool) {
+	least, hasVector = v.measure(id, key)
 	return vector.Ordered(least), hasVector
 }
 
-// measure reads the document. Its row may be nil.
-func (v *vectorSearch) measure(id ID, r Row) (least float64, hasVector bool) {
+// measure reads the document. Its key may be nil.
+func (v *vectorSearch) measure(id ID, key []byte) (least float64, hasVector bool) {
 	const dimensionsPerStep, knownBytes = 32, 48
 	if known, isKnown := v.distances[id]; isKnown {
 		return known, true
 	}
 	least = math.NaN()
-	key := r.Key()
-	if r == nil {
+	if key == nil {
 		key = v.Key(id)
 	}
 	d := v.Document(key)
@@ -74,18 +77,28 @@ func (v *vectorSearch) measure(id ID, r Row) (least float64, hasVector bool) {
 	return least, hasVector
 }
 
-// bounds are those of the distance of a document.
-type bounds struct {
-	id        ID
-	low, high float64
+// among names the documents in which a search looks. With isAll nothing lists them, which would take longer than a
+// search in partitions.
+type among struct {
+	ids   []ID // ascending
+	isAll bool // all that are not stale
 }
 
-// scan calls visit for those of the ascending ids that have a vector.
-func (v *vectorSearch) scan(ids []ID, visit func(b bounds)) {
+func (v *vectorSearch) idsOf(a among) []ID {
+	if a.isAll {
+		return v.withoutStale(v.list([]byte{allItem}))
+	}
+	return a.ids
+}
+
+// scanCodes calls visit for each code of some documents.
+func (v *vectorSearch) scanCodes(a among, visit func(vector.Candidate)) {
 	const passedPerSeek = 16 // so many items take as long as one search in the tree
-	var b bounds
-	_, end := v.pinned.span(fieldItem(codeItem, v.field))
-	for isAtEnd := false; len(ids) > 0 && !isAtEnd; {
+	first, end := v.pinned.span(fieldItem(codeItem, v.field))
+	if first == end {
+		return
+	}
+	for ids, isAtEnd := v.idsOf(a), false; len(ids) > 0 && !isAtEnd; {
 		isAtEnd = true
 		passed := 0
 		v.pinned.Between(v.pinned.Rank(codeName(v.field, ids[0], 0)), end, func(code *keyspace.Record) bool {
@@ -99,35 +112,51 @@ func (v *vectorSearch) scan(ids []ID, visit func(b bounds)) {
 				return isAtEnd
 			}
 			low, high := v.target.Bounds(code.Bytes())
-			if b.id == id {
-				low, high = min(low, b.low), min(high, b.high)
-			} else if b.id != 0 {
-				visit(b)
-			}
-			b, passed = bounds{id, low, high}, 0
+			visit(vector.Candidate{ID: uint64(id), Low: low, High: high})
+			passed = 0
 			return true
 		})
 	}
-	if b.id != 0 {
-		visit(b)
-	}
 }
 
-// within keeps those of ids whose distance is at most a radius.
-func (v *vectorSearch) within(ids []ID, radius float64) []ID {
-	v.Allocate(2 * idSize * len(ids))
-	var kept, unsure []ID
-	v.scan(ids, func(b bounds) {
+// request returns that for the partitions.
+func (v *vectorSearch) request(a among) partition.Request {
+	r := partition.Request{Blob: v.node.Text, Effort: cmp.Or(v.node.EFRuntime, v.field.Vector.EFRuntime)}
+	switch {
+	case !a.isAll:
+		r.Accepts, r.OnlyLen = new(v.setOf(a.ids)).has, len(a.ids)
+		r.Only = func(yield func(uint64) bool) {
+			for i := 0; i < len(a.ids) && yield(uint64(a.ids[i])); i++ {
+			}
+		}
+	case len(v.stale) > 0:
+		stale := v.setOf(v.stale)
+		r.Accepts = func(id uint64) bool { return !stale.has(id) }
+	}
+	return r
+}
+
+// within returns the documents whose distance is at most a radius, in ascending order.
+func (v *vectorSearch) within(a among, radius float64) (kept []ID) {
+	var unsure []ID
+	add := func(ids *[]ID, id uint64) { *ids = append(grown(v.Allocate, *ids, 1, idSize), ID(id)) }
+	v.scanCodes(a, func(c vector.Candidate) {
 		switch {
-		case b.high <= radius:
-			kept = append(kept, b.id)
-		case b.low <= radius:
-			unsure = append(unsure, b.id)
+		case c.High <= radius:
+			add(&kept, c.ID)
+		case c.Low <= radius:
+			add(&unsure, c.ID)
 		}
 	})
-	v.Each(unsure, true, func(position int, _ []byte) bool {
-		if distance, ok := v.distance(unsure[position], nil); ok && distance <= radius {
-			kept = append(kept, unsure[position])
+	if v.field.Vector.IsHNSW {
+		p, _ := v.partitionsOf(v.field)
+		reach := radius + math.Abs(radius)*cmp.Or(v.node.Epsilon, v.field.Vector.Epsilon)
+		p.Within(v.request(a), radius, reach, func(id uint64) { add(&unsure, id) })
+	}
+	unsure = v.sorted(unsure)
+	v.Each(unsure, true, func(position int, key []byte) bool {
+		if distance, ok := v.distance(unsure[position], key); ok && distance <= radius {
+			add(&kept, uint64(unsure[position]))
 		}
 		return true
 	})
@@ -135,70 +164,49 @@ func (v *vectorSearch) within(ids []ID, radius float64) []ID {
 }
 
 // nearest returns the k nearest of the stored and the fresh hits, in ascending order. Of equal ones, the oldest wins.
-func (v *vectorSearch) nearest(stored, fresh []ID, k int) (ids []ID) {
+func (v *vectorSearch) nearest(stored among, fresh []ID, k int) []ID {
 	if k == 0 {
 		return nil
 	}
-	c := candidates{Search: v.Search, k: k, limit: math.Inf(1)}
-	v.scan(stored, c.add)
+	c := vector.NewCandidates(v, k)
 	for _, id := range fresh {
 		if distance, ok := v.distance(id, nil); ok {
-			c.add(bounds{id, distance, distance})
+			c.Add(vector.Candidate{ID: uint64(id), Low: distance, High: distance})
 		}
 	}
-	c.prune()
-	slices.SortFunc(c.list, func(a, b bounds) int { return cmp.Or(cmp.Compare(a.low, b.low), cmp.Compare(a.id, b.id)) })
-	v.Allocate(idSize * len(c.list))
-	for _, b := range c.list {
-		ids = append(ids, b.id)
+	v.scanCodes(stored, c.Add)
+	if v.field.Vector.IsHNSW {
+		p, _ := v.partitionsOf(v.field)
+		r := v.request(stored)
+		r.Effort = max(r.Effort, k)
+		p.Nearest(r, c)
 	}
-	exact := candidates{Search: v.Search, k: k, limit: math.Inf(1)}
-	v.Each(ids, true, func(position int, _ []byte) bool {
-		if c.list[position].low > exact.limit {
-			return false
+	return v.sorted(v.rerank(c.ByLow(), k))
+}
+
+// rerank measures candidates until the rest cannot be among the k nearest. It reads a few cold documents at a time.
+func (v *vectorSearch) rerank(rest []vector.Candidate, k int) (ids []ID) {
+	const leastBatch = 8
+	exact := vector.NewCandidates(v, k)
+	for measured := 0; len(rest) > 0 && rest[0].Low <= exact.Limit; measured += len(ids) {
+		if measured >= k && math.IsInf(rest[0].Low, 1) { // all that are left have an undefined distance
+			break
 		}
-		distance, _ := v.distance(ids[position], nil)
-		exact.add(bounds{ids[position], distance, distance})
-		if len(exact.list) == k {
-			exact.prune()
+		ids = ids[:0]
+		for most := max(k, leastBatch, measured/4); len(rest) > 0 && rest[0].Low <= exact.Limit && len(ids) < most; {
+			ids, rest = append(grown(v.Allocate, ids, 1, idSize), ID(rest[0].ID)), rest[1:]
 		}
-		return true
-	})
-	exact.prune()
+		v.Each(ids, true, func(position int, key []byte) bool {
+			distance, _ := v.distance(ids[position], key)
+			exact.Add(vector.Candidate{ID: uint64(ids[position]), Low: distance, High: distance})
+			return true
+		})
+		exact.Prune()
+	}
+	best := exact.Prune()
 	ids = ids[:0]
-	for _, b := range exact.list[:min(k, len(exact.list))] {
-		ids = append(ids, b.id)
+	for _, c := range best[:min(k, len(best))] {
+		ids = append(grown(v.Allocate, ids, 1, idSize), ID(c.ID))
 	}
-	return v.sorted(ids)
-}
-
-// candidates are the documents that may be among the k nearest.
-type candidates struct {
-	*Search
-	k     int
-	limit float64 // k documents are at least so near
-	list  []bounds
-}
-
-func (c *candidates) add(b bounds) {
-	const boundsSize = 24
-	if b.low > c.limit {
-		return
-	}
-	if len(c.list) == cap(c.list) {
-		c.prune()
-		c.list = grown(c.Allocate, c.list, len(c.list)+1, boundsSize)
-	}
-	c.list = append(c.list, b)
-}
-
-// prune lowers the limit, and sorts the list by the upper bounds.
-func (c *candidates) prune() {
-	c.countSort(len(c.list))
-	byHigh := func(a, b bounds) int { return cmp.Or(cmp.Compare(a.high, b.high), cmp.Compare(a.id, b.id)) }
-	slices.SortFunc(c.list, byHigh)
-	if len(c.list) >= c.k {
-		c.limit = c.list[c.k-1].high
-		c.list = slices.DeleteFunc(c.list, func(b bounds) bool { return b.low > c.limit })
-	}
+	return ids
 }

@@ -12,7 +12,8 @@ import (
 // The planner has two operations. find lists the documents of a node. filter keeps those of a list that a node finds.
 // An And uses find for its cheapest child, and filter for the others. All lists ascend.
 //
-// Invariant: for the documents of the index, both give what Search.matches gives.
+// Invariant: for the documents of the index, both give what Search.matches gives. Only the range of an HNSW field may
+// give less.
 
 // eachRange calls visit with the positions of the blocks that may belong to a set. Only the filter is not applied yet.
 func (s *Search) eachRange(set *termSet, visit func(f *schema.Field, from, to int)) {
@@ -108,8 +109,10 @@ func (s *Search) find(n *node) (ids []ID) {
 
 func (s *Search) findAny(n *node) (ids []ID) {
 	switch n.Op {
-	case query.All, query.Optional, query.Not, query.VectorRange:
+	case query.All, query.Optional, query.Not:
 		return s.filter(s.list([]byte{allItem}), n)
+	case query.VectorRange:
+		return n.vectors.within(among{isAll: true}, n.Max)
 	case query.Missing:
 		return s.list(fieldItem(missingItem, n.Fields[0]))
 	case query.And:
@@ -127,10 +130,15 @@ func (s *Search) findAny(n *node) (ids []ID) {
 			ids = append(s.withRoom(ids, len(more)), more...)
 		}
 		for _, set := range n.sets {
-			s.eachBlock(set, func(_ *schema.Field, postings []posting) { ids = s.appendIDs(ids, postings) })
+			ids = s.appendSet(ids, set)
 		}
 	}
 	return s.sorted(ids)
+}
+
+func (s *Search) appendSet(ids []ID, set *termSet) []ID {
+	s.eachBlock(set, func(_ *schema.Field, postings []posting) { ids = s.appendIDs(ids, postings) })
+	return ids
 }
 
 // list returns the IDs of one list of postings.
@@ -159,15 +167,6 @@ func (s *Search) withRoom(ids []ID, more int) []ID {
 	return grown(s.Allocate, ids, more, idSize)
 }
 
-func (s *Search) sorted(ids []ID) []ID {
-	s.Count(len(ids) / 32)
-	if !slices.IsSorted(ids) {
-		s.countSort(len(ids) / 2)
-		slices.Sort(ids)
-	}
-	return slices.Compact(ids)
-}
-
 // filter may change ids.
 func (s *Search) filter(ids []ID, n *node) []ID {
 	switch {
@@ -179,16 +178,35 @@ func (s *Search) filter(ids []ID, n *node) []ID {
 		s.Allocate(idSize * len(ids))
 		return s.keepIf(ids, s.filter(slices.Clone(ids), n.children[0]), false)
 	case n.Op == query.VectorRange:
-		return n.vectors.within(ids, n.Max)
-	case n.Op == query.Term && len(n.Fields) == 1 && n.Fields[0].Type == schema.Tag:
-		kept := ids[:0]
-		list := s.listName(n.Fields[0], n.Text, 0)
-		s.probe(list, ids, func(position, _ int) { kept = append(kept, ids[position]) })
-		return kept
+		return n.vectors.within(among{ids: ids}, n.Max)
+	case n.Op == query.Term:
+		return s.filterByLists(ids, n)
 	case rowBlocks*len(ids) < s.cost(n):
 		return s.filterRows(ids, func(id ID, r Row) bool { return s.matches(n, id, r) })
 	}
 	return s.keepIf(ids, s.find(n), true)
+}
+
+// filterByLists is filter for a node with a few lists. It skips their blocks between the ids.
+func (s *Search) filterByLists(ids []ID, n *node) []ID {
+	s.Allocate(len(ids))
+	isFound := make([]bool, len(ids))
+	for _, set := range n.sets {
+		s.eachRange(set, func(_ *schema.Field, from, to int) {
+			for from < to {
+				list := listOf(s.pinned.At(from).Key)
+				s.probe(list, ids, func(position, _ int) { isFound[position] = true })
+				_, from = s.pinned.span(list)
+			}
+		})
+	}
+	kept := ids[:0]
+	for i, id := range ids {
+		if isFound[i] {
+			kept = append(kept, id)
+		}
+	}
+	return kept
 }
 
 // filterAll applies some children of an And, and then its rules for positions.
@@ -213,7 +231,7 @@ func (s *Search) filterRows(ids []ID, isWanted func(ID, Row) bool) []ID {
 }
 
 // keepIf keeps those of ids that others has, or those that it does not have.
-func (s *Search) keepIf(ids, others []ID, isAmong bool) []ID {
+func (s *Search) keepIf(ids, others []ID, isWanted bool) []ID {
 	const idsPerStep = 16
 	s.Count((len(ids) + len(others)) / idsPerStep)
 	kept := ids[:0]
@@ -221,7 +239,7 @@ func (s *Search) keepIf(ids, others []ID, isAmong bool) []ID {
 		for len(others) > 0 && others[0] < id {
 			others = others[1:]
 		}
-		if (len(others) > 0 && others[0] == id) == isAmong {
+		if (len(others) > 0 && others[0] == id) == isWanted {
 			kept = append(kept, id)
 		}
 	}

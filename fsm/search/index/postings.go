@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"math"
 	"math/bits"
 	"slices"
 
-	"redoubt/fsm/keyspace"
 	"redoubt/fsm/search/schema"
 	"redoubt/fsm/search/text"
 	"redoubt/internal/bigbytes"
@@ -79,7 +79,10 @@ func (s *Store) listName(f *schema.Field, term []byte, language text.Language) [
 // a count follows. Otherwise the count is 1.
 func appendPostings(list []posting, block []byte) []posting {
 	for id := ID(0); len(block) > 0; {
-		head, n := binary.Uvarint(block)
+		head, n := uint64(block[0]), 1
+		if head >= 0x80 {
+			head, n = binary.Uvarint(block)
+		}
 		id, block = id+ID(head>>1), block[n:]
 		count := uint64(1)
 		if head&1 != 0 {
@@ -179,32 +182,40 @@ func (x *Index) unpost(list []byte, id ID) (isGone bool) {
 	return false
 }
 
-// probe calls visit for those of the ascending ids that a list has. It reads only their blocks.
-func (x *Index) probe(list []byte, ids []ID, visit func(position, count int)) {
-	var postings []posting
-	for i, id := range ids {
-		if len(postings) == 0 || id > postings[len(postings)-1].id {
-			postings = x.postingsAt(x.pinned.Rank(appendID(slices.Clip(list), id)), list)
-		}
-		if postings == nil {
-			return
-		}
-		if at, found := positionOf(postings, id); found {
-			visit(i, postings[at].count)
-		}
-	}
-	x.Count(len(ids) / 4)
+// listOf returns the name of the list that a block of a term belongs to.
+func listOf(name []byte) []byte {
+	const endBytes = 2 // a zero, and the language
+	return name[:fieldItemBytes+bytes.IndexByte(name[fieldItemBytes:], 0)+endBytes]
 }
 
-// postingsAt returns nil unless the item at a position is a block of a list.
-func (x *Index) postingsAt(position int, list []byte) (postings []posting) {
-	x.pinned.Between(position, min(position+1, x.pinned.Len()), func(block *keyspace.Record) bool {
-		if bytes.HasPrefix(block.Key, list) {
-			postings = x.decode(block.Bytes())
+// probe calls visit for those of the ascending ids that a list has. It reads only their blocks.
+func (x *Index) probe(list []byte, ids []ID, visit func(position, count int)) {
+	const idsPerStep = 16
+	x.Count(len(ids) / idsPerStep)
+	x.borrow(len(list))
+	name := append(make([]byte, 0, len(list)+idBytes), list...)
+	for i := 0; i < len(ids); {
+		position := x.pinned.Rank(appendID(name, ids[i]))
+		if position == x.pinned.Len() {
+			return
 		}
-		return false
-	})
-	return postings
+		block := x.pinned.At(position)
+		if !bytes.HasPrefix(block.Key, list) {
+			return
+		}
+		highest := ID(math.MaxUint64)
+		if block.Key[len(list)] != lastBlock {
+			highest = idAt(block.Key[len(list):])
+		}
+		for postings := x.decode(block.Bytes()); i < len(ids) && ids[i] <= highest; i++ {
+			for len(postings) > 0 && postings[0].id < ids[i] {
+				postings = postings[1:]
+			}
+			if len(postings) > 0 && postings[0].id == ids[i] {
+				visit(i, postings[0].count)
+			}
+		}
+	}
 }
 
 // borrow asks for memory that is garbage a moment later. Only a long value needs that.

@@ -2,6 +2,7 @@ package index
 
 import (
 	"cmp"
+	"math"
 	"math/bits"
 	"slices"
 
@@ -23,10 +24,20 @@ const (
 	TFIDFDocNorm Scorer = "TFIDF.DOCNORM"
 	DisMax       Scorer = "DISMAX" // the sum of the frequencies
 	DocScore     Scorer = "DOCSCORE"
+	BM25Norm     Scorer = "BM25STD.NORM" // divided by the best score
+	BM25Tanh     Scorer = "BM25STD.TANH" // mapped to the range from 0 to 1
+	Hamming      Scorer = "HAMMING"      // it compares the payloads of the query and the document
 )
 
 // Scorers lists all of them.
-var Scorers = []Scorer{BM25, OldBM25, TFIDF, TFIDFDocNorm, DisMax, DocScore}
+var Scorers = []Scorer{BM25, OldBM25, TFIDF, TFIDFDocNorm, DisMax, DocScore, BM25Norm, BM25Tanh, Hamming}
+
+// Scoring is a Scorer with its arguments.
+type Scoring struct {
+	Scorer     Scorer
+	TanhFactor float64 // by which BM25Tanh divides first
+	Payload    []byte  // for Hamming
+}
 
 // frequency says how often a document has a word, times the weights of the fields.
 type frequency struct {
@@ -43,59 +54,51 @@ func (s *Search) countFresh(id ID, r Row) {
 	}
 }
 
-// HasEqualScores reports whether all hits have the score of the index, so that Scores is not needed.
-func (s *Search) HasEqualScores(scorer Scorer) bool {
-	return len(s.scored) == 0 && s.ScoreField.Identifier == "" && scorer != TFIDF
-}
-
-// Scores returns the score of each of Hits.
-func (s *Search) Scores(scorer Scorer) []float64 {
-	s.Count(len(s.Hits) / 4)
-	s.Allocate(2 * idSize * len(s.Hits))
-	scores := make([]float64, len(s.Hits))
-	hasWords := len(s.scored) > 0 && scorer != DocScore && len(s.Hits) > 0
-	if hasWords {
-		lengths := s.lengths()
-		for _, set := range s.scored {
-			s.addScores(scores, lengths, set, scorer)
+// normalized changes scores, which have the highest of all hits. It keeps their order.
+func (by Scoring) normalized(scores []float64) []float64 {
+	if by.Scorer == BM25Tanh {
+		for i, score := range scores {
+			scores[i] = math.Tanh(1 / by.TanhFactor * score)
 		}
 	}
-	for i, id := range s.Hits {
-		if !hasWords {
-			scores[i] = 1
+	if by.Scorer == BM25Norm && len(scores) > 0 {
+		highest := cmp.Or(slices.Max(scores), 1)
+		for i := range scores {
+			scores[i] /= highest
 		}
-		scores[i] *= s.factor(id, scorer)
 	}
 	return scores
 }
 
-// lengths returns the number of words of each of Hits.
-func (s *Search) lengths() []int {
-	lengths := make([]int, len(s.Hits))
-	s.probe([]byte{allItem}, s.Hits, func(position, count int) { lengths[position] = count - 1 })
-	for i := 0; i < len(s.Hits) && len(s.fresh) > 0; i++ {
-		if hit, isFresh := s.fresh[s.Hits[i]]; isFresh {
-			lengths[i] = hit.words
-		}
-	}
-	return lengths
-}
-
 // factor returns the part of a score that does not depend on the query. As in Redis, TFIDF divides even if the query
 // has no words.
-func (s *Search) factor(id ID, scorer Scorer) float64 {
-	factor, isDivided := s.Score, scorer == TFIDF
-	if scorer == DisMax {
+func (r *ranking) factor(id ID) float64 {
+	switch scorer := r.by.Scorer; {
+	case scorer == DisMax:
 		return 1
+	case scorer == Hamming:
+		return r.similarity(r.Document(r.Key(id)).Value(r.PayloadField).Text)
+	case scorer == TFIDF:
+		row := r.Row(id)
+		return r.documentScore(row) / r.highestFrequency(row)
+	case r.ScoreField.Identifier != "":
+		return r.documentScore(r.Row(id))
 	}
-	if s.ScoreField.Identifier != "" || isDivided {
-		r := s.Row(id)
-		factor = s.documentScore(r)
-		if isDivided {
-			factor /= s.highestFrequency(r)
-		}
+	return r.Score
+}
+
+// similarity is 1 for the payload of the query, and falls with each bit that differs. It is 0 for another length.
+func (r *ranking) similarity(payload []byte) float64 {
+	const bytesPerStep = 64
+	if len(payload) == 0 || len(payload) != len(r.by.Payload) {
+		return 0
 	}
-	return factor
+	r.Count(len(payload) / bytesPerStep)
+	differences := 0
+	for i, b := range payload {
+		differences += bits.OnesCount8(b ^ r.by.Payload[i])
+	}
+	return 1 / float64(differences+1)
 }
 
 func (s *Search) highestFrequency(r Row) float64 {
@@ -108,52 +111,6 @@ func (s *Search) highestFrequency(r Row) float64 {
 		}
 	}
 	return highest
-}
-
-// frequencies returns those of all documents with a term of a set, in ascending order.
-func (s *Search) frequencies(set *termSet) (all []frequency) {
-	s.eachBlock(set, func(f *schema.Field, postings []posting) {
-		all = grown(s.Allocate, all, len(postings), postingSize)
-		for _, p := range postings {
-			if !s.isStale(p.id) {
-				all = append(all, frequency{p.id, float64(p.count) * f.Weight})
-			}
-		}
-	})
-	all = append(grown(s.Allocate, all, len(set.fresh), postingSize), set.fresh...)
-	byID := func(a, b frequency) int { return cmp.Compare(a.id, b.id) }
-	if !slices.IsSortedFunc(all, byID) {
-		s.countSort(2 * len(all))
-		slices.SortStableFunc(all, byID) // the order of a sum matters
-	}
-	sums := all[:0]
-	for _, f := range all {
-		if last := len(sums) - 1; last >= 0 && sums[last].id == f.id {
-			sums[last].value += f.value
-		} else {
-			sums = append(sums, f)
-		}
-	}
-	return sums
-}
-
-func (s *Search) addScores(scores []float64, lengths []int, set *termSet, scorer Scorer) {
-	const logarithmSteps = 20
-	all := s.frequencies(set)
-	if len(all) == 0 {
-		return
-	}
-	s.Count(logarithmSteps + len(all)/4 + len(s.Hits)/32)
-	score := s.formula(scorer, len(all))
-	i := 0
-	for _, f := range all {
-		for i < len(s.Hits) && s.Hits[i] < f.id {
-			i++
-		}
-		if i < len(s.Hits) && s.Hits[i] == f.id {
-			scores[i] += float64(set.weight * score(f.value, float64(lengths[i])))
-		}
-	}
 }
 
 // formula returns the score for a word that so many documents have.
@@ -170,7 +127,7 @@ func (s *Search) formula(scorer Scorer, documents int) func(frequency, length fl
 		const b, shortK1 = 0.5, float64(float32(k1)) // Redis has k1 in 32 bits, and clients compare all digits
 		saturation := float64(shortK1 * (1 - b + float64(b*averageLength)))
 		return func(f, _ float64) float64 { return roughIDF * f / (f + saturation) }
-	case BM25:
+	case BM25, BM25Norm, BM25Tanh:
 		const b = 0.75
 		idf := number.Log(1 + (float64(s.documents-documents)+0.5)/(float64(documents)+0.5))
 		return func(f, length float64) float64 {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"redoubt/fsm/keyspace"
+	"redoubt/fsm/search/expr"
 	"redoubt/fsm/search/query"
 	"redoubt/fsm/search/schema"
 )
@@ -15,35 +16,61 @@ type Search struct {
 	// Hits are the documents that the query finds, in ascending order.
 	Hits []ID
 
-	scored  []*termSet
-	vectors map[*query.Node]*vectorSearch
+	scored    []*termSet
+	vectors   map[*query.Node]*vectorSearch
+	lastField int // the highest number of a field that the query uses
 
 	stale            []ID // what the index says of these does not count
 	fresh            map[ID]freshHit
 	documents, words int // as in Stats, but with the stale documents as they are
 }
 
-// Search runs a query.
+// Search runs a query. It refuses if very many documents wait for a backfill.
 func (x *Index) Search(q *query.Query) *Search {
-	s := &Search{
+	s, root := x.prepareSearch(q)
+	x.checkBackfill(s.lastField)
+	s.run(q, root)
+	return s
+}
+
+func (x *Index) prepareSearch(q *query.Query) (s *Search, root *node) {
+	s = &Search{
 		Index: x, documents: x.Documents, words: x.Words,
 		vectors: map[*query.Node]*vectorSearch{}, fresh: map[ID]freshHit{},
 	}
-	root := s.prepare(q.Root, 1)
-	fresh := s.readStale(root)
-	s.Hits = s.keepIf(s.find(root), s.stale, false)
 	if q.Nearest != nil {
-		s.Hits = s.vectorSearchOf(q.Nearest).nearest(s.Hits, fresh, q.K)
+		s.lastField = q.Nearest.Fields[0].Number
+	}
+	return s, s.prepare(q.Root, 1)
+}
+
+func (s *Search) run(q *query.Query, root *node) {
+	fresh := s.readStale(root)
+	if q.Nearest != nil && root.Op == query.All {
+		s.Hits = s.vectorSearchOf(q.Nearest).nearest(among{isAll: true}, fresh, q.K)
+		return
+	}
+	s.Hits = s.withoutStale(s.find(root))
+	if q.Nearest != nil {
+		s.Hits = s.vectorSearchOf(q.Nearest).nearest(among{ids: s.Hits}, fresh, q.K)
 	} else if len(fresh) > 0 {
 		s.Hits = s.sorted(append(grown(s.Allocate, s.Hits, len(fresh), idSize), fresh...))
 	}
-	return s
+}
+
+func (s *Search) withoutStale(ids []ID) []ID {
+	if len(s.stale) == 0 {
+		return ids
+	}
+	return s.keepIf(ids, s.stale, false)
 }
 
 // Keys returns those of all documents. The caller owns them.
 func (x *Index) Keys() (keys [][]byte) {
 	const headerBytes = 24
-	s := x.Search(&query.Query{Root: &query.Node{Op: query.All}})
+	all := &query.Query{Root: &query.Node{Op: query.All}}
+	s, root := x.prepareSearch(all)
+	s.run(all, root)
 	x.Allocate(headerBytes * len(s.Hits))
 	keys = make([][]byte, len(s.Hits))
 	for i, id := range s.Hits {
@@ -52,12 +79,21 @@ func (x *Index) Keys() (keys [][]byte) {
 	return keys
 }
 
-// Row returns the row of a hit.
+// Row returns the row of a hit. It may lack the fields that the query does not use.
 func (s *Search) Row(id ID) Row {
 	if hit, isFresh := s.fresh[id]; isFresh {
 		return s.versionOf(s.Document(hit.key)).row
 	}
 	return s.storedRow(id)
+}
+
+// SortValue returns the first value of a field, in the form in which SORTBY compares it. It refers to the row. If the
+// row still waits for the field, it reads the document.
+func (s *Search) SortValue(r Row, f *schema.Field) expr.Value {
+	if _, isBackfilling := s.backfillFor(f.Number); isBackfilling && f.Number >= len(r.columns()) {
+		r = s.versionOf(s.Document(r.Key())).row
+	}
+	return s.Index.SortValue(r, f)
 }
 
 // Key returns the key of a hit. The caller owns it, and Allocate has counted it.
@@ -94,7 +130,8 @@ func (s *Search) Each(ids []ID, needsDocuments bool, visit func(position int, ke
 // probably more work than sorting.
 func (s *Search) FirstByNumber(f *schema.Field, isDescending bool, most int) (ids []ID, ok bool) {
 	most = min(most, len(s.Hits))
-	isPossible := f.Type == schema.Numeric && !f.Has(schema.NoIndex) && len(s.stale)+len(s.fresh) == 0
+	_, isBackfilling := s.backfillFor(f.Number)
+	isPossible := f.Type == schema.Numeric && !f.Has(schema.NoIndex) && len(s.stale)+len(s.fresh) == 0 && !isBackfilling
 	if !isPossible || most == 0 || s.Documents/len(s.Hits) >= rowBlocks*len(s.Hits)/most {
 		return nil, false
 	}
@@ -133,7 +170,7 @@ func (x *Index) TagValues(f *schema.Field) (tags [][]byte) {
 			tags = append(grown(x.Allocate, tags, 1, headerBytes), slices.Clone(tag))
 		}
 	}
-	s := x.Search(&query.Query{Root: &query.Node{Op: query.Or}})
+	s := x.Search(&query.Query{Root: &query.Node{Op: query.Or, Fields: []*schema.Field{f}}})
 	from, to := x.positionsOf(f, span{})
 	x.pinned.Between(from, to, func(block *keyspace.Record) bool {
 		if slices.ContainsFunc(x.decode(block.Bytes()), func(p posting) bool { return !s.isStale(p.id) }) {
@@ -141,7 +178,7 @@ func (x *Index) TagValues(f *schema.Field) (tags [][]byte) {
 		}
 		return true
 	})
-	for key := range x.Fetched(x.staleKeys()) {
+	for key := range x.Fetched(x.staleKeys(f.Number)) {
 		for _, tag := range x.terms(f, x.column(x.versionOf(x.Document(key)).row, f)) {
 			add(tag)
 		}
@@ -152,6 +189,5 @@ func (x *Index) TagValues(f *schema.Field) (tags [][]byte) {
 }
 
 func (s *Search) isStale(id ID) bool {
-	_, isStale := slices.BinarySearch(s.stale, id)
-	return isStale
+	return len(s.stale) > 0 && isAmong(s.stale, id)
 }

@@ -2,6 +2,7 @@ package index
 
 import (
 	"encoding/binary"
+	"fmt"
 	"iter"
 	"slices"
 
@@ -10,17 +11,46 @@ import (
 
 // An index does not describe a stale key as a search must see it. There are three reasons:
 //
-//   - The backfill has not reached the key.
+//   - The backfill has not reached the key, and the search uses one of its fields.
 //   - The key or one of its fields has expired, and was not removed yet.
 //   - The document was too large for the limits, see Store.Skip.
 //
 // A search ignores what the index says of such a key, and makes a row of its document. That is slower, but gives the
 // same result.
 
-// staleKeys returns each stale key once. The keys are valid until the keyspace changes.
-func (x *Index) staleKeys() iter.Seq[[]byte] {
+// backfillFor returns the cursor of a backfill that has not given all keys the fields up to a number.
+func (x *Index) backfillFor(lastField int) (cursor keyspace.Place, isRunning bool) {
+	b, isRunning := x.Catalog.backfillOf(x.Name)
+	return b.Cursor, isRunning && b.FirstField <= lastField
+}
+
+// checkBackfill refuses a search that would read very many documents for a backfill. Each takes some microseconds, or a
+// read of the disk, and all searches of the application would pay that.
+func (x *Index) checkBackfill(lastField int) {
+	const maxDocuments = 20_000
+	cursor, isRunning := x.backfillFor(lastField)
+	if !isRunning {
+		return
+	}
+	documents := 0
+	x.Space.Walk(DocumentsDB, cursor, func(_ keyspace.Place, r *keyspace.Record) bool {
+		x.Count(1 + len(x.Prefixes)/8)
+		if r.Kind == x.kind() && x.Covers(r.Key) {
+			documents++
+		}
+		return documents <= maxDocuments
+	})
+	if documents > maxDocuments {
+		x.Refuse(fmt.Sprintf("ERR The index is being built, and %d %% of that is done. "+
+			"Try again later; percent_indexed of FT.INFO shows the progress", uint64(cursor)*100>>32))
+	}
+}
+
+// staleKeys returns each key once that is stale for the fields up to a number. The keys are valid until the keyspace
+// changes.
+func (x *Index) staleKeys(lastField int) iter.Seq[[]byte] {
 	return func(yield func(key []byte) bool) {
-		cursor, isBackfilling := x.Catalog.Cursor(x.Name)
+		cursor, isBackfilling := x.backfillFor(lastField)
 		isAhead := func(place keyspace.Place) bool { return isBackfilling && place >= cursor }
 		goesOn := true
 		visit := func(key []byte) bool {
@@ -77,7 +107,7 @@ type freshHit struct {
 func (s *Search) readStale(root *node) (hits []ID) {
 	const hitBytes = 128 // a map may be less than half full
 	lastID := s.LastID
-	for key := range s.Fetched(s.staleKeys()) {
+	for key := range s.Fetched(s.staleKeys(s.lastField)) {
 		id, old := s.Index.find(key)
 		if old != nil {
 			s.stale = append(grown(s.Allocate, s.stale, 1, idSize), id)

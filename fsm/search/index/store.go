@@ -158,24 +158,30 @@ func (c *collection) open(s *Store, key string) {
 
 // edit prepares the index for changes. save must follow.
 func (x *Index) edit() {
-	x.pinned.record.Encoding = keyspace.EncodingItems
 	x.pinned.edit(x.Store, keyspace.Pinned)
 	x.rows.edit(x.Store, keyspace.Stream)
 }
 
 func (c *collection) edit(s *Store, kind keyspace.Kind) {
+	if kind == keyspace.Pinned {
+		c.record.Encoding = keyspace.EncodingItems
+	}
 	s.Editing(s.Space.Place(c.record.Key))
 	c.Items = s.Space.EditItems(&c.record, kind)
 }
 
 func (x *Index) save() {
 	x.pinned.set([]byte{headItem}, x.encode())
-	if x.rows.Len() == 0 {
-		x.remove(x.rows.record.Key)
+	x.rows.save(x.Store)
+	x.pinned.save(x.Store)
+}
+
+func (c *collection) save(s *Store) {
+	if c.Len() == 0 {
+		s.remove(c.record.Key)
 	} else {
-		x.put(x.rows.record)
+		s.put(c.record)
 	}
-	x.put(x.pinned.record)
 }
 
 // item returns nil for a missing item. The result is valid until the collection changes.
@@ -247,7 +253,11 @@ func SizeOf(space *keyspace.Space, db int, d *schema.Definition) Size {
 		}
 		return 0
 	}
-	return Size{bytesOf([]byte(postingsKey + d.Name)), bytesOf([]byte(rowsKey + d.Name))}
+	size := Size{bytesOf([]byte(postingsKey + d.Name)), bytesOf([]byte(rowsKey + d.Name))}
+	for f := range approximateFields(d) {
+		size.PinnedBytes += bytesOf([]byte(partitionsKeyOf(d, f)))
+	}
+	return size
 }
 
 // StatsOf returns the head of an index, and the result of Unindexed. It reads nothing that may be cold.
@@ -273,6 +283,10 @@ func (x *Index) CodeBytes() (bytes int) {
 		if f.Type == schema.Embedding {
 			bytes += f.Vector.Dimensions * x.countItems(fieldItem(codeItem, f))
 		}
+	}
+	for f := range approximateFields(x.Definition) {
+		r := x.get(partitionsKeyOf(x.Definition, f))
+		bytes += int(r.ValueBytes())
 	}
 	return bytes
 }

@@ -40,14 +40,16 @@ func (s *Store) UpdateForced(d *schema.Definition, key []byte, left *Allowance) 
 		v = x.versionOf(x.documentAt(key, 0))
 		addedBytes = x.addedBytes(old, v.row)
 	})
-	switch cursor, isRunning := s.Catalog.Cursor(d.Name); {
+	switch running, isRunning := s.Catalog.backfillOf(d.Name); {
 	case isRead && addedBytes <= left.Bytes:
 		left.Bytes -= addedBytes
 		x.replace(key, id, old, v, false)
 	case old != nil || x.isUnindexed(key):
 		x.replace(key, id, old, version{}, true)
-	case !isRunning || cursor > place:
-		s.SetCursor(d, place)
+	case isRunning: // the key lacks all fields
+		s.SetBackfill(d, Backfill{Name: d.Name, Cursor: min(place, running.Cursor)})
+	default:
+		s.SetBackfill(d, Backfill{Name: d.Name, Cursor: place})
 	}
 }
 
@@ -123,7 +125,7 @@ func (c *change) replaceRow(key []byte, old Row, v version) {
 		switch {
 		case from.equals(to, f):
 		case f.Type == schema.Embedding:
-			c.replaceCodes(f, from, v.vectors[f.Number])
+			c.replaceVectors(f, from, to, v.vectors[f.Number])
 		default:
 			c.replaceTerms(f, from, to)
 		}
@@ -287,28 +289,4 @@ func (x *Index) stemOf(f *schema.Field, word []byte, language text.Language) []b
 		return stem
 	}
 	return nil
-}
-
-// codeName names the code of one of the vectors that a document has in a field.
-func codeName(f *schema.Field, id ID, number int) []byte {
-	name := appendID(fieldItem(codeItem, f), id)
-	if number == 0 {
-		return name
-	}
-	return appendID(name, ID(number))
-}
-
-func (c *change) replaceCodes(f *schema.Field, from side, blobs [][]byte) {
-	const dimensionsPerStep = 8
-	number := 0
-	for range parts(from.column) {
-		if number >= len(blobs) {
-			c.pinned.Remove(codeName(f, c.id, number))
-		}
-		number++
-	}
-	for number, blob := range blobs {
-		c.Count(f.Vector.Dimensions / dimensionsPerStep)
-		c.pinned.set(codeName(f, c.id, number), f.Vector.AppendCode(nil, blob))
-	}
 }

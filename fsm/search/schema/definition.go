@@ -107,7 +107,7 @@ func (f *Field) SortsInLowerCase() bool { return f.Flags&(Sortable|Unnormalized)
 // Vector describes a field of the type Embedding.
 type Vector struct {
 	vector.Space
-	// The options of HNSW have no effect, because each search is exact. FT.INFO shows them.
+	// HNSW asks for an approximate index. M and EFConstruction describe a graph, so only FT.INFO uses them.
 	IsHNSW                       bool
 	M, EFConstruction, EFRuntime int
 	Epsilon                      float64

@@ -44,6 +44,23 @@ func (s Space) AppendCode(dst, blob []byte) []byte {
 	return dst
 }
 
+// AppendBestCode is AppendCode, but takes the rotated vector if the plain one has a coarse code. That is so if a few of
+// many dimensions are large. A rotated code has one more byte at its end, so its length tells its form.
+func (s Space) AppendBestCode(dst, blob []byte) []byte {
+	const maxSquaredSine = 0x1p-12 // twice the sine of a rotated code
+	start := len(dst)
+	dst = s.AppendCode(dst, blob)
+	plain := headOf(dst[start:])
+	if plain.cosine == 0 || squaredSine(plain.cosine) <= maxSquaredSine {
+		return dst
+	}
+	dst = append(dst[:start], make([]byte, headBytes+s.RotatedDimensions()+1)...)
+	h := quantize(Float32, s.rotatedBlob(blob, plain.length), dst[start+headBytes:len(dst)-1], math.MaxInt8)
+	h.length = plain.length
+	h.appendTo(dst[:start])
+	return dst
+}
+
 // quantize scales a vector so that its largest magnitude is the limit, and rounds it into integers. A byte holds
 // an int8. The integers must be zero before, and stay so unless the vector is regular.
 func quantize[T byte | int16](t Type, blob []byte, integers []T, limit float64) head {

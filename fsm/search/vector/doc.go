@@ -12,6 +12,8 @@
 // because angles obey the triangle inequality. Each metric follows from this cosine and the two lengths. The
 // query is rounded in the same way, to 16 bits. So p comes from a sum of integers.
 //
+// The same holds after a rotation of both vectors (rotate.go), which some codes need.
+//
 // All results have the same bits on every processor. Sums of integers are exact in any order, and only they use
 // assembly. Sums of floats have a fixed order, and each product is converted so that it is not fused.
 package vector

@@ -6,28 +6,57 @@ import "math"
 // is off by at most 2^-38 of the sum of their magnitudes, and no result depends on more than ten such sums.
 const slack = 0x1p-34
 
-// Query is a vector whose neighbours are wanted. It never changes, so goroutines may share it.
+// rotationSlack covers the rounding errors of two rotations in a cosine. Each has 24 stages of float32 sums.
+const rotationSlack = 0x1p-17
+
+// Query is a vector whose neighbours are wanted.
 type Query struct {
-	space    Space
-	elements []float64
-	squares  float64 // the sum of the squares of the elements
-	integers []int16
-	head     head
-	sine     float64 // at least that between the elements and the integers
+	space          Space
+	blob           []byte
+	elements       []float64
+	squares        float64 // the sum of the squares of the elements
+	plain, rotated rounded // each is made for the first code of its form
 }
 
-// NewQuery returns the query for a blob, which has BlobBytes. Any bits are valid. The query takes 10 bytes for
-// each dimension, and does not refer to the blob.
+// rounded is a query in integers.
+type rounded struct {
+	integers []int16
+	head     head
+	sine     float64 // at least that between the query and the integers
+}
+
+// NewQuery returns the query for a blob, which has BlobBytes. Any bits are valid. The query refers to the blob, and
+// takes up to 24 bytes for each of RotatedDimensions.
 func (s Space) NewQuery(blob []byte) *Query {
-	q := &Query{space: s, elements: make([]float64, s.Dimensions), integers: make([]int16, s.Dimensions)}
+	q := &Query{space: s, blob: blob, elements: make([]float64, s.Dimensions)}
 	for i := range q.elements {
 		x := s.Type.element(blob, i)
 		q.elements[i] = x
 		q.squares += float64(x * x)
 	}
-	q.head = quantize(s.Type, blob, q.integers, math.MaxInt16)
-	q.sine = math.Sqrt(squaredSine(q.head.cosine))
 	return q
+}
+
+// roundedFor returns the query in the form of a code.
+func (q *Query) roundedFor(code []byte) *rounded {
+	if q.plain.integers == nil {
+		q.plain.set(q.space.Type, q.blob, q.space.Dimensions)
+	}
+	if len(code) == q.space.CodeBytes() || q.plain.head.cosine == 0 {
+		return &q.plain // zero and irregular queries have no direction
+	}
+	if q.rotated.integers == nil {
+		q.rotated.set(Float32, q.space.rotatedBlob(q.blob, q.plain.head.length), q.space.RotatedDimensions())
+		q.rotated.head.length = q.plain.head.length
+		q.rotated.sine += rotationSlack
+	}
+	return &q.rotated
+}
+
+func (r *rounded) set(t Type, blob []byte, dimensions int) {
+	r.integers = make([]int16, dimensions)
+	r.head = quantize(t, blob, r.integers, math.MaxInt16)
+	r.sine = math.Sqrt(squaredSine(r.head.cosine))
 }
 
 // Ordered turns an undefined result of Measure into +Inf, so that it sorts last.
@@ -62,12 +91,12 @@ func (q *Query) Measure(blob []byte) float64 {
 // Bounds returns numbers with low ≤ Ordered(Measure(blob)) ≤ high, where code is that of the blob. Neither is NaN.
 // They are -Inf and +Inf if a vector is not finite, or if its largest magnitude lies beyond 2^±200.
 func (q *Query) Bounds(code []byte) (low, high float64) {
-	h := headOf(code)
-	if h.length > math.MaxFloat64 || q.head.length > math.MaxFloat64 {
+	h, r := headOf(code), q.roundedFor(code)
+	if h.length > math.MaxFloat64 || r.head.length > math.MaxFloat64 {
 		return math.Inf(-1), math.Inf(1)
 	}
-	lowCosine, highCosine := q.cosineBounds(h, code[headBytes:])
-	switch lengths := float64(h.length * q.head.length); {
+	lowCosine, highCosine := r.cosineBounds(h, code[headBytes:])
+	switch lengths := float64(h.length * r.head.length); {
 	case q.space.Metric == L2:
 		squares := float64(h.length*h.length) + q.squares
 		low = max(0, float64(squares*(1-slack))-float64(2*lengths*highCosine))
@@ -84,12 +113,12 @@ func (q *Query) Bounds(code []byte) (low, high float64) {
 }
 
 // cosineBounds bounds the cosine between the query and the vector of a code, as the package's documentation says.
-func (q *Query) cosineBounds(h head, integers []byte) (low, high float64) {
-	// The integers of the query stand in for it, so p is off by at most q.sine.
-	p := float64(float64(dot(integers, q.integers)) * h.reciprocal * q.head.reciprocal * q.head.cosine)
-	leastP := max(0, math.Abs(p)-q.sine)
+func (r *rounded) cosineBounds(h head, integers []byte) (low, high float64) {
+	// The integers of the query stand in for it, so p is off by at most r.sine.
+	p := float64(float64(dot(integers, r.integers)) * h.reciprocal * r.head.reciprocal * r.head.cosine)
+	leastP := max(0, math.Abs(p)-r.sine)
 	middle := float64(p * h.cosine)
-	radius := math.Sqrt(squaredSine(leastP)*squaredSine(h.cosine)) + q.sine + slack
+	radius := math.Sqrt(squaredSine(leastP)*squaredSine(h.cosine)) + r.sine + slack
 	return middle - radius, middle + radius
 }
 

@@ -297,7 +297,7 @@ func BenchmarkVectorsOf768(b *testing.B) {
 	})
 	b.Run("plainDot", func(b *testing.B) {
 		for b.Loop() {
-			plainDot(code[headBytes:], q.integers)
+			plainDot(code[headBytes:], q.plain.integers)
 		}
 	})
 	b.Run("Distance", func(b *testing.B) {

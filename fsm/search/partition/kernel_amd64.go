@@ -1,0 +1,36 @@
+package partition
+
+import "golang.org/x/sys/cpu"
+
+func distance(v []float32, c centre) float32 {
+	if !cpu.X86.HasAVX2 {
+		return plainDistance(v, c)
+	}
+	return distanceAVX2(&v[0], &c.integers[:2*len(v)][0], len(v), c.scale)
+}
+
+func difference(dst []int8, v []float32, c centre, factor float32) {
+	if !cpu.X86.HasAVX2 {
+		plainDifference(dst, v, c, factor)
+		return
+	}
+	differenceAVX2(&dst[:len(v)][0], &v[0], &c.integers[:2*len(v)][0], len(v), c.scale, factor)
+}
+
+func signSum(signs []byte, query []int8) int32 {
+	if !cpu.X86.HasAVX2 {
+		return plainSignSum(signs, query)
+	}
+	return signSumAVX2(&signs[:len(query)/8][0], &query[0], len(query))
+}
+
+// Each n is a positive multiple of vector.GroupDimensions.
+
+//go:noescape
+func distanceAVX2(v *float32, integers *byte, n int, scale float32) float32
+
+//go:noescape
+func differenceAVX2(dst *int8, v *float32, integers *byte, n int, scale, factor float32)
+
+//go:noescape
+func signSumAVX2(signs *byte, query *int8, n int) int32
